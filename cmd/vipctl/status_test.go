@@ -63,7 +63,7 @@ func TestStatus(t *testing.T) {
 	}, {
 		Name: "unheld", Next: []string{}, Since: longAgo, Addresses: []string{"192.0.2.21"}, VRRP: &api.VRRPStatus{RouterID: 52, Version: 3, Interface: "eth0", Priority: 100},
 	}}
-	unreached := three(longAgo)
+	unreached := three(recent)
 	unreached.Commands, unreached.Warnings, unreached.Groups = nil, nil, unreached.Groups[2:]
 	unreached.Groups[0].Waiting = ""
 	unreached.Groups[0].Nodes = []api.Candidate{{Node: "n2", Eligible: true, Damped: "n1 got no answer for 192.0.2.10 there"}, {Node: "n1", Eligible: true}}
