@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"sync"
 	"syscall"
@@ -24,6 +23,7 @@ import (
 	"vipd/cluster/witness"
 	"vipd/cmd/vipd/nodefile"
 	"vipd/storage"
+	"vipd/vip/realtime"
 )
 
 // tokenVariable is the environment variable with the token of a cluster that this host joins by itself. Other users cannot read it, unlike
@@ -46,8 +46,7 @@ func serve(ctx context.Context, config string, file nodefile.File, stderr io.Wri
 	journal := toJournal(stderr)
 	logger := newLogger(file.Log, level, lines, journal)
 	if file.Realtime {
-		runtime.GOMAXPROCS(realtimeProcessors(runtime.NumCPU()))
-		if err := becomeRealtime(); err != nil {
+		if err := realtime.Become(); err != nil {
 			logger.Warn("this node may lose its lease while the host is busy", "error", err)
 		}
 	}
@@ -179,6 +178,7 @@ func (r *reloader) run(ctx context.Context, hangup <-chan os.Signal) error {
 	beside, end := context.WithCancel(context.WithoutCancel(ctx))
 	var parts sync.WaitGroup
 	parts.Go(func() { r.programs.Run(beside) })
+	parts.Go(func() { trimMemory(beside) })
 	if os.Getenv("NOTIFY_SOCKET") != "" {
 		parts.Go(func() { r.service.feed(beside, r.daemon) })
 	}

@@ -1,11 +1,13 @@
-package main
+package realtime
 
 import (
 	"os"
+	"os/exec"
 	"runtime"
 	"strconv"
 	"sync"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -47,7 +49,7 @@ func TestAllThreadsAreRealtime(t *testing.T) {
 		}
 	})
 	<-first
-	err := becomeRealtime()
+	err := scheduleInRealtime()
 	begun.Wait()
 	others := 0
 	for _, id := range threads(t) {
@@ -84,5 +86,41 @@ func TestRealtimeProcessors(t *testing.T) {
 		if got := realtimeProcessors(all); got != want {
 			t.Errorf("%d processors of %d", got, all)
 		}
+	}
+}
+
+// Work that yields shares its processor with an ordinary program. Otherwise that would get a twentieth at most.
+func TestYieldTakesTurns(t *testing.T) {
+	var all, one unix.CPUSet
+	need.OK(t, unix.SchedGetaffinity(0, &all))
+	for cpu := 0; one.Count() == 0; cpu++ {
+		if all.IsSet(cpu) {
+			one.Set(cpu)
+		}
+	}
+	busy := exec.CommandContext(t.Context(), "sh", "-c", "while :; do :; done")
+	need.OK(t, busy.Start())
+	t.Cleanup(func() { _ = busy.Wait() })
+	need.OK(t, unix.SchedSetaffinity(busy.Process.Pid, &one))
+
+	runtime.LockOSThread() // never unlocked, so the thread ends with the test
+	need.OK(t, unix.SchedSetaffinity(0, &one))
+	need.OK(t, unix.SchedSetAttr(0, &unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_RR, Priority: realtimePriority}, 0))
+	turn.realtime.Store(true)
+	defer turn.realtime.Store(false)
+	var waited, worked time.Duration
+	for range 100 {
+		began := time.Now()
+		Yield()
+		waited += time.Since(began)
+		for began = time.Now(); time.Since(began) < 2*turnLength; {
+		}
+		worked += 2 * turnLength
+	}
+	if attr, err := unix.SchedGetAttr(0, 0); err != nil || attr.Policy != unix.SCHED_RR {
+		t.Errorf("afterwards the thread has %+v, %v", attr, err)
+	}
+	if waited < worked/5 {
+		t.Errorf("it worked for %v, and waited for %v", worked, waited)
 	}
 }
