@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"slices"
 
+	"vipd/vip/realtime"
+
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 )
@@ -80,6 +82,7 @@ func HasAddress(ip netip.Addr) (bool, error) {
 // that cannot be determined, an address counts as local.
 func (h *Host) Local(addrs []netip.Addr) []netip.Addr {
 	return slices.DeleteFunc(slices.Clone(addrs), func(ip netip.Addr) bool {
+		realtime.Yield()
 		routes, err := netlink.RouteGet(ip.AsSlice())
 		if ip.IsLinkLocalUnicast() || err != nil && !hasNoRoute(err) {
 			return false

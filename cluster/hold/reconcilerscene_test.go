@@ -340,5 +340,6 @@ func (a *fakeAnnouncer) Announce(targets []announce.Target) {
 
 func (a *fakeAnnouncer) Stop(addrs []netip.Addr)   { (*scene)(a).noteAddrs("stop", addrs) }
 func (a *fakeAnnouncer) Run(context.Context) error { return nil }
+func (a *fakeAnnouncer) SetGroups(int)             {}
 func (a *fakeAnnouncer) Claims() []announce.Claim  { return nil }
 func (a *fakeAnnouncer) Close() error              { return nil }

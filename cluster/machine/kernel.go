@@ -89,6 +89,7 @@ type Addresses interface {
 type Announcer interface {
 	Announce([]announce.Target)
 	Stop([]netip.Addr)
+	SetGroups(int)
 	// Claims returns the recent claims of other hosts to addresses that are announced here.
 	Claims() []announce.Claim
 	Run(ctx context.Context) error

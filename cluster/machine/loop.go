@@ -16,6 +16,16 @@ func Wake(channels ...chan<- struct{}) {
 	}
 }
 
+// Woken reports whether a channel was woken since it was last read. It does not wait.
+func Woken(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
+
 // RunLoop takes steps until ctx ends. Each returns how long to wait for the next, unless wake receives before.
 func RunLoop(ctx context.Context, wake <-chan struct{}, step func() time.Duration) {
 	timer := time.NewTimer(0)
@@ -49,18 +59,19 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 // Tick is how often the parts of a daemon check their state although nothing has woken them.
 const Tick = time.Second
 
-// tickPhase keeps the ticks of two daemons on one machine apart.
-var tickPhase = rand.N(Tick)
+// NextBeat returns the first instant after a time at which the time of day is a multiple of an interval. What happens again and again does
+// so at these instants. Then a host wakes once for all of it, and a voter once for all hosts whose clocks agree. Nothing else depends on
+// the time of day being right.
+func NextBeat(after time.Time, each time.Duration) time.Time {
+	return after.Add(each - (time.Duration(after.UnixNano())%each+each)%each)
+}
+
+// tickPhase keeps the ticks of daemons apart. Each is at a beat of the default profile's renewals.
+var tickPhase = rand.N[time.Duration](10) * Tick / 10
 
 // UntilTick returns how long to wait for the next tick, a quarter of one at least. All parts wait for the same
 // instants, so that an idle daemon wakes once for all of them, like the kernel's round_jiffies.
 func UntilTick() time.Duration {
-	const least = Tick / 4
-	past := sinceTick(time.Now().Add(least))
-	return least + Tick - past
-}
-
-// sinceTick returns how long before an instant the last tick was.
-func sinceTick(at time.Time) time.Duration {
-	return (time.Duration(at.UnixNano()) + tickPhase) % Tick
+	now := time.Now()
+	return NextBeat(now.Add(Tick/4+tickPhase), Tick).Sub(now) - tickPhase
 }

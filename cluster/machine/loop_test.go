@@ -16,7 +16,7 @@ func TestUntilTick(t *testing.T) {
 			if wait < Tick/4 || wait > Tick*5/4 {
 				t.Fatalf("waits %v", wait)
 			}
-			if late := sinceTick(time.Now().Add(wait)); late != 0 {
+			if late := time.Duration(time.Now().Add(wait+tickPhase).UnixNano()) % Tick; late != 0 {
 				t.Fatalf("waits %v, %v beyond a beat", wait, late)
 			}
 		}

@@ -72,14 +72,20 @@ func (hostNetwork) LookUp(ctx context.Context, name string) ([]netip.Addr, error
 	return ips, err
 }
 
-func (hostNetwork) Listen(at netip.AddrPort) (net.Listener, error) { return listenTCP(at) }
+func (hostNetwork) Listen(at netip.AddrPort) (net.Listener, error) {
+	listener, err := listenTCP(at)
+	if err != nil {
+		return nil, err
+	}
+	return quietListener{listener}, nil
+}
 
 func (hostNetwork) Dial(ctx context.Context, from netip.Addr, to string) (net.Conn, error) {
 	var d net.Dialer
 	if from.IsValid() {
 		d.LocalAddr = &net.TCPAddr{IP: from.AsSlice(), Zone: from.Zone()}
 	}
-	return d.DialContext(ctx, "tcp", to)
+	return quiet(d.DialContext(ctx, "tcp", to))
 }
 
 func (n hostNetwork) ListenPackets(at netip.AddrPort) (Packets, error) {

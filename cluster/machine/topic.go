@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"vipd/vip/realtime"
 )
 
 // Topic tells that something has changed: the state, the promises, what the nodes report. The parts that depend on it subscribe in
@@ -43,10 +45,11 @@ func (t *Topic) Notify() {
 // hosts take to hand over an address.
 const laterDelay = 5 * time.Millisecond
 
-// NotifyLater wakes the subscribers after laterDelay, once for all calls until then.
+// NotifyLater wakes the subscribers after laterDelay, when it is the turn of such work; once for all calls until then.
 func (t *Topic) NotifyLater() {
 	if !t.due.Swap(true) {
 		time.AfterFunc(laterDelay, func() {
+			realtime.Yield()
 			t.due.Store(false)
 			t.Notify()
 		})

@@ -53,6 +53,7 @@ type noAnnouncer struct{}
 
 func (noAnnouncer) Announce([]announce.Target)    {}
 func (noAnnouncer) Stop([]netip.Addr)             {}
+func (noAnnouncer) SetGroups(int)                 {}
 func (noAnnouncer) Claims() []announce.Claim      { return nil }
 func (noAnnouncer) Run(ctx context.Context) error { <-ctx.Done(); return nil }
 func (noAnnouncer) Close() error                  { return nil }

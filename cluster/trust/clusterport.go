@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"vipd/cluster/machine"
+	"vipd/vip/realtime"
 )
 
 const (
@@ -100,6 +101,7 @@ func (m *Mux) close() {
 // serve performs a connection's handshake, and passes it on. leave says that the peer is authenticated, or gone.
 func (m *Mux) serve(ctx context.Context, raw net.Conn, leave func()) {
 	defer leave()
+	realtime.Yield()
 	limited, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	server := tls.Server(raw, m.config)

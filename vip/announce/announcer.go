@@ -17,6 +17,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"vipd/vip/realtime"
 )
 
 // Target is an address and the interface on which to announce it.
@@ -72,6 +74,9 @@ func (a *Announcer) Close() error {
 	return nil
 }
 
+// maxBurst is for how long first announcements go before all other work on this host. That is enough for a thousand on most hosts.
+const maxBurst = 10 * time.Millisecond
+
 // Announce sends the first announcement of each target, in the given order, before it returns. Run sends the repeats.
 // Announce never waits for an interface: if one cannot accept a frame now, Run sends it a little later. If a target is
 // already being announced, its repeats start again.
@@ -82,13 +87,24 @@ func (a *Announcer) Announce(targets []Target) {
 	a.mu.Lock()
 	a.listenersStale = true
 	a.sender.beginBurst()
-	for _, e := range a.schedule.add(time.Now(), targets) {
+	began := time.Now()
+	for _, e := range a.schedule.add(began, targets) {
+		if time.Since(began) > maxBurst {
+			realtime.Yield()
+		}
 		if slices.Contains(a.schedule.entries[e.target.Addr], e) { // else the address is there twice
 			a.send(e)
 		}
 	}
 	a.mu.Unlock()
 	a.wake()
+}
+
+// SetGroups says how many groups all hosts of the cluster have together, so that their announcements do not grow with that.
+func (a *Announcer) SetGroups(n int) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.schedule.groups = n
 }
 
 func (a *Announcer) wake() {
@@ -130,6 +146,7 @@ func (a *Announcer) Run(ctx context.Context) error {
 		case c := <-claims:
 			a.handleClaim(c)
 		}
+		realtime.Yield()
 		timer.Reset(a.pass())
 		a.updateListeners(listeners)
 	}

@@ -31,7 +31,7 @@ func (p Presence) Send(message []byte) error {
 	if err != nil {
 		return err
 	}
-	if err := unix.Send(p.fd, b, unix.MSG_DONTWAIT); err != nil {
+	if _, err := p.transfer(unix.SYS_SENDTO, b); err != nil {
 		return fmt.Errorf("broadcast that this host is there: %w", err)
 	}
 	return nil

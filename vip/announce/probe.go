@@ -10,6 +10,8 @@ import (
 	"slices"
 	"time"
 
+	"vipd/vip/realtime"
+
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 )
@@ -74,6 +76,7 @@ func (s packetSocket) probe(ctx context.Context, ips []netip.Addr, friends []net
 	b := make([]byte, 256)
 	for i := range probes * readsPerTime {
 		if part := i % readsPerTime; part < len(parts) {
+			realtime.Yield()
 			if err := s.Ask(parts[part]); err != nil {
 				return rivals, err
 			}

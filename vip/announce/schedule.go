@@ -21,9 +21,9 @@ const (
 	maxRetries = 50
 
 	// refreshInterval is the time between the announcements of an address after its repeats. A part of the network that
-	// was cut off may have learned another host's MAC address, and no host can know that. With many addresses it is
-	// longer, so that there are never more than refreshTogether per refreshSpacing. These share an instant, so that an idle host
-	// wakes once for them, and so do its neighbours.
+	// was cut off may have learned another host's MAC address, and no host can know that. With many addresses here, or many
+	// groups in the cluster, it is longer, so that there are never more than refreshTogether per refreshSpacing. These share an instant,
+	// so that an idle host wakes once for them, and so do its neighbours.
 	refreshInterval = 5 * time.Second
 	refreshSpacing  = time.Second
 	refreshTogether = 10
@@ -35,6 +35,7 @@ type schedule struct {
 	entries map[netip.Addr][]*entry // several if a link-local address is on several links
 	queue   []*entry                // by due time
 	order   uint64
+	groups  int       // see Announcer.SetGroups
 	last    time.Time // when the last refresh is due
 	atLast  int       // how many are due then
 }
@@ -121,9 +122,11 @@ func (s *schedule) done(e *entry, now time.Time) {
 		s.enqueue(e, e.start.Add(s.rounds[e.round]))
 		return
 	}
-	ahead := min(s.last.Sub(now), refreshInterval+time.Duration(len(s.entries)/refreshTogether)*refreshSpacing) // last may be far ahead, from when there were more addresses
-	if ahead <= refreshInterval-refreshSpacing || s.atLast == refreshTogether {
-		s.last, s.atLast = now.Add(max(refreshInterval, ahead+refreshSpacing)), 0
+	interval := max(refreshInterval, time.Duration(s.groups/refreshTogether)*refreshSpacing)
+	// last may be far ahead, from when there were more addresses.
+	ahead := min(s.last.Sub(now), interval+time.Duration(len(s.entries)/refreshTogether)*refreshSpacing)
+	if ahead <= interval-refreshSpacing || s.atLast == refreshTogether {
+		s.last, s.atLast = now.Add(max(interval, ahead+refreshSpacing)), 0
 	}
 	s.atLast++
 	s.enqueue(e, s.last)

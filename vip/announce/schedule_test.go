@@ -46,14 +46,15 @@ func TestRoundsComeWhenDueAndInOrder(t *testing.T) {
 	expectDue(t, s, time.Second, "10.0.0.9/2", "fd00::1/2", "10.0.0.1/2")
 }
 
-// After its repeats an address is announced every few seconds, but never more than ten a second.
+// After its repeats an address is announced every few seconds, but never more than ten a second, also by all hosts of a cluster together.
 func TestRefresh(t *testing.T) {
 	for _, tt := range []struct {
-		addresses int
-		each      time.Duration
-	}{{1, 5 * time.Second}, {20, 5 * time.Second}, {500, 50 * time.Second}} {
+		addresses, groups int
+		each              time.Duration
+	}{{1, 1, 5 * time.Second}, {20, 50, 5 * time.Second}, {500, 1, 50 * time.Second}, {10, 1000, 100 * time.Second}} {
 		t.Run(fmt.Sprint(tt.addresses), func(t *testing.T) {
 			s := newSchedule(nil)
+			s.groups = tt.groups
 			var targets []Target
 			for ip := netip.MustParseAddr("10.0.0.1"); len(targets) < tt.addresses; ip = ip.Next() {
 				targets = append(targets, Target{Addr: ip})

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"unsafe"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/net/bpf"
@@ -54,7 +55,7 @@ func (s packetSocket) Ask(ips []netip.Addr) error {
 		if err != nil {
 			return err
 		}
-		if err := unix.Send(s.fd, b, unix.MSG_DONTWAIT); err != nil {
+		if _, err := s.transfer(unix.SYS_SENDTO, b); err != nil {
 			return fmt.Errorf("ask who has %s: %w", ip, err)
 		}
 	}
@@ -63,11 +64,20 @@ func (s packetSocket) Ask(ips []netip.Addr) error {
 
 // receive returns the start of a frame that has arrived, in b; nil if there is none.
 func (s packetSocket) receive(b []byte) []byte {
-	n, _, err := unix.Recvfrom(s.fd, b, unix.MSG_DONTWAIT)
+	n, err := s.transfer(unix.SYS_RECVFROM, b)
 	if err != nil {
 		return nil
 	}
 	return b[:n]
+}
+
+// transfer sends or receives a frame. The call never waits, so Go's scheduler need not know of it: that would wake a further thread.
+func (s packetSocket) transfer(call uintptr, frame []byte) (int, error) {
+	n, _, errno := unix.RawSyscall6(call, uintptr(s.fd), uintptr(unsafe.Pointer(&frame[0])), uintptr(len(frame)), unix.MSG_DONTWAIT, 0, 0)
+	if errno != 0 {
+		return 0, errno
+	}
+	return int(n), nil
 }
 
 func (s packetSocket) Close() error { return unix.Close(s.fd) }

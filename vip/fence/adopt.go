@@ -46,7 +46,7 @@ func newShape() (s shape, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("make tables to compare with: %w", err)
 	}
-	s, err = readShape(sample)
+	s, err = readShape(connect, sample)
 	return s, errors.Join(err, connect(func(c *nftables.Conn) error { return drop(c, sample) }))
 }
 

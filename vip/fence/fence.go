@@ -128,7 +128,7 @@ func Create(opts Options) (*Fence, error) {
 		err = f.Restore()
 	}
 	if err == nil {
-		f.shape, err = readShape(f.tables)
+		f.shape, err = readShape(connect, f.tables)
 	}
 	switch {
 	case errors.Is(err, unix.EPERM), errors.Is(err, unix.EACCES):

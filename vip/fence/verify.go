@@ -46,7 +46,7 @@ func (f *Fence) compare(want addresses) error {
 }
 
 func (f *Fence) verifyShape() error {
-	got, err := readShape(f.tables)
+	got, err := readShape(f.reader.read, f.tables)
 	if err != nil {
 		return fmt.Errorf("verify the fence: %w", err)
 	}
@@ -74,8 +74,9 @@ type shape []string
 
 func (s *shape) add(format string, args ...any) { *s = append(*s, fmt.Sprintf(format, args...)) }
 
-func readShape(tables []*table) (s shape, err error) {
-	err = connect(func(c *nftables.Conn) error {
+// readShape reads tables with the connection that with provides.
+func readShape(with func(func(*nftables.Conn) error) error, tables []*table) (s shape, err error) {
+	err = with(func(c *nftables.Conn) error {
 		for _, t := range tables {
 			found, sets, err := t.find(c)
 			if found == nil {

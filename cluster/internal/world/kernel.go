@@ -203,6 +203,7 @@ type quietAnnouncer struct{}
 
 func (quietAnnouncer) Announce([]announce.Target)    {}
 func (quietAnnouncer) Stop([]netip.Addr)             {}
+func (quietAnnouncer) SetGroups(int)                 {}
 func (quietAnnouncer) Claims() []announce.Claim      { return nil }
 func (quietAnnouncer) Run(ctx context.Context) error { <-ctx.Done(); return nil }
 func (quietAnnouncer) Close() error                  { return nil }
