@@ -26,6 +26,10 @@ type Used struct{ Addresses []netip.Addr }
 // it is sent now. So members that ask together wake each other once per interval, and not once for each member.
 type Awake struct{}
 
+// Beat is one of the instants, one interval apart, at which the other members ask. This one does so, too, which is earlier than it has to.
+// So a voter wakes once for all of them.
+type Beat Instant
+
 func (Tick) memberEvent()            {}
 func (Batch[E]) memberEvent()        {}
 func (Suspended) memberEvent()       {}
@@ -35,6 +39,7 @@ func (Want) memberEvent()            {}
 func (Removed) memberEvent()         {}
 func (Used) memberEvent()            {}
 func (Awake) memberEvent()           {}
+func (Beat) memberEvent()            {}
 func (Answer) memberEvent()          {}
 
 // MemberAction is what the caller of Member.Step has to do.
@@ -81,6 +86,7 @@ type Member struct {
 	round    uint64  // number of the newest Ask that went to all voters
 	sent     Instant // when that Ask was sent
 	news     bool    // all voters should be asked now
+	beat     Instant // see Beat; 0: not known
 
 	spare     Spare
 	calmAt    Instant // when sessions may become idle
@@ -130,7 +136,7 @@ func NewMember(run, former Run, t Timing) *Member {
 
 // Deadline returns when a Tick is due next.
 func (m *Member) Deadline() Instant {
-	at := m.due()
+	at := m.Due()
 	if m.until != 0 {
 		at = min(at, m.until)
 	}
@@ -168,15 +174,25 @@ func (m *Member) Settled() bool {
 	return m.count(func(p *promised) bool { return p.session != 0 && p.applied >= m.claims.last }) >= majority(len(m.voters.Names))
 }
 
-// due returns when to ask all voters again: after an interval, or half of one if no majority has answered yet. So a lost
+// Answered reports whether a majority of the voters has answered the newest Ask that went to all.
+func (m *Member) Answered() bool {
+	return m.count(func(p *promised) bool { return p.number >= m.round }) >= majority(len(m.voters.Names))
+}
+
+// Due returns when to ask all voters again: after an interval, or half of one if no majority has answered yet. So a lost
 // datagram costs little.
-func (m *Member) due() Instant {
+func (m *Member) Due() Instant {
 	if m.count(func(p *promised) bool { return !p.idle }) == 0 {
 		return never
 	}
 	wait := m.timing.Renew
-	if m.count(func(p *promised) bool { return p.number >= m.round }) < majority(len(m.voters.Names)) {
-		wait /= 2
+	if m.beat != 0 {
+		if toBeat := (m.beat.Sub(m.sent)%wait + wait) % wait; toBeat > wait/8 {
+			wait = toBeat
+		}
+	}
+	if !m.Answered() {
+		wait = min(wait, m.timing.Renew/2)
 	}
 	// A lease that the voters have shortened has to be renewed sooner. And a member that nobody answers asks more and more
 	// often while its lease runs out, but at most once per millisecond.
@@ -211,6 +227,8 @@ func (m *Member) handle(now Instant, ev MemberEvent) {
 		}
 	case Awake:
 		m.news = m.news || !now.Before(m.sent.Add(m.timing.Renew/2))
+	case Beat:
+		m.beat = Instant(ev)
 	case Suspended:
 		m.forget()
 	case Spare:

@@ -246,7 +246,7 @@ func (m *Member) ask(now Instant) []MemberAction {
 	changed := backed != m.backed
 	m.backed = backed
 	m.chooseIdle(now)
-	all := m.news || changed || !now.Before(m.due())
+	all := m.news || changed || !now.Before(m.Due())
 	m.news = false
 	if all {
 		m.sent, m.round = now, m.asks+1

@@ -1,7 +1,9 @@
 package promise
 
 import (
+	"maps"
 	"net/netip"
+	"slices"
 	"time"
 )
 
@@ -32,22 +34,28 @@ type GrantMemory struct {
 }
 
 // Memory returns what the action Save has written. It does not say when the promises end, so a renewal needs no Save:
-// ResumeVoter assumes that each lasts as long as it can.
+// ResumeVoter assumes that each lasts as long as it can. The result must not be changed.
 func (v *Voter) Memory() VoterMemory {
 	m := VoterMemory{
 		Timing: v.timing, SilentUntil: v.silentUntil, Opened: v.opened, Configured: v.configured, Voters: v.voters, Longest: v.longest,
 	}
 	for _, s := range v.sessions {
-		r := SessionMemory{Run: s.run, Number: s.number, Asked: s.asked, Applied: s.applied, Change: s.grants.last}
-		for _, c := range s.claims {
-			r.Claims = append(r.Claims, c)
+		if s.memory == nil {
+			s.memory = s.remember()
 		}
-		for _, g := range s.grants.since(0) {
-			r.Grants = append(r.Grants, GrantMemory{g.number, g.value})
-		}
+		r := *s.memory
+		r.Asked, r.Applied = s.asked, s.applied
 		m.Sessions = append(m.Sessions, r)
 	}
 	return m
+}
+
+func (s *session) remember() *SessionMemory {
+	r := &SessionMemory{Run: s.run, Number: s.number, Change: s.grants.last, Claims: slices.Collect(maps.Values(s.claims))}
+	for _, g := range s.grants.since(0) {
+		r.Grants = append(r.Grants, GrantMemory{g.number, g.value})
+	}
+	return r
 }
 
 // ResumeVoter returns a voter that keeps the promises of the process before it, which is dead. now is in the same boot.

@@ -80,6 +80,7 @@ type session struct {
 	grants   journal[Grant]
 	heard    uint64 // the member knows the grants up to this change
 	rivals   map[netip.Addr]Claim
+	memory   *SessionMemory // of its claims and grants; nil: they have changed. A voter saves all sessions after a change of one
 }
 
 // NewVoter returns a voter whose process started at now, and that remembers nothing. seed is random: no other process of
@@ -303,7 +304,7 @@ func (v *Voter) claim(s *session, c Claim) {
 	if s.claims[c.Address].Number != c.Number {
 		freed, unused = v.free(s, c.Address)
 	}
-	s.claims[c.Address] = c
+	s.claims[c.Address], s.memory = c, nil
 	if c.Rank < 0 {
 		delete(s.claims, c.Address)
 	}
@@ -336,7 +337,7 @@ func (v *Voter) settle(address netip.Addr, vacant bool) {
 	case first != nil && v.silentUntil == 0:
 		v.owners[address], v.unsaved = first, true
 		first.grants.set(address, Grant{Address: address, Number: first.claims[address].Number, Vacant: vacant})
-		v.toTell[first] = true
+		v.toTell[first], first.memory = true, nil
 	}
 }
 

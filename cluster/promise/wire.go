@@ -3,8 +3,10 @@ package promise
 import (
 	"errors"
 	"fmt"
+	"io"
 	"reflect"
 	"slices"
+	"sync"
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
 )
@@ -57,19 +59,49 @@ func MarshalMessage(m Message) []byte {
 	if kind <= 0 {
 		panic(fmt.Sprintf("wire: %T is not a message", m))
 	}
-	return append([]byte{MessageVersion, byte(kind)}, Encode(m)...)
+	return appendEncoded(append(make([]byte, 0, usualSize), MessageVersion, byte(kind)), m)
+}
+
+// usualSize is enough for a message that only renews promises, in bytes.
+const usualSize = 96
+
+// Encoders and decoders are used again, since to make one takes longer than a renewal does.
+var (
+	encoders = sync.Pool{New: func() any {
+		e := &encoder{}
+		e.Encoder = codec.NewEncoderBytes(&e.data, format)
+		return e
+	}}
+	decoders = sync.Pool{New: func() any { return codec.NewDecoderBytes([]byte{}, format) }}
+)
+
+type encoder struct {
+	*codec.Encoder
+	data []byte
 }
 
 // Encode encodes a value without its type. It panics if the type cannot be encoded.
-func Encode(v any) (data []byte) {
-	if err := codec.NewEncoderBytes(&data, format).Encode(v); err != nil {
-		panic(err)
-	}
-	return data
+func Encode(v any) []byte { return appendEncoded(nil, v) }
+
+func appendEncoded(data []byte, v any) []byte {
+	e := encoders.Get().(*encoder)
+	defer encoders.Put(e)
+	e.data = e.data[:0]
+	e.ResetBytes(&e.data)
+	e.MustEncode(v)
+	return append(data, e.data...)
 }
 
 // Decode decodes what Encode returned.
-func Decode(data []byte, v any) error { return codec.NewDecoderBytes(data, format).Decode(v) }
+func Decode(data []byte, v any) error {
+	if data == nil { // the decoder would go on with its former input
+		return io.ErrUnexpectedEOF
+	}
+	d := decoders.Get().(*codec.Decoder)
+	defer decoders.Put(d)
+	d.ResetBytes(data)
+	return d.Decode(v)
+}
 
 // ParseMessage decodes a datagram. The message shares no memory with it.
 func ParseMessage(data []byte) (Message, error) {
