@@ -86,12 +86,18 @@ func (m commandTarget) awaitPlaced(ctx context.Context) ([]string, error) {
 	var unheld []string
 	err := m.WaitFor(ctx, func(s *state.State) bool {
 		unheld = nil
+		var open []string
 		for name, g := range s.Groups { // a quick look first: to rank the nodes for all groups takes a while
-			if m.waitingFor(s, g, s.Assignments[name]) != "" && m.inUse(s, name) == "" || m.isFree(s, g) {
+			waits := m.waitingFor(s, g, s.Assignments[name]) != ""
+			if waits && m.inUse(s, name) == "" || m.isFree(s, g) {
 				return false
 			}
+			if waits || s.Assignments[name].Holder == "" {
+				open = append(open, name)
+			}
 		}
-		for _, g := range m.groupStatus(s) {
+		slices.Sort(open)
+		for _, g := range m.groupStatus(s, len(s.Nodes), open...) {
 			switch {
 			case g.Waiting != "" && m.inUse(s, g.Name) != "":
 				unheld = append(unheld, g.Name+": "+m.inUse(s, g.Name))

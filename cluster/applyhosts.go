@@ -16,6 +16,7 @@ import (
 	"vipd/cluster/placement"
 	"vipd/cluster/spec"
 	"vipd/cluster/state"
+	"vipd/vip/realtime"
 )
 
 // Before a specification comes into force, apply asks the nodes whether their hosts have what it needs. Otherwise one mistyped
@@ -127,9 +128,10 @@ func (m commandTarget) refuseUnholdable(ctx context.Context, view *state.State, 
 		}
 	}
 	judged := m.Nodes.HealthIf(n.after, func(node string, a *health.Report) { assume(n.after, node, a, assumed, n.hosts) })
-	ask := map[string]member.Question{}
+	ask, places := map[string]member.Question{}, placement.HoldersOf(n.after)
 	for _, g := range n.changed {
-		ranking := placement.Rank(n.after, judged, &g, placement.HoldersOf(n.after))
+		realtime.Yield()
+		ranking := placement.Rank(n.after, judged, &g, places)
 		n.checkHolders(view, &g, ranking)
 		n.checkScripts(view, &g)
 		if i := slices.IndexFunc(ranking, func(c placement.Candidate) bool { return c.MayKeep }); i >= 0 { // it may have started just now

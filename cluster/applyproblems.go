@@ -34,9 +34,13 @@ func (m commandTarget) refuseHostAddresses(view *state.State, groups []state.Gro
 		}
 	}
 	var doc spec.Document
+	needed := m.hostAddresses(view)
 	for i := range groups {
 		for at, ip := range groups[i].IPs() {
-			owner := m.usedAs(view, &groups[i], ip)
+			owner := ""
+			if needed[ip] {
+				owner = m.usedAs(view, &groups[i], ip)
+			}
 			if to := hops[ip]; owner == "" && to != "" {
 				owner = "the next hop of a route of group " + to
 			}
@@ -46,6 +50,18 @@ func (m commandTarget) refuseHostAddresses(view *state.State, groups []state.Gro
 		}
 	}
 	return doc.Err()
+}
+
+// hostAddresses returns the members' own addresses and gateways.
+func (m commandTarget) hostAddresses(view *state.State) map[netip.Addr]bool {
+	all := map[netip.Addr]bool{}
+	for name, n := range view.Nodes {
+		said, _ := m.Reports.Of(name)
+		for _, ip := range append(n.IPs(), said.Gateways...) {
+			all[ip] = true
+		}
+	}
+	return all
 }
 
 // usedAs says what a member needs an address for; "" if for nothing. The gateway of a node that never holds the group may
@@ -66,8 +82,8 @@ func (m commandTarget) usedAs(view *state.State, g *state.Group, ip netip.Addr) 
 
 // refuseEndOfVRRP returns an error if a group's virtual router would end, or become another one, while a router outside is its master.
 func (m commandTarget) refuseEndOfVRRP(view *state.State, next []state.Group) error {
-	for _, s := range m.groupStatus(view) {
-		if s.VRRP == nil || s.VRRP.State != vrrp.Backup.String() {
+	for _, s := range m.groupStatus(view, 1, slices.Sorted(maps.Keys(view.Catalog().VRRP))...) {
+		if s.VRRP.State != vrrp.Backup.String() {
 			continue
 		}
 		master := fmt.Sprintf("group %s: %s is master of virtual router %d", s.Name, cmp.Or(s.VRRP.Master, "a router outside the cluster"), s.VRRP.RouterID)

@@ -14,22 +14,31 @@ import (
 	"vipd/cluster/overview"
 	"vipd/cluster/placement"
 	"vipd/cluster/state"
+	"vipd/vip/realtime"
 )
 
-// groupStatus describes groups; without names, all of them. The state of a virtual router is what its holder has reported, at
-// most about a second ago, or what this node itself knows.
-func (m commandTarget) groupStatus(view *state.State, names ...string) []api.GroupStatus {
-	if names == nil {
-		names = slices.Sorted(maps.Keys(view.Groups))
+// groupStatus describes some groups. The state of a virtual router is what its holder has reported, at
+// most about a second ago, or what this node itself knows. listed is for placement.RankBest.
+func (m commandTarget) groupStatus(view *state.State, listed int, names ...string) []api.GroupStatus {
+	if len(names) == 0 {
+		return []api.GroupStatus{}
 	}
 	groups := make([]api.GroupStatus, len(names))
-	health, places, ownRouters, doubts := m.Nodes.Health(view), placement.HoldersOf(view), m.Routers.Status(), m.Reports.Doubts(view)
+	judged, places, ownRouters, doubts := m.Nodes.Health(view), placement.HoldersOf(view), m.Routers.Status(), m.Reports.Doubts(view)
+	troubled := map[string]health.Report{}
+	for node := range view.Nodes {
+		if said, _ := m.Reports.Of(node); len(said.ScriptProblems)+len(said.RouteProblems) > 0 {
+			troubled[node] = said
+		}
+	}
 	for i, name := range names {
+		realtime.Yield()
 		g, a := view.Groups[name], view.Assignments[name]
 		groups[i] = api.GroupStatus{
 			Name: name, Holder: a.Holder, Since: a.Since, Reason: a.Reason.String(), Why: a.Reason, Serial: a.Serial, Pinned: a.Pinned, Paused: view.Paused != nil,
-			Next: []string{}, Addresses: []string{}, Waiting: m.waitingFor(view, g, a), Nodes: placement.Rank(view, health, g, places), Lacking: map[string]string{}, Scripts: map[string]string{},
+			Next: []string{}, Addresses: []string{}, Waiting: m.waitingFor(view, g, a), Lacking: map[string]string{}, Scripts: map[string]string{},
 		}
+		groups[i].Nodes, groups[i].OtherNodes = placement.RankBest(view, judged, g, places, listed)
 		groups[i].Preferred = placement.Preferred(g, a, groups[i].Nodes)
 		if a.Holder != "" && view.Paused == nil {
 			groups[i].Next = append(groups[i].Next, a.Next...)
@@ -37,8 +46,7 @@ func (m commandTarget) groupStatus(view *state.State, names ...string) []api.Gro
 		for _, address := range g.Addresses {
 			groups[i].Addresses = append(groups[i].Addresses, address.Prefix.String())
 		}
-		for node := range view.Nodes {
-			said, _ := m.Reports.Of(node)
+		for node, said := range troubled {
 			if problem := said.ScriptProblems[name]; problem != "" {
 				groups[i].Scripts[node] = problem
 			}
@@ -113,7 +121,7 @@ func (m commandTarget) why(view *state.State, group string) (api.GroupStatus, er
 	if view.Groups[group] == nil {
 		return api.GroupStatus{}, fmt.Errorf("%s: %w; `vipctl status` lists them", group, errNoGroup)
 	}
-	status := m.groupStatus(view, group)[0]
+	status := m.groupStatus(view, len(view.Nodes), group)[0]
 	for _, e := range slices.Backward(view.History) {
 		if e.Kind == state.EventActive && e.Group == group && e.Duration >= overview.Noticeable {
 			status.Interruption = worded(e)

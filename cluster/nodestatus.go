@@ -72,13 +72,17 @@ func (m commandTarget) fenceStatus() *api.FenceCounters {
 	return status
 }
 
+// listedNodes is how many of the best nodes a status has for each group. With all of them, that of a hundred hosts would have megabytes.
+const listedNodes = 10
+
 // describeMember adds the state of a member and of its cluster to a status.
 func describeMember(of *member.Member, s *api.Status) {
 	m := commandTarget{of}
 	view := m.View()
 	s.Cluster = m.Identity.ClusterID
-	s.Leader, _ = m.Raft.Leader()
-	s.Quorum = m.InTouch()
+	if s.Quorum = m.InTouch(); s.Quorum || m.Raft.HasLeader() {
+		s.Leader, _ = m.Raft.Leader()
+	}
 	if since := m.Keeper.Absence().Since; !s.Quorum && since != 0 {
 		s.AloneSince = time.Now().Add(-m.Clock.Now().Sub(since)).Round(time.Millisecond)
 	}
@@ -91,7 +95,7 @@ func describeMember(of *member.Member, s *api.Status) {
 	s.Warnings = m.warnings(view)
 	s.Secret = m.secretStatus(view)
 	s.Nodes = m.nodeStatus(view, s.Leader)
-	s.Groups = m.groupStatus(view)
+	s.Groups = m.groupStatus(view, listedNodes, slices.Sorted(maps.Keys(view.Groups))...)
 	for _, g := range s.Groups {
 		for i := range g.Nodes {
 			g.Nodes[i].Terms = nil // `vipctl why` shows them

@@ -32,11 +32,12 @@ func (m commandTarget) warnings(view *state.State) (w warnings) {
 		w.add("packets from %s do not reach %s: check the network between them, in that direction", gap.From, gap.To)
 	}
 	w = append(w, m.unreachableWarnings(view, m.hears)...)
+	networks := m.networks(view)
 	for _, group := range slices.Sorted(maps.Keys(view.Groups)) {
 		if text := m.inUse(view, group); text != "" {
 			w.add("group %s: %s", group, text)
 		}
-		if text := m.tooWide(view, group); text != "" {
+		if text := tooWide(view.Groups[group], networks); text != "" {
 			w.add("group %s: %s", group, text)
 		}
 	}
@@ -84,15 +85,15 @@ func (m commandTarget) whyNoLease(view *state.State) string {
 	if has, err := m.Options.Network.HasAddress(m.Options.Listen); err == nil && !has {
 		return "this host does not have the address at which the others know it, " + m.Options.Listen.String()
 	}
-	leader, _ := m.Raft.Leader()
+	led := m.Raft.HasLeader()
 	back := m.Raft.RolledBack()
 	switch {
 	case back != nil:
 		return back.Error() + "; it waits for answers of voters that are off: start them, or if they are lost for good, run `vipctl remove` on another member, " +
 			"or without a leader `vipctl recover`"
-	case m.Joiner.Status().Joining, leader != "" && view.Nodes[m.Self.Node] == nil:
+	case m.Joiner.Status().Joining, led && view.Nodes[m.Self.Node] == nil:
 		return "it is not a member of the cluster yet, or its state has not caught up"
-	case leader != "":
+	case led:
 		return "it is waiting for a majority of the voters " + strings.Join(view.Voters.Names, ", ")
 	}
 	voters := m.Raft.VoterNames() // by Raft's own configuration
@@ -202,15 +203,31 @@ func (m commandTarget) inUse(view *state.State, group string) string {
 	return ""
 }
 
-// tooWide says which address of a group has a prefix length that makes its holder look for other networks' hosts among its neighbours;
-// "" if none has.
-func (m commandTarget) tooWide(view *state.State, group string) string {
+// hostNetworks are the networks of a node's own addresses.
+type hostNetworks struct {
+	node        string
+	byInterface map[string][]netip.Prefix
+}
+
+// networks returns those of the nodes, by name. Of nodes with the same networks it has only the first.
+func (m commandTarget) networks(view *state.State) (all []hostNetworks) {
 	for _, node := range slices.Sorted(maps.Keys(view.Nodes)) {
 		said, _ := m.Reports.Of(node)
-		for _, a := range view.Groups[group].Addresses {
-			if own := networkWithin(a.Prefix, said.Networks[a.Interface]); own.IsValid() {
+		if !slices.ContainsFunc(all, func(of hostNetworks) bool { return maps.EqualFunc(of.byInterface, said.Networks, slices.Equal) }) {
+			all = append(all, hostNetworks{node, said.Networks})
+		}
+	}
+	return all
+}
+
+// tooWide says which address of a group has a prefix length that makes its holder look for other networks' hosts among its neighbours;
+// "" if none has.
+func tooWide(g *state.Group, networks []hostNetworks) string {
+	for _, of := range networks {
+		for _, a := range g.Addresses {
+			if own := networkWithin(a.Prefix, of.byInterface[a.Interface]); own.IsValid() {
 				return fmt.Sprintf("%s is wider than the network of %s on %s, which is %s: the holder looks for all hosts of %s there, so clients in other networks may get no answer; write %s",
-					a.Prefix, a.Interface, node, own, a.Prefix.Masked(), netip.PrefixFrom(a.Prefix.Addr(), own.Bits()))
+					a.Prefix, a.Interface, of.node, own, a.Prefix.Masked(), netip.PrefixFrom(a.Prefix.Addr(), own.Bits()))
 			}
 		}
 	}

@@ -101,7 +101,9 @@ type GroupStatus struct {
 	Waiting   string       `json:"waiting,omitempty"`   // the previous holder, if it must release the addresses first
 	Paused    bool         `json:"paused,omitempty"`    // only an operator can move it
 	Nodes     []Candidate  `json:"nodes"`               // sorted by preference
-	VRRP      *VRRPStatus  `json:"vrrp,omitempty"`      // nil: the group has no vrrp section
+	// OtherNodes is how many nodes could hold the group and are left out of Nodes. Only Status does that, in a large cluster.
+	OtherNodes int         `json:"other_nodes,omitempty"`
+	VRRP       *VRRPStatus `json:"vrrp,omitempty"` // nil: the group has no vrrp section
 	// Lacking contains the reasons why a route or rule could not be added, by node. The group is held anyway.
 	Lacking map[string]string `json:"lacking,omitempty"`
 	// Interruption ended the last time that nobody answered for long enough to notice; nil: none is known. Status leaves it out.

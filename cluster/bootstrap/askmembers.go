@@ -29,7 +29,9 @@ type LogPosition struct {
 // LogPositionOf returns the position of this node.
 func LogPositionOf(raft *consensus.Node) (p LogPosition) {
 	p.Term, p.Index = raft.LogEnd()
-	p.Leader, _ = raft.Leader()
+	if raft.HasLeader() {
+		p.Leader, _ = raft.Leader()
+	}
 	p.SetBack = raft.RolledBack() != nil
 	return p
 }

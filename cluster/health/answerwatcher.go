@@ -13,12 +13,14 @@ import (
 
 	"vipd/cluster/machine"
 	"vipd/cluster/state"
+	"vipd/vip/realtime"
 )
 
 // Times of the questions for the other members' addresses.
 const (
-	askEach    = 10 * time.Second      // and sooner after a takeover, or without an answer
-	askSpacing = 20 * time.Millisecond // between two questions, on average: with many addresses each has its turn more rarely
+	askEach         = 10 * time.Second       // and sooner after a takeover, or without an answer
+	askEachPerGroup = 100 * time.Millisecond // at least: each question is a broadcast, so with many groups each has its turn more rarely
+	askSpacing      = 20 * time.Millisecond  // between two questions of a member, on average
 	// Each question is sent up to tries times, since a frame may get lost. An answer takes less than a millisecond on most networks.
 	tries        = 3
 	answerWithin = 100 * time.Millisecond
@@ -31,8 +33,9 @@ const (
 // AnswerWatcher asks for the addresses that other members have, as a client does.
 type AnswerWatcher struct {
 	Base
-	kernel machine.Kernel
-	trials map[netip.Addr]*trial // used by Run only
+	kernel  machine.Kernel
+	changed chan struct{}         // other members may have to ask now
+	trials  map[netip.Addr]*trial // used by Run only
 
 	mu         sync.Mutex
 	unanswered map[netip.Addr]Unanswered
@@ -40,7 +43,7 @@ type AnswerWatcher struct {
 
 // NewAnswerWatcher returns an AnswerWatcher. It starts nothing.
 func NewAnswerWatcher(b Base, kernel machine.Kernel) *AnswerWatcher {
-	return &AnswerWatcher{Base: b, kernel: kernel, trials: map[netip.Addr]*trial{}}
+	return &AnswerWatcher{Base: b, kernel: kernel, changed: machine.Subscribe(b.Raft.Commits(), &b.Reports.Changed), trials: map[netip.Addr]*trial{}}
 }
 
 // trial is what this member knows of an address that another one has.
@@ -61,6 +64,10 @@ func (w *AnswerWatcher) AddTo(report *Report) {
 // Run asks until ctx ends.
 func (w *AnswerWatcher) Run(ctx context.Context) error {
 	for machine.Sleep(ctx, machine.UntilTick()) {
+		if !machine.Woken(w.changed) && !w.anyDue(time.Now()) {
+			continue
+		}
+		realtime.Yield()
 		view, reports := w.Raft.View(), w.Reports.recent()
 		w.trials = trialsOf(view, reports, w.Self.Node, w.trials)
 		now := time.Now()
@@ -79,6 +86,7 @@ func (w *AnswerWatcher) Run(ctx context.Context) error {
 func trialsOf(view *state.State, reports map[string]Report, self string, before map[netip.Addr]*trial) map[netip.Addr]*trial {
 	type network struct{ name, holder string }
 	mine, trials := map[network]bool{}, map[netip.Addr]*trial{}
+	nodes := slices.Sorted(maps.Keys(reports))
 	for holder, said := range reports {
 		for group := range said.Holds {
 			g := view.Groups[group]
@@ -88,7 +96,7 @@ func trialsOf(view *state.State, reports map[string]Report, self string, before 
 			for _, a := range g.Addresses {
 				ip, on := a.Prefix.Addr(), network{a.Interface, holder}
 				if _, known := mine[on]; !known {
-					mine[on] = slices.Contains(askers(view, reports, a.Interface, holder), self)
+					mine[on] = slices.Contains(askersAmong(nodes, view, reports, a.Interface, holder), self)
 				}
 				if !mine[on] || said.InUse[ip.String()] != "" {
 					continue
@@ -101,6 +109,15 @@ func trialsOf(view *state.State, reports map[string]Report, self string, before 
 		}
 	}
 	return trials
+}
+
+func (w *AnswerWatcher) anyDue(now time.Time) bool {
+	for _, t := range w.trials {
+		if !t.due.After(now) {
+			return true
+		}
+	}
+	return false
 }
 
 // due returns the addresses to ask for now. The addresses of one question have the same interface, family and holder.
@@ -145,7 +162,7 @@ func (w *AnswerWatcher) ask(ctx context.Context, now time.Time, view *state.Stat
 		case err == nil && i == 0 && w.dropsPings(ctx, view, of, ip):
 			t.fails(now, OnlyPings)
 		default:
-			t.failed, t.due = 0, now.Add(max(askEach, time.Duration(len(w.trials))*askSpacing))
+			t.failed, t.due = 0, now.Add(max(askEach, time.Duration(len(view.Groups))*askEachPerGroup, time.Duration(len(w.trials))*askSpacing))
 		}
 	}
 }

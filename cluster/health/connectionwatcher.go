@@ -20,6 +20,8 @@ const (
 	unreachableAfter = 2
 	// tryEach is how many ticks pass, in a small cluster, before the same node is tried again.
 	tryEach = 10
+	// leastTicks is how many ticks pass at least between two attempts while all succeed.
+	leastTicks = 3
 )
 
 // ConnectionWatcher finds out which nodes this one can connect to. Leases are renewed over UDP. So nobody notices a firewall
@@ -77,7 +79,10 @@ func (c *ConnectionWatcher) pause(view *state.State) int {
 			return 1
 		}
 	}
-	return max(1, tryEach/max(1, len(liveOthers(view, c.Self.Node))))
+	if !view.Votes(c.Self.Node) {
+		return tryEach
+	}
+	return max(leastTicks, tryEach/max(1, len(view.Nodes)-1))
 }
 
 // next returns the node to try: first one whose last attempt failed but which is not reported yet, then all live
@@ -86,6 +91,9 @@ func (c *ConnectionWatcher) next(view *state.State) *state.Node {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	live := liveOthers(view, c.Self.Node)
+	if !view.Votes(c.Self.Node) { // it connects only to a leader
+		live = slices.DeleteFunc(live, func(name string) bool { return !view.Votes(name) })
+	}
 	maps.DeleteFunc(c.failures, func(name string, _ int) bool { return !slices.Contains(live, name) })
 	if len(live) == 0 {
 		return nil

@@ -3,6 +3,7 @@ package health
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -18,7 +19,7 @@ import (
 const (
 	// sendEach is the interval between a member's broadcasts in a small network. It looks as often for the broadcasts of
 	// others.
-	sendEach = 250 * time.Millisecond
+	sendEach = 300 * time.Millisecond
 	// quickMembers is how many members may broadcast that often. If there are more, each broadcasts more rarely, because
 	// every host of the network receives all broadcasts.
 	quickMembers = 16
@@ -29,8 +30,8 @@ func presenceInterval(members int) time.Duration {
 	return sendEach * time.Duration(max(1, (members+quickMembers-1)/quickMembers))
 }
 
-// networkSilence returns how long a member may be silent before it counts as unheard: four broadcasts may be lost.
-func networkSilence(interval time.Duration) time.Duration { return 9 * interval / 2 }
+// networkSilence returns how long a member may be silent before it counts as unheard: two broadcasts may be lost.
+func networkSilence(interval time.Duration) time.Duration { return 7 * interval / 2 }
 
 // confirmAfter returns how long a member must have been cut off before it says so. If a whole network fails, the members notice it
 // one after the other.
@@ -63,32 +64,48 @@ func (w *NetworkWatcher) AddTo(report *Report) {
 
 // Run broadcasts and listens until ctx ends.
 func (w *NetworkWatcher) Run(ctx context.Context) error {
-	interval := sendEach
-	for last := time.Now(); machine.Sleep(ctx, interval); {
-		now, members := time.Now(), 0
-		w.openPorts()
-		unheard, cutOff := map[string][]string{}, []string(nil)
-		for _, name := range slices.Sorted(maps.Keys(w.ports)) {
-			p := w.ports[name]
-			if now.Sub(last) > networkSilence(interval) {
-				p.forget() // this process itself was held up
-			}
-			said := w.Reports.UnheardOn(name)
-			delete(said, w.Self.Node)
-			unheard[name] = p.look(w.cluster, now, interval, slices.Sorted(maps.Keys(said)))
-			said[w.Self.Node] = unheard[name]
-			members = max(members, len(said))
-			if p.isCutOff(now, interval, slices.Contains(said.CutOff(), w.Self.Node)) {
-				cutOff = append(cutOff, name)
-			}
-		}
-		last, interval = now, presenceInterval(members)
-		w.set(unheard, cutOff)
+	timer, err := w.Clock.NewTimer() // it costs an idle process less than one of Go's
+	if err != nil {
+		return fmt.Errorf("watch the networks: %w", err)
 	}
+	context.AfterFunc(ctx, func() { _ = timer.Close() })
+	interval, last := sendEach, time.Now()
+	setTimer := func() {
+		next := machine.NextBeat(last.Add(interval-sendEach/2), sendEach)
+		_ = timer.Set(int64(w.Clock.Now().Add(time.Until(next)))) // it fails only when it is closed
+	}
+	setTimer()
+	timer.Wait(func() {
+		now := time.Now()
+		interval, last = w.step(now, now.Sub(last), interval), now
+		setTimer()
+	})
 	for name := range w.ports {
 		w.closePort(name)
 	}
 	return nil
+}
+
+// step broadcasts and looks at what has arrived in the time that has passed. It returns the interval from now on.
+func (w *NetworkWatcher) step(now time.Time, passed, interval time.Duration) time.Duration {
+	w.openPorts()
+	unheard, cutOff, members := map[string][]string{}, []string(nil), 0
+	for name, p := range w.ports {
+		if passed > networkSilence(interval) {
+			p.forget() // this process itself was held up
+		}
+		said := w.Reports.UnheardOn(name)
+		delete(said, w.Self.Node)
+		unheard[name] = p.look(w.cluster, now, interval, said)
+		said[w.Self.Node] = unheard[name]
+		members = max(members, len(said))
+		if p.isCutOff(now, interval, !said.isInMainPart(w.Self.Node) && len(said.CutOff()) > 0) {
+			cutOff = append(cutOff, name)
+		}
+	}
+	slices.Sort(cutOff)
+	w.set(unheard, cutOff)
+	return presenceInterval(members)
 }
 
 func (w *NetworkWatcher) set(unheard map[string][]string, cutOff []string) {
@@ -145,15 +162,15 @@ func (p *port) forget() {
 	p.cutOffSince = time.Time{}
 }
 
-// look records whose broadcasts have arrived. It returns the members that have been silent for too long.
-func (p *port) look(cluster string, now time.Time, interval time.Duration, members []string) (unheard []string) {
+// look records whose broadcasts have arrived. It returns the members that have been silent for too long, sorted.
+func (p *port) look(cluster string, now time.Time, interval time.Duration, members UnheardOnNetwork) (unheard []string) {
 	for _, message := range p.Receive() {
 		if of, node, ok := bytes.Cut(message, []byte("\n")); ok && string(of) == cluster {
 			p.heard[string(node)] = now
 		}
 	}
-	maps.DeleteFunc(p.heard, func(node string, _ time.Time) bool { return !slices.Contains(members, node) })
-	for _, node := range members {
+	maps.DeleteFunc(p.heard, func(node string, _ time.Time) bool { _, listens := members[node]; return !listens })
+	for node := range members {
 		if p.heard[node].IsZero() {
 			p.heard[node] = now
 		}
@@ -161,6 +178,7 @@ func (p *port) look(cluster string, now time.Time, interval time.Duration, membe
 			unheard = append(unheard, node)
 		}
 	}
+	slices.Sort(unheard)
 	return unheard
 }
 
@@ -184,19 +202,20 @@ type UnheardOnNetwork map[string][]string
 // between two members, nobody can say who is cut off.
 func (u UnheardOnNetwork) CutOff() []string {
 	members := slices.Sorted(maps.Keys(u))
-	cutOff := slices.DeleteFunc(slices.Clone(members), func(member string) bool { return 2*u.inTouchWith(member) > len(members) })
+	cutOff := slices.DeleteFunc(slices.Clone(members), u.isInMainPart)
 	if len(cutOff) == len(members) {
 		return nil
 	}
 	return cutOff
 }
 
-// inTouchWith counts the members that hear a member and are heard by it, itself included.
-func (u UnheardOnNetwork) inTouchWith(member string) (n int) {
+// isInMainPart reports whether a majority hears a member and is heard by it.
+func (u UnheardOnNetwork) isInMainPart(member string) bool {
+	n := 0
 	for other, unheard := range u {
 		if !slices.Contains(unheard, member) && !slices.Contains(u[member], other) {
 			n++
 		}
 	}
-	return n
+	return 2*n > len(u)
 }

@@ -14,17 +14,28 @@ import (
 // Health returns what a report means for each group. The report itself covers interfaces, checks and links, and names
 // a group only where it has to.
 func (a Report) Health(view *state.State) placement.NodeHealth {
-	return a.HealthFor(view, func(*state.Group) bool { return true })
+	if a.isWell(view) {
+		return a.HealthFor(view, view.Catalog().Checked)
+	}
+	return a.HealthFor(view, view.Groups)
 }
 
-// HealthFor is Health for some of the groups.
-func (a Report) HealthFor(view *state.State, wanted func(*state.Group) bool) placement.NodeHealth {
+// isWell reports whether nothing but checks could count against a node for any group. That is true of most nodes, and saves looking at
+// a thousand groups for each.
+func (a Report) isWell(view *state.State) bool {
+	for name := range view.Catalog().ByInterface {
+		if problem, reported := a.Interfaces[name]; !reported || problem != "" {
+			return false
+		}
+	}
+	return len(a.GroupProblems)+len(a.Unreached)+len(a.Flaps)+len(a.NoIPv6)+len(a.Ports)+len(a.CutOff)+len(a.Silent)+len(a.Degraded) == 0
+}
+
+// HealthFor is Health for some of the groups. What it looks at has to be in isWell, too.
+func (a Report) HealthFor(view *state.State, groups map[string]*state.Group) placement.NodeHealth {
 	h := placement.NodeHealth{Run: a.Disk.Run, Unfit: a.Unfit, Stopping: a.Stopping, Ineligible: map[string]string{}, OtherRole: map[string]bool{}, Unknown: map[string]string{}, Adjust: map[string]placement.Adjustment{}, Refused: map[string]string{}, Damped: map[string]string{}}
 	maps.Copy(h.Refused, a.Refused)
-	for name, g := range view.Groups {
-		if !wanted(g) {
-			continue
-		}
+	for name, g := range groups {
 		if problem := a.GroupProblems[name]; problem != "" {
 			h.Ineligible[name] = problem
 		}

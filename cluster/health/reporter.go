@@ -15,6 +15,7 @@ import (
 	"vipd/cluster/promise"
 	"vipd/cluster/state"
 	"vipd/vip"
+	"vipd/vip/realtime"
 )
 
 // Reporter sends this node's reports. Each part of the node that has something to report adds it.
@@ -24,10 +25,13 @@ type Reporter struct {
 	links     Links
 	parts     []Reporting
 	wake      chan struct{}
+	outdated  chan struct{}         // receives when a part has something else to report
 	last      promise.ReportMessage // of this node; used by Run only
 	repeated  time.Time             // when it was last repeated; used by Run only
 	repeats   int                   // used by Run only
 	newsAt    int                   // value of repeats at the last news; used by Run only
+	view      *state.State          // of the last report; used by Run only
+	changedAt int                   // value of repeats when the report last changed; used by Run only
 	summary   [2]uint64             // of the last report, see Reports.summarize; used by Run only
 	flaps     placement.Flaps       // of this node; used by Run only
 	unreached unreachedGroups       // used by Run only
@@ -48,7 +52,9 @@ type Links interface {
 
 // NewReporter returns a Reporter for these parts. It starts nothing.
 func NewReporter(b Base, host machine.Addresses, links Links, parts ...Reporting) *Reporter {
-	return &Reporter{Base: b, host: host, links: links, parts: parts, unreached: unreachedGroups{}, wake: machine.Subscribe(&b.Reports.Outdated, b.Raft.Commits().Later())}
+	outdated := machine.Subscribe(&b.Reports.Outdated) // first, so that it knows when wake receives
+	wake := machine.Subscribe(&b.Reports.Outdated, b.Raft.Commits().Later())
+	return &Reporter{Base: b, host: host, links: links, parts: parts, unreached: unreachedGroups{}, outdated: outdated, wake: wake}
 }
 
 // restAfterReport is how long the Reporter rests after a report, in multiples of the time that the report took. That is
@@ -56,29 +62,51 @@ func NewReporter(b Base, host machine.Addresses, links Links, parts ...Reporting
 // would only report them, and have no time to mend them.
 const restAfterReport = 5
 
+// calmTicks is after how many ticks without a change a node looks at its host only with every so many. Most changes notify Reports.Outdated.
+const calmTicks = 4
+
 // Run reports until ctx ends.
 func (r *Reporter) Run(ctx context.Context) error {
 	machine.RunLoop(ctx, r.wake, func() time.Duration {
-		began := time.Now()
-		r.report()
-		machine.Sleep(ctx, min(restAfterReport*time.Since(began), machine.Tick/2))
+		switch view := r.Raft.View(); {
+		case machine.Woken(r.outdated) || r.isOutdatedBy(view):
+			realtime.Yield()
+			began := time.Now()
+			r.report()
+			machine.Sleep(ctx, min(restAfterReport*time.Since(began), machine.Tick/2))
+		case !r.isRepetitionDue(): // a command that does not concern the report
+		case r.repeats-r.changedAt < calmTicks || r.repeats%calmTicks == 0 || view.Index != r.view.Index:
+			r.report()
+		default:
+			r.send(view, false)
+		}
 		return machine.UntilTick() // a report may get lost, and a new leader needs all of them
 	})
 	return nil
 }
+
+// isOutdatedBy reports whether a state has news for the report, or the leader waits to hear that this node has it.
+func (r *Reporter) isOutdatedBy(view *state.State) bool {
+	me := view.Nodes[r.Self.Node]
+	return view != r.view && (!view.PlacesLike(r.view) || view.Voters.Index != r.view.Voters.Index ||
+		view.Trust.Rotation != r.view.Trust.Rotation || me == nil || me.Leaving)
+}
+
+func (r *Reporter) isRepetitionDue() bool { return time.Since(r.repeated) >= machine.Tick*3/4 }
 
 // SetStopping reports at once that this node should hold nothing because its daemon stops, or that it does not stop after all.
 func (r *Reporter) SetStopping(is bool) {
 	r.mu.Lock()
 	r.stopping = is
 	r.mu.Unlock()
-	machine.Wake(r.wake)
+	r.Reports.Outdated.Notify()
 }
 
 func (r *Reporter) report() {
 	view := r.Raft.View()
+	r.view = view
 	a := r.compose(view)
-	a.Unreached = r.unreached.update(view, r.Self.Node, r.Reports.recent(), r.Clock.Now())
+	a.Unreached = r.unreached.update(view, r.Self.Node, r.Reports.recentIfInDoubt(), r.Clock.Now())
 	a.Flaps = r.flaps.Update(view, r.Self.Node, sync.OnceValue(func() placement.NodeHealth { return a.Health(view) }), time.Duration(r.Clock.Now()))
 	body, err := json.Marshal(a)
 	if err != nil {
@@ -87,12 +115,18 @@ func (r *Reporter) report() {
 	message := promise.ReportMessage{Node: r.Self.Node, Run: r.Self.Run, Seq: r.last.Seq, Body: body}
 	if !bytes.Equal(body, r.last.Body) {
 		message.Seq++
+		r.changedAt = r.repeats
 	}
 	r.last = message
 	summary := r.summary != [2]uint64{a.GuardedByAll, a.Placed}
 	r.summary = [2]uint64{a.GuardedByAll, a.Placed}
-	news := r.Reports.Receive(message)
-	repeat := time.Since(r.repeated) >= machine.Tick*3/4
+	r.send(view, summary)
+}
+
+// send sends the last report to those who need it now. summary: it has another summary than the one before.
+func (r *Reporter) send(view *state.State, summary bool) {
+	news := r.Reports.Receive(r.last)
+	repeat := r.isRepetitionDue()
 	if repeat {
 		r.repeated = time.Now()
 		r.repeats++
@@ -101,7 +135,7 @@ func (r *Reporter) report() {
 		r.newsAt = r.repeats
 	}
 	news = news || repeat && r.repeats-r.newsAt <= newsRepetitions
-	r.Peers.SendTo(audience(view, r.Self.Node, news, summary, repeat, r.repeats), message)
+	r.Peers.SendTo(audience(view, r.Self.Node, news, summary, repeat, r.repeats), r.last)
 }
 
 func (r *Reporter) compose(view *state.State) Report {
@@ -126,12 +160,7 @@ func (r *Reporter) compose(view *state.State) Report {
 		a.Unfit = "it cannot read its interfaces: " + err.Error()
 		return a
 	}
-	uses := map[string][]netip.Addr{}
-	for _, g := range view.Groups {
-		for _, address := range g.Addresses {
-			uses[address.Interface] = append(uses[address.Interface], address.Prefix.Addr())
-		}
-	}
+	uses := view.Catalog().ByInterface
 	for name, ips := range uses {
 		a.Interfaces[name] = LinkProblem(found, name)
 		if a.Interfaces[name] == "" && !found[name].IPv6 && slices.ContainsFunc(ips, netip.Addr.Is6) {

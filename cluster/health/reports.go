@@ -126,16 +126,21 @@ func (r *Reports) repeats(m promise.ReportMessage) bool {
 
 // OwnHealth returns this node's health by its last report. Everything is unknown before the first.
 func (r *Reports) OwnHealth(view *state.State) placement.NodeHealth {
-	return r.OwnHealthFor(view, func(*state.Group) bool { return true })
+	return r.own(view).Health(view)
 }
 
 // OwnHealthFor is OwnHealth for some of the groups.
-func (r *Reports) OwnHealthFor(view *state.State, wanted func(*state.Group) bool) placement.NodeHealth {
+func (r *Reports) OwnHealthFor(view *state.State, groups map[string]*state.Group) placement.NodeHealth {
+	return r.own(view).HealthFor(view, groups)
+}
+
+// own returns this node's last report, with the checks that fail everywhere.
+func (r *Reports) own(view *state.State) Report {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	own := r.reports[r.self].Report
 	own.Outside = r.failingEverywhere(view)
-	return own.HealthFor(view, wanted)
+	return own
 }
 
 // MemberAt returns the other member that VRRP routers know by an address, with its report; nil: there is none.
@@ -197,30 +202,31 @@ func (r *Reports) allGuard(view *state.State, spec uint64) bool {
 // recent returns the reports that describe the present, by node.
 func (r *Reports) recent() map[string]Report {
 	recent := map[string]Report{}
-	r.eachRecent(func(node string, a Report) { recent[node] = a })
+	r.eachRecent(func(node string, a *Report) { recent[node] = *a })
 	return recent
 }
 
-// eachRecent calls do with each report that describes the present.
-func (r *Reports) eachRecent(do func(node string, a Report)) {
+// eachRecent calls do with each report that describes the present. do must not keep the pointer.
+func (r *Reports) eachRecent(do func(node string, a *Report)) {
 	view, now := r.raft.View(), r.clock.Now()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for node, a := range r.reports {
-		if now.Sub(a.at) < maxReportAge(view, node, r.self) {
-			do(node, a.Report)
+	var a received // one for all, or each would be allocated
+	var node string
+	for node, a = range r.reports {
+		if age := now.Sub(a.at); age < machine.Tick || age < maxReportAge(view, node, r.self) {
+			do(node, &a.Report)
 		}
 	}
 }
 
 // WriteTimes returns how long a durable write takes on those nodes that have reported lately.
 func (r *Reports) WriteTimes(nodes []string) (takes []time.Duration) {
-	recent := r.recent()
-	for _, name := range nodes {
-		if a, ok := recent[name]; ok {
+	r.eachRecent(func(node string, a *Report) {
+		if slices.Contains(nodes, node) {
 			takes = append(takes, a.Disk.Write)
 		}
-	}
+	})
 	return takes
 }
 
@@ -243,13 +249,16 @@ func (r *Reports) Of(node string) (Report, bool) {
 // not modify what the report points to. suspect says why a node should get no further groups; "" if it may.
 func (r *Reports) HealthWith(view *state.State, suspect func(node string) string, change func(node string, a *Report)) placement.Health {
 	r.mu.Lock()
-	defer r.mu.Unlock()
-	h, changed := make(placement.Health, len(r.reports)), map[string]Report{}
+	changed := make(map[string]Report, len(r.reports))
 	for node, a := range r.reports {
-		change(node, &a.Report)
 		changed[node] = a.Report
 	}
-	outside := failingEverywhere(view, changed)
+	r.mu.Unlock() // the goroutine that renews the lease also receives reports
+	for node, a := range changed {
+		change(node, &a)
+		changed[node] = a
+	}
+	h, outside := make(placement.Health, len(changed)), failingEverywhere(view, changed)
 	for node, a := range changed {
 		a.Outside = outside
 		of := a.Health(view)
@@ -273,9 +282,9 @@ func (r *Reports) Unreachable(view *state.State) Gaps {
 // the log, count as well: they may run, and not reach the leader.
 func (r *Reports) byReports(view *state.State, names func(Report) []string) Gaps {
 	h := Gaps{}
-	r.eachRecent(func(node string, a Report) {
+	r.eachRecent(func(node string, a *Report) {
 		if view.Nodes[node] != nil {
-			h[node] = names(a)
+			h[node] = names(*a)
 		}
 	})
 	return h.Among(view.Running())
@@ -285,7 +294,7 @@ func (r *Reports) byReports(view *state.State, names func(Report) []string) Gaps
 // It leaves out nodes with a restart-hold, which may be starting just now.
 func (r *Reports) UnheardOn(name string) UnheardOnNetwork {
 	view, said := r.raft.View(), UnheardOnNetwork{}
-	r.eachRecent(func(node string, a Report) {
+	r.eachRecent(func(node string, a *Report) {
 		n := view.Nodes[node]
 		if unheard, listens := a.UnheardOn[name]; listens && n.Live() && n.ExtendedLease == 0 {
 			said[node] = unheard

@@ -1,7 +1,6 @@
 package health
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -46,36 +45,31 @@ type Unanswered struct {
 // the holder, the network may pass no broadcasts. Then members that hear nobody ask: a member that hears others is in another
 // network.
 func askers(view *state.State, reports map[string]Report, name, holder string) []string {
-	var near, alone []string
-	for _, node := range slices.Sorted(maps.Keys(reports)) {
-		if problem, has := reports[node].Interfaces[name]; node == holder || !has || problem != "" || !view.Nodes[node].Live() {
-			continue
+	return askersAmong(slices.Sorted(maps.Keys(reports)), view, reports, name, holder)
+}
+
+// askersAmong is askers for a caller that has the sorted names of all who report.
+func askersAmong(nodes []string, view *state.State, reports map[string]Report, name, holder string) (chosen []string) {
+	near := func(node string) bool { return hears(reports, name, node, holder) }
+	alone := func(node string) bool {
+		return !slices.ContainsFunc(nodes, func(other string) bool { return hears(reports, name, node, other) })
+	}
+	first, _ := slices.BinarySearch(nodes, holder) // in a ring by name, so that the first members need not ask for everything
+	for _, fits := range []func(string) bool{near, alone} {
+		for _, witness := range []bool{false, true} {
+			for i := 0; i < len(nodes) && len(chosen) < askersOf; i++ {
+				node := nodes[(first+i)%len(nodes)]
+				problem, has := reports[node].Interfaces[name]
+				if n := view.Nodes[node]; node != holder && has && problem == "" && n.Live() && n.IsWitness() == witness && fits(node) {
+					chosen = append(chosen, node)
+				}
+			}
 		}
-		hearsAny := false
-		for other := range reports {
-			hearsAny = hearsAny || hears(reports, name, node, other)
-		}
-		switch {
-		case hears(reports, name, node, holder):
-			near = append(near, node)
-		case !hearsAny:
-			alone = append(alone, node)
+		if len(chosen) > 0 {
+			break
 		}
 	}
-	if len(near) == 0 {
-		near = alone
-	}
-	last := func(node string) (by int) { // in a ring by name, so that the first members need not ask for everything
-		if node < holder {
-			by = 1
-		}
-		if view.Nodes[node].IsWitness() {
-			by += 2
-		}
-		return by
-	}
-	slices.SortStableFunc(near, func(a, b string) int { return cmp.Compare(last(a), last(b)) })
-	return near[:min(len(near), askersOf)]
+	return chosen
 }
 
 // hears reports whether a member hears another one's broadcasts on an interface, by their reports.
@@ -146,7 +140,17 @@ func (d *Doubt) add(node string, says Unanswered) {
 
 // Doubts returns, by group, what the members say if not all of them reach the group on its holder.
 func (r *Reports) Doubts(view *state.State) map[string]*Doubt {
-	return doubtsOf(view, r.recent())
+	return doubtsOf(view, r.recentIfInDoubt())
+}
+
+// recentIfInDoubt is recent, or nil if all addresses are reached as far as anybody has said. To copy the reports of a large cluster takes a while.
+func (r *Reports) recentIfInDoubt() map[string]Report {
+	doubt := false
+	r.eachRecent(func(_ string, a *Report) { doubt = doubt || len(a.Unanswered)+len(a.Unreached) > 0 })
+	if !doubt {
+		return nil
+	}
+	return r.recent()
 }
 
 func doubtsOf(view *state.State, reports map[string]Report) map[string]*Doubt {

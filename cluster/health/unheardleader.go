@@ -48,7 +48,7 @@ func (t *UnheardLeader) Next(now promise.Instant, view *state.State, unheard, un
 	if t.betterSince == 0 {
 		t.betterSince = now
 	}
-	patience := silenceLimit(view)
+	patience := silenceLimit(view) + 2*(view.BusyLease()-view.Profile.Lease) // busy nodes notice later
 	if view.Nodes[better].IsWitness() || view.Nodes[t.Self].IsWitness() {
 		patience = max(patience, witnessPatience)
 	}

@@ -10,9 +10,9 @@ import (
 
 // allocation returns what is promised to this node. Addresses that nobody had before are left out until the network was asked
 // for them, see Unasked.
-func (r *Reconciler) allocation(view *state.State) state.Allocation {
+func (r *Reconciler) allocation(view *state.State, groups map[string]*state.Group) state.Allocation {
 	promised := r.Host.Fence.Promised()
-	return view.AllocationOf(r.Self.Node, func(g *state.Group, ip netip.Addr) bool {
+	return view.AllocationOf(r.Self.Node, groups, func(g *state.Group, ip netip.Addr) bool {
 		vacant, is := promised[ip]
 		return is && !(vacant && g.AsksNetwork()) && !view.Assignments[g.Name].IsNew()
 	})
@@ -22,7 +22,7 @@ func (r *Reconciler) allocation(view *state.State) state.Allocation {
 // have them, for example in another cluster that was founded by mistake, or because nobody held them for a while.
 func (r *Reconciler) Unasked() map[string][]netip.Addr {
 	unasked, vacant := map[string][]netip.Addr{}, r.Host.Fence.Promised()
-	for _, g := range r.Raft.View().Groups {
+	for _, g := range groupsWith(r.Raft.View(), maps.Keys(vacant)) {
 		for _, a := range g.Addresses {
 			if ip := a.Prefix.Addr(); vacant[ip] && g.AsksNetwork() {
 				unasked[a.Interface] = append(unasked[a.Interface], ip)

@@ -125,11 +125,11 @@ func FallbackPrioritiesOf(view *state.State, me *state.Node, own health.Report) 
 	if me == nil || me.IsWitness() || me.Drained || me.Leaving || own.Unfit != "" {
 		return able
 	}
-	permits := func(g *state.Group) bool { return g.OnQuorumLoss == state.QuorumLossVRRP && g.VRRP != nil }
-	health := own.HealthFor(view, permits)
-	for name, g := range view.Groups {
+	groups := view.Catalog().VRRP
+	health := own.HealthFor(view, groups)
+	for name, g := range groups {
 		priority := g.PriorityOn(me.Name)
-		if !permits(g) || g.Excludes(me) != "" || health.Ineligible[name] != "" || health.Unknown[name] != "" {
+		if g.OnQuorumLoss != state.QuorumLossVRRP || g.Excludes(me) != "" || health.Ineligible[name] != "" || health.Unknown[name] != "" {
 			continue
 		}
 		able[name] = uint8(min(max(priority+health.Adjust[name].By, 1), vrrp.PriorityOwner-1))

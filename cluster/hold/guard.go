@@ -8,6 +8,7 @@ import (
 	"vipd/cluster/promise"
 	"vipd/cluster/state"
 	"vipd/storage"
+	"vipd/vip/realtime"
 )
 
 // guardedAddresses returns the addresses that no member may answer for without permission: those of the specification.
@@ -30,6 +31,9 @@ func sortedIPs(lists ...[]netip.Addr) []netip.Addr {
 	return slices.Compact(list)
 }
 
+// manyAddresses is how many new addresses the kernel takes about a millisecond to guard.
+const manyAddresses = 50
+
 // updateGuard makes the fence guard the right addresses, on whatever host they are, and stores them for the next
 // start. It costs next to nothing while the specification stays the same.
 //
@@ -39,6 +43,9 @@ func sortedIPs(lists ...[]netip.Addr) []netip.Addr {
 func (r *Reconciler) updateGuard(view *state.State) {
 	if r.guardFinal && r.guardedIndex.Load() == view.SpecIndex {
 		return
+	}
+	if len(view.Catalog().ByAddress) > len(r.guard.Addresses)+manyAddresses {
+		realtime.Yield()
 	}
 	next := guardedAddresses(view)
 	count := len(next.Addresses)

@@ -51,11 +51,14 @@ type Keeper struct {
 	metAt      map[string]promise.Instant // by member: since when it has asked without a long pause
 	leaving    []netip.Addr               // revoked addresses that the host may still answer for
 	caughtUp   bool                       // the view has everything that the log had at the start
-	extends    bool                       // the member asks for an extended lease
 	fenceSetAt promise.Instant            // when the fence's timer was last set again
 	named      bool                       // the state has named this process as this node's
 	inTouch    bool                       // a majority of the voters answered in the last step
 	contact    contact
+	lateness   promise.Lateness
+	asksBy     promise.Timing  // what the member was told last
+	dueAt      promise.Instant // when the member has to ask next
+	overdue    promise.Instant // since when a renewal is due; 0: none is
 
 	backedUntil instant     // until when a majority of the voters answers
 	regained    instant     // see Regained
@@ -67,6 +70,8 @@ type Keeper struct {
 	// heardAt has, by member, when it last asked this voter. If it will ask only after some time again, that time is added.
 	heardAt  map[string]promise.Instant
 	heardRun map[string]promise.Run // by member: the process that asked then
+	// stretch has, by member, how much longer than the profile's the lease is that it asked for because it is late.
+	stretch map[string]time.Duration
 	// extendUntil is the end of the extended lease that a restart-hold asks for; 0: none.
 	extendUntil promise.Instant
 }
@@ -95,13 +100,14 @@ type KeeperOptions struct {
 func NewKeeper(o KeeperOptions) *Keeper {
 	k := &Keeper{
 		KeeperOptions: o,
-		memory:        memoryFile{to: o.Memory, boot: o.Boot, instance: o.Self.Instance, opened: o.Ceiling.Opened()},
+		memory:        memoryFile{to: o.Memory, boot: o.Boot, instance: o.Self.Instance, opened: o.Ceiling.Opened(), lists: encodedLists{}},
 		wake:          machine.Subscribe(o.Raft.Commits()),
 		timerAt:       never,
 		suspended:     machine.SuspensionsOf(o.Clock),
 		names:         map[promise.Run]string{},
 		heardAt:       map[string]promise.Instant{},
 		heardRun:      map[string]promise.Run{},
+		stretch:       map[string]time.Duration{},
 		metAt:         map[string]promise.Instant{},
 	}
 	now, timing := o.Clock.Now(), timingOf(o.Raft.View())
@@ -132,11 +138,22 @@ func (k *Keeper) VoterLongerThan(within time.Duration) bool {
 }
 
 // SilentFor returns for how long this voter has heard nothing from a member that should have asked, or since when this
-// process runs.
+// process runs. A member that is busy has more time.
 func (k *Keeper) SilentFor(member string) time.Duration {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return max(0, k.Clock.Now().Sub(max(k.started, k.heardAt[member])))
+	return max(0, k.Clock.Now().Sub(max(k.started, k.heardAt[member].Add(k.stretch[member]))))
+}
+
+// UnansweredFor returns for how long at most nobody has answered for what a member had, now that the voters promise it to this one.
+func (k *Keeper) UnansweredFor(member string) time.Duration {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	gap := max(0, k.Clock.Now().Sub(max(k.started, k.heardAt[member])))
+	if view := k.Raft.View(); !view.Votes(k.Self.Node) { // so nobody asks here
+		return min(gap, timingOf(view).Promise(view.LongestLeaseInUse()))
+	}
+	return gap
 }
 
 // AnswersWithin returns how long a voter takes to answer, on average; 0: it has not answered.
@@ -156,8 +173,14 @@ func (k *Keeper) InTouch() bool { return k.Clock.Now().Before(k.BackedUntil()) }
 func (k *Keeper) OutOfTouchFor() time.Duration { return k.Clock.Now().Sub(k.BackedUntil()) }
 
 // Regained returns since when a majority of the voters answers again; 0 if the first lease has not ended yet, and the
-// constant never while no majority answers any more.
-func (k *Keeper) Regained() promise.Instant { return k.regained.Load() }
+// constant never while no majority answers any more. In a large cluster the start counts as an outage, too: when all hosts start, the first
+// few would otherwise take the groups of all.
+func (k *Keeper) Regained() promise.Instant {
+	if k.backedUntil.Load() == 0 && k.Raft.View().IsLarge() {
+		return never
+	}
+	return k.regained.Load()
+}
 
 // Settled reports whether the voters know all that this member claims and gave back.
 func (k *Keeper) Settled() bool { return k.settled.Load() }

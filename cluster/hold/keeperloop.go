@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"vipd/cluster/machine"
 	"vipd/cluster/promise"
 )
 
@@ -69,6 +70,9 @@ func (k *Keeper) update(step func()) {
 	slept := k.suspended.Since() // first: after a suspension the clock says nothing about promises from before
 	k.now = k.Clock.Now()
 	k.contact.awake(k.now)
+	if k.inTouch && k.overdue == 0 && !k.now.Before(k.dueAt) {
+		k.overdue = k.dueAt
+	}
 	if slept != 0 {
 		k.beginAnew(slept)
 	}
@@ -118,27 +122,33 @@ func (k *Keeper) stop() {
 // advance performs what is due now. The voter's tick comes last, so that every message counts before a member is taken for
 // silent.
 func (k *Keeper) advance() {
-	if extends := k.RequestedUntil() != 0; extends || k.extends { // once more after the end
-		k.extends = extends
-		k.stepMember(promise.TimingChanged{Timing: k.timing(k.Raft.View(), k.now)})
+	if k.asksBy.Lease != 0 { // see observeState
+		k.setTiming(k.timing(k.Raft.View(), k.now))
 	}
 	if !k.now.Before(k.member.Deadline()) {
-		k.stepMember(promise.Tick{})
+		k.stepMember(promise.Batch[promise.MemberEvent]{k.beat(), promise.Tick{}})
 	}
 	if due := k.voterDue(); !k.now.Before(due) {
 		k.stepVoter(promise.Tick{})
 	}
 	k.handleOwn()
 	k.refreshFence(k.now)
+	k.dueAt = k.member.Due()
 	k.setTimer()
 }
 
-// refreshFence sets the fence's timer again while the promises last longer than the profile's lease. The timer is an eighth
+// beat returns when the members ask next, by the time of day.
+func (k *Keeper) beat() promise.Beat {
+	now := time.Now()
+	return promise.Beat(k.Clock.Now().Add(machine.NextBeat(now, max(k.asksBy.Renew, k.Raft.View().Profile.Renew)).Sub(now)))
+}
+
+// refreshFence sets the fence's timer again while the promises last longer than a busy member's lease. The timer is an eighth
 // shorter than the promises, since it may run slow. Renewals alone would not set it in time: during a restart-hold the
 // promises keep their end until they are nearly over.
 func (k *Keeper) refreshFence(now promise.Instant) {
 	left := k.Fence.HeldUntil().Sub(now)
-	if left > k.Raft.View().Profile.Lease && now.Sub(k.fenceSetAt) > left/4 {
+	if left > k.Raft.View().BusyLease() && now.Sub(k.fenceSetAt) > left/4 {
 		k.fenceSetAt = now
 		k.Fence.Refresh()
 	}

@@ -44,12 +44,14 @@ func (k *Keeper) admit(m promise.AskMessage) bool {
 	if n := k.Raft.View().Nodes[m.Member]; n != nil && n.Leaving || n == nil && k.caughtUp {
 		return false // the promises to a removed member have to end, even if it never learns of its removal
 	}
-	timing := timingOf(k.Raft.View())
+	view := k.Raft.View()
+	timing := timingOf(view)
 	k.mu.Lock()
 	if k.now.Sub(k.heardAt[m.Member]) > timing.Lease {
 		k.metAt[m.Member] = k.now
 	}
 	k.heardAt[m.Member], k.heardRun[m.Member] = k.now, m.Ask.Run
+	k.stretch[m.Member] = max(0, min(m.Ask.Lease, view.BusyLease())-timing.Lease)
 	if m.Ask.Idle {
 		k.heardAt[m.Member] = k.now.Add(2 * timing.Idle) // the next question may get lost
 	}
@@ -100,7 +102,7 @@ func (k *Keeper) observeState() {
 	k.noteReplacement(me)
 	k.startVoter(s)
 	if k.caughtUp {
-		k.stepMember(promise.TimingChanged{Timing: k.timing(s, now)})
+		k.setTiming(k.timing(s, now))
 		k.stepVoter(promise.TimingChanged{Timing: timingOf(s)})
 	}
 	k.stepMember(sparedBy(me, s))
@@ -183,19 +185,20 @@ func (k *Keeper) noteMajority() {
 	}
 	k.backedUntil.Store(until)
 	if left := before.Sub(now); left > 0 && until > before {
-		k.Counters.LeaseRenewed(left, k.Raft.View().Profile.Lease)
+		k.Counters.LeaseRenewed(left, k.lease())
 	}
+	k.noteLateness(is, until > before)
 	k.settled.Store(k.member.Settled())
 	if is != k.inTouch {
 		own, _ := k.Reports.Of(k.Self.Node)
-		k.contact.note(now, is, before, k.Raft.View().Profile.Lease, own.LinkProblem())
+		k.contact.note(now, is, before, k.lease(), own.LinkProblem())
 		if k.inTouch = is; !is {
 			k.Log.Warn("no majority of the voters answers, so this node answers for no address by their promise")
 			k.regained.Store(never)
 			k.Counters.LeaseLost()
 		} else {
 			k.Log.Info("a majority of the voters answers")
-			if k.regained.Load() != 0 {
+			if k.regained.Load() != 0 || k.Raft.View().IsLarge() {
 				k.regained.Store(now)
 			}
 		}

@@ -14,6 +14,7 @@ type memoryFile struct {
 	to             machine.Memory
 	boot, instance string
 	run            promise.Run
+	lists          encodedLists
 	opened         uint64 // how often the data directory was, which tells whether another process has promised something since
 }
 
@@ -42,7 +43,7 @@ func (f memoryFile) load(log *slog.Logger) (m memory, known bool) {
 
 // save replaces the content. It returns an error if the next process would find the old one.
 func (f memoryFile) save(v promise.VoterMemory, log *slog.Logger) error {
-	err := f.to.Save(encodeMemory(memory{f.boot, f.instance, f.run, v, f.opened}))
+	err := f.to.Save(encodeMemory(memory{f.boot, f.instance, f.run, v, f.opened}, f.lists))
 	if errors.Is(err, machine.ErrFormerStays) {
 		return err
 	}

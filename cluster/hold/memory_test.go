@@ -18,7 +18,7 @@ import (
 // What was saved counts only in the same boot, for the same data directory.
 func TestMemoryOfThePreviousProcess(t *testing.T) {
 	m := &parttest.Memory{}
-	saved := memoryFile{m, "boot", "i-a", 7, 1}
+	saved := memoryFile{m, "boot", "i-a", 7, nil, 1}
 	if _, known := saved.load(clustertest.Quiet()); known {
 		t.Error("there is something before the first process")
 	}
@@ -33,7 +33,7 @@ func TestMemoryOfThePreviousProcess(t *testing.T) {
 		{"another node on this host", "boot", "i-b", 2, false},
 		{"after a process with another socket, and so another memory", "boot", "i-a", 3, false},
 	} {
-		got, known := memoryFile{m, c.boot, c.instance, 8, c.opened}.load(clustertest.Quiet())
+		got, known := memoryFile{m, c.boot, c.instance, 8, nil, c.opened}.load(clustertest.Quiet())
 		clustertest.Diff(t, c.name, c.known, known)
 		if known && (got.Run != 7 || got.Voter.Opened != 3) {
 			t.Errorf("%s finds %+v", c.name, got)
@@ -43,7 +43,7 @@ func TestMemoryOfThePreviousProcess(t *testing.T) {
 	if _, known := saved.load(clustertest.Quiet()); known {
 		t.Error("half of it counts")
 	}
-	if _, known := (memoryFile{&unreadable{}, "boot", "i-a", 8, 2}).load(clustertest.Quiet()); known {
+	if _, known := (memoryFile{&unreadable{}, "boot", "i-a", 8, nil, 2}).load(clustertest.Quiet()); known {
 		t.Error("what cannot be read counts")
 	}
 }
@@ -56,7 +56,7 @@ func (*unreadable) Load() ([]byte, error) { return nil, errors.New("input/output
 func TestMemoryFormat(t *testing.T) {
 	var m memory
 	fill(reflect.ValueOf(&m).Elem(), new(uint64))
-	data := encodeMemory(m)
+	data := encodeMemory(m, nil)
 	got, err := decodeMemory(data)
 	if err != nil {
 		t.Fatal(err)

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"net/netip"
+	"slices"
 
 	"vipd/cluster/promise"
 )
@@ -19,15 +20,32 @@ var errMemoryFormat = errors.New("it is damaged, or of another version of vipd")
 type fields struct {
 	data  []byte // what was written, or is left to read
 	reads bool
-	bad   bool // what was read is no memory
+	bad   bool         // what was read is no memory
+	lists encodedLists // of the memory that was written before; nil: none
 }
 
-func encodeMemory(m memory) []byte {
+// encodedLists has the claims and grants of sessions as they were written. Most sessions are the same in the next memory.
+type encodedLists map[promise.Run]encodedList
+
+type encodedList struct {
+	claims []promise.Claim
+	grants []promise.GrantMemory
+	data   []byte
+}
+
+// isSameList reports whether two lists are one. A voter makes a new one for each change.
+func isSameList[T any](a, b []T) bool { return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0]) }
+
+// encodeMemory encodes a memory. It uses and updates lists, unless that is nil.
+func encodeMemory(m memory, lists encodedLists) []byte {
+	if len(lists) > 2*len(m.Voter.Sessions) { // of sessions that have ended
+		clear(lists)
+	}
 	size := 512 // about
 	for _, s := range m.Voter.Sessions {
 		size += 32 * (1 + len(s.Claims) + len(s.Grants))
 	}
-	f := fields{data: append(make([]byte, 0, size), memoryFormat)}
+	f := fields{data: append(make([]byte, 0, size), memoryFormat), lists: lists}
 	f.memory(&m)
 	return f.data
 }
@@ -68,8 +86,16 @@ func (f *fields) session(s *promise.SessionMemory) {
 	numberOf(f, &s.Asked)
 	numberOf(f, &s.Applied)
 	numberOf(f, &s.Change)
+	if was, known := f.lists[s.Run]; known && isSameList(was.claims, s.Claims) && isSameList(was.grants, s.Grants) {
+		f.data = append(f.data, was.data...)
+		return
+	}
+	start := len(f.data)
 	listOf(f, &s.Claims, (*fields).claim)
 	listOf(f, &s.Grants, (*fields).grant)
+	if f.lists != nil {
+		f.lists[s.Run] = encodedList{s.Claims, s.Grants, slices.Clone(f.data[start:])}
+	}
 }
 
 func (f *fields) claim(c *promise.Claim) {

@@ -30,7 +30,8 @@ type NotifyController struct {
 	addresses *Reconciler
 	wake      chan struct{}
 
-	hadLease bool // this start has had a lease
+	notified map[string]*state.Group // the groups that had scripts in the last update
+	hadLease bool                    // this start has had a lease
 }
 
 // NewNotifyController returns a NotifyController whose scripts programs runs. It starts nothing.
@@ -74,11 +75,13 @@ func (c *NotifyController) update() {
 		return // this start could not have held anything yet, so it has no role to report
 	}
 	health := sync.OnceValue(func() placement.NodeHealth { return c.Reports.OwnHealth(view) }) // concerns all groups
-	for name, g := range view.Groups {
-		if g.Notify == nil {
+	for name := range c.notified {
+		if g := view.Groups[name]; g != nil && g.Notify == nil {
 			c.Runner.Remove(name)
-			continue
 		}
+	}
+	c.notified = view.Catalog().Notified
+	for name, g := range c.notified {
 		_, active := now.Groups[name]
 		if !active && (me == nil || me.IsWitness() || g.Excludes(me) != "") {
 			continue

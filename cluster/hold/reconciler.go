@@ -13,6 +13,7 @@ import (
 	"vipd/cluster/state"
 	"vipd/storage"
 	"vipd/vip"
+	"vipd/vip/realtime"
 )
 
 // The fence is always updated before the host: it blocks an address before the host loses it, and lets it through before the
@@ -47,11 +48,13 @@ type Reconciler struct {
 	recheck       bool                              // something may have changed on the host since
 	known         map[state.Address]promise.Instant // the addresses of all groups, and since when
 	knownBy       uint64                            // index of the specification that known follows from
+	unplaced      []*state.Group                    // groups that no node has held yet
 	gone          map[state.Address]promise.Instant // addresses that left their groups lately, and when; see wants
 	wantsMore     bool                              // wants will soon return something else
 	waitingSince  map[string]promise.Instant        // by group that the log gives this node, and that is not here yet
 	stuckSince    time.Time                         // since when the kernel has kept an address that was removed; zero: it has not
 	restoredAt    time.Time                         // when an address was last put back that another program had removed
+	refreshes     int                               // since the fence was last verified
 	refusals      int                               // steps in a row in which the kernel refused an address
 	unfencedSince time.Time                         // since when the fence could not be restored; zero: it is there
 	deadLinks     map[string]bool                   // by interface: the answers of isDead in this step
@@ -61,6 +64,7 @@ type Reconciler struct {
 	guardFinal   bool
 	former       storage.Guard // what the previous process guarded
 	newAddresses newAddresses
+	concerns     concerns
 	guardedIndex atomic.Uint64 // see GuardedIndex
 	withholding  atomic.Bool   // see Withholding
 	stopping     atomic.Bool   // nothing is wanted any more
@@ -158,13 +162,20 @@ func (r *Reconciler) Run(ctx context.Context) error {
 // WatchHost notices changes of the host's addresses and links until ctx ends.
 func (r *Reconciler) WatchHost(ctx context.Context) error { return r.Host.Watch(ctx, r.hostChanged) }
 
+// verifiedPerRefresh is how many guarded addresses there may be for the fence to be verified with each refresh. With more, that is done more
+// rarely. Nearly all changes by other programs are noticed at once anyway.
+const verifiedPerRefresh = 250
+
 // refresh renews the lifetime of the addresses in the kernel, and verifies the fence.
 func (r *Reconciler) refresh() {
 	r.recheck = true
 	if err := r.Host.Refresh(); err != nil {
 		r.Log.Warn("cannot refresh the lifetime of addresses", "error", err)
 	}
-	r.Host.Fence.Verify()
+	if r.refreshes++; r.refreshes > len(r.guard.Addresses)/verifiedPerRefresh {
+		r.refreshes = 0
+		r.Host.Fence.Verify()
+	}
 }
 
 // Stop has this node give back everything and want nothing any more, or ends that.
@@ -185,9 +196,11 @@ func (r *Reconciler) step() bool {
 		return false
 	}
 	r.updateGuard(view)
+	r.Announcer.SetGroups(len(view.Groups))
 	fallback := r.Fallback.Priorities()
-	r.Keeper.Claim(r.wants(view))
-	allocation := r.allocation(view)
+	groups := r.concerns.groups(view, r.Self.Node, r.Host.Fence.Promised())
+	r.Keeper.Claim(r.wants(view, groups))
+	allocation := r.allocation(view, groups)
 	if fallback != nil {
 		allocation = r.allocationWithoutLease(view, fallback)
 	}
@@ -198,9 +211,26 @@ func (r *Reconciler) step() bool {
 	onVirtualMACs(view, allocation.Allowed)
 	onVirtualMACs(view, allocation.Waiting)
 	r.withoutLease = fallback != nil
+	if r.takesOnlyNew(view, held) {
+		realtime.Yield()
+	}
 	done := r.applyAllocation(view, allocation, fallback)
 	r.announceMoved()
 	return done && !withheld
+}
+
+// takesOnlyNew reports whether this host is about to take groups, and no client can be waiting for any: nobody has had them yet.
+func (r *Reconciler) takesOnlyNew(view *state.State, held []state.Holding) (some bool) {
+	active := r.Active().Groups
+	for _, h := range held {
+		if active[h.Group] == 0 {
+			if a := view.Assignments[h.Group]; a.Reason.Cause != state.IsNew || a.Holder != r.Self.Node {
+				return false
+			}
+			some = true
+		}
+	}
+	return some
 }
 
 // Active returns the groups that this node is active for. The result must not be changed. Its Groups are nil before

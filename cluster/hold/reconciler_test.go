@@ -53,6 +53,11 @@ func TestAsksForEachLinkOnce(t *testing.T) {
 	}
 	s.commit(clustertest.Groups(groups...))
 	s.step()
+	clustertest.Diff(t, "questions about groups that do not concern this node", 0, s.asked)
+	for _, g := range groups {
+		s.commit(clustertest.Give(s.raft.View(), s.reconciler.Self.Node, g.Name))
+	}
+	s.step()
 	clustertest.Diff(t, "questions for the health of a link", 1, s.asked)
 }
 

@@ -22,8 +22,9 @@ type Registrar struct {
 	addresses *Reconciler
 	wake      chan struct{}
 
-	stopping atomic.Bool
-	backoff  time.Duration // after the last refusal
+	stopping  atomic.Bool
+	explained *state.State  // the last state whose history lacked no explanation from this node
+	backoff   time.Duration // after the last refusal
 }
 
 // NewRegistrar returns a Registrar. It starts nothing.
@@ -84,7 +85,9 @@ func (r *Registrar) due(view *state.State) *state.Command {
 	if moves := r.addresses.Unrecorded(view); len(moves) > 0 {
 		return &state.Command{Assign: &state.Assign{Moves: moves}}
 	}
-	if why := r.whatHappened(); why.Cause != "" && view.IsUnexplained(me.Name) {
+	if view == r.explained || !view.IsUnexplained(me.Name) {
+		r.explained = view
+	} else if why := r.whatHappened(); why.Cause != "" {
 		return &state.Command{Explain: &state.Explain{Why: why}}
 	}
 	return nil

@@ -50,23 +50,12 @@ func (r *Reconciler) ForeignAddresses() (virtual []health.ForeignAddress, networ
 		r.Log.Warn("cannot look for virtual addresses of other programs", "error", err)
 		return nil, nil
 	}
-	group, used := make(map[netip.Addr]*state.Group, len(there)), map[string]bool{} // by address that is there, and by interface
-	for _, c := range there {
-		group[c.Prefix.Addr()] = nil
-	}
-	for _, g := range view.Groups {
-		for _, a := range g.Addresses {
-			if _, is := group[a.Prefix.Addr()]; is {
-				group[a.Prefix.Addr()] = g
-			}
-			used[a.Interface] = true
-		}
-	}
+	used := view.Catalog().ByInterface
 	var links map[string]vip.Interface
 	found := map[string]health.ForeignAddress{}
 	networks = map[string][]netip.Prefix{}
 	for _, c := range there {
-		g, network := group[c.Prefix.Addr()], c.Prefix.Masked()
+		g, network := view.GroupOf(c.Prefix.Addr()), c.Prefix.Masked()
 		switch {
 		case g != nil && g.Guard == state.GuardAll:
 			if links == nil {
@@ -74,7 +63,7 @@ func (r *Reconciler) ForeignAddresses() (virtual []health.ForeignAddress, networ
 			}
 			s, link := found[c.Interface], links[c.Interface]
 			found[c.Interface] = health.ForeignAddress{Interface: c.Interface, First: cmp.Or(s.First, c.Prefix), Count: s.Count + 1, VirtualMAC: vrrp.IsVirtualMAC(link.MAC)}
-		case g == nil && used[c.Interface] && !network.IsSingleIP() && !slices.Contains(networks[c.Interface], network):
+		case g == nil && used[c.Interface] != nil && !network.IsSingleIP() && !slices.Contains(networks[c.Interface], network):
 			networks[c.Interface] = append(networks[c.Interface], network)
 		}
 	}

@@ -35,7 +35,7 @@ func (r *RoutedLease) Run(ctx context.Context) error {
 	machine.RunLoop(ctx, r.wake, func() time.Duration {
 		view := r.Raft.View()
 		switch {
-		case hasRouted(view):
+		case len(view.Catalog().Routed) > 0:
 			limited = true
 			if left := r.left(view); left > 0 {
 				r.limit(left)
@@ -67,13 +67,4 @@ func (r *RoutedLease) limit(after time.Duration) {
 	if err := r.kernel.LimitRouting(after); err != nil {
 		r.Log.Error("routers may send packets of routed groups here for too long", "error", err)
 	}
-}
-
-func hasRouted(view *state.State) bool {
-	for _, g := range view.Groups {
-		if g.Routed {
-			return true
-		}
-	}
-	return false
 }

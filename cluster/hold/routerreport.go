@@ -57,10 +57,7 @@ func (m *RouterManager) status() map[string]health.RouterStatus {
 // among their unicast_peers.
 func (m *RouterManager) ownAddresses(view *state.State) []netip.Addr {
 	known := map[netip.Addr]bool{} // false: this host does not have it
-	for _, g := range view.Groups {
-		if g.VRRP == nil {
-			continue
-		}
+	for _, g := range view.Catalog().VRRP {
 		if source, err := m.source(view, networkOf(g)); err == nil {
 			known[source] = true
 		}
@@ -111,7 +108,7 @@ func (m *RouterManager) recordProblem(group string, err error) {
 func (m *RouterManager) obstacles(view *state.State, own []netip.Addr) map[string]string {
 	found := map[string]string{}
 	me := view.Nodes[m.Self.Node]
-	if me == nil || me.IsWitness() {
+	if me == nil || me.IsWitness() || len(view.Catalog().VRRP) == 0 {
 		return found
 	}
 	members := slices.Clone(own)
@@ -124,8 +121,8 @@ func (m *RouterManager) obstacles(view *state.State, own []netip.Addr) map[strin
 		n, _ := m.Reports.MemberAt(ip)
 		return n != nil || slices.Contains(members, ip)
 	}
-	for name, g := range view.Groups {
-		if g.VRRP == nil || g.Excludes(me) != "" {
+	for name, g := range view.Catalog().VRRP {
+		if g.Excludes(me) != "" {
 			continue
 		}
 		if silent := silentPeers(g.VRRP.UnicastPeers, own, isMember); len(silent) > 0 {

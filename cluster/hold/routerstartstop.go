@@ -1,6 +1,7 @@
 package hold
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -183,10 +184,7 @@ func (m *RouterManager) source(view *state.State, at routerNetwork) (netip.Addr,
 	if source, known := m.sources[at]; known {
 		return source, nil
 	}
-	var virtual []netip.Addr
-	for _, g := range view.Groups {
-		virtual = append(virtual, g.IPs()...)
-	}
+	virtual := slices.Collect(maps.Keys(view.Catalog().ByAddress))
 	source, err := vrrp.SourceAddress(at.Interface, at.IPv6, virtual)
 	if err == nil {
 		m.sources[at] = source

@@ -17,8 +17,8 @@ func vmacOf(view *state.State, g *state.Group) *vrrp.VirtualMAC {
 	}
 	v := &vrrp.VirtualMAC{Parent: g.Interface, VRID: g.VRRP.RouterID, IPv6: networkOf(g).IPv6}
 	parents := map[string]bool{}
-	for _, other := range view.Groups {
-		if other.VRRP != nil && other.VRRP.VirtualMAC && other.VRRP.RouterID == v.VRID && networkOf(other).IPv6 == v.IPv6 {
+	for _, other := range view.Catalog().VRRP {
+		if other.VRRP.VirtualMAC && other.VRRP.RouterID == v.VRID && networkOf(other).IPv6 == v.IPv6 {
 			parents[other.Interface] = true
 		}
 	}

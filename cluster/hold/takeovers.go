@@ -49,7 +49,7 @@ func (r *Reconciler) noteTakeovers(view *state.State, allocation state.Allocatio
 					t.gap = now.Sub(since)
 				}
 			case a.Holder != "" && a.Holder != r.Self.Node:
-				t.gap = r.Keeper.SilentFor(a.Holder)
+				t.gap = r.Keeper.UnansweredFor(a.Holder)
 			}
 			if a.Holder != r.Self.Node || a.Reason.Cause.FellSilent() || hadIt(view, a) {
 				t.outage = r.outage(h.Group, view.Profile.Lease)

@@ -10,27 +10,28 @@ import (
 	"vipd/cluster/state"
 )
 
-// wants returns this node's places in the lines for all addresses.
+// wants returns this node's places in the lines for the addresses of some groups, and for those that have left their groups.
 //
 // Nodes learn of a decision, and of the end of an outage, one after the other, and the chosen node has to be the first to
-// claim an address. So the next in line wait for a lease: after the address has become a group's, and after a majority of the
-// voters answers again. And a holder that is the first to learn that an address is in no group any more keeps the promise for
-// a lease, without answering for the address, so that the next in line do not take it. The same is true if the address is in a new
-// group now, until the leader has chosen a node for that.
-func (r *Reconciler) wants(view *state.State) []promise.Want {
+// claim an address. So the next in line wait for a lease: after the address has become a group's, after that group has got its first
+// holder, and after a majority of the voters answers again. And a holder that is the first to learn that an address is in no group any
+// more keeps the promise for a lease, without answering for the address, so that the next in line do not take it. The same is true if
+// the address is in a new group now, until the leader has chosen a node for that.
+func (r *Reconciler) wants(view *state.State, groups map[string]*state.Group) []promise.Want {
 	me, now := r.Self.EntryIn(view), r.Clock.Now()
 	var health placement.NodeHealth
 	nothing := me == nil || me.Leaving || me.IsWitness() || r.stopping.Load()
 	if !nothing {
-		health = r.Reports.OwnHealthFor(view, func(g *state.Group) bool { return view.Assignments[g.Name].Place(me.Name) > 0 })
+		health = r.Reports.OwnHealthFor(view, groups)
 	}
 	if r.known == nil || view.SpecIndex != r.knownBy {
 		r.learnAddresses(view, now)
 	}
+	r.noteUnplaced(view, now)
 	r.wantsMore = false
 	regained := r.Keeper.Regained()
-	wants := make([]promise.Want, 0, len(r.known))
-	for name, g := range view.Groups {
+	wants := make([]promise.Want, 0, len(groups))
+	for name, g := range groups {
 		a, rank := view.Assignments[name], promise.None
 		if !nothing {
 			rank = r.place(view, g, a, me, health)
@@ -40,7 +41,7 @@ func (r *Reconciler) wants(view *state.State) []promise.Want {
 			switch {
 			case r.isDead(address.Interface):
 				want.Line, want.Rank = 0, promise.None // nobody could reach it here; a link-local one is decided by its other links
-			case rank > 0 && now.Sub(max(r.known[address], regained)) < view.Profile.Lease:
+			case rank > 0 && now.Sub(max(r.known[address], regained)) < view.BusyLease():
 				want.Rank, r.wantsMore = promise.Leave, regained != never
 			}
 			wants = append(wants, want)
@@ -64,7 +65,11 @@ func (r *Reconciler) wants(view *state.State) []promise.Want {
 // learnAddresses notes since when the addresses of the specification are in their groups, and which have left them.
 func (r *Reconciler) learnAddresses(view *state.State, now promise.Instant) {
 	known := make(map[state.Address]promise.Instant, len(r.known))
+	r.unplaced = nil
 	for _, g := range view.Groups {
+		if view.Assignments[g.Name].IsNew() {
+			r.unplaced = append(r.unplaced, g)
+		}
 		for _, address := range g.Addresses {
 			since, is := r.known[address]
 			if _, former := slices.BinarySearchFunc(r.former.Addresses, address.Prefix.Addr(), netip.Addr.Compare); !is && !former {
@@ -80,6 +85,16 @@ func (r *Reconciler) learnAddresses(view *state.State, now promise.Instant) {
 		}
 	}
 	r.known, r.knownBy = known, view.SpecIndex
+}
+
+// noteUnplaced has the addresses of a group count as new until the group has its first holder.
+func (r *Reconciler) noteUnplaced(view *state.State, now promise.Instant) {
+	r.unplaced = slices.DeleteFunc(r.unplaced, func(g *state.Group) bool {
+		for _, address := range g.Addresses {
+			r.known[address] = now
+		}
+		return !view.Assignments[g.Name].IsNew()
+	})
 }
 
 // oneEach returns one want for each address. A link-local address that is on several links is in several groups. These are on

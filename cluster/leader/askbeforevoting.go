@@ -2,6 +2,7 @@ package leader
 
 import (
 	"context"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -19,11 +20,11 @@ const (
 	askAgainAfter = 5 * time.Second
 )
 
-// AskBeforeVoting asks the other members about this node's disk and membership, until all have answered. Until enough have, or had
+// AskBeforeVoting asks the voters and some other members about this node's disk and membership, until all have answered. Until enough have, or had
 // time to, this node neither votes nor stands for election.
 func (m *Membership) AskBeforeVoting(ctx context.Context) error {
 	began, voters := time.Now(), m.findMembersInLog()
-	absent, silent := m.askAll(ctx, askLimit, m.Peers.List())
+	absent, silent := m.askAll(ctx, askLimit, votersAndSome(m.Peers.List(), voters))
 	for !enoughAnswered(voters, m.Self.Node, silent) && time.Since(began) < voteDoubt && machine.Sleep(ctx, askEach) {
 		var gone bool
 		gone, silent = m.askAll(ctx, askLimit, silent)
@@ -44,6 +45,21 @@ func (m *Membership) AskBeforeVoting(ctx context.Context) error {
 		_, silent = m.askAll(ctx, askLimit, silent) // a member that answers late may know of newer content of this disk
 		voters = m.Raft.VoterNames()                // one that is lost for good is removed or replaced, and never answers
 	}
+}
+
+// askedOthers is how many members a node asks about itself beside the voters. When a large cluster starts or loses its leader, all nodes ask. If
+// each asked all others, a hundred hosts would make ten thousand connections at once, and have no time to elect a leader.
+const askedOthers = 5
+
+// votersAndSome returns the voters among some members, and a few of the others, chosen at random.
+func votersAndSome(members []storage.Peer, voters []string) []storage.Peer {
+	chosen := slices.Clone(voters)
+	for _, i := range rand.Perm(len(members)) {
+		if name := members[i].Name; len(chosen) < len(voters)+askedOthers && !slices.Contains(chosen, name) {
+			chosen = append(chosen, name)
+		}
+	}
+	return slices.DeleteFunc(members, func(p storage.Peer) bool { return !slices.Contains(chosen, p.Name) })
 }
 
 // enoughAnswered reports whether enough voters have answered: of every majority that this node was part of, one other member

@@ -2,7 +2,6 @@ package leader
 
 import (
 	"context"
-	"math/rand/v2"
 	"time"
 )
 
@@ -13,12 +12,11 @@ const removedEach = 5 * time.Second
 // longer in its configuration. joining: this node was never a member.
 func (m *Membership) NoticeRemoval(ctx context.Context, leased, joining bool) {
 	me := m.Self.EntryIn(m.Raft.View())
-	leader, _ := m.Raft.Leader()
 	switch {
 	case m.Raft.RolledBack() != nil: // then this node asks to be removed
 	case me != nil && me.Leaving:
 		m.noteRemoved(true)
-	case leased || leader != "":
+	case leased || m.Raft.HasLeader():
 		m.asked = time.Now() // most leaders are replaced sooner than this node asks
 		m.noteRemoved(false)
 		m.Raft.Mute(false)
@@ -46,15 +44,9 @@ func (m *Membership) IsRemoved(ctx context.Context) bool {
 	return absent
 }
 
-// askedOfRemoval is how many members a node asks whether it was removed. When a large cluster loses its leader, all nodes ask. If each
-// asked all others, a hundred hosts would make ten thousand connections at once, and have no time to elect another leader.
-const askedOfRemoval = 5
-
 // askRemoved asks some members, chosen at random, whether this node was removed.
 func (m *Membership) askRemoved(ctx context.Context) (absent, answered bool) {
-	members := m.Peers.List()
-	rand.Shuffle(len(members), func(i, j int) { members[i], members[j] = members[j], members[i] })
-	members = members[:min(len(members), askedOfRemoval)]
+	members := votersAndSome(m.Peers.List(), nil)
 	absent, silent := m.askAll(ctx, 2*time.Second, members)
 	return absent, len(silent) < len(members)
 }

@@ -11,6 +11,7 @@ import (
 	"vipd/cluster/placement"
 	"vipd/cluster/promise"
 	"vipd/cluster/state"
+	"vipd/vip/realtime"
 )
 
 const proposalRetry = 20 * time.Millisecond // after a proposal that failed
@@ -86,9 +87,11 @@ func (s *Scheduler) decide(view *state.State) (*state.Command, time.Duration) {
 		return &state.Command{SetPause: &state.SetPause{}}, 0
 	}
 	present := basis{view, s.Reports.News()}
-	if present == s.settled { // to decide again about a thousand groups takes a while
+	if present.news == s.settled.news && view.PlacesLike(s.settled.view) { // to decide again about a thousand groups takes a while
+		s.settled = present
 		return nil, machine.UntilTick()
 	}
+	realtime.Yield()
 	health, now := s.nodes.Health(view), s.Clock.Now()
 	plan := placement.Decide(view, health, time.Duration(now), s.better)
 	s.better = plan.Better
@@ -96,7 +99,7 @@ func (s *Scheduler) decide(view *state.State) (*state.Command, time.Duration) {
 	if len(plan.Moves) > 0 {
 		return &state.Command{Assign: &state.Assign{Moves: plan.Moves}}, 0
 	}
-	if lines := placement.Successors(view, health); len(lines) > 0 {
+	if lines := placement.Successors(view, health, realtime.Yield); len(lines) > 0 {
 		return &state.Command{SetLines: &state.SetLines{Next: lines}}, 0
 	}
 	if plan.Next == 0 && !waits && !health.Unclear(view) {

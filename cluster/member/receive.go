@@ -11,14 +11,16 @@ func (m *Member) receive(datagrams [][]byte) {
 			m.Log.Debug("ignored a datagram", "error", err)
 			continue
 		}
-		if report, is := message.(promise.ReportMessage); is {
-			m.Reports.Receive(report)
-		}
 		messages = append(messages, message)
 	}
 	if len(messages) == 0 {
 		return
 	}
-	m.Keeper.Receive(messages...)
+	m.Keeper.Receive(messages...) // first: no lease waits for reports to be read
+	for _, message := range messages {
+		if report, is := message.(promise.ReportMessage); is {
+			m.Reports.Receive(report)
+		}
+	}
 	m.messages.Receive(messages, m.Keeper.SilentFor)
 }

@@ -46,7 +46,7 @@ func (m *Member) handOver(ctx context.Context, progress api.Progress) error {
 			return fmt.Errorf("give the addresses back: %w", ctx.Err())
 		}
 	}
-	if !m.InTouch() || !m.Raft.HasLeader() {
+	if leader, _ := m.Raft.Leader(); !m.InTouch() || leader == "" {
 		return nil
 	}
 	err := m.tellOfStop(ctx, progress)

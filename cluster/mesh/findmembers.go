@@ -14,13 +14,13 @@ const informEach = 2 * time.Second
 // Join joins gossip while it has no other member. It also joins again while members know this node at its former address,
 // because they keep that until nobody has answered there for a while.
 func (p *Peers) Join() {
-	addresses := p.alive()
-	if len(addresses) > 0 {
+	var addresses []string
+	if p.Gossip.d.hasOther() {
 		p.Isolated.Store(false)
 		if time.Since(p.informed) < informEach || !p.SelfMoved() {
 			return
 		}
-		p.informed = time.Now()
+		p.informed, addresses = time.Now(), p.alive()
 	} else {
 		for _, at := range p.List() {
 			addresses = append(addresses, at.Gossip)
@@ -31,7 +31,7 @@ func (p *Peers) Join() {
 	}
 	if err := p.Gossip.Join(addresses); err != nil {
 		p.Log.Debug("no other member answers", "error", err)
-		p.Isolated.Store(len(p.alive()) == 0)
+		p.Isolated.Store(!p.Gossip.d.hasOther())
 	}
 }
 
@@ -56,7 +56,7 @@ func (p *Peers) Run(ctx context.Context) error {
 			return nil
 		case <-beat.C:
 			machine.ResetTimer(beat, machine.UntilTick())
-			if len(p.alive()) > 0 || len(p.List()) == 0 {
+			if p.Gossip.d.hasOther() || len(p.List()) == 0 {
 				continue
 			}
 			if err := p.Gossip.BroadcastAddress(); err != nil {

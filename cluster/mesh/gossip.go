@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"time"
@@ -13,6 +14,7 @@ import (
 
 	"vipd/cluster/machine"
 	"vipd/cluster/state"
+	"vipd/vip/realtime"
 )
 
 // GossipOptions configure a Gossip.
@@ -112,16 +114,28 @@ func config(o GossipOptions, d *delegate) *memberlist.Config {
 	c.SuspicionMaxTimeoutMult = 2       // the lease decides, so a long period of suspicion is useless
 	c.DeadNodeReclaimTime = time.Second // a member may return with another address
 	c.GossipToTheDeadTime = 10 * time.Second
-	c.GossipInterval = 500 * time.Millisecond // only membership is gossiped, and it is not urgent
+	c.GossipInterval = time.Second // only membership is gossiped, and it is not urgent
 	c.LogOutput = nil
 	c.Logger = slog.NewLogLogger(o.Logger.Handler(), slog.LevelDebug)
 	c.Delegate, c.Events = d, d
 	return c
 }
 
-// Join contacts members of the cluster, each host:port. At least one must answer.
+// enoughContacts is after how many members that have answered Join ends. Gossip tells the others.
+const enoughContacts = 3
+
+// Join contacts members of the cluster, each host:port, in random order. At least one must answer.
 func (g *Gossip) Join(addresses []string) error {
-	if _, err := g.list.Join(addresses); err != nil {
+	var errs []error
+	reached := 0
+	for _, i := range rand.Perm(len(addresses)) {
+		realtime.Yield()
+		n, err := g.list.Join(addresses[i : i+1])
+		if errs, reached = append(errs, err), reached+n; reached >= enoughContacts {
+			break
+		}
+	}
+	if err := errors.Join(errs...); err != nil && reached == 0 {
 		return fmt.Errorf("join gossip of %v: %w", addresses, err)
 	}
 	return nil

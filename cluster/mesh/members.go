@@ -76,6 +76,18 @@ func (d *delegate) all() []Member {
 	return slices.Collect(maps.Values(d.members))
 }
 
+// hasOther reports whether another member is alive.
+func (d *delegate) hasOther() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for name, m := range d.members {
+		if name != d.options.Node && m.State == Alive {
+			return true
+		}
+	}
+	return false
+}
+
 func (d *delegate) find(name string) (Member, bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

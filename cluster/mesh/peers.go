@@ -14,6 +14,7 @@ import (
 	"vipd/cluster/promise"
 	"vipd/cluster/state"
 	"vipd/storage"
+	"vipd/vip/realtime"
 )
 
 // PeersOptions configure Peers.
@@ -81,17 +82,21 @@ func (p *Peers) Add(more []storage.Peer) {
 
 // Remember writes the addresses of a state's members down, if they changed.
 func (p *Peers) Remember(view *state.State) {
+	p.mu.Lock()
+	same := len(p.saved) == len(view.Nodes) && !slices.ContainsFunc(p.saved, func(at storage.Peer) bool {
+		n := view.Nodes[at.Name]
+		return n == nil || n.Gossip != at.Gossip || n.Address != at.Address
+	})
+	p.mu.Unlock()
+	if same {
+		return
+	}
 	var peers []storage.Peer
 	for _, name := range slices.Sorted(maps.Keys(view.Nodes)) {
 		n := view.Nodes[name]
 		peers = append(peers, storage.Peer{Name: name, Gossip: n.Gossip, Address: n.Address})
 	}
-	p.mu.Lock()
-	same := slices.Equal(peers, p.saved)
-	p.mu.Unlock()
-	if same {
-		return
-	}
+	realtime.Yield()
 	err := p.Dir.ChangeIdentity(func(id *storage.Identity) {
 		id.Peers, id.Listen = peers, p.Listen.String()
 		id.Role, id.Replaces, id.RequestedBy = "", "", "" // the cluster has admitted this node

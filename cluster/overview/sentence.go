@@ -211,7 +211,7 @@ func Eligible(g api.GroupStatus) (count int) {
 			count++
 		}
 	}
-	return count
+	return count + g.OtherNodes
 }
 
 func unheld(s api.Status) (names []string) {

@@ -12,39 +12,69 @@ import (
 // Rank returns the evaluation of every member for a group, best first. All groups of a `together` set have the same
 // ranking. p says where all groups are now.
 func Rank(s *state.State, h Health, g *state.Group, p *Holders) []Candidate {
+	return slices.Clone(p.rank(s, h, g, len(p.nodes)))
+}
+
+// RankBest is Rank, but beyond the first few it leaves out the nodes that are eligible, do not hold the group, and of which there is nothing
+// else to say. It returns their number.
+func RankBest(s *state.State, h Health, g *state.Group, p *Holders, few int) (ranking []Candidate, others int) {
+	for i, c := range p.rank(s, h, g, few) {
+		if i < few || !c.Eligible || c.Damped != "" || c.Adjusted != "" || c.Node == p.holder[g.Name] {
+			ranking = append(ranking, c)
+		} else {
+			others++
+		}
+	}
+	return ranking, others
+}
+
+// rank is Rank, but only the first few are in order, and the result is valid only until the next call. Most decisions need only the best
+// node, and a leader makes one for each group.
+func (p *Holders) rank(s *state.State, h Health, g *state.Group, few int) []Candidate {
 	set := setOf(s, g)
 	current, by := s.Assignments[set[0].Name], cmp.Or(g.Together, g.Name)
-	order := make([]place, 0, len(p.nodes))
+	p.order, p.first, p.ranking = p.order[:0], p.first[:0], p.ranking[:0]
 	for _, name := range p.nodes {
-		order = append(order, place{
+		p.order = append(p.order, place{
 			Candidate: p.evaluateSet(s.Nodes[name], h[name], set, g),
 			holds:     current != nil && current.Holder == name,
 			load:      p.load[name],
 			spread:    spread(by, name),
 		})
 	}
-	turns := make([]*place, len(order)) // a place is large to move
-	for i := range order {
-		turns[i] = &order[i]
+	for i := range p.order {
+		if next := &p.order[i]; len(p.first) < few || next.compare(p.first[few-1]) < 0 {
+			at, _ := slices.BinarySearchFunc(p.first, next, (*place).compare)
+			p.first = slices.Insert(p.first[:min(len(p.first), few-1)], at, next)
+		}
 	}
-	slices.SortFunc(turns, func(a, b *place) int {
-		return cmp.Or(
-			compareBool(b.Eligible, a.Eligible),
-			compareBool(a.Refused, b.Refused),
-			compareBool(a.Damped != "", b.Damped != ""),
-			cmp.Compare(a.ApartConflicts, b.ApartConflicts),
-			cmp.Compare(b.Priority, a.Priority),
-			compareBool(b.holds, a.holds),
-			cmp.Compare(a.load, b.load),
-			cmp.Compare(a.spread, b.spread),
-			cmp.Compare(a.Node, b.Node),
-		)
-	})
-	ranking := make([]Candidate, len(turns))
-	for i, t := range turns {
-		ranking[i] = t.Candidate
+	for _, best := range p.first {
+		p.ranking, best.ranked = append(p.ranking, best.Candidate), true
 	}
-	return ranking
+	for i := range p.order {
+		if !p.order[i].ranked {
+			p.ranking = append(p.ranking, p.order[i].Candidate)
+		}
+	}
+	return p.ranking
+}
+
+// compare returns a negative number if a is the better node.
+func (a *place) compare(b *place) int {
+	by := cmp.Or(
+		compareBool(b.Eligible, a.Eligible),
+		compareBool(a.Refused, b.Refused),
+		compareBool(a.Damped != "", b.Damped != ""),
+		cmp.Compare(a.ApartConflicts, b.ApartConflicts),
+		cmp.Compare(b.Priority, a.Priority),
+		compareBool(b.holds, a.holds),
+		cmp.Compare(a.load, b.load),
+		cmp.Compare(a.spread, b.spread),
+	)
+	if by != 0 {
+		return by
+	}
+	return cmp.Compare(a.Node, b.Node)
 }
 
 // place is a candidate with what decides between equals.
@@ -53,6 +83,7 @@ type place struct {
 	holds  bool
 	load   int
 	spread uint64
+	ranked bool // it is among the first few
 }
 
 // spread is an order of nodes that differs from group to group, so that groups of equal priority do not all prefer
@@ -75,13 +106,18 @@ func compareBool(a, b bool) int {
 	return -1
 }
 
-// Holders has the present node of each group. It decides between nodes of equal priority.
+// Holders has the present node of each group. It decides between nodes of equal priority. Only one goroutine may use it.
 type Holders struct {
 	state  *state.State
 	nodes  []string                  // all members, in order
 	holder map[string]string         // by group
 	load   map[string]int            // by node: its number of groups
 	apart  map[string]map[string]int // by `apart` set and node: the number of the set's groups there
+
+	// The memory of rank, which is used again.
+	order   []place
+	first   []*place
+	ranking []Candidate
 }
 
 // HoldersOf returns who holds each group in a state.

@@ -11,46 +11,50 @@ const successors = 4
 
 // Successors returns the lines that have to change: by group, who takes over if the holder dies, in order. The first is the node
 // that [Decide] would choose then, so the groups of a dead node are spread like any others. It returns nothing while the health of a
-// node is unclear, which is over soon.
-func Successors(s *state.State, h Health) map[string][]string {
+// node is unclear, which is over soon. In a large cluster it takes a while, so it calls pause between its steps.
+func Successors(s *state.State, h Health, pause func()) map[string][]string {
 	if h.Unclear(s) {
 		return nil
 	}
-	first := map[string]string{}
+	changed, places := map[string][]string{}, HoldersOf(s)
 	for name, n := range s.Nodes {
-		orphans := s.AssignedTo(name)
-		if !n.Live() || len(orphans) == 0 {
+		held := s.AssignedTo(name)
+		if len(held) == 0 {
 			continue
 		}
-		after, _ := s.Apply(s.Index, state.Command{Ended: &state.Ended{Silent: true, Runs: []state.NodeRun{{Node: name, Run: n.Run}}}})
-		for _, m := range decide(after, h, 0, nil, orphans).Moves {
-			for _, g := range m.Groups {
-				if s.Assignments[g.Group].Holder == name { // groups of other nodes may move as well
-					first[g.Group] = m.To
+		pause()
+		first := heirs(s, h, n, held)
+		for _, group := range held {
+			var able []string
+			if first[group] != "" {
+				able = append(able, first[group])
+			}
+			for _, c := range places.rank(s, h, s.Groups[group], successors+1) {
+				if c.Eligible && !c.Refused && c.Node != name && c.Node != first[group] {
+					able = append(able, c.Node)
 				}
 			}
-		}
-	}
-	changed, places := map[string][]string{}, HoldersOf(s)
-	for name, g := range s.Groups {
-		a := s.Assignments[name]
-		if a.Holder == "" {
-			continue
-		}
-		var able []string
-		if first[name] != "" {
-			able = append(able, first[name])
-		}
-		for _, c := range Rank(s, h, g, places) {
-			if c.Eligible && !c.Refused && c.Node != a.Holder && !slices.Contains(able, c.Node) {
-				able = append(able, c.Node)
+			if !isLine(s.Assignments[group].Next, able) {
+				changed[group] = slices.Clone(able[:min(len(able), successors)])
 			}
-		}
-		if !isLine(a.Next, able) {
-			changed[name] = able[:min(len(able), successors)]
 		}
 	}
 	return changed
+}
+
+// heirs returns, by group, which node would get the groups that a node holds if it died.
+func heirs(s *state.State, h Health, n *state.Node, held []string) map[string]string {
+	heir := map[string]string{}
+	if !n.Live() {
+		return heir
+	}
+	after, _ := s.Apply(s.Index, state.Command{Ended: &state.Ended{Silent: true, Runs: []state.NodeRun{{Node: n.Name, Run: n.Run}}}})
+	for _, m := range decide(after, h, 0, nil, slices.Clone(held)).Moves {
+		for _, g := range m.Groups {
+			heir[g.Group] = m.To
+		}
+	}
+	return heir
 }
 
 // isLine reports whether a line need not change: it begins with the first able node, and has as many others as it can. Their

@@ -51,7 +51,11 @@ type decider struct {
 
 // decideSet decides about groups that have to be on one node. Most sets have one group.
 func (d *decider) decideSet(set []*state.Group) {
-	ranking, holders := Rank(d.state, d.health, set[0], d.places), d.holders(set)
+	inOrder := 1
+	if slices.ContainsFunc(set, func(g *state.Group) bool { return g.Balance }) {
+		inOrder = len(d.places.nodes) // see lessLoaded
+	}
+	ranking, holders := d.places.rank(d.state, d.health, set[0], inOrder), d.holders(set)
 	i := slices.IndexFunc(ranking, func(c Candidate) bool { return slices.Equal(holders, []string{c.Node}) })
 	if i < 0 || ranking[i].removalReason(ranking).Cause != "" {
 		d.replace(set, ranking)

@@ -31,7 +31,7 @@ var ErrNotLeader = errors.New("this node does not lead")
 // Apply returns the state after cmd at a Raft index. It does not change s.
 func (s *State) Apply(index uint64, cmd Command) (*State, Result) {
 	c := &change{State: *s, old: s, index: index, at: cmd.At, proposer: cmd.By, by: ParseWho(cmd.By), faults: map[string]bool{}}
-	c.Nodes, c.Assignments, c.Recorded = maps.Clone(s.Nodes), maps.Clone(s.Assignments), maps.Clone(s.Recorded)
+	c.Nodes, c.Recorded = maps.Clone(s.Nodes), maps.Clone(s.Recorded)
 	err := errUnknownCommand
 	if _, op := cmd.operation(); cmd.Init == nil && c.Cluster == "" {
 		err = ErrNoCluster
@@ -59,7 +59,7 @@ func (s *State) WithVoters(index uint64, names []string) *State {
 	return &next
 }
 
-// change is a state under construction. Its maps of nodes, assignments and records are its own, but not what they point to.
+// change is a state under construction. Its maps of nodes and records are its own, but not what they point to.
 // If the command is refused, the change is dropped.
 type change struct {
 	State
@@ -81,6 +81,14 @@ func (c *change) node(attempt, name string) (*Node, error) {
 	next := *c.Nodes[name]
 	c.Nodes[name] = &next
 	return &next, nil
+}
+
+// assignments returns the assignments as a map that may be changed.
+func (c *change) assignments() map[string]*Assignment {
+	if isSameMap(c.Assignments, c.old.Assignments) {
+		c.Assignments = maps.Clone(c.Assignments)
+	}
+	return c.Assignments
 }
 
 func (c *change) nextSerial() uint64 {

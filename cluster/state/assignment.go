@@ -49,7 +49,7 @@ func (c *change) move(moves []Move) {
 			if old.Holder == m.To {
 				pinned := *old
 				pinned.Pinned, pinned.Deficit = m.Pin, m.Deficit
-				c.Assignments[e.Group] = &pinned
+				c.assignments()[e.Group] = &pinned
 				continue
 			}
 			c.faults[e.Group] = c.faults[e.Group] || m.Fault
@@ -60,7 +60,7 @@ func (c *change) move(moves []Move) {
 				// Until the leader names the line anew, the former holder is the last in it.
 				next.Next = slices.DeleteFunc(append(slices.Clone(old.Next), old.Holder), func(n string) bool { return n == m.To || !c.Nodes[n].Live() })
 			}
-			c.Assignments[e.Group] = &next
+			c.assignments()[e.Group] = &next
 			c.result.Moved++
 		}
 	}
@@ -81,7 +81,7 @@ func (s SetLines) apply(c *change) error {
 		if old := c.Assignments[name]; old != nil {
 			a := *old
 			a.Next = next
-			c.Assignments[name] = &a
+			c.assignments()[name] = &a
 		}
 	}
 	return nil

@@ -63,5 +63,6 @@ func Decode(r io.Reader) (*State, error) {
 	case s.Version > CommandVersion:
 		return nil, &TooOldError{Needs: s.Version, Reads: CommandVersion, What: "snapshot"}
 	}
+	s.Cataloged = catalogOf(s.Groups)
 	return s, nil
 }

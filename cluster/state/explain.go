@@ -1,7 +1,6 @@
 package state
 
 import (
-	"maps"
 	"slices"
 )
 
@@ -43,11 +42,11 @@ func (c *change) explain(why Reason) bool {
 			c.History[i] = &next
 		}
 	}
-	for name, a := range maps.Clone(c.Assignments) {
+	for name, a := range c.Assignments {
 		if a.Reason.isSilence(why.Node) {
 			next := *a
 			next.Reason = better(a.Reason)
-			c.Assignments[name] = &next
+			c.assignments()[name] = &next
 		}
 	}
 	return true

@@ -118,11 +118,10 @@ func (g *Group) IPs() []netip.Addr {
 
 // VirtualAddresses returns the addresses of all groups.
 func (s *State) VirtualAddresses() map[netip.Addr]bool {
-	all := map[netip.Addr]bool{}
-	for _, g := range s.Groups {
-		for _, a := range g.Addresses {
-			all[a.Prefix.Addr()] = true
-		}
+	known := s.Catalog().ByAddress
+	all := make(map[netip.Addr]bool, len(known))
+	for ip := range known {
+		all[ip] = true
 	}
 	return all
 }
@@ -153,10 +152,8 @@ func (s *State) BestPriority(g *Group) int {
 
 // GroupOf returns the group that an address belongs to; nil: it is no virtual one.
 func (s *State) GroupOf(ip netip.Addr) *Group {
-	for _, g := range s.Groups {
-		if slices.ContainsFunc(g.Addresses, func(a Address) bool { return a.Prefix.Addr() == ip }) {
-			return g
-		}
+	if groups := s.Catalog().ByAddress[ip]; len(groups) > 0 {
+		return groups[0]
 	}
 	return nil
 }

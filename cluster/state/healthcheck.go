@@ -131,7 +131,7 @@ func (s *State) UsedOn(node, check string) bool {
 	if n == nil || n.IsWitness() {
 		return false
 	}
-	for _, g := range s.Groups {
+	for _, g := range s.Catalog().Checked {
 		if g.Excludes(n) == "" && slices.ContainsFunc(g.Checks, func(u CheckUse) bool { return u.Name == check }) {
 			return true
 		}

@@ -111,8 +111,11 @@ func (c *change) record(e Event) {
 	c.events = append(c.events, &e)
 }
 
-// finishHistory adds the command's events to the history. Changes of holders come after the rest.
-func (c *change) finishHistory() {
+// recordHolders adds the changes of holders to the command's events.
+func (c *change) recordHolders() {
+	if c.AssignsLike(c.old) {
+		return
+	}
 	var moved []Event
 	for name, now := range c.Assignments {
 		old := cmp.Or(c.old.Assignments[name], &Assignment{})
@@ -124,6 +127,11 @@ func (c *change) finishHistory() {
 	for _, e := range moved {
 		c.record(e)
 	}
+}
+
+// finishHistory adds the command's events to the history. Changes of holders come after the rest.
+func (c *change) finishHistory() {
+	c.recordHolders()
 	if len(c.events) == 0 {
 		return
 	}
@@ -134,7 +142,7 @@ func (c *change) finishHistory() {
 	kept := 1000 + 4*len(c.Groups) // a command that moves all groups must not displace all other events
 	if more := len(all) - kept; more > 0 {
 		c.Forgotten = all[more-1].Seq
-		all = slices.Clone(all[more:])
+		all = slices.Delete(all, 0, more)
 	}
 	c.History = all
 }

@@ -19,14 +19,14 @@ type Allocation struct {
 	Waiting []Holding
 }
 
-// AllocationOf sorts a node's promised addresses by group, whichever node the log has for them: a node takes over before the
+// AllocationOf sorts a node's promised addresses in some groups by group, whichever node the log has for them: a node takes over before the
 // log says so. Each address counts by itself. So if one joins a group while its former holder still has it, the group's other
 // addresses are not interrupted.
-func (s *State) AllocationOf(node string, promised func(*Group, netip.Addr) bool) (t Allocation) {
-	for name, a := range s.Assignments {
+func (s *State) AllocationOf(node string, groups map[string]*Group, promised func(*Group, netip.Addr) bool) (t Allocation) {
+	for name, g := range groups {
+		a := s.Assignments[name]
 		held := Holding{Group: name, Serial: a.Serial}
 		waiting := held
-		g := s.Groups[name]
 		for _, address := range g.Addresses {
 			if promised(g, address.Prefix.Addr()) {
 				held.Addresses = append(held.Addresses, address)

@@ -104,7 +104,7 @@ func (c *change) recordActive(node string, n GroupActive) {
 		}
 		if e.Node == node && (e.Kind == EventHolder || n.Downtime > 0 && n.At.After(e.At)) {
 			active := Event{Kind: EventActive, At: n.At, Node: node, Group: n.Group, Serial: n.Serial, Duration: n.Downtime, Why: n.Why}
-			if e.Kind == EventHolder {
+			if e.Kind == EventHolder && e.From != "" {
 				active.From = e.From
 				if free := c.lastHolder(n.Group, c.History[:i]); free != nil && free.Node == "" && free.From != "" {
 					active.Duration = max(n.Downtime, n.At.Sub(free.At))

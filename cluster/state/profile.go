@@ -62,9 +62,32 @@ func (p Profile) apply(c *change) error {
 	if p != c.Profile {
 		c.record(Event{Kind: EventProfile, Reason: fmt.Sprintf("%s: renew %v, lease %v, margin %v", p.Name, p.Renew, p.Lease, p.Margin)})
 	}
-	c.Profile, c.LongestLease = p, max(c.LongestLease, p.Lease)
+	c.Profile = p
+	c.permitBusyLease()
 	return nil
 }
+
+// IsLarge reports whether the cluster has so many members that its voters have much to do when much changes.
+func (s *State) IsLarge() bool { return len(s.Nodes) > 16 }
+
+// BusyLease returns the longest lease that a member may ask for while its renewals are late; see promise.Lateness. Mostly that is the
+// profile's: then nobody waits for a longer one after a boot, or between two changes of the voters.
+func (s *State) BusyLease() time.Duration {
+	return max(s.Profile.Lease, min(s.wantedBusyLease(), s.LongestLease))
+}
+
+func (s *State) wantedBusyLease() time.Duration {
+	switch {
+	case s.IsLarge():
+		return max(s.Profile.Lease, 4*min(s.Profile.Lease, LAN.Lease))
+	case s.Profile == Rack:
+		return 2 * Rack.Lease
+	}
+	return s.Profile.Lease
+}
+
+// permitBusyLease follows a change of the profile or of the members.
+func (c *change) permitBusyLease() { c.LongestLease = max(c.LongestLease, c.wantedBusyLease()) }
 
 // LongestLeaseInUse returns the longest lease that any member may still count by: that of a profile, or an extended
 // one.

@@ -46,7 +46,7 @@ func (c *change) renumber(seen uint64) {
 	for _, name := range slices.Sorted(maps.Keys(c.Assignments)) {
 		if a := *c.Assignments[name]; a.Serial <= seen {
 			a.Serial = c.nextSerial()
-			c.Assignments[name] = &a
+			c.assignments()[name] = &a
 		}
 	}
 }

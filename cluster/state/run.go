@@ -96,7 +96,7 @@ func (e Ended) apply(c *change) error {
 			if a.Holder == r.Node {
 				next := *a
 				next.Holder, next.Last, next.Since, next.Reason = "", r.Node, c.at, Reason{Cause: why, Node: r.Node}
-				c.Assignments[a.Group], c.faults[a.Group] = &next, e.Silent
+				c.assignments()[a.Group], c.faults[a.Group] = &next, e.Silent
 			}
 		}
 	}

@@ -55,21 +55,21 @@ func (s SetGroups) apply(c *change) error {
 			taken[now] = taken[now] || now != name
 		}
 		if groups[name] == nil {
-			delete(c.Assignments, name)
+			delete(c.assignments(), name)
 		}
 	}
 	for _, g := range s.Groups {
 		switch old := c.Assignments[g.Name]; {
 		case old == nil:
-			c.Assignments[g.Name] = &Assignment{Group: g.Name, Serial: c.nextSerial(), Since: c.at, Reason: Reason{Cause: IsNew}}
+			c.assignments()[g.Name] = &Assignment{Group: g.Name, Serial: c.nextSerial(), Since: c.at, Reason: Reason{Cause: IsNew}}
 		case taken[g.Name]:
 			next := *old
 			next.Serial = c.nextSerial()
-			c.Assignments[g.Name] = &next
+			c.assignments()[g.Name] = &next
 		}
 	}
 	c.record(Event{Kind: EventApplied, Reason: cmp.Or(strings.Join(changes, "; "), "nothing changed")})
-	c.Groups, c.Checks = groups, checks
+	c.Groups, c.Checks, c.Cataloged = groups, checks, catalogOf(groups)
 	c.SpecIndex = c.index
 	return nil
 }

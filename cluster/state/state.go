@@ -21,12 +21,14 @@ type State struct {
 	Index   uint64  `json:"index"`
 	Cluster string  `json:"cluster,omitempty"` // the cluster's id; empty until Init
 	Profile Profile `json:"profile"`
-	// LongestLease is the longest lease of any profile so far. A member that lags may still count by it.
+	// LongestLease is the longest lease that members were permitted so far, see BusyLease. A member that lags may still count by it.
 	LongestLease time.Duration `json:"longest_lease"`
 
 	Nodes  map[string]*Node  `json:"nodes,omitempty"`
 	Groups map[string]*Group `json:"groups,omitempty"`
 	Checks map[string]*Check `json:"checks,omitempty"`
+	// Cataloged follows from Groups; see Catalog.
+	Cataloged *Catalog `json:"-"`
 	// Assignments has one entry for each group, held or not.
 	Assignments map[string]*Assignment `json:"assignments,omitempty"`
 
@@ -59,7 +61,7 @@ type State struct {
 
 // New returns the state of a cluster before its first command.
 func New() *State {
-	return &State{
+	s := &State{
 		Version:     1,
 		Profile:     LAN,
 		Nodes:       map[string]*Node{},
@@ -68,4 +70,6 @@ func New() *State {
 		Assignments: map[string]*Assignment{},
 		Recorded:    map[string]Recorded{},
 	}
+	s.Cataloged = catalogOf(s.Groups)
+	return s
 }

@@ -43,7 +43,7 @@ func (w *World) look() (over bool) {
 			w.gaps.answered[ip] = now
 			continue
 		}
-		since, calm := w.gaps.answered[ip], w.calmSince(nil, w.hosts)
+		since, calm := w.gaps.answered[ip], w.calmSince(nil, w.hosts, now)
 		if calm.After(since) {
 			since = calm
 		}
@@ -65,24 +65,24 @@ func (w *World) longestGap() time.Duration {
 }
 
 // calmSince returns since when a majority that includes the chosen hosts has been undisturbed. If there are several, it
-// returns the earliest time.
-func (w *World) calmSince(chosen, rest []*Host) time.Time {
-	if len(chosen) > len(w.hosts)/2 {
-		var last time.Time
-		for _, a := range chosen {
-			for _, b := range chosen {
-				if at := w.gaps.disturbed[way{a.ip, b.ip}]; at.After(last) {
-					last = at
-				}
+// returns the earliest time, but none after best.
+func (w *World) calmSince(chosen, rest []*Host, best time.Time) time.Time {
+	var last time.Time
+	for _, a := range chosen {
+		for _, b := range chosen {
+			if at := w.gaps.disturbed[way{a.ip, b.ip}]; at.After(last) {
+				last = at
 			}
 		}
+	}
+	switch {
+	case !last.Before(best) || len(chosen)+len(rest) <= len(w.hosts)/2:
+		return best
+	case len(chosen) > len(w.hosts)/2:
 		return last
 	}
-	best := time.Now()
 	for i, h := range rest {
-		if at := w.calmSince(append(chosen[:len(chosen):len(chosen)], h), rest[i+1:]); at.Before(best) {
-			best = at
-		}
+		best = w.calmSince(append(chosen[:len(chosen):len(chosen)], h), rest[i+1:], best)
 	}
 	return best
 }

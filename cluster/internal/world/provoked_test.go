@@ -76,7 +76,7 @@ func restart(hosts []*Host) {
 }
 
 func setProfile(w *World, at *Host, p state.Profile) {
-	w.leaseOf(p.Lease)
+	w.useProfile(p)
 	w.Command(at, "profile "+p.Name, func(ctx context.Context, node *cluster.Node) error {
 		_, err := api.Ask(ctx, node, api.ProfileRequest{Set: &p})
 		return err

@@ -137,7 +137,7 @@ func (o *operator) role(at, about *Host, role string) bool {
 }
 
 func (o *operator) profile(at *Host, p state.Profile) bool {
-	o.world.leaseOf(p.Lease)
+	o.world.useProfile(p)
 	if p.Name != state.LAN.Name {
 		o.undo["the profile is lan"] = func(at *Host) bool { return o.profile(at, state.LAN) }
 	}

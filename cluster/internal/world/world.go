@@ -141,6 +141,14 @@ func (w *World) after(d time.Duration, do func()) *time.Timer {
 // usualLease is slightly longer than the leases of the profile lan.
 const usualLease = 300 * time.Millisecond
 
+// useProfile records that a profile may be in force from now on.
+func (w *World) useProfile(p state.Profile) {
+	if p == state.Rack {
+		p.Lease *= 2 // of a busy host
+	}
+	w.leaseOf(p.Lease)
+}
+
 // leaseOf records that leases may be this long from now on.
 func (w *World) leaseOf(d time.Duration) {
 	w.mu.Lock()
