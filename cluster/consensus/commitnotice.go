@@ -12,25 +12,26 @@ import (
 const commitDelay = 5 * time.Millisecond
 
 // notifyOfCommit tells a follower that has stored the entries of an append when they are committed. Raft itself tells the
-// follower only with the next append, which may be a second away if nothing else is proposed.
+// follower only with the next append, which is not sent before something else is proposed.
 func (t *transport) notifyOfCommit(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest) {
 	last := args.Entries[len(args.Entries)-1]
-	t.stored.Store(id, last.Index)
+	if args.LeaderCommitIndex >= last.Index {
+		return // the append has said that
+	}
 	notice := *args // without entries, it only has the index up to which the follower's log is committed
 	notice.PrevLogEntry, notice.PrevLogTerm, notice.LeaderCommitIndex, notice.Entries = last.Index, last.Term, last.Index, nil
-	t.log.addProof(&notice)
 	t.notices.Go(func() {
 		for committed := false; !committed; {
 			if !machine.Sleep(t.closing, commitDelay) {
 				return
 			}
-			if newest, _ := t.stored.Load(id); newest != last.Index || !t.leadsIn(args.Term) {
-				return // the next notice covers these entries, or another leader may have replaced them
+			if t.follower(id).known().has != last.Index || !t.leadsIn(args.Term) {
+				return // the next append or notice covers these entries, or another leader may have replaced them
 			}
 			committed = isCommitted(last.Index, args.Term, t.log.raft.Load().CommitIndex, t.leadsIn)
 		}
-		// A failed one is not repeated, because Raft's next append has the same effect.
-		_ = t.NetworkTransport.AppendEntries(id, dialTarget(id, target), &notice, new(raft.AppendEntriesResponse))
+		// A failed one is not repeated, because Raft sends an append then, which has the same effect.
+		_ = t.send(id, target, &notice, new(raft.AppendEntriesResponse))
 	})
 }
 

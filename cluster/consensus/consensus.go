@@ -57,8 +57,9 @@ type Node struct {
 	fsm       *fsm
 	log       *configLog
 	transport *transport
-	elections machine.Topic
 	helpers   sync.WaitGroup
+
+	reconfiguring sync.Mutex
 }
 
 // New returns a Node with the log of the stores. It starts nothing.
@@ -93,6 +94,7 @@ func (n *Node) Start() error {
 	n.log.raft.Store(r)
 	n.helpers.Go(n.limitLog)
 	n.helpers.Go(n.followLeader)
+	n.helpers.Go(n.followRole)
 	return nil
 }
 
@@ -104,7 +106,7 @@ func (n *Node) config() *raft.Config {
 	c.LocalID = raft.ServerID(n.options.Name)
 	c.HeartbeatTimeout = heartbeat
 	c.ElectionTimeout = election
-	c.LeaderLeaseTimeout = leaderLease
+	c.LeaderLeaseTimeout = heartbeat
 	c.CommitTimeout = commitTimeout
 	c.TrailingLogs = keptEntries
 	c.SnapshotThreshold = snapshotInterval

@@ -40,7 +40,10 @@ func newDialer(closing context.Context, s Stream, fsm *fsm) *dialer {
 }
 
 // PeerStarted says which process a peer has now. run identifies it.
-func (n *Node) PeerStarted(peer, run string) { n.transport.dialer.process(peer, run) }
+func (n *Node) PeerStarted(peer, run string) {
+	n.transport.dialer.process(peer, run)
+	n.transport.follower(raft.ServerID(peer)).forget() // it knows no leader yet
+}
 
 // peerProcess is the newest process of a peer, as far as is known.
 type peerProcess struct {

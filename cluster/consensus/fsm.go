@@ -14,6 +14,7 @@ import (
 
 	"vipd/cluster/machine"
 	"vipd/cluster/state"
+	"vipd/vip/realtime"
 )
 
 // fsm applies the log. applied is the state that Raft has applied. After a start, view may be ahead of applied, by entries
@@ -98,6 +99,7 @@ func (f *fsm) confirm(s *state.State) {
 }
 
 func step(s *state.State, index uint64, data []byte) (*state.State, state.Result, error) {
+	realtime.Yield()
 	cmd, err := state.DecodeCommand(data)
 	if err != nil {
 		return nil, state.Result{}, err

@@ -24,10 +24,10 @@ func (n *Node) Term() uint64 {
 	return 0
 }
 
-// HasLeader reports whether this node hears a leader.
+// HasLeader reports whether this node hears a leader. A learner mostly does not while it has a lease, see learnerPause.
 func (n *Node) HasLeader() bool {
 	leader, _ := n.Leader()
-	return leader != ""
+	return leader == n.options.Name || leader != "" && time.Since(n.raft().LastContact()) < 2*heartbeat
 }
 
 // Leader returns the leader's name and address. They are empty if no leader is known.
@@ -60,7 +60,7 @@ func (n *Node) Transfer(ctx context.Context, voter string) error {
 }
 
 // Elections tells of changes of this node's role, and of the known leader.
-func (n *Node) Elections() *machine.Topic { return &n.elections }
+func (n *Node) Elections() *machine.Topic { return &n.transport.elections }
 
 // followLeader tells of elections until the node closes.
 func (n *Node) followLeader() {
@@ -74,12 +74,17 @@ func (n *Node) followLeader() {
 	})
 	n.raft().RegisterObserver(observer)
 	defer n.raft().DeregisterObserver(observer)
-	for {
+	for led := false; ; {
 		select {
 		case <-n.transport.closing.Done():
 			return
 		case <-observed:
-			n.elections.Notify()
+			leads := n.raft().State() == raft.Leader
+			if led && !leads && n.View().IsLarge() {
+				n.transport.CloseStreams() // Raft would keep them for ever, and their buffers take more memory than all else
+			}
+			led = leads
+			n.transport.elections.Notify()
 		}
 	}
 }

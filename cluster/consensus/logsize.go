@@ -44,7 +44,5 @@ func (n *Node) shrink() error {
 }
 
 func (n *Node) keepBehind(entries uint64) error {
-	c := n.raft().ReloadableConfig()
-	c.TrailingLogs = entries
-	return n.raft().ReloadConfig(c)
+	return n.reconfigure(func(c *raft.ReloadableConfig) { c.TrailingLogs = entries })
 }

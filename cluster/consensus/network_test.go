@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"os"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -145,8 +146,12 @@ func (c *conn) Read(b []byte) (int, error) {
 	}
 }
 
+// written counts the writes to all connections.
+var written atomic.Int64
+
 // Write implements net.Conn. What the other end does not receive any more is lost.
 func (c *conn) Write(b []byte) (n int, err error) {
+	written.Add(1)
 	c.out.change(func() {
 		if c.out.err == nil {
 			c.out.data = append(c.out.data, b...)

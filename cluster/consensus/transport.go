@@ -7,6 +7,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"vipd/cluster/machine"
+	"vipd/vip/realtime"
+
 	"github.com/hashicorp/raft"
 )
 
@@ -20,11 +23,10 @@ type transport struct {
 	dialer                 *dialer
 	options                Options
 	requests               chan raft.RPC
-	mute                   atomic.Bool        // the node must not ask for votes
-	outages                sync.Map           // by raft.ServerID: the *outage of each peer that is unreachable
-	stored                 sync.Map           // by raft.ServerID: the newest entry that a peer has stored
-	answered               sync.Map           // by raft.ServerID: when a peer last answered a heartbeat
-	has                    sync.Map           // by raft.ServerID: the newest entry that a peer has, if its last answer says so
+	mute                   atomic.Bool // the node must not ask for votes
+	outages                sync.Map    // by raft.ServerID: the *outage of each peer that is unreachable
+	followers              sync.Map    // by raft.ServerID: each *follower
+	elections              machine.Topic
 	notices                sync.WaitGroup     // of commits, see notifyOfCommit
 	closing                context.Context    // ends before Raft stops
 	close                  context.CancelFunc // ends closing
@@ -35,21 +37,20 @@ type transport struct {
 
 // AppendEntries implements raft.Transport. Heartbeats use it, too.
 func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	if t.options.hangs() {
+	if t.awaitNeed(id, args); t.options.hangs() {
 		return errHangs
 	}
-	t.spareWitness(id, args)
-	sent := *args
-	t.log.addProof(&sent)
-	err := t.NetworkTransport.AppendEntries(id, dialTarget(id, target), &sent, resp)
-	t.recordReach(id, err == nil)
-	t.recordAnswer(id, args, err == nil && resp.Success)
+	if len(args.Entries) > 0 && t.isLiveLearner(id) {
+		realtime.Yield()
+	}
+	err := t.send(id, target, args, resp)
 	switch {
 	case isHeartbeat(args):
 	case err != nil:
 		t.awaitReturn(id, func() bool { return t.leadsIn(args.Term) })
 	case resp.Success && len(args.Entries) > 0:
 		t.notifyOfCommit(id, target, args)
+		t.gather(id)
 	}
 	return err
 }
@@ -128,6 +129,9 @@ func (t *transport) forward() {
 	for {
 		select {
 		case rpc := <-t.NetworkTransport.Consumer():
+			if a, is := rpc.Command.(*raft.AppendEntriesRequest); is && len(a.Entries) > 0 {
+				realtime.Yield()
+			}
 			switch {
 			case t.abstains(rpc.Command):
 				rpc.Respond(nil, errAbstains)

@@ -1,0 +1,132 @@
+package world
+
+import (
+	"testing"
+	"time"
+
+	"vipd/cluster/api"
+	"vipd/cluster/overview"
+	"vipd/cluster/state"
+)
+
+// twenty is a cluster that counts as large. Five hosts vote.
+var twenty = Setup{Hosts: 20, Groups: 40}
+
+// calm is after how long no host is busy any more.
+const calm = 12 * time.Second
+
+// withRole returns a host that has a role and does not lead, with one of its groups.
+func (w *World) withRole(role string) (*Host, string) {
+	for _, n := range w.statusAt(w.Leader()).Nodes {
+		if n.Leader == (role == "leader") && (n.Leader || n.Role == role) && len(n.Groups) > 0 {
+			return w.Host(n.Name), n.Groups[0]
+		}
+	}
+	w.Fail("no %s has a group", role)
+	return nil, ""
+}
+
+func (w *World) statusAt(h *Host) api.Status {
+	s, err := ask(h, api.StatusRequest{})
+	if err != nil {
+		w.Fail("%v", err)
+	}
+	return s
+}
+
+// A takeover in a large cluster is as fast as in a small one, whatever the holder is besides.
+func TestLargeClusterFailsOver(t *testing.T) {
+	Play(t, twenty, func(w *World) {
+		for _, role := range []string{"learner", "voter", "leader"} {
+			w.Sleep(calm)
+			holder, group := w.withRole(role)
+			mend := w.CutOff(holder)
+			w.Within(300*time.Millisecond, "another host answers for a "+role, func() bool { h := w.Holder(group); return h != nil && h != holder })
+			w.Sleep(5 * time.Second)
+			mend()
+		}
+		w.Settle()
+	})
+}
+
+// A learner gets few heartbeats. Yet it knows the leader all the time, at once after its start, and not for long when it is cut off.
+func TestLearnerKnowsTheLeader(t *testing.T) {
+	Play(t, Setup{Hosts: 4, Groups: 1}, func(w *World) {
+		learner := w.learner()
+		knows := func() bool { return w.statusAt(learner).Leader != "" }
+		for range 300 {
+			if w.Sleep(100 * time.Millisecond); !knows() {
+				w.Fail("%s knows no leader", learner.Name)
+			}
+		}
+		learner.Kill()
+		learner.Start()
+		w.Within(time.Second, "its next process knows the leader", func() bool { return learner.Node() != nil && knows() })
+		w.Sleep(calm)
+		w.CutOff(learner)
+		w.Within(3*time.Second, "it knows none", func() bool { return !knows() })
+	})
+}
+
+// A host whose renewals are later and later keeps its groups. When it is on time again, it is replaced as fast as before.
+func TestBusyHostIsNotEvicted(t *testing.T) {
+	for name, tt := range map[string]struct {
+		setup    Setup
+		profile  state.Profile
+		latest   time.Duration // more than the profile's lease allows
+		replaced time.Duration
+	}{
+		"rack":  {Setup{Hosts: 3, Groups: 1}, state.Rack, 110 * time.Millisecond, 180 * time.Millisecond},
+		"large": {twenty, state.LAN, 300 * time.Millisecond, 300 * time.Millisecond},
+	} {
+		t.Run(name, func(t *testing.T) {
+			Play(t, tt.setup, func(w *World) {
+				setProfile(w, w.Leader(), tt.profile)
+				holder := w.Hosts(w.Leader())[1]
+				w.Move("g1", holder)
+				w.Sleep(calm)
+				mend := func() {}
+				for late := tt.latest / 3; late <= tt.latest; late += tt.latest / 3 {
+					mend = w.Slow([]*Host{holder}, w.Hosts(holder), late)
+					w.stays("g1", holder, 4*time.Second)
+				}
+				mend()
+				w.stays("g1", holder, calm)
+				w.CutOff(holder)
+				w.Within(tt.replaced, "another host answers", func() bool { h := w.Holder("g1"); return h != nil && h != holder })
+			})
+		})
+	}
+}
+
+// When all hosts start at once, the first ones do not get all groups.
+func TestLargeClusterRestarts(t *testing.T) {
+	Play(t, twenty, func(w *World) {
+		w.Sleep(calm)
+		for _, h := range w.Hosts() {
+			h.PowerOff()
+		}
+		for _, h := range w.Hosts() {
+			h.Start()
+		}
+		w.HeldWithin(6 * time.Second)
+		w.Sleep(calm)
+		for _, n := range w.statusAt(w.Leader()).Nodes {
+			if len(n.Groups) > 2*twenty.Groups/twenty.Hosts {
+				w.Fail("%s has %d groups", n.Name, len(n.Groups))
+			}
+		}
+	})
+}
+
+// The status of a large cluster does not list each node for each group, and still counts them.
+func TestStatusOfALargeCluster(t *testing.T) {
+	Play(t, twenty, func(w *World) {
+		w.Sleep(calm)
+		for _, g := range w.statusAt(w.Leader()).Groups {
+			if len(g.Nodes) > twenty.Hosts/2+1 || overview.Eligible(g) != twenty.Hosts {
+				w.Fail("%s lists %d nodes, and counts %d", g.Name, len(g.Nodes), overview.Eligible(g))
+			}
+		}
+	})
+}
