@@ -12,13 +12,14 @@ import (
 // listener is where the HTTP listener of each host is.
 const listener = "127.0.0.1:7948"
 
-// asked is a system whose HTTP listeners are asked for metrics, and by load balancers who holds the first group.
+// asked is a system that is asked all the time.
 type asked struct {
 	system
 	end      context.CancelFunc
 	visitors sync.WaitGroup
 }
 
+// askedVariant has the HTTP listeners asked for metrics, and by load balancers who holds the first group.
 func askedVariant(v variant) variant {
 	return v.with("HTTP", func(ctx context.Context, sys system) (system, error) {
 		life, end := context.WithCancel(ctx)
@@ -28,7 +29,25 @@ func askedVariant(v variant) variant {
 			if err := until(ctx, h.Name+" has metrics", func() (bool, error) { return ask(client, "/metrics"), nil }); err != nil {
 				return nil, errors.Join(err, a.close())
 			}
-			a.visitors.Go(func() { visit(life, client) })
+			a.visitors.Go(func() {
+				defer client.CloseIdleConnections()
+				visit(life, func() {
+					ask(client, "/metrics")
+					ask(client, "/holds/"+groupName(0))
+				})
+			})
+		}
+		return a, nil
+	})
+}
+
+// statusVariant has each daemon of vipd asked for its status.
+func statusVariant(v variant) variant {
+	return v.with("asked", func(ctx context.Context, sys system) (system, error) {
+		life, end := context.WithCancel(ctx)
+		a := &asked{system: sys, end: end}
+		for _, n := range sys.(*vipd).cluster.Nodes {
+			a.visitors.Go(func() { visit(life, func() { _, _ = n.Status(life) }) })
 		}
 		return a, nil
 	})
@@ -45,13 +64,11 @@ func ask(client *http.Client, path string) (ok bool) {
 }
 
 // visit asks ten times a second. The daemon may be down.
-func visit(ctx context.Context, client *http.Client) {
-	defer client.CloseIdleConnections()
+func visit(ctx context.Context, ask func()) {
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
 	for ctx.Err() == nil {
-		ask(client, "/metrics")
-		ask(client, "/holds/"+groupName(0))
+		ask()
 		<-tick.C
 	}
 }

@@ -6,35 +6,36 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
-	"vipd/cluster/api"
 	"vipd/e2e/harness"
 	"vipd/e2e/lab"
 )
 
-// Growth is what a cluster of some size takes, all hosts of which are on this machine.
+// Growth is what a cluster of some size takes, all hosts of which are on this machine. Times are in milliseconds.
 type Growth struct {
-	Hosts  int `json:"hosts"`
-	Groups int `json:"groups"`
-	// FirstJoins and LastJoins are the medians of the first and the last ten.
-	FirstJoins float64 `json:"first_joins_ms"`
-	LastJoins  float64 `json:"last_joins_ms"`
-	// Apply is how long it took until all groups were held, and Most how many of them one host got.
-	Apply float64 `json:"apply_ms"`
-	Most  int     `json:"most_groups"`
+	System string `json:"system"`
+	Hosts  int    `json:"hosts"`
+	Groups int    `json:"groups"`
+	// Rest has what the hosts cost while nothing happens, by role.
+	Rest []Rest `json:"rest,omitempty"`
+	// Steps is nil for keepalived.
+	Steps *BigSteps `json:"steps,omitempty"`
 	// Failed is what did not come to an end, with the reason; empty: nothing.
 	Failed string `json:"failed,omitempty"`
-	// Rest has what the hosts cost afterwards, by role.
-	Rest []Rest `json:"rest,omitempty"`
 }
 
 // Rest is what a host of a role costs while nothing happens: a mean of the processor time, in percent of a core, and the largest memory, in MiB.
 type Rest struct {
-	Role string  `json:"role"` // leader, voter or learner
+	Role string  `json:"role"` // one of restRoles
 	CPU  float64 `json:"cpu_percent"`
 	RSS  float64 `json:"rss_mib"`
 }
+
+// restRoles are the columns of the table. keepalived's master is in the first one, and its backups are in the last.
+var restRoles = []string{"leader", "voter", "learner"}
+
+// maxRouters is how many groups keepalived gets at most: a segment has 255 virtual routers.
+const maxRouters = 250
 
 // growth tries clusters with ten groups a host, and three hosts with more and more groups.
 func (b *bench) growth(ctx context.Context) error {
@@ -46,116 +47,110 @@ func (b *bench) growth(ctx context.Context) error {
 		sizes = [][2]int{{3, 100}, {10, 100}}
 	}
 	for _, size := range sizes {
-		b.progress("growth: %d hosts, %d groups, load %s", size[0], size[1], loadAverage())
-		g := Growth{Hosts: size[0], Groups: size[1]}
-		if err := b.grow(ctx, &g); err != nil {
-			if ctx.Err() != nil {
-				return context.Cause(ctx)
+		for _, v := range b.filter.variants([]variant{vipdLAN, keepalivedSlow}) {
+			g, grow := Growth{System: v.name, Hosts: size[0], Groups: size[1]}, b.growVipd
+			if v.name != vipdLAN.name {
+				g.Groups, grow = min(g.Groups, maxRouters), b.growKeepalived
 			}
-			g.Failed = err.Error()
+			b.progress("growth: %s, %d hosts, %d groups, load %s", v.name, g.Hosts, g.Groups, loadAverage())
+			o, s := b.labOptions(v), newService(first4, g.Groups, 1)
+			o.Hosts, s.spread = g.Hosts, true
+			if err := grow(ctx, o, s, &g); err != nil {
+				if ctx.Err() != nil {
+					return context.Cause(ctx)
+				}
+				g.Failed = err.Error()
+			}
+			b.report.Growth = append(b.report.Growth, g)
+			b.progress("%+v %+v %s", g.Rest, g.Steps, g.Failed)
 		}
-		b.report.Growth = append(b.report.Growth, g)
-		b.progress("%+v", g)
 	}
 	return nil
 }
 
-// grow forms a cluster, applies a specification, and measures the hosts at rest.
-func (b *bench) grow(ctx context.Context, g *Growth) (err error) {
-	o := b.labOptions(vipdLAN)
-	o.Hosts = g.Hosts
+// growVipd forms a cluster, applies a specification, measures the hosts at rest, and then disturbs them.
+func (b *bench) growVipd(ctx context.Context, o lab.Options, s service, g *Growth) (err error) {
 	c, err := harness.Create(ctx, harness.Options{Nodes: g.Hosts, Apart: true, Lab: o})
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, c.Close()) }()
-	if _, err := api.Ask(ctx, c.Nodes[0].Client, api.InitRequest{}); err != nil {
+	v := &vipd{cluster: c, service: s}
+	g.Steps = &BigSteps{}
+	if err := g.Steps.form(ctx, v); err != nil {
 		return err
 	}
-	var joins []float64
-	for _, n := range c.Nodes[1:] {
-		begin := time.Now()
-		if _, err := c.Join(ctx, n, c.Nodes[0]); err != nil {
-			return err
-		}
-		joins = append(joins, ms(time.Since(begin)))
-	}
-	g.FirstJoins, g.LastJoins = median(joins[:min(10, len(joins))]), median(joins[max(0, len(joins)-10):])
-
-	v := &vipd{cluster: c, service: newService(first4, g.Groups, 1)}
-	limited, cancel := context.WithTimeoutCause(ctx, settleLimit, errors.New("the groups are not placed in time"))
-	defer cancel()
-	begin := time.Now()
-	if err := v.apply(limited, "", false); err != nil {
+	spent, err := b.atRest(ctx, v)
+	if err != nil {
 		return err
 	}
-	g.Apply = ms(time.Since(begin))
-	if err := pause(ctx, b.idleFor/4); err != nil { // what all that brought about is over by then
+	roles, err := v.roles(ctx)
+	if err != nil {
 		return err
 	}
-	return b.rest(ctx, v, g)
+	g.Rest = restByRole(spent, roles)
+	return g.Steps.disturb(ctx, v, b.idleFor/2)
 }
 
-// rest measures the hosts while nothing happens.
-func (b *bench) rest(ctx context.Context, v *vipd, g *Growth) error {
-	before, err := measureAll(v)
+func (b *bench) growKeepalived(ctx context.Context, o lab.Options, s service, g *Growth) (err error) {
+	sys, err := keepalivedSlow.open(ctx, o, s)
 	if err != nil {
 		return err
 	}
-	if err := pause(ctx, b.idleFor); err != nil {
-		return err
-	}
-	after, err := measureAll(v)
+	defer func() { err = errors.Join(err, sys.close()) }()
+	spent, err := b.atRest(ctx, sys)
 	if err != nil {
 		return err
 	}
+	master, err := mostOf(sys.network(), s)
+	g.Rest = restByRole(spent, map[string][]*lab.Host{"leader": {master}, "learner": except(sys.network().Hosts, master)})
+	return err
+}
+
+// roles returns the hosts by restRoles.
+func (v *vipd) roles(ctx context.Context) (map[string][]*lab.Host, error) {
 	leader, err := v.cluster.Leader(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	s, err := leader.Status(ctx)
-	if err != nil {
-		return err
-	}
 	hosts := map[string][]*lab.Host{}
 	for _, n := range s.Nodes {
-		role := n.Role
 		if n.Leader {
-			role = "leader"
+			n.Role = "leader"
 		}
-		hosts[role] = append(hosts[role], v.cluster.Node(n.Name).Host)
-		g.Most = max(g.Most, len(n.Groups))
+		hosts[n.Role] = append(hosts[n.Role], v.cluster.Node(n.Name).Host)
 	}
-	for _, role := range []string{"leader", "voter", "learner"} {
+	return hosts, err
+}
+
+func restByRole(spent map[*lab.Host]usage, hosts map[string][]*lab.Host) (rest []Rest) {
+	for _, role := range restRoles {
 		r := Rest{Role: role}
 		for _, h := range hosts[role] {
-			spent := after[h].since(before[h])
-			r.CPU += spent.cpu.Seconds() / spent.wall.Seconds() * 100 / float64(len(hosts[role]))
-			r.RSS = max(r.RSS, float64(spent.rss)/(1<<20))
+			r.CPU += spent[h].cpu.Seconds() / spent[h].wall.Seconds() * 100 / float64(len(hosts[role]))
+			r.RSS = max(r.RSS, float64(spent[h].rss)/(1<<20))
 		}
 		if len(hosts[role]) > 0 {
-			g.Rest = append(g.Rest, r)
+			rest = append(rest, r)
 		}
 	}
-	return nil
+	return rest
 }
 
 func (r *Report) growthTable() *table {
-	t := &table{head: []string{"hosts", "groups", "join ms, first ten", "last ten", "apply ms", "most groups on a host",
-		"leader: CPU % of a core, MiB", "other voters", "learners"}}
+	t := &table{head: []string{"system", "hosts", "groups", "leader or master: CPU % of a core, MiB", "other voters", "learners or backups"}}
 	for _, g := range r.Growth {
-		cells := []string{fmt.Sprint(g.Hosts), fmt.Sprint(g.Groups), fmt.Sprintf("%.0f", g.FirstJoins), fmt.Sprintf("%.0f", g.LastJoins)}
-		if g.Failed != "" {
-			t.add(append(cells, "does not come to an end", "", "", "", "")...)
-			continue
-		}
-		cells = append(cells, fmt.Sprintf("%.0f", g.Apply), fmt.Sprint(g.Most))
-		for _, role := range []string{"leader", "voter", "learner"} {
-			cell := ""
-			if i := slices.IndexFunc(g.Rest, func(r Rest) bool { return r.Role == role }); i >= 0 {
-				cell = fmt.Sprintf("%.1f, %.0f", g.Rest[i].CPU, g.Rest[i].RSS)
+		cells := []string{g.System, fmt.Sprint(g.Hosts), fmt.Sprint(g.Groups)}
+		for _, role := range restRoles {
+			switch i := slices.IndexFunc(g.Rest, func(r Rest) bool { return r.Role == role }); {
+			case i >= 0:
+				cells = append(cells, fmt.Sprintf("%.2f, %.0f", g.Rest[i].CPU, g.Rest[i].RSS))
+			case g.Rest == nil:
+				cells = append(cells, "does not come to rest")
+			default:
+				cells = append(cells, "")
 			}
-			cells = append(cells, cell)
 		}
 		t.add(cells...)
 	}

@@ -49,27 +49,36 @@ func (b *bench) idleWith(ctx context.Context, v variant, groups int) (err error)
 		return fmt.Errorf("open %s: %w", v.name, err)
 	}
 	defer func() { err = errors.Join(err, sys.close()) }()
-	if err := pause(ctx, b.idleFor/4); err != nil { // what starting brought about is over by then
-		return err
-	}
-	before, err := measureAll(sys)
+	spent, err := b.atRest(ctx, sys)
 	if err != nil {
 		return err
 	}
-	if err := pause(ctx, b.idleFor); err != nil {
-		return err
-	}
-	after, err := measureAll(sys)
-	if err != nil {
-		return err
-	}
-	rows, err := b.idleRows(ctx, v, sys, s, before, after)
+	rows, err := b.idleRows(ctx, v, sys, s, spent)
 	b.report.Idle = append(b.report.Idle, rows...)
 	return err
 }
 
+// atRest returns what the hosts use while nothing happens.
+func (b *bench) atRest(ctx context.Context, sys system) (map[*lab.Host]usage, error) {
+	if err := pause(ctx, b.idleFor*2/3); err != nil { // what starting brought about is over by then
+		return nil, err
+	}
+	before, err := measureAll(sys)
+	if err != nil {
+		return nil, err
+	}
+	if err := pause(ctx, b.idleFor); err != nil {
+		return nil, err
+	}
+	spent, err := measureAll(sys)
+	for h, after := range spent {
+		spent[h] = after.since(before[h])
+	}
+	return spent, err
+}
+
 // idleRows makes two rows: of the host that leads or, with keepalived, has the most, and of the others.
-func (b *bench) idleRows(ctx context.Context, v variant, sys system, s service, before, after map[*lab.Host]usage) ([]Idle, error) {
+func (b *bench) idleRows(ctx context.Context, v variant, sys system, s service, used map[*lab.Host]usage) ([]Idle, error) {
 	names := [2]string{"leader", "other"}
 	first, err := sys.leads(ctx)
 	if err == nil && first == nil {
@@ -89,7 +98,7 @@ func (b *bench) idleRows(ctx context.Context, v variant, sys system, s service, 
 		if h == first {
 			row, share = &rows[0], 1
 		}
-		spent := after[h].since(before[h])
+		spent := used[h]
 		row.CPU += share * spent.cpu.Seconds() / spent.wall.Seconds() * 100
 		row.Sent += share * float64(spent.sent) / spent.wall.Seconds()
 		row.RSS = max(row.RSS, float64(spent.rss)/(1<<20))

@@ -19,7 +19,7 @@ const advertised = 20
 // config is the keepalived.conf of a host: number counts them from 1. A raised
 // one has the highest priority and takes everything over.
 func (a advert) config(s service, number int, raised bool) string {
-	priority, preempt := 250-50*number, "nopreempt"
+	priority, preempt := max(250-50*number, 103-number), "nopreempt"
 	if raised {
 		priority, preempt = 250, ""
 	}

@@ -30,15 +30,16 @@ type Load struct {
 	Stalled float64 `json:"stalled_ms"`
 }
 
-// load is two kinds of it, for each profile. Systems that run together suffer the same load at the same time.
+// load is several kinds of it, for each profile. Systems that run together suffer the same load at the same time.
 func (b *bench) load(ctx context.Context) error {
 	for _, l := range []struct {
 		burden   burden
 		together []variant
 	}{
-		{busyCores, []variant{vipdLAN, keepalivedSlow}},
+		{busyCores, []variant{vipdLAN, vipdRack, keepalivedSlow}},
 		{busyCores, []variant{vipdFast, keepalivedFast}},
 		{busyCores, []variant{vipdWAN, keepalivedMiddle}},
+		{asking, []variant{statusVariant(vipdFast)}},
 		{slowSyncs, []variant{slowDiskVariant(vipdLAN), slowDiskVariant(vipdWAN)}},
 		{slowSyncs, []variant{slowDiskVariant(vipdFast)}},
 	} {
@@ -58,7 +59,8 @@ type burden struct {
 
 var (
 	busyCores = burden{"stress-ng --cpu 0", stress}
-	// The system brings it along.
+	// The system brings these along.
+	asking    = burden{"ten requests for the status a second", pause}
 	slowSyncs = burden{"each disk sync 20 ms slower", pause}
 )
 

@@ -58,7 +58,10 @@ func (r *Report) markdown(w io.Writer) error {
 	if err := r.idleTable().write(w, "Idle"); err != nil {
 		return err
 	}
-	if err := r.growthTable().write(w, "What grows with hosts and groups"); err != nil {
+	if err := r.growthTable().write(w, "At rest, by hosts and groups"); err != nil {
+		return err
+	}
+	if err := r.bigStepsTable().write(w, "Big steps of vipd"); err != nil {
 		return err
 	}
 	return r.loadTable().write(w, "Under load")
