@@ -74,7 +74,7 @@ func (a *Announcer) Close() error {
 	return nil
 }
 
-// maxBurst is for how long first announcements go before all other work on this host. That is enough for a thousand on most hosts.
+// maxBurst is for how long first announcements go on without yielding to other work. That is enough for a thousand on most hosts.
 const maxBurst = 10 * time.Millisecond
 
 // Announce sends the first announcement of each target, in the given order, before it returns. Run sends the repeats.
@@ -91,6 +91,7 @@ func (a *Announcer) Announce(targets []Target) {
 	for _, e := range a.schedule.add(began, targets) {
 		if time.Since(began) > maxBurst {
 			realtime.Yield()
+			began = time.Now()
 		}
 		if slices.Contains(a.schedule.entries[e.target.Addr], e) { // else the address is there twice
 			a.send(e)
@@ -129,10 +130,13 @@ func (a *Announcer) Stop(addrs []netip.Addr) {
 	a.wake()
 }
 
+// maxWaitingClaims is how many claims can arrive while Run yields.
+const maxWaitingClaims = 256
+
 // Run sends the repeats until ctx ends, and returns ctx's error. It also listens for other hosts that claim an
 // announced address, and answers them according to RFC 5227 section 2.4.
 func (a *Announcer) Run(ctx context.Context) error {
-	claims := make(chan received)
+	claims := make(chan received, maxWaitingClaims)
 	listeners, stop := a.listen(ctx, claims)
 	defer stop()
 	timer := time.NewTimer(0)
@@ -145,6 +149,9 @@ func (a *Announcer) Run(ctx context.Context) error {
 		case <-a.wakeup:
 		case c := <-claims:
 			a.handleClaim(c)
+			for range len(claims) { // all before the next Yield: an old one may be of the holder before this host
+				a.handleClaim(<-claims)
+			}
 		}
 		realtime.Yield()
 		timer.Reset(a.pass())
