@@ -268,6 +268,9 @@ func playOn(t *testing.T, notices string, limit time.Duration, faults ...fault) 
 	f.Must(err)
 	_, err = api.Ask(f.Wait(), leader.Client, api.ApplyRequest{Groups: []state.Group{g}, Checks: []state.Check{session}})
 	f.Must(err)
+	f.Must(f.AwaitGroup(f.Wait(), "web", "has only nodes with their sessions", func(g api.GroupStatus) bool {
+		return !slices.ContainsFunc(g.Nodes, func(c api.Candidate) bool { return !c.Eligible || c.Adjusted != "" })
+	}))
 	holder := f.settled(nil)
 	for _, fault := range faults {
 		for _, n := range f.Nodes[:2] { // one with BIRD, one with FRR
