@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"reflect"
 	"sync"
 	"time"
 
@@ -161,7 +162,14 @@ func (n *Node) apply(ctx context.Context, command []byte) (raft.ApplyFuture, err
 
 // await returns the result of something that Raft does, or the end of ctx.
 func await(ctx context.Context, f raft.Future) error {
-	done := make(chan error, 1)
+	done, abandoned := make(chan error, 1), make(chan struct{})
+	defer close(abandoned)
+	// Raft never answers what it had queued when it shut down. Its futures can stop waiting, but their interface does not say so.
+	if future := reflect.Indirect(reflect.ValueOf(f)); future.CanAddr() {
+		if stop := future.FieldByName("ShutdownCh"); stop.CanSet() {
+			stop.Set(reflect.ValueOf(abandoned))
+		}
+	}
 	go func() { done <- f.Error() }()
 	select {
 	case err := <-done:
