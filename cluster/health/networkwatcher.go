@@ -201,9 +201,8 @@ type UnheardOnNetwork map[string][]string
 // members that are in touch with a majority, themselves included. Without one, as on a network that passes no broadcasts or
 // between two members, nobody can say who is cut off.
 func (u UnheardOnNetwork) CutOff() []string {
-	members := slices.Sorted(maps.Keys(u))
-	cutOff := slices.DeleteFunc(slices.Clone(members), u.isInMainPart)
-	if len(cutOff) == len(members) {
+	cutOff := slices.DeleteFunc(slices.Sorted(maps.Keys(u)), u.isInMainPart)
+	if len(cutOff) == len(u) {
 		return nil
 	}
 	return cutOff

@@ -15,7 +15,7 @@ var twenty = Setup{Hosts: 20, Groups: 40}
 // calm is after how long no host is busy any more.
 const calm = 12 * time.Second
 
-// withRole returns a host that has a role and does not lead, with one of its groups.
+// withRole returns the leader, or another voter or a learner, with one of its groups.
 func (w *World) withRole(role string) (*Host, string) {
 	for _, n := range w.statusAt(w.Leader()).Nodes {
 		if n.Leader == (role == "leader") && (n.Leader || n.Role == role) && len(n.Groups) > 0 {
