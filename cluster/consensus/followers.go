@@ -145,9 +145,15 @@ func (t *transport) send(id raft.ServerID, target raft.ServerAddress, args *raft
 	return err
 }
 
-// gather waits after an append to a learner, see gatherPerMember.
+// gather waits after an append to a learner, see gatherPerMember. One that leaves has to hear of that before Raft drops it.
 func (t *transport) gather(id raft.ServerID) {
-	if t.isLiveLearner(id) {
-		machine.Sleep(t.closing, min(gatherPerMember*time.Duration(len(t.right.fsm.view.Load().Nodes)), maxGather))
+	if !t.isLiveLearner(id) {
+		return
 	}
+	limited, cancel := context.WithTimeout(t.closing, min(gatherPerMember*time.Duration(len(t.right.fsm.view.Load().Nodes)), maxGather))
+	defer cancel()
+	_ = machine.Await(limited, func() (bool, error) {
+		n := t.right.fsm.view.Load().Nodes[string(id)]
+		return n == nil || n.Leaving, nil
+	}, &t.right.fsm.commits)
 }
