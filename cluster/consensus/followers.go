@@ -3,6 +3,7 @@ package consensus
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -29,8 +30,9 @@ const (
 
 // follower is what a leader knows of another member.
 type follower struct {
-	forgotten machine.Topic // see forget
-	calling   chan struct{} // capacity 1: full during a request to a learner
+	wanted  machine.Topic // its waiting requests may be needed now, see forget and hurry
+	calling chan struct{} // capacity 1: full during a request to a learner
+	hurries atomic.Int32  // see hurry
 
 	mu       sync.Mutex
 	progress progress
@@ -72,7 +74,14 @@ func (f *follower) forget() {
 	f.mu.Lock()
 	f.progress.has = 0
 	f.mu.Unlock()
-	f.forgotten.Notify()
+	f.wanted.Notify()
+}
+
+// hurry lets no request wait until done is called. Raft passes the leadership on only after an answer, even if the request brings nothing.
+func (f *follower) hurry() (done func()) {
+	f.hurries.Add(1)
+	f.wanted.Notify()
+	return func() { f.hurries.Add(-1) }
 }
 
 // awaitNeed returns when a follower needs a request: at once if that has entries, a heartbeat when it is due, and one without entries unless the
@@ -89,14 +98,14 @@ func (t *transport) awaitNeed(id raft.ServerID, args *raft.AppendEntriesRequest)
 	}
 	_ = machine.Await(ctx, func() (bool, error) {
 		switch known := f.known(); {
-		case known.has == 0 || !t.leadsIn(args.Term):
+		case known.has == 0 || f.hurries.Load() > 0 || !t.leadsIn(args.Term):
 			return true, nil
 		case isHeartbeat(args):
 			return t.pause(id) < pause, nil
 		default:
 			return known.has != t.log.end().index || known.committed < known.has, nil
 		}
-	}, &f.forgotten, &t.log.grown, &t.right.fsm.commits, &t.elections)
+	}, &f.wanted, &t.log.grown, &t.right.fsm.commits, &t.elections)
 }
 
 // pause returns the interval of the heartbeats to a follower.

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
 // At rest a voter gets less than three requests a second, and a learner next to none. Both hear of a command at once nevertheless.
@@ -30,5 +32,28 @@ func TestFollowersAtRest(t *testing.T) {
 			diff(t, p.name+"'s leader", "a", leader)
 			diff(t, p.name+"'s state", a.View().Index, p.View().Index)
 		}
+	})
+}
+
+// slowLogs takes a while to store entries.
+type slowLogs struct{ raft.LogStore }
+
+func (s slowLogs) StoreLogs(logs []*raft.Log) error {
+	time.Sleep(10 * commitDelay)
+	return s.LogStore.StoreLogs(logs)
+}
+
+// Raft then asks the follower once more what it has, although there is nothing new.
+func TestTransferToWhoIsStillWriting(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		a, b, _ := three(t)
+		b.wrapLogs = func(s raft.LogStore) raft.LogStore { return slowLogs{s} }
+		b.restart()
+		a.propose(joining("d"))
+		b.follows(a)
+		a.propose(joining("e"), joining("f"))
+		time.Sleep(15 * commitDelay) // b writes the second entry, and knows that it is committed
+		check(t, a.Transfer(t.Context(), "b"))
+		eventually(t, "b leads", b.Leads)
 	})
 }

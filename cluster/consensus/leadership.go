@@ -54,6 +54,7 @@ func (n *Node) Transfer(ctx context.Context, voter string) error {
 		if string(s.ID) != voter {
 			continue
 		}
+		defer n.transport.follower(s.ID).hurry()()
 		return await(ctx, n.raft().LeadershipTransferToServer(s.ID, s.Address))
 	}
 	return fmt.Errorf("%s is not a voter", voter)

@@ -7,10 +7,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"vipd/cluster/machine"
 	"vipd/vip/realtime"
-
-	"github.com/hashicorp/raft"
 )
 
 // rpcTimeout limits a connection to a peer.
