@@ -6,10 +6,10 @@ import (
 	"net/netip"
 	"slices"
 
-	"vipd/vip/realtime"
-
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"vipd/vip/realtime"
 )
 
 // DefaultAddress returns the address that this host uses on its default route, preferring IPv4, or the zero Addr if there is

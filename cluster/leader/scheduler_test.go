@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"vipd/cluster/consensus"
+	"vipd/cluster/health"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/internal/parttest"
 	"vipd/cluster/machine"
@@ -129,8 +130,8 @@ func TestABurstIsOneDecision(t *testing.T) {
 	c, _ := scheduler(a, ill)
 	clustertest.Runs(t, c.Run)
 	ill.Store(true)
-	for range 1000 {
-		c.Reports.Changed.Notify()
+	for i := range 100 {
+		parttest.Hear(t, c.Base, "b", health.Report{Interfaces: map[string]string{"eth0": fmt.Sprint("problem ", i)}})
 	}
 	clustertest.Eventually(t, "a has all", func() bool { return len(a.View().AssignedTo("a")) == len(list) })
 	commands := map[time.Time]bool{} // by when they were made

@@ -23,7 +23,10 @@ import (
 // limit is the time that a loaded machine may need for something that usually takes milliseconds.
 const limit = 30 * time.Second
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	// memberlist does not end a probe when it shuts down. One that has no answer ends by itself, within seconds.
+	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/hashicorp/memberlist.(*Memberlist).probeNode"))
+}
 
 var key = bytes.Repeat([]byte{7}, 32)
 

@@ -10,10 +10,10 @@ import (
 	"slices"
 	"time"
 
-	"vipd/vip/realtime"
-
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
+
+	"vipd/vip/realtime"
 )
 
 // Each address is asked for several times, with the same pause after each question, and after the last. In that time, the
