@@ -22,6 +22,7 @@ type Replica interface {
 
 // Proposer has commands committed, wherever the leader is.
 type Proposer interface {
-	// Propose returns an error about the attempt; Result.Err says whether the state refused the command.
+	// Propose returns an error about the attempt; Result.Err says whether the state refused the command. If it was committed, and only the
+	// view does not have it yet, there is an error and a Result.Index.
 	Propose(context.Context, state.Command) (state.Result, error)
 }

@@ -1,7 +1,10 @@
 package health
 
 import (
+	"context"
+	"errors"
 	"log/slog"
+	"time"
 
 	"vipd/cluster/consensus"
 	"vipd/cluster/machine"
@@ -41,4 +44,21 @@ type Base struct {
 	Reports  *Reports // of all nodes
 	Counters *Counters
 	Fatal    machine.Fatal
+}
+
+// tellLimit is how long what a node says about itself may wait for a leader. Then it may be outdated.
+const tellLimit = 2 * time.Second
+
+// Tell has a command about this node committed, and returns when the view has it, or with the reason why the leader or the state did not
+// accept it. The view may take any time: a node that is behind would otherwise find the same command due again, and each copy is work for all
+// members.
+func (b Base) Tell(ctx context.Context, leader consensus.Proposer, cmd state.Command) error {
+	limited, cancel := context.WithTimeout(ctx, tellLimit)
+	defer cancel()
+	cmd.At, cmd.By = time.Now(), b.Self.Node
+	result, err := leader.Propose(limited, cmd)
+	if err != nil && result.Index != 0 {
+		err = machine.Await(ctx, func() (bool, error) { return b.Raft.View().Index >= result.Index, nil }, b.Raft.Commits().Later())
+	}
+	return errors.Join(err, result.Err)
 }

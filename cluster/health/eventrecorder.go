@@ -2,7 +2,6 @@ package health
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strings"
 	"sync"
@@ -16,11 +15,10 @@ import (
 
 // Times of the recorder. The history must not keep Raft busy, least of all during a failover.
 const (
-	gatherTime      = 250 * time.Millisecond // for events that happen together to share a command
-	minInterval     = time.Second            // between two commands of a node
-	retryInterval   = time.Second
-	proposalTimeout = 2 * time.Second
-	idleInterval    = time.Hour // events wake the recorder
+	gatherTime    = 250 * time.Millisecond // for events that happen together to share a command
+	minInterval   = time.Second            // between two commands of a node
+	retryInterval = time.Second
+	idleInterval  = time.Hour // events wake the recorder
 
 	// recordsPerInterval is how many commands all members together write in minInterval, at most. With more members, each writes
 	// more rarely: every command wakes all of them.
@@ -115,10 +113,7 @@ func (r *Recorder) step(ctx context.Context) time.Duration {
 		return wait
 	}
 	r.pending, r.proposedAt, r.dueSince = note, now, 0
-	limited, cancel := context.WithTimeout(ctx, proposalTimeout)
-	defer cancel()
-	result, err := r.proposer.Propose(limited, state.Command{At: time.Now(), By: r.Self.Node, RecordEvents: note})
-	if err = errors.Join(err, result.Err); err != nil {
+	if err := r.Tell(ctx, r.proposer, state.Command{RecordEvents: note}); err != nil {
 		r.Log.Debug("record events", "error", err)
 		return retryInterval
 	}

@@ -3,7 +3,6 @@ package hold
 import (
 	"cmp"
 	"context"
-	"errors"
 	"sync/atomic"
 	"time"
 
@@ -43,7 +42,6 @@ func (r *Registrar) Stop(stopping bool) { r.stopping.Store(stopping) }
 const (
 	minRegistrationBackoff = 50 * time.Millisecond
 	maxRegistrationBackoff = 5 * time.Second
-	proposalTimeout        = 2 * time.Second
 )
 
 // Run writes until ctx ends.
@@ -110,11 +108,8 @@ func (r *Registrar) whatHappened() state.Reason {
 
 func (r *Registrar) propose(ctx context.Context, cmd state.Command) bool {
 	r.Log.Debug("writes down", "command", cmd.Name(), "content", cmd.Assign)
-	limited, cancel := context.WithTimeout(ctx, proposalTimeout)
-	defer cancel()
-	cmd.At, cmd.By = time.Now(), r.Self.Node
-	result, err := r.proposer.Propose(limited, cmd)
-	if err = errors.Join(err, result.Err); err != nil && ctx.Err() == nil {
+	err := r.Tell(ctx, r.proposer, cmd)
+	if err != nil && ctx.Err() == nil {
 		r.Log.Debug("the leader did not accept a command", "command", cmd.Name(), "error", err)
 	}
 	return err == nil

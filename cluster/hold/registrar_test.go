@@ -119,3 +119,26 @@ func (r *refusals) Propose(context.Context, state.Command) (state.Result, error)
 	*r++
 	return state.Result{Err: errors.New("refused")}, nil
 }
+
+// When a hundred hosts started at once, each wrote eight times that it had started, and so fell further behind.
+func TestCommittedCommandIsNotRepeatedWhileTheViewIsBehind(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := registrarOf(t, clustertest.ClusterOf(t, "a"))
+		r.Self.Run = "next"
+		commits := unseenCommits(0)
+		r.proposer = &commits
+		ctx, end := context.WithTimeout(t.Context(), time.Minute)
+		defer end()
+		clustertest.Check(t, r.Run(ctx))
+		clustertest.Diff(t, "commands", 1, int(commits))
+	})
+}
+
+// unseenCommits counts the commands that it commits. None of them comes into the view.
+type unseenCommits int
+
+func (c *unseenCommits) Propose(ctx context.Context, _ state.Command) (state.Result, error) {
+	*c++
+	<-ctx.Done()
+	return state.Result{Index: 1000}, ctx.Err()
+}

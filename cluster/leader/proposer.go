@@ -65,7 +65,7 @@ func (p *Proposer) Propose(ctx context.Context, cmd state.Command) (state.Result
 	if err != nil {
 		return state.Result{}, err
 	}
-	result := state.Result{Moved: out.Moved}
+	result := state.Result{Moved: out.Moved, Index: out.Index}
 	if out.Error != nil {
 		result.Err = out.Error
 	}

@@ -23,6 +23,8 @@ var (
 type Result struct {
 	Err   error // why it was refused, or nil
 	Moved int   // groups that changed holder
+	// Index is that of a state which has the command. Apply leaves it to whoever has the command committed; 0: not known.
+	Index uint64
 }
 
 // ErrNotLeader is returned for operations that only the leader can execute.
