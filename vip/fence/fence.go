@@ -101,6 +101,7 @@ type Fence struct {
 	writer    writer
 	slot      int   // the lease set in use; noSlot if the fence is shut
 	until     int64 // end of the lease that was written last
+	expires   int64 // when its element is expected to expire, a little earlier; 0: another process wrote it
 	addresses addresses
 	shape     shape
 }

@@ -35,10 +35,11 @@ func (f *Fence) Open(until int64) error {
 	if err := f.shut(); err != nil {
 		return err
 	}
-	if err := f.prepare(0, until); err != nil {
+	expires, err := f.prepare(0, until)
+	if err != nil {
 		return fmt.Errorf("open the fence: %w", err)
 	}
-	err := f.writer.commit(func(tx *transaction) {
+	err = f.writer.commit(func(tx *transaction) {
 		for _, t := range f.tables {
 			tx.add(t.use[0], t.protos, 0)
 		}
@@ -46,7 +47,7 @@ func (f *Fence) Open(until int64) error {
 	if err != nil {
 		return fmt.Errorf("open the fence: %w", f.blame(err))
 	}
-	f.slot, f.until = 0, until
+	f.slot, f.until, f.expires = 0, until, expires
 	return nil
 }
 
@@ -69,7 +70,8 @@ func (f *Fence) extend(until int64) error {
 		return ErrShut
 	}
 	old, next := f.slot, 1-f.slot
-	if err := f.prepare(next, until); err != nil {
+	expires, err := f.prepare(next, until)
+	if err != nil {
 		switch {
 		case !errors.Is(err, ErrShut):
 			return err
@@ -78,7 +80,12 @@ func (f *Fence) extend(until int64) error {
 		}
 		return errors.Join(err, f.shut())
 	}
-	err := f.writer.commit(func(tx *transaction) {
+	// The kernel would find that out, too. But it takes a grace period of RCU to reject a transaction: tens of milliseconds, or seconds on
+	// an overloaded host.
+	if f.expires != 0 && f.now() >= f.expires {
+		return cmp.Or(f.shut(), ErrShut)
+	}
+	err = f.writer.commit(func(tx *transaction) {
 		for _, t := range f.tables {
 			// If the old lease has expired, the kernel refuses to delete it, and rejects the whole transaction.
 			tx.remove(t.lease[old], t.protos)
@@ -92,7 +99,7 @@ func (f *Fence) extend(until int64) error {
 	case err != nil:
 		return err
 	}
-	f.slot, f.until = next, until
+	f.slot, f.until, f.expires = next, until, expires
 	return nil
 }
 
@@ -119,9 +126,9 @@ func (f *Fence) shut() error {
 	return nil
 }
 
-// prepare writes an element that is certain to expire by until into the lease set that is not in use. The kernel counts
-// the timeout in jiffies. While the time of day is being slowed down (adjtime), jiffies are slower, too.
-func (f *Fence) prepare(slot int, until int64) error {
+// prepare writes an element that is certain to expire by until into the lease set that is not in use, and returns when it is expected
+// to. The kernel counts the timeout in jiffies. While the time of day is being slowed down (adjtime), jiffies are slower, too.
+func (f *Fence) prepare(slot int, until int64) (expires int64, err error) {
 	slack := firstSlack
 	for range maxAttempts {
 		start := f.now()
@@ -129,23 +136,23 @@ func (f *Fence) prepare(slot int, until int64) error {
 		timeout := clock.TimeoutWithin(left - slack)
 		switch {
 		case clock.TimeoutWithin(left-firstSlack) < minTimeout:
-			return fmt.Errorf("%v left: %w", left, ErrShut)
+			return 0, fmt.Errorf("%v left: %w", left, ErrShut)
 		case left > maxTimeout:
-			return fmt.Errorf("a lease of %v is longer than %v", left, maxTimeout)
+			return 0, fmt.Errorf("a lease of %v is longer than %v", left, maxTimeout)
 		case timeout < minTimeout:
-			return ErrStalled
+			return 0, ErrStalled
 		}
 		if err := f.writeLease(slot, timeout); err != nil {
-			return f.blame(err)
+			return 0, f.blame(err)
 		}
 		// The kernel added the element before now, and keeps it for timeout at most.
 		took := time.Duration(f.now() - start)
 		if took >= 0 && took <= slack {
-			return nil
+			return start + int64(took+timeout), nil
 		}
 		slack *= slackGrowth
 	}
-	return ErrStalled
+	return 0, ErrStalled
 }
 
 func (f *Fence) writeLease(slot int, timeout time.Duration) error {

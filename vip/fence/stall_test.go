@@ -168,3 +168,14 @@ func TestShortLeaseDoesNotStayOpen(t *testing.T) {
 		t.Error("a lease of an hour was accepted")
 	}
 }
+
+// The kernel takes a grace period of RCU to reject a transaction, and the daemon stands still meanwhile, also as a voter. On an overloaded
+// machine that was seconds, so one late renewal cost all members their leases.
+func TestLateExtensionIsNotLeftToTheKernel(t *testing.T) {
+	f := newLab(t).open(t, Options{})
+	until(f.openBriefly(t))()
+	socket := f.writer.socket // a rejection closes it
+	if err := f.Extend(after(patience)); !errors.Is(err, ErrShut) || f.writer.socket != socket {
+		t.Errorf("Extend after the end: %v, want ErrShut; rejected by the kernel: %t", err, f.writer.socket != socket)
+	}
+}
