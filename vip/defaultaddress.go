@@ -81,9 +81,14 @@ func HasAddress(ip netip.Addr) (bool, error) {
 // Local returns the addresses that the kernel treats as local, because of an address on an interface or a local route. If
 // that cannot be determined, an address counts as local.
 func (h *Host) Local(addrs []netip.Addr) []netip.Addr {
+	kernel, err := netlink.NewHandle(unix.NETLINK_ROUTE) // a socket for each address would take most of the time
+	if err != nil {
+		return slices.Clone(addrs)
+	}
+	defer kernel.Close()
 	return slices.DeleteFunc(slices.Clone(addrs), func(ip netip.Addr) bool {
 		realtime.Yield()
-		routes, err := netlink.RouteGet(ip.AsSlice())
+		routes, err := kernel.RouteGet(ip.AsSlice())
 		if ip.IsLinkLocalUnicast() || err != nil && !hasNoRoute(err) {
 			return false
 		}

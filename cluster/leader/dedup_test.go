@@ -80,3 +80,17 @@ func TestReceipts(t *testing.T) {
 		t.Errorf("%d and %d receipts are kept of a former term", len(r.order)-1, len(r.byID)-1)
 	}
 }
+
+// A node that gave up waiting says again that it has started, as a new proposal.
+func TestWhatTheStateHasIsNotWrittenAgain(t *testing.T) {
+	m := proposerOf("a", clustertest.RaftOfOne(t))
+	proposed(t, m.Raft, state.Command{Join: &state.Join{Node: clustertest.NodeNamed("b")}})
+	for _, cmd := range []state.Command{clustertest.Registering("b"), {RecordEvents: &state.RecordEvents{Node: "b", Seq: 1}}} {
+		want := outcome{Index: m.Raft.View().Index + 1}
+		for _, id := range []string{"1", "2"} {
+			got, err := m.Receive(t.Context(), proposal{Command: cmd, Term: m.Raft.Term(), ID: cmd.Name() + id})
+			clustertest.Check(t, err)
+			clustertest.Diff(t, cmd.Name(), want, got)
+		}
+	}
+}
