@@ -93,4 +93,10 @@ func TestWhatTheStateHasIsNotWrittenAgain(t *testing.T) {
 			clustertest.Diff(t, cmd.Name(), want, got)
 		}
 	}
+	before, behind := m.Raft.View().Index, clustertest.Registering("b")
+	behind.Started.Run = "another"
+	got, err := m.Receive(t.Context(), proposal{Command: behind, Term: m.Raft.Term(), ID: "3"})
+	if err != nil || got.Error == nil || !errors.Is(got.Error, state.ErrRunning) || m.Raft.View().Index != before {
+		t.Errorf("a start that does not know of the former one: %+v, %v; the state had index %d", got, err, before)
+	}
 }

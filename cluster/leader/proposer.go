@@ -92,8 +92,9 @@ func (p *Proposer) commit(ctx context.Context, c proposal) (outcome, error) {
 	if c.Term != 0 && c.Term != p.Raft.Term() {
 		return outcome{}, state.ErrNotLeader
 	}
-	if view := p.Raft.View(); c.Command.IsIn(view) { // the answer came too late; each entry would make all members later still
-		return outcome{Index: view.Index}, nil
+	if view := p.Raft.View(); c.Command.IsOutdatedIn(view) { // as an entry, it would put all members further behind
+		_, result := view.Apply(view.Index, c.Command)
+		return outcome{Error: trust.NewCallError(result.Err), Index: view.Index}, nil
 	}
 	result, err := p.proposeHere(ctx, c.Command)
 	if err != nil {

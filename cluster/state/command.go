@@ -180,12 +180,13 @@ func (c Command) IsOwn(node string) bool {
 	return false
 }
 
-// IsIn reports whether a command says something about a node that a state has already. A node repeats these until it has an answer.
-func (c Command) IsIn(s *State) bool {
+// IsOutdatedIn reports whether a command says something about a node that a state has already, or has overtaken. A node that is behind
+// repeats these until it has an answer.
+func (c Command) IsOutdatedIn(s *State) bool {
 	switch {
 	case c.Started != nil:
 		n := s.Member(c.Started.Node, c.Started.Instance)
-		return n != nil && n.Run == c.Started.Run
+		return n != nil && (n.Run == c.Started.Run || n.Run != c.Started.Former)
 	case c.RecordEvents != nil:
 		return s.Nodes[c.RecordEvents.Node] != nil && c.RecordEvents.Seq <= s.Recorded[c.RecordEvents.Node].Seq
 	}
