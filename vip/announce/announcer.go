@@ -149,7 +149,7 @@ func (a *Announcer) Run(ctx context.Context) error {
 		case <-a.wakeup:
 		case c := <-claims:
 			a.handleClaim(c)
-			for range len(claims) { // all before the next Yield: an old one may be of the holder before this host
+			for range len(claims) { // all before the next Yield, or they would pile up
 				a.handleClaim(<-claims)
 			}
 		}

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"sync"
 	"syscall"
+	"time"
 
 	"github.com/mdlayher/ndp"
 	"golang.org/x/net/bpf"
@@ -66,6 +67,7 @@ type received struct {
 	ip    netip.Addr
 	by    net.HardwareAddr
 	index int // of the interface
+	at    time.Time
 }
 
 // next waits for a claim. After an error the listener cannot be used any more.
@@ -92,6 +94,7 @@ func (l *listener) next() (c received, err error) {
 		c.index = m.IfIndex
 		c.ip, c.by = parseAdvertisement(b[:n])
 	}
+	c.at = time.Now()
 	return c, nil
 }
 

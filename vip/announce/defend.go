@@ -89,6 +89,9 @@ func (a *Announcer) handleClaim(r received) {
 		return
 	}
 	e := a.schedule.entries[r.ip][at]
+	if r.at.Before(e.start) { // the holder before this host, whose announcement has waited while this host was busy
+		return
+	}
 	answer, news := a.claims.add(Claim{e.target, r.by, time.Now()})
 	if news {
 		a.Logger.Warn("another host claims an address that this host has", "address", r.ip, "interface", e.target.Interface, "claimed_by", r.by.String())

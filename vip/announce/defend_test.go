@@ -132,3 +132,23 @@ func TestHolderAnswersAClaim(t *testing.T) {
 		t.Errorf("after one is held no more it tells of %v", told)
 	}
 }
+
+// An address went to another host and came back, before this one had time for what it had received.
+func TestFormerHolderIsNoClaimant(t *testing.T) {
+	cable(t)
+	a := open(t, Options{Shared: func(netip.Addr) bool { return false }})
+	eth0, err := net.InterfaceByName("eth0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	four := target("10.0.0.1")
+	claim := received{ip: four.Addr, by: stranger.mac, index: eth0.Index, at: time.Now()}
+	a.Announce([]Target{four})
+	if a.handleClaim(claim); len(a.Claims()) != 0 {
+		t.Errorf("tells of %v", a.Claims())
+	}
+	claim.at = time.Now()
+	if a.handleClaim(claim); len(a.Claims()) != 1 {
+		t.Errorf("tells of %v after a new claim", a.Claims())
+	}
+}

@@ -130,3 +130,18 @@ func TestStatusOfALargeCluster(t *testing.T) {
 		}
 	})
 }
+
+// A learner gets its entries together with others, and still hears that it is removed.
+func TestRemovedLearnerHearsOfIt(t *testing.T) {
+	Play(t, twenty, func(w *World) {
+		learner, group := w.withRole("learner")
+		learner.excuse(true)
+		if _, err := ask(w.Leader(), api.RemoveRequest{Node: learner.Name, Force: true}); err != nil {
+			w.Fail("%v", err)
+		}
+		w.Within(2*time.Second, "it says so, and another host has its group", func() bool {
+			h := w.Holder(group)
+			return warns(learner, "removed from the cluster") && h != nil && h != learner
+		})
+	})
+}
