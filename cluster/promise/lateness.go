@@ -20,11 +20,11 @@ func (l *Lateness) Note(now Instant, late time.Duration) {
 	}
 }
 
-// Timing returns the timing to ask by: calm, or one with a multiple of its lease, up to longest. A renewal may be three times as late as
+// Timing returns the timing to ask by: calm, or one with a multiple of its lease, up to longest. A renewal may be twice as late as
 // the latest recent one.
 func (l *Lateness) Timing(calm Timing, longest time.Duration) Timing {
 	t := calm
-	for t.Lease+calm.Lease <= longest && l.worst > t.slack()/3 {
+	for t.Lease+calm.Lease <= longest && l.worst > t.slack()/2 {
 		t.Renew, t.Lease = 2*calm.Renew, t.Lease+calm.Lease
 	}
 	return t

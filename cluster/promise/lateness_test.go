@@ -10,9 +10,9 @@ func TestLeaseFollowsLateness(t *testing.T) {
 	calm := Timing{Renew: 100 * ms, Lease: 260 * ms}
 	for _, tt := range []struct{ late, longest, renew, lease time.Duration }{
 		{0, 1040 * ms, 100 * ms, 260 * ms},
-		{40 * ms, 1040 * ms, 100 * ms, 260 * ms},
-		{50 * ms, 1040 * ms, 200 * ms, 520 * ms},
-		{100 * ms, 1040 * ms, 200 * ms, 780 * ms},
+		{60 * ms, 1040 * ms, 100 * ms, 260 * ms},
+		{70 * ms, 1040 * ms, 200 * ms, 520 * ms},
+		{150 * ms, 1040 * ms, 200 * ms, 780 * ms},
 		{time.Minute, 1040 * ms, 200 * ms, 1040 * ms},
 		{time.Minute, 260 * ms, 100 * ms, 260 * ms},
 	} {
