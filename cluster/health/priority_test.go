@@ -1,6 +1,7 @@
 package health
 
 import (
+	"reflect"
 	"testing"
 	"time"
 
@@ -175,4 +176,40 @@ func TestSameCheckIsNoNews(t *testing.T) {
 	r.report()
 	r.report()
 	clustertest.Diff(t, "sequence", (*said)[0].Seq, (*said)[1].Seq)
+}
+
+// Health leaves out the groups if a report is well. That holds whichever list of the report names a group or its interface.
+func TestWellReportHidesNothing(t *testing.T) {
+	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a"), clustertest.Groups(clustertest.Group("web", "10.0.0.1/24", "fd00::1/64")))
+	for field := range reflect.TypeFor[Report]().Fields() {
+		for _, name := range []string{"web", "eth0"} {
+			a := Report{Interfaces: map[string]string{"eth0": ""}}
+			switch list := reflect.ValueOf(&a).Elem().FieldByIndex(field.Index); {
+			case field.Type == reflect.TypeFor[[]string]():
+				list.Set(reflect.ValueOf([]string{name}))
+			case field.Type.Kind() == reflect.Map && field.Type.Key().Kind() == reflect.String:
+				list.Set(reflect.MakeMap(field.Type))
+				list.SetMapIndex(reflect.ValueOf(name), notZero(field.Type.Elem()))
+			}
+			clustertest.Diff(t, name+" in "+field.Name, a.HealthFor(view, view.Groups), a.Health(view))
+		}
+	}
+}
+
+// notZero returns a value whose strings and numbers are set.
+func notZero(of reflect.Type) reflect.Value {
+	v := reflect.New(of).Elem()
+	switch {
+	case v.Kind() == reflect.String:
+		v.SetString("x")
+	case v.CanInt():
+		v.SetInt(1)
+	case v.Kind() == reflect.Struct:
+		for field, value := range v.Fields() {
+			if field.IsExported() {
+				value.Set(notZero(field.Type))
+			}
+		}
+	}
+	return v
 }
