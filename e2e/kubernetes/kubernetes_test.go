@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -120,6 +121,19 @@ func (p *plane) ready() {
 	p.Await("an apiserver is ready at the address", func(context.Context) error { _, err := p.ask(http.MethodGet, "/readyz", nil); return err })
 }
 
+// tryPod returns what an apiserver has against a pod. It asks until one answers: that takes a while after etcd has lost a member.
+func (p *plane) tryPod(pod []byte) (refusal error) {
+	p.Helper()
+	p.Await("an apiserver judges the pod", func(context.Context) error {
+		_, refusal = p.ask(http.MethodPost, "/api/v1/namespaces/kube-system/pods?dryRun=All&fieldValidation=Strict", bytes.NewReader(pod))
+		if unanswered := (*url.Error)(nil); errors.As(refusal, &unanswered) {
+			return refusal
+		}
+		return nil
+	})
+	return refusal
+}
+
 // silence returns for how long nobody answered at the address from when something is done until another node has it.
 func (p *plane) silence(do func(holder *harness.Node) error) (former *harness.Node, took time.Duration) {
 	p.Helper()
@@ -209,12 +223,11 @@ func TestLongControlPlane(t *testing.T) {
 	pod, err := os.ReadFile("../../packaging/examples/vipd-pod.yaml")
 	p.Must(err)
 	p.ready()
-	const tryPod = "/api/v1/namespaces/kube-system/pods?dryRun=All&fieldValidation=Strict"
-	if _, err := p.ask(http.MethodPost, tryPod, bytes.NewReader(pod)); err == nil || !strings.Contains(err.Error(), "403") {
+	if err := p.tryPod(pod); err == nil || !strings.Contains(err.Error(), "403") {
 		t.Errorf("vipd's certificate permits more than to ask: %v", err)
 	}
 	p.as("admin.pem")
-	if _, err := p.ask(http.MethodPost, tryPod, bytes.NewReader(pod)); err != nil {
+	if err := p.tryPod(pod); err != nil {
 		t.Errorf("the static pod is not valid: %v", err)
 	}
 	for _, process := range p.apiservers {
