@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"time"
 
+	"vipd/e2e/lab"
 	"vipd/e2e/probe"
 )
 
@@ -39,6 +40,7 @@ func (b *bench) load(ctx context.Context) error {
 		{busyCores, []variant{vipdLAN, vipdRack, keepalivedSlow}},
 		{busyCores, []variant{vipdFast, keepalivedFast}},
 		{busyCores, []variant{vipdWAN, keepalivedMiddle}},
+		{jitter, []variant{jitterVariant(vipdLAN), jitterVariant(vipdRack), jitterVariant(keepalivedSlow)}},
 		{asking, []variant{statusVariant(vipdFast)}},
 		{slowSyncs, []variant{slowDiskVariant(vipdLAN), slowDiskVariant(vipdWAN)}},
 		{slowSyncs, []variant{slowDiskVariant(vipdFast)}},
@@ -62,7 +64,22 @@ var (
 	// The system brings these along.
 	asking    = burden{"ten requests for the status a second", pause}
 	slowSyncs = burden{"each disk sync 20 ms slower", pause}
+	jitter    = burden{fmt.Sprintf("each cable takes 0 to %v", maxJitter), pause}
 )
+
+// maxJitter is how long a frame takes at most on each host's cable. A question and its answer pass four.
+const maxJitter = 15 * time.Millisecond
+
+func jitterVariant(v variant) variant {
+	return v.with("jitter", func(_ context.Context, sys system) (system, error) {
+		for _, h := range sys.network().Hosts {
+			if err := h.Travel(lab.Transit{Jitter: maxJitter}); err != nil {
+				return nil, errors.Join(err, sys.close())
+			}
+		}
+		return sys, nil
+	})
+}
 
 func (b *bench) loadAll(ctx context.Context, load burden, d time.Duration, variants ...variant) (err error) {
 	var watches []*watch
