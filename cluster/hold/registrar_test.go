@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"vipd/cluster/consensus"
 	"vipd/cluster/health"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/internal/parttest"
@@ -96,16 +97,21 @@ func TestWhyOthersTookOver(t *testing.T) {
 	}
 }
 
+// registerForAMinute runs the registrar of a process that the state does not have yet. Call it in virtual time.
+func registerForAMinute(t *testing.T, proposer consensus.Proposer) {
+	t.Helper()
+	r := registrarOf(t, clustertest.ClusterOf(t, "a"))
+	r.Self.Run, r.proposer = "next", proposer
+	ctx, end := context.WithTimeout(t.Context(), time.Minute)
+	defer end()
+	clustertest.Check(t, r.Run(ctx))
+}
+
 // Each refused command is in the log as well.
 func TestRefusedCommandsAreRepeatedLessAndLess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := registrarOf(t, clustertest.ClusterOf(t, "a"))
-		r.Self.Run = "next"
 		tries := refusals(0)
-		r.proposer = &tries
-		ctx, end := context.WithTimeout(t.Context(), time.Minute)
-		defer end()
-		clustertest.Check(t, r.Run(ctx))
+		registerForAMinute(t, &tries)
 		if tries < 10 || tries > 25 {
 			t.Errorf("%d tries in a minute", tries)
 		}
@@ -115,7 +121,10 @@ func TestRefusedCommandsAreRepeatedLessAndLess(t *testing.T) {
 // refusals counts the commands that it refuses.
 type refusals int
 
-func (r *refusals) Propose(context.Context, state.Command) (state.Result, error) {
+func (r *refusals) Propose(ctx context.Context, _ state.Command) (state.Result, error) {
+	if ctx.Err() != nil { // a loop may take another step after its end, which reaches no leader
+		return state.Result{}, ctx.Err()
+	}
 	*r++
 	return state.Result{Err: errors.New("refused")}, nil
 }
@@ -123,13 +132,8 @@ func (r *refusals) Propose(context.Context, state.Command) (state.Result, error)
 // When a hundred hosts started at once, each wrote eight times that it had started, and so fell further behind.
 func TestCommittedCommandIsNotRepeatedWhileTheViewIsBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := registrarOf(t, clustertest.ClusterOf(t, "a"))
-		r.Self.Run = "next"
 		commits := unseenCommits(0)
-		r.proposer = &commits
-		ctx, end := context.WithTimeout(t.Context(), time.Minute)
-		defer end()
-		clustertest.Check(t, r.Run(ctx))
+		registerForAMinute(t, &commits)
 		clustertest.Diff(t, "commands", 1, int(commits))
 	})
 }
@@ -138,6 +142,9 @@ func TestCommittedCommandIsNotRepeatedWhileTheViewIsBehind(t *testing.T) {
 type unseenCommits int
 
 func (c *unseenCommits) Propose(ctx context.Context, _ state.Command) (state.Result, error) {
+	if ctx.Err() != nil { // as with refusals
+		return state.Result{}, ctx.Err()
+	}
 	*c++
 	<-ctx.Done()
 	return state.Result{Index: 1000}, ctx.Err()

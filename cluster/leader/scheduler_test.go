@@ -130,7 +130,7 @@ func TestABurstIsOneDecision(t *testing.T) {
 	c, _ := scheduler(a, ill)
 	clustertest.Runs(t, c.Run)
 	ill.Store(true)
-	for i := range 100 {
+	for i := range 1000 {
 		parttest.Hear(t, c.Base, "b", health.Report{Interfaces: map[string]string{"eth0": fmt.Sprint("problem ", i)}})
 	}
 	clustertest.Eventually(t, "a has all", func() bool { return len(a.View().AssignedTo("a")) == len(list) })
