@@ -40,6 +40,7 @@ type follower struct {
 
 // progress is what the answers of a follower say.
 type progress struct {
+	term      uint64    // of this leader
 	has       uint64    // its newest entry; 0: not known
 	committed uint64    // the newest entry that it knows to be committed
 	asked     time.Time // when the newest request was sent that it has answered
@@ -60,19 +61,24 @@ func (f *follower) known() progress {
 	return f.progress
 }
 
-// agreed records that a follower has accepted a request, which was sent at a time.
+// agreed records that a follower has accepted a request, which was sent at a time. Answers come in any order, and within a term a follower
+// loses nothing.
 func (f *follower) agreed(args *raft.AppendEntriesRequest, sent time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.progress.asked = sent; !isHeartbeat(args) {
-		f.progress.has, f.progress.committed = args.PrevLogEntry+uint64(len(args.Entries)), args.LeaderCommitIndex
+	p := &f.progress
+	if args.Term > p.term {
+		*p = progress{term: args.Term}
+	}
+	if args.Term == p.term {
+		p.has, p.committed, p.asked = max(p.has, args.PrevLogEntry+uint64(len(args.Entries))), max(p.committed, args.LeaderCommitIndex), sent
 	}
 }
 
 // forget ends all waiting: nobody knows what the follower has now.
 func (f *follower) forget() {
 	f.mu.Lock()
-	f.progress.has = 0
+	f.progress.has, f.progress.committed = 0, 0
 	f.mu.Unlock()
 	f.wanted.Notify()
 }

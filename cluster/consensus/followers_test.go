@@ -57,3 +57,19 @@ func TestTransferToWhoIsStillWriting(t *testing.T) {
 		eventually(t, "b leads", b.Leads)
 	})
 }
+
+// A notice of a commit and the next append are on their way at once. If the notice's answer comes last, the append's notice is still due.
+func TestAnswersOutOfOrder(t *testing.T) {
+	f, now := &follower{}, time.Now()
+	answer := func(term, has, committed uint64) {
+		f.agreed(&raft.AppendEntriesRequest{Term: term, PrevLogEntry: has, LeaderCommitIndex: committed}, now)
+	}
+	known := func() []uint64 { return []uint64{f.known().has, f.known().committed} }
+	answer(2, 8, 7)
+	answer(2, 7, 6)
+	diff(t, "after a late answer", []uint64{8, 7}, known())
+	answer(4, 7, 7)
+	diff(t, "after another leader has cut the log short", []uint64{7, 7}, known())
+	answer(2, 9, 8)
+	diff(t, "after an answer of the former term", []uint64{7, 7}, known())
+}
