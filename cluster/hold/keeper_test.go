@@ -144,6 +144,7 @@ func TestNextProcessAdoptsAPart(t *testing.T) {
 	s := hostsHolding(t, "a", "b", "c")
 	a := s.members["a"]
 	clustertest.Check(t, a.kernel.Block(ips("1")))
+	s.lets("a", 1, promise.Leave, "1") // as the chosen one, it might get it anew
 	s.adopt("a", a.Promises(), "2", a.Fence.HeldUntil())
 	s.expect("after a restart", time.Second, "a: 2, b: 1")
 }
