@@ -80,9 +80,14 @@ func changedSince(revision uint64, view *state.State) error {
 		"or use --force to overwrite it", state.ErrSpecChanged, view.SpecIndex, revision)
 }
 
-// awaitPlaced waits until each group's holder is the only one with its addresses. It returns the groups that no node can
-// hold, with the reasons.
+// awaitPlaced waits until each group's holder is the only one with its addresses, and nobody has those that were deleted. It returns the
+// groups that no node can hold, with the reasons.
 func (m commandTarget) awaitPlaced(ctx context.Context) ([]string, error) {
+	revision := m.View().SpecIndex
+	m.Proposer.AwaitMembers(ctx, func(s *state.State) bool {
+		own, _ := m.Reports.Of(m.Self.Node)
+		return own.Guarded >= revision && m.Reports.GuardedByAll(s, revision)
+	})
 	var unheld []string
 	err := m.WaitFor(ctx, func(s *state.State) bool {
 		unheld = nil

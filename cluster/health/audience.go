@@ -103,6 +103,6 @@ func (a Report) tellsTheSameHealth(last Report) bool {
 
 func (a Report) withoutProgress() Report {
 	a = a.withoutLog()
-	a.Holds, a.Routers, a.Guarded, a.GuardedByAll, a.Placed = nil, nil, 0, 0, 0
+	a.Holds, a.Routers, a.Guarded, a.GuardedByAll, a.Placed, a.Paused = nil, nil, 0, 0, 0, false
 	return a
 }

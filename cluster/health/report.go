@@ -17,9 +17,10 @@ type Report struct {
 	Disk           Disk                    `json:"disk,omitzero"`             // its data directory, and where its log ends
 	Applied        uint64                  `json:"applied"`                   // index of its state
 	Holds          map[string]uint64       `json:"holds,omitempty"`           // groups of which it has at least one address, with the serials it has them by
-	Guarded        uint64                  `json:"guarded"`                   // index of the specification whose addresses its fence guards
+	Guarded        uint64                  `json:"guarded"`                   // index of the specification whose addresses its fence guards; it has no others
 	GuardedByAll   uint64                  `json:"guarded_by_all,omitempty"`  // of a voter: the same for all live members, as far as it knows
 	Placed         uint64                  `json:"placed,omitempty"`          // of a voter: the last serial when each holder had its groups
+	Paused         bool                    `json:"paused,omitempty"`          // it knows that moves are paused
 	CommandVersion int                     `json:"command_version,omitempty"` // newest version of commands that it reads
 	Unfit          string                  `json:"unfit,omitempty"`           // why it should hold nothing
 	Stopping       bool                    `json:"stopping,omitempty"`        // it is unfit because its daemon stops, or the node leaves

@@ -140,7 +140,7 @@ func (r *Reporter) send(view *state.State, summary bool) {
 
 func (r *Reporter) compose(view *state.State) Report {
 	a := Report{
-		Applied: view.Index, CommandVersion: state.CommandVersion,
+		Applied: view.Index, Paused: view.Paused != nil, CommandVersion: state.CommandVersion,
 		Disk:       Disk{Instance: r.Self.Instance, Run: r.Self.Run, End: r.Raft.Disk()},
 		Interfaces: map[string]string{}, Ports: map[string]string{}, Silent: map[string]int{}, Degraded: map[string]degraded{},
 	}

@@ -199,6 +199,18 @@ func (r *Reports) allGuard(view *state.State, spec uint64) bool {
 	return true
 }
 
+// AgreeOnPause reports whether all live members know, like a state, whether moves are paused. Only voters hear of that at once.
+func (r *Reports) AgreeOnPause(view *state.State) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for name, node := range view.Nodes {
+		if node.Live() && r.reports[name].Paused != (view.Paused != nil) {
+			return false
+		}
+	}
+	return true
+}
+
 // recent returns the reports that describe the present, by node.
 func (r *Reports) recent() map[string]Report {
 	recent := map[string]Report{}

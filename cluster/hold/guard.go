@@ -41,7 +41,7 @@ const manyAddresses = 50
 // before this node was a member: a node that joins again replays all that happened since the cluster was founded.
 // Addresses that this node put on the host stay guarded in any case.
 func (r *Reconciler) updateGuard(view *state.State) {
-	if r.guardFinal && r.guardedIndex.Load() == view.SpecIndex {
+	if r.guardFinal && r.guardSpec == view.SpecIndex {
 		return
 	}
 	if len(view.Catalog().ByAddress) > len(r.guard.Addresses)+manyAddresses {
@@ -56,8 +56,7 @@ func (r *Reconciler) updateGuard(view *state.State) {
 		next.Addresses = sortedIPs(next.Addresses, r.guard.Addresses)
 		next.Shared = sortedIPs(next.Shared, r.guard.Shared)
 	}
-	changed := !slices.Equal(next.Addresses, r.guard.Addresses) || !slices.Equal(next.Shared, r.guard.Shared)
-	if changed {
+	if !slices.Equal(next.Addresses, r.guard.Addresses) || !slices.Equal(next.Shared, r.guard.Shared) {
 		if err := r.Host.Fence.Kernel.Guard(next.Addresses, next.Shared); err != nil {
 			r.Host.Fence.MarkBroken(err)
 			return
@@ -67,10 +66,7 @@ func (r *Reconciler) updateGuard(view *state.State) {
 		r.Host.SetGuard(next)
 	}
 	r.guard.Index = next.Index
-	r.guardFinal = final
-	if r.guardedIndex.Swap(view.SpecIndex) != view.SpecIndex && changed {
-		r.Reports.Outdated.Notify() // other nodes may wait for this
-	}
+	r.guardSpec, r.guardFinal = view.SpecIndex, final
 }
 
 // guardWait is how long a node waits for the others to guard new addresses. A node that does not report that in time counts

@@ -61,6 +61,7 @@ type Reconciler struct {
 	withoutLease  bool                              // the groups on the host are held without a lease
 	// guard has the addresses that the fence guards. It is final if it follows from the specification alone.
 	guard        storage.Guard
+	guardSpec    uint64 // index of the specification that guard follows from
 	guardFinal   bool
 	former       storage.Guard // what the previous process guarded
 	newAddresses newAddresses
@@ -114,7 +115,7 @@ func NewReconciler(o ReconcilerOptions) *Reconciler {
 	return t
 }
 
-// GuardedIndex returns the index of the specification whose addresses the fence guards.
+// GuardedIndex returns the index of the specification whose addresses the fence guards. The host has given up those that are not in it.
 func (r *Reconciler) GuardedIndex() uint64 { return r.guardedIndex.Load() }
 
 // Withholding reports whether new addresses are not taken yet, since other hosts may still answer for them.
@@ -216,6 +217,9 @@ func (r *Reconciler) step() bool {
 	}
 	done := r.applyAllocation(view, allocation, fallback)
 	r.announceMoved()
+	if r.guardedIndex.Swap(r.guardSpec) != r.guardSpec {
+		r.Reports.Outdated.Notify() // other nodes may wait for this
+	}
 	return done && !withheld
 }
 

@@ -6,15 +6,10 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"vipd/cluster/state"
 	"vipd/cluster/trust"
 )
-
-// readableLimit is how long a command waits for members to report that they read it. A node that has just joined or started
-// reports within a second.
-const readableLimit = 2 * time.Second
 
 // UsableVersion returns the newest version of commands that may be written, up to wanted: the one in use, or a newer one that
 // all members report to read. behind lists the members that do not read wanted.
@@ -44,9 +39,7 @@ func (p *Proposer) permit(version int) error {
 
 // awaitReadable waits a moment until all members read a version; the error lists those that do not.
 func (p *Proposer) awaitReadable(ctx context.Context, version int) (err error) {
-	limited, cancel := context.WithTimeout(ctx, readableLimit)
-	defer cancel()
-	_ = p.WaitFor(limited, func(*state.State) bool { err = p.permit(version); return err == nil })
+	p.AwaitMembers(ctx, func(*state.State) bool { err = p.permit(version); return err == nil })
 	return err
 }
 

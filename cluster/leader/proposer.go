@@ -81,6 +81,16 @@ func (p *Proposer) WaitFor(ctx context.Context, wanted func(*state.State) bool) 
 	return nil
 }
 
+// membersLimit is how long a command waits for the reports of members. A node that has just joined or started reports within a second.
+const membersLimit = 2 * time.Second
+
+// AwaitMembers waits a moment for a condition on what members report. A member that hangs holds no command up for longer.
+func (p *Proposer) AwaitMembers(ctx context.Context, wanted func(*state.State) bool) {
+	limited, cancel := context.WithTimeout(ctx, membersLimit)
+	defer cancel()
+	_ = p.WaitFor(limited, wanted)
+}
+
 // commit commits a proposal on this node. It fails if this node does not lead.
 func (p *Proposer) commit(ctx context.Context, c proposal) (outcome, error) {
 	if c.Command.SetPause != nil || c.Command.SetToken != nil {
@@ -99,6 +109,9 @@ func (p *Proposer) commit(ctx context.Context, c proposal) (outcome, error) {
 	result, err := p.proposeHere(ctx, c.Command)
 	if err != nil {
 		return outcome{}, err
+	}
+	if c.Command.SetPause != nil { // who has not heard of it would still take over
+		p.AwaitMembers(ctx, p.Reports.AgreeOnPause)
 	}
 	return outcome{Error: trust.NewCallError(result.Err), Moved: result.Moved, Index: p.Raft.View().Index}, nil
 }

@@ -97,3 +97,26 @@ func TestNewInASetDuringPause(t *testing.T) {
 		}
 	})
 }
+
+// What comes after a command in a script can rely on it, also on a host that hears of it late.
+func TestCommandsAreInForceEverywhere(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		leader, holder, _ := roles(w)
+		defer w.Slow([]*Host{leader}, []*Host{holder}, 30*time.Millisecond)()
+		if _, err := ask(leader, api.ApplyRequest{}); err != nil || holder.Holds("g1") {
+			w.Fail("%s still has a group that apply has deleted: %v", holder.Name, err)
+		}
+	})
+	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		leader, holder, third := roles(w)
+		defer w.Slow([]*Host{leader}, []*Host{third}, 30*time.Millisecond)()
+		if _, err := ask(leader, api.PauseRequest{On: true}); err != nil {
+			w.Fail("pause: %v", err)
+		}
+		holder.Stop()
+		w.Sleep(time.Second)
+		if next := w.Holder("g1"); next != nil {
+			w.Fail("%s takes the group over during a pause", next.Name)
+		}
+	})
+}
