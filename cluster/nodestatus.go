@@ -95,7 +95,7 @@ func describeMember(of *member.Member, s *api.Status) {
 	s.Warnings = m.warnings(view)
 	s.Secret = m.secretStatus(view)
 	s.Nodes = m.nodeStatus(view, s.Leader)
-	s.Groups = m.groupStatus(view, listedNodes, slices.Sorted(maps.Keys(view.Groups))...)
+	s.Groups = m.groupStatus(view, listedNodes, view.Catalog().Names...)
 	for _, g := range s.Groups {
 		for i := range g.Nodes {
 			g.Nodes[i].Terms = nil // `vipctl why` shows them
@@ -137,7 +137,7 @@ func (m commandTarget) Checks(context.Context, api.ChecksRequest, api.Progress) 
 
 func (m commandTarget) checkStatus(view *state.State, c *state.Check) api.CheckStatus {
 	status := api.CheckStatus{Name: c.Name, What: spec.What(c), About: c.About, Interval: c.Interval, Groups: []api.CheckUse{}, Nodes: []api.CheckResult{}}
-	for _, name := range slices.Sorted(maps.Keys(view.Groups)) {
+	for _, name := range view.Catalog().Names {
 		for _, u := range view.Groups[name].Checks {
 			if u.Name == c.Name {
 				status.Groups = append(status.Groups, api.CheckUse{Group: name, Weight: u.Weight, Reverse: u.Reverse})

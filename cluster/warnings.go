@@ -33,7 +33,7 @@ func (m commandTarget) warnings(view *state.State) (w warnings) {
 	}
 	w = append(w, m.unreachableWarnings(view, m.hears)...)
 	networks := m.networks(view)
-	for _, group := range slices.Sorted(maps.Keys(view.Groups)) {
+	for _, group := range view.Catalog().Names {
 		if text := m.inUse(view, group); text != "" {
 			w.add("group %s: %s", group, text)
 		}
@@ -190,6 +190,9 @@ func (m commandTarget) hears(view *state.State, node string) bool {
 // inUse says which other host has a new address of a group, by the report of the group's holder; "" if none has.
 func (m commandTarget) inUse(view *state.State, group string) string {
 	said, _ := m.Reports.Of(view.Assignments[group].Holder)
+	if len(said.InUse) == 0 {
+		return ""
+	}
 	for _, ip := range view.Groups[group].IPs() {
 		by := said.InUse[ip.String()]
 		switch {

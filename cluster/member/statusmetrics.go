@@ -41,10 +41,11 @@ func (c *Counters) Text(n NodeMetrics) ([]byte, error) {
 	}
 	put := sink{}
 	n.collect(put)
+	texts := [][]byte{b.Bytes()}
 	for _, name := range slices.Sorted(maps.Keys(put)) {
-		b.Write(put[name])
+		texts = append(texts, put[name])
 	}
-	return b.Bytes(), err
+	return bytes.Join(texts, nil), err
 }
 
 func (n *NodeMetrics) collect(put sink) {
@@ -135,6 +136,8 @@ func (n *NodeMetrics) host(put sink) {
 // sink has the text of metrics, by name. It formats them itself, because the library takes too long for thousands of them.
 type sink map[string][]byte
 
+const usualLine = 128 // bytes
+
 var escape = strings.NewReplacer(`\`, `\\`, "\n", `\n`, `"`, `\"`)
 
 // add adds a metric. Labels are names and values in turn. The name of a counter ends with _total, as Prometheus wants it.
@@ -146,6 +149,9 @@ func (s sink) add(name, help string, value float64, labels ...string) {
 	text := s[name]
 	if text == nil {
 		text = fmt.Appendf(nil, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, kind)
+	}
+	if cap(text)-len(text) < usualLine { // append would add only a quarter, and copy the text many times
+		text = slices.Grow(text, 3*len(text))
 	}
 	text = append(text, name...)
 	next := byte('{')

@@ -15,7 +15,8 @@ type Catalog struct {
 	// By name: the groups that have checks, a vrrp section or notify scripts, and those that are routed.
 	Checked, VRRP, Notified, Routed map[string]*Group
 
-	Of map[string]*Group // all groups
+	Of    map[string]*Group // all groups
+	Names []string          // of all groups, sorted
 }
 
 // Catalog returns the catalog of the state's groups.
@@ -28,10 +29,10 @@ func (s *State) Catalog() *Catalog {
 
 func catalogOf(groups map[string]*Group) *Catalog {
 	c := &Catalog{
-		Of: groups, ByAddress: make(map[netip.Addr][]*Group, len(groups)), ByInterface: map[string][]netip.Addr{},
+		Of: groups, Names: slices.Sorted(maps.Keys(groups)), ByAddress: make(map[netip.Addr][]*Group, len(groups)), ByInterface: map[string][]netip.Addr{},
 		Checked: map[string]*Group{}, VRRP: map[string]*Group{}, Notified: map[string]*Group{}, Routed: map[string]*Group{},
 	}
-	for _, name := range slices.Sorted(maps.Keys(groups)) {
+	for _, name := range c.Names {
 		g := groups[name]
 		for _, a := range g.Addresses {
 			ip := a.Prefix.Addr()
