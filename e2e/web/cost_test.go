@@ -19,8 +19,9 @@ import (
 	"vipd/e2e/harness"
 )
 
-// With 250 groups, a scrape takes less than 5 ms of processor time, in the daemon and in the listener's process together. A slow or busy
-// machine needs longer for any work, so the test allows what it takes to print 20,000 lines, which is 7 ms on the same machine.
+// With 250 groups, a scrape takes about 5 ms of processor time, in the daemon and in the listener's process together. A slow or busy
+// machine needs longer for any work, so the test allows what it takes to print 20,000 lines, which is 7 ms on the same machine. It never
+// allows less: a third of a scrape is waking a process, which is no quicker where printing is.
 func TestScrapeCost(t *testing.T) {
 	s := scene(t, "")
 	groups := make([]state.Group, 250)
@@ -31,17 +32,6 @@ func TestScrapeCost(t *testing.T) {
 	s.Must(err)
 	s.Must(s.AwaitWhole(s.Wait()))
 	n := s.Nodes[0]
-	// The listener's process reads the daemon's metrics once a second at most. The daemon has other work too, so it is asked without a pause.
-	const asked, visits = 50, 8
-	daemon := time.Hour
-	for range 5 { // the lowest: other processes on this machine cost it time
-		before := used(t, n.Process().Pid)
-		for range asked {
-			_, err := api.Ask(s.Wait(), n.Client, api.MetricsRequest{})
-			s.Must(err)
-		}
-		daemon = min(daemon, (used(t, n.Process().Pid)-before)/asked)
-	}
 	var pid int
 	children, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", n.Process().Pid))
 	s.Must(err)
@@ -51,7 +41,9 @@ func TestScrapeCost(t *testing.T) {
 		_, _ = fmt.Sscan(string(text), &pid)
 	}
 	client := visitor(n)
-	before, allowed := used(t, pid), time.Duration(0)
+	// All is measured in turns, since the machine's speed changes.
+	const visits = 8
+	before, daemon, allowed := used(t, pid), time.Hour, time.Duration(0)
 	for range visits {
 		allowed += printing(t, 20_000) / visits
 		response, err := client.Get("http://vipd/metrics")
@@ -62,13 +54,27 @@ func TestScrapeCost(t *testing.T) {
 		if response.StatusCode != http.StatusOK || size < 50_000 {
 			t.Fatalf("%s, %d bytes", response.Status, size)
 		}
-		time.Sleep(1100 * time.Millisecond)
+		renewed := time.After(1100 * time.Millisecond) // the listener's process reads the daemon's metrics once a second at most
+		daemon = min(daemon, inDaemon(s, n))           // the lowest: other processes on this machine cost it time
+		<-renewed
 	}
 	listener := (used(t, pid) - before) / visits
+	allowed = max(allowed, 7*time.Millisecond)
 	t.Logf("a scrape took %v in the daemon and %v in the listener's process; allowed are %v", daemon, listener, allowed)
 	if daemon+listener > allowed {
 		t.Errorf("a scrape took %v", daemon+listener)
 	}
+}
+
+// inDaemon returns the processor time that a daemon needs for its metrics. It has other work too, so it is asked without a pause.
+func inDaemon(s *harness.Scene, n *harness.Node) time.Duration {
+	const asked = 30
+	before := used(s, n.Process().Pid)
+	for range asked {
+		_, err := api.Ask(s.Wait(), n.Client, api.MetricsRequest{})
+		s.Must(err)
+	}
+	return (used(s, n.Process().Pid) - before) / asked
 }
 
 // printing returns the processor time that this machine needs to print lines like those of a scrape.
@@ -88,7 +94,7 @@ func printing(t *testing.T, lines int) time.Duration {
 }
 
 // used returns how long the threads of a process have run.
-func used(t *testing.T, pid int) (sum time.Duration) {
+func used(t testing.TB, pid int) (sum time.Duration) {
 	t.Helper()
 	threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", pid))
 	if err != nil || len(threads) == 0 {
