@@ -14,7 +14,9 @@ func BenchmarkThousandAddressesAtRest(b *testing.B) {
 	for i := range 3 {
 		name := fmt.Sprint("n", i)
 		voters.Names, voted[name] = append(voters.Names, name), NewVoter(name, 1, 1, lan, lan.Lease)
-		voted[name].Step(now, Tick{})
+	}
+	for _, v := range voted {
+		v.Step(now, Batch[VoterEvent]{voters, Tick{}})
 	}
 	// renew has the member and the voters talk until all is said.
 	renew := func(ev MemberEvent) {

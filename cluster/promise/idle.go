@@ -77,7 +77,7 @@ func (m *Member) canDoWithout(now Instant, p *promised) bool {
 	if m.removing || !now.Before(m.promisedBy(m.reliedOn()&^p.voter)) {
 		return false
 	}
-	for _, a := range m.addresses {
+	for _, a := range m.addressesInPlay() {
 		if a.open && m.promisedBy(a.granted&^p.voter).Before(max(m.until, a.kept)) {
 			return false // the fence would shut too late
 		}

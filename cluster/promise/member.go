@@ -76,6 +76,7 @@ type Member struct {
 	voters      VotersCommitted
 	promises    map[string]*promised // by voter
 	addresses   map[netip.Addr]*address
+	inPlay      []*address // see addressesInPlay; nil: they have to be found anew
 	claims      journal[Claim]
 	outrun      map[netip.Addr]voterSet // by open address: the voters that know a member that was chosen for it since
 

@@ -101,7 +101,7 @@ func (m *Member) want(w Want) {
 // letGo gives back an address that the host does not answer for. If the member still wants it, it gets in line again. The
 // claim gets a new number, because an answer that grants the former one may be on its way.
 func (m *Member) letGo(a *address) {
-	a.granted = 0
+	a.granted, m.inPlay = 0, nil
 	a.Claim = Claim{Address: a.Address, Number: m.claims.last + 1, Line: a.want.Line, Rank: max(a.want.Rank, None)}
 	m.tell(a)
 }
@@ -147,7 +147,7 @@ func (m *Member) answer(now Instant, a Answer) {
 	p.heard = max(p.heard, a.Grants.Upto)
 	for _, g := range a.Grants.List {
 		if x := m.addresses[g.Address]; x != nil && x.Number == g.Number {
-			x.granted |= p.voter
+			x.granted, m.inPlay = x.granted|p.voter, nil
 			x.vacant &^= p.voter
 			if g.Vacant {
 				x.vacant |= p.voter
@@ -197,6 +197,20 @@ func (m *Member) promisedBy(voters voterSet) Instant {
 	return ends[len(ends)-k]
 }
 
+// addressesInPlay returns at least those that a voter promises or the host has. Each step looks at them. The member is in line for several
+// times as many, and may have been for all of the cluster's.
+func (m *Member) addressesInPlay() []*address {
+	if m.inPlay == nil {
+		m.inPlay = []*address{}
+		for _, a := range m.addresses {
+			if a.granted != 0 || a.open || a.removing {
+				m.inPlay = append(m.inPlay, a)
+			}
+		}
+	}
+	return m.inPlay
+}
+
 // settle opens what is promised, and shuts what is not promised or not wanted any more.
 func (m *Member) settle(now Instant) []MemberAction {
 	var shut, open []MemberAction
@@ -204,7 +218,7 @@ func (m *Member) settle(now Instant) []MemberAction {
 	until, ends := Instant(0), map[voterSet]Instant{}
 	// The fence has one end for all addresses. An address whose promises end earlier must not shut it for the others.
 	needed := max(now, min(now.Add(m.timing.Renew/2), m.BackedUntil()-1))
-	for _, a := range m.addresses {
+	for _, a := range m.addressesInPlay() {
 		end, ok := ends[a.granted]
 		if !ok {
 			end = m.promisedBy(a.granted)

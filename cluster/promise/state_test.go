@@ -77,6 +77,7 @@ func (s *state) calm() {
 		}
 		p.session, p.number, p.end = 1, m.asks, never
 		m.addresses[x1].granted |= p.voter
+		m.inPlay = nil
 		first := m.promises[voterName(0)]
 		first.takes, m.calmAt, m.round, m.spare = 1, 0, 0, Spare{}
 		if first.idle {
