@@ -107,7 +107,7 @@ func (c *NotifyController) transition(view *state.State, g *state.Group, now Act
 		m.Role = "" // the scripts need the serial by which the log has the takeover
 	case active:
 		m.Role, m.Serial = roleMaster, serial
-	case h.Stopping:
+	case h.Stopping || c.addresses.stopping.Load(): // the report comes later
 		m.Role, m.Reason = roleStop, "its daemon stops"
 	case h.Unfit != "":
 		m.Role, m.Reason = roleFault, h.Unfit

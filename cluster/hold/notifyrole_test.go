@@ -76,6 +76,16 @@ func TestRoleOfNodesThatWouldNotTakeOver(t *testing.T) {
 	is(roleBackup, "it has no lease from a majority, and is not VRRP's master")
 }
 
+// A holder that stops gives its addresses up before its report says why. It is no BACKUP in between.
+func TestRoleOfAHolderThatStops(t *testing.T) {
+	r := notifierOf(t)
+	r.addresses.Stop(true)
+	view := &state.State{Assignments: map[string]*state.Assignment{"web": {Holder: "a"}}}
+	if m := r.transition(view, &state.Group{Name: "web"}, ActiveGroups{}, placement.NodeHealth{}); m.Role != roleStop {
+		t.Errorf("it is %q, because %s", m.Role, m.Reason)
+	}
+}
+
 // A node has the addresses before the log says so. Its scripts wait for that, since the serial is their fencing token.
 func TestMasterHasTheSerialOfItsTakeover(t *testing.T) {
 	r := notifierOf(t)
