@@ -35,8 +35,8 @@ func (f filter) variants(all []variant) []variant {
 
 // wanted returns the faults that were asked for.
 func (f filter) wanted(all []fault) []fault {
-	if len(f.faults) == 0 {
-		return all
-	}
-	return slices.DeleteFunc(slices.Clone(all), func(x fault) bool { return !slices.Contains(f.faults, string(x)) })
+	return slices.DeleteFunc(slices.Clone(all), func(x fault) bool { return !f.wants(string(x)) })
 }
+
+// wants reports whether a fault or a load was asked for.
+func (f filter) wants(name string) bool { return len(f.faults) == 0 || slices.Contains(f.faults, name) }

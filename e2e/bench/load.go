@@ -31,7 +31,8 @@ type Load struct {
 	Stalled float64 `json:"stalled_ms"`
 }
 
-// load is several kinds of it, for each profile. Systems that run together suffer the same load at the same time.
+// load is several kinds of it, for each profile. Systems that run together suffer the same load at the same time. Jitter and slow disks are
+// made by ordinary processes, so on a machine with other work they become outages.
 func (b *bench) load(ctx context.Context) error {
 	for _, l := range []struct {
 		burden   burden
@@ -45,6 +46,9 @@ func (b *bench) load(ctx context.Context) error {
 		{slowSyncs, []variant{slowDiskVariant(vipdLAN), slowDiskVariant(vipdWAN)}},
 		{slowSyncs, []variant{slowDiskVariant(vipdFast)}},
 	} {
+		if !b.filter.wants(l.burden.short) {
+			continue
+		}
 		if err := b.loadAll(ctx, l.burden, b.loadFor, l.together...); err != nil || b.quick {
 			return err
 		}
@@ -54,17 +58,17 @@ func (b *bench) load(ctx context.Context) error {
 
 // burden is a kind of load.
 type burden struct {
-	name string
+	short, name string
 	// carry lasts for a while, or until ctx ends.
 	carry func(context.Context, time.Duration) error
 }
 
 var (
-	busyCores = burden{"stress-ng --cpu 0", stress}
+	busyCores = burden{"stress", "stress-ng --cpu 0", stress}
 	// The system brings these along.
-	asking    = burden{"ten requests for the status a second", pause}
-	slowSyncs = burden{"each disk sync 20 ms slower", pause}
-	jitter    = burden{fmt.Sprintf("each cable takes 0 to %v", maxJitter), pause}
+	asking    = burden{"status", "ten requests for the status a second", pause}
+	slowSyncs = burden{"slow disk", "each disk sync 20 ms slower", pause}
+	jitter    = burden{"jitter", fmt.Sprintf("each cable takes 0 to %v", maxJitter), pause}
 )
 
 // maxJitter is how long a frame takes at most on each host's cable. A question and its answer pass four.
