@@ -50,6 +50,7 @@ type Reconciler struct {
 	knownBy       uint64                            // index of the specification that known follows from
 	unplaced      []*state.Group                    // groups that no node has held yet
 	gone          map[state.Address]promise.Instant // addresses that left their groups lately, and when; see wants
+	parts         map[string]part                   // by group; see splits
 	wantsMore     bool                              // wants will soon return something else
 	waitingSince  map[string]promise.Instant        // by group that the log gives this node, and that is not here yet
 	stuckSince    time.Time                         // since when the kernel has kept an address that was removed; zero: it has not

@@ -30,11 +30,16 @@ func (r *Reconciler) wants(view *state.State, groups map[string]*state.Group) []
 	r.noteUnplaced(view, now)
 	r.wantsMore = false
 	regained := r.Keeper.Regained()
+	promised, parts := r.Host.Fence.Promised(), r.parts
+	r.parts = map[string]part{}
 	wants := make([]promise.Want, 0, len(groups))
 	for name, g := range groups {
 		a, rank := view.Assignments[name], promise.None
 		if !nothing {
 			rank = r.place(view, g, a, me, health)
+		}
+		if rank > 0 && r.splits(g, promised, parts[name], now) {
+			rank = promise.None
 		}
 		for _, address := range g.Addresses {
 			want := promise.Want{Address: address.Prefix.Addr(), Line: a.Serial, Rank: rank}
@@ -60,6 +65,35 @@ func (r *Reconciler) wants(view *state.State, groups map[string]*state.Group) []
 		}
 	}
 	return oneEach(wants)
+}
+
+// part says how many of a group's addresses are promised to a node that is next in line, and since when.
+type part struct {
+	count int
+	since promise.Instant
+}
+
+// splits reports whether this node, which is next in line for a group, has had the same part of it for too long. The voters promise single
+// addresses, so it gets those for which the claims of the chosen node come late, and nothing else would bring the group together again. It
+// leaves the line for one step then, and the voters give the part to the first in line.
+func (r *Reconciler) splits(g *state.Group, promised map[netip.Addr]bool, before part, now promise.Instant) bool {
+	has := part{since: now}
+	for _, a := range g.Addresses {
+		if _, is := promised[a.Prefix.Addr()]; is {
+			has.count++
+		}
+	}
+	if has.count == 0 || has.count == len(g.Addresses) {
+		return false
+	}
+	if r.wantsMore = true; has.count == before.count {
+		has = before
+	}
+	if now.Sub(has.since) > patience {
+		return true
+	}
+	r.parts[g.Name] = has
+	return false
 }
 
 // learnAddresses notes since when the addresses of the specification are in their groups, and which have left them.

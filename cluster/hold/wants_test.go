@@ -2,6 +2,7 @@ package hold
 
 import (
 	"testing"
+	"time"
 
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/machine"
@@ -141,4 +142,28 @@ func TestAddressWaitsForTheHolderOfItsNewGroup(t *testing.T) {
 	expect(promise.Leave, 0)
 	s.commit(clustertest.Give(s.raft.View(), "a", "shop"))
 	expect(promise.Chosen, 1)
+}
+
+// The claims of the chosen node may come so late that the next in line gets a part of the group. It does not keep that.
+func TestNextInLineGivesAPartBack(t *testing.T) {
+	s := newScene(t)
+	s.commit(clustertest.Groups(clustertest.Group("web", "10.0.0.1/24", "10.0.0.2/24", "10.0.0.3/24")))
+	s.commit(clustertest.Give(s.raft.View(), "b", "web"), state.Command{SetLines: &state.SetLines{Next: map[string][]string{"web": {"a"}}}})
+	s.reconciler.former = guardedAddresses(s.raft.View())
+	expect := func(when string, after time.Duration, rank int, more bool) {
+		t.Helper()
+		s.clock.now = s.clock.in(after)
+		for _, w := range s.reconciler.wants(s.raft.View(), s.raft.View().Groups) {
+			clustertest.Diff(t, "rank, and more to come, "+when, []any{rank, more}, []any{w.Rank, s.reconciler.wantsMore})
+		}
+	}
+	s.promise("10.0.0.1")
+	expect("with a part", 0, 1, true)
+	s.promise("10.0.0.2")
+	expect("while the part grows", 2*patience, 1, true)
+	expect("when it has not grown for long", 2*patience, promise.None, true)
+	expect("right after that", 0, 1, true)
+	s.promise("10.0.0.3")
+	expect("with the whole", 0, 1, false)
+	expect("with the whole, much later", 2*patience, 1, false)
 }
