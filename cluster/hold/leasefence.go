@@ -187,7 +187,8 @@ func (f *Fence) extend() {
 		f.shut()
 		return
 	case !f.open:
-		if len(f.passing) > 0 && f.reopen() {
+		if len(f.passing) > 0 {
+			f.reopen()
 			f.Changed.Notify()
 		}
 		return
@@ -198,9 +199,8 @@ func (f *Fence) extend() {
 	case errors.Is(err, fence.ErrShut):
 		f.log.Warn("the fence shut too early; opening it again", "error", err)
 		f.open = false
-		if f.reopen() {
-			f.Changed.Notify()
-		}
+		f.reopen()
+		f.Changed.Notify() // also if that failed: the reconciler tries until the addresses pass again
 	case err != nil:
 		f.markBroken(err)
 	}

@@ -67,6 +67,30 @@ func TestReopensAfterTheKernelShut(t *testing.T) {
 	s.pass("1", "1", "1")
 }
 
+// slowToOpen is a kernel that the caller is held up at.
+type slowToOpen struct{ machine.Fence }
+
+func (slowToOpen) Open(int64) error { return fence.ErrStalled }
+
+// If the fence does not open again at once, nothing passes any more. Only the reconciler knows what should, and tries until it does.
+func TestFailedReopeningWakesTheReconciler(t *testing.T) {
+	for name, shut := range map[string]func(*fenceScene){
+		"the kernel has shut it": func(s *fenceScene) { s.kernel.until = 0 },
+		"the promises had ended": func(s *fenceScene) { s.SetUntil(0) },
+	} {
+		s := newFenceScene(t)
+		s.promise("1")
+		s.pass("1", "1", "1")
+		shut(s)
+		woken := machine.Subscribe(&s.Changed)
+		s.Kernel = slowToOpen{s.kernel}
+		s.SetUntil(s.clock.in(2 * time.Second))
+		clustertest.Diff(t, "the reconciler is woken when "+name, 1, len(woken))
+		s.Kernel = s.kernel
+		s.pass("1", "1", "1")
+	}
+}
+
 func TestKernelThatDoesNotExtendTheFence(t *testing.T) {
 	for _, c := range []struct {
 		err                   error
