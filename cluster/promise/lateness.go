@@ -6,8 +6,13 @@ import "time"
 // asks for a longer lease, and half as often. So a busy host keeps its addresses, and an overloaded cluster asks less of itself. No promise
 // depends on the choice, since each Ask names its lease. The zero value is that of a member that is on time.
 type Lateness struct {
-	worst time.Duration // of the recent renewals
-	at    Instant       // when that one was
+	worst renewal // of the recent ones
+	next  renewal // the worst in the second half of the time for which that counts. It counts afterwards
+}
+
+type renewal struct {
+	late time.Duration
+	at   Instant
 }
 
 // latenessMemory is for how long a late renewal counts.
@@ -15,8 +20,14 @@ const latenessMemory = 10 * time.Second
 
 // Note takes in how long after it was due a renewal has succeeded.
 func (l *Lateness) Note(now Instant, late time.Duration) {
-	if late >= l.worst || now.Sub(l.at) > latenessMemory {
-		l.worst, l.at = late, now
+	if now.Sub(l.worst.at) > latenessMemory {
+		l.worst, l.next = l.next, renewal{}
+	}
+	switch age := now.Sub(l.worst.at); {
+	case late >= l.worst.late || age > latenessMemory:
+		*l = Lateness{worst: renewal{late, now}}
+	case late >= l.next.late && age > latenessMemory/2:
+		l.next = renewal{late, now}
 	}
 }
 
@@ -24,7 +35,7 @@ func (l *Lateness) Note(now Instant, late time.Duration) {
 // the latest recent one.
 func (l *Lateness) Timing(calm Timing, longest time.Duration) Timing {
 	t := calm
-	for t.Lease+calm.Lease <= longest && l.worst > t.slack()/2 {
+	for t.Lease+calm.Lease <= longest && l.worst.late > t.slack()/2 {
 		t.Renew, t.Lease = 2*calm.Renew, t.Lease+calm.Lease
 	}
 	return t

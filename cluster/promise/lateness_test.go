@@ -28,3 +28,17 @@ func TestLeaseFollowsLateness(t *testing.T) {
 		}
 	}
 }
+
+// When the worst renewal is forgotten, those of the last seconds count, and not just the one that comes then.
+func TestOneTimelyRenewalShortensNoLease(t *testing.T) {
+	var l Lateness
+	start := Instant(1)
+	l.Note(start, 110*ms)
+	l.Note(start.Add(latenessMemory-time.Second), 100*ms)
+	if l.Note(start.Add(latenessMemory+ms), 0); l.Timing(lan, 4*lan.Lease) == lan {
+		t.Error("it is calm a second after a late renewal")
+	}
+	if l.Note(start.Add(2*latenessMemory), 0); l.Timing(lan, 4*lan.Lease) != lan {
+		t.Error("it is not calm again")
+	}
+}
