@@ -2,8 +2,12 @@ package web
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
+
+	g "maragu.dev/gomponents"
+	h "maragu.dev/gomponents/html"
 
 	"vipd/cluster/overview"
 	"vipd/cluster/state"
@@ -47,12 +51,64 @@ func newMoment(s snapshot, seq uint64) (moment, bool) {
 		m.Move = nil // the group was interrupted long after that, and stayed
 	}
 	slices.SortStableFunc(m.Around, func(a, b *state.Event) int { return a.At.Compare(b.At) }) // by several hosts' clocks
-	for _, g := range overview.GroupHistories(m.Groups, m.Events, from, to) {
-		for _, i := range g.Interruptions {
-			if g.Name == m.Event.Group && !m.Event.At.Before(i.From) && !m.Event.At.After(i.To) {
+	for _, group := range overview.GroupHistories(m.Groups, m.Events, from, to) {
+		for _, i := range group.Interruptions {
+			if group.Name == m.Event.Group && !m.Event.At.Before(i.From) && !m.Event.At.After(i.To) {
 				m.Silence = &i
 			}
 		}
 	}
 	return m, true
+}
+
+// page returns the page of the event.
+func (m moment) page() g.Node {
+	cause, by, group := cmp.Or(m.Move, m.Event), "vipd itself", m.Event.Group
+	if cause.By != nil {
+		by = fmt.Sprint("a command of ", cause.By)
+	}
+	fact := func(name string, content ...g.Node) g.Node { return g.Group{h.Dt(g.Text(name)), h.Dd(content...)} }
+	return document(m.title(), "../", nil, h.Main(
+		h.P(h.A(h.Href("../"), g.Text("← Who holds what now"))),
+		h.H1(g.Text(m.title())),
+		h.Dl(
+			fact("When", g.Text(localTime(m.Event.At))),
+			g.If(m.Move != nil, fact("Interruption", m.interruption())),
+			g.If(cause.Reason != "", fact("Why", message(cause.Reason))),
+			fact("By", g.Text(by)),
+			g.If(group != "", fact("Now", h.A(h.Href("../#group-"+group), g.Text("who holds "+group)), g.Text(", and why: "), command("vipctl why "+group)))),
+		h.H2(g.Text("The ten seconds around it")),
+		h.Ol(h.Class("events"), g.Map(m.Around, m.line)),
+		g.If(m.More > 0, h.P(g.Textf("And %d events of other groups: ", m.More), command("vipctl events")))))
+}
+
+func (m moment) title() string {
+	switch move := m.Move; {
+	case move == nil:
+		return overview.EventText(m.Event)
+	case move.Node == "":
+		return fmt.Sprintf("%s lost its holder, %s", move.Group, move.From)
+	case move.From == "":
+		return fmt.Sprintf("%s came to %s", move.Group, move.Node)
+	default:
+		return fmt.Sprintf("%s moved from %s to %s", move.Group, move.From, move.Node)
+	}
+}
+
+func (m moment) interruption() g.Node {
+	switch {
+	case m.Silence == nil:
+		return g.Text("none")
+	case m.Silence.Lasts():
+		return g.Text("nobody has answered since")
+	}
+	return g.Group{g.Text("nobody answered for "), h.Strong(g.Text(state.BriefDuration(m.Silence.Duration()))), g.Text(" at most")}
+}
+
+// line returns one of the events around this one.
+func (m moment) line(e *state.Event) g.Node {
+	return h.Li(g.If(e.Seq == m.Event.Seq, g.Group{h.Class("this"), h.Aria("current", "true")}),
+		h.Time(g.Text(e.At.Local().Format("15:04:05.000"))), g.Text(" "),
+		h.Span(h.Class("kind"), g.Text(string(e.Kind))), g.Text(" "),
+		h.Span(message(overview.EventText(e))))
 }

@@ -94,8 +94,8 @@ func routes(daemon *api.Client, o Options) http.Handler {
 	mux.HandleFunc("GET /holds/{group}", health.group)
 	g, p := newGuard(o), &pages{shared[snapshot]{ask: askStatus(daemon)}}
 	mux.HandleFunc("GET /metrics", g.protect(metrics(daemon)))
-	mux.HandleFunc("GET /{$}", g.protect(p.overview("page.html")))
-	mux.HandleFunc("GET /content", g.protect(p.overview("content")))
+	mux.HandleFunc("GET /{$}", g.protect(p.overview(view.page)))
+	mux.HandleFunc("GET /content", g.protect(p.overview(view.content)))
 	mux.HandleFunc("GET /event/{seq}", g.protect(p.event))
 	for _, name := range []string{"style.css", "page.js"} {
 		mux.HandleFunc("GET /"+name, func(w http.ResponseWriter, r *http.Request) { http.ServeFileFS(w, r, assets, "assets/"+name) })

@@ -6,14 +6,12 @@ import (
 	"crypto/sha256"
 	"embed"
 	"fmt"
-	"html"
-	"html/template"
 	"net/http"
-	"regexp"
 	"slices"
 	"strconv"
-	"sync"
 	"time"
+
+	"maragu.dev/gomponents"
 
 	"vipd/cluster/api"
 	"vipd/cluster/overview"
@@ -23,45 +21,20 @@ import (
 //go:embed assets
 var assets embed.FS
 
-// templates are parsed when the first page is requested. The daemon's process contains this package, too, but serves no pages.
-var templates = sync.OnceValue(func() *template.Template {
-	return template.Must(template.New("").Funcs(template.FuncMap{
-		"brief": state.BriefDuration,
-		"clock": func(t time.Time) string { return t.Local().Format("2 Jan 15:04:05") },
-		"iso":   func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
-		"text":  withCode,
-		"event": overview.EventText,
-	}).ParseFS(assets, "assets/*.html"))
-})
-
-// code is a command in a message.
-var code = regexp.MustCompile("`([^`]+)`")
-
-// withCode returns a message as HTML, with its commands set apart.
-func withCode(text string) template.HTML {
-	return template.HTML(code.ReplaceAllString(html.EscapeString(text), "<code>$1</code>")) //nolint:gosec // escaped
-}
-
 // view is what the page shows.
 type view struct {
 	snapshot
 	overview.Overview
-	Names, Picture template.HTML
+	Names, Picture gomponents.Node
 	Begins         time.Time // of the history
 	Window         window
 	Still          int                         // groups that did not move in the time of the picture, and are left out of it
 	Keys           map[string]overview.NodeKey // of the nodes, as in the picture
-	Rows           []groupRow
-}
-
-// groupRow is a group in the table.
-type groupRow struct {
-	api.GroupStatus
-	Key overview.NodeKey // of the holder
+	Rows           []api.GroupStatus           // those in trouble first
 }
 
 // trouble orders the rows: first the groups that nobody holds or reaches, then those that nobody would take over.
-func (r groupRow) trouble() int {
+func trouble(r api.GroupStatus) int {
 	switch {
 	case r.Holder == "", !r.IsReached():
 		return 0
@@ -80,9 +53,6 @@ type window struct {
 
 // windows are those that a visitor can choose from.
 var windows = []window{{"1h", "1 hour", time.Hour}, {"24h", "24 hours", 24 * time.Hour}, {"all", "all of it", 0}}
-
-// Windows is for the template.
-func (view) Windows() []window { return windows }
 
 // maxRows is how many groups the picture shows at most: those that moved last.
 const maxRows = 40
@@ -106,10 +76,7 @@ func newView(s snapshot, chosen string) view {
 		v.Level, v.Sentence = overview.Bad, "vipd does not answer on "+host+", so it holds nothing there."
 		v.Problems = []overview.Problem{{Level: overview.Bad, Text: "Look whether it runs, and start it. Other nodes show what they hold now.", Command: "systemctl status vipd", On: host}}
 	}
-	for _, g := range s.Groups {
-		v.Rows = append(v.Rows, groupRow{GroupStatus: g, Key: v.Keys[g.Holder]})
-	}
-	slices.SortStableFunc(v.Rows, func(a, b groupRow) int { return cmp.Compare(a.trouble(), b.trouble()) })
+	v.Rows = slices.SortedStableFunc(slices.Values(s.Groups), func(a, b api.GroupStatus) int { return cmp.Compare(trouble(a), trouble(b)) })
 	v.draw()
 	return v
 }
@@ -142,16 +109,16 @@ func (v *view) draw() {
 		chart.Marks = append(chart.Marks, overview.Bar{From: v.Known, To: to, Class: "unknown", Title: "unknown: " + v.Node + " has no majority"})
 	}
 	names, picture := chart.Parts()
-	v.Names, v.Picture = template.HTML(names), template.HTML(picture) //nolint:gosec // escaped by the chart
+	v.Names, v.Picture = gomponents.Raw(names), gomponents.Raw(picture) // escaped by the chart
 }
 
 // pages answers requests for pages.
 type pages struct{ daemon shared[snapshot] }
 
 // overview returns the handler for the page, or for the part of it that the page replaces by itself.
-func (p *pages) overview(template string) http.HandlerFunc {
+func (p *pages) overview(part func(view) gomponents.Node) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		render(w, r, template, newView(p.daemon.get(r.Context()), r.FormValue("show")))
+		render(w, r, part(newView(p.daemon.get(r.Context()), r.FormValue("show"))))
 	}
 }
 
@@ -162,13 +129,13 @@ func (p *pages) event(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "The history has no such event any more.", http.StatusNotFound)
 		return
 	}
-	render(w, r, "event.html", m)
+	render(w, r, m.page())
 }
 
 // render answers with a page, or with "304 Not Modified" if the browser has it already.
-func render(w http.ResponseWriter, r *http.Request, name string, data any) {
+func render(w http.ResponseWriter, r *http.Request, page gomponents.Node) {
 	var b bytes.Buffer
-	if err := templates().ExecuteTemplate(&b, name, data); err != nil {
+	if err := page.Render(&b); err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}

@@ -1,0 +1,153 @@
+package web
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	g "maragu.dev/gomponents"
+	h "maragu.dev/gomponents/html"
+
+	"vipd/cluster/api"
+	"vipd/cluster/overview"
+)
+
+// How many are shown at first.
+const (
+	shownProblems  = 8
+	shownGroups    = 50
+	shownAddresses = 3 // of a group
+)
+
+// page returns the first page.
+func (v view) page() g.Node {
+	age := fmt.Sprintf("As %s knew it at %s", v.Node, localTime(v.At))
+	if v.Err != nil {
+		age = "vipd did not answer at " + localTime(v.At)
+	}
+	refresh := g.Group{h.NoScript(h.Meta(g.Attr("http-equiv", "refresh"), h.Content("5"))), h.Script(h.Src("page.js"), h.Defer())}
+	return document(v.Sentence, "", refresh,
+		h.P(h.ID("age"), h.Role("status"), g.Text(age)),
+		h.Main(h.ID("content"), h.Data("show", v.Window.Key), h.Data("node", v.Node), v.content()),
+		h.Footer(h.P(g.Text("Nothing can be changed on this page. Commands are for a shell, on any node unless one is named. vipd "+v.Version))))
+}
+
+// content returns the part of the page that it replaces by itself.
+func (v view) content() g.Node {
+	old, some := v.Err != nil || !v.Quorum, len(v.Rows) > 0
+	dimmed := g.If(old, h.Class("old"))
+	return g.Group{
+		h.Header(h.Class(string(v.Level)), h.H1(g.Text(v.Sentence))),
+		g.If(len(v.Problems) > 0, v.problems()),
+		g.If(some && old, v.staleness()),
+		g.If(some, v.history()),
+		g.If(some, v.groups(dimmed)),
+		g.If(len(v.Nodes) > 0, section("nodes", "Nodes", dimmed,
+			table([]string{"Node", "State", "Role", "Groups", "Address", "Version"}, g.Map(v.Nodes, v.nodeRow)))),
+	}
+}
+
+func (v view) problems() g.Node {
+	list := func(all []overview.Problem) g.Node { return h.Ul(h.Class("problems"), g.Map(all, problem)) }
+	first, rest := cut(v.Problems, shownProblems)
+	return section("problems", "What to do", list(first), g.If(len(rest) > 0, folded(fmt.Sprint(len(rest), " more"), h.ID("more"), list(rest))))
+}
+
+func problem(p overview.Problem) g.Node {
+	return h.Li(h.Class(string(p.Level)), message(p.Text), g.Text(" "),
+		g.If(len(p.Details) > 0, h.Ul(g.Map(p.Details, func(detail string) g.Node { return h.Li(message(detail)) }))),
+		g.If(p.Command != "", h.Span(h.Class("remedy"), g.If(p.On != "", g.Textf("On %s: ", p.On)), command(p.Command))))
+}
+
+func (v view) staleness() g.Node {
+	what := "old"
+	if !v.Known.IsZero() {
+		what = fmt.Sprintf("what %s knew at %s", v.Node, localTime(v.Known))
+	}
+	return h.P(h.Class("stale"), g.Textf("What follows is %s. Other nodes may have taken over since.", what))
+}
+
+func (v view) history() g.Node {
+	choice := func(w window) g.Node {
+		if w == v.Window {
+			return h.Strong(h.Aria("current", "true"), g.Text(w.Text))
+		}
+		return h.A(h.Href("?show="+w.Key), g.Text(w.Text))
+	}
+	return section("history", "Who held what",
+		h.P(h.Class("choice"), g.Map(windows, choice)),
+		h.Div(h.Class("time"), v.Names, h.Div(h.Class("scroll"), h.TabIndex("0"), h.Aria("label", "time line, can be scrolled"), v.Picture)),
+		h.P(h.Class("caption"),
+			g.Text("Red: nobody answered, for that long at most. A thin mark is a move that took less than 50 ms. "),
+			g.Textf("Choose a mark or a bar to see why, and the ten seconds around it. The history begins on %s.", localTime(v.Begins)),
+			g.If(v.Still > 0, g.Textf(" %d groups that did not move lately are left out.", v.Still))))
+}
+
+func (v view) groups(class g.Node) g.Node {
+	first, rest := cut(v.Rows, shownGroups)
+	return section("groups", "Groups", class,
+		table([]string{"Group", "Holder", "Since", "Next in line", "Addresses", "Why"}, g.Map(first, v.groupRow)),
+		g.If(len(rest) > 0, folded(fmt.Sprint(len(rest), " more groups"), h.ID("rest"), table(nil, g.Map(rest, v.groupRow)))))
+}
+
+func (v view) groupRow(r api.GroupStatus) g.Node {
+	holder := bad("nobody")
+	if r.Holder != "" {
+		holder = g.Group{v.nodeName(r.Holder), g.If(!r.IsReached(), g.Group{g.Text(" "), bad("not reached")})}
+	}
+	return h.Tr(h.ID("group-"+r.Name),
+		h.Th(h.Scope("row"), g.Text(r.Name)),
+		cell("Holder", holder),
+		cell("Since", g.If(!r.Since.IsZero(), h.Time(h.DateTime(r.Since.UTC().Format(time.RFC3339)), g.Text(localTime(r.Since))))),
+		cell("Next in line", g.Text(strings.Join(r.Next, ", ")), g.If(len(r.Next) == 0 && v.Quorum, bad("no node"))),
+		cell("Addresses", addresses(r.Addresses)),
+		cell("Why", folded(cmp.Or(r.Reason, "–"),
+			h.Ul(g.Map(r.Nodes, candidate), g.If(r.OtherNodes > 0, h.Li(g.Textf("%d more could hold it", r.OtherNodes)))),
+			command("vipctl why "+r.Name))))
+}
+
+func addresses(all []string) (lines g.Group) {
+	first, rest := cut(all, shownAddresses)
+	for i, address := range first {
+		lines = append(lines, g.If(i > 0, h.Br()), g.Text(address))
+	}
+	return append(lines, g.If(len(rest) > 0, g.Group{h.Br(), g.Text("and others")}))
+}
+
+func candidate(c api.Candidate) g.Node {
+	if !c.Eligible {
+		return h.Li(g.Textf("%s: cannot hold it: %s", c.Node, c.Why))
+	}
+	return h.Li(g.Textf("%s: priority %d", c.Node, c.Priority),
+		g.If(c.Adjusted != "", g.Textf(" (%s)", c.Adjusted)),
+		g.If(c.Damped != "", g.Text("; "+c.Damped)))
+}
+
+func (v view) nodeRow(n api.NodeStatus) g.Node {
+	state := g.Text(string(n.State))
+	if n.State != api.Alive {
+		state = bad(string(n.State))
+	}
+	return h.Tr(
+		h.Th(h.Scope("row"), v.nodeName(n.Name)),
+		cell("State", state, g.If(n.Drained, g.Text(", drained"))),
+		cell("Role", g.Text(n.Role), g.If(n.Leader, g.Text(", leads"))),
+		cell("Groups", g.Textf("%d", len(n.Groups))),
+		cell("Address", g.Text(n.Address)),
+		cell("Version", g.Text(cmp.Or(n.Version, "–"))))
+}
+
+// nodeName returns a node's name with its key in the picture.
+func (v view) nodeName(name string) g.Node {
+	key := v.Keys[name]
+	return h.Span(h.Class("node"),
+		h.Span(h.Class("key"), h.Style("background:"+key.Colour), h.Aria("hidden", "true"), g.Text(key.Short)),
+		h.Span(g.Text(name)))
+}
+
+// cut returns the first n of a list, and the others.
+func cut[T any](all []T, n int) (first, rest []T) {
+	n = min(n, len(all))
+	return all[:n], all[n:]
+}
