@@ -121,10 +121,7 @@ func TestRefusedCommandsAreRepeatedLessAndLess(t *testing.T) {
 // refusals counts the commands that it refuses.
 type refusals int
 
-func (r *refusals) Propose(ctx context.Context, _ state.Command) (state.Result, error) {
-	if ctx.Err() != nil { // a loop may take another step after its end, which reaches no leader
-		return state.Result{}, ctx.Err()
-	}
+func (r *refusals) Propose(context.Context, state.Command) (state.Result, error) {
 	*r++
 	return state.Result{Err: errors.New("refused")}, nil
 }
@@ -142,9 +139,6 @@ func TestCommittedCommandIsNotRepeatedWhileTheViewIsBehind(t *testing.T) {
 type unseenCommits int
 
 func (c *unseenCommits) Propose(ctx context.Context, _ state.Command) (state.Result, error) {
-	if ctx.Err() != nil { // as with refusals
-		return state.Result{}, ctx.Err()
-	}
 	*c++
 	<-ctx.Done()
 	return state.Result{Index: 1000}, ctx.Err()

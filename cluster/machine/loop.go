@@ -26,15 +26,14 @@ func Woken(c <-chan struct{}) bool {
 	}
 }
 
-// RunLoop takes steps until ctx ends. Each returns how long to wait for the next, unless wake receives before.
+// RunLoop takes a step, and further ones until ctx ends. Each returns how long to wait for the next, unless wake receives before.
 func RunLoop(ctx context.Context, wake <-chan struct{}, step func() time.Duration) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	for {
+	for goOn := true; goOn; goOn = ctx.Err() == nil {
 		ResetTimer(timer, step())
 		select {
 		case <-ctx.Done():
-			return
 		case <-timer.C:
 		case <-wake:
 		}
