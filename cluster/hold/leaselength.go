@@ -75,7 +75,7 @@ func (k *Keeper) noteLateness(inTouch, extended bool) {
 		late = state.MaxLease
 	case !inTouch && k.overdue != 0:
 	case inTouch && (extended || k.member.Answered() && k.now.Before(k.member.Due())): // a shorter lease than before extends nothing
-		late = k.now.Sub(cmp.Or(k.overdue, k.now))
+		late = max(k.now.Sub(cmp.Or(k.overdue, k.now)), k.member.RoundTrip()) // the answer may be to a question before the last
 	default:
 		return
 	}

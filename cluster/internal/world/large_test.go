@@ -77,7 +77,7 @@ func TestBusyHostIsNotEvicted(t *testing.T) {
 		replaced time.Duration
 	}{
 		"rack":  {Setup{Hosts: 3, Groups: 1}, state.Rack, 110 * time.Millisecond, 180 * time.Millisecond},
-		"large": {twenty, state.LAN, 300 * time.Millisecond, 300 * time.Millisecond},
+		"large": {twenty, state.LAN, 420 * time.Millisecond, 300 * time.Millisecond},
 	} {
 		t.Run(name, func(t *testing.T) {
 			Play(t, tt.setup, func(w *World) {
@@ -86,10 +86,11 @@ func TestBusyHostIsNotEvicted(t *testing.T) {
 				w.Move("g1", holder)
 				w.Sleep(calm)
 				mend := func() {}
-				for late := tt.latest / 3; late <= tt.latest; late += tt.latest / 3 {
+				for late := tt.latest / 4; late <= tt.latest; late += tt.latest / 4 {
 					mend = w.Slow([]*Host{holder}, w.Hosts(holder), late)
 					w.stays("g1", holder, 4*time.Second)
 				}
+				w.stays("g1", holder, 3*calm) // answers that take longer than an interval come as often as timely ones
 				mend()
 				w.stays("g1", holder, calm)
 				w.CutOff(holder)
