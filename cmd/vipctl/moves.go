@@ -86,7 +86,8 @@ func (c *ctl) pauseCommand() *cobra.Command {
 	cmd := command(c, &cobra.Command{
 		Use:   "pause [--reason TEXT] [--for DURATION]",
 		Short: "Pause automatic moves, for maintenance",
-		Long: `pause stops automatic moves of groups in the whole cluster, until vipctl resume or the end of DURATION.
+		Long: `pause stops automatic moves of groups in the whole cluster, until vipctl resume or the end of DURATION. It returns when
+the running nodes know of it, and waits two seconds at most for one that hangs.
 
 MEANWHILE, IF A HOLDER FAILS OR STOPS, NO OTHER NODE TAKES OVER ITS GROUPS. No host answers for them until the node
 returns, or until you move them. Leases still apply: two nodes never answer for one address.

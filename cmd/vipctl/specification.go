@@ -18,7 +18,8 @@ func (c *ctl) applyCommand() *cobra.Command {
 		Use:   "apply -f FILE",
 		Short: "Set the cluster's specification",
 		Long: `apply replaces the cluster's specification with that in a file. Groups and checks that are not in the file are removed. apply
-prints the differences, and returns when all groups have been assigned to nodes.
+prints the differences, and returns when the groups have their holders and the running nodes follow the file. It waits two
+seconds at most for a node that hangs.
 
 vipctl get prints the specification with its revision. If the file has that line and the specification changed since, apply
 refuses the file, so that two people do not overwrite each other's changes. --force applies it all the same. A file without the
