@@ -191,20 +191,19 @@ func (r *Reports) GuardedByAll(view *state.State, spec uint64) bool {
 
 // allGuard reports whether all other live members have said that they guard the addresses of a specification. The caller holds mu.
 func (r *Reports) allGuard(view *state.State, spec uint64) bool {
-	for name, node := range view.Nodes {
-		if name != r.self && node.Live() && r.reports[name].Guarded < spec {
-			return false
-		}
-	}
-	return true
+	return allLive(view, func(node string) bool { return node == r.self || r.reports[node].Guarded >= spec })
 }
 
 // AgreeOnPause reports whether all live members know, like a state, whether moves are paused. Only voters hear of that at once.
 func (r *Reports) AgreeOnPause(view *state.State) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	return allLive(view, func(node string) bool { return r.reports[node].Paused == (view.Paused != nil) })
+}
+
+func allLive(view *state.State, is func(node string) bool) bool {
 	for name, node := range view.Nodes {
-		if node.Live() && r.reports[name].Paused != (view.Paused != nil) {
+		if node.Live() && !is(name) {
 			return false
 		}
 	}

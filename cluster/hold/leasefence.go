@@ -186,21 +186,23 @@ func (f *Fence) extend() {
 	case until == 0:
 		f.shut()
 		return
-	case !f.open:
-		if len(f.passing) > 0 {
-			f.reopen()
-			f.Changed.Notify()
-		}
-		return
+	case f.open:
+		f.extendOpen(until)
 	}
+	if !f.open && len(f.passing) > 0 {
+		f.reopen()
+		f.Changed.Notify() // also if that failed: the reconciler tries until the addresses pass again
+	}
+}
+
+// extendOpen sets the end of the open fence, or finds that it has shut. The caller holds mu.
+func (f *Fence) extendOpen(until promise.Instant) {
 	switch err := f.Kernel.Extend(int64(until)); {
 	case errors.Is(err, fence.ErrStalled):
 		f.log.Debug("held up while extending the lease; the earlier end stands", "error", err)
 	case errors.Is(err, fence.ErrShut):
 		f.log.Warn("the fence shut too early; opening it again", "error", err)
 		f.open = false
-		f.reopen()
-		f.Changed.Notify() // also if that failed: the reconciler tries until the addresses pass again
 	case err != nil:
 		f.markBroken(err)
 	}

@@ -32,7 +32,7 @@ type Load struct {
 }
 
 // load is several kinds of it, for each profile. Systems that run together suffer the same load at the same time. Jitter and slow disks are
-// made by ordinary processes, so on a machine with other work they become outages.
+// made by ordinary processes, so they need a machine without other work.
 func (b *bench) load(ctx context.Context) error {
 	for _, l := range []struct {
 		burden   burden
