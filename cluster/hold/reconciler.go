@@ -51,6 +51,7 @@ type Reconciler struct {
 	unplaced      []*state.Group                    // groups that no node has held yet
 	gone          map[state.Address]promise.Instant // addresses that left their groups lately, and when; see wants
 	parts         map[string]part                   // by group; see splits
+	changed       int                               // how many addresses the last step added or removed
 	wantsMore     bool                              // wants will soon return something else
 	waitingSince  map[string]promise.Instant        // by group that the log gives this node, and that is not here yet
 	stuckSince    time.Time                         // since when the kernel has kept an address that was removed; zero: it has not
@@ -137,6 +138,9 @@ func (r *Reconciler) Run(ctx context.Context) error {
 		if !r.step() || r.wantsMore {
 			machine.ResetTimer(retry, min(retryInterval<<min(r.refusals, 8), maxRetryInterval))
 		}
+		if r.changed >= promise.PerDatagram {
+			r.gather(ctx)
+		}
 		select {
 		case <-ctx.Done():
 			if !r.Host.Fence.Kept() {
@@ -159,6 +163,23 @@ func (r *Reconciler) Run(ctx context.Context) error {
 			r.refresh()
 		}
 	}
+}
+
+// Promises come and go a datagram at a time, and a step takes longer than a datagram's way. So after a full one, the next step waits until
+// nothing more has come for gatherGap, and for maxGather at most.
+const (
+	gatherGap = 4 * time.Millisecond
+	maxGather = 40 * time.Millisecond
+)
+
+func (r *Reconciler) gather(ctx context.Context) {
+	r.changed = 0
+	for range maxGather / gatherGap {
+		if !machine.Sleep(ctx, gatherGap) || !machine.Woken(r.wake) {
+			break
+		}
+	}
+	machine.Wake(r.wake)
 }
 
 // WatchHost notices changes of the host's addresses and links until ctx ends.
@@ -200,8 +221,9 @@ func (r *Reconciler) step() bool {
 	r.updateGuard(view)
 	r.Announcer.SetGroups(len(view.Groups))
 	fallback := r.Fallback.Priorities()
-	groups := r.concerns.groups(view, r.Self.Node, r.Host.Fence.Promised())
-	r.Keeper.Claim(r.wants(view, groups))
+	promised := r.Host.Fence.Promised()
+	groups := r.concerns.groups(view, r.Self.Node, promised)
+	r.Keeper.Claim(r.wants(view, groups, promised))
 	allocation := r.allocation(view, groups)
 	if fallback != nil {
 		allocation = r.allocationWithoutLease(view, fallback)

@@ -1,10 +1,14 @@
 package hold
 
 import (
+	"net/netip"
+	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"vipd/cluster/internal/clustertest"
+	"vipd/cluster/promise"
 )
 
 func TestEverythingGoesWithThePromises(t *testing.T) {
@@ -41,4 +45,29 @@ func TestHoldsWithoutALease(t *testing.T) {
 	s.fence.EndWithoutLease()
 	_, actions = s.step()
 	clustertest.Diff(t, "actions when that is over", []string{"block 10.0.0.1", "stop 10.0.0.1", "set"}, actions)
+}
+
+// A step for each datagram of promises would make the takeover of a thousand addresses three times as long.
+func TestPromisesThatKeepComingAreTakenTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var addresses, prefixes []string
+		for ip := netip.MustParseAddr("10.0.0.1"); len(addresses) < 1000; ip = ip.Next() {
+			addresses, prefixes = append(addresses, ip.String()), append(prefixes, ip.String()+"/16")
+		}
+		s := newScene(t)
+		s.commit(clustertest.Groups(clustertest.Group("web", prefixes...)))
+		s.commit(clustertest.Give(s.raft.View(), "a", "web"))
+		clustertest.Runs(t, s.reconciler.Run)
+		synctest.Wait()
+		before := s.host.looks
+		for datagram := range slices.Chunk(addresses, promise.PerDatagram) {
+			s.promise(datagram...)
+			time.Sleep(time.Millisecond)
+			synctest.Wait()
+		}
+		time.Sleep(2 * gatherGap)
+		synctest.Wait()
+		clustertest.Diff(t, "addresses on the host", len(addresses), len(s.host.have))
+		clustertest.Diff(t, "steps that changed it", 2, s.host.looks-before)
+	})
 }

@@ -79,6 +79,7 @@ func (r *Reconciler) finishChange(c change) bool {
 	if c.err != nil {
 		r.Log.Error("cannot change this host's addresses", "error", c.err)
 	}
+	r.changed = len(c.out.Added) + len(c.out.Removed)
 	if c.out.Changed() {
 		r.Log.Info("addresses changed", "added", c.out.Added, "removed", c.out.Removed)
 	}

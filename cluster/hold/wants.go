@@ -17,7 +17,7 @@ import (
 // holder, and after a majority of the voters answers again. And a holder that is the first to learn that an address is in no group any
 // more keeps the promise for a lease, without answering for the address, so that the next in line do not take it. The same is true if
 // the address is in a new group now, until the leader has chosen a node for that.
-func (r *Reconciler) wants(view *state.State, groups map[string]*state.Group) []promise.Want {
+func (r *Reconciler) wants(view *state.State, groups map[string]*state.Group, promised map[netip.Addr]bool) []promise.Want {
 	me, now := r.Self.EntryIn(view), r.Clock.Now()
 	var health placement.NodeHealth
 	nothing := me == nil || me.Leaving || me.IsWitness() || r.stopping.Load()
@@ -30,7 +30,7 @@ func (r *Reconciler) wants(view *state.State, groups map[string]*state.Group) []
 	r.noteUnplaced(view, now)
 	r.wantsMore = false
 	regained := r.Keeper.Regained()
-	promised, parts := r.Host.Fence.Promised(), r.parts
+	parts := r.parts
 	r.parts = map[string]part{}
 	wants := make([]promise.Want, 0, len(groups))
 	for name, g := range groups {

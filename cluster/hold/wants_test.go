@@ -53,7 +53,7 @@ func TestKeepsWhatIsOnWorkingLinks(t *testing.T) {
 	s.commit(clustertest.Give(s.raft.View(), "a", "web"))
 	s.dead = map[string]bool{"eth1": true}
 	ranks := map[string]int{}
-	for _, w := range s.reconciler.wants(s.raft.View(), s.raft.View().Groups) {
+	for _, w := range s.wants() {
 		ranks[w.Address.String()] = w.Rank
 	}
 	clustertest.Diff(t, "places", map[string]int{"10.0.0.1": promise.Leave, "10.0.1.1": promise.None}, ranks)
@@ -70,7 +70,7 @@ func TestKeepsLinkLocalAddressWhileALinkWorks(t *testing.T) {
 	for _, dead := range []string{"eth0", "eth1"} {
 		s.dead = map[string]bool{dead: true}
 		s.reconciler.deadLinks = map[string]bool{}
-		wants := s.reconciler.wants(s.raft.View(), s.raft.View().Groups)
+		wants := s.wants()
 		clustertest.Diff(t, "places while "+dead+" is dead", []int{promise.Chosen}, []int{wants[0].Rank})
 	}
 }
@@ -105,7 +105,7 @@ func TestWhoLearnsFirstGetsNothing(t *testing.T) {
 	s.commit(clustertest.Give(s.raft.View(), "b", "web"), state.Command{SetLines: &state.SetLines{Next: map[string][]string{"web": {"a"}}}})
 	expect := func(when string, rank int, more bool) {
 		t.Helper()
-		wants := s.reconciler.wants(s.raft.View(), s.raft.View().Groups)
+		wants := s.wants()
 		clustertest.Diff(t, "rank "+when, []int{rank}, []int{wants[0].Rank})
 		clustertest.Diff(t, "more to come "+when, more, s.reconciler.wantsMore)
 	}
@@ -117,7 +117,7 @@ func TestWhoLearnsFirstGetsNothing(t *testing.T) {
 	expect("when the group is gone", promise.Leave, true)
 	s.clock.now += lease
 	expect("a lease after that", promise.None, false)
-	clustertest.Diff(t, "what is left", 0, len(s.reconciler.wants(s.raft.View(), s.raft.View().Groups)))
+	clustertest.Diff(t, "what is left", 0, len(s.wants()))
 
 	s = newScene(t)
 	s.commit(clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")))
@@ -134,7 +134,7 @@ func TestAddressWaitsForTheHolderOfItsNewGroup(t *testing.T) {
 	s.reconciler.Host.Fence.Promise([]promise.Open{{Address: s.raft.View().Groups["web"].IPs()[0]}})
 	expect := func(rank, allowed int) {
 		t.Helper()
-		clustertest.Diff(t, "rank", rank, s.reconciler.wants(s.raft.View(), s.raft.View().Groups)[0].Rank)
+		clustertest.Diff(t, "rank", rank, s.wants()[0].Rank)
 		clustertest.Diff(t, "groups that the host may have", allowed, len(s.reconciler.allocation(s.raft.View(), s.raft.View().Groups).Allowed))
 	}
 	expect(promise.Chosen, 1)
@@ -153,7 +153,7 @@ func TestNextInLineGivesAPartBack(t *testing.T) {
 	expect := func(when string, after time.Duration, rank int, more bool) {
 		t.Helper()
 		s.clock.now = s.clock.in(after)
-		for _, w := range s.reconciler.wants(s.raft.View(), s.raft.View().Groups) {
+		for _, w := range s.wants() {
 			clustertest.Diff(t, "rank, and more to come, "+when, []any{rank, more}, []any{w.Rank, s.reconciler.wantsMore})
 		}
 	}
@@ -166,4 +166,8 @@ func TestNextInLineGivesAPartBack(t *testing.T) {
 	s.promise("10.0.0.3")
 	expect("with the whole", 0, 1, false)
 	expect("with the whole, much later", 2*patience, 1, false)
+}
+
+func (s *scene) wants() []promise.Want {
+	return s.reconciler.wants(s.raft.View(), s.raft.View().Groups, s.fence.Promised())
 }

@@ -6,9 +6,9 @@ import (
 	"slices"
 )
 
-// perDatagram is how many claims or grants fit a datagram of 1400 bytes beside the rest. The other side asks for more at
+// PerDatagram is how many claims or grants fit a datagram of 1400 bytes beside the rest. The other side asks for more at
 // once.
-const perDatagram = 40
+const PerDatagram = 40
 
 // Changes are the newest values of what changed, up to and including Upto. The receiver says up to where it knows them,
 // and gets the rest again until it does. So lost, repeated and late messages need no other care.
@@ -43,9 +43,9 @@ func (j *journal[T]) after(known uint64) Changes[T] {
 	}
 	news := j.since(known)
 	c := Changes[T]{Upto: j.last}
-	if len(news) > perDatagram {
-		news = news[:perDatagram]
-		c.Upto = news[perDatagram-1].number
+	if len(news) > PerDatagram {
+		news = news[:PerDatagram]
+		c.Upto = news[PerDatagram-1].number
 	}
 	for _, v := range news {
 		c.List = append(c.List, v.value)

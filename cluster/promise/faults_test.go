@@ -158,7 +158,7 @@ func TestRandomFaults(t *testing.T) {
 		r := rand.New(rand.NewPCG(seed, 2))
 		hosts, addresses := 2+r.IntN(4), 1+r.IntN(3)
 		if seed%50 == 0 {
-			addresses = 2*perDatagram + 1
+			addresses = 2*PerDatagram + 1
 		}
 		w := newCluster(seed, profiles[r.IntN(len(profiles))], hosts, 1+r.IntN(hosts), addresses)
 		w.hosts[0].unfenced = r.IntN(3) == 0

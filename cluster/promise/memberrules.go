@@ -143,7 +143,7 @@ func (m *Member) answer(now Instant, a Answer) {
 	p.number, p.end = a.Number, max(p.end, a.End)
 	p.news = p.applied < a.Applied && a.Applied < m.claims.last
 	p.applied = max(p.applied, a.Applied)
-	p.news = p.news || p.heard < a.Grants.Upto && len(a.Grants.List) == perDatagram
+	p.news = p.news || p.heard < a.Grants.Upto && len(a.Grants.List) == PerDatagram
 	p.heard = max(p.heard, a.Grants.Upto)
 	for _, g := range a.Grants.List {
 		if x := m.addresses[g.Address]; x != nil && x.Number == g.Number {

@@ -24,7 +24,7 @@ type SessionMemory struct {
 	Run                            Run
 	Number, Asked, Applied, Change uint64
 	Claims                         []Claim
-	Grants                         []GrantMemory // by the change that brought each
+	Grants                         []GrantMemory
 }
 
 // GrantMemory is a grant with the number of its change.
@@ -51,8 +51,10 @@ func (v *Voter) Memory() VoterMemory {
 }
 
 func (s *session) remember() *SessionMemory {
-	r := &SessionMemory{Run: s.run, Number: s.number, Change: s.grants.last, Claims: slices.Collect(maps.Values(s.claims))}
-	for _, g := range s.grants.since(0) {
+	r := &SessionMemory{Run: s.run, Number: s.number, Change: s.grants.last}
+	r.Claims = slices.AppendSeq(slices.Grow(r.Claims, len(s.claims)), maps.Values(s.claims))
+	r.Grants = slices.Grow(r.Grants, len(s.grants.values))
+	for _, g := range s.grants.values {
 		r.Grants = append(r.Grants, GrantMemory{g.number, g.value})
 	}
 	return r

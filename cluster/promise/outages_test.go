@@ -235,7 +235,7 @@ func (o outage) play(t *testing.T, seed uint64, witness bool) time.Duration {
 // process can tell in one datagram.
 func TestNextProcessHasTheSameAddresses(t *testing.T) {
 	for seed := range uint64(2) {
-		w := newCluster(seed, lan, 3, 3, 6*perDatagram)
+		w := newCluster(seed, lan, 3, 3, 6*PerDatagram)
 		w.run(2 * time.Second)
 		h := w.hosts[0]
 		had := len(h.open)

@@ -1,0 +1,176 @@
+package promise
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+)
+
+// begin begins a session in which nothing is promised. The Ask did not name the current session, so the member counts nothing
+// that was promised in it: the member has just started or begun anew, or does not know yet that the voter has. Nothing is
+// promised before an Ask names the new session. So an Ask that is late, or was recorded, has no effect.
+func (v *Voter) begin(now Instant, a Ask) {
+	s := v.sessions[a.Run]
+	if s != nil && (s.applied != 0 || s.idle != a.Idle) {
+		v.end(s)
+		s = nil
+	}
+	if s == nil {
+		v.opened++
+		s = &session{run: a.Run, number: v.opened, idle: a.Idle, claims: map[netip.Addr]Claim{}, rivals: map[netip.Addr]Claim{}}
+		s.promised = now.Add(v.timing.Promise(v.timing.Lease))
+		v.sessions[a.Run] = s
+		v.unsaved = true
+		if !a.Idle {
+			v.endIdle()
+		}
+	}
+	s.asked = a.Number
+	v.toTell[s] = true
+}
+
+// endIdle tells the idle members that somebody claims here now, which means that some voter does not answer. So they should
+// claim, too: the first in line would come too late if it noticed that only later.
+func (v *Voter) endIdle() {
+	for _, s := range v.sessions {
+		if s.idle {
+			v.endAndTell(s)
+		}
+	}
+}
+
+// tick ends the silence after a start, and the sessions whose promise is over.
+func (v *Voter) tick(now Instant) {
+	if v.silentUntil != 0 && !now.Before(v.silentUntil) {
+		v.silentUntil, v.unsaved = 0, true
+		for _, s := range v.sessions {
+			for address := range s.claims {
+				v.settle(address, true)
+			}
+		}
+	}
+	for _, s := range v.sessions {
+		if !now.Before(s.promised) {
+			v.endAndTell(s) // if the member's virtual machine was paused, the answer is waiting there when it continues
+		}
+	}
+}
+
+func (v *Voter) endAndTell(s *session) {
+	v.end(s)
+	v.ended = append(v.ended, Answer{Voter: v.name, Run: s.run, Number: s.asked})
+}
+
+func (v *Voter) end(s *session) {
+	delete(v.sessions, s.run)
+	delete(v.toTell, s)
+	v.unsaved = true
+	for address := range s.claims {
+		_, unused := v.free(s, address)
+		v.settle(address, unused)
+	}
+}
+
+// renew extends the promise for everything that the session has been granted, and takes in what the member says.
+func (v *Voter) renew(now Instant, s *session, a Ask) {
+	// A lease that is longer than this voter may promise is shortened, until the disk has the longer one.
+	lease := min(a.Lease, v.longest)
+	if s.idle {
+		lease = v.timing.idleLease() // it promises nothing, so the disk need not know
+	}
+	// The promise begins now, when the Ask has arrived. The member counts from when it sent it, which was before.
+	s.promised = max(s.promised, now.Add(v.timing.Promise(lease)))
+	s.lease, s.asked, s.end, s.heard = a.Lease, a.Number, a.End.Add(lease-a.Lease), a.Heard
+	v.toTell[s] = true
+	if a.Claims.Upto > s.applied {
+		s.applied, v.unsaved = a.Claims.Upto, true
+	}
+	for _, c := range a.Claims.List {
+		v.claim(s, c)
+	}
+	// After the claims, so that the address goes from one process of the host to the next.
+	if former := v.sessions[a.Former]; former != nil {
+		v.end(former)
+	}
+}
+
+// claim replaces a member's claim on an address. A new number says that the member has let go of what was granted for its
+// former claim.
+func (v *Voter) claim(s *session, c Claim) {
+	freed, unused := false, false
+	if s.claims[c.Address].Number != c.Number {
+		freed, unused = v.free(s, c.Address)
+	}
+	s.claims[c.Address], s.memory = c, nil
+	if c.Rank < 0 {
+		delete(s.claims, c.Address)
+	}
+	v.settle(c.Address, !freed || unused)
+}
+
+// free ends a session's promise of an address. It reports whether there was one, and whether the member never answered for
+// the address.
+func (v *Voter) free(s *session, address netip.Addr) (freed, unused bool) {
+	if v.owners[address] != s {
+		return false, false
+	}
+	unused = s.grants.values[address].value.Vacant && !s.claims[address].Used
+	delete(v.owners, address)
+	delete(s.grants.values, address)
+	delete(s.rivals, address)
+	return true, unused
+}
+
+// settle grants an address to the first in line if nobody has it. Otherwise it tells the owner who comes first: only the
+// owner can end a promise that runs. vacant says that nobody had the address until now.
+func (v *Voter) settle(address netip.Addr, vacant bool) {
+	first, owner := v.first(address), v.owners[address]
+	switch {
+	case owner != nil && first != nil && first != owner:
+		owner.rivals[address] = first.claims[address]
+		v.toTell[owner] = true
+	case owner != nil:
+		delete(owner.rivals, address)
+	case first != nil && v.silentUntil == 0:
+		v.owners[address], v.unsaved = first, true
+		first.grants.set(address, Grant{Address: address, Number: first.claims[address].Number, Vacant: vacant})
+		v.toTell[first], first.memory = true, nil
+	}
+}
+
+// first returns the session that is first in line for an address.
+func (v *Voter) first(address netip.Addr) *session {
+	var first *session
+	for _, s := range v.sessions {
+		c, ok := s.claims[address]
+		if ok && (first == nil || before(c, first.claims[address], s.run, first.run)) {
+			first = s
+		}
+	}
+	return first
+}
+
+// answers tells the members what is new for them.
+func (v *Voter) answers() []VoterAction {
+	actions := v.ended
+	v.ended = nil
+	for s := range v.toTell {
+		a := Answer{
+			Voter: v.name, Run: s.run, Session: s.number, Number: s.asked, End: s.end,
+			Applied: s.applied, Grants: s.grants.after(s.heard),
+		}
+		for _, rival := range s.rivals {
+			a.Rivals = append(a.Rivals, rival)
+		}
+		if len(a.Rivals) > PerDatagram { // all voters name the same rivals first
+			slices.SortFunc(a.Rivals, func(a, b Claim) int { return a.Address.Compare(b.Address) })
+			a.Rivals = a.Rivals[:PerDatagram]
+		}
+		actions = append(actions, a)
+	}
+	clear(v.toTell)
+	slices.SortFunc(actions, func(a, b VoterAction) int { return cmp.Compare(a.(Answer).Run, b.(Answer).Run) })
+	actions = append(actions, v.outdated...)
+	v.outdated = nil
+	return actions
+}
