@@ -15,7 +15,7 @@ import (
 // its last big step has made it.
 const (
 	trimEach    = 10 * time.Second
-	maxGarbage  = 8 << 20 // bytes; or a quarter of what is in use, if that is more
+	maxGarbage  = 3 << 20 // bytes; or a quarter of what is in use, if that is more
 	worthToTrim = 1 << 20 // bytes
 )
 
