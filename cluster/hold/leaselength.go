@@ -75,7 +75,10 @@ func (k *Keeper) noteLateness(inTouch, extended bool) {
 		late = state.MaxLease
 	case !inTouch && k.overdue != 0:
 	case inTouch && (extended || k.member.Answered() && k.now.Before(k.member.Due())): // a shorter lease than before extends nothing
-		late = max(k.now.Sub(cmp.Or(k.overdue, k.now)), k.member.RoundTrip()) // the answer may be to a question before the last
+		late = k.now.Sub(cmp.Or(k.overdue, k.now))
+		if takes := k.member.RoundTrip(); takes > k.asksBy.Renew { // the answer is to an earlier question
+			late = max(late, takes)
+		}
 	default:
 		return
 	}
