@@ -108,6 +108,14 @@ func (w *Witness) Idle() (longest time.Duration) {
 	return longest
 }
 
+// Index returns how many entries this witness has followed in the logs of its clusters.
+func (w *Witness) Index() (sum uint64) {
+	for _, n := range w.list() {
+		sum += n.current.Load().Index()
+	}
+	return sum
+}
+
 // Describe returns a short text about what this witness does. It does not block.
 func (w *Witness) Describe() string {
 	var members []*cluster.Node

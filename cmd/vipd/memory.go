@@ -5,52 +5,59 @@ import (
 	"os"
 	"runtime/debug"
 	"runtime/metrics"
-	"time"
 
 	"vipd/cluster/machine"
 	"vipd/vip/realtime"
 )
 
 // Go lets the heap grow to twice what is in use, and keeps what it has taken for minutes. A daemon mostly rests, and would stay as large as
-// its last big step has made it.
+// its last big step has made it. During such a step, a small heap would have it collect all the time.
 const (
-	trimEach    = 10 * time.Second
-	maxGarbage  = 3 << 20 // bytes; or a quarter of what is in use, if that is more
+	restAfter   = 5       // ticks without a change of the cluster's state
+	maxGarbage  = 3 << 20 // bytes at rest; or a quarter of what is in use, if that is more
 	worthToTrim = 1 << 20 // bytes
 )
 
-// trimMemory keeps the heap small until ctx ends, unless the environment says how large it may be.
-func trimMemory(ctx context.Context) {
+// trimMemory keeps the heap small while the index of the cluster's state stays the same, until ctx ends. It does nothing if the environment
+// says how large the heap may be.
+func trimMemory(ctx context.Context, index func() uint64) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
-	for before := (heap{live: 1}); machine.Sleep(ctx, trimEach-machine.Tick+machine.UntilTick()); {
-		now := readHeap()
-		if percent := now.gcPercent(); percent != before.gcPercent() {
-			debug.SetGCPercent(percent)
+	percent := 100
+	setPercent := func(to int) {
+		if to != percent {
+			percent = to
+			debug.SetGCPercent(to)
 		}
-		if rests := now.allocated-before.allocated < now.live; rests && now.isOversized() {
-			realtime.Yield()
-			debug.FreeOSMemory()
+	}
+	for last, calm := uint64(0), 0; machine.Sleep(ctx, machine.UntilTick()); {
+		if now := index(); now != last {
+			last, calm = now, 0
+			setPercent(100)
+		} else if calm++; calm%restAfter == 0 {
+			h := readHeap()
+			if setPercent(h.gcPercent()); h.isOversized() {
+				realtime.Yield()
+				debug.FreeOSMemory()
+			}
 		}
-		before = now
 	}
 }
 
 // heap has the sizes of Go's heap, in bytes.
 type heap struct {
-	live      uint64 // in use at the last collection
-	taken     uint64 // from the kernel
-	allocated uint64 // since the start
+	live  uint64 // in use at the last collection
+	taken uint64 // from the kernel
 }
 
 func readHeap() heap {
 	s := []metrics.Sample{
 		{Name: "/gc/heap/live:bytes"}, {Name: "/memory/classes/heap/objects:bytes"},
-		{Name: "/memory/classes/heap/free:bytes"}, {Name: "/gc/heap/allocs:bytes"},
+		{Name: "/memory/classes/heap/free:bytes"},
 	}
 	metrics.Read(s)
-	return heap{live: max(s[0].Value.Uint64(), 1), taken: s[1].Value.Uint64() + s[2].Value.Uint64(), allocated: s[3].Value.Uint64()}
+	return heap{live: max(s[0].Value.Uint64(), 1), taken: s[1].Value.Uint64() + s[2].Value.Uint64()}
 }
 
 // garbage returns how much the heap may grow between two collections.

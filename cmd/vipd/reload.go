@@ -23,6 +23,7 @@ const confirmWithin = 30 * time.Second
 type runnable interface {
 	alive
 	Run(ctx context.Context) error
+	Index() uint64 // changes with the state of its clusters
 }
 
 type reloader struct {
