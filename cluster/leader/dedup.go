@@ -40,6 +40,24 @@ type dedup struct {
 	term  uint64
 	byID  map[string]*dedupEntry
 	order []*dedupEntry
+
+	turns sync.Map // by node and kind of command: a channel of capacity 1, full while one is committed
+}
+
+// awaitTurn returns when no other copy of what a node repeats is being committed. A new proposal may then turn out to be outdated. The caller
+// calls done afterwards.
+func (r *dedup) awaitTurn(ctx context.Context, cmd state.Command) (done func(), err error) {
+	if cmd.RepeatedBy() == "" {
+		return func() {}, nil
+	}
+	known, _ := r.turns.LoadOrStore([2]string{cmd.RepeatedBy(), cmd.Name()}, make(chan struct{}, 1))
+	turn := known.(chan struct{})
+	select {
+	case turn <- struct{}{}:
+		return func() { <-turn }, nil
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
 }
 
 // take returns the entry of a proposal, and whether this is the first copy in its term.

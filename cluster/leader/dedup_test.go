@@ -3,6 +3,8 @@ package leader
 import (
 	"context"
 	"errors"
+	"fmt"
+	"sync"
 	"testing"
 	"time"
 
@@ -98,5 +100,27 @@ func TestWhatTheStateHasIsNotWrittenAgain(t *testing.T) {
 	got, err := m.Receive(t.Context(), proposal{Command: behind, Term: m.Raft.Term(), ID: "3"})
 	if err != nil || got.Error == nil || !errors.Is(got.Error, state.ErrRunning) || m.Raft.View().Index != before {
 		t.Errorf("a start that does not know of the former one: %+v, %v; the state had index %d", got, err, before)
+	}
+}
+
+// When a hundred hosts started at once, the leader fell behind its own log, and took up to 23 copies from each.
+func TestCopiesThatComeTogetherAreWrittenOnce(t *testing.T) {
+	m := proposerOf("a", clustertest.RaftOfOne(t))
+	proposed(t, m.Raft, state.Command{Join: &state.Join{Node: clustertest.NodeNamed("b")}})
+	proposed(t, m.Raft, clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")))
+	takeover := clustertest.Give(m.Raft.View(), "b", "web")
+	takeover.By = "b"
+	for _, cmd := range []state.Command{clustertest.Registering("b"), {RecordEvents: &state.RecordEvents{Node: "b", Seq: 1}}, takeover} {
+		before := m.Raft.View().Index
+		var copies sync.WaitGroup
+		for i := range 20 {
+			copies.Go(func() {
+				if out, err := m.Receive(t.Context(), proposal{Command: cmd, Term: m.Raft.Term(), ID: fmt.Sprint(cmd.Name(), i)}); err != nil || out.Error != nil {
+					t.Errorf("%s: %+v, %v", cmd.Name(), out, err)
+				}
+			})
+		}
+		copies.Wait()
+		clustertest.Diff(t, "entries for "+cmd.Name(), 1, m.Raft.View().Index-before)
 	}
 }

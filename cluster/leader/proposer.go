@@ -99,6 +99,11 @@ func (p *Proposer) commit(ctx context.Context, c proposal) (outcome, error) {
 	if err := p.awaitReadable(ctx, c.Command.Needs()); err != nil {
 		return outcome{}, err
 	}
+	done, err := p.dedup.awaitTurn(ctx, c.Command)
+	if err != nil {
+		return outcome{}, err
+	}
+	defer done()
 	if c.Term != 0 && c.Term != p.Raft.Term() {
 		return outcome{}, state.ErrNotLeader
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 	"time"
 )
@@ -180,15 +181,31 @@ func (c Command) IsOwn(node string) bool {
 	return false
 }
 
-// IsOutdatedIn reports whether a command says something about a node that a state has already, or has overtaken. A node that is behind
-// repeats these until it has an answer.
+// RepeatedBy returns the node that says this about itself: that it has started, what it has seen, or that it has taken over. It repeats that
+// until it has an answer. For other commands the result is empty.
+func (c Command) RepeatedBy() string {
+	switch {
+	case c.Started != nil:
+		return c.Started.Node
+	case c.RecordEvents != nil:
+		return c.RecordEvents.Node
+	case c.Assign != nil && len(c.Assign.Moves) > 0 && c.Assign.Moves[0].To == c.By:
+		return c.By
+	}
+	return ""
+}
+
+// IsOutdatedIn reports whether a state has what a node repeats, or has overtaken it.
 func (c Command) IsOutdatedIn(s *State) bool {
 	switch {
+	case c.RepeatedBy() == "":
+		return false
 	case c.Started != nil:
 		n := s.Member(c.Started.Node, c.Started.Instance)
 		return n != nil && (n.Run == c.Started.Run || n.Run != c.Started.Former)
 	case c.RecordEvents != nil:
 		return s.Nodes[c.RecordEvents.Node] != nil && c.RecordEvents.Seq <= s.Recorded[c.RecordEvents.Node].Seq
 	}
-	return false
+	stands := func(e Expected) bool { a := s.Assignments[e.Group]; return a == nil || a.Serial <= e.Serial }
+	return !slices.ContainsFunc(c.Assign.Moves, func(m Move) bool { return slices.ContainsFunc(m.Groups, stands) })
 }
