@@ -103,6 +103,9 @@ func (m *Member) measure(now Instant, p *promised, a Answer) {
 		lease = m.timing.idleLease()
 	}
 	took := now.Sub(a.End) + lease
+	if a.Number >= m.round && !p.idle {
+		took = min(took, now.Sub(m.sent)) // the voter may have shortened the lease
+	}
 	switch {
 	case a.End == 0 || a.Number <= p.number || took <= 0: // only news, or the lease has changed since
 	case took > p.takes:

@@ -147,3 +147,15 @@ func TestRemovedVoterPromisesNothing(t *testing.T) {
 		t.Errorf("%d members answer for the address", answering)
 	}
 }
+
+// A voter shortens a lease until its disk has the longer one. A member that took that for a late answer asked for a longer one still.
+func TestShortenedLeaseIsNoLateAnswer(t *testing.T) {
+	v, now := started("n1")
+	m, longer := NewMember(7, 0, lan), lan
+	talk(now, m, v, VotersCommitted{1, []string{"n1"}})
+	longer.Lease *= 2
+	talk(now.Add(lan.Renew), m, v, TimingChanged{longer})
+	if takes := m.RoundTrip(); takes != 0 {
+		t.Errorf("answers that come at once take %v", takes)
+	}
+}
