@@ -51,7 +51,7 @@ func TestHoldsWithoutALease(t *testing.T) {
 func TestPromisesThatKeepComingAreTakenTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var addresses, prefixes []string
-		for ip := netip.MustParseAddr("10.0.0.1"); len(addresses) < 1000; ip = ip.Next() {
+		for ip := netip.MustParseAddr("10.0.0.1"); len(addresses) < 5*promise.PerDatagram; ip = ip.Next() {
 			addresses, prefixes = append(addresses, ip.String()), append(prefixes, ip.String()+"/16")
 		}
 		s := newScene(t)
