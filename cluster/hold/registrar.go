@@ -47,12 +47,13 @@ const (
 // Run writes until ctx ends.
 func (r *Registrar) Run(ctx context.Context) error {
 	machine.RunLoop(ctx, r.wake, func() time.Duration {
-		cmd := r.due(r.Raft.View())
+		view := r.Raft.View()
+		cmd := r.due(view)
 		if cmd == nil {
 			r.backoff = 0
 			return machine.UntilTick()
 		}
-		if r.propose(ctx, *cmd) {
+		if r.propose(ctx, *cmd) && r.Raft.View() != view { // a leader that is behind this node may take a command for outdated
 			r.backoff = 0
 			return 0
 		}

@@ -143,3 +143,22 @@ func (c *unseenCommits) Propose(ctx context.Context, _ state.Command) (state.Res
 	<-ctx.Done()
 	return state.Result{Index: 1000}, ctx.Err()
 }
+
+func TestCommandWithoutEffectIsRepeatedSlowly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		answers := emptyAnswers(0)
+		registerForAMinute(t, &answers)
+		if answers > 20 {
+			t.Errorf("%d commands in a minute", answers)
+		}
+	})
+}
+
+// emptyAnswers counts the commands that it accepts without an entry.
+type emptyAnswers int
+
+func (a *emptyAnswers) Propose(context.Context, state.Command) (state.Result, error) {
+	*a++
+	time.Sleep(time.Millisecond)
+	return state.Result{}, nil
+}

@@ -109,8 +109,9 @@ func TestCopiesThatComeTogetherAreWrittenOnce(t *testing.T) {
 	proposed(t, m.Raft, state.Command{Join: &state.Join{Node: clustertest.NodeNamed("b")}})
 	proposed(t, m.Raft, clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")))
 	takeover := clustertest.Give(m.Raft.View(), "b", "web")
-	takeover.By = "b"
-	for _, cmd := range []state.Command{clustertest.Registering("b"), {RecordEvents: &state.RecordEvents{Node: "b", Seq: 1}}, takeover} {
+	takeover.By, takeover.Assign.Moves[0].Reason = "b", state.Reason{Cause: state.IsSilent, Node: "a"}
+	explanation := state.Command{Explain: &state.Explain{Why: state.Reason{Cause: state.IsCutOff, Node: "a"}}}
+	for _, cmd := range []state.Command{clustertest.Registering("b"), {RecordEvents: &state.RecordEvents{Node: "b", Seq: 1}}, takeover, explanation} {
 		before := m.Raft.View().Index
 		var copies sync.WaitGroup
 		for i := range 20 {

@@ -181,14 +181,16 @@ func (c Command) IsOwn(node string) bool {
 	return false
 }
 
-// RepeatedBy returns the node that says this about itself: that it has started, what it has seen, or that it has taken over. It repeats that
-// until it has an answer. For other commands the result is empty.
+// RepeatedBy returns the node that says this about itself: that it has started, what it has seen, why it was silent, or that it has taken over.
+// It repeats that until it has an answer. For other commands the result is empty.
 func (c Command) RepeatedBy() string {
 	switch {
 	case c.Started != nil:
 		return c.Started.Node
 	case c.RecordEvents != nil:
 		return c.RecordEvents.Node
+	case c.Explain != nil:
+		return c.Explain.Why.Node
 	case c.Assign != nil && len(c.Assign.Moves) > 0 && c.Assign.Moves[0].To == c.By:
 		return c.By
 	}
@@ -205,6 +207,8 @@ func (c Command) IsOutdatedIn(s *State) bool {
 		return n != nil && (n.Run == c.Started.Run || n.Run != c.Started.Former)
 	case c.RecordEvents != nil:
 		return s.Nodes[c.RecordEvents.Node] != nil && c.RecordEvents.Seq <= s.Recorded[c.RecordEvents.Node].Seq
+	case c.Explain != nil:
+		return !s.IsUnexplained(c.Explain.Why.Node)
 	}
 	stands := func(e Expected) bool { a := s.Assignments[e.Group]; return a == nil || a.Serial <= e.Serial }
 	return !slices.ContainsFunc(c.Assign.Moves, func(m Move) bool { return slices.ContainsFunc(m.Groups, stands) })
