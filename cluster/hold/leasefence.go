@@ -64,7 +64,7 @@ func (f *Fence) Revoke(ips []netip.Addr) bool {
 		delete(f.promised, ip)
 	}
 	f.Changed.Notify()
-	if _, none := f.Kernel.(noFence); none || f.broken {
+	if f.isNone() || f.broken {
 		return false
 	}
 	return f.block(ips)

@@ -10,6 +10,9 @@ import (
 // NoFence returns the fence of a node with `fence: none`: only the daemon itself keeps to what it was promised.
 func NoFence() machine.Fence { return noFence{} }
 
+// isNone reports whether the node has `fence: none`.
+func (f *Fence) isNone() bool { return f.Kernel == NoFence() }
+
 type noFence struct{}
 
 func (noFence) Open(int64) error                  { return nil }

@@ -138,9 +138,7 @@ func (r *Reconciler) Run(ctx context.Context) error {
 		if !r.step() || r.wantsMore {
 			machine.ResetTimer(retry, min(retryInterval<<min(r.refusals, 8), maxRetryInterval))
 		}
-		if r.changed >= promise.PerDatagram {
-			r.gather(ctx)
-		}
+		r.gather(ctx)
 		select {
 		case <-ctx.Done():
 			if !r.Host.Fence.Kept() {
@@ -165,14 +163,18 @@ func (r *Reconciler) Run(ctx context.Context) error {
 	}
 }
 
-// Promises come and go a datagram at a time, and a step takes longer than a datagram's way. So after a full one, the next step waits until
-// nothing more has come for gatherGap, and for maxGather at most.
+// Times of gather.
 const (
 	gatherGap = 4 * time.Millisecond
 	maxGather = 40 * time.Millisecond
 )
 
+// gather waits after a step that has changed a datagram's worth of addresses, until nothing more has come for gatherGap. Promises come and go
+// a datagram at a time, and a step for each would hold the next one up. A host without a fence never waits: it answers until the next step.
 func (r *Reconciler) gather(ctx context.Context) {
+	if r.changed < promise.PerDatagram || r.Host.Fence.isNone() {
+		return
+	}
 	r.changed = 0
 	for range maxGather / gatherGap {
 		if !machine.Sleep(ctx, gatherGap) || !machine.Woken(r.wake) {
