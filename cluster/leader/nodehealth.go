@@ -1,8 +1,6 @@
 package leader
 
 import (
-	"time"
-
 	"vipd/cluster/health"
 	"vipd/cluster/hold"
 	"vipd/cluster/placement"
@@ -15,16 +13,14 @@ type Nodes struct {
 	Keeper *hold.Keeper
 }
 
-// Silent returns the live members that a majority of the voters does not hear, see health.Silent. Only the time counts since which this node
-// has a majority: after an outage of the whole network, the first reports still say that nobody is heard.
+// Silent returns the live members that a majority of the voters does not hear, see health.Silent. What the others report counts only when
+// this node has had a majority for a lease: after an outage of the whole network, the first reports still say that nobody is heard.
 func (n Nodes) Silent(view *state.State) []state.NodeRun {
-	silentFor := func(member string) time.Duration {
-		if regained := n.Keeper.Regained(); regained != 0 {
-			return min(n.Keeper.SilentFor(member), n.Clock.Now().Sub(regained))
-		}
-		return n.Keeper.SilentFor(member)
+	var unheard health.Gaps
+	if regained := n.Keeper.Regained(); regained == 0 || n.Clock.Now().Sub(regained) > view.Profile.Lease {
+		unheard = n.Reports.Unheard(view)
 	}
-	return health.Silent(view, state.NodeRun{Node: n.Self.Node, Run: n.Self.Run}, silentFor, n.Reports.Unheard(view))
+	return health.Silent(view, state.NodeRun{Node: n.Self.Node, Run: n.Self.Run}, n.Keeper.SilentFor, unheard)
 }
 
 // Health returns the health of all nodes.
