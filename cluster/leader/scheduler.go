@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -25,7 +26,7 @@ type Scheduler struct {
 	wake     chan struct{}
 
 	better  placement.Better
-	orphans map[string]promise.Instant // by group whose holder fell silent: since when
+	orphans map[string]promise.Instant // by group that has lost its holder: since when
 	settled basis                      // the last basis that left nothing to decide, now or later
 }
 
@@ -95,50 +96,52 @@ func (s *Scheduler) decide(view *state.State) (*state.Command, time.Duration) {
 	health, now := s.nodes.Health(view), s.Clock.Now()
 	plan := placement.Decide(view, health, time.Duration(now), s.better)
 	s.better = plan.Better
-	waits := s.leaveOrphans(view, &plan, now)
+	orphansDue := s.leaveOrphans(view, health.Starting(view), &plan, now)
 	if len(plan.Moves) > 0 {
 		return &state.Command{Assign: &state.Assign{Moves: plan.Moves}}, 0
 	}
 	if lines := placement.Successors(view, health, realtime.Yield); len(lines) > 0 {
 		return &state.Command{SetLines: &state.SetLines{Next: lines}}, 0
 	}
-	if plan.Next == 0 && !waits && !health.Unclear(view) {
+	if plan.Next == 0 && orphansDue == 0 && !health.Unclear(view) {
 		s.settled = present
 	}
 	wait := machine.UntilTick()
 	if plan.Next > 0 {
 		wait = min(wait, plan.Next-time.Duration(now))
 	}
-	if waits {
-		wait = min(wait, takeoverTime/4)
+	if orphansDue > 0 {
+		wait = min(wait, orphansDue)
 	}
 	return nil, wait
 }
 
-// takeoverTime is how long the leader waits for the next in line to say that it has taken over a group.
-const takeoverTime = time.Second
+// takeoverTime is how long the leader leaves a group without a holder, at most. After a start of all hosts of a large cluster it has to
+// decide before the next in line, which wait for a BusyLease of about a second: their lines name only the hosts that stopped last.
+const takeoverTime = 750 * time.Millisecond
 
-// leaveOrphans takes out of the plan the groups whose holder has just died, if a node is next in line: that node has taken
-// them over already, and is about to write it into the log. It reports whether there are such groups.
-func (s *Scheduler) leaveOrphans(view *state.State, plan *placement.Plan, now promise.Instant) (waits bool) {
+// leaveOrphans takes out of the plan the groups that have lost their holder, for takeoverTime. If a node is next in line, it has taken them
+// over already, and is about to write that into the log. And while members start, the first one would get them all. It returns when the first
+// of these groups is due; 0: there is none.
+func (s *Scheduler) leaveOrphans(view *state.State, starting bool, plan *placement.Plan, now promise.Instant) (wait time.Duration) {
 	orphans := map[string]promise.Instant{}
 	for name, a := range view.Assignments {
-		if a.Holder == "" && a.Last != "" && len(a.Next) > 0 && view.Paused == nil {
-			orphans[name] = now
-			if since, known := s.orphans[name]; known {
-				orphans[name] = since
-			}
+		if a.Holder == "" && a.Last != "" && view.Paused == nil {
+			orphans[name] = cmp.Or(s.orphans[name], now)
 		}
 	}
 	s.orphans = orphans
 	for i := range plan.Moves {
 		plan.Moves[i].Groups = slices.DeleteFunc(plan.Moves[i].Groups, func(e state.Expected) bool {
 			since, is := orphans[e.Group]
-			leave := is && now.Sub(since) < takeoverTime
-			waits = waits || leave
-			return leave
+			left := takeoverTime - now.Sub(since)
+			if !is || left <= 0 || len(view.Assignments[e.Group].Next) == 0 && !starting {
+				return false
+			}
+			wait = min(cmp.Or(wait, left), left)
+			return true
 		})
 	}
 	plan.Moves = slices.DeleteFunc(plan.Moves, func(m state.Move) bool { return len(m.Groups) == 0 })
-	return waits
+	return wait
 }

@@ -2,6 +2,7 @@ package leader
 
 import (
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -66,7 +67,7 @@ func TestGroupsOfASilentMember(t *testing.T) {
 			if c.waits {
 				for range 2 {
 					cmd, wait := s.decide(view)
-					if cmd != nil || wait > takeoverTime/4 {
+					if cmd != nil || wait > takeoverTime {
 						t.Fatalf("decided %+v at once, and looks again after %v", cmd, wait)
 					}
 					clock.now = clock.now.Add(takeoverTime / 2)
@@ -77,6 +78,25 @@ func TestGroupsOfASilentMember(t *testing.T) {
 			}
 			clustertest.Diff(t, "holder", "a", clustertest.Grow(t, view, *cmd).Assignments["web"].Holder)
 		})
+	}
+}
+
+// In a large cluster the next in line wait for a BusyLease after a start of all. The leader knows better than their old lines, so it comes first,
+// whenever it is woken meanwhile.
+func TestLeaderIsBeforeTheLinesAfterAStart(t *testing.T) {
+	view := clustertest.ClusterOf(t, strings.Split("abcdefghijklmnopq", "")...)
+	view = clustertest.Grow(t, view, clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")))
+	view = clustertest.Grow(t, view, clustertest.Give(view, "b", "web"), state.Command{SetLines: &state.SetLines{Next: map[string][]string{"web": {"a"}}}},
+		state.Command{Ended: &state.Ended{Runs: []state.NodeRun{clustertest.RunOf("b")}}})
+	s, clock := scheduler(clustertest.IdleRaft(t), &wellNodes{})
+	for began := clock.now; ; clock.now = clock.now.Add(10 * time.Millisecond) {
+		cmd, wait := s.decide(view)
+		if cmd != nil && cmd.Assign != nil {
+			return
+		}
+		if due := clock.now.Sub(began) + wait; due > view.BusyLease()*3/4 {
+			t.Fatalf("decides after %v, and the next in line take over after %v", due, view.BusyLease())
+		}
 	}
 }
 

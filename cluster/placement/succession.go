@@ -75,3 +75,13 @@ func (h Health) Unclear(s *state.State) bool {
 	}
 	return false
 }
+
+// Starting reports whether a daemon is heard that the state does not know yet.
+func (h Health) Starting(s *state.State) bool {
+	for name, n := range s.Nodes {
+		if of := h[name]; of.Run != "" && of.Run != n.Run && of.Suspect == "" && !of.Stopping {
+			return true
+		}
+	}
+	return false
+}

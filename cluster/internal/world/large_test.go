@@ -1,6 +1,7 @@
 package world
 
 import (
+	"sync"
 	"testing"
 	"time"
 
@@ -103,18 +104,22 @@ func TestBusyHostIsNotEvicted(t *testing.T) {
 // When all hosts start at once, the first ones do not get all groups.
 func TestLargeClusterRestarts(t *testing.T) {
 	Play(t, twenty, func(w *World) {
-		w.Sleep(calm)
-		for _, h := range w.Hosts() {
-			h.PowerOff()
-		}
-		for _, h := range w.Hosts() {
-			h.Start()
-		}
-		w.HeldWithin(6 * time.Second)
-		w.Sleep(calm)
-		for _, n := range w.statusAt(w.Leader()).Nodes {
-			if len(n.Groups) > 2*twenty.Groups/twenty.Hosts {
-				w.Fail("%s has %d groups", n.Name, len(n.Groups))
+		var stops sync.WaitGroup
+		for _, end := range []func(*Host){(*Host).PowerOff, func(h *Host) { stops.Go(h.Stop) }} {
+			w.Sleep(calm)
+			for _, h := range w.Hosts() {
+				end(h)
+			}
+			stops.Wait()
+			for _, h := range w.Hosts() {
+				h.Start()
+			}
+			w.HeldWithin(6 * time.Second)
+			w.Sleep(3 * time.Second)
+			for _, n := range w.statusAt(w.Leader()).Nodes {
+				if len(n.Groups) > 2*twenty.Groups/twenty.Hosts {
+					w.Fail("%s has %d groups", n.Name, len(n.Groups))
+				}
 			}
 		}
 	})
