@@ -47,10 +47,11 @@ type dedup struct {
 // awaitTurn returns when no other copy of what a node repeats is being committed. A new proposal may then turn out to be outdated. The caller
 // calls done afterwards.
 func (r *dedup) awaitTurn(ctx context.Context, cmd state.Command) (done func(), err error) {
-	if cmd.RepeatedBy() == "" {
+	node := cmd.Subject()
+	if node == "" {
 		return func() {}, nil
 	}
-	known, _ := r.turns.LoadOrStore([2]string{cmd.RepeatedBy(), cmd.Name()}, make(chan struct{}, 1))
+	known, _ := r.turns.LoadOrStore([2]string{node, cmd.Name()}, make(chan struct{}, 1))
 	turn := known.(chan struct{})
 	select {
 	case turn <- struct{}{}:
@@ -81,7 +82,7 @@ func (r *dedup) take(term uint64, id string, now time.Time) (*dedupEntry, bool) 
 
 // Receive commits another node's proposal once.
 func (p *Proposer) Receive(ctx context.Context, c proposal) (outcome, error) {
-	if witness := trust.CallingWitness(ctx); witness != "" && !c.Command.IsOwn(witness) {
+	if witness := trust.CallingWitness(ctx); witness != "" && !c.Command.IsOpenToWitness(witness) {
 		return outcome{}, trust.ErrWitness
 	}
 	term := p.Raft.Term()

@@ -160,56 +160,56 @@ func (c Command) Name() string {
 	return name
 }
 
-// IsOwn reports whether a command only records something about the node that proposes it. A witness may propose no others.
-func (c Command) IsOwn(node string) bool {
-	switch {
-	case c.Started != nil:
-		return c.Started.Node == node
-	case c.Ended != nil:
-		return len(c.Ended.Runs) == 1 && c.Ended.Runs[0].Node == node
-	case c.Leave != nil:
-		return c.Leave.Node == node
-	case c.ExtendLease != nil:
-		return c.ExtendLease.Node == node
-	case c.Explain != nil:
-		return c.Explain.Why.Node == node
-	case c.RecordEvents != nil:
-		return c.RecordEvents.Node == node
-	case c.Assign != nil:
-		return len(c.Assign.Moves) == 0 // it only asks for the newest state
-	}
-	return false
-}
-
-// RepeatedBy returns the node that says this about itself: that it has started, what it has seen, why it was silent, or that it has taken over.
-// It repeats that until it has an answer. For other commands the result is empty.
-func (c Command) RepeatedBy() string {
-	switch {
-	case c.Started != nil:
-		return c.Started.Node
-	case c.RecordEvents != nil:
-		return c.RecordEvents.Node
-	case c.Explain != nil:
-		return c.Explain.Why.Node
-	case c.Assign != nil && len(c.Assign.Moves) > 0 && c.Assign.Moves[0].To == c.By:
-		return c.By
+// Subject returns the node that a command only records something about: that it has started or ended, what it has seen, or that it has
+// taken over. A node repeats such a command until it has an answer. For other commands the result is empty.
+func (c Command) Subject() string {
+	_, op := c.operation() // of several, only this one would be applied
+	switch op := op.(type) {
+	case *Started:
+		return op.Node
+	case *Ended:
+		if len(op.Runs) == 1 {
+			return op.Runs[0].Node
+		}
+	case *Leave:
+		return op.Node
+	case *ExtendLease:
+		return op.Node
+	case *Explain:
+		return op.Why.Node
+	case *RecordEvents:
+		return op.Node
+	case *Assign:
+		if len(op.Moves) > 0 && op.Moves[0].To == c.By {
+			return c.By
+		}
 	}
 	return ""
 }
 
+// IsOpenToWitness reports whether a witness may propose a command: it is about that witness, and moves no group.
+func (c Command) IsOpenToWitness(witness string) bool {
+	_, op := c.operation()
+	if assign, is := op.(*Assign); is {
+		return len(assign.Moves) == 0 // it only asks for the newest state
+	}
+	return c.Subject() == witness
+}
+
 // IsOutdatedIn reports whether a state has what a node repeats, or has overtaken it.
 func (c Command) IsOutdatedIn(s *State) bool {
-	switch {
-	case c.RepeatedBy() == "":
-		return false
-	case c.Started != nil:
-		n := s.Member(c.Started.Node, c.Started.Instance)
-		return n != nil && (n.Run == c.Started.Run || n.Run != c.Started.Former)
-	case c.RecordEvents != nil:
-		return s.Nodes[c.RecordEvents.Node] != nil && c.RecordEvents.Seq <= s.Recorded[c.RecordEvents.Node].Seq
-	case c.Explain != nil:
-		return !s.IsUnexplained(c.Explain.Why.Node)
+	_, op := c.operation()
+	switch op := op.(type) {
+	case *Started:
+		n := s.Member(op.Node, op.Instance)
+		return n != nil && (n.Run == op.Run || n.Run != op.Former)
+	case *RecordEvents:
+		return s.Nodes[op.Node] != nil && op.Seq <= s.Recorded[op.Node].Seq
+	case *Explain:
+		return !s.IsUnexplained(op.Why.Node)
+	case *Assign:
+		stands := func(e Expected) bool { a := s.Assignments[e.Group]; return a == nil || a.Serial <= e.Serial }
+		return c.Subject() != "" && !slices.ContainsFunc(op.Moves, func(m Move) bool { return slices.ContainsFunc(m.Groups, stands) })
 	}
-	stands := func(e Expected) bool { a := s.Assignments[e.Group]; return a == nil || a.Serial <= e.Serial }
-	return !slices.ContainsFunc(c.Assign.Moves, func(m Move) bool { return slices.ContainsFunc(m.Groups, stands) })
+	return false
 }

@@ -50,6 +50,17 @@ func TestWitnessCannotCommand(t *testing.T) {
 				w.Fail("the witness calls %s: %v", method, err)
 			}
 		}
+		own := &state.RecordEvents{Node: witness.Name}
+		for _, hidden := range []state.Command{
+			{Drain: &state.Drain{Node: holder.Name, On: true}, RecordEvents: own},
+			{Join: &state.Join{Node: state.Node{Name: "z", Instance: "z"}}, RecordEvents: own},
+		} {
+			var refused *trust.CallError
+			err := calls.Call(ctx, w.Leader().ip.String()+":7947", "propose", map[string]any{"command": hidden, "term": 1}, nil)
+			if !errors.As(err, &refused) || refused.Text != trust.ErrWitness.Error() {
+				w.Fail("the witness proposes %s beside a command of its own: %v", hidden.Name(), err)
+			}
+		}
 		w.stays("g1", holder, time.Second)
 	})
 }
