@@ -54,6 +54,8 @@ type Keeper struct {
 	fenceSetAt promise.Instant            // when the fence's timer was last set again
 	named      bool                       // the state has named this process as this node's
 	inTouch    bool                       // a majority of the voters answered in the last step
+	countsBy   uint64                     // the voters in the last step, by their log index
+	byFormer   promise.Instant            // until when a majority of the voters before these had answered
 	contact    contact
 	lateness   promise.Lateness
 	asksBy     promise.Timing  // what the member was told last

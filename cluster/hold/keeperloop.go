@@ -86,7 +86,7 @@ func (k *Keeper) WasSuspended() bool { return k.suspended.Since() != 0 }
 // beginAnew ends all promises, because the machine was suspended.
 func (k *Keeper) beginAnew(slept time.Duration) {
 	k.Log.Warn("the machine was suspended; its promises end here", "for", slept)
-	k.silentFrom = k.now
+	k.silentFrom, k.byFormer = k.now, 0
 	k.contact.slept = slept
 	k.stepMember(promise.Suspended{})
 	k.stepVoter(promise.Suspended{})

@@ -176,8 +176,11 @@ func (k *Keeper) giveBack(ips []netip.Addr) {
 // noteMajority publishes until when a majority of the voters answers.
 func (k *Keeper) noteMajority() {
 	now, before, until := k.now, k.BackedUntil(), k.member.BackedUntil()
-	if until == 0 { // it gave everything back
-		until = min(now, before)
+	if voters := k.member.CountsBy(); voters != k.countsBy {
+		k.countsBy, k.byFormer = voters, before
+	}
+	if until == 0 { // it gave everything back, or a new voter has not answered yet
+		until = min(max(now, k.byFormer), before)
 	}
 	is := now.Before(until)
 	if is {

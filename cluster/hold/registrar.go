@@ -95,16 +95,14 @@ func (r *Registrar) due(view *state.State) *state.Command {
 // whatHappened returns why others may have taken over groups of this node a moment ago; no cause: that is not known yet.
 func (r *Registrar) whatHappened() state.Reason {
 	back := r.keeper.Absence()
-	own, _ := r.Reports.Of(r.Self.Node)
-	link := own.LinkProblem()
 	switch {
 	case back.Why.Cause != "" && back.Until == 0:
 		return state.Reason{}
-	case back.Why.Cause == state.IsPaused && link != "": // a change of the voters looks like a pause
 	case back.OverSince(r.Clock.Now(), time.Minute):
 		return back.Why
 	}
-	return state.Reason{Cause: state.IsUnable, Node: r.Self.Node, Detail: cmp.Or(link, "it gave the group up")}
+	own, _ := r.Reports.Of(r.Self.Node)
+	return state.Reason{Cause: state.IsUnable, Node: r.Self.Node, Detail: cmp.Or(own.LinkProblem(), "it gave the group up")}
 }
 
 func (r *Registrar) propose(ctx context.Context, cmd state.Command) bool {

@@ -75,7 +75,6 @@ func TestWhyOthersTookOver(t *testing.T) {
 		{0, state.IsCutOff, "", "a: it fell silent"},
 		{time.Second, state.IsCutOff, "", "a: it was cut off from the other nodes"},
 		{time.Second, state.IsPaused, "", "a: its virtual machine was paused"},
-		{time.Second, state.IsPaused, "its interface eth0 has no carrier", "a: its interface eth0 has no carrier"},
 		{time.Minute, state.IsCutOff, "its interface eth0 has no carrier", "a: its interface eth0 has no carrier"},
 	} {
 		r := registrarOf(t, view)

@@ -153,6 +153,9 @@ func (m *Member) Deadline() Instant {
 // BackedUntil returns until when a majority of the voters keeps this member's sessions. Past instants: it does not.
 func (m *Member) BackedUntil() Instant { return m.promisedBy(m.reliedOn()) }
 
+// CountsBy returns the log index of the voters whose promises this member counts.
+func (m *Member) CountsBy() uint64 { return m.voters.Index }
+
 // LastEnd returns until when any voter keeps a promise to this member.
 func (m *Member) LastEnd() (last Instant) {
 	for _, p := range m.promises {

@@ -2,12 +2,13 @@ package world
 
 import (
 	"os"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 )
 
-// A group stays on its holder while hosts join. It is also held if one host dies at any moment after the last one has
+// A group stays on its holder while hosts join, and nobody warns. It is also held if one host dies at any moment after the last one has
 // joined.
 func TestHeldWhileHostsJoin(t *testing.T) {
 	for after := range 6 {
@@ -23,6 +24,9 @@ func TestHeldWhileHostsJoin(t *testing.T) {
 				w.zombies.Go(w.watch)
 				w.join(w.Host("a"), w.Host("b"))
 				w.join(w.Host("a"), w.Host("c"))
+				if strings.Contains(w.journal.String(), "level=WARN") {
+					w.Fail("a host warns, although nothing has failed")
+				}
 				time.Sleep(time.Duration(after) * 50 * time.Millisecond)
 				w.Hosts(w.Holder("g1"))[0].Kill()
 				time.Sleep(time.Second)
