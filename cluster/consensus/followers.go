@@ -84,6 +84,7 @@ func (f *follower) forget() {
 }
 
 // hurry lets no request wait until done is called. Raft passes the leadership on only after an answer, even if the request brings nothing.
+// See also [Node.AddVoter].
 func (f *follower) hurry() (done func()) {
 	f.hurries.Add(1)
 	f.wanted.Notify()
@@ -145,7 +146,7 @@ func (t *transport) hasMajorityWithout(id raft.ServerID) bool {
 // Raft has a buffer of 256 KiB for each.
 func (t *transport) send(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	f := t.follower(id)
-	if t.isLiveLearner(id) {
+	if t.isLiveLearner(id) && f.hurries.Load() == 0 {
 		f.calling <- struct{}{}
 		defer func() { <-f.calling }()
 	}
@@ -165,10 +166,11 @@ func (t *transport) gather(id raft.ServerID) {
 	if !t.isLiveLearner(id) {
 		return
 	}
+	f := t.follower(id)
 	limited, cancel := context.WithTimeout(t.closing, min(gatherPerMember*time.Duration(len(t.right.fsm.view.Load().Nodes)), maxGather))
 	defer cancel()
 	_ = machine.Await(limited, func() (bool, error) {
 		n := t.right.fsm.view.Load().Nodes[string(id)]
-		return n == nil || n.Leaving, nil
-	}, &t.right.fsm.commits)
+		return n == nil || n.Leaving || f.hurries.Load() > 0, nil
+	}, &f.wanted, &t.right.fsm.commits)
 }

@@ -6,6 +6,9 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"vipd/cluster/machine"
+	"vipd/cluster/state"
 )
 
 // At rest a voter gets less than three requests a second, and a learner next to none. Both hear of a command at once nevertheless.
@@ -36,18 +39,54 @@ func TestFollowersAtRest(t *testing.T) {
 }
 
 // slowLogs takes a while to store entries.
-type slowLogs struct{ raft.LogStore }
+type slowLogs struct {
+	raft.LogStore
+	takes time.Duration
+}
 
 func (s slowLogs) StoreLogs(logs []*raft.Log) error {
-	time.Sleep(10 * commitDelay)
+	time.Sleep(s.takes)
 	return s.LogStore.StoreLogs(logs)
+}
+
+// A learner counts for the leader's majority as soon as its promotion is in the leader's log. With a dead voter, the leader needs it then, and
+// must not take it for silent because it got so few heartbeats, or because it is writing.
+func TestLearnerReplacesADeadVoter(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		a, _, c := three(t)
+		d := newPeer(t, "d", false)
+		d.wrapLogs = func(s raft.LogStore) raft.LogStore { return slowLogs{s, 2 * heartbeat} }
+		d.restart()
+		a.propose(joining("d"), registering("d"))
+		a.asLeader(func() error { return a.AddLearner("d", d.address) })
+		c.stop()
+		time.Sleep(time.Until(machine.NextBeat(time.Now().Add(time.Minute), learnerPause)) + learnerPause/2)
+		term := a.Term()
+		check(t, a.AddVoter("d", d.address))
+		time.Sleep(3 * heartbeat)
+		diff(t, "the leader's term", term, a.Term())
+	})
+}
+
+// Its promotion could cost the majority.
+func TestSilentLearnerIsNotPromoted(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		a, _, _ := three(t)
+		d := newPeer(t, "d", false)
+		a.asLeader(func() error { return a.AddLearner("d", d.address) })
+		d.follows(a)
+		d.stop()
+		if err := a.AddVoter("d", d.address); err == nil || a.Servers()["d"] != state.Learner {
+			t.Errorf("it is a %s: %v", a.Servers()["d"], err)
+		}
+	})
 }
 
 // Raft then asks the follower once more what it has, although there is nothing new.
 func TestTransferToWhoIsStillWriting(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		a, b, _ := three(t)
-		b.wrapLogs = func(s raft.LogStore) raft.LogStore { return slowLogs{s} }
+		b.wrapLogs = func(s raft.LogStore) raft.LogStore { return slowLogs{s, 10 * commitDelay} }
 		b.restart()
 		a.propose(joining("d"))
 		b.follows(a)

@@ -1,12 +1,14 @@
 package consensus
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"vipd/cluster/machine"
 	"vipd/cluster/state"
 )
 
@@ -40,8 +42,33 @@ func (n *Node) AddLearner(name, address string) error {
 }
 
 // AddVoter makes a member a voter. The address is only used for a new member.
+//
+// A learner has to answer first, and is treated like a voter from then on. Raft counts it for the leader's majority at once, and would
+// otherwise take it for silent: its last heartbeat may be seconds old.
 func (n *Node) AddVoter(name, address string) error {
+	if n.Servers()[name] == state.Learner {
+		f := n.transport.follower(raft.ServerID(name))
+		defer f.hurry()()
+		if err := n.awaitAnswer(f); err != nil {
+			return fmt.Errorf("add voter %s: %w", name, err)
+		}
+	}
 	return n.add("add voter", n.raft().AddVoter, name, address)
+}
+
+// awaitAnswer returns when a follower has answered a request from now on.
+func (n *Node) awaitAnswer(f *follower) error {
+	ctx, cancel := context.WithTimeout(n.transport.closing, heartbeat)
+	defer cancel()
+	for began := time.Now(); f.known().asked.Before(began); {
+		switch {
+		case !n.Leads():
+			return state.ErrNotLeader
+		case !machine.Sleep(ctx, time.Millisecond):
+			return fmt.Errorf("it has not answered for %v", heartbeat)
+		}
+	}
+	return nil
 }
 
 // add adds a member, or changes whether it votes. The address in the configuration must not change while the server is a
