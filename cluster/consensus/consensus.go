@@ -81,7 +81,7 @@ func New(o Options) (*Node, error) {
 // Start starts Raft with the contents of the stores. Close stops it; after an error there is nothing to close.
 func (n *Node) Start() error {
 	n.transport.connect()
-	n.helpers.Go(n.transport.forward)
+	n.helpers.Go(n.forward)
 	r, err := newRaft(n.config(), n.fsm, n.log, n.options.Stable, n.options.Snapshots, n.transport)
 	if err != nil {
 		n.transport.close()

@@ -25,6 +25,12 @@ func (t *transport) recordReach(id raft.ServerID, reached bool) {
 	}
 }
 
+// Reaches reports whether this leader's last request to a member has not failed.
+func (n *Node) Reaches(name string) bool {
+	_, lost := n.transport.outages.Load(raft.ServerID(name))
+	return !lost
+}
+
 // awaitReturn delays entries for a lost peer until a heartbeat reaches it, while this node leads. Otherwise a returning
 // node might wait for ten seconds, up to which Raft doubles the pause between attempts. Heartbeats continue every half
 // second.

@@ -31,6 +31,21 @@ func (n *Node) followRole() {
 	})
 }
 
+// defersVote reports whether a candidate has to ask this node again, because it is a learner that still waits for its leader. The candidate's
+// log has its promotion, and the leader has died before it could tell. So the learner now waits only as long as a voter does.
+func (n *Node) defersVote(command any) bool {
+	if _, asks := command.(*raft.RequestPreVoteRequest); !asks {
+		return false
+	}
+	if leader, _ := n.Leader(); leader == "" || n.raft().ReloadableConfig().HeartbeatTimeout == heartbeat {
+		return false
+	}
+	if time.Since(n.raft().LastContact()) >= heartbeat {
+		_ = n.reconfigure(func(c *raft.ReloadableConfig) { c.HeartbeatTimeout = heartbeat }) // until followRole hears that it has no leader
+	}
+	return true
+}
+
 // reconfigure changes some of Raft's settings.
 func (n *Node) reconfigure(change func(*raft.ReloadableConfig)) error {
 	n.reconfiguring.Lock()

@@ -3,6 +3,7 @@ package consensus
 import (
 	"context"
 	"io"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -40,6 +41,9 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 	if t.awaitNeed(id, args); t.options.hangs() {
 		return errHangs
 	}
+	if !t.awaitCommitWithout(id, args) {
+		return raft.ErrNotLeader
+	}
 	if len(args.Entries) > 0 && t.isLiveLearner(id) {
 		realtime.Yield()
 	}
@@ -53,6 +57,22 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 		t.gather(id)
 	}
 	return err
+}
+
+// awaitCommitWithout keeps the newest configuration from a member that does not vote in it, until it is committed. If the leader died and only
+// a demoted voter had the entry, that one would neither stand for election nor vote for a shorter log, and the others may need its vote. The
+// result is whether the request may be sent.
+func (t *transport) awaitCommitWithout(id raft.ServerID, args *raft.AppendEntriesRequest) bool {
+	newest := t.log.end().config
+	if !slices.ContainsFunc(args.Entries, func(e *raft.Log) bool {
+		return e.Index == newest && e.Type == raft.LogConfiguration && !slices.Contains(voterNames(raft.DecodeConfiguration(e.Data)), string(id))
+	}) {
+		return true
+	}
+	err := machine.Await(t.closing, func() (bool, error) {
+		return t.right.fsm.view.Load().Voters.Index >= newest || !t.leadsIn(args.Term), nil
+	}, &t.right.fsm.commits, &t.elections)
+	return err == nil && t.leadsIn(args.Term)
 }
 
 func (t *transport) leadsIn(term uint64) bool {
@@ -125,8 +145,8 @@ func (t *transport) passToRaft(rpc raft.RPC) {
 func (t *transport) Consumer() <-chan raft.RPC { return t.requests }
 
 // forward passes the requests of peers to Raft until the node closes.
-func (t *transport) forward() {
-	for {
+func (n *Node) forward() {
+	for t := n.transport; ; {
 		select {
 		case rpc := <-t.NetworkTransport.Consumer():
 			if a, is := rpc.Command.(*raft.AppendEntriesRequest); is && len(a.Entries) > 0 {
@@ -135,6 +155,8 @@ func (t *transport) forward() {
 			switch {
 			case t.abstains(rpc.Command):
 				rpc.Respond(nil, errAbstains)
+			case n.defersVote(rpc.Command):
+				rpc.Respond(nil, errHasLeader)
 			case !t.refuses(rpc):
 				t.passToRaft(rpc)
 			}

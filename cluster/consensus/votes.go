@@ -12,9 +12,10 @@ import (
 )
 
 var (
-	errMute     = errors.New("this node must not stand for election")
-	errHangs    = errors.New("this node's disk hangs, so it leads no more")
-	errAbstains = errors.New("this node does not vote: its disk has lost data, or that is not known yet")
+	errMute      = errors.New("this node must not stand for election")
+	errHangs     = errors.New("this node's disk hangs, so it leads no more")
+	errAbstains  = errors.New("this node does not vote: its disk has lost data, or that is not known yet")
+	errHasLeader = errors.New("this learner does not vote before it has forgotten its leader")
 )
 
 // preVotePause is the pause before a peer is asked again whether it would vote for this node. Two candidates that ask each other at the

@@ -197,7 +197,7 @@ func (s *VoterSelection) members(view *state.State, servers map[string]state.Rol
 			// A node whose disk was set back does not count as running, but it follows the log until the others remove it.
 			m.Live = m.Live || n.Leaving && s.applied(name) >= view.Index
 		}
-		m.Ready = m.Live && s.applied(name) >= view.Voters.Index
+		m.Ready = m.Live && s.applied(name) >= view.Voters.Index && s.Raft.Reaches(name)
 		since, gone := s.absentSince[name]
 		m.Dead = gone && now.Sub(since) >= view.Voting.ReplaceDelay()
 		members = append(members, m)

@@ -27,7 +27,7 @@ type VotingMember struct {
 	IsLeader bool
 	Leaving  bool // the member is on its way out of the cluster
 	Live     bool // the member's daemon runs
-	// Ready says that it has been live for long enough, and has caught up.
+	// Ready says that it is live, has caught up, and that the leader reaches it.
 	Ready bool
 	// Dead says that it has been off for so long that another member should vote instead.
 	Dead bool

@@ -1,0 +1,84 @@
+package world
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"vipd/cluster/api"
+)
+
+// anElection is how long the voters may take to elect a leader and promise again, if the first candidates fail.
+const anElection = 8 * time.Second
+
+// awaitLog returns when a host logs a text from now on.
+func (w *World) awaitLog(text string) {
+	before := strings.Count(w.journal.String(), text)
+	for late := time.Now().Add(settleLimit); strings.Count(w.journal.String(), text) == before; w.Sleep(time.Millisecond) {
+		if time.Now().After(late) {
+			w.Fail("nobody logs %q", text)
+		}
+	}
+}
+
+// promote has an operator make a voter of a learner, and returns when the leader begins that. Another voter is demoted afterwards.
+func (w *World) promote(learner *Host) {
+	leader := w.Leader()
+	w.zombies.Go(func() { _, _ = ask(leader, api.RoleRequest{Node: learner.Name, Role: "voter"}) })
+	w.awaitLog("promoting a learner to voter")
+}
+
+// The other voters know of the promotion and need the learner's vote, but the learner does not know of it.
+func TestLeaderDiesDuringAPromotion(t *testing.T) {
+	const way = 10 * time.Millisecond
+	for after := 5 * way / 2; after < 5*way; after += way {
+		Play(t, Setup{Hosts: 4, Groups: 1}, func(w *World) {
+			learner, leader := w.learner(), w.Leader()
+			w.Slow(w.Hosts(learner), []*Host{learner}, way)
+			w.Slow([]*Host{learner}, w.Hosts(learner), way)
+			w.promote(learner)
+			w.Sleep(after)
+			leader.PowerOff()
+			w.Within(anElection, "another host leads", func() bool { return w.Leader() != nil })
+			w.HeldWithin(time.Second)
+		})
+	}
+}
+
+// The leader reaches only the voter that it demotes. If that one had the newest log and no vote, nobody could be elected.
+func TestLeaderDiesDuringADemotion(t *testing.T) {
+	Play(t, Setup{Hosts: 4, Groups: 1}, func(w *World) {
+		learner, leader := w.learner(), w.Leader()
+		stays := w.Hosts(leader, learner)[0] // the last by name goes
+		w.Move("g1", stays)
+		w.promote(learner)
+		w.Sleep(100 * time.Millisecond)
+		w.CutPath(leader, stays)
+		w.CutPath(leader, learner)
+		w.awaitLog("making a voter a learner")
+		w.Sleep(20 * time.Millisecond)
+		leader.PowerOff()
+		w.stays("g1", stays, anElection)
+		if w.Leader() == nil {
+			w.Fail("nobody leads")
+		}
+	})
+}
+
+// A learner that the leader cannot connect to does not keep another one from replacing a dead voter.
+func TestUnreachableLearnerIsPassedOver(t *testing.T) {
+	Play(t, Setup{Hosts: 5, Groups: 1}, func(w *World) {
+		leader, limit, after := w.Leader(), 3, time.Second
+		if _, err := ask(leader, api.VotersRequest{Limit: &limit, ReplaceAfter: &after}); err != nil {
+			w.Fail("%v", err)
+		}
+		w.Sleep(3 * time.Second) // the learners report that they know the voters
+		hosts := map[string][]*Host{}
+		for _, h := range w.Hosts(leader) {
+			hosts[role(leader, h)] = append(hosts[role(leader, h)], h)
+		}
+		w.Deafen(hosts["learner"][0])
+		hosts["voter"][0].PowerOff()
+		w.Within(30*time.Second, "the other learner votes", func() bool { return role(leader, hosts["learner"][1]) == "voter" })
+	})
+}
