@@ -42,8 +42,10 @@ func (m commandTarget) Move(ctx context.Context, r api.MoveRequest, progress api
 // and move decides again.
 func (m commandTarget) move(ctx context.Context, r api.MoveRequest) (state.Move, error) {
 	for {
-		view := m.View()
-		move, err := m.planMove(view, r)
+		move, err := m.planMove(m.View(), r)
+		if err != nil && m.InTouch() && m.Proposer.CatchUp(ctx) == nil { // the reason may be over. Asking first would slow each move down
+			move, err = m.planMove(m.View(), r)
+		}
 		if err != nil {
 			return move, err
 		}
@@ -108,9 +110,11 @@ func (m commandTarget) planMove(view *state.State, r api.MoveRequest) (state.Mov
 
 // Drain returns when the node holds nothing, or may hold groups again.
 func (m commandTarget) Drain(ctx context.Context, r api.DrainRequest, progress api.Progress) (api.None, error) {
-	view := m.View()
 	if r.On && !r.Force {
-		if stranded := m.stranded(view, r.Node); len(stranded) > 0 {
+		if err := m.Proposer.CatchUp(ctx); err != nil {
+			return api.None{}, err
+		}
+		if stranded := m.stranded(m.View(), r.Node); len(stranded) > 0 {
 			return api.None{}, fmt.Errorf("no other node can hold %s, so no node would; use --force to drain %s anyway",
 				strings.Join(stranded, ", "), r.Node)
 		}

@@ -193,6 +193,25 @@ func TestLeaveThatFails(t *testing.T) {
 	})
 }
 
+// A host hears late that another one may hold groups again. It refuses no command for what was true before.
+func TestCommandsAtAHostThatLags(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		leader, holder, lags := roles(w)
+		drain := func(at, h *Host, on bool) {
+			if _, err := ask(at, api.DrainRequest{Node: h.Name, On: on}); err != nil {
+				w.Fail("%v", err)
+			}
+		}
+		drain(lags, lags, true)
+		drain(lags, leader, true)
+		w.Slow([]*Host{leader}, []*Host{lags}, 30*time.Millisecond)
+		drain(leader, leader, false)
+		drain(lags, holder, true)
+		drain(leader, lags, false)
+		w.Move("g1", lags)
+	})
+}
+
 // The only voter is removed, and an operator wanted the other host not to vote. It does so now, since nobody else can.
 func TestOnlyLearnerRemains(t *testing.T) {
 	Play(t, Setup{Hosts: 2, Groups: 1}, func(w *World) {
