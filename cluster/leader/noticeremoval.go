@@ -5,8 +5,11 @@ import (
 	"time"
 )
 
-// removedEach is how often a node without a lease and without a leader asks whether it is still a member.
-const removedEach = 5 * time.Second
+// A node without a lease and without a leader asks whether it is still a member.
+const (
+	removedEach  = 5 * time.Second // how often
+	removedLimit = 2 * time.Second // how long it waits for an answer
+)
 
 // NoticeRemoval finds out whether the cluster removed this node while it was off or cut off. Raft does not tell a node that is no
 // longer in its configuration. joining: this node was never a member.
@@ -47,12 +50,18 @@ func (m *Membership) IsRemoved(ctx context.Context) bool {
 // askRemoved asks some members, chosen at random, whether this node was removed.
 func (m *Membership) askRemoved(ctx context.Context) (absent, answered bool) {
 	members := votersAndSome(m.Peers.List(), nil)
-	absent, silent := m.askAll(ctx, 2*time.Second, members)
+	absent, silent := m.askAll(ctx, removedLimit, members)
 	return absent, len(silent) < len(members)
 }
 
-// IsOut asks the leader whether this node is out of Raft's configuration. Raft does not tell the removed node.
+// IsOut asks the leader whether this node is out of Raft's configuration. Raft does not tell the removed node, which soon knows no leader any
+// more, and asks other members then.
 func (m *Membership) IsOut(ctx context.Context) (bool, error) {
-	answer, err := AskLeader(ctx, m.Proposer, "presence", presenceCall{Node: m.Self.Node}, m.Answer)
+	if !m.Raft.HasLeader() {
+		return m.IsRemoved(ctx), nil
+	}
+	limited, cancel := context.WithTimeout(ctx, removedLimit)
+	defer cancel()
+	answer, err := AskLeader(limited, m.Proposer, "presence", presenceCall{Node: m.Self.Node}, m.Answer)
 	return err == nil && !answer.Present, err
 }

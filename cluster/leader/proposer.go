@@ -69,6 +69,9 @@ func (p *Proposer) Propose(ctx context.Context, cmd state.Command) (state.Result
 	if out.Error != nil {
 		result.Err = out.Error
 	}
+	if cmd.Leave != nil && cmd.Leave.Node == p.Node {
+		return result, nil // Raft may stop sending to this node before it has the entry
+	}
 	return result, p.WaitFor(ctx, func(s *state.State) bool { return s.Index >= out.Index })
 }
 

@@ -180,6 +180,23 @@ func TestOneOfTwoLeaves(t *testing.T) {
 	}
 }
 
+// A host is still writing an earlier entry when the leader removes it, so Raft never tells it that it leaves.
+func TestSlowHostLeaves(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		leader, _, slow := roles(w)
+		slow.excuse(true)
+		w.Command(slow, "leave", func(ctx context.Context, node *cluster.Node) error {
+			_, err := node.Leave(ctx, api.LeaveRequest{}, func(step string) {
+				if step == "leaving the cluster" {
+					slow.SlowDisk(200 * time.Millisecond)
+					_, _ = ask(leader, api.SpecRequest{Consistent: true}) // which writes an entry
+				}
+			})
+			return err
+		})
+	})
+}
+
 // A host that is cut off cannot leave, because nobody hears it. It stays a member, and takes groups again when it is back.
 func TestLeaveThatFails(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
