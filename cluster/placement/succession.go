@@ -10,8 +10,8 @@ import (
 const successors = 4
 
 // Successors returns the lines that have to change: by group, who takes over if the holder dies, in order. The first is the node
-// that [Decide] would choose then, so the groups of a dead node are spread like any others. It returns nothing while the health of a
-// node is unclear, which is over soon. In a large cluster it takes a while, so it calls pause between its steps.
+// that [Decide] would choose then, so the groups of a dead node are spread like any others; but see heirStands. It returns nothing while the
+// health of a node is unclear, which is over soon. In a large cluster it takes a while, so it calls pause between its steps.
 func Successors(s *state.State, h Health, pause func()) map[string][]string {
 	if h.Unclear(s) {
 		return nil
@@ -25,11 +25,15 @@ func Successors(s *state.State, h Health, pause func()) map[string][]string {
 		pause()
 		first := heirs(s, h, n, held)
 		for _, group := range held {
+			ranking := places.rank(s, h, s.Groups[group], successors+1)
+			if line := s.Assignments[group].Next; len(line) > 0 && heirStands(s, s.Groups[group], ranking, line[0], first[group]) {
+				first[group] = line[0]
+			}
 			var able []string
 			if first[group] != "" {
 				able = append(able, first[group])
 			}
-			for _, c := range places.rank(s, h, s.Groups[group], successors+1) {
+			for _, c := range ranking {
 				if c.Eligible && !c.Refused && c.Node != name && c.Node != first[group] {
 					able = append(able, c.Node)
 				}
@@ -55,6 +59,18 @@ func heirs(s *state.State, h Health, n *state.Node, held []string) map[string]st
 		}
 	}
 	return heir
+}
+
+// heirStands reports whether a node remains the first in line for a group, although the best one has fewer groups. In a large cluster it does,
+// if they differ in nothing else. Otherwise a node that returns without groups would become the first in nearly every line, and all members
+// would have to take in all lines anew, and again if it fails. Sets of groups follow the best node, for their lines depend on each other.
+func heirStands(s *state.State, g *state.Group, ranking []Candidate, heir, best string) bool {
+	if !s.IsLarge() || g.Together != "" || g.Apart.Set != "" || heir == s.Assignments[g.Name].Holder {
+		return false
+	}
+	i := slices.IndexFunc(ranking, func(c Candidate) bool { return c.Node == heir })
+	j := slices.IndexFunc(ranking, func(c Candidate) bool { return c.Node == best })
+	return i >= 0 && j >= 0 && ranking[i].Eligible && ranking[i].Damped == "" && ranking[i].Priority == ranking[j].Priority
 }
 
 // isLine reports whether a line need not change: it begins with the first able node, and has as many others as it can. Their

@@ -80,6 +80,24 @@ func TestSuccessors(t *testing.T) {
 	}
 }
 
+// In a large cluster, a node that has no groups does not change all lines, unless it is better in another way.
+func TestLinesOfALargeClusterStand(t *testing.T) {
+	for _, tt := range []struct{ nodes, priority, changed int }{{16, 100, 15}, {17, 100, 0}, {17, 110, 16}} {
+		c, idle := newCluster(tt.nodes), fmt.Sprintf("n%d", tt.nodes)
+		for i := 1; i < tt.nodes; i++ {
+			c.group(fmt.Sprintf("g%d", i), fmt.Sprintf("n%d", i), func(g *state.Group) { g.Priority, g.Priorities = 100, map[string]int{idle: tt.priority} })
+		}
+		c.Nodes[idle].Drained = true
+		for group, line := range Successors(c.State, c.health, func() {}) {
+			c.next(group, line...)
+		}
+		c.Nodes[idle].Drained = false
+		if changed := Successors(c.State, c.health, func() {}); len(changed) != tt.changed {
+			t.Errorf("%+v: %d lines change", tt, len(changed))
+		}
+	}
+}
+
 // The groups of a dead node do not all go to one other.
 func TestSuccessorsSpread(t *testing.T) {
 	c := newCluster(4)
