@@ -11,14 +11,10 @@ import (
 // anElection is how long the voters may take to elect a leader and promise again, if the first candidates fail.
 const anElection = 8 * time.Second
 
-// awaitLog returns when a host logs a text from now on.
+// awaitLog returns when a host logs a text from now on, at most 3 ms later.
 func (w *World) awaitLog(text string) {
 	before := strings.Count(w.journal.String(), text)
-	for late := time.Now().Add(settleLimit); strings.Count(w.journal.String(), text) == before; w.Sleep(time.Millisecond) {
-		if time.Now().After(late) {
-			w.Fail("nobody logs %q", text)
-		}
-	}
+	w.Within(3*time.Second, "a host logs "+text, func() bool { return strings.Count(w.journal.String(), text) > before })
 }
 
 // promote has an operator make a voter of a learner, and returns when the leader begins that. Another voter is demoted afterwards.
