@@ -2,15 +2,20 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
+	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"golang.org/x/sys/unix"
 
 	"vipd/e2e/harness"
 	"vipd/e2e/lab"
@@ -109,6 +114,28 @@ func checkSeries(t *testing.T, s *Series) {
 	for _, trial := range s.Trials {
 		if strings.HasPrefix(s.System, "vipd") && trial.Double+trial.DoubleAfter > 0 {
 			t.Errorf("two answered: %s %s, %s: %+v", s.System, s.Role, s.Fault, trial)
+		}
+	}
+}
+
+// A thread of the watcher that waits for one of lower priority stops a processor itself.
+func TestAllThreadsOfTheWatcherAreRealtime(t *testing.T) {
+	lab.Require(t)
+	p, err := watchProcessors(t.Context())
+	need.OK(t, err)
+	var threads []os.DirEntry
+	need.OK(t, harness.Await(t.Context(), "the watcher has begun", func(context.Context) (err error) {
+		if threads, err = os.ReadDir(fmt.Sprintf("/proc/%d/task", p.watcher)); err == nil && len(threads) <= runtime.NumCPU() {
+			err = fmt.Errorf("it has %d threads", len(threads))
+		}
+		return err
+	}))
+	for _, thread := range threads {
+		id, _ := strconv.Atoi(thread.Name())
+		attr, err := unix.SchedGetAttr(id, 0)
+		need.OK(t, err)
+		if attr.Priority != standstillPriority {
+			t.Errorf("thread %d has priority %d", id, attr.Priority)
 		}
 	}
 }

@@ -52,10 +52,7 @@ func watchProcessor(cpu int, late func(start, gap int64)) {
 	runtime.LockOSThread()
 	var set unix.CPUSet
 	set.Set(cpu)
-	// Without the right to either it watches as well as it can.
-	_ = unix.SchedSetaffinity(0, &set)
-	attr := &unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_FIFO, Priority: standstillPriority}
-	_ = unix.SchedSetAttr(0, attr, 0)
+	_ = unix.SchedSetaffinity(0, &set) // without the right to, it watches as well as it can
 	for last := time.Now(); ; {
 		pause := unix.NsecToTimespec(int64(standstillEach))
 		_ = unix.Nanosleep(&pause, nil) // cut short by a signal, it sleeps again
@@ -69,6 +66,8 @@ func watchProcessor(cpu int, late func(start, gap int64)) {
 
 // processors collects what the watcher notices.
 type processors struct {
+	watcher int // its process id
+
 	mu     sync.Mutex
 	stands []stand
 }
@@ -89,15 +88,28 @@ func watchProcessors(ctx context.Context) (*processors, error) {
 	if _, err := cmd.StdinPipe(); err != nil { // held open; the watcher ends when this process does
 		return nil, err
 	}
-	if err := cmd.Start(); err != nil {
+	if err := startInRealtime(cmd); err != nil {
 		return nil, fmt.Errorf("watch the processors: %w", err)
 	}
-	p := &processors{}
+	p := &processors{watcher: cmd.Process.Pid}
 	go func() {
 		p.read(out)
 		_ = cmd.Wait() // ended by ctx
 	}()
 	return p, nil
+}
+
+// startInRealtime starts a process whose threads all have standstillPriority, if that is permitted. Go's threads wait for each other in loops.
+// One that waits for a thread of lower priority keeps its processor from everybody else, until that thread gets another one: on a busy
+// machine for half a second.
+func startInRealtime(cmd *exec.Cmd) error {
+	started := make(chan error)
+	go func() {
+		runtime.LockOSThread() // the thread ends with this goroutine
+		_ = unix.SchedSetAttr(0, &unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_FIFO, Priority: standstillPriority}, 0)
+		started <- cmd.Start()
+	}()
+	return <-started
 }
 
 func (p *processors) read(from io.Reader) {
