@@ -24,7 +24,6 @@ type bench struct {
 	hosts                 int // the only number of hosts to try for growth; 0: several
 	idleFor, loadFor      time.Duration
 	filter                filter
-	processors            *processors
 	logs                  string // where the labs' directories are kept; empty: nowhere
 	labs                  int
 	stderr                io.Writer

@@ -71,14 +71,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 			return err
 		}
 	}
-	ctx, stop := context.WithCancel(ctx)
-	defer stop()
-	var err error
-	if b.processors, err = watchProcessors(ctx); err != nil {
-		return err
-	}
 	begin := time.Now()
-	err = b.runAll(ctx, list(*only))
+	err := b.runAll(ctx, list(*only))
 	b.report.finish(time.Since(begin))
 	if *file != "" {
 		err = errors.Join(err, b.report.save(*file))

@@ -114,8 +114,14 @@ func (t *theatre) once(ctx context.Context, b *bench, s *Series) (Trial, error) 
 			return Trial{}, fmt.Errorf("open %s: %w", t.variant.name, err)
 		}
 	}
+	watching, stop := context.WithCancel(ctx) // for the trial only: the watcher takes a tenth of a processor
+	defer stop()
+	processors, err := watchProcessors(watching)
+	if err != nil {
+		return Trial{}, err
+	}
 	e := experiment{system: t.system, service: t.service, fault: s.Fault, role: s.Role, patience: t.variant.patience}
 	trial, err := e.run(ctx)
-	trial.Standstill = ms(b.processors.longest(trial.At.Add(-watchBefore), trial.At.Add(trial.observed())))
+	trial.Standstill = ms(processors.longest(trial.At.Add(-watchBefore), trial.At.Add(trial.observed())))
 	return trial, err
 }
