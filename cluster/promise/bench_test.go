@@ -60,3 +60,27 @@ func BenchmarkThousandAddressesAtRest(b *testing.B) {
 		}
 	})
 }
+
+// A voter that was cut off hears again from a hundred members, five of which claim each of a thousand addresses.
+func BenchmarkVoterComesBack(b *testing.B) {
+	const members, addresses, inLine = 100, 1000, 5
+	claims := map[Run][]Claim{}
+	for i := range addresses * inLine {
+		run := Run(1 + i%members)
+		claims[run] = append(claims[run], Claim{Address: netip.AddrFrom4([4]byte{10, 0, byte(i / inLine >> 8), byte(i / inLine)}), Number: 1, Line: 1, Rank: i % inLine})
+	}
+	now := Instant(1).Add(lan.Promise(lan.Lease))
+	for b.Loop() {
+		v := NewVoter("n0", 1, 1, lan, lan.Lease)
+		v.Step(now, Tick{})
+		for run := range claims {
+			v.Step(now, Ask{Run: run, Number: 1})
+		}
+		for run, list := range claims {
+			v.Step(now, Ask{Run: run, Session: v.sessions[run].number, Number: 2, Lease: lan.Lease, Claims: Changes[Claim]{Upto: 1, List: list}})
+		}
+		if len(v.owners) != addresses {
+			b.Fatal("the voter does not promise all addresses")
+		}
+	}
+}

@@ -70,7 +70,7 @@ func ResumeVoter(name string, now Instant, m VoterMemory) *Voter {
 			claims: map[netip.Addr]Claim{}, rivals: map[netip.Addr]Claim{},
 		}
 		for _, c := range r.Claims {
-			s.claims[c.Address] = c
+			v.record(s, c)
 		}
 		s.grants = journal[Grant]{last: r.Change, values: map[netip.Addr]numbered[Grant]{}}
 		for _, g := range r.Grants {
@@ -79,10 +79,8 @@ func ResumeVoter(name string, now Instant, m VoterMemory) *Voter {
 		}
 		v.sessions[s.run] = s
 	}
-	for _, r := range m.Sessions {
-		for _, c := range r.Claims {
-			v.settle(c.Address, false) // tells the owners again who waits
-		}
+	for address := range v.claimants {
+		v.settle(address, false) // tells the owners again who waits
 	}
 	return v
 }

@@ -134,10 +134,11 @@ func (s *state) reset(t Timing) {
 	for _, v := range s.voters {
 		clear(v.sessions)
 		clear(v.owners)
+		v.claimants[x1] = v.claimants[x1][:0]
 		clear(v.toTell)
 		*v = Voter{
 			name: v.name, timing: t, longest: t.Lease, opened: newest,
-			sessions: v.sessions, owners: v.owners, toTell: v.toTell,
+			sessions: v.sessions, owners: v.owners, claimants: v.claimants, toTell: v.toTell,
 		}
 	}
 	for i, m := range s.members {
@@ -202,7 +203,7 @@ func (c *stateCodec) session(s *state, i int, r Run) {
 	claim, claims := t.claims[x1]
 	if c.has(claims) {
 		c.claim(r, &claim)
-		t.claims[x1] = claim
+		v.record(t, claim)
 	}
 	if c.has(v.owners[x1] == t) {
 		g := t.grants.values[x1].value

@@ -58,7 +58,8 @@ type Voter struct {
 	voters      VotersCommitted // the newest committed one
 	sessions    map[Run]*session
 	owners      map[netip.Addr]*session
-	opened      uint64 // number of the newest session
+	claimants   map[netip.Addr][]*session // the sessions that have a claim on an address
+	opened      uint64                    // number of the newest session
 	toTell      map[*session]bool
 	ended       []VoterAction // tells members that their sessions have ended
 	outdated    []VoterAction // tells members that newer voters were committed
@@ -95,7 +96,7 @@ func NewVoter(name string, now Instant, seed uint64, t Timing, longest time.Dura
 func (v *Voter) forget(now Instant) {
 	v.silentUntil = now.Add(v.timing.Promise(v.longest))
 	v.sessions, v.owners, v.toTell = map[Run]*session{}, map[netip.Addr]*session{}, map[*session]bool{}
-	v.unsaved = true
+	v.claimants, v.unsaved = map[netip.Addr][]*session{}, true
 }
 
 // Deadline returns when a Tick is due next, and false when there is nothing to wait for.

@@ -43,10 +43,8 @@ func (v *Voter) endIdle() {
 func (v *Voter) tick(now Instant) {
 	if v.silentUntil != 0 && !now.Before(v.silentUntil) {
 		v.silentUntil, v.unsaved = 0, true
-		for _, s := range v.sessions {
-			for address := range s.claims {
-				v.settle(address, true)
-			}
+		for address := range v.claimants {
+			v.settle(address, true)
 		}
 	}
 	for _, s := range v.sessions {
@@ -67,6 +65,7 @@ func (v *Voter) end(s *session) {
 	v.unsaved = true
 	for address := range s.claims {
 		_, unused := v.free(s, address)
+		v.record(s, Claim{Address: address, Rank: None})
 		v.settle(address, unused)
 	}
 }
@@ -101,11 +100,21 @@ func (v *Voter) claim(s *session, c Claim) {
 	if s.claims[c.Address].Number != c.Number {
 		freed, unused = v.free(s, c.Address)
 	}
-	s.claims[c.Address], s.memory = c, nil
-	if c.Rank < 0 {
-		delete(s.claims, c.Address)
-	}
+	v.record(s, c)
 	v.settle(c.Address, !freed || unused)
+}
+
+// record notes a session's claim, or that it has none any more.
+func (v *Voter) record(s *session, c Claim) {
+	others := slices.DeleteFunc(v.claimants[c.Address], func(other *session) bool { return other == s })
+	if s.memory = nil; c.Rank >= 0 {
+		s.claims[c.Address], v.claimants[c.Address] = c, append(others, s)
+		return
+	}
+	delete(s.claims, c.Address)
+	if v.claimants[c.Address] = others; len(others) == 0 {
+		delete(v.claimants, c.Address)
+	}
 }
 
 // free ends a session's promise of an address. It reports whether there was one, and whether the member never answered for
@@ -141,9 +150,8 @@ func (v *Voter) settle(address netip.Addr, vacant bool) {
 // first returns the session that is first in line for an address.
 func (v *Voter) first(address netip.Addr) *session {
 	var first *session
-	for _, s := range v.sessions {
-		c, ok := s.claims[address]
-		if ok && (first == nil || before(c, first.claims[address], s.run, first.run)) {
+	for _, s := range v.claimants[address] {
+		if first == nil || before(s.claims[address], first.claims[address], s.run, first.run) {
 			first = s
 		}
 	}
