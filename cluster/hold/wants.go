@@ -24,10 +24,10 @@ func (r *Reconciler) wants(view *state.State, groups map[string]*state.Group, pr
 	if !nothing {
 		health = r.Reports.OwnHealthFor(view, groups)
 	}
+	r.notePlaced(view, now)
 	if r.known == nil || view.SpecIndex != r.knownBy {
 		r.learnAddresses(view, now)
 	}
-	r.noteUnplaced(view, now)
 	r.wantsMore = false
 	regained := r.Keeper.Regained()
 	parts := r.parts
@@ -121,13 +121,16 @@ func (r *Reconciler) learnAddresses(view *state.State, now promise.Instant) {
 	r.known, r.knownBy = known, view.SpecIndex
 }
 
-// noteUnplaced has the addresses of a group count as new until the group has its first holder.
-func (r *Reconciler) noteUnplaced(view *state.State, now promise.Instant) {
+// notePlaced has the addresses of a group count as new from when the group has got its first holder. Before that it has no line.
+func (r *Reconciler) notePlaced(view *state.State, now promise.Instant) {
 	r.unplaced = slices.DeleteFunc(r.unplaced, func(g *state.Group) bool {
+		if a := view.Assignments[g.Name]; a != nil && a.IsNew() {
+			return false
+		}
 		for _, address := range g.Addresses {
 			r.known[address] = now
 		}
-		return !view.Assignments[g.Name].IsNew()
+		return true
 	})
 }
 
