@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -98,8 +99,11 @@ func (f *fsm) confirm(s *state.State) {
 	}
 }
 
+// stepPerByte is about how long it takes to read and apply a command, per byte.
+const stepPerByte = 80 * time.Nanosecond
+
 func step(s *state.State, index uint64, data []byte) (*state.State, state.Result, error) {
-	realtime.Yield()
+	realtime.YieldBefore(time.Duration(len(data)) * stepPerByte)
 	cmd, err := state.DecodeCommand(data)
 	if err != nil {
 		return nil, state.Result{}, err

@@ -31,8 +31,11 @@ func sortedIPs(lists ...[]netip.Addr) []netip.Addr {
 	return slices.Compact(list)
 }
 
-// manyAddresses is how many new addresses the kernel takes about a millisecond to guard.
-const manyAddresses = 50
+// countDifferent returns how many addresses are in only one of two lists, which have no duplicates.
+func countDifferent(a, b []netip.Addr) int { return 2*len(sortedIPs(a, b)) - len(a) - len(b) }
+
+// guardTime is about how long the kernel takes to begin or cease to guard an address.
+const guardTime = 20 * time.Microsecond
 
 // updateGuard makes the fence guard the right addresses, on whatever host they are, and stores them for the next
 // start. It costs next to nothing while the specification stays the same.
@@ -44,9 +47,6 @@ func (r *Reconciler) updateGuard(view *state.State) {
 	if r.guardFinal && r.guardSpec == view.SpecIndex {
 		return
 	}
-	if len(view.Catalog().ByAddress) > len(r.guard.Addresses)+manyAddresses {
-		realtime.Yield()
-	}
 	next := guardedAddresses(view)
 	count := len(next.Addresses)
 	next.Addresses = sortedIPs(next.Addresses, IPs(r.onHost))
@@ -57,6 +57,9 @@ func (r *Reconciler) updateGuard(view *state.State) {
 		next.Shared = sortedIPs(next.Shared, r.guard.Shared)
 	}
 	if !slices.Equal(next.Addresses, r.guard.Addresses) || !slices.Equal(next.Shared, r.guard.Shared) {
+		if takes := time.Duration(countDifferent(next.Addresses, r.guard.Addresses)) * guardTime; takes > time.Millisecond {
+			realtime.YieldBefore(takes)
+		}
 		if err := r.Host.Fence.Kernel.Guard(next.Addresses, next.Shared); err != nil {
 			r.Host.Fence.MarkBroken(err)
 			return

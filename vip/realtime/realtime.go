@@ -75,37 +75,43 @@ var turn struct {
 //
 // The step itself runs in real time. Go cannot run it beside the lease at a lower priority: a thread that is put aside may hold a lock
 // of the runtime, or keep the garbage collector from letting the others go on.
-func Yield() {
+func Yield() { YieldBefore(0) }
+
+// YieldBefore is [Yield] before a step that takes about so long. On a crowded machine a long step waits for longer.
+func YieldBefore(step time.Duration) {
 	if !turn.realtime.Load() {
 		return
 	}
 	turn.mu.Lock()
 	defer turn.mu.Unlock()
-	if time.Since(turn.began) < turnLength {
+	if time.Since(turn.began)+step < turnLength {
 		return
 	}
-	queueAsOrdinary()
+	queueAsOrdinary(int64(min(shortQueuing+queuingPerStep*step, maxQueuing)))
 	turn.began = time.Now()
 }
 
 // Linux lets ordinary threads go first now and then, so that they do not starve. Then the work of all daemons on a machine would begin at
-// once. So a thread that finds other real-time ones waiting for its processor queues again, for a while.
+// once. So a thread that finds other real-time ones waiting for its processor queues again, for a while. Those that give up do begin at once.
+// The leases survive a hundred short steps. But for a long one there has to be time for that of each other daemon.
 const (
-	crowdedAfter = int64(turnLength / 4)
-	maxQueuing   = int64(time.Second / 2)
+	crowdedAfter   = int64(turnLength / 4)
+	shortQueuing   = time.Second / 2
+	queuingPerStep = 200
+	maxQueuing     = 5 * time.Second
 )
 
 // queueAsOrdinary makes this thread an ordinary one, and a real-time one again as soon as it runs. For Go's scheduler that is one system
-// call, so another thread runs the goroutines meanwhile. No stack may grow in between. The caller holds turn.mu.
+// call, so another thread runs the goroutines meanwhile. No stack may grow in between. limit is in nanoseconds. The caller holds turn.mu.
 //
 //go:nosplit
 //go:norace
-func queueAsOrdinary() {
+func queueAsOrdinary(limit int64) {
 	entersyscallblock()
 	for first := nanotime(); ; {
 		queueAs(unix.SCHED_NORMAL, 0)
 		began := nanotime()
-		if queueAs(unix.SCHED_RR, realtimePriority); nanotime()-began < crowdedAfter || began-first > maxQueuing {
+		if queueAs(unix.SCHED_RR, realtimePriority); nanotime()-began < crowdedAfter || began-first > limit {
 			break
 		}
 	}
