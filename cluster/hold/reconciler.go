@@ -49,7 +49,7 @@ type Reconciler struct {
 	known         map[state.Address]promise.Instant // the addresses of all groups, and since when
 	knownBy       uint64                            // index of the specification that known follows from
 	unplaced      []*state.Group                    // groups that no node has held yet
-	gone          map[state.Address]promise.Instant // addresses that left their groups lately, and when; see wants
+	gone          map[state.Address]bool            // addresses that left their groups lately; see wants
 	parts         map[string]part                   // by group; see splits
 	changed       int                               // how many addresses the last step added or removed
 	wantsMore     bool                              // wants will soon return something else
@@ -106,7 +106,7 @@ func NewReconciler(o ReconcilerOptions) *Reconciler {
 		backoffs:          backoffs{},
 		former:            o.Host.Guard(),
 		guard:             o.Host.Guard(),
-		takeovers:         map[string]*takeover{}, waitingSince: map[string]promise.Instant{}, gone: map[state.Address]promise.Instant{}, deadLinks: map[string]bool{},
+		takeovers:         map[string]*takeover{}, waitingSince: map[string]promise.Instant{}, gone: map[state.Address]bool{}, deadLinks: map[string]bool{},
 	}
 	if adopted := o.Host.Adopted; adopted != nil {
 		t.onHost, t.permitted = adopted.OnHost, adopted.OnHost

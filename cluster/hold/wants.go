@@ -15,8 +15,8 @@ import (
 // Nodes learn of a decision, and of the end of an outage, one after the other, and the chosen node has to be the first to
 // claim an address. So the next in line wait for a lease: after the address has become a group's, after that group has got its first
 // holder, and after a majority of the voters answers again. And a holder that is the first to learn that an address is in no group any
-// more keeps the promise for a lease, without answering for the address, so that the next in line do not take it. The same is true if
-// the address is in a new group now, until the leader has chosen a node for that.
+// more keeps the promise until all have learned that, without answering for the address, so that the next in line do not take it. The same
+// is true if the address is in a new group now, until the leader has chosen a node for that.
 func (r *Reconciler) wants(view *state.State, groups map[string]*state.Group, promised map[netip.Addr]bool) []promise.Want {
 	me, now := r.Self.EntryIn(view), r.Clock.Now()
 	var health placement.NodeHealth
@@ -52,13 +52,12 @@ func (r *Reconciler) wants(view *state.State, groups map[string]*state.Group, pr
 			wants = append(wants, want)
 		}
 	}
-	for address, since := range r.gone {
+	allKnow := len(r.gone) > 0 && r.Reports.GuardedByAll(view, view.SpecIndex)
+	for address := range r.gone {
 		want := promise.Want{Address: address.Prefix.Addr(), Rank: promise.Leave}
-		if nothing || now.Sub(since) >= view.Profile.Lease {
+		if _, has := promised[want.Address]; nothing || allKnow || !has {
 			want.Rank = promise.None
 			delete(r.gone, address)
-		} else {
-			r.wantsMore = true
 		}
 		if view.GroupOf(want.Address) == nil { // on no other interface either
 			wants = append(wants, want)
@@ -115,7 +114,7 @@ func (r *Reconciler) learnAddresses(view *state.State, now promise.Instant) {
 	}
 	for address := range r.known {
 		if _, is := known[address]; !is {
-			r.gone[address] = now
+			r.gone[address] = true
 		}
 	}
 	r.known, r.knownBy = known, view.SpecIndex

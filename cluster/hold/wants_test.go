@@ -113,10 +113,14 @@ func TestWhoLearnsFirstGetsNothing(t *testing.T) {
 	expect("for a new address", promise.Leave, true)
 	s.clock.now += lease
 	expect("a lease later", 1, false)
+	s.promise("10.0.0.1")
+	s.guards("b", s.raft.View().SpecIndex)
 	s.commit(clustertest.Groups())
-	expect("when the group is gone", promise.Leave, true)
-	s.clock.now += lease
-	expect("a lease after that", promise.None, false)
+	expect("when the group is gone", promise.Leave, false)
+	s.clock.now += 100 * lease
+	expect("long after that", promise.Leave, false)
+	s.guards("b", s.raft.View().SpecIndex)
+	expect("when all know that", promise.None, false)
 	clustertest.Diff(t, "what is left", 0, len(s.wants()))
 
 	s = newScene(t)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/netip"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -117,6 +118,33 @@ func TestCommandsAreInForceEverywhere(t *testing.T) {
 		w.Sleep(time.Second)
 		if next := w.Holder("g1"); next != nil {
 			w.Fail("%s takes the group over during a pause", next.Name)
+		}
+	})
+}
+
+// The next in line hears late that a group was deleted. It does not take the address when the holder gives that up.
+func TestDeletedAddressDoesNotComeBack(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		leader, holder, lags := roles(w)
+		w.Sleep(2 * time.Second)
+		lags.SlowDisk(2 * time.Second)
+		var watcher sync.WaitGroup
+		watcher.Go(func() {
+			w.Within(time.Second, "the holder gives it up", func() bool { return !holder.Holds("g1") })
+			for range 300 {
+				if w.Sleep(10 * time.Millisecond); w.Holder("g1") != nil {
+					t.Errorf("%s answers for the deleted address", w.Holder("g1").Name)
+					return
+				}
+			}
+		})
+		if _, err := ask(leader, api.ApplyRequest{}); err != nil {
+			w.Fail("apply: %v", err)
+		}
+		watcher.Wait()
+		lags.SlowDisk(0)
+		if _, err := ask(leader, api.ApplyRequest{Groups: groupsOf(w.setup)}); err != nil {
+			w.Fail("apply: %v", err)
 		}
 	})
 }
