@@ -1,7 +1,9 @@
 package consensus
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"io"
 	"slices"
 	"sync"
@@ -33,6 +35,7 @@ type transport struct {
 	close                  context.CancelFunc // ends closing
 	log                    *configLog         // has Raft, once it runs
 	right                  *VotingRight
+	snapshots              atomic.Uint64 // how many have begun to arrive
 	rejected               atomic.Uint64 // term of a leader whose log contradicts this one, see refuses
 }
 
@@ -153,6 +156,8 @@ func (n *Node) forward() {
 				realtime.Yield()
 			}
 			switch {
+			case rpc.Reader != nil:
+				go t.receiveSnapshot(rpc, t.snapshots.Add(1)) // ends with its connection
 			case t.abstains(rpc.Command):
 				rpc.Respond(nil, errAbstains)
 			case n.defersVote(rpc.Command):
@@ -164,4 +169,21 @@ func (n *Node) forward() {
 			return
 		}
 	}
+}
+
+var errOvertaken = errors.New("a later snapshot has overtaken this one")
+
+// receiveSnapshot passes a snapshot to Raft when all of it is here. Raft would read it from the connection, and do nothing else meanwhile: for
+// minutes, if the sender dies. One that a later snapshot has overtaken would set this node back.
+func (t *transport) receiveSnapshot(rpc raft.RPC, number uint64) {
+	data, err := io.ReadAll(rpc.Reader)
+	if err == nil && number != t.snapshots.Load() {
+		err = errOvertaken
+	}
+	if err != nil {
+		rpc.Respond(nil, err)
+		return
+	}
+	rpc.Reader = bytes.NewReader(data)
+	t.passToRaft(rpc)
 }
