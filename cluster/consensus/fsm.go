@@ -99,11 +99,14 @@ func (f *fsm) confirm(s *state.State) {
 	}
 }
 
-// stepPerByte is about how long it takes to read and apply a command, per byte.
-const stepPerByte = 80 * time.Nanosecond
+// yieldToRead waits for the turn to read and apply a command or a snapshot.
+func yieldToRead(data []byte) {
+	const perByte = 80 * time.Nanosecond
+	realtime.YieldBefore(time.Duration(len(data)) * perByte)
+}
 
 func step(s *state.State, index uint64, data []byte) (*state.State, state.Result, error) {
-	realtime.YieldBefore(time.Duration(len(data)) * stepPerByte)
+	yieldToRead(data)
 	cmd, err := state.DecodeCommand(data)
 	if err != nil {
 		return nil, state.Result{}, err
@@ -134,7 +137,12 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 // Restore implements raft.FSM.
 func (f *fsm) Restore(r io.ReadCloser) error {
 	defer r.Close()
-	s, err := state.Decode(r)
+	data, err := io.ReadAll(r)
+	if err != nil {
+		return fmt.Errorf("read snapshot: %w", err)
+	}
+	yieldToRead(data)
+	s, err := state.Decode(bytes.NewReader(data))
 	if old := (*state.TooOldError)(nil); errors.As(err, &old) {
 		f.refused = err
 		f.fatal.Report(err)

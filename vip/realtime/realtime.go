@@ -82,13 +82,21 @@ func YieldBefore(step time.Duration) {
 	if !turn.realtime.Load() {
 		return
 	}
+	for end := time.Now().Add(min(queuingPerStep*step, maxQueuing)); !awaitTurn(step) && time.Now().Before(end); {
+		runtime.Gosched() // the short steps of this process have waited for long enough
+	}
+}
+
+// awaitTurn reports whether it is the turn of a step. It waits for queuing at most.
+func awaitTurn(step time.Duration) bool {
 	turn.mu.Lock()
 	defer turn.mu.Unlock()
 	if time.Since(turn.began)+step < turnLength {
-		return
+		return true
 	}
-	queueAsOrdinary(int64(min(shortQueuing+queuingPerStep*step, maxQueuing)))
+	is := queueAsOrdinary()
 	turn.began = time.Now()
+	return is
 }
 
 // Linux lets ordinary threads go first now and then, so that they do not starve. Then the work of all daemons on a machine would begin at
@@ -96,26 +104,29 @@ func YieldBefore(step time.Duration) {
 // The leases survive a hundred short steps. But for a long one there has to be time for that of each other daemon.
 const (
 	crowdedAfter   = int64(turnLength / 4)
-	shortQueuing   = time.Second / 2
+	queuing        = time.Second / 2
 	queuingPerStep = 200
 	maxQueuing     = 5 * time.Second
 )
 
 // queueAsOrdinary makes this thread an ordinary one, and a real-time one again as soon as it runs. For Go's scheduler that is one system
-// call, so another thread runs the goroutines meanwhile. No stack may grow in between. limit is in nanoseconds. The caller holds turn.mu.
+// call, so another thread runs the goroutines meanwhile. No stack may grow in between. The caller holds turn.mu. It returns false if the
+// processor is still crowded.
 //
 //go:nosplit
 //go:norace
-func queueAsOrdinary(limit int64) {
+func queueAsOrdinary() (free bool) {
 	entersyscallblock()
 	for first := nanotime(); ; {
 		queueAs(unix.SCHED_NORMAL, 0)
 		began := nanotime()
-		if queueAs(unix.SCHED_RR, realtimePriority); nanotime()-began < crowdedAfter || began-first > limit {
+		queueAs(unix.SCHED_RR, realtimePriority)
+		if free = nanotime()-began < crowdedAfter; free || began-first > int64(queuing) {
 			break
 		}
 	}
 	exitsyscall()
+	return free
 }
 
 // queueAs changes this thread's scheduling, and has it wait behind the others of that kind. Become has shown that this is permitted.
