@@ -2,8 +2,8 @@ package consensus
 
 import (
 	"bytes"
+	"cmp"
 	"context"
-	"errors"
 	"io"
 	"slices"
 	"sync"
@@ -35,7 +35,6 @@ type transport struct {
 	close                  context.CancelFunc // ends closing
 	log                    *configLog         // has Raft, once it runs
 	right                  *VotingRight
-	snapshots              atomic.Uint64 // how many have begun to arrive
 	rejected               atomic.Uint64 // term of a leader whose log contradicts this one, see refuses
 }
 
@@ -125,7 +124,7 @@ func (t *transport) SetHeartbeatHandler(handle func(raft.RPC)) {
 		case ok && t.followsIn(args.Term):
 			handle(rpc)
 		default:
-			t.passToRaft(rpc)
+			t.passToRaft(t.closing, rpc)
 		}
 	})
 }
@@ -135,11 +134,11 @@ func (t *transport) followsIn(term uint64) bool {
 	return r != nil && r.State() == raft.Follower && r.CurrentTerm() == term
 }
 
-// passToRaft passes a request to Raft, unless the node closes first.
-func (t *transport) passToRaft(rpc raft.RPC) {
+// passToRaft passes a request to Raft, unless ctx ends first.
+func (t *transport) passToRaft(ctx context.Context, rpc raft.RPC) {
 	select {
 	case t.requests <- rpc:
-	case <-t.closing.Done():
+	case <-ctx.Done():
 		rpc.Respond(nil, errStopped)
 	}
 }
@@ -149,7 +148,8 @@ func (t *transport) Consumer() <-chan raft.RPC { return t.requests }
 
 // forward passes the requests of peers to Raft until the node closes.
 func (n *Node) forward() {
-	for t := n.transport; ; {
+	t, dropSnapshot := n.transport, func() {}
+	for {
 		select {
 		case rpc := <-t.NetworkTransport.Consumer():
 			if a, is := rpc.Command.(*raft.AppendEntriesRequest); is && len(a.Entries) > 0 {
@@ -157,13 +157,14 @@ func (n *Node) forward() {
 			}
 			switch {
 			case rpc.Reader != nil:
-				go t.receiveSnapshot(rpc, t.snapshots.Add(1)) // ends with its connection
+				dropSnapshot() // one that this one overtakes would set the node back
+				dropSnapshot = t.receiveSnapshot(rpc)
 			case t.abstains(rpc.Command):
 				rpc.Respond(nil, errAbstains)
 			case n.defersVote(rpc.Command):
 				rpc.Respond(nil, errHasLeader)
 			case !t.refuses(rpc):
-				t.passToRaft(rpc)
+				t.passToRaft(t.closing, rpc)
 			}
 		case <-t.closing.Done():
 			return
@@ -171,19 +172,18 @@ func (n *Node) forward() {
 	}
 }
 
-var errOvertaken = errors.New("a later snapshot has overtaken this one")
-
-// receiveSnapshot passes a snapshot to Raft when all of it is here. Raft would read it from the connection, and do nothing else meanwhile: for
-// minutes, if the sender dies. One that a later snapshot has overtaken would set this node back.
-func (t *transport) receiveSnapshot(rpc raft.RPC, number uint64) {
-	data, err := io.ReadAll(rpc.Reader)
-	if err == nil && number != t.snapshots.Load() {
-		err = errOvertaken
-	}
-	if err != nil {
-		rpc.Respond(nil, err)
-		return
-	}
-	rpc.Reader = bytes.NewReader(data)
-	t.passToRaft(rpc)
+// receiveSnapshot passes a snapshot to Raft when all of it is here, unless drop is called first. Raft would read it from the connection, and do
+// nothing else meanwhile: for minutes, if the sender dies.
+func (t *transport) receiveSnapshot(rpc raft.RPC) (drop func()) {
+	ctx, drop := context.WithCancel(t.closing)
+	go func() { // ends with the connection at the latest
+		data, err := io.ReadAll(rpc.Reader)
+		if err = cmp.Or(err, ctx.Err()); err != nil {
+			rpc.Respond(nil, err)
+			return
+		}
+		rpc.Reader = bytes.NewReader(data)
+		t.passToRaft(ctx, rpc)
+	}()
+	return drop
 }
