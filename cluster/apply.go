@@ -23,7 +23,7 @@ func (m commandTarget) Apply(ctx context.Context, r api.ApplyRequest, progress a
 		return result, err
 	}
 	progress("waiting until the groups are placed")
-	result.Unheld, err = m.awaitPlaced(ctx)
+	err = m.awaitPlaced(ctx, &result)
 	return result, err
 }
 
@@ -80,9 +80,9 @@ func changedSince(revision uint64, view *state.State) error {
 		"or use --force to overwrite it", state.ErrSpecChanged, view.SpecIndex, revision)
 }
 
-// awaitPlaced waits until each group's holder is the only one with its addresses, and nobody has those that were deleted. It returns the
-// groups that no node can hold, with the reasons.
-func (m commandTarget) awaitPlaced(ctx context.Context) ([]string, error) {
+// awaitPlaced waits until each group's holder is the only one with its addresses, and nobody has those that were deleted. It adds to
+// a result the groups that no node can hold, with the reasons.
+func (m commandTarget) awaitPlaced(ctx context.Context, result *api.ApplyResult) error {
 	revision := m.View().SpecIndex
 	m.Proposer.AwaitMembers(ctx, func(s *state.State) bool {
 		own, _ := m.Reports.Of(m.Self.Node)
@@ -118,10 +118,14 @@ func (m commandTarget) awaitPlaced(ctx context.Context) ([]string, error) {
 		}
 		return true
 	})
-	if err != nil {
-		return unheld, fmt.Errorf("the specification is in force, but not all groups are placed yet: %w", err)
+	if result.Unheld = unheld; err != nil {
+		return fmt.Errorf("the specification is in force, but not all groups are placed yet: %w", err)
 	}
-	return unheld, nil
+	if result.Diff.Changed && !m.Reports.GuardedByAll(m.View(), revision) {
+		result.Warnings = append(result.Warnings, "a node has not heard of this yet, and may still answer for deleted addresses; "+
+			"`vipctl status` says if a disk is slow or hangs")
+	}
+	return nil
 }
 
 // waitsForResume reports whether a group has no holder until a pause ends. New groups get one, but in a set only the node that has the

@@ -64,6 +64,6 @@ func (m commandTarget) Restore(ctx context.Context, r api.RestoreRequest, progre
 		return result, err
 	}
 	progress("waiting until the groups are placed")
-	result.Unheld, err = m.awaitPlaced(ctx)
+	err = m.awaitPlaced(ctx, &result.ApplyResult)
 	return result, err
 }

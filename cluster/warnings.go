@@ -138,6 +138,9 @@ func (m commandTarget) addWarningsOf(w *warnings, view *state.State, n *state.No
 	if !n.Live() {
 		return // the rest may be over
 	}
+	if said.Disk.Hangs && n.Name != m.Self.Node { // of its own disk it knows more
+		w.add("the disk of %s hangs, so it hears of no change and keeps what it has; repair the disk, or stop vipd there", n.Name)
+	}
 	groups := map[string][]string{} // by problem
 	for _, group := range slices.Sorted(maps.Keys(said.GroupProblems)) {
 		problem := said.GroupProblems[group]

@@ -15,6 +15,8 @@ type Disk struct {
 	Write time.Duration `json:"write,omitempty"`
 	// NearlyFull says that it has less than storage.LeastFree left.
 	NearlyFull bool `json:"nearly_full,omitempty"`
+	// Hangs says that a write has not returned for some seconds. The node hears of no decision meanwhile.
+	Hangs bool `json:"hangs,omitempty"`
 }
 
 // LogEndHistory is the newest log end that a node's disk ever had, as another node knows it by reports.

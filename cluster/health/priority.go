@@ -28,7 +28,7 @@ func (a Report) isWell(view *state.State) bool {
 			return false
 		}
 	}
-	return len(a.GroupProblems)+len(a.Unreached)+len(a.Flaps)+len(a.NoIPv6)+len(a.Ports)+len(a.CutOff)+len(a.Silent)+len(a.Degraded) == 0
+	return !a.Disk.Hangs && len(a.GroupProblems)+len(a.Unreached)+len(a.Flaps)+len(a.NoIPv6)+len(a.Ports)+len(a.CutOff)+len(a.Silent)+len(a.Degraded) == 0
 }
 
 // HealthFor is Health for some of the groups. What it looks at has to be in isWell, too.
@@ -47,6 +47,9 @@ func (a Report) HealthFor(view *state.State, groups map[string]*state.Group) pla
 		a.scoreInterfaces(g, h)
 		if slices.Contains(a.Flaps, name) {
 			h.Damped[name] = fmt.Sprintf("it lost %s twice within %v, and is not preferred until it has been stable for %v", name, spec.Duration(placement.FlapWithin), spec.Duration(placement.DampingTime(g)))
+		}
+		if a.Disk.Hangs {
+			h.Damped[name] = "its disk hangs"
 		}
 		a.scoreChecks(view, g, h)
 		a.scoreLinks(g, h)

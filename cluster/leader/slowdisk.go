@@ -12,9 +12,13 @@ import (
 // SlowWrite is how long a write takes at least on a disk that counts as slow.
 const SlowWrite = 50 * time.Millisecond
 
+// longHang is after how long a node reports that its disk hangs. That changes the lines that it is in, which a short hang is not worth.
+const longHang = 4 * time.Second
+
 // AddTo adds to a report how the disk is.
 func (t *Transfer) AddTo(report *health.Report) {
 	report.Disk.Write, report.Disk.NearlyFull = t.disk.WriteTime().Round(10*time.Millisecond), t.disk.NearlyFull()
+	report.Disk.Hangs = t.disk.Hanging() > longHang
 }
 
 // WatchDisk notices a disk that hangs. A leader with such a disk can commit nothing, and its heartbeats would keep it in office; so

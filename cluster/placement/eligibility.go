@@ -32,7 +32,7 @@ type NodeHealth struct {
 	// Refused says, by group, which part of it the node's kernel refused. The node is given such a group, and keeps
 	// it, only if no other node can hold all of it.
 	Refused map[string]string
-	// Damped says, by group, that the node lost it too often to be preferred, and why.
+	// Damped says, by group, why the node is not preferred: for instance, it lost the group too often.
 	Damped map[string]string
 	// Suspect says why the node is given no further groups although it may keep its own, for instance because it has
 	// not been heard for a moment.

@@ -61,12 +61,19 @@ func (d *disk) Commit(write func() error) error {
 	return write()
 }
 
-// wait waits for the duration of a sync.
+// wait waits for the duration of a sync. A disk that takes minutes hangs for so long, or until it is repaired.
 func (d *disk) wait() error {
-	d.world.mu.Lock()
-	takes := d.takes
-	d.world.mu.Unlock()
-	d.world.take(takes)
+	takes := func() time.Duration {
+		d.world.mu.Lock()
+		defer d.world.mu.Unlock()
+		return d.takes
+	}
+	if takes() < time.Minute {
+		d.world.take(takes())
+	}
+	for began := time.Now(); takes() >= time.Minute && time.Since(began) < takes(); {
+		time.Sleep(time.Second / 2)
+	}
 	d.world.mu.Lock()
 	defer d.world.mu.Unlock()
 	return d.broken

@@ -2,9 +2,13 @@ package world
 
 import (
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"vipd/cluster/api"
+	"vipd/cluster/state"
 )
 
 // A dead holder is replaced as fast as ever, whoever leads and however long the disks take: nobody waits for a disk or a leader.
@@ -56,4 +60,28 @@ func TestStartWithSlowDisks(t *testing.T) {
 			})
 		}
 	}
+}
+
+// A host whose disk hangs hears of no decision, so it would never come for a group. Another one gets that, although the first is preferred.
+func TestHostWhoseDiskHangsIsPassedOver(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		leader, holder, hangs := roles(w)
+		g := groupsOf(w.setup)[0]
+		g.Priorities = map[string]int{hangs.Name: 200}
+		if _, err := ask(leader, api.ApplyRequest{Groups: []state.Group{g}}); err != nil {
+			w.Fail("%v", err)
+		}
+		hangs.SlowDisk(time.Hour)
+		w.Within(15*time.Second, "the status says so", func() bool { return warns(leader, "the disk of "+hangs.Name+" hangs") })
+		if _, err := ask(leader, api.DrainRequest{Node: holder.Name, On: true}); err != nil || !leader.Holds("g1") {
+			w.Fail("the drain does not move the group to %s: %v", leader.Name, err)
+		}
+		g.Priority++
+		said, err := ask(leader, api.ApplyRequest{Groups: []state.Group{g}})
+		if err != nil || !strings.Contains(strings.Join(said.Warnings, " "), "a node has not heard of this") {
+			w.Fail("apply says %q: %v", said.Warnings, err)
+		}
+		hangs.SlowDisk(0)
+		w.Within(10*time.Second, "the warning ends", func() bool { return !warns(leader, "hangs") })
+	})
 }

@@ -169,7 +169,7 @@ func (w *World) outlastLeases() {
 	}
 }
 
-// take waits for a random time up to limit. A disk that takes minutes hangs until that is repaired.
+// take waits for a random time up to limit.
 func (w *World) take(limit time.Duration) {
 	if limit > 0 {
 		time.Sleep(rand.N(limit))
