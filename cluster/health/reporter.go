@@ -3,7 +3,6 @@ package health
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"net/netip"
 	"slices"
 	"sync"
@@ -108,10 +107,7 @@ func (r *Reporter) report() {
 	a := r.compose(view)
 	a.Unreached = r.unreached.update(view, r.Self.Node, r.Reports.recentIfInDoubt(), r.Clock.Now())
 	a.Flaps = r.flaps.Update(view, r.Self.Node, sync.OnceValue(func() placement.NodeHealth { return a.Health(view) }), time.Duration(r.Clock.Now()))
-	body, err := json.Marshal(a)
-	if err != nil {
-		panic("encode report: " + err.Error()) // strings and numbers always encode
-	}
+	body := a.encode()
 	message := promise.ReportMessage{Node: r.Self.Node, Run: r.Self.Run, Seq: r.last.Seq, Body: body}
 	if !bytes.Equal(body, r.last.Body) {
 		message.Seq++

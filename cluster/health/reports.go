@@ -1,7 +1,6 @@
 package health
 
 import (
-	"encoding/json"
 	"maps"
 	"net/netip"
 	"reflect"
@@ -55,8 +54,8 @@ func (r *Reports) Receive(m promise.ReportMessage) (news bool) {
 	if r.repeats(m) {
 		return false
 	}
-	var a Report
-	if err := json.Unmarshal(m.Body, &a); err != nil {
+	a, err := decodeReport(m.Body)
+	if err != nil {
 		return false // a later version may have changed the format
 	}
 	view := r.raft.View()
