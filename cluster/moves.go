@@ -11,6 +11,7 @@ import (
 	"vipd/cluster/api"
 	"vipd/cluster/leader"
 	"vipd/cluster/placement"
+	"vipd/cluster/promise"
 	"vipd/cluster/state"
 )
 
@@ -43,7 +44,7 @@ func (m commandTarget) Move(ctx context.Context, r api.MoveRequest, progress api
 func (m commandTarget) move(ctx context.Context, r api.MoveRequest) (state.Move, error) {
 	for {
 		move, err := m.planMove(m.View(), r)
-		if err != nil && m.InTouch() && m.Proposer.CatchUp(ctx) == nil { // the reason may be over. Asking first would slow each move down
+		if err != nil && m.InTouch() && m.catchUpOnHealth(ctx) == nil { // the reason may be over. Asking first would slow each move down
 			move, err = m.planMove(m.View(), r)
 		}
 		if err != nil {
@@ -55,6 +56,22 @@ func (m commandTarget) move(ctx context.Context, r api.MoveRequest) (state.Move,
 			return move, err
 		}
 	}
+}
+
+// catchUpOnHealth returns when this node knows the newest state, and about as much of the nodes as the leader. A learner of a large cluster
+// hears of other learners only every few seconds.
+func (m commandTarget) catchUpOnHealth(ctx context.Context) error {
+	if err := m.Proposer.CatchUp(ctx); err != nil || m.View().Votes(m.Self.Node) {
+		return err
+	}
+	known := func(context.Context, struct{}) ([]promise.ReportMessage, error) { return nil, nil }
+	reports, _ := leader.AskLeader(ctx, m.Proposer, "reports", struct{}{}, known) // one of an older version has none to give
+	for _, report := range reports {
+		if n := m.View().Nodes[report.Node]; n != nil && n.Run == report.Run && n.Name != m.Self.Node {
+			m.Reports.Receive(report)
+		}
+	}
+	return nil
 }
 
 // unpin lets a group that an operator has moved move by itself again.
@@ -111,7 +128,7 @@ func (m commandTarget) planMove(view *state.State, r api.MoveRequest) (state.Mov
 // Drain returns when the node holds nothing, or may hold groups again.
 func (m commandTarget) Drain(ctx context.Context, r api.DrainRequest, progress api.Progress) (api.None, error) {
 	if r.On && !r.Force {
-		if err := m.Proposer.CatchUp(ctx); err != nil {
+		if err := m.catchUpOnHealth(ctx); err != nil {
 			return api.None{}, err
 		}
 		if stranded := m.stranded(m.View(), r.Node); len(stranded) > 0 {
@@ -131,7 +148,7 @@ func (m commandTarget) Drain(ctx context.Context, r api.DrainRequest, progress a
 			return false
 		}
 		said, _ := m.Reports.Of(r.Node)
-		return !s.Nodes[r.Node].Live() || len(said.Holds) == 0
+		return !s.Nodes[r.Node].Live() || len(said.Holds) == 0 || !s.Votes(m.Self.Node) && m.Reports.Placed(s) >= s.LastSerial
 	})
 	if err != nil {
 		return api.None{}, fmt.Errorf("%s is drained, but has not released everything yet: %w", r.Node, err)

@@ -12,8 +12,8 @@ import (
 )
 
 // Voters get each report at once, because one of them leads, and again with each tick, because a datagram may get lost. Other
-// members decide nothing. They get at once only what the voters sum up for them, and all reports again by turns: in a large
-// cluster more rarely, so that no member gets more of them a second than in a small one.
+// members decide nothing. They get at once only a few headlines, and all reports again by turns: in a large cluster more rarely,
+// so that no member gets more of them a second than in a small one.
 
 const (
 	repetitionsPerTick = 10 // how many members that do not vote get a repetition with each tick
@@ -69,11 +69,29 @@ func (r *Reports) Placed(view *state.State) (serial uint64) {
 	return serial
 }
 
-// audience returns who gets a node's report now. news: the report has news for the voters; summary: it has another summary
-// than before, see summarize; repeat: it is time to repeat the report, for the repeats-th time.
-func audience(view *state.State, from string, news, summary, repeat bool, repeats int) (to []string) {
+// headlines are the parts of a report that all members get at once.
+type headlines struct {
+	guardedByAll, placed uint64   // see summarize
+	stopping             bool     // no later report says so
+	masters              []string // groups whose virtual router is master: any member may have to continue it
+}
+
+func (a Report) headlines() headlines {
+	h := headlines{guardedByAll: a.GuardedByAll, placed: a.Placed, stopping: a.Stopping}
+	for group, router := range a.Routers {
+		if router.IsMaster() {
+			h.masters = append(h.masters, group)
+		}
+	}
+	slices.Sort(h.masters)
+	return h
+}
+
+// audience returns who gets a node's report now. news: the report has news for the voters; forAll: it has other headlines
+// than before; repeat: it is time to repeat the report, for the repeats-th time.
+func audience(view *state.State, from string, news, forAll, repeat bool, repeats int) (to []string) {
 	for i, name := range slices.Sorted(maps.Keys(view.Nodes)) {
-		concerned := summary || news && view.Votes(name)
+		concerned := forAll || news && view.Votes(name)
 		if name != from && (concerned || repeat && (i+repeats)%repeatEach(view, from, name) == 0) {
 			to = append(to, name)
 		}

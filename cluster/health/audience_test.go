@@ -3,11 +3,13 @@ package health
 import (
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"testing"
 
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/promise"
 	"vipd/cluster/state"
+	"vipd/vrrp"
 )
 
 // clusterOf returns a cluster of so many members, n0 and so on, of which the first five vote.
@@ -97,4 +99,15 @@ func hear(t *testing.T, r *Reports, from string, a Report) {
 	clustertest.Check(t, err)
 	heard++
 	r.Receive(promise.ReportMessage{Node: from, Run: a.Disk.Run, Seq: heard, Body: body})
+}
+
+func TestHeadlines(t *testing.T) {
+	router := func(s vrrp.State, sent uint64) Report {
+		return Report{Routers: map[string]RouterStatus{"web": {State: s.String(), Sent: sent}}}
+	}
+	same := func(a, b Report) bool { return reflect.DeepEqual(a.headlines(), b.headlines()) }
+	clustertest.Diff(t, "a master goes on", true, same(router(vrrp.Master, 1), router(vrrp.Master, 2)))
+	clustertest.Diff(t, "a master yields", false, same(router(vrrp.Master, 1), router(vrrp.Backup, 1)))
+	clustertest.Diff(t, "the daemon stops", false, same(Report{}, Report{Stopping: true}))
+	clustertest.Diff(t, "a node is unfit", true, same(Report{}, Report{Unfit: "it has no lease"}))
 }

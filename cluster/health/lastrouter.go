@@ -20,9 +20,14 @@ type LastRouter struct {
 // LastRouter returns the last state of a group's virtual router, with which the next holder's router can continue: as master,
 // or with the wait for a missing master. It returns false if none was reported.
 func (r *Reports) LastRouter(group string) (LastRouter, bool) {
+	view := r.raft.View()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	last, known := r.routers[group]
+	if _, master := last.Next.(vrrp.Inherit); master && !last.Ended && !view.Votes(r.self) {
+		// No renewals come here that show it alive, and few reports. Its end would have been a headline.
+		last.At = min(r.clock.Now(), last.At.Add(maxReportAge(view, last.Node, r.self)/2))
+	}
 	return last, known
 }
 

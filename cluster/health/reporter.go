@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"net/netip"
+	"reflect"
 	"slices"
 	"sync"
 	"time"
@@ -31,7 +32,7 @@ type Reporter struct {
 	newsAt    int                   // value of repeats at the last news; used by Run only
 	view      *state.State          // of the last report; used by Run only
 	changedAt int                   // value of repeats when the report last changed; used by Run only
-	summary   [2]uint64             // of the last report, see Reports.summarize; used by Run only
+	headlines headlines             // of the last report; used by Run only
 	flaps     placement.Flaps       // of this node; used by Run only
 	unreached unreachedGroups       // used by Run only
 
@@ -114,13 +115,13 @@ func (r *Reporter) report() {
 		r.changedAt = r.repeats
 	}
 	r.last = message
-	summary := r.summary != [2]uint64{a.GuardedByAll, a.Placed}
-	r.summary = [2]uint64{a.GuardedByAll, a.Placed}
-	r.send(view, summary)
+	before := r.headlines
+	r.headlines = a.headlines()
+	r.send(view, !reflect.DeepEqual(before, r.headlines))
 }
 
-// send sends the last report to those who need it now. summary: it has another summary than the one before.
-func (r *Reporter) send(view *state.State, summary bool) {
+// send sends the last report to those who need it now. forAll: it has other headlines than the one before.
+func (r *Reporter) send(view *state.State, forAll bool) {
 	news := r.Reports.Receive(r.last)
 	repeat := r.isRepetitionDue()
 	if repeat {
@@ -131,7 +132,7 @@ func (r *Reporter) send(view *state.State, summary bool) {
 		r.newsAt = r.repeats
 	}
 	news = news || repeat && r.repeats-r.newsAt <= newsRepetitions
-	r.Peers.SendTo(audience(view, r.Self.Node, news, summary, repeat, r.repeats), r.last)
+	r.Peers.SendTo(audience(view, r.Self.Node, news, forAll, repeat, r.repeats), r.last)
 }
 
 func (r *Reporter) compose(view *state.State) Report {

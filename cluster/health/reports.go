@@ -230,6 +230,20 @@ func (r *Reports) eachRecent(do func(node string, a *Report)) {
 	}
 }
 
+// Recent returns the reports that describe the present, as their nodes have sent them. A member that does not vote can Receive them, to know
+// as much as this one.
+func (r *Reports) Recent() (messages []promise.ReportMessage) {
+	r.mu.Lock()
+	all := maps.Clone(r.reports)
+	r.mu.Unlock()
+	for node := range r.recent() {
+		if a, known := all[node]; known {
+			messages = append(messages, promise.ReportMessage{Node: node, Run: a.Disk.Run, Seq: a.seq, Body: a.encode()})
+		}
+	}
+	return messages
+}
+
 // WriteTimes returns how long a durable write takes on those nodes that have reported lately.
 func (r *Reports) WriteTimes(nodes []string) (takes []time.Duration) {
 	r.eachRecent(func(node string, a *Report) {

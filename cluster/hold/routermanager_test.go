@@ -1,6 +1,7 @@
 package hold
 
 import (
+	"fmt"
 	"net/netip"
 	"strings"
 	"testing"
@@ -81,7 +82,7 @@ func TestSucceeds(t *testing.T) {
 		{"what an earlier one says late", []reports{{alive, says(5, vrrp.Master)}, {dead, says(4, vrrp.Backup)}}, 0, time.Second, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			b, clock := parttest.Base(state.New()), newClock()
+			b, clock := parttest.Base(clustertest.ClusterOf(t, "a")), newClock()
 			b.Clock = clock
 			b.Reports = health.NewReports(b.Self, b.Clock, b.Raft)
 			m := routersOf(b)
@@ -95,6 +96,26 @@ func TestSucceeds(t *testing.T) {
 				t.Errorf("%v, want %v", got, tt.want)
 			}
 		})
+	}
+}
+
+// Nobody asks a learner for promises, and among a hundred members it gets another's report every ten seconds.
+func TestLearnerSucceeds(t *testing.T) {
+	names := []string{"a"}
+	for i := range 99 {
+		names = append(names, fmt.Sprint("n", i))
+	}
+	view := *clustertest.ClusterOf(t, names...)
+	view.Voters.Names = names[1:6]
+	for age, want := range map[time.Duration]vrrp.Event{9 * time.Second: vrrp.Inherit{}, 30 * time.Second: vrrp.Start{}} {
+		b, clock := parttest.Base(&view), newClock()
+		b.Clock = clock
+		b.Reports = health.NewReports(b.Self, b.Clock, b.Raft)
+		m := routersOf(b)
+		m.keeper.started = clock.now
+		parttest.Hear(t, b, "n50", health.Report{Routers: map[string]health.RouterStatus{"web": {State: vrrp.Master.String()}}})
+		clock.now = clock.in(age)
+		clustertest.Diff(t, fmt.Sprint("after ", age), want, m.succeed("web", 3*time.Second))
 	}
 }
 

@@ -151,3 +151,46 @@ func TestRemovedLearnerHearsOfIt(t *testing.T) {
 		})
 	})
 }
+
+// learners returns the hosts that do not vote.
+func (w *World) learners() (hosts []*Host) {
+	for _, n := range w.statusAt(w.Leader()).Nodes {
+		if n.Role == "learner" {
+			hosts = append(hosts, w.Host(n.Name))
+		}
+	}
+	return hosts
+}
+
+// Learners hear of each other only every few seconds. Yet an operator can work at any of them.
+func TestCommandsAtALearner(t *testing.T) {
+	Play(t, twenty, func(w *World) {
+		w.Sleep(calm)
+		learners := w.learners()
+		at := learners[0]
+		for _, h := range learners[1:6] {
+			h.Stop()
+			w.Sleep(2 * time.Second)
+			for _, other := range w.Hosts(h) {
+				for _, n := range w.statusAt(other).Nodes {
+					if n.Name == h.Name && n.State != api.Off {
+						w.Fail("%s says that %s, which was stopped, is %s", other.Name, h.Name, n.State)
+					}
+				}
+			}
+			h.Start()
+			w.Within(5*time.Second, "the leader counts on it", func() bool { return overview.Eligible(w.statusAt(w.Leader()).Groups[0]) == twenty.Hosts })
+			if _, err := ask(at, api.MoveRequest{Group: "g1", Node: h.Name}); err != nil {
+				w.Fail("%v", err)
+			}
+			w.Sleep(3 * time.Second)
+			began := time.Now()
+			if _, err := ask(at, api.DrainRequest{Node: h.Name, On: true}); err != nil || time.Since(began) > 500*time.Millisecond || h.Holds("g1") {
+				w.Fail("the drain of %s takes %v: %v", h.Name, time.Since(began), err)
+			}
+			if _, err := ask(at, api.DrainRequest{Node: h.Name}); err != nil {
+				w.Fail("%v", err)
+			}
+		}
+	})
+}
