@@ -58,14 +58,20 @@ func (m commandTarget) move(ctx context.Context, r api.MoveRequest) (state.Move,
 	}
 }
 
+// reportsLimit is how long a learner waits for the leader's reports. Then it goes by its own.
+const reportsLimit = 2 * time.Second
+
 // catchUpOnHealth returns when this node knows the newest state, and about as much of the nodes as the leader. A learner of a large cluster
 // hears of other learners only every few seconds.
 func (m commandTarget) catchUpOnHealth(ctx context.Context) error {
 	if err := m.Proposer.CatchUp(ctx); err != nil || m.View().Votes(m.Self.Node) {
 		return err
 	}
-	known := func(context.Context, struct{}) ([]promise.ReportMessage, error) { return nil, nil }
-	reports, _ := leader.AskLeader(ctx, m.Proposer, "reports", struct{}{}, known) // one of an older version has none to give
+	limited, cancel := context.WithTimeout(ctx, reportsLimit)
+	defer cancel()
+	var reports []promise.ReportMessage
+	_, address := m.Raft.Leader()
+	_ = m.Proposer.Calls.Call(limited, address, "reports", struct{}{}, &reports) // a leader of an older version has none to give
 	for _, report := range reports {
 		if n := m.View().Nodes[report.Node]; n != nil && n.Run == report.Run && n.Name != m.Self.Node {
 			m.Reports.Receive(report)
@@ -119,6 +125,9 @@ func (m commandTarget) planMove(view *state.State, r api.MoveRequest) (state.Mov
 	if !ranking[i].Eligible {
 		return state.Move{}, fmt.Errorf("%s cannot hold %s: %s", r.Node, r.Group, ranking[i].Why)
 	}
+	if m.diskHangs(r.Node) && view.Assignments[r.Group].Holder != r.Node {
+		return state.Move{}, fmt.Errorf("%s cannot take %s: its disk hangs", r.Node, r.Group)
+	}
 	if ranking[i].Refused && !ranking[0].Refused {
 		return state.Move{}, fmt.Errorf("%s cannot hold all of %s: %s", r.Node, r.Group, ranking[i].Damped)
 	}
@@ -127,11 +136,11 @@ func (m commandTarget) planMove(view *state.State, r api.MoveRequest) (state.Mov
 
 // Drain returns when the node holds nothing, or may hold groups again.
 func (m commandTarget) Drain(ctx context.Context, r api.DrainRequest, progress api.Progress) (api.None, error) {
-	if r.On && !r.Force {
+	if r.On {
 		if err := m.catchUpOnHealth(ctx); err != nil {
 			return api.None{}, err
 		}
-		if stranded := m.stranded(m.View(), r.Node); len(stranded) > 0 {
+		if stranded := m.stranded(m.View(), r.Node); len(stranded) > 0 && !r.Force {
 			return api.None{}, fmt.Errorf("no other node can hold %s, so no node would; use --force to drain %s anyway",
 				strings.Join(stranded, ", "), r.Node)
 		}
@@ -147,13 +156,30 @@ func (m commandTarget) Drain(ctx context.Context, r api.DrainRequest, progress a
 			progress(fmt.Sprintf("groups that %s still holds: %d", r.Node, left))
 			return false
 		}
-		said, _ := m.Reports.Of(r.Node)
-		return !s.Nodes[r.Node].Live() || len(said.Holds) == 0 || !s.Votes(m.Self.Node) && m.Reports.Placed(s) >= s.LastSerial
+		return !s.Nodes[r.Node].Live() || m.hasReleased(s, r.Node)
 	})
 	if err != nil {
 		return api.None{}, fmt.Errorf("%s is drained, but has not released everything yet: %w", r.Node, err)
 	}
 	return api.None{}, nil
+}
+
+// hasReleased reports whether a node holds nothing any more. A learner hears earlier from the voters that other nodes have its groups.
+func (m commandTarget) hasReleased(view *state.State, node string) bool {
+	said, _ := m.Reports.Of(node)
+	placed := !view.Votes(m.Self.Node) && m.Reports.Placed(view) >= view.LastSerial
+	for group := range said.Holds {
+		if a := view.Assignments[group]; !placed || a == nil || a.Holder == "" {
+			return false
+		}
+	}
+	return true
+}
+
+// diskHangs reports whether a node would not hear that it is given a group.
+func (m commandTarget) diskHangs(node string) bool {
+	said, _ := m.Reports.Of(node)
+	return said.Disk.Hangs
 }
 
 // stranded returns the groups that only this node can hold.
@@ -162,7 +188,7 @@ func (m commandTarget) stranded(view *state.State, node string) []string {
 	health, places := m.Nodes.Health(view), placement.HoldersOf(view)
 	for _, name := range view.AssignedTo(node) {
 		others := slices.ContainsFunc(placement.Rank(view, health, view.Groups[name], places), func(c placement.Candidate) bool {
-			return c.Node != node && c.Eligible
+			return c.Node != node && c.Eligible && !m.diskHangs(c.Node)
 		})
 		if !others {
 			stranded = append(stranded, name)

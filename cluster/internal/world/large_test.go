@@ -194,3 +194,22 @@ func TestCommandsAtALearner(t *testing.T) {
 		}
 	})
 }
+
+// A group that no other host may hold goes to nobody. That says nothing about whether the drained host has let go of it.
+func TestForcedDrainAtALearner(t *testing.T) {
+	Play(t, Setup{Hosts: 4, Groups: 1}, func(w *World) {
+		at := w.learner()
+		holder := w.Hosts(at, w.Leader())[0]
+		g := groupsOf(w.setup)[0]
+		g.Nodes = []string{holder.Name}
+		if _, err := ask(at, api.ApplyRequest{Groups: []state.Group{g}}); err != nil {
+			w.Fail("%v", err)
+		}
+		holder.SlowDisk(time.Hour)
+		refused(at, api.DrainRequest{Node: holder.Name, On: true, Force: true}, "has not released everything yet")
+		holder.SlowDisk(0)
+		if _, err := ask(at, api.DrainRequest{Node: holder.Name}); err != nil {
+			w.Fail("%v", err)
+		}
+	})
+}
