@@ -18,7 +18,7 @@ import (
 const (
 	repetitionsPerTick = 10 // how many members that do not vote get a repetition with each tick
 	witnessRepetition  = 10 // in ticks: a witness may be behind a line that is paid by volume
-	newsRepetitions    = 2  // how often voters get news again, with the next ticks
+	newsRepetitions    = 2  // how often voters get news again, and all members headlines, with the next ticks
 )
 
 // repeatEach returns after how many ticks a member gets an unchanged report of another one again.
@@ -43,10 +43,10 @@ func maxReportAge(view *state.State, from, to string) time.Duration {
 func (r *Reports) summarize(view *state.State, own *Report) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	own.GuardedByAll, own.Placed = r.reports[r.self].GuardedByAll, r.reports[r.self].Placed
 	if r.allGuard(view, own.Guarded) {
 		own.GuardedByAll = own.Guarded
 	}
-	own.Placed = r.reports[r.self].Placed
 	for name, a := range view.Assignments {
 		said := r.reports[a.Holder].Report
 		if a.Holder == r.self {

@@ -21,20 +21,21 @@ import (
 // Reporter sends this node's reports. Each part of the node that has something to report adds it.
 type Reporter struct {
 	Base
-	host      machine.Addresses
-	links     Links
-	parts     []Reporting
-	wake      chan struct{}
-	outdated  chan struct{}         // receives when a part has something else to report
-	last      promise.ReportMessage // of this node; used by Run only
-	repeated  time.Time             // when it was last repeated; used by Run only
-	repeats   int                   // used by Run only
-	newsAt    int                   // value of repeats at the last news; used by Run only
-	view      *state.State          // of the last report; used by Run only
-	changedAt int                   // value of repeats when the report last changed; used by Run only
-	headlines headlines             // of the last report; used by Run only
-	flaps     placement.Flaps       // of this node; used by Run only
-	unreached unreachedGroups       // used by Run only
+	host           machine.Addresses
+	links          Links
+	parts          []Reporting
+	wake           chan struct{}
+	outdated       chan struct{}         // receives when a part has something else to report
+	last           promise.ReportMessage // of this node; used by Run only
+	repeated       time.Time             // when it was last repeated; used by Run only
+	repeats        int                   // used by Run only
+	newsUntil      int                   // value of repeats up to which the last news are repeated; used by Run only
+	view           *state.State          // of the last report; used by Run only
+	changedAt      int                   // value of repeats when the report last changed; used by Run only
+	headlines      headlines             // of the last report; used by Run only
+	headlinesUntil int                   // like newsUntil; used by Run only
+	flaps          placement.Flaps       // of this node; used by Run only
+	unreached      unreachedGroups       // used by Run only
 
 	mu       sync.Mutex
 	stopping bool
@@ -128,10 +129,13 @@ func (r *Reporter) send(view *state.State, forAll bool) {
 		r.repeated = time.Now()
 		r.repeats++
 	}
-	if news {
-		r.newsAt = r.repeats
+	isDue := func(now bool, until *int) bool {
+		if now {
+			*until = r.repeats + newsRepetitions
+		}
+		return now || repeat && r.repeats <= *until
 	}
-	news = news || repeat && r.repeats-r.newsAt <= newsRepetitions
+	news, forAll = isDue(news, &r.newsUntil), isDue(forAll, &r.headlinesUntil)
 	r.Peers.SendTo(audience(view, r.Self.Node, news, forAll, repeat, r.repeats), r.last)
 }
 
