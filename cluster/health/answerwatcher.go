@@ -171,6 +171,9 @@ func (t *trial) fails(now time.Time, what Silence) {
 	if t.failed++; t.failed == 1 {
 		t.Since = now
 	}
+	if t.failed >= doubtAfter {
+		t.due = now // behind the others that are due, or maxAsked such addresses would be the only ones asked for
+	}
 	t.What, t.By = what, ""
 }
 

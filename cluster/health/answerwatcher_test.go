@@ -94,3 +94,25 @@ func TestAsksAsAClient(t *testing.T) {
 		}
 	}
 }
+
+// A switch drops more addresses than are asked for at once. In the end every member that asks doubts the same ones.
+func TestManyUnansweredAddressesHaveTheirTurn(t *testing.T) {
+	view, reports := segmentOf(t, "a", "b")
+	base, _ := baseOf("b", view)
+	w := NewAnswerWatcher(base, clientsNetwork{})
+	for i := range 3 * maxAsked {
+		w.trials[netip.AddrFrom4([4]byte{10, 0, 1, byte(i)})] = &trial{Unanswered: Unanswered{Holder: "a"}, on: "eth0", due: clustertest.At.Add(-time.Duration(i))}
+	}
+	for tick := range 4 * 3 * doubtAfter {
+		now := clustertest.At.Add(time.Duration(tick) * machine.Tick)
+		for _, ips := range w.due(now) {
+			w.ask(t.Context(), now, view, reports, ips)
+		}
+	}
+	w.publish()
+	for i := range maxDoubts {
+		if _, doubts := w.unanswered[netip.AddrFrom4([4]byte{10, 0, 1, byte(i)})]; !doubts {
+			t.Fatalf("address %d is not doubted", i)
+		}
+	}
+}
