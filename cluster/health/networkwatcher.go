@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"vipd/cluster/machine"
+	"vipd/cluster/state"
 )
 
 // The [NetworkWatcher] finds out whether the members hear each other on the networks of the groups. The cluster itself may
@@ -17,7 +18,7 @@ import (
 // reaches the holder.
 
 const (
-	// sendEach is the interval between a member's broadcasts in a small network. It looks as often for the broadcasts of
+	// sendEach is the interval between a member's broadcasts in a small cluster. It looks as often for the broadcasts of
 	// others.
 	sendEach = 300 * time.Millisecond
 	// quickMembers is how many members may broadcast that often. If there are more, each broadcasts more rarely, because
@@ -25,7 +26,8 @@ const (
 	quickMembers = 16
 )
 
-// presenceInterval returns the interval between a member's broadcasts, for a number of members.
+// presenceInterval returns the interval between a member's broadcasts, for the number of members of the cluster. It is the same on all networks
+// and hosts, so that a listener knows what to expect.
 func presenceInterval(members int) time.Duration {
 	return sendEach * time.Duration(max(1, (members+quickMembers-1)/quickMembers))
 }
@@ -34,8 +36,13 @@ func presenceInterval(members int) time.Duration {
 func networkSilence(interval time.Duration) time.Duration { return 7 * interval / 2 }
 
 // confirmAfter returns how long a member must have been cut off before it says so. If a whole network fails, the members notice it
-// one after the other.
-func confirmAfter(interval time.Duration) time.Duration { return 2 * interval }
+// one after the other. A member that does not vote hears that of the others only with their next repetition.
+func confirmAfter(view *state.State, self string, interval time.Duration) time.Duration {
+	if view.Votes(self) {
+		return 2 * interval
+	}
+	return 2*interval + time.Duration(repeatEach(view, self, self))*machine.Tick
+}
 
 // NetworkWatcher broadcasts this member's presence on the groups' interfaces, and records which other members do so.
 type NetworkWatcher struct {
@@ -89,7 +96,7 @@ func (w *NetworkWatcher) Run(ctx context.Context) error {
 // step broadcasts and looks at what has arrived in the time that has passed. It returns the interval from now on.
 func (w *NetworkWatcher) step(now time.Time, passed, interval time.Duration) time.Duration {
 	w.openPorts()
-	unheard, cutOff, members := map[string][]string{}, []string(nil), 0
+	view, unheard, cutOff := w.Raft.View(), map[string][]string{}, []string(nil)
 	for name, p := range w.ports {
 		if passed > networkSilence(interval) {
 			p.forget() // this process itself was held up
@@ -98,14 +105,13 @@ func (w *NetworkWatcher) step(now time.Time, passed, interval time.Duration) tim
 		delete(said, w.Self.Node)
 		unheard[name] = p.look(w.cluster, now, interval, said)
 		said[w.Self.Node] = unheard[name]
-		members = max(members, len(said))
-		if p.isCutOff(now, interval, !said.isInMainPart(w.Self.Node) && len(said.CutOff()) > 0) {
+		if p.isCutOff(now, confirmAfter(view, w.Self.Node, interval), !said.isInMainPart(w.Self.Node) && len(said.CutOff()) > 0) {
 			cutOff = append(cutOff, name)
 		}
 	}
 	slices.Sort(cutOff)
 	w.set(unheard, cutOff)
-	return presenceInterval(members)
+	return presenceInterval(len(view.Nodes))
 }
 
 func (w *NetworkWatcher) set(unheard map[string][]string, cutOff []string) {
@@ -184,14 +190,14 @@ func (p *port) look(cluster string, now time.Time, interval time.Duration, membe
 
 // isCutOff returns whether this member has been cut off for long enough to say so. reported: it is cut off now, by the
 // reports.
-func (p *port) isCutOff(now time.Time, interval time.Duration, reported bool) bool {
+func (p *port) isCutOff(now time.Time, longEnough time.Duration, reported bool) bool {
 	switch {
 	case !reported:
 		p.cutOffSince = time.Time{}
 	case p.cutOffSince.IsZero():
 		p.cutOffSince = now
 	}
-	return reported && now.Sub(p.cutOffSince) >= confirmAfter(interval)
+	return reported && now.Sub(p.cutOffSince) >= longEnough
 }
 
 // UnheardOnNetwork maps each member that listens on a network to those listening members that it does not hear there.

@@ -39,3 +39,10 @@ func TestBroadcastsAreFew(t *testing.T) {
 	}
 	clustertest.Diff(t, "interval of three members", sendEach, presenceInterval(3))
 }
+
+// A host that is only on a small network expects the broadcasts of one that is on a large one as well.
+func TestAllMembersBroadcastAsOften(t *testing.T) {
+	base, _ := baseOf("n7", clusterOf(t, 100))
+	w := NewNetworkWatcher(base, nil, "cluster")
+	clustertest.Diff(t, "interval", presenceInterval(100), w.step(clustertest.At, sendEach, sendEach))
+}
