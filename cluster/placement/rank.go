@@ -15,12 +15,12 @@ func Rank(s *state.State, h Health, g *state.Group, p *Holders) []Candidate {
 	return slices.Clone(p.rank(s, h, g, len(p.nodes)))
 }
 
-// RankBest is Rank, but beyond the first few it leaves out the nodes that are eligible, do not hold the group, and of which there is nothing
-// else to say. It returns their number.
+// RankBest is Rank, but beyond the first few it leaves out the nodes that are eligible, do not hold the group, and with which nothing
+// is wrong. It returns their number.
 func RankBest(s *state.State, h Health, g *state.Group, p *Holders, few int) (ranking []Candidate, others int) {
 	ranking = slices.Grow(ranking, min(few, len(p.nodes)))
 	for i, c := range p.rank(s, h, g, few) {
-		if i < few || !c.Eligible || c.Damped != "" || c.Adjusted != "" || c.Node == p.holder[g.Name] {
+		if i < few || !c.Eligible || c.Damped != "" || c.Deficit > 0 || c.Priority < g.PriorityOn(c.Node) || c.Node == p.holder[g.Name] {
 			ranking = append(ranking, c)
 		} else {
 			others++

@@ -189,3 +189,16 @@ func checkSettled(t *rapid.T, c *cluster, s *state.State) {
 		}
 	}
 }
+
+// A check that adds to the priority of all nodes is no reason to list them all. One that fails is.
+func TestRankBestLeavesOutWhatIsWell(t *testing.T) {
+	c := newCluster(30).group("web", "n1", nil)
+	for name, h := range c.health {
+		h.Adjust = map[string]Adjustment{"web": {By: 10, Why: "check haproxy succeeds: +10"}}
+		c.health[name] = h
+	}
+	c.health["n20"].Adjust["web"] = Adjustment{Deficit: 10}
+	if listed, others := RankBest(c.State, c.health, c.Groups["web"], HoldersOf(c.State), 10); len(listed) != 11 || listed[10].Node != "n20" || others != 19 {
+		t.Errorf("%d are listed, and %d counted", len(listed), others)
+	}
+}
