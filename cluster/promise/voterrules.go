@@ -170,9 +170,9 @@ func (v *Voter) answers() []VoterAction {
 		for _, rival := range s.rivals {
 			a.Rivals = append(a.Rivals, rival)
 		}
-		if len(a.Rivals) > PerDatagram { // all voters name the same rivals first
+		if room := PerDatagram - len(a.Grants.List); len(a.Rivals) > room { // all voters name the same rivals first
 			slices.SortFunc(a.Rivals, func(a, b Claim) int { return a.Address.Compare(b.Address) })
-			a.Rivals = a.Rivals[:PerDatagram]
+			a.Rivals = a.Rivals[:room]
 		}
 		actions = append(actions, a)
 	}

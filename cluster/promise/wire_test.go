@@ -2,6 +2,7 @@ package promise
 
 import (
 	"errors"
+	"fmt"
 	"net/netip"
 	"testing"
 	"time"
@@ -97,4 +98,23 @@ func FuzzParse(f *testing.F) {
 			t.Errorf("parse, marshal, parse differs (-first +second):\n%s", diff)
 		}
 	})
+}
+
+// Some networks drop fragments, and an Answer renews the lease.
+func TestAnswerFitsAFrame(t *testing.T) {
+	now := Instant(1).Add(lan.Promise(lan.Lease))
+	v := NewVoter("node1", 1, 1<<62, lan, lan.Lease)
+	v.Step(now, Tick{})
+	for _, run := range []Run{1 << 62, 1<<62 + 1} { // the second is the rival of the first, which has not heard of its grants
+		var claims []Claim
+		for i := range 2 * PerDatagram {
+			claims = append(claims, Claim{Address: netip.MustParseAddr(fmt.Sprintf("2001:db8::%d", i)), Number: 70_000, Line: 70_000 + uint64(run%2)})
+		}
+		v.Step(now, Ask{Run: run, Number: 1})
+		for _, action := range v.Step(now, Ask{Run: run, Session: v.sessions[run].number, Number: 2, Lease: lan.Lease, Claims: Changes[Claim]{Upto: 1, List: claims}}) {
+			if a, is := action.(Answer); is && len(MarshalMessage(a)) > 1400 {
+				t.Errorf("an Answer with %d grants and %d rivals has %d bytes", len(a.Grants.List), len(a.Rivals), len(MarshalMessage(a)))
+			}
+		}
+	}
 }
