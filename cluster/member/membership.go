@@ -31,7 +31,7 @@ func (m *Member) WaitLease(ctx context.Context) error {
 // or finds out that it was removed.
 func (m *Member) keepInTouch(ctx context.Context) error {
 	for {
-		m.Peers.Join()
+		m.Peers.Join(ctx)
 		m.Joiner.Ask(ctx)
 		if view := m.View(); m.Me(view) != nil { // otherwise the state lags, and the saved addresses are better
 			m.Peers.Remember(view)

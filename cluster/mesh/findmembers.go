@@ -13,7 +13,7 @@ const informEach = 2 * time.Second
 
 // Join joins gossip while it has no other member. It also joins again while members know this node at its former address,
 // because they keep that until nobody has answered there for a while.
-func (p *Peers) Join() {
+func (p *Peers) Join(ctx context.Context) {
 	var addresses []string
 	if p.Gossip.d.hasOther() {
 		p.Isolated.Store(false)
@@ -29,7 +29,7 @@ func (p *Peers) Join() {
 	if len(addresses) == 0 {
 		return
 	}
-	if err := p.Gossip.Join(addresses); err != nil {
+	if err := p.Gossip.Join(ctx, addresses); err != nil {
 		p.Log.Debug("no other member answers", "error", err)
 		p.Isolated.Store(!p.Gossip.d.hasOther())
 	}
@@ -66,7 +66,7 @@ func (p *Peers) Run(ctx context.Context) error {
 			if slices.Contains(p.alive(), address) {
 				continue
 			}
-			if err := p.Gossip.Join([]string{address}); err != nil {
+			if err := p.Gossip.Join(ctx, []string{address}); err != nil {
 				p.Log.Debug("look for a member", "address", address, "error", err)
 			}
 		}

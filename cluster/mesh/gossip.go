@@ -2,6 +2,7 @@ package mesh
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -124,14 +125,15 @@ func config(o GossipOptions, d *delegate) *memberlist.Config {
 // enoughContacts is after how many members that have answered Join ends. Gossip tells the others.
 const enoughContacts = 3
 
-// Join contacts members of the cluster, each host:port, in random order. At least one must answer.
-func (g *Gossip) Join(addresses []string) error {
+// Join contacts members of the cluster, each host:port, in random order. At least one must answer. One that does not takes seconds, so it
+// is the last if another has answered, or if ctx has ended.
+func (g *Gossip) Join(ctx context.Context, addresses []string) error {
 	var errs []error
 	reached := 0
 	for _, i := range rand.Perm(len(addresses)) {
 		realtime.Yield()
 		n, err := g.list.Join(addresses[i : i+1])
-		if errs, reached = append(errs, err), reached+n; reached >= enoughContacts {
+		if errs, reached = append(errs, err), reached+n; reached >= enoughContacts || n == 0 && (reached > 0 || ctx.Err() != nil) {
 			break
 		}
 	}

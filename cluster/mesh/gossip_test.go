@@ -150,8 +150,8 @@ func (n *node) talks(to *node, data []byte) {
 
 func TestThreeMeet(t *testing.T) {
 	a, b, c := start(t, "a", 1, nil), start(t, "b", 2, nil), start(t, "c", 3, nil)
-	check(t, b.Join([]string{a.address}))
-	check(t, c.Join([]string{a.address}))
+	check(t, b.Join(t.Context(), []string{a.address}))
+	check(t, c.Join(t.Context(), []string{a.address}))
 	for _, n := range []*node{a, b, c} {
 		for _, other := range []string{"a", "b", "c"} {
 			n.sees(other, Alive)
@@ -168,7 +168,7 @@ func TestThreeMeet(t *testing.T) {
 func TestJoinWithNobodyThere(t *testing.T) {
 	a := start(t, "a", 1, nil)
 	nobody := net.JoinHostPort("127.0.0.9", strconv.Itoa(freePort(t, netip.MustParseAddr("127.0.0.9"))))
-	if err := a.Join([]string{nobody}); err == nil {
+	if err := a.Join(t.Context(), []string{nobody}); err == nil {
 		t.Fatal("joined nobody")
 	}
 }
@@ -213,13 +213,13 @@ func TestDatagramBelongsToItsReceiver(t *testing.T) {
 
 func TestWhoLeftMayComeBackElsewhere(t *testing.T) {
 	a, b := start(t, "a", 1, nil), start(t, "b", 2, nil)
-	check(t, b.Join([]string{a.address}))
+	check(t, b.Join(t.Context(), []string{a.address}))
 	a.sees("b", Alive)
 	check(t, b.Leave(limit))
 	a.misses("b")
 
 	again := start(t, "b", 3, nil)
-	check(t, again.Join([]string{a.address}))
+	check(t, again.Join(t.Context(), []string{a.address}))
 	a.sees("b", Alive)
 	again.talks(a, []byte("back"))
 }
@@ -232,7 +232,7 @@ func TestStrangersAreNotHeard(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			a, b := start(t, "a", 1, nil), start(t, "b", 2, nil)
 			stranger := start(t, "s", 3, change)
-			if err := stranger.Join([]string{a.address}); err == nil {
+			if err := stranger.Join(t.Context(), []string{a.address}); err == nil {
 				t.Error("a stranger joined")
 			}
 			check(t, stranger.Send(a.address, []byte("from a stranger")))
@@ -246,7 +246,7 @@ func TestStrangersAreNotHeard(t *testing.T) {
 
 func TestJunkDoesNoHarm(t *testing.T) {
 	a, b := start(t, "a", 1, nil), start(t, "b", 2, nil)
-	check(t, b.Join([]string{a.address}))
+	check(t, b.Join(t.Context(), []string{a.address}))
 	packets, err := net.Dial("udp", a.address)
 	check(t, err)
 	defer packets.Close()
@@ -321,7 +321,7 @@ func TestMembersWhileTheyChange(t *testing.T) {
 	for version := range 3 {
 		life := strconv.Itoa(version)
 		b := start(t, "b", 2, func(o *GossipOptions) { o.Meta.Version = life })
-		check(t, b.Join([]string{a.address}))
+		check(t, b.Join(t.Context(), []string{a.address}))
 		eventually(t, "a sees b's new life", func() bool {
 			m, ok := a.Find("b")
 			return ok && m.Meta.Version == life && m.Addr == b.address

@@ -52,7 +52,7 @@ func TestKeysAreExchanged(t *testing.T) {
 // memberlist and datagrams continue to work while two members replace the key. A third one with the old key is ignored.
 func TestMembersExchangeTheKey(t *testing.T) {
 	a, b := start(t, "a", 1, nil), start(t, "b", 2, nil)
-	check(t, a.Join([]string{b.address}))
+	check(t, a.Join(t.Context(), []string{b.address}))
 	old, next := key, keyOf(9)
 	steps := [][][]byte{{old, next}, {next, old}, {next}}
 	for _, keys := range steps {
@@ -62,12 +62,12 @@ func TestMembersExchangeTheKey(t *testing.T) {
 			b.talks(a, []byte("grant"))
 		}
 	}
-	check(t, a.Join([]string{b.address}))
+	check(t, a.Join(t.Context(), []string{b.address}))
 	stranger := start(t, "stranger", 3, nil)
-	if err := stranger.Join([]string{a.address}); err == nil {
+	if err := stranger.Join(t.Context(), []string{a.address}); err == nil {
 		t.Error("a node with the old key joins")
 	}
 	late := start(t, "late", 4, func(o *GossipOptions) { o.Key, o.Also = old, [][]byte{next} })
 	check(t, late.SetKeys(next))
-	check(t, late.Join([]string{a.address}))
+	check(t, late.Join(t.Context(), []string{a.address}))
 }

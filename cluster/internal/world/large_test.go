@@ -213,3 +213,41 @@ func TestForcedDrainAtALearner(t *testing.T) {
 		}
 	})
 }
+
+// The whole network of the clients fails. No host is to blame, and no group moves.
+func TestLargeClientsNetworkFails(t *testing.T) {
+	Play(t, twenty, func(w *World) {
+		w.Sleep(calm)
+		before := w.statusAt(w.Leader()).Groups
+		var mends []func()
+		for _, h := range w.Hosts() {
+			mends = append(mends, w.Unplug(h))
+		}
+		w.Sleep(8 * time.Second)
+		for i, g := range w.statusAt(w.Leader()).Groups {
+			if g.Serial != before[i].Serial {
+				w.Fail("%s has moved: %s", g.Name, g.Reason)
+			}
+		}
+		for _, mend := range mends {
+			mend()
+		}
+	})
+}
+
+// A daemon that has started alone looks for each other member in turn. It stops in time all the same.
+func TestLoneMemberOfALargeClusterStops(t *testing.T) {
+	Play(t, twenty, func(w *World) {
+		h, _ := w.withRole("learner")
+		mend := w.CutOff(h)
+		h.Kill()
+		h.Start()
+		w.Sleep(time.Second)
+		began := time.Now()
+		if h.Stop(); time.Since(began) > 5*time.Second {
+			w.Fail("it takes %v", time.Since(began))
+		}
+		mend()
+		h.Start()
+	})
+}
