@@ -140,7 +140,9 @@ func (m commandTarget) Drain(ctx context.Context, r api.DrainRequest, progress a
 		if err := m.catchUpOnHealth(ctx); err != nil {
 			return api.None{}, err
 		}
-		if stranded := m.stranded(m.View(), r.Node); len(stranded) > 0 && !r.Force {
+	}
+	if r.On && !r.Force {
+		if stranded := m.stranded(m.View(), r.Node); len(stranded) > 0 {
 			return api.None{}, fmt.Errorf("no other node can hold %s, so no node would; use --force to drain %s anyway",
 				strings.Join(stranded, ", "), r.Node)
 		}
