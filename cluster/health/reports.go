@@ -175,40 +175,6 @@ func (r *Reports) IsStopping(node string) bool {
 	return a.Stopping
 }
 
-// GuardedByAll reports whether all other live members guard the addresses of a specification, according to their own reports
-// or to a voter's.
-func (r *Reports) GuardedByAll(view *state.State, spec uint64) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, voter := range view.Voters.Names {
-		if r.reports[voter].GuardedByAll >= spec {
-			return true
-		}
-	}
-	return r.allGuard(view, spec)
-}
-
-// allGuard reports whether all other live members have said that they guard the addresses of a specification. The caller holds mu.
-func (r *Reports) allGuard(view *state.State, spec uint64) bool {
-	return allLive(view, func(node string) bool { return node == r.self || r.reports[node].Guarded >= spec })
-}
-
-// AgreeOnPause reports whether all live members know, like a state, whether moves are paused. Only voters hear of that at once.
-func (r *Reports) AgreeOnPause(view *state.State) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return allLive(view, func(node string) bool { return r.reports[node].Paused == (view.Paused != nil) })
-}
-
-func allLive(view *state.State, is func(node string) bool) bool {
-	for name, node := range view.Nodes {
-		if node.Live() && !is(name) {
-			return false
-		}
-	}
-	return true
-}
-
 // recent returns the reports that describe the present, by node.
 func (r *Reports) recent() map[string]Report {
 	recent := map[string]Report{}
@@ -230,9 +196,9 @@ func (r *Reports) eachRecent(do func(node string, a *Report)) {
 	}
 }
 
-// Recent returns the reports that describe the present, as their nodes have sent them. A member that does not vote can Receive them, to know
+// AsMessages returns the reports that describe the present, as their nodes have sent them. A member that does not vote can Receive them, to know
 // as much as this one.
-func (r *Reports) Recent() (messages []promise.ReportMessage) {
+func (r *Reports) AsMessages() (messages []promise.ReportMessage) {
 	r.mu.Lock()
 	all := maps.Clone(r.reports)
 	r.mu.Unlock()

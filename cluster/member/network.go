@@ -149,7 +149,7 @@ func (m *Member) serveCalls(ctx context.Context) error {
 	}))
 	handle("propose", trust.MembersOnly(m.isMember, trust.HandleCall(m.Proposer.Receive)))
 	handle("reports", trust.HostsOnly(m.isMember, trust.HandleCall(func(context.Context, struct{}) ([]promise.ReportMessage, error) {
-		return m.Reports.Recent(), nil
+		return m.Reports.AsMessages(), nil
 	})))
 	handle("examine", trust.HostsOnly(m.isMember, trust.HandleCall(m.Examine)))
 	handle("rotate", trust.HostsOnly(m.isMember, trust.HandleCall(m.Rotator.Begin)))
