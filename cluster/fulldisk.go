@@ -10,9 +10,6 @@ import (
 	"vipd/cluster/machine"
 )
 
-// diskLookEach is how often the node checks whether a full disk has room again. No event reports that.
-const diskLookEach = 2 * time.Second
-
 // waitForDisk records that the disk is too full to start the member, and reports whether err says so. The caller holds mu.
 func (n *Node) waitForDisk(err error) bool {
 	if !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) {
@@ -29,9 +26,9 @@ func (n *Node) waitForDisk(err error) bool {
 	return true
 }
 
-// retry starts a blocked member as soon as it can start, until ctx ends.
+// retry starts a blocked member as soon as it can start, until ctx ends. No event reports that a full disk has room again.
 func (n *Node) retry(ctx context.Context) {
-	for machine.Sleep(ctx, diskLookEach) {
+	for machine.Sleep(ctx, machine.UntilTick()) {
 		if n.blocked.Load() == nil {
 			continue
 		}

@@ -42,6 +42,8 @@ type memberHost struct {
 	lines  []promise.Want // what the reconciler claims in each step
 	moved  bool           // the state has another address for it
 	late   bool           // the reconciler does nothing
+
+	wakings int // by its timer
 }
 
 // network carries a host's datagrams.
@@ -140,7 +142,8 @@ func (s *hosts) run(d time.Duration) {
 // step fires the timer if it is due, and does what the address reconciler does.
 func (h *memberHost) step() {
 	if !h.clock.now.Before(h.timerAt) {
-		h.update(func() { h.timerAt = never })
+		h.wakings++
+		h.onTimer()
 	}
 	defer h.writers.Wait()
 	if h.late {

@@ -42,12 +42,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 	k.timer, k.running = timer, true
 	k.stepMu.Unlock()
 	k.update(k.observeState)
-	clock.Go(func() {
-		timer.Wait(func() {
-			k.timerFired.Store(k.Clock.Now())
-			k.update(func() { k.timerAt = never })
-		})
-	})
+	clock.Go(func() { timer.Wait(k.onTimer) })
 	clock.Go(func() { waker.Wait(func() { k.update(func() {}) }) }) // the timer may fire later after a suspension
 	for {
 		select {
@@ -94,10 +89,17 @@ func (k *Keeper) beginAnew(slept time.Duration) {
 
 const never = promise.Instant(math.MaxInt64)
 
-// setTimer sets the timer to the next deadline, unless it fires earlier anyway.
+func (k *Keeper) onTimer() {
+	k.update(func() {
+		k.timerFired.Store(k.now)
+		k.timerAt = never
+	})
+}
+
+// setTimer sets the timer to the next deadline, also to a later one: to set a timer costs far less than to wake for nothing.
 func (k *Keeper) setTimer() {
 	at := k.deadline()
-	if !at.Before(k.timerAt) {
+	if at == k.timerAt {
 		return
 	}
 	k.timerAt = at
@@ -164,7 +166,7 @@ func (k *Keeper) handleOwn() {
 }
 
 func (k *Keeper) deadline() promise.Instant {
-	return min(k.now.Add(time.Second), k.member.Deadline(), k.voterDue())
+	return min(k.LastTimer().Add(time.Second), k.member.Deadline(), k.voterDue())
 }
 
 func (k *Keeper) voterDue() promise.Instant {

@@ -3,6 +3,7 @@ package hold
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"vipd/cluster/internal/clustertest"
@@ -53,6 +54,25 @@ func TestTimerThatFailsEndsTheDaemon(t *testing.T) {
 	clustertest.Diff(t, "errors that end it", 1, len(a.Fatal))
 }
 
+// Waking is what an idle host's time is spent on. The time to ask again comes only if no answer does.
+func TestTimerOfAnIdleMemberFiresOncePerRenewal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { // the beats follow the time of day
+		s := newHosts(t, "a", "b", "c")
+		s.run(time.Second)
+		a := s.members["a"]
+		a.wakings = 0
+		for range 100 {
+			s.run(state.LAN.Renew)
+			if idle := a.clock.now.Sub(a.LastTimer()); idle > time.Second {
+				t.Fatalf("to the watchdog it has been hanging for %v", idle)
+			}
+		}
+		if a.wakings > 110 {
+			t.Errorf("it fired %d times for 100 renewals", a.wakings)
+		}
+	})
+}
+
 // A voter may promise a longer lease only when the disk has it.
 func TestLongerLeaseWaitsForTheDisk(t *testing.T) {
 	s := newHosts(t, "a")
@@ -66,7 +86,7 @@ func TestLongerLeaseWaitsForTheDisk(t *testing.T) {
 	a.Claim([]promise.Want{{Address: ips("1")[0], Line: 1}})
 	for range 10 {
 		a.clock.now = a.clock.in(state.WAN.Renew)
-		a.update(func() { a.timerAt = never })
+		a.onTimer()
 		if left := a.BackedUntil().Sub(a.clock.now); left > state.LAN.Lease {
 			t.Fatalf("promised for %v before the disk has it", left)
 		}
@@ -75,7 +95,7 @@ func TestLongerLeaseWaitsForTheDisk(t *testing.T) {
 	a.writers.Wait()
 	for range 2 {
 		a.clock.now = a.clock.in(state.WAN.Renew)
-		a.update(func() { a.timerAt = never })
+		a.onTimer()
 	}
 	clustertest.Diff(t, "promised for", state.WAN.Lease, a.BackedUntil().Sub(a.clock.now).Round(time.Second))
 }
