@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -28,7 +29,7 @@ type Network interface {
 	LookUp(ctx context.Context, name string) ([]netip.Addr, error)
 	// Listen accepts TCP connections at an address that the host may get later. The caller closes the listener.
 	Listen(at netip.AddrPort) (net.Listener, error)
-	// Dial connects to host:port. If from is zero, the kernel chooses the source address.
+	// Dial connects to host:port. If from is zero, the kernel chooses the source address. See also SendLimit.
 	Dial(ctx context.Context, from netip.Addr, to string) (net.Conn, error)
 	// ListenPackets binds a UDP socket to an address that the host may get later. The caller closes it.
 	ListenPackets(at netip.AddrPort) (Packets, error)
@@ -47,6 +48,10 @@ type Packets interface {
 	Send(packet []byte, to netip.AddrPort) error
 	Close() error
 }
+
+// SendLimit is how long data on a dialed connection may wait for the peer's kernel. Then the connection fails. TCP would try again after ever
+// longer pauses, so that a peer which is back would get nothing for seconds.
+const SendLimit = 2 * time.Second
 
 // HostNetwork returns this host's network.
 func HostNetwork(log *slog.Logger) Network { return hostNetwork{log} }
@@ -81,11 +86,19 @@ func (hostNetwork) Listen(at netip.AddrPort) (net.Listener, error) {
 }
 
 func (hostNetwork) Dial(ctx context.Context, from netip.Addr, to string) (net.Conn, error) {
-	var d net.Dialer
+	d := net.Dialer{Control: limitSending}
 	if from.IsValid() {
 		d.LocalAddr = &net.TCPAddr{IP: from.AsSlice(), Zone: from.Zone()}
 	}
 	return quiet(d.DialContext(ctx, "tcp", to))
+}
+
+// limitSending sets SendLimit (TCP_USER_TIMEOUT in tcp(7)).
+func limitSending(_, _ string, socket syscall.RawConn) (err error) {
+	controlErr := socket.Control(func(fd uintptr) {
+		err = unix.SetsockoptInt(int(fd), unix.SOL_TCP, unix.TCP_USER_TIMEOUT, int(SendLimit.Milliseconds()))
+	})
+	return errors.Join(err, controlErr)
 }
 
 func (n hostNetwork) ListenPackets(at netip.AddrPort) (Packets, error) {

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -43,5 +44,27 @@ func TestQuietConn(t *testing.T) {
 	}
 	if _, err := server.Read(make([]byte, 1)); !errors.Is(err, net.ErrClosed) {
 		t.Errorf("after Close: %v", err)
+	}
+}
+
+func TestConnectionFailsIfNothingIsTaken(t *testing.T) {
+	t.Parallel()
+	network := HostNetwork(nil)
+	listener, err := network.Listen(netip.MustParseAddrPort("127.0.0.1:0"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	client, err := network.Dial(t.Context(), netip.Addr{}, listener.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	_ = client.SetWriteDeadline(time.Now().Add(15 * SendLimit))
+	for data := make([]byte, 1<<20); err == nil; {
+		_, err = client.Write(data)
+	}
+	if !errors.Is(err, syscall.ETIMEDOUT) {
+		t.Error(err)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/overview"
 	"vipd/cluster/state"
 )
 
@@ -221,4 +222,20 @@ func TestNetworkFailsForAMoment(t *testing.T) {
 			}
 		}
 	})
+}
+
+// TCP sends again after ever longer pauses. A host that is connected again does not wait for the next of them.
+func TestHostIsBackSoonAfterACut(t *testing.T) {
+	for _, cut := range []time.Duration{3500 * time.Millisecond, 7 * time.Second} {
+		Play(t, Setup{Hosts: 4, Groups: 1}, func(w *World) {
+			learner := w.learner()
+			for _, h := range []*Host{learner, w.Hosts(learner, w.Leader())[0]} {
+				mend := w.CutOff(h)
+				w.Sleep(cut)
+				mend()
+				w.Within(3*time.Second, "the leader counts on "+h.Name, func() bool { return overview.Eligible(w.statusAt(w.Leader()).Groups[0]) == 4 })
+				w.Sleep(3 * time.Second)
+			}
+		})
+	}
 }

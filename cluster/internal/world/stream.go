@@ -9,6 +9,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"vipd/cluster/machine"
 )
 
 // Linux's retransmission timeouts: the first one, and the time after which it gives up. The latter is shorter than
@@ -34,11 +36,12 @@ type stream struct {
 	timer         *time.Timer // for readUntil
 	out           [][]byte    // segments in transit; nil is the end of the stream
 	sending       bool
+	dialed        bool // machine.SendLimit applies
 }
 
 func (n *network) pair(a *process, at netip.AddrPort, b *process, to netip.AddrPort) (here, there *stream) {
 	mu := &n.world.mu
-	here = &stream{owner: a, local: at, remote: to, changed: sync.NewCond(mu)}
+	here = &stream{owner: a, local: at, remote: to, changed: sync.NewCond(mu), dialed: true}
 	there = &stream{owner: b, local: to, remote: at, changed: sync.NewCond(mu)}
 	here.peer, there.peer = there, here
 	n.streams[here], n.streams[there] = true, true
@@ -98,13 +101,15 @@ func (s *stream) put(segment []byte) {
 func (s *stream) transmit(timeout time.Duration) {
 	w := s.owner.host.world
 	delay, ok := w.network.both(s.local.Addr(), s.remote.Addr())
-	switch {
+	switch waited := timeout - firstRetransmission; {
 	case s.forgotten:
 	case ok && s.peer.forgotten:
 		s.fail(syscall.ECONNRESET) // the peer's kernel does not know the connection
 	case ok:
 		n := len(s.out)
 		w.after(delay/2, func() { s.arrive(n) })
+	case s.dialed && waited+timeout > machine.SendLimit:
+		w.after(machine.SendLimit-waited, func() { s.fail(syscall.ETIMEDOUT) })
 	case timeout > lastRetransmission:
 		s.fail(syscall.ETIMEDOUT)
 	default:
