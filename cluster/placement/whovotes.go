@@ -139,18 +139,20 @@ func candidate(members []VotingMember) VotingMember {
 
 func replaceable(m VotingMember) bool { return m.IsVoter && m.Dead && !m.pinned() }
 
-// surplus returns the voter to demote if there are too many: one that is off, else the last by name, and the
-// leader last of all.
+// surplus returns the voter to demote if there are too many: a dead one, else one that is off, else the last by name, and
+// the leader last of all.
 func surplus(members []VotingMember) VoterChange {
 	var found *VotingMember
 	rank := func(m VotingMember) int {
 		switch {
-		case !m.Live:
+		case m.Dead:
 			return 0
-		case !m.IsLeader:
+		case !m.Live:
 			return 1
+		case !m.IsLeader:
+			return 2
 		}
-		return 2
+		return 3
 	}
 	for i, m := range members {
 		if !m.IsVoter || m.pinned() || !SafeWithout(members, m.Name) {

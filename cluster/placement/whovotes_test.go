@@ -72,6 +72,7 @@ func TestNext(t *testing.T) {
 		{"a voter is off for a moment", "a:votes,fit,leads b:votes,fit c:votes,off d:fit", 0, VoterChange{}},
 		{"a voter is dead: another first", "a:votes,fit,leads b:votes,fit c:votes,dead d:fit", 0, VoterChange{Promote: "d", Reason: "a voter is dead"}},
 		{"then the dead one goes", "a:votes,fit,leads b:votes,fit c:votes,dead d:votes,fit", 0, VoterChange{Demote: "c", Reason: "enough others vote"}},
+		{"not one that is off for a moment", "a:votes,dead b:votes,fit,leads c:votes,fit d:votes,fit e:votes,off f:votes,fit", 0, VoterChange{Demote: "a", Reason: "enough others vote"}},
 		{"it came back as the other was promoted", "a:votes,fit,leads b:votes,fit c:votes,live d:votes,fit", 0, VoterChange{Demote: "d", Reason: "enough others vote"}},
 		{"nobody to replace it", "a:votes,fit,leads b:votes,fit c:votes,dead", 0, VoterChange{}},
 		{"a dead voter that should vote", "a:votes,fit,leads b:votes,fit c:votes,dead,want-voter d:fit", 0, VoterChange{}},
