@@ -109,6 +109,7 @@ func (n *Node) config() *raft.Config {
 	c.ElectionTimeout = election
 	c.LeaderLeaseTimeout = heartbeat
 	c.CommitTimeout = commitTimeout
+	c.MaxAppendEntries = maxBatch
 	c.TrailingLogs = keptEntries
 	c.SnapshotThreshold = snapshotInterval
 	c.ShutdownOnRemove = false

@@ -26,6 +26,7 @@ const (
 const (
 	gatherPerMember = 4 * time.Millisecond
 	maxGather       = 400 * time.Millisecond
+	maxBatch        = 64 // entries in an append; after a full one, more are waiting
 )
 
 // follower is what a leader knows of another member.

@@ -38,6 +38,21 @@ func TestFollowersAtRest(t *testing.T) {
 	})
 }
 
+// A learner's entries are gathered, but not if enough are waiting.
+func TestLearnerCatchesUpWithoutPauses(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		a, _, _ := three(t)
+		learner := newPeer(t, "d", false)
+		a.propose(joining("d"), registering("d"))
+		for range 20 * maxBatch {
+			a.propose(state.Command{SetPause: &state.SetPause{}})
+		}
+		a.asLeader(func() error { return a.AddLearner("d", learner.address) })
+		time.Sleep(5 * gatherPerMember)
+		diff(t, "its log", a.log.end().index, learner.log.end().index)
+	})
+}
+
 // slowLogs takes a while to store entries.
 type slowLogs struct {
 	raft.LogStore

@@ -56,7 +56,9 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 		t.awaitReturn(id, func() bool { return t.leadsIn(args.Term) })
 	case resp.Success && len(args.Entries) > 0:
 		t.notifyOfCommit(id, target, args)
-		t.gather(id)
+		if len(args.Entries) < maxBatch {
+			t.gather(id)
+		}
 	}
 	return err
 }
