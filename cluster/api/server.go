@@ -29,9 +29,8 @@ type line struct {
 
 // Serve answers requests until ctx ends. Then it gives active requests a moment to finish.
 func Serve(ctx context.Context, l net.Listener, h Handlers, access Access) error {
-	s := &server{handlers: h, ending: ctx, access: access, reading: make(chan struct{}, maxReading), simulating: make(chan struct{}, 1)}
 	web := &http.Server{
-		Handler: s.routes(), ReadHeaderTimeout: 5 * time.Second, IdleTimeout: idleLimit, MaxHeaderBytes: maxHeader,
+		Handler: newServer(ctx, h, access).routes(), ReadHeaderTimeout: 5 * time.Second, IdleTimeout: idleLimit, MaxHeaderBytes: maxHeader,
 		ConnContext: func(ctx context.Context, conn net.Conn) context.Context {
 			return context.WithValue(ctx, callerKey{}, conn.(limitedConn).caller)
 		},
@@ -57,9 +56,17 @@ type server struct {
 	handlers Handlers
 	ending   context.Context //nolint:containedctx // its end is that of requests that follow events
 	access   Access
-	// reading and simulating limit the requests that are handled at the same time: those of callers who may only read,
-	// and simulations, which may take seconds. Further requests wait, so that no user can slow down the lease.
-	reading, simulating chan struct{}
+	// These limit the requests that are handled at the same time: those of callers who may only read, their questions for
+	// health, which must not wait for the others, and simulations, which may take seconds. Further requests wait, so that no
+	// user can slow down the lease.
+	reading, probing, simulating chan struct{}
+}
+
+func newServer(ending context.Context, h Handlers, access Access) *server {
+	return &server{
+		handlers: h, ending: ending, access: access,
+		reading: make(chan struct{}, maxReading), probing: make(chan struct{}, 1), simulating: make(chan struct{}, 1),
+	}
 }
 
 // maxReading is the number of requests from callers who may only read that are handled at the same time. Most take less
@@ -72,6 +79,8 @@ func (s *server) turns(verb string, trusted bool) chan struct{} {
 		return s.simulating
 	case trusted, verb == "events":
 		return nil
+	case verb == "health":
+		return s.probing
 	}
 	return s.reading
 }

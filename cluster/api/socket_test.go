@@ -4,9 +4,11 @@ import (
 	"context"
 	"io"
 	"net"
+	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -109,4 +111,27 @@ func TestOneSimulationAtATime(t *testing.T) {
 	}
 	hangUp()
 	eventually(t, "simulations end with their callers", func() bool { return simulating.Load() == 0 })
+}
+
+// A load balancer takes a host for dead if the answer is late. It does not wait for others who read.
+func TestHealthDoesNotWaitForOtherReaders(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := by(func(ctx context.Context, _ MetricsRequest, _ Progress) (Metrics, error) {
+			<-ctx.Done()
+			return Metrics{}, ctx.Err()
+		})
+		Handle(h, func(context.Context, HealthRequest, Progress) (Health, error) { return Health{}, nil })
+		s := newServer(t.Context(), h, Access{})
+		ask := func(verb string, limit time.Duration) error {
+			ctx, cancel := context.WithTimeout(context.WithValue(t.Context(), callerKey{}, Caller{UID: stranger}), limit)
+			defer cancel()
+			_, err := s.handle(&response{w: httptest.NewRecorder()}, httptest.NewRequestWithContext(ctx, "POST", "/", strings.NewReader("{}")), verb)
+			return err
+		}
+		for range maxReading {
+			go func() { _ = ask("metrics", time.Minute) }()
+		}
+		synctest.Wait()
+		check(t, ask("health", time.Second))
+	})
 }
