@@ -166,9 +166,15 @@ func (a *Attacher) report(ctx context.Context, name string, now *health.Unattach
 	a.Reports.Outdated.Notify()
 }
 
-// AddTo adds the problems to a report.
+// AddTo adds the problems to a report. It names all groups, but the texts of hundreds would not fit.
 func (a *Attacher) AddTo(report *health.Report) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	report.Unattached = health.FirstFew(a.problems)
+	for name, u := range a.problems {
+		if _, has := report.Unattached[name]; !has {
+			u.Why = "its script `attach` fails, as the holder's log says"
+			report.Unattached[name] = u
+		}
+	}
 }

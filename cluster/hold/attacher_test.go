@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -95,4 +97,20 @@ func TestUnattached(t *testing.T) {
 	reports("nobody knows", func(u health.Unattached) bool { return u.Unsure && strings.HasSuffix(u.Why, "no answer") })
 	follow()
 	reports("it is gone", func(u health.Unattached) bool { return u.Why == "" })
+}
+
+// A cloud that refuses one call refuses all. A group that the report leaves out would count as reached.
+func TestAllUnattachedGroupsAreReported(t *testing.T) {
+	s := set(t)
+	a, follow := s.attacher()
+	groups, refuses := make([]*state.Group, 12), s.script("attach", "exit 1")
+	for i := range groups {
+		groups[i] = &state.Group{Name: "web" + strconv.Itoa(i), Addresses: webAddress, Attach: refuses}
+	}
+	follow(groups...)
+	s.await("a report of all", func() bool {
+		var r health.Report
+		a.AddTo(&r)
+		return !slices.ContainsFunc(groups, func(g *state.Group) bool { return r.Unattached[g.Name].Why == "" })
+	})
 }

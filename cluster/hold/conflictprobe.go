@@ -106,9 +106,8 @@ func (p *ConflictProbe) set(inUse map[netip.Addr]net.HardwareAddr) {
 
 // AddTo adds to a report which hosts have new addresses that this node would hold.
 func (p *ConflictProbe) AddTo(report *health.Report) {
-	by := map[string]string{}
+	report.InUse = map[string]string{}
 	for ip, mac := range p.InUse() {
-		by[ip.String()] = p.Reports.HostOf(mac)
+		report.InUse[ip.String()] = p.Reports.HostOf(mac)
 	}
-	report.InUse = health.FirstFew(by)
 }
