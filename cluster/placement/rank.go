@@ -15,14 +15,18 @@ func Rank(s *state.State, h Health, g *state.Group, p *Holders) []Candidate {
 	return slices.Clone(p.rank(s, h, g, len(p.nodes)))
 }
 
-// RankBest is Rank, but beyond the first few it leaves out the nodes that are eligible, do not hold the group, and with which nothing
-// is wrong. It returns their number.
+// RankBest is Rank, but beyond the first few it has only the holder and the nodes with which something is wrong. It returns the number of
+// eligible ones that it leaves out.
 func RankBest(s *state.State, h Health, g *state.Group, p *Holders, few int) (ranking []Candidate, others int) {
 	ranking = slices.Grow(ranking, min(few, len(p.nodes)))
 	for i, c := range p.rank(s, h, g, few) {
-		if i < few || !c.Eligible || c.Damped != "" || c.Deficit > 0 || c.Priority < g.PriorityOn(c.Node) || c.Node == p.holder[g.Name] {
+		switch {
+		case i < few || c.Node == p.holder[g.Name]:
 			ranking = append(ranking, c)
-		} else {
+		case c.Cause == state.IsExcluded:
+		case !c.Eligible || c.Damped != "" || c.Deficit > 0 || c.Priority < g.PriorityOn(c.Node):
+			ranking = append(ranking, c)
+		default:
 			others++
 		}
 	}

@@ -3,7 +3,6 @@ package placement
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 
 	"vipd/cluster/state"
@@ -15,13 +14,7 @@ func setOf(s *state.State, g *state.Group) []*state.Group {
 	if g.Together == "" {
 		return []*state.Group{g}
 	}
-	var set []*state.Group
-	for _, name := range slices.Sorted(maps.Keys(s.Groups)) {
-		if s.Groups[name].Together == g.Together {
-			set = append(set, s.Groups[name])
-		}
-	}
-	return set
+	return s.Catalog().ByTogether[g.Together]
 }
 
 // MovesWith returns the names of the groups that move when g does.

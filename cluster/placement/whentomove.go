@@ -51,11 +51,15 @@ type decider struct {
 
 // decideSet decides about groups that have to be on one node. Most sets have one group.
 func (d *decider) decideSet(set []*state.Group) {
+	holders := d.holders(set)
+	if d.stays(set, holders) || d.awaitsReports(set) {
+		return
+	}
 	inOrder := 1
 	if slices.ContainsFunc(set, func(g *state.Group) bool { return g.Balance }) {
 		inOrder = len(d.places.nodes) // see lessLoaded
 	}
-	ranking, holders := d.places.rank(d.state, d.health, set[0], inOrder), d.holders(set)
+	ranking := d.places.rank(d.state, d.health, set[0], inOrder)
 	i := slices.IndexFunc(ranking, func(c Candidate) bool { return slices.Equal(holders, []string{c.Node}) })
 	if i < 0 || ranking[i].removalReason(ranking).Cause != "" {
 		d.replace(set, ranking)
@@ -65,6 +69,26 @@ func (d *decider) decideSet(set []*state.Group) {
 	if holder := ranking[i]; !d.preempt(set, holder, ranking) && holder.Eligible {
 		d.moveSet(set, state.Move{To: holder.Node, Reason: state.Reason{Cause: state.ForTogether, Node: holder.Node}})
 	}
+}
+
+// stays reports whether a group stays where it is, however the other nodes are. Most do, and to rank a hundred nodes for each takes a while.
+func (d *decider) stays(set []*state.Group, holders []string) bool {
+	if len(set) != 1 || len(holders) != 1 || set[0].Preempt || d.state.Nodes[holders[0]] == nil {
+		return false
+	}
+	holder := d.evaluate(holders[0], set)
+	return holder.MayKeep && !holder.Refused
+}
+
+// awaitsReports reports whether nobody uses a set yet, and a node has not said whether it can hold it. The node that reports first would get
+// all new groups.
+func (d *decider) awaitsReports(set []*state.Group) bool {
+	return !slices.ContainsFunc(set, func(g *state.Group) bool { return !d.state.Assignments[g.Name].IsNew() }) &&
+		slices.ContainsFunc(d.places.nodes, func(node string) bool { return d.evaluate(node, set).Pending })
+}
+
+func (d *decider) evaluate(node string, set []*state.Group) Candidate {
+	return d.places.evaluateSet(d.state.Nodes[node], d.health[node], set, set[0])
 }
 
 // removalReason returns why a holder cannot keep its group; no cause if it can.
@@ -80,10 +104,6 @@ func (c Candidate) removalReason(ranking []Candidate) state.Reason {
 
 // replace gives a set that no single node can keep to the best node, or to none.
 func (d *decider) replace(set []*state.Group, ranking []Candidate) {
-	fresh := !slices.ContainsFunc(set, func(g *state.Group) bool { return !d.state.Assignments[g.Name].IsNew() })
-	if fresh && slices.ContainsFunc(ranking, func(c Candidate) bool { return c.Pending }) {
-		return // nobody uses the groups yet, and the node that reports first would get all of them
-	}
 	move := state.Move{Reason: d.reasonOf(set, ranking)}
 	if move.Reason.Nobody = len(ranking) == 0 || !ranking[0].Eligible; !move.Reason.Nobody {
 		move.To, move.Reason.Priority = ranking[0].Node, ranking[0].Priority

@@ -21,7 +21,7 @@ type cluster struct {
 
 func newCluster(nodes int) *cluster {
 	c := &cluster{State: state.New(), health: Health{}}
-	c.Cluster = "c"
+	c.Cluster, c.Cataloged = "c", nil // the tests change Groups in place
 	for i := 1; i <= nodes; i++ {
 		name := fmt.Sprintf("n%d", i)
 		c.Nodes[name] = &state.Node{Name: name, Run: "r" + name}

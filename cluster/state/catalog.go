@@ -12,6 +12,8 @@ import (
 type Catalog struct {
 	ByAddress   map[netip.Addr][]*Group // sorted by name; several only for a link-local address
 	ByInterface map[string][]netip.Addr // the addresses on each interface that groups use
+	ByTogether  map[string][]*Group     // the groups of each `together` set, sorted by name
+	ByCheck     map[string][]*Group     // the groups that depend on each check, sorted by name
 	// By name: the groups that have checks, a vrrp section or notify scripts, and those that are routed.
 	Checked, VRRP, Notified, Routed map[string]*Group
 
@@ -30,6 +32,7 @@ func (s *State) Catalog() *Catalog {
 func catalogOf(groups map[string]*Group) *Catalog {
 	c := &Catalog{
 		Of: groups, Names: slices.Sorted(maps.Keys(groups)), ByAddress: make(map[netip.Addr][]*Group, len(groups)), ByInterface: map[string][]netip.Addr{},
+		ByTogether: map[string][]*Group{}, ByCheck: map[string][]*Group{},
 		Checked: map[string]*Group{}, VRRP: map[string]*Group{}, Notified: map[string]*Group{}, Routed: map[string]*Group{},
 	}
 	for _, name := range c.Names {
@@ -37,6 +40,12 @@ func catalogOf(groups map[string]*Group) *Catalog {
 		for _, a := range g.Addresses {
 			ip := a.Prefix.Addr()
 			c.ByAddress[ip], c.ByInterface[a.Interface] = append(c.ByAddress[ip], g), append(c.ByInterface[a.Interface], ip)
+		}
+		if g.Together != "" {
+			c.ByTogether[g.Together] = append(c.ByTogether[g.Together], g)
+		}
+		for _, use := range g.Checks {
+			c.ByCheck[use.Name] = append(c.ByCheck[use.Name], g)
 		}
 		addIf := func(is bool, to map[string]*Group) {
 			if is {

@@ -128,13 +128,5 @@ func (s *State) LooksForRole(check string) bool {
 // UsedOn reports whether a node may hold a group that depends on a check, so that it has to run it.
 func (s *State) UsedOn(node, check string) bool {
 	n := s.Nodes[node]
-	if n == nil || n.IsWitness() {
-		return false
-	}
-	for _, g := range s.Catalog().Checked {
-		if g.Excludes(n) == "" && slices.ContainsFunc(g.Checks, func(u CheckUse) bool { return u.Name == check }) {
-			return true
-		}
-	}
-	return false
+	return n != nil && !n.IsWitness() && slices.ContainsFunc(s.Catalog().ByCheck[check], func(g *Group) bool { return g.Excludes(n) == "" })
 }
