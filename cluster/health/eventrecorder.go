@@ -142,8 +142,7 @@ func (r *Recorder) compose(view *state.State, own Report, now promise.Instant) (
 		note.Active = append(note.Active, state.GroupActive{Group: g.Group, Serial: g.Serial, At: time.Now().Add(-now.Sub(g.At)), Downtime: took, Why: why})
 	}
 	note.Commands = slices.Clone(r.commands)
-	due := note.Leads || leads && !view.VotersRecorded() || len(note.Health)+len(note.Active)+len(note.Commands) > 0 ||
-		noted.Seq == 0 // tells the others that this node reads this command
+	due := note.Leads || leads && !view.VotersRecorded() || len(note.Health)+len(note.Active)+len(note.Commands) > 0
 	if !due {
 		return nil, next
 	}
@@ -181,7 +180,7 @@ func (r *Recorder) conditions(view *state.State, a Report) (failing map[string]s
 	for _, d := range a.Degraded {
 		add("link "+d.Link, d.Why)
 	}
-	for ip, by := range a.InUse {
+	for ip, by := range FirstFew(a.InUse) {
 		if view.Nodes[by] == nil {
 			by = "host " + by + ", which is none of the cluster's,"
 		}

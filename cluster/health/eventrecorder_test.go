@@ -101,6 +101,7 @@ func TestWritesOnceWhenAnswersGetLost(t *testing.T) {
 
 func TestWritesGatheredAndRarely(t *testing.T) {
 	d := newScribe(t)
+	d.RecordCommand("bond failover", "0:root@b")
 	wait := d.step(t.Context())
 	if wait <= 0 || wait > gatherTime {
 		t.Fatalf("waits %v for what happens together", wait)
@@ -175,7 +176,7 @@ func TestWritesWhatFails(t *testing.T) {
 func TestLeaderWritesTheVoters(t *testing.T) {
 	d := newScribe(t)
 	d.raft.Set(d.raft.View().WithVoters(d.raft.View().Index+1, []string{"a"}))
-	d.write(t)
+	d.commit(t, state.Command{RecordEvents: &state.RecordEvents{Node: "a", Seq: 1}})
 	d.raft.Set(d.raft.View().WithVoters(d.raft.View().Index+1, []string{"a", "b"}))
 	before := d.proposed
 	d.write(t)

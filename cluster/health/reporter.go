@@ -88,9 +88,15 @@ func (r *Reporter) Run(ctx context.Context) error {
 
 // isOutdatedBy reports whether a state has news for the report, or the leader waits to hear that this node has it.
 func (r *Reporter) isOutdatedBy(view *state.State) bool {
-	me := view.Nodes[r.Self.Node]
-	return view != r.view && (!view.PlacesLike(r.view) || view.Voters.Index != r.view.Voters.Index ||
-		view.Trust.Rotation != r.view.Trust.Rotation || me == nil || me.Leaving)
+	switch me := view.Nodes[r.Self.Node]; {
+	case view == r.view:
+		return false
+	case r.view == nil || me == nil || me.Leaving || view.Trust.Rotation != r.view.Trust.Rotation:
+		return true
+	case view.IsLarge() && !view.Votes(me.Name): // for what happens to a hundred others, the next tick is soon enough
+		return view.SpecIndex != r.view.SpecIndex || view.Paused != r.view.Paused || me != r.view.Nodes[me.Name]
+	}
+	return !view.PlacesLike(r.view) || view.Voters.Index != r.view.Voters.Index
 }
 
 func (r *Reporter) isRepetitionDue() bool { return time.Since(r.repeated) >= machine.Tick*3/4 }

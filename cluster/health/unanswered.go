@@ -140,7 +140,12 @@ func (d *Doubt) add(node string, says Unanswered) {
 
 // Doubts returns, by group, what the members say if not all of them reach the group on its holder.
 func (r *Reports) Doubts(view *state.State) map[string]*Doubt {
-	return doubtsOf(view, r.recentIfInDoubt())
+	return doubtsOf(view, r.recentIfInDoubt(), anyHolder)
+}
+
+// OwnDoubts is Doubts for the groups of this node.
+func (r *Reports) OwnDoubts(view *state.State) map[string]*Doubt {
+	return doubtsOf(view, r.recentIfInDoubt(), r.self)
 }
 
 // recentIfInDoubt is recent, or nil if all addresses are reached as far as anybody has said. To copy the reports of a large cluster takes a while.
@@ -153,10 +158,15 @@ func (r *Reports) recentIfInDoubt() map[string]Report {
 	return r.recent()
 }
 
-func doubtsOf(view *state.State, reports map[string]Report) map[string]*Doubt {
+const anyHolder = ""
+
+func doubtsOf(view *state.State, reports map[string]Report, holder string) map[string]*Doubt {
 	doubts := map[string]*Doubt{}
 	for _, said := range reports {
 		for ip, u := range said.Unanswered {
+			if holder != anyHolder && u.Holder != holder {
+				continue
+			}
 			g := view.GroupOf(ip)
 			if g == nil || doubts[g.Name] != nil || view.Assignments[g.Name].Holder != u.Holder {
 				continue
@@ -202,9 +212,9 @@ const reachedAfter = 10 * time.Second
 
 // update notes what the members say of the groups that this node holds, and returns the groups that were not reached here.
 func (u unreachedGroups) update(view *state.State, self string, reports map[string]Report, now promise.Instant) map[string]Unreached {
-	doubts := doubtsOf(view, reports)
+	doubts := doubtsOf(view, reports, self)
 	for name, d := range doubts {
-		if d.Holder == self && d.Filtered() {
+		if d.Filtered() {
 			u[name] = &unreachedGroup{Unreached: Unreached{Serial: view.Assignments[name].Serial, Why: d.String(), Everywhere: len(d.Before) > 0}}
 		}
 	}
