@@ -79,7 +79,7 @@ func (m commandTarget) groupStatus(view *state.State, listed int, names ...strin
 // waitingFor returns who has a group's addresses while its holder does not; the holder itself if nobody has; "" if all is well.
 func (m commandTarget) waitingFor(view *state.State, g *state.Group, a *state.Assignment) string {
 	said, _ := m.Reports.Of(a.Holder)
-	holds, placed := said.Holds, m.Reports.Placed(view) >= a.Serial
+	holds, placed := said.Holds, said.Applied < view.Index && m.Reports.Placed(view) >= a.Serial // the voters have a newer report
 	if a.Holder == m.Self.Node {
 		holds, placed = m.ActiveGroups(), false // its report follows some milliseconds later
 	}
@@ -113,7 +113,8 @@ func vrrpStatus(view *state.State, g *state.Group, s health.RouterStatus) *api.V
 	return v
 }
 
-func (m commandTarget) Why(_ context.Context, r api.WhyRequest, _ api.Progress) (api.GroupStatus, error) {
+func (m commandTarget) Why(ctx context.Context, r api.WhyRequest, _ api.Progress) (api.GroupStatus, error) {
+	m.completeReports(ctx)
 	return m.why(m.View(), r.Group)
 }
 

@@ -11,7 +11,6 @@ import (
 	"vipd/cluster/api"
 	"vipd/cluster/leader"
 	"vipd/cluster/placement"
-	"vipd/cluster/promise"
 	"vipd/cluster/state"
 )
 
@@ -56,28 +55,6 @@ func (m commandTarget) move(ctx context.Context, r api.MoveRequest) (state.Move,
 			return move, err
 		}
 	}
-}
-
-// reportsLimit is how long a learner waits for the leader's reports. Then it goes by its own.
-const reportsLimit = 2 * time.Second
-
-// catchUpOnHealth returns when this node knows the newest state, and about as much of the nodes as the leader. A learner of a large cluster
-// hears of other learners only every few seconds.
-func (m commandTarget) catchUpOnHealth(ctx context.Context) error {
-	if err := m.Proposer.CatchUp(ctx); err != nil || m.View().Votes(m.Self.Node) {
-		return err
-	}
-	limited, cancel := context.WithTimeout(ctx, reportsLimit)
-	defer cancel()
-	var reports []promise.ReportMessage
-	_, address := m.Raft.Leader()
-	_ = m.Proposer.Calls.Call(limited, address, "reports", struct{}{}, &reports) // a leader of an older version has none to give
-	for _, report := range reports {
-		if n := m.View().Nodes[report.Node]; n != nil && n.Run == report.Run && n.Name != m.Self.Node {
-			m.Reports.Receive(report)
-		}
-	}
-	return nil
 }
 
 // unpin lets a group that an operator has moved move by itself again.

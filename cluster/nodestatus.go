@@ -14,6 +14,7 @@ import (
 	"vipd/cluster/mesh"
 	"vipd/cluster/spec"
 	"vipd/cluster/state"
+	"vipd/vip/realtime"
 )
 
 func (m commandTarget) nodeStatus(view *state.State, leader string) []api.NodeStatus {
@@ -76,8 +77,9 @@ func (m commandTarget) fenceStatus() *api.FenceCounters {
 const listedNodes = 10
 
 // describeMember adds the state of a member and of its cluster to a status.
-func describeMember(of *member.Member, s *api.Status) {
+func describeMember(ctx context.Context, of *member.Member, s *api.Status) {
 	m := commandTarget{of}
+	m.completeReports(ctx)
 	view := m.View()
 	s.Cluster = m.Identity.ClusterID
 	if s.Quorum = m.InTouch(); s.Quorum || m.Raft.HasLeader() {
@@ -113,8 +115,8 @@ func (m commandTarget) NodeHealth(context.Context, api.HealthRequest, api.Progre
 	}
 	h.Holds = slices.AppendSeq(h.Holds, maps.Keys(m.ActiveGroups()))
 	slices.Sort(h.Holds)
-	for name, d := range m.Reports.Doubts(m.View()) {
-		if d.Holder == m.Self.Node && d.Nobody() && (d.What == health.Dropped || d.What == health.OtherHost) {
+	for name, d := range m.Reports.OwnDoubts(m.View()) {
+		if d.Nobody() && (d.What == health.Dropped || d.What == health.OtherHost) {
 			if h.Unanswered == nil {
 				h.Unanswered = map[string]string{}
 			}
@@ -126,10 +128,12 @@ func (m commandTarget) NodeHealth(context.Context, api.HealthRequest, api.Progre
 	return h, nil
 }
 
-func (m commandTarget) Checks(context.Context, api.ChecksRequest, api.Progress) (api.CheckList, error) {
+func (m commandTarget) Checks(ctx context.Context, _ api.ChecksRequest, _ api.Progress) (api.CheckList, error) {
+	m.completeReports(ctx)
 	view := m.View()
 	list := api.CheckList{Checks: []api.CheckStatus{}}
 	for _, name := range slices.Sorted(maps.Keys(view.Checks)) {
+		realtime.Yield()
 		list.Checks = append(list.Checks, m.checkStatus(view, view.Checks[name]))
 	}
 	return list, nil
@@ -137,10 +141,10 @@ func (m commandTarget) Checks(context.Context, api.ChecksRequest, api.Progress) 
 
 func (m commandTarget) checkStatus(view *state.State, c *state.Check) api.CheckStatus {
 	status := api.CheckStatus{Name: c.Name, What: spec.What(c), About: c.About, Interval: c.Interval, Groups: []api.CheckUse{}, Nodes: []api.CheckResult{}}
-	for _, name := range view.Catalog().Names {
-		for _, u := range view.Groups[name].Checks {
+	for _, g := range view.Catalog().ByCheck[c.Name] {
+		for _, u := range g.Checks {
 			if u.Name == c.Name {
-				status.Groups = append(status.Groups, api.CheckUse{Group: name, Weight: u.Weight, Reverse: u.Reverse})
+				status.Groups = append(status.Groups, api.CheckUse{Group: g.Name, Weight: u.Weight, Reverse: u.Reverse})
 			}
 		}
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // Status returns what this node knows of itself and its cluster.
-func (n *Node) Status(context.Context, api.StatusRequest, api.Progress) (api.Status, error) {
+func (n *Node) Status(ctx context.Context, _ api.StatusRequest, _ api.Progress) (api.Status, error) {
 	s := api.Status{Node: n.options.Name, Version: n.options.Version, Waiting: n.waiting(), Nodes: []api.NodeStatus{}, Groups: []api.GroupStatus{}}
 	m := n.current()
 	if m == nil {
@@ -27,7 +27,7 @@ func (n *Node) Status(context.Context, api.StatusRequest, api.Progress) (api.Sta
 		}
 		return s, nil
 	}
-	describeMember(m, &s)
+	describeMember(ctx, m, &s)
 	return s, nil
 }
 

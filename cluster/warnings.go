@@ -184,10 +184,16 @@ func (m commandTarget) unreachableWarnings(view *state.State, hears func(view *s
 	return w
 }
 
-// hears reports whether a live node has renewed its lease here lately, as far as this node can tell.
+// hears reports whether a node renews its lease. A voter knows that itself. Another member goes by the log, if that is up to date.
 func (m commandTarget) hears(view *state.State, node string) bool {
 	lease := view.Profile.Lease
-	return node == m.Self.Node || !m.Keeper.VoterLongerThan(lease) || m.Keeper.SilentFor(node) < lease
+	switch {
+	case node == m.Self.Node:
+		return true
+	case m.Keeper.VoterLongerThan(lease):
+		return m.Keeper.SilentFor(node) < lease
+	}
+	return view.Nodes[node].Live() || !m.InTouch()
 }
 
 // inUse says which other host has a new address of a group, by the report of the group's holder; "" if none has.

@@ -125,6 +125,12 @@ func TestLargeClusterRestarts(t *testing.T) {
 	})
 }
 
+func (w *World) apply(at *Host, groups ...state.Group) {
+	if _, err := ask(at, api.ApplyRequest{Groups: groups}); err != nil {
+		w.Fail("%v", err)
+	}
+}
+
 // The status of a large cluster does not list each node for each group, and still counts them.
 func TestStatusOfALargeCluster(t *testing.T) {
 	Play(t, twenty, func(w *World) {
@@ -133,6 +139,12 @@ func TestStatusOfALargeCluster(t *testing.T) {
 			if len(g.Nodes) > twenty.Hosts/2+1 || overview.Eligible(g) != twenty.Hosts {
 				w.Fail("%s lists %d nodes, and counts %d", g.Name, len(g.Nodes), overview.Eligible(g))
 			}
+		}
+		g := groupsOf(twenty)[0]
+		g.Nodes = []string{"a", "b", "c"}
+		w.apply(w.Leader(), g)
+		if g := w.statusAt(w.Leader()).Groups[0]; len(g.Nodes) > twenty.Hosts/2+1 || overview.Eligible(g) != 3 {
+			w.Fail("a group for three nodes lists %d, and counts %d", len(g.Nodes), overview.Eligible(g))
 		}
 	})
 }
@@ -192,6 +204,29 @@ func TestCommandsAtALearner(t *testing.T) {
 				w.Fail("%v", err)
 			}
 		}
+	})
+}
+
+// A learner says of the other hosts what the leader says: also just after its start, and of one that has just died.
+func TestStatusAtALearner(t *testing.T) {
+	Play(t, twenty, func(w *World) {
+		w.Sleep(calm)
+		learners := w.learners()
+		at, dies := learners[0], learners[1]
+		at.Stop()
+		at.Start()
+		w.Within(5*time.Second, "it has caught up", func() bool { return at.Node() != nil && w.statusAt(at).Quorum && !w.statusAt(at).CatchingUp })
+		if others := overview.Eligible(w.statusAt(at).Groups[0]); others < twenty.Hosts-1 {
+			w.Fail("it counts on %d hosts", others)
+		}
+		dies.PowerOff()
+		w.Sleep(2 * time.Second)
+		for _, n := range w.statusAt(at).Nodes {
+			if n.Name == dies.Name && n.State != api.Failed {
+				w.Fail("it says that %s is %s", n.Name, n.State)
+			}
+		}
+		dies.Start()
 	})
 }
 
