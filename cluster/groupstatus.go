@@ -79,7 +79,7 @@ func (m commandTarget) groupStatus(view *state.State, listed int, names ...strin
 // waitingFor returns who has a group's addresses while its holder does not; the holder itself if nobody has; "" if all is well.
 func (m commandTarget) waitingFor(view *state.State, g *state.Group, a *state.Assignment) string {
 	said, _ := m.Reports.Of(a.Holder)
-	holds, placed := said.Holds, said.Applied < view.Index && m.Reports.Placed(view) >= a.Serial // the voters have a newer report
+	holds, placed := said.Holds, m.Reports.Placed(view) >= a.Serial
 	if a.Holder == m.Self.Node {
 		holds, placed = m.ActiveGroups(), false // its report follows some milliseconds later
 	}

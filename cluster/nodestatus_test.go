@@ -56,7 +56,6 @@ func TestWaitingFor(t *testing.T) {
 		{"a host outside has it", given, `"holds":{}`, `"in_use":{"10.0.0.1":"eth0"}`, "a host outside the cluster"},
 		{"nobody has it", given, `"holds":{}`, `"holds":{}`, "b"},
 		{"a voter knows more than its old report", given, placed, `"holds":{}`, ""},
-		{"it had the group, but has not its new address", given, placed, fmt.Sprintf(`"applied":%d`, given.Index), "b"},
 	} {
 		m := exampleMember(t, c.view)
 		for node, body := range map[string]string{"a": c.a, "b": c.b} {

@@ -184,7 +184,7 @@ func (m commandTarget) unreachableWarnings(view *state.State, hears func(view *s
 	return w
 }
 
-// hears reports whether a node renews its lease. A voter knows that itself. Another member goes by the log, if that is up to date.
+// hears reports whether a node renews its lease. A voter knows that itself. Another member goes by the log, and by reports that came later.
 func (m commandTarget) hears(view *state.State, node string) bool {
 	lease := view.Profile.Lease
 	switch {
@@ -193,7 +193,7 @@ func (m commandTarget) hears(view *state.State, node string) bool {
 	case m.Keeper.VoterLongerThan(lease):
 		return m.Keeper.SilentFor(node) < lease
 	}
-	return view.Nodes[node].Live() || !m.InTouch()
+	return view.Nodes[node].Live() || m.Reports.HeardWithin(node, time.Since(view.LostAt(node)))
 }
 
 // inUse says which other host has a new address of a group, by the report of the group's holder; "" if none has.

@@ -47,24 +47,29 @@ func (r *Reports) summarize(view *state.State, own *Report) {
 	if r.allGuard(view, own.Guarded) {
 		own.GuardedByAll = own.Guarded
 	}
+	all := true
 	for name, a := range view.Assignments {
 		said := r.reports[a.Holder].Report
 		if a.Holder == r.self {
 			said = *own
 		}
 		if _, routes := said.Routers[name]; a.Holder != "" && said.Holds[name] == 0 && !routes {
-			return
+			all, own.Placed = false, min(own.Placed, a.Serial-1) // a group whose addresses are replaced keeps its serial
 		}
 	}
-	own.Placed = view.LastSerial
+	if all {
+		own.Placed = view.LastSerial
+	}
 }
 
-// Placed returns the newest serial at which all holders had their groups, according to the voters.
+// Placed returns a serial up to which all holders have their groups, according to the live voters.
 func (r *Reports) Placed(view *state.State) (serial uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, voter := range view.Voters.Names {
-		serial = max(serial, r.reports[voter].Placed)
+		if view.Nodes[voter].Live() {
+			serial = max(serial, r.reports[voter].Placed)
+		}
 	}
 	return serial
 }

@@ -16,7 +16,16 @@ const (
 )
 
 // encode returns a report as JSON. If that does not fit a datagram, it says the same about hundreds of groups, and is compressed.
+// If it still does not fit, it names only a few of the problems that decide nothing.
 func (a Report) encode() []byte {
+	if body := a.pack(); len(body) <= maxPlain {
+		return body
+	}
+	a.InUse, a.Unattached = FirstFew(a.InUse), FirstFew(a.Unattached)
+	return a.pack()
+}
+
+func (a Report) pack() []byte {
 	plain, err := json.Marshal(a)
 	if err != nil {
 		panic("encode report: " + err.Error()) // strings and numbers always encode

@@ -2,6 +2,7 @@ package health
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"strings"
 	"testing"
 
@@ -24,4 +25,14 @@ func TestReportAboutAThousandGroupsFits(t *testing.T) {
 	r.Receive(message)
 	got, _ := r.Of("n1")
 	clustertest.Diff(t, "what arrives", a, got)
+}
+
+func TestReportOfThousandsOfAddressesInUseFits(t *testing.T) {
+	a := Report{InUse: map[string]string{}}
+	for i := range 16000 {
+		a.InUse[fmt.Sprintf("10.0.%d.%d", i/256, i%256)] = fmt.Sprintf("%012x", rand.Int64N(1<<48))
+	}
+	if size := len(a.encode()); size > maxPlain {
+		t.Errorf("it has %d bytes", size)
+	}
 }

@@ -155,6 +155,14 @@ func (r *Reports) MemberAt(addr netip.Addr) (*state.Node, Report) {
 	return nil, Report{}
 }
 
+// HeardWithin reports whether a node's last report has come within a time.
+func (r *Reports) HeardWithin(node string, d time.Duration) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	a, has := r.reports[node]
+	return has && r.clock.Now().Sub(a.at) < d
+}
+
 // HeardOtherProcess reports whether another process than run has reported for a node and its data directory within a time, or
 // within a longer one if the node reports here more rarely.
 func (r *Reports) HeardOtherProcess(node, instance, run string, within time.Duration) bool {

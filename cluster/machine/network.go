@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/netip"
 	"slices"
-	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -86,19 +85,21 @@ func (hostNetwork) Listen(at netip.AddrPort) (net.Listener, error) {
 }
 
 func (hostNetwork) Dial(ctx context.Context, from netip.Addr, to string) (net.Conn, error) {
-	d := net.Dialer{Control: limitSending}
+	var d net.Dialer
 	if from.IsValid() {
 		d.LocalAddr = &net.TCPAddr{IP: from.AsSlice(), Zone: from.Zone()}
 	}
-	return quiet(d.DialContext(ctx, "tcp", to))
-}
-
-// limitSending sets SendLimit (TCP_USER_TIMEOUT in tcp(7)).
-func limitSending(_, _ string, socket syscall.RawConn) (err error) {
-	controlErr := socket.Control(func(fd uintptr) {
+	conn, err := quiet(d.DialContext(ctx, "tcp", to))
+	if err != nil {
+		return nil, err
+	}
+	controlErr := conn.(quietConn).calls.Control(func(fd uintptr) { // only now, or it would limit the connecting, too
 		err = unix.SetsockoptInt(int(fd), unix.SOL_TCP, unix.TCP_USER_TIMEOUT, int(SendLimit.Milliseconds()))
 	})
-	return errors.Join(err, controlErr)
+	if err = errors.Join(err, controlErr); err != nil {
+		return nil, errors.Join(err, conn.Close())
+	}
+	return conn, nil
 }
 
 func (n hostNetwork) ListenPackets(at netip.AddrPort) (Packets, error) {

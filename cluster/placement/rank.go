@@ -15,16 +15,16 @@ func Rank(s *state.State, h Health, g *state.Group, p *Holders) []Candidate {
 	return slices.Clone(p.rank(s, h, g, len(p.nodes)))
 }
 
-// RankBest is Rank, but beyond the first few it has only the holder and the nodes with which something is wrong. It returns the number of
-// eligible ones that it leaves out.
+// RankBest is Rank, but of more than a few nodes it has only the best few, the holder, and those with which something is wrong; none that
+// the group excludes. It returns the number of eligible ones that it leaves out.
 func RankBest(s *state.State, h Health, g *state.Group, p *Holders, few int) (ranking []Candidate, others int) {
 	ranking = slices.Grow(ranking, min(few, len(p.nodes)))
 	for i, c := range p.rank(s, h, g, few) {
 		switch {
-		case i < few || c.Node == p.holder[g.Name]:
+		case few >= len(p.nodes) || c.Node == p.holder[g.Name]:
 			ranking = append(ranking, c)
 		case c.Cause == state.IsExcluded:
-		case !c.Eligible || c.Damped != "" || c.Deficit > 0 || c.Priority < g.PriorityOn(c.Node):
+		case i < few || !c.Eligible || c.Damped != "" || c.Deficit > 0 || c.Priority < g.PriorityOn(c.Node):
 			ranking = append(ranking, c)
 		default:
 			others++

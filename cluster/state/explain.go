@@ -2,6 +2,7 @@ package state
 
 import (
 	"slices"
+	"time"
 )
 
 // Explain says why others did not hear a node when they took over its groups. The node says so when it is back. If the log
@@ -20,6 +21,16 @@ func (e Explain) apply(c *change) error {
 // IsUnexplained reports whether the history says that a node fell silent, and not yet why.
 func (s *State) IsUnexplained(node string) bool {
 	return slices.ContainsFunc(s.History, func(e *Event) bool { return e.Why.isSilence(node) })
+}
+
+// LostAt returns when a node was last taken for dead; zero if the history does not say.
+func (s *State) LostAt(node string) time.Time {
+	for _, e := range slices.Backward(s.History) {
+		if e.Kind == EventLost && e.Node == node {
+			return e.At
+		}
+	}
+	return time.Time{}
 }
 
 func (r Reason) isSilence(node string) bool { return r.Cause == IsSilent && r.Node == node }

@@ -148,3 +148,22 @@ func TestDeletedAddressDoesNotComeBack(t *testing.T) {
 		}
 	})
 }
+
+// A group keeps its holder and its serial when its address is replaced. If nobody answers for the new one, all nodes say so.
+func TestNewAddressThatNobodyHas(t *testing.T) {
+	Play(t, Setup{Hosts: 4, Groups: 1}, func(w *World) {
+		free, g := w.Occupy(7), groupsOf(w.setup)[0]
+		g.Probe, g.Addresses[0].Prefix = true, prefix(7)
+		_, _ = ask(w.Leader(), api.ApplyRequest{Groups: []state.Group{g}, Force: true})
+		for range 30 {
+			w.Sleep(100 * time.Millisecond)
+			for _, h := range w.Hosts() {
+				if w.statusAt(h).Groups[0].Waiting == "" {
+					w.Fail("%s says that it is held", h.Name)
+				}
+			}
+		}
+		free()
+		w.apply(w.Leader(), groupsOf(w.setup)...)
+	})
+}

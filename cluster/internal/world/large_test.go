@@ -1,6 +1,7 @@
 package world
 
 import (
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -143,7 +144,7 @@ func TestStatusOfALargeCluster(t *testing.T) {
 		g := groupsOf(twenty)[0]
 		g.Nodes = []string{"a", "b", "c"}
 		w.apply(w.Leader(), g)
-		if g := w.statusAt(w.Leader()).Groups[0]; len(g.Nodes) > twenty.Hosts/2+1 || overview.Eligible(g) != 3 {
+		if g := w.statusAt(w.Leader()).Groups[0]; len(g.Nodes) != 3 || overview.Eligible(g) != 3 {
 			w.Fail("a group for three nodes lists %d, and counts %d", len(g.Nodes), overview.Eligible(g))
 		}
 	})
@@ -226,7 +227,11 @@ func TestStatusAtALearner(t *testing.T) {
 				w.Fail("it says that %s is %s", n.Name, n.State)
 			}
 		}
+		defer w.Filter(w.Leader())() // so the log does not hear of the start
 		dies.Start()
+		w.Within(10*time.Second, "it says that vipd runs there", func() bool {
+			return slices.ContainsFunc(w.statusAt(at).Nodes, func(n api.NodeStatus) bool { return n.Name == dies.Name && n.State != api.Failed })
+		})
 	})
 }
 
