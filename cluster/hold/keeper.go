@@ -72,8 +72,8 @@ type Keeper struct {
 	// heardAt has, by member, when it last asked this voter. If it will ask only after some time again, that time is added.
 	heardAt  map[string]promise.Instant
 	heardRun map[string]promise.Run // by member: the process that asked then
-	// stretch has, by member, how much longer than the profile's the lease is that it asked for because it is late.
-	stretch map[string]time.Duration
+	// askedFor has, by member, the lease that it asked for last.
+	askedFor map[string]time.Duration
 	// extendUntil is the end of the extended lease that a restart-hold asks for; 0: none.
 	extendUntil promise.Instant
 }
@@ -109,7 +109,7 @@ func NewKeeper(o KeeperOptions) *Keeper {
 		names:         map[promise.Run]string{},
 		heardAt:       map[string]promise.Instant{},
 		heardRun:      map[string]promise.Run{},
-		stretch:       map[string]time.Duration{},
+		askedFor:      map[string]time.Duration{},
 		metAt:         map[string]promise.Instant{},
 	}
 	now, timing := o.Clock.Now(), timingOf(o.Raft.View())
@@ -140,11 +140,13 @@ func (k *Keeper) VoterLongerThan(within time.Duration) bool {
 }
 
 // SilentFor returns for how long this voter has heard nothing from a member that should have asked, or since when this
-// process runs. A member that is busy has more time.
+// process runs. A member that asked for a longer lease has more time: it is busy, or has not heard of a shorter profile yet.
 func (k *Keeper) SilentFor(member string) time.Duration {
+	view := k.Raft.View()
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return max(0, k.Clock.Now().Sub(max(k.started, k.heardAt[member].Add(k.stretch[member]))))
+	longer := max(0, min(k.askedFor[member], view.LongestLease)-view.Profile.Lease)
+	return max(0, k.Clock.Now().Sub(max(k.started, k.heardAt[member].Add(longer))))
 }
 
 // UnansweredFor returns for how long at most nobody has answered for what a member had, now that the voters promise it to this one.

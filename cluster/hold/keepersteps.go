@@ -44,14 +44,12 @@ func (k *Keeper) admit(m promise.AskMessage) bool {
 	if n := k.Raft.View().Nodes[m.Member]; n != nil && n.Leaving || n == nil && k.caughtUp {
 		return false // the promises to a removed member have to end, even if it never learns of its removal
 	}
-	view := k.Raft.View()
-	timing := timingOf(view)
+	timing := timingOf(k.Raft.View())
 	k.mu.Lock()
 	if k.now.Sub(k.heardAt[m.Member]) > timing.Lease {
 		k.metAt[m.Member] = k.now
 	}
-	k.heardAt[m.Member], k.heardRun[m.Member] = k.now, m.Ask.Run
-	k.stretch[m.Member] = max(0, min(m.Ask.Lease, view.BusyLease())-timing.Lease)
+	k.heardAt[m.Member], k.heardRun[m.Member], k.askedFor[m.Member] = k.now, m.Ask.Run, m.Ask.Lease
 	if m.Ask.Idle {
 		k.heardAt[m.Member] = k.now.Add(2 * timing.Idle) // the next question may get lost
 	}

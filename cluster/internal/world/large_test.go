@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/machine"
 	"vipd/cluster/overview"
 	"vipd/cluster/state"
 )
@@ -289,5 +290,19 @@ func TestLoneMemberOfALargeClusterStops(t *testing.T) {
 		}
 		mend()
 		h.Start()
+	})
+}
+
+// The voters have a shorter profile before the learners do. They wait for as long as each has asked for.
+func TestShorterProfileEvictsNoLearner(t *testing.T) {
+	Play(t, twenty, func(w *World) {
+		setProfile(w, w.Leader(), state.WAN)
+		learner, group := w.withRole("learner")
+		w.Sleep(calm)
+		learner.SlowDisk(500 * time.Millisecond)
+		w.Sleep(time.Until(machine.NextBeat(time.Now(), state.WAN.Renew)) + 20*time.Millisecond) // all have just asked
+		setProfile(w, w.Leader(), state.LAN)
+		w.stays(group, learner, 5*time.Second)
+		learner.SlowDisk(0)
 	})
 }
