@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"time"
 
 	"vipd/cluster/machine"
 	"vipd/cluster/promise"
@@ -23,10 +24,11 @@ type Fence struct {
 	log     *slog.Logger
 
 	mu           storage.Mutex
-	promised     map[netip.Addr]bool // true: nobody had it before, so a host outside the cluster may
-	passing      map[netip.Addr]bool // what the kernel lets through while the fence is open
-	until        promise.Instant     // when the first promise ends; 0: there is none
-	withoutLease promise.Instant     // until when groups may be held without promises; 0: they may not
+	promised     map[netip.Addr]bool            // true: nobody had it before, so a host outside the cluster may
+	passing      map[netip.Addr]bool            // what the kernel lets through while the fence is open
+	passedUntil  map[netip.Addr]promise.Instant // what has stopped passing within vacantAfter
+	until        promise.Instant                // when the first promise ends; 0: there is none
+	withoutLease promise.Instant                // until when groups may be held without promises; 0: they may not
 	open         bool
 	kept         bool            // the next start finds the fence as it is
 	broken       bool            // another program removed the fence, or the kernel refused a change
@@ -35,8 +37,12 @@ type Fence struct {
 
 // NewFence returns a Fence that is shut.
 func NewFence(c machine.Clock, fence machine.Fence, log *slog.Logger) *Fence {
-	return &Fence{clock: c, Kernel: fence, log: log, promised: map[netip.Addr]bool{}, passing: map[netip.Addr]bool{}}
+	return &Fence{clock: c, Kernel: fence, log: log, promised: map[netip.Addr]bool{}, passing: map[netip.Addr]bool{}, passedUntil: map[netip.Addr]promise.Instant{}}
 }
+
+// vacantAfter is for how long an address that this host had does not count as one that nobody had. The voters forget its holder with the
+// lease, and to ask the network would make a short outage of theirs half a second longer.
+const vacantAfter = 2 * time.Second
 
 // Promise adds addresses that this host may answer for from now on. It returns those that it answers for already, without a lease.
 func (f *Fence) Promise(opened []promise.Open) (used []netip.Addr) {
@@ -44,8 +50,10 @@ func (f *Fence) Promise(opened []promise.Open) (used []netip.Addr) {
 		return nil
 	}
 	f.mu.Lock()
+	now := f.clock.Now()
+	maps.DeleteFunc(f.passedUntil, func(_ netip.Addr, at promise.Instant) bool { return now.Sub(at) > vacantAfter })
 	for _, o := range opened {
-		f.promised[o.Address] = o.Vacant && !f.passing[o.Address]
+		f.promised[o.Address] = o.Vacant && !f.passing[o.Address] && f.passedUntil[o.Address] == 0
 		if f.passing[o.Address] {
 			used = append(used, o.Address)
 		}
@@ -79,7 +87,11 @@ func (f *Fence) block(ips []netip.Addr) bool {
 		f.markBroken(err)
 		return false
 	}
+	until := min(f.clock.Now(), max(f.until, f.withoutLease))
 	for _, ip := range ips {
+		if f.passing[ip] {
+			f.passedUntil[ip] = until
+		}
 		delete(f.passing, ip)
 	}
 	return true

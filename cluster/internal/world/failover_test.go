@@ -239,3 +239,19 @@ func TestHostIsBackSoonAfterACut(t *testing.T) {
 		})
 	}
 }
+
+// After a short time without a majority, the holder does not first ask the network whether somebody else has its address.
+func TestShortOutageIsNotFollowedByAProbe(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		g := groupsOf(w.setup)[0]
+		g.Probe = true
+		w.apply(w.Leader(), g)
+		w.Sleep(3 * time.Second)
+		hosts := w.Hosts()
+		one, other := w.CutOff(hosts[0]), w.CutOff(hosts[1])
+		w.Sleep(400 * time.Millisecond)
+		one()
+		other()
+		w.HeldWithin(200 * time.Millisecond)
+	})
+}
