@@ -118,8 +118,8 @@ func (a Report) withoutLog() Report {
 }
 
 // tellsTheSameHealth reports whether a report differs from the last one at most in how far the node has come with what was decided:
-// which groups and virtual routers it has, and which addresses it guards. That changes many times during each change of the groups,
-// and nothing is decided by it.
+// which groups and virtual routers it has, and which addresses it guards; or in what its checks print. That changes often, and nothing
+// is decided by it.
 func (a Report) tellsTheSameHealth(last Report) bool {
 	return reflect.DeepEqual(a.withoutProgress(), last.withoutProgress())
 }
@@ -127,5 +127,10 @@ func (a Report) tellsTheSameHealth(last Report) bool {
 func (a Report) withoutProgress() Report {
 	a = a.withoutLog()
 	a.Holds, a.Routers, a.Guarded, a.GuardedByAll, a.Placed, a.Paused = nil, nil, 0, 0, 0, false
+	a.Checks = maps.Clone(a.Checks)
+	for name, c := range a.Checks {
+		c.Text = ""
+		a.Checks[name] = c
+	}
 	return a
 }

@@ -66,3 +66,15 @@ func set(nodes ...string) map[string]bool {
 	}
 	return all
 }
+
+// A script may print something else each time. The leader would decide anew about all groups for each host and second.
+func TestTextOfACheckIsNoNewsOfHealth(t *testing.T) {
+	r := reportsAt("n0", clusterOf(t, 5))
+	says := func(state CheckState, text string) uint64 {
+		hear(t, r, "n1", Report{Checks: map[string]CheckStatus{"x": {State: state, Text: text}}})
+		return r.News()
+	}
+	first := says(OK, "took 3 ms")
+	clustertest.Diff(t, "news after another text", first, says(OK, "took 4 ms"))
+	clustertest.Diff(t, "news after a failure", first+1, says(Failing, "took 4 ms"))
+}
