@@ -34,7 +34,7 @@ func large(t testing.TB, nodes, groups int) (*state.State, Health) {
 }
 
 func BenchmarkNothingToDo(b *testing.B) {
-	for _, size := range [][2]int{{3, 1000}, {20, 200}} {
+	for _, size := range [][2]int{{3, 1000}, {20, 200}, {100, 1000}} {
 		s, h := large(b, size[0], size[1])
 		b.Run(fmt.Sprintf("nodes=%d/groups=%d", size[0], size[1]), func(b *testing.B) {
 			b.ReportAllocs()

@@ -71,13 +71,16 @@ func (d *decider) decideSet(set []*state.Group) {
 	}
 }
 
-// stays reports whether a group stays where it is, however the other nodes are. Most do, and to rank a hundred nodes for each takes a while.
+// stays reports whether a group plainly stays where it is. Most do, and to rank a hundred nodes for each takes a while.
 func (d *decider) stays(set []*state.Group, holders []string) bool {
-	if len(set) != 1 || len(holders) != 1 || set[0].Preempt || d.state.Nodes[holders[0]] == nil {
+	g := set[0]
+	if len(set) != 1 || len(holders) != 1 || d.state.Nodes[holders[0]] == nil || g.Balance || g.Apart.Set != "" {
 		return false
 	}
 	holder := d.evaluate(holders[0], set)
-	return holder.MayKeep && !holder.Refused
+	return holder.MayKeep && !holder.Refused && !(g.Preempt && slices.ContainsFunc(d.places.nodes, func(node string) bool {
+		return bounded(g.PriorityOn(node)+d.health[node].Adjust[g.Name].By) > holder.HoldingPriority
+	}))
 }
 
 // awaitsReports reports whether nobody uses a set yet, and a node has not said whether it can hold it. The node that reports first would get

@@ -53,7 +53,7 @@ func (s *BigSteps) form(ctx context.Context, v *vipd) error {
 		}
 	}
 	s.FirstJoins, s.LastJoins = median(joins[:min(10, len(joins))]), median(joins[max(0, len(joins)-10):])
-	if err := s.planned(ctx, v, &s.Apply, func(ctx context.Context) error { return v.apply(ctx, "", false) }); err != nil {
+	if err := s.planned(ctx, v, &s.Apply, func(ctx context.Context) error { return v.apply(ctx, "") }); err != nil {
 		return fmt.Errorf("apply: %w", err)
 	}
 	counts, err := holders(v.network(), v.service)

@@ -40,7 +40,7 @@ func openVipd(ctx context.Context, o lab.Options, profile, config string, s serv
 		return nil, err
 	}
 	v := &vipd{cluster: c, service: s}
-	err = v.apply(ctx, "", false)
+	err = v.apply(ctx, "")
 	if err == nil && s.spread {
 		err = v.settle(ctx)
 	}
@@ -57,12 +57,12 @@ func (v *vipd) close() error { return v.cluster.Close() }
 func groupName(i int) string { return fmt.Sprintf("group%d", i+1) }
 
 // apply serves the groups, preferring a node if one is named.
-func (v *vipd) apply(ctx context.Context, preferred string, preempt bool) error {
+func (v *vipd) apply(ctx context.Context, preferred string) error {
 	var groups []state.Group
 	// A host whose cable was cut twice within a minute would not be preferred, and moveAll would wait in vain.
 	var undamped time.Duration
 	for i, addrs := range v.service.groups {
-		g := state.Group{Name: groupName(i), Interface: "eth0", Priority: spec.DefaultPriority, Preempt: preempt, Damping: &undamped}
+		g := state.Group{Name: groupName(i), Interface: "eth0", Priority: spec.DefaultPriority, Preempt: true, Probe: v.service.spread, Damping: &undamped}
 		for _, a := range addrs {
 			g.Addresses = append(g.Addresses, state.Address{Prefix: netip.PrefixFrom(a, a.BitLen()), Interface: "eth0"})
 		}
@@ -112,13 +112,13 @@ func (v *vipd) moveAll(ctx context.Context, to *harness.Node) error {
 			return err
 		})
 	}
-	if err := v.apply(ctx, to.Name, true); err != nil {
+	if err := v.apply(ctx, to.Name); err != nil {
 		return err
 	}
 	if err := awaitOneHolder(ctx, v.network(), v.service); err != nil {
 		return err
 	}
-	return v.apply(ctx, "", false)
+	return v.apply(ctx, "")
 }
 
 func (v *vipd) node(h *lab.Host) *harness.Node { return v.cluster.Node(h.Name) }
