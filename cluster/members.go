@@ -43,7 +43,7 @@ func (m commandTarget) checkRemove(target *state.Node, force bool) error {
 	if name == m.Self.Node {
 		return fmt.Errorf("%s is this node: remove it with `vipctl leave`", name)
 	}
-	alive := target.Live() || slices.ContainsFunc(m.Gossip.Members(), func(g mesh.Member) bool {
+	alive := target.Live() || m.hears(m.View(), name) && slices.ContainsFunc(m.Gossip.Members(), func(g mesh.Member) bool {
 		return g.Name == name && g.State == mesh.Alive && g.Meta.Instance == target.Instance
 	})
 	if alive && !force {

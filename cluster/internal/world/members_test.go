@@ -294,3 +294,16 @@ func TestCutOffHostKnowsNothingNew(t *testing.T) {
 		}
 	})
 }
+
+// Gossip takes many seconds to notice that a host has died. The operator need not wait for that.
+func TestRemoveAHostThatHasJustDied(t *testing.T) {
+	Play(t, Setup{Hosts: 4, Groups: 1}, func(w *World) {
+		dead := w.learner()
+		dead.excuse(true)
+		dead.PowerOff()
+		w.Sleep(time.Second)
+		if _, err := ask(w.Leader(), api.RemoveRequest{Node: dead.Name}); err != nil {
+			w.Fail("%v", err)
+		}
+	})
+}
