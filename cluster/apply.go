@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -32,10 +33,10 @@ const applyAgain = 5
 
 // apply commits the specification, unless that changes nothing.
 func (m commandTarget) apply(ctx context.Context, r api.ApplyRequest, progress api.Progress) (api.ApplyResult, error) {
-	if !r.DryRun { // a node that was cut off does not know the specification that is in force
-		if err := m.Proposer.CatchUp(ctx); err != nil {
-			return api.ApplyResult{}, err
-		}
+	if r.DryRun {
+		m.completeReports(ctx)
+	} else if err := m.catchUpOnHealth(ctx); err != nil { // a node that was cut off does not know the specification that is in force
+		return api.ApplyResult{}, err
 	}
 	view := m.View()
 	next := spec.Spec{Groups: r.Groups, Checks: r.Checks}.Normal()
@@ -80,6 +81,9 @@ func changedSince(revision uint64, view *state.State) error {
 		"or use --force to overwrite it", state.ErrSpecChanged, view.SpecIndex, revision)
 }
 
+// quickLooks is for how many groups without a holder awaitPlaced asks whether one is coming, before it ranks the nodes for all of them.
+const quickLooks = 10
+
 // awaitPlaced waits until each group's holder is the only one with its addresses, and nobody has those that were deleted. It adds to
 // a result the groups that no node can hold, with the reasons.
 func (m commandTarget) awaitPlaced(ctx context.Context, result *api.ApplyResult) error {
@@ -94,7 +98,7 @@ func (m commandTarget) awaitPlaced(ctx context.Context, result *api.ApplyResult)
 		var open []string
 		for name, g := range s.Groups { // a quick look first: to rank the nodes for all groups takes a while
 			waits := m.waitingFor(s, g, s.Assignments[name]) != ""
-			if waits && m.inUse(s, name) == "" || m.isFree(s, g) {
+			if waits && m.inUse(s, name) == "" || len(open) < quickLooks && m.isFree(s, g) {
 				return false
 			}
 			if waits || s.Assignments[name].Holder == "" {
@@ -113,7 +117,7 @@ func (m commandTarget) awaitPlaced(ctx context.Context, result *api.ApplyResult)
 			case g.Holder == "" && pending(g):
 				return false
 			case g.Holder == "":
-				unheld = append(unheld, g.Name+": "+reasons(g))
+				unheld = append(unheld, g.Name+": "+whyNot(g.Nodes))
 			}
 		}
 		return true
@@ -155,12 +159,19 @@ func pending(g api.GroupStatus) bool {
 	return slices.ContainsFunc(g.Nodes, func(c api.Candidate) bool { return c.Eligible || c.Priority > 0 })
 }
 
-func reasons(g api.GroupStatus) string {
-	var why []string
-	for _, c := range g.Nodes {
-		why = append(why, fmt.Sprintf("%s: %s", c.Node, c.Why))
+// whyNot says why nodes are not eligible, each reason once.
+func whyNot(ranking []placement.Candidate) string {
+	nodes := map[string][]string{}
+	for _, c := range ranking {
+		if !c.Eligible {
+			nodes[c.Why] = append(nodes[c.Why], c.Node)
+		}
 	}
-	return strings.Join(why, "; ")
+	var reasons []string
+	for _, why := range slices.Sorted(maps.Keys(nodes)) {
+		reasons = append(reasons, strings.Join(nodes[why], ", ")+": "+why)
+	}
+	return strings.Join(reasons, "; ")
 }
 
 func (m commandTarget) Spec(ctx context.Context, r api.SpecRequest, progress api.Progress) (spec.Spec, error) {

@@ -121,6 +121,10 @@ func (m commandTarget) refuseUnholdable(ctx context.Context, view *state.State, 
 		checks = n.newChecks(view)
 	}
 	questions := questionsFor(view, n.changed, checks)
+	for node, q := range questions { // a node runs only the checks of groups that it may hold
+		q.Checks = slices.DeleteFunc(slices.Clone(checks), func(c state.Check) bool { return !n.after.UsedOn(node, c.Name) })
+		questions[node] = q
+	}
 	n.hosts = m.examine(ctx, view.Nodes, questions)
 	for _, name := range slices.Sorted(maps.Keys(view.Nodes)) {
 		if _, answered := n.hosts[name]; len(questions) > 0 && !answered && !view.Nodes[name].IsWitness() {
@@ -168,16 +172,9 @@ func (n *nextSpec) key(g *state.Group) string { return n.doc.Item("groups", 0, g
 
 // checkHolders reports a group that no node could hold, and warns of nodes that could not.
 func (n *nextSpec) checkHolders(view *state.State, g *state.Group, ranking []placement.Candidate) {
-	nodes, able, held := map[string][]string{}, false, isHeld(view, g.Name)
+	able, held := false, isHeld(view, g.Name)
 	for _, c := range ranking {
 		able = able || c.Eligible || c.MayKeep && !c.Pending && held && view.Assignments[g.Name].Holder == c.Node
-		if !c.Eligible {
-			nodes[c.Why] = append(nodes[c.Why], c.Node)
-		}
-	}
-	var reasons []string
-	for _, why := range slices.Sorted(maps.Keys(nodes)) {
-		reasons = append(reasons, strings.Join(nodes[why], ", ")+": "+why)
 	}
 	if able {
 		for _, c := range ranking {
@@ -192,7 +189,7 @@ func (n *nextSpec) checkHolders(view *state.State, g *state.Group, ranking []pla
 		key, remedy = n.key(g), "change that first; "+orForce
 	}
 	if key != "" {
-		n.doc.Add(key, fmt.Sprintf("no node could hold %s (%s)", g.Name, strings.Join(reasons, "; ")), remedy)
+		n.doc.Add(key, fmt.Sprintf("no node could hold %s (%s)", g.Name, whyNot(ranking)), remedy)
 	}
 }
 

@@ -2,9 +2,14 @@ package member
 
 import (
 	"context"
+	"errors"
+	"maps"
+	"net"
 	"net/netip"
+	"slices"
 
 	"vipd/cluster/health"
+	"vipd/cluster/machine"
 	"vipd/cluster/state"
 )
 
@@ -49,18 +54,22 @@ func (m *Member) Examine(ctx context.Context, q Question) (HostFacts, error) {
 		}
 	}
 	f.Checks = m.Monitor.Once(ctx, q.Checks)
-	for name, ips := range q.Outside {
-		used, err := m.Options.Kernel.Probe(ctx, name, ips, m.Reports.Hardware())
-		if err != nil {
-			return f, err
-		}
-		for ip, by := range used {
+	type answer struct {
+		used map[netip.Addr]net.HardwareAddr
+		err  error
+	}
+	for _, a := range machine.Together(slices.Collect(maps.Keys(q.Outside)), func(name string) (a answer) { // each takes half a second
+		a.used, a.err = m.Options.Kernel.Probe(ctx, name, q.Outside[name], m.Reports.Hardware())
+		return a
+	}) {
+		err = errors.Join(err, a.err)
+		for ip, by := range a.used {
 			if mac := by.String(); m.Reports.HostOf(by) == mac { // a member's copy will be silent
 				f.Outside[ip] = mac
 			}
 		}
 	}
-	return f, nil
+	return f, err
 }
 
 // ExamineOn asks another node, or this one.
