@@ -77,10 +77,10 @@ func dialTarget(id raft.ServerID, address raft.ServerAddress) raft.ServerAddress
 
 // Dial implements raft.StreamLayer for targets created by dialTarget.
 func (d *dialer) Dial(target raft.ServerAddress, limit time.Duration) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(d.closing, limit)
-	defer cancel()
 	sign := strings.LastIndexByte(string(target), '@') // no address has one
 	node, configured := string(target[:sign]), string(target[sign+1:])
+	ctx, cancel := context.WithTimeout(d.process(node, "").ended, limit) // a new process answers the next attempt at once
+	defer cancel()
 	is := d.fsm.view.Load().Nodes[node]
 	addresses := []string{d.AddressOf(node, is), configured}
 	if is != nil {

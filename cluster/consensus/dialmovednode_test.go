@@ -228,3 +228,14 @@ func TestNobodyVotesForAnother(t *testing.T) {
 		}
 	})
 }
+
+// A host that was off does not answer an attempt that began before its start. A leader that needs it must not wait for the end of that.
+func TestDialEndsWhenThePeerStarts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDialer(t.Context(), &fakeStream{of: addresses{"b:1": errSilent}}, knows("b:1"))
+		time.AfterFunc(time.Second, func() { d.process("b", "new") })
+		began := time.Now()
+		_, _ = d.Dial(dialTarget("b", "b:1"), time.Minute)
+		diff(t, "it takes", time.Second, time.Since(began))
+	})
+}
