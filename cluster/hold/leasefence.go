@@ -44,7 +44,8 @@ func NewFence(c machine.Clock, fence machine.Fence, log *slog.Logger) *Fence {
 // lease, and to ask the network would make a short outage of theirs half a second longer.
 const vacantAfter = 2 * time.Second
 
-// Promise adds addresses that this host may answer for from now on. It returns those that it answers for already, without a lease.
+// Promise adds addresses that this host may answer for from now on. It returns those that it answers for already, without a lease, or
+// did a moment ago.
 func (f *Fence) Promise(opened []promise.Open) (used []netip.Addr) {
 	if len(opened) == 0 {
 		return nil
@@ -53,8 +54,8 @@ func (f *Fence) Promise(opened []promise.Open) (used []netip.Addr) {
 	now := f.clock.Now()
 	maps.DeleteFunc(f.passedUntil, func(_ netip.Addr, at promise.Instant) bool { return now.Sub(at) > vacantAfter })
 	for _, o := range opened {
-		f.promised[o.Address] = o.Vacant && !f.passing[o.Address] && f.passedUntil[o.Address] == 0
-		if f.passing[o.Address] {
+		own := f.passing[o.Address] || f.passedUntil[o.Address] != 0
+		if f.promised[o.Address] = o.Vacant && !own; own {
 			used = append(used, o.Address)
 		}
 	}

@@ -253,5 +253,9 @@ func TestShortOutageIsNotFollowedByAProbe(t *testing.T) {
 		one()
 		other()
 		w.HeldWithin(200 * time.Millisecond)
+		w.Sleep(5 * time.Second)
+		holder := w.Holder("g1")
+		w.CutOff(holder)
+		w.Within(300*time.Millisecond, "nor does the next holder", func() bool { h := w.Holder("g1"); return h != nil && h != holder })
 	})
 }
