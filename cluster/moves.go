@@ -146,7 +146,7 @@ func (m commandTarget) Drain(ctx context.Context, r api.DrainRequest, progress a
 // hasReleased reports whether a node holds nothing any more. A learner hears earlier from the voters that other nodes have its groups.
 func (m commandTarget) hasReleased(view *state.State, node string) bool {
 	said, _ := m.Reports.Of(node)
-	placed := !view.Votes(m.Self.Node) && m.Reports.Placed(view) >= view.LastSerial
+	placed := m.Reports.Placed(view) >= view.LastSerial
 	for group := range said.Holds {
 		if a := view.Assignments[group]; !placed || a == nil || a.Holder == "" {
 			return false

@@ -42,7 +42,6 @@ func TestWaitingFor(t *testing.T) {
 	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a", "b"), clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")))
 	given := clustertest.Grow(t, view, clustertest.Give(view, "b", "web"))
 	has := fmt.Sprintf(`"holds":{"web":%d}`, given.Assignments["web"].Serial)
-	placed := fmt.Sprintf(`"placed":%d`, given.LastSerial)
 	for _, c := range []struct {
 		name string
 		view *state.State
@@ -55,7 +54,6 @@ func TestWaitingFor(t *testing.T) {
 		{"its disk hangs, so it has not read the last decision", given, `"holds":{}`, `"holds":{"web":1}`, ""},
 		{"a host outside has it", given, `"holds":{}`, `"in_use":{"10.0.0.1":"eth0"}`, "a host outside the cluster"},
 		{"nobody has it", given, `"holds":{}`, `"holds":{}`, "b"},
-		{"a voter knows more than its old report", given, placed, `"holds":{}`, ""},
 	} {
 		m := exampleMember(t, c.view)
 		for node, body := range map[string]string{"a": c.a, "b": c.b} {

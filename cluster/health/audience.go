@@ -62,13 +62,17 @@ func (r *Reports) summarize(view *state.State, own *Report) {
 	}
 }
 
-// Placed returns a serial up to which all holders have their groups, according to the live voters.
+// Placed returns a serial up to which all holders have their groups as they are specified now, according to the live voters. At a voter it
+// returns 0: there the holders' own reports are newer.
 func (r *Reports) Placed(view *state.State) (serial uint64) {
+	if view.Votes(r.self) {
+		return 0
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, voter := range view.Voters.Names {
-		if view.Nodes[voter].Live() {
-			serial = max(serial, r.reports[voter].Placed)
+		if said := r.reports[voter]; view.Nodes[voter].Live() && said.GuardedByAll >= view.SpecIndex {
+			serial = max(serial, said.Placed)
 		}
 	}
 	return serial

@@ -152,18 +152,23 @@ func TestDeletedAddressDoesNotComeBack(t *testing.T) {
 // A group keeps its holder and its serial when its address is replaced. If nobody answers for the new one, all nodes say so.
 func TestNewAddressThatNobodyHas(t *testing.T) {
 	Play(t, Setup{Hosts: 4, Groups: 1}, func(w *World) {
-		free, g := w.Occupy(7), groupsOf(w.setup)[0]
+		defer w.Occupy(7)()
+		g := groupsOf(w.setup)[0]
 		g.Probe, g.Addresses[0].Prefix = true, prefix(7)
-		_, _ = ask(w.Leader(), api.ApplyRequest{Groups: []state.Group{g}, Force: true})
-		for range 30 {
-			w.Sleep(100 * time.Millisecond)
-			for _, h := range w.Hosts() {
-				if w.statusAt(h).Groups[0].Waiting == "" {
-					w.Fail("%s says that it is held", h.Name)
+		for _, at := range w.Hosts() {
+			if said, err := ask(at, api.ApplyRequest{Groups: []state.Group{g}, Force: true}); len(said.Unheld) == 0 {
+				w.Fail("apply at %s says that it is held: %v", at.Name, err)
+			}
+			for range 30 {
+				w.Sleep(100 * time.Millisecond)
+				for _, h := range w.Hosts() {
+					if w.statusAt(h).Groups[0].Waiting == "" {
+						w.Fail("%s says that it is held", h.Name)
+					}
 				}
 			}
+			w.apply(at, groupsOf(w.setup)...)
+			w.Sleep(time.Second)
 		}
-		free()
-		w.apply(w.Leader(), groupsOf(w.setup)...)
 	})
 }
