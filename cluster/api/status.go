@@ -101,7 +101,8 @@ type GroupStatus struct {
 	Waiting   string       `json:"waiting,omitempty"`   // the previous holder, if it must release the addresses first
 	Paused    bool         `json:"paused,omitempty"`    // only an operator can move it
 	Nodes     []Candidate  `json:"nodes"`               // sorted by preference
-	// OtherNodes is how many nodes could hold the group and are left out of Nodes. Only Status does that, beyond ten nodes.
+	// OtherNodes is how many nodes could hold the group and are left out of Nodes. Only Status does that, beyond ten nodes. It
+	// leaves out the nodes that the group excludes, too.
 	OtherNodes int         `json:"other_nodes,omitempty"`
 	VRRP       *VRRPStatus `json:"vrrp,omitempty"` // nil: the group has no vrrp section
 	// Lacking contains the reasons why a route or rule could not be added, by node. The group is held anyway.

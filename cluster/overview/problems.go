@@ -37,7 +37,7 @@ func problems(s api.Status) []Problem {
 		add(Problem{Level: Warning, Text: "Say which addresses the cluster holds.", Command: "vipctl apply -f FILE"})
 	}
 	if s.Quorum {
-		groupsWithoutNodes(s.Groups, add)
+		groupsWithoutNodes(s, add)
 		for _, g := range s.Groups {
 			if p, is := Unanswered(g); is {
 				add(p)
@@ -80,14 +80,14 @@ func problems(s api.Status) []Problem {
 }
 
 // groupsWithoutNodes names groups that nobody holds, or that only one node can hold. Those with the same reasons are one problem.
-func groupsWithoutNodes(groups []api.GroupStatus, add func(Problem)) {
+func groupsWithoutNodes(s api.Status, add func(Problem)) {
 	type kind struct {
 		held bool
 		why  string
 	}
 	names, order := map[kind][]string{}, []kind{}
-	for _, g := range groups {
-		if g.Holder != "" && (Eligible(g) > 1 || len(g.Nodes) < 2) {
+	for _, g := range s.Groups {
+		if g.Holder != "" && (Eligible(g) > 1 || len(s.Nodes) < 2) {
 			continue
 		}
 		nodes := map[string][]string{}

@@ -24,13 +24,13 @@ func three(since time.Time) api.Status {
 			{Name: "node-three", State: "failed", Role: "learner", Address: "10.0.0.3:7947", Unfit: "it reads its state back"},
 		},
 		Groups: []api.GroupStatus{
-			{Name: "a", Holder: "n1", Next: []string{}, Since: since, Pinned: true, Preferred: "n2", Reason: "moved by an operator", Addresses: []string{"192.0.2.1", "192.0.2.2", "192.0.2.3", "192.0.2.4", "192.0.2.5"}},
+			{Name: "a", Holder: "n1", Next: []string{}, Since: since, Pinned: true, Preferred: "n2", Reason: "moved by an operator", Addresses: []string{"192.0.2.1", "192.0.2.2", "192.0.2.3", "192.0.2.4", "192.0.2.5"}, OtherNodes: 2},
 			{Name: "mail", Next: []string{}, Since: since, Reason: "no node is eligible", Addresses: []string{"2001:db8::1"}, Nodes: []api.Candidate{
 				{Node: "n1", Why: "its interface eth1 has no carrier"},
 				{Node: "n2", Why: "drained"},
 				{Node: "node-three", Eligible: true, Priority: 100},
 			}},
-			{Name: "web", Holder: "n2", Next: []string{"n1", "node-three"}, Since: since, Waiting: "n1", Reason: "highest priority (150)", Addresses: []string{"192.0.2.10"}},
+			{Name: "web", Holder: "n2", Next: []string{"n1", "node-three"}, Since: since, Waiting: "n1", Reason: "highest priority (150)", Addresses: []string{"192.0.2.10"}, OtherNodes: 2},
 		},
 		Fence: &api.FenceCounters{Enforced: true, Open: true, Dropped: map[string]uint64{"ipv4 out": 7, "arp": 2, "nd": 0}},
 	}
@@ -56,7 +56,7 @@ func TestStatus(t *testing.T) {
 	alone.Nodes[1].State = "unreachable"
 	shared := three(longAgo)
 	shared.Groups = []api.GroupStatus{{
-		Name: "shared", Holder: "n2", Next: []string{"n1"}, Since: longAgo, Reason: "new group", Addresses: []string{"192.0.2.20"}, VRRP: &api.VRRPStatus{
+		Name: "shared", Holder: "n2", Next: []string{"n1"}, OtherNodes: 2, Since: longAgo, Reason: "new group", Addresses: []string{"192.0.2.20"}, VRRP: &api.VRRPStatus{
 			RouterID: 51, Version: 2, Interface: "eth0", State: "BACKUP", Since: longAgo, Priority: 100, Master: "192.0.2.7",
 			Sent: 3, Unsent: 1, Received: 7, Dropped: map[string]uint64{"bad ttl": 2, "auth mismatch": 1},
 		},

@@ -143,10 +143,12 @@ func TestStatusOfALargeCluster(t *testing.T) {
 			}
 		}
 		g := groupsOf(twenty)[0]
-		g.Nodes = []string{"a", "b", "c"}
+		g.Nodes = []string{"a"}
 		w.apply(w.Leader(), g)
-		if g := w.statusAt(w.Leader()).Groups[0]; len(g.Nodes) != 3 || overview.Eligible(g) != 3 {
-			w.Fail("a group for three nodes lists %d, and counts %d", len(g.Nodes), overview.Eligible(g))
+		s := w.statusAt(w.Leader())
+		warned := slices.ContainsFunc(overview.Of(s).Problems, func(p overview.Problem) bool { return p.Text == "No other node could take over g1." })
+		if len(s.Groups[0].Nodes) != 1 || !warned {
+			w.Fail("a group for one node lists %d; a warning: %t", len(s.Groups[0].Nodes), warned)
 		}
 	})
 }
