@@ -12,18 +12,25 @@ import (
 	"time"
 )
 
-// A connection carries more than its buffers hold, has deadlines, and ends like one of package net.
-func TestQuietConn(t *testing.T) {
+// dialed returns a listener, and a connection to it that is not accepted yet.
+func dialed(t *testing.T) (net.Listener, net.Conn) {
+	t.Helper()
 	network := HostNetwork(nil)
 	listener, err := network.Listen(netip.MustParseAddrPort("127.0.0.1:0"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer listener.Close()
+	t.Cleanup(func() { listener.Close() })
 	client, err := network.Dial(t.Context(), netip.Addr{}, listener.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
+	return listener, client
+}
+
+// A connection carries more than its buffers hold, has deadlines, and ends like one of package net.
+func TestQuietConn(t *testing.T) {
+	listener, client := dialed(t)
 	server, err := listener.Accept()
 	if err != nil {
 		t.Fatal(err)
@@ -49,18 +56,10 @@ func TestQuietConn(t *testing.T) {
 
 func TestConnectionFailsIfNothingIsTaken(t *testing.T) {
 	t.Parallel()
-	network := HostNetwork(nil)
-	listener, err := network.Listen(netip.MustParseAddrPort("127.0.0.1:0"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer listener.Close()
-	client, err := network.Dial(t.Context(), netip.Addr{}, listener.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
+	_, client := dialed(t)
 	defer client.Close()
 	_ = client.SetWriteDeadline(time.Now().Add(15 * SendLimit))
+	var err error
 	for data := make([]byte, 1<<20); err == nil; {
 		_, err = client.Write(data)
 	}

@@ -245,9 +245,7 @@ func TestForcedDrainAtALearner(t *testing.T) {
 		holder := w.Hosts(at, w.Leader())[0]
 		g := groupsOf(w.setup)[0]
 		g.Nodes = []string{holder.Name}
-		if _, err := ask(at, api.ApplyRequest{Groups: []state.Group{g}}); err != nil {
-			w.Fail("%v", err)
-		}
+		w.apply(at, g)
 		holder.SlowDisk(time.Hour)
 		refused(at, api.DrainRequest{Node: holder.Name, On: true, Force: true}, "has not released everything yet")
 		holder.SlowDisk(0)

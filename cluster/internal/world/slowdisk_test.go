@@ -68,9 +68,7 @@ func TestHostWhoseDiskHangsIsPassedOver(t *testing.T) {
 		leader, holder, hangs := roles(w)
 		g := groupsOf(w.setup)[0]
 		g.Priorities = map[string]int{hangs.Name: 200}
-		if _, err := ask(leader, api.ApplyRequest{Groups: []state.Group{g}}); err != nil {
-			w.Fail("%v", err)
-		}
+		w.apply(leader, g)
 		hangs.SlowDisk(time.Hour)
 		w.Within(15*time.Second, "the status says so", func() bool { return warns(leader, "the disk of "+hangs.Name+" hangs") })
 		if _, err := ask(leader, api.DrainRequest{Node: holder.Name, On: true}); err != nil || !leader.Holds("g1") {
