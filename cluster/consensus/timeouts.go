@@ -10,7 +10,7 @@ import (
 	"vipd/cluster/machine"
 )
 
-// Raft's timeouts. An election takes one or two seconds: nobody waits for a leader but commands, and hosts that have just booted.
+// Raft's timeouts. An election takes one to three seconds: nobody waits for a leader but commands, and hosts that have just booted.
 const (
 	heartbeat        = time.Second      // a voter that hears no leader for so long stands for election; a leader that hears no majority resigns
 	election         = 3 * time.Second  // a candidate waits that long for votes, which several slow disks have to write one after the other
@@ -29,21 +29,6 @@ func (n *Node) followRole() {
 		}) // they are valid
 		return time.Hour
 	})
-}
-
-// defersVote reports whether a candidate has to ask this node again, because it is a learner that still waits for its leader. The candidate's
-// log has its promotion, and the leader has died before it could tell. So the learner now waits only as long as a voter does.
-func (n *Node) defersVote(command any) bool {
-	if _, asks := command.(*raft.RequestPreVoteRequest); !asks {
-		return false
-	}
-	if leader, _ := n.Leader(); leader == "" || n.raft().ReloadableConfig().HeartbeatTimeout == heartbeat {
-		return false
-	}
-	if time.Since(n.raft().LastContact()) >= heartbeat {
-		_ = n.reconfigure(func(c *raft.ReloadableConfig) { c.HeartbeatTimeout = heartbeat }) // until followRole hears that it has no leader
-	}
-	return true
 }
 
 // reconfigure changes some of Raft's settings.

@@ -15,7 +15,7 @@ var (
 	errMute      = errors.New("this node must not stand for election")
 	errHangs     = errors.New("this node's disk hangs, so it leads no more")
 	errAbstains  = errors.New("this node does not vote: its disk has lost data, or that is not known yet")
-	errHasLeader = errors.New("this learner does not vote before it has forgotten its leader")
+	errHasLeader = errors.New("this node does not vote before it has forgotten its leader")
 )
 
 // preVotePause is the pause before a peer is asked again whether it would vote for this node. Two candidates that ask each other at the
@@ -42,6 +42,29 @@ func (t *transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, 
 			return err
 		}
 	}
+}
+
+// defersVote reports whether a candidate has to ask this node again, because this one still waits for its leader. Raft would refuse, and rely on
+// this node to be elected when it has waited enough. That fails in two cases:
+//
+//   - Its log is older than the candidate's.
+//   - It is a learner. The candidate's log has its promotion, and the leader has died before it could tell. So it now waits only as long as a
+//     voter does.
+func (n *Node) defersVote(command any) bool {
+	c, asks := command.(*raft.RequestPreVoteRequest)
+	if !asks {
+		return false
+	}
+	leader, _ := n.Leader()
+	switch {
+	case leader == "":
+		return false
+	case n.raft().ReloadableConfig().HeartbeatTimeout == heartbeat:
+		return leader != string(c.ID) && End{Term: c.LastLogTerm, Index: c.LastLogIndex}.IsNewer(n.Disk())
+	case time.Since(n.raft().LastContact()) >= heartbeat:
+		_ = n.reconfigure(func(c *raft.ReloadableConfig) { c.HeartbeatTimeout = heartbeat }) // until followRole hears that it has no leader
+	}
+	return true
 }
 
 // stands reports whether this node stands for election.

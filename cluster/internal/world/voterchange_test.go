@@ -61,6 +61,20 @@ func TestLeaderDiesDuringADemotion(t *testing.T) {
 	})
 }
 
+// Only one voter has the newest entry, so only that one can be elected. It may stand while the other still waits for the leader.
+func TestOnlyElectableVoterAsksAgain(t *testing.T) {
+	for seed := range uint64(10) {
+		Play(t, Setup{Hosts: 3, Groups: 1, Seed: seed}, func(w *World) {
+			leader, lags, _ := roles(w)
+			w.CutPath(leader, lags)
+			w.zombies.Go(func() { _, _ = ask(leader, api.PauseRequest{On: true}) })
+			w.Sleep(20 * time.Millisecond)
+			leader.PowerOff()
+			w.Within(3500*time.Millisecond, "another host leads", func() bool { return w.Leader() != nil }) // a voter waits for 3 s at most
+		})
+	}
+}
+
 // A learner that the leader cannot connect to does not keep another one from replacing a dead voter.
 func TestUnreachableLearnerIsPassedOver(t *testing.T) {
 	Play(t, Setup{Hosts: 5, Groups: 1}, func(w *World) {
