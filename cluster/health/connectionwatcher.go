@@ -30,15 +30,17 @@ type ConnectionWatcher struct {
 	Base
 	network machine.Network
 	from    netip.Addr
+	inTouch func() bool
 
 	mu        sync.Mutex
 	lastTried string
 	failures  map[string]int // failed attempts in a row, by node
 }
 
-// NewConnectionWatcher returns a ConnectionWatcher that connects from an address of this node.
-func NewConnectionWatcher(b Base, network machine.Network, from netip.Addr) *ConnectionWatcher {
-	return &ConnectionWatcher{Base: b, network: network, from: from, failures: map[string]int{}}
+// NewConnectionWatcher returns a ConnectionWatcher that connects from an address of this node. inTouch reports whether a majority of the
+// voters answers this node.
+func NewConnectionWatcher(b Base, network machine.Network, from netip.Addr, inTouch func() bool) *ConnectionWatcher {
+	return &ConnectionWatcher{Base: b, network: network, from: from, inTouch: inTouch, failures: map[string]int{}}
 }
 
 // Run tries at most one node with each tick until ctx ends.
@@ -106,11 +108,11 @@ func (c *ConnectionWatcher) next(view *state.State) *state.Node {
 	return view.Nodes[live[i]]
 }
 
-// record notes the result of an attempt.
+// record notes the result of an attempt. A node that is cut off blames nobody: when it is back, the leader would make way for nothing.
 func (c *ConnectionWatcher) record(node string, err error) {
 	c.mu.Lock()
 	before := c.failures[node]
-	if err == nil {
+	if err == nil || !c.inTouch() {
 		delete(c.failures, node)
 	} else {
 		c.failures[node]++

@@ -62,8 +62,8 @@ func (t *UnheardLeader) Next(now promise.Instant, view *state.State, unheard, un
 	return better, machine.UntilTick()
 }
 
-// keepsOut reports whether a member has no lease because it cannot connect to this leader, which would have to register it. Members
-// with a lease need no new connection, and the next leader may not be able to connect to this node.
+// keepsOut reports whether a member is dead in the log because it cannot connect to this leader, which would have to register it. Members
+// that are registered need no new connection, and the next leader may not be able to connect to this node.
 func (t *UnheardLeader) keepsOut(view *state.State, unreachable Gaps) bool {
 	for member, others := range unreachable {
 		if slices.Contains(others, t.Self) && !view.Nodes[member].Live() {

@@ -116,6 +116,7 @@ func TestLeaderBehindAFirewall(t *testing.T) {
 				return err == nil && s.Quorum
 			})
 		}
+		w.Within(30*time.Second, "another host leads", func() bool { h := w.Leader(); return h != nil && h != leader })
 	})
 }
 

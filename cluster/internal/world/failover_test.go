@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -224,16 +225,23 @@ func TestNetworkFailsForAMoment(t *testing.T) {
 	})
 }
 
-// TCP sends again after ever longer pauses. A host that is connected again does not wait for the next of them.
+// TCP sends again after ever longer pauses. A host that is connected again does not wait for the next of them. Nor does it blame the others for
+// the connections that failed meanwhile, for which the leader would make way.
 func TestHostIsBackSoonAfterACut(t *testing.T) {
 	for _, cut := range []time.Duration{3500 * time.Millisecond, 7 * time.Second} {
 		Play(t, Setup{Hosts: 4, Groups: 1}, func(w *World) {
-			learner := w.learner()
-			for _, h := range []*Host{learner, w.Hosts(learner, w.Leader())[0]} {
+			learner, leader := w.learner(), w.Leader()
+			for _, h := range []*Host{learner, w.Hosts(learner, leader)[0]} {
 				mend := w.CutOff(h)
 				w.Sleep(cut)
 				mend()
-				w.Within(3*time.Second, "the leader counts on "+h.Name, func() bool { return overview.Eligible(w.statusAt(w.Leader()).Groups[0]) == 4 })
+				w.Within(3*time.Second, "the leader counts on "+h.Name, func() bool {
+					s := w.statusAt(leader)
+					if s.Leader != leader.Name || strings.Contains(strings.Join(s.Warnings, " "), h.Name+" cannot connect") {
+						w.Fail("%q leads, and the warnings are %q", s.Leader, s.Warnings)
+					}
+					return overview.Eligible(s.Groups[0]) == 4
+				})
 				w.Sleep(3 * time.Second)
 			}
 		})
