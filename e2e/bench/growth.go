@@ -37,9 +37,9 @@ var restRoles = []string{"leader", "voter", "learner"}
 // maxRouters is how many groups keepalived gets at most: a segment has 255 virtual routers.
 const maxRouters = 250
 
-// growth tries clusters with ten groups a host, and three hosts with more and more groups.
+// growth tries clusters with ten groups a host, and small ones with more and more groups.
 func (b *bench) growth(ctx context.Context) error {
-	sizes := [][2]int{{3, 1}, {3, 100}, {3, 1000}, {10, 100}, {30, 300}, {100, 1000}}
+	sizes := [][2]int{{3, 1}, {3, 100}, {3, 1000}, {10, 100}, {10, 1000}, {30, 300}, {100, 1000}}
 	switch {
 	case b.hosts != 0:
 		sizes = [][2]int{{b.hosts, cmp.Or(b.count, 10*b.hosts)}}

@@ -42,7 +42,7 @@ func (b *bench) load(ctx context.Context) error {
 		{busyCores, []variant{vipdFast, keepalivedFast}},
 		{busyCores, []variant{vipdWAN, keepalivedMiddle}},
 		{jitter, []variant{jitterVariant(vipdLAN), jitterVariant(vipdRack), jitterVariant(keepalivedSlow)}},
-		{asking, []variant{statusVariant(vipdFast)}},
+		{asking, []variant{statusVariant(vipdFast), vipdFast}},
 		{slowSyncs, []variant{slowDiskVariant(vipdLAN), slowDiskVariant(vipdWAN)}},
 		{slowSyncs, []variant{slowDiskVariant(vipdFast)}},
 	} {
@@ -66,7 +66,7 @@ type burden struct {
 var (
 	busyCores = burden{"stress", "stress-ng --cpu 0", stress}
 	// The system brings these along.
-	asking    = burden{"status", "ten requests for the status a second", pause}
+	asking    = burden{"status", "ten requests for the status a second, if asked", pause}
 	slowSyncs = burden{"slow disk", "each disk sync 20 ms slower", pause}
 	jitter    = burden{"jitter", fmt.Sprintf("each cable takes 0 to %v", maxJitter), pause}
 )
