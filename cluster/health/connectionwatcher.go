@@ -32,9 +32,10 @@ type ConnectionWatcher struct {
 	from    netip.Addr
 	inTouch func() bool
 
-	mu        sync.Mutex
-	lastTried string
-	failures  map[string]int // failed attempts in a row, by node
+	mu                     sync.Mutex
+	lastTried, lastRetried string         // whose turn it was: of all nodes, and of the unreachable ones
+	retried                bool           // the last turn was one of the latter
+	failures               map[string]int // failed attempts in a row, by node
 }
 
 // NewConnectionWatcher returns a ConnectionWatcher that connects from an address of this node. inTouch reports whether a majority of the
@@ -81,14 +82,17 @@ func (c *ConnectionWatcher) pause(view *state.State) int {
 			return 1
 		}
 	}
-	if !view.Votes(c.Self.Node) {
+	switch {
+	case len(c.failures) > 0:
+		return leastTicks
+	case !view.Votes(c.Self.Node):
 		return tryEach
 	}
 	return max(leastTicks, tryEach/max(1, len(view.Nodes)-1))
 }
 
 // next returns the node to try: first one whose last attempt failed but which is not reported yet, then all live
-// nodes in turn.
+// nodes in turn. Every other turn is for the unreachable ones, since a round takes minutes in a large cluster.
 func (c *ConnectionWatcher) next(view *state.State) *state.Node {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -100,12 +104,21 @@ func (c *ConnectionWatcher) next(view *state.State) *state.Node {
 	if len(live) == 0 {
 		return nil
 	}
-	i := slices.IndexFunc(live, func(name string) bool { return c.failures[name] > 0 && c.failures[name] < unreachableAfter })
-	if i < 0 {
-		i = max(slices.IndexFunc(live, func(name string) bool { return name > c.lastTried }), 0)
-		c.lastTried = live[i]
+	failed := slices.Sorted(maps.Keys(c.failures))
+	if i := slices.IndexFunc(failed, func(name string) bool { return c.failures[name] < unreachableAfter }); i >= 0 {
+		return view.Nodes[failed[i]]
 	}
-	return view.Nodes[live[i]]
+	if c.retried = !c.retried && len(failed) > 0; c.retried {
+		c.lastRetried = nameAfter(c.lastRetried, failed)
+		return view.Nodes[c.lastRetried]
+	}
+	c.lastTried = nameAfter(c.lastTried, live)
+	return view.Nodes[c.lastTried]
+}
+
+// nameAfter returns the next of some sorted names, and after the last one the first.
+func nameAfter(last string, names []string) string {
+	return names[max(slices.IndexFunc(names, func(name string) bool { return name > last }), 0)]
 }
 
 // record notes the result of an attempt. A node that is cut off blames nobody: when it is back, the leader would make way for nothing.

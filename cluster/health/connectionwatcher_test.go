@@ -10,7 +10,8 @@ import (
 	"vipd/cluster/state"
 )
 
-// The live nodes are tried in turn. A node that does not answer is tried once more at once, and then counts as unreachable.
+// The live nodes are tried in turn. A node that does not answer is tried once more at once, and then counts as unreachable. It
+// has every other turn from then on.
 func TestConnectionWatcher(t *testing.T) {
 	view := clustertest.ClusterOf(t, "a", "b", "c", "d")
 	b, _ := baseOf("a", view)
@@ -28,11 +29,10 @@ func TestConnectionWatcher(t *testing.T) {
 	clustertest.Diff(t, "unreachable after one attempt", nil, r.Unreachable())
 	try("c", down)
 	clustertest.Diff(t, "unreachable", []string{"c"}, r.Unreachable())
-	try("d", nil)
-	try("b", nil)
-	try("c", down)
 	clustertest.Await(t, "others to be told", changed)
+	try("c", down)
 	try("d", nil)
+	try("c", down)
 	try("b", nil)
 	try("c", nil)
 	clustertest.Diff(t, "unreachable when it answers", nil, r.Unreachable())
@@ -42,6 +42,6 @@ func TestConnectionWatcher(t *testing.T) {
 	r.record("d", down)
 	r.record("d", down)
 	view = clustertest.Grow(t, view, state.Command{Ended: &state.Ended{Runs: []state.NodeRun{clustertest.RunOf("d")}}})
-	try("b", nil)
+	try("c", nil)
 	clustertest.Diff(t, "unreachable of the dead", nil, r.Unreachable())
 }

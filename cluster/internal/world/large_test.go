@@ -2,6 +2,7 @@ package world
 
 import (
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -304,5 +305,20 @@ func TestShorterProfileEvictsNoLearner(t *testing.T) {
 		setProfile(w, w.Leader(), state.LAN)
 		w.stays(group, learner, 5*time.Second)
 		learner.SlowDisk(0)
+	})
+}
+
+// Somebody closes a host's firewall, reads the warning, and opens it. The warning goes, however many other hosts wait for their turn.
+func TestWarningOfAFirewallEnds(t *testing.T) {
+	Play(t, Setup{Hosts: 20, Groups: 1}, func(w *World) {
+		leader := w.Leader()
+		closed := w.hosts[slices.IndexFunc(w.hosts, func(h *Host) bool { return role(leader, h) == "learner" })]
+		warns := func() bool {
+			return strings.Contains(strings.Join(w.statusAt(leader).Warnings, " "), "cannot connect to "+closed.Name)
+		}
+		mend := w.Filter(closed)
+		w.Within(time.Minute+10*time.Second, "the status warns", warns)
+		mend()
+		w.Within(10*time.Second, "the warning ends", func() bool { return !warns() })
 	})
 }
