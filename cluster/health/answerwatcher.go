@@ -24,11 +24,16 @@ const (
 	// Each question is sent up to tries times, since a frame may get lost. An answer takes less than a millisecond on most networks.
 	tries        = 3
 	answerWithin = 100 * time.Millisecond
-	// doubtAfter is how many questions in a row, one each second, have no answer before a member says so.
-	doubtAfter = 3
 	// maxAsked limits how many addresses are asked for at once, and maxDoubts how many a report has.
 	maxAsked, maxDoubts = 64, 64
 )
+
+// doubtAfter returns how many questions in a row, one each second, have no answer before a member says so: three in a small cluster. By then
+// it knows whether it still hears the holder's broadcasts.
+func doubtAfter(view *state.State) int {
+	interval := presenceInterval(len(view.Nodes))
+	return int((networkSilence(interval)+interval)/machine.Tick) + 2
+}
 
 // AnswerWatcher asks for the addresses that other members have, as a client does.
 type AnswerWatcher struct {
@@ -52,6 +57,7 @@ type trial struct {
 	on     string    // the interface
 	due    time.Time // when to ask again
 	failed int       // questions in a row without an answer
+	doubts bool      // they were enough to say so
 }
 
 // AddTo adds to a report the addresses of other members for which this one gets no answer.
@@ -153,25 +159,29 @@ func (w *AnswerWatcher) ask(ctx context.Context, now time.Time, view *state.Stat
 		t := w.trials[ip]
 		switch {
 		case !answered(ip) && found[ip] != nil:
-			t.fails(now, OtherHost)
+			t.fails(view, now, OtherHost)
 			t.By = found[ip].String()
 		case !answered(ip) && reached:
-			t.fails(now, Dropped)
+			t.fails(view, now, Dropped)
 		case !answered(ip):
-			t.fails(now, Unreachable)
+			t.fails(view, now, Unreachable)
 		case err == nil && i == 0 && w.dropsPings(ctx, view, of, ip):
-			t.fails(now, OnlyPings)
+			t.fails(view, now, OnlyPings)
 		default:
-			t.failed, t.due = 0, now.Add(max(askEach, time.Duration(len(view.Groups))*askEachPerGroup, time.Duration(len(w.trials))*askSpacing))
+			t.failed, t.doubts = 0, false
+			t.due = now.Add(max(askEach, time.Duration(len(view.Groups))*askEachPerGroup, time.Duration(len(w.trials))*askSpacing))
 		}
 	}
 }
 
-func (t *trial) fails(now time.Time, what Silence) {
+func (t *trial) fails(view *state.State, now time.Time, what Silence) {
+	if t.What == Unreachable && what != Unreachable { // the network may have come back between two questions
+		t.failed = 0
+	}
 	if t.failed++; t.failed == 1 {
 		t.Since = now
 	}
-	if t.failed >= doubtAfter {
+	if t.doubts = t.failed >= doubtAfter(view); t.doubts {
 		t.due = now // behind the others that are due, or maxAsked such addresses would be the only ones asked for
 	}
 	t.What, t.By = what, ""
@@ -227,7 +237,7 @@ func (w *AnswerWatcher) ping(ctx context.Context, on string, ip netip.Addr) (err
 func (w *AnswerWatcher) publish() {
 	unanswered := map[netip.Addr]Unanswered{}
 	for _, ip := range slices.SortedFunc(maps.Keys(w.trials), netip.Addr.Compare) {
-		if t := w.trials[ip]; t.failed >= doubtAfter && len(unanswered) < maxDoubts {
+		if t := w.trials[ip]; t.doubts && len(unanswered) < maxDoubts {
 			unanswered[ip] = t.Unanswered
 		}
 	}

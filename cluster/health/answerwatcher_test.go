@@ -2,6 +2,7 @@ package health
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"net/netip"
 	"os"
@@ -48,16 +49,17 @@ func TestAsksAsAClient(t *testing.T) {
 		want  *Unanswered
 		pings string
 	}{
-		"it answers pings":                    {[]hosts{well, well, well}, nil, web + " " + ownA + " "},
-		"only pings are dropped":              {[]hosts{well, well, well}, &Unanswered{Holder: "a", What: OnlyPings}, ownA + " "},
-		"it is answered":                      {[]hosts{well, well, well}, nil, ""},
-		"some answers are lost":               {[]hosts{{}, {}, well, {}, {}}, nil, ""},
-		"the switch drops the address":        {[]hosts{{ownA: a}, {ownA: a}, {ownA: a}}, &Unanswered{Holder: "a", What: Dropped}, ""},
-		"the holder is not there":             {[]hosts{{ownC: c}, {ownC: c}, {ownC: c}}, &Unanswered{Holder: "a", What: Unreachable}, ""},
-		"nobody is there":                     {[]hosts{{}, {}, {}}, &Unanswered{Holder: "a", What: Unreachable}, ""},
-		"a member that has just released it":  {[]hosts{{web: c}, {web: c}, {web: c}}, nil, ""},
-		"a host outside answers":              {[]hosts{{web: stranger, ownA: a}, {web: stranger, ownA: a}, {web: stranger, ownA: a}}, &Unanswered{Holder: "a", What: OtherHost, By: stranger.String()}, ""},
-		"the network answers for all of them": {[]hosts{{web: router, ownA: router}, {web: router, ownA: router}, {web: router, ownA: router}}, nil, ""},
+		"it answers pings":                          {[]hosts{well, well, well}, nil, web + " " + ownA + " "},
+		"only pings are dropped":                    {[]hosts{well, well, well}, &Unanswered{Holder: "a", What: OnlyPings}, ownA + " "},
+		"it is answered":                            {[]hosts{well, well, well}, nil, ""},
+		"some answers are lost":                     {[]hosts{{}, {}, well, {}, {}}, nil, ""},
+		"the network is back between two questions": {[]hosts{{}, {}, {}, {ownA: a}}, nil, ""},
+		"the switch drops the address":              {[]hosts{{ownA: a}, {ownA: a}, {ownA: a}}, &Unanswered{Holder: "a", What: Dropped}, ""},
+		"the holder is not there":                   {[]hosts{{ownC: c}, {ownC: c}, {ownC: c}}, &Unanswered{Holder: "a", What: Unreachable}, ""},
+		"nobody is there":                           {[]hosts{{}, {}, {}}, &Unanswered{Holder: "a", What: Unreachable}, ""},
+		"a member that has just released it":        {[]hosts{{web: c}, {web: c}, {web: c}}, nil, ""},
+		"a host outside answers":                    {[]hosts{{web: stranger, ownA: a}, {web: stranger, ownA: a}, {web: stranger, ownA: a}}, &Unanswered{Holder: "a", What: OtherHost, By: stranger.String()}, ""},
+		"the network answers for all of them":       {[]hosts{{web: router, ownA: router}, {web: router, ownA: router}, {web: router, ownA: router}}, nil, ""},
 	} {
 		view, reports := segmentOf(t, "a", "b", "c")
 		for node, ip := range map[string]string{"a": ownA, "c": ownC} {
@@ -103,7 +105,7 @@ func TestManyUnansweredAddressesHaveTheirTurn(t *testing.T) {
 	for i := range 3 * maxAsked {
 		w.trials[netip.AddrFrom4([4]byte{10, 0, 1, byte(i)})] = &trial{Unanswered: Unanswered{Holder: "a"}, on: "eth0", due: clustertest.At.Add(-time.Duration(i))}
 	}
-	for tick := range 4 * 3 * doubtAfter {
+	for tick := range 4 * 3 * doubtAfter(view) {
 		now := clustertest.At.Add(time.Duration(tick) * machine.Tick)
 		for _, ips := range w.due(now) {
 			w.ask(t.Context(), now, view, reports, ips)
@@ -114,5 +116,24 @@ func TestManyUnansweredAddressesHaveTheirTurn(t *testing.T) {
 		if _, doubts := w.unanswered[netip.AddrFrom4([4]byte{10, 0, 1, byte(i)})]; !doubts {
 			t.Fatalf("address %d is not doubted", i)
 		}
+	}
+}
+
+// The clients' network fails. For some seconds the holder's broadcasts still count as heard, in a large cluster for more. That accuses nobody.
+func TestHolderThatWasHeardLatelyIsNotAccused(t *testing.T) {
+	for _, members := range []int{3, 20, 50, 100} {
+		var names []string
+		for i := range members {
+			names = append(names, fmt.Sprintf("n%03d", i))
+		}
+		view, reports := segmentOf(t, names...)
+		base, _ := baseOf(names[1], view)
+		w, ip, interval := NewAnswerWatcher(base, clientsNetwork{}), netip.MustParseAddr("10.0.0.1"), presenceInterval(members)
+		w.trials[ip] = &trial{Unanswered: Unanswered{Holder: names[0]}, on: "eth0"}
+		for passed := time.Duration(0); passed <= networkSilence(interval)+interval; passed += machine.Tick {
+			w.ask(t.Context(), clustertest.At.Add(passed), view, reports, []netip.Addr{ip})
+		}
+		w.publish()
+		clustertest.Diff(t, fmt.Sprintf("doubts among %d members", members), 0, len(w.unanswered))
 	}
 }
