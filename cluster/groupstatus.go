@@ -80,8 +80,11 @@ func (m commandTarget) groupStatus(view *state.State, listed int, names ...strin
 func (m commandTarget) waitingFor(view *state.State, g *state.Group, a *state.Assignment) string {
 	said, _ := m.Reports.Of(a.Holder)
 	holds, placed := said.Holds, m.Reports.Placed(view) >= a.Serial
-	if a.Holder == m.Self.Node {
+	switch {
+	case a.Holder == m.Self.Node:
 		holds, placed = m.ActiveGroups(), false // its report follows some milliseconds later
+	case m.Reports.IsOvertaken(view, a.Holder, said):
+		holds = nil // they may have been the former addresses
 	}
 	if _, routes := said.Routers[g.Name]; a.Holder == "" || routes || holds[g.Name] != 0 || placed {
 		return "" // a virtual router that is not master has no addresses, as it should be

@@ -17,6 +17,11 @@ func (r *Reports) GuardedByAll(view *state.State, spec uint64) bool {
 	return r.allGuard(view, spec)
 }
 
+// IsOvertaken reports whether a member's report is about a former specification, although a voter has one about the present.
+func (r *Reports) IsOvertaken(view *state.State, node string, said Report) bool {
+	return said.Guarded < view.SpecIndex && isLiveOther(view, r.self, node) && r.GuardedByAll(view, view.SpecIndex)
+}
+
 // allGuard reports whether all other live members have said that they guard the addresses of a specification. The caller holds mu.
 func (r *Reports) allGuard(view *state.State, spec uint64) bool {
 	return allLive(view, func(node string) bool { return node == r.self || r.reports[node].Guarded >= spec })

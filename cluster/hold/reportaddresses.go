@@ -20,7 +20,8 @@ const fenceUnrest = 10 * time.Second
 
 // AddTo adds to a report what this node holds and what is in its way.
 func (r *Reconciler) AddTo(report *health.Report) {
-	report.Holds, report.Refused, report.Guarded = r.Active().Groups, r.Refused(), r.GuardedIndex()
+	report.Guarded = r.GuardedIndex() // first, so that the groups are not those of an older specification
+	report.Holds, report.Refused = r.Active().Groups, r.Refused()
 	report.Claimed = r.foreignClaims()
 	report.ForeignAddresses, report.Networks = r.ForeignAddresses()
 	report.Unfenced, report.FenceRemoved = !r.Host.options.Enforced, r.Host.Fence.RemovedWithin(fenceUnrest)

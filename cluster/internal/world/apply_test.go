@@ -153,6 +153,10 @@ func TestDeletedAddressDoesNotComeBack(t *testing.T) {
 func TestNewAddressThatNobodyHas(t *testing.T) {
 	Play(t, Setup{Hosts: 4, Groups: 1}, func(w *World) {
 		defer w.Occupy(7)()
+		learner := w.learner()
+		holder := w.Hosts(learner, w.Leader())[0]
+		w.Move("g1", holder)
+		w.Slow([]*Host{holder}, []*Host{learner}, 20*time.Millisecond) // the other voters say first that it has the specification
 		g := groupsOf(w.setup)[0]
 		g.Probe, g.Addresses[0].Prefix = true, prefix(7)
 		for _, at := range w.Hosts() {
