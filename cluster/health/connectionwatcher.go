@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"vipd/cluster/machine"
+	"vipd/cluster/promise"
 	"vipd/cluster/state"
 )
 
@@ -30,18 +31,19 @@ type ConnectionWatcher struct {
 	Base
 	network machine.Network
 	from    netip.Addr
-	inTouch func() bool
+	absence func() Absence
 
 	mu                     sync.Mutex
-	lastTried, lastRetried string         // whose turn it was: of all nodes, and of the unreachable ones
-	retried                bool           // the last turn was one of the latter
-	failures               map[string]int // failed attempts in a row, by node
+	lastTried, lastRetried string          // whose turn it was: of all nodes, and of the unreachable ones
+	retried                bool            // the last turn was one of the latter
+	failures               map[string]int  // failed attempts in a row, by node
+	backAt                 promise.Instant // the end of the last absence that failures knows of
 }
 
-// NewConnectionWatcher returns a ConnectionWatcher that connects from an address of this node. inTouch reports whether a majority of the
-// voters answers this node.
-func NewConnectionWatcher(b Base, network machine.Network, from netip.Addr, inTouch func() bool) *ConnectionWatcher {
-	return &ConnectionWatcher{Base: b, network: network, from: from, inTouch: inTouch, failures: map[string]int{}}
+// NewConnectionWatcher returns a ConnectionWatcher that connects from an address of this node. absence returns when this node was last
+// out of touch.
+func NewConnectionWatcher(b Base, network machine.Network, from netip.Addr, absence func() Absence) *ConnectionWatcher {
+	return &ConnectionWatcher{Base: b, network: network, from: from, absence: absence, failures: map[string]int{}}
 }
 
 // Run tries at most one node with each tick until ctx ends.
@@ -83,6 +85,8 @@ func (c *ConnectionWatcher) pause(view *state.State) int {
 		}
 	}
 	switch {
+	case c.isUnregistered(view):
+		return 1
 	case len(c.failures) > 0:
 		return leastTicks
 	case !view.Votes(c.Self.Node):
@@ -97,7 +101,7 @@ func (c *ConnectionWatcher) next(view *state.State) *state.Node {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	live := liveOthers(view, c.Self.Node)
-	if !view.Votes(c.Self.Node) { // it connects only to a leader
+	if !view.Votes(c.Self.Node) || c.isUnregistered(view) { // it connects only to a leader
 		live = slices.DeleteFunc(live, func(name string) bool { return !view.Votes(name) })
 	}
 	maps.DeleteFunc(c.failures, func(name string, _ int) bool { return !slices.Contains(live, name) })
@@ -116,31 +120,47 @@ func (c *ConnectionWatcher) next(view *state.State) *state.Node {
 	return view.Nodes[c.lastTried]
 }
 
+// isUnregistered reports whether the log does not name this process yet. That may be because it cannot connect to the leader.
+func (c *ConnectionWatcher) isUnregistered(view *state.State) bool {
+	me := view.Nodes[c.Self.Node]
+	return me != nil && me.Run != c.Self.Run
+}
+
 // nameAfter returns the next of some sorted names, and after the last one the first.
 func nameAfter(last string, names []string) string {
 	return names[max(slices.IndexFunc(names, func(name string) bool { return name > last }), 0)]
 }
 
-// record notes the result of an attempt. A node that is cut off blames nobody: when it is back, the leader would make way for nothing.
+// record notes the result of an attempt.
 func (c *ConnectionWatcher) record(node string, err error) {
+	before := c.Unreachable()
 	c.mu.Lock()
-	before := c.failures[node]
-	if err == nil || !c.inTouch() {
-		delete(c.failures, node)
-	} else {
+	switch {
+	case err != nil:
 		c.failures[node]++
+	case slices.Contains(before, node): // the same repair may have helped the others, so they have to fail once more
+		for other := range c.failures {
+			c.failures[other] = unreachableAfter - 1
+		}
+		fallthrough
+	default:
+		delete(c.failures, node)
 	}
-	changed := before >= unreachableAfter != (c.failures[node] >= unreachableAfter)
 	c.mu.Unlock()
-	if changed {
+	if !slices.Equal(before, c.Unreachable()) {
 		c.Reports.Outdated.Notify()
 	}
 }
 
-// Unreachable returns the live nodes that this one cannot connect to, sorted.
+// Unreachable returns the live nodes that this one cannot connect to, sorted. What failed while this node was cut off does not count when it
+// is back: the leader would make way for nothing.
 func (c *ConnectionWatcher) Unreachable() (names []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if back := c.absence().Until; back > c.backAt {
+		c.backAt = back
+		clear(c.failures)
+	}
 	for _, name := range slices.Sorted(maps.Keys(c.failures)) {
 		if c.failures[name] >= unreachableAfter {
 			names = append(names, name)

@@ -15,7 +15,7 @@ import (
 func TestConnectionWatcher(t *testing.T) {
 	view := clustertest.ClusterOf(t, "a", "b", "c", "d")
 	b, _ := baseOf("a", view)
-	r := NewConnectionWatcher(b, nil, netip.Addr{}, func() bool { return true })
+	r := NewConnectionWatcher(b, nil, netip.Addr{}, func() Absence { return Absence{} })
 	changed := machine.Subscribe(&b.Reports.Outdated)
 	try := func(wantNode string, err error) {
 		t.Helper()
@@ -38,9 +38,16 @@ func TestConnectionWatcher(t *testing.T) {
 	clustertest.Diff(t, "unreachable when it answers", nil, r.Unreachable())
 	clustertest.Await(t, "others to be told again", changed)
 
+	// One repair may help several.
+	for _, node := range []string{"b", "b", "d", "d"} {
+		r.record(node, down)
+	}
+	r.record("b", nil)
+	clustertest.Diff(t, "unreachable when one of two answers", nil, r.Unreachable())
+	try("d", down)
+	clustertest.Diff(t, "unreachable when the other one does not", []string{"d"}, r.Unreachable())
+
 	// Nobody connects to the dead.
-	r.record("d", down)
-	r.record("d", down)
 	view = clustertest.Grow(t, view, state.Command{Ended: &state.Ended{Runs: []state.NodeRun{clustertest.RunOf("d")}}})
 	try("c", nil)
 	clustertest.Diff(t, "unreachable of the dead", nil, r.Unreachable())

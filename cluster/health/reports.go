@@ -278,6 +278,16 @@ func (r *Reports) Unreachable(view *state.State) Gaps {
 	return r.byReports(view, func(a Report) []string { return a.Unreachable })
 }
 
+// KeepsOut reports whether the log does not name the process of a member, since that cannot connect to this node, the leader. After a boot such
+// a member promises nothing.
+func (r *Reports) KeepsOut(view *state.State) (some bool) {
+	r.eachRecent(func(node string, a *Report) {
+		n := view.Nodes[node]
+		some = some || n != nil && n.Run != a.Disk.Run && slices.Contains(a.Unreachable, r.self)
+	})
+	return some
+}
+
 // byReports collects names of live nodes from the members' recent reports. Reports of members that do not run, according to
 // the log, count as well: they may run, and not reach the leader.
 func (r *Reports) byReports(view *state.State, names func(Report) []string) Gaps {

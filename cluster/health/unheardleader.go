@@ -36,9 +36,6 @@ func (t *UnheardLeader) Next(now promise.Instant, view *state.State, unheard, un
 		_, before := t.asked[name]
 		return before
 	})
-	if !t.keepsOut(view, unreachable) {
-		unreachable = nil
-	}
 	witnesses := slices.DeleteFunc(slices.Clone(view.Voters.Names), func(name string) bool { return !view.Nodes[name].IsWitness() })
 	better := unheard.BetterLeader(t.Self, candidates, witnesses, unreachable)
 	if better == "" {
@@ -60,17 +57,6 @@ func (t *UnheardLeader) Next(now promise.Instant, view *state.State, unheard, un
 	}
 	t.asked[better] = now
 	return better, machine.UntilTick()
-}
-
-// keepsOut reports whether a member is dead in the log because it cannot connect to this leader, which would have to register it. Members
-// that are registered need no new connection, and the next leader may not be able to connect to this node.
-func (t *UnheardLeader) keepsOut(view *state.State, unreachable Gaps) bool {
-	for member, others := range unreachable {
-		if slices.Contains(others, t.Self) && !view.Nodes[member].Live() {
-			return true
-		}
-	}
-	return false
 }
 
 // Gaps maps each member that reports it to the members that it does not hear, or cannot connect to. A cable, a switch port or a filter

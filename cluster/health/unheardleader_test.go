@@ -138,18 +138,11 @@ func TestTransferWithAWitness(t *testing.T) {
 }
 
 // A leader to which others cannot connect makes way as soon as one of them needs that.
-func TestTransferBehindAFirewall(t *testing.T) {
+func TestLeaderKeepsOut(t *testing.T) {
 	view := clustertest.ClusterOf(t, "a", "b", "c")
-	unheard, unreachable := Gaps{"a": nil, "b": nil, "c": nil}, Gaps{"b": {"a"}, "c": {"a"}}
-	y := &UnheardLeader{Self: "a"}
-	now := promise.Instant(1 << 40)
-	look := func() string {
-		y.Next(now, view, unheard, unreachable)
-		now = now.Add(silenceLimit(view))
-		to, _ := y.Next(now, view, unheard, unreachable)
-		return to
+	b, _ := baseOf("a", view)
+	for run, want := range map[string]bool{view.Nodes["c"].Run: false, "a new one": true} {
+		b.Reports.reports["c"] = received{Report: Report{Disk: Disk{Run: run}, Unreachable: []string{"a"}}, at: b.Clock.Now()}
+		clustertest.Diff(t, "with the run "+run, want, b.Reports.KeepsOut(view))
 	}
-	clustertest.Diff(t, "while all run", "", look())
-	view.Nodes["c"].Run = ""
-	clustertest.Diff(t, "when the log does not know that c does", "b", look())
 }

@@ -120,6 +120,28 @@ func TestLeaderBehindAFirewall(t *testing.T) {
 	})
 }
 
+// The same after the other hosts have booted: they promise nothing before they are registered, so no address answers until another one leads.
+func TestOnlyLeaderBehindAFirewall(t *testing.T) {
+	for how, end := range map[string]func(*Host){"shutdown": (*Host).Stop, "loss of power": func(*Host) {}} {
+		t.Run(how, func(t *testing.T) {
+			Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+				leader, holder, third := roles(w)
+				end(holder)
+				holder.PowerOff()
+				third.PowerOff()
+				defer w.Filter(leader)()
+				leader.excuse(true) // nobody reaches it, so only the other two are a majority
+				defer leader.excuse(false)
+				w.Sleep(5 * time.Second)
+				holder.Start()
+				w.Within(settleLimit, "the host behind the firewall is elected", func() bool { return w.Leader() == leader })
+				third.Start()
+				w.Settle()
+			})
+		})
+	}
+}
+
 // replaced waits until another host answers for a group. It fails if the interruption was too long.
 func replaced(w *World, former *Host, gap time.Duration, do func()) {
 	done := make(chan struct{})

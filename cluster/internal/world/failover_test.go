@@ -235,14 +235,15 @@ func TestHostIsBackSoonAfterACut(t *testing.T) {
 				mend := w.CutOff(h)
 				w.Sleep(cut)
 				mend()
-				w.Within(3*time.Second, "the leader counts on "+h.Name, func() bool {
-					s := w.statusAt(leader)
-					if s.Leader != leader.Name || strings.Contains(strings.Join(s.Warnings, " "), h.Name+" cannot connect") {
-						w.Fail("%q leads, and the warnings are %q", s.Leader, s.Warnings)
-					}
-					return overview.Eligible(s.Groups[0]) == 4
-				})
+				w.Sleep(200 * time.Millisecond) // it has a lease again
+				if warnings := w.statusAt(leader).Warnings; strings.Contains(strings.Join(warnings, " "), h.Name+" cannot connect") {
+					w.Fail("the warnings are %q", warnings)
+				}
+				w.Within(3*time.Second, "the leader counts on "+h.Name, func() bool { return overview.Eligible(w.statusAt(leader).Groups[0]) == 4 })
 				w.Sleep(3 * time.Second)
+				if w.Leader() != leader {
+					w.Fail("%s does not lead any more", leader.Name)
+				}
 			}
 		})
 	}
