@@ -20,6 +20,7 @@ type Registrar struct {
 	keeper    *Keeper
 	addresses *Reconciler
 	wake      chan struct{}
+	elected   chan struct{}
 
 	stopping  atomic.Bool
 	explained *state.State  // the last state whose history lacked no explanation from this node
@@ -29,7 +30,7 @@ type Registrar struct {
 // NewRegistrar returns a Registrar. It starts nothing.
 func NewRegistrar(b health.Base, proposer consensus.Proposer, keeper *Keeper, addresses *Reconciler) *Registrar {
 	return &Registrar{
-		Base: b, proposer: proposer, keeper: keeper, addresses: addresses,
+		Base: b, proposer: proposer, keeper: keeper, addresses: addresses, elected: machine.Subscribe(b.Raft.Elections()),
 		wake: machine.Subscribe(b.Raft.Commits().Later(), b.Raft.Elections(), addresses.Changed.Later(), &keeper.Changed),
 	}
 }
@@ -60,7 +61,11 @@ func (r *Registrar) Run(ctx context.Context) error {
 		// A refused command is in the log, too, and wakes everyone who follows the log. Without a backoff a lasting refusal would fill
 		// all disks.
 		r.backoff = min(max(2*r.backoff, minRegistrationBackoff), maxRegistrationBackoff)
-		machine.Sleep(ctx, r.backoff)
+		select {
+		case <-time.After(r.backoff):
+		case <-r.elected: // after a boot, no address answers before a majority is registered
+		case <-ctx.Done():
+		}
 		return 0
 	})
 	return nil

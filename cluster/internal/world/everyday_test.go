@@ -142,6 +142,26 @@ func TestOnlyLeaderBehindAFirewall(t *testing.T) {
 	}
 }
 
+// After a power failure one host boots long before the next. It has tried in vain to register, and does not sleep through the election.
+func TestEarlyHostRegistersWhenThereIsALeader(t *testing.T) {
+	for late := 40 * time.Second; late < 47*time.Second; late += 2 * time.Second {
+		Play(t, Setup{Hosts: 3, Groups: 1, LogBytes: 1000}, func(w *World) { // by its snapshot a host knows that it is a member
+			for _, h := range w.hosts {
+				w.Move("g1", h)
+			}
+			w.Sleep(5 * time.Second)
+			for _, h := range w.hosts {
+				h.PowerOff()
+			}
+			w.Host("a").Start()
+			w.Sleep(late)
+			w.Host("b").Start()
+			w.Within(settleLimit, "there is a leader", func() bool { return w.Leader() != nil })
+			w.HeldWithin(time.Second)
+		})
+	}
+}
+
 // replaced waits until another host answers for a group. It fails if the interruption was too long.
 func replaced(w *World, former *Host, gap time.Duration, do func()) {
 	done := make(chan struct{})
