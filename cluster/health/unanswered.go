@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"vipd/cluster/machine"
 	"vipd/cluster/promise"
 	"vipd/cluster/state"
 )
@@ -207,8 +208,11 @@ type unreachedGroup struct {
 	reachedSince promise.Instant // since when the group is here and reached; 0: it is not
 }
 
-// reachedAfter is how long a group has to be here without doubt before it counts as reached. The members need some seconds to find out.
-const reachedAfter = 10 * time.Second
+// reachedAfter returns how long a group has to be on a node without doubt before it counts as reached: 10 s in a small cluster. The members need
+// some time to find out, and to tell it.
+func reachedAfter(view *state.State, node string) time.Duration {
+	return 6*time.Second + time.Duration(doubtAfter(view)+repeatEach(view, node, node))*machine.Tick
+}
 
 // update notes what the members say of the groups that this node holds, and returns the groups that were not reached here.
 func (u unreachedGroups) update(view *state.State, self string, reports map[string]Report, now promise.Instant) map[string]Unreached {
@@ -234,7 +238,7 @@ func (u unreachedGroups) update(view *state.State, self string, reports map[stri
 			known.reachedSince = 0
 		case known.reachedSince == 0:
 			known.reachedSince = now
-		case now.Sub(known.reachedSince) >= reachedAfter:
+		case now.Sub(known.reachedSince) >= reachedAfter(view, self):
 			delete(u, name)
 			continue
 		}
