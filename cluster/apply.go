@@ -92,6 +92,7 @@ func (m commandTarget) awaitPlaced(ctx context.Context, result *api.ApplyResult)
 		own, _ := m.Reports.Of(m.Self.Node)
 		return own.Guarded >= revision && m.Reports.GuardedByAll(s, revision)
 	})
+	m.completeReports(ctx)
 	var unheld []string
 	err := m.WaitFor(ctx, func(s *state.State) bool {
 		unheld = nil
