@@ -36,7 +36,7 @@ type ConnectionWatcher struct {
 	mu                     sync.Mutex
 	lastTried, lastRetried string          // whose turn it was: of all nodes, and of the unreachable ones
 	retried                bool            // the last turn was one of the latter
-	failures               map[string]int  // failed attempts in a row, by node
+	failures               map[string]int  // failed attempts in a row, by node that has not answered since
 	backAt                 promise.Instant // the end of the last absence that failures knows of
 }
 
@@ -138,10 +138,8 @@ func (c *ConnectionWatcher) record(node string, err error) {
 	switch {
 	case err != nil:
 		c.failures[node]++
-	case slices.Contains(before, node): // the same repair may have helped the others, so they have to fail once more
-		for other := range c.failures {
-			c.failures[other] = unreachableAfter - 1
-		}
+	case slices.Contains(before, node): // the same repair may have helped the others
+		c.startOver()
 		fallthrough
 	default:
 		delete(c.failures, node)
@@ -152,6 +150,13 @@ func (c *ConnectionWatcher) record(node string, err error) {
 	}
 }
 
+// startOver has all nodes whose last attempt failed tried again at once. Until they have failed again they are not reported. The caller holds mu.
+func (c *ConnectionWatcher) startOver() {
+	for name := range c.failures {
+		c.failures[name] = 0
+	}
+}
+
 // Unreachable returns the live nodes that this one cannot connect to, sorted. What failed while this node was cut off does not count when it
 // is back: the leader would make way for nothing.
 func (c *ConnectionWatcher) Unreachable() (names []string) {
@@ -159,7 +164,7 @@ func (c *ConnectionWatcher) Unreachable() (names []string) {
 	defer c.mu.Unlock()
 	if back := c.absence().Until; back > c.backAt {
 		c.backAt = back
-		clear(c.failures)
+		c.startOver()
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.failures)) {
 		if c.failures[name] >= unreachableAfter {

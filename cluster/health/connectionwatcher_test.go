@@ -45,6 +45,7 @@ func TestConnectionWatcher(t *testing.T) {
 	r.record("b", nil)
 	clustertest.Diff(t, "unreachable when one of two answers", nil, r.Unreachable())
 	try("d", down)
+	try("d", down)
 	clustertest.Diff(t, "unreachable when the other one does not", []string{"d"}, r.Unreachable())
 
 	// Nobody connects to the dead.

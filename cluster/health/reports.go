@@ -278,12 +278,12 @@ func (r *Reports) Unreachable(view *state.State) Gaps {
 	return r.byReports(view, func(a Report) []string { return a.Unreachable })
 }
 
-// KeepsOut reports whether the log does not name the process of a member, since that cannot connect to this node, the leader. After a boot such
-// a member promises nothing.
-func (r *Reports) KeepsOut(view *state.State) (some bool) {
+// SomeKeptOut reports whether the log does not name the process of a member, and that cannot connect to every node. It depends on who leads
+// whether such a member can register, and after a boot it promises nothing before that.
+func (r *Reports) SomeKeptOut(view *state.State) (some bool) {
 	r.eachRecent(func(node string, a *Report) {
 		n := view.Nodes[node]
-		some = some || n != nil && n.Run != a.Disk.Run && slices.Contains(a.Unreachable, r.self)
+		some = some || n != nil && n.Run != a.Disk.Run && len(a.Unreachable) > 0
 	})
 	return some
 }

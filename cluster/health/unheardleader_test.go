@@ -137,12 +137,13 @@ func TestTransferWithAWitness(t *testing.T) {
 	}
 }
 
-// A leader to which others cannot connect makes way as soon as one of them needs that.
-func TestLeaderKeepsOut(t *testing.T) {
+// A leader to which others cannot connect makes way as soon as one of them needs that. The next leader does not hand back before
+// that member is registered.
+func TestSomeKeptOut(t *testing.T) {
 	view := clustertest.ClusterOf(t, "a", "b", "c")
 	b, _ := baseOf("a", view)
 	for run, want := range map[string]bool{view.Nodes["c"].Run: false, "a new one": true} {
-		b.Reports.reports["c"] = received{Report: Report{Disk: Disk{Run: run}, Unreachable: []string{"a"}}, at: b.Clock.Now()}
-		clustertest.Diff(t, "with the run "+run, want, b.Reports.KeepsOut(view))
+		b.Reports.reports["c"] = received{Report: Report{Disk: Disk{Run: run}, Unreachable: []string{"b"}}, at: b.Clock.Now()}
+		clustertest.Diff(t, "with the run "+run, want, b.Reports.SomeKeptOut(view))
 	}
 }

@@ -104,7 +104,7 @@ func (t *Transfer) ToHeard(ctx context.Context) error {
 	machine.RunLoop(ctx, t.wake, func() time.Duration {
 		view := t.Raft.View()
 		unheard, unreachable := t.Reports.Unheard(view), health.Gaps{}
-		if t.Reports.KeepsOut(view) { // other members need no new connection, and the next leader may not be able to connect to this node
+		if t.Reports.SomeKeptOut(view) { // other members need no new connection, and the next leader may not be able to connect to this node
 			unreachable = t.Reports.Unreachable(view)
 		}
 		// What a silent member said last is outdated, and it cannot lead. No command is accepted while it is asked to.
