@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"vipd/cluster/machine"
-	"vipd/cluster/promise"
 	"vipd/cluster/state"
 )
 
@@ -31,19 +30,16 @@ type ConnectionWatcher struct {
 	Base
 	network machine.Network
 	from    netip.Addr
-	absence func() Absence
 
 	mu                     sync.Mutex
-	lastTried, lastRetried string          // whose turn it was: of all nodes, and of the unreachable ones
-	retried                bool            // the last turn was one of the latter
-	failures               map[string]int  // failed attempts in a row, by node that has not answered since
-	backAt                 promise.Instant // the end of the last absence that failures knows of
+	lastTried, lastRetried string         // whose turn it was: of all nodes, and of the unreachable ones
+	retried                bool           // the last turn was one of the latter
+	failures               map[string]int // failed attempts in a row, by node that has not answered since
 }
 
-// NewConnectionWatcher returns a ConnectionWatcher that connects from an address of this node. absence returns when this node was last
-// out of touch.
-func NewConnectionWatcher(b Base, network machine.Network, from netip.Addr, absence func() Absence) *ConnectionWatcher {
-	return &ConnectionWatcher{Base: b, network: network, from: from, absence: absence, failures: map[string]int{}}
+// NewConnectionWatcher returns a ConnectionWatcher that connects from an address of this node.
+func NewConnectionWatcher(b Base, network machine.Network, from netip.Addr) *ConnectionWatcher {
+	return &ConnectionWatcher{Base: b, network: network, from: from, failures: map[string]int{}}
 }
 
 // Run tries at most one node with each tick until ctx ends.
@@ -134,15 +130,14 @@ func nameAfter(last string, names []string) string {
 // record notes the result of an attempt.
 func (c *ConnectionWatcher) record(node string, err error) {
 	before := c.Unreachable()
-	c.mu.Lock()
-	switch {
-	case err != nil:
-		c.failures[node]++
-	case slices.Contains(before, node): // the same repair may have helped the others
+	if err == nil && slices.Contains(before, node) { // the same repair may have helped the others
 		c.startOver()
-		fallthrough
-	default:
+	}
+	c.mu.Lock()
+	if err == nil {
 		delete(c.failures, node)
+	} else {
+		c.failures[node]++
 	}
 	c.mu.Unlock()
 	if !slices.Equal(before, c.Unreachable()) {
@@ -150,22 +145,19 @@ func (c *ConnectionWatcher) record(node string, err error) {
 	}
 }
 
-// startOver has all nodes whose last attempt failed tried again at once. Until they have failed again they are not reported. The caller holds mu.
+// startOver has all nodes whose last attempt failed tried again at once. Until they have failed again they are not reported.
 func (c *ConnectionWatcher) startOver() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	for name := range c.failures {
 		c.failures[name] = 0
 	}
 }
 
-// Unreachable returns the live nodes that this one cannot connect to, sorted. What failed while this node was cut off does not count when it
-// is back: the leader would make way for nothing.
+// Unreachable returns the live nodes that this one cannot connect to, sorted.
 func (c *ConnectionWatcher) Unreachable() (names []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if back := c.absence().Until; back > c.backAt {
-		c.backAt = back
-		c.startOver()
-	}
 	for _, name := range slices.Sorted(maps.Keys(c.failures)) {
 		if c.failures[name] >= unreachableAfter {
 			names = append(names, name)
@@ -174,5 +166,11 @@ func (c *ConnectionWatcher) Unreachable() (names []string) {
 	return names
 }
 
-// AddTo adds the result to a report.
-func (c *ConnectionWatcher) AddTo(report *Report) { report.Unreachable = c.Unreachable() }
+// AddTo adds the result to a report, which says already whether this node has just been away. What failed meanwhile does not count then: the
+// leader would make way for nothing.
+func (c *ConnectionWatcher) AddTo(report *Report) {
+	if report.Away != 0 {
+		c.startOver()
+	}
+	report.Unreachable = c.Unreachable()
+}

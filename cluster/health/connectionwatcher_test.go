@@ -15,7 +15,7 @@ import (
 func TestConnectionWatcher(t *testing.T) {
 	view := clustertest.ClusterOf(t, "a", "b", "c", "d")
 	b, _ := baseOf("a", view)
-	r := NewConnectionWatcher(b, nil, netip.Addr{}, func() Absence { return Absence{} })
+	r := NewConnectionWatcher(b, nil, netip.Addr{})
 	changed := machine.Subscribe(&b.Reports.Outdated)
 	try := func(wantNode string, err error) {
 		t.Helper()

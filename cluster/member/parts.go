@@ -91,7 +91,7 @@ func (m *Member) openParts() error {
 	// What examines this node, and tells the others.
 	m.Monitor = health.NewMonitor(base, programs, m.host.Addresses, links)
 	m.messages = health.NewMessageWatcher(base)
-	m.connections = health.NewConnectionWatcher(base, network, m.Options.Listen, m.Keeper.Absence)
+	m.connections = health.NewConnectionWatcher(base, network, m.Options.Listen)
 	m.networks = health.NewNetworkWatcher(base, kernel, m.Identity.ClusterID)
 	m.answers = health.NewAnswerWatcher(base, kernel)
 	m.Reporter = health.NewReporter(base, m.host.Addresses, links,
