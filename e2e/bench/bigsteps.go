@@ -38,7 +38,7 @@ type BigSteps struct {
 }
 
 // stepLimit bounds a step.
-const stepLimit = 2 * time.Minute
+const stepLimit = 3 * time.Minute
 
 // form has the hosts join one after the other, and applies the specification.
 func (s *BigSteps) form(ctx context.Context, v *vipd) error {

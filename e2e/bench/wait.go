@@ -24,10 +24,13 @@ func pause(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// until asks now and then until the answer is yes.
+// until asks now and then until the answer is yes: for settleLimit, unless ctx has a deadline of its own.
 func until(ctx context.Context, what string, yes func() (bool, error)) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, settleLimit, errors.New("it takes too long"))
-	defer cancel()
+	if _, limited := ctx.Deadline(); !limited {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, settleLimit, errors.New("it takes too long"))
+		defer cancel()
+	}
 	for {
 		ok, err := yes()
 		if err != nil {
