@@ -137,8 +137,17 @@ func TestTransferWithAWitness(t *testing.T) {
 	}
 }
 
-// A leader to which others cannot connect makes way as soon as one of them needs that. The next leader does not hand back before
-// that member is registered.
+// A leader to which others cannot connect makes way.
+func TestTransferBehindAFirewall(t *testing.T) {
+	view := clustertest.ClusterOf(t, "a", "b", "c")
+	unheard, unreachable := Gaps{"a": nil, "b": nil, "c": nil}, Gaps{"b": {"a"}, "c": {"a"}}
+	y, now := &UnheardLeader{Self: "a"}, promise.Instant(1<<40)
+	y.Next(now, view, unheard, unreachable)
+	to, _ := y.Next(now.Add(silenceLimit(view)), view, unheard, unreachable)
+	clustertest.Diff(t, "who is asked to lead", "b", to)
+}
+
+// That is needed only while one of them is not registered. The next leader does not hand back before it is.
 func TestSomeKeptOut(t *testing.T) {
 	view := clustertest.ClusterOf(t, "a", "b", "c")
 	b, _ := baseOf("a", view)

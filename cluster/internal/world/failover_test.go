@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -239,10 +238,10 @@ func TestHostIsBackSoonAfterACut(t *testing.T) {
 				w.Sleep(cut)
 				mend()
 				w.Sleep(200 * time.Millisecond) // it has a lease again
-				if warnings := w.statusAt(leader).Warnings; strings.Contains(strings.Join(warnings, " "), h.Name+" cannot connect") {
-					w.Fail("the warnings are %q", warnings)
+				if warns(leader, h.Name+" cannot connect") {
+					w.Fail("%s blames a firewall", h.Name)
 				}
-				w.Within(3*time.Second, "the leader counts on "+h.Name, func() bool { return overview.Eligible(w.statusAt(leader).Groups[0]) == 4 })
+				w.Within(2800*time.Millisecond, "the leader counts on "+h.Name, func() bool { return overview.Eligible(w.statusAt(leader).Groups[0]) == 4 })
 				w.Sleep(3 * time.Second)
 				if w.Leader() != leader {
 					w.Fail("%s does not lead any more", leader.Name)

@@ -2,7 +2,6 @@ package world
 
 import (
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -313,12 +312,10 @@ func TestWarningOfAFirewallEnds(t *testing.T) {
 	Play(t, Setup{Hosts: 20, Groups: 1}, func(w *World) {
 		leader := w.Leader()
 		closed := w.hosts[slices.IndexFunc(w.hosts, func(h *Host) bool { return role(leader, h) == "learner" })]
-		warns := func() bool {
-			return strings.Contains(strings.Join(w.statusAt(leader).Warnings, " "), "cannot connect to "+closed.Name)
-		}
+		warning := "cannot connect to " + closed.Name
 		mend := w.Filter(closed)
-		w.Within(time.Minute+10*time.Second, "the status warns", warns)
+		w.Within(time.Minute+10*time.Second, "the status warns", func() bool { return warns(leader, warning) })
 		mend()
-		w.Within(10*time.Second, "the warning ends", func() bool { return !warns() })
+		w.Within(10*time.Second, "the warning ends", func() bool { return !warns(leader, warning) })
 	})
 }
