@@ -33,7 +33,7 @@ func (e End) IsNewer(than End) bool {
 // NewestEnd returns the later of two log ends, with the higher Known of both.
 func NewestEnd(a, b End) End {
 	known := max(a.Known, b.Known)
-	if b.Term > a.Term || b.Term == a.Term && b.Index > a.Index {
+	if b.IsNewer(a) {
 		a = b
 	}
 	a.Known = known
