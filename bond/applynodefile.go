@@ -46,7 +46,7 @@ func (l *Monitor) set(configs []Config) {
 type PlannedBond struct {
 	Bond    string   `json:"bond"`
 	Changes []string `json:"changes"`           // in order; empty: the bond is as configured
-	Left    string   `json:"left,omitempty"`    // the reason why the bond is not changed
+	Skipped string   `json:"left,omitempty"`    // the reason why the bond is not changed
 	Problem string   `json:"problem,omitempty"` // the reason why the bond cannot be as configured
 }
 
@@ -55,7 +55,7 @@ func PlanAll(configs []Config) []PlannedBond {
 	steps := make([]PlannedBond, 0, len(configs))
 	for _, c := range configs {
 		changes, left, err := Next(c)
-		step := PlannedBond{Bond: c.Name, Changes: texts(changes), Left: left}
+		step := PlannedBond{Bond: c.Name, Changes: texts(changes), Skipped: left}
 		if err != nil {
 			step.Problem = err.Error()
 		}
@@ -101,7 +101,7 @@ func (l *Monitor) Apply(ctx context.Context, configs []Config, say func(string),
 func (l *Monitor) apply(ctx context.Context, c Config, say func(string)) (PlannedBond, Undo, error) {
 	_, left, _ := Next(c) // Apply returns the same error
 	changes, undo, err := Apply(ctx, c)
-	step := PlannedBond{Bond: c.Name, Changes: texts(changes), Left: left}
+	step := PlannedBond{Bond: c.Name, Changes: texts(changes), Skipped: left}
 	for _, text := range step.Changes {
 		l.log.Info("bond: "+text, "bond", c.Name)
 		say(c.Name + ": " + text)

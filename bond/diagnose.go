@@ -18,8 +18,8 @@ type Severity string
 
 // The severities.
 const (
-	Broken Severity = "error"   // traffic is lost now, or will be when a link fails
-	Weak   Severity = "warning" // the bond works, but may not survive the next failure
+	SeverityError   Severity = "error"   // traffic is lost now, or will be when a link fails
+	SeverityWarning Severity = "warning" // the bond works, but may not survive the next failure
 )
 
 func (f Finding) String() string {
@@ -43,13 +43,13 @@ func Diagnose(s Status) []Finding {
 	var f findings
 	switch {
 	case !s.Exists:
-		f.add(Broken, "", "see ip link, or vipctl bond plan", "%s does not exist", s.Name)
+		f.add(SeverityError, "", "see ip link, or vipctl bond plan", "%s does not exist", s.Name)
 		return f
 	case !s.Up:
-		f.add(Broken, "", "ip link set "+s.Name+" up", "%s is down", s.Name)
+		f.add(SeverityError, "", "ip link set "+s.Name+" up", "%s is down", s.Name)
 	case !hasMembers(s.Kind):
 		if !s.Carrier {
-			f.add(Broken, "", "check the cable and the switch port", "%s has no carrier", s.Name)
+			f.add(SeverityError, "", "check the cable and the switch port", "%s has no carrier", s.Name)
 		}
 		return f
 	}
@@ -66,30 +66,30 @@ func (s Status) diagnoseLinks(f *findings) {
 	usable, total := s.Usable(), len(s.Members)
 	switch {
 	case total == 0:
-		f.add(Broken, "", "add members", "it has no members")
+		f.add(SeverityError, "", "add members", "it has no members")
 	case usable == 0:
-		f.add(Broken, "", "check the cables and switch ports", "none of its %d links can be used", total)
+		f.add(SeverityError, "", "check the cables and switch ports", "none of its %d links can be used", total)
 	case usable < s.MinLinks:
-		f.add(Broken, "", "repair the other links, or lower min_links", "%d of %d links can be used, fewer than min_links (%d)", usable, total, s.MinLinks)
+		f.add(SeverityError, "", "repair the other links, or lower min_links", "%d of %d links can be used, fewer than min_links (%d)", usable, total, s.MinLinks)
 	case total == 1:
-		f.add(Weak, "", "add a second member", "its only link is the only one it has: nothing takes over when it fails")
+		f.add(SeverityWarning, "", "add a second member", "its only link is the only one it has: nothing takes over when it fails")
 	case usable == 1:
-		f.add(Weak, "", "repair the other links", "1 of %d links can be used: nothing takes over when it fails", total)
+		f.add(SeverityWarning, "", "repair the other links", "1 of %d links can be used: nothing takes over when it fails", total)
 	}
 	if s.Kind == "bond" && hasActiveMember(s.Mode) && usable > 0 && s.Active == "" {
-		f.add(Broken, "", "wait a moment, then see ip -d link show "+s.Name, "no member is the active one")
+		f.add(SeverityError, "", "wait a moment, then see ip -d link show "+s.Name, "no member is the active one")
 	}
 }
 
 func (s Status) diagnoseMonitor(f *findings) {
 	if s.Kind == "bond" && s.Monitor == "none" {
-		f.add(Broken, "", "set miimon to 100", "no link monitoring: a dead member goes on being used")
+		f.add(SeverityError, "", "set miimon to 100", "no link monitoring: a dead member goes on being used")
 	}
 	if s.Monitor == "arp_interval" && s.ARPTargets == "" {
-		f.add(Broken, "", "set arp_ip_targets, such as the gateway", "ARP monitoring has nobody to ask")
+		f.add(SeverityError, "", "set arp_ip_targets, such as the gateway", "ARP monitoring has nobody to ask")
 	}
 	if s.LACP != nil && s.LACP.PartnerMAC == noMAC && s.Usable() > 0 {
-		f.add(Broken, "", "configure the switch ports as one LACP group, or use mode active-backup",
+		f.add(SeverityError, "", "configure the switch ports as one LACP group, or use mode active-backup",
 			"nobody answers LACP: the switch is not configured for it, and one link at most is used")
 	}
 }
@@ -97,21 +97,21 @@ func (s Status) diagnoseMonitor(f *findings) {
 func (s Status) diagnoseMember(f *findings, m MemberStatus) {
 	switch {
 	case !m.Up:
-		f.add(Weak, m.Name, "ip link set "+m.Name+" up", "it is administratively down")
+		f.add(SeverityWarning, m.Name, "ip link set "+m.Name+" up", "it is administratively down")
 	case !m.Carrier:
-		f.add(Weak, m.Name, "check the cable and the switch port", "it has no carrier")
+		f.add(SeverityWarning, m.Name, "check the cable and the switch port", "it has no carrier")
 	case s.Monitor == "arp_interval" && m.Link == "down":
-		f.add(Weak, m.Name, "check the switch beyond the port, its VLAN, and that the targets are alive",
+		f.add(SeverityWarning, m.Name, "check the switch beyond the port, its VLAN, and that the targets are alive",
 			"it has a carrier, but none of %s answers: the network behind it is dead", s.ARPTargets)
 	case m.Link == "down":
-		f.add(Weak, m.Name, "check the driver: ethtool "+m.Name, "it has a carrier, but the monitor holds it for down")
+		f.add(SeverityWarning, m.Name, "check the driver: ethtool "+m.Name, "it has a carrier, but the monitor holds it for down")
 	case m.Link == "fail":
-		f.add(Weak, m.Name, "wait", "it lost its link and is still used until down_delay is over")
+		f.add(SeverityWarning, m.Name, "wait", "it lost its link and is still used until down_delay is over")
 	case m.Link == "back":
-		f.add(Weak, m.Name, "wait", "its link is back and is not used until up_delay is over")
+		f.add(SeverityWarning, m.Name, "wait", "its link is back and is not used until up_delay is over")
 	}
 	if m.Duplex == "half" {
-		f.add(Weak, m.Name, "check auto-negotiation on both ends", "it runs half duplex")
+		f.add(SeverityWarning, m.Name, "check auto-negotiation on both ends", "it runs half duplex")
 	}
 	s.diagnoseLACPMember(f, m)
 }
@@ -123,16 +123,16 @@ func (s Status) diagnoseLACPMember(f *findings, m MemberStatus) {
 	partner := m.LACP.PartnerMAC
 	switch {
 	case strings.Contains(m.LACP.Actor, "defaulted") || strings.Contains(m.LACP.Actor, "expired") || partner == noMAC:
-		f.add(Weak, m.Name, "configure its switch port for LACP like the others", "nobody answers LACP on it: it is not used")
+		f.add(SeverityWarning, m.Name, "configure its switch port for LACP like the others", "nobody answers LACP on it: it is not used")
 	case partner != "" && partner != s.LACP.PartnerMAC:
-		f.add(Weak, m.Name, "connect it to the same switch, or join the switches (MLAG)",
+		f.add(SeverityWarning, m.Name, "connect it to the same switch, or join the switches (MLAG)",
 			"it is connected to another switch (%s) than the others (%s): it is not used", partner, s.LACP.PartnerMAC)
 	case m.LACP.Aggregator != s.LACP.Aggregator:
-		f.add(Weak, m.Name, "give its switch port the same group, speed and duplex as the others",
+		f.add(SeverityWarning, m.Name, "give its switch port the same group, speed and duplex as the others",
 			"it is in aggregator %d, the bond uses %d: it is not used", m.LACP.Aggregator, s.LACP.Aggregator)
 	}
 	if strings.Contains(m.LACP.ActorChurn+m.LACP.PartnerChurn, "churned") {
-		f.add(Weak, m.Name, "compare the LACP settings of both ends", "it cannot agree with the switch (churned)")
+		f.add(SeverityWarning, m.Name, "compare the LACP settings of both ends", "it cannot agree with the switch (churned)")
 	}
 }
 
@@ -146,6 +146,6 @@ func (s Status) diagnoseSpeeds(f *findings) {
 		}
 	}
 	if len(seen) > 1 && s.Mode != activeBackup {
-		f.add(Weak, "", "use links of one speed", "its links differ in speed: %s", strings.Join(speeds, ", "))
+		f.add(SeverityWarning, "", "use links of one speed", "its links differ in speed: %s", strings.Join(speeds, ", "))
 	}
 }

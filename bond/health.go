@@ -10,12 +10,12 @@ import (
 type Health struct {
 	Link    string // the bond, team or other link that the interface is or is based on
 	Missing int    // unusable members of the link, while others are usable
-	Why     string // describes the problem; empty if there is none
+	Reason  string // describes the problem; empty if there is none
 	Unfit   bool   // too little works: the node should hold no address on it
 	Dead    bool   // no frame can pass
 	// Silent is the time since the interface got its carrier, if it has received no frame from another host since then.
 	// 0: it passes frames.
-	Silent time.Duration
+	NoTraffic time.Duration
 }
 
 // Health returns the condition of a link. It is unfit if fewer members than minLinks are usable; 0 means the bond's own
@@ -26,17 +26,17 @@ func (s Status) Health(minLinks int) Health {
 	h := Health{Link: s.Name, Unfit: true, Dead: !s.Exists || !s.Up || !s.Carrier || bundle && usable == 0}
 	switch {
 	case !s.Exists:
-		h.Why = s.Name + " does not exist"
+		h.Reason = s.Name + " does not exist"
 	case !s.Up:
-		h.Why = s.Name + " is down"
+		h.Reason = s.Name + " is down"
 	case bundle && usable == 0:
-		h.Why = fmt.Sprintf("%s has no usable link of %d", s.Name, total)
+		h.Reason = fmt.Sprintf("%s has no usable link of %d", s.Name, total)
 	case bundle && usable < need:
-		h.Why = fmt.Sprintf("%s has %d of %d links usable, fewer than min_links (%d)", s.Name, usable, total, need)
+		h.Reason = fmt.Sprintf("%s has %d of %d links usable, fewer than min_links (%d)", s.Name, usable, total, need)
 	case !s.Carrier:
-		h.Why = s.Name + " has no carrier"
+		h.Reason = s.Name + " has no carrier"
 	case bundle && usable < total:
-		h.Unfit, h.Missing, h.Why = false, total-usable, fmt.Sprintf("%s has %d of %d links usable", s.Name, usable, total)
+		h.Unfit, h.Missing, h.Reason = false, total-usable, fmt.Sprintf("%s has %d of %d links usable", s.Name, usable, total)
 	default:
 		h.Unfit = false
 	}

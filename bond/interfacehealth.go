@@ -23,7 +23,7 @@ func (l *Monitor) Health(name string) Health {
 		health = l.health(below)
 	}
 	if silence, ok := l.silent[name]; ok && !health.Dead && time.Since(silence.since) < silentFor {
-		health.Silent = max(time.Since(silence.since), 1)
+		health.NoTraffic = max(time.Since(silence.since), 1)
 	}
 	return health
 }
@@ -58,7 +58,7 @@ type MonitoredLink struct {
 }
 
 // Views returns the watched bonds, teams and interfaces, sorted by name.
-func (l *Monitor) Views() []MonitoredLink {
+func (l *Monitor) Links() []MonitoredLink {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var views []MonitoredLink

@@ -101,14 +101,14 @@ func TestStanding(t *testing.T) {
 	look(l, bonded(lost), named("bond1", bonded(lost)), named("bond2", bonded(dead)), vlan("bond0.7", "bond0"), vlan("bond2.7", "bond2"),
 		Status{Name: "eth8", Exists: true, Up: true, Carrier: true}, Status{Name: "eth9", Exists: true, Up: true}, Status{Name: "eth10"})
 	for name, want := range map[string]Health{
-		"bond0":   {Link: "bond0", Missing: 1, Why: "bond0 has 1 of 2 links usable"},
-		"bond0.7": {Link: "bond0", Missing: 1, Why: "bond0 has 1 of 2 links usable"},
-		"bond1":   {Link: "bond1", Why: "bond1 has 1 of 2 links usable, fewer than min_links (2)", Unfit: true},
-		"bond2":   {Link: "bond2", Why: "bond2 has no usable link of 2", Unfit: true, Dead: true},
-		"bond2.7": {Link: "bond2", Why: "bond2 has no usable link of 2", Unfit: true, Dead: true},
+		"bond0":   {Link: "bond0", Missing: 1, Reason: "bond0 has 1 of 2 links usable"},
+		"bond0.7": {Link: "bond0", Missing: 1, Reason: "bond0 has 1 of 2 links usable"},
+		"bond1":   {Link: "bond1", Reason: "bond1 has 1 of 2 links usable, fewer than min_links (2)", Unfit: true},
+		"bond2":   {Link: "bond2", Reason: "bond2 has no usable link of 2", Unfit: true, Dead: true},
+		"bond2.7": {Link: "bond2", Reason: "bond2 has no usable link of 2", Unfit: true, Dead: true},
 		"eth8":    {Link: "eth8"},
-		"eth9":    {Link: "eth9", Why: "eth9 has no carrier", Unfit: true, Dead: true},
-		"eth10":   {Link: "eth10", Why: "eth10 does not exist", Unfit: true, Dead: true},
+		"eth9":    {Link: "eth9", Reason: "eth9 has no carrier", Unfit: true, Dead: true},
+		"eth10":   {Link: "eth10", Reason: "eth10 does not exist", Unfit: true, Dead: true},
 		"unknown": {Link: "unknown"},
 	} {
 		if diff := cmp.Diff(want, l.Health(name)); diff != "" {

@@ -71,8 +71,8 @@ func (s *silence) ask(name string, ips []netip.Addr) (heard bool, err error) {
 		}
 		s.test = &test
 	}
-	_ = s.test.Ask(ips[:min(len(ips), addressesPerRequest)]) // after an error, the next call asks again
-	return s.test.Heard(), nil
+	_ = s.test.SendProbes(ips[:min(len(ips), addressesPerRequest)]) // after an error, the next call asks again
+	return s.test.Received(), nil
 }
 
 // endSilence closes the test of a link. The caller holds mu.

@@ -92,7 +92,7 @@ func TestKernelBreakAndMend(t *testing.T) {
 					t.Errorf("%s lost: member %+v", port, s.Members[i])
 				}
 				if health := s.Health(0); health.Unfit || health.Missing != 1 {
-					t.Errorf("%s lost: health %v, %d, %q", port, !health.Unfit, health.Missing, health.Why)
+					t.Errorf("%s lost: health %v, %d, %q", port, !health.Unfit, health.Missing, health.Reason)
 				}
 				p.flows(t, peer, "answers without "+port, patience)
 				t.Logf("silence after losing %s: %s", port, p.silence(pulled, time.Now()).Round(time.Millisecond))
@@ -104,7 +104,7 @@ func TestKernelBreakAndMend(t *testing.T) {
 			peer.down("p0", "p1")
 			s := h.becomes("bond0", "all lost", func(s Status) bool { return s.Usable() == 0 })
 			if health := s.Health(0); !health.Unfit {
-				t.Errorf("all lost: still eligible, %q", health.Why)
+				t.Errorf("all lost: still eligible, %q", health.Reason)
 			}
 		})
 	}
@@ -165,7 +165,7 @@ func TestKernelDeadUpstream(t *testing.T) {
 	peer.must("unplug p1 behind the port", func() error { return onLink("p1", netlink.LinkSetNoMaster) })
 	s = h.becomes("bond0", "both silent", func(s Status) bool { return s.Usable() == 0 })
 	if h := s.Health(0); !h.Unfit {
-		t.Errorf("dead upstream: still eligible, %q", h.Why)
+		t.Errorf("dead upstream: still eligible, %q", h.Reason)
 	}
 }
 

@@ -141,7 +141,7 @@ func TestHealth(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := tt.status.Health(tt.minLinks)
-			eligible, missing, reason := !h.Unfit, h.Missing, h.Why
+			eligible, missing, reason := !h.Unfit, h.Missing, h.Reason
 			if eligible != tt.eligible || missing != tt.missing || reason != tt.reason {
 				t.Errorf("got %v, %d, %q; want %v, %d, %q", eligible, missing, reason, tt.eligible, tt.missing, tt.reason)
 			}

@@ -72,8 +72,8 @@ func TestKernelTeam(t *testing.T) {
 	h.becomes("team0", "another active port", func(s Status) bool { return s.Active == "eth1" && s.Members[1].Active })
 	peer.down("p1")
 	s = h.becomes("team0", "one usable port", func(s Status) bool { return s.Usable() == 1 })
-	if health := s.Health(0); health.Unfit || health.Missing != 1 || health.Why != "team0 has 1 of 2 links usable" {
-		t.Errorf("health %v, %d, %q", !health.Unfit, health.Missing, health.Why)
+	if health := s.Health(0); health.Unfit || health.Missing != 1 || health.Reason != "team0 has 1 of 2 links usable" {
+		t.Errorf("health %v, %d, %q", !health.Unfit, health.Missing, health.Reason)
 	}
 	peer.down("p0")
 	h.becomes("team0", "no port", func(s Status) bool { return s.Health(0).Dead })

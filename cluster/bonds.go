@@ -22,7 +22,7 @@ func (n *Node) Bonds(_ context.Context, r api.BondsRequest, _ api.Progress) (api
 		return api.Bonds{}, err
 	}
 	list := api.Bonds{Node: n.options.Name, Bonds: []api.BondStatus{}}
-	views := n.options.Links.Views()
+	views := n.options.Links.Links()
 	groups := n.groupsOn(views)
 	for _, v := range views {
 		if r.Name == "" || r.Name == v.Name {
@@ -41,7 +41,7 @@ func bondStatus(v bond.MonitoredLink, groups []string, history bool) api.BondSta
 		Groups: append([]string{}, groups...), Findings: append([]bond.Finding{}, bond.Diagnose(v.Status)...), // not nil, for JSON
 	}
 	if v.Health.Unfit {
-		s.Ineligible = v.Health.Why
+		s.Ineligible = v.Health.Reason
 	}
 	slices.SortStableFunc(s.Findings, func(a, b bond.Finding) int { return cmp.Compare(a.Severity, b.Severity) })
 	if history {

@@ -89,7 +89,7 @@ func (n *Node) Metrics(ctx context.Context, _ api.MetricsRequest, progress api.P
 	if err != nil {
 		return api.Metrics{}, err
 	}
-	all := member.NodeMetrics{Status: status, Links: n.options.Links.Views()}
+	all := member.NodeMetrics{Status: status, Links: n.options.Links.Links()}
 	if m := n.current(); m != nil {
 		checks, _ := api.Ask(ctx, n.Handlers, api.ChecksRequest{}) // an error means that the node has just left its cluster
 		all.Checks, all.Active, all.View = checks.Checks, m.ActiveGroups(), m.View()

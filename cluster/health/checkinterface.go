@@ -43,7 +43,7 @@ func bonded(s bond.Status, b *state.BondCheck) CheckOutcome {
 	case s.Exists && s.Kind != "bond" && s.Kind != "team":
 		return CheckOutcome{Text: "it is not a bond"}
 	case health.Unfit:
-		return CheckOutcome{Text: health.Why}
+		return CheckOutcome{Text: health.Reason}
 	case usable < wanted && b.Links > 0:
 		return CheckOutcome{Text: fmt.Sprintf("%s, fewer than %d", what, wanted)}
 	}

@@ -26,13 +26,13 @@ func TestLinksWeighInTheElection(t *testing.T) {
 		weight(on("careless", "10.0.0.4/24", "bond0"), 0), on("well", "10.0.0.5/24", "bond1"), on("useless", "10.0.0.6/24", "bond2"),
 	))
 	const why = "bond0 has 1 of 3 links usable"
-	degraded := bond.Health{Link: "bond0", Missing: 2, Why: why}
+	degraded := bond.Health{Link: "bond0", Missing: 2, Reason: why}
 	r, said := reporterOf(view)
 	up := vip.Interface{Up: true, Running: true}
 	r.host = fakeHost{links: map[string]vip.Interface{"bond0": up, "bond0.7": up, "bond1": up, "bond2": up}}
 	r.links = fakeLinks{health: map[string]bond.Health{
 		"bond0": degraded, "bond0.7": degraded, "bond1": {Link: "bond1"},
-		"bond2": {Link: "bond2", Unfit: true, Why: "bond2 has 1 of 2 links usable, fewer than min_links (2)"},
+		"bond2": {Link: "bond2", Unfit: true, Reason: "bond2 has 1 of 2 links usable, fewer than min_links (2)"},
 	}}
 	r.report()
 	leader := reportsOf(view)
@@ -60,7 +60,7 @@ func TestLinksWeighInTheElection(t *testing.T) {
 func TestSilentLinkIsNotPreferred(t *testing.T) {
 	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a"), clustertest.Groups(on("web", "10.0.0.1/24", "eth0")))
 	r, said := reporterOf(view)
-	r.links = fakeLinks{health: map[string]bond.Health{"eth0": {Link: "eth0", Silent: 3 * time.Second}}}
+	r.links = fakeLinks{health: map[string]bond.Health{"eth0": {Link: "eth0", NoTraffic: 3 * time.Second}}}
 	r.report()
 	leader := reportsOf(view)
 	leader.Receive((*said)[0])

@@ -203,14 +203,14 @@ func (r *Reporter) addLinks(a *Report, uses map[string][]netip.Addr) {
 			continue
 		}
 		s := r.links.Health(name)
-		if s.Silent > 0 {
-			a.Silent[name] = int(s.Silent.Seconds())
+		if s.NoTraffic > 0 {
+			a.Silent[name] = int(s.NoTraffic.Seconds())
 		}
 		switch {
 		case s.Unfit:
-			a.Interfaces[name] = s.Why
+			a.Interfaces[name] = s.Reason
 		case s.Missing > 0:
-			a.Degraded[name] = degraded{Link: s.Link, Missing: s.Missing, Why: s.Why}
+			a.Degraded[name] = degraded{Link: s.Link, Missing: s.Missing, Why: s.Reason}
 		}
 	}
 }

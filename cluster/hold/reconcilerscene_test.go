@@ -338,8 +338,8 @@ func (a *fakeAnnouncer) Announce(targets []announce.Target) {
 	(*scene)(a).noteAddrs("announce", addrs)
 }
 
-func (a *fakeAnnouncer) Stop(addrs []netip.Addr)   { (*scene)(a).noteAddrs("stop", addrs) }
-func (a *fakeAnnouncer) Run(context.Context) error { return nil }
-func (a *fakeAnnouncer) SetGroups(int)             {}
-func (a *fakeAnnouncer) Claims() []announce.Claim  { return nil }
-func (a *fakeAnnouncer) Close() error              { return nil }
+func (a *fakeAnnouncer) Stop(addrs []netip.Addr)        { (*scene)(a).noteAddrs("stop", addrs) }
+func (a *fakeAnnouncer) Run(context.Context) error      { return nil }
+func (a *fakeAnnouncer) SetGroups(int)                  {}
+func (a *fakeAnnouncer) Conflicts() []announce.Conflict { return nil }
+func (a *fakeAnnouncer) Close() error                   { return nil }

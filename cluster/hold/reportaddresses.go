@@ -32,8 +32,8 @@ func (r *Reconciler) AddTo(report *health.Report) {
 // none.
 func (r *Reconciler) foreignClaims() map[string]string {
 	by := map[string]string{}
-	for _, c := range r.Announcer.Claims() {
-		by[c.Addr.String()] = fmt.Sprintf("%s also claims %s on %s", r.Reports.HostOf(c.By), c.Addr, c.Interface)
+	for _, c := range r.Announcer.Conflicts() {
+		by[c.Addr.String()] = fmt.Sprintf("%s also claims %s on %s", r.Reports.HostOf(c.MAC), c.Addr, c.Interface)
 	}
 	return health.FirstFew(by)
 }

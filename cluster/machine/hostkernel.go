@@ -82,7 +82,7 @@ func (hostKernel) Ping(ctx context.Context, name string, ip netip.Addr, wait tim
 }
 
 func (hostKernel) OpenPresence(name string) (Presence, error) {
-	return announce.OpenPresence(name)
+	return announce.OpenHelloSocket(name)
 }
 
 func (hostKernel) SetRoutes(routes []iproute.Route, rules []iproute.Rule) (vip.RouteOutcome, error) {

@@ -91,7 +91,7 @@ type Announcer interface {
 	Stop([]netip.Addr)
 	SetGroups(int)
 	// Claims returns the recent claims of other hosts to addresses that are announced here.
-	Claims() []announce.Claim
+	Conflicts() []announce.Conflict
 	Run(ctx context.Context) error
 	Close() error
 }

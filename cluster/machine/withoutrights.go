@@ -51,9 +51,9 @@ func (noAddresses) Watch(ctx context.Context, _ chan<- struct{}) error {
 
 type noAnnouncer struct{}
 
-func (noAnnouncer) Announce([]announce.Target)    {}
-func (noAnnouncer) Stop([]netip.Addr)             {}
-func (noAnnouncer) SetGroups(int)                 {}
-func (noAnnouncer) Claims() []announce.Claim      { return nil }
-func (noAnnouncer) Run(ctx context.Context) error { <-ctx.Done(); return nil }
-func (noAnnouncer) Close() error                  { return nil }
+func (noAnnouncer) Announce([]announce.Target)     {}
+func (noAnnouncer) Stop([]netip.Addr)              {}
+func (noAnnouncer) SetGroups(int)                  {}
+func (noAnnouncer) Conflicts() []announce.Conflict { return nil }
+func (noAnnouncer) Run(ctx context.Context) error  { <-ctx.Done(); return nil }
+func (noAnnouncer) Close() error                   { return nil }

@@ -138,7 +138,7 @@ func bondNotes(b api.BondStatus, p paint) []string {
 	}
 	for _, f := range b.Findings {
 		line := p.warn
-		if f.Severity == bond.Broken {
+		if f.Severity == bond.SeverityError {
 			line = p.bad
 		}
 		notes = append(notes, line(f.String()))
@@ -223,8 +223,8 @@ func planText(verb string) func(api.BondPlan, paint) string {
 			switch {
 			case s.Problem != "":
 				fmt.Fprintf(&b, "%s cannot be created or changed: %s\n", s.Bond, strings.ReplaceAll(s.Problem, "\n", "; "))
-			case s.Left != "":
-				fmt.Fprintln(&b, s.Left)
+			case s.Skipped != "":
+				fmt.Fprintln(&b, s.Skipped)
 			case len(s.Changes) == 0:
 				fmt.Fprintf(&b, "%s matches the node file\n", s.Bond)
 			default:

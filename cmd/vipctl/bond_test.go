@@ -56,7 +56,7 @@ func somePlan() api.BondPlan {
 	return api.BondPlan{Bonds: []bond.PlannedBond{
 		{Bond: "bond0", Changes: []string{"set miimon of bond0 from 100 to 50", "add member eth2 to bond0"}},
 		{Bond: "bond1", Changes: []string{}},
-		{Bond: "bond2", Changes: []string{}, Left: "bond2 was made by others: manage: true takes it over"},
+		{Bond: "bond2", Changes: []string{}, Skipped: "bond2 was made by others: manage: true takes it over"},
 		{Bond: "bond3", Changes: []string{}, Problem: "members: eth7 belongs to br0; take it out of br0 first"},
 	}}
 }

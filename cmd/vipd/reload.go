@@ -99,8 +99,8 @@ func bondNote(plan api.BondPlan) string {
 		for _, change := range step.Changes {
 			notes = append(notes, step.Bond+": "+change)
 		}
-		if step.Left != "" {
-			notes = append(notes, step.Bond+": not changed, "+step.Left)
+		if step.Skipped != "" {
+			notes = append(notes, step.Bond+": not changed, "+step.Skipped)
 		}
 	}
 	return strings.Join(notes, "; ")

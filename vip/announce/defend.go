@@ -19,45 +19,45 @@ const (
 )
 
 // Claim reports that another host claims an address that this host announces.
-type Claim struct {
+type Conflict struct {
 	Target
-	By net.HardwareAddr
-	At time.Time // when it was last received
+	MAC      net.HardwareAddr
+	LastSeen time.Time // when it was last received
 }
 
 // claims decides which claims to answer. It reads no clock and sends nothing.
 type claims map[netip.Addr]dispute
 
 type dispute struct {
-	Claim
+	Conflict
 	answered time.Time
 }
 
 // add records a claim. answer: announce the address once, now. news: the claim has not been reported yet.
-func (c claims) add(claim Claim) (answer, news bool) {
+func (c claims) add(claim Conflict) (answer, news bool) {
 	d := c[claim.Addr]
-	news = !slices.Equal(d.By, claim.By) || claim.At.Sub(d.At) >= claimLifetime
-	if answer = claim.At.Sub(d.answered) >= defendInterval; answer {
-		d.answered = claim.At
+	news = !slices.Equal(d.MAC, claim.MAC) || claim.LastSeen.Sub(d.LastSeen) >= claimLifetime
+	if answer = claim.LastSeen.Sub(d.answered) >= defendInterval; answer {
+		d.answered = claim.LastSeen
 	}
-	d.Claim = claim
+	d.Conflict = claim
 	c[claim.Addr] = d
 	return answer, news
 }
 
 // recent returns the current claims, sorted by address, and removes the others.
-func (c claims) recent(now time.Time) []Claim {
-	maps.DeleteFunc(c, func(_ netip.Addr, d dispute) bool { return now.Sub(d.At) >= claimLifetime })
-	var list []Claim
+func (c claims) recent(now time.Time) []Conflict {
+	maps.DeleteFunc(c, func(_ netip.Addr, d dispute) bool { return now.Sub(d.LastSeen) >= claimLifetime })
+	var list []Conflict
 	for _, d := range c {
-		list = append(list, d.Claim)
+		list = append(list, d.Conflict)
 	}
-	slices.SortFunc(list, func(a, b Claim) int { return a.Addr.Compare(b.Addr) })
+	slices.SortFunc(list, func(a, b Conflict) int { return a.Addr.Compare(b.Addr) })
 	return list
 }
 
 // Claims returns the recent claims of other hosts to addresses that are announced here, sorted by address.
-func (a *Announcer) Claims() []Claim {
+func (a *Announcer) Conflicts() []Conflict {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.claims.recent(time.Now())
@@ -92,7 +92,7 @@ func (a *Announcer) handleClaim(r received) {
 	if r.at.Before(e.start) { // the holder before this host, whose announcement has waited while this host was busy
 		return
 	}
-	answer, news := a.claims.add(Claim{e.target, r.by, time.Now()})
+	answer, news := a.claims.add(Conflict{e.target, r.by, time.Now()})
 	if news {
 		a.Logger.Warn("another host claims an address that this host has", "address", r.ip, "interface", e.target.Interface, "claimed_by", r.by.String())
 	}

@@ -19,8 +19,8 @@ var stranger = source{mac: net.HardwareAddr{2, 0, 0, 0, 0, 99}}
 // Two hosts that answer each other's announcements must stop at some point.
 func TestClaimsAreAnsweredAtOnceAndThenSeldom(t *testing.T) {
 	c, start := claims{}, time.Unix(1000, 0)
-	claim := func(after time.Duration, by net.HardwareAddr) Claim {
-		return Claim{target("10.0.0.1"), by, start.Add(after)}
+	claim := func(after time.Duration, by net.HardwareAddr) Conflict {
+		return Conflict{target("10.0.0.1"), by, start.Add(after)}
 	}
 	other := net.HardwareAddr{2, 0, 0, 0, 0, 98}
 	for _, step := range []struct {
@@ -39,7 +39,7 @@ func TestClaimsAreAnsweredAtOnceAndThenSeldom(t *testing.T) {
 			t.Errorf("after %v: answer %v, news %v", step.after, answer, news)
 		}
 	}
-	if told := c.recent(start.Add(2 * time.Minute)); len(told) != 1 || !slices.Equal(told[0].By, other) {
+	if told := c.recent(start.Add(2 * time.Minute)); len(told) != 1 || !slices.Equal(told[0].MAC, other) {
 		t.Errorf("tells of %v", told)
 	}
 	if told := c.recent(start.Add(4 * time.Minute)); len(told) != 0 {
@@ -120,15 +120,15 @@ func TestHolderAnswersAClaim(t *testing.T) {
 	claim(shared)
 	claim(netip.MustParseAddr("10.0.0.2"))
 	expectSilence(t, p)
-	told := a.Claims()
-	if len(told) != 2 || told[0].Addr != four.Addr || told[1].Addr != six.Addr || !slices.Equal(told[0].By, stranger.mac) {
+	told := a.Conflicts()
+	if len(told) != 2 || told[0].Addr != four.Addr || told[1].Addr != six.Addr || !slices.Equal(told[0].MAC, stranger.mac) {
 		t.Errorf("tells of %v", told)
 	}
 
 	a.Stop([]netip.Addr{four.Addr})
 	claim(four.Addr)
 	expectSilence(t, p)
-	if told := a.Claims(); len(told) != 1 {
+	if told := a.Conflicts(); len(told) != 1 {
 		t.Errorf("after one is held no more it tells of %v", told)
 	}
 }
@@ -144,11 +144,11 @@ func TestFormerHolderIsNoClaimant(t *testing.T) {
 	four := target("10.0.0.1")
 	claim := received{ip: four.Addr, by: stranger.mac, index: eth0.Index, at: time.Now()}
 	a.Announce([]Target{four})
-	if a.handleClaim(claim); len(a.Claims()) != 0 {
-		t.Errorf("tells of %v", a.Claims())
+	if a.handleClaim(claim); len(a.Conflicts()) != 0 {
+		t.Errorf("tells of %v", a.Conflicts())
 	}
 	claim.at = time.Now()
-	if a.handleClaim(claim); len(a.Claims()) != 1 {
-		t.Errorf("tells of %v after a new claim", a.Claims())
+	if a.handleClaim(claim); len(a.Conflicts()) != 1 {
+		t.Errorf("tells of %v after a new claim", a.Conflicts())
 	}
 }

@@ -35,7 +35,7 @@ var forwarded = []bpf.Instruction{
 }
 
 // Heard reports whether a frame from another host has arrived since the last call. It does not wait.
-func (t LinkTest) Heard() (heard bool) {
+func (t LinkTest) Received() (heard bool) {
 	for b := make([]byte, 1); t.receive(b) != nil; {
 		heard = true
 	}

@@ -34,10 +34,10 @@ func TestLinkIsTestedByWhatOthersSend(t *testing.T) {
 			if time.Now().After(deadline) {
 				t.Fatalf("heard nothing of %s", neighbour)
 			}
-			if err := test.Ask([]netip.Addr{neighbour}); err != nil {
+			if err := test.SendProbes([]netip.Addr{neighbour}); err != nil {
 				t.Fatal(err)
 			}
-			if test.Heard() {
+			if test.Received() {
 				break
 			}
 		}

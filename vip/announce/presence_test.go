@@ -12,8 +12,8 @@ import (
 func TestPresence(t *testing.T) {
 	nstest.Enter(t)
 	nstest.Veth(t, "eth0", "eth1")
-	open := func(name string) Presence {
-		p, err := OpenPresence(name)
+	open := func(name string) HelloSocket {
+		p, err := OpenHelloSocket(name)
 		if err != nil {
 			t.Fatal(err)
 		}

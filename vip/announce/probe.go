@@ -77,7 +77,7 @@ func (s packetSocket) probe(ctx context.Context, ips []netip.Addr, friends []net
 	for i := range probes * readsPerTime {
 		if part := i % readsPerTime; part < len(parts) {
 			realtime.Yield()
-			if err := s.Ask(parts[part]); err != nil {
+			if err := s.SendProbes(parts[part]); err != nil {
 				return rivals, err
 			}
 		}

@@ -49,7 +49,7 @@ func describe(name string) (index int, s source, err error) {
 
 // Ask sends a probe for each address, as a host does before it starts to use one (RFC 5227 section 2.1.1, RFC 4862
 // section 5.4.2). The hosts that have the addresses answer, and no neighbour updates its cache.
-func (s packetSocket) Ask(ips []netip.Addr) error {
+func (s packetSocket) SendProbes(ips []netip.Addr) error {
 	for _, ip := range ips {
 		b, err := s.source.request(unspecified(ip), ip)
 		if err != nil {

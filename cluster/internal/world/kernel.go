@@ -201,9 +201,9 @@ func (*addresses) Close() error { return nil }
 // quietAnnouncer announces nothing, because clients in this world do not need announcements.
 type quietAnnouncer struct{}
 
-func (quietAnnouncer) Announce([]announce.Target)    {}
-func (quietAnnouncer) Stop([]netip.Addr)             {}
-func (quietAnnouncer) SetGroups(int)                 {}
-func (quietAnnouncer) Claims() []announce.Claim      { return nil }
-func (quietAnnouncer) Run(ctx context.Context) error { <-ctx.Done(); return nil }
-func (quietAnnouncer) Close() error                  { return nil }
+func (quietAnnouncer) Announce([]announce.Target)     {}
+func (quietAnnouncer) Stop([]netip.Addr)              {}
+func (quietAnnouncer) SetGroups(int)                  {}
+func (quietAnnouncer) Conflicts() []announce.Conflict { return nil }
+func (quietAnnouncer) Run(ctx context.Context) error  { <-ctx.Done(); return nil }
+func (quietAnnouncer) Close() error                   { return nil }
