@@ -1,0 +1,384 @@
+package condition
+
+import "slices"
+
+// The codes. The table below describes each of them.
+const (
+	NotInCluster      Code = "not_in_cluster"
+	StartupBlocked    Code = "startup_blocked"
+	DroppedByRecovery Code = "dropped_by_recovery"
+	NodeRemoved       Code = "node_removed"
+	DuplicateNode     Code = "duplicate_node"
+	NoQuorum          Code = "no_quorum"
+	VRRPFallback      Code = "vrrp_fallback"
+	CatchingUp        Code = "catching_up"
+
+	GroupDown            Code = "group_down"
+	GroupUnreachable     Code = "group_unreachable"
+	VirtualMACBlocked    Code = "virtual_mac_blocked"
+	ServiceFailing       Code = "service_failing"
+	AddressInUse         Code = "address_in_use"
+	AddressConflict      Code = "address_conflict"
+	AttachFailed         Code = "attach_failed"
+	FenceClosed          Code = "fence_closed"
+	GroupUnverified      Code = "group_unverified"
+	AttachUnverified     Code = "attach_unverified"
+	GroupPartlyReachable Code = "group_partly_reachable"
+	PingsDropped         Code = "pings_dropped"
+
+	SinglePointOfFailure Code = "single_point_of_failure"
+	TwoVoters            Code = "two_voters"
+	Paused               Code = "paused"
+	NoGroups             Code = "no_groups"
+
+	NodeFailed       Code = "node_failed"
+	NodeUnreachable  Code = "node_unreachable"
+	NodeStopped      Code = "node_stopped"
+	NodeWithoutLease Code = "node_without_lease"
+	NodeDrained      Code = "node_drained"
+	RestartHold      Code = "restart_hold"
+	SecretOutdated   Code = "secret_outdated"
+	UpgradePending   Code = "upgrade_pending"
+
+	UDPBlocked      Code = "udp_blocked"
+	TCPBlocked      Code = "tcp_blocked"
+	WitnessSlow     Code = "witness_slow"
+	SegmentIsolated Code = "segment_isolated"
+
+	CheckFailing   Code = "check_failing"
+	InterfaceDown  Code = "interface_down"
+	CannotHold     Code = "cannot_hold"
+	Blackholed     Code = "blackholed"
+	RoutesMissing  Code = "routes_missing"
+	NotifyFailed   Code = "notify_failed"
+	PrefixTooWide  Code = "prefix_too_wide"
+	ForeignAddress Code = "foreign_address"
+	ForeignVRRP    Code = "foreign_vrrp"
+	VRRPMismatch   Code = "vrrp_mismatch"
+	FenceDisabled  Code = "fence_disabled"
+	FenceRemoved   Code = "fence_removed"
+
+	DiskHung       Code = "disk_hung"
+	DiskNearlyFull Code = "disk_nearly_full"
+	DiskSlow       Code = "disk_slow"
+)
+
+// Definition is one row of the table. Message and Remedy may contain {group} and {node}, which stand for
+// [Condition.Subject] and [Condition.Node].
+type Definition struct {
+	Code     Code
+	Severity Severity
+	Message  string
+	Remedy   string
+}
+
+// Definitions returns the table.
+func Definitions() []Definition { return slices.Clone(table) }
+
+// Definition returns the row of the table for a code. A code that only a newer release knows is described as a
+// warning with the code as its message.
+func (c Code) Definition() Definition {
+	if i := c.position(); i >= 0 {
+		return table[i]
+	}
+	return Definition{Code: c, Severity: Warning, Message: string(c) + " on {node}", Remedy: "Run `vipctl status` on {node}."}
+}
+
+// position returns the index of a code in the table, or -1 if it is unknown.
+func (c Code) position() int {
+	return slices.IndexFunc(table, func(d Definition) bool { return d.Code == c })
+}
+
+// table lists the conditions in the order in which they are shown within one severity. After changing it, regenerate
+// docs/troubleshooting.md with `go test ./cluster/condition -update`.
+var table = []Definition{
+	// The node that produced the status.
+	{
+		Code: NotInCluster, Severity: Critical,
+		Message: "{node} is not a member of a cluster",
+		Remedy: "To create a cluster, run `vipctl init`. To join one, run `vipctl token` on a member and pass its " +
+			"output to `vipctl join -` on {node}.",
+	},
+	{
+		Code: StartupBlocked, Severity: Critical,
+		Message: "{node} cannot start",
+		Remedy:  "The daemon continues by itself once the cause is fixed.",
+	},
+	{
+		Code: DroppedByRecovery, Severity: Critical,
+		Message: "{node} is no longer a member, because the cluster was recovered without it",
+		Remedy:  "Run `vipctl token` on a member and pass its output to `vipctl join -` on {node}.",
+	},
+	{
+		Code: NodeRemoved, Severity: Critical,
+		Message: "{node} was removed from the cluster",
+		Remedy:  "Run `vipctl leave --force` on {node}. It can then join again.",
+	},
+	{
+		Code: DuplicateNode, Severity: Critical,
+		Message: "Another process is running under the name {node}",
+		Remedy: "If the host was cloned, stop vipd on the clone and delete its data directory. Then restart vipd " +
+			"on {node}.",
+	},
+	{
+		Code: NoQuorum, Severity: Critical,
+		Message: "{node} has no quorum",
+		Remedy: "Start the voters that are down, or repair the network; `vipctl doctor` tests the connections. If " +
+			"a majority of the voters is lost for good, run `vipctl recover`.",
+	},
+	{
+		Code: VRRPFallback, Severity: Warning,
+		Message: "{node} has fallen back to VRRP, so split brain is possible",
+		Remedy:  "Restore the quorum. The fallback then ends by itself.",
+	},
+	{
+		Code: CatchingUp, Severity: Critical,
+		Message: "{node} does not have the current state of the cluster yet",
+		Remedy: "This normally ends a few seconds after the start. Until then, run `vipctl status` on another " +
+			"node.",
+	},
+
+	// Groups.
+	{
+		Code: GroupDown, Severity: Critical,
+		Message: "No node is serving {group}",
+		Remedy:  "`vipctl why {group}` shows what prevents each node from serving it.",
+	},
+	{
+		Code: GroupUnreachable, Severity: Critical,
+		Message: "Clients cannot reach {group} on {node}",
+		Remedy: "Check the firewall of {node}, and whether the network drops addresses that it has not assigned: " +
+			"port security, IP source guard, dynamic ARP inspection or a cloud's allowed address pairs.",
+	},
+	{
+		Code: VirtualMACBlocked, Severity: Critical,
+		Message: "Clients cannot reach the virtual MAC address of {group} on {node}",
+		Remedy: "Allow the MAC address (VMware: forged transmits and MAC address changes; Hyper-V: MAC address " +
+			"spoofing; switches: port security), or remove `virtual_mac` from the group.",
+	},
+	{
+		Code: ServiceFailing, Severity: Critical,
+		Message: "{group} is on {node}, where a health check is failing",
+		Remedy:  "Repair the service. `vipctl why {group}` shows why the group has not moved.",
+	},
+	{
+		Code: AddressInUse, Severity: Critical,
+		Message: "Another host is using an address of {group}",
+		Remedy: "Remove the address from that host; the switch's MAC address table shows its port. If the network " +
+			"replies for every address (proxy ARP), set `probe: false` for the group.",
+	},
+	{
+		Code: AddressConflict, Severity: Critical,
+		Message: "Another host also claims an address of {group}, which {node} holds",
+		Remedy:  "Remove the address from that host; the switch's MAC address table shows its port.",
+	},
+	{
+		Code: AttachFailed, Severity: Critical,
+		Message: "The network does not route {group} to {node}",
+		Remedy:  "Run the group's `attach` script by hand on {node}, and check its credentials.",
+	},
+	{
+		Code: FenceClosed, Severity: Critical,
+		Message: "{node} has a lease, but its packet filter is blocking its virtual IPs",
+		Remedy:  "Run `journalctl -u vipd` on {node} to see why the filter could not be updated.",
+	},
+	{
+		Code: GroupUnverified, Severity: Warning,
+		Message: "It is unknown whether clients can reach {group} on {node}",
+		Remedy: "Check that the switch connects all hosts to the group's network (VLAN). An `arp` check of the " +
+			"gateway lets each host test its own link. If the hosts are isolated from each other on purpose, " +
+			"set `probe: false` for the group.",
+	},
+	{
+		Code: AttachUnverified, Severity: Warning,
+		Message: "It is unknown whether the network routes {group} to {node}",
+		Remedy: "Run the group's `attach` script by hand on {node}, and check that it can reach the provider's " +
+			"API.",
+	},
+	{
+		Code: GroupPartlyReachable, Severity: Warning,
+		Message: "Some nodes cannot reach {group} on {node}",
+		Remedy:  "Check the network between those nodes and {node}.",
+	},
+	{
+		Code: PingsDropped, Severity: Warning,
+		Message: "{node} replies to pings at its own address, but not at an address of {group}",
+		Remedy: "Check the firewall and NAT rules of {node}, then IP source guard and port security on the " +
+			"switch.",
+	},
+
+	// Redundancy.
+	{
+		Code: SinglePointOfFailure, Severity: Warning,
+		Message: "A failure of {node} would cause an outage",
+		Remedy:  "Fix the other conditions, or add a node.",
+	},
+	{
+		Code: TwoVoters, Severity: Warning,
+		Message: "The cluster has only two voters, so it needs both for a quorum",
+		Remedy: "Add a witness: run `vipctl witness`, then run the command that it prints on a third machine, " +
+			"such as a NAS or a small virtual server.",
+	},
+	{
+		Code: Paused, Severity: Warning,
+		Message: "Automatic failover is paused",
+		Remedy:  "Run `vipctl resume`.",
+	},
+	{
+		Code: NoGroups, Severity: Warning,
+		Message: "The cluster has no groups yet",
+		Remedy:  "Define virtual IPs with `vipctl apply -f FILE`.",
+	},
+
+	// Nodes.
+	{
+		Code: NodeFailed, Severity: Warning,
+		Message: "{node} has failed",
+		Remedy: "Start the host, or check `systemctl status vipd` and the network on {node}. If it is lost for " +
+			"good, run `vipctl remove {node}`.",
+	},
+	{
+		Code: NodeUnreachable, Severity: Warning,
+		Message: "{node} is not responding",
+		Remedy:  "Start the host, or check `systemctl status vipd` and the network on {node}.",
+	},
+	{
+		Code: NodeStopped, Severity: Warning,
+		Message: "vipd is stopped on {node}",
+		Remedy:  "Run `systemctl start vipd` on {node}.",
+	},
+	{
+		Code: NodeWithoutLease, Severity: Warning,
+		Message: "{node} is running, but has no lease",
+		Remedy:  "Run `vipctl status` on {node} to see why.",
+	},
+	{
+		Code: NodeDrained, Severity: Warning,
+		Message: "{node} is drained",
+		Remedy:  "Run `vipctl undrain {node}` when the maintenance is over.",
+	},
+	{
+		Code: RestartHold, Severity: Warning,
+		Message: "{node} has a restart-hold, which delays failover if it crashes",
+		Remedy:  "Restart vipd on {node}, or wait until the hold expires.",
+	},
+	{
+		Code: SecretOutdated, Severity: Warning,
+		Message: "{node} missed a rotation of the cluster's secret, so the other nodes reject it",
+		Remedy:  "Run `vipctl token` on a member and pass its output to `vipctl join -` on {node}.",
+	},
+	{
+		Code: UpgradePending, Severity: Warning,
+		Message: "Some features are unavailable until all nodes are upgraded",
+		Remedy:  "Upgrade vipd on those nodes.",
+	},
+
+	// The network between the nodes.
+	{
+		Code: UDPBlocked, Severity: Warning,
+		Message: "{node} is not receiving UDP packets",
+		Remedy: "Leases are renewed over UDP. Allow the gossip port in both directions; `vipctl doctor` on both " +
+			"hosts looks for the cause.",
+	},
+	{
+		Code: TCPBlocked, Severity: Warning,
+		Message: "{node} cannot open a TCP connection",
+		Remedy: "Raft needs TCP to elect a leader. Allow the cluster port; `vipctl doctor` on both hosts looks " +
+			"for the cause.",
+	},
+	{
+		Code: WitnessSlow, Severity: Warning,
+		Message: "The witness {node} responds too slowly for the lease",
+		Remedy:  "Use a witness that is closer, or run `vipctl profile wan`.",
+	},
+	{
+		Code: SegmentIsolated, Severity: Warning,
+		Message: "{node} has a link, but exchanges no frames with the other nodes",
+		Remedy:  "Check the cable, the switch port and its VLAN.",
+	},
+
+	// What a host needs to serve a group.
+	{
+		Code: CheckFailing, Severity: Warning,
+		Message: "A health check is failing on {node}",
+		Remedy:  "Repair the service. `vipctl checks` shows all results.",
+	},
+	{
+		Code: InterfaceDown, Severity: Warning,
+		Message: "An interface of {node} is unusable",
+		Remedy:  "Check `ip link` on {node}, the cable and the switch port.",
+	},
+	{
+		Code: CannotHold, Severity: Warning,
+		Message: "{node} cannot hold {group}",
+		Remedy:  "Fix the cause on {node}; `vipctl doctor` there may help.",
+	},
+	{
+		Code: Blackholed, Severity: Warning,
+		Message: "{group} was unreachable when {node} last held it",
+		Remedy: "Once the network passes the address to {node}, run `vipctl move {group} {node}` to test it. " +
+			"Until then, {node} is the last choice for the group.",
+	},
+	{
+		Code: RoutesMissing, Severity: Warning,
+		Message: "{node} could not add the routes of {group}",
+		Remedy:  "Correct `routes` and `rules` in the specification, or the network configuration of {node}.",
+	},
+	{
+		Code: NotifyFailed, Severity: Warning,
+		Message: "A notify script of {group} failed on {node}",
+		Remedy:  "`journalctl -u vipd` on {node} has the script's output.",
+	},
+	{
+		Code: PrefixTooWide, Severity: Warning,
+		Message: "An address of {group} has a shorter prefix than its subnet",
+		Remedy: "Correct the prefix length in the specification. Otherwise replies to clients in neighbouring " +
+			"subnets bypass the router and are lost.",
+	},
+	{
+		Code: ForeignAddress, Severity: Warning,
+		Message: "Another program added a virtual IP on {node}",
+		Remedy:  "Remove the address from the host's network configuration and from the interface.",
+	},
+	{
+		Code: ForeignVRRP, Severity: Warning,
+		Message: "Another VRRP daemon is running on {node}",
+		Remedy: "Run `systemctl disable --now keepalived` on {node} before you remove `vrrp` from the last group. " +
+			"To return the host to keepalived, run `vipctl leave` there instead.",
+	},
+	{
+		Code: VRRPMismatch, Severity: Warning,
+		Message: "A VRRP router outside the cluster is configured differently from {group}",
+		Remedy:  "Use the same VRRP settings on all routers.",
+	},
+	{
+		Code: FenceDisabled, Severity: Warning,
+		Message: "{node} runs with `fence: none`, so split brain is possible if its daemon hangs",
+		Remedy:  "Remove `fence: none` from the node file if the kernel has nftables.",
+	},
+	{
+		Code: FenceRemoved, Severity: Warning,
+		Message: "Another program removed the packet filter of vipd on {node}",
+		Remedy: "vipd restores the filter by itself. Change the firewall's configuration so that it does not run " +
+			"`flush ruleset`.",
+	},
+
+	// Disks.
+	{
+		Code: DiskHung, Severity: Warning,
+		Message: "The disk of {node} is not responding",
+		Remedy: "The node keeps its groups, but cannot vote or follow changes. Repair the disk, or stop vipd on " +
+			"{node}.",
+	},
+	{
+		Code: DiskNearlyFull, Severity: Warning,
+		Message: "The disk of {node} is nearly full",
+		Remedy:  "Free some space. A node with a full disk hands over its groups and stops.",
+	},
+	{
+		Code: DiskSlow, Severity: Warning,
+		Message: "The disk of {node} is slow",
+		Remedy: "Failover does not wait for the disk, but commands do. Put the data directory on a local disk " +
+			"that is not busy.",
+	},
+}
