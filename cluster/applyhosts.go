@@ -16,7 +16,6 @@ import (
 	"vipd/cluster/placement"
 	"vipd/cluster/spec"
 	"vipd/cluster/state"
-	"vipd/vip/realtime"
 )
 
 // Before a specification comes into force, apply asks the nodes whether their hosts have what it needs. Otherwise one mistyped
@@ -134,7 +133,6 @@ func (m commandTarget) refuseUnholdable(ctx context.Context, view *state.State, 
 	judged := m.Nodes.HealthIf(n.after, func(node string, a *health.Report) { assume(n.after, node, a, assumed, n.hosts) })
 	ask, places := map[string]member.Question{}, placement.HoldersOf(n.after)
 	for _, g := range n.changed {
-		realtime.Yield()
 		ranking := placement.Rank(n.after, judged, &g, places)
 		n.checkHolders(view, &g, ranking)
 		n.checkScripts(view, &g)

@@ -14,7 +14,6 @@ import (
 	"vipd/cluster/overview"
 	"vipd/cluster/placement"
 	"vipd/cluster/state"
-	"vipd/vip/realtime"
 )
 
 // groupStatus describes some groups. The state of a virtual router is what its holder has reported, at
@@ -32,7 +31,6 @@ func (m commandTarget) groupStatus(view *state.State, listed int, names ...strin
 		}
 	}
 	for i, name := range names {
-		realtime.Yield()
 		g, a := view.Groups[name], view.Assignments[name]
 		groups[i] = api.GroupStatus{
 			Name: name, Holder: a.Holder, Since: a.Since, Reason: a.Reason.String(), Why: a.Reason, Serial: a.Serial, Pinned: a.Pinned, Paused: view.Paused != nil,

@@ -14,7 +14,6 @@ import (
 	"vipd/cluster/mesh"
 	"vipd/cluster/spec"
 	"vipd/cluster/state"
-	"vipd/vip/realtime"
 )
 
 func (m commandTarget) nodeStatus(view *state.State, leader string) []api.NodeStatus {
@@ -133,7 +132,6 @@ func (m commandTarget) Checks(ctx context.Context, _ api.ChecksRequest, _ api.Pr
 	view := m.View()
 	list := api.CheckList{Checks: []api.CheckStatus{}}
 	for _, name := range slices.Sorted(maps.Keys(view.Checks)) {
-		realtime.Yield()
 		list.Checks = append(list.Checks, m.checkStatus(view, view.Checks[name]))
 	}
 	return list, nil

@@ -8,8 +8,6 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
-
-	"vipd/vip/realtime"
 )
 
 // DefaultAddress returns the address that this host uses on its default route, preferring IPv4, or the zero Addr if there is
@@ -87,7 +85,6 @@ func (h *Host) Local(addrs []netip.Addr) []netip.Addr {
 	}
 	defer kernel.Close()
 	return slices.DeleteFunc(slices.Clone(addrs), func(ip netip.Addr) bool {
-		realtime.Yield()
 		routes, err := kernel.RouteGet(ip.AsSlice())
 		if ip.IsLinkLocalUnicast() || err != nil && !hasNoRoute(err) {
 			return false

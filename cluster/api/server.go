@@ -15,7 +15,6 @@ import (
 	"vipd/cluster/machine"
 	"vipd/cluster/spec"
 	"vipd/cluster/state"
-	"vipd/vip/realtime"
 )
 
 type line struct {
@@ -101,7 +100,6 @@ func (s *server) answer(w http.ResponseWriter, r *http.Request) {
 	a := &response{w: w}
 	out, err := s.handle(a, r, verb)
 	if err == nil {
-		realtime.Yield()
 		err = a.put(line{Result: out})
 	}
 	if err != nil {
@@ -129,7 +127,6 @@ func (s *server) handle(a *response, r *http.Request, verb string) (any, error) 
 			return nil, r.Context().Err()
 		}
 	}
-	realtime.Yield()
 	in, err := s.handlers[verb].decode(text)
 	if err != nil {
 		return nil, fmt.Errorf("read request: %w", err)

@@ -9,13 +9,11 @@ import (
 	"reflect"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/hashicorp/raft"
 
 	"vipd/cluster/machine"
 	"vipd/cluster/state"
-	"vipd/vip/realtime"
 )
 
 // fsm applies the log. applied is the state that Raft has applied. After a start, view may be ahead of applied, by entries
@@ -99,14 +97,7 @@ func (f *fsm) confirm(s *state.State) {
 	}
 }
 
-// yieldToRead waits for the turn to read and apply a command or a snapshot.
-func yieldToRead(data []byte) {
-	const perByte = 80 * time.Nanosecond
-	realtime.YieldBefore(time.Duration(len(data)) * perByte)
-}
-
 func step(s *state.State, index uint64, data []byte) (*state.State, state.Result, error) {
-	yieldToRead(data)
 	cmd, err := state.DecodeCommand(data)
 	if err != nil {
 		return nil, state.Result{}, err
@@ -141,7 +132,6 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	if err != nil {
 		return fmt.Errorf("read snapshot: %w", err)
 	}
-	yieldToRead(data)
 	s, err := state.Decode(bytes.NewReader(data))
 	if old := (*state.TooOldError)(nil); errors.As(err, &old) {
 		f.refused = err

@@ -13,7 +13,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"vipd/cluster/machine"
-	"vipd/vip/realtime"
 )
 
 // rpcTimeout limits a connection to a peer.
@@ -45,9 +44,6 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 	}
 	if !t.awaitCommitWithout(id, args) {
 		return raft.ErrNotLeader
-	}
-	if len(args.Entries) > 0 && t.isLiveLearner(id) {
-		realtime.Yield()
 	}
 	err := t.send(id, target, args, resp)
 	switch {
@@ -154,9 +150,6 @@ func (n *Node) forward() {
 	for {
 		select {
 		case rpc := <-t.NetworkTransport.Consumer():
-			if a, is := rpc.Command.(*raft.AppendEntriesRequest); is && len(a.Entries) > 0 {
-				realtime.Yield()
-			}
 			switch {
 			case rpc.Reader != nil:
 				dropSnapshot() // one that this one overtakes would set the node back

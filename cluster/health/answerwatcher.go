@@ -13,7 +13,6 @@ import (
 
 	"vipd/cluster/machine"
 	"vipd/cluster/state"
-	"vipd/vip/realtime"
 )
 
 // Times of the questions for the other members' addresses.
@@ -73,7 +72,6 @@ func (w *AnswerWatcher) Run(ctx context.Context) error {
 		if !machine.Woken(w.changed) && !w.anyDue(time.Now()) {
 			continue
 		}
-		realtime.Yield()
 		view, reports := w.Raft.View(), w.Reports.recent()
 		w.trials = trialsOf(view, reports, w.Self.Node, w.trials)
 		now := time.Now()

@@ -15,7 +15,6 @@ import (
 	"vipd/cluster/promise"
 	"vipd/cluster/state"
 	"vipd/vip"
-	"vipd/vip/realtime"
 )
 
 // Reporter sends this node's reports. Each part of the node that has something to report adds it.
@@ -71,7 +70,6 @@ func (r *Reporter) Run(ctx context.Context) error {
 	machine.RunLoop(ctx, r.wake, func() time.Duration {
 		switch view := r.Raft.View(); {
 		case machine.Woken(r.outdated) || r.isOutdatedBy(view):
-			realtime.Yield()
 			began := time.Now()
 			r.report()
 			machine.Sleep(ctx, min(restAfterReport*time.Since(began), machine.Tick/2))

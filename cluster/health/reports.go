@@ -13,7 +13,6 @@ import (
 	"vipd/cluster/placement"
 	"vipd/cluster/promise"
 	"vipd/cluster/state"
-	"vipd/vip/realtime"
 )
 
 // Reports has the newest report of every node.
@@ -259,7 +258,6 @@ func (r *Reports) HealthWith(view *state.State, suspect func(node string) string
 	}
 	h, outside := make(placement.Health, len(changed)), failingEverywhere(view, changed)
 	for node, a := range changed {
-		realtime.Yield()
 		a.Outside = outside
 		of := a.Health(view)
 		of.Suspect = suspect(node)

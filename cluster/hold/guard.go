@@ -8,7 +8,6 @@ import (
 	"vipd/cluster/promise"
 	"vipd/cluster/state"
 	"vipd/storage"
-	"vipd/vip/realtime"
 )
 
 // guardedAddresses returns the addresses that no member may answer for without permission: those of the specification.
@@ -31,12 +30,6 @@ func sortedIPs(lists ...[]netip.Addr) []netip.Addr {
 	return slices.Compact(list)
 }
 
-// countDifferent returns how many addresses are in only one of two lists, which have no duplicates.
-func countDifferent(a, b []netip.Addr) int { return 2*len(sortedIPs(a, b)) - len(a) - len(b) }
-
-// guardTime is about how long the kernel takes to begin or cease to guard an address.
-const guardTime = 20 * time.Microsecond
-
 // updateGuard makes the fence guard the right addresses, on whatever host they are, and stores them for the next
 // start. It costs next to nothing while the specification stays the same.
 //
@@ -57,9 +50,6 @@ func (r *Reconciler) updateGuard(view *state.State) {
 		next.Shared = sortedIPs(next.Shared, r.guard.Shared)
 	}
 	if !slices.Equal(next.Addresses, r.guard.Addresses) || !slices.Equal(next.Shared, r.guard.Shared) {
-		if takes := time.Duration(countDifferent(next.Addresses, r.guard.Addresses)) * guardTime; takes > time.Millisecond {
-			realtime.YieldBefore(takes)
-		}
 		if err := r.Host.Fence.Kernel.Guard(next.Addresses, next.Shared); err != nil {
 			r.Host.Fence.MarkBroken(err)
 			return

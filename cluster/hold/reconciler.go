@@ -13,7 +13,6 @@ import (
 	"vipd/cluster/state"
 	"vipd/storage"
 	"vipd/vip"
-	"vipd/vip/realtime"
 )
 
 // The fence is always updated before the host: it blocks an address before the host loses it, and lets it through before the
@@ -237,29 +236,12 @@ func (r *Reconciler) step() bool {
 	onVirtualMACs(view, allocation.Allowed)
 	onVirtualMACs(view, allocation.Waiting)
 	r.withoutLease = fallback != nil
-	if r.takesOnlyNew(view, held) {
-		realtime.Yield()
-	}
 	done := r.applyAllocation(view, allocation, fallback)
 	r.announceMoved()
 	if r.guardedIndex.Swap(r.guardSpec) != r.guardSpec {
 		r.Reports.Outdated.Notify() // other nodes may wait for this
 	}
 	return done && !withheld
-}
-
-// takesOnlyNew reports whether this host is about to take groups, and no client can be waiting for any: nobody has had them yet.
-func (r *Reconciler) takesOnlyNew(view *state.State, held []state.Holding) (some bool) {
-	active := r.Active().Groups
-	for _, h := range held {
-		if active[h.Group] == 0 {
-			if a := view.Assignments[h.Group]; a.Reason.Cause != state.IsNew || a.Holder != r.Self.Node {
-				return false
-			}
-			some = true
-		}
-	}
-	return some
 }
 
 // Active returns the groups that this node is active for. The result must not be changed. Its Groups are nil before

@@ -12,7 +12,6 @@ import (
 	"vipd/cluster/placement"
 	"vipd/cluster/promise"
 	"vipd/cluster/state"
-	"vipd/vip/realtime"
 )
 
 const proposalRetry = 20 * time.Millisecond // after a proposal that failed
@@ -92,7 +91,6 @@ func (s *Scheduler) decide(view *state.State) (*state.Command, time.Duration) {
 		s.settled = present
 		return nil, machine.UntilTick()
 	}
-	realtime.Yield()
 	health, now := s.nodes.Health(view), s.Clock.Now()
 	plan := placement.Decide(view, health, time.Duration(now), s.better)
 	s.better = plan.Better
@@ -100,7 +98,7 @@ func (s *Scheduler) decide(view *state.State) (*state.Command, time.Duration) {
 	if len(plan.Moves) > 0 {
 		return &state.Command{Assign: &state.Assign{Moves: plan.Moves}}, 0
 	}
-	if lines := placement.Successors(view, health, realtime.Yield); len(lines) > 0 {
+	if lines := placement.Successors(view, health); len(lines) > 0 {
 		return &state.Command{SetLines: &state.SetLines{Next: lines}}, 0
 	}
 	if plan.Next == 0 && orphansDue == 0 && !health.Unclear(view) {

@@ -6,8 +6,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"vipd/vip/realtime"
 )
 
 // Topic tells that something has changed: the state, the promises, what the nodes report. The parts that depend on it subscribe in
@@ -49,7 +47,6 @@ const laterDelay = 5 * time.Millisecond
 func (t *Topic) NotifyLater() {
 	if !t.due.Swap(true) {
 		time.AfterFunc(laterDelay, func() {
-			realtime.Yield()
 			t.due.Store(false)
 			t.Notify()
 		})

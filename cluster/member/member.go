@@ -18,7 +18,6 @@ import (
 	"vipd/cluster/state"
 	"vipd/cluster/trust"
 	"vipd/storage"
-	"vipd/vip/realtime"
 )
 
 // Member is a node while it belongs to a cluster.
@@ -99,7 +98,6 @@ func Open(o Options, id storage.Identity, founding *state.Profile) (*Member, err
 	}
 	m.Fence = m.host.Fence
 	for _, open := range []func() error{m.openStores, m.openGossip, m.openKeyring, m.openPort, m.openRaft, m.openParts, m.startNetwork} {
-		realtime.Yield()
 		if err := open(); err != nil {
 			return nil, errors.Join(err, m.close(true)) // the caller may try again
 		}

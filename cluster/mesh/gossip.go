@@ -15,7 +15,6 @@ import (
 
 	"vipd/cluster/machine"
 	"vipd/cluster/state"
-	"vipd/vip/realtime"
 )
 
 // GossipOptions configure a Gossip.
@@ -131,7 +130,6 @@ func (g *Gossip) Join(ctx context.Context, addresses []string) error {
 	var errs []error
 	reached := 0
 	for _, i := range rand.Perm(len(addresses)) {
-		realtime.Yield()
 		n, err := g.list.Join(addresses[i : i+1])
 		if errs, reached = append(errs, err), reached+n; reached >= enoughContacts || n == 0 && (reached > 0 || ctx.Err() != nil) {
 			break

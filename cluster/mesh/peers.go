@@ -14,7 +14,6 @@ import (
 	"vipd/cluster/promise"
 	"vipd/cluster/state"
 	"vipd/storage"
-	"vipd/vip/realtime"
 )
 
 // PeersOptions configure Peers.
@@ -96,7 +95,6 @@ func (p *Peers) Remember(view *state.State) {
 		n := view.Nodes[name]
 		peers = append(peers, storage.Peer{Name: name, Gossip: n.Gossip, Address: n.Address})
 	}
-	realtime.Yield()
 	err := p.Dir.ChangeIdentity(func(id *storage.Identity) {
 		id.Peers, id.Listen = peers, p.Listen.String()
 		id.Role, id.Replaces, id.RequestedBy = "", "", "" // the cluster has admitted this node

@@ -19,7 +19,7 @@ func large(t testing.TB, nodes, groups int) (*state.State, Health) {
 	for {
 		cmd := state.Command{Assign: &state.Assign{Moves: Decide(s, h, 0, nil).Moves}}
 		if len(cmd.Assign.Moves) == 0 {
-			lines := Successors(s, h, func() {})
+			lines := Successors(s, h)
 			if len(lines) == 0 {
 				return s, h
 			}
@@ -39,7 +39,7 @@ func BenchmarkNothingToDo(b *testing.B) {
 		b.Run(fmt.Sprintf("nodes=%d/groups=%d", size[0], size[1]), func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				if len(Decide(s, h, time.Second, nil).Moves)+len(Successors(s, h, func() {})) > 0 {
+				if len(Decide(s, h, time.Second, nil).Moves)+len(Successors(s, h)) > 0 {
 					b.Fatal("something is to be done")
 				}
 			}

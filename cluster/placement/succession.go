@@ -11,8 +11,8 @@ const successors = 4
 
 // Successors returns the lines that have to change: by group, who takes over if the holder dies, in order. The first is the node
 // that [Decide] would choose then, so the groups of a dead node are spread like any others; but see heirStands. It returns nothing while the
-// health of a node is unclear, which is over soon. In a large cluster it takes a while, so it calls pause between its steps.
-func Successors(s *state.State, h Health, pause func()) map[string][]string {
+// health of a node is unclear, which is over soon.
+func Successors(s *state.State, h Health) map[string][]string {
 	if h.Unclear(s) {
 		return nil
 	}
@@ -22,7 +22,6 @@ func Successors(s *state.State, h Health, pause func()) map[string][]string {
 		if len(held) == 0 {
 			continue
 		}
-		pause()
 		first := heirs(s, h, n, held)
 		for _, group := range held {
 			ranking := places.rank(s, h, s.Groups[group], successors+1)

@@ -14,7 +14,7 @@ import (
 // lines writes lines as "group: first second", sorted.
 func (c *cluster) lines() string {
 	var list []string
-	next := Successors(c.State, c.health, func() {})
+	next := Successors(c.State, c.health)
 	for _, name := range sortedGroups(c.State) {
 		if line, changes := next[name]; changes {
 			list = append(list, strings.TrimSpace(name+": "+strings.Join(line, " ")))
@@ -88,11 +88,11 @@ func TestLinesOfALargeClusterStand(t *testing.T) {
 			c.group(fmt.Sprintf("g%d", i), fmt.Sprintf("n%d", i), func(g *state.Group) { g.Priority, g.Priorities = 100, map[string]int{idle: tt.priority} })
 		}
 		c.Nodes[idle].Drained = true
-		for group, line := range Successors(c.State, c.health, func() {}) {
+		for group, line := range Successors(c.State, c.health) {
 			c.next(group, line...)
 		}
 		c.Nodes[idle].Drained = false
-		if changed := Successors(c.State, c.health, func() {}); len(changed) != tt.changed {
+		if changed := Successors(c.State, c.health); len(changed) != tt.changed {
 			t.Errorf("%+v: %d lines change", tt, len(changed))
 		}
 	}
@@ -106,7 +106,7 @@ func TestSuccessorsSpread(t *testing.T) {
 	}
 	for _, holder := range []string{"n1", "n2", "n3", "n4"} {
 		heirs := map[string]int{}
-		for group, line := range Successors(c.State, c.health, func() {}) {
+		for group, line := range Successors(c.State, c.health) {
 			if c.Assignments[group].Holder == holder {
 				heirs[line[0]]++
 			}
@@ -126,12 +126,12 @@ func TestSuccessorsProperties(t *testing.T) {
 			c.sick(name, func(h *NodeHealth) { h.Suspect = "" })
 		}
 		settle(c)
-		lines := Successors(c.State, c.health, func() {})
-		if diff := cmp.Diff(lines, Successors(c.State, c.health, func() {})); diff != "" {
+		lines := Successors(c.State, c.health)
+		if diff := cmp.Diff(lines, Successors(c.State, c.health)); diff != "" {
 			t.Fatalf("two answers to one question:\n%s", diff)
 		}
 		s, _ := c.Apply(c.Index+1, state.Command{SetLines: &state.SetLines{Next: lines}})
-		if again := Successors(s, c.health, func() {}); len(again) > 0 {
+		if again := Successors(s, c.health); len(again) > 0 {
 			t.Fatalf("named %v, and then %v", lines, again)
 		}
 		for name, a := range s.Assignments {

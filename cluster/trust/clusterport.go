@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"vipd/cluster/machine"
-	"vipd/vip/realtime"
 )
 
 const (
@@ -101,7 +100,6 @@ func (m *Mux) close() {
 // serve performs a connection's handshake, and passes it on. leave says that the peer is authenticated, or gone.
 func (m *Mux) serve(ctx context.Context, raw net.Conn, leave func()) {
 	defer leave()
-	realtime.Yield()
 	limited, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	server := tls.Server(raw, m.config)

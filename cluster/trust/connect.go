@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-
-	"vipd/vip/realtime"
 )
 
 // Conn is a connection between two verified nodes. It is deliberately not a *tls.Conn: net/http closes such connections
@@ -63,7 +61,6 @@ func (c *Credentials) Dial(ctx context.Context, addr, node, proto string) (*Conn
 	if err != nil {
 		return nil, err
 	}
-	realtime.Yield()
 	client := tls.Client(raw, c.ClientConfig(node, proto))
 	if err := client.HandshakeContext(ctx); err != nil {
 		if wrong := (*WrongClusterError)(nil); errors.As(err, &wrong) {

@@ -178,7 +178,6 @@ func (r *reloader) run(ctx context.Context, hangup <-chan os.Signal) error {
 	beside, end := context.WithCancel(context.WithoutCancel(ctx))
 	var parts sync.WaitGroup
 	parts.Go(func() { r.programs.Run(beside) })
-	parts.Go(func() { trimMemory(beside, r.daemon.Index) })
 	if os.Getenv("NOTIFY_SOCKET") != "" {
 		parts.Go(func() { r.service.feed(beside, r.daemon) })
 	}

@@ -17,8 +17,6 @@ import (
 	"slices"
 	"sync"
 	"time"
-
-	"vipd/vip/realtime"
 )
 
 // Target is an address and the interface on which to announce it.
@@ -74,9 +72,6 @@ func (a *Announcer) Close() error {
 	return nil
 }
 
-// maxBurst is for how long first announcements go on without yielding to other work. That is enough for a thousand on most hosts.
-const maxBurst = 10 * time.Millisecond
-
 // Announce sends the first announcement of each target, in the given order, before it returns. Run sends the repeats.
 // Announce never waits for an interface: if one cannot accept a frame now, Run sends it a little later. If a target is
 // already being announced, its repeats start again.
@@ -87,12 +82,7 @@ func (a *Announcer) Announce(targets []Target) {
 	a.mu.Lock()
 	a.listenersStale = true
 	a.sender.beginBurst()
-	began := time.Now()
-	for _, e := range a.schedule.add(began, targets) {
-		if time.Since(began) > maxBurst {
-			realtime.Yield()
-			began = time.Now()
-		}
+	for _, e := range a.schedule.add(time.Now(), targets) {
 		if slices.Contains(a.schedule.entries[e.target.Addr], e) { // else the address is there twice
 			a.send(e)
 		}
@@ -130,7 +120,7 @@ func (a *Announcer) Stop(addrs []netip.Addr) {
 	a.wake()
 }
 
-// maxWaitingClaims is how many claims can arrive while Run yields.
+// maxWaitingClaims is how many claims can arrive while Run is sending.
 const maxWaitingClaims = 256
 
 // Run sends the repeats until ctx ends, and returns ctx's error. It also listens for other hosts that claim an
@@ -149,11 +139,10 @@ func (a *Announcer) Run(ctx context.Context) error {
 		case <-a.wakeup:
 		case c := <-claims:
 			a.handleClaim(c)
-			for range len(claims) { // all before the next Yield, or they would pile up
+			for range len(claims) { // drain the queue before the next pass
 				a.handleClaim(<-claims)
 			}
 		}
-		realtime.Yield()
 		timer.Reset(a.pass())
 		a.updateListeners(listeners)
 	}

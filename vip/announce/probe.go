@@ -12,8 +12,6 @@ import (
 
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
-
-	"vipd/vip/realtime"
 )
 
 // Each address is asked for several times, with the same pause after each question, and after the last. In that time, the
@@ -76,7 +74,6 @@ func (s packetSocket) probe(ctx context.Context, ips []netip.Addr, friends []net
 	b := make([]byte, 256)
 	for i := range probes * readsPerTime {
 		if part := i % readsPerTime; part < len(parts) {
-			realtime.Yield()
 			if err := s.SendProbes(parts[part]); err != nil {
 				return rivals, err
 			}

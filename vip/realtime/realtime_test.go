@@ -2,19 +2,17 @@ package realtime
 
 import (
 	"os"
-	"os/exec"
 	"runtime"
 	"strconv"
 	"sync"
 	"testing"
-	"time"
 
 	"golang.org/x/sys/unix"
 
 	"vipd/e2e/need"
 )
 
-// Threads that begin while the others are changed are real-time threads, too. One that is changed late begins them here.
+// Threads that are created while the scheduling policy is being changed must get it too.
 func TestAllThreadsAreRealtime(t *testing.T) {
 	t.Cleanup(func() {
 		for _, id := range threads(t) {
@@ -33,14 +31,14 @@ func TestAllThreadsAreRealtime(t *testing.T) {
 	for len(threads(t)) < 300 {
 		runtime.Gosched()
 	}
-	var begun sync.WaitGroup
+	var started sync.WaitGroup
 	first, end := make(chan struct{}), make(chan struct{})
-	begun.Go(func() {
+	started.Go(func() {
 		for i := range 200 {
-			begun.Add(1)
+			started.Add(1)
 			blocked.Go(func() {
 				runtime.LockOSThread() // never unlocked, so the thread ends with this goroutine
-				begun.Done()
+				started.Done()
 				<-end
 			})
 			if i == 0 {
@@ -50,7 +48,7 @@ func TestAllThreadsAreRealtime(t *testing.T) {
 	})
 	<-first
 	err := scheduleInRealtime()
-	begun.Wait()
+	started.Wait()
 	others := 0
 	for _, id := range threads(t) {
 		if attr, err := unix.SchedGetAttr(id, 0); err == nil && attr.Policy != unix.SCHED_RR {
@@ -80,47 +78,11 @@ func threads(t *testing.T) (ids []int) {
 	return ids
 }
 
-// No daemon takes all processors of a host that has several.
+// The daemon never occupies every CPU of a multi-CPU host.
 func TestRealtimeProcessors(t *testing.T) {
 	for all, want := range map[int]int{1: 1, 2: 1, 3: 1, 4: 2, 64: 2} {
 		if got := realtimeProcessors(all); got != want {
-			t.Errorf("%d processors of %d", got, all)
+			t.Errorf("realtimeProcessors(%d) = %d, want %d", all, got, want)
 		}
-	}
-}
-
-// Work that yields shares its processor with an ordinary program. Otherwise that would get a twentieth at most.
-func TestYieldTakesTurns(t *testing.T) {
-	var all, one unix.CPUSet
-	need.OK(t, unix.SchedGetaffinity(0, &all))
-	for cpu := 0; one.Count() == 0; cpu++ {
-		if all.IsSet(cpu) {
-			one.Set(cpu)
-		}
-	}
-	busy := exec.CommandContext(t.Context(), "sh", "-c", "while :; do :; done")
-	need.OK(t, busy.Start())
-	t.Cleanup(func() { _ = busy.Wait() })
-	need.OK(t, unix.SchedSetaffinity(busy.Process.Pid, &one))
-
-	runtime.LockOSThread() // never unlocked, so the thread ends with the test
-	need.OK(t, unix.SchedSetaffinity(0, &one))
-	need.OK(t, unix.SchedSetAttr(0, &unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_RR, Priority: realtimePriority}, 0))
-	turn.realtime.Store(true)
-	defer turn.realtime.Store(false)
-	var waited, worked time.Duration
-	for range 100 {
-		began := time.Now()
-		Yield()
-		waited += time.Since(began)
-		for began = time.Now(); time.Since(began) < 2*turnLength; {
-		}
-		worked += 2 * turnLength
-	}
-	if attr, err := unix.SchedGetAttr(0, 0); err != nil || attr.Policy != unix.SCHED_RR {
-		t.Errorf("afterwards the thread has %+v, %v", attr, err)
-	}
-	if waited < worked/5 {
-		t.Errorf("it worked for %v, and waited for %v", worked, waited)
 	}
 }
