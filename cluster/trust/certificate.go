@@ -87,7 +87,10 @@ func Succession(from, to Secret) ([]byte, error) {
 // succeeds reports whether the authority of a peer's certificate is a successor of another. The peer sends the chain of
 // links after its certificate, the newest first.
 func succeeds(shown []*x509.Certificate, former ed25519.PublicKey) bool {
-	for i := 1; i < len(shown); i++ {
+	for i := 1; i < min(len(shown), maxChainLength); i++ {
+		if _, err := certifiedID(shown[i]); err == nil {
+			return false // A node's certificate is not a link.
+		}
 		key, ok := shown[i].PublicKey.(ed25519.PublicKey)
 		if !ok || !signed(shown[i-1], key) {
 			return false

@@ -102,8 +102,7 @@ func (m *Mux) serve(ctx context.Context, raw net.Conn, leave func()) {
 	defer leave()
 	limited, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
-	server := tls.Server(raw, m.config)
-	err := server.HandshakeContext(limited)
+	server, err := handshake(limited, raw, m.config, tls.Server)
 	if err == nil && server.ConnectionState().NegotiatedProtocol == TicketProto {
 		m.serveTicket(ctx, server) // the connection still counts as unauthenticated
 		server.Close()
