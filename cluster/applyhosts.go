@@ -241,7 +241,7 @@ func (n *nextSpec) checkScripts(view *state.State, g *state.Group) {
 func (n *nextSpec) askOutside(view *state.State, g *state.Group, node string, ask map[string]member.Question) {
 	for _, a := range g.Addresses {
 		ip := a.Prefix.Addr()
-		if view.GroupOf(ip) != nil || !g.AsksNetwork() {
+		if view.GroupOf(ip) != nil || !g.NeedsConflictProbe() {
 			continue
 		}
 		if ask[node].Outside == nil {

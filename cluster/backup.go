@@ -50,8 +50,8 @@ func (m commandTarget) Restore(ctx context.Context, r api.RestoreRequest, progre
 	if r.Backup.Voting != nil && *r.Backup.Voting != view.Voting {
 		result.Voting = r.Backup.Voting
 	}
-	if r.Backup.LastSerial > view.LastSerial {
-		result.LastSerial = r.Backup.LastSerial
+	if r.Backup.LastGeneration > view.LastGeneration {
+		result.LastGeneration = r.Backup.LastGeneration
 	}
 	if r.DryRun {
 		return result, nil
@@ -59,7 +59,7 @@ func (m commandTarget) Restore(ctx context.Context, r api.RestoreRequest, progre
 	progress("committing the backup")
 	if err := m.Proposer.Commit(ctx, state.Command{Restore: &state.Restore{
 		Groups: next.Groups, Checks: next.Checks, Profile: r.Backup.Profile,
-		LastSerial: r.Backup.LastSerial, Voting: result.Voting,
+		LastGeneration: r.Backup.LastGeneration, Voting: result.Voting,
 	}}); err != nil {
 		return result, err
 	}

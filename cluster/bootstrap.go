@@ -154,7 +154,7 @@ func (n *Node) joinListed(ctx context.Context, c bootstrap.Config, cluster strin
 		there := here
 		there.Listen = host
 		id.Peers = append(id.Peers, storage.Peer{Gossip: there.GossipAddress(), Address: there.ClusterAddress()})
-		former, err := leader.FormerInstance(ctx, calls, there.ClusterAddress(), here.Name, here.ClusterAddress())
+		former, err := leader.FormerDataDirID(ctx, calls, there.ClusterAddress(), here.Name, here.ClusterAddress())
 		if err != nil {
 			progress("ask " + host.String() + " for this host's former instance: " + err.Error())
 		}

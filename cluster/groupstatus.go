@@ -33,7 +33,7 @@ func (m commandTarget) groupStatus(view *state.State, listed int, names ...strin
 	for i, name := range names {
 		g, a := view.Groups[name], view.Assignments[name]
 		groups[i] = api.GroupStatus{
-			Name: name, Holder: a.Holder, Since: a.Since, Reason: a.Reason.String(), Why: a.Reason, Serial: a.Serial, Pinned: a.Pinned, Paused: view.Paused != nil,
+			Name: name, Holder: a.Holder, Since: a.Since, Reason: a.Reason.String(), Why: a.Reason, Generation: a.Generation, Pinned: a.Pinned, Paused: view.Paused != nil,
 			Next: []string{}, Addresses: []string{}, Waiting: m.waitingFor(view, g, a), Lacking: map[string]string{}, Scripts: map[string]string{},
 		}
 		groups[i].Nodes, groups[i].OtherNodes = placement.RankBest(view, judged, g, places, listed)
@@ -77,7 +77,7 @@ func (m commandTarget) groupStatus(view *state.State, listed int, names ...strin
 // waitingFor returns who has a group's addresses while its holder does not; the holder itself if nobody has; "" if all is well.
 func (m commandTarget) waitingFor(view *state.State, g *state.Group, a *state.Assignment) string {
 	said, _ := m.Reports.Of(a.Holder)
-	holds, placed := said.Holds, m.Reports.Placed(view) >= a.Serial
+	holds, placed := said.Holds, m.Reports.Placed(view) >= a.Generation
 	switch {
 	case a.Holder == m.Self.Node:
 		holds, placed = m.ActiveGroups(), false // its report follows some milliseconds later

@@ -104,9 +104,9 @@ func whyOver(ctx context.Context, m *member.Member, token trust.Token, progress 
 // redeem exchanges a join token for one with the cluster's secret.
 func (n *Node) redeem(ctx context.Context, token trust.Token, progress api.Progress) (trust.Token, error) {
 	n.mu.Lock()
-	in := member.TokenRequest{Attempt: n.joinAttempt, Node: n.options.Name, Reads: state.CommandVersion, Witness: n.options.Witness}
+	in := member.TokenRequest{Attempt: n.joinAttempt, Node: n.options.Name, MaxCommandVersion: state.CommandVersion, Witness: n.options.Witness}
 	if m := n.member.Load(); m != nil && m.Identity.ClusterID == token.Cluster {
-		in.Instance = m.Self.Instance
+		in.DataDirID = m.Self.DataDirID
 	}
 	dial := n.options.Dial // from the address that this node has now
 	n.mu.Unlock()

@@ -32,7 +32,7 @@ func (m commandTarget) completeReports(ctx context.Context) {
 		return
 	}
 	for name, n := range view.Nodes {
-		if said, _ := m.Reports.Of(name); n.Live() && (said.Disk.Run != n.Run || said.Applied < view.SpecIndex) {
+		if said, _ := m.Reports.Of(name); n.Live() && (said.Disk.Incarnation != n.Incarnation || said.Applied < view.SpecIndex) {
 			m.fetchReports(ctx, reportsForLook)
 			return
 		}
@@ -46,7 +46,7 @@ func (m commandTarget) fetchReports(ctx context.Context, limit time.Duration) {
 	_, address := m.Raft.Leader()
 	_ = m.Proposer.Calls.Call(limited, address, "reports", struct{}{}, &reports) // a leader of an older version has none to give
 	for _, report := range reports {
-		if n := m.View().Nodes[report.Node]; n != nil && n.Run == report.Run && n.Name != m.Self.Node {
+		if n := m.View().Nodes[report.Node]; n != nil && n.Incarnation == report.Incarnation && n.Name != m.Self.Node {
 			m.Reports.Receive(report)
 		}
 	}

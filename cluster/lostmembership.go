@@ -16,7 +16,7 @@ func (n *Node) newInstance(id storage.Identity) error {
 		Node: id.Node, ClusterID: id.ClusterID, Secret: id.Secret, Accepted: id.Accepted, Listen: id.Listen, Peers: id.Peers, Replaces: id.Replaces,
 	}
 	if next.Replaces == "" { // otherwise the cluster has not admitted this instance
-		next.Replaces = n.options.Dir.Instance()
+		next.Replaces = n.options.Dir.DataDirID()
 	}
 	if err := n.options.Dir.ForgetCluster(); err != nil {
 		return err

@@ -44,7 +44,7 @@ func (m commandTarget) checkRemove(target *state.Node, force bool) error {
 		return fmt.Errorf("%s is this node: remove it with `vipctl leave`", name)
 	}
 	alive := target.Live() || m.hears(m.View(), name) && slices.ContainsFunc(m.Gossip.Members(), func(g mesh.Member) bool {
-		return g.Name == name && g.State == mesh.Alive && g.Meta.Instance == target.Instance
+		return g.Name == name && g.State == mesh.Alive && g.Meta.DataDirID == target.DataDirID
 	})
 	if alive && !force {
 		return fmt.Errorf("%s is alive: run `vipctl leave` there, or use --force to remove it from here", name)

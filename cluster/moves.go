@@ -26,7 +26,7 @@ func (m commandTarget) Move(ctx context.Context, r api.MoveRequest, progress api
 	}
 	err = m.WaitFor(ctx, func(s *state.State) bool {
 		a, g := s.Assignments[r.Group], s.Groups[r.Group]
-		return a == nil || (a.Serial > move.Groups[0].Serial || a.Holder == r.Node) && m.waitingFor(s, g, a) == ""
+		return a == nil || (a.Generation > move.Groups[0].Generation || a.Holder == r.Node) && m.waitingFor(s, g, a) == ""
 	})
 	if err != nil {
 		return api.GroupStatus{}, err
@@ -78,7 +78,7 @@ func (m commandTarget) unpin(ctx context.Context, group string) (api.GroupStatus
 // expected returns the groups that move with g, with their present serials.
 func expected(view *state.State, g *state.Group) (groups []state.Expected) {
 	for _, name := range placement.MovesWith(view, g) {
-		groups = append(groups, state.Expected{Group: name, Serial: view.Assignments[name].Serial})
+		groups = append(groups, state.Expected{Group: name, Generation: view.Assignments[name].Generation})
 	}
 	return groups
 }
@@ -146,7 +146,7 @@ func (m commandTarget) Drain(ctx context.Context, r api.DrainRequest, progress a
 // hasReleased reports whether a node holds nothing any more. A learner hears earlier from the voters that other nodes have its groups.
 func (m commandTarget) hasReleased(view *state.State, node string) bool {
 	said, _ := m.Reports.Of(node)
-	placed := m.Reports.Placed(view) >= view.LastSerial
+	placed := m.Reports.Placed(view) >= view.LastGeneration
 	for group := range said.Holds {
 		if a := view.Assignments[group]; !placed || a == nil || a.Holder == "" {
 			return false

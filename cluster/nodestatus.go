@@ -32,7 +32,7 @@ func (m commandTarget) nodeStatus(view *state.State, leader string) []api.NodeSt
 		}
 		nodes = append(nodes, api.NodeStatus{
 			Name: name, State: nodeState(n, by, account, leased, name == m.Self.Node), Role: string(view.RoleOf(name)),
-			Leader: name == leader, Address: n.Address, Gossip: n.Gossip, Answers: m.Keeper.AnswersWithin(name).Round(100 * time.Microsecond), Version: seen[name].Meta.Version, Reads: account.CommandVersion,
+			Leader: name == leader, Address: n.Address, Gossip: n.Gossip, Answers: m.Keeper.AnswersWithin(name).Round(100 * time.Microsecond), Version: seen[name].Meta.Version, MaxCommandVersion: account.CommandVersion,
 			Drained: n.Drained, Labels: n.Labels, Groups: view.AssignedTo(name), Unfit: account.Unfit, Failing: account.Failing(view),
 		})
 	}
@@ -92,7 +92,7 @@ func describeMember(ctx context.Context, of *member.Member, s *api.Status) {
 	s.Paused = view.Paused
 	s.Index = view.Index
 	version, behind := m.Proposer.UsableVersion(view, state.CommandVersion)
-	s.Commands = &api.Commands{Version: version, Reads: state.CommandVersion, Behind: behind}
+	s.Commands = &api.Commands{Version: version, MaxCommandVersion: state.CommandVersion, Behind: behind}
 	s.Warnings = m.warnings(view)
 	s.Secret = m.secretStatus(view)
 	s.Nodes = m.nodeStatus(view, s.Leader)

@@ -12,7 +12,7 @@ import (
 )
 
 func TestNodeState(t *testing.T) {
-	live, dead := &state.Node{Run: "r"}, &state.Node{}
+	live, dead := &state.Node{Incarnation: "r"}, &state.Node{}
 	for _, c := range []struct {
 		node *state.Node
 		seen mesh.MemberState
@@ -41,7 +41,7 @@ func TestNodeState(t *testing.T) {
 func TestWaitingFor(t *testing.T) {
 	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a", "b"), clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")))
 	given := clustertest.Grow(t, view, clustertest.Give(view, "b", "web"))
-	has := fmt.Sprintf(`"holds":{"web":%d}`, given.Assignments["web"].Serial)
+	has := fmt.Sprintf(`"holds":{"web":%d}`, given.Assignments["web"].Generation)
 	for _, c := range []struct {
 		name string
 		view *state.State

@@ -41,7 +41,7 @@ func (n *Node) Recover(ctx context.Context, r api.RecoverRequest, progress api.P
 	if result.Members, result.Unconfirmed, err = bootstrap.DecideRecovery(s); err != nil {
 		return api.RecoverResult{}, err
 	}
-	result.Wait = max(state.MaxLease-r.DownFor, m.Stores.Ceiling.Lease(), view.LongestLeaseInUse())
+	result.Wait = max(state.MaxLease-r.DownFor, m.Stores.Ceiling.Lease(), view.MaxLeaseInUse())
 	if !r.Yes {
 		return result, nil
 	}

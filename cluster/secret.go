@@ -81,7 +81,7 @@ func (m commandTarget) secretStatus(view *state.State) *api.SecretStatus {
 	s.Rotation = &api.RotationStatus{
 		Phase: string(r.Phase), Next: r.Next, Since: r.Since, By: r.By, Without: r.Without, Ready: due.Ready, Waiting: due.Waiting,
 	}
-	if who := state.ParseWho(r.By); who != nil {
+	if who := state.ParseActor(r.By); who != nil {
 		s.Rotation.By = who.String()
 	}
 	return s
@@ -108,7 +108,7 @@ func (m commandTarget) TokenList(context.Context, api.TokenListRequest, api.Prog
 	list := api.TokenList{Tokens: []api.TokenStatus{}}
 	for _, t := range m.View().Trust.Tokens {
 		s := api.TokenStatus{ID: t.ID, Made: t.Created, By: t.By, Expires: t.Expires, Once: t.Once, Used: t.Used, State: "good"}
-		if who := state.ParseWho(t.By); who != nil {
+		if who := state.ParseActor(t.By); who != nil {
 			s.By = who.String()
 		}
 		switch err := t.Validate(time.Now()); {

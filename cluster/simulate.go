@@ -68,13 +68,13 @@ func suppose(view *state.State, r api.SimulateRequest) (*state.State, error) {
 	for _, node := range r.Drain {
 		commands = append(commands, state.Command{Drain: &state.Drain{Node: node, On: true}})
 	}
-	dead := state.Ended{Silent: true}
+	dead := state.Ended{Failed: true}
 	for _, node := range r.NodesDown {
 		n := view.Nodes[node]
 		if n == nil {
 			return nil, fmt.Errorf("%s: %w; `vipctl status` lists them", node, state.ErrUnknownNode)
 		}
-		dead.Runs = append(dead.Runs, state.NodeRun{Node: node, Run: n.Run})
+		dead.Processes = append(dead.Processes, state.Process{Node: node, Incarnation: n.Incarnation})
 	}
 	commands = append(commands, state.Command{Ended: &dead})
 	s := view

@@ -26,7 +26,7 @@ func shown(r api.SimulateResult) string {
 
 // reports has a node's process report.
 func reports(m commandTarget, node, body string) {
-	m.Reports.Receive(promise.ReportMessage{Node: node, Run: "r-" + node, Seq: 1 << 63, Body: []byte(`{"disk":{"run":"r-` + node + `"},` + body + `}`)})
+	m.Reports.Receive(promise.ReportMessage{Node: node, Incarnation: "r-" + node, Seq: 1 << 63, Body: []byte(`{"disk":{"incarnation":"r-` + node + `"},` + body + `}`)})
 }
 
 func TestSimulate(t *testing.T) {
@@ -106,7 +106,7 @@ func TestWhy(t *testing.T) {
 	g.Priorities = map[string]int{"a": 110}
 	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a", "b"), clustertest.Specification([]state.Check{clustertest.CheckNamed("nginx")}, g),
 		state.Command{SetPause: &state.SetPause{On: true}})
-	view = clustertest.Grow(t, view, clustertest.Give(view, "b", "web"), state.Command{SetLines: &state.SetLines{Next: map[string][]string{"web": {"a"}}}})
+	view = clustertest.Grow(t, view, clustertest.Give(view, "b", "web"), state.Command{SetSuccessors: &state.SetSuccessors{Next: map[string][]string{"web": {"a"}}}})
 	m := exampleMember(t, view)
 	m.Routers = &hold.RouterManager{}
 	reports(m, "a", `"interfaces":{"eth0":""},"checks":{"nginx":{"state":"failing"}}`)

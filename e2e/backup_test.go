@@ -35,12 +35,12 @@ func TestBackupAndRestore(t *testing.T) {
 	w.step("the backup is restored, on a node that does not lead")
 	b, err := spec.ParseBackup("backup", text)
 	s.Must(err)
-	b.LastSerial = 5000 // as one of a cluster that was there before this one
+	b.LastGeneration = 5000 // as one of a cluster that was there before this one
 	dry, err := api.Ask(s.Wait(), s.follower().Client, api.RestoreRequest{Backup: b, DryRun: true})
 	s.Must(err)
 	result, err := api.Ask(s.Wait(), s.follower().Client, api.RestoreRequest{Backup: b})
 	s.Must(err)
-	if dry.Diff.String() != result.Diff.String() || len(result.Diff.Groups) != 2 || result.Profile == nil || result.LastSerial != 5000 {
+	if dry.Diff.String() != result.Diff.String() || len(result.Diff.Groups) != 2 || result.Profile == nil || result.LastGeneration != 5000 {
 		t.Errorf("announced %+v, did %+v", dry, result)
 	}
 	w.held("web", holder, web4, web6)
@@ -50,13 +50,13 @@ func TestBackupAndRestore(t *testing.T) {
 		t.Errorf("profile %v", status.Profile)
 	}
 	for _, g := range status.Groups {
-		if g.Name == "mail" || g.Holder == "" || g.Serial <= 5000 {
-			t.Errorf("group %s of %s has serial %d", g.Name, g.Holder, g.Serial)
+		if g.Name == "mail" || g.Holder == "" || g.Generation <= 5000 {
+			t.Errorf("group %s of %s has serial %d", g.Name, g.Holder, g.Generation)
 		}
 	}
 	again, err := api.Ask(s.Wait(), s.leader().Client, api.RestoreRequest{Backup: b})
 	s.Must(err)
-	if again.Diff.Changed || again.Profile != nil || again.LastSerial != 0 {
+	if again.Diff.Changed || again.Profile != nil || again.LastGeneration != 0 {
 		t.Errorf("restored once more it changes %+v", again)
 	}
 }

@@ -52,7 +52,7 @@ func carriedAfter(ctx context.Context, n *harness.Node, group string, last *harn
 // withoutSilence leaves out why nodes fell silent. Only they know that, and they say so when they are back.
 func withoutSilence(list []state.Event) []state.Event {
 	for i, e := range list {
-		if e.Why.Cause.FellSilent() {
+		if e.Why.Cause.IsNodeFailure() {
 			list[i].Reason, list[i].Why = "", state.Reason{}
 		}
 	}
@@ -76,7 +76,7 @@ func TestHistory(t *testing.T) {
 	survivors := s.Except(n)
 	carried, err := carriedAfter(s.Wait(), survivors[0], "web", n)
 	s.Must(err)
-	if carried.Node != next.Name || carried.Serial != s.serial("web") {
+	if carried.Node != next.Name || carried.Generation != s.serial("web") {
 		t.Errorf("carried by %+v; it is %s with serial %d", carried, next, s.serial("web"))
 	}
 	// The event contains the longest possible interruption, measured from the last message of the old holder.
@@ -108,7 +108,7 @@ func TestHistory(t *testing.T) {
 	for _, each := range s.Nodes {
 		s.Await(each.Name+" tells what was before", func(context.Context) error {
 			now := s.history(each)
-			if i := find(now, state.EventHolder, "web", next); now[i].Why.Cause != state.IsKilled {
+			if i := find(now, state.EventHolder, "web", next); now[i].Why.Cause != state.DaemonKilled {
 				return fmt.Errorf("%s got the group because of %q", next.Name, now[i].Reason)
 			}
 			if diff := cmp.Diff(withoutSilence(told), withoutSilence(now[:min(len(told), len(now))])); diff != "" {

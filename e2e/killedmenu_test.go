@@ -38,13 +38,13 @@ var alone = []change{
 		name: "restore", lasts: 300 * time.Millisecond,
 		pick: (*tour).only,
 		begin: func(u *tour, n, _ *harness.Node) command {
-			s := &state.State{Groups: map[string]*state.Group{"web": &web}, Profile: state.LAN, LastSerial: 5000}
+			s := &state.State{Groups: map[string]*state.Group{"web": &web}, Profile: state.LAN, LastGeneration: 5000}
 			b := spec.BackupOf(s, false)
 			return restoring(u, n, b)
 		},
 		after: func(u *tour, n *harness.Node) {
 			u.Await("web is held by a serial above the backup's", func(context.Context) error {
-				if g := u.status(n).Groups; len(g) != 1 || g[0].Holder != n.Name || g[0].Serial <= 5000 {
+				if g := u.status(n).Groups; len(g) != 1 || g[0].Holder != n.Name || g[0].Generation <= 5000 {
 					return fmt.Errorf("the groups are %+v", g)
 				}
 				return nil
@@ -174,7 +174,7 @@ var together = []change{
 		begin: func(u *tour, n, _ *harness.Node) command {
 			b, err := api.Ask(u.Wait(), n.Client, api.BackupRequest{})
 			u.Must(err)
-			b.LastSerial += 1000 // as one of a cluster that was further
+			b.LastGeneration += 1000 // as one of a cluster that was further
 			return restoring(u, n, b)
 		},
 		after: func(*tour, *harness.Node) {},

@@ -91,7 +91,7 @@ func TestRestartHold(t *testing.T) {
 func (s *scene) serial(group string) (serial uint64) {
 	s.Helper()
 	s.Must(s.AwaitGroup(s.Wait(), group, "is known", func(g api.GroupStatus) bool {
-		serial = g.Serial
+		serial = g.Generation
 		return true
 	}))
 	return serial

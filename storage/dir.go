@@ -108,9 +108,9 @@ func (d *Dir) OnSync(synced func(time.Duration)) {
 	d.disk.synced = synced
 }
 
-// Instance returns this directory's ID: 128 random bits in hexadecimal, which only ForgetCluster changes. It distinguishes
+// DataDirID returns this directory's ID: 128 random bits in hexadecimal, which only ForgetCluster changes. It distinguishes
 // two hosts that are configured with the same node name.
-func (d *Dir) Instance() string {
+func (d *Dir) DataDirID() string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.instance

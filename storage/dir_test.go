@@ -13,13 +13,13 @@ import (
 func TestInstanceSurvivesReopening(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "vipd")
 	d := open(t, path)
-	first := d.Instance()
+	first := d.DataDirID()
 	if len(first) != 32 {
 		t.Fatalf("instance %q, want 32 hexadecimal digits", first)
 	}
 	check(t, d.Close())
-	diff(t, "instance after reopening", first, open(t, path).Instance())
-	if other := open(t, t.TempDir()).Instance(); other == first {
+	diff(t, "instance after reopening", first, open(t, path).DataDirID())
+	if other := open(t, t.TempDir()).DataDirID(); other == first {
 		t.Fatal("two directories have the same instance")
 	}
 }

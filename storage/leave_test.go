@@ -31,14 +31,14 @@ func requireForgotten(t *testing.T, d *Dir, old string) {
 		t.Error("Raft has state")
 	}
 	diff(t, "lease ceiling", time.Duration(0), r.Ceiling.Lease())
-	if d.Instance() == old {
+	if d.DataDirID() == old {
 		t.Error("the instance is still the old one")
 	}
 }
 
 func TestForgetCluster(t *testing.T) {
 	d := open(t, member(t))
-	old := d.Instance()
+	old := d.DataDirID()
 	check(t, d.ForgetCluster())
 	requireForgotten(t, d, old)
 }
@@ -49,7 +49,7 @@ func TestForgetClusterCutShort(t *testing.T) {
 	for removed := range 1 << len(victims) {
 		path := member(t)
 		d := open(t, path)
-		old := d.Instance()
+		old := d.DataDirID()
 		check(t, d.Close())
 		check(t, os.WriteFile(filepath.Join(path, "forgetting"), nil, 0o600))
 		for i, name := range victims {
@@ -66,7 +66,7 @@ func TestForgetClusterCutShort(t *testing.T) {
 func TestForgetClusterOnFullDisk(t *testing.T) {
 	disk := smallDisk(t, "2m")
 	d := open(t, disk)
-	old := d.Instance()
+	old := d.DataDirID()
 	check(t, d.SaveIdentity(exampleIdentity()))
 	undo := fill(t, disk)
 	check(t, d.ForgetCluster())

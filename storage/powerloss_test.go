@@ -116,7 +116,7 @@ func recall(t *testing.T, path string) (r remembered) {
 	_, hold, err := d.TakeHold()
 	check(t, err)
 	stores := openStores(t, d)
-	r = remembered{Instance: d.Instance(), Cluster: id.ClusterID, Ceiling: stores.Ceiling.Lease(), Guard: guard.Index, Hold: hold}
+	r = remembered{Instance: d.DataDirID(), Cluster: id.ClusterID, Ceiling: stores.Ceiling.Lease(), Guard: guard.Index, Hold: hold}
 	r.Term, _ = stores.Stable.GetUint64([]byte(keyTerm))
 	candidate, _ := stores.Stable.Get([]byte(keyCandidate))
 	r.Vote = string(candidate)
@@ -132,7 +132,7 @@ func TestPowerLoss(t *testing.T) {
 	path := filepath.Join(disk.root, "data")
 	d, err := OpenOn(disk, path)
 	check(t, err)
-	want := remembered{Instance: d.Instance()}
+	want := remembered{Instance: d.DataDirID()}
 	survives := func(what string, err error) {
 		t.Helper()
 		check(t, err)
@@ -177,7 +177,7 @@ func TestPowerLoss(t *testing.T) {
 	}
 	check(t, d.ForgetCluster())
 	disk.each = nil
-	want = remembered{Instance: d.Instance()}
+	want = remembered{Instance: d.DataDirID()}
 	survives("forgotten", nil)
 }
 

@@ -95,12 +95,12 @@ func TestProgressThenResult(t *testing.T) {
 	socket, _ := serve(t, by(func(_ context.Context, r MoveRequest, progress Progress) (GroupStatus, error) {
 		progress("first")
 		progress("then")
-		return GroupStatus{Name: r.Group, Holder: r.Node, Serial: 7}, nil
+		return GroupStatus{Name: r.Group, Holder: r.Node, Generation: 7}, nil
 	}))
 	var heard []string
 	got, err := Ask(bounded(t), NewClient(socket, func(text string) { heard = append(heard, text) }), MoveRequest{Group: "web", Node: "b"})
 	check(t, err)
-	diff(t, "result", GroupStatus{Name: "web", Holder: "b", Serial: 7}, got)
+	diff(t, "result", GroupStatus{Name: "web", Holder: "b", Generation: 7}, got)
 	diff(t, "progress", []string{"first", "then"}, heard)
 }
 

@@ -76,9 +76,9 @@ type RestoreRequest struct {
 // RestoreResult contains the changes, made or planned.
 type RestoreResult struct {
 	ApplyResult
-	Profile    *ProfileChange `json:"profile,omitempty"`     // nil: unchanged
-	Voting     *state.Voting  `json:"voting,omitempty"`      // the new number of voters; nil: unchanged
-	LastSerial uint64         `json:"last_serial,omitempty"` // new serials will be higher than this, if the backup is newer than the cluster
+	Profile        *ProfileChange `json:"profile,omitempty"`         // nil: unchanged
+	Voting         *state.Voting  `json:"voting,omitempty"`          // the new number of voters; nil: unchanged
+	LastGeneration uint64         `json:"last_generation,omitempty"` // new serials will be higher than this, if the backup is newer than the cluster
 }
 
 // ProfileChange is a change of the lease's timing.

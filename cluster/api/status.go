@@ -48,27 +48,27 @@ type Waiting struct {
 
 // Commands are the versions of the commands in the cluster's log.
 type Commands struct {
-	Version int `json:"version"` // the newest version in use, which all members can read
-	Reads   int `json:"reads"`   // the newest version that this vipd can read
+	Version           int `json:"version"`             // the newest version in use, which all members can read
+	MaxCommandVersion int `json:"max_command_version"` // the newest version that this vipd can read
 	// Behind are the nodes that must be upgraded before the cluster can use the newest version.
 	Behind []string `json:"behind,omitempty"`
 }
 
 // NodeStatus is the state of a member.
 type NodeStatus struct {
-	Name    string            `json:"name"`
-	State   NodeState         `json:"state"`
-	Role    string            `json:"role"` // voter, learner, witness
-	Leader  bool              `json:"leader"`
-	Address string            `json:"address"`
-	Gossip  string            `json:"gossip,omitempty"`  // where others reach its port for gossip and promises
-	Answers time.Duration     `json:"answers,omitempty"` // how long it takes to answer this node; 0: unknown, or it does not vote
-	Version string            `json:"version,omitempty"` // of its vipd
-	Reads   int               `json:"reads,omitempty"`   // the newest version of commands that it can read; 0: unknown
-	Drained bool              `json:"drained,omitempty"`
-	Labels  map[string]string `json:"labels,omitempty"` // from its node file
-	Groups  []string          `json:"groups"`           // the groups that it holds
-	Unfit   string            `json:"unfit,omitempty"`  // the reason why it should hold no group
+	Name              string            `json:"name"`
+	State             NodeState         `json:"state"`
+	Role              string            `json:"role"` // voter, learner, witness
+	Leader            bool              `json:"leader"`
+	Address           string            `json:"address"`
+	Gossip            string            `json:"gossip,omitempty"`              // where others reach its port for gossip and promises
+	Answers           time.Duration     `json:"answers,omitempty"`             // how long it takes to answer this node; 0: unknown, or it does not vote
+	Version           string            `json:"version,omitempty"`             // of its vipd
+	MaxCommandVersion int               `json:"max_command_version,omitempty"` // the newest version of commands that it can read; 0: unknown
+	Drained           bool              `json:"drained,omitempty"`
+	Labels            map[string]string `json:"labels,omitempty"` // from its node file
+	Groups            []string          `json:"groups"`           // the groups that it holds
+	Unfit             string            `json:"unfit,omitempty"`  // the reason why it should hold no group
 	// Failing are the failing checks on this node, such as "nginx: no such process".
 	Failing []string `json:"failing,omitempty"`
 }
@@ -88,19 +88,19 @@ const (
 
 // GroupStatus is the state of a group.
 type GroupStatus struct {
-	Name      string       `json:"name"`
-	Holder    string       `json:"holder"` // empty: none
-	Next      []string     `json:"next"`   // who takes over by itself if the holder fails, in order; empty: nobody
-	Addresses []string     `json:"addresses"`
-	Since     time.Time    `json:"since"`
-	Reason    string       `json:"reason"`       // in words
-	Why       state.Reason `json:"why,omitzero"` // the same for programs
-	Serial    uint64       `json:"serial"`
-	Pinned    bool         `json:"pinned,omitempty"`    // by `vipctl move`
-	Preferred string       `json:"preferred,omitempty"` // the better node that would have the group if it were not pinned
-	Waiting   string       `json:"waiting,omitempty"`   // the previous holder, if it must release the addresses first
-	Paused    bool         `json:"paused,omitempty"`    // only an operator can move it
-	Nodes     []Candidate  `json:"nodes"`               // sorted by preference
+	Name       string       `json:"name"`
+	Holder     string       `json:"holder"` // empty: none
+	Next       []string     `json:"next"`   // who takes over by itself if the holder fails, in order; empty: nobody
+	Addresses  []string     `json:"addresses"`
+	Since      time.Time    `json:"since"`
+	Reason     string       `json:"reason"`       // in words
+	Why        state.Reason `json:"why,omitzero"` // the same for programs
+	Generation uint64       `json:"generation"`
+	Pinned     bool         `json:"pinned,omitempty"`    // by `vipctl move`
+	Preferred  string       `json:"preferred,omitempty"` // the better node that would have the group if it were not pinned
+	Waiting    string       `json:"waiting,omitempty"`   // the previous holder, if it must release the addresses first
+	Paused     bool         `json:"paused,omitempty"`    // only an operator can move it
+	Nodes      []Candidate  `json:"nodes"`               // sorted by preference
 	// OtherNodes is how many nodes could hold the group and are left out of Nodes. Only Status does that, beyond ten nodes. It
 	// leaves out the nodes that the group excludes, too.
 	OtherNodes int         `json:"other_nodes,omitempty"`

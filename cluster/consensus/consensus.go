@@ -29,7 +29,7 @@ const (
 // Options configure a Node.
 type Options struct {
 	Name      string
-	Instance  string // of the data directory
+	DataDirID string // of the data directory
 	Address   string // host:port of Raft on this node
 	Logs      raft.LogStore
 	Stable    raft.StableStore
@@ -74,7 +74,7 @@ func New(o Options) (*Node, error) {
 		return nil, err
 	}
 	fsm := newFSM(o.Fatal, o.Logger)
-	right := &VotingRight{name: o.Name, instance: o.Instance, opened: opened, log: log, fsm: fsm, disk: o.Disk}
+	right := &VotingRight{name: o.Name, instance: o.DataDirID, opened: opened, log: log, fsm: fsm, disk: o.Disk}
 	return &Node{VotingRight: right, options: o, log: log, fsm: fsm, transport: newTransport(o, log, fsm, right)}, nil
 }
 

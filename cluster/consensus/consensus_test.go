@@ -24,10 +24,10 @@ func TestThreeNodesAgree(t *testing.T) {
 
 		a.propose(registering("a"), registering("b"))
 		other := registering("b")
-		other.Started.Instance = "another disk"
+		other.Started.DataDirID = "another disk"
 		result, err := a.Propose(t.Context(), other)
 		check(t, err)
-		if !errors.Is(result.Err, state.ErrWrongInstance) {
+		if !errors.Is(result.Err, state.ErrWrongDataDir) {
 			t.Fatalf("b runs on another disk: %v", result.Err)
 		}
 		b.follows(a)

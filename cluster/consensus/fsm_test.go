@@ -42,10 +42,10 @@ func drawHistory(t *rapid.T) history {
 			name := names.Draw(t, "node")
 			cmd := rapid.SampledFrom([]state.Command{
 				founding(name), joining(name), registering(name),
-				{Ended: &state.Ended{Runs: []state.NodeRun{{Node: name, Run: "r-" + name}}}},
+				{Ended: &state.Ended{Processes: []state.Process{{Node: name, Incarnation: "r-" + name}}}},
 				{Drain: &state.Drain{Node: name, On: s.Index%2 == 0}},
 			}).Draw(t, "command")
-			cmd.Version = cmd.Needs()
+			cmd.Version = cmd.MinVersion()
 			c.command = encode(t, cmd)
 			s, _ = s.Apply(c.index, cmd)
 		}

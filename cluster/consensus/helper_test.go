@@ -60,11 +60,11 @@ func joining(name string) state.Command {
 }
 
 func registering(name string) state.Command {
-	return state.Command{Started: &state.Started{NodeRun: state.NodeRun{Node: name, Run: "r-" + name}, Instance: "i-" + name}}
+	return state.Command{Started: &state.Started{Process: state.Process{Node: name, Incarnation: "r-" + name}, DataDirID: "i-" + name}}
 }
 
 func nodeNamed(name string) state.Node {
-	return state.Node{Name: name, Instance: "i-" + name, Gossip: name + ":1", Address: name + ":2"}
+	return state.Node{Name: name, DataDirID: "i-" + name, Gossip: name + ":1", Address: name + ":2"}
 }
 
 func encode(t fataler, cmd state.Command) []byte {

@@ -104,7 +104,7 @@ func (p *peer) start(bootstrap bool) {
 	go func() { served <- mux.Run(ctx) }()
 	p.fatal = machine.NewFatal()
 	o := Options{
-		Name: p.name, Instance: "i-" + p.name, Address: p.address, LogBytes: smallLog,
+		Name: p.name, DataDirID: "i-" + p.name, Address: p.address, LogBytes: smallLog,
 		Logs: stores.Logs, Stable: stores.Stable, Snapshots: stores.Snapshots, Disk: peerDisk{stores, p},
 		Stream: stream{mux.Listener(proto), credentials, cmp.Or(p.found, &directory{})}, Logger: quiet(), Fatal: p.fatal,
 	}

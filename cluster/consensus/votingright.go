@@ -58,7 +58,7 @@ func (r *VotingRight) Follow(s *state.State) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if n := s.Nodes[r.name]; s.Index >= r.index {
-		r.index, r.foreign = s.Index, n == nil || n.Instance != r.instance
+		r.index, r.foreign = s.Index, n == nil || n.DataDirID != r.instance
 	}
 }
 

@@ -24,7 +24,7 @@ func TestWhatADiskAllows(t *testing.T) {
 		r.Compare("own", past, End{})
 	}
 	belongsTo := func(index uint64, instance string) *state.State {
-		return &state.State{Index: index, Nodes: map[string]*state.Node{"a": {Instance: instance}}}
+		return &state.State{Index: index, Nodes: map[string]*state.Node{"a": {DataDirID: instance}}}
 	}
 	for name, c := range map[string]struct {
 		before          func(*VotingRight)

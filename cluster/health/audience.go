@@ -54,11 +54,11 @@ func (r *Reports) summarize(view *state.State, own *Report) {
 			said = *own
 		}
 		if _, routes := said.Routers[name]; a.Holder != "" && said.Holds[name] == 0 && !routes {
-			all, own.Placed = false, min(own.Placed, a.Serial-1) // a group whose addresses are replaced keeps its serial
+			all, own.Placed = false, min(own.Placed, a.Generation-1) // a group whose addresses are replaced keeps its serial
 		}
 	}
 	if all {
-		own.Placed = view.LastSerial
+		own.Placed = view.LastGeneration
 	}
 }
 

@@ -64,8 +64,8 @@ func TestFollowingTheLogIsNoNews(t *testing.T) {
 // Members that do not report to each other hear of a voter that all guard new addresses, and that all groups are where they belong.
 func TestVotersSumUp(t *testing.T) {
 	view := clusterOf(t, 7)
-	view.SpecIndex, view.LastSerial = 9, 4
-	view.Assignments = map[string]*state.Assignment{"web": {Group: "web", Holder: "n6", Serial: 4}}
+	view.SpecIndex, view.LastGeneration = 9, 4
+	view.Assignments = map[string]*state.Assignment{"web": {Group: "web", Holder: "n6", Generation: 4}}
 	voter, learner := reportsAt("n0", view), reportsAt("n5", view)
 	sumUp := func() (own Report) {
 		own.Guarded = 9
@@ -94,11 +94,11 @@ var heard uint64
 
 func hear(t *testing.T, r *Reports, from string, a Report) {
 	t.Helper()
-	a.Disk.Run = "r-" + from
+	a.Disk.Incarnation = "r-" + from
 	body, err := json.Marshal(a)
 	clustertest.Check(t, err)
 	heard++
-	r.Receive(promise.ReportMessage{Node: from, Run: a.Disk.Run, Seq: heard, Body: body})
+	r.Receive(promise.ReportMessage{Node: from, Incarnation: a.Disk.Incarnation, Seq: heard, Body: body})
 }
 
 func TestHeadlines(t *testing.T) {

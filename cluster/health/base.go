@@ -14,17 +14,17 @@ import (
 
 // Identity names this node, its data directory (Instance) and this process of the daemon (Run), and says where the others reach it.
 type Identity struct {
-	Node, Instance, Run string
-	Gossip, Address     string // see state.Node
+	Node, DataDirID, Incarnation string
+	Gossip, Address              string // see state.Node
 }
 
 // EntryIn returns this node's entry in a state; nil if there is none, or if it belongs to another data directory.
-func (i Identity) EntryIn(view *state.State) *state.Node { return view.Member(i.Node, i.Instance) }
+func (i Identity) EntryIn(view *state.State) *state.Node { return view.Member(i.Node, i.DataDirID) }
 
 // MustBeAdmitted reports whether a member's entry is for another data directory, or another address. Then this may be a copy of the
 // member's data.
 func (i Identity) MustBeAdmitted(entry *state.Node) bool {
-	return entry.Instance != i.Instance || !entry.IsAt(state.Node{Gossip: i.Gossip, Address: i.Address})
+	return entry.DataDirID != i.DataDirID || !entry.IsAt(state.Node{Gossip: i.Gossip, Address: i.Address})
 }
 
 // Peers sends datagrams to other members. They may get lost.

@@ -119,7 +119,7 @@ func (c *ConnectionWatcher) next(view *state.State) *state.Node {
 // isUnregistered reports whether the log does not name this process yet. That may be because it cannot connect to the leader.
 func (c *ConnectionWatcher) isUnregistered(view *state.State) bool {
 	me := view.Nodes[c.Self.Node]
-	return me != nil && me.Run != c.Self.Run
+	return me != nil && me.Incarnation != c.Self.Incarnation
 }
 
 // nameAfter returns the next of some sorted names, and after the last one the first.

@@ -49,7 +49,7 @@ func TestConnectionWatcher(t *testing.T) {
 	clustertest.Diff(t, "unreachable when the other one does not", []string{"d"}, r.Unreachable())
 
 	// Nobody connects to the dead.
-	view = clustertest.Grow(t, view, state.Command{Ended: &state.Ended{Runs: []state.NodeRun{clustertest.RunOf("d")}}})
+	view = clustertest.Grow(t, view, state.Command{Ended: &state.Ended{Processes: []state.Process{clustertest.RunOf("d")}}})
 	try("c", nil)
 	clustertest.Diff(t, "unreachable of the dead", nil, r.Unreachable())
 }

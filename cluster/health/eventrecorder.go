@@ -71,11 +71,11 @@ func (r *Recorder) downtime(view *state.State, g Takeover) (took time.Duration, 
 	shortest, why := g.After.Lasted(), g.After.Why
 	for name := range view.Nodes {
 		if said, _ := r.Reports.Of(name); name != r.Self.Node && said.Away != 0 {
-			shortest, why = min(shortest, said.Away), state.Reason{Cause: state.NoMajority}
+			shortest, why = min(shortest, said.Away), state.Reason{Cause: state.QuorumLost}
 		}
 	}
 	took = g.At.Sub(g.After.Until) + shortest
-	if a := view.Assignments[g.Group]; why.Cause != state.NoMajority && a != nil && len(a.Next) > 0 && view.Paused == nil {
+	if a := view.Assignments[g.Group]; why.Cause != state.QuorumLost && a != nil && len(a.Next) > 0 && view.Paused == nil {
 		took = min(took, view.Profile.Lease+2*view.Profile.Margin) // then the next in line would have taken over
 	}
 	return took, why
@@ -139,7 +139,7 @@ func (r *Recorder) compose(view *state.State, own Report, now promise.Instant) (
 	defer r.mu.Unlock()
 	for _, g := range r.active {
 		took, why := r.downtime(view, g)
-		note.Active = append(note.Active, state.GroupActive{Group: g.Group, Serial: g.Serial, At: time.Now().Add(-now.Sub(g.At)), Downtime: took, Why: why})
+		note.Active = append(note.Active, state.GroupActive{Group: g.Group, Generation: g.Generation, At: time.Now().Add(-now.Sub(g.At)), Downtime: took, Why: why})
 	}
 	note.Commands = slices.Clone(r.commands)
 	due := note.Leads || leads && !view.VotersRecorded() || len(note.Health)+len(note.Active)+len(note.Commands) > 0
@@ -207,9 +207,9 @@ func (r *Recorder) conditions(view *state.State, a Report) (failing map[string]s
 
 // Takeover says that this node is active for a group since At.
 type Takeover struct {
-	Group  string
-	Serial uint64
-	At     promise.Instant
-	Gap    time.Duration // for how long at most nobody answered before; 0: unknown
-	After  Absence       // the node's own absence, if there was no majority before; then Gap does not count
+	Group      string
+	Generation uint64
+	At         promise.Instant
+	Gap        time.Duration // for how long at most nobody answered before; 0: unknown
+	After      Absence       // the node's own absence, if there was no majority before; then Gap does not count
 }

@@ -121,8 +121,8 @@ func TestWritesHowLongNobodyAnswered(t *testing.T) {
 	d.commit(t, clustertest.Give(d.raft.View(), "b", "web", "db"))
 	now := clustertest.BootNow()
 	d.RecordTakeovers([]Takeover{
-		{Group: "web", Serial: d.raft.View().Assignments["web"].Serial, At: now, Gap: 3 * time.Millisecond},
-		{Group: "db", Serial: d.raft.View().Assignments["db"].Serial, At: now},
+		{Group: "web", Generation: d.raft.View().Assignments["web"].Generation, At: now, Gap: 3 * time.Millisecond},
+		{Group: "db", Generation: d.raft.View().Assignments["db"].Generation, At: now},
 	})
 	d.write(t)
 	clustertest.Diff(t, "told", []string{"active b web 3ms", "active b db"}, d.tells())
@@ -141,13 +141,13 @@ func TestWritesHowLongThereWasNoMajority(t *testing.T) {
 		d := newScribe(t)
 		d.commit(t, clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")))
 		d.commit(t, clustertest.Give(d.raft.View(), "b", "web"))
-		d.commit(t, state.Command{SetLines: &state.SetLines{Next: map[string][]string{"web": {"a"}}}})
+		d.commit(t, state.Command{SetSuccessors: &state.SetSuccessors{Next: map[string][]string{"web": {"a"}}}})
 		body, err := json.Marshal(Report{Away: c.otherAway})
 		clustertest.Check(t, err)
 		d.Reports.Receive(promise.ReportMessage{Node: "a", Seq: 1, Body: body})
 		now := clustertest.BootNow()
-		away := Absence{Why: state.Reason{Cause: state.IsCutOff, Node: "b"}, Since: now.Add(-10 * time.Second), Until: now}
-		d.RecordTakeovers([]Takeover{{Group: "web", Serial: d.raft.View().Assignments["web"].Serial, At: now.Add(time.Second), After: away}})
+		away := Absence{Why: state.Reason{Cause: state.NodePartitioned, Node: "b"}, Since: now.Add(-10 * time.Second), Until: now}
+		d.RecordTakeovers([]Takeover{{Group: "web", Generation: d.raft.View().Assignments["web"].Generation, At: now.Add(time.Second), After: away}})
 		d.write(t)
 		clustertest.Diff(t, "told", []string{c.want}, d.tells())
 	}

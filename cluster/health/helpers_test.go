@@ -17,7 +17,7 @@ import (
 func baseOf(node string, view *state.State) (b Base, said *broadcasts) {
 	said = &broadcasts{}
 	b = Base{
-		Self:     Identity{Node: node, Instance: "i-" + node, Run: "r-" + node},
+		Self:     Identity{Node: node, DataDirID: "i-" + node, Incarnation: "r-" + node},
 		Clock:    machine.HostClock(),
 		Log:      clustertest.Quiet(),
 		Raft:     clustertest.ReplicaOf(view),

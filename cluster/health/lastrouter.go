@@ -44,7 +44,7 @@ func (r *Reports) HeardRouters(node, run string) map[string]HeardRouters {
 	defer r.mu.Unlock()
 	heard := map[string]HeardRouters{}
 	for name, last := range r.reports {
-		if name == node && last.Disk.Run == run {
+		if name == node && last.Disk.Incarnation == run {
 			last = r.formerProcess[name]
 		}
 		if len(last.Routers) > 0 {
@@ -94,10 +94,10 @@ func (r *Reports) noteRouters(node string, groups map[string]RouterStatus, now p
 		}
 	}
 	for group, s := range groups {
-		if s.WithoutLease && node != r.self || s.Serial < r.routers[group].serial {
+		if s.WithoutLease && node != r.self || s.Generation < r.routers[group].serial {
 			continue // nobody continues what another node holds without a lease
 		}
-		last := LastRouter{Node: node, Next: vrrp.Start{}, At: now, serial: s.Serial}
+		last := LastRouter{Node: node, Next: vrrp.Start{}, At: now, serial: s.Generation}
 		switch {
 		case s.IsMaster():
 			last.Next = vrrp.Inherit{}

@@ -8,9 +8,9 @@ import (
 
 // Disk identifies a node's data directory and one process on it, and says where the log there ends.
 type Disk struct {
-	Instance string        `json:"instance,omitempty"`
-	Run      string        `json:"run,omitempty"`
-	End      consensus.End `json:"end,omitzero"`
+	DataDirID   string        `json:"data_dir_id,omitempty"`
+	Incarnation string        `json:"incarnation,omitempty"`
+	End         consensus.End `json:"end,omitzero"`
 	// Write is how long a durable write takes there, roughly.
 	Write time.Duration `json:"write,omitempty"`
 	// NearlyFull says that it has less than storage.LeastFree left.
@@ -28,9 +28,9 @@ type LogEndHistory struct {
 // add returns the history with a report added. Another data directory has a history of its own.
 func (d LogEndHistory) add(said Disk) LogEndHistory {
 	switch {
-	case said.Instance != d.Instance:
+	case said.DataDirID != d.DataDirID:
 		return LogEndHistory{Disk: said}
-	case said.Run != d.Run:
+	case said.Incarnation != d.Incarnation:
 		return LogEndHistory{Disk: said, before: consensus.NewestEnd(d.before, d.End)}
 	}
 	d.End = consensus.NewestEnd(d.End, said.End)
@@ -40,8 +40,8 @@ func (d LogEndHistory) add(said Disk) LogEndHistory {
 // Before returns what the disk had before a process started.
 func (d LogEndHistory) Before(run string) Disk {
 	end := d.before
-	if d.Run != run {
+	if d.Incarnation != run {
 		end = consensus.NewestEnd(d.before, d.End)
 	}
-	return Disk{Instance: d.Instance, End: end}
+	return Disk{DataDirID: d.DataDirID, End: end}
 }

@@ -10,7 +10,7 @@ import (
 // What a disk once had is what earlier processes reported, however far the log has grown in the present one.
 func TestDiskIsRemembered(t *testing.T) {
 	said := func(instance, run string, index uint64) Disk {
-		return Disk{Instance: instance, Run: run, End: consensus.End{Term: 3, Index: index, Known: 4}}
+		return Disk{DataDirID: instance, Incarnation: run, End: consensus.End{Term: 3, Index: index, Known: 4}}
 	}
 	var m LogEndHistory
 	clustertest.Diff(t, "a node of which nothing was heard", Disk{}, m.Before("first"))
@@ -20,5 +20,5 @@ func TestDiskIsRemembered(t *testing.T) {
 	clustertest.Diff(t, "to the next run, after it was heard", said("i", "", 20), m.Before("second"))
 	clustertest.Diff(t, "to the one after that", said("i", "", 20), m.Before("third"))
 	m = m.add(said("another disk", "fourth", 1))
-	clustertest.Diff(t, "of another disk", Disk{Instance: "another disk"}, m.Before("fourth"))
+	clustertest.Diff(t, "of another disk", Disk{DataDirID: "another disk"}, m.Before("fourth"))
 }

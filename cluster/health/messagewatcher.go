@@ -124,7 +124,7 @@ func (r *MessageWatcher) sender(view *state.State, m promise.Message) string {
 			return m.Voter
 		}
 	case promise.ReportMessage:
-		if n := view.Nodes[m.Node]; n != nil && n.Run == m.Run {
+		if n := view.Nodes[m.Node]; n != nil && n.Incarnation == m.Incarnation {
 			return m.Node
 		}
 	}

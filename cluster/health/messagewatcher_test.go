@@ -30,7 +30,7 @@ func (l *listener) hears(names ...string) (changed bool) {
 	l.now = l.now.Add(l.view.Profile.Renew)
 	messages := []promise.Message{promise.SendVoters{}}
 	for i, name := range names {
-		messages = append(messages, []promise.Message{promise.AskMessage{Member: name}, promise.ReportMessage{Node: name, Run: "r-" + name}}[i%2])
+		messages = append(messages, []promise.Message{promise.AskMessage{Member: name}, promise.ReportMessage{Node: name, Incarnation: "r-" + name}}[i%2])
 	}
 	return l.note(l.view, l.now, messages, l.silentFor)
 }
@@ -48,7 +48,7 @@ func TestMessageWatcher(t *testing.T) {
 	if l.hears("b") {
 		t.Error("it says again what is known")
 	}
-	elsewhere := []promise.Message{promise.Answer{Voter: "c"}, promise.ReportMessage{Node: "c", Run: "next"}}
+	elsewhere := []promise.Message{promise.Answer{Voter: "c"}, promise.ReportMessage{Node: "c", Incarnation: "next"}}
 	l.now = l.now.Add(view.Profile.Renew)
 	if l.note(view, l.now, elsewhere, l.silentFor) {
 		t.Error("it takes another process for c")
@@ -71,7 +71,7 @@ func TestMessageWatcher(t *testing.T) {
 	clustertest.Diff(t, "unheard after a minute without a processor", nil, l.Unheard())
 
 	// Nor is who is dead missed, or who said that it starts anew.
-	l.view = clustertest.Grow(t, view, state.Command{Ended: &state.Ended{Runs: []state.NodeRun{clustertest.RunOf("c")}}})
+	l.view = clustertest.Grow(t, view, state.Command{Ended: &state.Ended{Processes: []state.Process{clustertest.RunOf("c")}}})
 	for range 2 * MissedRenewals {
 		l.hears("b")
 	}

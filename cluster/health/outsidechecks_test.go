@@ -35,8 +35,8 @@ func TestWhatAFailingCheckIsAbout(t *testing.T) {
 			view := clustertest.Grow(t, clustertest.ClusterOf(t, "a", "b", "c"), clustertest.Specification([]state.Check{x}, clustertest.Uses("web", "10.0.0.1/24", state.CheckUse{Name: "x"})))
 			r := reportsOf(view)
 			for node, result := range map[string]string{"a": tt.a, "b": tt.b, "c": tt.c} {
-				body := `{"disk":{"run":"r-` + node + `"},"interfaces":{"eth0":""},"checks":{"x":{"state":` + result + `}}}`
-				r.Receive(promise.ReportMessage{Node: node, Run: "r-" + node, Seq: 1, Body: []byte(body)})
+				body := `{"disk":{"incarnation":"r-` + node + `"},"interfaces":{"eth0":""},"checks":{"x":{"state":` + result + `}}}`
+				r.Receive(promise.ReportMessage{Node: node, Incarnation: "r-" + node, Seq: 1, Body: []byte(body)})
 			}
 			g := view.Groups["web"]
 			able, role, failing := map[string]bool{}, map[string]bool{}, map[string][]string{}

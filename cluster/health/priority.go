@@ -33,13 +33,13 @@ func (a Report) isWell(view *state.State) bool {
 
 // HealthFor is Health for some of the groups. What it looks at has to be in isWell, too.
 func (a Report) HealthFor(view *state.State, groups map[string]*state.Group) placement.NodeHealth {
-	h := placement.NodeHealth{Run: a.Disk.Run, Unfit: a.Unfit, Stopping: a.Stopping, Ineligible: map[string]string{}, OtherRole: map[string]bool{}, Unknown: map[string]string{}, Adjust: map[string]placement.Adjustment{}, Refused: map[string]string{}, Damped: map[string]string{}}
+	h := placement.NodeHealth{Incarnation: a.Disk.Incarnation, Unfit: a.Unfit, Stopping: a.Stopping, Ineligible: map[string]string{}, OtherRole: map[string]bool{}, Unknown: map[string]string{}, Adjust: map[string]placement.Adjustment{}, Refused: map[string]string{}, Damped: map[string]string{}}
 	maps.Copy(h.Refused, a.Refused)
 	for name, g := range groups {
 		if problem := a.GroupProblems[name]; problem != "" {
 			h.Ineligible[name] = problem
 		}
-		if u, is := a.Unreached[name]; is && !u.Everywhere && u.Serial == view.Assignments[name].Serial {
+		if u, is := a.Unreached[name]; is && !u.Everywhere && u.Generation == view.Assignments[name].Generation {
 			h.Refused[name] = u.Why
 		} else if is {
 			h.Damped[name] = u.Why

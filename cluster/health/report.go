@@ -92,7 +92,7 @@ func (a ForeignAddress) Removal() string {
 
 // RouterStatus is the state of a group's virtual router.
 type RouterStatus struct {
-	Serial       uint64 `json:"n"` // of the assignment that it runs by
+	Generation   uint64 `json:"n"` // of the assignment that it runs by
 	State        string `json:"s"`
 	WithoutLease bool   `json:"a,omitempty"` // it runs without a lease, by the quorum-loss fallback
 	// The rest is left out if there are too many routers for one datagram.

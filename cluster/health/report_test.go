@@ -73,7 +73,7 @@ func TestReportSaysWhatANodeCannotCarry(t *testing.T) {
 		"refused": "no buffer space", "no six": "IPv6 is off on its interface eth3",
 		"bridged": "its interface eth4 is a port of br0, which gets what comes in",
 	}, h.Refused)
-	clustertest.Diff(t, "process", "r-a", h.Run)
+	clustertest.Diff(t, "process", "r-a", h.Incarnation)
 	clustertest.Diff(t, "suspect", "it is silent", h.Suspect)
 	a, known := leader.Of("a")
 	clustertest.Diff(t, "known", true, known)
@@ -110,9 +110,9 @@ func TestUnchangedReportsAreNoNews(t *testing.T) {
 func TestStaleReportsArePassedOver(t *testing.T) {
 	r := reportsOf(clustertest.ClusterOf(t, "a", "b"))
 	hear := func(run string, seq uint64, unfit string) {
-		body, err := json.Marshal(Report{Unfit: unfit, Disk: Disk{Run: run}})
+		body, err := json.Marshal(Report{Unfit: unfit, Disk: Disk{Incarnation: run}})
 		clustertest.Check(t, err)
-		r.Receive(promise.ReportMessage{Node: "b", Run: run, Seq: seq, Body: body})
+		r.Receive(promise.ReportMessage{Node: "b", Incarnation: run, Seq: seq, Body: body})
 	}
 	for _, c := range []struct {
 		name, run string
@@ -137,7 +137,7 @@ func TestStaleReportsArePassedOver(t *testing.T) {
 		clustertest.Diff(t, c.name, want, after.Unfit)
 	}
 	before, _ := r.Of("b")
-	r.Receive(promise.ReportMessage{Node: "b", Run: "r9", Seq: 9, Body: []byte("{")})
+	r.Receive(promise.ReportMessage{Node: "b", Incarnation: "r9", Seq: 9, Body: []byte("{")})
 	after, _ := r.Of("b")
 	clustertest.Diff(t, "after what cannot be read", before, after)
 }
@@ -147,9 +147,9 @@ func TestOtherProcessIsHeard(t *testing.T) {
 	r := reportsOf(clustertest.ClusterOf(t, "a", "b"))
 	heard := func(but string) bool { return r.HeardOtherProcess("b", "i-b", but, time.Minute) }
 	clustertest.Diff(t, "before anything was said", false, heard("new"))
-	r.Receive(promise.ReportMessage{Node: "b", Run: "old", Seq: 1, Body: []byte(`{"disk":{"instance":"i-b","run":"old"}}`)})
+	r.Receive(promise.ReportMessage{Node: "b", Incarnation: "old", Seq: 1, Body: []byte(`{"disk":{"data_dir_id":"i-b","incarnation":"old"}}`)})
 	clustertest.Diff(t, "the former process", true, heard("new"))
-	r.Receive(promise.ReportMessage{Node: "b", Run: "new", Seq: 1, Body: []byte(`{"disk":{"instance":"i-b","run":"new"}}`)})
+	r.Receive(promise.ReportMessage{Node: "b", Incarnation: "new", Seq: 1, Body: []byte(`{"disk":{"data_dir_id":"i-b","incarnation":"new"}}`)})
 	clustertest.Diff(t, "the former process, and then this one", true, heard("new"))
 	clustertest.Diff(t, "of another disk", false, r.HeardOtherProcess("b", "i-other", "new", time.Minute))
 
@@ -158,14 +158,14 @@ func TestOtherProcessIsHeard(t *testing.T) {
 	former.at = former.at.Add(-time.Hour)
 	r.formerProcess["b"] = former
 	clustertest.Diff(t, "while it is silent", false, heard("new"))
-	r.Receive(promise.ReportMessage{Node: "b", Run: "old", Seq: 1, Body: []byte(`{"disk":{"instance":"i-b","run":"old"}}`)})
+	r.Receive(promise.ReportMessage{Node: "b", Incarnation: "old", Seq: 1, Body: []byte(`{"disk":{"data_dir_id":"i-b","incarnation":"old"}}`)})
 	clustertest.Diff(t, "when it reports again", true, heard("new"))
 }
 
 // A node that says the same again is still there.
 func TestRepeatedReportIsNew(t *testing.T) {
 	r := reportsOf(clustertest.ClusterOf(t, "a", "b"))
-	report := promise.ReportMessage{Node: "b", Run: "r", Seq: 1, Body: []byte(`{"disk":{"run":"r","write":70000000}}`)}
+	report := promise.ReportMessage{Node: "b", Incarnation: "r", Seq: 1, Body: []byte(`{"disk":{"incarnation":"r","write":70000000}}`)}
 	r.Receive(report)
 	old := r.reports["b"]
 	old.at = old.at.Add(-time.Minute)

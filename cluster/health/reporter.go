@@ -94,7 +94,7 @@ func (r *Reporter) isOutdatedBy(view *state.State) bool {
 	case view.IsLarge() && !view.Votes(me.Name): // for what happens to a hundred others, the next tick is soon enough
 		return view.SpecIndex != r.view.SpecIndex || view.Paused != r.view.Paused || me != r.view.Nodes[me.Name]
 	}
-	return !view.PlacesLike(r.view) || view.Voters.Index != r.view.Voters.Index
+	return !view.SharesPlacementInputs(r.view) || view.Voters.Index != r.view.Voters.Index
 }
 
 func (r *Reporter) isRepetitionDue() bool { return time.Since(r.repeated) >= machine.Tick*3/4 }
@@ -114,7 +114,7 @@ func (r *Reporter) report() {
 	a.Unreached = r.unreached.update(view, r.Self.Node, r.Reports.recentIfInDoubt(), r.Clock.Now())
 	a.Flaps = r.flaps.Update(view, r.Self.Node, sync.OnceValue(func() placement.NodeHealth { return a.Health(view) }), time.Duration(r.Clock.Now()))
 	body := a.encode()
-	message := promise.ReportMessage{Node: r.Self.Node, Run: r.Self.Run, Seq: r.last.Seq, Body: body}
+	message := promise.ReportMessage{Node: r.Self.Node, Incarnation: r.Self.Incarnation, Seq: r.last.Seq, Body: body}
 	if !bytes.Equal(body, r.last.Body) {
 		message.Seq++
 		r.changedAt = r.repeats
@@ -146,7 +146,7 @@ func (r *Reporter) send(view *state.State, forAll bool) {
 func (r *Reporter) compose(view *state.State) Report {
 	a := Report{
 		Applied: view.Index, Paused: view.Paused != nil, CommandVersion: state.CommandVersion,
-		Disk:       Disk{Instance: r.Self.Instance, Run: r.Self.Run, End: r.Raft.Disk()},
+		Disk:       Disk{DataDirID: r.Self.DataDirID, Incarnation: r.Self.Incarnation, End: r.Raft.Disk()},
 		Interfaces: map[string]string{}, Ports: map[string]string{}, Silent: map[string]int{}, Degraded: map[string]degraded{},
 	}
 	for _, part := range r.parts {

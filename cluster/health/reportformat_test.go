@@ -12,12 +12,12 @@ import (
 
 // A report that is too large for a datagram would never arrive, and the leader would go by an old one.
 func TestReportAboutAThousandGroupsFits(t *testing.T) {
-	a := Report{Disk: Disk{Run: "r"}, Holds: map[string]uint64{}, GroupProblems: map[string]string{}}
+	a := Report{Disk: Disk{Incarnation: "r"}, Holds: map[string]uint64{}, GroupProblems: map[string]string{}}
 	for i := range 1000 {
 		group := fmt.Sprintf("the-service-of-a-customer-with-a-rather-long-name-%d", i)
 		a.Holds[group], a.GroupProblems[group] = uint64(i), "it cannot speak VRRP: "+strings.Repeat("for a reason ", 15)
 	}
-	message := promise.ReportMessage{Node: "n1", Run: "r", Seq: 1, Body: a.encode()}
+	message := promise.ReportMessage{Node: "n1", Incarnation: "r", Seq: 1, Body: a.encode()}
 	if size := len(promise.MarshalMessage(message)); size > promise.MaxDatagram {
 		t.Errorf("it has %d bytes", size)
 	}

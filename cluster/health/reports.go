@@ -62,9 +62,9 @@ func (r *Reports) Receive(m promise.ReportMessage) (news bool) {
 	r.mu.Lock()
 	r.logEnds[m.Node] = r.logEnds[m.Node].add(a.Disk)
 	last, known := r.reports[m.Node]
-	same := known && last.Disk.Run == m.Run
+	same := known && last.Disk.Incarnation == m.Incarnation
 	former, other := r.formerProcess[m.Node]
-	other = other && former.Disk.Run == m.Run // a late report, or two processes run as one node
+	other = other && former.Disk.Incarnation == m.Incarnation // a late report, or two processes run as one node
 	stale := same && m.Seq <= last.seq || other
 	if known && !same && !stale {
 		r.formerProcess[m.Node] = last
@@ -114,7 +114,7 @@ func (r *Reports) repeats(m promise.ReportMessage) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	last, known := r.reports[m.Node]
-	if !known || last.Disk.Run != m.Run || last.seq != m.Seq {
+	if !known || last.Disk.Incarnation != m.Incarnation || last.seq != m.Seq {
 		return false
 	}
 	last.at = r.clock.Now()
@@ -170,7 +170,7 @@ func (r *Reports) HeardOtherProcess(node, instance, run string, within time.Dura
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, a := range []received{r.reports[node], r.formerProcess[node]} {
-		if a.at != 0 && a.Disk.Instance == instance && a.Disk.Run != run && r.clock.Now().Sub(a.at) < within {
+		if a.at != 0 && a.Disk.DataDirID == instance && a.Disk.Incarnation != run && r.clock.Now().Sub(a.at) < within {
 			return true
 		}
 	}
@@ -212,7 +212,7 @@ func (r *Reports) AsMessages() (messages []promise.ReportMessage) {
 	r.mu.Unlock()
 	for node := range r.recent() {
 		if a, known := all[node]; known {
-			messages = append(messages, promise.ReportMessage{Node: node, Run: a.Disk.Run, Seq: a.seq, Body: a.encode()})
+			messages = append(messages, promise.ReportMessage{Node: node, Incarnation: a.Disk.Incarnation, Seq: a.seq, Body: a.encode()})
 		}
 	}
 	return messages
@@ -281,7 +281,7 @@ func (r *Reports) Unreachable(view *state.State) Gaps {
 func (r *Reports) SomeKeptOut(view *state.State) (some bool) {
 	r.eachRecent(func(node string, a *Report) {
 		n := view.Nodes[node]
-		some = some || n != nil && n.Run != a.Disk.Run && len(a.Unreachable) > 0
+		some = some || n != nil && n.Incarnation != a.Disk.Incarnation && len(a.Unreachable) > 0
 	})
 	return some
 }

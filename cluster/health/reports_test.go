@@ -19,9 +19,9 @@ func TestHearing(t *testing.T) {
 	reporter, _ := reporterOf(view, part(func(a *Report) { a.Unheard = []string{"b", "x"} }))
 	reporter.report()
 	r := reporter.Reports
-	r.Receive(promise.ReportMessage{Node: "b", Run: "r-b", Seq: 1, Body: []byte(`{"unheard":["c"]}`)})
-	r.Receive(promise.ReportMessage{Node: "c", Run: "r-c", Seq: 1, Body: []byte(`{"unheard":["a"]}`)})
-	r.Receive(promise.ReportMessage{Node: "x", Run: "r-x", Seq: 1, Body: []byte(`{"unheard":["a"]}`)})
+	r.Receive(promise.ReportMessage{Node: "b", Incarnation: "r-b", Seq: 1, Body: []byte(`{"unheard":["c"]}`)})
+	r.Receive(promise.ReportMessage{Node: "c", Incarnation: "r-c", Seq: 1, Body: []byte(`{"unheard":["a"]}`)})
+	r.Receive(promise.ReportMessage{Node: "x", Incarnation: "r-x", Seq: 1, Body: []byte(`{"unheard":["a"]}`)})
 	old := r.reports["c"]
 	old.at = old.at.Add(-time.Minute)
 	r.reports["c"] = old
@@ -31,7 +31,7 @@ func TestHearing(t *testing.T) {
 	}
 	clustertest.Diff(t, "gaps", []string{"b to a", "c to b"}, gaps)
 
-	lapsed, _ := view.Apply(view.Index+1, state.Command{Ended: &state.Ended{Runs: []state.NodeRun{clustertest.RunOf("b")}}})
+	lapsed, _ := view.Apply(view.Index+1, state.Command{Ended: &state.Ended{Processes: []state.Process{clustertest.RunOf("b")}}})
 	clustertest.Diff(t, "b does not run by the log", "[c to b]", fmt.Sprint(r.Unheard(lapsed).List()))
 }
 
@@ -43,7 +43,7 @@ func TestMemberAt(t *testing.T) {
 		r := reportsOf(view)
 		body, err := json.Marshal(Report{Sources: []netip.Addr{source}})
 		clustertest.Check(t, err)
-		r.Receive(promise.ReportMessage{Node: node, Run: "r", Seq: 1, Body: body})
+		r.Receive(promise.ReportMessage{Node: node, Incarnation: "r", Seq: 1, Body: body})
 		n, _ := r.MemberAt(source)
 		clustertest.Diff(t, node, want, n != nil)
 	}

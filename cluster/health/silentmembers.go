@@ -12,13 +12,13 @@ import (
 // counts as not hearing a member when nothing came from it for longer than a promise lasts; the other voters' reports say
 // whom they do not hear. So a member that only this node does not hear keeps its groups. A former process of this node is
 // treated like another member.
-func Silent(view *state.State, self state.NodeRun, silentFor func(string) time.Duration, unheard Gaps) (silent []state.NodeRun) {
+func Silent(view *state.State, self state.Process, silentFor func(string) time.Duration, unheard Gaps) (silent []state.Process) {
 	if !slices.Contains(view.Voters.Names, self.Node) {
 		return nil
 	}
 	for _, name := range slices.Sorted(maps.Keys(view.Nodes)) {
 		n := view.Nodes[name]
-		if !n.Live() || self == (state.NodeRun{Node: name, Run: n.Run}) || silentFor(name) < max(view.Profile.Lease, n.ExtendedLease)+view.Profile.Margin {
+		if !n.Live() || self == (state.Process{Node: name, Incarnation: n.Incarnation}) || silentFor(name) < max(view.Profile.Lease, n.ExtendedLease)+view.Profile.Margin {
 			continue
 		}
 		deaf := 1
@@ -31,7 +31,7 @@ func Silent(view *state.State, self state.NodeRun, silentFor func(string) time.D
 			}
 		}
 		if deaf > len(view.Voters.Names)/2 {
-			silent = append(silent, state.NodeRun{Node: name, Run: n.Run})
+			silent = append(silent, state.Process{Node: name, Incarnation: n.Incarnation})
 		}
 	}
 	return silent

@@ -23,7 +23,7 @@ func TestSilent(t *testing.T) {
 		{"only this voter does not", nil, time.Hour, Gaps{"b": {"c"}, "c": nil}, nil},
 		{"a learner does not count", nil, time.Hour, Gaps{"d": {"d"}, "e": {"d"}}, nil},
 		{"this voter heard it lately", nil, promised - 1, Gaps{"b": {"d"}, "c": {"d"}}, nil},
-		{"it does not run", func(s *state.State) { s.Nodes["d"].Run = "" }, time.Hour, Gaps{"b": {"d"}}, nil},
+		{"it does not run", func(s *state.State) { s.Nodes["d"].Incarnation = "" }, time.Hour, Gaps{"b": {"d"}}, nil},
 		{"it restarts", extended, time.Minute, Gaps{"b": {"d"}}, nil},
 		{"it should be back by now, and others do not say that it is not", extended, time.Minute + state.LAN.Margin, nil, who{"d"}},
 		{"it leaves", func(s *state.State) { s.Nodes["d"].Leaving = true }, promised, nil, who{"d"}},
@@ -34,7 +34,7 @@ func TestSilent(t *testing.T) {
 		if tt.change != nil {
 			tt.change(view)
 		}
-		var want []state.NodeRun
+		var want []state.Process
 		for _, name := range tt.want {
 			want = append(want, clustertest.RunOf(name))
 		}

@@ -194,8 +194,8 @@ func unreachedOn(reports map[string]Report, group, but string) (nodes []string) 
 // Unreached says that nobody on the network reached a group on a node. The node remembers that until it has the group again and is
 // reached: nobody can find out otherwise.
 type Unreached struct {
-	Serial uint64 `json:"n"` // of the assignment by which it had the group
-	Why    string `json:"w"`
+	Generation uint64 `json:"n"` // of the assignment by which it had the group
+	Why        string `json:"w"`
 	// Everywhere says that the group was not reached on another node either. So it stays where it is.
 	Everywhere bool `json:"e,omitempty"`
 }
@@ -219,7 +219,7 @@ func (u unreachedGroups) update(view *state.State, self string, reports map[stri
 	doubts := doubtsOf(view, reports, self)
 	for name, d := range doubts {
 		if d.Filtered() {
-			u[name] = &unreachedGroup{Unreached: Unreached{Serial: view.Assignments[name].Serial, Why: d.String(), Everywhere: len(d.Before) > 0}}
+			u[name] = &unreachedGroup{Unreached: Unreached{Generation: view.Assignments[name].Generation, Why: d.String(), Everywhere: len(d.Before) > 0}}
 		}
 	}
 	said := map[string]Unreached{}

@@ -151,8 +151,8 @@ func TestTransferBehindAFirewall(t *testing.T) {
 func TestSomeKeptOut(t *testing.T) {
 	view := clustertest.ClusterOf(t, "a", "b", "c")
 	b, _ := baseOf("a", view)
-	for run, want := range map[string]bool{view.Nodes["c"].Run: false, "a new one": true} {
-		b.Reports.reports["c"] = received{Report: Report{Disk: Disk{Run: run}, Unreachable: []string{"b"}}, at: b.Clock.Now()}
+	for run, want := range map[string]bool{view.Nodes["c"].Incarnation: false, "a new one": true} {
+		b.Reports.reports["c"] = received{Report: Report{Disk: Disk{Incarnation: run}, Unreachable: []string{"b"}}, at: b.Clock.Now()}
 		clustertest.Diff(t, "with the run "+run, want, b.Reports.SomeKeptOut(view))
 	}
 }

@@ -14,7 +14,7 @@ func (r *Reconciler) allocation(view *state.State, groups map[string]*state.Grou
 	promised := r.Host.Fence.Promised()
 	return view.AllocationOf(r.Self.Node, groups, func(g *state.Group, ip netip.Addr) bool {
 		vacant, is := promised[ip]
-		return is && !(vacant && g.AsksNetwork()) && !view.Assignments[g.Name].IsNew()
+		return is && !(vacant && g.NeedsConflictProbe()) && !view.Assignments[g.Name].IsNew()
 	})
 }
 
@@ -24,7 +24,7 @@ func (r *Reconciler) Unasked() map[string][]netip.Addr {
 	unasked, vacant := map[string][]netip.Addr{}, r.Host.Fence.Promised()
 	for _, g := range groupsWith(r.Raft.View(), maps.Keys(vacant)) {
 		for _, a := range g.Addresses {
-			if ip := a.Prefix.Addr(); vacant[ip] && g.AsksNetwork() {
+			if ip := a.Prefix.Addr(); vacant[ip] && g.NeedsConflictProbe() {
 				unasked[a.Interface] = append(unasked[a.Interface], ip)
 			}
 		}
@@ -41,7 +41,7 @@ func (r *Reconciler) allocationWithoutLease(view *state.State, may FallbackPrior
 		}
 		h := state.Holding{Group: name, Addresses: g.Addresses}
 		if a := view.Assignments[name]; a != nil {
-			h.Serial = a.Serial
+			h.Generation = a.Generation
 		}
 		allocation.Allowed = append(allocation.Allowed, h)
 	}

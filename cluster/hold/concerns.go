@@ -18,7 +18,7 @@ type concerns struct {
 // others it claims nothing and has nothing to give back.
 func (c *concerns) groups(view *state.State, node string, promised map[netip.Addr]bool) map[string]*state.Group {
 	before := c.inLine
-	if !view.AssignsLike(c.of) {
+	if !view.SharesAssignments(c.of) {
 		c.inLine = map[netip.Addr]bool{}
 		for name, a := range view.Assignments {
 			if a.Place(node) >= 0 {

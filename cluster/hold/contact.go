@@ -28,12 +28,12 @@ func (c *contact) begin(o KeeperOptions, now promise.Instant, recent bool) {
 	case !last.At.IsZero():
 		away := max(time.Since(last.At), 1)
 		a.Since = now.Add(-away)
-		a.Why = state.Reason{Cause: state.IsRebooted, Node: c.node, For: away}
+		a.Why = state.Reason{Cause: state.HostRebooted, Node: c.node, For: away}
 		if last.Boot == o.Boot {
-			a.Why.Cause = state.IsKilled
+			a.Why.Cause = state.DaemonKilled
 		}
 	case recent: // it was killed before it had written when a majority answered
-		a.Why = state.Reason{Cause: state.IsKilled, Node: c.node}
+		a.Why = state.Reason{Cause: state.DaemonKilled, Node: c.node}
 	}
 	c.known.Store(&a)
 }
@@ -49,18 +49,18 @@ func (c *contact) note(now promise.Instant, is bool, backed promise.Instant, lea
 	a := *c.known.Load()
 	if is {
 		a.Until = now
-		if a.Why.Cause != state.IsLate && a.Why.Cause != state.IsSuspended {
+		if a.Why.Cause != state.DaemonStalled && a.Why.Cause != state.HostSuspended {
 			a.Why.For = a.Lasted()
 		}
 	} else {
-		a = health.Absence{Since: min(now, backed).Add(-lease), Why: state.Reason{Cause: state.IsCutOff, Node: c.node}}
+		a = health.Absence{Since: min(now, backed).Add(-lease), Why: state.Reason{Cause: state.NodePartitioned, Node: c.node}}
 		switch {
 		case c.slept != 0:
-			a.Why.Cause, a.Why.For = state.IsSuspended, c.slept
+			a.Why.Cause, a.Why.For = state.HostSuspended, c.slept
 		case now.Before(backed):
-			a.Why.Cause = state.IsPaused
+			a.Why.Cause = state.VMPaused
 		case c.late > lease/2:
-			a.Why.Cause, a.Why.For = state.IsLate, c.late
+			a.Why.Cause, a.Why.For = state.DaemonStalled, c.late
 		default:
 			a.Why.Detail = link
 		}

@@ -86,12 +86,12 @@ func TestGuardsOnlyARPWhereToldTo(t *testing.T) {
 func TestStateBeforeMembershipTakesNothingOutOfTheGuard(t *testing.T) {
 	s := newScene(t)
 	s.reconciler.guard = storage.Guard{Addresses: []netip.Addr{netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2")}}
-	s.reconciler.Self.Instance = "other"
+	s.reconciler.Self.DataDirID = "other"
 	s.step()
 	s.commit(clustertest.Groups(clustertest.Group("db", "10.0.0.3/24")))
 	s.step()
 	clustertest.Diff(t, "guarded before it is a member", map[string]bool{"10.0.0.1": false, "10.0.0.2": false, "10.0.0.3": false}, s.guarded())
-	s.reconciler.Self.Instance = "i-a"
+	s.reconciler.Self.DataDirID = "i-a"
 	s.commit(clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")))
 	s.step()
 	clustertest.Diff(t, "guarded by a member", map[string]bool{"10.0.0.1": false}, s.guarded())

@@ -102,7 +102,7 @@ type KeeperOptions struct {
 func NewKeeper(o KeeperOptions) *Keeper {
 	k := &Keeper{
 		KeeperOptions: o,
-		memory:        memoryFile{to: o.Memory, boot: o.Boot, instance: o.Self.Instance, opened: o.Ceiling.Opened(), lists: encodedLists{}},
+		memory:        memoryFile{to: o.Memory, boot: o.Boot, instance: o.Self.DataDirID, opened: o.Ceiling.Opened(), lists: encodedLists{}},
 		wake:          machine.Subscribe(o.Raft.Commits()),
 		timerAt:       never,
 		suspended:     machine.SuspensionsOf(o.Clock),
@@ -145,7 +145,7 @@ func (k *Keeper) SilentFor(member string) time.Duration {
 	view := k.Raft.View()
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	longer := max(0, min(k.askedFor[member], view.LongestLease)-view.Profile.Lease)
+	longer := max(0, min(k.askedFor[member], view.MaxLease)-view.Profile.Lease)
 	return max(0, k.Clock.Now().Sub(max(k.started, k.heardAt[member].Add(longer))))
 }
 
@@ -155,7 +155,7 @@ func (k *Keeper) UnansweredFor(member string) time.Duration {
 	defer k.mu.Unlock()
 	gap := max(0, k.Clock.Now().Sub(max(k.started, k.heardAt[member])))
 	if view := k.Raft.View(); !view.Votes(k.Self.Node) { // so nobody asks here
-		return min(gap, timingOf(view).Promise(view.LongestLeaseInUse()))
+		return min(gap, timingOf(view).Promise(view.MaxLeaseInUse()))
 	}
 	return gap
 }

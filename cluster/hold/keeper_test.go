@@ -250,7 +250,7 @@ func TestPairMeetsAgain(t *testing.T) {
 // Another process votes under this node's name, with a copy of its data.
 func TestReplacedVoterPromisesNothing(t *testing.T) {
 	s := hostsHolding(t, "a", "b", "c")
-	s.raft.Set(clustertest.Grow(t, s.raft.View(), state.Command{Started: &state.Started{NodeRun: state.NodeRun{Node: "b", Run: "copy"}, Instance: "i-b", Former: s.raft.View().Nodes["b"].Run}}))
+	s.raft.Set(clustertest.Grow(t, s.raft.View(), state.Command{Started: &state.Started{Process: state.Process{Node: "b", Incarnation: "copy"}, DataDirID: "i-b", Previous: s.raft.View().Nodes["b"].Incarnation}}))
 	for _, h := range s.members {
 		h.update(h.observeState)
 	}
@@ -301,8 +301,8 @@ func TestExtendedLeaseIsNotOver(t *testing.T) {
 	}
 	s.lets("c", 2, promise.Chosen, "1")
 	s.run(time.Second)
-	if left := c.Fence.HeldUntil().Sub(c.clock.now); left > s.raft.View().LongestLeaseInUse() {
-		t.Errorf("c answers for %v more, and the leader changes the voters every %v", left, s.raft.View().LongestLeaseInUse())
+	if left := c.Fence.HeldUntil().Sub(c.clock.now); left > s.raft.View().MaxLeaseInUse() {
+		t.Errorf("c answers for %v more, and the leader changes the voters every %v", left, s.raft.View().MaxLeaseInUse())
 	}
 }
 

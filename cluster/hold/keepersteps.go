@@ -69,7 +69,7 @@ func (k *Keeper) mayPromise() bool {
 // anybody counts by, whatever the disk has lost.
 func (k *Keeper) startVoter(s *state.State) {
 	if k.voter == nil && k.named {
-		k.voter = promise.NewVoter(k.Self.Node, k.silentFrom, rand.Uint64()>>1, timingOf(s), max(k.Ceiling.Lease(), s.LongestLeaseInUse()))
+		k.voter = promise.NewVoter(k.Self.Node, k.silentFrom, rand.Uint64()>>1, timingOf(s), max(k.Ceiling.Lease(), s.MaxLeaseInUse()))
 	}
 }
 
@@ -96,7 +96,7 @@ func (k *Keeper) observeState() {
 	} else if k.voterSince.Load() == 0 {
 		k.voterSince.Store(now)
 	}
-	k.caughtUp = k.caughtUp || me != nil && me.Instance == k.Self.Instance && k.Raft.CaughtUp()
+	k.caughtUp = k.caughtUp || me != nil && me.DataDirID == k.Self.DataDirID && k.Raft.CaughtUp()
 	k.noteReplacement(me)
 	k.startVoter(s)
 	if k.caughtUp {
@@ -113,7 +113,7 @@ func (k *Keeper) observeState() {
 // noteReplacement finds out that another process runs under this node's name, with a copy of its data. Two voters of one name
 // could promise an address twice, so this one promises nothing any more.
 func (k *Keeper) noteReplacement(me *state.Node) {
-	is := me != nil && me.Instance == k.Self.Instance && me.Run == k.Self.Run
+	is := me != nil && me.DataDirID == k.Self.DataDirID && me.Incarnation == k.Self.Incarnation
 	if k.named && !is && me.Live() && !k.replaced.Swap(true) {
 		k.Log.Error("another process votes under this node's name, so this one promises nothing any more: " + CopyRemedy)
 	}

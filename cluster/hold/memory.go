@@ -20,10 +20,10 @@ type memoryFile struct {
 
 // memory is the content of the file.
 type memory struct {
-	Boot, Instance string
-	Run            promise.Run
-	Voter          promise.VoterMemory
-	Opened         uint64
+	Boot, DataDirID string
+	Run             promise.Run
+	Voter           promise.VoterMemory
+	Opened          uint64
 }
 
 // load returns what the previous process saved; false if it ran in another boot, or saved nothing here.
@@ -35,7 +35,7 @@ func (f memoryFile) load(log *slog.Logger) (m memory, known bool) {
 	if err != nil {
 		log.Warn("cannot read what the previous process promised, so this one promises nothing for a moment", "error", err)
 	}
-	if err != nil || m.Boot != f.boot || m.Instance != f.instance || m.Opened+1 != f.opened {
+	if err != nil || m.Boot != f.boot || m.DataDirID != f.instance || m.Opened+1 != f.opened {
 		return memory{}, false
 	}
 	return m, true

@@ -63,7 +63,7 @@ func decodeMemory(data []byte) (m memory, err error) {
 
 func (f *fields) memory(m *memory) {
 	f.text(&m.Boot)
-	f.text(&m.Instance)
+	f.text(&m.DataDirID)
 	numberOf(f, &m.Run)
 	numberOf(f, &m.Opened)
 	v := &m.Voter

@@ -42,7 +42,7 @@ func (r *NotifyRunner) environment(name string, m transition) []string {
 	var env []string
 	for _, v := range []struct{ name, value string }{
 		{"GROUP", name}, {"NODE", r.Self.Node}, {"STATE", string(m.Role)}, {"PREVIOUS", string(m.Previous)},
-		{"SERIAL", fmt.Sprint(m.Serial)}, {"REASON", m.Reason}, {"PRIORITY", fmt.Sprint(m.Priority)},
+		{"SERIAL", fmt.Sprint(m.Generation)}, {"REASON", m.Reason}, {"PRIORITY", fmt.Sprint(m.Priority)},
 		{"ADDRESSES", m.Addresses}, {"SKIPPED", fmt.Sprint(m.Skipped)},
 	} {
 		env = append(env, "VIPD_"+v.name+"="+strings.ReplaceAll(v.value, "\x00", " "))
@@ -56,7 +56,7 @@ func (r *NotifyRunner) run(ctx context.Context, name string, limit time.Duration
 	defer cancel()
 	began := time.Now()
 	said, err := r.programs.Exec(ctx, p)
-	log := r.Log.With("group", name, "state", string(m.Role), "serial", m.Serial, "script", p.Path,
+	log := r.Log.With("group", name, "state", string(m.Role), "serial", m.Generation, "script", p.Path,
 		"took", time.Since(began).Round(time.Millisecond), "output", said)
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):

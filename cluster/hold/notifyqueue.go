@@ -2,9 +2,9 @@ package hold
 
 // transition is a new role and what scripts are told about it.
 type transition struct {
-	Role   notifyRole
-	Serial uint64 // of the newest assignment; with MASTER a fencing token, 0 if the group is held without a majority
-	Reason string
+	Role       notifyRole
+	Generation uint64 // of the newest assignment; with MASTER a fencing token, 0 if the group is held without a majority
+	Reason     string
 	// Priority is the node's effective priority for the group.
 	Priority  int
 	Addresses string // of the group, separated by blanks
@@ -18,7 +18,7 @@ type transition struct {
 // differs reports whether scripts have to run for t after they ran for told. A MASTER's serial counts, since it is a
 // fencing token.
 func (t transition) differs(told transition) bool {
-	return t.Role != told.Role || t.Role == roleMaster && t.Serial != told.Serial
+	return t.Role != told.Role || t.Role == roleMaster && t.Generation != told.Generation
 }
 
 // queue decides which scripts of one group run next. It has no clock and starts nothing.

@@ -34,7 +34,7 @@ func TestQueue(t *testing.T) {
 					next = q.ended()
 				} else {
 					m := transition{Role: roles[word[0]]}
-					fmt.Sscan(word[1:], &m.Serial)
+					fmt.Sscan(word[1:], &m.Generation)
 					next = q.add(m)
 				}
 				if next == nil {
@@ -44,7 +44,7 @@ func TestQueue(t *testing.T) {
 					t.Fatalf("%v is run while another runs", next)
 				}
 				running = true
-				text := fmt.Sprintf("%c%d", next.Role[0], next.Serial)
+				text := fmt.Sprintf("%c%d", next.Role[0], next.Generation)
 				if next.Previous != "" {
 					text += "<" + string(next.Previous[0])
 				}

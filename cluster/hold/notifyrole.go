@@ -99,14 +99,14 @@ func (c *NotifyController) update() {
 func (c *NotifyController) transition(view *state.State, g *state.Group, now ActiveGroups, h placement.NodeHealth) transition {
 	a, me := view.Assignments[g.Name], view.Nodes[c.Self.Node]
 	serial, active := now.Groups[g.Name]
-	m := transition{Role: roleBackup, Serial: a.Serial, Reason: a.Reason.String(), Priority: min(max(g.PriorityOn(c.Self.Node)+h.Adjust[g.Name].By, 1), 254), Addresses: addressList(g)}
+	m := transition{Role: roleBackup, Generation: a.Generation, Reason: a.Reason.String(), Priority: min(max(g.PriorityOn(c.Self.Node)+h.Adjust[g.Name].By, 1), 254), Addresses: addressList(g)}
 	switch {
 	case active && now.WithoutLease:
-		m.Role, m.Serial, m.Reason = roleMaster, 0, "it lost the majority, and VRRP made it master"
-	case active && (a.Holder != c.Self.Node || serial < a.Serial):
+		m.Role, m.Generation, m.Reason = roleMaster, 0, "it lost the majority, and VRRP made it master"
+	case active && (a.Holder != c.Self.Node || serial < a.Generation):
 		m.Role = "" // the scripts need the serial by which the log has the takeover
 	case active:
-		m.Role, m.Serial = roleMaster, serial
+		m.Role, m.Generation = roleMaster, serial
 	case h.Stopping || c.addresses.stopping.Load(): // the report comes later
 		m.Role, m.Reason = roleStop, "its daemon stops"
 	case h.Unfit != "":

@@ -44,10 +44,10 @@ func TestInactiveRole(t *testing.T) {
 			if tt.vrrp {
 				g.VRRP = &state.VRRP{}
 			}
-			view := &state.State{Assignments: map[string]*state.Assignment{"web": {Holder: tt.holder, Serial: 7, Reason: state.Reason{Detail: "moved"}}}}
+			view := &state.State{Assignments: map[string]*state.Assignment{"web": {Holder: tt.holder, Generation: 7, Reason: state.Reason{Detail: "moved"}}}}
 			m := r.transition(view, g, ActiveGroups{}, tt.health)
-			if m.Role != tt.role || m.Reason != tt.reason || m.Serial != 7 {
-				t.Errorf("it is %q with serial %d, because %s", m.Role, m.Serial, m.Reason)
+			if m.Role != tt.role || m.Reason != tt.reason || m.Generation != 7 {
+				t.Errorf("it is %q with serial %d, because %s", m.Role, m.Generation, m.Reason)
 			}
 		})
 	}
@@ -101,9 +101,9 @@ func TestMasterHasTheSerialOfItsTakeover(t *testing.T) {
 		{"all is known", "a", ActiveGroups{Groups: map[string]uint64{"web": 7}}, roleMaster, 7},
 		{"without a lease", "b", ActiveGroups{Groups: map[string]uint64{"web": 7}, WithoutLease: true}, roleMaster, 0},
 	} {
-		view := &state.State{Assignments: map[string]*state.Assignment{"web": {Holder: tt.holder, Serial: 7}}}
-		if m := r.transition(view, g, tt.active, placement.NodeHealth{}); m.Role != tt.role || m.Serial != tt.serial {
-			t.Errorf("%s: it is %q with serial %d", tt.name, m.Role, m.Serial)
+		view := &state.State{Assignments: map[string]*state.Assignment{"web": {Holder: tt.holder, Generation: 7}}}
+		if m := r.transition(view, g, tt.active, placement.NodeHealth{}); m.Role != tt.role || m.Generation != tt.serial {
+			t.Errorf("%s: it is %q with serial %d", tt.name, m.Role, m.Generation)
 		}
 	}
 }

@@ -148,7 +148,7 @@ func TestScriptArgumentsAndEnvironment(t *testing.T) {
 	s := set(t)
 	n := state.Notify{Timeout: time.Minute, Master: s.script("up", `echo "up $# $1"`), Any: s.script("any", `echo "$*"; env | grep ^VIPD_ | sort`)}
 	n.Master.Args = []string{"two words"}
-	s.SetRole("web", n, transition{Role: roleMaster, Serial: 7, Reason: "n2 is dead", Priority: 120, Addresses: "10.0.0.1/24"})
+	s.SetRole("web", n, transition{Role: roleMaster, Generation: 7, Reason: "n2 is dead", Priority: 120, Addresses: "10.0.0.1/24"})
 	s.says(`up 1 two words
 INSTANCE web MASTER 120
 VIPD_ADDRESSES=10.0.0.1/24
@@ -169,14 +169,14 @@ func TestScriptsRunInOrder(t *testing.T) {
 	gate := filepath.Join(s.dir, "gate")
 	n := state.Notify{Timeout: time.Minute, Any: s.script("any", `echo "$2 $VIPD_STATE $VIPD_SERIAL $VIPD_PREVIOUS $VIPD_SKIPPED"
 [ "$VIPD_SERIAL" != 1 ] || while [ ! -e `+gate+` ]; do sleep 0.01; done`)}
-	s.SetRole("web", n, transition{Role: roleMaster, Serial: 1})
+	s.SetRole("web", n, transition{Role: roleMaster, Generation: 1})
 	s.says("web MASTER 1  0\n")
 	for serial, role := range []notifyRole{2: roleBackup, 3: roleMaster, 4: roleBackup} {
 		if role != "" {
-			s.SetRole("web", n, transition{Role: role, Serial: uint64(serial)})
+			s.SetRole("web", n, transition{Role: role, Generation: uint64(serial)})
 		}
 	}
-	s.SetRole("db", n, transition{Role: roleBackup, Serial: 5})
+	s.SetRole("db", n, transition{Role: roleBackup, Generation: 5})
 	s.says("web MASTER 1  0\ndb BACKUP 5  0\n")
 	if err := os.WriteFile(gate, nil, 0o644); err != nil {
 		t.Fatal(err)
@@ -192,11 +192,11 @@ func TestScriptTimeout(t *testing.T) {
 	for timeout := 300 * time.Millisecond; len(processes) < 2; timeout *= 2 { // until it was long enough for the script to begin
 		s = set(t)
 		n = state.Notify{Timeout: timeout, Master: s.script("up", `echo $$; trap '' TERM; sleep 1000 & echo $!; wait; wait; sleep 1000`), Backup: s.script("down", "echo down")}
-		s.SetRole("web", n, transition{Role: roleMaster, Serial: 1})
+		s.SetRole("web", n, transition{Role: roleMaster, Generation: 1})
 		s.await("two processes, or an early end", func() bool { return strings.Count(s.text(), "\n") == 2 || s.Problems()["web"] != "" })
 		processes = strings.Fields(s.text())
 	}
-	s.SetRole("web", n, transition{Role: roleBackup, Serial: 2})
+	s.SetRole("web", n, transition{Role: roleBackup, Generation: 2})
 	s.await("the next script", func() bool { return strings.HasSuffix(s.text(), "down\n") })
 	for _, id := range processes {
 		s.gone(id)
@@ -210,11 +210,11 @@ func TestProblems(t *testing.T) {
 		t.Helper()
 		s.await("failing: "+want, func() bool { return s.Problems()["web"] == want })
 	}
-	s.SetRole("web", n, transition{Role: roleMaster, Serial: 1})
+	s.SetRole("web", n, transition{Role: roleMaster, Generation: 1})
 	fails(s.dir + "/up for MASTER: exit status 4: no disk")
-	s.SetRole("web", n, transition{Role: roleBackup, Serial: 2})
+	s.SetRole("web", n, transition{Role: roleBackup, Generation: 2})
 	s.await("failing", func() bool { return strings.Contains(s.Problems()["web"], "/none for BACKUP: cannot run it: ") })
-	s.SetRole("web", n, transition{Role: roleStop, Serial: 2})
+	s.SetRole("web", n, transition{Role: roleStop, Generation: 2})
 	s.await("still failing, before the node is BACKUP again", func() bool { return strings.Contains(s.Problems()["web"], "/none for BACKUP: cannot run it: ") })
 	s.script("none", "")
 	s.change()
@@ -225,7 +225,7 @@ func TestProblems(t *testing.T) {
 func TestEndWaitsForScripts(t *testing.T) {
 	s := set(t)
 	n := state.Notify{Timeout: time.Minute, Any: s.script("any", `echo "$VIPD_STATE $VIPD_REASON"; sleep 0.2; echo done`)}
-	s.SetRole("web", n, transition{Role: roleMaster, Serial: 1, Reason: "r"})
+	s.SetRole("web", n, transition{Role: roleMaster, Generation: 1, Reason: "r"})
 	s.await("a script that runs", func() bool { return s.text() != "" })
 	s.StopExcept(nil, "its daemon stopped")
 	s.End(20 * time.Second)
@@ -233,7 +233,7 @@ func TestEndWaitsForScripts(t *testing.T) {
 
 	s = set(t)
 	n.Any = s.script("any", `echo $$; sleep 1000`)
-	s.SetRole("web", n, transition{Role: roleMaster, Serial: 1})
+	s.SetRole("web", n, transition{Role: roleMaster, Generation: 1})
 	s.await("a script that runs", func() bool { return s.text() != "" })
 	s.End(50 * time.Millisecond)
 	s.gone(strings.TrimSpace(s.text()))
@@ -243,9 +243,9 @@ func TestEndWaitsForScripts(t *testing.T) {
 func TestRemovedGroups(t *testing.T) {
 	s := set(t)
 	n := state.Notify{Timeout: time.Minute, Any: s.script("any", `echo "$2 $VIPD_STATE"`)}
-	s.SetRole("web", n, transition{Role: roleBackup, Serial: 1})
+	s.SetRole("web", n, transition{Role: roleBackup, Generation: 1})
 	s.says("web BACKUP\n")
-	s.SetRole("db", n, transition{Role: roleBackup, Serial: 1})
+	s.SetRole("db", n, transition{Role: roleBackup, Generation: 1})
 	s.says("web BACKUP\ndb BACKUP\n")
 	s.Remove("db")
 	s.StopExcept(map[string]bool{}, "gone")

@@ -37,7 +37,7 @@ func TestReadsHostOnlyAfterChanges(t *testing.T) {
 	s.commit(clustertest.Groups(clustertest.Group("web", "10.0.0.1/24"), clustertest.Group("db", "10.0.0.9/24")))
 	s.step()
 	clustertest.Diff(t, "looks although nothing else is wanted", 0, s.host.looks-before)
-	clustertest.Diff(t, "served", map[string]uint64{"web": s.raft.View().Assignments["web"].Serial}, s.reconciler.Active().Groups)
+	clustertest.Diff(t, "served", map[string]uint64{"web": s.raft.View().Assignments["web"].Generation}, s.reconciler.Active().Groups)
 	s.host.have = nil // somebody removed it
 	s.reconciler.refresh()
 	_, actions := s.step()
@@ -167,12 +167,12 @@ func TestActive(t *testing.T) {
 	s.host.lacks = map[string]bool{"10.0.0.2/24": true}
 	s.give("a", "web")
 	s.give("a", "db")
-	serves("what the kernel takes", true, map[string]uint64{"web": s.raft.View().Assignments["web"].Serial})
+	serves("what the kernel takes", true, map[string]uint64{"web": s.raft.View().Assignments["web"].Generation})
 	s.host.lacks = nil
-	serves("both", true, map[string]uint64{"web": s.raft.View().Assignments["web"].Serial, "db": s.raft.View().Assignments["db"].Serial})
+	serves("both", true, map[string]uint64{"web": s.raft.View().Assignments["web"].Generation, "db": s.raft.View().Assignments["db"].Generation})
 	s.host.setErr = errors.New("netlink")
-	serves("what was there when it could be read last", false, map[string]uint64{"web": s.raft.View().Assignments["web"].Serial, "db": s.raft.View().Assignments["db"].Serial})
+	serves("what was there when it could be read last", false, map[string]uint64{"web": s.raft.View().Assignments["web"].Generation, "db": s.raft.View().Assignments["db"].Generation})
 	s.host.setErr = nil
 	s.give("b", "web")
-	serves("the rest", true, map[string]uint64{"db": s.raft.View().Assignments["db"].Serial})
+	serves("the rest", true, map[string]uint64{"db": s.raft.View().Assignments["db"].Generation})
 }

@@ -77,13 +77,13 @@ func (r *Registrar) due(view *state.State) *state.Command {
 	switch {
 	case me == nil || me.Leaving || r.stopping.Load() || r.keeper.Replaced() || r.Self.MustBeAdmitted(me):
 		return nil
-	case me.Run != r.Self.Run:
-		return &state.Command{Started: &state.Started{NodeRun: state.NodeRun{Node: me.Name, Run: r.Self.Run}, Instance: r.Self.Instance, Former: me.Run, Why: r.keeper.Absence().Why}}
+	case me.Incarnation != r.Self.Incarnation:
+		return &state.Command{Started: &state.Started{Process: state.Process{Node: me.Name, Incarnation: r.Self.Incarnation}, DataDirID: r.Self.DataDirID, Previous: me.Incarnation, Why: r.keeper.Absence().Why}}
 	case me.ExtendedLease != 0 && r.keeper.ExtendedLeaseOver():
 		return &state.Command{ExtendLease: &state.ExtendLease{Node: me.Name}}
 	}
 	// The leader may have taken this node for dead during a restart-hold, and forgotten that. It has to wait for what was promised.
-	if left := r.keeper.promisedFor(); left > view.LongestLeaseInUse() {
+	if left := r.keeper.promisedFor(); left > view.MaxLeaseInUse() {
 		return &state.Command{ExtendLease: &state.ExtendLease{Node: me.Name, Lease: min(left.Truncate(time.Second)+time.Second, state.MaxLease)}}
 	}
 	if moves := r.addresses.Unrecorded(view); len(moves) > 0 {
@@ -107,7 +107,7 @@ func (r *Registrar) whatHappened() state.Reason {
 		return back.Why
 	}
 	own, _ := r.Reports.Of(r.Self.Node)
-	return state.Reason{Cause: state.IsUnable, Node: r.Self.Node, Detail: cmp.Or(own.LinkProblem(), "it gave the group up")}
+	return state.Reason{Cause: state.NodeUnhealthy, Node: r.Self.Node, Detail: cmp.Or(own.LinkProblem(), "it gave the group up")}
 }
 
 func (r *Registrar) propose(ctx context.Context, cmd state.Command) bool {

@@ -25,9 +25,9 @@ func registrarOf(t *testing.T, view *state.State) *Registrar {
 func TestWhatIsWrittenDown(t *testing.T) {
 	running := clustertest.Grow(t, clustertest.ClusterOf(t, "a", "b"), clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")))
 	extended := clustertest.Grow(t, running, state.Command{ExtendLease: &state.ExtendLease{Node: "a", Lease: time.Minute}})
-	stopped := clustertest.Grow(t, running, state.Command{Ended: &state.Ended{Runs: []state.NodeRun{clustertest.RunOf("a")}}})
+	stopped := clustertest.Grow(t, running, state.Command{Ended: &state.Ended{Processes: []state.Process{clustertest.RunOf("a")}}})
 	took := func(r *Registrar) {
-		r.addresses.takeovers["web"] = &takeover{serial: r.Raft.View().Assignments["web"].Serial}
+		r.addresses.takeovers["web"] = &takeover{serial: r.Raft.View().Assignments["web"].Generation}
 	}
 	for _, c := range []struct {
 		name string
@@ -37,8 +37,8 @@ func TestWhatIsWrittenDown(t *testing.T) {
 	}{
 		{"nothing is new", running, func(*Registrar) {}, ""},
 		{"it runs", stopped, func(*Registrar) {}, "started"},
-		{"it runs in another process", running, func(r *Registrar) { r.Self.Run = "next" }, "started"},
-		{"it is no member", running, func(r *Registrar) { r.Self.Instance = "other" }, ""},
+		{"it runs in another process", running, func(r *Registrar) { r.Self.Incarnation = "next" }, "started"},
+		{"it is no member", running, func(r *Registrar) { r.Self.DataDirID = "other" }, ""},
 		{"another process has its name", stopped, func(r *Registrar) { r.keeper.replaced.Store(true) }, ""},
 		{"it is stopping", stopped, func(r *Registrar) { r.Stop(true) }, ""},
 		{"it has moved", stopped, func(r *Registrar) { r.Self.Address = "elsewhere:2" }, ""},
@@ -64,7 +64,7 @@ func TestWhyOthersTookOver(t *testing.T) {
 	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a", "b"), clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")))
 	view = clustertest.Grow(t, view, clustertest.Give(view, "a", "web"))
 	taken := clustertest.Give(view, "b", "web")
-	taken.Assign.Moves[0].Reason = state.Reason{Cause: state.IsSilent, Node: "a"}
+	taken.Assign.Moves[0].Reason = state.Reason{Cause: state.NodeFailed, Node: "a"}
 	view = clustertest.Grow(t, view, taken)
 	for _, c := range []struct {
 		back time.Duration // ago; 0: it is not
@@ -72,10 +72,10 @@ func TestWhyOthersTookOver(t *testing.T) {
 		link string
 		want string
 	}{
-		{0, state.IsCutOff, "", "a: it fell silent"},
-		{time.Second, state.IsCutOff, "", "a: it was cut off from the other nodes"},
-		{time.Second, state.IsPaused, "", "a: its virtual machine was paused"},
-		{time.Minute, state.IsCutOff, "its interface eth0 has no carrier", "a: its interface eth0 has no carrier"},
+		{0, state.NodePartitioned, "", "a: it fell silent"},
+		{time.Second, state.NodePartitioned, "", "a: it was cut off from the other nodes"},
+		{time.Second, state.VMPaused, "", "a: its virtual machine was paused"},
+		{time.Minute, state.NodePartitioned, "its interface eth0 has no carrier", "a: its interface eth0 has no carrier"},
 	} {
 		r := registrarOf(t, view)
 		now := r.Clock.Now()
@@ -100,7 +100,7 @@ func TestWhyOthersTookOver(t *testing.T) {
 func registerForAMinute(t *testing.T, proposer consensus.Proposer) {
 	t.Helper()
 	r := registrarOf(t, clustertest.ClusterOf(t, "a"))
-	r.Self.Run, r.proposer = "next", proposer
+	r.Self.Incarnation, r.proposer = "next", proposer
 	ctx, end := context.WithTimeout(t.Context(), time.Minute)
 	defer end()
 	clustertest.Check(t, r.Run(ctx))

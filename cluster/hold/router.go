@@ -44,7 +44,7 @@ type counts struct {
 }
 
 func (r *router) status(brief bool) health.RouterStatus {
-	s := health.RouterStatus{Serial: r.serial, State: r.machine.State().String(), WithoutLease: r.withoutLease}
+	s := health.RouterStatus{Generation: r.serial, State: r.machine.State().String(), WithoutLease: r.withoutLease}
 	if brief {
 		return s
 	}

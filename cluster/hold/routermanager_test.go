@@ -20,7 +20,7 @@ import (
 // The cluster advertises one priority whichever node has the group: its best node's, alive or not, adjusted by the health of the holder.
 func TestAdvertPriority(t *testing.T) {
 	view := state.New()
-	view.Nodes = map[string]*state.Node{"a": {Name: "a"}, "b": {Name: "b", Run: "r-b"}, "w": {Name: "w", Wanted: state.Witness}}
+	view.Nodes = map[string]*state.Node{"a": {Name: "a"}, "b": {Name: "b", Incarnation: "r-b"}, "w": {Name: "w", Wanted: state.Witness}}
 	for _, tt := range []struct {
 		name       string
 		priority   int
@@ -57,7 +57,7 @@ func routersOf(b health.Base) *RouterManager {
 func TestSucceeds(t *testing.T) {
 	const alive, dead, deaf = "alive", "dead", "deaf" // for how long they have been silent: not at all, 300 ms, an hour
 	says := func(serial uint64, state vrrp.State) health.Report {
-		return health.Report{Routers: map[string]health.RouterStatus{"web": {Serial: serial, State: state.String()}}}
+		return health.Report{Routers: map[string]health.RouterStatus{"web": {Generation: serial, State: state.String()}}}
 	}
 	type reports struct {
 		node   string

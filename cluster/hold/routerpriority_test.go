@@ -14,7 +14,7 @@ import (
 
 // Adverts come from a member as long as its daemon runs. On the host of one that left or stopped, keepalived may run again.
 func TestRankOfMembers(t *testing.T) {
-	live, dead := &state.Node{Run: "r"}, &state.Node{}
+	live, dead := &state.Node{Incarnation: "r"}, &state.Node{}
 	for _, tt := range []struct {
 		name         string
 		node         *state.Node

@@ -76,7 +76,7 @@ func (m *RouterManager) ensureRouter(view *state.State, h state.Holding, priorit
 	at := networkOf(g)
 	source, err := m.source(view, at)
 	if err == nil && before != nil && before.isFor(routerConfig(g, source, 0), at, vmacOf(view, g)) && !(m.hostChanged && before.isLost()) {
-		before.serial = h.Serial
+		before.serial = h.Generation
 		if before.withoutLease && m.fallback == nil {
 			m.step(before, m.succeed(g.Name, 3*g.VRRP.AdvertInt))
 		}
@@ -99,7 +99,7 @@ func (m *RouterManager) ensureRouter(view *state.State, h state.Holding, priorit
 		return nil, err
 	}
 	r := &router{
-		group: g.Name, serial: h.Serial, network: at, vmac: vmacOf(view, g), since: time.Now(),
+		group: g.Name, serial: h.Generation, network: at, vmac: vmacOf(view, g), since: time.Now(),
 		machine:      vrrp.NewMachine(routerConfig(g, source, priority(g))),
 		withoutLease: m.fallback != nil, fallsBack: g.OnQuorumLoss == state.QuorumLossVRRP,
 		counts: counts{dropped: map[string]uint64{}},

@@ -42,7 +42,7 @@ func (r *Reconciler) noteTakeovers(view *state.State, allocation state.Allocatio
 		here[h.Group] = true
 		t := r.takeovers[h.Group]
 		if t == nil {
-			t = &takeover{serial: a.Serial, at: now}
+			t = &takeover{serial: a.Generation, at: now}
 			switch since := r.waitingSince[h.Group]; {
 			case since != 0:
 				if wasHeld(view, h.Group) {
@@ -51,19 +51,19 @@ func (r *Reconciler) noteTakeovers(view *state.State, allocation state.Allocatio
 			case a.Holder != "" && a.Holder != r.Self.Node:
 				t.gap = r.Keeper.UnansweredFor(a.Holder)
 			}
-			if a.Holder != r.Self.Node || a.Reason.Cause.FellSilent() || hadIt(view, a) {
+			if a.Holder != r.Self.Node || a.Reason.Cause.IsNodeFailure() || hadIt(view, a) {
 				t.outage = r.outage(h.Group, view.Profile.Lease)
 			}
 			r.takeovers[h.Group] = t
 		}
 		switch {
 		case a.Holder == r.Self.Node:
-			t.serial, t.superseded = a.Serial, 0
-			if t.recorded != a.Serial {
-				fresh = append(fresh, health.Takeover{Group: h.Group, Serial: a.Serial, At: t.at, Gap: t.gap, After: t.outage})
-				t.recorded, t.gap, t.outage = a.Serial, 0, health.Absence{}
+			t.serial, t.superseded = a.Generation, 0
+			if t.recorded != a.Generation {
+				fresh = append(fresh, health.Takeover{Group: h.Group, Generation: a.Generation, At: t.at, Gap: t.gap, After: t.outage})
+				t.recorded, t.gap, t.outage = a.Generation, 0, health.Absence{}
 			}
-		case a.Serial != t.serial && t.superseded == 0:
+		case a.Generation != t.serial && t.superseded == 0:
 			t.superseded = now
 		}
 		delete(r.waitingSince, h.Group)
@@ -81,7 +81,7 @@ func wasHeld(view *state.State, group string) bool {
 // hadIt reports whether the holder of an assignment has answered for the group already, since it got that assignment.
 func hadIt(view *state.State, a *state.Assignment) bool {
 	return slices.ContainsFunc(view.History, func(e *state.Event) bool {
-		return e.Kind == state.EventActive && e.Group == a.Group && e.Serial == a.Serial
+		return e.Kind == state.EventActive && e.Group == a.Group && e.Generation == a.Generation
 	})
 }
 
@@ -95,13 +95,13 @@ func (r *Reconciler) Unrecorded(view *state.State) (moves []state.Move) {
 	defer r.mu.Unlock()
 	for _, name := range slices.Sorted(maps.Keys(r.takeovers)) {
 		t, a := r.takeovers[name], view.Assignments[name]
-		if a != nil && a.Holder != r.Self.Node && (a.Serial == t.serial || t.superseded != 0 && r.Clock.Now().Sub(t.superseded) > patience) {
+		if a != nil && a.Holder != r.Self.Node && (a.Generation == t.serial || t.superseded != 0 && r.Clock.Now().Sub(t.superseded) > patience) {
 			why := whyItCame(t, a)
 			i := slices.IndexFunc(moves, func(m state.Move) bool { return m.Reason == why })
 			if i < 0 {
 				i, moves = len(moves), append(moves, state.Move{To: r.Self.Node, Reason: why, Fault: true})
 			}
-			moves[i].Groups = append(moves[i].Groups, state.Expected{Group: name, Serial: a.Serial})
+			moves[i].Groups = append(moves[i].Groups, state.Expected{Group: name, Generation: a.Generation})
 		}
 	}
 	return moves
@@ -112,11 +112,11 @@ func (r *Reconciler) Unrecorded(view *state.State) (moves []state.Move) {
 func whyItCame(t *takeover, a *state.Assignment) state.Reason {
 	switch {
 	case t.outage.Since != 0:
-		return state.Reason{Cause: state.NoMajority}
+		return state.Reason{Cause: state.QuorumLost}
 	case a.Holder == "":
 		return a.Reason.Lost()
 	}
-	return state.Reason{Cause: state.IsSilent, Node: a.Holder}
+	return state.Reason{Cause: state.NodeFailed, Node: a.Holder}
 }
 
 // outage returns the time without a majority that this node has just had, if nobody has held a group since. Then no other

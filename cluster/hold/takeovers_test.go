@@ -24,15 +24,15 @@ func TestTakeoversForTheHistory(t *testing.T) {
 	s.promise("10.0.0.2")
 	s.step()
 	s.step()
-	serial := func() uint64 { return s.raft.View().Assignments["web"].Serial }
-	want := []health.Takeover{{Group: "web", Serial: serial(), At: s.clock.now, Gap: 10 * time.Millisecond}}
+	serial := func() uint64 { return s.raft.View().Assignments["web"].Generation }
+	want := []health.Takeover{{Group: "web", Generation: serial(), At: s.clock.now, Gap: 10 * time.Millisecond}}
 	clustertest.Diff(t, "with all of it", want, s.tookOver)
 
 	// It had the group all the time, so there is no gap.
 	s.commit(clustertest.Give(s.raft.View(), "b", "web"))
 	s.commit(clustertest.Give(s.raft.View(), "a", "web"))
 	s.step()
-	want = append(want, health.Takeover{Group: "web", Serial: serial(), At: s.clock.now})
+	want = append(want, health.Takeover{Group: "web", Generation: serial(), At: s.clock.now})
 	clustertest.Diff(t, "when it was chosen anew", want, s.tookOver)
 
 	// Nobody misses a new group.
@@ -43,7 +43,7 @@ func TestTakeoversForTheHistory(t *testing.T) {
 	s.clock.now = s.clock.now.Add(5 * time.Millisecond)
 	s.promise("10.0.0.1")
 	s.step()
-	clustertest.Diff(t, "with a new group", []health.Takeover{{Group: "web", Serial: serial(), At: s.clock.now}}, s.tookOver)
+	clustertest.Diff(t, "with a new group", []health.Takeover{{Group: "web", Generation: serial(), At: s.clock.now}}, s.tookOver)
 }
 
 // The next in line has a group before the log says so, and writes that down.
@@ -58,8 +58,8 @@ func TestUnrecordedTakeovers(t *testing.T) {
 	}
 	now := func() state.Move {
 		return state.Move{
-			Groups: []state.Expected{{Group: "web", Serial: s.raft.View().Assignments["web"].Serial}}, To: "a",
-			Reason: state.Reason{Cause: state.IsSilent, Node: "b"}, Fault: true,
+			Groups: []state.Expected{{Group: "web", Generation: s.raft.View().Assignments["web"].Generation}}, To: "a",
+			Reason: state.Reason{Cause: state.NodeFailed, Node: "b"}, Fault: true,
 		}
 	}
 	unrecorded("while b has it")

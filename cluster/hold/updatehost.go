@@ -101,7 +101,7 @@ func (r *Reconciler) updateActive(c change) {
 	for _, h := range c.held {
 		_, before := r.active.Groups[h.Group]
 		if c.err != nil && before || slices.ContainsFunc(h.Addresses, func(a state.Address) bool { return c.out.Has(a.Prefix.Addr()) }) {
-			now.Groups[h.Group] = h.Serial
+			now.Groups[h.Group] = h.Generation
 		}
 	}
 	r.mu.Lock()

@@ -42,7 +42,7 @@ func (r *Reconciler) wants(view *state.State, groups map[string]*state.Group, pr
 			rank = promise.None
 		}
 		for _, address := range g.Addresses {
-			want := promise.Want{Address: address.Prefix.Addr(), Line: a.Serial, Rank: rank}
+			want := promise.Want{Address: address.Prefix.Addr(), Line: a.Generation, Rank: rank}
 			switch {
 			case r.isDead(address.Interface):
 				want.Line, want.Rank = 0, promise.None // nobody could reach it here; a link-local one is decided by its other links

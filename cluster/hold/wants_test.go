@@ -102,7 +102,7 @@ func TestClaimsAndGivesBack(t *testing.T) {
 func TestWhoLearnsFirstGetsNothing(t *testing.T) {
 	s := newScene(t)
 	s.commit(clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")))
-	s.commit(clustertest.Give(s.raft.View(), "b", "web"), state.Command{SetLines: &state.SetLines{Next: map[string][]string{"web": {"a"}}}})
+	s.commit(clustertest.Give(s.raft.View(), "b", "web"), state.Command{SetSuccessors: &state.SetSuccessors{Next: map[string][]string{"web": {"a"}}}})
 	expect := func(when string, rank int, more bool) {
 		t.Helper()
 		wants := s.wants()
@@ -125,7 +125,7 @@ func TestWhoLearnsFirstGetsNothing(t *testing.T) {
 
 	s = newScene(t)
 	s.commit(clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")))
-	s.commit(clustertest.Give(s.raft.View(), "b", "web"), state.Command{SetLines: &state.SetLines{Next: map[string][]string{"web": {"a"}}}})
+	s.commit(clustertest.Give(s.raft.View(), "b", "web"), state.Command{SetSuccessors: &state.SetSuccessors{Next: map[string][]string{"web": {"a"}}}})
 	s.reconciler.former = guardedAddresses(s.raft.View())
 	expect("for an address that the previous process knew", 1, false)
 }
@@ -152,7 +152,7 @@ func TestAddressWaitsForTheHolderOfItsNewGroup(t *testing.T) {
 func TestNextInLineGivesAPartBack(t *testing.T) {
 	s := newScene(t)
 	s.commit(clustertest.Groups(clustertest.Group("web", "10.0.0.1/24", "10.0.0.2/24", "10.0.0.3/24")))
-	s.commit(clustertest.Give(s.raft.View(), "b", "web"), state.Command{SetLines: &state.SetLines{Next: map[string][]string{"web": {"a"}}}})
+	s.commit(clustertest.Give(s.raft.View(), "b", "web"), state.Command{SetSuccessors: &state.SetSuccessors{Next: map[string][]string{"web": {"a"}}}})
 	s.reconciler.former = guardedAddresses(s.raft.View())
 	expect := func(when string, after time.Duration, rank int, more bool) {
 		t.Helper()

@@ -26,8 +26,8 @@ type Membership struct {
 
 // presenceCall asks whether a node is in Raft's configuration.
 type presenceCall struct {
-	Node string `json:"node"`
-	Run  string `json:"run,omitempty"` // process that asks, if it asks about its own node
+	Node        string `json:"node"`
+	Incarnation string `json:"incarnation,omitempty"` // process that asks, if it asks about its own node
 }
 
 // presence is the answer to a presenceCall, by the configuration that the answering node has, which may be old.
@@ -42,8 +42,8 @@ type presence struct {
 	// Routers are the cluster's virtual routers, by node. Those of the node itself are its previous process's.
 	Routers map[string]health.HeardRouters `json:"routers,omitempty"`
 	// Instance and Address are those of the member with the node's name; empty: there is none.
-	Instance string `json:"instance,omitempty"`
-	Address  string `json:"address,omitempty"`
+	DataDirID string `json:"data_dir_id,omitempty"`
+	Address   string `json:"address,omitempty"`
 }
 
 // Answer answers another node's call of "presence".
@@ -55,13 +55,13 @@ func (m *Membership) Answer(_ context.Context, p presenceCall) (presence, error)
 	if err := m.Raft.Contradicted(); err != nil {
 		return presence{}, err // what this node remembers of other disks is of another history, so they have not lost it
 	}
-	answer := presence{Disk: m.Reports.DiskOf(p.Node).Before(p.Run), Committed: m.Raft.Committed()}
-	if p.Run != "" {
-		m.Raft.PeerStarted(p.Node, p.Run)
-		answer.Routers = m.Reports.HeardRouters(p.Node, p.Run)
+	answer := presence{Disk: m.Reports.DiskOf(p.Node).Before(p.Incarnation), Committed: m.Raft.Committed()}
+	if p.Incarnation != "" {
+		m.Raft.PeerStarted(p.Node, p.Incarnation)
+		answer.Routers = m.Reports.HeardRouters(p.Node, p.Incarnation)
 	}
 	if is := m.Raft.View().Nodes[p.Node]; is != nil {
-		answer.Instance, answer.Address = is.Instance, is.Address
+		answer.DataDirID, answer.Address = is.DataDirID, is.Address
 	}
 	if answer.Present = servers[p.Node] != ""; !answer.Present {
 		answer.Config = m.Raft.NewestConfig()
@@ -69,13 +69,13 @@ func (m *Membership) Answer(_ context.Context, p presenceCall) (presence, error)
 	return answer, nil
 }
 
-// FormerInstance asks a member for the instance that this host had before it lost its disk, and that the new instance can
+// FormerDataDirID asks a member for the instance that this host had before it lost its disk, and that the new instance can
 // replace. Empty: there is none, or another host has the node's name.
-func FormerInstance(ctx context.Context, calls *trust.CallClient, member, node, address string) (string, error) {
+func FormerDataDirID(ctx context.Context, calls *trust.CallClient, member, node, address string) (string, error) {
 	var a presence
 	err := calls.Call(ctx, member, "presence", presenceCall{Node: node}, &a)
 	if err != nil || a.Address != address {
 		return "", err
 	}
-	return a.Instance, nil
+	return a.DataDirID, nil
 }

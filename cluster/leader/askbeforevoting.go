@@ -101,7 +101,7 @@ func (m *Membership) askAll(ctx context.Context, limit time.Duration, peers []st
 	answered := map[string]bool{}
 	for p, a := range machine.Together(peers, func(p storage.Peer) *presence {
 		a := new(presence)
-		if m.Calls.Call(ctx, p.Address, "presence", presenceCall{Node: m.Self.Node, Run: m.Self.Run}, a) != nil {
+		if m.Calls.Call(ctx, p.Address, "presence", presenceCall{Node: m.Self.Node, Incarnation: m.Self.Incarnation}, a) != nil {
 			return nil
 		}
 		return a
@@ -113,7 +113,7 @@ func (m *Membership) askAll(ctx context.Context, limit time.Duration, peers []st
 		answered[p.Name] = p.Name != ""
 		m.Reports.Resume(a.Routers)
 		absent = absent || !a.Present && a.Config >= m.Raft.NewestConfig() // an older configuration says nothing
-		m.Raft.Compare(a.Disk.Instance, a.Disk.End, a.Committed)
+		m.Raft.Compare(a.Disk.DataDirID, a.Disk.End, a.Committed)
 		m.confirmCommits(a.Committed)
 	}
 	silent = slices.DeleteFunc(silent, func(p storage.Peer) bool { return answered[p.Name] }) // it has moved

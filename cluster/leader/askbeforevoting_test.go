@@ -18,7 +18,7 @@ import (
 
 // A node that was killed before it wrote a member down finds it in its log.
 func TestMembersInLogAreKnown(t *testing.T) {
-	raft, _ := clustertest.RaftNode(t, "a", true, func(o *consensus.Options) { o.Instance = "other" })
+	raft, _ := clustertest.RaftNode(t, "a", true, func(o *consensus.Options) { o.DataDirID = "other" })
 	clustertest.Eventually(t, "a leads", raft.Leads)
 	_, err := raft.Propose(t.Context(), clustertest.Founding("a"))
 	clustertest.Check(t, err)

@@ -47,7 +47,7 @@ func TestAtLeader(t *testing.T) {
 func TestRefusedCommandKeepsItsReason(t *testing.T) {
 	a := clustertest.RaftOfOne(t)
 	m := proposerOf("a", a)
-	out, err := m.commit(t.Context(), proposal{Command: state.Command{Ended: &state.Ended{Runs: []state.NodeRun{{Node: "a", Run: "earlier"}}}}})
+	out, err := m.commit(t.Context(), proposal{Command: state.Command{Ended: &state.Ended{Processes: []state.Process{{Node: "a", Incarnation: "earlier"}}}}})
 	clustertest.Check(t, err)
 	if !errors.Is(out.Error, state.ErrNotRunning) || out.Index != a.View().Index {
 		t.Fatalf("outcome %+v at index %d", out, a.View().Index)

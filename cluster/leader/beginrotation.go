@@ -41,7 +41,7 @@ func (r *Rotator) Begin(ctx context.Context, o RotationOrder) (RotationAnswer, e
 	if r.keys.IsWitness() {
 		return RotationAnswer{}, state.ErrNotLeader // a host will lead soon
 	}
-	if state.ParseWho(o.By) == nil {
+	if state.ParseActor(o.By) == nil {
 		o.By = r.Self.Node
 	}
 	if err := r.offer(ctx, state.Rotate{Without: o.Without}, o.By); err != nil {

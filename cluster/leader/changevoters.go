@@ -80,7 +80,7 @@ func (s *VoterSelection) step(ctx context.Context) time.Duration {
 // again, since the previous leader may have made one a moment ago.
 func (s *VoterSelection) begin(view *state.State) {
 	s.absentSince = map[string]promise.Instant{}
-	s.configIndex, s.longestLease = view.Voters.Index, view.LongestLeaseInUse()
+	s.configIndex, s.longestLease = view.Voters.Index, view.MaxLeaseInUse()
 	s.changeDelay.Elected(s.Clock.Now())
 }
 
@@ -93,10 +93,10 @@ func (s *VoterSelection) updateChangeDelay(view *state.State) {
 		s.changeDelay.Committed(now)
 	}
 	// A node may end its extended lease in the log as soon as only a usual lease is left of it. That rest still has to pass.
-	if longest := view.LongestLeaseInUse(); longest < s.longestLease {
+	if longest := view.MaxLeaseInUse(); longest < s.longestLease {
 		s.changeDelay.Committed(now)
 	}
-	s.longestLease = view.LongestLeaseInUse()
+	s.longestLease = view.MaxLeaseInUse()
 }
 
 // observeMembers notes since when members have been off.
@@ -222,5 +222,5 @@ func (s *VoterSelection) mayChangeVoters(view *state.State) bool {
 	if s.suspended.Since() != 0 {
 		s.changeDelay.Committed(s.Clock.Now()) // how much of the wait has passed is unknown
 	}
-	return s.changeDelay.Over(s.Clock.Now(), max(view.LongestLeaseInUse(), s.ceiling.Lease()), view.Profile.Margin)
+	return s.changeDelay.Over(s.Clock.Now(), max(view.MaxLeaseInUse(), s.ceiling.Lease()), view.Profile.Margin)
 }

@@ -220,5 +220,5 @@ func TestVoterIsReplacedAfterAWhile(t *testing.T) {
 
 // stopped is the command of a node whose daemon stops.
 func stopped(name string) state.Command {
-	return state.Command{Ended: &state.Ended{Runs: []state.NodeRun{clustertest.RunOf(name)}}}
+	return state.Command{Ended: &state.Ended{Processes: []state.Process{clustertest.RunOf(name)}}}
 }

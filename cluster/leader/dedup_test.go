@@ -96,7 +96,7 @@ func TestWhatTheStateHasIsNotWrittenAgain(t *testing.T) {
 		}
 	}
 	before, behind := m.Raft.View().Index, clustertest.Registering("b")
-	behind.Started.Run = "another"
+	behind.Started.Incarnation = "another"
 	got, err := m.Receive(t.Context(), proposal{Command: behind, Term: m.Raft.Term(), ID: "3"})
 	if err != nil || got.Error == nil || !errors.Is(got.Error, state.ErrRunning) || m.Raft.View().Index != before {
 		t.Errorf("a start that does not know of the former one: %+v, %v; the state had index %d", got, err, before)
@@ -109,8 +109,8 @@ func TestCopiesThatComeTogetherAreWrittenOnce(t *testing.T) {
 	proposed(t, m.Raft, state.Command{Join: &state.Join{Node: clustertest.NodeNamed("b")}})
 	proposed(t, m.Raft, clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")))
 	takeover := clustertest.Give(m.Raft.View(), "b", "web")
-	takeover.By, takeover.Assign.Moves[0].Reason = "b", state.Reason{Cause: state.IsSilent, Node: "a"}
-	explanation := state.Command{Explain: &state.Explain{Why: state.Reason{Cause: state.IsCutOff, Node: "a"}}}
+	takeover.By, takeover.Assign.Moves[0].Reason = "b", state.Reason{Cause: state.NodeFailed, Node: "a"}
+	explanation := state.Command{Explain: &state.Explain{Why: state.Reason{Cause: state.NodePartitioned, Node: "a"}}}
 	for _, cmd := range []state.Command{clustertest.Registering("b"), {RecordEvents: &state.RecordEvents{Node: "b", Seq: 1}}, takeover, explanation} {
 		before := m.Raft.View().Index
 		var copies sync.WaitGroup

@@ -51,7 +51,7 @@ type outcome struct {
 // A leader of an older version would ignore what it does not know. Therefore this node first makes sure that all members read
 // the command.
 func (p *Proposer) Propose(ctx context.Context, cmd state.Command) (state.Result, error) {
-	if err := p.awaitReadable(ctx, cmd.Needs()); err != nil {
+	if err := p.awaitReadable(ctx, cmd.MinVersion()); err != nil {
 		return state.Result{}, err
 	}
 	c, out := proposal{Command: cmd, ID: rand.Text()}, outcome{}
@@ -99,7 +99,7 @@ func (p *Proposer) commit(ctx context.Context, c proposal) (outcome, error) {
 	if c.Command.SetPause != nil || c.Command.SetToken != nil {
 		c.Command.At = time.Now() // a pause or a token ends by the leader's clock, so it must begin by that clock, too
 	}
-	if err := p.awaitReadable(ctx, c.Command.Needs()); err != nil {
+	if err := p.awaitReadable(ctx, c.Command.MinVersion()); err != nil {
 		return outcome{}, err
 	}
 	done, err := p.dedup.awaitTurn(ctx, c.Command)
@@ -127,7 +127,7 @@ func (p *Proposer) commit(ctx context.Context, c proposal) (outcome, error) {
 // proposeHere has this node write a command into the log. It fails if this node does not lead. All commands go this way, so no log or
 // snapshot has what a member cannot read.
 func (p *Proposer) proposeHere(ctx context.Context, cmd state.Command) (state.Result, error) {
-	if err := p.permit(cmd.Needs()); err != nil {
+	if err := p.permit(cmd.MinVersion()); err != nil {
 		return state.Result{}, fmt.Errorf("%s: %w", cmd.Name(), err)
 	}
 	return p.Raft.Propose(ctx, cmd)
@@ -162,5 +162,5 @@ func CommandBy(ctx context.Context, node string) string {
 	if !known {
 		return node
 	}
-	return state.Who{User: caller.Name(), UID: caller.UID, Node: node}.Text()
+	return state.Actor{User: caller.Name(), UID: caller.UID, Node: node}.Text()
 }

@@ -44,7 +44,7 @@ func newWorld(t *testing.T, seed uint64, names ...string) *world {
 	return w
 }
 
-func member(name string) state.Node { return state.Node{Name: name, Instance: "i-" + name} }
+func member(name string) state.Node { return state.Node{Name: name, DataDirID: "i-" + name} }
 
 func (w *world) secret() string {
 	w.made++
@@ -200,7 +200,7 @@ func TestRotationWithoutANode(t *testing.T) {
 // A node that is alive is waited for, whatever was said.
 func TestRotationWaitsForLiveNodes(t *testing.T) {
 	s := &state.State{
-		Nodes: map[string]*state.Node{"a": {Name: "a", Run: "r-a"}, "b": {Name: "b", Run: "r-b"}, "c": {Name: "c"}, "d": {Name: "d"}},
+		Nodes: map[string]*state.Node{"a": {Name: "a", Incarnation: "r-a"}, "b": {Name: "b", Incarnation: "r-b"}, "c": {Name: "c"}, "d": {Name: "d"}},
 		Trust: state.Trust{Rotation: &state.Rotation{Phase: state.PhaseOffer, Next: "new", Without: []string{"b", "c"}}},
 	}
 	told := map[string]trust.KeyringReport{"a": {Current: "old", Next: "new"}}

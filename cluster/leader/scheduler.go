@@ -24,7 +24,7 @@ type Scheduler struct {
 	nodes    nodes
 	wake     chan struct{}
 
-	better  placement.Better
+	better  placement.PendingPreemptions
 	orphans map[string]promise.Instant // by group that has lost its holder: since when
 	settled basis                      // the last basis that left nothing to decide, now or later
 }
@@ -39,7 +39,7 @@ type basis struct {
 type nodes interface {
 	Health(*state.State) placement.Health
 	// Silent returns the live members that a majority of the voters does not hear.
-	Silent(*state.State) []state.NodeRun
+	Silent(*state.State) []state.Process
 }
 
 // NewScheduler returns a Scheduler. It starts nothing.
@@ -61,7 +61,7 @@ func (s *Scheduler) step(ctx context.Context) time.Duration {
 		return next
 	}
 	cmd.At = time.Now()
-	s.Log.Debug("decided", "command", cmd.Name(), "moves", cmd.Assign, "lines", cmd.SetLines)
+	s.Log.Debug("decided", "command", cmd.Name(), "moves", cmd.Assign, "lines", cmd.SetSuccessors)
 	result, err := s.proposer.proposeHere(ctx, *cmd)
 	switch {
 	case err != nil:
@@ -80,28 +80,28 @@ func (s *Scheduler) step(ctx context.Context) time.Duration {
 func (s *Scheduler) decide(view *state.State) (*state.Command, time.Duration) {
 	if silent := s.nodes.Silent(view); len(silent) > 0 {
 		s.Log.Info("a majority of the voters does not hear a member any more", "members", silent)
-		return &state.Command{Ended: &state.Ended{Runs: silent, Silent: true}}, 0
+		return &state.Command{Ended: &state.Ended{Processes: silent, Failed: true}}, 0
 	}
 	if view.Paused.Over(time.Now()) {
 		s.Log.Info("the pause of automatic moves is over", "reason", view.Paused.Reason)
 		return &state.Command{SetPause: &state.SetPause{}}, 0
 	}
 	present := basis{view, s.Reports.News()}
-	if present.news == s.settled.news && view.PlacesLike(s.settled.view) { // to decide again about a thousand groups takes a while
+	if present.news == s.settled.news && view.SharesPlacementInputs(s.settled.view) { // to decide again about a thousand groups takes a while
 		s.settled = present
 		return nil, machine.UntilTick()
 	}
 	health, now := s.nodes.Health(view), s.Clock.Now()
 	plan := placement.Decide(view, health, time.Duration(now), s.better)
-	s.better = plan.Better
+	s.better = plan.Pending
 	orphansDue := s.leaveOrphans(view, health.Starting(view), &plan, now)
 	if len(plan.Moves) > 0 {
 		return &state.Command{Assign: &state.Assign{Moves: plan.Moves}}, 0
 	}
 	if lines := placement.Successors(view, health); len(lines) > 0 {
-		return &state.Command{SetLines: &state.SetLines{Next: lines}}, 0
+		return &state.Command{SetSuccessors: &state.SetSuccessors{Next: lines}}, 0
 	}
-	if plan.Next == 0 && orphansDue == 0 && !health.Unclear(view) {
+	if plan.Next == 0 && orphansDue == 0 && !health.Unsettled(view) {
 		s.settled = present
 	}
 	wait := machine.UntilTick()

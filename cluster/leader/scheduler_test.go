@@ -25,10 +25,10 @@ func scheduler(raft *consensus.Node, all nodes) (*Scheduler, *manualClock) {
 }
 
 // wellNodes are healthy and heard, but for one that fell silent.
-type wellNodes struct{ silent []state.NodeRun }
+type wellNodes struct{ silent []state.Process }
 
 func (wellNodes) Health(view *state.State) placement.Health { return healthy(view) }
-func (w *wellNodes) Silent(*state.State) []state.NodeRun    { return w.silent }
+func (w *wellNodes) Silent(*state.State) []state.Process    { return w.silent }
 
 type manualClock struct {
 	machine.Clock
@@ -40,7 +40,7 @@ func (c *manualClock) Now() promise.Instant { return c.now }
 func healthy(view *state.State) placement.Health {
 	h := placement.Health{}
 	for name, n := range view.Nodes {
-		h[name] = placement.NodeHealth{Run: n.Run}
+		h[name] = placement.NodeHealth{Incarnation: n.Incarnation}
 	}
 	return h
 }
@@ -50,13 +50,13 @@ func healthy(view *state.State) placement.Health {
 func TestGroupsOfASilentMember(t *testing.T) {
 	alone := clustertest.Grow(t, clustertest.ClusterOf(t, "a", "b"), clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")))
 	alone = clustertest.Grow(t, alone, clustertest.Give(alone, "b", "web"))
-	inLine := clustertest.Grow(t, alone, state.Command{SetLines: &state.SetLines{Next: map[string][]string{"web": {"a"}}}})
+	inLine := clustertest.Grow(t, alone, state.Command{SetSuccessors: &state.SetSuccessors{Next: map[string][]string{"web": {"a"}}}})
 	for name, c := range map[string]struct {
 		view  *state.State
 		waits bool
 	}{"nobody is in line": {alone, false}, "somebody is in line": {inLine, true}} {
 		t.Run(name, func(t *testing.T) {
-			all := &wellNodes{silent: []state.NodeRun{clustertest.RunOf("b")}}
+			all := &wellNodes{silent: []state.Process{clustertest.RunOf("b")}}
 			s, clock := scheduler(clustertest.IdleRaft(t), all)
 			cmd, _ := s.decide(c.view)
 			if cmd == nil || cmd.Ended == nil {
@@ -86,8 +86,8 @@ func TestGroupsOfASilentMember(t *testing.T) {
 func TestLeaderIsBeforeTheLinesAfterAStart(t *testing.T) {
 	view := clustertest.ClusterOf(t, strings.Split("abcdefghijklmnopq", "")...)
 	view = clustertest.Grow(t, view, clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")))
-	view = clustertest.Grow(t, view, clustertest.Give(view, "b", "web"), state.Command{SetLines: &state.SetLines{Next: map[string][]string{"web": {"a"}}}},
-		state.Command{Ended: &state.Ended{Runs: []state.NodeRun{clustertest.RunOf("b")}}})
+	view = clustertest.Grow(t, view, clustertest.Give(view, "b", "web"), state.Command{SetSuccessors: &state.SetSuccessors{Next: map[string][]string{"web": {"a"}}}},
+		state.Command{Ended: &state.Ended{Processes: []state.Process{clustertest.RunOf("b")}}})
 	s, clock := scheduler(clustertest.IdleRaft(t), &wellNodes{})
 	for began := clock.now; ; clock.now = clock.now.Add(10 * time.Millisecond) {
 		cmd, wait := s.decide(view)
@@ -177,7 +177,7 @@ func (i *illNodes) Health(view *state.State) placement.Health {
 	for _, g := range i.groups {
 		why[g.Name] = "its interface eth0 has no carrier"
 	}
-	h["b"] = placement.NodeHealth{Run: view.Nodes["b"].Run, Ineligible: why}
+	h["b"] = placement.NodeHealth{Incarnation: view.Nodes["b"].Incarnation, Ineligible: why}
 	return h
 }
 
@@ -204,7 +204,7 @@ func TestMembersThatFallSilentFlap(t *testing.T) {
 		proposed(t, a, clustertest.Registering("b"))
 		settle(t, s)
 		clustertest.Diff(t, "holder when b is there", "b", holder())
-		proposed(t, a, state.Command{Ended: &state.Ended{Runs: []state.NodeRun{clustertest.RunOf("b")}, Silent: true}})
+		proposed(t, a, state.Command{Ended: &state.Ended{Processes: []state.Process{clustertest.RunOf("b")}, Failed: true}})
 		settle(t, s)
 		clock.now = clock.now.Add(takeoverTime)
 		settle(t, s)

@@ -102,7 +102,7 @@ func (j *Joiner) Ask(ctx context.Context) {
 
 // entry returns this node's entry in the state; nil: it is not a member.
 func (j *Joiner) entry() *state.Node {
-	return j.Raft.View().Member(j.Request.Node.Name, j.Request.Node.Instance)
+	return j.Raft.View().Member(j.Request.Node.Name, j.Request.Node.DataDirID)
 }
 
 // askAny asks the known members one after the other, until one answers. The order is random, because a member that hangs or

@@ -37,7 +37,7 @@ var ErrEnded = errors.New("this node's membership ended meanwhile; try again")
 // IsCurrent reports whether a state is not older than this node's start: it names this process.
 func (m *Member) IsCurrent(view *state.State) bool {
 	me := m.Me(view)
-	return me != nil && me.Run == m.Self.Run
+	return me != nil && me.Incarnation == m.Self.Incarnation
 }
 
 // CatchUpAfterStart returns when the view is not older than this node's start. Before that it may be empty, or as old as the newest

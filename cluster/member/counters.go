@@ -60,7 +60,7 @@ func (c *Counters) countHistory(view *state.State) {
 			}
 		case state.EventActive:
 			because := e
-			if move := slices.IndexFunc(view.History[:i], func(m *state.Event) bool { return m.Kind == state.EventHolder && m.Serial == e.Serial }); move >= 0 && e.Why.Cause == "" {
+			if move := slices.IndexFunc(view.History[:i], func(m *state.Event) bool { return m.Kind == state.EventHolder && m.Generation == e.Generation }); move >= 0 && e.Why.Cause == "" {
 				because = view.History[move]
 			}
 			if e.Duration > 0 {
@@ -73,11 +73,11 @@ func (c *Counters) countHistory(view *state.State) {
 // cause is the label of a new holder's reason.
 func cause(e *state.Event) string {
 	switch {
-	case e.Why.Cause.FellSilent():
+	case e.Why.Cause.IsNodeFailure():
 		return "failure"
-	case e.Why.Cause == state.IsStopped:
+	case e.Why.Cause == state.NodeStopped:
 		return "stop"
-	case e.Why.Cause == state.ByOperator, e.Why.Cause == state.IsDrained, e.Why.Cause == state.IsLeaving:
+	case e.Why.Cause == state.ByOperator, e.Why.Cause == state.NodeDrained, e.Why.Cause == state.NodeLeaving:
 		return "command"
 	case e.Fault:
 		return "check"

@@ -32,11 +32,11 @@ type AdmissionRequest struct {
 	Node state.Node `json:"node"`
 	By   string     `json:"by,omitempty"` // who ran `vipctl join`, in the form of Command.By
 	// Reads is the newest version of commands that the node reads.
-	Reads int `json:"reads,omitempty"`
+	MaxCommandVersion int `json:"max_command_version,omitempty"`
 	// Replaces is the node's former instance, whose disk lost data. It is removed first.
 	Replaces string `json:"replaces,omitempty"`
 	// Run identifies the process that asks.
-	Run string `json:"run,omitempty"`
+	Incarnation string `json:"incarnation,omitempty"`
 	// Member says that the node is a member, with a new address or other labels. If it was removed meanwhile, this call must not add it
 	// again.
 	Member bool `json:"member,omitempty"`
@@ -59,21 +59,21 @@ func (a *Admitter) LetIn(ctx context.Context, r AdmissionRequest) (struct{}, err
 	defer cancel()
 	a.awaitEnd(limited, r.Node)
 	switch is := a.view().Nodes[r.Node.Name]; {
-	case (r.Member || r.Moved) && (is == nil || is.Instance != r.Node.Instance || is.Leaving):
+	case (r.Member || r.Moved) && (is == nil || is.DataDirID != r.Node.DataDirID || is.Leaving):
 		return struct{}{}, fmt.Errorf("%w: %s is not a member, or is leaving, so it cannot get another address or other labels", state.ErrUnknownNode, r.Node.Name)
-	case is.Live() && !is.IsAt(r.Node) && is.Instance != r.Node.Instance && r.Replaces == "" && a.Reports.HeardOtherProcess(is.Name, is.Instance, r.Run, replaceAfter):
+	case is.Live() && !is.IsAt(r.Node) && is.DataDirID != r.Node.DataDirID && r.Replaces == "" && a.Reports.HeardOtherProcess(is.Name, is.DataDirID, r.Incarnation, replaceAfter):
 		return struct{}{}, fmt.Errorf("%w: %s, at %s, is running; give one of the hosts another name, by `node: NAME` in its node file or by hostnamectl, and restart its vipd",
-			state.ErrWrongInstance, is.Name, is.Address)
-	case is.Live() && !is.IsAt(r.Node) && a.Reports.HeardOtherProcess(is.Name, is.Instance, r.Run, replaceAfter):
+			state.ErrWrongDataDir, is.Name, is.Address)
+	case is.Live() && !is.IsAt(r.Node) && a.Reports.HeardOtherProcess(is.Name, is.DataDirID, r.Incarnation, replaceAfter):
 		return struct{}{}, fmt.Errorf("%s was heard of a moment ago, at %s: %w", is.Name, is.Address, state.ErrRunning)
 	}
 	if err := a.replace(limited, r); err != nil {
 		return struct{}{}, err
 	}
-	if state.ParseWho(r.By) == nil {
+	if state.ParseActor(r.By) == nil {
 		r.By = a.Proposer.Node
 	}
-	if err := errors.Join(refuseVirtual(a.view(), r.Node), a.Proposer.CheckReads(r.Node.Name, r.Reads)); err != nil {
+	if err := errors.Join(refuseVirtual(a.view(), r.Node), a.Proposer.CheckReads(r.Node.Name, r.MaxCommandVersion)); err != nil {
 		return struct{}{}, err
 	}
 	result, err := a.Proposer.Propose(limited, state.Command{At: time.Now(), By: r.By, Join: &state.Join{Node: r.Node}})
@@ -97,10 +97,10 @@ const replaceAfter = 5 * time.Second
 // the same, so the former instance must have been silent for a while.
 func (a *Admitter) replace(ctx context.Context, r AdmissionRequest) error {
 	is := a.view().Nodes[r.Node.Name]
-	if is == nil || r.Replaces == "" || is.Instance != r.Replaces || is.Leaving {
+	if is == nil || r.Replaces == "" || is.DataDirID != r.Replaces || is.Leaving {
 		return nil
 	}
-	if a.Reports.HeardOtherProcess(is.Name, is.Instance, r.Run, replaceAfter) {
+	if a.Reports.HeardOtherProcess(is.Name, is.DataDirID, r.Incarnation, replaceAfter) {
 		return fmt.Errorf("%w: %s was heard of a moment ago, at %s; this host is admitted when that one is silent. If two hosts have copies of one data "+
 			"directory, give one of them another name: `vipctl leave --force` there, and `node` in its node file", state.ErrRunning, is.Name, is.Address)
 	}
@@ -111,7 +111,7 @@ func (a *Admitter) replace(ctx context.Context, r AdmissionRequest) error {
 	if err := placement.CheckRemovable(a.view(), is.Name); err != nil {
 		return err
 	}
-	return a.Proposer.Commit(ctx, state.Command{Leave: &state.Leave{Node: is.Name, Instance: is.Instance}})
+	return a.Proposer.Commit(ctx, state.Command{Leave: &state.Leave{Node: is.Name, DataDirID: is.DataDirID}})
 }
 
 // refuseVirtual returns an error if a node's own address is a virtual address of a group.

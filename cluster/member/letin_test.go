@@ -26,13 +26,13 @@ func TestWhoMayMove(t *testing.T) {
 	reports := parttest.Base(raft.View()).Reports
 	a := &Admitter{Log: clustertest.Quiet(), Proposer: &leader.Proposer{Node: "a", Raft: raft, Reports: reports}, Reports: reports}
 	ask := func(name, instance string, member bool) error {
-		_, err := a.LetIn(t.Context(), AdmissionRequest{Node: state.Node{Name: name, Instance: instance, Address: "new:2"}, Reads: state.CommandVersion, Member: member})
+		_, err := a.LetIn(t.Context(), AdmissionRequest{Node: state.Node{Name: name, DataDirID: instance, Address: "new:2"}, MaxCommandVersion: state.CommandVersion, Member: member})
 		return err
 	}
 	me := raft.View().Nodes["a"]
 	for what, err := range map[string]error{
-		"it is alive":                        ask("a", me.Instance, true),
-		"it is alive, and the copy knows it": ask("a", me.Instance, false),
+		"it is alive":                        ask("a", me.DataDirID, true),
+		"it is alive, and the copy knows it": ask("a", me.DataDirID, false),
 		"another instance":                   ask("a", "other", true),
 		"no member":                          ask("b", "i-b", true),
 	} {
@@ -41,8 +41,8 @@ func TestWhoMayMove(t *testing.T) {
 		}
 	}
 	clustertest.Diff(t, "address", me.Address, raft.View().Nodes["a"].Address)
-	result, err := raft.Propose(t.Context(), state.Command{Ended: &state.Ended{Runs: []state.NodeRun{clustertest.RunOf("a")}}})
+	result, err := raft.Propose(t.Context(), state.Command{Ended: &state.Ended{Processes: []state.Process{clustertest.RunOf("a")}}})
 	clustertest.Check(t, errors.Join(err, result.Err))
-	clustertest.Check(t, ask("a", me.Instance, true))
+	clustertest.Check(t, ask("a", me.DataDirID, true))
 	clustertest.Diff(t, "address", "new:2", raft.View().Nodes["a"].Address)
 }

@@ -86,7 +86,7 @@ func Open(o Options, id storage.Identity, founding *state.Profile) (*Member, err
 		founding: founding,
 		Options:  o,
 		Clock:    o.Clock,
-		Self:     health.Identity{Node: o.Name, Instance: o.Dir.Instance(), Run: rand.Text(), Gossip: o.GossipAddress(), Address: o.ClusterAddress()},
+		Self:     health.Identity{Node: o.Name, DataDirID: o.Dir.DataDirID(), Incarnation: rand.Text(), Gossip: o.GossipAddress(), Address: o.ClusterAddress()},
 		Identity: id,
 		Log:      o.Logger,
 		fatal:    machine.NewFatal(),

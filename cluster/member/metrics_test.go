@@ -56,7 +56,7 @@ func TestMoves(t *testing.T) {
 	moved := state.Event{Kind: state.EventHolder, Group: "web", From: "a", Node: "b"}
 	failed, checked, stopped, ordered := moved, moved, moved, moved
 	failed.Fault, checked.Fault = true, true
-	failed.Why.Cause, checked.Why.Cause, stopped.Why.Cause, ordered.Why.Cause = state.IsSilent, state.IsUnable, state.IsStopped, state.ByOperator
+	failed.Why.Cause, checked.Why.Cause, stopped.Why.Cause, ordered.Why.Cause = state.NodeFailed, state.NodeUnhealthy, state.NodeStopped, state.ByOperator
 	view.History = append(view.History,
 		event(2*command, failed),
 		event(3*command, checked), event(4*command, stopped), event(5*command, ordered), event(6*command, moved),
@@ -88,9 +88,9 @@ func TestInterruptionAfterScrape(t *testing.T) {
 	view := &state.State{History: []*state.Event{{Seq: 1, Kind: state.EventFounded}}}
 	c := NewCounters()
 	c.countHistory(view)
-	view.History = append(view.History, &state.Event{Seq: 2, Kind: state.EventHolder, Group: "web", From: "a", Node: "b", Serial: 7})
+	view.History = append(view.History, &state.Event{Seq: 2, Kind: state.EventHolder, Group: "web", From: "a", Node: "b", Generation: 7})
 	c.countHistory(view)
-	view.History = append(view.History, &state.Event{Seq: 3, Kind: state.EventActive, Group: "web", Node: "b", Serial: 7, Duration: time.Second})
+	view.History = append(view.History, &state.Event{Seq: 3, Kind: state.EventActive, Group: "web", Node: "b", Generation: 7, Duration: time.Second})
 	c.countHistory(view)
 	text, err := c.Text(NodeMetrics{})
 	if want := `vipd_group_interruption_seconds_count{cause="preempt"} 1`; err != nil || !strings.Contains(string(text), want) {

@@ -31,7 +31,7 @@ func (m *Member) openGossip() error {
 		Key:       key,
 		Also:      also,
 		Cluster:   m.Identity.ClusterID,
-		Meta:      mesh.MemberMeta{Address: m.Self.Address, Instance: m.Self.Instance, Version: m.Options.Version, Known: m.hadState},
+		Meta:      mesh.MemberMeta{Address: m.Self.Address, DataDirID: m.Self.DataDirID, Version: m.Options.Version, Known: m.hadState},
 		Logger:    m.Log,
 		Network:   m.Options.Network,
 	})
@@ -98,7 +98,7 @@ func (s raftStream) AddressOf(node string, is *state.Node) string {
 func (m *Member) openRaft() (err error) {
 	o := consensus.Options{
 		Name:      m.Self.Node,
-		Instance:  m.Self.Instance,
+		DataDirID: m.Self.DataDirID,
 		Address:   m.Self.Address,
 		Logs:      m.Stores.Logs,
 		Stable:    m.Stores.Stable,
@@ -111,7 +111,7 @@ func (m *Member) openRaft() (err error) {
 	}
 	if !m.hadState && m.founding != nil {
 		founded := state.Command{At: time.Now(), By: m.Identity.RequestedBy, Init: &state.Init{
-			Cluster: m.Identity.ClusterID, Profile: *m.founding, Node: m.Options.Node(m.Self.Instance),
+			Cluster: m.Identity.ClusterID, Profile: *m.founding, Node: m.Options.Node(m.Self.DataDirID),
 		}}
 		if err := consensus.Bootstrap(o, founded); err != nil {
 			return err

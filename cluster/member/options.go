@@ -78,7 +78,7 @@ func (o Options) ClusterAddress() string {
 
 // Node returns this host's entry in the state if it has a data directory of this instance.
 func (o Options) Node(instance string) state.Node {
-	return state.Node{Name: o.Name, Instance: instance, Gossip: o.GossipAddress(), Address: o.ClusterAddress(), Labels: o.Labels}
+	return state.Node{Name: o.Name, DataDirID: instance, Gossip: o.GossipAddress(), Address: o.ClusterAddress(), Labels: o.Labels}
 }
 
 // Dial connects to another node from the address at which the cluster knows this node. Otherwise the host might choose a

@@ -23,7 +23,7 @@ func (m *Member) openParts() error {
 
 	// What this node knows of the others, and the way into the log.
 	m.Peers = mesh.NewPeers(mesh.PeersOptions{
-		Self:   m.Options.Node(m.Self.Instance),
+		Self:   m.Options.Node(m.Self.DataDirID),
 		Log:    m.Log,
 		Gossip: m.Gossip,
 		Raft:   m.Raft,
@@ -108,10 +108,10 @@ func (m *Member) openParts() error {
 		Refusals: rate.Sometimes{Interval: 10 * time.Second},
 	}
 	m.mux.ServeTickets(m.admitter.ServeToken)
-	self := m.Options.Node(m.Self.Instance)
+	self := m.Options.Node(m.Self.DataDirID)
 	self.Wanted = state.Role(m.Identity.Role)
 	m.Joiner = NewJoiner(JoinerOptions{
-		Request:  AdmissionRequest{Node: self, By: m.Identity.RequestedBy, Reads: state.CommandVersion, Replaces: m.Identity.Replaces, Run: m.Self.Run},
+		Request:  AdmissionRequest{Node: self, By: m.Identity.RequestedBy, MaxCommandVersion: state.CommandVersion, Replaces: m.Identity.Replaces, Incarnation: m.Self.Incarnation},
 		Log:      m.Log,
 		Raft:     m.Raft,
 		Peers:    m.Peers,

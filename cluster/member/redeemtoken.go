@@ -32,9 +32,9 @@ type TokenRequest struct {
 	Node    string `json:"node"`
 	// Instance is the host's data directory, if it has one of this cluster. Reads is the newest version of commands that the
 	// host reads.
-	Instance string `json:"instance,omitempty"`
-	Reads    int    `json:"reads,omitempty"`
-	Witness  bool   `json:"witness,omitempty"` // the host needs only the keys of a witness
+	DataDirID         string `json:"data_dir_id,omitempty"`
+	MaxCommandVersion int    `json:"max_command_version,omitempty"`
+	Witness           bool   `json:"witness,omitempty"` // the host needs only the keys of a witness
 }
 
 // tokenResponse has the cluster's secret, or the keys of a witness, or the reason for a refusal.
@@ -113,13 +113,13 @@ func (a *Admitter) useToken(ctx context.Context, in TokenRequest, from net.Addr)
 // admissible returns why the cluster would refuse a host. Call it before the token is used up and the secret is sent.
 func (a *Admitter) admissible(in TokenRequest) error {
 	view := a.view()
-	if err := a.Proposer.CheckReads(in.Node, in.Reads); err != nil {
+	if err := a.Proposer.CheckReads(in.Node, in.MaxCommandVersion); err != nil {
 		return err
 	}
 	if is := view.Nodes[in.Node]; in.Witness && is != nil && !is.IsWitness() {
-		return fmt.Errorf("%w: %s is a member, and no witness", state.ErrWrongInstance, in.Node)
+		return fmt.Errorf("%w: %s is a member, and no witness", state.ErrWrongDataDir, in.Node)
 	}
-	return view.NameIsFree(in.Node, in.Instance)
+	return view.CheckNameFree(in.Node, in.DataDirID)
 }
 
 // RedeemToken exchanges a join token for one with the cluster's secret, at one of the token's members.

@@ -64,8 +64,8 @@ func (m *Member) tellOfStop(ctx context.Context, progress api.Progress) error {
 		defer cancel()
 		_ = machine.Await(ctx, func() (bool, error) { return !m.InTouch(), nil }, &m.Keeper.Changed)
 	}()
-	me := state.NodeRun{Node: m.Self.Node, Run: m.Self.Run}
-	result, err := m.Proposer.Propose(ctx, state.Command{At: time.Now(), By: m.Self.Node, Ended: &state.Ended{Runs: []state.NodeRun{me}}})
+	me := state.Process{Node: m.Self.Node, Incarnation: m.Self.Incarnation}
+	result, err := m.Proposer.Propose(ctx, state.Command{At: time.Now(), By: m.Self.Node, Ended: &state.Ended{Processes: []state.Process{me}}})
 	switch {
 	case errors.Is(err, state.ErrUnknownNode):
 		return nil // it has left the cluster

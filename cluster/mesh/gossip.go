@@ -34,9 +34,9 @@ type GossipOptions struct {
 
 // MemberMeta is the information that each member publishes through gossip.
 type MemberMeta struct {
-	Address  string `json:"a"` // host:port of Raft and node-to-node calls
-	Instance string `json:"i"`
-	Version  string `json:"v"`
+	Address   string `json:"a"` // host:port of Raft and node-to-node calls
+	DataDirID string `json:"i"`
+	Version   string `json:"v"`
 	// Known means that the node had entries of the cluster's log when it started. So it is not a new node that uses the
 	// name of a member.
 	Known bool `json:"k,omitempty"`
@@ -189,7 +189,7 @@ func (g *Gossip) AddressOf(node string, is *state.Node) string {
 // counts if it says that it was admitted. Gossip itself accepts no other node under a member's name while the member answers
 // at its former address.
 func addressNow(found Member, is *state.Node) string {
-	if is != nil && found.Meta.Instance != is.Instance || is == nil && !found.Meta.Known {
+	if is != nil && found.Meta.DataDirID != is.DataDirID || is == nil && !found.Meta.Known {
 		return ""
 	}
 	return found.Meta.Address

@@ -46,7 +46,7 @@ func start(t testing.TB, name string, last byte, change func(*GossipOptions)) *n
 	n := &node{t: t, name: name, received: make(chan []byte, 1000)}
 	o := GossipOptions{
 		Node: name, Listen: netip.AddrFrom4([4]byte{127, 0, 0, last}),
-		Key: key, Cluster: "test", Meta: MemberMeta{Address: name + ":1", Instance: "i-" + name, Version: "v"},
+		Key: key, Cluster: "test", Meta: MemberMeta{Address: name + ":1", DataDirID: "i-" + name, Version: "v"},
 		Logger: slog.New(slog.DiscardHandler), Network: machine.HostNetwork(slog.New(slog.DiscardHandler)),
 	}
 	o.Port = freePort(t, o.Listen)
@@ -159,7 +159,7 @@ func TestThreeMeet(t *testing.T) {
 	}
 	members := b.Members()
 	i := slices.IndexFunc(members, func(m Member) bool { return m.Name == "a" })
-	want := Member{Name: "a", Addr: a.address, State: Alive, Meta: MemberMeta{Address: "a:1", Instance: "i-a", Version: "v"}}
+	want := Member{Name: "a", Addr: a.address, State: Alive, Meta: MemberMeta{Address: "a:1", DataDirID: "i-a", Version: "v"}}
 	if d := cmp.Diff(want, members[i]); d != "" {
 		t.Fatalf("what b knows of a (-want +got):\n%s", d)
 	}

@@ -143,7 +143,7 @@ func (p *Peers) SendTo(names []string, message promise.Message) {
 // very member's answers to record its new address. Receiving a datagram twice does no harm.
 func (p *Peers) send(to *state.Node, data []byte) {
 	err := p.Gossip.Send(to.Gossip, data)
-	if now, alive := p.Gossip.Find(to.Name); alive && now.Addr != to.Gossip && now.Meta.Instance == to.Instance {
+	if now, alive := p.Gossip.Find(to.Name); alive && now.Addr != to.Gossip && now.Meta.DataDirID == to.DataDirID {
 		err = p.Gossip.Send(now.Addr, data)
 	}
 	if err != nil {

@@ -12,17 +12,17 @@ import (
 
 // Raft looks for a member where gossip says it is, and for nobody who only has its name.
 func TestAddressNow(t *testing.T) {
-	is := &state.Node{Name: "b", Instance: "i-b", Address: "b:2"}
+	is := &state.Node{Name: "b", DataDirID: "i-b", Address: "b:2"}
 	for name, c := range map[string]struct {
 		meta MemberMeta
 		is   *state.Node
 		want string
 	}{
-		"the member":                           {MemberMeta{Address: "new:2", Instance: "i-b", Known: true}, is, "new:2"},
-		"the member, since it was let in":      {MemberMeta{Address: "new:2", Instance: "i-b"}, is, "new:2"},
-		"another host by its name":             {MemberMeta{Address: "new:2", Instance: "i-x", Known: true}, is, ""},
-		"one unknown to a state that lags":     {MemberMeta{Address: "new:2", Instance: "i-b", Known: true}, nil, "new:2"},
-		"one that has yet to be let in":        {MemberMeta{Address: "new:2", Instance: "i-x"}, nil, ""},
+		"the member":                           {MemberMeta{Address: "new:2", DataDirID: "i-b", Known: true}, is, "new:2"},
+		"the member, since it was let in":      {MemberMeta{Address: "new:2", DataDirID: "i-b"}, is, "new:2"},
+		"another host by its name":             {MemberMeta{Address: "new:2", DataDirID: "i-x", Known: true}, is, ""},
+		"one unknown to a state that lags":     {MemberMeta{Address: "new:2", DataDirID: "i-b", Known: true}, nil, "new:2"},
+		"one that has yet to be let in":        {MemberMeta{Address: "new:2", DataDirID: "i-x"}, nil, ""},
 		"one that says nothing one could read": {MemberMeta{}, is, ""},
 	} {
 		if got := addressNow(Member{Name: "b", State: Alive, Meta: c.meta}, c.is); got != c.want {

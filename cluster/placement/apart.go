@@ -30,7 +30,7 @@ func (p *Holders) conflicting(g *state.Group, node string) string {
 		if name == g.Name || p.holder[name] != node || other.Apart.Set != g.Apart.Set {
 			continue
 		}
-		if p.holder[g.Name] == node && p.state.Assignments[g.Name].Serial < p.state.Assignments[name].Serial {
+		if p.holder[g.Name] == node && p.state.Assignments[g.Name].Generation < p.state.Assignments[name].Generation {
 			continue
 		}
 		return name
@@ -42,7 +42,7 @@ func (p *Holders) conflicting(g *state.Group, node string) string {
 func (p *Holders) applyApart(c Candidate, g *state.Group) Candidate {
 	c.ApartConflicts = p.apartConflicts(g, c.Node)
 	if rival := p.conflicting(g, c.Node); rival != "" && c.MayKeep {
-		c = Candidate{Node: c.Node, ApartConflicts: c.ApartConflicts, Cause: state.IsExcluded, Why: fmt.Sprintf("%s, which is kept apart from it, is there", rival)}
+		c = Candidate{Node: c.Node, ApartConflicts: c.ApartConflicts, Cause: state.NodeExcluded, Why: fmt.Sprintf("%s, which is kept apart from it, is there", rival)}
 	}
 	return c
 }

@@ -15,7 +15,7 @@ type Health map[string]NodeHealth
 
 // NodeHealth is what a node reports about itself, and what other nodes noticed about it.
 type NodeHealth struct {
-	Run string // the process that reported; a report of an earlier one does not count
+	Incarnation string // the process that reported; a report of an earlier one does not count
 	// Unfit says why the node should hold nothing at all, for instance because it is stopping; empty: it may.
 	Unfit string
 	// Stopping says that it is unfit because its daemon stops.
@@ -77,35 +77,35 @@ type Candidate struct {
 }
 
 // Better has, by group, the node that has been better than the holder, and since when. preempt_delay needs that.
-type Better map[string]Since
+type PendingPreemptions map[string]Preemption
 
 // Since is a better node, and since when it has been better, by the caller's clock.
-type Since struct {
-	Node string
-	At   time.Duration
+type Preemption struct {
+	Node  string
+	Since time.Duration
 }
 
 func evaluate(n *state.Node, h NodeHealth, g *state.Group) Candidate {
 	c := Candidate{Node: n.Name}
 	priority := g.PriorityOn(n.Name)
-	known := h.Run == n.Run
+	known := h.Incarnation == n.Incarnation
 	switch {
 	case !n.Live():
-		c.Cause, c.Why = state.IsSilent, "it is off or cannot be reached"
+		c.Cause, c.Why = state.NodeFailed, "it is off or cannot be reached"
 	case n.IsWitness():
-		c.Cause, c.Why = state.IsExcluded, "it is a witness"
+		c.Cause, c.Why = state.NodeExcluded, "it is a witness"
 	case n.Leaving:
-		c.Cause, c.Why = state.IsLeaving, "it is leaving the cluster"
+		c.Cause, c.Why = state.NodeLeaving, "it is leaving the cluster"
 	case n.Drained:
-		c.Cause, c.Why = state.IsDrained, "it is drained"
+		c.Cause, c.Why = state.NodeDrained, "it is drained"
 	case g.Excludes(n) != "":
-		c.Cause, c.Why = state.IsExcluded, g.Excludes(n)
+		c.Cause, c.Why = state.NodeExcluded, g.Excludes(n)
 	case known && h.Unfit != "":
 		c.Cause, c.Why = unfit(h), h.Unfit
 	case known && h.OtherRole[g.Name]:
 		c.Cause, c.Why = state.LacksRole, h.Ineligible[g.Name]
 	case known && h.Ineligible[g.Name] != "":
-		c.Cause, c.Why, c.AtFault = state.IsUnable, h.Ineligible[g.Name], true
+		c.Cause, c.Why, c.AtFault = state.NodeUnhealthy, h.Ineligible[g.Name], true
 	default:
 		c.Priority, c.HoldingPriority = priority, priority
 		c.Terms = []Term{{priority, "the configured priority"}}
@@ -136,9 +136,9 @@ func evaluate(n *state.Node, h NodeHealth, g *state.Group) Candidate {
 // unfit returns why a node that should hold nothing loses its groups.
 func unfit(h NodeHealth) state.Cause {
 	if h.Stopping {
-		return state.IsStopped
+		return state.NodeStopped
 	}
-	return state.IsUnable
+	return state.NodeUnhealthy
 }
 
 // bounded limits an effective priority. No adjustment makes a node ineligible, or an address owner (255 in VRRP).

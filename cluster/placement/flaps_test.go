@@ -15,7 +15,7 @@ type leader struct {
 	*cluster
 	now    time.Duration
 	flaps  map[string]*Flaps // by node
-	better Better
+	better PendingPreemptions
 	moves  int
 }
 
@@ -31,7 +31,7 @@ func (l *leader) decide() string {
 			health[name] = h
 		}
 		plan := Decide(l.State, health, l.now, l.better)
-		l.better = plan.Better
+		l.better = plan.Pending
 		if len(plan.Moves) == 0 {
 			break
 		}
@@ -160,7 +160,7 @@ func TestOperatorOverridesDamping(t *testing.T) {
 	l := newLeader(newCluster(2).group("web", "n1", priorities(110, 100)))
 	l.flapTwice(t, ill)
 	a := l.Assignments["web"]
-	l.State, _ = l.Apply(l.Index+1, state.Command{At: time.Unix(0, int64(l.now)), Assign: &state.Assign{Moves: []state.Move{{Groups: []state.Expected{{Group: "web", Serial: a.Serial}}, To: "n1", Reason: state.Reason{Cause: state.ByOperator}, Pin: true}}}})
+	l.State, _ = l.Apply(l.Index+1, state.Command{At: time.Unix(0, int64(l.now)), Assign: &state.Assign{Moves: []state.Move{{Groups: []state.Expected{{Group: "web", Generation: a.Generation}}, To: "n1", Reason: state.Reason{Cause: state.ByOperator}, Pin: true}}}})
 	l.want(t, "after vipctl move", "n1")
 	if damped := l.damped("n1"); len(damped) > 0 {
 		t.Errorf("%v are damped still", damped)

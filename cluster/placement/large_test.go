@@ -23,7 +23,7 @@ func large(t testing.TB, nodes, groups int) (*state.State, Health) {
 			if len(lines) == 0 {
 				return s, h
 			}
-			cmd = state.Command{SetLines: &state.SetLines{Next: lines}}
+			cmd = state.Command{SetSuccessors: &state.SetSuccessors{Next: lines}}
 		}
 		next, result := s.Apply(s.Index+1, cmd)
 		if result.Err != nil {

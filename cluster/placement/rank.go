@@ -23,7 +23,7 @@ func RankBest(s *state.State, h Health, g *state.Group, p *Holders, few int) (ra
 		switch {
 		case few >= len(p.nodes) || c.Node == p.holder[g.Name]:
 			ranking = append(ranking, c)
-		case c.Cause == state.IsExcluded:
+		case c.Cause == state.NodeExcluded:
 		case i < few || !c.Eligible || c.Damped != "" || c.Deficit > 0 || c.Priority < g.PriorityOn(c.Node):
 			ranking = append(ranking, c)
 		default:

@@ -68,7 +68,7 @@ func TestApart(t *testing.T) {
 }
 
 func (c *cluster) serial(group string, n uint64) *cluster {
-	c.Assignments[group].Serial = n
+	c.Assignments[group].Generation = n
 	return c
 }
 

@@ -26,13 +26,13 @@ type Outcome struct {
 func Simulate(ctx context.Context, before, s *state.State, h Health) ([]Outcome, error) {
 	last := map[string]Outcome{}
 	var now time.Duration
-	var better Better
+	var better PendingPreemptions
 	for range 4*len(s.Groups) + 4 { // each group moves and waits a few times at most
 		if ctx.Err() != nil {
 			return nil, fmt.Errorf("simulate: %w", context.Cause(ctx))
 		}
 		plan := Decide(s, h, now, better)
-		better = plan.Better
+		better = plan.Pending
 		if len(plan.Moves) == 0 {
 			if plan.Next <= now {
 				break

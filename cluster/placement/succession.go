@@ -13,7 +13,7 @@ const successors = 4
 // that [Decide] would choose then, so the groups of a dead node are spread like any others; but see heirStands. It returns nothing while the
 // health of a node is unclear, which is over soon.
 func Successors(s *state.State, h Health) map[string][]string {
-	if h.Unclear(s) {
+	if h.Unsettled(s) {
 		return nil
 	}
 	changed, places := map[string][]string{}, HoldersOf(s)
@@ -51,7 +51,7 @@ func heirs(s *state.State, h Health, n *state.Node, held []string) map[string]st
 	if !n.Live() {
 		return heir
 	}
-	after, _ := s.Apply(s.Index, state.Command{Ended: &state.Ended{Silent: true, Runs: []state.NodeRun{{Node: n.Name, Run: n.Run}}}})
+	after, _ := s.Apply(s.Index, state.Command{Ended: &state.Ended{Failed: true, Processes: []state.Process{{Node: n.Name, Incarnation: n.Incarnation}}}})
 	for _, m := range decide(after, h, 0, nil, slices.Clone(held)).Moves {
 		for _, g := range m.Groups {
 			heir[g.Group] = m.To
@@ -81,10 +81,10 @@ func isLine(line, able []string) bool {
 	return len(line) == 0 || line[0] == able[0] && !slices.ContainsFunc(line, func(n string) bool { return !slices.Contains(able, n) })
 }
 
-// Unclear reports whether a live node is silent for a moment or has not reported yet.
-func (h Health) Unclear(s *state.State) bool {
+// Unsettled reports whether a live node is silent for a moment or has not reported yet.
+func (h Health) Unsettled(s *state.State) bool {
 	for name, n := range s.Nodes {
-		if n.Live() && (h[name].Suspect != "" || h[name].Run != n.Run) {
+		if n.Live() && (h[name].Suspect != "" || h[name].Incarnation != n.Incarnation) {
 			return true
 		}
 	}
@@ -94,7 +94,7 @@ func (h Health) Unclear(s *state.State) bool {
 // Starting reports whether a daemon is heard that the state does not know yet.
 func (h Health) Starting(s *state.State) bool {
 	for name, n := range s.Nodes {
-		if of := h[name]; of.Run != "" && of.Run != n.Run && of.Suspect == "" && !of.Stopping {
+		if of := h[name]; of.Incarnation != "" && of.Incarnation != n.Incarnation && of.Suspect == "" && !of.Stopping {
 			return true
 		}
 	}

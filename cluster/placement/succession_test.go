@@ -44,7 +44,7 @@ func TestSuccessors(t *testing.T) {
 	drained := newCluster(3).group("a", "n1", priorities(110, 100, 90))
 	drained.Nodes["n2"].Drained = true
 	dead := newCluster(3).group("a", "n1", priorities(110, 100, 90)).next("a", "n2", "n3")
-	dead.Nodes["n2"].Run = ""
+	dead.Nodes["n2"].Incarnation = ""
 	unable := func(h *NodeHealth) { h.Ineligible = map[string]string{"a": "check x fails"} }
 	for _, tt := range []struct {
 		name string
@@ -66,7 +66,7 @@ func TestSuccessors(t *testing.T) {
 			h.Refused = map[string]string{"a": "IPv6 is off"}
 		}), "a: n3"},
 		{"a node is silent", newCluster(3).group("a", "n1", nil).sick("n3", func(h *NodeHealth) { h.Suspect = "it is silent" }), ""},
-		{"a node has not reported", newCluster(3).group("a", "n1", nil).sick("n3", func(h *NodeHealth) { h.Run = "earlier" }), ""},
+		{"a node has not reported", newCluster(3).group("a", "n1", nil).sick("n3", func(h *NodeHealth) { h.Incarnation = "earlier" }), ""},
 		{"apart from each other", newCluster(3).group("a", "n1", apart(110, 100, 90)).group("b", "n2", apart(100, 110, 90)), "a: n3 n2\nb: n3 n1"},
 		{"strictly apart", newCluster(3).group("a", "n1", strict()).group("b", "n2", strict()), "a: n3\nb: n3"},
 		{"strictly apart, without room", newCluster(2).group("a", "n1", strict()).group("b", "n2", strict()), ""},
@@ -130,7 +130,7 @@ func TestSuccessorsProperties(t *testing.T) {
 		if diff := cmp.Diff(lines, Successors(c.State, c.health)); diff != "" {
 			t.Fatalf("two answers to one question:\n%s", diff)
 		}
-		s, _ := c.Apply(c.Index+1, state.Command{SetLines: &state.SetLines{Next: lines}})
+		s, _ := c.Apply(c.Index+1, state.Command{SetSuccessors: &state.SetSuccessors{Next: lines}})
 		if again := Successors(s, c.health); len(again) > 0 {
 			t.Fatalf("named %v, and then %v", lines, again)
 		}
@@ -145,7 +145,7 @@ func TestSuccessorsProperties(t *testing.T) {
 			if !n.Live() {
 				continue
 			}
-			dead, _ := s.Apply(s.Index+1, state.Command{Ended: &state.Ended{Runs: []state.NodeRun{{Node: name, Run: n.Run}}, Silent: true}})
+			dead, _ := s.Apply(s.Index+1, state.Command{Ended: &state.Ended{Processes: []state.Process{{Node: name, Incarnation: n.Incarnation}}, Failed: true}})
 			for _, d := range decisions(Decide(dead, c.health, 0, nil)) {
 				if a := s.Assignments[d.Group]; a.Holder == name && d.To != "" && a.Next[0] != d.To {
 					t.Fatalf("if %s dies, %s goes to %s, and in line are %v", name, d.Group, d.To, a.Next)

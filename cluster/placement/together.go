@@ -107,7 +107,7 @@ func (d *decider) reasonOf(set []*state.Group, ranking []Candidate) state.Reason
 		}
 	}
 	if len(d.holders(set)) > 1 {
-		return state.Reason{Cause: state.IsSplit, Detail: set[0].Together}
+		return state.Reason{Cause: state.SetSplit, Detail: set[0].Together}
 	}
 	return d.state.Assignments[set[0].Name].Reason.Lost()
 }

@@ -74,10 +74,10 @@ func TestTogetherWaitsForTheLongestDelay(t *testing.T) {
 	if len(plan.Moves) > 0 || plan.Next != 13*time.Second {
 		t.Fatalf("%s; next at %v", show(plan), plan.Next)
 	}
-	if plan = Decide(c.State, c.health, 13*time.Second-1, plan.Better); len(plan.Moves) > 0 {
+	if plan = Decide(c.State, c.health, 13*time.Second-1, plan.Pending); len(plan.Moves) > 0 {
 		t.Fatalf("too early: %s", show(plan))
 	}
-	if plan = Decide(c.State, c.health, 13*time.Second, plan.Better); len(decisions(plan)) != 2 {
+	if plan = Decide(c.State, c.health, 13*time.Second, plan.Pending); len(decisions(plan)) != 2 {
 		t.Errorf("after the delay: %s", show(plan))
 	}
 }

@@ -16,7 +16,7 @@ func TestWordsMoveNothing(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := draw(t)
 		for name, a := range c.Assignments {
-			a.Reason.Cause = rapid.SampledFrom([]state.Cause{state.IsNew, state.IsSilent, state.IsUnable}).Draw(t, "cause")
+			a.Reason.Cause = rapid.SampledFrom([]state.Cause{state.NewGroup, state.NodeFailed, state.NodeUnhealthy}).Draw(t, "cause")
 			a.Reason.Detail = rapid.SampledFrom([]string{"", "new group"}).Draw(t, "detail")
 			c.sick(rapid.SampledFrom([]string{"n1", "n2"}).Draw(t, "node"), func(h *NodeHealth) {
 				h.Unknown = map[string]string{name: "it has not run check nginx yet"}
@@ -27,9 +27,9 @@ func TestWordsMoveNothing(t *testing.T) {
 			reword(reflect.ValueOf(&a.Reason.Detail).Elem())
 		}
 		for name, h := range c.health {
-			run := h.Run
+			run := h.Incarnation
 			reword(reflect.ValueOf(&h).Elem())
-			h.Run = run
+			h.Incarnation = run
 			c.health[name] = h
 		}
 		after := decisions(Decide(c.State, c.health, 0, nil))

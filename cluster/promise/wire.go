@@ -38,9 +38,9 @@ type AskMessage struct {
 
 // ReportMessage is a node's status. The health package encodes the body.
 type ReportMessage struct {
-	Node, Run string // the process that reports
-	Seq       uint64
-	Body      []byte
+	Node, Incarnation string // the process that reports
+	Seq               uint64
+	Body              []byte
 }
 
 // kinds are the messages. The position of each is its second byte.

@@ -27,7 +27,7 @@ var (
 			Rivals: []Claim{{Address: four, Number: 1, Line: 10}},
 		},
 		SendVoters{To: 1, Voters: VotersCommitted{Index: 12, Names: []string{"node1", "node2"}}},
-		ReportMessage{Node: "node1", Run: "r", Seq: 1, Body: []byte("{}")},
+		ReportMessage{Node: "node1", Incarnation: "r", Seq: 1, Body: []byte("{}")},
 	}
 )
 

@@ -35,11 +35,11 @@ type Backup struct {
 	Vipd    string    `json:"vipd"`    // its version
 	Cluster string    `json:"cluster"` // id
 	Index   uint64    `json:"index"`   // of the state
-	// LastSerial is the newest that the cluster has handed out; after a restore, new ones are higher.
-	LastSerial uint64        `json:"last_serial"`
-	Profile    state.Profile `json:"profile"`
-	Groups     []state.Group `json:"groups"`
-	Checks     []state.Check `json:"checks,omitempty"`
+	// LastGeneration is the newest that the cluster has handed out; after a restore, new ones are higher.
+	LastGeneration uint64        `json:"last_generation"`
+	Profile        state.Profile `json:"profile"`
+	Groups         []state.Group `json:"groups"`
+	Checks         []state.Check `json:"checks,omitempty"`
 	// Voting is how many members should vote. Nil: it was left to the cluster.
 	Voting *state.Voting `json:"voting,omitempty"`
 	// Withheld describes the possible passwords that were left out.
@@ -63,7 +63,7 @@ func BackupOf(s *state.State, secrets bool) Backup {
 	}
 	b := Backup{
 		Withheld: withheld,
-		Cluster:  s.Cluster, Index: s.Index, LastSerial: s.LastSerial,
+		Cluster:  s.Cluster, Index: s.Index, LastGeneration: s.LastGeneration,
 		Profile: s.Profile, Groups: served.Groups, Checks: served.Checks,
 	}
 	if s.Voting != (state.Voting{}) {

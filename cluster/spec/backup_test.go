@@ -33,9 +33,9 @@ func cluster(t testing.TB, groups ...state.Group) *state.State {
 	t.Helper()
 	s := state.New()
 	for i, cmd := range []state.Command{
-		{Init: &state.Init{Cluster: "c1", Profile: state.WAN, Node: state.Node{Name: "a", Instance: "i-a", Gossip: "a:1", Address: "a:2"}}},
-		{Join: &state.Join{Node: state.Node{Name: "b", Instance: "i-b", Gossip: "b:1", Address: "b:2"}}},
-		{Started: &state.Started{NodeRun: state.NodeRun{Node: "a", Run: "r"}, Instance: "i-a"}},
+		{Init: &state.Init{Cluster: "c1", Profile: state.WAN, Node: state.Node{Name: "a", DataDirID: "i-a", Gossip: "a:1", Address: "a:2"}}},
+		{Join: &state.Join{Node: state.Node{Name: "b", DataDirID: "i-b", Gossip: "b:1", Address: "b:2"}}},
+		{Started: &state.Started{Process: state.Process{Node: "a", Incarnation: "r"}, DataDirID: "i-a"}},
 		{SetGroups: &state.SetGroups{Groups: groups}},
 	} {
 		cmd.At = noon
@@ -77,7 +77,7 @@ func TestWhatIsWrittenIsRead(t *testing.T) {
 	if d := cmp.Diff(b, got, samePrefix); d != "" {
 		t.Errorf("(-written +read)\n%s", d)
 	}
-	if b.LastSerial != 2 || b.Index != 9 || b.Profile != state.WAN {
+	if b.LastGeneration != 2 || b.Index != 9 || b.Profile != state.WAN {
 		t.Errorf("numbers: %+v", b)
 	}
 	if d := cmp.Diff([]BackupMember{{Name: "a", Address: "a:2", Role: state.Voter}, {Name: "b", Address: "b:2", Role: state.Learner}}, b.Members); d != "" {

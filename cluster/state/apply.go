@@ -13,7 +13,7 @@ var (
 	ErrNoCluster      = errors.New("the cluster is not initialised")
 	ErrExists         = errors.New("the cluster is initialised already")
 	ErrUnknownNode    = errors.New("no such node")
-	ErrWrongInstance  = errors.New("another host has this node name")
+	ErrWrongDataDir   = errors.New("another host has this node name")
 	ErrInvalid        = errors.New("invalid")
 	ErrSpecChanged    = errors.New("the specification changed meanwhile")
 	errUnknownCommand = errors.New("unknown command")
@@ -32,7 +32,7 @@ var ErrNotLeader = errors.New("this node does not lead")
 
 // Apply returns the state after cmd at a Raft index. It does not change s.
 func (s *State) Apply(index uint64, cmd Command) (*State, Result) {
-	c := &change{State: *s, old: s, index: index, at: cmd.At, proposer: cmd.By, by: ParseWho(cmd.By), faults: map[string]bool{}}
+	c := &change{State: *s, old: s, index: index, at: cmd.At, proposer: cmd.By, by: ParseActor(cmd.By), faults: map[string]bool{}}
 	c.Nodes, c.Recorded = maps.Clone(s.Nodes), maps.Clone(s.Recorded)
 	err := errUnknownCommand
 	if _, op := cmd.operation(); cmd.Init == nil && c.Cluster == "" {
@@ -69,7 +69,7 @@ type change struct {
 	index    uint64 // of the command
 	at       time.Time
 	proposer string // as in Command.By
-	by       *Who
+	by       *Actor
 	result   Result
 	events   []*Event
 	faults   map[string]bool // groups that their holder lost by its own fault
@@ -93,7 +93,7 @@ func (c *change) assignments() map[string]*Assignment {
 	return c.Assignments
 }
 
-func (c *change) nextSerial() uint64 {
-	c.LastSerial++
-	return c.LastSerial
+func (c *change) nextGeneration() uint64 {
+	c.LastGeneration++
+	return c.LastGeneration
 }

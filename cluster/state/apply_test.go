@@ -43,30 +43,30 @@ func history(t *testing.T, cmds ...Command) *State {
 
 func founded() []Command {
 	join := func(name string) Command {
-		return Command{Join: &Join{Node: Node{Name: name, Instance: "i-" + name, Gossip: name + ":1", Address: name + ":2"}}}
+		return Command{Join: &Join{Node: Node{Name: name, DataDirID: "i-" + name, Gossip: name + ":1", Address: name + ":2"}}}
 	}
 	return []Command{
-		{Init: &Init{Cluster: "c", Profile: LAN, Node: Node{Name: "a", Instance: "i-a"}}},
+		{Init: &Init{Cluster: "c", Profile: LAN, Node: Node{Name: "a", DataDirID: "i-a"}}},
 		join("b"), started("a"), started("b"),
 		{SetGroups: &SetGroups{Groups: []Group{group("web", "10.0.0.1/24", "10.0.0.2/24"), group("db", "10.0.0.3/24")}}},
 	}
 }
 
 // runOf is the process that runs as a node after started.
-func runOf(node string) NodeRun { return NodeRun{Node: node, Run: "r-" + node} }
+func runOf(node string) Process { return Process{Node: node, Incarnation: "r-" + node} }
 
 func started(node string) Command {
-	return Command{Started: &Started{NodeRun: runOf(node), Instance: "i-" + node}}
+	return Command{Started: &Started{Process: runOf(node), DataDirID: "i-" + node}}
 }
 
-func stopped(node string) Command { return Command{Ended: &Ended{Runs: []NodeRun{runOf(node)}}} }
+func stopped(node string) Command { return Command{Ended: &Ended{Processes: []Process{runOf(node)}}} }
 
 func silent(node string) Command {
-	return Command{Ended: &Ended{Runs: []NodeRun{runOf(node)}, Silent: true}}
+	return Command{Ended: &Ended{Processes: []Process{runOf(node)}, Failed: true}}
 }
 
 func assign(s *State, name, to string) Command {
-	return Command{Assign: &Assign{Moves: []Move{{Groups: []Expected{{name, s.Assignments[name].Serial}}, To: to, Reason: Reason{Detail: "test"}}}}}
+	return Command{Assign: &Assign{Moves: []Move{{Groups: []Expected{{name, s.Assignments[name].Generation}}, To: to, Reason: Reason{Detail: "test"}}}}}
 }
 
 func mustApply(t *testing.T, s *State, cmd Command) *State {
@@ -93,15 +93,15 @@ func TestRefusals(t *testing.T) {
 		cmd  Command
 		want error
 	}{
-		{"init twice", Command{Init: &Init{Cluster: "d", Profile: LAN, Node: Node{Name: "z", Instance: "i"}}}, ErrExists},
-		{"another host of the same name", Command{Join: &Join{Node: Node{Name: "a", Instance: "other"}}}, ErrWrongInstance},
+		{"init twice", Command{Init: &Init{Cluster: "d", Profile: LAN, Node: Node{Name: "z", DataDirID: "i"}}}, ErrExists},
+		{"another host of the same name", Command{Join: &Join{Node: Node{Name: "a", DataDirID: "other"}}}, ErrWrongDataDir},
 		{"a host without a data directory", Command{Join: &Join{Node: Node{Name: "z"}}}, ErrInvalid},
 		{"a stranger starts", started("z"), ErrUnknownNode},
-		{"another host starts", Command{Started: &Started{NodeRun: runOf("a"), Instance: "other"}}, ErrWrongInstance},
-		{"an earlier process stops", Command{Ended: &Ended{Runs: []NodeRun{runOf("b"), {"a", "earlier"}}}}, ErrNotRunning},
-		{"another host with a copy of a living node's data", Command{Join: &Join{Node: Node{Name: "b", Instance: "i-b", Gossip: "z:1", Address: "z:2"}}}, ErrRunning},
-		{"replace a node by another's data directory", Command{Leave: &Leave{Node: "a", Instance: "other"}}, ErrWrongInstance},
-		{"replace a node that lives", Command{Leave: &Leave{Node: "a", Instance: "i-a"}}, ErrRunning},
+		{"another host starts", Command{Started: &Started{Process: runOf("a"), DataDirID: "other"}}, ErrWrongDataDir},
+		{"an earlier process stops", Command{Ended: &Ended{Processes: []Process{runOf("b"), {"a", "earlier"}}}}, ErrNotRunning},
+		{"another host with a copy of a living node's data", Command{Join: &Join{Node: Node{Name: "b", DataDirID: "i-b", Gossip: "z:1", Address: "z:2"}}}, ErrRunning},
+		{"replace a node by another's data directory", Command{Leave: &Leave{Node: "a", DataDirID: "other"}}, ErrWrongDataDir},
+		{"replace a node that lives", Command{Leave: &Leave{Node: "a", DataDirID: "i-a"}}, ErrRunning},
 		{"remove a node that lives", Command{Remove: &Remove{Node: "a"}}, ErrRunning},
 		{"address in two groups", Command{SetGroups: &SetGroups{Groups: []Group{group("x", "10.0.0.9/24"), group("y", "10.0.0.9/32")}}}, ErrInvalid},
 		{"group twice", Command{SetGroups: &SetGroups{Groups: []Group{group("x"), group("x")}}}, ErrInvalid},
@@ -143,7 +143,7 @@ func TestSnapshotRoundTrip(t *testing.T) {
 	s := history(t, founded()...)
 	s = mustApply(t, s, assign(s, "web", "a"))
 	s = mustApply(t, s, assign(s, "web", "b")).WithVoters(9, []string{"b", "a"})
-	s = mustApply(t, s, Command{SetLines: &SetLines{Next: map[string][]string{"web": {"a"}}}})
+	s = mustApply(t, s, Command{SetSuccessors: &SetSuccessors{Next: map[string][]string{"web": {"a"}}}})
 	var buf bytes.Buffer
 	if err := s.Encode(&buf); err != nil {
 		t.Fatal(err)

@@ -9,12 +9,12 @@ import (
 // an address while a majority of the voters promises that address to it (package promise). Each node claims the addresses
 // from the voters by its place in that line.
 type Assignment struct {
-	Group  string    `json:"group"`
-	Holder string    `json:"holder,omitempty"` // empty: none
-	Serial uint64    `json:"serial"`           // grows with each change of any group, so it can serve as a fencing token
-	Since  time.Time `json:"since"`
-	Reason Reason    `json:"reason"`
-	Pinned bool      `json:"pinned,omitempty"` // an operator chose the holder, so it is not preempted unless it gets worse
+	Group      string    `json:"group"`
+	Holder     string    `json:"holder,omitempty"` // empty: none
+	Generation uint64    `json:"generation"`       // grows with each change of any group, so it can serve as a fencing token
+	Since      time.Time `json:"since"`
+	Reason     Reason    `json:"reason"`
+	Pinned     bool      `json:"pinned,omitempty"` // an operator chose the holder, so it is not preempted unless it gets worse
 	// Deficit is what failing checks and missing links took off the holder's priority when the operator chose it.
 	Deficit int      `json:"deficit,omitempty"`
 	Last    string   `json:"last,omitempty"` // the last holder, if there is none now
@@ -22,7 +22,7 @@ type Assignment struct {
 }
 
 // IsNew reports whether no node has held the group yet.
-func (a *Assignment) IsNew() bool { return a.Holder == "" && a.Reason.Cause == IsNew }
+func (a *Assignment) IsNew() bool { return a.Holder == "" && a.Reason.Cause == NewGroup }
 
 // Place returns a node's place in the line for a group: 0 for the holder, -1 if it is not in line.
 func (a *Assignment) Place(node string) int {
@@ -43,7 +43,7 @@ func (c *change) move(moves []Move) {
 		}
 		for _, e := range m.Groups {
 			old := c.Assignments[e.Group]
-			if old == nil || old.Serial != e.Serial {
+			if old == nil || old.Generation != e.Generation {
 				continue
 			}
 			if old.Holder == m.To {
@@ -53,7 +53,7 @@ func (c *change) move(moves []Move) {
 				continue
 			}
 			c.faults[e.Group] = c.faults[e.Group] || m.Fault
-			next := Assignment{Group: e.Group, Holder: m.To, Serial: c.nextSerial(), Since: c.at, Reason: m.Reason, Pinned: m.Pin, Deficit: m.Deficit}
+			next := Assignment{Group: e.Group, Holder: m.To, Generation: c.nextGeneration(), Since: c.at, Reason: m.Reason, Pinned: m.Pin, Deficit: m.Deficit}
 			if m.To == "" {
 				next.Last = old.Holder
 			} else {
@@ -71,12 +71,12 @@ func (a Assign) apply(c *change) error {
 	return nil
 }
 
-// SetLines names, by group, who takes over if the holder dies. The serials do not change, because the holders do not.
-type SetLines struct {
+// SetSuccessors names, by group, who takes over if the holder dies. The serials do not change, because the holders do not.
+type SetSuccessors struct {
 	Next map[string][]string `json:"next"`
 }
 
-func (s SetLines) apply(c *change) error {
+func (s SetSuccessors) apply(c *change) error {
 	for name, next := range s.Next {
 		if old := c.Assignments[name]; old != nil {
 			a := *old

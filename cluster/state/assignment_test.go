@@ -9,9 +9,9 @@ import (
 // three is a cluster with a third node, c, in which a holds web, and b and c are next in line.
 func three(t *testing.T) *State {
 	t.Helper()
-	s := history(t, append(founded(), Command{Join: &Join{Node: Node{Name: "c", Instance: "i-c"}}}, started("c"))...)
+	s := history(t, append(founded(), Command{Join: &Join{Node: Node{Name: "c", DataDirID: "i-c"}}}, started("c"))...)
 	s = mustApply(t, s, assign(s, "web", "a"))
-	return mustApply(t, s, Command{SetLines: &SetLines{Next: map[string][]string{"web": {"b", "c"}, "gone": {"a"}}}})
+	return mustApply(t, s, Command{SetSuccessors: &SetSuccessors{Next: map[string][]string{"web": {"b", "c"}, "gone": {"a"}}}})
 }
 
 func TestPlaceInLine(t *testing.T) {
@@ -29,7 +29,7 @@ func TestPlaceInLine(t *testing.T) {
 // A line is no new decision about the holder, so the serial stays. One without an entry stays as it is.
 func TestLinesKeepTheSerial(t *testing.T) {
 	s := three(t)
-	next := mustApply(t, s, Command{SetLines: &SetLines{Next: map[string][]string{"web": {"c"}}}})
+	next := mustApply(t, s, Command{SetSuccessors: &SetSuccessors{Next: map[string][]string{"web": {"c"}}}})
 	want := *s.Assignments["web"]
 	want.Next = []string{"c"}
 	if diff := cmp.Diff(&want, next.Assignments["web"]); diff != "" {
@@ -47,7 +47,7 @@ func TestLinesKeepTheSerial(t *testing.T) {
 func TestPinToPresentHolder(t *testing.T) {
 	s := three(t)
 	want := *s.Assignments["web"]
-	move := Move{To: "a", Groups: []Expected{{Group: "web", Serial: want.Serial}}, Pin: true, Deficit: 20}
+	move := Move{To: "a", Groups: []Expected{{Group: "web", Generation: want.Generation}}, Pin: true, Deficit: 20}
 	want.Pinned, want.Deficit = true, 20
 	s = mustApply(t, s, Command{Assign: &Assign{Moves: []Move{move}}})
 	if diff := cmp.Diff(&want, s.Assignments["web"]); diff != "" {
@@ -77,7 +77,7 @@ func TestMoveKeepsALine(t *testing.T) {
 			now = mustApply(t, now, cmd)
 		}
 		now = mustApply(t, now, assign(now, "web", "b"))
-		if a := now.Assignments["web"]; a.Holder != "b" || a.Serial <= s.Assignments["web"].Serial || cmp.Diff(tt.want, a.Next) != "" {
+		if a := now.Assignments["web"]; a.Holder != "b" || a.Generation <= s.Assignments["web"].Generation || cmp.Diff(tt.want, a.Next) != "" {
 			t.Errorf("%s: %+v, want %v next", tt.name, a, tt.want)
 		}
 	}
@@ -88,7 +88,7 @@ func TestMovesThatChangeNothing(t *testing.T) {
 	s := mustApply(t, three(t), stopped("c"))
 	for name, cmd := range map[string]Command{"to its holder": assign(s, "web", "a"), "to a dead node": assign(s, "web", "c"), "to a stranger": assign(s, "web", "x")} {
 		next, result := s.Apply(s.Index+1, cmd)
-		if result.Moved != 0 || next.LastSerial != s.LastSerial {
+		if result.Moved != 0 || next.LastGeneration != s.LastGeneration {
 			t.Errorf("%s: %d moved", name, result.Moved)
 		}
 	}

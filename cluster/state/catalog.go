@@ -65,13 +65,13 @@ func isSameMap[T any](a, b map[string]T) bool {
 	return reflect.ValueOf(a).UnsafePointer() == reflect.ValueOf(b).UnsafePointer()
 }
 
-// AssignsLike reports whether a state certainly has the groups and assignments of another one, which may be nil. It takes no time.
-func (s *State) AssignsLike(other *State) bool {
+// SharesAssignments reports whether a state certainly has the groups and assignments of another one, which may be nil. It takes no time.
+func (s *State) SharesAssignments(other *State) bool {
 	return other != nil && isSameMap(s.Groups, other.Groups) && isSameMap(s.Assignments, other.Assignments)
 }
 
-// PlacesLike reports whether a state certainly has all that decides who holds a group in common with another one, which may be nil. Most
+// SharesPlacementInputs reports whether a state certainly has all that decides who holds a group in common with another one, which may be nil. Most
 // commands only add to the history.
-func (s *State) PlacesLike(other *State) bool {
-	return s.AssignsLike(other) && s.Paused == other.Paused && maps.Equal(s.Nodes, other.Nodes)
+func (s *State) SharesPlacementInputs(other *State) bool {
+	return s.SharesAssignments(other) && s.Paused == other.Paused && maps.Equal(s.Nodes, other.Nodes)
 }

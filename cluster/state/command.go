@@ -16,28 +16,28 @@ type Command struct {
 	At      time.Time `json:"at"`           // the leader's wall clock; only history and preferences depend on it
 	By      string    `json:"by,omitempty"` // the node that proposed it, or a user, see Who.Text
 
-	Init         *Init         `json:"init,omitempty"`
-	Join         *Join         `json:"join,omitempty"`
-	Leave        *Leave        `json:"leave,omitempty"`
-	Remove       *Remove       `json:"remove,omitempty"`
-	Started      *Started      `json:"started,omitempty"`
-	Ended        *Ended        `json:"ended,omitempty"`
-	Assign       *Assign       `json:"assign,omitempty"`
-	SetLines     *SetLines     `json:"set_lines,omitempty"`
-	Explain      *Explain      `json:"explain,omitempty"`
-	SetGroups    *SetGroups    `json:"set_groups,omitempty"`
-	SetProfile   *Profile      `json:"set_profile,omitempty"`
-	Drain        *Drain        `json:"drain,omitempty"`
-	ExtendLease  *ExtendLease  `json:"extend_lease,omitempty"`
-	Restore      *Restore      `json:"restore,omitempty"`
-	SetRole      *SetRole      `json:"set_role,omitempty"`
-	SetVoting    *Voting       `json:"set_voting,omitempty"`
-	SetPause     *SetPause     `json:"set_pause,omitempty"`
-	RecordEvents *RecordEvents `json:"record_events,omitempty"`
-	SetVersion   *SetVersion   `json:"set_version,omitempty"`
-	Rotate       *Rotate       `json:"rotate,omitempty"`
-	SetToken     *SetToken     `json:"set_token,omitempty"`
-	Recover      *Recover      `json:"recover,omitempty"`
+	Init          *Init          `json:"init,omitempty"`
+	Join          *Join          `json:"join,omitempty"`
+	Leave         *Leave         `json:"leave,omitempty"`
+	Remove        *Remove        `json:"remove,omitempty"`
+	Started       *Started       `json:"started,omitempty"`
+	Ended         *Ended         `json:"ended,omitempty"`
+	Assign        *Assign        `json:"assign,omitempty"`
+	SetSuccessors *SetSuccessors `json:"set_successors,omitempty"`
+	Explain       *Explain       `json:"explain,omitempty"`
+	SetGroups     *SetGroups     `json:"set_groups,omitempty"`
+	SetProfile    *Profile       `json:"set_profile,omitempty"`
+	Drain         *Drain         `json:"drain,omitempty"`
+	ExtendLease   *ExtendLease   `json:"extend_lease,omitempty"`
+	Restore       *Restore       `json:"restore,omitempty"`
+	SetRole       *SetRole       `json:"set_role,omitempty"`
+	SetVoting     *Voting        `json:"set_voting,omitempty"`
+	SetPause      *SetPause      `json:"set_pause,omitempty"`
+	RecordEvents  *RecordEvents  `json:"record_events,omitempty"`
+	SetVersion    *SetVersion    `json:"set_version,omitempty"`
+	Rotate        *Rotate        `json:"rotate,omitempty"`
+	SetToken      *SetToken      `json:"set_token,omitempty"`
+	Recover       *Recover       `json:"recover,omitempty"`
 }
 
 // Init founds the cluster with its first node.
@@ -58,7 +58,7 @@ type Leave struct {
 	Node string `json:"node"`
 	// Instance is set if another data directory takes the member's place. Then it names the member's own, whose daemon must
 	// not run.
-	Instance string `json:"instance,omitempty"`
+	DataDirID string `json:"data_dir_id,omitempty"`
 }
 
 // Remove removes a member whose daemon does not run.
@@ -87,8 +87,8 @@ type Move struct {
 // Expected names a group and the serial that its assignment had when the move was decided. If the serial has changed
 // since, the group is not moved.
 type Expected struct {
-	Group  string `json:"g"`
-	Serial uint64 `json:"s"`
+	Group      string `json:"g"`
+	Generation uint64 `json:"s"`
 }
 
 // SetGroups replaces all groups and checks.
@@ -113,7 +113,7 @@ type SetRole struct {
 
 // Encode returns the command as it is in the Raft log.
 func (c Command) Encode() ([]byte, error) {
-	c.Version = c.Needs()
+	c.Version = c.MinVersion()
 	return json.Marshal(c)
 }
 
@@ -130,7 +130,7 @@ func DecodeCommand(data []byte) (Command, error) {
 	}
 	switch {
 	case needs > CommandVersion:
-		return Command{}, &TooOldError{Needs: needs, Reads: CommandVersion, What: "command"}
+		return Command{}, &TooOldError{Needs: needs, MaxCommandVersion: CommandVersion, What: "command"}
 	case err != nil:
 		return Command{}, fmt.Errorf("decode command: %w", err)
 	case c.Version < 1:
@@ -168,8 +168,8 @@ func (c Command) Subject() string {
 	case *Started:
 		return op.Node
 	case *Ended:
-		if len(op.Runs) == 1 {
-			return op.Runs[0].Node
+		if len(op.Processes) == 1 {
+			return op.Processes[0].Node
 		}
 	case *Leave:
 		return op.Node
@@ -201,14 +201,14 @@ func (c Command) IsOutdatedIn(s *State) bool {
 	_, op := c.operation()
 	switch op := op.(type) {
 	case *Started:
-		n := s.Member(op.Node, op.Instance)
-		return n != nil && (n.Run == op.Run || n.Run != op.Former)
+		n := s.Member(op.Node, op.DataDirID)
+		return n != nil && (n.Incarnation == op.Incarnation || n.Incarnation != op.Previous)
 	case *RecordEvents:
 		return s.Nodes[op.Node] != nil && op.Seq <= s.Recorded[op.Node].Seq
 	case *Explain:
 		return !s.IsUnexplained(op.Why.Node)
 	case *Assign:
-		stands := func(e Expected) bool { a := s.Assignments[e.Group]; return a == nil || a.Serial <= e.Serial }
+		stands := func(e Expected) bool { a := s.Assignments[e.Group]; return a == nil || a.Generation <= e.Generation }
 		return c.Subject() != "" && !slices.ContainsFunc(op.Moves, func(m Move) bool { return slices.ContainsFunc(m.Groups, stands) })
 	}
 	return false

@@ -33,7 +33,7 @@ func (s *State) LostAt(node string) time.Time {
 	return time.Time{}
 }
 
-func (r Reason) isSilence(node string) bool { return r.Cause == IsSilent && r.Node == node }
+func (r Reason) isSilence(node string) bool { return r.Cause == NodeFailed && r.Node == node }
 
 // explain replaces the reason "it fell silent" of moves by what the node itself says, and reports whether there were such
 // moves. If so, the caller has to record an event about the node: readers of the history then read the moves again.
@@ -49,7 +49,7 @@ func (c *change) explain(why Reason) bool {
 	for i, e := range c.History {
 		if e.Why.isSilence(why.Node) {
 			next := *e
-			next.Why, next.Fault = better(e.Why), e.Fault && why.Cause != IsStopped
+			next.Why, next.Fault = better(e.Why), e.Fault && why.Cause != NodeStopped
 			c.History[i] = &next
 		}
 	}

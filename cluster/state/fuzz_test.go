@@ -18,9 +18,9 @@ func FuzzDecodeCommand(f *testing.F) {
 	}
 	for _, text := range []string{
 		`{"v":1,"at":"2026-01-02T12:00:00Z","assign":{"moves":[{"groups":[{"g":"web","s":1}],"to":"a","reason":"x"}]}}`,
-		`{"v":1,"at":"2026-01-02T12:00:00Z","ended":{"runs":[{"node":"a","run":"r-a"}],"silent":true}}`,
+		`{"v":1,"at":"2026-01-02T12:00:00Z","ended":{"processes":[{"node":"a","incarnation":"r-a"}],"failed":true}}`,
 		`{"v":1,"at":"2026-01-02T12:00:00Z","set_lines":{"next":{"web":["b","a"],"x":null}}}`,
-		`{"v":4,"at":"2026-01-02T12:00:00Z","restore":{"groups":[{"name":"x"}],"profile":{"renew":80000000,"lease":250000000,"margin":10000000},"last_serial":9}}`,
+		`{"v":4,"at":"2026-01-02T12:00:00Z","restore":{"groups":[{"name":"x"}],"profile":{"renew":80000000,"lease":250000000,"margin":10000000},"last_generation":9}}`,
 	} {
 		f.Add([]byte(text))
 	}

@@ -104,8 +104,8 @@ func (g *Group) Excludes(n *Node) string {
 	return ""
 }
 
-// AsksNetwork reports whether new addresses are held only when no other host has them. Those of VRRP are shared on purpose.
-func (g *Group) AsksNetwork() bool { return g.Probe && g.VRRP == nil }
+// NeedsConflictProbe reports whether new addresses are held only when no other host has them. Those of VRRP are shared on purpose.
+func (g *Group) NeedsConflictProbe() bool { return g.Probe && g.VRRP == nil }
 
 // IPs returns the group's addresses without their prefix lengths, in the order given.
 func (g *Group) IPs() []netip.Addr {

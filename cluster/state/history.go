@@ -51,42 +51,42 @@ type Event struct {
 	// position in the command, so it is the same on all nodes.
 	Seq uint64 `json:"seq"`
 	// At is the time by the clock of the node that asked for the command, or of the leader.
-	At      time.Time `json:"at"`
-	Kind    Kind      `json:"kind"`
-	Node    string    `json:"node,omitempty"`
-	Group   string    `json:"group,omitempty"`
-	From    string    `json:"from,omitempty"`    // the previous holder
-	Serial  uint64    `json:"serial,omitempty"`  // of the group's assignment
-	Subject string    `json:"subject,omitempty"` // what fails or has recovered, such as "check nginx"
-	Reason  string    `json:"reason,omitempty"`  // in words
-	Why     Reason    `json:"why,omitzero"`      // the same for programs; Reason is empty then, until somebody reads it
-	Fault   bool      `json:"fault,omitempty"`   // From lost the group by its own fault
+	At         time.Time `json:"at"`
+	Kind       Kind      `json:"kind"`
+	Node       string    `json:"node,omitempty"`
+	Group      string    `json:"group,omitempty"`
+	From       string    `json:"from,omitempty"`       // the previous holder
+	Generation uint64    `json:"generation,omitempty"` // of the group's assignment
+	Subject    string    `json:"subject,omitempty"`    // what fails or has recovered, such as "check nginx"
+	Reason     string    `json:"reason,omitempty"`     // in words
+	Why        Reason    `json:"why,omitzero"`         // the same for programs; Reason is empty then, until somebody reads it
+	Fault      bool      `json:"fault,omitempty"`      // From lost the group by its own fault
 	// Duration is in nanoseconds. With EventActive it is how long at most nobody answered for the group.
 	Duration time.Duration `json:"duration,omitempty"`
-	By       *Who          `json:"by,omitempty"` // nil: vipd itself
+	By       *Actor        `json:"by,omitempty"` // nil: vipd itself
 }
 
 // Who is the user who gave a command.
-type Who struct {
+type Actor struct {
 	User string `json:"user"` // the number if the user has no name
 	UID  uint32 `json:"uid"`
 	Node string `json:"node"` // where the command was given
 }
 
-// Text returns w as it is in Command.By. ParseWho reads it.
-func (w Who) Text() string { return fmt.Sprintf("%d:%s@%s", w.UID, w.User, w.Node) }
+// Text returns w as it is in Command.By. ParseActor reads it.
+func (w Actor) Text() string { return fmt.Sprintf("%d:%s@%s", w.UID, w.User, w.Node) }
 
-func (w Who) String() string { return w.User + "@" + w.Node }
+func (w Actor) String() string { return w.User + "@" + w.Node }
 
-// ParseWho returns the user in a Command.By; nil if that is a node, which acted by itself.
-func ParseWho(by string) *Who {
+// ParseActor returns the user in a Command.By; nil if that is a node, which acted by itself.
+func ParseActor(by string) *Actor {
 	id, name, user := strings.Cut(by, ":")
 	at := strings.LastIndex(name, "@")
 	uid, err := strconv.ParseUint(id, 10, 32)
 	if !user || at < 0 || err != nil {
 		return nil
 	}
-	return &Who{User: name[:at], UID: uint32(uid), Node: name[at+1:]} //nolint:gosec // it has 32 bits
+	return &Actor{User: name[:at], UID: uint32(uid), Node: name[at+1:]} //nolint:gosec // it has 32 bits
 }
 
 const maxEventsPerCommand = 100_000
@@ -113,14 +113,14 @@ func (c *change) record(e Event) {
 
 // recordHolders adds the changes of holders to the command's events.
 func (c *change) recordHolders() {
-	if c.AssignsLike(c.old) {
+	if c.SharesAssignments(c.old) {
 		return
 	}
 	var moved []Event
 	for name, now := range c.Assignments {
 		old := cmp.Or(c.old.Assignments[name], &Assignment{})
 		if now.Holder != old.Holder {
-			moved = append(moved, Event{Kind: EventHolder, Group: name, Node: now.Holder, From: cmp.Or(old.Holder, old.Last), Serial: now.Serial, Why: now.Reason, Fault: c.faults[name]})
+			moved = append(moved, Event{Kind: EventHolder, Group: name, Node: now.Holder, From: cmp.Or(old.Holder, old.Last), Generation: now.Generation, Why: now.Reason, Fault: c.faults[name]})
 		}
 	}
 	slices.SortFunc(moved, func(a, b Event) int { return cmp.Compare(a.Group, b.Group) })

@@ -43,15 +43,15 @@ func note(n RecordEvents) Command { return Command{RecordEvents: &n} }
 func TestHistoryOfAFailover(t *testing.T) {
 	s := history(t, founded()...)
 	s = mustApply(t, s, assign(s, "web", "a"))
-	serial := s.Assignments["web"].Serial
+	serial := s.Assignments["web"].Generation
 	s = mustApply(t, s, silent("a"))
 	s = mustApply(t, s, assign(s, "web", "b"))
-	carried := note(RecordEvents{Node: "b", Seq: 1, Active: []GroupActive{{Group: "web", Serial: s.Assignments["web"].Serial, Downtime: 410 * time.Millisecond}}})
+	carried := note(RecordEvents{Node: "b", Seq: 1, Active: []GroupActive{{Group: "web", Generation: s.Assignments["web"].Generation, Downtime: 410 * time.Millisecond}}})
 	s = mustApply(t, s, carried)
 	s = mustApply(t, s, carried) // the answer to the first got lost
 	carried.RecordEvents.Seq = 2
 	s = mustApply(t, s, carried) // the daemon was restarted and carries on
-	s = mustApply(t, s, note(RecordEvents{Node: "b", Seq: 3, Active: []GroupActive{{Group: "web", Serial: serial}}}))
+	s = mustApply(t, s, note(RecordEvents{Node: "b", Seq: 3, Active: []GroupActive{{Group: "web", Generation: serial}}}))
 	tellsOf(t, s,
 		"holder web a test",
 		"lost a a majority of the voters does not hear it",
@@ -78,7 +78,7 @@ func TestHistoryOfInterruptions(t *testing.T) {
 		s = mustApply(t, s, cmd)
 	}
 	answers := func(seq uint64, after, silent time.Duration) {
-		active := GroupActive{Group: "web", Serial: s.Assignments["web"].Serial, At: noon.Add(after), Downtime: silent}
+		active := GroupActive{Group: "web", Generation: s.Assignments["web"].Generation, At: noon.Add(after), Downtime: silent}
 		at(note(RecordEvents{Node: "b", Seq: seq, Active: []GroupActive{active}}), after)
 	}
 	at(assign(s, "web", ""), time.Second)
@@ -91,7 +91,7 @@ func TestHistoryOfInterruptions(t *testing.T) {
 
 func TestHistoryOfCommands(t *testing.T) {
 	s := history(t, founded()...)
-	who := Who{User: "eve@corp", UID: 1000, Node: "b"}
+	who := Actor{User: "eve@corp", UID: 1000, Node: "b"}
 	for _, cmd := range []Command{
 		{Drain: &Drain{Node: "a", On: true}},
 		{Drain: &Drain{Node: "a", On: true}}, // as before
@@ -183,7 +183,7 @@ func TestHistoryIsBounded(t *testing.T) {
 }
 
 func TestWho(t *testing.T) {
-	for by, want := range map[string]*Who{
+	for by, want := range map[string]*Actor{
 		"0:root@n1":        {User: "root", Node: "n1"},
 		"7:eve@corp@n-2.x": {User: "eve@corp", UID: 7, Node: "n-2.x"},
 		"n1":               nil,
@@ -191,7 +191,7 @@ func TestWho(t *testing.T) {
 		"x:root@n1":        nil,
 		"0:root":           nil,
 	} {
-		if diff := cmp.Diff(want, ParseWho(by)); diff != "" {
+		if diff := cmp.Diff(want, ParseActor(by)); diff != "" {
 			t.Errorf("%q (-want +got):\n%s", by, diff)
 		}
 	}
@@ -202,7 +202,7 @@ func TestHistoryTellsOfFaults(t *testing.T) {
 	s := mustApply(t, oneNode(t), Command{SetGroups: &SetGroups{Groups: []Group{group("web", "10.0.0.1/24"), group("db", "10.0.0.2/24")}}})
 	at := time.Unix(1_700_000_000, 0)
 	given := func(s *State, to string, fault bool) *State {
-		groups := []Expected{{"web", s.Assignments["web"].Serial}, {"db", s.Assignments["db"].Serial}}
+		groups := []Expected{{"web", s.Assignments["web"].Generation}, {"db", s.Assignments["db"].Generation}}
 		if fault {
 			groups = groups[:1]
 		}
@@ -221,7 +221,7 @@ func TestHistoryTellsOfFaults(t *testing.T) {
 			t.Errorf("(-want +got):\n%s", diff)
 		}
 	}
-	s = mustApply(t, s, Command{Started: &Started{NodeRun: runOf("n1"), Instance: "i"}})
+	s = mustApply(t, s, Command{Started: &Started{Process: runOf("n1"), DataDirID: "i"}})
 	s = given(given(s, "n1", false), "", false)
 	tells(s)
 	s = given(given(s, "n1", false), "", true)

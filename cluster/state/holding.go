@@ -8,9 +8,9 @@ import (
 
 // Holding is a group, or a part of one, with the serial of its assignment.
 type Holding struct {
-	Group     string
-	Serial    uint64
-	Addresses []Address
+	Group      string
+	Generation uint64
+	Addresses  []Address
 }
 
 // Allocation is what a node may hold, and what it should hold and may not yet. Both are sorted by group.
@@ -25,7 +25,7 @@ type Allocation struct {
 func (s *State) AllocationOf(node string, groups map[string]*Group, promised func(*Group, netip.Addr) bool) (t Allocation) {
 	for name, g := range groups {
 		a := s.Assignments[name]
-		held := Holding{Group: name, Serial: a.Serial}
+		held := Holding{Group: name, Generation: a.Generation}
 		waiting := held
 		for _, address := range g.Addresses {
 			if promised(g, address.Prefix.Addr()) {

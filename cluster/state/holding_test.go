@@ -34,8 +34,8 @@ func TestAllocationFollowsPromises(t *testing.T) {
 func byGroup(t *testing.T, s *State, list []Holding) (addresses map[string][]string) {
 	t.Helper()
 	for _, h := range list {
-		if h.Serial != s.Assignments[h.Group].Serial {
-			t.Errorf("%s has serial %d", h.Group, h.Serial)
+		if h.Generation != s.Assignments[h.Group].Generation {
+			t.Errorf("%s has serial %d", h.Group, h.Generation)
 		}
 		for _, a := range h.Addresses {
 			if addresses == nil {

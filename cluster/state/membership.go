@@ -16,11 +16,11 @@ func (i Init) apply(c *change) error {
 
 func (j Join) apply(c *change) error {
 	n := j.Node
-	if n.Name == "" || n.Instance == "" {
+	if n.Name == "" || n.DataDirID == "" {
 		return fmt.Errorf("%w: a node needs a name and an instance", ErrInvalid)
 	}
-	next := Node{Name: n.Name, Instance: n.Instance, Wanted: n.Wanted, Joined: c.at}
-	if err := c.NameIsFree(n.Name, n.Instance); err != nil {
+	next := Node{Name: n.Name, DataDirID: n.DataDirID, Wanted: n.Wanted, Joined: c.at}
+	if err := c.CheckNameFree(n.Name, n.DataDirID); err != nil {
 		return err
 	}
 	if old := c.Nodes[n.Name]; old != nil {
@@ -46,15 +46,15 @@ func (s *State) RunsElsewhere(n Node) bool {
 	return old != nil && old.Live() && !old.IsAt(n) && len(s.Voters.Names) != 2
 }
 
-// NameIsFree returns why a data directory cannot join under a name, or nil if it can.
-func (s *State) NameIsFree(name, instance string) error {
+// CheckNameFree returns why a data directory cannot join under a name, or nil if it can.
+func (s *State) CheckNameFree(name, instance string) error {
 	switch old := s.Nodes[name]; {
-	case old == nil || old.Instance == instance:
+	case old == nil || old.DataDirID == instance:
 		return nil
 	case old.Leaving:
-		return fmt.Errorf("%w: %s was a member and is not out of the cluster yet; try again in a while, or see `vipctl status` there", ErrWrongInstance, name)
+		return fmt.Errorf("%w: %s was a member and is not out of the cluster yet; try again in a while, or see `vipctl status` there", ErrWrongDataDir, name)
 	}
-	return fmt.Errorf("%w: %s is a member already, with another data directory; if that host was wiped or replaced, take the old one out with `vipctl remove %s` on a member first", ErrWrongInstance, name, name)
+	return fmt.Errorf("%w: %s is a member already, with another data directory; if that host was wiped or replaced, take the old one out with `vipctl remove %s` on a member first", ErrWrongDataDir, name, name)
 }
 
 func (l Leave) apply(c *change) error {
@@ -62,9 +62,9 @@ func (l Leave) apply(c *change) error {
 	switch {
 	case err != nil:
 		return nil
-	case l.Instance != "" && n.Instance != l.Instance:
-		return fmt.Errorf("replace %s: %w", l.Node, ErrWrongInstance)
-	case l.Instance != "" && n.Live():
+	case l.DataDirID != "" && n.DataDirID != l.DataDirID:
+		return fmt.Errorf("replace %s: %w", l.Node, ErrWrongDataDir)
+	case l.DataDirID != "" && n.Live():
 		return fmt.Errorf("replace %s: %w", l.Node, ErrRunning)
 	}
 	if !n.Leaving {

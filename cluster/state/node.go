@@ -7,12 +7,12 @@ import (
 
 // Node is a member of the cluster.
 type Node struct {
-	Name     string `json:"name"`
-	Instance string `json:"instance"` // random id of its data directory
-	Gossip   string `json:"gossip"`   // host:port of memberlist
-	Address  string `json:"address"`  // host:port of Raft and node-to-node calls
+	Name      string `json:"name"`
+	DataDirID string `json:"data_dir_id"` // random id of its data directory
+	Gossip    string `json:"gossip"`      // host:port of memberlist
+	Address   string `json:"address"`     // host:port of Raft and node-to-node calls
 	// Run is the random id of the process that runs as this member; empty: none does, as far as the cluster knows.
-	Run string `json:"run,omitempty"`
+	Incarnation string `json:"incarnation,omitempty"`
 	// ExtendedLease is the lease that the node may ask for beyond the profile's; 0: none.
 	ExtendedLease time.Duration `json:"extended_lease,omitempty"`
 	Drained       bool          `json:"drained,omitempty"` // an operator wants it to hold nothing
@@ -25,7 +25,7 @@ type Node struct {
 
 // Member returns a node by its name and data directory; nil: it is no member.
 func (s *State) Member(name, instance string) *Node {
-	if n := s.Nodes[name]; n != nil && n.Instance == instance {
+	if n := s.Nodes[name]; n != nil && n.DataDirID == instance {
 		return n
 	}
 	return nil
@@ -48,7 +48,7 @@ func (n *Node) IsAt(says Node) bool { return n.Gossip == says.Gossip && n.Addres
 func (n *Node) IsWitness() bool { return n != nil && n.Wanted == Witness }
 
 // Live reports whether the node's daemon runs, as far as the cluster knows. It may be called on nil.
-func (n *Node) Live() bool { return n != nil && n.Run != "" }
+func (n *Node) Live() bool { return n != nil && n.Incarnation != "" }
 
 func (d Drain) apply(c *change) error {
 	n, err := c.node("drain", d.Node)

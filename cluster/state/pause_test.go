@@ -30,11 +30,11 @@ func TestPause(t *testing.T) {
 
 // Who had a group is known as long as nobody has it, however it was lost.
 func TestLastHolderIsKnown(t *testing.T) {
-	one := Command{Started: &Started{NodeRun: runOf("n1"), Instance: "i"}}
+	one := Command{Started: &Started{Process: runOf("n1"), DataDirID: "i"}}
 	s := mustApply(t, mustApply(t, oneNode(t), one), Command{SetGroups: &SetGroups{Groups: []Group{group("web", "10.0.0.1/24")}}})
 	move := func(to string) {
 		t.Helper()
-		s = mustApply(t, s, Command{Assign: &Assign{Moves: []Move{{Groups: []Expected{{"web", s.Assignments["web"].Serial}}, To: to, Reason: Reason{Detail: "r"}}}}})
+		s = mustApply(t, s, Command{Assign: &Assign{Moves: []Move{{Groups: []Expected{{"web", s.Assignments["web"].Generation}}, To: to, Reason: Reason{Detail: "r"}}}}})
 	}
 	want := func(when, holder, last string) {
 		t.Helper()

@@ -73,7 +73,7 @@ func (s *State) IsLarge() bool { return len(s.Nodes) > 16 }
 // BusyLease returns the longest lease that a member may ask for while its renewals are late; see promise.Lateness. Mostly that is the
 // profile's: then nobody waits for a longer one after a boot, or between two changes of the voters.
 func (s *State) BusyLease() time.Duration {
-	return max(s.Profile.Lease, min(s.wantedBusyLease(), s.LongestLease))
+	return max(s.Profile.Lease, min(s.wantedBusyLease(), s.MaxLease))
 }
 
 func (s *State) wantedBusyLease() time.Duration {
@@ -87,12 +87,12 @@ func (s *State) wantedBusyLease() time.Duration {
 }
 
 // permitBusyLease follows a change of the profile or of the members.
-func (c *change) permitBusyLease() { c.LongestLease = max(c.LongestLease, c.wantedBusyLease()) }
+func (c *change) permitBusyLease() { c.MaxLease = max(c.MaxLease, c.wantedBusyLease()) }
 
-// LongestLeaseInUse returns the longest lease that any member may still count by: that of a profile, or an extended
+// MaxLeaseInUse returns the longest lease that any member may still count by: that of a profile, or an extended
 // one.
-func (s *State) LongestLeaseInUse() time.Duration {
-	longest := s.LongestLease
+func (s *State) MaxLeaseInUse() time.Duration {
+	longest := s.MaxLease
 	for _, n := range s.Nodes {
 		longest = max(longest, n.ExtendedLease)
 	}

@@ -25,8 +25,8 @@ func TestLongestLeaseStays(t *testing.T) {
 	for _, p := range []Profile{WAN, Fast} {
 		s = mustApply(t, s, Command{SetProfile: new(p)})
 	}
-	if s.Profile != Fast || s.LongestLeaseInUse() != WAN.Lease {
-		t.Errorf("with profile %s somebody may count by a lease of %v, want %v", s.Profile.Name, s.LongestLeaseInUse(), WAN.Lease)
+	if s.Profile != Fast || s.MaxLeaseInUse() != WAN.Lease {
+		t.Errorf("with profile %s somebody may count by a lease of %v, want %v", s.Profile.Name, s.MaxLeaseInUse(), WAN.Lease)
 	}
 }
 

@@ -21,8 +21,8 @@ func TestWhatReadersRelyOn(t *testing.T) {
 			if diff := cmp.Diff(before, snapshotOf(t, s)); diff != "" {
 				t.Fatalf("apply changed the state that it was given (-before +after):\n%s", diff)
 			}
-			if next.LastSerial < s.LastSerial {
-				t.Fatalf("serial %d after %d", next.LastSerial, s.LastSerial)
+			if next.LastGeneration < s.LastGeneration {
+				t.Fatalf("serial %d after %d", next.LastGeneration, s.LastGeneration)
 			}
 			s = next
 			checkState(t, s)
@@ -51,24 +51,24 @@ func TestNodesAgree(t *testing.T) {
 func drawCommand(t *rapid.T, s *State) Command {
 	node := rapid.SampledFrom([]string{"a", "b", "c"})
 	name := node.Draw(t, "node")
-	run := NodeRun{name, rapid.SampledFrom([]string{"r1", "r2"}).Draw(t, "run")}
+	run := Process{name, rapid.SampledFrom([]string{"r1", "r2"}).Draw(t, "run")}
 	switch rapid.IntRange(0, 7).Draw(t, "kind") {
 	case 0:
-		return Command{Join: &Join{Node: Node{Name: name, Instance: "i-" + name}}}
+		return Command{Join: &Join{Node: Node{Name: name, DataDirID: "i-" + name}}}
 	case 1:
-		return Command{Started: &Started{NodeRun: run, Instance: "i-" + name}}
+		return Command{Started: &Started{Process: run, DataDirID: "i-" + name}}
 	case 2:
-		return Command{Ended: &Ended{Runs: []NodeRun{run}, Silent: rapid.Bool().Draw(t, "silent")}}
+		return Command{Ended: &Ended{Processes: []Process{run}, Failed: rapid.Bool().Draw(t, "silent")}}
 	case 3:
 		return Command{Remove: &Remove{Node: name}}
 	case 4:
 		return Command{SetGroups: &SetGroups{Groups: drawGroups(t)}}
 	case 5:
-		return Command{SetLines: &SetLines{Next: map[string][]string{"web": {name}, "db": nil}}}
+		return Command{SetSuccessors: &SetSuccessors{Next: map[string][]string{"web": {name}, "db": nil}}}
 	case 6:
 		return Command{Restore: &Restore{
 			Groups: drawGroups(t), Profile: LAN,
-			LastSerial: rapid.Uint64Range(0, s.LastSerial+3).Draw(t, "last serial"),
+			LastGeneration: rapid.Uint64Range(0, s.LastGeneration+3).Draw(t, "last serial"),
 		}}
 	}
 	return Command{Assign: &Assign{Moves: drawMoves(t, s)}}
@@ -82,7 +82,7 @@ func drawMoves(t *rapid.T, s *State) []Move {
 		if a == nil || s.Nodes[to] == nil && to != "" {
 			continue
 		}
-		moves = append(moves, Move{Groups: []Expected{{name, a.Serial}}, To: to, Reason: Reason{Detail: "drawn"}})
+		moves = append(moves, Move{Groups: []Expected{{name, a.Generation}}, To: to, Reason: Reason{Detail: "drawn"}})
 	}
 	return moves
 }
@@ -118,10 +118,10 @@ func checkState(t *rapid.T, s *State) {
 	}
 	serials := map[uint64]string{}
 	for name, a := range s.Assignments {
-		if other := serials[a.Serial]; other != "" || a.Serial > s.LastSerial {
-			t.Fatalf("serial %d of %s, the last one is %d, and %q has it too", a.Serial, name, s.LastSerial, other)
+		if other := serials[a.Generation]; other != "" || a.Generation > s.LastGeneration {
+			t.Fatalf("serial %d of %s, the last one is %d, and %q has it too", a.Generation, name, s.LastGeneration, other)
 		}
-		serials[a.Serial] = name
+		serials[a.Generation] = name
 		if s.Groups[name] == nil {
 			t.Fatalf("assignment of group %s, which is not there", name)
 		}

@@ -33,17 +33,17 @@ func TestRestoreGoesOnAboveTheBackup(t *testing.T) {
 	s := serving(t)
 	next := restored(t, s, Restore{
 		Groups:  []Group{group("web", "10.0.0.1/24"), group("mail", "10.0.0.9/24")},
-		Profile: WAN, LastSerial: 900, Voting: &Voting{Limit: 3},
+		Profile: WAN, LastGeneration: 900, Voting: &Voting{Limit: 3},
 	})
 	if next.Voting.Limit != 3 {
 		t.Errorf("voters wanted: %+v", next.Voting)
 	}
-	if next.Profile != WAN || next.LongestLease != WAN.Lease {
-		t.Errorf("profile %v, longest lease %v", next.Profile, next.LongestLease)
+	if next.Profile != WAN || next.MaxLease != WAN.Lease {
+		t.Errorf("profile %v, longest lease %v", next.Profile, next.MaxLease)
 	}
 	for name, a := range next.Assignments {
-		if a.Serial <= 900 || a.Serial > next.LastSerial {
-			t.Errorf("serial %d of %s is not above 900", a.Serial, name)
+		if a.Generation <= 900 || a.Generation > next.LastGeneration {
+			t.Errorf("serial %d of %s is not above 900", a.Generation, name)
 		}
 	}
 	if a := next.Assignments["web"]; a.Holder != "a" || !a.Since.Equal(s.Assignments["web"].Since) {
@@ -61,10 +61,10 @@ func TestRestoreGoesOnAboveTheBackup(t *testing.T) {
 func TestRestoreTakesNoSerialBack(t *testing.T) {
 	s := serving(t)
 	next := restored(t, s, Restore{
-		Groups: []Group{*s.Groups["web"], *s.Groups["db"]}, Profile: s.Profile, LastSerial: 1,
+		Groups: []Group{*s.Groups["web"], *s.Groups["db"]}, Profile: s.Profile, LastGeneration: 1,
 	})
-	if next.LastSerial != s.LastSerial {
-		t.Errorf("serial %d after %d", next.LastSerial, s.LastSerial)
+	if next.LastGeneration != s.LastGeneration {
+		t.Errorf("serial %d after %d", next.LastGeneration, s.LastGeneration)
 	}
 	if d := cmp.Diff(s.Assignments, next.Assignments); d != "" {
 		t.Errorf("assignments\n%s", d)
@@ -75,8 +75,8 @@ func TestRestoreIsAllOrNothing(t *testing.T) {
 	s := serving(t)
 	for what, r := range map[string]Restore{
 		"profile": {Groups: []Group{group("x", "10.0.0.7/24")}},
-		"serial":  {Profile: LAN, LastSerial: 1 << 63},
-		"groups":  {Profile: WAN, LastSerial: 99, Groups: []Group{group("x", "10.0.0.7/24"), group("y", "10.0.0.7/24")}},
+		"serial":  {Profile: LAN, LastGeneration: 1 << 63},
+		"groups":  {Profile: WAN, LastGeneration: 99, Groups: []Group{group("x", "10.0.0.7/24"), group("y", "10.0.0.7/24")}},
 	} {
 		next, result := s.Apply(s.Index+1, Command{Restore: &r})
 		if !errors.Is(result.Err, ErrInvalid) {

@@ -21,8 +21,8 @@ type State struct {
 	Index   uint64  `json:"index"`
 	Cluster string  `json:"cluster,omitempty"` // the cluster's id; empty until Init
 	Profile Profile `json:"profile"`
-	// LongestLease is the longest lease that members were permitted so far, see BusyLease. A member that lags may still count by it.
-	LongestLease time.Duration `json:"longest_lease"`
+	// MaxLease is the longest lease that members were permitted so far, see BusyLease. A member that lags may still count by it.
+	MaxLease time.Duration `json:"max_lease"`
 
 	Nodes  map[string]*Node  `json:"nodes,omitempty"`
 	Groups map[string]*Group `json:"groups,omitempty"`
@@ -35,7 +35,7 @@ type State struct {
 	// SpecIndex is the index of the command that last set groups and checks; 0: none has.
 	SpecIndex uint64 `json:"spec_index,omitempty"`
 
-	LastSerial uint64 `json:"last_serial"` // the newest serial of an assignment
+	LastGeneration uint64 `json:"last_generation"` // the newest serial of an assignment
 
 	// Paused is set while groups stay where they are.
 	Paused *Pause `json:"paused,omitempty"`

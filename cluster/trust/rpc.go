@@ -31,7 +31,7 @@ var Refusals = map[string]error{
 	"no_cluster":     state.ErrNoCluster,
 	"exists":         state.ErrExists,
 	"unknown_node":   state.ErrUnknownNode,
-	"wrong_instance": state.ErrWrongInstance,
+	"wrong_instance": state.ErrWrongDataDir,
 	"running":        state.ErrRunning,
 	"not_running":    state.ErrNotRunning,
 	"invalid":        state.ErrInvalid,

@@ -113,7 +113,7 @@ func (d *daemon) handlers() api.Handlers {
 	on(h, d, "reload", func(api.ReloadRequest) api.Reloaded { return d.reloaded })
 	on(h, d, "backup", func(api.BackupRequest) spec.Backup { return d.backup })
 	on(h, d, "restore", func(in api.RestoreRequest) api.RestoreResult {
-		result := api.RestoreResult{ApplyResult: d.applied, LastSerial: in.Backup.LastSerial}
+		result := api.RestoreResult{ApplyResult: d.applied, LastGeneration: in.Backup.LastGeneration}
 		if in.Backup.Profile != d.profile {
 			result.Profile = &api.ProfileChange{From: d.profile, To: in.Backup.Profile}
 		}

@@ -145,8 +145,8 @@ func restoreText(b spec.Backup, r api.RestoreResult, p paint) string {
 	if r.Profile != nil {
 		text += fmt.Sprintf("~ profile %s → %s\n", profileText(r.Profile.From), profileText(r.Profile.To))
 	}
-	if r.LastSerial != 0 {
-		text += fmt.Sprintf("~ serials continue above %d\n", r.LastSerial)
+	if r.LastGeneration != 0 {
+		text += fmt.Sprintf("~ serials continue above %d\n", r.LastGeneration)
 	}
 	return text + applyText(r.ApplyResult, p)
 }

@@ -18,7 +18,7 @@ import (
 func exampleBackup() spec.Backup {
 	return spec.Backup{
 		Made: time.Date(2026, 1, 2, 12, 0, 0, 0, time.UTC), By: "n1", Vipd: "1.2.3", Cluster: "c1", Index: 7,
-		LastSerial: 12, Profile: state.WAN, Groups: []state.Group{web()}, Members: []spec.BackupMember{},
+		LastGeneration: 12, Profile: state.WAN, Groups: []state.Group{web()}, Members: []spec.BackupMember{},
 	}
 }
 

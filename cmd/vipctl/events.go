@@ -50,7 +50,7 @@ For a command, the user and the node are in brackets.
 
 When a node falls silent, only that is known at first. When it is back, it says why: its host or its vipd was down, its
 vipd was held up, it was cut off. From then on that is the reason of its groups' moves, here and in vipctl why. With
--o json, "why" has the same for programs: {"cause": "late", "node": "n1", "for": 500000000}, in nanoseconds.
+-o json, "why" has the same for programs: {"cause": "stalled", "node": "n1", "for": 500000000}, in nanoseconds.
 
 --follow continues with new events until Ctrl-C, even if vipd restarts. With -o json it prints one event per line. SEQ
 is the field "seq" in JSON. It increases with each event, not always by one, and is the same on all nodes. A program

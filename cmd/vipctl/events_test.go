@@ -22,16 +22,16 @@ func TestMain(m *testing.M) {
 
 func someEvents() []state.Event {
 	at := time.Date(2026, 1, 2, 12, 0, 0, 123_000_000, time.UTC)
-	eve := &state.Who{User: "eve", UID: 1000, Node: "n1"}
+	eve := &state.Actor{User: "eve", UID: 1000, Node: "n1"}
 	list := []state.Event{
 		{Seq: 300000, Kind: state.EventFounded, Node: "n1", Reason: "cluster c1", By: eve},
 		{Seq: 400000, Kind: state.EventApplied, Reason: "group web added", By: eve},
-		{Seq: 500000, Kind: state.EventHolder, Group: "web", Node: "n1", Serial: 1, Reason: "new group"},
+		{Seq: 500000, Kind: state.EventHolder, Group: "web", Node: "n1", Generation: 1, Reason: "new group"},
 		{Seq: 600000, Kind: state.EventLost, Node: "n1", Reason: "a majority of the voters does not hear it"},
-		{Seq: 600001, Kind: state.EventHolder, Group: "web", From: "n1", Node: "n2", Serial: 2, Reason: "n1: it fell silent"},
-		{Seq: 700000, Kind: state.EventActive, Group: "web", From: "n1", Node: "n2", Serial: 2, Duration: 412_345_678},
+		{Seq: 600001, Kind: state.EventHolder, Group: "web", From: "n1", Node: "n2", Generation: 2, Reason: "n1: it fell silent"},
+		{Seq: 700000, Kind: state.EventActive, Group: "web", From: "n1", Node: "n2", Generation: 2, Duration: 412_345_678},
 		{Seq: 800000, Kind: state.EventFailing, Node: "n2", Subject: "check nginx", Reason: "no such process"},
-		{Seq: 900000, Kind: state.EventHolder, Group: "web", From: "n2", Serial: 3, Reason: "nobody can hold it"},
+		{Seq: 900000, Kind: state.EventHolder, Group: "web", From: "n2", Generation: 3, Reason: "nobody can hold it"},
 		{Seq: 1000000, Kind: state.EventRecovered, Node: "n2", Subject: "check nginx"},
 		{Seq: 1100000, Kind: state.EventRestartHold, Node: "n2", Duration: 20 * time.Second, By: eve},
 		{Seq: 1200000, Kind: state.EventDrained, Node: "n2", By: eve},

@@ -156,7 +156,7 @@ func (v statusView) summary() string {
 			b.WriteString(", profile " + profileText(*v.Profile))
 		}
 		if v.Commands != nil && v.wide {
-			fmt.Fprintf(&b, ", commands up to version %d (%s reads %d)", v.Commands.Version, v.Node, v.Commands.Reads)
+			fmt.Fprintf(&b, ", commands up to version %d (%s reads %d)", v.Commands.Version, v.Node, v.Commands.MaxCommandVersion)
 		}
 		b.WriteString("\n")
 	}

@@ -170,7 +170,7 @@ func (v *vipd) changes(ctx context.Context) (int, error) {
 	s, err := n.Status(ctx)
 	newest := 0
 	for _, g := range s.Groups {
-		newest = max(newest, int(g.Serial))
+		newest = max(newest, int(g.Generation))
 	}
 	return newest, err
 }

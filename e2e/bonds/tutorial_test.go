@@ -169,7 +169,7 @@ func (s *scene) assignment() string {
 	s.Helper()
 	var said string
 	s.Must(s.AwaitGroup(s.Wait(), "web", "is held", func(g api.GroupStatus) bool {
-		said = fmt.Sprintf("%s, serial %d", g.Holder, g.Serial)
+		said = fmt.Sprintf("%s, serial %d", g.Holder, g.Generation)
 		return g.Holder != ""
 	}))
 	return said

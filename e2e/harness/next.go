@@ -33,7 +33,7 @@ func NextBinaries(ctx context.Context) (string, error) {
 	return next.dir, next.err
 }
 
-// nextSource is commandversion.go of package state, as the release to come has it.
+// nextSource is version.go of package state, as the release to come has it.
 func nextSource(path string) (string, error) {
 	source, err := os.ReadFile(path)
 	if err != nil {
@@ -85,12 +85,12 @@ func buildNext(ctx context.Context) (string, error) {
 // NextOverlay writes into a directory what makes the release to come of the sources in another. It returns the file for
 // `go build -overlay`.
 func NextOverlay(sources, dir string) (string, error) {
-	path := filepath.Join(sources, "cluster", "state", "commandversion.go")
+	path := filepath.Join(sources, "cluster", "state", "version.go")
 	source, err := nextSource(path)
 	if err != nil {
 		return "", err
 	}
-	changed, overlay := filepath.Join(dir, "commandversion.go"), filepath.Join(dir, "overlay.json")
+	changed, overlay := filepath.Join(dir, "version.go"), filepath.Join(dir, "overlay.json")
 	text, err := json.Marshal(map[string]any{"Replace": map[string]string{path: changed}})
 	return overlay, errors.Join(err, os.WriteFile(changed, []byte(source), 0o600), os.WriteFile(overlay, text, 0o600))
 }

@@ -43,7 +43,7 @@ func RaftNode(t testing.TB, name string, bootstrap bool, options ...func(*consen
 	Check(t, err)
 	store := raft.NewInmemStore()
 	o := consensus.Options{
-		Name: name, Instance: "i-" + name, Address: l.Addr().String(), Logs: store, Stable: store, Snapshots: raft.NewInmemSnapshotStore(),
+		Name: name, DataDirID: "i-" + name, Address: l.Addr().String(), Logs: store, Stable: store, Snapshots: raft.NewInmemSnapshotStore(),
 		Disk: GoodDisk{}, Stream: plain{l}, Logger: Quiet(), Fatal: machine.NewFatal(),
 	}
 	for _, set := range options {

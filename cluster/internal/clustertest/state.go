@@ -47,15 +47,15 @@ func Founding(name string) state.Command {
 
 // Registering returns the command that says that a node runs.
 func Registering(name string) state.Command {
-	return state.Command{Started: &state.Started{NodeRun: RunOf(name), Instance: "i-" + name}}
+	return state.Command{Started: &state.Started{Process: RunOf(name), DataDirID: "i-" + name}}
 }
 
 // RunOf returns the process that runs as a node.
-func RunOf(name string) state.NodeRun { return state.NodeRun{Node: name, Run: "r-" + name} }
+func RunOf(name string) state.Process { return state.Process{Node: name, Incarnation: "r-" + name} }
 
 // NodeNamed returns a node with ids that follow from its name.
 func NodeNamed(name string) state.Node {
-	return state.Node{Name: name, Instance: "i-" + name, Gossip: name + ":1", Address: name + ":2"}
+	return state.Node{Name: name, DataDirID: "i-" + name, Gossip: name + ":1", Address: name + ":2"}
 }
 
 // Groups returns the command that replaces all groups.
@@ -76,7 +76,7 @@ func Group(name string, addresses ...string) state.Group {
 func Give(s *state.State, to string, names ...string) state.Command {
 	m := state.Move{To: to, Reason: state.Reason{Detail: "test"}}
 	for _, name := range names {
-		m.Groups = append(m.Groups, state.Expected{Group: name, Serial: s.Assignments[name].Serial})
+		m.Groups = append(m.Groups, state.Expected{Group: name, Generation: s.Assignments[name].Generation})
 	}
 	return state.Command{Assign: &state.Assign{Moves: []state.Move{m}}}
 }

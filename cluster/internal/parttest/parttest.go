@@ -19,7 +19,7 @@ import (
 // Base returns what the parts of node a build on. Nobody has reported anything.
 func Base(view *state.State) health.Base {
 	b := health.Base{
-		Self:     health.Identity{Node: "a", Instance: "i-a", Run: "r-a", Gossip: "a:1", Address: "a:2"},
+		Self:     health.Identity{Node: "a", DataDirID: "i-a", Incarnation: "r-a", Gossip: "a:1", Address: "a:2"},
 		Clock:    machine.HostClock(),
 		Log:      clustertest.Quiet(),
 		Raft:     clustertest.ReplicaOf(view),
@@ -42,10 +42,10 @@ func (nobody) SendTo([]string, promise.Message) {}
 func Hear(t testing.TB, b health.Base, node string, report health.Report) {
 	t.Helper()
 	run := "r-" + node
-	report.Disk.Run = run
+	report.Disk.Incarnation = run
 	body, err := json.Marshal(report)
 	clustertest.Check(t, err)
-	b.Reports.Receive(promise.ReportMessage{Node: node, Run: run, Seq: uint64(time.Now().UnixNano()), Body: body})
+	b.Reports.Receive(promise.ReportMessage{Node: node, Incarnation: run, Seq: uint64(time.Now().UnixNano()), Body: body})
 }
 
 // Healthy is Base where all running nodes but c have reported that they are well.

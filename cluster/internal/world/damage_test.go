@@ -115,7 +115,7 @@ func TestFlippedByteWhileRunning(t *testing.T) {
 					for _, h := range w.Hosts(learner) {
 						before[h] = h.running()
 					}
-					instance := victim.running().dir.Instance()
+					instance := victim.running().dir.DataDirID()
 					if !victim.flip(file) {
 						w.Fail("%s has no %s", victim.Name, file)
 					}
@@ -126,7 +126,7 @@ func TestFlippedByteWhileRunning(t *testing.T) {
 							w.Fail("%s's daemon ended", h.Name)
 						}
 					}
-					if file == "raft/raft.db" && leads && victim.running().dir.Instance() == instance {
+					if file == "raft/raft.db" && leads && victim.running().dir.DataDirID() == instance {
 						w.Fail("%s read what is damaged, and goes on with it", victim.Name)
 					}
 					w.CutOff(w.Holder("g1"))

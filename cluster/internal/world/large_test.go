@@ -266,7 +266,7 @@ func TestLargeClientsNetworkFails(t *testing.T) {
 		}
 		w.Sleep(8 * time.Second)
 		for i, g := range w.statusAt(w.Leader()).Groups {
-			if g.Serial != before[i].Serial {
+			if g.Generation != before[i].Generation {
 				w.Fail("%s has moved: %s", g.Name, g.Reason)
 			}
 		}

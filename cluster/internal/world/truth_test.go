@@ -84,9 +84,9 @@ func TestHistoryIsTrue(t *testing.T) {
 		atMost  time.Duration // longer than the client saw
 		happens func(w *World, holder *Host, others []*Host)
 	}{
-		"its daemon was killed": {state.IsKilled, lease, func(w *World, h *Host, _ []*Host) { h.Kill(); w.Sleep(time.Second); h.Start() }},
-		"and restarted at once": {state.IsKilled, lease, func(w *World, h *Host, _ []*Host) { h.Kill(); w.Sleep(100 * time.Millisecond); h.Start() }},
-		"the others were away before": {state.IsKilled, lease, func(w *World, h *Host, others []*Host) {
+		"its daemon was killed": {state.DaemonKilled, lease, func(w *World, h *Host, _ []*Host) { h.Kill(); w.Sleep(time.Second); h.Start() }},
+		"and restarted at once": {state.DaemonKilled, lease, func(w *World, h *Host, _ []*Host) { h.Kill(); w.Sleep(100 * time.Millisecond); h.Start() }},
+		"the others were away before": {state.DaemonKilled, lease, func(w *World, h *Host, others []*Host) {
 			for _, other := range others {
 				down(w, []*Host{other}, w.CutOff)
 			}
@@ -95,16 +95,16 @@ func TestHistoryIsTrue(t *testing.T) {
 			w.Sleep(time.Second)
 			h.Start()
 		}},
-		"it lost its power":           {state.IsRebooted, lease, func(w *World, h *Host, _ []*Host) { h.PowerOff(); w.Sleep(5 * time.Second); h.Start() }},
-		"its daemon was late":         {state.IsLate, lease, func(w *World, h *Host, _ []*Host) { h.Halt(); w.Sleep(500 * time.Millisecond); h.Continue() }},
-		"its machine was paused":      {state.IsPaused, lease, func(w *World, h *Host, _ []*Host) { h.Pause(); w.Sleep(5 * time.Second); h.Resume() }},
-		"its cable was pulled":        {state.IsCutOff, lease, func(w *World, h *Host, _ []*Host) { down(w, []*Host{h}, w.CutOff) }},
-		"it was stopped":              {state.IsStopped, asked, func(w *World, h *Host, _ []*Host) { h.Stop(); w.Sleep(time.Second); h.Start() }},
+		"it lost its power":           {state.HostRebooted, lease, func(w *World, h *Host, _ []*Host) { h.PowerOff(); w.Sleep(5 * time.Second); h.Start() }},
+		"its daemon was late":         {state.DaemonStalled, lease, func(w *World, h *Host, _ []*Host) { h.Halt(); w.Sleep(500 * time.Millisecond); h.Continue() }},
+		"its machine was paused":      {state.VMPaused, lease, func(w *World, h *Host, _ []*Host) { h.Pause(); w.Sleep(5 * time.Second); h.Resume() }},
+		"its cable was pulled":        {state.NodePartitioned, lease, func(w *World, h *Host, _ []*Host) { down(w, []*Host{h}, w.CutOff) }},
+		"it was stopped":              {state.NodeStopped, asked, func(w *World, h *Host, _ []*Host) { h.Stop(); w.Sleep(time.Second); h.Start() }},
 		"an operator moved it":        {state.ByOperator, time.Millisecond, func(w *World, _ *Host, others []*Host) { w.Move("g1", others[1]) }},
-		"the others were cut off":     {state.NoMajority, lease, func(w *World, _ *Host, others []*Host) { down(w, others, w.CutOff) }},
-		"the others lost their power": {state.NoMajority, lease, func(w *World, _ *Host, others []*Host) { down(w, others, off) }},
-		"the switch was off":          {state.NoMajority, lease, func(w *World, _ *Host, _ []*Host) { down(w, w.Hosts(), w.CutOff) }},
-		"all lost their power":        {state.NoMajority, disk, func(w *World, _ *Host, _ []*Host) { down(w, w.Hosts(), off) }},
+		"the others were cut off":     {state.QuorumLost, lease, func(w *World, _ *Host, others []*Host) { down(w, others, w.CutOff) }},
+		"the others lost their power": {state.QuorumLost, lease, func(w *World, _ *Host, others []*Host) { down(w, others, off) }},
+		"the switch was off":          {state.QuorumLost, lease, func(w *World, _ *Host, _ []*Host) { down(w, w.Hosts(), w.CutOff) }},
+		"all lost their power":        {state.QuorumLost, disk, func(w *World, _ *Host, _ []*Host) { down(w, w.Hosts(), off) }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {

@@ -43,7 +43,7 @@ func TestWitnessCannotCommand(t *testing.T) {
 		drain := map[string]any{"command": state.Command{Drain: &state.Drain{Node: holder.Name, On: true}}, "term": 1}
 		for method, in := range map[string]any{
 			"propose": drain, "examine": struct{}{}, "rotate": struct{}{}, "abort-rotation": struct{}{}, "secret": struct{}{},
-			"join": map[string]any{"node": state.Node{Name: "z", Instance: "z"}},
+			"join": map[string]any{"node": state.Node{Name: "z", DataDirID: "z"}},
 		} {
 			var refused *trust.CallError
 			if err := calls.Call(ctx, w.Leader().ip.String()+":7947", method, in, nil); !errors.As(err, &refused) || refused.Text != trust.ErrWitness.Error() {
@@ -53,7 +53,7 @@ func TestWitnessCannotCommand(t *testing.T) {
 		own := &state.RecordEvents{Node: witness.Name}
 		for _, hidden := range []state.Command{
 			{Drain: &state.Drain{Node: holder.Name, On: true}, RecordEvents: own},
-			{Join: &state.Join{Node: state.Node{Name: "z", Instance: "z"}}, RecordEvents: own},
+			{Join: &state.Join{Node: state.Node{Name: "z", DataDirID: "z"}}, RecordEvents: own},
 		} {
 			var refused *trust.CallError
 			err := calls.Call(ctx, w.Leader().ip.String()+":7947", "propose", map[string]any{"command": hidden, "term": 1}, nil)

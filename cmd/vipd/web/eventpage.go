@@ -36,7 +36,7 @@ func newMoment(s snapshot, seq uint64) (moment, bool) {
 	m := moment{snapshot: s, Event: s.Events[i]}
 	from, to := m.Event.At.Add(-around), m.Event.At.Add(around)
 	for _, e := range s.Events {
-		if e.Kind == state.EventHolder && e.Group == m.Event.Group && e.Serial == m.Event.Serial {
+		if e.Kind == state.EventHolder && e.Group == m.Event.Group && e.Generation == m.Event.Generation {
 			m.Move = e
 		}
 		switch {

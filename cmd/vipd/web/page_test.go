@@ -76,8 +76,8 @@ func cluster(groups ...string) daemon {
 		}
 		d.status.Groups = append(d.status.Groups, g)
 		d.events = append(d.events,
-			&state.Event{Seq: uint64(2*i + 1), At: moved, Kind: state.EventHolder, Group: name, From: "host1", Node: "host2", Serial: 5, Reason: g.Reason, Fault: true},
-			&state.Event{Seq: uint64(2*i + 2), At: moved.Add(4 * time.Millisecond), Kind: state.EventActive, Group: name, Node: "host2", Serial: 5, Duration: 252 * time.Millisecond})
+			&state.Event{Seq: uint64(2*i + 1), At: moved, Kind: state.EventHolder, Group: name, From: "host1", Node: "host2", Generation: 5, Reason: g.Reason, Fault: true},
+			&state.Event{Seq: uint64(2*i + 2), At: moved.Add(4 * time.Millisecond), Kind: state.EventActive, Group: name, Node: "host2", Generation: 5, Duration: 252 * time.Millisecond})
 	}
 	return d
 }
@@ -131,8 +131,8 @@ func TestPageWithoutASuccessor(t *testing.T) {
 // A visitor who chooses an interruption learns how long it took, why, and what else happened.
 func TestPageOfAnEvent(t *testing.T) {
 	d := cluster("web", "db")
-	d.events[0].By = &state.Who{User: "ann", Node: "host3"}
-	d.events = append(d.events, &state.Event{Seq: 5, At: time.Now(), Kind: state.EventActive, Group: "web", Node: "host2", Serial: 5, Duration: 10 * time.Second, Reason: "no majority"})
+	d.events[0].By = &state.Actor{User: "ann", Node: "host3"}
+	d.events = append(d.events, &state.Event{Seq: 5, At: time.Now(), Kind: state.EventActive, Group: "web", Node: "host2", Generation: 5, Duration: 10 * time.Second, Reason: "no majority"})
 	url, _ := d.serve(t)
 	for _, seq := range []string{"1", "2"} {
 		says(t, read(t, url+"/event/"+seq), "web moved from host1 to host2", "252 ms at most", "lease ended", "a command of ann@host3", "ten seconds", "web: host1 → host2", "web is on host2")

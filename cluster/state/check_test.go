@@ -18,7 +18,7 @@ func withCheck(name, check string, weight int, addresses ...string) Group {
 
 func oneNode(t *testing.T) *State {
 	t.Helper()
-	return mustApply(t, New(), Command{Init: &Init{Cluster: "c", Profile: LAN, Node: Node{Name: "n1", Instance: "i"}}})
+	return mustApply(t, New(), Command{Init: &Init{Cluster: "c", Profile: LAN, Node: Node{Name: "n1", DataDirID: "i"}}})
 }
 
 func TestChecksAreReplacedWithTheGroups(t *testing.T) {

@@ -36,7 +36,7 @@ func (d *decider) decidePaused(set []*state.Group) bool {
 func (d *decider) keep(g *state.Group) {
 	a := d.state.Assignments[g.Name]
 	if h := d.health[a.Holder]; a.Holder != "" {
-		if h.Run == d.state.Nodes[a.Holder].Run && h.Unfit != "" {
+		if h.Incarnation == d.state.Nodes[a.Holder].Incarnation && h.Unfit != "" {
 			d.add(g, state.Move{Reason: state.Reason{Cause: unfit(h), Node: a.Holder, Detail: h.Unfit, Paused: true}})
 		}
 		return
@@ -45,7 +45,7 @@ func (d *decider) keep(g *state.Group) {
 		switch {
 		case !c.Eligible:
 		case c.Node == a.Last:
-			d.add(g, state.Move{To: c.Node, Reason: state.Reason{Cause: state.IsBack, Node: c.Node, Paused: true}})
+			d.add(g, state.Move{To: c.Node, Reason: state.Reason{Cause: state.NodeReturned, Node: c.Node, Paused: true}})
 		case a.IsNew() && slices.Equal(d.holders(setOf(d.state, g)), []string{c.Node}):
 			d.add(g, state.Move{To: c.Node, Reason: state.Reason{Cause: state.ForTogether, Node: c.Node}})
 		}

@@ -14,7 +14,7 @@ import (
 const CommandVersion = 1
 
 // Needs returns the oldest version that has everything in the command.
-func (c Command) Needs() int { return 1 }
+func (c Command) MinVersion() int { return 1 }
 
 // SetVersion says that all members read commands up to a version, so that it may be used from now on. The version in
 // use never falls: a node that reads less is not admitted.
@@ -32,14 +32,14 @@ func (v SetVersion) apply(c *change) error {
 
 // TooOldError says that this vipd cannot read what its cluster has written.
 type TooOldError struct {
-	Needs int // version of commands
-	Reads int
-	What  string // what has that version: a command or a snapshot
+	Needs             int // version of commands
+	MaxCommandVersion int
+	What              string // what has that version: a command or a snapshot
 }
 
 func (e *TooOldError) Error() string {
 	return fmt.Sprintf("this vipd is too old for its cluster: a %s of version %d has to be read, and it reads up to %d; "+
-		"install the vipd of the other nodes (`vipctl status` there names its version) and start it again; nothing is lost", e.What, e.Needs, e.Reads)
+		"install the vipd of the other nodes (`vipctl status` there names its version) and start it again; nothing is lost", e.What, e.Needs, e.MaxCommandVersion)
 }
 
 // Encode writes the state for a snapshot.
@@ -61,7 +61,7 @@ func Decode(r io.Reader) (*State, error) {
 	case s.Version < 1:
 		return nil, fmt.Errorf("decode state: it says version %d", s.Version)
 	case s.Version > CommandVersion:
-		return nil, &TooOldError{Needs: s.Version, Reads: CommandVersion, What: "snapshot"}
+		return nil, &TooOldError{Needs: s.Version, MaxCommandVersion: CommandVersion, What: "snapshot"}
 	}
 	s.Cataloged = catalogOf(s.Groups)
 	return s, nil

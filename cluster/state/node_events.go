@@ -20,11 +20,11 @@ type RecordEvents struct {
 
 // GroupActive says that a node has a group's addresses.
 type GroupActive struct {
-	Group    string        `json:"group"`
-	Serial   uint64        `json:"serial"`
-	At       time.Time     `json:"at,omitzero"`        // since when, by the node's clock
-	Downtime time.Duration `json:"downtime,omitempty"` // for how long at most nobody answered before; 0: unknown
-	Why      Reason        `json:"why,omitzero"`       // the reason of the interruption, if the former holder was not the cause
+	Group      string        `json:"group"`
+	Generation uint64        `json:"generation"`
+	At         time.Time     `json:"at,omitzero"`        // since when, by the node's clock
+	Downtime   time.Duration `json:"downtime,omitempty"` // for how long at most nobody answered before; 0: unknown
+	Why        Reason        `json:"why,omitzero"`       // the reason of the interruption, if the former holder was not the cause
 }
 
 // HealthChange says that something on a node has begun or ceased to fail.
@@ -69,7 +69,7 @@ func (n RecordEvents) apply(c *change) error {
 	}
 	noted.Failing = c.recordHealth(n, noted.Failing)
 	for _, done := range n.Commands {
-		c.by = ParseWho(done.By)
+		c.by = ParseActor(done.By)
 		c.record(Event{Kind: EventCommand, Node: n.Node, Reason: done.What})
 	}
 	c.Recorded[n.Node] = noted
@@ -99,11 +99,11 @@ func (c *change) recordVoters() {
 // under the same assignment. If the log named no holder for a while before, that time counts as interruption.
 func (c *change) recordActive(node string, n GroupActive) {
 	for i, e := range slices.Backward(c.History) {
-		if e.Group != n.Group || e.Serial != n.Serial {
+		if e.Group != n.Group || e.Generation != n.Generation {
 			continue
 		}
 		if e.Node == node && (e.Kind == EventHolder || n.Downtime > 0 && n.At.After(e.At)) {
-			active := Event{Kind: EventActive, At: n.At, Node: node, Group: n.Group, Serial: n.Serial, Duration: n.Downtime, Why: n.Why}
+			active := Event{Kind: EventActive, At: n.At, Node: node, Group: n.Group, Generation: n.Generation, Duration: n.Downtime, Why: n.Why}
 			if e.Kind == EventHolder && e.From != "" {
 				active.From = e.From
 				if free := c.lastHolder(n.Group, c.History[:i]); free != nil && free.Node == "" && free.From != "" {

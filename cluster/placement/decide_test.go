@@ -24,8 +24,8 @@ func newCluster(nodes int) *cluster {
 	c.Cluster, c.Cataloged = "c", nil // the tests change Groups in place
 	for i := 1; i <= nodes; i++ {
 		name := fmt.Sprintf("n%d", i)
-		c.Nodes[name] = &state.Node{Name: name, Run: "r" + name}
-		c.health[name] = NodeHealth{Run: "r" + name}
+		c.Nodes[name] = &state.Node{Name: name, Incarnation: "r" + name}
+		c.health[name] = NodeHealth{Incarnation: "r" + name}
 	}
 	return c
 }
@@ -36,7 +36,7 @@ func (c *cluster) group(name, holder string, change func(*state.Group)) *cluster
 		change(g)
 	}
 	c.Groups[name] = g
-	c.Assignments[name] = &state.Assignment{Group: name, Holder: holder, Serial: 7, Reason: state.Reason{Cause: state.IsNew}}
+	c.Assignments[name] = &state.Assignment{Group: name, Holder: holder, Generation: 7, Reason: state.Reason{Cause: state.NewGroup}}
 	return c
 }
 
@@ -65,7 +65,7 @@ func priorities(p ...int) func(*state.Group) {
 
 func TestDecide(t *testing.T) {
 	unfit := func(h *NodeHealth) { h.Unfit = "it is stopping" }
-	earlier := func(h *NodeHealth) { h.Run = "" }
+	earlier := func(h *NodeHealth) { h.Incarnation = "" }
 	tests := []struct {
 		name string
 		in   *cluster
@@ -81,15 +81,15 @@ func TestDecide(t *testing.T) {
 		{"the holder is stopping", newCluster(2).group("web", "n1", nil).sick("n1", unfit), "web>n2 n1: it is stopping; best priority is 100"},
 		{"nobody else", newCluster(1).group("web", "n1", nil).sick("n1", unfit), "web> n1: it is stopping; no other node is eligible"},
 		{"nobody at all", newCluster(1).group("web", "", nil).sick("n1", unfit), ""},
-		{"a node that has not reported gets nothing", newCluster(2).group("web", "", priorities(110, 90)).sick("n1", func(h *NodeHealth) { h.Run = "" }), "web>n2 new group; best priority is 90"},
-		{"a node that has not reported keeps what it has", newCluster(2).group("web", "n1", nil).sick("n1", func(h *NodeHealth) { h.Run = "" }), ""},
+		{"a node that has not reported gets nothing", newCluster(2).group("web", "", priorities(110, 90)).sick("n1", func(h *NodeHealth) { h.Incarnation = "" }), "web>n2 new group; best priority is 90"},
+		{"a node that has not reported keeps what it has", newCluster(2).group("web", "n1", nil).sick("n1", func(h *NodeHealth) { h.Incarnation = "" }), ""},
 		{"a silent node gets nothing", newCluster(2).group("web", "", priorities(110, 90)).sick("n1", func(h *NodeHealth) { h.Suspect = "it is silent" }), "web>n2 new group; best priority is 90"},
 		{"a silent node keeps what it has until its lease ends", newCluster(2).group("web", "n1", nil).sick("n1", func(h *NodeHealth) { h.Suspect = "it is silent" }), ""},
 		{"a missing interface", newCluster(2).group("web", "n1", nil).sick("n1", func(h *NodeHealth) { h.Ineligible = map[string]string{"web": "it has no interface bond0"} }), "web>n2 n1: it has no interface bond0; best priority is 100"},
 		{"an interface not reported on yet", newCluster(2).group("web", "", priorities(110, 90)).sick("n1", func(h *NodeHealth) {
 			h.Unknown = map[string]string{"web": "it has not reported on interface bond0 yet"}
 		}), ""},
-		{"an interface not reported on yet, of a group that was held", newCluster(2).group("web", "", priorities(110, 90)).reason(state.Reason{Cause: state.IsSilent, Node: "n3"}).sick("n1", func(h *NodeHealth) {
+		{"an interface not reported on yet, of a group that was held", newCluster(2).group("web", "", priorities(110, 90)).reason(state.Reason{Cause: state.NodeFailed, Node: "n3"}).sick("n1", func(h *NodeHealth) {
 			h.Unknown = map[string]string{"web": "it has not reported on interface bond0 yet"}
 		}), "web>n2 n3: it fell silent; best priority is 90"},
 		{"an interface not reported on yet is no reason to move", newCluster(2).group("web", "n1", nil).sick("n1", func(h *NodeHealth) {
@@ -105,7 +105,7 @@ func TestDecide(t *testing.T) {
 		{"health never makes a node ineligible by its sum", newCluster(1).group("web", "", nil).sick("n1", adjusted(-500)), "web>n1 new group; best priority is 1"},
 		{"nor an address owner", newCluster(1).group("web", "", nil).sick("n1", adjusted(500)), "web>n1 new group; best priority is 254"},
 		{"nor lets hold what is never to be held", newCluster(1).group("web", "", priorities(0)).sick("n1", adjusted(50)), ""},
-		{"the health of an earlier start counts for nothing", newCluster(2).group("web", "n1", priorities(110, 100)).sick("n1", func(h *NodeHealth) { adjusted(-20)(h); h.Run = "" }), ""},
+		{"the health of an earlier start counts for nothing", newCluster(2).group("web", "n1", priorities(110, 100)).sick("n1", func(h *NodeHealth) { adjusted(-20)(h); h.Incarnation = "" }), ""},
 		{"nor what kept that from holding", newCluster(2).group("web", "n1", nil).sick("n1", unfit).sick("n1", earlier), ""},
 		{"nor what it lacked", newCluster(2).group("web", "n1", nil).sick("n1", ill).sick("n1", earlier), ""},
 		{"nor what it was refused", newCluster(2).group("web", "n1", func(g *state.Group) { g.Preempt = false }).sick("n1", refused).sick("n1", earlier), ""},
@@ -151,7 +151,7 @@ type decision struct {
 func decisions(p Plan) (list []decision) {
 	for _, m := range p.Moves {
 		for _, g := range m.Groups {
-			list = append(list, decision{m, g.Group, g.Serial})
+			list = append(list, decision{m, g.Group, g.Generation})
 		}
 	}
 	slices.SortFunc(list, func(a, b decision) int { return strings.Compare(a.Group, b.Group) })
@@ -171,7 +171,7 @@ func TestWhoGetsNothing(t *testing.T) {
 	c.Nodes["n1"].Drained = true
 	c.Nodes["n2"].Wanted = state.Witness
 	c.Nodes["n4"].Leaving = true
-	c.Nodes["n5"].Run, c.health["n5"] = "", NodeHealth{} // it was not started yet
+	c.Nodes["n5"].Incarnation, c.health["n5"] = "", NodeHealth{} // it was not started yet
 	if got := show(Decide(c.State, c.health, 0, nil)); got != "web>n3 n1: it is drained; best priority is 100" {
 		t.Errorf("got %s", got)
 	}
@@ -225,17 +225,17 @@ func TestPreemptDelay(t *testing.T) {
 	if len(first.Moves) > 0 || first.Next != start+10*time.Second {
 		t.Fatalf("at once: %s, next look at %v", show(first), first.Next)
 	}
-	before := Decide(c.State, c.health, start+10*time.Second-1, first.Better)
+	before := Decide(c.State, c.health, start+10*time.Second-1, first.Pending)
 	if len(before.Moves) > 0 {
 		t.Fatalf("a nanosecond early: %s", show(before))
 	}
-	if on := Decide(c.State, c.health, start+10*time.Second, before.Better); len(decisions(on)) != 1 {
+	if on := Decide(c.State, c.health, start+10*time.Second, before.Pending); len(decisions(on)) != 1 {
 		t.Fatalf("when the delay is over: %s", show(on))
 	}
 	c.sick("n2", func(h *NodeHealth) { h.Unfit = "it is stopping" })
-	gone := Decide(c.State, c.health, start+5*time.Second, first.Better)
+	gone := Decide(c.State, c.health, start+5*time.Second, first.Pending)
 	c.sick("n2", func(h *NodeHealth) { h.Unfit = "" })
-	if again := Decide(c.State, c.health, start+11*time.Second, gone.Better); len(again.Moves) > 0 {
+	if again := Decide(c.State, c.health, start+11*time.Second, gone.Pending); len(again.Moves) > 0 {
 		t.Fatalf("the better node was away in between, so the delay starts anew: %s", show(again))
 	}
 }
@@ -323,7 +323,7 @@ func draw(t *rapid.T) *cluster {
 		}
 		n.Drained = rapid.IntRange(0, 5).Draw(t, "drained") == 0
 		if rapid.IntRange(0, 5).Draw(t, "dead") == 0 {
-			n.Run = ""
+			n.Incarnation = ""
 		}
 		c.sick(name, func(h *NodeHealth) {
 			h.Unfit = rapid.SampledFrom([]string{"", "", "", "it is stopping"}).Draw(t, "unfit")

@@ -16,7 +16,7 @@ func (c *cluster) paused() *cluster {
 
 // last says who had a group that nobody has.
 func (c *cluster) last(group, node string) *cluster {
-	c.Assignments[group].Last, c.Assignments[group].Reason = node, state.Reason{Cause: state.IsSilent, Node: node}
+	c.Assignments[group].Last, c.Assignments[group].Reason = node, state.Reason{Cause: state.NodeFailed, Node: node}
 	return c
 }
 
@@ -34,7 +34,7 @@ func TestPaused(t *testing.T) {
 		{"a better node takes nothing", newCluster(2).paused().group("web", "n1", priorities(90, 110)), ""},
 		{"a holder that cannot hold it keeps it", newCluster(2).paused().group("web", "n1", nil).sick("n1", func(h *NodeHealth) { h.Ineligible = map[string]string{"web": "check x fails"} }), ""},
 		{"one that stops lets go", newCluster(2).paused().group("web", "n1", nil).sick("n1", stopping), "web> n1: it is stopping; moves are paused"},
-		{"not for what its earlier start said", newCluster(2).paused().group("web", "n1", nil).sick("n1", stopping).sick("n1", func(h *NodeHealth) { h.Run = "" }), ""},
+		{"not for what its earlier start said", newCluster(2).paused().group("web", "n1", nil).sick("n1", stopping).sick("n1", func(h *NodeHealth) { h.Incarnation = "" }), ""},
 		{"nobody takes what a dead one had", newCluster(2).paused().group("web", "", nil).last("web", "n3"), ""},
 		{"it gets that back", newCluster(2).paused().group("web", "", priorities(90, 110)).last("web", "n1"), "web>n1 n1 is back; moves are paused"},
 		{"but not before it can hold it", newCluster(2).paused().group("web", "", nil).last("web", "n1").sick("n1", stopping), ""},

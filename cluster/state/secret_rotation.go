@@ -149,7 +149,7 @@ func (c *change) endRotation() {
 	c.Trust.Former = former[max(0, len(former)-FormerKept):]
 	c.Trust.Current, c.Trust.Rotation = now.Next, nil
 	c.Trust.Tokens = nil // those who have one may also have the former secret
-	c.by = ParseWho(now.By)
+	c.by = ParseActor(now.By)
 	c.record(Event{Kind: EventSecret, Reason: "no node accepts the former one any more"})
 }
 

@@ -13,20 +13,20 @@ var (
 	ErrNotRunning = errors.New("this daemon is not the one that runs as the node any more")
 )
 
-// NodeRun is one process of a node's daemon.
-type NodeRun struct {
-	Node string `json:"node"`
-	Run  string `json:"run"`
+// Process is one process of a node's daemon.
+type Process struct {
+	Node        string `json:"node"`
+	Incarnation string `json:"incarnation"`
 }
 
 // Started says that a daemon runs as a member. A node needs no such entry to hold an address: it is for the other members and
 // the history.
 type Started struct {
-	NodeRun
-	Instance string `json:"instance"` // of its data directory
+	Process
+	DataDirID string `json:"data_dir_id"` // of its data directory
 	// Former is the process that the state has for the node, and that has ended. If the state has yet another process by now,
 	// the command came late and is refused.
-	Former string `json:"former,omitempty"`
+	Previous string `json:"previous,omitempty"`
 	// Why says what became of the former process, or why a majority of the voters did not hear this one for a while.
 	Why Reason `json:"why,omitzero"`
 }
@@ -36,19 +36,19 @@ func (r Started) apply(c *change) error {
 	switch {
 	case err != nil:
 		return err
-	case n.Instance != r.Instance:
-		return fmt.Errorf("start %s: %w", r.Node, ErrWrongInstance)
-	case n.Run == r.Run:
+	case n.DataDirID != r.DataDirID:
+		return fmt.Errorf("start %s: %w", r.Node, ErrWrongDataDir)
+	case n.Incarnation == r.Incarnation:
 		return nil
-	case n.Run != r.Former:
+	case n.Incarnation != r.Previous:
 		return fmt.Errorf("start %s: %w", r.Node, ErrRunning)
 	}
-	n.Run = r.Run
+	n.Incarnation = r.Incarnation
 	c.explain(r.Why)
 	switch {
-	case r.Why.Cause == IsKilled && c.wasStopped(r.Node):
+	case r.Why.Cause == DaemonKilled && c.wasStopped(r.Node):
 		c.record(Event{Kind: EventStarted, Node: r.Node})
-	case slices.Contains([]Cause{IsLate, IsSuspended, IsPaused, IsCutOff}, r.Why.Cause):
+	case slices.Contains([]Cause{DaemonStalled, HostSuspended, VMPaused, NodePartitioned}, r.Why.Cause):
 		c.record(Event{Kind: EventReturned, Node: r.Node, Why: r.Why})
 	default:
 		c.record(Event{Kind: EventStarted, Node: r.Node, Why: r.Why})
@@ -69,34 +69,34 @@ func (c *change) wasStopped(node string) bool {
 // Ended says that daemons do not run any more: they stopped, or a majority of the voters does not hear them. Their groups have
 // no holder then, unless the next in line has taken them over already.
 type Ended struct {
-	Runs   []NodeRun `json:"runs"`
-	Silent bool      `json:"silent,omitempty"` // the voters do not hear them; otherwise they said that they stop
+	Processes []Process `json:"processes"`
+	Failed    bool      `json:"failed,omitempty"` // the voters do not hear them; otherwise they said that they stop
 }
 
 func (e Ended) apply(c *change) error {
-	for _, r := range e.Runs {
+	for _, r := range e.Processes {
 		n := c.Nodes[r.Node]
-		if n == nil || n.Run != r.Run {
-			if e.Silent {
+		if n == nil || n.Incarnation != r.Incarnation {
+			if e.Failed {
 				continue // it has started again
 			}
 			return fmt.Errorf("stop %s: %w", r.Node, ErrNotRunning)
 		}
-		why := IsStopped
-		if e.Silent {
-			why = IsSilent
+		why := NodeStopped
+		if e.Failed {
+			why = NodeFailed
 			c.record(Event{Kind: EventLost, Node: r.Node, Reason: "a majority of the voters does not hear it"})
 		} else {
-			c.explain(Reason{Cause: IsStopped, Node: r.Node}) // if others took over already
+			c.explain(Reason{Cause: NodeStopped, Node: r.Node}) // if others took over already
 			c.record(Event{Kind: EventStopped, Node: r.Node})
 		}
 		n, _ = c.node("end", r.Node)
-		n.Run, n.ExtendedLease = "", 0
+		n.Incarnation, n.ExtendedLease = "", 0
 		for _, a := range c.Assignments {
 			if a.Holder == r.Node {
 				next := *a
 				next.Holder, next.Last, next.Since, next.Reason = "", r.Node, c.at, Reason{Cause: why, Node: r.Node}
-				c.assignments()[a.Group], c.faults[a.Group] = &next, e.Silent
+				c.assignments()[a.Group], c.faults[a.Group] = &next, e.Failed
 			}
 		}
 	}

@@ -24,7 +24,7 @@ func (r Rotate) ready(names ...string) Rotate { r.Ready = names; return r }
 func TestRotationIsGivenUp(t *testing.T) {
 	s := oneNode(t)
 	apply := func(r Rotate) error {
-		next, result := s.Apply(s.Index+1, Command{Version: Command{Rotate: &r}.Needs(), Rotate: &r})
+		next, result := s.Apply(s.Index+1, Command{Version: Command{Rotate: &r}.MinVersion(), Rotate: &r})
 		s = next
 		return result.Err
 	}

@@ -11,21 +11,21 @@ import (
 
 // Plan has the changes to make now, and when to decide again.
 type Plan struct {
-	Moves  []state.Move
-	Better Better // to be given to the next Decide
+	Moves   []state.Move
+	Pending PendingPreemptions // to be given to the next Decide
 	// Next is when a preempt_delay ends; 0: none is running.
 	Next time.Duration
 }
 
 // Decide returns what should change. now is a time on the caller's own clock. better is Plan.Better of the previous call;
 // nil at first. Both are needed for preempt_delay only.
-func Decide(s *state.State, h Health, now time.Duration, better Better) Plan {
+func Decide(s *state.State, h Health, now time.Duration, better PendingPreemptions) Plan {
 	return decide(s, h, now, better, slices.Sorted(maps.Keys(s.Groups)))
 }
 
 // decide decides about some groups, and about the other groups of their `together` sets.
-func decide(s *state.State, h Health, now time.Duration, better Better, groups []string) Plan {
-	d := decider{state: s, health: h, now: now, before: better, plan: Plan{Better: Better{}}, places: HoldersOf(s)}
+func decide(s *state.State, h Health, now time.Duration, better PendingPreemptions, groups []string) Plan {
+	d := decider{state: s, health: h, now: now, before: better, plan: Plan{Pending: PendingPreemptions{}}, places: HoldersOf(s)}
 	decided := map[string]bool{} // by `together` set
 	for _, name := range d.order(groups) {
 		g := s.Groups[name]
@@ -44,7 +44,7 @@ type decider struct {
 	state  *state.State
 	health Health
 	now    time.Duration
-	before Better
+	before PendingPreemptions
 	plan   Plan
 	places *Holders // as they are after the plan
 }
@@ -100,7 +100,7 @@ func (c Candidate) removalReason(ranking []Candidate) state.Reason {
 	case !c.MayKeep:
 		return state.Reason{Cause: c.Cause, Node: c.Node, Detail: c.Why}
 	case c.Refused && best.Eligible && !best.Refused:
-		return state.Reason{Cause: state.IsUnable, Node: c.Node, Detail: c.Damped}
+		return state.Reason{Cause: state.NodeUnhealthy, Node: c.Node, Detail: c.Damped}
 	}
 	return state.Reason{}
 }
@@ -108,7 +108,7 @@ func (c Candidate) removalReason(ranking []Candidate) state.Reason {
 // replace gives a set that no single node can keep to the best node, or to none.
 func (d *decider) replace(set []*state.Group, ranking []Candidate) {
 	move := state.Move{Reason: d.reasonOf(set, ranking)}
-	if move.Reason.Nobody = len(ranking) == 0 || !ranking[0].Eligible; !move.Reason.Nobody {
+	if move.Reason.NoCandidate = len(ranking) == 0 || !ranking[0].Eligible; !move.Reason.NoCandidate {
 		move.To, move.Reason.Priority = ranking[0].Node, ranking[0].Priority
 	}
 	d.moveSet(set, move)
@@ -141,7 +141,7 @@ func (d *decider) better(g *state.Group, holder Candidate, ranking []Candidate, 
 		move.To, move.Reason = best.Node, state.Reason{Cause: state.ForApart, Node: holder.Node}
 	case best.Priority > holder.HoldingPriority:
 		move.Fault = best.Priority <= holder.HoldingPriority+holder.Deficit
-		move.To, move.Reason = best.Node, state.Reason{Cause: state.ForPriority, Node: holder.Node, Priority: best.Priority, Than: holder.HoldingPriority}
+		move.To, move.Reason = best.Node, state.Reason{Cause: state.ForPriority, Node: holder.Node, Priority: best.Priority, OldPriority: holder.HoldingPriority}
 		if holder.HoldingPriority != g.PriorityOn(holder.Node) {
 			move.Reason.Detail = holder.Adjusted
 		}
@@ -180,7 +180,7 @@ func (d *decider) lessLoaded(holder Candidate, ranking []Candidate, groups int) 
 			continue
 		}
 		if has, had := d.places.load[c.Node], d.places.load[holder.Node]; had-has > groups {
-			return c.Node, state.Reason{Cause: state.ForBalance, Node: holder.Node, Priority: has, Than: had}
+			return c.Node, state.Reason{Cause: state.ForBalance, Node: holder.Node, Priority: has, OldPriority: had}
 		}
 		break // the others hold more
 	}
@@ -194,10 +194,10 @@ func (d *decider) delay(g *state.Group, node string) time.Duration {
 	}
 	since, ok := d.before[g.Name]
 	if !ok || since.Node != node {
-		since = Since{Node: node, At: d.now}
+		since = Preemption{Node: node, Since: d.now}
 	}
-	d.plan.Better[g.Name] = since
-	return since.At + g.PreemptDelay - d.now
+	d.plan.Pending[g.Name] = since
+	return since.Since + g.PreemptDelay - d.now
 }
 
 // add has a group moved. Groups that go to the same node for the same reason share a move.
@@ -212,5 +212,5 @@ func (d *decider) add(g *state.Group, move state.Move) {
 		i = len(d.plan.Moves)
 		d.plan.Moves = append(d.plan.Moves, move)
 	}
-	d.plan.Moves[i].Groups = append(d.plan.Moves[i].Groups, state.Expected{Group: g.Name, Serial: current.Serial})
+	d.plan.Moves[i].Groups = append(d.plan.Moves[i].Groups, state.Expected{Group: g.Name, Generation: current.Generation})
 }

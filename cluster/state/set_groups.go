@@ -61,10 +61,10 @@ func (s SetGroups) apply(c *change) error {
 	for _, g := range s.Groups {
 		switch old := c.Assignments[g.Name]; {
 		case old == nil:
-			c.assignments()[g.Name] = &Assignment{Group: g.Name, Serial: c.nextSerial(), Since: c.at, Reason: Reason{Cause: IsNew}}
+			c.assignments()[g.Name] = &Assignment{Group: g.Name, Generation: c.nextGeneration(), Since: c.at, Reason: Reason{Cause: NewGroup}}
 		case taken[g.Name]:
 			next := *old
-			next.Serial = c.nextSerial()
+			next.Generation = c.nextGeneration()
 			c.assignments()[g.Name] = &next
 		}
 	}

@@ -21,7 +21,7 @@ func TestEachFieldHasItsVersion(t *testing.T) {
 	walkFields(reflect.TypeFor[Command](), nil, "", func(path []int, name string) {
 		var c Command
 		setField(reflect.ValueOf(&c).Elem(), path)
-		fmt.Fprintf(&got, "%d %s\n", c.Needs(), name)
+		fmt.Fprintf(&got, "%d %s\n", c.MinVersion(), name)
 	})
 	const file = "testdata/fields.txt"
 	if *update {
@@ -36,7 +36,7 @@ func TestEachFieldHasItsVersion(t *testing.T) {
 	known := strings.Split(string(want), "\n")
 	for _, line := range strings.Split(got.String(), "\n") {
 		if !contains(known, line) {
-			t.Errorf("%s: not in %s. A field that was not in the last release needs a version of its own in commandversion.go (`Needs`, "+
+			t.Errorf("%s: not in %s. A field that was not in the last release needs a version of its own in version.go (`Needs`, "+
 				"CommandVersion), or members of that release stop at it; then run this test with -update", line, file)
 		}
 	}

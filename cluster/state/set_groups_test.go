@@ -45,12 +45,12 @@ func TestAddressChangesGroup(t *testing.T) {
 	} {
 		for name, old := range s.Assignments {
 			now := tt.after.Assignments[name]
-			if now.Holder != old.Holder || now.Serial > s.LastSerial != tt.newer[name] {
+			if now.Holder != old.Holder || now.Generation > s.LastGeneration != tt.newer[name] {
 				t.Errorf("%s: %s was %+v, is %+v", tt.name, name, old, now)
 			}
 		}
 	}
-	if a := set(group("new", "10.0.0.1/24", "10.0.0.2/24"), group("db", "10.0.0.3/24")).Assignments; a["web"] != nil || a["new"].Serial <= s.LastSerial {
+	if a := set(group("new", "10.0.0.1/24", "10.0.0.2/24"), group("db", "10.0.0.3/24")).Assignments; a["web"] != nil || a["new"].Generation <= s.LastGeneration {
 		t.Errorf("a new group has all addresses of web: %+v", a)
 	}
 }

@@ -10,11 +10,11 @@ import (
 
 // A dead holder keeps nothing, and who is next in line stays known until another node has the group.
 func TestGroupsOfADeadNode(t *testing.T) {
-	before := mustApply(t, serving(t), Command{SetLines: &SetLines{Next: map[string][]string{"web": {"b"}}}})
-	for why, end := range map[Cause]Command{IsStopped: stopped("a"), IsSilent: silent("a")} {
+	before := mustApply(t, serving(t), Command{SetSuccessors: &SetSuccessors{Next: map[string][]string{"web": {"b"}}}})
+	for why, end := range map[Cause]Command{NodeStopped: stopped("a"), NodeFailed: silent("a")} {
 		s := mustApply(t, before, end)
 		got, old := s.Assignments["web"], before.Assignments["web"]
-		want := &Assignment{Group: "web", Serial: old.Serial, Since: got.Since, Reason: Reason{Cause: why, Node: "a"}, Last: "a", Next: []string{"b"}}
+		want := &Assignment{Group: "web", Generation: old.Generation, Since: got.Since, Reason: Reason{Cause: why, Node: "a"}, Last: "a", Next: []string{"b"}}
 		if diff := cmp.Diff(want, got); diff != "" || s.Nodes["a"].Live() {
 			t.Errorf("%s: a runs: %t; web (-want +got):\n%s", why, s.Nodes["a"].Live(), diff)
 		}
@@ -26,14 +26,14 @@ func TestGroupsOfADeadNode(t *testing.T) {
 
 // A late command about an earlier process of a node does not concern the process that runs.
 func TestEndOfAnEarlierProcess(t *testing.T) {
-	again := Command{Started: &Started{NodeRun: NodeRun{"a", "second"}, Instance: "i-a", Former: runOf("a").Run}}
+	again := Command{Started: &Started{Process: Process{"a", "second"}, DataDirID: "i-a", Previous: runOf("a").Incarnation}}
 	s := mustApply(t, serving(t), again)
 	s = mustApply(t, s, again) // the answer to the first got lost
-	late := Command{Started: &Started{NodeRun: NodeRun{"a", "killed at once"}, Instance: "i-a", Former: runOf("a").Run}}
+	late := Command{Started: &Started{Process: Process{"a", "killed at once"}, DataDirID: "i-a", Previous: runOf("a").Incarnation}}
 	if _, result := s.Apply(s.Index+1, late); !errors.Is(result.Err, ErrRunning) {
 		t.Errorf("a process that was killed before the one that runs is said to have started: %v", result.Err)
 	}
-	both := Command{Ended: &Ended{Runs: []NodeRun{runOf("a"), runOf("b"), {"gone", "r"}}, Silent: true}}
+	both := Command{Ended: &Ended{Processes: []Process{runOf("a"), runOf("b"), {"gone", "r"}}, Failed: true}}
 	s = mustApply(t, s, both)
 	if !s.Nodes["a"].Live() || s.Assignments["web"].Holder != "a" || s.Nodes["b"].Live() {
 		t.Errorf("a: %+v, web: %+v, b: %+v", s.Nodes["a"], s.Assignments["web"], s.Nodes["b"])
@@ -49,12 +49,12 @@ func longLease(node string, lease time.Duration) Command {
 // The leader has to expect the longest lease that any member may have, for as long as that may last.
 func TestExtendedLeaseCounts(t *testing.T) {
 	s := history(t, append(founded(), longLease("a", 20*time.Second))...)
-	if got := s.LongestLeaseInUse(); got != 20*time.Second {
+	if got := s.MaxLeaseInUse(); got != 20*time.Second {
 		t.Fatalf("with a long lease members count by up to %v", got)
 	}
 	for name, end := range map[string]Command{"ended": longLease("a", 0), "stopped": stopped("a"), "silent": silent("a")} {
 		next, result := s.Apply(s.Index+1, end)
-		if got := next.LongestLeaseInUse(); result.Err != nil || got != LAN.Lease {
+		if got := next.MaxLeaseInUse(); result.Err != nil || got != LAN.Lease {
 			t.Errorf("%s: %v, %v", name, got, result.Err)
 		}
 	}
@@ -72,20 +72,20 @@ func TestExtendedLeaseRefused(t *testing.T) {
 		"negative":    {longLease("a", -1), ErrInvalid},
 	} {
 		next, result := s.Apply(s.Index+1, tt.cmd)
-		if !errors.Is(result.Err, tt.want) || next.LongestLeaseInUse() != LAN.Lease {
-			t.Errorf("%s: %v, leases up to %v; want %v", name, result.Err, next.LongestLeaseInUse(), tt.want)
+		if !errors.Is(result.Err, tt.want) || next.MaxLeaseInUse() != LAN.Lease {
+			t.Errorf("%s: %v, leases up to %v; want %v", name, result.Err, next.MaxLeaseInUse(), tt.want)
 		}
 	}
 }
 
 // Others only know that a node fell silent. What it says itself when it is back is the reason of their moves from then on.
 func TestNodeSaysWhyItFellSilent(t *testing.T) {
-	late := Reason{Cause: IsLate, Node: "a", For: time.Second}
-	again := Command{Started: &Started{NodeRun: runOf("a"), Instance: "i-a", Why: late}}
+	late := Reason{Cause: DaemonStalled, Node: "a", For: time.Second}
+	again := Command{Started: &Started{Process: runOf("a"), DataDirID: "i-a", Why: late}}
 	taken := func(t *testing.T) *State {
 		s := serving(t)
-		from := Reason{Cause: IsSilent, Node: "a"}
-		return mustApply(t, s, Command{Assign: &Assign{Moves: []Move{{Groups: []Expected{{"web", s.Assignments["web"].Serial}}, To: "b", Reason: from, Fault: true}}}})
+		from := Reason{Cause: NodeFailed, Node: "a"}
+		return mustApply(t, s, Command{Assign: &Assign{Moves: []Move{{Groups: []Expected{{"web", s.Assignments["web"].Generation}}, To: "b", Reason: from, Fault: true}}}})
 	}
 	for name, c := range map[string]struct {
 		says []Command
@@ -94,8 +94,8 @@ func TestNodeSaysWhyItFellSilent(t *testing.T) {
 	}{
 		"it had been lost":      {[]Command{silent("a"), again}, late, EventReturned},
 		"it was back at once":   {[]Command{{Explain: &Explain{Why: late}}}, late, EventReturned},
-		"others saw it first":   {[]Command{stopped("a")}, Reason{Cause: IsStopped, Node: "a"}, EventStopped},
-		"it has nothing to say": {[]Command{note(RecordEvents{Node: "a", Seq: 1, Leads: true})}, Reason{Cause: IsSilent, Node: "a"}, EventLeader},
+		"others saw it first":   {[]Command{stopped("a")}, Reason{Cause: NodeStopped, Node: "a"}, EventStopped},
+		"it has nothing to say": {[]Command{note(RecordEvents{Node: "a", Seq: 1, Leads: true})}, Reason{Cause: NodeFailed, Node: "a"}, EventLeader},
 	} {
 		s := taken(t)
 		moved := s.History[len(s.History)-1]
@@ -103,7 +103,7 @@ func TestNodeSaysWhyItFellSilent(t *testing.T) {
 			s = mustApply(t, s, cmd)
 		}
 		events, _ := s.EventsAfter(moved.Seq - 1)
-		if got := events[0]; got.Why != c.want || s.Assignments["web"].Reason != c.want || moved.Why.Cause != IsSilent {
+		if got := events[0]; got.Why != c.want || s.Assignments["web"].Reason != c.want || moved.Why.Cause != NodeFailed {
 			t.Errorf("%s: the move is because of %+v, the assignment because of %+v, and the former state has %+v", name, got.Why, s.Assignments["web"].Reason, moved.Why)
 		}
 		if last := events[len(events)-1]; last.Kind != c.tell || last.Node != "a" {
