@@ -52,17 +52,6 @@ func (n *Node) waiting() []api.Waiting {
 	return all
 }
 
-// Index returns how far this node has followed the cluster's log; 0: it is no member.
-func (n *Node) Index() uint64 {
-	if m := n.member.Load(); m != nil {
-		return m.Raft.View().Index
-	}
-	return 0
-}
-
-// IsMember reports whether this node runs as a member of a cluster. It does not block.
-func (n *Node) IsMember() bool { return n.member.Load() != nil }
-
 // Describe returns a short text about what this node does. It does not block.
 func (n *Node) Describe() (what string) {
 	switch m := n.member.Load(); {

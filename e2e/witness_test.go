@@ -141,14 +141,8 @@ func (n *nas) awaitVote() {
 	n.Helper()
 	n.Await("the witness has caught up", func(ctx context.Context) error {
 		s, err := api.Ask(ctx, n.client(), api.StatusRequest{})
-		clusters := s.Clusters
-		if len(clusters) == 0 {
-			clusters = []api.Status{s}
-		}
-		for _, c := range clusters {
-			if !c.Quorum || c.CatchingUp {
-				err = errors.Join(err, fmt.Errorf("it says %+v", c))
-			}
+		if err == nil && (!s.Quorum || s.CatchingUp) {
+			return fmt.Errorf("status of the witness: %+v", s)
 		}
 		return err
 	})

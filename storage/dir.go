@@ -10,7 +10,6 @@
 //	raft/      Raft's log (raft.db) and its snapshots
 //	forgetting present while ForgetCluster is under way
 //	left       present if this host left its cluster on command
-//	clusters/  on a witness of several clusters, a directory like this one for each further cluster
 //
 // A write returns when its data is on the disk. Small files are replaced as a whole (write, fsync, rename,
 // fsync of the directory), so a crash or a full disk leaves the old file or the new one. Damage is
@@ -75,27 +74,6 @@ func (d *Dir) open() (err error) {
 		return errors.Join(err, d.lock.Close())
 	}
 	return nil
-}
-
-const partsDir = "clusters"
-
-// Part opens a data directory within this one, like Open. It belongs to the node of another cluster.
-func (d *Dir) Part(name string) (*Dir, error) {
-	return OpenOn(d.disk.disk, d.file(filepath.Join(partsDir, name)))
-}
-
-// Parts returns the names of those directories within this one that belong to a member.
-func (d *Dir) Parts() (names []string, err error) {
-	all, err := os.ReadDir(d.file(partsDir))
-	if errors.Is(err, os.ErrNotExist) {
-		return nil, nil
-	}
-	for _, part := range all {
-		if exists(d.file(filepath.Join(partsDir, part.Name(), "identity"))) {
-			names = append(names, part.Name())
-		}
-	}
-	return names, err
 }
 
 // Close unlocks the directory. Raft's stores must be closed first.

@@ -15,7 +15,6 @@ import (
 
 // Client sends requests to the daemon's socket.
 type Client struct {
-	Cluster  string // which one is meant, at a witness of several; see WithCluster
 	socket   string
 	http     http.Client
 	progress Progress
@@ -51,7 +50,6 @@ func (c *Client) ask(ctx context.Context, verb string, in, out any) error {
 	if err != nil {
 		return fmt.Errorf("ask for %s: %w", verb, err)
 	}
-	request.Header.Set(clusterHeader, c.Cluster)
 	response, err := c.http.Do(request)
 	if err != nil {
 		return c.unreachable(ctx, err)

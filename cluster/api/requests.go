@@ -104,39 +104,6 @@ func Handle[In Request[Out], Out any](h Handlers, do func(context.Context, In, P
 
 func (h Handlers) ask(ctx context.Context, verb string, in, out any) error {
 	result, err := h[verb].do(ctx, in, func(string) {})
-	if result != nil { // as after an error of Route's choose
-		reflect.ValueOf(out).Elem().Set(reflect.ValueOf(result))
-	}
+	reflect.ValueOf(out).Elem().Set(reflect.ValueOf(result))
 	return err
-}
-
-// Route returns handlers that leave each request to those which choose returns for it, among handlers of the same kinds.
-func Route(kinds Handlers, choose func(ctx context.Context, request any) (Handlers, error)) Handlers {
-	routed := Handlers{}
-	for verb, kind := range kinds {
-		routed[verb] = handler{decode: kind.decode, do: func(ctx context.Context, in any, progress Progress) (any, error) {
-			to, err := choose(ctx, in)
-			if err != nil {
-				return nil, err
-			}
-			return to[verb].do(ctx, in, progress)
-		}}
-	}
-	return routed
-}
-
-// clusterHeader says which cluster is meant, at a witness of several.
-const clusterHeader = "Vipd-Cluster"
-
-type clusterKey struct{}
-
-// WithCluster returns a context for requests about one cluster, by its ID or the name of a member.
-func WithCluster(ctx context.Context, cluster string) context.Context {
-	return context.WithValue(ctx, clusterKey{}, cluster)
-}
-
-// ClusterOf returns which cluster a request is about; "" if it does not say that.
-func ClusterOf(ctx context.Context) string {
-	cluster, _ := ctx.Value(clusterKey{}).(string)
-	return cluster
 }

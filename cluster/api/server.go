@@ -138,7 +138,7 @@ func (s *server) handle(a *response, r *http.Request, verb string) (any, error) 
 		apply.ReadOnly = true
 		in = apply
 	}
-	ctx := WithCluster(r.Context(), r.Header.Get(clusterHeader))
+	ctx := r.Context()
 	if events, ok := in.(EventsRequest); ok { // they are sent as they come, until the server stops
 		following, end := context.WithCancel(ctx)
 		defer end()

@@ -36,8 +36,6 @@ type Status struct {
 	Nodes    []NodeStatus   `json:"nodes"`
 	Groups   []GroupStatus  `json:"groups"`
 	Fence    *FenceCounters `json:"fence,omitempty"`
-	// Clusters are those that a witness of several votes in. The rest of the status is empty then.
-	Clusters []Status `json:"clusters,omitempty"`
 }
 
 // Waiting is a condition that a node waits for.

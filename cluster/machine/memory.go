@@ -16,8 +16,6 @@ type Memory interface {
 	// Save replaces what Load returns, completely or not at all. After an error, Load returns nothing, unless the error is
 	// ErrFormerStays.
 	Save([]byte) error
-	// Part returns another Memory with the same qualities.
-	Part(name string) Memory
 }
 
 // ErrFormerStays says that what was saved before could neither be replaced nor removed.
@@ -35,7 +33,6 @@ type noMemory struct{}
 
 func (noMemory) Load() ([]byte, error) { return nil, nil }
 func (noMemory) Save([]byte) error     { return nil }
-func (noMemory) Part(string) Memory    { return noMemory{} }
 
 type memoryFile struct {
 	paths   [2]string
@@ -48,8 +45,6 @@ const (
 	memorySum    = 4
 	memoryHeader = memorySum + 8 + 4
 )
-
-func (f *memoryFile) Part(name string) Memory { return MemoryFile(f.paths[0] + "." + name) }
 
 func (f *memoryFile) Load() (newest []byte, err error) {
 	for _, path := range f.paths {

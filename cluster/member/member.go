@@ -79,9 +79,6 @@ type Member struct {
 // Open opens everything that a member needs. It starts no part and changes no address; Run does. After an error nothing stays
 // open. founding is the profile of a cluster to found; nil to join or rejoin one.
 func Open(o Options, id storage.Identity, founding *state.Profile) (*Member, error) {
-	if o.Witness { // maybe of several clusters
-		o.Logger = o.Logger.With("cluster", id.ClusterID)
-	}
 	m := &Member{
 		founding: founding,
 		Options:  o,

@@ -15,17 +15,16 @@ import (
 	"sync/atomic"
 
 	"golang.org/x/crypto/chacha20poly1305"
-
-	"vipd/cluster/machine"
 )
 
-// A datagram consists of a mark, a salt, a counter and encrypted data. The salt identifies one start of a daemon: the label
-// of its cluster, and 12 random bytes. Together with the counter it is the nonce, so no nonce is ever used twice. AES-GCM's
+// A datagram consists of a mark, a salt, a counter and encrypted data. The salt identifies one start of a daemon: 16
+// random bytes. Together with the counter it is the nonce, so no nonce is ever used twice. AES-GCM's
 // nonces have no room for such a salt. Random ones would be safe for only 2^32 datagrams (NIST SP 800-38D, 8.3), which the
 // fastest profile sends in weeks.
 const (
-	saltSize   = 16
-	headerSize = 1 + chacha20poly1305.NonceSizeX
+	datagramMark = 'v' // distinguishes datagrams from memberlist's packets on the same port
+	saltSize     = 16
+	headerSize   = 1 + chacha20poly1305.NonceSizeX
 )
 
 // maxSenders is the number of senders whose counters are remembered. It is larger than the number of members: otherwise
@@ -59,7 +58,7 @@ type sender struct {
 
 func newSealer(keys [][]byte, cluster string) (*sealer, error) {
 	s := &sealer{cluster: cluster, known: map[[saltSize]byte]*sender{}}
-	rand.Read(s.salt[copy(s.salt[:], machine.DatagramLabel(cluster)):])
+	rand.Read(s.salt[:])
 	return s, s.set(keys)
 }
 
@@ -84,14 +83,14 @@ func (s *sealer) set(keys [][]byte) error {
 // seal encrypts data.
 func (s *sealer) seal(data []byte) []byte {
 	packet := make([]byte, 0, headerSize+len(data)+chacha20poly1305.Overhead)
-	packet = append(append(packet, machine.DatagramMark), s.salt[:]...)
+	packet = append(append(packet, datagramMark), s.salt[:]...)
 	packet = binary.BigEndian.AppendUint64(packet, s.sent.Add(1))
 	return (*s.ciphers.Load())[0].Seal(packet, packet[1:], data, nil)
 }
 
 // open decrypts a packet.
 func (s *sealer) open(packet []byte) ([]byte, error) {
-	if len(packet) < headerSize || packet[0] != machine.DatagramMark {
+	if len(packet) < headerSize || packet[0] != datagramMark {
 		return nil, errForeign
 	}
 	nonce := packet[1:headerSize]

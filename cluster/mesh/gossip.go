@@ -105,7 +105,7 @@ func config(o GossipOptions, d *delegate) *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
 	c.Name = o.Node
 	c.BindAddr, c.BindPort = o.Listen.String(), o.Port
-	c.Label = machine.GossipLabel(o.Cluster)
+	c.Label = "vipd " + o.Cluster
 	c.EnableCompression = false // for such small datagrams it costs more time than it saves
 	c.PushPullInterval = 30 * time.Second
 	c.ProbeInterval = 4 * time.Second // a node that is gone is found by the promises, long before

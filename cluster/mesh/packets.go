@@ -47,7 +47,7 @@ func (t *transport) readBatch(socket machine.Packets, buffer []byte) (datagrams 
 		case errors.Is(err, syscall.EAGAIN), errors.Is(err, net.ErrClosed):
 			return datagrams, false
 		case err != nil || n == 0: // an ICMP error about a packet sent earlier, or an empty packet
-		case buffer[0] != machine.DatagramMark:
+		case buffer[0] != datagramMark:
 			t.passToMemberlist(buffer[:n], from)
 		default:
 			if data, err := t.sealer.open(buffer[:n]); err != nil {

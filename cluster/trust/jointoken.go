@@ -18,7 +18,6 @@ import (
 	"net"
 	"strings"
 
-	"vipd/cluster/machine"
 	"vipd/storage"
 )
 
@@ -141,7 +140,6 @@ func (t *Ticket) Dial(ctx context.Context, dial DialFunc, addr, cluster string) 
 		return nil, err
 	}
 	client := tls.Client(raw, &tls.Config{
-		ServerName:             machine.LabelOf(cluster),
 		MinVersion:             tls.VersionTLS13,
 		NextProtos:             []string{TicketProto},
 		SessionTicketsDisabled: true,
@@ -169,16 +167,4 @@ func (t *Ticket) verify(cs tls.ConnectionState, cluster string) error {
 		err = fmt.Errorf("%w: %s, the join token is for %s", ErrWrongCluster, id.cluster, cluster)
 	}
 	return err
-}
-
-// SplitTokens returns the tokens in a text that has several, with white space between them. There may also be some within each.
-func SplitTokens(text string) (tokens []string) {
-	for _, word := range strings.Fields(text) {
-		if len(tokens) == 0 || strings.HasPrefix(word, tokenPrefix) {
-			tokens = append(tokens, word)
-		} else {
-			tokens[len(tokens)-1] += word
-		}
-	}
-	return tokens
 }

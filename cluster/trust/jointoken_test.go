@@ -209,17 +209,3 @@ func TestTicketInAToken(t *testing.T) {
 		}
 	}
 }
-
-func TestSplitTokens(t *testing.T) {
-	for text, want := range map[string]string{
-		"":                        "[]",
-		" vipd1-aa\n":             "[vipd1-aa]",
-		"vipd1-aa vipd1-bb":       "[vipd1-aa vipd1-bb]",
-		"vipd1-a\n a\tvipd1-bb\n": "[vipd1-aa vipd1-bb]",
-		"no token vipd1-aa":       "[notoken vipd1-aa]",
-	} {
-		if got := fmt.Sprint(SplitTokens(text)); got != want {
-			t.Errorf("%q: got %s, want %s", text, got, want)
-		}
-	}
-}

@@ -168,7 +168,6 @@ func (c *Credentials) ClientConfig(node, proto string) *tls.Config {
 
 func (c *Credentials) config(protos []string) *tls.Config {
 	return &tls.Config{
-		ServerName: machine.LabelOf(c.id.cluster), // for a witness of several clusters
 		MinVersion: tls.VersionTLS13,
 		NextProtos: protos,
 		// A resumed session would remain valid after a change of the secret.

@@ -46,9 +46,6 @@ A problem prevents vipd from working. A warning may become a problem. The exit c
 			ctx, cancel := context.WithTimeout(cmd.Context(), c.timeout)
 			defer cancel()
 			host := c.host(ctx, config)
-			if host.Status != nil && len(host.Status.Clusters) > 0 {
-				return fmt.Errorf("this is the witness of %d clusters: name one with --cluster; `vipctl status` lists them", len(host.Status.Clusters))
-			}
 			found := diagnosis{doctor.Examine(ctx, host)}
 			if found.Findings == nil {
 				found.Findings = []doctor.Finding{}

@@ -48,7 +48,6 @@ type ctl struct {
 	stdout, stderr io.Writer
 
 	socket  string
-	cluster string // at a witness of several; empty: the only one
 	format  string // table, json or yaml
 	timeout time.Duration
 	begun   bool // the command line was valid
@@ -78,7 +77,6 @@ cluster is.`,
 	}
 	flags := root.PersistentFlags()
 	flags.StringVar(&c.socket, "socket", "", "vipd's socket (default: $VIPD_SOCKET, else "+defaultSocket+")")
-	flags.StringVar(&c.cluster, "cluster", "", "which cluster is meant, at a witness of several: its ID, or a `HOST` in it")
 	flags.StringVarP(&c.format, "output", "o", "table", "`format` of the results: table, or json or yaml, in which durations are in nanoseconds")
 	flags.DurationVar(&c.timeout, "timeout", 30*time.Second, "how long to wait for the result")
 	root.SetIn(c.stdin)
@@ -125,7 +123,6 @@ func (c *ctl) checkCommandLines(cmd *cobra.Command) {
 // client returns a client for this host's daemon. It calls progress with messages about a running request.
 func (c *ctl) client(progress api.Progress) *api.Client {
 	client := api.NewClient(c.path(), progress)
-	client.Cluster = c.cluster
 	return client
 }
 

@@ -36,7 +36,6 @@ nodes on the clients' network get no answer for the group's addresses.
 If nodes run different versions of vipd, features that the older ones do not support are unavailable. status then
 names the nodes to upgrade.
 
-At a witness of several clusters, status shows one line for each, and all about one with --cluster. The exit code is that of the worst.
 
 For a group with a vrrp section there is an additional line. The holder runs the virtual router. It has the addresses
 while it is MASTER. While it is BACKUP, a router outside the cluster has them. Rejected adverts are counted by reason.
@@ -79,15 +78,6 @@ packets are normal while a group moves.`,
 
 // exitCode returns the exit code by which a monitoring plugin says how the cluster is.
 func exitCode(s api.Status) int {
-	worst := exitDone
-	for _, one := range s.Clusters {
-		if code := exitCode(one); code == 2 || worst != 2 {
-			worst = max(worst, code)
-		}
-	}
-	if len(s.Clusters) > 0 {
-		return worst
-	}
 	switch level := overview.Of(s).Level; {
 	case s.Cluster == "" || s.CatchingUp:
 		return exitUnreachable
@@ -110,35 +100,8 @@ type statusView struct {
 const maxNames = 3
 
 func (v statusView) String() string {
-	if len(v.Clusters) > 0 {
-		return v.clusters()
-	}
 	parts := []string{v.summary(), v.nodes(), v.groups(), v.fence()}
 	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), "\n")
-}
-
-// clusters has a line for each cluster of a witness.
-func (v statusView) clusters() string {
-	rows := make([]row, len(v.Clusters))
-	for i, s := range v.Clusters {
-		var hosts []string
-		for _, n := range s.Nodes {
-			if n.Name != s.Node {
-				hosts = append(hosts, n.Name)
-			}
-		}
-		o := overview.Of(s)
-		if len(s.Waiting) > 0 {
-			o.Sentence = v.Node + " does not vote at present."
-		}
-		rows[i] = row{cells: []string{orDash(s.Cluster), list(hosts, v.limit()), o.Sentence}, bad: o.Level == overview.Bad}
-		for _, w := range s.Waiting {
-			rows[i].notes = append(rows[i].notes, "waiting for "+w.For)
-		}
-	}
-	return v.paint.head(fmt.Sprintf("%s is the witness of %d clusters.", v.Node, len(rows))) + "\n" +
-		"`vipctl --cluster HOST status` shows the one that a host is in. Other commands take --cluster as well.\n\n" +
-		table(v.paint, []string{"CLUSTER", "HOSTS", "STATE"}, rows)
 }
 
 // summary says whether all is well, and what to do if it is not.

@@ -86,9 +86,6 @@ func TestStatus(t *testing.T) {
 		{name: "status right after a start", args: "status", status: started},
 		{name: "status of a node that is off", args: "status", status: off},
 		{name: "status of a host that waits for others", args: "status", status: api.Status{Node: "n1", Waiting: []api.Waiting{{For: "192.0.2.2 (no answer at TCP port 7947)"}}}},
-		{name: "status of a witness of several clusters", args: "status", status: api.Status{Node: "witness", Clusters: []api.Status{
-			three(recent), {Node: "witness", Cluster: "c2", Waiting: []api.Waiting{{For: "a remedy for this error: damaged"}}},
-		}}},
 		{name: "status in no cluster", args: "status", status: api.Status{Node: "n1", Warnings: []string{"fence: none"}}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

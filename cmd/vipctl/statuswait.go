@@ -36,14 +36,6 @@ func (c *ctl) status(ctx context.Context, wait bool) (api.Status, error) {
 
 // missingIn says what a cluster lacks until all nodes are alive and all groups are held; "" if nothing.
 func missingIn(s api.Status) string {
-	for _, one := range s.Clusters {
-		if missing := missingIn(one); missing != "" {
-			return "in cluster " + one.Cluster + ", " + missing
-		}
-	}
-	if len(s.Clusters) > 0 {
-		return ""
-	}
 	switch {
 	case len(s.Waiting) > 0:
 		return s.Node + " waited for " + s.Waiting[0].For

@@ -18,7 +18,6 @@ import (
 // invitation has the commands that make another machine the cluster's witness.
 type invitation struct {
 	Command string    `json:"command"`
-	Join    string    `json:"join"`    // instead, if that machine is the witness of another cluster already
 	Expires time.Time `json:"expires"` // according to the leader's clock
 }
 
@@ -31,8 +30,7 @@ func (c *ctl) witnessCommand() *cobra.Command {
 machine that is always on and runs Linux: a NAS, a router, a Raspberry Pi, a small virtual server, also 100 ms away. The witness
 votes, but never holds an address. It needs no rights, no packet filter and no access to the service network.
 
-One machine can be the witness of many clusters, by one process and at the same ports. If a witness runs there already, run the
-second command instead, which has it join this cluster as well.
+A witness serves one cluster. For several, run one witness for each, with its own data directory and ports.
 
 With HOST, the command starts a container with published ports. HOST is the name or address at which the members reach the
 machine, and PORT the first of two ports in a row there, TCP and UDP (default 7946). Without HOST, the command runs vipd
@@ -47,7 +45,7 @@ alone: it does not get the cluster's secret, and cannot command the cluster.`,
 			if len(args) > 0 {
 				at = args[0]
 			}
-			start, join, err := witnessStart(at)
+			start, err := witnessStart(at)
 			if err != nil {
 				return err
 			}
@@ -55,10 +53,9 @@ alone: it does not get the cluster's secret, and cannot command the cluster.`,
 			if err != nil {
 				return err
 			}
-			i := invitation{Command: fmt.Sprintf(start, token.Token), Join: fmt.Sprintf("echo %s | %s join -", token.Token, join), Expires: token.Expires}
+			i := invitation{Command: fmt.Sprintf(start, token.Token), Expires: token.Expires}
 			return c.print(i, func() string {
-				return fmt.Sprintf("# Run this on the third machine within %v. It works once.\n%s\n\n"+
-					"# If that machine is the witness of another cluster already, run this there instead:\n# %s\n", spec.Duration(ttl), i.Command, i.Join)
+				return fmt.Sprintf("# Run this on the third machine within %v. It works once.\n%s\n", spec.Duration(ttl), i.Command)
 			})
 		},
 	}
@@ -66,22 +63,21 @@ alone: it does not get the cluster's secret, and cannot command the cluster.`,
 	return cmd
 }
 
-// witnessStart returns the command that starts a witness which others reach at HOST[:PORT], with %s for the token; and how to run vipctl
-// there.
-func witnessStart(at string) (start, vipctl string, err error) {
+// witnessStart returns the command that starts a witness which others reach at HOST[:PORT], with %s for the token.
+func witnessStart(at string) (start string, err error) {
 	if at == "" {
-		return "VIPD_TOKEN=%s vipd --witness --data ~/.vipd", "vipctl --socket ~/.vipd/vipd.sock", nil
+		return "VIPD_TOKEN=%s vipd --witness --data ~/.vipd", nil
 	}
 	host, text := at, ""
 	if _, err := netip.ParseAddr(at); err != nil && strings.Contains(at, ":") {
 		if host, text, err = net.SplitHostPort(at); err != nil {
-			return "", "", usagef("%q is no HOST[:PORT]: write it as nas.example.net or 192.0.2.7:17946", spec.Short(at))
+			return "", usagef("%q is no HOST[:PORT]: write it as nas.example.net or 192.0.2.7:17946", spec.Short(at))
 		}
 	}
 	port, err := strconv.ParseUint(cmp.Or(text, "7946"), 10, 16)
 	if err != nil || port == 0 || port == 65535 || host == "" || strings.ContainsAny(host, " '\"$`;&|<>()%") {
-		return "", "", usagef("%q is no HOST[:PORT]: write it as nas.example.net or 192.0.2.7:17946", spec.Short(at))
+		return "", usagef("%q is no HOST[:PORT]: write it as nas.example.net or 192.0.2.7:17946", spec.Short(at))
 	}
 	return fmt.Sprintf("docker run -d --name vipd-witness --hostname witness --restart unless-stopped -v vipd:/var/lib/vipd \\\n"+
-		"  -p %[1]d:7946/udp -p %[1]d-%[2]d:7946-7947 -e VIPD_TOKEN=%%s \\\n  vipd --witness --advertise %[3]s", port, port+1, at), "docker exec -i vipd-witness vipctl", nil
+		"  -p %[1]d:7946/udp -p %[1]d-%[2]d:7946-7947 -e VIPD_TOKEN=%%s \\\n  vipd --witness --advertise %[3]s", port, port+1, at), nil
 }

@@ -19,13 +19,6 @@ import (
 // apply`.
 const confirmWithin = 30 * time.Second
 
-// runnable is the node, or a witness with a node for each of its clusters.
-type runnable interface {
-	alive
-	Run(ctx context.Context) error
-	Index() uint64 // changes with the state of its clusters
-}
-
 type reloader struct {
 	path     string
 	log      *slog.Logger
@@ -33,7 +26,6 @@ type reloader struct {
 	service  *service
 	programs *health.Programs
 	node     *cluster.Node // set before the first reload
-	daemon   runnable
 	web      *webProcess   // nil: no HTTP listener
 	ready    chan struct{} // closed when the node has started
 
@@ -54,7 +46,7 @@ func (r *reloader) reload(ctx context.Context, progress api.Progress) (api.Reloa
 	} else {
 		r.note(result)
 	}
-	r.service.ready(r.daemon.Describe())
+	r.service.ready(r.node.Describe())
 	return result, err
 }
 

@@ -20,7 +20,6 @@ import (
 	"vipd/cluster/health"
 	"vipd/cluster/machine"
 	"vipd/cluster/member"
-	"vipd/cluster/witness"
 	"vipd/cmd/vipd/nodefile"
 	"vipd/storage"
 	"vipd/vip/realtime"
@@ -81,13 +80,7 @@ func serve(ctx context.Context, config string, file nodefile.File, stderr io.Wri
 	r.service = &service{log: r.log}
 	options := r.options(file, access, dir, host)
 	dir.OnSync(options.Counters.DiskSynced)
-	if file.Witness {
-		all := witness.New(options)
-		r.node, r.daemon = all.First(), all
-	} else {
-		r.node = cluster.New(options)
-		r.daemon = r.node
-	}
+	r.node = cluster.New(options)
 	if file.HTTP.Listen.IsValid() {
 		if r.web, err = newWebProcess(file, r.node.Handlers, r.programs, r.log); err != nil {
 			return errors.Join(err, dir.Close())
@@ -157,7 +150,7 @@ func (r *reloader) options(file nodefile.File, access api.Access, dir *storage.D
 		},
 		Reload: r.reload,
 		Ready: func() {
-			status := r.daemon.Describe()
+			status := r.node.Describe()
 			r.log.Info("ready", "version", version, "status", status, "socket", file.Socket)
 			r.service.ready(status)
 			close(r.ready)
@@ -179,7 +172,7 @@ func (r *reloader) run(ctx context.Context, hangup <-chan os.Signal) error {
 	var parts sync.WaitGroup
 	parts.Go(func() { r.programs.Run(beside) })
 	if os.Getenv("NOTIFY_SOCKET") != "" {
-		parts.Go(func() { r.service.feed(beside, r.daemon) })
+		parts.Go(func() { r.service.feed(beside, r.node) })
 	}
 	if r.web != nil {
 		parts.Go(func() { r.web.run(beside) })
@@ -202,7 +195,7 @@ func (r *reloader) run(ctx context.Context, hangup <-chan os.Signal) error {
 		}
 	})
 	defer context.AfterFunc(ctx, r.service.stopping)()
-	err := r.daemon.Run(ctx)
+	err := r.node.Run(ctx)
 	end()
 	parts.Wait()
 	r.service.ended(err)

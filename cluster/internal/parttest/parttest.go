@@ -69,9 +69,6 @@ func (m *Memory) Load() ([]byte, error) { return m.Data, nil }
 // Save implements machine.Memory.
 func (m *Memory) Save(data []byte) error { m.Data = data; return nil }
 
-// Part implements machine.Memory.
-func (m *Memory) Part(string) machine.Memory { return &Memory{} }
-
 // Ceiling is a hold.Ceiling for tests.
 type Ceiling struct {
 	Longest time.Duration

@@ -8,7 +8,6 @@ import (
 	"testing/synctest"
 
 	"vipd/cluster/api"
-	"vipd/cluster/state"
 )
 
 // directory creates a directory in memory if possible, because the world determines the speed of disks.
@@ -59,10 +58,6 @@ func left(t *testing.T, s Setup, scenario func(*World)) (disks []image) {
 
 // form creates a cluster with its groups and adds all other hosts, in the same way as vipctl.
 func (w *World) form() {
-	if w.setup.Pairs {
-		w.formPairs()
-		return
-	}
 	w.found(w.hosts[0])
 	for _, h := range w.hosts[1:] {
 		w.join(w.hosts[0], h)
@@ -70,29 +65,13 @@ func (w *World) form() {
 }
 
 func (w *World) found(first *Host) {
-	w.foundWith(first, groupsOf(w.setup))
-	w.Settle()
-}
-
-func (w *World) foundWith(first *Host, groups []state.Group) {
 	ctx := context.Background()
 	first.Start()
 	if _, err := api.Ask(ctx, first.Node(), api.InitRequest{}); err != nil {
 		w.Fail("init: %v", err)
 	}
-	if _, err := api.Ask(ctx, first.Node(), api.ApplyRequest{Groups: groups}); err != nil {
+	if _, err := api.Ask(ctx, first.Node(), api.ApplyRequest{Groups: groupsOf(w.setup)}); err != nil {
 		w.Fail("apply: %v", err)
-	}
-}
-
-// formPairs creates a cluster of each two hosts, with one group, and has the last host join all of them.
-func (w *World) formPairs() {
-	last := w.hosts[len(w.hosts)-1]
-	for i, group := range groupsOf(w.setup) {
-		first, second := w.hosts[2*i], w.hosts[2*i+1]
-		w.foundWith(first, []state.Group{group})
-		w.join(first, second)
-		w.join(first, last)
 	}
 	w.Settle()
 }
@@ -102,7 +81,7 @@ func (w *World) join(member, joining *Host) {
 	joining.Start()
 	token, err := api.Ask(ctx, member.Node(), api.TokenRequest{})
 	if err == nil {
-		_, err = api.Ask(ctx, joining.running().daemon, api.JoinRequest{Token: token.Token})
+		_, err = api.Ask(ctx, joining.Node(), api.JoinRequest{Token: token.Token})
 	}
 	if err != nil {
 		w.Fail("%s joins: %v", joining.Name, err)

@@ -32,7 +32,7 @@ type Host struct {
 	timers     map[*timer]bool
 	have       []present
 	fence      *table
-	memory     map[string][]byte // what daemons leave to each other, until the next boot
+	memory     []byte // what daemons leave to each other, until the next boot
 	watchers   map[chan<- struct{}]bool
 	process    *process // nil: no daemon is running
 	newest     *process // the process that was started last

@@ -1,26 +1,18 @@
 package world
 
-import (
-	"slices"
-
-	"vipd/cluster/machine"
-)
+import "slices"
 
 // processMemory is a host's memory for daemons, as seen by a process.
 type processMemory struct {
 	*process
-	part string
 }
-
-// Part implements machine.Memory.
-func (m processMemory) Part(name string) machine.Memory { return processMemory{m.process, name} }
 
 // Load implements machine.Memory.
 func (m processMemory) Load() ([]byte, error) {
 	w := m.host.world
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return m.host.memory[m.part], nil
+	return m.host.memory, nil
 }
 
 // Save implements machine.Memory.
@@ -31,9 +23,6 @@ func (m processMemory) Save(data []byte) error {
 	if m.dead {
 		return errKilled
 	}
-	if m.host.memory == nil {
-		m.host.memory = map[string][]byte{}
-	}
-	m.host.memory[m.part] = slices.Clone(data)
+	m.host.memory = slices.Clone(data)
 	return nil
 }

@@ -8,27 +8,18 @@ import (
 
 	"vipd/bond"
 	"vipd/cluster"
-	"vipd/cluster/api"
 	"vipd/cluster/machine"
 	"vipd/cluster/member"
-	"vipd/cluster/witness"
 	"vipd/storage"
 )
 
 // errKilled is returned to the remaining goroutines of a killed process.
 var errKilled = errors.New("the process was killed")
 
-// daemon is a node, or a witness with its nodes.
-type daemon interface {
-	api.Daemon
-	Run(context.Context) error
-}
-
 // process is one start of a daemon. The world's mu guards the fields that change.
 type process struct {
 	host      *Host
 	node      *cluster.Node
-	daemon    daemon
 	dir       *storage.Dir
 	end       context.CancelFunc
 	ended     chan struct{}
@@ -59,18 +50,12 @@ func (h *Host) start() (*process, error) {
 	if hosts := h.world.hosts; h.world.setup.Witness && h == hosts[len(hosts)-1] {
 		o.Witness, o.Fence, o.Kernel, o.Advertise = true, false, machine.WithoutRights(o.Kernel), "witness.example:7946"
 	}
-	if o.Witness {
-		all := witness.New(o)
-		p.node, p.daemon = all.First(), all
-	} else {
-		p.node = cluster.New(o)
-		p.daemon = p.node
-	}
+	p.node = cluster.New(o)
 	ctx, end := context.WithCancel(context.Background())
 	p.end = end
 	go func() {
 		defer close(p.ended)
-		p.err = errors.Join(p.daemon.Run(ctx), p.dir.Close())
+		p.err = errors.Join(p.node.Run(ctx), p.dir.Close())
 	}()
 	select {
 	case <-ready:

@@ -38,7 +38,7 @@ func (h *Host) tryFor(patience time.Duration, what string, command func(context.
 	h.world.note("an operator at %s: %s", h.Name, what)
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	err := command(ctx, p.daemon)
+	err := command(ctx, p.node)
 	h.world.mu.Lock()
 	dead := p.dead
 	h.world.mu.Unlock()

@@ -123,7 +123,6 @@ func (w *World) HeldWithin(limit time.Duration) {
 type Setup struct {
 	Hosts, Groups int
 	Witness       bool   // the last host only votes, has no rights, and is behind a port forwarding
-	Pairs         bool   // each two hosts form a cluster with one group, and the last host is the witness of all
 	Seed          uint64 // for the network's random delays
 	LogBytes      int    // size of new entries that makes a host replace its log by a snapshot; 0: as shipped
 }

@@ -31,7 +31,7 @@ func TestWitnessCannotCommand(t *testing.T) {
 	farWitness(t, func(w *World, holder, other, witness *Host) {
 		ctx, end := context.WithTimeout(context.Background(), time.Minute)
 		defer end()
-		if err := api.Do(ctx, witness.running().daemon, api.DrainRequest{Node: holder.Name, On: true}); !errors.Is(err, trust.ErrWitness) {
+		if err := api.Do(ctx, witness.Node(), api.DrainRequest{Node: holder.Name, On: true}); !errors.Is(err, trust.ErrWitness) {
 			w.Fail("vipctl drain at the witness: %v", err)
 		}
 		secret, calls := w.keys(witness)
