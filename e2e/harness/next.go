@@ -42,7 +42,7 @@ func nextSource(path string) (string, error) {
 	text := string(source)
 	for _, change := range [][2]string{
 		{fmt.Sprintf("const CommandVersion = %d\n", state.CommandVersion), fmt.Sprintf("const CommandVersion = %d\n", NextCommands)},
-		{"func (c Command) Needs() int {", fmt.Sprintf(`func (c Command) Needs() int {
+		{"func (c Command) MinVersion() int {", fmt.Sprintf(`func (c Command) Needs() int {
 	if c.SetGroups != nil {
 		for _, g := range c.SetGroups.Groups {
 			if g.Apart.Set != "" {
