@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/storage"
 )
 
@@ -23,7 +23,7 @@ const (
 
 // followAdvertised moves the member when the name in `advertise` stands for another address, until ctx ends.
 func (n *Node) followAdvertised(ctx context.Context) {
-	for n.options.Advertise != "" && machine.Sleep(ctx, lookUpEach) {
+	for n.options.Advertise != "" && loop.Sleep(ctx, lookUpEach) {
 		n.checkAdvertised(ctx)
 	}
 }
@@ -42,7 +42,7 @@ func (n *Node) awaitAdvertised(ctx context.Context, progress api.Progress) error
 			return nil
 		}
 		progress("waiting for an address: " + err.Error())
-		if !machine.Sleep(ctx, time.Second) {
+		if !loop.Sleep(ctx, time.Second) {
 			return err
 		}
 	}

@@ -11,7 +11,7 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/health"
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/member"
 	"vipd/cluster/placement"
 	"vipd/cluster/spec"
@@ -32,7 +32,7 @@ func (m commandTarget) examine(ctx context.Context, nodes map[string]*state.Node
 	limited, cancel := context.WithTimeout(ctx, examineLimit)
 	defer cancel()
 	facts := hostFacts{}
-	for name, f := range machine.Together(slices.Collect(maps.Keys(questions)), func(name string) *member.HostFacts {
+	for name, f := range loop.Parallel(slices.Collect(maps.Keys(questions)), func(name string) *member.HostFacts {
 		f, err := m.ExamineOn(limited, nodes[name], questions[name])
 		if err != nil {
 			m.Log.Warn("cannot ask a node about its host", "member", name, "error", err)

@@ -12,7 +12,7 @@ import (
 	"vipd/bond"
 	"vipd/cluster/api"
 	"vipd/cluster/leader"
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/member"
 )
 
@@ -110,7 +110,7 @@ func awaitTouch(ctx context.Context, m *member.Member, limit time.Duration) erro
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for m.Keeper.BackedUntil().Before(renewed) {
-		if !machine.Sleep(ctx, touchEach) {
+		if !loop.Sleep(ctx, touchEach) {
 			return fmt.Errorf("the cluster was in touch before the change and is not within %v after it, so the change was undone; "+
 				"look at the cables and the switch, or use --confirm-within 0 to keep the change anyway", limit)
 		}

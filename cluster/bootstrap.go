@@ -12,7 +12,7 @@ import (
 	"vipd/cluster/api"
 	"vipd/cluster/bootstrap"
 	"vipd/cluster/leader"
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/member"
 	"vipd/cluster/state"
 	"vipd/cluster/trust"
@@ -39,7 +39,7 @@ func (n *Node) bootstrap(ctx context.Context) {
 			level, waits = slog.LevelWarn, "a remedy for this error: "+err.Error()
 		}
 		n.noteBootstrapping(level, waits)
-		if !machine.Sleep(ctx, machine.UntilTick()) {
+		if !loop.Sleep(ctx, loop.UntilTick()) {
 			return
 		}
 	}

@@ -16,7 +16,7 @@ import (
 func exampleMember(t testing.TB, view *state.State) commandTarget {
 	b := parttest.Healthy(t, view)
 	keeper := keeperOf(b)
-	return commandTarget{&member.Member{Self: health.Identity{Node: "x"}, Raft: clustertest.IdleRaft(t), Reports: b.Reports, Keeper: keeper, Nodes: leader.Nodes{Base: b, Keeper: keeper}}}
+	return commandTarget{&member.Member{Self: state.Identity{Node: "x"}, Raft: clustertest.IdleRaft(t), Reports: b.Reports, Keeper: keeper, Nodes: leader.Nodes{Base: b, Keeper: keeper}}}
 }
 
 // keeperOf returns a keeper that does not run.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 )
 
 // waitForDisk records that the disk is too full to start the member, and reports whether err says so. The caller holds mu.
@@ -28,7 +28,7 @@ func (n *Node) waitForDisk(err error) bool {
 
 // retry starts a blocked member as soon as it can start, until ctx ends. No event reports that a full disk has room again.
 func (n *Node) retry(ctx context.Context) {
-	for machine.Sleep(ctx, machine.UntilTick()) {
+	for loop.Sleep(ctx, loop.UntilTick()) {
 		if n.blocked.Load() == nil {
 			continue
 		}

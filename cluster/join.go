@@ -10,7 +10,7 @@ import (
 	"vipd/cluster/api"
 	"vipd/cluster/bootstrap"
 	"vipd/cluster/leader"
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/member"
 	"vipd/cluster/placement"
 	"vipd/cluster/state"
@@ -122,7 +122,7 @@ func (n *Node) enter(ctx context.Context, id storage.Identity, persist bool, pro
 	}
 	progress("asking " + m.Peers.String() + " to let this node in (TCP; `vipctl doctor` there looks at the firewall)")
 	result, err := n.awaitMembership(ctx, m, progress, false)
-	for persist && err != nil && machine.Sleep(ctx, time.Second) {
+	for persist && err != nil && loop.Sleep(ctx, time.Second) {
 		result, err = n.awaitMembership(ctx, m, progress, false)
 	}
 	if err != nil {

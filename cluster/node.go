@@ -19,6 +19,7 @@ import (
 	"vipd/bond"
 	"vipd/cluster/api"
 	"vipd/cluster/bootstrap"
+	"vipd/cluster/loop"
 	"vipd/cluster/member"
 	"vipd/storage"
 )
@@ -31,7 +32,7 @@ type Node struct {
 	api.Handlers // answer vipctl's requests
 	options      Options
 
-	mu            storage.Mutex
+	mu            loop.Mutex
 	life          context.Context   // context of Run, which a cancelled caller does not end
 	err           chan error        // why the member failed
 	formerCluster *storage.Identity // a cluster that was recovered without this node; nil: none

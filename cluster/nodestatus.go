@@ -9,7 +9,7 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/health"
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/member"
 	"vipd/cluster/mesh"
 	"vipd/cluster/spec"
@@ -163,7 +163,7 @@ func (m commandTarget) checkStatus(view *state.State, c *state.Check) api.CheckS
 // Events follows this node's view, so it works without a majority, and costs nothing while nothing is committed.
 func (m commandTarget) Events(ctx context.Context, r api.EventsRequest, _ api.Progress) (api.EventsResult, error) {
 	seen, skipped := r.After, false
-	err := machine.Await(ctx, func() (bool, error) {
+	err := loop.Await(ctx, func() (bool, error) {
 		events, missed := m.View().EventsAfter(seen)
 		skipped = skipped || missed && seen > 0
 		for _, e := range events {

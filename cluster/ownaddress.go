@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 )
 
@@ -90,7 +91,7 @@ func (f *addressFollower) Run(ctx context.Context) {
 			return
 		}
 		f.Log.Warn("cannot watch this host's address at present", "error", err)
-		if !machine.Sleep(ctx, time.Second) {
+		if !loop.Sleep(ctx, time.Second) {
 			return
 		}
 	}
@@ -122,7 +123,7 @@ func (f *addressFollower) Await(ctx context.Context, progress api.Progress) erro
 		if !told {
 			progress("waiting for " + w.For)
 		}
-		if !machine.Sleep(ctx, findEach) {
+		if !loop.Sleep(ctx, findEach) {
 			return fmt.Errorf("waiting for %s: %w", w.For, context.Cause(ctx))
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/promise"
 	"vipd/cluster/state"
 	hostclock "vipd/vip/clock"
@@ -84,7 +84,7 @@ func (m commandTarget) awaitExtendedLease(ctx context.Context, d time.Duration, 
 		if !m.InTouch() {
 			return errors.New("this node lost the majority meanwhile")
 		}
-		if !machine.Sleep(ctx, holdLook) {
+		if !loop.Sleep(ctx, holdLook) {
 			return fmt.Errorf("wait until a majority of the voters promises the addresses for %v: %w", d, context.Cause(ctx))
 		}
 	}

@@ -42,7 +42,7 @@ type Dir struct {
 	path string
 	lock *os.File
 
-	changing Mutex // held while the identity is changed
+	changing diskLock // held while the identity is changed
 
 	mu       sync.Mutex
 	instance string
@@ -54,7 +54,7 @@ func Open(path string) (*Dir, error) { return OpenOn(hostDisk{}, path) }
 
 // OpenOn is Open with a simulated or observed disk.
 func OpenOn(disk Disk, path string) (*Dir, error) {
-	d := &Dir{disk: newTimedDisk(disk), path: path}
+	d := &Dir{disk: newTimedDisk(disk), path: path, changing: newDiskLock()}
 	if err := d.open(); err != nil {
 		return nil, advise(fmt.Errorf("open data directory: %w", err), path)
 	}

@@ -34,7 +34,7 @@ func (d *Dir) openLog(voter *voterFile, writes *writes) (*logStore, error) {
 	if err := voter.fits(path, logs); err != nil {
 		return nil, err
 	}
-	s := &logStore{path: path, disk: d.disk, voter: voter, writes: writes}
+	s := &logStore{write: newDiskLock(), path: path, disk: d.disk, voter: voter, writes: writes}
 	if err := d.disk.commit(func() error { return s.rewrite(logs) }); err != nil {
 		_ = os.Remove(temporary(path)) // there may be none, and the next start replaces it
 		return nil, fmt.Errorf("rewrite Raft's log: %w", err)

@@ -25,7 +25,7 @@ type logStore struct {
 	disk   *timedDisk
 	voter  *voterFile
 	writes *writes
-	write  Mutex // serialises writers
+	write  diskLock // serialises writers
 	span   atomic.Pointer[span]
 }
 

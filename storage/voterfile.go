@@ -78,7 +78,7 @@ type voterFile struct {
 	disk   *timedDisk
 	file   *os.File
 	logEnd atomic.Uint64 // the end of Raft's log
-	write  Mutex         // serialises writers
+	write  diskLock      // serialises writers
 
 	answered atomic.Pointer[Answered]
 	state    atomic.Pointer[voterState]
@@ -114,7 +114,7 @@ func openVoterFile(disk *timedDisk, path string) (*voterFile, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open the voter's promises: %w", err)
 	}
-	v := &voterFile{disk: disk, file: f}
+	v := &voterFile{disk: disk, write: newDiskLock(), file: f}
 	v.logEnd.Store(s.LogEnd)
 	v.answered.Store(&s.Answered)
 	v.state.Store(&s)

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 	"vipd/cluster/trust"
 )
@@ -86,7 +87,7 @@ func (p *Port) Ask(ctx context.Context) map[netip.Addr]Answer {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	others := slices.DeleteFunc(slices.Clone(p.Hosts), func(host netip.Addr) bool { return host == p.At.Addr() })
-	return maps.Collect(machine.Together(others, func(host netip.Addr) Answer {
+	return maps.Collect(loop.Parallel(others, func(host netip.Addr) Answer {
 		var a newHostAnswer
 		err := p.calls.Call(ctx, netip.AddrPortFrom(host, p.At.Port()).String(), "new", struct{}{}, &a)
 		return answerOf(a, err, p.At.Port())

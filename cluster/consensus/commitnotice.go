@@ -5,7 +5,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 )
 
 // commitDelay lets a failover that a commit has started run first, and combines commits that follow each other.
@@ -22,7 +22,7 @@ func (t *transport) notifyOfCommit(id raft.ServerID, target raft.ServerAddress, 
 	notice.PrevLogEntry, notice.PrevLogTerm, notice.LeaderCommitIndex, notice.Entries = last.Index, last.Term, last.Index, nil
 	t.notices.Go(func() {
 		for committed := false; !committed; {
-			if !machine.Sleep(t.closing, commitDelay) {
+			if !loop.Sleep(t.closing, commitDelay) {
 				return
 			}
 			if t.follower(id).known().has != last.Index || !t.leadsIn(args.Term) {

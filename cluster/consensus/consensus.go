@@ -15,7 +15,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/state"
 )
 
@@ -37,8 +37,8 @@ type Options struct {
 	Disk      Disk // that the stores are on
 	Stream    Stream
 	Logger    *slog.Logger
-	Fatal     machine.Fatal // gets an error if the log contains an entry that this version cannot apply
-	LogBytes  int           // maximum size of the log, before a snapshot replaces most of it; 0: 16 MiB
+	Fatal     loop.Fatal // gets an error if the log contains an entry that this version cannot apply
+	LogBytes  int        // maximum size of the log, before a snapshot replaces most of it; 0: 16 MiB
 }
 
 // Disk says how the disk is, like [storage.Raft].
@@ -135,7 +135,7 @@ func (n *Node) Close() error {
 func (n *Node) View() *state.State { return n.fsm.view.Load() }
 
 // Commits tells of changes of the view.
-func (n *Node) Commits() *machine.Topic { return &n.fsm.commits }
+func (n *Node) Commits() *loop.Topic { return &n.fsm.commits }
 
 // Propose commits a command. Only the leader can do that; others return state.ErrNotLeader. After any error, the command may
 // still be committed. That includes state.ErrNotLeader, because a leader may be replaced during the call, and the end of ctx,
@@ -187,7 +187,7 @@ func (n *Node) Barrier(limit time.Duration) error {
 	newest := n.log.end().change
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
-	err := machine.Await(ctx, func() (bool, error) {
+	err := loop.Await(ctx, func() (bool, error) {
 		if !n.Leads() {
 			return false, state.ErrNotLeader
 		}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/state"
 )
 
@@ -211,7 +211,7 @@ func TestUnknownCommandStopsTheNode(t *testing.T) {
 
 // The error for a snapshot that is too new names the required version.
 func TestSnapshotThatIsTooNew(t *testing.T) {
-	broken := machine.NewFatal()
+	broken := loop.NewFatal()
 	f := newFSM(broken, quiet())
 	err := f.Restore(io.NopCloser(strings.NewReader(`{"version":1000}`)))
 	if old := (*state.TooOldError)(nil); !errors.As(err, &old) || !errors.As(<-broken, &old) || f.refused == nil {

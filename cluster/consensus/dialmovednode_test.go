@@ -13,7 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/state"
 	"vipd/cluster/trust"
 )
@@ -45,7 +45,7 @@ func (f *fakeStream) AddressOf(string, *state.Node) string { return f.now }
 
 // knows returns a state machine that knows b at an address.
 func knows(address string) *fsm {
-	f := newFSM(machine.NewFatal(), quiet())
+	f := newFSM(loop.NewFatal(), quiet())
 	f.view.Store(&state.State{Nodes: map[string]*state.Node{"b": {Address: address}}})
 	return f
 }

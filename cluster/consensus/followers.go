@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 )
 
 // Raft sends each follower eight requests a second, whether or not it has anything to say. Each of them wakes both hosts, and a witness may
@@ -31,7 +31,7 @@ const (
 
 // follower is what a leader knows of another member.
 type follower struct {
-	wanted  machine.Topic // its waiting requests may be needed now, see forget and hurry
+	wanted  loop.Topic    // its waiting requests may be needed now, see forget and hurry
 	calling chan struct{} // capacity 1: full during a request to a learner
 	hurries atomic.Int32  // see hurry
 
@@ -100,11 +100,11 @@ func (t *transport) awaitNeed(id raft.ServerID, args *raft.AppendEntriesRequest)
 	}
 	f, ctx, pause := t.follower(id), t.closing, t.pause(id)
 	if isHeartbeat(args) {
-		limited, cancel := context.WithDeadline(ctx, machine.NextBeat(f.known().asked, pause))
+		limited, cancel := context.WithDeadline(ctx, loop.NextBeat(f.known().asked, pause))
 		defer cancel()
 		ctx = limited
 	}
-	_ = machine.Await(ctx, func() (bool, error) {
+	_ = loop.Await(ctx, func() (bool, error) {
 		switch known := f.known(); {
 		case known.has == 0 || f.hurries.Load() > 0 || !t.leadsIn(args.Term):
 			return true, nil
@@ -170,7 +170,7 @@ func (t *transport) gather(id raft.ServerID) {
 	f := t.follower(id)
 	limited, cancel := context.WithTimeout(t.closing, min(gatherPerMember*time.Duration(len(t.right.fsm.view.Load().Nodes)), maxGather))
 	defer cancel()
-	_ = machine.Await(limited, func() (bool, error) {
+	_ = loop.Await(limited, func() (bool, error) {
 		n := t.right.fsm.view.Load().Nodes[string(id)]
 		return n == nil || n.Leaving || f.hurries.Load() > 0, nil
 	}, &f.wanted, &t.right.fsm.commits)

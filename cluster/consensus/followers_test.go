@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/state"
 )
 
@@ -75,7 +75,7 @@ func TestLearnerReplacesADeadVoter(t *testing.T) {
 		a.propose(joining("d"), registering("d"))
 		a.asLeader(func() error { return a.AddLearner("d", d.address) })
 		c.stop()
-		time.Sleep(time.Until(machine.NextBeat(time.Now().Add(time.Minute), learnerPause)) + learnerPause/2)
+		time.Sleep(time.Until(loop.NextBeat(time.Now().Add(time.Minute), learnerPause)) + learnerPause/2)
 		term := a.Term()
 		check(t, a.AddVoter("d", d.address))
 		time.Sleep(3 * heartbeat)

@@ -12,15 +12,15 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/state"
 )
 
 // fsm applies the log. applied is the state that Raft has applied. After a start, view may be ahead of applied, by entries
 // that other nodes know to be committed. When Raft catches up, the two are compared.
 type fsm struct {
-	commits machine.Topic // the view has changed, or may have
-	fatal   machine.Fatal
+	commits loop.Topic // the view has changed, or may have
+	fatal   loop.Fatal
 	log     *slog.Logger
 
 	mu      sync.Mutex // orders changes of view
@@ -35,7 +35,7 @@ var (
 	_ raft.ConfigurationStore = (*fsm)(nil)
 )
 
-func newFSM(fatal machine.Fatal, log *slog.Logger) *fsm {
+func newFSM(fatal loop.Fatal, log *slog.Logger) *fsm {
 	f := &fsm{fatal: fatal, log: log, applied: state.New()}
 	f.view.Store(f.applied)
 	return f

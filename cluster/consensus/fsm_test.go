@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 	"pgregory.net/rapid"
 
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/state"
 )
 
@@ -73,8 +73,8 @@ func deliver(f *fsm, c commit) {
 func TestViewIsNeverOlder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		h := drawHistory(t)
-		f := newFSM(machine.NewFatal(), quiet())
-		applied, index, changed := 0, uint64(0), machine.Subscribe(&f.commits)
+		f := newFSM(loop.NewFatal(), quiet())
+		applied, index, changed := 0, uint64(0), loop.Subscribe(&f.commits)
 		for applied < len(h.commits) {
 			i := rapid.IntRange(0, len(h.commits)-1).Draw(t, "commit")
 			there, delivered := h.states[h.commits[i].index], false
@@ -122,7 +122,7 @@ func restore(t fataler, f *fsm, s *state.State) {
 }
 
 func TestUnknownCommandStopsTheStateMachine(t *testing.T) {
-	broken := machine.NewFatal()
+	broken := loop.NewFatal()
 	f := newFSM(broken, quiet())
 	f.Apply(&raft.Log{Index: 1, Data: encode(t, founding("a"))})
 	before := f.view.Load()
@@ -140,7 +140,7 @@ func TestUnknownCommandStopsTheStateMachine(t *testing.T) {
 
 // A snapshot of a state without an entry would permanently lose that entry.
 func TestNoSnapshotAfterUnknownCommand(t *testing.T) {
-	f := newFSM(machine.NewFatal(), quiet())
+	f := newFSM(loop.NewFatal(), quiet())
 	f.Apply(&raft.Log{Index: 1, Data: encode(t, founding("a"))})
 	if _, err := f.Snapshot(); err != nil {
 		t.Fatalf("snapshot before: %v", err)
@@ -152,7 +152,7 @@ func TestNoSnapshotAfterUnknownCommand(t *testing.T) {
 }
 
 func TestRestoreRefusesWhatItCannotRead(t *testing.T) {
-	f := newFSM(machine.NewFatal(), quiet())
+	f := newFSM(loop.NewFatal(), quiet())
 	before := f.view.Load()
 	for _, text := range []string{"", "{", `{"format":99}`} {
 		if err := f.Restore(io.NopCloser(bytes.NewBufferString(text))); err == nil {
@@ -165,7 +165,7 @@ func TestRestoreRefusesWhatItCannotRead(t *testing.T) {
 // Another node said that an entry is committed, and was wrong. Raft is right.
 func TestRaftCorrectsTheView(t *testing.T) {
 	var log strings.Builder
-	f := newFSM(machine.NewFatal(), slog.New(slog.NewTextHandler(&log, nil)))
+	f := newFSM(loop.NewFatal(), slog.New(slog.NewTextHandler(&log, nil)))
 	f.Apply(&raft.Log{Index: 1, Data: encode(t, founding("a"))})
 	for i, told := range []string{"b", "wrong"} {
 		index := uint64(i) + 2

@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 )
 
 // Leads reports whether this node considers itself the leader. One whose disk hangs can commit nothing.
@@ -61,7 +61,7 @@ func (n *Node) Transfer(ctx context.Context, voter string) error {
 }
 
 // Elections tells of changes of this node's role, and of the known leader.
-func (n *Node) Elections() *machine.Topic { return &n.transport.elections }
+func (n *Node) Elections() *loop.Topic { return &n.transport.elections }
 
 // followLeader tells of elections until the node closes.
 func (n *Node) followLeader() {

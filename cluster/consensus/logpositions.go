@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 )
 
 // configLog wraps a log store. It remembers where voter configurations are in the log, and when it is large. Raft does not
@@ -25,7 +25,7 @@ type configLog struct {
 	atOpen uint64
 
 	raft  atomic.Pointer[raft.Raft] // nil before it has started
-	grown machine.Topic             // there are new entries
+	grown loop.Topic                // there are new entries
 
 	maxBytes int           // after which the log is reported as large
 	bytes    int           // written since the log was last reported as large, or since it was opened

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/state"
 )
 
@@ -64,7 +64,7 @@ func (n *Node) awaitAnswer(f *follower) error {
 		switch {
 		case !n.Leads():
 			return state.ErrNotLeader
-		case !machine.Sleep(ctx, time.Millisecond):
+		case !loop.Sleep(ctx, time.Millisecond):
 			return fmt.Errorf("it has not answered for %v", heartbeat)
 		}
 	}

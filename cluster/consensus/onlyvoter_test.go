@@ -5,7 +5,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/state"
 )
 
@@ -14,7 +14,7 @@ func rest(t *testing.T, from *raft.InmemStore, snapshots raft.SnapshotStore, nam
 	t.Helper()
 	return Options{
 		Name: name, Address: "127.0.0.1:1", Logs: from, Stable: from, Snapshots: snapshots,
-		Logger: quiet(), Disk: refusingDisk{}, Fatal: machine.NewFatal(),
+		Logger: quiet(), Disk: refusingDisk{}, Fatal: loop.NewFatal(),
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/state"
 	"vipd/cluster/trust"
 	"vipd/storage"
@@ -37,7 +37,7 @@ type peer struct {
 	needs   *End        // what its disk had by what others remember; nil: nothing else
 	unasked bool        // nobody was asked about its disk yet
 	hangs   atomic.Bool // the disk
-	fatal   machine.Fatal
+	fatal   loop.Fatal
 	// wrapStable wraps Raft's stable store; nil: it is used directly.
 	wrapStable func(raft.StableStore) raft.StableStore
 	// wrapLogs wraps Raft's log; nil: it is used directly.
@@ -102,7 +102,7 @@ func (p *peer) start(bootstrap bool) {
 	ctx, end := context.WithCancel(context.Background())
 	served := make(chan error, 1)
 	go func() { served <- mux.Run(ctx) }()
-	p.fatal = machine.NewFatal()
+	p.fatal = loop.NewFatal()
 	o := Options{
 		Name: p.name, DataDirID: "i-" + p.name, Address: p.address, LogBytes: smallLog,
 		Logs: stores.Logs, Stable: stores.Stable, Snapshots: stores.Snapshots, Disk: peerDisk{stores, p},

@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 )
 
 // Raft's timeouts. An election takes one to three seconds: nobody waits for a leader but commands, and hosts that have just booted.
@@ -19,7 +19,7 @@ const (
 
 // followRole has Raft wait for heartbeats as long as this node's role needs, until the node closes.
 func (n *Node) followRole() {
-	machine.RunLoop(n.transport.closing, machine.Subscribe(n.log.grown.Later(), n.Commits().Later(), n.Elections()), func() time.Duration {
+	loop.Run(n.transport.closing, loop.Subscribe(n.log.grown.Later(), n.Commits().Later(), n.Elections()), func() time.Duration {
 		timeout := heartbeat
 		if slices.ContainsFunc(n.configuration().Servers, func(s raft.Server) bool { return string(s.ID) == n.options.Name && s.Suffrage != raft.Voter }) {
 			timeout = learnerHeartbeat

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 )
 
 // rpcTimeout limits a connection to a peer.
@@ -28,7 +28,7 @@ type transport struct {
 	mute                   atomic.Bool // the node must not ask for votes
 	outages                sync.Map    // by raft.ServerID: the *outage of each peer that is unreachable
 	followers              sync.Map    // by raft.ServerID: each *follower
-	elections              machine.Topic
+	elections              loop.Topic
 	notices                sync.WaitGroup     // of commits, see notifyOfCommit
 	closing                context.Context    // ends before Raft stops
 	close                  context.CancelFunc // ends closing
@@ -69,7 +69,7 @@ func (t *transport) awaitCommitWithout(id raft.ServerID, args *raft.AppendEntrie
 	}) {
 		return true
 	}
-	err := machine.Await(t.closing, func() (bool, error) {
+	err := loop.Await(t.closing, func() (bool, error) {
 		return t.right.fsm.view.Load().Voters.Index >= newest || !t.leadsIn(args.Term), nil
 	}, &t.right.fsm.commits, &t.elections)
 	return err == nil && t.leadsIn(args.Term)

@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 	"golang.org/x/sys/unix"
 
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 )
 
 var (
@@ -38,7 +38,7 @@ func (t *transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, 
 		if !t.mute.Load() && t.right.MayVote(End{Known: args.Term, Term: args.LastLogTerm, Index: args.LastLogIndex}) {
 			err = retryStale(func() error { return t.NetworkTransport.RequestPreVote(id, dialTarget(id, target), args, resp) })
 		}
-		if err == nil || time.Since(began) > election-preVotePause || !machine.Sleep(t.closing, preVotePause) || !t.stands() {
+		if err == nil || time.Since(began) > election-preVotePause || !loop.Sleep(t.closing, preVotePause) || !t.stands() {
 			return err
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 	"vipd/cluster/state"
 )
@@ -31,7 +32,7 @@ const (
 // it knows whether it still hears the holder's broadcasts.
 func doubtAfter(view *state.State) int {
 	interval := presenceInterval(len(view.Nodes))
-	return int((networkSilence(interval)+interval)/machine.Tick) + 2
+	return int((networkSilence(interval)+interval)/loop.Tick) + 2
 }
 
 // AnswerWatcher asks for the addresses that other members have, as a client does.
@@ -47,7 +48,7 @@ type AnswerWatcher struct {
 
 // NewAnswerWatcher returns an AnswerWatcher. It starts nothing.
 func NewAnswerWatcher(b Base, kernel machine.Kernel) *AnswerWatcher {
-	return &AnswerWatcher{Base: b, kernel: kernel, changed: machine.Subscribe(b.Raft.Commits(), &b.Reports.Changed), trials: map[netip.Addr]*trial{}}
+	return &AnswerWatcher{Base: b, kernel: kernel, changed: loop.Subscribe(b.Raft.Commits(), &b.Reports.Changed), trials: map[netip.Addr]*trial{}}
 }
 
 // trial is what this member knows of an address that another one has.
@@ -68,8 +69,8 @@ func (w *AnswerWatcher) AddTo(report *Report) {
 
 // Run asks until ctx ends.
 func (w *AnswerWatcher) Run(ctx context.Context) error {
-	for machine.Sleep(ctx, machine.UntilTick()) {
-		if !machine.Woken(w.changed) && !w.anyDue(time.Now()) {
+	for loop.Sleep(ctx, loop.UntilTick()) {
+		if !loop.Woken(w.changed) && !w.anyDue(time.Now()) {
 			continue
 		}
 		view, reports := w.Raft.View(), w.Reports.recent()

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"vipd/cluster/internal/clustertest"
+	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 )
 
@@ -106,7 +107,7 @@ func TestManyUnansweredAddressesHaveTheirTurn(t *testing.T) {
 		w.trials[netip.AddrFrom4([4]byte{10, 0, 1, byte(i)})] = &trial{Unanswered: Unanswered{Holder: "a"}, on: "eth0", due: clustertest.At.Add(-time.Duration(i))}
 	}
 	for tick := range 4 * 3 * doubtAfter(view) {
-		now := clustertest.At.Add(time.Duration(tick) * machine.Tick)
+		now := clustertest.At.Add(time.Duration(tick) * loop.Tick)
 		for _, ips := range w.due(now) {
 			w.ask(t.Context(), now, view, reports, ips)
 		}
@@ -130,7 +131,7 @@ func TestHolderThatWasHeardLatelyIsNotAccused(t *testing.T) {
 		base, _ := baseOf(names[1], view)
 		w, ip, interval := NewAnswerWatcher(base, clientsNetwork{}), netip.MustParseAddr("10.0.0.1"), presenceInterval(members)
 		w.trials[ip] = &trial{Unanswered: Unanswered{Holder: names[0]}, on: "eth0"}
-		for passed := time.Duration(0); passed <= networkSilence(interval)+interval; passed += machine.Tick {
+		for passed := time.Duration(0); passed <= networkSilence(interval)+interval; passed += loop.Tick {
 			w.ask(t.Context(), clustertest.At.Add(passed), view, reports, []netip.Addr{ip})
 		}
 		w.publish()

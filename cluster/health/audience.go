@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"vipd/cluster/consensus"
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/state"
 )
 
@@ -34,7 +34,7 @@ func repeatEach(view *state.State, from, to string) int {
 
 // maxReportAge is how old a report may be to describe the present to a member: two in a row may be lost.
 func maxReportAge(view *state.State, from, to string) time.Duration {
-	return 3 * time.Duration(repeatEach(view, from, to)) * machine.Tick
+	return 3 * time.Duration(repeatEach(view, from, to)) * loop.Tick
 }
 
 // summarize adds to a voter's report whether all members guard the addresses, and whether all holders have their groups.

@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"vipd/cluster/script"
 )
 
 // fileRunner reads the number in a file, like keepalived's track_file: a missing file and one without a number count as
@@ -22,7 +24,7 @@ func fileRunner(path string) runner {
 		case errors.Is(err, fs.ErrNotExist):
 			return CheckOutcome{OK: true, Text: "the file does not exist, which counts as 0"}
 		case err != nil:
-			return CheckOutcome{OK: true, Text: tidy(err.Error() + ", which counts as 0")}
+			return CheckOutcome{OK: true, Text: script.OneLine(err.Error() + ", which counts as 0")}
 		}
 		return CheckOutcome{OK: true, Value: n, Text: fmt.Sprintf("the file contains %d", n)}
 	}

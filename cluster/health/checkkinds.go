@@ -13,7 +13,7 @@ type runner func(context.Context) CheckOutcome
 func (m *Monitor) runnerOf(c state.Check) runner {
 	switch {
 	case c.Script != nil:
-		return m.programs.runner(*c.Script)
+		return scriptRunner(m.programs, *c.Script)
 	case c.TCP != "":
 		return tcpRunner(c.TCP)
 	case c.HTTP != nil:

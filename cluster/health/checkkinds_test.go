@@ -205,11 +205,3 @@ func TestProcess(t *testing.T) {
 }
 
 func ignore(error) error { return nil }
-
-func TestTidy(t *testing.T) {
-	for in, want := range map[string]string{"": "", " a\nb": "a", "a\x1b[2Jb\x00": "a [2Jb ", "\xff": " ", strings.Repeat("ä", 100): strings.Repeat("ä", 48) + "…"} {
-		if got := tidy(in); got != want {
-			t.Errorf("tidy(%q) = %q, want %q", in, got, want)
-		}
-	}
-}

@@ -11,6 +11,7 @@ import (
 	"github.com/vishvananda/netns"
 
 	"vipd/cluster/internal/clustertest"
+	"vipd/cluster/script"
 	"vipd/cluster/state"
 	"vipd/e2e/need"
 )
@@ -167,7 +168,7 @@ func TestAskedNoMoreThanNeeded(t *testing.T) {
 
 // Many users can read the result of a check, but the query of its URL may contain a secret.
 func TestHTTPFailureDoesNotShowTheQuery(t *testing.T) {
-	m := monitor(t, Scripts{})
+	m := monitor(t, script.Policy{})
 	o := once(t, m, state.Check{HTTP: &state.HTTPCheck{URL: "http://127.0.0.1:1/health?key=secret", Status: 200}})
 	if o.OK || strings.Contains(o.Text, "secret") || !strings.Contains(o.Text, "refused") {
 		t.Errorf("it says %+v", o)

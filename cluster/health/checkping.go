@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"vipd/cluster/machine"
+	"vipd/cluster/script"
 	"vipd/cluster/state"
 )
 
@@ -46,7 +47,7 @@ func countAnswers(count, wanted int, ask func(turn int) error) CheckOutcome {
 			return CheckOutcome{OK: true, Text: "it answers"}
 		}
 		if left := count - turn - 1; answered+left < wanted {
-			return CheckOutcome{Text: tidy(fmt.Sprintf("%d of %d requests answered: %v", answered, turn+1, err))}
+			return CheckOutcome{Text: script.OneLine(fmt.Sprintf("%d of %d requests answered: %v", answered, turn+1, err))}
 		}
 	}
 	return CheckOutcome{}

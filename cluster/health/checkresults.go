@@ -2,11 +2,10 @@ package health
 
 import (
 	"context"
-	"strings"
 	"time"
-	"unicode"
 
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
+	"vipd/cluster/script"
 	"vipd/cluster/state"
 )
 
@@ -60,7 +59,7 @@ func repeat(ctx context.Context, c state.Check, due time.Time, run runner, add f
 		for !due.After(time.Now()) {
 			due = due.Add(c.Interval)
 		}
-		if !machine.Sleep(ctx, time.Until(due)) {
+		if !loop.Sleep(ctx, time.Until(due)) {
 			return
 		}
 	}
@@ -100,22 +99,4 @@ func (r *result) add(now time.Time, o CheckOutcome) (changed bool) {
 	return r.State != before.State || r.Value != before.Value
 }
 
-func failed(err error) CheckOutcome { return CheckOutcome{Text: tidy(err.Error())} }
-
-// maxText is the maximum length of a result's text in bytes: each node sends it to all others once a second.
-const maxText = 100
-
-// tidy converts a text to one short printable line.
-func tidy(text string) string {
-	text, _, _ = strings.Cut(strings.TrimSpace(text), "\n")
-	text = strings.Map(func(r rune) rune {
-		if unicode.IsPrint(r) {
-			return r
-		}
-		return ' '
-	}, strings.ToValidUTF8(text, " "))
-	if len(text) > maxText {
-		text = strings.ToValidUTF8(text[:maxText-3], "") + "…"
-	}
-	return text
-}
+func failed(err error) CheckOutcome { return CheckOutcome{Text: script.OneLine(err.Error())} }

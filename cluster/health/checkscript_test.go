@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"vipd/cluster/script"
 	"vipd/cluster/state"
 	"vipd/e2e/need"
 )
@@ -41,9 +42,9 @@ func write(t *testing.T, dir, name, text string) string {
 }
 
 // monitor runs a Monitor with the given rules for scripts.
-func monitor(t *testing.T, s Scripts) *Monitor {
+func monitor(t *testing.T, s script.Policy) *Monitor {
 	t.Helper()
-	programs := NewPrograms(s)
+	programs := script.NewRunner(s)
 	b, _ := baseOf("a", state.New())
 	m := NewMonitor(b, programs, fakeHost{}, fakeLinks{})
 	ctx, cancel := context.WithCancel(context.Background())
@@ -57,7 +58,7 @@ func monitor(t *testing.T, s Scripts) *Monitor {
 
 func TestScript(t *testing.T) {
 	dir := scriptDir(t)
-	m := monitor(t, Scripts{Dirs: []string{dir}})
+	m := monitor(t, script.Policy{Dirs: []string{dir}})
 	for _, tt := range []struct {
 		name, text string
 		args       []string
@@ -114,7 +115,7 @@ func TestScriptIsNotRealtime(t *testing.T) {
 			_ = unix.SchedSetAttr(id, &unix.SchedAttr{Size: unix.SizeofSchedAttr}, 0)
 		}
 	})
-	m := monitor(t, Scripts{Dirs: []string{dir}})
+	m := monitor(t, script.Policy{Dirs: []string{dir}})
 	// proc_pid_stat(5): 19 is the nice value, 41 the policy.
 	path := write(t, dir, "policy", `set -- $(cat /proc/$$/stat); echo "nice ${19} policy ${41}"`)
 	says(t, once(t, m, state.Check{Script: &state.ScriptCheck{Path: path}}), true, "nice 5 policy 0")
@@ -122,14 +123,14 @@ func TestScriptIsNotRealtime(t *testing.T) {
 
 func TestScriptUser(t *testing.T) {
 	dir := scriptDir(t)
-	m := monitor(t, Scripts{Dirs: []string{dir}, User: &syscall.Credential{Uid: 65534, Gid: 65534}})
+	m := monitor(t, script.Policy{Dirs: []string{dir}, User: &syscall.Credential{Uid: 65534, Gid: 65534}})
 	path := write(t, dir, "who", "id -u; ")
 	says(t, once(t, m, state.Check{Script: &state.ScriptCheck{Path: path}}), true, "65534")
 }
 
 func TestScriptThatOthersCouldWrite(t *testing.T) {
 	dir := scriptDir(t)
-	m := monitor(t, Scripts{Dirs: []string{dir}})
+	m := monitor(t, script.Policy{Dirs: []string{dir}})
 	for _, tt := range []struct {
 		name  string
 		spoil func(path string) error
@@ -156,7 +157,7 @@ func TestScriptThatOthersCouldWrite(t *testing.T) {
 			if o.OK || !strings.HasPrefix(o.Text, "cannot run it: ") {
 				t.Errorf("outcome %+v", o)
 			}
-			if _, err := trustedPath(path, []string{dir}); err == nil || !strings.Contains(err.Error(), tt.says) {
+			if err := m.programs.MayRun(path); err == nil || !strings.Contains(err.Error(), tt.says) {
 				t.Errorf("%v, want %q", err, tt.says)
 			}
 		})
@@ -171,7 +172,7 @@ func TestScriptInheritsNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { unix.Close(pipe[0]); unix.Close(pipe[1]) })
-	m := monitor(t, Scripts{Dirs: []string{dir}})
+	m := monitor(t, script.Policy{Dirs: []string{dir}})
 	path := filepath.Join(dir, "ls")
 	program, err := os.ReadFile("/bin/ls")
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 
+	"vipd/cluster/script"
 	"vipd/cluster/state"
 )
 
@@ -54,13 +55,13 @@ func httpRunner(h state.HTTPCheck) runner {
 		}
 		defer response.Body.Close()
 		if response.StatusCode != h.Status {
-			return CheckOutcome{Text: fmt.Sprintf("the answer is %s, not %d", tidy(response.Status), h.Status)}
+			return CheckOutcome{Text: fmt.Sprintf("the answer is %s, not %d", script.OneLine(response.Status), h.Status)}
 		}
 		// Read the answer up to a limit: one that breaks off is a failure.
 		if _, err := io.CopyN(io.Discard, response.Body, maxBody); err != nil && !errors.Is(err, io.EOF) {
 			return failed(fmt.Errorf("read the answer: %w", err))
 		}
-		return CheckOutcome{OK: true, Text: tidy(response.Status)}
+		return CheckOutcome{OK: true, Text: script.OneLine(response.Status)}
 	}
 }
 

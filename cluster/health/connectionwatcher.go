@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 	"vipd/cluster/state"
 )
@@ -44,7 +45,7 @@ func NewConnectionWatcher(b Base, network machine.Network, from netip.Addr) *Con
 
 // Run tries at most one node with each tick until ctx ends.
 func (c *ConnectionWatcher) Run(ctx context.Context) error {
-	for tick := 0; machine.Sleep(ctx, machine.UntilTick()); tick++ {
+	for tick := 0; loop.Sleep(ctx, loop.UntilTick()); tick++ {
 		view := c.Raft.View()
 		if tick%c.pause(view) != 0 {
 			continue

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"vipd/cluster/internal/clustertest"
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/state"
 )
 
@@ -16,7 +16,7 @@ func TestConnectionWatcher(t *testing.T) {
 	view := clustertest.ClusterOf(t, "a", "b", "c", "d")
 	b, _ := baseOf("a", view)
 	r := NewConnectionWatcher(b, nil, netip.Addr{})
-	changed := machine.Subscribe(&b.Reports.Outdated)
+	changed := loop.Subscribe(&b.Reports.Outdated)
 	try := func(wantNode string, err error) {
 		t.Helper()
 		n := r.next(view)

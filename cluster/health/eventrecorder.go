@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"vipd/cluster/consensus"
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/promise"
 	"vipd/cluster/state"
 )
@@ -44,12 +44,12 @@ type Recorder struct {
 
 // NewRecorder returns a Recorder. It starts nothing.
 func NewRecorder(b Base, proposer consensus.Proposer) *Recorder {
-	return &Recorder{Base: b, proposer: proposer, wake: machine.Subscribe(b.Raft.Commits().Later(), b.Raft.Elections(), &b.Reports.HealthChanged), damper: eventDamper{}}
+	return &Recorder{Base: b, proposer: proposer, wake: loop.Subscribe(b.Raft.Commits().Later(), b.Raft.Elections(), &b.Reports.HealthChanged), damper: eventDamper{}}
 }
 
 // Run records until ctx ends.
 func (r *Recorder) Run(ctx context.Context) error {
-	machine.RunLoop(ctx, r.wake, func() time.Duration { return r.step(ctx) })
+	loop.Run(ctx, r.wake, func() time.Duration { return r.step(ctx) })
 	return nil
 }
 
@@ -58,7 +58,7 @@ func (r *Recorder) RecordTakeovers(groups []Takeover) {
 	r.mu.Lock()
 	r.active = append(r.active, groups...)
 	r.mu.Unlock()
-	machine.Wake(r.wake)
+	loop.Wake(r.wake)
 }
 
 // downtime returns for how long at most nobody answered for a group before a takeover. why is empty if the former holder was
@@ -86,7 +86,7 @@ func (r *Recorder) RecordCommand(what, by string) {
 	r.mu.Lock()
 	r.commands = append(r.commands, state.LocalCommand{What: what, By: by})
 	r.mu.Unlock()
-	machine.Wake(r.wake)
+	loop.Wake(r.wake)
 }
 
 // step proposes what is due, and returns when to look again.
@@ -113,7 +113,7 @@ func (r *Recorder) step(ctx context.Context) time.Duration {
 		return wait
 	}
 	r.pending, r.proposedAt, r.dueSince = note, now, 0
-	if err := r.Tell(ctx, r.proposer, state.Command{RecordEvents: note}); err != nil {
+	if err := consensus.ProposeAndWait(ctx, r.Raft, r.proposer, r.Self.Node, state.Command{RecordEvents: note}); err != nil {
 		r.Log.Debug("record events", "error", err)
 		return retryInterval
 	}

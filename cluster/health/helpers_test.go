@@ -7,8 +7,10 @@ import (
 
 	"vipd/bond"
 	"vipd/cluster/internal/clustertest"
+	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 	"vipd/cluster/promise"
+	"vipd/cluster/script"
 	"vipd/cluster/state"
 	"vipd/vip"
 )
@@ -17,13 +19,13 @@ import (
 func baseOf(node string, view *state.State) (b Base, said *broadcasts) {
 	said = &broadcasts{}
 	b = Base{
-		Self:     Identity{Node: node, DataDirID: "i-" + node, Incarnation: "r-" + node},
+		Self:     state.Identity{Node: node, DataDirID: "i-" + node, Incarnation: "r-" + node},
 		Clock:    machine.HostClock(),
 		Log:      clustertest.Quiet(),
 		Raft:     clustertest.ReplicaOf(view),
 		Peers:    said,
 		Counters: NewCounters(prometheus.NewRegistry()),
-		Fatal:    machine.NewFatal(),
+		Fatal:    loop.NewFatal(),
 	}
 	b.Reports = NewReports(b.Self, b.Clock, b.Raft)
 	return b, said
@@ -59,5 +61,5 @@ func (f fakeLinks) Status(string) (bond.Status, error) { return f.status, nil }
 // hostMonitor returns the monitor of a host, without scripts.
 func hostMonitor(view *state.State, host fakeHost, links fakeLinks) *Monitor {
 	b, _ := baseOf("a", view)
-	return NewMonitor(b, NewPrograms(Scripts{}), host, links)
+	return NewMonitor(b, script.NewRunner(script.Policy{}), host, links)
 }

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/promise"
 	"vipd/cluster/state"
 )
@@ -64,7 +64,7 @@ func (r *MessageWatcher) note(view *state.State, now promise.Instant, messages [
 		return false
 	}
 	r.checkedAt = now
-	if gap > max(limit, 2*machine.Tick) { // this node itself was held up: else it would have received reports at least
+	if gap > max(limit, 2*loop.Tick) { // this node itself was held up: else it would have received reports at least
 		clear(r.expectedSince)
 	}
 	votes := view.Votes(r.Self.Node)

@@ -5,14 +5,16 @@ import (
 	"sync"
 	"time"
 
+	"vipd/cluster/loop"
 	"vipd/cluster/machine"
+	"vipd/cluster/script"
 	"vipd/cluster/state"
 )
 
 // Monitor runs the checks of the groups that this node may hold, each in its own goroutine and each once.
 type Monitor struct {
 	Base
-	programs *Programs // runs scripts
+	programs *script.Runner // runs scripts
 	host     machine.Addresses
 	links    Links
 	wake     chan struct{}
@@ -29,14 +31,14 @@ type task struct {
 }
 
 // NewMonitor returns a Monitor. It starts no goroutine.
-func NewMonitor(b Base, programs *Programs, host machine.Addresses, links Links) *Monitor {
-	return &Monitor{Base: b, programs: programs, host: host, links: links, wake: machine.Subscribe(b.Raft.Commits().Later()), tasks: map[string]*task{}}
+func NewMonitor(b Base, programs *script.Runner, host machine.Addresses, links Links) *Monitor {
+	return &Monitor{Base: b, programs: programs, host: host, links: links, wake: loop.Subscribe(b.Raft.Commits().Later()), tasks: map[string]*task{}}
 }
 
 // Run runs the checks of the state until ctx ends.
 func (m *Monitor) Run(ctx context.Context) error {
 	defer m.runs.Wait()
-	machine.RunLoop(ctx, m.wake, func() time.Duration {
+	loop.Run(ctx, m.wake, func() time.Duration {
 		m.set(ctx, checksFor(m.Raft.View(), m.Self.Node))
 		return time.Hour // a change wakes it
 	})
@@ -114,7 +116,7 @@ func (m *Monitor) Once(ctx context.Context, checks []state.Check) map[string]Che
 	ctx, cancel := context.WithTimeout(ctx, onceLimit)
 	defer cancel()
 	results := map[string]CheckStatus{}
-	for c, o := range machine.Together(checks, func(c state.Check) CheckOutcome { return m.runnerOf(c)(ctx) }) {
+	for c, o := range loop.Parallel(checks, func(c state.Check) CheckOutcome { return m.runnerOf(c)(ctx) }) {
 		if ctx.Err() == nil {
 			r := newResult(c, time.Now())
 			r.add(time.Now(), o)

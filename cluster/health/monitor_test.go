@@ -11,7 +11,8 @@ import (
 	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
+	"vipd/cluster/script"
 	"vipd/cluster/state"
 )
 
@@ -33,8 +34,8 @@ func fileCheck(path string) state.Check {
 }
 
 func TestMonitorFollowsWhatItIsTold(t *testing.T) {
-	m := monitor(t, Scripts{})
-	changed := machine.Subscribe(&m.Reports.Outdated)
+	m := monitor(t, script.Policy{})
+	changed := loop.Subscribe(&m.Reports.Outdated)
 	path := filepath.Join(t.TempDir(), "f")
 	value := func(name string) int { return m.Status()[name].Value }
 	m.set(t.Context(), map[string]state.Check{"a": fileCheck(path), "b": fileCheck(path)})
@@ -60,8 +61,8 @@ func TestMonitorFollowsWhatItIsTold(t *testing.T) {
 // A script that hangs is ended together with all processes that it started. If it ignores SIGTERM, it is killed.
 func TestMonitorEndsScripts(t *testing.T) {
 	dir := scriptDir(t)
-	m := monitor(t, Scripts{Dirs: []string{dir}})
-	changed := machine.Subscribe(&m.Reports.Outdated)
+	m := monitor(t, script.Policy{Dirs: []string{dir}})
+	changed := loop.Subscribe(&m.Reports.Outdated)
 	for name, text := range map[string]string{
 		"polite":   "sleep 1001 & echo $! > " + dir + "/polite.pid; wait",
 		"stubborn": "trap '' TERM; echo $$ > " + dir + "/stubborn.pid; while :; do sleep 0.1; done",
@@ -86,7 +87,7 @@ func TestMonitorLeavesNothingBehind(t *testing.T) {
 	dir := scriptDir(t)
 	pid := filepath.Join(dir, "pid")
 	t.Run("run", func(t *testing.T) {
-		m := monitor(t, Scripts{Dirs: []string{dir}})
+		m := monitor(t, script.Policy{Dirs: []string{dir}})
 		c := state.Check{Script: &state.ScriptCheck{Path: write(t, dir, "s", "echo $$ > "+pid+"; sleep 1002")}, Interval: time.Minute, Timeout: time.Minute, Rise: 1, Fall: 1}
 		m.set(t.Context(), map[string]state.Check{"s": c})
 		readPid(t, pid)

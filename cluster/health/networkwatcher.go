@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 	"vipd/cluster/state"
 )
@@ -41,7 +42,7 @@ func confirmAfter(view *state.State, self string, interval time.Duration) time.D
 	if view.Votes(self) {
 		return 2 * interval
 	}
-	return 2*interval + time.Duration(repeatEach(view, self, self))*machine.Tick
+	return 2*interval + time.Duration(repeatEach(view, self, self))*loop.Tick
 }
 
 // NetworkWatcher broadcasts this member's presence on the groups' interfaces, and records which other members do so.
@@ -78,7 +79,7 @@ func (w *NetworkWatcher) Run(ctx context.Context) error {
 	context.AfterFunc(ctx, func() { _ = timer.Close() })
 	interval, last := sendEach, time.Now()
 	setTimer := func() {
-		next := machine.NextBeat(last.Add(interval-sendEach/2), sendEach)
+		next := loop.NextBeat(last.Add(interval-sendEach/2), sendEach)
 		_ = timer.Set(int64(w.Clock.Now().Add(time.Until(next)))) // it fails only when it is closed
 	}
 	setTimer()

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"vipd/cluster/internal/clustertest"
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/placement"
 	"vipd/cluster/promise"
 	"vipd/cluster/state"
@@ -17,13 +17,18 @@ import (
 )
 
 // reporterOf is the reporter of node a and what it says to the others.
-func reporterOf(view *state.State, parts ...Reporting) (r *Reporter, said *broadcasts) {
+func reporterOf(view *state.State, parts ...part) (r *Reporter, said *broadcasts) {
 	b, said := baseOf("a", view)
 	host := fakeHost{links: map[string]vip.Interface{
 		"eth0": {Up: true, Running: true, IPv6: true}, "eth3": {Up: true, Running: true}, "eth1": {Up: true}, "eth2": {},
 		"eth4": {Up: true, Running: true, Master: 9}, "br0": {Index: 9, Name: "br0", Up: true, Running: true},
 	}}
-	return NewReporter(b, host, fakeLinks{}, parts...), said
+	return NewReporter(b, host, fakeLinks{}, func() (report Report) {
+		for _, p := range parts {
+			p(&report)
+		}
+		return report
+	}), said
 }
 
 // reportsOf are the reports that node a knows.
@@ -34,8 +39,6 @@ func reportsOf(view *state.State) *Reports {
 
 // part adds something to each report.
 type part func(*Report)
-
-func (p part) AddTo(report *Report) { p(report) }
 
 // health returns the health of all nodes by their reports as they are.
 func (r *Reports) health(view *state.State, suspect func(node string) string) placement.Health {
@@ -96,7 +99,7 @@ func TestReportOfANodeThatIsUnfit(t *testing.T) {
 // A report that says nothing new is as old as the first that said it, so that nobody wakes for it.
 func TestUnchangedReportsAreNoNews(t *testing.T) {
 	r, said := reporterOf(clustertest.ClusterOf(t, "a"))
-	changed := machine.Subscribe(&r.Reports.Changed)
+	changed := loop.Subscribe(&r.Reports.Changed)
 	r.report()
 	clustertest.Await(t, "the first", changed)
 	r.report()

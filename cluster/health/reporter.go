@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"vipd/bond"
+	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 	"vipd/cluster/placement"
 	"vipd/cluster/promise"
@@ -22,7 +23,7 @@ type Reporter struct {
 	Base
 	host           machine.Addresses
 	links          Links
-	parts          []Reporting
+	components     func() Report
 	wake           chan struct{}
 	outdated       chan struct{}         // receives when a part has something else to report
 	last           promise.ReportMessage // of this node; used by Run only
@@ -40,9 +41,6 @@ type Reporter struct {
 	stopping bool
 }
 
-// Reporting is a part that has something to report. When that changes, the part notifies Reports.Outdated.
-type Reporting interface{ AddTo(*Report) }
-
 // Links are this host's links, like [bond.Monitor].
 type Links interface {
 	SetUses(uses map[string][]netip.Addr)
@@ -51,10 +49,10 @@ type Links interface {
 }
 
 // NewReporter returns a Reporter for these parts. It starts nothing.
-func NewReporter(b Base, host machine.Addresses, links Links, parts ...Reporting) *Reporter {
-	outdated := machine.Subscribe(&b.Reports.Outdated) // first, so that it knows when wake receives
-	wake := machine.Subscribe(&b.Reports.Outdated, b.Raft.Commits().Later())
-	return &Reporter{Base: b, host: host, links: links, parts: parts, unreached: unreachedGroups{}, outdated: outdated, wake: wake}
+func NewReporter(b Base, host machine.Addresses, links Links, components func() Report) *Reporter {
+	outdated := loop.Subscribe(&b.Reports.Outdated) // first, so that it knows when wake receives
+	wake := loop.Subscribe(&b.Reports.Outdated, b.Raft.Commits().Later())
+	return &Reporter{Base: b, host: host, links: links, components: components, unreached: unreachedGroups{}, outdated: outdated, wake: wake}
 }
 
 // restAfterReport is how long the Reporter rests after a report, in multiples of the time that the report took. That is
@@ -67,19 +65,19 @@ const calmTicks = 4
 
 // Run reports until ctx ends.
 func (r *Reporter) Run(ctx context.Context) error {
-	machine.RunLoop(ctx, r.wake, func() time.Duration {
+	loop.Run(ctx, r.wake, func() time.Duration {
 		switch view := r.Raft.View(); {
-		case machine.Woken(r.outdated) || r.isOutdatedBy(view):
+		case loop.Woken(r.outdated) || r.isOutdatedBy(view):
 			began := time.Now()
 			r.report()
-			machine.Sleep(ctx, min(restAfterReport*time.Since(began), machine.Tick/2))
+			loop.Sleep(ctx, min(restAfterReport*time.Since(began), loop.Tick/2))
 		case !r.isRepetitionDue(): // a command that does not concern the report
 		case r.repeats-r.changedAt < calmTicks || r.repeats%calmTicks == 0 || view.Index != r.view.Index:
 			r.report()
 		default:
 			r.send(view, false)
 		}
-		return machine.UntilTick() // a report may get lost, and a new leader needs all of them
+		return loop.UntilTick() // a report may get lost, and a new leader needs all of them
 	})
 	return nil
 }
@@ -97,7 +95,7 @@ func (r *Reporter) isOutdatedBy(view *state.State) bool {
 	return !view.SharesPlacementInputs(r.view) || view.Voters.Index != r.view.Voters.Index
 }
 
-func (r *Reporter) isRepetitionDue() bool { return time.Since(r.repeated) >= machine.Tick*3/4 }
+func (r *Reporter) isRepetitionDue() bool { return time.Since(r.repeated) >= loop.Tick*3/4 }
 
 // SetStopping reports at once that this node should hold nothing because its daemon stops, or that it does not stop after all.
 func (r *Reporter) SetStopping(is bool) {
@@ -144,14 +142,17 @@ func (r *Reporter) send(view *state.State, forAll bool) {
 }
 
 func (r *Reporter) compose(view *state.State) Report {
-	a := Report{
-		Applied: view.Index, Paused: view.Paused != nil, CommandVersion: state.CommandVersion,
-		Disk:       Disk{DataDirID: r.Self.DataDirID, Incarnation: r.Self.Incarnation, End: r.Raft.Disk()},
-		Interfaces: map[string]string{}, Ports: map[string]string{}, Silent: map[string]int{}, Degraded: map[string]degraded{},
-	}
-	for _, part := range r.parts {
-		part.AddTo(&a)
-	}
+	a := r.components()
+	a.Applied = view.Index
+	a.Paused = view.Paused != nil
+	a.CommandVersion = state.CommandVersion
+	a.Disk.DataDirID = r.Self.DataDirID
+	a.Disk.Incarnation = r.Self.Incarnation
+	a.Disk.End = r.Raft.Disk()
+	a.Interfaces = map[string]string{}
+	a.Ports = map[string]string{}
+	a.Silent = map[string]int{}
+	a.Degraded = map[string]degraded{}
 	if view.Votes(r.Self.Node) {
 		r.Reports.summarize(view, &a)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"vipd/cluster/consensus"
+	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 	"vipd/cluster/placement"
 	"vipd/cluster/promise"
@@ -17,10 +18,10 @@ import (
 
 // Reports has the newest report of every node.
 type Reports struct {
-	Changed       machine.Topic // a node's report has changed
-	HealthChanged machine.Topic // this node's health may have changed, see OwnHealth
-	GuardChanged  machine.Topic // a node guards other addresses than before
-	Outdated      machine.Topic // this node has something else to report than before, see Reporter
+	Changed       loop.Topic // a node's report has changed
+	HealthChanged loop.Topic // this node's health may have changed, see OwnHealth
+	GuardChanged  loop.Topic // a node guards other addresses than before
+	Outdated      loop.Topic // this node has something else to report than before, see Reporter
 
 	self  string
 	clock machine.Clock
@@ -36,7 +37,7 @@ type Reports struct {
 }
 
 // NewReports returns a Reports that has none yet.
-func NewReports(self Identity, clock machine.Clock, raft consensus.Replica) *Reports {
+func NewReports(self state.Identity, clock machine.Clock, raft consensus.Replica) *Reports {
 	return &Reports{
 		self: self.Node, clock: clock, raft: raft,
 		reports: map[string]received{}, formerProcess: map[string]received{}, logEnds: map[string]LogEndHistory{}, routers: map[string]LastRouter{},
@@ -198,7 +199,7 @@ func (r *Reports) eachRecent(do func(node string, a *Report)) {
 	var a received // one for all, or each would be allocated
 	var node string
 	for node, a = range r.reports {
-		if age := now.Sub(a.at); age < machine.Tick || age < maxReportAge(view, node, r.self) {
+		if age := now.Sub(a.at); age < loop.Tick || age < maxReportAge(view, node, r.self) {
 			do(node, &a.Report)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/promise"
 	"vipd/cluster/state"
 )
@@ -211,7 +211,7 @@ type unreachedGroup struct {
 // reachedAfter returns how long a group has to be on a node without doubt before it counts as reached: 10 s in a small cluster. The members need
 // some time to find out, and to tell it.
 func reachedAfter(view *state.State, node string) time.Duration {
-	return 6*time.Second + time.Duration(doubtAfter(view)+repeatEach(view, node, node))*machine.Tick
+	return 6*time.Second + time.Duration(doubtAfter(view)+repeatEach(view, node, node))*loop.Tick
 }
 
 // update notes what the members say of the groups that this node holds, and returns the groups that were not reached here.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/promise"
 	"vipd/cluster/state"
 )
@@ -40,7 +40,7 @@ func (t *UnheardLeader) Next(now promise.Instant, view *state.State, unheard, un
 	better := unheard.BetterLeader(t.Self, candidates, witnesses, unreachable)
 	if better == "" {
 		t.betterSince = 0
-		return "", machine.UntilTick()
+		return "", loop.UntilTick()
 	}
 	if t.betterSince == 0 {
 		t.betterSince = now
@@ -56,7 +56,7 @@ func (t *UnheardLeader) Next(now promise.Instant, view *state.State, unheard, un
 		t.asked = map[string]promise.Instant{}
 	}
 	t.asked[better] = now
-	return better, machine.UntilTick()
+	return better, loop.UntilTick()
 }
 
 // Gaps maps each member that reports it to the members that it does not hear, or cannot connect to. A cable, a switch port or a filter

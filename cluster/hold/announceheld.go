@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/vip"
 	"vipd/vip/announce"
 )
@@ -16,7 +16,7 @@ func (r *Reconciler) LinksChanged(moved []string) {
 		r.movedLinks[link] = true
 	}
 	r.mu.Unlock()
-	machine.Wake(r.wake)
+	loop.Wake(r.wake)
 	r.Reports.Outdated.Notify()
 }
 

@@ -11,7 +11,8 @@ import (
 	"time"
 
 	"vipd/cluster/health"
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
+	"vipd/cluster/script"
 	"vipd/cluster/state"
 )
 
@@ -20,7 +21,7 @@ import (
 // necessary. One call after a takeover is not enough: a late call of the former holder may undo it.
 type Attacher struct {
 	health.Base
-	programs  *health.Programs
+	programs  *script.Runner
 	addresses *Reconciler
 	wake      chan struct{}
 	attached  map[string]attached // by group
@@ -36,10 +37,10 @@ type attached struct {
 }
 
 // NewAttacher returns an Attacher. It starts nothing.
-func NewAttacher(b health.Base, programs *health.Programs, addresses *Reconciler) *Attacher {
+func NewAttacher(b health.Base, programs *script.Runner, addresses *Reconciler) *Attacher {
 	return &Attacher{
 		Base: b, programs: programs, addresses: addresses, attached: map[string]attached{}, problems: map[string]health.Unattached{},
-		wake: machine.Subscribe(b.Raft.Commits().Later(), addresses.Changed.Later()),
+		wake: loop.Subscribe(b.Raft.Commits().Later(), addresses.Changed.Later()),
 	}
 }
 
@@ -47,7 +48,7 @@ func NewAttacher(b health.Base, programs *health.Programs, addresses *Reconciler
 func (a *Attacher) Run(ctx context.Context) error {
 	var calls sync.WaitGroup
 	defer calls.Wait()
-	machine.RunLoop(ctx, a.wake, func() time.Duration {
+	loop.Run(ctx, a.wake, func() time.Duration {
 		here, groups := map[string]*state.Group{}, a.Raft.View().Groups
 		for name := range a.addresses.Active().Groups {
 			if g := groups[name]; g != nil && g.Attach != nil {
@@ -99,7 +100,7 @@ func (a *Attacher) keep(ctx context.Context, g *state.Group) {
 			problem.Since = since
 		}
 		a.report(ctx, g.Name, problem)
-		if !machine.Sleep(ctx, pause) {
+		if !loop.Sleep(ctx, pause) {
 			return
 		}
 	}
@@ -124,7 +125,7 @@ const attachTimeout = 30 * time.Second
 func (a *Attacher) call(ctx context.Context, g *state.Group, verb string) (problem string, exit int) {
 	ctx, cancel := context.WithTimeout(ctx, attachTimeout)
 	defer cancel()
-	said, err := a.programs.Exec(ctx, health.Program{
+	said, err := a.programs.Exec(ctx, script.Command{
 		Path: g.Attach.Path, Args: append(g.Attach.Args[:len(g.Attach.Args):len(g.Attach.Args)], verb),
 		Env: []string{"VIPD_GROUP=" + g.Name, "VIPD_NODE=" + a.Self.Node, "VIPD_INTERFACE=" + g.Addresses[0].Interface, "VIPD_ADDRESSES=" + addressList(g)},
 	})
@@ -136,7 +137,7 @@ func (a *Attacher) call(ctx context.Context, g *state.Group, verb string) (probl
 	} else if errors.Is(err, context.DeadlineExceeded) {
 		err = fmt.Errorf("it took longer than %v and was ended", attachTimeout)
 	}
-	return fmt.Sprintf("%s %s: %s", g.Attach.Path, verb, health.BriefOutcome(err.Error(), said)), exit
+	return fmt.Sprintf("%s %s: %s", g.Attach.Path, verb, script.Summary(err.Error(), said)), exit
 }
 
 // addressList returns the addresses of a group as scripts get them.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"vipd/cluster/health"
+	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 )
 
@@ -34,7 +35,7 @@ type ConflictProbe struct {
 func NewConflictProbe(b health.Base, kernel machine.Kernel, keeper *Keeper, addresses *Reconciler) *ConflictProbe {
 	return &ConflictProbe{
 		Base: b, kernel: kernel, keeper: keeper, addresses: addresses,
-		wake: machine.Subscribe(b.Raft.Commits().Later(), addresses.Host.Fence.Changed.Later()),
+		wake: loop.Subscribe(b.Raft.Commits().Later(), addresses.Host.Fence.Changed.Later()),
 	}
 }
 
@@ -47,7 +48,7 @@ func (p *ConflictProbe) InUse() map[netip.Addr]net.HardwareAddr {
 
 // Run asks for addresses until ctx ends.
 func (p *ConflictProbe) Run(ctx context.Context) error {
-	machine.RunLoop(ctx, p.wake, func() time.Duration {
+	loop.Run(ctx, p.wake, func() time.Duration {
 		inUse := p.ask(ctx, p.addresses.Unasked())
 		p.set(inUse)
 		if len(inUse) > 0 {
@@ -63,7 +64,7 @@ func (p *ConflictProbe) Run(ctx context.Context) error {
 // count as its host, because the voters promise the address to one member only.
 func (p *ConflictProbe) ask(ctx context.Context, unasked map[string][]netip.Addr) map[netip.Addr]net.HardwareAddr {
 	inUse := map[netip.Addr]net.HardwareAddr{}
-	for _, used := range machine.Together(slices.Collect(maps.Keys(unasked)), func(name string) map[netip.Addr]net.HardwareAddr {
+	for _, used := range loop.Parallel(slices.Collect(maps.Keys(unasked)), func(name string) map[netip.Addr]net.HardwareAddr {
 		used, err := p.kernel.Probe(ctx, name, unasked[name], p.Reports.Hardware())
 		if err != nil && ctx.Err() == nil {
 			p.Log.Warn("cannot find out whether another host has new addresses; holding them anyway", "interface", name, "error", err)

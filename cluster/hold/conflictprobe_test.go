@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"vipd/cluster/internal/clustertest"
+	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 	"vipd/cluster/promise"
 )
@@ -66,7 +67,7 @@ func (n *fakeSegment) free() (list []netip.Addr) {
 // What nobody has is free. What another host has is said once, and asked for again.
 func TestAsksAndTells(t *testing.T) {
 	n := newNetwork(t)
-	told := machine.Subscribe(&n.Reports.Outdated)
+	told := loop.Subscribe(&n.Reports.Outdated)
 	for _, news := range []int{1, 0} {
 		clustertest.Diff(t, "in use", map[netip.Addr]net.HardwareAddr{two: otherHost}, n.probe(t.Context()))
 		clustertest.Diff(t, "others are told", news, len(told))

@@ -9,10 +9,9 @@ import (
 	"time"
 
 	"vipd/cluster/health"
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/promise"
 	"vipd/cluster/state"
-	"vipd/storage"
 	"vipd/vrrp"
 )
 
@@ -23,12 +22,12 @@ type FallbackPriorities map[string]uint8
 // rules of FallbackMachine.
 type Fallback struct {
 	health.Base
-	Changed machine.Topic // what may be held has changed
+	Changed loop.Topic // what may be held has changed
 	fence   *Fence
 	keeper  *Keeper
 	wake    chan struct{}
 
-	stepping   storage.Mutex // serialises steps
+	stepping   loop.Mutex // serialises steps
 	mu         sync.Mutex
 	machine    FallbackMachine
 	priorities FallbackPriorities
@@ -36,12 +35,12 @@ type Fallback struct {
 
 // NewFallback returns a Fallback. It starts nothing.
 func NewFallback(b health.Base, fence *Fence, keeper *Keeper) *Fallback {
-	return &Fallback{Base: b, fence: fence, keeper: keeper, wake: machine.Subscribe(&keeper.Changed, b.Raft.Elections(), &b.Reports.HealthChanged)}
+	return &Fallback{Base: b, fence: fence, keeper: keeper, wake: loop.Subscribe(&keeper.Changed, b.Raft.Elections(), &b.Reports.HealthChanged)}
 }
 
 // Run runs the fallback until ctx ends.
 func (f *Fallback) Run(ctx context.Context) error {
-	machine.RunLoop(ctx, f.wake, f.Step)
+	loop.Run(ctx, f.wake, f.Step)
 	f.fence.EndWithoutLease()
 	return nil
 }
@@ -88,7 +87,7 @@ func (f *Fallback) Step() time.Duration {
 	case now == HasLease && look.Pair && look.Wanted:
 		return max(-look.Lost-nearEnd(timing), timing.Renew/8)
 	case now == HasLease || len(able) == 0:
-		return machine.UntilTick()
+		return loop.UntilTick()
 	}
 	return timing.Renew
 }

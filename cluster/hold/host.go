@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"sync"
 
+	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 	"vipd/storage"
 )
@@ -131,7 +132,7 @@ func (h *Host) SetGuard(g storage.Guard) {
 	h.mu.Lock()
 	h.guard = g
 	h.mu.Unlock()
-	machine.Wake(h.guardChanged)
+	loop.Wake(h.guardChanged)
 }
 
 // StoreGuard saves the guarded addresses for the next start after each change, until ctx ends.

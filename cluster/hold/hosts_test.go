@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"vipd/cluster/health"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/internal/parttest"
 	"vipd/cluster/promise"
@@ -70,7 +69,7 @@ func newHosts(t testing.TB, names ...string) *hosts {
 // start starts a process on a host. The addresses of the one before are gone, unless they are adopted.
 func (s *hosts) start(name string, adopted *Adopted) {
 	h, b := s.members[name], parttest.Base(s.raft.View())
-	b.Self = health.Identity{Node: name, DataDirID: "i-" + name, Incarnation: "r-" + name, Gossip: name + ":1", Address: name + ":2"}
+	b.Self = state.Identity{Node: name, DataDirID: "i-" + name, Incarnation: "r-" + name, Gossip: name + ":1", Address: name + ":2"}
 	if h.moved {
 		b.Self.Address = "elsewhere:2"
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"vipd/cluster/health"
+	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 	"vipd/cluster/promise"
 	"vipd/storage"
@@ -29,15 +30,15 @@ type Ceiling interface {
 // continue.
 type Keeper struct {
 	KeeperOptions
-	Changed    machine.Topic // a majority of the voters does not answer any more, or does again
+	Changed    loop.Topic    // a majority of the voters does not answer any more, or does again
 	wake       chan struct{} // the state changed
 	writers    sync.WaitGroup
 	timerFired instant // when the timer last fired
 	memory     memoryFile
 	started    promise.Instant // this process
 
-	stepMu  storage.Mutex // guards the fields below, up to inTouch
-	running bool          // Run has begun and not ended
+	stepMu  loop.Mutex // guards the fields below, up to inTouch
+	running bool       // Run has begun and not ended
 	// now is when the present step began. What it handles had arrived by then, so no voter keeps a promise for too short a time.
 	now        promise.Instant
 	member     *promise.Member
@@ -103,7 +104,7 @@ func NewKeeper(o KeeperOptions) *Keeper {
 	k := &Keeper{
 		KeeperOptions: o,
 		memory:        memoryFile{to: o.Memory, boot: o.Boot, instance: o.Self.DataDirID, opened: o.Ceiling.Opened(), lists: encodedLists{}},
-		wake:          machine.Subscribe(o.Raft.Commits()),
+		wake:          loop.Subscribe(o.Raft.Commits()),
 		timerAt:       never,
 		suspended:     machine.SuspensionsOf(o.Clock),
 		names:         map[promise.Run]string{},

@@ -7,6 +7,7 @@ import (
 
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/internal/parttest"
+	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 	"vipd/cluster/promise"
 	"vipd/cluster/state"
@@ -47,7 +48,7 @@ func TestHolderThatIsCutOff(t *testing.T) {
 	s := hostsHolding(t, "a", "b", "c")
 	a := s.members["a"]
 	a.down = true
-	told := machine.Subscribe(&a.Changed)
+	told := loop.Subscribe(&a.Changed)
 	s.expect("when a is cut off", 3*soon, "b: 1 2")
 	clustertest.Diff(t, "a knows that it is out of touch", []int{1, 0}, []int{len(told), min(1, len(a.Fence.Promised()))})
 	clustertest.Diff(t, "for how long it knows", true, !a.InTouch() && a.OutOfTouchFor() > 0 && a.OutOfTouchFor() < 3*soon)

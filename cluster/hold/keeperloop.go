@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/promise"
 )
 
@@ -142,7 +142,7 @@ func (k *Keeper) advance() {
 // beat returns when the members ask next, by the time of day.
 func (k *Keeper) beat() promise.Beat {
 	now := time.Now()
-	return promise.Beat(k.Clock.Now().Add(machine.NextBeat(now, max(k.asksBy.Renew, k.Raft.View().Profile.Renew)).Sub(now)))
+	return promise.Beat(k.Clock.Now().Add(loop.NextBeat(now, max(k.asksBy.Renew, k.Raft.View().Profile.Renew)).Sub(now)))
 }
 
 // refreshFence sets the fence's timer again while the promises last longer than a busy member's lease. The timer is an eighth

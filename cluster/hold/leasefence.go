@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
+	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 	"vipd/cluster/promise"
-	"vipd/storage"
 	"vipd/vip/fence"
 )
 
@@ -19,11 +19,11 @@ import (
 // answer for. So whatever either does late, the host answers for nothing that was given back.
 type Fence struct {
 	Kernel  machine.Fence
-	Changed machine.Topic // the address reconciler has something to do
+	Changed loop.Topic // the address reconciler has something to do
 	clock   machine.Clock
 	log     *slog.Logger
 
-	mu           storage.Mutex
+	mu           loop.Mutex
 	promised     map[netip.Addr]bool            // true: nobody had it before, so a host outside the cluster may
 	passing      map[netip.Addr]bool            // what the kernel lets through while the fence is open
 	passedUntil  map[netip.Addr]promise.Instant // what has stopped passing within vacantAfter

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"vipd/cluster/internal/clustertest"
+	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 	"vipd/vip/fence"
 )
@@ -54,7 +55,7 @@ func TestReopensAfterTheKernelShut(t *testing.T) {
 	s.promise("1")
 	s.pass("1", "1", "1")
 	s.kernel.until = 0
-	woken := machine.Subscribe(&s.Changed)
+	woken := loop.Subscribe(&s.Changed)
 	s.SetUntil(s.clock.in(2 * time.Second))
 	clustertest.Diff(t, "the kernel's fence is open", true, s.kernel.isOpen())
 	clustertest.Diff(t, "what passes before the reconciler's next step", "", s.kernel.passes())
@@ -82,7 +83,7 @@ func TestFailedReopeningWakesTheReconciler(t *testing.T) {
 		s.promise("1")
 		s.pass("1", "1", "1")
 		shut(s)
-		woken := machine.Subscribe(&s.Changed)
+		woken := loop.Subscribe(&s.Changed)
 		s.Kernel = slowToOpen{s.kernel}
 		s.SetUntil(s.clock.in(2 * time.Second))
 		clustertest.Diff(t, "the reconciler is woken when "+name, 1, len(woken))

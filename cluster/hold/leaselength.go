@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/promise"
 	"vipd/cluster/state"
 )
@@ -15,7 +15,7 @@ func (k *Keeper) RequestUntil(until promise.Instant) {
 	k.mu.Lock()
 	k.extendUntil = until
 	k.mu.Unlock()
-	machine.Wake(k.wake)
+	loop.Wake(k.wake)
 }
 
 // RequestedUntil returns the end that RequestUntil asked for; 0 once it has passed, or if there is none.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"vipd/cluster/health"
+	"vipd/cluster/script"
 	"vipd/cluster/state"
 )
 
@@ -26,14 +26,14 @@ func (r *NotifyRunner) runScripts(ctx context.Context, name string, n state.Noti
 }
 
 // programs returns the scripts for a transition. The one for all roles gets keepalived's arguments.
-func programs(name string, n state.Notify, m transition) []health.Program {
-	var list []health.Program
+func programs(name string, n state.Notify, m transition) []script.Command {
+	var list []script.Command
 	if own := map[notifyRole]*state.ScriptCheck{roleMaster: n.Master, roleBackup: n.Backup, roleFault: n.Fault, roleStop: n.Stop}[m.Role]; own != nil {
-		list = append(list, health.Program{Path: own.Path, Args: own.Args})
+		list = append(list, script.Command{Path: own.Path, Args: own.Args})
 	}
 	if n.Any != nil {
 		args := append(append([]string{}, n.Any.Args...), "INSTANCE", name, string(m.Role), fmt.Sprint(m.Priority))
-		list = append(list, health.Program{Path: n.Any.Path, Args: args})
+		list = append(list, script.Command{Path: n.Any.Path, Args: args})
 	}
 	return list
 }
@@ -51,7 +51,7 @@ func (r *NotifyRunner) environment(name string, m transition) []string {
 }
 
 // run runs one script and returns what failed, or "".
-func (r *NotifyRunner) run(ctx context.Context, name string, limit time.Duration, m transition, p health.Program) string {
+func (r *NotifyRunner) run(ctx context.Context, name string, limit time.Duration, m transition, p script.Command) string {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	began := time.Now()
@@ -70,5 +70,5 @@ func (r *NotifyRunner) run(ctx context.Context, name string, limit time.Duration
 		r.Counters.NotifyEnded(name, "failed")
 	}
 	log.Error("a notify script failed", "error", err)
-	return health.BriefOutcome(err.Error(), said)
+	return script.Summary(err.Error(), said)
 }

@@ -6,8 +6,9 @@ import (
 	"time"
 
 	"vipd/cluster/health"
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/placement"
+	"vipd/cluster/script"
 	"vipd/cluster/state"
 )
 
@@ -35,10 +36,10 @@ type NotifyController struct {
 }
 
 // NewNotifyController returns a NotifyController whose scripts programs runs. It starts nothing.
-func NewNotifyController(b health.Base, programs *health.Programs, keeper *Keeper, addresses *Reconciler) *NotifyController {
+func NewNotifyController(b health.Base, programs *script.Runner, keeper *Keeper, addresses *Reconciler) *NotifyController {
 	return &NotifyController{
 		Base: b, Runner: newNotifyRunner(b, programs), keeper: keeper, addresses: addresses,
-		wake: machine.Subscribe(b.Raft.Commits().Later(), addresses.Changed.Later(), keeper.Changed.Later(), b.Reports.HealthChanged.Later()),
+		wake: loop.Subscribe(b.Raft.Commits().Later(), addresses.Changed.Later(), keeper.Changed.Later(), b.Reports.HealthChanged.Later()),
 	}
 }
 
@@ -49,7 +50,7 @@ func (c *NotifyController) Start() (end func(stays bool)) {
 	followed := make(chan struct{})
 	go func() {
 		defer close(followed)
-		machine.RunLoop(life, c.wake, func() time.Duration { c.update(); return time.Hour })
+		loop.Run(life, c.wake, func() time.Duration { c.update(); return time.Hour })
 	}()
 	return func(stays bool) {
 		stop()

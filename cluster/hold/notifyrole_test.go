@@ -3,8 +3,8 @@ package hold
 import (
 	"testing"
 
-	"vipd/cluster/health"
 	"vipd/cluster/placement"
+	"vipd/cluster/script"
 	"vipd/cluster/state"
 )
 
@@ -13,7 +13,7 @@ func notifierOf(t *testing.T) *NotifyController {
 	t.Helper()
 	s := newScene(t)
 	s.reconciler.Keeper.setInTouch(true)
-	return NewNotifyController(s.reconciler.Base, health.NewPrograms(health.Scripts{}), s.reconciler.Keeper, s.reconciler)
+	return NewNotifyController(s.reconciler.Base, script.NewRunner(script.Policy{}), s.reconciler.Keeper, s.reconciler)
 }
 
 // What a node is to a group that it does not carry.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"vipd/cluster/health"
+	"vipd/cluster/script"
 	"vipd/cluster/state"
 )
 
@@ -28,8 +29,8 @@ const (
 // NotifyRunner runs the scripts of all groups: those of one group in order, those of several in parallel.
 type NotifyRunner struct {
 	health.Base
-	programs *health.Programs // runs the scripts
-	life     context.Context  //nolint:containedctx // its end kills all scripts
+	programs *script.Runner  // runs the scripts
+	life     context.Context //nolint:containedctx // its end kills all scripts
 	kill     context.CancelFunc
 	parts    sync.WaitGroup // groups whose scripts run
 
@@ -45,7 +46,7 @@ type group struct {
 }
 
 // newNotifyRunner returns a NotifyRunner. It starts nothing. The caller ends it by End.
-func newNotifyRunner(b health.Base, programs *health.Programs) *NotifyRunner {
+func newNotifyRunner(b health.Base, programs *script.Runner) *NotifyRunner {
 	r := &NotifyRunner{Base: b, programs: programs, groups: map[string]*group{}, problems: map[string]string{}}
 	r.life, r.kill = context.WithCancel(context.Background())
 	return r
@@ -104,14 +105,14 @@ func (r *NotifyRunner) Problems() map[string]string {
 	for name, g := range r.groups {
 		scripts := g.notify.Scripts()
 		for _, role := range slices.Sorted(maps.Keys(scripts)) {
-			script := scripts[role]
-			err, asked := refused[script.Path]
+			hook := scripts[role]
+			err, asked := refused[hook.Path]
 			if !asked {
-				err = r.programs.MayRun(script.Path)
-				refused[script.Path] = err
+				err = r.programs.MayRun(hook.Path)
+				refused[hook.Path] = err
 			}
 			if err != nil && problems[name] == "" {
-				problems[name] = fmt.Sprintf("%s for %s: %v: %v", script.Path, strings.ToUpper(role), health.ErrCannotRun, err)
+				problems[name] = fmt.Sprintf("%s for %s: %v: %v", hook.Path, strings.ToUpper(role), script.ErrCannotRun, err)
 			}
 		}
 	}

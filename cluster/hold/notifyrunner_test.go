@@ -13,9 +13,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"vipd/cluster/health"
 	"vipd/cluster/internal/parttest"
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
+	"vipd/cluster/script"
 	"vipd/cluster/state"
 	"vipd/e2e/need"
 )
@@ -45,14 +45,14 @@ func set(t *testing.T) *stage {
 	}
 	s := &stage{T: t, dir: dir, pipe: filepath.Join(dir, "pipe"), changed: make(chan struct{}, 1)}
 	s.listen()
-	programs := health.NewPrograms(health.Scripts{Dirs: []string{dir}})
+	programs := script.NewRunner(script.Policy{Dirs: []string{dir}})
 	ctx, stop := context.WithCancel(context.Background())
 	t.Cleanup(stop)
 	go programs.Run(ctx)
 	b := parttest.Base(state.New())
 	b.Self.Node = "n1"
 	s.NotifyRunner = newNotifyRunner(b, programs)
-	s.fails = machine.Subscribe(&b.Reports.Outdated)
+	s.fails = loop.Subscribe(&b.Reports.Outdated)
 	t.Cleanup(func() { s.End(0) })
 	return s
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"vipd/cluster/health"
+	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 	"vipd/cluster/promise"
 	"vipd/cluster/state"
@@ -35,7 +36,7 @@ const (
 // hold is what a majority of the voters promises to it.
 type Reconciler struct {
 	ReconcilerOptions
-	Changed     machine.Topic // this node is active for other groups
+	Changed     loop.Topic // this node is active for other groups
 	wake        chan struct{}
 	hostChanged chan struct{} // receives when the kernel's addresses or links changed
 
@@ -98,7 +99,7 @@ type history interface{ RecordTakeovers([]health.Takeover) }
 func NewReconciler(o ReconcilerOptions) *Reconciler {
 	t := &Reconciler{
 		ReconcilerOptions: o,
-		wake:              machine.Subscribe(&o.Host.Fence.Changed, &o.Keeper.Changed, &o.Fallback.Changed, &o.Routers.Changed, o.Raft.Commits(), o.Reports.HealthChanged.Later(), o.Reports.GuardChanged.Later()),
+		wake:              loop.Subscribe(&o.Host.Fence.Changed, &o.Keeper.Changed, &o.Fallback.Changed, &o.Routers.Changed, o.Raft.Commits(), o.Reports.HealthChanged.Later(), o.Reports.GuardChanged.Later()),
 		hostChanged:       make(chan struct{}, 1),
 		recheck:           true,
 		movedLinks:        map[string]bool{},
@@ -135,7 +136,7 @@ func (r *Reconciler) Run(ctx context.Context) error {
 	for {
 		r.Fallback.Step() // first, so that groups that go on without a lease are not removed in between
 		if !r.step() || r.wantsMore {
-			machine.ResetTimer(retry, min(retryInterval<<min(r.refusals, 8), maxRetryInterval))
+			loop.ResetTimer(retry, min(retryInterval<<min(r.refusals, 8), maxRetryInterval))
 		}
 		r.gather(ctx)
 		select {
@@ -149,7 +150,7 @@ func (r *Reconciler) Run(ctx context.Context) error {
 			r.recheck = true
 		case <-r.hostChanged:
 			if r.refusals = 0; time.Since(r.restoredAt) < flushInterval {
-				machine.ResetTimer(retry, flushPause)
+				loop.ResetTimer(retry, flushPause)
 			} else {
 				r.recheck = true
 			}
@@ -176,11 +177,11 @@ func (r *Reconciler) gather(ctx context.Context) {
 	}
 	r.changed = 0
 	for range maxGather / gatherGap {
-		if !machine.Sleep(ctx, gatherGap) || !machine.Woken(r.wake) {
+		if !loop.Sleep(ctx, gatherGap) || !loop.Woken(r.wake) {
 			break
 		}
 	}
-	machine.Wake(r.wake)
+	loop.Wake(r.wake)
 }
 
 // WatchHost notices changes of the host's addresses and links until ctx ends.
@@ -205,7 +206,7 @@ func (r *Reconciler) refresh() {
 // Stop has this node give back everything and want nothing any more, or ends that.
 func (r *Reconciler) Stop(stopping bool) {
 	r.stopping.Store(stopping)
-	machine.Wake(r.wake)
+	loop.Wake(r.wake)
 }
 
 // step gives the host what it may hold now. It returns false if that takes another step soon.

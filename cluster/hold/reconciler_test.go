@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"vipd/cluster/internal/clustertest"
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/promise"
 	"vipd/cluster/state"
 	"vipd/storage"
@@ -150,7 +150,7 @@ func TestAdoptedAddresses(t *testing.T) {
 // A group is active while the host has one of its addresses. Who depends on that is told of each change, and of the first step.
 func TestActive(t *testing.T) {
 	s := newScene(t)
-	changed := machine.Subscribe(&s.reconciler.Changed)
+	changed := loop.Subscribe(&s.reconciler.Changed)
 	serves := func(what string, told bool, want map[string]uint64) {
 		t.Helper()
 		s.step()

@@ -16,6 +16,7 @@ import (
 	"vipd/cluster/health"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/internal/parttest"
+	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 	"vipd/cluster/promise"
 	"vipd/cluster/state"
@@ -88,7 +89,7 @@ func newScene(t testing.TB) *scene {
 		Routes:    NewRouteReconciler(b, s.fence, nil),
 		History:   s,
 	})
-	s.outdated = machine.Subscribe(&b.Reports.Outdated)
+	s.outdated = loop.Subscribe(&b.Reports.Outdated)
 	s.guards("b", math.MaxUint64)
 	parttest.Hear(t, b, "a", health.Report{Interfaces: map[string]string{"eth0": "", "eth1": ""}})
 	return s

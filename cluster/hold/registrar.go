@@ -8,7 +8,7 @@ import (
 
 	"vipd/cluster/consensus"
 	"vipd/cluster/health"
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/state"
 )
 
@@ -30,8 +30,8 @@ type Registrar struct {
 // NewRegistrar returns a Registrar. It starts nothing.
 func NewRegistrar(b health.Base, proposer consensus.Proposer, keeper *Keeper, addresses *Reconciler) *Registrar {
 	return &Registrar{
-		Base: b, proposer: proposer, keeper: keeper, addresses: addresses, elected: machine.Subscribe(b.Raft.Elections()),
-		wake: machine.Subscribe(b.Raft.Commits().Later(), b.Raft.Elections(), addresses.Changed.Later(), &keeper.Changed),
+		Base: b, proposer: proposer, keeper: keeper, addresses: addresses, elected: loop.Subscribe(b.Raft.Elections()),
+		wake: loop.Subscribe(b.Raft.Commits().Later(), b.Raft.Elections(), addresses.Changed.Later(), &keeper.Changed),
 	}
 }
 
@@ -47,12 +47,12 @@ const (
 
 // Run writes until ctx ends.
 func (r *Registrar) Run(ctx context.Context) error {
-	machine.RunLoop(ctx, r.wake, func() time.Duration {
+	loop.Run(ctx, r.wake, func() time.Duration {
 		view := r.Raft.View()
 		cmd := r.due(view)
 		if cmd == nil {
 			r.backoff = 0
-			return machine.UntilTick()
+			return loop.UntilTick()
 		}
 		if r.propose(ctx, *cmd) && r.Raft.View() != view { // a leader that is behind this node may take a command for outdated
 			r.backoff = 0
@@ -112,7 +112,7 @@ func (r *Registrar) whatHappened() state.Reason {
 
 func (r *Registrar) propose(ctx context.Context, cmd state.Command) bool {
 	r.Log.Debug("writes down", "command", cmd.Name(), "content", cmd.Assign)
-	err := r.Tell(ctx, r.proposer, cmd)
+	err := consensus.ProposeAndWait(ctx, r.Raft, r.proposer, r.Self.Node, cmd)
 	if err != nil && ctx.Err() == nil {
 		r.Log.Debug("the leader did not accept a command", "command", cmd.Name(), "error", err)
 	}

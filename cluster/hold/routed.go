@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"vipd/cluster/health"
+	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 	"vipd/cluster/state"
 )
@@ -22,7 +23,7 @@ type RoutedLease struct {
 
 // NewRoutedLease returns a RoutedLease. It starts nothing.
 func NewRoutedLease(b health.Base, fence *Fence, addresses *Reconciler, kernel machine.Kernel) *RoutedLease {
-	return &RoutedLease{Base: b, fence: fence, addresses: addresses, kernel: kernel, wake: machine.Subscribe(b.Raft.Commits().Later(), &addresses.Changed)}
+	return &RoutedLease{Base: b, fence: fence, addresses: addresses, kernel: kernel, wake: loop.Subscribe(b.Raft.Commits().Later(), &addresses.Changed)}
 }
 
 // Run renews the permission until ctx ends. Then the routing daemon may announce without limit, unless the addresses stay for
@@ -32,7 +33,7 @@ func (r *RoutedLease) Run(ctx context.Context) error {
 		return nil
 	}
 	limited := true // perhaps by the previous process
-	machine.RunLoop(ctx, r.wake, func() time.Duration {
+	loop.Run(ctx, r.wake, func() time.Duration {
 		view := r.Raft.View()
 		switch {
 		case len(view.Catalog().Routed) > 0:

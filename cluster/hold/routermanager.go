@@ -13,6 +13,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"vipd/cluster/health"
+	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 	"vipd/vrrp"
 )
@@ -21,7 +22,7 @@ import (
 // holds a group, by promising it the addresses. The virtual router decides between this cluster and the routers outside.
 type RouterManager struct {
 	health.Base
-	Changed    machine.Topic // a router became master, or stopped being it
+	Changed    loop.Topic // a router became master, or stopped being it
 	fence      *Fence
 	keeper     *Keeper
 	network    machine.Network
@@ -51,7 +52,7 @@ func NewRouterManager(b health.Base, fence *Fence, keeper *Keeper, network machi
 
 // Run runs the timers of the virtual routers until ctx ends. Then it stops them without a goodbye.
 func (m *RouterManager) Run(ctx context.Context) error {
-	machine.RunLoop(ctx, m.wake, func() time.Duration { return time.Until(m.tick()) })
+	loop.Run(ctx, m.wake, func() time.Duration { return time.Until(m.tick()) })
 	m.mu.Lock()
 	for name := range m.routers {
 		m.stopRouter(name, true)
@@ -71,11 +72,11 @@ func (m *RouterManager) Run(ctx context.Context) error {
 func (m *RouterManager) tick() time.Time {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if time.Since(m.prioritiesAt) >= machine.Tick/2 {
+	if time.Since(m.prioritiesAt) >= loop.Tick/2 {
 		m.updatePriorities(m.Raft.View())
 	}
 	m.next = time.Time{} // the steps below may wake Run for what is seen here anyway
-	next := time.Now().Add(machine.UntilTick())
+	next := time.Now().Add(loop.UntilTick())
 	for _, name := range slices.Sorted(maps.Keys(m.routers)) {
 		r := m.routers[name]
 		m.step(r, vrrp.Tick{})
@@ -155,7 +156,7 @@ func (m *RouterManager) step(r *router, ev vrrp.Event) []vrrp.Action {
 		m.Reports.Outdated.Notify()
 	}
 	if due := r.machine.Deadline(); !due.IsZero() && due.Before(m.next) {
-		machine.Wake(m.wake)
+		loop.Wake(m.wake)
 	}
 	return actions
 }

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/placement"
 	"vipd/cluster/state"
 	"vipd/vrrp"
@@ -116,7 +116,7 @@ func (m *RouterManager) delayTakeover(r *router) {
 	r.activeAt = time.Time{}
 	if r.machine.State() == vrrp.Master && r.fallsBack && r.hasRival() {
 		r.activeAt = time.Now().Add(releaseTime)
-		machine.Wake(m.wake)
+		loop.Wake(m.wake)
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/state"
 	"vipd/vrrp"
 )
@@ -47,7 +47,7 @@ func (m *RouterManager) Sync(view *state.State, allocation state.Allocation, wit
 	}
 	m.hostChanged = false
 	if len(m.routers) > 0 {
-		machine.Wake(m.wake)
+		loop.Wake(m.wake)
 	}
 	return active
 }

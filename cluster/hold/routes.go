@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"vipd/cluster/health"
+	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 	"vipd/vip/iproute"
 )
@@ -39,7 +40,7 @@ type RouteReconciler struct {
 
 // NewRouteReconciler returns a RouteReconciler that has changed nothing yet.
 func NewRouteReconciler(b health.Base, fence *Fence, kernel machine.Kernel) *RouteReconciler {
-	return &RouteReconciler{Base: b, fence: fence, kernel: kernel, wake: machine.Subscribe(b.Raft.Commits().Later())}
+	return &RouteReconciler{Base: b, fence: fence, kernel: kernel, wake: loop.Subscribe(b.Raft.Commits().Later())}
 }
 
 // SetActive says for which groups this node is active.
@@ -47,7 +48,7 @@ func (r *RouteReconciler) SetActive(now ActiveGroups) {
 	r.mu.Lock()
 	r.active = now
 	r.mu.Unlock()
-	machine.Wake(r.wake)
+	loop.Wake(r.wake)
 }
 
 // wantedRoutes are the routes and rules that should be on this host, and the group of each.
@@ -60,14 +61,14 @@ type wantedRoutes struct {
 // Recheck compares the host with what is wanted, although that is the same as before.
 func (r *RouteReconciler) Recheck() {
 	r.recheck.Store(true)
-	machine.Wake(r.wake)
+	loop.Wake(r.wake)
 }
 
 // Run keeps the routes as they should be until ctx ends. Then it removes them, unless they stay for a restart.
 func (r *RouteReconciler) Run(ctx context.Context) error {
 	var last wantedRoutes
 	var next time.Time // when they are set again in any case
-	machine.RunLoop(ctx, r.wake, func() time.Duration {
+	loop.Run(ctx, r.wake, func() time.Duration {
 		want, known := r.wanted()
 		if !known {
 			return time.Hour

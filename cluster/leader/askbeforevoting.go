@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"vipd/cluster/consensus"
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/storage"
 )
 
@@ -25,7 +25,7 @@ const (
 func (m *Membership) AskBeforeVoting(ctx context.Context) error {
 	began, voters := time.Now(), m.findMembersInLog()
 	absent, silent := m.askAll(ctx, askLimit, votersAndSome(m.Peers.List(), voters))
-	for !enoughAnswered(voters, m.Self.Node, silent) && time.Since(began) < voteDoubt && machine.Sleep(ctx, askEach) {
+	for !enoughAnswered(voters, m.Self.Node, silent) && time.Since(began) < voteDoubt && loop.Sleep(ctx, askEach) {
 		var gone bool
 		gone, silent = m.askAll(ctx, askLimit, silent)
 		absent = absent || gone
@@ -39,7 +39,7 @@ func (m *Membership) AskBeforeVoting(ctx context.Context) error {
 			m.Log.Error(back.Error())
 			said = true
 		}
-		if len(silent) == 0 || !machine.Sleep(ctx, askAgainAfter) {
+		if len(silent) == 0 || !loop.Sleep(ctx, askAgainAfter) {
 			return nil
 		}
 		_, silent = m.askAll(ctx, askLimit, silent) // a member that answers late may know of newer content of this disk
@@ -99,7 +99,7 @@ func (m *Membership) askAll(ctx context.Context, limit time.Duration, peers []st
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	answered := map[string]bool{}
-	for p, a := range machine.Together(peers, func(p storage.Peer) *presence {
+	for p, a := range loop.Parallel(peers, func(p storage.Peer) *presence {
 		a := new(presence)
 		if m.Calls.Call(ctx, p.Address, "presence", presenceCall{Node: m.Self.Node, Incarnation: m.Self.Incarnation}, a) != nil {
 			return nil

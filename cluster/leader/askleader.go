@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/state"
 	"vipd/cluster/trust"
 )
@@ -36,7 +36,7 @@ func (p *Proposer) onLeader(ctx context.Context, here func(context.Context) erro
 		if ctx.Err() == nil || last == nil {
 			last = err
 		}
-		if !machine.Sleep(ctx, leaderRetry) {
+		if !loop.Sleep(ctx, leaderRetry) {
 			return fmt.Errorf("no leader accepted it: %w", errors.Join(last, ctx.Err()))
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/state"
 )
 
@@ -47,7 +47,7 @@ func (r *Rotator) Begin(ctx context.Context, o RotationOrder) (RotationAnswer, e
 	if err := r.offer(ctx, state.Rotate{Without: o.Without}, o.By); err != nil {
 		return RotationAnswer{}, err
 	}
-	machine.Wake(r.wake, r.wakeLeader)
+	loop.Wake(r.wake, r.wakeLeader)
 	view = r.view()
 	if view.Trust.Rotation == nil {
 		return RotationAnswer{}, errors.New("the rotation did not begin; try again")

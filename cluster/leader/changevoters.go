@@ -8,6 +8,7 @@ import (
 	"vipd/cluster/consensus"
 	"vipd/cluster/health"
 	"vipd/cluster/hold"
+	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 	"vipd/cluster/placement"
 	"vipd/cluster/promise"
@@ -39,7 +40,7 @@ type VoterSelection struct {
 func NewVoterSelection(b health.Base, raft *consensus.Node, ceiling hold.Ceiling, proposer *Proposer, transfer *Transfer) *VoterSelection {
 	return &VoterSelection{
 		Base: b, Raft: raft, ceiling: ceiling, proposer: proposer, transfer: transfer, suspended: machine.SuspensionsOf(b.Clock),
-		wake: machine.Subscribe(raft.Commits().Later(), &b.Reports.Changed),
+		wake: loop.Subscribe(raft.Commits().Later(), &b.Reports.Changed),
 	}
 }
 
@@ -47,14 +48,14 @@ func NewVoterSelection(b health.Base, raft *consensus.Node, ceiling hold.Ceiling
 func (s *VoterSelection) Run(ctx context.Context) error {
 	s.begin(s.Raft.View())
 	defer s.changeDelay.Deposed()
-	machine.RunLoop(ctx, s.wake, func() time.Duration { return s.step(ctx) })
+	loop.Run(ctx, s.wake, func() time.Duration { return s.step(ctx) })
 	return nil
 }
 
 func (s *VoterSelection) step(ctx context.Context) time.Duration {
 	view := s.Raft.View()
 	if view.Cluster == "" {
-		return machine.UntilTick()
+		return loop.UntilTick()
 	}
 	s.updateChangeDelay(view)
 	if version, _ := s.proposer.UsableVersion(view, state.CommandVersion); version > view.Version {
@@ -168,7 +169,7 @@ func (s *VoterSelection) setVersion(ctx context.Context, version int) {
 func (s *VoterSelection) nextVoterChange(ctx context.Context, view *state.State, servers map[string]state.Role) (func() error, time.Duration) {
 	change := placement.NextVoterChange(s.members(view, servers), view.Voting.Limit)
 	if change == (placement.VoterChange{}) {
-		return nil, machine.UntilTick()
+		return nil, loop.UntilTick()
 	}
 	if !s.mayChangeVoters(view) {
 		return nil, selectionRetry

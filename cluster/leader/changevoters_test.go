@@ -12,6 +12,7 @@ import (
 	"vipd/cluster/hold"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/internal/parttest"
+	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 	"vipd/cluster/promise"
 	"vipd/cluster/state"
@@ -21,7 +22,7 @@ import (
 // that cannot read it stops.
 func TestVoterSelectionSetsTheVersion(t *testing.T) {
 	t.Parallel()
-	broken := machine.NewFatal()
+	broken := loop.NewFatal()
 	a, _ := clustertest.RaftNode(t, "a", true, func(o *consensus.Options) { o.Fatal = broken })
 	clustertest.Eventually(t, "a leads", a.Leads)
 	result, err := a.Propose(t.Context(), clustertest.Founding("a"))

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 )
 
 const (
@@ -27,7 +27,7 @@ type Raft interface {
 	Term() uint64
 	// Barrier returns when everything that was committed before this node's election is in its view.
 	Barrier(limit time.Duration) error
-	Elections() *machine.Topic
+	Elections() *loop.Topic
 }
 
 // Leadership starts what only the leader does when this node is elected, and stops it when this node no longer leads.
@@ -39,15 +39,15 @@ type Leadership struct {
 
 // NewLeadership returns a Leadership for these duties. Each returns when its context ends.
 func NewLeadership(raft Raft, duties ...func(context.Context) error) *Leadership {
-	return &Leadership{raft: raft, duties: duties, wake: machine.Subscribe(raft.Elections())}
+	return &Leadership{raft: raft, duties: duties, wake: loop.Subscribe(raft.Elections())}
 }
 
 // Run follows elections until ctx ends.
 func (l *Leadership) Run(ctx context.Context) error {
-	machine.RunLoop(ctx, l.wake, func() time.Duration {
+	loop.Run(ctx, l.wake, func() time.Duration {
 		term := l.raft.Term()
 		if !l.raft.Leads() {
-			return machine.UntilTick()
+			return loop.UntilTick()
 		}
 		if err := l.raft.Barrier(barrierLimit); err != nil {
 			return barrierRetry
@@ -67,10 +67,10 @@ func (l *Leadership) lead(ctx context.Context, term uint64) {
 	for _, run := range l.duties {
 		duties.Go(func() { _ = run(ctx) }) // they end with ctx, and with no other error
 	}
-	machine.RunLoop(ctx, l.wake, func() time.Duration {
+	loop.Run(ctx, l.wake, func() time.Duration {
 		if !l.raft.Leads() || l.raft.Term() != term {
 			end()
 		}
-		return machine.UntilTick()
+		return loop.UntilTick()
 	})
 }

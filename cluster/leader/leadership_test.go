@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"vipd/cluster/internal/clustertest"
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 )
 
 // elections is a Raft whose leadership a test says.
@@ -17,13 +17,13 @@ type elections struct {
 	leads  atomic.Bool
 	term   atomic.Uint64
 	behind atomic.Bool // what was committed before is not in view yet
-	topic  machine.Topic
+	topic  loop.Topic
 }
 
 func (e *elections) Leads() bool  { return e.leads.Load() }
 func (e *elections) Term() uint64 { return e.term.Load() }
 
-func (e *elections) Elections() *machine.Topic { return &e.topic }
+func (e *elections) Elections() *loop.Topic { return &e.topic }
 
 func (e *elections) Barrier(time.Duration) error {
 	if e.behind.Load() {

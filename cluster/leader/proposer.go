@@ -10,7 +10,7 @@ import (
 	"vipd/cluster/api"
 	"vipd/cluster/consensus"
 	"vipd/cluster/health"
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/state"
 	"vipd/cluster/trust"
 )
@@ -78,7 +78,7 @@ func (p *Proposer) Propose(ctx context.Context, cmd state.Command) (state.Result
 // WaitFor waits until a condition on the view, the leader, or what members read is met.
 func (p *Proposer) WaitFor(ctx context.Context, wanted func(*state.State) bool) error {
 	met := func() (bool, error) { return wanted(p.Raft.View()), nil }
-	if err := machine.Await(ctx, met, p.Raft.Commits().Later(), p.Raft.Elections(), &p.Reports.Changed); err != nil {
+	if err := loop.Await(ctx, met, p.Raft.Commits().Later(), p.Raft.Elections(), &p.Reports.Changed); err != nil {
 		return fmt.Errorf("wait for the cluster's state: %w", err)
 	}
 	return nil

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"vipd/cluster/health"
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/state"
 	"vipd/cluster/trust"
 )
@@ -35,8 +35,8 @@ type Rotator struct {
 func NewRotator(b health.Base, keys *trust.Keyring, proposer *Proposer) *Rotator {
 	return &Rotator{
 		Base: b, keys: keys, proposer: proposer,
-		wake:       machine.Subscribe(b.Raft.Commits().Later(), &keys.Changed),
-		wakeLeader: machine.Subscribe(b.Raft.Commits().Later(), &keys.Changed, &b.Reports.Changed),
+		wake:       loop.Subscribe(b.Raft.Commits().Later(), &keys.Changed),
+		wakeLeader: loop.Subscribe(b.Raft.Commits().Later(), &keys.Changed, &b.Reports.Changed),
 	}
 }
 
@@ -44,7 +44,7 @@ func (r *Rotator) view() *state.State { return r.Raft.View() }
 
 // Run makes this node's secrets, and its report of them, follow the state until ctx ends.
 func (r *Rotator) Run(ctx context.Context) error {
-	machine.RunLoop(ctx, r.wake, func() time.Duration {
+	loop.Run(ctx, r.wake, func() time.Duration {
 		before := r.keys.Report()
 		err := r.keys.Follow(r.view())
 		if r.keys.Report() != before {
@@ -61,7 +61,7 @@ func (r *Rotator) Run(ctx context.Context) error {
 
 // Lead advances the rotation of the secret until ctx ends, which is when this node no longer leads.
 func (r *Rotator) Lead(ctx context.Context) error {
-	machine.RunLoop(ctx, r.wakeLeader, func() time.Duration {
+	loop.Run(ctx, r.wakeLeader, func() time.Duration {
 		view := r.view()
 		if view.Trust.Rotation == nil {
 			return idle

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"vipd/cluster/health"
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/placement"
 	"vipd/cluster/promise"
 	"vipd/cluster/state"
@@ -44,13 +44,13 @@ type nodes interface {
 
 // NewScheduler returns a Scheduler. It starts nothing.
 func NewScheduler(b health.Base, proposer *Proposer, nodes nodes) *Scheduler {
-	return &Scheduler{Base: b, proposer: proposer, nodes: nodes, wake: machine.Subscribe(b.Raft.Commits(), &b.Reports.Changed)}
+	return &Scheduler{Base: b, proposer: proposer, nodes: nodes, wake: loop.Subscribe(b.Raft.Commits(), &b.Reports.Changed)}
 }
 
 // Run schedules until ctx ends, which is when this node no longer leads.
 func (s *Scheduler) Run(ctx context.Context) error {
 	s.better, s.orphans, s.settled = nil, map[string]promise.Instant{}, basis{}
-	machine.RunLoop(ctx, s.wake, func() time.Duration { return s.step(ctx) })
+	loop.Run(ctx, s.wake, func() time.Duration { return s.step(ctx) })
 	return nil
 }
 
@@ -89,7 +89,7 @@ func (s *Scheduler) decide(view *state.State) (*state.Command, time.Duration) {
 	present := basis{view, s.Reports.News()}
 	if present.news == s.settled.news && view.SharesPlacementInputs(s.settled.view) { // to decide again about a thousand groups takes a while
 		s.settled = present
-		return nil, machine.UntilTick()
+		return nil, loop.UntilTick()
 	}
 	health, now := s.nodes.Health(view), s.Clock.Now()
 	plan := placement.Decide(view, health, time.Duration(now), s.better)
@@ -104,7 +104,7 @@ func (s *Scheduler) decide(view *state.State) (*state.Command, time.Duration) {
 	if plan.Next == 0 && orphansDue == 0 && !health.Unsettled(view) {
 		s.settled = present
 	}
-	wait := machine.UntilTick()
+	wait := loop.UntilTick()
 	if plan.Next > 0 {
 		wait = min(wait, plan.Next-time.Duration(now))
 	}

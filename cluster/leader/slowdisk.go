@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"vipd/cluster/health"
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/storage"
 )
 
@@ -24,7 +24,7 @@ func (t *Transfer) AddTo(report *health.Report) {
 // WatchDisk notices a disk that hangs. A leader with such a disk can commit nothing, and its heartbeats would keep it in office; so
 // they end, see consensus.Options. To notice that, a node writes now and then if Raft did not.
 func (t *Transfer) WatchDisk(ctx context.Context) error {
-	timer := time.NewTimer(machine.UntilTick())
+	timer := time.NewTimer(loop.UntilTick())
 	defer timer.Stop()
 	for {
 		select {
@@ -33,10 +33,10 @@ func (t *Transfer) WatchDisk(ctx context.Context) error {
 		case <-t.disk.Hangs():
 			t.Log.Warn("a write to the data directory has not returned; the disk hangs", "after", storage.HangsAfter)
 		case <-timer.C:
-			machine.ResetTimer(timer, machine.UntilTick())
-			each := 3 * machine.Tick
+			loop.ResetTimer(timer, loop.UntilTick())
+			each := 3 * loop.Tick
 			if t.Raft.Leads() {
-				each = machine.Tick
+				each = loop.Tick
 			}
 			if !t.disk.Wrote(each) || t.disk.Ceiling.IsBehind(each) {
 				t.disk.CheckDisk()

@@ -13,7 +13,7 @@ import (
 	"vipd/cluster/consensus"
 	"vipd/cluster/health"
 	"vipd/cluster/hold"
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/storage"
 )
 
@@ -31,7 +31,7 @@ type Transfer struct {
 
 // NewTransfer returns a Transfer. It starts nothing.
 func NewTransfer(b health.Base, raft *consensus.Node, disk *storage.Raft, keeper *hold.Keeper) *Transfer {
-	return &Transfer{Base: b, Raft: raft, disk: disk, keeper: keeper, wake: machine.Subscribe(&b.Reports.Changed), asked: map[string]consensus.End{}}
+	return &Transfer{Base: b, Raft: raft, disk: disk, keeper: keeper, wake: loop.Subscribe(&b.Reports.Changed), asked: map[string]consensus.End{}}
 }
 
 // Pass returns when another node leads, or at once if there is no other voter.
@@ -44,7 +44,7 @@ func (t *Transfer) Pass(ctx context.Context, progress api.Progress) error {
 		if !t.GiveUp(ctx) {
 			return nil // all others stop as well
 		}
-		if t.Raft.Leads() && !machine.Sleep(ctx, 50*time.Millisecond) {
+		if t.Raft.Leads() && !loop.Sleep(ctx, 50*time.Millisecond) {
 			return fmt.Errorf("pass the leadership on: %w", ctx.Err())
 		}
 	}
@@ -101,7 +101,7 @@ func (t *Transfer) to(ctx context.Context, voter string) bool {
 // the leader does not reach keeps what it has, but learns of no decision.
 func (t *Transfer) ToHeard(ctx context.Context) error {
 	decider := health.UnheardLeader{Self: t.Self.Node}
-	machine.RunLoop(ctx, t.wake, func() time.Duration {
+	loop.Run(ctx, t.wake, func() time.Duration {
 		view := t.Raft.View()
 		unheard, unreachable := t.Reports.Unheard(view), health.Gaps{}
 		if t.Reports.SomeKeptOut(view) { // other members need no new connection, and the next leader may not be able to connect to this node

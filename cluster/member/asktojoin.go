@@ -13,7 +13,7 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/consensus"
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/mesh"
 	"vipd/cluster/state"
 	"vipd/cluster/trust"
@@ -33,7 +33,7 @@ type JoinerOptions struct {
 // Joiner asks the cluster to record this node: as a member, and later its new addresses and labels.
 type Joiner struct {
 	JoinerOptions
-	Changed machine.Topic // the status has changed
+	Changed loop.Topic // the status has changed
 
 	mu     sync.Mutex
 	labels map[string]string
@@ -159,7 +159,7 @@ func (j *Joiner) Await(ctx context.Context, progress api.Progress) error {
 	j.status.Accepted, j.status.Refused = false, nil
 	j.mu.Unlock()
 	told := false
-	err := machine.Await(ctx, func() (bool, error) {
+	err := loop.Await(ctx, func() (bool, error) {
 		is := j.Status()
 		if is.Accepted && !told {
 			told = true

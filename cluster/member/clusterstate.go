@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"vipd/cluster/health"
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/state"
 )
 
@@ -20,7 +20,7 @@ func (m *Member) Me(view *state.State) *state.Node {
 
 // await checks a condition now and after each change that this node notices, until it is met.
 func (m *Member) await(ctx context.Context, met func() (bool, error)) error {
-	return machine.Await(ctx, met, m.changes...)
+	return loop.Await(ctx, met, m.changes...)
 }
 
 // WaitFor waits until the view meets a condition.

@@ -5,14 +5,14 @@ import (
 	"testing"
 
 	"vipd/cluster/internal/clustertest"
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/state"
 )
 
 // Who waits for something at a node learns at once that the node will not see it any more.
 func TestWaitingEndsWithTheMembership(t *testing.T) {
 	m := &Member{Raft: clustertest.IdleRaft(t)}
-	m.changes = []*machine.Topic{m.Raft.Commits().Later()}
+	m.changes = []*loop.Topic{m.Raft.Commits().Later()}
 	ended := make(chan error, 1)
 	go func() { ended <- m.WaitFor(t.Context(), func(*state.State) bool { return false }) }()
 	m.Raft.Commits().End(ErrEnded)

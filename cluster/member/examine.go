@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"vipd/cluster/health"
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/state"
 )
 
@@ -58,7 +58,7 @@ func (m *Member) Examine(ctx context.Context, q Question) (HostFacts, error) {
 		used map[netip.Addr]net.HardwareAddr
 		err  error
 	}
-	for _, a := range machine.Together(slices.Collect(maps.Keys(q.Outside)), func(name string) (a answer) { // each takes half a second
+	for _, a := range loop.Parallel(slices.Collect(maps.Keys(q.Outside)), func(name string) (a answer) { // each takes half a second
 		a.used, a.err = m.Options.Kernel.Probe(ctx, name, q.Outside[name], m.Reports.Hardware())
 		return a
 	}) {

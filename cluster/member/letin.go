@@ -11,6 +11,7 @@ import (
 
 	"vipd/cluster/health"
 	"vipd/cluster/leader"
+	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 	"vipd/cluster/placement"
 	"vipd/cluster/state"
@@ -85,7 +86,7 @@ func (a *Admitter) LetIn(ctx context.Context, r AdmissionRequest) (struct{}, err
 func (a *Admitter) awaitEnd(ctx context.Context, n state.Node) {
 	moment, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	_ = machine.Await(moment, func() (bool, error) { return !a.view().RunsElsewhere(n), nil }, a.Proposer.Raft.Commits())
+	_ = loop.Await(moment, func() (bool, error) { return !a.view().RunsElsewhere(n), nil }, a.Proposer.Raft.Commits())
 }
 
 func (a *Admitter) view() *state.State { return a.Proposer.Raft.View() }

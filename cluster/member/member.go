@@ -13,6 +13,7 @@ import (
 	"vipd/cluster/health"
 	"vipd/cluster/hold"
 	"vipd/cluster/leader"
+	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 	"vipd/cluster/mesh"
 	"vipd/cluster/state"
@@ -23,7 +24,7 @@ import (
 // Member is a node while it belongs to a cluster.
 type Member struct {
 	Options  Options
-	Self     health.Identity
+	Self     state.Identity
 	Clock    machine.Clock
 	Identity storage.Identity // as on the disk when this life began
 	Log      *slog.Logger
@@ -70,10 +71,10 @@ type Member struct {
 	conflicts   *hold.ConflictProbe
 	announcer   machine.Announcer
 
-	changes  []*machine.Topic // all that a command may wait for
-	opened   []func() error   // closes what was opened, the last first
-	founding *state.Profile   // of the cluster that this node founds; nil: it exists
-	fatal    machine.Fatal
+	changes  []*loop.Topic  // all that a command may wait for
+	opened   []func() error // closes what was opened, the last first
+	founding *state.Profile // of the cluster that this node founds; nil: it exists
+	fatal    loop.Fatal
 }
 
 // Open opens everything that a member needs. It starts no part and changes no address; Run does. After an error nothing stays
@@ -83,10 +84,10 @@ func Open(o Options, id storage.Identity, founding *state.Profile) (*Member, err
 		founding: founding,
 		Options:  o,
 		Clock:    o.Clock,
-		Self:     health.Identity{Node: o.Name, DataDirID: o.Dir.DataDirID(), Incarnation: rand.Text(), Gossip: o.GossipAddress(), Address: o.ClusterAddress()},
+		Self:     state.Identity{Node: o.Name, DataDirID: o.Dir.DataDirID(), Incarnation: rand.Text(), Gossip: o.GossipAddress(), Address: o.ClusterAddress()},
 		Identity: id,
 		Log:      o.Logger,
-		fatal:    machine.NewFatal(),
+		fatal:    loop.NewFatal(),
 	}
 	var err error
 	m.host, err = hold.OpenHost(hold.HostOptions{Clock: m.Clock, Log: m.Log, Kernel: o.Kernel, Dir: o.Dir, Enforced: o.Fence})

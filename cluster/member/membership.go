@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"vipd/cluster/bootstrap"
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 )
 
 // InTouch reports whether this node has a lease, which takes answers from a majority. A nil Member, of a node outside any
@@ -39,9 +39,9 @@ func (m *Member) keepInTouch(ctx context.Context) error {
 		m.Membership.NoticeRemoval(ctx, m.InTouch(), m.Joiner.Status().Joining)
 		wait := meetEach
 		if m.InTouch() {
-			wait = machine.UntilTick()
+			wait = loop.UntilTick()
 		}
-		if !machine.Sleep(ctx, wait) {
+		if !loop.Sleep(ctx, wait) {
 			return nil
 		}
 	}
@@ -66,7 +66,7 @@ const meetEach = 500 * time.Millisecond
 // node's generation is over.
 func (m *Member) watchStrangers(ctx context.Context) error {
 	credentials := m.Keyring.Credentials
-	machine.RunLoop(ctx, machine.Subscribe(&credentials.Strangers), func() time.Duration {
+	loop.Run(ctx, loop.Subscribe(&credentials.Strangers), func() time.Duration {
 		if who := credentials.Stranger(); who != nil && bootstrap.Supersedes(who.Peer, m.Identity.ClusterID) {
 			m.Raft.Mute(true)
 			m.fatal.Report(&DroppedByRecoveryError{By: who.Peer})

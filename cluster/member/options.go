@@ -15,8 +15,8 @@ import (
 	"vipd/bond"
 	"vipd/cluster/api"
 	"vipd/cluster/bootstrap"
-	"vipd/cluster/health"
 	"vipd/cluster/machine"
+	"vipd/cluster/script"
 	"vipd/cluster/state"
 	"vipd/storage"
 )
@@ -39,7 +39,7 @@ type Options struct {
 	Witness     bool                         // this node votes and holds no addresses, so it needs no rights
 	Fence       bool                         // whether the kernel enforces the lease
 	Dir         *storage.Dir
-	Programs    *health.Programs // runs the scripts of checks and notifications; the caller runs it
+	Programs    *script.Runner // runs the scripts of checks and notifications; the caller runs it
 	Logger      *slog.Logger
 	Version     string // of this build
 	Clock       machine.Clock

@@ -8,6 +8,7 @@ import (
 	"vipd/cluster/health"
 	"vipd/cluster/hold"
 	"vipd/cluster/leader"
+	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 	"vipd/cluster/mesh"
 	"vipd/cluster/state"
@@ -94,8 +95,7 @@ func (m *Member) openParts() error {
 	m.connections = health.NewConnectionWatcher(base, network, m.Options.Listen)
 	m.networks = health.NewNetworkWatcher(base, kernel, m.Identity.ClusterID)
 	m.answers = health.NewAnswerWatcher(base, kernel)
-	m.Reporter = health.NewReporter(base, m.host.Addresses, links,
-		m.Keeper, m.Routers, m.addresses, m.routes, m.conflicts, m.Notify.Runner, m.attacher, m.Monitor, m.messages, m.connections, m.networks, m.answers, m.transfer, m.Rotator)
+	m.Reporter = health.NewReporter(base, m.host.Addresses, links, m.composeReport)
 
 	// Who is a member.
 	m.Membership = &leader.Membership{Base: base, Raft: m.Raft, Peers: m.Peers, Calls: m.Calls, Proposer: m.Proposer}
@@ -120,7 +120,7 @@ func (m *Member) openParts() error {
 		Admitter: m.admitter,
 	}, m.founding == nil && !m.hadState)
 
-	m.changes = []*machine.Topic{
+	m.changes = []*loop.Topic{
 		m.Raft.Commits().Later(), m.Raft.Elections(), &m.Reports.Changed, &m.Keeper.Changed, &m.Fallback.Changed, m.addresses.Changed.Later(),
 		m.Gossip.Changed, &m.Keyring.Changed, &m.Joiner.Changed,
 	}

@@ -12,7 +12,7 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/hold"
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/state"
 	"vipd/storage"
 )
@@ -42,7 +42,7 @@ func (m *Member) handOver(ctx context.Context, progress api.Progress) error {
 	m.Reporter.SetStopping(true)
 	// Without a majority nobody takes the addresses over, and their promises end by themselves.
 	for !m.addresses.IsEmpty() || m.InTouch() && !m.Keeper.Settled() {
-		if !machine.Sleep(ctx, time.Millisecond) {
+		if !loop.Sleep(ctx, time.Millisecond) {
 			return fmt.Errorf("give the addresses back: %w", ctx.Err())
 		}
 	}
@@ -62,7 +62,7 @@ func (m *Member) tellOfStop(ctx context.Context, progress api.Progress) error {
 	defer cancel()
 	go func() {
 		defer cancel()
-		_ = machine.Await(ctx, func() (bool, error) { return !m.InTouch(), nil }, &m.Keeper.Changed)
+		_ = loop.Await(ctx, func() (bool, error) { return !m.InTouch(), nil }, &m.Keeper.Changed)
 	}()
 	me := state.Process{Node: m.Self.Node, Incarnation: m.Self.Incarnation}
 	result, err := m.Proposer.Propose(ctx, state.Command{At: time.Now(), By: m.Self.Node, Ended: &state.Ended{Processes: []state.Process{me}}})
@@ -140,7 +140,7 @@ func (m *Member) Leave(ctx context.Context, progress api.Progress) error {
 		if out {
 			return nil
 		}
-		if !machine.Sleep(ctx, 50*time.Millisecond) {
+		if !loop.Sleep(ctx, 50*time.Millisecond) {
 			return fmt.Errorf("wait until this node is out of Raft's configuration: %w", errors.Join(err, ctx.Err()))
 		}
 	}

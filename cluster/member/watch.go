@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 )
 
 // watchDisk ends the membership after a failed write to the data directory, or after damage was read there. Raft's memory and
@@ -31,7 +31,7 @@ func (m *Member) watchFence(ctx context.Context) error {
 	defer verifying.Wait()
 	defer end()
 	verifying.Go(func() {
-		machine.RunLoop(ctx, changed, func() time.Duration { m.Fence.Verify(); return time.Hour })
+		loop.Run(ctx, changed, func() time.Duration { m.Fence.Verify(); return time.Hour })
 	})
-	return m.Options.Kernel.WatchFence(ctx, func() { machine.Wake(changed) })
+	return m.Options.Kernel.WatchFence(ctx, func() { loop.Wake(changed) })
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 )
 
 // informEach is how often gossip is told that this node has moved.
@@ -48,14 +48,14 @@ func (p *Peers) alive() (addresses []string) {
 // Run finds members at addresses that nobody knew, until ctx ends: it broadcasts this node's address on the local network while
 // no member answers at any known one, and contacts members that do the same.
 func (p *Peers) Run(ctx context.Context) error {
-	beat := time.NewTimer(machine.UntilTick())
+	beat := time.NewTimer(loop.UntilTick())
 	defer beat.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-beat.C:
-			machine.ResetTimer(beat, machine.UntilTick())
+			loop.ResetTimer(beat, loop.UntilTick())
 			if p.Gossip.d.hasOther() || len(p.List()) == 0 {
 				continue
 			}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 	"vipd/cluster/state"
 )
@@ -66,7 +67,7 @@ type Gossip struct {
 	// [Gossip.BroadcastAddress], and those given to Hint.
 	Hints chan string
 	// Changed tells that a member appeared, failed, left or changed.
-	Changed *machine.Topic
+	Changed *loop.Topic
 
 	list      *memberlist.Memberlist // nil before Start
 	keyring   *memberlist.Keyring

@@ -10,14 +10,14 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 )
 
 // delegate receives memberlist's events. It keeps its own list of members for two reasons: memberlist forgets members
 // that are gone, and it later changes the nodes that it passes, which may only be read during the call.
 type delegate struct {
 	options GossipOptions
-	changed machine.Topic
+	changed loop.Topic
 
 	mu      sync.Mutex
 	members map[string]Member

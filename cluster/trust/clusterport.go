@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 )
 
@@ -85,7 +86,7 @@ func (m *Mux) Run(ctx context.Context) error {
 			return fmt.Errorf("accept connections of nodes: %w", err)
 		default:
 			m.log.Warn("cannot accept a connection", "addr", m.inner.Addr(), "error", err)
-			machine.Sleep(ctx, acceptPause)
+			loop.Sleep(ctx, acceptPause)
 		}
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/state"
 	"vipd/storage"
 )
@@ -29,7 +29,7 @@ type KeyringOptions struct {
 // before the node uses it.
 type Keyring struct {
 	options KeyringOptions
-	Changed machine.Topic // a handshake showed something about the secrets
+	Changed loop.Topic // a handshake showed something about the secrets
 	// Credentials use the secrets for connections between nodes.
 	Credentials *Credentials
 

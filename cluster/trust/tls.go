@@ -12,7 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/state"
 )
 
@@ -50,7 +50,7 @@ type Credentials struct {
 	current     atomic.Pointer[issued]
 	onHandshake atomic.Pointer[func(node, fingerprint string, err error)]
 	// Strangers tells that a node of another cluster answered, see Stranger.
-	Strangers machine.Topic
+	Strangers loop.Topic
 	stranger  atomic.Pointer[WrongClusterError]
 
 	mu      sync.Mutex

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"vipd/cluster/api"
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/overview"
 	"vipd/cluster/state"
 )
@@ -184,7 +184,7 @@ func (c *ctl) follow(ctx context.Context, r api.EventsRequest, show func(shownEv
 		if !away {
 			fmt.Fprintln(c.stderr, "vipctl: vipd does not answer; waiting until it returns")
 		}
-		if !machine.Sleep(ctx, reconnectDelay) {
+		if !loop.Sleep(ctx, reconnectDelay) {
 			return nil
 		}
 	}

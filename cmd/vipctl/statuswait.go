@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 )
 
 // waitInterval is the time between two looks of `vipctl status --wait`.
@@ -30,7 +30,7 @@ func (c *ctl) status(ctx context.Context, wait bool) (api.Status, error) {
 				return status, nil
 			}
 		}
-		machine.Sleep(ctx, waitInterval)
+		loop.Sleep(ctx, waitInterval)
 	}
 }
 

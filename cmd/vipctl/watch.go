@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"vipd/cluster/api"
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 )
 
 const watchInterval = time.Second
@@ -82,7 +82,7 @@ func (c *ctl) watchScreen(ctx context.Context) error {
 		}
 		_, rows := terminalSize(c.stdout)
 		fmt.Fprint(c.stdout, frame(text, rows))
-		machine.Sleep(ctx, watchInterval)
+		loop.Sleep(ctx, watchInterval)
 	}
 }
 

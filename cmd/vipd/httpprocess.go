@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"vipd/cluster/api"
-	"vipd/cluster/health"
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
+	"vipd/cluster/script"
 	"vipd/cmd/vipd/nodefile"
 	"vipd/cmd/vipd/web"
 )
@@ -34,7 +34,7 @@ type webProcess struct {
 }
 
 // newWebProcess returns the process that a node file asks for.
-func newWebProcess(file nodefile.File, daemon api.Handlers, programs *health.Programs, log *slog.Logger) (*webProcess, error) {
+func newWebProcess(file nodefile.File, daemon api.Handlers, programs *script.Runner, log *slog.Logger) (*webProcess, error) {
 	file.ScriptUser = "" // which may have rights
 	user, err := file.ScriptCredential()
 	if user == nil {
@@ -51,7 +51,7 @@ func (w *webProcess) run(ctx context.Context) {
 			told = err.Error()
 			w.log.Warn("the HTTP listener does not run; trying again", "error", err)
 		}
-		machine.Sleep(ctx, webRetry)
+		loop.Sleep(ctx, webRetry)
 	}
 }
 
@@ -108,7 +108,7 @@ func (w *webProcess) process(ctx context.Context, listener *os.File, socket stri
 	}
 	err = cmd.Wait()
 	if said.Len() > 0 {
-		err = errors.Join(errors.New(health.BriefOutcome("it ended", said.String())), err)
+		err = errors.Join(errors.New(script.Summary("it ended", said.String())), err)
 	}
 	return err
 }

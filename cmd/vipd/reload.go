@@ -11,7 +11,7 @@ import (
 
 	"vipd/cluster"
 	"vipd/cluster/api"
-	"vipd/cluster/health"
+	"vipd/cluster/script"
 	"vipd/cmd/vipd/nodefile"
 )
 
@@ -24,7 +24,7 @@ type reloader struct {
 	log      *slog.Logger
 	level    *slog.LevelVar
 	service  *service
-	programs *health.Programs
+	programs *script.Runner
 	node     *cluster.Node // set before the first reload
 	web      *webProcess   // nil: no HTTP listener
 	ready    chan struct{} // closed when the node has started
@@ -119,7 +119,7 @@ func (r *reloader) note(result api.Reloaded) {
 	}
 }
 
-func scriptsOf(f nodefile.File) (health.Scripts, error) {
+func scriptsOf(f nodefile.File) (script.Policy, error) {
 	user, err := f.ScriptCredential()
-	return health.Scripts{Dirs: f.ScriptDirs, User: user}, err
+	return script.Policy{Dirs: f.ScriptDirs, User: user}, err
 }

@@ -17,9 +17,9 @@ import (
 	"vipd/cluster"
 	"vipd/cluster/api"
 	"vipd/cluster/bootstrap"
-	"vipd/cluster/health"
 	"vipd/cluster/machine"
 	"vipd/cluster/member"
+	"vipd/cluster/script"
 	"vipd/cmd/vipd/nodefile"
 	"vipd/storage"
 	"vipd/vip/realtime"
@@ -61,7 +61,7 @@ func serve(ctx context.Context, config string, file nodefile.File, stderr io.Wri
 	if err != nil {
 		return err
 	}
-	r := &reloader{path: config, level: level, programs: health.NewPrograms(scripts), running: file, ready: make(chan struct{})}
+	r := &reloader{path: config, level: level, programs: script.NewRunner(scripts), running: file, ready: make(chan struct{})}
 	host := bond.NewMonitor(logger, bond.HostLinks)
 	err = host.Build(ctx, file.Bonds)
 	if err == nil {

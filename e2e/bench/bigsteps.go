@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/e2e/harness"
 	"vipd/e2e/lab"
 	"vipd/e2e/probe"
@@ -170,7 +170,7 @@ func timed(ctx context.Context, took *float64, step func(context.Context) error)
 // onAll does something with all nodes at once.
 func onAll(v *vipd, do func(*harness.Node) error) error {
 	var errs []error
-	for _, err := range machine.Together(v.cluster.Nodes, do) {
+	for _, err := range loop.Parallel(v.cluster.Nodes, do) {
 		errs = append(errs, err)
 	}
 	return errors.Join(errs...)

@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"vipd/cluster/consensus"
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/state"
 )
 
@@ -44,7 +44,7 @@ func RaftNode(t testing.TB, name string, bootstrap bool, options ...func(*consen
 	store := raft.NewInmemStore()
 	o := consensus.Options{
 		Name: name, DataDirID: "i-" + name, Address: l.Addr().String(), Logs: store, Stable: store, Snapshots: raft.NewInmemSnapshotStore(),
-		Disk: GoodDisk{}, Stream: plain{l}, Logger: Quiet(), Fatal: machine.NewFatal(),
+		Disk: GoodDisk{}, Stream: plain{l}, Logger: Quiet(), Fatal: loop.NewFatal(),
 	}
 	for _, set := range options {
 		set(&o)

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 
 	"vipd/cluster/consensus"
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/state"
 )
 
@@ -13,7 +13,7 @@ import (
 type Replica struct {
 	view               atomic.Pointer[state.State]
 	leads, leader      atomic.Bool
-	commits, elections machine.Topic
+	commits, elections loop.Topic
 }
 
 // ReplicaOf returns the Replica of a node that hears no leader.
@@ -66,7 +66,7 @@ func (r *Replica) Leads() bool { return r.leads.Load() }
 func (r *Replica) HasLeader() bool { return r.leader.Load() }
 
 // Commits implements consensus.Replica.
-func (r *Replica) Commits() *machine.Topic { return &r.commits }
+func (r *Replica) Commits() *loop.Topic { return &r.commits }
 
 // Elections implements consensus.Replica.
-func (r *Replica) Elections() *machine.Topic { return &r.elections }
+func (r *Replica) Elections() *loop.Topic { return &r.elections }

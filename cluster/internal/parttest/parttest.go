@@ -10,6 +10,7 @@ import (
 
 	"vipd/cluster/health"
 	"vipd/cluster/internal/clustertest"
+	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 	"vipd/cluster/promise"
 	"vipd/cluster/state"
@@ -19,13 +20,13 @@ import (
 // Base returns what the parts of node a build on. Nobody has reported anything.
 func Base(view *state.State) health.Base {
 	b := health.Base{
-		Self:     health.Identity{Node: "a", DataDirID: "i-a", Incarnation: "r-a", Gossip: "a:1", Address: "a:2"},
+		Self:     state.Identity{Node: "a", DataDirID: "i-a", Incarnation: "r-a", Gossip: "a:1", Address: "a:2"},
 		Clock:    machine.HostClock(),
 		Log:      clustertest.Quiet(),
 		Raft:     clustertest.ReplicaOf(view),
 		Peers:    nobody{},
 		Counters: health.NewCounters(prometheus.NewRegistry()),
-		Fatal:    machine.NewFatal(),
+		Fatal:    loop.NewFatal(),
 	}
 	b.Reports = health.NewReports(b.Self, b.Clock, b.Raft)
 	b.Reports.Resume(nil)

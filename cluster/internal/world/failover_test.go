@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/overview"
 	"vipd/cluster/state"
 )
@@ -233,7 +233,7 @@ func TestHostIsBackSoonAfterACut(t *testing.T) {
 			learner, leader := w.learner(), w.Leader()
 			for _, h := range []*Host{learner, w.Hosts(learner, leader)[0]} {
 				// Between two heartbeats. If only an answer is lost, the leader has nothing to send again, and waits for up to 11 s.
-				w.Sleep(time.Until(machine.NextBeat(time.Now(), state.LAN.Renew)) + state.LAN.Renew/2)
+				w.Sleep(time.Until(loop.NextBeat(time.Now(), state.LAN.Renew)) + state.LAN.Renew/2)
 				mend := w.CutOff(h)
 				w.Sleep(cut)
 				mend()

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"vipd/cluster"
-	"vipd/storage"
+	"vipd/cluster/loop"
 	"vipd/vip"
 )
 
@@ -20,7 +20,7 @@ type Host struct {
 	ip    netip.Addr
 	disk  *disk
 	// service is locked while the daemon is started or stopped.
-	service storage.Mutex
+	service loop.Mutex
 
 	// The world's mu guards the following fields.
 	on         bool // it is turned on

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 	"vipd/cluster/overview"
 	"vipd/cluster/state"
 )
@@ -300,7 +300,7 @@ func TestShorterProfileEvictsNoLearner(t *testing.T) {
 		learner, group := w.withRole("learner")
 		w.Sleep(calm)
 		learner.SlowDisk(500 * time.Millisecond)
-		w.Sleep(time.Until(machine.NextBeat(time.Now(), state.WAN.Renew)) + 20*time.Millisecond) // all have just asked
+		w.Sleep(time.Until(loop.NextBeat(time.Now(), state.WAN.Renew)) + 20*time.Millisecond) // all have just asked
 		setProfile(w, w.Leader(), state.LAN)
 		w.stays(group, learner, 5*time.Second)
 		learner.SlowDisk(0)

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 )
 
@@ -120,7 +121,7 @@ func (k processKernel) Resolve(ctx context.Context, _ string, ips []netip.Addr, 
 	if len(found) == len(ips) {
 		wait = time.Millisecond
 	}
-	machine.Sleep(ctx, wait)
+	loop.Sleep(ctx, wait)
 	return found, ctx.Err()
 }
 

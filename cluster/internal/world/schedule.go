@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
-	"vipd/cluster/machine"
+	"vipd/cluster/loop"
 )
 
 // playTime is the shortest duration of a schedule in virtual time.
@@ -55,7 +55,7 @@ func (w *World) schedule(o *operator) {
 		r := rand.New(rand.NewPCG(w.setup.Seed, uint64(number)))
 		courses.Go(func() {
 			w.attempt(func() {
-				for machine.Sleep(playing, time.Duration(r.ExpFloat64()*float64(2*time.Second))) {
+				for loop.Sleep(playing, time.Duration(r.ExpFloat64()*float64(2*time.Second))) {
 					step(r)
 				}
 			})

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 )
 
@@ -45,7 +46,7 @@ func (h Host) others() (others []peer) {
 
 // together looks at several things at the same time.
 func together[T any](things []T, look func(T) []Finding) (found []Finding) {
-	for _, more := range machine.Together(things, look) {
+	for _, more := range loop.Parallel(things, look) {
 		found = append(found, more...)
 	}
 	return found

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"vipd/cluster/health"
+	"vipd/cluster/script"
 	"vipd/storage"
 )
 
@@ -41,7 +41,7 @@ func rate(tick, freq float64) []Finding {
 func (h Host) scripts(context.Context) []Finding {
 	var found []Finding
 	for _, dir := range h.File.ScriptDirs {
-		err := health.TrustedDir(dir)
+		err := script.TrustedDir(dir)
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 			continue // a missing directory contains no scripts

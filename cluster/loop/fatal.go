@@ -1,4 +1,4 @@
-package machine
+package loop
 
 // Fatal takes the first error that ends a node's membership. Parts report what they cannot go on with, and run until they are stopped.
 type Fatal chan error

@@ -1,9 +1,9 @@
-package machine
+package loop
 
 import "iter"
 
-// Together calls do with all items at the same time, and yields each with its result, in the order in which they are done.
-func Together[T, R any](items []T, do func(T) R) iter.Seq2[T, R] {
+// Parallel calls do with all items at the same time, and yields each with its result, in the order in which they are done.
+func Parallel[T, R any](items []T, do func(T) R) iter.Seq2[T, R] {
 	type outcome struct {
 		item   T
 		result R

@@ -1,4 +1,4 @@
-package machine
+package loop
 
 import (
 	"math/rand/v2"
@@ -23,11 +23,11 @@ func TestUntilTick(t *testing.T) {
 	})
 }
 
-func TestTogether(t *testing.T) {
+func TestParallel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		var done []time.Duration
-		for wait, took := range Together([]time.Duration{3 * time.Second, time.Second, 2 * time.Second}, func(wait time.Duration) time.Duration {
+		for wait, took := range Parallel([]time.Duration{3 * time.Second, time.Second, 2 * time.Second}, func(wait time.Duration) time.Duration {
 			time.Sleep(wait)
 			return time.Since(began)
 		}) {

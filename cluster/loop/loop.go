@@ -1,4 +1,6 @@
-package machine
+// Package loop has the concurrency primitives that the components of a node share: a loop that runs a step function
+// when it is woken or due, and topics that wake such loops.
+package loop
 
 import (
 	"context"
@@ -26,8 +28,8 @@ func Woken(c <-chan struct{}) bool {
 	}
 }
 
-// RunLoop takes a step, and further ones until ctx ends. Each returns how long to wait for the next, unless wake receives before.
-func RunLoop(ctx context.Context, wake <-chan struct{}, step func() time.Duration) {
+// Run takes a step, and further ones until ctx ends. Each returns how long to wait for the next, unless wake receives before.
+func Run(ctx context.Context, wake <-chan struct{}, step func() time.Duration) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for goOn := true; goOn; goOn = ctx.Err() == nil {

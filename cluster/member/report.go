@@ -1,0 +1,39 @@
+package member
+
+import "vipd/cluster/health"
+
+// composeReport collects the status of every component into this node's health report. A component whose status has
+// changed wakes the reporter, which then calls this function.
+func (m *Member) composeReport() health.Report {
+	var report health.Report
+
+	// The lease.
+	m.Keeper.AddTo(&report)
+
+	// Virtual routers.
+	m.Routers.AddTo(&report)
+
+	// Addresses.
+	m.addresses.AddTo(&report)
+	m.conflicts.AddTo(&report)
+
+	// Routes and hooks.
+	m.routes.AddTo(&report)
+	m.Notify.Runner.AddTo(&report)
+	m.attacher.AddTo(&report)
+
+	// Checks and probes.
+	m.Monitor.AddTo(&report)
+	m.messages.AddTo(&report)
+	m.connections.AddTo(&report)
+	m.networks.AddTo(&report)
+	m.answers.AddTo(&report)
+
+	// The disk.
+	m.transfer.AddTo(&report)
+
+	// Secret rotation.
+	m.Rotator.AddTo(&report)
+
+	return report
+}
