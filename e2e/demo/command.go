@@ -14,7 +14,7 @@ import (
 	"vipd/e2e/harness"
 )
 
-// vipctl runs the real command on a node, showing it and what it prints.
+// vipctl runs vipctl on a node and prints the command and its output.
 func (d *demo) vipctl(ctx context.Context, n *harness.Node, stdin string, args ...string) error {
 	shown := "vipctl " + strings.Join(args, " ")
 	fmt.Fprintln(d.out, d.paint.faint(n.Name+"$ ")+shown)
@@ -28,17 +28,17 @@ func (d *demo) vipctl(ctx context.Context, n *harness.Node, stdin string, args .
 	return nil
 }
 
-// status shows the cluster as a node sees it, also if something is wrong with it.
+// status prints a node's view of the cluster, even if the cluster is degraded.
 func (d *demo) status(ctx context.Context, n *harness.Node) error {
 	err := d.vipctl(ctx, n, "", "status")
 	var exit *exec.ExitError
 	if errors.As(err, &exit) && exit.ExitCode() < 3 {
-		return nil // the exit code only repeats what is shown
+		return nil // Exit codes 1 and 2 only repeat the state that was printed.
 	}
 	return err
 }
 
-// quiet runs the real command and returns what it prints on standard output.
+// quiet runs vipctl on a node and returns its standard output.
 func (d *demo) quiet(ctx context.Context, n *harness.Node, stdin string, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, filepath.Join(d.bin, "vipctl"), args...)
 	cmd.Env = append(os.Environ(), "VIPD_SOCKET="+n.Socket)
@@ -51,17 +51,17 @@ func (d *demo) quiet(ctx context.Context, n *harness.Node, stdin string, args ..
 	return out.String(), nil
 }
 
-// explain says how to play with what KEEP=1 leaves running.
+// explain prints commands for experimenting with the cluster that KEEP=1 leaves running.
 func (d *demo) explain() {
 	c := d.cluster
 	n, last := c.Nodes[0], c.Nodes[len(c.Nodes)-1]
-	d.chapter("Yours to play with, until Ctrl-C")
-	d.say("As root, in another terminal. First, to command %s:", n)
+	d.chapter("The cluster keeps running until you press Ctrl-C")
+	d.say("In another terminal, as root, connect vipctl to %s:", n)
 	d.say("  export VIPD_SOCKET=%s PATH=%s:$PATH", n.Socket, d.bin)
 	d.say("  watch -n 0.2 vipctl status")
-	d.say("Look from the client:")
+	d.say("Ping the VIP from the client:")
 	d.say("  ip netns exec %s ping -i 0.01 %s", c.Lab.Client.Namespace.Name, vip4)
-	d.say("Cut the cable of %s, and mend it:", last)
+	d.say("Cut the cable of %s, and reconnect it:", last)
 	d.say("  ip -n %s link set %s nomaster", c.Lab.Switch.Name, last.Host.Name)
 	d.say("  ip -n %s link set %s master br0", c.Lab.Switch.Name, last.Host.Name)
 	d.say("Kill, suspend or stop a daemon:")
@@ -69,5 +69,5 @@ func (d *demo) explain() {
 		d.say("  kill -9 %d    # %s; start it again: ip netns exec %s %s/vipd --config %s",
 			n.Process().Pid, n, n.Host.Namespace.Name, d.bin, n.NodeFile)
 	}
-	d.say("Its log: %s", filepath.Join(n.Host.Dir, "vipd.log"))
+	d.say("The log of %s is %s", n, filepath.Join(n.Host.Dir, "vipd.log"))
 }

@@ -1,9 +1,9 @@
-// Command demo shows vipd to a person who sees it for the first time: three nodes and a client in network
-// namespaces of this machine, a cable that is cut, a leader that is killed, a planned move. It needs root,
-// touches nothing outside its namespaces, and removes them.
+// Command demo shows vipd in action. It runs three nodes and a client in network namespaces, and measures the downtime
+// of a cut cable, a killed leader and a planned move. It requires root, changes nothing outside its namespaces, and
+// removes them when it exits.
 //
-// With KEEP=1 in the environment it leaves everything running and prints how to play with it, until Ctrl-C.
-// VIPD_BIN names the directory that has vipd and vipctl; else they are built.
+// With KEEP=1 in the environment, the cluster keeps running until Ctrl-C. VIPD_BIN names a directory that contains
+// vipd and vipctl; without it, the demo builds them.
 package main
 
 import (
@@ -22,11 +22,11 @@ import (
 func main() {
 	probe.Main()
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
-	context.AfterFunc(ctx, stop) // a second Ctrl-C ends the clean-up too
+	context.AfterFunc(ctx, stop) // A second Ctrl-C aborts the cleanup.
 	err := run(ctx, os.Stdout, os.Getenv("KEEP") != "")
 	switch {
 	case errors.Is(err, context.Canceled):
-		fmt.Fprintln(os.Stderr, "demo: interrupted; everything is removed")
+		fmt.Fprintln(os.Stderr, "demo: interrupted; the namespaces have been removed")
 		os.Exit(130)
 	case err != nil:
 		fmt.Fprintln(os.Stderr, "demo:", err)
@@ -34,7 +34,7 @@ func main() {
 	}
 }
 
-// run tells the story. Whatever happens, nothing of it remains afterwards.
+// run plays the demo. It always cleans up before it returns.
 func run(ctx context.Context, out io.Writer, keep bool) (err error) {
 	d := &demo{out: out, paint: paintFor(out)}
 	defer func() { err = errors.Join(err, d.close()) }()
@@ -55,7 +55,7 @@ func run(ctx context.Context, out io.Writer, keep bool) (err error) {
 	return nil
 }
 
-// interrupted says just that if it is why something failed.
+// interrupted returns the context's error if the user interrupted the demo, and err otherwise.
 func interrupted(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
@@ -63,7 +63,7 @@ func interrupted(ctx context.Context, err error) error {
 	return err
 }
 
-// demo is the state of the story.
+// demo holds the state of a running demo.
 type demo struct {
 	out     io.Writer
 	paint   paint
@@ -75,7 +75,7 @@ type demo struct {
 
 func (d *demo) close() error {
 	if d.probe != nil {
-		// What the prober has to say at its end is of no interest any more.
+		// The results have been printed already.
 		_, _ = d.probe.Stop()
 	}
 	var err error

@@ -22,7 +22,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// remains are the namespaces of this process's labs.
+// remains returns the namespaces of this process's labs.
 func remains(t *testing.T) []string {
 	t.Helper()
 	found, err := filepath.Glob(fmt.Sprintf("/run/netns/vipd-%d-*", os.Getpid()))
@@ -32,7 +32,7 @@ func remains(t *testing.T) []string {
 	return found
 }
 
-// The whole story is told, plainly, with figures, and leaves nothing behind.
+// The demo runs to the end, prints its measurements without colours, and leaves nothing behind.
 func TestStory(t *testing.T) {
 	lab.Require(t)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -45,9 +45,9 @@ func TestStory(t *testing.T) {
 		`runs vipd, pid \d+`,
 		`node3 joined cluster`,
 		`web +node\d .* 10\.9\.0\.50/24`,
-		`node\d announces it \(gratuitous ARP\)`,
-		`node\d announces it \(unsolicited neighbour advertisement\)`,
-		`Never did two nodes answer at once`,
+		`node\d sends a gratuitous ARP`,
+		`node\d sends an unsolicited neighbour advertisement`,
+		`No split brain`,
 		`cable cut +\d+\.\d ms \(IPv4\) +\d+\.\d ms \(IPv6\)`,
 		`leader killed +\d+\.\d ms \(IPv4\) +\d+\.\d ms \(IPv6\)`,
 		`planned move +\d+\.\d ms \(IPv4\) +\d+\.\d ms \(IPv6\)\n$`,
@@ -57,7 +57,7 @@ func TestStory(t *testing.T) {
 		}
 	}
 	if strings.ContainsRune(out.String(), '\x1b') {
-		t.Error("colours although it is no terminal")
+		t.Error("the output has colours, although it is not a terminal")
 	}
 	if left := remains(t); len(left) > 0 {
 		t.Errorf("left behind: %q", left)
@@ -67,7 +67,7 @@ func TestStory(t *testing.T) {
 	}
 }
 
-// interrupter presses Ctrl-C when something is printed.
+// interrupter simulates Ctrl-C when the demo prints a given text.
 type interrupter struct {
 	at    string
 	press context.CancelFunc

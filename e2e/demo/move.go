@@ -8,14 +8,14 @@ import (
 	"vipd/e2e/harness"
 )
 
-// movable waits until the leader has heard that a node can hold the addresses.
+// movable waits until the leader considers a node eligible for the group.
 func (d *demo) movable(ctx context.Context, to *harness.Node) error {
 	return d.cluster.AwaitGroup(ctx, "web", "can be held by "+to.Name, func(g api.GroupStatus) bool {
 		return slices.ContainsFunc(g.Nodes, func(c api.Candidate) bool { return c.Node == to.Name && c.Eligible })
 	})
 }
 
-// moveTo puts the addresses on a node without a word.
+// moveTo moves the group to a node without printing anything.
 func (d *demo) moveTo(ctx context.Context, to *harness.Node) error {
 	if err := d.movable(ctx, to); err != nil {
 		return err

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// paint colours text for a terminal; in a pipe, or with NO_COLOR, it leaves it plain.
+// paint colours text for a terminal. It leaves the text unchanged in a pipe or if NO_COLOR is set.
 type paint bool
 
 func paintFor(w io.Writer) paint {
@@ -39,10 +39,10 @@ func (p paint) with(code, s string) string {
 	return "\x1b[" + code + "m" + s + "\x1b[0m"
 }
 
-// reading is how long a chapter stays before the next scrolls in.
+// reading is how long a chapter stays on the screen before the next one begins.
 const reading = 3 * time.Second
 
-// breathe gives a person time to read; a pipe needs none.
+// breathe gives the viewer time to read. It returns at once if the output is not a terminal.
 func (d *demo) breathe(ctx context.Context) {
 	if !isTerminal(d.out) {
 		return
@@ -53,10 +53,10 @@ func (d *demo) breathe(ctx context.Context) {
 	}
 }
 
-// chapter begins a part of the story.
+// chapter prints a heading.
 func (d *demo) chapter(format string, args ...any) {
 	fmt.Fprintf(d.out, "\n%s\n", d.paint.bold("== "+fmt.Sprintf(format, args...)))
 }
 
-// say tells what is going on.
+// say prints a line of narration.
 func (d *demo) say(format string, args ...any) { fmt.Fprintf(d.out, format+"\n", args...) }

@@ -13,7 +13,7 @@ import (
 	"vipd/e2e/probe"
 )
 
-// The addresses that the story is about.
+// The VIPs of the demo.
 var (
 	vip4 = netip.MustParseAddr("10.9.0.50")
 	vip6 = netip.MustParseAddr("fd09::50")
@@ -25,10 +25,10 @@ const specification = `groups:
   addresses: [10.9.0.50/24, fd09::50/64]
 `
 
-// patience bounds a chapter.
+// patience is the timeout for one chapter.
 const patience = 30 * time.Second
 
-// build makes the network and starts the daemons.
+// build creates the network and starts the daemons.
 func (d *demo) build(ctx context.Context) error {
 	d.chapter("Three nodes and a client on one switch, in network namespaces")
 	ctx, cancel := context.WithTimeout(ctx, 2*patience)
@@ -44,24 +44,24 @@ func (d *demo) build(ctx context.Context) error {
 		d.say("  %-7s %-10s  runs vipd, pid %d", n, n.Host.IPv4.Addr(), n.Process().Pid)
 	}
 	client := d.cluster.Lab.Client
-	d.say("  %-7s %-10s  asks for the addresses a thousand times a second", client, client.IPv4.Addr())
+	d.say("  %-7s %-10s  will ping the VIPs 1000 times per second", client, client.IPv4.Addr())
 	return nil
 }
 
-// form makes a cluster of the nodes.
+// form joins the nodes into a cluster.
 func (d *demo) form(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	nodes := d.cluster.Nodes
-	d.chapter("They become a cluster")
+	d.chapter("The nodes form a cluster")
 	if err := d.vipctl(ctx, nodes[0], "", "init"); err != nil {
 		return err
 	}
-	token, err := d.quiet(ctx, nodes[0], "", "token")
-	if err != nil {
-		return fmt.Errorf("vipctl token on %s: %w", nodes[0], err)
-	}
 	for _, n := range nodes[1:] {
+		token, err := d.quiet(ctx, nodes[0], "", "token")
+		if err != nil {
+			return fmt.Errorf("vipctl token on %s: %w", nodes[0], err)
+		}
 		if err := d.vipctl(ctx, n, token, "join", "-"); err != nil {
 			return err
 		}
@@ -69,7 +69,7 @@ func (d *demo) form(ctx context.Context) error {
 	return d.cluster.AwaitWhole(ctx)
 }
 
-// serve has the cluster serve two addresses, and the client look at them.
+// serve applies the specification and starts the client's probe.
 func (d *demo) serve(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -91,7 +91,7 @@ func (d *demo) serve(ctx context.Context) error {
 	return d.answers(ctx, "")
 }
 
-// cutCable takes the holder's network away and gives it back.
+// cutCable disconnects the holder and reconnects it after the failover.
 func (d *demo) cutCable(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -99,7 +99,7 @@ func (d *demo) cutCable(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	d.chapter("The cable of %s, which holds the addresses, is cut at the switch", holder)
+	d.chapter("Cut the cable of %s, which holds the VIPs", holder)
 	at := time.Now()
 	if err := holder.Host.Cut(); err != nil {
 		return err
@@ -108,18 +108,18 @@ func (d *demo) cutCable(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	d.tell(at, "cable cut", fmt.Sprintf("the cable of %s is cut; its kernel shuts the addresses off when the lease runs out", holder))
+	d.tell(at, "cable cut", fmt.Sprintf("the cable of %s is cut", holder))
 	if err := d.status(ctx, next); err != nil {
 		return err
 	}
-	d.say("The cable is mended; %s keeps the addresses.", next)
+	d.say("The cable is reconnected. %s keeps the VIPs.", next)
 	if err := holder.Host.Mend(); err != nil {
 		return err
 	}
 	return d.cluster.AwaitWhole(ctx)
 }
 
-// killLeader ends the leader's daemon as a crash does, holding the addresses or not, and starts it again.
+// killLeader moves the group to the leader, kills the leader's daemon, and restarts it after the failover.
 func (d *demo) killLeader(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -130,7 +130,7 @@ func (d *demo) killLeader(ctx context.Context) error {
 	if err := d.moveTo(ctx, leader); err != nil {
 		return err
 	}
-	d.chapter("The daemon of %s, which leads the cluster and holds the addresses, is killed with -9", leader)
+	d.chapter("kill -9 the daemon of %s, which is the Raft leader and holds the VIPs", leader)
 	at := time.Now()
 	if err := leader.Kill(); err != nil {
 		return err
@@ -139,18 +139,18 @@ func (d *demo) killLeader(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	d.tell(at, "leader killed", fmt.Sprintf("the daemon of %s is dead; its kernel goes on answering until the lease runs out", leader))
+	d.tell(at, "leader killed", fmt.Sprintf("the daemon of %s is dead; its kernel serves the VIPs until the lease expires", leader))
 	if err := d.status(ctx, next); err != nil {
 		return err
 	}
-	d.say("The daemon is started again.")
+	d.say("The daemon is restarted.")
 	if err := leader.Restart(ctx); err != nil {
 		return err
 	}
 	return d.cluster.AwaitWhole(ctx)
 }
 
-// move has an operator move the addresses.
+// move performs a planned move with vipctl.
 func (d *demo) move(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -162,7 +162,7 @@ func (d *demo) move(ctx context.Context) error {
 	if err := d.movable(ctx, to); err != nil {
 		return err
 	}
-	d.chapter("An operator moves the addresses from %s to %s", holder, to)
+	d.chapter("Move the VIPs from %s to %s for maintenance", holder, to)
 	at := time.Now()
 	if err := d.vipctl(ctx, to, "", "move", "web", to.Name); err != nil {
 		return err
@@ -170,13 +170,13 @@ func (d *demo) move(ctx context.Context) error {
 	if err := d.answers(ctx, to.Host.Name); err != nil {
 		return err
 	}
-	d.tell(at, "planned move", fmt.Sprintf("%s lets go as soon as the voters know that %s was chosen", holder, to))
+	d.tell(at, "planned move", fmt.Sprintf("the operator requests the move from %s to %s", holder, to))
 	return nil
 }
 
-// taken waits until another node holds the addresses and the client gets its answers.
+// taken waits until a node other than from holds the group and replies to the client.
 func (d *demo) taken(ctx context.Context, from *harness.Node) (holder *harness.Node, err error) {
-	err = harness.Await(ctx, "another node answers", func(ctx context.Context) error {
+	err = harness.Await(ctx, "another node serves the VIPs", func(ctx context.Context) error {
 		if holder, err = d.cluster.Holder(ctx, "web"); err != nil {
 			return err
 		}

@@ -9,7 +9,7 @@ import (
 	"vipd/e2e/probe"
 )
 
-// figure is what the client noticed of one event: the silence of each address.
+// figure is the downtime of the IPv4 and the IPv6 address after one event.
 type figure struct {
 	event   string
 	silence [2]time.Duration
@@ -21,7 +21,7 @@ type moment struct {
 	text string
 }
 
-// tell prints what the client saw since a moment, and keeps the figures for the summary.
+// tell prints the client's timeline since an event, and saves the downtime for the summary.
 func (d *demo) tell(since time.Time, event, cause string) {
 	report := d.probe.Report()
 	moments := []moment{{since, cause}}
@@ -35,11 +35,12 @@ func (d *demo) tell(since time.Time, event, cause string) {
 	for _, m := range moments {
 		d.say("  %s  %s", d.paint.faint(fmt.Sprintf("%8.1f ms", float64(m.at.Sub(since).Microseconds())/1000)), m.text)
 	}
-	d.say("  %s", d.paint.yellow(fmt.Sprintf("the client heard nothing for %s (IPv4), %s (IPv6)", short(f.silence[0]), short(f.silence[1]))))
+	downtime := fmt.Sprintf("downtime: %s (IPv4), %s (IPv6)", short(f.silence[0]), short(f.silence[1]))
+	d.say("  %s", d.paint.yellow(downtime))
 	d.figures = append(d.figures, f)
 }
 
-// momentsOf are the last answer of the old holder, the announcement, and the first answer of the new one.
+// momentsOf returns the old holder's last reply, and the new holder's announcement and first reply.
 func momentsOf(a *probe.AddressReport, since time.Time) []moment {
 	i := slices.IndexFunc(a.Changes, func(c probe.Change) bool { return c.At.After(since) })
 	if i < 0 {
@@ -47,21 +48,21 @@ func momentsOf(a *probe.AddressReport, since time.Time) []moment {
 	}
 	c := a.Changes[i]
 	moments := []moment{
-		{c.At.Add(-c.Gap), fmt.Sprintf("%-9s  the last answer of %s", a.Addr, c.From)},
-		{c.At, fmt.Sprintf("%-9s  the first answer of %s", a.Addr, c.To)},
+		{c.At.Add(-c.Gap), fmt.Sprintf("%-9s  last reply from %s", a.Addr, c.From)},
+		{c.At, fmt.Sprintf("%-9s  first reply from %s", a.Addr, c.To)},
 	}
-	kind := "gratuitous ARP"
+	kind := "a gratuitous ARP"
 	if a.Addr.Is6() {
-		kind = "unsolicited neighbour advertisement"
+		kind = "an unsolicited neighbour advertisement"
 	}
 	i = slices.IndexFunc(a.Announcements, func(n probe.Announcement) bool { return n.At.After(since) && n.Host == c.To })
 	if i >= 0 {
-		moments = append(moments, moment{a.Announcements[i].At, fmt.Sprintf("%-9s  %s announces it (%s)", a.Addr, c.To, kind)})
+		moments = append(moments, moment{a.Announcements[i].At, fmt.Sprintf("%-9s  %s sends %s", a.Addr, c.To, kind)})
 	}
 	return moments
 }
 
-// silence is the time between the answers of two hosts in turn, since a moment.
+// downtime returns the longest gap between the replies of two successive holders after since.
 func silence(a *probe.AddressReport, since time.Time) time.Duration {
 	var longest time.Duration
 	for _, c := range a.Changes {
@@ -72,14 +73,14 @@ func silence(a *probe.AddressReport, since time.Time) time.Duration {
 	return longest
 }
 
-// summary ends the story with what was measured.
+// summary prints all measurements.
 func (d *demo) summary() {
 	report := d.probe.Report()
-	d.chapter("What the client noticed, in %d requests", report.Prober.Sent)
+	d.chapter("What the client saw in %d requests", report.Prober.Sent)
 	if twice := report.DoubleAnswers(); len(twice) > 0 {
-		d.say("%s", d.paint.red(fmt.Sprintf("Two nodes answered at once, %d times. That is a bug; please report it.", len(twice))))
+		d.say("%s", d.paint.red(fmt.Sprintf("Split brain occurred %d times. That is a bug; please report it.", len(twice))))
 	} else {
-		d.say("%s", d.paint.green("Never did two nodes answer at once. Silence:"))
+		d.say("%s", d.paint.green("No split brain. Downtime:"))
 	}
 	for _, f := range d.figures {
 		d.say("  %-14s %8s (IPv4)  %8s (IPv6)", f.event, short(f.silence[0]), short(f.silence[1]))

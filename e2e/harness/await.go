@@ -7,36 +7,38 @@ import (
 	"time"
 )
 
-// lookEach is how often a condition is looked at, and lookFor how long the first look may take: a suspended daemon
-// answers never. On a busy machine others may need longer, so each look that was too short makes the next one longer, up to maxLook.
+// Await polls its condition every pollInterval. Each attempt has a timeout, because a suspended daemon never responds.
+// A busy machine may need longer, so the timeout doubles whenever it expires, up to maxAttemptTimeout.
 const (
-	lookEach = 10 * time.Millisecond
-	lookFor  = time.Second
-	maxLook  = 16 * time.Second
+	pollInterval        = 10 * time.Millisecond
+	firstAttemptTimeout = time.Second
+	maxAttemptTimeout   = 16 * time.Second
 )
 
-// final is an error that more waiting does not help against.
+// final wraps an error that waiting longer cannot resolve.
 type final struct{ error }
 
-// Await looks at a condition until it returns nil. When ctx ends first the error says what was waited for and
-// what was seen last.
+// Await polls condition until it returns nil. If ctx is done first, the error includes what, which describes the
+// condition, and the last error that condition returned.
 func Await(ctx context.Context, what string, condition func(context.Context) error) error {
-	tick := time.NewTicker(lookEach)
+	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 	last := errors.New("nothing")
-	for limit := lookFor; ; {
-		err := look(ctx, limit, condition)
+	timeout := firstAttemptTimeout
+	for {
+		err := attempt(ctx, timeout, condition)
 		if err == nil {
 			return nil
 		}
 		if errors.As(err, new(final)) {
 			return fmt.Errorf("wait until %s: %w", what, err)
 		}
+		// Once ctx is done, err only repeats that fact, and the previous error is more useful.
 		if ctx.Err() == nil {
-			last = err // else it says no more than that the time is over
+			last = err
 		}
 		if errors.Is(err, context.DeadlineExceeded) {
-			limit = min(2*limit, maxLook)
+			timeout = min(2*timeout, maxAttemptTimeout)
 		}
 		select {
 		case <-ctx.Done():
@@ -46,8 +48,8 @@ func Await(ctx context.Context, what string, condition func(context.Context) err
 	}
 }
 
-func look(ctx context.Context, limit time.Duration, condition func(context.Context) error) error {
-	limited, cancel := context.WithTimeout(ctx, limit)
+func attempt(ctx context.Context, timeout time.Duration, condition func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	return condition(limited)
+	return condition(ctx)
 }

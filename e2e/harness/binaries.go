@@ -10,22 +10,22 @@ import (
 	"sync"
 )
 
-// binVariable names the directory that has vipd and vipctl, for those who built them already.
+// binVariable is the environment variable that names a directory with prebuilt vipd and vipctl binaries.
 const binVariable = "VIPD_BIN"
 
-// binaries are built once a process.
+// binaries caches the build, which happens once per process.
 var binaries struct {
 	once sync.Once
 	dir  string
 	err  error
 }
 
-// Binaries returns a directory that has vipd: the one that VIPD_BIN names, else one that is built now.
-// [RemoveBinaries] takes the latter away.
+// Binaries returns a directory that contains vipd and vipctl. It uses $VIPD_BIN if that is set, and otherwise builds
+// them in a temporary directory, which [RemoveBinaries] deletes.
 func Binaries(ctx context.Context) (string, error) {
 	if dir := os.Getenv(binVariable); dir != "" {
 		if _, err := os.Stat(filepath.Join(dir, "vipd")); err != nil {
-			return "", fmt.Errorf("find vipd where %s says: %w", binVariable, err)
+			return "", fmt.Errorf("find vipd in $%s: %w", binVariable, err)
 		}
 		return filepath.Abs(dir)
 	}
@@ -33,7 +33,7 @@ func Binaries(ctx context.Context) (string, error) {
 	return binaries.dir, binaries.err
 }
 
-// RemoveBinaries removes what [Binaries] and [NextBinaries] built. No daemon of it can be started afterwards.
+// RemoveBinaries deletes the programs that [Binaries] and [NextBinaries] built. They cannot be started afterwards.
 func RemoveBinaries() error {
 	var errs []error
 	for _, dir := range []string{binaries.dir, next.dir} {
@@ -55,7 +55,7 @@ func buildPresent(ctx context.Context) (string, error) {
 	return dir, nil
 }
 
-// build puts vipd and vipctl into a directory.
+// build compiles vipd and vipctl into dir.
 func build(ctx context.Context, dir string, flags ...string) error {
 	args := append([]string{"build", "-buildvcs=false", "-tags", "hashicorpmetrics", "-o", dir + "/"}, flags...)
 	cmd := exec.CommandContext(ctx, "go", append(args, "vipd/cmd/vipd", "vipd/cmd/vipctl")...)

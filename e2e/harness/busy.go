@@ -7,11 +7,11 @@ import (
 	"vipd/e2e/lab"
 )
 
-// A daemon that has run for calmAfter has used less than half of a processor, whatever a test did to it. One that
-// spins uses all of it, works all the same, and starves its neighbours, since it runs in real time.
+// minSpinAge is how long a daemon must have run before its CPU usage is judged. After that time, a healthy daemon has
+// used less than half a core in any test. A daemon that spins may still pass the test, but starves other processes.
 const calmAfter = 10 * time.Second
 
-// Busy returns a sentence for each running daemon that used the processor as only one does that spins.
+// Spinning returns a message for each running daemon whose CPU usage indicates a busy loop.
 func (c *Cluster) Busy() (sentences []string) {
 	for _, n := range c.Nodes {
 		if !n.Running() {
@@ -19,7 +19,7 @@ func (c *Cluster) Busy() (sentences []string) {
 		}
 		used, err := lab.UsageOf(n.Process().Pid)
 		if err == nil && used.Age > calmAfter && used.CPU > used.Age/2 {
-			sentences = append(sentences, fmt.Sprintf("the daemon on %s used %v of processor time in %v", n, used.CPU, used.Age))
+			sentences = append(sentences, fmt.Sprintf("the daemon on %s used %v of CPU time in %v", n, used.CPU, used.Age))
 		}
 	}
 	return sentences

@@ -11,42 +11,42 @@ import (
 	"vipd/e2e/lab"
 )
 
-// Options says what [Create] makes.
+// Options configures [Create].
 type Options struct {
-	// Nodes is how many hosts there are, each with a daemon.
+	// Nodes is the number of hosts. Each runs a daemon.
 	Nodes int
-	// Profile is the lease's timing, by name; empty means lan.
+	// Profile names the lease profile. The default is lan.
 	Profile string
-	// Apart leaves the daemons without a cluster.
+	// Standalone starts the daemons without forming a cluster.
 	Apart bool
-	// Wrapper is a command that runs the daemons, as unshare(1); none: they run by themselves.
+	// Wrapper is an optional command, such as unshare(1), that runs each daemon.
 	Wrapper []string
-	// Config is added to each node file, as YAML.
+	// Config is YAML that is appended to each node file.
 	Config string
-	// Backbone has the daemons talk to each other over the lab's second network, so that what is done to the
-	// first concerns the addresses alone.
+	// Backbone puts the cluster traffic on the lab's second network, so that faults on the first network affect only
+	// the VIPs.
 	Backbone bool
-	// Prepare changes a host before its daemon starts, and returns what is added to its node file. Nil: nothing.
+	// Prepare, if set, runs for each host before its daemon starts. It returns YAML to append to the node file.
 	Prepare func(*lab.Host) (config string, err error)
-	// DataDir says where a node keeps its data, by host; "" from it, or nil, means below the host's directory.
+	// DataDir, if set, returns a host's data directory. The default is a directory below the host's own.
 	DataDir func(*lab.Host) string
-	// Lab is about the network; its Hosts is overridden by Nodes.
+	// Lab configures the network. Nodes overrides its Hosts field.
 	Lab lab.Options
 }
 
 // Cluster is a lab with a daemon on each host.
 type Cluster struct {
 	Lab *lab.Lab
-	// Nodes are in the order of their hosts; the first founded the cluster.
+	// Nodes are in the order of their hosts. The first node bootstrapped the cluster.
 	Nodes []*Node
 
 	options Options
 	bin     string
 }
 
-// Create makes the network, starts the daemons and forms the cluster of them; every node then has a lease and
-// is as much of a voter as it should be. The caller closes it. If Create fails nothing remains, and the error
-// has what the daemons said.
+// Create builds the network, starts the daemons and forms a cluster. When it returns, every node has a lease and its
+// final role. The caller must close the cluster. On failure, Create leaves nothing behind, and the error includes the
+// daemons' logs.
 func Create(ctx context.Context, o Options) (*Cluster, error) {
 	bin, err := Binaries(ctx)
 	if err != nil {
@@ -96,7 +96,7 @@ func (c *Cluster) begin(ctx context.Context) error {
 	return nil
 }
 
-// Close ends all daemons and removes the network.
+// Close kills all daemons and removes the network.
 func (c *Cluster) Close() error { return c.Lab.Close() }
 
 // AddHost adds a host with a daemon that belongs to no cluster yet; see [Cluster.Join].
@@ -111,7 +111,7 @@ func (c *Cluster) AddHost(ctx context.Context, name string, o NodeOptions) (*Nod
 	return c.startNode(ctx, h, o)
 }
 
-// AddNode adds a host and makes it a member.
+// AddNode adds a host and joins it to the cluster.
 func (c *Cluster) AddNode(ctx context.Context, name string) (*Node, error) {
 	n, err := c.AddHost(ctx, name, NodeOptions{})
 	if err != nil {
@@ -135,7 +135,7 @@ func (c *Cluster) startNode(ctx context.Context, h *lab.Host, o NodeOptions) (*N
 	return n, n.Start(ctx)
 }
 
-// Join makes a daemon's node a member of the cluster that another belongs to.
+// Join joins n to the cluster, with a token issued by the member via.
 func (c *Cluster) Join(ctx context.Context, n, via *Node) (api.MemberResult, error) {
 	token, err := api.Ask(ctx, via.Client, api.TokenRequest{})
 	if err != nil {
@@ -148,7 +148,7 @@ func (c *Cluster) Join(ctx context.Context, n, via *Node) (api.MemberResult, err
 	return result, nil
 }
 
-// Apply replaces what the cluster serves, through any node with a lease, and waits until all is placed.
+// Apply replaces the specification through any node that has a lease, and waits until all groups are placed.
 func (c *Cluster) Apply(ctx context.Context, groups ...state.Group) (api.ApplyResult, error) {
 	n, err := c.Quorate(ctx)
 	if err != nil {
@@ -167,7 +167,7 @@ func (c *Cluster) Node(name string) *Node {
 	return nil
 }
 
-// Except returns the nodes but some.
+// Except returns all nodes other than the given ones.
 func (c *Cluster) Except(some ...*Node) []*Node {
 	var rest []*Node
 	for _, n := range c.Nodes {

@@ -1,6 +1,5 @@
-// Package harness runs whole clusters: real daemons on the hosts of a [lab.Lab], each commanded through its
-// own socket. Tests, benchmarks and the demonstration share it, so the core knows nothing of package testing;
-// [New] is the form for tests.
+// Package harness runs clusters of real daemons on the hosts of a [lab.Lab], and controls each daemon through its unix
+// socket. Tests use [New]. The benchmarks and the demo use [Create], which does not depend on package testing.
 //
-// Times are never slept through: [Await] looks at a condition until it is true or the context ends.
+// The harness never sleeps for a fixed time. [Await] polls a condition until it holds or the context is done.
 package harness

@@ -18,7 +18,7 @@ func limited(t *testing.T) context.Context {
 	return ctx
 }
 
-// A cluster forms, serves, loses a node to kill -9, gets it back, grows, and a partition is seen for what it is.
+// The harness can form a cluster, kill and restart a node, add a node, and observe a partition.
 func TestLife(t *testing.T) {
 	c := New(t, Options{Nodes: 3})
 	ctx := limited(t)
@@ -54,9 +54,9 @@ func TestLife(t *testing.T) {
 	check(c.Lab.Partition(HostsOf(leader), HostsOf(c.Except(leader)...)))
 	next, err := c.Leader(ctx)
 	check(err)
-	check(Await(ctx, "another leads", func(ctx context.Context) (err error) {
+	check(Await(ctx, "another node is the leader", func(ctx context.Context) (err error) {
 		if next, err = c.Leader(ctx); err == nil && next == leader {
-			err = errors.New("it still leads")
+			err = errors.New("the isolated node is still the leader")
 		}
 		return err
 	}))
@@ -71,7 +71,7 @@ func TestLife(t *testing.T) {
 	}
 }
 
-// A daemon that cannot start says why.
+// If a daemon cannot start, the error includes the daemon's own message.
 func TestStartFails(t *testing.T) {
 	c := New(t, Options{Nodes: 1, Apart: true})
 	ctx := limited(t)
@@ -81,9 +81,9 @@ func TestStartFails(t *testing.T) {
 	}
 }
 
-// A condition that stays untrue is told together with what was seen.
+// When Await times out, the error names the condition and its last result.
 func TestAwaitEnds(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), 3*lookEach)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*pollInterval)
 	defer cancel()
 	err := Await(ctx, "pigs fly", func(context.Context) error { return errors.New("they walk") })
 	if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "pigs fly") || !strings.Contains(err.Error(), "they walk") {

@@ -12,11 +12,11 @@ import (
 	"vipd/e2e/lab"
 )
 
-// Leader waits for a node that leads and has a lease, so that it is no leader of the past.
+// Leader waits for a leader that also has a lease. The lease rules out a deposed leader that has not noticed yet.
 func (c *Cluster) Leader(ctx context.Context) (leader *Node, err error) {
 	err = c.awaitNode(ctx, "there is a leader", func(n *Node, s api.Status) error {
 		if s.Leader != n.Name {
-			return fmt.Errorf("%s does not lead", n)
+			return fmt.Errorf("%s is not the leader", n)
 		}
 		leader = n
 		return nil
@@ -58,16 +58,17 @@ func (c *Cluster) awaitNode(ctx context.Context, what string, condition func(*No
 	})
 }
 
-// glance asks a daemon that may be suspended, and leaves time for others.
+// pollStatus requests the daemon's status with a quarter of the remaining time, so that a suspended daemon does not
+// use up the time for the other nodes.
 func (n *Node) glance(ctx context.Context) (api.Status, error) {
-	end, _ := ctx.Deadline() // Await sets one
-	limited, cancel := context.WithTimeout(ctx, time.Until(end)/4)
+	deadline, _ := ctx.Deadline() // Await always sets a deadline.
+	ctx, cancel := context.WithTimeout(ctx, time.Until(deadline)/4)
 	defer cancel()
-	return api.Ask(limited, n.Client, api.StatusRequest{})
+	return api.Ask(ctx, n.Client, api.StatusRequest{})
 }
 
-// Holder returns the node that holds a group, according to the leader. It waits until there is one, and no other node has the
-// addresses any more.
+// Holder waits until the leader reports that a group has a holder and that all other nodes have released it, and
+// returns the holder.
 func (c *Cluster) Holder(ctx context.Context, group string) (holder *Node, err error) {
 	err = c.AwaitGroup(ctx, group, "is held", func(g api.GroupStatus) bool {
 		holder = c.Node(g.Holder)
@@ -76,18 +77,18 @@ func (c *Cluster) Holder(ctx context.Context, group string) (holder *Node, err e
 	return holder, err
 }
 
-// AwaitHolder waits until a group is held by a node and let go of by all others.
+// AwaitHolder waits until n holds a group and all other nodes have released it.
 func (c *Cluster) AwaitHolder(ctx context.Context, group string, n *Node) error {
 	return c.AwaitGroup(ctx, group, "is held by "+n.Name, func(g api.GroupStatus) bool {
 		return g.Holder == n.Name && g.Waiting == ""
 	})
 }
 
-// AwaitGroup waits until what the leader says of a group satisfies a condition, described by what.
+// AwaitGroup waits until the leader's status of a group satisfies condition. what describes the condition in errors.
 func (c *Cluster) AwaitGroup(ctx context.Context, group, what string, condition func(api.GroupStatus) bool) error {
 	return c.awaitNode(ctx, group+" "+what, func(n *Node, s api.Status) error {
 		if s.Leader != n.Name {
-			return fmt.Errorf("%s does not lead", n)
+			return fmt.Errorf("%s is not the leader", n)
 		}
 		i := slices.IndexFunc(s.Groups, func(g api.GroupStatus) bool { return g.Name == group })
 		if i < 0 {
@@ -100,10 +101,9 @@ func (c *Cluster) AwaitGroup(ctx context.Context, group, what string, condition 
 	})
 }
 
-// AwaitWhole waits until every running node has a lease, knows the same leader, and sees all running nodes
-// alive.
+// AwaitHealthy waits until all running nodes have a lease, agree on the leader, and see each other as alive.
 func (c *Cluster) AwaitWhole(ctx context.Context) error {
-	return Await(ctx, "the cluster is whole", func(ctx context.Context) error {
+	return Await(ctx, "the cluster is healthy", func(ctx context.Context) error {
 		var leader string
 		for _, n := range c.Nodes {
 			if !n.Running() {
@@ -115,8 +115,8 @@ func (c *Cluster) AwaitWhole(ctx context.Context) error {
 				return err
 			case !s.Quorum:
 				return fmt.Errorf("%s has no lease: %q", n, s.Warnings)
-			case s.Leader == "" || leader != "" && leader != s.Leader:
-				return fmt.Errorf("%s takes %q for the leader, others %q", n, s.Leader, leader)
+			case s.Leader == "" || (leader != "" && leader != s.Leader):
+				return fmt.Errorf("%s reports leader %q, but other nodes report %q", n, s.Leader, leader)
 			}
 			leader = s.Leader
 			if err := c.seesAll(n, s); err != nil {
@@ -137,7 +137,7 @@ func (c *Cluster) seesAll(by *Node, s api.Status) error {
 	return nil
 }
 
-// Logs returns the ends of all daemons' logs, to be read by people.
+// Logs returns the last bytes of each daemon's log, formatted for a test's output.
 func (c *Cluster) Logs(bytes int64) string {
 	var b strings.Builder
 	for _, n := range c.Nodes {
@@ -146,7 +146,7 @@ func (c *Cluster) Logs(bytes int64) string {
 	return b.String()
 }
 
-// HostsOf returns the hosts of nodes, as the lab's partitions want them.
+// HostsOf returns the hosts of the given nodes, for use with [lab.Lab.Partition].
 func HostsOf(nodes ...*Node) []*lab.Host {
 	hosts := make([]*lab.Host, len(nodes))
 	for i, n := range nodes {

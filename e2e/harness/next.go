@@ -14,7 +14,7 @@ import (
 	"vipd/cluster/state"
 )
 
-// What `vipctl status` says of a vipd that [NextBinaries] built.
+// The version and the command version that a daemon built by [NextBinaries] reports.
 const (
 	NextVersion  = "next"
 	NextCommands = state.CommandVersion + 1
@@ -26,18 +26,18 @@ var next struct {
 	err  error
 }
 
-// NextBinaries returns a directory that has the vipd of a release to come: this one, with a further version of the
-// cluster's commands. That version has groups that are kept apart, which this one therefore cannot read.
+// NextBinaries returns a directory with a simulated future release: the current code with a higher command version.
+// That release claims that anti-affinity is new, so the current daemon must refuse commands that use it.
 func NextBinaries(ctx context.Context) (string, error) {
 	next.once.Do(func() { next.dir, next.err = buildNext(ctx) })
 	return next.dir, next.err
 }
 
-// nextSource is version.go of package state, as the release to come has it.
+// nextSource returns the file at path, which defines state.CommandVersion, as it is in the simulated future release.
 func nextSource(path string) (string, error) {
 	source, err := os.ReadFile(path)
 	if err != nil {
-		return "", fmt.Errorf("read what a release to come changes: %w", err)
+		return "", fmt.Errorf("read the source to patch for the next release: %w", err)
 	}
 	text := string(source)
 	for _, change := range [][2]string{
@@ -82,8 +82,8 @@ func buildNext(ctx context.Context) (string, error) {
 	return dir, nil
 }
 
-// NextOverlay writes into a directory what makes the release to come of the sources in another. It returns the file for
-// `go build -overlay`.
+// NextOverlay writes the patched source of the simulated future release to dir. sources is the root of the module. It
+// returns the path of the file to pass to `go build -overlay`.
 func NextOverlay(sources, dir string) (string, error) {
 	path := filepath.Join(sources, "cluster", "state", "version.go")
 	source, err := nextSource(path)

@@ -15,26 +15,26 @@ import (
 	"vipd/e2e/lab"
 )
 
-// startupLog is how much of a log explains why a daemon did not start, in bytes.
+// startupLog is the number of log bytes that are shown when a daemon fails to start.
 const startupLog = 2 << 10
 
-// NodeOptions says how one daemon differs from the others.
+// NodeOptions configures one daemon.
 type NodeOptions struct {
-	// Name is the node's name; empty means the host's.
+	// Name is the node's name. The default is the host's name.
 	Name string
-	// DataDir is absolute; empty means one below the host's directory.
+	// DataDir is an absolute path. The default is a directory below the host's own.
 	DataDir string
-	// Config is added to the node file, as YAML.
+	// Config is YAML that is appended to the node file.
 	Config string
-	// Backbone has it listen on the second network.
+	// Backbone makes the daemon listen on the second network.
 	Backbone bool
 }
 
-// Node is one daemon, on one host. Its data directory survives the end of its process.
+// Node is the daemon on one host. Its data directory survives restarts.
 type Node struct {
 	Name string
 	Host *lab.Host
-	// Client talks to the daemon, whichever process that is at the time.
+	// Client talks to the daemon, across restarts.
 	Client *api.Client
 	// Socket, DataDir and NodeFile are absolute paths.
 	Socket, DataDir, NodeFile string
@@ -42,7 +42,7 @@ type Node struct {
 	wrapper []string
 
 	mu      sync.Mutex
-	bin     string // has the vipd of the next start
+	bin     string // directory of the vipd binary for the next start
 	process *lab.Process
 }
 
@@ -73,8 +73,8 @@ func newNode(bin string, host *lab.Host, o NodeOptions) (*Node, error) {
 	return n, nil
 }
 
-// Start starts the daemon and returns when it answers at its socket, or with the end of its log when it has
-// ended instead.
+// Start starts the daemon and waits until it responds on its socket. If the daemon exits instead, the error includes
+// the tail of its log.
 func (n *Node) Start(ctx context.Context) error {
 	command := append(slices.Clone(n.wrapper), filepath.Join(n.installed(), "vipd"), "--config", n.NodeFile)
 	p, err := n.Host.Start(lab.Spec{Name: "vipd", Path: command[0], Args: command[1:]})
@@ -84,10 +84,10 @@ func (n *Node) Start(ctx context.Context) error {
 	n.mu.Lock()
 	n.process = p
 	n.mu.Unlock()
-	return Await(ctx, "vipd on "+n.Name+" answers", func(ctx context.Context) error {
+	return Await(ctx, "vipd on "+n.Name+" responds", func(ctx context.Context) error {
 		select {
 		case <-p.Done():
-			return final{fmt.Errorf("vipd on %s ended: %w\n%s", n.Name, p.Wait(ctx), p.Log(startupLog))}
+			return final{fmt.Errorf("vipd on %s exited: %w\n%s", n.Name, p.Wait(ctx), p.Log(startupLog))}
 		default:
 		}
 		_, err := api.Ask(ctx, n.Client, api.StatusRequest{})
@@ -95,7 +95,7 @@ func (n *Node) Start(ctx context.Context) error {
 	})
 }
 
-// Guard does what the boot of a host does before its network is there: it keeps the cluster's addresses silent.
+// Guard runs `vipd --guard`, which blocks the cluster's VIPs. A real host does this at boot, before its network is up.
 func (n *Node) Guard(ctx context.Context) error {
 	out, err := n.Host.Command(ctx, filepath.Join(n.installed(), "vipd"), "--config", n.NodeFile, "--guard").CombinedOutput()
 	if err != nil {
@@ -104,14 +104,14 @@ func (n *Node) Guard(ctx context.Context) error {
 	return nil
 }
 
-// Process is the daemon's newest process, nil before the first start.
+// Process returns the daemon's most recent process. It returns nil before the first start.
 func (n *Node) Process() *lab.Process {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.process
 }
 
-// Running reports whether the daemon's process is there; a suspended one is.
+// Running reports whether the daemon's process exists. A suspended process counts as running.
 func (n *Node) Running() bool {
 	p := n.Process()
 	if p == nil {
@@ -125,7 +125,7 @@ func (n *Node) Running() bool {
 	}
 }
 
-// Kill ends the daemon as kill -9 does.
+// Kill kills the daemon with SIGKILL.
 func (n *Node) Kill() error { return n.Process().Kill() }
 
 // Stop suspends the daemon (SIGSTOP).
@@ -134,8 +134,8 @@ func (n *Node) Stop() error { return n.Process().Stop() }
 // Cont resumes a suspended daemon.
 func (n *Node) Cont() error { return n.Process().Cont() }
 
-// Terminate stops the daemon cleanly, with SIGTERM, and waits until it has ended. An exit status other than 0
-// is an error. A daemon that does not end before ctx does is made to write its stacks to its log.
+// Terminate stops the daemon with SIGTERM and waits for it to exit. A non-zero exit status is an error. If ctx is done
+// first, the daemon gets SIGQUIT, which dumps its goroutines to the log.
 func (n *Node) Terminate(ctx context.Context) error {
 	p := n.Process()
 	err := p.Terminate(ctx)
@@ -145,7 +145,7 @@ func (n *Node) Terminate(ctx context.Context) error {
 	return err
 }
 
-// Restart starts the daemon anew, which must have ended, and waits until it has a lease.
+// Restart starts a daemon that has exited, and waits until it has a lease.
 func (n *Node) Restart(ctx context.Context) error {
 	if n.Running() {
 		return errors.New("restart " + n.Name + ": it is still running")
@@ -156,13 +156,13 @@ func (n *Node) Restart(ctx context.Context) error {
 	return n.AwaitLease(ctx)
 }
 
-// Upgrade has the next start run the daemon of a release to come, see [NextBinaries].
+// Upgrade makes the next start use the simulated future release; see [NextBinaries].
 func (n *Node) Upgrade(ctx context.Context) error {
 	bin, err := NextBinaries(ctx)
 	return n.install(bin, err)
 }
 
-// Downgrade has the next start run the present daemon again.
+// Downgrade makes the next start use the current release again.
 func (n *Node) Downgrade(ctx context.Context) error {
 	bin, err := Binaries(ctx)
 	return n.install(bin, err)
@@ -184,7 +184,7 @@ func (n *Node) installed() string {
 	return n.bin
 }
 
-// AwaitLease waits until the node may hold addresses.
+// AwaitLease waits until the node has a lease.
 func (n *Node) AwaitLease(ctx context.Context) error {
 	return Await(ctx, n.Name+" has a lease", func(ctx context.Context) error {
 		s, err := api.Ask(ctx, n.Client, api.StatusRequest{})
@@ -195,12 +195,12 @@ func (n *Node) AwaitLease(ctx context.Context) error {
 	})
 }
 
-// Status asks the daemon.
+// Status returns the daemon's view of the cluster.
 func (n *Node) Status(ctx context.Context) (api.Status, error) {
 	return api.Ask(ctx, n.Client, api.StatusRequest{})
 }
 
-// Log returns the last bytes of what all processes of this node wrote.
+// Log returns the last bytes of the node's log, across restarts.
 func (n *Node) Log(bytes int64) string {
 	if p := n.Process(); p != nil {
 		return p.Log(bytes)

@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// Scene is a cluster, and the test that plays on it. Whatever goes wrong ends the test.
+// Scene combines a test with its cluster. Its methods fail the test instead of returning errors.
 type Scene struct {
 	*testing.T
 	*Cluster
-	Patience time.Duration // for conditions that are only waited for
+	Patience time.Duration // bounds Wait and Await
 }
 
-// Must ends the test if there is an error.
+// Must fails the test if err is not nil.
 func (s *Scene) Must(err error) {
 	s.Helper()
 	if err != nil {
@@ -21,17 +21,17 @@ func (s *Scene) Must(err error) {
 	}
 }
 
-// Within bounds what is waited for.
+// Within returns a context that expires after d, or when the test ends.
 func (s *Scene) Within(d time.Duration) context.Context {
 	ctx, cancel := context.WithTimeout(s.Context(), d)
 	s.Cleanup(cancel)
 	return ctx
 }
 
-// Wait is [Scene.Within] the scene's patience.
+// Wait returns a context that expires after the scene's Timeout.
 func (s *Scene) Wait() context.Context { return s.Within(s.Patience) }
 
-// Await waits for a condition, see [Await].
+// Await is like the function [Await], with the scene's Timeout.
 func (s *Scene) Await(what string, condition func(context.Context) error) {
 	s.Helper()
 	s.Must(Await(s.Wait(), what, condition))

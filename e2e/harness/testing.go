@@ -12,14 +12,14 @@ import (
 	"vipd/e2e/probe"
 )
 
-// formLimit bounds how long a test's cluster may take to form on a loaded machine.
+// formTimeout is how long a test's cluster may take to form on a busy machine.
 const formLimit = time.Minute
 
-// shownLog is how much of each log a failed test shows, in bytes.
+// shownLog is the number of bytes of each log that a failed test prints.
 const shownLog = 8 << 10
 
-// New is [Create] for tests: without root the test is skipped, or fails if CI=true; the cluster is closed when
-// the test ends, and if the test failed the ends of the logs are shown. A daemon that was [Cluster.Busy] fails it.
+// New is [Create] for tests. Without root, it skips the test, or fails it if CI=true. When the test ends, New fails it
+// if a daemon is [Cluster.Spinning], prints the tail of each log if the test has failed, and closes the cluster.
 func New(t lab.TB, o Options) *Cluster {
 	t.Helper()
 	lab.Require(t)
@@ -43,7 +43,7 @@ func New(t lab.TB, o Options) *Cluster {
 	return c
 }
 
-// Main is the TestMain of packages whose tests run clusters. It removes the binaries that they built.
+// Main is the TestMain for packages whose tests run clusters. It removes the binaries that the tests built.
 func Main(m *testing.M) {
 	probe.Main()
 	code := m.Run()

@@ -8,9 +8,9 @@ import (
 	"vipd/e2e/probe"
 )
 
-// ProbeOptions are those of a client that watches addresses from a process of its own (which needs
-// [probe.Main]) and takes the census of all hosts there are now. It believes any answer at once, so that what
-// it reports is when an address is there, not when announcements were.
+// ProbeOptions returns options for a probe that watches addrs from the lab's client and polls all current hosts. The
+// probe runs in its own process, so the program must call [probe.Main]. It updates its neighbour cache from any reply,
+// so it measures when an address is served, not when the address is announced.
 func (c *Cluster) ProbeOptions(addrs ...netip.Addr) probe.Options {
 	client := c.Lab.Client
 	o := probe.Options{
@@ -23,8 +23,8 @@ func (c *Cluster) ProbeOptions(addrs ...netip.Addr) probe.Options {
 	return o
 }
 
-// Group is a group of addresses on eth0 with the defaults of a specification. Addresses without a prefix
-// length get the lab's.
+// Group returns a group on eth0 with the specification's defaults. An address without a prefix length gets that of the
+// lab's network.
 func Group(name string, addresses ...string) state.Group {
 	g := state.Group{Name: name, Interface: "eth0", Priority: spec.DefaultPriority, Preempt: true}
 	for _, text := range addresses {
@@ -33,7 +33,7 @@ func Group(name string, addresses ...string) state.Group {
 	return g
 }
 
-// prefix panics on what is no address: those in tests and programs are constants.
+// prefix panics on invalid input, because all callers pass constants.
 func prefix(text string) netip.Prefix {
 	if p, err := netip.ParsePrefix(text); err == nil {
 		return p

@@ -8,15 +8,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// direction says which way of a cable is broken, seen from the host, and how many of a thousand frames are lost
-// both ways.
+// direction describes the damage to a cable: which direction is cut, seen from the host, and the random frame loss
+// in both directions, in parts per thousand.
 type direction struct {
 	in, out bool
 	lost    uint32
 }
 
-// Cut separates the host from the network without its interface noticing, as
-// when a switch further away fails.
+// Cut disconnects the host from the network without a loss of carrier, as when an upstream switch fails.
 func (p *Port) Cut() error {
 	if err := p.lab.Switch.nl.LinkSetNoMaster(p.bridged()); err != nil {
 		return fmt.Errorf("cut %s: %w", p, err)
@@ -32,38 +31,39 @@ func (p *Port) CutCarrier() error {
 	return nil
 }
 
-// CutInbound loses every frame on the way to the host; what the host sends
-// still arrives.
+// CutInbound drops every frame to the host. Frames from the host still arrive.
 func (p *Port) CutInbound() error {
 	return p.setOneWay(func(d *direction) { d.in = true })
 }
 
-// CutOutbound loses every frame from the host; what others send still arrives.
+// CutOutbound drops every frame from the host. Frames to the host still arrive.
 func (p *Port) CutOutbound() error {
 	return p.setOneWay(func(d *direction) { d.out = true })
 }
 
-// Lose loses so many of a thousand frames, at random, in each direction.
+// DropFrames drops random frames in both directions, at a rate given in parts per thousand.
 func (p *Port) Lose(perMille uint32) error {
 	return p.setOneWay(func(d *direction) { d.lost = perMille })
 }
 
-// Narrow lets only so many bytes a second through to the host; what is more waits in a queue of a fifth of a second, and
-// is lost beyond that.
+// Throttle limits the bandwidth towards the host. Excess frames are queued for up to 200 ms and then dropped.
 func (p *Port) Narrow(bytesPerSecond uint64) error {
 	return p.shape("narrow", &netlink.Tbf{
-		QdiscAttrs: p.qdisc(), Rate: bytesPerSecond, Limit: uint32(bytesPerSecond / 5), Buffer: netlink.Xmittime(bytesPerSecond, narrowBurst),
+		QdiscAttrs: p.qdisc(),
+		Rate:       bytesPerSecond,
+		Limit:      uint32(bytesPerSecond / 5),
+		Buffer:     netlink.Xmittime(bytesPerSecond, narrowBurst),
 	})
 }
 
-// narrowBurst is what a narrow cable passes at once: a frame and a bit.
+// throttleBurst is the token bucket size of a throttled cable, in bytes. It must exceed one frame.
 const narrowBurst = 4 << 10
 
 func (p *Port) qdisc() netlink.QdiscAttrs {
 	return netlink.QdiscAttrs{LinkIndex: p.link.Index, Handle: netlink.MakeHandle(1, 0), Parent: netlink.HANDLE_ROOT}
 }
 
-// shape puts a discipline on the switch's end, in place of another there.
+// shape replaces the queueing discipline on the switch's end of the cable.
 func (p *Port) shape(verb string, q netlink.Qdisc) error {
 	if err := p.unshape(); err != nil {
 		return err
@@ -76,23 +76,23 @@ func (p *Port) shape(verb string, q netlink.Qdisc) error {
 
 func (p *Port) unshape() error {
 	err := p.lab.Switch.nl.QdiscDel(&netlink.GenericQdisc{QdiscAttrs: p.qdisc()})
-	if err != nil && !errors.Is(err, unix.ENOENT) && !errors.Is(err, unix.EINVAL) { // there is none
-		return fmt.Errorf("mend %s: %w", p, err)
+	// ENOENT and EINVAL mean that the port has no queueing discipline.
+	if err != nil && !errors.Is(err, unix.ENOENT) && !errors.Is(err, unix.EINVAL) {
+		return fmt.Errorf("repair %s: %w", p, err)
 	}
 	return nil
 }
 
-// Mend undoes all damage to this cable. Partitions and blocked pairs are not
-// the cable's and stay, see [Lab.Heal].
+// Repair undoes all damage to this cable. Partitions and blocked pairs remain until [Lab.Heal] is called.
 func (p *Port) Mend() error {
 	if err := p.straighten(); err != nil {
 		return err
 	}
 	if err := p.lab.Switch.nl.LinkSetMaster(p.link, p.bridge); err != nil {
-		return fmt.Errorf("mend %s: %w", p, err)
+		return fmt.Errorf("repair %s: %w", p, err)
 	}
 	if err := p.lab.Switch.nl.LinkSetUp(p.link); err != nil {
-		return fmt.Errorf("mend %s: %w", p, err)
+		return fmt.Errorf("repair %s: %w", p, err)
 	}
 	if err := p.unshape(); err != nil {
 		return err
@@ -114,6 +114,5 @@ func (p *Port) setOneWay(change func(*direction)) error {
 	return l.applyFilter()
 }
 
-// String returns the name of the switch's end, which is the host's name for
-// the first network.
+// String returns the name of the switch port. On the first network, that is the host's name.
 func (p *Port) String() string { return p.link.Name }

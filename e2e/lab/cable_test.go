@@ -7,8 +7,7 @@ import (
 	"testing"
 )
 
-// Every kind of damage, by who cannot talk to whom any more. An answer needs
-// both directions.
+// Each kind of damage separates exactly the expected pairs of hosts. A ping needs both directions to succeed.
 func TestDamage(t *testing.T) {
 	l := New(t, Options{Hosts: 3})
 	a, b, c := l.Hosts[0], l.Hosts[1], l.Hosts[2]
@@ -53,7 +52,7 @@ func TestDamage(t *testing.T) {
 			if err := tt.mend(); err != nil {
 				t.Fatal(err)
 			}
-			// Neighbour entries that failed meanwhile are tried again once a second.
+			// The kernel retries failed neighbour entries once per second.
 			for i, from := range all {
 				for _, to := range all[i+1:] {
 					eventually(t, "the network is whole again", func() bool { return reaches(t, from, to) })
@@ -63,7 +62,7 @@ func TestDamage(t *testing.T) {
 	}
 }
 
-// A cut far away is invisible to the host, a pulled cable is not.
+// Cut leaves the carrier up, and CutCarrier takes it down.
 func TestCarrier(t *testing.T) {
 	l := New(t, Options{Hosts: 1})
 	h := l.Hosts[0]
@@ -89,15 +88,15 @@ func TestCarrier(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, "carrier back", func() bool { return !bytes.Contains(carrier(), []byte("NO-CARRIER")) })
-	eventually(t, "the client answers", func() bool { return reaches(t, h, l.Client) })
+	eventually(t, "the client replies", func() bool { return reaches(t, h, l.Client) })
 }
 
-// One direction of a one-way loss still carries frames: the receiving host
-// counts them.
+// A one-way cut still delivers frames in the other direction, as the receiver's counters show.
 func TestOneWay(t *testing.T) {
 	l := New(t, Options{Hosts: 2})
 	a, b := l.Hosts[0], l.Hosts[1]
-	eventually(t, "whole at the start", func() bool { return reaches(t, a, b) }) // both know each other's MAC from here on
+	// The first ping fills both neighbour caches.
+	eventually(t, "connected at the start", func() bool { return reaches(t, a, b) })
 	tests := []struct {
 		name         string
 		damage, mend func() error
@@ -121,12 +120,12 @@ func TestOneWay(t *testing.T) {
 			if err := tt.mend(); err != nil {
 				t.Fatal(err)
 			}
-			eventually(t, "mended", func() bool { return reaches(t, a, b) && reaches(t, b, a) })
+			eventually(t, "repaired", func() bool { return reaches(t, a, b) && reaches(t, b, a) })
 		})
 	}
 }
 
-// arrives tells whether an echo request gets to its destination, answered or not.
+// arrives reports whether an echo request reaches its destination, whether or not the reply gets back.
 func arrives(t *testing.T, from, to *Host) bool {
 	t.Helper()
 	before := echoRequestsIn(t, to)

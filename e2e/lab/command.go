@@ -5,17 +5,16 @@ import (
 	"os/exec"
 )
 
-// Cmd is a short command in a host's namespace. Unlike under "ip netns exec"
-// there is no process in between.
+// Cmd is a short-lived command in a host's network namespace. Unlike "ip netns exec", it needs no wrapper process.
 type Cmd struct {
-	// Cmd carries the arguments, files and environment. Its own methods would
-	// start it outside the namespace; use those of the outer type.
+	// Cmd holds the arguments, files and environment. Call the methods of the outer type, because those of exec.Cmd
+	// would start the process outside the namespace.
 	*exec.Cmd
 	ns *Namespace
 }
 
-// Command prepares a short command to run in the host's namespace; it is killed
-// when ctx ends. Use [Host.Start] for what is to stay.
+// Command prepares a short-lived command in the host's namespace. The command is killed when ctx is done. Use
+// [Host.Start] for daemons.
 func (h *Host) Command(ctx context.Context, name string, args ...string) *Cmd {
 	return &Cmd{Cmd: exec.CommandContext(ctx, name, args...), ns: h.Namespace}
 }

@@ -1,16 +1,12 @@
-// Package lab builds a small network out of Linux network namespaces: a few
-// hosts, a client and the switch that joins them, all on this machine and with
-// nothing of it visible outside.
+// Package lab builds a small test network from Linux network namespaces: a few hosts, a client, and a switch that
+// connects them. No traffic leaves the lab.
 //
-// Every namespace appears under /run/netns as vipd-<pid>-<id>-<host>, pid being
-// the process that made the lab, so that "ip netns exec" works for people, and
-// so that what a killed process left behind is recognised: [Create] begins with
-// [Sweep], which removes the labs whose process is gone.
+// Each namespace is named /run/netns/vipd-<pid>-<id>-<host>, where pid is the process that created the lab. You can
+// therefore enter a host with "ip netns exec", and [Create] can call [Sweep] to remove labs whose process was killed.
 //
-// The switch is one bridge (two with [Options.SecondNetwork]) without spanning
-// tree, delays or multicast snooping. A host's cable is the veth pair between
-// its interface and its bridge port; see [Port] for the ways to damage it and
-// [Lab.Partition] for damage between groups of hosts.
+// The switch is one bridge (two with [Options.SecondNetwork]) without spanning tree, forwarding delay or multicast
+// snooping. A host's cable is the veth pair between its interface and its bridge port. [Port] injects faults into a
+// cable, and [Lab.Partition] separates groups of hosts.
 //
-// Root is needed; [Available] says what is missing.
+// The package requires root. [Available] reports what is missing.
 package lab

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// applyFilter replaces the switch's packet filter, in one transaction, by what
-// the lab's one-way cuts, partition and blocks ask for. l.mu is held.
+// applyFilter atomically replaces the switch's nftables rules with those for the current one-way cuts, partition and
+// blocked pairs. The caller holds l.mu.
 func (l *Lab) applyFilter() error {
 	c, err := nftables.New(nftables.WithNetNSFd(int(l.Switch.handle)))
 	if err != nil {
@@ -21,8 +21,7 @@ func (l *Lab) applyFilter() error {
 	c.AddTable(table)
 	c.DelTable(table)
 	c.AddTable(table)
-	// Prerouting comes before the bridge learns where an address is: a frame
-	// lost on the cable must teach the switch nothing.
+	// The prerouting hook runs before MAC learning, so the bridge learns nothing from a frame that is lost on the cable.
 	lost := c.AddChain(&nftables.Chain{
 		Table: table, Name: "lost", Type: nftables.ChainTypeFilter,
 		Hooknum: nftables.ChainHookPrerouting, Priority: nftables.ChainPriorityFilter,
@@ -69,17 +68,17 @@ func matchLink(key expr.MetaKey, link netlink.Link) []expr.Any {
 	}
 }
 
-// sometimes matches so many of a thousand frames.
+// sometimes matches a random share of the frames, given in parts per thousand.
 func sometimes(perMille uint32) []expr.Any {
 	return []expr.Any{
 		&expr.Numgen{Register: 1, Modulus: 1000, Type: unix.NFT_NG_RANDOM},
-		// The generator's number is in the host's order, so the comparison is made on the network's.
+		// The random number is in host byte order, but nftables compares in network byte order.
 		&expr.Byteorder{SourceRegister: 1, DestRegister: 1, Op: expr.ByteorderHton, Len: 4, Size: 4},
 		&expr.Cmp{Op: expr.CmpOpLt, Register: 1, Data: binaryutil.BigEndian.PutUint32(perMille)},
 	}
 }
 
-// matchPair matches what goes from one host to the other, one rule for each way through the bridges.
+// matchPair returns rules that match frames from one host to the other, one rule per path through the bridges.
 func matchPair(pair hostPair) (rules [][]expr.Any) {
 	between := func(from, to *Port) {
 		for _, in := range from.links() {

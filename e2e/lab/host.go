@@ -10,28 +10,27 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// clientNumber is the client's place in the address plan.
+// clientNumber is the host number of the client; see [Host].
 const clientNumber = 254
 
-// Host is one machine of the lab.
+// Host is one machine in the lab.
 //
-// Number N of network 0 (eth0) has 10.9.0.N/24, fd09::N/64 (N in hexadecimal
-// there) and the MAC 02:00:00:09:00:N; network 1 (eth1) has 10.10.0.N/24,
-// fd0a::N/64 and 02:00:00:0a:00:N. node1 is number 1, the client 254.
+// On the first network (eth0), host number N has 10.9.0.N/24, fd09::N/64 and the MAC address 02:00:00:09:00:N. On the
+// second network (eth1), it has 10.10.0.N/24, fd0a::N/64 and 02:00:00:0a:00:N. N is hexadecimal in IPv6 and MAC
+// addresses. node1 is number 1, and the client is number 254.
 type Host struct {
 	// Name is "node1", "client", ...
 	Name string
 	*Namespace
-	// The host's connection to the first network.
+	// Port is the connection to the first network.
 	*Port
 	// Second is the connection to the second network, nil without
 	// Options.SecondNetwork.
 	Second *Port
-	// Dir is an empty directory for the host's configuration and data. Logs
-	// of its processes go there too.
+	// Dir is an initially empty directory for the host's configuration, data and process logs.
 	Dir string
 
-	// More are the ports that AddPort made.
+	// More lists the ports created by AddPort.
 	More []*Port
 
 	lab *Lab
@@ -48,11 +47,11 @@ type Port struct {
 	lab    *Lab
 	bridge *netlink.Bridge
 	link   *netlink.Veth // the switch's end
-	relay  *relay        // that stands between it and the bridge; nil: none. The lab's mutex guards it
+	relay  *relay        // sits between link and the bridge, or is nil; guarded by the lab's mutex
 }
 
-// hostSysctls make addresses usable at once (no duplicate address detection)
-// and keep the segment free of traffic that nobody asked for.
+// hostSysctls disable duplicate address detection, so that addresses are usable at once, and suppress background
+// traffic such as router solicitations.
 var hostSysctls = [][2]string{
 	{"ipv6/conf/all/disable_ipv6", "0"},
 	{"ipv6/conf/default/disable_ipv6", "0"},
@@ -88,8 +87,7 @@ func (l *Lab) newHost(name string, number, networks int) (*Host, error) {
 	return h, nil
 }
 
-// connect makes the cable between a host and the bridge of a network, and
-// gives the host its addresses there.
+// connect cables a host to the bridge of a network and configures the host's addresses on that network.
 func (l *Lab) connect(h *Host, number, network int) (*Port, error) {
 	p := planPort(number, network)
 	p.lab = l
@@ -110,10 +108,11 @@ func (l *Lab) connect(h *Host, number, network int) (*Port, error) {
 	return p, h.configure(p)
 }
 
-// AddPort gives the host another cable to the first network, as a second link of a bond. The interface has no
-// address and is down.
+// AddPort adds another cable to the first network, for example as the second member of a bond. The new interface is
+// down and has no address.
 func (h *Host) AddPort(name string) (*Port, error) {
-	p := &Port{Interface: name, MAC: net.HardwareAddr{2, 0, 1, byte(len(h.More)), h.MAC[4], h.MAC[5]}, lab: h.lab, bridge: h.Port.bridge}
+	mac := net.HardwareAddr{2, 0, 1, byte(len(h.More)), h.MAC[4], h.MAC[5]}
+	p := &Port{Interface: name, MAC: mac, lab: h.lab, bridge: h.Port.bridge}
 	if err := p.plug(h, h.Name+"-"+name); err != nil {
 		return nil, fmt.Errorf("add port %s to %s: %w", name, h, err)
 	}
@@ -121,7 +120,7 @@ func (h *Host) AddPort(name string) (*Port, error) {
 	return p, nil
 }
 
-// plug makes the cable to the bridge, whose end there has a name of its own.
+// plug creates the veth pair and attaches one end, with the given name, to the bridge.
 func (p *Port) plug(h *Host, name string) error {
 	attrs := netlink.NewLinkAttrs()
 	attrs.Name = name

@@ -13,24 +13,23 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Options says what [Create] builds.
+// Options configures [Create].
 type Options struct {
 	// Hosts is the number of hosts, named node1, node2, ...
 	Hosts int
-	// SecondNetwork gives every host a second interface, eth1, on a second
-	// bridge. The client has none.
+	// SecondNetwork gives every host except the client a second interface, eth1, on a second bridge.
 	SecondNetwork bool
-	// Dir is where logs and the hosts' directories go. Empty means a
-	// temporary directory that Close removes.
+	// Dir receives the logs and the hosts' directories. If it is empty, the lab uses a temporary directory and
+	// removes it on Close.
 	Dir string
-	// Keep leaves namespaces and directory behind when the lab is closed, for
-	// people to look at. The next Create of a later process removes the namespaces.
+	// Keep preserves the namespaces and the directory after Close, for debugging. The next process that calls Create
+	// removes the namespaces.
 	Keep bool
 }
 
-// Lab is a running network. Its methods may be called from several goroutines.
+// Lab is a running test network. It is safe for concurrent use.
 type Lab struct {
-	// ID tells the labs of one process apart.
+	// ID is unique among the labs of one process.
 	ID string
 	// Dir holds the logs and one directory for each host.
 	Dir string
@@ -39,13 +38,13 @@ type Lab struct {
 	Switch *Namespace
 	// Hosts are node1, node2, ... and those added later.
 	Hosts []*Host
-	// Client is a machine on the same segment as the hosts that belongs to no cluster.
+	// Client is a machine on the hosts' segment that belongs to no cluster.
 	Client *Host
 
 	options   Options
 	removeDir bool
 
-	mu        sync.Mutex // guards what follows, and Hosts while one is added
+	mu        sync.Mutex // guards the fields below, and Hosts while a host is added
 	blocked   map[hostPair]bool
 	split     map[hostPair]bool
 	oneWay    map[*Port]direction
@@ -53,8 +52,7 @@ type Lab struct {
 	closed    bool
 }
 
-// Available returns nil if this process may make labs, or an error that says
-// what is missing.
+// Available returns nil if this process can create labs, and otherwise an error that names what is missing.
 func Available() error {
 	err := onFreshThread(func() error { return unix.Unshare(unix.CLONE_NEWNET) })
 	if err != nil {
@@ -63,8 +61,8 @@ func Available() error {
 	return nil
 }
 
-// Create sweeps stale labs and builds a new one. The caller closes it; if
-// Create fails, or ctx ends meanwhile, nothing remains.
+// Create removes stale labs and builds a new one, which the caller must close. If Create fails or ctx is done, it
+// leaves nothing behind.
 func Create(ctx context.Context, options Options) (*Lab, error) {
 	if err := Available(); err != nil {
 		return nil, err
@@ -125,8 +123,7 @@ func (l *Lab) makeDir() error {
 	return err
 }
 
-// AddHost joins one more host to the network. A partition in force does not
-// concern it.
+// AddHost connects another host to the network. An existing partition does not affect the new host.
 func (l *Lab) AddHost(name string) (*Host, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -141,7 +138,7 @@ func (l *Lab) AddHost(name string) (*Host, error) {
 	return h, nil
 }
 
-// networks is how many networks each host is on.
+// networks returns the number of networks that each host is connected to.
 func (l *Lab) networks() int {
 	if l.options.SecondNetwork {
 		return 2
@@ -161,8 +158,8 @@ func (l *Lab) Host(name string) *Host {
 	return nil
 }
 
-// Close kills the processes, waits for those that the lab started, and removes
-// the namespaces and the temporary directory. Closing twice is allowed.
+// Close kills the lab's processes, waits for those that the lab started, and removes the namespaces and the temporary
+// directory. Close is idempotent.
 func (l *Lab) Close() error {
 	l.mu.Lock()
 	closed, processes := l.closed, l.processes

@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// The test binary is also the helper program of the tests.
+// TestMain also lets the test binary act as the helper process of some tests.
 func TestMain(m *testing.M) {
 	switch os.Getenv("LAB_TEST_ROLE") {
 	case "abandon":
@@ -29,8 +29,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// abandonLab makes a lab with a process in it, tells its namespaces' prefix and
-// the process id, and waits to be killed.
+// abandonLab creates a lab with one process, prints the namespace prefix and the process ID, and waits to be killed.
 func abandonLab() {
 	l, err := Create(context.Background(), Options{Hosts: 1})
 	if err != nil {
@@ -46,8 +45,8 @@ func abandonLab() {
 	select {}
 }
 
-// useBesideIPNetns makes and closes a lab on a host on which `ip netns add` first runs in between. It needs a mount namespace of
-// its own.
+// useBesideIPNetns creates a lab, runs the machine's first `ip netns add`, and closes the lab. It must run in its own
+// mount namespace.
 func useBesideIPNetns() {
 	err := syscall.Mount("run", "/run", "tmpfs", 0, "")
 	if err == nil {
@@ -67,8 +66,7 @@ func sleeper() Spec {
 	return Spec{Name: "sleeper", Path: "/proc/self/exe", Env: []string{"LAB_TEST_ROLE=sleep"}}
 }
 
-// reaches tells whether one echo request is answered. The requests are short,
-// so that a test of silence is.
+// reaches reports whether a single ping succeeds. The timeout is short, so that tests for unreachability are quick.
 func reaches(t *testing.T, from, to *Host) bool {
 	t.Helper()
 	return pings(t, from, to.IPv4.Addr().String())
@@ -86,7 +84,7 @@ func pings(t *testing.T, from *Host, addr string) bool {
 
 func eventually(t *testing.T, what string, cond func() bool) {
 	t.Helper()
-	const patience = 30 * time.Second // on a busy machine
+	const patience = 30 * time.Second // long enough for a busy machine
 	deadline := time.After(patience)
 	look := time.NewTicker(2 * time.Millisecond)
 	defer look.Stop()
@@ -108,7 +106,9 @@ func TestCreate(t *testing.T) {
 				continue
 			}
 			pairs++
-			eventually(t, fmt.Sprintf("%s reaches %s", from, to), func() bool { return reaches(t, from, to) && pings(t, from, to.IPv6.Addr().String()) })
+			eventually(t, fmt.Sprintf("%s reaches %s", from, to), func() bool {
+				return reaches(t, from, to) && pings(t, from, to.IPv6.Addr().String())
+			})
 		}
 	}
 	if pairs != 12 {
@@ -143,7 +143,9 @@ func TestAddHost(t *testing.T) {
 	if l.Host("late") != h {
 		t.Error("the lab does not know the added host")
 	}
-	eventually(t, "the added host is part of the network", func() bool { return reaches(t, h, l.Hosts[0]) && reaches(t, l.Client, h) })
+	eventually(t, "the added host is part of the network", func() bool {
+		return reaches(t, h, l.Hosts[0]) && reaches(t, l.Client, h)
+	})
 }
 
 func TestLabsTogether(t *testing.T) {
@@ -196,8 +198,7 @@ func TestCreateFailureLeavesNothing(t *testing.T) {
 	}
 }
 
-// A killed program leaves namespaces but no process, and the next lab removes
-// the namespaces.
+// A killed program leaves namespaces behind, but no processes. The next lab removes the namespaces.
 func TestSweepAfterKill(t *testing.T) {
 	Require(t)
 	cmd := exec.Command("/proc/self/exe")
@@ -226,7 +227,7 @@ func TestSweepAfterKill(t *testing.T) {
 	}
 }
 
-// `ip netns add` makes its directory a mount when it first runs on a host, which hides what was mounted there before.
+// The first `ip netns add` on a machine turns /run/netns into a mount point, which hides earlier mounts below it.
 func TestCloseAfterIPNetnsAdd(t *testing.T) {
 	Require(t)
 	cmd := exec.Command("/proc/self/exe")
@@ -265,7 +266,7 @@ func namespaces(t *testing.T, prefix string) []string {
 	return found
 }
 
-// running is false for zombies too: whoever adopts an orphan may collect it late.
+// running treats a zombie as not running, because the process that adopts an orphan may reap it late.
 func running(pid int) bool {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {

@@ -5,11 +5,10 @@ import (
 	"os"
 )
 
-// tailSize is how much of a log a failed test shows.
+// tailSize is the number of bytes of each log that a failed test prints.
 const tailSize = 8 << 10
 
-// Log returns the last n bytes of what the process and its predecessors of the
-// same name wrote, as far as it can be read.
+// Log returns the last n bytes of the process's log, which includes the output of earlier processes with the same name.
 func (p *Process) Log(n int64) string {
 	f, err := os.Open(p.Spec.LogFile)
 	if err != nil {

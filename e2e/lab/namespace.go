@@ -24,8 +24,8 @@ type Namespace struct {
 	nl     *netlink.Handle
 }
 
-// newNamespace makes a namespace, writes the sysctls (path below
-// /proc/sys/net, value) in it and sets its loopback interface up.
+// newNamespace creates a namespace, sets the sysctls in it, and brings up its loopback interface. Each sysctl is a
+// path below /proc/sys/net and a value.
 func newNamespace(name string, sysctls [][2]string) (*Namespace, error) {
 	ns := &Namespace{Name: name, handle: netns.None()}
 	err := onFreshThread(func() error {
@@ -47,15 +47,18 @@ func newNamespace(name string, sysctls [][2]string) (*Namespace, error) {
 	return ns, nil
 }
 
-// mountNetnsDir makes the directory of names a shared mount, as `ip netns add` does when it first runs on a host. If it did so
-// later, its mount would hide the names that are there, and they could not be removed.
+// mountNetnsDir makes /run/netns a shared mount, as the first `ip netns add` on a machine does. If ip did that later,
+// its mount would hide the lab's namespaces, and they could not be removed.
 func mountNetnsDir() error {
 	if err := os.MkdirAll(netnsDir, 0o755); err != nil {
 		return err
 	}
 	err := unix.Mount("", netnsDir, "", unix.MS_SHARED|unix.MS_REC, "")
-	if errors.Is(err, unix.EINVAL) { // it is not a mount yet
-		err = errors.Join(unix.Mount(netnsDir, netnsDir, "", unix.MS_BIND|unix.MS_REC, ""), unix.Mount("", netnsDir, "", unix.MS_SHARED|unix.MS_REC, ""))
+	if errors.Is(err, unix.EINVAL) { // The directory is not a mount point yet.
+		err = errors.Join(
+			unix.Mount(netnsDir, netnsDir, "", unix.MS_BIND|unix.MS_REC, ""),
+			unix.Mount("", netnsDir, "", unix.MS_SHARED|unix.MS_REC, ""),
+		)
 	}
 	if err != nil {
 		return fmt.Errorf("mount %s: %w", netnsDir, err)
@@ -85,10 +88,8 @@ func writeSysctls(sysctls [][2]string) error {
 	return nil
 }
 
-// Do runs fn in the namespace, on an operating system thread of its own that
-// ends with fn. Sockets opened by fn stay in the namespace afterwards. fn must
-// not call the FailNow family of a test, since it runs on another goroutine,
-// and goroutines that it starts are not in the namespace.
+// Do runs fn inside the namespace, on a dedicated OS thread. Sockets that fn opens stay in the namespace, but
+// goroutines that fn starts run outside it. fn runs on another goroutine, so it must not call t.Fatal or t.FailNow.
 func (ns *Namespace) Do(fn func() error) error {
 	return onFreshThread(func() error {
 		if err := netns.Set(ns.handle); err != nil {
@@ -98,8 +99,8 @@ func (ns *Namespace) Do(fn func() error) error {
 	})
 }
 
-// remove ends the processes in the namespace and takes its name away; the
-// kernel then frees the rest. What is gone already is no error.
+// remove kills the processes in the namespace and deletes its name, after which the kernel frees the namespace. It is
+// not an error if the namespace is already gone.
 func (ns *Namespace) remove() error {
 	if ns.nl != nil {
 		ns.nl.Close()
@@ -110,20 +111,19 @@ func (ns *Namespace) remove() error {
 	return removeNamed(ns.Name)
 }
 
-// onFreshThread runs fn on a thread that nothing else uses before or after, so
-// that fn may change the thread's namespaces and need not change them back.
-// The main thread is never taken: it cannot end, and /proc/self describes it.
+// onFreshThread runs fn on a thread that is discarded afterwards, so fn may change the thread's namespaces without
+// restoring them. It never uses the main thread, which cannot exit and which /proc/self describes.
 func onFreshThread(fn func() error) error {
 	done := make(chan error, 1)
 	go func() {
 		runtime.LockOSThread()
 		if unix.Gettid() == unix.Getpid() {
-			// This goroutine occupies the main thread while it waits, so the next one gets another.
+			// This goroutine blocks the main thread while it waits, so the recursive call gets a different one.
 			done <- onFreshThread(fn)
 			runtime.UnlockOSThread()
 			return
 		}
-		// Never unlocked: the runtime ends the thread together with this goroutine.
+		// The thread stays locked, so the runtime terminates it when this goroutine returns.
 		done <- fn()
 	}()
 	return <-done

@@ -5,10 +5,8 @@ import "slices"
 // hostPair is the direction from one host to another.
 type hostPair struct{ from, to *Host }
 
-// Partition divides the network, on both networks if there are two: hosts of
-// different sides no longer reach each other. Whoever is in no side, usually
-// the client, reaches everyone. A later Partition replaces an earlier one; the
-// change is atomic.
+// Partition splits all networks atomically, so that hosts on different sides cannot reach each other. A host that is on
+// no side, usually the client, still reaches every host. Each call replaces the previous partition.
 func (l *Lab) Partition(sides ...[]*Host) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -24,7 +22,7 @@ func (l *Lab) Partition(sides ...[]*Host) error {
 	return l.applyFilter()
 }
 
-// Block loses everything that one host sends to another, in this direction only.
+// Block drops all frames from one host to another, in that direction only.
 func (l *Lab) Block(from, to *Host) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -40,8 +38,7 @@ func (l *Lab) Unblock(from, to *Host) error {
 	return l.applyFilter()
 }
 
-// Heal ends the partition and all blocks. Damaged cables stay damaged, see
-// [Port.Mend].
+// Heal removes the partition and all blocks. Cables stay damaged until [Port.Repair] is called.
 func (l *Lab) Heal() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

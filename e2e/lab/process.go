@@ -15,24 +15,23 @@ import (
 
 // Spec describes a process for [Host.Start].
 type Spec struct {
-	// Name names the log file, and the process in messages.
+	// Name identifies the process in messages and names its log file.
 	Name string
 	// Path is the program; Args are its arguments without the program's name.
 	Path string
 	Args []string
 	// Env is added to the environment of this process.
 	Env []string
-	// LogFile receives standard output and error, appended. Empty means
+	// LogFile is the file to which standard output and standard error are appended. The default is
 	// <Host.Dir>/<Name>.log.
 	LogFile string
-	// Init makes the program process 1 of a PID namespace: all that it starts ends with it.
+	// Init runs the program as PID 1 of a new PID namespace, so that all its descendants die with it.
 	Init bool
 }
 
-// Process is a program that runs on a host until it ends or is ended. It dies
-// with the process that made the lab.
+// Process is a long-running program on a host. It dies with the process that created the lab.
 type Process struct {
-	// Pid is the program itself, no wrapper.
+	// Pid is the ID of the program itself, not of a wrapper.
 	Pid  int
 	Spec Spec
 	Host *Host
@@ -56,9 +55,9 @@ func (h *Host) Start(spec Spec) (*Process, error) {
 	}
 	started := make(chan error, 1)
 	go func() {
-		// The thread that starts the process lives as long as the process: the
-		// kernel's parent death signal is about the thread, not the process.
-		_ = onFreshThread(func() error { p.run(started); return nil }) // run says itself what went wrong
+		// The thread that starts the process must outlive it, because the kernel sends the parent-death signal when that
+		// thread exits.
+		_ = onFreshThread(func() error { p.run(started); return nil }) // run reports errors on started.
 	}()
 	if err := <-started; err != nil {
 		return nil, fmt.Errorf("start %s on %s: %w", spec.Name, h, err)
@@ -67,7 +66,7 @@ func (h *Host) Start(spec Spec) (*Process, error) {
 	return p, nil
 }
 
-// run starts the process, reports that, and waits for its end.
+// run starts the process, sends the result on started, and waits for the process to exit.
 func (p *Process) run(started chan<- error) {
 	defer close(p.done)
 	log, err := os.OpenFile(p.Spec.LogFile, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
@@ -97,9 +96,8 @@ func (p *Process) run(started chan<- error) {
 	p.err = p.cmd.Wait()
 }
 
-// enterHost moves the thread into the host's network and gives it a /sys that
-// shows it. Mounts made outside still appear in the new mount namespace, so that
-// removed namespaces do not stay busy there.
+// enterHost moves the thread into the host's network namespace and mounts a matching /sys. Outside mounts and unmounts
+// still propagate into the new mount namespace, so that it does not keep removed network namespaces alive.
 func enterHost(ns *Namespace) error {
 	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
 		return fmt.Errorf("unshare mounts: %w", err)
@@ -116,8 +114,7 @@ func enterHost(ns *Namespace) error {
 	return nil
 }
 
-// Kill ends the process as kill -9 does and waits until it is gone. Its
-// children are left to themselves.
+// Kill sends SIGKILL and waits for the process to exit. The process's children keep running.
 func (p *Process) Kill() error {
 	if err := p.signal(syscall.SIGKILL); err != nil {
 		return err
@@ -132,8 +129,7 @@ func (p *Process) Stop() error { return p.signal(syscall.SIGSTOP) }
 // Cont resumes a suspended process (SIGCONT).
 func (p *Process) Cont() error { return p.signal(syscall.SIGCONT) }
 
-// Terminate asks the process to end (SIGTERM) and waits until it has, or until
-// ctx ends. It returns the process's own error, as [Process.Wait].
+// Terminate sends SIGTERM and then behaves like [Process.Wait].
 func (p *Process) Terminate(ctx context.Context) error {
 	if err := p.signal(syscall.SIGTERM); err != nil {
 		return err
@@ -141,9 +137,8 @@ func (p *Process) Terminate(ctx context.Context) error {
 	return p.Wait(ctx)
 }
 
-// Wait waits until the process has ended and returns how: nil for status 0, an
-// *exec.ExitError otherwise. If ctx ends first its error is returned and the
-// process goes on.
+// Wait waits for the process to exit. It returns nil for status 0 and an *exec.ExitError otherwise. If ctx is done
+// first, Wait returns the context's error and the process keeps running.
 func (p *Process) Wait(ctx context.Context) error {
 	select {
 	case <-p.done:
@@ -153,7 +148,7 @@ func (p *Process) Wait(ctx context.Context) error {
 	}
 }
 
-// Done is closed when the process has ended.
+// Done returns a channel that is closed when the process has exited.
 func (p *Process) Done() <-chan struct{} { return p.done }
 
 func (p *Process) signal(s syscall.Signal) error {
@@ -163,12 +158,12 @@ func (p *Process) signal(s syscall.Signal) error {
 	return nil
 }
 
-// kill ends the process and its children that stayed in its group.
+// kill kills the process's whole process group.
 func (p *Process) kill() {
 	select {
 	case <-p.done:
 	default:
-		// A process that ends just now keeps its id until Wait has collected it.
+		// The ID cannot be reused before Wait has reaped the process.
 		_ = unix.Kill(-p.Pid, unix.SIGKILL)
 	}
 }

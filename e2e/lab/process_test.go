@@ -108,7 +108,8 @@ func TestProcessSignals(t *testing.T) {
 
 func TestProcessTerminate(t *testing.T) {
 	l := New(t, Options{Hosts: 1})
-	spec := Spec{Name: "polite", Path: "/bin/sh", Args: []string{"-c", `trap 'echo bye; exit 0' TERM; echo up; while :; do sleep 0.01; done`}}
+	const script = `trap 'echo bye; exit 0' TERM; echo up; while :; do sleep 0.01; done`
+	spec := Spec{Name: "polite", Path: "/bin/sh", Args: []string{"-c", script}}
 	p, err := l.Hosts[0].Start(spec)
 	if err != nil {
 		t.Fatal(err)
@@ -122,8 +123,7 @@ func TestProcessTerminate(t *testing.T) {
 	}
 }
 
-// The process sees its own host's interfaces in /sys too, and lives on while
-// other threads of the lab's process end.
+// The process sees its own host's interfaces in /sys, and survives when other threads of the lab's process exit.
 func TestProcessSurroundings(t *testing.T) {
 	l := New(t, Options{Hosts: 1})
 	h := l.Hosts[0]

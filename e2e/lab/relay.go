@@ -12,11 +12,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// relay is a cable whose frames travel through this process: it stands between the switch's end of the cable, which is
-// taken out of the bridge, and a tap in the bridge. Kernels without netem can do nothing of the kind.
+// relay passes a cable's frames through this process, to impair them on kernels without netem. The switch's end of the
+// cable is taken out of the bridge, and a tap device takes its place.
 //
-// Frames have virtio's header in front, by which checksums that are not made yet, and segments that are not cut yet, go
-// from one end to the other as they are.
+// Each frame carries a virtio-net header, which preserves checksum and segmentation offload across the relay.
 type relay struct {
 	tap   netlink.Link
 	ends  [2]*os.File // tap, cable
@@ -26,11 +25,11 @@ type relay struct {
 const (
 	virtioHeader = 10
 	largestFrame = virtioHeader + 1<<16 + 64
-	// socketBuffer is what the kernel keeps while this process does other things, in bytes.
+	// socketBuffer is the size in bytes of the kernel buffer that holds frames while this process is busy.
 	socketBuffer = 4 << 20
 )
 
-// Travel has the frames of the cable travel in another way. [Port.Mend] ends it.
+// Impair delays, reorders or duplicates the cable's frames until [Port.Repair] is called.
 func (p *Port) Travel(t Transit) error {
 	if err := p.straighten(); err != nil {
 		return err
@@ -39,7 +38,7 @@ func (p *Port) Travel(t Transit) error {
 	if err != nil {
 		return fmt.Errorf("relay %s: %w", p, err)
 	}
-	// The filter knows the tap before a frame can come by it.
+	// The filter must cover the tap before the first frame passes through it.
 	p.lab.mu.Lock()
 	p.relay = r
 	err = p.lab.applyFilter()
@@ -56,7 +55,7 @@ func (p *Port) Travel(t Transit) error {
 	return nil
 }
 
-// links are what stands, or is about to stand, for the port in a bridge. The lab's mutex is held.
+// links returns the links that represent the port in a bridge, or are about to. The caller holds the lab's mutex.
 func (p *Port) links() []netlink.Link {
 	if p.relay == nil {
 		return []netlink.Link{p.link}
@@ -64,7 +63,7 @@ func (p *Port) links() []netlink.Link {
 	return []netlink.Link{p.link, p.relay.tap}
 }
 
-// bridged is what is in the bridge.
+// bridged returns the link that is attached to the bridge.
 func (p *Port) bridged() netlink.Link {
 	p.lab.mu.Lock()
 	defer p.lab.mu.Unlock()
@@ -72,7 +71,7 @@ func (p *Port) bridged() netlink.Link {
 	return links[len(links)-1]
 }
 
-// straighten ends the relay. The cable's end is in no bridge then.
+// removeRelay stops the relay and leaves the cable detached from the bridge.
 func (p *Port) straighten() error {
 	p.lab.mu.Lock()
 	defer p.lab.mu.Unlock()
@@ -87,14 +86,14 @@ func (p *Port) straighten() error {
 	return nil
 }
 
-// close ends it; the tap goes with its file.
+// close stops the relay. The kernel deletes the tap when its file is closed.
 func (r *relay) close() error {
 	err := errors.Join(r.ends[0].Close(), r.ends[1].Close())
 	r.tasks.Wait()
 	return err
 }
 
-// endRelays ends them on hosts that are about to be removed; a lab that is kept has cut cables in their place.
+// endRelays stops the relays of hosts that are about to be removed. In a lab that is kept, those cables stay cut.
 func endRelays(hosts []*Host) error {
 	var errs []error
 	for _, h := range hosts {
@@ -146,7 +145,7 @@ func openTap(name string) (*os.File, error) {
 	return os.NewFile(uintptr(fd), name), nil
 }
 
-// openCable opens a link for the frames that come in, and for those that go out.
+// openCable opens a packet socket that receives and sends all frames of a link.
 func openCable(index int) (*os.File, error) {
 	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
@@ -155,7 +154,7 @@ func openCable(index int) (*os.File, error) {
 	for option, value := range map[int]int{unix.PACKET_VNET_HDR: 1, unix.PACKET_IGNORE_OUTGOING: 1} {
 		err = errors.Join(err, unix.SetsockoptInt(fd, unix.SOL_PACKET, option, value))
 	}
-	all := uint16(unix.ETH_P_ALL<<8&0xff00 | unix.ETH_P_ALL>>8) // in the network's order
+	all := uint16(unix.ETH_P_ALL<<8&0xff00 | unix.ETH_P_ALL>>8) // network byte order
 	err = errors.Join(err, unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, socketBuffer),
 		unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: all, Ifindex: index}))
 	if err != nil {
@@ -164,7 +163,7 @@ func openCable(index int) (*os.File, error) {
 	return os.NewFile(uintptr(fd), "cable"), nil
 }
 
-// carry carries frames from one end to the other until both are closed.
+// carry forwards frames from one end to the other until both ends are closed.
 func (r *relay) carry(from, to int, t Transit) {
 	read := make(chan frame, 64)
 	r.tasks.Go(func() {
@@ -174,7 +173,7 @@ func (r *relay) carry(from, to int, t Transit) {
 			switch {
 			case err == nil:
 				read <- frame{append([]byte(nil), buffer[:n]...), time.Now()}
-			case !errors.Is(err, unix.ENETDOWN): // closed, or gone with its namespace
+			case !errors.Is(err, unix.ENETDOWN): // The socket is closed, or its namespace is gone.
 				return
 			}
 		}
@@ -182,7 +181,7 @@ func (r *relay) carry(from, to int, t Transit) {
 	r.tasks.Go(func() { r.deliver(read, to, lane{transit: t, below: rand.Int64N}) })
 }
 
-// deliver writes frames when they are due. What cannot be written, as to a link that is down, is lost.
+// deliver writes each frame when it is due. A frame that cannot be written, for example to a link that is down, is lost.
 func (r *relay) deliver(read <-chan frame, to int, l lane) {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()

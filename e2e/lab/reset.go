@@ -2,8 +2,8 @@ package lab
 
 import "fmt"
 
-// ResetNetwork gives the host the network of a machine that was just switched on: its interfaces are down, and addresses, packet
-// filters and settings are gone. What still runs there is killed, and its cables are mended.
+// ResetNetwork returns the host's network to its power-on state: interfaces are down, and addresses, nftables rules and
+// sysctls are gone. It kills the host's processes and repairs its cables.
 func (h *Host) ResetNetwork() error {
 	ports := append([]*Port{h.Port}, h.More...)
 	if h.Second != nil {
@@ -13,7 +13,7 @@ func (h *Host) ResetNetwork() error {
 		if err := p.Mend(); err != nil {
 			return err
 		}
-		// The kernel frees the namespace, and the names of its cables, only later.
+		// The kernel frees a namespace asynchronously, so delete the veth pairs now to release their names.
 		if err := h.lab.Switch.nl.LinkDel(p.link); err != nil {
 			return fmt.Errorf("unplug %s: %w", p, err)
 		}
@@ -33,5 +33,5 @@ func (h *Host) ResetNetwork() error {
 	}
 	h.lab.mu.Lock()
 	defer h.lab.mu.Unlock()
-	return h.lab.applyFilter() // which knows the ends of cables by number
+	return h.lab.applyFilter() // The filter refers to the ports by interface index, which has changed.
 }

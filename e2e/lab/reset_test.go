@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// A host whose network is reset has lost its processes, addresses and settings; the others reach it when it has an address again.
+// ResetNetwork removes a host's processes, addresses and settings. The host is reachable again once it has an address.
 func TestResetNetwork(t *testing.T) {
 	l := New(t, Options{Hosts: 2})
 	a, b := l.Hosts[0], l.Hosts[1]
@@ -37,7 +37,7 @@ func TestResetNetwork(t *testing.T) {
 	eventually(t, "its cable works", func() bool { return reaches(t, a, b) })
 }
 
-// The end of a process that is process 1 is the end of all that it started.
+// Killing a process that runs as PID 1 also kills its descendants.
 func TestInit(t *testing.T) {
 	l := New(t, Options{Hosts: 1})
 	p, err := l.Hosts[0].Start(Spec{Name: "init", Path: "sh", Args: []string{"-c", "setsid sleep 600 & echo $$; wait"}, Init: true})

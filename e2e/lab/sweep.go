@@ -14,13 +14,12 @@ import (
 
 const namePrefix = "vipd-"
 
-// namespaceName is the name of one namespace of lab id of this process.
+// namespaceName returns the name of a host's namespace in one of this process's labs.
 func namespaceName(id, host string) string {
 	return fmt.Sprintf("%s%d-%s-%s", namePrefix, os.Getpid(), id, host)
 }
 
-// ownerOf returns the process that made the named namespace; ok is false for
-// names that are not a lab's.
+// ownerOf returns the ID of the process that created the named namespace. ok is false if no lab owns the namespace.
 func ownerOf(name string) (pid int, ok bool) {
 	rest, found := strings.CutPrefix(name, namePrefix)
 	if !found {
@@ -34,10 +33,9 @@ func ownerOf(name string) (pid int, ok bool) {
 	return pid, err == nil && pid > 0
 }
 
-// Sweep removes the labs of processes that no longer run, with the processes
-// still inside them, and returns the names of the namespaces it removed. Two
-// sweeps at once do not disturb each other. A lab survives for as long as its
-// process id is in use, if by another process.
+// Sweep removes the labs of processes that have exited, kills whatever still runs in them, and returns the names of
+// the removed namespaces. Concurrent sweeps are safe. A lab survives while its process ID is in use, even if the ID
+// now belongs to another process.
 func Sweep() ([]string, error) {
 	entries, err := os.ReadDir(netnsDir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -62,7 +60,7 @@ func Sweep() ([]string, error) {
 func removeNamed(name string) error {
 	path := filepath.Join(netnsDir, name)
 	endProcesses(path)
-	// EINVAL: a name nothing was mounted on yet.
+	// EINVAL means that nothing has been mounted on the name yet.
 	err := unix.Unmount(path, unix.MNT_DETACH)
 	if err != nil && !errors.Is(err, unix.ENOENT) && !errors.Is(err, unix.EINVAL) {
 		return fmt.Errorf("remove namespace %s: %w", name, err)
@@ -73,8 +71,7 @@ func removeNamed(name string) error {
 	return nil
 }
 
-// endProcesses kills whatever runs in the namespace at path, other than this
-// process.
+// endProcesses kills every process in the namespace at path, except the current one.
 func endProcesses(path string) {
 	var ns unix.Stat_t
 	if unix.Stat(path, &ns) != nil {
@@ -91,8 +88,7 @@ func endProcesses(path string) {
 	}
 }
 
-// killIfInside holds the process by a descriptor before it looks where the
-// process runs, so that a reused id is never hit.
+// killIfInside opens a pidfd before it checks the process's namespace, so it never kills a process that reused the ID.
 func killIfInside(pid int, ns unix.Stat_t) {
 	fd, err := unix.PidfdOpen(pid, 0)
 	if err != nil {
@@ -104,7 +100,7 @@ func killIfInside(pid int, ns unix.Stat_t) {
 		return
 	}
 	if st.Dev == ns.Dev && st.Ino == ns.Ino {
-		// The only failure left is that the process has just ended by itself.
+		// The call can fail only if the process has just exited.
 		_ = unix.PidfdSendSignal(fd, unix.SIGKILL, nil, 0)
 	}
 }

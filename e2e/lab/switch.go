@@ -7,7 +7,7 @@ import (
 	"github.com/vishvananda/netlink"
 )
 
-// switchSysctls keep the switch silent: it has no addresses of its own.
+// switchSysctls keep the switch from configuring addresses or sending frames of its own.
 var switchSysctls = [][2]string{
 	{"ipv6/conf/all/disable_ipv6", "1"},
 	{"ipv6/conf/default/disable_ipv6", "1"},
@@ -31,9 +31,8 @@ func (l *Lab) makeSwitch() error {
 	return nil
 }
 
-// makeBridge relies on the kernel's default of no spanning tree, under which a
-// port forwards as soon as it joins. The address is fixed, since a bridge would
-// otherwise take over the lowest one of its ports.
+// makeBridge creates a bridge without spanning tree, the kernel's default, so a port forwards as soon as it is added.
+// The MAC address is fixed, because the bridge would otherwise adopt the lowest address among its ports.
 func (l *Lab) makeBridge(n int) error {
 	snooping := false
 	attrs := netlink.NewLinkAttrs()

@@ -6,8 +6,8 @@ import (
 	"os"
 )
 
-// Tap puts a program in the host's place, as a virtual machine: the bridge end of the cable becomes a tap, and whoever
-// has its file sends and receives the frames, with virtio's header in front. The tap goes when the caller closes the file.
+// Tap lets a program, such as a virtual machine, take the host's place. The bridge port becomes a tap device, and the
+// returned file carries its frames, each with a virtio-net header. Closing the file deletes the tap.
 func (p *Port) Tap() (*os.File, error) {
 	name := "tap-" + p.link.Name
 	var file *os.File

@@ -6,7 +6,7 @@ import (
 	"vipd/e2e/need"
 )
 
-// TB is what the helpers need of a testing.TB.
+// TB is the subset of testing.TB that the helpers use.
 type TB interface {
 	Helper()
 	Logf(format string, args ...any)
@@ -17,15 +17,14 @@ type TB interface {
 	Cleanup(func())
 }
 
-// Require skips the test where labs cannot be made, or fails it if CI=true is
-// in the environment.
+// Require skips the test if labs cannot be created. With CI=true, it fails the test instead.
 func Require(t TB) {
 	t.Helper()
 	need.OK(t, Available())
 }
 
-// New is [Create] for tests: the lab is closed when the test ends, and if the
-// test failed the ends of the process logs are shown.
+// New is [Create] for tests. It closes the lab when the test ends, and prints the tail of each process log if the test
+// has failed.
 func New(t TB, options Options) *Lab {
 	t.Helper()
 	Require(t)

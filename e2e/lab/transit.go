@@ -5,35 +5,35 @@ import (
 	"time"
 )
 
-// Transit is how frames travel over a cable, each way.
+// Impairment describes how a cable delays, reorders and duplicates frames. It applies to both directions.
 type Transit struct {
-	// Each frame takes Delay, and up to Jitter more; they stay in order.
+	// Each frame is delayed by Delay plus a random time of up to Jitter. Jitter does not reorder frames.
 	Delay, Jitter time.Duration
-	// Overtake is how many of a thousand frames take no time, and so come before those that were sent earlier.
+	// Reorder is the share of frames, in parts per thousand, that skip the delay and overtake earlier frames.
 	Overtake uint32
-	// Twice is how many of a thousand frames come twice.
+	// Duplicate is the share of frames, in parts per thousand, that arrive twice.
 	Twice uint32
 }
 
-// inTransit bounds the frames that are under way; further ones are lost.
+// inTransit is the maximum number of frames in flight. Further frames are dropped.
 const inTransit = 4096
 
-// frame is one that is under way.
+// frame is an Ethernet frame in flight.
 type frame struct {
 	data []byte
 	due  time.Time
 }
 
-// lane has the frames of one direction, the next one first.
+// lane holds the frames in flight in one direction, ordered by arrival time.
 type lane struct {
 	transit Transit
-	// below draws a number from 0 to below n.
+	// below returns a random number in [0, n).
 	below  func(n int64) int64
 	frames []frame
-	last   time.Time // when the last of those that stay in order arrives
+	last   time.Time // arrival time of the last in-order frame
 }
 
-// send takes a frame.
+// send schedules the arrival of a frame.
 func (l *lane) send(data []byte, now time.Time) {
 	due := now
 	if !l.happens(l.transit.Overtake) {
@@ -64,7 +64,7 @@ func (l *lane) insert(f frame) {
 	l.frames = slices.Insert(l.frames, at, f)
 }
 
-// arrived takes out what has arrived.
+// arrived removes and returns the frames that are due.
 func (l *lane) arrived(now time.Time) [][]byte {
 	var data [][]byte
 	n := 0

@@ -11,13 +11,13 @@ import (
 	"time"
 )
 
-// Frames arrive when they are due, in order unless they are to overtake, and as often as is asked for.
+// A lane delays, reorders and duplicates frames as configured.
 func TestLane(t *testing.T) {
 	const ms = time.Millisecond
 	for _, tt := range []struct {
 		name    string
 		transit Transit
-		draws   []int64 // for each frame: overtake, jitter unless it does, twice, and how much later the second one is
+		draws   []int64 // per frame: reorder, jitter (unless reordered), duplicate, delay of the duplicate
 		want    string
 	}{
 		{"delay", Transit{Delay: 10 * ms}, []int64{0, 0, 0, 0, 0, 0, 0, 0, 0}, "a10 b11 c12"},
@@ -46,7 +46,7 @@ func TestLane(t *testing.T) {
 	}
 }
 
-// What is under way is bounded.
+// A lane drops frames beyond its capacity.
 func TestLaneIsBounded(t *testing.T) {
 	l := lane{transit: Transit{Delay: time.Second}, below: func(int64) int64 { return 999 }}
 	for range inTransit + 10 {
@@ -57,8 +57,7 @@ func TestLaneIsBounded(t *testing.T) {
 	}
 }
 
-// A connection over a cable that delays, reorders and doubles takes its time, and carries what it is given; a partition
-// divides it all the same.
+// A TCP connection over an impaired cable is slower but delivers all data. Partitions still apply to such a cable.
 func TestTravel(t *testing.T) {
 	l := New(t, Options{Hosts: 2})
 	a, b := l.Hosts[0], l.Hosts[1]
@@ -72,7 +71,7 @@ func TestTravel(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if took < delay { // there and back, but for a frame that overtakes
+	if took < delay { // The round trip takes twice the delay, unless one frame is reordered.
 		t.Errorf("connected within %v", took)
 	}
 	if !slices.Equal(sent, received) {
@@ -97,7 +96,7 @@ func TestTravel(t *testing.T) {
 	if err := a.Mend(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "mended", func() bool { return reaches(t, a, b) })
+	eventually(t, "repaired", func() bool { return reaches(t, a, b) })
 	if _, err := l.Switch.nl.LinkByName("via-" + a.Name); err == nil {
 		t.Error("what delayed is still there")
 	}

@@ -10,10 +10,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// clockTick is the unit of times in /proc: USER_HZ is 100 on all that Go runs on.
+// clockTick is the unit of times in /proc. USER_HZ is 100 on every architecture that Go supports.
 const clockTick = 10 * time.Millisecond
 
-// Usage is what a process has used so far.
+// Usage is the resource usage of a process since it started.
 type Usage struct {
 	CPU time.Duration // in user and kernel mode, by all its threads
 	Age time.Duration // since it started
@@ -26,8 +26,8 @@ func UsageOf(pid int) (u Usage, err error) {
 	if err != nil {
 		return u, err
 	}
-	// proc(5): utime, stime, starttime and rss are the fields 14, 15, 22 and 24; the name before them may have
-	// spaces.
+	// In proc(5), utime, stime, starttime and rss are fields 14, 15, 22 and 24. The command name before them may
+	// contain spaces.
 	_, rest, _ := strings.Cut(string(text), ") ")
 	fields := strings.Fields(rest)
 	if len(fields) < 22 {

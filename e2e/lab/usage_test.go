@@ -6,7 +6,7 @@ import (
 )
 
 func TestUsageOf(t *testing.T) {
-	for { // until this process has used a tick of the clock
+	for { // Spin until this process has used one clock tick.
 		u, err := UsageOf(os.Getpid())
 		if err != nil || u.Age < 0 || u.RSS == 0 {
 			t.Fatalf("this process used %+v: %v", u, err)

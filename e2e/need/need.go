@@ -1,5 +1,5 @@
-// Package need ends tests that this machine has no means to run: they are skipped, or fail where CI=true says that
-// everything must run. Tests of all packages use it.
+// Package need handles tests that the machine cannot run, for lack of privileges or tools. Such a test is skipped,
+// or fails if the environment has CI=true.
 package need
 
 import (
@@ -9,14 +9,14 @@ import (
 	"os/exec"
 )
 
-// TB is what is needed of a testing.TB.
+// TB is the subset of testing.TB that this package uses.
 type TB interface {
 	Helper()
 	Fatalf(format string, args ...any)
 	Skipf(format string, args ...any)
 }
 
-// OK ends the test if there is an error.
+// OK skips or fails the test if err, the result of checking a prerequisite, is not nil.
 func OK(t TB, err error) {
 	t.Helper()
 	switch {
@@ -28,7 +28,7 @@ func OK(t TB, err error) {
 	}
 }
 
-// Root ends the test if it is not run by root, as whatever makes network namespaces, mounts or other users has to be.
+// Root skips or fails the test unless it runs as root.
 func Root(t TB) {
 	t.Helper()
 	if os.Geteuid() != 0 {
@@ -36,7 +36,7 @@ func Root(t TB) {
 	}
 }
 
-// Tools ends the test if a program is not installed.
+// Tools skips or fails the test unless all named programs are in PATH.
 func Tools(t TB, names ...string) {
 	t.Helper()
 	for _, name := range names {

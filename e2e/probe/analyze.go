@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Analyze draws the conclusions from a recording. It is a pure function.
+// Analyze computes the report for a recording. It is a pure function.
 func Analyze(rec Recording) Report {
 	r := Report{Start: rec.Start, End: rec.End, Prober: rec.Prober, Marks: rec.Marks}
 	byAddr := make([][]Event, len(rec.Addrs))
@@ -29,8 +29,7 @@ func Analyze(rec Recording) Report {
 	return r
 }
 
-// stream counts answers and silences of one stream; events are in order of
-// receipt.
+// stream counts the replies and outages of one stream. events must be in order of receipt.
 func (rec *Recording) stream(events []Event, s Stream, sent int) StreamReport {
 	r := StreamReport{Sent: sent}
 	var last *Event
@@ -48,7 +47,7 @@ func (rec *Recording) stream(events []Event, s Stream, sent int) StreamReport {
 		last = e
 	}
 	if last != nil {
-		// The request that would end it may just not have been sent.
+		// A short open outage may only mean that the next request has not been sent yet.
 		if open := rec.silence(last, nil); open.Duration > rec.Threshold {
 			r.add(rec, open)
 		}
@@ -57,7 +56,7 @@ func (rec *Recording) stream(events []Event, s Stream, sent int) StreamReport {
 	return r
 }
 
-// counts reports whether an event is an answer in time to a request of a stream.
+// counts reports whether e is a timely reply to a request of stream s.
 func (rec *Recording) counts(e *Event, s Stream) bool {
 	return !e.Announcement && e.Stream == s && e.Received-e.Sent <= int64(rec.Timeout)
 }
@@ -65,7 +64,7 @@ func (rec *Recording) counts(e *Event, s Stream) bool {
 func (r *StreamReport) add(rec *Recording, s Silence) {
 	longest, listed := s.Duration > r.Longest.Duration, s.Duration > rec.Threshold
 	if !longest && !listed {
-		return // as nearly all of millions are
+		return // This is the common case among millions of events.
 	}
 	s.Stalled = rec.stalled(s)
 	if longest {
@@ -76,7 +75,7 @@ func (r *StreamReport) add(rec *Recording, s Silence) {
 	}
 }
 
-// silence is the one between two answers, or up to the end.
+// outage returns the outage between two replies. If next is nil, the outage lasts until the end of the recording.
 func (rec *Recording) silence(last, next *Event) Silence {
 	s := Silence{Start: time.Unix(0, last.Received), End: rec.End, Before: rec.Hosts[last.Host].Name, Open: next == nil}
 	if next != nil {
@@ -86,7 +85,7 @@ func (rec *Recording) silence(last, next *Event) Silence {
 	return s
 }
 
-// stalled is for how much of a silence the prober itself stalled.
+// stalled returns how much of an outage overlaps with stalls of the prober itself.
 func (rec *Recording) stalled(s Silence) (d time.Duration) {
 	for _, stall := range rec.Prober.Stalls {
 		from, to := stall.Start, stall.Start.Add(stall.Duration)
@@ -101,9 +100,9 @@ func (rec *Recording) stalled(s Silence) (d time.Duration) {
 	return d
 }
 
-// who fills in which hosts answered and announced.
+// who records in a which hosts replied and which sent announcements.
 func (rec *Recording) who(events []Event, a *AddressReport) {
-	// Broadcast requests find a second holder a little before the census proves it.
+	// Broadcast requests detect a second holder slightly before the census proves it.
 	lead := 2 * rec.Prober.Interval
 	var last *Event
 	for i := range events {
@@ -135,7 +134,7 @@ func (rec *Recording) who(events []Event, a *AddressReport) {
 	}
 }
 
-// doubleAt reports whether two hosts answer at a time or begin to within lead.
+// doubleAt reports whether a split brain is in progress at the given time, or begins within lead.
 func (a *AddressReport) doubleAt(at time.Time, lead time.Duration) bool {
 	return slices.ContainsFunc(a.DoubleAnswers, func(d DoubleAnswer) bool {
 		return !at.Before(d.At.Add(-lead)) && !at.After(d.Until)

@@ -14,7 +14,7 @@ import (
 
 const ms = int64(time.Millisecond)
 
-// The hosts of the tables: x, y, z, and a virtual router.
+// The hosts in the test tables: x, y, z, and a virtual router.
 const (
 	x = iota
 	y
@@ -26,7 +26,7 @@ var start = time.Unix(1000, 0)
 
 func at(d float64) int64 { return start.UnixNano() + int64(d*float64(ms)) }
 
-// ans is an answer of a host to a request, times in milliseconds.
+// ans returns a host's reply to a request. Times are in milliseconds.
 func ans(s Stream, host int, sent, received float64) Event {
 	return Event{Stream: s, Host: uint16(host), Sent: at(sent), Received: at(received)}
 }
@@ -80,7 +80,7 @@ func TestDoubleAnswers(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			r := Analyze(recording(200, tt.events...))
 			if got := r.DoubleAnswers(); len(got) != tt.want {
-				t.Errorf("double answers %+v, want %d", got, tt.want)
+				t.Errorf("split brains %+v, want %d", got, tt.want)
 			}
 		})
 	}
@@ -90,12 +90,11 @@ func TestDoubleAnswerFields(t *testing.T) {
 	r := Analyze(recording(200, ans(Echo, y, 0, 1), ans(Echo, x, 2, 3), ans(Echo, y, 4, 5), ans(Echo, x, 6, 7)))
 	want := []DoubleAnswer{{Addr: vip4, At: time.Unix(0, at(1)), Until: time.Unix(0, at(7)), Hosts: [2]string{"x", "y"}, Proofs: 2}}
 	if d := cmp.Diff(want, r.DoubleAnswers(), cmp.Comparer(func(a, b netip.Addr) bool { return a == b })); d != "" {
-		t.Errorf("double answers (-want +got):\n%s", d)
+		t.Errorf("split brains (-want +got):\n%s", d)
 	}
 }
 
-// Whatever the delays and losses, hosts that have the address one after the
-// other are never found to have it at once.
+// Hosts that hold the address one after the other are never reported as a split brain, whatever the delays and losses.
 func TestDoubleAnswersSound(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		us := func(label string, low, high int) float64 {
@@ -106,7 +105,7 @@ func TestDoubleAnswersSound(t *testing.T) {
 		var events []Event
 		for range rapid.IntRange(0, 60).Draw(t, "answers") {
 			sent := us("sent", 0, 120_000)
-			// The host answers at one moment between sending and receipt.
+			// The host replies at some instant between the sending of the request and the receipt of the reply.
 			answered := sent + us("there", 0, 30_000)
 			received := answered + us("back", 0, 30_000)
 			switch {
@@ -118,7 +117,7 @@ func TestDoubleAnswersSound(t *testing.T) {
 		}
 		r := Analyze(recording(200, events...))
 		if got := r.DoubleAnswers(); len(got) > 0 {
-			t.Fatalf("double answers %+v", got)
+			t.Fatalf("split brains %+v", got)
 		}
 	})
 }
@@ -132,9 +131,9 @@ func TestSilences(t *testing.T) {
 	)
 	rec.Sent[0] = [streams]int{Echo: 300, Resolve: 300}
 	rec.Prober.Stalls = []Stall{
-		{Start: time.Unix(0, at(1)), Duration: 4 * time.Millisecond}, // 2.5 of it in the silence
+		{Start: time.Unix(0, at(1)), Duration: 4 * time.Millisecond}, // 2.5 ms fall into the outage
 		{Start: time.Unix(0, at(100)), Duration: 10 * time.Millisecond},
-		{Start: time.Unix(0, at(490)), Duration: 5 * time.Millisecond}, // in the open one
+		{Start: time.Unix(0, at(490)), Duration: 5 * time.Millisecond}, // falls into the open outage
 	}
 	a := Analyze(rec).Addresses[0]
 	first := Silence{
@@ -149,7 +148,7 @@ func TestSilences(t *testing.T) {
 	if d := cmp.Diff(want, a.Echo); d != "" {
 		t.Errorf("echo (-want +got):\n%s", d)
 	}
-	// Two answers to one request answer one request.
+	// Two replies to the same request count once.
 	if a.Resolve.Answered != 3 || a.Resolve.Longest.Duration != 258300*time.Microsecond {
 		t.Errorf("resolve %+v", a.Resolve)
 	}
@@ -164,7 +163,7 @@ func TestNobodyAnswers(t *testing.T) {
 	}
 }
 
-// The printed story of a failover.
+// Timeline prints the events of a failover in order.
 func TestTimeline(t *testing.T) {
 	rec := recording(500,
 		ans(Echo, x, 0, 1), ans(Echo, x, 2, 3),
@@ -179,14 +178,14 @@ func TestTimeline(t *testing.T) {
 	if err := r.Timeline(&b, vip4); err != nil {
 		t.Fatal(err)
 	}
-	want := `    0.001 s  first answer, from x
+	want := `    0.001 s  first reply, from x
     0.003 s  * kill x
-    0.003 s  x answered last
-    0.250 s  first answer from y, 247ms later
+    0.003 s  last reply from x
+    0.250 s  first reply from y, 247ms later
     0.251 s  y announces the address
-    0.255 s  silence 252ms from x to y
+    0.255 s  outage of 252ms from x to y
     0.300 s  the prober itself stalled for 20ms
-    0.495 s  silence 240ms (the prober stalled for 20ms of it)
+    0.495 s  outage of 240ms (the prober stalled for 20ms of it)
 `
 	if d := cmp.Diff(want, b.String()); d != "" {
 		t.Errorf("timeline (-want +got):\n%s", d)
@@ -212,6 +211,6 @@ func TestReportJSON(t *testing.T) {
 		t.Errorf("after JSON (-want +got):\n%s", d)
 	}
 	if !bytes.Contains(b, []byte(`"duration_ns":250000000`)) {
-		t.Errorf("no silence of 250 ms in %s", b)
+		t.Errorf("no outage of 250 ms in %s", b)
 	}
 }

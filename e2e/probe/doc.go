@@ -1,34 +1,28 @@
-// Package probe watches addresses from a client on their segment and says how
-// long nobody answered for them, who answered, and whether two hosts did at once.
+// Package probe watches addresses from a client on their segment. It measures downtime, identifies the host that
+// serves each address, and detects split brain.
 //
-// # What is sent
+// # Requests
 //
-// For each address, on a packet socket, with frames built by hand:
+// The probe builds its own frames and sends them on a packet socket. Each address gets three streams of requests:
 //
-//   - Echo: an echo request to the MAC that a client would have in its neighbour
-//     cache: the one most recently announced (gratuitous ARP, unsolicited
-//     neighbour advertisement); see [Options.Relearn].
-//   - Resolve: a broadcast ARP request, or a neighbour solicitation to the
-//     solicited-node group.
-//   - Census: an echo request and an ARP request or neighbour solicitation to
-//     each known host by unicast, whoever is believed to have the address.
-//     Whoever has it answers, so this finds a second holder that hides behind
-//     the switch's tables.
+//   - Echo: an ICMP echo request to the MAC address that a client would have in its neighbour cache, which is the one
+//     from the latest gratuitous ARP or unsolicited neighbour advertisement. See [Options.Relearn].
+//   - Resolve: a broadcast ARP request, or a neighbour solicitation to the solicited-node multicast group.
+//   - Census: an echo request and an ARP request or neighbour solicitation to every known host by unicast. This finds
+//     a second holder to which the switch would never forward a client's frames.
 //
-// # What is reported
+// # Results
 //
-// A silence of a stream is the time between two consecutive answers received,
-// stamped by the kernel; one probing interval is the floor. A silence at the end
-// lasts until the end of the recording and is marked open. Moments at which the
-// prober itself stalled are reported, and a silence says how much of it they cover.
+// An outage is the time between two consecutive replies of a stream, measured with kernel timestamps. Its resolution
+// is one probe interval. An outage that lasts until the end of the recording is marked as open. The probe also records
+// its own stalls, and reports how much of each outage they cover.
 //
-// Two hosts answer at once if X, Y and X again answered requests of which each was
-// sent after the answer before it had arrived, all within [Options.Window]. So Y
-// had the address between two moments at which X had it. A single change from X
-// to Y, however quick, is no double answer; nor is a way back slower than the
-// window. As soon as the answering host changes, both are asked again at once,
-// so an overlap of a fraction of a millisecond is enough once a request hits it.
-// Broadcast requests take no part in this, since an ARP reply does not say which
-// request it answers. An answer from a VRRP virtual MAC counts for the host that
-// was asked, or for nobody if none was.
+// The probe reports a split brain if it receives replies from host X, then Y, then X again within [Options.Window],
+// and each request was sent after the previous reply arrived. Y then served the address between two instants at which
+// X served it. A single change from X to Y never counts, however fast it is, and neither does a change back that takes
+// longer than the window. When the replying host changes, the probe immediately queries both hosts again, so it can
+// prove an overlap of less than a millisecond once a request has hit it.
+//
+// Broadcast requests are not used as proof, because an ARP reply does not identify its request. A reply from a VRRP
+// virtual MAC address is attributed to the host that the request was sent to, or to no host for a broadcast request.
 package probe

@@ -2,12 +2,11 @@ package probe
 
 import "time"
 
-// proof is X's answer before and X's answer after one of Y.
+// proof is a reply from host Y between two replies from host X.
 type proof struct{ before, between, after Event }
 
-// doubles finds the times at which two hosts answered for one address; events
-// are in order of receipt. Proofs between the same hosts that are no further
-// apart than the window are one.
+// doubles returns the periods in which two hosts served the same address. events must be in order of receipt. Proofs
+// for the same two hosts are merged if they are at most one window apart.
 func (rec *Recording) doubles(events []Event) []DoubleAnswer {
 	var found []DoubleAnswer
 	var recent []Event
@@ -15,7 +14,7 @@ func (rec *Recording) doubles(events []Event) []DoubleAnswer {
 		if !rec.witness(e) {
 			continue
 		}
-		// A proof by e begins after this.
+		// A proof that ends with e must begin after this time.
 		oldest := e.Sent - int64(rec.Window)
 		for len(recent) > 0 && recent[0].Received < oldest {
 			recent = recent[1:]
@@ -28,16 +27,14 @@ func (rec *Recording) doubles(events []Event) []DoubleAnswer {
 	return found
 }
 
-// witness reports whether an answer proves that its host had the address at some
-// moment between the sending of the request and the receipt of the answer.
+// witness reports whether a reply proves that its host served the address at some instant between the sending of the
+// request and the receipt of the reply.
 func (rec *Recording) witness(e Event) bool {
 	return !e.Announcement && e.Stream != Resolve && !rec.Hosts[e.Host].virtual()
 }
 
-// findProof looks among earlier answers for one by another host, and before
-// that one by after's host. Each request must have been sent after the earlier
-// answer was received: the moments at which the hosts had the address are then
-// certainly in this order.
+// findProof searches recent for a reply from another host that follows a reply from after's host. Each request must
+// have been sent after the previous reply arrived, which establishes the order in which the hosts served the address.
 func findProof(recent []Event, after Event, oldest int64) (proof, bool) {
 	for i := len(recent) - 1; i > 0; i-- {
 		between := recent[i]
@@ -54,7 +51,7 @@ func findProof(recent []Event, after Event, oldest int64) (proof, bool) {
 	return proof{}, false
 }
 
-// join adds a proof to the last double answer, or begins another.
+// join extends the last split brain with a proof, or starts a new one.
 func (rec *Recording) join(found []DoubleAnswer, p proof) []DoubleAnswer {
 	hosts := [2]string{rec.Hosts[p.before.Host].Name, rec.Hosts[p.between.Host].Name}
 	if hosts[0] > hosts[1] {

@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// Station is a host that may answer.
+// Station is a host that may serve a watched address.
 type Station struct {
 	Name string           `json:"name"`
 	MAC  net.HardwareAddr `json:"-"`
 }
 
-// virtual reports whether the MAC is a VRRP virtual router's, RFC 9568 section
-// 7.3, which does not tell the host behind it.
+// virtual reports whether the MAC address is that of a VRRP virtual router (RFC 9568, section 7.3). Such an address
+// does not identify a host.
 func (s Station) virtual() bool {
 	m := s.MAC
 	return len(m) == 6 && m[0] == 0 && m[1] == 0 && m[2] == 0x5e && m[3] == 0 && (m[4] == 1 || m[4] == 2)
@@ -22,7 +22,7 @@ func (s Station) virtual() bool {
 // Stream is a kind of request.
 type Stream uint8
 
-// The streams, see the package's description.
+// The streams are described in the package comment.
 const (
 	Echo Stream = iota
 	Resolve
@@ -31,38 +31,36 @@ const (
 	streams
 )
 
-// Event is something received that concerns a watched address.
+// Event is a received frame that concerns a watched address.
 type Event struct {
-	// Received is the kernel's time stamp, Unix time in nanoseconds.
+	// Received is the kernel's receive timestamp, in Unix nanoseconds.
 	Received int64
-	// Sent is when the answered request was sent, in the same clock; 0 in an
-	// announcement.
+	// Sent is when the matching request was sent, on the same clock. It is 0 for an announcement.
 	Sent int64
 	// Addr and Host are indices into the recording's Addrs and Hosts.
 	Addr, Host uint16
 	Stream     Stream
-	// Announcement distinguishes a gratuitous ARP or unsolicited neighbour
-	// advertisement from an answer.
+	// Announcement is true for a gratuitous ARP or an unsolicited neighbour advertisement, and false for a reply.
 	Announcement bool
 }
 
-// Mark is a remark of the user in the timeline.
+// Mark is a caller's annotation in the timeline.
 type Mark struct {
 	At   time.Time `json:"at"`
 	Text string    `json:"text"`
 }
 
-// Stall is a time during which the prober sent nothing although it should have.
+// Stall is a period in which the prober failed to send its requests on schedule.
 type Stall struct {
 	Start    time.Time     `json:"start"`
 	Duration time.Duration `json:"duration_ns"`
 }
 
-// Recording is what one probe sent and saw.
+// Recording holds everything that one probe sent and received.
 type Recording struct {
 	Start, End time.Time
 	Addrs      []netip.Addr
-	// Hosts are the known hosts, then others as they appeared.
+	// Hosts lists the configured hosts, followed by unknown ones in order of appearance.
 	Hosts  []Station
 	Events []Event
 	// Sent counts requests by address and stream.

@@ -33,10 +33,9 @@ const (
 	typeNA           = 136
 )
 
-// spares is how many addresses after the client's own are used as the senders
-// of ARP requests and neighbour solicitations. Which one was used is the only
-// thing in a reply that tells its request. Few, since each takes a place in the
-// kernel's neighbour table, which all namespaces share.
+// spares is the number of addresses after the client's own that serve as senders of ARP requests and neighbour
+// solicitations. The sender address is the only field by which a reply can be matched to its request. The number is
+// small because each address takes an entry in the kernel's neighbour table, which all namespaces share.
 const (
 	broadcastSpares = 8
 	censusSpares    = 4
@@ -47,7 +46,7 @@ const (
 type payload struct {
 	session uint32
 	addr    uint16
-	target  uint16 // index of the host asked, noTarget if whoever is believed
+	target  uint16 // index of the queried host, or noTarget for the presumed holder
 	sent    int64
 	stream  Stream
 }
@@ -72,11 +71,11 @@ func readPayload(b []byte) payload {
 	}
 }
 
-// frames holds the prepared requests for one address. A request is changed in
-// place and must be sent before the next is made.
+// frames holds the prepared requests for one address. A request is modified in place, so the caller must send it
+// before it builds the next one.
 type frames struct {
 	addr    netip.Addr
-	group   net.HardwareAddr // where Resolve goes
+	group   net.HardwareAddr // destination of Resolve requests
 	echo    []byte
 	resolve []byte
 	spare   [spares][]byte
@@ -85,8 +84,7 @@ type frames struct {
 	node, solicited []byte
 }
 
-// newFrames prepares the requests from one client for one address. source and
-// the addresses after it are of the same family as addr.
+// newFrames prepares a client's requests for one address. source must be of the same family as addr.
 func newFrames(addr, source netip.Addr, mac net.HardwareAddr) *frames {
 	f := &frames{addr: addr}
 	for i, next := 0, source.Next(); i < spares; i, next = i+1, next.Next() {
@@ -158,8 +156,8 @@ func ipv6Frame(mac net.HardwareAddr, src, dst netip.Addr, size int, hops byte) [
 	return b
 }
 
-// echoTo is the echo request to one MAC. Its identifier and sequence number are
-// taken from seq; the reply is recognised by the payload.
+// echoTo returns an echo request to a MAC address. seq supplies the identifier and the sequence number, and the payload
+// identifies the reply.
 func (f *frames) echoTo(mac [6]byte, seq uint32, p payload) []byte {
 	copy(f.echo, mac[:])
 	head := ethLen + ipv4Len
@@ -174,8 +172,8 @@ func (f *frames) echoTo(mac [6]byte, seq uint32, p payload) []byte {
 	return f.echo
 }
 
-// resolveTo is the ARP request or neighbour solicitation from a spare address.
-// One for the group address of a link goes to everybody.
+// resolveTo returns an ARP request or neighbour solicitation from a spare address. If everybody is set, the request
+// goes to all hosts on the link.
 func (f *frames) resolveTo(mac [6]byte, spare int, everybody bool) []byte {
 	b := f.resolve
 	if everybody {
@@ -200,7 +198,7 @@ func (f *frames) resolveTo(mac [6]byte, spare int, everybody bool) []byte {
 	return b
 }
 
-// sum sets the ICMP checksum, whose field is zero.
+// sum fills in the ICMP checksum. The field must be zero beforehand.
 func (f *frames) sum(frame, icmp []byte) {
 	var pseudo uint32
 	if f.node != nil {
@@ -210,7 +208,7 @@ func (f *frames) sum(frame, icmp []byte) {
 	binary.BigEndian.PutUint16(icmp[2:], checksum(pseudo, icmp))
 }
 
-// checksum is that of RFC 1071, over an even number of bytes.
+// checksum computes the Internet checksum (RFC 1071) of an even number of bytes.
 func checksum(sum uint32, b []byte) uint16 {
 	sum = add(sum, b)
 	for sum > 0xffff {

@@ -21,8 +21,7 @@ func unhex(t *testing.T, lines ...string) []byte {
 	return b
 }
 
-// The requests, byte by byte. The checksums are those a host accepts, see the
-// tests in the lab.
+// The requests match the expected bytes. The lab tests show that real hosts accept these checksums.
 func TestRequests(t *testing.T) {
 	node := [6]byte{2, 0, 0, 9, 0, 1}
 	v4 := newFrames(vip4, netip.MustParseAddr("10.9.0.100"), clientMAC)
@@ -49,7 +48,7 @@ func TestRequests(t *testing.T) {
 	}
 }
 
-// A host's answer has the addresses swapped and another type.
+// The payload survives in a reply, which has the addresses swapped and a different ICMP type.
 func TestEchoComesBack(t *testing.T) {
 	for _, vip := range []netip.Addr{vip4, vip6} {
 		source, head, reply := netip.MustParseAddr("10.9.0.100"), ethLen+ipv4Len, byte(typeEchoReply4)
@@ -138,14 +137,14 @@ func TestPace(t *testing.T) {
 		{2.5, []int{1}},
 		{9, []int{2, 3}},
 		{10, []int{0}},
-		{100, []int{1, 2, 3, 0}}, // a stall is not made up for
+		{100, []int{1, 2, 3, 0}}, // Turns missed during a stall are skipped.
 	} {
 		if got := asked(step.at); !bytes.Equal(toBytes(got), toBytes(step.want)) {
 			t.Errorf("at %v ms: %v, want %v", step.at, got, step.want)
 		}
 	}
 	silent := newPace(0, 0, 4)
-	silent.due(ms, func(int) { t.Error("an interval of zero is not silent") })
+	silent.due(ms, func(int) { t.Error("an interval of zero must disable the requests") })
 }
 
 func toBytes(v []int) (b []byte) {

@@ -8,8 +8,7 @@ import (
 	"vipd/e2e/lab"
 )
 
-// The switch sends a client's frames to one of two holders only. The census
-// finds the other.
+// The switch forwards a client's frames to only one of two holders. The census finds the other.
 func TestTwoHolders(t *testing.T) {
 	eachFamily(t, func(t *testing.T, vip netip.Addr) {
 		l := lab.New(t, lab.Options{Hosts: 3})
@@ -19,21 +18,21 @@ func TestTwoHolders(t *testing.T) {
 		from := time.Now()
 		add1(t, l.Hosts[2], vip)
 		await(t, p, vip, "node3")
-		until(t, p, vip, "double answers", func(a *AddressReport) bool { return len(a.DoubleAnswers) > 0 })
+		until(t, p, vip, "a split brain", func(a *AddressReport) bool { return len(a.DoubleAnswers) > 0 })
 		removed := time.Now()
 		del(t, l.Hosts[0], vip)
 		pause(100 * time.Millisecond)
 		a := stop(t, p, vip)
-		// More than one only if the prober stalled for longer than the window.
+		// There are several only if the prober stalled for longer than the window.
 		for _, d := range a.DoubleAnswers {
 			if d.Hosts != [2]string{"node1", "node3"} || d.Until.Before(from) || d.At.After(removed) {
-				t.Errorf("double answer %+v, added %v, removed %v", d, from, removed)
+				t.Errorf("split brain %+v, added %v, removed %v", d, from, removed)
 			}
 		}
 	})
 }
 
-// Moves in quick succession, without any overlap, are only moves.
+// Moves in quick succession without an overlap are not reported as split brain.
 func TestQuickMoves(t *testing.T) {
 	l := lab.New(t, lab.Options{Hosts: 2})
 	p := watch(t, l, nil, vip4)
@@ -42,21 +41,20 @@ func TestQuickMoves(t *testing.T) {
 		h := l.Hosts[i%2]
 		add1(t, h, vip4)
 		await(t, p, vip4, h.Name)
-		// Longer than the window, so that the way back is no proof.
+		// The pause exceeds the window, so the move back does not count as proof.
 		pause(70 * time.Millisecond)
 		del(t, h, vip4)
 	}
 	a := stop(t, p, vip4)
 	if len(a.DoubleAnswers) > 0 {
-		t.Errorf("double answers %+v", a.DoubleAnswers)
+		t.Errorf("split brains %+v", a.DoubleAnswers)
 	}
 	if len(a.Changes) != moves-1 {
 		t.Errorf("%d changes, want %d", len(a.Changes), moves-1)
 	}
 }
 
-// A way back within the window is told from an overlap by nothing but its
-// speed, so the shortest overlaps must be found: a few milliseconds here.
+// The probe detects an overlap that lasts only a few milliseconds.
 func TestShortOverlap(t *testing.T) {
 	l := lab.New(t, lab.Options{Hosts: 2})
 	add1(t, l.Hosts[0], vip4)
@@ -69,6 +67,6 @@ func TestShortOverlap(t *testing.T) {
 	pause(20 * time.Millisecond)
 	a := stop(t, p, vip4)
 	if len(a.DoubleAnswers) == 0 {
-		t.Errorf("double answers %+v, want one", a.DoubleAnswers)
+		t.Errorf("split brains %+v, want one", a.DoubleAnswers)
 	}
 }

@@ -17,7 +17,7 @@ var (
 	vip6 = netip.MustParseAddr("fd09::50:1")
 )
 
-// patience is how long a condition may take on a busy machine.
+// patience is the timeout for conditions. It is long enough for a busy machine.
 const patience = 30 * time.Second
 
 func TestMain(m *testing.M) {
@@ -47,8 +47,7 @@ func del(t *testing.T, h *lab.Host, a netip.Addr) {
 	ip(t, h, "addr", "del", netip.PrefixFrom(a, a.BitLen()).String(), "dev", "eth0")
 }
 
-// watch probes IPv4 from a process of its own and IPv6 from this one, so that
-// both ways are tried.
+// watch probes IPv4 from a separate process and IPv6 from this one, so that both modes are tested.
 func watch(t *testing.T, l *lab.Lab, change func(*Options), addrs ...netip.Addr) *Probe {
 	t.Helper()
 	o := Options{
@@ -78,7 +77,7 @@ func await(t *testing.T, p *Probe, a netip.Addr, host string) {
 	}
 }
 
-// until waits until the prober has seen enough of an address.
+// until waits until the report for an address satisfies enough.
 func until(t *testing.T, p *Probe, a netip.Addr, what string, enough func(*AddressReport) bool) {
 	t.Helper()
 	for late := time.Now().Add(patience); ; pause(10 * time.Millisecond) {
@@ -92,7 +91,7 @@ func until(t *testing.T, p *Probe, a netip.Addr, what string, enough func(*Addre
 	}
 }
 
-// moved returns the silence while an address moved from node1 to node2. On a busy machine, a longer one may be the prober's own.
+// moved returns the outage during the move from node1 to node2. On a busy machine, that need not be the longest one.
 func moved(s StreamReport) Silence {
 	for _, silence := range s.Silences {
 		if silence.Before == "node1" && silence.After == "node2" {
@@ -121,8 +120,7 @@ func eachFamily(t *testing.T, test func(t *testing.T, vip netip.Addr)) {
 	t.Run("IPv6", func(t *testing.T) { test(t, vip6) })
 }
 
-// pause lets the prober work for a while: what is waited for is the passing of
-// time itself.
+// pause lets the prober record for d. The tests that call it depend on elapsed time, not on a condition.
 func pause(d time.Duration) { <-time.After(d) }
 
 func TestOneHolder(t *testing.T) {
@@ -160,11 +158,11 @@ func TestMove(t *testing.T) {
 		a := stop(t, p, vip)
 		for name, s := range map[string]StreamReport{"echo": a.Echo, "resolve": a.Resolve} {
 			if d := moved(s).Duration; d < 95*time.Millisecond || d > took || d > s.Longest.Duration {
-				t.Errorf("%s: silence %v, want between 95 ms and %v; %+v", name, d, took, s)
+				t.Errorf("%s: outage %v, want between 95 ms and %v; %+v", name, d, took, s)
 			}
 		}
 		if len(a.Changes) != 1 || a.Changes[0].To != "node2" || len(a.DoubleAnswers) > 0 {
-			t.Errorf("changes %+v, double answers %+v", a.Changes, a.DoubleAnswers)
+			t.Errorf("changes %+v, split brains %+v", a.Changes, a.DoubleAnswers)
 		}
 	})
 }
@@ -194,11 +192,11 @@ func TestCutAndMend(t *testing.T) {
 	a := stop(t, p, vip4)
 	closed := slices.ContainsFunc(a.Echo.Silences, func(s Silence) bool { return !s.Open && s.Duration >= 60*time.Millisecond })
 	if n := len(a.Echo.Silences); !closed || !a.Echo.Silences[n-1].Open {
-		t.Errorf("silences %+v, want the cut's and an open one", a.Echo.Silences)
+		t.Errorf("outages %+v, want one for the cut and an open one", a.Echo.Silences)
 	}
 }
 
-// A client whose neighbour entry is valid follows announcements only.
+// A client with a valid neighbour entry switches to a new holder only after an announcement.
 func TestAnnouncement(t *testing.T) {
 	l := lab.New(t, lab.Options{Hosts: 2})
 	add1(t, l.Hosts[0], vip4)
@@ -208,8 +206,9 @@ func TestAnnouncement(t *testing.T) {
 	add1(t, l.Hosts[1], vip4)
 	await(t, p, vip4, "node2")
 	pause(100 * time.Millisecond)
-	// The kernel announces what an interface has when its MAC is set, if told to.
-	if out, err := l.Hosts[1].Command(t.Context(), "sysctl", "-qw", "net.ipv4.conf.eth0.arp_notify=1").CombinedOutput(); err != nil {
+	// With arp_notify, the kernel announces an interface's addresses when its MAC address is set.
+	notify := l.Hosts[1].Command(t.Context(), "sysctl", "-qw", "net.ipv4.conf.eth0.arp_notify=1")
+	if out, err := notify.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	ip(t, l.Hosts[1], "link", "set", "eth0", "address", l.Hosts[1].MAC.String())
@@ -220,14 +219,14 @@ func TestAnnouncement(t *testing.T) {
 	}
 	s := moved(a.Echo)
 	if s.End.Before(a.Announcements[0].At) {
-		t.Errorf("silence %+v, want it to end after the announcement %+v", s, a.Announcements[0])
+		t.Errorf("outage %+v, want it to end after the announcement %+v", s, a.Announcements[0])
 	}
 	if d := moved(a.Resolve).Duration; d >= s.Duration {
-		t.Errorf("resolve was silent for %v, no shorter than echo", d)
+		t.Errorf("the resolve outage lasted %v, want it shorter than the echo outage", d)
 	}
 }
 
-// Many addresses stretch the interval to keep to the rate.
+// With many addresses, the probe lengthens the interval to stay within MaxRate.
 func TestManyAddresses(t *testing.T) {
 	l := lab.New(t, lab.Options{Hosts: 2})
 	var addrs []netip.Addr
@@ -257,7 +256,7 @@ func TestManyAddresses(t *testing.T) {
 		}
 	}
 	if d := r.DoubleAnswers(); len(d) > 0 {
-		t.Errorf("double answers %+v", d)
+		t.Errorf("split brains %+v", d)
 	}
 }
 

@@ -10,54 +10,51 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// stallAfter is the gap between two rounds of sending, beyond the planned one,
-// that is recorded as a stall.
+// stallAfter is how late a round of requests must be to be recorded as a stall.
 const stallAfter = 4 * time.Millisecond
 
-// realtimePriority is above that of the daemons: one that is busy for its own ends is not silent for its client.
+// realtimePriority is higher than that of the daemons, so that a busy daemon cannot delay the probe and fake an outage.
 const realtimePriority = 15
 
 // confirmAfter is the shortest time between two confirmations for one address.
 const confirmAfter = 200 * time.Microsecond
 
-// loop is the prober: one thread that sends what is due, reads what arrived and
-// sleeps until either happens again.
+// loop is the prober. It is a single thread that sends the requests that are due, reads the replies, and sleeps.
 type loop struct {
 	options Options
 	rec     *recorder
 	ring    *ring
 	targets []*target
 	byAddr  map[netip.Addr]int
-	known   int // hosts of the census
+	known   int // number of hosts in the census
 	macs    [][6]byte
 
 	session uint32
 	seq     uint32
 	main    pace
 	census  pace
-	// Counters not yet in the recording.
+	// These counters have not been added to the recording yet.
 	sent, received, refused int
 	accounted               int64
 }
 
-// target is the loop's state of one watched address.
+// target is the loop's state for one watched address.
 type target struct {
 	*frames
 	index uint16
-	// believed is where echo requests go, once learned.
+	// believed is the MAC address to which echo requests go, once it has been learned.
 	believed [6]byte
 	learned  bool
-	// answered is when the newest answer to Echo was received, or the address
-	// was learned.
+	// answered is when the latest echo reply arrived, or when the MAC address was learned.
 	answered int64
-	// Who answered last of those that can be told apart, and when.
+	// lastHost is the identifiable host that replied most recently.
 	lastHost uint16
 	lastAt   int64
-	// confirmed is when both sides of a change were last asked again.
+	// confirmed is when the old and the new holder were last queried to confirm a change.
 	confirmed int64
-	// When the newest resolve request from each spare address was sent.
+	// resolveAt is when the latest resolve request was sent from each spare address.
 	resolveAt [spares]int64
-	round     [2]int // next spare of broadcast and census
+	round     [2]int // next spare address for broadcast requests and for the census
 	spareOf   map[netip.Addr]int
 }
 
@@ -69,7 +66,7 @@ func newLoop(o Options, rec *recorder) *loop {
 	return l
 }
 
-// prepare makes the frames, which needs the interface's MAC.
+// prepare builds the frames, once the interface's MAC address is known.
 func (l *loop) prepare(ifi *net.Interface) {
 	for i, addr := range l.options.Addrs {
 		source := l.options.Source4
@@ -85,8 +82,8 @@ func (l *loop) prepare(ifi *net.Interface) {
 	}
 }
 
-// run probes until stop is closed; ready is closed after the first requests.
-// It takes the thread it is called on for itself.
+// run probes until stop is closed, and closes ready after it has sent the first requests. It takes over the calling
+// thread.
 func (l *loop) run(ready chan<- struct{}, stop <-chan struct{}) error {
 	ifi, err := net.InterfaceByName(l.options.Interface)
 	if err != nil {
@@ -109,10 +106,10 @@ func (l *loop) run(ready chan<- struct{}, stop <-chan struct{}) error {
 	for first := true; ; {
 		if now >= next {
 			l.gap(before, now, tick)
-			l.receive() // what has arrived is heeded, as in a kernel, although this thread comes late
+			l.receive() // Apply pending announcements first, as a client's kernel would have done by now.
 			l.send(now)
 			before = now
-			// The grid is kept, but what was missed is not made up for.
+			// Keep the schedule, but skip the ticks that were missed.
 			next += (now-next)/int64(tick)*int64(tick) + int64(tick)
 			if first || now-l.accounted > int64(100*time.Millisecond) {
 				l.accounted = now
@@ -138,8 +135,7 @@ func (l *loop) run(ready chan<- struct{}, stop <-chan struct{}) error {
 	}
 }
 
-// finish ends the recording and waits for answers that are on the way, but not
-// for those that will not come.
+// finish ends the recording and waits briefly for replies that are still in flight.
 func (l *loop) finish(cpu *cpuClock) {
 	l.rec.end()
 	for end := time.Now().Add(20 * time.Millisecond); ; {
@@ -182,7 +178,7 @@ type pace struct {
 	done           int64
 }
 
-// newPace is silent for an interval of zero.
+// newPace returns a pace for n addresses. With an interval of zero, no address is ever due.
 func newPace(start int64, interval time.Duration, n int) pace {
 	return pace{start: start, spacing: int64(interval) / int64(n), n: n}
 }
@@ -199,17 +195,17 @@ func (p *pace) due(now int64, fn func(i int)) {
 	}
 }
 
-// cpuClock measures the calling thread.
+// cpuClock measures the CPU time of the calling thread.
 type cpuClock struct {
 	start    time.Duration
 	realtime bool
 }
 
-// sharpen asks for real-time scheduling, or at least for exact timers, for the
-// calling thread, and starts measuring its processor time.
+// sharpen requests real-time scheduling, or at least precise timers, for the calling thread, and starts to measure its
+// CPU time.
 func sharpen() *cpuClock {
 	err := unix.SchedSetAttr(0, &unix.SchedAttr{Policy: unix.SCHED_FIFO, Priority: realtimePriority}, 0)
-	// One nanosecond; the default slack is 50 µs. Fails never, matters little.
+	// Reduce the timer slack from its default of 50 µs to 1 ns. A failure would only cost precision.
 	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, 1, 0, 0, 0)
 	c := &cpuClock{realtime: err == nil}
 	c.start = c.used()

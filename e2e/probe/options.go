@@ -7,46 +7,41 @@ import (
 	"time"
 )
 
-// Options says what to watch and from where. Zero durations and rates take the
-// defaults given here.
+// Options configures a probe. Durations and rates that are zero take the documented defaults.
 type Options struct {
-	// Do runs a function in the client's network namespace; nil means here.
+	// Do runs a function in the client's network namespace. If it is nil, the probe uses the current namespace.
 	Do func(func() error) error
-	// Separate probes in a process of its own, so that neither the runtime of
-	// this one nor other programs hold the prober up. It needs [Main].
+	// Separate runs the probe in its own process, so that this process's Go runtime cannot delay it. The program must
+	// call [Main].
 	Separate bool
 	// Interface is the client's interface.
 	Interface string
-	// Source4 and Source6 are the client's own addresses there. The twelve
-	// addresses after each are used as senders of resolve requests and must
-	// belong to the segment and to nobody.
+	// Source4 and Source6 are the client's addresses on that interface. The twelve addresses after each are used as
+	// senders of resolve requests, so they must be in the subnet and unused.
 	Source4, Source6 netip.Addr
-	// Hosts are those the census asks.
+	// Hosts lists the hosts that the census queries.
 	Hosts []Station
 	// Addrs are the addresses to watch.
 	Addrs []netip.Addr
 	// Interval is the time between two echo requests, and between two resolve
 	// requests, for each address. Default 1 ms.
 	Interval time.Duration
-	// CensusInterval is the time between two rounds of the census for each
-	// address. Default 10 ms; negative means no census.
+	// CensusInterval is the time between two rounds of the census for each address. The default is 10 ms. A negative
+	// value disables the census.
 	CensusInterval time.Duration
-	// MaxRate bounds the packets sent a second; intervals are stretched to
-	// stay below it. Default 20000.
+	// MaxRate limits the packets sent per second, by lengthening the intervals. The default is 20000.
 	MaxRate int
-	// Relearn is how long echo requests may go unanswered before a reply to a
-	// resolve request is believed. Before that only announcements are, as in a
-	// host whose neighbour entry is still valid. Default 1 s; a nanosecond
-	// means that the newest reply is always believed.
+	// Relearn is how long echo requests must fail before the probe takes a new MAC address from a resolve reply. Until
+	// then it follows only announcements, like a host with a valid neighbour entry. The default is 1 s. With 1 ns, the
+	// probe always follows the latest reply.
 	Relearn time.Duration
-	// Timeout is how late an answer may come to count. Default 200 ms.
+	// Timeout is the round-trip time above which a reply counts as lost. The default is 200 ms.
 	Timeout time.Duration
-	// Window is the longest time between two answers of one host between which
-	// an answer of another proves that both had the address. Default 50 ms, or
-	// two intervals if that is more.
+	// Window is the longest time between two replies from one host within which a reply from another host proves a
+	// split brain. The default is 50 ms or two intervals, whichever is longer.
 	Window time.Duration
-	// Threshold is the length above which a silence is listed. Default 10 ms,
-	// or three intervals if that is more.
+	// Threshold is the duration above which an outage is listed. The default is 10 ms or three intervals, whichever is
+	// longer.
 	Threshold time.Duration
 }
 
@@ -86,8 +81,8 @@ func def(d *time.Duration, value time.Duration) {
 	}
 }
 
-// stretch fits the intervals to the rate: the two streams of one address take
-// at most two thirds of it, the census the rest.
+// stretch lengthens the intervals to fit MaxRate. The echo and resolve streams get at most two thirds of the rate, and
+// the census gets the rest.
 func (o *Options) stretch() {
 	n := time.Duration(len(o.Addrs))
 	second := time.Second / time.Duration(o.MaxRate)

@@ -5,13 +5,13 @@ import (
 	"net/netip"
 )
 
-// sighting is a received frame that says something about an address.
+// sighting is a parsed frame that concerns an address.
 type sighting struct {
 	kind sightingKind
 	addr netip.Addr
-	// mac is the frame's sender, claimed the MAC it says the address has.
+	// mac is the frame's source. claimed is the MAC address that the frame gives for the IP address.
 	mac, claimed [6]byte
-	// to is the receiver's address in a resolve reply: a spare one.
+	// to is the spare address to which a resolve reply was sent.
 	to   netip.Addr
 	echo payload
 }
@@ -25,7 +25,7 @@ const (
 	announcement
 )
 
-// parse never fails: what is none of the kinds is nothing.
+// parse never fails. It returns the zero kind for a frame that it does not recognise.
 func parse(b []byte) sighting {
 	if len(b) < ethLen {
 		return sighting{}

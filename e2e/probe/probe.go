@@ -23,8 +23,7 @@ type Probe struct {
 	marks []Mark
 }
 
-// Start begins to probe and returns once the first requests are sent. The
-// caller ends it with Stop.
+// Start starts a probe and returns once the first requests have been sent. The caller must call Stop.
 func Start(options Options) (*Probe, error) {
 	if err := options.complete(); err != nil {
 		return nil, fmt.Errorf("start probe: %w", err)
@@ -50,21 +49,20 @@ func (p *Probe) run(ready chan<- struct{}) error {
 	return p.options.Do(func() error { return newLoop(p.options, p.rec).run(ready, p.stop) })
 }
 
-// Stop ends the probing and reports all of it. It may be called again.
+// Stop stops the probe and returns the final report. Stop is idempotent.
 func (p *Probe) Stop() (Report, error) {
 	p.once.Do(func() { close(p.stop) })
 	<-p.done
 	return p.Report(), p.err
 }
 
-// Done is closed when nothing is sent any more: soon after the call of Stop, which then draws its conclusions.
+// Done returns a channel that is closed when the probe has stopped sending, before Stop analyses the recording.
 func (p *Probe) Done() <-chan struct{} { return p.done }
 
-// Report reports what was seen so far. The last requests may look lost because
-// their answers are still on the way.
+// Report analyses the recording so far. The latest requests may appear lost because their replies are in flight.
 func (p *Probe) Report() Report { return Analyze(p.Recording()) }
 
-// Recording returns what was seen so far.
+// Recording returns a copy of the recording so far.
 func (p *Probe) Recording() Recording {
 	rec, blocks := p.rec.parts()
 	rec.Events = slices.Concat(blocks...)
@@ -74,19 +72,19 @@ func (p *Probe) Recording() Recording {
 	return rec
 }
 
-// Mark puts a remark into the timeline, now.
+// Mark adds an annotation to the timeline at the current time.
 func (p *Probe) Mark(format string, args ...any) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.marks = append(p.marks, Mark{At: time.Now(), Text: fmt.Sprintf(format, args...)})
 }
 
-// Await waits until the named host of [Options.Hosts], or with an empty name anybody, has answered
-// for the address a request that was sent after the call.
+// Await waits until a host from [Options.Hosts] replies to a request for addr that was sent after the call. If host is
+// empty, any host will do.
 func (p *Probe) Await(ctx context.Context, addr netip.Addr, host string) error {
 	i := slices.Index(p.options.Addrs, addr)
 	if i < 0 {
-		return fmt.Errorf("await answer of %s for %s: not watched", who(host), addr)
+		return fmt.Errorf("await reply from %s for %s: the address is not watched", who(host), addr)
 	}
 	since := time.Now().UnixNano()
 	look := time.NewTicker(time.Millisecond)
@@ -98,9 +96,9 @@ func (p *Probe) Await(ctx context.Context, addr netip.Addr, host string) error {
 		select {
 		case <-look.C:
 		case <-p.done:
-			return fmt.Errorf("await answer of %s for %s: the probe has ended", who(host), addr)
+			return fmt.Errorf("await reply from %s for %s: the probe has stopped", who(host), addr)
 		case <-ctx.Done():
-			return fmt.Errorf("await answer of %s for %s: %w", who(host), addr, ctx.Err())
+			return fmt.Errorf("await reply from %s for %s: %w", who(host), addr, ctx.Err())
 		}
 	}
 }

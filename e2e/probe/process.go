@@ -15,10 +15,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// roleVariable is in the environment of a process that is to be a prober.
+// roleVariable is the environment variable that tells a child process to act as the prober.
 const roleVariable = "VIPD_E2E_PROBE"
 
-// How often the prober's process hands over events, and counters.
+// The intervals at which the prober process sends events and counters to its parent.
 const (
 	handEvents   = 20 * time.Millisecond
 	handCounters = 100 * time.Millisecond
@@ -26,9 +26,8 @@ const (
 
 var mainCalled atomic.Bool
 
-// Main turns this process into a prober if [Start] of another one made it for
-// that, and does not return then. A program that sets [Options.Separate] calls
-// it first of all in main or TestMain.
+// Main runs the prober and exits if this process was started by [Start] for that purpose. Otherwise it returns. A
+// program that sets [Options.Separate] must call Main at the beginning of main or TestMain.
 func Main() {
 	mainCalled.Store(true)
 	if os.Getenv(roleVariable) == "" {
@@ -42,16 +41,16 @@ func Main() {
 	os.Exit(0)
 }
 
-// update is what the prober's process tells the one that made it.
+// update is a message from the prober process to its parent.
 type update struct {
 	Err    string
 	Ready  bool
 	Events []Event
-	// Rest is the recording without its events; nil if that is not due.
+	// Rest is the recording without its events. It is nil in updates that carry only events.
 	Rest *Recording
 }
 
-// serve probes as the options on in say, until in ends, and writes updates.
+// serve reads the options from in, probes until in is closed, and writes updates to out.
 func serve(in io.Reader, out io.Writer) error {
 	var o Options
 	if err := gob.NewDecoder(in).Decode(&o); err != nil {
@@ -60,8 +59,8 @@ func serve(in io.Reader, out io.Writer) error {
 	urgent()
 	stop, ready, done := make(chan struct{}), make(chan struct{}), make(chan struct{})
 	go func() {
-		// Nothing more is written to in: this waits for its end.
-		_, _ = io.Copy(io.Discard, in) // the end of input, however it comes, is the word to stop
+		// The parent writes nothing more, so EOF or an error is the signal to stop.
+		_, _ = io.Copy(io.Discard, in)
 		close(stop)
 	}()
 	l := newLoop(o, newRecorder(o))
@@ -75,9 +74,8 @@ func serve(in io.Reader, out io.Writer) error {
 	return <-sent
 }
 
-// urgent gives all threads of this process, and so those to come, real-time
-// scheduling: the prober would otherwise wait for the runtime's other threads,
-// and these for everybody.
+// urgent gives real-time scheduling to all threads of this process, and thereby to future ones. Otherwise the prober
+// could wait for a runtime thread that other processes have preempted.
 func urgent() {
 	tasks, err := os.ReadDir("/proc/self/task")
 	if err != nil {
@@ -85,13 +83,13 @@ func urgent() {
 	}
 	for _, t := range tasks {
 		if tid, err := strconv.Atoi(t.Name()); err == nil {
-			// Without the right to, it goes on as it is; the report says so.
+			// Without the privilege, the prober runs at normal priority, and the report says so.
 			_ = unix.SchedSetAttr(tid, &unix.SchedAttr{Policy: unix.SCHED_FIFO, Priority: realtimePriority - 1}, 0)
 		}
 	}
 }
 
-// hand passes on what is recorded, from the first requests to the end.
+// hand streams the recording to the parent, from the first requests until the probe stops.
 func (r *recorder) hand(enc *gob.Encoder, ready, done <-chan struct{}) error {
 	<-ready
 	var passed int
@@ -103,7 +101,7 @@ func (r *recorder) hand(enc *gob.Encoder, ready, done <-chan struct{}) error {
 		now := time.Now()
 		u := update{Ready: true}
 		u.Events, passed = r.since(passed)
-		// Taken after the events, so that it has every host they speak of.
+		// The snapshot is taken after the events, so that it includes every host that they refer to.
 		rest := r.snapshot()
 		if last || len(rest.Hosts) != hosts || now.Sub(counters) >= handCounters {
 			counters, hosts = now, len(rest.Hosts)
@@ -125,7 +123,7 @@ func (r *recorder) hand(enc *gob.Encoder, ready, done <-chan struct{}) error {
 	}
 }
 
-// runSeparate is the other end of Main.
+// runSeparate starts the prober process, which runs [Main], and collects its updates.
 func runSeparate(o Options, rec *recorder, ready chan<- struct{}, stop <-chan struct{}) error {
 	if !mainCalled.Load() {
 		return errors.New("a separate process needs a call of Main first")
@@ -162,7 +160,7 @@ func runSeparate(o Options, rec *recorder, ready chan<- struct{}, stop <-chan st
 	return errors.Join(err, cmd.Wait())
 }
 
-// take merges updates until there are no more.
+// take merges updates into the recording until the stream ends.
 func take(dec *gob.Decoder, rec *recorder, ready chan<- struct{}) error {
 	for started := false; ; {
 		var u update
@@ -170,7 +168,7 @@ func take(dec *gob.Decoder, rec *recorder, ready chan<- struct{}) error {
 		case errors.Is(err, io.EOF) && started:
 			return nil
 		case err != nil:
-			return fmt.Errorf("hear from the prober's process: %w", err)
+			return fmt.Errorf("read from the prober process: %w", err)
 		case u.Err != "":
 			return errors.New(u.Err)
 		}

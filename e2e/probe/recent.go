@@ -7,10 +7,9 @@ import (
 	"time"
 )
 
-// What follows looks at the newest events only: its cost does not grow with the time that the probe has run.
+// The methods in this file read only recent events, so their cost does not grow with the length of the recording.
 
-// Since returns what [Probe.Recording] does, but of the events only those that were received at a moment or later, and no
-// marks.
+// Since is like [Probe.Recording], but omits the marks and all events received before from.
 func (p *Probe) Since(from time.Time) Recording {
 	rec, blocks := p.rec.parts()
 	first := len(blocks)
@@ -21,8 +20,7 @@ func (p *Probe) Since(from time.Time) Recording {
 	return rec
 }
 
-// Silences returns the silences of the echo stream that lasted beyond a moment, as the [Report] has them, whenever they
-// began.
+// Outages returns the outages of the echo stream that ended after beyond or are still open, however early they began.
 func (p *Probe) Silences(addr netip.Addr, beyond time.Time) []Silence {
 	rec, blocks := p.rec.parts()
 	i := slices.Index(rec.Addrs, addr)

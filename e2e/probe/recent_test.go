@@ -8,15 +8,17 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// What is asked of the newest events alone is what the whole recording says, wherever the blocks of events end.
+// Queries of recent events agree with the full recording, wherever the block boundaries fall.
 func TestRecentIsPartOfTheWhole(t *testing.T) {
 	begin := time.Unix(1000, 0)
 	addrs := []netip.Addr{vip4, vip6}
-	rec := newRecorder(Options{Addrs: addrs, Hosts: []Station{{Name: "node1"}}, Timeout: time.Second, Threshold: 20 * time.Millisecond})
+	rec := newRecorder(Options{
+		Addrs: addrs, Hosts: []Station{{Name: "node1"}}, Timeout: time.Second, Threshold: 20 * time.Millisecond,
+	})
 	rec.rec.Start = begin
 	p := &Probe{rec: rec}
 	at := func(ms int) int64 { return begin.Add(time.Duration(ms) * time.Millisecond).UnixNano() }
-	// The first address is silent from 30 to 90 ms and from 130 to 170 ms, the second never.
+	// The first address is down from 30 to 90 ms and from 130 to 170 ms. The second is always up.
 	for ms := 0; ms < 200; ms += 10 {
 		var events []Event
 		for addr := range addrs {
@@ -47,13 +49,13 @@ func TestRecentIsPartOfTheWhole(t *testing.T) {
 				}
 			}
 			if diff := cmp.Diff(len(want), len(p.Silences(addr, moment))); diff != "" {
-				t.Errorf("silences of %s beyond %d ms: %s", addr, ms, diff)
+				t.Errorf("outages of %s beyond %d ms: %s", addr, ms, diff)
 			} else if len(want) > 0 && p.Silences(addr, moment)[0] != want[0] {
-				t.Errorf("silences of %s beyond %d ms: %v, want %v", addr, ms, p.Silences(addr, moment), want)
+				t.Errorf("outages of %s beyond %d ms: %v, want %v", addr, ms, p.Silences(addr, moment), want)
 			}
 		}
 	}
 	if n := len(whole.Address(vip4).Echo.Silences); n != 2 {
-		t.Fatalf("%d silences in the whole, want 2", n)
+		t.Fatalf("%d outages in the full recording, want 2", n)
 	}
 }

@@ -8,19 +8,18 @@ import (
 	"time"
 )
 
-// blockSize is how many events are allocated at once: half a megabyte.
+// blockSize is the number of events that are allocated at once, about half a megabyte.
 const blockSize = 20000
 
-// recorder collects a recording while others look at it.
+// recorder accumulates a recording and allows concurrent readers.
 type recorder struct {
 	mu     sync.Mutex
 	rec    Recording
 	blocks [][]Event
 	ended  bool // rec.End is valid
 
-	// latest says, by address and known host, when the newest answered request
-	// was sent; a last place is for everybody. Those who look at it all the time
-	// must not make the prober wait for a lock.
+	// latest holds the send time of the latest request that got a reply, indexed by address and known host. The last
+	// column stands for any host. The values are atomic so that polling readers never block the prober.
 	latest [][]atomic.Int64
 	names  []string
 }
@@ -53,7 +52,7 @@ func (r *recorder) add(e Event) {
 	r.note(e)
 }
 
-// note remembers an answer for those who await one.
+// note records a reply for callers of Await.
 func (r *recorder) note(e Event) {
 	if e.Announcement {
 		return
@@ -65,7 +64,7 @@ func (r *recorder) note(e Event) {
 	}
 }
 
-// merge adds what another recorder handed over.
+// merge adds an update from the prober process.
 func (r *recorder) merge(u update) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -81,7 +80,7 @@ func (r *recorder) merge(u update) {
 	}
 }
 
-// since returns a copy of the events from the nth on and how many there are now.
+// since returns a copy of the events from index n on, and the total number of events.
 func (r *recorder) since(n int) ([]Event, int) {
 	r.mu.Lock()
 	blocks := slices.Clone(r.blocks)
@@ -97,7 +96,7 @@ func (r *recorder) since(n int) ([]Event, int) {
 	return events, total
 }
 
-// host finds the index of a MAC, adding an unknown one under its own name.
+// host returns the index of the host with a MAC address. An unknown host is added, named after the address.
 func (r *recorder) host(mac [6]byte) uint16 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -111,7 +110,7 @@ func (r *recorder) host(mac [6]byte) uint16 {
 	return uint16(len(r.rec.Hosts) - 1)
 }
 
-// virtual reports whether the host is one in name only, see [Station].
+// virtual reports whether the host is a VRRP virtual router; see [Station].
 func (r *recorder) virtual(host uint16) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -125,21 +124,21 @@ func (r *recorder) update(fn func(*Recording)) {
 	fn(&r.rec)
 }
 
-// end fixes the end of the recording.
+// end sets the end time of the recording.
 func (r *recorder) end() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.rec.End, r.ended = time.Now(), true
 }
 
-// snapshot copies what is recorded, without the events.
+// snapshot returns a copy of the recording without its events.
 func (r *recorder) snapshot() Recording {
 	rec, _ := r.parts()
 	return rec
 }
 
-// parts copies what is recorded, and returns the events in blocks that nobody changes any more. Under the lock it copies
-// no more than the blocks' headers, so that the prober does not wait for long.
+// parts returns a copy of the recording without its events, and the events in immutable blocks. It copies only slice
+// headers while it holds the lock, so that it barely delays the prober.
 func (r *recorder) parts() (Recording, [][]Event) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -153,8 +152,8 @@ func (r *recorder) parts() (Recording, [][]Event) {
 	return rec, slices.Clone(r.blocks)
 }
 
-// answeredSince reports whether a known host, or with an empty name anybody,
-// has answered for the address of that index a request sent since.
+// answeredSince reports whether a known host has replied to a request for address index addr that was sent at or after
+// since. If host is empty, any host will do.
 func (r *recorder) answeredSince(addr int, host string, since int64) bool {
 	latest := r.latest[addr]
 	if host == "" {

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Report is what a probe found out. Its JSON has durations in nanoseconds.
+// Report is the result of a probe. In JSON, durations are in nanoseconds.
 type Report struct {
 	Start     time.Time       `json:"start"`
 	End       time.Time       `json:"end"`
@@ -14,78 +14,75 @@ type Report struct {
 	Addresses []AddressReport `json:"addresses"`
 }
 
-// Prober says how well the prober itself ran.
+// Prober describes how accurately the prober itself ran.
 type Prober struct {
-	// Interval and CensusInterval are the real ones, after stretching to
-	// [Options.MaxRate].
+	// Interval and CensusInterval are the effective intervals, after adjustment to [Options.MaxRate].
 	Interval       time.Duration `json:"interval_ns"`
 	CensusInterval time.Duration `json:"census_interval_ns"`
 	Sent           int           `json:"sent"`
 	Received       int           `json:"received"`
-	// Refused counts frames that the interface did not take, as while its
-	// link was down. They are counted as sent too.
+	// Refused counts frames that the interface rejected, for example while its link was down. They also count as sent.
 	Refused int `json:"refused"`
-	// Dropped counts frames the kernel had no room for.
+	// Dropped counts received frames that did not fit into the ring buffer.
 	Dropped int `json:"dropped"`
 	// Gap is the longest time between two rounds of sending.
 	Gap time.Duration `json:"gap_ns"`
-	// Stalls are the gaps of several milliseconds.
+	// Stalls lists the gaps that lasted several milliseconds.
 	Stalls []Stall `json:"stalls,omitempty"`
-	// CPU is the processor time of the probing thread. It includes the
-	// kernel's work for the packets, much of it that of the answering hosts.
+	// CPU is the CPU time of the probing thread. It includes the kernel's packet processing, much of which is done on
+	// behalf of the replying hosts.
 	CPU time.Duration `json:"cpu_ns"`
 	// Realtime is true if the thread ran under SCHED_FIFO.
 	Realtime bool `json:"realtime"`
 }
 
-// AddressReport is what was seen of one address.
+// AddressReport holds the results for one address.
 type AddressReport struct {
 	Addr netip.Addr `json:"addr"`
-	// First is the first answer of any stream, zero if there was none.
+	// First is the time of the first reply on any stream. It is zero if there was no reply.
 	First time.Time `json:"first"`
-	// FirstHost is who gave it.
+	// FirstHost is the host that sent the first reply.
 	FirstHost string       `json:"first_host"`
 	Echo      StreamReport `json:"echo"`
 	Resolve   StreamReport `json:"resolve"`
-	// Census counts answers of both census streams by host.
+	// Census counts the replies to both kinds of census request, by host.
 	Census        map[string]int `json:"census,omitempty"`
 	Changes       []Change       `json:"changes,omitempty"`
 	Announcements []Announcement `json:"announcements,omitempty"`
-	DoubleAnswers []DoubleAnswer `json:"double_answers,omitempty"`
+	DoubleAnswers []DoubleAnswer `json:"split_brains,omitempty"`
 }
 
-// StreamReport is what was seen of one stream of requests.
+// StreamReport holds the results for one stream of requests.
 type StreamReport struct {
 	Sent int `json:"sent"`
-	// Answered counts requests answered within the timeout, Lost all others.
+	// Answered counts the requests that got a reply within the timeout. Lost counts all others.
 	Answered int `json:"answered"`
 	Lost     int `json:"lost"`
-	// Longest is the longest silence of any length, Silences are those longer
-	// than the threshold, in order.
+	// Longest is the longest outage, however short. Outages lists those above the threshold, in order.
 	Longest  Silence   `json:"longest"`
-	Silences []Silence `json:"silences,omitempty"`
+	Silences []Silence `json:"outages,omitempty"`
 }
 
-// Silence is the time between two consecutive answers.
+// Outage is the time between two consecutive replies.
 type Silence struct {
 	Start    time.Time     `json:"start"`
 	End      time.Time     `json:"end"`
 	Duration time.Duration `json:"duration_ns"`
-	// Before and After are the hosts that answered last and first.
+	// Before and After are the hosts that sent the last reply before the outage and the first reply after it.
 	Before string `json:"before"`
 	After  string `json:"after,omitempty"`
-	// Open is true if nobody answered until the end of the recording.
+	// Open is true if the outage lasted until the end of the recording.
 	Open bool `json:"open,omitempty"`
-	// Stalled is how much of the time the prober itself stalled.
+	// Stalled is the part of the outage during which the prober itself stalled.
 	Stalled time.Duration `json:"stalled_ns,omitempty"`
 }
 
-// Change is the moment another host began to answer, outside of double answers.
+// Change is the instant at which another host began to serve the address, outside any split brain.
 type Change struct {
 	At   time.Time `json:"at"`
 	From string    `json:"from"`
 	To   string    `json:"to"`
-	// Gap is the time since From's last answer, over all streams.
+	// Gap is the time since From's last reply on any stream.
 	Gap time.Duration `json:"gap_ns"`
 }
 
@@ -95,19 +92,18 @@ type Announcement struct {
 	Host string    `json:"host"`
 }
 
-// DoubleAnswer is a time during which two hosts answered, from the first answer
-// to the last that prove it.
+// SplitBrain is a period in which two hosts served the same address, from the first reply that proves it to the last.
 type DoubleAnswer struct {
 	Addr  netip.Addr `json:"addr"`
 	At    time.Time  `json:"at"`
 	Until time.Time  `json:"until"`
-	// Hosts are the two, by name.
+	// Hosts are the names of the two hosts.
 	Hosts [2]string `json:"hosts"`
-	// Proofs counts the answers that lie around one of the other host.
+	// Proofs counts the pairs of replies from one host that enclose a reply from the other.
 	Proofs int `json:"proofs"`
 }
 
-// Address returns the part about one address, or nil.
+// Address returns the results for one address, or nil if the address was not watched.
 func (r *Report) Address(addr netip.Addr) *AddressReport {
 	for i := range r.Addresses {
 		if r.Addresses[i].Addr == addr {
@@ -117,7 +113,7 @@ func (r *Report) Address(addr netip.Addr) *AddressReport {
 	return nil
 }
 
-// DoubleAnswers returns those of all addresses.
+// SplitBrains returns the split brains of all addresses.
 func (r *Report) DoubleAnswers() []DoubleAnswer {
 	var all []DoubleAnswer
 	for _, a := range r.Addresses {

@@ -26,10 +26,9 @@ type ring struct {
 	fd   int
 	mem  []byte
 	next int
-	// alone waits behind the back of the Go runtime, which would otherwise wake
-	// up 50000 times a second to see whether this thread still sleeps. The price
-	// is that the runtime interrupts the thread now and then and takes others to
-	// resume it: good only where those are as urgent as this one.
+	// alone makes wait use a raw system call. Otherwise the Go runtime would wake up 50,000 times per second to check on
+	// the sleeping thread. In exchange, the runtime occasionally preempts the thread and needs other threads to resume
+	// it, so this is safe only if those have real-time priority too.
 	alone bool
 }
 
@@ -70,7 +69,7 @@ func (r *ring) setUp(ifi *net.Interface) error {
 
 func htons(v uint16) uint16 { return v<<8 | v>>8 }
 
-// filter lets ARP, ICMP and ICMPv6 through.
+// filter returns a socket filter that accepts ARP, ICMP and ICMPv6.
 func filter() *unix.SockFprog {
 	const load8, load16 = unix.BPF_LD | unix.BPF_B | unix.BPF_ABS, unix.BPF_LD | unix.BPF_H | unix.BPF_ABS
 	const equal, ret = unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, unix.BPF_RET | unix.BPF_K
@@ -89,8 +88,8 @@ func filter() *unix.SockFprog {
 	return &unix.SockFprog{Len: uint16(len(prog)), Filter: &prog[0]}
 }
 
-// each hands every frame received so far to fn with the kernel's time stamp
-// (Unix nanoseconds) and returns how many there were. fn must not keep the frame.
+// each calls fn for every frame received so far, with the kernel's timestamp in Unix nanoseconds, and returns the
+// number of frames. fn must not retain the frame.
 func (r *ring) each(fn func(frame []byte, at int64)) int {
 	for n := 0; ; n++ {
 		slot := r.mem[r.next*ringFrame:][:ringFrame]
@@ -109,11 +108,11 @@ func (r *ring) send(frame []byte) error {
 	return err
 }
 
-// wait sleeps until a frame is there or the time is over.
+// wait blocks until a frame arrives or d has elapsed.
 func (r *ring) wait(d time.Duration) {
 	fds := [1]unix.PollFd{{Fd: int32(r.fd), Events: unix.POLLIN}}
 	ts := unix.NsecToTimespec(int64(d))
-	// An interrupted wait counts as over.
+	// An interrupted wait is treated as a timeout.
 	if r.alone {
 		_, _, _ = unix.RawSyscall6(unix.SYS_PPOLL, uintptr(unsafe.Pointer(&fds[0])), 1, uintptr(unsafe.Pointer(&ts)), 0, 0, 0)
 		return
@@ -121,7 +120,7 @@ func (r *ring) wait(d time.Duration) {
 	_, _ = unix.Ppoll(fds[:], &ts, nil)
 }
 
-// dropped returns how many frames found no room since the last call.
+// dropped returns the number of frames that did not fit into the ring since the last call.
 func (r *ring) dropped() int {
 	st, err := unix.GetsockoptTpacketStats(r.fd, unix.SOL_PACKET, unix.PACKET_STATISTICS)
 	if err != nil {

@@ -13,11 +13,10 @@ type entry struct {
 	text string
 }
 
-// announcementBurst is how far apart announcements of one host are shown as one.
+// announcementBurst is the interval within which one host's announcements are shown as a single line.
 const announcementBurst = time.Second
 
-// Timeline writes what happened to one address, a line each, in seconds since
-// the start of the recording.
+// Timeline writes the events of one address, one per line, with times in seconds since the start of the recording.
 func (r *Report) Timeline(w io.Writer, addr netip.Addr) error {
 	a := r.Address(addr)
 	if a == nil {
@@ -31,19 +30,19 @@ func (r *Report) Timeline(w io.Writer, addr netip.Addr) error {
 		add(m.At, "* %s", m.Text)
 	}
 	if a.First.IsZero() {
-		add(r.End, "nobody has answered")
+		add(r.End, "no host has replied")
 	} else {
-		add(a.First, "first answer, from %s", a.FirstHost)
+		add(a.First, "first reply, from %s", a.FirstHost)
 	}
 	for _, c := range a.Changes {
-		add(c.At.Add(-c.Gap), "%s answered last", c.From)
-		add(c.At, "first answer from %s, %s later", c.To, short(c.Gap))
+		add(c.At.Add(-c.Gap), "last reply from %s", c.From)
+		add(c.At, "first reply from %s, %s later", c.To, short(c.Gap))
 	}
 	for _, s := range a.Echo.Silences {
 		add(s.End, "%s", s.describe())
 	}
 	for _, d := range a.DoubleAnswers {
-		add(d.At, "TWO HOSTS ANSWER: %s and %s, for %s (%d proofs)", d.Hosts[0], d.Hosts[1], short(d.Until.Sub(d.At)), d.Proofs)
+		add(d.At, "SPLIT BRAIN: %s and %s, for %s (%d proofs)", d.Hosts[0], d.Hosts[1], short(d.Until.Sub(d.At)), d.Proofs)
 	}
 	for _, s := range r.Prober.Stalls {
 		add(s.Start, "the prober itself stalled for %s", short(s.Duration))
@@ -69,9 +68,9 @@ func (a *AddressReport) announcements(add func(time.Time, string, ...any)) {
 }
 
 func (s Silence) describe() string {
-	text := "silence " + short(s.Duration).String()
+	text := "outage of " + short(s.Duration).String()
 	if s.Open {
-		text += " and on, since " + s.Before + " answered"
+		text += " and continuing, since the last reply from " + s.Before
 	} else if s.Before != s.After {
 		text += " from " + s.Before + " to " + s.After
 	}

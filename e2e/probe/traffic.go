@@ -2,7 +2,7 @@ package probe
 
 import "time"
 
-// send sends what is due.
+// send sends the requests that are due.
 func (l *loop) send(now int64) {
 	l.main.due(now, func(i int) {
 		t := l.targets[i]
@@ -10,7 +10,7 @@ func (l *loop) send(now int64) {
 		if t.learned {
 			l.echo(t, Echo, noTarget)
 		} else {
-			// Asked for, but by nobody: a client without an entry sends nothing.
+			// A client without a neighbour entry sends nothing, so the request counts as lost.
 			l.count(t, Echo)
 		}
 	})
@@ -21,7 +21,7 @@ func (l *loop) send(now int64) {
 	})
 }
 
-// ask takes the census of one host.
+// ask sends the census requests to one host.
 func (l *loop) ask(t *target, host uint16) {
 	l.echo(t, CensusEcho, host)
 	l.resolve(t, host)
@@ -38,7 +38,7 @@ func (l *loop) echo(t *target, s Stream, host uint16) {
 	l.count(t, s)
 }
 
-// resolve asks everybody, or one host.
+// resolve sends an ARP request or neighbour solicitation, either to one host or to all.
 func (l *loop) resolve(t *target, host uint16) {
 	everybody := host == noTarget
 	var spare int
@@ -48,14 +48,13 @@ func (l *loop) resolve(t *target, host uint16) {
 		t.round[0] = (t.round[0] + 1) % broadcastSpares
 		spare = t.round[0]
 	} else {
-		// All hosts of a round are asked from the same address, told apart by
-		// their own.
+		// All requests of a census round use the same sender address. The replies differ by their source MAC address.
 		if host == 0 {
 			t.round[1] = (t.round[1] + 1) % censusSpares
 		}
 		spare, mac, stream = broadcastSpares+t.round[1], l.macs[host], CensusResolve
 	}
-	// Within one census round the earliest time stands for all.
+	// The time of a census round's first request stands for the whole round.
 	if everybody || host == 0 {
 		t.resolveAt[spare] = time.Now().UnixNano()
 	}
@@ -74,7 +73,7 @@ func (l *loop) count(t *target, s Stream) {
 	l.rec.update(func(r *Recording) { r.Sent[t.index][s]++ })
 }
 
-// receive takes in what has arrived.
+// receive processes the frames that have arrived.
 func (l *loop) receive() {
 	l.received += l.ring.each(func(frame []byte, at int64) {
 		s := parse(frame)
@@ -110,7 +109,7 @@ func (l *loop) resolved(t *target, s sighting, spare int, at int64) {
 	l.answer(t, s, e, noTarget)
 }
 
-// learn is what a neighbour cache does.
+// learn updates the emulated neighbour cache.
 func (t *target) learn(mac [6]byte, at int64) {
 	if t.believed != mac || !t.learned {
 		t.answered = at
@@ -118,8 +117,8 @@ func (t *target) learn(mac [6]byte, at int64) {
 	t.believed, t.learned = mac, true
 }
 
-// answer records an answer for the host that gave it: by its MAC, or, where that
-// is a virtual one, the host that was asked.
+// answer records a reply. It attributes the reply by its source MAC address or, if that is a virtual one, to the host
+// that was queried.
 func (l *loop) answer(t *target, s sighting, e Event, asked uint16) {
 	e.Addr, e.Host = t.index, l.rec.host(s.mac)
 	virtual := l.rec.virtual(e.Host)
@@ -139,8 +138,7 @@ func (l *loop) answer(t *target, s sighting, e Event, asked uint16) {
 	t.lastHost, t.lastAt = e.Host, e.Received
 }
 
-// confirm asks both sides of a quick change again, the former first, to learn at
-// once whether both answer.
+// confirm queries the old holder and then the new one right after a change, to find out whether both still reply.
 func (l *loop) confirm(t *target, former, latter uint16, at int64) {
 	if at-t.confirmed < int64(confirmAfter) {
 		return

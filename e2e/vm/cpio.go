@@ -8,9 +8,8 @@ import (
 	"strings"
 )
 
-// cpioWriter writes the archive format that the kernel unpacks as its first
-// root file system: "newc" of Documentation/driver-api/early-userspace/
-// buffer-format.rst. Parent directories are added by themselves.
+// cpioWriter writes an initramfs in the "newc" format of Documentation/driver-api/early-userspace/buffer-format.rst.
+// It adds parent directories automatically.
 type cpioWriter struct {
 	w       io.Writer
 	written int64

@@ -1,21 +1,18 @@
-// Package vm runs a package's Go tests inside a small virtual machine, for
-// kernel drivers that the host lacks (bonding, team, dummy, netem, ...).
+// Package vm runs a package's Go tests inside a small virtual machine, to test kernel drivers that the host may lack,
+// such as bonding, team, dummy and netem.
 //
-// The machine is Debian's stock cloud kernel under qemu's own emulation, so it
-// needs neither KVM nor the network. Its only program is the test binary: an
-// initramfs holds that binary, the kernel modules it asked for and a tiny init,
-// nothing else. Boot, tests and power-off take seconds. prepare.sh in this
-// directory gets qemu and the kernel once.
+// The machine boots Debian's stock cloud kernel under QEMU's software emulation, so it needs neither KVM nor network
+// access. Its initramfs contains only the test binary, the requested kernel modules and a minimal init. Booting and
+// powering off take a few seconds. prepare.sh in this directory installs QEMU and fetches the kernel.
 //
-// A test says which others to run inside:
+// A test on the host selects the tests to run inside:
 //
 //	func TestBondingDriver(t *testing.T) {
 //		vm.Run(t, vm.Options{Package: "vipd/bond", Pattern: "^TestKernel"})
 //	}
 //
-// Inside, the test binary is root in an otherwise empty system, has its testdata
-// below the working directory, and finds the variable VIPD_VM set; loopback is
-// down. Several hosts are network namespaces joined by veth pairs.
+// Inside, the test binary runs as root, with its testdata below the working directory and VIPD_VM set in the
+// environment. The loopback interface is down. Tests that need several hosts use network namespaces and veth pairs.
 //
-// Timings inside are usable but not sharp: every instruction is emulated.
+// Timing inside the machine is imprecise, because every instruction is emulated.
 package vm

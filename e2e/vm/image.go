@@ -15,8 +15,7 @@ import (
 	"vipd/e2e/vm/guest/task"
 )
 
-// buildImage builds the test binary and init, and packs them with the modules
-// and programs into the file image. dir takes the binaries.
+// buildImage builds the test binary and init in dir, and packs them into image with the modules and programs.
 func buildImage(ctx context.Context, k kernel, o Options, dir, image string) error {
 	pkgDir, err := goTool(ctx, "list", "-f", "{{.Dir}}", o.Package)
 	if err != nil {
@@ -97,7 +96,7 @@ func fill(archive *cpioWriter, o Options, modules []string, initFile, testFile, 
 	return archive.close()
 }
 
-// addTree copies the regular files below a directory of the host, if there is one.
+// addTree copies the regular files below a host directory into the archive. A missing directory is not an error.
 func addTree(archive *cpioWriter, from, to string) error {
 	if !exists(from) {
 		return nil
@@ -110,7 +109,7 @@ func addTree(archive *cpioWriter, from, to string) error {
 	})
 }
 
-// goTool runs the go command for static binaries and returns what it printed.
+// goTool runs the go command with cgo disabled and returns its output.
 func goTool(ctx context.Context, verb string, args ...string) (string, error) {
 	if verb != "list" {
 		args = append([]string{"-tags=hashicorpmetrics"}, args...)

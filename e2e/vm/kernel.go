@@ -17,10 +17,10 @@ const qemu = "qemu-system-x86_64"
 // kernel is the unpacked kernel package.
 type kernel struct {
 	image   string            // the bootable kernel
-	modules map[string]string // module name, with _ for -, to its file
+	modules map[string]string // maps a module name, with - replaced by _, to its file
 }
 
-// findKernel finds what prepare.sh left; its error says how to get it.
+// findKernel locates the kernel that prepare.sh unpacked. The error explains how to get it.
 func findKernel() (kernel, error) {
 	if _, err := exec.LookPath(qemu); err != nil {
 		return kernel{}, fmt.Errorf("%s is not installed: run sh e2e/vm/prepare.sh", qemu)
@@ -64,9 +64,8 @@ func moduleRoot() (string, error) {
 
 func moduleName(name string) string { return strings.ReplaceAll(name, "-", "_") }
 
-// resolve returns the files of the named modules in an order in which they can
-// be loaded. A name without * that no file has may be built into the kernel; it
-// is an error nevertheless, since nobody would notice a misspelt one.
+// resolve returns the files of the named modules in load order. A name without * that matches no file is an error, even
+// though the module may be built in, because a misspelt name would otherwise go unnoticed.
 func (k kernel) resolve(names []string) ([]string, error) {
 	var order []string
 	done := make(map[string]bool)

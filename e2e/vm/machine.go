@@ -16,29 +16,30 @@ import (
 type machine struct {
 	kernel  kernel
 	image   string
-	dir     string // takes the console's log
+	dir     string // receives the console log
 	options Options
 }
 
-// run boots the machine and calls line for each line that the test binary
-// wrote, until the machine stops or ctx ends, which stops it.
+// run boots the machine and calls line for each line of the test binary's output. It returns when the machine stops,
+// and stops the machine when ctx is done.
 func (m machine) run(ctx context.Context, line func(string)) error {
 	priority := "0"
 	if m.options.CPUs > 1 {
-		priority = "-15" // it runs daemons, which have times to keep; on this host, they would run in real time
+		priority = "-15" // The guest runs daemons that must renew their leases on time.
 	}
 	cmd := exec.CommandContext(ctx, "nice", "-n", priority, qemu,
 		"-accel", "tcg", "-cpu", "max", "-smp", strconv.Itoa(m.options.CPUs), "-m", strconv.Itoa(m.options.MemoryMiB),
 		"-display", "none", "-monitor", "none", "-nodefaults", "-no-reboot",
 		"-qmp", "unix:"+m.controlFile()+",server=on,wait=off",
-		// The first serial line takes the kernel's messages, the second the tests'.
+		// The first serial port carries the kernel's messages, and the second the test output.
 		"-serial", "file:"+m.consoleFile(), "-serial", "stdio",
 		"-kernel", m.kernel.image, "-initrd", m.image,
-		// The last ones leave out what costs time only: defences, zeroed pages, and doubts about the clock.
+		// The last options save emulation time: no CPU mitigations, no page zeroing, and no clocksource watchdog.
 		"-append", "console=ttyS0 loglevel=5 panic=-1 random.trust_cpu=on mitigations=off init_on_alloc=0 tsc=reliable")
 	if m.options.Cable != nil {
 		cmd.ExtraFiles = []*os.File{m.options.Cable} // becomes descriptor 3
-		cmd.Args = append(cmd.Args, "-netdev", "tap,id=cable,fd=3", "-device", "virtio-net-pci,netdev=cable,mac="+m.options.MAC.String())
+		nic := "virtio-net-pci,netdev=cable,mac=" + m.options.MAC.String()
+		cmd.Args = append(cmd.Args, "-netdev", "tap,id=cable,fd=3", "-device", nic)
 	}
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
@@ -69,7 +70,7 @@ func (m machine) consoleFile() string { return filepath.Join(m.dir, "console.log
 
 func (m machine) controlFile() string { return filepath.Join(m.dir, "control") }
 
-// console returns the end of what the kernel and init printed.
+// console returns the tail of the output of the kernel and init.
 func (m machine) console() string {
 	text, err := os.ReadFile(m.consoleFile())
 	if err != nil {

@@ -1,9 +1,7 @@
 #!/bin/sh
-# Gets what the virtual-machine tests need: qemu (installed with apt-get) and
-# Debian's stock cloud kernel with its modules (unpacked below .cache/vm/ at the
-# repository root; nothing of it is installed on this host). Needs Debian or a
-# relative of it, amd64, and root for the installing. Running it again is cheap
-# and changes nothing.
+# Prepares the virtual-machine tests: installs QEMU with apt-get, and unpacks Debian's stock cloud kernel and its
+# modules into .cache/vm/. The kernel is not installed on this host. Requires Debian or a derivative on amd64, and
+# root to install QEMU. The script is idempotent.
 set -eu
 
 die() {

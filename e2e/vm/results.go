@@ -28,14 +28,13 @@ type result struct {
 
 func (r *result) output() string { return strings.Join(r.lines, "\n") }
 
-// results reads the output of a test binary run with -test.v, line by line.
-// Parallel tests inside are told apart by their "=== " lines as far as the
-// testing package prints them.
+// results parses the output of a test binary that runs with -test.v. It attributes the output of parallel tests by the
+// "=== " lines that package testing prints.
 type results struct {
 	tests   []*result
 	current *result
-	exited  bool // the machine's init saw the test binary end ...
-	code    int  // ... with this status
+	exited  bool // whether the machine's init saw the test binary exit
+	code    int  // the exit status, if exited
 }
 
 var (
@@ -44,7 +43,7 @@ var (
 	outcomes  = map[string]outcome{"PASS": passed, "FAIL": failed, "SKIP": skipped}
 )
 
-// add takes the next line.
+// add parses the next line.
 func (r *results) add(line string) {
 	if code, ok := strings.CutPrefix(line, task.ExitPrefix); ok {
 		n, err := strconv.Atoi(code)

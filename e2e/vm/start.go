@@ -9,11 +9,11 @@ import (
 	"testing"
 )
 
-// Machine runs beside the test that started it.
+// Machine is a virtual machine that runs concurrently with the test that started it.
 type Machine struct{ machine }
 
-// Start boots a machine as [Run] does, and returns at once. What runs inside goes on until the test ends; the end of what
-// it said is shown if the test failed.
+// Start boots a machine like [Run], but returns immediately. The machine runs until the test ends. If the test fails,
+// Start prints the tail of the machine's output.
 func Start(t *testing.T, o Options) *Machine {
 	t.Helper()
 	m := prepare(t, o)
@@ -39,13 +39,13 @@ func Start(t *testing.T, o Options) *Machine {
 	return &Machine{m}
 }
 
-// Pause stops the machine with all its clocks, as for a snapshot. [Machine.Resume] lets it go on.
+// Pause stops the machine and all its clocks, as a snapshot does.
 func (m *Machine) Pause() error { return m.command("stop") }
 
 // Resume undoes Pause.
 func (m *Machine) Resume() error { return m.command("cont") }
 
-// command has qemu do something, by its machine protocol (docs/interop/qmp-spec.rst there).
+// command executes a QMP command; see docs/interop/qmp-spec.rst in QEMU.
 func (m *Machine) command(name string) error {
 	conn, err := net.Dial("unix", m.controlFile())
 	if err != nil {
@@ -64,7 +64,7 @@ func (m *Machine) command(name string) error {
 	return nil
 }
 
-// answered reads until a command is done. Greetings and events come in between.
+// answered reads QMP messages until the response to a command arrives, skipping greetings and events.
 func answered(answers *json.Decoder) error {
 	for {
 		var a struct{ Return, Error json.RawMessage }

@@ -17,10 +17,11 @@ const Env = "VIPD_VM"
 // Inside reports whether this process runs inside a machine that Run started.
 func Inside() bool { return os.Getenv(Env) != "" }
 
-// limit is for boot and tests together. It only ends a machine that hangs: on a busy host, emulation may take ten times as long.
+// limit is the timeout for boot and tests together. It only catches a machine that hangs, because emulation can be ten
+// times slower on a busy host.
 const limit = 40 * time.Minute
 
-// Options say what to run and in what machine.
+// Options selects the tests and configures the machine.
 type Options struct {
 	// Package is the import path whose tests are run.
 	Package string
@@ -33,14 +34,14 @@ type Options struct {
 	// Modules are the kernel modules to load, in this order and after what they
 	// depend on. A name may end in * ("nft_*"). Nil means DefaultModules.
 	Modules []string
-	// Programs are programs of the host ("ip") to have inside, with the shared
-	// libraries they need, at the path they have here.
+	// Programs lists host programs, such as "ip", to copy into the machine at the same path, with their shared
+	// libraries.
 	Programs []string
-	// CPUs is the number of emulated processors. Zero means one.
+	// CPUs is the number of emulated CPUs. The default is one.
 	CPUs int
 	// MemoryMiB is the machine's memory. Zero means 512.
 	MemoryMiB int
-	// Cable is a tap for the machine's eth0, which has this MAC; nil: there is none.
+	// Cable is an optional tap device for the machine's eth0, and MAC is that interface's address.
 	Cable *os.File
 	MAC   net.HardwareAddr
 }
@@ -51,12 +52,10 @@ var DefaultModules = []string{
 	"ifb", "vrf", "vxlan", "nf_tables", "nft_*", "sch_netem",
 }
 
-// Run builds the test binary of a package, boots a machine that runs it, and
-// makes each of its tests a subtest of t with the same name, output and
-// outcome. A machine that dies, hangs or runs no test at all fails t.
+// Run builds a package's test binary, boots a machine that runs it, and reports each test inside as a subtest of t with
+// the same name, output and outcome. t fails if the machine crashes, hangs or runs no test.
 //
-// Where qemu or the kernel is missing the test is skipped, or fails if the
-// environment says CI=true. With -short it is skipped.
+// If QEMU or the kernel is missing, the test is skipped, or fails with CI=true. With -short it is always skipped.
 func Run(t *testing.T, o Options) {
 	t.Helper()
 	m := prepare(t, o)
@@ -75,7 +74,7 @@ func Run(t *testing.T, o Options) {
 	}
 }
 
-// prepare makes a machine that has not been started. Where none can run it ends the test, as [Run] says.
+// prepare returns a machine that is ready to start. It skips or fails the test as described for [Run].
 func prepare(t *testing.T, o Options) machine {
 	t.Helper()
 	if testing.Short() {
@@ -94,7 +93,7 @@ func prepare(t *testing.T, o Options) machine {
 	return machine{kernel: kernel, image: image, dir: dir, options: o}
 }
 
-// report turns what the machine's tests said into subtests of t.
+// report turns the results from inside the machine into subtests of t.
 func report(t *testing.T, got results) {
 	t.Helper()
 	for _, test := range got.tests {

@@ -16,8 +16,7 @@ func TestRun(t *testing.T) {
 	})
 }
 
-// A failure inside must not look like a success outside, nor may a machine that
-// does not come up.
+// A test that fails inside the machine, or a machine that does not boot, must fail the test outside.
 func TestFailureIsSeen(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a virtual machine")

@@ -1,6 +1,5 @@
-// Command guest is the first process of a test machine: it mounts the usual
-// file systems, loads kernel modules, runs the test binary, says how that ended
-// and stops the machine.
+// Command guest is the init process of a test machine. It mounts the usual file systems, loads kernel modules, runs the
+// test binary, reports its exit status, and stops the machine.
 package main
 
 import (
@@ -23,7 +22,7 @@ func main() {
 	if err := run(); err != nil {
 		fmt.Fprintln(os.Stderr, "guest:", err)
 	}
-	// qemu runs with -no-reboot: a restart ends it.
+	// QEMU runs with -no-reboot, so it exits when the guest restarts.
 	if err := unix.Reboot(unix.LINUX_REBOOT_CMD_RESTART); err != nil {
 		fmt.Fprintln(os.Stderr, "guest: restart:", err)
 	}
@@ -56,7 +55,7 @@ func run() error {
 		return err
 	}
 	fmt.Fprintf(out, "%s%d\n", task.ExitPrefix, code)
-	// With an argument TCSBRK waits until everything has left the serial line.
+	// With a non-zero argument, TCSBRK waits until the serial port has sent all output.
 	return unix.IoctlSetInt(int(out.Fd()), unix.TCSBRK, 1)
 }
 
@@ -72,7 +71,7 @@ func runTests(work task.Task, out *os.File) (int, error) {
 	return cmd.ProcessState.ExitCode(), nil
 }
 
-// mountAll leaves /tmp to the root, which is in memory anyway: what was packed may lie there.
+// mountAll does not mount /tmp, because the root is already in memory and may contain files there.
 func mountAll() error {
 	for _, m := range []struct{ kind, at string }{
 		{"devtmpfs", "/dev"}, {"proc", "/proc"}, {"sysfs", "/sys"}, {"tmpfs", "/run"},

@@ -1,5 +1,5 @@
-// Package selftest has tests for the virtual-machine lane to run: they pass
-// only inside a machine, and one fails there on purpose when asked to.
+// Package selftest contains the tests with which package vm tests itself. They pass only inside a machine, and one of
+// them fails on request.
 package selftest
 
 import (

@@ -1,14 +1,14 @@
-// Package task is what the host tells the machine's init to do.
+// Package task defines the instructions that the host passes to the machine's init.
 package task
 
-// Places inside the machine.
+// Paths inside the machine.
 const (
 	File   = "/task.json" // the Task, as JSON
 	Binary = "/test"      // the test binary
 	Dir    = "/package"   // working directory of the test binary, with its testdata
 )
 
-// Device is where the test binary's output goes, one line of text each.
+// Device is the serial port that carries the test binary's output.
 const Device = "/dev/ttyS1"
 
 // ExitPrefix starts the last line on Device: the prefix and the test binary's
