@@ -25,7 +25,7 @@ const specification = `groups:
   addresses: [10.9.0.50/24, fd09::50/64]
 `
 
-// patience is the timeout for one chapter.
+// chapterTimeout is the timeout for one chapter.
 const patience = 30 * time.Second
 
 // build creates the network and starts the daemons.

@@ -17,7 +17,7 @@ var (
 	vip6 = netip.MustParseAddr("fd09::50:1")
 )
 
-// patience is the timeout for conditions. It is long enough for a busy machine.
+// waitTimeout is the timeout for conditions. It is long enough for a busy machine.
 const patience = 30 * time.Second
 
 func TestMain(m *testing.M) {

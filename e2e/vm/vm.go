@@ -17,7 +17,7 @@ const Env = "VIPD_VM"
 // Inside reports whether this process runs inside a machine that Run started.
 func Inside() bool { return os.Getenv(Env) != "" }
 
-// limit is the timeout for boot and tests together. It only catches a machine that hangs, because emulation can be ten
+// runTimeout is the timeout for boot and tests together. It only catches a machine that hangs, because emulation can be ten
 // times slower on a busy host.
 const limit = 40 * time.Minute
 
