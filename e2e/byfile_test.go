@@ -28,7 +28,7 @@ func TestFoundedByNodeFile(t *testing.T) {
 	}
 	secret := write("secret", base64.StdEncoding.EncodeToString(trust.NewSecret().Bytes())+"\n")
 	specification := write("vips.yaml", fmt.Sprintf("groups:\n- {name: web, interface: eth0, addresses: [%s/24]}\n", web4))
-	s := on(t, harness.New(t, harness.Options{Nodes: 3, Apart: true, Config: fmt.Sprintf(
+	s := on(t, harness.New(t, harness.Options{Nodes: 3, Standalone: true, Config: fmt.Sprintf(
 		"cluster:\n  members: [10.9.0.1, 10.9.0.2, 10.9.0.3]\n  secret_file: %s\n  specification: %s\n", secret, specification)}))
 	s.Must(s.AwaitGroup(s.Wait(), "web", "is held", func(g api.GroupStatus) bool { return g.Holder != "" && g.Waiting == "" }))
 	s.whole()

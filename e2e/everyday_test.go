@@ -171,7 +171,7 @@ func TestStartRemovesWhatNothingGuards(t *testing.T) {
 	s.nft(n, "flush ruleset")
 	w.step("the host boots, and has its network before its daemon runs")
 	s.Must(n.Guard(s.Wait()))
-	s.Must(n.Host.Mend())
+	s.Must(n.Host.Repair())
 	w.dwell(100 * time.Millisecond)
 	w.held("web", next, web4, web6)
 	if !s.carries(n, web4) {

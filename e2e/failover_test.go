@@ -70,7 +70,7 @@ func TestHolderLost(t *testing.T) {
 	}
 }
 
-func mend(s *scene, n *harness.Node) { s.Must(n.Host.Mend()) }
+func mend(s *scene, n *harness.Node) { s.Must(n.Host.Repair()) }
 
 // Planned changes cause hardly any interruption: moves, drains, and a clean stop.
 func TestPlanned(t *testing.T) {

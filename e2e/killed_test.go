@@ -188,7 +188,7 @@ func (u *tour) draw(all []change) change {
 // each change.
 func TestKilledWhileFounded(t *testing.T) {
 	t.Parallel()
-	u := &tour{scene: on(t, harness.New(t, harness.Options{Nodes: 1, Apart: true})), wanted: map[string]state.Role{}}
+	u := &tour{scene: on(t, harness.New(t, harness.Options{Nodes: 1, Standalone: true})), wanted: map[string]state.Role{}}
 	u.rand = rand.New(rand.NewPCG(*killedSeed, 1))
 	rounds := *killedRounds
 	if rounds == 0 {
@@ -207,7 +207,7 @@ func TestKilledWhileFew(t *testing.T) {
 	if *killedRounds == 0 {
 		t.Skip("-killed.rounds says how many")
 	}
-	u := &tour{scene: on(t, harness.New(t, harness.Options{Nodes: 3, Apart: true})), wanted: map[string]state.Role{}, keeps: 2}
+	u := &tour{scene: on(t, harness.New(t, harness.Options{Nodes: 3, Standalone: true})), wanted: map[string]state.Role{}, keeps: 2}
 	u.rand = rand.New(rand.NewPCG(*killedSeed, 2))
 	_, err := api.Ask(u.Wait(), u.Nodes[0].Client, api.InitRequest{})
 	u.Must(err)

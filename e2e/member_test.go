@@ -28,7 +28,7 @@ func (s *scene) roles(by *harness.Node) map[string]string {
 // Three daemons form a cluster in which all nodes vote and have the same state.
 func TestForm(t *testing.T) {
 	t.Parallel()
-	s := on(t, harness.New(t, harness.Options{Nodes: 3, Apart: true}))
+	s := on(t, harness.New(t, harness.Options{Nodes: 3, Standalone: true}))
 	one, two, three := s.Nodes[0], s.Nodes[1], s.Nodes[2]
 	t.Log("a daemon that belongs to no cluster says what to do")
 	if _, err := api.Ask(s.Wait(), two.Client, api.TokenRequest{}); err == nil || !strings.Contains(err.Error(), "vipctl init") {

@@ -87,7 +87,7 @@ func TestNetworkComesLater(t *testing.T) {
 	}
 	at := time.Now()
 	for i, n := range s.Nodes {
-		s.Must(n.Host.Mend())
+		s.Must(n.Host.Repair())
 		s.address(n, i+1)
 	}
 	s.watch(web4) // returns when it answers

@@ -30,7 +30,7 @@ func TestMain(m *testing.M) { harness.Main(m) }
 type scene struct{ *harness.Scene }
 
 func on(t *testing.T, c *harness.Cluster) *scene {
-	return &scene{&harness.Scene{T: t, Cluster: c, Patience: waitLimit}}
+	return &scene{&harness.Scene{T: t, Cluster: c, Timeout: waitLimit}}
 }
 
 // form creates a cluster of n nodes.
@@ -53,7 +53,7 @@ func (s *scene) part(name string, play func(*scene)) {
 
 func (s *scene) whole() {
 	s.Helper()
-	s.Must(s.AwaitWhole(s.Wait()))
+	s.Must(s.AwaitHealthy(s.Wait()))
 }
 
 func (s *scene) leader() *harness.Node {

@@ -13,7 +13,7 @@ import (
 // gone.
 func TestSecondCluster(t *testing.T) {
 	t.Parallel()
-	s := on(t, harness.New(t, harness.Options{Nodes: 2, Apart: true}))
+	s := on(t, harness.New(t, harness.Options{Nodes: 2, Standalone: true}))
 	one, two := s.Nodes[0], s.Nodes[1]
 	both := web
 	both.Probe = true

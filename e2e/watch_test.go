@@ -45,7 +45,7 @@ func (w *watch) end() {
 	if err != nil {
 		w.Errorf("probe: %v", err)
 	}
-	for _, d := range r.DoubleAnswers() {
+	for _, d := range r.SplitBrains() {
 		w.Errorf("%s and %s both answered for %s, for %v (%d proofs)", d.Hosts[0], d.Hosts[1], d.Addr, d.Until.Sub(d.At), d.Proofs)
 	}
 	if !w.Failed() {
@@ -114,7 +114,7 @@ func (w *watch) dwell(d time.Duration) { <-time.After(d) }
 func (w *watch) shorter(addr netip.Addr, since time.Time, limit time.Duration) time.Duration {
 	w.Helper()
 	var longest time.Duration
-	for _, silence := range w.probe.Silences(addr, since) {
+	for _, silence := range w.probe.Outages(addr, since) {
 		longest = max(longest, silence.Duration-silence.Stalled)
 	}
 	if longest > limit {

@@ -227,7 +227,7 @@ func TestWitness(t *testing.T) {
 			w.dwell(2 * time.Second)
 			w.shorter(web4, at, limit)
 			w.step("it is back")
-			s.Must(dies.Host.Mend())
+			s.Must(dies.Host.Repair())
 			s.whole()
 		})
 	}
@@ -248,10 +248,10 @@ func TestWitness(t *testing.T) {
 		for range 4 {
 			s.Must(n.host.Cut())
 			w.dwell(500 * time.Millisecond)
-			s.Must(n.host.Mend())
+			s.Must(n.host.Repair())
 			w.dwell(500 * time.Millisecond)
 		}
-		s.Must(n.host.Travel(lab.Transit{Delay: 50 * time.Millisecond, Jitter: 5 * time.Millisecond}))
+		s.Must(n.host.Impair(lab.Impairment{Delay: 50 * time.Millisecond, Jitter: 5 * time.Millisecond}))
 		w.dwell(2 * time.Second)
 		w.shorter(web4, at, undisturbed)
 		n.awaitVote()
@@ -261,9 +261,9 @@ func TestWitness(t *testing.T) {
 		w.answered(s.Except(holder)[0].Host.Name, web4, web6)
 		w.dwell(5 * time.Second)
 		w.shorter(web4, at, failoverLimit)
-		s.Must(holder.Host.Mend())
+		s.Must(holder.Host.Repair())
 		s.whole()
-		s.Must(n.host.Mend())
+		s.Must(n.host.Repair())
 	})
 	s.part("the witness is restored from an old backup", func(s *scene) {
 		n.scene = s
@@ -285,8 +285,8 @@ func TestWitness(t *testing.T) {
 	})
 	s.part("the witness loses its disk", func(s *scene) {
 		n.scene = s
-		s.Must(s.Nodes[0].Host.Mend())
-		s.Must(s.Nodes[1].Host.Mend())
+		s.Must(s.Nodes[0].Host.Repair())
+		s.Must(s.Nodes[1].Host.Repair())
 		s.whole()
 		w := s.watch(web4, web6)
 		at := time.Now()

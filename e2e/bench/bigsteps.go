@@ -134,7 +134,7 @@ func watchCut(ctx context.Context, l *lab.Lab, victim *lab.Host, addr netip.Addr
 	at := time.Now()
 	err = errors.Join(err, victim.Cut(), awaitAll(ctx, p, o.Addrs, except(l.Hosts, victim), settleLimit), pause(ctx, cutFor))
 	repaired := time.Now()
-	err = errors.Join(err, victim.Mend(), pause(ctx, cutFor))
+	err = errors.Join(err, victim.Repair(), pause(ctx, cutFor))
 	report, stopErr := p.Stop()
 	return judge(report, at, repaired), errors.Join(err, stopErr)
 }

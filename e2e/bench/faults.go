@@ -42,7 +42,7 @@ func (f fault) repair(ctx context.Context, s system, victim *lab.Host) error {
 	var err error
 	switch f {
 	case cutFault:
-		err = victim.Mend()
+		err = victim.Repair()
 	case killFault, stopFault:
 		err = s.start(ctx, victim)
 	case freezeFault:

@@ -70,7 +70,7 @@ func (b *bench) growth(ctx context.Context) error {
 
 // growVipd forms a cluster, applies a specification, measures the hosts at rest, and then disturbs them.
 func (b *bench) growVipd(ctx context.Context, o lab.Options, s service, g *Growth) (err error) {
-	c, err := harness.Create(ctx, harness.Options{Nodes: g.Hosts, Apart: true, Lab: o})
+	c, err := harness.Create(ctx, harness.Options{Nodes: g.Hosts, Standalone: true, Lab: o})
 	if err != nil {
 		return err
 	}

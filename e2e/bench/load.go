@@ -77,7 +77,7 @@ const maxJitter = 15 * time.Millisecond
 func jitterVariant(v variant) variant {
 	return v.with("jitter", func(_ context.Context, sys system) (system, error) {
 		for _, h := range sys.network().Hosts {
-			if err := h.Travel(lab.Transit{Jitter: maxJitter}); err != nil {
+			if err := h.Impair(lab.Impairment{Jitter: maxJitter}); err != nil {
 				return nil, errors.Join(err, sys.close())
 			}
 		}
@@ -163,8 +163,8 @@ func (w *watch) end(ctx context.Context) (Load, error) {
 	row := Load{System: w.name}
 	for _, a := range r.Addresses {
 		row.Changes += len(a.Changes)
-		row.Doubles += len(a.DoubleAnswers)
-		for _, d := range a.DoubleAnswers {
+		row.Doubles += len(a.SplitBrains)
+		for _, d := range a.SplitBrains {
 			row.LongestDouble = max(row.LongestDouble, ms(d.Until.Sub(d.At)))
 		}
 		if s := a.Echo.Longest; ms(s.Duration) > row.Silence {

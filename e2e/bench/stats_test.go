@@ -37,14 +37,14 @@ func TestSummarize(t *testing.T) {
 func TestJudge(t *testing.T) {
 	start := time.Unix(1000, 0)
 	at := func(ms int) time.Time { return start.Add(time.Duration(ms) * time.Millisecond) }
-	silence := func(from, to int) probe.Silence {
-		return probe.Silence{Start: at(from), End: at(to), Duration: at(to).Sub(at(from))}
+	silence := func(from, to int) probe.Outage {
+		return probe.Outage{Start: at(from), End: at(to), Duration: at(to).Sub(at(from))}
 	}
 	r := probe.Report{Start: start, End: at(1000), Addresses: []probe.AddressReport{
-		{Echo: probe.StreamReport{Silences: []probe.Silence{silence(0, 90), silence(98, 140), silence(510, 900)}}},
+		{Echo: probe.StreamReport{Outages: []probe.Outage{silence(0, 90), silence(98, 140), silence(510, 900)}}},
 		{
-			Echo:          probe.StreamReport{Silences: []probe.Silence{silence(99, 150)}},
-			DoubleAnswers: []probe.DoubleAnswer{{At: at(480), Until: at(530)}},
+			Echo:        probe.StreamReport{Outages: []probe.Outage{silence(99, 150)}},
+			SplitBrains: []probe.SplitBrain{{At: at(480), Until: at(530)}},
 		},
 	}}
 	want := Trial{At: at(100), Silence: 51, Double: 20, DoubleAfter: 30, Observed: 400}

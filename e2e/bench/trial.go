@@ -194,13 +194,13 @@ func judge(r probe.Report, at, repaired time.Time) Trial {
 	t := Trial{At: at, Observed: ms(repaired.Sub(at))}
 	t.ProberCPU = r.Prober.CPU.Seconds() / r.End.Sub(r.Start).Seconds() * 100
 	for _, a := range r.Addresses {
-		for _, s := range a.Echo.Silences {
+		for _, s := range a.Echo.Outages {
 			if s.End.After(at) && s.Start.Before(repaired) && ms(s.Duration) > t.Silence {
 				t.Silence, t.Stalled = ms(s.Duration), ms(s.Stalled)
 			}
 		}
 		var double, after float64
-		for _, d := range a.DoubleAnswers {
+		for _, d := range a.SplitBrains {
 			double += ms(overlap(d, at, repaired))
 			after += ms(overlap(d, repaired, r.End))
 		}
@@ -210,7 +210,7 @@ func judge(r probe.Report, at, repaired time.Time) Trial {
 }
 
 // overlap is how much of a double answer lies between two times.
-func overlap(d probe.DoubleAnswer, from, to time.Time) time.Duration {
+func overlap(d probe.SplitBrain, from, to time.Time) time.Duration {
 	start, end := d.At, d.Until
 	if start.Before(from) {
 		start = from

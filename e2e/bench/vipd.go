@@ -82,7 +82,7 @@ func (v *vipd) apply(ctx context.Context, preferred string) error {
 func (v *vipd) place(ctx context.Context, r role) (*lab.Host, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, settleLimit, errors.New("it takes too long"))
 	defer cancel()
-	if err := v.cluster.AwaitWhole(ctx); err != nil {
+	if err := v.cluster.AwaitHealthy(ctx); err != nil {
 		return nil, err
 	}
 	lead, err := v.cluster.Leader(ctx)
@@ -142,7 +142,7 @@ func (v *vipd) move(ctx context.Context, from *lab.Host) error {
 func (v *vipd) settle(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, settleLimit, errors.New("it takes too long"))
 	defer cancel()
-	if err := v.cluster.AwaitWhole(ctx); err != nil {
+	if err := v.cluster.AwaitHealthy(ctx); err != nil {
 		return err
 	}
 	// Groups that a dead holder leaves behind are spread over the others.

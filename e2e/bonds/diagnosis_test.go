@@ -112,7 +112,7 @@ func (s *scene) losesUpstream(n *harness.Node) {
 		}
 		return err
 	})
-	s.Must(errors.Join(n.Host.More[2].Mend(), n.Host.More[3].Mend()))
+	s.Must(errors.Join(n.Host.More[2].Repair(), n.Host.More[3].Repair()))
 	s.Must(s.AwaitHolder(s.Wait(), "far", n))
 }
 

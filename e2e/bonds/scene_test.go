@@ -22,7 +22,7 @@ const patience = 90 * time.Second
 type scene struct{ *harness.Scene }
 
 func on(t *testing.T, c *harness.Cluster) *scene {
-	return &scene{&harness.Scene{T: t, Cluster: c, Patience: patience}}
+	return &scene{&harness.Scene{T: t, Cluster: c, Timeout: patience}}
 }
 
 func form(t *testing.T, o harness.Options) *scene {

@@ -37,7 +37,7 @@ func (s *scene) outlivesSuspension(c *client) {
 		return false
 	}, patience)
 	s.Logf("%v later the client had an answer", time.Since(resumed).Round(time.Millisecond))
-	s.Must(s.AwaitWhole(s.Wait()))
+	s.Must(s.AwaitHealthy(s.Wait()))
 	var shut, served time.Time // by the last, and by the first
 	for n, d := range diaries {
 		if first := d.first(suspended, "addresses changed"); first != suspended {

@@ -71,7 +71,7 @@ func TestHostsTutorial(t *testing.T) {
 	s.Run("all links", func(t *testing.T) { on(t, s.Cluster).pullAll(w, node1) })
 	r, err := w.Stop()
 	s.Must(err)
-	for _, d := range r.DoubleAnswers() {
+	for _, d := range r.SplitBrains() {
 		t.Errorf("%s and %s both answered, for %v", d.Hosts[0], d.Hosts[1], d.Until.Sub(d.At))
 	}
 	t.Logf("the prober: sent %d, longest gap %v", r.Prober.Sent, r.Prober.Gap)
@@ -109,7 +109,7 @@ func (s *scene) watch() *probe.Probe {
 func silence(w *probe.Probe, since time.Time) time.Duration {
 	r := w.Report()
 	longest := time.Duration(0)
-	for _, quiet := range r.Address(virtual).Echo.Silences {
+	for _, quiet := range r.Address(virtual).Echo.Outages {
 		if quiet.End.After(since) {
 			longest = max(longest, quiet.Duration-quiet.Stalled)
 		}
@@ -144,7 +144,7 @@ func (s *scene) pullOneByOne(w *probe.Probe, n *harness.Node) {
 				break
 			}
 		}
-		s.Must(p.Mend())
+		s.Must(p.Repair())
 		s.becomes(n, "bond0", "two usable links", usable(2))
 		s.forwards(p.String())
 	}
@@ -227,7 +227,7 @@ func (s *scene) takesBack(n *harness.Node) {
 		s.Errorf("eth0 is not back: %+v", b.Members)
 	}
 	s.Must(n.AwaitLease(s.Wait()))
-	s.Must(n.Host.More[0].Mend())
+	s.Must(n.Host.More[0].Repair())
 	s.forwards(n.Host.More[0].String())
 	s.rewrite(n, "members: [eth1]", "members: [eth0, eth1]")
 	s.becomes(n, "bond0", "two usable links", usable(2))
@@ -261,9 +261,9 @@ func (s *scene) pullAll(w *probe.Probe, n *harness.Node) {
 	if !strings.Contains(b.Ineligible, "no usable link of 2") || len(b.Findings) == 0 {
 		s.Errorf("%s says of its bond: %+v", n, b)
 	}
-	s.Must(errors.Join(n.Host.Port.Mend(), n.Host.More[0].Mend()))
+	s.Must(errors.Join(n.Host.Port.Repair(), n.Host.More[0].Repair()))
 	s.becomes(n, "bond0", "two usable links", usable(2))
-	s.Must(s.AwaitWhole(s.Wait()))
+	s.Must(s.AwaitHealthy(s.Wait()))
 	s.Must(s.AwaitHolder(s.Wait(), "web", n)) // it is preferred
 	s.Must(w.Await(s.Wait(), virtual, n.Name))
 }

@@ -78,7 +78,7 @@ func build(ctx context.Context, upgrade bool, out io.Writer) (*arena, error) {
 		}
 		a.peers = append(a.peers, &peer{host: h, priority: priority})
 	}
-	if err := a.AwaitWhole(ctx); err != nil {
+	if err := a.AwaitHealthy(ctx); err != nil {
 		return a, err
 	}
 	if _, err := a.Apply(ctx, specification(0)...); err != nil {

@@ -30,7 +30,7 @@ var executors = map[string]executor{
 	"cable pulled":         onCable((*lab.Port).CutCarrier),
 	"hears nothing":        onCable((*lab.Port).CutInbound),
 	"is not heard":         onCable((*lab.Port).CutOutbound),
-	"narrow cable":         onCable(func(p *lab.Port) error { return p.Narrow(60_000) }),
+	"narrow cable":         onCable(func(p *lab.Port) error { return p.Throttle(60_000) }),
 	"loses frames":         {loseFrames, mendCable},
 	"delay":                travels(delayed),
 	"frames overtake":      travels(overtaking),
@@ -67,28 +67,28 @@ func onCable(do func(*lab.Port) error) executor {
 	return executor{func(_ context.Context, a *arena, f Fault) error { return do(a.Lab.Host(f.Target).Port) }, mendCable}
 }
 
-func mendCable(_ context.Context, a *arena, f Fault) error { return a.Lab.Host(f.Target).Mend() }
+func mendCable(_ context.Context, a *arena, f Fault) error { return a.Lab.Host(f.Target).Repair() }
 
 func loseFrames(_ context.Context, a *arena, f Fault) error {
-	return a.Lab.Host(f.Target).Lose(uint32(f.Value))
+	return a.Lab.Host(f.Target).DropFrames(uint32(f.Value))
 }
 
 // travels makes the executor of a fault by which frames of a host's cable travel otherwise.
-func travels(how func(value int) lab.Transit) executor {
-	return executor{func(_ context.Context, a *arena, f Fault) error { return a.Lab.Host(f.Target).Travel(how(f.Value)) }, mendCable}
+func travels(how func(value int) lab.Impairment) executor {
+	return executor{func(_ context.Context, a *arena, f Fault) error { return a.Lab.Host(f.Target).Impair(how(f.Value)) }, mendCable}
 }
 
-func delayed(value int) lab.Transit {
+func delayed(value int) lab.Impairment {
 	d := time.Duration(value) * ms
-	return lab.Transit{Delay: d, Jitter: d / 3}
+	return lab.Impairment{Delay: d, Jitter: d / 3}
 }
 
-func overtaking(value int) lab.Transit {
-	return lab.Transit{Delay: 20 * ms, Jitter: 20 * ms, Overtake: uint32(value)}
+func overtaking(value int) lab.Impairment {
+	return lab.Impairment{Delay: 20 * ms, Jitter: 20 * ms, Reorder: uint32(value)}
 }
 
 // Copies come late enough to be of a command that has been answered.
-func twice(value int) lab.Transit { return lab.Transit{Delay: 10 * ms, Twice: uint32(value)} }
+func twice(value int) lab.Impairment { return lab.Impairment{Delay: 10 * ms, Duplicate: uint32(value)} }
 
 func partition(_ context.Context, a *arena, f Fault) error {
 	var sides [][]*lab.Host

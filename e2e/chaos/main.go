@@ -169,7 +169,7 @@ func judge(a *arena, r *Report, c *clients, logDir string) error {
 	for _, n := range a.Nodes {
 		r.Data = append(r.Data, sizeOf(n.DataDir))
 	}
-	for _, sentence := range a.Busy() {
+	for _, sentence := range a.Spinning() {
 		a.note("%s", sentence)
 	}
 	r.Notes = append(a.notes, "the clock was not changed: it is the whole machine's; a test in a virtual machine does it")

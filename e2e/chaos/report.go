@@ -73,10 +73,10 @@ func (r *Report) look(reports []probe.Report) {
 		for _, p := range reports {
 			seen := p.Address(addr)
 			a.Holders = append(a.Holders, r.holders(p, seen)...)
-			for _, s := range seen.Echo.Silences {
+			for _, s := range seen.Echo.Outages {
 				a.Silences = append(a.Silences, Span{From: s.Start.Sub(r.Began), To: s.End.Sub(r.Began)})
 			}
-			for _, d := range seen.DoubleAnswers {
+			for _, d := range seen.SplitBrains {
 				r.Doubles = append(r.Doubles, Double{
 					Address: addr, Span: Span{From: d.At.Sub(r.Began), To: d.Until.Sub(r.Began)}, Hosts: d.Hosts, Proofs: d.Proofs,
 					Violation: isNode(d.Hosts[0]) && isNode(d.Hosts[1]),
@@ -103,7 +103,7 @@ func (r *Report) holders(p probe.Report, seen *probe.AddressReport) []Span {
 		spans[len(spans)-1].To = c.At.Add(-c.Gap).Sub(r.Began)
 		spans = append(spans, Span{From: c.At.Sub(r.Began), To: p.End.Sub(r.Began), Who: c.To})
 	}
-	if s := seen.Echo.Silences; len(s) > 0 && s[len(s)-1].Open {
+	if s := seen.Echo.Outages; len(s) > 0 && s[len(s)-1].Open {
 		spans[len(spans)-1].To = max(s[len(s)-1].Start.Sub(r.Began), spans[len(spans)-1].From)
 	}
 	return spans

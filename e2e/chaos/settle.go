@@ -24,7 +24,7 @@ const settleLimit = 90 * time.Second
 func (a *arena) mendAll() error {
 	errs := []error{a.Lab.Heal()}
 	for _, h := range a.Lab.Hosts {
-		errs = append(errs, h.Mend())
+		errs = append(errs, h.Repair())
 	}
 	for _, n := range a.Nodes {
 		errs = append(errs, a.emptyDisk(context.Background(), n))

@@ -26,18 +26,18 @@ const specification = `groups:
 `
 
 // chapterTimeout is the timeout for one chapter.
-const patience = 30 * time.Second
+const chapterTimeout = 30 * time.Second
 
 // build creates the network and starts the daemons.
 func (d *demo) build(ctx context.Context) error {
 	d.chapter("Three nodes and a client on one switch, in network namespaces")
-	ctx, cancel := context.WithTimeout(ctx, 2*patience)
+	ctx, cancel := context.WithTimeout(ctx, 2*chapterTimeout)
 	defer cancel()
 	var err error
 	if d.bin, err = harness.Binaries(ctx); err != nil {
 		return err
 	}
-	if d.cluster, err = harness.Create(ctx, harness.Options{Nodes: 3, Apart: true}); err != nil {
+	if d.cluster, err = harness.Create(ctx, harness.Options{Nodes: 3, Standalone: true}); err != nil {
 		return err
 	}
 	for _, n := range d.cluster.Nodes {
@@ -50,7 +50,7 @@ func (d *demo) build(ctx context.Context) error {
 
 // form joins the nodes into a cluster.
 func (d *demo) form(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, chapterTimeout)
 	defer cancel()
 	nodes := d.cluster.Nodes
 	d.chapter("The nodes form a cluster")
@@ -66,12 +66,12 @@ func (d *demo) form(ctx context.Context) error {
 			return err
 		}
 	}
-	return d.cluster.AwaitWhole(ctx)
+	return d.cluster.AwaitHealthy(ctx)
 }
 
 // serve applies the specification and starts the client's probe.
 func (d *demo) serve(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, chapterTimeout)
 	defer cancel()
 	d.chapter("The cluster serves an IPv4 and an IPv6 address")
 	file := filepath.Join(d.cluster.Lab.Dir, "vips.yaml")
@@ -93,7 +93,7 @@ func (d *demo) serve(ctx context.Context) error {
 
 // cutCable disconnects the holder and reconnects it after the failover.
 func (d *demo) cutCable(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, chapterTimeout)
 	defer cancel()
 	holder, err := d.cluster.Holder(ctx, "web")
 	if err != nil {
@@ -113,15 +113,15 @@ func (d *demo) cutCable(ctx context.Context) error {
 		return err
 	}
 	d.say("The cable is reconnected. %s keeps the VIPs.", next)
-	if err := holder.Host.Mend(); err != nil {
+	if err := holder.Host.Repair(); err != nil {
 		return err
 	}
-	return d.cluster.AwaitWhole(ctx)
+	return d.cluster.AwaitHealthy(ctx)
 }
 
 // killLeader moves the group to the leader, kills the leader's daemon, and restarts it after the failover.
 func (d *demo) killLeader(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, chapterTimeout)
 	defer cancel()
 	leader, err := d.cluster.Leader(ctx)
 	if err != nil {
@@ -147,12 +147,12 @@ func (d *demo) killLeader(ctx context.Context) error {
 	if err := leader.Restart(ctx); err != nil {
 		return err
 	}
-	return d.cluster.AwaitWhole(ctx)
+	return d.cluster.AwaitHealthy(ctx)
 }
 
 // move performs a planned move with vipctl.
 func (d *demo) move(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, chapterTimeout)
 	defer cancel()
 	holder, err := d.cluster.Holder(ctx, "web")
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 
 // figure is the downtime of the IPv4 and the IPv6 address after one event.
 type figure struct {
-	event   string
-	silence [2]time.Duration
+	event    string
+	downtime [2]time.Duration
 }
 
 // moment is a line of a timeline.
@@ -29,13 +29,13 @@ func (d *demo) tell(since time.Time, event, cause string) {
 	for i, addr := range []netip.Addr{vip4, vip6} {
 		seen := report.Address(addr)
 		moments = append(moments, momentsOf(seen, since)...)
-		f.silence[i] = silence(seen, since)
+		f.downtime[i] = downtime(seen, since)
 	}
 	slices.SortStableFunc(moments, func(a, b moment) int { return a.at.Compare(b.at) })
 	for _, m := range moments {
 		d.say("  %s  %s", d.paint.faint(fmt.Sprintf("%8.1f ms", float64(m.at.Sub(since).Microseconds())/1000)), m.text)
 	}
-	downtime := fmt.Sprintf("downtime: %s (IPv4), %s (IPv6)", short(f.silence[0]), short(f.silence[1]))
+	downtime := fmt.Sprintf("downtime: %s (IPv4), %s (IPv6)", short(f.downtime[0]), short(f.downtime[1]))
 	d.say("  %s", d.paint.yellow(downtime))
 	d.figures = append(d.figures, f)
 }
@@ -63,7 +63,7 @@ func momentsOf(a *probe.AddressReport, since time.Time) []moment {
 }
 
 // downtime returns the longest gap between the replies of two successive holders after since.
-func silence(a *probe.AddressReport, since time.Time) time.Duration {
+func downtime(a *probe.AddressReport, since time.Time) time.Duration {
 	var longest time.Duration
 	for _, c := range a.Changes {
 		if c.At.After(since) {
@@ -77,13 +77,13 @@ func silence(a *probe.AddressReport, since time.Time) time.Duration {
 func (d *demo) summary() {
 	report := d.probe.Report()
 	d.chapter("What the client saw in %d requests", report.Prober.Sent)
-	if twice := report.DoubleAnswers(); len(twice) > 0 {
+	if twice := report.SplitBrains(); len(twice) > 0 {
 		d.say("%s", d.paint.red(fmt.Sprintf("Split brain occurred %d times. That is a bug; please report it.", len(twice))))
 	} else {
 		d.say("%s", d.paint.green("No split brain. Downtime:"))
 	}
 	for _, f := range d.figures {
-		d.say("  %-14s %8s (IPv4)  %8s (IPv6)", f.event, short(f.silence[0]), short(f.silence[1]))
+		d.say("  %-14s %8s (IPv4)  %8s (IPv6)", f.event, short(f.downtime[0]), short(f.downtime[1]))
 	}
 }
 

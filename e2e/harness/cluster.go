@@ -18,7 +18,7 @@ type Options struct {
 	// Profile names the lease profile. The default is lan.
 	Profile string
 	// Standalone starts the daemons without forming a cluster.
-	Apart bool
+	Standalone bool
 	// Wrapper is an optional command, such as unshare(1), that runs each daemon.
 	Wrapper []string
 	// Config is YAML that is appended to each node file.
@@ -82,7 +82,7 @@ func (c *Cluster) begin(ctx context.Context) error {
 			return err
 		}
 	}
-	if c.options.Apart || len(c.Nodes) == 0 {
+	if c.options.Standalone || len(c.Nodes) == 0 {
 		return nil
 	}
 	if _, err := api.Ask(ctx, c.Nodes[0].Client, api.InitRequest{Profile: c.options.Profile}); err != nil {

@@ -28,7 +28,7 @@ func TestLife(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	check(c.AwaitWhole(ctx))
+	check(c.AwaitHealthy(ctx))
 	_, err := c.Apply(ctx, Group("web", "10.9.0.50", "fd09::50:1"))
 	check(err)
 	holder, err := c.Holder(ctx, "web")
@@ -40,11 +40,11 @@ func TestLife(t *testing.T) {
 	}
 	check(c.AwaitGroup(ctx, "web", "moved", func(g api.GroupStatus) bool { return g.Holder != holder.Name }))
 	check(holder.Restart(ctx))
-	check(c.AwaitWhole(ctx))
+	check(c.AwaitHealthy(ctx))
 
 	_, err = c.AddNode(ctx, "node4")
 	check(err)
-	check(c.AwaitWhole(ctx))
+	check(c.AwaitHealthy(ctx))
 	if n := len(c.Nodes); n != 4 {
 		t.Errorf("%d nodes", n)
 	}
@@ -61,7 +61,7 @@ func TestLife(t *testing.T) {
 		return err
 	}))
 	check(c.Lab.Heal())
-	check(c.AwaitWhole(ctx))
+	check(c.AwaitHealthy(ctx))
 	for _, n := range c.Nodes {
 		ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 		defer cancel()
@@ -73,7 +73,7 @@ func TestLife(t *testing.T) {
 
 // If a daemon cannot start, the error includes the daemon's own message.
 func TestStartFails(t *testing.T) {
-	c := New(t, Options{Nodes: 1, Apart: true})
+	c := New(t, Options{Nodes: 1, Standalone: true})
 	ctx := limited(t)
 	_, err := c.AddHost(ctx, "node2", NodeOptions{Config: "fence: wall\n"})
 	if err == nil || !strings.Contains(err.Error(), "wall is not a choice") {

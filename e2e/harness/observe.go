@@ -41,7 +41,7 @@ func (c *Cluster) awaitNode(ctx context.Context, what string, condition func(*No
 			if !n.Running() {
 				continue
 			}
-			s, err := n.glance(ctx)
+			s, err := n.pollStatus(ctx)
 			switch {
 			case err != nil:
 			case !s.Quorum:
@@ -60,7 +60,7 @@ func (c *Cluster) awaitNode(ctx context.Context, what string, condition func(*No
 
 // pollStatus requests the daemon's status with a quarter of the remaining time, so that a suspended daemon does not
 // use up the time for the other nodes.
-func (n *Node) glance(ctx context.Context) (api.Status, error) {
+func (n *Node) pollStatus(ctx context.Context) (api.Status, error) {
 	deadline, _ := ctx.Deadline() // Await always sets a deadline.
 	ctx, cancel := context.WithTimeout(ctx, time.Until(deadline)/4)
 	defer cancel()
@@ -102,7 +102,7 @@ func (c *Cluster) AwaitGroup(ctx context.Context, group, what string, condition 
 }
 
 // AwaitHealthy waits until all running nodes have a lease, agree on the leader, and see each other as alive.
-func (c *Cluster) AwaitWhole(ctx context.Context) error {
+func (c *Cluster) AwaitHealthy(ctx context.Context) error {
 	return Await(ctx, "the cluster is healthy", func(ctx context.Context) error {
 		var leader string
 		for _, n := range c.Nodes {

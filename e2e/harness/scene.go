@@ -10,7 +10,7 @@ import (
 type Scene struct {
 	*testing.T
 	*Cluster
-	Patience time.Duration // bounds Wait and Await
+	Timeout time.Duration // bounds Wait and Await
 }
 
 // Must fails the test if err is not nil.
@@ -29,7 +29,7 @@ func (s *Scene) Within(d time.Duration) context.Context {
 }
 
 // Wait returns a context that expires after the scene's Timeout.
-func (s *Scene) Wait() context.Context { return s.Within(s.Patience) }
+func (s *Scene) Wait() context.Context { return s.Within(s.Timeout) }
 
 // Await is like the function [Await], with the scene's Timeout.
 func (s *Scene) Await(what string, condition func(context.Context) error) {

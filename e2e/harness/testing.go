@@ -13,7 +13,7 @@ import (
 )
 
 // formTimeout is how long a test's cluster may take to form on a busy machine.
-const formLimit = time.Minute
+const formTimeout = time.Minute
 
 // shownLog is the number of bytes of each log that a failed test prints.
 const shownLog = 8 << 10
@@ -23,14 +23,14 @@ const shownLog = 8 << 10
 func New(t lab.TB, o Options) *Cluster {
 	t.Helper()
 	lab.Require(t)
-	ctx, cancel := context.WithTimeout(context.Background(), formLimit)
+	ctx, cancel := context.WithTimeout(context.Background(), formTimeout)
 	defer cancel()
 	c, err := Create(ctx, o)
 	if err != nil {
 		t.Fatalf("%v", err)
 	}
 	t.Cleanup(func() {
-		if busy := c.Busy(); len(busy) > 0 {
+		if busy := c.Spinning(); len(busy) > 0 {
 			t.Errorf("%s", strings.Join(busy, "\n"))
 		}
 		if t.Failed() {

@@ -159,7 +159,7 @@ func TestLongControlPlane(t *testing.T) {
 	lab.Require(t)
 	need.Tools(t, programs+"kube-apiserver", programs+"etcd", "openssl")
 	p := &plane{dir: t.TempDir(), apiservers: map[*harness.Node]*lab.Process{},
-		Scene: &harness.Scene{T: t, Patience: 2 * time.Minute, Cluster: harness.New(t, harness.Options{Nodes: 3})}}
+		Scene: &harness.Scene{T: t, Timeout: 2 * time.Minute, Cluster: harness.New(t, harness.Options{Nodes: 3})}}
 	visitor, err := p.Lab.AddHost("visitor")
 	p.Must(err)
 
@@ -217,8 +217,8 @@ func TestLongControlPlane(t *testing.T) {
 	if took > 5*time.Second {
 		t.Errorf("nobody answered for %v", took)
 	}
-	p.Must(cut.Host.Mend())
-	p.Must(p.AwaitWhole(p.Wait()))
+	p.Must(cut.Host.Repair())
+	p.Must(p.AwaitHealthy(p.Wait()))
 
 	pod, err := os.ReadFile("../../packaging/examples/vipd-pod.yaml")
 	p.Must(err)

@@ -42,22 +42,22 @@ func (p *Port) CutOutbound() error {
 }
 
 // DropFrames drops random frames in both directions, at a rate given in parts per thousand.
-func (p *Port) Lose(perMille uint32) error {
+func (p *Port) DropFrames(perMille uint32) error {
 	return p.setOneWay(func(d *direction) { d.lost = perMille })
 }
 
 // Throttle limits the bandwidth towards the host. Excess frames are queued for up to 200 ms and then dropped.
-func (p *Port) Narrow(bytesPerSecond uint64) error {
+func (p *Port) Throttle(bytesPerSecond uint64) error {
 	return p.shape("narrow", &netlink.Tbf{
 		QdiscAttrs: p.qdisc(),
 		Rate:       bytesPerSecond,
 		Limit:      uint32(bytesPerSecond / 5),
-		Buffer:     netlink.Xmittime(bytesPerSecond, narrowBurst),
+		Buffer:     netlink.Xmittime(bytesPerSecond, throttleBurst),
 	})
 }
 
 // throttleBurst is the token bucket size of a throttled cable, in bytes. It must exceed one frame.
-const narrowBurst = 4 << 10
+const throttleBurst = 4 << 10
 
 func (p *Port) qdisc() netlink.QdiscAttrs {
 	return netlink.QdiscAttrs{LinkIndex: p.link.Index, Handle: netlink.MakeHandle(1, 0), Parent: netlink.HANDLE_ROOT}
@@ -84,8 +84,8 @@ func (p *Port) unshape() error {
 }
 
 // Repair undoes all damage to this cable. Partitions and blocked pairs remain until [Lab.Heal] is called.
-func (p *Port) Mend() error {
-	if err := p.straighten(); err != nil {
+func (p *Port) Repair() error {
+	if err := p.removeRelay(); err != nil {
 		return err
 	}
 	if err := p.lab.Switch.nl.LinkSetMaster(p.link, p.bridge); err != nil {

@@ -19,13 +19,13 @@ func TestDamage(t *testing.T) {
 		mend   func() error
 		broken []pair // either order
 	}{
-		{"cut", a.Cut, a.Mend, []pair{{a, b}, {a, c}, {a, l.Client}}},
-		{"carrier", a.CutCarrier, a.Mend, []pair{{a, b}, {a, c}, {a, l.Client}}},
-		{"inbound", a.CutInbound, a.Mend, []pair{{a, b}, {a, c}, {a, l.Client}}},
-		{"outbound", a.CutOutbound, a.Mend, []pair{{a, b}, {a, c}, {a, l.Client}}},
-		{"loss of all", func() error { return a.Lose(1000) }, a.Mend, []pair{{a, b}, {a, c}, {a, l.Client}}},
-		{"loss of none", func() error { return a.Lose(0) }, a.Mend, nil},
-		{"narrow", func() error { return a.Narrow(20_000) }, a.Mend, nil},
+		{"cut", a.Cut, a.Repair, []pair{{a, b}, {a, c}, {a, l.Client}}},
+		{"carrier", a.CutCarrier, a.Repair, []pair{{a, b}, {a, c}, {a, l.Client}}},
+		{"inbound", a.CutInbound, a.Repair, []pair{{a, b}, {a, c}, {a, l.Client}}},
+		{"outbound", a.CutOutbound, a.Repair, []pair{{a, b}, {a, c}, {a, l.Client}}},
+		{"loss of all", func() error { return a.DropFrames(1000) }, a.Repair, []pair{{a, b}, {a, c}, {a, l.Client}}},
+		{"loss of none", func() error { return a.DropFrames(0) }, a.Repair, nil},
+		{"narrow", func() error { return a.Throttle(20_000) }, a.Repair, nil},
 		{"partition", func() error { return l.Partition([]*Host{a}, []*Host{b, c}) }, l.Heal, []pair{{a, b}, {a, c}}},
 		{"three sides", func() error { return l.Partition([]*Host{a}, []*Host{b}, []*Host{c}) }, l.Heal, []pair{{a, b}, {a, c}, {b, c}}},
 		{"client with a", func() error { return l.Partition([]*Host{a, l.Client}, []*Host{b}) }, l.Heal, []pair{{a, b}, {l.Client, b}}},
@@ -84,7 +84,7 @@ func TestCarrier(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, "carrier lost", func() bool { return bytes.Contains(carrier(), []byte("NO-CARRIER")) })
-	if err := h.Mend(); err != nil {
+	if err := h.Repair(); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "carrier back", func() bool { return !bytes.Contains(carrier(), []byte("NO-CARRIER")) })
@@ -102,8 +102,8 @@ func TestOneWay(t *testing.T) {
 		damage, mend func() error
 		aToB, bToA   bool
 	}{
-		{"inbound of a", a.CutInbound, a.Mend, true, false},
-		{"outbound of a", a.CutOutbound, a.Mend, false, true},
+		{"inbound of a", a.CutInbound, a.Repair, true, false},
+		{"outbound of a", a.CutOutbound, a.Repair, false, true},
 		{"block a to b", func() error { return l.Block(a, b) }, l.Heal, false, true},
 	}
 	for _, tt := range tests {

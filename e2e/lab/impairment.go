@@ -6,13 +6,13 @@ import (
 )
 
 // Impairment describes how a cable delays, reorders and duplicates frames. It applies to both directions.
-type Transit struct {
+type Impairment struct {
 	// Each frame is delayed by Delay plus a random time of up to Jitter. Jitter does not reorder frames.
 	Delay, Jitter time.Duration
 	// Reorder is the share of frames, in parts per thousand, that skip the delay and overtake earlier frames.
-	Overtake uint32
+	Reorder uint32
 	// Duplicate is the share of frames, in parts per thousand, that arrive twice.
-	Twice uint32
+	Duplicate uint32
 }
 
 // inTransit is the maximum number of frames in flight. Further frames are dropped.
@@ -26,7 +26,7 @@ type frame struct {
 
 // lane holds the frames in flight in one direction, ordered by arrival time.
 type lane struct {
-	transit Transit
+	transit Impairment
 	// below returns a random number in [0, n).
 	below  func(n int64) int64
 	frames []frame
@@ -36,7 +36,7 @@ type lane struct {
 // send schedules the arrival of a frame.
 func (l *lane) send(data []byte, now time.Time) {
 	due := now
-	if !l.happens(l.transit.Overtake) {
+	if !l.happens(l.transit.Reorder) {
 		due = now.Add(l.transit.Delay + time.Duration(l.below(int64(l.transit.Jitter)+1)))
 		if due.Before(l.last) {
 			due = l.last
@@ -44,7 +44,7 @@ func (l *lane) send(data []byte, now time.Time) {
 		l.last = due
 	}
 	l.insert(frame{data, due})
-	if l.happens(l.transit.Twice) {
+	if l.happens(l.transit.Duplicate) {
 		l.insert(frame{data, due.Add(time.Duration(l.below(int64(l.transit.Delay) + 1)))})
 	}
 }

@@ -16,14 +16,14 @@ func TestLane(t *testing.T) {
 	const ms = time.Millisecond
 	for _, tt := range []struct {
 		name    string
-		transit Transit
+		transit Impairment
 		draws   []int64 // per frame: reorder, jitter (unless reordered), duplicate, delay of the duplicate
 		want    string
 	}{
-		{"delay", Transit{Delay: 10 * ms}, []int64{0, 0, 0, 0, 0, 0, 0, 0, 0}, "a10 b11 c12"},
-		{"jitter keeps the order", Transit{Delay: 10 * ms, Jitter: 5 * ms}, []int64{0, int64(5 * ms), 0, 0, 0, 0, 0, 0, 0}, "a15 b15 c15"},
-		{"overtaking", Transit{Delay: 10 * ms, Overtake: 100}, []int64{100, 0, 0, 99, 0, 100, 0, 0}, "b1 a10 c12"},
-		{"twice", Transit{Delay: 10 * ms, Twice: 100}, []int64{0, 0, 99, int64(3 * ms), 0, 0, 100, 0, 0, 100}, "a10 b11 c12 a13"},
+		{"delay", Impairment{Delay: 10 * ms}, []int64{0, 0, 0, 0, 0, 0, 0, 0, 0}, "a10 b11 c12"},
+		{"jitter keeps the order", Impairment{Delay: 10 * ms, Jitter: 5 * ms}, []int64{0, int64(5 * ms), 0, 0, 0, 0, 0, 0, 0}, "a15 b15 c15"},
+		{"overtaking", Impairment{Delay: 10 * ms, Reorder: 100}, []int64{100, 0, 0, 99, 0, 100, 0, 0}, "b1 a10 c12"},
+		{"twice", Impairment{Delay: 10 * ms, Duplicate: 100}, []int64{0, 0, 99, int64(3 * ms), 0, 0, 100, 0, 0, 100}, "a10 b11 c12 a13"},
 	} {
 		start := time.Unix(1000, 0)
 		l := lane{transit: tt.transit, below: func(int64) int64 {
@@ -48,7 +48,7 @@ func TestLane(t *testing.T) {
 
 // A lane drops frames beyond its capacity.
 func TestLaneIsBounded(t *testing.T) {
-	l := lane{transit: Transit{Delay: time.Second}, below: func(int64) int64 { return 999 }}
+	l := lane{transit: Impairment{Delay: time.Second}, below: func(int64) int64 { return 999 }}
 	for range inTransit + 10 {
 		l.send(nil, time.Unix(1000, 0))
 	}
@@ -58,11 +58,11 @@ func TestLaneIsBounded(t *testing.T) {
 }
 
 // A TCP connection over an impaired cable is slower but delivers all data. Partitions still apply to such a cable.
-func TestTravel(t *testing.T) {
+func TestImpair(t *testing.T) {
 	l := New(t, Options{Hosts: 2})
 	a, b := l.Hosts[0], l.Hosts[1]
 	const delay = 30 * time.Millisecond
-	if err := a.Travel(Transit{Delay: delay, Jitter: delay / 3, Overtake: 100, Twice: 300}); err != nil {
+	if err := a.Impair(Impairment{Delay: delay, Jitter: delay / 3, Reorder: 100, Duplicate: 300}); err != nil {
 		t.Fatal(err)
 	}
 	sent := bytes.Repeat([]byte("frames "), 1<<17)
@@ -93,7 +93,7 @@ func TestTravel(t *testing.T) {
 	if reaches(t, a, b) {
 		t.Error("a delayed cable is not cut")
 	}
-	if err := a.Mend(); err != nil {
+	if err := a.Repair(); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "repaired", func() bool { return reaches(t, a, b) })

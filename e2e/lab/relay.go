@@ -30,8 +30,8 @@ const (
 )
 
 // Impair delays, reorders or duplicates the cable's frames until [Port.Repair] is called.
-func (p *Port) Travel(t Transit) error {
-	if err := p.straighten(); err != nil {
+func (p *Port) Impair(t Impairment) error {
+	if err := p.removeRelay(); err != nil {
 		return err
 	}
 	r, err := p.openRelay()
@@ -48,7 +48,7 @@ func (p *Port) Travel(t Transit) error {
 		err = errors.Join(nl.LinkSetNoMaster(p.link), nl.LinkSetMaster(r.tap, p.bridge), nl.LinkSetUp(r.tap))
 	}
 	if err != nil {
-		return fmt.Errorf("relay %s: %w", p, errors.Join(err, p.straighten()))
+		return fmt.Errorf("relay %s: %w", p, errors.Join(err, p.removeRelay()))
 	}
 	r.carry(0, 1, t)
 	r.carry(1, 0, t)
@@ -72,7 +72,7 @@ func (p *Port) bridged() netlink.Link {
 }
 
 // removeRelay stops the relay and leaves the cable detached from the bridge.
-func (p *Port) straighten() error {
+func (p *Port) removeRelay() error {
 	p.lab.mu.Lock()
 	defer p.lab.mu.Unlock()
 	r := p.relay
@@ -102,7 +102,7 @@ func endRelays(hosts []*Host) error {
 		}
 		for _, p := range append([]*Port{h.Port, h.Second}, h.More...) {
 			if p != nil {
-				errs = append(errs, p.straighten())
+				errs = append(errs, p.removeRelay())
 			}
 		}
 	}
@@ -164,7 +164,7 @@ func openCable(index int) (*os.File, error) {
 }
 
 // carry forwards frames from one end to the other until both ends are closed.
-func (r *relay) carry(from, to int, t Transit) {
+func (r *relay) carry(from, to int, t Impairment) {
 	read := make(chan frame, 64)
 	r.tasks.Go(func() {
 		defer close(read)

@@ -10,7 +10,7 @@ func (h *Host) ResetNetwork() error {
 		ports = append(ports, h.Second)
 	}
 	for _, p := range ports {
-		if err := p.Mend(); err != nil {
+		if err := p.Repair(); err != nil {
 			return err
 		}
 		// The kernel frees a namespace asynchronously, so delete the veth pairs now to release their names.

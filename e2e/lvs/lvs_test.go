@@ -77,7 +77,7 @@ func TestBalancingGoesOn(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	s := &harness.Scene{T: t, Cluster: c, Patience: patience}
+	s := &harness.Scene{T: t, Cluster: c, Timeout: patience}
 	directors, server := s.Nodes[:2], s.Nodes[2].Host
 	answers(s, server)
 

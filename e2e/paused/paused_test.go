@@ -27,7 +27,7 @@ func TestPausedHolder(t *testing.T) {
 	if vm.Inside() {
 		t.Skip("inside already")
 	}
-	s := &scene{&harness.Scene{T: t, Cluster: harness.New(t, harness.Options{Nodes: 2, Profile: "wan"}), Patience: patience}}
+	s := &scene{&harness.Scene{T: t, Cluster: harness.New(t, harness.Options{Nodes: 2, Profile: "wan"}), Timeout: patience}}
 	host, err := s.Lab.AddHost("machine")
 	s.Must(err)
 	m := start(t, s.Cluster, host)
@@ -54,7 +54,7 @@ func TestPausedHolder(t *testing.T) {
 	report, err := p.Stop()
 	s.Must(err)
 	most := state.WAN.Lease / 2 // two thirds of it are left at least; the next renewal is due after a sixth
-	for _, d := range report.DoubleAnswers() {
+	for _, d := range report.SplitBrains() {
 		both := d.Until.Sub(resumed)
 		t.Logf("%v both answered until %v after the machine had resumed", d.Hosts, both)
 		if both > most {

@@ -19,9 +19,9 @@ func Analyze(rec Recording) Report {
 		a := AddressReport{Addr: addr}
 		a.Echo = rec.stream(events, Echo, rec.Sent[i][Echo])
 		a.Resolve = rec.stream(events, Resolve, rec.Sent[i][Resolve])
-		a.DoubleAnswers = rec.doubles(events)
-		for j := range a.DoubleAnswers {
-			a.DoubleAnswers[j].Addr = addr
+		a.SplitBrains = rec.doubles(events)
+		for j := range a.SplitBrains {
+			a.SplitBrains[j].Addr = addr
 		}
 		rec.who(events, &a)
 		r.Addresses = append(r.Addresses, a)
@@ -42,13 +42,13 @@ func (rec *Recording) stream(events []Event, s Stream, sent int) StreamReport {
 			r.Answered++
 		}
 		if last != nil {
-			r.add(rec, rec.silence(last, e))
+			r.add(rec, rec.outage(last, e))
 		}
 		last = e
 	}
 	if last != nil {
 		// A short open outage may only mean that the next request has not been sent yet.
-		if open := rec.silence(last, nil); open.Duration > rec.Threshold {
+		if open := rec.outage(last, nil); open.Duration > rec.Threshold {
 			r.add(rec, open)
 		}
 	}
@@ -61,7 +61,7 @@ func (rec *Recording) counts(e *Event, s Stream) bool {
 	return !e.Announcement && e.Stream == s && e.Received-e.Sent <= int64(rec.Timeout)
 }
 
-func (r *StreamReport) add(rec *Recording, s Silence) {
+func (r *StreamReport) add(rec *Recording, s Outage) {
 	longest, listed := s.Duration > r.Longest.Duration, s.Duration > rec.Threshold
 	if !longest && !listed {
 		return // This is the common case among millions of events.
@@ -71,13 +71,13 @@ func (r *StreamReport) add(rec *Recording, s Silence) {
 		r.Longest = s
 	}
 	if listed {
-		r.Silences = append(r.Silences, s)
+		r.Outages = append(r.Outages, s)
 	}
 }
 
 // outage returns the outage between two replies. If next is nil, the outage lasts until the end of the recording.
-func (rec *Recording) silence(last, next *Event) Silence {
-	s := Silence{Start: time.Unix(0, last.Received), End: rec.End, Before: rec.Hosts[last.Host].Name, Open: next == nil}
+func (rec *Recording) outage(last, next *Event) Outage {
+	s := Outage{Start: time.Unix(0, last.Received), End: rec.End, Before: rec.Hosts[last.Host].Name, Open: next == nil}
 	if next != nil {
 		s.End, s.After = time.Unix(0, next.Received), rec.Hosts[next.Host].Name
 	}
@@ -86,7 +86,7 @@ func (rec *Recording) silence(last, next *Event) Silence {
 }
 
 // stalled returns how much of an outage overlaps with stalls of the prober itself.
-func (rec *Recording) stalled(s Silence) (d time.Duration) {
+func (rec *Recording) stalled(s Outage) (d time.Duration) {
 	for _, stall := range rec.Prober.Stalls {
 		from, to := stall.Start, stall.Start.Add(stall.Duration)
 		if from.Before(s.Start) {
@@ -136,7 +136,7 @@ func (rec *Recording) who(events []Event, a *AddressReport) {
 
 // doubleAt reports whether a split brain is in progress at the given time, or begins within lead.
 func (a *AddressReport) doubleAt(at time.Time, lead time.Duration) bool {
-	return slices.ContainsFunc(a.DoubleAnswers, func(d DoubleAnswer) bool {
+	return slices.ContainsFunc(a.SplitBrains, func(d SplitBrain) bool {
 		return !at.Before(d.At.Add(-lead)) && !at.After(d.Until)
 	})
 }

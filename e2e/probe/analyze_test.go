@@ -45,7 +45,7 @@ func recording(end float64, events ...Event) Recording {
 	}
 }
 
-func TestDoubleAnswers(t *testing.T) {
+func TestSplitBrains(t *testing.T) {
 	const c = CensusEcho
 	tests := []struct {
 		name   string
@@ -79,23 +79,23 @@ func TestDoubleAnswers(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			r := Analyze(recording(200, tt.events...))
-			if got := r.DoubleAnswers(); len(got) != tt.want {
+			if got := r.SplitBrains(); len(got) != tt.want {
 				t.Errorf("split brains %+v, want %d", got, tt.want)
 			}
 		})
 	}
 }
 
-func TestDoubleAnswerFields(t *testing.T) {
+func TestSplitBrainFields(t *testing.T) {
 	r := Analyze(recording(200, ans(Echo, y, 0, 1), ans(Echo, x, 2, 3), ans(Echo, y, 4, 5), ans(Echo, x, 6, 7)))
-	want := []DoubleAnswer{{Addr: vip4, At: time.Unix(0, at(1)), Until: time.Unix(0, at(7)), Hosts: [2]string{"x", "y"}, Proofs: 2}}
-	if d := cmp.Diff(want, r.DoubleAnswers(), cmp.Comparer(func(a, b netip.Addr) bool { return a == b })); d != "" {
+	want := []SplitBrain{{Addr: vip4, At: time.Unix(0, at(1)), Until: time.Unix(0, at(7)), Hosts: [2]string{"x", "y"}, Proofs: 2}}
+	if d := cmp.Diff(want, r.SplitBrains(), cmp.Comparer(func(a, b netip.Addr) bool { return a == b })); d != "" {
 		t.Errorf("split brains (-want +got):\n%s", d)
 	}
 }
 
 // Hosts that hold the address one after the other are never reported as a split brain, whatever the delays and losses.
-func TestDoubleAnswersSound(t *testing.T) {
+func TestNoFalseSplitBrain(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		us := func(label string, low, high int) float64 {
 			return float64(rapid.IntRange(low, high).Draw(t, label)) / 1000
@@ -116,13 +116,13 @@ func TestDoubleAnswersSound(t *testing.T) {
 			}
 		}
 		r := Analyze(recording(200, events...))
-		if got := r.DoubleAnswers(); len(got) > 0 {
+		if got := r.SplitBrains(); len(got) > 0 {
 			t.Fatalf("split brains %+v", got)
 		}
 	})
 }
 
-func TestSilences(t *testing.T) {
+func TestOutages(t *testing.T) {
 	rec := recording(500,
 		ans(Echo, x, 0, 0.5), ans(Echo, x, 1, 1.5), ans(Echo, x, 2, 2.5),
 		ans(Echo, y, 250, 250.5), ans(Echo, y, 251, 251.5),
@@ -136,15 +136,15 @@ func TestSilences(t *testing.T) {
 		{Start: time.Unix(0, at(490)), Duration: 5 * time.Millisecond}, // falls into the open outage
 	}
 	a := Analyze(rec).Addresses[0]
-	first := Silence{
+	first := Outage{
 		Start: time.Unix(0, at(2.5)), End: time.Unix(0, at(250.5)), Duration: 248 * time.Millisecond,
 		Before: "x", After: "y", Stalled: 12500 * time.Microsecond,
 	}
-	open := Silence{
+	open := Outage{
 		Start: time.Unix(0, at(251.5)), End: time.Unix(0, at(500)), Duration: 248500 * time.Microsecond,
 		Before: "y", Open: true, Stalled: 5 * time.Millisecond,
 	}
-	want := StreamReport{Sent: 300, Answered: 5, Lost: 295, Longest: open, Silences: []Silence{first, open}}
+	want := StreamReport{Sent: 300, Answered: 5, Lost: 295, Longest: open, Outages: []Outage{first, open}}
 	if d := cmp.Diff(want, a.Echo); d != "" {
 		t.Errorf("echo (-want +got):\n%s", d)
 	}
@@ -158,7 +158,7 @@ func TestNobodyAnswers(t *testing.T) {
 	rec := recording(500)
 	rec.Sent[0] = [streams]int{Echo: 10}
 	r := Analyze(rec)
-	if a := r.Addresses[0]; !a.First.IsZero() || a.Echo.Lost != 10 || len(a.Echo.Silences) > 0 {
+	if a := r.Addresses[0]; !a.First.IsZero() || a.Echo.Lost != 10 || len(a.Echo.Outages) > 0 {
 		t.Errorf("%+v", a)
 	}
 }

@@ -18,13 +18,13 @@ func TestTwoHolders(t *testing.T) {
 		from := time.Now()
 		add1(t, l.Hosts[2], vip)
 		await(t, p, vip, "node3")
-		until(t, p, vip, "a split brain", func(a *AddressReport) bool { return len(a.DoubleAnswers) > 0 })
+		until(t, p, vip, "a split brain", func(a *AddressReport) bool { return len(a.SplitBrains) > 0 })
 		removed := time.Now()
 		del(t, l.Hosts[0], vip)
 		pause(100 * time.Millisecond)
 		a := stop(t, p, vip)
 		// There are several only if the prober stalled for longer than the window.
-		for _, d := range a.DoubleAnswers {
+		for _, d := range a.SplitBrains {
 			if d.Hosts != [2]string{"node1", "node3"} || d.Until.Before(from) || d.At.After(removed) {
 				t.Errorf("split brain %+v, added %v, removed %v", d, from, removed)
 			}
@@ -46,8 +46,8 @@ func TestQuickMoves(t *testing.T) {
 		del(t, h, vip4)
 	}
 	a := stop(t, p, vip4)
-	if len(a.DoubleAnswers) > 0 {
-		t.Errorf("split brains %+v", a.DoubleAnswers)
+	if len(a.SplitBrains) > 0 {
+		t.Errorf("split brains %+v", a.SplitBrains)
 	}
 	if len(a.Changes) != moves-1 {
 		t.Errorf("%d changes, want %d", len(a.Changes), moves-1)
@@ -66,7 +66,7 @@ func TestShortOverlap(t *testing.T) {
 	del(t, l.Hosts[1], vip4)
 	pause(20 * time.Millisecond)
 	a := stop(t, p, vip4)
-	if len(a.DoubleAnswers) == 0 {
-		t.Errorf("split brains %+v, want one", a.DoubleAnswers)
+	if len(a.SplitBrains) == 0 {
+		t.Errorf("split brains %+v, want one", a.SplitBrains)
 	}
 }

@@ -18,7 +18,7 @@ var (
 )
 
 // waitTimeout is the timeout for conditions. It is long enough for a busy machine.
-const patience = 30 * time.Second
+const waitTimeout = 30 * time.Second
 
 func TestMain(m *testing.M) {
 	Main()
@@ -70,7 +70,7 @@ func watch(t *testing.T, l *lab.Lab, change func(*Options), addrs ...netip.Addr)
 
 func await(t *testing.T, p *Probe, a netip.Addr, host string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	if err := p.Await(ctx, a, host); err != nil {
 		t.Fatal(err)
@@ -80,25 +80,25 @@ func await(t *testing.T, p *Probe, a netip.Addr, host string) {
 // until waits until the report for an address satisfies enough.
 func until(t *testing.T, p *Probe, a netip.Addr, what string, enough func(*AddressReport) bool) {
 	t.Helper()
-	for late := time.Now().Add(patience); ; pause(10 * time.Millisecond) {
+	for late := time.Now().Add(waitTimeout); ; pause(10 * time.Millisecond) {
 		r := p.Report()
 		if enough(r.Address(a)) {
 			return
 		}
 		if time.Now().After(late) {
-			t.Fatalf("not within %v: %s; %+v", patience, what, r.Address(a))
+			t.Fatalf("not within %v: %s; %+v", waitTimeout, what, r.Address(a))
 		}
 	}
 }
 
 // moved returns the outage during the move from node1 to node2. On a busy machine, that need not be the longest one.
-func moved(s StreamReport) Silence {
-	for _, silence := range s.Silences {
+func moved(s StreamReport) Outage {
+	for _, silence := range s.Outages {
 		if silence.Before == "node1" && silence.After == "node2" {
 			return silence
 		}
 	}
-	return Silence{}
+	return Outage{}
 }
 
 func stop(t *testing.T, p *Probe, a netip.Addr) *AddressReport {
@@ -133,7 +133,7 @@ func TestOneHolder(t *testing.T) {
 			return a.Echo.Answered >= 50 && a.Resolve.Answered >= 50 && a.Census["node1"] >= 10
 		})
 		a := stop(t, p, vip)
-		if a.FirstHost != "node1" || len(a.Changes) > 0 || len(a.DoubleAnswers) > 0 {
+		if a.FirstHost != "node1" || len(a.Changes) > 0 || len(a.SplitBrains) > 0 {
 			t.Errorf("got %+v", a)
 		}
 		if len(a.Census) != 1 {
@@ -161,13 +161,13 @@ func TestMove(t *testing.T) {
 				t.Errorf("%s: outage %v, want between 95 ms and %v; %+v", name, d, took, s)
 			}
 		}
-		if len(a.Changes) != 1 || a.Changes[0].To != "node2" || len(a.DoubleAnswers) > 0 {
-			t.Errorf("changes %+v, split brains %+v", a.Changes, a.DoubleAnswers)
+		if len(a.Changes) != 1 || a.Changes[0].To != "node2" || len(a.SplitBrains) > 0 {
+			t.Errorf("changes %+v, split brains %+v", a.Changes, a.SplitBrains)
 		}
 	})
 }
 
-func TestCutAndMend(t *testing.T) {
+func TestCutAndRepair(t *testing.T) {
 	l := lab.New(t, lab.Options{Hosts: 1})
 	add1(t, l.Hosts[0], vip4)
 	p := watch(t, l, nil, vip4)
@@ -178,7 +178,7 @@ func TestCutAndMend(t *testing.T) {
 	}
 	pause(60 * time.Millisecond)
 	until(t, p, vip4, "requests get lost", func(a *AddressReport) bool { return a.Echo.Lost >= 30 })
-	if err := l.Hosts[0].Mend(); err != nil {
+	if err := l.Hosts[0].Repair(); err != nil {
 		t.Fatal(err)
 	}
 	await(t, p, vip4, "node1")
@@ -186,13 +186,13 @@ func TestCutAndMend(t *testing.T) {
 		t.Fatal(err)
 	}
 	until(t, p, vip4, "more requests get lost", func(a *AddressReport) bool {
-		n := len(a.Echo.Silences)
-		return a.Echo.Lost >= 60 && a.Echo.Silences[n-1].Open
+		n := len(a.Echo.Outages)
+		return a.Echo.Lost >= 60 && a.Echo.Outages[n-1].Open
 	})
 	a := stop(t, p, vip4)
-	closed := slices.ContainsFunc(a.Echo.Silences, func(s Silence) bool { return !s.Open && s.Duration >= 60*time.Millisecond })
-	if n := len(a.Echo.Silences); !closed || !a.Echo.Silences[n-1].Open {
-		t.Errorf("outages %+v, want one for the cut and an open one", a.Echo.Silences)
+	closed := slices.ContainsFunc(a.Echo.Outages, func(s Outage) bool { return !s.Open && s.Duration >= 60*time.Millisecond })
+	if n := len(a.Echo.Outages); !closed || !a.Echo.Outages[n-1].Open {
+		t.Errorf("outages %+v, want one for the cut and an open one", a.Echo.Outages)
 	}
 }
 
@@ -255,7 +255,7 @@ func TestManyAddresses(t *testing.T) {
 			t.Errorf("%s: first answer from %q", a.Addr, a.FirstHost)
 		}
 	}
-	if d := r.DoubleAnswers(); len(d) > 0 {
+	if d := r.SplitBrains(); len(d) > 0 {
 		t.Errorf("split brains %+v", d)
 	}
 }

@@ -21,7 +21,7 @@ func (p *Probe) Since(from time.Time) Recording {
 }
 
 // Outages returns the outages of the echo stream that ended after beyond or are still open, however early they began.
-func (p *Probe) Silences(addr netip.Addr, beyond time.Time) []Silence {
+func (p *Probe) Outages(addr netip.Addr, beyond time.Time) []Outage {
 	rec, blocks := p.rec.parts()
 	i := slices.Index(rec.Addrs, addr)
 	var events []Event
@@ -38,6 +38,6 @@ func (p *Probe) Silences(addr netip.Addr, beyond time.Time) []Silence {
 		}
 	}
 	slices.SortFunc(events, func(a, b Event) int { return cmp.Compare(a.Received, b.Received) })
-	silences := rec.stream(events, Echo, 0).Silences
-	return slices.DeleteFunc(silences, func(s Silence) bool { return !s.End.After(beyond) })
+	silences := rec.stream(events, Echo, 0).Outages
+	return slices.DeleteFunc(silences, func(s Outage) bool { return !s.End.After(beyond) })
 }

@@ -42,20 +42,20 @@ func TestRecentIsPartOfTheWhole(t *testing.T) {
 			t.Errorf("events since %d ms: %s", ms, diff)
 		}
 		for _, addr := range addrs {
-			var want []Silence
-			for _, s := range whole.Address(addr).Echo.Silences {
+			var want []Outage
+			for _, s := range whole.Address(addr).Echo.Outages {
 				if s.End.After(moment) {
 					want = append(want, s)
 				}
 			}
-			if diff := cmp.Diff(len(want), len(p.Silences(addr, moment))); diff != "" {
+			if diff := cmp.Diff(len(want), len(p.Outages(addr, moment))); diff != "" {
 				t.Errorf("outages of %s beyond %d ms: %s", addr, ms, diff)
-			} else if len(want) > 0 && p.Silences(addr, moment)[0] != want[0] {
-				t.Errorf("outages of %s beyond %d ms: %v, want %v", addr, ms, p.Silences(addr, moment), want)
+			} else if len(want) > 0 && p.Outages(addr, moment)[0] != want[0] {
+				t.Errorf("outages of %s beyond %d ms: %v, want %v", addr, ms, p.Outages(addr, moment), want)
 			}
 		}
 	}
-	if n := len(whole.Address(vip4).Echo.Silences); n != 2 {
+	if n := len(whole.Address(vip4).Echo.Outages); n != 2 {
 		t.Fatalf("%d outages in the full recording, want 2", n)
 	}
 }

@@ -49,7 +49,7 @@ type AddressReport struct {
 	Census        map[string]int `json:"census,omitempty"`
 	Changes       []Change       `json:"changes,omitempty"`
 	Announcements []Announcement `json:"announcements,omitempty"`
-	DoubleAnswers []DoubleAnswer `json:"split_brains,omitempty"`
+	SplitBrains   []SplitBrain   `json:"split_brains,omitempty"`
 }
 
 // StreamReport holds the results for one stream of requests.
@@ -59,12 +59,12 @@ type StreamReport struct {
 	Answered int `json:"answered"`
 	Lost     int `json:"lost"`
 	// Longest is the longest outage, however short. Outages lists those above the threshold, in order.
-	Longest  Silence   `json:"longest"`
-	Silences []Silence `json:"outages,omitempty"`
+	Longest Outage   `json:"longest"`
+	Outages []Outage `json:"outages,omitempty"`
 }
 
 // Outage is the time between two consecutive replies.
-type Silence struct {
+type Outage struct {
 	Start    time.Time     `json:"start"`
 	End      time.Time     `json:"end"`
 	Duration time.Duration `json:"duration_ns"`
@@ -93,7 +93,7 @@ type Announcement struct {
 }
 
 // SplitBrain is a period in which two hosts served the same address, from the first reply that proves it to the last.
-type DoubleAnswer struct {
+type SplitBrain struct {
 	Addr  netip.Addr `json:"addr"`
 	At    time.Time  `json:"at"`
 	Until time.Time  `json:"until"`
@@ -114,10 +114,10 @@ func (r *Report) Address(addr netip.Addr) *AddressReport {
 }
 
 // SplitBrains returns the split brains of all addresses.
-func (r *Report) DoubleAnswers() []DoubleAnswer {
-	var all []DoubleAnswer
+func (r *Report) SplitBrains() []SplitBrain {
+	var all []SplitBrain
 	for _, a := range r.Addresses {
-		all = append(all, a.DoubleAnswers...)
+		all = append(all, a.SplitBrains...)
 	}
 	return all
 }

@@ -7,8 +7,8 @@ type proof struct{ before, between, after Event }
 
 // doubles returns the periods in which two hosts served the same address. events must be in order of receipt. Proofs
 // for the same two hosts are merged if they are at most one window apart.
-func (rec *Recording) doubles(events []Event) []DoubleAnswer {
-	var found []DoubleAnswer
+func (rec *Recording) doubles(events []Event) []SplitBrain {
+	var found []SplitBrain
 	var recent []Event
 	for _, e := range events {
 		if !rec.witness(e) {
@@ -52,7 +52,7 @@ func findProof(recent []Event, after Event, oldest int64) (proof, bool) {
 }
 
 // join extends the last split brain with a proof, or starts a new one.
-func (rec *Recording) join(found []DoubleAnswer, p proof) []DoubleAnswer {
+func (rec *Recording) join(found []SplitBrain, p proof) []SplitBrain {
 	hosts := [2]string{rec.Hosts[p.before.Host].Name, rec.Hosts[p.between.Host].Name}
 	if hosts[0] > hosts[1] {
 		hosts[0], hosts[1] = hosts[1], hosts[0]
@@ -66,5 +66,5 @@ func (rec *Recording) join(found []DoubleAnswer, p proof) []DoubleAnswer {
 			return found
 		}
 	}
-	return append(found, DoubleAnswer{At: from, Until: until, Hosts: hosts, Proofs: 1})
+	return append(found, SplitBrain{At: from, Until: until, Hosts: hosts, Proofs: 1})
 }

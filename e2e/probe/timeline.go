@@ -38,10 +38,10 @@ func (r *Report) Timeline(w io.Writer, addr netip.Addr) error {
 		add(c.At.Add(-c.Gap), "last reply from %s", c.From)
 		add(c.At, "first reply from %s, %s later", c.To, short(c.Gap))
 	}
-	for _, s := range a.Echo.Silences {
+	for _, s := range a.Echo.Outages {
 		add(s.End, "%s", s.describe())
 	}
-	for _, d := range a.DoubleAnswers {
+	for _, d := range a.SplitBrains {
 		add(d.At, "SPLIT BRAIN: %s and %s, for %s (%d proofs)", d.Hosts[0], d.Hosts[1], short(d.Until.Sub(d.At)), d.Proofs)
 	}
 	for _, s := range r.Prober.Stalls {
@@ -67,7 +67,7 @@ func (a *AddressReport) announcements(add func(time.Time, string, ...any)) {
 	}
 }
 
-func (s Silence) describe() string {
+func (s Outage) describe() string {
 	text := "outage of " + short(s.Duration).String()
 	if s.Open {
 		text += " and continuing, since the last reply from " + s.Before

@@ -99,7 +99,7 @@ func weave(t *testing.T, notices string) *fabric {
 	need.OK(t, err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	need.OK(t, errors.Join(os.Chmod(dir, 0o755), exec.Command("install", "-m", "755", "../../packaging/examples/bgp-sessions", dir).Run()))
-	f := &fabric{scripts: dir, daemons: map[string][]*lab.Process{}, Scene: &harness.Scene{T: t, Patience: 40 * time.Second,
+	f := &fabric{scripts: dir, daemons: map[string][]*lab.Process{}, Scene: &harness.Scene{T: t, Timeout: 40 * time.Second,
 		Cluster: harness.New(t, harness.Options{Nodes: 3, Config: "script_dirs: [" + dir + "]\n"})}}
 	for _, name := range []string{"router1", "router2", "visitor"} {
 		h, err := f.Lab.AddHost(name)
@@ -237,7 +237,7 @@ func TestLongRoutedGroup(t *testing.T) {
 			func(f *fabric, n *harness.Node) error { return errors.Join(n.Cont(), f.each(n, (*lab.Process).Cont)) }},
 		fault{"the cable is cut",
 			func(_ *fabric, n *harness.Node) error { return n.Host.Cut() },
-			func(_ *fabric, n *harness.Node) error { return n.Host.Mend() }},
+			func(_ *fabric, n *harness.Node) error { return n.Host.Repair() }},
 	)
 }
 
@@ -293,7 +293,7 @@ func playOn(t *testing.T, notices string, limit time.Duration, faults ...fault) 
 				t.Errorf("%s: the visitor got no answer for %v", fault.name, took)
 			}
 			f.Must(fault.undo(f, n))
-			f.Must(f.AwaitWhole(f.Wait()))
+			f.Must(f.AwaitHealthy(f.Wait()))
 		}
 	}
 	took := f.silence(func() {

@@ -142,7 +142,7 @@ func (s *scene) powerCut() {
 	plugged := time.Now()
 	for _, h := range s.hosts {
 		h.unplugged = false
-		s.Must(h.Mend())
+		s.Must(h.Repair())
 	}
 	w.answered("")
 	s.Logf("the address answers %v after the switch is back", time.Since(plugged).Round(time.Millisecond))

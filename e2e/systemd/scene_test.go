@@ -88,7 +88,7 @@ func newScene(t *testing.T, base, deb string) *scene {
 		}
 	})
 	l := lab.New(t, lab.Options{})
-	s := &scene{&harness.Scene{T: t, Cluster: &harness.Cluster{Lab: l}, Patience: waitLimit}, nil, base, deb}
+	s := &scene{&harness.Scene{T: t, Cluster: &harness.Cluster{Lab: l}, Timeout: waitLimit}, nil, base, deb}
 	for _, own := range []string{gateway, client.String()} {
 		s.Must(l.Client.Command(t.Context(), "ip", "address", "add", own+"/24", "dev", "eth0").Run())
 	}
@@ -164,7 +164,7 @@ func (w *watch) end() {
 	if err != nil {
 		w.Errorf("probe: %v", err)
 	}
-	for _, d := range r.DoubleAnswers() {
+	for _, d := range r.SplitBrains() {
 		w.Errorf("%s and %s both answered, for %v (%d proofs)", d.Hosts[0], d.Hosts[1], d.Until.Sub(d.At), d.Proofs)
 	}
 	if w.Failed() {
@@ -184,7 +184,7 @@ func (w *watch) answered(host string) {
 func (w *watch) shorter(since time.Time, limit time.Duration) {
 	w.Helper()
 	var longest time.Duration
-	for _, silence := range w.Silences(virtual, since) {
+	for _, silence := range w.Outages(virtual, since) {
 		longest = max(longest, silence.Duration-silence.Stalled)
 	}
 	w.Logf("longest silence: %v", longest.Round(100*time.Microsecond))

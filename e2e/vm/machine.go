@@ -58,7 +58,7 @@ func (m machine) run(ctx context.Context, line func(string)) error {
 	}
 	err = cmd.Wait()
 	if ctx.Err() != nil {
-		return fmt.Errorf("stopped the machine after %s: %w", limit, context.Cause(ctx))
+		return fmt.Errorf("stopped the machine after %s: %w", runTimeout, context.Cause(ctx))
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w: %s", qemu, err, strings.TrimSpace(stderr.String()))

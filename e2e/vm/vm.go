@@ -19,7 +19,7 @@ func Inside() bool { return os.Getenv(Env) != "" }
 
 // runTimeout is the timeout for boot and tests together. It only catches a machine that hangs, because emulation can be ten
 // times slower on a busy host.
-const limit = 40 * time.Minute
+const runTimeout = 40 * time.Minute
 
 // Options selects the tests and configures the machine.
 type Options struct {
@@ -59,7 +59,7 @@ var DefaultModules = []string{
 func Run(t *testing.T, o Options) {
 	t.Helper()
 	m := prepare(t, o)
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	ctx, cancel := context.WithTimeout(t.Context(), runTimeout)
 	defer cancel()
 	var got results
 	began := time.Now()

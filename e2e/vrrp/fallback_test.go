@@ -161,8 +161,8 @@ func TestPairGoesOn(t *testing.T) {
 	s.Must(other.Host.Port.Cut())
 	s.says(holder, "MASTER")
 	s.says(other, "MASTER")
-	s.Must(other.Host.Port.Mend())
-	s.Must(s.AwaitWhole(s.Wait()))
+	s.Must(other.Host.Port.Repair())
+	s.Must(s.AwaitHealthy(s.Wait()))
 	s.says(holder, "")
 	s.says(other, "")
 	w.answered("")
@@ -197,7 +197,7 @@ func TestPairSharesGroups(t *testing.T) {
 	for _, n := range s.Nodes {
 		s.says(n, "MASTER")
 	}
-	s.Must(s.Nodes[0].Host.Port.Mend())
+	s.Must(s.Nodes[0].Host.Port.Repair())
 	for _, n := range s.Nodes {
 		s.says(n, "")
 		s.Must(n.AwaitLease(s.Wait()))
@@ -234,7 +234,7 @@ func TestFallBackBesideKeepalived(t *testing.T) {
 	at := time.Now()
 	s.Must(s.Lab.Heal())
 	s.says(lone, "")
-	s.Must(s.AwaitWhole(s.Wait()))
+	s.Must(s.AwaitHealthy(s.Wait()))
 	w.answered(s.holder().Host.Name)
 	t.Logf("the cluster was whole after %v", time.Since(at).Round(time.Millisecond))
 	s.peer.stop()
@@ -248,7 +248,7 @@ func TestLongFallBackOnAnotherNetwork(t *testing.T) {
 	need.Tools(t, program)
 	f := flavour{section: fallingBack.section, address: "10.10.0.50/24"}
 	s := on(t, harness.New(t, harness.Options{Nodes: 3, Lab: lab.Options{SecondNetwork: true}}))
-	s.Must(s.AwaitWhole(s.Wait()))
+	s.Must(s.AwaitHealthy(s.Wait()))
 	g := fallbackGroup(f)
 	g.Interface, g.Addresses[0].Interface = "eth1", "eth1"
 	g.Priorities = map[string]int{"node1": 150, "node2": 80, "node3": 90}
@@ -265,8 +265,8 @@ func TestLongFallBackOnAnotherNetwork(t *testing.T) {
 	s.says(best, "BACKUP")
 	holder := s.holder()
 	w.answered(holder.Host.Name)
-	s.Must(best.Host.Port.Mend())
-	s.Must(s.AwaitWhole(s.Wait()))
+	s.Must(best.Host.Port.Repair())
+	s.Must(s.AwaitHealthy(s.Wait()))
 	s.Must(s.AwaitHolder(s.Wait(), "web", best))
 	w.answered(best.Host.Name)
 
@@ -283,7 +283,7 @@ func TestLongFallBackOnAnotherNetwork(t *testing.T) {
 	t.Log("the other two are a majority again")
 	at := time.Now()
 	for _, n := range s.Except(lone) {
-		s.Must(n.Host.Port.Mend())
+		s.Must(n.Host.Port.Repair())
 	}
 	s.says(lone, "BACKUP")
 	w.answeredByCluster(at, lone)
@@ -321,7 +321,7 @@ func (w *watch) silentFor(d time.Duration) error {
 
 // longestSilence returns the longest time without an answer that ended after a time.
 func (w *watch) longestSilence(from time.Time) (longest time.Duration) {
-	for _, silence := range w.probe.Silences(w.addrs[0], from) {
+	for _, silence := range w.probe.Outages(w.addrs[0], from) {
 		longest = max(longest, silence.Duration-silence.Stalled)
 	}
 	return longest

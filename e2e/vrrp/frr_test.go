@@ -111,7 +111,7 @@ func TestLongSharesWithFRR(t *testing.T) {
 				t.Errorf("the cluster took over after %v", took)
 			}
 			s.ipOn(r.host, "link", "set", "vrrp", "protodown", "on")
-			s.Must(r.host.Mend())
+			s.Must(r.host.Repair())
 
 			t.Log("a weaker one sees a failover in the cluster")
 			r.start(f, 50)

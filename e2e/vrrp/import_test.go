@@ -96,7 +96,7 @@ func TestImportedTutorial(t *testing.T) {
 	bin, err := harness.Binaries(m.Wait())
 	m.Must(err)
 	m.bin = bin
-	m.Must(m.AwaitWhole(m.Wait()))
+	m.Must(m.AwaitHealthy(m.Wait()))
 	first := m.Nodes[0]
 	dir := t.TempDir()
 	specification, report := filepath.Join(dir, "vips.yaml"), filepath.Join(dir, "report.txt")

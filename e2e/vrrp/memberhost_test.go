@@ -52,7 +52,7 @@ func TestKeepalivedOnMemberHost(t *testing.T) {
 		t.Errorf("keepalived was master %d times", n)
 	}
 	r := w.probe.Report()
-	for _, silence := range r.Address(f.addr()).Echo.Silences {
+	for _, silence := range r.Address(f.addr()).Echo.Outages {
 		t.Logf("nobody answered for %v", silence.Duration)
 		if d := silence.Duration - silence.Stalled; d > time.Second+loaded { // members report each second what runs on their hosts
 			t.Errorf("nobody answered for %v", d)
@@ -67,7 +67,7 @@ func TestKeepalivedOnMemberHost(t *testing.T) {
 	})
 	warns("another program runs virtual router 51 with priority 200", true)
 	s.Must(other.Restart(s.Wait()))
-	s.Must(s.AwaitWhole(s.Wait()))
+	s.Must(s.AwaitHealthy(s.Wait()))
 
 	t.Log("it leaves the cluster, and keepalived has them")
 	s.Must(api.Do(s.Wait(), other.Client, api.LeaveRequest{}))

@@ -73,7 +73,7 @@ func TestSpeakerKilled(t *testing.T) {
 	}{
 		{"is killed", (*harness.Node).Kill, func(n *harness.Node) error { return n.Restart(s.Wait()) }},
 		{"stops", func(n *harness.Node) error { return n.Terminate(s.Wait()) }, func(n *harness.Node) error { return n.Restart(s.Wait()) }},
-		{"is cut off", func(n *harness.Node) error { return n.Host.Cut() }, func(n *harness.Node) error { return n.Host.Mend() }},
+		{"is cut off", func(n *harness.Node) error { return n.Host.Cut() }, func(n *harness.Node) error { return n.Host.Repair() }},
 		{"hangs", (*harness.Node).Stop, func(n *harness.Node) error {
 			time.Sleep(state.LAN.Lease) // one that hangs for less may say goodbye, which its successor answers
 			return n.Cont()
@@ -92,7 +92,7 @@ func TestSpeakerKilled(t *testing.T) {
 			t.Errorf("the next node answered after %v", took)
 		}
 		s.Must(fault.mend(n))
-		s.Must(s.AwaitWhole(s.Wait()))
+		s.Must(s.AwaitHealthy(s.Wait()))
 	}
 	ear.unnoticed(began, 120, f.down(90), 4)
 	if n := s.peer.masters(); n > 0 {
@@ -204,7 +204,7 @@ func TestMixedClusterShrinks(t *testing.T) {
 
 	t.Log("it comes back: the cluster, which is better")
 	at = time.Now()
-	s.Must(second.Host.Mend())
+	s.Must(second.Host.Repair())
 	w.answeredByCluster(at, nil)
 	s.becomes("MASTER")
 	worse.stop()

@@ -57,7 +57,7 @@ func migration(t *testing.T, files ...string) *mover {
 	t.Helper()
 	lab.Require(t)
 	need.Tools(t, program)
-	m := &mover{scene: on(t, harness.New(t, harness.Options{Nodes: 3, Apart: true})), files: files}
+	m := &mover{scene: on(t, harness.New(t, harness.Options{Nodes: 3, Standalone: true})), files: files}
 	bin, err := harness.Binaries(m.Wait())
 	m.Must(err)
 	m.bin = bin
@@ -118,13 +118,13 @@ func (m *mover) step(what string, limit time.Duration, do func()) {
 	do()
 	m.Must(m.client.Await(m.Wait(), flavours[0].addr(), ""))
 	r := m.client.Report()
-	for _, d := range r.DoubleAnswers() {
+	for _, d := range r.SplitBrains() {
 		if d.Until.After(at) && d.Until.Sub(d.At) > overlap {
 			m.Errorf("%s: %s and %s both answered, for %v", what, d.Hosts[0], d.Hosts[1], d.Until.Sub(d.At))
 		}
 	}
 	var longest time.Duration
-	for _, silence := range m.client.Silences(flavours[0].addr(), at) {
+	for _, silence := range m.client.Outages(flavours[0].addr(), at) {
 		longest = max(longest, silence.Duration-silence.Stalled)
 	}
 	m.Logf("%s: longest silence %v", what, longest.Round(100*time.Microsecond))

@@ -88,7 +88,7 @@ func TestLongMoveWithReboots(t *testing.T) {
 	m.step("web2 reboots, and keepalived was not disabled there", nothing, func() {
 		m.reboot(web2)
 		m.pair[1].start(m.files[1])
-		m.Must(m.AwaitWhole(m.Wait()))
+		m.Must(m.AwaitHealthy(m.Wait()))
 		m.pair[1].stop()
 	})
 	m.disableVRRP()

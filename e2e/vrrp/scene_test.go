@@ -31,7 +31,7 @@ type scene struct {
 }
 
 func on(t *testing.T, c *harness.Cluster) *scene {
-	return &scene{Scene: &harness.Scene{T: t, Cluster: c, Patience: waitLimit}}
+	return &scene{Scene: &harness.Scene{T: t, Cluster: c, Timeout: waitLimit}}
 }
 
 // form makes a cluster of n nodes, and a host beside it on which keepalived does not run yet.
@@ -44,7 +44,7 @@ func form(t *testing.T, n int) *scene {
 	s.Must(err)
 	s.peer = &keepalived{scene: s, host: h}
 	if n > 0 {
-		s.Must(s.AwaitWhole(s.Wait()))
+		s.Must(s.AwaitHealthy(s.Wait()))
 	}
 	return s
 }
@@ -116,7 +116,7 @@ func (w *watch) end() {
 	if w.leaseless && r.Prober.Gap > 200*time.Millisecond {
 		w.merges = 500 * time.Millisecond
 	}
-	for _, d := range r.DoubleAnswers() {
+	for _, d := range r.SplitBrains() {
 		if w.Node(d.Hosts[0]) == nil || w.Node(d.Hosts[1]) == nil {
 			w.Logf("%s and %s both answered for %s, for %v", d.Hosts[0], d.Hosts[1], d.Addr, d.Until.Sub(d.At))
 			continue // VRRP's own hand-over, in which the new master does not wait for the old one

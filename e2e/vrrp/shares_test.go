@@ -64,7 +64,7 @@ func (m *mixture) keepalivedFails() {
 
 	m.yields(func() { m.peer.start(m.config("200")) })
 	m.takesOver("keepalived is cut off", m.down(100), func() { m.Must(m.peer.host.Cut()) })
-	m.yields(func() { m.Must(m.peer.host.Mend()) })
+	m.yields(func() { m.Must(m.peer.host.Repair()) })
 
 	m.takesOver("keepalived stops", m.down(100)-3*m.section.AdvertInt, m.peer.stop)
 }
@@ -123,7 +123,7 @@ func (m *mixture) speakerFails() {
 		fail, mend func(*harness.Node) error
 	}{
 		{"is killed", (*harness.Node).Kill, restart},
-		{"is cut off", func(n *harness.Node) error { return n.Host.Cut() }, func(n *harness.Node) error { return n.Host.Mend() }},
+		{"is cut off", func(n *harness.Node) error { return n.Host.Cut() }, func(n *harness.Node) error { return n.Host.Repair() }},
 		{"stops", func(n *harness.Node) error { return n.Terminate(m.Wait()) }, restart},
 	} {
 		n := m.holder()
@@ -135,7 +135,7 @@ func (m *mixture) speakerFails() {
 			return g.Holder != "" && g.Holder != n.Name && g.VRRP.State == "MASTER"
 		}))
 		m.Must(fault.mend(n))
-		m.Must(m.AwaitWhole(m.Wait()))
+		m.Must(m.AwaitHealthy(m.Wait()))
 	}
 	if n := m.peer.masters() - before; n > 0 && m.section.AdvertInt >= 500*time.Millisecond {
 		m.Errorf("keepalived was master %d times", n)

@@ -155,13 +155,13 @@ func TestServesBesideLeftVirtualMAC(t *testing.T) {
 	s.Must(first.Terminate(s.Wait()))
 	s.leaveVirtualMAC(first, address)
 	s.Must(first.Restart(s.Wait()))
-	s.Must(s.AwaitWhole(s.Wait()))
+	s.Must(s.AwaitHealthy(s.Wait()))
 	w := s.watch(g.IPs()...)
 	w.answered(first.Name)
 	s.move()
 	w.answered(s.holder().Name)
 	r := w.probe.Report()
-	for _, d := range r.DoubleAnswers() {
+	for _, d := range r.SplitBrains() {
 		t.Errorf("%s and %s both answered, for %v", d.Hosts[0], d.Hosts[1], d.Until.Sub(d.At))
 	}
 }

@@ -30,7 +30,7 @@ func TestScrapeCost(t *testing.T) {
 	}
 	_, err := s.Apply(s.Wait(), groups...)
 	s.Must(err)
-	s.Must(s.AwaitWhole(s.Wait()))
+	s.Must(s.AwaitHealthy(s.Wait()))
 	n := s.Nodes[0]
 	var pid int
 	children, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", n.Process().Pid))

@@ -76,7 +76,7 @@ func TestOneHostHolds(t *testing.T) {
 		strike, mend func(*harness.Node) error
 	}{
 		{"its daemon is stopped", (*harness.Node).Stop, (*harness.Node).Cont},
-		{"its cable is cut", func(n *harness.Node) error { return n.Host.Cut() }, func(n *harness.Node) error { return n.Host.Mend() }},
+		{"its cable is cut", func(n *harness.Node) error { return n.Host.Cut() }, func(n *harness.Node) error { return n.Host.Repair() }},
 		{"the group is moved", func(n *harness.Node) error {
 			_, err := api.Ask(s.Wait(), n.Client, api.MoveRequest{Group: "web", Node: s.Except(n)[0].Name})
 			return err
@@ -109,7 +109,7 @@ func TestOneHostHolds(t *testing.T) {
 		}
 		t.Logf("%s: the first says so until %v, the next from %v on", fault.name, late.answered.Sub(struck).Round(time.Millisecond), next.answered.Sub(struck).Round(time.Millisecond))
 		s.Must(fault.mend(former))
-		s.Must(s.AwaitWhole(s.Wait()))
+		s.Must(s.AwaitHealthy(s.Wait()))
 	}
 }
 

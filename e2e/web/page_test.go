@@ -58,7 +58,7 @@ func TestPage(t *testing.T) {
 const chooseSilence = `(mark => mark && (mark.focus(), true))([...document.querySelectorAll('.scroll a')].find(a => a.textContent.startsWith('web: nobody')))`
 
 // compare follows the mark of an interruption, by the keyboard, to the page of an interruption, and compares that with what a client has seen.
-func compare(t *testing.T, ctx context.Context, seen probe.Silence) {
+func compare(t *testing.T, ctx context.Context, seen probe.Outage) {
 	t.Helper()
 	var heading, shown string
 	if err := chromedp.Run(ctx, chromedp.Poll(chooseSilence, nil, chromedp.WithPollingTimeout(20*time.Second)), chromedp.KeyEvent(kb.Enter),

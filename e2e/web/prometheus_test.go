@@ -49,8 +49,8 @@ func TestLongPrometheus(t *testing.T) {
 		}
 		return "", nil
 	}})
-	s := harness.Scene{T: t, Cluster: c, Patience: 30 * time.Second}
-	s.Must(c.AwaitWhole(s.Wait()))
+	s := harness.Scene{T: t, Cluster: c, Timeout: 30 * time.Second}
+	s.Must(c.AwaitHealthy(s.Wait()))
 	lonely := harness.Group("lonely", "10.9.0.51")
 	lonely.Nodes = []string{"node1", "node2"}
 	_, err := c.Apply(s.Wait(), harness.Group("web", virtual.String()), lonely)
@@ -71,17 +71,17 @@ func TestLongPrometheus(t *testing.T) {
 	p.dashboard()
 
 	slow := c.Nodes[1].Host
-	s.Must(slow.Travel(lab.Transit{Delay: 95 * time.Millisecond, Jitter: 5 * time.Millisecond}))
+	s.Must(slow.Impair(lab.Impairment{Delay: 95 * time.Millisecond, Jitter: 5 * time.Millisecond}))
 	p.await("node2 is far away", "VipdLeaseTight")
-	s.Must(slow.Mend())
-	s.Must(c.AwaitWhole(s.Wait()))
+	s.Must(slow.Repair())
+	s.Must(c.AwaitHealthy(s.Wait()))
 
 	s.Must(other.Host.Cut())
 	_, err = api.Ask(s.Wait(), other.Client, api.InitRequest{})
 	s.Must(err)
 	_, err = api.Ask(s.Wait(), other.Client, api.ApplyRequest{Groups: []state.Group{harness.Group("web", virtual.String())}})
 	s.Must(err)
-	s.Must(other.Host.Mend())
+	s.Must(other.Host.Repair())
 	p.await("a second cluster was founded while its host was cut off", "VipdTwoHolders")
 	s.Must(api.Do(s.Wait(), other.Client, api.LeaveRequest{Force: true}))
 	p.await("it is dissolved")
@@ -93,7 +93,7 @@ func TestLongPrometheus(t *testing.T) {
 		s.Must(c.AwaitGroup(s.Wait(), "web", "has moved", func(g api.GroupStatus) bool { return g.Holder != "" && g.Holder != holder.Name }))
 		p.await("the next voter must not fail", "VipdNoSpareVoter")
 		s.Must(holder.Start(s.Wait()))
-		s.Must(c.AwaitWhole(s.Wait()))
+		s.Must(c.AwaitHealthy(s.Wait()))
 	}
 	p.await("web keeps moving", "VipdFlapping")
 	s.Must(c.Nodes[0].Kill())

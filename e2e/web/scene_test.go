@@ -28,8 +28,8 @@ func TestMain(m *testing.M) { harness.Main(m) }
 func scene(t *testing.T, config string) *harness.Scene {
 	t.Helper()
 	c := harness.New(t, harness.Options{Nodes: 3, Config: fmt.Sprintf("http: {listen: '127.0.0.1:%d'}\n", port) + config})
-	s := &harness.Scene{T: t, Cluster: c, Patience: 20 * time.Second}
-	s.Must(c.AwaitWhole(s.Wait()))
+	s := &harness.Scene{T: t, Cluster: c, Timeout: 20 * time.Second}
+	s.Must(c.AwaitHealthy(s.Wait()))
 	return s
 }
 
@@ -48,7 +48,7 @@ func watch(s *harness.Scene) *probe.Probe {
 }
 
 // longest stops the client, and returns the longest time that it had no answer.
-func longest(s *harness.Scene, p *probe.Probe) probe.Silence {
+func longest(s *harness.Scene, p *probe.Probe) probe.Outage {
 	s.Helper()
 	report, err := p.Stop()
 	s.Must(err)
