@@ -33,10 +33,11 @@ const applyAgain = 5
 
 // apply commits the specification, unless that changes nothing.
 func (m commandTarget) apply(ctx context.Context, r api.ApplyRequest, progress api.Progress) (api.ApplyResult, error) {
-	if r.DryRun {
-		m.completeReports(ctx)
-	} else if err := m.catchUpOnHealth(ctx); err != nil { // a node that was cut off does not know the specification that is in force
-		return api.ApplyResult{}, err
+	if !r.DryRun {
+		// A node that was partitioned may not know the current specification.
+		if err := m.Proposer.CatchUp(ctx); err != nil {
+			return api.ApplyResult{}, err
+		}
 	}
 	view := m.View()
 	next := spec.Spec{Groups: r.Groups, Checks: r.Checks}.Normal()
@@ -92,7 +93,6 @@ func (m commandTarget) awaitPlaced(ctx context.Context, result *api.ApplyResult)
 		own, _ := m.Reports.Of(m.Self.Node)
 		return own.Guarded >= revision && m.Reports.GuardedByAll(s, revision)
 	})
-	m.completeReports(ctx)
 	var unheld []string
 	err := m.WaitFor(ctx, func(s *state.State) bool {
 		unheld = nil

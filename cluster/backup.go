@@ -31,7 +31,7 @@ func (m commandTarget) Backup(ctx context.Context, r api.BackupRequest, progress
 // Restore commits the backup in one command, and then waits as Apply does.
 func (m commandTarget) Restore(ctx context.Context, r api.RestoreRequest, progress api.Progress) (api.RestoreResult, error) {
 	if !r.DryRun {
-		if err := m.catchUpOnHealth(ctx); err != nil {
+		if err := m.Proposer.CatchUp(ctx); err != nil {
 			return api.RestoreResult{}, err
 		}
 	}

@@ -77,14 +77,11 @@ func (m commandTarget) groupStatus(view *state.State, listed int, names ...strin
 // waitingFor returns who has a group's addresses while its holder does not; the holder itself if nobody has; "" if all is well.
 func (m commandTarget) waitingFor(view *state.State, g *state.Group, a *state.Assignment) string {
 	said, _ := m.Reports.Of(a.Holder)
-	holds, placed := said.Holds, m.Reports.Placed(view) >= a.Generation
-	switch {
-	case a.Holder == m.Self.Node:
-		holds, placed = m.ActiveGroups(), false // its report follows some milliseconds later
-	case m.Reports.IsOvertaken(view, a.Holder, said):
-		holds = nil // they may have been the former addresses
+	holds := said.Holds
+	if a.Holder == m.Self.Node {
+		holds = m.ActiveGroups() // its report follows some milliseconds later
 	}
-	if _, routes := said.Routers[g.Name]; a.Holder == "" || routes || holds[g.Name] != 0 || placed {
+	if _, routes := said.Routers[g.Name]; a.Holder == "" || routes || holds[g.Name] != 0 {
 		return "" // a virtual router that is not master has no addresses, as it should be
 	}
 	for _, node := range slices.Sorted(maps.Keys(view.Running())) {
@@ -115,7 +112,6 @@ func vrrpStatus(view *state.State, g *state.Group, s health.RouterStatus) *api.V
 }
 
 func (m commandTarget) Why(ctx context.Context, r api.WhyRequest, _ api.Progress) (api.GroupStatus, error) {
-	m.completeReports(ctx)
 	return m.why(m.View(), r.Group)
 }
 

@@ -43,7 +43,7 @@ func (m commandTarget) Move(ctx context.Context, r api.MoveRequest, progress api
 func (m commandTarget) move(ctx context.Context, r api.MoveRequest) (state.Move, error) {
 	for {
 		move, err := m.planMove(m.View(), r)
-		if err != nil && m.InTouch() && m.catchUpOnHealth(ctx) == nil { // the reason may be over. Asking first would slow each move down
+		if err != nil && m.InTouch() && m.Proposer.CatchUp(ctx) == nil { // the reason may be over. Asking first would slow each move down
 			move, err = m.planMove(m.View(), r)
 		}
 		if err != nil {
@@ -114,7 +114,7 @@ func (m commandTarget) planMove(view *state.State, r api.MoveRequest) (state.Mov
 // Drain returns when the node holds nothing, or may hold groups again.
 func (m commandTarget) Drain(ctx context.Context, r api.DrainRequest, progress api.Progress) (api.None, error) {
 	if r.On {
-		if err := m.catchUpOnHealth(ctx); err != nil {
+		if err := m.Proposer.CatchUp(ctx); err != nil {
 			return api.None{}, err
 		}
 	}
@@ -135,24 +135,13 @@ func (m commandTarget) Drain(ctx context.Context, r api.DrainRequest, progress a
 			progress(fmt.Sprintf("groups that %s still holds: %d", r.Node, left))
 			return false
 		}
-		return !s.Nodes[r.Node].Live() || m.hasReleased(s, r.Node)
+		report, _ := m.Reports.Of(r.Node)
+		return !s.Nodes[r.Node].Live() || len(report.Holds) == 0
 	})
 	if err != nil {
 		return api.None{}, fmt.Errorf("%s is drained, but has not released everything yet: %w", r.Node, err)
 	}
 	return api.None{}, nil
-}
-
-// hasReleased reports whether a node holds nothing any more. A learner hears earlier from the voters that other nodes have its groups.
-func (m commandTarget) hasReleased(view *state.State, node string) bool {
-	said, _ := m.Reports.Of(node)
-	placed := m.Reports.Placed(view) >= view.LastGeneration
-	for group := range said.Holds {
-		if a := view.Assignments[group]; !placed || a == nil || a.Holder == "" {
-			return false
-		}
-	}
-	return true
 }
 
 // diskHangs reports whether a node would not hear that it is given a group.

@@ -78,7 +78,6 @@ const listedNodes = 10
 // describeMember adds the state of a member and of its cluster to a status.
 func describeMember(ctx context.Context, of *member.Member, s *api.Status) {
 	m := commandTarget{of}
-	m.completeReports(ctx)
 	view := m.View()
 	s.Cluster = m.Identity.ClusterID
 	if s.Quorum = m.InTouch(); s.Quorum || m.Raft.HasLeader() {
@@ -128,7 +127,6 @@ func (m commandTarget) NodeHealth(context.Context, api.HealthRequest, api.Progre
 }
 
 func (m commandTarget) Checks(ctx context.Context, _ api.ChecksRequest, _ api.Progress) (api.CheckList, error) {
-	m.completeReports(ctx)
 	view := m.View()
 	list := api.CheckList{Checks: []api.CheckStatus{}}
 	for _, name := range slices.Sorted(maps.Keys(view.Checks)) {

@@ -18,7 +18,6 @@ import (
 func (m commandTarget) Simulate(ctx context.Context, r api.SimulateRequest, _ api.Progress) (api.SimulateResult, error) {
 	limited, cancel := context.WithTimeoutCause(ctx, simulateLimit, fmt.Errorf("it takes longer than %v; use fewer assumptions", simulateLimit))
 	defer cancel()
-	m.completeReports(limited)
 	view, hosts := m.View(), hostFacts{}
 	if r.Spec != nil {
 		hosts = m.examine(limited, view.Nodes, questionsFor(view, r.Spec.Normal().Groups, nil))

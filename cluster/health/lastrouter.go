@@ -25,8 +25,8 @@ func (r *Reports) LastRouter(group string) (LastRouter, bool) {
 	defer r.mu.Unlock()
 	last, known := r.routers[group]
 	if _, master := last.Next.(vrrp.Inherit); master && !last.Ended && !view.Votes(r.self) {
-		// No renewals come here that show it alive, and few reports. Its end would have been a headline.
-		last.At = min(r.clock.Now(), last.At.Add(maxReportAge(view, last.Node, r.self)/2))
+		// A learner receives no renewals that would show the master alive between two reports.
+		last.At = min(r.clock.Now(), last.At.Add(MaxReportAge/2))
 	}
 	return last, known
 }

@@ -11,7 +11,6 @@ import (
 
 	"vipd/cluster/loop"
 	"vipd/cluster/machine"
-	"vipd/cluster/state"
 )
 
 // The [NetworkWatcher] finds out whether the members hear each other on the networks of the groups. The cluster itself may
@@ -35,15 +34,6 @@ func presenceInterval(members int) time.Duration {
 
 // networkSilence returns how long a member may be silent before it counts as unheard: two broadcasts may be lost.
 func networkSilence(interval time.Duration) time.Duration { return 7 * interval / 2 }
-
-// confirmAfter returns how long a member must have been cut off before it says so. If a whole network fails, the members notice it
-// one after the other. A member that does not vote hears that of the others only with their next repetition.
-func confirmAfter(view *state.State, self string, interval time.Duration) time.Duration {
-	if view.Votes(self) {
-		return 2 * interval
-	}
-	return 2*interval + time.Duration(repeatEach(view, self, self))*loop.Tick
-}
 
 // NetworkWatcher broadcasts this member's presence on the groups' interfaces, and records which other members do so.
 type NetworkWatcher struct {
@@ -106,7 +96,7 @@ func (w *NetworkWatcher) step(now time.Time, passed, interval time.Duration) tim
 		delete(said, w.Self.Node)
 		unheard[name] = p.look(w.cluster, now, interval, said)
 		said[w.Self.Node] = unheard[name]
-		if p.isCutOff(now, confirmAfter(view, w.Self.Node, interval), !said.isInMainPart(w.Self.Node) && len(said.CutOff()) > 0) {
+		if p.isCutOff(now, 2*interval, !said.isInMainPart(w.Self.Node) && len(said.CutOff()) > 0) {
 			cutOff = append(cutOff, name)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"vipd/cluster/condition"
 	"vipd/cluster/trust"
 	"vipd/vrrp"
 )
@@ -18,8 +19,7 @@ type Report struct {
 	Applied        uint64                  `json:"applied"`                   // index of its state
 	Holds          map[string]uint64       `json:"holds,omitempty"`           // groups of which it has at least one address, with the serials it has them by
 	Guarded        uint64                  `json:"guarded"`                   // index of the specification whose addresses its fence guards; it has no others
-	GuardedByAll   uint64                  `json:"guarded_by_all,omitempty"`  // of a voter: the same for all live members, as far as it knows
-	Placed         uint64                  `json:"placed,omitempty"`          // of a voter: a serial up to which each holder has its groups
+	Conditions     []condition.Condition   `json:"conditions,omitempty"`      // problems that are only displayed
 	Paused         bool                    `json:"paused,omitempty"`          // it knows that moves are paused
 	CommandVersion int                     `json:"command_version,omitempty"` // newest version of commands that it reads
 	Unfit          string                  `json:"unfit,omitempty"`           // why it should hold nothing

@@ -107,7 +107,7 @@ func TestUnchangedReportsAreNoNews(t *testing.T) {
 	r.SetStopping(true)
 	r.report()
 	clustertest.Diff(t, "news", 1, len(changed))
-	clustertest.Diff(t, "reports", 3, len(*said))
+	clustertest.Diff(t, "reports", 2, len(*said))
 }
 
 func TestStaleReportsArePassedOver(t *testing.T) {

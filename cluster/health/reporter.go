@@ -3,8 +3,8 @@ package health
 import (
 	"bytes"
 	"context"
+	"maps"
 	"net/netip"
-	"reflect"
 	"slices"
 	"sync"
 	"time"
@@ -21,21 +21,16 @@ import (
 // Reporter sends this node's reports. Each part of the node that has something to report adds it.
 type Reporter struct {
 	Base
-	host           machine.Addresses
-	links          Links
-	components     func() Report
-	wake           chan struct{}
-	outdated       chan struct{}         // receives when a part has something else to report
-	last           promise.ReportMessage // of this node; used by Run only
-	repeated       time.Time             // when it was last repeated; used by Run only
-	repeats        int                   // used by Run only
-	newsUntil      int                   // value of repeats up to which the last news are repeated; used by Run only
-	view           *state.State          // of the last report; used by Run only
-	changedAt      int                   // value of repeats when the report last changed; used by Run only
-	headlines      headlines             // of the last report; used by Run only
-	headlinesUntil int                   // like newsUntil; used by Run only
-	flaps          placement.Flaps       // of this node; used by Run only
-	unreached      unreachedGroups       // used by Run only
+	host       machine.Addresses
+	links      Links
+	components func() Report
+	wake       chan struct{}
+	outdated   chan struct{} // receives when a part has something else to report
+	last       promise.ReportMessage
+	sentAt     time.Time
+	view       *state.State    // from which the last report was composed
+	flaps      placement.Flaps // of this node; used by Run only
+	unreached  unreachedGroups // used by Run only
 
 	mu       sync.Mutex
 	stopping bool
@@ -60,22 +55,13 @@ func NewReporter(b Base, host machine.Addresses, links Links, components func() 
 // would only report them, and have no time to mend them.
 const restAfterReport = 5
 
-// calmTicks is after how many ticks without a change a node looks at its host only with every so many. Most changes notify Reports.Outdated.
-const calmTicks = 4
-
 // Run reports until ctx ends.
 func (r *Reporter) Run(ctx context.Context) error {
 	loop.Run(ctx, r.wake, func() time.Duration {
-		switch view := r.Raft.View(); {
-		case loop.Woken(r.outdated) || r.isOutdatedBy(view):
+		if loop.Woken(r.outdated) || r.isOutdatedBy(r.Raft.View()) || r.isRepetitionDue() {
 			began := time.Now()
 			r.report()
 			loop.Sleep(ctx, min(restAfterReport*time.Since(began), loop.Tick/2))
-		case !r.isRepetitionDue(): // a command that does not concern the report
-		case r.repeats-r.changedAt < calmTicks || r.repeats%calmTicks == 0 || view.Index != r.view.Index:
-			r.report()
-		default:
-			r.send(view, false)
 		}
 		return loop.UntilTick() // a report may get lost, and a new leader needs all of them
 	})
@@ -89,13 +75,11 @@ func (r *Reporter) isOutdatedBy(view *state.State) bool {
 		return false
 	case r.view == nil || me == nil || me.Leaving || view.Trust.Rotation != r.view.Trust.Rotation:
 		return true
-	case view.IsLarge() && !view.Votes(me.Name): // for what happens to a hundred others, the next tick is soon enough
-		return view.SpecIndex != r.view.SpecIndex || view.Paused != r.view.Paused || me != r.view.Nodes[me.Name]
 	}
 	return !view.SharesPlacementInputs(r.view) || view.Voters.Index != r.view.Voters.Index
 }
 
-func (r *Reporter) isRepetitionDue() bool { return time.Since(r.repeated) >= loop.Tick*3/4 }
+func (r *Reporter) isRepetitionDue() bool { return time.Since(r.sentAt) >= loop.Tick*3/4 }
 
 // SetStopping reports at once that this node should hold nothing because its daemon stops, or that it does not stop after all.
 func (r *Reporter) SetStopping(is bool) {
@@ -111,34 +95,18 @@ func (r *Reporter) report() {
 	a := r.compose(view)
 	a.Unreached = r.unreached.update(view, r.Self.Node, r.Reports.recentIfInDoubt(), r.Clock.Now())
 	a.Flaps = r.flaps.Update(view, r.Self.Node, sync.OnceValue(func() placement.NodeHealth { return a.Health(view) }), time.Duration(r.Clock.Now()))
-	body := a.encode()
-	message := promise.ReportMessage{Node: r.Self.Node, Incarnation: r.Self.Incarnation, Seq: r.last.Seq, Body: body}
-	if !bytes.Equal(body, r.last.Body) {
-		message.Seq++
-		r.changedAt = r.repeats
+	changed := false
+	if body := a.encode(); bytes.Equal(body, r.last.Body) {
+		r.Reports.refresh(r.Self.Node, r.Self.Incarnation, r.last.Seq)
+	} else {
+		r.last = promise.ReportMessage{Node: r.Self.Node, Incarnation: r.Self.Incarnation, Seq: r.last.Seq + 1, Body: body}
+		changed = r.Reports.store(r.Self.Node, r.Self.Incarnation, r.last.Seq, a)
 	}
-	r.last = message
-	before := r.headlines
-	r.headlines = a.headlines()
-	r.send(view, !reflect.DeepEqual(before, r.headlines))
-}
-
-// send sends the last report to those who need it now. forAll: it has other headlines than the one before.
-func (r *Reporter) send(view *state.State, forAll bool) {
-	news := r.Reports.Receive(r.last)
-	repeat := r.isRepetitionDue()
-	if repeat {
-		r.repeated = time.Now()
-		r.repeats++
+	if changed || r.isRepetitionDue() {
+		r.sentAt = time.Now()
+		peers := slices.Sorted(maps.Keys(view.Nodes))
+		r.Peers.SendTo(slices.DeleteFunc(peers, func(name string) bool { return name == r.Self.Node }), r.last)
 	}
-	isDue := func(now bool, until *int) bool {
-		if now {
-			*until = r.repeats + newsRepetitions
-		}
-		return now || repeat && r.repeats <= *until
-	}
-	news, forAll = isDue(news, &r.newsUntil), isDue(forAll, &r.headlinesUntil)
-	r.Peers.SendTo(audience(view, r.Self.Node, news, forAll, repeat, r.repeats), r.last)
 }
 
 func (r *Reporter) compose(view *state.State) Report {
@@ -153,9 +121,6 @@ func (r *Reporter) compose(view *state.State) Report {
 	a.Ports = map[string]string{}
 	a.Silent = map[string]int{}
 	a.Degraded = map[string]degraded{}
-	if view.Votes(r.Self.Node) {
-		r.Reports.summarize(view, &a)
-	}
 	r.mu.Lock()
 	if a.Stopping = r.stopping; a.Stopping {
 		a.Unfit = "it stopped serving"

@@ -1,11 +1,11 @@
 package health
 
 import (
-	"maps"
 	"net/netip"
 	"reflect"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"vipd/cluster/consensus"
@@ -15,6 +15,9 @@ import (
 	"vipd/cluster/promise"
 	"vipd/cluster/state"
 )
+
+// MaxReportAge is how long a report counts as current. Two reports in a row may be lost.
+const MaxReportAge = 3 * loop.Tick
 
 // Reports has the newest report of every node.
 type Reports struct {
@@ -27,8 +30,9 @@ type Reports struct {
 	clock machine.Clock
 	raft  consensus.Replica
 
+	healthVersion atomic.Uint64
+
 	mu            sync.Mutex
-	news          uint64 // see News
 	reports       map[string]received
 	formerProcess map[string]received      // by node: the last report of its previous process
 	logEnds       map[string]LogEndHistory // by node: the newest log end that it ever reported
@@ -50,77 +54,83 @@ type received struct {
 	at  promise.Instant
 }
 
-// Receive keeps a report, unless a newer one of the same node is known. It returns whether the report has news for others.
-func (r *Reports) Receive(m promise.ReportMessage) (news bool) {
-	if r.repeats(m) {
+// Receive stores a peer's report, unless a newer one from the same node is known.
+func (r *Reports) Receive(m promise.ReportMessage) {
+	if r.refresh(m.Node, m.Incarnation, m.Seq) {
+		return
+	}
+	report, err := decodeReport(m.Body)
+	if err != nil {
+		return // a later release may have changed the format
+	}
+	r.store(m.Node, m.Incarnation, m.Seq, report)
+}
+
+// store keeps a node's report and wakes the components that the change concerns. It returns false if the report is stale
+// or routine.
+func (r *Reports) store(node, incarnation string, seq uint64, report Report) bool {
+	previous, stored := r.replace(node, incarnation, seq, report)
+	restarted := previous.at == 0 || previous.Disk.Incarnation != incarnation
+	if !stored || !restarted && report.isRoutine(previous.Report, r.raft.View().Voters.Index) {
 		return false
 	}
-	a, err := decodeReport(m.Body)
-	if err != nil {
-		return false // a later version may have changed the format
+	if restarted || !report.hasSameHealth(previous.Report) {
+		r.healthVersion.Add(1)
+		// A peer's checks count for this node too, see failingEverywhere.
+		if node == r.self || !reflect.DeepEqual(report.Checks, previous.Checks) {
+			r.HealthChanged.Notify()
+		}
 	}
-	view := r.raft.View()
-	r.mu.Lock()
-	r.logEnds[m.Node] = r.logEnds[m.Node].add(a.Disk)
-	last, known := r.reports[m.Node]
-	same := known && last.Disk.Incarnation == m.Incarnation
-	former, other := r.formerProcess[m.Node]
-	other = other && former.Disk.Incarnation == m.Incarnation // a late report, or two processes run as one node
-	stale := same && m.Seq <= last.seq || other
-	if known && !same && !stale {
-		r.formerProcess[m.Node] = last
-	}
-	switch {
-	case other:
-		former.at = r.clock.Now()
-		r.formerProcess[m.Node] = former
-	case !stale:
-		now := r.clock.Now()
-		r.reports[m.Node] = received{Report: a, seq: m.Seq, at: now}
-		r.noteRouters(m.Node, a.Routers, now)
-	}
-	news = !stale && !(same && a.saysTheSame(last.Report, view.Voters.Index))
-	health := news && !(same && a.tellsTheSameHealth(last.Report))
-	own := health && (m.Node == r.self || !reflect.DeepEqual(a.Checks, last.Checks)) // see failingEverywhere
-	guard := news && (a.Guarded != last.Guarded || a.GuardedByAll != last.GuardedByAll)
-	summed := news && m.Node != r.self && view.Votes(r.self) && (a.Guarded != last.Guarded || !maps.Equal(a.Holds, last.Holds))
-	if health {
-		r.news++
-	}
-	r.mu.Unlock()
-	if news {
-		r.Changed.Notify()
-	}
-	if own {
-		r.HealthChanged.Notify()
-	}
-	if guard {
+	r.Changed.Notify()
+	if report.Guarded != previous.Guarded {
 		r.GuardChanged.Notify()
 	}
-	if m.Node != r.self && news && len(a.Unanswered) > 0 || summed { // this node's own report may change by that
-		r.Outdated.Notify()
+	if node != r.self && len(report.Unanswered) > 0 {
+		r.Outdated.Notify() // the failed probes may concern this node's groups
 	}
-	return news
+	return true
 }
 
-// News counts the changes of health. While the count stays the same, the reports say the same about every group.
-func (r *Reports) News() uint64 {
+// replace makes report the node's newest one and returns its predecessor. It returns false if report is stale.
+func (r *Reports) replace(node, incarnation string, seq uint64, report Report) (previous received, stored bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.news
+	now := r.clock.Now()
+	r.logEnds[node] = r.logEnds[node].add(report.Disk)
+	previous, known := r.reports[node]
+
+	if former, ok := r.formerProcess[node]; ok && former.Disk.Incarnation == incarnation {
+		// Either the report was delayed, or two processes run under one name.
+		former.at = now
+		r.formerProcess[node] = former
+		return previous, false
+	}
+	sameProcess := previous.Disk.Incarnation == incarnation
+	if known && sameProcess && seq <= previous.seq {
+		return previous, false
+	}
+	if known && !sameProcess {
+		r.formerProcess[node] = previous
+	}
+	r.reports[node] = received{Report: report, seq: seq, at: now}
+	r.noteRouters(node, report.Routers, now)
+	return previous, true
 }
 
-// repeats reports whether a message only repeats the node's last report. If so, it notes that the node is still there.
-func (r *Reports) repeats(m promise.ReportMessage) bool {
+// News returns a number that grows whenever a report changes in a way that matters for placement.
+func (r *Reports) News() uint64 { return r.healthVersion.Load() }
+
+// refresh resets the age of a node's report if incarnation and seq identify the stored one. It reports whether they do.
+func (r *Reports) refresh(node, incarnation string, seq uint64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	last, known := r.reports[m.Node]
-	if !known || last.Disk.Incarnation != m.Incarnation || last.seq != m.Seq {
+	last, known := r.reports[node]
+	if !known || last.Disk.Incarnation != incarnation || last.seq != seq {
 		return false
 	}
 	last.at = r.clock.Now()
-	r.reports[m.Node] = last
-	r.noteRouters(m.Node, last.Routers, last.at)
+	r.reports[node] = last
+	r.noteRouters(node, last.Routers, last.at)
 	return true
 }
 
@@ -167,7 +177,7 @@ func (r *Reports) HeardWithin(node string, d time.Duration) bool {
 // HeardOtherProcess reports whether another process than run has reported for a node and its data directory within a time, or
 // within a longer one if the node reports here more rarely.
 func (r *Reports) HeardOtherProcess(node, instance, run string, within time.Duration) bool {
-	within = max(within, maxReportAge(r.raft.View(), node, r.self))
+	within = max(within, MaxReportAge)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, a := range []received{r.reports[node], r.formerProcess[node]} {
@@ -193,30 +203,16 @@ func (r *Reports) recent() map[string]Report {
 
 // eachRecent calls do with each report that describes the present. do must not keep the pointer.
 func (r *Reports) eachRecent(do func(node string, a *Report)) {
-	view, now := r.raft.View(), r.clock.Now()
+	now := r.clock.Now()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var a received // one for all, or each would be allocated
 	var node string
 	for node, a = range r.reports {
-		if age := now.Sub(a.at); age < loop.Tick || age < maxReportAge(view, node, r.self) {
+		if now.Sub(a.at) < MaxReportAge {
 			do(node, &a.Report)
 		}
 	}
-}
-
-// AsMessages returns the reports that describe the present, as their nodes have sent them. A member that does not vote can Receive them, to know
-// as much as this one.
-func (r *Reports) AsMessages() (messages []promise.ReportMessage) {
-	r.mu.Lock()
-	all := maps.Clone(r.reports)
-	r.mu.Unlock()
-	for node := range r.recent() {
-		if a, known := all[node]; known {
-			messages = append(messages, promise.ReportMessage{Node: node, Incarnation: a.Disk.Incarnation, Seq: a.seq, Body: a.encode()})
-		}
-	}
-	return messages
 }
 
 // WriteTimes returns how long a durable write takes on those nodes that have reported lately.

@@ -210,8 +210,8 @@ type unreachedGroup struct {
 
 // reachedAfter returns how long a group has to be on a node without doubt before it counts as reached: 10 s in a small cluster. The members need
 // some time to find out, and to tell it.
-func reachedAfter(view *state.State, node string) time.Duration {
-	return 6*time.Second + time.Duration(doubtAfter(view)+repeatEach(view, node, node))*loop.Tick
+func reachedAfter(view *state.State) time.Duration {
+	return 6*time.Second + time.Duration(doubtAfter(view)+1)*loop.Tick
 }
 
 // update notes what the members say of the groups that this node holds, and returns the groups that were not reached here.
@@ -238,7 +238,7 @@ func (u unreachedGroups) update(view *state.State, self string, reports map[stri
 			known.reachedSince = 0
 		case known.reachedSince == 0:
 			known.reachedSince = now
-		case now.Sub(known.reachedSince) >= reachedAfter(view, self):
+		case now.Sub(known.reachedSince) >= reachedAfter(view):
 			delete(u, name)
 			continue
 		}

@@ -130,7 +130,7 @@ func TestUnreachedGroupMovesOnce(t *testing.T) {
 	step("it stays", false, false, true, true)
 
 	reports["a"], reports["c"] = content(reports["a"]), content(reports["c"])
-	for range reachedAfter(view, "a") / time.Second {
+	for range reachedAfter(view) / time.Second {
 		step("the network is repaired, which has to last", false, false, true, true)
 	}
 	step("b is reached", false, false, true, false)
@@ -156,5 +156,5 @@ func TestUnreachedIsRememberedUntilReached(t *testing.T) {
 		view = clustertest.Grow(t, view, clustertest.Give(view, "a", "web"))
 		clustertest.Diff(t, "unreached groups, when it is back", 1, len(memory.update(view, "a", reports, promise.Instant(time.Hour))))
 	}
-	clustertest.Diff(t, "unreached groups, when it is reached", 0, len(memory.update(view, "a", reports, promise.Instant(time.Hour+reachedAfter(view, "a")))))
+	clustertest.Diff(t, "unreached groups, when it is reached", 0, len(memory.update(view, "a", reports, promise.Instant(time.Hour+reachedAfter(view)))))
 }

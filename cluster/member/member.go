@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"vipd/cluster/condition"
 	"vipd/cluster/consensus"
 	"vipd/cluster/health"
 	"vipd/cluster/hold"
@@ -23,7 +24,9 @@ import (
 
 // Member is a node while it belongs to a cluster.
 type Member struct {
-	Options  Options
+	Options    Options
+	conditions condition.Tracker
+
 	Self     state.Identity
 	Clock    machine.Clock
 	Identity storage.Identity // as on the disk when this life began

@@ -12,7 +12,6 @@ import (
 	"vipd/cluster/bootstrap"
 	"vipd/cluster/consensus"
 	"vipd/cluster/mesh"
-	"vipd/cluster/promise"
 	"vipd/cluster/state"
 	"vipd/cluster/trust"
 )
@@ -148,9 +147,6 @@ func (m *Member) serveCalls(ctx context.Context) error {
 		return bootstrap.LogPositionOf(m.Raft), nil
 	}))
 	handle("propose", trust.MembersOnly(m.isMember, trust.HandleCall(m.Proposer.Receive)))
-	handle("reports", trust.HostsOnly(m.isMember, trust.HandleCall(func(context.Context, struct{}) ([]promise.ReportMessage, error) {
-		return m.Reports.AsMessages(), nil
-	})))
 	handle("examine", trust.HostsOnly(m.isMember, trust.HandleCall(m.Examine)))
 	handle("rotate", trust.HostsOnly(m.isMember, trust.HandleCall(m.Rotator.Begin)))
 	handle("abort-rotation", trust.HostsOnly(m.isMember, trust.HandleCall(m.Rotator.Abort)))

@@ -1,6 +1,10 @@
 package member
 
-import "vipd/cluster/health"
+import (
+	"time"
+
+	"vipd/cluster/health"
+)
 
 // composeReport collects the status of every component into this node's health report. A component whose status has
 // changed wakes the reporter, which then calls this function.
@@ -35,5 +39,6 @@ func (m *Member) composeReport() health.Report {
 	// Secret rotation.
 	m.Rotator.AddTo(&report)
 
+	m.conditions.Stamp(report.Conditions, time.Now())
 	return report
 }

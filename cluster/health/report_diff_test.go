@@ -1,0 +1,50 @@
+package health
+
+import (
+	"encoding/json"
+	"fmt"
+	"testing"
+
+	"vipd/cluster/internal/clustertest"
+	"vipd/cluster/promise"
+	"vipd/cluster/state"
+)
+
+// clusterOf returns a cluster of so many members, n0 and so on, of which the first five vote.
+func clusterOf(t *testing.T, members int) *state.State {
+	t.Helper()
+	var names []string
+	for i := range members {
+		names = append(names, fmt.Sprintf("n%d", i))
+	}
+	view := *clustertest.ClusterOf(t, names...)
+	view.Voters.Names = names[:5]
+	return &view
+}
+
+// Each command is applied by all nodes. If that were news, all would tell all others.
+func TestFollowingTheLogIsNoNews(t *testing.T) {
+	before := Report{Applied: 7, Interfaces: map[string]string{"eth0": ""}}
+	after := before
+	after.Applied = 8
+	clustertest.Diff(t, "says the same", true, after.isRoutine(before, 5))
+	clustertest.Diff(t, "says the same, having caught up with the voters", false, after.isRoutine(before, 8))
+	after.Interfaces = map[string]string{"eth0": "it is down"}
+	clustertest.Diff(t, "says the same with a dead link", false, after.isRoutine(before, 5))
+}
+
+func reportsAt(node string, view *state.State) *Reports {
+	b, _ := baseOf(node, view)
+	return b.Reports
+}
+
+var heard uint64
+
+func hear(t *testing.T, r *Reports, from string, a Report) {
+	t.Helper()
+	a.Disk.Incarnation = "r-" + from
+	body, err := json.Marshal(a)
+	clustertest.Check(t, err)
+	heard++
+	r.Receive(promise.ReportMessage{Node: from, Incarnation: a.Disk.Incarnation, Seq: heard, Body: body})
+}
