@@ -23,7 +23,7 @@ func (m commandTarget) groupStatus(view *state.State, listed int, names ...strin
 		return []api.GroupStatus{}
 	}
 	groups := make([]api.GroupStatus, len(names))
-	judged, places, ownRouters, doubts := m.Nodes.Health(view), placement.HoldersOf(view), m.Routers.Status(), m.Reports.Doubts(view)
+	judged, places, ownRouters, doubts := m.Nodes.Health(view), placement.HoldersOf(view), m.Routers.Status(), m.Reports.ProbeVerdicts(view)
 	troubled := map[string]health.Report{}
 	for node := range view.Nodes {
 		if said, _ := m.Reports.Of(node); len(said.ScriptProblems)+len(said.RouteProblems) > 0 {
@@ -55,11 +55,11 @@ func (m commandTarget) groupStatus(view *state.State, listed int, names ...strin
 		if d := doubts[name]; d != nil {
 			groups[i].Unanswered = &api.Unanswered{
 				Address: d.Address.Prefix.Addr().String(), Interface: d.Address.Interface, VirtualMAC: g.VRRP != nil && g.VRRP.VirtualMAC,
-				Silent: d.Silent, Answered: d.Answered, Since: d.Since.UTC(), What: string(d.What), By: d.By, Before: d.Before,
+				Silent: d.FailedProbers, Answered: d.SuccessfulProbers, Since: d.Since.UTC(), What: string(d.Result), By: d.By, Before: d.BlackholedOn,
 			}
 		}
-		if said, _ := m.Reports.Of(a.Holder); said.Unattached[name].Why != "" {
-			unattached := api.Unattached(said.Unattached[name])
+		if said, _ := m.Reports.Of(a.Holder); said.AttachFailed[name].Why != "" {
+			unattached := api.Unattached(said.AttachFailed[name])
 			groups[i].Unattached = &unattached
 		}
 		if g.VRRP != nil {

@@ -113,8 +113,8 @@ func (m commandTarget) NodeHealth(context.Context, api.HealthRequest, api.Progre
 	}
 	h.Holds = slices.AppendSeq(h.Holds, maps.Keys(m.ActiveGroups()))
 	slices.Sort(h.Holds)
-	for name, d := range m.Reports.OwnDoubts(m.View()) {
-		if d.Nobody() && (d.What == health.Dropped || d.What == health.OtherHost) {
+	for name, d := range m.Reports.OwnProbeVerdicts(m.View()) {
+		if d.AllFailed() && (d.Result == health.Dropped || d.Result == health.OtherHost) {
 			if h.Unanswered == nil {
 				h.Unanswered = map[string]string{}
 			}

@@ -28,7 +28,7 @@ func (m commandTarget) warnings(view *state.State) (w warnings) {
 		m.addWarningsOf(&w, view, view.Nodes[name])
 	}
 	w = append(w, m.otherVRRPWarnings(view)...)
-	for _, gap := range m.Reports.Unheard(view).List() {
+	for _, gap := range m.Reports.UDPUnreachable(view).List() {
 		w.add("packets from %s do not reach %s: check the network between them, in that direction", gap.From, gap.To)
 	}
 	w = append(w, m.unreachableWarnings(view, m.hears)...)
@@ -152,12 +152,12 @@ func (m commandTarget) addWarningsOf(w *warnings, view *state.State, n *state.No
 	for _, group := range slices.Sorted(maps.Keys(said.VRRPMismatches)) {
 		w.add("group %s: %s", group, said.VRRPMismatches[group])
 	}
-	for _, group := range slices.Sorted(maps.Keys(said.Unreached)) {
-		if u := said.Unreached[group]; !u.Everywhere && view.Assignments[group] != nil && view.Assignments[group].Holder != n.Name {
+	for _, group := range slices.Sorted(maps.Keys(said.Blackholed)) {
+		if u := said.Blackholed[group]; !u.Everywhere && view.Assignments[group] != nil && view.Assignments[group].Holder != n.Name {
 			w.add("%s gets %s only if no other node can hold it, since %s: when the network there passes the address, run `vipctl move %s %s`", n.Name, group, u.Why, group, n.Name)
 		}
 	}
-	for _, name := range said.CutOff {
+	for _, name := range said.IsolatedOn {
 		w.add("%s and the other nodes do not hear each other on its interface %s, though its link is up: look at the cable, the switch port and its VLAN", n.Name, name)
 	}
 }
@@ -175,7 +175,7 @@ func (m commandTarget) otherVRRPWarnings(view *state.State) (w warnings) {
 
 // unreachableWarnings names nodes to which others cannot open a TCP connection, though they are heard.
 func (m commandTarget) unreachableWarnings(view *state.State, hears func(view *state.State, node string) bool) (w warnings) {
-	for _, gap := range m.Reports.Unreachable(view).List() {
+	for _, gap := range m.Reports.TCPUnreachable(view).List() {
 		if hears(view, gap.From) {
 			w.add("%s cannot connect to %s at %s (TCP), though it is alive: when the next node dies there may be no leader, who places groups anew; let the port through, `vipctl doctor` on both hosts looks for what is in the way",
 				gap.To, gap.From, view.Nodes[gap.From].Address)

@@ -17,7 +17,7 @@ func TestUnreachableWarnings(t *testing.T) {
 	view := clustertest.ClusterOf(t, "a", "b", "c")
 	b := parttest.Base(view)
 	for _, node := range []string{"a", "b"} {
-		parttest.Hear(t, b, node, health.Report{Unreachable: []string{"c", "x"}})
+		parttest.Hear(t, b, node, health.Report{TCPUnreachable: []string{"c", "x"}})
 	}
 	heard := true
 	warn := func() warnings {

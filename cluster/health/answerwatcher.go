@@ -43,7 +43,7 @@ type AnswerWatcher struct {
 	trials  map[netip.Addr]*trial // used by Run only
 
 	mu         sync.Mutex
-	unanswered map[netip.Addr]Unanswered
+	unanswered map[netip.Addr]ProbeFailure
 }
 
 // NewAnswerWatcher returns an AnswerWatcher. It starts nothing.
@@ -53,7 +53,7 @@ func NewAnswerWatcher(b Base, kernel machine.Kernel) *AnswerWatcher {
 
 // trial is what this member knows of an address that another one has.
 type trial struct {
-	Unanswered
+	ProbeFailure
 	on     string    // the interface
 	due    time.Time // when to ask again
 	failed int       // questions in a row without an answer
@@ -64,7 +64,7 @@ type trial struct {
 func (w *AnswerWatcher) AddTo(report *Report) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	report.Unanswered = w.unanswered
+	report.FailedProbes = w.unanswered
 }
 
 // Run asks until ctx ends.
@@ -108,7 +108,7 @@ func trialsOf(view *state.State, reports map[string]Report, self string, before 
 				}
 				trials[ip] = before[ip]
 				if t := before[ip]; t == nil || t.Holder != holder || t.on != a.Interface {
-					trials[ip] = &trial{Unanswered: Unanswered{Holder: holder}, on: a.Interface}
+					trials[ip] = &trial{ProbeFailure: ProbeFailure{Holder: holder}, on: a.Interface}
 				}
 			}
 		}
@@ -146,12 +146,12 @@ func (w *AnswerWatcher) due(now time.Time) (questions [][]netip.Addr) {
 func (w *AnswerWatcher) ask(ctx context.Context, now time.Time, view *state.State, reports map[string]Report, ips []netip.Addr) {
 	of := *w.trials[ips[0]]
 	found, err := w.resolve(ctx, view, of.on, ips)
-	expected := w.Reports.Hardware()
+	expected := w.Reports.MACs()
 	answered := func(ip netip.Addr) bool { return err != nil || includes(expected, found[ip]) }
 	reached := true
 	if slices.ContainsFunc(ips, func(ip netip.Addr) bool { return !answered(ip) }) {
 		own := w.resolveOwn(ctx, view, of)
-		reached = len(own) > 0 || hears(reports, of.on, w.Self.Node, of.Holder)
+		reached = len(own) > 0 || ReceivesHellos(reports, of.on, w.Self.Node, of.Holder)
 		expected = append(expected, own...) // some networks answer for every address
 	}
 	for i, ip := range ips {
@@ -163,9 +163,9 @@ func (w *AnswerWatcher) ask(ctx context.Context, now time.Time, view *state.Stat
 		case !answered(ip) && reached:
 			t.fails(view, now, Dropped)
 		case !answered(ip):
-			t.fails(view, now, Unreachable)
+			t.fails(view, now, HolderUnreachable)
 		case err == nil && i == 0 && w.dropsPings(ctx, view, of, ip):
-			t.fails(view, now, OnlyPings)
+			t.fails(view, now, PingsDropped)
 		default:
 			t.failed, t.doubts = 0, false
 			t.due = now.Add(max(askEach, time.Duration(len(view.Groups))*askEachPerGroup, time.Duration(len(w.trials))*askSpacing))
@@ -173,8 +173,8 @@ func (w *AnswerWatcher) ask(ctx context.Context, now time.Time, view *state.Stat
 	}
 }
 
-func (t *trial) fails(view *state.State, now time.Time, what Silence) {
-	if t.What == Unreachable && what != Unreachable { // the network may have come back between two questions
+func (t *trial) fails(view *state.State, now time.Time, what ProbeResult) {
+	if t.Result == HolderUnreachable && what != HolderUnreachable { // the network may have come back between two questions
 		t.failed = 0
 	}
 	if t.failed++; t.failed == 1 {
@@ -183,7 +183,7 @@ func (t *trial) fails(view *state.State, now time.Time, what Silence) {
 	if t.doubts = t.failed >= doubtAfter(view); t.doubts {
 		t.due = now // behind the others that are due, or maxAsked such addresses would be the only ones asked for
 	}
-	t.What, t.By = what, ""
+	t.Result, t.By = what, ""
 }
 
 // resolve returns which hosts answer on an interface's network for addresses.
@@ -234,10 +234,10 @@ func (w *AnswerWatcher) ping(ctx context.Context, on string, ip netip.Addr) (err
 
 // publish says which addresses are not answered, and reports at once if that has changed.
 func (w *AnswerWatcher) publish() {
-	unanswered := map[netip.Addr]Unanswered{}
+	unanswered := map[netip.Addr]ProbeFailure{}
 	for _, ip := range slices.SortedFunc(maps.Keys(w.trials), netip.Addr.Compare) {
 		if t := w.trials[ip]; t.doubts && len(unanswered) < maxDoubts {
-			unanswered[ip] = t.Unanswered
+			unanswered[ip] = t.ProbeFailure
 		}
 	}
 	w.mu.Lock()

@@ -47,19 +47,19 @@ func TestAsksAsAClient(t *testing.T) {
 	well := hosts{web: a, ownA: a, ownC: c}
 	for name, tt := range map[string]struct {
 		seen  []hosts
-		want  *Unanswered
+		want  *ProbeFailure
 		pings string
 	}{
 		"it answers pings":                          {[]hosts{well, well, well}, nil, web + " " + ownA + " "},
-		"only pings are dropped":                    {[]hosts{well, well, well}, &Unanswered{Holder: "a", What: OnlyPings}, ownA + " "},
+		"only pings are dropped":                    {[]hosts{well, well, well}, &ProbeFailure{Holder: "a", Result: PingsDropped}, ownA + " "},
 		"it is answered":                            {[]hosts{well, well, well}, nil, ""},
 		"some answers are lost":                     {[]hosts{{}, {}, well, {}, {}}, nil, ""},
 		"the network is back between two questions": {[]hosts{{}, {}, {}, {ownA: a}}, nil, ""},
-		"the switch drops the address":              {[]hosts{{ownA: a}, {ownA: a}, {ownA: a}}, &Unanswered{Holder: "a", What: Dropped}, ""},
-		"the holder is not there":                   {[]hosts{{ownC: c}, {ownC: c}, {ownC: c}}, &Unanswered{Holder: "a", What: Unreachable}, ""},
-		"nobody is there":                           {[]hosts{{}, {}, {}}, &Unanswered{Holder: "a", What: Unreachable}, ""},
+		"the switch drops the address":              {[]hosts{{ownA: a}, {ownA: a}, {ownA: a}}, &ProbeFailure{Holder: "a", Result: Dropped}, ""},
+		"the holder is not there":                   {[]hosts{{ownC: c}, {ownC: c}, {ownC: c}}, &ProbeFailure{Holder: "a", Result: HolderUnreachable}, ""},
+		"nobody is there":                           {[]hosts{{}, {}, {}}, &ProbeFailure{Holder: "a", Result: HolderUnreachable}, ""},
 		"a member that has just released it":        {[]hosts{{web: c}, {web: c}, {web: c}}, nil, ""},
-		"a host outside answers":                    {[]hosts{{web: stranger, ownA: a}, {web: stranger, ownA: a}, {web: stranger, ownA: a}}, &Unanswered{Holder: "a", What: OtherHost, By: stranger.String()}, ""},
+		"a host outside answers":                    {[]hosts{{web: stranger, ownA: a}, {web: stranger, ownA: a}, {web: stranger, ownA: a}}, &ProbeFailure{Holder: "a", Result: OtherHost, By: stranger.String()}, ""},
 		"the network answers for all of them":       {[]hosts{{web: router, ownA: router}, {web: router, ownA: router}, {web: router, ownA: router}}, nil, ""},
 	} {
 		view, reports := segmentOf(t, "a", "b", "c")
@@ -70,7 +70,7 @@ func TestAsksAsAClient(t *testing.T) {
 		base, _ := baseOf("b", view)
 		for node, mac := range map[string]net.HardwareAddr{"a": a, "b": {2, 0, 0, 0, 0, 2}, "c": c} {
 			said := reports[node]
-			said.Hardware, said.UnheardOn = []net.HardwareAddr{mac}, nil
+			said.MACs, said.MissingHellos = []net.HardwareAddr{mac}, nil
 			reports[node] = said
 			base.Reports.reports[node] = received{Report: said}
 		}
@@ -104,7 +104,7 @@ func TestManyUnansweredAddressesHaveTheirTurn(t *testing.T) {
 	base, _ := baseOf("b", view)
 	w := NewAnswerWatcher(base, clientsNetwork{})
 	for i := range 3 * maxAsked {
-		w.trials[netip.AddrFrom4([4]byte{10, 0, 1, byte(i)})] = &trial{Unanswered: Unanswered{Holder: "a"}, on: "eth0", due: clustertest.At.Add(-time.Duration(i))}
+		w.trials[netip.AddrFrom4([4]byte{10, 0, 1, byte(i)})] = &trial{ProbeFailure: ProbeFailure{Holder: "a"}, on: "eth0", due: clustertest.At.Add(-time.Duration(i))}
 	}
 	for tick := range 4 * 3 * doubtAfter(view) {
 		now := clustertest.At.Add(time.Duration(tick) * loop.Tick)
@@ -130,7 +130,7 @@ func TestHolderThatWasHeardLatelyIsNotAccused(t *testing.T) {
 		view, reports := segmentOf(t, names...)
 		base, _ := baseOf(names[1], view)
 		w, ip, interval := NewAnswerWatcher(base, clientsNetwork{}), netip.MustParseAddr("10.0.0.1"), presenceInterval(members)
-		w.trials[ip] = &trial{Unanswered: Unanswered{Holder: names[0]}, on: "eth0"}
+		w.trials[ip] = &trial{ProbeFailure: ProbeFailure{Holder: names[0]}, on: "eth0"}
 		for passed := time.Duration(0); passed <= networkSilence(interval)+interval; passed += loop.Tick {
 			w.ask(t.Context(), clustertest.At.Add(passed), view, reports, []netip.Addr{ip})
 		}

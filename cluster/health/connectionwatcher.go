@@ -170,8 +170,8 @@ func (c *ConnectionWatcher) Unreachable() (names []string) {
 // AddTo adds the result to a report, which says already whether this node has just been away. What failed meanwhile does not count then: the
 // leader would make way for nothing.
 func (c *ConnectionWatcher) AddTo(report *Report) {
-	if report.Away != 0 {
+	if report.QuorumLostFor != 0 {
 		c.startOver()
 	}
-	report.Unreachable = c.Unreachable()
+	report.TCPUnreachable = c.Unreachable()
 }

@@ -70,8 +70,8 @@ func (r *Recorder) downtime(view *state.State, g Takeover) (took time.Duration, 
 	}
 	shortest, why := g.After.Lasted(), g.After.Why
 	for name := range view.Nodes {
-		if said, _ := r.Reports.Of(name); name != r.Self.Node && said.Away != 0 {
-			shortest, why = min(shortest, said.Away), state.Reason{Cause: state.QuorumLost}
+		if said, _ := r.Reports.Of(name); name != r.Self.Node && said.QuorumLostFor != 0 {
+			shortest, why = min(shortest, said.QuorumLostFor), state.Reason{Cause: state.QuorumLost}
 		}
 	}
 	took = g.At.Sub(g.After.Until) + shortest
@@ -174,7 +174,7 @@ func (r *Recorder) conditions(view *state.State, a Report) (failing map[string]s
 			add(problems.of+" "+name, problem)
 		}
 	}
-	for name, u := range a.Unreached {
+	for name, u := range a.Blackholed {
 		add("group "+name, u.Why)
 	}
 	for _, d := range a.Degraded {

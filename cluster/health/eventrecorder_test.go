@@ -142,7 +142,7 @@ func TestWritesHowLongThereWasNoMajority(t *testing.T) {
 		d.commit(t, clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")))
 		d.commit(t, clustertest.Give(d.raft.View(), "b", "web"))
 		d.commit(t, state.Command{SetSuccessors: &state.SetSuccessors{Next: map[string][]string{"web": {"a"}}}})
-		body, err := json.Marshal(Report{Away: c.otherAway})
+		body, err := json.Marshal(Report{QuorumLostFor: c.otherAway})
 		clustertest.Check(t, err)
 		d.Reports.Receive(promise.ReportMessage{Node: "a", Seq: 1, Body: body})
 		now := clustertest.BootNow()
@@ -165,7 +165,7 @@ func TestWritesWhatFails(t *testing.T) {
 	}
 	say(Report{Checks: map[string]CheckStatus{"nginx": {State: Failing, Text: "no such process"}}, Interfaces: map[string]string{"eth0": "it is down", "eth1": ""}})
 	say(Report{Interfaces: map[string]string{"eth0": ""}}) // restarted: the check has not run
-	say(Report{Checks: map[string]CheckStatus{"nginx": {State: OK}}, Degraded: map[string]degraded{"eth0": {Link: "bond0", Missing: 1, Why: "eth3 has no carrier"}}})
+	say(Report{Checks: map[string]CheckStatus{"nginx": {State: OK}}, Degraded: map[string]DegradedLink{"eth0": {Link: "bond0", Missing: 1, Why: "eth3 has no carrier"}}})
 	say(Report{Unfit: "it stopped serving", Stopping: true, Checks: map[string]CheckStatus{"nginx": {State: OK}}})
 	clustertest.Diff(t, "told", []string{
 		"failing b check nginx", "failing b interface eth0", "recovered b interface eth0",

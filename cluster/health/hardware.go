@@ -36,13 +36,13 @@ func includes(hosts []net.HardwareAddr, one net.HardwareAddr) bool {
 }
 
 // Hardware returns the hardware addresses of all members.
-func (r *Reports) Hardware() (all []net.HardwareAddr) {
+func (r *Reports) MACs() (all []net.HardwareAddr) {
 	members := r.raft.View().Nodes
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for node, a := range r.reports {
 		if members[node] != nil {
-			all = append(all, a.Hardware...)
+			all = append(all, a.MACs...)
 		}
 	}
 	return all
@@ -54,7 +54,7 @@ func (r *Reports) HostOf(mac net.HardwareAddr) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, node := range slices.Sorted(maps.Keys(r.reports)) {
-		if members[node] != nil && includes(r.reports[node].Hardware, mac) {
+		if members[node] != nil && includes(r.reports[node].MACs, mac) {
 			return node
 		}
 	}

@@ -49,7 +49,7 @@ func (r *MessageWatcher) Receive(messages []promise.Message, silentFor func(memb
 }
 
 // AddTo adds the result to a report.
-func (r *MessageWatcher) AddTo(report *Report) { report.Unheard = r.Unheard() }
+func (r *MessageWatcher) AddTo(report *Report) { report.UDPUnreachable = r.Unheard() }
 
 // note notes who sent these messages. It reports whether the result of Unheard has changed.
 func (r *MessageWatcher) note(view *state.State, now promise.Instant, messages []promise.Message, silentFor func(string) time.Duration) (changed bool) {

@@ -57,7 +57,7 @@ func NewNetworkWatcher(b Base, kernel machine.Kernel, cluster string) *NetworkWa
 func (w *NetworkWatcher) AddTo(report *Report) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	report.UnheardOn, report.CutOff = w.unheard, w.cutOff
+	report.MissingHellos, report.IsolatedOn = w.unheard, w.cutOff
 }
 
 // Run broadcasts and listens until ctx ends.
@@ -92,11 +92,11 @@ func (w *NetworkWatcher) step(now time.Time, passed, interval time.Duration) tim
 		if passed > networkSilence(interval) {
 			p.forget() // this process itself was held up
 		}
-		said := w.Reports.UnheardOn(name)
+		said := w.Reports.MissingHellos(name)
 		delete(said, w.Self.Node)
 		unheard[name] = p.look(w.cluster, now, interval, said)
 		said[w.Self.Node] = unheard[name]
-		if p.isCutOff(now, 2*interval, !said.isInMainPart(w.Self.Node) && len(said.CutOff()) > 0) {
+		if p.isCutOff(now, 2*interval, !said.isInMainPart(w.Self.Node) && len(said.Isolated()) > 0) {
 			cutOff = append(cutOff, name)
 		}
 	}
@@ -160,7 +160,7 @@ func (p *port) forget() {
 }
 
 // look records whose broadcasts have arrived. It returns the members that have been silent for too long, sorted.
-func (p *port) look(cluster string, now time.Time, interval time.Duration, members UnheardOnNetwork) (unheard []string) {
+func (p *port) look(cluster string, now time.Time, interval time.Duration, members Segment) (unheard []string) {
 	for _, message := range p.Receive() {
 		if of, node, ok := bytes.Cut(message, []byte("\n")); ok && string(of) == cluster {
 			p.heard[string(node)] = now
@@ -192,12 +192,12 @@ func (p *port) isCutOff(now time.Time, longEnough time.Duration, reported bool) 
 }
 
 // UnheardOnNetwork maps each member that listens on a network to those listening members that it does not hear there.
-type UnheardOnNetwork map[string][]string
+type Segment map[string][]string
 
 // CutOff returns the members that do not hear, or are not heard by, the main part of the network, sorted. The main part are the
 // members that are in touch with a majority, themselves included. Without one, as on a network that passes no broadcasts or
 // between two members, nobody can say who is cut off.
-func (u UnheardOnNetwork) CutOff() []string {
+func (u Segment) Isolated() []string {
 	cutOff := slices.DeleteFunc(slices.Sorted(maps.Keys(u)), u.isInMainPart)
 	if len(cutOff) == len(u) {
 		return nil
@@ -206,7 +206,7 @@ func (u UnheardOnNetwork) CutOff() []string {
 }
 
 // isInMainPart reports whether a majority hears a member and is heard by it.
-func (u UnheardOnNetwork) isInMainPart(member string) bool {
+func (u Segment) isInMainPart(member string) bool {
 	n := 0
 	for other, unheard := range u {
 		if !slices.Contains(unheard, member) && !slices.Contains(u[member], other) {

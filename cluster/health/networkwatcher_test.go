@@ -10,21 +10,21 @@ import (
 
 func TestCutOff(t *testing.T) {
 	for name, tt := range map[string]struct {
-		unheard UnheardOnNetwork
+		unheard Segment
 		want    []string
 	}{
-		"all hear each other":        {UnheardOnNetwork{"a": nil, "b": nil, "c": nil}, nil},
-		"one is heard by nobody":     {UnheardOnNetwork{"a": {"b", "c"}, "b": {"a"}, "c": {"a"}}, []string{"a"}},
-		"one is not heard but hears": {UnheardOnNetwork{"a": nil, "b": {"a"}, "c": {"a"}}, []string{"a"}},
-		"one hears nobody":           {UnheardOnNetwork{"a": {"b", "c"}, "b": nil, "c": nil}, []string{"a"}},
-		"a way between two":          {UnheardOnNetwork{"a": {"b"}, "b": {"a"}, "c": nil}, nil},
-		"two members":                {UnheardOnNetwork{"a": {"b"}, "b": {"a"}}, nil},
-		"nobody hears anybody":       {UnheardOnNetwork{"a": {"b", "c"}, "b": {"a", "c"}, "c": {"a", "b"}}, nil},
-		"halves":                     {UnheardOnNetwork{"a": {"c", "d"}, "b": {"c", "d"}, "c": {"a", "b"}, "d": {"a", "b"}}, nil},
-		"the smaller part":           {UnheardOnNetwork{"a": {"d", "e"}, "b": {"d", "e"}, "c": {"d", "e"}, "d": {"a", "b", "c"}, "e": {"a", "b", "c"}}, []string{"d", "e"}},
-		"a single listener":          {UnheardOnNetwork{"a": nil}, nil},
+		"all hear each other":        {Segment{"a": nil, "b": nil, "c": nil}, nil},
+		"one is heard by nobody":     {Segment{"a": {"b", "c"}, "b": {"a"}, "c": {"a"}}, []string{"a"}},
+		"one is not heard but hears": {Segment{"a": nil, "b": {"a"}, "c": {"a"}}, []string{"a"}},
+		"one hears nobody":           {Segment{"a": {"b", "c"}, "b": nil, "c": nil}, []string{"a"}},
+		"a way between two":          {Segment{"a": {"b"}, "b": {"a"}, "c": nil}, nil},
+		"two members":                {Segment{"a": {"b"}, "b": {"a"}}, nil},
+		"nobody hears anybody":       {Segment{"a": {"b", "c"}, "b": {"a", "c"}, "c": {"a", "b"}}, nil},
+		"halves":                     {Segment{"a": {"c", "d"}, "b": {"c", "d"}, "c": {"a", "b"}, "d": {"a", "b"}}, nil},
+		"the smaller part":           {Segment{"a": {"d", "e"}, "b": {"d", "e"}, "c": {"d", "e"}, "d": {"a", "b", "c"}, "e": {"a", "b", "c"}}, []string{"d", "e"}},
+		"a single listener":          {Segment{"a": nil}, nil},
 	} {
-		if got := tt.unheard.CutOff(); !slices.Equal(got, tt.want) {
+		if got := tt.unheard.Isolated(); !slices.Equal(got, tt.want) {
 			t.Errorf("%s: %v, want %v", name, got, tt.want)
 		}
 	}

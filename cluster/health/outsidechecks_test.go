@@ -72,7 +72,7 @@ func TestTextOfACheckIsNoNewsOfHealth(t *testing.T) {
 	r := reportsAt("n0", clusterOf(t, 5))
 	says := func(state CheckState, text string) uint64 {
 		hear(t, r, "n1", Report{Checks: map[string]CheckStatus{"x": {State: state, Text: text}}})
-		return r.News()
+		return r.HealthVersion()
 	}
 	first := says(OK, "took 3 ms")
 	clustertest.Diff(t, "news after another text", first, says(OK, "took 4 ms"))

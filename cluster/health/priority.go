@@ -28,7 +28,7 @@ func (a Report) isWell(view *state.State) bool {
 			return false
 		}
 	}
-	return !a.Disk.Hangs && len(a.GroupProblems)+len(a.Unreached)+len(a.Flaps)+len(a.NoIPv6)+len(a.Ports)+len(a.CutOff)+len(a.Silent)+len(a.Degraded) == 0
+	return !a.Disk.Hangs && len(a.GroupProblems)+len(a.Blackholed)+len(a.Flaps)+len(a.NoIPv6)+len(a.Ports)+len(a.IsolatedOn)+len(a.NoTraffic)+len(a.Degraded) == 0
 }
 
 // HealthFor is Health for some of the groups. What it looks at has to be in isWell, too.
@@ -39,7 +39,7 @@ func (a Report) HealthFor(view *state.State, groups map[string]*state.Group) pla
 		if problem := a.GroupProblems[name]; problem != "" {
 			h.Ineligible[name] = problem
 		}
-		if u, is := a.Unreached[name]; is && !u.Everywhere && u.Generation == view.Assignments[name].Generation {
+		if u, is := a.Blackholed[name]; is && !u.Everywhere && u.Generation == view.Assignments[name].Generation {
 			h.Refused[name] = u.Why
 		} else if is {
 			h.Damped[name] = u.Why
@@ -57,7 +57,7 @@ func (a Report) HealthFor(view *state.State, groups map[string]*state.Group) pla
 	return h
 }
 
-type degraded struct {
+type DegradedLink struct {
 	Link    string `json:"link"`
 	Missing int    `json:"missing"`
 	Why     string `json:"why"`
@@ -106,10 +106,10 @@ func (a Report) scoreInterfaces(g *state.Group, h placement.NodeHealth) {
 		if master := a.Ports[name]; master != "" {
 			h.Refused[g.Name] = fmt.Sprintf("its interface %s is a port of %s, which gets what comes in", name, master)
 		}
-		if slices.Contains(a.CutOff, name) {
+		if slices.Contains(a.IsolatedOn, name) {
 			h.Refused[g.Name] = "it is cut off from the other nodes on its interface " + name
 		}
-		if since, silent := a.Silent[name]; silent {
+		if since, silent := a.NoTraffic[name]; silent {
 			h.Damped[g.Name] = fmt.Sprintf("its interface %s has had its carrier for %d s, and has received nothing yet", name, since)
 		}
 	}

@@ -25,14 +25,14 @@ type Report struct {
 	Unfit          string                  `json:"unfit,omitempty"`           // why it should hold nothing
 	Stopping       bool                    `json:"stopping,omitempty"`        // it is unfit because its daemon stops, or the node leaves
 	Interfaces     map[string]string       `json:"interfaces,omitempty"`      // by interface that groups use: why it is unusable; "" if it is usable
-	Degraded       map[string]degraded     `json:"degraded,omitempty"`        // by interface: missing links below it
+	Degraded       map[string]DegradedLink `json:"degraded,omitempty"`        // by interface: missing links below it
 	GroupProblems  map[string]string       `json:"group_problems,omitempty"`  // by group: why it cannot hold it
 	Refused        map[string]string       `json:"refused,omitempty"`         // by group: what its kernel refused
 	VRRPMismatches map[string]string       `json:"vrrp_mismatches,omitempty"` // by group that it holds: how a VRRP router outside is set up differently
-	Silent         map[string]int          `json:"silent,omitempty"`          // by interface that has received nothing since it got its carrier: seconds since then
+	NoTraffic      map[string]int          `json:"no_traffic,omitempty"`      // by interface that has received nothing since it got its carrier: seconds since then
 	Claimed        map[string]string       `json:"claimed,omitempty"`         // by address that it holds: who else claims it
 	InUse          map[string]string       `json:"in_use,omitempty"`          // by new address that it would hold: who has it, see Reports.HostOf
-	Hardware       []net.HardwareAddr      `json:"hardware,omitempty"`        // of its interfaces, see hardwareAddresses
+	MACs           []net.HardwareAddr      `json:"macs,omitempty"`            // of its interfaces, see hardwareAddresses
 	NoIPv6         []string                `json:"no_ipv6,omitempty"`         // interfaces with IPv6 addresses on which IPv6 is off
 	Ports          map[string]string       `json:"ports,omitempty"`           // by interface that is a port: its bridge or bond
 	Routers        map[string]RouterStatus `json:"routers,omitempty"`         // by group: its virtual router here
@@ -40,22 +40,22 @@ type Report struct {
 	ScriptProblems map[string]string       `json:"script_problems,omitempty"` // by group: what its notify scripts failed with
 	RouteProblems  map[string]string       `json:"route_problems,omitempty"`  // by group: which routes and rules are missing
 	Flaps          []string                `json:"flaps,omitempty"`           // groups that it lost too often to be preferred for them
-	Unheard        []string                `json:"unheard,omitempty"`         // live nodes whose datagrams do not reach it
+	UDPUnreachable []string                `json:"udp_unreachable,omitempty"` // live nodes whose datagrams do not reach it
 	// UnheardOn has, by interface on which it listens for other members, the members that it does not hear there.
-	UnheardOn map[string][]string `json:"unheard_on,omitempty"`
-	CutOff    []string            `json:"cut_off,omitempty"` // interfaces on which it and the others do not hear each other
+	MissingHellos map[string][]string `json:"missing_hellos,omitempty"`
+	IsolatedOn    []string            `json:"isolated_on,omitempty"` // interfaces on which it and the others do not hear each other
 	// Networks has, by interface that groups use, the networks of the host's own addresses.
 	Networks map[string][]netip.Prefix `json:"networks,omitempty"`
 	// Unanswered has the addresses of other holders for which it gets no answer. Unreached has, by group, what others said
 	// while it held the group and they got no answer.
-	Unanswered map[netip.Addr]Unanswered `json:"unanswered,omitempty"`
-	Unreached  map[string]Unreached      `json:"unreached,omitempty"`
+	FailedProbes map[netip.Addr]ProbeFailure `json:"failed_probes,omitempty"`
+	Blackholed   map[string]Blackhole        `json:"blackholed,omitempty"`
 	// Unattached says, by group that it holds, why the network around the hosts may not send the group to it, see [state.Group.Attach].
-	Unattached map[string]Unattached `json:"unattached,omitempty"`
+	AttachFailed map[string]AttachFailure `json:"attach_failed,omitempty"`
 	// Away is for how long no majority of the voters answered it, if one has begun to answer a moment ago.
-	Away time.Duration `json:"away,omitempty"`
+	QuorumLostFor time.Duration `json:"quorum_lost_for,omitempty"`
 	// Unreachable are live nodes that it cannot connect to.
-	Unreachable []string `json:"unreachable,omitempty"`
+	TCPUnreachable []string `json:"tcp_unreachable,omitempty"`
 	// Gateways are the next hops of its default routes.
 	Gateways         []netip.Addr     `json:"gateways,omitempty"`
 	ForeignAddresses []ForeignAddress `json:"foreign_addresses,omitempty"` // virtual addresses that another program put on its host
@@ -112,7 +112,7 @@ type RouterStatus struct {
 func (s RouterStatus) IsMaster() bool { return s.State == vrrp.Master.String() }
 
 // Unattached is why the network around the hosts may not send a group to its holder.
-type Unattached struct {
+type AttachFailure struct {
 	Why    string    `json:"why"`
 	Unsure bool      `json:"unsure,omitempty"` // it does not tell where it sends the group
 	Since  time.Time `json:"since"`

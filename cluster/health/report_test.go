@@ -194,8 +194,8 @@ func TestMembersAreRecognisedByHardware(t *testing.T) {
 	r, _ := reporterOf(view)
 	r.host = fakeHost{links: found}
 	r.report()
-	clustertest.Diff(t, "number of addresses in a report", maxHardware, len(r.Reports.Hardware()))
-	clustertest.Diff(t, "the first", mac(90), r.Reports.Hardware()[0])
+	clustertest.Diff(t, "number of addresses in a report", maxHardware, len(r.Reports.MACs()))
+	clustertest.Diff(t, "the first", mac(90), r.Reports.MACs()[0])
 	for by, want := range map[byte]string{90: "a", 2: "a", 99: "02:00:00:00:00:63"} {
 		clustertest.Diff(t, "host", want, r.Reports.HostOf(mac(by)))
 	}

@@ -93,7 +93,7 @@ func (r *Reporter) report() {
 	view := r.Raft.View()
 	r.view = view
 	a := r.compose(view)
-	a.Unreached = r.unreached.update(view, r.Self.Node, r.Reports.recentIfInDoubt(), r.Clock.Now())
+	a.Blackholed = r.unreached.update(view, r.Self.Node, r.Reports.recentIfInDoubt(), r.Clock.Now())
 	a.Flaps = r.flaps.Update(view, r.Self.Node, sync.OnceValue(func() placement.NodeHealth { return a.Health(view) }), time.Duration(r.Clock.Now()))
 	changed := false
 	if body := a.encode(); bytes.Equal(body, r.last.Body) {
@@ -119,8 +119,8 @@ func (r *Reporter) compose(view *state.State) Report {
 	a.Disk.End = r.Raft.Disk()
 	a.Interfaces = map[string]string{}
 	a.Ports = map[string]string{}
-	a.Silent = map[string]int{}
-	a.Degraded = map[string]degraded{}
+	a.NoTraffic = map[string]int{}
+	a.Degraded = map[string]DegradedLink{}
 	r.mu.Lock()
 	if a.Stopping = r.stopping; a.Stopping {
 		a.Unfit = "it stopped serving"
@@ -142,7 +142,7 @@ func (r *Reporter) compose(view *state.State) Report {
 		}
 	}
 	slices.Sort(a.NoIPv6)
-	a.Hardware = hardwareAddresses(found, a.Interfaces)
+	a.MACs = hardwareAddresses(found, a.Interfaces)
 	r.addLinks(&a, uses)
 	return a
 }
@@ -168,13 +168,13 @@ func (r *Reporter) addLinks(a *Report, uses map[string][]netip.Addr) {
 		}
 		s := r.links.Health(name)
 		if s.NoTraffic > 0 {
-			a.Silent[name] = int(s.NoTraffic.Seconds())
+			a.NoTraffic[name] = int(s.NoTraffic.Seconds())
 		}
 		switch {
 		case s.Unfit:
 			a.Interfaces[name] = s.Reason
 		case s.Missing > 0:
-			a.Degraded[name] = degraded{Link: s.Link, Missing: s.Missing, Why: s.Reason}
+			a.Degraded[name] = DegradedLink{Link: s.Link, Missing: s.Missing, Why: s.Reason}
 		}
 	}
 }

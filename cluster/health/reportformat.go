@@ -21,7 +21,7 @@ func (a Report) encode() []byte {
 	if body := a.pack(); len(body) <= maxPlain {
 		return body
 	}
-	a.InUse, a.Unattached = FirstFew(a.InUse), FirstFew(a.Unattached)
+	a.InUse, a.AttachFailed = FirstFew(a.InUse), FirstFew(a.AttachFailed)
 	return a.pack()
 }
 

@@ -85,7 +85,7 @@ func (r *Reports) store(node, incarnation string, seq uint64, report Report) boo
 	if report.Guarded != previous.Guarded {
 		r.GuardChanged.Notify()
 	}
-	if node != r.self && len(report.Unanswered) > 0 {
+	if node != r.self && len(report.FailedProbes) > 0 {
 		r.Outdated.Notify() // the failed probes may concern this node's groups
 	}
 	return true
@@ -118,7 +118,7 @@ func (r *Reports) replace(node, incarnation string, seq uint64, report Report) (
 }
 
 // News returns a number that grows whenever a report changes in a way that matters for placement.
-func (r *Reports) News() uint64 { return r.healthVersion.Load() }
+func (r *Reports) HealthVersion() uint64 { return r.healthVersion.Load() }
 
 // refresh resets the age of a node's report if incarnation and seq identify the stored one. It reports whether they do.
 func (r *Reports) refresh(node, incarnation string, seq uint64) bool {
@@ -264,29 +264,29 @@ func (r *Reports) HealthWith(view *state.State, suspect func(node string) string
 }
 
 // Unheard returns which live nodes each member does not hear.
-func (r *Reports) Unheard(view *state.State) Gaps {
-	return r.byReports(view, func(a Report) []string { return a.Unheard })
+func (r *Reports) UDPUnreachable(view *state.State) Connectivity {
+	return r.byReports(view, func(a Report) []string { return a.UDPUnreachable })
 }
 
 // Unreachable returns to which live nodes each member cannot connect.
-func (r *Reports) Unreachable(view *state.State) Gaps {
-	return r.byReports(view, func(a Report) []string { return a.Unreachable })
+func (r *Reports) TCPUnreachable(view *state.State) Connectivity {
+	return r.byReports(view, func(a Report) []string { return a.TCPUnreachable })
 }
 
 // SomeKeptOut reports whether the log does not name the process of a member, and that cannot connect to every node. It depends on who leads
 // whether such a member can register, and after a boot it promises nothing before that.
-func (r *Reports) SomeKeptOut(view *state.State) (some bool) {
+func (r *Reports) HasBlockedRegistration(view *state.State) (some bool) {
 	r.eachRecent(func(node string, a *Report) {
 		n := view.Nodes[node]
-		some = some || n != nil && n.Incarnation != a.Disk.Incarnation && len(a.Unreachable) > 0
+		some = some || n != nil && n.Incarnation != a.Disk.Incarnation && len(a.TCPUnreachable) > 0
 	})
 	return some
 }
 
 // byReports collects names of live nodes from the members' recent reports. Reports of members that do not run, according to
 // the log, count as well: they may run, and not reach the leader.
-func (r *Reports) byReports(view *state.State, names func(Report) []string) Gaps {
-	h := Gaps{}
+func (r *Reports) byReports(view *state.State, names func(Report) []string) Connectivity {
+	h := Connectivity{}
 	r.eachRecent(func(node string, a *Report) {
 		if view.Nodes[node] != nil {
 			h[node] = names(*a)
@@ -297,11 +297,11 @@ func (r *Reports) byReports(view *state.State, names func(Report) []string) Gaps
 
 // UnheardOn returns which members do not hear each other on an interface, by the reports of the live nodes that listen there.
 // It leaves out nodes with a restart-hold, which may be starting just now.
-func (r *Reports) UnheardOn(name string) UnheardOnNetwork {
-	view, said := r.raft.View(), UnheardOnNetwork{}
+func (r *Reports) MissingHellos(name string) Segment {
+	view, said := r.raft.View(), Segment{}
 	r.eachRecent(func(node string, a *Report) {
 		n := view.Nodes[node]
-		if unheard, listens := a.UnheardOn[name]; listens && n.Live() && n.ExtendedLease == 0 {
+		if unheard, listens := a.MissingHellos[name]; listens && n.Live() && n.ExtendedLease == 0 {
 			said[node] = unheard
 		}
 	})

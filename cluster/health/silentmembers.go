@@ -12,7 +12,7 @@ import (
 // counts as not hearing a member when nothing came from it for longer than a promise lasts; the other voters' reports say
 // whom they do not hear. So a member that only this node does not hear keeps its groups. A former process of this node is
 // treated like another member.
-func Silent(view *state.State, self state.Process, silentFor func(string) time.Duration, unheard Gaps) (silent []state.Process) {
+func Silent(view *state.State, self state.Process, silentFor func(string) time.Duration, unheard Connectivity) (silent []state.Process) {
 	if !slices.Contains(view.Voters.Names, self.Node) {
 		return nil
 	}

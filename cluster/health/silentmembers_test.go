@@ -16,18 +16,18 @@ func TestSilent(t *testing.T) {
 		name    string
 		change  func(*state.State)
 		silence time.Duration // of d, for a
-		unheard Gaps
+		unheard Connectivity
 		want    who
 	}{
-		{"a majority does not hear it", nil, promised, Gaps{"b": {"d"}}, who{"d"}},
-		{"only this voter does not", nil, time.Hour, Gaps{"b": {"c"}, "c": nil}, nil},
-		{"a learner does not count", nil, time.Hour, Gaps{"d": {"d"}, "e": {"d"}}, nil},
-		{"this voter heard it lately", nil, promised - 1, Gaps{"b": {"d"}, "c": {"d"}}, nil},
-		{"it does not run", func(s *state.State) { s.Nodes["d"].Incarnation = "" }, time.Hour, Gaps{"b": {"d"}}, nil},
-		{"it restarts", extended, time.Minute, Gaps{"b": {"d"}}, nil},
+		{"a majority does not hear it", nil, promised, Connectivity{"b": {"d"}}, who{"d"}},
+		{"only this voter does not", nil, time.Hour, Connectivity{"b": {"c"}, "c": nil}, nil},
+		{"a learner does not count", nil, time.Hour, Connectivity{"d": {"d"}, "e": {"d"}}, nil},
+		{"this voter heard it lately", nil, promised - 1, Connectivity{"b": {"d"}, "c": {"d"}}, nil},
+		{"it does not run", func(s *state.State) { s.Nodes["d"].Incarnation = "" }, time.Hour, Connectivity{"b": {"d"}}, nil},
+		{"it restarts", extended, time.Minute, Connectivity{"b": {"d"}}, nil},
 		{"it should be back by now, and others do not say that it is not", extended, time.Minute + state.LAN.Margin, nil, who{"d"}},
 		{"it leaves", func(s *state.State) { s.Nodes["d"].Leaving = true }, promised, nil, who{"d"}},
-		{"this node does not vote", func(s *state.State) { s.Voters.Names = who{"b", "c"} }, time.Hour, Gaps{"b": {"d"}, "c": {"d"}}, nil},
+		{"this node does not vote", func(s *state.State) { s.Voters.Names = who{"b", "c"} }, time.Hour, Connectivity{"b": {"d"}, "c": {"d"}}, nil},
 	} {
 		view := clustertest.ClusterOf(t, "a", "b", "c", "d", "e")
 		view.Voters.Names = who{"a", "b", "c"}

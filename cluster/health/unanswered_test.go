@@ -20,7 +20,7 @@ func segmentOf(t *testing.T, nodes ...string) (*state.State, map[string]Report) 
 	view = clustertest.Grow(t, view, clustertest.Give(view, nodes[0], "web"))
 	reports := map[string]Report{}
 	for _, node := range nodes {
-		reports[node] = Report{Interfaces: map[string]string{"eth0": ""}, UnheardOn: map[string][]string{"eth0": nil}}
+		reports[node] = Report{Interfaces: map[string]string{"eth0": ""}, MissingHellos: map[string][]string{"eth0": nil}}
 	}
 	return view, reports
 }
@@ -37,16 +37,16 @@ func TestWhoAsks(t *testing.T) {
 		"in a ring":            {"d", nil, []string{"e", "a"}},
 		"one has no such link": {"a", func(_ *state.State, r map[string]Report) { r["b"] = Report{} }, []string{"c", "d"}},
 		"one's link is down":   {"a", func(_ *state.State, r map[string]Report) { r["b"].Interfaces["eth0"] = "it is down" }, []string{"c", "d"}},
-		"one is elsewhere":     {"a", func(_ *state.State, r map[string]Report) { r["c"].UnheardOn["eth0"] = []string{"a", "b"} }, []string{"b", "d"}},
+		"one is elsewhere":     {"a", func(_ *state.State, r map[string]Report) { r["c"].MissingHellos["eth0"] = []string{"a", "b"} }, []string{"b", "d"}},
 		"a witness":            {"a", func(v *state.State, _ map[string]Report) { v.Nodes["b"].Wanted = state.Witness }, []string{"c", "d"}},
 		"one is in another network": {"a", func(_ *state.State, r map[string]Report) {
 			for _, node := range []string{"b", "c"} {
-				r[node].UnheardOn["eth0"] = []string{"a", "d", "e"}
+				r[node].MissingHellos["eth0"] = []string{"a", "d", "e"}
 			}
 		}, []string{"d", "e"}},
 		"one is silent": {"a", func(_ *state.State, r map[string]Report) { delete(r, "c") }, []string{"b", "d"}},
 		"nobody hears anybody": {"a", func(_ *state.State, r map[string]Report) {
-			maps.DeleteFunc(r, func(n string, a Report) bool { clear(a.UnheardOn); return n > "c" })
+			maps.DeleteFunc(r, func(n string, a Report) bool { clear(a.MissingHellos); return n > "c" })
 		}, []string{"b", "c"}},
 		"the holder is alone": {"a", func(_ *state.State, r map[string]Report) { clear(r) }, nil},
 	} {
@@ -54,20 +54,20 @@ func TestWhoAsks(t *testing.T) {
 		if tt.change != nil {
 			tt.change(view, reports)
 		}
-		clustertest.Diff(t, name, tt.want, askers(view, reports, "eth0", tt.holder))
+		clustertest.Diff(t, name, tt.want, Probers(view, reports, "eth0", tt.holder))
 	}
 }
 
 // silentTo returns the report of a member that gets no answer from a holder.
-func silentTo(a Report, holder string, what Silence) Report {
-	a.Unanswered = map[netip.Addr]Unanswered{webAddress: {Holder: holder, Since: clustertest.At, What: what}}
+func silentTo(a Report, holder string, what ProbeResult) Report {
+	a.FailedProbes = map[netip.Addr]ProbeFailure{webAddress: {Holder: holder, Since: clustertest.At, Result: what}}
 	return a
 }
 
 func TestWhatFollowsFromNoAnswer(t *testing.T) {
 	const answered = "" // not silent
 	for name, tt := range map[string]struct {
-		b, c             Silence
+		b, c             ProbeResult
 		nobody, filtered bool
 		silent           []string
 	}{
@@ -75,25 +75,25 @@ func TestWhatFollowsFromNoAnswer(t *testing.T) {
 		"one gets none":                     {b: Dropped, silent: []string{"b"}},
 		"both get none":                     {b: Dropped, c: Dropped, nobody: true, filtered: true, silent: []string{"b", "c"}},
 		"a host outside answers":            {b: OtherHost, c: OtherHost, nobody: true, silent: []string{"b", "c"}},
-		"both do not reach the holder":      {b: Unreachable, c: Unreachable, nobody: true, silent: []string{"b", "c"}},
-		"one does not reach the holder":     {b: Unreachable},
-		"the other one gets no answer":      {b: Unreachable, c: Dropped, nobody: true, filtered: true, silent: []string{"c"}},
-		"pings to it are dropped":           {b: OnlyPings, c: OnlyPings, nobody: true, silent: []string{"b", "c"}},
-		"one gets none, the other no pings": {b: Dropped, c: OnlyPings, silent: []string{"b"}},
+		"both do not reach the holder":      {b: HolderUnreachable, c: HolderUnreachable, nobody: true, silent: []string{"b", "c"}},
+		"one does not reach the holder":     {b: HolderUnreachable},
+		"the other one gets no answer":      {b: HolderUnreachable, c: Dropped, nobody: true, filtered: true, silent: []string{"c"}},
+		"pings to it are dropped":           {b: PingsDropped, c: PingsDropped, nobody: true, silent: []string{"b", "c"}},
+		"one gets none, the other no pings": {b: Dropped, c: PingsDropped, silent: []string{"b"}},
 	} {
 		view, reports := segmentOf(t, "a", "b", "c")
-		for node, what := range map[string]Silence{"b": tt.b, "c": tt.c} {
+		for node, what := range map[string]ProbeResult{"b": tt.b, "c": tt.c} {
 			if what != answered {
 				reports[node] = silentTo(reports[node], "a", what)
 			}
 		}
-		d := doubtOf(view, reports, view.Groups["web"], "a")
-		if (d != nil) != (tt.silent != nil) || d.Nobody() != tt.nobody || d.Filtered() != tt.filtered {
-			t.Errorf("%s: %+v, nobody %v, filtered %v", name, d, d.Nobody(), d.Filtered())
+		d := verdictOf(view, reports, view.Groups["web"], "a")
+		if (d != nil) != (tt.silent != nil) || d.AllFailed() != tt.nobody || d.IsBlackholed() != tt.filtered {
+			t.Errorf("%s: %+v, nobody %v, filtered %v", name, d, d.AllFailed(), d.IsBlackholed())
 		} else if d != nil {
-			clustertest.Diff(t, name, tt.silent, d.Silent)
+			clustertest.Diff(t, name, tt.silent, d.FailedProbers)
 		}
-		if d := doubtOf(view, reports, view.Groups["web"], "b"); d != nil {
+		if d := verdictOf(view, reports, view.Groups["web"], "b"); d != nil {
 			t.Errorf("%s: what is said of a counts against b: %+v", name, d)
 		}
 	}
@@ -110,7 +110,7 @@ func TestUnreachedGroupMovesOnce(t *testing.T) {
 		for i, memory := range []unreachedGroups{first, second} {
 			node := []string{"a", "b"}[i]
 			said := reports[node]
-			said.Unreached = memory.update(view, node, reports, now)
+			said.Blackholed = memory.update(view, node, reports, now)
 			reports[node] = said
 		}
 		for node, want := range map[string][]bool{"a": {firstYields, firstLast}, "b": {secondYields, secondLast}} {
@@ -139,7 +139,7 @@ func TestUnreachedGroupMovesOnce(t *testing.T) {
 
 // content returns a report without doubts.
 func content(a Report) Report {
-	a.Unanswered = nil
+	a.FailedProbes = nil
 	return a
 }
 

@@ -30,7 +30,7 @@ type UnheardLeader struct {
 
 // Next returns the voter that should be asked to lead now, or "", and when to call Next again. unreachable has the nodes to which each
 // member cannot connect.
-func (t *UnheardLeader) Next(now promise.Instant, view *state.State, unheard, unreachable Gaps) (to string, wait time.Duration) {
+func (t *UnheardLeader) Next(now promise.Instant, view *state.State, unheard, unreachable Connectivity) (to string, wait time.Duration) {
 	maps.DeleteFunc(t.asked, func(_ string, at promise.Instant) bool { return now.Sub(at) > transferRetry })
 	candidates := slices.DeleteFunc(slices.Clone(view.Voters.Names), func(name string) bool {
 		_, before := t.asked[name]
@@ -61,11 +61,11 @@ func (t *UnheardLeader) Next(now promise.Instant, view *state.State, unheard, un
 
 // Gaps maps each member that reports it to the members that it does not hear, or cannot connect to. A cable, a switch port or a filter
 // may fail in one direction only, or between two members only.
-type Gaps map[string][]string
+type Connectivity map[string][]string
 
 // Count counts the connections of a member that fail in either direction. A leader could not reach the members at
 // their other ends, or would not hear that it does.
-func (g Gaps) Count(member string) int {
+func (g Connectivity) Count(member string) int {
 	n := len(g[member])
 	for other, unheard := range g {
 		if other != member && slices.Contains(unheard, member) {
@@ -78,7 +78,7 @@ func (g Gaps) Count(member string) int {
 // BetterLeader returns the candidate that should replace a leader, since it has fewer gaps; "" if none has. With as many, any other
 // voter comes before a witness, which may be far away. The leader and the candidate must hear each other, since the leader has to ask
 // it. unreachable has further gaps: members to which others cannot connect.
-func (g Gaps) BetterLeader(leader string, candidates, witnesses []string, unreachable Gaps) (better string) {
+func (g Connectivity) BetterLeader(leader string, candidates, witnesses []string, unreachable Connectivity) (better string) {
 	flaws := func(member string) int {
 		n := 2 * (g.Count(member) + unreachable.Count(member))
 		if slices.Contains(witnesses, member) {
@@ -105,7 +105,7 @@ type Gap struct{ From, To string }
 func (g Gap) String() string { return g.From + " to " + g.To }
 
 // List returns all gaps, sorted by the member that does not hear.
-func (g Gaps) List() (gaps []Gap) {
+func (g Connectivity) List() (gaps []Gap) {
 	for _, to := range slices.Sorted(maps.Keys(g)) {
 		for _, from := range g[to] {
 			gaps = append(gaps, Gap{from, to})
@@ -115,8 +115,8 @@ func (g Gaps) List() (gaps []Gap) {
 }
 
 // Among returns only the gaps to members that are a key of members.
-func (g Gaps) Among(members map[string]bool) Gaps {
-	of := make(Gaps, len(g))
+func (g Connectivity) Among(members map[string]bool) Connectivity {
+	of := make(Connectivity, len(g))
 	for member, unheard := range g {
 		of[member] = slices.DeleteFunc(slices.Clone(unheard), func(other string) bool { return !members[other] })
 	}

@@ -27,7 +27,7 @@ type Attacher struct {
 	attached  map[string]attached // by group
 
 	mu       sync.Mutex
-	problems map[string]health.Unattached
+	problems map[string]health.AttachFailure
 }
 
 // attached is a group for which the script is called.
@@ -39,7 +39,7 @@ type attached struct {
 // NewAttacher returns an Attacher. It starts nothing.
 func NewAttacher(b health.Base, programs *script.Runner, addresses *Reconciler) *Attacher {
 	return &Attacher{
-		Base: b, programs: programs, addresses: addresses, attached: map[string]attached{}, problems: map[string]health.Unattached{},
+		Base: b, programs: programs, addresses: addresses, attached: map[string]attached{}, problems: map[string]health.AttachFailure{},
 		wake: loop.Subscribe(b.Raft.Commits().Later(), addresses.Changed.Later()),
 	}
 }
@@ -107,7 +107,7 @@ func (a *Attacher) keep(ctx context.Context, g *state.Group) {
 }
 
 // agree asks whether the network sends the group's packets here. If not, it tells the network to, and returns what was wrong.
-func (a *Attacher) agree(ctx context.Context, g *state.Group) *health.Unattached {
+func (a *Attacher) agree(ctx context.Context, g *state.Group) *health.AttachFailure {
 	why, exit := a.call(ctx, g, "check")
 	if why == "" {
 		return nil
@@ -115,7 +115,7 @@ func (a *Attacher) agree(ctx context.Context, g *state.Group) *health.Unattached
 	if refused, _ := a.call(ctx, g, "attach"); refused != "" {
 		why = refused
 	}
-	return &health.Unattached{Why: why, Unsure: exit != 1}
+	return &health.AttachFailure{Why: why, Unsure: exit != 1}
 }
 
 // attachTimeout is how long one call of a script may take.
@@ -150,7 +150,7 @@ func addressList(g *state.Group) string {
 }
 
 // report notes why the network does not send a group here; nil: it does. It does nothing after ctx has ended.
-func (a *Attacher) report(ctx context.Context, name string, now *health.Unattached) {
+func (a *Attacher) report(ctx context.Context, name string, now *health.AttachFailure) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	was, fails := a.problems[name]
@@ -171,11 +171,11 @@ func (a *Attacher) report(ctx context.Context, name string, now *health.Unattach
 func (a *Attacher) AddTo(report *health.Report) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	report.Unattached = health.FirstFew(a.problems)
+	report.AttachFailed = health.FirstFew(a.problems)
 	for name, u := range a.problems {
-		if _, has := report.Unattached[name]; !has {
+		if _, has := report.AttachFailed[name]; !has {
 			u.Why = "its script `attach` fails, as the holder's log says"
-			report.Unattached[name] = u
+			report.AttachFailed[name] = u
 		}
 	}
 }

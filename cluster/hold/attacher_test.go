@@ -76,27 +76,27 @@ func TestUnattached(t *testing.T) {
 	s.sends("n2")
 	clustertest.Check(t, os.WriteFile(filepath.Join(s.dir, "refuses"), nil, 0o600))
 	a, follow := s.attacher()
-	reports := func(what string, is func(health.Unattached) bool) {
+	reports := func(what string, is func(health.AttachFailure) bool) {
 		t.Helper()
 		s.await("a report that "+what, func() bool {
 			var r health.Report
 			a.AddTo(&r)
-			return is(r.Unattached["web"])
+			return is(r.AttachFailed["web"])
 		})
 	}
 	g := &state.Group{Name: "web", Addresses: webAddress, Attach: s.script("attach", cloud)}
 	follow(g)
-	reports("it is refused", func(u health.Unattached) bool {
+	reports("it is refused", func(u health.AttachFailure) bool {
 		return u.Why == s.dir+"/attach attach: exit status 2: not authorised" && !u.Unsure && !u.Since.IsZero()
 	})
 	clustertest.Check(t, os.Remove(filepath.Join(s.dir, "refuses")))
-	reports("all is well", func(u health.Unattached) bool { return u.Why == "" })
+	reports("all is well", func(u health.AttachFailure) bool { return u.Why == "" })
 
 	g = &state.Group{Name: "web", Addresses: webAddress, Attach: s.script("silent", `echo "no answer" >&2; exit 28`)}
 	follow(g)
-	reports("nobody knows", func(u health.Unattached) bool { return u.Unsure && strings.HasSuffix(u.Why, "no answer") })
+	reports("nobody knows", func(u health.AttachFailure) bool { return u.Unsure && strings.HasSuffix(u.Why, "no answer") })
 	follow()
-	reports("it is gone", func(u health.Unattached) bool { return u.Why == "" })
+	reports("it is gone", func(u health.AttachFailure) bool { return u.Why == "" })
 }
 
 // A cloud that refuses one call refuses all. A group that the report leaves out would count as reached.
@@ -111,6 +111,6 @@ func TestAllUnattachedGroupsAreReported(t *testing.T) {
 	s.await("a report of all", func() bool {
 		var r health.Report
 		a.AddTo(&r)
-		return !slices.ContainsFunc(groups, func(g *state.Group) bool { return r.Unattached[g.Name].Why == "" })
+		return !slices.ContainsFunc(groups, func(g *state.Group) bool { return r.AttachFailed[g.Name].Why == "" })
 	})
 }

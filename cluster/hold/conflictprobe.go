@@ -65,7 +65,7 @@ func (p *ConflictProbe) Run(ctx context.Context) error {
 func (p *ConflictProbe) ask(ctx context.Context, unasked map[string][]netip.Addr) map[netip.Addr]net.HardwareAddr {
 	inUse := map[netip.Addr]net.HardwareAddr{}
 	for _, used := range loop.Parallel(slices.Collect(maps.Keys(unasked)), func(name string) map[netip.Addr]net.HardwareAddr {
-		used, err := p.kernel.Probe(ctx, name, unasked[name], p.Reports.Hardware())
+		used, err := p.kernel.Probe(ctx, name, unasked[name], p.Reports.MACs())
 		if err != nil && ctx.Err() == nil {
 			p.Log.Warn("cannot find out whether another host has new addresses; holding them anyway", "interface", name, "error", err)
 		}

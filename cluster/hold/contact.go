@@ -73,7 +73,7 @@ func (c *contact) note(now promise.Instant, is bool, backed promise.Instant, lea
 // majority.
 func (k *Keeper) AddTo(a *health.Report) {
 	if back := k.Absence(); back.OverSince(k.Clock.Now(), awayReported) {
-		a.Away = back.Lasted()
+		a.QuorumLostFor = back.Lasted()
 	}
 }
 

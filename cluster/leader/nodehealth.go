@@ -16,9 +16,9 @@ type Nodes struct {
 // Silent returns the live members that a majority of the voters does not hear, see health.Silent. What the others report counts only when
 // this node has had a majority for a lease: after an outage of the whole network, the first reports still say that nobody is heard.
 func (n Nodes) Silent(view *state.State) []state.Process {
-	var unheard health.Gaps
+	var unheard health.Connectivity
 	if regained := n.Keeper.Regained(); regained == 0 || n.Clock.Now().Sub(regained) > view.Profile.Lease {
-		unheard = n.Reports.Unheard(view)
+		unheard = n.Reports.UDPUnreachable(view)
 	}
 	return health.Silent(view, state.Process{Node: n.Self.Node, Incarnation: n.Self.Incarnation}, n.Keeper.SilentFor, unheard)
 }

@@ -86,7 +86,7 @@ func (s *Scheduler) decide(view *state.State) (*state.Command, time.Duration) {
 		s.Log.Info("the pause of automatic moves is over", "reason", view.Paused.Reason)
 		return &state.Command{SetPause: &state.SetPause{}}, 0
 	}
-	present := basis{view, s.Reports.News()}
+	present := basis{view, s.Reports.HealthVersion()}
 	if present.news == s.settled.news && view.SharesPlacementInputs(s.settled.view) { // to decide again about a thousand groups takes a while
 		s.settled = present
 		return nil, loop.UntilTick()

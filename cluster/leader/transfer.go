@@ -103,9 +103,9 @@ func (t *Transfer) ToHeard(ctx context.Context) error {
 	decider := health.UnheardLeader{Self: t.Self.Node}
 	loop.Run(ctx, t.wake, func() time.Duration {
 		view := t.Raft.View()
-		unheard, unreachable := t.Reports.Unheard(view), health.Gaps{}
-		if t.Reports.SomeKeptOut(view) { // other members need no new connection, and the next leader may not be able to connect to this node
-			unreachable = t.Reports.Unreachable(view)
+		unheard, unreachable := t.Reports.UDPUnreachable(view), health.Connectivity{}
+		if t.Reports.HasBlockedRegistration(view) { // other members need no new connection, and the next leader may not be able to connect to this node
+			unreachable = t.Reports.TCPUnreachable(view)
 		}
 		// What a silent member said last is outdated, and it cannot lead. No command is accepted while it is asked to.
 		maps.DeleteFunc(unheard, func(member string, _ []string) bool {

@@ -59,7 +59,7 @@ func (m *Member) Examine(ctx context.Context, q Question) (HostFacts, error) {
 		err  error
 	}
 	for _, a := range loop.Parallel(slices.Collect(maps.Keys(q.Outside)), func(name string) (a answer) { // each takes half a second
-		a.used, a.err = m.Options.Kernel.Probe(ctx, name, q.Outside[name], m.Reports.Hardware())
+		a.used, a.err = m.Options.Kernel.Probe(ctx, name, q.Outside[name], m.Reports.MACs())
 		return a
 	}) {
 		err = errors.Join(err, a.err)
