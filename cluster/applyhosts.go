@@ -25,15 +25,15 @@ import (
 const examineLimit = 3 * time.Second
 
 // hostFacts has the answers of the nodes, by name.
-type hostFacts map[string]member.HostFacts
+type hostFacts map[string]member.PreflightResult
 
 // examine asks nodes about their hosts. Those that do not answer in time are missing in the result.
-func (m commandTarget) examine(ctx context.Context, nodes map[string]*state.Node, questions map[string]member.Question) hostFacts {
+func (m commandTarget) examine(ctx context.Context, nodes map[string]*state.Node, questions map[string]member.PreflightRequest) hostFacts {
 	limited, cancel := context.WithTimeout(ctx, examineLimit)
 	defer cancel()
 	facts := hostFacts{}
-	for name, f := range loop.Parallel(slices.Collect(maps.Keys(questions)), func(name string) *member.HostFacts {
-		f, err := m.ExamineOn(limited, nodes[name], questions[name])
+	for name, f := range loop.Parallel(slices.Collect(maps.Keys(questions)), func(name string) *member.PreflightResult {
+		f, err := m.PreflightOn(limited, nodes[name], questions[name])
 		if err != nil {
 			m.Log.Warn("cannot ask a node about its host", "member", name, "error", err)
 			return nil
@@ -49,8 +49,8 @@ func (m commandTarget) examine(ctx context.Context, nodes map[string]*state.Node
 
 // questionsFor returns what to ask the nodes before next replaces groups that are in force. There is nothing to ask if the
 // new groups need only what the present ones need. checks are tried as well.
-func questionsFor(view *state.State, next []state.Group, checks []state.Check) map[string]member.Question {
-	q := member.Question{Checks: checks}
+func questionsFor(view *state.State, next []state.Group, checks []state.Check) map[string]member.PreflightRequest {
+	q := member.PreflightRequest{Checks: checks}
 	used, other := map[string]bool{}, false
 	for _, g := range view.Groups {
 		for _, a := range g.Addresses {
@@ -65,7 +65,7 @@ func questionsFor(view *state.State, next []state.Group, checks []state.Check) m
 			q.Scripts = append(q.Scripts, script.Path)
 		}
 	}
-	questions := map[string]member.Question{}
+	questions := map[string]member.PreflightRequest{}
 	if other || len(q.Scripts)+len(q.Checks) > 0 {
 		for name := range view.Running() {
 			if !view.Nodes[name].IsWitness() {
@@ -131,7 +131,7 @@ func (m commandTarget) refuseUnholdable(ctx context.Context, view *state.State, 
 		}
 	}
 	judged := m.Nodes.HealthIf(n.after, func(node string, a *health.Report) { assume(n.after, node, a, assumed, n.hosts) })
-	ask, places := map[string]member.Question{}, placement.HoldersOf(n.after)
+	ask, places := map[string]member.PreflightRequest{}, placement.HoldersOf(n.after)
 	for _, g := range n.changed {
 		ranking := placement.Rank(n.after, judged, &g, places)
 		n.checkHolders(view, &g, ranking)
@@ -238,14 +238,14 @@ func (n *nextSpec) checkScripts(view *state.State, g *state.Group) {
 }
 
 // askOutside has a node that may hold a group ask the network for the group's new addresses.
-func (n *nextSpec) askOutside(view *state.State, g *state.Group, node string, ask map[string]member.Question) {
+func (n *nextSpec) askOutside(view *state.State, g *state.Group, node string, ask map[string]member.PreflightRequest) {
 	for _, a := range g.Addresses {
 		ip := a.Prefix.Addr()
 		if view.GroupOf(ip) != nil || !g.NeedsConflictProbe() {
 			continue
 		}
 		if ask[node].Outside == nil {
-			ask[node] = member.Question{Outside: map[string][]netip.Addr{}}
+			ask[node] = member.PreflightRequest{Outside: map[string][]netip.Addr{}}
 		}
 		ask[node].Outside[a.Interface] = append(ask[node].Outside[a.Interface], ip)
 	}

@@ -20,7 +20,7 @@ func (m commandTarget) Backup(ctx context.Context, r api.BackupRequest, progress
 	if err != nil && m.View().Cluster == "" {
 		return spec.Backup{}, err
 	}
-	if err != nil || !m.InTouch() {
+	if err != nil || !m.HasLease() {
 		progress("this node has no majority, so the cluster may be further than the backup")
 	}
 	b := spec.BackupOf(m.View(), r.Secrets)

@@ -90,7 +90,7 @@ func (n *Node) BondApply(ctx context.Context, r api.BondApplyRequest, progress a
 	// The change may disconnect the caller. It is completed or undone in any case.
 	ctx = context.WithoutCancel(ctx)
 	m := n.current()
-	before := m.InTouch()
+	before := m.HasLease()
 	steps, err := n.options.Links.Apply(ctx, configs, progress, func() error {
 		if r.ConfirmWithin == 0 || !before {
 			return nil

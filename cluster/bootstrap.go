@@ -10,10 +10,9 @@ import (
 	"time"
 
 	"vipd/cluster/api"
-	"vipd/cluster/bootstrap"
-	"vipd/cluster/leader"
 	"vipd/cluster/loop"
 	"vipd/cluster/member"
+	"vipd/cluster/membership"
 	"vipd/cluster/state"
 	"vipd/cluster/trust"
 	"vipd/storage"
@@ -85,7 +84,7 @@ func (n *Node) bootstrapStep(ctx context.Context) (waits string, err error) {
 		return "", err
 	}
 	answers := port.Ask(ctx)
-	d := bootstrap.Decide(port.At.Addr(), c.Hosts, answers)
+	d := membership.DecideBootstrap(port.At.Addr(), c.Hosts, answers)
 	limited, cancel := context.WithTimeout(ctx, bootstrapLimit)
 	defer cancel()
 	progress := func(text string) { n.options.Logger.Info("by the node file: " + text) }
@@ -115,14 +114,14 @@ func (n *Node) joinByToken(ctx context.Context, token string) (waits string, err
 }
 
 // openNewHostPort makes this host answer by the node file, unless it does already. The caller holds mu.
-func (n *Node) openNewHostPort(c bootstrap.Config) (*bootstrap.Port, error) {
+func (n *Node) openNewHostPort(c membership.BootstrapConfig) (*membership.Discovery, error) {
 	at := netip.AddrPortFrom(n.options.Listen, uint16(n.options.ClusterPort))
 	if p := n.newHostPort; p != nil && p.At == at && p.Secret == c.Secret && slices.Equal(p.Hosts, c.Hosts) {
 		return p, nil
 	}
 	n.closeNewHostPort()
 	var err error
-	n.newHostPort, err = bootstrap.Open(bootstrap.Options{Config: c, Name: n.options.Name, At: at, Network: n.options.Network, Log: n.options.Logger})
+	n.newHostPort, err = membership.StartDiscovery(membership.DiscoveryOptions{BootstrapConfig: c, Name: n.options.Name, At: at, Network: n.options.Network, Log: n.options.Logger})
 	return n.newHostPort, err
 }
 
@@ -136,7 +135,7 @@ func (n *Node) closeNewHostPort() {
 
 // joinListed joins the cluster that listed hosts belong to. If this host was a member before it lost its disk, it replaces
 // its former instance.
-func (n *Node) joinListed(ctx context.Context, c bootstrap.Config, cluster string, answers map[netip.Addr]bootstrap.Answer, progress api.Progress) error {
+func (n *Node) joinListed(ctx context.Context, c membership.BootstrapConfig, cluster string, answers map[netip.Addr]membership.DiscoveryResult, progress api.Progress) error {
 	n.mu.Lock()
 	here := n.options
 	n.mu.Unlock()
@@ -154,7 +153,7 @@ func (n *Node) joinListed(ctx context.Context, c bootstrap.Config, cluster strin
 		there := here
 		there.Listen = host
 		id.Peers = append(id.Peers, storage.Peer{Gossip: there.GossipAddress(), Address: there.ClusterAddress()})
-		former, err := leader.FormerDataDirID(ctx, calls, there.ClusterAddress(), here.Name, here.ClusterAddress())
+		former, err := membership.FormerDataDirID(ctx, calls, there.ClusterAddress(), here.Name, here.ClusterAddress())
 		if err != nil {
 			progress("ask " + host.String() + " for this host's former instance: " + err.Error())
 		}
@@ -180,7 +179,7 @@ func (n *Node) serveFirst(ctx context.Context, m *member.Member) (waits string, 
 	for _, node := range view.Nodes {
 		members = append(members, node.IPs()...)
 	}
-	if !bootstrap.MayServe(c.Hosts, members) {
+	if !membership.MayServe(c.Hosts, members) {
 		return "more than half of the listed hosts to join, before the cluster serves what the node file's specification says", nil
 	}
 	s, err := c.Specification()

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"vipd/cluster/api"
-	"vipd/cluster/bootstrap"
 	"vipd/cluster/leader"
 	"vipd/cluster/loop"
 	"vipd/cluster/member"
+	"vipd/cluster/membership"
 	"vipd/cluster/placement"
 	"vipd/cluster/state"
 	"vipd/cluster/trust"
@@ -39,7 +39,7 @@ func (n *Node) Join(ctx context.Context, r api.JoinRequest, progress api.Progres
 	}
 	if token.Ticket != nil {
 		// A member whose membership is valid needs no secret, so the ticket is not used up.
-		if m := n.current(); m != nil && !bootstrap.Supersedes(token.Cluster, m.Identity.ClusterID) &&
+		if m := n.current(); m != nil && !membership.Supersedes(token.Cluster, m.Identity.ClusterID) &&
 			(m.Identity.ClusterID != token.Cluster || !m.Keyring.Outdated() && !m.WasRemoved(ctx)) {
 			return n.joinedAlready(ctx, m, token, r.Role, progress)
 		}
@@ -80,7 +80,7 @@ func (n *Node) Join(ctx context.Context, r api.JoinRequest, progress api.Progres
 
 // whyOver returns why this node's membership is over, so that it has to join anew. "": it is not, and goes on with the token's secret.
 func whyOver(ctx context.Context, m *member.Member, token trust.Token, progress api.Progress) (why string, err error) {
-	if bootstrap.Supersedes(token.Cluster, m.Identity.ClusterID) {
+	if membership.Supersedes(token.Cluster, m.Identity.ClusterID) {
 		return "the cluster was recovered without this node", nil
 	}
 	if m.Identity.ClusterID != token.Cluster {
@@ -88,7 +88,7 @@ func whyOver(ctx context.Context, m *member.Member, token trust.Token, progress 
 	}
 	switch _, have := m.Keyring.Find(token.Secret.Fingerprint()); {
 	case have && m.Keyring.Outdated():
-		return "", member.ErrFormerToken
+		return "", membership.ErrFormerToken
 	case !have:
 		progress("the token's secret differs from this node's; asking members with the token's")
 		if err := m.Joiner.AdoptSecret(ctx, token); err != nil {
@@ -104,13 +104,13 @@ func whyOver(ctx context.Context, m *member.Member, token trust.Token, progress 
 // redeem exchanges a join token for one with the cluster's secret.
 func (n *Node) redeem(ctx context.Context, token trust.Token, progress api.Progress) (trust.Token, error) {
 	n.mu.Lock()
-	in := member.TokenRequest{Attempt: n.joinAttempt, Node: n.options.Name, MaxCommandVersion: state.CommandVersion, Witness: n.options.Witness}
+	in := membership.TokenRequest{Attempt: n.joinAttempt, Node: n.options.Name, MaxCommandVersion: state.CommandVersion, Witness: n.options.Witness}
 	if m := n.member.Load(); m != nil && m.Identity.ClusterID == token.Cluster {
 		in.DataDirID = m.Self.DataDirID
 	}
 	dial := n.options.Dial // from the address that this node has now
 	n.mu.Unlock()
-	return member.RedeemToken(ctx, dial, token, in, progress)
+	return membership.RedeemToken(ctx, dial, token, in, progress)
 }
 
 // enter makes this node a member of the cluster of an identity. With persist it continues to ask after a refusal, until ctx

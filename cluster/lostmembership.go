@@ -33,7 +33,7 @@ func (n *Node) newInstance(id storage.Identity) error {
 // If the disk is damaged, the node joins again as a new instance. If the cluster was recovered without this node, that is written
 // down, and the node takes no part in anything until it joins again or leaves.
 func (n *Node) ended(r *running, err error) error {
-	var dropped *member.DroppedByRecoveryError
+	var dropped *member.SupersededError
 	damaged := errors.Is(err, storage.ErrDamaged)
 	if !damaged && !errors.As(err, &dropped) {
 		return err

@@ -28,7 +28,7 @@ func (m commandTarget) Remove(ctx context.Context, r api.RemoveRequest, progress
 	if err := m.Proposer.Commit(ctx, state.Command{Leave: &state.Leave{Node: r.Node}}); err != nil {
 		return api.MemberResult{}, err
 	}
-	m.TellOfRestartHolds(r.Node, progress)
+	m.ReportRestartHolds(r.Node, progress)
 	err := m.WaitFor(ctx, func(s *state.State) bool {
 		return s.Nodes[r.Node] == nil && !slices.Contains(s.Voters.Names, r.Node)
 	})
@@ -43,7 +43,7 @@ func (m commandTarget) checkRemove(target *state.Node, force bool) error {
 	if name == m.Self.Node {
 		return fmt.Errorf("%s is this node: remove it with `vipctl leave`", name)
 	}
-	alive := target.Live() || m.hears(m.View(), name) && slices.ContainsFunc(m.Gossip.Members(), func(g mesh.Member) bool {
+	alive := target.Live() || m.hears(m.View(), name) && slices.ContainsFunc(m.Gossip.Members(), func(g mesh.Peer) bool {
 		return g.Name == name && g.State == mesh.Alive && g.Meta.DataDirID == target.DataDirID
 	})
 	if alive && !force {
@@ -80,7 +80,7 @@ func (m commandTarget) SetRole(ctx context.Context, r api.RoleRequest, progress 
 	}
 	progress("waiting until the right members vote")
 	if role == state.Learner {
-		m.TellOfRestartHolds(r.Node, progress)
+		m.ReportRestartHolds(r.Node, progress)
 	}
 	err = m.WaitFor(ctx, func(s *state.State) bool {
 		votes := slices.Contains(s.Voters.Names, r.Node)

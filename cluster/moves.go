@@ -43,7 +43,7 @@ func (m commandTarget) Move(ctx context.Context, r api.MoveRequest, progress api
 func (m commandTarget) move(ctx context.Context, r api.MoveRequest) (state.Move, error) {
 	for {
 		move, err := m.planMove(m.View(), r)
-		if err != nil && m.InTouch() && m.Proposer.CatchUp(ctx) == nil { // the reason may be over. Asking first would slow each move down
+		if err != nil && m.HasLease() && m.Proposer.CatchUp(ctx) == nil { // the reason may be over. Asking first would slow each move down
 			move, err = m.planMove(m.View(), r)
 		}
 		if err != nil {

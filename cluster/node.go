@@ -18,9 +18,9 @@ import (
 
 	"vipd/bond"
 	"vipd/cluster/api"
-	"vipd/cluster/bootstrap"
 	"vipd/cluster/loop"
 	"vipd/cluster/member"
+	"vipd/cluster/membership"
 	"vipd/storage"
 )
 
@@ -45,7 +45,7 @@ type Node struct {
 
 	// bootstrapping says what this host waits for before it founds or joins a cluster by the node file; nil: nothing.
 	bootstrapping atomic.Pointer[api.Waiting]
-	newHostPort   *bootstrap.Port // nil: closed; guarded by mu
+	newHostPort   *membership.Discovery // nil: closed; guarded by mu
 
 	address *addressFollower
 }

@@ -17,11 +17,11 @@ import (
 )
 
 func (m commandTarget) nodeStatus(view *state.State, leader string) []api.NodeStatus {
-	seen := map[string]mesh.Member{}
+	seen := map[string]mesh.Peer{}
 	for _, g := range m.Gossip.Members() {
 		seen[g.Name] = g
 	}
-	leased := m.InTouch()
+	leased := m.HasLease()
 	nodes := []api.NodeStatus{}
 	for _, name := range slices.Sorted(maps.Keys(view.Nodes)) {
 		n := view.Nodes[name]
@@ -41,7 +41,7 @@ func (m commandTarget) nodeStatus(view *state.State, leader string) []api.NodeSt
 
 // nodeState derives a node's state from the log, from gossip and from its last report. Without a majority this node does not know
 // who is off. Gossip takes seconds to notice that a node has died.
-func nodeState(n *state.Node, seen mesh.Member, said health.Report, leased, self bool) api.NodeState {
+func nodeState(n *state.Node, seen mesh.Peer, said health.Report, leased, self bool) api.NodeState {
 	switch {
 	case n.Leaving:
 		return api.Leaving
@@ -80,7 +80,7 @@ func describeMember(ctx context.Context, of *member.Member, s *api.Status) {
 	m := commandTarget{of}
 	view := m.View()
 	s.Cluster = m.Identity.ClusterID
-	if s.Quorum = m.InTouch(); s.Quorum || m.Raft.HasLeader() {
+	if s.Quorum = m.HasLease(); s.Quorum || m.Raft.HasLeader() {
 		s.Leader, _ = m.Raft.Leader()
 	}
 	if since := m.Keeper.Absence().Since; !s.Quorum && since != 0 {

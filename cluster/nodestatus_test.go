@@ -28,13 +28,13 @@ func TestNodeState(t *testing.T) {
 		{dead, mesh.Gone, health.Report{}, api.Failed},
 		{dead, "", health.Report{}, api.Failed},
 	} {
-		got := nodeState(c.node, mesh.Member{State: c.seen}, c.said, true, false)
+		got := nodeState(c.node, mesh.Peer{State: c.seen}, c.said, true, false)
 		clustertest.Diff(t, fmt.Sprintf("seen as %q, stops: %t", c.seen, c.said.Stopping), c.want, got)
 	}
 	for seen, want := range map[mesh.MemberState]api.NodeState{mesh.Alive: api.Alive, mesh.Gone: api.Unreachable, "": api.Unreachable} {
-		clustertest.Diff(t, "without a lease, seen as "+string(seen), want, nodeState(live, mesh.Member{State: seen}, health.Report{}, false, false))
+		clustertest.Diff(t, "without a lease, seen as "+string(seen), want, nodeState(live, mesh.Peer{State: seen}, health.Report{}, false, false))
 	}
-	clustertest.Diff(t, "itself without a lease", api.NoLease, nodeState(live, mesh.Member{State: mesh.Alive}, health.Report{}, false, true))
+	clustertest.Diff(t, "itself without a lease", api.NoLease, nodeState(live, mesh.Peer{State: mesh.Alive}, health.Report{}, false, true))
 }
 
 // The log may name a holder that does not have the addresses yet, or any more.

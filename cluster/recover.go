@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"vipd/cluster/api"
-	"vipd/cluster/bootstrap"
 	"vipd/cluster/leader"
 	"vipd/cluster/member"
+	"vipd/cluster/membership"
 	"vipd/cluster/state"
 	"vipd/cluster/trust"
 )
@@ -33,12 +33,12 @@ func (n *Node) Recover(ctx context.Context, r api.RecoverRequest, progress api.P
 	if err != nil {
 		return api.RecoverResult{}, err
 	}
-	s := bootstrap.RecoverySituation{Self: m.Self.Node, Leased: m.InTouch(), Lost: r.Lost, Members: bootstrap.AskMembers(ctx, view, m.Self.Node, m.Raft, m.Calls)}
+	s := membership.RecoverySituation{Self: m.Self.Node, Leased: m.HasLease(), Lost: r.Lost, Members: membership.QueryMembers(ctx, view, m.Self.Node, m.Raft, m.Calls)}
 	if err := ctx.Err(); err != nil {
 		return api.RecoverResult{}, err // members that have not answered yet would look lost
 	}
 	result := api.RecoverResult{Cluster: m.Identity.ClusterID, Node: s.Self}
-	if result.Members, result.Unconfirmed, err = bootstrap.DecideRecovery(s); err != nil {
+	if result.Members, result.Unconfirmed, err = membership.DecideRecovery(s); err != nil {
 		return api.RecoverResult{}, err
 	}
 	result.Wait = max(state.MaxLease-r.DownFor, m.Stores.Ceiling.Lease(), view.MaxLeaseInUse())
@@ -49,14 +49,14 @@ func (n *Node) Recover(ctx context.Context, r api.RecoverRequest, progress api.P
 		return result, fmt.Errorf("nothing was done: %v may not be lost; name each with --lost, which says "+
 			"that it is off and will not run again with its data, or bring it back", result.Unconfirmed)
 	}
-	result.Next, result.Done = bootstrap.NextClusterID(m.Identity.ClusterID, fmt.Sprintf("%04x", rand.N(1<<16))), true
+	result.Next, result.Done = membership.NextClusterID(m.Identity.ClusterID, fmt.Sprintf("%04x", rand.N(1<<16))), true
 	progress("continuing as cluster " + result.Next + ", from this node alone")
-	own := s.Members[slices.IndexFunc(s.Members, func(is bootstrap.RecoveryMember) bool { return is.Name == s.Self })]
+	own := s.Members[slices.IndexFunc(s.Members, func(is membership.RecoveryMember) bool { return is.Name == s.Self })]
 	return result, n.continueAlone(m, result.Next, leader.CommandBy(ctx, m.Self.Node), own, result.Wait)
 }
 
 // continueAlone stops this member and starts it again as the only voter of the cluster's next generation.
-func (n *Node) continueAlone(m *member.Member, next, by string, own bootstrap.RecoveryMember, wait time.Duration) error {
+func (n *Node) continueAlone(m *member.Member, next, by string, own membership.RecoveryMember, wait time.Duration) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if r := n.member.Load(); r == nil || r.Member != m {
@@ -81,6 +81,6 @@ func (n *Node) continueAlone(m *member.Member, next, by string, own bootstrap.Re
 }
 
 // disk returns the data directory for a recovery.
-func (n *Node) disk() bootstrap.RecoveryDisk {
-	return bootstrap.RecoveryDisk{Dir: n.options.Dir, Address: n.options.ClusterAddress(), Log: n.options.Logger}
+func (n *Node) disk() membership.RecoveryDisk {
+	return membership.RecoveryDisk{Dir: n.options.Dir, Address: n.options.ClusterAddress(), Log: n.options.Logger}
 }

@@ -24,7 +24,7 @@ const (
 // RestartHold returns when a majority has promised this node's addresses until the end of the restart-hold.
 func (m commandTarget) RestartHold(ctx context.Context, r api.RestartHoldRequest, progress api.Progress) (api.RestartHoldResult, error) {
 	request := holdRequest{
-		length: r.Duration, profile: m.View().Profile, fenced: m.Options.Fence, inTouch: m.InTouch(), pending: m.Keeper.Adopted.Pending(m.View(), m.Clock.Now()),
+		length: r.Duration, profile: m.View().Profile, fenced: m.Options.Fence, inTouch: m.HasLease(), pending: m.Keeper.Adopted.Pending(m.View(), m.Clock.Now()),
 	}
 	for group := range m.Routers.Status() {
 		request.vrrp = group
@@ -81,7 +81,7 @@ func (m commandTarget) awaitExtendedLease(ctx context.Context, d time.Duration, 
 		return fmt.Errorf("announce the long lease: %w", err)
 	}
 	for m.Keeper.BackedUntil().Before(until.Add(-holdSlack)) {
-		if !m.InTouch() {
+		if !m.HasLease() {
 			return errors.New("this node lost the majority meanwhile")
 		}
 		if !loop.Sleep(ctx, holdLook) {

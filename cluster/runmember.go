@@ -30,7 +30,7 @@ func (n *Node) resume() error {
 			"set `node: %s` again; for another name, run `vipctl leave` then, and join with that name", id.Node, n.options.Name, id.Node)
 	}
 	if id.Superseded != "" {
-		n.options.Logger.Error("waiting", "error", (&member.DroppedByRecoveryError{By: id.Superseded}).Error())
+		n.options.Logger.Error("waiting", "error", (&member.SupersededError{By: id.Superseded}).Error())
 		n.formerCluster = &id
 		return nil
 	}
@@ -128,7 +128,7 @@ func (n *Node) joined() (*member.Member, error) {
 	case r != nil:
 		return r.Member, nil
 	case n.formerCluster != nil:
-		return nil, &member.DroppedByRecoveryError{By: n.formerCluster.Superseded}
+		return nil, &member.SupersededError{By: n.formerCluster.Superseded}
 	case n.blocked.Load() != nil:
 		return nil, errors.New("this node waits for " + n.blocked.Load().For)
 	}

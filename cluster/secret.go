@@ -23,7 +23,7 @@ func (m commandTarget) SecretRotate(ctx context.Context, r api.SecretRotateReque
 		return m.abortRotation(ctx)
 	}
 	in := leader.RotationOrder{Without: r.Without, By: leader.CommandBy(ctx, m.Self.Node)}
-	out, err := leader.AskLeader(ctx, m.Proposer, "rotate", in, m.Rotator.Begin)
+	out, err := leader.CallLeader(ctx, m.Proposer, "rotate", in, m.Rotator.Begin)
 	if err != nil {
 		return api.SecretResult{}, err
 	}
@@ -56,7 +56,7 @@ func (m commandTarget) SecretStatus(context.Context, api.SecretStatusRequest, ap
 
 func (m commandTarget) abortRotation(ctx context.Context) (api.SecretResult, error) {
 	in := leader.RotationOrder{By: leader.CommandBy(ctx, m.Self.Node)}
-	out, err := leader.AskLeader(ctx, m.Proposer, "abort-rotation", in, m.Rotator.Abort)
+	out, err := leader.CallLeader(ctx, m.Proposer, "abort-rotation", in, m.Rotator.Abort)
 	if err != nil {
 		return api.SecretResult{}, err
 	}

@@ -23,7 +23,7 @@ func (n *Node) Status(ctx context.Context, _ api.StatusRequest, _ api.Progress) 
 		}
 		if n.formerCluster != nil {
 			s.Cluster = n.formerCluster.ClusterID
-			s.Warnings = []string{(&member.DroppedByRecoveryError{By: n.formerCluster.Superseded}).Error()}
+			s.Warnings = []string{(&member.SupersededError{By: n.formerCluster.Superseded}).Error()}
 		}
 		return s, nil
 	}
@@ -55,7 +55,7 @@ func (n *Node) waiting() []api.Waiting {
 // Describe returns a short text about what this node does. It does not block.
 func (n *Node) Describe() (what string) {
 	switch m := n.member.Load(); {
-	case m != nil && m.InTouch():
+	case m != nil && m.HasLease():
 		what = fmt.Sprintf("member of cluster %s, groups here: %d", m.Identity.ClusterID, len(m.View().AssignedTo(m.Self.Node)))
 	case m != nil:
 		what = fmt.Sprintf("member of cluster %s, without a lease", m.Identity.ClusterID)

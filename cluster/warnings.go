@@ -10,6 +10,7 @@ import (
 
 	"vipd/cluster/hold"
 	"vipd/cluster/leader"
+	"vipd/cluster/membership"
 	"vipd/cluster/overview"
 	"vipd/cluster/state"
 	"vipd/cluster/trust"
@@ -63,7 +64,7 @@ func (m commandTarget) addOwnWarnings(w *warnings, view *state.State) {
 		w.add("this node runs with `fence: none`: if its daemon hangs, two nodes may answer for one address")
 	}
 	if m.Membership.Removed.Load() {
-		w.add("this node was removed from the cluster; %s", leader.RemovedRemedy)
+		w.add("this node was removed from the cluster; %s", membership.RemovedRemedy)
 	}
 	if m.Keeper.Replaced() {
 		w.add("another process votes under this node's name: %s", hold.CopyRemedy)
@@ -76,7 +77,7 @@ func (m commandTarget) addOwnWarnings(w *warnings, view *state.State) {
 	}
 	if alone := m.Fallback.Warning(); alone != "" {
 		w.add("this node lost the majority: %s", alone)
-	} else if !m.InTouch() {
+	} else if !m.HasLease() {
 		w.add("%s%s", overview.NoLease, m.whyNoLease(view))
 	}
 }

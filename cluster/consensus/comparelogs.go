@@ -22,7 +22,7 @@ func checksumOf(extensions []byte) uint64 {
 }
 
 // contradicts reports whether another log has the entry of this position with other contents.
-func (p logPosition) contradicts(term, checksum uint64) bool {
+func (p entryInfo) contradicts(term, checksum uint64) bool {
 	return p.term == term && p.checksum != 0 && checksum != 0 && p.checksum != checksum
 }
 
@@ -39,7 +39,7 @@ func proofIn(a *raft.AppendEntriesRequest) *[]byte {
 
 // addProof puts a proof into an append. If this node has just been replaced as the leader, its log may already have another entry
 // than the append was made for.
-func (c *configLog) addProof(a *raft.AppendEntriesRequest) {
+func (c *trackedLog) addProof(a *raft.AppendEntriesRequest) {
 	p := proof{committed: c.at(a.LeaderCommitIndex).term}
 	if before := c.at(a.PrevLogEntry); before.term == a.PrevLogTerm {
 		p.checksum = before.checksum
@@ -56,7 +56,7 @@ func proofOf(a *raft.AppendEntriesRequest) proof {
 }
 
 // difference returns the first entry of an append that this log has with other contents; 0: none.
-func (c *configLog) difference(a *raft.AppendEntriesRequest) uint64 {
+func (c *trackedLog) difference(a *raft.AppendEntriesRequest) uint64 {
 	if c.at(a.PrevLogEntry).contradicts(a.PrevLogTerm, proofOf(a).checksum) {
 		return a.PrevLogEntry
 	}
@@ -69,7 +69,7 @@ func (c *configLog) difference(a *raft.AppendEntriesRequest) uint64 {
 }
 
 // ErrContradicted is in the error for Disk.Contradict: this node's log has another history than the cluster's.
-var ErrContradicted = errors.New("the leader's log contradicts it")
+var ErrDiverged = errors.New("the leader's log contradicts it")
 
 // refuses answers an append if the leader's log contradicts this one, and reports whether it does. Raft must not see that append.
 //
@@ -87,7 +87,7 @@ func (t *transport) refuses(rpc raft.RPC) bool {
 		return false
 	}
 	_, leader := r.LeaderWithID()
-	err := fmt.Errorf("%w: %s has another entry %d", ErrContradicted, a.ID, at)
+	err := fmt.Errorf("%w: %s has another entry %d", ErrDiverged, a.ID, at)
 	switch {
 	case a.Term == r.CurrentTerm() && leader != "" && string(leader) != string(a.ID): // of two leaders in a term, the first counts
 	case proofOf(a).committed == a.Term:

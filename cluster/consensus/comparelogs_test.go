@@ -82,16 +82,16 @@ func TestMajorityKeepsItsLog(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		a, b, c := forked(t)
 		b.start(false)
-		end := b.Disk()
+		end := b.LastPersisted()
 		for _, p := range []*peer{a, c} {
 			p.needs = &end // so b leads first
 			p.start(false)
 		}
 		eventually(t, "b leads", b.Leads)
 		for _, p := range []*peer{a, c} {
-			p.VotingRight.mu.Lock()
+			p.VoteGuard.mu.Lock()
 			p.back = nil
-			p.VotingRight.mu.Unlock()
+			p.VoteGuard.mu.Unlock()
 		}
 		eventually(t, "b resigns", func() bool { return !b.Leads() })
 		ask := &raft.RequestVoteRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("b"), Addr: []byte(b.address)}, Term: b.Term() + 1}
@@ -102,8 +102,8 @@ func TestMajorityKeepsItsLog(t *testing.T) {
 				t.Errorf("%s votes for b again: %+v", p.name, answer)
 			}
 		}
-		a.Mute(false)
-		c.Mute(false)
+		a.DisableCampaign(false)
+		c.DisableCampaign(false)
 		eventually(t, "a or c leads", func() bool { return a.Leads() || c.Leads() })
 		leader, follower := a, c
 		if c.Leads() {

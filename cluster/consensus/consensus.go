@@ -53,10 +53,10 @@ func (o Options) hangs() bool { return o.Disk.Hanging() != 0 || o.Disk.Err() != 
 
 // Node runs Raft on one node. Before [Node.Start] its view is empty, it leads nothing and knows no leader.
 type Node struct {
-	*VotingRight
+	*VoteGuard
 	options   Options
 	fsm       *fsm
-	log       *configLog
+	log       *trackedLog
 	transport *transport
 	helpers   sync.WaitGroup
 
@@ -65,7 +65,7 @@ type Node struct {
 
 // New returns a Node with the log of the stores. It starts nothing.
 func New(o Options) (*Node, error) {
-	opened, err := EndOf(o)
+	opened, err := ReadLastPosition(o)
 	if err != nil {
 		return nil, err
 	}
@@ -74,8 +74,8 @@ func New(o Options) (*Node, error) {
 		return nil, err
 	}
 	fsm := newFSM(o.Fatal, o.Logger)
-	right := &VotingRight{name: o.Name, instance: o.DataDirID, opened: opened, log: log, fsm: fsm, disk: o.Disk}
-	return &Node{VotingRight: right, options: o, log: log, fsm: fsm, transport: newTransport(o, log, fsm, right)}, nil
+	right := &VoteGuard{name: o.Name, instance: o.DataDirID, opened: opened, log: log, fsm: fsm, disk: o.Disk}
+	return &Node{VoteGuard: right, options: o, log: log, fsm: fsm, transport: newTransport(o, log, fsm, right)}, nil
 }
 
 // Start starts Raft with the contents of the stores. Close stops it; after an error there is nothing to close.
@@ -120,7 +120,7 @@ func (n *Node) config() *raft.Config {
 
 // Mute determines whether this node may stand for election. It must not if it is no longer a member, or does not know
 // that yet. Its log cannot tell, because a removed node receives no entries.
-func (n *Node) Mute(mute bool) { n.transport.mute.Store(mute) }
+func (n *Node) DisableCampaign(mute bool) { n.transport.mute.Store(mute) }
 
 // Close stops Raft and waits until it has stopped.
 func (n *Node) Close() error {

@@ -13,13 +13,13 @@ import (
 
 // configLog wraps a log store. It remembers where voter configurations are in the log, and when it is large. Raft does not
 // reveal the index of its newest configuration, but the lease depends on it.
-type configLog struct {
+type trackedLog struct {
 	raft.LogStore
 	stores Disk
 
 	mu sync.Mutex
 	// positions has an item for each entry in the log, and one for the entry before them.
-	positions []logPosition
+	positions []entryInfo
 	// atOpen is the newest entry that was in the log when it was opened, has not been removed since, and changes the
 	// replicated state.
 	atOpen uint64
@@ -33,7 +33,7 @@ type configLog struct {
 }
 
 // logPosition describes the log up to an entry. So nothing has to be searched when later entries are removed.
-type logPosition struct {
+type entryInfo struct {
 	term, index uint64
 	checksum    uint64 // see checksumOf
 	config      uint64 // the newest voter configuration; 0: none
@@ -41,8 +41,8 @@ type logPosition struct {
 }
 
 // openConfigLog reads the existing entries. The log is large if it has more than most bytes.
-func openConfigLog(store raft.LogStore, disk Disk, most int) (*configLog, error) {
-	c := &configLog{LogStore: store, stores: disk, positions: make([]logPosition, 1), maxBytes: most, large: make(chan struct{}, 1)}
+func openConfigLog(store raft.LogStore, disk Disk, most int) (*trackedLog, error) {
+	c := &trackedLog{LogStore: store, stores: disk, positions: make([]entryInfo, 1), maxBytes: most, large: make(chan struct{}, 1)}
 	first, err := store.FirstIndex()
 	if err != nil {
 		return nil, fmt.Errorf("read first index of the raft log: %w", err)
@@ -62,14 +62,14 @@ func openConfigLog(store raft.LogStore, disk Disk, most int) (*configLog, error)
 	return c, nil
 }
 
-func (c *configLog) add(l *raft.Log) {
+func (c *trackedLog) add(l *raft.Log) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.truncate(l.Index)
 	at := c.last()
 	if at.index+1 != l.Index { // a snapshot from another node leaves a gap
 		at.index, at.term, at.checksum = l.Index-1, 0, 0
-		c.positions = []logPosition{at}
+		c.positions = []entryInfo{at}
 	}
 	at.term, at.index, at.checksum = l.Term, l.Index, checksumOf(l.Extensions)
 	if l.Type == raft.LogConfiguration {
@@ -89,37 +89,37 @@ func (c *configLog) add(l *raft.Log) {
 }
 
 // last is end for callers that hold mu.
-func (c *configLog) last() logPosition { return c.positions[len(c.positions)-1] }
+func (c *trackedLog) last() entryInfo { return c.positions[len(c.positions)-1] }
 
 // truncate forgets the entries from an index on. The caller holds mu.
-func (c *configLog) truncate(from uint64) {
+func (c *trackedLog) truncate(from uint64) {
 	for len(c.positions) > 1 && c.last().index >= from {
 		c.positions = c.positions[:len(c.positions)-1]
 	}
 }
 
 // end returns the position of the last entry.
-func (c *configLog) end() logPosition {
+func (c *trackedLog) end() entryInfo {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.last()
 }
 
 // at returns the position of an entry. It is zero if the log does not have that entry.
-func (c *configLog) at(index uint64) logPosition {
+func (c *trackedLog) at(index uint64) entryInfo {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if first := c.positions[0].index; index >= first && index-first < uint64(len(c.positions)) {
 		return c.positions[index-first]
 	}
-	return logPosition{}
+	return entryInfo{}
 }
 
 // StoreLog implements raft.LogStore.
-func (c *configLog) StoreLog(l *raft.Log) error { return c.StoreLogs([]*raft.Log{l}) }
+func (c *trackedLog) StoreLog(l *raft.Log) error { return c.StoreLogs([]*raft.Log{l}) }
 
 // StoreLogs implements raft.LogStore. Entries count when they are durable, which is before the leader learns of that.
-func (c *configLog) StoreLogs(logs []*raft.Log) error {
+func (c *trackedLog) StoreLogs(logs []*raft.Log) error {
 	if err := c.LogStore.StoreLogs(logs); err != nil {
 		return err
 	}
@@ -133,11 +133,11 @@ func (c *configLog) StoreLogs(logs []*raft.Log) error {
 // DeleteRange implements raft.LogStore. Raft calls it to remove a conflicting tail, and to remove a head that a snapshot
 // contains. The newest configuration remains in force when a head is removed. A leader that replaces an entry which this node
 // has applied contradicts it: the entry was committed, and this node acted on it.
-func (c *configLog) DeleteRange(from, to uint64) error { return c.delete(from, to, c.applied()) }
+func (c *trackedLog) DeleteRange(from, to uint64) error { return c.delete(from, to, c.applied()) }
 
-func (c *configLog) delete(from, to, applied uint64) error {
+func (c *trackedLog) delete(from, to, applied uint64) error {
 	if to >= c.end().index && from <= applied {
-		return c.stores.Contradict(fmt.Errorf("%w: the leader replaces entry %d, and this node has applied entry %d", ErrContradicted, from, applied))
+		return c.stores.Contradict(fmt.Errorf("%w: the leader replaces entry %d, and this node has applied entry %d", ErrDiverged, from, applied))
 	}
 	if err := c.LogStore.DeleteRange(from, to); err != nil {
 		return err
@@ -149,13 +149,13 @@ func (c *configLog) delete(from, to, applied uint64) error {
 		c.atOpen = min(c.atOpen, c.last().change)
 		return nil
 	}
-	head := slices.IndexFunc(c.positions, func(at logPosition) bool { return at.index >= to })
+	head := slices.IndexFunc(c.positions, func(at entryInfo) bool { return at.index >= to })
 	c.positions = slices.Clone(c.positions[head:])
 	return nil
 }
 
 // applied returns the newest entry that Raft has applied, or is about to.
-func (c *configLog) applied() uint64 {
+func (c *trackedLog) applied() uint64 {
 	if r := c.raft.Load(); r != nil {
 		return r.AppliedIndex()
 	}
@@ -163,7 +163,7 @@ func (c *configLog) applied() uint64 {
 }
 
 // newestAtOpen returns atOpen.
-func (c *configLog) newestAtOpen() uint64 {
+func (c *trackedLog) newestAtOpen() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.atOpen

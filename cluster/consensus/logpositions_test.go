@@ -25,7 +25,7 @@ func entries(first, term uint64, types ...raft.LogType) []*raft.Log {
 }
 
 // logWith returns a log that was opened with these entries.
-func logWith(t fataler, logs []*raft.Log) *configLog {
+func logWith(t fataler, logs []*raft.Log) *trackedLog {
 	t.Helper()
 	store := raft.NewInmemStore()
 	if err := store.StoreLogs(logs); err != nil {
@@ -41,7 +41,7 @@ func logWith(t fataler, logs []*raft.Log) *configLog {
 // facts are the properties of a configLog.
 type facts struct{ Newest, Term, Last, Standing, Change uint64 }
 
-func factsOf(c *configLog) facts {
+func factsOf(c *trackedLog) facts {
 	end := c.end()
 	return facts{end.config, end.term, end.index, c.newestAtOpen(), end.change}
 }
@@ -51,31 +51,31 @@ func TestConfigLog(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		logs []*raft.Log
-		do   func(*configLog) error
+		do   func(*trackedLog) error
 		want facts
 	}{
 		{"empty", nil, nil, facts{}},
 		{"opened", stand, nil, facts{Newest: 4, Term: 1, Last: 6, Standing: 5, Change: 5}},
 		{"begins late", entries(10, 3, noop, config), nil, facts{Newest: 11, Term: 3, Last: 11, Standing: 11, Change: 11}},
-		{"appended", stand, func(c *configLog) error { return c.StoreLogs(entries(7, 2, noop, config, command)) },
+		{"appended", stand, func(c *trackedLog) error { return c.StoreLogs(entries(7, 2, noop, config, command)) },
 			facts{Newest: 8, Term: 2, Last: 9, Standing: 5, Change: 9}},
-		{"one appended", nil, func(c *configLog) error { return c.StoreLog(entries(1, 1, config)[0]) },
+		{"one appended", nil, func(c *trackedLog) error { return c.StoreLog(entries(1, 1, config)[0]) },
 			facts{Newest: 1, Term: 1, Last: 1, Change: 1}},
-		{"tail dropped", stand, func(c *configLog) error { return c.DeleteRange(4, 6) },
+		{"tail dropped", stand, func(c *trackedLog) error { return c.DeleteRange(4, 6) },
 			facts{Newest: 1, Term: 1, Last: 3, Standing: 3, Change: 3}},
-		{"tail of no consequence dropped", stand, func(c *configLog) error { return c.DeleteRange(6, 6) },
+		{"tail of no consequence dropped", stand, func(c *trackedLog) error { return c.DeleteRange(6, 6) },
 			facts{Newest: 4, Term: 1, Last: 5, Standing: 5, Change: 5}},
-		{"tail dropped down to what changes nothing", stand, func(c *configLog) error { return c.DeleteRange(3, 6) },
+		{"tail dropped down to what changes nothing", stand, func(c *trackedLog) error { return c.DeleteRange(3, 6) },
 			facts{Newest: 1, Term: 1, Last: 2, Standing: 1, Change: 1}},
-		{"what was appended is dropped", stand, func(c *configLog) error {
+		{"what was appended is dropped", stand, func(c *trackedLog) error {
 			return errors.Join(c.StoreLogs(entries(7, 2, config, command)), c.DeleteRange(7, 8))
 		}, facts{Newest: 4, Term: 1, Last: 6, Standing: 5, Change: 5}},
-		{"tail replaced", stand, func(c *configLog) error {
+		{"tail replaced", stand, func(c *trackedLog) error {
 			return errors.Join(c.DeleteRange(4, 6), c.StoreLogs(entries(4, 5, config)))
 		}, facts{Newest: 4, Term: 5, Last: 4, Standing: 3, Change: 4}},
-		{"head compacted", stand, func(c *configLog) error { return c.DeleteRange(1, 5) },
+		{"head compacted", stand, func(c *trackedLog) error { return c.DeleteRange(1, 5) },
 			facts{Newest: 4, Term: 1, Last: 6, Standing: 5, Change: 5}},
-		{"head compacted, then the tail dropped", entries(1, 1, config, command, noop, noop), func(c *configLog) error {
+		{"head compacted, then the tail dropped", entries(1, 1, config, command, noop, noop), func(c *trackedLog) error {
 			return errors.Join(c.DeleteRange(1, 2), c.DeleteRange(4, 4))
 		}, facts{Newest: 1, Term: 1, Last: 3, Standing: 2, Change: 2}},
 	} {
@@ -157,7 +157,7 @@ func TestAppliedEntriesAreNotReplaced(t *testing.T) {
 	c := logWith(t, entries(1, 1, command, command, command, command, command))
 	check(t, c.delete(1, 2, 3))
 	check(t, c.delete(4, 5, 3))
-	if err := c.delete(3, 3, 3); !errors.Is(err, ErrContradicted) {
+	if err := c.delete(3, 3, 3); !errors.Is(err, ErrDiverged) {
 		t.Errorf("replaced an applied entry: %v", err)
 	}
 	diff(t, "last entry", 3, c.end().index)

@@ -15,14 +15,14 @@ import (
 // hashicorp/raft's RecoverCluster writes the configuration to a snapshot instead. The lease would not see it there,
 // because it depends on the log's newest configuration.
 func Bootstrap(o Options, commands ...state.Command) error {
-	end, err := EndOf(o)
+	end, err := ReadLastPosition(o)
 	if err != nil {
 		return err
 	}
 	only := raft.Configuration{Servers: []raft.Server{{
 		ID: raft.ServerID(o.Name), Address: raft.ServerAddress(o.Address), Suffrage: raft.Voter,
 	}}}
-	term := max(end.Known, end.Term) + 1
+	term := max(end.CurrentTerm, end.Term) + 1
 	logs := []*raft.Log{{Index: end.Index + 1, Term: term, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(only)}}
 	for _, cmd := range commands {
 		data, err := cmd.Encode()

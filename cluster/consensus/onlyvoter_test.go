@@ -32,13 +32,13 @@ func TestRecover(t *testing.T) {
 		}
 		check(t, store.StoreLogs(logs))
 		o := rest(t, store, snapshots, "a")
-		end, err := EndOf(o)
+		end, err := ReadLastPosition(o)
 		check(t, err)
-		diff(t, "end", End{Term: 3, Index: 4, Known: 7}, end)
+		diff(t, "end", LogPosition{Term: 3, Index: 4, CurrentTerm: 7}, end)
 		check(t, Bootstrap(o, state.Command{Recover: &state.Recover{Cluster: "test-g2-00", Node: "a"}}))
-		end, err = EndOf(o)
+		end, err = ReadLastPosition(o)
 		check(t, err)
-		diff(t, "end", End{Term: 8, Index: 6, Known: 8}, end)
+		diff(t, "end", LogPosition{Term: 8, Index: 6, CurrentTerm: 8}, end)
 
 		_, transport := raft.NewInmemTransport("127.0.0.1:1")
 		f := newFSM(o.Fatal, quiet())

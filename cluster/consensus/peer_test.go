@@ -31,12 +31,12 @@ type peer struct {
 	path    string
 	address string
 	stores  *storage.Raft
-	halt    func()      // what start started, in reverse
-	others  []*peer     // of its cluster
-	found   *directory  // has the current addresses of nodes
-	needs   *End        // what its disk had by what others remember; nil: nothing else
-	unasked bool        // nobody was asked about its disk yet
-	hangs   atomic.Bool // the disk
+	halt    func()       // what start started, in reverse
+	others  []*peer      // of its cluster
+	found   *directory   // has the current addresses of nodes
+	needs   *LogPosition // what its disk had by what others remember; nil: nothing else
+	unasked bool         // nobody was asked about its disk yet
+	hangs   atomic.Bool  // the disk
 	fatal   loop.Fatal
 	// wrapStable wraps Raft's stable store; nil: it is used directly.
 	wrapStable func(raft.StableStore) raft.StableStore
@@ -123,7 +123,7 @@ func (p *peer) start(bootstrap bool) {
 		p.FinishAsking(true)
 	}
 	if p.needs != nil {
-		p.Compare("i-"+p.name, *p.needs, End{})
+		p.Compare("i-"+p.name, *p.needs, LogPosition{})
 	}
 	check(p.t, p.Start())
 	p.halt = func() {

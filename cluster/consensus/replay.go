@@ -43,13 +43,13 @@ func (n *Node) replay(last uint64) (*state.State, error) {
 }
 
 // Committed returns the newest entry that Raft knows to be committed, or zero if there is none.
-func (n *Node) Committed() End {
+func (n *Node) Committed() LogPosition {
 	r := n.raft()
 	if r == nil {
-		return End{}
+		return LogPosition{}
 	}
 	at := n.log.at(r.CommitIndex())
-	return End{Term: at.term, Index: at.index, Checksum: at.checksum}
+	return LogPosition{Term: at.term, Index: at.index, Checksum: at.checksum}
 }
 
 // ConfirmUpTo records that the log is committed up to an index, as the previous process knew.
@@ -64,7 +64,7 @@ func (n *Node) ConfirmUpTo(index uint64) error {
 // Confirm records that an entry is committed according to another node. If
 // this log has the same entry, it also has all entries before it. So after a restart, a node need not wait for a leader
 // to report the commit index. That takes a quarter of a second, or forever if the leader fails at that moment.
-func (n *Node) Confirm(e End) error {
+func (n *Node) Confirm(e LogPosition) error {
 	own := n.log.at(e.Index)
 	if e.Index <= n.View().Index || own.index != e.Index || own.term != e.Term || own.contradicts(e.Term, e.Checksum) {
 		return nil

@@ -32,8 +32,8 @@ type transport struct {
 	notices                sync.WaitGroup     // of commits, see notifyOfCommit
 	closing                context.Context    // ends before Raft stops
 	close                  context.CancelFunc // ends closing
-	log                    *configLog         // has Raft, once it runs
-	right                  *VotingRight
+	log                    *trackedLog        // has Raft, once it runs
+	right                  *VoteGuard
 	rejected               atomic.Uint64 // term of a leader whose log contradicts this one, see refuses
 }
 
@@ -93,7 +93,7 @@ func (t *transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress,
 // maxPool is the number of idle connections to keep for each peer.
 const maxPool = 3
 
-func newTransport(o Options, log *configLog, fsm *fsm, right *VotingRight) *transport {
+func newTransport(o Options, log *trackedLog, fsm *fsm, right *VoteGuard) *transport {
 	closing, end := context.WithCancel(context.Background())
 	t := &transport{options: o, log: log, right: right, dialer: newDialer(closing, o.Stream, fsm), requests: make(chan raft.RPC), closing: closing, close: end}
 	return t
@@ -118,7 +118,7 @@ func (t *transport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	t.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
 		switch args, ok := rpc.Command.(*raft.AppendEntriesRequest); {
 		case ok && args.Term == t.rejected.Load():
-			rpc.Respond(nil, ErrContradicted)
+			rpc.Respond(nil, ErrDiverged)
 		case ok && t.followsIn(args.Term):
 			handle(rpc)
 		default:

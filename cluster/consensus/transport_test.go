@@ -25,11 +25,11 @@ func TestMutedNodeAsksForNoVotes(t *testing.T) {
 			},
 		}
 		for name, ask := range asks {
-			b.Mute(true)
+			b.DisableCampaign(true)
 			if err := ask(); !errors.Is(err, errMute) {
 				t.Errorf("%s of a muted node: %v", name, err)
 			}
-			b.Mute(false)
+			b.DisableCampaign(false)
 			if err := ask(); err != nil {
 				t.Errorf("%s: %v", name, err)
 			}

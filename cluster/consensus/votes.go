@@ -24,7 +24,7 @@ const preVotePause = 400 * time.Millisecond
 
 // RequestVote implements raft.Transport.
 func (t *transport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	if t.mute.Load() || !t.right.MayVote(End{Known: args.Term, Term: args.LastLogTerm, Index: args.LastLogIndex}) {
+	if t.mute.Load() || !t.right.MayVote(LogPosition{CurrentTerm: args.Term, Term: args.LastLogTerm, Index: args.LastLogIndex}) {
 		return errMute
 	}
 	return retryStale(func() error { return t.NetworkTransport.RequestVote(id, dialTarget(id, target), args, resp) })
@@ -35,7 +35,7 @@ func (t *transport) RequestVote(id raft.ServerID, target raft.ServerAddress, arg
 func (t *transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) (err error) {
 	for began := time.Now(); ; {
 		err = errMute
-		if !t.mute.Load() && t.right.MayVote(End{Known: args.Term, Term: args.LastLogTerm, Index: args.LastLogIndex}) {
+		if !t.mute.Load() && t.right.MayVote(LogPosition{CurrentTerm: args.Term, Term: args.LastLogTerm, Index: args.LastLogIndex}) {
 			err = retryStale(func() error { return t.NetworkTransport.RequestPreVote(id, dialTarget(id, target), args, resp) })
 		}
 		if err == nil || time.Since(began) > election-preVotePause || !loop.Sleep(t.closing, preVotePause) || !t.stands() {
@@ -60,7 +60,7 @@ func (n *Node) defersVote(command any) bool {
 	case leader == "":
 		return false
 	case n.raft().ReloadableConfig().HeartbeatTimeout == heartbeat:
-		return leader != string(c.ID) && End{Term: c.LastLogTerm, Index: c.LastLogIndex}.IsNewer(n.Disk())
+		return leader != string(c.ID) && LogPosition{Term: c.LastLogTerm, Index: c.LastLogIndex}.IsNewer(n.LastPersisted())
 	case time.Since(n.raft().LastContact()) >= heartbeat:
 		_ = n.reconfigure(func(c *raft.ReloadableConfig) { c.HeartbeatTimeout = heartbeat }) // until followRole hears that it has no leader
 	}
@@ -97,14 +97,14 @@ func stale(err error) bool {
 func (t *transport) abstains(command any) bool {
 	switch c := command.(type) {
 	case *raft.RequestVoteRequest:
-		return t.abstainsFrom(End{Known: c.Term, Term: c.LastLogTerm, Index: c.LastLogIndex})
+		return t.abstainsFrom(LogPosition{CurrentTerm: c.Term, Term: c.LastLogTerm, Index: c.LastLogIndex})
 	case *raft.RequestPreVoteRequest:
-		return t.abstainsFrom(End{Known: c.Term, Term: c.LastLogTerm, Index: c.LastLogIndex})
+		return t.abstainsFrom(LogPosition{CurrentTerm: c.Term, Term: c.LastLogTerm, Index: c.LastLogIndex})
 	}
 	return false
 }
 
-func (t *transport) abstainsFrom(candidate End) bool {
+func (t *transport) abstainsFrom(candidate LogPosition) bool {
 	contradicts := candidate.Term != 0 && candidate.Term == t.rejected.Load() // its log ends with entries that contradict this one
 	return contradicts || !t.right.MayVote(candidate)
 }

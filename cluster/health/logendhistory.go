@@ -8,9 +8,9 @@ import (
 
 // Disk identifies a node's data directory and one process on it, and says where the log there ends.
 type Disk struct {
-	DataDirID   string        `json:"data_dir_id,omitempty"`
-	Incarnation string        `json:"incarnation,omitempty"`
-	End         consensus.End `json:"end,omitzero"`
+	DataDirID   string                `json:"data_dir_id,omitempty"`
+	Incarnation string                `json:"incarnation,omitempty"`
+	End         consensus.LogPosition `json:"end,omitzero"`
 	// Write is how long a durable write takes there, roughly.
 	Write time.Duration `json:"write,omitempty"`
 	// NearlyFull says that it has less than storage.LeastFree left.
@@ -22,7 +22,7 @@ type Disk struct {
 // LogEndHistory is the newest log end that a node's disk ever had, as another node knows it by reports.
 type LogEndHistory struct {
 	Disk
-	before consensus.End // by previous processes
+	before consensus.LogPosition // by previous processes
 }
 
 // add returns the history with a report added. Another data directory has a history of its own.
@@ -31,9 +31,9 @@ func (d LogEndHistory) add(said Disk) LogEndHistory {
 	case said.DataDirID != d.DataDirID:
 		return LogEndHistory{Disk: said}
 	case said.Incarnation != d.Incarnation:
-		return LogEndHistory{Disk: said, before: consensus.NewestEnd(d.before, d.End)}
+		return LogEndHistory{Disk: said, before: consensus.Newest(d.before, d.End)}
 	}
-	d.End = consensus.NewestEnd(d.End, said.End)
+	d.End = consensus.Newest(d.End, said.End)
 	return d
 }
 
@@ -41,7 +41,7 @@ func (d LogEndHistory) add(said Disk) LogEndHistory {
 func (d LogEndHistory) Before(run string) Disk {
 	end := d.before
 	if d.Incarnation != run {
-		end = consensus.NewestEnd(d.before, d.End)
+		end = consensus.Newest(d.before, d.End)
 	}
 	return Disk{DataDirID: d.DataDirID, End: end}
 }

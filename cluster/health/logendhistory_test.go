@@ -10,7 +10,7 @@ import (
 // What a disk once had is what earlier processes reported, however far the log has grown in the present one.
 func TestDiskIsRemembered(t *testing.T) {
 	said := func(instance, run string, index uint64) Disk {
-		return Disk{DataDirID: instance, Incarnation: run, End: consensus.End{Term: 3, Index: index, Known: 4}}
+		return Disk{DataDirID: instance, Incarnation: run, End: consensus.LogPosition{Term: 3, Index: index, CurrentTerm: 4}}
 	}
 	var m LogEndHistory
 	clustertest.Diff(t, "a node of which nothing was heard", Disk{}, m.Before("first"))

@@ -27,7 +27,7 @@ func (r Report) hasSameHealth(previous Report) bool {
 
 func (r Report) withoutLog() Report {
 	r.Applied = 0
-	r.Disk.End = consensus.End{}
+	r.Disk.End = consensus.LogPosition{}
 	r.Disk.Write = 0
 	return r
 }

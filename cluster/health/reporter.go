@@ -116,7 +116,7 @@ func (r *Reporter) compose(view *state.State) Report {
 	a.CommandVersion = state.CommandVersion
 	a.Disk.DataDirID = r.Self.DataDirID
 	a.Disk.Incarnation = r.Self.Incarnation
-	a.Disk.End = r.Raft.Disk()
+	a.Disk.End = r.Raft.LastPersisted()
 	a.Interfaces = map[string]string{}
 	a.Ports = map[string]string{}
 	a.NoTraffic = map[string]int{}

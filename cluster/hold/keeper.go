@@ -92,8 +92,8 @@ func (i *instant) Store(t promise.Instant) { i.Int64.Store(int64(t)) }
 type KeeperOptions struct {
 	health.Base
 	Ceiling Ceiling
-	Memory  machine.Memory // survives this process, and not the boot
-	Boot    string         // names the boot
+	Memory  machine.RuntimeStore // survives this process, and not the boot
+	Boot    string               // names the boot
 	Fence   *Fence
 	// Adopted is what the previous process left under a restart-hold; nil: nothing.
 	Adopted *Adopted

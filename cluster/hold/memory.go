@@ -11,7 +11,7 @@ import (
 // memoryFile keeps what the next process of the same boot has to know: what this voter promises, and which process asked for
 // this host's addresses. A reboot forgets it, and so do the hosts' kernels forget the addresses.
 type memoryFile struct {
-	to             machine.Memory
+	to             machine.RuntimeStore
 	boot, instance string
 	run            promise.Run
 	lists          encodedLists

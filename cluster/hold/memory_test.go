@@ -113,7 +113,7 @@ func BenchmarkSaveMemory(b *testing.B) {
 		}
 		v.Sessions = append(v.Sessions, s)
 	}
-	f := memoryFile{to: machine.MemoryFile(filepath.Join(b.TempDir(), "memory"))}
+	f := memoryFile{to: machine.FileStore(filepath.Join(b.TempDir(), "memory"))}
 	for b.Loop() {
 		if err := f.save(v, clustertest.Quiet()); err != nil {
 			b.Fatal(err)

@@ -26,22 +26,22 @@ type Transfer struct {
 	wake   chan struct{}
 
 	mu    sync.Mutex
-	asked map[string]consensus.End // by voter: where this node's log ended when the voter was last asked to lead
+	asked map[string]consensus.LogPosition // by voter: where this node's log ended when the voter was last asked to lead
 }
 
 // NewTransfer returns a Transfer. It starts nothing.
 func NewTransfer(b health.Base, raft *consensus.Node, disk *storage.Raft, keeper *hold.Keeper) *Transfer {
-	return &Transfer{Base: b, Raft: raft, disk: disk, keeper: keeper, wake: loop.Subscribe(&b.Reports.Changed), asked: map[string]consensus.End{}}
+	return &Transfer{Base: b, Raft: raft, disk: disk, keeper: keeper, wake: loop.Subscribe(&b.Reports.Changed), asked: map[string]consensus.LogPosition{}}
 }
 
 // Pass returns when another node leads, or at once if there is no other voter.
-func (t *Transfer) Pass(ctx context.Context, progress api.Progress) error {
+func (t *Transfer) StepDown(ctx context.Context, progress api.Progress) error {
 	if !t.Raft.Leads() || len(t.Raft.View().Voters.Names) < 2 {
 		return nil
 	}
 	progress("passing the leadership on")
 	for t.Raft.Leads() {
-		if !t.GiveUp(ctx) {
+		if !t.TransferToAny(ctx) {
 			return nil // all others stop as well
 		}
 		if t.Raft.Leads() && !loop.Sleep(ctx, 50*time.Millisecond) {
@@ -53,7 +53,7 @@ func (t *Transfer) Pass(ctx context.Context, progress api.Progress) error {
 
 // GiveUp has another voter lead, and reports whether there is another. It asks the voters in the order in which they were
 // last heard, the newest first. A witness has to lead only if nobody else was heard lately.
-func (t *Transfer) GiveUp(ctx context.Context) bool {
+func (t *Transfer) TransferToAny(ctx context.Context) bool {
 	view := t.Raft.View()
 	silence := func(voter string) time.Duration {
 		if view.Nodes[voter].IsWitness() {
@@ -84,7 +84,7 @@ func (t *Transfer) to(ctx context.Context, voter string) bool {
 	t.mu.Lock()
 	then, again := t.asked[voter]
 	if again = again && said.Disk.End.HasLost(then); !again {
-		t.asked[voter] = t.Raft.Disk()
+		t.asked[voter] = t.Raft.LastPersisted()
 	}
 	t.mu.Unlock()
 	if again {
@@ -99,7 +99,7 @@ func (t *Transfer) to(ctx context.Context, voter string) bool {
 
 // ToHeard passes the leadership on while another voter hears more members, or more members hear it or can connect to it. A member that
 // the leader does not reach keeps what it has, but learns of no decision.
-func (t *Transfer) ToHeard(ctx context.Context) error {
+func (t *Transfer) TransferToBestConnected(ctx context.Context) error {
 	decider := health.UnheardLeader{Self: t.Self.Node}
 	loop.Run(ctx, t.wake, func() time.Duration {
 		view := t.Raft.View()

@@ -15,10 +15,10 @@ func TestPassesTheLeadershipOn(t *testing.T) {
 	b0 := parttest.Base(a.View())
 	h := NewTransfer(b0, a, nil, keeperOf(b0))
 	said := 0
-	clustertest.Check(t, h.Pass(t.Context(), func(string) { said++ }))
+	clustertest.Check(t, h.StepDown(t.Context(), func(string) { said++ }))
 	clustertest.Diff(t, "a leads", false, a.Leads())
 	clustertest.Eventually(t, "b leads", b.Leads)
-	clustertest.Check(t, h.Pass(t.Context(), func(string) { said++ }))
+	clustertest.Check(t, h.StepDown(t.Context(), func(string) { said++ }))
 	clustertest.Diff(t, "times that it was said", 1, said)
 }
 
@@ -29,7 +29,7 @@ func TestLeadershipIsNotPassedToWhoStops(t *testing.T) {
 	b := parttest.Base(a.View())
 	h := NewTransfer(b, a, nil, keeperOf(b))
 	parttest.Hear(t, b, "b", health.Report{Stopping: true})
-	clustertest.Diff(t, "somebody else could lead", false, h.GiveUp(t.Context()))
+	clustertest.Diff(t, "somebody else could lead", false, h.TransferToAny(t.Context()))
 }
 
 // A voter that does not answer is asked once.
@@ -38,9 +38,9 @@ func TestAsksAgainOnlyWhoHasCaughtUp(t *testing.T) {
 	a, _ := clustertest.RaftOfTwo(t)
 	b := parttest.Base(a.View())
 	h := NewTransfer(b, a, nil, keeperOf(b))
-	now := a.Disk()
+	now := a.LastPersisted()
 	h.asked["b"] = now
-	parttest.Hear(t, b, "b", health.Report{Disk: health.Disk{End: consensus.End{Term: now.Term, Index: now.Index - 1, Known: now.Known}}})
+	parttest.Hear(t, b, "b", health.Report{Disk: health.Disk{End: consensus.LogPosition{Term: now.Term, Index: now.Index - 1, CurrentTerm: now.CurrentTerm}}})
 	clustertest.Diff(t, "passed on while b is behind", false, h.to(t.Context(), "b"))
 	clustertest.Diff(t, "a leads", true, a.Leads())
 	parttest.Hear(t, b, "b", health.Report{Disk: health.Disk{End: now}})

@@ -10,7 +10,7 @@ import (
 )
 
 // Memory keeps a little data while daemons come and go. It need not outlast a boot of the machine.
-type Memory interface {
+type RuntimeStore interface {
 	// Load returns what Save was given last; nil if there is nothing. Call it before the first Save.
 	Load() ([]byte, error)
 	// Save replaces what Load returns, completely or not at all. After an error, Load returns nothing, unless the error is
@@ -24,10 +24,10 @@ var ErrFormerStays = errors.New("the former content stays")
 // MemoryFile returns a Memory in two files, path and path.1, which should be on a file system in memory: they are never synced.
 // They are written in turn and in place. Creating and renaming files takes a hundred times longer on a disk, and whoever gets an
 // address waits for what the voters save.
-func MemoryFile(path string) Memory { return &memoryFile{paths: [2]string{path, path + ".1"}} }
+func FileStore(path string) RuntimeStore { return &memoryFile{paths: [2]string{path, path + ".1"}} }
 
 // NoMemory returns a Memory that keeps nothing. Each process then begins like the first one after a boot.
-func NoMemory() Memory { return noMemory{} }
+func DiscardStore() RuntimeStore { return noMemory{} }
 
 type noMemory struct{}
 

@@ -13,7 +13,7 @@ func TestMemoryOutlivesItsProcess(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "memory")
 	found := func() string {
 		t.Helper()
-		data, err := MemoryFile(path).Load()
+		data, err := FileStore(path).Load()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -23,7 +23,7 @@ func TestMemoryOutlivesItsProcess(t *testing.T) {
 		t.Errorf("at first there is %q", got)
 	}
 	for _, content := range []string{strings.Repeat("long ", 2000), "short", "", "last but one", "last"} {
-		m := MemoryFile(path) // each process begins anew
+		m := FileStore(path) // each process begins anew
 		if _, err := m.Load(); err != nil {
 			t.Fatal(err)
 		}
@@ -65,7 +65,7 @@ func TestMemoryOutlivesItsProcess(t *testing.T) {
 // After an error nobody finds what is not true any more.
 func TestMemoryIsRemovedIfItCannotBeReplaced(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "memory")
-	m := MemoryFile(path)
+	m := FileStore(path)
 	for range 2 {
 		if err := m.Save([]byte("former")); err != nil {
 			t.Fatal(err)

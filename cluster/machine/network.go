@@ -50,7 +50,7 @@ type Packets interface {
 
 // SendLimit is how long data on a dialed connection may wait for the peer's kernel. Then the connection fails. TCP would try again after ever
 // longer pauses, so that a peer which is back would get nothing for seconds.
-const SendLimit = 2 * time.Second
+const SendTimeout = 2 * time.Second
 
 // HostNetwork returns this host's network.
 func HostNetwork(log *slog.Logger) Network { return hostNetwork{log} }
@@ -94,7 +94,7 @@ func (hostNetwork) Dial(ctx context.Context, from netip.Addr, to string) (net.Co
 		return nil, err
 	}
 	controlErr := conn.(quietConn).calls.Control(func(fd uintptr) { // only now, or it would limit the connecting, too
-		err = unix.SetsockoptInt(int(fd), unix.SOL_TCP, unix.TCP_USER_TIMEOUT, int(SendLimit.Milliseconds()))
+		err = unix.SetsockoptInt(int(fd), unix.SOL_TCP, unix.TCP_USER_TIMEOUT, int(SendTimeout.Milliseconds()))
 	})
 	if err = errors.Join(err, controlErr); err != nil {
 		return nil, errors.Join(err, conn.Close())

@@ -7,7 +7,7 @@ import (
 )
 
 // SilentListener returns a listener that never gets a connection.
-func SilentListener() net.Listener { return &silentListener{closed: make(chan struct{})} }
+func IdleListener() net.Listener { return &silentListener{closed: make(chan struct{})} }
 
 type silentListener struct {
 	once   sync.Once

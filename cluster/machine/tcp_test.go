@@ -58,7 +58,7 @@ func TestConnectionFailsIfNothingIsTaken(t *testing.T) {
 	t.Parallel()
 	_, client := dialed(t)
 	defer client.Close()
-	_ = client.SetWriteDeadline(time.Now().Add(15 * SendLimit))
+	_ = client.SetWriteDeadline(time.Now().Add(15 * SendTimeout))
 	var err error
 	for data := make([]byte, 1<<20); err == nil; {
 		_, err = client.Write(data)

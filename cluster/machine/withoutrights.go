@@ -13,7 +13,7 @@ import (
 
 // WithoutRights returns the kernel of a host on which the daemon only votes. It changes nothing there, so it needs no rights, and any
 // kernel will do. As far as the node knows, the host has no interfaces: so it can hold no address, and asks nobody for one.
-func WithoutRights(k Kernel) Kernel { return withoutRights{k} }
+func Unprivileged(k Kernel) Kernel { return withoutRights{k} }
 
 type withoutRights struct{ Kernel }
 

@@ -16,6 +16,7 @@ import (
 	"vipd/cluster/leader"
 	"vipd/cluster/loop"
 	"vipd/cluster/machine"
+	"vipd/cluster/membership"
 	"vipd/cluster/mesh"
 	"vipd/cluster/state"
 	"vipd/cluster/trust"
@@ -44,9 +45,9 @@ type Member struct {
 	Fence    *hold.Fence // of host
 
 	hadState   bool // the stores were not empty when they were opened
-	Membership *leader.Membership
-	admitter   *Admitter
-	Joiner     *Joiner
+	Membership *membership.Verifier
+	admitter   *membership.Admitter
+	Joiner     *membership.Joiner
 
 	Reports     *health.Reports
 	Keeper      *hold.Keeper
@@ -130,7 +131,7 @@ func (m *Member) Run(ctx context.Context) error {
 	case <-life.Done():
 	case cause = <-m.fatal:
 		m.Log.Error("stopping", "error", cause)
-		if errors.As(cause, new(*DroppedByRecoveryError)) {
+		if errors.As(cause, new(*SupersededError)) {
 			stop = m.stopDropped
 		}
 	}

@@ -4,13 +4,13 @@ import (
 	"context"
 	"time"
 
-	"vipd/cluster/bootstrap"
 	"vipd/cluster/loop"
+	"vipd/cluster/membership"
 )
 
 // InTouch reports whether this node has a lease, which takes answers from a majority. A nil Member, of a node outside any
 // cluster, is never in touch.
-func (m *Member) InTouch() bool {
+func (m *Member) HasLease() bool {
 	if m == nil {
 		return false
 	}
@@ -20,7 +20,7 @@ func (m *Member) InTouch() bool {
 // WaitLease waits until a majority of the voters answers this node, and the cluster knows that it runs.
 func (m *Member) WaitLease(ctx context.Context) error {
 	return m.await(ctx, func() (bool, error) {
-		if m.InTouch() && m.IsCurrent(m.View()) {
+		if m.HasLease() && m.IsCurrent(m.View()) {
 			return true, nil
 		}
 		return false, m.Joiner.Status().Refused
@@ -32,13 +32,13 @@ func (m *Member) WaitLease(ctx context.Context) error {
 func (m *Member) keepInTouch(ctx context.Context) error {
 	for {
 		m.Peers.Join(ctx)
-		m.Joiner.Ask(ctx)
+		m.Joiner.RequestJoin(ctx)
 		if view := m.View(); m.Me(view) != nil { // otherwise the state lags, and the saved addresses are better
 			m.Peers.Remember(view)
 		}
-		m.Membership.NoticeRemoval(ctx, m.InTouch(), m.Joiner.Status().Joining)
+		m.Membership.NoticeRemoval(ctx, m.HasLease(), m.Joiner.Status().Joining)
 		wait := meetEach
-		if m.InTouch() {
+		if m.HasLease() {
 			wait = loop.UntilTick()
 		}
 		if !loop.Sleep(ctx, wait) {
@@ -56,7 +56,7 @@ func (m *Member) WasRemoved(ctx context.Context) bool {
 // RemovedByOthers reports whether another member says that this node is no longer a member, as after a leave that was
 // interrupted.
 func (m *Member) RemovedByOthers(ctx context.Context) bool {
-	return !m.InTouch() && m.Membership.IsRemoved(ctx)
+	return !m.HasLease() && m.Membership.IsRemoved(ctx)
 }
 
 // meetEach is how often a node that is not a member yet looks for members.
@@ -67,19 +67,19 @@ const meetEach = 500 * time.Millisecond
 func (m *Member) watchStrangers(ctx context.Context) error {
 	credentials := m.Keyring.Credentials
 	loop.Run(ctx, loop.Subscribe(&credentials.Strangers), func() time.Duration {
-		if who := credentials.Stranger(); who != nil && bootstrap.Supersedes(who.Peer, m.Identity.ClusterID) {
-			m.Raft.Mute(true)
-			m.fatal.Report(&DroppedByRecoveryError{By: who.Peer})
+		if who := credentials.Stranger(); who != nil && membership.Supersedes(who.Peer, m.Identity.ClusterID) {
+			m.Raft.DisableCampaign(true)
+			m.fatal.Report(&SupersededError{By: who.Peer})
 		}
 		return time.Hour // the next one wakes it
 	})
 	return nil
 }
 
-// DroppedByRecoveryError ends a membership after a recovery that dropped this node.
-type DroppedByRecoveryError struct{ By string }
+// SupersededError ends a membership after a recovery that dropped this node.
+type SupersededError struct{ By string }
 
-func (e *DroppedByRecoveryError) Error() string {
+func (e *SupersededError) Error() string {
 	return "the cluster was recovered without this node, and continues as " + e.By + ": this node's data is no longer valid; " +
 		"let it join again: `vipctl token` on a member, `vipctl join -` here, which removes its former data"
 }

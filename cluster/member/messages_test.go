@@ -12,9 +12,9 @@ import (
 	"testing"
 
 	"vipd/cluster/api"
-	"vipd/cluster/bootstrap"
 	"vipd/cluster/health"
 	"vipd/cluster/leader"
+	"vipd/cluster/membership"
 	"vipd/cluster/mesh"
 	"vipd/cluster/promise"
 	"vipd/cluster/spec"
@@ -29,8 +29,8 @@ var messages = map[string]any{
 	"datagram/ask": promise.AskMessage{}, "datagram/answer": promise.Answer{}, "datagram/voters": promise.SendVoters{},
 	"datagram/report": promise.ReportMessage{}, "report": health.Report{}, "gossip": mesh.MemberMeta{},
 
-	"join": (*Admitter).LetIn, "presence": (*leader.Membership).Answer, "secret": (*leader.Rotator).Receive,
-	"standing": bootstrap.LogPosition{}, "token": TokenRequest{}, "token/answer": tokenResponse{}, "snapshot": state.State{},
+	"join": (*membership.Admitter).Admit, "presence": (*membership.Verifier).Answer, "secret": (*leader.Rotator).Receive,
+	"standing": membership.RecoveryStatus{}, "token": membership.TokenRequest{}, "token/answer": membership.TokenResponse{}, "snapshot": state.State{},
 
 	"vipctl/status": api.Status{}, "vipctl/why": api.GroupStatus{}, "vipctl/health": api.Health{}, "vipctl/events": api.EventsResult{},
 	"vipctl/checks": api.CheckList{}, "vipctl/simulate": api.SimulateResult{}, "vipctl/bond": api.Bonds{}, "vipctl/get": spec.Spec{},

@@ -9,8 +9,8 @@ import (
 	"net/netip"
 	"time"
 
-	"vipd/cluster/bootstrap"
 	"vipd/cluster/consensus"
+	"vipd/cluster/membership"
 	"vipd/cluster/mesh"
 	"vipd/cluster/state"
 	"vipd/cluster/trust"
@@ -140,14 +140,14 @@ func (m *Member) startNetwork() error {
 func (m *Member) serveCalls(ctx context.Context) error {
 	mux := http.NewServeMux()
 	handle := func(verb string, answer http.HandlerFunc) { mux.HandleFunc("POST /"+verb, answer) }
-	handle("join", trust.HandleCall(m.admitter.LetIn))
+	handle("join", trust.HandleCall(m.admitter.Admit))
 	handle("presence", trust.HandleCall(m.Membership.Answer))
 	// Not for members only: during a recovery, no members are known.
-	handle("standing", trust.HandleCall(func(context.Context, struct{}) (bootstrap.LogPosition, error) {
-		return bootstrap.LogPositionOf(m.Raft), nil
+	handle("standing", trust.HandleCall(func(context.Context, struct{}) (membership.RecoveryStatus, error) {
+		return membership.RecoveryStatusOf(m.Raft), nil
 	}))
 	handle("propose", trust.MembersOnly(m.isMember, trust.HandleCall(m.Proposer.Receive)))
-	handle("examine", trust.HostsOnly(m.isMember, trust.HandleCall(m.Examine)))
+	handle("examine", trust.HostsOnly(m.isMember, trust.HandleCall(m.Preflight)))
 	handle("rotate", trust.HostsOnly(m.isMember, trust.HandleCall(m.Rotator.Begin)))
 	handle("abort-rotation", trust.HostsOnly(m.isMember, trust.HandleCall(m.Rotator.Abort)))
 	handle("secret", trust.HostsOnly(m.isMember, trust.HandleCall(m.Rotator.Receive)))

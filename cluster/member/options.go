@@ -14,8 +14,8 @@ import (
 
 	"vipd/bond"
 	"vipd/cluster/api"
-	"vipd/cluster/bootstrap"
 	"vipd/cluster/machine"
+	"vipd/cluster/membership"
 	"vipd/cluster/script"
 	"vipd/cluster/state"
 	"vipd/storage"
@@ -45,14 +45,14 @@ type Options struct {
 	Clock       machine.Clock
 	Network     machine.Network
 	Kernel      machine.Kernel
-	Memory      machine.Memory // of this boot
-	Links       *bond.Monitor  // of this host; nil: a monitor that builds no bonds
+	Memory      machine.RuntimeStore // of this boot
+	Links       *bond.Monitor        // of this host; nil: a monitor that builds no bonds
 	// Bonds reads the node file's bonds as they are written now; nil: there are none.
 	Bonds func() ([]bond.Config, error)
 	// Reload reads the node file again and does what can be done without a restart; nil: there is none.
 	Reload func(context.Context, api.Progress) (api.Reloaded, error)
 	// Bootstrap reads from the node file how this host founds or joins a cluster without a command; nil: it never does.
-	Bootstrap func(context.Context) (bootstrap.Config, error)
+	Bootstrap func(context.Context) (membership.BootstrapConfig, error)
 	Counters  *Counters // of what this node does, for Prometheus
 	LogBytes  int       // see consensus.Options
 	// Ready is called once the socket is served.

@@ -10,6 +10,7 @@ import (
 	"vipd/cluster/leader"
 	"vipd/cluster/loop"
 	"vipd/cluster/machine"
+	"vipd/cluster/membership"
 	"vipd/cluster/mesh"
 	"vipd/cluster/state"
 )
@@ -31,7 +32,7 @@ func (m *Member) openParts() error {
 		Listen: m.Options.Listen,
 		Dir:    m.Options.Dir,
 	}, m.Identity.Peers)
-	m.Raft.Mute(m.founding == nil && len(m.Peers.List()) > 0) // see AskBeforeVoting
+	m.Raft.DisableCampaign(m.founding == nil && len(m.Peers.List()) > 0) // see AskBeforeVoting
 	m.Reports = health.NewReports(m.Self, m.Clock, m.Raft)
 	m.Proposer = &leader.Proposer{Node: m.Self.Node, Version: m.Options.Version, Raft: m.Raft, Calls: m.Calls, Reports: m.Reports}
 	base := health.Base{
@@ -87,7 +88,7 @@ func (m *Member) openParts() error {
 	m.scheduler = leader.NewScheduler(base, m.Proposer, m.Nodes)
 	m.voters = leader.NewVoterSelection(base, m.Raft, m.Stores.Ceiling, m.Proposer, m.transfer)
 	m.Rotator = leader.NewRotator(base, m.Keyring, m.Proposer)
-	m.leadership = leader.NewLeadership(m.Raft, m.scheduler.Run, m.voters.Run, m.Rotator.Lead, m.transfer.ToHeard)
+	m.leadership = leader.NewLeadership(m.Raft, m.scheduler.Run, m.voters.Run, m.Rotator.Lead, m.transfer.TransferToBestConnected)
 
 	// What examines this node, and tells the others.
 	m.Monitor = health.NewMonitor(base, programs, m.host.Addresses, links)
@@ -98,20 +99,20 @@ func (m *Member) openParts() error {
 	m.Reporter = health.NewReporter(base, m.host.Addresses, links, m.composeReport)
 
 	// Who is a member.
-	m.Membership = &leader.Membership{Base: base, Raft: m.Raft, Peers: m.Peers, Calls: m.Calls, Proposer: m.Proposer}
-	m.admitter = &Admitter{
+	m.Membership = &membership.Verifier{Base: base, Raft: m.Raft, Peers: m.Peers, Calls: m.Calls, Proposer: m.Proposer}
+	m.admitter = &membership.Admitter{
 		Log:      m.Log,
 		Proposer: m.Proposer,
 		Reports:  m.Reports,
 		Keyring:  m.Keyring,
-		Attempts: machine.NewRateLimiter(TokenRate),
+		Attempts: machine.NewRateLimiter(membership.TokenRate),
 		Refusals: rate.Sometimes{Interval: 10 * time.Second},
 	}
 	m.mux.ServeTickets(m.admitter.ServeToken)
 	self := m.Options.Node(m.Self.DataDirID)
 	self.Wanted = state.Role(m.Identity.Role)
-	m.Joiner = NewJoiner(JoinerOptions{
-		Request:  AdmissionRequest{Node: self, By: m.Identity.RequestedBy, MaxCommandVersion: state.CommandVersion, Replaces: m.Identity.Replaces, Incarnation: m.Self.Incarnation},
+	m.Joiner = membership.NewJoiner(membership.JoinerOptions{
+		Request:  membership.AdmissionRequest{Node: self, By: m.Identity.RequestedBy, MaxCommandVersion: state.CommandVersion, Replaces: m.Identity.Replaces, Incarnation: m.Self.Incarnation},
 		Log:      m.Log,
 		Raft:     m.Raft,
 		Peers:    m.Peers,

@@ -41,16 +41,16 @@ func (m *Member) handOver(ctx context.Context, progress api.Progress) error {
 	m.addresses.Stop(true)
 	m.Reporter.SetStopping(true)
 	// Without a majority nobody takes the addresses over, and their promises end by themselves.
-	for !m.addresses.IsEmpty() || m.InTouch() && !m.Keeper.Settled() {
+	for !m.addresses.IsEmpty() || m.HasLease() && !m.Keeper.Settled() {
 		if !loop.Sleep(ctx, time.Millisecond) {
 			return fmt.Errorf("give the addresses back: %w", ctx.Err())
 		}
 	}
-	if leader, _ := m.Raft.Leader(); !m.InTouch() || leader == "" {
+	if leader, _ := m.Raft.Leader(); !m.HasLease() || leader == "" {
 		return nil
 	}
 	err := m.tellOfStop(ctx, progress)
-	if err != nil && !m.InTouch() {
+	if err != nil && !m.HasLease() {
 		return nil // all others stop as well
 	}
 	return err
@@ -62,7 +62,7 @@ func (m *Member) tellOfStop(ctx context.Context, progress api.Progress) error {
 	defer cancel()
 	go func() {
 		defer cancel()
-		_ = loop.Await(ctx, func() (bool, error) { return !m.InTouch(), nil }, &m.Keeper.Changed)
+		_ = loop.Await(ctx, func() (bool, error) { return !m.HasLease(), nil }, &m.Keeper.Changed)
 	}()
 	me := state.Process{Node: m.Self.Node, Incarnation: m.Self.Incarnation}
 	result, err := m.Proposer.Propose(ctx, state.Command{At: time.Now(), By: m.Self.Node, Ended: &state.Ended{Processes: []state.Process{me}}})
@@ -75,7 +75,7 @@ func (m *Member) tellOfStop(ctx context.Context, progress api.Progress) error {
 	if err := errors.Join(err, result.Err); err != nil {
 		return fmt.Errorf("tell the cluster that this daemon stops: %w", err)
 	}
-	return m.transfer.Pass(ctx, progress)
+	return m.transfer.StepDown(ctx, progress)
 }
 
 // stopLimit bounds a clean stop. Handing groups over takes milliseconds if another node can take them.
@@ -88,7 +88,7 @@ func (m *Member) addressesMayStay() bool { return m.Keeper.RequestedUntil() != 0
 func (m *Member) stopForRestart(life context.Context) {
 	ctx, cancel := context.WithTimeout(life, stopLimit)
 	defer cancel()
-	if err := m.transfer.Pass(ctx, func(string) {}); err != nil {
+	if err := m.transfer.StepDown(ctx, func(string) {}); err != nil {
 		m.Log.Warn("stopping without a new leader", "error", err)
 	}
 	m.Fence.KeepForRestart()
@@ -149,7 +149,7 @@ func (m *Member) Leave(ctx context.Context, progress api.Progress) error {
 func (m *Member) proposeLeave(ctx context.Context, progress api.Progress) error {
 	m.Joiner.Stop()
 	progress("leaving the cluster")
-	m.TellOfRestartHolds(m.Self.Node, progress)
+	m.ReportRestartHolds(m.Self.Node, progress)
 	m.Membership.Removed.Store(true) // otherwise it would be logged as an error
 	if err := m.Proposer.Commit(ctx, state.Command{Leave: &state.Leave{Node: m.Self.Node}}); err != nil {
 		m.Membership.Removed.Store(false)
@@ -159,7 +159,7 @@ func (m *Member) proposeLeave(ctx context.Context, progress api.Progress) error 
 }
 
 // TellOfRestartHolds reports the restart-hold that delays the removal of a voter, if there is one.
-func (m *Member) TellOfRestartHolds(voter string, progress api.Progress) {
+func (m *Member) ReportRestartHolds(voter string, progress api.Progress) {
 	view := m.View()
 	if !slices.Contains(view.Voters.Names, voter) {
 		return

@@ -44,7 +44,7 @@ type MemberMeta struct {
 }
 
 // Member is a node as known to gossip.
-type Member struct {
+type Peer struct {
 	Name  string
 	Addr  string // host:port of gossip
 	State MemberState
@@ -85,7 +85,7 @@ func NewGossip(o GossipOptions) (*Gossip, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &delegate{options: o, members: map[string]Member{}}
+	d := &delegate{options: o, members: map[string]Peer{}}
 	return &Gossip{Hints: make(chan string, maxHints), Changed: &d.changed, keyring: keyring, d: d, transport: transport}, nil
 }
 
@@ -171,10 +171,10 @@ func (g *Gossip) SetKeys(key []byte, also ...[]byte) error {
 }
 
 // Members returns all known members, this node included.
-func (g *Gossip) Members() []Member { return g.d.all() }
+func (g *Gossip) Members() []Peer { return g.d.all() }
 
 // Find returns a member that is alive.
-func (g *Gossip) Find(name string) (Member, bool) { return g.d.find(name) }
+func (g *Gossip) Find(name string) (Peer, bool) { return g.d.find(name) }
 
 // AddressOf returns the address for Raft that a live node announces; "" if none does. is has its entry in the state; nil: there is none.
 func (g *Gossip) AddressOf(node string, is *state.Node) string {
@@ -189,7 +189,7 @@ func (g *Gossip) AddressOf(node string, is *state.Node) string {
 // directory: that does not have the member's votes. After a start, the state may not have the member yet. Then the node
 // counts if it says that it was admitted. Gossip itself accepts no other node under a member's name while the member answers
 // at its former address.
-func addressNow(found Member, is *state.Node) string {
+func addressNow(found Peer, is *state.Node) string {
 	if is != nil && found.Meta.DataDirID != is.DataDirID || is == nil && !found.Meta.Known {
 		return ""
 	}

@@ -158,8 +158,8 @@ func TestThreeMeet(t *testing.T) {
 		}
 	}
 	members := b.Members()
-	i := slices.IndexFunc(members, func(m Member) bool { return m.Name == "a" })
-	want := Member{Name: "a", Addr: a.address, State: Alive, Meta: MemberMeta{Address: "a:1", DataDirID: "i-a", Version: "v"}}
+	i := slices.IndexFunc(members, func(m Peer) bool { return m.Name == "a" })
+	want := Peer{Name: "a", Addr: a.address, State: Alive, Meta: MemberMeta{Address: "a:1", DataDirID: "i-a", Version: "v"}}
 	if d := cmp.Diff(want, members[i]); d != "" {
 		t.Fatalf("what b knows of a (-want +got):\n%s", d)
 	}

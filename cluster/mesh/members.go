@@ -20,7 +20,7 @@ type delegate struct {
 	changed loop.Topic
 
 	mu      sync.Mutex
-	members map[string]Member
+	members map[string]Peer
 }
 
 var (
@@ -60,7 +60,7 @@ func (d *delegate) NotifyUpdate(n *memberlist.Node) { d.update(n, Alive) }
 
 // update stores a copy of memberlist's information about a node.
 func (d *delegate) update(n *memberlist.Node, s MemberState) {
-	m := Member{Name: n.Name, Addr: net.JoinHostPort(n.Addr.String(), strconv.Itoa(int(n.Port))), State: s}
+	m := Peer{Name: n.Name, Addr: net.JoinHostPort(n.Addr.String(), strconv.Itoa(int(n.Port))), State: s}
 	if err := json.Unmarshal(n.Meta, &m.Meta); err != nil {
 		m.Meta = MemberMeta{} // a newer version may encode it differently
 	}
@@ -70,7 +70,7 @@ func (d *delegate) update(n *memberlist.Node, s MemberState) {
 	d.changed.Notify()
 }
 
-func (d *delegate) all() []Member {
+func (d *delegate) all() []Peer {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return slices.Collect(maps.Values(d.members))
@@ -88,7 +88,7 @@ func (d *delegate) hasOther() bool {
 	return false
 }
 
-func (d *delegate) find(name string) (Member, bool) {
+func (d *delegate) find(name string) (Peer, bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	m, known := d.members[name]

@@ -25,7 +25,7 @@ func TestAddressNow(t *testing.T) {
 		"one that has yet to be let in":        {MemberMeta{Address: "new:2", DataDirID: "i-x"}, nil, ""},
 		"one that says nothing one could read": {MemberMeta{}, is, ""},
 	} {
-		if got := addressNow(Member{Name: "b", State: Alive, Meta: c.meta}, c.is); got != c.want {
+		if got := addressNow(Peer{Name: "b", State: Alive, Meta: c.meta}, c.is); got != c.want {
 			t.Errorf("%s: %q; want %q", name, got, c.want)
 		}
 	}

@@ -16,9 +16,9 @@ import (
 	"vipd/bond"
 	"vipd/cluster"
 	"vipd/cluster/api"
-	"vipd/cluster/bootstrap"
 	"vipd/cluster/machine"
 	"vipd/cluster/member"
+	"vipd/cluster/membership"
 	"vipd/cluster/script"
 	"vipd/cmd/vipd/nodefile"
 	"vipd/storage"
@@ -112,7 +112,7 @@ func keepName(file nodefile.File, dir *storage.Dir, log *slog.Logger) (nodefile.
 func (r *reloader) options(file nodefile.File, access api.Access, dir *storage.Dir, host *bond.Monitor) cluster.Options {
 	kernel := machine.HostKernel(r.log)
 	if file.Witness {
-		kernel = machine.WithoutRights(kernel)
+		kernel = machine.Unprivileged(kernel)
 	}
 	return cluster.Options{
 		Name:        file.Node,
@@ -139,10 +139,10 @@ func (r *reloader) options(file nodefile.File, access api.Access, dir *storage.D
 			written, err := nodefile.Load(r.path)
 			return written.Bonds, err
 		},
-		Bootstrap: func(ctx context.Context) (bootstrap.Config, error) {
+		Bootstrap: func(ctx context.Context) (membership.BootstrapConfig, error) {
 			written, err := nodefile.Load(r.path)
 			if err != nil {
-				return bootstrap.Config{}, err
+				return membership.BootstrapConfig{}, err
 			}
 			c, err := written.Cluster.Bootstrap(ctx)
 			c.Token = os.Getenv(tokenVariable)
@@ -160,11 +160,11 @@ func (r *reloader) options(file nodefile.File, access api.Access, dir *storage.D
 
 // memoryOf returns what keeps a voter's promises for the next process of the same boot: a file beside the socket. In the data directory it
 // could come from a backup that was made in the same boot, and the voter would promise an address twice. So there is none then.
-func memoryOf(file nodefile.File) machine.Memory {
+func memoryOf(file nodefile.File) machine.RuntimeStore {
 	if path, err := filepath.Rel(file.DataDir, file.Socket); err == nil && filepath.IsLocal(path) {
-		return machine.NoMemory()
+		return machine.DiscardStore()
 	}
-	return machine.MemoryFile(file.Socket + ".promises")
+	return machine.FileStore(file.Socket + ".promises")
 }
 
 func (r *reloader) run(ctx context.Context, hangup <-chan os.Signal) error {

@@ -57,7 +57,7 @@ func (r *Replica) NewestConfig() uint64 { return r.View().Voters.Index }
 func (r *Replica) MayPromise() bool { return true }
 
 // Disk implements consensus.Replica.
-func (r *Replica) Disk() consensus.End { return consensus.End{} }
+func (r *Replica) LastPersisted() consensus.LogPosition { return consensus.LogPosition{} }
 
 // Leads implements consensus.Replica.
 func (r *Replica) Leads() bool { return r.leads.Load() }

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
-	"vipd/cluster/bootstrap"
+	"vipd/cluster/membership"
 	"vipd/cluster/spec"
 	"vipd/cluster/trust"
 )
@@ -25,11 +25,11 @@ func byFile(t *testing.T, s Setup, scenario func(*World)) {
 	synctest.Test(t, func(*testing.T) {
 		w = newWorld(s, root)
 		defer w.end()
-		c := bootstrap.Config{Secret: trust.NewSecret(), Specification: func() (spec.Spec, error) { return spec.Spec{Groups: groupsOf(s)}.Normal(), nil }}
+		c := membership.BootstrapConfig{Secret: trust.NewSecret(), Specification: func() (spec.Spec, error) { return spec.Spec{Groups: groupsOf(s)}.Normal(), nil }}
 		for _, h := range w.hosts {
 			c.Hosts = append(c.Hosts, h.ip)
 		}
-		w.bootstrap = func(context.Context) (bootstrap.Config, error) { return c, nil }
+		w.bootstrap = func(context.Context) (membership.BootstrapConfig, error) { return c, nil }
 		w.attempt(func() { scenario(w) })
 	})
 	w.report(t)

@@ -43,12 +43,12 @@ func (h *Host) start() (*process, error) {
 	o := cluster.Options{
 		Name: h.Name, Listen: h.ip, GossipPort: 7946, ClusterPort: 7947, Fence: true, Dir: p.dir, Logger: log, Version: "world",
 		Clock: processClock{p}, Network: p, Kernel: processKernel{p}, Memory: processMemory{process: p}, Links: bond.NewMonitor(log, bond.NoLinks),
-		Socket: func() (net.Listener, error) { return machine.SilentListener(), nil },
+		Socket: func() (net.Listener, error) { return machine.IdleListener(), nil },
 		Ready:  func() { close(ready) }, Bootstrap: h.world.bootstrap, Counters: member.NewCounters(),
 		LogBytes: h.world.setup.LogBytes,
 	}
 	if hosts := h.world.hosts; h.world.setup.Witness && h == hosts[len(hosts)-1] {
-		o.Witness, o.Fence, o.Kernel, o.Advertise = true, false, machine.WithoutRights(o.Kernel), "witness.example:7946"
+		o.Witness, o.Fence, o.Kernel, o.Advertise = true, false, machine.Unprivileged(o.Kernel), "witness.example:7946"
 	}
 	p.node = cluster.New(o)
 	ctx, end := context.WithCancel(context.Background())

@@ -108,8 +108,8 @@ func (s *stream) transmit(timeout time.Duration) {
 	case ok:
 		n := len(s.out)
 		w.after(delay/2, func() { s.arrive(n) })
-	case s.dialed && waited+timeout > machine.SendLimit:
-		w.after(machine.SendLimit-waited, func() { s.fail(syscall.ETIMEDOUT) })
+	case s.dialed && waited+timeout > machine.SendTimeout:
+		w.after(machine.SendTimeout-waited, func() { s.fail(syscall.ETIMEDOUT) })
 	case timeout > lastRetransmission:
 		s.fail(syscall.ETIMEDOUT)
 	default:

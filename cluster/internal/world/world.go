@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"vipd/cluster/bootstrap"
+	"vipd/cluster/membership"
 	"vipd/cluster/state"
 )
 
@@ -35,7 +35,7 @@ type World struct {
 	faults    int           // number of faults in this schedule
 	hits      int           // number of faults in it that affected a holder
 	// bootstrap is what all hosts' node files say of founding a cluster; nil: nothing.
-	bootstrap func(context.Context) (bootstrap.Config, error)
+	bootstrap func(context.Context) (membership.BootstrapConfig, error)
 	// wrote is told what is synced in a file that had its size before, by the file's name; nil: nobody is.
 	wrote func(d *disk, name string, content []byte)
 }

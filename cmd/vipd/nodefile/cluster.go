@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"vipd/cluster/bootstrap"
+	"vipd/cluster/membership"
 	"vipd/cluster/spec"
 	"vipd/cluster/trust"
 )
@@ -64,17 +64,17 @@ func (c Cluster) check(doc *spec.Document) {
 }
 
 // Bootstrap returns the section's content, with the secret and the hosts' present addresses.
-func (c Cluster) Bootstrap(ctx context.Context) (bootstrap.Config, error) {
+func (c Cluster) Bootstrap(ctx context.Context) (membership.BootstrapConfig, error) {
 	if len(c.Members) == 0 {
-		return bootstrap.Config{}, nil
+		return membership.BootstrapConfig{}, nil
 	}
-	b := bootstrap.Config{}
+	b := membership.BootstrapConfig{}
 	var err error
 	if b.Secret, err = c.secret(); err != nil {
-		return bootstrap.Config{}, err
+		return membership.BootstrapConfig{}, err
 	}
 	if b.Hosts, err = c.hosts(ctx, net.DefaultResolver.LookupNetIP); err != nil {
-		return bootstrap.Config{}, err
+		return membership.BootstrapConfig{}, err
 	}
 	if c.Specification != "" {
 		b.Specification = func() (spec.Spec, error) {

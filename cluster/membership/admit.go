@@ -1,4 +1,4 @@
-package member
+package membership
 
 import (
 	"context"
@@ -46,7 +46,7 @@ type AdmissionRequest struct {
 }
 
 // LetIn records a node as a member. The leader's voter selection then adds it to Raft's configuration.
-func (a *Admitter) LetIn(ctx context.Context, r AdmissionRequest) (struct{}, error) {
+func (a *Admitter) Admit(ctx context.Context, r AdmissionRequest) (struct{}, error) {
 	if a.view().Cluster == "" {
 		return struct{}{}, fmt.Errorf("%s does not know the cluster's state yet", a.Proposer.Node)
 	}
@@ -74,7 +74,7 @@ func (a *Admitter) LetIn(ctx context.Context, r AdmissionRequest) (struct{}, err
 	if state.ParseActor(r.By) == nil {
 		r.By = a.Proposer.Node
 	}
-	if err := errors.Join(refuseVirtual(a.view(), r.Node), a.Proposer.CheckReads(r.Node.Name, r.MaxCommandVersion)); err != nil {
+	if err := errors.Join(refuseVirtual(a.view(), r.Node), a.Proposer.CheckCommandVersion(r.Node.Name, r.MaxCommandVersion)); err != nil {
 		return struct{}{}, err
 	}
 	result, err := a.Proposer.Propose(limited, state.Command{At: time.Now(), By: r.By, Join: &state.Join{Node: r.Node}})

@@ -1,4 +1,4 @@
-package leader
+package membership
 
 import (
 	"context"
@@ -22,7 +22,7 @@ const (
 
 // AskBeforeVoting asks the voters and some other members about this node's disk and membership, until all have answered. Until enough have, or had
 // time to, this node neither votes nor stands for election.
-func (m *Membership) AskBeforeVoting(ctx context.Context) error {
+func (m *Verifier) AskBeforeVoting(ctx context.Context) error {
 	began, voters := time.Now(), m.findMembersInLog()
 	absent, silent := m.askAll(ctx, askLimit, votersAndSome(m.Peers.List(), voters))
 	for !enoughAnswered(voters, m.Self.Node, silent) && time.Since(began) < voteDoubt && loop.Sleep(ctx, askEach) {
@@ -30,7 +30,7 @@ func (m *Membership) AskBeforeVoting(ctx context.Context) error {
 		gone, silent = m.askAll(ctx, askLimit, silent)
 		absent = absent || gone
 	}
-	m.Raft.Mute(absent)
+	m.Raft.DisableCampaign(absent)
 	m.Reports.Resume(nil) // virtual routers need not wait for further answers
 	for said := false; ; {
 		m.Raft.FinishAsking(enoughAnswered(voters, m.Self.Node, silent))
@@ -76,7 +76,7 @@ func enoughAnswered(voters []string, self string, silent []storage.Peer) bool {
 
 // findMembersInLog adds members that are in the log but were not written down before this node was killed. One of them may
 // lead the cluster now. It returns the voters.
-func (m *Membership) findMembersInLog() (voters []string) {
+func (m *Verifier) findMembersInLog() (voters []string) {
 	foreseen, err := m.Raft.StateAtLogEnd()
 	if err != nil {
 		m.Log.Warn("cannot look for members in the log", "error", err)
@@ -95,7 +95,7 @@ func (m *Membership) findMembersInLog() (voters []string) {
 
 // askAll asks members about this node. It also finds out whether the cluster was recovered without this node, before the node
 // takes part in anything. absent: a member says that this node was removed. silent: those that did not answer.
-func (m *Membership) askAll(ctx context.Context, limit time.Duration, peers []storage.Peer) (absent bool, silent []storage.Peer) {
+func (m *Verifier) askAll(ctx context.Context, limit time.Duration, peers []storage.Peer) (absent bool, silent []storage.Peer) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	answered := map[string]bool{}
@@ -121,7 +121,7 @@ func (m *Membership) askAll(ctx context.Context, limit time.Duration, peers []st
 }
 
 // confirmCommits applies what another node knows to be committed.
-func (m *Membership) confirmCommits(e consensus.End) {
+func (m *Verifier) confirmCommits(e consensus.LogPosition) {
 	if err := m.Raft.Confirm(e); err != nil {
 		m.Log.Warn("cannot read what is committed", "error", err)
 	}

@@ -1,4 +1,4 @@
-package bootstrap
+package membership
 
 import (
 	"errors"
@@ -102,7 +102,9 @@ func checkMajorityLost(s RecoverySituation) error {
 
 // checkNewestLog returns an error if another member that answers has entries that this one lacks.
 func checkNewestLog(self RecoveryMember, members []RecoveryMember) error {
-	end := func(m RecoveryMember) consensus.End { return consensus.End{Term: m.Term, Index: m.Index} }
+	end := func(m RecoveryMember) consensus.LogPosition {
+		return consensus.LogPosition{Term: m.Term, Index: m.Index}
+	}
 	best := self
 	for _, m := range members {
 		if m.Answers && end(m).IsNewer(end(best)) {

@@ -1,4 +1,4 @@
-package member
+package membership
 
 import (
 	"context"
@@ -76,7 +76,7 @@ func (j *Joiner) Stop() {
 }
 
 // Ask asks a member to record this node, or its new address or labels, unless that is done. Asking twice does no harm.
-func (j *Joiner) Ask(ctx context.Context) {
+func (j *Joiner) RequestJoin(ctx context.Context) {
 	r, me := j.Request, j.entry()
 	j.mu.Lock()
 	r.Node.Labels = j.labels
@@ -93,7 +93,7 @@ func (j *Joiner) Ask(ctx context.Context) {
 	limited, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	if len(j.Peers.List()) == 0 && me != nil {
-		_, err := j.Admitter.LetIn(limited, r)
+		_, err := j.Admitter.Admit(limited, r)
 		j.note(err)
 		return
 	}

@@ -44,7 +44,7 @@ func (p *Proposer) awaitReadable(ctx context.Context, version int) (err error) {
 }
 
 // CheckReads returns an error if a node that reads commands up to a version is too old to join.
-func (p *Proposer) CheckReads(node string, reads int) error {
+func (p *Proposer) CheckCommandVersion(node string, reads int) error {
 	if in := p.Raft.View().Version; reads < in {
 		return fmt.Errorf("%w: the vipd on %s is too old to join: it reads version %d of the cluster's commands, and version %d is in use; "+
 			"install the vipd of the members first (%s on %s)", state.ErrInvalid, node, reads, in, p.Version, p.Node)

@@ -1,4 +1,4 @@
-package member
+package membership
 
 import (
 	"context"
@@ -37,8 +37,8 @@ type TokenRequest struct {
 	Witness           bool   `json:"witness,omitempty"` // the host needs only the keys of a witness
 }
 
-// tokenResponse has the cluster's secret, or the keys of a witness, or the reason for a refusal.
-type tokenResponse struct {
+// TokenResponse has the cluster's secret, or the keys of a witness, or the reason for a refusal.
+type TokenResponse struct {
 	Secret []byte `json:"secret,omitempty"`
 	Error  string `json:"error,omitempty"`
 }
@@ -50,7 +50,7 @@ func (a *Admitter) ServeToken(ctx context.Context, conn net.Conn) {
 	end, _ := ctx.Deadline()
 	_ = conn.SetDeadline(end)
 	var in TokenRequest
-	var out tokenResponse
+	var out TokenResponse
 	if err := json.NewDecoder(io.LimitReader(conn, maxTokenMessage)).Decode(&in); err != nil {
 		return
 	}
@@ -113,7 +113,7 @@ func (a *Admitter) useToken(ctx context.Context, in TokenRequest, from net.Addr)
 // admissible returns why the cluster would refuse a host. Call it before the token is used up and the secret is sent.
 func (a *Admitter) admissible(in TokenRequest) error {
 	view := a.view()
-	if err := a.Proposer.CheckReads(in.Node, in.MaxCommandVersion); err != nil {
+	if err := a.Proposer.CheckCommandVersion(in.Node, in.MaxCommandVersion); err != nil {
 		return err
 	}
 	if is := view.Nodes[in.Node]; in.Witness && is != nil && !is.IsWitness() {
@@ -149,17 +149,17 @@ func RedeemToken(ctx context.Context, dial trust.DialFunc, token trust.Token, in
 }
 
 // sendToken shows a join token to a member and returns its answer.
-func sendToken(ctx context.Context, dial trust.DialFunc, token trust.Token, address string, in TokenRequest) (tokenResponse, error) {
+func sendToken(ctx context.Context, dial trust.DialFunc, token trust.Token, address string, in TokenRequest) (TokenResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, tokenLimit)
 	defer cancel()
 	conn, err := token.Ticket.Dial(ctx, dial, address, token.Cluster)
 	if err != nil {
-		return tokenResponse{}, err
+		return TokenResponse{}, err
 	}
 	defer conn.Close()
 	end, _ := ctx.Deadline()
 	_ = conn.SetDeadline(end)
-	var out tokenResponse
+	var out TokenResponse
 	if err := json.NewEncoder(conn).Encode(in); err != nil {
 		return out, fmt.Errorf("show the token to %s: %w", address, err)
 	}

@@ -1,4 +1,4 @@
-package bootstrap
+package membership
 
 import (
 	"context"
@@ -23,16 +23,16 @@ import (
 const newHost = "new"
 
 // Port is where hosts that belong to no cluster yet ask each other which hosts should found one.
-type Port struct {
-	Options
+type Discovery struct {
+	DiscoveryOptions
 	calls   *trust.CallClient
 	end     context.CancelFunc
 	serving sync.WaitGroup
 }
 
 // Options configure a Port.
-type Options struct {
-	Config
+type DiscoveryOptions struct {
+	BootstrapConfig
 	Name    string // of this node
 	At      netip.AddrPort
 	Network machine.Network
@@ -45,7 +45,7 @@ type newHostAnswer struct {
 }
 
 // Open makes this host answer by its node file, until Close.
-func Open(o Options) (*Port, error) {
+func StartDiscovery(o DiscoveryOptions) (*Discovery, error) {
 	dial := func(ctx context.Context, address string) (net.Conn, error) {
 		return o.Network.Dial(ctx, o.At.Addr(), address)
 	}
@@ -61,7 +61,7 @@ func Open(o Options) (*Port, error) {
 	answers := http.NewServeMux()
 	answers.HandleFunc("POST /new", trust.HandleCall(func(context.Context, struct{}) (newHostAnswer, error) { return newHostAnswer{o.Hosts}, nil }))
 	ctx, end := context.WithCancel(context.Background())
-	p := &Port{Options: o, calls: trust.NewCallClient(credentials, ""), end: end}
+	p := &Discovery{DiscoveryOptions: o, calls: trust.NewCallClient(credentials, ""), end: end}
 	for _, serve := range []func() error{
 		func() error { return mux.Run(ctx) },
 		func() error { return trust.ServeCalls(ctx, mux.Listener(trust.CallProtocol), answers, o.Log) },
@@ -76,33 +76,33 @@ func Open(o Options) (*Port, error) {
 }
 
 // Close frees the port.
-func (p *Port) Close() {
+func (p *Discovery) Close() {
 	p.calls.Close()
 	p.end()
 	p.serving.Wait()
 }
 
 // Ask asks all other listed hosts which cluster they belong to, or with whom they would found one.
-func (p *Port) Ask(ctx context.Context) map[netip.Addr]Answer {
+func (p *Discovery) Ask(ctx context.Context) map[netip.Addr]DiscoveryResult {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	others := slices.DeleteFunc(slices.Clone(p.Hosts), func(host netip.Addr) bool { return host == p.At.Addr() })
-	return maps.Collect(loop.Parallel(others, func(host netip.Addr) Answer {
+	return maps.Collect(loop.Parallel(others, func(host netip.Addr) DiscoveryResult {
 		var a newHostAnswer
 		err := p.calls.Call(ctx, netip.AddrPortFrom(host, p.At.Port()).String(), "new", struct{}{}, &a)
 		return answerOf(a, err, p.At.Port())
 	}))
 }
 
-func answerOf(a newHostAnswer, err error, port uint16) Answer {
+func answerOf(a newHostAnswer, err error, port uint16) DiscoveryResult {
 	var member *trust.WrongClusterError
 	switch {
 	case errors.As(err, &member):
-		return Answer{Cluster: member.Peer, Rotated: member.Rotated}
+		return DiscoveryResult{Cluster: member.Peer, Rotated: member.Rotated}
 	case errors.Is(err, trust.ErrWrongSecret):
-		return Answer{Problem: "it has another secret"}
+		return DiscoveryResult{Problem: "it has another secret"}
 	case err != nil:
-		return Answer{Problem: fmt.Sprintf("no answer at TCP port %d", port)}
+		return DiscoveryResult{Problem: fmt.Sprintf("no answer at TCP port %d", port)}
 	}
-	return Answer{Hosts: a.Hosts}
+	return DiscoveryResult{Hosts: a.Hosts}
 }

@@ -215,7 +215,7 @@ func (s *VoterSelection) applied(node string) uint64 {
 // transferLeadership hands the leadership to another voter, since a leader does not remove itself from the voters.
 func (s *VoterSelection) transferLeadership(ctx context.Context) {
 	s.Log.Info("passing the leadership on, to stop voting")
-	s.transfer.GiveUp(ctx)
+	s.transfer.TransferToAny(ctx)
 }
 
 // mayChangeVoters reports whether the voters may change now.

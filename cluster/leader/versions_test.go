@@ -50,8 +50,8 @@ func TestNothingNewerThanAllMembersRead(t *testing.T) {
 func TestWhoIsTooOldDoesNotJoin(t *testing.T) {
 	m := proposerOf("a", clustertest.RaftOfOne(t))
 	m.Version = "v9"
-	clustertest.Check(t, m.CheckReads("b", state.CommandVersion))
-	if err := m.CheckReads("b", state.CommandVersion-1); !errors.Is(err, state.ErrInvalid) || !strings.Contains(err.Error(), "v9") {
+	clustertest.Check(t, m.CheckCommandVersion("b", state.CommandVersion))
+	if err := m.CheckCommandVersion("b", state.CommandVersion-1); !errors.Is(err, state.ErrInvalid) || !strings.Contains(err.Error(), "v9") {
 		t.Errorf("one that is too old: %v", err)
 	}
 }

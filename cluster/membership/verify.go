@@ -1,4 +1,4 @@
-package leader
+package membership
 
 import (
 	"context"
@@ -8,17 +8,18 @@ import (
 
 	"vipd/cluster/consensus"
 	"vipd/cluster/health"
+	"vipd/cluster/leader"
 	"vipd/cluster/mesh"
 	"vipd/cluster/trust"
 )
 
 // Membership asks the other members about this node, and answers the same questions about them.
-type Membership struct {
+type Verifier struct {
 	health.Base
 	Raft     *consensus.Node
 	Peers    *mesh.Peers
 	Calls    *trust.CallClient
-	Proposer *Proposer
+	Proposer *leader.Proposer
 
 	Removed atomic.Bool // other members took this node out of the cluster
 	asked   time.Time   // when NoticeRemoval last asked
@@ -38,7 +39,7 @@ type presence struct {
 	// Disk is the newest content of the node's disk, before this run of its daemon, that the answering node has heard of.
 	Disk health.Disk `json:"disk,omitzero"`
 	// Committed is the newest entry that the answering node knows to be committed.
-	Committed consensus.End `json:"committed,omitzero"`
+	Committed consensus.LogPosition `json:"committed,omitzero"`
 	// Routers are the cluster's virtual routers, by node. Those of the node itself are its previous process's.
 	Routers map[string]health.HeardRouters `json:"routers,omitempty"`
 	// Instance and Address are those of the member with the node's name; empty: there is none.
@@ -47,12 +48,12 @@ type presence struct {
 }
 
 // Answer answers another node's call of "presence".
-func (m *Membership) Answer(_ context.Context, p presenceCall) (presence, error) {
+func (m *Verifier) Answer(_ context.Context, p presenceCall) (presence, error) {
 	servers := m.Raft.Servers()
 	if len(servers) == 0 {
 		return presence{}, errors.New("this node has no configuration yet")
 	}
-	if err := m.Raft.Contradicted(); err != nil {
+	if err := m.Raft.Diverged(); err != nil {
 		return presence{}, err // what this node remembers of other disks is of another history, so they have not lost it
 	}
 	answer := presence{Disk: m.Reports.DiskOf(p.Node).Before(p.Incarnation), Committed: m.Raft.Committed()}

@@ -1,4 +1,4 @@
-package bootstrap
+package membership
 
 import (
 	"context"
@@ -15,10 +15,10 @@ import (
 )
 
 // askLimit bounds how long members may take to answer.
-const askLimit = 2 * time.Second
+const recoveryQueryTimeout = 2 * time.Second
 
 // LogPosition is a member's last log entry and the leader that it knows.
-type LogPosition struct {
+type RecoveryStatus struct {
 	Term   uint64 `json:"term"` // of the last entry
 	Index  uint64 `json:"index"`
 	Leader string `json:"leader,omitempty"` // empty: none is known
@@ -27,7 +27,7 @@ type LogPosition struct {
 }
 
 // LogPositionOf returns the position of this node.
-func LogPositionOf(raft *consensus.Node) (p LogPosition) {
+func RecoveryStatusOf(raft *consensus.Node) (p RecoveryStatus) {
 	p.Term, p.Index = raft.LogEnd()
 	if raft.HasLeader() {
 		p.Leader, _ = raft.Leader()
@@ -37,8 +37,8 @@ func LogPositionOf(raft *consensus.Node) (p LogPosition) {
 }
 
 // AskMembers asks the members of a state for their positions. self is this node, which has raft.
-func AskMembers(ctx context.Context, view *state.State, self string, raft *consensus.Node, calls *trust.CallClient) []RecoveryMember {
-	ctx, cancel := context.WithTimeout(ctx, askLimit)
+func QueryMembers(ctx context.Context, view *state.State, self string, raft *consensus.Node, calls *trust.CallClient) []RecoveryMember {
+	ctx, cancel := context.WithTimeout(ctx, recoveryQueryTimeout)
 	defer cancel()
 	members := make([]RecoveryMember, len(view.Nodes))
 	var asking sync.WaitGroup
@@ -46,7 +46,7 @@ func AskMembers(ctx context.Context, view *state.State, self string, raft *conse
 		is := &members[i]
 		is.Name, is.Role = name, string(view.RoleOf(name))
 		asking.Go(func() {
-			at, err := LogPositionOf(raft), error(nil)
+			at, err := RecoveryStatusOf(raft), error(nil)
 			if name != self {
 				err = calls.Call(ctx, view.Nodes[name].Address, "standing", struct{}{}, &at)
 			}

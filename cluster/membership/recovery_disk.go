@@ -1,4 +1,4 @@
-package bootstrap
+package membership
 
 import (
 	"errors"
@@ -24,7 +24,7 @@ type RecoveryDisk struct {
 // The identity comes first, with a note of what is left to do. If the daemon is killed in between, its next start completes
 // the rest by Resume.
 func (d RecoveryDisk) Begin(id storage.Identity, own RecoveryMember, wait time.Duration) error {
-	return d.change(id, func(stores *storage.Raft, end consensus.End) error {
+	return d.change(id, func(stores *storage.Raft, end consensus.LogPosition) error {
 		if end.Term != own.Term || end.Index != own.Index {
 			return fmt.Errorf("the log has grown meanwhile, from entry %d to %d: the cluster has a majority again", own.Index, end.Index)
 		}
@@ -40,18 +40,18 @@ func (d RecoveryDisk) Begin(id storage.Identity, own RecoveryMember, wait time.D
 // Resume completes a recovery that was interrupted. Repeating it does no harm.
 func (d RecoveryDisk) Resume(id storage.Identity) error {
 	d.Log.Warn("continuing an interrupted recovery", "cluster", id.ClusterID)
-	return d.change(id, func(*storage.Raft, consensus.End) error { return nil })
+	return d.change(id, func(*storage.Raft, consensus.LogPosition) error { return nil })
 }
 
 // change calls prepare, appends what begins the identity's generation to the log, and saves the identity.
-func (d RecoveryDisk) change(id storage.Identity, prepare func(*storage.Raft, consensus.End) error) (err error) {
+func (d RecoveryDisk) change(id storage.Identity, prepare func(*storage.Raft, consensus.LogPosition) error) (err error) {
 	stores, err := d.OpenRaft(consensus.Logger(d.Log))
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, stores.Close()) }()
 	o := consensus.Options{Name: id.Node, Address: d.Address, Logger: d.Log, Logs: stores.Logs, Stable: stores.Stable, Snapshots: stores.Snapshots}
-	end, err := consensus.EndOf(o)
+	end, err := consensus.ReadLastPosition(o)
 	switch {
 	case err != nil:
 		return err

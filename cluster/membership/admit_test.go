@@ -1,4 +1,4 @@
-package member
+package membership
 
 import (
 	"errors"
@@ -26,7 +26,7 @@ func TestWhoMayMove(t *testing.T) {
 	reports := parttest.Base(raft.View()).Reports
 	a := &Admitter{Log: clustertest.Quiet(), Proposer: &leader.Proposer{Node: "a", Raft: raft, Reports: reports}, Reports: reports}
 	ask := func(name, instance string, member bool) error {
-		_, err := a.LetIn(t.Context(), AdmissionRequest{Node: state.Node{Name: name, DataDirID: instance, Address: "new:2"}, MaxCommandVersion: state.CommandVersion, Member: member})
+		_, err := a.Admit(t.Context(), AdmissionRequest{Node: state.Node{Name: name, DataDirID: instance, Address: "new:2"}, MaxCommandVersion: state.CommandVersion, Member: member})
 		return err
 	}
 	me := raft.View().Nodes["a"]

@@ -14,7 +14,7 @@ import (
 )
 
 // Question asks a node about its host, before a specification that depends on the answer comes into force.
-type Question struct {
+type PreflightRequest struct {
 	Scripts []string `json:"scripts,omitempty"` // could it run them?
 	// Checks are run once. Those that take long are left out of the answer.
 	Checks []state.Check `json:"checks,omitempty"`
@@ -23,7 +23,7 @@ type Question struct {
 }
 
 // HostFacts is what a node knows about its host.
-type HostFacts struct {
+type PreflightResult struct {
 	Interfaces map[string]string             `json:"interfaces"`        // all, with the reasons why they are unusable; "" if they are usable
 	Scripts    map[string]string             `json:"scripts,omitempty"` // those that cannot run, with the reasons
 	Checks     map[string]health.CheckStatus `json:"checks,omitempty"`
@@ -31,7 +31,7 @@ type HostFacts struct {
 }
 
 // InterfaceProblem returns why the host could hold no address on an interface; "" if it could.
-func (f HostFacts) InterfaceProblem(name string) string {
+func (f PreflightResult) InterfaceProblem(name string) string {
 	if problem, exists := f.Interfaces[name]; exists {
 		return problem
 	}
@@ -39,8 +39,8 @@ func (f HostFacts) InterfaceProblem(name string) string {
 }
 
 // Examine answers a question about this node's host.
-func (m *Member) Examine(ctx context.Context, q Question) (HostFacts, error) {
-	f := HostFacts{Interfaces: map[string]string{}, Scripts: map[string]string{}, Outside: map[netip.Addr]string{}}
+func (m *Member) Preflight(ctx context.Context, q PreflightRequest) (PreflightResult, error) {
+	f := PreflightResult{Interfaces: map[string]string{}, Scripts: map[string]string{}, Outside: map[netip.Addr]string{}}
 	links, err := m.host.Interfaces()
 	if err != nil {
 		return f, err
@@ -73,9 +73,9 @@ func (m *Member) Examine(ctx context.Context, q Question) (HostFacts, error) {
 }
 
 // ExamineOn asks another node, or this one.
-func (m *Member) ExamineOn(ctx context.Context, n *state.Node, q Question) (f HostFacts, err error) {
+func (m *Member) PreflightOn(ctx context.Context, n *state.Node, q PreflightRequest) (f PreflightResult, err error) {
 	if n.Name == m.Self.Node {
-		return m.Examine(ctx, q)
+		return m.Preflight(ctx, q)
 	}
 	err = m.Calls.Call(ctx, n.Address, "examine", q, &f)
 	return f, err

@@ -17,7 +17,7 @@ const leaderRetry = 20 * time.Millisecond
 // AskLeader returns the leader's answer to a call. If this node leads, that is the result of here, otherwise that of the
 // leader's method. It tries again while there is no leader, or while the node that was asked no longer leads, until ctx
 // ends.
-func AskLeader[In, Out any](ctx context.Context, p *Proposer, method string, in In, here func(context.Context, In) (Out, error)) (out Out, err error) {
+func CallLeader[In, Out any](ctx context.Context, p *Proposer, method string, in In, here func(context.Context, In) (Out, error)) (out Out, err error) {
 	err = p.onLeader(ctx,
 		func(ctx context.Context) (err error) { out, err = here(ctx, in); return err },
 		func(ctx context.Context, address string) error { return p.Calls.Call(ctx, address, method, in, &out) })

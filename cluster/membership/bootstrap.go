@@ -3,7 +3,7 @@
 //
 // After a cluster has lost the majority of its voters for good, [DecideRecovery] says whether it may continue from one node:
 // by which members answer, and how new their logs are.
-package bootstrap
+package membership
 
 import (
 	"fmt"
@@ -15,7 +15,7 @@ import (
 )
 
 // Config says how a host gets into a cluster without a command: by the `cluster` section of its node file, or by a token.
-type Config struct {
+type BootstrapConfig struct {
 	Token  string       // as `vipctl token` prints it; empty: there is none
 	Hosts  []netip.Addr // that found the cluster together, sorted; nil: there is no such section
 	Secret trust.Secret
@@ -24,7 +24,7 @@ type Config struct {
 }
 
 // Answer is a listed host's answer.
-type Answer struct {
+type DiscoveryResult struct {
 	Cluster string       // the ID of the cluster that it belongs to; empty: to none
 	Hosts   []netip.Addr // in its own section, if it belongs to no cluster
 	Rotated bool         // it has a newer secret than this host
@@ -32,7 +32,7 @@ type Answer struct {
 }
 
 // Decision is what a host that belongs to no cluster does next. If it neither joins nor founds one, Waits says what is missing.
-type Decision struct {
+type BootstrapDecision struct {
 	Join  string // the ID of a cluster
 	Found bool
 	Waits []string
@@ -43,18 +43,18 @@ type Decision struct {
 // Only the first host of the list ever founds a cluster, and only after all others have said that they are new and have the same
 // list. A host that belongs to a cluster says so, and then nobody founds another. So there is one cluster, whatever the order in
 // which hosts start, fail and lose their disks.
-func Decide(self netip.Addr, hosts []netip.Addr, answers map[netip.Addr]Answer) Decision {
+func DecideBootstrap(self netip.Addr, hosts []netip.Addr, answers map[netip.Addr]DiscoveryResult) BootstrapDecision {
 	if cluster, other := clusterOf(hosts, answers); cluster != "" {
 		if other != "" {
-			return Decision{Waits: []string{fmt.Sprintf("one cluster instead of two: the listed hosts belong to %s and %s; run `vipctl leave` on the hosts of one of them", cluster, other)}}
+			return BootstrapDecision{Waits: []string{fmt.Sprintf("one cluster instead of two: the listed hosts belong to %s and %s; run `vipctl leave` on the hosts of one of them", cluster, other)}}
 		}
 		if slices.ContainsFunc(hosts, func(host netip.Addr) bool { return answers[host].Cluster == cluster && answers[host].Rotated }) {
-			return Decision{Waits: []string{"the cluster's present secret: the one in the node file was replaced; let this host join with a token instead: " +
+			return BootstrapDecision{Waits: []string{"the cluster's present secret: the one in the node file was replaced; let this host join with a token instead: " +
 				"`vipctl token` on a member, `vipctl join -` here"}}
 		}
-		return Decision{Join: cluster}
+		return BootstrapDecision{Join: cluster}
 	}
-	var d Decision
+	var d BootstrapDecision
 	for _, host := range hosts {
 		a := answers[host]
 		switch {
@@ -79,7 +79,7 @@ func Decide(self netip.Addr, hosts []netip.Addr, answers map[netip.Addr]Answer) 
 
 // clusterOf returns the cluster that hosts belong to, and another one if they do not agree. After a recovery, only the newest
 // generation of a cluster counts.
-func clusterOf(hosts []netip.Addr, answers map[netip.Addr]Answer) (cluster, other string) {
+func clusterOf(hosts []netip.Addr, answers map[netip.Addr]DiscoveryResult) (cluster, other string) {
 	for _, host := range hosts {
 		id := answers[host].Cluster
 		switch {

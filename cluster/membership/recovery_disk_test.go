@@ -1,4 +1,4 @@
-package bootstrap
+package membership
 
 import (
 	"testing"
@@ -16,13 +16,13 @@ func TestRecoveryGoesOn(t *testing.T) {
 	clustertest.Check(t, err)
 	t.Cleanup(func() { clustertest.Check(t, dir.Close()) })
 	d := RecoveryDisk{Dir: dir, Address: "127.0.0.1:7947", Log: clustertest.Quiet()}
-	end := func(do func(consensus.Options)) (end consensus.End) {
+	end := func(do func(consensus.Options)) (end consensus.LogPosition) {
 		t.Helper()
 		stores, err := dir.OpenRaft(consensus.Logger(clustertest.Quiet()))
 		clustertest.Check(t, err)
 		o := consensus.Options{Name: "a", Address: d.Address, Logger: d.Log, Logs: stores.Logs, Stable: stores.Stable, Snapshots: stores.Snapshots}
 		do(o)
-		end, err = consensus.EndOf(o)
+		end, err = consensus.ReadLastPosition(o)
 		clustertest.Check(t, err)
 		clustertest.Check(t, stores.Close())
 		return end
@@ -40,7 +40,7 @@ func TestRecoveryGoesOn(t *testing.T) {
 		clustertest.Diff(t, "what is left to do", "", id.Recovers)
 		clustertest.Diff(t, "cluster", "test-g2-00", id.ClusterID)
 		got := end(func(consensus.Options) {})
-		clustertest.Diff(t, "end of the log", consensus.End{Term: 2 + i, Index: 4 + 2*i, Known: 2 + i}, got)
+		clustertest.Diff(t, "end of the log", consensus.LogPosition{Term: 2 + i, Index: 4 + 2*i, CurrentTerm: 2 + i}, got)
 	}
 	s := clustertest.Grow(t, state.New(), clustertest.Founding("a"), state.Command{Join: &state.Join{Node: clustertest.NodeNamed("b")}})
 	again := clustertest.Grow(t, s, state.Command{Recover: &state.Recover{Cluster: "test-g2-00", Node: "a"}}, state.Command{Recover: &state.Recover{Cluster: "test-g2-00", Node: "a"}})
