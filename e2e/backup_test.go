@@ -46,7 +46,7 @@ func TestBackupAndRestore(t *testing.T) {
 	w.held("web", holder, web4, web6)
 	w.shorter(web4, at, undisturbed)
 	status := s.status(s.leader())
-	if *status.Profile != state.LAN {
+	if *status.Profile != state.Fast {
 		t.Errorf("profile %v", status.Profile)
 	}
 	for _, g := range status.Groups {

@@ -44,7 +44,8 @@ var faults = []fault{
 // After every kind of failure of a group's holder, another node answers soon, and never both.
 func TestHolderLost(t *testing.T) {
 	t.Parallel()
-	s := form(t, 3)
+	s := on(t, harness.New(t, harness.Options{Nodes: 3, Profile: "lan"}))
+	s.whole()
 	s.apply(web)
 	for i, fault := range faults {
 		s.part(fault.name, func(s *scene) {

@@ -16,7 +16,7 @@ import (
 const (
 	// waitLimit is the limit for other conditions.
 	waitLimit = time.Minute
-	// failoverLimit limits the interruption if a holder fails with the profile lan.
+	// failoverLimit limits the interruption if a holder fails, with the profile fast or lan.
 	failoverLimit = 2 * time.Second
 	// plannedLimit limits the interruption of a planned move.
 	plannedLimit = 200 * time.Millisecond

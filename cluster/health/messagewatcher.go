@@ -68,9 +68,6 @@ func (r *MessageWatcher) note(view *state.State, now promise.Instant, messages [
 		clear(r.expectedSince)
 	}
 	votes := view.Votes(r.Self.Node)
-	if !votes {
-		limit += view.BusyLease() - view.Profile.Lease // it may ask more rarely
-	}
 	expects := func(name string) bool { return isLiveOther(view, r.Self.Node, name) && (votes || view.Votes(name)) }
 	maps.DeleteFunc(r.expectedSince, func(name string, _ promise.Instant) bool { return !expects(name) })
 	var unheard []string

@@ -45,7 +45,7 @@ func (t *UnheardLeader) Next(now promise.Instant, view *state.State, unheard, un
 	if t.betterSince == 0 {
 		t.betterSince = now
 	}
-	patience := silenceLimit(view) + 2*(view.BusyLease()-view.Profile.Lease) // busy nodes notice later
+	patience := silenceLimit(view)
 	if view.Nodes[better].IsWitness() || view.Nodes[t.Self].IsWitness() {
 		patience = max(patience, witnessPatience)
 	}

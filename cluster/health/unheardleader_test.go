@@ -131,7 +131,7 @@ func TestTransferWithAWitness(t *testing.T) {
 		y := &UnheardLeader{Self: leader}
 		now := promise.Instant(1 << 40)
 		y.Next(now, view, c.unheard, nil)
-		early, _ := y.Next(now.Add(2*silenceLimit(view)), view, c.unheard, nil)
+		early, _ := y.Next(now.Add(silenceLimit(view)+time.Millisecond), view, c.unheard, nil)
 		late, _ := y.Next(now.Add(witnessPatience), view, c.unheard, nil)
 		clustertest.Diff(t, "who is asked by "+leader+", after some moments and when it lasts", []string{"", c.to}, []string{early, late})
 	}

@@ -24,7 +24,7 @@ const (
 )
 
 // FallbackDelay returns how long there must have been neither lease nor leader.
-func FallbackDelay(t promise.Timing) time.Duration { return max(minDelay, 10*t.Lease) }
+func FallbackDelay(t promise.Timing) time.Duration { return max(minDelay, 3*t.Lease) }
 
 // nearEnd returns how much of a lease is left when one of two voters gives up hope for a renewal. The kernel drops what the lease is
 // for when an eighth is left, because its timers may run slow.

@@ -56,8 +56,10 @@ func (network) SendTo([]string, promise.Message)    {}
 
 func newHosts(t testing.TB, names ...string) *hosts {
 	s := &hosts{t: t, raft: clustertest.ReplicaOf(clustertest.ClusterOf(t, names...)), members: map[string]*memberHost{}}
+	s.raft.Set(clustertest.Grow(t, s.raft.View(), state.Command{SetProfile: new(state.Fast)}))
+	s.raft.View().MaxLease = state.Fast.Lease
 	for _, name := range names {
-		h := &memberHost{name: name, clock: newClock(), disk: parttest.Ceiling{Longest: state.LAN.Lease}}
+		h := &memberHost{name: name, clock: newClock(), disk: parttest.Ceiling{Longest: state.Fast.Lease}}
 		h.clock.now = h.clock.in(time.Duration(len(s.members)) * time.Hour) // each host has a clock of its own
 		h.kernel = newKernel(t, h.clock)
 		s.members[name] = h

@@ -58,10 +58,7 @@ type Keeper struct {
 	countsBy   uint64                     // the voters in the last step, by their log index
 	byFormer   promise.Instant            // until when a majority of the voters before these had answered
 	contact    contact
-	lateness   promise.Lateness
-	asksBy     promise.Timing  // what the member was told last
-	dueAt      promise.Instant // when the member has to ask next
-	overdue    promise.Instant // since when a renewal is due; 0: none is
+	asksBy     promise.Timing // what the member was told last
 
 	backedUntil instant     // until when a majority of the voters answers
 	regained    instant     // see Regained
@@ -116,6 +113,7 @@ func NewKeeper(o KeeperOptions) *Keeper {
 	now, timing := o.Clock.Now(), timingOf(o.Raft.View())
 	k.started = now
 	k.timerFired.Store(now)
+	k.regained.Store(never)
 	former, known := k.memory.load(o.Log)
 	if k.silentFrom = now; known {
 		k.voter = promise.ResumeVoter(o.Self.Node, now, former.Voter)
@@ -177,15 +175,8 @@ func (k *Keeper) InTouch() bool { return k.Clock.Now().Before(k.BackedUntil()) }
 // OutOfTouchFor returns how long ago a majority of the voters last answered; negative while it does.
 func (k *Keeper) OutOfTouchFor() time.Duration { return k.Clock.Now().Sub(k.BackedUntil()) }
 
-// Regained returns since when a majority of the voters answers again; 0 if the first lease has not ended yet, and the
-// constant never while no majority answers any more. In a large cluster the start counts as an outage, too: when all hosts start, the first
-// few would otherwise take the groups of all.
-func (k *Keeper) Regained() promise.Instant {
-	if k.backedUntil.Load() == 0 && k.Raft.View().IsLarge() {
-		return never
-	}
-	return k.regained.Load()
-}
+// Regained returns when this node acquired its current lease, and the constant never while it has none.
+func (k *Keeper) Regained() promise.Instant { return k.regained.Load() }
 
 // Settled reports whether the voters know all that this member claims and gave back.
 func (k *Keeper) Settled() bool { return k.settled.Load() }

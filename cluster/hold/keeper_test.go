@@ -183,7 +183,7 @@ func TestExtendedLease(t *testing.T) {
 	a := s.members["a"]
 	a.RequestUntil(a.clock.in(10 * time.Second))
 	s.run(time.Second)
-	clustertest.Diff(t, "a longer lease before the log permits it", true, a.Fence.HeldUntil().Sub(a.clock.now) <= state.LAN.Lease)
+	clustertest.Diff(t, "a longer lease before the log permits it", true, a.Fence.HeldUntil().Sub(a.clock.now) <= state.Fast.Lease)
 	s.raft.Set(clustertest.Grow(t, s.raft.View(), state.Command{ExtendLease: &state.ExtendLease{Node: "a", Lease: 20 * time.Second}}))
 	s.run(time.Second)
 	if left := a.Fence.HeldUntil().Sub(a.clock.now); left < 7*time.Second || left > 8*time.Second {
@@ -201,7 +201,7 @@ func TestWhoWasHeard(t *testing.T) {
 	a := s.members["a"]
 	s.members["b"].down = true
 	s.run(time.Second)
-	if silent := a.SilentFor("b"); silent < time.Second || silent > time.Second+state.LAN.Renew {
+	if silent := a.SilentFor("b"); silent < time.Second || silent > time.Second+state.Fast.Renew {
 		t.Errorf("b was heard %v ago", silent)
 	}
 	clustertest.Diff(t, "a votes for longer than a second, and than a minute", []bool{true, false}, []bool{a.VoterLongerThan(time.Second), a.VoterLongerThan(time.Minute)})
@@ -225,7 +225,7 @@ func TestIdleMemberIsNotSilentWhenItsFormerProcessIs(t *testing.T) {
 	a := s.members["a"]
 	s.members["b"].down = true
 	a.Receive(promise.AskMessage{Member: "b", Ask: promise.Ask{Run: 1, Number: 1, Idle: true}})
-	s.run(2 * state.LAN.Lease)
+	s.run(2 * state.Fast.Lease)
 	clustertest.Diff(t, "silent", time.Duration(0), a.SilentFor("b"))
 }
 
@@ -333,7 +333,7 @@ func TestExtendedLeaseOfAMinorityIsNotOver(t *testing.T) {
 	s.run(time.Second)
 	a.RequestUntil(0)
 	s.run(time.Second)
-	clustertest.Diff(t, "a majority has promised it for longer", false, a.BackedUntil().Sub(a.clock.now) > state.LAN.Lease)
+	clustertest.Diff(t, "a majority has promised it for longer", false, a.BackedUntil().Sub(a.clock.now) > state.Fast.Lease)
 	clustertest.Diff(t, "it is over", false, a.ExtendedLeaseOver())
 	s.run(8 * time.Second)
 	clustertest.Diff(t, "it is over then", true, a.ExtendedLeaseOver())

@@ -65,9 +65,6 @@ func (k *Keeper) update(step func()) {
 	slept := k.suspended.Since() // first: after a suspension the clock says nothing about promises from before
 	k.now = k.Clock.Now()
 	k.contact.awake(k.now)
-	if k.inTouch && k.overdue == 0 && !k.now.Before(k.dueAt) {
-		k.overdue = k.dueAt
-	}
 	if slept != 0 {
 		k.beginAnew(slept)
 	}
@@ -135,7 +132,6 @@ func (k *Keeper) advance() {
 	}
 	k.handleOwn()
 	k.refreshFence(k.now)
-	k.dueAt = k.member.Due()
 	k.setTimer()
 }
 
@@ -150,7 +146,7 @@ func (k *Keeper) beat() promise.Beat {
 // promises keep their end until they are nearly over.
 func (k *Keeper) refreshFence(now promise.Instant) {
 	left := k.Fence.HeldUntil().Sub(now)
-	if left > k.Raft.View().BusyLease() && now.Sub(k.fenceSetAt) > left/4 {
+	if left > k.Raft.View().Profile.Lease && now.Sub(k.fenceSetAt) > left/4 {
 		k.fenceSetAt = now
 		k.Fence.Refresh()
 	}

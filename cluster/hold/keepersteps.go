@@ -188,7 +188,6 @@ func (k *Keeper) noteMajority() {
 	if left := before.Sub(now); left > 0 && until > before {
 		k.Counters.LeaseRenewed(left, k.lease())
 	}
-	k.noteLateness(is, until > before)
 	k.settled.Store(k.member.Settled())
 	if is != k.inTouch {
 		own, _ := k.Reports.Of(k.Self.Node)
@@ -199,9 +198,7 @@ func (k *Keeper) noteMajority() {
 			k.Counters.LeaseLost()
 		} else {
 			k.Log.Info("a majority of the voters answers")
-			if k.regained.Load() != 0 || k.Raft.View().IsLarge() {
-				k.regained.Store(now)
-			}
+			k.regained.Store(now)
 		}
 		k.Changed.Notify()
 		k.Reports.Outdated.Notify()

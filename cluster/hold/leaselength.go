@@ -1,7 +1,6 @@
 package hold
 
 import (
-	"cmp"
 	"time"
 
 	"vipd/cluster/loop"
@@ -30,7 +29,7 @@ func (k *Keeper) RequestedUntil() promise.Instant {
 
 // ExtendedLeaseOver reports whether this node's promises certainly last no longer than any member's may.
 func (k *Keeper) ExtendedLeaseOver() bool {
-	return k.RequestedUntil() == 0 && k.promisedFor() <= k.Raft.View().BusyLease()
+	return k.RequestedUntil() == 0 && k.promisedFor() <= k.Raft.View().Profile.Lease
 }
 
 // promisedFor returns how long the last of this node's promises runs. Those of a few voters count, too: when fewer hosts vote, they may
@@ -42,10 +41,9 @@ func (k *Keeper) promisedFor() time.Duration {
 	return max(k.Fence.HeldUntil(), last).Sub(k.Clock.Now())
 }
 
-// timing returns the timing by which this member asks: that of the profile, a longer one while it is late, or the rest of an extended
-// lease.
+// timing returns the timing of this node's renewals: the profile's, with a longer lease during a restart-hold.
 func (k *Keeper) timing(s *state.State, now promise.Instant) promise.Timing {
-	t := k.lateness.Timing(timingOf(s), s.BusyLease())
+	t := timingOf(s)
 	if me, left := s.Nodes[k.Self.Node], k.RequestedUntil().Sub(now); me != nil && left > t.Lease && left <= me.ExtendedLease {
 		t.Lease = left.Truncate(100 * time.Millisecond)
 	}
@@ -60,28 +58,5 @@ func (k *Keeper) setTiming(t promise.Timing) {
 	}
 }
 
-// lease returns the lease that this member asks for, apart from a restart-hold.
-func (k *Keeper) lease() time.Duration {
-	view := k.Raft.View()
-	return k.lateness.Timing(timingOf(view), view.BusyLease()).Lease
-}
-
-// noteLateness measures how late a renewal is. If the lease has ended instead, only this host's own delay counts: a cut cable makes no
-// host busy. But the voters of a large cluster may be too busy to answer, as when all hosts start.
-func (k *Keeper) noteLateness(inTouch, extended bool) {
-	late := k.contact.late - k.asksBy.Renew
-	switch {
-	case !inTouch && k.Raft.View().IsLarge():
-		late = state.MaxLease
-	case !inTouch && k.overdue != 0:
-	case inTouch && (extended || k.member.Answered() && k.now.Before(k.member.Due())): // a shorter lease than before extends nothing
-		late = k.now.Sub(cmp.Or(k.overdue, k.now))
-		if takes := k.member.RoundTrip(); takes > k.asksBy.Renew { // the answer is to an earlier question
-			late = max(late, takes)
-		}
-	default:
-		return
-	}
-	k.lateness.Note(k.now, late)
-	k.overdue = 0
-}
+// lease returns the profile's lease.
+func (k *Keeper) lease() time.Duration { return k.Raft.View().Profile.Lease }

@@ -78,6 +78,7 @@ func newScene(t testing.TB) *scene {
 	keeper.Fence = s.fence
 	keeper.heardAt["b"] = s.clock.now.Add(-300 * time.Millisecond)
 	keeper.started = 0
+	keeper.regained.Store(0)
 	s.reconciler = NewReconciler(ReconcilerOptions{
 		Base:      b,
 		Host:      &Host{Addresses: s.host, Fence: s.fence},

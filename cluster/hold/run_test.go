@@ -62,7 +62,7 @@ func TestTimerOfAnIdleMemberFiresOncePerRenewal(t *testing.T) {
 		a := s.members["a"]
 		a.wakings = 0
 		for range 100 {
-			s.run(state.LAN.Renew)
+			s.run(state.Fast.Renew)
 			if idle := a.clock.now.Sub(a.LastTimer()); idle > time.Second {
 				t.Fatalf("to the watchdog it has been hanging for %v", idle)
 			}
@@ -87,7 +87,7 @@ func TestLongerLeaseWaitsForTheDisk(t *testing.T) {
 	for range 10 {
 		a.clock.now = a.clock.in(state.WAN.Renew)
 		a.onTimer()
-		if left := a.BackedUntil().Sub(a.clock.now); left > state.LAN.Lease {
+		if left := a.BackedUntil().Sub(a.clock.now); left > state.Fast.Lease {
 			t.Fatalf("promised for %v before the disk has it", left)
 		}
 	}

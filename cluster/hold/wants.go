@@ -46,7 +46,7 @@ func (r *Reconciler) wants(view *state.State, groups map[string]*state.Group, pr
 			switch {
 			case r.isDead(address.Interface):
 				want.Line, want.Rank = 0, promise.None // nobody could reach it here; a link-local one is decided by its other links
-			case rank > 0 && now.Sub(max(r.known[address], regained)) < view.BusyLease():
+			case rank > 0 && now.Sub(max(r.known[address], regained)) < view.Profile.Lease:
 				want.Rank, r.wantsMore = promise.Leave, regained != never
 			}
 			wants = append(wants, want)

@@ -17,7 +17,7 @@ type Nodes struct {
 // this node has had a majority for a lease: after an outage of the whole network, the first reports still say that nobody is heard.
 func (n Nodes) Silent(view *state.State) []state.Process {
 	var unheard health.Connectivity
-	if regained := n.Keeper.Regained(); regained == 0 || n.Clock.Now().Sub(regained) > view.Profile.Lease {
+	if n.Clock.Now().Sub(n.Keeper.Regained()) > view.Profile.Lease {
 		unheard = n.Reports.UDPUnreachable(view)
 	}
 	return health.Silent(view, state.Process{Node: n.Self.Node, Incarnation: n.Self.Incarnation}, n.Keeper.SilentFor, unheard)

@@ -114,8 +114,8 @@ func (s *Scheduler) decide(view *state.State) (*state.Command, time.Duration) {
 	return nil, wait
 }
 
-// takeoverTime is how long the leader leaves a group without a holder, at most. After a start of all hosts of a large cluster it has to
-// decide before the next in line, which wait for a BusyLease of about a second: their lines name only the hosts that stopped last.
+// takeoverTime is the longest that the leader leaves a group without a holder. It is shorter than the default lease:
+// after all hosts have restarted, the successors wait that long, and their order reflects only who stopped last.
 const takeoverTime = 750 * time.Millisecond
 
 // leaveOrphans takes out of the plan the groups that have lost their holder, for takeoverTime. If a node is next in line, it has taken them

@@ -81,7 +81,7 @@ func TestGroupsOfASilentMember(t *testing.T) {
 	}
 }
 
-// In a large cluster the next in line wait for a BusyLease after a start of all. The leader knows better than their old lines, so it comes first,
+// In a large cluster the next in line wait for a lease after a start of all. The leader knows better than their old lines, so it comes first,
 // whenever it is woken meanwhile.
 func TestLeaderIsBeforeTheLinesAfterAStart(t *testing.T) {
 	view := clustertest.ClusterOf(t, strings.Split("abcdefghijklmnopq", "")...)
@@ -94,8 +94,8 @@ func TestLeaderIsBeforeTheLinesAfterAStart(t *testing.T) {
 		if cmd != nil && cmd.Assign != nil {
 			return
 		}
-		if due := clock.now.Sub(began) + wait; due > view.BusyLease()*3/4 {
-			t.Fatalf("decides after %v, and the next in line take over after %v", due, view.BusyLease())
+		if due := clock.now.Sub(began) + wait; due > view.Profile.Lease*3/4 {
+			t.Fatalf("decides after %v, and the next in line take over after %v", due, view.Profile.Lease)
 		}
 	}
 }

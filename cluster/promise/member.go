@@ -2,7 +2,6 @@ package promise
 
 import (
 	"net/netip"
-	"slices"
 	"time"
 )
 
@@ -172,19 +171,6 @@ func (m *Member) AnswersWithin(voter string) time.Duration {
 		return p.takes
 	}
 	return 0
-}
-
-// RoundTrip returns within what time a majority of the voters answers, on average.
-func (m *Member) RoundTrip() time.Duration {
-	takes := make([]time.Duration, 0, 8)
-	for _, p := range m.promises {
-		takes = append(takes, p.takes)
-	}
-	if len(takes) == 0 {
-		return 0
-	}
-	slices.Sort(takes)
-	return takes[majority(len(takes))-1]
 }
 
 // Settled reports whether a majority of the voters knows all that this member claims and gave back.

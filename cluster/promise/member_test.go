@@ -155,7 +155,7 @@ func TestShortenedLeaseIsNoLateAnswer(t *testing.T) {
 	talk(now, m, v, VotersCommitted{1, []string{"n1"}})
 	longer.Lease *= 2
 	talk(now.Add(lan.Renew), m, v, TimingChanged{longer})
-	if takes := m.RoundTrip(); takes != 0 {
+	if takes := m.AnswersWithin("n1"); takes != 0 {
 		t.Errorf("answers that come at once take %v", takes)
 	}
 }

@@ -33,7 +33,6 @@ func (j Join) apply(c *change) error {
 	}
 	next.Gossip, next.Address, next.Labels, next.Leaving = n.Gossip, n.Address, n.Labels, false
 	c.Nodes[n.Name] = &next
-	c.permitBusyLease()
 	return nil
 }
 

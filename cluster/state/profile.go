@@ -5,37 +5,48 @@ import (
 	"time"
 )
 
-// Profile has the times of the quorum lease, the same for every node.
+// Profile is the timing of the lease. It is the same on every node.
 type Profile struct {
-	Name   string        `json:"name"`
-	Renew  time.Duration `json:"renew"`  // interval of renewals; half of it while nobody answers
-	Lease  time.Duration `json:"lease"`  // how long a lease lasts, counted from when the renewal was sent
-	Margin time.Duration `json:"margin"` // how long a voter waits after the lease, because the kernel may shut the fence late
+	Name string `json:"name"`
+	// Renew is the interval between renewals. A node retries after half of it while no quorum has acknowledged.
+	Renew time.Duration `json:"renew"`
+	// Lease is how long a lease is valid, counted from when its renewal was sent.
+	Lease time.Duration `json:"lease"`
+	// Margin is how long voters wait beyond the lease, because the holder's kernel may close the fence late.
+	Margin time.Duration `json:"margin"`
 }
 
-// The named profiles.
+// The named profiles. LAN is the default.
 var (
-	LAN  = Profile{Name: "lan", Renew: 100 * time.Millisecond, Lease: 260 * time.Millisecond, Margin: 10 * time.Millisecond}
-	Rack = Profile{Name: "rack", Renew: 50 * time.Millisecond, Lease: 160 * time.Millisecond, Margin: 10 * time.Millisecond}
-	Fast = Profile{Name: "fast", Renew: 5 * time.Millisecond, Lease: 22 * time.Millisecond, Margin: 5 * time.Millisecond}
+	LAN  = Profile{Name: "lan", Renew: 200 * time.Millisecond, Lease: time.Second, Margin: 10 * time.Millisecond}
+	Fast = Profile{Name: "fast", Renew: 100 * time.Millisecond, Lease: 260 * time.Millisecond, Margin: 10 * time.Millisecond}
 	WAN  = Profile{Name: "wan", Renew: 500 * time.Millisecond, Lease: 3 * time.Second, Margin: 50 * time.Millisecond}
 )
 
-// Bounds of the values.
+// The limits that Validate enforces.
 const (
 	MinRenew  = time.Millisecond
 	MinMargin = 5 * time.Millisecond
 	MaxLease  = time.Minute
 )
 
-// ProfileByName returns the profile with a name.
+// ProfileByName returns the named profile, or an error that lists the valid names.
 func ProfileByName(name string) (Profile, error) {
-	for _, p := range []Profile{LAN, Rack, Fast, WAN} {
+	for _, p := range []Profile{LAN, Fast, WAN} {
 		if p.Name == name {
 			return p, nil
 		}
 	}
-	return Profile{}, fmt.Errorf("no profile is called %q; there are lan, rack, fast and wan", name)
+	return Profile{}, fmt.Errorf("unknown profile %q; use lan, fast or wan", name)
+}
+
+// Warning describes the risk of a lease that is shorter than that of Fast. It returns "" for any other lease.
+func (p Profile) Warning() string {
+	if p.Lease >= Fast.Lease {
+		return ""
+	}
+	return fmt.Sprintf("a lease of %v is unsafe in a virtual machine: a late timer tick can keep the fence open "+
+		"after the lease has expired, which causes split brain; use it only on bare metal", p.Lease)
 }
 
 // Validate returns why the values do not fit each other, or nil.
@@ -63,31 +74,12 @@ func (p Profile) apply(c *change) error {
 		c.record(Event{Kind: EventProfile, Reason: fmt.Sprintf("%s: renew %v, lease %v, margin %v", p.Name, p.Renew, p.Lease, p.Margin)})
 	}
 	c.Profile = p
-	c.permitBusyLease()
+	c.MaxLease = max(c.MaxLease, p.Lease)
 	return nil
 }
 
 // IsLarge reports whether the cluster has so many members that its voters have much to do when much changes.
 func (s *State) IsLarge() bool { return len(s.Nodes) > 16 }
-
-// BusyLease returns the longest lease that a member may ask for while its renewals are late; see promise.Lateness. Mostly that is the
-// profile's: then nobody waits for a longer one after a boot, or between two changes of the voters.
-func (s *State) BusyLease() time.Duration {
-	return max(s.Profile.Lease, min(s.wantedBusyLease(), s.MaxLease))
-}
-
-func (s *State) wantedBusyLease() time.Duration {
-	switch {
-	case s.IsLarge():
-		return max(s.Profile.Lease, 4*min(s.Profile.Lease, LAN.Lease))
-	case s.Profile == Rack:
-		return 2 * Rack.Lease
-	}
-	return s.Profile.Lease
-}
-
-// permitBusyLease follows a change of the profile or of the members.
-func (c *change) permitBusyLease() { c.MaxLease = max(c.MaxLease, c.wantedBusyLease()) }
 
 // MaxLeaseInUse returns the longest lease that any member may still count by: that of a profile, or an extended
 // one.

@@ -6,7 +6,7 @@ import (
 )
 
 func TestProfiles(t *testing.T) {
-	for _, p := range []Profile{LAN, Rack, Fast, WAN} {
+	for _, p := range []Profile{LAN, Fast, WAN} {
 		if err := p.Validate(); err != nil {
 			t.Errorf("%s: %v", p.Name, err)
 		}

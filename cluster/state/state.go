@@ -21,7 +21,7 @@ type State struct {
 	Index   uint64  `json:"index"`
 	Cluster string  `json:"cluster,omitempty"` // the cluster's id; empty until Init
 	Profile Profile `json:"profile"`
-	// MaxLease is the longest lease that members were permitted so far, see BusyLease. A member that lags may still count by it.
+	// MaxLease is the longest lease of any profile so far. A node that lags behind the log may still use it.
 	MaxLease time.Duration `json:"max_lease"`
 
 	Nodes  map[string]*Node  `json:"nodes,omitempty"`

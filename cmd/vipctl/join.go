@@ -22,7 +22,7 @@ single node can already hold addresses. A cluster of three survives the loss of 
 The profile determines how quickly failures are detected; see vipctl profile --help. You can change it later.`,
 		Example: "  vipctl init\n  vipctl init --profile wan",
 	}, &r, initText)
-	cmd.Flags().StringVar(&r.Profile, "profile", state.LAN.Name, "the lease's timing: lan, rack, fast or wan")
+	cmd.Flags().StringVar(&r.Profile, "profile", state.LAN.Name, "the lease's timing: lan, fast or wan")
 	return cmd
 }
 

@@ -20,26 +20,26 @@ func (c *ctl) profileCommand() *cobra.Command {
 change the timing for all nodes at once.
 
   NAME  RENEW   LEASE   MARGIN  for
-  lan   100ms   260ms   10ms    hosts at one site
-  rack  50ms    160ms   10ms    hosts on one or two switches; takes more processor time
-  fast  5ms     22ms    5ms     a quiet dedicated link, with real-time scheduling
+  lan   200ms   1s      10ms    hosts at one site (the default); survives the pause of a live migration
+  fast  100ms   260ms   10ms    hosts that are never paused or overloaded
   wan   500ms   3s      50ms    several sites
 
-Each node renews its lease with a majority of the voters every RENEW. If it fails to do so for LEASE, it stops
-answering for its addresses. Other nodes take over after an additional MARGIN, because a kernel may enforce the end of
-the lease a little late. A shorter lease makes failovers faster, but is lost more easily on a busy host or network.
+Each node renews its lease with a quorum of the voters every RENEW. If it fails to do so for LEASE, it stops serving
+its addresses. Other nodes take over after an additional MARGIN, because a kernel may enforce the end of the lease a
+little late. A shorter lease makes failover faster, but is lost more easily on a busy host or network.
 
-With rack, and in a cluster of more than 16 nodes, a node whose renewals come late asks for a longer lease until it
-has been on time for ten seconds: up to 320ms with rack, and in a large cluster up to four times LEASE, or a second.
-
-The flags change single values, based on the named profile or on the current one. The result is called custom.`,
-		Example:   "  vipctl profile\n  vipctl profile wan\n  vipctl profile --lease 400ms --renew 100ms",
-		ValidArgs: []string{"lan", "rack", "fast", "wan"},
+The flags change single values of the named profile or of the current one; the result is called custom. Do not use a
+lease below 260ms in a virtual machine, where a late timer tick can then cause split brain.`,
+		Example:   "  vipctl profile\n  vipctl profile wan\n  vipctl profile --lease 500ms --renew 100ms",
+		ValidArgs: []string{"lan", "fast", "wan"},
 		Args:      cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r, err := c.profileRequest(cmd.Context(), args, given)
 			if err != nil {
 				return err
+			}
+			if r.Set != nil && r.Set.Validate() == nil && r.Set.Warning() != "" {
+				cmd.PrintErrln("warning: " + r.Set.Warning())
 			}
 			return reply(cmd.Context(), c, r, func(p state.Profile, _ paint) string { return "profile " + profileText(p) + "\n" })
 		},

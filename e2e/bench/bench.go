@@ -33,14 +33,19 @@ type bench struct {
 // sections are the names for -only, in the order in which they run.
 var sections = []string{"failover", "ipv6", "http", "addresses", "groups", "disk", "idle", "growth", "load"}
 
+// shortestProfile has the shortest lease that is measured. It is safe only on bare metal.
+var shortestProfile = state.Profile{
+	Name: "22 ms", Renew: 5 * time.Millisecond, Lease: 22 * time.Millisecond, Margin: 5 * time.Millisecond,
+}
+
 // The systems, in the order in which they take turns.
 var (
 	keepalivedSlow   = keepalivedVariant("keepalived 1 s", advert{2, time.Second})
 	keepalivedMiddle = keepalivedVariant("keepalived 0.1 s", advert{3, 100 * time.Millisecond})
 	keepalivedFast   = keepalivedVariant("keepalived 0.01 s", advert{3, 10 * time.Millisecond})
 	vipdLAN          = vipdVariant(state.LAN, "")
-	vipdRack         = vipdVariant(state.Rack, "")
 	vipdFast         = vipdVariant(state.Fast, "")
+	vipdShortest     = vipdVariant(shortestProfile, "")
 	vipdWAN          = vipdVariant(state.WAN, "")
 )
 
@@ -72,7 +77,7 @@ func (b *bench) run(ctx context.Context, section string) error {
 func (b *bench) failover(ctx context.Context) error {
 	c := course{
 		section: "failover", faults: allFaults, services: []service{newService(first4, 1, 1)},
-		variants: []variant{vipdLAN, vipdRack, keepalivedMiddle, vipdFast, keepalivedFast, keepalivedSlow},
+		variants: []variant{vipdLAN, vipdFast, keepalivedMiddle, vipdShortest, keepalivedFast, keepalivedSlow},
 	}
 	if b.quick {
 		c.variants, c.faults = []variant{vipdLAN, keepalivedMiddle}, []fault{cutFault, stopFault}

@@ -26,7 +26,7 @@ type Idle struct {
 }
 
 func (b *bench) idle(ctx context.Context) error {
-	variants := []variant{vipdLAN, keepalivedSlow, vipdRack, vipdFast, keepalivedMiddle, keepalivedFast}
+	variants := []variant{vipdLAN, keepalivedSlow, vipdFast, vipdShortest, keepalivedMiddle, keepalivedFast}
 	if b.quick {
 		variants = variants[:2]
 	}

@@ -38,13 +38,13 @@ func (b *bench) load(ctx context.Context) error {
 		burden   burden
 		together []variant
 	}{
-		{busyCores, []variant{vipdLAN, vipdRack, keepalivedSlow}},
-		{busyCores, []variant{vipdFast, keepalivedFast}},
+		{busyCores, []variant{vipdLAN, vipdFast, keepalivedSlow}},
+		{busyCores, []variant{vipdShortest, keepalivedFast}},
 		{busyCores, []variant{vipdWAN, keepalivedMiddle}},
-		{jitter, []variant{jitterVariant(vipdLAN), jitterVariant(vipdRack), jitterVariant(keepalivedSlow)}},
-		{asking, []variant{statusVariant(vipdFast), vipdFast}},
+		{jitter, []variant{jitterVariant(vipdLAN), jitterVariant(vipdFast), jitterVariant(keepalivedSlow)}},
+		{asking, []variant{statusVariant(vipdShortest), vipdShortest}},
 		{slowSyncs, []variant{slowDiskVariant(vipdLAN), slowDiskVariant(vipdWAN)}},
-		{slowSyncs, []variant{slowDiskVariant(vipdFast)}},
+		{slowSyncs, []variant{slowDiskVariant(vipdShortest)}},
 	} {
 		if !b.filter.wants(l.burden.short) {
 			continue

@@ -24,23 +24,26 @@ func vipdVariant(profile state.Profile, config string) variant {
 	return variant{
 		name: "vipd " + profile.Name, roles: []role{follower, leader}, patience: 10*profile.Lease + 10*time.Second,
 		open: func(ctx context.Context, o lab.Options, s service) (system, error) {
-			return openVipd(ctx, o, profile.Name, config, s)
+			return openVipd(ctx, o, profile, config, s)
 		},
 	}
 }
 
-func openVipd(ctx context.Context, o lab.Options, profile, config string, s service) (system, error) {
+func openVipd(ctx context.Context, o lab.Options, profile state.Profile, config string, s service) (system, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, settleLimit, errors.New("it takes too long"))
 	defer cancel()
 	if o.Dir != "" { // the logs are to be read
 		config += "log: {level: debug}\n"
 	}
-	c, err := harness.Create(ctx, harness.Options{Nodes: o.Hosts, Profile: profile, Config: config, Lab: o})
+	c, err := harness.Create(ctx, harness.Options{Nodes: o.Hosts, Config: config, Lab: o})
 	if err != nil {
 		return nil, err
 	}
 	v := &vipd{cluster: c, service: s}
-	err = v.apply(ctx, "")
+	_, err = api.Ask(ctx, c.Nodes[0].Client, api.ProfileRequest{Set: &profile})
+	if err == nil {
+		err = v.apply(ctx, "")
+	}
 	if err == nil && s.spread {
 		err = v.settle(ctx)
 	}

@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -85,7 +86,8 @@ func (c *Cluster) begin(ctx context.Context) error {
 	if c.options.Standalone || len(c.Nodes) == 0 {
 		return nil
 	}
-	if _, err := api.Ask(ctx, c.Nodes[0].Client, api.InitRequest{Profile: c.options.Profile}); err != nil {
+	profile := cmp.Or(c.options.Profile, state.Fast.Name)
+	if _, err := api.Ask(ctx, c.Nodes[0].Client, api.InitRequest{Profile: profile}); err != nil {
 		return fmt.Errorf("init on %s: %w", c.Nodes[0], err)
 	}
 	for _, n := range c.Nodes[1:] {

@@ -24,7 +24,7 @@ const (
 	// plannedLimit limits the silence when a group moves on purpose. It is generous for a loaded machine.
 	plannedLimit = 200 * time.Millisecond
 	// failoverLimit limits it when a holder fails.
-	failoverLimit = 2 * time.Second
+	failoverLimit = 3 * time.Second
 )
 
 // The network is that of the README's example.

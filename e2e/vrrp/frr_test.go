@@ -129,7 +129,7 @@ func TestLongSharesWithFRR(t *testing.T) {
 				s.Must(other.Kill())
 			}
 			r.enters("Master", 1)
-			if took := time.Since(at); took > state.LAN.Lease+f.section.AdvertInt+loaded {
+			if took := time.Since(at); took > state.Fast.Lease+f.section.AdvertInt+loaded {
 				t.Errorf("FRR took over after %v", took)
 			}
 		})

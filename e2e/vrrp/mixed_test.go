@@ -75,7 +75,7 @@ func TestSpeakerKilled(t *testing.T) {
 		{"stops", func(n *harness.Node) error { return n.Terminate(s.Wait()) }, func(n *harness.Node) error { return n.Restart(s.Wait()) }},
 		{"is cut off", func(n *harness.Node) error { return n.Host.Cut() }, func(n *harness.Node) error { return n.Host.Repair() }},
 		{"hangs", (*harness.Node).Stop, func(n *harness.Node) error {
-			time.Sleep(state.LAN.Lease) // one that hangs for less may say goodbye, which its successor answers
+			time.Sleep(state.Fast.Lease) // one that hangs for less may say goodbye, which its successor answers
 			return n.Cont()
 		}},
 	} {
@@ -105,7 +105,7 @@ func TestSpeakerKilled(t *testing.T) {
 		s.Must(n.Kill())
 	}
 	w.answered(s.peer.host.Name)
-	took, allowed := time.Since(at), state.LAN.Lease+166*time.Second/256
+	took, allowed := time.Since(at), state.Fast.Lease+166*time.Second/256
 	t.Logf("keepalived answered after %v", took.Round(time.Millisecond))
 	if took > allowed+loaded {
 		t.Errorf("keepalived answered after %v, want %v", took, allowed)

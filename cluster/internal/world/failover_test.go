@@ -13,9 +13,8 @@ import (
 	"vipd/cluster/state"
 )
 
-// failover limits the time without a holder after a failure, including that of the leader: a lease of 260 ms and an
-// election.
-const failover = 800 * time.Millisecond
+// failover limits the downtime after a failure under the default profile: one lease and a small margin.
+const failover = 1050 * time.Millisecond
 
 // failures are the possible failures of a host. Each function returns one that repairs it.
 var failures = []struct {
@@ -146,7 +145,7 @@ func holdsAll(w *World, hosts []*Host) bool {
 // A partition ends at any moment during a takeover, while an operator moves another group.
 func TestHealsDuringTakeover(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 3}, func(w *World) {
-		for after := 190 * time.Millisecond; after <= 400*time.Millisecond; after += 7 * time.Millisecond {
+		for after := 790 * time.Millisecond; after <= 1140*time.Millisecond; after += 11 * time.Millisecond {
 			alone := w.Hosts()[int(after/time.Millisecond)%3]
 			others := w.Hosts(alone)
 			w.Move("g1", alone)
@@ -165,17 +164,20 @@ func TestHealsDuringTakeover(t *testing.T) {
 	})
 }
 
+// shortest is the shortest lease that the benchmarks measure.
+var shortest = state.Profile{Name: "custom", Renew: 5 * time.Millisecond, Lease: 22 * time.Millisecond, Margin: 5 * time.Millisecond}
+
 // The profile changes while a group is held. The holder continues to answer, and the next failover has the timing of
 // the new profile.
 func TestProfileChanges(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
-		for _, p := range []state.Profile{state.Rack, state.Fast, state.WAN, state.LAN} {
+		for _, p := range []state.Profile{state.Fast, shortest, state.WAN, state.LAN} {
 			w.Settle()
 			holder := w.Holder("g1")
 			setProfile(w, w.Hosts(holder)[0], p)
 			w.stays("g1", holder, 5*time.Second)
 			holder.Kill()
-			w.Within(p.Lease+failover, "another host answers", func() bool { return w.Holder("g1") != nil })
+			w.Within(p.Lease+100*time.Millisecond, "another host answers", func() bool { return w.Holder("g1") != nil })
 			holder.Start()
 			w.Sleep(5 * time.Second)
 		}
@@ -212,7 +214,7 @@ func TestNetworkFailsForAMoment(t *testing.T) {
 			for _, h := range w.Hosts() {
 				mend = append(mend, w.CutOff(h))
 			}
-			w.Sleep(time.Second)
+			w.Sleep(2 * time.Second)
 			for _, do := range mend {
 				do()
 			}
@@ -260,13 +262,13 @@ func TestShortOutageIsNotFollowedByAProbe(t *testing.T) {
 		w.Sleep(3 * time.Second)
 		hosts := w.Hosts()
 		one, other := w.CutOff(hosts[0]), w.CutOff(hosts[1])
-		w.Sleep(400 * time.Millisecond)
+		w.Sleep(state.LAN.Lease + 200*time.Millisecond)
 		one()
 		other()
 		w.HeldWithin(200 * time.Millisecond)
 		w.Sleep(5 * time.Second)
 		holder := w.Holder("g1")
 		w.CutOff(holder)
-		w.Within(300*time.Millisecond, "nor does the next holder", func() bool { h := w.Holder("g1"); return h != nil && h != holder })
+		w.Within(failover, "nor does the next holder", func() bool { h := w.Holder("g1"); return h != nil && h != holder })
 	})
 }

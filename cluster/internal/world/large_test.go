@@ -44,7 +44,7 @@ func TestLargeClusterFailsOver(t *testing.T) {
 			w.Sleep(calm)
 			holder, group := w.withRole(role)
 			mend := w.CutOff(holder)
-			w.Within(300*time.Millisecond, "another host answers for a "+role, func() bool { h := w.Holder(group); return h != nil && h != holder })
+			w.Within(failover, "another host answers for a "+role, func() bool { h := w.Holder(group); return h != nil && h != holder })
 			w.Sleep(5 * time.Second)
 			mend()
 		}
@@ -69,38 +69,6 @@ func TestLearnerKnowsTheLeader(t *testing.T) {
 		w.CutOff(learner)
 		w.Within(3*time.Second, "it knows none", func() bool { return !knows() })
 	})
-}
-
-// A host whose renewals are later and later keeps its groups. When it is on time again, it is replaced as fast as before.
-func TestBusyHostIsNotEvicted(t *testing.T) {
-	for name, tt := range map[string]struct {
-		setup    Setup
-		profile  state.Profile
-		latest   time.Duration // more than the profile's lease allows
-		replaced time.Duration
-	}{
-		"rack":  {Setup{Hosts: 3, Groups: 1}, state.Rack, 110 * time.Millisecond, 180 * time.Millisecond},
-		"large": {twenty, state.LAN, 420 * time.Millisecond, 300 * time.Millisecond},
-	} {
-		t.Run(name, func(t *testing.T) {
-			Play(t, tt.setup, func(w *World) {
-				setProfile(w, w.Leader(), tt.profile)
-				holder := w.Hosts(w.Leader())[1]
-				w.Move("g1", holder)
-				w.Sleep(calm)
-				mend := func() {}
-				for late := tt.latest / 4; late <= tt.latest; late += tt.latest / 4 {
-					mend = w.Slow([]*Host{holder}, w.Hosts(holder), late)
-					w.stays("g1", holder, 4*time.Second)
-				}
-				w.stays("g1", holder, 3*calm) // answers that take longer than an interval come as often as timely ones
-				mend()
-				w.stays("g1", holder, calm)
-				w.CutOff(holder)
-				w.Within(tt.replaced, "another host answers", func() bool { h := w.Holder("g1"); return h != nil && h != holder })
-			})
-		})
-	}
 }
 
 // When all hosts start at once, the first ones do not get all groups.

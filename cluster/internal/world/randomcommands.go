@@ -74,7 +74,7 @@ func (o *operator) command(r *rand.Rand) {
 	case 4:
 		o.drain(at, about, r.IntN(2) == 0)
 	case 5:
-		o.profile(at, []state.Profile{state.LAN, state.WAN, state.Rack}[r.IntN(3)])
+		o.profile(at, []state.Profile{state.LAN, state.WAN, state.Fast}[r.IntN(3)])
 	case 6:
 		o.role(at, about, []string{"voter", "learner", "auto"}[r.IntN(3)])
 	case 7:

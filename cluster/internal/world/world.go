@@ -138,16 +138,11 @@ func (w *World) after(d time.Duration, do func()) *time.Timer {
 	})
 }
 
-// usualLease is slightly longer than the leases of the profile lan.
-const usualLease = 300 * time.Millisecond
+// usualLease is slightly longer than the lease of the default profile.
+const usualLease = time.Second + 40*time.Millisecond
 
 // useProfile records that a profile may be in force from now on.
-func (w *World) useProfile(p state.Profile) {
-	if p == state.Rack {
-		p.Lease *= 2 // of a busy host
-	}
-	w.leaseOf(p.Lease)
-}
+func (w *World) useProfile(p state.Profile) { w.leaseOf(p.Lease) }
 
 // leaseOf records that leases may be this long from now on.
 func (w *World) leaseOf(d time.Duration) {
