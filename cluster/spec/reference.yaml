@@ -60,6 +60,8 @@ groups:
     virtual_mac: true           # the addresses have the MAC address 00:00:5e:00:01:XX of the protocol, which stays
                                 # the same wherever they are, on an interface vrrp.51 (default false). For peers that
                                 # always use it, such as FRR and hardware routers
+    virtual_mac_name: inside    # the name of that interface, for firewall rules that refer to it (default vrrp.51, or
+                                # vrrp6.51 for IPv6). The interface joins the VRF of the group's interface
   routes:                       # added on the node that has the addresses, in the syntax of `ip route add`:
   - default via 192.0.2.1 dev eth0 table 100 metric 50  # PREFIX or default; via, dev, src, table (default main),
   - 198.51.100.0/24 dev eth0 src 192.0.2.10           # metric, onlink
@@ -76,6 +78,13 @@ groups:
     timeout: 30s                # of each script, 1ms to 1h (default 30s); then it is ended with its child processes
   attach: /usr/share/vipd/attach/aws   # a script that has the network around the hosts, such as that of a cloud, send the
                                 # addresses to the node that has them: a path, or {path: ..., args: [a, b]}
+  prepare: /etc/vipd/scripts/promote   # must succeed on a new holder before it serves the addresses. If it fails, the next
+                                # node in line gets the group. A path, or {path: ..., args: [a, b], timeout: 30s}
+  release:                      # runs on the old holder in a planned move, after it has stopped serving the addresses
+    path: /etc/vipd/scripts/demote   # and before the new holder prepares. The move continues if it fails
+    timeout: 10s                # 1ms to 1h (default 30s); then the script is killed and counts as failed
+  keep_connections: false       # by default, the old holder resets the TCP connections that terminate on the addresses
+                                # before a planned move, so that clients reconnect at once. true: leave them alone
 
 checks:                         # each node runs the checks of the groups that it may hold
 - name: nginx

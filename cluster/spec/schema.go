@@ -31,6 +31,11 @@ var (
 	inARow    = Bound{Least: 1, Most: 1000, Default: 1, Remedy: "use 1 to 1000, the results in a row that it takes"}
 	anyWeight = Bound{Least: -state.MaxWeight, Most: state.MaxWeight, Remedy: "use -254 to 254; with 0 a node on which the check fails cannot hold the group"}
 	link      = InterfaceName
+
+	hookTimeout = Bound{
+		Least: time.Millisecond, Most: time.Hour, Default: 30 * time.Second,
+		Remedy: "use 1ms to 1h; the default is 30s",
+	}
 )
 
 // rules contains the limits of single values, and the defaults. checker has the rules that concern several values.
@@ -109,6 +114,12 @@ var rules = Rules{
 	"groups[].vrrp.priority":    {Least: 1, Most: 255, Remedy: "use 1 to 254, or 255 for the owner of the addresses; without it the group's best priority counts"},
 	"groups[].vrrp.min_ttl":     {Least: 1, Most: 255, Remedy: "use 1 to 255; 255 is for peers on the same segment that send with that"},
 	"groups[].vrrp.virtual_mac": {Default: false},
+
+	"groups[].vrrp.virtual_mac_name": link,
+
+	"groups[].prepare.timeout":  hookTimeout,
+	"groups[].release.timeout":  hookTimeout,
+	"groups[].keep_connections": {Default: false},
 }
 
 // usedCheck returns the check that a group refers to, or a zero Check if it does not exist, which checker reports.

@@ -24,6 +24,12 @@ func (s Spec) withSecrets(with func(what string, is []string) []string) Spec {
 		}
 		return &state.ScriptCheck{Path: is.Path, Args: with(fmt.Sprintf("the arguments of %s (%s)", what, is.Path), is.Args)}
 	}
+	hook := func(what string, is *state.Hook) *state.Hook {
+		if is == nil {
+			return nil
+		}
+		return &state.Hook{Path: is.Path, Args: script(what, is.Script()).Args, Timeout: is.Timeout}
+	}
 	for i := range s.Groups {
 		g := &s.Groups[i]
 		if g.VRRP != nil && g.VRRP.AuthPass != "" {
@@ -39,6 +45,8 @@ func (s Spec) withSecrets(with func(what string, is []string) []string) Spec {
 			g.Notify = &n
 		}
 		g.Attach = script("attach of group "+g.Name, g.Attach)
+		g.Prepare = hook("prepare of group "+g.Name, g.Prepare)
+		g.Release = hook("release of group "+g.Name, g.Release)
 	}
 	for i := range s.Checks {
 		c := &s.Checks[i]

@@ -222,6 +222,11 @@ func drawGroup(t *rapid.T, name string, next *int) state.Group {
 	if rapid.Bool().Draw(t, "attach") {
 		g.Attach = &state.ScriptCheck{Path: "/bin/attach"}
 	}
+	if rapid.Bool().Draw(t, "hooks") {
+		g.Prepare = &state.Hook{Path: "/bin/prepare", Timeout: 30 * time.Second}
+		g.Release = &state.Hook{Path: "/bin/release", Args: []string{"now"}, Timeout: time.Second}
+		g.KeepConnections = true
+	}
 	count := rapid.IntRange(1, 4).Draw(t, "addresses")
 	if g.Interface != "" && rapid.Bool().Draw(t, "vrrp") {
 		*next++

@@ -81,6 +81,12 @@ func (c *checker) group(path string, g *state.Group) {
 	if g.Attach != nil {
 		c.script(path+".attach", g.Attach)
 	}
+	if g.Prepare != nil {
+		c.script(path+".prepare", g.Prepare.Script())
+	}
+	if g.Release != nil {
+		c.script(path+".release", g.Release.Script())
+	}
 }
 
 // routed checks a group that routers find by a routing protocol.

@@ -25,6 +25,9 @@ func (c *checker) vrrp(path string, g *state.Group) {
 			c.doc.Add(fmt.Sprintf("%s.addresses[%d].label", strings.TrimSuffix(path, ".vrrp"), i), "with virtual_mac the address is on an interface of its own, whose name is not "+g.Interface, "remove the label, or `virtual_mac`")
 		}
 	}
+	if v.VirtualMACName != "" {
+		c.virtualMACName(path+".virtual_mac_name", g)
+	}
 	if len(list) == 0 {
 		c.doc.Add(path, "no address is left to advertise", "remove one from `excluded`")
 		return
@@ -46,6 +49,18 @@ func (c *checker) vrrp(path string, g *state.Group) {
 	c.unicastPeers(path+".unicast_peers", g, ipv6)
 	if v.MinTTL != 0 && len(v.UnicastPeers) == 0 {
 		c.doc.Add(path+".min_ttl", "it is about `unicast_peers`, and there are none", "remove it; multicast adverts must have 255 anyway")
+	}
+}
+
+func (c *checker) virtualMACName(key string, g *state.Group) {
+	name := g.VRRP.VirtualMACName
+	switch {
+	case !g.VRRP.VirtualMAC:
+		c.doc.Add(key, "the group has no virtual MAC interface to name", "add `virtual_mac: true`, or remove the name")
+	case name == g.Interface:
+		c.doc.Add(key, name+" is the parent of the virtual MAC interface", "choose a name that no interface has")
+	default:
+		c.once(key, "the interface name "+name, "each virtual MAC interface needs its own name")
 	}
 }
 

@@ -33,9 +33,9 @@ func TestParseRefuses(t *testing.T) {
 		{"no groups key", "{}\n", "f:1: groups: there are no groups: list them under `groups:`, or write `groups: []` to serve nothing"},
 		{"groups without a value", "groups:\n", "f:1: groups: has no value: give it one or remove the line"},
 		{"groups is a mapping", "groups:\n  web:\n    priority: 1\n", "f:1: groups: a mapping is not a list: begin each element with `- ` on a line of its own, or write [a, b]"},
-		{"group is text", "groups:\n- web\n", "f:2: groups[0]: `web` is not a mapping: write it as `key: value`; known keys: name, interface, addresses, priority, priorities, preempt, preempt_delay, link_weight, on_quorum_loss, guard, routed, probe, vrrp, checks, together, apart, nodes, selector, balance, damping, routes, rules, notify, attach"},
+		{"group is text", "groups:\n- web\n", "f:2: groups[0]: `web` is not a mapping: write it as `key: value`; known keys: name, interface, addresses, priority, priorities, preempt, preempt_delay, link_weight, on_quorum_loss, guard, routed, probe, vrrp, checks, together, apart, nodes, selector, balance, damping, routes, rules, notify, attach, prepare, release, keep_connections"},
 		{"unknown key at the top", "group: []\n", "f:1: group: unknown key: did you mean `groups`? known keys: revision, checks, groups"},
-		{"unknown key", groupWith(goodAddress + "prempt: false"), "f:5: groups[0].prempt: unknown key: did you mean `preempt`? known keys: name, interface, addresses, priority, priorities, preempt, preempt_delay, link_weight, on_quorum_loss, guard, routed, probe, vrrp, checks, together, apart, nodes, selector, balance, damping, routes, rules, notify, attach"},
+		{"unknown key", groupWith(goodAddress + "prempt: false"), "f:5: groups[0].prempt: unknown key: did you mean `preempt`? known keys: name, interface, addresses, priority, priorities, preempt, preempt_delay, link_weight, on_quorum_loss, guard, routed, probe, vrrp, checks, together, apart, nodes, selector, balance, damping, routes, rules, notify, attach, prepare, release, keep_connections"},
 		{"key twice", groupWith(goodAddress + "priority: 1\npriority: 2"), "f:6: groups[0].priority: is also on line 5: keep one of them"},
 
 		{"revision below 0", "revision: -1\ngroups: []\n", "f:1: revision: -1 is out of range"},

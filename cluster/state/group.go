@@ -49,6 +49,13 @@ type Group struct {
 	Notify  *Notify         `json:"notify,omitempty"` // nil: no scripts run
 	// Attach has the network around the hosts, such as that of a cloud, send the addresses to the holder; nil: nobody has to be asked.
 	Attach *ScriptCheck `json:"attach,omitempty"`
+	// Prepare must succeed on a new holder before that node serves the addresses. It may be nil.
+	Prepare *Hook `json:"prepare,omitempty"`
+	// Release runs on the old holder in a planned move, after that node has stopped serving the addresses and before
+	// the new holder runs Prepare. It may be nil.
+	Release *Hook `json:"release,omitempty"`
+	// KeepConnections turns off the reset of local TCP connections before a planned move.
+	KeepConnections bool `json:"keep_connections,omitempty"`
 }
 
 // Apart keeps the groups of a set on different nodes. As a preference it comes before priorities, but yields if a
@@ -200,6 +207,8 @@ type VRRP struct {
 	ChecksumAsV2 bool `json:"v3_checksum_as_v2,omitempty"`
 	// VirtualMAC puts the group's addresses on a macvlan with the protocol's MAC address (RFC 9568 section 7.3).
 	VirtualMAC bool `json:"virtual_mac,omitempty"`
+	// VirtualMACName names the macvlan. If it is empty, the name is vrrp.VRID or vrrp6.VRID, as with keepalived.
+	VirtualMACName string `json:"virtual_mac_name,omitempty"`
 }
 
 // Notify names the scripts that run on a node when its role for a group changes: it became the holder, could become
@@ -221,6 +230,12 @@ func (g *Group) Scripts() map[string]*ScriptCheck {
 	}
 	if g.Attach != nil {
 		all["attach"] = g.Attach
+	}
+	if g.Prepare != nil {
+		all["prepare"] = g.Prepare.Script()
+	}
+	if g.Release != nil {
+		all["release"] = g.Release.Script()
 	}
 	return all
 }
