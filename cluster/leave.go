@@ -34,6 +34,11 @@ func (n *Node) Leave(ctx context.Context, r api.LeaveRequest, progress api.Progr
 		if err := placement.CheckRemovable(m.View(), m.Self.Node); err != nil {
 			return api.None{}, err
 		}
+		if !r.Force {
+			if err := n.admin.CheckLeave(m); err != nil {
+				return api.None{}, err
+			}
+		}
 		if err := m.Leave(ctx, progress); err != nil {
 			return api.None{}, err
 		}

@@ -4,8 +4,7 @@
 // member (runmember.go), follows its own address (ownaddress.go, advertise.go), starts anew after it lost its data
 // (lostmembership.go), and leaves (leave.go).
 //
-// The methods of commandTarget are what vipctl asks of a member. Their files have the names of the commands or of what these
-// are about: apply.go, moves.go, status.go. Package member has what a member does by itself.
+// Package admin handles what vipctl asks of a member, and package member has what a member does by itself.
 package cluster
 
 import (
@@ -17,6 +16,7 @@ import (
 	"sync/atomic"
 
 	"vipd/bond"
+	"vipd/cluster/admin"
 	"vipd/cluster/api"
 	"vipd/cluster/loop"
 	"vipd/cluster/member"
@@ -31,6 +31,7 @@ type Options = member.Options
 type Node struct {
 	api.Handlers // answer vipctl's requests
 	options      Options
+	admin        *admin.Server
 
 	mu            loop.Mutex
 	life          context.Context   // context of Run, which a cancelled caller does not end
@@ -61,14 +62,15 @@ func New(o Options) *Node {
 	n := &Node{options: o, err: make(chan error, 1), joinAttempt: rand.Text()}
 	n.address = &addressFollower{Log: o.Logger, Network: o.Network, IsVirtual: n.isVirtual, MoveTo: n.moveTo}
 	n.Handlers = api.Handlers{}
-	handleMember(n.Handlers, n.joined)
+	n.admin = admin.New(admin.Options{
+		Name: o.Name, Version: o.Version, Daemon: n, Log: o.Logger, Links: o.Links, Counters: o.Counters,
+	})
+	n.admin.Register(n.Handlers)
 	api.Handle(n.Handlers, n.Reload)
 	api.Handle(n.Handlers, n.Bonds)
 	api.Handle(n.Handlers, n.BondPlan)
 	api.Handle(n.Handlers, n.BondApply)
 	api.Handle(n.Handlers, n.BondFailover)
-	api.Handle(n.Handlers, n.Status)
-	api.Handle(n.Handlers, n.Metrics)
 	api.Handle(n.Handlers, n.Init)
 	api.Handle(n.Handlers, n.Join)
 	api.Handle(n.Handlers, n.Leave)
@@ -97,6 +99,7 @@ func (n *Node) Run(ctx context.Context) error {
 			n.fail(err)
 		}
 	})
+	watching.Go(func() { n.admin.Run(serving) })
 	// These may start the member, or restart it.
 	beginning, stopBeginning := context.WithCancel(serving)
 	var beginners sync.WaitGroup

@@ -1,34 +1,38 @@
 package cluster
 
 import (
-	"context"
 	"fmt"
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/condition"
 	"vipd/cluster/member"
 )
 
-// Status returns what this node knows of itself and its cluster.
-func (n *Node) Status(ctx context.Context, _ api.StatusRequest, _ api.Progress) (api.Status, error) {
-	s := api.Status{Node: n.options.Name, Version: n.options.Version, Waiting: n.waiting(), Nodes: []api.NodeStatus{}, Groups: []api.GroupStatus{}}
-	m := n.current()
-	if m == nil {
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		if n.blocked.Load() != nil {
-			id, _, err := n.options.Dir.Identity()
-			s.Cluster = id.ClusterID
-			return s, err
-		}
-		if n.formerCluster != nil {
-			s.Cluster = n.formerCluster.ClusterID
-			s.Warnings = []string{(&member.SupersededError{By: n.formerCluster.Superseded}).Error()}
-		}
-		return s, nil
+// Member returns the running member, or an error that tells the operator how to become one.
+func (n *Node) Member() (*member.Member, error) { return n.joined() }
+
+// Startup returns the ID of this node's cluster, which is empty if there is none, and the conditions that keep the
+// node from taking part in it.
+func (n *Node) Startup() (cluster string, conditions []condition.Condition, err error) {
+	for _, w := range n.waiting() {
+		blocked := condition.OfNode(condition.StartupBlocked, n.options.Name, "it needs "+w.For)
+		conditions = append(conditions, blocked.StartedAt(w.Since))
 	}
-	describeMember(ctx, m, &s)
-	return s, nil
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	switch m := n.member.Load(); {
+	case m != nil:
+		return m.Identity.ClusterID, conditions, nil
+	case n.blocked.Load() != nil:
+		id, _, err := n.options.Dir.Identity()
+		return id.ClusterID, conditions, err
+	case n.formerCluster != nil:
+		detail := "it continues as cluster " + n.formerCluster.Superseded
+		dropped := condition.OfNode(condition.DroppedByRecovery, n.options.Name, detail)
+		return n.formerCluster.ClusterID, append(conditions, dropped), nil
+	}
+	return "", conditions, nil
 }
 
 // Idle returns how long ago the lease keeper's timer last fired, which it does at least once a second; 0 if this node is not
@@ -70,19 +74,4 @@ func (n *Node) Describe() (what string) {
 		what += "; waiting for " + w.For
 	}
 	return what
-}
-
-// Metrics returns what this node tells Prometheus.
-func (n *Node) Metrics(ctx context.Context, _ api.MetricsRequest, progress api.Progress) (api.Metrics, error) {
-	status, err := n.Status(ctx, api.StatusRequest{}, progress)
-	if err != nil {
-		return api.Metrics{}, err
-	}
-	all := member.NodeMetrics{Status: status, Links: n.options.Links.Links()}
-	if m := n.current(); m != nil {
-		checks, _ := api.Ask(ctx, n.Handlers, api.ChecksRequest{}) // an error means that the node has just left its cluster
-		all.Checks, all.Active, all.View = checks.Checks, m.ActiveGroups(), m.View()
-	}
-	text, err := n.options.Counters.Text(all)
-	return api.Metrics{Text: text}, err
 }

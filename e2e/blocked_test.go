@@ -4,6 +4,8 @@ import (
 	"context"
 	"testing"
 	"time"
+
+	"vipd/cluster/condition"
 )
 
 // A firewall drops only new TCP connections to one node. That has no effect until the next node fails. All nodes report
@@ -22,7 +24,7 @@ func TestBlockedPort(t *testing.T) {
 		t.Helper()
 		for _, by := range s.Nodes {
 			s.Await(by.Name+" says so", func(context.Context) error {
-				return warns(s.status(by), "to "+n.Name+" at "+n.Host.IPv4.Addr().String()+":7947 (TCP)", is)
+				return warns(s.status(by), condition.TCPBlocked, n.Name+" ("+n.Host.IPv4.Addr().String()+":7947)", is)
 			})
 		}
 	}

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"vipd/cluster/api"
+	"vipd/cluster/condition"
 	"vipd/cluster/trust"
 	"vipd/e2e/harness"
 )
@@ -30,7 +30,7 @@ func TestFoundedByNodeFile(t *testing.T) {
 	specification := write("vips.yaml", fmt.Sprintf("groups:\n- {name: web, interface: eth0, addresses: [%s/24]}\n", web4))
 	s := on(t, harness.New(t, harness.Options{Nodes: 3, Standalone: true, Config: fmt.Sprintf(
 		"cluster:\n  members: [10.9.0.1, 10.9.0.2, 10.9.0.3]\n  secret_file: %s\n  specification: %s\n", secret, specification)}))
-	s.Must(s.AwaitGroup(s.Wait(), "web", "is held", func(g api.GroupStatus) bool { return g.Holder != "" && g.Waiting == "" }))
+	s.Must(s.AwaitGroup(s.Wait(), "web", "is held", func(g api.GroupStatus) bool { return g.Settled() }))
 	s.whole()
 
 	n := s.holder("web")
@@ -49,8 +49,8 @@ func TestFoundedByNodeFile(t *testing.T) {
 	s.Must(n.Start(s.Wait()))
 	s.Await("it says how to come back", func(ctx context.Context) error {
 		status, err := api.Ask(ctx, n.Client, api.StatusRequest{})
-		if err == nil && (len(status.Waiting) == 0 || !strings.Contains(status.Waiting[0].For, "vipctl join")) {
-			err = fmt.Errorf("it waits for %+v", status.Waiting)
+		if err == nil && !harness.HasCondition(status, condition.StartupBlocked, "vipctl join") {
+			err = fmt.Errorf("it waits for %v", status.Conditions)
 		}
 		return err
 	})

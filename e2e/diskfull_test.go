@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"vipd/cluster/api"
+	"vipd/cluster/condition"
 	"vipd/cluster/state"
 	"vipd/e2e/harness"
 	"vipd/e2e/lab"
@@ -37,7 +38,7 @@ func TestDiskFull(t *testing.T) {
 	n := s.Nodes[0]
 	s.move("web", n)
 	for _, other := range s.Nodes {
-		if warnings := strings.Join(s.status(other).Warnings, "\n"); !strings.Contains(warnings, "the disk of "+n.Name+" has less than") {
+		if warnings := s.status(other).Conditions; !warnings.Has(condition.DiskNearlyFull, n.Name) {
 			t.Errorf("%s warns of %q", other, warnings)
 		}
 	}

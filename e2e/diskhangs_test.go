@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"vipd/cluster/api"
+	"vipd/cluster/condition"
 	"vipd/e2e/harness"
 	"vipd/e2e/lab"
 )
@@ -47,9 +47,8 @@ func TestDiskHangs(t *testing.T) {
 		w.shorter(web4, at, plannedLimit)
 		s.Await(n.Name+" neither leads nor hides why", func(ctx context.Context) error {
 			status, err := n.Status(ctx)
-			hangs := func(warning string) bool { return strings.Contains(warning, "its disk hangs") }
-			if err == nil && (status.Leader == n.Name || !slices.ContainsFunc(status.Warnings, hangs)) {
-				err = fmt.Errorf("it takes %q for the leader and warns of %q", status.Leader, status.Warnings)
+			if err == nil && (status.Leader == n.Name || !status.Conditions.Has(condition.DiskHung, n.Name)) {
+				err = fmt.Errorf("it takes %q for the leader and warns of %q", status.Leader, status.Conditions)
 			}
 			return err
 		})

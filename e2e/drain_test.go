@@ -64,7 +64,7 @@ func (s *scene) pausedRestart(w *watch) {
 	s.Must(err)
 	w.step("%s is stopped while moves are paused", holder)
 	s.Must(holder.Terminate(s.Wait()))
-	s.Must(s.AwaitGroup(s.Wait(), "g0", "has no holder", func(g api.GroupStatus) bool { return g.Holder == "" && g.Paused }))
+	s.Must(s.AwaitGroup(s.Wait(), "g0", "has no holder", func(g api.GroupStatus) bool { return g.State == api.GroupDown }))
 	if foretold := s.simulate(api.SimulateRequest{NodesDown: []string{others[1].Name}}, others[0]); !slices.Contains(foretold.Assumed, "automatic moves are paused") {
 		s.Errorf("simulate says %+v", foretold)
 	}

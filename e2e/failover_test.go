@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"vipd/cluster/api"
 	"vipd/e2e/harness"
 )
 
@@ -130,7 +131,7 @@ func TestPlanned(t *testing.T) {
 			}
 			next := w.taken("web", n, web4, web6)
 			s.Await("the leader knows that it is off", func(context.Context) error {
-				if state := s.stateOf(n); state != "off" {
+				if state := s.stateOf(n); state != string(api.Stopped) {
 					return fmt.Errorf("it says %q", state)
 				}
 				return nil

@@ -2,20 +2,20 @@ package e2e
 
 import (
 	"fmt"
-	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"vipd/cluster/api"
+	"vipd/cluster/condition"
+	"vipd/e2e/harness"
 )
 
 // warns returns an error unless a warning exists, or does not exist, as expected.
-func warns(s api.Status, text string, is bool) error {
-	if slices.ContainsFunc(s.Warnings, func(w string) bool { return strings.Contains(w, text) }) != is {
-		return fmt.Errorf("the warnings are %q", s.Warnings)
+func warns(s api.Status, code condition.Code, text string, is bool) error {
+	if harness.HasCondition(s, code, text) != is {
+		return fmt.Errorf("the warnings are %q", s.Conditions)
 	}
 	return nil
 }

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/condition"
+	"vipd/e2e/harness"
 )
 
 // Other programs change a host's addresses. vipd restores its own and does not touch the others.
@@ -117,9 +119,9 @@ func TestSomebodyElseClaimsTheAddress(t *testing.T) {
 	_ = other.Command(s.Wait(), "ping", "-c", "1", "-W", "1", "-I", web4.String(), "10.9.0.200").Run()
 	for _, by := range s.Nodes {
 		s.Await(by.Name+" says who claims it", func(context.Context) error {
-			want := fmt.Sprintf("%s also claims %s on eth0, which %s holds", other.MAC, web4, n)
-			if warnings := s.status(by).Warnings; !strings.Contains(strings.Join(warnings, "\n"), want) {
-				return fmt.Errorf("no %q in %q", want, warnings)
+			want := fmt.Sprintf("which %s holds: %s also claims %s on eth0", n, other.MAC, web4)
+			if status := s.status(by); !harness.HasCondition(status, condition.AddressConflict, want) {
+				return fmt.Errorf("no %q in %v", want, status.Conditions)
 			}
 			return nil
 		})
@@ -147,8 +149,8 @@ func TestAddressIsForeign(t *testing.T) {
 	w := s.watch(web4, web6)
 	w.held("web", n, web4, web6)
 	s.Await("status says where the address is", func(context.Context) error {
-		warnings := s.status(s.leader()).Warnings
-		if !slices.ContainsFunc(warnings, func(w string) bool { return strings.Contains(w, web4.String()+" is on eth0 of "+n.Name) }) {
+		warnings := s.status(s.leader()).Conditions
+		if c, _ := warnings.Find(condition.ForeignAddress, n.Name); !strings.Contains(c.Detail, web4.String()+" on eth0") {
 			return fmt.Errorf("the warnings are %q", warnings)
 		}
 		return nil

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/condition"
 	"vipd/e2e/harness"
 )
 
@@ -111,8 +112,8 @@ func TestPortPassesNothing(t *testing.T) {
 			if err != nil {
 				return err
 			}
-			text := strings.Join(status.Warnings, "\n")
-			if strings.Contains(text, n.Name+" and the other nodes do not hear each other on its interface eth0") != want {
+			text := status.Conditions.String()
+			if status.Conditions.Has(condition.SegmentIsolated, n.Name) != want {
 				return fmt.Errorf("it warns of %q", text)
 			}
 			return nil

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"vipd/cluster/api"
+	"vipd/cluster/condition"
 	"vipd/cluster/placement"
 	"vipd/cluster/state"
 	"vipd/e2e/harness"
@@ -54,7 +55,10 @@ func (u *tour) outside(ctx context.Context, n *harness.Node) error {
 	if err != nil {
 		return err
 	}
-	if said := strings.Join(s.Warnings, " "); s.Cluster != "" && !strings.Contains(said, "vipctl join") || s.Quorum {
+	saysHow := slices.ContainsFunc(s.Conditions, func(c condition.Condition) bool {
+		return strings.Contains(c.Message()+c.Remedy(), "vipctl join")
+	})
+	if !saysHow || s.Quorum {
 		return fmt.Errorf("%s is not a member, and says %+v", n, s)
 	}
 	return nil
@@ -63,7 +67,7 @@ func (u *tour) outside(ctx context.Context, n *harness.Node) error {
 // well returns an error unless a member's status is as expected.
 func (u *tour) well(n *harness.Node, s api.Status) error {
 	if !s.Quorum || s.Leader == "" {
-		return fmt.Errorf("no lease, or no leader: %q", s.Warnings)
+		return fmt.Errorf("no lease, or no leader: %q", s.Conditions)
 	}
 	votes := 0
 	for _, ns := range s.Nodes {
@@ -93,8 +97,8 @@ func (u *tour) well(n *harness.Node, s api.Status) error {
 		return fmt.Errorf("the secret is %+v", r)
 	}
 	for _, g := range s.Groups {
-		if g.Holder == "" || g.Waiting != "" {
-			return fmt.Errorf("%s is held by %q, waits for %q: %s", g.Name, g.Holder, g.Waiting, g.Reason)
+		if !g.Settled() {
+			return fmt.Errorf("%s is held by %q, assigned to %q: %s", g.Name, g.Holder, g.Assigned, g.Reason)
 		}
 	}
 	return nil

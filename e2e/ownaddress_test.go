@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/condition"
 	"vipd/e2e/harness"
 )
 
@@ -52,20 +53,11 @@ func (s *scene) says(n *harness.Node, text string) {
 	s.Helper()
 	s.Await(fmt.Sprintf("%s waits for %q", n, text), func(ctx context.Context) error {
 		status, err := n.Status(ctx)
-		if err == nil && (text == "" && len(status.Waiting) > 0 || text != "" && !contains(status.Waiting, text)) {
-			err = fmt.Errorf("it waits for %+v", status.Waiting)
+		if err == nil && harness.HasCondition(status, condition.StartupBlocked, text) != (text != "") {
+			err = fmt.Errorf("it waits for %v", status.Conditions)
 		}
 		return err
 	})
-}
-
-func contains(waiting []api.Waiting, text string) bool {
-	for _, w := range waiting {
-		if strings.Contains(w.For, text) && !w.Since.IsZero() {
-			return true
-		}
-	}
-	return false
 }
 
 // After a power failure, the switch or the DHCP server may start later than the hosts. The daemons wait, report that,
@@ -214,8 +206,8 @@ func TestLongRenumberedAcrossNetworks(t *testing.T) {
 	for _, n := range s.Nodes {
 		s.Await(n.Name+" says what to do", func(ctx context.Context) error {
 			status, err := n.Status(ctx)
-			if err == nil && !strings.Contains(strings.Join(status.Warnings, "\n"), "vipctl token") {
-				err = fmt.Errorf("it warns of %q", status.Warnings)
+			if err == nil && !harness.HasCondition(status, condition.NoQuorum, "vipctl token") {
+				err = fmt.Errorf("it warns of %q", status.Conditions)
 			}
 			return err
 		})

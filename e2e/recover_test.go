@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"vipd/cluster/api"
+	"vipd/cluster/condition"
 	"vipd/cluster/state"
 	"vipd/e2e/harness"
 )
@@ -39,7 +40,7 @@ func TestRecover(t *testing.T) {
 	s.Must(left.Start(s.Wait()))
 	s.Await("it says what is missing, and how to go on", func(ctx context.Context) error {
 		status, err := left.Status(ctx)
-		if said := strings.Join(status.Warnings, " "); err == nil && (!strings.Contains(said, "2 of the voters node1, node2, node3") || !strings.Contains(said, "vipctl recover")) {
+		if said := status.Conditions; err == nil && !harness.HasCondition(status, condition.NoQuorum, "2 of the voters node1, node2, node3") {
 			err = fmt.Errorf("it says %q", said)
 		}
 		return err
@@ -132,8 +133,8 @@ func (s *scene) superseded(n *harness.Node, by string) {
 	s.Helper()
 	s.Await(n.Name+" knows that the cluster goes on without it", func(ctx context.Context) error {
 		status, err := n.Status(ctx)
-		if err == nil && (status.Quorum || len(status.Warnings) == 0 || !strings.Contains(status.Warnings[0], by)) {
-			err = fmt.Errorf("it says %q", status.Warnings)
+		if err == nil && (status.Quorum || !harness.HasCondition(status, condition.DroppedByRecovery, by)) {
+			err = fmt.Errorf("it says %q", status.Conditions)
 		}
 		return err
 	})

@@ -3,12 +3,11 @@ package e2e
 import (
 	"context"
 	"errors"
-	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/condition"
 	"vipd/e2e/harness"
 )
 
@@ -25,7 +24,7 @@ func (s *scene) restartHold(n *harness.Node) {
 	result, err := api.Ask(s.Wait(), n.Client, api.RestartHoldRequest{Duration: hold})
 	s.Must(err)
 	if !s.warned(n) {
-		s.Errorf("%s does not warn of the hold: %q", n, s.status(n).Warnings)
+		s.Errorf("%s does not warn of the hold: %q", n, s.status(n).Conditions)
 	}
 	if result.Left <= hold/2 || result.Left > hold {
 		s.Errorf("%s has %v left of a hold of %v", n, result.Left, hold)
@@ -35,7 +34,7 @@ func (s *scene) restartHold(n *harness.Node) {
 // warned reports whether a node's status mentions a restart-hold.
 func (s *scene) warned(n *harness.Node) bool {
 	s.Helper()
-	return slices.ContainsFunc(s.status(n).Warnings, func(w string) bool { return strings.Contains(w, "restart-hold") })
+	return harness.HasCondition(s.status(n), condition.RestartHold, "")
 }
 
 // A restart during a restart-hold causes no interruption, and the holder does not change.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/condition"
 	"vipd/e2e/harness"
 )
 
@@ -74,8 +75,8 @@ func TestRotateTheSecret(t *testing.T) {
 	s.Must(<-rotated)
 	s.Must(missed.Start(s.Wait()))
 	s.Await("it says that it missed the rotation, and so do the others", func(context.Context) error {
-		theirs := strings.Join(s.status(n).Warnings, "\n")
-		if own := strings.Join(s.status(missed).Warnings, "\n"); !strings.Contains(own, "vipctl join -") || !strings.Contains(theirs, missed.Name+" has a former secret") {
+		theirs := s.status(n).Conditions
+		if own := s.status(missed).Conditions; !own.Has(condition.SecretOutdated, missed.Name) || !theirs.Has(condition.SecretOutdated, missed.Name) {
 			return fmt.Errorf("it says %q, and %s %q", own, n, theirs)
 		}
 		return nil

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"vipd/cluster/api"
+	"vipd/cluster/condition"
 	"vipd/cluster/state"
 	"vipd/e2e/harness"
 )
@@ -39,7 +40,7 @@ func TestSecondCluster(t *testing.T) {
 	if len(result.Unheld) != 1 || !strings.Contains(result.Unheld[0], "in use by the host "+one.Host.MAC.String()) {
 		t.Errorf("the second cluster says %q", result.Unheld)
 	}
-	if warnings := strings.Join(s.status(two).Warnings, "\n"); !strings.Contains(warnings, one.Host.MAC.String()) {
+	if warnings := s.status(two).Conditions.WithCode(condition.AddressInUse); !strings.Contains(warnings.String(), one.Host.MAC.String()) {
 		t.Errorf("its status warns of %q", warnings)
 	}
 	w.held("web", one, web4, web6)

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"vipd/cluster/api"
-	"vipd/cluster/overview"
+	"vipd/cluster/condition"
 	"vipd/e2e/harness"
 )
 
@@ -52,32 +52,32 @@ func TestSwitchDropsTheAddress(t *testing.T) {
 	s.drop([]*harness.Node{n}, arp, packets)
 	next := w.taken("web", n, web4, web6)
 	s.Await("status says how it gets back", func(context.Context) error {
-		if text := strings.Join(s.status(next).Warnings, "\n"); !strings.Contains(text, "`vipctl move web "+n.Name+"`") {
-			return fmt.Errorf("it warns of %q", text)
+		if status := s.status(next); !harness.HasCondition(status, condition.Blackholed, n.Name) {
+			return fmt.Errorf("the conditions are %v", status.Conditions)
 		}
 		return nil
 	})
 
 	w.step("and now at all ports")
 	s.drop(s.Nodes, arp, packets)
-	says := func(level overview.Level, sentence string) {
+	says := func(level api.Level, code condition.Code) {
 		t.Helper()
 		for _, by := range s.Nodes {
-			s.Await(by.Name+" says: "+sentence, func(context.Context) error {
-				if o := overview.Of(s.status(by)); o.Level != level || !strings.HasPrefix(o.Sentence, sentence) {
-					return fmt.Errorf("it says %q: %+v", o.Sentence, o.Problems)
+			s.Await(by.Name+" reports "+string(code), func(context.Context) error {
+				if status := s.status(by); status.Health != level || !status.Conditions.Has(code, "web") {
+					return fmt.Errorf("it says %q: %v", status.Summary, status.Conditions)
 				}
 				return nil
 			})
 		}
 	}
-	says(overview.Bad, "Clients do not reach web")
+	says(api.Critical, condition.GroupUnreachable)
 	w.step("ARP passes again, and nothing else")
 	s.drop(s.Nodes, packets)
-	says(overview.Warning, "Nobody can tell whether clients reach web")
+	says(api.Warning, condition.PingsDropped)
 	s.drop(nil)
 	s.Must(s.AwaitGroup(s.Wait(), "web", "is reached again", func(g api.GroupStatus) bool {
-		return g.Unanswered == nil && slices.ContainsFunc(s.Nodes, func(n *harness.Node) bool { return n.Name == g.Holder })
+		return g.State == api.GroupServing && slices.ContainsFunc(s.Nodes, func(n *harness.Node) bool { return n.Name == g.Holder })
 	}))
 	w.answered("", web4, web6)
 }

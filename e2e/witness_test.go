@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/condition"
 	"vipd/e2e/harness"
 	"vipd/e2e/lab"
 )
@@ -181,8 +182,8 @@ func TestWitness(t *testing.T) {
 	s.Await("nobody warns of anything, and the witness does not lead", func(ctx context.Context) error {
 		for _, client := range []*api.Client{witness, s.Nodes[0].Client, s.Nodes[1].Client} {
 			status, err := api.Ask(ctx, client, api.StatusRequest{})
-			if err != nil || len(status.Warnings) > 0 || status.Leader == "witness" {
-				return fmt.Errorf("%s says that %s leads, and warns of %q: %w", status.Node, status.Leader, status.Warnings, err)
+			if err != nil || len(status.Conditions.AtLeast(condition.Warning)) > 0 || status.Leader == "witness" {
+				return fmt.Errorf("%s says that %s leads, and warns of %q: %w", status.Node, status.Leader, status.Conditions, err)
 			}
 		}
 		return nil

@@ -3,272 +3,337 @@ package api
 import (
 	"time"
 
+	"vipd/cluster/condition"
 	"vipd/cluster/placement"
 	"vipd/cluster/state"
 )
 
-// StatusRequest asks for the node's view of itself and its cluster.
+// StatusRequest asks a node for its snapshot of the cluster.
 type StatusRequest struct{}
 
-// Status is a node's view of itself and its cluster.
+// Status is a snapshot of the cluster as one node sees it. Package snapshot computes it. Every view (vipctl, the web
+// page, the metrics) only formats it and draws no conclusions of its own.
 type Status struct {
-	Node    string `json:"node"`              // the answering node
-	Version string `json:"version"`           // of its vipd
-	Cluster string `json:"cluster,omitempty"` // empty: not a member of a cluster
-	Leader  string `json:"leader,omitempty"`  // empty: none is known
-	Quorum  bool   `json:"quorum"`            // whether this node has a lease, which requires a majority
-	// AloneSince is when a majority last answered this node, if none does.
-	AloneSince time.Time `json:"alone_since,omitzero"`
-	// CatchingUp means that the daemon has just started and does not have the cluster's current state yet. Nodes and
-	// groups may be missing or outdated.
-	CatchingUp bool           `json:"catching_up,omitempty"`
-	Profile    *state.Profile `json:"profile,omitempty"`
-	Paused     *state.Pause   `json:"paused,omitempty"` // nil: automatic moves are enabled
-	Commands   *Commands      `json:"commands,omitempty"`
-	// Index is the index of the newest command that this node knows.
-	Index  uint64        `json:"index,omitempty"`
-	Secret *SecretStatus `json:"secret,omitempty"`
-	// Waiting contains the conditions that prevent this node from taking part. It continues automatically when they are
-	// fulfilled.
-	Waiting []Waiting `json:"waiting,omitempty"`
-	// Warnings are conditions that weaken vipd's guarantees.
-	Warnings []string       `json:"warnings,omitempty"`
+	// Node and Version identify the daemon that took the snapshot, which the comments below call the local node.
+	Node    string `json:"node"`
+	Version string `json:"version"`
+	// Cluster is the cluster's ID. It is empty if the local node is not a member of a cluster.
+	Cluster string `json:"cluster,omitempty"`
+
+	// Health is the overall verdict, and Summary states it in a few sentences.
+	Health  Level  `json:"health"`
+	Summary string `json:"summary"`
+	// Conditions lists the current problems, the most urgent first.
+	Conditions condition.List `json:"conditions"`
+	// FaultTolerance is nil if the local node cannot compute it, because it has no quorum or no current state.
+	FaultTolerance *FaultTolerance `json:"fault_tolerance,omitempty"`
+
+	// Leader is the Raft leader. It is empty if none is known.
+	Leader string `json:"leader,omitempty"`
+	// Quorum reports whether the local node has a lease from a majority of the voters.
+	Quorum bool `json:"quorum"`
+	// CatchingUp reports that the daemon has just started and does not have the current replicated state yet. Nodes
+	// and groups may be missing or outdated.
+	CatchingUp bool `json:"catching_up,omitempty"`
+	// Index is the Raft index of the newest command that the local node has applied.
+	Index uint64 `json:"index,omitempty"`
+
+	Profile  *state.Profile `json:"profile,omitempty"`
+	Paused   *state.Pause   `json:"paused,omitempty"` // nil unless automatic failover is paused
+	Commands *Commands      `json:"commands,omitempty"`
+	Secret   *SecretStatus  `json:"secret,omitempty"`
 	Nodes    []NodeStatus   `json:"nodes"`
 	Groups   []GroupStatus  `json:"groups"`
-	Fence    *FenceCounters `json:"fence,omitempty"`
+	Fence    *FenceCounters `json:"fence,omitempty"` // of the local node
 }
 
-// Waiting is a condition that a node waits for.
+// Level is the overall health of a cluster. The levels are those of monitoring plugins.
+type Level string
+
+const (
+	// OK means that every group is served, and would be after the failure of any one node.
+	OK Level = "ok"
+	// Warning means that no outage is known, but a condition needs attention.
+	Warning Level = "warning"
+	// Critical means that a group is not served, or that the local node has no quorum.
+	Critical Level = "critical"
+	// Unknown means that the local node cannot judge the cluster.
+	Unknown Level = "unknown"
+)
+
+// FaultTolerance says which further failures the cluster would survive.
+type FaultTolerance struct {
+	// Nodes is how many nodes, whichever they are, can fail while all groups are still served. It is 0 if a group is
+	// not served now.
+	Nodes int `json:"nodes"`
+	// SpareVoters is how many more voters can fail before the quorum is lost, if the others reach each other.
+	SpareVoters int `json:"spare_voters"`
+	// Outages lists what the failure of a single node would take down.
+	Outages []Outage `json:"outages,omitempty"`
+}
+
+// Outage is the predicted effect of losing one node.
+type Outage struct {
+	Node   string   `json:"node"`
+	Groups []string `json:"groups"` // that would not be served
+	Reason string   `json:"reason"`
+}
+
+// Waiting is a prerequisite that the daemon waits for before it can take part in a cluster.
 type Waiting struct {
-	For   string    `json:"for"` // as "the address 10.0.0.11 (listen): no interface has it"
+	For   string    `json:"for"` // for example "the address 10.0.0.11 (listen): no interface has it"
 	Since time.Time `json:"since"`
 }
 
-// Commands are the versions of the commands in the cluster's log.
+// Commands describes the versions of the commands in the Raft log.
 type Commands struct {
-	Version           int `json:"version"`             // the newest version in use, which all members can read
-	MaxCommandVersion int `json:"max_command_version"` // the newest version that this vipd can read
-	// Behind are the nodes that must be upgraded before the cluster can use the newest version.
+	// Version is the newest version that all members support, and therefore the one in use.
+	Version int `json:"version"`
+	// MaxCommandVersion is the newest version that the local node supports.
+	MaxCommandVersion int `json:"max_command_version"`
+	// Behind lists the nodes that must be upgraded before the cluster can use MaxCommandVersion.
 	Behind []string `json:"behind,omitempty"`
 }
 
-// NodeStatus is the state of a member.
+// NodeStatus describes one member.
 type NodeStatus struct {
-	Name              string            `json:"name"`
-	State             NodeState         `json:"state"`
-	Role              string            `json:"role"` // voter, learner, witness
-	Leader            bool              `json:"leader"`
-	Address           string            `json:"address"`
-	Gossip            string            `json:"gossip,omitempty"`              // where others reach its port for gossip and promises
-	Answers           time.Duration     `json:"answers,omitempty"`             // how long it takes to answer this node; 0: unknown, or it does not vote
-	Version           string            `json:"version,omitempty"`             // of its vipd
-	MaxCommandVersion int               `json:"max_command_version,omitempty"` // the newest version of commands that it can read; 0: unknown
+	Name    string    `json:"name"`
+	State   NodeState `json:"state"`
+	Role    string    `json:"role"` // voter, learner or witness
+	Leader  bool      `json:"leader"`
+	Address string    `json:"address"`          // host:port for Raft and RPC (TCP)
+	Gossip  string    `json:"gossip,omitempty"` // host:port for gossip and lease renewals (UDP)
+	// RoundTrip is how long the node takes to acknowledge a renewal of the local node. It is 0 if the node is not a
+	// voter or has not responded yet.
+	RoundTrip time.Duration `json:"round_trip,omitempty"`
+	// Version is the node's release, and MaxCommandVersion the newest command version that it supports. Both are
+	// zero if they are unknown.
+	Version           string            `json:"version,omitempty"`
+	MaxCommandVersion int               `json:"max_command_version,omitempty"`
 	Drained           bool              `json:"drained,omitempty"`
-	Labels            map[string]string `json:"labels,omitempty"` // from its node file
-	Groups            []string          `json:"groups"`           // the groups that it holds
-	Unfit             string            `json:"unfit,omitempty"`  // the reason why it should hold no group
-	// Failing are the failing checks on this node, such as "nginx: no such process".
-	Failing []string `json:"failing,omitempty"`
+	Labels            map[string]string `json:"labels,omitempty"` // from the node file
+	Groups            []string          `json:"groups"`           // whose Holder is this node
 }
 
-// NodeState says whether a member can hold groups, as the answering node knows it.
+// NodeState is the liveness of a member.
 type NodeState string
 
-// The states of a member.
 const (
-	Alive       NodeState = "alive"
-	NoLease     NodeState = "no lease"    // its daemon runs, but no majority of the voters answers it
-	Failed      NodeState = "failed"      // it fell silent
-	Unreachable NodeState = "unreachable" // this node does not hear it, and has no majority either
-	Leaving     NodeState = "leaving"
-	Off         NodeState = "off" // its daemon was stopped
+	// Alive means that the node's daemon is running and has a lease.
+	Alive NodeState = "alive"
+	// NoLease means that the daemon is running, but has no lease and therefore serves nothing.
+	NoLease NodeState = "no_lease"
+	// Restarting means that the daemon is not responding during a restart-hold. Its host may still be serving.
+	Restarting NodeState = "restarting"
+	// Leaving means that the node is being removed from the cluster.
+	Leaving NodeState = "leaving"
+	// Stopped means that the daemon was shut down cleanly.
+	Stopped NodeState = "stopped"
+	// Failed means that the node's renewals no longer reach a majority of the voters.
+	Failed NodeState = "failed"
+	// Unreachable means that the local node receives nothing from the node, and has no quorum to decide whether it
+	// has failed.
+	Unreachable NodeState = "unreachable"
 )
 
-// GroupStatus is the state of a group.
+// NodeStates lists all values of NodeState.
+func NodeStates() []NodeState {
+	return []NodeState{Alive, NoLease, Restarting, Leaving, Stopped, Failed, Unreachable}
+}
+
+// GroupStatus describes one group.
 type GroupStatus struct {
-	Name       string       `json:"name"`
-	Holder     string       `json:"holder"` // empty: none
-	Next       []string     `json:"next"`   // who takes over by itself if the holder fails, in order; empty: nobody
-	Addresses  []string     `json:"addresses"`
+	Name  string     `json:"name"`
+	State GroupState `json:"state"`
+	// Holder is the node that has the group now. It is empty if no node has it, or if the local node cannot tell.
+	Holder string `json:"holder"`
+	// Assigned is the node that the Raft log names as the holder. It differs from Holder during a move or a
+	// failover, and during an outage. Since, Reason, Why and Generation describe that assignment.
+	Assigned   string       `json:"assigned"`
 	Since      time.Time    `json:"since"`
-	Reason     string       `json:"reason"`       // in words
-	Why        state.Reason `json:"why,omitzero"` // the same for programs
+	Reason     string       `json:"reason"`
+	Why        state.Reason `json:"why,omitzero"` // Reason in a structured form
 	Generation uint64       `json:"generation"`
-	Pinned     bool         `json:"pinned,omitempty"`    // by `vipctl move`
-	Preferred  string       `json:"preferred,omitempty"` // the better node that would have the group if it were not pinned
-	Waiting    string       `json:"waiting,omitempty"`   // the previous holder, if it must release the addresses first
-	Paused     bool         `json:"paused,omitempty"`    // only an operator can move it
-	Nodes      []Candidate  `json:"nodes"`               // sorted by preference
-	// OtherNodes is how many nodes could hold the group and are left out of Nodes. Only Status does that, beyond ten nodes. It
-	// leaves out the nodes that the group excludes, too.
+	// Next lists the nodes that take over automatically if the holder fails, in order.
+	Next      []string `json:"next"`
+	Addresses []string `json:"addresses"`
+	// Pinned reports that an operator chose the holder with `vipctl move`. Preferred is then the node that would
+	// otherwise have the group, if there is one.
+	Pinned    bool   `json:"pinned,omitempty"`
+	Preferred string `json:"preferred,omitempty"`
+	// Standbys is how many nodes could take over from the holder and serve clients.
+	Standbys int `json:"standbys"`
+	// Nodes ranks the nodes for the group, the best first. In a cluster of more than ten nodes, a Status omits the
+	// nodes that the group excludes and the healthy nodes after the tenth; OtherNodes counts the latter.
+	Nodes      []Candidate `json:"nodes"`
 	OtherNodes int         `json:"other_nodes,omitempty"`
-	VRRP       *VRRPStatus `json:"vrrp,omitempty"` // nil: the group has no vrrp section
-	// Lacking contains the reasons why a route or rule could not be added, by node. The group is held anyway.
-	Lacking map[string]string `json:"lacking,omitempty"`
-	// Interruption ended the last time that nobody answered for long enough to notice; nil: none is known. Status leaves it out.
+	VRRP       *VRRPStatus `json:"vrrp,omitempty"` // nil if the group has no vrrp section
+
+	// The remaining fields are only set in the response to a WhyRequest.
+
+	// Summary states State in a sentence.
+	Summary string `json:"summary,omitempty"`
+	// Conditions lists the problems that concern the group.
+	Conditions condition.List `json:"conditions,omitempty"`
+	// Interruption is the event that ended the group's last noticeable outage. It is nil if none is known.
 	Interruption *state.Event `json:"interruption,omitempty"`
-	// Scripts contains the errors of the last run of the group's notify scripts, by node.
-	Scripts map[string]string `json:"scripts,omitempty"`
-	// Unanswered says which nodes get no answer for an address that the holder has; nil: none that asks.
-	Unanswered *Unanswered `json:"unanswered,omitempty"`
-	// Unattached is why the network around the hosts, such as a cloud's, may not send the addresses to the holder; nil: it does, or nobody
-	// has to tell it.
-	Unattached *Unattached `json:"unattached,omitempty"`
 }
 
-// Unattached is what the script `attach` of a group failed with.
-type Unattached struct {
-	Why    string    `json:"why"`
-	Unsure bool      `json:"unsure,omitempty"` // the network does not tell where it sends the group
-	Since  time.Time `json:"since"`
-}
+// GroupState says whether clients are served at a group's addresses.
+type GroupState string
 
-// IsReached reports whether clients reach what the holder has, as far as the other nodes and the network around them can tell.
-func (g GroupStatus) IsReached() bool {
-	if g.Unattached != nil && !g.Unattached.Unsure {
-		return false
-	}
-	u := g.Unanswered
-	return u == nil || len(u.Answered) > 0 || u.What != SilenceDropped && u.What != SilenceOtherHost
-}
-
-// Unanswered says that other nodes on the clients' network ask for an address of a group, and some get no answer.
-type Unanswered struct {
-	Address    string    `json:"address"`
-	Interface  string    `json:"interface"`
-	VirtualMAC bool      `json:"virtual_mac,omitempty"`
-	Silent     []string  `json:"silent"`             // nodes that get no answer
-	Answered   []string  `json:"answered,omitempty"` // nodes that get one
-	Since      time.Time `json:"since"`              // when the first of them asked in vain
-	What       string    `json:"what"`               // one of the values below
-	By         string    `json:"by,omitempty"`       // the hardware address of a host outside the cluster that answers instead
-	Before     []string  `json:"before,omitempty"`   // nodes on which the group was not reached either
-}
-
-// Values of Unanswered.What.
 const (
-	SilenceDropped     = "dropped"     // the nodes reach the holder itself there
-	SilenceOtherHost   = "other_host"  // a host outside the cluster answers instead
-	SilenceOnlyPings   = "only_pings"  // the holder is found by ARP or neighbour discovery, but answers pings only at its own address
-	SilenceUnreachable = "unreachable" // the nodes do not reach the holder there at all, so perhaps they are cut off
+	// GroupServing means that a node has the addresses, other nodes can reach them, and the holder's checks pass.
+	GroupServing GroupState = "serving"
+	// GroupBackup means that the holder's virtual router is in the VRRP state BACKUP, because a router outside the
+	// cluster has the addresses.
+	GroupBackup GroupState = "backup"
+	// GroupUnverified means that a node has the addresses, but nothing confirms that clients can reach them.
+	GroupUnverified GroupState = "unverified"
+	// GroupDegraded means that a node has the addresses, but one of the group's health checks is failing there.
+	GroupDegraded GroupState = "degraded"
+	// GroupUnreachable means that a node has the addresses, but traffic does not reach them.
+	GroupUnreachable GroupState = "unreachable"
+	// GroupDown means that no node has the addresses.
+	GroupDown GroupState = "down"
+	// GroupUnknown means that the local node cannot tell whether any node has the addresses.
+	GroupUnknown GroupState = "unknown"
 )
 
-// VRRPStatus is the state of a group's virtual router, which runs on the holder.
+// GroupStates lists all values of GroupState.
+func GroupStates() []GroupState {
+	return []GroupState{
+		GroupServing, GroupBackup, GroupUnverified, GroupDegraded, GroupUnreachable, GroupDown, GroupUnknown,
+	}
+}
+
+// Up reports whether the group has a holder and no outage is known.
+func (s GroupState) Up() bool {
+	return s == GroupServing || s == GroupBackup || s == GroupUnverified
+}
+
+// Settled reports whether the node that the Raft log names has the group, so that no move is in progress.
+func (g GroupStatus) Settled() bool { return g.Holder != "" && g.Holder == g.Assigned }
+
+// VRRPStatus describes a group's virtual router, which runs on the holder.
 type VRRPStatus struct {
 	RouterID  uint8  `json:"virtual_router_id"`
 	Version   uint8  `json:"version"`
 	Interface string `json:"interface"`
-	// State is INIT, BACKUP or MASTER. It is empty if no node runs the router or if the holder has not reported it yet.
-	// Only a MASTER has the group's addresses.
+	// State is INIT, BACKUP or MASTER. It is empty if no node runs the router, or if the holder has not reported it
+	// yet. Only a MASTER has the group's addresses.
 	State string `json:"state"`
-	// Alone means that the answering node has lost the majority and runs the router without the cluster. Other nodes may
-	// do the same.
-	Alone    bool      `json:"alone,omitempty"`
-	Since    time.Time `json:"since,omitzero"` // start of the state
-	Priority uint8     `json:"priority"`       // in the cluster's adverts
-	Master   string    `json:"master"`         // source address of the master's adverts; empty: unknown
+	// Fallback reports that the local node has lost its quorum and runs the router independently of the cluster.
+	// Other nodes may do the same.
+	Fallback bool      `json:"fallback,omitempty"`
+	Since    time.Time `json:"since,omitzero"` // when the router entered State
+	Priority uint8     `json:"priority"`       // in the cluster's advertisements
+	Master   string    `json:"master"`         // source address of the master's advertisements; empty if unknown
 	Sent     uint64    `json:"adverts_sent"`
 	Unsent   uint64    `json:"adverts_not_sent"` // rejected by the kernel
-	Received uint64    `json:"adverts_received"` // accepted ones
-	// Dropped is the number of rejected packets by reason.
+	Received uint64    `json:"adverts_received"` // and accepted
+	// Dropped counts the rejected packets by reason.
 	Dropped map[string]uint64 `json:"dropped"`
 }
 
-// FenceCounters are the numbers of packets that this host's fence has dropped.
+// FenceCounters describes the local node's packet filter.
 type FenceCounters struct {
-	Enforced bool              `json:"enforced"` // false: `fence: none`
-	Open     bool              `json:"open"`
-	Dropped  map[string]uint64 `json:"dropped,omitempty"`
+	Enforced bool `json:"enforced"` // false with `fence: none`
+	Open     bool `json:"open"`
+	// Dropped counts the dropped packets by protocol and direction, with keys such as "ipv4_in".
+	Dropped map[string]uint64 `json:"dropped,omitempty"`
 }
 
-// WhyRequest asks for the rank of every node for a group.
+// WhyRequest asks for the state of one group, with the complete ranking of the nodes.
 type WhyRequest struct {
 	Group string `json:"group"`
 }
 
-// Candidate is a node's rank for a group. Status leaves out its Terms.
+// Candidate is a node's rank for a group. A Status omits its Terms.
 type Candidate = placement.Candidate
 
-// ChecksRequest asks for the results of all checks.
+// ChecksRequest asks for the results of all health checks.
 type ChecksRequest struct{}
 
-// CheckList contains all checks.
+// CheckList lists all health checks.
 type CheckList struct {
 	Checks []CheckStatus `json:"checks"`
 }
 
-// CheckStatus is a check with its results on the nodes that run it. Those are the nodes that may hold a group with this
-// check.
+// CheckStatus describes a health check and its results. A node runs the check if it may hold a group that uses it.
 type CheckStatus struct {
 	Name     string        `json:"name"`
-	What     string        `json:"what"`            // what it checks, such as "process nginx"
-	About    state.About   `json:"about,omitempty"` // what is to blame when it fails
+	What     string        `json:"what"`            // for example "process nginx"
+	About    state.About   `json:"about,omitempty"` // what a failure of the check indicates
 	Interval time.Duration `json:"interval"`
-	Groups   []CheckUse    `json:"groups"` // the groups that use it
+	Groups   []CheckUse    `json:"groups"`
 	Nodes    []CheckResult `json:"nodes"`
 }
 
 // CheckUse describes how a group uses a check.
 type CheckUse struct {
-	Group  string `json:"group"`
-	Weight int    `json:"weight"` // 0: the group cannot be on a node where the check fails
-	// Reverse inverts the sign of the weight. With weight 0 it excludes nodes where the check succeeds.
+	Group string `json:"group"`
+	// Weight adjusts a node's priority. With weight 0, a node on which the check fails cannot hold the group.
+	Weight int `json:"weight"`
+	// Reverse inverts the sign of Weight. With weight 0, it excludes the nodes on which the check passes.
 	Reverse bool `json:"reverse,omitempty"`
 }
 
-// CheckResult is the result of a check on a node.
+// CheckResult is the result of a check on one node.
 type CheckResult struct {
-	Node  string    `json:"node"`
-	State string    `json:"state"`           // ok, failing, or waiting for the first result
-	Since time.Time `json:"since,omitzero"`  // start of the state, according to the node's clock
-	Value int       `json:"value,omitempty"` // the number in the file of a file check
-	Text  string    `json:"text,omitempty"`  // the text of the last run
+	Node string `json:"node"`
+	// State is "ok", "failing", "waiting" before the first result, or "unknown" if the node is not reporting.
+	State string    `json:"state"`
+	Since time.Time `json:"since,omitzero"`  // when State began, by the node's clock
+	Value int       `json:"value,omitempty"` // the number that a file check read
+	Text  string    `json:"text,omitempty"`  // the output of the last run
 }
 
-// EventsRequest asks for events. Empty fields match all.
+// EventsRequest asks for the cluster's history. A zero filter field matches all events.
 type EventsRequest struct {
-	After  uint64    `json:"after,omitempty"`  // events newer than this one
-	Since  time.Time `json:"since,omitzero"`   // events not older than this
-	Group  string    `json:"group,omitempty"`  // events of this group
-	Node   string    `json:"node,omitempty"`   // events of this node
-	Follow bool      `json:"follow,omitempty"` // continue with new events
-	// Each is called for each event. missed means that older events were deleted before they could be sent. An error ends the
-	// request; the daemon gets one when the client is gone.
+	After  uint64    `json:"after,omitempty"`  // only events with a higher Seq
+	Since  time.Time `json:"since,omitzero"`   // only events at or after this time
+	Group  string    `json:"group,omitempty"`  // only events of this group
+	Node   string    `json:"node,omitempty"`   // only events of this node
+	Follow bool      `json:"follow,omitempty"` // keep sending new events
+	// Each is called for each event. missed reports that older events were dropped from the history before they
+	// could be sent. An error ends the request; in the daemon, Each returns one when the client has disconnected.
 	Each func(e *state.Event, missed bool) error `json:"-"`
 }
 
 // Wants reports whether an event matches the request.
 func (r EventsRequest) Wants(e *state.Event) bool {
-	return e.Seq > r.After && !e.At.Before(r.Since) &&
-		(r.Group == "" || r.Group == e.Group) && (r.Node == "" || r.Node == e.Node || r.Node == e.From)
+	groupMatches := r.Group == "" || r.Group == e.Group
+	nodeMatches := r.Node == "" || r.Node == e.Node || r.Node == e.From
+	return e.Seq > r.After && !e.At.Before(r.Since) && groupMatches && nodeMatches
 }
 
-// EventsResult follows the last event.
+// EventsResult is sent after the last event.
 type EventsResult struct {
-	// Last is the newest event in the history, whether it matches or not. Use it as After in the next request.
+	// Last is the Seq of the newest event in the history, whether or not it matched. Pass it as After to continue.
 	Last uint64 `json:"last"`
 }
 
-// HealthRequest asks whether the node can do its work, and for which groups it answers.
+// HealthRequest asks for the part of the snapshot that load balancers need. It is much cheaper than a StatusRequest.
 type HealthRequest struct{}
 
-// Health is a node's answer to load balancers.
+// Health says whether a node can hold groups, and which groups it holds.
 type Health struct {
 	Node string `json:"node"`
-	// Lease is how long the answer is valid, counted from the request. Without a lease a node answers for nothing.
+	// Lease is how long the response stays valid, counted from the request. It is 0 if the node has no lease.
 	Lease time.Duration `json:"lease"`
-	Holds []string      `json:"holds"` // groups whose addresses this host has, in order
-	// Unanswered says, by group that this host has, which other nodes get no answer for it.
-	Unanswered map[string]string `json:"unanswered,omitempty"`
-	// Problem is why the node can hold no group; empty: it can.
+	// Holds maps each group whose addresses are on this host to its state.
+	Holds map[string]GroupState `json:"holds"`
+	// Problem says why the node cannot hold any group. It is empty if the node can.
 	Problem string `json:"problem,omitempty"`
 }
 
-// MetricsRequest asks for what the node tells Prometheus.
+// MetricsRequest asks for the node's Prometheus metrics.
 type MetricsRequest struct{}
 
-// Metrics are a node's metrics.
+// Metrics holds a node's metrics.
 type Metrics struct {
-	// Text is in Prometheus's format. It follows the result as it is: at hundreds of groups, JSON would double the cost of a scrape.
+	// Text is in the Prometheus text format. It is sent verbatim after the JSON result, because escaping it would
+	// double the cost of a scrape with hundreds of groups.
 	Text []byte `json:"-"`
 }

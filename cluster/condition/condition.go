@@ -89,26 +89,3 @@ func (c Condition) Remedy() string {
 func (c Condition) expand(template string) string {
 	return strings.NewReplacer("{group}", c.Subject, "{node}", c.Node).Replace(template)
 }
-
-// Sort orders conditions by severity, then by their position in the table, then by subject.
-func Sort(conditions []Condition) {
-	slices.SortStableFunc(conditions, func(a, b Condition) int {
-		return cmp.Or(
-			a.Severity.Compare(b.Severity),
-			cmp.Compare(a.Code.position(), b.Code.position()),
-			cmp.Compare(a.Subject, b.Subject),
-			cmp.Compare(a.Node, b.Node),
-			cmp.Compare(a.Detail, b.Detail),
-		)
-	})
-}
-
-// Find returns the first condition with the given code and subject.
-func Find(conditions []Condition, code Code, subject string) (Condition, bool) {
-	for _, c := range conditions {
-		if c.Code == code && c.Subject == subject {
-			return c, true
-		}
-	}
-	return Condition{}, false
-}

@@ -39,8 +39,8 @@ func TestUnknownCodeIsAWarning(t *testing.T) {
 }
 
 func TestSortPutsCriticalConditionsFirst(t *testing.T) {
-	conditions := []Condition{OfNode(DiskSlow, "a", ""), OfNode(VRRPFallback, "a", ""), OfGroup(GroupDown, "web", "", "")}
-	Sort(conditions)
+	conditions := List{OfNode(DiskSlow, "a", ""), OfNode(VRRPFallback, "a", ""), OfGroup(GroupDown, "web", "", "")}
+	conditions.Sort()
 	for i, want := range []Code{GroupDown, VRRPFallback, DiskSlow} {
 		if conditions[i].Code != want {
 			t.Errorf("condition %d is %s, want %s", i, conditions[i].Code, want)

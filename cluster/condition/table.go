@@ -25,6 +25,7 @@ const (
 	AttachUnverified     Code = "attach_unverified"
 	GroupPartlyReachable Code = "group_partly_reachable"
 	PingsDropped         Code = "pings_dropped"
+	GroupNotProbed       Code = "group_not_probed"
 
 	SinglePointOfFailure Code = "single_point_of_failure"
 	TwoVoters            Code = "two_voters"
@@ -36,7 +37,9 @@ const (
 	NodeStopped      Code = "node_stopped"
 	NodeWithoutLease Code = "node_without_lease"
 	NodeDrained      Code = "node_drained"
+	NodeUnfit        Code = "node_unfit"
 	RestartHold      Code = "restart_hold"
+	NodeRestarting   Code = "node_restarting"
 	SecretOutdated   Code = "secret_outdated"
 	UpgradePending   Code = "upgrade_pending"
 
@@ -47,6 +50,7 @@ const (
 
 	CheckFailing   Code = "check_failing"
 	InterfaceDown  Code = "interface_down"
+	BondDegraded   Code = "bond_degraded"
 	CannotHold     Code = "cannot_hold"
 	Blackholed     Code = "blackholed"
 	RoutesMissing  Code = "routes_missing"
@@ -101,8 +105,8 @@ var table = []Definition{
 	},
 	{
 		Code: StartupBlocked, Severity: Critical,
-		Message: "{node} cannot start",
-		Remedy:  "The daemon continues by itself once the cause is fixed.",
+		Message: "{node} is waiting to start",
+		Remedy:  "The daemon continues by itself as soon as it can.",
 	},
 	{
 		Code: DroppedByRecovery, Severity: Critical,
@@ -112,7 +116,8 @@ var table = []Definition{
 	{
 		Code: NodeRemoved, Severity: Critical,
 		Message: "{node} was removed from the cluster",
-		Remedy:  "Run `vipctl leave --force` on {node}. It can then join again.",
+		Remedy: "To rejoin, run `vipctl token` on a member and pass its output to `vipctl join -` on {node}. " +
+			"To forget the cluster, run `vipctl leave` on {node}.",
 	},
 	{
 		Code: DuplicateNode, Severity: Critical,
@@ -206,12 +211,17 @@ var table = []Definition{
 		Remedy: "Check the firewall and NAT rules of {node}, then IP source guard and port security on the " +
 			"switch.",
 	},
+	{
+		Code: GroupNotProbed, Severity: Info,
+		Message: "vipd does not test whether clients can reach {group}",
+		Remedy:  "Monitor the address from outside the cluster.",
+	},
 
 	// Redundancy.
 	{
 		Code: SinglePointOfFailure, Severity: Warning,
 		Message: "A failure of {node} would cause an outage",
-		Remedy:  "Fix the other conditions, or add a node.",
+		Remedy:  "Fix the other conditions, or add a node. `vipctl why GROUP` shows which nodes can take over.",
 	},
 	{
 		Code: TwoVoters, Severity: Warning,
@@ -258,9 +268,19 @@ var table = []Definition{
 		Remedy:  "Run `vipctl undrain {node}` when the maintenance is over.",
 	},
 	{
+		Code: NodeUnfit, Severity: Warning,
+		Message: "{node} cannot hold any group",
+		Remedy:  "Run `journalctl -u vipd` on {node} for details.",
+	},
+	{
 		Code: RestartHold, Severity: Warning,
 		Message: "{node} has a restart-hold, which delays failover if it crashes",
 		Remedy:  "Restart vipd on {node}, or wait until the hold expires.",
+	},
+	{
+		Code: NodeRestarting, Severity: Warning,
+		Message: "{node} is not responding during its restart-hold",
+		Remedy:  "If the daemon does not return, its groups fail over when the hold expires.",
 	},
 	{
 		Code: SecretOutdated, Severity: Warning,
@@ -307,6 +327,11 @@ var table = []Definition{
 		Code: InterfaceDown, Severity: Warning,
 		Message: "An interface of {node} is unusable",
 		Remedy:  "Check `ip link` on {node}, the cable and the switch port.",
+	},
+	{
+		Code: BondDegraded, Severity: Warning,
+		Message: "A bond of {node} has lost a link",
+		Remedy:  "Run `vipctl bond` on {node} to see which link is down.",
 	},
 	{
 		Code: CannotHold, Severity: Warning,

@@ -38,3 +38,10 @@ func (t *Tracker) Stamp(current []Condition, now time.Time) {
 	}
 	t.firstSeen = firstSeen
 }
+
+// FirstSeen returns when Stamp first saw a condition. It returns the zero time if the last call did not include it.
+func (t *Tracker) FirstSeen(c Condition) time.Time {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.firstSeen[identity{c.Code, c.Subject, c.Node}]
+}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+	dto "github.com/prometheus/client_model/go"
 
 	"vipd/cluster/health"
 	"vipd/cluster/state"
@@ -35,6 +36,14 @@ func NewCounters() *Counters {
 			Buckets: []float64{.005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10}}, []string{"cause"}),
 		leaders: with.NewCounter(prometheus.CounterOpts{Name: "vipd_leader_changes_total", Help: "New leaders that this node heard of."}),
 	}
+}
+
+// Gather returns the counters, after counting the new events of view. view is nil if the node is not a member.
+func (c *Counters) Gather(view *state.State) ([]*dto.MetricFamily, error) {
+	if view != nil {
+		c.countHistory(view)
+	}
+	return c.registry.Gather()
 }
 
 // countHistory counts new events in the cluster's history. It does not count those from before the daemon's start, because

@@ -1,46 +1,26 @@
 package member
 
 import (
-	"fmt"
+	"errors"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/prometheus/common/expfmt"
 
-	"vipd/cluster/api"
 	"vipd/cluster/state"
 )
 
-// metricsOfGroups returns what a node of three knows of n groups, of which it has the first.
-func metricsOfGroups(n int) NodeMetrics {
-	of := NodeMetrics{Status: api.Status{Node: "a", Version: "1", Cluster: "c", Quorum: true}, Active: map[string]uint64{"g0": 1}}
-	for _, name := range []string{"a", "b", "c"} {
-		of.Status.Nodes = append(of.Status.Nodes, api.NodeStatus{Name: name, Role: "voter", State: "alive"})
+// countersText returns the counters in the Prometheus text format.
+func countersText(c *Counters) (string, error) {
+	families, err := c.Gather(nil)
+	var text strings.Builder
+	for _, family := range families {
+		_, writeErr := expfmt.MetricFamilyToText(&text, family)
+		err = errors.Join(err, writeErr)
 	}
-	for i := range n {
-		g := api.GroupStatus{Name: fmt.Sprint("g", i), Holder: "a", Since: time.Unix(1_700_000_000, 0)}
-		for _, name := range []string{"a", "b", "c"} {
-			g.Nodes = append(g.Nodes, api.Candidate{Node: name, Eligible: name != "c"})
-		}
-		of.Status.Groups = append(of.Status.Groups, g)
-	}
-	return of
-}
-
-func TestText(t *testing.T) {
-	text, err := NewCounters().Text(metricsOfGroups(2))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, want := range []string{
-		`vipd_group_active{group="g0"} 1`, `vipd_group_active{group="g1"} 0`, `vipd_group_holder{group="g1",node="a"} 1`,
-		`vipd_group_eligible_nodes{group="g0"} 2`, `vipd_voters_spare 1`, `vipd_members{state="alive"} 3`, `vipd_lease_held 1`,
-	} {
-		if !strings.Contains(string(text), want+"\n") {
-			t.Errorf("%s is missing", want)
-		}
-	}
+	return text.String(), err
 }
 
 // What the history had when the daemon started is not counted; each later move is, by its cause.
@@ -64,12 +44,12 @@ func TestMoves(t *testing.T) {
 		event(7*command, state.Event{Kind: state.EventHolder, Group: "web", From: "a", Why: failed.Why}), event(8*command, failed))
 	c.countHistory(view)
 	c.countHistory(view)
-	text, err := c.Text(NodeMetrics{})
+	text, err := countersText(c)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var got []string
-	for line := range strings.Lines(string(text)) {
+	for line := range strings.Lines(text) {
 		if strings.HasPrefix(line, "vipd_group_moves_total") {
 			got = append(got, strings.TrimSpace(line))
 		}
@@ -92,17 +72,8 @@ func TestInterruptionAfterScrape(t *testing.T) {
 	c.countHistory(view)
 	view.History = append(view.History, &state.Event{Seq: 3, Kind: state.EventActive, Group: "web", Node: "b", Generation: 7, Duration: time.Second})
 	c.countHistory(view)
-	text, err := c.Text(NodeMetrics{})
-	if want := `vipd_group_interruption_seconds_count{cause="preempt"} 1`; err != nil || !strings.Contains(string(text), want) {
+	text, err := countersText(c)
+	if want := `vipd_group_interruption_seconds_count{cause="preempt"} 1`; err != nil || !strings.Contains(text, want) {
 		t.Errorf("%s is missing: %v", want, err)
-	}
-}
-
-func BenchmarkText(b *testing.B) {
-	c, n := NewCounters(), metricsOfGroups(250)
-	for b.Loop() {
-		if _, err := c.Text(n); err != nil {
-			b.Fatal(err)
-		}
 	}
 }

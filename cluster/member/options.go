@@ -3,7 +3,7 @@
 // permission.
 //
 // A [Joiner] asks a member to let this host in, by the cluster's secret or by a join token, and the member's [Admitter]
-// decides. [Counters] and [NodeMetrics] are for Prometheus.
+// decides. [Counters] are for Prometheus.
 package member
 
 import (

@@ -1,3 +1,5 @@
+// Package overview presents the history of a cluster to people: each event as a line of text, and the holders of the
+// groups as a [Chart].
 package overview
 
 import (

@@ -49,7 +49,7 @@ func GroupHistories(now []api.GroupStatus, history []*state.Event, from, to time
 	for i, status := range now {
 		g := &groups[i]
 		g.Name = status.Name
-		first := Holding{Node: status.Holder, From: from}
+		first := Holding{Node: status.Assigned, From: from}
 		if about := events[g.Name]; len(about) == 0 {
 			if status.Since.After(from) {
 				first.From = status.Since

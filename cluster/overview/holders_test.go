@@ -57,7 +57,7 @@ func TestGroups(t *testing.T) {
 		{"the history begins with an answer", "b", []*state.Event{active(5, "b", 0)}, []string{"b 5-9000"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			groups := GroupHistories([]api.GroupStatus{{Name: "web", Holder: c.now}}, c.events, noon, at(9000))
+			groups := GroupHistories([]api.GroupStatus{{Name: "web", Assigned: c.now}}, c.events, noon, at(9000))
 			if diff := cmp.Diff(c.want, told(groups[0])); diff != "" {
 				t.Errorf("(-want +got):\n%s", diff)
 			}
@@ -67,7 +67,7 @@ func TestGroups(t *testing.T) {
 
 func TestPartOfTheHistory(t *testing.T) {
 	events := []*state.Event{holder(1000, "a", "b"), active(1002, "b", 2), holder(5000, "b", "a"), active(5002, "a", 2)}
-	groups := GroupHistories([]api.GroupStatus{{Name: "web", Holder: "a"}}, events, at(2000), at(3000))
+	groups := GroupHistories([]api.GroupStatus{{Name: "web", Assigned: "a"}}, events, at(2000), at(3000))
 	if diff := cmp.Diff([]string{"b 1002-5000"}, told(groups[0])); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}

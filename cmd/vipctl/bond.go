@@ -88,7 +88,7 @@ func bondsText(bonds api.Bonds, p paint) string {
 	var rows []row
 	for _, b := range bonds.Bonds {
 		rows = append(rows, row{
-			cells: []string{b.Name, kindText(b), linkText(b), orDash(b.Active), usableText(b), list(b.Groups, maxNames)},
+			cells: []string{b.Name, kindText(b), linkText(b), orDash(b.Active), usableText(b), list(b.Groups, maxListed)},
 			notes: bondNotes(b, p), bad: b.Ineligible != "",
 		})
 	}

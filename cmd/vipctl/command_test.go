@@ -80,12 +80,12 @@ func TestVersionWithoutDaemon(t *testing.T) {
 }
 
 func TestCompletion(t *testing.T) {
-	d := daemon{status: three(longAgo)}
+	d := daemon{status: healthyPair(longAgo)}
 	t.Setenv("VIPD_SOCKET", serve(t, &d))
 	for args, want := range map[string]string{
-		"move":     "a\nmail\nweb\n:4\n",
-		"move web": "n1\nn2\nnode-three\n:4\n",
-		"undrain":  "n1\nn2\nnode-three\n:4\n",
+		"move":     "web\n:4\n",
+		"move web": "n1\nn2\nnas\n:4\n",
+		"undrain":  "n1\nn2\nnas\n:4\n",
 	} {
 		got := vipctl(t.Context(), "", append(append([]string{"__complete"}, strings.Fields(args)...), "")...)
 		if got.stdout.String() != want {

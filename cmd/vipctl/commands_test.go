@@ -78,14 +78,14 @@ var outage = &state.Event{
 }
 
 var standings = api.Status{Groups: []api.GroupStatus{
-	{Name: "web", Holder: "n2", Next: []string{"n4", "n1", "n6"}, Reason: "preempt: priority 90 is better than 80 of n1 (check nginx fails: -20)", Interruption: outage, Nodes: []api.Candidate{
+	{Name: "web", State: api.GroupServing, Summary: "web is served by n2.", Holder: "n2", Assigned: "n2", Next: []string{"n4", "n1", "n6"}, Reason: "preempt: priority 90 is better than 80 of n1 (check nginx fails: -20)", Interruption: outage, Nodes: []api.Candidate{
 		{Node: "n2", Eligible: true, Priority: 80, HoldingPriority: 90, Terms: []placement.Term{{By: 90, What: "the configured priority"}, {By: 0, What: "check nginx is ok"}, {By: -10, What: "bond0 has 1 of 2 links usable"}}},
 		{Node: "n4", Eligible: true, Priority: 90, ApartConflicts: 2, Terms: []placement.Term{{By: 90, What: "the configured priority"}}},
 		{Node: "n1", Eligible: true, Priority: 80, Adjusted: "check nginx fails: -20", Damped: "it lost web twice within 1m, and is not preferred until it has been stable for 1m"},
 		{Node: "n6", Eligible: true, Priority: 1, Adjusted: "check nginx fails: -120", Terms: []placement.Term{{By: 100, What: "the configured priority"}, {By: -120, What: "check nginx fails"}}},
 		{Node: "n3", Priority: 70, Why: "it is silent", Adjusted: "check uplink is ok: +10"}, {Node: "n5", Why: "check port fails: connection refused"},
 	}},
-	{Name: "db", Next: []string{}, Reason: "n1: it fell silent", Nodes: []api.Candidate{{Node: "n1", Why: "it has no lease"}}},
+	{Name: "db", State: api.GroupDown, Summary: "No node is serving db.", Next: []string{}, Reason: "n1: it fell silent", Nodes: []api.Candidate{{Node: "n1", Why: "it has no lease"}}},
 }}
 
 var simulated = api.SimulateResult{Unchanged: 3, Assumed: []string{"automatic moves are paused"}, Groups: []placement.Outcome{
@@ -192,8 +192,8 @@ func TestCommands(t *testing.T) {
 		{name: "profile with one value", args: "profile --lease 400ms", daemon: &daemon{profile: state.LAN}},
 		{name: "profile with all values", args: "profile fast --renew 10ms --lease 60ms --margin 6ms", daemon: &daemon{profile: state.LAN}},
 		{name: "profile of no such name", args: "profile moon"},
-		{name: "move", args: "move web n2", daemon: &daemon{moved: api.GroupStatus{Name: "web", Holder: "n2", Reason: "moved by an operator"}, says: []string{"moving web to n2"}}},
-		{name: "move that waits", args: "move web n2", daemon: &daemon{moved: api.GroupStatus{Name: "web", Holder: "n2", Waiting: "n1"}}},
+		{name: "move", args: "move web n2", daemon: &daemon{moved: api.GroupStatus{Name: "web", Holder: "n2", Assigned: "n2", Reason: "moved by an operator"}, says: []string{"moving web to n2"}}},
+		{name: "move that waits", args: "move web n2", daemon: &daemon{moved: api.GroupStatus{Name: "web", Holder: "n1", Assigned: "n2"}}},
 		{name: "move by itself again", args: "move web --auto", daemon: &daemon{moved: api.GroupStatus{Name: "web", Holder: "n2"}}},
 		{name: "move to a node and by itself", args: "move web n2 --auto"},
 		{name: "move refused", args: "move web n9", daemon: &daemon{refuse: "n9 is not a member"}},
@@ -213,14 +213,11 @@ func TestCommands(t *testing.T) {
 		{name: "secret status while it is rotated", args: "secret status", daemon: &daemon{secret: rotated}},
 		{name: "secret status in JSON", args: "secret status -o json", daemon: &daemon{secret: rotated}},
 		{name: "secret status of one that missed it", args: "secret status", daemon: &daemon{secret: api.SecretStatus{Fingerprint: "0123", Outdated: true}}},
-		{name: "status while the secret is rotated", args: "status", daemon: &daemon{status: api.Status{Cluster: "c1", Leader: "n1", Quorum: true, Secret: &rotated}}},
+		{name: "status while the secret is rotated", args: "status", daemon: &daemon{status: api.Status{Health: api.OK, Summary: "All 2 groups are served.", Cluster: "c1", Leader: "n1", Quorum: true, Secret: &rotated}}},
 		{name: "pause", args: "pause --reason switch --for 2h", daemon: &daemon{status: api.Status{Paused: paused}}},
 		{name: "pause for ever in JSON", args: "pause -o json", daemon: &daemon{status: api.Status{Paused: &state.Pause{Since: paused.Since, By: "n1"}}}},
 		{name: "resume", args: "resume"},
-		{name: "why while a host outside has the address", args: "why web", daemon: &daemon{status: api.Status{Groups: []api.GroupStatus{{Name: "web", Holder: "n1", Next: []string{"n2"}, Reason: "new group", Waiting: "a host outside the cluster"}}}}},
-		{name: "why without a successor", args: "why web", daemon: &daemon{status: api.Status{Groups: []api.GroupStatus{{Name: "web", Holder: "n1", Reason: "new group"}}}}},
-		{name: "why while paused", args: "why web", daemon: &daemon{status: api.Status{Groups: []api.GroupStatus{{Name: "web", Reason: "n1: it fell silent", Paused: true}}}}},
-		{name: "status while paused", args: "status", daemon: &daemon{status: api.Status{Cluster: "c1", Leader: "n1", Quorum: true, Paused: paused}}},
+		{name: "why without a successor", args: "why web", daemon: &daemon{status: api.Status{Groups: []api.GroupStatus{{Name: "web", State: api.GroupServing, Summary: "web is served by n1.", Holder: "n1", Assigned: "n1", Reason: "new group"}}}}},
 		{name: "restart-hold", args: "restart-hold 20s", daemon: &daemon{hold: api.RestartHoldResult{Left: 19987 * time.Millisecond, Groups: []string{"db", "web"}}, says: []string{"asking the voters for a lease of 20s"}}},
 		{name: "restart-hold of nothing", args: "restart-hold 20s", daemon: &daemon{hold: api.RestartHoldResult{Left: 20 * time.Second, Groups: []string{}}}},
 		{name: "restart-hold in JSON", args: "restart-hold 20s -o json", daemon: &daemon{hold: api.RestartHoldResult{Left: 20 * time.Second, Groups: []string{"web"}}}},

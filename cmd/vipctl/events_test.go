@@ -11,7 +11,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"vipd/cluster/api"
 	"vipd/cluster/state"
 )
 
@@ -44,7 +43,7 @@ func someEvents() []state.Event {
 
 // The picture names who held the group, and for how long nobody did.
 func TestEventsAsPicture(t *testing.T) {
-	d := daemon{events: someEvents(), status: three(longAgo)}
+	d := daemon{events: someEvents(), status: healthyPair(longAgo)}
 	socket, file := serve(t, &d), filepath.Join(t.TempDir(), "outage.svg")
 	i := vipctl(t.Context(), "", "events", "--socket", socket, "--group", "web", "--svg", file)
 	drawn, err := os.ReadFile(file)
@@ -125,7 +124,7 @@ func (b both) Write(p []byte) (int, error) {
 }
 
 func TestWatchWithoutATerminal(t *testing.T) {
-	d := &daemon{status: api.Status{Node: "n1", Cluster: "c1", Leader: "n1", Quorum: true}, events: someEvents(), happens: make(chan state.Event, 1)}
+	d := &daemon{status: healthyPair(longAgo), events: someEvents(), happens: make(chan state.Event, 1)}
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	next := someEvents()[4]
@@ -134,7 +133,7 @@ func TestWatchWithoutATerminal(t *testing.T) {
 	out := trigger{on: "n1 → n3", do: cancel}
 	code := run(ctx, []string{"watch", "--socket", serve(t, d)}, strings.NewReader(""), &out, &strings.Builder{})
 	text := out.text.String()
-	if code != exitDone || !strings.HasPrefix(text, "The cluster works, but has no groups yet.\ncluster c1: n1 leads\n") || strings.Contains(text, "\x1b") {
+	if code != exitDone || !strings.HasPrefix(text, "OK: web is served by n1.") || strings.Contains(text, "\x1b") {
 		t.Errorf("exit %d, output:\n%s", code, text)
 	}
 	if n := strings.Count(text, "2026-01-02"); n != followedBefore+1 {
@@ -144,7 +143,7 @@ func TestWatchWithoutATerminal(t *testing.T) {
 
 // A node that is back says why it was silent. Then that is the reason of its groups' moves, also of those on the screen.
 func TestWatchedEventsAreExplained(t *testing.T) {
-	d := &daemon{status: three(longAgo), events: someEvents()}
+	d := &daemon{status: healthyPair(longAgo), events: someEvents()}
 	c, view, history := &ctl{socket: serve(t, d), stderr: &strings.Builder{}, timeout: time.Minute}, statusView{}, eventList{}
 	for _, reason := range []string{"n1: it fell silent", "n1: its vipd was killed or crashed"} {
 		d.events[4].Reason = reason

@@ -44,10 +44,10 @@ again. With --auto instead of a node, it does so at once.`,
 
 func moveText(g api.GroupStatus, _ paint) string {
 	switch {
-	case g.Holder == "":
+	case g.Assigned == "":
 		return fmt.Sprintf("no node holds %s: %s\n", g.Name, g.Reason)
-	case g.Waiting != "":
-		return fmt.Sprintf("%s moves to %s as soon as %s has released it\n", g.Name, g.Holder, g.Waiting)
+	case !g.Settled():
+		return fmt.Sprintf("%s is moving to %s\n", g.Name, g.Assigned)
 	}
 	return fmt.Sprintf("%s holds %s: %s\n", g.Holder, g.Name, g.Reason)
 }

@@ -11,84 +11,87 @@ import (
 	"github.com/spf13/cobra"
 
 	"vipd/cluster/api"
-	"vipd/cluster/overview"
+	"vipd/cluster/condition"
 )
 
 func (c *ctl) statusCommand() *cobra.Command {
 	var wide, wait bool
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Show the nodes, the groups and their holders",
-		Long: `status shows the cluster as this host's node sees it. The first sentence says whether all is well. Then come problems
-with their remedies, the nodes, and for each group its holder, since when, and why.
+		Short: "Show the health of the cluster, its nodes and its groups",
+		Long: `status shows the cluster as the local node sees it. The first line says whether clients are served, and whether
+they still would be after a failure. It is followed by the current problems, each with its code and a remedy, and
+then by the nodes and the groups. A change can take up to 20 seconds to show; most show within a second.
 
 STATE of a node:
-  alive         it may hold addresses
-  no lease      its daemon runs, but may not hold addresses at present
-  off           its daemon was stopped
-  failed        it no longer responds
-  unreachable   this node does not hear from it, and has no majority to decide whether it has failed
+  alive         it has a lease and can hold groups
+  no_lease      its daemon is running, but has no lease
+  restarting    it is not responding during a restart-hold
+  leaving       it is being removed from the cluster
+  stopped       its daemon was shut down
+  failed        it no longer reaches a majority of the voters
+  unreachable   the local node cannot reach it, and has no quorum to decide whether it has failed
 
-For a group without a holder, status shows the reason for each node. SINCE is the time since the group was assigned to
-its holder. NEXT takes over by itself if the holder fails; "-" means that nobody does. "not reached" means that other
-nodes on the clients' network get no answer for the group's addresses.
+STATE of a group:
+  serving       a node has the addresses, other nodes can reach them, and the health checks pass
+  backup        a VRRP router outside the cluster has the addresses, and the holder is its backup
+  unverified    a node has the addresses, but nothing confirms that clients can reach them
+  degraded      a node has the addresses, but a health check is failing there
+  unreachable   a node has the addresses, but traffic does not reach them
+  down          no node has the addresses
+  unknown       the local node cannot tell, for example because it has no quorum
 
-If nodes run different versions of vipd, features that the older ones do not support are unavailable. status then
-names the nodes to upgrade.
+NEXT is the node that takes over if the holder fails. SINCE and REASON describe the last assignment of the group.
 
+The exit code follows the convention of monitoring plugins, so Nagios and Icinga can run status as a check:
+  0  OK        all groups are served, and would be after the failure of any one node
+  1  WARNING   no outage is known, but something needs attention
+  2  CRITICAL  a group is down, unreachable or degraded, or the local node has no quorum
+  3  UNKNOWN   vipd is not running, has just started, is not in a cluster, or cannot tell whether a group is served
 
-For a group with a vrrp section there is an additional line. The holder runs the virtual router. It has the addresses
-while it is MASTER. While it is BACKUP, a router outside the cluster has them. Rejected adverts are counted by reason.
-"without a majority" means that this node runs the router without the cluster, because on_quorum_loss is vrrp. Until
-the majority is back, several nodes may hold the group.
+--wait is for scripts that restart one host after another. It waits until all nodes are alive and all groups are up,
+and then exits with 0. It exits with 1 after --timeout.
 
-The exit code says how the cluster is, as monitoring plugins do. So Nagios, Icinga and their relatives can run status as a check:
-  0  OK: all groups are held, and still would be after another failure
-  1  WARNING: all groups are held, but something needs attention, for example because the next failure would be an outage
-  2  CRITICAL: no node holds one of the groups, or this node reaches no majority
-  3  UNKNOWN: vipd does not answer on this host, has just started, or is in no cluster
-
---wait waits until all nodes are alive and all groups have a holder, for scripts that restart one host after another. Then the
-exit code is 0, or 1 after --timeout.
-
---wide adds details for troubleshooting. The fence is the packet filter on this host. It is open while the node has a
-lease. It drops packets of virtual addresses that this node does not hold, or for which it has no lease. A few dropped
-packets are normal while a group moves.`,
-		Example: "  vipctl status\n  vipctl status --wide\n  vipctl status --wait --timeout 2m\n  vipctl status -o json | jq -r '.groups[] | select(.holder == \"\").name'",
+--wide also shows the counters of the fence, the packet filter that drops traffic for virtual IPs that this host does
+not hold. A few dropped packets are normal when a group moves.`,
+		Example: `  vipctl status
+  vipctl status --wait --timeout 2m
+  vipctl status -o json | jq -r '.groups[] | select(.state != "serving").name'
+  vipctl status -o json | jq -r '.conditions[].code'`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			status, err := c.status(cmd.Context(), wait)
 			if err == nil {
-				err = c.print(status, func() string {
-					return statusView{Status: status, paint: paintFor(c.stdout), wide: wide, now: time.Now()}.String()
-				})
+				view := statusView{Status: status, paint: paintFor(c.stdout), wide: wide, now: time.Now()}
+				err = c.print(status, view.String)
 			}
 			switch {
 			case wait:
 				return err
 			case err != nil:
-				return exitError{exitUnreachable, err}
+				return exitError{pluginExitCode(api.Unknown), err}
 			}
-			return exitError{code: exitCode(status)}
+			return exitError{code: pluginExitCode(status.Health)}
 		},
 	}
-	cmd.Flags().BoolVar(&wait, "wait", false, "wait until all nodes are alive and all groups have a holder")
-	cmd.Flags().BoolVar(&wide, "wide", false, "show all addresses, groups and nodes in line, full times, and this host's fence")
+	cmd.Flags().BoolVar(&wait, "wait", false, "wait until all nodes are alive and all groups are up")
+	cmd.Flags().BoolVar(&wide, "wide", false, "show all problems, addresses and successors, absolute times, and the fence")
 	return cmd
 }
 
-// exitCode returns the exit code by which a monitoring plugin says how the cluster is.
-func exitCode(s api.Status) int {
-	switch level := overview.Of(s).Level; {
-	case s.Cluster == "" || s.CatchingUp:
-		return exitUnreachable
-	case level == overview.Bad:
-		return 2
-	case level == overview.Warning:
+// pluginExitCode returns the exit code of a monitoring plugin for a level.
+func pluginExitCode(level api.Level) int {
+	switch level {
+	case api.OK:
+		return 0
+	case api.Warning:
 		return 1
+	case api.Critical:
+		return 2
 	}
-	return exitDone
+	return 3
 }
 
+// statusView formats a snapshot as text.
 type statusView struct {
 	api.Status
 	paint paint
@@ -96,162 +99,177 @@ type statusView struct {
 	now   time.Time
 }
 
-// maxNames is the maximum number of names in a cell, without --wide.
-const maxNames = 3
+// maxListed limits the names in a cell, and the conditions with the same code, unless --wide is given.
+const maxListed = 3
 
-func (v statusView) String() string {
-	parts := []string{v.summary(), v.nodes(), v.groups(), v.fence()}
-	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), "\n")
+// limit returns maxListed, or 0 for no limit.
+func (v statusView) limit() int {
+	if v.wide {
+		return 0
+	}
+	return maxListed
 }
 
-// summary says whether all is well, and what to do if it is not.
-func (v statusView) summary() string {
-	o := overview.Of(v.Status)
+func (v statusView) String() string {
+	sections := []string{v.header(), v.conditions(v.Conditions), v.nodes(), v.groups(), v.fence()}
+	return strings.Join(slices.DeleteFunc(sections, func(section string) bool { return section == "" }), "\n")
+}
+
+func (v statusView) header() string {
 	var b strings.Builder
-	fmt.Fprintln(&b, v.level(o.Level, o.Sentence))
+	verdict := strings.ToUpper(string(v.Health)) + ": " + v.Summary
+	switch v.Health {
+	case api.OK:
+		fmt.Fprintln(&b, v.paint.head(verdict))
+	case api.Critical:
+		fmt.Fprintln(&b, v.paint.bad(verdict))
+	default:
+		fmt.Fprintln(&b, v.paint.warn(verdict))
+	}
 	if v.Cluster != "" {
-		leader := "the leader is unknown"
-		if v.Leader != "" {
-			leader = v.Leader + " leads"
-		}
-		fmt.Fprintf(&b, "cluster %s: %s", v.Cluster, leader)
+		fmt.Fprintf(&b, "cluster %s, leader %s", v.Cluster, cmp.Or(v.Leader, "unknown"))
 		if v.Profile != nil {
 			b.WriteString(", profile " + profileText(*v.Profile))
 		}
 		if v.Commands != nil && v.wide {
-			fmt.Fprintf(&b, ", commands up to version %d (%s reads %d)", v.Commands.Version, v.Node, v.Commands.MaxCommandVersion)
+			fmt.Fprintf(&b, ", command version %d (%s supports %d)", v.Commands.Version, v.Node, v.Commands.MaxCommandVersion)
 		}
 		b.WriteString("\n")
 	}
 	if v.Secret != nil && v.Secret.Rotation != nil {
 		fmt.Fprintln(&b, rotationText(*v.Secret.Rotation))
 	}
-	for _, p := range o.Problems {
-		fmt.Fprintln(&b, v.level(p.Level, "- "+p.Text))
-		for _, line := range p.Details {
-			fmt.Fprintln(&b, "    "+line)
+	return b.String()
+}
+
+// conditions formats a sorted list of conditions. Consecutive conditions with the same remedy share it.
+func (v statusView) conditions(all condition.List) string {
+	var b strings.Builder
+	for len(all) > 0 {
+		sameCode := 1
+		for sameCode < len(all) && all[sameCode].Code == all[0].Code {
+			sameCode++
 		}
-		if p.On != "" && p.On != v.Node {
-			p.Command = fmt.Sprintf("%-30s # on %s", p.Command, p.On)
+		shown := all[:sameCode]
+		if limit := v.limit(); limit > 0 && sameCode > limit+1 {
+			shown = all[:limit]
 		}
-		if p.Command != "" {
-			fmt.Fprintln(&b, "    "+p.Command)
+		for i, c := range shown {
+			fmt.Fprintln(&b, v.condition(c))
+			if i == len(shown)-1 || shown[i+1].Remedy() != c.Remedy() {
+				fmt.Fprintln(&b, "    "+c.Remedy())
+			}
 		}
+		if omitted := sameCode - len(shown); omitted > 0 {
+			fmt.Fprintf(&b, "- %d more with the code %s; `vipctl status --wide` shows all.\n", omitted, all[0].Code)
+		}
+		all = all[sameCode:]
 	}
 	return b.String()
 }
 
-func (v statusView) level(l overview.Level, line string) string {
-	switch l {
-	case overview.Bad:
+func (v statusView) condition(c condition.Condition) string {
+	age := "for " + ago(c.Since, v.now)
+	if v.wide {
+		age = "since " + c.Since.Format(time.RFC3339)
+	}
+	line := fmt.Sprintf("- %s. [%s, %s]", c.Message(), c.Code, age)
+	switch c.Severity {
+	case condition.Critical:
 		return v.paint.bad(line)
-	case overview.Warning:
+	case condition.Warning:
 		return v.paint.warn(line)
 	}
-	return v.paint.head(line)
-}
-
-func (v statusView) limit() int {
-	if v.wide {
-		return 0
-	}
-	return maxNames
+	return line
 }
 
 func (v statusView) nodes() string {
 	if len(v.Nodes) == 0 {
 		return ""
 	}
-	head := []string{"NAME", "ROLE", "STATE", "LEADER", "ADDRESS", "VERSION", "GROUPS"}
 	rows := make([]row, len(v.Nodes))
 	for i, n := range v.Nodes {
 		leader := "-"
 		if n.Leader {
 			leader = "yes"
 		}
-		rows[i].cells = []string{n.Name, n.Role, string(n.State), leader, n.Address, orDash(n.Version), list(n.Groups, v.limit())}
-		rows[i].bad = n.State == api.Failed || n.State == api.NoLease || n.State == api.Unreachable
-		if n.Role == "witness" && n.State == api.Alive && n.Answers != 0 {
-			rows[i].notes = append(rows[i].notes, fmt.Sprintf("%v away", n.Answers))
+		rows[i] = row{
+			cells: []string{n.Name, n.Role, string(n.State), leader, n.Address, orDash(n.Version), list(n.Groups, v.limit())},
+			bad:   n.State == api.Failed || n.State == api.NoLease || n.State == api.Unreachable,
 		}
-		if n.Unfit != "" && n.State != api.Off {
-			rows[i].notes = append(rows[i].notes, "should hold no groups: "+n.Unfit)
+		if n.Role == "witness" && n.State == api.Alive && n.RoundTrip != 0 {
+			rows[i].notes = []string{fmt.Sprintf("round trip %v", n.RoundTrip)}
 		}
 	}
-	return table(v.paint, head, rows)
+	slices.SortStableFunc(rows, byName)
+	return table(v.paint, []string{"NAME", "ROLE", "STATE", "LEADER", "ADDRESS", "VERSION", "GROUPS"}, rows)
 }
 
 func (v statusView) groups() string {
 	if len(v.Groups) == 0 {
 		return ""
 	}
-	old := ""
-	if v.CatchingUp || !v.Quorum {
-		old = "The last known state of the groups on " + v.Node + "; other nodes may have taken them over:\n"
-	}
 	rows := make([]row, len(v.Groups))
 	for i, g := range v.Groups {
 		rows[i] = v.group(g)
 	}
-	return old + table(v.paint, []string{"NAME", "HOLDER", "NEXT", "SINCE", "ADDRESSES", "REASON"}, rows)
+	slices.SortStableFunc(rows, byName)
+	return table(v.paint, []string{"NAME", "STATE", "HOLDER", "NEXT", "SINCE", "ADDRESSES", "REASON"}, rows)
 }
 
 func (v statusView) group(g api.GroupStatus) row {
 	since := ago(g.Since, v.now)
-	if v.wide && !g.Since.IsZero() {
-		since = g.Since.Format(time.RFC3339)
+	next := g.Next[:min(len(g.Next), 1)]
+	if v.wide {
+		next = g.Next
+		if !g.Since.IsZero() {
+			since = g.Since.Format(time.RFC3339)
+		}
 	}
-	holder := g.Holder
-	next := g.Next
-	if !v.wide {
-		next = next[:min(len(next), 1)]
+	r := row{
+		cells: []string{
+			g.Name, string(g.State), orDash(g.Holder), list(next, 0), since, list(g.Addresses, v.limit()), orDash(g.Reason),
+		},
+		bad: !g.State.Up(),
 	}
-	r := row{bad: g.Holder == "" || !g.IsReached()}
-	switch {
-	case g.Holder == "":
-		holder = "NOBODY"
-	case r.bad:
-		holder += " (not reached)"
+	if g.Assigned != "" && g.Assigned != g.Holder {
+		r.notes = append(r.notes, "last assigned to "+g.Assigned)
 	}
 	for _, n := range g.Nodes {
 		if n.Adjusted != "" {
 			r.notes = append(r.notes, fmt.Sprintf("%s: priority %d (%s)", n.Node, n.Priority, n.Adjusted))
 		}
-		said := g.Unanswered != nil && (n.Node == g.Holder || slices.Contains(g.Unanswered.Before, n.Node)) // above
-		if n.Damped != "" && !said {
+		if n.Damped != "" {
 			r.notes = append(r.notes, v.paint.warn(n.Node+": "+n.Damped))
 		}
 	}
 	if g.Preferred != "" {
-		r.notes = append(r.notes, byHand(g))
+		r.notes = append(r.notes, pinnedText(g))
 	}
 	if g.VRRP != nil {
-		r.notes = append(r.notes, v.vrrp(*g.VRRP))
+		r.notes = append(r.notes, vrrpText(*g.VRRP))
 	}
-	if g.Waiting != "" {
-		r.notes = append(r.notes, "waits until "+g.Waiting+" has released it")
-	}
-	r.cells = []string{g.Name, holder, list(next, 0), since, list(g.Addresses, v.limit()), orDash(g.Reason)}
 	return r
 }
 
-// byHand says why a better node does not take a group.
-func byHand(g api.GroupStatus) string {
-	return fmt.Sprintf("An operator moved it to %s. %s is preferred, and takes it after `vipctl move %s --auto`.", g.Holder, g.Preferred, g.Name)
+// pinnedText says why the preferred node does not take a group.
+func pinnedText(g api.GroupStatus) string {
+	return fmt.Sprintf("Pinned to %s by `vipctl move`. Run `vipctl move %s --auto` to return it to %s.",
+		g.Assigned, g.Name, g.Preferred)
 }
 
-func (v statusView) vrrp(r api.VRRPStatus) string {
+func vrrpText(r api.VRRPStatus) string {
 	text := fmt.Sprintf("vrrp %d on %s: ", r.RouterID, r.Interface)
 	switch {
 	case r.State == "":
-		text += "nobody speaks"
+		text += "not running"
 	case r.State == "BACKUP" && r.Master != "":
 		text += "BACKUP; the master is " + r.Master
 	default:
 		text += r.State
 	}
-	if r.Alone {
-		text += ", without a majority: other nodes may hold it as well"
+	if r.Fallback {
+		text += ", without quorum, so other nodes may hold it too"
 	}
 	text += fmt.Sprintf("; priority %d; adverts sent %d, received %d", r.Priority, r.Sent, r.Received)
 	if r.Unsent > 0 {
@@ -263,26 +281,37 @@ func (v statusView) vrrp(r api.VRRPStatus) string {
 	return text
 }
 
-// fence describes this host's fence.
 func (v statusView) fence() string {
 	if v.Fence == nil || !v.wide {
 		return ""
 	}
-	state := "shut"
+	state := "closed"
 	if !v.Fence.Enforced {
 		state = "none"
 	} else if v.Fence.Open {
 		state = "open"
 	}
-	return fmt.Sprintf("fence of %s: %s; dropped packets of addresses that it did not hold: %s\n", v.Node, state, cmp.Or(counts(v.Fence.Dropped), "nothing"))
+	return fmt.Sprintf("fence of %s: %s; dropped packets: %s\n", v.Node, state, cmp.Or(counts(v.Fence.Dropped), "none"))
 }
 
-func counts(of map[string]uint64) string {
-	var list []string
-	for _, name := range slices.Sorted(maps.Keys(of)) {
-		if of[name] > 0 {
-			list = append(list, fmt.Sprintf("%s %d", name, of[name]))
+// counts formats the counters that are not zero.
+func counts(counters map[string]uint64) string {
+	var parts []string
+	for _, name := range slices.Sorted(maps.Keys(counters)) {
+		if counters[name] > 0 {
+			parts = append(parts, fmt.Sprintf("%s %d", name, counters[name]))
 		}
 	}
-	return strings.Join(list, ", ")
+	return strings.Join(parts, ", ")
+}
+
+// byName orders rows by their first cell. A trailing number counts by its value, so that site2 precedes site10.
+func byName(a, b row) int {
+	const digits = "0123456789"
+	x, y := a.cells[0], b.cells[0]
+	return cmp.Or(
+		cmp.Compare(strings.TrimRight(x, digits), strings.TrimRight(y, digits)),
+		cmp.Compare(len(x), len(y)),
+		cmp.Compare(x, y),
+	)
 }

@@ -7,13 +7,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/condition"
 	"vipd/cluster/consensus"
 	"vipd/cluster/trust"
 	"vipd/e2e/need"
@@ -166,7 +166,8 @@ func TestDiskFullAtStart(t *testing.T) {
 	d.Path, d.Args = program, append([]string{"unshare", "--net", d.Path}, d.Args[1:]...)
 	d.start(t)
 	waits := func(s api.Status) bool {
-		return slices.ContainsFunc(s.Waiting, func(w api.Waiting) bool { return strings.Contains(w.For, "room on the disk") })
+		blocked, _ := s.Conditions.Find(condition.StartupBlocked, s.Node)
+		return strings.Contains(blocked.Detail, "room on the disk")
 	}
 	d.await(t, "it waits for room", func(s api.Status) bool { return s.Cluster == "c" && waits(s) })
 	if _, err := api.Ask(t.Context(), d.client, api.LeaveRequest{Force: true}); err == nil {

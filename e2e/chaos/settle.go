@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"vipd/cluster/api"
+	"vipd/cluster/condition"
 	"vipd/cluster/state"
 	"vipd/e2e/harness"
 )
@@ -79,12 +80,12 @@ func (a *arena) whole(ctx context.Context) error {
 		switch {
 		case err != nil:
 			errs = append(errs, fmt.Errorf("%s: %w", n, err))
-		case s.Cluster == "" || slices.ContainsFunc(s.Warnings, func(w string) bool { return strings.Contains(w, "was removed from the cluster") }):
+		case s.Cluster == "" || s.Conditions.Has(condition.NodeRemoved, n.Name):
 			errs = append(errs, fmt.Errorf("%s is not a member", n), a.joinAgain(ctx, n))
 		case a.outdated(ctx, n):
 			errs = append(errs, fmt.Errorf("%s has a former secret", n), a.joinAgain(ctx, n))
 		case !s.Quorum:
-			errs = append(errs, fmt.Errorf("%s has no lease: %q", n, s.Warnings))
+			errs = append(errs, fmt.Errorf("%s has no lease: %q", n, s.Conditions))
 		}
 	}
 	return errors.Join(errs...)
@@ -140,8 +141,8 @@ func (a *arena) agree(ctx context.Context) error {
 		}
 		for _, g := range s.Groups {
 			says.Groups[g.Name] = g.Holder
-			if g.Holder == "" || g.Waiting != "" {
-				return fmt.Errorf("%s says of %s: held by %q, waiting for %q, %s", n, g.Name, g.Holder, g.Waiting, g.Reason)
+			if !g.Settled() {
+				return fmt.Errorf("%s says of %s: held by %q, assigned to %q, %s", n, g.Name, g.Holder, g.Assigned, g.Reason)
 			}
 		}
 		if err := says.well(); err != nil {

@@ -126,6 +126,6 @@ func TestLateCallOfFormerHolder(t *testing.T) {
 	fake.down = true
 	fake.mu.Unlock()
 	s.Must(s.AwaitGroup(s.Within(2*time.Minute), "web", "nobody can tell where the cloud sends it", func(g api.GroupStatus) bool {
-		return g.Unattached != nil && g.Unattached.Unsure && strings.Contains(g.Unattached.Why, "HTTP 503")
+		return g.State == api.GroupUnverified
 	}))
 }

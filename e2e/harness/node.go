@@ -189,7 +189,7 @@ func (n *Node) AwaitLease(ctx context.Context) error {
 	return Await(ctx, n.Name+" has a lease", func(ctx context.Context) error {
 		s, err := api.Ask(ctx, n.Client, api.StatusRequest{})
 		if err == nil && !s.Quorum {
-			err = fmt.Errorf("it says %q", s.Warnings)
+			err = fmt.Errorf("it says %q", s.Conditions)
 		}
 		return err
 	})

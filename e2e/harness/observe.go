@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/condition"
 	"vipd/e2e/lab"
 )
 
@@ -72,7 +73,7 @@ func (n *Node) pollStatus(ctx context.Context) (api.Status, error) {
 func (c *Cluster) Holder(ctx context.Context, group string) (holder *Node, err error) {
 	err = c.AwaitGroup(ctx, group, "is held", func(g api.GroupStatus) bool {
 		holder = c.Node(g.Holder)
-		return holder != nil && g.Waiting == ""
+		return holder != nil && g.Settled()
 	})
 	return holder, err
 }
@@ -80,7 +81,7 @@ func (c *Cluster) Holder(ctx context.Context, group string) (holder *Node, err e
 // AwaitHolder waits until n holds a group and all other nodes have released it.
 func (c *Cluster) AwaitHolder(ctx context.Context, group string, n *Node) error {
 	return c.AwaitGroup(ctx, group, "is held by "+n.Name, func(g api.GroupStatus) bool {
-		return g.Holder == n.Name && g.Waiting == ""
+		return g.Holder == n.Name && g.Settled()
 	})
 }
 
@@ -114,7 +115,7 @@ func (c *Cluster) AwaitHealthy(ctx context.Context) error {
 			case err != nil:
 				return err
 			case !s.Quorum:
-				return fmt.Errorf("%s has no lease: %q", n, s.Warnings)
+				return fmt.Errorf("%s has no lease: %q", n, s.Conditions)
 			case s.Leader == "" || (leader != "" && leader != s.Leader):
 				return fmt.Errorf("%s reports leader %q, but other nodes report %q", n, s.Leader, leader)
 			}
@@ -153,4 +154,11 @@ func HostsOf(nodes ...*Node) []*lab.Host {
 		hosts[i] = n.Host
 	}
 	return hosts
+}
+
+// HasCondition reports whether a status has a condition with the given code whose message contains text.
+func HasCondition(s api.Status, code condition.Code, text string) bool {
+	return slices.ContainsFunc(s.Conditions.WithCode(code), func(c condition.Condition) bool {
+		return strings.Contains(c.Message(), text)
+	})
 }

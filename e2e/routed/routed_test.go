@@ -16,7 +16,6 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/machine"
-	"vipd/cluster/overview"
 	"vipd/cluster/state"
 	"vipd/e2e/harness"
 	"vipd/e2e/lab"
@@ -306,8 +305,8 @@ func playOn(t *testing.T, notices string, limit time.Duration, faults ...fault) 
 	}
 	f.Await("nothing is wrong", func(ctx context.Context) error {
 		s, err := holder.Status(ctx)
-		if o := overview.Of(s); o.Level != overview.OK {
-			return fmt.Errorf("%w, %s %+v", err, o.Sentence, o.Problems)
+		if s.Health != api.OK {
+			return fmt.Errorf("%w, %s %v", err, s.Summary, s.Conditions)
 		}
 		return err
 	})

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/condition"
 	"vipd/cluster/state"
 	"vipd/e2e/harness"
 	"vipd/e2e/lab"
@@ -29,14 +30,14 @@ func fallbackGroup(f flavour) state.Group {
 
 // alone is the state of VRRP in which a node says that it speaks for the group without a lease; empty if it does
 // not.
-func alone(ctx context.Context, n *harness.Node) (state string, warnings []string, err error) {
+func alone(ctx context.Context, n *harness.Node) (state string, warnings condition.List, err error) {
 	status, err := n.Status(ctx)
 	for _, g := range status.Groups {
-		if g.VRRP != nil && g.VRRP.Alone {
+		if g.VRRP != nil && g.VRRP.Fallback {
 			state = g.VRRP.State
 		}
 	}
-	return state, status.Warnings, err
+	return state, status.Conditions, err
 }
 
 // says waits until a node is alone in a state.
@@ -289,7 +290,7 @@ func TestLongFallBackOnAnotherNetwork(t *testing.T) {
 	w.answeredByCluster(at, lone)
 	t.Logf("the majority had the address after %v", time.Since(at).Round(time.Millisecond))
 	s.Must(s.AwaitGroup(s.Wait(), "web", "is that of the majority", func(g api.GroupStatus) bool {
-		return g.Holder != lone.Name && g.VRRP.State == "MASTER" && !g.VRRP.Alone
+		return g.Holder != lone.Name && g.VRRP.State == "MASTER" && !g.VRRP.Fallback
 	}))
 	w.answered(s.holder().Host.Name)
 	s.says(lone, "BACKUP")

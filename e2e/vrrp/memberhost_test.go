@@ -33,18 +33,18 @@ func TestKeepalivedOnMemberHost(t *testing.T) {
 	warns := func(text string, wanted bool) {
 		s.Await("status says so", func(ctx context.Context) error {
 			status, err := s.Nodes[0].Status(ctx)
-			if err == nil && strings.Contains(strings.Join(status.Warnings, "\n"), text) != wanted {
-				err = errors.New(strings.Join(status.Warnings, "\n"))
+			if err == nil && strings.Contains(status.Conditions.String(), text) != wanted {
+				err = errors.New(status.Conditions.String())
 			}
 			return err
 		})
 	}
-	warns("another program speaks VRRP on node2, ", true)
+	warns("foreign_vrrp (Another VRRP daemon is running on node2)", true)
 	without := g
 	without.VRRP = nil
 	result, err := api.Ask(s.Wait(), s.Nodes[0].Client, api.ApplyRequest{Groups: []state.Group{without}, DryRun: true})
 	s.Must(err)
-	if len(result.Warnings) != 1 || !strings.Contains(result.Warnings[0], "speaks VRRP on node2, ") {
+	if len(result.Warnings) != 1 || !strings.Contains(result.Warnings[0], "VRRP daemon is running on node2") {
 		t.Errorf("before VRRP ends, apply warns %q", result.Warnings)
 	}
 	s.router("still does", func(v api.VRRPStatus) bool { return v.Sent > before.Sent+20 })
@@ -73,6 +73,7 @@ func TestKeepalivedOnMemberHost(t *testing.T) {
 	s.Must(api.Do(s.Wait(), other.Client, api.LeaveRequest{}))
 	w.answered(other.Name)
 	warns("another program", false)
+	warns("foreign_vrrp", false)
 	k.stop()
 	s.router("has its own priority", func(v api.VRRPStatus) bool { return v.State == "MASTER" && v.Priority == 120 })
 }

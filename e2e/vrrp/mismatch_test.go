@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"vipd/cluster/condition"
 	"vipd/cluster/state"
 	"vipd/e2e/harness"
 )
@@ -43,9 +44,9 @@ func TestOtherSettings(t *testing.T) {
 	}
 	s.Await("status names all", func(ctx context.Context) error {
 		status, err := s.Nodes[0].Status(ctx)
-		text := strings.Join(status.Warnings, "\n")
+		text := status.Conditions.String()
 		for i, d := range differing {
-			want := fmt.Sprintf("group g%d: %s runs virtual router %d with other settings %s", i+1, s.peer.host.IPv4.Addr(), 51+i, d.warning)
+			want := fmt.Sprintf("g%d: %s runs virtual router %d with other settings %s", i+1, s.peer.host.IPv4.Addr(), 51+i, d.warning)
 			if err == nil && !strings.Contains(text, want) {
 				err = fmt.Errorf("no %q in\n%s", want, text)
 			}
@@ -58,8 +59,8 @@ func TestOtherSettings(t *testing.T) {
 	s.peer.start(strings.Replace(right, "    10.9.0.54/24\n", "    10.9.0.54/24\n    10.9.0.60/24\n", 1))
 	s.Await("status names none", func(ctx context.Context) error {
 		status, err := s.Nodes[0].Status(ctx)
-		if err == nil && len(status.Warnings) > 0 {
-			err = fmt.Errorf("%q", status.Warnings)
+		if err == nil && harness.HasCondition(status, condition.VRRPMismatch, "") {
+			err = fmt.Errorf("%q", status.Conditions)
 		}
 		return err
 	})

@@ -135,7 +135,7 @@ func TestLeftVirtualMAC(t *testing.T) {
 	status, err := second.Status(s.Wait())
 	s.Must(err)
 	const remedy = "ip link delete vrrp.51"
-	if text := strings.Join(status.Warnings, "\n"); strings.Count(text, remedy) != 2 {
+	if text := status.Conditions.String(); strings.Count(text, remedy) != 2 {
 		t.Errorf("status names no remedy:\n%s", text)
 	}
 	s.ipOn(first.Host, strings.Fields(remedy)[1:]...)

@@ -166,7 +166,7 @@ func TestNewAddressThatNobodyHas(t *testing.T) {
 			for range 30 {
 				w.Sleep(100 * time.Millisecond)
 				for _, h := range w.Hosts() {
-					if w.statusAt(h).Groups[0].Waiting == "" {
+					if w.statusAt(h).Groups[0].Holder != "" {
 						w.Fail("%s says that it is held", h.Name)
 					}
 				}

@@ -5,12 +5,12 @@ import (
 	"math/rand/v2"
 	"os"
 	"slices"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/condition"
 	"vipd/cluster/membership"
 	"vipd/cluster/spec"
 	"vipd/cluster/trust"
@@ -99,8 +99,7 @@ func TestReimagedWithoutMajority(t *testing.T) {
 		h.Wipe()
 		h.Start()
 		w.Within(time.Minute, "it names the majority", func() bool {
-			s, err := api.Ask(context.Background(), h.Node(), api.StatusRequest{})
-			return err == nil && len(s.Waiting) > 0 && strings.Contains(s.Waiting[0].For, "majority")
+			return warns(h, condition.StartupBlocked, "majority")
 		})
 	})
 }

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/condition"
 	"vipd/cluster/loop"
-	"vipd/cluster/overview"
 	"vipd/cluster/state"
 )
 
@@ -240,10 +240,10 @@ func TestHostIsBackSoonAfterACut(t *testing.T) {
 				w.Sleep(cut)
 				mend()
 				w.Sleep(200 * time.Millisecond) // it has a lease again
-				if warns(leader, h.Name+" cannot connect") {
+				if warns(leader, condition.TCPBlocked, h.Name+" cannot open") {
 					w.Fail("%s blames a firewall", h.Name)
 				}
-				w.Within(2800*time.Millisecond, "the leader counts on "+h.Name, func() bool { return overview.Eligible(w.statusAt(leader).Groups[0]) == 4 })
+				w.Within(2800*time.Millisecond, "the leader counts on "+h.Name, func() bool { return w.statusAt(leader).Groups[0].Standbys+1 == 4 })
 				w.Sleep(3 * time.Second)
 				if w.Leader() != leader {
 					w.Fail("%s does not lead any more", leader.Name)

@@ -8,6 +8,7 @@ import (
 
 	"vipd/cluster"
 	"vipd/cluster/api"
+	"vipd/cluster/condition"
 )
 
 // withdrawn makes a voter withdraw the holder's lease, by a short interruption of their connection.
@@ -86,7 +87,7 @@ func TestOneIsLostAndOneIsSetBack(t *testing.T) {
 			}
 			lost.PowerOff()
 			back.SetBack(before)
-			w.Within(5*time.Second, back.Name+" says what it waits for", func() bool { return warns(back, "set back") })
+			w.Within(5*time.Second, back.Name+" says what it waits for", func() bool { return warns(back, condition.NoQuorum, "waiting for the voters that are down") })
 			if !leads {
 				leader.Kill()
 				leader.Start()

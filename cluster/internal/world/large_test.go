@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/condition"
 	"vipd/cluster/loop"
-	"vipd/cluster/overview"
 	"vipd/cluster/state"
 )
 
@@ -106,15 +106,15 @@ func TestStatusOfALargeCluster(t *testing.T) {
 	Play(t, twenty, func(w *World) {
 		w.Sleep(calm)
 		for _, g := range w.statusAt(w.Leader()).Groups {
-			if len(g.Nodes) > twenty.Hosts/2+1 || overview.Eligible(g) != twenty.Hosts {
-				w.Fail("%s lists %d nodes, and counts %d", g.Name, len(g.Nodes), overview.Eligible(g))
+			if len(g.Nodes) > twenty.Hosts/2+1 || g.Standbys+1 != twenty.Hosts {
+				w.Fail("%s lists %d nodes, and counts %d", g.Name, len(g.Nodes), g.Standbys+1)
 			}
 		}
 		g := groupsOf(twenty)[0]
 		g.Nodes = []string{"a"}
 		w.apply(w.Leader(), g)
 		s := w.statusAt(w.Leader())
-		warned := slices.ContainsFunc(overview.Of(s).Problems, func(p overview.Problem) bool { return p.Text == "No other node could take over g1." })
+		warned := s.Conditions.Has(condition.SinglePointOfFailure, "a")
 		if len(s.Groups[0].Nodes) != 1 || !warned {
 			w.Fail("a group for one node lists %d; a warning: %t", len(s.Groups[0].Nodes), warned)
 		}
@@ -131,7 +131,7 @@ func TestRemovedLearnerHearsOfIt(t *testing.T) {
 		}
 		w.Within(2*time.Second, "it says so, and another host has its group", func() bool {
 			h := w.Holder(group)
-			return warns(learner, "removed from the cluster") && h != nil && h != learner
+			return warns(learner, condition.NodeRemoved, "") && h != nil && h != learner
 		})
 	})
 }
@@ -157,13 +157,13 @@ func TestCommandsAtALearner(t *testing.T) {
 			w.Sleep(2 * time.Second)
 			for _, other := range w.Hosts(h) {
 				for _, n := range w.statusAt(other).Nodes {
-					if n.Name == h.Name && n.State != api.Off {
+					if n.Name == h.Name && n.State != api.Stopped {
 						w.Fail("%s says that %s, which was stopped, is %s", other.Name, h.Name, n.State)
 					}
 				}
 			}
 			h.Start()
-			w.Within(5*time.Second, "the leader counts on it", func() bool { return overview.Eligible(w.statusAt(w.Leader()).Groups[0]) == twenty.Hosts })
+			w.Within(5*time.Second, "the leader counts on it", func() bool { return w.statusAt(w.Leader()).Groups[0].Standbys+1 == twenty.Hosts })
 			if _, err := ask(at, api.MoveRequest{Group: "g1", Node: h.Name}); err != nil {
 				w.Fail("%v", err)
 			}
@@ -188,7 +188,7 @@ func TestStatusAtALearner(t *testing.T) {
 		at.Stop()
 		at.Start()
 		w.Within(5*time.Second, "it has caught up", func() bool { return at.Node() != nil && w.statusAt(at).Quorum && !w.statusAt(at).CatchingUp })
-		if others := overview.Eligible(w.statusAt(at).Groups[0]); others < twenty.Hosts-1 {
+		if others := w.statusAt(at).Groups[0].Standbys + 1; others < twenty.Hosts-1 {
 			w.Fail("it counts on %d hosts", others)
 		}
 		dies.PowerOff()
@@ -282,8 +282,8 @@ func TestWarningOfAFirewallEnds(t *testing.T) {
 		closed := w.hosts[slices.IndexFunc(w.hosts, func(h *Host) bool { return role(leader, h) == "learner" })]
 		warning := "cannot connect to " + closed.Name
 		mend := w.Filter(closed)
-		w.Within(time.Minute+10*time.Second, "the status warns", func() bool { return warns(leader, warning) })
+		w.Within(time.Minute+10*time.Second, "the status warns", func() bool { return warns(leader, condition.TCPBlocked, warning) })
 		mend()
-		w.Within(10*time.Second, "the warning ends", func() bool { return !warns(leader, warning) })
+		w.Within(10*time.Second, "the warning ends", func() bool { return !warns(leader, condition.TCPBlocked, warning) })
 	})
 }

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"vipd/cluster"
 	"vipd/cluster/api"
+	"vipd/cluster/condition"
 )
 
 // ask sends a request to a host's node, and returns what it is told.
@@ -34,10 +36,12 @@ func refused[Out any](h *Host, r api.Request[Out], text string) {
 	}
 }
 
-// warns reports whether the status at a host has a warning.
-func warns(at *Host, text string) bool {
+// warns reports whether the status at a host has a condition with the given code whose message contains text.
+func warns(at *Host, code condition.Code, text string) bool {
 	s, err := ask(at, api.StatusRequest{})
-	return err == nil && strings.Contains(strings.Join(s.Warnings, "\n"), text)
+	return err == nil && slices.ContainsFunc(s.Conditions.WithCode(code), func(c condition.Condition) bool {
+		return strings.Contains(c.Message(), text)
+	})
 }
 
 // role returns the role of a member according to a host, or "" if it is none.
@@ -86,7 +90,7 @@ func (w *World) replaceVoters(leader, spare, victim, other *Host) {
 		w.Fail("%s is still a member: %v", victim.Name, err)
 	}
 	victim.Start()
-	w.Within(settleLimit, "it says that it was removed", func() bool { return warns(victim, "removed from the cluster") })
+	w.Within(settleLimit, "it says that it was removed", func() bool { return warns(victim, condition.NodeRemoved, "") })
 	w.joinWith(victim, w.token(leader))
 	if _, err := ask(leader, api.RoleRequest{Node: victim.Name, Role: "witness"}); err != nil {
 		w.Fail("%v", err)
@@ -260,12 +264,12 @@ func TestLeaderAndHostDoNotHearEachOther(t *testing.T) {
 				}
 				mend := w.CutDirection([]*Host{from}, []*Host{to})
 				w.Within(2*time.Second, "the third host leads", func() bool { return w.Leader() == holder })
-				text := "packets from " + from.Name + " do not reach " + to.Name
-				w.Within(5*time.Second, "the status says what fails", func() bool { return warns(holder, text) })
+				text := to.Name + " is not receiving UDP packets: none arrive from " + from.Name
+				w.Within(5*time.Second, "the status says what fails", func() bool { return warns(holder, condition.UDPBlocked, text) })
 				w.Move("g1", apart)
 				w.stays("g1", apart, time.Second)
 				mend()
-				w.Within(settleLimit, "the status no longer says so", func() bool { return !warns(holder, text) })
+				w.Within(settleLimit, "the status no longer says so", func() bool { return !warns(holder, condition.UDPBlocked, text) })
 			})
 		})
 	}

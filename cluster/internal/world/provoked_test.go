@@ -8,6 +8,7 @@ import (
 
 	"vipd/cluster"
 	"vipd/cluster/api"
+	"vipd/cluster/condition"
 	"vipd/cluster/state"
 )
 
@@ -191,7 +192,7 @@ func TestFewerVotersAtTheEndOfHold(t *testing.T) {
 		hold(w, holder, 6*time.Second) // the voters need not get ready for it again
 		leaveVoters(w, leader, others[0], holder)
 		w.Sleep(2500 * time.Millisecond)
-		w.Within(6*time.Second, "the long lease is written off", func() bool { return !warns(leader, "restart-hold") })
+		w.Within(6*time.Second, "the long lease is written off", func() bool { return !warns(leader, condition.RestartHold, "") })
 		w.Deafen(holder)
 		w.Sleep(2 * patience)
 	})

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/condition"
 	"vipd/cluster/state"
 )
 
@@ -70,7 +71,7 @@ func TestHostWhoseDiskHangsIsPassedOver(t *testing.T) {
 		g.Priorities = map[string]int{hangs.Name: 200}
 		w.apply(leader, g)
 		hangs.SlowDisk(time.Hour)
-		w.Within(15*time.Second, "the status says so", func() bool { return warns(leader, "the disk of "+hangs.Name+" hangs") })
+		w.Within(15*time.Second, "the status says so", func() bool { return warns(leader, condition.DiskHung, hangs.Name) })
 		if _, err := ask(leader, api.DrainRequest{Node: holder.Name, On: true}); err != nil || !leader.Holds("g1") {
 			w.Fail("the drain does not move the group to %s: %v", leader.Name, err)
 		}
@@ -78,10 +79,10 @@ func TestHostWhoseDiskHangsIsPassedOver(t *testing.T) {
 		refused(leader, api.DrainRequest{Node: leader.Name, On: true}, "no other node can hold g1")
 		g.Priority++
 		said, err := ask(leader, api.ApplyRequest{Groups: []state.Group{g}})
-		if err != nil || !strings.Contains(strings.Join(said.Warnings, " "), "a node has not heard of this") {
+		if err != nil || !strings.Contains(strings.Join(said.Warnings, " "), "a node has not applied the change") {
 			w.Fail("apply says %q: %v", said.Warnings, err)
 		}
 		hangs.SlowDisk(0)
-		w.Within(10*time.Second, "the warning ends", func() bool { return !warns(leader, "hangs") })
+		w.Within(10*time.Second, "the warning ends", func() bool { return !warns(leader, condition.DiskHung, "") })
 	})
 }

@@ -8,10 +8,9 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"vipd/cluster/api"
-	"vipd/cluster/overview"
+	"vipd/cluster/condition"
 	"vipd/cluster/spec"
 	"vipd/cmd/vipd/nodefile"
 	"vipd/vip"
@@ -89,25 +88,16 @@ func (h Host) node(context.Context) []Finding {
 	case h.Status == nil:
 		return append(found, Finding{Problem, "daemon", fmt.Sprintf("vipd does not answer, so peers and groups were not checked: %v", h.SilentErr),
 			"systemctl start vipd && systemctl status vipd"})
-	case h.Status.Cluster == "" && len(h.Status.Waiting) == 0:
-		return append(found, Finding{Note, "daemon", "this node is not in a cluster yet", "run vipctl init, or vipctl join with a token that `vipctl token` prints on a member"})
 	}
-	for _, w := range h.Status.Waiting {
-		found = append(found, Finding{Problem, "daemon", "vipd waits for " + w.For, "vipd continues automatically when that is available"})
-	}
-	if h.Status.Cluster != "" && !h.Status.Quorum {
-		found = append(found, Finding{Problem, "daemon", "this node has no lease from a majority of the voters", "run vipctl status here and on the other nodes"})
-	}
-	for _, g := range h.Status.Groups {
-		for _, look := range []func(api.GroupStatus) (overview.Problem, bool){overview.Unanswered, overview.Unattached} {
-			if p, is := look(g); is {
-				severity := map[bool]Severity{true: Problem, false: Warning}[p.Level == overview.Bad]
-				found = append(found, Finding{severity, "address", p.Text, strings.Join(p.Details, "; ")})
-			}
+	for _, c := range h.Status.Conditions {
+		severity := Warning
+		switch {
+		case c.Code == condition.NotInCluster, c.Code == condition.NoGroups, c.Severity == condition.Info:
+			severity = Note
+		case c.Severity == condition.Critical:
+			severity = Problem
 		}
-	}
-	for _, warning := range h.Status.Warnings {
-		found = append(found, Finding{Warning, "daemon", warning, "vipctl status"})
+		found = append(found, Finding{severity, "cluster", c.Message(), c.Remedy()})
 	}
 	return found
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"slices"
 	"time"
 
 	"vipd/cluster/api"
@@ -71,13 +70,14 @@ func (h *health) node(w http.ResponseWriter, _ *http.Request) {
 // group answers GET /holds/GROUP.
 func (h *health) group(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("group")
-	switch q := h.present(); {
+	q := h.present()
+	switch state, held := q.Holds[name]; {
 	case q.err != nil:
 		answer(w, false, "vipd does not answer: "+q.err.Error())
-	case !slices.Contains(q.Holds, name) || q.expired():
+	case !held || q.expired():
 		answer(w, false, fmt.Sprintf("%s does not hold %s", q.Node, name))
-	case q.Unanswered[name] != "": // a load balancer reaches the host by the host's own address
-		answer(w, true, fmt.Sprintf("%s holds %s, but clients do not reach it: %s", q.Node, name, q.Unanswered[name]))
+	case state != api.GroupServing: // a load balancer reaches the host by the host's own address
+		answer(w, true, fmt.Sprintf("%s holds %s, but its state is %s", q.Node, name, state))
 	default:
 		answer(w, true, fmt.Sprintf("%s holds %s", q.Node, name))
 	}

@@ -30,6 +30,8 @@ func handler(ask func(context.Context) (api.Health, error)) http.Handler {
 	return mux
 }
 
+var servingWeb = map[string]api.GroupState{"web": api.GroupServing}
+
 func TestHealth(t *testing.T) {
 	for _, c := range []struct {
 		name                 string
@@ -37,11 +39,11 @@ func TestHealth(t *testing.T) {
 		err                  error
 		healthz, holds, none int
 	}{
-		{"holder", api.Health{Node: "a", Lease: time.Minute, Holds: []string{"web"}}, nil, 200, 200, 503},
-		{"holder that clients do not reach", api.Health{Node: "a", Lease: time.Minute, Holds: []string{"web"}, Unanswered: map[string]string{"web": "b got no answer"}}, nil, 200, 200, 503},
+		{"holder", api.Health{Node: "a", Lease: time.Minute, Holds: servingWeb}, nil, 200, 200, 503},
+		{"holder that clients do not reach", api.Health{Node: "a", Lease: time.Minute, Holds: map[string]api.GroupState{"web": api.GroupUnreachable}}, nil, 200, 200, 503},
 		{"member without groups", api.Health{Node: "a", Lease: time.Minute}, nil, 200, 503, 503},
-		{"should hold nothing, but does still", api.Health{Node: "a", Lease: time.Minute, Holds: []string{"web"}, Problem: "stopping"}, nil, 503, 200, 503},
-		{"the lease ended before the answer was read", api.Health{Node: "a", Holds: []string{"web"}}, nil, 503, 503, 503},
+		{"should hold nothing, but does still", api.Health{Node: "a", Lease: time.Minute, Holds: servingWeb, Problem: "stopping"}, nil, 503, 200, 503},
+		{"the lease ended before the answer was read", api.Health{Node: "a", Holds: servingWeb}, nil, 503, 503, 503},
 		{"no daemon", api.Health{}, errors.New("connection refused"), 503, 503, 503},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -65,7 +67,7 @@ func TestManyRequests(t *testing.T) {
 			asked.Add(1)
 			s := api.Health{Lease: time.Hour}
 			if holds.Load() {
-				s.Holds = []string{"web"}
+				s.Holds = servingWeb
 			}
 			return s, nil
 		})

@@ -14,6 +14,7 @@ import (
 	"maragu.dev/gomponents"
 
 	"vipd/cluster/api"
+	"vipd/cluster/condition"
 	"vipd/cluster/overview"
 	"vipd/cluster/state"
 )
@@ -24,7 +25,6 @@ var assets embed.FS
 // view is what the page shows.
 type view struct {
 	snapshot
-	overview.Overview
 	Names, Picture gomponents.Node
 	Begins         time.Time // of the history
 	Window         window
@@ -36,7 +36,7 @@ type view struct {
 // trouble orders the rows: first the groups that nobody holds or reaches, then those that nobody would take over.
 func trouble(r api.GroupStatus) int {
 	switch {
-	case r.Holder == "", !r.IsReached():
+	case !r.State.Up():
 		return 0
 	case len(r.Next) == 0:
 		return 1
@@ -65,7 +65,7 @@ const pictureWidth = 640
 const drawnSteps = 360
 
 func newView(s snapshot, chosen string) view {
-	v := view{snapshot: s, Overview: overview.Of(s.Status), Window: windows[1], Keys: overview.NodeKeys(s.Nodes)}
+	v := view{snapshot: s, Window: windows[1], Keys: overview.NodeKeys(s.Nodes)}
 	for _, w := range windows {
 		if w.Key == chosen {
 			v.Window = w
@@ -73,8 +73,9 @@ func newView(s snapshot, chosen string) view {
 	}
 	if s.Err != nil {
 		host := cmp.Or(s.Node, "this host")
-		v.Level, v.Sentence = overview.Bad, "vipd does not answer on "+host+", so it holds nothing there."
-		v.Problems = []overview.Problem{{Level: overview.Bad, Text: "Look whether it runs, and start it. Other nodes show what they hold now.", Command: "systemctl status vipd", On: host}}
+		v.Health = api.Unknown
+		v.Summary = "vipd is not responding on " + host + ", so the state of the cluster is unknown."
+		v.Conditions = condition.List{condition.OfNode(condition.NodeUnreachable, host, "")}
 	}
 	v.Rows = slices.SortedStableFunc(slices.Values(s.Groups), func(a, b api.GroupStatus) int { return cmp.Compare(trouble(a), trouble(b)) })
 	v.draw()

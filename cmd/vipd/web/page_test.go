@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/condition"
 	"vipd/cluster/state"
 )
 
@@ -65,12 +66,14 @@ func (d daemon) serve(t *testing.T) (url string, stop func()) {
 func cluster(groups ...string) daemon {
 	now := time.Now()
 	d := daemon{status: api.Status{Node: "host1", Version: "1.0", Cluster: "c", Quorum: true}}
+	d.status.Health = api.OK
+	d.status.Summary = "All groups are served."
 	for i, name := range []string{"host1", "host2", "host3"} {
 		d.status.Nodes = append(d.status.Nodes, api.NodeStatus{Name: name, Role: "voter", State: "alive", Leader: i == 2, Address: fmt.Sprintf("192.168.1.1%d:7947", i+1), Version: "1.0"})
 	}
 	for i, name := range groups {
 		moved := now.Add(-30*time.Minute + time.Duration(i)*time.Minute)
-		g := api.GroupStatus{Name: name, Holder: "host2", Next: []string{"host3", "host1"}, Addresses: []string{fmt.Sprintf("192.168.%d.%d/24", i/200+1, i%200+20)}, Since: moved, Reason: "host1: lease ended; best priority is 100"}
+		g := api.GroupStatus{Name: name, State: api.GroupServing, Holder: "host2", Assigned: "host2", Next: []string{"host3", "host1"}, Addresses: []string{fmt.Sprintf("192.168.%d.%d/24", i/200+1, i%200+20)}, Since: moved, Reason: "host1: lease ended; best priority is 100"}
 		for _, n := range d.status.Nodes {
 			g.Nodes = append(g.Nodes, api.Candidate{Node: n.Name, Eligible: true, Priority: 100})
 		}
@@ -114,10 +117,10 @@ func says(t *testing.T, page string, texts ...string) {
 
 func TestPageOfACluster(t *testing.T) {
 	url, stop := cluster("web", "db").serve(t)
-	says(t, read(t, url), "As host1 knew it", "All 2 groups are held. One node can fail without an outage.", "Who held what", "db", "252 ms", "Groups", "web", "host2", "host3, host1", "Nodes", "host3")
+	says(t, read(t, url), "As host1 knew it", "All groups are served.", "Who held what", "db", "252 ms", "Groups", "web", "host2", "host3, host1", "Nodes", "host3")
 	stop()
 	time.Sleep(answerAge) // by the clock of a real socket
-	says(t, read(t, url), "vipd does not answer on host1", "On host1:", "systemctl status vipd", "Other nodes may have taken over", "Groups", "web")
+	says(t, read(t, url), "vipd is not responding on host1", "systemctl status vipd", "Other nodes may have taken over", "Groups", "web")
 }
 
 // A group that nobody would take over comes first, and says so.
@@ -147,7 +150,7 @@ func TestPageOfAnEvent(t *testing.T) {
 func TestPageEscapes(t *testing.T) {
 	d := cluster(`<script>alert("g")</script>`)
 	d.status.Groups[0].Reason = "`<b>`"
-	d.status.Warnings = []string{"<i>`<u>`"}
+	d.status.Conditions = condition.List{condition.OfNode(condition.DiskSlow, "host1", "<i>`<u>`")}
 	url, _ := d.serve(t)
 	says(t, read(t, url), "<i> <u>", `<script>alert("g")</script>`, "<b>")
 }

@@ -10,7 +10,7 @@ import (
 	h "maragu.dev/gomponents/html"
 
 	"vipd/cluster/api"
-	"vipd/cluster/overview"
+	"vipd/cluster/condition"
 )
 
 // How many are shown at first.
@@ -27,7 +27,7 @@ func (v view) page() g.Node {
 		age = "vipd did not answer at " + localTime(v.At)
 	}
 	refresh := g.Group{h.NoScript(h.Meta(g.Attr("http-equiv", "refresh"), h.Content("5"))), h.Script(h.Src("page.js"), h.Defer())}
-	return document(v.Sentence, "", refresh,
+	return document(v.Summary, "", refresh,
 		h.P(h.ID("age"), h.Role("status"), g.Text(age)),
 		h.Main(h.ID("content"), h.Data("show", v.Window.Key), h.Data("node", v.Node), v.content()),
 		h.Footer(h.P(g.Text("Nothing can be changed on this page. Commands are for a shell, on any node unless one is named. vipd "+v.Version))))
@@ -38,8 +38,8 @@ func (v view) content() g.Node {
 	old, some := v.Err != nil || !v.Quorum, len(v.Rows) > 0
 	dimmed := g.If(old, h.Class("old"))
 	return g.Group{
-		h.Header(h.Class(string(v.Level)), h.H1(g.Text(v.Sentence))),
-		g.If(len(v.Problems) > 0, v.problems()),
+		h.Header(h.Class(string(v.Health)), h.H1(g.Text(v.Summary))),
+		g.If(len(v.Conditions) > 0, v.problems()),
 		g.If(some && old, v.staleness()),
 		g.If(some, v.history()),
 		g.If(some, v.groups(dimmed)),
@@ -49,15 +49,21 @@ func (v view) content() g.Node {
 }
 
 func (v view) problems() g.Node {
-	list := func(all []overview.Problem) g.Node { return h.Ul(h.Class("problems"), g.Map(all, problem)) }
-	first, rest := cut(v.Problems, shownProblems)
+	list := func(all []condition.Condition) g.Node { return h.Ul(h.Class("problems"), g.Map(all, problem)) }
+	first, rest := cut(v.Conditions, shownProblems)
 	return section("problems", "What to do", list(first), g.If(len(rest) > 0, folded(fmt.Sprint(len(rest), " more"), h.ID("more"), list(rest))))
 }
 
-func problem(p overview.Problem) g.Node {
-	return h.Li(h.Class(string(p.Level)), message(p.Text), g.Text(" "),
-		g.If(len(p.Details) > 0, h.Ul(g.Map(p.Details, func(detail string) g.Node { return h.Li(message(detail)) }))),
-		g.If(p.Command != "", h.Span(h.Class("remedy"), g.If(p.On != "", g.Textf("On %s: ", p.On)), command(p.Command))))
+func problem(c condition.Condition) g.Node {
+	return h.Li(h.Class(string(c.Severity)), h.Data("code", string(c.Code)),
+		message(c.Message()+"."),
+		g.If(!c.Since.IsZero(), h.Span(h.Class("since"), g.Text(" Started "), timestamp(c.Since), g.Text("."))),
+		h.P(h.Class("remedy"), message(c.Remedy())))
+}
+
+// timestamp returns a time that the page's script replaces with a relative one.
+func timestamp(t time.Time) g.Node {
+	return h.Time(h.DateTime(t.UTC().Format(time.RFC3339)), g.Text(localTime(t)))
 }
 
 func (v view) staleness() g.Node {
@@ -87,19 +93,24 @@ func (v view) history() g.Node {
 func (v view) groups(class g.Node) g.Node {
 	first, rest := cut(v.Rows, shownGroups)
 	return section("groups", "Groups", class,
-		table([]string{"Group", "Holder", "Since", "Next in line", "Addresses", "Why"}, g.Map(first, v.groupRow)),
+		table([]string{"Group", "State", "Holder", "Since", "Next in line", "Addresses", "Why"}, g.Map(first, v.groupRow)),
 		g.If(len(rest) > 0, folded(fmt.Sprint(len(rest), " more groups"), h.ID("rest"), table(nil, g.Map(rest, v.groupRow)))))
 }
 
 func (v view) groupRow(r api.GroupStatus) g.Node {
-	holder := bad("nobody")
+	state := g.Text(string(r.State))
+	if !r.State.Up() {
+		state = bad(string(r.State))
+	}
+	holder := g.Text("–")
 	if r.Holder != "" {
-		holder = g.Group{v.nodeName(r.Holder), g.If(!r.IsReached(), g.Group{g.Text(" "), bad("not reached")})}
+		holder = v.nodeName(r.Holder)
 	}
 	return h.Tr(h.ID("group-"+r.Name),
 		h.Th(h.Scope("row"), g.Text(r.Name)),
+		cell("State", state),
 		cell("Holder", holder),
-		cell("Since", g.If(!r.Since.IsZero(), h.Time(h.DateTime(r.Since.UTC().Format(time.RFC3339)), g.Text(localTime(r.Since))))),
+		cell("Since", g.If(!r.Since.IsZero(), timestamp(r.Since))),
 		cell("Next in line", g.Text(strings.Join(r.Next, ", ")), g.If(len(r.Next) == 0 && v.Quorum, bad("no node"))),
 		cell("Addresses", addresses(r.Addresses)),
 		cell("Why", folded(cmp.Or(r.Reason, "–"),

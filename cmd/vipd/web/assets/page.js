@@ -62,7 +62,7 @@ function showAge() {
     if (age.textContent !== text) age.textContent = text;
   } else if (!content.classList.contains("old")) {
     content.classList.add("old");
-    content.querySelector("header").className = "bad";
+    content.querySelector("header").className = "unknown";
     content.querySelector("h1").textContent = `${node} has not answered since ${new Date(heard).toLocaleTimeString()}. Look at the page of another node.`;
     document.title = content.querySelector("h1").textContent;
     age.textContent = "What follows is old.";

@@ -1,0 +1,100 @@
+// Package admin handles the requests that vipctl sends to a member of a cluster, and exports the daemon's metrics.
+//
+// Requests that start or end a membership (init, join, leave, recover) belong to package cluster.
+package admin
+
+import (
+	"context"
+	"log/slog"
+
+	"vipd/bond"
+	"vipd/cluster/api"
+	"vipd/cluster/condition"
+	"vipd/cluster/member"
+	"vipd/cluster/trust"
+)
+
+// Daemon is what a [Server] needs from the daemon, whose membership can start and end at any time.
+type Daemon interface {
+	// Member returns the running member, or an error that tells the operator how to become one.
+	Member() (*member.Member, error)
+	// Startup returns the ID of the daemon's cluster, which is empty if there is none, and the conditions that keep
+	// the daemon from taking part in it.
+	Startup() (cluster string, conditions []condition.Condition, err error)
+}
+
+// Options configure a [Server].
+type Options struct {
+	Name     string // of this node
+	Version  string // of this build
+	Daemon   Daemon
+	Log      *slog.Logger
+	Links    *bond.Monitor
+	Counters *member.Counters
+}
+
+// Server handles the requests of one daemon.
+type Server struct {
+	options Options
+	tracker condition.Tracker
+}
+
+// New returns a Server. It starts nothing.
+func New(o Options) *Server { return &Server{options: o} }
+
+// handler handles one request to a member. Its exported methods have the names of the requests.
+type handler struct {
+	*member.Member
+	server *Server
+}
+
+// Register adds the server's request handlers to h.
+func (s *Server) Register(h api.Handlers) {
+	api.Handle(h, s.Status)
+	api.Handle(h, s.Metrics)
+	on(h, s, handler.NodeHealth)
+	on(h, s, handler.Why)
+	on(h, s, handler.Simulate)
+	on(h, s, handler.Events)
+	on(h, s, handler.Checks)
+	on(h, s, handler.Spec)
+	on(h, s, handler.Apply)
+	on(h, s, handler.Profile)
+	on(h, s, handler.Backup)
+	on(h, s, handler.Restore)
+	on(h, s, handler.Move)
+	on(h, s, handler.Drain)
+	on(h, s, handler.Pause)
+	on(h, s, handler.RestartHold)
+	on(h, s, handler.Remove)
+	on(h, s, handler.SetRole)
+	on(h, s, handler.Voters)
+	on(h, s, handler.Token)
+	on(h, s, handler.TokenList)
+	on(h, s, handler.TokenRevoke)
+	on(h, s, handler.SecretStatus)
+	on(h, s, handler.SecretRotate)
+}
+
+// on registers a handler that needs a running member.
+func on[In api.Request[Out], Out any](
+	h api.Handlers, s *Server, handle func(handler, context.Context, In, api.Progress) (Out, error),
+) {
+	api.Handle(h, func(ctx context.Context, request In, progress api.Progress) (Out, error) {
+		var none Out
+		m, err := s.options.Daemon.Member()
+		if err != nil {
+			return none, err
+		}
+		if m.Keyring.IsWitness() && !allowedOnWitness(request) {
+			return none, trust.ErrWitness
+		}
+		return handle(handler{m, s}, ctx, request, progress)
+	})
+}
+
+// allowedOnWitness reports whether a witness handles a request. It handles only requests that change nothing.
+func allowedOnWitness(request any) bool {
+	_, readsSpec := request.(api.SpecRequest)
+	return readsSpec || !api.IsCommand(request)
+}

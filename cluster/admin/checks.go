@@ -1,0 +1,60 @@
+package admin
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"vipd/cluster/api"
+	"vipd/cluster/health"
+	"vipd/cluster/spec"
+	"vipd/cluster/state"
+)
+
+// Checks returns the results of all health checks on all nodes.
+func (m handler) Checks(context.Context, api.ChecksRequest, api.Progress) (api.CheckList, error) {
+	view := m.View()
+	list := api.CheckList{Checks: []api.CheckStatus{}}
+	for _, name := range slices.Sorted(maps.Keys(view.Checks)) {
+		list.Checks = append(list.Checks, m.checkStatus(view, view.Checks[name]))
+	}
+	return list, nil
+}
+
+func (m handler) checkStatus(view *state.State, check *state.Check) api.CheckStatus {
+	status := api.CheckStatus{
+		Name:     check.Name,
+		What:     spec.What(check),
+		About:    check.About,
+		Interval: check.Interval,
+		Groups:   []api.CheckUse{},
+		Nodes:    []api.CheckResult{},
+	}
+	for _, g := range view.Catalog().ByCheck[check.Name] {
+		for _, use := range g.Checks {
+			if use.Name == check.Name {
+				status.Groups = append(status.Groups, api.CheckUse{Group: g.Name, Weight: use.Weight, Reverse: use.Reverse})
+			}
+		}
+	}
+	for _, node := range slices.Sorted(maps.Keys(view.Nodes)) {
+		if view.UsedOn(node, check.Name) {
+			status.Nodes = append(status.Nodes, m.checkResult(node, check.Name))
+		}
+	}
+	return status
+}
+
+func (m handler) checkResult(node, check string) api.CheckResult {
+	report, _ := m.Reports.Of(node)
+	result, ran := report.Checks[check]
+	switch {
+	case !ran:
+		return api.CheckResult{Node: node, State: string(health.Waiting)}
+	case !m.Reports.HeardWithin(node, health.MaxReportAge):
+		return api.CheckResult{Node: node, State: "unknown", Text: node + " is not reporting"}
+	}
+	return api.CheckResult{
+		Node: node, State: string(result.State), Since: result.Since.UTC(), Value: result.Value, Text: result.Text,
+	}
+}

@@ -1,0 +1,160 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"vipd/cluster/api"
+	"vipd/cluster/condition"
+	"vipd/cluster/member"
+	"vipd/cluster/placement"
+	"vipd/cluster/snapshot"
+	"vipd/cluster/state"
+)
+
+// Remove returns when the member is out of the cluster.
+func (m handler) Remove(ctx context.Context, r api.RemoveRequest, progress api.Progress) (api.MemberResult, error) {
+	if err := m.Proposer.CatchUp(ctx); err != nil {
+		return api.MemberResult{}, err
+	}
+	view := m.View()
+	target := view.Nodes[r.Node]
+	if target == nil {
+		return api.MemberResult{Node: r.Node, Already: true, Voters: view.Voters.Names}, nil
+	}
+	if err := m.checkRemove(target, r.Force); err != nil {
+		return api.MemberResult{}, err
+	}
+	progress("taking " + r.Node + " out of the cluster")
+	if err := m.Proposer.Commit(ctx, state.Command{Leave: &state.Leave{Node: r.Node}}); err != nil {
+		return api.MemberResult{}, err
+	}
+	m.ReportRestartHolds(r.Node, progress)
+	err := m.WaitFor(ctx, func(s *state.State) bool {
+		return s.Nodes[r.Node] == nil && !slices.Contains(s.Voters.Names, r.Node)
+	})
+	if err != nil {
+		return api.MemberResult{}, fmt.Errorf("%s is on its way out, and not out yet: %w", r.Node, err)
+	}
+	return api.MemberResult{Node: r.Node, Voters: m.View().Voters.Names}, nil
+}
+
+func (m handler) checkRemove(target *state.Node, force bool) error {
+	name := target.Name
+	if name == m.Self.Node {
+		return fmt.Errorf("%s is this node: remove it with `vipctl leave`", name)
+	}
+	running := target.Live() || snapshot.Liveness(m.input(), name) == api.NoLease
+	if running && !force {
+		return fmt.Errorf("%s is alive: run `vipctl leave` there, or use --force to remove it from here", name)
+	}
+	if err := placement.CheckRemovable(m.View(), name); err != nil || force {
+		return err
+	}
+	return m.refuseOutage(name, snapshot.Removal)
+}
+
+// CheckLeave returns an error if the departure of the local node from its cluster would cause an outage.
+func (s *Server) CheckLeave(m *member.Member) error {
+	return handler{m, s}.refuseOutage(m.Self.Node, snapshot.Removal)
+}
+
+// refuseOutage returns an error if a group that has a holder now would not be served after the loss of a node.
+func (m handler) refuseOutage(node string, loss snapshot.Loss) error {
+	var reasons []string
+	for _, outage := range snapshot.OutagesWithout(m.rankedInput(), node, loss) {
+		reasons = append(reasons, condition.Enumerate(outage.Groups)+" would be down, because "+outage.Reason)
+	}
+	if len(reasons) == 0 {
+		return nil
+	}
+	return fmt.Errorf("without %s, %s; use --force to proceed anyway", node, strings.Join(reasons, "; "))
+}
+
+// SetRole returns when the member has the role, or an error that says why that takes longer.
+func (m handler) SetRole(ctx context.Context, r api.RoleRequest, progress api.Progress) (api.MemberResult, error) {
+	role, err := state.ParseRole(r.Role)
+	if err != nil {
+		return api.MemberResult{}, err
+	}
+	if err := m.Proposer.CatchUp(ctx); err != nil {
+		return api.MemberResult{}, err
+	}
+	target := m.View().Nodes[r.Node]
+	if target == nil {
+		return api.MemberResult{}, fmt.Errorf("%s: %w; `vipctl status` lists them", r.Node, state.ErrUnknownNode)
+	}
+	if role == state.Learner {
+		if err := placement.CheckRemovable(m.View(), r.Node); err != nil {
+			return api.MemberResult{}, err
+		}
+		if slices.Equal(m.View().Voters.Names, []string{r.Node}) {
+			return api.MemberResult{}, fmt.Errorf("%s is the only voter: make another one vote first", r.Node)
+		}
+	}
+	if target.Wanted != role {
+		if err := m.Proposer.Commit(ctx, state.Command{SetRole: &state.SetRole{Node: r.Node, Role: role}}); err != nil {
+			return api.MemberResult{}, err
+		}
+	}
+	progress("waiting until the right members vote")
+	if role == state.Learner {
+		m.ReportRestartHolds(r.Node, progress)
+	}
+	err = m.WaitFor(ctx, func(s *state.State) bool {
+		votes := slices.Contains(s.Voters.Names, r.Node)
+		return role == state.Auto || votes == (role != state.Learner)
+	})
+	if err != nil {
+		return api.MemberResult{}, fmt.Errorf("the role is saved, but %s does not have it yet: a node votes once it is alive and has caught up: %w", r.Node, err)
+	}
+	return api.MemberResult{Node: r.Node, Role: string(m.View().RoleOf(r.Node)), Voters: m.View().Voters.Names}, nil
+}
+
+// Voters returns when as many members vote as should and can.
+func (m handler) Voters(ctx context.Context, r api.VotersRequest, progress api.Progress) (api.VotersResult, error) {
+	if r.Limit != nil || r.ReplaceAfter != nil {
+		if err := m.setVoting(ctx, r, progress); err != nil {
+			return api.VotersResult{}, err
+		}
+	}
+	view := m.View()
+	return api.VotersResult{
+		Limit: view.Voting.Limit, ReplaceAfter: view.Voting.ReplaceDelay(), Voters: view.Voters.Names, Wanted: placement.WantedVotersOf(view),
+	}, nil
+}
+
+// setVoting changes the wanted number of voters and returns when the voters match it.
+func (m handler) setVoting(ctx context.Context, r api.VotersRequest, progress api.Progress) error {
+	if err := m.Proposer.CatchUp(ctx); err != nil {
+		return err
+	}
+	next := m.View().Voting
+	if r.Limit != nil {
+		next.Limit = *r.Limit
+	}
+	if r.ReplaceAfter != nil {
+		next.ReplaceAfter = *r.ReplaceAfter
+	}
+	if next != m.View().Voting {
+		if err := m.Proposer.Commit(ctx, state.Command{SetVoting: &next}); err != nil {
+			return err
+		}
+	}
+	progress("waiting until the right members vote")
+	if err := m.WaitFor(ctx, func(s *state.State) bool { return m.votersSettled(s) }); err != nil {
+		return fmt.Errorf("the number is saved, but the voters do not match it yet: %w", err)
+	}
+	return nil
+}
+
+// votersSettled reports whether the voters need no change, if all live members count as fit.
+func (m handler) votersSettled(view *state.State) bool {
+	members := placement.VotingMembersOf(view)
+	for i := range members {
+		members[i].Ready = members[i].Live
+	}
+	return placement.NextVoterChange(members, view.Voting.Limit) == placement.VoterChange{}
+}

@@ -1,0 +1,61 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"vipd/cluster/api"
+	"vipd/cluster/loop"
+)
+
+// waitInterval is how often `vipctl status --wait` polls the daemon.
+const waitInterval = 250 * time.Millisecond
+
+// status requests the status. If wait is set, it polls until all nodes are alive and all groups are up.
+func (c *ctl) status(ctx context.Context, wait bool) (api.Status, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
+	waitingFor := ""
+	for {
+		status, err := ask(ctx, c, api.StatusRequest{})
+		switch {
+		case !wait:
+			return status, err
+		case ctx.Err() != nil && waitingFor != "":
+			return status, c.unfinished(ctx, "waiting for "+waitingFor)
+		case errors.Is(err, api.ErrUnreachable):
+			waitingFor = "vipd to respond"
+		case err != nil:
+			return status, err
+		default:
+			waitingFor = firstUnready(status)
+			if waitingFor == "" {
+				return status, nil
+			}
+		}
+		loop.Sleep(ctx, waitInterval)
+	}
+}
+
+// firstUnready names something that `status --wait` still has to wait for. It returns "" if there is nothing.
+func firstUnready(s api.Status) string {
+	if s.FaultTolerance == nil { // The node cannot judge the cluster, and the summary says why.
+		return fmt.Sprintf("%s (%s)", s.Node, s.Summary)
+	}
+	for _, n := range s.Nodes {
+		if n.State != api.Alive {
+			return fmt.Sprintf("node %s, whose state is %s", n.Name, n.State)
+		}
+	}
+	for _, g := range s.Groups {
+		if !g.State.Up() {
+			return fmt.Sprintf("group %s, whose state is %s", g.Name, g.State)
+		}
+		if !g.Settled() {
+			return fmt.Sprintf("group %s, which is moving", g.Name)
+		}
+	}
+	return ""
+}
