@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"vipd/cluster/api"
+	"vipd/cluster/check"
 	"vipd/cluster/health"
 	"vipd/cluster/spec"
 	"vipd/cluster/state"
@@ -45,12 +46,12 @@ func (m handler) checkStatus(view *state.State, check *state.Check) api.CheckSta
 	return status
 }
 
-func (m handler) checkResult(node, check string) api.CheckResult {
+func (m handler) checkResult(node, name string) api.CheckResult {
 	report, _ := m.Reports.Of(node)
-	result, ran := report.Checks[check]
+	result, ran := report.Checks[name]
 	switch {
 	case !ran:
-		return api.CheckResult{Node: node, State: string(health.Waiting)}
+		return api.CheckResult{Node: node, State: string(check.Waiting)}
 	case !m.Reports.HeardWithin(node, health.MaxReportAge):
 		return api.CheckResult{Node: node, State: "unknown", Text: node + " is not reporting"}
 	}

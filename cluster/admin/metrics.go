@@ -12,7 +12,7 @@ import (
 
 	"vipd/bond"
 	"vipd/cluster/api"
-	"vipd/cluster/health"
+	"vipd/cluster/check"
 	"vipd/cluster/state"
 )
 
@@ -202,11 +202,11 @@ func (c snapshotCollector) collectHost(out emitter) {
 			out.counter(fenceDropped, count, protocol, direction)
 		}
 	}
-	for _, check := range c.checks {
-		about := cmp.Or(check.About, state.AboutHost)
-		for _, result := range check.Nodes {
-			if result.Node == c.status.Node && result.State != string(health.Waiting) {
-				out.flag(checkOK, result.State == string(health.OK), check.Name, string(about))
+	for _, status := range c.checks {
+		about := cmp.Or(status.About, state.AboutHost)
+		for _, result := range status.Nodes {
+			if result.Node == c.status.Node && result.State != string(check.Waiting) {
+				out.flag(checkOK, result.State == string(check.OK), status.Name, string(about))
 			}
 		}
 	}

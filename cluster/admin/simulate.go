@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/check"
 	"vipd/cluster/health"
 	"vipd/cluster/placement"
 	"vipd/cluster/spec"
@@ -97,7 +98,7 @@ func suppose(view *state.State, r api.SimulateRequest) (*state.State, error) {
 func assume(s *state.State, node string, a *health.Report, r api.SimulateRequest, hosts hostFacts) {
 	a.Checks, a.Interfaces = maps.Clone(a.Checks), maps.Clone(a.Interfaces)
 	if a.Checks == nil {
-		a.Checks = map[string]health.CheckStatus{}
+		a.Checks = map[string]check.Status{}
 	}
 	if a.Interfaces == nil { // no group uses one yet
 		a.Interfaces = map[string]string{}
@@ -108,7 +109,7 @@ func assume(s *state.State, node string, a *health.Report, r api.SimulateRequest
 			if result, ran := facts.Checks[name]; ran {
 				a.Checks[name] = result
 			} else if _, ran := a.Checks[name]; !ran {
-				a.Checks[name] = health.CheckStatus{State: health.OK}
+				a.Checks[name] = check.Status{State: check.OK}
 			}
 		}
 		for _, g := range s.Groups {
@@ -121,7 +122,7 @@ func assume(s *state.State, node string, a *health.Report, r api.SimulateRequest
 	}
 	for _, at := range r.ChecksFail {
 		if at.Node == node {
-			a.Checks[at.Check] = health.CheckStatus{State: health.Failing, Since: time.Now(), Text: "supposed"}
+			a.Checks[at.Check] = check.Status{State: check.Failing, Since: time.Now(), Text: "supposed"}
 		}
 	}
 }

@@ -14,7 +14,6 @@ type Counters struct {
 	announcements *prometheus.CounterVec
 	notifyRuns    *prometheus.CounterVec
 	diskSync      prometheus.Histogram
-	checkTook     *prometheus.GaugeVec
 }
 
 // NewCounters returns counters that start at 0.
@@ -28,7 +27,6 @@ func NewCounters(registry prometheus.Registerer) *Counters {
 		notifyRuns:    with.NewCounterVec(prometheus.CounterOpts{Name: "vipd_notify_runs_total", Help: "Notify scripts that ended on this node."}, []string{"group", "result"}),
 		diskSync: with.NewHistogram(prometheus.HistogramOpts{Name: "vipd_disk_sync_seconds", Help: "How long a sync of the data directory took.",
 			Buckets: prometheus.ExponentialBuckets(.0005, 2, 12)}),
-		checkTook: with.NewGaugeVec(prometheus.GaugeOpts{Name: "vipd_check_duration_seconds", Help: "How long the last run of a check took on this node."}, []string{"check"}),
 	}
 }
 
@@ -48,11 +46,6 @@ func (c *Counters) Announced(ipv4 bool) {
 // NotifyEnded counts a notify script; result is ok, failed or timeout.
 func (c *Counters) NotifyEnded(group, result string) {
 	c.notifyRuns.WithLabelValues(group, result).Inc()
-}
-
-// CheckRan notes how long a check took.
-func (c *Counters) CheckRan(check string, took time.Duration) {
-	c.checkTook.WithLabelValues(check).Set(took.Seconds())
 }
 
 // DiskSynced counts a sync of the data directory.

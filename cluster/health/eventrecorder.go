@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"vipd/cluster/check"
 	"vipd/cluster/consensus"
 	"vipd/cluster/loop"
 	"vipd/cluster/promise"
@@ -196,9 +197,9 @@ func (r *Recorder) conditions(view *state.State, a Report) (failing map[string]s
 		subject := "check " + name
 		switch said := a.Checks[name]; {
 		case !view.UsedOn(r.Self.Node, name) || view.LooksForRole(name):
-		case said.State == Failing:
+		case said.State == check.Failing:
 			failing[subject] = strings.ToValidUTF8(said.Text, "?")
-		case said.State != OK:
+		case said.State != check.OK:
 			unknown[subject] = true
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"vipd/cluster/check"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/promise"
 	"vipd/cluster/state"
@@ -163,10 +164,10 @@ func TestWritesWhatFails(t *testing.T) {
 		d.damper = eventDamper{} // time passed
 		d.write(t)
 	}
-	say(Report{Checks: map[string]CheckStatus{"nginx": {State: Failing, Text: "no such process"}}, Interfaces: map[string]string{"eth0": "it is down", "eth1": ""}})
+	say(Report{Checks: map[string]check.Status{"nginx": {State: check.Failing, Text: "no such process"}}, Interfaces: map[string]string{"eth0": "it is down", "eth1": ""}})
 	say(Report{Interfaces: map[string]string{"eth0": ""}}) // restarted: the check has not run
-	say(Report{Checks: map[string]CheckStatus{"nginx": {State: OK}}, Degraded: map[string]DegradedLink{"eth0": {Link: "bond0", Missing: 1, Why: "eth3 has no carrier"}}})
-	say(Report{Unfit: "it stopped serving", Stopping: true, Checks: map[string]CheckStatus{"nginx": {State: OK}}})
+	say(Report{Checks: map[string]check.Status{"nginx": {State: check.OK}}, Degraded: map[string]DegradedLink{"eth0": {Link: "bond0", Missing: 1, Why: "eth3 has no carrier"}}})
+	say(Report{Unfit: "it stopped serving", Stopping: true, Checks: map[string]check.Status{"nginx": {State: check.OK}}})
 	clustertest.Diff(t, "told", []string{
 		"failing b check nginx", "failing b interface eth0", "recovered b interface eth0",
 		"recovered b check nginx", "failing b link bond0", "recovered b link bond0",

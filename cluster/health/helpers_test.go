@@ -10,7 +10,6 @@ import (
 	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 	"vipd/cluster/promise"
-	"vipd/cluster/script"
 	"vipd/cluster/state"
 	"vipd/vip"
 )
@@ -57,9 +56,3 @@ type fakeLinks struct {
 func (fakeLinks) SetUses(map[string][]netip.Addr)      {}
 func (f fakeLinks) Health(name string) bond.Health     { return f.health[name] }
 func (f fakeLinks) Status(string) (bond.Status, error) { return f.status, nil }
-
-// hostMonitor returns the monitor of a host, without scripts.
-func hostMonitor(view *state.State, host fakeHost, links fakeLinks) *Monitor {
-	b, _ := baseOf("a", view)
-	return NewMonitor(b, script.NewRunner(script.Policy{}), host, links)
-}

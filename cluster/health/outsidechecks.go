@@ -1,6 +1,9 @@
 package health
 
-import "vipd/cluster/state"
+import (
+	"vipd/cluster/check"
+	"vipd/cluster/state"
+)
 
 // failingEverywhere returns the checks of something outside that fail on all nodes that run them. The nodes are not to blame then, and
 // no group would be better off elsewhere.
@@ -14,9 +17,9 @@ func failingEverywhere(view *state.State, reports map[string]Report) map[string]
 	return outside
 }
 
-func failsOnAll(view *state.State, check string, reports map[string]Report) bool {
+func failsOnAll(view *state.State, name string, reports map[string]Report) bool {
 	for node := range view.Running() {
-		if reports[node].Checks[check].State != Failing && view.UsedOn(node, check) {
+		if reports[node].Checks[name].State != check.Failing && view.UsedOn(node, name) {
 			return false
 		}
 	}

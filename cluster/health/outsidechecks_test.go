@@ -3,6 +3,7 @@ package health
 import (
 	"testing"
 
+	"vipd/cluster/check"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/placement"
 	"vipd/cluster/promise"
@@ -70,11 +71,11 @@ func set(nodes ...string) map[string]bool {
 // A script may print something else each time. The leader would decide anew about all groups for each host and second.
 func TestTextOfACheckIsNoNewsOfHealth(t *testing.T) {
 	r := reportsAt("n0", clusterOf(t, 5))
-	says := func(state CheckState, text string) uint64 {
-		hear(t, r, "n1", Report{Checks: map[string]CheckStatus{"x": {State: state, Text: text}}})
+	says := func(state check.State, text string) uint64 {
+		hear(t, r, "n1", Report{Checks: map[string]check.Status{"x": {State: state, Text: text}}})
 		return r.HealthVersion()
 	}
-	first := says(OK, "took 3 ms")
-	clustertest.Diff(t, "news after another text", first, says(OK, "took 4 ms"))
-	clustertest.Diff(t, "news after a failure", first+1, says(Failing, "took 4 ms"))
+	first := says(check.OK, "took 3 ms")
+	clustertest.Diff(t, "news after another text", first, says(check.OK, "took 4 ms"))
+	clustertest.Diff(t, "news after a failure", first+1, says(check.Failing, "took 4 ms"))
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"vipd/cluster/check"
 	"vipd/cluster/placement"
 	"vipd/cluster/spec"
 	"vipd/cluster/state"
@@ -122,9 +123,9 @@ func (a Report) scoreChecks(view *state.State, g *state.Group, h placement.NodeH
 		case c == nil:
 		case a.Outside[u.Name]:
 			adjust(h, g.Name, placement.Adjustment{}, fmt.Sprintf("check %s fails on all nodes, so it does not count", u.Name))
-		case said.State != OK && said.State != Failing:
+		case said.State != check.OK && said.State != check.Failing:
 			h.Unknown[g.Name] = fmt.Sprintf("it has not run check %s yet", u.Name)
-		case c.File != "" && said.State == OK:
+		case c.File != "" && said.State == check.OK:
 			scoreNumber(u, said.Value, g.Name, h)
 		default:
 			scoreResult(c, u, said, g.Name, h)
@@ -132,8 +133,8 @@ func (a Report) scoreChecks(view *state.State, g *state.Group, h placement.NodeH
 	}
 }
 
-func scoreResult(c *state.Check, u state.CheckUse, said CheckStatus, group string, h placement.NodeHealth) {
-	fails := said.State == Failing
+func scoreResult(c *state.Check, u state.CheckUse, said check.Status, group string, h placement.NodeHealth) {
+	fails := said.State == check.Failing
 	what := fmt.Sprintf("check %s is ok", u.Name)
 	if fails {
 		what = fmt.Sprintf("check %s fails", u.Name)
@@ -200,7 +201,7 @@ func because(text string) string {
 func (a Report) Failing(view *state.State) []string {
 	var list []string
 	for _, name := range slices.Sorted(maps.Keys(a.Checks)) {
-		if said := a.Checks[name]; said.State == Failing && !view.LooksForRole(name) {
+		if said := a.Checks[name]; said.State == check.Failing && !view.LooksForRole(name) {
 			list = append(list, strings.TrimSpace(name+because(said.Text)))
 		}
 	}

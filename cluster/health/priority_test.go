@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"vipd/bond"
+	"vipd/cluster/check"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/placement"
 	"vipd/cluster/state"
@@ -45,14 +46,13 @@ func TestLinksWeighInTheElection(t *testing.T) {
 	}, h.Adjust)
 	clustertest.Diff(t, "ineligible", map[string]string{"useless": "bond2 has 1 of 2 links usable, fewer than min_links (2)"}, h.Ineligible)
 
-	// The same again is no news; another link that is missing is.
+	// An unchanged report is not sent again at once; a change is.
 	r.report()
+	clustertest.Diff(t, "reports sent without a change", 1, len(*said))
 	degraded.Missing = 1
 	r.links = fakeLinks{health: map[string]bond.Health{"bond0": degraded}}
 	r.report()
-	if first, again, mended := (*said)[0].Seq, (*said)[1].Seq, (*said)[2].Seq; again != first || mended == first {
-		t.Errorf("reports %d, %d without news, and %d after a link was mended", first, again, mended)
-	}
+	clustertest.Diff(t, "reports sent after a link was repaired", 2, len(*said))
 }
 
 // A switch port that has just got its carrier may forward nothing yet. That is no reason to release a group, but the node is
@@ -88,7 +88,7 @@ func fileNamed(name string) state.Check {
 }
 
 // judged is what node a's checks mean for the group web, by its report as others hear it.
-func judged(t *testing.T, said map[string]CheckStatus, list ...state.CheckUse) placement.NodeHealth {
+func judged(t *testing.T, said map[string]check.Status, list ...state.CheckUse) placement.NodeHealth {
 	t.Helper()
 	checks := []state.Check{clustertest.CheckNamed("nginx"), clustertest.CheckNamed("uplink"), fileNamed("maintenance")}
 	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a"), clustertest.Specification(checks, clustertest.Uses("web", "10.0.0.1/24", list...)))
@@ -105,41 +105,41 @@ func reversed(u state.CheckUse) state.CheckUse {
 }
 
 func TestChecksMoveThePriority(t *testing.T) {
-	ok, fails := CheckStatus{State: OK}, CheckStatus{State: Failing, Text: "no such process"}
-	number := func(n int) CheckStatus { return CheckStatus{State: OK, Value: n} }
+	ok, fails := check.Status{State: check.OK}, check.Status{State: check.Failing, Text: "no such process"}
+	number := func(n int) check.Status { return check.Status{State: check.OK, Value: n} }
 	nginx := func(weight int) state.CheckUse { return state.CheckUse{Name: "nginx", Weight: weight} }
 	file := func(weight int) state.CheckUse { return state.CheckUse{Name: "maintenance", Weight: weight} }
 	for _, tt := range []struct {
 		name       string
-		said       map[string]CheckStatus
+		said       map[string]check.Status
 		uses       []state.CheckUse
 		by         int
 		why        string
 		ineligible string
 	}{
-		{"negative and ok", map[string]CheckStatus{"nginx": ok}, []state.CheckUse{nginx(-20)}, 0, "", ""},
-		{"negative and failing", map[string]CheckStatus{"nginx": fails}, []state.CheckUse{nginx(-20)}, -20, "check nginx fails: -20", ""},
-		{"positive and ok", map[string]CheckStatus{"nginx": ok}, []state.CheckUse{nginx(30)}, 30, "check nginx is ok: +30", ""},
-		{"positive and failing", map[string]CheckStatus{"nginx": fails}, []state.CheckUse{nginx(30)}, 0, "", ""},
-		{"no weight and ok", map[string]CheckStatus{"nginx": ok}, []state.CheckUse{nginx(0)}, 0, "", ""},
-		{"no weight and failing", map[string]CheckStatus{"nginx": fails}, []state.CheckUse{nginx(0)}, 0, "", "check nginx fails: no such process"},
-		{"two", map[string]CheckStatus{"nginx": fails, "uplink": ok}, []state.CheckUse{nginx(-20), {Name: "uplink", Weight: 5}}, -15, "check nginx fails: -20; check uplink is ok: +5", ""},
-		{"file", map[string]CheckStatus{"maintenance": number(-7)}, []state.CheckUse{file(3)}, -21, "the file of check maintenance says -7: -21", ""},
-		{"file of nothing", map[string]CheckStatus{"maintenance": number(0)}, []state.CheckUse{file(0)}, 0, "", ""},
-		{"file without a weight", map[string]CheckStatus{"maintenance": number(1)}, []state.CheckUse{file(0)}, 0, "", "the file of check maintenance says 1"},
-		{"file just above", map[string]CheckStatus{"maintenance": number(-253)}, []state.CheckUse{file(1)}, -253, "the file of check maintenance says -253: -253", ""},
-		{"file that excludes", map[string]CheckStatus{"maintenance": number(-254)}, []state.CheckUse{file(1)}, 0, "", "the file of check maintenance says -254"},
-		{"negative, reversed and ok", map[string]CheckStatus{"nginx": ok}, []state.CheckUse{reversed(nginx(-20))}, 0, "", ""},
-		{"negative, reversed and failing", map[string]CheckStatus{"nginx": fails}, []state.CheckUse{reversed(nginx(-20))}, 20, "check nginx fails, which is reversed: +20", ""},
-		{"positive, reversed and ok", map[string]CheckStatus{"nginx": ok}, []state.CheckUse{reversed(nginx(30))}, -30, "check nginx is ok, which is reversed: -30", ""},
-		{"positive, reversed and failing", map[string]CheckStatus{"nginx": fails}, []state.CheckUse{reversed(nginx(30))}, 0, "", ""},
-		{"no weight, reversed and ok", map[string]CheckStatus{"nginx": ok}, []state.CheckUse{reversed(nginx(0))}, 0, "", "check nginx is ok, which is reversed"},
-		{"no weight, reversed and failing", map[string]CheckStatus{"nginx": fails}, []state.CheckUse{reversed(nginx(0))}, 0, "", ""},
-		{"file, reversed", map[string]CheckStatus{"maintenance": number(7)}, []state.CheckUse{reversed(file(3))}, -21, "the file of check maintenance says 7, which is reversed: -21", ""},
-		{"file, reversed, that excludes", map[string]CheckStatus{"maintenance": number(254)}, []state.CheckUse{reversed(file(1))}, 0, "", "the file of check maintenance says 254, which is reversed"},
-		{"file of nothing, reversed", map[string]CheckStatus{"maintenance": number(0)}, []state.CheckUse{reversed(file(0))}, 0, "", "the file of check maintenance says 0, which is reversed"},
-		{"file of something, reversed", map[string]CheckStatus{"maintenance": number(1)}, []state.CheckUse{reversed(file(0))}, 0, "", ""},
-		{"used by nobody", map[string]CheckStatus{"nginx": fails}, nil, 0, "", ""},
+		{"negative and ok", map[string]check.Status{"nginx": ok}, []state.CheckUse{nginx(-20)}, 0, "", ""},
+		{"negative and failing", map[string]check.Status{"nginx": fails}, []state.CheckUse{nginx(-20)}, -20, "check nginx fails: -20", ""},
+		{"positive and ok", map[string]check.Status{"nginx": ok}, []state.CheckUse{nginx(30)}, 30, "check nginx is ok: +30", ""},
+		{"positive and failing", map[string]check.Status{"nginx": fails}, []state.CheckUse{nginx(30)}, 0, "", ""},
+		{"no weight and ok", map[string]check.Status{"nginx": ok}, []state.CheckUse{nginx(0)}, 0, "", ""},
+		{"no weight and failing", map[string]check.Status{"nginx": fails}, []state.CheckUse{nginx(0)}, 0, "", "check nginx fails: no such process"},
+		{"two", map[string]check.Status{"nginx": fails, "uplink": ok}, []state.CheckUse{nginx(-20), {Name: "uplink", Weight: 5}}, -15, "check nginx fails: -20; check uplink is ok: +5", ""},
+		{"file", map[string]check.Status{"maintenance": number(-7)}, []state.CheckUse{file(3)}, -21, "the file of check maintenance says -7: -21", ""},
+		{"file of nothing", map[string]check.Status{"maintenance": number(0)}, []state.CheckUse{file(0)}, 0, "", ""},
+		{"file without a weight", map[string]check.Status{"maintenance": number(1)}, []state.CheckUse{file(0)}, 0, "", "the file of check maintenance says 1"},
+		{"file just above", map[string]check.Status{"maintenance": number(-253)}, []state.CheckUse{file(1)}, -253, "the file of check maintenance says -253: -253", ""},
+		{"file that excludes", map[string]check.Status{"maintenance": number(-254)}, []state.CheckUse{file(1)}, 0, "", "the file of check maintenance says -254"},
+		{"negative, reversed and ok", map[string]check.Status{"nginx": ok}, []state.CheckUse{reversed(nginx(-20))}, 0, "", ""},
+		{"negative, reversed and failing", map[string]check.Status{"nginx": fails}, []state.CheckUse{reversed(nginx(-20))}, 20, "check nginx fails, which is reversed: +20", ""},
+		{"positive, reversed and ok", map[string]check.Status{"nginx": ok}, []state.CheckUse{reversed(nginx(30))}, -30, "check nginx is ok, which is reversed: -30", ""},
+		{"positive, reversed and failing", map[string]check.Status{"nginx": fails}, []state.CheckUse{reversed(nginx(30))}, 0, "", ""},
+		{"no weight, reversed and ok", map[string]check.Status{"nginx": ok}, []state.CheckUse{reversed(nginx(0))}, 0, "", "check nginx is ok, which is reversed"},
+		{"no weight, reversed and failing", map[string]check.Status{"nginx": fails}, []state.CheckUse{reversed(nginx(0))}, 0, "", ""},
+		{"file, reversed", map[string]check.Status{"maintenance": number(7)}, []state.CheckUse{reversed(file(3))}, -21, "the file of check maintenance says 7, which is reversed: -21", ""},
+		{"file, reversed, that excludes", map[string]check.Status{"maintenance": number(254)}, []state.CheckUse{reversed(file(1))}, 0, "", "the file of check maintenance says 254, which is reversed"},
+		{"file of nothing, reversed", map[string]check.Status{"maintenance": number(0)}, []state.CheckUse{reversed(file(0))}, 0, "", "the file of check maintenance says 0, which is reversed"},
+		{"file of something, reversed", map[string]check.Status{"maintenance": number(1)}, []state.CheckUse{reversed(file(0))}, 0, "", ""},
+		{"used by nobody", map[string]check.Status{"nginx": fails}, nil, 0, "", ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			h := judged(t, tt.said, tt.uses...)
@@ -157,7 +157,7 @@ func TestChecksMoveThePriority(t *testing.T) {
 
 // A node that has not run a check yet gets no new group, and keeps those that it has: nobody knows that it is unable.
 func TestCheckThatHasNotRun(t *testing.T) {
-	for name, said := range map[string]map[string]CheckStatus{"absent": nil, "waiting": {"nginx": {State: Waiting}}} {
+	for name, said := range map[string]map[string]check.Status{"absent": nil, "waiting": {"nginx": {State: check.Waiting}}} {
 		h := judged(t, said, state.CheckUse{Name: "nginx"}, state.CheckUse{Name: "maintenance"})
 		clustertest.Diff(t, name, "", h.Ineligible["web"])
 		if h.Unknown["web"] == "" {
@@ -171,11 +171,11 @@ func TestSameCheckIsNoNews(t *testing.T) {
 	view := clustertest.ClusterOf(t, "a")
 	since := time.Now()
 	r, said := reporterOf(view, part(func(a *Report) {
-		a.Checks = map[string]CheckStatus{"nginx": {State: OK, Since: since.Round(0).UTC(), Text: "3 running"}}
+		a.Checks = map[string]check.Status{"nginx": {State: check.OK, Since: since.Round(0).UTC(), Text: "3 running"}}
 	}))
 	r.report()
 	r.report()
-	clustertest.Diff(t, "sequence", (*said)[0].Seq, (*said)[1].Seq)
+	clustertest.Diff(t, "reports sent", 1, len(*said))
 }
 
 // Health leaves out the groups if a report is well. That holds whichever list of the report names a group or its interface.

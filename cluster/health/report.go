@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"vipd/cluster/check"
 	"vipd/cluster/condition"
 	"vipd/cluster/trust"
 	"vipd/vrrp"
@@ -36,7 +37,7 @@ type Report struct {
 	NoIPv6         []string                `json:"no_ipv6,omitempty"`         // interfaces with IPv6 addresses on which IPv6 is off
 	Ports          map[string]string       `json:"ports,omitempty"`           // by interface that is a port: its bridge or bond
 	Routers        map[string]RouterStatus `json:"routers,omitempty"`         // by group: its virtual router here
-	Checks         map[string]CheckStatus  `json:"checks,omitempty"`          // by check: its result here
+	Checks         map[string]check.Status `json:"checks,omitempty"`          // by check: its result here
 	ScriptProblems map[string]string       `json:"script_problems,omitempty"` // by group: what its notify scripts failed with
 	RouteProblems  map[string]string       `json:"route_problems,omitempty"`  // by group: which routes and rules are missing
 	Flaps          []string                `json:"flaps,omitempty"`           // groups that it lost too often to be preferred for them

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"vipd/bond"
+	"vipd/cluster/check"
 	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 	"vipd/cluster/placement"
@@ -133,7 +134,7 @@ func (r *Reporter) compose(view *state.State) Report {
 	}
 	uses := view.Catalog().ByInterface
 	for name, ips := range uses {
-		a.Interfaces[name] = LinkProblem(found, name)
+		a.Interfaces[name] = check.InterfaceProblem(found, name)
 		if a.Interfaces[name] == "" && !found[name].IPv6 && slices.ContainsFunc(ips, netip.Addr.Is6) {
 			a.NoIPv6 = append(a.NoIPv6, name)
 		}

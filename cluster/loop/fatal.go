@@ -1,12 +1,13 @@
 package loop
 
-// Fatal takes the first error that ends a node's membership. Parts report what they cannot go on with, and run until they are stopped.
+// Fatal carries the first error that a component cannot recover from. The component keeps running after it has reported
+// the error, so that the receiver can shut the node down in a safe order.
 type Fatal chan error
 
-// NewFatal returns a Fatal without an error.
+// NewFatal returns an empty Fatal.
 func NewFatal() Fatal { return make(Fatal, 1) }
 
-// Report ends the membership with an error. Only the first one counts.
+// Report delivers err, unless another error is already waiting. It does not block.
 func (f Fatal) Report(err error) {
 	select {
 	case f <- err:

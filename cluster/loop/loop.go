@@ -1,5 +1,8 @@
-// Package loop has the concurrency primitives that the components of a node share: a loop that runs a step function
-// when it is woken or due, and topics that wake such loops.
+// Package loop has the concurrency primitives that the components of a node share.
+//
+// A component is one goroutine that calls [Run] with a step function. It subscribes to the [Topic] of everything it
+// depends on, and each step reads the current state afresh. No data travels through the channels, so a slow component
+// never blocks a fast one and never works through a backlog.
 package loop
 
 import (
@@ -8,7 +11,28 @@ import (
 	"time"
 )
 
-// Wake wakes the receivers of channels of capacity one. Several calls before one wakes count as one.
+// UntilWoken is what a step function returns if only a wake-up can give it more work.
+const UntilWoken = time.Hour
+
+// Run calls step repeatedly until ctx ends, and at least once. step returns how long to wait before the next call. A
+// value on wake ends the wait early.
+func Run(ctx context.Context, wake <-chan struct{}, step func() time.Duration) {
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for {
+		ResetTimer(timer, step())
+		select {
+		case <-ctx.Done():
+		case <-timer.C:
+		case <-wake:
+		}
+		if ctx.Err() != nil {
+			return
+		}
+	}
+}
+
+// Wake signals channels of capacity one without blocking. Signals that arrive before the receiver runs are coalesced.
 func Wake(channels ...chan<- struct{}) {
 	for _, c := range channels {
 		select {
@@ -18,27 +42,13 @@ func Wake(channels ...chan<- struct{}) {
 	}
 }
 
-// Woken reports whether a channel was woken since it was last read. It does not wait.
+// Woken consumes a pending signal on c and reports whether there was one. It does not block.
 func Woken(c <-chan struct{}) bool {
 	select {
 	case <-c:
 		return true
 	default:
 		return false
-	}
-}
-
-// Run takes a step, and further ones until ctx ends. Each returns how long to wait for the next, unless wake receives before.
-func Run(ctx context.Context, wake <-chan struct{}, step func() time.Duration) {
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	for goOn := true; goOn; goOn = ctx.Err() == nil {
-		ResetTimer(timer, step())
-		select {
-		case <-ctx.Done():
-		case <-timer.C:
-		case <-wake:
-		}
 	}
 }
 
@@ -57,21 +67,22 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// Tick is how often the parts of a daemon check their state although nothing has woken them.
+// Tick is the interval at which components do periodic work.
 const Tick = time.Second
 
-// NextBeat returns the first instant after a time at which the time of day is a multiple of an interval. What happens again and again does
-// so at these instants. Then a host wakes once for all of it, and a voter once for all hosts whose clocks agree. Nothing else depends on
-// the time of day being right.
-func NextBeat(after time.Time, each time.Duration) time.Time {
-	return after.Add(each - (time.Duration(after.UnixNano())%each+each)%each)
+// NextBeat returns the first instant after the given time at which the wall clock is a multiple of interval. Periodic
+// work is aligned to these instants, so that a host wakes once for all of it. Correctness never depends on the wall
+// clock.
+func NextBeat(after time.Time, interval time.Duration) time.Time {
+	sinceBeat := (time.Duration(after.UnixNano())%interval + interval) % interval
+	return after.Add(interval - sinceBeat)
 }
 
-// tickPhase keeps the ticks of daemons apart. Each is at a beat of the default profile's renewals.
+// tickPhase is a random offset that keeps the daemons of a cluster from all ticking at the same instant.
 var tickPhase = rand.N[time.Duration](10) * Tick / 10
 
-// UntilTick returns how long to wait for the next tick, a quarter of one at least. All parts wait for the same
-// instants, so that an idle daemon wakes once for all of them, like the kernel's round_jiffies.
+// UntilTick returns the time until the daemon's next tick, which is at least a quarter of a Tick away. All components
+// share these instants, as timers do with the kernel's round_jiffies.
 func UntilTick() time.Duration {
 	now := time.Now()
 	return NextBeat(now.Add(Tick/4+tickPhase), Tick).Sub(now) - tickPhase

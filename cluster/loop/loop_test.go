@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// All parts that wait for a tick wake together, and none at once.
+// All components wake at the same instants, and never immediately.
 func TestUntilTick(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for range 1000 {
@@ -32,7 +32,7 @@ func TestParallel(t *testing.T) {
 			return time.Since(began)
 		}) {
 			if took != wait || time.Since(began) != wait {
-				t.Errorf("%v took %v, and is told after %v", wait, took, time.Since(began))
+				t.Errorf("%v took %v, but was yielded after %v", wait, took, time.Since(began))
 			}
 			done = append(done, wait)
 		}

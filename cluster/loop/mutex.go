@@ -2,8 +2,8 @@ package loop
 
 import "sync"
 
-// Mutex works like sync.Mutex. It is for what stays locked while the kernel, a disk or another node is waited for. That may take
-// virtual time in a simulated world, where time would stand still while a goroutine waits for a sync.Mutex (see testing/synctest).
+// Mutex is a sync.Mutex that may be held while waiting for the kernel, a disk or a peer. In the simulator such waits take
+// virtual time, and virtual time stands still while a goroutine is blocked on a sync.Mutex (see testing/synctest).
 type Mutex struct {
 	mu     sync.Mutex
 	freed  sync.Cond
@@ -21,7 +21,7 @@ func (m *Mutex) Lock() {
 	m.locked = true
 }
 
-// Unlock frees the mutex for the next goroutine.
+// Unlock releases the mutex.
 func (m *Mutex) Unlock() {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -2,7 +2,8 @@ package loop
 
 import "iter"
 
-// Parallel calls do with all items at the same time, and yields each with its result, in the order in which they are done.
+// Parallel calls do for all items concurrently, and yields each item with its result in order of completion. If the
+// caller stops iterating, the remaining calls finish in the background.
 func Parallel[T, R any](items []T, do func(T) R) iter.Seq2[T, R] {
 	type outcome struct {
 		item   T

@@ -8,17 +8,18 @@ import (
 	"time"
 )
 
-// Topic tells that something has changed: the state, the promises, what the nodes report. The parts that depend on it subscribe in
-// their constructors, and look for themselves what there is now. The zero value has no subscribers.
+// Topic signals that something has changed, such as the replicated state or a peer's report. It carries no data.
+// The zero Topic is ready to use.
 type Topic struct {
 	mu          sync.Mutex
 	subscribers []chan<- struct{}
-	later       *Topic      // see Later; nil: nobody asked for it
-	due         atomic.Bool // see NotifyLater
-	end         error       // why nothing changes any more; nil: it does
+	later       *Topic      // see Later; nil until it is first called
+	due         atomic.Bool // NotifyLater has a timer running
+	end         error       // see End
 }
 
-// Subscribe returns a channel that receives after a change of any of the topics. Several changes count as one until it is read.
+// Subscribe returns a channel that receives after any of the topics has changed. Unread signals are coalesced. The
+// subscription lasts as long as the topics, so components subscribe once, in their constructors.
 func Subscribe(topics ...*Topic) chan struct{} {
 	changed := make(chan struct{}, 1)
 	for _, t := range topics {
@@ -39,11 +40,11 @@ func (t *Topic) Notify() {
 	}
 }
 
-// laterDelay postpones work that no takeover waits for, so that it does not compete for the processors. It is about as long as two
-// hosts take to hand over an address.
+// laterDelay postpones work that is not on the critical path of a failover, so that it does not compete for the CPU.
+// Two hosts take about this long to hand over an address.
 const laterDelay = 5 * time.Millisecond
 
-// NotifyLater wakes the subscribers after laterDelay, when it is the turn of such work; once for all calls until then.
+// NotifyLater wakes the subscribers after 5 ms. Further calls during that time are coalesced.
 func (t *Topic) NotifyLater() {
 	if !t.due.Swap(true) {
 		time.AfterFunc(laterDelay, func() {
@@ -53,7 +54,7 @@ func (t *Topic) NotifyLater() {
 	}
 }
 
-// Later returns a topic for the same changes, for parts that no takeover waits for. It wakes them after laterDelay.
+// Later returns a topic that signals the same changes 5 ms later. It is for components that no failover waits for.
 func (t *Topic) Later() *Topic {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -63,12 +64,13 @@ func (t *Topic) Later() *Topic {
 	return t.later
 }
 
-// Await calls done now and after each change of a topic, until that returns true or an error, ctx ends, or a topic does.
+// Await calls done immediately and after each change of a topic, until done returns true or an error. Await also
+// returns an error if ctx or one of the topics ends.
 func Await(ctx context.Context, done func() (bool, error), topics ...*Topic) error {
 	changed := Subscribe(topics...)
 	defer unsubscribe(changed, topics)
 	for {
-		if is, err := done(); is || err != nil {
+		if ok, err := done(); ok || err != nil {
 			return err
 		}
 		for _, t := range topics {
@@ -92,7 +94,7 @@ func unsubscribe(changed chan<- struct{}, topics []*Topic) {
 	}
 }
 
-// End has all calls of Await return an error, now and later.
+// End declares that the topic will not change again. Current and future calls of Await return err.
 func (t *Topic) End(err error) {
 	t.mu.Lock()
 	t.end = err

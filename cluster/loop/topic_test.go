@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Who subscribes is woken once for all changes before it looks, and the parts that nobody waits for a little later.
+// Notifications are coalesced, and subscribers of Later receive them with a delay.
 func TestTopicWakesSubscribers(t *testing.T) {
 	synctest.Test(t, func(*testing.T) {
 		var state, health Topic
@@ -21,7 +21,7 @@ func TestTopicWakesSubscribers(t *testing.T) {
 		time.Sleep(laterDelay)
 		synctest.Wait()
 		if len(later) != 1 {
-			t.Error("nobody is woken later")
+			t.Error("the subscriber of Later was not woken")
 		}
 		<-now
 		<-later
@@ -35,17 +35,17 @@ func TestTopicWakesSubscribers(t *testing.T) {
 func TestAwait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var topic Topic
-		looks := 0
-		look := func() (bool, error) { looks++; return looks == 3, nil }
+		calls := 0
+		third := func() (bool, error) { calls++; return calls == 3, nil }
 		done := make(chan error, 1)
-		await := func(ctx context.Context) { done <- Await(ctx, look, topic.Later()) }
+		await := func(ctx context.Context) { done <- Await(ctx, third, topic.Later()) }
 		go await(t.Context())
 		for range 2 {
 			time.Sleep(time.Second)
 			topic.Notify()
 		}
-		if err := <-done; err != nil || looks != 3 {
-			t.Errorf("looked %d times: %v", looks, err)
+		if err := <-done; err != nil || calls != 3 {
+			t.Errorf("%d calls: %v", calls, err)
 		}
 		if n := len(topic.Later().subscribers); n != 0 {
 			t.Errorf("%d subscribers are left", n)
@@ -66,7 +66,7 @@ func TestAwait(t *testing.T) {
 		if err := <-done; !errors.Is(err, over) {
 			t.Errorf("ended with %v", err)
 		}
-		if err := Await(t.Context(), look, topic.Later()); !errors.Is(err, over) {
+		if err := Await(t.Context(), third, topic.Later()); !errors.Is(err, over) {
 			t.Errorf("afterwards: %v", err)
 		}
 	})

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"vipd/cluster/check"
 	"vipd/cluster/condition"
 	"vipd/cluster/consensus"
 	"vipd/cluster/health"
@@ -27,6 +28,7 @@ import (
 type Member struct {
 	Options    Options
 	conditions condition.Tracker
+	metrics    *scopedRegisterer
 
 	Self     state.Identity
 	Clock    machine.Clock
@@ -55,7 +57,7 @@ type Member struct {
 	registrar   *hold.Registrar
 	Reporter    *health.Reporter
 	Recorder    *health.Recorder
-	Monitor     *health.Monitor
+	Monitor     *check.Monitor
 	Routers     *hold.RouterManager
 	Notify      *hold.NotifyController
 	attacher    *hold.Attacher

@@ -5,6 +5,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"vipd/cluster/check"
 	"vipd/cluster/health"
 	"vipd/cluster/hold"
 	"vipd/cluster/leader"
@@ -22,6 +23,9 @@ func (m *Member) openParts() error {
 	if err != nil {
 		return err
 	}
+
+	m.metrics = &scopedRegisterer{Registerer: m.Options.Counters.registry}
+	m.opened = append(m.opened, m.metrics.Close)
 
 	// What this node knows of the others, and the way into the log.
 	m.Peers = mesh.NewPeers(mesh.PeersOptions{
@@ -91,7 +95,16 @@ func (m *Member) openParts() error {
 	m.leadership = leader.NewLeadership(m.Raft, m.scheduler.Run, m.voters.Run, m.Rotator.Lead, m.transfer.TransferToBestConnected)
 
 	// What examines this node, and tells the others.
-	m.Monitor = health.NewMonitor(base, programs, m.host.Addresses, links)
+	m.Monitor = check.NewMonitor(check.Options{
+		Node:     m.Self.Node,
+		Log:      m.Log,
+		Replica:  m.Raft,
+		Scripts:  programs,
+		Host:     m.host.Addresses,
+		Bonds:    links,
+		Metrics:  m.metrics,
+		OnChange: m.Reports.Outdated.Notify,
+	})
 	m.messages = health.NewMessageWatcher(base)
 	m.connections = health.NewConnectionWatcher(base, network, m.Options.Listen)
 	m.networks = health.NewNetworkWatcher(base, kernel, m.Identity.ClusterID)

@@ -8,7 +8,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"vipd/cluster/health"
+	"vipd/cluster/check"
 	"vipd/cluster/loop"
 	"vipd/cluster/state"
 )
@@ -24,10 +24,10 @@ type PreflightRequest struct {
 
 // HostFacts is what a node knows about its host.
 type PreflightResult struct {
-	Interfaces map[string]string             `json:"interfaces"`        // all, with the reasons why they are unusable; "" if they are usable
-	Scripts    map[string]string             `json:"scripts,omitempty"` // those that cannot run, with the reasons
-	Checks     map[string]health.CheckStatus `json:"checks,omitempty"`
-	Outside    map[netip.Addr]string         `json:"outside,omitempty"` // the hardware addresses of the hosts that have them
+	Interfaces map[string]string       `json:"interfaces"`        // all, with the reasons why they are unusable; "" if they are usable
+	Scripts    map[string]string       `json:"scripts,omitempty"` // those that cannot run, with the reasons
+	Checks     map[string]check.Status `json:"checks,omitempty"`
+	Outside    map[netip.Addr]string   `json:"outside,omitempty"` // the hardware addresses of the hosts that have them
 }
 
 // InterfaceProblem returns why the host could hold no address on an interface; "" if it could.
@@ -35,7 +35,7 @@ func (f PreflightResult) InterfaceProblem(name string) string {
 	if problem, exists := f.Interfaces[name]; exists {
 		return problem
 	}
-	return health.LinkProblem(nil, name)
+	return check.InterfaceProblem(nil, name)
 }
 
 // Examine answers a question about this node's host.
@@ -46,7 +46,7 @@ func (m *Member) Preflight(ctx context.Context, q PreflightRequest) (PreflightRe
 		return f, err
 	}
 	for name := range links {
-		f.Interfaces[name] = health.LinkProblem(links, name)
+		f.Interfaces[name] = check.InterfaceProblem(links, name)
 	}
 	for _, path := range q.Scripts {
 		if err := m.Options.Programs.MayRun(path); err != nil {

@@ -27,7 +27,7 @@ func (m *Member) composeReport() health.Report {
 	m.attacher.AddTo(&report)
 
 	// Checks and probes.
-	m.Monitor.AddTo(&report)
+	report.Checks = m.Monitor.Status()
 	m.messages.AddTo(&report)
 	m.connections.AddTo(&report)
 	m.networks.AddTo(&report)

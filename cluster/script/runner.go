@@ -16,46 +16,47 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Policy are the rules for running scripts.
+// Policy says which scripts may run, and as which user. It comes from the node file, never from the cluster: any member
+// can change the specification.
 type Policy struct {
 	Dirs []string // scripts must be in one of these directories
-	// User is the user that scripts run as. nil: the daemon's user.
+	// User is the user that scripts run as. If it is nil, they run as the daemon's user.
 	User *syscall.Credential
 }
 
-// Runner runs scripts and other programs safely: without the daemon's rights, scheduling, environment and file
-// descriptors. It ends each together with all processes that it started. Create it with NewRunner.
+// Runner runs programs without the daemon's privileges, real-time scheduling, environment and file descriptors.
 type Runner struct {
 	requests chan spawn
-	allowed  atomic.Pointer[Policy]
+	policy   atomic.Pointer[Policy]
 }
 
-// NewRunner returns a Runner. It starts no goroutine. Runner can be executed while Run is running.
-func NewRunner(allowed Policy) *Runner {
+// NewRunner returns a Runner. Exec and Start block unless Run is running.
+func NewRunner(policy Policy) *Runner {
 	r := &Runner{requests: make(chan spawn)}
-	r.Allow(allowed)
+	r.Allow(policy)
 	return r
 }
 
-// Allow replaces the rules.
-func (r *Runner) Allow(allowed Policy) { r.allowed.Store(&allowed) }
+// Allow replaces the policy.
+func (r *Runner) Allow(policy Policy) { r.policy.Store(&policy) }
 
 // MayRun returns an error if Exec would refuse to run a program.
 func (r *Runner) MayRun(path string) error {
-	_, err := trustedPath(path, r.allowed.Load().Dirs)
+	_, err := trustedPath(path, r.policy.Load().Dirs)
 	return err
 }
 
-// Command is a program to execute.
+// Command is a script with its arguments.
 type Command struct {
-	Path string // absolute path of an executable in one of the allowed directories
+	Path string // absolute path of an executable in one of Policy.Dirs
 	Args []string
 	Env  []string // in addition to PATH and LANG
-	// Unconfined runs a program of root outside the daemon's own unit, whose restrictions its programs have, too.
+	// Unconfined runs the script in a transient systemd unit, outside the sandbox of the daemon's unit. It applies only
+	// if scripts run as root.
 	Unconfined bool
 }
 
-// ErrCannotRun means that a program was not started.
+// ErrCannotRun wraps the reason why a script was not started.
 var ErrCannotRun = errors.New("cannot run it")
 
 var environment = []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LANG=C.UTF-8"}
@@ -64,33 +65,37 @@ var environment = []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/b
 // output open.
 const outputDelay = 100 * time.Millisecond
 
-// Exec runs a program to its end and returns the beginning of its output. When ctx ends, it ends the program's process group,
-// and returns ctx's error.
-func (r *Runner) Exec(ctx context.Context, p Command) (output string, err error) {
-	allowed := r.allowed.Load()
-	path, err := trustedPath(p.Path, allowed.Dirs)
+// Exec runs a script and returns the first kilobyte of its standard output and standard error. If ctx ends first, Exec
+// terminates the script's process group and returns the error of ctx.
+func (r *Runner) Exec(ctx context.Context, c Command) (output string, err error) {
+	policy := r.policy.Load()
+	path, err := trustedPath(c.Path, policy.Dirs)
 	if err != nil {
 		return "", fmt.Errorf("%w: %w", ErrCannotRun, err)
 	}
 	var out firstBytes
-	env := slices.Concat(environment, p.Env)
-	line := commandLine(path, p.Args)
-	if p.Unconfined && allowed.User != nil && allowed.User.Uid == 0 && isUnit() {
-		line = unitOf(ctx, line, env)
+	env := slices.Concat(environment, c.Env)
+	line := commandLine(path, c.Args)
+	if c.Unconfined && policy.User != nil && policy.User.Uid == 0 && runsUnderSystemd() {
+		line = inTransientUnit(ctx, line, env)
 	}
 	cmd := exec.Command(line[0], line[1:]...) //nolint:noctx // await ends the whole process group
-	cmd.Dir, cmd.Env = "/", env
-	cmd.Stdout, cmd.Stderr = &out, &out
+	cmd.Dir = "/"
+	cmd.Env = env
+	cmd.Stdout = &out
+	cmd.Stderr = &out
 	cmd.WaitDelay = outputDelay
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL, Credential: allowed.User}
-	if err := r.Start(ctx, cmd); errors.Is(err, syscall.EPERM) && allowed.User != nil {
-		return "", fmt.Errorf("%w as user %d: %w; the daemon needs CAP_SETUID and CAP_SETGID for that, or name its own user as `script_user`", ErrCannotRun, allowed.User.Uid, err)
-	} else if err != nil {
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL, Credential: policy.User}
+	err = r.Start(ctx, cmd)
+	if errors.Is(err, syscall.EPERM) && policy.User != nil {
+		return "", fmt.Errorf("%w as user %d: %w; the daemon needs CAP_SETUID and CAP_SETGID for that, "+
+			"or name its own user as `script_user`", ErrCannotRun, policy.User.Uid, err)
+	}
+	if err != nil {
 		return "", fmt.Errorf("%w: %w", ErrCannotRun, err)
 	}
 	ended := make(chan error, 1)
 	go func() {
-		defer close(ended)
 		ended <- cmd.Wait()
 	}()
 	if err = await(ctx, cmd.Process.Pid, ended); errors.Is(err, exec.ErrWaitDelay) {
@@ -99,17 +104,16 @@ func (r *Runner) Exec(ctx context.Context, p Command) (output string, err error)
 	return out.String(), err
 }
 
-// await waits until a program has ended. When ctx ends, it asks the process group to end, and kills what is left of it.
+// await waits until the program has exited. If ctx ends first, it sends SIGTERM and later SIGKILL to the process group.
 func await(ctx context.Context, group int, ended <-chan error) error {
 	select {
 	case err := <-ended:
 		return err
 	case <-ctx.Done():
 	}
-	_ = syscall.Kill(-group, syscall.SIGTERM) // an error means that it has just ended
+	_ = syscall.Kill(-group, syscall.SIGTERM) // fails only if the group has just exited
 	kill := time.AfterFunc(killAfter, func() { _ = syscall.Kill(-group, syscall.SIGKILL) })
-	for range ended { // until it has
-	}
+	<-ended
 	kill.Stop()
 	_ = syscall.Kill(-group, syscall.SIGKILL)
 	return ctx.Err()
@@ -126,21 +130,21 @@ type spawn struct {
 	result chan error
 }
 
-// Run starts the requested processes until ctx ends. Then the kernel kills them.
+// Run starts the requested processes until ctx ends. The kernel then kills those that are still running.
 //
-// It starts them from a separate thread, for two reasons. The daemon's threads have real-time priority, which children
-// inherit; a script in a loop would block a processor. This thread has normal priority. And PR_SET_PDEATHSIG takes effect
-// when the thread that started a process ends, not the whole daemon (prctl(2)). This thread runs as long as the daemon.
+// All processes are forked from one dedicated thread, for two reasons. Children inherit the scheduling policy of the
+// forking thread, and a script that spins at real-time priority would block a CPU. And PR_SET_PDEATHSIG fires when the
+// forking thread exits, not the process (prctl(2)), so that thread has to live as long as the daemon.
 func (r *Runner) Run(ctx context.Context) {
 	runtime.LockOSThread() // never unlocked, so the thread ends with this goroutine
-	prepared := dropPrivileges()
+	setupErr := dropPrivileges()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case request := <-r.requests:
-			if prepared != nil {
-				request.result <- prepared
+			if setupErr != nil {
+				request.result <- setupErr
 				continue
 			}
 			request.result <- request.cmd.Start()
@@ -148,8 +152,9 @@ func (r *Runner) Run(ctx context.Context) {
 	}
 }
 
-// dropPrivileges removes real-time scheduling from this thread, the ambient capabilities that a daemon without root passes to its
-// children (capabilities(7)), and descriptors that the daemon inherited. Go's own are closed on exec. Giving up privileges needs none.
+// dropPrivileges prepares the current thread for forking scripts. It gives up real-time scheduling and the ambient
+// capabilities that children would inherit (capabilities(7)), and marks inherited file descriptors close-on-exec. None
+// of this requires privileges.
 func dropPrivileges() error {
 	attr := &unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_NORMAL, Nice: niceness}
 	if err := unix.SchedSetAttr(0, attr, 0); err != nil {
@@ -164,7 +169,7 @@ func dropPrivileges() error {
 	return nil
 }
 
-// Start starts any program without the daemon's scheduling, capabilities and file descriptors. The caller waits for it.
+// Start starts cmd like cmd.Start, but from the thread of Run. It does not apply the policy. The caller waits for cmd.
 func (r *Runner) Start(ctx context.Context, cmd *exec.Cmd) error {
 	request := spawn{cmd, make(chan error, 1)}
 	select {

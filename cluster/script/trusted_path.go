@@ -13,37 +13,37 @@ import (
 // replace the script and thereby control the daemon. These rules also prevent a change between the check and the
 // execution.
 func trustedPath(path string, dirs []string) (string, error) {
-	real, err := filepath.EvalSymlinks(path)
+	resolved, err := filepath.EvalSymlinks(path)
 	if err != nil {
 		return "", err
 	}
-	if !below(real, dirs) {
+	if !isBelow(resolved, dirs) {
 		return "", fmt.Errorf("%s is in none of this node's script_dirs, %s; put it there, or add its directory in the node file",
-			real, strings.Join(dirs, ", "))
+			resolved, strings.Join(dirs, ", "))
 	}
-	info, err := os.Stat(real)
+	info, err := os.Stat(resolved)
 	switch {
 	case err != nil:
 		return "", err
 	case !info.Mode().IsRegular():
-		return "", fmt.Errorf("%s is not a regular file", real)
+		return "", fmt.Errorf("%s is not a regular file", resolved)
 	case info.Mode()&0o111 == 0:
-		return "", fmt.Errorf("%s is not executable; chmod 755 it", real)
+		return "", fmt.Errorf("%s is not executable; chmod 755 it", resolved)
 	}
-	return real, onlyRoot(real)
+	return resolved, checkOwners(resolved)
 }
 
 // TrustedDir returns an error if scripts in a directory may not run, because a user other than root could change them.
 func TrustedDir(dir string) error {
-	real, err := filepath.EvalSymlinks(dir)
+	resolved, err := filepath.EvalSymlinks(dir)
 	if err != nil {
 		return err
 	}
-	return onlyRoot(real)
+	return checkOwners(resolved)
 }
 
-func onlyRoot(real string) error {
-	for part := real; ; part = filepath.Dir(part) {
+func checkOwners(resolved string) error {
+	for part := resolved; ; part = filepath.Dir(part) {
 		if err := checkOwner(part); err != nil {
 			return err
 		}
@@ -53,9 +53,9 @@ func onlyRoot(real string) error {
 	}
 }
 
-func below(real string, dirs []string) bool {
+func isBelow(resolved string, dirs []string) bool {
 	for _, dir := range dirs {
-		if resolved, err := filepath.EvalSymlinks(dir); err == nil && strings.HasPrefix(real, strings.TrimSuffix(resolved, "/")+"/") {
+		if dir, err := filepath.EvalSymlinks(dir); err == nil && strings.HasPrefix(resolved, strings.TrimSuffix(dir, "/")+"/") {
 			return true
 		}
 	}

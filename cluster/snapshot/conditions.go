@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/check"
 	"vipd/cluster/condition"
-	"vipd/cluster/health"
 	"vipd/cluster/leader"
 	"vipd/cluster/state"
 	"vipd/storage"
@@ -233,9 +233,9 @@ func (c *cluster) hostConditions(node *state.Node) (list []condition.Condition) 
 			add(condition.BondDegraded, report.Degraded[iface].Why)
 		}
 	}
-	for _, check := range slices.Sorted(maps.Keys(report.Checks)) {
-		if result := report.Checks[check]; result.State == health.Failing && c.isExpectedToPass(check) {
-			problem := condition.OfNode(condition.CheckFailing, node.Name, describeCheck(check, report))
+	for _, checkName := range slices.Sorted(maps.Keys(report.Checks)) {
+		if result := report.Checks[checkName]; result.State == check.Failing && c.isExpectedToPass(checkName) {
+			problem := condition.OfNode(condition.CheckFailing, node.Name, describeCheck(checkName, report))
 			list = append(list, problem.StartedAt(result.Since))
 		}
 	}

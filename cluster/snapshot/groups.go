@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/check"
 	"vipd/cluster/condition"
 	"vipd/cluster/health"
 	"vipd/cluster/hold"
@@ -176,9 +177,9 @@ func (c *cluster) judgeHolder(g *group) {
 // cluster says nothing about the node's own service.
 func (c *cluster) failingCheck(g *state.Group, node string) string {
 	for _, use := range g.Checks {
-		check := c.State.Checks[use.Name]
-		aboutNode := check != nil && check.About != state.AboutRole && check.About != state.AboutOutside
-		if aboutNode && !use.Reverse && c.report(node).Checks[use.Name].State == health.Failing {
+		spec := c.State.Checks[use.Name]
+		aboutNode := spec != nil && spec.About != state.AboutRole && spec.About != state.AboutOutside
+		if aboutNode && !use.Reverse && c.report(node).Checks[use.Name].State == check.Failing {
 			return use.Name
 		}
 	}

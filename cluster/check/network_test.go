@@ -1,4 +1,4 @@
-package health
+package check
 
 import (
 	"os"
@@ -16,9 +16,9 @@ import (
 	"vipd/e2e/need"
 )
 
-// segment connects the test to another host. The test has eth0, with only a link-local address. The host has
-// 10.9.0.1/24 and fd00:9::1/64.
-func segment(t *testing.T) {
+// connectPeer moves the test into a new network namespace, whose eth0 has only a link-local address. The peer at the
+// other end of eth0 has 10.9.0.1/24 and fd00:9::1/64.
+func connectPeer(t *testing.T) {
 	t.Helper()
 	need.Root(t)
 	runtime.LockOSThread()
@@ -57,13 +57,13 @@ func segment(t *testing.T) {
 	set(netlink.LinkSetUp(must(netlink.LinkByName("eth0"))(t)))
 }
 
-// answered waits until a check succeeds: neither the carrier nor an IPv6 address is available at once.
-func answered(t *testing.T, run func() CheckOutcome) {
+// awaitOK repeats a check until it passes. Neither the carrier nor an IPv6 address is available immediately.
+func awaitOK(t *testing.T, run func() outcome) {
 	t.Helper()
 	deadline := time.Now().Add(20 * time.Second)
 	for o := run(); !o.OK; o = run() {
 		if time.Now().After(deadline) {
-			t.Fatalf("never well: %+v", o)
+			t.Fatalf("the check never passed: %+v", o)
 		}
 	}
 }
@@ -78,7 +78,7 @@ func must[T any](value T, err error) func(*testing.T) T {
 	}
 }
 
-func address(t *testing.T, text string) {
+func addAddress(t *testing.T, text string) {
 	t.Helper()
 	addr := must(netlink.ParseAddr(text))(t)
 	addr.Flags = 2
@@ -87,62 +87,62 @@ func address(t *testing.T, text string) {
 	}
 }
 
-// networked returns a monitor on a host whose group has an address.
-func networked(t *testing.T, virtual string) *Monitor {
+// monitorWithVIP returns a monitor in a cluster with one virtual IP.
+func monitorWithVIP(t *testing.T, virtual string) *Monitor {
 	t.Helper()
 	return hostMonitor(clustertest.Grow(t, clustertest.ClusterOf(t, "a"), clustertest.Groups(clustertest.Group("web", virtual))), fakeHost{}, fakeLinks{})
 }
 
 func TestARP(t *testing.T) {
-	segment(t)
-	m := networked(t, "10.9.0.3/24")
-	asks := func(ip, link string) CheckOutcome {
+	connectPeer(t)
+	m := monitorWithVIP(t, "10.9.0.3/24")
+	resolve := func(ip, link string) outcome {
 		return once(t, m, state.Check{ARP: &state.ARPCheck{Address: ip, Interface: link}, Timeout: 500 * time.Millisecond})
 	}
-	answered(t, func() CheckOutcome { return asks("10.9.0.1", "eth0") }) // the interface has no IPv4 address
-	says(t, asks("10.9.0.2", "eth0"), false, "0 of 3 requests answered: no answer within 150ms")
-	answered(t, func() CheckOutcome { return asks("fd00:9::1", "eth0") })
-	says(t, asks("fd00:9::2", "eth0"), false, "no answer within 150ms")
-	says(t, asks("10.9.0.1", "eth9"), false, "it has no interface eth9")
-	says(t, asks("10.9.0.1", "lo"), false, "listen on lo: interface has no ARP")
-	says(t, asks("fd00:9::1", "lo"), false, "lo has no link-local address")
-	address(t, "10.9.0.4/24")
-	answered(t, func() CheckOutcome { return asks("10.9.0.1", "eth0") })
+	awaitOK(t, func() outcome { return resolve("10.9.0.1", "eth0") }) // the interface has no IPv4 address
+	expect(t, resolve("10.9.0.2", "eth0"), false, "0 of 3 requests answered: no reply within 150ms")
+	awaitOK(t, func() outcome { return resolve("fd00:9::1", "eth0") })
+	expect(t, resolve("fd00:9::2", "eth0"), false, "no reply within 150ms")
+	expect(t, resolve("10.9.0.1", "eth9"), false, "it has no interface eth9")
+	expect(t, resolve("10.9.0.1", "lo"), false, "listen on lo: interface has no ARP")
+	expect(t, resolve("fd00:9::1", "lo"), false, "lo has no link-local address")
+	addAddress(t, "10.9.0.4/24")
+	awaitOK(t, func() outcome { return resolve("10.9.0.1", "eth0") })
 	link := must(netlink.LinkByName("eth0"))(t)
 	if err := netlink.LinkSetDown(link); err != nil {
 		t.Fatal(err)
 	}
-	says(t, asks("10.9.0.1", "eth0"), false, "send: network is down")
+	expect(t, resolve("10.9.0.1", "eth0"), false, "send: network is down")
 }
 
 func TestPing(t *testing.T) {
-	segment(t)
-	address(t, "10.9.0.4/24")
-	address(t, "fd00:9::4/64")
-	m := networked(t, "10.9.0.3/24")
+	connectPeer(t)
+	addAddress(t, "10.9.0.4/24")
+	addAddress(t, "fd00:9::4/64")
+	m := monitorWithVIP(t, "10.9.0.3/24")
 	within := 400 * time.Millisecond
-	pings := func(p state.PingCheck) CheckOutcome {
+	pings := func(p state.PingCheck) outcome {
 		p.Count, p.Answers = max(p.Count, 2), max(p.Answers, 1)
 		return once(t, m, state.Check{Ping: &p, Timeout: within})
 	}
 	for _, ip := range []string{"127.0.0.1", "::1", "10.9.0.1", "fd00:9::1"} {
-		answered(t, func() CheckOutcome { return pings(state.PingCheck{Address: ip}) })
+		awaitOK(t, func() outcome { return pings(state.PingCheck{Address: ip}) })
 	}
-	answered(t, func() CheckOutcome {
+	awaitOK(t, func() outcome {
 		return pings(state.PingCheck{Address: "10.9.0.1", Interface: "eth0", Count: 3, Answers: 3})
 	})
-	answered(t, func() CheckOutcome { return pings(state.PingCheck{Address: "fd00:9::1", Interface: "eth0"}) })
-	says(t, pings(state.PingCheck{Address: "10.9.0.2"}), false, "0 of 2 requests answered: no answer within 180ms")
-	says(t, pings(state.PingCheck{Address: "10.9.0.2", Answers: 2}), false, "0 of 1 requests answered")
-	says(t, pings(state.PingCheck{Address: "198.51.100.1"}), false, "network is unreachable")
-	says(t, pings(state.PingCheck{Address: "10.9.0.1", Interface: "eth9"}), false, "use interface eth9: no such device")
-	says(t, pings(state.PingCheck{Address: "10.9.0.1", Interface: "lo"}), false, "0 of 2 requests answered")
-	within = 1 // what has come when this process gets to look counts
-	answered(t, func() CheckOutcome { return pings(state.PingCheck{Address: "10.9.0.1", Answers: 2}) })
+	awaitOK(t, func() outcome { return pings(state.PingCheck{Address: "fd00:9::1", Interface: "eth0"}) })
+	expect(t, pings(state.PingCheck{Address: "10.9.0.2"}), false, "0 of 2 requests answered: no reply within 180ms")
+	expect(t, pings(state.PingCheck{Address: "10.9.0.2", Answers: 2}), false, "0 of 1 requests answered")
+	expect(t, pings(state.PingCheck{Address: "198.51.100.1"}), false, "network is unreachable")
+	expect(t, pings(state.PingCheck{Address: "10.9.0.1", Interface: "eth9"}), false, "use interface eth9: no such device")
+	expect(t, pings(state.PingCheck{Address: "10.9.0.1", Interface: "lo"}), false, "0 of 2 requests answered")
+	within = 1 // a reply that has already arrived counts, even after the timeout
+	awaitOK(t, func() outcome { return pings(state.PingCheck{Address: "10.9.0.1", Answers: 2}) })
 }
 
 // The number of requests is no larger than necessary to decide.
-func TestAskedNoMoreThanNeeded(t *testing.T) {
+func TestSendsNoMoreRequestsThanNeeded(t *testing.T) {
 	for _, tt := range []struct {
 		answers       string // + or - for each request
 		count, wanted int
@@ -153,7 +153,7 @@ func TestAskedNoMoreThanNeeded(t *testing.T) {
 		{"+-+-+", 5, 3, 5, true}, {"+-+--", 5, 3, 5, false}, {"---++", 5, 3, 3, false}, {"-++++", 5, 5, 1, false},
 	} {
 		turns := 0
-		o := countAnswers(tt.count, tt.wanted, func(turn int) error {
+		o := countReplies(tt.count, tt.wanted, func(turn int) error {
 			turns++
 			if tt.answers[turn] == '-' {
 				return os.ErrDeadlineExceeded
@@ -168,7 +168,7 @@ func TestAskedNoMoreThanNeeded(t *testing.T) {
 
 // Many users can read the result of a check, but the query of its URL may contain a secret.
 func TestHTTPFailureDoesNotShowTheQuery(t *testing.T) {
-	m := monitor(t, script.Policy{})
+	m := startMonitor(t, script.Policy{})
 	o := once(t, m, state.Check{HTTP: &state.HTTPCheck{URL: "http://127.0.0.1:1/health?key=secret", Status: 200}})
 	if o.OK || strings.Contains(o.Text, "secret") || !strings.Contains(o.Text, "refused") {
 		t.Errorf("it says %+v", o)

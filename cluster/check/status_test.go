@@ -1,4 +1,4 @@
-package health
+package check
 
 import (
 	"context"
@@ -15,14 +15,14 @@ import (
 	"vipd/cluster/state"
 )
 
-// A run of a check that is played: how long it takes, and whether it ends when it is told to.
-type played struct {
+// fakeRun scripts one run of a check.
+type fakeRun struct {
 	takes    time.Duration
-	stubborn time.Duration // how much longer it runs after it was told to end
+	stubborn time.Duration // how long it keeps running after cancellation
 }
 
-// play repeats a check every 2 s, with a timeout, for 20 s, and returns what happens.
-func play(t *testing.T, timeout time.Duration, runs ...played) (said string) {
+// play repeats a check every 2 s for 20 s of virtual time. It returns a log of the runs and failures.
+func play(t *testing.T, timeout time.Duration, runs ...fakeRun) (log string) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second-1)
@@ -34,51 +34,53 @@ func play(t *testing.T, timeout time.Duration, runs ...played) (said string) {
 			defer mu.Unlock()
 			events = append(events, fmt.Sprintf("%s %v", what, time.Since(began)))
 		}
-		run := func(ctx context.Context) CheckOutcome {
-			var p played
-			if note("run"); len(runs) > 0 {
-				p, runs = runs[0], runs[1:]
+		run := func(ctx context.Context) outcome {
+			var p fakeRun
+			note("run")
+			if len(runs) > 0 {
+				p = runs[0]
+				runs = runs[1:]
 			}
 			select {
 			case <-time.After(p.takes):
-				return CheckOutcome{OK: true}
+				return outcome{OK: true}
 			case <-ctx.Done():
 				time.Sleep(p.stubborn)
-				return CheckOutcome{OK: true}
+				return outcome{OK: true}
 			}
 		}
-		repeat(ctx, state.Check{Interval: 2 * time.Second, Timeout: timeout}, began, run, func(o CheckOutcome) {
+		repeat(ctx, state.Check{Interval: 2 * time.Second, Timeout: timeout}, began, run, func(o outcome) {
 			if !o.OK {
 				note(o.Text)
 			}
 		})
-		said = strings.Join(events, ", ")
+		log = strings.Join(events, ", ")
 	})
-	return said
+	return log
 }
 
 func TestRepeat(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		timeout time.Duration
-		runs    []played
-		says    string
+		runs    []fakeRun
+		want    string
 	}{
 		{"each interval", time.Second, nil, "run 0s, run 2s, run 4s, run 6s, run 8s, run 10s, run 12s, run 14s, run 16s, run 18s"},
-		{"one that takes too long", time.Second, []played{{takes: time.Minute}}, "run 0s, it took longer than 1s 1s, run 2s, run 4s, run 6s, run 8s, run 10s, run 12s, run 14s, run 16s, run 18s"},
-		{"one that goes on", time.Second, []played{{takes: time.Minute, stubborn: 14 * time.Second}}, "run 0s, it took longer than 1s 1s, run 16s, run 18s"},
-		{"a slow one skips turns", 15 * time.Second, []played{{takes: 14500 * time.Millisecond}}, "run 0s, run 16s, run 18s"},
-		{"the end", 15 * time.Second, []played{{takes: 14500 * time.Millisecond}, {takes: time.Minute}}, "run 0s, run 16s"},
+		{"timeout", time.Second, []fakeRun{{takes: time.Minute}}, "run 0s, timed out after 1s 1s, run 2s, run 4s, run 6s, run 8s, run 10s, run 12s, run 14s, run 16s, run 18s"},
+		{"run ignores cancellation", time.Second, []fakeRun{{takes: time.Minute, stubborn: 14 * time.Second}}, "run 0s, timed out after 1s 1s, run 16s, run 18s"},
+		{"slow run skips intervals", 15 * time.Second, []fakeRun{{takes: 14500 * time.Millisecond}}, "run 0s, run 16s, run 18s"},
+		{"canceled during a run", 15 * time.Second, []fakeRun{{takes: 14500 * time.Millisecond}, {takes: time.Minute}}, "run 0s, run 16s"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			if said := play(t, tt.timeout, tt.runs...); said != tt.says {
-				t.Errorf("%s\nwant %s", said, tt.says)
+			if log := play(t, tt.timeout, tt.runs...); log != tt.want {
+				t.Errorf("%s\nwant %s", log, tt.want)
 			}
 		})
 	}
 }
 
-// The outcomes of a check, + or -, and its states after them.
+// Each + or - is the outcome of one run, or the state after that run.
 func TestRiseAndFall(t *testing.T) {
 	for _, tt := range []struct {
 		check            state.Check
@@ -90,16 +92,16 @@ func TestRiseAndFall(t *testing.T) {
 		{state.Check{Fall: 3, Rise: 3}, "-+++", "---+"},
 		{state.Check{Fall: 3, Rise: 3, InitFail: true}, "+---", "+++-"},
 	} {
-		r, states := newResult(tt.check, epoch), ""
+		r, states := newDebouncer(tt.check, epoch), ""
 		for i, o := range tt.outcomes {
 			before := r.State
-			if changed := r.add(epoch.Add(time.Duration(i+1)), CheckOutcome{OK: o == '+'}); changed != (r.State != before) {
+			if changed := r.add(epoch.Add(time.Duration(i+1)), outcome{OK: o == '+'}); changed != (r.State != before) {
 				t.Errorf("%+v after %s: changed is %v", tt.check, tt.outcomes[:i+1], changed)
 			}
 			if r.State != before && !r.Since.Equal(epoch.Add(time.Duration(i+1))) {
 				t.Errorf("%+v after %s: since %v", tt.check, tt.outcomes[:i+1], r.Since)
 			}
-			states += map[CheckState]string{OK: "+", Failing: "-"}[r.State]
+			states += map[State]string{OK: "+", Failing: "-"}[r.State]
 		}
 		if states != tt.states {
 			t.Errorf("%+v: %s is %s, want %s", tt.check, tt.outcomes, states, tt.states)
@@ -110,11 +112,11 @@ func TestRiseAndFall(t *testing.T) {
 var epoch = time.Unix(1_700_000_000, 0)
 
 // Each change of a file's number is reported.
-func TestValueIsTold(t *testing.T) {
-	r := newResult(state.Check{Fall: 1, Rise: 1}, epoch)
+func TestValueChangeIsReported(t *testing.T) {
+	r := newDebouncer(state.Check{Fall: 1, Rise: 1}, epoch)
 	var changed []bool
 	for _, n := range []int{5, 5, -3} {
-		changed = append(changed, r.add(epoch, CheckOutcome{OK: true, Value: n}))
+		changed = append(changed, r.add(epoch, outcome{OK: true, Value: n}))
 	}
 	if !slices.Equal(changed, []bool{true, false, true}) {
 		t.Errorf("changed: %v", changed)
@@ -125,10 +127,10 @@ func TestValueIsTold(t *testing.T) {
 func TestResultProperties(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := state.Check{Rise: rapid.IntRange(1, 3).Draw(t, "rise"), Fall: rapid.IntRange(1, 3).Draw(t, "fall"), InitFail: rapid.Bool().Draw(t, "init_fail")}
-		r := newResult(c, epoch)
+		r := newDebouncer(c, epoch)
 		outcomes := rapid.SliceOf(rapid.Bool()).Draw(t, "outcomes")
 		for i, ok := range outcomes {
-			r.add(epoch, CheckOutcome{OK: ok})
+			r.add(epoch, outcome{OK: ok})
 			if want := stateAfter(outcomes[:i+1], c); r.State != want {
 				t.Fatalf("it is %s after %v, want %s", r.State, outcomes[:i+1], want)
 			}
@@ -137,24 +139,24 @@ func TestResultProperties(t *testing.T) {
 }
 
 // stateAfter computes the state from all results.
-func stateAfter(results []bool, c state.Check) CheckState {
+func stateAfter(results []bool, c state.Check) State {
 	if len(results) == 0 {
 		if c.InitFail {
 			return Failing
 		}
 		return Waiting
 	}
-	var said strings.Builder
+	var log strings.Builder
 	is := results[0]
 	for _, r := range results {
 		if r == is {
-			said.Reset()
+			log.Reset()
 			continue
 		}
-		said.WriteByte('x')
-		if r && said.Len() >= c.Rise || !r && said.Len() >= c.Fall {
+		log.WriteByte('x')
+		if r && log.Len() >= c.Rise || !r && log.Len() >= c.Fall {
 			is = r
-			said.Reset()
+			log.Reset()
 		}
 	}
 	if is {

@@ -1,7 +1,6 @@
-package health
+package check
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -32,7 +31,7 @@ func scriptDir(t *testing.T) string {
 	return dir
 }
 
-func write(t *testing.T, dir, name, text string) string {
+func writeScript(t *testing.T, dir, name, text string) string {
 	t.Helper()
 	path := filepath.Join(dir, name)
 	if err := os.WriteFile(path, []byte("#!/bin/sh\n"+text+"\n"), 0o755); err != nil {
@@ -41,57 +40,42 @@ func write(t *testing.T, dir, name, text string) string {
 	return path
 }
 
-// monitor runs a Monitor with the given rules for scripts.
-func monitor(t *testing.T, s script.Policy) *Monitor {
-	t.Helper()
-	programs := script.NewRunner(s)
-	b, _ := baseOf("a", state.New())
-	m := NewMonitor(b, programs, fakeHost{}, fakeLinks{})
-	ctx, cancel := context.WithCancel(context.Background())
-	go programs.Run(ctx)
-	t.Cleanup(func() {
-		cancel()
-		m.runs.Wait()
-	})
-	return m
-}
-
 func TestScript(t *testing.T) {
 	dir := scriptDir(t)
-	m := monitor(t, script.Policy{Dirs: []string{dir}})
+	m := startMonitor(t, script.Policy{Dirs: []string{dir}})
 	for _, tt := range []struct {
 		name, text string
 		args       []string
 		ok         bool
-		says       string
+		want       string
 	}{
-		{"well", "echo all well; echo more", nil, true, "all well"},
-		{"ill", "echo no backend >&2; exit 3", nil, false, "exit status 3: no backend"},
+		{"success", "echo ready; echo more", nil, true, "ready"},
+		{"failure", "echo no backend >&2; exit 3", nil, false, "exit status 3: no backend"},
 		{"arguments", `[ "$1" = "two words" ] && [ $# = 1 ]`, []string{"two words"}, true, ""},
-		{"much", "head -c 100000000 /dev/zero", nil, true, ""},
+		{"large output", "head -c 100000000 /dev/zero", nil, true, ""},
 		{"input", "read x; [ $? = 1 ]", nil, true, ""},
 		{"environment", `[ -z "$HOME$SECRET" ] && [ "$PWD" = / ]`, nil, true, ""},
 		{"group", `[ "$(cut -d' ' -f5 /proc/$$/stat)" = $$ ]`, nil, true, ""},
-		{"left behind", "sleep 30 & exit 0", nil, true, ""},
+		{"background child", "sleep 30 & exit 0", nil, true, ""},
 		{"killed", "kill -9 $$", nil, false, "signal: killed"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Setenv("SECRET", "x")
-			path := write(t, dir, strings.ReplaceAll(tt.name, " ", "-"), tt.text)
-			says(t, once(t, m, state.Check{Script: &state.ScriptCheck{Path: path, Args: tt.args}}), tt.ok, tt.says)
+			path := writeScript(t, dir, strings.ReplaceAll(tt.name, " ", "-"), tt.text)
+			expect(t, once(t, m, state.Check{Script: &state.ScriptCheck{Path: path, Args: tt.args}}), tt.ok, tt.want)
 		})
 	}
-	says(t, once(t, m, state.Check{Script: &state.ScriptCheck{Path: dir + "/none"}}), false, "cannot run it: ")
-	plain := write(t, dir, "plain", "")
+	expect(t, once(t, m, state.Check{Script: &state.ScriptCheck{Path: dir + "/none"}}), false, "cannot run it: ")
+	plain := writeScript(t, dir, "plain", "")
 	if err := os.WriteFile(plain, []byte("echo $1 $0\n"), 0o755); err != nil { // without an interpreter
 		t.Fatal(err)
 	}
-	says(t, once(t, m, state.Check{Script: &state.ScriptCheck{Path: plain, Args: []string{"well"}}}), true, "well "+plain)
-	broken := write(t, dir, "broken", "")
+	expect(t, once(t, m, state.Check{Script: &state.ScriptCheck{Path: plain, Args: []string{"well"}}}), true, "well "+plain)
+	broken := writeScript(t, dir, "broken", "")
 	if err := os.WriteFile(broken, []byte("#!/no/such/shell\n"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	says(t, once(t, m, state.Check{Script: &state.ScriptCheck{Path: broken}}), false, "cannot run it: ")
+	expect(t, once(t, m, state.Check{Script: &state.ScriptCheck{Path: broken}}), false, "cannot run it: ")
 }
 
 // Scripts of a daemon with real-time priority have normal scheduling and a low priority.
@@ -115,26 +99,26 @@ func TestScriptIsNotRealtime(t *testing.T) {
 			_ = unix.SchedSetAttr(id, &unix.SchedAttr{Size: unix.SizeofSchedAttr}, 0)
 		}
 	})
-	m := monitor(t, script.Policy{Dirs: []string{dir}})
+	m := startMonitor(t, script.Policy{Dirs: []string{dir}})
 	// proc_pid_stat(5): 19 is the nice value, 41 the policy.
-	path := write(t, dir, "policy", `set -- $(cat /proc/$$/stat); echo "nice ${19} policy ${41}"`)
-	says(t, once(t, m, state.Check{Script: &state.ScriptCheck{Path: path}}), true, "nice 5 policy 0")
+	path := writeScript(t, dir, "policy", `set -- $(cat /proc/$$/stat); echo "nice ${19} policy ${41}"`)
+	expect(t, once(t, m, state.Check{Script: &state.ScriptCheck{Path: path}}), true, "nice 5 policy 0")
 }
 
 func TestScriptUser(t *testing.T) {
 	dir := scriptDir(t)
-	m := monitor(t, script.Policy{Dirs: []string{dir}, User: &syscall.Credential{Uid: 65534, Gid: 65534}})
-	path := write(t, dir, "who", "id -u; ")
-	says(t, once(t, m, state.Check{Script: &state.ScriptCheck{Path: path}}), true, "65534")
+	m := startMonitor(t, script.Policy{Dirs: []string{dir}, User: &syscall.Credential{Uid: 65534, Gid: 65534}})
+	path := writeScript(t, dir, "who", "id -u; ")
+	expect(t, once(t, m, state.Check{Script: &state.ScriptCheck{Path: path}}), true, "65534")
 }
 
-func TestScriptThatOthersCouldWrite(t *testing.T) {
+func TestUntrustedScriptIsRefused(t *testing.T) {
 	dir := scriptDir(t)
-	m := monitor(t, script.Policy{Dirs: []string{dir}})
+	m := startMonitor(t, script.Policy{Dirs: []string{dir}})
 	for _, tt := range []struct {
-		name  string
-		spoil func(path string) error
-		says  string
+		name   string
+		tamper func(path string) error
+		want   string
 	}{
 		{"file for all", func(p string) error { return os.Chmod(p, 0o757) }, "can be written by others than root; chmod go-w it"},
 		{"file for a group", func(p string) error { return os.Chmod(p, 0o775) }, "can be written by others than root"},
@@ -148,17 +132,17 @@ func TestScriptThatOthersCouldWrite(t *testing.T) {
 			if err := os.Mkdir(sub, 0o755); err != nil {
 				t.Fatal(err)
 			}
-			path := write(t, sub, "s", "exit 0")
-			says(t, once(t, m, state.Check{Script: &state.ScriptCheck{Path: path}}), true, "")
-			if err := tt.spoil(path); err != nil {
+			path := writeScript(t, sub, "s", "exit 0")
+			expect(t, once(t, m, state.Check{Script: &state.ScriptCheck{Path: path}}), true, "")
+			if err := tt.tamper(path); err != nil {
 				t.Fatal(err)
 			}
 			o := once(t, m, state.Check{Script: &state.ScriptCheck{Path: path}})
 			if o.OK || !strings.HasPrefix(o.Text, "cannot run it: ") {
 				t.Errorf("outcome %+v", o)
 			}
-			if err := m.programs.MayRun(path); err == nil || !strings.Contains(err.Error(), tt.says) {
-				t.Errorf("%v, want %q", err, tt.says)
+			if err := m.opts.Scripts.MayRun(path); err == nil || !strings.Contains(err.Error(), tt.want) {
+				t.Errorf("%v, want %q", err, tt.want)
 			}
 		})
 	}
@@ -172,7 +156,7 @@ func TestScriptInheritsNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { unix.Close(pipe[0]); unix.Close(pipe[1]) })
-	m := monitor(t, script.Policy{Dirs: []string{dir}})
+	m := startMonitor(t, script.Policy{Dirs: []string{dir}})
 	path := filepath.Join(dir, "ls")
 	program, err := os.ReadFile("/bin/ls")
 	if err != nil {
@@ -182,5 +166,5 @@ func TestScriptInheritsNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	// 3 is the directory that ls opened.
-	says(t, once(t, m, state.Check{Script: &state.ScriptCheck{Path: path, Args: []string{"-m", "/proc/self/fd"}}}), true, "0, 1, 2, 3")
+	expect(t, once(t, m, state.Check{Script: &state.ScriptCheck{Path: path, Args: []string{"-m", "/proc/self/fd"}}}), true, "0, 1, 2, 3")
 }

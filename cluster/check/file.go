@@ -1,4 +1,4 @@
-package health
+package check
 
 import (
 	"context"
@@ -17,20 +17,21 @@ import (
 
 // fileRunner reads the number in a file, like keepalived's track_file: a missing file and one without a number count as
 // 0.
-func fileRunner(path string) runner {
-	return func(context.Context) CheckOutcome {
+func fileRunner(path string) runFunc {
+	return func(context.Context) outcome {
 		n, err := numberIn(path)
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
-			return CheckOutcome{OK: true, Text: "the file does not exist, which counts as 0"}
+			return outcome{OK: true, Text: "the file does not exist, which counts as 0"}
 		case err != nil:
-			return CheckOutcome{OK: true, Text: script.OneLine(err.Error() + ", which counts as 0")}
+			return outcome{OK: true, Text: script.OneLine(err.Error() + ", which counts as 0")}
 		}
-		return CheckOutcome{OK: true, Value: n, Text: fmt.Sprintf("the file contains %d", n)}
+		return outcome{OK: true, Value: n, Text: fmt.Sprintf("the file contains %d", n)}
 	}
 }
 
-// maxNumber limits the number in a file. Multiplied by any weight, it exceeds the range of a priority.
+// maxNumber clamps the number in a file, so that multiplying it by a weight cannot overflow. It is far beyond the range
+// of priorities.
 const maxNumber = 1_000_000
 
 func numberIn(path string) (int, error) {

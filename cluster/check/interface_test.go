@@ -1,4 +1,4 @@
-package health
+package check
 
 import (
 	"errors"
@@ -14,10 +14,10 @@ func TestInterface(t *testing.T) {
 	links := map[string]vip.Interface{"up": {Up: true, Running: true}, "cut": {Up: true}, "down": {}}
 	m := hostMonitor(state.New(), fakeHost{links: links}, fakeLinks{})
 	for name, text := range map[string]string{"up": "", "cut": "its interface cut has no carrier", "down": "its interface down is down", "none": "it has no interface none"} {
-		says(t, once(t, m, state.Check{Interface: name}), text == "", text)
+		expect(t, once(t, m, state.Check{Interface: name}), text == "", text)
 	}
-	m = hostMonitor(state.New(), fakeHost{err: errors.New("netlink is ill")}, fakeLinks{})
-	says(t, once(t, m, state.Check{Interface: "up"}), false, "netlink is ill")
+	m = hostMonitor(state.New(), fakeHost{err: errors.New("netlink failed")}, fakeLinks{})
+	expect(t, once(t, m, state.Check{Interface: "up"}), false, "netlink failed")
 }
 
 func TestBond(t *testing.T) {
@@ -32,7 +32,7 @@ func TestBond(t *testing.T) {
 		status bond.Status
 		links  int
 		ok     bool
-		says   string
+		want   string
 	}{
 		{"all", status(up, up), 0, true, "2 of 2 links usable"},
 		{"degraded", status(up, cut), 0, false, "1 of 2 links usable"},
@@ -48,7 +48,7 @@ func TestBond(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			m := hostMonitor(state.New(), fakeHost{}, fakeLinks{status: tt.status})
 			o := once(t, m, state.Check{Bond: &state.BondCheck{Name: "bond0", Links: tt.links}})
-			if o.OK != tt.ok || !strings.HasPrefix(o.Text, tt.says) {
+			if o.OK != tt.ok || !strings.HasPrefix(o.Text, tt.want) {
 				t.Errorf("%+v", o)
 			}
 		})

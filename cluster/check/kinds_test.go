@@ -1,11 +1,10 @@
-package health
+package check
 
 import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
-	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -22,15 +21,15 @@ import (
 	"vipd/cluster/state"
 )
 
-// once runs a check once, without a time limit.
-func once(t *testing.T, m *Monitor, c state.Check) CheckOutcome {
+// once runs a check a single time, ignoring its timeout.
+func once(t *testing.T, m *Monitor, c state.Check) outcome {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
-	return m.runnerOf(c)(ctx)
+	return m.runFuncOf(c)(ctx)
 }
 
-func says(t *testing.T, o CheckOutcome, ok bool, text string) {
+func expect(t *testing.T, o outcome, ok bool, text string) {
 	t.Helper()
 	if o.OK != ok || !strings.Contains(o.Text, text) {
 		t.Errorf("outcome %+v, want ok %v and %q", o, ok, text)
@@ -44,9 +43,9 @@ func TestTCP(t *testing.T) {
 	}
 	c := state.Check{TCP: l.Addr().String()}
 	m := hostMonitor(state.New(), fakeHost{}, fakeLinks{})
-	says(t, once(t, m, c), true, "")
+	expect(t, once(t, m, c), true, "")
 	l.Close()
-	says(t, once(t, m, c), false, "connection refused")
+	expect(t, once(t, m, c), false, "connection refused")
 }
 
 func TestHTTP(t *testing.T) {
@@ -67,19 +66,19 @@ func TestHTTP(t *testing.T) {
 		text  string
 	}{
 		{state.HTTPCheck{URL: plain.URL + "/ok", Status: 200}, true, "200 OK"},
-		{state.HTTPCheck{URL: plain.URL + "/none", Status: 200}, false, "the answer is 404 Not Found, not 200"},
+		{state.HTTPCheck{URL: plain.URL + "/none", Status: 200}, false, "got status 404 Not Found, want 200"},
 		{state.HTTPCheck{URL: plain.URL + "/none", Status: 404}, true, ""},
-		{state.HTTPCheck{URL: plain.URL + "/away", Status: 200}, false, "the answer is 302"},
+		{state.HTTPCheck{URL: plain.URL + "/away", Status: 200}, false, "got status 302"},
 		{state.HTTPCheck{URL: plain.URL + "/away", Status: 200, Follow: true}, true, ""},
 		{state.HTTPCheck{URL: plain.URL + "/broken", Status: 200}, false, "unexpected EOF"},
 		{state.HTTPCheck{URL: secure.URL + "/ok", Status: 200}, false, "certificate"},
 		{state.HTTPCheck{URL: secure.URL + "/ok", Status: 200, Insecure: true}, true, ""},
 	} {
-		t.Run(tt.check.URL, func(t *testing.T) { says(t, once(t, m, state.Check{HTTP: &tt.check}), tt.ok, tt.text) })
+		t.Run(tt.check.URL, func(t *testing.T) { expect(t, once(t, m, state.Check{HTTP: &tt.check}), tt.ok, tt.text) })
 	}
 }
 
-// A service may ask who asks. The certificate is read anew each time, for it may have been renewed.
+// The client certificate is reloaded in every run, so a renewed one takes effect without a restart.
 func TestHTTPWithCertificate(t *testing.T) {
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if len(r.TLS.PeerCertificates) == 0 {
@@ -97,21 +96,21 @@ func TestHTTPWithCertificate(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "check.pem")
 	check := state.Check{HTTP: &state.HTTPCheck{URL: server.URL, Status: 200, Insecure: true}}
 	m := hostMonitor(state.New(), fakeHost{}, fakeLinks{})
-	says(t, once(t, m, check), false, "401 Unauthorized")
+	expect(t, once(t, m, check), false, "401 Unauthorized")
 	check.HTTP.Certificate = file
-	says(t, once(t, m, check), false, "open "+file+": no such file")
+	expect(t, once(t, m, check), false, "open "+file+": no such file")
 	pems := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: own.Certificate[0]}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
 	if err := os.WriteFile(file, pems, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	says(t, once(t, m, check), true, "200 OK")
+	expect(t, once(t, m, check), true, "200 OK")
 }
 
 func TestFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "track")
 	m := hostMonitor(state.New(), fakeHost{}, fakeLinks{})
 	c := state.Check{File: path}
-	says(t, once(t, m, c), true, "the file does not exist, which counts as 0")
+	expect(t, once(t, m, c), true, "the file does not exist, which counts as 0")
 	for _, tt := range []struct {
 		content string
 		value   int
@@ -124,7 +123,7 @@ func TestFile(t *testing.T) {
 			t.Fatal(err)
 		}
 		o := once(t, m, c)
-		says(t, o, true, tt.text)
+		expect(t, o, true, tt.text)
 		if o.Value != tt.value {
 			t.Errorf("%q counts as %d, want %d", tt.content, o.Value, tt.value)
 		}
@@ -133,11 +132,11 @@ func TestFile(t *testing.T) {
 	if err := unix.Mkfifo(fifo, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	says(t, once(t, m, state.Check{File: fifo}), true, "not a regular file")
+	expect(t, once(t, m, state.Check{File: fifo}), true, "not a regular file")
 }
 
-// sleeper starts a copy of sleep with the given name.
-func sleeper(t *testing.T, name string) *exec.Cmd {
+// startSleep starts a copy of sleep(1) under the given name.
+func startSleep(t *testing.T, name string) *exec.Cmd {
 	t.Helper()
 	path, err := exec.LookPath("sleep")
 	if err != nil {
@@ -163,26 +162,24 @@ func TestProcess(t *testing.T) {
 	name := fmt.Sprintf("vp%d", os.Getpid())
 	long := name + "-with-a-long-name"
 	m := hostMonitor(state.New(), fakeHost{}, fakeLinks{})
-	check := func(p state.ProcessCheck) runner { return m.runnerOf(state.Check{Process: &p}) }
+	check := func(p state.ProcessCheck) runFunc { return m.runFuncOf(state.Check{Process: &p}) }
 	byName, byLong := check(state.ProcessCheck{Name: name, Quorum: 1}), check(state.ProcessCheck{Name: long, Quorum: 1})
-	run := func(r runner) CheckOutcome { return r(t.Context()) }
-	says(t, run(byName), false, "no such process")
-	first, second := sleeper(t, name), sleeper(t, long)
-	says(t, run(byName), true, "1 running")
-	says(t, run(byLong), true, "1 running")
-	says(t, run(check(state.ProcessCheck{Name: long[:15] + "-other", Quorum: 1})), false, "no such process")
-	says(t, run(check(state.ProcessCheck{Name: name, Quorum: 2})), false, "1 running, fewer than 2")
+	run := func(r runFunc) outcome { return r(t.Context()) }
+	expect(t, run(byName), false, "no such process")
+	first, second := startSleep(t, name), startSleep(t, long)
+	expect(t, run(byName), true, "1 running")
+	expect(t, run(byLong), true, "1 running")
+	expect(t, run(check(state.ProcessCheck{Name: long[:15] + "-other", Quorum: 1})), false, "no such process")
+	expect(t, run(check(state.ProcessCheck{Name: name, Quorum: 2})), false, "1 running, fewer than 2")
 	renamed := exec.Command(first.Path, "1000")
 	renamed.Args[0] = "/opt/" + name + "-renamed" // as pidof finds it
 	if err := renamed.Start(); err != nil {
 		t.Fatal(err)
 	}
-	says(t, run(check(state.ProcessCheck{Name: name + "-renamed", Quorum: 1})), true, "1 running")
-	if err := errors.Join(renamed.Process.Kill(), ignore(renamed.Wait())); err != nil {
-		t.Fatal(err)
-	}
-	says(t, run(check(state.ProcessCheck{Name: first.Path + " 1000", FullCommand: true, Quorum: 1})), true, "")
-	says(t, run(check(state.ProcessCheck{Name: first.Path + " 1", FullCommand: true, Quorum: 1})), false, "no such process")
+	expect(t, run(check(state.ProcessCheck{Name: name + "-renamed", Quorum: 1})), true, "1 running")
+	kill(t, renamed)
+	expect(t, run(check(state.ProcessCheck{Name: first.Path + " 1000", FullCommand: true, Quorum: 1})), true, "")
+	expect(t, run(check(state.ProcessCheck{Name: first.Path + " 1", FullCommand: true, Quorum: 1})), false, "no such process")
 
 	// A zombie does not count as running, although it still has an entry in /proc.
 	if err := second.Process.Kill(); err != nil {
@@ -194,14 +191,17 @@ func TestProcess(t *testing.T) {
 			t.Fatal("a killed process counts")
 		}
 	}
-	third := sleeper(t, name)
-	says(t, run(check(state.ProcessCheck{Name: name, Quorum: 1, QuorumMax: 1})), false, "2 running, more than 1")
-	says(t, run(byName), true, "1 running") // the process that it found last time is enough
-	if err := errors.Join(first.Process.Kill(), ignore(first.Wait())); err != nil {
-		t.Fatal(err)
-	}
-	says(t, run(byName), true, "1 running") // now it must find the other one
-	_ = third
+	startSleep(t, name)
+	expect(t, run(check(state.ProcessCheck{Name: name, Quorum: 1, QuorumMax: 1})), false, "2 running, more than 1")
+	expect(t, run(byName), true, "1 running") // the match of the previous run is enough
+	kill(t, first)
+	expect(t, run(byName), true, "1 running") // only a full scan finds the remaining process
 }
 
-func ignore(error) error { return nil }
+func kill(t *testing.T, cmd *exec.Cmd) {
+	t.Helper()
+	if err := cmd.Process.Kill(); err != nil {
+		t.Fatal(err)
+	}
+	_ = cmd.Wait() // reports the signal
+}
