@@ -1,79 +1,110 @@
-# Alerts for clusters of vipd. Scrape all nodes of a cluster by one job; with several clusters give each a job of its own.
+# Prometheus alerts for vipd. Scrape all nodes of a cluster in one job, and use a separate job for each cluster.
+# Each alert that is based on vipd_condition has an entry under its code in docs/troubleshooting.md.
 groups:
 - name: vipd
   rules:
-  - alert: VipdTwoHolders
-    expr: sum by (job, group) (vipd_group_active) > 1
-    for: 1m # longer than two scrapes, which are not simultaneous
-    labels: {severity: critical}
-    annotations:
-      summary: "Two hosts answer for the group {{ $labels.group }}"
-      description: "There are two clusters with this group: `vipctl status` on each host says to which it belongs. If that is wanted, scrape them by jobs of their own."
-  - alert: VipdNobodyHolds
-    expr: max by (job, group) (vipd_group_active) == 0
+  # A job belongs to vipd if its name starts with "vipd", or if it has delivered vipd's metrics in the last week.
+  - alert: VipdClusterDown
+    expr: |
+      max by (job) (up) == 0
+      and on (job) (up{job=~"vipd.*"} or last_over_time(vipd_build_info[7d]))
     for: 30s
     labels: {severity: critical}
     annotations:
-      summary: "Nobody answers for the group {{ $labels.group }}"
-      description: "`vipctl why {{ $labels.group }}` says why no node can hold it."
-  - alert: VipdNotReached
-    expr: min by (job, group) (vipd_group_reached) == 0
-    for: 30s # the group may just move to a node that is reached
-    labels: {severity: critical}
-    annotations:
-      summary: "Clients do not reach the group {{ $labels.group }}"
-      description: "`vipctl status` says which nodes get no answer, and what may drop the packets."
+      summary: "No vipd node of {{ $labels.job }} can be scraped"
+      description: "If the daemons are down, no virtual IP is served. Check `systemctl status vipd` on the hosts."
   - alert: VipdNoQuorum
     expr: max by (job) (vipd_lease_held) == 0
     for: 15s
     labels: {severity: critical}
     annotations:
-      summary: "No node of the cluster has a majority"
-      description: "No address is served. `vipctl status` on any node says what is missing."
-  - alert: VipdNoSpareVoter
-    expr: max by (job) (vipd_voters_spare) < 1
-    for: 5m
-    labels: {severity: warning}
+      summary: "No node of {{ $labels.job }} has a quorum"
+      description: "No virtual IP is served. `vipctl status` on any node shows which voters are missing."
+  - alert: VipdSplitBrain
+    expr: sum by (job, group) (vipd_group_active) > 1
+    for: 1m # Scrapes are not simultaneous, so a normal move can look like this once.
+    labels: {severity: critical}
     annotations:
-      summary: "The next voter that fails takes all addresses with it"
-      description: "`vipctl status` lists the nodes that do not answer."
-  - alert: VipdNoBackup
-    expr: max by (job, group) (vipd_group_eligible_nodes) < 2
-    for: 5m
-    labels: {severity: warning}
+      summary: "Two hosts hold the group {{ $labels.group }}"
+      description: "Compare the cluster IDs in `vipctl status` on both hosts. Separate clusters need separate jobs."
+  - alert: VipdGroupNotServed
+    expr: max by (job, group) (vipd_group_state{state=~"down|unreachable|degraded"})
+    for: 30s # The group may be moving to a better node.
+    labels: {severity: critical}
     annotations:
-      summary: "Only one node can hold the group {{ $labels.group }}"
-      description: "`vipctl why {{ $labels.group }}` says what keeps the others from it."
-  - alert: VipdFlapping
-    expr: max by (job, group) (sum by (job, instance, group) (increase(vipd_group_moves_total{cause=~"failure|check"}[10m]))) > 2
-    labels: {severity: warning}
+      summary: "The group {{ $labels.group }} is down, unreachable or failing its health check"
+      description: "`vipctl why {{ $labels.group }}` shows the cause."
+  - alert: VipdGroupUnknown
+    expr: |
+      max by (job, group) (vipd_group_state{state="unknown"})
+      unless max by (job, group) (vipd_group_state{state!="unknown"})
+    for: 1m
+    labels: {severity: critical}
     annotations:
-      summary: "The group {{ $labels.group }} keeps changing its holder"
-      description: "`vipctl events --group {{ $labels.group }}` has the reasons."
-  - alert: VipdLeaseTight
-    expr: increase(vipd_lease_left_ratio_bucket{le="0.2"}[10m]) > 5 # more than half is usual
-    labels: {severity: warning}
-    annotations:
-      summary: "{{ $labels.instance }} renews its lease in the last moment"
-      description: "The network between the nodes, or a processor, is busy. `vipctl profile wan` waits longer."
-  - alert: VipdNotFenced
-    expr: vipd_fence_enforced == 0
+      summary: "No node can tell whether the group {{ $labels.group }} is served"
+      description: "`vipctl why {{ $labels.group }}` shows the cause."
+  - alert: VipdReachabilityUnknown
+    expr: |
+      max by (job, subject) (vipd_condition{code=~"group_unverified|attach_unverified|pings_dropped"})
     for: 1m
     labels: {severity: warning}
     annotations:
-      summary: "The kernel of {{ $labels.instance }} does not enforce the lease"
-      description: "If vipd hangs there, two hosts may answer for one address. Set `fence: nftables` in the node file."
-  - alert: VipdBondDegraded
-    expr: vipd_bond_links_usable < vipd_bond_links
+      summary: "It is unknown whether clients can reach the group {{ $labels.subject }}"
+      description: "`vipctl why {{ $labels.subject }}` shows the cause."
+  - alert: VipdCheckFailing
+    expr: max by (job, node) (vipd_condition{code="check_failing"})
+    for: 1m
+    labels: {severity: warning}
+    annotations:
+      summary: "A health check is failing on {{ $labels.node }}"
+      description: "`vipctl checks` shows the results."
+  - alert: VipdNoRedundancy
+    expr: max by (job) (vipd_condition{code="single_point_of_failure"})
     for: 5m
     labels: {severity: warning}
     annotations:
-      summary: "{{ $labels.bond }} of {{ $labels.instance }} has lost a link"
-      description: "`vipctl bond show {{ $labels.bond }}` says which, and why."
-  - alert: VipdForgotten
-    expr: max by (job) (vipd_paused) == 1 or max by (job, node) (vipd_node_drained) == 1
+      summary: "The failure of one more node of {{ $labels.job }} would cause an outage"
+      description: "`vipctl status` names the node and the reason."
+  - alert: VipdNodeDown
+    expr: |
+      up == 0
+      and on (job) vipd_build_info
+    for: 2m
+    labels: {severity: warning}
+    annotations:
+      summary: "vipd on {{ $labels.instance }} cannot be scraped"
+      description: "Check `systemctl status vipd` on that host."
+  # Every condition that has no alert of its own, including those that later releases add.
+  - alert: VipdCondition
+    expr: |
+      max by (job, code, subject) (vipd_condition{
+        severity!="info",
+        code!~"group_unverified|attach_unverified|pings_dropped|check_failing|single_point_of_failure|paused|node_drained"
+      })
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: "vipd reports {{ $labels.code }}{{ with $labels.subject }} for {{ . }}{{ end }}"
+      description: "`vipctl status` shows the details and a remedy."
+  - alert: VipdFlapping
+    expr: |
+      max by (job, group) (
+        sum by (job, instance, group) (increase(vipd_group_moves_total{cause=~"failure|check"}[10m]))
+      ) > 2
+    labels: {severity: warning}
+    annotations:
+      summary: "The group {{ $labels.group }} keeps failing over"
+      description: "`vipctl events --group {{ $labels.group }}` shows the reasons."
+  - alert: VipdLeaseTight
+    expr: increase(vipd_lease_left_ratio_bucket{le="0.2"}[10m]) > 5 # More than half of the lease is normally left.
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $labels.instance }} renews its lease only just in time"
+      description: "The host or the network is overloaded. `vipctl profile wan` lengthens the lease."
+  - alert: VipdMaintenanceForgotten
+    expr: max by (job, code, subject) (vipd_condition{code=~"paused|node_drained"})
     for: 4h
     labels: {severity: info}
     annotations:
-      summary: "{{ if $labels.node }}{{ $labels.node }} is still drained{{ else }}Automatic moves are still paused{{ end }}"
-      description: "{{ if $labels.node }}`vipctl undrain {{ $labels.node }}`{{ else }}`vipctl resume`{{ end }} ends that."
+      summary: "{{ with $labels.subject }}{{ . }} is still drained{{ else }}Failover is still paused{{ end }}"
+      description: "Run {{ with $labels.subject }}`vipctl undrain {{ . }}`{{ else }}`vipctl resume`{{ end }}."
