@@ -185,7 +185,7 @@ func TestChecks(t *testing.T) {
 		}
 		s.Must(s.AwaitGroup(s.Wait(), "web", "stays", func(g api.GroupStatus) bool {
 			return g.Holder == second.Name && slices.ContainsFunc(g.Nodes, func(c api.Candidate) bool {
-				return c.Node == first.Name && c.Eligible && strings.Contains(c.Damped, "it lost web twice within 1m")
+				return c.Node == first.Name && c.Eligible && strings.Contains(c.Damped, "it lost web twice within a minute")
 			})
 		}))
 		w.step("an operator moves web to %s in spite of that", first)

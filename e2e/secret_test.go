@@ -90,7 +90,7 @@ func TestRotateTheSecret(t *testing.T) {
 	}
 	token, err := api.Ask(s.Wait(), n.Client, api.TokenRequest{Once: true})
 	s.Must(err)
-	if _, err := api.Ask(s.Wait(), stranger.Client, api.JoinRequest{Token: token.Token}); err == nil || !strings.Contains(err.Error(), "is a member already") {
+	if _, err := api.Ask(s.Wait(), stranger.Client, api.JoinRequest{Token: token.Token}); err == nil || !strings.Contains(err.Error(), "is already a member") {
 		t.Errorf("join under a member's name: %v", err)
 	}
 	// This does not use up the token.

@@ -53,15 +53,15 @@ func TestSimulate(t *testing.T) {
 	}{
 		{"nothing", api.SimulateRequest{}, "", 3},
 		{"a node dies", api.SimulateRequest{NodesDown: []string{"a"}},
-			"alone a> a: it fell silent (a: it is off or cannot be reached; c: the group's `nodes` do not name it; b: the group's `nodes` do not name it)\n" +
-				"db a>b a: it fell silent; best priority is 100", 1},
+			"alone a> a stopped responding (a: it is down or unreachable; c: the group's `nodes` do not name it; b: the group's `nodes` do not name it)\n" +
+				"db a>b a stopped responding; best priority is 100", 1},
 		{"a check fails", api.SimulateRequest{ChecksFail: []api.CheckAt{{Check: "nginx", Node: "a"}}},
-			"db a>b preempt: priority 100 is better than 90 of a (check nginx fails: -20)", 2},
+			"db a>b preempt: priority 100 is higher than 90 on a (check nginx fails: -20)", 2},
 		{"a node dies, and the next one's check fails", api.SimulateRequest{NodesDown: []string{"b"}, ChecksFail: []api.CheckAt{{Check: "nginx", Node: "a"}}},
-			"web b>c b: it fell silent; best priority is 90", 2},
+			"web b>c b stopped responding; best priority is 90", 2},
 		{"a node is drained", api.SimulateRequest{Drain: []string{"b"}}, "web b>a b: it is drained; best priority is 100", 2},
 		{"another specification", api.SimulateRequest{Spec: &spec.Spec{Groups: []state.Group{moved, added}, Checks: []state.Check{clustertest.CheckNamed("nginx")}}, NodesDown: []string{"c"}},
-			"alone a> it is not served any more\ndb a> it is not served any more\nnew >a new group; best priority is 100\nweb b>a preempt: priority 200 is better than 110 of b", 0},
+			"alone a> removed from the specification\ndb a> removed from the specification\nnew >a new group; best priority is 100\nweb b>a preempt: priority 200 is higher than 110 on b", 0},
 		{"no majority is left", api.SimulateRequest{NodesDown: []string{"b", "c"}},
 			"alone a> no majority of the voters is left\ndb a> no majority of the voters is left\nweb b> no majority of the voters is left", 0},
 	} {

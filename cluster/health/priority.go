@@ -8,7 +8,6 @@ import (
 
 	"vipd/cluster/check"
 	"vipd/cluster/placement"
-	"vipd/cluster/spec"
 	"vipd/cluster/state"
 )
 
@@ -29,12 +28,13 @@ func (a Report) isWell(view *state.State) bool {
 			return false
 		}
 	}
-	return !a.Disk.Hangs && len(a.GroupProblems)+len(a.Blackholed)+len(a.Flaps)+len(a.NoIPv6)+len(a.Ports)+len(a.IsolatedOn)+len(a.NoTraffic)+len(a.Degraded) == 0
+	return !a.Disk.Hangs && len(a.GroupProblems)+len(a.Blackholed)+len(a.NoIPv6)+len(a.Ports)+len(a.IsolatedOn)+len(a.NoTraffic)+len(a.Degraded) == 0
 }
 
 // HealthFor is Health for some of the groups. What it looks at has to be in isWell, too.
 func (a Report) HealthFor(view *state.State, groups map[string]*state.Group) placement.NodeHealth {
 	h := placement.NodeHealth{Incarnation: a.Disk.Incarnation, Unfit: a.Unfit, Stopping: a.Stopping, Ineligible: map[string]string{}, OtherRole: map[string]bool{}, Unknown: map[string]string{}, Adjust: map[string]placement.Adjustment{}, Refused: map[string]string{}, Damped: map[string]string{}}
+	h.Flapping = a.Flaps
 	maps.Copy(h.Refused, a.Refused)
 	for name, g := range groups {
 		if problem := a.GroupProblems[name]; problem != "" {
@@ -46,9 +46,6 @@ func (a Report) HealthFor(view *state.State, groups map[string]*state.Group) pla
 			h.Damped[name] = u.Why
 		}
 		a.scoreInterfaces(g, h)
-		if slices.Contains(a.Flaps, name) {
-			h.Damped[name] = fmt.Sprintf("it lost %s twice within %v, and is not preferred until it has been stable for %v", name, spec.Duration(placement.FlapWithin), spec.Duration(placement.DampingTime(g)))
-		}
 		if a.Disk.Hangs {
 			h.Damped[name] = "its disk hangs"
 		}

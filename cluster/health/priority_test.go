@@ -71,16 +71,13 @@ func TestSilentLinkIsNotPreferred(t *testing.T) {
 
 func TestFlappingNodeSaysSo(t *testing.T) {
 	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a"), clustertest.Groups(on("web", "10.0.0.1/24", "eth0")))
-	now := time.Now()
-	for i := range uint64(2) {
-		view.History = append(view.History, &state.Event{Seq: view.Index*1e6 + i, At: now, Kind: state.EventHolder, Group: "web", From: "a", Fault: true})
-	}
+	view.Assignments["web"].Losses = []state.Loss{{Node: "a", Generation: 1, Repeated: true}}
 	r, said := reporterOf(view)
 	r.report()
 	leader := reportsOf(view)
 	leader.Receive((*said)[0])
 	h := leader.health(view, func(string) string { return "" })["a"]
-	clustertest.Diff(t, "not preferred", map[string]string{"web": "it lost web twice within 1m, and is not preferred until it has been stable for 1m"}, h.Damped)
+	clustertest.Diff(t, "flapping", []string{"web"}, h.Flapping)
 }
 
 func fileNamed(name string) state.Check {

@@ -72,9 +72,9 @@ func TestWhyOthersTookOver(t *testing.T) {
 		link string
 		want string
 	}{
-		{0, state.NodePartitioned, "", "a: it fell silent"},
-		{time.Second, state.NodePartitioned, "", "a: it was cut off from the other nodes"},
-		{time.Second, state.VMPaused, "", "a: its virtual machine was paused"},
+		{0, state.NodePartitioned, "", "a stopped responding"},
+		{time.Second, state.NodePartitioned, "", "a was partitioned from the other nodes"},
+		{time.Second, state.VMPaused, "", "the virtual machine a was paused"},
 		{time.Minute, state.NodePartitioned, "its interface eth0 has no carrier", "a: its interface eth0 has no carrier"},
 	} {
 		r := registrarOf(t, view)

@@ -189,7 +189,7 @@ func names(list []state.Group) []string {
 	return all
 }
 
-// A node that fell silent twice while it had a group flaps. Its new process finds that in the history.
+// A node that failed twice while holding a group is flapping. Its new process learns that from the state.
 func TestMembersThatFallSilentFlap(t *testing.T) {
 	t.Parallel()
 	a := clustertest.RaftOfOne(t)
@@ -216,7 +216,7 @@ func TestMembersThatFallSilentFlap(t *testing.T) {
 	clustertest.Diff(t, "flaps", []string{"web"}, all.flaps)
 }
 
-// flappingNodes are healthy, and b flaps by the history.
+// flappingNodes are healthy, and b flaps if the state says so.
 type flappingNodes struct {
 	wellNodes
 	flaps []string
@@ -225,11 +225,8 @@ type flappingNodes struct {
 func (f *flappingNodes) Health(view *state.State) placement.Health {
 	h := healthy(view)
 	b := h["b"]
-	b.Damped = map[string]string{}
 	f.flaps = new(placement.Flaps).Update(view, "b", func() placement.NodeHealth { return b }, 0)
-	for _, group := range f.flaps {
-		b.Damped[group] = "it flaps"
-	}
+	b.Flapping = f.flaps
 	h["b"] = b
 	return h
 }

@@ -13,7 +13,7 @@ import (
 	"vipd/cluster/state"
 )
 
-// cluster is a state of live nodes n1, n2, ... and groups, with the health that goes with it.
+// cluster is a state with live nodes named n1, n2 and so on, together with their health.
 type cluster struct {
 	*state.State
 	health Health
@@ -71,50 +71,88 @@ func TestDecide(t *testing.T) {
 		in   *cluster
 		want string // "group>node reason", one per line
 	}{
-		{"a new group goes to the highest priority", newCluster(3).group("web", "", priorities(90, 110, 100)), "web>n2 new group; best priority is 110"},
-		{"nothing to do", newCluster(3).group("web", "n2", priorities(90, 110, 100)), ""},
-		{"equal priority stays where it is", newCluster(3).group("web", "n3", nil), ""},
-		{"a better node preempts", newCluster(2).group("web", "n1", priorities(90, 110)), "web>n2 preempt: priority 110 is better than 90 of n1"},
-		{"no preempt", newCluster(2).group("web", "n1", func(g *state.Group) { priorities(90, 110)(g); g.Preempt = false }), ""},
-		{"priority 0 never holds", newCluster(2).group("web", "", priorities(0, 1)), "web>n2 new group; best priority is 1"},
-		{"priority 0 lets go", newCluster(2).group("web", "n1", priorities(0, 1)), "web>n2 n1: its priority is 0; best priority is 1"},
-		{"the holder is stopping", newCluster(2).group("web", "n1", nil).sick("n1", unfit), "web>n2 n1: it is stopping; best priority is 100"},
-		{"nobody else", newCluster(1).group("web", "n1", nil).sick("n1", unfit), "web> n1: it is stopping; no other node is eligible"},
-		{"nobody at all", newCluster(1).group("web", "", nil).sick("n1", unfit), ""},
-		{"a node that has not reported gets nothing", newCluster(2).group("web", "", priorities(110, 90)).sick("n1", func(h *NodeHealth) { h.Incarnation = "" }), "web>n2 new group; best priority is 90"},
-		{"a node that has not reported keeps what it has", newCluster(2).group("web", "n1", nil).sick("n1", func(h *NodeHealth) { h.Incarnation = "" }), ""},
-		{"a silent node gets nothing", newCluster(2).group("web", "", priorities(110, 90)).sick("n1", func(h *NodeHealth) { h.Suspect = "it is silent" }), "web>n2 new group; best priority is 90"},
-		{"a silent node keeps what it has until its lease ends", newCluster(2).group("web", "n1", nil).sick("n1", func(h *NodeHealth) { h.Suspect = "it is silent" }), ""},
-		{"a missing interface", newCluster(2).group("web", "n1", nil).sick("n1", func(h *NodeHealth) { h.Ineligible = map[string]string{"web": "it has no interface bond0"} }), "web>n2 n1: it has no interface bond0; best priority is 100"},
-		{"an interface not reported on yet", newCluster(2).group("web", "", priorities(110, 90)).sick("n1", func(h *NodeHealth) {
+		{"a new group goes to the highest priority",
+			newCluster(3).group("web", "", priorities(90, 110, 100)), "web>n2 new group; best priority is 110"},
+		{"the best node already holds the group", newCluster(3).group("web", "n2", priorities(90, 110, 100)), ""},
+		{"equal priorities cause no move", newCluster(3).group("web", "n3", nil), ""},
+		{"a better node preempts",
+			newCluster(2).group("web", "n1", priorities(90, 110)), "web>n2 preempt: priority 110 is higher than 90 on n1"},
+		{"preempt is off",
+			newCluster(2).group("web", "n1", func(g *state.Group) { priorities(90, 110)(g); g.Preempt = false }), ""},
+		{"a node with priority 0 is never chosen",
+			newCluster(2).group("web", "", priorities(0, 1)), "web>n2 new group; best priority is 1"},
+		{"a holder with priority 0 releases the group",
+			newCluster(2).group("web", "n1", priorities(0, 1)), "web>n2 n1: its priority is 0; best priority is 1"},
+		{"the holder is stopping",
+			newCluster(2).group("web", "n1", nil).sick("n1", unfit), "web>n2 n1: it is stopping; best priority is 100"},
+		{"the only node is stopping",
+			newCluster(1).group("web", "n1", nil).sick("n1", unfit), "web> n1: it is stopping; no other node is eligible"},
+		{"an unassigned group has no candidate", newCluster(1).group("web", "", nil).sick("n1", unfit), ""},
+		{"a node that has not reported is not chosen",
+			newCluster(2).group("web", "", priorities(110, 90)).sick("n1", func(h *NodeHealth) { h.Incarnation = "" }),
+			"web>n2 new group; best priority is 90"},
+		{"a node that has not reported keeps its groups",
+			newCluster(2).group("web", "n1", nil).sick("n1", func(h *NodeHealth) { h.Incarnation = "" }), ""},
+		{"a suspect node is not chosen",
+			newCluster(2).group("web", "", priorities(110, 90)).sick("n1", func(h *NodeHealth) { h.Suspect = "its report is overdue" }),
+			"web>n2 new group; best priority is 90"},
+		{"a suspect node keeps its groups",
+			newCluster(2).group("web", "n1", nil).sick("n1", func(h *NodeHealth) { h.Suspect = "its report is overdue" }), ""},
+		{"the holder lacks the interface",
+			newCluster(2).group("web", "n1", nil).sick("n1", func(h *NodeHealth) { h.Ineligible = map[string]string{"web": "it has no interface bond0"} }),
+			"web>n2 n1: it has no interface bond0; best priority is 100"},
+		{"a new group waits for pending reports", newCluster(2).group("web", "", priorities(110, 90)).sick("n1", func(h *NodeHealth) {
 			h.Unknown = map[string]string{"web": "it has not reported on interface bond0 yet"}
 		}), ""},
-		{"an interface not reported on yet, of a group that was held", newCluster(2).group("web", "", priorities(110, 90)).reason(state.Reason{Cause: state.NodeFailed, Node: "n3"}).sick("n1", func(h *NodeHealth) {
+		{"a failover does not wait for pending reports", newCluster(2).group("web", "", priorities(110, 90)).reason(state.Reason{Cause: state.NodeFailed, Node: "n3"}).sick("n1", func(h *NodeHealth) {
 			h.Unknown = map[string]string{"web": "it has not reported on interface bond0 yet"}
-		}), "web>n2 n3: it fell silent; best priority is 90"},
-		{"an interface not reported on yet is no reason to move", newCluster(2).group("web", "n1", nil).sick("n1", func(h *NodeHealth) {
+		}), "web>n2 n3 stopped responding; best priority is 90"},
+		{"a pending report causes no move", newCluster(2).group("web", "n1", nil).sick("n1", func(h *NodeHealth) {
 			h.Unknown = map[string]string{"web": "it has not reported on interface bond0 yet"}
 		}), ""},
-		{"a failing check costs the group", newCluster(2).group("web", "n1", priorities(110, 100)).sick("n1", adjusted(-20)), "web>n2 preempt: priority 100 is better than 90 of n1 (haproxy fails: -20)"},
-		{"a failing check that costs too little", newCluster(2).group("web", "n1", priorities(110, 100)).sick("n1", adjusted(-10)), ""},
-		{"a failing check does not move a group that is not to be preempted", newCluster(2).group("web", "n1", func(g *state.Group) { priorities(110, 100)(g); g.Preempt = false }).sick("n1", adjusted(-20)), ""},
-		{"a mild trouble moves nothing", newCluster(2).group("web", "n1", priorities(110, 110)).sick("n1", mildly(-20)), ""},
-		{"and is no reason to take back", newCluster(2).group("web", "n1", priorities(100, 110)).sick("n2", mildly(-20)), ""},
-		{"and does not hold up a better node", newCluster(2).group("web", "n1", priorities(100, 110)).sick("n1", mildly(-20)), "web>n2 preempt: priority 110 is better than 100 of n1"},
-		{"but counts where a holder has to be found", newCluster(3).group("web", "n3", priorities(110, 100, 120)).sick("n3", unfit).sick("n1", mildly(-20)), "web>n2 n3: it is stopping; best priority is 100"},
-		{"health never makes a node ineligible by its sum", newCluster(1).group("web", "", nil).sick("n1", adjusted(-500)), "web>n1 new group; best priority is 1"},
-		{"nor an address owner", newCluster(1).group("web", "", nil).sick("n1", adjusted(500)), "web>n1 new group; best priority is 254"},
-		{"nor lets hold what is never to be held", newCluster(1).group("web", "", priorities(0)).sick("n1", adjusted(50)), ""},
-		{"the health of an earlier start counts for nothing", newCluster(2).group("web", "n1", priorities(110, 100)).sick("n1", func(h *NodeHealth) { adjusted(-20)(h); h.Incarnation = "" }), ""},
-		{"nor what kept that from holding", newCluster(2).group("web", "n1", nil).sick("n1", unfit).sick("n1", earlier), ""},
-		{"nor what it lacked", newCluster(2).group("web", "n1", nil).sick("n1", ill).sick("n1", earlier), ""},
-		{"nor what it was refused", newCluster(2).group("web", "n1", func(g *state.Group) { g.Preempt = false }).sick("n1", refused).sick("n1", earlier), ""},
-		{"what the kernel refused is a reason to move", newCluster(2).group("web", "n1", func(g *state.Group) { priorities(110, 100)(g); g.Preempt = false }).sick("n1", refused), "web>n2 n1: IPv6 is off on its interface eth0; best priority is 100"},
-		{"and not to come back", newCluster(2).group("web", "n2", priorities(110, 100)).sick("n1", refused), ""},
-		{"but half a group is better than none", newCluster(2).group("web", "n1", priorities(110, 100)).sick("n1", refused).sick("n2", refused), ""},
-		{"and no better elsewhere", newCluster(2).group("web", "n1", priorities(100, 110)).sick("n1", refused).sick("n2", refused), ""},
-		{"and it goes on elsewhere", newCluster(2).group("web", "n1", nil).sick("n1", unfit).sick("n2", refused), "web>n2 n1: it is stopping; best priority is 100"},
-		{"a problem with another group", newCluster(2).group("web", "n1", nil).sick("n1", func(h *NodeHealth) { h.Ineligible = map[string]string{"db": "it has no interface bond0"} }), ""},
+		{"a failing check causes a failover",
+			newCluster(2).group("web", "n1", priorities(110, 100)).sick("n1", adjusted(-20)),
+			"web>n2 preempt: priority 100 is higher than 90 on n1 (haproxy fails: -20)"},
+		{"a small weight causes no failover",
+			newCluster(2).group("web", "n1", priorities(110, 100)).sick("n1", adjusted(-10)), ""},
+		{"a weight has no effect without preempt",
+			newCluster(2).group("web", "n1", func(g *state.Group) { priorities(110, 100)(g); g.Preempt = false }).sick("n1", adjusted(-20)), ""},
+		{"a mild adjustment does not move the group",
+			newCluster(2).group("web", "n1", priorities(110, 110)).sick("n1", mildly(-20)), ""},
+		{"a mild adjustment prevents preemption by its node",
+			newCluster(2).group("web", "n1", priorities(100, 110)).sick("n2", mildly(-20)), ""},
+		{"a mild adjustment does not protect the holder",
+			newCluster(2).group("web", "n1", priorities(100, 110)).sick("n1", mildly(-20)),
+			"web>n2 preempt: priority 110 is higher than 100 on n1"},
+		{"a mild adjustment counts when a new holder is chosen",
+			newCluster(3).group("web", "n3", priorities(110, 100, 120)).sick("n3", unfit).sick("n1", mildly(-20)),
+			"web>n2 n3: it is stopping; best priority is 100"},
+		{"the priority is clamped to 1",
+			newCluster(1).group("web", "", nil).sick("n1", adjusted(-500)), "web>n1 new group; best priority is 1"},
+		{"the priority is clamped to 254",
+			newCluster(1).group("web", "", nil).sick("n1", adjusted(500)), "web>n1 new group; best priority is 254"},
+		{"a positive weight does not override priority 0",
+			newCluster(1).group("web", "", priorities(0)).sick("n1", adjusted(50)), ""},
+		{"a stale adjustment is ignored",
+			newCluster(2).group("web", "n1", priorities(110, 100)).sick("n1", func(h *NodeHealth) { adjusted(-20)(h); h.Incarnation = "" }), ""},
+		{"a stale unfit report is ignored", newCluster(2).group("web", "n1", nil).sick("n1", unfit).sick("n1", earlier), ""},
+		{"a stale ineligible report is ignored", newCluster(2).group("web", "n1", nil).sick("n1", ill).sick("n1", earlier), ""},
+		{"a stale refusal is ignored",
+			newCluster(2).group("web", "n1", func(g *state.Group) { g.Preempt = false }).sick("n1", refused).sick("n1", earlier), ""},
+		{"a refused address moves the group",
+			newCluster(2).group("web", "n1", func(g *state.Group) { priorities(110, 100)(g); g.Preempt = false }).sick("n1", refused),
+			"web>n2 n1: IPv6 is off on its interface eth0; best priority is 100"},
+		{"a node with a refused address does not preempt",
+			newCluster(2).group("web", "n2", priorities(110, 100)).sick("n1", refused), ""},
+		{"a partial holder stays if all nodes refuse",
+			newCluster(2).group("web", "n1", priorities(110, 100)).sick("n1", refused).sick("n2", refused), ""},
+		{"a partial holder is not preempted by another",
+			newCluster(2).group("web", "n1", priorities(100, 110)).sick("n1", refused).sick("n2", refused), ""},
+		{"a partial holder is better than none",
+			newCluster(2).group("web", "n1", nil).sick("n1", unfit).sick("n2", refused),
+			"web>n2 n1: it is stopping; best priority is 100"},
+		{"a problem with another group is irrelevant",
+			newCluster(2).group("web", "n1", nil).sick("n1", func(h *NodeHealth) { h.Ineligible = map[string]string{"db": "it has no interface bond0"} }), ""},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -140,14 +178,14 @@ func mildly(by int) func(*NodeHealth) {
 	}
 }
 
-// decision is what a plan says of one group.
+// decision is the part of a plan that concerns one group.
 type decision struct {
 	state.Move
-	Group  string
-	Serial uint64
+	Group      string
+	Generation uint64
 }
 
-// decisions returns a plan group by group, sorted.
+// decisions splits a plan by group and sorts the result.
 func decisions(p Plan) (list []decision) {
 	for _, m := range p.Moves {
 		for _, g := range m.Groups {
@@ -166,23 +204,23 @@ func show(p Plan) string {
 	return strings.Join(lines, "\n")
 }
 
-func TestWhoGetsNothing(t *testing.T) {
+func TestExcludedNodesAreSkipped(t *testing.T) {
 	c := newCluster(5).group("web", "n1", priorities(100, 110, 100, 110, 110))
 	c.Nodes["n1"].Drained = true
 	c.Nodes["n2"].Wanted = state.Witness
 	c.Nodes["n4"].Leaving = true
-	c.Nodes["n5"].Incarnation, c.health["n5"] = "", NodeHealth{} // it was not started yet
+	c.Nodes["n5"].Incarnation, c.health["n5"] = "", NodeHealth{} // has not started yet
 	if got := show(Decide(c.State, c.health, 0, nil)); got != "web>n3 n1: it is drained; best priority is 100" {
 		t.Errorf("got %s", got)
 	}
 }
 
-// What an operator decided stands until something else fails on the holder, and another node is better.
-func TestMovedByHand(t *testing.T) {
-	const moves = "web>n2 preempt: priority 110 is better than %d of n1 (haproxy fails)"
+// A pinned group stays until its holder becomes less healthy than it was when pinned and another node is better.
+func TestPinnedGroup(t *testing.T) {
+	const moves = "web>n2 preempt: priority 110 is higher than %d on n1 (haproxy fails)"
 	for _, tt := range []struct {
 		name      string
-		known     int // what the holder lacked when the operator decided
+		known     int // the holder's deficit when it was pinned
 		lacks     int
 		other     func(*NodeHealth) // the better node
 		want      string
@@ -190,11 +228,11 @@ func TestMovedByHand(t *testing.T) {
 	}{
 		{"nothing fails", 0, 0, nil, "", "n2"},
 		{"a check fails later", 0, 20, nil, fmt.Sprintf(moves, 70), "n2"},
-		{"a check failed already", 20, 20, nil, "", "n2"},
-		{"it recovered", 20, 0, nil, "", "n2"},
-		{"a further one fails", 20, 50, nil, fmt.Sprintf(moves, 40), "n2"},
-		{"nobody is better", 0, 20, adjusted(-60), "", ""},
-		{"nobody else can hold it", 0, 20, func(h *NodeHealth) { h.Unfit = "it is stopping" }, "", ""},
+		{"the check was already failing", 20, 20, nil, "", "n2"},
+		{"the check has recovered", 20, 0, nil, "", "n2"},
+		{"a second check fails", 20, 50, nil, fmt.Sprintf(moves, 40), "n2"},
+		{"no other node is better", 0, 20, adjusted(-60), "", ""},
+		{"no other node is eligible", 0, 20, func(h *NodeHealth) { h.Unfit = "it is stopping" }, "", ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			c := newCluster(2).group("web", "n1", priorities(90, 110))
@@ -223,11 +261,11 @@ func TestPreemptDelay(t *testing.T) {
 	start := time.Hour
 	first := Decide(c.State, c.health, start, nil)
 	if len(first.Moves) > 0 || first.Next != start+10*time.Second {
-		t.Fatalf("at once: %s, next look at %v", show(first), first.Next)
+		t.Fatalf("at the start: %s, Next = %v", show(first), first.Next)
 	}
 	before := Decide(c.State, c.health, start+10*time.Second-1, first.Pending)
 	if len(before.Moves) > 0 {
-		t.Fatalf("a nanosecond early: %s", show(before))
+		t.Fatalf("one nanosecond before the delay expires: %s", show(before))
 	}
 	if on := Decide(c.State, c.health, start+10*time.Second, before.Pending); len(decisions(on)) != 1 {
 		t.Fatalf("when the delay is over: %s", show(on))
@@ -236,17 +274,17 @@ func TestPreemptDelay(t *testing.T) {
 	gone := Decide(c.State, c.health, start+5*time.Second, first.Pending)
 	c.sick("n2", func(h *NodeHealth) { h.Unfit = "" })
 	if again := Decide(c.State, c.health, start+11*time.Second, gone.Pending); len(again.Moves) > 0 {
-		t.Fatalf("the better node was away in between, so the delay starts anew: %s", show(again))
+		t.Fatalf("the delay did not restart after the better node was unfit: %s", show(again))
 	}
 }
 
-func TestNextDelayThatEnds(t *testing.T) {
+func TestNextIsTheEarliestDelay(t *testing.T) {
 	c := newCluster(2)
 	for name, delay := range map[string]time.Duration{"a": 20 * time.Second, "b": 10 * time.Second, "c": 30 * time.Second} {
 		c.group(name, "n1", func(g *state.Group) { priorities(90, 110)(g); g.PreemptDelay = delay })
 	}
 	if next := Decide(c.State, c.health, time.Hour, nil).Next; next != time.Hour+10*time.Second {
-		t.Errorf("looks again at %v", next)
+		t.Errorf("Next = %v, want the end of the shortest delay", next)
 	}
 }
 
@@ -264,14 +302,13 @@ func TestGroupsSpread(t *testing.T) {
 	}
 }
 
-// TestDecideProperties: the same input gives the same answer; what is carried out settles; nobody gets a
-// group who may not hold it; a group whose holder is as good as any stays.
+// Decide is deterministic, converges, assigns groups only to eligible nodes, and never moves a group without need.
 func TestDecideProperties(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := draw(t)
 		plan := Decide(c.State, c.health, 0, nil)
 		if diff := cmp.Diff(plan, Decide(c.State, c.health, 0, nil)); diff != "" {
-			t.Fatalf("two answers to one question:\n%s", diff)
+			t.Fatalf("two calls with the same input differ:\n%s", diff)
 		}
 		for _, d := range decisions(plan) {
 			checkDecision(t, c, d)
@@ -282,11 +319,11 @@ func TestDecideProperties(t *testing.T) {
 		}
 		for _, g := range c.Groups {
 			if g.Apart.Set != "" || g.Balance {
-				return // one move may make room for the next: see TestMovesComeToAnEnd
+				return // One move may enable the next; see TestMovesConverge.
 			}
 		}
 		if again := Decide(next, c.health, 0, nil); len(again.Moves) > 0 {
-			t.Fatalf("after all was carried out there is still more to do: %s", show(again))
+			t.Fatalf("moves remain after the plan was applied: %s", show(again))
 		}
 	})
 }
@@ -297,7 +334,7 @@ func checkDecision(t *rapid.T, c *cluster, d decision) {
 	}
 	g, old := c.Groups[d.Group], c.Assignments[d.Group]
 	for _, candidate := range Rank(c.State, c.health, g, HoldersOf(c.State)) {
-		// Groups that are kept apart may make room for each other, so what counts is the group by itself.
+		// Groups of an `apart` set may make room for each other, so evaluate the group in isolation.
 		if alone := evaluate(c.Nodes[candidate.Node], c.health[candidate.Node], g); candidate.Node == d.To && !alone.Eligible {
 			t.Fatalf("%s goes to %s: %s", d.Group, d.To, alone.Why)
 		}
@@ -305,10 +342,10 @@ func checkDecision(t *rapid.T, c *cluster, d decision) {
 			continue
 		}
 		if candidate.Node == old.Holder && candidate.MayKeep && g.Together == "" && !g.Apart.Strict && !g.Preempt {
-			t.Fatalf("%s leaves %s, which can hold it, and does not preempt", d.Group, old.Holder)
+			t.Fatalf("%s leaves the healthy holder %s although preempt is off", d.Group, old.Holder)
 		}
 		if g.Together == "" && g.Apart.Set == "" && !g.Balance && candidate.Node == old.Holder && candidate.MayKeep && d.To != "" && candidate.Priority >= g.PriorityOn(d.To) {
-			t.Fatalf("%s moves from %s (%d) to %s (%d) for nothing", d.Group, old.Holder, candidate.Priority, d.To, g.PriorityOn(d.To))
+			t.Fatalf("%s moves needlessly from %s (%d) to %s (%d)", d.Group, old.Holder, candidate.Priority, d.To, g.PriorityOn(d.To))
 		}
 	}
 }
@@ -327,7 +364,7 @@ func draw(t *rapid.T) *cluster {
 		}
 		c.sick(name, func(h *NodeHealth) {
 			h.Unfit = rapid.SampledFrom([]string{"", "", "", "it is stopping"}).Draw(t, "unfit")
-			h.Suspect = rapid.SampledFrom([]string{"", "", "", "it is silent"}).Draw(t, "suspect")
+			h.Suspect = rapid.SampledFrom([]string{"", "", "", "its report is overdue"}).Draw(t, "suspect")
 		})
 	}
 	for _, name := range names {
@@ -337,11 +374,11 @@ func draw(t *rapid.T) *cluster {
 			})
 		}
 	}
-	pairs := map[string]bool{} // of sets that one group is in
+	pairs := map[string]bool{} // combinations of a `together` and an `apart` set in use
 	for i := range rapid.IntRange(0, 6).Draw(t, "groups") {
 		holder := rapid.SampledFrom(append(names, "")).Draw(t, "holder")
 		if n := c.Nodes[holder]; n != nil && !n.Live() {
-			holder = "" // the state has no dead holders
+			holder = "" // Apply never leaves a group with a failed holder.
 		}
 		c.group(fmt.Sprintf("g%d", i), holder, func(g *state.Group) {
 			g.Preempt = rapid.Bool().Draw(t, "preempt")
@@ -354,7 +391,7 @@ func draw(t *rapid.T) *cluster {
 			g.Together = rapid.SampledFrom([]string{"", "", "", "set1", "set2"}).Draw(t, "together")
 			if pair := g.Together + " " + g.Apart.Set; g.Together != "" && g.Apart.Set != "" {
 				if pairs[pair] {
-					g.Together = "" // a specification refuses it
+					g.Together = "" // Validation rejects groups that must be both together and apart.
 				}
 				pairs[pair] = true
 			}

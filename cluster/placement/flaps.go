@@ -1,24 +1,20 @@
 package placement
 
 import (
+	"maps"
 	"slices"
 	"time"
 
 	"vipd/cluster/state"
 )
 
-const (
-	// FlapWithin is the time within which a node flaps if it loses a group twice. A node that flaps is not preferred for the
-	// group until it has been stable for the group's damping time.
-	FlapWithin = time.Minute
-	// maxFlaps bounds the result of Update, so that a report fits a datagram.
-	maxFlaps = 64
-)
-
-// DefaultDamping is the damping time of a group that has none.
+// DefaultDamping is the damping time of a group that does not set one.
 const DefaultDamping = time.Minute
 
-// DampingTime returns how long a node that flapped has to be stable; 0: there is no damping.
+// maxFlaps limits the result of [Flaps.Update] so that a health report fits in a datagram.
+const maxFlaps = 64
+
+// DampingTime returns how long a flapping node must be stable before it is preferred for g again. 0 disables damping.
 func DampingTime(g *state.Group) time.Duration {
 	if g.Damping == nil {
 		return DefaultDamping
@@ -26,67 +22,65 @@ func DampingTime(g *state.Group) time.Duration {
 	return *g.Damping
 }
 
-// Flaps remembers which groups a node lost by its own fault, such as a lease that ended or a failing check. Its zero value
-// is empty.
+// Flaps tracks flap damping for one node. The replicated state records that the node flapped
+// ([state.Loss]); Flaps measures, on the node's own clock, how long it has been stable since.
+//
+// The zero value is ready to use.
 type Flaps struct {
-	counted uint64           // Seq of the newest event that was looked at
-	of      map[string]*flap // by group
+	groups map[string]*flap
 }
 
+// flap is the damping state for one group.
 type flap struct {
-	lost   time.Time // when the node lost the group last, by the history
-	damped bool
-	// stable says that since then the node could hold the group all the time, and nothing began or ceased to fail there.
-	stable  bool
-	since   time.Duration
-	deficit int // what failures take off its priority
+	generation uint64        // of the loss that started the damping
+	served     bool          // the node has been stable for long enough
+	healthy    bool          // the node could hold the group at the last update
+	deficit    int           // the node's Adjustment.Deficit at the last update
+	since      time.Duration // when healthy or deficit last changed
 }
 
-// Update notes what a node has lost and its present health, and returns the groups for which the node flaps, sorted. If it
-// flaps for none, health is not called. now is on the caller's clock.
-func (f *Flaps) Update(s *state.State, node string, health func() NodeHealth, now time.Duration) (groups []string) {
-	f.countLosses(s, node)
-	for name, r := range f.of {
-		g, n, a := s.Groups[name], s.Nodes[node], s.Assignments[name]
-		if g == nil || n == nil || DampingTime(g) == 0 || a.Pinned && a.Holder == node { // an operator gave it to the node nevertheless
-			delete(f.of, name)
-			continue
-		}
-		if !r.damped {
-			continue
-		}
-		h := health()
-		c, deficit := evaluate(n, h, g), h.Adjust[name].Deficit
-		if well := c.Eligible && !c.Refused; !well || !r.stable || deficit != r.deficit {
-			r.stable, r.since, r.deficit = well, now, deficit
-		}
-		if r.stable && now-r.since >= DampingTime(g) {
-			delete(f.of, name)
-			continue
-		}
-		groups = append(groups, name)
+// Update returns the sorted names of the groups for which node is damped. now is a reading of a monotonic clock. health
+// is called only while the node is damped.
+func (f *Flaps) Update(s *state.State, node string, health func() NodeHealth, now time.Duration) []string {
+	n := s.Nodes[node]
+	if n == nil {
+		return nil
 	}
-	slices.Sort(groups)
-	return groups[:min(len(groups), maxFlaps)]
+	if f.groups == nil {
+		f.groups = map[string]*flap{}
+	}
+	// The state forgets a loss if it turns out not to be the node's fault, or if an operator pins the group to the node.
+	maps.DeleteFunc(f.groups, func(name string, current *flap) bool {
+		a := s.Assignments[name]
+		return a == nil || a.LastLoss(node).Generation < current.generation
+	})
+
+	var damped []string
+	for name, a := range s.Assignments {
+		current := f.groups[name]
+		if loss := a.LastLoss(node); loss.Repeated && (current == nil || current.generation != loss.Generation) {
+			current = &flap{generation: loss.Generation}
+			f.groups[name] = current
+		}
+		if current != nil && !current.served && current.update(n, health(), s.Groups[name], now) {
+			damped = append(damped, name)
+		}
+	}
+	slices.Sort(damped)
+	return damped[:min(len(damped), maxFlaps)]
 }
 
-// countLosses looks at new events. For a process that has just started, the whole history is new, so old events do not count.
-func (f *Flaps) countLosses(s *state.State, node string) {
-	events, _ := s.EventsAfter(f.counted)
-	for _, e := range events {
-		f.counted = e.Seq
-		age := events[len(events)-1].At.Sub(e.At)
-		if e.Kind != state.EventHolder || !e.Fault || e.From != node || age > FlapWithin {
-			continue
-		}
-		if f.of == nil {
-			f.of = map[string]*flap{}
-		}
-		if last := f.of[e.Group]; last == nil {
-			f.of[e.Group] = &flap{lost: e.At}
-		} else {
-			last.damped = last.damped || e.At.Sub(last.lost) <= FlapWithin
-			last.lost = e.At
-		}
+// update reports whether the damping continues. The stable period restarts whenever something fails or recovers on the
+// node, even if that would not have cost it the group.
+func (f *flap) update(n *state.Node, h NodeHealth, g *state.Group, now time.Duration) bool {
+	c := evaluate(n, h, g)
+	healthy := c.Eligible && !c.Refused
+	deficit := h.Adjust[g.Name].Deficit
+	if !healthy || !f.healthy || deficit != f.deficit {
+		f.since = now
 	}
+	f.healthy = healthy
+	f.deficit = deficit
+	f.served = now-f.since >= DampingTime(g)
+	return !f.served
 }

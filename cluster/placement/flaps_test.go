@@ -10,7 +10,7 @@ import (
 	"vipd/cluster/state"
 )
 
-// leader decides and carries out, remembering as the scheduler does, on a clock of its own.
+// leader plays the scheduler and the nodes' flap tracking on a virtual clock.
 type leader struct {
 	*cluster
 	now    time.Duration
@@ -19,15 +19,12 @@ type leader struct {
 	moves  int
 }
 
-// decide carries out what is to be done now, and returns who holds web.
+// decide applies all moves that are due and returns the holder of web.
 func (l *leader) decide() string {
 	for range 10 {
 		health := Health{}
 		for name, h := range l.health {
-			h.Damped = map[string]string{}
-			for _, group := range l.damped(name) {
-				h.Damped[group] = "it flaps"
-			}
+			h.Flapping = l.damped(name)
 			health[name] = h
 		}
 		plan := Decide(l.State, health, l.now, l.better)
@@ -41,7 +38,7 @@ func (l *leader) decide() string {
 	return l.Assignments["web"].Holder
 }
 
-// damped has a node report for which groups it flaps.
+// damped returns the groups for which a node reports that it is flapping.
 func (l *leader) damped(node string) []string {
 	if l.flaps[node] == nil {
 		l.flaps[node] = &Flaps{}
@@ -52,7 +49,7 @@ func (l *leader) damped(node string) []string {
 func (l *leader) want(t *testing.T, when, holder string) {
 	t.Helper()
 	if got := l.decide(); got != holder {
-		t.Fatalf("%v, %s: %s holds it, want %s; n1 flaps for %v", l.now, when, got, holder, l.damped("n1"))
+		t.Fatalf("%v, %s: holder = %s, want %s; n1 is damped for %v", l.now, when, got, holder, l.damped("n1"))
 	}
 }
 
@@ -69,7 +66,7 @@ func weak(h *NodeHealth) {
 	h.Adjust = map[string]Adjustment{"web": {By: -20, Deficit: 20, Why: "check x fails: -20"}}
 }
 
-// bonus is a positive weight that is not there while the check fails.
+// bonus models a failing check with a positive weight, which adds nothing.
 func bonus(h *NodeHealth) { h.Adjust = map[string]Adjustment{"web": {Deficit: 20}} }
 
 // flapTwice makes n1 lose its group twice within a minute.
@@ -118,7 +115,7 @@ func TestFlappingOfAPositiveWeight(t *testing.T) {
 	l.want(t, "well, and flapped", "n2")
 }
 
-// The stable time begins anew with each change, also with one that costs no group.
+// Every failure restarts the stable period, even one that costs the node no group.
 func TestDampingLastsUntilStable(t *testing.T) {
 	l := newLeader(newCluster(2).group("web", "n1", priorities(110, 100)))
 	l.flapTwice(t, ill)
@@ -133,7 +130,7 @@ func TestDampingLastsUntilStable(t *testing.T) {
 	l.want(t, "stable", "n1")
 }
 
-// A number in a file may change all the time. That is no fault.
+// The number in a tracked file may change constantly without restarting the stable period.
 func TestDampingEndsWhileANumberChanges(t *testing.T) {
 	l := newLeader(newCluster(2).group("web", "n1", priorities(110, 100)))
 	l.flapTwice(t, ill)
@@ -153,17 +150,18 @@ func TestDampedNodeIsBetterThanNone(t *testing.T) {
 	l.sick("n3", func(h *NodeHealth) { h.Unfit = "it is stopping" })
 	l.want(t, "n3 stops", "n1")
 	l.sick("n3", func(h *NodeHealth) { h.Unfit = "" })
-	l.want(t, "a worse one comes back", "n1")
+	l.want(t, "a worse node returns", "n1")
 }
 
 func TestOperatorOverridesDamping(t *testing.T) {
 	l := newLeader(newCluster(2).group("web", "n1", priorities(110, 100)))
 	l.flapTwice(t, ill)
-	a := l.Assignments["web"]
-	l.State, _ = l.Apply(l.Index+1, state.Command{At: time.Unix(0, int64(l.now)), Assign: &state.Assign{Moves: []state.Move{{Groups: []state.Expected{{Group: "web", Generation: a.Generation}}, To: "n1", Reason: state.Reason{Cause: state.ByOperator}, Pin: true}}}})
+	web := state.Expected{Group: "web", Generation: l.Assignments["web"].Generation}
+	pin := state.Move{Groups: []state.Expected{web}, To: "n1", Pin: true}
+	l.State, _ = l.Apply(l.Index+1, state.Command{Assign: &state.Assign{Moves: []state.Move{pin}}})
 	l.want(t, "after vipctl move", "n1")
 	if damped := l.damped("n1"); len(damped) > 0 {
-		t.Errorf("%v are damped still", damped)
+		t.Errorf("still damped for %v", damped)
 	}
 }
 
@@ -178,8 +176,8 @@ func TestNoDamping(t *testing.T) {
 	}
 }
 
-// Losses that are nobody's fault, and those that are long ago, damp nothing.
-func TestWhatIsNoFlapping(t *testing.T) {
+// Planned moves, and losses more than a minute apart, do not count as flapping.
+func TestLossesThatAreNotFlapping(t *testing.T) {
 	drain := func(l *leader, on bool) {
 		n := *l.Nodes["n1"]
 		n.Drained = on
@@ -193,47 +191,65 @@ func TestWhatIsNoFlapping(t *testing.T) {
 		drain(l, false)
 	}
 	for range 5 {
-		l.want(t, "n2 loses it to a better one", "n1")
+		l.want(t, "n1 preempts n2", "n1")
 		l.sick("n1", ill)
 		l.want(t, "ill", "n2")
 		l.sick("n1", well)
-		l.now += FlapWithin + 1
+		l.now += state.FlapWindow + 1
 	}
 	if diff := cmp.Diff([]string(nil), l.damped("n1")); diff != "" {
 		t.Errorf("damped (-want +got):\n%s", diff)
 	}
 }
 
-// A process that has just started counts what its node lost in the last minute.
-func TestTwoLossesWithinAMinute(t *testing.T) {
+// Damping must not keep a group on a node whose check fails, but weights still decide whether a failure matters.
+func TestDampingYieldsToFailingCheck(t *testing.T) {
 	for _, tt := range []struct {
-		between, after time.Duration
-		flaps          bool
-	}{{FlapWithin, 0, true}, {FlapWithin + 1, 0, false}, {time.Second, FlapWithin - time.Second, true}, {time.Second, FlapWithin, false}} {
-		l := newLeader(newCluster(2).group("web", "n1", nil))
-		start := time.Unix(1e9, 0)
-		lost := func(seq uint64, after time.Duration) *state.Event {
-			return &state.Event{Seq: seq, At: start.Add(after), Kind: state.EventHolder, Group: "web", From: "n1", Fault: true}
-		}
-		l.History = []*state.Event{lost(1, 0), lost(2, tt.between), {Seq: 3, At: start.Add(tt.between + tt.after), Kind: state.EventStarted, Node: "n1"}}
-		if got := len(l.damped("n1")) > 0; got != tt.flaps {
-			t.Errorf("a start %v after losses %v apart: it flaps is %v", tt.after, tt.between, got)
-		}
+		name       string
+		priorities []int
+		flapping   []string
+		failing    []string // nodes that lose 20 to a failing check
+		want       string
+	}{
+		{"a healthy holder keeps the group", []int{110, 100}, []string{"n1"}, nil, "n2"},
+		{"a failing holder loses it", []int{110, 100}, []string{"n1"}, []string{"n2"}, "n1"},
+		{"even if it is flapping too", []int{110, 100}, []string{"n1", "n2"}, []string{"n2"}, "n1"},
+		{"the weight is too small for a failover", []int{70, 100}, []string{"n1"}, []string{"n2"}, "n2"},
+		{"the check fails on both nodes", []int{110, 100}, []string{"n1"}, []string{"n1", "n2"}, "n2"},
+		{"a stable healthy node is preferred", []int{110, 100, 90}, []string{"n1"}, []string{"n2"}, "n3"},
+		{"unless its priority is too low", []int{110, 100, 70}, []string{"n1"}, []string{"n2"}, "n1"},
+		{"or its check fails too", []int{110, 100, 105}, []string{"n1"}, []string{"n2", "n3"}, "n1"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			c := newCluster(len(tt.priorities)).group("web", "n2", priorities(tt.priorities...))
+			for _, node := range tt.flapping {
+				c.sick(node, func(h *NodeHealth) { h.Flapping = []string{"web"} })
+			}
+			for _, node := range tt.failing {
+				c.sick(node, weak)
+			}
+			settle(c)
+			if got := c.Assignments["web"].Holder; got != tt.want {
+				t.Errorf("holder = %s, want %s", got, tt.want)
+			}
+			if plan := Decide(c.State, c.health, 0, nil); len(plan.Moves) > 0 {
+				t.Errorf("the group keeps moving: %s", show(plan))
+			}
+		})
 	}
 }
 
-// However nodes flap, a group has a holder whenever a node is eligible, and moves for a fault or because somebody was
-// stable for the damping: not more often than twice for each damping and node, once losses are counted.
+// However n1 flaps, the group always has a holder and makes at most two round trips per damping period.
 func TestFlappingIsBounded(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		l := newLeader(newCluster(3).group("web", "n1", priorities(110, 100, 90)))
 		const minutes = 10
 		for range minutes * 60 {
 			l.now += time.Second
-			// n2 is always well; n1 flaps.
+			// Only n1 is ever unhealthy.
 			l.sick("n1", rapid.SampledFrom([]func(*NodeHealth){ill, weak, well, well}).Draw(t, "n1"))
 			if l.decide() == "" {
-				t.Fatal("nobody holds it")
+				t.Fatal("the group has no holder")
 			}
 		}
 		if most := 2 * 2 * (minutes + 1); l.moves > most {
@@ -242,10 +258,10 @@ func TestFlappingIsBounded(t *testing.T) {
 	})
 }
 
-// A holder that is silent for a moment may keep the group, and a damped node does not take it for that.
-func TestDampedNodeTakesNothingFromASilentOne(t *testing.T) {
+// An overdue report is not a failing check, so it does not lift the damping of another node.
+func TestDampedNodeDoesNotPreemptSuspectHolder(t *testing.T) {
 	l := newLeader(newCluster(2).group("web", "n1", priorities(110, 100)))
 	l.flapTwice(t, ill)
 	l.sick("n2", func(h *NodeHealth) { h.Suspect = "it is silent" })
-	l.want(t, "n2 is silent", "n2")
+	l.want(t, "n2 is suspect", "n2")
 }

@@ -14,7 +14,7 @@ func (c *cluster) paused() *cluster {
 	return c
 }
 
-// last says who had a group that nobody has.
+// last records that an unassigned group lost its holder.
 func (c *cluster) last(group, node string) *cluster {
 	c.Assignments[group].Last, c.Assignments[group].Reason = node, state.Reason{Cause: state.NodeFailed, Node: node}
 	return c
@@ -31,21 +31,34 @@ func TestPaused(t *testing.T) {
 		in   *cluster
 		want string
 	}{
-		{"a better node takes nothing", newCluster(2).paused().group("web", "n1", priorities(90, 110)), ""},
-		{"a holder that cannot hold it keeps it", newCluster(2).paused().group("web", "n1", nil).sick("n1", func(h *NodeHealth) { h.Ineligible = map[string]string{"web": "check x fails"} }), ""},
-		{"one that stops lets go", newCluster(2).paused().group("web", "n1", nil).sick("n1", stopping), "web> n1: it is stopping; moves are paused"},
-		{"not for what its earlier start said", newCluster(2).paused().group("web", "n1", nil).sick("n1", stopping).sick("n1", func(h *NodeHealth) { h.Incarnation = "" }), ""},
-		{"nobody takes what a dead one had", newCluster(2).paused().group("web", "", nil).last("web", "n3"), ""},
-		{"it gets that back", newCluster(2).paused().group("web", "", priorities(90, 110)).last("web", "n1"), "web>n1 n1 is back; moves are paused"},
-		{"but not before it can hold it", newCluster(2).paused().group("web", "", nil).last("web", "n1").sick("n1", stopping), ""},
-		{"new groups are placed", newCluster(2).paused().group("web", "", priorities(90, 110)), "web>n2 new group; best priority is 110"},
-		{"also in a set", newCluster(2).paused().group("a", "n1", in("s")).group("b", "", in("s")), "b>n1 goes together with what n1 holds"},
-		{"but not where the set cannot be", newCluster(2).paused().group("a", "n1", in("s")).group("b", "", func(g *state.Group) { in("s")(g); g.Nodes = []string{"n2"} }), ""},
-		{"a drained node is emptied", drained, "web>n2 n1: it is drained; best priority is 100"},
-		{"and one that leaves the cluster", leaving, "web>n2 n1: it is leaving the cluster; best priority is 100"},
-		{"a set stays in parts", newCluster(2).paused().group("a", "n1", in("s")).group("b", "", in("s")).last("b", "n3"), ""},
-		{"balance waits", newCluster(2).paused().group("a", "n1", balanced).group("b", "n1", balanced).group("c", "n1", balanced), ""},
-		{"apart waits", newCluster(2).paused().group("a", "n1", apart()).group("b", "n1", apart()), ""},
+		{"a better node does not preempt", newCluster(2).paused().group("web", "n1", priorities(90, 110)), ""},
+		{"a holder with a failing check keeps the group",
+			newCluster(2).paused().group("web", "n1", nil).sick("n1", func(h *NodeHealth) { h.Ineligible = map[string]string{"web": "check x fails"} }), ""},
+		{"a stopping holder releases the group",
+			newCluster(2).paused().group("web", "n1", nil).sick("n1", stopping),
+			"web> n1: it is stopping; moves are paused"},
+		{"a stale report releases nothing",
+			newCluster(2).paused().group("web", "n1", nil).sick("n1", stopping).sick("n1", func(h *NodeHealth) { h.Incarnation = "" }), ""},
+		{"there is no failover", newCluster(2).paused().group("web", "", nil).last("web", "n3"), ""},
+		{"the previous holder gets the group back",
+			newCluster(2).paused().group("web", "", priorities(90, 110)).last("web", "n1"),
+			"web>n1 n1 is back; moves are paused"},
+		{"the previous holder must be eligible",
+			newCluster(2).paused().group("web", "", nil).last("web", "n1").sick("n1", stopping), ""},
+		{"new groups are placed",
+			newCluster(2).paused().group("web", "", priorities(90, 110)), "web>n2 new group; best priority is 110"},
+		{"a new group joins its set",
+			newCluster(2).paused().group("a", "n1", in("s")).group("b", "", in("s")),
+			"b>n1 together: n1 holds the rest of the set"},
+		{"a new group stays unassigned if the set's holder is excluded",
+			newCluster(2).paused().group("a", "n1", in("s")).group("b", "", func(g *state.Group) { in("s")(g); g.Nodes = []string{"n2"} }), ""},
+		{"a drained node gives up its groups", drained, "web>n2 n1: it is drained; best priority is 100"},
+		{"a leaving node gives up its groups", leaving, "web>n2 n1: it is leaving the cluster; best priority is 100"},
+		{"a partly unassigned set stays as it is",
+			newCluster(2).paused().group("a", "n1", in("s")).group("b", "", in("s")).last("b", "n3"), ""},
+		{"balance is suspended",
+			newCluster(2).paused().group("a", "n1", balanced).group("b", "n1", balanced).group("c", "n1", balanced), ""},
+		{"apart is suspended", newCluster(2).paused().group("a", "n1", apart()).group("b", "n1", apart()), ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if diff := cmp.Diff(tt.want, show(Decide(tt.in.State, tt.in.health, 0, nil))); diff != "" {
@@ -55,7 +68,7 @@ func TestPaused(t *testing.T) {
 	}
 }
 
-// While moves are paused no group goes from a node to another, unless the one is drained.
+// During a pause, a group moves between nodes only if its holder is drained.
 func TestPausedMovesNothing(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := draw(t)

@@ -3,28 +3,29 @@ package placement
 import (
 	"cmp"
 	"hash/fnv"
-	"maps"
 	"slices"
 
 	"vipd/cluster/state"
 )
 
-// Rank returns the evaluation of every member for a group, best first. All groups of a `together` set have the same
-// ranking. p says where all groups are now.
+// Rank evaluates every member for a group and returns the candidates, best first. All groups of a `together` set have
+// the same order. p must describe the holders in s.
 func Rank(s *state.State, h Health, g *state.Group, p *Holders) []Candidate {
 	return slices.Clone(p.rank(s, h, g, len(p.nodes)))
 }
 
-// RankBest is Rank, but of more than a few nodes it has only the best few, the holder, and those with which something is wrong; none that
-// the group excludes. It returns the number of eligible ones that it leaves out.
-func RankBest(s *state.State, h Health, g *state.Group, p *Holders, few int) (ranking []Candidate, others int) {
-	ranking = slices.Grow(ranking, min(few, len(p.nodes)))
-	for i, c := range p.rank(s, h, g, few) {
+// RankBest is an abridged [Rank] for display. If the cluster has more than n nodes, the ranking contains only the best
+// n, the holder, and nodes that have a problem; nodes that the specification excludes are dropped. others counts the
+// healthy nodes that were left out.
+func RankBest(s *state.State, h Health, g *state.Group, p *Holders, n int) (ranking []Candidate, others int) {
+	ranking = slices.Grow(ranking, min(n, len(p.nodes)))
+	for i, c := range p.rank(s, h, g, n) {
+		hasProblem := !c.canPreempt() || c.Deficit > 0 || c.Priority < g.PriorityOn(c.Node)
 		switch {
-		case few >= len(p.nodes) || c.Node == p.holder[g.Name]:
+		case n >= len(p.nodes) || c.Node == p.holder[g.Name]:
 			ranking = append(ranking, c)
 		case c.Cause == state.NodeExcluded:
-		case i < few || !c.Eligible || c.Damped != "" || c.Deficit > 0 || c.Priority < g.PriorityOn(c.Node):
+		case i < n || hasProblem:
 			ranking = append(ranking, c)
 		default:
 			others++
@@ -33,67 +34,78 @@ func RankBest(s *state.State, h Health, g *state.Group, p *Holders, few int) (ra
 	return ranking, others
 }
 
-// rank is Rank, but only the first few are in order, and the result is valid only until the next call. Most decisions need only the best
-// node, and a leader makes one for each group.
-func (p *Holders) rank(s *state.State, h Health, g *state.Group, few int) []Candidate {
-	set := setOf(s, g)
-	current, by := s.Assignments[set[0].Name], cmp.Or(g.Together, g.Name)
-	p.order, p.first, p.ranking = p.order[:0], p.first[:0], p.ranking[:0]
-	for _, name := range p.nodes {
-		p.order = append(p.order, place{
-			Candidate: p.evaluateSet(s.Nodes[name], h[name], set, g),
-			holds:     current != nil && current.Holder == name,
-			load:      p.load[name],
-			spread:    spread(by, name),
-		})
+// Preferred returns the node that would preempt the holder if an operator had not pinned the group. It returns "" if
+// the group is not pinned or would stay anyway.
+func Preferred(g *state.Group, a *state.Assignment, ranking []Candidate) string {
+	i := slices.IndexFunc(ranking, func(c Candidate) bool { return c.Node == a.Holder })
+	if i >= 0 && a.Pinned && g.Preempt && ranking[0].outranks(ranking[i]) {
+		return ranking[0].Node
 	}
-	for i := range p.order {
-		if next := &p.order[i]; len(p.first) < few || next.compare(p.first[few-1]) < 0 {
-			at, _ := slices.BinarySearchFunc(p.first, next, (*place).compare)
-			p.first = slices.Insert(p.first[:min(len(p.first), few-1)], at, next)
-		}
-	}
-	for _, best := range p.first {
-		p.ranking, best.ranked = append(p.ranking, best.Candidate), true
-	}
-	for i := range p.order {
-		if !p.order[i].ranked {
-			p.ranking = append(p.ranking, p.order[i].Candidate)
-		}
-	}
-	return p.ranking
+	return ""
 }
 
-// compare returns a negative number if a is the better node.
-func (a *place) compare(b *place) int {
-	by := cmp.Or(
-		compareBool(b.Eligible, a.Eligible),
-		compareBool(a.Refused, b.Refused),
-		compareBool(a.Damped != "", b.Damped != ""),
-		cmp.Compare(a.ApartConflicts, b.ApartConflicts),
-		cmp.Compare(b.Priority, a.Priority),
-		compareBool(b.holds, a.holds),
-		cmp.Compare(a.load, b.load),
-		cmp.Compare(a.spread, b.spread),
-	)
-	if by != 0 {
-		return by
-	}
-	return cmp.Compare(a.Node, b.Node)
-}
-
-// place is a candidate with what decides between equals.
-type place struct {
+// rankEntry is a candidate together with the values that break ties.
+type rankEntry struct {
 	Candidate
 	holds  bool
 	load   int
-	spread uint64
-	ranked bool // it is among the first few
+	hash   uint64
+	listed bool // already copied to the ranking
 }
 
-// spread is an order of nodes that differs from group to group, so that groups of equal priority do not all prefer
-// the same node.
-func spread(group, node string) uint64 {
+// compare returns a negative number if e is the better node. The README lists the criteria.
+func (e *rankEntry) compare(other *rankEntry) int {
+	order := cmp.Or(
+		preferTrue(e.Eligible, other.Eligible),
+		preferTrue(!e.Refused, !other.Refused),
+		preferTrue(e.Damped == "", other.Damped == ""),
+		cmp.Compare(e.ApartConflicts, other.ApartConflicts),
+		cmp.Compare(other.Priority, e.Priority),
+		preferTrue(e.holds, other.holds),
+		cmp.Compare(e.load, other.load),
+		cmp.Compare(e.hash, other.hash),
+	)
+	if order != 0 {
+		return order
+	}
+	return cmp.Compare(e.Node, other.Node)
+}
+
+// waiveDamping ensures that flap damping never keeps a group on a failing service.
+//
+// It finds the node that would have the group if damping were respected. Every flapping node that is healthier than
+// that node and has a higher priority is then treated as undamped. Priorities still decide, so a weight that is too
+// small to cause a failover in keepalived causes none here.
+func waiveDamping(entries []rankEntry) {
+	if !slices.ContainsFunc(entries, func(e rankEntry) bool { return e.OnlyFlapping }) {
+		return
+	}
+	best := &entries[0]
+	var holder *rankEntry
+	for i := range entries {
+		e := &entries[i]
+		if e.compare(best) < 0 {
+			best = e
+		}
+		if e.holds && e.MayKeep {
+			holder = e
+		}
+	}
+	chosen := best.Candidate
+	if holder != nil && !best.outranks(holder.Candidate) {
+		chosen = holder.Candidate
+	}
+	for i := range entries {
+		e := &entries[i]
+		if e.OnlyFlapping && e.Deficit < chosen.Deficit && e.Priority > chosen.Priority {
+			e.Damped = ""
+			e.OnlyFlapping = false
+		}
+	}
+}
+
+// tieBreaker orders nodes differently for each group, so that groups with equal priorities do not all prefer one node.
+func tieBreaker(group, node string) uint64 {
 	h := fnv.New64a()
 	h.Write([]byte(group))
 	h.Write([]byte{0})
@@ -101,61 +113,13 @@ func spread(group, node string) uint64 {
 	return h.Sum64()
 }
 
-func compareBool(a, b bool) int {
+// preferTrue is a comparison function that sorts true before false.
+func preferTrue(a, b bool) int {
 	switch {
 	case a == b:
 		return 0
 	case a:
-		return 1
+		return -1
 	}
-	return -1
-}
-
-// Holders has the present node of each group. It decides between nodes of equal priority. Only one goroutine may use it.
-type Holders struct {
-	state  *state.State
-	nodes  []string                  // all members, in order
-	holder map[string]string         // by group
-	load   map[string]int            // by node: its number of groups
-	apart  map[string]map[string]int // by `apart` set and node: the number of the set's groups there
-
-	// The memory of rank, which is used again.
-	order   []place
-	first   []*place
-	ranking []Candidate
-}
-
-// HoldersOf returns who holds each group in a state.
-func HoldersOf(s *state.State) *Holders {
-	p := &Holders{state: s, nodes: slices.Sorted(maps.Keys(s.Nodes)), holder: map[string]string{}, load: map[string]int{}, apart: map[string]map[string]int{}}
-	for name, g := range s.Groups {
-		if a := s.Assignments[name]; a != nil && a.Holder != "" {
-			p.add(g, a.Holder, 1)
-		}
-	}
-	return p
-}
-
-// move moves a group to a node; "" means to none.
-func (p *Holders) move(g *state.Group, to string) {
-	if from := p.holder[g.Name]; from != "" {
-		p.add(g, from, -1)
-	}
-	if to != "" {
-		p.add(g, to, 1)
-	}
-}
-
-func (p *Holders) add(g *state.Group, node string, by int) {
-	p.load[node] += by
-	delete(p.holder, g.Name)
-	if by > 0 {
-		p.holder[g.Name] = node
-	}
-	if g.Apart.Set != "" {
-		if p.apart[g.Apart.Set] == nil {
-			p.apart[g.Apart.Set] = map[string]int{}
-		}
-		p.apart[g.Apart.Set][node] += by
-	}
+	return 1
 }

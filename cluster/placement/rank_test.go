@@ -11,7 +11,7 @@ import (
 	"vipd/cluster/state"
 )
 
-// apart puts a group into a set of groups that are kept apart.
+// apart adds a group to the `apart` set "s".
 func apart(p ...int) func(*state.Group) {
 	return func(g *state.Group) {
 		if len(p) > 0 {
@@ -35,28 +35,41 @@ func TestApart(t *testing.T) {
 		in   *cluster
 		want string
 	}{
-		{"new ones go to different nodes, whatever the priorities", newCluster(3).group("a", "", apart(110, 100, 90)).group("b", "", apart(110, 100, 90)),
+		{"new groups avoid each other regardless of priority",
+			newCluster(3).group("a", "", apart(110, 100, 90)).group("b", "", apart(110, 100, 90)),
 			"a>n1 new group; best priority is 110\nb>n2 new group; best priority is 100"},
-		{"nothing to do", newCluster(2).group("a", "n1", apart(90, 110)).group("b", "n2", apart(110, 90)), ""},
-		{"with one node they share it", newCluster(1).group("a", "n1", apart()).group("b", "", apart()), "b>n1 new group; best priority is 100"},
-		{"when a second one is there, the one that likes it better goes", newCluster(2).group("a", "n1", apart(110, 100)).group("b", "n1", apart(100, 110)),
-			"b>n2 apart: n1 has more of the groups that this one is kept apart from"},
-		{"or that loses least", newCluster(2).group("a", "n1", apart(110, 100)).group("b", "n1", apart(150, 100)),
-			"a>n2 apart: n1 has more of the groups that this one is kept apart from"},
-		{"not one that does not preempt", newCluster(2).group("a", "n1", stays).group("b", "n1", stays), ""},
-		{"the node that fails them least", newCluster(3).group("a", "n1", apart(100, 110, 90)).group("b", "n2", apart(100, 110, 90)).sick("n1", func(h *NodeHealth) { h.Unfit = "it is stopping" }),
+		{"separated groups stay", newCluster(2).group("a", "n1", apart(90, 110)).group("b", "n2", apart(110, 90)), ""},
+		{"a single node holds both",
+			newCluster(1).group("a", "n1", apart()).group("b", "", apart()), "b>n1 new group; best priority is 100"},
+		{"the group that gains most moves to a second node",
+			newCluster(2).group("a", "n1", apart(110, 100)).group("b", "n1", apart(100, 110)),
+			"b>n2 apart: n1 held other groups of the same set"},
+		{"otherwise the group that loses least moves",
+			newCluster(2).group("a", "n1", apart(110, 100)).group("b", "n1", apart(150, 100)),
+			"a>n2 apart: n1 held other groups of the same set"},
+		{"groups without preempt stay", newCluster(2).group("a", "n1", stays).group("b", "n1", stays), ""},
+		{"a failover avoids the other group",
+			newCluster(3).group("a", "n1", apart(100, 110, 90)).group("b", "n2", apart(100, 110, 90)).sick("n1", func(h *NodeHealth) { h.Unfit = "it is stopping" }),
 			"a>n3 n1: it is stopping; best priority is 90"},
-		{"more groups than nodes are spread", newCluster(2).group("a", "n1", apart(110, 100)).group("b", "n1", apart(110, 100)).group("c", "n1", apart(110, 100)).group("d", "", apart(110, 100)),
-			"a>n2 apart: n1 has more of the groups that this one is kept apart from\nd>n2 new group; best priority is 100"},
-		{"strict ones have no holder before they share one", newCluster(1).group("a", "n1", strict()).group("b", "", strict()), ""},
-		{"of two that become strict, the one that came first stays", newCluster(1).group("b", "n1", strict()).group("a", "n1", func(g *state.Group) { strict()(g) }).serial("a", 9),
-			"a> n1: b, which is kept apart from it, is there; no other node is eligible"},
-		{"and the other goes where it can", newCluster(2).group("b", "n1", strict()).group("a", "n1", strict()).serial("a", 9),
-			"a>n2 n1: b, which is kept apart from it, is there; best priority is 100"},
-		{"the one with less choice chooses first", newCluster(2).group("a", "", only("n1", "n2")).group("b", "", only("n1")),
+		{"more groups than nodes are spread evenly",
+			newCluster(2).group("a", "n1", apart(110, 100)).group("b", "n1", apart(110, 100)).group("c", "n1", apart(110, 100)).group("d", "", apart(110, 100)),
+			"a>n2 apart: n1 held other groups of the same set\nd>n2 new group; best priority is 100"},
+		{"a strict group stays unassigned rather than share a node",
+			newCluster(1).group("a", "n1", strict()).group("b", "", strict()), ""},
+		{"of two strict groups the earlier one stays",
+			newCluster(1).group("b", "n1", strict()).group("a", "n1", func(g *state.Group) { strict()(g) }).generation("a", 9),
+			"a> n1: it holds b, which must be kept apart; no other node is eligible"},
+		{"the later strict group moves to a free node",
+			newCluster(2).group("b", "n1", strict()).group("a", "n1", strict()).generation("a", 9),
+			"a>n2 n1: it holds b, which must be kept apart; best priority is 100"},
+		{"the group with fewer candidates chooses first",
+			newCluster(2).group("a", "", only("n1", "n2")).group("b", "", only("n1")),
 			"a>n2 new group; best priority is 100\nb>n1 new group; best priority is 100"},
-		{"sets of their own", newCluster(1).group("a", "n1", strict()).group("b", "", func(g *state.Group) { strict()(g); g.Apart.Set = "t" }), "b>n1 new group; best priority is 100"},
-		{"with those that go together", newCluster(2).group("a", "n1", in("x")).group("b", "n1", func(g *state.Group) { in("x")(g); g.Apart.Set = "s" }).group("c", "", apart(110, 100)),
+		{"different sets are independent",
+			newCluster(1).group("a", "n1", strict()).group("b", "", func(g *state.Group) { strict()(g); g.Apart.Set = "t" }),
+			"b>n1 new group; best priority is 100"},
+		{"apart combines with together",
+			newCluster(2).group("a", "n1", in("x")).group("b", "n1", func(g *state.Group) { in("x")(g); g.Apart.Set = "s" }).group("c", "", apart(110, 100)),
 			"c>n2 new group; best priority is 100"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -67,7 +80,7 @@ func TestApart(t *testing.T) {
 	}
 }
 
-func (c *cluster) serial(group string, n uint64) *cluster {
+func (c *cluster) generation(group string, n uint64) *cluster {
 	c.Assignments[group].Generation = n
 	return c
 }
@@ -81,12 +94,12 @@ func TestSelection(t *testing.T) {
 	}
 	for _, tt := range []struct {
 		group *state.Group
-		want  [3]string // why each is not eligible
+		want  [3]string // Candidate.Why of n1, n2 and n3
 	}{
-		{choosing(map[string]string{"rack": "a"}), [3]string{"its label rack is \"\", and the group wants rack: a", "", "its label rack is \"b\", and the group wants rack: a"}},
-		{choosing(map[string]string{"rack": "a", "disk": "hdd"}), [3]string{"its label disk is \"\", and the group wants disk: hdd", "its label disk is \"ssd\", and the group wants disk: hdd", "its label disk is \"\", and the group wants disk: hdd"}},
+		{choosing(map[string]string{"rack": "a"}), [3]string{"its label rack is \"\", but the group selects rack: a", "", "its label rack is \"b\", but the group selects rack: a"}},
+		{choosing(map[string]string{"rack": "a", "disk": "hdd"}), [3]string{"its label disk is \"\", but the group selects disk: hdd", "its label disk is \"ssd\", but the group selects disk: hdd", "its label disk is \"\", but the group selects disk: hdd"}},
 		{choosing(nil, "n1", "n3"), [3]string{"", "the group's `nodes` do not name it", ""}},
-		{choosing(map[string]string{"rack": "b"}, "n1", "n3"), [3]string{"its label rack is \"\", and the group wants rack: b", "the group's `nodes` do not name it", ""}},
+		{choosing(map[string]string{"rack": "b"}, "n1", "n3"), [3]string{"its label rack is \"\", but the group selects rack: b", "the group's `nodes` do not name it", ""}},
 	} {
 		c.Groups["g"], c.Assignments["g"] = tt.group, &state.Assignment{Group: "g"}
 		var got [3]string
@@ -102,11 +115,10 @@ func TestSelection(t *testing.T) {
 	}
 }
 
-// A group leaves a node that lost the label, and that alone.
-func TestALabelThatGoes(t *testing.T) {
+func TestGroupLeavesNodeWithoutLabel(t *testing.T) {
 	c := newCluster(2).group("web", "n1", func(g *state.Group) { g.Selector = map[string]string{"rack": "a"} })
 	c.Nodes["n2"].Labels = map[string]string{"rack": "a"}
-	if got := show(Decide(c.State, c.health, 0, nil)); got != "web>n2 n1: its label rack is \"\", and the group wants rack: a; best priority is 100" {
+	if got := show(Decide(c.State, c.health, 0, nil)); got != "web>n2 n1: its label rack is \"\", but the group selects rack: a; best priority is 100" {
 		t.Error(got)
 	}
 }
@@ -126,33 +138,32 @@ func TestBalance(t *testing.T) {
 	}
 	c := returned(balanced)
 	plan := Decide(c.State, c.health, 0, nil)
-	if diff := cmp.Diff("g0>n3 balance: n1 holds 5 groups, and this node 0\ng1>n3 balance: n2 holds 4 groups, and this node 1\ng2>n3 balance: n1 holds 4 groups, and this node 2", show(plan)); diff != "" {
+	if diff := cmp.Diff("g0>n3 balance: n1 held 5 groups, the new holder 0\ng1>n3 balance: n2 held 4 groups, the new holder 1\ng2>n3 balance: n1 held 4 groups, the new holder 2", show(plan)); diff != "" {
 		t.Errorf("a node came back (-want +got):\n%s", diff)
 	}
 	c.Assignments["g0"].Pinned = true
 	if plan := Decide(c.State, c.health, 0, nil); len(decisions(plan)) != 3 || decisions(plan)[0].Group == "g0" {
-		t.Errorf("with one that an operator put there: %s", show(plan))
+		t.Errorf("with g0 pinned: %s", show(plan))
 	}
 	one := newCluster(2).group("a", "n1", balanced).group("b", "n1", balanced).group("c", "n2", balanced)
 	if got := show(Decide(one.State, one.health, 0, nil)); got != "" {
-		t.Errorf("one more than the other is even enough: %s", got)
+		t.Errorf("a difference of one group caused a move: %s", got)
 	}
 	worse := newCluster(2)
 	for _, name := range []string{"a", "b", "c"} {
 		worse.group(name, "n1", func(g *state.Group) { balanced(g); priorities(110, 100)(g) })
 	}
 	if got := show(Decide(worse.State, worse.health, 0, nil)); got != "" {
-		t.Errorf("priorities count more: %s", got)
+		t.Errorf("balance overrode priorities: %s", got)
 	}
 	late := returned(func(g *state.Group) { balanced(g); g.PreemptDelay = time.Minute })
 	if plan := Decide(late.State, late.health, 0, nil); len(plan.Moves) != 0 || plan.Next != time.Minute {
-		t.Errorf("before preempt_delay: %s, next look at %v", show(plan), plan.Next)
+		t.Errorf("during preempt_delay: %s, Next = %v", show(plan), plan.Next)
 	}
 }
 
-// Whatever there was, what is decided comes to an end, and then the groups are as far apart as they can get by a move
-// of one of them.
-func TestMovesComeToAnEnd(t *testing.T) {
+// From any state the moves converge, and no single further move would reduce `apart` conflicts.
+func TestMovesConverge(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := draw(t)
 		s := c.State
@@ -164,7 +175,7 @@ func TestMovesComeToAnEnd(t *testing.T) {
 			}
 			s, _ = s.Apply(s.Index+1, state.Command{Assign: &state.Assign{Moves: plan.Moves}})
 		}
-		t.Fatalf("it goes on: %s", show(Decide(s, c.health, 0, nil)))
+		t.Fatalf("the moves do not converge: %s", show(Decide(s, c.health, 0, nil)))
 	})
 }
 
@@ -174,7 +185,7 @@ func checkSettled(t *rapid.T, c *cluster, s *state.State) {
 		ranking := Rank(s, c.health, g, places)
 		holder := s.Assignments[name].Holder
 		if holder == "" && len(ranking) > 0 && ranking[0].Eligible && g.Together == "" {
-			t.Fatalf("%s could be on %s and is nowhere", name, ranking[0].Node)
+			t.Fatalf("%s is unassigned although %s is eligible", name, ranking[0].Node)
 		}
 		for _, candidate := range ranking {
 			if candidate.Node != holder {
@@ -190,8 +201,8 @@ func checkSettled(t *rapid.T, c *cluster, s *state.State) {
 	}
 }
 
-// A check that adds to the priority of all nodes is no reason to list them all. One that fails is.
-func TestRankBestLeavesOutWhatIsWell(t *testing.T) {
+// A positive weight that applies everywhere does not make a node worth listing, but a failing check does.
+func TestRankBestOmitsHealthyNodes(t *testing.T) {
 	c := newCluster(30).group("web", "n1", nil)
 	for name, h := range c.health {
 		h.Adjust = map[string]Adjustment{"web": {By: 10, Why: "check haproxy succeeds: +10"}}
@@ -199,6 +210,6 @@ func TestRankBestLeavesOutWhatIsWell(t *testing.T) {
 	}
 	c.health["n20"].Adjust["web"] = Adjustment{Deficit: 10}
 	if listed, others := RankBest(c.State, c.health, c.Groups["web"], HoldersOf(c.State), 10); len(listed) != 11 || listed[10].Node != "n20" || others != 19 {
-		t.Errorf("%d are listed, and %d counted", len(listed), others)
+		t.Errorf("got %d listed and %d omitted, want 11 and 19", len(listed), others)
 	}
 }

@@ -11,28 +11,30 @@ import (
 	"vipd/cluster/state"
 )
 
-// Outcome is what would happen to a group.
+// Outcome is the predicted move of one group. An empty From or To means that the group has no holder.
 type Outcome struct {
 	Group  string        `json:"group"`
-	From   string        `json:"from"`            // empty: nobody
-	To     string        `json:"to"`              // empty: nobody
-	After  time.Duration `json:"after,omitempty"` // once a preempt_delay is over
+	From   string        `json:"from"`
+	To     string        `json:"to"`
+	After  time.Duration `json:"after,omitempty"` // time spent waiting for preempt_delay
 	Reason string        `json:"reason"`
 }
 
-// Simulate applies decisions to a copy of a state until none is left. It returns the groups whose holder then differs
-// from that in before, sorted by name. Delays pass at once, and nothing else changes meanwhile. With hundreds of
-// groups it may take seconds; it stops when ctx ends.
+// Simulate applies placement decisions to s until it is stable, without modifying s. It returns the groups that are new
+// or whose final holder differs from the one in before, sorted by name.
+//
+// Delays elapse instantly and health stays constant. With hundreds of groups a simulation can take seconds, so it stops
+// with an error when ctx is cancelled.
 func Simulate(ctx context.Context, before, s *state.State, h Health) ([]Outcome, error) {
-	last := map[string]Outcome{}
+	lastMove := map[string]Outcome{}
 	var now time.Duration
-	var better PendingPreemptions
-	for range 4*len(s.Groups) + 4 { // each group moves and waits a few times at most
+	var pending PendingPreemptions
+	for range 4*len(s.Groups) + 4 { // No group moves or waits more than a few times.
 		if ctx.Err() != nil {
 			return nil, fmt.Errorf("simulate: %w", context.Cause(ctx))
 		}
-		plan := Decide(s, h, now, better)
-		better = plan.Pending
+		plan := Decide(s, h, now, pending)
+		pending = plan.Pending
 		if len(plan.Moves) == 0 {
 			if plan.Next <= now {
 				break
@@ -42,28 +44,31 @@ func Simulate(ctx context.Context, before, s *state.State, h Health) ([]Outcome,
 		}
 		for _, m := range plan.Moves {
 			for _, g := range m.Groups {
-				last[g.Group] = Outcome{Reason: m.Reason.String(), After: now}
+				lastMove[g.Group] = Outcome{Reason: m.Reason.String(), After: now}
 			}
 		}
 		s, _ = s.Apply(s.Index, state.Command{Assign: &state.Assign{Moves: plan.Moves}})
 	}
-	return compare(before, s, h, last), nil
+	return netOutcomes(before, s, h, lastMove), nil
 }
 
-// compare returns the groups that changed their holder, with the last decision about each.
-func compare(before, after *state.State, h Health, last map[string]Outcome) []Outcome {
-	names := maps.Clone(before.Groups)
-	maps.Copy(names, after.Groups)
-	was, is := HoldersOf(before), HoldersOf(after)
+// netOutcomes compares the holders in two states, and explains each difference by the group's last move.
+func netOutcomes(before, after *state.State, h Health, lastMove map[string]Outcome) []Outcome {
+	groups := maps.Clone(before.Groups)
+	maps.Copy(groups, after.Groups)
+	oldHolders := HoldersOf(before)
+	newHolders := HoldersOf(after)
 	var changed []Outcome
-	for _, name := range slices.Sorted(maps.Keys(names)) {
-		o := last[name]
-		o.Group, o.From = name, was.holder[name]
-		a := after.Assignments[name]
-		if a == nil {
-			o.Reason = "it is not served any more"
-		} else if o.To = a.Holder; o.To == "" {
-			o.Reason = a.Reason.String() + exclusionReasons(Rank(after, h, after.Groups[name], is))
+	for _, name := range slices.Sorted(maps.Keys(groups)) {
+		o := lastMove[name]
+		o.Group = name
+		o.From = oldHolders.holder[name]
+		o.To = newHolders.holder[name]
+		switch a := after.Assignments[name]; {
+		case a == nil:
+			o.Reason = "removed from the specification"
+		case o.To == "":
+			o.Reason = a.Reason.String() + exclusionReasons(Rank(after, h, after.Groups[name], newHolders))
 		}
 		if o.From != o.To || before.Groups[name] == nil {
 			changed = append(changed, o)
@@ -72,16 +77,16 @@ func compare(before, after *state.State, h Health, last map[string]Outcome) []Ou
 	return changed
 }
 
-// exclusionReasons says for each node why it does not hold a group that no node holds.
+// exclusionReasons lists, in parentheses, why each node is ineligible.
 func exclusionReasons(ranking []Candidate) string {
-	var why []string
+	var reasons []string
 	for _, c := range ranking {
 		if c.Why != "" {
-			why = append(why, fmt.Sprintf("%s: %s", c.Node, c.Why))
+			reasons = append(reasons, c.Node+": "+c.Why)
 		}
 	}
-	if len(why) == 0 {
+	if len(reasons) == 0 {
 		return ""
 	}
-	return " (" + strings.Join(why, "; ") + ")"
+	return " (" + strings.Join(reasons, "; ") + ")"
 }

@@ -27,30 +27,30 @@ func TestSimulateWaitsForDelays(t *testing.T) {
 		return func(g *state.Group) { priorities(90, 110)(g); g.PreemptDelay = d }
 	}
 	c := newCluster(2).group("a", "n1", delayed(10*time.Second)).group("b", "n1", delayed(0)).group("c", "n2", delayed(time.Minute))
-	const want = "a n1>n2 after 10s: preempt: priority 110 is better than 90 of n1\nb n1>n2 after 0s: preempt: priority 110 is better than 90 of n1"
+	const want = "a n1>n2 after 10s: preempt: priority 110 is higher than 90 on n1\nb n1>n2 after 0s: preempt: priority 110 is higher than 90 on n1"
 	if diff := cmp.Diff(want, outcomes(simulate(t, c))); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 }
 
-// A group that would come back to where it was does not move.
-func TestSimulateTellsTheEnd(t *testing.T) {
+// A group that ends up where it started is not reported.
+func TestSimulateReportsNetMoves(t *testing.T) {
 	c := newCluster(2).group("a", "n1", in("s", 110, 90)).group("b", "n2", in("s", 110, 90))
-	const want = "b n2>n1 after 0s: set s is on several nodes; best priority is 110"
+	const want = "b n2>n1 after 0s: set s was split across several nodes; best priority is 110"
 	if diff := cmp.Diff(want, outcomes(simulate(t, c))); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 }
 
-// What is foretold is what happens, and the state that is asked about stays as it was.
-func TestSimulateForetells(t *testing.T) {
+// Simulate predicts what Decide will do, and does not modify its input.
+func TestSimulateMatchesDecide(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := draw(t)
 		before := holdersIn(c.State)
 		foretold := holdersIn(c.State)
 		for _, o := range simulate(t, c) {
 			if o.From != foretold[o.Group] || o.From == o.To {
-				t.Fatalf("%+v, and %s has it", o, foretold[o.Group])
+				t.Fatalf("outcome %+v, but the holder is %s", o, foretold[o.Group])
 			}
 			foretold[o.Group] = o.To
 		}
@@ -64,7 +64,7 @@ func TestSimulateForetells(t *testing.T) {
 			}
 		}
 		if diff := cmp.Diff(holdersIn(s), foretold); diff != "" {
-			t.Fatalf("who holds what (-happened +foretold):\n%s", diff)
+			t.Fatalf("holders (-actual +predicted):\n%s", diff)
 		}
 	})
 }
@@ -85,8 +85,7 @@ func simulate(t interface{ Fatal(...any) }, c *cluster) []Outcome {
 	return o
 }
 
-// A simulation that nobody waits for any more ends.
-func TestSimulationEndsWithItsCaller(t *testing.T) {
+func TestSimulateStopsWhenCancelled(t *testing.T) {
 	c := newCluster(2)
 	ctx, end := context.WithCancel(t.Context())
 	end()

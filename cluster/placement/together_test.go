@@ -11,7 +11,7 @@ import (
 	"vipd/cluster/state"
 )
 
-// in puts a group into a set.
+// in adds a group to a `together` set.
 func in(set string, p ...int) func(*state.Group) {
 	return func(g *state.Group) {
 		if len(p) > 0 {
@@ -34,28 +34,44 @@ func TestTogether(t *testing.T) {
 		in   *cluster
 		want string
 	}{
-		{"new ones go to one node", newCluster(3).group("a", "", in("s", 110, 90, 100)).group("b", "", in("s", 100, 100, 100)),
+		{"new groups go to one node",
+			newCluster(3).group("a", "", in("s", 110, 90, 100)).group("b", "", in("s", 100, 100, 100)),
 			"a>n1 new group; best priority is 100\nb>n1 new group; best priority is 100"},
-		{"the worst priority of each counts", newCluster(2).group("a", "", in("s", 200, 100)).group("b", "", in("s", 50, 90)),
+		{"the lowest priority in the set counts",
+			newCluster(2).group("a", "", in("s", 200, 100)).group("b", "", in("s", 50, 90)),
 			"a>n2 new group; best priority is 90\nb>n2 new group; best priority is 90"},
-		{"nothing to do", newCluster(3).group("a", "n2", in("s")).group("b", "n2", in("s")), ""},
-		{"what one cannot hold none can", newCluster(2).group("a", "n1", in("s", 110, 90)).group("b", "n1", in("s", 110, 90)).sick("n1", unable("b")),
-			"a>n2 n1: b goes with it: its interface eth1 is down; best priority is 90\nb>n2 n1: b goes with it: its interface eth1 is down; best priority is 90"},
-		{"nobody can hold all", newCluster(1).group("a", "n1", in("s")).group("b", "n1", in("s")).sick("n1", unable("b")),
-			"a> n1: b goes with it: its interface eth1 is down; no other node is eligible\nb> n1: b goes with it: its interface eth1 is down; no other node is eligible"},
-		{"a better node takes all", newCluster(2).group("a", "n1", in("s", 90, 110)).group("b", "n1", in("s", 100, 120)),
-			"a>n2 preempt: priority 110 is better than 90 of n1\nb>n2 preempt: priority 110 is better than 90 of n1"},
-		{"one that does not preempt keeps all", newCluster(2).group("a", "n1", in("s", 90, 110)).group("b", "n1", still), ""},
-		{"on two nodes", newCluster(2).group("a", "n1", in("s", 90, 110)).group("b", "n2", in("s", 90, 110)), "a>n2 set s is on several nodes; best priority is 110"},
-		{"a new one goes to the others", newCluster(2).group("a", "n1", in("s", 110, 90)).group("b", "", in("s", 110, 90)), "b>n1 goes together with what n1 holds"},
-		{"with a new one all go to a better node", newCluster(2).group("a", "n1", in("s", 90, 110)).group("b", "", in("s", 90, 110)),
-			"a>n2 preempt: priority 110 is better than 90 of n1\nb>n2 preempt: priority 110 is better than 90 of n1"},
-		{"a new one waits for what its holder has to say", newCluster(2).group("a", "n1", in("s")).group("b", "", in("s")).sick("n1", unknown("b")), ""},
-		{"unknown is no reason to move", newCluster(2).group("a", "n1", in("s")).group("b", "n1", in("s")).sick("n1", unknown("b")), ""},
-		{"new ones wait for all", newCluster(2).group("a", "", in("s")).group("b", "", in("s")).sick("n2", unknown("b")), ""},
-		{"a failing check moves all", newCluster(2).group("web", "n1", in("s", 110, 100)).group("db", "n1", in("s", 110, 100)).sick("n1", adjusted(-20)),
-			"db>n2 preempt: priority 100 is better than 90 of n1 (haproxy fails: -20)\nweb>n2 preempt: priority 100 is better than 90 of n1 (haproxy fails: -20)"},
-		{"sets do not concern each other", newCluster(2).group("a", "n1", in("s")).group("b", "n2", in("t")).group("c", "n2", nil), ""},
+		{"a placed set stays", newCluster(3).group("a", "n2", in("s")).group("b", "n2", in("s")), ""},
+		{"one ineligible group moves the whole set",
+			newCluster(2).group("a", "n1", in("s", 110, 90)).group("b", "n1", in("s", 110, 90)).sick("n1", unable("b")),
+			"a>n2 n1: b (same together set): its interface eth1 is down; best priority is 90\nb>n2 n1: b (same together set): its interface eth1 is down; best priority is 90"},
+		{"no node can hold the whole set",
+			newCluster(1).group("a", "n1", in("s")).group("b", "n1", in("s")).sick("n1", unable("b")),
+			"a> n1: b (same together set): its interface eth1 is down; no other node is eligible\nb> n1: b (same together set): its interface eth1 is down; no other node is eligible"},
+		{"a better node takes the whole set",
+			newCluster(2).group("a", "n1", in("s", 90, 110)).group("b", "n1", in("s", 100, 120)),
+			"a>n2 preempt: priority 110 is higher than 90 on n1\nb>n2 preempt: priority 110 is higher than 90 on n1"},
+		{"one group without preempt keeps the set in place",
+			newCluster(2).group("a", "n1", in("s", 90, 110)).group("b", "n1", still), ""},
+		{"a split set is reunited",
+			newCluster(2).group("a", "n1", in("s", 90, 110)).group("b", "n2", in("s", 90, 110)),
+			"a>n2 set s was split across several nodes; best priority is 110"},
+		{"a new group joins the set",
+			newCluster(2).group("a", "n1", in("s", 110, 90)).group("b", "", in("s", 110, 90)),
+			"b>n1 together: n1 holds the rest of the set"},
+		{"a set with a new group can be preempted",
+			newCluster(2).group("a", "n1", in("s", 90, 110)).group("b", "", in("s", 90, 110)),
+			"a>n2 preempt: priority 110 is higher than 90 on n1\nb>n2 preempt: priority 110 is higher than 90 on n1"},
+		{"a new group waits for the holder's report",
+			newCluster(2).group("a", "n1", in("s")).group("b", "", in("s")).sick("n1", unknown("b")), ""},
+		{"a pending report causes no move",
+			newCluster(2).group("a", "n1", in("s")).group("b", "n1", in("s")).sick("n1", unknown("b")), ""},
+		{"a new set waits for all reports",
+			newCluster(2).group("a", "", in("s")).group("b", "", in("s")).sick("n2", unknown("b")), ""},
+		{"a failing check moves the whole set",
+			newCluster(2).group("web", "n1", in("s", 110, 100)).group("db", "n1", in("s", 110, 100)).sick("n1", adjusted(-20)),
+			"db>n2 preempt: priority 100 is higher than 90 on n1 (haproxy fails: -20)\nweb>n2 preempt: priority 100 is higher than 90 on n1 (haproxy fails: -20)"},
+		{"different sets are independent",
+			newCluster(2).group("a", "n1", in("s")).group("b", "n2", in("t")).group("c", "n2", nil), ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if diff := cmp.Diff(tt.want, show(Decide(tt.in.State, tt.in.health, 0, nil))); diff != "" {
@@ -89,12 +105,11 @@ func TestPinnedSetStays(t *testing.T) {
 		t.Errorf("%s", show(plan))
 	}
 	if names := MovesWith(c.State, c.Groups["b"]); strings.Join(names, " ") != "a b" {
-		t.Errorf("an operator moves %v", names)
+		t.Errorf("MovesWith = %v, want a and b", names)
 	}
 }
 
-// Whatever there was: what is decided brings each set to one node, or takes it from all; and all groups of a set have
-// one ranking, in which nobody stands better than for any of them alone.
+// One plan brings each set to a single node or unassigns it. No node ranks better for a set than for any of its groups.
 func TestTogetherProperties(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := draw(t)
@@ -110,7 +125,7 @@ func TestTogetherProperties(t *testing.T) {
 			}
 			a := next.Assignments[name]
 			if h, seen := holder[g.Together]; seen && h != a.Holder {
-				// A group that nobody has waits while the holder of the others says nothing, and no longer.
+				// An unassigned group may wait only while the holder of the rest of the set is not eligible.
 				waits := a.Holder == "" || h == ""
 				if held := a.Holder + h; !waits || eligible(Rank(next, c.health, g, HoldersOf(next)), held) {
 					t.Fatalf("set %s is on %q and %q: %s", g.Together, h, a.Holder, show(plan))
@@ -120,7 +135,7 @@ func TestTogetherProperties(t *testing.T) {
 			for _, candidate := range Rank(c.State, c.health, g, HoldersOf(c.State)) {
 				alone := evaluate(c.Nodes[candidate.Node], c.health[candidate.Node], g)
 				if candidate.Eligible && !alone.Eligible || candidate.MayKeep && !alone.MayKeep || candidate.Priority > alone.Priority && alone.MayKeep {
-					t.Fatalf("%s stands for %s as %+v, alone as %+v", candidate.Node, name, candidate, alone)
+					t.Fatalf("%s is rated for %s as %+v in the set, but as %+v alone", candidate.Node, name, candidate, alone)
 				}
 			}
 		}

@@ -9,200 +9,204 @@ import (
 	"vipd/cluster/state"
 )
 
-// [NextVoterChange] decides who votes. It is a pure function from the members, as the leader sees them, to the next change
-// of Raft's configuration.
+// This file selects the Raft voters.
 //
-// hashicorp/raft-autopilot does the same but does not fit. It knows neither the wait that the lease needs between two
-// changes, nor witnesses, nor members that an operator wants to vote. Where no learner can replace a dead voter, it removes
-// the voter, until after a few failures one node is a majority by itself.
+// hashicorp/raft-autopilot solves a similar problem but does not fit. It does not support witnesses, roles chosen by an
+// operator, or the delay that leases require between two configuration changes. It also removes dead voters that no
+// learner can replace, so that after a few failures a single node forms a quorum.
 
-// maxVoters is the usual limit. More voters would make commits slower and nothing safer.
+// maxVoters is the default limit on the number of voters. More voters would slow down commits for little gain.
 const maxVoters = 5
 
-// VotingMember is a member of the cluster, as its leader sees it.
+// VotingMember is the leader's view of one member.
 type VotingMember struct {
 	Name     string
-	IsVoter  bool       // in Raft's newest configuration
-	Role     state.Role // the role that an operator chose; state.Auto: none
+	IsVoter  bool       // in the latest Raft configuration
+	Role     state.Role // chosen by an operator, or state.Auto
 	IsLeader bool
-	Leaving  bool // the member is on its way out of the cluster
-	Live     bool // the member's daemon runs
-	// Ready says that it is live, has caught up, and that the leader reaches it.
-	Ready bool
-	// Dead says that it has been off for so long that another member should vote instead.
-	Dead bool
+	Leaving  bool // being removed from the cluster
+	Live     bool // its daemon is running
+	Ready    bool // live, caught up, and reachable from the leader
+	Dead     bool // down for long enough to be replaced
 }
 
-// pinned reports whether an operator decided that it votes.
-func (m VotingMember) pinned() bool { return m.Role == state.Voter || m.Role == state.Witness }
+// mustVote reports whether an operator has made the member a voter or a witness.
+func (m VotingMember) mustVote() bool { return m.Role == state.Voter || m.Role == state.Witness }
 
-// VoterChange is the next change. At most one name is set; without any there is nothing to change.
+// mayVote reports whether the member is allowed to become or remain a voter.
+func (m VotingMember) mayVote() bool { return !m.Leaving && m.Role != state.Learner }
+
+// isReplaceable reports whether a learner should take over the member's vote.
+func (m VotingMember) isReplaceable() bool { return m.IsVoter && m.Dead && !m.mustVote() }
+
+// demotionOrder ranks voters for demotion, lowest first.
+func (m VotingMember) demotionOrder() int {
+	switch {
+	case m.Dead:
+		return 0
+	case !m.Live:
+		return 1
+	case !m.IsLeader:
+		return 2
+	}
+	return 3
+}
+
+// VoterChange is a single change to the Raft configuration. The zero value means that nothing needs to change.
 type VoterChange struct {
-	Promote string // makes a learner a voter
-	Demote  string // makes a voter a learner
-	// TransferFirst says that the leader would have to be demoted, so another voter has to lead first.
+	Promote string // learner to promote
+	Demote  string // voter to demote
+	// TransferFirst is set instead of Demote if the voter to demote is the leader, which must transfer leadership first.
 	TransferFirst bool
 	Reason        string
 }
 
-// WantedVoters returns how many of n eligible members should vote. The number is odd, since an even one survives no
-// more failures than the odd one below it. Two is the exception: then each of them has everything that was
-// acknowledged. limit is an operator's limit; 0: the usual one.
+// WantedVoters returns how many of n eligible members should vote. A limit of 0 selects the default.
+//
+// The result is odd, because an even number of voters tolerates no more failures than the next smaller odd number. Two
+// members are the exception: both vote, so that each stores every committed entry.
 func WantedVoters(n, limit int) int {
-	if limit == 0 {
-		limit = maxVoters
+	n = min(n, cmp.Or(limit, maxVoters))
+	if n > 2 && n%2 == 0 {
+		return n - 1
 	}
-	n = min(n, limit)
-	if n <= 2 {
-		return n
-	}
-	return n - (n+1)%2
+	return n
 }
 
-// SafeWithout reports whether the live voters other than name are a majority of the rest. Otherwise a configuration
-// without it could never be committed, nor anything after it.
+// SafeWithout reports whether the remaining voters would have a live quorum if name stopped voting. Otherwise the new
+// configuration could never be committed, and neither could anything after it.
 func SafeWithout(members []VotingMember, name string) bool {
-	rest, live := 0, 0
+	var remaining, live int
 	for _, m := range members {
 		if !m.IsVoter || m.Name == name {
 			continue
 		}
-		rest++
+		remaining++
 		if m.Live {
 			live++
 		}
 	}
-	return rest > 0 && live > rest/2
+	return live > remaining/2
 }
 
-// NextVoterChange returns the change that is due. A voter is promoted before another is demoted, so that what was committed is
-// never on fewer disks than it has to be.
+// NextVoterChange returns the next step towards the desired set of voters. A replacement is promoted before the old
+// voter is demoted, so that committed entries are never stored on fewer disks than required.
 func NextVoterChange(members []VotingMember, limit int) VoterChange {
-	members, able := mayVote(members)
-	votes := 0
-	for _, m := range members {
-		if m.IsVoter && !m.Leaving {
-			votes++
-		}
-	}
-	wanted := WantedVoters(able, limit)
+	members, eligible := normalize(members)
+	voters := 0
 	for _, m := range members {
 		if m.IsVoter && m.Role == state.Learner && SafeWithout(members, m.Name) {
-			return demote(m, "it should not vote")
+			return demote(m, "its role is learner")
+		}
+		if m.IsVoter && !m.Leaving {
+			voters++
 		}
 	}
-	fit := candidate(members)
+	wanted := WantedVoters(eligible, limit)
+	learner, found := promotionCandidate(members)
 	switch {
-	case fit.Name != "" && fit.pinned():
-		return VoterChange{Promote: fit.Name, Reason: "it should vote"}
-	case fit.Name != "" && votes < wanted:
-		return VoterChange{Promote: fit.Name, Reason: "another voter is wanted"}
-	case fit.Name != "" && votes == wanted && slices.ContainsFunc(members, replaceable):
-		return VoterChange{Promote: fit.Name, Reason: "a voter is dead"}
-	case votes > wanted:
-		return surplus(members)
+	case found && learner.mustVote():
+		return VoterChange{Promote: learner.Name, Reason: "its role requires a vote"}
+	case found && voters < wanted:
+		return VoterChange{Promote: learner.Name, Reason: "too few voters"}
+	case found && voters == wanted && slices.ContainsFunc(members, VotingMember.isReplaceable):
+		return VoterChange{Promote: learner.Name, Reason: "replacing a dead voter"}
+	case voters > wanted:
+		return demoteSurplus(members)
 	}
 	return VoterChange{}
 }
 
-// mayVote returns the members by name, and how many of them may vote. If an operator has made learners of all members that
-// stay, all may vote nevertheless: otherwise nobody could decide anything.
-func mayVote(members []VotingMember) (sorted []VotingMember, able int) {
+// normalize returns a copy of members, sorted by name, and the number that may vote. If an operator has made every
+// remaining member a learner, the roles are ignored, because a cluster cannot work without voters.
+func normalize(members []VotingMember) (sorted []VotingMember, eligible int) {
 	sorted = slices.SortedFunc(slices.Values(members), func(a, b VotingMember) int { return cmp.Compare(a.Name, b.Name) })
-	may := func(m VotingMember) bool { return !m.Leaving && m.Role != state.Learner }
-	if !slices.ContainsFunc(sorted, may) {
+	if !slices.ContainsFunc(sorted, VotingMember.mayVote) {
 		for i := range sorted {
 			sorted[i].Role = state.Auto
 		}
 	}
 	for _, m := range sorted {
-		if may(m) {
-			able++
+		if m.mayVote() {
+			eligible++
 		}
 	}
-	return sorted, able
+	return sorted, eligible
 }
 
-// candidate returns the learner to promote first: one that an operator chose, else the first by name.
-func candidate(members []VotingMember) VotingMember {
-	var found VotingMember
+// promotionCandidate returns the learner to promote next: one that must vote, or else the first by name.
+func promotionCandidate(members []VotingMember) (best VotingMember, found bool) {
 	for _, m := range members {
-		if m.IsVoter || m.Leaving || !m.Ready || m.Role == state.Learner {
+		if m.IsVoter || !m.Ready || !m.mayVote() {
 			continue
 		}
-		if found.Name == "" || m.pinned() && !found.pinned() {
-			found = m
+		if !found || m.mustVote() && !best.mustVote() {
+			best = m
+			found = true
 		}
 	}
-	return found
+	return best, found
 }
 
-func replaceable(m VotingMember) bool { return m.IsVoter && m.Dead && !m.pinned() }
-
-// surplus returns the voter to demote if there are too many: a dead one, else one that is off, else the last by name, and
-// the leader last of all.
-func surplus(members []VotingMember) VoterChange {
-	var found *VotingMember
-	rank := func(m VotingMember) int {
-		switch {
-		case m.Dead:
-			return 0
-		case !m.Live:
-			return 1
-		case !m.IsLeader:
-			return 2
-		}
-		return 3
-	}
+// demoteSurplus picks the voter that is first in demotionOrder. Among equals it picks the last by name.
+func demoteSurplus(members []VotingMember) VoterChange {
+	var chosen *VotingMember
 	for i, m := range members {
-		if !m.IsVoter || m.pinned() || !SafeWithout(members, m.Name) {
+		if !m.IsVoter || m.mustVote() || !SafeWithout(members, m.Name) {
 			continue
 		}
-		if found == nil || rank(m) <= rank(*found) {
-			found = &members[i]
+		if chosen == nil || m.demotionOrder() <= chosen.demotionOrder() {
+			chosen = &members[i]
 		}
 	}
-	if found == nil {
+	if chosen == nil {
 		return VoterChange{}
 	}
-	return demote(*found, "enough others vote")
+	return demote(*chosen, "too many voters")
 }
 
-func demote(m VotingMember, why string) VoterChange {
+func demote(m VotingMember, reason string) VoterChange {
 	if m.IsLeader {
-		return VoterChange{TransferFirst: true, Reason: why}
+		return VoterChange{TransferFirst: true, Reason: reason}
 	}
-	return VoterChange{Demote: m.Name, Reason: why}
+	return VoterChange{Demote: m.Name, Reason: reason}
 }
 
-// VotingMembersOf returns the members that a state has. Only their leader knows whether they are ready or dead.
+// VotingMembersOf returns the members of a state in no particular order. It leaves IsLeader, Ready and Dead unset,
+// because only the leader knows them.
 func VotingMembersOf(view *state.State) []VotingMember {
 	var members []VotingMember
 	for name, n := range view.Nodes {
-		members = append(members, VotingMember{Name: name, IsVoter: slices.Contains(view.Voters.Names, name), Leaving: n.Leaving, Live: n.Live(), Role: n.Wanted})
+		members = append(members, VotingMember{
+			Name:    name,
+			IsVoter: view.Votes(name),
+			Role:    n.Wanted,
+			Leaving: n.Leaving,
+			Live:    n.Live(),
+		})
 	}
 	return members
 }
 
 // WantedVotersOf returns how many members will vote once all have caught up.
 func WantedVotersOf(view *state.State) int {
-	_, able := mayVote(VotingMembersOf(view))
-	return WantedVoters(able, view.Voting.Limit)
+	_, eligible := normalize(VotingMembersOf(view))
+	return WantedVoters(eligible, view.Voting.Limit)
 }
 
-// CheckRemovable returns an error if the cluster could not decide anything without a member's vote.
+// CheckRemovable returns an error if removing the named member would leave the cluster without a quorum.
 func CheckRemovable(view *state.State, name string) error {
 	members := VotingMembersOf(view)
-	if !slices.Contains(view.Voters.Names, name) || len(view.Voters.Names) == 1 || SafeWithout(members, name) {
+	if !view.Votes(name) || len(view.Voters.Names) == 1 || SafeWithout(members, name) {
 		return nil
 	}
-	var off []string
+	var down []string
 	for _, m := range members {
 		if m.IsVoter && !m.Live && m.Name != name {
-			off = append(off, m.Name)
+			down = append(down, m.Name)
 		}
 	}
-	slices.Sort(off)
-	return fmt.Errorf("without %s too few of the voters that remain would be alive to decide anything, and the cluster would stand still: "+
-		"bring %s back first, or take it out with `vipctl remove`", name, strings.Join(off, ", "))
+	slices.Sort(down)
+	return fmt.Errorf("the cluster would lose quorum without %s: bring %s back first, or take it out with `vipctl remove`",
+		name, strings.Join(down, ", "))
 }

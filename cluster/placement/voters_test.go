@@ -9,7 +9,7 @@ import (
 	"vipd/cluster/state"
 )
 
-// parse reads members from words as "a:voter,live,leads": votes, pinned roles as want-ROLE, fit, dead.
+// parse reads members in the form "a:votes,fit,leads b:dead,want-voter". The trait "fit" means live and ready.
 func parse(t testing.TB, text string) []VotingMember {
 	t.Helper()
 	var members []VotingMember
@@ -38,7 +38,7 @@ func parse(t testing.TB, text string) []VotingMember {
 			case "want-witness":
 				m.Role = state.Witness
 			default:
-				t.Fatalf("what is %q?", trait)
+				t.Fatalf("unknown trait %q", trait)
 			}
 		}
 		members = append(members, m)
@@ -49,12 +49,12 @@ func parse(t testing.TB, text string) []VotingMember {
 func TestWantedVoters(t *testing.T) {
 	for n, want := range []int{0, 1, 2, 3, 3, 5, 5, 5} {
 		if got := WantedVoters(n, 0); got != want {
-			t.Errorf("of %d members %d should vote, want %d", n, got, want)
+			t.Errorf("WantedVoters(%d, 0) = %d, want %d", n, got, want)
 		}
 	}
 }
 
-func TestNext(t *testing.T) {
+func TestNextVoterChange(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		members string
@@ -62,35 +62,54 @@ func TestNext(t *testing.T) {
 		want    VoterChange
 	}{
 		{"one node", "a:votes,fit,leads", 0, VoterChange{}},
-		{"the second", "a:votes,fit,leads b:fit", 0, VoterChange{Promote: "b", Reason: "another voter is wanted"}},
-		{"one that is not fit yet", "a:votes,fit,leads b:live", 0, VoterChange{}},
+		{"the second node is promoted", "a:votes,fit,leads b:fit", 0, VoterChange{Promote: "b", Reason: "too few voters"}},
+		{"a learner that has not caught up waits", "a:votes,fit,leads b:live", 0, VoterChange{}},
 		{"the fourth of four stays a learner", "a:votes,fit,leads b:votes,fit c:votes,fit d:fit", 0, VoterChange{}},
-		{"the fourth of five", "a:votes,fit,leads b:votes,fit c:votes,fit d:fit e:fit", 0, VoterChange{Promote: "d", Reason: "another voter is wanted"}},
-		{"three of five wanted", "a:votes,fit,leads b:votes,fit c:votes,fit d:fit e:fit", 3, VoterChange{}},
-		{"one of three wanted", "a:votes,fit,leads b:votes,fit c:votes,fit", 1, VoterChange{Demote: "c", Reason: "enough others vote"}},
-		{"the leader stays where another can go", "a:votes,fit b:votes,fit,leads", 1, VoterChange{Demote: "a", Reason: "enough others vote"}},
-		{"a voter is off for a moment", "a:votes,fit,leads b:votes,fit c:votes,off d:fit", 0, VoterChange{}},
-		{"a voter is dead: another first", "a:votes,fit,leads b:votes,fit c:votes,dead d:fit", 0, VoterChange{Promote: "d", Reason: "a voter is dead"}},
-		{"then the dead one goes", "a:votes,fit,leads b:votes,fit c:votes,dead d:votes,fit", 0, VoterChange{Demote: "c", Reason: "enough others vote"}},
-		{"not one that is off for a moment", "a:votes,dead b:votes,fit,leads c:votes,fit d:votes,fit e:votes,off f:votes,fit", 0, VoterChange{Demote: "a", Reason: "enough others vote"}},
-		{"it came back as the other was promoted", "a:votes,fit,leads b:votes,fit c:votes,live d:votes,fit", 0, VoterChange{Demote: "d", Reason: "enough others vote"}},
-		{"nobody to replace it", "a:votes,fit,leads b:votes,fit c:votes,dead", 0, VoterChange{}},
-		{"a dead voter that should vote", "a:votes,fit,leads b:votes,fit c:votes,dead,want-voter d:fit", 0, VoterChange{}},
-		{"a witness votes", "a:votes,fit,leads b:votes,fit w:fit,want-witness", 0, VoterChange{Promote: "w", Reason: "it should vote"}},
-		{"a learner by choice", "a:votes,fit,leads b:votes,fit c:fit,want-learner", 0, VoterChange{}},
-		{"a voter that should not", "a:votes,fit,leads b:votes,fit c:votes,fit,want-learner", 0, VoterChange{Demote: "c", Reason: "it should not vote"}},
-		{"the leader should not", "a:votes,fit,leads,want-learner b:votes,fit", 0, VoterChange{TransferFirst: true, Reason: "it should not vote"}},
-		{"the only voter should not", "a:votes,fit,leads,want-learner", 0, VoterChange{}},
-		{"the only one that may vote leaves", "a:votes,fit,leads,leaving b:fit,want-learner", 0, VoterChange{Promote: "b", Reason: "another voter is wanted"}},
-		{"and has left", "b:votes,fit,leads,want-learner", 0, VoterChange{}},
-		{"until one that may vote has joined", "b:votes,fit,leads,want-learner c:votes,fit", 0, VoterChange{TransferFirst: true, Reason: "it should not vote"}},
-		{"the only voter leaves, and one is wanted", "a:votes,fit,leads,leaving b:fit", 1, VoterChange{Promote: "b", Reason: "another voter is wanted"}},
-		{"not while the rest is no majority: first who is off", "a:votes,fit,leads b:votes,off c:votes,fit,want-learner", 0, VoterChange{Demote: "b", Reason: "enough others vote"}},
-		{"never while the rest is no majority", "a:votes,fit,leads b:votes,off,want-voter c:votes,fit,want-learner", 0, VoterChange{}},
-		{"one is wanted in another's place", "a:votes,fit,leads b:votes,fit c:votes,fit d:fit,want-voter", 0, VoterChange{Promote: "d", Reason: "it should vote"}},
-		{"and takes it", "a:votes,fit,leads b:votes,fit c:votes,fit d:votes,fit,want-voter", 0, VoterChange{Demote: "c", Reason: "enough others vote"}},
-		{"one of five left", "a:votes,fit,leads b:votes,fit c:votes,fit d:votes,fit", 0, VoterChange{Demote: "d", Reason: "enough others vote"}},
-		{"of four a live one where the dead one is wanted", "a:votes,fit,leads b:votes,fit c:votes,dead,want-voter d:votes,fit", 0, VoterChange{Demote: "d", Reason: "enough others vote"}},
+		{"the fourth of five is promoted",
+			"a:votes,fit,leads b:votes,fit c:votes,fit d:fit e:fit", 0, VoterChange{Promote: "d", Reason: "too few voters"}},
+		{"a limit of three stops promotions", "a:votes,fit,leads b:votes,fit c:votes,fit d:fit e:fit", 3, VoterChange{}},
+		{"a limit of one demotes a voter",
+			"a:votes,fit,leads b:votes,fit c:votes,fit", 1, VoterChange{Demote: "c", Reason: "too many voters"}},
+		{"a follower is demoted before the leader",
+			"a:votes,fit b:votes,fit,leads", 1, VoterChange{Demote: "a", Reason: "too many voters"}},
+		{"a voter that is briefly down is kept", "a:votes,fit,leads b:votes,fit c:votes,off d:fit", 0, VoterChange{}},
+		{"a dead voter's replacement is promoted first",
+			"a:votes,fit,leads b:votes,fit c:votes,dead d:fit", 0, VoterChange{Promote: "d", Reason: "replacing a dead voter"}},
+		{"the dead voter is demoted next",
+			"a:votes,fit,leads b:votes,fit c:votes,dead d:votes,fit", 0, VoterChange{Demote: "c", Reason: "too many voters"}},
+		{"a dead voter is demoted before one that is briefly down",
+			"a:votes,dead b:votes,fit,leads c:votes,fit d:votes,fit e:votes,off f:votes,fit", 0, VoterChange{Demote: "a", Reason: "too many voters"}},
+		{"the dead voter returned during its replacement",
+			"a:votes,fit,leads b:votes,fit c:votes,live d:votes,fit", 0, VoterChange{Demote: "d", Reason: "too many voters"}},
+		{"a dead voter without a replacement is kept", "a:votes,fit,leads b:votes,fit c:votes,dead", 0, VoterChange{}},
+		{"a dead voter with the role voter is kept",
+			"a:votes,fit,leads b:votes,fit c:votes,dead,want-voter d:fit", 0, VoterChange{}},
+		{"a witness is promoted",
+			"a:votes,fit,leads b:votes,fit w:fit,want-witness", 0, VoterChange{Promote: "w", Reason: "its role requires a vote"}},
+		{"a node with the role learner is not promoted", "a:votes,fit,leads b:votes,fit c:fit,want-learner", 0, VoterChange{}},
+		{"a voter with the role learner is demoted",
+			"a:votes,fit,leads b:votes,fit c:votes,fit,want-learner", 0, VoterChange{Demote: "c", Reason: "its role is learner"}},
+		{"a leader with the role learner transfers leadership",
+			"a:votes,fit,leads,want-learner b:votes,fit", 0, VoterChange{TransferFirst: true, Reason: "its role is learner"}},
+		{"the only voter is never demoted", "a:votes,fit,leads,want-learner", 0, VoterChange{}},
+		{"a learner is promoted if the last eligible node leaves",
+			"a:votes,fit,leads,leaving b:fit,want-learner", 0, VoterChange{Promote: "b", Reason: "too few voters"}},
+		{"that learner remains a voter", "b:votes,fit,leads,want-learner", 0, VoterChange{}},
+		{"that learner steps down once an eligible node votes",
+			"b:votes,fit,leads,want-learner c:votes,fit", 0, VoterChange{TransferFirst: true, Reason: "its role is learner"}},
+		{"the only voter is replaced when it leaves",
+			"a:votes,fit,leads,leaving b:fit", 1, VoterChange{Promote: "b", Reason: "too few voters"}},
+		{"a voter that is down is demoted first to keep quorum",
+			"a:votes,fit,leads b:votes,off c:votes,fit,want-learner", 0, VoterChange{Demote: "b", Reason: "too many voters"}},
+		{"no demotion may cost quorum", "a:votes,fit,leads b:votes,off,want-voter c:votes,fit,want-learner", 0, VoterChange{}},
+		{"a node with the role voter is promoted beyond the limit",
+			"a:votes,fit,leads b:votes,fit c:votes,fit d:fit,want-voter", 0, VoterChange{Promote: "d", Reason: "its role requires a vote"}},
+		{"another voter is then demoted",
+			"a:votes,fit,leads b:votes,fit c:votes,fit d:votes,fit,want-voter", 0, VoterChange{Demote: "c", Reason: "too many voters"}},
+		{"four voters shrink to three",
+			"a:votes,fit,leads b:votes,fit c:votes,fit d:votes,fit", 0, VoterChange{Demote: "d", Reason: "too many voters"}},
+		{"a live voter is demoted if the dead one must vote",
+			"a:votes,fit,leads b:votes,fit c:votes,dead,want-voter d:votes,fit", 0, VoterChange{Demote: "d", Reason: "too many voters"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if got := NextVoterChange(parse(t, tt.members), tt.limit); got != tt.want {
@@ -100,7 +119,7 @@ func TestNext(t *testing.T) {
 	}
 }
 
-// Whatever the members are: changes come to an end, and after each a majority of the voters is live if it was before.
+// From any membership the changes converge, and none of them costs a live quorum.
 func TestChangesAreSafeAndEnd(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		n := rapid.IntRange(1, 8).Draw(rt, "members")
@@ -131,10 +150,10 @@ func TestChangesAreSafeAndEnd(t *testing.T) {
 				}
 			}
 			if !majority(members) {
-				rt.Fatalf("after %+v no majority of the voters is live: %+v", change, members)
+				rt.Fatalf("%+v left no live quorum: %+v", change, members)
 			}
 		}
-		rt.Fatalf("no end of changes: %+v", members)
+		rt.Fatalf("the changes do not converge: %+v", members)
 	})
 }
 

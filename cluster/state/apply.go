@@ -8,42 +8,47 @@ import (
 	"time"
 )
 
-// Why a command is refused. A refused command changes nothing but Index.
+// Errors with which Apply rejects a command. A rejected command changes nothing except State.Index.
 var (
 	ErrNoCluster      = errors.New("the cluster is not initialised")
-	ErrExists         = errors.New("the cluster is initialised already")
+	ErrExists         = errors.New("the cluster is already initialised")
 	ErrUnknownNode    = errors.New("no such node")
 	ErrWrongDataDir   = errors.New("another host has this node name")
 	ErrInvalid        = errors.New("invalid")
-	ErrSpecChanged    = errors.New("the specification changed meanwhile")
+	ErrSpecChanged    = errors.New("the specification was changed concurrently")
 	errUnknownCommand = errors.New("unknown command")
 )
 
-// Result is the result of a command for its proposer.
+// ErrNotLeader is returned for operations that only the leader can perform.
+var ErrNotLeader = errors.New("this node is not the leader")
+
+// Result is what the proposer of a command learns about it.
 type Result struct {
-	Err   error // why it was refused, or nil
-	Moved int   // groups that changed holder
-	// Index is that of a state which has the command. Apply leaves it to whoever has the command committed; 0: not known.
+	// Err is the reason why the command was rejected, or nil.
+	Err error
+	// Moved counts the groups that changed their holder.
+	Moved int
+	// Index is that of a state that includes the command, or 0 if unknown. The code that commits the command sets it.
 	Index uint64
 }
 
-// ErrNotLeader is returned for operations that only the leader can execute.
-var ErrNotLeader = errors.New("this node does not lead")
-
-// Apply returns the state after cmd at a Raft index. It does not change s.
+// Apply returns the state that results from applying cmd at the given Raft index. It does not modify s.
 func (s *State) Apply(index uint64, cmd Command) (*State, Result) {
-	c := &change{State: *s, old: s, index: index, at: cmd.At, proposer: cmd.By, by: ParseActor(cmd.By), faults: map[string]bool{}}
-	c.Nodes, c.Recorded = maps.Clone(s.Nodes), maps.Clone(s.Recorded)
-	err := errUnknownCommand
-	if _, op := cmd.operation(); cmd.Init == nil && c.Cluster == "" {
-		err = ErrNoCluster
-	} else if op != nil {
-		err = op.apply(c)
+	c := &change{
+		State:    *s,
+		old:      s,
+		index:    index,
+		at:       cmd.At,
+		proposer: cmd.By,
+		by:       ParseActor(cmd.By),
+		faults:   map[string]bool{},
 	}
-	if err != nil {
-		refused := *s
-		refused.Index = index
-		return &refused, Result{Err: err}
+	c.Nodes = maps.Clone(s.Nodes)
+	c.Recorded = maps.Clone(s.Recorded)
+	if err := c.run(cmd); err != nil {
+		rejected := *s
+		rejected.Index = index
+		return &rejected, Result{Err: err}
 	}
 	c.Index = index
 	c.Version = max(c.Version, cmd.Version)
@@ -52,40 +57,60 @@ func (s *State) Apply(index uint64, cmd Command) (*State, Result) {
 	return &next, c.result
 }
 
-// WithVoters returns the state after the commit of a voter configuration at a Raft index.
+// WithVoters returns the state after a voter configuration was committed at the given Raft index.
 func (s *State) WithVoters(index uint64, names []string) *State {
 	next := *s
-	names = slices.Sorted(slices.Values(names))
-	next.Voters = Voters{Index: index, Names: names}
+	next.Voters = Voters{Index: index, Names: slices.Sorted(slices.Values(names))}
 	next.Index = index
 	return &next
 }
 
-// change is a state under construction. Its maps of nodes and records are its own, but not what they point to.
-// If the command is refused, the change is dropped.
+// change is the next state while a command is being applied. It is discarded if the command is rejected.
+//
+// The Nodes and Recorded maps are private copies. Everything else is shared with the old state and must be copied before
+// it is modified, which the node, assignment and assignments methods do.
 type change struct {
 	State
 	old      *State
-	index    uint64 // of the command
-	at       time.Time
-	proposer string // as in Command.By
-	by       *Actor
+	index    uint64    // the command's Raft index
+	at       time.Time // Command.At
+	proposer string    // Command.By
+	by       *Actor    // the user to whom events are attributed
 	result   Result
 	events   []*Event
-	faults   map[string]bool // groups that their holder lost by its own fault
+	faults   map[string]bool // groups that their holders lost through a fault
 }
 
-// node returns a copy of a member's entry that replaces it and may be changed. The error says what was attempted.
-func (c *change) node(attempt, name string) (*Node, error) {
+func (c *change) run(cmd Command) error {
+	if cmd.Init == nil && c.Cluster == "" {
+		return ErrNoCluster
+	}
+	_, op := cmd.operation()
+	if op == nil {
+		return errUnknownCommand
+	}
+	return op.apply(c)
+}
+
+// node returns a member's entry for modification. action describes the command in the error for an unknown node.
+func (c *change) node(action, name string) (*Node, error) {
 	if c.Nodes[name] == nil {
-		return nil, fmt.Errorf("%s %s: %w", attempt, name, ErrUnknownNode)
+		return nil, fmt.Errorf("%s %s: %w", action, name, ErrUnknownNode)
 	}
 	next := *c.Nodes[name]
 	c.Nodes[name] = &next
 	return &next, nil
 }
 
-// assignments returns the assignments as a map that may be changed.
+// assignment returns the assignment of an existing group for modification.
+func (c *change) assignment(group string) *Assignment {
+	next := *c.Assignments[group]
+	c.assignments()[group] = &next
+	return &next
+}
+
+// assignments returns the map of assignments for modification. The map is copied on first use, so that readers can tell
+// cheaply whether a command touched it; see [State.SharesAssignments].
 func (c *change) assignments() map[string]*Assignment {
 	if isSameMap(c.Assignments, c.old.Assignments) {
 		c.Assignments = maps.Clone(c.Assignments)
@@ -96,4 +121,13 @@ func (c *change) assignments() map[string]*Assignment {
 func (c *change) nextGeneration() uint64 {
 	c.LastGeneration++
 	return c.LastGeneration
+}
+
+// forgetLosses removes the matching losses from every assignment.
+func (c *change) forgetLosses(match func(Loss) bool) {
+	for group, a := range c.Assignments {
+		if slices.ContainsFunc(a.Losses, match) {
+			c.assignment(group).forgetLosses(match)
+		}
+	}
 }

@@ -26,7 +26,7 @@ func group(name string, addresses ...string) Group {
 	return g
 }
 
-// history applies commands one after the other and fails on the first that is refused.
+// history applies commands to a new state and fails the test if one is rejected.
 func history(t *testing.T, cmds ...Command) *State {
 	t.Helper()
 	s := New()
@@ -52,17 +52,19 @@ func founded() []Command {
 	}
 }
 
-// runOf is the process that runs as a node after started.
-func runOf(node string) Process { return Process{Node: node, Incarnation: "r-" + node} }
+// processOf returns the process that started registers for a node.
+func processOf(node string) Process { return Process{Node: node, Incarnation: "r-" + node} }
 
 func started(node string) Command {
-	return Command{Started: &Started{Process: runOf(node), DataDirID: "i-" + node}}
+	return Command{Started: &Started{Process: processOf(node), DataDirID: "i-" + node}}
 }
 
-func stopped(node string) Command { return Command{Ended: &Ended{Processes: []Process{runOf(node)}}} }
+func stopped(node string) Command {
+	return Command{Ended: &Ended{Processes: []Process{processOf(node)}}}
+}
 
-func silent(node string) Command {
-	return Command{Ended: &Ended{Processes: []Process{runOf(node)}, Failed: true}}
+func failed(node string) Command {
+	return Command{Ended: &Ended{Processes: []Process{processOf(node)}, Failed: true}}
 }
 
 func assign(s *State, name, to string) Command {
@@ -78,15 +80,15 @@ func mustApply(t *testing.T, s *State, cmd Command) *State {
 	return next
 }
 
-// Those who did not go on with the cluster are on their way out, and hold what they have until their promises end.
-func TestRecoverGoesOnWithOne(t *testing.T) {
+// After a recovery the other members are leaving, but keep their groups until their leases expire.
+func TestRecoverKeepsOneMember(t *testing.T) {
 	s := mustApply(t, serving(t), Command{Recover: &Recover{Cluster: "d", Node: "a"}})
 	if s.Cluster != "d" || s.Nodes["a"].Leaving || !s.Nodes["b"].Leaving || s.Assignments["db"].Holder != "b" {
 		t.Errorf("cluster %s; a: %+v; b: %+v; db: %+v", s.Cluster, s.Nodes["a"], s.Nodes["b"], s.Assignments["db"])
 	}
 }
 
-func TestRefusals(t *testing.T) {
+func TestRejectedCommandsChangeNothing(t *testing.T) {
 	s := history(t, founded()...)
 	tests := []struct {
 		name string
@@ -94,19 +96,19 @@ func TestRefusals(t *testing.T) {
 		want error
 	}{
 		{"init twice", Command{Init: &Init{Cluster: "d", Profile: LAN, Node: Node{Name: "z", DataDirID: "i"}}}, ErrExists},
-		{"another host of the same name", Command{Join: &Join{Node: Node{Name: "a", DataDirID: "other"}}}, ErrWrongDataDir},
-		{"a host without a data directory", Command{Join: &Join{Node: Node{Name: "z"}}}, ErrInvalid},
-		{"a stranger starts", started("z"), ErrUnknownNode},
-		{"another host starts", Command{Started: &Started{Process: runOf("a"), DataDirID: "other"}}, ErrWrongDataDir},
-		{"an earlier process stops", Command{Ended: &Ended{Processes: []Process{runOf("b"), {"a", "earlier"}}}}, ErrNotRunning},
-		{"another host with a copy of a living node's data", Command{Join: &Join{Node: Node{Name: "b", DataDirID: "i-b", Gossip: "z:1", Address: "z:2"}}}, ErrRunning},
-		{"replace a node by another's data directory", Command{Leave: &Leave{Node: "a", DataDirID: "other"}}, ErrWrongDataDir},
-		{"replace a node that lives", Command{Leave: &Leave{Node: "a", DataDirID: "i-a"}}, ErrRunning},
-		{"remove a node that lives", Command{Remove: &Remove{Node: "a"}}, ErrRunning},
+		{"join with a name that is taken", Command{Join: &Join{Node: Node{Name: "a", DataDirID: "other"}}}, ErrWrongDataDir},
+		{"join without a data directory ID", Command{Join: &Join{Node: Node{Name: "z"}}}, ErrInvalid},
+		{"start of an unknown node", started("z"), ErrUnknownNode},
+		{"start with the wrong data directory", Command{Started: &Started{Process: processOf("a"), DataDirID: "other"}}, ErrWrongDataDir},
+		{"stop of an earlier process", Command{Ended: &Ended{Processes: []Process{processOf("b"), {"a", "earlier"}}}}, ErrNotRunning},
+		{"join with a copy of a running node's data", Command{Join: &Join{Node: Node{Name: "b", DataDirID: "i-b", Gossip: "z:1", Address: "z:2"}}}, ErrRunning},
+		{"replace a node, naming the wrong data directory", Command{Leave: &Leave{Node: "a", DataDirID: "other"}}, ErrWrongDataDir},
+		{"replace a running node", Command{Leave: &Leave{Node: "a", DataDirID: "i-a"}}, ErrRunning},
+		{"remove a running node", Command{Remove: &Remove{Node: "a"}}, ErrRunning},
 		{"address in two groups", Command{SetGroups: &SetGroups{Groups: []Group{group("x", "10.0.0.9/24"), group("y", "10.0.0.9/32")}}}, ErrInvalid},
-		{"group twice", Command{SetGroups: &SetGroups{Groups: []Group{group("x"), group("x")}}}, ErrInvalid},
-		{"profile without sense", Command{SetProfile: &Profile{Renew: time.Second, Lease: time.Second, Margin: time.Second}}, ErrInvalid},
-		{"drain a stranger", Command{Drain: &Drain{Node: "z"}}, ErrUnknownNode},
+		{"duplicate group", Command{SetGroups: &SetGroups{Groups: []Group{group("x"), group("x")}}}, ErrInvalid},
+		{"invalid profile", Command{SetProfile: &Profile{Renew: time.Second, Lease: time.Second, Margin: time.Second}}, ErrInvalid},
+		{"drain an unknown node", Command{Drain: &Drain{Node: "z"}}, ErrUnknownNode},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -115,10 +117,10 @@ func TestRefusals(t *testing.T) {
 				t.Errorf("got error %v, want %v", result.Err, tt.want)
 			}
 			if diff := cmp.Diff(s, next, cmpopts.IgnoreFields(State{}, "Index"), comparers); diff != "" {
-				t.Errorf("a refused command changed the state (-before +after):\n%s", diff)
+				t.Errorf("a rejected command changed the state (-before +after):\n%s", diff)
 			}
 			if next.Index != s.Index+1 {
-				t.Errorf("after the command the state is that of index %d, want %d", next.Index, s.Index+1)
+				t.Errorf("Index = %d, want %d", next.Index, s.Index+1)
 			}
 		})
 	}
@@ -135,7 +137,7 @@ func TestStaleMoveIsIgnored(t *testing.T) {
 	s = mustApply(t, s, assign(s, "web", "a"))
 	next, result := s.Apply(s.Index+1, stale)
 	if result.Err != nil || result.Moved != 0 || next.Assignments["web"].Holder != "a" {
-		t.Errorf("a move decided before another one was carried out: %+v, holder %s", result, next.Assignments["web"].Holder)
+		t.Errorf("a stale move was applied: %+v, holder %s", result, next.Assignments["web"].Holder)
 	}
 }
 
@@ -157,7 +159,7 @@ func TestSnapshotRoundTrip(t *testing.T) {
 	}
 }
 
-func TestDecodeRefusesWhatItCannotKnow(t *testing.T) {
+func TestDecodeRejectsUnknownInput(t *testing.T) {
 	for _, text := range []string{`{"v":1,"ended":{},"later":{}}`, `{"v":99}`, `{}`, `not json`} {
 		if _, err := DecodeCommand([]byte(text)); err == nil {
 			t.Errorf("decoded %s", text)

@@ -5,26 +5,35 @@ import (
 	"time"
 )
 
-// Assignment names the node that should hold a group, and those that take over if it dies. It permits nothing: a node holds
-// an address while a majority of the voters promises that address to it (package promise). Each node claims the addresses
-// from the voters by its place in that line.
+// Assignment names the node that should hold a group, and the nodes that take over if it fails.
+//
+// An assignment does not authorize a node to serve an address. Only a lease from a quorum of voters does; see package
+// promise. Nodes claim addresses from the voters according to their place in the assignment.
 type Assignment struct {
-	Group      string    `json:"group"`
-	Holder     string    `json:"holder,omitempty"` // empty: none
-	Generation uint64    `json:"generation"`       // grows with each change of any group, so it can serve as a fencing token
+	Group string `json:"group"`
+	// Holder is empty if the group is unassigned.
+	Holder string `json:"holder,omitempty"`
+	// Generation comes from a cluster-wide counter that increases with every move, so it can serve as a fencing token.
+	Generation uint64    `json:"generation"`
 	Since      time.Time `json:"since"`
 	Reason     Reason    `json:"reason"`
-	Pinned     bool      `json:"pinned,omitempty"` // an operator chose the holder, so it is not preempted unless it gets worse
-	// Deficit is what failing checks and missing links took off the holder's priority when the operator chose it.
-	Deficit int      `json:"deficit,omitempty"`
-	Last    string   `json:"last,omitempty"` // the last holder, if there is none now
-	Next    []string `json:"next,omitempty"` // who takes over if the holder dies, in order
+	// Pinned is set if an operator chose the holder. A pinned holder is preempted only if it becomes less healthy.
+	Pinned bool `json:"pinned,omitempty"`
+	// Deficit is how much priority the holder had lost to failing checks and missing links when it was pinned.
+	Deficit int `json:"deficit,omitempty"`
+	// Last is the previous holder of an unassigned group.
+	Last string `json:"last,omitempty"`
+	// Next lists the successors in the order in which they take over.
+	Next []string `json:"next,omitempty"`
+	// Losses holds up to two recent losses per node, oldest first.
+	Losses []Loss `json:"losses,omitempty"`
 }
 
-// IsNew reports whether no node has held the group yet.
+// IsNew reports whether the group has never had a holder.
 func (a *Assignment) IsNew() bool { return a.Holder == "" && a.Reason.Cause == NewGroup }
 
-// Place returns a node's place in the line for a group: 0 for the holder, -1 if it is not in line.
+// Place returns a node's place in line for the group: 0 for the holder, 1 for the first successor, and so on. It returns
+// -1 for any other node.
 func (a *Assignment) Place(node string) int {
 	if a.Holder == node {
 		return 0
@@ -35,53 +44,90 @@ func (a *Assignment) Place(node string) int {
 	return -1
 }
 
-// move assigns groups to new holders. A group that has this holder already may get pinned to it, or free again.
-func (c *change) move(moves []Move) {
-	for _, m := range moves {
-		if m.To != "" && !c.Nodes[m.To].Live() {
-			continue // the node died meanwhile; the leader decides again
-		}
-		for _, e := range m.Groups {
-			old := c.Assignments[e.Group]
-			if old == nil || old.Generation != e.Generation {
-				continue
-			}
-			if old.Holder == m.To {
-				pinned := *old
-				pinned.Pinned, pinned.Deficit = m.Pin, m.Deficit
-				c.assignments()[e.Group] = &pinned
-				continue
-			}
-			c.faults[e.Group] = c.faults[e.Group] || m.Fault
-			next := Assignment{Group: e.Group, Holder: m.To, Generation: c.nextGeneration(), Since: c.at, Reason: m.Reason, Pinned: m.Pin, Deficit: m.Deficit}
-			if m.To == "" {
-				next.Last = old.Holder
-			} else {
-				// Until the leader names the line anew, the former holder is the last in it.
-				next.Next = slices.DeleteFunc(append(slices.Clone(old.Next), old.Holder), func(n string) bool { return n == m.To || !c.Nodes[n].Live() })
-			}
-			c.assignments()[e.Group] = &next
-			c.result.Moved++
-		}
-	}
+// Assign moves groups between nodes.
+type Assign struct {
+	Moves []Move `json:"moves"`
+}
+
+// Move assigns groups to a node. Groups with the same destination and reason share a Move, which keeps the log entry
+// small even for a thousand groups. A Move to the current holder only changes whether the group is pinned.
+type Move struct {
+	Groups []Expected `json:"groups"`
+	// To is empty to leave the groups unassigned.
+	To     string `json:"to,omitempty"`
+	Reason Reason `json:"reason"`
+	// Pin and Deficit become Assignment.Pinned and Assignment.Deficit.
+	Pin     bool `json:"pin,omitempty"`
+	Deficit int  `json:"deficit,omitempty"`
+	// Fault is set if the previous holder loses the groups through a fault of its own.
+	Fault bool `json:"fault,omitempty"`
+}
+
+// Expected is the precondition of a Move for one group: the group moves only if its assignment still has the generation
+// on which the decision was based.
+type Expected struct {
+	Group      string `json:"g"`
+	Generation uint64 `json:"s"`
 }
 
 func (a Assign) apply(c *change) error {
-	c.move(a.Moves)
+	for _, m := range a.Moves {
+		if m.To != "" && !c.Nodes[m.To].Live() {
+			continue // The destination has failed since the decision; the leader will decide again.
+		}
+		for _, expected := range m.Groups {
+			if old := c.Assignments[expected.Group]; old != nil && old.Generation == expected.Generation {
+				m.applyTo(c, c.assignment(expected.Group))
+			}
+		}
+	}
 	return nil
 }
 
-// SetSuccessors names, by group, who takes over if the holder dies. The serials do not change, because the holders do not.
+// applyTo carries out the move for one group.
+func (m Move) applyTo(c *change, a *Assignment) {
+	a.Pinned = m.Pin
+	a.Deficit = m.Deficit
+	if m.Pin {
+		// An operator's choice ends flap damping.
+		a.forgetLosses(func(l Loss) bool { return l.Node == m.To })
+	}
+	if a.Holder == m.To {
+		return
+	}
+	if m.Fault {
+		c.faults[a.Group] = true
+		if a.Holder != "" && m.Reason.Cause != QuorumLost {
+			a.addLoss(c.at)
+		}
+	}
+
+	if m.To == "" {
+		a.Last = a.Holder
+		a.Next = nil
+	} else {
+		// Until the leader names new successors, the previous holder is last in line.
+		a.Last = ""
+		a.Next = slices.DeleteFunc(append(slices.Clone(a.Next), a.Holder), func(node string) bool {
+			return node == m.To || !c.Nodes[node].Live()
+		})
+	}
+	a.Holder = m.To
+	a.Generation = c.nextGeneration()
+	a.Since = c.at
+	a.Reason = m.Reason
+	c.result.Moved++
+}
+
+// SetSuccessors replaces Assignment.Next for the named groups. Holders and generations do not change.
 type SetSuccessors struct {
 	Next map[string][]string `json:"next"`
 }
 
 func (s SetSuccessors) apply(c *change) error {
-	for name, next := range s.Next {
-		if old := c.Assignments[name]; old != nil {
-			a := *old
-			a.Next = next
-			c.assignments()[name] = &a
+	for group, next := range s.Next {
+		if c.Assignments[group] != nil {
+			c.assignment(group).Next = next
 		}
 	}
 	return nil

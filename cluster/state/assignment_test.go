@@ -6,7 +6,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// three is a cluster with a third node, c, in which a holds web, and b and c are next in line.
+// three returns a cluster of three nodes in which a holds web, with b and c as successors.
 func three(t *testing.T) *State {
 	t.Helper()
 	s := history(t, append(founded(), Command{Join: &Join{Node: Node{Name: "c", DataDirID: "i-c"}}}, started("c"))...)
@@ -22,12 +22,11 @@ func TestPlaceInLine(t *testing.T) {
 		}
 	}
 	if s.Assignments["gone"] != nil {
-		t.Error("a group that is not there has a line")
+		t.Error("an unknown group got an assignment")
 	}
 }
 
-// A line is no new decision about the holder, so the serial stays. One without an entry stays as it is.
-func TestLinesKeepTheSerial(t *testing.T) {
+func TestSetSuccessorsKeepsGeneration(t *testing.T) {
 	s := three(t)
 	next := mustApply(t, s, Command{SetSuccessors: &SetSuccessors{Next: map[string][]string{"web": {"c"}}}})
 	want := *s.Assignments["web"]
@@ -39,29 +38,32 @@ func TestLinesKeepTheSerial(t *testing.T) {
 		t.Errorf("db (-want +got):\n%s", diff)
 	}
 	if diff := cmp.Diff([]string{"b", "c"}, s.Assignments["web"].Next); diff != "" {
-		t.Errorf("the state before changed (-want +got):\n%s", diff)
+		t.Errorf("the previous state was modified (-want +got):\n%s", diff)
 	}
 }
 
-// A group may be pinned to the holder that it has, and freed. That moves nothing, so the serial stays.
-func TestPinToPresentHolder(t *testing.T) {
+// Pinning a group to its current holder, or unpinning it, is not a move and keeps the generation.
+func TestPinToCurrentHolder(t *testing.T) {
 	s := three(t)
 	want := *s.Assignments["web"]
 	move := Move{To: "a", Groups: []Expected{{Group: "web", Generation: want.Generation}}, Pin: true, Deficit: 20}
-	want.Pinned, want.Deficit = true, 20
+	want.Pinned = true
+	want.Deficit = 20
 	s = mustApply(t, s, Command{Assign: &Assign{Moves: []Move{move}}})
 	if diff := cmp.Diff(&want, s.Assignments["web"]); diff != "" {
 		t.Errorf("pinned (-want +got):\n%s", diff)
 	}
-	move.Pin, move.Deficit, want.Pinned, want.Deficit = false, 0, false, 0
+	move = Move{To: "a", Groups: move.Groups}
+	want.Pinned = false
+	want.Deficit = 0
 	s = mustApply(t, s, Command{Assign: &Assign{Moves: []Move{move}}})
 	if diff := cmp.Diff(&want, s.Assignments["web"]); diff != "" {
-		t.Errorf("free again (-want +got):\n%s", diff)
+		t.Errorf("unpinned (-want +got):\n%s", diff)
 	}
 }
 
-// After a move somebody is still next in line: those that were, and the former holder after them; but nobody who is dead.
-func TestMoveKeepsALine(t *testing.T) {
+// After a move, the successors are the previous ones followed by the previous holder, without any that are down.
+func TestMoveKeepsSuccessors(t *testing.T) {
 	s := three(t)
 	for _, tt := range []struct {
 		name string
@@ -69,7 +71,7 @@ func TestMoveKeepsALine(t *testing.T) {
 		want []string
 	}{
 		{"a move", nil, []string{"c", "a"}},
-		{"a takeover", []Command{silent("a")}, []string{"c"}},
+		{"a takeover", []Command{failed("a")}, []string{"c"}},
 		{"c is dead", []Command{stopped("c")}, []string{"a"}},
 	} {
 		now := s
@@ -83,10 +85,14 @@ func TestMoveKeepsALine(t *testing.T) {
 	}
 }
 
-// A leader decides by a state that others may have changed by the time that its command is applied.
+// The state may change between the leader's decision and its commit.
 func TestMovesThatChangeNothing(t *testing.T) {
 	s := mustApply(t, three(t), stopped("c"))
-	for name, cmd := range map[string]Command{"to its holder": assign(s, "web", "a"), "to a dead node": assign(s, "web", "c"), "to a stranger": assign(s, "web", "x")} {
+	for name, cmd := range map[string]Command{
+		"to the holder":      assign(s, "web", "a"),
+		"to a stopped node":  assign(s, "web", "c"),
+		"to an unknown node": assign(s, "web", "x"),
+	} {
 		next, result := s.Apply(s.Index+1, cmd)
 		if result.Moved != 0 || next.LastGeneration != s.LastGeneration {
 			t.Errorf("%s: %d moved", name, result.Moved)

@@ -2,131 +2,137 @@ package state
 
 import (
 	"reflect"
-	"slices"
 	"time"
 )
 
-// Check is something that each node checks on itself, and that groups may depend on. Exactly one of the fields from
-// Script to Bond says what is checked.
+// Check is a health check that each node runs locally. Exactly one of the fields from Script to Bond is set, and selects
+// the kind of check.
 type Check struct {
 	Name      string        `json:"name"`
 	Script    *ScriptCheck  `json:"script,omitempty"`
-	TCP       string        `json:"tcp,omitempty"` // host:port that has to accept a connection
+	TCP       string        `json:"tcp,omitempty"` // host:port that must accept a connection
 	HTTP      *HTTPCheck    `json:"http,omitempty"`
 	Process   *ProcessCheck `json:"process,omitempty"`
-	File      string        `json:"file,omitempty"`      // the number in it, times the weight, is added to the priority
-	Interface string        `json:"interface,omitempty"` // that has to be up and running
+	File      string        `json:"file,omitempty"`      // file with a number; number × weight is added to the priority
+	Interface string        `json:"interface,omitempty"` // interface that must be up and have a carrier
 	Ping      *PingCheck    `json:"ping,omitempty"`
 	ARP       *ARPCheck     `json:"arp,omitempty"`
 	Bond      *BondCheck    `json:"bond,omitempty"`
-	About     About         `json:"about,omitempty"` // empty: AboutHost
+	About     About         `json:"about,omitempty"` // empty means AboutHost
 
 	Interval time.Duration `json:"interval"`
 	Timeout  time.Duration `json:"timeout"`
-	Rise     int           `json:"rise"`   // successes in a row that end a failure
-	Fall     int           `json:"fall"`   // failures in a row that make one
-	Weight   int           `json:"weight"` // of groups that name no other
-	// InitFail makes the check fail until its first run. Otherwise the node is not given a group before that run.
+	Rise     int           `json:"rise"`   // consecutive successes before the check counts as recovered
+	Fall     int           `json:"fall"`   // consecutive failures before the check counts as failing
+	Weight   int           `json:"weight"` // default for CheckUse.Weight
+	// InitFail makes the check start out as failing. Otherwise its result is unknown until the first run, and the node
+	// cannot acquire the groups that depend on it.
 	InitFail bool `json:"init_fail,omitempty"`
-	Reverse  bool `json:"reverse,omitempty"` // default for groups
+	Reverse  bool `json:"reverse,omitempty"` // default for CheckUse.Reverse
 }
 
-// About says what is to blame when a check fails.
+// Same reports whether c and other run the same test on the same schedule, so that the current result remains valid when
+// one replaces the other.
+func (c *Check) Same(other *Check) bool {
+	return reflect.DeepEqual(c.withoutScoring(), other.withoutScoring())
+}
+
+// withoutScoring returns a copy of c without the fields that only affect how a result is interpreted.
+func (c *Check) withoutScoring() Check {
+	test := *c
+	test.Weight = 0
+	test.Reverse = false
+	test.About = ""
+	return test
+}
+
+// About says what the failure of a check indicates.
 type About string
 
 // The values of About.
 const (
-	AboutHost    About = "host"    // the node that runs it
-	AboutRole    About = "role"    // nothing: another node has the role that it looks for, such as a database's primary
-	AboutOutside About = "outside" // something outside, such as the gateway, unless it answers another node
+	// AboutHost means that the node is unhealthy.
+	AboutHost About = "host"
+	// AboutRole means that another node has a role, such as database primary. The failure is not a fault.
+	AboutRole About = "role"
+	// AboutOutside means that a shared resource, such as the gateway, is unreachable. The failure counts against the
+	// node only if the check succeeds on another node.
+	AboutOutside About = "outside"
 )
 
-// ScriptCheck is a program that succeeds with exit status 0.
+// ScriptCheck is a program with its arguments. Exit status 0 means success.
 type ScriptCheck struct {
 	Path string   `json:"path" yaml:",alone"`
 	Args []string `json:"args,omitempty"`
 }
 
-// HTTPCheck is a URL that has to answer with a status.
+// HTTPCheck requires a GET request for URL to return Status.
 type HTTPCheck struct {
 	URL      string `json:"url" yaml:",alone"`
 	Status   int    `json:"status"`
-	Insecure bool   `json:"insecure,omitempty"` // certificates are not verified
+	Insecure bool   `json:"insecure,omitempty"` // skip verification of the server's certificate
 	Follow   bool   `json:"follow,omitempty"`   // follow redirects
-	// Certificate is a file on each node that has a certificate and its key, by which the service knows the node; empty: it asks for none.
+	// Certificate is the path, on each node, of a file with a client certificate and its key. It is optional.
 	Certificate string `json:"certificate,omitempty"`
 }
 
-// ProcessCheck is a process that has to run.
+// ProcessCheck requires a number of processes with a given name to be running.
 type ProcessCheck struct {
 	Name        string `json:"name" yaml:",alone"`
-	FullCommand bool   `json:"full_command,omitempty"` // Name is the whole command line
-	Quorum      int    `json:"quorum"`                 // at least so many
-	QuorumMax   int    `json:"quorum_max,omitempty"`   // at most so many; 0: no limit
+	FullCommand bool   `json:"full_command,omitempty"` // match Name against the whole command line
+	Quorum      int    `json:"quorum"`                 // minimum number of processes
+	QuorumMax   int    `json:"quorum_max,omitempty"`   // maximum number of processes; 0 means no limit
 }
 
-// PingCheck is an address that has to answer ICMP echo requests.
+// PingCheck requires an address to reply to ICMP echo requests.
 type PingCheck struct {
 	Address   string `json:"address" yaml:",alone"`
-	Interface string `json:"interface,omitempty"` // for the requests; empty: by the routes
-	Count     int    `json:"count"`               // requests per run, at most
-	Answers   int    `json:"answers"`             // how many have to be answered
+	Interface string `json:"interface,omitempty"` // outgoing interface; by default the routing table decides
+	Count     int    `json:"count"`               // maximum number of requests per run
+	Answers   int    `json:"answers"`             // number of replies required
 }
 
-// ARPCheck is an address on an interface's network that has to answer ARP, or IPv6 neighbour discovery.
+// ARPCheck requires a neighbour to reply to ARP or, for IPv6, to neighbour solicitations.
 type ARPCheck struct {
 	Address   string `json:"address" yaml:",alone"`
 	Interface string `json:"interface"`
 }
 
-// BondCheck is a bond or team that needs usable links.
+// BondCheck requires a bond or team device to have enough usable links.
 type BondCheck struct {
 	Name  string `json:"name" yaml:",alone"`
-	Links int    `json:"links,omitempty"` // at least so many; 0: all it has
+	Links int    `json:"links,omitempty"` // minimum number of links; 0 means all
 }
 
-// MaxWeight bounds a weight in both directions. Larger ones would change nothing, since priorities are from 1 to 254.
+// MaxWeight is the largest absolute value of a weight. Priorities range from 1 to 254, so a larger one would have no
+// further effect.
 const MaxWeight = 254
 
-// CheckUse is a group's dependence on a check, with keepalived's rules. A negative weight is added to the priority
-// while the check fails, a positive one while it succeeds. Reverse changes the sign of the weight, but not when it
-// counts. Without a weight a node cannot hold the group while the check fails, or with Reverse while it succeeds.
+// CheckUse makes a group depend on a check. The rules are those of keepalived:
+//
+//   - A negative weight is added to the priority while the check fails.
+//   - A positive weight is added while the check succeeds.
+//   - With weight 0, the node cannot hold the group while the check fails.
+//
+// Reverse negates the amount that is added, but does not change when it is added. With weight 0, Reverse excludes the
+// node while the check succeeds.
 type CheckUse struct {
 	Name    string `json:"name" yaml:",alone"`
 	Weight  int    `json:"weight"`
 	Reverse bool   `json:"reverse,omitempty"`
 }
 
-// Adds returns what the check adds to a priority in its present state, and the most that it can add.
+// Adds returns what the check adds to the priority for the given result, and the most that it adds for either result.
 func (u CheckUse) Adds(fails bool) (by, most int) {
-	weight := u.Weight
+	amount := u.Weight
 	if u.Reverse {
-		weight = -weight
+		amount = -amount
 	}
 	if fails == (u.Weight < 0) {
-		by = weight
+		by = amount
 	}
-	return by, max(weight, 0)
+	return by, max(amount, 0)
 }
 
-// Excludes reports whether a node cannot hold the group in the check's present state.
+// Excludes reports whether the given result prevents a node from holding the group.
 func (u CheckUse) Excludes(fails bool) bool { return u.Weight == 0 && fails != u.Reverse }
-
-// Same reports whether two versions of a check test the same thing in the same way, so that a result of one holds for
-// the other.
-func (c *Check) Same(other *Check) bool {
-	a, b := *c, *other
-	a.Weight, b.Weight, a.Reverse, b.Reverse, a.About, b.About = 0, 0, false, false, "", ""
-	return reflect.DeepEqual(a, b)
-}
-
-// LooksForRole reports whether a check fails on nodes that are well, because another one has a role.
-func (s *State) LooksForRole(check string) bool {
-	return s.Checks[check] != nil && s.Checks[check].About == AboutRole
-}
-
-// UsedOn reports whether a node may hold a group that depends on a check, so that it has to run it.
-func (s *State) UsedOn(node, check string) bool {
-	n := s.Nodes[node]
-	return n != nil && !n.IsWitness() && slices.ContainsFunc(s.Catalog().ByCheck[check], func(g *Group) bool { return g.Excludes(n) == "" })
-}

@@ -29,7 +29,7 @@ func TestChecksAreReplacedWithTheGroups(t *testing.T) {
 		t.Fatalf("checks are %v", s.Checks)
 	}
 	if !s.UsedOn("n1", "nginx") || s.UsedOn("n1", "spare") || s.UsedOn("n2", "nginx") {
-		t.Error("only a member runs a check, and only one that a group names")
+		t.Error("want only members to run checks, and only checks that a group uses")
 	}
 	s = mustApply(t, s, Command{SetGroups: &SetGroups{Groups: []Group{group("web", "10.0.0.1/24")}}})
 	if len(s.Checks) > 0 {
@@ -37,7 +37,7 @@ func TestChecksAreReplacedWithTheGroups(t *testing.T) {
 	}
 }
 
-// A node runs no check for groups that it can never hold.
+// A node does not run the checks of groups that it can never hold.
 func TestUsedOnFollowsPriorities(t *testing.T) {
 	g := withCheck("web", "nginx", 0, "10.0.0.1/24")
 	g.Priorities = map[string]int{"n1": 0}
@@ -54,7 +54,7 @@ func TestSetGroupsRefusesUnknownChecks(t *testing.T) {
 	}
 }
 
-// keepalived's reverse turns the sign of a weight, and what excludes a node; it does not turn when a weight counts.
+// As in keepalived, reverse negates the weight and inverts exclusion, but does not change when the weight applies.
 func TestReverse(t *testing.T) {
 	for _, tt := range []struct {
 		use             CheckUse
@@ -71,10 +71,10 @@ func TestReverse(t *testing.T) {
 		ok, most := tt.use.Adds(false)
 		fails, same := tt.use.Adds(true)
 		if ok != tt.ok || fails != tt.fails || most != tt.most || same != tt.most {
-			t.Errorf("%+v adds %d of %d while ok, %d of %d while it fails", tt.use, ok, most, fails, same)
+			t.Errorf("%+v adds %d (at most %d) on success and %d (at most %d) on failure", tt.use, ok, most, fails, same)
 		}
 		if tt.use.Excludes(false) != tt.bars || tt.use.Excludes(true) != tt.failBars {
-			t.Errorf("%+v excludes while ok: %v, while it fails: %v", tt.use, tt.use.Excludes(false), tt.use.Excludes(true))
+			t.Errorf("%+v excludes on success: %v, on failure: %v", tt.use, tt.use.Excludes(false), tt.use.Excludes(true))
 		}
 	}
 }

@@ -10,11 +10,14 @@ import (
 	"time"
 )
 
-// Command is one replicated change. Exactly one of the pointers is set; each is an operation.
+// Command is one entry of the Raft log. Exactly one of its pointer fields is set, and selects the operation.
 type Command struct {
-	Version int       `json:"v"`
-	At      time.Time `json:"at"`           // the leader's wall clock; only history and preferences depend on it
-	By      string    `json:"by,omitempty"` // the node that proposed it, or a user, see Who.Text
+	// Version is set by Encode. It must remain the first field; see DecodeCommand.
+	Version int `json:"v"`
+	// At is the leader's wall clock. Leases never depend on it.
+	At time.Time `json:"at"`
+	// By is the name of the proposing node, or a user in the format of [Actor.Text].
+	By string `json:"by,omitempty"`
 
 	Init          *Init          `json:"init,omitempty"`
 	Join          *Join          `json:"join,omitempty"`
@@ -40,109 +43,39 @@ type Command struct {
 	Recover       *Recover       `json:"recover,omitempty"`
 }
 
-// Init founds the cluster with its first node.
-type Init struct {
-	Cluster string  `json:"cluster"`
-	Profile Profile `json:"profile"`
-	Node    Node    `json:"node"`
+// operation is the payload of a Command. If apply returns an error, the change is discarded.
+type operation interface{ apply(c *change) error }
+
+// DecodeCommand parses an entry of the Raft log. It rejects unknown fields, because a node that applied only part of a
+// command would diverge from the others. It returns a [*TooOldError] if the command's version is unsupported.
+func DecodeCommand(data []byte) (Command, error) {
+	dec := json.NewDecoder(bytes.NewReader(data))
+	dec.DisallowUnknownFields()
+	var c Command
+	err := dec.Decode(&c) // Version comes first, so it is set even if a later field is unknown.
+	version := c.Version
+	if c.SetVersion != nil {
+		version = max(version, c.SetVersion.Version)
+	}
+	switch {
+	case version > CommandVersion:
+		return Command{}, &TooOldError{Needs: version, MaxCommandVersion: CommandVersion, What: "command"}
+	case err != nil:
+		return Command{}, fmt.Errorf("decode command: %w", err)
+	case c.Version < 1:
+		return Command{}, fmt.Errorf("decode command: invalid version %d", c.Version)
+	}
+	return c, nil
 }
 
-// Join makes a node a member, or updates the addresses of one with the same instance.
-type Join struct {
-	Node Node `json:"node"`
-}
-
-// Leave begins the removal of a member. It stays a member, and votes, until Raft's configuration is without it. Then
-// the leader removes it.
-type Leave struct {
-	Node string `json:"node"`
-	// Instance is set if another data directory takes the member's place. Then it names the member's own, whose daemon must
-	// not run.
-	DataDirID string `json:"data_dir_id,omitempty"`
-}
-
-// Remove removes a member whose daemon does not run.
-type Remove struct {
-	Node string `json:"node"`
-}
-
-// Assign moves groups between nodes.
-type Assign struct {
-	Moves []Move `json:"moves"`
-}
-
-// Move assigns groups to a node. Groups that go to the same node for the same reason share one Move, so that an entry for a
-// thousand of them is small.
-type Move struct {
-	Groups []Expected `json:"groups"`
-	To     string     `json:"to,omitempty"` // empty: to no node
-	Reason Reason     `json:"reason"`
-	Pin    bool       `json:"pin,omitempty"` // an operator decided this; the groups stay until To gets worse
-	// Deficit is how much To's priority lacks at present; see Assignment.
-	Deficit int `json:"deficit,omitempty"`
-	// Fault says that the former holder lost the groups by its own fault.
-	Fault bool `json:"fault,omitempty"`
-}
-
-// Expected names a group and the serial that its assignment had when the move was decided. If the serial has changed
-// since, the group is not moved.
-type Expected struct {
-	Group      string `json:"g"`
-	Generation uint64 `json:"s"`
-}
-
-// SetGroups replaces all groups and checks.
-type SetGroups struct {
-	// Revision is the SpecIndex that the change is based on; nil: any.
-	Revision *uint64 `json:"revision,omitempty"`
-	Groups   []Group `json:"groups"`
-	Checks   []Check `json:"checks,omitempty"`
-}
-
-// Drain makes a node release everything, or permits it to hold groups again.
-type Drain struct {
-	Node string `json:"node"`
-	On   bool   `json:"on"`
-}
-
-// SetRole sets the role that an operator chose for a member.
-type SetRole struct {
-	Node string `json:"node"`
-	Role Role   `json:"role,omitempty"` // Voter, Learner, Witness or Auto
-}
-
-// Encode returns the command as it is in the Raft log.
+// Encode serializes the command for the Raft log, using the lowest version that can represent it.
 func (c Command) Encode() ([]byte, error) {
 	c.Version = c.MinVersion()
 	return json.Marshal(c)
 }
 
-// DecodeCommand reads a command from the Raft log. It fails if this build does not know all of it: applying a part
-// would give this node another state than the others.
-func DecodeCommand(data []byte) (Command, error) {
-	dec := json.NewDecoder(bytes.NewReader(data))
-	dec.DisallowUnknownFields()
-	var c Command
-	err := dec.Decode(&c) // after an unknown field, c has the version nevertheless: that field is the first
-	needs := c.Version
-	if c.SetVersion != nil {
-		needs = max(needs, c.SetVersion.Version)
-	}
-	switch {
-	case needs > CommandVersion:
-		return Command{}, &TooOldError{Needs: needs, MaxCommandVersion: CommandVersion, What: "command"}
-	case err != nil:
-		return Command{}, fmt.Errorf("decode command: %w", err)
-	case c.Version < 1:
-		return Command{}, fmt.Errorf("decode command: it says version %d", c.Version)
-	}
-	return c, nil
-}
-
-// operation is the change that a command makes. If apply returns an error, it changes nothing.
-type operation interface{ apply(c *change) error }
-
-// operation returns the command's operation with its name; nil if it has none.
+// operation returns the first operation that is set, and its name. Any further ones are never applied, so every method
+// that classifies a command must go through this one.
 func (c Command) operation() (string, operation) {
 	v := reflect.ValueOf(c)
 	for i := range v.NumField() {
@@ -160,10 +93,10 @@ func (c Command) Name() string {
 	return name
 }
 
-// Subject returns the node that a command only records something about: that it has started or ended, what it has seen, or that it has
-// taken over. A node repeats such a command until it has an answer. For other commands the result is empty.
+// Subject returns the node that a status command is about, and "" for any other command. A status command records a fact
+// about one node, such as its start, its shutdown or a takeover. Nodes retry such commands until they are acknowledged.
 func (c Command) Subject() string {
-	_, op := c.operation() // of several, only this one would be applied
+	_, op := c.operation()
 	switch op := op.(type) {
 	case *Started:
 		return op.Node
@@ -187,16 +120,18 @@ func (c Command) Subject() string {
 	return ""
 }
 
-// IsOpenToWitness reports whether a witness may propose a command: it is about that witness, and moves no group.
+// IsOpenToWitness reports whether the named witness may propose c. A witness may only report on itself, and may not move
+// groups.
 func (c Command) IsOpenToWitness(witness string) bool {
 	_, op := c.operation()
-	if assign, is := op.(*Assign); is {
-		return len(assign.Moves) == 0 // it only asks for the newest state
+	if assign, ok := op.(*Assign); ok {
+		return len(assign.Moves) == 0 // An empty Assign serves as a read barrier.
 	}
 	return c.Subject() == witness
 }
 
-// IsOutdatedIn reports whether a state has what a node repeats, or has overtaken it.
+// IsOutdatedIn reports whether c is a status command that s already reflects or has superseded. The leader uses it to
+// keep retries out of the log.
 func (c Command) IsOutdatedIn(s *State) bool {
 	_, op := c.operation()
 	switch op := op.(type) {
@@ -208,8 +143,12 @@ func (c Command) IsOutdatedIn(s *State) bool {
 	case *Explain:
 		return !s.IsUnexplained(op.Why.Node)
 	case *Assign:
-		stands := func(e Expected) bool { a := s.Assignments[e.Group]; return a == nil || a.Generation <= e.Generation }
-		return c.Subject() != "" && !slices.ContainsFunc(op.Moves, func(m Move) bool { return slices.ContainsFunc(m.Groups, stands) })
+		mayApply := func(e Expected) bool {
+			a := s.Assignments[e.Group]
+			return a == nil || a.Generation <= e.Generation
+		}
+		anyMayApply := slices.ContainsFunc(op.Moves, func(m Move) bool { return slices.ContainsFunc(m.Groups, mayApply) })
+		return c.Subject() != "" && !anyMayApply
 	}
 	return false
 }

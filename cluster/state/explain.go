@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// Explain says why others did not hear a node when they took over its groups. The node says so when it is back. If the log
-// has its daemon as ended, Started says it instead.
+// Explain supplies the real cause of a failover. Other nodes know only that a node stopped responding; the node itself
+// can tell why once it is back. If the node was declared failed in the meantime, it uses Started.Why instead.
 type Explain struct {
-	Why Reason `json:"why"` // has the node
+	Why Reason `json:"why"` // Why.Node is the node that failed
 }
 
 func (e Explain) apply(c *change) error {
@@ -18,12 +18,12 @@ func (e Explain) apply(c *change) error {
 	return nil
 }
 
-// IsUnexplained reports whether the history says that a node fell silent, and not yet why.
+// IsUnexplained reports whether the history contains a failover from node whose cause is still unknown.
 func (s *State) IsUnexplained(node string) bool {
-	return slices.ContainsFunc(s.History, func(e *Event) bool { return e.Why.isSilence(node) })
+	return slices.ContainsFunc(s.History, func(e *Event) bool { return e.Why.isUnexplainedFailure(node) })
 }
 
-// LostAt returns when a node was last taken for dead; zero if the history does not say.
+// LostAt returns when a node was last declared failed. It returns the zero time if the history has no such event.
 func (s *State) LostAt(node string) time.Time {
 	for _, e := range slices.Backward(s.History) {
 		if e.Kind == EventLost && e.Node == node {
@@ -33,31 +33,36 @@ func (s *State) LostAt(node string) time.Time {
 	return time.Time{}
 }
 
-func (r Reason) isSilence(node string) bool { return r.Cause == NodeFailed && r.Node == node }
-
-// explain replaces the reason "it fell silent" of moves by what the node itself says, and reports whether there were such
-// moves. If so, the caller has to record an event about the node: readers of the history then read the moves again.
+// explain replaces the cause NodeFailed for why.Node in the assignments and the history, and reports whether the history
+// changed. If it did, the caller must record an event about the node, which tells readers to read the history again.
 func (c *change) explain(why Reason) bool {
-	if why.Cause == "" || !c.IsUnexplained(why.Node) {
+	if why.Cause == "" {
 		return false
 	}
-	better := func(r Reason) Reason {
-		r.Cause, r.Detail, r.For = why.Cause, why.Detail, why.For
-		return r
+	// An orderly shutdown or a cluster-wide outage is not the node's fault, and must not count as flapping.
+	blameless := why.Cause == NodeStopped || why.Cause == QuorumLost
+	for group, old := range c.Assignments {
+		if !old.Reason.isUnexplainedFailure(why.Node) {
+			continue
+		}
+		a := c.assignment(group)
+		a.Reason = a.Reason.withCause(why)
+		if blameless {
+			last := a.LastLoss(why.Node)
+			a.forgetLosses(func(l Loss) bool { return l == last })
+		}
+	}
+
+	if !c.IsUnexplained(why.Node) {
+		return false
 	}
 	c.History = slices.Clone(c.History)
 	for i, e := range c.History {
-		if e.Why.isSilence(why.Node) {
+		if e.Why.isUnexplainedFailure(why.Node) {
 			next := *e
-			next.Why, next.Fault = better(e.Why), e.Fault && why.Cause != NodeStopped
+			next.Why = e.Why.withCause(why)
+			next.Fault = e.Fault && why.Cause != NodeStopped
 			c.History[i] = &next
-		}
-	}
-	for name, a := range c.Assignments {
-		if a.Reason.isSilence(why.Node) {
-			next := *a
-			next.Reason = better(a.Reason)
-			c.assignments()[name] = &next
 		}
 	}
 	return true

@@ -7,7 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// FuzzDecodeCommand: whatever is in the log, it is refused or applied, and is the same after it was written again.
+// Any log entry is either rejected or survives a round trip through Encode, and applying it does not panic.
 func FuzzDecodeCommand(f *testing.F) {
 	for _, cmd := range founded() {
 		text, err := cmd.Encode()
@@ -19,7 +19,7 @@ func FuzzDecodeCommand(f *testing.F) {
 	for _, text := range []string{
 		`{"v":1,"at":"2026-01-02T12:00:00Z","assign":{"moves":[{"groups":[{"g":"web","s":1}],"to":"a","reason":"x"}]}}`,
 		`{"v":1,"at":"2026-01-02T12:00:00Z","ended":{"processes":[{"node":"a","incarnation":"r-a"}],"failed":true}}`,
-		`{"v":1,"at":"2026-01-02T12:00:00Z","set_lines":{"next":{"web":["b","a"],"x":null}}}`,
+		`{"v":1,"at":"2026-01-02T12:00:00Z","set_successors":{"next":{"web":["b","a"],"x":null}}}`,
 		`{"v":4,"at":"2026-01-02T12:00:00Z","restore":{"groups":[{"name":"x"}],"profile":{"renew":80000000,"lease":250000000,"margin":10000000},"last_generation":9}}`,
 	} {
 		f.Add([]byte(text))
@@ -35,17 +35,17 @@ func FuzzDecodeCommand(f *testing.F) {
 		}
 		text, err := cmd.Encode()
 		if err != nil {
-			return // a time that JSON does not have, say
+			return // For example, a time that JSON cannot represent.
 		}
 		again, err := DecodeCommand(text)
 		if err != nil {
 			t.Fatalf("%v: %s", err, text)
 		}
-		// What both lead to is compared, since an empty list may be a missing one.
+		// Compare the resulting states instead of the commands, in which nil and empty lists differ.
 		one, _ := base.Apply(100, cmd)
 		two, _ := base.Apply(100, again)
 		if d := cmp.Diff(encoded(t, one), encoded(t, two)); d != "" {
-			t.Fatalf("(-read +written and read)\n%s", d)
+			t.Fatalf("state differs (-original +round trip):\n%s", d)
 		}
 	})
 }

@@ -10,44 +10,41 @@ import (
 	"vipd/vip/iproute"
 )
 
-// Group is a set of addresses that move together. Its keys are those of the specification, in that order.
+// Group is a set of virtual IPs that move together. Its JSON keys are those of the specification, in the same order.
 type Group struct {
 	Name         string         `json:"name"`
-	Interface    string         `json:"interface,omitempty"` // of addresses that name none
+	Interface    string         `json:"interface,omitempty"` // default for Address.Interface
 	Addresses    []Address      `json:"addresses" yaml:",lines"`
-	Priority     int            `json:"priority"`             // of nodes that Priorities does not name; 1..254
-	Priorities   map[string]int `json:"priorities,omitempty"` // 0: the node never holds the group
+	Priority     int            `json:"priority"`             // 1..254, for nodes not in Priorities
+	Priorities   map[string]int `json:"priorities,omitempty"` // by node name; 0 excludes the node
 	Preempt      bool           `json:"preempt"`
 	PreemptDelay time.Duration  `json:"preempt_delay,omitempty"`
-	// LinkWeight is subtracted from a node's priority for each missing member of the bonds below the addresses. Nil:
-	// the default when a holder has to be found, and nothing while the node holds the group.
+	// LinkWeight is subtracted from a node's priority for each missing member of a bond that carries the addresses. If
+	// it is nil, a default applies when a new holder is chosen, but the current holder is not penalized.
 	LinkWeight   *int       `json:"link_weight,omitempty"`
 	OnQuorumLoss QuorumLoss `json:"on_quorum_loss,omitempty"`
 	Guard        Guard      `json:"guard,omitempty"`
-	// Routed says that routers learn from the holder's routing daemon where the addresses are, and not from ARP.
+	// Routed is set if the holder's routing daemon announces the addresses, instead of ARP.
 	Routed bool `json:"routed,omitempty"`
-	// Probe asks the network first whether another host has an address that is new to the cluster, or was free during an outage of it.
-	// Groups with VRRP never do.
+	// Probe enables address conflict detection (RFC 5227) for new addresses; see NeedsConflictProbe.
 	Probe  bool       `json:"probe,omitempty"`
-	VRRP   *VRRP      `json:"vrrp,omitempty"`   // nil: the addresses are not shared with VRRP routers outside
+	VRRP   *VRRP      `json:"vrrp,omitempty"`   // set to share the addresses with external VRRP routers
 	Checks []CheckUse `json:"checks,omitempty"` // sorted by name
-	// Together names a set of groups that are always on the same node; empty: the group moves by itself.
+	// Together names a set of groups that always share a node (affinity).
 	Together string `json:"together,omitempty"`
 	Apart    Apart  `json:"apart,omitzero"`
-	// Nodes are the only ones that may hold the group, and Selector has the labels that a node needs; empty: any node
-	// may.
+	// Nodes and Selector restrict the holder by name and by labels. Empty values impose no restriction.
 	Nodes    []string          `json:"nodes,omitempty"`
 	Selector map[string]string `json:"selector,omitempty"`
-	// Balance lets the group move to a node of equal priority that holds fewer groups, under the same conditions as
-	// to a better node.
+	// Balance allows preemption by a node of equal priority that holds fewer groups.
 	Balance bool `json:"balance,omitempty"`
-	// Damping is how long a node that lost the group too often has to be stable before it is preferred again. Nil:
-	// the default; 0: no damping.
+	// Damping is how long a flapping node must be stable before it is preferred again. Nil selects the default, and 0
+	// disables damping.
 	Damping *time.Duration  `json:"damping,omitempty"`
-	Routes  []iproute.Route `json:"routes,omitempty" yaml:",lines"` // on the node that has the group's addresses
+	Routes  []iproute.Route `json:"routes,omitempty" yaml:",lines"` // installed on the holder
 	Rules   []iproute.Rule  `json:"rules,omitempty" yaml:",lines"`
-	Notify  *Notify         `json:"notify,omitempty"` // nil: no scripts run
-	// Attach has the network around the hosts, such as that of a cloud, send the addresses to the holder; nil: nobody has to be asked.
+	Notify  *Notify         `json:"notify,omitempty"`
+	// Attach is an optional script that directs the surrounding network, typically a cloud's, to the new holder.
 	Attach *ScriptCheck `json:"attach,omitempty"`
 	// Prepare must succeed on a new holder before that node serves the addresses. It may be nil.
 	Prepare *Hook `json:"prepare,omitempty"`
@@ -58,33 +55,31 @@ type Group struct {
 	KeepConnections bool `json:"keep_connections,omitempty"`
 }
 
-// Apart keeps the groups of a set on different nodes. As a preference it comes before priorities, but yields if a
-// group would have no holder otherwise.
+// Apart keeps the groups of a set on different nodes (anti-affinity). It takes precedence over priorities.
 type Apart struct {
-	Set    string `json:"set" yaml:",alone"` // name of the set; empty: none
-	Strict bool   `json:"strict,omitempty"`  // it never yields
+	Set    string `json:"set" yaml:",alone"` // empty if the group is in no set
+	Strict bool   `json:"strict,omitempty"`  // leave a group unassigned rather than share a node
 }
 
-// Guard determines what is blocked for a group's addresses on nodes that do not hold the group, whatever program added
-// them.
+// Guard selects which traffic of a group's addresses the fence blocks on nodes that do not hold the group.
 type Guard string
 
 // The values of Guard.
 const (
-	GuardAll Guard = ""    // everything
-	GuardARP Guard = "arp" // answers to ARP and neighbour discovery; these nodes may receive and send packets
+	GuardAll Guard = ""    // all traffic
+	GuardARP Guard = "arp" // only ARP and neighbour discovery replies
 )
 
-// QuorumLoss says what nodes that lost the majority do with a group.
+// QuorumLoss selects what happens to a group on nodes that have lost quorum.
 type QuorumLoss string
 
 // The values of QuorumLoss.
 const (
-	QuorumLossRelease QuorumLoss = ""     // release it
-	QuorumLossVRRP    QuorumLoss = "vrrp" // elect a holder by VRRP among the nodes that reach each other
+	QuorumLossRelease QuorumLoss = ""     // release the addresses
+	QuorumLossVRRP    QuorumLoss = "vrrp" // elect a holder by VRRP within the partition
 )
 
-// PriorityOn returns the configured priority of a node; 0: it must never hold the group.
+// PriorityOn returns a node's configured priority. A node with priority 0 never holds the group.
 func (g *Group) PriorityOn(node string) int {
 	if p, ok := g.Priorities[node]; ok {
 		return p
@@ -92,7 +87,7 @@ func (g *Group) PriorityOn(node string) int {
 	return g.Priority
 }
 
-// Excludes returns why a node may never hold the group, whatever its health; "" if it may.
+// Excludes returns why the specification bars a node from holding the group, or "" if it does not.
 func (g *Group) Excludes(n *Node) string {
 	if g.PriorityOn(n.Name) == 0 {
 		return "its priority is 0"
@@ -100,21 +95,22 @@ func (g *Group) Excludes(n *Node) string {
 	if len(g.Nodes) > 0 && !slices.Contains(g.Nodes, n.Name) {
 		return "the group's `nodes` do not name it"
 	}
-	if len(g.Selector) == 0 { // as mostly; sorting nothing would still cost
+	if len(g.Selector) == 0 { // Skip the allocation below in the common case.
 		return ""
 	}
 	for _, key := range slices.Sorted(maps.Keys(g.Selector)) {
-		if want, is := g.Selector[key], n.Labels[key]; is != want {
-			return fmt.Sprintf("its label %s is %q, and the group wants %s: %s", key, is, key, want)
+		if got, want := n.Labels[key], g.Selector[key]; got != want {
+			return fmt.Sprintf("its label %s is %q, but the group selects %s: %s", key, got, key, want)
 		}
 	}
 	return ""
 }
 
-// NeedsConflictProbe reports whether new addresses are held only when no other host has them. Those of VRRP are shared on purpose.
+// NeedsConflictProbe reports whether a node must verify that no other host uses an address before serving it. VRRP
+// groups are exempt, because they share their addresses by design.
 func (g *Group) NeedsConflictProbe() bool { return g.Probe && g.VRRP == nil }
 
-// IPs returns the group's addresses without their prefix lengths, in the order given.
+// IPs returns the group's addresses without prefix lengths, in specification order.
 func (g *Group) IPs() []netip.Addr {
 	ips := make([]netip.Addr, len(g.Addresses))
 	for i, a := range g.Addresses {
@@ -123,17 +119,7 @@ func (g *Group) IPs() []netip.Addr {
 	return ips
 }
 
-// VirtualAddresses returns the addresses of all groups.
-func (s *State) VirtualAddresses() map[netip.Addr]bool {
-	known := s.Catalog().ByAddress
-	all := make(map[netip.Addr]bool, len(known))
-	for ip := range known {
-		all[ip] = true
-	}
-	return all
-}
-
-// Advertised returns the addresses that the group's adverts list, in order.
+// Advertised returns the addresses that the group's VRRP advertisements list, in specification order.
 func (g *Group) Advertised() []netip.Addr {
 	ips := g.IPs()
 	if g.VRRP == nil {
@@ -142,68 +128,47 @@ func (g *Group) Advertised() []netip.Addr {
 	return slices.DeleteFunc(ips, func(ip netip.Addr) bool { return slices.Contains(g.VRRP.Excluded, ip) })
 }
 
-// BestPriority returns the highest priority of a group on any member, alive or not; the group's default if there is
-// none.
-func (s *State) BestPriority(g *Group) int {
-	best := 0
-	for name, n := range s.Nodes {
-		if !n.IsWitness() && g.Excludes(n) == "" {
-			best = max(best, g.PriorityOn(name))
-		}
-	}
-	if best == 0 {
-		return g.Priority
-	}
-	return best
-}
-
-// GroupOf returns the group that an address belongs to; nil: it is no virtual one.
-func (s *State) GroupOf(ip netip.Addr) *Group {
-	if groups := s.Catalog().ByAddress[ip]; len(groups) > 0 {
-		return groups[0]
-	}
-	return nil
-}
-
-// Unique returns what no other address of the cluster may be: a link-local one belongs to its link, so each may have its fe80::1.
-func (a Address) Unique() netip.Addr {
-	if ip := a.Prefix.Addr(); !ip.Is6() || !ip.IsLinkLocalUnicast() {
-		return ip
-	}
-	return a.Prefix.Addr().WithZone(a.Interface)
-}
-
-// Address is one virtual address.
+// Address is one virtual IP.
 type Address struct {
-	Prefix    netip.Prefix `json:"address" yaml:",alone"` // with the host part, as 192.168.1.100/24
+	Prefix    netip.Prefix `json:"address" yaml:",alone"` // includes the host part: 192.168.1.100/24
 	Interface string       `json:"interface"`
-	Label     string       `json:"label,omitempty"` // IPv4 only, at most 15 bytes, starting with the interface's name
+	Label     string       `json:"label,omitempty"` // IPv4 only; at most 15 bytes, starting with the interface name
 
-	Peer          netip.Addr `json:"peer,omitzero"`           // the other end of a point-to-point link
+	Peer          netip.Addr `json:"peer,omitzero"`           // remote end of a point-to-point link
 	Broadcast     netip.Addr `json:"broadcast,omitzero"`      // IPv4 only
-	Scope         string     `json:"scope,omitempty"`         // IPv4 only: link, host, site or a number; empty: global
-	NoPrefixRoute bool       `json:"noprefixroute,omitempty"` // it brings no connected route
-	PreferredLft  string     `json:"preferred_lft,omitempty"` // other than its family's default: 0 (IPv4), forever (IPv6)
+	Scope         string     `json:"scope,omitempty"`         // IPv4 only: link, host, site or a number; empty is global
+	NoPrefixRoute bool       `json:"noprefixroute,omitempty"` // do not add a connected route
+	PreferredLft  string     `json:"preferred_lft,omitempty"` // set if not the family's default: 0 (IPv4), forever (IPv6)
 }
 
-// VRRP says how a group shares its addresses with VRRP routers outside the cluster, which see the cluster as one
-// router. Adverts leave through the group's interface. The group's Preempt and PreemptDelay say if and when it takes
-// the addresses from a master of lower priority.
+// Unique returns the key under which the address must be unique in the cluster. For an IPv6 link-local address the key
+// includes the interface as its zone, so that every link can have its own fe80::1.
+func (a Address) Unique() netip.Addr {
+	ip := a.Prefix.Addr()
+	if ip.Is6() && ip.IsLinkLocalUnicast() {
+		return ip.WithZone(a.Interface)
+	}
+	return ip
+}
+
+// VRRP configures a group that shares its addresses with external VRRP routers, to which the cluster appears as a
+// single router. Advertisements are sent on the group's interface. The group's Preempt and PreemptDelay also govern
+// preemption of an external master.
 type VRRP struct {
 	RouterID  uint8         `json:"virtual_router_id"` // 1..255
 	Version   uint8         `json:"version"`           // 2 or 3
 	AdvertInt time.Duration `json:"advert_int"`        // whole seconds in version 2, centiseconds in version 3
 	AuthPass  string        `json:"auth_pass,omitempty"`
-	// Priority is what the cluster advertises, 1..255; 0: the highest that the group has on any node.
+	// Priority is the advertised priority, 1..255. If it is 0, the group's highest priority on any node is used.
 	Priority int `json:"priority,omitempty"`
-	// UnicastPeers get adverts by unicast; none: multicast. A node leaves out its own address.
+	// UnicastPeers switches from multicast to unicast advertisements. Each node skips its own address.
 	UnicastPeers []netip.Addr `json:"unicast_peers,omitempty"`
-	// MinTTL is the least TTL of the peers' adverts; 0: any. 255 drops what a router forwarded.
+	// MinTTL is the lowest TTL accepted from unicast peers. 255 rejects routed packets, and 0 accepts all.
 	MinTTL uint8 `json:"min_ttl,omitempty"`
-	// Excluded are addresses of the group that adverts do not list.
+	// Excluded lists addresses of the group that advertisements omit.
 	Excluded []netip.Addr `json:"excluded,omitempty"`
-	// ChecksumAsV2 forms version 3's checksum over IPv4 without a pseudo-header, as RFC 9568 wants it and
-	// keepalived does on request.
+	// ChecksumAsV2 computes the VRRPv3 checksum for IPv4 without a pseudo-header. RFC 9568 specifies this, but
+	// keepalived does it only on request.
 	ChecksumAsV2 bool `json:"v3_checksum_as_v2,omitempty"`
 	// VirtualMAC puts the group's addresses on a macvlan with the protocol's MAC address (RFC 9568 section 7.3).
 	VirtualMAC bool `json:"virtual_mac,omitempty"`
@@ -211,18 +176,18 @@ type VRRP struct {
 	VirtualMACName string `json:"virtual_mac_name,omitempty"`
 }
 
-// Notify names the scripts that run on a node when its role for a group changes: it became the holder, could become
-// it, could not, or no longer has anything to do with the group. Any runs for each of these.
+// Notify lists the scripts that run when a node's role for a group changes. The roles are keepalived's: MASTER holds
+// the group, BACKUP could take over, FAULT could not, and STOP is no longer involved. Any runs on every transition.
 type Notify struct {
 	Master  *ScriptCheck  `json:"master,omitempty"`
 	Backup  *ScriptCheck  `json:"backup,omitempty"`
 	Fault   *ScriptCheck  `json:"fault,omitempty"`
 	Stop    *ScriptCheck  `json:"stop,omitempty"`
 	Any     *ScriptCheck  `json:"any,omitempty"`
-	Timeout time.Duration `json:"timeout"` // of each script
+	Timeout time.Duration `json:"timeout"` // for each script
 }
 
-// Scripts returns the scripts that run because a node has the group, or has not, by their keys.
+// Scripts returns all of the group's scripts by their keys in the specification.
 func (g *Group) Scripts() map[string]*ScriptCheck {
 	all := map[string]*ScriptCheck{}
 	for key, script := range g.Notify.Scripts() {
@@ -240,7 +205,7 @@ func (g *Group) Scripts() map[string]*ScriptCheck {
 	return all
 }
 
-// Scripts returns the scripts by their keys; n may be nil.
+// Scripts returns the configured scripts by key. It returns nil for a nil Notify.
 func (n *Notify) Scripts() map[string]*ScriptCheck {
 	if n == nil {
 		return nil

@@ -44,7 +44,7 @@ func TestHistoryOfAFailover(t *testing.T) {
 	s := history(t, founded()...)
 	s = mustApply(t, s, assign(s, "web", "a"))
 	serial := s.Assignments["web"].Generation
-	s = mustApply(t, s, silent("a"))
+	s = mustApply(t, s, failed("a"))
 	s = mustApply(t, s, assign(s, "web", "b"))
 	carried := note(RecordEvents{Node: "b", Seq: 1, Active: []GroupActive{{Group: "web", Generation: s.Assignments["web"].Generation, Downtime: 410 * time.Millisecond}}})
 	s = mustApply(t, s, carried)
@@ -54,8 +54,8 @@ func TestHistoryOfAFailover(t *testing.T) {
 	s = mustApply(t, s, note(RecordEvents{Node: "b", Seq: 3, Active: []GroupActive{{Group: "web", Generation: serial}}}))
 	tellsOf(t, s,
 		"holder web a test",
-		"lost a a majority of the voters does not hear it",
-		"holder web a a: it fell silent",
+		"lost a no longer heard by a quorum of voters",
+		"holder web a a stopped responding",
 		"holder web a b test",
 		"active web a b 410ms",
 	)
@@ -221,12 +221,12 @@ func TestHistoryTellsOfFaults(t *testing.T) {
 			t.Errorf("(-want +got):\n%s", diff)
 		}
 	}
-	s = mustApply(t, s, Command{Started: &Started{Process: runOf("n1"), DataDirID: "i"}})
+	s = mustApply(t, s, Command{Started: &Started{Process: processOf("n1"), DataDirID: "i"}})
 	s = given(given(s, "n1", false), "", false)
 	tells(s)
 	s = given(given(s, "n1", false), "", true)
 	tells(s, "n1 web")
 	s = given(s, "n1", false)
-	s = mustApply(t, s, Command{At: at.Add(time.Minute), Ended: silent("n1").Ended})
+	s = mustApply(t, s, Command{At: at.Add(time.Minute), Ended: failed("n1").Ended})
 	tells(s, "n1 web", "n1 db", "n1 web")
 }

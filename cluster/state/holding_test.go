@@ -8,9 +8,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// A node holds what was promised to it, whoever has the group by the log, and address by address.
+// A node may serve exactly the addresses that were promised to it, regardless of the assignment in the log.
 func TestAllocationFollowsPromises(t *testing.T) {
-	s := serving(t) // a: web, which is .1 and .2; b: db, which is .3
+	s := serving(t) // a holds web (.1 and .2), and b holds db (.3).
 	for _, tt := range []struct {
 		node             string
 		promised         []string
@@ -35,7 +35,7 @@ func byGroup(t *testing.T, s *State, list []Holding) (addresses map[string][]str
 	t.Helper()
 	for _, h := range list {
 		if h.Generation != s.Assignments[h.Group].Generation {
-			t.Errorf("%s has serial %d", h.Group, h.Generation)
+			t.Errorf("%s has generation %d", h.Group, h.Generation)
 		}
 		for _, a := range h.Addresses {
 			if addresses == nil {
@@ -47,7 +47,7 @@ func byGroup(t *testing.T, s *State, list []Holding) (addresses map[string][]str
 	return addresses
 }
 
-func TestWhoRunsAndHasWhat(t *testing.T) {
+func TestRunningAndAssignedTo(t *testing.T) {
 	s := mustApply(t, serving(t), stopped("b"))
 	if diff := cmp.Diff(map[string]bool{"a": true}, s.Running()); diff != "" {
 		t.Errorf("running (-want +got):\n%s", diff)

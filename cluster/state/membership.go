@@ -2,9 +2,16 @@ package state
 
 import "fmt"
 
+// Init creates the cluster with its first member.
+type Init struct {
+	Cluster string  `json:"cluster"`
+	Profile Profile `json:"profile"`
+	Node    Node    `json:"node"`
+}
+
 func (i Init) apply(c *change) error {
 	if c.Cluster != "" {
-		return fmt.Errorf("%w: its id is %s", ErrExists, c.Cluster)
+		return fmt.Errorf("%w: its ID is %s", ErrExists, c.Cluster)
 	}
 	if err := i.Profile.apply(c); err != nil {
 		return err
@@ -14,53 +21,76 @@ func (i Init) apply(c *change) error {
 	return Join{Node: i.Node}.apply(c)
 }
 
+// Join adds a member. For an existing member with the same data directory, it updates the addresses and labels.
+type Join struct {
+	Node Node `json:"node"`
+}
+
 func (j Join) apply(c *change) error {
 	n := j.Node
 	if n.Name == "" || n.DataDirID == "" {
-		return fmt.Errorf("%w: a node needs a name and an instance", ErrInvalid)
+		return fmt.Errorf("%w: a node needs a name and a data directory ID", ErrInvalid)
 	}
-	next := Node{Name: n.Name, DataDirID: n.DataDirID, Wanted: n.Wanted, Joined: c.at}
 	if err := c.CheckNameFree(n.Name, n.DataDirID); err != nil {
 		return err
 	}
-	if old := c.Nodes[n.Name]; old != nil {
-		if next = *old; c.RunsElsewhere(n) {
-			return fmt.Errorf("%s may still be alive at %s: %w", n.Name, old.Address, ErrRunning)
-		}
+	if c.RunsElsewhere(n) {
+		return fmt.Errorf("%s may still be alive at %s: %w", n.Name, c.Nodes[n.Name].Address, ErrRunning)
 	}
-	if c.Nodes[n.Name] == nil {
+	next := Node{Name: n.Name, DataDirID: n.DataDirID, Wanted: n.Wanted, Joined: c.at}
+	if old := c.Nodes[n.Name]; old != nil {
+		next = *old
+	} else {
 		c.record(Event{Kind: EventJoined, Node: n.Name, Reason: "at " + n.Address})
 	}
-	next.Gossip, next.Address, next.Labels, next.Leaving = n.Gossip, n.Address, n.Labels, false
+	next.Gossip = n.Gossip
+	next.Address = n.Address
+	next.Labels = n.Labels
+	next.Leaving = false
 	c.Nodes[n.Name] = &next
 	return nil
 }
 
-// RunsElsewhere reports whether a member that asks from a new address may still run at its former one: a copy of its data
-// directory on another host would ask for the same. With two voters, the end of the former process could not be committed
-// before the new address is known. So there the node that admits the member makes sure that nobody answers at the former
-// address.
+// RunsElsewhere reports whether a member that rejoins from a new address may still be running at its old one. The
+// request could then come from a copy of its data directory.
+//
+// A cluster with two voters is exempt, because it cannot commit the end of the old process before it learns the new
+// address. There, the admitting node verifies that nothing responds at the old address.
 func (s *State) RunsElsewhere(n Node) bool {
 	old := s.Nodes[n.Name]
-	return old != nil && old.Live() && !old.IsAt(n) && len(s.Voters.Names) != 2
+	return old.Live() && !old.IsAt(n) && len(s.Voters.Names) != 2
 }
 
-// CheckNameFree returns why a data directory cannot join under a name, or nil if it can.
-func (s *State) CheckNameFree(name, instance string) error {
+// CheckNameFree returns an error that wraps ErrWrongDataDir if the name belongs to a member with another data directory.
+func (s *State) CheckNameFree(name, dataDirID string) error {
 	switch old := s.Nodes[name]; {
-	case old == nil || old.DataDirID == instance:
+	case old == nil || old.DataDirID == dataDirID:
 		return nil
 	case old.Leaving:
-		return fmt.Errorf("%w: %s was a member and is not out of the cluster yet; try again in a while, or see `vipctl status` there", ErrWrongDataDir, name)
+		return fmt.Errorf("%w: %s is still being removed; try again shortly, or check `vipctl status` on a member",
+			ErrWrongDataDir, name)
 	}
-	return fmt.Errorf("%w: %s is a member already, with another data directory; if that host was wiped or replaced, take the old one out with `vipctl remove %s` on a member first", ErrWrongDataDir, name, name)
+	return fmt.Errorf("%w: %s is already a member, with a different data directory; "+
+		"if that host was wiped or replaced, first run `vipctl remove %s` on a member", ErrWrongDataDir, name, name)
+}
+
+// Leave starts the removal of a member. The member keeps its vote until it has left Raft's configuration, after which
+// the leader commits Remove. Leave does nothing for an unknown node, so it can be retried.
+type Leave struct {
+	Node string `json:"node"`
+	// DataDirID is set if a reinstalled host is replacing the member. It must then match the member's data directory,
+	// and the member must not be running.
+	DataDirID string `json:"data_dir_id,omitempty"`
 }
 
 func (l Leave) apply(c *change) error {
+	if c.Nodes[l.Node] == nil {
+		return nil
+	}
 	n, err := c.node("remove", l.Node)
 	switch {
 	case err != nil:
-		return nil
+		return err
 	case l.DataDirID != "" && n.DataDirID != l.DataDirID:
 		return fmt.Errorf("replace %s: %w", l.Node, ErrWrongDataDir)
 	case l.DataDirID != "" && n.Live():
@@ -73,6 +103,11 @@ func (l Leave) apply(c *change) error {
 	return nil
 }
 
+// Remove deletes a member whose daemon is not running. It does nothing for an unknown node.
+type Remove struct {
+	Node string `json:"node"`
+}
+
 func (r Remove) apply(c *change) error {
 	n := c.Nodes[r.Node]
 	if n == nil {
@@ -83,16 +118,17 @@ func (r Remove) apply(c *change) error {
 	}
 	delete(c.Nodes, r.Node)
 	delete(c.Recorded, r.Node)
+	c.forgetLosses(func(l Loss) bool { return l.Node == r.Node })
 	c.recordVoters()
 	c.record(Event{Kind: EventRemoved, Node: r.Node})
 	return nil
 }
 
-// Recover begins a new generation of the cluster with one member, after the majority of the voters was lost. All
-// other members are removed; what they hold stays theirs until their promises have ended.
+// Recover continues the cluster under a new ID from a single member, after quorum was lost permanently. All other
+// members are marked as leaving. They keep their groups until their leases have expired.
 type Recover struct {
-	Cluster string `json:"cluster"` // its new id
-	Node    string `json:"node"`
+	Cluster string `json:"cluster"` // the new ID
+	Node    string `json:"node"`    // the surviving member
 }
 
 func (r Recover) apply(c *change) error {
@@ -105,6 +141,6 @@ func (r Recover) apply(c *change) error {
 		next.Leaving = name != r.Node
 		c.Nodes[name] = &next
 	}
-	c.record(Event{Kind: EventRescued, Node: r.Node, Reason: "the majority of the voters was lost; the cluster continues as " + r.Cluster})
+	c.record(Event{Kind: EventRescued, Node: r.Node, Reason: "quorum was lost; the cluster continues as " + r.Cluster})
 	return nil
 }

@@ -7,32 +7,33 @@ import (
 
 // Node is a member of the cluster.
 type Node struct {
-	Name      string `json:"name"`
-	DataDirID string `json:"data_dir_id"` // random id of its data directory
-	Gossip    string `json:"gossip"`      // host:port of memberlist
-	Address   string `json:"address"`     // host:port of Raft and node-to-node calls
-	// Run is the random id of the process that runs as this member; empty: none does, as far as the cluster knows.
+	Name string `json:"name"`
+	// DataDirID is the random ID of the node's data directory. It tells a reinstalled host from the original.
+	DataDirID string `json:"data_dir_id"`
+	// Gossip is the host:port for memberlist.
+	Gossip string `json:"gossip"`
+	// Address is the host:port for Raft and RPCs.
+	Address string `json:"address"`
+	// Incarnation is the random ID of the daemon process that runs as this member. It is empty if the daemon has stopped
+	// or was declared failed.
 	Incarnation string `json:"incarnation,omitempty"`
-	// ExtendedLease is the lease that the node may ask for beyond the profile's; 0: none.
+	// ExtendedLease is the lease that the node may request during a restart-hold. It is 0 at other times.
 	ExtendedLease time.Duration `json:"extended_lease,omitempty"`
-	Drained       bool          `json:"drained,omitempty"` // an operator wants it to hold nothing
-	// Labels are those of its node file, such as rack: a. Groups may select nodes by them.
-	Labels  map[string]string `json:"labels,omitempty"`
-	Leaving bool              `json:"leaving,omitempty"` // being removed: it holds nothing, and votes until Raft's configuration is without it
-	Wanted  Role              `json:"wanted,omitempty"`  // the role that an operator chose
-	Joined  time.Time         `json:"joined"`
+	// Drained is set while an operator wants the node to hold no groups.
+	Drained bool `json:"drained,omitempty"`
+	// Labels come from the node file. Group.Selector matches them.
+	Labels map[string]string `json:"labels,omitempty"`
+	// Leaving is set while the node is being removed. It holds no groups, but votes until it has left Raft's
+	// configuration.
+	Leaving bool `json:"leaving,omitempty"`
+	// Wanted is the role that an operator chose, or Auto.
+	Wanted Role      `json:"wanted,omitempty"`
+	Joined time.Time `json:"joined"`
 }
 
-// Member returns a node by its name and data directory; nil: it is no member.
-func (s *State) Member(name, instance string) *Node {
-	if n := s.Nodes[name]; n != nil && n.DataDirID == instance {
-		return n
-	}
-	return nil
-}
-
-// IPs returns the addresses at which the other nodes reach this one.
-func (n *Node) IPs() (ips []netip.Addr) {
+// IPs returns the IP addresses at which other nodes reach n. The result may contain duplicates.
+func (n *Node) IPs() []netip.Addr {
+	var ips []netip.Addr
 	for _, address := range []string{n.Gossip, n.Address} {
 		if at, err := netip.ParseAddrPort(address); err == nil {
 			ips = append(ips, at.Addr().Unmap().WithZone(""))
@@ -41,22 +42,31 @@ func (n *Node) IPs() (ips []netip.Addr) {
 	return ips
 }
 
-// IsAt reports whether the node is at the addresses that it says.
-func (n *Node) IsAt(says Node) bool { return n.Gossip == says.Gossip && n.Address == says.Address }
+// IsAt reports whether n has the same network addresses as other.
+func (n *Node) IsAt(other Node) bool { return n.Gossip == other.Gossip && n.Address == other.Address }
 
-// IsWitness reports whether the node votes and holds nothing. It may be called on nil.
+// IsWitness reports whether n is a witness. It returns false for a nil Node.
 func (n *Node) IsWitness() bool { return n != nil && n.Wanted == Witness }
 
-// Live reports whether the node's daemon runs, as far as the cluster knows. It may be called on nil.
+// Live reports whether the cluster considers n's daemon to be running. It returns false for a nil Node.
 func (n *Node) Live() bool { return n != nil && n.Incarnation != "" }
+
+// Drain makes a node give up all its groups, or allows it to hold groups again.
+type Drain struct {
+	Node string `json:"node"`
+	On   bool   `json:"on"`
+}
 
 func (d Drain) apply(c *change) error {
 	n, err := c.node("drain", d.Node)
 	if err != nil {
 		return err
 	}
-	if n.Drained != d.On {
-		c.record(Event{Kind: map[bool]Kind{true: EventDrained, false: EventUndrained}[d.On], Node: d.Node})
+	switch {
+	case d.On && !n.Drained:
+		c.record(Event{Kind: EventDrained, Node: d.Node})
+	case !d.On && n.Drained:
+		c.record(Event{Kind: EventUndrained, Node: d.Node})
 	}
 	n.Drained = d.On
 	return nil

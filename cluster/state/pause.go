@@ -2,26 +2,27 @@ package state
 
 import "time"
 
-// Pause keeps groups where they are, because an operator wants that. Package placement says which moves happen nevertheless.
+// Pause describes a suspension of automatic moves by an operator. Package placement defines which moves still happen.
 type Pause struct {
-	Since  time.Time `json:"since"`
-	By     string    `json:"by,omitempty"` // the user, or the node that was asked
-	Reason string    `json:"reason,omitempty"`
-	// Until is when the leader ends the pause, by its wall clock. No promise depends on that. Zero: an operator ends
-	// it.
+	Since time.Time `json:"since"`
+	// By is the user who requested the pause, or the node that received the request if the user is unknown.
+	By     string `json:"by,omitempty"`
+	Reason string `json:"reason,omitempty"`
+	// Until is when the leader ends the pause, by its wall clock. It is zero if the pause lasts until `vipctl resume`.
 	Until time.Time `json:"until,omitzero"`
 }
 
-// Over reports whether the pause should have ended by now.
+// Over reports whether the pause has expired. It returns false for a nil Pause.
 func (p *Pause) Over(now time.Time) bool {
 	return p != nil && !p.Until.IsZero() && !now.Before(p.Until)
 }
 
-// SetPause begins, changes or ends a pause.
+// SetPause starts, updates or ends a pause.
 type SetPause struct {
-	On     bool          `json:"on"`
-	Reason string        `json:"reason,omitempty"`
-	For    time.Duration `json:"for,omitempty"` // 0: until an operator ends it
+	On     bool   `json:"on"`
+	Reason string `json:"reason,omitempty"`
+	// For limits the pause. 0 means no limit.
+	For time.Duration `json:"for,omitempty"`
 }
 
 func (p SetPause) apply(c *change) error {

@@ -13,24 +13,24 @@ func TestPause(t *testing.T) {
 		t.Fatalf("%+v", p)
 	}
 	if s.Paused.Over(at.Add(time.Hour-1)) || !s.Paused.Over(at.Add(time.Hour)) {
-		t.Error("it is over at another time")
+		t.Error("the pause does not expire exactly after one hour")
 	}
 	s = mustApply(t, s, begin(at.Add(time.Minute), SetPause{On: true}))
 	if p := s.Paused; !p.Since.Equal(at) || !p.Until.IsZero() || p.Over(at.Add(1000*time.Hour)) {
-		t.Errorf("said again: %+v", p)
+		t.Errorf("after pausing again: %+v", p)
 	}
 	if s = mustApply(t, s, begin(at, SetPause{})); s.Paused != nil {
 		t.Errorf("resumed: %+v", s.Paused)
 	}
 	var none *Pause
 	if none.Over(at) {
-		t.Error("no pause is over")
+		t.Error("a nil Pause reports that it is over")
 	}
 }
 
-// Who had a group is known as long as nobody has it, however it was lost.
+// An unassigned group remembers its previous holder, however it lost that holder.
 func TestLastHolderIsKnown(t *testing.T) {
-	one := Command{Started: &Started{Process: runOf("n1"), DataDirID: "i"}}
+	one := Command{Started: &Started{Process: processOf("n1"), DataDirID: "i"}}
 	s := mustApply(t, mustApply(t, oneNode(t), one), Command{SetGroups: &SetGroups{Groups: []Group{group("web", "10.0.0.1/24")}}})
 	move := func(to string) {
 		t.Helper()
@@ -46,9 +46,9 @@ func TestLastHolderIsKnown(t *testing.T) {
 	move("n1")
 	want("held", "n1", "")
 	move("")
-	want("let go", "", "n1")
+	want("released", "", "n1")
 	move("n1")
 	want("held again", "n1", "")
-	s = mustApply(t, s, silent("n1"))
-	want("dead", "", "n1")
+	s = mustApply(t, s, failed("n1"))
+	want("failed", "", "n1")
 }

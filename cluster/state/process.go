@@ -7,58 +7,63 @@ import (
 	"time"
 )
 
-// Why a command about a node's daemon is refused.
+// Errors with which commands about a node's daemon are rejected.
 var (
-	ErrRunning    = errors.New("the daemon of this node is running")
-	ErrNotRunning = errors.New("this daemon is not the one that runs as the node any more")
+	ErrRunning    = errors.New("the node's daemon is running")
+	ErrNotRunning = errors.New("this process is no longer the node's registered daemon")
 )
 
-// Process is one process of a node's daemon.
+// Process identifies one daemon process of a node.
 type Process struct {
 	Node        string `json:"node"`
 	Incarnation string `json:"incarnation"`
 }
 
-// Started says that a daemon runs as a member. A node needs no such entry to hold an address: it is for the other members and
-// the history.
+// Started registers a process as the daemon of a member. Placement assigns groups only to registered processes, but
+// leases do not depend on registration.
 type Started struct {
 	Process
-	DataDirID string `json:"data_dir_id"` // of its data directory
-	// Former is the process that the state has for the node, and that has ended. If the state has yet another process by now,
-	// the command came late and is refused.
+	DataDirID string `json:"data_dir_id"`
+	// Previous is the incarnation that this process replaces, or empty if none is registered. The command is rejected if
+	// the state has a different one, so a delayed command cannot displace a newer process.
 	Previous string `json:"previous,omitempty"`
-	// Why says what became of the former process, or why a majority of the voters did not hear this one for a while.
+	// Why explains how the previous process ended, or why this one was declared failed.
 	Why Reason `json:"why,omitzero"`
 }
 
-func (r Started) apply(c *change) error {
-	n, err := c.node("start", r.Node)
+func (s Started) apply(c *change) error {
+	n, err := c.node("start", s.Node)
 	switch {
 	case err != nil:
 		return err
-	case n.DataDirID != r.DataDirID:
-		return fmt.Errorf("start %s: %w", r.Node, ErrWrongDataDir)
-	case n.Incarnation == r.Incarnation:
+	case n.DataDirID != s.DataDirID:
+		return fmt.Errorf("start %s: %w", s.Node, ErrWrongDataDir)
+	case n.Incarnation == s.Incarnation:
+		return nil // This is a retry.
+	case n.Incarnation != s.Previous:
+		return fmt.Errorf("start %s: %w", s.Node, ErrRunning)
+	}
+	n.Incarnation = s.Incarnation
+	c.explain(s.Why)
+
+	sameProcess := slices.Contains([]Cause{DaemonStalled, HostSuspended, VMPaused, NodePartitioned}, s.Why.Cause)
+	if sameProcess {
+		c.record(Event{Kind: EventReturned, Node: s.Node, Why: s.Why})
 		return nil
-	case n.Incarnation != r.Previous:
-		return fmt.Errorf("start %s: %w", r.Node, ErrRunning)
 	}
-	n.Incarnation = r.Incarnation
-	c.explain(r.Why)
-	switch {
-	case r.Why.Cause == DaemonKilled && c.wasStopped(r.Node):
-		c.record(Event{Kind: EventStarted, Node: r.Node})
-	case slices.Contains([]Cause{DaemonStalled, HostSuspended, VMPaused, NodePartitioned}, r.Why.Cause):
-		c.record(Event{Kind: EventReturned, Node: r.Node, Why: r.Why})
-	default:
-		c.record(Event{Kind: EventStarted, Node: r.Node, Why: r.Why})
+	// A new process cannot know how long its node has been stable, and would be damped for flapping that is long past.
+	c.forgetLosses(func(l Loss) bool { return l.Node == s.Node && c.at.Sub(l.At) > FlapWindow })
+	event := Event{Kind: EventStarted, Node: s.Node, Why: s.Why}
+	if s.Why.Cause == DaemonKilled && wasStopped(c.History, s.Node) {
+		event.Why = Reason{}
 	}
+	c.record(event)
 	return nil
 }
 
-// wasStopped reports whether a node's last daemon was stopped, as far as the history knows.
-func (c *change) wasStopped(node string) bool {
-	for _, e := range slices.Backward(c.History) {
+// wasStopped reports whether, according to the history, the node's previous daemon shut down in an orderly way.
+func wasStopped(history []*Event, node string) bool {
+	for _, e := range slices.Backward(history) {
 		if e.Node == node && slices.Contains([]Kind{EventStarted, EventReturned, EventStopped, EventLost}, e.Kind) {
 			return e.Kind == EventStopped
 		}
@@ -66,60 +71,80 @@ func (c *change) wasStopped(node string) bool {
 	return false
 }
 
-// Ended says that daemons do not run any more: they stopped, or a majority of the voters does not hear them. Their groups have
-// no holder then, unless the next in line has taken them over already.
+// Ended unregisters daemons that have shut down or failed. Groups that are still assigned to their nodes become
+// unassigned, but keep their generations and successors so that a takeover in progress can still be recorded.
 type Ended struct {
 	Processes []Process `json:"processes"`
-	Failed    bool      `json:"failed,omitempty"` // the voters do not hear them; otherwise they said that they stop
+	// Failed is set if a quorum of voters stopped hearing from the daemons. Otherwise they announced their shutdown.
+	Failed bool `json:"failed,omitempty"`
 }
 
 func (e Ended) apply(c *change) error {
-	for _, r := range e.Processes {
-		n := c.Nodes[r.Node]
-		if n == nil || n.Incarnation != r.Incarnation {
-			if e.Failed {
-				continue // it has started again
+	for _, p := range e.Processes {
+		n := c.Nodes[p.Node]
+		switch {
+		case n != nil && n.Incarnation == p.Incarnation:
+			if err := e.unregister(c, p.Node); err != nil {
+				return err
 			}
-			return fmt.Errorf("stop %s: %w", r.Node, ErrNotRunning)
-		}
-		why := NodeStopped
-		if e.Failed {
-			why = NodeFailed
-			c.record(Event{Kind: EventLost, Node: r.Node, Reason: "a majority of the voters does not hear it"})
-		} else {
-			c.explain(Reason{Cause: NodeStopped, Node: r.Node}) // if others took over already
-			c.record(Event{Kind: EventStopped, Node: r.Node})
-		}
-		n, _ = c.node("end", r.Node)
-		n.Incarnation, n.ExtendedLease = "", 0
-		for _, a := range c.Assignments {
-			if a.Holder == r.Node {
-				next := *a
-				next.Holder, next.Last, next.Since, next.Reason = "", r.Node, c.at, Reason{Cause: why, Node: r.Node}
-				c.assignments()[a.Group], c.faults[a.Group] = &next, e.Failed
-			}
+		case e.Failed:
+			// The node has restarted or was removed since it was declared failed.
+		default:
+			return fmt.Errorf("stop %s: %w", p.Node, ErrNotRunning)
 		}
 	}
 	return nil
 }
 
-// ExtendLease permits a node to ask for a longer lease than the profile's, for a planned restart, or ends that permission.
-// The member asks the voters only after the commit, and ends the permission only when the longer lease is over. So every
-// leader knows how long a member may still count by a lease.
+func (e Ended) unregister(c *change, node string) error {
+	n, err := c.node("stop", node)
+	if err != nil {
+		return err
+	}
+	n.Incarnation = ""
+	n.ExtendedLease = 0
+
+	why := Reason{Cause: NodeStopped, Node: node}
+	if e.Failed {
+		why.Cause = NodeFailed
+		c.record(Event{Kind: EventLost, Node: node, Reason: "no longer heard by a quorum of voters"})
+	} else {
+		c.explain(why) // Successors may already have taken over and recorded a failure.
+		c.record(Event{Kind: EventStopped, Node: node})
+	}
+	for _, group := range c.AssignedTo(node) {
+		a := c.assignment(group)
+		if e.Failed {
+			a.addLoss(c.at)
+			c.faults[group] = true
+		}
+		a.Holder = ""
+		a.Last = node
+		a.Since = c.at
+		a.Reason = why
+	}
+	return nil
+}
+
+// ExtendLease starts or ends a restart-hold, during which a node may request a longer lease than the profile's.
+//
+// The node requests the longer lease only after this command is committed, and ends the hold only after that lease has
+// expired. Every leader therefore knows the longest lease that may be in effect.
 type ExtendLease struct {
-	Node  string        `json:"node"`
-	Lease time.Duration `json:"lease"` // 0: the profile's
+	Node string `json:"node"`
+	// Lease is 0 to end the hold.
+	Lease time.Duration `json:"lease"`
 }
 
 func (l ExtendLease) apply(c *change) error {
-	n, err := c.node("lease of", l.Node)
+	n, err := c.node("extend the lease of", l.Node)
 	switch {
 	case err != nil:
 		return err
 	case !n.Live():
-		return fmt.Errorf("lease of %s: %w", l.Node, ErrNotRunning)
+		return fmt.Errorf("extend the lease of %s: %w", l.Node, ErrNotRunning)
 	case l.Lease < 0 || l.Lease > MaxLease:
-		return fmt.Errorf("%w lease %v: it is at most %v", ErrInvalid, l.Lease, MaxLease)
+		return fmt.Errorf("%w lease %v: the maximum is %v", ErrInvalid, l.Lease, MaxLease)
 	}
 	if l.Lease != 0 && l.Lease != n.ExtendedLease {
 		c.record(Event{Kind: EventRestartHold, Node: l.Node, Duration: l.Lease})

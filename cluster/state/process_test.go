@@ -8,15 +8,18 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// A dead holder keeps nothing, and who is next in line stays known until another node has the group.
-func TestGroupsOfADeadNode(t *testing.T) {
+// The groups of a node that stops or fails become unassigned, but keep their successors.
+func TestEndedUnassignsGroups(t *testing.T) {
 	before := mustApply(t, serving(t), Command{SetSuccessors: &SetSuccessors{Next: map[string][]string{"web": {"b"}}}})
-	for why, end := range map[Cause]Command{NodeStopped: stopped("a"), NodeFailed: silent("a")} {
+	for why, end := range map[Cause]Command{NodeStopped: stopped("a"), NodeFailed: failed("a")} {
 		s := mustApply(t, before, end)
 		got, old := s.Assignments["web"], before.Assignments["web"]
 		want := &Assignment{Group: "web", Generation: old.Generation, Since: got.Since, Reason: Reason{Cause: why, Node: "a"}, Last: "a", Next: []string{"b"}}
+		if why == NodeFailed {
+			want.Losses = []Loss{{Node: "a", Generation: old.Generation}}
+		}
 		if diff := cmp.Diff(want, got); diff != "" || s.Nodes["a"].Live() {
-			t.Errorf("%s: a runs: %t; web (-want +got):\n%s", why, s.Nodes["a"].Live(), diff)
+			t.Errorf("%s: a is live: %t; web (-want +got):\n%s", why, s.Nodes["a"].Live(), diff)
 		}
 		if a := s.Assignments["db"]; a.Holder != "b" {
 			t.Errorf("%s: db: %+v", why, a)
@@ -24,35 +27,35 @@ func TestGroupsOfADeadNode(t *testing.T) {
 	}
 }
 
-// A late command about an earlier process of a node does not concern the process that runs.
-func TestEndOfAnEarlierProcess(t *testing.T) {
-	again := Command{Started: &Started{Process: Process{"a", "second"}, DataDirID: "i-a", Previous: runOf("a").Incarnation}}
+// A delayed command about an earlier process must not affect the running one.
+func TestCommandsAboutEarlierProcess(t *testing.T) {
+	again := Command{Started: &Started{Process: Process{"a", "second"}, DataDirID: "i-a", Previous: processOf("a").Incarnation}}
 	s := mustApply(t, serving(t), again)
-	s = mustApply(t, s, again) // the answer to the first got lost
-	late := Command{Started: &Started{Process: Process{"a", "killed at once"}, DataDirID: "i-a", Previous: runOf("a").Incarnation}}
+	s = mustApply(t, s, again) // This is a retry after a lost response.
+	late := Command{Started: &Started{Process: Process{"a", "killed at once"}, DataDirID: "i-a", Previous: processOf("a").Incarnation}}
 	if _, result := s.Apply(s.Index+1, late); !errors.Is(result.Err, ErrRunning) {
-		t.Errorf("a process that was killed before the one that runs is said to have started: %v", result.Err)
+		t.Errorf("a delayed Started displaced the running process: %v", result.Err)
 	}
-	both := Command{Ended: &Ended{Processes: []Process{runOf("a"), runOf("b"), {"gone", "r"}}, Failed: true}}
+	both := Command{Ended: &Ended{Processes: []Process{processOf("a"), processOf("b"), {"gone", "r"}}, Failed: true}}
 	s = mustApply(t, s, both)
 	if !s.Nodes["a"].Live() || s.Assignments["web"].Holder != "a" || s.Nodes["b"].Live() {
 		t.Errorf("a: %+v, web: %+v, b: %+v", s.Nodes["a"], s.Assignments["web"], s.Nodes["b"])
 	}
 	tellsOf(t, s, "holder web a test", "holder db b test", "started a",
-		"lost b a majority of the voters does not hear it", "holder db b b: it fell silent")
+		"lost b no longer heard by a quorum of voters", "holder db b b stopped responding")
 }
 
 func longLease(node string, lease time.Duration) Command {
 	return Command{ExtendLease: &ExtendLease{Node: node, Lease: lease}}
 }
 
-// The leader has to expect the longest lease that any member may have, for as long as that may last.
+// The leader must allow for an extended lease for as long as it may be in effect.
 func TestExtendedLeaseCounts(t *testing.T) {
 	s := history(t, append(founded(), longLease("a", 20*time.Second))...)
 	if got := s.MaxLeaseInUse(); got != 20*time.Second {
-		t.Fatalf("with a long lease members count by up to %v", got)
+		t.Fatalf("MaxLeaseInUse = %v, want 20s", got)
 	}
-	for name, end := range map[string]Command{"ended": longLease("a", 0), "stopped": stopped("a"), "silent": silent("a")} {
+	for name, end := range map[string]Command{"ended": longLease("a", 0), "stopped": stopped("a"), "failed": failed("a")} {
 		next, result := s.Apply(s.Index+1, end)
 		if got := next.MaxLeaseInUse(); result.Err != nil || got != LAN.Lease {
 			t.Errorf("%s: %v, %v", name, got, result.Err)
@@ -78,10 +81,10 @@ func TestExtendedLeaseRefused(t *testing.T) {
 	}
 }
 
-// Others only know that a node fell silent. What it says itself when it is back is the reason of their moves from then on.
-func TestNodeSaysWhyItFellSilent(t *testing.T) {
+// When a failed node is back, its explanation replaces the reason of the failover.
+func TestNodeExplainsItsFailure(t *testing.T) {
 	late := Reason{Cause: DaemonStalled, Node: "a", For: time.Second}
-	again := Command{Started: &Started{Process: runOf("a"), DataDirID: "i-a", Why: late}}
+	again := Command{Started: &Started{Process: processOf("a"), DataDirID: "i-a", Why: late}}
 	taken := func(t *testing.T) *State {
 		s := serving(t)
 		from := Reason{Cause: NodeFailed, Node: "a"}
@@ -92,10 +95,10 @@ func TestNodeSaysWhyItFellSilent(t *testing.T) {
 		want Reason
 		tell Kind
 	}{
-		"it had been lost":      {[]Command{silent("a"), again}, late, EventReturned},
-		"it was back at once":   {[]Command{{Explain: &Explain{Why: late}}}, late, EventReturned},
-		"others saw it first":   {[]Command{stopped("a")}, Reason{Cause: NodeStopped, Node: "a"}, EventStopped},
-		"it has nothing to say": {[]Command{note(RecordEvents{Node: "a", Seq: 1, Leads: true})}, Reason{Cause: NodeFailed, Node: "a"}, EventLeader},
+		"the node was declared failed":  {[]Command{failed("a"), again}, late, EventReturned},
+		"the node returned before that": {[]Command{{Explain: &Explain{Why: late}}}, late, EventReturned},
+		"the node was shutting down":    {[]Command{stopped("a")}, Reason{Cause: NodeStopped, Node: "a"}, EventStopped},
+		"the node gives no explanation": {[]Command{note(RecordEvents{Node: "a", Seq: 1, Leads: true})}, Reason{Cause: NodeFailed, Node: "a"}, EventLeader},
 	} {
 		s := taken(t)
 		moved := s.History[len(s.History)-1]
@@ -104,7 +107,7 @@ func TestNodeSaysWhyItFellSilent(t *testing.T) {
 		}
 		events, _ := s.EventsAfter(moved.Seq - 1)
 		if got := events[0]; got.Why != c.want || s.Assignments["web"].Reason != c.want || moved.Why.Cause != NodeFailed {
-			t.Errorf("%s: the move is because of %+v, the assignment because of %+v, and the former state has %+v", name, got.Why, s.Assignments["web"].Reason, moved.Why)
+			t.Errorf("%s: reason of the event = %+v, of the assignment = %+v, in the previous state = %+v", name, got.Why, s.Assignments["web"].Reason, moved.Why)
 		}
 		if last := events[len(events)-1]; last.Kind != c.tell || last.Node != "a" {
 			t.Errorf("%s: the last event is %+v", name, last)

@@ -2,14 +2,15 @@ package state
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 )
 
-// TestWhatReadersRelyOn draws commands in any order and checks after each what every reader of the state relies on.
-func TestWhatReadersRelyOn(t *testing.T) {
+// Random commands never modify the previous state, and preserve the invariants of checkState.
+func TestInvariants(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := New()
 		for i, cmd := range founded() {
@@ -19,10 +20,10 @@ func TestWhatReadersRelyOn(t *testing.T) {
 			before := snapshotOf(t, s)
 			next, _ := s.Apply(s.Index+1, drawCommand(t, s))
 			if diff := cmp.Diff(before, snapshotOf(t, s)); diff != "" {
-				t.Fatalf("apply changed the state that it was given (-before +after):\n%s", diff)
+				t.Fatalf("Apply modified its input (-before +after):\n%s", diff)
 			}
 			if next.LastGeneration < s.LastGeneration {
-				t.Fatalf("serial %d after %d", next.LastGeneration, s.LastGeneration)
+				t.Fatalf("LastGeneration decreased to %d from %d", next.LastGeneration, s.LastGeneration)
 			}
 			s = next
 			checkState(t, s)
@@ -30,8 +31,8 @@ func TestWhatReadersRelyOn(t *testing.T) {
 	})
 }
 
-// Each node applies the log by itself, so the same commands must lead to the same state, down to the last serial.
-func TestNodesAgree(t *testing.T) {
+// Each node applies the log independently, so the same commands must produce identical states.
+func TestApplyIsDeterministic(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		one, other := New(), New()
 		commands := founded()
@@ -51,14 +52,14 @@ func TestNodesAgree(t *testing.T) {
 func drawCommand(t *rapid.T, s *State) Command {
 	node := rapid.SampledFrom([]string{"a", "b", "c"})
 	name := node.Draw(t, "node")
-	run := Process{name, rapid.SampledFrom([]string{"r1", "r2"}).Draw(t, "run")}
+	run := Process{name, rapid.SampledFrom([]string{"r1", "r2"}).Draw(t, "incarnation")}
 	switch rapid.IntRange(0, 7).Draw(t, "kind") {
 	case 0:
 		return Command{Join: &Join{Node: Node{Name: name, DataDirID: "i-" + name}}}
 	case 1:
 		return Command{Started: &Started{Process: run, DataDirID: "i-" + name}}
 	case 2:
-		return Command{Ended: &Ended{Processes: []Process{run}, Failed: rapid.Bool().Draw(t, "silent")}}
+		return Command{Ended: &Ended{Processes: []Process{run}, Failed: rapid.Bool().Draw(t, "failed")}}
 	case 3:
 		return Command{Remove: &Remove{Node: name}}
 	case 4:
@@ -68,7 +69,7 @@ func drawCommand(t *rapid.T, s *State) Command {
 	case 6:
 		return Command{Restore: &Restore{
 			Groups: drawGroups(t), Profile: LAN,
-			LastGeneration: rapid.Uint64Range(0, s.LastGeneration+3).Draw(t, "last serial"),
+			LastGeneration: rapid.Uint64Range(0, s.LastGeneration+3).Draw(t, "last generation"),
 		}}
 	}
 	return Command{Assign: &Assign{Moves: drawMoves(t, s)}}
@@ -82,7 +83,7 @@ func drawMoves(t *rapid.T, s *State) []Move {
 		if a == nil || s.Nodes[to] == nil && to != "" {
 			continue
 		}
-		moves = append(moves, Move{Groups: []Expected{{name, a.Generation}}, To: to, Reason: Reason{Detail: "drawn"}})
+		moves = append(moves, Move{Groups: []Expected{{name, a.Generation}}, To: to, Fault: rapid.Bool().Draw(t, "fault")})
 	}
 	return moves
 }
@@ -116,32 +117,25 @@ func checkState(t *rapid.T, s *State) {
 			t.Fatalf("group %s has no assignment", name)
 		}
 	}
-	serials := map[uint64]string{}
+	generations := map[uint64]string{}
 	for name, a := range s.Assignments {
-		if other := serials[a.Generation]; other != "" || a.Generation > s.LastGeneration {
-			t.Fatalf("serial %d of %s, the last one is %d, and %q has it too", a.Generation, name, s.LastGeneration, other)
+		if other := generations[a.Generation]; other != "" || a.Generation > s.LastGeneration {
+			t.Fatalf("generation %d of %s exceeds the last one, %d, or duplicates that of %q", a.Generation, name, s.LastGeneration, other)
 		}
-		serials[a.Generation] = name
+		generations[a.Generation] = name
 		if s.Groups[name] == nil {
-			t.Fatalf("assignment of group %s, which is not there", name)
+			t.Fatalf("assignment for the unknown group %s", name)
 		}
 		if n := s.Nodes[a.Holder]; a.Holder != "" && !n.Live() {
-			t.Fatalf("group %s is held by %s, which does not run", name, a.Holder)
+			t.Fatalf("group %s is held by %s, which is not running", name, a.Holder)
 		}
 	}
 }
 
 func snapshotOf(t *rapid.T, s *State) string {
-	var b stringWriter
+	var b strings.Builder
 	if err := s.Encode(&b); err != nil {
 		t.Fatal(err)
 	}
-	return string(b)
-}
-
-type stringWriter []byte
-
-func (w *stringWriter) Write(p []byte) (int, error) {
-	*w = append(*w, p...)
-	return len(p), nil
+	return b.String()
 }

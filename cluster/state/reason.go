@@ -2,77 +2,97 @@ package state
 
 import (
 	"fmt"
-	"slices"
 	"time"
 )
 
-// Reason says why a group is on its node, or on none. Programs compare its Cause. It becomes words only when somebody reads it, so
-// nothing is ever decided by how it is worded.
+// Cause classifies why a group moved. Its values appear in JSON output and are stable, unlike the messages.
+type Cause string
+
+// Causes for which a group needs a new holder.
+const (
+	NewGroup      Cause = "new"       // the group has never had a holder
+	NodeFailed    Cause = "failed"    // a quorum of voters stopped hearing from the holder
+	NodeStopped   Cause = "stopped"   // the holder's daemon shut down
+	NodeUnhealthy Cause = "unhealthy" // the holder cannot serve the group, for example because a check fails
+	LacksRole     Cause = "role"      // another node has the role that a check looks for
+	NodeExcluded  Cause = "excluded"  // the specification or the holder's role excludes it
+	NodeDrained   Cause = "drained"   // an operator drained the holder
+	NodeLeaving   Cause = "leaving"   // the holder is leaving the cluster
+	SetSplit      Cause = "split"     // the groups of a `together` set were on different nodes
+)
+
+// Causes that replace NodeFailed once the failed node is back and can tell what happened; see [Explain].
+const (
+	HostRebooted    Cause = "rebooted"    // the host lost power or rebooted
+	DaemonKilled    Cause = "killed"      // the daemon was killed or crashed
+	DaemonStalled   Cause = "stalled"     // the daemon got no CPU time
+	HostSuspended   Cause = "suspended"   // the host was suspended
+	VMPaused        Cause = "paused"      // the virtual machine was paused
+	NodePartitioned Cause = "partitioned" // the daemon was running but could not reach a quorum
+	QuorumLost      Cause = "quorum_lost" // no node had a quorum
+)
+
+// Causes for a move away from a holder that could have kept the group.
+const (
+	ByOperator   Cause = "operator" // `vipctl move`
+	ForPriority  Cause = "priority" // another node has a higher priority
+	ForBalance   Cause = "balance"  // another node holds fewer groups
+	ForApart     Cause = "apart"    // another node holds fewer groups of the same `apart` set
+	ForTogether  Cause = "together" // another node holds the rest of the `together` set
+	NodeReturned Cause = "returned" // the previous holder came back during a pause
+)
+
+// IsNodeFailure reports whether c is NodeFailed or one of the causes that explain it.
+func (c Cause) IsNodeFailure() bool {
+	switch c {
+	case NodeFailed, HostRebooted, DaemonKilled, DaemonStalled, HostSuspended, VMPaused, NodePartitioned, QuorumLost:
+		return true
+	default:
+		return false
+	}
+}
+
+// Reason explains why a group has its current holder, or none. It is stored as data and rendered as text only for
+// display, so no decision depends on the wording.
 type Reason struct {
 	Cause Cause `json:"cause"`
-	// Node is the one that the cause is about: mostly the former holder.
+	// Node is the node that the cause refers to, usually the previous holder.
 	Node string `json:"node,omitempty"`
-	// Detail is what that node said about it, such as the output of a check.
+	// Detail is additional text, such as the output of a check.
 	Detail string `json:"detail,omitempty"`
-	// Priority is that of the new holder, and Than what it was compared with. With ForBalance they are numbers of groups.
+	// Priority and OldPriority are those of the new and the previous holder. For ForBalance they are the numbers of groups
+	// on the two nodes.
 	Priority    int `json:"priority,omitempty"`
 	OldPriority int `json:"old_priority,omitempty"`
 	// For is how long the cause lasted.
 	For time.Duration `json:"for,omitempty"`
-	// Nobody says that no other node could take over, and Paused that none was to.
+	// NoCandidate is set if no other node could take over.
 	NoCandidate bool `json:"no_candidate,omitempty"`
-	Paused      bool `json:"paused,omitempty"`
+	// Paused is set if moves were paused at the time.
+	Paused bool `json:"paused,omitempty"`
 }
 
-// Cause is why a group moves. The values are for programs, so they stay as they are, whatever the words.
-type Cause string
-
-// What makes a group leave its node.
-const (
-	NewGroup      Cause = "new"       // it was on none yet
-	NodeFailed    Cause = "failed"    // a majority of the voters did not hear the node any more
-	NodeStopped   Cause = "stopped"   // its daemon was stopped
-	NodeUnhealthy Cause = "unhealthy" // it could not hold the group any more, for instance because a check fails
-	LacksRole     Cause = "role"      // another node has the role that a check looks for
-	NodeExcluded  Cause = "excluded"  // the specification, or its role, does not let it have the group
-	NodeDrained   Cause = "drained"   // an operator drained it
-	NodeLeaving   Cause = "leaving"   // it leaves the cluster
-	SetSplit      Cause = "split"     // groups that have to be together were on several nodes
-)
-
-// Why a node fell silent. Only the node itself can tell, when it is back.
-const (
-	HostRebooted    Cause = "rebooted"    // its host was off or restarted
-	DaemonKilled    Cause = "killed"      // its daemon was killed, or crashed
-	DaemonStalled   Cause = "stalled"     // its daemon did not get to run
-	HostSuspended   Cause = "suspended"   // its host was suspended
-	VMPaused        Cause = "paused"      // its virtual machine was paused
-	NodePartitioned Cause = "partitioned" // it ran, but the others did not hear it, or it did not hear them
-	QuorumLost      Cause = "quorum_lost" // there were too few nodes that reached each other, so nobody held anything
-)
-
-// IsNodeFailure reports whether a cause is why a majority of the voters did not hear a node.
-func (c Cause) IsNodeFailure() bool {
-	return slices.Contains([]Cause{NodeFailed, HostRebooted, DaemonKilled, DaemonStalled, HostSuspended, VMPaused, NodePartitioned, QuorumLost}, c)
-}
-
-// What makes a group go to a node although its holder could keep it.
-const (
-	ByOperator   Cause = "operator" // an operator moved it
-	ForPriority  Cause = "priority" // the node is better
-	ForBalance   Cause = "balance"  // the node has fewer groups
-	ForApart     Cause = "apart"    // the holder has more groups that have to be apart from it
-	ForTogether  Cause = "together" // the node has the groups that have to be with it
-	NodeReturned Cause = "returned" // the node had it last, and is back
-)
-
-// Lost returns why a group lost its node, without what became of it. If it finds another node later, that is still the reason.
+// Lost returns the part of r that explains why the previous holder lost the group. That part still applies when the
+// group finds a new holder later.
 func (r Reason) Lost() Reason {
 	return Reason{Cause: r.Cause, Node: r.Node, Detail: r.Detail, For: r.For}
 }
 
+func (r Reason) isUnexplainedFailure(node string) bool {
+	return r.Cause == NodeFailed && r.Node == node
+}
+
+// withCause returns r with its cause, detail and duration taken from explanation.
+func (r Reason) withCause(explanation Reason) Reason {
+	r.Cause = explanation.Cause
+	r.Detail = explanation.Detail
+	r.For = explanation.For
+	return r
+}
+
+// String returns the message for the operator.
 func (r Reason) String() string {
-	text := r.cause()
+	text := r.describeCause()
 	if r.NoCandidate {
 		text += "; no other node is eligible"
 	} else if r.Priority != 0 && r.OldPriority == 0 {
@@ -84,72 +104,47 @@ func (r Reason) String() string {
 	return text
 }
 
-func (r Reason) lasting() string {
-	if r.For == 0 {
-		return ""
+func (r Reason) describeCause() string {
+	var duration, detail string
+	if r.For != 0 {
+		duration = " for " + BriefDuration(r.For)
 	}
-	return " for " + BriefDuration(r.For)
-}
-
-// Remedy says what to do so that it does not happen again; "" if there is nothing, or if the words say it already.
-func (r Reason) Remedy() string {
-	switch r.Cause {
-	case DaemonKilled:
-		return "`journalctl -u vipd` on " + r.Node + " says how it ended."
-	case DaemonStalled:
-		return "The processors of " + r.Node + " were busy, or its virtual machine did not get to run. If that cannot be helped, `vipctl profile wan` has the others wait for up to 3 s."
-	case VMPaused:
-		return "Snapshots, backups and migrations pause a machine. `vipctl drain " + r.Node + "` before them moves its groups without an interruption."
-	case HostSuspended:
-		return "Prevent that on " + r.Node + ": `systemctl mask sleep.target suspend.target`."
-	case NodePartitioned:
-		return "Look at the cable of " + r.Node + ", at its switch port, and at packet filters."
+	if r.Detail != "" {
+		detail = " (" + r.Detail + ")"
 	}
-	return ""
-}
-
-func (r Reason) cause() string {
 	switch r.Cause {
 	case NewGroup:
 		return "new group"
 	case NodeFailed:
-		return r.Node + ": it fell silent"
+		return r.Node + " stopped responding"
 	case HostRebooted:
-		return r.Node + ": its host was off or restarted" + r.lasting()
+		return r.Node + " was powered off or rebooting" + duration
 	case DaemonKilled:
-		return r.Node + ": its vipd was killed or crashed"
+		return "vipd on " + r.Node + " was killed or crashed"
 	case DaemonStalled:
-		return r.Node + ": its vipd was held up" + r.lasting()
+		return "vipd on " + r.Node + " stalled" + duration
 	case HostSuspended:
-		return r.Node + ": its host was suspended" + r.lasting()
+		return r.Node + " was suspended" + duration
 	case VMPaused:
-		return r.Node + ": its virtual machine was paused"
+		return "the virtual machine " + r.Node + " was paused"
 	case NodePartitioned:
-		text := r.Node + ": it was cut off from the other nodes" + r.lasting()
-		if r.Detail != "" {
-			text += " (" + r.Detail + ")"
-		}
-		return text
+		return r.Node + " was partitioned from the other nodes" + duration + detail
 	case QuorumLost:
-		return "no majority of the nodes reached each other"
+		return "the cluster lost quorum"
 	case NodeStopped:
-		return r.Node + ": it stopped"
+		return "vipd on " + r.Node + " was stopped"
 	case SetSplit:
-		return "set " + r.Detail + " is on several nodes"
+		return "set " + r.Detail + " was split across several nodes"
 	case ByOperator:
 		return "moved by an operator"
 	case ForPriority:
-		text := fmt.Sprintf("preempt: priority %d is better than %d of %s", r.Priority, r.OldPriority, r.Node)
-		if r.Detail != "" {
-			text += " (" + r.Detail + ")"
-		}
-		return text
+		return fmt.Sprintf("preempt: priority %d is higher than %d on %s%s", r.Priority, r.OldPriority, r.Node, detail)
 	case ForBalance:
-		return fmt.Sprintf("balance: %s holds %d groups, and this node %d", r.Node, r.OldPriority, r.Priority)
+		return fmt.Sprintf("balance: %s held %d groups, the new holder %d", r.Node, r.OldPriority, r.Priority)
 	case ForApart:
-		return fmt.Sprintf("apart: %s has more of the groups that this one is kept apart from", r.Node)
+		return "apart: " + r.Node + " held other groups of the same set"
 	case ForTogether:
-		return "goes together with what " + r.Node + " holds"
+		return "together: " + r.Node + " holds the rest of the set"
 	case NodeReturned:
 		return r.Node + " is back"
 	}
@@ -159,7 +154,26 @@ func (r Reason) cause() string {
 	return r.Node + ": " + r.Detail
 }
 
-// BriefDuration returns a duration with two or three digits, as people say it.
+// Remedy returns advice on preventing a recurrence. It returns "" if there is none beyond the message itself.
+func (r Reason) Remedy() string {
+	switch r.Cause {
+	case DaemonKilled:
+		return "Run `journalctl -u vipd` on " + r.Node + " to see why the daemon exited."
+	case DaemonStalled:
+		return r.Node + " was short of CPU time, or its hypervisor did not schedule it. " +
+			"If that cannot be avoided, `vipctl profile wan` tolerates longer stalls."
+	case VMPaused:
+		return "Snapshots, backups and live migrations pause a virtual machine. " +
+			"Run `vipctl drain " + r.Node + "` beforehand to move its groups without downtime."
+	case HostSuspended:
+		return "Disable suspend on " + r.Node + " with `systemctl mask sleep.target suspend.target`."
+	case NodePartitioned:
+		return "Check the cable, switch port and firewall of " + r.Node + "."
+	}
+	return ""
+}
+
+// BriefDuration formats d for people, in a single unit and with up to three digits: "273 ms", "1.5 s", "12 min".
 func BriefDuration(d time.Duration) string {
 	switch {
 	case d < time.Millisecond:

@@ -6,31 +6,32 @@ import (
 	"slices"
 )
 
-const maxRestored = 1 << 62 // bounds the serial of a backup
+// maxRestoredGeneration keeps a corrupt backup from overflowing the generation counter.
+const maxRestoredGeneration = 1 << 62
 
-// Restore restores the contents of a backup. Members stay, and so do the holders of groups that stay.
+// Restore loads a backup. Membership is unaffected, and groups that exist both before and after keep their holders.
 type Restore struct {
 	Groups  []Group `json:"groups"`
 	Checks  []Check `json:"checks,omitempty"`
 	Profile Profile `json:"profile"`
-	// LastGeneration is the newest serial that had been given when the backup was made. Serials only grow: the next ones are
-	// above this and above the cluster's own.
+	// LastGeneration is State.LastGeneration at the time of the backup. Later generations exceed both this value and the
+	// cluster's own counter.
 	LastGeneration uint64 `json:"last_generation"`
-	// Voting says how many members should vote; nil: no change.
+	// Voting is nil to leave the voter settings unchanged.
 	Voting *Voting `json:"voting,omitempty"`
 }
 
 func (r Restore) apply(c *change) error {
-	if r.LastGeneration > maxRestored {
-		return fmt.Errorf("%w backup: it continues from serial %d", ErrInvalid, r.LastGeneration)
+	if r.LastGeneration > maxRestoredGeneration {
+		return fmt.Errorf("%w backup: generation %d is too large", ErrInvalid, r.LastGeneration)
 	}
-	ahead := r.LastGeneration > c.LastGeneration
+	backupIsAhead := r.LastGeneration > c.LastGeneration
 	c.LastGeneration = max(c.LastGeneration, r.LastGeneration)
 	if err := (SetGroups{Groups: r.Groups, Checks: r.Checks}).apply(c); err != nil {
 		return err
 	}
-	if ahead {
-		c.renumber(r.LastGeneration)
+	if backupIsAhead {
+		r.renumber(c)
 	}
 	if r.Voting != nil {
 		if err := r.Voting.apply(c); err != nil {
@@ -40,13 +41,12 @@ func (r Restore) apply(c *change) error {
 	return r.Profile.apply(c)
 }
 
-// renumber gives new serials to assignments whose serial is not above seen. A client may have seen the serial seen as a
-// fencing token of a former cluster, and would consider a lower one outdated. The holders stay.
-func (c *change) renumber(seen uint64) {
-	for _, name := range slices.Sorted(maps.Keys(c.Assignments)) {
-		if a := *c.Assignments[name]; a.Generation <= seen {
-			a.Generation = c.nextGeneration()
-			c.assignments()[name] = &a
+// renumber raises every assignment's generation above that of the backup. Other systems may have seen the backup's
+// generation as a fencing token, and would reject a lower one as stale.
+func (r Restore) renumber(c *change) {
+	for _, group := range slices.Sorted(maps.Keys(c.Assignments)) {
+		if c.Assignments[group].Generation <= r.LastGeneration {
+			c.assignment(group).Generation = c.nextGeneration()
 		}
 	}
 }

@@ -2,13 +2,12 @@ package state
 
 import (
 	"errors"
-	"net/netip"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 )
 
-// serving is a cluster in which a holds web and b holds db.
+// serving returns a cluster in which a holds web and b holds db.
 func serving(t *testing.T) *State {
 	t.Helper()
 	s := history(t, founded()...)
@@ -27,9 +26,8 @@ func restored(t *testing.T, s *State, r Restore) *State {
 	return next
 }
 
-// A backup of another cluster, which was further: serials go on above its own, those that stay included, and nobody
-// loses what both have.
-func TestRestoreGoesOnAboveTheBackup(t *testing.T) {
+// Restoring a backup with a higher generation renumbers all assignments above it, but moves no group.
+func TestRestoreContinuesAboveBackupGeneration(t *testing.T) {
 	s := serving(t)
 	next := restored(t, s, Restore{
 		Groups:  []Group{group("web", "10.0.0.1/24"), group("mail", "10.0.0.9/24")},
@@ -43,7 +41,7 @@ func TestRestoreGoesOnAboveTheBackup(t *testing.T) {
 	}
 	for name, a := range next.Assignments {
 		if a.Generation <= 900 || a.Generation > next.LastGeneration {
-			t.Errorf("serial %d of %s is not above 900", a.Generation, name)
+			t.Errorf("generation %d of %s is not above 900", a.Generation, name)
 		}
 	}
 	if a := next.Assignments["web"]; a.Holder != "a" || !a.Since.Equal(s.Assignments["web"].Since) {
@@ -57,14 +55,14 @@ func TestRestoreGoesOnAboveTheBackup(t *testing.T) {
 	}
 }
 
-// A backup of the cluster itself, which is further by now, takes no serial back and gives none out for what stays.
-func TestRestoreTakesNoSerialBack(t *testing.T) {
+// Restoring an older backup neither lowers the generation counter nor renumbers the groups that remain.
+func TestRestoreNeverLowersGeneration(t *testing.T) {
 	s := serving(t)
 	next := restored(t, s, Restore{
 		Groups: []Group{*s.Groups["web"], *s.Groups["db"]}, Profile: s.Profile, LastGeneration: 1,
 	})
 	if next.LastGeneration != s.LastGeneration {
-		t.Errorf("serial %d after %d", next.LastGeneration, s.LastGeneration)
+		t.Errorf("LastGeneration = %d, want %d", next.LastGeneration, s.LastGeneration)
 	}
 	if d := cmp.Diff(s.Assignments, next.Assignments); d != "" {
 		t.Errorf("assignments\n%s", d)
@@ -74,16 +72,16 @@ func TestRestoreTakesNoSerialBack(t *testing.T) {
 func TestRestoreIsAllOrNothing(t *testing.T) {
 	s := serving(t)
 	for what, r := range map[string]Restore{
-		"profile": {Groups: []Group{group("x", "10.0.0.7/24")}},
-		"serial":  {Profile: LAN, LastGeneration: 1 << 63},
-		"groups":  {Profile: WAN, LastGeneration: 99, Groups: []Group{group("x", "10.0.0.7/24"), group("y", "10.0.0.7/24")}},
+		"profile":    {Groups: []Group{group("x", "10.0.0.7/24")}},
+		"generation": {Profile: LAN, LastGeneration: 1 << 63},
+		"groups":     {Profile: WAN, LastGeneration: 99, Groups: []Group{group("x", "10.0.0.7/24"), group("y", "10.0.0.7/24")}},
 	} {
 		next, result := s.Apply(s.Index+1, Command{Restore: &r})
 		if !errors.Is(result.Err, ErrInvalid) {
 			t.Errorf("%s: %v", what, result.Err)
 		}
 		next.Index = s.Index
-		if d := cmp.Diff(s, next, cmp.Comparer(func(a, b netip.Prefix) bool { return a == b }), cmp.Comparer(func(a, b netip.Addr) bool { return a == b })); d != "" {
+		if d := cmp.Diff(s, next, comparers); d != "" {
 			t.Errorf("%s: the state changed\n%s", what, d)
 		}
 	}

@@ -10,95 +10,136 @@ import (
 	"strings"
 )
 
-// apply replaces the groups and checks. A group that gets an address of another one also gets a new serial, by which its holder
-// comes before the other group's.
+// SetGroups replaces the specification: all groups and all checks.
+type SetGroups struct {
+	// Revision is the State.SpecIndex on which the change is based. The command is rejected with ErrSpecChanged if the
+	// specification has changed since. If Revision is nil, the command is unconditional.
+	Revision *uint64 `json:"revision,omitempty"`
+	Groups   []Group `json:"groups"`
+	Checks   []Check `json:"checks,omitempty"`
+}
+
 func (s SetGroups) apply(c *change) error {
 	checks := make(map[string]*Check, len(s.Checks))
-	for _, c := range s.Checks {
-		checks[c.Name] = &c
+	for _, check := range s.Checks {
+		checks[check.Name] = &check
 	}
 	groups := make(map[string]*Group, len(s.Groups))
-	owner, with := map[netip.Addr]string{}, map[netip.Addr]*Group{}
 	for _, g := range s.Groups {
 		if groups[g.Name] != nil {
-			return fmt.Errorf("%w: group %s is there twice", ErrInvalid, g.Name)
+			return fmt.Errorf("%w: duplicate group %s", ErrInvalid, g.Name)
 		}
-		for _, a := range g.Addresses {
-			if other, taken := owner[a.Unique()]; taken {
-				return fmt.Errorf("%w: address %s is in group %s and in group %s", ErrInvalid, a.Prefix.Addr(), other, g.Name)
-			}
-			owner[a.Unique()] = g.Name
-			// An address is promised to one node, whatever its link.
-			if other := with[a.Prefix.Addr()]; other != nil && other.Name != g.Name && (other.Together != g.Together || g.Together == "") {
-				return fmt.Errorf("%w: address %s is in the groups %s and %s, which are not together", ErrInvalid, a.Prefix.Addr(), other.Name, g.Name)
-			}
-			with[a.Prefix.Addr()] = &g
-		}
-		for _, u := range g.Checks {
-			if checks[u.Name] == nil {
-				return fmt.Errorf("%w: group %s names check %s, which is not there", ErrInvalid, g.Name, u.Name)
+		for _, use := range g.Checks {
+			if checks[use.Name] == nil {
+				return fmt.Errorf("%w: group %s uses the undefined check %s", ErrInvalid, g.Name, use.Name)
 			}
 		}
 		groups[g.Name] = &g
 	}
-	changes := append(differing("group", c.Groups, groups), differing("check", c.Checks, checks)...)
+	owners, err := s.addressOwners()
+	if err != nil {
+		return err
+	}
+
+	changes := append(summarizeChanges("group", c.Groups, groups), summarizeChanges("check", c.Checks, checks)...)
 	if s.Revision != nil && *s.Revision != c.SpecIndex {
 		if len(changes) == 0 {
-			return nil // the command came twice
+			return nil // This is a retry.
 		}
-		return fmt.Errorf("%w: it is of revision %d, and the change is based on %d", ErrSpecChanged, c.SpecIndex, *s.Revision)
+		return fmt.Errorf("%w: it is at revision %d, but this change is based on revision %d",
+			ErrSpecChanged, c.SpecIndex, *s.Revision)
 	}
-	taken := map[string]bool{} // groups that get addresses of others
-	for name, g := range c.Groups {
+
+	s.updateAssignments(c, groups, owners)
+	c.record(Event{Kind: EventApplied, Reason: cmp.Or(strings.Join(changes, "; "), "nothing changed")})
+	c.Groups = groups
+	c.Checks = checks
+	c.Cataloged = catalogOf(groups)
+	c.SpecIndex = c.index
+	return nil
+}
+
+// addressOwners maps each [Address.Unique] to the name of its group. It fails if groups share an address.
+func (s SetGroups) addressOwners() (map[netip.Addr]string, error) {
+	owners := map[netip.Addr]string{}
+	lastUser := map[netip.Addr]*Group{}
+	for _, g := range s.Groups {
 		for _, a := range g.Addresses {
-			now := owner[a.Unique()]
-			taken[now] = taken[now] || now != name
+			ip := a.Prefix.Addr()
+			if other, taken := owners[a.Unique()]; taken {
+				return nil, fmt.Errorf("%w: address %s is in both group %s and group %s", ErrInvalid, ip, other, g.Name)
+			}
+			owners[a.Unique()] = g.Name
+
+			// Voters promise an IP address to one node regardless of the interface. Groups that use the same link-local
+			// address on different links must therefore move together.
+			other := lastUser[ip]
+			if other != nil && other.Name != g.Name && (g.Together == "" || other.Together != g.Together) {
+				return nil, fmt.Errorf("%w: groups %s and %s share address %s but are not in one `together` set",
+					ErrInvalid, other.Name, g.Name, ip)
+			}
+			lastUser[ip] = &g
+		}
+	}
+	return owners, nil
+}
+
+// updateAssignments creates and deletes assignments to match the new groups. A group that takes an address from another
+// group gets a new generation, so that its holder's claim to the address outranks that of the previous holder.
+func (s SetGroups) updateAssignments(c *change, groups map[string]*Group, owners map[netip.Addr]string) {
+	takesAddress := map[string]bool{}
+	for name, old := range c.Groups {
+		for _, a := range old.Addresses {
+			if owner := owners[a.Unique()]; owner != name {
+				takesAddress[owner] = true
+			}
 		}
 		if groups[name] == nil {
 			delete(c.assignments(), name)
 		}
 	}
 	for _, g := range s.Groups {
-		switch old := c.Assignments[g.Name]; {
-		case old == nil:
-			c.assignments()[g.Name] = &Assignment{Group: g.Name, Generation: c.nextGeneration(), Since: c.at, Reason: Reason{Cause: NewGroup}}
-		case taken[g.Name]:
-			next := *old
-			next.Generation = c.nextGeneration()
-			c.assignments()[g.Name] = &next
+		switch {
+		case c.Assignments[g.Name] == nil:
+			c.assignments()[g.Name] = &Assignment{
+				Group:      g.Name,
+				Generation: c.nextGeneration(),
+				Since:      c.at,
+				Reason:     Reason{Cause: NewGroup},
+			}
+		case takesAddress[g.Name]:
+			c.assignment(g.Name).Generation = c.nextGeneration()
 		}
 	}
-	c.record(Event{Kind: EventApplied, Reason: cmp.Or(strings.Join(changes, "; "), "nothing changed")})
-	c.Groups, c.Checks, c.Cataloged = groups, checks, catalogOf(groups)
-	c.SpecIndex = c.index
-	return nil
 }
 
-// namesShown bounds the names that an event lists for each kind of change.
-const namesShown = 5
+// maxNamesInSummary limits how many names an event lists for each kind of change.
+const maxNamesInSummary = 5
 
-// differing says in short what is added, changed and removed.
-func differing[T any](what string, old, now map[string]*T) (parts []string) {
-	all, names := maps.Clone(now), map[string][]string{}
-	maps.Copy(all, old)
+// summarizeChanges returns phrases such as "group db, web added" for the history.
+func summarizeChanges[T any](noun string, before, after map[string]*T) []string {
+	all := maps.Clone(after)
+	maps.Copy(all, before)
+	namesByVerb := map[string][]string{}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		switch {
-		case old[name] == nil:
-			names["added"] = append(names["added"], name)
-		case now[name] == nil:
-			names["removed"] = append(names["removed"], name)
-		case !reflect.DeepEqual(old[name], now[name]):
-			names["changed"] = append(names["changed"], name)
+		case before[name] == nil:
+			namesByVerb["added"] = append(namesByVerb["added"], name)
+		case after[name] == nil:
+			namesByVerb["removed"] = append(namesByVerb["removed"], name)
+		case !reflect.DeepEqual(before[name], after[name]):
+			namesByVerb["changed"] = append(namesByVerb["changed"], name)
 		}
 	}
+	var phrases []string
 	for _, verb := range []string{"added", "changed", "removed"} {
-		list := names[verb]
-		if more := len(list) - namesShown; more > 0 {
-			list = append(list[:namesShown], fmt.Sprintf("%d more", more))
+		names := namesByVerb[verb]
+		if more := len(names) - maxNamesInSummary; more > 0 {
+			names = append(names[:maxNamesInSummary], fmt.Sprintf("%d more", more))
 		}
-		if len(list) > 0 {
-			parts = append(parts, fmt.Sprintf("%s %s %s", what, strings.Join(list, ", "), verb))
+		if len(names) > 0 {
+			phrases = append(phrases, fmt.Sprintf("%s %s %s", noun, strings.Join(names, ", "), verb))
 		}
 	}
-	return parts
+	return phrases
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Of two changes that are based on one revision, the second is refused. A copy of the first is not: its sender may have no answer yet.
+// Of two changes based on the same revision, the second is rejected. A retry of the first succeeds.
 func TestRevision(t *testing.T) {
 	s := history(t, founded()[:1]...)
 	set := func(based uint64, address string) Result {
@@ -18,18 +18,18 @@ func TestRevision(t *testing.T) {
 	}
 	first := s.SpecIndex
 	if result := set(0, "10.0.0.9/24"); result.Err != nil || s.SpecIndex != first {
-		t.Errorf("a copy of the command: %v, revision %d", result.Err, s.SpecIndex)
+		t.Errorf("retry: %v, revision %d", result.Err, s.SpecIndex)
 	}
 	if result := set(0, "10.0.0.8/24"); !errors.Is(result.Err, ErrSpecChanged) {
-		t.Errorf("another first specification: %v", result.Err)
+		t.Errorf("conflicting change: %v", result.Err)
 	}
 	if result := set(first, "10.0.0.8/24"); result.Err != nil || s.SpecIndex <= first {
 		t.Errorf("a change based on the first: %v, revision %d", result.Err, s.SpecIndex)
 	}
 }
 
-// A group that gets an address from another group also gets a new serial. So its holder comes before the other group's in the
-// line for that address. No other group gets a new serial.
+// Only a group that takes an address from another group gets a new generation, which lets its holder's claim outrank
+// that of the previous holder.
 func TestAddressChangesGroup(t *testing.T) {
 	s := serving(t)
 	set := func(groups ...Group) *State { return mustApply(t, s, Command{SetGroups: &SetGroups{Groups: groups}}) }
@@ -39,9 +39,9 @@ func TestAddressChangesGroup(t *testing.T) {
 		newer map[string]bool
 	}{
 		{"nothing changes", set(group("web", "10.0.0.1/24", "10.0.0.2/24"), group("db", "10.0.0.3/24")), nil},
-		{"an address goes to db", set(group("web", "10.0.0.1/24"), group("db", "10.0.0.3/24", "10.0.0.2/24")), map[string]bool{"db": true}},
-		{"two change places", set(group("web", "10.0.0.3/24", "10.0.0.2/24"), group("db", "10.0.0.1/24")), map[string]bool{"db": true, "web": true}},
-		{"one is new, one is gone", set(group("web", "10.0.0.1/24", "10.0.0.9/24"), group("db", "10.0.0.3/24")), nil},
+		{"an address moves to db", set(group("web", "10.0.0.1/24"), group("db", "10.0.0.3/24", "10.0.0.2/24")), map[string]bool{"db": true}},
+		{"two addresses are swapped", set(group("web", "10.0.0.3/24", "10.0.0.2/24"), group("db", "10.0.0.1/24")), map[string]bool{"db": true, "web": true}},
+		{"an address is replaced by a new one", set(group("web", "10.0.0.1/24", "10.0.0.9/24"), group("db", "10.0.0.3/24")), nil},
 	} {
 		for name, old := range s.Assignments {
 			now := tt.after.Assignments[name]
@@ -51,6 +51,6 @@ func TestAddressChangesGroup(t *testing.T) {
 		}
 	}
 	if a := set(group("new", "10.0.0.1/24", "10.0.0.2/24"), group("db", "10.0.0.3/24")).Assignments; a["web"] != nil || a["new"].Generation <= s.LastGeneration {
-		t.Errorf("a new group has all addresses of web: %+v", a)
+		t.Errorf("after a new group took all addresses of web: %+v", a)
 	}
 }

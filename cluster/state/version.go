@@ -6,43 +6,46 @@ import (
 	"io"
 )
 
-// CommandVersion is the newest version of commands, and of snapshots, that this build writes and reads.
+// CommandVersion is the highest version of commands and snapshots that this build can read and write.
 //
-// Commands are read strictly: a member that applied a part of one would have another state than the rest. So raise
-// CommandVersion with each new field or command, and let [Command.Needs] return it for commands that use what is new.
-// The cluster refuses those until all members read them. The test of testdata/fields.txt fails otherwise.
+// Commands are decoded strictly, because a node that ignored an unknown field would diverge from the others. After a
+// release, every new field or command therefore needs a higher CommandVersion, which [Command.MinVersion] must return
+// for commands that use it. The leader rejects such commands until all members support them. A test enforces this with
+// testdata/fields.txt.
 const CommandVersion = 1
 
-// Needs returns the oldest version that has everything in the command.
+// MinVersion returns the lowest command version that can represent c.
 func (c Command) MinVersion() int { return 1 }
 
-// SetVersion says that all members read commands up to a version, so that it may be used from now on. The version in
-// use never falls: a node that reads less is not admitted.
+// SetVersion records that all members support a command version, which may be used from then on. The version never
+// decreases, and a node that does not support it cannot join.
 type SetVersion struct {
 	Version int `json:"version"`
 }
 
 func (v SetVersion) apply(c *change) error {
-	if v.Version > c.Version && len(c.Nodes) > 1 { // a founder may use everything it reads
-		c.record(Event{Kind: EventVersion, Reason: fmt.Sprintf("commands up to version %d, which all nodes read", v.Version)})
+	// The initial version of a new cluster is not worth an event.
+	if v.Version > c.Version && len(c.Nodes) > 1 {
+		c.record(Event{Kind: EventVersion, Reason: fmt.Sprintf("all nodes support command version %d", v.Version)})
 	}
 	c.Version = max(c.Version, v.Version)
 	return nil
 }
 
-// TooOldError says that this vipd cannot read what its cluster has written.
+// TooOldError reports that this build cannot read a command or snapshot that its cluster has written.
 type TooOldError struct {
-	Needs             int // version of commands
-	MaxCommandVersion int
-	What              string // what has that version: a command or a snapshot
+	Needs             int    // the version of the data
+	MaxCommandVersion int    // the highest version that this build supports
+	What              string // "command" or "snapshot"
 }
 
 func (e *TooOldError) Error() string {
-	return fmt.Sprintf("this vipd is too old for its cluster: a %s of version %d has to be read, and it reads up to %d; "+
-		"install the vipd of the other nodes (`vipctl status` there names its version) and start it again; nothing is lost", e.What, e.Needs, e.MaxCommandVersion)
+	return fmt.Sprintf("this vipd is too old for its cluster: it supports versions up to %d but received a %s of version %d; "+
+		"install the release that the other nodes run (see `vipctl status` there) and start it again; no data is lost",
+		e.MaxCommandVersion, e.What, e.Needs)
 }
 
-// Encode writes the state for a snapshot.
+// Encode writes s as a snapshot.
 func (s *State) Encode(w io.Writer) error {
 	if err := json.NewEncoder(w).Encode(s); err != nil {
 		return fmt.Errorf("encode state at index %d: %w", s.Index, err)
@@ -50,7 +53,7 @@ func (s *State) Encode(w io.Writer) error {
 	return nil
 }
 
-// Decode reads a state that Encode wrote. It returns a TooOldError, wrapped, if this build cannot read the version.
+// Decode reads a snapshot that [State.Encode] wrote. It returns a [*TooOldError] if the version is unsupported.
 func Decode(r io.Reader) (*State, error) {
 	s := New()
 	s.Version = 0
@@ -59,7 +62,7 @@ func Decode(r io.Reader) (*State, error) {
 	}
 	switch {
 	case s.Version < 1:
-		return nil, fmt.Errorf("decode state: it says version %d", s.Version)
+		return nil, fmt.Errorf("decode state: invalid version %d", s.Version)
 	case s.Version > CommandVersion:
 		return nil, &TooOldError{Needs: s.Version, MaxCommandVersion: CommandVersion, What: "snapshot"}
 	}

@@ -8,14 +8,15 @@ import (
 	"net/netip"
 	"os"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 )
 
 var update = flag.Bool("update", false, "write testdata/fields.txt")
 
-// Members read commands strictly: a field that it does not know stops a member. So testdata/fields.txt has the version that
-// each field needs, and a new field needs a newer version.
+// An unknown field in a command stops the node that reads it. testdata/fields.txt therefore records the version of each
+// field, so that a field cannot be added to a released version by accident.
 func TestEachFieldHasItsVersion(t *testing.T) {
 	var got bytes.Buffer
 	walkFields(reflect.TypeFor[Command](), nil, "", func(path []int, name string) {
@@ -35,28 +36,19 @@ func TestEachFieldHasItsVersion(t *testing.T) {
 	}
 	known := strings.Split(string(want), "\n")
 	for _, line := range strings.Split(got.String(), "\n") {
-		if !contains(known, line) {
-			t.Errorf("%s: not in %s. A field that was not in the last release needs a version of its own in version.go (`Needs`, "+
-				"CommandVersion), or members of that release stop at it; then run this test with -update", line, file)
+		if !slices.Contains(known, line) {
+			t.Errorf("%s: not in %s. A field added after a release needs a new version in version.go (MinVersion, "+
+				"CommandVersion), or nodes of that release will stop; then run this test with -update", line, file)
 		}
 	}
 	for _, line := range known {
-		if !contains(strings.Split(got.String(), "\n"), line) {
-			t.Errorf("%s: gone, and members of earlier versions write it", line)
+		if !slices.Contains(strings.Split(got.String(), "\n"), line) {
+			t.Errorf("%s: was removed, but nodes of earlier releases still write it", line)
 		}
 	}
 }
 
-func contains(lines []string, line string) bool {
-	for _, l := range lines {
-		if l == line {
-			return true
-		}
-	}
-	return false
-}
-
-// walkFields calls each with every field that can be in a command, at any depth.
+// walkFields calls each for every field of a command, at any depth.
 func walkFields(t reflect.Type, path []int, name string, each func(path []int, name string)) {
 	for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice {
 		t = t.Elem()
@@ -80,7 +72,7 @@ func walkFields(t reflect.Type, path []int, name string, each func(path []int, n
 	}
 }
 
-// setField gives a field, and all structs around it, a value that is not zero.
+// setField sets the field at path to a non-zero value, allocating the structs that contain it.
 func setField(v reflect.Value, path []int) {
 	switch {
 	case v.Type() == reflect.TypeFor[netip.Addr]():
@@ -111,7 +103,7 @@ func setField(v reflect.Value, path []int) {
 	}
 }
 
-// The version in use never falls, and a snapshot says which version it takes to read it.
+// The version in use never decreases, and a snapshot records the version that is needed to read it.
 func TestVersionInUseRises(t *testing.T) {
 	const next = CommandVersion + 1
 	s := oneNode(t)
@@ -121,7 +113,7 @@ func TestVersionInUseRises(t *testing.T) {
 	s = mustApply(t, s, Command{SetVersion: &SetVersion{Version: next}})
 	s = mustApply(t, s, Command{SetVersion: &SetVersion{Version: CommandVersion}})
 	if s.Version != next {
-		t.Errorf("it uses version %d", s.Version)
+		t.Errorf("Version = %d, want the higher one", s.Version)
 	}
 	var snapshot bytes.Buffer
 	if err := s.Encode(&snapshot); err != nil {
@@ -129,15 +121,15 @@ func TestVersionInUseRises(t *testing.T) {
 	}
 	var old *TooOldError
 	if _, err := Decode(&snapshot); !errors.As(err, &old) || old.Needs != next {
-		t.Errorf("a snapshot of version %d is read: %v", next, err)
+		t.Errorf("decoding a snapshot of version %d: got %v, want TooOldError", next, err)
 	}
 }
 
-// A vipd that is too old says so, and which version it needs, whatever else is new in what it cannot read.
+// An outdated build reports the version that it needs, even if the input also has unknown fields.
 func TestTooOldForTheCluster(t *testing.T) {
 	for name, read := range map[string]func() error{
 		"command": func() error { _, err := DecodeCommand([]byte(`{"v":1000,"a_new_kind":{}}`)); return err },
-		"what all the others read": func() error {
+		"set_version": func() error {
 			_, err := DecodeCommand([]byte(`{"v":1,"at":"2026-01-01T00:00:00Z","set_version":{"version":1000}}`))
 			return err
 		},
@@ -149,6 +141,6 @@ func TestTooOldForTheCluster(t *testing.T) {
 		}
 	}
 	if _, err := Decode(strings.NewReader(`{"index":7}`)); err == nil {
-		t.Error("a snapshot without a version is read")
+		t.Error("a snapshot without a version was accepted")
 	}
 }

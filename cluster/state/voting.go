@@ -7,19 +7,18 @@ import (
 	"time"
 )
 
-// Role is a member's role in Raft.
+// Role is a member's role in Raft and in granting leases.
 type Role string
 
-// The roles. A learner replicates and does not vote. A witness votes and never holds addresses.
+// The roles.
 const (
-	Voter   Role = "voter"
-	Learner Role = "learner"
-	Witness Role = "witness"
-	// Auto lets the cluster decide if a member votes.
-	Auto Role = ""
+	Voter   Role = "voter"   // votes in Raft and grants leases
+	Learner Role = "learner" // replicates the log without voting
+	Witness Role = "witness" // a voter that never holds addresses
+	Auto    Role = ""        // the leader chooses between Voter and Learner
 )
 
-// ParseRole returns the role with a name that an operator can choose.
+// ParseRole parses a role as an operator writes it: voter, learner, witness or auto.
 func ParseRole(name string) (Role, error) {
 	switch r := Role(name); r {
 	case Voter, Learner, Witness:
@@ -27,26 +26,17 @@ func ParseRole(name string) (Role, error) {
 	case "auto":
 		return Auto, nil
 	}
-	return "", fmt.Errorf("%w role %q: it is voter, learner, witness or auto", ErrInvalid, name)
+	return "", fmt.Errorf("%w role %q: use voter, learner, witness or auto", ErrInvalid, name)
 }
 
-// Votes reports whether a node is a voter.
-func (s *State) Votes(node string) bool { return slices.Contains(s.Voters.Names, node) }
-
-// RoleOf returns the role that a member has now.
-func (s *State) RoleOf(node string) Role {
-	n := s.Nodes[node]
-	switch {
-	case !s.Votes(node):
-		return Learner
-	case n.IsWitness():
-		return Witness
-	}
-	return Voter
+// SetRole sets Node.Wanted. The leader then changes the voter configuration to match.
+type SetRole struct {
+	Node string `json:"node"`
+	Role Role   `json:"role,omitempty"`
 }
 
 func (r SetRole) apply(c *change) error {
-	n, err := c.node("role of", r.Node)
+	n, err := c.node("set the role of", r.Node)
 	if err != nil {
 		return err
 	}
@@ -57,21 +47,21 @@ func (r SetRole) apply(c *change) error {
 	return nil
 }
 
-// Voters is a committed voter configuration, and its Raft index.
+// Voters is a committed voter configuration.
 type Voters struct {
-	Index uint64   `json:"index"`
+	Index uint64   `json:"index"`           // the Raft index of the configuration
 	Names []string `json:"names,omitempty"` // sorted
 }
 
-// Voting is an operator's choice of how many members vote.
+// Voting holds the operator's settings for choosing voters.
 type Voting struct {
-	Limit int `json:"limit,omitempty"` // 1, 3 or 5; 0: as many as are useful, 5 at most
-	// ReplaceAfter is how long a voter must not have run before another member votes instead; 0: the
-	// default.
+	// Limit is the maximum number of voters: 1, 3 or 5. 0 selects the default of 5.
+	Limit int `json:"limit,omitempty"`
+	// ReplaceAfter is how long a voter must be down before a learner replaces it. 0 selects DefaultReplaceAfter.
 	ReplaceAfter time.Duration `json:"replace_after,omitempty"`
 }
 
-// DefaultReplaceAfter is longer than most hosts take to boot.
+// DefaultReplaceAfter is longer than most hosts take to reboot.
 const DefaultReplaceAfter = 2 * time.Minute
 
 // ReplaceDelay returns ReplaceAfter, or its default.
@@ -80,9 +70,10 @@ func (v Voting) ReplaceDelay() time.Duration { return cmp.Or(v.ReplaceAfter, Def
 func (v Voting) apply(c *change) error {
 	switch {
 	case !slices.Contains([]int{0, 1, 3, 5}, v.Limit):
-		return fmt.Errorf("%w number of voters %d: it is 1, 3 or 5, since an even one survives no more failures than the odd one below it", ErrInvalid, v.Limit)
+		return fmt.Errorf("%w number of voters %d: use 1, 3 or 5; an even number tolerates no additional failures",
+			ErrInvalid, v.Limit)
 	case v.ReplaceAfter < 0 || v.ReplaceAfter > 24*time.Hour:
-		return fmt.Errorf("%w time %v before a voter is replaced: it is at most 24h", ErrInvalid, v.ReplaceAfter)
+		return fmt.Errorf("%w delay %v before a voter is replaced: use 0s to 24h", ErrInvalid, v.ReplaceAfter)
 	}
 	if v != c.Voting {
 		c.record(Event{Kind: EventVoters, Reason: fmt.Sprintf("limit %d (0: none), replaced after %v", v.Limit, v.ReplaceDelay())})

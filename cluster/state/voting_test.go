@@ -6,12 +6,12 @@ import (
 	"time"
 )
 
-func TestRolesThatAreAskedFor(t *testing.T) {
+func TestSetRoleAndVoting(t *testing.T) {
 	s := history(t, founded()...)
 	for _, role := range []Role{Witness, Voter, Learner, Auto} {
 		s = mustApply(t, s, Command{SetRole: &SetRole{Node: "b", Role: role}})
 		if got := s.Nodes["b"].Wanted; got != role {
-			t.Errorf("asked for %q, got %q", role, got)
+			t.Errorf("set role %q, got %q", role, got)
 		}
 	}
 	s = mustApply(t, s, Command{SetRole: &SetRole{Node: "b", Role: Learner}})
@@ -20,17 +20,17 @@ func TestRolesThatAreAskedFor(t *testing.T) {
 	again.Wanted, again.Address = Auto, "elsewhere:1"
 	s = mustApply(t, s, Command{Join: &Join{Node: again}})
 	if got := s.Nodes["b"].Wanted; got != Learner {
-		t.Errorf("a new address made it %q", got)
+		t.Errorf("rejoining changed the role to %q", got)
 	}
 	for name, cmd := range map[string]Command{
 		"an even number of voters": {SetVoting: &Voting{Limit: 2}},
-		"patience below nothing":   {SetVoting: &Voting{ReplaceAfter: -time.Second}},
+		"a negative delay":         {SetVoting: &Voting{ReplaceAfter: -time.Second}},
 	} {
 		if _, result := s.Apply(s.Index+1, cmd); !errors.Is(result.Err, ErrInvalid) {
 			t.Errorf("%s: %v", name, result.Err)
 		}
 	}
 	if _, result := s.Apply(s.Index+1, Command{SetRole: &SetRole{Node: "z", Role: Voter}}); !errors.Is(result.Err, ErrUnknownNode) {
-		t.Errorf("role of a stranger: %v", result.Err)
+		t.Errorf("SetRole for an unknown node: %v", result.Err)
 	}
 }

@@ -74,23 +74,23 @@ var checkList = api.CheckList{Checks: []api.CheckStatus{
 }}
 
 var outage = &state.Event{
-	At: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), Kind: state.EventActive, Duration: 10600 * time.Millisecond, Reason: "no majority of the nodes reached each other",
+	At: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), Kind: state.EventActive, Duration: 10600 * time.Millisecond, Reason: "the cluster lost quorum",
 }
 
 var standings = api.Status{Groups: []api.GroupStatus{
-	{Name: "web", State: api.GroupServing, Summary: "web is served by n2.", Holder: "n2", Assigned: "n2", Next: []string{"n4", "n1", "n6"}, Reason: "preempt: priority 90 is better than 80 of n1 (check nginx fails: -20)", Interruption: outage, Nodes: []api.Candidate{
+	{Name: "web", State: api.GroupServing, Summary: "web is served by n2.", Holder: "n2", Assigned: "n2", Next: []string{"n4", "n1", "n6"}, Reason: "preempt: priority 90 is higher than 80 on n1 (check nginx fails: -20)", Interruption: outage, Nodes: []api.Candidate{
 		{Node: "n2", Eligible: true, Priority: 80, HoldingPriority: 90, Terms: []placement.Term{{By: 90, What: "the configured priority"}, {By: 0, What: "check nginx is ok"}, {By: -10, What: "bond0 has 1 of 2 links usable"}}},
 		{Node: "n4", Eligible: true, Priority: 90, ApartConflicts: 2, Terms: []placement.Term{{By: 90, What: "the configured priority"}}},
-		{Node: "n1", Eligible: true, Priority: 80, Adjusted: "check nginx fails: -20", Damped: "it lost web twice within 1m, and is not preferred until it has been stable for 1m"},
+		{Node: "n1", Eligible: true, Priority: 80, Adjusted: "check nginx fails: -20", Damped: "it lost web twice within a minute, and is not preferred until it has been stable for 1 min"},
 		{Node: "n6", Eligible: true, Priority: 1, Adjusted: "check nginx fails: -120", Terms: []placement.Term{{By: 100, What: "the configured priority"}, {By: -120, What: "check nginx fails"}}},
 		{Node: "n3", Priority: 70, Why: "it is silent", Adjusted: "check uplink is ok: +10"}, {Node: "n5", Why: "check port fails: connection refused"},
 	}},
-	{Name: "db", State: api.GroupDown, Summary: "No node is serving db.", Next: []string{}, Reason: "n1: it fell silent", Nodes: []api.Candidate{{Node: "n1", Why: "it has no lease"}}},
+	{Name: "db", State: api.GroupDown, Summary: "No node is serving db.", Next: []string{}, Reason: "n1 stopped responding", Nodes: []api.Candidate{{Node: "n1", Why: "it has no lease"}}},
 }}
 
 var simulated = api.SimulateResult{Unchanged: 3, Assumed: []string{"automatic moves are paused"}, Groups: []placement.Outcome{
-	{Group: "db", From: "n1", Reason: "n1: it fell silent; no other node is eligible"},
-	{Group: "web", From: "n1", To: "n2", After: 10 * time.Second, Reason: "preempt: priority 110 is better than 90 of n1"},
+	{Group: "db", From: "n1", Reason: "n1 stopped responding; no other node is eligible"},
+	{Group: "web", From: "n1", To: "n2", After: 10 * time.Second, Reason: "preempt: priority 110 is higher than 90 on n1"},
 }}
 
 var paused = &state.Pause{

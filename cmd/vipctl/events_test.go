@@ -26,8 +26,8 @@ func someEvents() []state.Event {
 		{Seq: 300000, Kind: state.EventFounded, Node: "n1", Reason: "cluster c1", By: eve},
 		{Seq: 400000, Kind: state.EventApplied, Reason: "group web added", By: eve},
 		{Seq: 500000, Kind: state.EventHolder, Group: "web", Node: "n1", Generation: 1, Reason: "new group"},
-		{Seq: 600000, Kind: state.EventLost, Node: "n1", Reason: "a majority of the voters does not hear it"},
-		{Seq: 600001, Kind: state.EventHolder, Group: "web", From: "n1", Node: "n2", Generation: 2, Reason: "n1: it fell silent"},
+		{Seq: 600000, Kind: state.EventLost, Node: "n1", Reason: "no longer heard by a quorum of voters"},
+		{Seq: 600001, Kind: state.EventHolder, Group: "web", From: "n1", Node: "n2", Generation: 2, Reason: "n1 stopped responding"},
 		{Seq: 700000, Kind: state.EventActive, Group: "web", From: "n1", Node: "n2", Generation: 2, Duration: 412_345_678},
 		{Seq: 800000, Kind: state.EventFailing, Node: "n2", Subject: "check nginx", Reason: "no such process"},
 		{Seq: 900000, Kind: state.EventHolder, Group: "web", From: "n2", Generation: 3, Reason: "nobody can hold it"},
@@ -50,7 +50,7 @@ func TestEventsAsPicture(t *testing.T) {
 	if err != nil || i.code != exitDone {
 		t.Fatalf("exit %d: %s%v", i.code, i.stderr.String(), err)
 	}
-	for _, want := range []string{"Who held which group from 2026-01-02 12:00:00", ">web<", "nobody answered for at most 412 ms", "web: n2 since 2 Jan 12:00:50: n1: it fell silent"} {
+	for _, want := range []string{"Who held which group from 2026-01-02 12:00:00", ">web<", "nobody answered for at most 412 ms", "web: n2 since 2 Jan 12:00:50: n1 stopped responding"} {
 		if !strings.Contains(string(drawn), want) {
 			t.Errorf("the picture lacks %q:\n%s", want, drawn)
 		}
@@ -145,7 +145,7 @@ func TestWatchWithoutATerminal(t *testing.T) {
 func TestWatchedEventsAreExplained(t *testing.T) {
 	d := &daemon{status: healthyPair(longAgo), events: someEvents()}
 	c, view, history := &ctl{socket: serve(t, d), stderr: &strings.Builder{}, timeout: time.Minute}, statusView{}, eventList{}
-	for _, reason := range []string{"n1: it fell silent", "n1: its vipd was killed or crashed"} {
+	for _, reason := range []string{"n1 stopped responding", "vipd on n1 was killed or crashed"} {
 		d.events[4].Reason = reason
 		if err := c.look(t.Context(), &view, &history); err != nil {
 			t.Fatal(err)

@@ -3,6 +3,7 @@ package world
 import (
 	"errors"
 	"net/netip"
+	"sync/atomic"
 	"syscall"
 	"testing/synctest"
 	"time"
@@ -21,6 +22,8 @@ type Host struct {
 	disk  *disk
 	// service is locked while the daemon is started or stopped.
 	service loop.Mutex
+	// serviceDown makes ServiceCheck fail on this host.
+	serviceDown atomic.Bool
 
 	// The world's mu guards the following fields.
 	on         bool // it is turned on

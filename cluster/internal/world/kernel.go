@@ -174,7 +174,10 @@ func (a *addresses) Local(addrs []netip.Addr) []netip.Addr {
 
 // Interfaces implements machine.Addresses.
 func (a *addresses) Interfaces() (map[string]vip.Interface, error) {
-	return map[string]vip.Interface{"eth0": {Index: 2, Name: "eth0", Up: true, Running: true, MAC: a.host.mac()}}, nil
+	return map[string]vip.Interface{
+		"eth0":      {Index: 2, Name: "eth0", Up: true, Running: true, MAC: a.host.mac()},
+		serviceLink: {Index: 3, Name: serviceLink, Up: true, Running: !a.host.serviceDown.Load()},
+	}, nil
 }
 
 func (h *Host) mac() net.HardwareAddr { return append(net.HardwareAddr{2, 0}, h.ip.AsSlice()...) }

@@ -10,9 +10,9 @@ import (
 	"vipd/cluster/state"
 )
 
-// A message may be reworded in any release, and the log still has the old words then. Whatever the words are, each group goes to
-// the same node.
-func TestWordsMoveNothing(t *testing.T) {
+// Messages may be reworded in any release while the log still contains the old text, so decisions must not depend on
+// them.
+func TestDecisionsIgnoreMessages(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := draw(t)
 		for name, a := range c.Assignments {
@@ -36,16 +36,16 @@ func TestWordsMoveNothing(t *testing.T) {
 		for _, list := range [][]decision{before, after} {
 			for i := range list {
 				list[i].Reason.Detail = ""
-				list[i].Groups = nil // those that share the reason
+				list[i].Groups = nil // Moves are merged by reason, which includes the message.
 			}
 		}
 		if diff := cmp.Diff(before, after); diff != "" {
-			t.Fatalf("other words, other decisions (-before +after):\n%s", diff)
+			t.Fatalf("rewording changed the decisions (-before +after):\n%s", diff)
 		}
 	})
 }
 
-// reword replaces each text in a value by another one.
+// reword replaces every non-empty string in v.
 func reword(v reflect.Value) {
 	switch v.Kind() {
 	case reflect.String:

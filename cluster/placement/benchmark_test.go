@@ -8,7 +8,7 @@ import (
 	"vipd/cluster/state"
 )
 
-// large returns a cluster whose groups are spread over its nodes, all well, as the leader sees it when nothing is to be done.
+// large returns a healthy cluster whose groups and successors are already placed.
 func large(t testing.TB, nodes, groups int) (*state.State, Health) {
 	t.Helper()
 	c := newCluster(nodes)
@@ -33,14 +33,14 @@ func large(t testing.TB, nodes, groups int) (*state.State, Health) {
 	}
 }
 
-func BenchmarkNothingToDo(b *testing.B) {
+func BenchmarkSteadyState(b *testing.B) {
 	for _, size := range [][2]int{{3, 1000}, {20, 200}, {100, 1000}} {
 		s, h := large(b, size[0], size[1])
 		b.Run(fmt.Sprintf("nodes=%d/groups=%d", size[0], size[1]), func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				if len(Decide(s, h, time.Second, nil).Moves)+len(Successors(s, h)) > 0 {
-					b.Fatal("something is to be done")
+					b.Fatal("the cluster is not in a steady state")
 				}
 			}
 		})
