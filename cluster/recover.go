@@ -29,7 +29,7 @@ func (n *Node) Recover(ctx context.Context, r api.RecoverRequest, progress api.P
 		return api.RecoverResult{}, fmt.Errorf("down for %v makes no sense", r.DownFor)
 	}
 	// The recovery commits all entries of the log. View may lack some: after a start, this node does not know what is committed.
-	view, err := m.Raft.StateAtLogEnd()
+	view, _, err := m.Raft.StateAtLogEnd()
 	if err != nil {
 		return api.RecoverResult{}, err
 	}

@@ -65,9 +65,9 @@ func (r *Raft) NearlyFull() bool {
 	return err == nil && free < LeastFree
 }
 
-// Contradict records that the cluster has committed other entries than this log has. It returns the error of all writes from
+// MarkDiverged records that the cluster has committed other entries than this log has. It returns the error of all writes from
 // then on: ErrDamaged.
-func (r *Raft) Contradict(why error) error { return r.writes.fail(contradicted(r.log.path, why)) }
+func (r *Raft) MarkDiverged(why error) error { return r.writes.fail(contradicted(r.log.path, why)) }
 
 // CheckDisk writes a little in the background, so that a disk that hangs is noticed.
 func (r *Raft) CheckDisk() {

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"io"
-	"log/slog"
-	"strings"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -41,7 +39,7 @@ func drawHistory(t *rapid.T) history {
 		} else {
 			name := names.Draw(t, "node")
 			cmd := rapid.SampledFrom([]state.Command{
-				founding(name), joining(name), registering(name),
+				initCommand(name), joinCommand(name), startedCommand(name),
 				{Ended: &state.Ended{Processes: []state.Process{{Node: name, Incarnation: "r-" + name}}}},
 				{Drain: &state.Drain{Node: name, On: s.Index%2 == 0}},
 			}).Draw(t, "command")
@@ -68,33 +66,27 @@ func deliver(f *fsm, c commit) {
 	f.StoreConfiguration(c.index, configuration)
 }
 
-// TestViewIsNeverOlder passes a log to the state machine entry by entry and by snapshots, while other nodes say what is committed. The view
-// always equals the state of the log at its index. It is never older than what Raft applied, and never goes back.
+// The log is delivered entry by entry and in snapshots, while ApplyCommitted publishes states ahead of Raft. The view
+// must always be the log's state at its index, never lag behind Raft, and never go back.
 func TestViewIsNeverOlder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		h := drawHistory(t)
-		f := newFSM(loop.NewFatal(), quiet())
+		f := newFSM(loop.NewFatal())
 		applied, index, changed := 0, uint64(0), loop.Subscribe(&f.commits)
 		for applied < len(h.commits) {
 			i := rapid.IntRange(0, len(h.commits)-1).Draw(t, "commit")
-			there, delivered := h.states[h.commits[i].index], false
+			there := h.states[h.commits[i].index]
 			switch rapid.IntRange(0, 3).Draw(t, "way") {
 			case 0, 1:
 				deliver(f, h.commits[applied])
 				applied++
-				delivered = true
 			case 2:
 				if i >= applied {
 					restore(t, f, there)
 					applied = i + 1
-					delivered = true
 				}
 			default:
-				news := there.Index > f.view.Load().Index
-				before := f.view.Load()
-				f.confirm(there)
-				diff(t, "the view changes", news, f.view.Load() != before)
-				delivered = news
+				f.publish(there)
 			}
 			view := f.view.Load()
 			diff(t, fmt.Sprintf("view at %d", view.Index), h.states[view.Index], view)
@@ -102,11 +94,10 @@ func TestViewIsNeverOlder(t *testing.T) {
 			if view.Index < f.applied.Index || view.Index < index {
 				t.Fatalf("view at %d, was at %d; applied is at %d", view.Index, index, f.applied.Index)
 			}
-			index = view.Index
-			diff(t, "who depends on the view is woken", delivered, len(changed) == 1)
-			if delivered {
-				<-changed
+			if notified := loop.Woken(changed); view.Index > index && !notified {
+				t.Fatal("the view changed without a notification")
 			}
+			index = view.Index
 		}
 	})
 }
@@ -122,26 +113,26 @@ func restore(t fataler, f *fsm, s *state.State) {
 }
 
 func TestUnknownCommandStopsTheStateMachine(t *testing.T) {
-	broken := loop.NewFatal()
-	f := newFSM(broken, quiet())
-	f.Apply(&raft.Log{Index: 1, Data: encode(t, founding("a"))})
+	fatal := loop.NewFatal()
+	f := newFSM(fatal)
+	f.Apply(&raft.Log{Index: 1, Data: encode(t, initCommand("a"))})
 	before := f.view.Load()
 
 	future := []byte(`{"v":1,"at":"2026-01-02T03:04:05Z","teleport":{"node":"a"}}`)
-	for i, data := range [][]byte{future, encode(t, joining("b")), future} {
+	for i, data := range [][]byte{future, encode(t, joinCommand("b")), future} {
 		if result := f.Apply(&raft.Log{Index: uint64(i) + 2, Data: data}).(state.Result); result.Err == nil {
-			t.Fatalf("entry %d was taken", i+2)
+			t.Fatalf("entry %d was applied", i+2)
 		}
 	}
 	f.StoreConfiguration(5, raft.Configuration{Servers: []raft.Server{{ID: "a"}}})
 	diff(t, "view", before, f.view.Load())
-	diff(t, "times told", 1, len(broken))
+	diff(t, "fatal errors", 1, len(fatal))
 }
 
-// A snapshot of a state without an entry would permanently lose that entry.
+// A snapshot taken after an unreadable entry would lose that entry for good.
 func TestNoSnapshotAfterUnknownCommand(t *testing.T) {
-	f := newFSM(loop.NewFatal(), quiet())
-	f.Apply(&raft.Log{Index: 1, Data: encode(t, founding("a"))})
+	f := newFSM(loop.NewFatal())
+	f.Apply(&raft.Log{Index: 1, Data: encode(t, initCommand("a"))})
 	if _, err := f.Snapshot(); err != nil {
 		t.Fatalf("snapshot before: %v", err)
 	}
@@ -152,7 +143,7 @@ func TestNoSnapshotAfterUnknownCommand(t *testing.T) {
 }
 
 func TestRestoreRefusesWhatItCannotRead(t *testing.T) {
-	f := newFSM(loop.NewFatal(), quiet())
+	f := newFSM(loop.NewFatal())
 	before := f.view.Load()
 	for _, text := range []string{"", "{", `{"format":99}`} {
 		if err := f.Restore(io.NopCloser(bytes.NewBufferString(text))); err == nil {
@@ -160,24 +151,4 @@ func TestRestoreRefusesWhatItCannotRead(t *testing.T) {
 		}
 	}
 	diff(t, "view", before, f.view.Load())
-}
-
-// Another node said that an entry is committed, and was wrong. Raft is right.
-func TestRaftCorrectsTheView(t *testing.T) {
-	var log strings.Builder
-	f := newFSM(loop.NewFatal(), slog.New(slog.NewTextHandler(&log, nil)))
-	f.Apply(&raft.Log{Index: 1, Data: encode(t, founding("a"))})
-	for i, told := range []string{"b", "wrong"} {
-		index := uint64(i) + 2
-		next, _ := f.applied.Apply(index, joining(told))
-		f.confirm(next)
-		if log.Len() > 0 {
-			t.Errorf("complains about the same state: %s", &log)
-		}
-		f.Apply(&raft.Log{Index: index, Data: encode(t, joining([]string{"b", "c"}[i]))})
-	}
-	diff(t, "view", f.applied, f.view.Load())
-	if !strings.Contains(log.String(), "level=ERROR") {
-		t.Error("nobody is told")
-	}
 }

@@ -11,8 +11,8 @@ import (
 	"vipd/cluster/state"
 )
 
-// limit is the time that a loaded machine may need for something that usually takes milliseconds.
-const limit = 30 * time.Second
+// timeout is generous enough for a loaded machine.
+const timeout = 30 * time.Second
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
@@ -42,24 +42,24 @@ func eventually(t testing.TB, what string, holds func() bool) {
 	t.Helper()
 	tick := time.NewTicker(2 * time.Millisecond)
 	defer tick.Stop()
-	for late := time.After(limit); !holds(); {
+	for late := time.After(timeout); !holds(); {
 		select {
 		case <-tick.C:
 		case <-late:
-			t.Fatalf("waited %v until %s", limit, what)
+			t.Fatalf("waited %v until %s", timeout, what)
 		}
 	}
 }
 
-func founding(name string) state.Command {
+func initCommand(name string) state.Command {
 	return state.Command{Init: &state.Init{Cluster: "test", Profile: state.LAN, Node: nodeNamed(name)}}
 }
 
-func joining(name string) state.Command {
+func joinCommand(name string) state.Command {
 	return state.Command{Join: &state.Join{Node: nodeNamed(name)}}
 }
 
-func registering(name string) state.Command {
+func startedCommand(name string) state.Command {
 	return state.Command{Started: &state.Started{Process: state.Process{Node: name, Incarnation: "r-" + name}, DataDirID: "i-" + name}}
 }
 

@@ -9,7 +9,6 @@ import (
 	"net/netip"
 	"os"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,14 +16,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// inVirtualTime runs a test of peers. Time passes only while all of them wait, so no election depends on how busy the machine is.
+// inVirtualTime runs a test in a synctest bubble, so that elections do not depend on the machine's load.
 func inVirtualTime(t *testing.T, test func(t *testing.T)) {
 	t.Helper()
 	t.Parallel()
 	synctest.Test(t, test)
 }
 
-// ports are those at which peers listen, by address. All are on one host, in memory.
+// ports holds the in-memory listeners of all peers, by address.
 var ports = struct {
 	sync.Mutex
 	of   map[string]*port
@@ -39,7 +38,7 @@ type port struct {
 	close  context.CancelFunc
 }
 
-// listen opens a port; 0: any that is free.
+// listen opens an in-memory listener. Port 0 picks a free port.
 func listen(address string) (*port, error) {
 	at, err := netip.ParseAddrPort(address)
 	if err != nil {
@@ -146,12 +145,8 @@ func (c *conn) Read(b []byte) (int, error) {
 	}
 }
 
-// written counts the writes to all connections.
-var written atomic.Int64
-
-// Write implements net.Conn. What the other end does not receive any more is lost.
+// Write implements net.Conn. Data is discarded once the other end has closed.
 func (c *conn) Write(b []byte) (n int, err error) {
-	written.Add(1)
 	c.out.change(func() {
 		if c.out.err == nil {
 			c.out.data = append(c.out.data, b...)

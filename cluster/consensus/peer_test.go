@@ -26,18 +26,18 @@ var secret = trust.NewSecret()
 // peer is a Node with stores on disk. Other nodes reach it with TLS.
 type peer struct {
 	*Node
-	t       testing.TB
-	name    string
-	path    string
-	address string
-	stores  *storage.Raft
-	halt    func()       // what start started, in reverse
-	others  []*peer      // of its cluster
-	found   *directory   // has the current addresses of nodes
-	needs   *LogPosition // what its disk had by what others remember; nil: nothing else
-	unasked bool         // nobody was asked about its disk yet
-	hangs   atomic.Bool  // the disk
-	fatal   loop.Fatal
+	t          testing.TB
+	name       string
+	path       string
+	address    string
+	stores     *storage.Raft
+	halt       func()       // undoes start
+	others     []*peer      // in the same cluster
+	moved      *directory   // current addresses of nodes, or nil
+	remembered *LogPosition // what other nodes remember of this disk, or nil
+	unverified bool         // start does not call SetVerified
+	hangs      atomic.Bool  // the disk hangs
+	fatal      loop.Fatal
 	// wrapStable wraps Raft's stable store; nil: it is used directly.
 	wrapStable func(raft.StableStore) raft.StableStore
 	// wrapLogs wraps Raft's log; nil: it is used directly.
@@ -61,10 +61,10 @@ func (d peerDisk) Hanging() time.Duration {
 type stream struct {
 	net.Listener
 	credentials *trust.Credentials
-	found       *directory
+	moved       *directory
 }
 
-func (s stream) AddressOf(node string, _ *state.Node) string { return s.found.get(node) }
+func (s stream) AddressOf(node string, _ *state.Node) string { return s.moved.get(node) }
 
 func (s stream) Dial(ctx context.Context, node, address string) (net.Conn, error) {
 	conn, err := s.credentials.Dial(ctx, address, node, proto)
@@ -106,7 +106,7 @@ func (p *peer) start(bootstrap bool) {
 	o := Options{
 		Name: p.name, DataDirID: "i-" + p.name, Address: p.address, LogBytes: smallLog,
 		Logs: stores.Logs, Stable: stores.Stable, Snapshots: stores.Snapshots, Disk: peerDisk{stores, p},
-		Stream: stream{mux.Listener(proto), credentials, cmp.Or(p.found, &directory{})}, Logger: quiet(), Fatal: p.fatal,
+		Stream: stream{mux.Listener(proto), credentials, cmp.Or(p.moved, &directory{})}, Logger: quiet(), Fatal: p.fatal,
 	}
 	if p.wrapStable != nil {
 		o.Stable = p.wrapStable(o.Stable)
@@ -119,11 +119,11 @@ func (p *peer) start(bootstrap bool) {
 	}
 	p.Node, err = New(o)
 	check(p.t, err)
-	if !p.unasked {
-		p.FinishAsking(true)
+	if !p.unverified {
+		p.SetVerified(true)
 	}
-	if p.needs != nil {
-		p.Compare("i-"+p.name, *p.needs, LogPosition{})
+	if p.remembered != nil {
+		p.Compare("i-"+p.name, *p.remembered, LogPosition{})
 	}
 	check(p.t, p.Start())
 	p.halt = func() {
@@ -151,7 +151,7 @@ func (p *peer) restart() {
 	p.start(false)
 }
 
-// lead waits until p leads. If one of the others does, that one passes the leadership on.
+// lead waits until p leads, and transfers leadership from any of the others.
 func (p *peer) lead(others ...*peer) {
 	p.t.Helper()
 	eventually(p.t, p.name+" leads", func() bool {
@@ -164,10 +164,10 @@ func (p *peer) lead(others ...*peer) {
 		}
 		return p.Leads()
 	})
-	check(p.t, p.Barrier(limit))
+	check(p.t, p.Barrier(timeout))
 }
 
-// asLeader does what only the leader can. On a busy machine another peer may lead for a while.
+// asLeader runs a leader-only operation, and retries it if p has lost leadership.
 func (p *peer) asLeader(do func() error) {
 	p.t.Helper()
 	err := do()
@@ -188,31 +188,31 @@ func (p *peer) propose(commands ...state.Command) {
 	}
 }
 
-// follows waits until the view equals the leader's.
-func (p *peer) follows(leader *peer) {
+// awaitView waits until p's view equals the leader's.
+func (p *peer) awaitView(leader *peer) {
 	p.t.Helper()
 	want := leader.View()
 	eventually(p.t, p.name+" has what "+leader.name+" has", func() bool { return p.View().Index >= want.Index })
 	diff(p.t, "view of "+p.name, want, p.View())
 }
 
-// founder returns the leader of a cluster with one node.
-func founder(t testing.TB) *peer {
+// newLeader returns the leader of a cluster with one node.
+func newLeader(t testing.TB) *peer {
 	t.Helper()
 	a := newPeer(t, "a", true)
 	a.lead()
-	a.propose(founding("a"))
+	a.propose(initCommand("a"))
 	return a
 }
 
-// three returns a cluster of three voters. The first one is the leader.
-func three(t testing.TB) (a, b, c *peer) {
+// threeVoters returns a cluster of three voters, led by the first.
+func threeVoters(t testing.TB) (a, b, c *peer) {
 	t.Helper()
-	a = founder(t)
+	a = newLeader(t)
 	return a, a.newVoter("b"), a.newVoter("c")
 }
 
-// newVoter makes a peer, and a voter of it, which p leads.
+// newVoter starts a peer and adds it as a voter to the cluster that p leads.
 func (p *peer) newVoter(name string) *peer {
 	p.t.Helper()
 	voter := newPeer(p.t, name, false)
@@ -222,7 +222,13 @@ func (p *peer) newVoter(name string) *peer {
 	for _, other := range voter.others {
 		other.others = append(other.others, voter)
 	}
-	p.propose(joining(name))
-	voter.follows(p)
+	p.propose(joinCommand(name))
+	voter.awaitView(p)
 	return voter
+}
+
+// lastEntry returns the term and index of the last entry in p's log.
+func (p *peer) lastEntry() (term, index uint64) {
+	last := p.LastPersisted()
+	return last.Term, last.Index
 }

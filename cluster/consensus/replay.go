@@ -8,70 +8,70 @@ import (
 	"vipd/cluster/state"
 )
 
-// StateAtLogEnd returns the state after all entries in the log, committed or not. A recovery continues from it. View is
-// unsuitable: after a start, it contains only the newest snapshot until a leader reports what is committed.
-func (n *Node) StateAtLogEnd() (*state.State, error) {
-	last, err := n.options.Logs.LastIndex()
+// ReplayStores returns the state after all readable entries in the stores, committed or not, and the indexes of the
+// unreadable entries that it skipped. Raft must not be running on the stores.
+func ReplayStores(o Options) (s *state.State, skipped []uint64, err error) {
+	snapshots, err := o.Snapshots.List()
 	if err != nil {
-		return nil, fmt.Errorf("read the last index of the raft log: %w", err)
+		return nil, nil, fmt.Errorf("list snapshots: %w", err)
 	}
-	return n.replay(last)
+	s = state.New()
+	if len(snapshots) > 0 {
+		_, content, err := o.Snapshots.Open(snapshots[0].ID)
+		if err != nil {
+			return nil, nil, fmt.Errorf("open snapshot: %w", err)
+		}
+		if s, err = decodeSnapshot(content); err != nil {
+			return nil, nil, err
+		}
+	}
+	last, err := ReadLastPosition(o)
+	if err != nil {
+		return nil, nil, err
+	}
+	return replay(s, o.Logs, last.Index, true)
 }
 
-// replay returns the state after an entry of the log.
-func (n *Node) replay(last uint64) (*state.State, error) {
-	s, logs := n.View(), n.options.Logs
-	first, err := logs.FirstIndex()
+// replay applies the log's entries up to an index on top of base. An unreadable entry is an error unless
+// skipUnreadable is set.
+func replay(
+	base *state.State, logs raft.LogStore, upTo uint64, skipUnreadable bool,
+) (s *state.State, skipped []uint64, err error) {
+	first, last, err := logRange(logs)
 	if err != nil {
-		return nil, fmt.Errorf("read the first index of the raft log: %w", err)
+		return nil, nil, err
 	}
-	for i := max(s.Index+1, first); i <= last; i++ {
-		var l raft.Log
-		if err := logs.GetLog(i, &l); err != nil {
-			return nil, fmt.Errorf("read raft log entry %d: %w", i, err)
+	s = base
+	for index := max(base.Index+1, first); index <= min(upTo, last); index++ {
+		var entry raft.Log
+		if err := logs.GetLog(index, &entry); err != nil {
+			return nil, nil, fmt.Errorf("read raft log entry %d: %w", index, err)
 		}
-		switch l.Type {
-		case raft.LogCommand:
-			if s, _, err = step(s, i, l.Data); err != nil {
-				return nil, fmt.Errorf("apply raft log entry %d: %w", i, err)
-			}
+		switch entry.Type {
 		case raft.LogConfiguration:
-			s = s.WithVoters(i, voterNames(raft.DecodeConfiguration(l.Data)))
+			s = s.WithVoters(index, voterNames(raft.DecodeConfiguration(entry.Data)))
+		case raft.LogCommand:
+			cmd, err := decodeEntry(&entry)
+			switch {
+			case err == nil:
+				s, _ = s.Apply(index, cmd)
+			case skipUnreadable:
+				skipped = append(skipped, index)
+			default:
+				return nil, nil, err
+			}
 		}
 	}
-	return s, nil
+	return s, skipped, nil
 }
 
-// Committed returns the newest entry that Raft knows to be committed, or zero if there is none.
-func (n *Node) Committed() LogPosition {
-	r := n.raft()
-	if r == nil {
-		return LogPosition{}
+// logRange returns the indexes of the first and last entries. Both are zero if the log is empty.
+func logRange(logs raft.LogStore) (first, last uint64, err error) {
+	if first, err = logs.FirstIndex(); err != nil {
+		return 0, 0, fmt.Errorf("read the first index of the raft log: %w", err)
 	}
-	at := n.log.at(r.CommitIndex())
-	return LogPosition{Term: at.term, Index: at.index, Checksum: at.checksum}
-}
-
-// ConfirmUpTo records that the log is committed up to an index, as the previous process knew.
-func (n *Node) ConfirmUpTo(index uint64) error {
-	s, err := n.replay(index)
-	if err == nil {
-		n.fsm.confirm(s)
+	if last, err = logs.LastIndex(); err != nil {
+		return 0, 0, fmt.Errorf("read the last index of the raft log: %w", err)
 	}
-	return err
-}
-
-// Confirm records that an entry is committed according to another node. If
-// this log has the same entry, it also has all entries before it. So after a restart, a node need not wait for a leader
-// to report the commit index. That takes a quarter of a second, or forever if the leader fails at that moment.
-func (n *Node) Confirm(e LogPosition) error {
-	own := n.log.at(e.Index)
-	if e.Index <= n.View().Index || own.index != e.Index || own.term != e.Term || own.contradicts(e.Term, e.Checksum) {
-		return nil
-	}
-	s, err := n.replay(e.Index)
-	if err == nil {
-		n.fsm.confirm(s)
-	}
-	return err
+	return first, last, nil
 }

@@ -4,136 +4,227 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"io"
+	"log/slog"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
+	"golang.org/x/sys/unix"
 
 	"vipd/cluster/loop"
 )
 
-// rpcTimeout limits a connection to a peer.
-const rpcTimeout = time.Second
+const (
+	rpcTimeout = time.Second // for connecting to a peer; calls get peerWriteTimeout on top
+	maxPool    = 3           // idle connections kept for each peer
+)
 
-// transport is Raft's network transport. It finds peers that have moved, tells them of commits, and keeps this node from voting while
-// it must not.
+var (
+	errMayNotCampaign = errors.New("this node may not campaign")
+	errMayNotVote     = errors.New("this node may not vote: its disk has lost data or is not verified yet")
+	errDiskStuck      = errors.New("this node cannot lead: its disk hangs or has failed")
+)
+
+// transport wraps Raft's network transport and filters what Raft sends and receives. README.md has the reasons.
 type transport struct {
-	*raft.NetworkTransport // nil before connect
-	dialer                 *dialer
-	options                Options
-	requests               chan raft.RPC
-	mute                   atomic.Bool // the node must not ask for votes
-	outages                sync.Map    // by raft.ServerID: the *outage of each peer that is unreachable
-	followers              sync.Map    // by raft.ServerID: each *follower
-	elections              loop.Topic
-	notices                sync.WaitGroup     // of commits, see notifyOfCommit
-	closing                context.Context    // ends before Raft stops
-	close                  context.CancelFunc // ends closing
-	log                    *trackedLog        // has Raft, once it runs
-	right                  *VoteGuard
-	rejected               atomic.Uint64 // term of a leader whose log contradicts this one, see refuses
+	*raft.NetworkTransport // nil before listen
+
+	ctx    context.Context // ends before Raft is shut down
+	cancel context.CancelFunc
+	logger *slog.Logger
+	disk   Disk
+	log    *trackedLog
+	fsm    *fsm
+	guard  *VoteGuard
+	dialer *dialer
+
+	requests         chan raft.RPC // incoming requests that passed the filter
+	contacts         contacts
+	elections        loop.Topic
+	campaignDisabled atomic.Bool
+	rejectedTerm     atomic.Uint64 // of a leader whose log has diverged from this one; see checkDivergence
 }
 
-// AppendEntries implements raft.Transport. Heartbeats use it, too.
-func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	if t.awaitNeed(id, args); t.options.hangs() {
-		return errHangs
+func newTransport(o Options, log *trackedLog, fsm *fsm, guard *VoteGuard) *transport {
+	ctx, cancel := context.WithCancel(context.Background())
+	return &transport{
+		ctx:      ctx,
+		cancel:   cancel,
+		logger:   o.Logger,
+		disk:     o.Disk,
+		log:      log,
+		fsm:      fsm,
+		guard:    guard,
+		dialer:   newDialer(ctx, o.Stream, fsm),
+		requests: make(chan raft.RPC),
 	}
-	if !t.awaitCommitWithout(id, args) {
-		return raft.ErrNotLeader
+}
+
+// listen starts accepting connections from peers.
+func (t *transport) listen() {
+	t.NetworkTransport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+		Stream:  t.dialer,
+		MaxPool: maxPool,
+		Timeout: rpcTimeout,
+		// Raft's pipeline blocks forever if a follower rejects an append while the next one is being sent. That
+		// follower then receives heartbeats but no entries, and the leader never shuts down.
+		MaxRPCsInFlight: 1,
+		Logger:          Logger(t.logger),
+	})
+}
+
+// hasRole reports whether Raft is running in the given role and term.
+func (t *transport) hasRole(role raft.RaftState, term uint64) bool {
+	r := t.log.raft.Load()
+	return r != nil && r.State() == role && r.CurrentTerm() == term
+}
+
+// AppendEntries implements raft.Transport. Raft also sends its heartbeats through it.
+func (t *transport) AppendEntries(
+	id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) error {
+	if !isWritable(t.disk) {
+		return errDiskStuck
 	}
-	err := t.send(id, target, args, resp)
-	switch {
-	case isHeartbeat(args):
-	case err != nil:
-		t.awaitReturn(id, func() bool { return t.leadsIn(args.Term) })
-	case resp.Success && len(args.Entries) > 0:
-		t.notifyOfCommit(id, target, args)
-		if len(args.Entries) < maxBatch {
-			t.gather(id)
+	if err := t.awaitDemotionCommit(id, args); err != nil {
+		return err
+	}
+	request := *args // Raft reuses args
+	t.log.proofFor(args).attachTo(&request)
+	sentAt := time.Now()
+	err := t.NetworkTransport.AppendEntries(id, dialTarget(id, target), &request, resp)
+	t.contacts.record(id, sentAt, err)
+	if err != nil && !isHeartbeat(args) {
+		t.contacts.awaitReachable(t.ctx, id, func() bool { return t.hasRole(raft.Leader, args.Term) })
+	}
+	return err
+}
+
+// isHeartbeat recognizes a heartbeat the way Raft does, by its empty fields.
+func isHeartbeat(args *raft.AppendEntriesRequest) bool {
+	return args.PrevLogEntry == 0 && args.PrevLogTerm == 0 && len(args.Entries) == 0 && args.LeaderCommitIndex == 0
+}
+
+// awaitDemotionCommit holds back the newest configuration from a server that has no vote in it, until it is committed.
+//
+// If the leader died while only a demoted voter had the entry, that server would neither campaign nor vote for a
+// shorter log, and the others may need its vote.
+func (t *transport) awaitDemotionCommit(id raft.ServerID, args *raft.AppendEntriesRequest) error {
+	newest := t.log.last().lastConfig
+	deniesVote := func(e *raft.Log) bool {
+		if e.Index != newest || e.Type != raft.LogConfiguration {
+			return false
+		}
+		return !slices.Contains(voterNames(raft.DecodeConfiguration(e.Data)), string(id))
+	}
+	if !slices.ContainsFunc(args.Entries, deniesVote) {
+		return nil
+	}
+	return loop.Await(t.ctx, func() (bool, error) {
+		if !t.hasRole(raft.Leader, args.Term) {
+			return false, raft.ErrNotLeader
+		}
+		return t.fsm.view.Load().Voters.Index >= newest, nil
+	}, &t.fsm.commits, &t.elections)
+}
+
+// InstallSnapshot implements raft.Transport.
+func (t *transport) InstallSnapshot(
+	id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse,
+	data io.Reader,
+) error {
+	return t.NetworkTransport.InstallSnapshot(id, dialTarget(id, target), args, resp, data)
+}
+
+// RequestVote implements raft.Transport.
+func (t *transport) RequestVote(
+	id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse,
+) error {
+	if !t.mayCampaign(LogPosition{CurrentTerm: args.Term, Term: args.LastLogTerm, Index: args.LastLogIndex}) {
+		return errMayNotCampaign
+	}
+	return retryStale(func() error { return t.NetworkTransport.RequestVote(id, dialTarget(id, target), args, resp) })
+}
+
+// RequestPreVote implements raft.WithPreVote.
+func (t *transport) RequestPreVote(
+	id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse,
+) error {
+	if !t.mayCampaign(LogPosition{CurrentTerm: args.Term, Term: args.LastLogTerm, Index: args.LastLogIndex}) {
+		return errMayNotCampaign
+	}
+	return retryStale(func() error { return t.NetworkTransport.RequestPreVote(id, dialTarget(id, target), args, resp) })
+}
+
+// mayCampaign reports whether this node may request votes. A candidate votes for itself, so the guard applies.
+func (t *transport) mayCampaign(self LogPosition) bool {
+	return !t.campaignDisabled.Load() && t.guard.MayVote(self)
+}
+
+// TimeoutNow implements raft.Transport.
+func (t *transport) TimeoutNow(
+	id raft.ServerID, target raft.ServerAddress, args *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse,
+) error {
+	return retryStale(func() error { return t.NetworkTransport.TimeoutNow(id, dialTarget(id, target), args, resp) })
+}
+
+// retryStale repeats an idempotent call while it fails on a connection that the peer has closed. After a peer's restart
+// all pooled connections are stale, and Raft sends each vote request only once.
+func retryStale(call func() error) (err error) {
+	for range maxPool + 1 {
+		err = call()
+		stale := errors.Is(err, io.EOF) || errors.Is(err, unix.ECONNRESET) || errors.Is(err, unix.EPIPE)
+		if !stale {
+			break
 		}
 	}
 	return err
 }
 
-// awaitCommitWithout keeps the newest configuration from a member that does not vote in it, until it is committed. If the leader died and only
-// a demoted voter had the entry, that one would neither stand for election nor vote for a shorter log, and the others may need its vote. The
-// result is whether the request may be sent.
-func (t *transport) awaitCommitWithout(id raft.ServerID, args *raft.AppendEntriesRequest) bool {
-	newest := t.log.end().config
-	if !slices.ContainsFunc(args.Entries, func(e *raft.Log) bool {
-		return e.Index == newest && e.Type == raft.LogConfiguration && !slices.Contains(voterNames(raft.DecodeConfiguration(e.Data)), string(id))
-	}) {
-		return true
-	}
-	err := loop.Await(t.closing, func() (bool, error) {
-		return t.right.fsm.view.Load().Voters.Index >= newest || !t.leadsIn(args.Term), nil
-	}, &t.right.fsm.commits, &t.elections)
-	return err == nil && t.leadsIn(args.Term)
-}
+// Consumer implements raft.Transport.
+func (t *transport) Consumer() <-chan raft.RPC { return t.requests }
 
-func (t *transport) leadsIn(term uint64) bool {
-	r := t.log.raft.Load()
-	return r != nil && r.State() == raft.Leader && r.CurrentTerm() == term
-}
-
-// isHeartbeat reports whether a request is a heartbeat. Like Raft, it checks which fields are empty.
-func isHeartbeat(args *raft.AppendEntriesRequest) bool {
-	return args.PrevLogEntry == 0 && args.PrevLogTerm == 0 && len(args.Entries) == 0 && args.LeaderCommitIndex == 0
-}
-
-// InstallSnapshot implements raft.Transport.
-func (t *transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
-	return t.NetworkTransport.InstallSnapshot(id, dialTarget(id, target), args, resp, data)
-}
-
-// maxPool is the number of idle connections to keep for each peer.
-const maxPool = 3
-
-func newTransport(o Options, log *trackedLog, fsm *fsm, right *VoteGuard) *transport {
-	closing, end := context.WithCancel(context.Background())
-	t := &transport{options: o, log: log, right: right, dialer: newDialer(closing, o.Stream, fsm), requests: make(chan raft.RPC), closing: closing, close: end}
-	return t
-}
-
-// connect begins to accept connections from peers.
-func (t *transport) connect() {
-	t.NetworkTransport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream:  t.dialer,
-		MaxPool: maxPool,
-		Timeout: rpcTimeout,
-		// Send one append at a time to each peer. Raft's pipeline blocks forever if a follower rejects an append while the
-		// next one is being sent. That follower then receives heartbeats but no entries, and the leader never shuts down.
-		MaxRPCsInFlight: 1,
-		Logger:          Logger(t.options.Logger),
-	})
-}
-
-// SetHeartbeatHandler implements raft.Transport. Raft's handler answers heartbeats while Raft waits for the disk. It may run beside
-// Raft's own goroutine only if the heartbeat changes nothing: otherwise it could set the term back.
+// SetHeartbeatHandler implements raft.Transport. Raft's handler acknowledges heartbeats while its main goroutine waits
+// for the disk. That is safe only for a heartbeat that changes nothing; otherwise the two race and the term can go back.
 func (t *transport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	t.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
 		switch args, ok := rpc.Command.(*raft.AppendEntriesRequest); {
-		case ok && args.Term == t.rejected.Load():
+		case ok && args.Term == t.rejectedTerm.Load():
 			rpc.Respond(nil, ErrDiverged)
-		case ok && t.followsIn(args.Term):
+		case ok && t.hasRole(raft.Follower, args.Term):
 			handle(rpc)
 		default:
-			t.passToRaft(t.closing, rpc)
+			t.deliver(t.ctx, rpc)
 		}
 	})
 }
 
-func (t *transport) followsIn(term uint64) bool {
-	r := t.log.raft.Load()
-	return r != nil && r.State() == raft.Follower && r.CurrentTerm() == term
+// dispatch filters incoming requests and delivers them to Raft, until the transport's context ends.
+func (t *transport) dispatch() {
+	cancelSnapshot := func() {}
+	for {
+		select {
+		case <-t.ctx.Done():
+			return
+		case rpc := <-t.NetworkTransport.Consumer():
+			if rpc.Reader != nil {
+				cancelSnapshot() // installing an older snapshot after this one would roll the node back
+				cancelSnapshot = t.receiveSnapshot(rpc)
+			} else if err := t.checkRequest(rpc.Command); err != nil {
+				rpc.Respond(nil, err)
+			} else {
+				t.deliver(t.ctx, rpc)
+			}
+		}
+	}
 }
 
-// passToRaft passes a request to Raft, unless ctx ends first.
-func (t *transport) passToRaft(ctx context.Context, rpc raft.RPC) {
+// deliver hands a request to Raft, unless ctx ends first.
+func (t *transport) deliver(ctx context.Context, rpc raft.RPC) {
 	select {
 	case t.requests <- rpc:
 	case <-ctx.Done():
@@ -141,44 +232,68 @@ func (t *transport) passToRaft(ctx context.Context, rpc raft.RPC) {
 	}
 }
 
-// Consumer implements raft.Transport.
-func (t *transport) Consumer() <-chan raft.RPC { return t.requests }
-
-// forward passes the requests of peers to Raft until the node closes.
-func (n *Node) forward() {
-	t, dropSnapshot := n.transport, func() {}
-	for {
-		select {
-		case rpc := <-t.NetworkTransport.Consumer():
-			switch {
-			case rpc.Reader != nil:
-				dropSnapshot() // one that this one overtakes would set the node back
-				dropSnapshot = t.receiveSnapshot(rpc)
-			case t.abstains(rpc.Command):
-				rpc.Respond(nil, errAbstains)
-			case n.defersVote(rpc.Command):
-				rpc.Respond(nil, errHasLeader)
-			case !t.refuses(rpc):
-				t.passToRaft(t.closing, rpc)
-			}
-		case <-t.closing.Done():
-			return
-		}
-	}
-}
-
-// receiveSnapshot passes a snapshot to Raft when all of it is here, unless drop is called first. Raft would read it from the connection, and do
-// nothing else meanwhile: for minutes, if the sender dies.
-func (t *transport) receiveSnapshot(rpc raft.RPC) (drop func()) {
-	ctx, drop := context.WithCancel(t.closing)
+// receiveSnapshot delivers a snapshot once all of it has arrived, unless cancel is called first. Raft would read it
+// from the connection on its main goroutine, and be blocked for minutes if the sender died.
+func (t *transport) receiveSnapshot(rpc raft.RPC) (cancel func()) {
+	ctx, cancel := context.WithCancel(t.ctx)
 	go func() { // ends with the connection at the latest
 		data, err := io.ReadAll(rpc.Reader)
-		if err = cmp.Or(err, ctx.Err()); err != nil {
+		if err := cmp.Or(err, ctx.Err()); err != nil {
 			rpc.Respond(nil, err)
 			return
 		}
 		rpc.Reader = bytes.NewReader(data)
-		t.passToRaft(ctx, rpc)
+		t.deliver(ctx, rpc)
 	}()
-	return drop
+	return cancel
+}
+
+// checkRequest returns an error for a request that Raft must not see.
+func (t *transport) checkRequest(command any) error {
+	switch c := command.(type) {
+	case *raft.RequestVoteRequest:
+		return t.checkCandidate(LogPosition{CurrentTerm: c.Term, Term: c.LastLogTerm, Index: c.LastLogIndex})
+	case *raft.RequestPreVoteRequest:
+		return t.checkCandidate(LogPosition{CurrentTerm: c.Term, Term: c.LastLogTerm, Index: c.LastLogIndex})
+	case *raft.AppendEntriesRequest:
+		return t.checkDivergence(c)
+	}
+	return nil
+}
+
+// checkCandidate returns an error if this node must not vote for a candidate with the given log.
+func (t *transport) checkCandidate(candidate LogPosition) error {
+	diverged := candidate.Term != 0 && candidate.Term == t.rejectedTerm.Load()
+	if diverged || !t.guard.MayVote(candidate) {
+		return errMayNotVote
+	}
+	return nil
+}
+
+// checkDivergence returns an error that wraps ErrDiverged if an append shows that the leader's log differs from this one.
+//
+// If the leader has committed an entry in its term, a majority shares its log, and this node gives its own up. Until
+// then the leader may be the only node with that log, and the majority must keep theirs. So this node withholds its
+// votes and heartbeat responses, which makes such a leader step down.
+func (t *transport) checkDivergence(args *raft.AppendEntriesRequest) error {
+	r := t.log.raft.Load()
+	if r == nil || args.Term < r.CurrentTerm() {
+		return nil // Raft itself rejects a former leader
+	}
+	index := t.log.firstDivergence(args)
+	if index == 0 {
+		return nil
+	}
+	err := fmt.Errorf("%w: entry %d differs on %s", ErrDiverged, index, args.ID)
+	_, leader := r.LeaderWithID()
+	if secondLeader := args.Term == r.CurrentTerm() && leader != "" && string(leader) != string(args.ID); secondLeader {
+		return err // of two leaders in one term, this node stays with the first
+	}
+	if proofOf(args).commitTerm == args.Term {
+		return t.disk.MarkDiverged(err)
+	}
+	if previous := t.rejectedTerm.Swap(args.Term); previous != args.Term {
+		t.logger.Warn("rejecting the leader's entries until a majority has them", "error", err)
+	}
+	return err
 }

@@ -3,17 +3,18 @@ package consensus
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"testing"
 	"testing/synctest"
 
 	"github.com/hashicorp/raft"
+	"golang.org/x/sys/unix"
 )
 
-// A node that was told that it is no longer a member requests no votes, until it turns out to be one.
-func TestMutedNodeAsksForNoVotes(t *testing.T) {
+func TestDisableCampaign(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
-		a := founder(t)
+		a := newLeader(t)
 		b := newPeer(t, "b", false)
 		target := raft.ServerAddress(a.address)
 		asks := map[string]func() error{
@@ -26,8 +27,8 @@ func TestMutedNodeAsksForNoVotes(t *testing.T) {
 		}
 		for name, ask := range asks {
 			b.DisableCampaign(true)
-			if err := ask(); !errors.Is(err, errMute) {
-				t.Errorf("%s of a muted node: %v", name, err)
+			if err := ask(); !errors.Is(err, errMayNotCampaign) {
+				t.Errorf("%s with campaigning disabled: %v", name, err)
 			}
 			b.DisableCampaign(false)
 			if err := ask(); err != nil {
@@ -37,8 +38,8 @@ func TestMutedNodeAsksForNoVotes(t *testing.T) {
 	})
 }
 
-// sendsSlowly has a peer send the first part of a snapshot of its state. finish sends the rest, and returns the answer.
-func (p *peer) sendsSlowly(to *peer) (finish func() error) {
+// startSnapshot sends all but the last byte of a snapshot of p's state. finish sends that byte and returns the result.
+func (p *peer) startSnapshot(to *peer) (finish func() error) {
 	var data bytes.Buffer
 	check(p.t, p.View().Encode(&data))
 	data.Write(bytes.Repeat([]byte{' '}, 1<<20)) // more than the sender's buffer
@@ -60,26 +61,50 @@ func (p *peer) sendsSlowly(to *peer) (finish func() error) {
 	}
 }
 
-// A leader dies while it sends a snapshot, and nothing ends the connection. The others still elect one of them.
-func TestSnapshotThatBreaksOff(t *testing.T) {
+// A leader dies while sending a snapshot, and the connection stays open.
+func TestStalledSnapshotDoesNotBlockElection(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
-		a, b, c := three(t)
-		stranger := founder(t) // its connection stays open when a stops
-		stranger.sendsSlowly(b)
+		a, b, c := threeVoters(t)
+		stranger := newLeader(t) // its connection stays open when a stops
+		stranger.startSnapshot(b)
 		a.stop()
 		eventually(t, "there is a leader", func() bool { return b.Leads() || c.Leads() })
 	})
 }
 
-func TestOvertakenSnapshotSetsNobodyBack(t *testing.T) {
+func TestOlderSnapshotIsNotInstalledAfterNewer(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
-		a, b := founder(t), newPeer(t, "b", false)
-		older := a.sendsSlowly(b)
-		a.propose(joining("later"))
-		check(t, a.sendsSlowly(b)())
+		a, b := newLeader(t), newPeer(t, "b", false)
+		older := a.startSnapshot(b)
+		a.propose(joinCommand("later"))
+		check(t, a.startSnapshot(b)())
 		if err := older(); err == nil {
 			t.Error("the older snapshot was installed after the newer one")
 		}
-		b.follows(a)
+		b.awaitView(a)
 	})
+}
+
+func TestRetryStale(t *testing.T) {
+	refused := errors.New("connection refused")
+	closed := fmt.Errorf("read: %w", unix.ECONNRESET)
+	for name, c := range map[string]struct {
+		answers []error
+		calls   int
+		want    error
+	}{
+		"live connection":                  {[]error{nil}, 1, nil},
+		"all pooled connections are stale": {[]error{io.EOF, closed, io.EOF, nil}, 4, nil},
+		"peer is down":                     {[]error{io.EOF, refused}, 2, refused},
+		"peer closes every connection":     {[]error{io.EOF, io.EOF, io.EOF, io.EOF, nil}, 4, io.EOF},
+	} {
+		calls := 0
+		err := retryStale(func() error {
+			calls++
+			return c.answers[calls-1]
+		})
+		if !errors.Is(err, c.want) || calls != c.calls {
+			t.Errorf("%s: %v after %d calls; want %v after %d", name, err, calls, c.want, c.calls)
+		}
+	}
 }

@@ -131,7 +131,7 @@ func (m *Member) startNetwork() error {
 	}
 	m.opened = append(m.opened, m.Raft.Close)
 	if a := m.host.Adopted; a != nil {
-		return m.Raft.ConfirmUpTo(a.Index)
+		return m.Raft.ApplyCommitted(a.Index)
 	}
 	return nil
 }

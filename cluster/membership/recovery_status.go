@@ -28,7 +28,8 @@ type RecoveryStatus struct {
 
 // LogPositionOf returns the position of this node.
 func RecoveryStatusOf(raft *consensus.Node) (p RecoveryStatus) {
-	p.Term, p.Index = raft.LogEnd()
+	last := raft.LastPersisted()
+	p.Term, p.Index = last.Term, last.Index
 	if raft.HasLeader() {
 		p.Leader, _ = raft.Leader()
 	}

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"vipd/cluster/consensus"
 	"vipd/cluster/loop"
 	"vipd/storage"
 )
@@ -33,7 +32,7 @@ func (m *Verifier) AskBeforeVoting(ctx context.Context) error {
 	m.Raft.DisableCampaign(absent)
 	m.Reports.Resume(nil) // virtual routers need not wait for further answers
 	for said := false; ; {
-		m.Raft.FinishAsking(enoughAnswered(voters, m.Self.Node, silent))
+		m.Raft.SetVerified(enoughAnswered(voters, m.Self.Node, silent))
 		m.Raft.Commits().Notify() // this node may promise addresses now
 		if back := m.Raft.RolledBack(); back != nil && !said {
 			m.Log.Error(back.Error())
@@ -77,7 +76,7 @@ func enoughAnswered(voters []string, self string, silent []storage.Peer) bool {
 // findMembersInLog adds members that are in the log but were not written down before this node was killed. One of them may
 // lead the cluster now. It returns the voters.
 func (m *Verifier) findMembersInLog() (voters []string) {
-	foreseen, err := m.Raft.StateAtLogEnd()
+	foreseen, _, err := m.Raft.StateAtLogEnd()
 	if err != nil {
 		m.Log.Warn("cannot look for members in the log", "error", err)
 		return nil
@@ -89,7 +88,7 @@ func (m *Verifier) findMembersInLog() (voters []string) {
 		}
 	}
 	m.Peers.Add(more)
-	m.Raft.Follow(foreseen)
+	m.Raft.ObserveState(foreseen)
 	return foreseen.Voters.Names
 }
 
@@ -114,15 +113,7 @@ func (m *Verifier) askAll(ctx context.Context, limit time.Duration, peers []stor
 		m.Reports.Resume(a.Routers)
 		absent = absent || !a.Present && a.Config >= m.Raft.NewestConfig() // an older configuration says nothing
 		m.Raft.Compare(a.Disk.DataDirID, a.Disk.End, a.Committed)
-		m.confirmCommits(a.Committed)
 	}
 	silent = slices.DeleteFunc(silent, func(p storage.Peer) bool { return answered[p.Name] }) // it has moved
 	return absent, silent
-}
-
-// confirmCommits applies what another node knows to be committed.
-func (m *Verifier) confirmCommits(e consensus.LogPosition) {
-	if err := m.Raft.Confirm(e); err != nil {
-		m.Log.Warn("cannot read what is committed", "error", err)
-	}
 }

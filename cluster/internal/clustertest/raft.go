@@ -27,14 +27,17 @@ func (plain) AddressOf(string, *state.Node) string { return "" }
 // GoodDisk is a consensus.Disk that nothing is wrong with.
 type GoodDisk struct{}
 
+// Failed implements consensus.Disk.
+func (GoodDisk) Failed() <-chan struct{} { return nil }
+
 // Err implements consensus.Disk.
 func (GoodDisk) Err() error { return nil }
 
 // Hanging implements consensus.Disk.
 func (GoodDisk) Hanging() time.Duration { return 0 }
 
-// Contradict implements consensus.Disk.
-func (GoodDisk) Contradict(err error) error { return err }
+// MarkDiverged implements consensus.Disk.
+func (GoodDisk) MarkDiverged(err error) error { return err }
 
 // RaftNode starts a Raft node without peers, in memory, for the duration of the test.
 func RaftNode(t testing.TB, name string, bootstrap bool, options ...func(*consensus.Options)) (n *consensus.Node, address string) {
@@ -54,7 +57,7 @@ func RaftNode(t testing.TB, name string, bootstrap bool, options ...func(*consen
 	}
 	n, err = consensus.New(o)
 	Check(t, err)
-	n.FinishAsking(true)
+	n.SetVerified(true)
 	Check(t, n.Start())
 	t.Cleanup(func() {
 		Check(t, n.Close())

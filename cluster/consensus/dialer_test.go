@@ -18,15 +18,15 @@ import (
 	"vipd/cluster/trust"
 )
 
-// addresses contains the result of connecting to each address: nil is a connection, errSilent no result before the end.
+// addresses maps each address to the result of dialing it. nil connects, and errHangs blocks until the context ends.
 type addresses map[string]error
 
-var errSilent = errors.New("hangs")
+var errHangs = errors.New("hangs")
 
 type fakeStream struct {
 	net.Listener
 	of  addresses
-	now string // what a node announces
+	now string // the address that gossip knows
 
 	mu    sync.Mutex
 	tried []string
@@ -43,9 +43,9 @@ func (c fakeConn) Close() error { c.closed(); return nil }
 
 func (f *fakeStream) AddressOf(string, *state.Node) string { return f.now }
 
-// knows returns a state machine that knows b at an address.
-func knows(address string) *fsm {
-	f := newFSM(loop.NewFatal(), quiet())
+// fsmWithAddress returns a state machine whose view has b at an address.
+func fsmWithAddress(address string) *fsm {
+	f := newFSM(loop.NewFatal())
 	f.view.Store(&state.State{Nodes: map[string]*state.Node{"b": {Address: address}}})
 	return f
 }
@@ -54,7 +54,7 @@ func (f *fakeStream) Dial(ctx context.Context, node, address string) (net.Conn, 
 	f.mu.Lock()
 	f.tried = append(f.tried, node+" at "+address)
 	f.mu.Unlock()
-	if err := f.of[address]; errors.Is(err, errSilent) {
+	if err := f.of[address]; errors.Is(err, errHangs) {
 		<-ctx.Done()
 		return nil, ctx.Err()
 	} else if err != nil {
@@ -93,23 +93,23 @@ func TestDialer(t *testing.T) {
 		tried  []string
 		answer string // the address connected to; empty: none
 	}{
-		"nothing else is known":          {"", addresses{"old:1": nil}, []string{"b at old:1"}, "old:1"},
-		"it is where it was":             {"old:1", addresses{"old:1": refused}, []string{"b at old:1"}, ""},
-		"it moved":                       {"new:1", addresses{"old:1": errSilent, "new:1": nil}, []string{"b at new:1", "b at old:1"}, "new:1"},
-		"it moved back":                  {"new:1", addresses{"old:1": nil, "new:1": refused}, []string{"b at new:1", "b at old:1"}, "old:1"},
-		"it moved back, and that hangs":  {"new:1", addresses{"old:1": nil, "new:1": errSilent}, []string{"b at new:1", "b at old:1"}, "old:1"},
-		"another node is where it moved": {"new:1", addresses{"old:1": nil, "new:1": trust.ErrWrongNode}, []string{"b at new:1", "b at old:1"}, "old:1"},
-		"another node is where it was":   {"new:1", addresses{"old:1": trust.ErrWrongNode, "new:1": refused}, []string{"b at new:1", "b at old:1"}, ""},
-		"nobody answers":                 {"new:1", addresses{"old:1": errSilent, "new:1": errSilent}, []string{"b at new:1", "b at old:1"}, ""},
-		"it is where the third says":     {"new:1 newer:1", addresses{"old:1": nil, "new:1": errSilent, "newer:1": refused}, []string{"b at new:1", "b at newer:1", "b at old:1"}, "old:1"},
-		"an IPv6 address":                {"[fd00::1]:1", addresses{"old:1": errSilent, "[fd00::1]:1": nil}, []string{"b at [fd00::1]:1", "b at old:1"}, "[fd00::1]:1"},
+		"only the configured address is known": {"", addresses{"old:1": nil}, []string{"b at old:1"}, "old:1"},
+		"not moved, but down":                  {"old:1", addresses{"old:1": refused}, []string{"b at old:1"}, ""},
+		"moved":                                {"new:1", addresses{"old:1": errHangs, "new:1": nil}, []string{"b at new:1", "b at old:1"}, "new:1"},
+		"moved back":                           {"new:1", addresses{"old:1": nil, "new:1": refused}, []string{"b at new:1", "b at old:1"}, "old:1"},
+		"moved back, new address hangs":        {"new:1", addresses{"old:1": nil, "new:1": errHangs}, []string{"b at new:1", "b at old:1"}, "old:1"},
+		"wrong node at the new address":        {"new:1", addresses{"old:1": nil, "new:1": trust.ErrWrongNode}, []string{"b at new:1", "b at old:1"}, "old:1"},
+		"wrong node at the old address":        {"new:1", addresses{"old:1": trust.ErrWrongNode, "new:1": refused}, []string{"b at new:1", "b at old:1"}, ""},
+		"all addresses hang":                   {"new:1", addresses{"old:1": errHangs, "new:1": errHangs}, []string{"b at new:1", "b at old:1"}, ""},
+		"the state has a third address":        {"new:1 newer:1", addresses{"old:1": nil, "new:1": errHangs, "newer:1": refused}, []string{"b at new:1", "b at newer:1", "b at old:1"}, "old:1"},
+		"an IPv6 address":                      {"[fd00::1]:1", addresses{"old:1": errHangs, "[fd00::1]:1": nil}, []string{"b at [fd00::1]:1", "b at old:1"}, "[fd00::1]:1"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				now, recorded, _ := strings.Cut(c.now, " ")
 				f := &fakeStream{of: c.of, now: now, open: map[string]bool{}}
-				d := newDialer(t.Context(), f, knows(recorded))
-				conn, err := d.Dial(dialTarget("b", "old:1"), limit)
+				d := newDialer(t.Context(), f, fsmWithAddress(recorded))
+				conn, err := d.Dial(dialTarget("b", "old:1"), timeout)
 				slices.Sort(c.tried)
 				synctest.Wait()
 				diff(t, "tried", c.tried, f.attempts())
@@ -120,29 +120,29 @@ func TestDialer(t *testing.T) {
 					return
 				}
 				check(t, err)
-				diff(t, "connected to", c.answer, conn.(slowConn).Conn.(fakeConn).address)
+				diff(t, "connected to", c.answer, conn.(peerConn).Conn.(fakeConn).address)
 			})
 		})
 	}
 }
 
-// If a node answers at two addresses, one connection is closed.
+// If a node listens at two addresses, the surplus connection is closed.
 func TestDialerClosesTheOtherConnection(t *testing.T) {
 	f := &fakeStream{now: "new:1", open: map[string]bool{}}
-	d := newDialer(t.Context(), f, knows(""))
-	conn, err := d.Dial(dialTarget("b", "old:1"), limit)
+	d := newDialer(t.Context(), f, fsmWithAddress(""))
+	conn, err := d.Dial(dialTarget("b", "old:1"), timeout)
 	check(t, err)
 	eventually(t, "both are tried, and one is open", func() bool { return len(f.attempts()) == 2 && len(f.opened()) == 1 })
 	check(t, conn.Close())
 	eventually(t, "none is open", func() bool { return len(f.opened()) == 0 })
 }
 
-// A host that lost its power told nobody. Its next process does, and nobody waits for answers of the one before.
-func TestDialerClosesWhatAFormerProcessHad(t *testing.T) {
+// A host that lost power never closed its connections.
+func TestDialerClosesConnectionsToPreviousIncarnation(t *testing.T) {
 	f := &fakeStream{open: map[string]bool{}}
-	d := newDialer(t.Context(), f, knows(""))
+	d := newDialer(t.Context(), f, fsmWithAddress(""))
 	d.process("b", "first")
-	_, err := d.Dial(dialTarget("b", "old:1"), limit)
+	_, err := d.Dial(dialTarget("b", "old:1"), timeout)
 	check(t, err)
 	d.process("b", "first")
 	diff(t, "connections while it runs", 1, len(f.opened()))
@@ -156,14 +156,14 @@ type directory struct {
 	of map[string]string
 }
 
-// founder returns the leader of a cluster with one node, which looks up peers in the directory.
-func (d *directory) founder(t testing.TB) *peer {
+// newLeader returns the leader of a cluster with one node, which looks up peers in the directory.
+func (d *directory) newLeader(t testing.TB) *peer {
 	t.Helper()
-	a := &peer{t: t, name: "a", path: t.TempDir(), address: "127.0.0.1:0", found: d}
+	a := &peer{t: t, name: "a", path: t.TempDir(), address: "127.0.0.1:0", moved: d}
 	a.start(true)
 	t.Cleanup(a.stop)
 	a.lead()
-	a.propose(founding("a"))
+	a.propose(initCommand("a"))
 	return a
 }
 
@@ -179,63 +179,62 @@ func (d *directory) get(name string) string {
 	return d.of[name]
 }
 
-// Of two voters, the one with the older log returns with another address. It cannot be elected, and the other one needs
-// its vote. No configuration with the new address can be committed before.
+// Of two voters, the one with the older log returns at a new address. The other needs its vote before any
+// configuration with that address could be committed.
 func TestVoterThatIsBehindMoves(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
-		found := &directory{of: map[string]string{}}
-		a := found.founder(t)
+		moved := &directory{of: map[string]string{}}
+		a := moved.newLeader(t)
 		b := a.newVoter("b")
 		b.stop()
 		// Only a has this entry.
 		ctx, end := context.WithTimeout(t.Context(), 100*time.Millisecond)
 		defer end()
-		if _, err := a.Propose(ctx, registering("a")); err == nil {
+		if _, err := a.Propose(ctx, startedCommand("a")); err == nil {
 			t.Fatal("one of two voters committed something")
 		}
-		eventually(t, "a leads no more", func() bool { return !a.Leads() })
+		eventually(t, "a steps down", func() bool { return !a.Leads() })
 		former := b.address
 		b.address = "127.0.0.1:0"
 		b.start(false)
-		found.set(b.name, b.address)
+		moved.set(b.name, b.address)
 		a.lead()
 		if !a.View().Nodes["a"].Live() {
-			t.Error("what only a had is lost")
+			t.Error("the entry that only a had was lost")
 		}
-		b.follows(a)
+		b.awaitView(a)
 		// This runs while Raft replicates to b, so that the race detector can find conflicts.
 		check(t, a.AddVoter("b", b.address))
-		a.propose(registering("b"))
-		b.follows(a)
+		a.propose(startedCommand("b"))
+		b.awaitView(a)
 		diff(t, "servers", []raft.Server{{ID: "a", Address: raft.ServerAddress(a.address)}, {ID: "b", Address: raft.ServerAddress(former)}}, a.configuration().Servers)
 	})
 }
 
-// If another node answers at a voter's address, its reply does not count as that voter's vote.
-func TestNobodyVotesForAnother(t *testing.T) {
+func TestVoteFromWrongNodeIsRejected(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
-		found := &directory{of: map[string]string{}}
-		a, c := found.founder(t), newPeer(t, "c", false)
+		moved := &directory{of: map[string]string{}}
+		a, c := moved.newLeader(t), newPeer(t, "c", false)
 		ask := func(target string) error {
 			return a.transport.RequestVote("b", raft.ServerAddress(target), &raft.RequestVoteRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: 3}}, &raft.RequestVoteResponse{})
 		}
 		if err := ask(c.address); !errors.Is(err, trust.ErrWrongNode) {
 			t.Errorf("c answers at b's address: %v", err)
 		}
-		found.set("b", c.address)
+		moved.set("b", c.address)
 		if err := ask("127.0.0.1:1"); !errors.Is(err, trust.ErrWrongNode) {
 			t.Errorf("c answers where b is said to be: %v", err)
 		}
 	})
 }
 
-// A host that was off does not answer an attempt that began before its start. A leader that needs it must not wait for the end of that.
+// A host does not respond to a dial that began before it booted, so the leader must not wait for the timeout.
 func TestDialEndsWhenThePeerStarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newDialer(t.Context(), &fakeStream{of: addresses{"b:1": errSilent}}, knows("b:1"))
+		d := newDialer(t.Context(), &fakeStream{of: addresses{"b:1": errHangs}}, fsmWithAddress("b:1"))
 		time.AfterFunc(time.Second, func() { d.process("b", "new") })
 		began := time.Now()
 		_, _ = d.Dial(dialTarget("b", "b:1"), time.Minute)
-		diff(t, "it takes", time.Second, time.Since(began))
+		diff(t, "duration of Dial", time.Second, time.Since(began))
 	})
 }

@@ -17,35 +17,35 @@ import (
 
 func TestThreeNodesAgree(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
-		a, b, c := three(t)
+		a, b, c := threeVoters(t)
 		diff(t, "voters", state.Voters{Index: a.NewestConfig(), Names: []string{"a", "b", "c"}}, a.View().Voters)
 		diff(t, "servers", map[string]state.Role{"a": state.Voter, "b": state.Voter, "c": state.Voter}, a.Servers())
 		eventually(t, "b knows the leader", func() bool { name, address := b.Leader(); return name == "a" && address == a.address })
 
-		a.propose(registering("a"), registering("b"))
-		other := registering("b")
+		a.propose(startedCommand("a"), startedCommand("b"))
+		other := startedCommand("b")
 		other.Started.DataDirID = "another disk"
 		result, err := a.Propose(t.Context(), other)
 		check(t, err)
 		if !errors.Is(result.Err, state.ErrWrongDataDir) {
 			t.Fatalf("b runs on another disk: %v", result.Err)
 		}
-		b.follows(a)
-		c.follows(a)
-		at, index := a.LogEnd()
-		eventually(t, "c has the whole log", func() bool { term, last := c.LogEnd(); return term == at && last == index })
+		b.awaitView(a)
+		c.awaitView(a)
+		at, index := a.lastEntry()
+		eventually(t, "c has the whole log", func() bool { term, last := c.lastEntry(); return term == at && last == index })
 	})
 }
 
-func TestOnlyTheLeaderCan(t *testing.T) {
+func TestFollowerRejectsLeaderOperations(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
-		a, b, _ := three(t)
-		b.follows(a)
+		a, b, _ := threeVoters(t)
+		b.awaitView(a)
 		before := b.View()
-		_, err := b.Propose(t.Context(), registering("b"))
+		_, err := b.Propose(t.Context(), startedCommand("b"))
 		for what, err := range map[string]error{
 			"propose":       err,
-			"barrier":       b.Barrier(limit),
+			"barrier":       b.Barrier(timeout),
 			"add learner":   b.AddLearner("d", "127.0.0.1:1"),
 			"add voter":     b.AddVoter("d", "127.0.0.1:1"),
 			"remove server": b.RemoveServer("c"),
@@ -60,19 +60,18 @@ func TestOnlyTheLeaderCan(t *testing.T) {
 
 func TestStoppedNodeDoesNotLead(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
-		a := founder(t)
+		a := newLeader(t)
 		a.stop()
-		if _, err := a.Propose(t.Context(), registering("a")); !errors.Is(err, state.ErrNotLeader) {
+		if _, err := a.Propose(t.Context(), startedCommand("a")); !errors.Is(err, state.ErrNotLeader) {
 			t.Fatalf("propose: %v", err)
 		}
 	})
 }
 
-// A node whose disk has lost data does not vote, whatever the candidate's log contains.
-func TestWhoMayNotVoteDoesNot(t *testing.T) {
+func TestUnverifiedNodeDoesNotVote(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
-		a := founder(t)
-		b := &peer{t: t, name: "b", path: t.TempDir(), address: "127.0.0.1:0", unasked: true}
+		a := newLeader(t)
+		b := &peer{t: t, name: "b", path: t.TempDir(), address: "127.0.0.1:0", unverified: true}
 		b.start(false)
 		t.Cleanup(b.stop)
 		ask := &raft.RequestVoteRequest{
@@ -81,33 +80,33 @@ func TestWhoMayNotVoteDoesNot(t *testing.T) {
 		}
 		var answer raft.RequestVoteResponse
 		if err := a.transport.RequestVote("b", raft.ServerAddress(b.address), ask, &answer); err == nil || answer.Granted {
-			t.Errorf("it answers %+v", answer)
+			t.Errorf("RequestVote returned %+v, want an error", answer)
 		}
 	})
 }
 
 func TestTransfer(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
-		a, b, c := three(t)
+		a, b, c := threeVoters(t)
 		term := b.Term()
 		check(t, a.Transfer(t.Context(), "b"))
 		eventually(t, "a follows b", func() bool { name, _ := a.Leader(); return !a.Leads() && name == "b" })
 		if b.Term() <= term {
 			t.Fatalf("term %d after term %d", b.Term(), term)
 		}
-		b.propose(registering("b"))
-		a.follows(b)
-		c.follows(b)
+		b.propose(startedCommand("b"))
+		a.awaitView(b)
+		c.awaitView(b)
 		if err := b.Transfer(t.Context(), "d"); err == nil {
-			t.Error("somebody leads who does not vote")
+			t.Error("Transfer to a non-member succeeded")
 		}
 	})
 }
 
-// A leader that can write nothing would stay in office by its heartbeats.
+// Heartbeats alone would keep a leader in office that cannot write.
 func TestLeaderWhoseDiskHangsIsReplaced(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
-		a, b, c := three(t)
+		a, b, c := threeVoters(t)
 		a.hangs.Store(true)
 		diff(t, "a leads", false, a.Leads())
 		eventually(t, "another leads", func() bool { return b.Leads() || c.Leads() })
@@ -116,13 +115,13 @@ func TestLeaderWhoseDiskHangsIsReplaced(t *testing.T) {
 	})
 }
 
-func TestRemovedServerVotesNoMore(t *testing.T) {
+func TestRemovedServerReceivesNoEntries(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
-		a, b, c := three(t)
+		a, b, c := threeVoters(t)
 		a.asLeader(func() error { return a.RemoveServer("c") })
 		diff(t, "voters", []string{"a", "b"}, a.View().Voters.Names)
-		a.propose(registering("a"))
-		b.follows(a)
+		a.propose(startedCommand("a"))
+		b.awaitView(a)
 		if c.View().Nodes["a"].Live() {
 			t.Fatal("c still gets commands")
 		}
@@ -131,8 +130,8 @@ func TestRemovedServerVotesNoMore(t *testing.T) {
 
 func TestRestartKeepsTheState(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
-		a, b, c := three(t)
-		a.propose(registering("a"), registering("c"))
+		a, b, c := threeVoters(t)
+		a.propose(startedCommand("a"), startedCommand("c"))
 		want := a.View()
 		for _, p := range []*peer{a, b, c} {
 			p.stop()
@@ -147,23 +146,23 @@ func TestRestartKeepsTheState(t *testing.T) {
 		if !a.CaughtUp() {
 			t.Fatal("not caught up although everything is applied")
 		}
-		b.follows(a)
-		a.propose(registering("b"))
+		b.awaitView(a)
+		a.propose(startedCommand("b"))
 		c.start(false)
-		c.follows(a)
+		c.awaitView(a)
 		eventually(t, "c caught up", c.CaughtUp)
 	})
 }
 
-func TestSnapshotComesBackAndTravels(t *testing.T) {
+func TestSnapshotIsRestoredAndReplicated(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
-		a := founder(t)
-		check(t, a.keepBehind(100))
+		a := newLeader(t)
+		check(t, a.setTrailingLogs(100))
 		var proposers sync.WaitGroup
-		for i := range 20 { // 200 in all, more than the log keeps behind a snapshot
+		for i := range 20 { // 200 in all, more than the log retains behind a snapshot
 			proposers.Go(func() {
 				for j := range 10 {
-					if _, err := a.Propose(t.Context(), joining(fmt.Sprintf("n%d-%d", i, j))); err != nil {
+					if _, err := a.Propose(t.Context(), joinCommand(fmt.Sprintf("n%d-%d", i, j))); err != nil {
 						t.Errorf("propose: %v", err)
 					}
 				}
@@ -175,13 +174,13 @@ func TestSnapshotComesBackAndTravels(t *testing.T) {
 		if first, err := a.log.FirstIndex(); err != nil || first <= configured {
 			t.Fatalf("log begins at %d, configuration is at %d: %v", first, configured, err)
 		}
-		a.propose(joining("after"))
+		a.propose(joinCommand("after"))
 		want := a.View()
 
 		b := newPeer(t, "b", false)
 		check(t, a.AddLearner("b", b.address))
-		b.follows(a)
-		diff(t, "configuration of who got a snapshot", a.NewestConfig(), b.NewestConfig())
+		b.awaitView(a)
+		diff(t, "configuration after a snapshot", a.NewestConfig(), b.NewestConfig())
 
 		a.restart()
 		a.lead()
@@ -198,29 +197,29 @@ func TestSnapshotComesBackAndTravels(t *testing.T) {
 
 func TestUnknownCommandStopsTheNode(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
-		a := founder(t)
-		check(t, a.raft().Apply([]byte(`{"v":99,"at":"2026-01-02T03:04:05Z"}`), limit).Error())
+		a := newLeader(t)
+		check(t, a.raft().Apply([]byte(`{"v":99,"at":"2026-01-02T03:04:05Z"}`), timeout).Error())
 		before := a.View()
-		if result, err := a.Propose(t.Context(), registering("a")); err == nil && result.Err == nil {
-			t.Fatal("a command after one that is not known was taken")
+		if result, err := a.Propose(t.Context(), startedCommand("a")); err == nil && result.Err == nil {
+			t.Fatal("a command was applied after an unreadable one")
 		}
 		diff(t, "view", before, a.View())
-		diff(t, "errors that end it", 1, len(a.fatal))
+		diff(t, "fatal errors", 1, len(a.fatal))
 	})
 }
 
 // The error for a snapshot that is too new names the required version.
 func TestSnapshotThatIsTooNew(t *testing.T) {
-	broken := loop.NewFatal()
-	f := newFSM(broken, quiet())
+	fatal := loop.NewFatal()
+	f := newFSM(fatal)
 	err := f.Restore(io.NopCloser(strings.NewReader(`{"version":1000}`)))
-	if old := (*state.TooOldError)(nil); !errors.As(err, &old) || !errors.As(<-broken, &old) || f.refused == nil {
+	if old := (*state.TooOldError)(nil); !errors.As(err, &old) || !errors.As(<-fatal, &old) || f.restoreErr == nil {
 		t.Errorf("restored: %v", err)
 	}
 }
 
-// The daemon's logger has the node's name, and Raft gives its candidate the same key.
-func TestLinesHaveOneNode(t *testing.T) {
+// Raft's attributes stay inside the message, because its key "node" would clash with the daemon's.
+func TestRaftLogsAtDebugLevel(t *testing.T) {
 	var out strings.Builder
 	log := slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelDebug})).With("node", "a")
 	Logger(log).Error("entering candidate state", "node", "Node at a:2 [Candidate]", "term", 2)

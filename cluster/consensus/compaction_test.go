@@ -34,7 +34,7 @@ func sizeOf(t *testing.T, path string) (size int64) {
 // The data directory stays small, however large its entries are, and the state can be restored from it.
 func TestLargeCommandsLeaveTheDirectorySmall(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
-		a := founder(t)
+		a := newLeader(t)
 		const size, count = 25 << 10, 800 // twice as much as is allowed below
 		for i := range count {
 			a.propose(large(i, size))
@@ -42,7 +42,7 @@ func TestLargeCommandsLeaveTheDirectorySmall(t *testing.T) {
 		eventually(t, "the log is small", func() bool {
 			first, err := a.log.FirstIndex()
 			check(t, err)
-			_, last := a.LogEnd()
+			_, last := a.lastEntry()
 			return (last-first)*size < 2*smallLog
 		})
 		if got := sizeOf(t, a.path); got > 10*smallLog {
@@ -56,24 +56,24 @@ func TestLargeCommandsLeaveTheDirectorySmall(t *testing.T) {
 	})
 }
 
-// A node was off for so long that it is updated by a snapshot. Its log then has a gap, and it can still restart.
+// A node that caught up from a snapshot has a gap in its log, and must still be able to restart.
 func TestRestartAfterASnapshotFromAPeer(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
-		a, b, _ := three(t)
-		b.follows(a)
+		a, b, _ := threeVoters(t)
+		b.awaitView(a)
 		b.stop()
 		for i := range 60 {
-			a.propose(joining(fmt.Sprint("n", i)))
+			a.propose(joinCommand(fmt.Sprint("n", i)))
 		}
-		check(t, a.shrink())
+		check(t, a.compact())
 		b.start(false)
-		a.propose(joining("after"))
-		b.follows(a)
-		a.propose(joining("more"))
-		b.follows(a)
+		a.propose(joinCommand("after"))
+		b.awaitView(a)
+		a.propose(joinCommand("more"))
+		b.awaitView(a)
 		for range 2 {
 			b.restart()
-			b.follows(a)
+			b.awaitView(a)
 		}
 	})
 }

@@ -11,13 +11,13 @@ import (
 // brokenStable is a store on a disk that can fail.
 type brokenStable struct {
 	raft.StableStore
-	broken atomic.Bool
-	asked  atomic.Bool // for a write since
+	broken  atomic.Bool
+	refused atomic.Bool // a write was attempted while broken
 }
 
 func (s *brokenStable) SetUint64(key []byte, value uint64) error {
 	if s.broken.Load() {
-		s.asked.Store(true)
+		s.refused.Store(true)
 		return errors.New("read-only file system")
 	}
 	return s.StableStore.SetUint64(key, value)
@@ -26,17 +26,17 @@ func (s *brokenStable) SetUint64(key []byte, value uint64) error {
 // A node that cannot write a new term stops voting, and can be closed like any other.
 func TestTermThatCannotBeWritten(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
-		a, b, c := three(t)
+		a, b, c := threeVoters(t)
 		stable := &brokenStable{StableStore: b.options.Stable}
 		b.stop()
 		b.wrapStable = func(s raft.StableStore) raft.StableStore { stable.StableStore = s; return stable }
 		b.start(false)
-		b.follows(a)
+		b.awaitView(a)
 		stable.broken.Store(true)
 		term := b.Term()
 		c.lead(a)
-		eventually(t, "b is asked to write a term", stable.asked.Load)
-		c.propose(registering("c"))
+		eventually(t, "b is asked to write a term", stable.refused.Load)
+		c.propose(startedCommand("c"))
 		if got := b.Term(); got != term {
 			t.Errorf("b goes on in term %d, which it could not write", got)
 		}
