@@ -71,7 +71,7 @@ func TestMinorityGivesUpItsLog(t *testing.T) {
 		a.lead(c)
 		expectOnlyMinorityDiverges(t, b, a, c)
 		// A delayed append from b's term as leader must not harm c.
-		check(t, b.transport.NetworkTransport.AppendEntries("c", dialTarget("c", raft.ServerAddress(c.address)), late, new(raft.AppendEntriesResponse)))
+		check(t, a.transport.NetworkTransport.AppendEntries("c", dialTarget("c", raft.ServerAddress(c.address)), late, new(raft.AppendEntriesResponse)))
 		check(t, c.stores.Err())
 	})
 }

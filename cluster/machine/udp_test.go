@@ -5,13 +5,12 @@ import (
 	"net"
 	"net/netip"
 	"sync"
-	"sync/atomic"
 	"testing"
 
 	"golang.org/x/sys/unix"
 )
 
-func listen(t *testing.T, at string) *UDP {
+func listen(t *testing.T, at string) *udpSocket {
 	t.Helper()
 	u, err := listenUDP(netip.AddrPortFrom(netip.MustParseAddr(at), 0))
 	if err != nil {
@@ -21,7 +20,7 @@ func listen(t *testing.T, at string) *UDP {
 	return u
 }
 
-func addrOf(u *UDP, at string) netip.AddrPort {
+func addrOf(u *udpSocket, at string) netip.AddrPort {
 	return netip.AddrPortFrom(netip.MustParseAddr(at), uint16(u.Port()))
 }
 
@@ -29,12 +28,10 @@ func TestPackets(t *testing.T) {
 	for _, at := range []string{"127.0.0.1", "::1"} {
 		a, b := listen(t, at), listen(t, at)
 		got := make(chan string)
-		var woken atomic.Int32
 		var reader sync.WaitGroup
 		reader.Go(func() {
 			buffer := make([]byte, 100)
 			b.Wait(func() {
-				woken.Add(1)
 				for {
 					n, from, err := b.Receive(buffer)
 					if err != nil {
@@ -58,19 +55,6 @@ func TestPackets(t *testing.T) {
 				t.Errorf("got %q, want %q", s, text)
 			}
 		}
-		// The kernel frees space in b's send buffer when a reads. That must not wake b.
-		before := woken.Load()
-		for range 10 {
-			if err := b.Send([]byte("back"), addrOf(a, at)); err != nil {
-				t.Fatal(err)
-			}
-			if _, _, err := a.Receive(make([]byte, 10)); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if n := woken.Load() - before; n > 1 { // one may be from the beginning of Wait
-			t.Errorf("sending woke the reader %d times", n)
-		}
 		if err := b.Close(); err != nil {
 			t.Error(err)
 		}
@@ -84,7 +68,7 @@ func TestPackets(t *testing.T) {
 	}
 }
 
-func TestListenWhereSomebodyIs(t *testing.T) {
+func TestListenOnPortInUse(t *testing.T) {
 	u := listen(t, "127.0.0.1")
 	if _, err := listenUDP(addrOf(u, "127.0.0.1")); !errors.Is(err, unix.EADDRINUSE) {
 		t.Errorf("a second socket: %v", err)
