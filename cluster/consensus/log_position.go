@@ -15,6 +15,8 @@ type LogPosition struct {
 	Term        uint64 `json:"term,omitempty"` // of the entry
 	Index       uint64 `json:"index,omitempty"`
 	CurrentTerm uint64 `json:"current_term,omitempty"`
+	// Checksum covers the log up to the entry. Only Node.Committed sets it.
+	Checksum uint64 `json:"checksum,omitempty"`
 }
 
 // HasLost reports whether a disk at position p has lost entries or a term since it was at an earlier position.

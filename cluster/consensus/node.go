@@ -164,6 +164,9 @@ func (n *Node) Commits() *loop.Topic { return &n.fsm.commits }
 // since. Raft's applied index cannot tell, because it counts entries that are only queued.
 func (n *Node) CaughtUp() bool { return n.View().Index >= n.log.lastChangeAtOpen() }
 
+// DiskErr returns the error that stopped Raft on this node, or nil if its disk still accepts writes.
+func (n *Node) DiskErr() error { return n.options.Disk.Err() }
+
 // LastPersisted returns the position of the last entry on this node's disk, and the current term.
 func (n *Node) LastPersisted() LogPosition { return n.log.lastPersisted() }
 
@@ -174,11 +177,22 @@ func (n *Node) Committed() LogPosition {
 		return LogPosition{}
 	}
 	entry := n.log.at(r.CommitIndex())
-	return LogPosition{Term: entry.term, Index: entry.index}
+	return LogPosition{Term: entry.term, Index: entry.index, Checksum: entry.checksum}
+}
+
+// ConfirmCommitted advances the view to a peer's Committed position if this log has the same entry, and therefore all
+// entries before it. A restarted voter can then grant leases even if the leader has just died.
+func (n *Node) ConfirmCommitted(p LogPosition) error {
+	own := n.log.at(p.Index)
+	sameEntry := own.index == p.Index && own.term == p.Term && !own.divergesFrom(p.Term, p.Checksum)
+	if !sameEntry || p.Index <= n.View().Index {
+		return nil
+	}
+	return n.ApplyCommitted(p.Index)
 }
 
 // ApplyCommitted advances the view to index without waiting for a leader. The caller must know that this very log is
-// committed up to index, because this node had applied it before a restart.
+// committed up to index, for example because this node had applied it before a planned restart.
 func (n *Node) ApplyCommitted(index uint64) error {
 	s, _, err := replay(n.View(), n.options.Logs, index, false)
 	if err != nil {

@@ -113,6 +113,9 @@ func (m *Verifier) askAll(ctx context.Context, limit time.Duration, peers []stor
 		m.Reports.Resume(a.Routers)
 		absent = absent || !a.Present && a.Config >= m.Raft.NewestConfig() // an older configuration says nothing
 		m.Raft.Compare(a.Disk.DataDirID, a.Disk.End, a.Committed)
+		if err := m.Raft.ConfirmCommitted(a.Committed); err != nil {
+			m.Log.Warn("cannot apply the committed entries", "error", err)
+		}
 	}
 	silent = slices.DeleteFunc(silent, func(p storage.Peer) bool { return answered[p.Name] }) // it has moved
 	return absent, silent
