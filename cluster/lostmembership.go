@@ -35,7 +35,8 @@ func (n *Node) newInstance(id storage.Identity) error {
 func (n *Node) ended(r *running, err error) error {
 	var dropped *member.SupersededError
 	damaged := errors.Is(err, storage.ErrDamaged)
-	if !damaged && !errors.As(err, &dropped) {
+	recovered := errors.Is(err, member.ErrDiskRecovered)
+	if !damaged && !recovered && !errors.As(err, &dropped) {
 		return err
 	}
 	n.mu.Lock()
@@ -49,7 +50,7 @@ func (n *Node) ended(r *running, err error) error {
 		return errors.Join(err, failed)
 	case damaged:
 		failed = n.newInstance(id)
-	default:
+	case dropped != nil:
 		failed = n.options.Dir.ChangeIdentity(func(id *storage.Identity) { id.Superseded = dropped.By })
 	}
 	n.member.Store(nil)

@@ -28,6 +28,9 @@ func (hostDisk) Sync(f *os.File) error           { return f.Sync() }
 func (hostDisk) SyncData(f *os.File) error       { return unix.Fdatasync(int(f.Fd())) }
 func (hostDisk) Commit(write func() error) error { return write() }
 
+// SlowWrite is the typical sync duration from which a disk counts as slow.
+const SlowWrite = 50 * time.Millisecond
+
 // HangsAfter is the time after which a sync counts as hanging. On slow disks the time is longer, up to maxHangsAfter.
 const (
 	HangsAfter    = time.Second

@@ -76,6 +76,25 @@ func (r *Raft) CheckDisk() {
 	})
 }
 
+// TestWrite checks whether the stores could be reopened after a failed write: it rewrites the voter file, and writes as
+// much data as a new copy of the log would need.
+func (r *Raft) TestWrite() error {
+	log, err := os.OpenFile(r.log.path, os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	info, err := log.Stat()
+	if err := errors.Join(err, log.Close()); err != nil {
+		return err
+	}
+	if err := r.Ceiling.change(nil); err != nil {
+		return err
+	}
+	scratch := temporary(r.log.path) + ".test"
+	err = writeFile(r.timedDisk, scratch, make([]byte, info.Size()+boltFirstSize))
+	return errors.Join(err, os.Remove(scratch))
+}
+
 // Close closes the stores, after Raft has been shut down. It waits for a write that is under way.
 func (r *Raft) Close() error {
 	r.checks.Wait()

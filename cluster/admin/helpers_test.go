@@ -16,7 +16,7 @@ import (
 func exampleMember(t testing.TB, view *state.State) handler {
 	b := parttest.Healthy(t, view)
 	keeper := keeperOf(b)
-	return handler{Member: &member.Member{Self: state.Identity{Node: "x"}, Raft: clustertest.IdleRaft(t), Reports: b.Reports, Keeper: keeper, Nodes: leader.Nodes{Base: b, Keeper: keeper}}}
+	return handler{Member: &member.Member{Self: state.Identity{Node: "x"}, Raft: clustertest.IdleRaft(t), Reports: b.Reports, Keeper: keeper, Nodes: leader.Nodes{Self: b.Self, Clock: b.Clock, Reports: b.Reports, Lease: keeper}}}
 }
 
 // keeperOf returns a keeper that does not run.

@@ -62,6 +62,7 @@ const (
 	FenceDisabled  Code = "fence_disabled"
 	FenceRemoved   Code = "fence_removed"
 
+	DiskFailed     Code = "disk_failed"
 	DiskHung       Code = "disk_hung"
 	DiskNearlyFull Code = "disk_nearly_full"
 	DiskSlow       Code = "disk_slow"
@@ -390,6 +391,12 @@ var table = []Definition{
 
 	// Disks.
 	{
+		Code: DiskFailed, Severity: Warning,
+		Message: "The disk of {node} does not accept writes",
+		Remedy: "The node still grants leases, but cannot vote or follow changes. Free some space or repair the file " +
+			"system; the node resumes within seconds. Do not restart its vipd before that.",
+	},
+	{
 		Code: DiskHung, Severity: Warning,
 		Message: "The disk of {node} is not responding",
 		Remedy: "The node keeps its groups, but cannot vote or follow changes. Repair the disk, or stop vipd on " +
@@ -398,7 +405,7 @@ var table = []Definition{
 	{
 		Code: DiskNearlyFull, Severity: Warning,
 		Message: "The disk of {node} is nearly full",
-		Remedy:  "Free some space. A node with a full disk hands over its groups and stops.",
+		Remedy:  "Free some space. A node with a full disk cannot vote or follow changes.",
 	},
 	{
 		Code: DiskSlow, Severity: Warning,

@@ -18,6 +18,9 @@ const (
 	minSilence     = 250 * time.Millisecond
 )
 
+// UnreachableAfter returns how long a peer may send nothing before it is reported as unreachable.
+func UnreachableAfter(view *state.State) time.Duration { return silenceLimit(view) }
+
 // silenceLimit returns how long a node may be silent before it is reported as unheard.
 func silenceLimit(view *state.State) time.Duration {
 	return max(MissedRenewals*view.Profile.Renew, minSilence)

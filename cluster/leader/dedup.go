@@ -6,103 +6,72 @@ import (
 	"time"
 
 	"vipd/cluster/state"
-	"vipd/cluster/trust"
 )
 
-// A copy of a call may arrive long after its sender has given up. TCP continues to deliver the data of a closed connection for
-// minutes, and a suspended leader reads it even later. By then the sender has asked again and got an answer, and somebody
-// else may have decided otherwise. So each proposal has an ID, and names the term whose leader it is meant for. That leader
-// commits it once. The leader of any other term refuses it:
+// dedupRetention is how long a leader remembers a proposal. TCP gives up on a closed connection's data sooner.
+const dedupRetention = 10 * time.Minute
+
+// dedup keeps a delayed duplicate of a proposal from being committed.
 //
-//   - The leader of a term remembers the proposals of that term, and recognizes copies.
-//   - What a former leader accepted enters the log before the next leader's first entry, or never. A sender that the next
-//     leader has answered therefore knows that no earlier copy is still to come.
-const (
-	// dedupFor is how long a leader remembers a proposal. It is longer than TCP keeps unacknowledged data of a closed
-	// connection.
-	dedupFor = 10 * time.Minute
-	// proposalLimit bounds a proposal whose sender has gone.
-	proposalLimit = time.Minute
-)
-
-// dedupEntry is a proposal and its outcome.
-type dedupEntry struct {
-	id   string
-	at   time.Time
-	done chan struct{} // closed when out and err are valid
-	out  outcome
-	err  error
-}
-
-// dedup remembers the proposals of one term.
+// A duplicate can arrive minutes after its sender retried and got a response, for example if the leader was suspended.
+// Committing it could undo a later command. So each proposal has an ID and names the term of the leader it is meant for:
+//
+//   - The leader of that term remembers the ID and commits the proposal once.
+//   - The leader of any other term rejects it. Whatever a former leader accepted enters the log before the next
+//     leader's first entry or never, so no earlier copy can follow a response from the next leader.
 type dedup struct {
 	mu    sync.Mutex
 	term  uint64
 	byID  map[string]*dedupEntry
-	order []*dedupEntry
+	order []*dedupEntry // oldest first
 
-	turns sync.Map // by node and kind of command: a channel of capacity 1, full while one is committed
+	subjectLocks sync.Map // from node and command name to a semaphore of capacity 1
 }
 
-// awaitTurn returns when no other copy of what a node repeats is being committed. A new proposal may then turn out to be outdated. The caller
-// calls done afterwards.
-func (r *dedup) awaitTurn(ctx context.Context, cmd state.Command) (done func(), err error) {
+// dedupEntry is a received proposal and its outcome.
+type dedupEntry struct {
+	id         string
+	receivedAt time.Time
+	done       chan struct{} // closed when outcome and err are set
+	outcome    outcome
+	err        error
+}
+
+// register returns the entry for a proposal, and whether this is its first copy in the term.
+func (d *dedup) register(term uint64, id string, now time.Time) (entry *dedupEntry, first bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if term != d.term || d.byID == nil {
+		d.term = term
+		d.byID = map[string]*dedupEntry{}
+		d.order = nil
+	}
+	for len(d.order) > 0 && now.Sub(d.order[0].receivedAt) > dedupRetention {
+		delete(d.byID, d.order[0].id)
+		d.order = d.order[1:]
+	}
+	if known := d.byID[id]; known != nil {
+		return known, false
+	}
+	entry = &dedupEntry{id: id, receivedAt: now, done: make(chan struct{})}
+	d.byID[id] = entry
+	d.order = append(d.order, entry)
+	return entry, true
+}
+
+// lockSubject serializes the retries of one node's status command, so that a duplicate is detected before it reaches
+// the log. Such retries have different IDs.
+func (d *dedup) lockSubject(ctx context.Context, cmd state.Command) (unlock func(), err error) {
 	node := cmd.Subject()
 	if node == "" {
 		return func() {}, nil
 	}
-	known, _ := r.turns.LoadOrStore([2]string{node, cmd.Name()}, make(chan struct{}, 1))
-	turn := known.(chan struct{})
+	value, _ := d.subjectLocks.LoadOrStore([2]string{node, cmd.Name()}, make(chan struct{}, 1))
+	semaphore := value.(chan struct{})
 	select {
-	case turn <- struct{}{}:
-		return func() { <-turn }, nil
+	case semaphore <- struct{}{}:
+		return func() { <-semaphore }, nil
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
-	}
-}
-
-// take returns the entry of a proposal, and whether this is the first copy in its term.
-func (r *dedup) take(term uint64, id string, now time.Time) (*dedupEntry, bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if term != r.term || r.byID == nil {
-		r.term, r.byID, r.order = term, map[string]*dedupEntry{}, nil
-	}
-	for len(r.order) > 0 && now.Sub(r.order[0].at) > dedupFor {
-		delete(r.byID, r.order[0].id)
-		r.order = r.order[1:]
-	}
-	if known := r.byID[id]; known != nil {
-		return known, false
-	}
-	taken := &dedupEntry{id: id, at: now, done: make(chan struct{})}
-	r.byID[id], r.order = taken, append(r.order, taken)
-	return taken, true
-}
-
-// Receive commits another node's proposal once.
-func (p *Proposer) Receive(ctx context.Context, c proposal) (outcome, error) {
-	if witness := trust.CallingWitness(ctx); witness != "" && !c.Command.IsOpenToWitness(witness) {
-		return outcome{}, trust.ErrWitness
-	}
-	term := p.Raft.Term()
-	if !p.Raft.Leads() || term != p.Raft.Term() || term != c.Term {
-		return outcome{}, state.ErrNotLeader
-	}
-	r, first := p.dedup.take(term, c.ID, time.Now())
-	if first {
-		go func() {
-			// The sender may go away, and ask again for the same.
-			limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), proposalLimit)
-			defer cancel()
-			defer close(r.done)
-			r.out, r.err = p.commit(limited, c)
-		}()
-	}
-	select {
-	case <-r.done:
-		return r.out, r.err
-	case <-ctx.Done():
-		return outcome{}, context.Cause(ctx)
 	}
 }

@@ -1,11 +1,3 @@
-// Package leader has what the leader decides, and how the other nodes take part in it.
-//
-// [Leadership] starts and ends the leader's duties with each election: the [Scheduler] notes which members fell silent and
-// assigns groups to nodes, the [VoterSelection] makes Raft's configuration follow the members, and the [Rotator] replaces the
-// cluster's secret. [Transfer] passes the leadership to a voter that would lead better.
-//
-// On every node, the [Proposer] gets commands into the log, each once, and [Membership] finds out whether the node is a member and may
-// vote.
 package leader
 
 import (
@@ -17,27 +9,27 @@ import (
 )
 
 const (
-	barrierLimit = time.Second
-	barrierRetry = 20 * time.Millisecond
+	barrierTimeout = time.Second
+	barrierRetry   = 20 * time.Millisecond
 )
 
-// Raft is the part of consensus that a [Leadership] needs.
+// Raft is the part of consensus.Node that a [Leadership] needs.
 type Raft interface {
 	Leads() bool
 	Term() uint64
-	// Barrier returns when everything that was committed before this node's election is in its view.
-	Barrier(limit time.Duration) error
+	// Barrier waits until the view includes everything that was committed before this node's election.
+	Barrier(timeout time.Duration) error
 	Elections() *loop.Topic
 }
 
-// Leadership starts what only the leader does when this node is elected, and stops it when this node no longer leads.
+// Leadership starts the leader's duties when this node is elected, and stops them when it loses leadership.
 type Leadership struct {
 	raft   Raft
 	duties []func(context.Context) error
 	wake   chan struct{}
 }
 
-// NewLeadership returns a Leadership for these duties. Each returns when its context ends.
+// NewLeadership returns a Leadership for the given duties. Each must run until its context ends.
 func NewLeadership(raft Raft, duties ...func(context.Context) error) *Leadership {
 	return &Leadership{raft: raft, duties: duties, wake: loop.Subscribe(raft.Elections())}
 }
@@ -49,7 +41,7 @@ func (l *Leadership) Run(ctx context.Context) error {
 		if !l.raft.Leads() {
 			return loop.UntilTick()
 		}
-		if err := l.raft.Barrier(barrierLimit); err != nil {
+		if err := l.raft.Barrier(barrierTimeout); err != nil {
 			return barrierRetry
 		}
 		l.lead(ctx, term)
@@ -58,18 +50,18 @@ func (l *Leadership) Run(ctx context.Context) error {
 	return nil
 }
 
-// lead runs the duties for as long as this node leads in a term.
+// lead runs the duties for as long as this node leads in the given term.
 func (l *Leadership) lead(ctx context.Context, term uint64) {
-	ctx, end := context.WithCancel(ctx)
+	ctx, cancel := context.WithCancel(ctx)
 	var duties sync.WaitGroup
 	defer duties.Wait()
-	defer end()
+	defer cancel()
 	for _, run := range l.duties {
-		duties.Go(func() { _ = run(ctx) }) // they end with ctx, and with no other error
+		duties.Go(func() { _ = run(ctx) }) // a duty's only error is the end of ctx
 	}
 	loop.Run(ctx, l.wake, func() time.Duration {
 		if !l.raft.Leads() || l.raft.Term() != term {
-			end()
+			cancel()
 		}
 		return loop.UntilTick()
 	})

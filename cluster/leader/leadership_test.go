@@ -12,49 +12,49 @@ import (
 	"vipd/cluster/loop"
 )
 
-// elections is a Raft whose leadership a test says.
-type elections struct {
+// fakeRaft lets a test control leadership.
+type fakeRaft struct {
 	leads  atomic.Bool
 	term   atomic.Uint64
-	behind atomic.Bool // what was committed before is not in view yet
+	behind atomic.Bool // the view lacks committed entries
 	topic  loop.Topic
 }
 
-func (e *elections) Leads() bool  { return e.leads.Load() }
-func (e *elections) Term() uint64 { return e.term.Load() }
+func (e *fakeRaft) Leads() bool  { return e.leads.Load() }
+func (e *fakeRaft) Term() uint64 { return e.term.Load() }
 
-func (e *elections) Elections() *loop.Topic { return &e.topic }
+func (e *fakeRaft) Elections() *loop.Topic { return &e.topic }
 
-func (e *elections) Barrier(time.Duration) error {
+func (e *fakeRaft) Barrier(time.Duration) error {
 	if e.behind.Load() {
 		return errors.New("timeout")
 	}
 	return nil
 }
 
-// Duties run once this node leads and knows everything, end when it does not lead any more, and begin anew in another term.
+// Duties start once this node leads and has caught up, stop when it loses leadership, and restart in a new term.
 func TestDutiesRunWhileThisNodeLeads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var raft elections
-		var begun, running atomic.Int32
+		var raft fakeRaft
+		var started, running atomic.Int32
 		l := NewLeadership(&raft, func(ctx context.Context) error {
-			begun.Add(1)
+			started.Add(1)
 			running.Add(1)
 			defer running.Add(-1)
 			<-ctx.Done()
 			return nil
 		})
-		ctx, end := context.WithCancel(t.Context())
+		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error)
 		go func() { done <- l.Run(ctx) }()
-		expect := func(what string, wantBegun, wantRunning int32) {
+		expect := func(what string, wantStarted, wantRunning int32) {
 			t.Helper()
 			raft.topic.Notify()
 			time.Sleep(2 * barrierRetry)
 			synctest.Wait()
-			clustertest.Diff(t, what, [2]int32{wantBegun, wantRunning}, [2]int32{begun.Load(), running.Load()})
+			clustertest.Diff(t, what, [2]int32{wantStarted, wantRunning}, [2]int32{started.Load(), running.Load()})
 		}
-		expect("begun and running on a follower", 0, 0)
+		expect("started and running on a follower", 0, 0)
 		raft.behind.Store(true)
 		raft.leads.Store(true)
 		expect("before everything committed is in view", 0, 0)
@@ -67,7 +67,7 @@ func TestDutiesRunWhileThisNodeLeads(t *testing.T) {
 		expect("after it lost the leadership", 2, 0)
 		raft.leads.Store(true)
 		expect("when it leads again", 3, 1)
-		end()
+		cancel()
 		clustertest.Diff(t, "error", nil, <-done)
 		clustertest.Diff(t, "running at the end", 0, running.Load())
 	})

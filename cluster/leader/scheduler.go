@@ -4,142 +4,162 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"log/slog"
 	"slices"
 	"time"
 
-	"vipd/cluster/health"
 	"vipd/cluster/loop"
+	"vipd/cluster/machine"
 	"vipd/cluster/placement"
 	"vipd/cluster/promise"
 	"vipd/cluster/state"
 )
 
-const proposalRetry = 20 * time.Millisecond // after a proposal that failed
+const (
+	proposalRetry = 20 * time.Millisecond
 
-// Scheduler writes into the log which node should hold each group, who is next in line, and which members fell silent. The voters
-// have handed over the addresses of a dead holder before any of that.
-type Scheduler struct {
-	health.Base
-	proposer *Proposer
-	nodes    nodes
-	wake     chan struct{}
+	// orphanGrace is how long the leader leaves a group that has lost its holder to the group's successors. It is shorter
+	// than the default lease: after all hosts have restarted, the successors wait that long, and their order reflects
+	// only who stopped last.
+	orphanGrace = 750 * time.Millisecond
+)
 
-	better  placement.PendingPreemptions
-	orphans map[string]promise.Instant // by group that has lost its holder: since when
-	settled basis                      // the last basis that left nothing to decide, now or later
-}
-
-// basis is what decisions follow from, apart from time.
-type basis struct {
-	view *state.State
-	news uint64 // see health.Reports.News
-}
-
-// nodes says how the nodes are, like [Nodes].
-type nodes interface {
+// NodeHealth tells the scheduler how the nodes are. [Nodes] implements it.
+type NodeHealth interface {
 	Health(*state.State) placement.Health
-	// Silent returns the live members that a majority of the voters does not hear.
-	Silent(*state.State) []state.Process
+	// Failed returns the running processes that the leader should declare failed.
+	Failed(*state.State) []state.Process
+}
+
+// SchedulerOptions configure a Scheduler.
+type SchedulerOptions struct {
+	Clock    machine.Clock
+	Log      *slog.Logger
+	Proposer *Proposer
+	Nodes    NodeHealth
+}
+
+// Scheduler records in the log which nodes have failed, which node should hold each group, and who is next in line.
+// A failover does not wait for it: the voters hand a dead holder's addresses to the successor on their own.
+type Scheduler struct {
+	SchedulerOptions
+	wake chan struct{}
+
+	preemptions placement.PendingPreemptions
+	orphanedAt  map[string]promise.Instant // by group
+	settled     placementInputs            // the last inputs that left nothing to decide, now or later
+}
+
+// placementInputs is everything that placement depends on, apart from time.
+type placementInputs struct {
+	view          *state.State
+	healthVersion uint64
 }
 
 // NewScheduler returns a Scheduler. It starts nothing.
-func NewScheduler(b health.Base, proposer *Proposer, nodes nodes) *Scheduler {
-	return &Scheduler{Base: b, proposer: proposer, nodes: nodes, wake: loop.Subscribe(b.Raft.Commits(), &b.Reports.Changed)}
+func NewScheduler(o SchedulerOptions) *Scheduler {
+	return &Scheduler{SchedulerOptions: o, wake: loop.Subscribe(o.Proposer.Raft.Commits(), &o.Proposer.Reports.Changed)}
 }
 
-// Run schedules until ctx ends, which is when this node no longer leads.
+// Run schedules until ctx ends. Call it each time this node becomes the leader.
 func (s *Scheduler) Run(ctx context.Context) error {
-	s.better, s.orphans, s.settled = nil, map[string]promise.Instant{}, basis{}
+	s.preemptions = nil
+	s.orphanedAt = nil
+	s.settled = placementInputs{}
 	loop.Run(ctx, s.wake, func() time.Duration { return s.step(ctx) })
 	return nil
 }
 
-// step proposes the command that is due, if any. It returns the longest time until the next step.
+// step proposes the command that is due, if any, and returns the delay until the next step.
 func (s *Scheduler) step(ctx context.Context) time.Duration {
-	cmd, next := s.decide(s.Raft.View())
+	cmd, delay := s.decide(s.Proposer.Raft.View())
 	if cmd == nil {
-		return next
+		return delay
 	}
 	cmd.At = time.Now()
-	s.Log.Debug("decided", "command", cmd.Name(), "moves", cmd.Assign, "lines", cmd.SetSuccessors)
-	result, err := s.proposer.proposeHere(ctx, *cmd)
-	switch {
-	case err != nil:
-		if !errors.Is(err, state.ErrNotLeader) {
-			s.Log.Warn("cannot write a command to the log", "command", cmd.Name(), "error", err)
-		}
-		return proposalRetry
-	case result.Err != nil:
-		s.Log.Warn("the log refused a command", "command", cmd.Name(), "error", result.Err)
-		return proposalRetry
+	s.Log.Debug("scheduling", "command", cmd.Name(), "moves", cmd.Assign, "successors", cmd.SetSuccessors)
+	result, err := s.Proposer.appendToLog(ctx, *cmd)
+	if err = errors.Join(err, result.Err); err == nil {
+		return 0 // one change may require another
 	}
-	return 0 // one change may require the next
+	if !errors.Is(err, state.ErrNotLeader) {
+		s.Log.Warn("cannot commit a scheduling decision", "command", cmd.Name(), "error", err)
+	}
+	return proposalRetry
 }
 
-// decide returns the one command that is due, or nil and when to decide again.
+// decide returns the one command that is due, or nil and the delay until the next decision.
 func (s *Scheduler) decide(view *state.State) (*state.Command, time.Duration) {
-	if silent := s.nodes.Silent(view); len(silent) > 0 {
-		s.Log.Info("a majority of the voters does not hear a member any more", "members", silent)
-		return &state.Command{Ended: &state.Ended{Processes: silent, Failed: true}}, 0
+	if failed := s.Nodes.Failed(view); len(failed) > 0 {
+		for _, process := range failed {
+			s.Log.Info("node declared failed", "member", process.Node)
+		}
+		return &state.Command{Ended: &state.Ended{Processes: failed, Failed: true}}, 0
 	}
 	if view.Paused.Over(time.Now()) {
-		s.Log.Info("the pause of automatic moves is over", "reason", view.Paused.Reason)
+		s.Log.Info("pause expired; resuming automatic moves", "reason", view.Paused.Reason)
 		return &state.Command{SetPause: &state.SetPause{}}, 0
 	}
-	present := basis{view, s.Reports.HealthVersion()}
-	if present.news == s.settled.news && view.SharesPlacementInputs(s.settled.view) { // to decide again about a thousand groups takes a while
-		s.settled = present
+	// Placing a thousand groups is expensive, so skip it while its inputs are unchanged.
+	inputs := placementInputs{view, s.Proposer.Reports.HealthVersion()}
+	if inputs.healthVersion == s.settled.healthVersion && view.SharesPlacementInputs(s.settled.view) {
+		s.settled = inputs
 		return nil, loop.UntilTick()
 	}
-	health, now := s.nodes.Health(view), s.Clock.Now()
-	plan := placement.Decide(view, health, time.Duration(now), s.better)
-	s.better = plan.Pending
-	orphansDue := s.leaveOrphans(view, health.Starting(view), &plan, now)
+
+	health := s.Nodes.Health(view)
+	now := s.Clock.Now()
+	plan := placement.Decide(view, health, time.Duration(now), s.preemptions)
+	s.preemptions = plan.Pending
+	graceLeft := s.deferOrphans(view, health.Starting(view), &plan, now)
 	if len(plan.Moves) > 0 {
 		return &state.Command{Assign: &state.Assign{Moves: plan.Moves}}, 0
 	}
-	if lines := placement.Successors(view, health); len(lines) > 0 {
-		return &state.Command{SetSuccessors: &state.SetSuccessors{Next: lines}}, 0
+	if successors := placement.Successors(view, health); len(successors) > 0 {
+		return &state.Command{SetSuccessors: &state.SetSuccessors{Next: successors}}, 0
 	}
-	if plan.Next == 0 && orphansDue == 0 && !health.Unsettled(view) {
-		s.settled = present
+
+	if plan.Next == 0 && graceLeft == 0 && !health.Unsettled(view) {
+		s.settled = inputs
 	}
-	wait := loop.UntilTick()
+	delay := loop.UntilTick()
 	if plan.Next > 0 {
-		wait = min(wait, plan.Next-time.Duration(now))
+		delay = min(delay, plan.Next-time.Duration(now))
 	}
-	if orphansDue > 0 {
-		wait = min(wait, orphansDue)
+	if graceLeft > 0 {
+		delay = min(delay, graceLeft)
 	}
-	return nil, wait
+	return nil, delay
 }
 
-// takeoverTime is the longest that the leader leaves a group without a holder. It is shorter than the default lease:
-// after all hosts have restarted, the successors wait that long, and their order reflects only who stopped last.
-const takeoverTime = 750 * time.Millisecond
-
-// leaveOrphans takes out of the plan the groups that have lost their holder, for takeoverTime. If a node is next in line, it has taken them
-// over already, and is about to write that into the log. And while members start, the first one would get them all. It returns when the first
-// of these groups is due; 0: there is none.
-func (s *Scheduler) leaveOrphans(view *state.State, starting bool, plan *placement.Plan, now promise.Instant) (wait time.Duration) {
-	orphans := map[string]promise.Instant{}
+// deferOrphans removes from the plan the groups that lost their holder less than orphanGrace ago. If such a group has
+// a successor, that node has probably taken over already and is about to record it. And while nodes are starting, the
+// first one up would get every group.
+//
+// It returns the time until the first deferred group is due, or zero if it deferred none.
+func (s *Scheduler) deferOrphans(
+	view *state.State, nodesStarting bool, plan *placement.Plan, now promise.Instant,
+) (graceLeft time.Duration) {
+	orphanedAt := map[string]promise.Instant{}
 	for name, a := range view.Assignments {
 		if a.Holder == "" && a.Last != "" && view.Paused == nil {
-			orphans[name] = cmp.Or(s.orphans[name], now)
+			orphanedAt[name] = cmp.Or(s.orphanedAt[name], now)
 		}
 	}
-	s.orphans = orphans
+	s.orphanedAt = orphanedAt
+
 	for i := range plan.Moves {
 		plan.Moves[i].Groups = slices.DeleteFunc(plan.Moves[i].Groups, func(e state.Expected) bool {
-			since, is := orphans[e.Group]
-			left := takeoverTime - now.Sub(since)
-			if !is || left <= 0 || len(view.Assignments[e.Group].Next) == 0 && !starting {
+			since, orphaned := orphanedAt[e.Group]
+			left := orphanGrace - now.Sub(since)
+			worthWaiting := nodesStarting || len(view.Assignments[e.Group].Next) > 0
+			if !orphaned || left <= 0 || !worthWaiting {
 				return false
 			}
-			wait = min(cmp.Or(wait, left), left)
+			graceLeft = min(cmp.Or(graceLeft, left), left)
 			return true
 		})
 	}
 	plan.Moves = slices.DeleteFunc(plan.Moves, func(m state.Move) bool { return len(m.Groups) == 0 })
-	return wait
+	return graceLeft
 }

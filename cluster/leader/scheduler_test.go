@@ -17,18 +17,18 @@ import (
 	"vipd/cluster/state"
 )
 
-// scheduler returns one with a clock that the test moves.
-func scheduler(raft *consensus.Node, all nodes) (*Scheduler, *manualClock) {
-	clock, b := &manualClock{now: promise.Instant(time.Hour)}, parttest.Base(state.New())
-	b.Clock, b.Raft = clock, raft
-	return NewScheduler(b, proposerOf("a", raft), all), clock
+// newTestScheduler returns the scheduler of node a, with a clock that the test advances.
+func newTestScheduler(raft *consensus.Node, nodes NodeHealth) (*Scheduler, *manualClock) {
+	clock := &manualClock{now: promise.Instant(time.Hour)}
+	o := SchedulerOptions{Clock: clock, Log: clustertest.Quiet(), Proposer: proposerOf("a", raft), Nodes: nodes}
+	return NewScheduler(o), clock
 }
 
-// wellNodes are healthy and heard, but for one that fell silent.
-type wellNodes struct{ silent []state.Process }
+// healthyNodes reports every node as healthy, except that the listed processes have failed.
+type healthyNodes struct{ failed []state.Process }
 
-func (wellNodes) Health(view *state.State) placement.Health { return healthy(view) }
-func (w *wellNodes) Silent(*state.State) []state.Process    { return w.silent }
+func (healthyNodes) Health(view *state.State) placement.Health { return healthy(view) }
+func (w *healthyNodes) Failed(*state.State) []state.Process    { return w.failed }
 
 type manualClock struct {
 	machine.Clock
@@ -45,32 +45,31 @@ func healthy(view *state.State) placement.Health {
 	return h
 }
 
-// The next in line has already taken over the groups of a member that fell silent, and has that written into the log. If it
-// does not, the leader decides.
-func TestGroupsOfASilentMember(t *testing.T) {
+// The leader gives a failed node's successor time to record its takeover, and assigns the group itself if it does not.
+func TestGroupsOfFailedNode(t *testing.T) {
 	alone := clustertest.Grow(t, clustertest.ClusterOf(t, "a", "b"), clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")))
 	alone = clustertest.Grow(t, alone, clustertest.Give(alone, "b", "web"))
-	inLine := clustertest.Grow(t, alone, state.Command{SetSuccessors: &state.SetSuccessors{Next: map[string][]string{"web": {"a"}}}})
+	withSuccessor := clustertest.Grow(t, alone, state.Command{SetSuccessors: &state.SetSuccessors{Next: map[string][]string{"web": {"a"}}}})
 	for name, c := range map[string]struct {
 		view  *state.State
 		waits bool
-	}{"nobody is in line": {alone, false}, "somebody is in line": {inLine, true}} {
+	}{"no successor": {alone, false}, "with a successor": {withSuccessor, true}} {
 		t.Run(name, func(t *testing.T) {
-			all := &wellNodes{silent: []state.Process{clustertest.RunOf("b")}}
-			s, clock := scheduler(clustertest.IdleRaft(t), all)
+			all := &healthyNodes{failed: []state.Process{clustertest.RunOf("b")}}
+			s, clock := newTestScheduler(clustertest.IdleRaft(t), all)
 			cmd, _ := s.decide(c.view)
 			if cmd == nil || cmd.Ended == nil {
 				t.Fatalf("decided %+v", cmd)
 			}
 			view := clustertest.Grow(t, c.view, *cmd)
-			all.silent = nil
+			all.failed = nil
 			if c.waits {
 				for range 2 {
 					cmd, wait := s.decide(view)
-					if cmd != nil || wait > takeoverTime {
+					if cmd != nil || wait > orphanGrace {
 						t.Fatalf("decided %+v at once, and looks again after %v", cmd, wait)
 					}
-					clock.now = clock.now.Add(takeoverTime / 2)
+					clock.now = clock.now.Add(orphanGrace / 2)
 				}
 			}
 			if cmd, _ = s.decide(view); cmd == nil || cmd.Assign == nil {
@@ -81,14 +80,14 @@ func TestGroupsOfASilentMember(t *testing.T) {
 	}
 }
 
-// In a large cluster the next in line wait for a lease after a start of all. The leader knows better than their old lines, so it comes first,
-// whenever it is woken meanwhile.
-func TestLeaderIsBeforeTheLinesAfterAStart(t *testing.T) {
+// After all hosts restart, the successors wait for one lease. Their order is outdated, so the leader must decide
+// first, whenever it is woken.
+func TestLeaderAssignsBeforeSuccessorsAfterRestart(t *testing.T) {
 	view := clustertest.ClusterOf(t, strings.Split("abcdefghijklmnopq", "")...)
 	view = clustertest.Grow(t, view, clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")))
 	view = clustertest.Grow(t, view, clustertest.Give(view, "b", "web"), state.Command{SetSuccessors: &state.SetSuccessors{Next: map[string][]string{"web": {"a"}}}},
 		state.Command{Ended: &state.Ended{Processes: []state.Process{clustertest.RunOf("b")}}})
-	s, clock := scheduler(clustertest.IdleRaft(t), &wellNodes{})
+	s, clock := newTestScheduler(clustertest.IdleRaft(t), &healthyNodes{})
 	for began := clock.now; ; clock.now = clock.now.Add(10 * time.Millisecond) {
 		cmd, wait := s.decide(view)
 		if cmd != nil && cmd.Assign != nil {
@@ -100,33 +99,32 @@ func TestLeaderIsBeforeTheLinesAfterAStart(t *testing.T) {
 	}
 }
 
-// The voters go by the lines, so these follow each change.
-func TestNamesWhoIsNextInLine(t *testing.T) {
+func TestSuccessorsFollowChanges(t *testing.T) {
 	t.Parallel()
 	a := clustertest.RaftOfOne(t)
 	for _, name := range []string{"b", "c"} {
-		proposed(t, a, state.Command{Join: &state.Join{Node: clustertest.NodeNamed(name)}}, clustertest.Registering(name))
+		mustCommit(t, a, state.Command{Join: &state.Join{Node: clustertest.NodeNamed(name)}}, clustertest.Registering(name))
 	}
 	g := clustertest.Group("web", "10.0.0.1/24")
 	g.Priorities = map[string]int{"a": 90, "b": 200}
-	proposed(t, a, clustertest.Groups(g))
-	s, _ := scheduler(a, &wellNodes{})
+	mustCommit(t, a, clustertest.Groups(g))
+	s, _ := newTestScheduler(a, &healthyNodes{})
 	settle(t, s)
 	web := a.View().Assignments["web"]
-	clustertest.Diff(t, "holder and line", []string{"b", "c", "a"}, append([]string{web.Holder}, web.Next...))
-	proposed(t, a, state.Command{Drain: &state.Drain{Node: "c", On: true}})
+	clustertest.Diff(t, "holder and successors", []string{"b", "c", "a"}, append([]string{web.Holder}, web.Next...))
+	mustCommit(t, a, state.Command{Drain: &state.Drain{Node: "c", On: true}})
 	settle(t, s)
-	clustertest.Diff(t, "line without c", []string{"a"}, a.View().Assignments["web"].Next)
+	clustertest.Diff(t, "successors without c", []string{"a"}, a.View().Assignments["web"].Next)
 }
 
-// settle has a scheduler do all that is due.
+// settle runs a scheduler until nothing is due.
 func settle(t *testing.T, s *Scheduler) {
 	t.Helper()
 	clustertest.Eventually(t, "nothing is left to do", func() bool { return s.step(t.Context()) > proposalRetry })
 }
 
-// proposed has commands committed.
-func proposed(t testing.TB, raft *consensus.Node, commands ...state.Command) {
+// mustCommit commits commands, and fails the test if one is rejected.
+func mustCommit(t testing.TB, raft *consensus.Node, commands ...state.Command) {
 	t.Helper()
 	for _, cmd := range commands {
 		result, err := raft.Propose(t.Context(), cmd)
@@ -135,23 +133,23 @@ func proposed(t testing.TB, raft *consensus.Node, commands ...state.Command) {
 	}
 }
 
-// However often the scheduler is woken, and however many groups a fault concerns, it is one command.
+// A fault that affects many groups causes one command, however often the scheduler is woken.
 func TestABurstIsOneDecision(t *testing.T) {
 	t.Parallel()
 	a := clustertest.RaftOfOne(t)
-	proposed(t, a, state.Command{Join: &state.Join{Node: clustertest.NodeNamed("b")}}, clustertest.Registering("b"))
+	mustCommit(t, a, state.Command{Join: &state.Join{Node: clustertest.NodeNamed("b")}}, clustertest.Registering("b"))
 	var list []state.Group
 	for i := range 50 {
 		list = append(list, clustertest.Group(fmt.Sprintf("g%d", i), fmt.Sprintf("10.0.0.%d/24", i+1)))
 	}
-	proposed(t, a, clustertest.Groups(list...))
-	proposed(t, a, clustertest.Give(a.View(), "b", names(list)...))
-	ill := &illNodes{groups: list}
-	c, _ := scheduler(a, ill)
+	mustCommit(t, a, clustertest.Groups(list...))
+	mustCommit(t, a, clustertest.Give(a.View(), "b", names(list)...))
+	nodes := &carrierLossNodes{groups: list}
+	c, _ := newTestScheduler(a, nodes)
 	clustertest.Runs(t, c.Run)
-	ill.Store(true)
+	nodes.Store(true)
 	for i := range 1000 {
-		parttest.Hear(t, c.Base, "b", health.Report{Interfaces: map[string]string{"eth0": fmt.Sprint("problem ", i)}})
+		parttest.Hear(t, health.Base{Reports: c.Proposer.Reports}, "b", health.Report{Interfaces: map[string]string{"eth0": fmt.Sprint("problem ", i)}})
 	}
 	clustertest.Eventually(t, "a has all", func() bool { return len(a.View().AssignedTo("a")) == len(list) })
 	commands := map[time.Time]bool{} // by when they were made
@@ -161,14 +159,14 @@ func TestABurstIsOneDecision(t *testing.T) {
 	clustertest.Diff(t, "commands", 1, len(commands))
 }
 
-// illNodes are healthy, but for b once it is ill.
-type illNodes struct {
-	wellNodes
+// carrierLossNodes reports that b has lost its carrier once the flag is set.
+type carrierLossNodes struct {
+	healthyNodes
 	atomic.Bool
 	groups []state.Group
 }
 
-func (i *illNodes) Health(view *state.State) placement.Health {
+func (i *carrierLossNodes) Health(view *state.State) placement.Health {
 	h := healthy(view)
 	if !i.Load() {
 		return h
@@ -193,24 +191,24 @@ func names(list []state.Group) []string {
 func TestMembersThatFallSilentFlap(t *testing.T) {
 	t.Parallel()
 	a := clustertest.RaftOfOne(t)
-	proposed(t, a, state.Command{Join: &state.Join{Node: clustertest.NodeNamed("b")}})
+	mustCommit(t, a, state.Command{Join: &state.Join{Node: clustertest.NodeNamed("b")}})
 	g := clustertest.Group("web", "10.0.0.1/24")
 	g.Priorities = map[string]int{"b": 200}
-	proposed(t, a, clustertest.Groups(g))
+	mustCommit(t, a, clustertest.Groups(g))
 	all := &flappingNodes{}
-	s, clock := scheduler(a, all)
+	s, clock := newTestScheduler(a, all)
 	holder := func() string { return a.View().Assignments["web"].Holder }
 	for range 2 {
-		proposed(t, a, clustertest.Registering("b"))
+		mustCommit(t, a, clustertest.Registering("b"))
 		settle(t, s)
 		clustertest.Diff(t, "holder when b is there", "b", holder())
-		proposed(t, a, state.Command{Ended: &state.Ended{Processes: []state.Process{clustertest.RunOf("b")}, Failed: true}})
+		mustCommit(t, a, state.Command{Ended: &state.Ended{Processes: []state.Process{clustertest.RunOf("b")}, Failed: true}})
 		settle(t, s)
-		clock.now = clock.now.Add(takeoverTime)
+		clock.now = clock.now.Add(orphanGrace)
 		settle(t, s)
 		clustertest.Diff(t, "holder when b is silent", "a", holder())
 	}
-	proposed(t, a, clustertest.Registering("b"))
+	mustCommit(t, a, clustertest.Registering("b"))
 	settle(t, s)
 	clustertest.Diff(t, "holder when b is there again", "a", holder())
 	clustertest.Diff(t, "flaps", []string{"web"}, all.flaps)
@@ -218,7 +216,7 @@ func TestMembersThatFallSilentFlap(t *testing.T) {
 
 // flappingNodes are healthy, and b flaps if the state says so.
 type flappingNodes struct {
-	wellNodes
+	healthyNodes
 	flaps []string
 }
 

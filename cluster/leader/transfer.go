@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"sync"
@@ -12,111 +13,130 @@ import (
 	"vipd/cluster/api"
 	"vipd/cluster/consensus"
 	"vipd/cluster/health"
-	"vipd/cluster/hold"
 	"vipd/cluster/loop"
-	"vipd/storage"
+	"vipd/cluster/machine"
 )
 
-// Transfer passes the leadership to another voter.
-type Transfer struct {
-	health.Base
-	Raft   *consensus.Node
-	disk   *storage.Raft
-	keeper *hold.Keeper
-	wake   chan struct{}
+const stepDownRetry = 50 * time.Millisecond
 
-	mu    sync.Mutex
-	asked map[string]consensus.LogPosition // by voter: where this node's log ended when the voter was last asked to lead
+// TransferOptions configure a Transfer.
+type TransferOptions struct {
+	Self    string // this node's name
+	Clock   machine.Clock
+	Log     *slog.Logger
+	Raft    *consensus.Node
+	Reports *health.Reports
+	// SinceLastRenewal returns how long ago this voter last received a lease renewal from a node.
+	SinceLastRenewal func(node string) time.Duration
+}
+
+// Transfer transfers Raft leadership to another voter.
+type Transfer struct {
+	TransferOptions
+	wake chan struct{}
+
+	mu        sync.Mutex
+	attempted map[string]consensus.LogPosition // this node's log position at the last transfer to each voter
 }
 
 // NewTransfer returns a Transfer. It starts nothing.
-func NewTransfer(b health.Base, raft *consensus.Node, disk *storage.Raft, keeper *hold.Keeper) *Transfer {
-	return &Transfer{Base: b, Raft: raft, disk: disk, keeper: keeper, wake: loop.Subscribe(&b.Reports.Changed), asked: map[string]consensus.LogPosition{}}
+func NewTransfer(o TransferOptions) *Transfer {
+	return &Transfer{
+		TransferOptions: o,
+		wake:            loop.Subscribe(&o.Reports.Changed),
+		attempted:       map[string]consensus.LogPosition{},
+	}
 }
 
-// Pass returns when another node leads, or at once if there is no other voter.
+// StepDown returns once this node no longer leads, or if no other voter can take over.
 func (t *Transfer) StepDown(ctx context.Context, progress api.Progress) error {
 	if !t.Raft.Leads() || len(t.Raft.View().Voters.Names) < 2 {
 		return nil
 	}
-	progress("passing the leadership on")
+	progress("transferring leadership")
 	for t.Raft.Leads() {
 		if !t.TransferToAny(ctx) {
-			return nil // all others stop as well
+			return nil // all other voters are stopping too
 		}
-		if t.Raft.Leads() && !loop.Sleep(ctx, 50*time.Millisecond) {
-			return fmt.Errorf("pass the leadership on: %w", ctx.Err())
+		if t.Raft.Leads() && !loop.Sleep(ctx, stepDownRetry) {
+			return fmt.Errorf("transfer leadership: %w", ctx.Err())
 		}
 	}
 	return nil
 }
 
-// GiveUp has another voter lead, and reports whether there is another. It asks the voters in the order in which they were
-// last heard, the newest first. A witness has to lead only if nobody else was heard lately.
+// TransferToAny offers leadership to the other voters until one accepts, starting with the most recently heard. A
+// witness comes after every host that has a lease. It returns false if there is no voter to offer it to.
 func (t *Transfer) TransferToAny(ctx context.Context) bool {
 	view := t.Raft.View()
-	silence := func(voter string) time.Duration {
+	voters := slices.DeleteFunc(slices.Clone(view.Voters.Names), func(name string) bool {
+		return name == t.Self || t.Reports.IsStopping(name)
+	})
+	staleness := func(voter string) time.Duration {
 		if view.Nodes[voter].IsWitness() {
-			return t.keeper.SilentFor(voter) + view.Profile.Lease
+			return t.SinceLastRenewal(voter) + view.Profile.Lease
 		}
-		return t.keeper.SilentFor(voter)
+		return t.SinceLastRenewal(voter)
 	}
-	voters := slices.DeleteFunc(slices.Clone(view.Voters.Names), func(name string) bool { return name == t.Self.Node || t.Reports.IsStopping(name) })
-	if len(voters) == 0 {
-		return false
-	}
-	slices.SortFunc(voters, func(a, b string) int { return cmp.Compare(silence(a), silence(b)) })
+	slices.SortFunc(voters, func(a, b string) int { return cmp.Compare(staleness(a), staleness(b)) })
 	for _, voter := range voters {
-		if t.to(ctx, voter) {
+		if t.transferTo(ctx, voter) {
 			break
 		}
 	}
-	return true
+	return len(voters) > 0
 }
 
-// to passes the leadership to a voter, and reports whether that worked.
-//
-// A voter that did not take over is asked again only when it has caught up with where this node's log ended the first time.
-// Until then Raft is still busy with the first transfer, even if this node does not lead any more. A second one would wait
-// for the first, and this node would take no commands if it led again (hashicorp/raft issue 696).
-func (t *Transfer) to(ctx context.Context, voter string) bool {
-	said, _ := t.Reports.Of(voter)
-	t.mu.Lock()
-	then, again := t.asked[voter]
-	if again = again && said.Disk.End.HasLost(then); !again {
-		t.asked[voter] = t.Raft.LastPersisted()
-	}
-	t.mu.Unlock()
-	if again {
+// TransferToBestConnected transfers leadership whenever another voter is better connected than this one, until ctx
+// ends. A member that the leader cannot reach keeps its groups, but learns of no decision.
+func (t *Transfer) TransferToBestConnected(ctx context.Context) error {
+	policy := transferPolicy{self: t.Self}
+	loop.Run(ctx, t.wake, func() time.Duration {
+		view := t.Raft.View()
+		udp := t.Reports.UDPUnreachable(view)
+		// A dead member's last report is outdated, and a transfer to it would block commands until it timed out.
+		maps.DeleteFunc(udp, func(member string, _ []string) bool {
+			return member != t.Self && t.SinceLastRenewal(member) > view.Profile.Lease
+		})
+		// Failures to connect matter only while they keep a restarted node from registering. Established connections
+		// still work, and the next leader might be unable to connect to this node.
+		var tcp health.Connectivity
+		if t.Reports.HasBlockedRegistration(view) {
+			tcp = t.Reports.TCPUnreachable(view)
+		}
+		target, delay := policy.next(t.Clock.Now(), view, udp, tcp)
+		if target != "" {
+			t.Log.Warn("transferring leadership to a better connected voter",
+				"to", target, "udp_unreachable", udp.List(), "tcp_unreachable", tcp.List())
+			t.transferTo(ctx, target)
+		}
+		return delay
+	})
+	return nil
+}
+
+// transferTo transfers leadership to a voter, and reports whether that succeeded.
+func (t *Transfer) transferTo(ctx context.Context, voter string) bool {
+	if !t.beginAttempt(voter) {
 		return false
 	}
 	err := t.Raft.Transfer(ctx, voter)
 	if err != nil && ctx.Err() == nil {
-		t.Log.Warn("cannot pass the leadership on", "to", voter, "error", err)
+		t.Log.Warn("cannot transfer leadership", "to", voter, "error", err)
 	}
 	return err == nil
 }
 
-// ToHeard passes the leadership on while another voter hears more members, or more members hear it or can connect to it. A member that
-// the leader does not reach keeps what it has, but learns of no decision.
-func (t *Transfer) TransferToBestConnected(ctx context.Context) error {
-	decider := health.UnheardLeader{Self: t.Self.Node}
-	loop.Run(ctx, t.wake, func() time.Duration {
-		view := t.Raft.View()
-		unheard, unreachable := t.Reports.UDPUnreachable(view), health.Connectivity{}
-		if t.Reports.HasBlockedRegistration(view) { // other members need no new connection, and the next leader may not be able to connect to this node
-			unreachable = t.Reports.TCPUnreachable(view)
-		}
-		// What a silent member said last is outdated, and it cannot lead. No command is accepted while it is asked to.
-		maps.DeleteFunc(unheard, func(member string, _ []string) bool {
-			return member != t.Self.Node && t.keeper.SilentFor(member) > view.Profile.Lease
-		})
-		to, wait := decider.Next(t.Clock.Now(), view, unheard, unreachable)
-		if to != "" {
-			t.Log.Warn("passing the leadership to a node that leads better", "to", to, "unheard", unheard.List(), "unreachable", unreachable.List())
-			t.to(ctx, to)
-		}
-		return wait
-	})
-	return nil
+// beginAttempt records an attempt to transfer to a voter. It returns false if the voter has not caught up since the
+// previous attempt, which Raft is then still working on. A second transfer would queue behind it, and this node would
+// accept no commands the next time it leads (github.com/hashicorp/raft/issues/696).
+func (t *Transfer) beginAttempt(voter string) bool {
+	report, _ := t.Reports.Of(voter)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if previous, found := t.attempted[voter]; found && report.Disk.End.HasLost(previous) {
+		return false
+	}
+	t.attempted[voter] = t.Raft.LastPersisted()
+	return true
 }

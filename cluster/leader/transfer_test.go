@@ -2,47 +2,60 @@ package leader
 
 import (
 	"testing"
+	"time"
 
 	"vipd/cluster/consensus"
 	"vipd/cluster/health"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/internal/parttest"
+	"vipd/cluster/machine"
 )
 
-func TestPassesTheLeadershipOn(t *testing.T) {
+func TestStepDown(t *testing.T) {
 	t.Parallel()
 	a, b := clustertest.RaftOfTwo(t)
 	b0 := parttest.Base(a.View())
-	h := NewTransfer(b0, a, nil, keeperOf(b0))
-	said := 0
-	clustertest.Check(t, h.StepDown(t.Context(), func(string) { said++ }))
+	transfer := newTestTransfer(a, b0.Reports)
+	messages := 0
+	clustertest.Check(t, transfer.StepDown(t.Context(), func(string) { messages++ }))
 	clustertest.Diff(t, "a leads", false, a.Leads())
 	clustertest.Eventually(t, "b leads", b.Leads)
-	clustertest.Check(t, h.StepDown(t.Context(), func(string) { said++ }))
-	clustertest.Diff(t, "times that it was said", 1, said)
+	clustertest.Check(t, transfer.StepDown(t.Context(), func(string) { messages++ }))
+	clustertest.Diff(t, "progress messages", 1, messages)
 }
 
-// Two nodes that stop would pass the leadership to and fro, and commit nothing of what they hand over.
-func TestLeadershipIsNotPassedToWhoStops(t *testing.T) {
+// Two stopping nodes would pass leadership back and forth and commit nothing.
+func TestNoTransferToStoppingVoter(t *testing.T) {
 	t.Parallel()
 	a, _ := clustertest.RaftOfTwo(t)
 	b := parttest.Base(a.View())
-	h := NewTransfer(b, a, nil, keeperOf(b))
+	transfer := newTestTransfer(a, b.Reports)
 	parttest.Hear(t, b, "b", health.Report{Stopping: true})
-	clustertest.Diff(t, "somebody else could lead", false, h.TransferToAny(t.Context()))
+	clustertest.Diff(t, "another voter is available", false, transfer.TransferToAny(t.Context()))
 }
 
-// A voter that does not answer is asked once.
-func TestAsksAgainOnlyWhoHasCaughtUp(t *testing.T) {
+func TestNoSecondTransferToLaggingVoter(t *testing.T) {
 	t.Parallel()
 	a, _ := clustertest.RaftOfTwo(t)
 	b := parttest.Base(a.View())
-	h := NewTransfer(b, a, nil, keeperOf(b))
+	transfer := newTestTransfer(a, b.Reports)
 	now := a.LastPersisted()
-	h.asked["b"] = now
+	transfer.attempted["b"] = now
 	parttest.Hear(t, b, "b", health.Report{Disk: health.Disk{End: consensus.LogPosition{Term: now.Term, Index: now.Index - 1, CurrentTerm: now.CurrentTerm}}})
-	clustertest.Diff(t, "passed on while b is behind", false, h.to(t.Context(), "b"))
+	clustertest.Diff(t, "transferred while b is behind", false, transfer.transferTo(t.Context(), "b"))
 	clustertest.Diff(t, "a leads", true, a.Leads())
 	parttest.Hear(t, b, "b", health.Report{Disk: health.Disk{End: now}})
-	clustertest.Diff(t, "passed on", true, h.to(t.Context(), "b"))
+	clustertest.Diff(t, "transferred", true, transfer.transferTo(t.Context(), "b"))
+}
+
+// newTestTransfer returns the Transfer of node a, which has just heard from every node.
+func newTestTransfer(raft *consensus.Node, reports *health.Reports) *Transfer {
+	return NewTransfer(TransferOptions{
+		Self:             "a",
+		Clock:            machine.HostClock(),
+		Log:              clustertest.Quiet(),
+		Raft:             raft,
+		Reports:          reports,
+		SinceLastRenewal: func(string) time.Duration { return 0 },
+	})
 }

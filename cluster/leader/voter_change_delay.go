@@ -6,32 +6,31 @@ import (
 	"vipd/cluster/promise"
 )
 
-// voterChangeDelay tells a leader when it may start a change of the voters. Its zero value is for a node that does not lead:
-// it permits no change.
+// voterChangeDelay tells the leader when it may start the next change of the voters. The zero value permits none.
 //
-// Majorities of two configurations share a voter if they differ by one server at most. Once a configuration is committed, a
-// majority of its voters refuses what is counted by the previous one. So after the longest lease no member holds anything by the
-// previous one any more. Only then may the next change start.
+// The quorums of two configurations intersect only if these differ by at most one voter. Once a configuration is
+// committed, a quorum of its voters rejects renewals that are based on the previous one. So one lease later, no node
+// holds an address under the previous configuration, and only then may the next change start.
 type voterChangeDelay struct {
 	leading bool
-	started promise.Instant
+	since   promise.Instant
 }
 
-// Elected says that this node leads now.
+// Elected starts the delay when this node becomes the leader, since its predecessor may have just committed a change.
 func (d *voterChangeDelay) Elected(now promise.Instant) {
-	*d = voterChangeDelay{leading: true, started: now}
+	*d = voterChangeDelay{leading: true, since: now}
 }
 
-// Deposed says that this node does not lead any more.
+// Deposed forbids changes until this node is elected again.
 func (d *voterChangeDelay) Deposed() { *d = voterChangeDelay{} }
 
-// Committed says that this leader saw the commit of a voter configuration. A new leader need not know when an earlier
-// one was committed: if it has not seen the commit, that was before its own election.
-func (d *voterChangeDelay) Committed(now promise.Instant) { d.started = now }
+// Restart starts the delay again.
+func (d *voterChangeDelay) Restart(now promise.Instant) { d.since = now }
 
-// Over reports whether a change may start at now. The caller makes sure that the newest configuration is committed.
-// longest is the longest lease that a member may still count by. That is not always the current profile's, since a
-// member that missed a change of profile counts by the older one.
-func (d *voterChangeDelay) Over(now promise.Instant, longest, margin time.Duration) bool {
-	return d.leading && !now.Before(d.started.Add(promise.Timing{Margin: margin}.Promise(longest)))
+// Over reports whether a change may start now. The caller must check that the newest configuration is committed.
+//
+// maxLease is the longest lease that any node may still be using. It can exceed the current profile's lease, because a
+// node that missed a profile change still uses the old one.
+func (d *voterChangeDelay) Over(now promise.Instant, maxLease, margin time.Duration) bool {
+	return d.leading && !now.Before(d.since.Add(promise.Timing{Margin: margin}.Promise(maxLease)))
 }

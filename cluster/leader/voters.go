@@ -3,11 +3,11 @@ package leader
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"time"
 
 	"vipd/cluster/consensus"
 	"vipd/cluster/health"
-	"vipd/cluster/hold"
 	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 	"vipd/cluster/placement"
@@ -17,116 +17,130 @@ import (
 
 const selectionRetry = 100 * time.Millisecond
 
-// VoterSelection makes Raft's configuration follow the replicated members. New members become learners, removed ones
-// leave the configuration, and package placement says who votes. Between two changes of the voters it waits as long as
-// the promises need, see voterChangeDelay.
+// VoterSelectionOptions configure a VoterSelection.
+type VoterSelectionOptions struct {
+	Self     string // this node's name
+	Clock    machine.Clock
+	Log      *slog.Logger
+	Raft     *consensus.Node
+	Reports  *health.Reports
+	Proposer *Proposer
+	Transfer *Transfer
+	MaxLease func() time.Duration // the longest lease that this voter may have granted
+}
+
+// VoterSelection makes Raft's configuration follow the cluster's members. New members become learners, removed ones
+// leave the configuration, and package placement decides who votes. See voterChangeDelay for the pause between changes.
 type VoterSelection struct {
-	health.Base
-	Raft      *consensus.Node
-	ceiling   hold.Ceiling // of the leases that this voter may have granted
-	proposer  *Proposer
-	transfer  *Transfer
-	suspended *machine.Suspensions
-	wake      chan struct{}
+	VoterSelectionOptions
+	suspensions *machine.Suspensions
+	wake        chan struct{}
 
-	absentSince map[string]promise.Instant // by member that is off: since when this leader knows that
-
-	changeDelay  voterChangeDelay
-	configIndex  uint64        // of the newest committed configuration that changeDelay knows
-	longestLease time.Duration // that any member may count by, in the newest state that changeDelay knows
+	absentSince map[string]promise.Instant // when this leader first saw each member not running
+	changeDelay voterChangeDelay
+	configIndex uint64        // of the newest committed configuration seen
+	maxLease    time.Duration // in the newest state seen
 }
 
 // NewVoterSelection returns a VoterSelection. It starts nothing.
-func NewVoterSelection(b health.Base, raft *consensus.Node, ceiling hold.Ceiling, proposer *Proposer, transfer *Transfer) *VoterSelection {
+func NewVoterSelection(o VoterSelectionOptions) *VoterSelection {
 	return &VoterSelection{
-		Base: b, Raft: raft, ceiling: ceiling, proposer: proposer, transfer: transfer, suspended: machine.SuspensionsOf(b.Clock),
-		wake: loop.Subscribe(raft.Commits().Later(), &b.Reports.Changed),
+		VoterSelectionOptions: o,
+		suspensions:           machine.SuspensionsOf(o.Clock),
+		wake:                  loop.Subscribe(o.Raft.Commits().Later(), &o.Reports.Changed),
 	}
 }
 
-// Run keeps the configuration up to date until ctx ends, which is when this node no longer leads.
+// Run keeps the configuration up to date until ctx ends. Call it each time this node becomes the leader.
 func (s *VoterSelection) Run(ctx context.Context) error {
-	s.begin(s.Raft.View())
+	s.reset(s.Raft.View())
 	defer s.changeDelay.Deposed()
 	loop.Run(ctx, s.wake, func() time.Duration { return s.step(ctx) })
 	return nil
 }
 
+// reset forgets what this node observed in an earlier term.
+func (s *VoterSelection) reset(view *state.State) {
+	s.absentSince = map[string]promise.Instant{}
+	s.configIndex = view.Voters.Index
+	s.maxLease = view.MaxLeaseInUse()
+	s.changeDelay.Elected(s.Clock.Now())
+}
+
+// step makes at most one change, and returns the delay until the next step.
 func (s *VoterSelection) step(ctx context.Context) time.Duration {
 	view := s.Raft.View()
 	if view.Cluster == "" {
 		return loop.UntilTick()
 	}
+	s.observeMembers(view, s.Clock.Now())
 	s.updateChangeDelay(view)
-	if version, _ := s.proposer.UsableVersion(view, state.CommandVersion); version > view.Version {
+	if version, _ := s.Proposer.UsableVersion(view, state.CommandVersion); version > view.Version {
 		s.setVersion(ctx, version)
 	}
 	if s.Raft.NewestConfig() != view.Voters.Index {
-		return selectionRetry // a change is under way
+		return selectionRetry // the previous change is not committed yet
 	}
-	change, wait := s.nextChange(ctx, view, s.Raft.Servers())
+	change, delay := s.nextChange(ctx, view, s.Raft.Servers())
 	if change == nil {
-		return wait
+		return delay
 	}
 	if err := change(); err != nil {
 		if !errors.Is(err, state.ErrNotLeader) {
-			s.Log.Warn("cannot change Raft's configuration", "error", err)
+			s.Log.Warn("cannot change the Raft configuration", "error", err)
 		}
 		return selectionRetry
 	}
 	return 0
 }
 
-// begin forgets what an earlier leadership of this node knew. The wait between two changes of the voters begins
-// again, since the previous leader may have made one a moment ago.
-func (s *VoterSelection) begin(view *state.State) {
-	s.absentSince = map[string]promise.Instant{}
-	s.configIndex, s.longestLease = view.Voters.Index, view.MaxLeaseInUse()
-	s.changeDelay.Elected(s.Clock.Now())
-}
-
-// updateChangeDelay tells changeDelay about members and committed configurations.
-func (s *VoterSelection) updateChangeDelay(view *state.State) {
-	now := s.Clock.Now()
-	s.observeMembers(view, now)
-	if view.Voters.Index > s.configIndex {
-		s.configIndex = view.Voters.Index
-		s.changeDelay.Committed(now)
-	}
-	// A node may end its extended lease in the log as soon as only a usual lease is left of it. That rest still has to pass.
-	if longest := view.MaxLeaseInUse(); longest < s.longestLease {
-		s.changeDelay.Committed(now)
-	}
-	s.longestLease = view.MaxLeaseInUse()
-}
-
-// observeMembers notes since when members have been off.
+// observeMembers records since when members have not been running.
 func (s *VoterSelection) observeMembers(view *state.State, now promise.Instant) {
-	for name, n := range view.Nodes {
-		if _, known := s.absentSince[name]; n.Live() {
+	for name, node := range view.Nodes {
+		if node.Live() {
 			delete(s.absentSince, name)
-		} else if !known {
+		} else if _, known := s.absentSince[name]; !known {
 			s.absentSince[name] = now
 		}
 	}
 }
 
-// nextChange returns the change of the configuration that is due, or nil and when to look again.
-func (s *VoterSelection) nextChange(ctx context.Context, view *state.State, servers map[string]state.Role) (func() error, time.Duration) {
-	blocked := false
+// updateChangeDelay restarts the delay after a change of the voters. It does the same when the longest lease in use has
+// become shorter, because a node may end its extended lease in the log while a normal lease is still left of it.
+func (s *VoterSelection) updateChangeDelay(view *state.State) {
+	if view.Voters.Index > s.configIndex || view.MaxLeaseInUse() < s.maxLease {
+		s.changeDelay.Restart(s.Clock.Now())
+	}
+	s.configIndex = view.Voters.Index
+	s.maxLease = view.MaxLeaseInUse()
+}
+
+// mayChangeVoters reports whether the delay since the last change is over.
+func (s *VoterSelection) mayChangeVoters(view *state.State) bool {
+	if s.suspensions.Since() != 0 {
+		s.changeDelay.Restart(s.Clock.Now()) // after a suspend, the clock no longer tells how much time has passed
+	}
+	return s.changeDelay.Over(s.Clock.Now(), max(view.MaxLeaseInUse(), s.MaxLease()), view.Profile.Margin)
+}
+
+// nextChange returns the configuration change that is due, or nil and the delay until the next check.
+func (s *VoterSelection) nextChange(
+	ctx context.Context, view *state.State, servers map[string]state.Role,
+) (change func() error, delay time.Duration) {
+	removalBlocked := false
 	for name, role := range servers {
-		if n := view.Nodes[name]; n != nil && !n.Leaving {
+		if node := view.Nodes[name]; node != nil && !node.Leaving {
 			continue
 		}
 		if role == state.Voter {
 			if !placement.SafeWithout(s.members(view, servers), name) {
-				blocked = true // until another member has left, is back, or votes
+				removalBlocked = true // until another member has left, returned or been promoted
 				continue
 			}
 			if !s.mayChangeVoters(view) {
 				return nil, selectionRetry
 			}
-			if name == s.Self.Node {
+			if name == s.Self {
 				s.transferLeadership(ctx)
 				return nil, selectionRetry
 			}
@@ -134,94 +148,88 @@ func (s *VoterSelection) nextChange(ctx context.Context, view *state.State, serv
 		s.Log.Info("removing a member from the configuration", "member", name, "role", role)
 		return func() error { return s.Raft.RemoveServer(name) }, 0
 	}
-	for name, n := range view.Nodes {
+	for name, node := range view.Nodes {
 		switch {
-		case servers[name] != "" || n.Leaving && n.Live(): // a leaving member is removed when its daemon has ended
-		case n.Leaving:
-			return func() error { return s.remove(ctx, name) }, 0
-		default:
-			s.Log.Info("adding a learner", "member", name, "address", n.Address)
-			return func() error { return s.Raft.AddLearner(name, n.Address) }, 0
+		case servers[name] != "":
+		case !node.Leaving:
+			s.Log.Info("adding a learner", "member", name, "address", node.Address)
+			return func() error { return s.Raft.AddLearner(name, node.Address) }, 0
+		case !node.Live(): // a leaving member stays in the state until its daemon has stopped
+			return func() error { return s.commit(ctx, state.Command{Remove: &state.Remove{Node: name}}) }, 0
 		}
 	}
-	change, wait := s.nextVoterChange(ctx, view, servers)
-	if blocked {
-		wait = selectionRetry
+	change, delay = s.nextVoterChange(ctx, view, servers)
+	if removalBlocked {
+		delay = selectionRetry
 	}
-	return change, wait
+	return change, delay
 }
 
-// remove takes a member out of the state, after it has left Raft's configuration.
-func (s *VoterSelection) remove(ctx context.Context, name string) error {
-	result, err := s.proposer.proposeHere(ctx, state.Command{At: time.Now(), Remove: &state.Remove{Node: name}})
-	return errors.Join(err, result.Err)
-}
-
-// setVersion records the version of commands that all members read. It is needed when a member cannot be asked.
-func (s *VoterSelection) setVersion(ctx context.Context, version int) {
-	result, err := s.proposer.proposeHere(ctx, state.Command{At: time.Now(), SetVersion: &state.SetVersion{Version: version}})
-	if err = errors.Join(err, result.Err); err != nil && !errors.Is(err, state.ErrNotLeader) {
-		s.Log.Warn("cannot record which version of commands all members read", "error", err)
-	}
-}
-
-// nextVoterChange returns the change of the voters that is due, or nil and when to look again.
-func (s *VoterSelection) nextVoterChange(ctx context.Context, view *state.State, servers map[string]state.Role) (func() error, time.Duration) {
+// nextVoterChange returns the promotion or demotion that is due, or nil and the delay until the next check.
+func (s *VoterSelection) nextVoterChange(
+	ctx context.Context, view *state.State, servers map[string]state.Role,
+) (func() error, time.Duration) {
 	change := placement.NextVoterChange(s.members(view, servers), view.Voting.Limit)
-	if change == (placement.VoterChange{}) {
-		return nil, loop.UntilTick()
-	}
-	if !s.mayChangeVoters(view) {
-		return nil, selectionRetry
-	}
 	switch {
+	case change == (placement.VoterChange{}):
+		return nil, loop.UntilTick()
+	case !s.mayChangeVoters(view):
+		return nil, selectionRetry
 	case change.TransferFirst:
 		s.transferLeadership(ctx)
 		return nil, selectionRetry
 	case change.Demote != "":
-		s.Log.Info("making a voter a learner", "member", change.Demote, "reason", change.Reason)
+		s.Log.Info("demoting a voter to learner", "member", change.Demote, "reason", change.Reason)
 		return func() error { return s.Raft.DemoteVoter(change.Demote) }, 0
+	default:
+		s.Log.Info("promoting a learner to voter", "member", change.Promote, "reason", change.Reason)
+		return func() error { return s.Raft.AddVoter(change.Promote, view.Nodes[change.Promote].Address) }, 0
 	}
-	s.Log.Info("promoting a learner to voter", "member", change.Promote, "reason", change.Reason)
-	return func() error { return s.Raft.AddVoter(change.Promote, view.Nodes[change.Promote].Address) }, 0
 }
 
-// members returns the servers of Raft's configuration as package placement needs them.
+// members describes the servers of Raft's configuration for package placement.
 func (s *VoterSelection) members(view *state.State, servers map[string]state.Role) []placement.VotingMember {
 	now := s.Clock.Now()
 	var members []placement.VotingMember
 	for name, role := range servers {
-		n := view.Nodes[name]
-		m := placement.VotingMember{Name: name, IsVoter: role == state.Voter, IsLeader: name == s.Self.Node, Leaving: n == nil || n.Leaving, Live: n.Live()}
-		if n != nil {
-			m.Role = n.Wanted
-			// A node whose disk was set back does not count as running, but it follows the log until the others remove it.
-			m.Live = m.Live || n.Leaving && s.applied(name) >= view.Index
+		node := view.Nodes[name]
+		report, _ := s.Reports.Of(name)
+		m := placement.VotingMember{
+			Name:     name,
+			IsVoter:  role == state.Voter,
+			IsLeader: name == s.Self,
+			Leaving:  node == nil || node.Leaving,
+			Live:     node.Live(),
 		}
-		m.Ready = m.Live && s.applied(name) >= view.Voters.Index && s.Raft.Reaches(name)
-		since, gone := s.absentSince[name]
-		m.Dead = gone && now.Sub(since) >= view.Voting.ReplaceDelay()
+		if node != nil {
+			m.Role = node.Wanted
+			// A node that is being replaced is not registered as running, but it follows the log until its removal.
+			m.Live = m.Live || (node.Leaving && report.Applied >= view.Index)
+		}
+		m.Ready = m.Live && report.Applied >= view.Voters.Index && s.Raft.Reaches(name)
+		since, absent := s.absentSince[name]
+		m.Dead = absent && now.Sub(since) >= view.Voting.ReplaceDelay()
 		members = append(members, m)
 	}
 	return members
 }
 
-// applied returns up to where a member has reported to have applied the log.
-func (s *VoterSelection) applied(node string) uint64 {
-	said, _ := s.Reports.Of(node)
-	return said.Applied
-}
-
-// transferLeadership hands the leadership to another voter, since a leader does not remove itself from the voters.
+// transferLeadership steps down, because a leader does not take away its own vote.
 func (s *VoterSelection) transferLeadership(ctx context.Context) {
-	s.Log.Info("passing the leadership on, to stop voting")
-	s.transfer.TransferToAny(ctx)
+	s.Log.Info("transferring leadership in order to stop voting")
+	s.Transfer.TransferToAny(ctx)
 }
 
-// mayChangeVoters reports whether the voters may change now.
-func (s *VoterSelection) mayChangeVoters(view *state.State) bool {
-	if s.suspended.Since() != 0 {
-		s.changeDelay.Committed(s.Clock.Now()) // how much of the wait has passed is unknown
+// setVersion records the command version that all members support, so that it stays usable while one of them is down.
+func (s *VoterSelection) setVersion(ctx context.Context, version int) {
+	err := s.commit(ctx, state.Command{SetVersion: &state.SetVersion{Version: version}})
+	if err != nil && !errors.Is(err, state.ErrNotLeader) {
+		s.Log.Warn("cannot raise the cluster's command version", "error", err)
 	}
-	return s.changeDelay.Over(s.Clock.Now(), max(view.MaxLeaseInUse(), s.ceiling.Lease()), view.Profile.Margin)
+}
+
+func (s *VoterSelection) commit(ctx context.Context, cmd state.Command) error {
+	cmd.At = time.Now()
+	result, err := s.Proposer.appendToLog(ctx, cmd)
+	return errors.Join(err, result.Err)
 }

@@ -9,7 +9,6 @@ import (
 
 	"vipd/cluster/consensus"
 	"vipd/cluster/health"
-	"vipd/cluster/hold"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/internal/parttest"
 	"vipd/cluster/loop"
@@ -18,24 +17,23 @@ import (
 	"vipd/cluster/state"
 )
 
-// The leader records the version of commands that all members read. So the version stays in use if a member dies, and a node
-// that cannot read it stops.
+// The leader records the command version that all members support. A node that does not support it stops.
 func TestVoterSelectionSetsTheVersion(t *testing.T) {
 	t.Parallel()
-	broken := loop.NewFatal()
-	a, _ := clustertest.RaftNode(t, "a", true, func(o *consensus.Options) { o.Fatal = broken })
+	fatal := loop.NewFatal()
+	a, _ := clustertest.RaftNode(t, "a", true, func(o *consensus.Options) { o.Fatal = fatal })
 	clustertest.Eventually(t, "a leads", a.Leads)
 	result, err := a.Propose(t.Context(), clustertest.Founding("a"))
 	clustertest.Check(t, errors.Join(err, result.Err))
 	before := a.View().Index
-	s := selectionOf(a)
-	s.begin(a.View())
-	parttest.Hear(t, s.Base, "a", health.Report{CommandVersion: state.CommandVersion})
+	s := newTestSelection(a)
+	s.reset(a.View())
+	parttest.Hear(t, health.Base{Reports: s.Reports}, "a", health.Report{CommandVersion: state.CommandVersion})
 	s.step(t.Context())
 	clustertest.Diff(t, "index while there is nothing new", before, a.View().Index)
-	s.setVersion(t.Context(), next)
+	s.setVersion(t.Context(), nextVersion)
 	var old *state.TooOldError
-	if err := clustertest.Await(t, "what a makes of a newer version", broken); !errors.As(err, &old) || old.Needs != next {
+	if err := clustertest.Await(t, "the fatal error", fatal); !errors.As(err, &old) || old.Needs != nextVersion {
 		t.Errorf("it stops with %v", err)
 	}
 }
@@ -52,30 +50,30 @@ func TestVoterSelection(t *testing.T) {
 		name    string
 		members []string
 		servers servers
-		shut    bool   // the gate
-		lags    string // who has not caught up
-		dead    string // who does not run
-		want    string // what it says; empty: nothing is done
-		acts    bool
+		delayed bool   // the delay between changes is not over
+		lags    string // a node that has not caught up
+		dead    string // a node that is not running
+		want    string // the log message, or "" if nothing happens
+		changes bool
 	}{
-		{"one is enough for one", []string{"a"}, servers{v("a")}, false, "", "", "", false},
+		{"single node", []string{"a"}, servers{v("a")}, false, "", "", "", false},
 		{"a new member becomes a learner", []string{"a", "b"}, servers{v("a")}, false, "", "", "adding a learner b", true},
-		{"even while the voters may not change", []string{"a", "b"}, servers{v("a")}, true, "", "", "adding a learner b", true},
-		{"two vote of two", []string{"a", "b"}, servers{v("a"), l("b")}, false, "", "", "promoting a learner to voter b", true},
-		{"not while the voters may not change", []string{"a", "b"}, servers{v("a"), l("b")}, true, "", "", "", false},
-		{"not before it caught up", []string{"a", "b"}, servers{v("a"), l("b")}, false, "b", "", "", false},
-		{"not while its daemon does not run", []string{"a", "b"}, servers{v("a"), l("b")}, false, "", "b", "", false},
-		{"the other one, then", []string{"a", "b", "c"}, servers{v("a"), l("b"), l("c")}, false, "b", "", "promoting a learner to voter c", true},
-		{"three vote of three", []string{"a", "b", "c"}, servers{v("a"), v("b"), l("c")}, false, "", "", "promoting a learner to voter c", true},
-		{"three vote of four", []string{"a", "b", "c", "d"}, servers{v("a"), v("b"), v("c"), l("d")}, false, "", "", "", false},
-		{"five vote of five", []string{"a", "b", "c", "d", "e"}, servers{v("a"), v("b"), v("c"), l("d"), l("e")}, false, "", "", "promoting a learner to voter d", true},
-		{"five vote of six", []string{"a", "b", "c", "d", "e", "f"}, servers{v("a"), v("b"), v("c"), v("d"), v("e"), l("f")}, false, "", "", "", false},
-		{"who is removed goes", []string{"a"}, servers{v("a"), v("b")}, false, "", "", "removing a member from the configuration b", true},
-		{"a voter not while the voters may not change", []string{"a"}, servers{v("a"), v("b")}, true, "", "", "", false},
-		{"a learner at any time", []string{"a"}, servers{v("a"), l("b")}, true, "", "", "removing a member from the configuration b", true},
-		{"a voter not while the rest could not go on", []string{"a", "c"}, servers{v("a"), v("b"), v("c")}, false, "", "c", "", false},
-		{"another votes before the only voter goes", []string{"b"}, servers{v("a"), l("b")}, false, "", "", "promoting a learner to voter b", true},
-		{"another leads before the leader goes", []string{"b"}, servers{v("a"), v("b")}, false, "", "", "passing the leadership on, to stop voting", false},
+		{"a learner is added during the delay", []string{"a", "b"}, servers{v("a")}, true, "", "", "adding a learner b", true},
+		{"two of two vote", []string{"a", "b"}, servers{v("a"), l("b")}, false, "", "", "promoting a learner to voter b", true},
+		{"no promotion during the delay", []string{"a", "b"}, servers{v("a"), l("b")}, true, "", "", "", false},
+		{"a lagging learner is not promoted", []string{"a", "b"}, servers{v("a"), l("b")}, false, "b", "", "", false},
+		{"a stopped learner is not promoted", []string{"a", "b"}, servers{v("a"), l("b")}, false, "", "b", "", false},
+		{"the learner that has caught up is promoted", []string{"a", "b", "c"}, servers{v("a"), l("b"), l("c")}, false, "b", "", "promoting a learner to voter c", true},
+		{"three of three vote", []string{"a", "b", "c"}, servers{v("a"), v("b"), l("c")}, false, "", "", "promoting a learner to voter c", true},
+		{"three of four vote", []string{"a", "b", "c", "d"}, servers{v("a"), v("b"), v("c"), l("d")}, false, "", "", "", false},
+		{"five of five vote", []string{"a", "b", "c", "d", "e"}, servers{v("a"), v("b"), v("c"), l("d"), l("e")}, false, "", "", "promoting a learner to voter d", true},
+		{"five of six vote", []string{"a", "b", "c", "d", "e", "f"}, servers{v("a"), v("b"), v("c"), v("d"), v("e"), l("f")}, false, "", "", "", false},
+		{"a removed voter leaves", []string{"a"}, servers{v("a"), v("b")}, false, "", "", "removing a member from the configuration b", true},
+		{"no voter leaves during the delay", []string{"a"}, servers{v("a"), v("b")}, true, "", "", "", false},
+		{"a learner leaves during the delay", []string{"a"}, servers{v("a"), l("b")}, true, "", "", "removing a member from the configuration b", true},
+		{"no voter leaves if that costs the quorum", []string{"a", "c"}, servers{v("a"), v("b"), v("c")}, false, "", "c", "", false},
+		{"the only voter is replaced before it leaves", []string{"b"}, servers{v("a"), l("b")}, false, "", "", "promoting a learner to voter b", true},
+		{"the leader steps down before it leaves", []string{"b"}, servers{v("a"), v("b")}, false, "", "", "transferring leadership in order to stop voting", false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			view := clustertest.ClusterOf(t, c.members...)
@@ -83,16 +81,16 @@ func TestVoterSelection(t *testing.T) {
 				view = clustertest.Grow(t, view, stopped(c.dead))
 			}
 			var lines []string
-			s := selectionOf(clustertest.IdleRaft(t))
+			s := newTestSelection(clustertest.IdleRaft(t))
 			s.Log = slog.New(recordingLogger{slog.DiscardHandler, &lines})
 			for _, name := range []string{"a", "b", "c", "d", "e", "f"} {
 				applied := view.Voters.Index
 				if name == c.lags {
 					applied--
 				}
-				parttest.Hear(t, s.Base, name, health.Report{Applied: applied})
+				parttest.Hear(t, health.Base{Reports: s.Reports}, name, health.Report{Applied: applied})
 			}
-			if !c.shut {
+			if !c.delayed {
 				s.changeDelay.Elected(0) // long ago
 			}
 			roles := map[string]state.Role{}
@@ -100,30 +98,29 @@ func TestVoterSelection(t *testing.T) {
 				roles[server.name] = server.role
 			}
 			change, _ := s.nextChange(t.Context(), view, roles)
-			clustertest.Diff(t, "acts", c.acts, change != nil)
+			clustertest.Diff(t, "changes", c.changes, change != nil)
 			var want []string
 			if c.want != "" {
 				want = []string{c.want}
 			}
-			clustertest.Diff(t, "recordingLogger", want, lines)
+			clustertest.Diff(t, "log", want, lines)
 		})
 	}
 }
 
-// The longest lease that anybody may still count by is what the pause between changes is for.
 func TestVoterSelectionWaitsForTheLongestLease(t *testing.T) {
-	s, ceiling := selectionOf(clustertest.IdleRaft(t)), &parttest.Ceiling{Longest: time.Hour}
-	s.ceiling = ceiling
+	s := newTestSelection(clustertest.IdleRaft(t))
+	s.MaxLease = func() time.Duration { return time.Hour }
 	s.changeDelay.Elected(clustertest.BootNow().Add(-time.Minute))
 	view := clustertest.ClusterOf(t, "a")
-	clustertest.Diff(t, "open with a ceiling of an hour", false, s.mayChangeVoters(view))
-	ceiling.Longest = 0
-	clustertest.Diff(t, "open with the profile's lease", true, s.mayChangeVoters(view))
-	s.suspended = machine.SuspensionsOf(&suspendedClock{})
-	clustertest.Diff(t, "open after a suspension", false, s.mayChangeVoters(view))
+	clustertest.Diff(t, "allowed with a max lease of an hour", false, s.mayChangeVoters(view))
+	s.MaxLease = func() time.Duration { return 0 }
+	clustertest.Diff(t, "allowed with the profile's lease", true, s.mayChangeVoters(view))
+	s.suspensions = machine.SuspensionsOf(&suspendedClock{})
+	clustertest.Diff(t, "allowed after a suspend", false, s.mayChangeVoters(view))
 }
 
-// suspendedClock is that of a machine that is suspended again and again.
+// suspendedClock reports a new suspend on every call.
 type suspendedClock struct {
 	machine.Clock
 	slept time.Duration
@@ -131,20 +128,7 @@ type suspendedClock struct {
 
 func (c *suspendedClock) Suspended() time.Duration { c.slept++; return c.slept }
 
-// selectionOf returns the voter selection of node a.
-func selectionOf(raft *consensus.Node) *VoterSelection {
-	b := parttest.Base(raft.View())
-	return NewVoterSelection(b, raft, &parttest.Ceiling{}, &Proposer{Node: "a", Raft: raft, Reports: b.Reports}, NewTransfer(b, raft, nil, keeperOf(b)))
-}
-
-// keeperOf returns a keeper that does not run.
-func keeperOf(b health.Base) *hold.Keeper {
-	return hold.NewKeeper(hold.KeeperOptions{
-		Base: b, Ceiling: &parttest.Ceiling{}, Memory: &parttest.Memory{}, Fence: hold.NewFence(b.Clock, hold.NoFence(), b.Log),
-	})
-}
-
-// recordingLogger is a logger that remembers what it was told: the voter selection says what it is about to change.
+// recordingLogger records each message with its "member" attribute.
 type recordingLogger struct {
 	slog.Handler
 	lines *[]string
@@ -164,44 +148,44 @@ func (s recordingLogger) Handle(_ context.Context, r slog.Record) error {
 
 func (recordingLogger) Enabled(context.Context, slog.Level) bool { return true }
 
-// A member that leaves is a member until its daemon has stopped.
+// A leaving member stays in the state until its daemon has stopped.
 func TestVoterSelectionWaitsForMembers(t *testing.T) {
 	view := clustertest.ClusterOf(t, "a", "b")
-	s := selectionOf(clustertest.IdleRaft(t))
+	s := newTestSelection(clustertest.IdleRaft(t))
 	s.changeDelay.Elected(0)
-	acts := func() bool {
+	changes := func() bool {
 		change, _ := s.nextChange(t.Context(), view, map[string]state.Role{"a": state.Voter})
 		return change != nil
 	}
 	view = clustertest.Grow(t, view, state.Command{Leave: &state.Leave{Node: "b"}})
-	clustertest.Diff(t, "removes b, which runs", false, acts())
+	clustertest.Diff(t, "removes b, which runs", false, changes())
 	view = clustertest.Grow(t, view, stopped("b"))
-	clustertest.Diff(t, "removes b", true, acts())
+	clustertest.Diff(t, "removes b", true, changes())
 }
 
-// Members may still count by what was before: the voters of the last change, or an extended lease that has just ended.
-func TestVoterSelectionWaitsAgain(t *testing.T) {
+// Nodes may still hold leases under the previous voters, or the rest of an extended lease.
+func TestVoterChangeDelayRestarts(t *testing.T) {
 	view := clustertest.ClusterOf(t, "a", "b")
-	extended := clustertest.Grow(t, view, state.Command{ExtendLease: &state.ExtendLease{Node: "b", Lease: time.Second}})
+	extended := clustertest.Grow(t, view, state.Command{ExtendLease: &state.ExtendLease{Node: "b", Lease: time.Minute}})
 	for name, views := range map[string][2]*state.State{
-		"other voters":             {view, view.WithVoters(view.Index+1, []string{"a"})},
-		"end of a longer lease":    {extended, view},
-		"nothing that concerns it": {view, clustertest.Grow(t, view, state.Command{Drain: &state.Drain{Node: "b", On: true}})},
+		"other voters":          {view, view.WithVoters(view.Index+1, []string{"a"})},
+		"end of a longer lease": {extended, view},
+		"an unrelated command":  {view, clustertest.Grow(t, view, state.Command{Drain: &state.Drain{Node: "b", On: true}})},
 	} {
-		s := selectionOf(clustertest.IdleRaft(t))
-		s.begin(views[0])
+		s := newTestSelection(clustertest.IdleRaft(t))
+		s.reset(views[0])
 		s.changeDelay.Elected(0)
 		s.updateChangeDelay(views[1])
-		clustertest.Diff(t, "may change the voters after "+name, name == "nothing that concerns it", s.mayChangeVoters(views[1]))
+		clustertest.Diff(t, "may change the voters after "+name, name == "an unrelated command", s.mayChangeVoters(views[1]))
 	}
 }
 
-// A leader that was just elected does not know for how long a member has not run.
+// A new leader counts a member's absence from when it first sees it.
 func TestVoterSelectionNoticesAbsentMembers(t *testing.T) {
 	view := clustertest.ClusterOf(t, "a", "b")
 	gone := clustertest.Grow(t, view, stopped("b"))
-	s := selectionOf(clustertest.IdleRaft(t))
-	s.begin(view)
+	s := newTestSelection(clustertest.IdleRaft(t))
+	s.reset(view)
 	s.observeMembers(gone, 1)
 	s.observeMembers(gone, 2)
 	clustertest.Diff(t, "absent", map[string]promise.Instant{"b": 1}, s.absentSince)
@@ -211,15 +195,30 @@ func TestVoterSelectionNoticesAbsentMembers(t *testing.T) {
 
 func TestVoterIsReplacedAfterAWhile(t *testing.T) {
 	view := clustertest.ClusterOf(t, "a", "b")
-	s := selectionOf(clustertest.IdleRaft(t))
+	s := newTestSelection(clustertest.IdleRaft(t))
 	for _, absent := range []time.Duration{state.DefaultReplaceAfter - time.Minute, state.DefaultReplaceAfter} {
 		s.absentSince = map[string]promise.Instant{"b": clustertest.BootNow().Add(-absent)}
 		b := s.members(view, map[string]state.Role{"b": state.Voter})[0]
-		clustertest.Diff(t, "given up after "+absent.String(), absent == state.DefaultReplaceAfter, b.Dead)
+		clustertest.Diff(t, "dead after "+absent.String(), absent == state.DefaultReplaceAfter, b.Dead)
 	}
 }
 
-// stopped is the command of a node whose daemon stops.
+// stopped returns the command that a node commits when its daemon stops.
 func stopped(name string) state.Command {
 	return state.Command{Ended: &state.Ended{Processes: []state.Process{clustertest.RunOf(name)}}}
+}
+
+// newTestSelection returns the VoterSelection of node a.
+func newTestSelection(raft *consensus.Node) *VoterSelection {
+	proposer := proposerOf("a", raft)
+	return NewVoterSelection(VoterSelectionOptions{
+		Self:     "a",
+		Clock:    machine.HostClock(),
+		Log:      clustertest.Quiet(),
+		Raft:     raft,
+		Reports:  proposer.Reports,
+		Proposer: proposer,
+		Transfer: newTestTransfer(raft, proposer.Reports),
+		MaxLease: func() time.Duration { return 0 },
+	})
 }

@@ -74,6 +74,7 @@ type Member struct {
 	connections *health.ConnectionWatcher
 	networks    *health.NetworkWatcher
 	answers     *health.AnswerWatcher
+	disk        *diskMonitor
 	conflicts   *hold.ConflictProbe
 	announcer   machine.Announcer
 
@@ -119,7 +120,7 @@ func (m *Member) Run(ctx context.Context) error {
 	for _, run := range []func(context.Context) error{
 		m.mux.Run, m.serveCalls, m.Membership.AskBeforeVoting, m.keepInTouch, m.Peers.Run, m.watchStrangers, m.addresses.WatchHost, m.watchFence, m.host.StoreGuard, m.watchDisk,
 		m.Keeper.Run, m.addresses.Run, m.routes.Run, m.attacher.Run, m.routed.Run, m.Routers.Run, m.Fallback.Run, m.announcer.Run, m.registrar.Run, m.Reporter.Run, m.Recorder.Run, m.Monitor.Run,
-		m.leadership.Run, m.Rotator.Run, m.transfer.WatchDisk, m.connections.Run, m.networks.Run, m.answers.Run, m.conflicts.Run,
+		m.leadership.Run, m.Rotator.Run, m.connections.Run, m.networks.Run, m.answers.Run, m.conflicts.Run,
 	} {
 		parts.Go(func() error { return run(life) })
 	}

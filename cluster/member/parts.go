@@ -87,10 +87,26 @@ func (m *Member) openParts() error {
 	m.attacher = hold.NewAttacher(base, programs, m.addresses)
 
 	// What only the leader does, and who should lead.
-	m.Nodes = leader.Nodes{Base: base, Keeper: m.Keeper}
-	m.transfer = leader.NewTransfer(base, m.Raft, m.Stores, m.Keeper)
-	m.scheduler = leader.NewScheduler(base, m.Proposer, m.Nodes)
-	m.voters = leader.NewVoterSelection(base, m.Raft, m.Stores.Ceiling, m.Proposer, m.transfer)
+	m.Nodes = leader.Nodes{Self: m.Self, Clock: m.Clock, Reports: m.Reports, Lease: m.Keeper}
+	m.transfer = leader.NewTransfer(leader.TransferOptions{
+		Self:             m.Self.Node,
+		Clock:            m.Clock,
+		Log:              m.Log,
+		Raft:             m.Raft,
+		Reports:          m.Reports,
+		SinceLastRenewal: m.Keeper.SilentFor,
+	})
+	m.scheduler = leader.NewScheduler(leader.SchedulerOptions{Clock: m.Clock, Log: m.Log, Proposer: m.Proposer, Nodes: m.Nodes})
+	m.voters = leader.NewVoterSelection(leader.VoterSelectionOptions{
+		Self:     m.Self.Node,
+		Clock:    m.Clock,
+		Log:      m.Log,
+		Raft:     m.Raft,
+		Reports:  m.Reports,
+		Proposer: m.Proposer,
+		Transfer: m.transfer,
+		MaxLease: m.Stores.Ceiling.Lease,
+	})
 	m.Rotator = leader.NewRotator(base, m.Keyring, m.Proposer)
 	m.leadership = leader.NewLeadership(m.Raft, m.scheduler.Run, m.voters.Run, m.Rotator.Lead, m.transfer.TransferToBestConnected)
 
@@ -109,6 +125,7 @@ func (m *Member) openParts() error {
 	m.connections = health.NewConnectionWatcher(base, network, m.Options.Listen)
 	m.networks = health.NewNetworkWatcher(base, kernel, m.Identity.ClusterID)
 	m.answers = health.NewAnswerWatcher(base, kernel)
+	m.disk = &diskMonitor{log: m.Log, stores: m.Stores, isLeader: m.Raft.Leads, changed: &m.Reports.Outdated}
 	m.Reporter = health.NewReporter(base, m.host.Addresses, links, m.composeReport)
 
 	// Who is a member.

@@ -3,6 +3,7 @@ package member
 import (
 	"time"
 
+	"vipd/cluster/condition"
 	"vipd/cluster/health"
 )
 
@@ -34,7 +35,13 @@ func (m *Member) composeReport() health.Report {
 	m.answers.AddTo(&report)
 
 	// The disk.
-	m.transfer.AddTo(&report)
+	disk := m.disk.Status()
+	report.Disk.Write = disk.writeTime
+	report.Disk.NearlyFull = disk.nearlyFull
+	report.Disk.Hangs = disk.stuck
+	if disk.err != nil {
+		report.Conditions = append(report.Conditions, condition.OfNode(condition.DiskFailed, m.Self.Node, disk.err.Error()))
+	}
 
 	// Secret rotation.
 	m.Rotator.AddTo(&report)

@@ -2,20 +2,16 @@ package member
 
 import (
 	"context"
-	"fmt"
 	"sync"
 	"time"
 
 	"vipd/cluster/loop"
 )
 
-// watchDisk ends the membership after a failed write to the data directory, or after damage was read there. Raft's memory and
-// the disk may differ from then on. After a failed write a restart reads the disk; after damage the node joins anew.
+// watchDisk runs the disk monitor. Its error is reported as fatal, so that the member still hands over its groups.
 func (m *Member) watchDisk(ctx context.Context) error {
-	select {
-	case <-ctx.Done():
-	case <-m.Stores.Failed():
-		m.fatal.Report(fmt.Errorf("use the data directory: %w", m.Stores.Err()))
+	if err := m.disk.Run(ctx); err != nil {
+		m.fatal.Report(err)
 	}
 	return nil
 }

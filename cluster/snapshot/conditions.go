@@ -11,7 +11,6 @@ import (
 	"vipd/cluster/api"
 	"vipd/cluster/check"
 	"vipd/cluster/condition"
-	"vipd/cluster/leader"
 	"vipd/cluster/state"
 	"vipd/storage"
 )
@@ -197,8 +196,10 @@ func (c *cluster) hostConditions(node *state.Node) (list []condition.Condition) 
 	}
 	report := c.report(node.Name)
 	if report.Disk.Hangs {
-		add(condition.DiskHung, "")
-	} else if report.Disk.Write >= leader.SlowWrite {
+		if !condition.List(report.Conditions).Has(condition.DiskFailed, node.Name) {
+			add(condition.DiskHung, "")
+		}
+	} else if report.Disk.Write >= storage.SlowWrite {
 		add(condition.DiskSlow, fmt.Sprintf("a write takes %v", report.Disk.Write.Round(10*time.Millisecond)))
 	}
 	if node.IsWitness() {

@@ -38,7 +38,7 @@ func (h *Host) state() (index uint64, text string) {
 	before, _ := api.Ask(ctx, node, api.StatusRequest{})
 	var b strings.Builder
 	for _, g := range before.Groups {
-		fmt.Fprintln(&b, g.Name, g.Holder, g.Generation, g.Reason)
+		fmt.Fprintln(&b, g.Name, g.Assigned, g.Generation, g.Reason)
 	}
 	_, _ = api.Ask(ctx, node, api.EventsRequest{Each: func(e *state.Event, _ bool) error {
 		fmt.Fprintln(&b, *e)

@@ -51,7 +51,7 @@ func TestLeaderDiesDuringADemotion(t *testing.T) {
 		w.Sleep(100 * time.Millisecond)
 		w.CutPath(leader, stays)
 		w.CutPath(leader, learner)
-		w.awaitLog("making a voter a learner")
+		w.awaitLog("demoting a voter to learner")
 		w.Sleep(20 * time.Millisecond)
 		leader.PowerOff()
 		w.stays("g1", stays, anElection)

@@ -1,0 +1,48 @@
+package leader
+
+import (
+	"vipd/cluster/health"
+	"vipd/cluster/hold"
+	"vipd/cluster/machine"
+	"vipd/cluster/placement"
+	"vipd/cluster/state"
+)
+
+// Nodes judges the nodes by their health reports and by the lease renewals that this voter receives.
+type Nodes struct {
+	Self    state.Identity
+	Clock   machine.Clock
+	Reports *health.Reports
+	Lease   *hold.Keeper
+}
+
+// Failed returns the running processes that a quorum of voters no longer hears from.
+//
+// The other voters' reports count only once this node has had its lease for a full lease duration. After an outage of
+// the whole network, their first reports still say that nobody is reachable.
+func (n Nodes) Failed(view *state.State) []state.Process {
+	var udp health.Connectivity
+	if n.Clock.Now().Sub(n.Lease.Regained()) > view.Profile.Lease {
+		udp = n.Reports.UDPUnreachable(view)
+	}
+	self := state.Process{Node: n.Self.Node, Incarnation: n.Self.Incarnation}
+	return failedProcesses(view, self, n.Lease.SilentFor, udp)
+}
+
+// Health returns the health of all nodes.
+func (n Nodes) Health(view *state.State) placement.Health {
+	return n.HealthIf(view, func(string, *health.Report) {})
+}
+
+// HealthIf returns the health that the nodes would have if change were applied to each report.
+func (n Nodes) HealthIf(view *state.State, change func(node string, report *health.Report)) placement.Health {
+	overdue := 2 * view.Profile.Renew // a single lost renewal is retried sooner
+	listening := n.Lease.VoterLongerThan(overdue)
+	suspect := func(node string) string {
+		if listening && n.Lease.SilentFor(node) > overdue {
+			return "it has missed lease renewals"
+		}
+		return ""
+	}
+	return n.Reports.HealthWith(view, suspect, change)
+}
