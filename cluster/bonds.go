@@ -109,7 +109,7 @@ func awaitTouch(ctx context.Context, m *member.Member, limit time.Duration) erro
 	renewed := m.Clock.Now().Add(m.View().Profile.Lease)
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	for m.Keeper.BackedUntil().Before(renewed) {
+	for m.Keeper.Status().Expiry.Before(renewed) {
 		if !loop.Sleep(ctx, touchEach) {
 			return fmt.Errorf("the cluster was in touch before the change and is not within %v after it, so the change was undone; "+
 				"look at the cables and the switch, or use --confirm-within 0 to keep the change anyway", limit)

@@ -176,7 +176,7 @@ func (n *Node) abandon() error {
 func (n *Node) stopMember() error {
 	r := n.member.Swap(nil)
 	if r != nil {
-		r.Keeper.RequestUntil(0)
+		r.Keeper.ExtendUntil(0)
 	}
 	return r.stop()
 }

@@ -42,7 +42,7 @@ func (n *Node) Idle() time.Duration {
 	if m == nil {
 		return 0
 	}
-	return m.Clock.Now().Sub(m.Keeper.LastTimer())
+	return m.Clock.Now().Sub(m.Keeper.LastTick())
 }
 
 // waiting returns what this node lacks before it can take part.

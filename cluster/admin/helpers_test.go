@@ -4,10 +4,10 @@ import (
 	"testing"
 
 	"vipd/cluster/health"
-	"vipd/cluster/hold"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/internal/parttest"
 	"vipd/cluster/leader"
+	"vipd/cluster/lease"
 	"vipd/cluster/member"
 	"vipd/cluster/state"
 )
@@ -20,8 +20,9 @@ func exampleMember(t testing.TB, view *state.State) handler {
 }
 
 // keeperOf returns a keeper that does not run.
-func keeperOf(b health.Base) *hold.Keeper {
-	return hold.NewKeeper(hold.KeeperOptions{
-		Base: b, Ceiling: &parttest.Ceiling{}, Memory: &parttest.Memory{}, Fence: hold.NewFence(b.Clock, hold.NoFence(), b.Log),
+func keeperOf(b health.Base) *lease.Manager {
+	return lease.NewManager(lease.Options{
+		Self: b.Self, Clock: b.Clock, Log: b.Log, Replica: b.Raft, Peers: b.Peers, Disk: &parttest.Ceiling{},
+		RuntimeStore: &parttest.Memory{}, Gate: lease.NewGate(b.Clock, lease.NoFence(), b.Log),
 	})
 }

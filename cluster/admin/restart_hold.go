@@ -24,7 +24,7 @@ const (
 // RestartHold returns when a majority has promised this node's addresses until the end of the restart-hold.
 func (m handler) RestartHold(ctx context.Context, r api.RestartHoldRequest, progress api.Progress) (api.RestartHoldResult, error) {
 	request := holdRequest{
-		length: r.Duration, profile: m.View().Profile, fenced: m.Options.Fence, inTouch: m.HasLease(), pending: m.Keeper.Adopted.Pending(m.View(), m.Clock.Now()),
+		length: r.Duration, profile: m.View().Profile, fenced: m.Options.Fence, inTouch: m.HasLease(), pending: m.Keeper.AdoptionPending(),
 	}
 	for group := range m.Routers.Status() {
 		request.vrrp = group
@@ -33,10 +33,10 @@ func (m handler) RestartHold(ctx context.Context, r api.RestartHoldRequest, prog
 		return api.RestartHoldResult{}, err
 	}
 	until := m.Clock.Now().Add(r.Duration)
-	m.Keeper.RequestUntil(until)
+	m.Keeper.ExtendUntil(until)
 	progress(fmt.Sprintf("asking the voters for promises of %v", r.Duration))
 	if err := m.awaitExtendedLease(ctx, r.Duration, until); err != nil {
-		m.Keeper.RequestUntil(0)
+		m.Keeper.ExtendUntil(0)
 		return api.RestartHoldResult{}, err
 	}
 	return api.RestartHoldResult{Left: hostclock.TimeoutWithin(until.Sub(m.Clock.Now())), Groups: m.View().AssignedTo(m.Self.Node)}, nil
@@ -80,7 +80,7 @@ func (m handler) awaitExtendedLease(ctx context.Context, d time.Duration, until 
 	if err := m.Proposer.Commit(ctx, state.Command{ExtendLease: &state.ExtendLease{Node: m.Self.Node, Lease: longest}}); err != nil {
 		return fmt.Errorf("announce the long lease: %w", err)
 	}
-	for m.Keeper.BackedUntil().Before(until.Add(-holdSlack)) {
+	for m.Keeper.Status().Expiry.Before(until.Add(-holdSlack)) {
 		if !m.HasLease() {
 			return errors.New("this node lost the majority meanwhile")
 		}

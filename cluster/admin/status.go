@@ -78,8 +78,8 @@ func (m handler) localFacts(view *state.State) snapshot.Local {
 		Name:             m.Self.Node,
 		Version:          m.Options.Version,
 		Cluster:          m.Identity.ClusterID,
-		Lease:            max(m.Keeper.BackedUntil().Sub(now), 0),
-		CatchingUp:       !m.IsCurrent(view) && !m.Keeper.Replaced(),
+		Lease:            max(m.Keeper.Status().Expiry.Sub(now), 0),
+		CatchingUp:       !m.IsCurrent(view) && !m.Keeper.Status().Replaced,
 		ReceivesRenewals: m.Keeper.VoterLongerThan(view.Profile.Lease),
 		Fence:            &api.FenceCounters{Enforced: m.Options.Fence, Open: m.Fence.IsOpen()},
 		Commands:         &api.Commands{Version: version, MaxCommandVersion: state.CommandVersion, Behind: behind},
@@ -90,14 +90,14 @@ func (m handler) localFacts(view *state.State) snapshot.Local {
 	}
 	if local.Lease == 0 {
 		local.NoQuorumReason = m.noQuorumReason(view)
-		if lostAt := m.Keeper.Absence().Since; lostAt != 0 {
+		if lostAt := m.Keeper.Status().LastLoss.Since; lostAt != 0 {
 			local.QuorumLostAt = time.Now().Add(-now.Sub(lostAt))
 		}
 	}
 	if m.Membership.Removed.Load() {
 		local.Conditions = append(local.Conditions, condition.OfNode(condition.NodeRemoved, m.Self.Node, ""))
 	}
-	if m.Keeper.Replaced() {
+	if m.Keeper.Status().Replaced {
 		local.Conditions = append(local.Conditions, condition.OfNode(condition.DuplicateNode, m.Self.Node, ""))
 	}
 	return local
@@ -112,8 +112,8 @@ func (m handler) peers(view *state.State) map[string]snapshot.Peer {
 	for name := range view.Nodes {
 		peer := snapshot.Peer{
 			ReportIsCurrent: m.Reports.HeardWithin(name, health.MaxReportAge),
-			SinceRenewal:    m.Keeper.SilentFor(name),
-			RoundTrip:       m.Keeper.AnswersWithin(name).Round(100 * time.Microsecond),
+			SinceRenewal:    m.Keeper.SinceLastRenewal(name),
+			RoundTrip:       m.Keeper.RoundTrip(name).Round(100 * time.Microsecond),
 			Version:         versions[name],
 		}
 		report, received := m.Reports.Of(name)
@@ -159,7 +159,7 @@ func droppedPackets(m *member.Member) map[string]uint64 {
 	if !m.Options.Fence {
 		return nil
 	}
-	counters, err := m.Fence.Kernel.Counters()
+	counters, err := m.Fence.Counters()
 	if err != nil {
 		return nil
 	}
@@ -176,7 +176,7 @@ func droppedPackets(m *member.Member) map[string]uint64 {
 func (m handler) NodeHealth(context.Context, api.HealthRequest, api.Progress) (api.Health, error) {
 	in := m.input()
 	// The fence can be open without a lease, for the groups that fall back to VRRP.
-	return snapshot.Holds(in, max(in.Local.Lease, m.Fence.HeldUntil().Sub(m.Clock.Now()))), nil
+	return snapshot.Holds(in, max(in.Local.Lease, m.Fence.Deadline().Sub(m.Clock.Now()))), nil
 }
 
 // Why returns the state of one group, with the ranking of all nodes.

@@ -9,6 +9,7 @@ import (
 
 	"vipd/cluster/check"
 	"vipd/cluster/consensus"
+	"vipd/cluster/lease"
 	"vipd/cluster/loop"
 	"vipd/cluster/promise"
 	"vipd/cluster/state"
@@ -69,7 +70,7 @@ func (r *Recorder) downtime(view *state.State, g Takeover) (took time.Duration, 
 	if g.After.Since == 0 {
 		return g.Gap, why
 	}
-	shortest, why := g.After.Lasted(), g.After.Why
+	shortest, why := g.After.Duration(), g.After.Why
 	for name := range view.Nodes {
 		if said, _ := r.Reports.Of(name); name != r.Self.Node && said.QuorumLostFor != 0 {
 			shortest, why = min(shortest, said.QuorumLostFor), state.Reason{Cause: state.QuorumLost}
@@ -211,6 +212,6 @@ type Takeover struct {
 	Group      string
 	Generation uint64
 	At         promise.Instant
-	Gap        time.Duration // for how long at most nobody answered before; 0: unknown
-	After      Absence       // the node's own absence, if there was no majority before; then Gap does not count
+	Gap        time.Duration    // for how long at most nobody answered before; 0: unknown
+	After      lease.QuorumLoss // the node's own absence, if there was no majority before; then Gap does not count
 }

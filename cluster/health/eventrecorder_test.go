@@ -10,6 +10,7 @@ import (
 
 	"vipd/cluster/check"
 	"vipd/cluster/internal/clustertest"
+	"vipd/cluster/lease"
 	"vipd/cluster/promise"
 	"vipd/cluster/state"
 )
@@ -147,7 +148,7 @@ func TestWritesHowLongThereWasNoMajority(t *testing.T) {
 		clustertest.Check(t, err)
 		d.Reports.Receive(promise.ReportMessage{Node: "a", Seq: 1, Body: body})
 		now := clustertest.BootNow()
-		away := Absence{Why: state.Reason{Cause: state.NodePartitioned, Node: "b"}, Since: now.Add(-10 * time.Second), Until: now}
+		away := lease.QuorumLoss{Why: state.Reason{Cause: state.NodePartitioned, Node: "b"}, Since: now.Add(-10 * time.Second), Until: now}
 		d.RecordTakeovers([]Takeover{{Group: "web", Generation: d.raft.View().Assignments["web"].Generation, At: now.Add(time.Second), After: away}})
 		d.write(t)
 		clustertest.Diff(t, "told", []string{c.want}, d.tells())

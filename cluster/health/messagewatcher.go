@@ -117,9 +117,9 @@ func (r *MessageWatcher) Unheard() []string {
 // that the cluster has not admitted, also reports and answers under the member's name, but it asks for nothing.
 func (r *MessageWatcher) sender(view *state.State, m promise.Message) string {
 	switch m := m.(type) {
-	case promise.AskMessage:
-		return m.Member
-	case promise.Answer:
+	case promise.RenewMessage:
+		return m.Node
+	case promise.RenewResponse:
 		if !slices.Contains(view.Voters.Names, r.Self.Node) { // which nobody asks
 			return m.Voter
 		}

@@ -30,7 +30,7 @@ func (l *listener) hears(names ...string) (changed bool) {
 	l.now = l.now.Add(l.view.Profile.Renew)
 	messages := []promise.Message{promise.SendVoters{}}
 	for i, name := range names {
-		messages = append(messages, []promise.Message{promise.AskMessage{Member: name}, promise.ReportMessage{Node: name, Incarnation: "r-" + name}}[i%2])
+		messages = append(messages, []promise.Message{promise.RenewMessage{Node: name}, promise.ReportMessage{Node: name, Incarnation: "r-" + name}}[i%2])
 	}
 	return l.note(l.view, l.now, messages, l.silentFor)
 }
@@ -48,7 +48,7 @@ func TestMessageWatcher(t *testing.T) {
 	if l.hears("b") {
 		t.Error("it says again what is known")
 	}
-	elsewhere := []promise.Message{promise.Answer{Voter: "c"}, promise.ReportMessage{Node: "c", Incarnation: "next"}}
+	elsewhere := []promise.Message{promise.RenewResponse{Voter: "c"}, promise.ReportMessage{Node: "c", Incarnation: "next"}}
 	l.now = l.now.Add(view.Profile.Renew)
 	if l.note(view, l.now, elsewhere, l.silentFor) {
 		t.Error("it takes another process for c")

@@ -11,7 +11,7 @@ import (
 // allocation returns what is promised to this node. Addresses that nobody had before are left out until the network was asked
 // for them, see Unasked.
 func (r *Reconciler) allocation(view *state.State, groups map[string]*state.Group) state.Allocation {
-	promised := r.Host.Fence.Promised()
+	promised := r.Host.Gate.Granted()
 	return view.AllocationOf(r.Self.Node, groups, func(g *state.Group, ip netip.Addr) bool {
 		vacant, is := promised[ip]
 		return is && !(vacant && g.NeedsConflictProbe()) && !view.Assignments[g.Name].IsNew()
@@ -21,7 +21,7 @@ func (r *Reconciler) allocation(view *state.State, groups map[string]*state.Grou
 // Unasked returns the addresses that are promised to this node and that nobody had before, by interface. A host outside the cluster may
 // have them, for example in another cluster that was founded by mistake, or because nobody held them for a while.
 func (r *Reconciler) Unasked() map[string][]netip.Addr {
-	unasked, vacant := map[string][]netip.Addr{}, r.Host.Fence.Promised()
+	unasked, vacant := map[string][]netip.Addr{}, r.Host.Gate.Granted()
 	for _, g := range groupsWith(r.Raft.View(), maps.Keys(vacant)) {
 		for _, a := range g.Addresses {
 			if ip := a.Prefix.Addr(); vacant[ip] && g.NeedsConflictProbe() {

@@ -23,7 +23,7 @@ const askAgain = time.Second
 type ConflictProbe struct {
 	health.Base
 	kernel    machine.Kernel
-	keeper    *Keeper
+	keeper    Keeper
 	addresses *Reconciler
 	wake      chan struct{}
 
@@ -32,10 +32,10 @@ type ConflictProbe struct {
 }
 
 // NewConflictProbe returns a ConflictProbe. It starts nothing.
-func NewConflictProbe(b health.Base, kernel machine.Kernel, keeper *Keeper, addresses *Reconciler) *ConflictProbe {
+func NewConflictProbe(b health.Base, kernel machine.Kernel, keeper Keeper, addresses *Reconciler) *ConflictProbe {
 	return &ConflictProbe{
 		Base: b, kernel: kernel, keeper: keeper, addresses: addresses,
-		wake: loop.Subscribe(b.Raft.Commits().Later(), addresses.Host.Fence.Changed.Later()),
+		wake: loop.Subscribe(b.Raft.Commits().Later(), addresses.Host.Gate.Changed.Later()),
 	}
 }
 
@@ -78,7 +78,7 @@ func (p *ConflictProbe) ask(ctx context.Context, unasked map[string][]netip.Addr
 	}
 	free := slices.DeleteFunc(allOf(unasked), func(ip netip.Addr) bool { return inUse[ip] != nil })
 	if len(free) > 0 {
-		p.keeper.Free(free)
+		p.keeper.MarkUsed(free)
 	}
 	still := allOf(p.addresses.Unasked()) // a member may have got an address meanwhile, and answered
 	maps.DeleteFunc(inUse, func(ip netip.Addr, _ net.HardwareAddr) bool { return !slices.Contains(still, ip) })

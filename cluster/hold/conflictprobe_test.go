@@ -34,7 +34,7 @@ func newNetwork(t *testing.T) *fakeSegment {
 	g.Probe = true
 	s.commit(clustertest.Groups(g))
 	s.promise()
-	s.fence.Promise([]promise.Open{{Address: one, Vacant: true}, {Address: two, Vacant: true}})
+	s.fence.Grant([]promise.Acquire{{Address: one, Vacant: true}, {Address: two, Vacant: true}})
 	n := &fakeSegment{meantime: func() {}, has: two}
 	n.ConflictProbe = NewConflictProbe(s.reconciler.Base, n, s.reconciler.Keeper, s.reconciler)
 	return n
@@ -56,7 +56,7 @@ func (n *fakeSegment) probe(ctx context.Context) map[netip.Addr]net.HardwareAddr
 
 // free returns the addresses that this host may answer for now.
 func (n *fakeSegment) free() (list []netip.Addr) {
-	for ip, vacant := range n.keeper.Fence.Promised() {
+	for ip, vacant := range n.addresses.Host.Gate.Granted() {
 		if !vacant {
 			list = append(list, ip)
 		}
@@ -81,7 +81,7 @@ func TestAsksAndTells(t *testing.T) {
 // A member may get an address while this node asks for it. That is no host outside; nor is the address free.
 func TestGivenAwayMeanwhile(t *testing.T) {
 	n := newNetwork(t)
-	n.meantime = func() { n.keeper.Fence.Revoke([]netip.Addr{two}) }
+	n.meantime = func() { n.addresses.Host.Gate.Revoke([]netip.Addr{two}) }
 	clustertest.Diff(t, "in use", nil, n.probe(t.Context()))
 	clustertest.Diff(t, "free", []netip.Addr{one}, n.free())
 }
@@ -109,7 +109,7 @@ func TestFreeOnAllLinks(t *testing.T) {
 	s.commit(clustertest.Groups(lan, dmz))
 	router := lan.Addresses[0].Prefix.Addr()
 	s.promise()
-	s.fence.Promise([]promise.Open{{Address: router, Vacant: true}})
+	s.fence.Grant([]promise.Acquire{{Address: router, Vacant: true}})
 	n := &fakeSegment{meantime: func() {}, has: router}
 	n.ConflictProbe = NewConflictProbe(s.reconciler.Base, n, s.reconciler.Keeper, s.reconciler)
 	clustertest.Diff(t, "in use", map[netip.Addr]net.HardwareAddr{router: otherHost}, n.probe(t.Context()))

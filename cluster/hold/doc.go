@@ -10,3 +10,27 @@
 // host outside the cluster has an address that is new to the cluster. The [Fallback] lets a node that lost the majority hold
 // groups by VRRP alone, if they ask for that.
 package hold
+
+import (
+	"net/netip"
+	"time"
+
+	"vipd/cluster/lease"
+	"vipd/cluster/loop"
+	"vipd/cluster/promise"
+)
+
+// Keeper is what this package uses of a [lease.Manager].
+type Keeper interface {
+	Status() lease.Status
+	HasLease() bool
+	SinceLeaseExpiry() time.Duration
+	SinceLastRenewal(node string) time.Duration
+	MaxDowntime(node string) time.Duration
+	ExtensionOver() bool
+	LongestGrant() time.Duration
+	Claim([]promise.Want)
+	MarkUsed([]netip.Addr)
+	ConfirmRemoved([]netip.Addr)
+	Changes() *loop.Topic
+}

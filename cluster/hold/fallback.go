@@ -3,12 +3,14 @@ package hold
 import (
 	"context"
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"vipd/cluster/health"
+	"vipd/cluster/lease"
 	"vipd/cluster/loop"
 	"vipd/cluster/promise"
 	"vipd/cluster/state"
@@ -23,8 +25,8 @@ type FallbackPriorities map[string]uint8
 type Fallback struct {
 	health.Base
 	Changed loop.Topic // what may be held has changed
-	fence   *Fence
-	keeper  *Keeper
+	fence   *lease.Gate
+	keeper  Keeper
 	wake    chan struct{}
 
 	stepping   loop.Mutex // serialises steps
@@ -34,8 +36,8 @@ type Fallback struct {
 }
 
 // NewFallback returns a Fallback. It starts nothing.
-func NewFallback(b health.Base, fence *Fence, keeper *Keeper) *Fallback {
-	return &Fallback{Base: b, fence: fence, keeper: keeper, wake: loop.Subscribe(&keeper.Changed, b.Raft.Elections(), &b.Reports.HealthChanged)}
+func NewFallback(b health.Base, fence *lease.Gate, keeper Keeper) *Fallback {
+	return &Fallback{Base: b, fence: fence, keeper: keeper, wake: loop.Subscribe(keeper.Changes(), b.Raft.Elections(), &b.Reports.HealthChanged)}
 }
 
 // Run runs the fallback until ctx ends.
@@ -52,7 +54,7 @@ func (f *Fallback) Step() time.Duration {
 	view := f.Raft.View()
 	timing := promise.Timing{Renew: view.Profile.Renew, Lease: view.Profile.Lease}
 	look := FallbackInput{
-		Lease: f.keeper.InTouch(), Lost: f.keeper.OutOfTouchFor(), Promised: !f.fence.HoldsWithoutLease(), Leader: f.Raft.HasLeader(),
+		Lease: f.keeper.HasLease(), Lost: f.keeper.SinceLeaseExpiry(), Promised: !f.fence.HoldsWithoutLease(), Leader: f.Raft.HasLeader(),
 		Pair: len(view.Voters.Names) == 2 && slices.Contains(view.Voters.Names, f.Self.Node),
 	}
 	able := FallbackPriorities{}
@@ -70,7 +72,11 @@ func (f *Fallback) Step() time.Duration {
 
 	switch {
 	case now == HoldsByVRRP:
-		f.fence.AllowWithoutLease(at.Add(timing.Lease))
+		var ips []netip.Addr
+		for name := range able {
+			ips = append(ips, view.Groups[name].IPs()...)
+		}
+		f.fence.AllowWithoutLease(ips, at.Add(timing.Lease))
 		if before != HoldsByVRRP {
 			f.Log.Warn("the majority is lost: holding groups by VRRP alone; other nodes may hold them at the same time",
 				"groups", slices.Sorted(maps.Keys(able)))

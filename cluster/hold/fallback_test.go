@@ -9,6 +9,7 @@ import (
 	"vipd/cluster/health"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/internal/parttest"
+	"vipd/cluster/lease"
 	"vipd/cluster/promise"
 	"vipd/cluster/state"
 )
@@ -20,8 +21,8 @@ func lonely(t *testing.T) (solo *Fallback, f *clustertest.KernelFence, raft *clu
 	web := clustertest.Group("web", "10.0.0.1/24")
 	web.VRRP, web.OnQuorumLoss = &state.VRRP{}, state.QuorumLossVRRP
 	b := parttest.Healthy(t, clustertest.Grow(t, clustertest.ClusterOf(t, "a"), clustertest.Groups(web)))
-	f = &clustertest.KernelFence{Fence: NoFence()}
-	d := NewFence(b.Clock, f, b.Log)
+	f = &clustertest.KernelFence{Fence: lease.NoFence()}
+	d := lease.NewGate(b.Clock, f, b.Log)
 	solo = NewFallback(b, d, keeperOf(b))
 	timing := promise.Timing{Renew: state.LAN.Renew, Lease: state.LAN.Lease}
 	for at := clustertest.BootNow().Add(-FallbackDelay(timing) - timing.Renew); solo.machine.State() != HoldsByVRRP; at = at.Add(timing.Renew) {
@@ -31,7 +32,7 @@ func lonely(t *testing.T) (solo *Fallback, f *clustertest.KernelFence, raft *clu
 		solo.machine.Step(at, timing, FallbackInput{Wanted: true})
 	}
 	solo.priorities = FallbackPriorities{"web": 100}
-	d.AllowWithoutLease(clustertest.BootNow().Add(time.Hour))
+	d.AllowWithoutLease([]netip.Addr{netip.MustParseAddr("10.0.0.1")}, clustertest.BootNow().Add(time.Hour))
 	if _, ok := d.Pass([]netip.Addr{address}); !ok || !f.IsOpen {
 		t.Fatal("the fence does not open without a lease")
 	}
@@ -42,7 +43,7 @@ func lonely(t *testing.T) (solo *Fallback, f *clustertest.KernelFence, raft *clu
 func TestEndsWhenTheMajorityIsBack(t *testing.T) {
 	for name, back := range map[string]func(*Fallback, *clustertest.Replica){
 		"a leader":   func(_ *Fallback, raft *clustertest.Replica) { raft.Elect(true, false) },
-		"a majority": func(solo *Fallback, _ *clustertest.Replica) { solo.keeper.setInTouch(true) },
+		"a majority": func(solo *Fallback, _ *clustertest.Replica) { idle(solo.keeper).setInTouch(true) },
 	} {
 		solo, f, raft := lonely(t)
 		clustertest.Diff(t, "may be held", FallbackPriorities{"web": 100}, solo.Priorities())
@@ -60,11 +61,11 @@ func TestEndsWhenTheMajorityIsBack(t *testing.T) {
 // What the voters promise meanwhile goes on without a gap.
 func TestPromisedInTime(t *testing.T) {
 	solo, f, _ := lonely(t)
-	clustertest.Diff(t, "answers already", []netip.Addr{address}, solo.fence.Promise([]promise.Open{{Address: address, Vacant: true}}))
-	clustertest.Diff(t, "somebody else may have it", false, solo.fence.Promised()[address])
-	solo.fence.SetUntil(clustertest.BootNow().Add(time.Hour))
+	clustertest.Diff(t, "answers already", []netip.Addr{address}, solo.fence.Grant([]promise.Acquire{{Address: address, Vacant: true}}))
+	clustertest.Diff(t, "somebody else may have it", false, solo.fence.Granted()[address])
+	solo.fence.SetDeadline(clustertest.BootNow().Add(time.Hour))
 	solo.fence.EndWithoutLease()
-	if !f.IsOpen || !solo.fence.Answers(address) {
+	if !f.IsOpen || !solo.fence.Serves(address) {
 		t.Error("it is silent although the address is promised")
 	}
 }

@@ -68,7 +68,7 @@ func TestDelay(t *testing.T) {
 // By then no other node has a lease from before, however long leases are. Nor does a step per lease look like a suspension.
 func TestDelayOutlastsLeases(t *testing.T) {
 	long := promise.Timing{Renew: time.Second, Lease: time.Minute, Margin: time.Second}
-	if FallbackDelay(long) <= long.Promise(long.Lease) || maxGap(long) < long.Lease {
+	if FallbackDelay(long) <= long.PromiseDuration(long.Lease) || maxGap(long) < long.Lease {
 		t.Errorf("delay %v, gap %v", FallbackDelay(long), maxGap(long))
 	}
 }

@@ -50,8 +50,7 @@ func (r *Reconciler) updateGuard(view *state.State) {
 		next.Shared = sortedIPs(next.Shared, r.guard.Shared)
 	}
 	if !slices.Equal(next.Addresses, r.guard.Addresses) || !slices.Equal(next.Shared, r.guard.Shared) {
-		if err := r.Host.Fence.Kernel.Guard(next.Addresses, next.Shared); err != nil {
-			r.Host.Fence.MarkBroken(err)
+		if err := r.Host.Gate.Guard(next.Addresses, next.Shared); err != nil {
 			return
 		}
 		r.newAddresses.add(r.guard, next, view.SpecIndex, r.Clock.Now())

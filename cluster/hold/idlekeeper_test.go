@@ -1,40 +1,51 @@
 package hold
 
 import (
-	"net/netip"
+	"time"
 
 	"vipd/cluster/health"
 	"vipd/cluster/internal/parttest"
+	"vipd/cluster/lease"
+	"vipd/cluster/machine"
+	"vipd/cluster/promise"
 )
 
-// keeperOf returns a keeper that does not run.
-func keeperOf(b health.Base) *Keeper {
-	return NewKeeper(KeeperOptions{
-		Base: b, Ceiling: &parttest.Ceiling{}, Memory: &parttest.Memory{}, Fence: NewFence(b.Clock, NoFence(), b.Log),
+// idleKeeper is a lease manager that does not run. Tests set what it reports.
+type idleKeeper struct {
+	*lease.Manager
+	clock   machine.Clock
+	status  lease.Status
+	started promise.Instant
+	heardAt map[string]promise.Instant
+}
+
+func keeperOf(b health.Base) *idleKeeper {
+	return keeperWith(b, lease.NewGate(b.Clock, lease.NoFence(), b.Log))
+}
+
+func keeperWith(b health.Base, gate *lease.Gate) *idleKeeper {
+	m := lease.NewManager(lease.Options{
+		Self: b.Self, Clock: b.Clock, Log: b.Log, Replica: b.Raft, Peers: b.Peers, Disk: &parttest.Ceiling{},
+		RuntimeStore: &parttest.Memory{}, Gate: gate,
 	})
+
+	return &idleKeeper{Manager: m, clock: b.Clock, started: b.Clock.Now(), heardAt: map[string]promise.Instant{}}
 }
 
-// inTouch says whether a majority of the voters answers a keeper that does not run.
-func (k *Keeper) setInTouch(is bool) {
-	k.backedUntil.Store(0)
+func idle(k Keeper) *idleKeeper { return k.(*idleKeeper) }
+
+func (k *idleKeeper) setInTouch(is bool) {
+	k.status.Expiry = 0
 	if is {
-		k.backedUntil.Store(never)
+		k.status.Expiry = lease.Never
 	}
 }
 
-// Silent reports whether this voter promises nothing yet after its start.
-func (k *Keeper) Silent() bool {
-	k.stepMu.Lock()
-	defer k.stepMu.Unlock()
-	return k.voter == nil || k.voter.Silent()
-}
+func (k *idleKeeper) Status() lease.Status                  { return k.status }
+func (k *idleKeeper) HasLease() bool                        { return k.SinceLeaseExpiry() < 0 }
+func (k *idleKeeper) SinceLeaseExpiry() time.Duration       { return k.clock.Now().Sub(k.status.Expiry) }
+func (k *idleKeeper) MaxDowntime(node string) time.Duration { return k.SinceLastRenewal(node) }
 
-// OwnerOf returns the member that this voter promises an address to; "": none.
-func (k *Keeper) OwnerOf(ip netip.Addr) string {
-	k.stepMu.Lock()
-	defer k.stepMu.Unlock()
-	if k.voter == nil {
-		return ""
-	}
-	return k.names[k.voter.Owner(ip)]
+func (k *idleKeeper) SinceLastRenewal(node string) time.Duration {
+	return k.clock.Now().Sub(max(k.started, k.heardAt[node]))
 }

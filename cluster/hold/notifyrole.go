@@ -27,7 +27,7 @@ const (
 type NotifyController struct {
 	health.Base
 	Runner    *NotifyRunner
-	keeper    *Keeper
+	keeper    Keeper
 	addresses *Reconciler
 	wake      chan struct{}
 
@@ -36,10 +36,10 @@ type NotifyController struct {
 }
 
 // NewNotifyController returns a NotifyController whose scripts programs runs. It starts nothing.
-func NewNotifyController(b health.Base, programs *script.Runner, keeper *Keeper, addresses *Reconciler) *NotifyController {
+func NewNotifyController(b health.Base, programs *script.Runner, keeper Keeper, addresses *Reconciler) *NotifyController {
 	return &NotifyController{
 		Base: b, Runner: newNotifyRunner(b, programs), keeper: keeper, addresses: addresses,
-		wake: loop.Subscribe(b.Raft.Commits().Later(), addresses.Changed.Later(), keeper.Changed.Later(), b.Reports.HealthChanged.Later()),
+		wake: loop.Subscribe(b.Raft.Commits().Later(), addresses.Changed.Later(), keeper.Changes().Later(), b.Reports.HealthChanged.Later()),
 	}
 }
 
@@ -69,7 +69,7 @@ func (c *NotifyController) update() {
 	view := c.Raft.View()
 	me := view.Nodes[c.Self.Node]
 	now, keep := c.addresses.Active(), map[string]bool{}
-	if me != nil && (c.keeper.InTouch() || now.WithoutLease) {
+	if me != nil && (c.keeper.HasLease() || now.WithoutLease) {
 		c.hadLease = true
 	}
 	if !c.hadLease || view.Index == 0 {
@@ -118,9 +118,9 @@ func (c *NotifyController) transition(view *state.State, g *state.Group, now Act
 		m.Role, m.Reason = roleFault, "it is drained"
 	case h.Unknown[g.Name] != "":
 		m.Role = ""
-	case !c.keeper.InTouch() && g.OnQuorumLoss == state.QuorumLossVRRP:
+	case !c.keeper.HasLease() && g.OnQuorumLoss == state.QuorumLossVRRP:
 		m.Reason = "it has no lease from a majority, and is not VRRP's master"
-	case !c.keeper.InTouch():
+	case !c.keeper.HasLease():
 		m.Role, m.Reason = roleFault, "it has no lease from a majority"
 	case a.Holder != c.Self.Node:
 	case g.VRRP != nil:

@@ -12,7 +12,7 @@ import (
 func notifierOf(t *testing.T) *NotifyController {
 	t.Helper()
 	s := newScene(t)
-	s.reconciler.Keeper.setInTouch(true)
+	idle(s.reconciler.Keeper).setInTouch(true)
 	return NewNotifyController(s.reconciler.Base, script.NewRunner(script.Policy{}), s.reconciler.Keeper, s.reconciler)
 }
 
@@ -39,7 +39,7 @@ func TestInactiveRole(t *testing.T) {
 		{"unfit", "b", false, false, placement.NodeHealth{Unfit: "it cannot read"}, roleFault, "it cannot read"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			r.keeper.setInTouch(!tt.lost)
+			idle(r.keeper).setInTouch(!tt.lost)
 			g.VRRP = nil
 			if tt.vrrp {
 				g.VRRP = &state.VRRP{}
@@ -70,7 +70,7 @@ func TestRoleOfNodesThatWouldNotTakeOver(t *testing.T) {
 	is(roleFault, "it is drained")
 	a.Drained = false
 	is(roleBackup, "moved")
-	r.keeper.setInTouch(false)
+	idle(r.keeper).setInTouch(false)
 	is(roleFault, "it has no lease from a majority")
 	g.OnQuorumLoss = state.QuorumLossVRRP
 	is(roleBackup, "it has no lease from a majority, and is not VRRP's master")

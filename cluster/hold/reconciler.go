@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"vipd/cluster/health"
+	"vipd/cluster/lease"
 	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 	"vipd/cluster/promise"
@@ -82,10 +83,10 @@ type Reconciler struct {
 // ReconcilerOptions configure a Reconciler.
 type ReconcilerOptions struct {
 	health.Base
-	Host      *Host
+	Host      *lease.Host
 	Links     health.Links
 	Announcer machine.Announcer
-	Keeper    *Keeper
+	Keeper    Keeper
 	Fallback  *Fallback
 	Routers   *RouterManager
 	Routes    *RouteReconciler
@@ -99,7 +100,7 @@ type history interface{ RecordTakeovers([]health.Takeover) }
 func NewReconciler(o ReconcilerOptions) *Reconciler {
 	t := &Reconciler{
 		ReconcilerOptions: o,
-		wake:              loop.Subscribe(&o.Host.Fence.Changed, &o.Keeper.Changed, &o.Fallback.Changed, &o.Routers.Changed, o.Raft.Commits(), o.Reports.HealthChanged.Later(), o.Reports.GuardChanged.Later()),
+		wake:              loop.Subscribe(&o.Host.Gate.Changed, o.Keeper.Changes(), &o.Fallback.Changed, &o.Routers.Changed, o.Raft.Commits(), o.Reports.HealthChanged.Later(), o.Reports.GuardChanged.Later()),
 		hostChanged:       make(chan struct{}, 1),
 		recheck:           true,
 		movedLinks:        map[string]bool{},
@@ -141,7 +142,7 @@ func (r *Reconciler) Run(ctx context.Context) error {
 		r.gather(ctx)
 		select {
 		case <-ctx.Done():
-			if !r.Host.Fence.Kept() {
+			if !r.Host.Gate.Kept() {
 				r.Clear()
 			}
 			return nil
@@ -172,7 +173,7 @@ const (
 // gather waits after a step that has changed a datagram's worth of addresses, until nothing more has come for gatherGap. Promises come and go
 // a datagram at a time, and a step for each would hold the next one up. A host without a fence never waits: it answers until the next step.
 func (r *Reconciler) gather(ctx context.Context) {
-	if r.changed < promise.PerDatagram || r.Host.Fence.isNone() {
+	if r.changed < promise.PerDatagram || !r.Host.Gate.Enforced() {
 		return
 	}
 	r.changed = 0
@@ -199,7 +200,7 @@ func (r *Reconciler) refresh() {
 	}
 	if r.refreshes++; r.refreshes > len(r.guard.Addresses)/verifiedPerRefresh {
 		r.refreshes = 0
-		r.Host.Fence.Verify()
+		r.Host.Gate.Verify()
 	}
 }
 
@@ -212,7 +213,7 @@ func (r *Reconciler) Stop(stopping bool) {
 // step gives the host what it may hold now. It returns false if that takes another step soon.
 func (r *Reconciler) step() bool {
 	clear(r.deadLinks)
-	if r.Host.Fence.Broken() && !r.restoreFence() {
+	if r.Host.Gate.Broken() && !r.restoreFence() {
 		r.Routers.Sync(r.Raft.View(), state.Allocation{}, nil)
 		return false
 	}
@@ -223,7 +224,7 @@ func (r *Reconciler) step() bool {
 	r.updateGuard(view)
 	r.Announcer.SetGroups(len(view.Groups))
 	fallback := r.Fallback.Priorities()
-	promised := r.Host.Fence.Promised()
+	promised := r.Host.Gate.Granted()
 	groups := r.concerns.groups(view, r.Self.Node, promised)
 	r.Keeper.Claim(r.wants(view, groups, promised))
 	allocation := r.allocation(view, groups)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"vipd/cluster/internal/clustertest"
+	"vipd/cluster/lease"
 	"vipd/cluster/loop"
 	"vipd/cluster/promise"
 	"vipd/cluster/state"
@@ -97,11 +98,11 @@ func TestAsksBeforeItTakesWhatNobodyHad(t *testing.T) {
 	s.commit(clustertest.Give(s.raft.View(), "a", "web", "db"))
 	one, two := netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2")
 	s.promise()
-	s.fence.Promise([]promise.Open{{Address: one, Vacant: true}, {Address: two, Vacant: true}})
+	s.fence.Grant([]promise.Acquire{{Address: one, Vacant: true}, {Address: two, Vacant: true}})
 	s.step()
 	clustertest.Diff(t, "on the host at first", "10.0.0.2/24", list(s.host.have))
 	clustertest.Diff(t, "to ask for", map[string][]netip.Addr{"eth0": {one}}, s.reconciler.Unasked())
-	s.reconciler.Keeper.Free([]netip.Addr{one})
+	s.reconciler.Keeper.MarkUsed([]netip.Addr{one})
 	s.step()
 	clustertest.Diff(t, "on the host when nobody answered", 2, len(s.host.have))
 	clustertest.Diff(t, "to ask for then", nil, s.reconciler.Unasked())
@@ -134,7 +135,7 @@ func TestAdoptedAddresses(t *testing.T) {
 	s.host.have, s.kernel.guarded[left[0].Prefix.Addr()] = left, true
 	s.fence.Adopt(IPs(left), s.clock.now.Add(time.Hour))
 	o := s.reconciler.ReconcilerOptions
-	o.Host.Adopted = &Adopted{OnHost: left, Hold: storage.Hold{Index: s.raft.View().Index + 1, Until: int64(s.clock.now.Add(time.Hour))}}
+	o.Host.Adopted = &lease.Adopted{OnHost: left, Hold: storage.Hold{Index: s.raft.View().Index + 1, Until: int64(s.clock.now.Add(time.Hour))}}
 	s.reconciler = NewReconciler(o)
 	clustertest.Diff(t, "empty", false, s.reconciler.IsEmpty())
 	_, actions := s.step()

@@ -36,7 +36,7 @@ func TestHoldsWithoutALease(t *testing.T) {
 	s.commit(clustertest.Give(s.raft.View(), "a", "web", "db"))
 	s.alone(FallbackPriorities{"web": 100})
 	s.step()
-	s.fence.AllowWithoutLease(s.clock.now.Add(time.Hour))
+	s.fence.AllowWithoutLease(s.raft.View().Groups["web"].IPs(), s.clock.now.Add(time.Hour))
 	done, actions := s.step()
 	clustertest.Diff(t, "actions", []string{"raise", "hold 10.0.0.1", "set 10.0.0.1/24", "announce 10.0.0.1"}, actions)
 	clustertest.Diff(t, "done", true, done)

@@ -16,6 +16,7 @@ import (
 	"vipd/cluster/health"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/internal/parttest"
+	"vipd/cluster/lease"
 	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 	"vipd/cluster/promise"
@@ -29,7 +30,7 @@ import (
 type scene struct {
 	t          testing.TB
 	reconciler *Reconciler
-	fence      *Fence
+	fence      *lease.Gate
 	kernel     *fakeKernelFence
 	host       *fakeHost
 	raft       *clustertest.Replica
@@ -73,15 +74,13 @@ func newScene(t testing.TB) *scene {
 	s.raft, b.Clock = b.Raft.(*clustertest.Replica), s.clock
 	b.Reports = health.NewReports(b.Self, b.Clock, b.Raft)
 	b.Reports.Resume(nil)
-	s.fence = NewFence(b.Clock, s.kernel, b.Log)
-	keeper := keeperOf(b) // does not run: tests say what is promised
-	keeper.Fence = s.fence
+	s.fence = lease.NewGate(b.Clock, s.kernel, b.Log)
+	keeper := keeperWith(b, s.fence) // does not run: tests say what is promised
 	keeper.heardAt["b"] = s.clock.now.Add(-300 * time.Millisecond)
 	keeper.started = 0
-	keeper.regained.Store(0)
 	s.reconciler = NewReconciler(ReconcilerOptions{
 		Base:      b,
-		Host:      &Host{Addresses: s.host, Fence: s.fence},
+		Host:      &lease.Host{Addresses: s.host, Gate: s.fence},
 		Links:     sceneLinks{s},
 		Announcer: (*fakeAnnouncer)(s),
 		Keeper:    keeper,
@@ -115,12 +114,12 @@ func (s *scene) noteAddrs(action string, addrs []netip.Addr) {
 
 // promise has the voters promise addresses to this host, for longer than the test takes.
 func (s *scene) promise(addresses ...string) {
-	s.fence.SetUntil(s.clock.now.Add(24 * time.Hour))
-	var open []promise.Open
+	s.fence.SetDeadline(s.clock.now.Add(24 * time.Hour))
+	var open []promise.Acquire
 	for _, a := range addresses {
-		open = append(open, promise.Open{Address: netip.MustParseAddr(a)})
+		open = append(open, promise.Acquire{Address: netip.MustParseAddr(a)})
 	}
-	s.fence.Promise(open)
+	s.fence.Grant(open)
 }
 
 // promiseAssigned has the voters promise this host what the log has for it, and nothing else.
@@ -130,7 +129,7 @@ func (s *scene) promiseAssigned() {
 		for _, ip := range g.IPs() {
 			if s.raft.View().Assignments[name].Holder == "a" {
 				s.promise(ip.String())
-			} else if _, had := s.fence.Promised()[ip]; had {
+			} else if _, had := s.fence.Granted()[ip]; had {
 				revoked = append(revoked, ip)
 			}
 		}

@@ -17,7 +17,7 @@ import (
 type Registrar struct {
 	health.Base
 	proposer  consensus.Proposer
-	keeper    *Keeper
+	keeper    Keeper
 	addresses *Reconciler
 	wake      chan struct{}
 	elected   chan struct{}
@@ -28,10 +28,10 @@ type Registrar struct {
 }
 
 // NewRegistrar returns a Registrar. It starts nothing.
-func NewRegistrar(b health.Base, proposer consensus.Proposer, keeper *Keeper, addresses *Reconciler) *Registrar {
+func NewRegistrar(b health.Base, proposer consensus.Proposer, keeper Keeper, addresses *Reconciler) *Registrar {
 	return &Registrar{
 		Base: b, proposer: proposer, keeper: keeper, addresses: addresses, elected: loop.Subscribe(b.Raft.Elections()),
-		wake: loop.Subscribe(b.Raft.Commits().Later(), b.Raft.Elections(), addresses.Changed.Later(), &keeper.Changed),
+		wake: loop.Subscribe(b.Raft.Commits().Later(), b.Raft.Elections(), addresses.Changed.Later(), keeper.Changes()),
 	}
 }
 
@@ -75,15 +75,15 @@ func (r *Registrar) Run(ctx context.Context) error {
 func (r *Registrar) due(view *state.State) *state.Command {
 	me := r.Self.EntryIn(view)
 	switch {
-	case me == nil || me.Leaving || r.stopping.Load() || r.keeper.Replaced() || r.Self.MustBeAdmitted(me):
+	case me == nil || me.Leaving || r.stopping.Load() || r.keeper.Status().Replaced || r.Self.MustBeAdmitted(me):
 		return nil
 	case me.Incarnation != r.Self.Incarnation:
-		return &state.Command{Started: &state.Started{Process: state.Process{Node: me.Name, Incarnation: r.Self.Incarnation}, DataDirID: r.Self.DataDirID, Previous: me.Incarnation, Why: r.keeper.Absence().Why}}
-	case me.ExtendedLease != 0 && r.keeper.ExtendedLeaseOver():
+		return &state.Command{Started: &state.Started{Process: state.Process{Node: me.Name, Incarnation: r.Self.Incarnation}, DataDirID: r.Self.DataDirID, Previous: me.Incarnation, Why: r.keeper.Status().LastLoss.Why}}
+	case me.ExtendedLease != 0 && r.keeper.ExtensionOver():
 		return &state.Command{ExtendLease: &state.ExtendLease{Node: me.Name}}
 	}
 	// The leader may have taken this node for dead during a restart-hold, and forgotten that. It has to wait for what was promised.
-	if left := r.keeper.promisedFor(); left > view.MaxLeaseInUse() {
+	if left := r.keeper.LongestGrant(); left > view.MaxLeaseInUse() {
 		return &state.Command{ExtendLease: &state.ExtendLease{Node: me.Name, Lease: min(left.Truncate(time.Second)+time.Second, state.MaxLease)}}
 	}
 	if moves := r.addresses.Unrecorded(view); len(moves) > 0 {
@@ -99,11 +99,11 @@ func (r *Registrar) due(view *state.State) *state.Command {
 
 // whatHappened returns why others may have taken over groups of this node a moment ago; no cause: that is not known yet.
 func (r *Registrar) whatHappened() state.Reason {
-	back := r.keeper.Absence()
+	back := r.keeper.Status().LastLoss
 	switch {
 	case back.Why.Cause != "" && back.Until == 0:
 		return state.Reason{}
-	case back.OverSince(r.Clock.Now(), time.Minute):
+	case back.EndedWithin(r.Clock.Now(), time.Minute):
 		return back.Why
 	}
 	own, _ := r.Reports.Of(r.Self.Node)

@@ -11,6 +11,7 @@ import (
 	"vipd/cluster/health"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/internal/parttest"
+	"vipd/cluster/lease"
 	"vipd/cluster/state"
 )
 
@@ -39,12 +40,12 @@ func TestWhatIsWrittenDown(t *testing.T) {
 		{"it runs", stopped, func(*Registrar) {}, "started"},
 		{"it runs in another process", running, func(r *Registrar) { r.Self.Incarnation = "next" }, "started"},
 		{"it is no member", running, func(r *Registrar) { r.Self.DataDirID = "other" }, ""},
-		{"another process has its name", stopped, func(r *Registrar) { r.keeper.replaced.Store(true) }, ""},
+		{"another process has its name", stopped, func(r *Registrar) { idle(r.keeper).status.Replaced = true }, ""},
 		{"it is stopping", stopped, func(r *Registrar) { r.Stop(true) }, ""},
 		{"it has moved", stopped, func(r *Registrar) { r.Self.Address = "elsewhere:2" }, ""},
-		{"the extended lease is in use", extended, func(r *Registrar) { r.keeper.RequestUntil(r.Clock.Now().Add(time.Hour)) }, ""},
+		{"the extended lease is in use", extended, func(r *Registrar) { idle(r.keeper).ExtendUntil(r.Clock.Now().Add(time.Hour)) }, ""},
 		{"the extended lease is over", extended, func(*Registrar) {}, "extend lease"},
-		{"the log does not know of the extended lease", running, func(r *Registrar) { r.keeper.Fence.SetUntil(r.Clock.Now().Add(10 * time.Second)) }, "extend lease"},
+		{"the log does not know of the extended lease", running, func(r *Registrar) { r.addresses.Host.Gate.SetDeadline(r.Clock.Now().Add(10 * time.Second)) }, "extend lease"},
 		{"it took over a group", running, took, "assign"},
 		{"first it runs", stopped, took, "started"},
 	} {
@@ -79,11 +80,11 @@ func TestWhyOthersTookOver(t *testing.T) {
 	} {
 		r := registrarOf(t, view)
 		now := r.Clock.Now()
-		away := health.Absence{Why: state.Reason{Cause: c.away, Node: "a"}, Since: now.Add(-2 * time.Hour)}
+		away := lease.QuorumLoss{Why: state.Reason{Cause: c.away, Node: "a"}, Since: now.Add(-2 * time.Hour)}
 		if c.back != 0 {
 			away.Until = now.Add(-c.back)
 		}
-		r.keeper.contact.known.Store(&away)
+		idle(r.keeper).status.LastLoss = away
 		parttest.Hear(t, r.Base, "a", health.Report{Interfaces: map[string]string{"eth0": c.link}})
 		after := view
 		if cmd := r.due(view); cmd != nil {

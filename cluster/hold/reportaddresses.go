@@ -24,7 +24,7 @@ func (r *Reconciler) AddTo(report *health.Report) {
 	report.Holds, report.Refused = r.Active().Groups, r.Refused()
 	report.Claimed = r.foreignClaims()
 	report.ForeignAddresses, report.Networks = r.ForeignAddresses()
-	report.Unfenced, report.FenceRemoved = !r.Host.options.Enforced, r.Host.Fence.RemovedWithin(fenceUnrest)
+	report.Unfenced, report.FenceRemoved = !r.Host.Gate.Enforced(), r.Host.Gate.RemovedWithin(fenceUnrest)
 	report.Gateways, _ = r.Host.Gateways() // they only help to find mistakes in a specification
 }
 

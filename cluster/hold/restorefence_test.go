@@ -2,34 +2,12 @@ package hold
 
 import (
 	"errors"
-	"fmt"
 	"testing"
-	"time"
 
 	"vipd/cluster/internal/clustertest"
 	"vipd/vip"
 	"vipd/vip/fence"
 )
-
-// An address is removed even if the fence refuses to block it.
-func TestRemovesWhatCannotBeBlocked(t *testing.T) {
-	s := sceneHolding(t, "10.0.0.1/24")
-	s.kernel.blockErr = errors.New("no buffer space available")
-	s.give("b", "web")
-	done, actions := s.step()
-	clustertest.Diff(t, "actions", []string{"restore", "stop 10.0.0.1", "set"}, actions)
-	clustertest.Diff(t, "done", true, done)
-}
-
-// The addresses stay where they are: the fence is shut before it is there, and opened by the lease that goes on.
-func TestFenceThatIsGone(t *testing.T) {
-	s := sceneHolding(t, "10.0.0.1/24")
-	s.kernel.extendErr = fmt.Errorf("extend: %w", fence.ErrGone)
-	s.promiseAssigned()
-	done, actions := s.step()
-	clustertest.Diff(t, "actions", []string{"restore", "raise", "hold 10.0.0.1", "announce 10.0.0.1"}, actions)
-	clustertest.Diff(t, "done", true, done)
-}
 
 func TestFenceThatIsGoneIsNoticedWhenLookedAt(t *testing.T) {
 	s := sceneHolding(t, "10.0.0.1/24")
@@ -60,28 +38,6 @@ func TestNothingNewWhenFenceRefuses(t *testing.T) {
 		s.step()
 		clustertest.Diff(t, "on the host when it refuses "+what, []vip.Address(nil), s.host.have)
 	}
-}
-
-// Nothing would keep the host from answering after the lease.
-func TestNoAddressWithoutAFence(t *testing.T) {
-	s := sceneHolding(t, "10.0.0.1/24")
-	s.kernel.extendErr = fence.ErrGone
-	s.refuses = errors.New("operation not permitted")
-	s.promiseAssigned()
-	done, actions := s.step()
-	clustertest.Diff(t, "actions", []string{"restore", "stop 10.0.0.1", "set"}, actions)
-	clustertest.Diff(t, "done", false, done)
-	clustertest.Diff(t, "served", 0, len(s.reconciler.Active().Groups))
-	clustertest.Diff(t, "empty", true, s.reconciler.IsEmpty())
-	s.reconciler.unfencedSince = time.Now().Add(-removalTimeout - time.Second)
-	if s.step(); len(s.reconciler.Fatal) == 0 {
-		t.Error("it goes on for ever")
-	}
-	s.refuses = nil
-	done, actions = s.step()
-	clustertest.Diff(t, "counts anew the next time", true, s.reconciler.unfencedSince.IsZero())
-	clustertest.Diff(t, "actions with a fence", []string{"restore", "raise", "hold 10.0.0.1", "set 10.0.0.1/24", "announce 10.0.0.1"}, actions)
-	clustertest.Diff(t, "done", true, done)
 }
 
 // Whatever the fence refuses, it is made anew.

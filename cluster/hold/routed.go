@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"vipd/cluster/health"
+	"vipd/cluster/lease"
 	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 	"vipd/cluster/state"
@@ -15,21 +16,21 @@ import (
 // may always announce its routes, because it may reach the other members by them.
 type RoutedLease struct {
 	health.Base
-	fence     *Fence
+	fence     *lease.Gate
 	addresses *Reconciler
 	kernel    machine.Kernel
 	wake      chan struct{}
 }
 
 // NewRoutedLease returns a RoutedLease. It starts nothing.
-func NewRoutedLease(b health.Base, fence *Fence, addresses *Reconciler, kernel machine.Kernel) *RoutedLease {
+func NewRoutedLease(b health.Base, fence *lease.Gate, addresses *Reconciler, kernel machine.Kernel) *RoutedLease {
 	return &RoutedLease{Base: b, fence: fence, addresses: addresses, kernel: kernel, wake: loop.Subscribe(b.Raft.Commits().Later(), &addresses.Changed)}
 }
 
 // Run renews the permission until ctx ends. Then the routing daemon may announce without limit, unless the addresses stay for
 // a restart.
 func (r *RoutedLease) Run(ctx context.Context) error {
-	if _, none := r.fence.Kernel.(noFence); none {
+	if !r.fence.Enforced() {
 		return nil
 	}
 	limited := true // perhaps by the previous process
@@ -58,7 +59,7 @@ func (r *RoutedLease) Run(ctx context.Context) error {
 func (r *RoutedLease) left(view *state.State) time.Duration {
 	for name := range r.addresses.Active().Groups {
 		if g := view.Groups[name]; g != nil && g.Routed {
-			return r.fence.HeldUntil().Sub(r.Clock.Now())
+			return r.fence.Deadline().Sub(r.Clock.Now())
 		}
 	}
 	return view.Profile.Lease

@@ -7,6 +7,7 @@ import (
 
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/internal/parttest"
+	"vipd/cluster/lease"
 	"vipd/cluster/machine"
 )
 
@@ -30,7 +31,7 @@ func TestRoutedLease(t *testing.T) {
 	b := parttest.Base(view)
 	kernel := limitedKernel{limits: make(chan time.Duration)}
 	addresses := &Reconciler{}
-	fence := NewFence(b.Clock, &clustertest.KernelFence{}, b.Log)
+	fence := lease.NewGate(b.Clock, &clustertest.KernelFence{}, b.Log)
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan error)
 	go func() { ended <- NewRoutedLease(b, fence, addresses, kernel).Run(ctx) }()
@@ -43,7 +44,7 @@ func TestRoutedLease(t *testing.T) {
 	if got := next(); got != routed.Profile.Lease {
 		t.Errorf("without addresses, the limit is %v", got)
 	}
-	fence.SetUntil(b.Clock.Now().Add(time.Hour))
+	fence.SetDeadline(b.Clock.Now().Add(time.Hour))
 	addresses.mu.Lock()
 	addresses.active = ActiveGroups{Groups: map[string]uint64{"web": 1}}
 	addresses.mu.Unlock()

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"vipd/cluster/health"
+	"vipd/cluster/lease"
 	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 	"vipd/vrrp"
@@ -23,8 +24,8 @@ import (
 type RouterManager struct {
 	health.Base
 	Changed    loop.Topic // a router became master, or stopped being it
-	fence      *Fence
-	keeper     *Keeper
+	fence      *lease.Gate
+	keeper     Keeper
 	network    machine.Network
 	wake       chan struct{} // a deadline may have changed
 	readers    sync.WaitGroup
@@ -43,7 +44,7 @@ type RouterManager struct {
 }
 
 // NewRouterManager returns a RouterManager without routers. It starts nothing.
-func NewRouterManager(b health.Base, fence *Fence, keeper *Keeper, network machine.Network) *RouterManager {
+func NewRouterManager(b health.Base, fence *lease.Gate, keeper Keeper, network machine.Network) *RouterManager {
 	return &RouterManager{
 		Base: b, fence: fence, keeper: keeper, network: network, wake: make(chan struct{}, 1), routers: map[string]*router{}, vmacs: map[string]vrrp.VirtualMAC{},
 		sources: map[routerNetwork]netip.Addr{}, problems: map[string]problem{}, mismatches: rate.Sometimes{Interval: 10 * time.Second},

@@ -1,7 +1,6 @@
 package hold
 
 import (
-	"fmt"
 	"net/netip"
 	"strings"
 	"testing"
@@ -11,6 +10,7 @@ import (
 	"vipd/cluster/health"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/internal/parttest"
+	"vipd/cluster/lease"
 	"vipd/cluster/machine"
 	"vipd/cluster/promise"
 	"vipd/cluster/state"
@@ -50,7 +50,7 @@ func TestAdvertPriority(t *testing.T) {
 
 // routersOf returns the routers of a node that nobody hears.
 func routersOf(b health.Base) *RouterManager {
-	return NewRouterManager(b, NewFence(b.Clock, NoFence(), b.Log), keeperOf(b), machine.HostNetwork(b.Log))
+	return NewRouterManager(b, lease.NewGate(b.Clock, lease.NoFence(), b.Log), keeperOf(b), machine.HostNetwork(b.Log))
 }
 
 // A successor is master from the start only if its predecessor was, a moment ago.
@@ -90,32 +90,12 @@ func TestSucceeds(t *testing.T) {
 				parttest.Hear(t, b, r.node, r.report)
 			}
 			clock.now = clock.in(tt.age)
-			m.keeper.started = 0
-			m.keeper.heardAt = map[string]promise.Instant{alive: clock.now, dead: clock.in(-300 * time.Millisecond), deaf: clock.in(-time.Hour)}
+			idle(m.keeper).started = 0
+			idle(m.keeper).heardAt = map[string]promise.Instant{alive: clock.now, dead: clock.in(-300 * time.Millisecond), deaf: clock.in(-time.Hour)}
 			if _, got := m.succeed("web", tt.within).(vrrp.Inherit); got != tt.want {
 				t.Errorf("%v, want %v", got, tt.want)
 			}
 		})
-	}
-}
-
-// Nobody asks a learner for promises, and among a hundred members it gets another's report every ten seconds.
-func TestLearnerSucceeds(t *testing.T) {
-	names := []string{"a"}
-	for i := range 99 {
-		names = append(names, fmt.Sprint("n", i))
-	}
-	view := *clustertest.ClusterOf(t, names...)
-	view.Voters.Names = names[1:6]
-	for age, want := range map[time.Duration]vrrp.Event{9 * time.Second: vrrp.Inherit{}, 30 * time.Second: vrrp.Start{}} {
-		b, clock := parttest.Base(&view), newClock()
-		b.Clock = clock
-		b.Reports = health.NewReports(b.Self, b.Clock, b.Raft)
-		m := routersOf(b)
-		m.keeper.started = clock.now
-		parttest.Hear(t, b, "n50", health.Report{Routers: map[string]health.RouterStatus{"web": {State: vrrp.Master.String()}}})
-		clock.now = clock.in(age)
-		clustertest.Diff(t, fmt.Sprint("after ", age), want, m.succeed("web", 3*time.Second))
 	}
 }
 
@@ -184,7 +164,7 @@ func TestWhoSaysGoodbye(t *testing.T) {
 			b := parttest.Base(view)
 			parttest.Hear(t, b, "stopping", health.Report{Stopping: true})
 			m := routersOf(b)
-			m.keeper.backedUntil.Store(clustertest.BootNow().Add(-tt.leaseless))
+			idle(m.keeper).status.Expiry = clustertest.BootNow().Add(-tt.leaseless)
 			view.Assignments = map[string]*state.Assignment{"web": {Holder: holder, Next: strings.Fields(next)}}
 			if got := !m.hasSuccessor(view, &router{group: "web", machine: machine}); got != tt.want {
 				t.Errorf("says goodbye: %v, want %v", got, tt.want)

@@ -60,11 +60,11 @@ func (m *RouterManager) hasSuccessor(view *state.State, r *router) bool {
 	switch {
 	case r.withoutLease:
 		return m.Raft.HasLeader()
-	case a != nil && a.Holder == m.Self.Node && m.keeper.OutOfTouchFor() > 0:
+	case a != nil && a.Holder == m.Self.Node && m.keeper.SinceLeaseExpiry() > 0:
 		// The lease is over, and it is not known whether a majority is left. If so, the next holder advertises about now. After a
 		// goodbye the peers wait only for a part of the interval, so with short intervals they might notice that failover, and a
 		// goodbye would save little. A node that was held up may have been succeeded long ago.
-		return r.machine.Config().Interval < view.Profile.Lease || m.keeper.OutOfTouchFor() > view.Profile.Lease
+		return r.machine.Config().Interval < view.Profile.Lease || m.keeper.SinceLeaseExpiry() > view.Profile.Lease
 	}
 	goesOn := func(node string) bool { return node != "" && !m.Reports.IsStopping(node) }
 	return a != nil && (goesOn(a.Holder) || slices.ContainsFunc(a.Next, goesOn))
@@ -118,7 +118,7 @@ func (m *RouterManager) succeed(group string, within time.Duration) vrrp.Event {
 	last, known := m.Reports.LastRouter(group)
 	silence := m.Clock.Now().Sub(last.At)
 	if known && !last.Ended {
-		silence = min(silence, m.keeper.SilentFor(last.Node))
+		silence = min(silence, m.keeper.SinceLastRenewal(last.Node))
 	}
 	if !known || silence >= within {
 		return vrrp.Start{}
@@ -130,7 +130,7 @@ func (m *RouterManager) succeed(group string, within time.Duration) vrrp.Event {
 // waits from the last sign of that node on, as if it had been an advert.
 func (m *RouterManager) miss(group string, wait time.Duration) vrrp.Event {
 	last, known := m.Reports.LastRouter(group)
-	silence := m.keeper.SilentFor(last.Node)
+	silence := m.keeper.SinceLastRenewal(last.Node)
 	if !known || last.Node == m.Self.Node || silence >= wait {
 		return vrrp.Start{}
 	}

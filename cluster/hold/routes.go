@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"vipd/cluster/health"
+	"vipd/cluster/lease"
 	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 	"vipd/vip/iproute"
@@ -28,7 +29,7 @@ const (
 // after the address reconciler, in a goroutine of its own: no other node waits for routes.
 type RouteReconciler struct {
 	health.Base
-	fence  *Fence
+	fence  *lease.Gate
 	kernel machine.Kernel
 	wake   chan struct{}
 
@@ -39,7 +40,7 @@ type RouteReconciler struct {
 }
 
 // NewRouteReconciler returns a RouteReconciler that has changed nothing yet.
-func NewRouteReconciler(b health.Base, fence *Fence, kernel machine.Kernel) *RouteReconciler {
+func NewRouteReconciler(b health.Base, fence *lease.Gate, kernel machine.Kernel) *RouteReconciler {
 	return &RouteReconciler{Base: b, fence: fence, kernel: kernel, wake: loop.Subscribe(b.Raft.Commits().Later())}
 }
 

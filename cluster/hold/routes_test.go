@@ -12,6 +12,7 @@ import (
 	"vipd/cluster/health"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/internal/parttest"
+	"vipd/cluster/lease"
 	"vipd/cluster/machine"
 	"vipd/vip"
 	"vipd/vip/iproute"
@@ -64,7 +65,7 @@ func TestRoutesFollowTheAddresses(t *testing.T) {
 	view = clustertest.Grow(t, view, clustertest.Groups(web, db))
 
 	b, router := parttest.Base(view), &fakeRouter{refuses: map[string]bool{"10.9.0.0/16 dev eth0": true}}
-	p := NewRouteReconciler(b, NewFence(b.Clock, &clustertest.KernelFence{}, b.Log), router)
+	p := NewRouteReconciler(b, lease.NewGate(b.Clock, &clustertest.KernelFence{}, b.Log), router)
 	ctx, end := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- p.Run(ctx) }()

@@ -6,18 +6,19 @@ import (
 	"time"
 
 	"vipd/cluster/health"
+	"vipd/cluster/lease"
 	"vipd/cluster/promise"
 	"vipd/cluster/state"
 )
 
 // takeover is what this node knows of a group that it has in full.
 type takeover struct {
-	serial     uint64          // of the assignment by which it has the group
-	at         promise.Instant // since when it has it
-	gap        time.Duration   // for how long at most nobody answered before
-	outage     health.Absence  // in which there was no majority, so that gap is unknown; zero: there was one
-	recorded   uint64          // serial by which the history has it
-	superseded promise.Instant // since when the log names another holder by a newer decision; 0: it does not
+	serial     uint64           // of the assignment by which it has the group
+	at         promise.Instant  // since when it has it
+	gap        time.Duration    // for how long at most nobody answered before
+	outage     lease.QuorumLoss // in which there was no majority, so that gap is unknown; zero: there was one
+	recorded   uint64           // serial by which the history has it
+	superseded promise.Instant  // since when the log names another holder by a newer decision; 0: it does not
 }
 
 // noteTakeovers notes which groups are here in full. It returns the takeovers that the log has and the history does not have
@@ -49,7 +50,7 @@ func (r *Reconciler) noteTakeovers(view *state.State, allocation state.Allocatio
 					t.gap = now.Sub(since)
 				}
 			case a.Holder != "" && a.Holder != r.Self.Node:
-				t.gap = r.Keeper.UnansweredFor(a.Holder)
+				t.gap = r.Keeper.MaxDowntime(a.Holder)
 			}
 			if a.Holder != r.Self.Node || a.Reason.Cause.IsNodeFailure() || hadIt(view, a) {
 				t.outage = r.outage(h.Group, view.Profile.Lease)
@@ -61,7 +62,7 @@ func (r *Reconciler) noteTakeovers(view *state.State, allocation state.Allocatio
 			t.serial, t.superseded = a.Generation, 0
 			if t.recorded != a.Generation {
 				fresh = append(fresh, health.Takeover{Group: h.Group, Generation: a.Generation, At: t.at, Gap: t.gap, After: t.outage})
-				t.recorded, t.gap, t.outage = a.Generation, 0, health.Absence{}
+				t.recorded, t.gap, t.outage = a.Generation, 0, lease.QuorumLoss{}
 			}
 		case a.Generation != t.serial && t.superseded == 0:
 			t.superseded = now
@@ -121,11 +122,11 @@ func whyItCame(t *takeover, a *state.Assignment) state.Reason {
 
 // outage returns the time without a majority that this node has just had, if nobody has held a group since. Then no other
 // node had a majority either: otherwise the group would be there, and not come here now.
-func (r *Reconciler) outage(group string, lease time.Duration) health.Absence {
-	if back := r.Keeper.Absence(); back.OverSince(r.Clock.Now(), 2*lease+settling) && !r.Reports.HasHeld(group, back.Until) {
+func (r *Reconciler) outage(group string, length time.Duration) lease.QuorumLoss {
+	if back := r.Keeper.Status().LastLoss; back.EndedWithin(r.Clock.Now(), 2*length+settling) && !r.Reports.HasHeld(group, back.Until) {
 		return back
 	}
-	return health.Absence{}
+	return lease.QuorumLoss{}
 }
 
 // settling is how long it takes to elect a leader, and to have it choose the holders, after a majority is back.

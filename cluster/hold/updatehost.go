@@ -30,7 +30,7 @@ type change struct {
 // refused. Then no address is added, but unwanted ones are still removed.
 func (r *Reconciler) updateHost(held []state.Holding) (c change, ok bool) {
 	want := addressesOf(held)
-	fresh, ok := r.Host.Fence.Pass(IPs(want))
+	fresh, ok := r.Host.Gate.Pass(IPs(want))
 	if !ok {
 		want = without(want, without(want, r.permitted))
 	}
@@ -40,7 +40,7 @@ func (r *Reconciler) updateHost(held []state.Holding) (c change, ok bool) {
 	c.out, c.err = r.setAddresses(want)
 	r.announce(toAnnounce(among(want, slices.Concat(fresh, IPs(c.leaving))), c.out)) // a link-local address may stay on another link
 	onHost := append(slices.Clone(want), present(c.leaving, c.out, c.err)...)
-	r.Keeper.OffHost(IPs(onHost))
+	r.Keeper.ConfirmRemoved(IPs(onHost))
 	r.mu.Lock()
 	r.onHost = onHost
 	r.mu.Unlock()
@@ -53,9 +53,9 @@ func (r *Reconciler) updateHost(held []state.Holding) (c change, ok bool) {
 // noteUsed tells the keeper which addresses this host answers for that nobody had before. Some groups take such addresses
 // without asking the network, and then later holders need not ask either.
 func (r *Reconciler) noteUsed(fresh []netip.Addr, out vip.Outcome) {
-	promised := r.Host.Fence.Promised()
+	promised := r.Host.Gate.Granted()
 	if used := slices.DeleteFunc(fresh, func(ip netip.Addr) bool { return !promised[ip] || !out.Has(ip) }); len(used) > 0 {
-		r.Keeper.Free(used)
+		r.Keeper.MarkUsed(used)
 	}
 }
 

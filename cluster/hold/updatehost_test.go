@@ -122,7 +122,7 @@ func TestNobodyAsksForWhatIsHeld(t *testing.T) {
 	s.commit(clustertest.Give(s.raft.View(), "a", "web"))
 	ip := g.IPs()[0]
 	s.promise(ip.String())
-	s.fence.Promise([]promise.Open{{Address: ip, Vacant: true}})
+	s.fence.Grant([]promise.Acquire{{Address: ip, Vacant: true}})
 	s.step()
 	g.Probe = true
 	s.commit(clustertest.Groups(g))

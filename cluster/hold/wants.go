@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"vipd/cluster/lease"
 	"vipd/cluster/placement"
 	"vipd/cluster/promise"
 	"vipd/cluster/state"
@@ -29,7 +30,7 @@ func (r *Reconciler) wants(view *state.State, groups map[string]*state.Group, pr
 		r.learnAddresses(view, now)
 	}
 	r.wantsMore = false
-	regained := r.Keeper.Regained()
+	regained := r.Keeper.Status().AcquiredAt
 	parts := r.parts
 	r.parts = map[string]part{}
 	wants := make([]promise.Want, 0, len(groups))
@@ -42,12 +43,12 @@ func (r *Reconciler) wants(view *state.State, groups map[string]*state.Group, pr
 			rank = promise.None
 		}
 		for _, address := range g.Addresses {
-			want := promise.Want{Address: address.Prefix.Addr(), Line: a.Generation, Rank: rank}
+			want := promise.Want{Address: address.Prefix.Addr(), Generation: a.Generation, Rank: rank}
 			switch {
 			case r.isDead(address.Interface):
-				want.Line, want.Rank = 0, promise.None // nobody could reach it here; a link-local one is decided by its other links
+				want.Generation, want.Rank = 0, promise.None // nobody could reach it here; a link-local one is decided by its other links
 			case rank > 0 && now.Sub(max(r.known[address], regained)) < view.Profile.Lease:
-				want.Rank, r.wantsMore = promise.Leave, regained != never
+				want.Rank, r.wantsMore = promise.Leave, regained != lease.Never
 			}
 			wants = append(wants, want)
 		}
@@ -140,7 +141,7 @@ func oneEach(wants []promise.Want) []promise.Want {
 		return wants
 	}
 	slices.SortStableFunc(wants, func(a, b promise.Want) int {
-		return cmp.Or(a.Address.Compare(b.Address), cmp.Compare(b.Line, a.Line))
+		return cmp.Or(a.Address.Compare(b.Address), cmp.Compare(b.Generation, a.Generation))
 	})
 	return slices.CompactFunc(wants, func(a, b promise.Want) bool { return a.Address == b.Address })
 }

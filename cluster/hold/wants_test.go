@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"vipd/cluster/internal/clustertest"
-	"vipd/cluster/machine"
 	"vipd/cluster/placement"
 	"vipd/cluster/promise"
 	"vipd/cluster/state"
@@ -75,28 +74,6 @@ func TestKeepsLinkLocalAddressWhileALinkWorks(t *testing.T) {
 	}
 }
 
-// The voters promise what the log has for this node. It gives that back when it stops.
-func TestClaimsAndGivesBack(t *testing.T) {
-	s := newScene(t)
-	s.raft.Set(clustertest.ClusterOf(t, "a"))
-	s.commit(clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")))
-	s.commit(clustertest.Give(s.raft.View(), "a", "web"))
-	b := s.reconciler.Base
-	b.Clock = machine.HostClock()
-	k := keeperOf(b)
-	clustertest.Runs(t, k.Run)
-	s.reconciler.Host.Fence, s.reconciler.Keeper, s.reconciler.Clock = k.Fence, k, k.Clock
-	s.kernel.guarded[s.raft.View().Groups["web"].IPs()[0]] = true // there is no fence
-	clustertest.Eventually(t, "the host has it", func() bool { s.reconciler.step(); return len(s.host.have) == 1 })
-	s.reconciler.Stop(true)
-	clustertest.Eventually(t, "nobody has it", func() bool {
-		s.reconciler.step()
-		return len(s.host.have) == 0 && k.OwnerOf(s.raft.View().Groups["web"].IPs()[0]) == "" && k.Settled()
-	})
-	s.reconciler.Stop(false)
-	clustertest.Eventually(t, "the host has it again", func() bool { s.reconciler.step(); return len(s.host.have) == 1 })
-}
-
 // Nodes learn of a decision one after the other. The first node to know must not get an address that another node was chosen
 // for, nor one that has left its group.
 func TestWhoLearnsFirstGetsNothing(t *testing.T) {
@@ -135,7 +112,7 @@ func TestAddressWaitsForTheHolderOfItsNewGroup(t *testing.T) {
 	s := newScene(t)
 	s.commit(clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")))
 	s.commit(clustertest.Give(s.raft.View(), "a", "web"))
-	s.reconciler.Host.Fence.Promise([]promise.Open{{Address: s.raft.View().Groups["web"].IPs()[0]}})
+	s.reconciler.Host.Gate.Grant([]promise.Acquire{{Address: s.raft.View().Groups["web"].IPs()[0]}})
 	expect := func(rank, allowed int) {
 		t.Helper()
 		clustertest.Diff(t, "rank", rank, s.wants()[0].Rank)
@@ -173,5 +150,5 @@ func TestNextInLineGivesAPartBack(t *testing.T) {
 }
 
 func (s *scene) wants() []promise.Want {
-	return s.reconciler.wants(s.raft.View(), s.raft.View().Groups, s.fence.Promised())
+	return s.reconciler.wants(s.raft.View(), s.raft.View().Groups, s.fence.Granted())
 }

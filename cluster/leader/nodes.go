@@ -2,7 +2,7 @@ package leader
 
 import (
 	"vipd/cluster/health"
-	"vipd/cluster/hold"
+	"vipd/cluster/lease"
 	"vipd/cluster/machine"
 	"vipd/cluster/placement"
 	"vipd/cluster/state"
@@ -13,7 +13,7 @@ type Nodes struct {
 	Self    state.Identity
 	Clock   machine.Clock
 	Reports *health.Reports
-	Lease   *hold.Keeper
+	Lease   *lease.Manager
 }
 
 // Failed returns the running processes that a quorum of voters no longer hears from.
@@ -22,11 +22,11 @@ type Nodes struct {
 // the whole network, their first reports still say that nobody is reachable.
 func (n Nodes) Failed(view *state.State) []state.Process {
 	var udp health.Connectivity
-	if n.Clock.Now().Sub(n.Lease.Regained()) > view.Profile.Lease {
+	if n.Clock.Now().Sub(n.Lease.Status().AcquiredAt) > view.Profile.Lease {
 		udp = n.Reports.UDPUnreachable(view)
 	}
 	self := state.Process{Node: n.Self.Node, Incarnation: n.Self.Incarnation}
-	return failedProcesses(view, self, n.Lease.SilentFor, udp)
+	return failedProcesses(view, self, n.Lease.SinceLastRenewal, udp)
 }
 
 // Health returns the health of all nodes.
@@ -39,7 +39,7 @@ func (n Nodes) HealthIf(view *state.State, change func(node string, report *heal
 	overdue := 2 * view.Profile.Renew // a single lost renewal is retried sooner
 	listening := n.Lease.VoterLongerThan(overdue)
 	suspect := func(node string) string {
-		if listening && n.Lease.SilentFor(node) > overdue {
+		if listening && n.Lease.SinceLastRenewal(node) > overdue {
 			return "it has missed lease renewals"
 		}
 		return ""

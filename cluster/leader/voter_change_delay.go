@@ -32,5 +32,5 @@ func (d *voterChangeDelay) Restart(now promise.Instant) { d.since = now }
 // maxLease is the longest lease that any node may still be using. It can exceed the current profile's lease, because a
 // node that missed a profile change still uses the old one.
 func (d *voterChangeDelay) Over(now promise.Instant, maxLease, margin time.Duration) bool {
-	return d.leading && !now.Before(d.since.Add(promise.Timing{Margin: margin}.Promise(maxLease)))
+	return d.leading && !now.Before(d.since.Add(promise.Timing{Margin: margin}.PromiseDuration(maxLease)))
 }

@@ -15,6 +15,7 @@ import (
 	"vipd/cluster/health"
 	"vipd/cluster/hold"
 	"vipd/cluster/leader"
+	"vipd/cluster/lease"
 	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 	"vipd/cluster/membership"
@@ -43,8 +44,8 @@ type Member struct {
 	Gossip   *mesh.Gossip
 	Peers    *mesh.Peers
 	Raft     *consensus.Node
-	host     *hold.Host
-	Fence    *hold.Fence // of host
+	host     *lease.Host
+	Fence    *lease.Gate // of host
 
 	hadState   bool // the stores were not empty when they were opened
 	Membership *membership.Verifier
@@ -52,7 +53,7 @@ type Member struct {
 	Joiner     *membership.Joiner
 
 	Reports     *health.Reports
-	Keeper      *hold.Keeper
+	Keeper      *lease.Manager
 	addresses   *hold.Reconciler
 	registrar   *hold.Registrar
 	Reporter    *health.Reporter
@@ -97,11 +98,11 @@ func Open(o Options, id storage.Identity, founding *state.Profile) (*Member, err
 		fatal:    loop.NewFatal(),
 	}
 	var err error
-	m.host, err = hold.OpenHost(hold.HostOptions{Clock: m.Clock, Log: m.Log, Kernel: o.Kernel, Dir: o.Dir, Enforced: o.Fence})
+	m.host, err = lease.OpenHost(lease.HostOptions{Clock: m.Clock, Log: m.Log, Kernel: o.Kernel, Dir: o.Dir, Enforced: o.Fence})
 	if err != nil {
 		return nil, err
 	}
-	m.Fence = m.host.Fence
+	m.Fence = m.host.Gate
 	for _, open := range []func() error{m.openStores, m.openGossip, m.openKeyring, m.openPort, m.openRaft, m.openParts, m.startNetwork} {
 		if err := open(); err != nil {
 			return nil, errors.Join(err, m.close(true)) // the caller may try again

@@ -14,7 +14,7 @@ func (m *Member) HasLease() bool {
 	if m == nil {
 		return false
 	}
-	return m.Keeper.InTouch()
+	return m.Keeper.HasLease()
 }
 
 // WaitLease waits until a majority of the voters answers this node, and the cluster knows that it runs.

@@ -26,7 +26,7 @@ var keepRelease = flag.String("keep", "", "a version: keep the form of its messa
 // messages are what nodes of several versions, and programs that read `vipctl -o json`, have to understand. A method stands for its
 // parameter and its result.
 var messages = map[string]any{
-	"datagram/ask": promise.AskMessage{}, "datagram/answer": promise.Answer{}, "datagram/voters": promise.SendVoters{},
+	"datagram/ask": promise.RenewMessage{}, "datagram/answer": promise.RenewResponse{}, "datagram/voters": promise.SendVoters{},
 	"datagram/report": promise.ReportMessage{}, "report": health.Report{}, "gossip": mesh.MemberMeta{},
 
 	"join": (*membership.Admitter).Admit, "presence": (*membership.Verifier).Answer, "secret": (*leader.Rotator).Receive,

@@ -9,6 +9,7 @@ import (
 	"vipd/cluster/health"
 	"vipd/cluster/hold"
 	"vipd/cluster/leader"
+	"vipd/cluster/lease"
 	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 	"vipd/cluster/membership"
@@ -52,13 +53,25 @@ func (m *Member) openParts() error {
 	m.Recorder = health.NewRecorder(base, m.Proposer)
 
 	// Which addresses this host may answer for.
-	m.Keeper = hold.NewKeeper(hold.KeeperOptions{
-		Base:    base,
-		Ceiling: m.Stores.Ceiling,
-		Memory:  m.Options.Memory,
-		Boot:    boot,
-		Fence:   m.Fence,
-		Adopted: m.host.Adopted,
+	m.Keeper = lease.NewManager(lease.Options{
+		Self:          m.Self,
+		Clock:         m.Clock,
+		Log:           m.Log,
+		Replica:       m.Raft,
+		Peers:         m.Peers,
+		Gate:          m.Fence,
+		Disk:          m.Stores.Ceiling,
+		RuntimeStore:  m.Options.Memory,
+		BootID:        boot,
+		Adopted:       m.host.Adopted,
+		Fatal:         m.fatal,
+		Metrics:       m.metrics,
+		OnChange:      m.Reports.Outdated.Notify,
+		FallbackDelay: hold.FallbackDelay,
+		LinkProblem: func() string {
+			own, _ := m.Reports.Of(m.Self.Node)
+			return own.LinkProblem()
+		},
 	})
 	m.Fallback = hold.NewFallback(base, m.Fence, m.Keeper)
 
@@ -94,7 +107,7 @@ func (m *Member) openParts() error {
 		Log:              m.Log,
 		Raft:             m.Raft,
 		Reports:          m.Reports,
-		SinceLastRenewal: m.Keeper.SilentFor,
+		SinceLastRenewal: m.Keeper.SinceLastRenewal,
 	})
 	m.scheduler = leader.NewScheduler(leader.SchedulerOptions{Clock: m.Clock, Log: m.Log, Proposer: m.Proposer, Nodes: m.Nodes})
 	m.voters = leader.NewVoterSelection(leader.VoterSelectionOptions{
@@ -152,7 +165,7 @@ func (m *Member) openParts() error {
 	}, m.founding == nil && !m.hadState)
 
 	m.changes = []*loop.Topic{
-		m.Raft.Commits().Later(), m.Raft.Elections(), &m.Reports.Changed, &m.Keeper.Changed, &m.Fallback.Changed, m.addresses.Changed.Later(),
+		m.Raft.Commits().Later(), m.Raft.Elections(), &m.Reports.Changed, m.Keeper.Changes(), &m.Fallback.Changed, m.addresses.Changed.Later(),
 		m.Gossip.Changed, &m.Keyring.Changed, &m.Joiner.Changed,
 	}
 	return nil

@@ -7,13 +7,18 @@ import (
 	"vipd/cluster/health"
 )
 
+// quorumLossReportedFor is how long a node reports a loss of quorum after it has ended.
+const quorumLossReportedFor = 2 * time.Second
+
 // composeReport collects the status of every component into this node's health report. A component whose status has
 // changed wakes the reporter, which then calls this function.
 func (m *Member) composeReport() health.Report {
 	var report health.Report
 
 	// The lease.
-	m.Keeper.AddTo(&report)
+	if loss := m.Keeper.Status().LastLoss; loss.EndedWithin(m.Clock.Now(), quorumLossReportedFor) {
+		report.QuorumLostFor = loss.Duration()
+	}
 
 	// Virtual routers.
 	m.Routers.AddTo(&report)

@@ -41,7 +41,7 @@ func (m *Member) handOver(ctx context.Context, progress api.Progress) error {
 	m.addresses.Stop(true)
 	m.Reporter.SetStopping(true)
 	// Without a majority nobody takes the addresses over, and their promises end by themselves.
-	for !m.addresses.IsEmpty() || m.HasLease() && !m.Keeper.Settled() {
+	for !m.addresses.IsEmpty() || m.HasLease() && !m.Keeper.Status().Settled {
 		if !loop.Sleep(ctx, time.Millisecond) {
 			return fmt.Errorf("give the addresses back: %w", ctx.Err())
 		}
@@ -62,7 +62,7 @@ func (m *Member) tellOfStop(ctx context.Context, progress api.Progress) error {
 	defer cancel()
 	go func() {
 		defer cancel()
-		_ = loop.Await(ctx, func() (bool, error) { return !m.HasLease(), nil }, &m.Keeper.Changed)
+		_ = loop.Await(ctx, func() (bool, error) { return !m.HasLease(), nil }, m.Keeper.Changes())
 	}()
 	me := state.Process{Node: m.Self.Node, Incarnation: m.Self.Incarnation}
 	result, err := m.Proposer.Propose(ctx, state.Command{At: time.Now(), By: m.Self.Node, Ended: &state.Ended{Processes: []state.Process{me}}})
@@ -82,7 +82,7 @@ func (m *Member) tellOfStop(ctx context.Context, progress api.Progress) error {
 const stopLimit = 5 * time.Second
 
 // addressesMayStay reports whether the addresses may stay on the host when this process ends.
-func (m *Member) addressesMayStay() bool { return m.Keeper.RequestedUntil() != 0 && m.Fence.IsOpen() }
+func (m *Member) addressesMayStay() bool { return m.Keeper.ExtendedUntil() != 0 && m.Fence.IsOpen() }
 
 // stopForRestart stops a process whose addresses stay. It hands over the leadership only.
 func (m *Member) stopForRestart(life context.Context) {
@@ -115,7 +115,7 @@ func (m *Member) saveRestartHold() error {
 	if m.Keeper.WasSuspended() {
 		return errors.New("keep the addresses for a restart: the machine was suspended")
 	}
-	promises, err := json.Marshal(m.Keeper.Promises())
+	promises, err := json.Marshal(m.Keeper.ClientState())
 	if err != nil {
 		return fmt.Errorf("keep the addresses for a restart: %w", err)
 	}

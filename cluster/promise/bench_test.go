@@ -8,8 +8,8 @@ import (
 
 // A member that holds 1000 addresses, and a voter that promises them, are at rest: nothing but renewals.
 func BenchmarkThousandAddressesAtRest(b *testing.B) {
-	now := Instant(1).Add(lan.Promise(lan.Lease))
-	m := NewMember(7, 0, lan)
+	now := Instant(1).Add(lan.PromiseDuration(lan.Lease))
+	m := NewClient(7, 0, lan)
 	voters, voted := VotersCommitted{Index: 1}, map[string]*Voter{}
 	for i := range 3 {
 		name := fmt.Sprint("n", i)
@@ -19,12 +19,12 @@ func BenchmarkThousandAddressesAtRest(b *testing.B) {
 		v.Step(now, Batch[VoterEvent]{voters, Tick{}})
 	}
 	// renew has the member and the voters talk until all is said.
-	renew := func(ev MemberEvent) {
-		for queue := []MemberEvent{ev}; len(queue) > 0; queue = queue[1:] {
+	renew := func(ev ClientEvent) {
+		for queue := []ClientEvent{ev}; len(queue) > 0; queue = queue[1:] {
 			for _, action := range m.Step(now, queue[0]) {
-				if ask, ok := action.(SendAsk); ok {
-					for _, answer := range voted[ask.To].Step(now, ask.Ask) {
-						if a, ok := answer.(Answer); ok {
+				if ask, ok := action.(SendRequest); ok {
+					for _, answer := range voted[ask.To].Step(now, ask.Request) {
+						if a, ok := answer.(RenewResponse); ok {
 							queue = append(queue, a)
 						}
 					}
@@ -34,9 +34,9 @@ func BenchmarkThousandAddressesAtRest(b *testing.B) {
 	}
 	renew(voters)
 	for i := range 1000 {
-		renew(Want{Address: netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)}), Line: 1})
+		renew(Want{Address: netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)}), Generation: 1})
 	}
-	if len(voted["n0"].owners) != 1000 || m.until == 0 {
+	if len(voted["n0"].owners) != 1000 || m.deadline == 0 {
 		b.Fatal("the member does not hold all addresses")
 	}
 	b.Run("interval", func(b *testing.B) { // a Tick and three Answers; three Asks
@@ -53,7 +53,7 @@ func BenchmarkThousandAddressesAtRest(b *testing.B) {
 	b.Run("voter", func(b *testing.B) {
 		v := voted["n0"]
 		s := v.sessions[7]
-		ask := Ask{Run: 7, Session: s.number, Number: s.asked, Lease: lan.Lease, Voters: 1, Heard: s.heard}
+		ask := RenewRequest{LeaseID: 7, Session: s.number, Number: s.lastRequest, Lease: lan.Lease, ConfigIndex: 1, GrantsAcked: s.grantsAcked}
 		for b.Loop() {
 			ask.Number++
 			v.Step(now, ask)
@@ -64,20 +64,20 @@ func BenchmarkThousandAddressesAtRest(b *testing.B) {
 // A voter that was cut off hears again from a hundred members, five of which claim each of a thousand addresses.
 func BenchmarkVoterComesBack(b *testing.B) {
 	const members, addresses, inLine = 100, 1000, 5
-	claims := map[Run][]Claim{}
+	claims := map[LeaseID][]Claim{}
 	for i := range addresses * inLine {
-		run := Run(1 + i%members)
-		claims[run] = append(claims[run], Claim{Address: netip.AddrFrom4([4]byte{10, 0, byte(i / inLine >> 8), byte(i / inLine)}), Number: 1, Line: 1, Rank: i % inLine})
+		run := LeaseID(1 + i%members)
+		claims[run] = append(claims[run], Claim{Address: netip.AddrFrom4([4]byte{10, 0, byte(i / inLine >> 8), byte(i / inLine)}), Number: 1, Generation: 1, Rank: i % inLine})
 	}
-	now := Instant(1).Add(lan.Promise(lan.Lease))
+	now := Instant(1).Add(lan.PromiseDuration(lan.Lease))
 	for b.Loop() {
 		v := NewVoter("n0", 1, 1, lan, lan.Lease)
 		v.Step(now, Tick{})
 		for run := range claims {
-			v.Step(now, Ask{Run: run, Number: 1})
+			v.Step(now, RenewRequest{LeaseID: run, Number: 1})
 		}
 		for run, list := range claims {
-			v.Step(now, Ask{Run: run, Session: v.sessions[run].number, Number: 2, Lease: lan.Lease, Claims: Changes[Claim]{Upto: 1, List: list}})
+			v.Step(now, RenewRequest{LeaseID: run, Session: v.sessions[run].number, Number: 2, Lease: lan.Lease, Claims: Changes[Claim]{Upto: 1, List: list}})
 		}
 		if len(v.owners) != addresses {
 			b.Fatal("the voter does not promise all addresses")

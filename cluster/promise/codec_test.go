@@ -13,8 +13,8 @@ import (
 // domain is a set of numbers that are compared with each other. There are at most 3 runs, and at most 3 voters.
 type domain int
 
-func asksOf(r Run) domain         { return domain(r) }
-func claimsOf(r Run) domain       { return domain(3 + r) }
+func asksOf(r LeaseID) domain     { return domain(r) }
+func claimsOf(r LeaseID) domain   { return domain(3 + r) }
 func sessionsOf(voter int) domain { return domain(7 + voter) }
 
 const domains = 10
@@ -130,7 +130,7 @@ func (c *stateCodec) name(d domain, n *uint64) {
 }
 
 // applied says up to where claims are known. It only counts whether there are newer ones.
-func (c *stateCodec) applied(s *state, r Run, n *uint64) {
+func (c *stateCodec) applied(s *state, r LeaseID, n *uint64) {
 	if c.reading {
 		*n = uint64(c.small(0))
 		return
@@ -196,13 +196,13 @@ func (c *stateCodec) counted(end *Instant, idle bool) {
 }
 
 // former is a process that plays no part any more when it has left no trace.
-func (c *stateCodec) former(r *Run) {
+func (c *stateCodec) former(r *LeaseID) {
 	n := int(*r)
 	if !c.other {
 		n = 0
 	}
 	if n = c.small(n); c.reading {
-		*r = Run(n)
+		*r = LeaseID(n)
 	}
 }
 
@@ -217,17 +217,17 @@ func (c *stateCodec) committed(v *VotersCommitted) {
 
 func (c *stateCodec) place(claim *Claim) {
 	claim.Address = x1
-	claim.Line = uint64(c.small(int(claim.Line)))
+	claim.Generation = uint64(c.small(int(claim.Generation)))
 	claim.Rank = c.small(claim.Rank-Leave) + Leave
 }
 
-func (c *stateCodec) claim(r Run, claim *Claim) {
+func (c *stateCodec) claim(r LeaseID, claim *Claim) {
 	c.name(claimsOf(r), &claim.Number)
 	c.place(claim)
 	c.flag(&claim.Used)
 }
 
-func (c *stateCodec) grant(r Run, g *Grant) {
+func (c *stateCodec) grant(r LeaseID, g *Grant) {
 	g.Address = x1
 	c.name(claimsOf(r), &g.Number)
 	c.flag(&g.Vacant)

@@ -58,13 +58,13 @@ func (x *explorer) votes(i int, ev VoterEvent) {
 			// saves, that is as if the event had not come.
 			for r, t := range v.sessions {
 				if !x.atOnce(i) {
-					x.s.saved[r] = t.asked
+					x.s.saved[r] = t.lastRequest
 				}
 			}
-		case StoreLongest:
+		case StoreMaxLease:
 			x.s.storing = a.Lease
-		case Answer:
-			if int(a.Run) <= len(x.s.members) && !x.atOnce(i) {
+		case RenewResponse:
+			if int(a.LeaseID) <= len(x.s.members) && !x.atOnce(i) {
 				x.sent = &message{answer: &a}
 			}
 		}
@@ -81,7 +81,7 @@ func (x *explorer) voterAwakes(i int) {
 		s := x.load()
 		s.disk = s.storing
 		s.storing = 0
-		x.votes(i, LongestStored{s.disk})
+		x.votes(i, MaxLeaseStored{s.disk})
 		x.happened("the disk has the lease %v", s.disk)
 	}
 }
@@ -96,22 +96,22 @@ func (x *explorer) voterStarts(i int) {
 			s := x.load()
 			x.lastWrite(written)
 			old := s.voters[i]
-			s.voters[i] = NewVoter(old.name, now0, old.opened, x.timing, s.disk)
+			s.voters[i] = NewVoter(old.name, now0, old.lastSession, x.timing, s.disk)
 			x.votes(i, old.voters)
-			x.votes(i, LogConfigured{old.configured})
+			x.votes(i, LogConfigured{old.logConfig})
 			x.happened("voter %d starts, and has forgotten everything", i)
 		}
 		if x.resumes {
 			s := x.load()
 			x.lastWrite(written)
-			m := s.voters[i].Memory()
+			m := s.voters[i].State()
 			for j, t := range m.Sessions {
 				if !x.atOnce(i) {
-					m.Sessions[j].Asked = s.saved[t.Run]
+					m.Sessions[j].LastRequest = s.saved[t.LeaseID]
 				}
 			}
 			s.voters[i] = ResumeVoter(s.voters[i].name, now0, m)
-			x.votes(i, LogConfigured{m.Configured})
+			x.votes(i, LogConfigured{m.LogConfig})
 			x.happened("voter %d starts, and remembers", i)
 		}
 		if !x.leases {
@@ -133,44 +133,44 @@ func (x *explorer) rivalClaims(i int) {
 	if !x.rival {
 		return
 	}
-	run, other := Run(x.members+1), 1-x.wants[0].Rank
+	run, other := LeaseID(x.members+1), 1-x.wants[0].Rank
 	for _, c := range []Claim{
-		{Address: x1, Number: 1, Line: 1, Rank: other}, {Address: x1, Number: 1, Line: 2, Rank: Chosen}, {Address: x1, Number: 2, Rank: None},
+		{Address: x1, Number: 1, Generation: 1, Rank: other}, {Address: x1, Number: 1, Generation: 2, Rank: Chosen}, {Address: x1, Number: 2, Rank: None},
 	} {
 		s := x.load()
 		v := s.voters[i]
 		if v.sessions[run] == nil {
-			v.begin(now0, Ask{Run: run})
+			v.begin(now0, RenewRequest{LeaseID: run})
 		}
 		t := v.sessions[run]
-		t.asked, t.applied = 0, 0
-		x.votes(i, Ask{
-			Run: run, Session: t.number, Number: 1, Lease: x.timing.Lease, Voters: v.configured, Heard: t.grants.last,
+		t.lastRequest, t.claimsAcked = 0, 0
+		x.votes(i, RenewRequest{
+			LeaseID: run, Session: t.number, Number: 1, Lease: x.timing.Lease, ConfigIndex: v.logConfig, GrantsAcked: t.grants.last,
 			Claims: Changes[Claim]{Upto: 1, List: []Claim{c}},
 		})
-		t.heard = t.grants.last
-		x.happened("somebody else claims the address of voter %d: line %d, rank %d", i, c.Line, c.Rank)
+		t.grantsAcked = t.grants.last
+		x.happened("somebody else claims the address of voter %d: line %d, rank %d", i, c.Generation, c.Rank)
 	}
 }
 
 // ------------------------------------------------------------------ members
 
 // acts has a member handle an event.
-func (x *explorer) acts(i int, ev MemberEvent) {
+func (x *explorer) acts(i int, ev ClientEvent) {
 	for _, action := range x.s.members[i].Step(now0, ev) {
-		if a, ok := action.(SendAsk); ok && a.To == voterName(0) {
-			x.sent = &message{ask: &a.Ask}
+		if a, ok := action.(SendRequest); ok && a.To == voterName(0) {
+			x.sent = &message{ask: &a.Request}
 		}
 	}
 }
 
 func (x *explorer) memberAwakes(i int) {
-	if m := x.now.members[i]; !x.atomic || m.until != 0 && m.until <= now0 {
+	if m := x.now.members[i]; !x.atomic || m.deadline != 0 && m.deadline <= now0 {
 		x.load().members[i].mayAsk()
 		x.acts(i, Tick{})
 		x.happened("member %d: tick", i)
 	}
-	if a := x.now.members[i].addresses[x1]; a.removing && !a.open {
+	if a := x.now.members[i].addresses[x1]; a.removing && !a.held {
 		x.load()
 		x.acts(i, Removed{x1})
 		x.happened("member %d has removed the address", i)
@@ -186,14 +186,14 @@ func (x *explorer) memberWants(i int) {
 		if x.now.members[i].addresses[x1].want != w {
 			x.load()
 			x.acts(i, w)
-			x.happened("member %d wants line %d, rank %d", i, w.Line, w.Rank)
+			x.happened("member %d wants line %d, rank %d", i, w.Generation, w.Rank)
 		}
 	}
 }
 
 // memberUses has a host answer for an address that nobody had before. (It may have answered already: that is the worst case.)
 func (x *explorer) memberUses(i int) {
-	if a := x.now.members[i].addresses[x1]; a.open && a.unused {
+	if a := x.now.members[i].addresses[x1]; a.held && a.unused {
 		x.load()
 		x.acts(i, Used{[]netip.Addr{x1}})
 		x.happened("member %d has used the address", i)
@@ -205,30 +205,30 @@ func (x *explorer) memberStarts(i int) {
 	if !x.restarts {
 		return
 	}
-	alive, dead := Run(i+1), Run(x.members+1)
+	alive, dead := LeaseID(i+1), LeaseID(x.members+1)
 	if x.now.hasOther() {
 		return
 	}
-	for _, former := range []Run{0, dead} {
+	for _, former := range []LeaseID{0, dead} {
 		s := x.load()
 		for _, v := range s.voters {
 			if t := v.sessions[alive]; t != nil {
 				delete(v.sessions, alive)
-				t.run, v.sessions[dead] = dead, t
+				t.id, v.sessions[dead] = dead, t
 			}
 		}
 		s.saved[dead], s.saved[alive] = s.saved[alive], 0
 		for _, link := range s.links {
 			for _, m := range link {
 				if m.ask != nil {
-					m.ask.Run, m.ask.Former = dead, 0 // there is no trace of an earlier one
+					m.ask.LeaseID, m.ask.Previous = dead, 0 // there is no trace of an earlier one
 				} else {
-					m.answer.Run = dead
+					m.answer.LeaseID = dead
 				}
 			}
 		}
 		voters := s.members[i].voters
-		s.members[i] = NewMember(alive, former, x.timing)
+		s.members[i] = NewClient(alive, former, x.timing)
 		x.acts(i, voters)
 		x.acts(i, x.wants[i])
 		x.happened("member %d starts, and knows of the one before: %v", i, former != 0)
@@ -242,7 +242,7 @@ func (x *explorer) memberContinues(i int) {
 	}
 	for _, has := range []bool{true, false} {
 		s := x.load()
-		s.members[i] = ResumeMember(x.timing, s.members[i].Memory())
+		s.members[i] = ResumeClient(x.timing, s.members[i].State())
 		s.members[i].Keep(func(netip.Addr) bool { return has })
 		x.acts(i, Tick{})
 		x.happened("member %d starts, and goes on with what the one before had; the host has the address: %t", i, has)
@@ -266,9 +266,9 @@ func (x *explorer) exchanges(i int) {
 }
 
 // mayAsk has the next event make the member ask. It may do so at any time, which includes the times when it has to.
-func (m *Member) mayAsk() {
-	m.sent = 0
-	for _, p := range m.promises {
+func (m *Client) mayAsk() {
+	m.roundSentAt = 0
+	for _, p := range m.peers {
 		p.sent = 0
 	}
 }
@@ -286,17 +286,17 @@ func (x *explorer) memberSpares(i int) {
 }
 
 // ask has a member ask a voter, and returns what that one answers.
-func ask(m *Member, v *Voter) (answers []MemberEvent) {
+func ask(m *Client, v *Voter) (answers []ClientEvent) {
 	m.mayAsk()
 	for _, action := range m.Step(now0, Tick{}) {
-		ask, ok := action.(SendAsk)
+		ask, ok := action.(SendRequest)
 		if !ok || ask.To != v.name {
 			continue
 		}
-		for _, action := range v.Step(now0, ask.Ask) {
+		for _, action := range v.Step(now0, ask.Request) {
 			switch a := action.(type) {
-			case Answer:
-				if a.Run == m.run {
+			case RenewResponse:
+				if a.LeaseID == m.id {
 					answers = append(answers, a)
 				}
 			case SendVoters:

@@ -202,7 +202,7 @@ func (s *state) problem() string {
 		// So nobody else is needed to find two that answer. After a change of the voters, the promises of earlier ones count too.
 		voters := len(m.voters.Names)
 		reliable := voters - len(s.voters)
-		if promised := s.promisedTo(m.run) + reliable; s.config == 0 && reliable >= 0 && promised < majority(voters) {
+		if promised := s.promisedTo(m.id) + reliable; s.config == 0 && reliable >= 0 && promised < quorum(voters) {
 			return fmt.Sprintf("member %d answers, and only %d voters would give the address to nobody else,", i, promised)
 		}
 	}
@@ -210,10 +210,10 @@ func (s *state) problem() string {
 }
 
 // promisedTo returns how many voters would let nobody but this process have the address.
-func (s *state) promisedTo(r Run) int {
+func (s *state) promisedTo(r LeaseID) int {
 	n := 0
 	for _, v := range s.voters {
-		if v.Silent() || v.Owner(x1) == r {
+		if v.InStartupWait() || v.Owner(x1) == r {
 			n++
 		}
 	}

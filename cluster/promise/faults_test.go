@@ -56,7 +56,7 @@ func (h *host) crash(back time.Duration) {
 	} else {
 		h.kill()
 	}
-	reboot, forget, former, epoch := h.w.IntN(8) == 0, h.w.IntN(4) == 0, h.m.run, h.epoch
+	reboot, forget, former, epoch := h.w.IntN(8) == 0, h.w.IntN(4) == 0, h.m.id, h.epoch
 	if h.w.IntN(4) == 0 {
 		former = 0
 	}
@@ -119,7 +119,7 @@ func (w *cluster) repair() {
 	clear(w.cut)
 	for _, h := range w.hosts {
 		if !h.up {
-			h.start(h.m.run)
+			h.start(h.m.id)
 		}
 		if h.hung {
 			h.wake()
@@ -131,15 +131,15 @@ func (w *cluster) repair() {
 // blockedUntil returns when the last promise ends that was made to a process that is dead now, or that a voter cannot remember.
 // That may get later: an Ask of a dead process may still be under way.
 func (w *cluster) blockedUntil() time.Duration {
-	alive, last := map[Run]bool{}, time.Duration(0)
+	alive, last := map[LeaseID]bool{}, time.Duration(0)
 	for _, h := range w.hosts {
-		alive[h.m.run] = true
+		alive[h.m.id] = true
 	}
 	for _, h := range w.hosts {
-		last = max(last, h.trueTime(h.v.silentUntil))
+		last = max(last, h.trueTime(h.v.grantAfter))
 		for run, s := range h.v.sessions {
 			if !alive[run] {
-				last = max(last, h.trueTime(s.promised))
+				last = max(last, h.trueTime(s.expiry))
 			}
 		}
 	}

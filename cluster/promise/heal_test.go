@@ -8,8 +8,8 @@ func (x *explorer) heals() bool {
 	s.links[0], s.links[1] = s.links[0][:0], s.links[1][:0]
 	voters := x.configs[s.config]
 	for _, v := range s.voters {
-		if v.configured > voters.Index {
-			voters = x.configs[v.configured-1]
+		if v.logConfig > voters.Index {
+			voters = x.configs[v.logConfig-1]
 		}
 	}
 	for _, v := range s.voters {
@@ -51,10 +51,10 @@ func (s *state) talks(voters []*Voter) bool {
 			}
 		}
 		a := m.addresses[x1]
-		if a.removing && !a.open {
+		if a.removing && !a.held {
 			m.Step(now0, Removed{x1})
 		}
-		if a.open {
+		if a.held {
 			return true
 		}
 		wanted = wanted || a.want.Rank >= 0

@@ -19,15 +19,15 @@ type host struct {
 
 	// What the process leaves to the next one.
 	disk  disk
-	saved *VoterMemory  // until the next boot
-	left  *MemberMemory // the next process goes on with these promises; nil: it begins anew
+	saved *VoterState  // until the next boot
+	left  *ClientState // the next process goes on with these promises; nil: it begins anew
 
 	// What the kernel does.
 	open  map[netip.Addr]bool
 	until Instant
 
 	// The process.
-	m     *Member
+	m     *Client
 	v     *Voter
 	epoch int // the number of this process
 	up    bool
@@ -35,7 +35,7 @@ type host struct {
 	inbox []func() // what has happened while it hung
 	// What has arrived and is read with the next datagram, all in one step.
 	asks    Batch[VoterEvent]
-	replies Batch[MemberEvent]
+	replies Batch[ClientEvent]
 	timer   time.Duration
 }
 
@@ -63,13 +63,13 @@ func (h *host) boot() {
 }
 
 // start begins a process. It takes the addresses off the host first, so it may name the process before. Or it goes on with them.
-func (h *host) start(former Run) {
+func (h *host) start(former LeaseID) {
 	if h.left != nil {
-		h.m = ResumeMember(h.w.timing, *h.left)
+		h.m = ResumeClient(h.w.timing, *h.left)
 		h.m.Keep(func(x netip.Addr) bool { return h.open[x] })
 		h.left = nil
 	} else {
-		h.m = NewMember(Run(h.w.Uint64()), former, h.w.timing)
+		h.m = NewClient(LeaseID(h.w.Uint64()), former, h.w.timing)
 		h.open, h.until = map[netip.Addr]bool{}, 0
 	}
 	h.up, h.hung, h.inbox, h.timer, h.asks, h.replies = true, false, nil, 0, nil, nil
@@ -109,7 +109,7 @@ func (h *host) kill() {
 
 // leave has the next process go on with the promises of this one, which ends.
 func (h *host) leave() {
-	memory := h.m.Memory()
+	memory := h.m.State()
 	h.left = &memory
 	h.kill()
 }
@@ -226,7 +226,7 @@ func (h *host) adopt(t Timing) {
 	h.do(func() { h.votes(TimingChanged{t}); h.member(TimingChanged{t}) })
 }
 
-func (h *host) member(ev MemberEvent) {
+func (h *host) member(ev ClientEvent) {
 	h.w.steps++
 	perform(h, h.m.Step(h.clock(), ev), h.actAsMember)
 	h.setTimer()
@@ -236,7 +236,7 @@ func (h *host) votes(ev VoterEvent) {
 	h.w.steps++
 	actions := h.v.Step(h.clock(), ev)
 	if len(actions) > 0 && actions[0] == (Save{}) {
-		memory := h.v.Memory()
+		memory := h.v.State()
 		perform(h, actions[:1], func(VoterAction) { h.saved = &memory })
 		actions = actions[1:]
 	}
@@ -263,9 +263,9 @@ func perform[Action any](h *host, actions []Action, act func(Action)) {
 	}
 }
 
-func (h *host) actAsMember(action MemberAction) {
+func (h *host) actAsMember(action ClientAction) {
 	switch a := action.(type) {
-	case Open:
+	case Acquire:
 		h.w.note("%s: opens %v", h, a.Address)
 		h.w.vacant[a.Address] = a.Vacant
 		if !a.Vacant {
@@ -273,17 +273,17 @@ func (h *host) actAsMember(action MemberAction) {
 			return
 		}
 		h.later(h.w.upTo(ms), func() { // it looks for a host outside the cluster first
-			if h.m.addresses[a.Address].open {
+			if h.m.addresses[a.Address].held {
 				h.use(a.Address)
 				h.member(Used{[]netip.Addr{a.Address}})
 			}
 		})
-	case Until:
-		h.until = a.End
+	case SetDeadline:
+		h.until = a.At
 		for x := range h.open {
 			h.w.check(x)
 		}
-	case Shut:
+	case Revoke:
 		h.w.note("%s: shuts %v", h, a.Address)
 		if !h.unfenced {
 			delete(h.open, a.Address)
@@ -292,10 +292,10 @@ func (h *host) actAsMember(action MemberAction) {
 			delete(h.open, a.Address)
 			h.member(Removed{a.Address})
 		})
-	case SendAsk:
+	case SendRequest:
 		to := h.w.host(a.To)
 		h.w.send(h, to, func() {
-			to.asks = append(to.asks, a.Ask)
+			to.asks = append(to.asks, a.Request)
 			to.read()
 		})
 	}
@@ -308,13 +308,13 @@ func (h *host) use(x netip.Addr) {
 
 func (h *host) actAsVoter(action VoterAction) {
 	switch a := action.(type) {
-	case StoreLongest:
+	case StoreMaxLease:
 		h.later(h.w.upTo(20*ms), func() {
 			h.disk.longest = a.Lease
-			h.votes(LongestStored(a))
+			h.votes(MaxLeaseStored(a))
 		})
-	case Answer:
-		h.reply(a.Run, a)
+	case RenewResponse:
+		h.reply(a.LeaseID, a)
 	case SendVoters:
 		h.reply(a.To, a.Voters)
 	}
@@ -337,11 +337,11 @@ func (h *host) read() {
 }
 
 // reply sends to a member's process.
-func (h *host) reply(run Run, ev MemberEvent) {
+func (h *host) reply(run LeaseID, ev ClientEvent) {
 	for _, to := range h.w.hosts {
-		if to.m.run == run {
+		if to.m.id == run {
 			h.w.send(h, to, func() {
-				if to.m.run == run {
+				if to.m.id == run {
 					to.replies = append(to.replies, ev)
 					to.read()
 				}

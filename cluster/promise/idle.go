@@ -31,14 +31,14 @@ func (t Timing) patience() time.Duration { return t.Renew / 4 }
 func (t Timing) idleLease() time.Duration { return 3 * t.Idle }
 
 // chooseIdle begins and ends idle sessions.
-func (m *Member) chooseIdle(now Instant) {
+func (m *Client) chooseIdle(now Instant) {
 	if m.disturbed || !now.Before(m.lateAt()) {
 		m.disturbed, m.calmAt = false, now.Add(m.timing.Idle)
 	}
 	for _, name := range m.voters.Names {
-		p := m.promises[name]
-		soon := !now.Before(m.calmAt) && p.takes != 0 && p.takes <= m.timing.patience() // it promises soon enough when it is needed again
-		idle := m.backed && m.spares(name) && (m.spare.All || soon) && (p.idle || m.canDoWithout(now, p))
+		p := m.peers[name]
+		soon := !now.Before(m.calmAt) && p.roundTrip != 0 && p.roundTrip <= m.timing.patience() // it promises soon enough when it is needed again
+		idle := m.hasLease && m.spares(name) && (m.spare.All || soon) && (p.idle || m.canDoWithout(now, p))
 		if idle != p.idle {
 			m.setIdle(p, idle)
 		}
@@ -47,38 +47,38 @@ func (m *Member) chooseIdle(now Instant) {
 
 // setIdle begins another session with a voter, in which the member claims nothing, or claims again. Answers from before do not
 // count: they may have the end of a session that was idle.
-func (m *Member) setIdle(p *promised, idle bool) {
-	m.asks++
-	m.reset(p, 0, m.asks)
-	p.idle, p.left = idle, 0 // as in forget
+func (m *Client) setIdle(p *peer, idle bool) {
+	m.lastRequest++
+	m.reset(p, 0, m.lastRequest)
+	p.idle, p.previousSession = idle, 0 // as in forget
 }
 
 // idleDue reports whether to ask in the idle sessions. It is done in all at once, so that the voters notice together when the member dies.
-func (m *Member) idleDue(now Instant) bool {
-	return m.count(func(p *promised) bool { return p.idle && !now.Before(p.sent.Add(m.timing.Idle)) }) > 0
+func (m *Client) idleDue(now Instant) bool {
+	return m.count(func(p *peer) bool { return p.idle && !now.Before(p.sent.Add(m.timing.Idle)) }) > 0
 }
 
-func (m *Member) spares(voter string) bool {
+func (m *Client) spares(voter string) bool {
 	return m.spare.All || slices.Contains(m.spare.Voters, voter)
 }
 
 // lateAt returns when the first voter is late that the member cannot spare, unless it answers before.
-func (m *Member) lateAt() Instant {
-	for name, p := range m.promises {
+func (m *Client) lateAt() Instant {
+	for name, p := range m.peers {
 		if p.number < m.round && !m.spares(name) {
-			return m.sent.Add(m.timing.patience())
+			return m.roundSentAt.Add(m.timing.patience())
 		}
 	}
 	return never
 }
 
 // canDoWithout reports whether the member loses nothing if it claims nothing of a voter.
-func (m *Member) canDoWithout(now Instant, p *promised) bool {
-	if m.removing || !now.Before(m.promisedBy(m.reliedOn()&^p.voter)) {
+func (m *Client) canDoWithout(now Instant, p *peer) bool {
+	if m.removing || !now.Before(m.promisedBy(m.reliedOn()&^p.bit)) {
 		return false
 	}
 	for _, a := range m.addressesInPlay() {
-		if a.open && m.promisedBy(a.granted&^p.voter).Before(max(m.until, a.kept)) {
+		if a.held && m.promisedBy(a.granted&^p.bit).Before(max(m.deadline, a.carriedUntil)) {
 			return false // the fence would shut too late
 		}
 	}
@@ -86,10 +86,10 @@ func (m *Member) canDoWithout(now Instant, p *promised) bool {
 }
 
 // reliedOn returns the voters that the member needs now.
-func (m *Member) reliedOn() (voters voterSet) {
-	for _, p := range m.promises {
+func (m *Client) reliedOn() (voters voterSet) {
+	for _, p := range m.peers {
 		if !p.idle || m.spare.All {
-			voters |= p.voter
+			voters |= p.bit
 		}
 	}
 	return voters
@@ -97,20 +97,20 @@ func (m *Member) reliedOn() (voters voterSet) {
 
 // measure notes how long an answer took. Its question was sent one lease before the end that the answer contains. A voter that
 // has become slower is known as such at once.
-func (m *Member) measure(now Instant, p *promised, a Answer) {
+func (m *Client) measure(now Instant, p *peer, a RenewResponse) {
 	lease := m.timing.Lease
 	if p.idle {
 		lease = m.timing.idleLease()
 	}
-	took := now.Sub(a.End) + lease
+	took := now.Sub(a.Expiry) + lease
 	if a.Number >= m.round && !p.idle {
-		took = min(took, now.Sub(m.sent)) // the voter may have shortened the lease
+		took = min(took, now.Sub(m.roundSentAt)) // the voter may have shortened the lease
 	}
 	switch {
-	case a.End == 0 || a.Number <= p.number || took <= 0: // only news, or the lease has changed since
-	case took > p.takes:
-		p.takes = took
+	case a.Expiry == 0 || a.Number <= p.number || took <= 0: // only news, or the lease has changed since
+	case took > p.roundTrip:
+		p.roundTrip = took
 	default:
-		p.takes += (took - p.takes) / 8
+		p.roundTrip += (took - p.roundTrip) / 8
 	}
 }

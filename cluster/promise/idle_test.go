@@ -7,37 +7,37 @@ import "testing"
 func TestIdleMemberIsTold(t *testing.T) {
 	v := NewVoter("v", now0, 1, lan, lan.Lease)
 	v.Step(now0, VotersCommitted{1, []string{"v"}})
-	ask := func(a Ask) (answers []Answer) {
-		a.Lease, a.Voters = lan.Lease, 1
+	ask := func(a RenewRequest) (answers []RenewResponse) {
+		a.Lease, a.ConfigIndex = lan.Lease, 1
 		for _, action := range v.Step(now0, a) {
-			if a, ok := action.(Answer); ok {
+			if a, ok := action.(RenewResponse); ok {
 				answers = append(answers, a)
 			}
 		}
 		return answers
 	}
-	session := ask(Ask{Run: 1, Number: 1, Idle: true})[0].Session
-	ask(Ask{Run: 1, Number: 2, Session: session, Idle: true})
-	if told := ask(Ask{Run: 2, Number: 1, Idle: true}); len(told) != 1 {
+	session := ask(RenewRequest{LeaseID: 1, Number: 1, Idle: true})[0].Session
+	ask(RenewRequest{LeaseID: 1, Number: 2, Session: session, Idle: true})
+	if told := ask(RenewRequest{LeaseID: 2, Number: 1, Idle: true}); len(told) != 1 {
 		t.Errorf("another idle member comes, and the voter says %+v", told)
 	}
-	told := ask(Ask{Run: 3, Number: 1})
-	if len(told) != 3 || told[0].Run != 1 || told[0].Session != 0 || told[1].Run != 2 || told[1].Session != 0 || told[2].Session == 0 {
+	told := ask(RenewRequest{LeaseID: 3, Number: 1})
+	if len(told) != 3 || told[0].LeaseID != 1 || told[0].Session != 0 || told[1].LeaseID != 2 || told[1].Session != 0 || told[2].Session == 0 {
 		t.Errorf("a member comes that claims something, and the voter says %+v", told)
 	}
 }
 
 // idle returns a member that claims nothing, and its voters.
-func idle(t *testing.T) (now Instant, m *Member, voters []*Voter) {
+func idle(t *testing.T) (now Instant, m *Client, voters []*Voter) {
 	names := []string{"n1", "n2", "n3"}
 	voters = make([]*Voter, len(names))
 	for i, name := range names {
 		voters[i], now = started(name)
 	}
-	m = NewMember(7, 0, lan)
+	m = NewClient(7, 0, lan)
 	talk(now, m, voters[0], VotersCommitted{1, names}, voters[1:]...)
 	talk(now, m, voters[0], Spare{All: true}, voters[1:]...)
-	if m.BackedUntil().Sub(now) <= lan.Lease {
+	if m.LeaseExpiry().Sub(now) <= lan.Lease {
 		t.Fatal("no session is idle")
 	}
 	return now, m, voters
@@ -49,7 +49,7 @@ func TestIdleMemberAsksForNoLongLease(t *testing.T) {
 	now, m, _ := idle(t)
 	asks := m.Step(now.Add(lan.Idle), Tick{})
 	for _, action := range asks {
-		if a, ok := action.(SendAsk); !ok || a.Ask.Lease != lan.Lease {
+		if a, ok := action.(SendRequest); !ok || a.Request.Lease != lan.Lease {
 			t.Errorf("%+v", action)
 		}
 	}
@@ -62,10 +62,10 @@ func TestIdleMemberAsksForNoLongLease(t *testing.T) {
 func TestIdleMemberAsksAllAtOnce(t *testing.T) {
 	now, m, _ := idle(t)
 	later := now.Add(lan.Idle / 2)
-	m.Step(later, Answer{Voter: "n2", Run: 7, Number: m.asks, Session: 0})
+	m.Step(later, RenewResponse{Voter: "n2", LeaseID: 7, Number: m.lastRequest, Session: 0})
 	asked := map[string]bool{}
 	for _, action := range m.Step(now.Add(lan.Idle), Tick{}) {
-		if a, ok := action.(SendAsk); ok {
+		if a, ok := action.(SendRequest); ok {
 			asked[a.To] = true
 		}
 	}
@@ -79,11 +79,11 @@ func TestIdleMemberAsksAllAtOnce(t *testing.T) {
 func TestIdleSessionIsNotResumed(t *testing.T) {
 	now, m, voters := idle(t)
 	for i, v := range voters {
-		voters[i] = ResumeVoter(v.name, now, v.Memory())
+		voters[i] = ResumeVoter(v.name, now, v.State())
 	}
-	next := ResumeMember(lan, m.Memory())
+	next := ResumeClient(lan, m.State())
 	talk(now, next, voters[0], Tick{}, voters[1:]...)
-	if counts := next.BackedUntil().Sub(now); counts != lan.Lease {
+	if counts := next.LeaseExpiry().Sub(now); counts != lan.Lease {
 		t.Errorf("the next process counts promises for %v", counts)
 	}
 }

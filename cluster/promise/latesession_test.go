@@ -14,42 +14,42 @@ func TestLateAnswerRevivesNoSession(t *testing.T) {
 	for i, n := range names {
 		voters[n] = NewVoter(n, now, uint64(i+1)*1000, lan, lan.Lease)
 	}
-	now = now.Add(lan.Promise(lan.Lease))
+	now = now.Add(lan.PromiseDuration(lan.Lease))
 	for _, n := range names {
 		voters[n].Step(now, LogConfigured{1})
 		voters[n].Step(now, Tick{})
 	}
-	a, r := NewMember(7, 0, lan), NewMember(8, 0, lan)
-	member := map[Run]*Member{7: a, 8: r}
+	a, r := NewClient(7, 0, lan), NewClient(8, 0, lan)
+	member := map[LeaseID]*Client{7: a, 8: r}
 	cut := map[string]bool{} // between a and a voter
-	open, split := map[Run]bool{}, now
-	var fromV2 []Answer // for a, while it is held
+	open, split := map[LeaseID]bool{}, now
+	var fromV2 []RenewResponse // for a, while it is held
 	holdAnswers := false
-	var step func(m *Member, ev MemberEvent)
+	var step func(m *Client, ev ClientEvent)
 	vote := func(name string, ev VoterEvent) {
 		for _, action := range voters[name].Step(now, ev) {
-			if answer, ok := action.(Answer); ok {
+			if answer, ok := action.(RenewResponse); ok {
 				switch {
-				case answer.Run == 7 && name == "v2" && holdAnswers:
+				case answer.LeaseID == 7 && name == "v2" && holdAnswers:
 					fromV2 = append(fromV2, answer)
-				case answer.Run == 7 && cut[name]:
+				case answer.LeaseID == 7 && cut[name]:
 				default:
-					step(member[answer.Run], answer)
+					step(member[answer.LeaseID], answer)
 				}
 			}
 		}
 	}
-	step = func(m *Member, ev MemberEvent) {
+	step = func(m *Client, ev ClientEvent) {
 		for _, action := range m.Step(now, ev) {
 			switch x := action.(type) {
-			case Open:
-				open[m.run] = true
-			case Shut:
-				open[m.run] = false
+			case Acquire:
+				open[m.id] = true
+			case Revoke:
+				open[m.id] = false
 				defer step(m, Removed{x.Address})
-			case SendAsk:
+			case SendRequest:
 				if m != a || !cut[x.To] {
-					vote(x.To, x.Ask)
+					vote(x.To, x.Request)
 				}
 			}
 		}
@@ -57,7 +57,7 @@ func TestLateAnswerRevivesNoSession(t *testing.T) {
 	pass := func(d time.Duration) {
 		for end := now.Add(d); now < end; {
 			now = now.Add(time.Millisecond)
-			for _, m := range []*Member{a, r} {
+			for _, m := range []*Client{a, r} {
 				if !now.Before(m.Deadline()) {
 					step(m, Tick{})
 				}
@@ -72,9 +72,9 @@ func TestLateAnswerRevivesNoSession(t *testing.T) {
 			}
 		}
 	}
-	for rank, m := range []*Member{a, r} {
+	for rank, m := range []*Client{a, r} {
 		step(m, VotersCommitted{1, names})
-		step(m, Want{Address: x1, Line: 1, Rank: rank})
+		step(m, Want{Address: x1, Generation: 1, Rank: rank})
 	}
 	step(a, Used{[]netip.Addr{x1}})
 	pass(time.Second)
@@ -89,8 +89,8 @@ func TestLateAnswerRevivesNoSession(t *testing.T) {
 	}
 	late := fromV2[0]
 	holdAnswers, cut["v2"] = false, true
-	copied := Ask{Run: 7, Session: late.Session, Number: late.Number, Lease: lan.Lease, End: late.End, Voters: 1, Heard: 1}
-	pass(lan.Promise(lan.Lease) + 5*time.Millisecond) // v2's session with a ends, and v2 promises the address to r
+	copied := RenewRequest{LeaseID: 7, Session: late.Session, Number: late.Number, Lease: lan.Lease, Expiry: late.Expiry, ConfigIndex: 1, GrantsAcked: 1}
+	pass(lan.PromiseDuration(lan.Lease) + 5*time.Millisecond) // v2's session with a ends, and v2 promises the address to r
 
 	cut["v2"] = false
 	cut["v3"] = true // the last renewal at v3 was some time ago

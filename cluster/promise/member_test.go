@@ -7,22 +7,22 @@ import (
 
 // started returns a voter that promises addresses, and when it began to.
 func started(name string) (*Voter, Instant) {
-	v, now := NewVoter(name, 1, 1, lan, lan.Lease), Instant(1).Add(lan.Promise(lan.Lease))
+	v, now := NewVoter(name, 1, 1, lan, lan.Lease), Instant(1).Add(lan.PromiseDuration(lan.Lease))
 	v.Step(now, LogConfigured{1})
 	v.Step(now, Tick{})
 	return v, now
 }
 
 // talk has a member handle an event, and everything that the voters answer.
-func talk(now Instant, m *Member, v *Voter, ev MemberEvent, more ...*Voter) {
+func talk(now Instant, m *Client, v *Voter, ev ClientEvent, more ...*Voter) {
 	for _, action := range m.Step(now, ev) {
-		ask, _ := action.(SendAsk)
+		ask, _ := action.(SendRequest)
 		for _, to := range append(more, v) {
 			if to.name != ask.To {
 				continue
 			}
-			for _, answer := range to.Step(now, ask.Ask) {
-				if a, ok := answer.(Answer); ok && a.Run == m.run {
+			for _, answer := range to.Step(now, ask.Request) {
+				if a, ok := answer.(RenewResponse); ok && a.LeaseID == m.id {
 					talk(now, m, v, a, more...)
 				}
 			}
@@ -33,10 +33,10 @@ func talk(now Instant, m *Member, v *Voter, ev MemberEvent, more ...*Voter) {
 // A member that lost its promises begins anew, which gives everything back. A host without a fence may still answer then.
 func TestNothingIsGivenBackBeforeItIsRemoved(t *testing.T) {
 	v, now := started("n1")
-	holder, next := NewMember(7, 0, lan), NewMember(8, 0, lan)
-	for rank, m := range []*Member{holder, next} {
+	holder, next := NewClient(7, 0, lan), NewClient(8, 0, lan)
+	for rank, m := range []*Client{holder, next} {
 		talk(now, m, v, VotersCommitted{1, []string{"n1"}})
-		talk(now, m, v, Want{Address: x1, Line: 1, Rank: rank})
+		talk(now, m, v, Want{Address: x1, Generation: 1, Rank: rank})
 	}
 	talk(now, holder, v, Suspended{})
 	if v.Owner(x1) != 7 {
@@ -52,18 +52,18 @@ func TestNothingIsGivenBackBeforeItIsRemoved(t *testing.T) {
 func TestUnusedAddressGoesToTheChosenOne(t *testing.T) {
 	for _, used := range []bool{false, true} {
 		v, now := started("n1")
-		chosen, next := NewMember(7, 0, lan), NewMember(8, 0, lan)
+		chosen, next := NewClient(7, 0, lan), NewClient(8, 0, lan)
 		talk(now, next, v, VotersCommitted{1, []string{"n1"}})
-		talk(now, next, v, Want{Address: x1, Line: 1, Rank: 1})
+		talk(now, next, v, Want{Address: x1, Generation: 1, Rank: 1})
 		if used {
 			talk(now, next, v, Used{[]netip.Addr{x1}})
 		}
 		talk(now, chosen, v, VotersCommitted{1, []string{"n1"}})
-		talk(now, chosen, v, Want{Address: x1, Line: 1, Rank: Chosen})
+		talk(now, chosen, v, Want{Address: x1, Generation: 1, Rank: Chosen})
 		now = now.Add(lan.Renew)
 		talk(now, next, v, Tick{})
 		talk(now, next, v, Removed{x1})
-		if got, want := v.Owner(x1), map[bool]Run{false: 7, true: 8}[used]; got != want {
+		if got, want := v.Owner(x1), map[bool]LeaseID{false: 7, true: 8}[used]; got != want {
 			t.Errorf("used %t: %d has the address, not %d", used, got, want)
 		}
 	}
@@ -73,16 +73,16 @@ func TestUnusedAddressGoesToTheChosenOne(t *testing.T) {
 // get it when the holder gives it up, for nobody would answer.
 func TestResumedMemberWaitsForNothing(t *testing.T) {
 	v, now := started("n1")
-	holder, second, third := NewMember(7, 0, lan), NewMember(8, 0, lan), NewMember(9, 0, lan)
-	for rank, m := range []*Member{holder, second, third} {
+	holder, second, third := NewClient(7, 0, lan), NewClient(8, 0, lan), NewClient(9, 0, lan)
+	for rank, m := range []*Client{holder, second, third} {
 		talk(now, m, v, VotersCommitted{1, []string{"n1"}})
-		talk(now, m, v, Want{Address: x1, Line: 1, Rank: rank})
+		talk(now, m, v, Want{Address: x1, Generation: 1, Rank: rank})
 	}
-	second = ResumeMember(lan, second.Memory())
+	second = ResumeClient(lan, second.State())
 	second.Keep(func(netip.Addr) bool { return false })
 	talk(now, second, v, Tick{})
-	talk(now, second, v, Want{Address: x1, Line: 1, Rank: None})
-	talk(now, holder, v, Want{Address: x1, Line: 1, Rank: None})
+	talk(now, second, v, Want{Address: x1, Generation: 1, Rank: None})
+	talk(now, holder, v, Want{Address: x1, Generation: 1, Rank: None})
 	talk(now, holder, v, Removed{x1})
 	if got := v.Owner(x1); got != 9 {
 		t.Errorf("%d has the address, not 9", got)
@@ -93,36 +93,36 @@ func TestResumedMemberWaitsForNothing(t *testing.T) {
 // what the earlier voters promised is over.
 func TestEarlierVotersPromisesEndWithTheSession(t *testing.T) {
 	v, now := started("n1")
-	m := NewMember(7, 0, lan)
+	m := NewClient(7, 0, lan)
 	talk(now, m, v, VotersCommitted{1, []string{"n1"}})
-	talk(now, m, v, Want{Address: x1, Line: 1})
-	ended := v.Step(now.Add(lan.Promise(lan.Lease)), Tick{})
+	talk(now, m, v, Want{Address: x1, Generation: 1})
+	ended := v.Step(now.Add(lan.PromiseDuration(lan.Lease)), Tick{})
 	m.Step(now, VotersCommitted{2, []string{"n1", "n2"}})
-	if !m.addresses[x1].open {
+	if !m.addresses[x1].held {
 		t.Fatal("the change of the voters interrupts the address")
 	}
 	for _, action := range ended {
-		if a, ok := action.(Answer); ok {
+		if a, ok := action.(RenewResponse); ok {
 			m.Step(now, a)
 		}
 	}
-	if m.addresses[x1].open {
+	if m.addresses[x1].held {
 		t.Error("the member keeps an address that somebody else may have")
 	}
 }
 
 // With a thousand groups, each member wants only some of the addresses. What it does not want costs nobody a datagram.
 func TestVotersHearOnlyOfWhatIsWanted(t *testing.T) {
-	m := NewMember(7, 0, lan)
+	m := NewClient(7, 0, lan)
 	m.Step(1, VotersCommitted{1, []string{"n1"}})
 	for _, rank := range []int{None, Leave, None} {
-		if actions := m.Step(1, Want{Address: x1, Line: 1, Rank: rank}); len(actions) > 0 {
+		if actions := m.Step(1, Want{Address: x1, Generation: 1, Rank: rank}); len(actions) > 0 {
 			t.Errorf("rank %d: %+v", rank, actions)
 		}
 	}
-	m.Step(1, Want{Address: x1, Line: 1, Rank: 1})
-	m.Step(1, Want{Address: x1, Line: 1, Rank: Leave})
-	if actions := m.Step(1, Want{Address: x1, Line: 2, Rank: None}); len(actions) > 0 {
+	m.Step(1, Want{Address: x1, Generation: 1, Rank: 1})
+	m.Step(1, Want{Address: x1, Generation: 1, Rank: Leave})
+	if actions := m.Step(1, Want{Address: x1, Generation: 2, Rank: None}); len(actions) > 0 {
 		t.Errorf("the voters are told twice that it does not want the address: %+v", actions)
 	}
 }
@@ -136,10 +136,10 @@ func TestRemovedVoterPromisesNothing(t *testing.T) {
 		n3, _ := started("n3")
 		other.Step(now, LogConfigured{3})
 		n3.Step(now, LogConfigured{known})
-		m := NewMember(Run(i+1), 0, lan)
+		m := NewClient(LeaseID(i+1), 0, lan)
 		talk(now, m, other, VotersCommitted{3, names}, n3)
-		talk(now, m, other, Want{Address: x1, Line: 1, Rank: i}, n3)
-		if m.addresses[x1].open {
+		talk(now, m, other, Want{Address: x1, Generation: 1, Rank: i}, n3)
+		if m.addresses[x1].held {
 			answering++
 		}
 	}
@@ -151,11 +151,11 @@ func TestRemovedVoterPromisesNothing(t *testing.T) {
 // A voter shortens a lease until its disk has the longer one. A member that took that for a late answer asked for a longer one still.
 func TestShortenedLeaseIsNoLateAnswer(t *testing.T) {
 	v, now := started("n1")
-	m, longer := NewMember(7, 0, lan), lan
+	m, longer := NewClient(7, 0, lan), lan
 	talk(now, m, v, VotersCommitted{1, []string{"n1"}})
 	longer.Lease *= 2
 	talk(now.Add(lan.Renew), m, v, TimingChanged{longer})
-	if takes := m.AnswersWithin("n1"); takes != 0 {
+	if takes := m.RoundTrip("n1"); takes != 0 {
 		t.Errorf("answers that come at once take %v", takes)
 	}
 }

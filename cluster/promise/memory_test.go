@@ -16,7 +16,7 @@ var (
 type remembering struct {
 	*Voter
 	now   Instant
-	saved VoterMemory
+	saved VoterState
 	asks  uint64
 }
 
@@ -25,8 +25,8 @@ func (r *remembering) step(ev VoterEvent) time.Duration {
 	for _, action := range r.Step(r.now, ev) {
 		switch a := action.(type) {
 		case Save:
-			r.saved = r.Memory()
-		case StoreLongest:
+			r.saved = r.State()
+		case StoreMaxLease:
 			return a.Lease
 		}
 	}
@@ -41,16 +41,16 @@ func (r *remembering) wait(d time.Duration) {
 func (r *remembering) crash() { r.Voter = ResumeVoter(r.name, r.now, r.saved) }
 
 // ask has a process begin a session, if it has none, and claim x1 in it. It returns what is written to the disk.
-func (r *remembering) ask(run Run, lease time.Duration) (longest time.Duration) {
+func (r *remembering) ask(run LeaseID, lease time.Duration) (longest time.Duration) {
 	for range 2 {
 		session := uint64(0)
 		if s := r.sessions[run]; s != nil {
 			session = s.number
 		}
 		r.asks++
-		longest = max(longest, r.step(Ask{
-			Run: run, Session: session, Number: r.asks, Lease: lease, End: r.now.Add(lease),
-			Claims: Changes[Claim]{Upto: 1, List: []Claim{{Address: x1, Number: 1, Line: 1}}},
+		longest = max(longest, r.step(RenewRequest{
+			LeaseID: run, Session: session, Number: r.asks, Lease: lease, Expiry: r.now.Add(lease),
+			Claims: Changes[Claim]{Upto: 1, List: []Claim{{Address: x1, Number: 1, Generation: 1}}},
 		}))
 	}
 	return longest
@@ -66,7 +66,7 @@ func TestResumedVoterRemainsSilent(t *testing.T) {
 		t.Error("it promises an address before the promises of the process before the last one have ended")
 	}
 	r.ask(7, lan.Lease)
-	r.wait(lan.Promise(lan.Lease))
+	r.wait(lan.PromiseDuration(lan.Lease))
 	r.ask(7, lan.Lease)
 	if r.Owner(x1) != 7 {
 		t.Error("it remains silent for longer than that")
@@ -77,10 +77,10 @@ func TestResumedVoterRemainsSilent(t *testing.T) {
 func TestResumedVoterKeepsLongPromises(t *testing.T) {
 	const long = 30 * time.Second
 	r := &remembering{Voter: NewVoter("n1", 1, 1, lan, lan.Lease), now: 1}
-	r.wait(lan.Promise(lan.Lease))
+	r.wait(lan.PromiseDuration(lan.Lease))
 	r.ask(7, lan.Lease)
 	r.ask(7, long)
-	r.step(LongestStored{long})
+	r.step(MaxLeaseStored{long})
 	r.ask(7, long)
 	r.crash()
 	r.wait(long)
@@ -94,17 +94,17 @@ func TestResumedVoterKeepsLongPromises(t *testing.T) {
 func TestResumedVoterPromisesNoMoreThanDiskHas(t *testing.T) {
 	const long = 30 * time.Second
 	r := &remembering{Voter: NewVoter("n1", 1, 1, lan, lan.Lease), now: 1}
-	r.wait(lan.Promise(lan.Lease))
+	r.wait(lan.PromiseDuration(lan.Lease))
 	if disk := r.ask(7, long); disk != long {
 		t.Fatal("the disk gets", disk)
 	}
-	r.step(LongestStored{long})
+	r.step(MaxLeaseStored{long})
 	if disk := r.ask(7, lan.Lease); disk != lan.Lease {
 		t.Fatal("the disk gets", disk)
 	}
 	r.crash()
 	r.ask(7, long)
-	r.wait(lan.Promise(lan.Lease))
+	r.wait(lan.PromiseDuration(lan.Lease))
 	if r.Owner(x1) != 0 {
 		t.Error("it keeps a promise for longer than it would be silent after a boot")
 	}
@@ -113,14 +113,14 @@ func TestResumedVoterPromisesNoMoreThanDiskHas(t *testing.T) {
 // Whoever has recorded the Asks of a process that is dead cannot block its addresses.
 func TestRecordedAsksDoNothing(t *testing.T) {
 	r := &remembering{Voter: NewVoter("n1", 1, 1, lan, lan.Lease), now: 1}
-	r.wait(lan.Promise(lan.Lease))
+	r.wait(lan.PromiseDuration(lan.Lease))
 	r.ask(7, lan.Lease)
 	session := r.sessions[7].number
-	r.wait(lan.Promise(lan.Lease))
+	r.wait(lan.PromiseDuration(lan.Lease))
 	for number := uint64(1); number <= r.asks; number++ {
-		r.step(Ask{
-			Run: 7, Session: session, Number: number, Lease: lan.Lease, End: r.now.Add(lan.Lease),
-			Claims: Changes[Claim]{Upto: 1, List: []Claim{{Address: x1, Number: 1, Line: 1}}},
+		r.step(RenewRequest{
+			LeaseID: 7, Session: session, Number: number, Lease: lan.Lease, Expiry: r.now.Add(lan.Lease),
+			Claims: Changes[Claim]{Upto: 1, List: []Claim{{Address: x1, Number: 1, Generation: 1}}},
 		})
 	}
 	if r.Owner(x1) != 0 {

@@ -41,31 +41,31 @@ func (c *stateCodec) message(s *state, m *message) {
 	if c.has(m.ask != nil) {
 		if c.reading {
 			if m.ask == nil {
-				m.ask = &Ask{}
+				m.ask = &RenewRequest{}
 			}
-			*m.ask = Ask{Lease: c.timing.Lease, Voters: 1, Claims: Changes[Claim]{List: m.ask.Claims.List[:0]}}
+			*m.ask = RenewRequest{Lease: c.timing.Lease, ConfigIndex: 1, Claims: Changes[Claim]{List: m.ask.Claims.List[:0]}}
 		}
 		c.ask(s, m.ask)
 		return
 	}
 	if c.reading {
 		if m.answer == nil {
-			m.answer = &Answer{}
+			m.answer = &RenewResponse{}
 		}
-		*m.answer = Answer{Voter: voterName(0), Grants: Changes[Grant]{List: m.answer.Grants.List[:0]}, Rivals: m.answer.Rivals[:0]}
+		*m.answer = RenewResponse{Voter: voterName(0), Grants: Changes[Grant]{List: m.answer.Grants.List[:0]}, Challengers: m.answer.Challengers[:0]}
 	}
 	c.answer(s, m.answer)
 }
 
-func (c *stateCodec) ask(s *state, a *Ask) {
-	a.Run = Run(c.small(int(a.Run)))
-	c.former(&a.Former)
+func (c *stateCodec) ask(s *state, a *RenewRequest) {
+	a.LeaseID = LeaseID(c.small(int(a.LeaseID)))
+	c.former(&a.Previous)
 	c.name(sessionsOf(0), &a.Session)
-	c.number(asksOf(a.Run), &a.Number)
-	c.heard(s.voters[0].sessions[a.Run], &a.Heard)
-	c.applied(s, a.Run, &a.Claims.Upto)
+	c.number(asksOf(a.LeaseID), &a.Number)
+	c.heard(s.voters[0].sessions[a.LeaseID], &a.GrantsAcked)
+	c.applied(s, a.LeaseID, &a.Claims.Upto)
 	c.flag(&a.Idle)
-	c.counted(&a.End, a.Idle)
+	c.counted(&a.Expiry, a.Idle)
 	if c.leases {
 		c.lease(&a.Lease)
 	}
@@ -73,28 +73,28 @@ func (c *stateCodec) ask(s *state, a *Ask) {
 		if c.reading {
 			a.Claims.List = append(a.Claims.List, Claim{})
 		}
-		c.claim(a.Run, &a.Claims.List[0])
+		c.claim(a.LeaseID, &a.Claims.List[0])
 	}
 }
 
-func (c *stateCodec) answer(s *state, a *Answer) {
-	a.Run = Run(c.small(int(a.Run)))
+func (c *stateCodec) answer(s *state, a *RenewResponse) {
+	a.LeaseID = LeaseID(c.small(int(a.LeaseID)))
 	c.name(sessionsOf(0), &a.Session)
-	c.number(asksOf(a.Run), &a.Number)
-	c.applied(s, a.Run, &a.Applied)
-	c.heard(s.voters[0].sessions[a.Run], &a.Grants.Upto)
-	c.counted(&a.End, s.members[0].promises[a.Voter].idle)
+	c.number(asksOf(a.LeaseID), &a.Number)
+	c.applied(s, a.LeaseID, &a.ClaimsAcked)
+	c.heard(s.voters[0].sessions[a.LeaseID], &a.Grants.Upto)
+	c.counted(&a.Expiry, s.members[0].peers[a.Voter].idle)
 	if c.has(len(a.Grants.List) > 0) {
 		if c.reading {
 			a.Grants.List = append(a.Grants.List, Grant{})
 		}
-		c.grant(a.Run, &a.Grants.List[0])
+		c.grant(a.LeaseID, &a.Grants.List[0])
 	}
-	if c.has(len(a.Rivals) > 0) {
+	if c.has(len(a.Challengers) > 0) {
 		if c.reading {
-			a.Rivals = append(a.Rivals, Claim{})
+			a.Challengers = append(a.Challengers, Claim{})
 		}
-		c.place(&a.Rivals[0])
+		c.place(&a.Challengers[0])
 	}
 }
 
@@ -102,16 +102,16 @@ func (c *stateCodec) answer(s *state, a *Answer) {
 func (c *stateCodec) useless(s *state, m message) bool {
 	if a := m.answer; a != nil {
 		member := s.members[0]
-		p := member.promises[a.Voter]
-		return a.Run != member.run || a.Number < p.number || a.Session != 0 && a.Session == p.left
+		p := member.peers[a.Voter]
+		return a.LeaseID != member.id || a.Number < p.number || a.Session != 0 && a.Session == p.previousSession
 	}
-	t := s.voters[0].sessions[m.ask.Run]
+	t := s.voters[0].sessions[m.ask.LeaseID]
 	if t == nil {
 		return false
 	}
-	newest := t.asked
+	newest := t.lastRequest
 	if c.resumes {
-		newest = s.saved[m.ask.Run]
+		newest = s.saved[m.ask.LeaseID]
 	}
 	return t.number == m.ask.Session && m.ask.Number <= newest
 }

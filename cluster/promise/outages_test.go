@@ -41,7 +41,7 @@ func (h *host) restart(takes time.Duration, remembers bool) {
 		if !remembers {
 			h.saved = nil
 		}
-		h.start(h.m.run)
+		h.start(h.m.id)
 	})
 }
 

@@ -45,19 +45,21 @@ type Timing struct {
 
 // Promise returns how long a voter keeps its word after an Ask for this lease has arrived: 1 % more, for clocks that run
 // at different rates.
-func (t Timing) Promise(lease time.Duration) time.Duration { return lease + lease/100 + t.Margin }
+func (t Timing) PromiseDuration(lease time.Duration) time.Duration {
+	return lease + lease/100 + t.Margin
+}
 
 // Run is the random number of one process of a member. Promises are made to a process. For the voters, the next process on
 // the host is another member, and so is one that runs on a copy of the disk.
-type Run uint64
+type LeaseID uint64
 
 // Claim says which place a member has in the line for an address.
 type Claim struct {
-	Address netip.Addr
-	Number  uint64 // a member that gives an address back claims it under a new number
-	Line    uint64 // of the decision that named the line; a newer one has a higher number
-	Rank    int    // place in that line, or None
-	Used    bool   // the member, or an owner before it, has answered for the address: see the event Used
+	Address    netip.Addr
+	Number     uint64 // a member that gives an address back claims it under a new number
+	Generation uint64 // of the decision that named the line; a newer one has a higher number
+	Rank       int    // place in that line, or None
+	Used       bool   // the member, or an owner before it, has answered for the address: see the event Used
 }
 
 // Ranks that have a meaning. The others are places in line.
@@ -68,8 +70,8 @@ const (
 )
 
 // before reports whether a comes before b in line.
-func before(a, b Claim, runA, runB Run) bool {
-	return cmp.Or(cmp.Compare(b.Line, a.Line), cmp.Compare(a.Rank, b.Rank), cmp.Compare(runA, runB)) < 0
+func before(a, b Claim, runA, runB LeaseID) bool {
+	return cmp.Or(cmp.Compare(b.Generation, a.Generation), cmp.Compare(a.Rank, b.Rank), cmp.Compare(runA, runB)) < 0
 }
 
 // Grant says that the voter promises an address for the claim with this number.
@@ -82,29 +84,29 @@ type Grant struct {
 }
 
 // Ask is what a member says to a voter: once per interval, and whenever it has news.
-type Ask struct {
-	Run     Run
-	Former  Run            // an earlier process on this host, which is dead and whose addresses are gone; 0: none
-	Session uint64         // as the voter numbered it; 0: the member counts nothing that this voter promised
-	Number  uint64         // grows with each Ask of a run
-	Lease   time.Duration  // for which the member would count a promise, from when it sent this
-	End     Instant        // of that lease, by the member's clock. The voter sends it back in the Answer
-	Voters  uint64         // index of the voter configuration that the member counts by
-	Claims  Changes[Claim] // that the voter may not know yet. A member that no majority answers sends none
-	Heard   uint64         // the member knows the grants up to this change
-	Idle    bool           // the member claims nothing in this session, however long it is
+type RenewRequest struct {
+	LeaseID     LeaseID
+	Previous    LeaseID        // an earlier process on this host, which is dead and whose addresses are gone; 0: none
+	Session     uint64         // as the voter numbered it; 0: the member counts nothing that this voter promised
+	Number      uint64         // grows with each Ask of a run
+	Lease       time.Duration  // for which the member would count a promise, from when it sent this
+	Expiry      Instant        // of that lease, by the member's clock. The voter sends it back in the Answer
+	ConfigIndex uint64         // index of the voter configuration that the member counts by
+	Claims      Changes[Claim] // that the voter may not know yet. A member that no majority answers sends none
+	GrantsAcked uint64         // the member knows the grants up to this change
+	Idle        bool           // the member claims nothing in this session, however long it is
 }
 
 // Answer is what a voter says to a member: to each Ask, and whenever it has news.
-type Answer struct {
-	Voter   string
-	Run     Run
-	Session uint64
-	Number  uint64  // of the newest Ask
-	End     Instant // what this session has been granted is promised beyond this instant of the member's clock
-	Applied uint64  // the voter knows the claims up to this change
-	Grants  Changes[Grant]
-	Rivals  []Claim // claims that come before the member's own, on addresses that it has been granted
+type RenewResponse struct {
+	Voter       string
+	LeaseID     LeaseID
+	Session     uint64
+	Number      uint64  // of the newest Ask
+	Expiry      Instant // what this session has been granted is promised beyond this instant of the member's clock
+	ClaimsAcked uint64  // the voter knows the claims up to this change
+	Grants      Changes[Grant]
+	Challengers []Claim // claims that come before the member's own, on addresses that it has been granted
 }
 
 // VotersCommitted is a committed voter configuration: an event from a machine's own log, and what a voter answers to a
@@ -114,7 +116,7 @@ type VotersCommitted struct {
 	Names []string
 }
 
-func majority(voters int) int { return voters/2 + 1 }
+func quorum(voters int) int { return voters/2 + 1 }
 
 // Events of both machines.
 type (

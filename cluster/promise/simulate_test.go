@@ -218,7 +218,7 @@ func (w *cluster) changeVoters(h *host) {
 	w.note("the voters become %v", next.Names)
 	// A majority of the new voters has it in its log when it is committed.
 	for i, j := range w.Perm(len(next.Names)) {
-		if v := w.host(next.Names[j]); i < majority(len(next.Names)) {
+		if v := w.host(next.Names[j]); i < quorum(len(next.Names)) {
 			v.configure(next.Index)
 		} else {
 			w.after(w.upTo(5*w.timing.Lease), func() { v.configure(next.Index) })
@@ -231,14 +231,14 @@ func (w *cluster) changeVoters(h *host) {
 		}
 		w.after(w.upTo(slow), func() { h.commit(next) })
 	}
-	w.votersMayChange = w.now + w.timing.Promise(w.longestLease())
+	w.votersMayChange = w.now + w.timing.PromiseDuration(w.longestLease())
 }
 
 // longestLease returns the longest lease that any voter may have promised.
 func (w *cluster) longestLease() time.Duration {
 	longest := time.Duration(0)
 	for _, h := range w.hosts {
-		longest = max(longest, h.disk.longest, h.v.longest)
+		longest = max(longest, h.disk.longest, h.v.maxLease)
 	}
 	return longest
 }

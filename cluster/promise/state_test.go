@@ -26,7 +26,7 @@ var model = Timing{Renew: time.Duration(tick), Lease: time.Duration(tick), Margi
 // A host does at once what its member says. So it answers for x1 if the member has it open, and until the fence shuts.
 type state struct {
 	voters  []*Voter
-	members []*Member
+	members []*Client
 	links   [][]message // to the voter, and from it. Only with one voter and one member
 	saved   []uint64    // by run: the newest Ask that the memory of the voter knows
 	config  int         // the newest committed voter configuration
@@ -38,8 +38,8 @@ type state struct {
 
 // message is under way.
 type message struct {
-	ask    *Ask
-	answer *Answer
+	ask    *RenewRequest
+	answer *RenewResponse
 }
 
 // newState returns new voters and members.
@@ -54,7 +54,7 @@ func newState(sc *script) *state {
 		s.spare[i] = make([]*session, sc.members+2)
 	}
 	for i := range sc.members {
-		m := NewMember(Run(i+1), 0, sc.timing)
+		m := NewClient(LeaseID(i+1), 0, sc.timing)
 		m.Step(now0, sc.configs[0])
 		m.Step(now0, sc.wants[i])
 		s.members = append(s.members, m)
@@ -71,15 +71,15 @@ func voterName(i int) string { return [...]string{"v0", "v1", "v2"}[i] }
 // sessions are idle changes only by memberSpares.
 func (s *state) calm() {
 	for _, m := range s.members {
-		p := m.promises[reliable]
+		p := m.peers[reliable]
 		if p == nil {
 			continue
 		}
-		p.session, p.number, p.end = 1, m.asks, never
-		m.addresses[x1].granted |= p.voter
+		p.session, p.number, p.expiry = 1, m.lastRequest, never
+		m.addresses[x1].granted |= p.bit
 		m.inPlay = nil
-		first := m.promises[voterName(0)]
-		first.takes, m.calmAt, m.round, m.spare = 1, 0, 0, Spare{}
+		first := m.peers[voterName(0)]
+		first.roundTrip, m.calmAt, m.round, m.spare = 1, 0, 0, Spare{}
 		if first.idle {
 			m.spare = firstVoter
 		}
@@ -90,7 +90,7 @@ func (s *state) calm() {
 func (s *state) answers(i int) bool {
 	m := s.members[i]
 	a := m.addresses[x1]
-	return a != nil && a.open && now0 < m.until+late
+	return a != nil && a.held && now0 < m.deadline+late
 }
 
 // state lists all that a state has.
@@ -117,7 +117,7 @@ func (c *stateCodec) state(s *state) {
 		}
 		for r := range s.saved {
 			if c.resumes && r > 0 {
-				c.number(asksOf(Run(r)), &s.saved[r])
+				c.number(asksOf(LeaseID(r)), &s.saved[r])
 			}
 		}
 	}
@@ -135,20 +135,20 @@ func (s *state) reset(t Timing) {
 		clear(v.sessions)
 		clear(v.owners)
 		v.claimants[x1] = v.claimants[x1][:0]
-		clear(v.toTell)
+		clear(v.toAnswer)
 		*v = Voter{
-			name: v.name, timing: t, longest: t.Lease, opened: newest,
-			sessions: v.sessions, owners: v.owners, claimants: v.claimants, toTell: v.toTell,
+			name: v.name, timing: t, maxLease: t.Lease, lastSession: newest,
+			sessions: v.sessions, owners: v.owners, claimants: v.claimants, toAnswer: v.toAnswer,
 		}
 	}
 	for i, m := range s.members {
 		a := m.addresses[x1]
 		*a = address{}
-		*m = Member{
-			run: Run(i + 1), timing: t, asks: newest, sent: now0,
-			promises: m.promises, addresses: m.addresses, claims: m.claims, outrun: m.outrun,
+		*m = Client{
+			id: LeaseID(i + 1), timing: t, lastRequest: newest, roundSentAt: now0,
+			peers: m.peers, addresses: m.addresses, claims: m.claims, preemptedAt: m.preemptedAt,
 		}
-		clear(m.outrun)
+		clear(m.preemptedAt)
 		m.claims.last = newest
 	}
 }
@@ -156,16 +156,16 @@ func (s *state) reset(t Timing) {
 // voter lists a voter, and what the members know of it.
 func (c *stateCodec) voter(s *state, i int) {
 	v := s.voters[i]
-	c.instant(&v.silentUntil, 0)
-	v.configured = uint64(c.small(int(v.configured)))
+	c.instant(&v.grantAfter, 0)
+	v.logConfig = uint64(c.small(int(v.logConfig)))
 	c.committed(&v.voters)
 	if c.leases {
-		c.lease(&v.longest)
+		c.lease(&v.maxLease)
 		c.flag(&v.storing)
 	}
 	for r := range s.spare[i] {
 		if r > 0 {
-			c.session(s, i, Run(r))
+			c.session(s, i, LeaseID(r))
 		}
 	}
 	for _, m := range s.members {
@@ -173,7 +173,7 @@ func (c *stateCodec) voter(s *state, i int) {
 	}
 }
 
-func (c *stateCodec) session(s *state, i int, r Run) {
+func (c *stateCodec) session(s *state, i int, r LeaseID) {
 	v := s.voters[i]
 	t := v.sessions[r]
 	if t != nil && c.unbegun(s, i, t) {
@@ -187,15 +187,15 @@ func (c *stateCodec) session(s *state, i int, r Run) {
 		v.sessions[r] = t
 	}
 	c.name(sessionsOf(i), &t.number)
-	c.instant(&t.promised, 0)
+	c.instant(&t.expiry, 0)
 	if c.atOnce(i) { // whether it has ever told claims
-		t.applied = uint64(c.small(int(min(t.applied, 1))))
+		t.claimsAcked = uint64(c.small(int(min(t.claimsAcked, 1))))
 	} else {
-		c.number(asksOf(r), &t.asked)
-		c.applied(s, r, &t.applied)
-		c.heard(t, &t.heard)
+		c.number(asksOf(r), &t.lastRequest)
+		c.applied(s, r, &t.claimsAcked)
+		c.heard(t, &t.grantsAcked)
 		c.flag(&t.idle)
-		c.counted(&t.end, t.idle)
+		c.counted(&t.clientExpiry, t.idle)
 	}
 	if c.leases {
 		c.lease(&t.lease)
@@ -212,91 +212,91 @@ func (c *stateCodec) session(s *state, i int, r Run) {
 			v.owners[x1], t.grants.last, t.grants.values[x1] = t, 1, numbered[Grant]{1, g}
 		}
 	}
-	rival, rivals := t.rivals[x1]
+	rival, rivals := t.challengers[x1]
 	if c.has(rivals) {
 		c.place(&rival) // nobody looks at its number
-		t.rivals[x1] = rival
+		t.challengers[x1] = rival
 	}
 }
 
 // spareSession returns an empty session whose memory is used again and again.
-func (s *state) spareSession(i int, r Run) *session {
+func (s *state) spareSession(i int, r LeaseID) *session {
 	t := s.spare[i][r]
 	if t == nil {
-		t = &session{claims: map[netip.Addr]Claim{}, rivals: map[netip.Addr]Claim{}}
+		t = &session{claims: map[netip.Addr]Claim{}, challengers: map[netip.Addr]Claim{}}
 		t.grants.values = map[netip.Addr]numbered[Grant]{}
 		s.spare[i][r] = t
 	}
 	clear(t.claims)
-	clear(t.rivals)
+	clear(t.challengers)
 	clear(t.grants.values)
-	*t = session{run: r, claims: t.claims, rivals: t.rivals, grants: journal[Grant]{values: t.grants.values}}
+	*t = session{id: r, claims: t.claims, challengers: t.challengers, grants: journal[Grant]{values: t.grants.values}}
 	return t
 }
 
 // promised lists what a member knows of a voter.
-func (c *stateCodec) promised(s *state, i int, m *Member) {
+func (c *stateCodec) promised(s *state, i int, m *Client) {
 	v := s.voters[i]
-	p := m.promises[v.name]
+	p := m.peers[v.name]
 	if !c.has(p != nil) {
-		delete(m.promises, v.name)
+		delete(m.peers, v.name)
 		return
 	}
 	if c.reading {
 		if p == nil {
-			p = &promised{}
-			m.promises[v.name] = p
+			p = &peer{}
+			m.peers[v.name] = p
 		}
-		*p = promised{voter: 1 << i, sent: now0}
+		*p = peer{bit: 1 << i, sent: now0}
 	}
-	if outrun := m.outrun[x1]; c.bit(&outrun, p) {
-		m.outrun[x1] = outrun
+	if outrun := m.preemptedAt[x1]; c.bit(&outrun, p) {
+		m.preemptedAt[x1] = outrun
 	}
 	if *everything { // else no answer of that session is under way
-		c.name(sessionsOf(i), &p.left)
+		c.name(sessionsOf(i), &p.previousSession)
 	}
 	if c.has(c.blank(s, i, m)) {
 		return
 	}
 	c.name(sessionsOf(i), &p.session)
 	if !c.atOnce(i) { // else only the newest messages arrive, and it tells its claims again and again, which does no harm
-		c.number(asksOf(m.run), &p.number)
-		c.applied(s, m.run, &p.applied)
+		c.number(asksOf(m.id), &p.number)
+		c.applied(s, m.id, &p.claimsAcked)
 		c.flag(&p.idle)
 	}
-	t := v.sessions[m.run]
+	t := v.sessions[m.id]
 	if t != nil && t.number != p.session {
 		t = nil // what the member heard was in an earlier session
 	}
-	c.heard(t, &p.heard)
-	c.counted(&p.end, p.idle)
-	if a := m.addresses[x1]; c.bit(&a.granted, p) && !a.open && !a.removing { // else nobody looks at it
+	c.heard(t, &p.grantsAcked)
+	c.counted(&p.expiry, p.idle)
+	if a := m.addresses[x1]; c.bit(&a.granted, p) && !a.held && !a.removing { // else nobody looks at it
 		c.bit(&a.vacant, p)
 	}
 }
 
 // bit says whether a set has a voter.
-func (c *stateCodec) bit(set *voterSet, p *promised) bool {
-	has := c.has(*set&p.voter != 0)
+func (c *stateCodec) bit(set *voterSet, p *peer) bool {
+	has := c.has(*set&p.bit != 0)
 	if has {
-		*set |= p.voter
+		*set |= p.bit
 	}
 	return has
 }
 
-func (c *stateCodec) member(m *Member) {
+func (c *stateCodec) member(m *Client) {
 	a := m.addresses[x1]
-	c.instant(&m.until, late)
-	c.former(&m.former)
+	c.instant(&m.deadline, late)
+	c.former(&m.previous)
 	c.committed(&m.voters)
-	c.flag(&m.backed)
-	c.claim(m.run, &a.Claim)
-	want := Claim{Line: a.want.Line, Rank: a.want.Rank}
+	c.flag(&m.hasLease)
+	c.claim(m.id, &a.Claim)
+	want := Claim{Generation: a.want.Generation, Rank: a.want.Rank}
 	c.place(&want)
-	if c.flag(&a.open); a.open {
+	if c.flag(&a.held); a.held {
 		c.flag(&a.unused)
 		if len(c.configs) > 1 {
-			c.end(&a.kept)
+			c.end(&a.carriedUntil)
 		}
 	}
 	c.flag(&a.removing)
@@ -304,21 +304,21 @@ func (c *stateCodec) member(m *Member) {
 		c.lease(&m.timing.Lease)
 	}
 	if c.reading {
-		a.want = Want{x1, want.Line, want.Rank}
+		a.want = Want{x1, want.Generation, want.Rank}
 		m.claims.values[x1] = numbered[Claim]{m.claims.last, a.Claim}
 	}
 }
 
 // hasOther reports whether there is any trace of the process that is not a member now.
 func (s *state) hasOther() bool {
-	other := Run(len(s.members) + 1)
+	other := LeaseID(len(s.members) + 1)
 	for _, v := range s.voters {
 		if v.sessions[other] != nil {
 			return true
 		}
 	}
 	for _, link := range s.links {
-		if slices.ContainsFunc(link, func(m message) bool { return m.ask != nil && m.ask.Run == other }) {
+		if slices.ContainsFunc(link, func(m message) bool { return m.ask != nil && m.ask.LeaseID == other }) {
 			return true
 		}
 	}
@@ -327,16 +327,16 @@ func (s *state) hasOther() bool {
 
 // unbegun reports whether a session may as well not have begun.
 func (c *stateCodec) unbegun(s *state, i int, t *session) bool {
-	return t.applied == 0 && int(t.run) <= len(s.members) && c.blank(s, i, s.members[t.run-1])
+	return t.claimsAcked == 0 && int(t.id) <= len(s.members) && c.blank(s, i, s.members[t.id-1])
 }
 
 // blank reports whether a session and what the member knows of it are as if they had not begun. That is so if an Ask and its
 // Answer take no time, and the member counts nothing that this voter promised.
-func (c *stateCodec) blank(s *state, i int, m *Member) bool {
+func (c *stateCodec) blank(s *state, i int, m *Client) bool {
 	if c.reading || !c.atOnce(i) {
 		return false
 	}
 	v := s.voters[i]
-	t, p := v.sessions[m.run], m.promises[v.name]
-	return p == nil || p.end-c.passed <= now0 && (t == nil || p.session != t.number)
+	t, p := v.sessions[m.id], m.peers[v.name]
+	return p == nil || p.expiry-c.passed <= now0 && (t == nil || p.session != t.number)
 }

@@ -32,7 +32,7 @@ func (x *explorer) nextVoters(next VotersCommitted) {
 	for i := range x.voters {
 		switch v := x.now.voters[i]; {
 		case !slices.Contains(next.Names, v.name):
-		case v.configured >= next.Index:
+		case v.logConfig >= next.Index:
 			have++
 		default:
 			x.load()
@@ -40,10 +40,10 @@ func (x *explorer) nextVoters(next VotersCommitted) {
 			x.happened("voter %d has the voters %v in its log", i, next.Names)
 		}
 	}
-	if have >= majority(len(next.Names)) {
+	if have >= quorum(len(next.Names)) {
 		s := x.load()
 		s.config++
-		s.waited = now0.Add(x.timing.Promise(x.timing.Lease))
+		s.waited = now0.Add(x.timing.PromiseDuration(x.timing.Lease))
 		x.happened("the voters %v are committed", next.Names)
 	}
 }

@@ -9,24 +9,24 @@ import (
 // begin begins a session in which nothing is promised. The Ask did not name the current session, so the member counts nothing
 // that was promised in it: the member has just started or begun anew, or does not know yet that the voter has. Nothing is
 // promised before an Ask names the new session. So an Ask that is late, or was recorded, has no effect.
-func (v *Voter) begin(now Instant, a Ask) {
-	s := v.sessions[a.Run]
-	if s != nil && (s.applied != 0 || s.idle != a.Idle) {
+func (v *Voter) begin(now Instant, a RenewRequest) {
+	s := v.sessions[a.LeaseID]
+	if s != nil && (s.claimsAcked != 0 || s.idle != a.Idle) {
 		v.end(s)
 		s = nil
 	}
 	if s == nil {
-		v.opened++
-		s = &session{run: a.Run, number: v.opened, idle: a.Idle, claims: map[netip.Addr]Claim{}, rivals: map[netip.Addr]Claim{}}
-		s.promised = now.Add(v.timing.Promise(v.timing.Lease))
-		v.sessions[a.Run] = s
+		v.lastSession++
+		s = &session{id: a.LeaseID, number: v.lastSession, idle: a.Idle, claims: map[netip.Addr]Claim{}, challengers: map[netip.Addr]Claim{}}
+		s.expiry = now.Add(v.timing.PromiseDuration(v.timing.Lease))
+		v.sessions[a.LeaseID] = s
 		v.unsaved = true
 		if !a.Idle {
 			v.endIdle()
 		}
 	}
-	s.asked = a.Number
-	v.toTell[s] = true
+	s.lastRequest = a.Number
+	v.toAnswer[s] = true
 }
 
 // endIdle tells the idle members that somebody claims here now, which means that some voter does not answer. So they should
@@ -41,14 +41,14 @@ func (v *Voter) endIdle() {
 
 // tick ends the silence after a start, and the sessions whose promise is over.
 func (v *Voter) tick(now Instant) {
-	if v.silentUntil != 0 && !now.Before(v.silentUntil) {
-		v.silentUntil, v.unsaved = 0, true
+	if v.grantAfter != 0 && !now.Before(v.grantAfter) {
+		v.grantAfter, v.unsaved = 0, true
 		for address := range v.claimants {
 			v.settle(address, true)
 		}
 	}
 	for _, s := range v.sessions {
-		if !now.Before(s.promised) {
+		if !now.Before(s.expiry) {
 			v.endAndTell(s) // if the member's virtual machine was paused, the answer is waiting there when it continues
 		}
 	}
@@ -56,12 +56,12 @@ func (v *Voter) tick(now Instant) {
 
 func (v *Voter) endAndTell(s *session) {
 	v.end(s)
-	v.ended = append(v.ended, Answer{Voter: v.name, Run: s.run, Number: s.asked})
+	v.ended = append(v.ended, RenewResponse{Voter: v.name, LeaseID: s.id, Number: s.lastRequest})
 }
 
 func (v *Voter) end(s *session) {
-	delete(v.sessions, s.run)
-	delete(v.toTell, s)
+	delete(v.sessions, s.id)
+	delete(v.toAnswer, s)
 	v.unsaved = true
 	for address := range s.claims {
 		_, unused := v.free(s, address)
@@ -71,24 +71,27 @@ func (v *Voter) end(s *session) {
 }
 
 // renew extends the promise for everything that the session has been granted, and takes in what the member says.
-func (v *Voter) renew(now Instant, s *session, a Ask) {
+func (v *Voter) renew(now Instant, s *session, a RenewRequest) {
 	// A lease that is longer than this voter may promise is shortened, until the disk has the longer one.
-	lease := min(a.Lease, v.longest)
+	lease := min(a.Lease, v.maxLease)
 	if s.idle {
 		lease = v.timing.idleLease() // it promises nothing, so the disk need not know
 	}
 	// The promise begins now, when the Ask has arrived. The member counts from when it sent it, which was before.
-	s.promised = max(s.promised, now.Add(v.timing.Promise(lease)))
-	s.lease, s.asked, s.end, s.heard = a.Lease, a.Number, a.End.Add(lease-a.Lease), a.Heard
-	v.toTell[s] = true
-	if a.Claims.Upto > s.applied {
-		s.applied, v.unsaved = a.Claims.Upto, true
+	if expiry := now.Add(v.timing.PromiseDuration(lease)); expiry.After(s.expiry) {
+		s.expiry = expiry
+		v.unsaved = v.unsaved || lease > v.timing.Lease
+	}
+	s.lease, s.lastRequest, s.clientExpiry, s.grantsAcked = a.Lease, a.Number, a.Expiry.Add(lease-a.Lease), a.GrantsAcked
+	v.toAnswer[s] = true
+	if a.Claims.Upto > s.claimsAcked {
+		s.claimsAcked, v.unsaved = a.Claims.Upto, true
 	}
 	for _, c := range a.Claims.List {
 		v.claim(s, c)
 	}
 	// After the claims, so that the address goes from one process of the host to the next.
-	if former := v.sessions[a.Former]; former != nil {
+	if former := v.sessions[a.Previous]; former != nil {
 		v.end(former)
 	}
 }
@@ -107,7 +110,7 @@ func (v *Voter) claim(s *session, c Claim) {
 // record notes a session's claim, or that it has none any more.
 func (v *Voter) record(s *session, c Claim) {
 	others := slices.DeleteFunc(v.claimants[c.Address], func(other *session) bool { return other == s })
-	if s.memory = nil; c.Rank >= 0 {
+	if s.saved = nil; c.Rank >= 0 {
 		s.claims[c.Address], v.claimants[c.Address] = c, append(others, s)
 		return
 	}
@@ -126,7 +129,7 @@ func (v *Voter) free(s *session, address netip.Addr) (freed, unused bool) {
 	unused = s.grants.values[address].value.Vacant && !s.claims[address].Used
 	delete(v.owners, address)
 	delete(s.grants.values, address)
-	delete(s.rivals, address)
+	delete(s.challengers, address)
 	return true, unused
 }
 
@@ -136,14 +139,14 @@ func (v *Voter) settle(address netip.Addr, vacant bool) {
 	first, owner := v.first(address), v.owners[address]
 	switch {
 	case owner != nil && first != nil && first != owner:
-		owner.rivals[address] = first.claims[address]
-		v.toTell[owner] = true
+		owner.challengers[address] = first.claims[address]
+		v.toAnswer[owner] = true
 	case owner != nil:
-		delete(owner.rivals, address)
-	case first != nil && v.silentUntil == 0:
+		delete(owner.challengers, address)
+	case first != nil && v.grantAfter == 0:
 		v.owners[address], v.unsaved = first, true
 		first.grants.set(address, Grant{Address: address, Number: first.claims[address].Number, Vacant: vacant})
-		v.toTell[first], first.memory = true, nil
+		v.toAnswer[first], first.saved = true, nil
 	}
 }
 
@@ -151,7 +154,7 @@ func (v *Voter) settle(address netip.Addr, vacant bool) {
 func (v *Voter) first(address netip.Addr) *session {
 	var first *session
 	for _, s := range v.claimants[address] {
-		if first == nil || before(s.claims[address], first.claims[address], s.run, first.run) {
+		if first == nil || before(s.claims[address], first.claims[address], s.id, first.id) {
 			first = s
 		}
 	}
@@ -162,22 +165,22 @@ func (v *Voter) first(address netip.Addr) *session {
 func (v *Voter) answers() []VoterAction {
 	actions := v.ended
 	v.ended = nil
-	for s := range v.toTell {
-		a := Answer{
-			Voter: v.name, Run: s.run, Session: s.number, Number: s.asked, End: s.end,
-			Applied: s.applied, Grants: s.grants.after(s.heard),
+	for s := range v.toAnswer {
+		a := RenewResponse{
+			Voter: v.name, LeaseID: s.id, Session: s.number, Number: s.lastRequest, Expiry: s.clientExpiry,
+			ClaimsAcked: s.claimsAcked, Grants: s.grants.after(s.grantsAcked),
 		}
-		for _, rival := range s.rivals {
-			a.Rivals = append(a.Rivals, rival)
+		for _, rival := range s.challengers {
+			a.Challengers = append(a.Challengers, rival)
 		}
-		if room := PerDatagram - len(a.Grants.List); len(a.Rivals) > room { // all voters name the same rivals first
-			slices.SortFunc(a.Rivals, func(a, b Claim) int { return a.Address.Compare(b.Address) })
-			a.Rivals = a.Rivals[:room]
+		if room := PerDatagram - len(a.Grants.List); len(a.Challengers) > room { // all voters name the same rivals first
+			slices.SortFunc(a.Challengers, func(a, b Claim) int { return a.Address.Compare(b.Address) })
+			a.Challengers = a.Challengers[:room]
 		}
 		actions = append(actions, a)
 	}
-	clear(v.toTell)
-	slices.SortFunc(actions, func(a, b VoterAction) int { return cmp.Compare(a.(Answer).Run, b.(Answer).Run) })
+	clear(v.toAnswer)
+	slices.SortFunc(actions, func(a, b VoterAction) int { return cmp.Compare(a.(RenewResponse).LeaseID, b.(RenewResponse).LeaseID) })
 	actions = append(actions, v.outdated...)
 	v.outdated = nil
 	return actions

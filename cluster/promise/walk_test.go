@@ -47,7 +47,7 @@ func (x *explorer) met(b []byte, event string, args ...any) {
 		next.links[i] = slices.DeleteFunc(link, func(m message) bool { return x.useless(next, m) })
 	}
 	for i, v := range next.voters {
-		maps.DeleteFunc(v.sessions, func(_ Run, t *session) bool { return x.unbegun(next, i, t) })
+		maps.DeleteFunc(v.sessions, func(_ LeaseID, t *session) bool { return x.unbegun(next, i, t) })
 	}
 }
 

@@ -31,9 +31,9 @@ var (
 type Message any
 
 // AskMessage is what a member asks a voter.
-type AskMessage struct {
-	Member string
-	Ask    Ask
+type RenewMessage struct {
+	Node    string
+	Request RenewRequest
 }
 
 // ReportMessage is a node's status. The health package encodes the body.
@@ -45,7 +45,7 @@ type ReportMessage struct {
 
 // kinds are the messages. The position of each is its second byte.
 var kinds = []reflect.Type{
-	nil, reflect.TypeFor[AskMessage](), reflect.TypeFor[Answer](), reflect.TypeFor[SendVoters](), reflect.TypeFor[ReportMessage](),
+	nil, reflect.TypeFor[RenewMessage](), reflect.TypeFor[RenewResponse](), reflect.TypeFor[SendVoters](), reflect.TypeFor[ReportMessage](),
 }
 
 // format is more compact than JSON, which would also need a third more for binary content.

@@ -17,14 +17,14 @@ var (
 	four, six = netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("2001:db8::1")
 
 	samples = []Message{
-		AskMessage{Member: "node1", Ask: Ask{
-			Run: 1 << 63, Former: 2, Session: 3, Number: 300, Lease: 250 * time.Millisecond, End: 1 << 50, Voters: 12, Heard: 7,
-			Claims: Changes[Claim]{Upto: 6, List: []Claim{{Address: four, Number: 5, Line: 9, Rank: Leave, Used: true}, {Address: six}}},
+		RenewMessage{Node: "node1", Request: RenewRequest{
+			LeaseID: 1 << 63, Previous: 2, Session: 3, Number: 300, Lease: 250 * time.Millisecond, Expiry: 1 << 50, ConfigIndex: 12, GrantsAcked: 7,
+			Claims: Changes[Claim]{Upto: 6, List: []Claim{{Address: four, Number: 5, Generation: 9, Rank: Leave, Used: true}, {Address: six}}},
 		}},
-		Answer{
-			Voter: "node2", Run: 1, Session: 3, Number: 300, End: 1 << 50, Applied: 6,
-			Grants: Changes[Grant]{Upto: 2, List: []Grant{{Address: six, Number: 5, Vacant: true}}},
-			Rivals: []Claim{{Address: four, Number: 1, Line: 10}},
+		RenewResponse{
+			Voter: "node2", LeaseID: 1, Session: 3, Number: 300, Expiry: 1 << 50, ClaimsAcked: 6,
+			Grants:      Changes[Grant]{Upto: 2, List: []Grant{{Address: six, Number: 5, Vacant: true}}},
+			Challengers: []Claim{{Address: four, Number: 1, Generation: 10}},
 		},
 		SendVoters{To: 1, Voters: VotersCommitted{Index: 12, Names: []string{"node1", "node2"}}},
 		ReportMessage{Node: "node1", Incarnation: "r", Seq: 1, Body: []byte("{}")},
@@ -47,7 +47,7 @@ func TestRoundTrip(t *testing.T) {
 
 // Nodes of different versions understand each other, so the format stays, and a newer version may add fields.
 func TestFormat(t *testing.T) {
-	ask := AskMessage{Member: "node1", Ask: Ask{Run: 5, Session: 3, Number: 300, Lease: 250 * time.Millisecond, End: 6, Voters: 12, Heard: 7}}
+	ask := RenewMessage{Node: "node1", Request: RenewRequest{LeaseID: 5, Session: 3, Number: 300, Lease: 250 * time.Millisecond, Expiry: 6, ConfigIndex: 12, GrantsAcked: 7}}
 	data := append([]byte{1, 1, 0x92, 0xa5}, "node1\x9a\x05\x00\x03\xcd\x01\x2c\xd2\x0e\xe6\xb2\x80\x06\x0c\x92\x00\xc0\x07\xc2"...)
 	if diff := cmp.Diff(data, MarshalMessage(ask), same); diff != "" {
 		t.Errorf("an Ask (-want +got):\n%s", diff)
@@ -102,18 +102,18 @@ func FuzzParse(f *testing.F) {
 
 // Some networks drop fragments, and an Answer renews the lease.
 func TestAnswerFitsAFrame(t *testing.T) {
-	now := Instant(1).Add(lan.Promise(lan.Lease))
+	now := Instant(1).Add(lan.PromiseDuration(lan.Lease))
 	v := NewVoter("node1", 1, 1<<62, lan, lan.Lease)
 	v.Step(now, Tick{})
-	for _, run := range []Run{1 << 62, 1<<62 + 1} { // the second is the rival of the first, which has not heard of its grants
+	for _, run := range []LeaseID{1 << 62, 1<<62 + 1} { // the second is the rival of the first, which has not heard of its grants
 		var claims []Claim
 		for i := range 2 * PerDatagram {
-			claims = append(claims, Claim{Address: netip.MustParseAddr(fmt.Sprintf("2001:db8::%d", i)), Number: 70_000, Line: 70_000 + uint64(run%2)})
+			claims = append(claims, Claim{Address: netip.MustParseAddr(fmt.Sprintf("2001:db8::%d", i)), Number: 70_000, Generation: 70_000 + uint64(run%2)})
 		}
-		v.Step(now, Ask{Run: run, Number: 1})
-		for _, action := range v.Step(now, Ask{Run: run, Session: v.sessions[run].number, Number: 2, Lease: lan.Lease, Claims: Changes[Claim]{Upto: 1, List: claims}}) {
-			if a, is := action.(Answer); is && len(MarshalMessage(a)) > 1400 {
-				t.Errorf("an Answer with %d grants and %d rivals has %d bytes", len(a.Grants.List), len(a.Rivals), len(MarshalMessage(a)))
+		v.Step(now, RenewRequest{LeaseID: run, Number: 1})
+		for _, action := range v.Step(now, RenewRequest{LeaseID: run, Session: v.sessions[run].number, Number: 2, Lease: lan.Lease, Claims: Changes[Claim]{Upto: 1, List: claims}}) {
+			if a, is := action.(RenewResponse); is && len(MarshalMessage(a)) > 1400 {
+				t.Errorf("an Answer with %d grants and %d rivals has %d bytes", len(a.Grants.List), len(a.Challengers), len(MarshalMessage(a)))
 			}
 		}
 	}

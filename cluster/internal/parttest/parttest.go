@@ -70,24 +70,24 @@ func (m *Memory) Load() ([]byte, error) { return m.Data, nil }
 // Save implements machine.Memory.
 func (m *Memory) Save(data []byte) error { m.Data = data; return nil }
 
-// Ceiling is a hold.Ceiling for tests.
+// Ceiling is a lease.Disk for tests.
 type Ceiling struct {
 	Longest time.Duration
 	Last    storage.Answered
 	Opens   uint64
 }
 
-// Opened implements hold.Ceiling.
+// Opened implements lease.Disk.
 func (c *Ceiling) Opened() uint64 { return c.Opens }
 
-// Answered implements hold.Ceiling.
+// Answered implements lease.Disk.
 func (c *Ceiling) Answered() storage.Answered { return c.Last }
 
-// SetAnswered implements hold.Ceiling.
+// SetAnswered implements lease.Disk.
 func (c *Ceiling) SetAnswered(now storage.Answered) { c.Last = now }
 
-// Lease implements hold.Ceiling.
+// Lease implements lease.Disk.
 func (c *Ceiling) Lease() time.Duration { return c.Longest }
 
-// Set implements hold.Ceiling.
+// Set implements lease.Disk.
 func (c *Ceiling) Set(lease time.Duration) error { c.Longest = lease; return nil }

@@ -1,4 +1,4 @@
-package hold
+package lease
 
 import (
 	"net/netip"
@@ -7,11 +7,9 @@ import (
 	"vipd/vip/fence"
 )
 
-// NoFence returns the fence of a node with `fence: none`: only the daemon itself keeps to what it was promised.
+// NoFence returns the fence of a node with `fence: none`. It does nothing, so only the running daemon enforces the
+// lease.
 func NoFence() machine.Fence { return noFence{} }
-
-// isNone reports whether the node has `fence: none`.
-func (f *Fence) isNone() bool { return f.Kernel == NoFence() }
 
 type noFence struct{}
 
