@@ -63,7 +63,7 @@ test-unit: ## test the packages, with the race detector, and clusters in virtual
 # The race detector needs cgo; what is shipped does without. By default each program that it made sleeps for a second before it ends.
 # The packages that take longest come first, so that nobody waits for them alone. All of them yield to test-world, which takes longer.
 test-packages:
-	CGO_ENABLED=1 GORACE=atexit_sleep_ms=100 nice -n 3 $(TEST) -race -p 4 -parallel 8 \
+	CGO_ENABLED=1 GORACE=atexit_sleep_ms=100 nice -n 3 $(TEST) -race -p 4 -parallel 8 -skip '^TestLong' \
 		$$(go list ./storage ./vrrp ./cluster/consensus ./cluster/api ./... | grep -v '^vipd/e2e\b\|/internal/world$$\|/cluster/promise$$')
 
 # How long random faults are played on clusters in virtual time, as part of the tests. Package promise has no goroutines, so the
@@ -91,7 +91,7 @@ test-release: ## test what users do with releases: install, upgrade, downgrade, 
 # What is called TestLong... takes over a minute by itself. The last line does as the README says.
 test-long: package ## test what takes longer: every partition, every order of events, the README on a bare Debian (needs root; hours)
 	@.ci/setup long
-	$(E2E) -run '^TestLong' -p 1 ./e2e/...
+	$(E2E) -run '^TestLong' -p 1 ./e2e/... ./vip/fence
 	CGO_ENABLED=1 $(TEST) -race ./cluster/internal/world -world.for=2m
 	GOARCH=arm GOARM=6 $(TEST) -exec qemu-arm-static ./cluster/internal/world -run 'CutOffHolder|FormerReleases'
 	$(TEST) ./cmd/vipctl/importer -run Grammar -grammar.for=5m

@@ -19,7 +19,7 @@ import (
 )
 
 // HostKernel returns the kernel of this host, in the network namespace of this process.
-func HostKernel(log *slog.Logger) Kernel { return hostKernel{log, new(fence.Routing)} }
+func HostKernel(log *slog.Logger) Kernel { return hostKernel{log, fence.NewRouting(log)} }
 
 type hostKernel struct {
 	log     *slog.Logger
@@ -34,12 +34,12 @@ func (hostKernel) BootID() (string, error) {
 	return strings.TrimSpace(string(id)), nil
 }
 
-func (hostKernel) OpenFence(all, shared []netip.Addr) (Fence, error) {
-	return fence.Create(fence.Options{Guard: all, Shared: shared})
+func (k hostKernel) OpenFence(all, shared []netip.Addr) (Fence, error) {
+	return fence.Create(fence.Options{Guard: all, Shared: shared, Logger: k.log})
 }
 
-func (hostKernel) AdoptFence() (Fence, error) {
-	return fence.Adopt(fence.Options{})
+func (k hostKernel) AdoptFence() (Fence, error) {
+	return fence.Adopt(fence.Options{Logger: k.log})
 }
 
 func (hostKernel) RemoveFence() error { return fence.Remove() }

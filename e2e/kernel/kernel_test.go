@@ -18,7 +18,16 @@ func TestBondingDriver(t *testing.T) {
 	})
 }
 
-func TestFenceWithCorrectedClock(t *testing.T) {
+// The fence depends on details of nftables, so its renewals are tested on Debian's older kernel too.
+func TestFence(t *testing.T) {
 	t.Parallel()
-	vm.Run(t, vm.Options{Package: "vipd/vip/fence", Pattern: "^TestTime"})
+	vm.Run(t, vm.Options{
+		Package:  "vipd/vip/fence",
+		Pattern:  "^Test(SlowClock|FastClock|Renewal|Forged|SavedRuleset|FenceShuts)",
+		Programs: []string{"ip", "nft"},
+	})
+}
+
+func TestLongWholeFence(t *testing.T) {
+	vm.Run(t, vm.Options{Package: "vipd/vip/fence", Pattern: "^Test", Args: []string{"-test.skip=^TestLong"}, Programs: []string{"ip", "nft"}})
 }

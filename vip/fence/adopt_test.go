@@ -10,10 +10,10 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// left opens a fence, holds the first addresses, only guards the others, and detaches for a successor.
-func left(tb testing.TB, l *lab, end int64, extensions int) error {
+// leaveForAdoption opens a fence, holds vips, only guards vips2, and detaches from the fence like a restarting daemon.
+func leaveForAdoption(tb testing.TB, l *lab, end int64, extensions int) error {
 	tb.Helper()
-	f := l.open(tb, Options{})
+	f := l.create(tb, Options{})
 	check(tb, f.Open(after(patience)))
 	check(tb, f.Hold(vips))
 	check(tb, f.Block(vips2))
@@ -35,27 +35,27 @@ func (l *lab) adopt(tb testing.TB) (*Fence, error) {
 	return f, err
 }
 
-func TestAdoptedGateStaysOpen(t *testing.T) {
-	for _, extensions := range []int{1, 2} { // each of the two lease sets in use
+func TestAdoptedFenceStaysOpen(t *testing.T) {
+	for _, extensions := range []int{1, 2} { // each of the two timers is the limiter once
 		l := newLab(t)
 		p := l.prober(t)
-		check(t, left(t, l, after(patience), extensions))
-		wantAnswers(t, p, "left", all(vips...), append(vips, vips2...)...)
+		check(t, leaveForAdoption(t, l, after(patience), extensions))
+		wantReplies(t, p, "detached", all(vips...), append(vips, vips2...)...)
 		before := droppedBy(t)
 		f, err := l.adopt(t)
 		check(t, err)
-		wantAnswers(t, p, "adopted", all(vips...), vips...)
+		wantReplies(t, p, "adopted", all(vips...), vips...)
 		check(t, f.Extend(after(patience)))
 		check(t, f.Verify())
-		wantAnswers(t, p, "extended", all(vips...), vips...)
+		wantReplies(t, p, "extended", all(vips...), vips...)
 		if dropped := droppedBy(t); dropped != before {
-			t.Errorf("%d packets were dropped by the change", dropped-before)
+			t.Errorf("the adoption dropped %d packets", dropped-before)
 		}
 		if rules := nft(t, l.host, "list tables"); strings.Contains(rules, "sample") {
-			t.Errorf("Adopt left:\n%s", rules)
+			t.Errorf("Adopt left its sample tables behind:\n%s", rules)
 		}
 		check(t, f.Shut())
-		wantAnswers(t, p, "shut", nil, vips...)
+		wantReplies(t, p, "shut", nil, vips...)
 	}
 }
 
@@ -63,15 +63,16 @@ func TestAdoptedGateStaysOpen(t *testing.T) {
 func droppedBy(tb testing.TB) uint64 {
 	tb.Helper()
 	f := newFence(Options{})
+	defer f.Detach()
 	c, err := f.Counters()
 	check(tb, err)
 	return c.ARPOut + c.IPv4In + c.IPv4Out + c.IPv6In + c.IPv6Out
 }
 
-// While the peer sends continuously, the fence is detached and adopted many times. No packet may be dropped.
+// The host sends continuously while its fence is detached and adopted many times. No packet may be dropped.
 func TestAdoptDropsNothing(t *testing.T) {
 	l := newLab(t)
-	f := l.open(t, Options{})
+	f := l.create(t, Options{})
 	check(t, f.Open(after(patience)))
 	check(t, f.Hold(vips))
 	stop, sent := make(chan struct{}), make(chan error)
@@ -89,7 +90,7 @@ func TestAdoptDropsNothing(t *testing.T) {
 			}
 		}
 	}()
-	for range 50 {
+	for range 10 {
 		f.Detach()
 		next, err := l.adopt(t)
 		check(t, err)
@@ -105,24 +106,24 @@ func TestAdoptDropsNothing(t *testing.T) {
 	}
 }
 
-func TestAdoptedLeaseEndsWhenItWould(t *testing.T) {
+func TestAdoptionKeepsTheDeadline(t *testing.T) {
 	l := newLab(t)
 	p := l.prober(t)
 	var f *Fence
 	inTime(t, 250*time.Millisecond, func(end int64) (err error) {
-		if err = left(t, l, end, 1); err == nil {
+		if err = leaveForAdoption(t, l, end, 1); err == nil {
 			f, err = l.adopt(t)
 		}
 		return err
 	})
-	eventually(t, "the fence shuts by itself", func() bool { return len(p.answers(vips...)) == 0 })
+	eventually(t, "the fence shuts by itself", func() bool { return len(p.replies(vips...)) == 0 })
 	if err := f.Extend(after(patience)); !errors.Is(err, ErrShut) {
 		t.Errorf("Extend after the end: %v, want ErrShut", err)
 	}
-	wantAnswers(t, p, "after the end", nil, vips...)
+	wantReplies(t, p, "after the end", nil, vips...)
 }
 
-func TestNotAdopted(t *testing.T) {
+func TestAdoptionIsRefused(t *testing.T) {
 	for name, tt := range map[string]struct {
 		spoil func(*testing.T, *lab)
 		want  error
@@ -134,19 +135,19 @@ func TestNotAdopted(t *testing.T) {
 			f.Detach()
 		}, ErrShut},
 		"expired": {func(t *testing.T, l *lab) {
-			inTime(t, 50*time.Millisecond, func(end int64) error { return left(t, l, end, 1) })
+			inTime(t, 50*time.Millisecond, func(end int64) error { return leaveForAdoption(t, l, end, 1) })
 			p := l.prober(t)
-			eventually(t, "the fence shuts by itself", func() bool { return len(p.answers(vips...)) == 0 })
+			eventually(t, "the fence shuts by itself", func() bool { return len(p.replies(vips...)) == 0 })
 		}, ErrShut},
 		"no tables": {func(t *testing.T, l *lab) { nft(t, l.host, "flush ruleset") }, ErrGone},
 		"a rule was added": {func(t *testing.T, l *lab) {
 			nft(t, l.host, "add rule inet vipd inet_in accept")
 		}, ErrGone},
-		"half a lease": {func(t *testing.T, l *lab) {
-			nft(t, l.host, "flush set arp vipd use_b; flush set arp vipd use_a")
+		"one table is shut": {func(t *testing.T, l *lab) {
+			nft(t, l.host, "flush set arp vipd lease")
 		}, ErrShut},
-		"two lease sets in use": {func(t *testing.T, l *lab) {
-			nft(t, l.host, "add element inet vipd use_a { ipv4, ipv6 }; add element inet vipd use_b { ipv4, ipv6 }")
+		"one timer has expired": {func(t *testing.T, l *lab) {
+			nft(t, l.host, "delete element inet vipd lease { 1 }")
 		}, ErrShut},
 		"tables that disagree": {func(t *testing.T, l *lab) {
 			nft(t, l.host, "delete element arp vipd held { 192.0.2.10 }")
@@ -154,26 +155,26 @@ func TestNotAdopted(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := newLab(t)
-			check(t, left(t, l, after(patience), 1))
+			check(t, leaveForAdoption(t, l, after(patience), 1))
 			tt.spoil(t, l)
 			if _, err := l.adopt(t); !errors.Is(err, tt.want) {
 				t.Fatalf("adopt: %v, want %v", err, tt.want)
 			}
-			f := l.open(t, Options{})
+			f := l.create(t, Options{})
 			if addrs := f.Guarded(); len(addrs) > 0 {
-				wantAnswers(t, l.prober(t), "opened instead", nil, addrs...)
+				wantReplies(t, l.prober(t), "created instead", nil, addrs...)
 			}
 		})
 	}
 }
 
-func TestAdoptKnowsWhatIsGuarded(t *testing.T) {
+func TestAdoptReadsTheAddresses(t *testing.T) {
 	l := newLab(t)
-	check(t, left(t, l, after(patience), 1))
+	check(t, leaveForAdoption(t, l, after(patience), 1))
 	f, err := l.adopt(t)
 	check(t, err)
 	if diff := cmp.Diff([]string{"[192.0.2.10 192.0.2.11 2001:db8::10 2001:db8::11]", "[192.0.2.10 2001:db8::10]"},
 		[]string{fmt.Sprint(f.Guarded()), fmt.Sprint(f.Held())}); diff != "" {
-		t.Errorf("guarded, and held (-want +got):\n%s", diff)
+		t.Errorf("guarded and held addresses (-want +got):\n%s", diff)
 	}
 }

@@ -39,7 +39,7 @@ func BenchmarkLateness(b *testing.B) {
 
 func benchmarkLateness(b *testing.B) {
 	l := newLab(b)
-	f := l.open(b, Options{})
+	f := l.create(b, Options{})
 	g := newGun(b, l)
 	late := make([]time.Duration, 0, b.N)
 	blind := 0
@@ -80,7 +80,7 @@ func report(b *testing.B, d []time.Duration) {
 	b.ReportMetric(at(1), "µs-late-worst")
 }
 
-// A gun sends packets from the first virtual address. The result of each send shows whether the fence let it pass.
+// A gun sends packets from the first virtual IP. The result of each send shows whether the fence let the packet pass.
 type gun struct {
 	fd int
 	to *unix.SockaddrInet4
@@ -99,11 +99,12 @@ func newGun(b *testing.B, l *lab) *gun {
 	return g
 }
 
-// realtime prevents the load from distorting the measurement: the probe gets real-time priority. Additional processors
-// for Go's scheduler, and no garbage collection, prevent it from waiting for threads without that priority.
-func realtime(b *testing.B) {
+// realtime keeps the load from distorting the measurement by giving the probe real-time priority. It also raises
+// GOMAXPROCS and disables garbage collection, so that the probe never waits for a thread without that priority.
+func realtime(b testing.TB) {
 	runtime.LockOSThread()
-	procs, percent := runtime.GOMAXPROCS(16), debug.SetGCPercent(-1)
+	procs := runtime.GOMAXPROCS(16)
+	percent := debug.SetGCPercent(-1)
 	fifo := &unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_FIFO, Priority: 1}
 	if err := unix.SchedSetAttr(0, fifo, 0); err != nil {
 		b.Logf("measuring without real-time priority: %v", err)
@@ -128,7 +129,8 @@ func (g *gun) fire(b *testing.B) (last int64, gap time.Duration) {
 		case err == nil && dropped != 0:
 			b.Fatal("a packet passed after another was dropped")
 		case err == nil:
-			last, quiet = now, 0
+			last = now
+			quiet = 0
 		case !errors.Is(err, unix.EPERM):
 			b.Fatal(err)
 		case dropped == 0:
@@ -140,7 +142,7 @@ func (g *gun) fire(b *testing.B) (last int64, gap time.Duration) {
 }
 
 func spin() {
-	for { //nolint:staticcheck // its purpose is to keep a processor busy
+	for { //nolint:staticcheck // its purpose is to keep a CPU busy
 	}
 }
 
@@ -159,7 +161,7 @@ func load(b *testing.B, n int) {
 }
 
 func BenchmarkExtend(b *testing.B) {
-	f := newLab(b).open(b, Options{})
+	f := newLab(b).create(b, Options{})
 	check(b, f.Open(after(patience)))
 	check(b, f.Hold(vips))
 	for b.Loop() {
@@ -170,7 +172,7 @@ func BenchmarkExtend(b *testing.B) {
 func BenchmarkHold(b *testing.B) {
 	for _, n := range []int{1, 1000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
-			f := newLab(b).open(b, Options{})
+			f := newLab(b).create(b, Options{})
 			addrs := numbered(n)
 			for b.Loop() {
 				check(b, f.Hold(addrs))
@@ -186,7 +188,7 @@ func BenchmarkHold(b *testing.B) {
 func BenchmarkVerify(b *testing.B) {
 	for _, n := range []int{1, 1000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
-			f := newLab(b).open(b, Options{})
+			f := newLab(b).create(b, Options{})
 			check(b, f.Hold(numbered(n)))
 			for b.Loop() {
 				check(b, f.Verify())

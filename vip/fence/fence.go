@@ -1,54 +1,29 @@
-// Package fence makes the kernel enforce a lease. This host answers for guarded addresses, and sends and receives their
-// packets, only while an nftables set contains an element whose timeout the daemon keeps renewing. If the daemon dies
-// or hangs, the fence shuts without it. The fence also covers addresses that another program added, at any time and on
-// any interface.
+// Package fence makes the kernel enforce a lease. This host replies to ARP and neighbour discovery for a virtual IP, and
+// sends and receives its packets, only while the daemon keeps renewing timers in nftables. If the daemon dies or hangs,
+// the timers expire and the fence shuts without it. The fence also covers addresses that another program added, at any
+// time and on any interface.
 //
-// A fence is open while its lease is valid, and otherwise shut.
+// There are two tables named vipd, in the families arp and inet. They contain these sets:
 //
-// # Tables
-//
-// There are two nftables tables, arp and inet, both named vipd. Each contains these sets:
-//
-//   - guarded: every address that the cluster may assign, whether this host has it or not.
-//   - held: the guarded addresses that this host may answer for.
-//   - lease_a and lease_b: the lease, as elements with a timeout. use_a and use_b select the one that counts.
+//   - guarded: every address that the cluster may assign, whether or not this host has it.
+//   - held: the guarded addresses that this host may serve.
 //   - shared (inet only): the guarded addresses for which other hosts also accept packets, as hosts behind a load
-//     balancer do. For these, only ARP and neighbour discovery are guarded.
+//     balancer do. Only ARP and neighbour discovery are guarded for these.
+//   - lease: two timers. The fence is open while both are running, and otherwise shut.
 //
-// A packet to or from a guarded address passes if the address is held and the selected lease has not expired. All other
-// packets of guarded addresses that concern this host are dropped and counted. The keys of the lease sets are
-// protocols, because every rule can load its packet's protocol, on any kernel.
-//
-// # Packets that concern this host
-//
-// docs/design.md lists them, and what the fence does not cover.
-//
-//   - IP packets to an address are checked before defragmentation, connection tracking and destination NAT (priority
-//     -450): these must not see packets that are dropped here, nor change the destination first.
-//   - IP packets from an address are checked again after source NAT (priority 300), which may have put the address on a
-//     forwarded packet.
-//   - Sockets that act for the addresses of other hosts (IP_TRANSPARENT) may send while this host does not have the address.
-//   - Incoming ARP and neighbour discovery pass: requests may come in because the replies cannot get out, and announcements
-//     must come in because this host may itself be a client of the address.
-//
-// # Rules that nft can load again
+// A packet to or from a guarded address passes if the address is held and the fence is open. Otherwise it is dropped and
+// counted, unless this host merely forwards it. README.md lists the packets that the fence does not see, and explains
+// how the timers are renewed without disturbing the host's firewall.
 //
 // Administrators save `nft list ruleset` and load the file at boot, completely or not at all. So the tables contain
-// only what nft 1.0.6 and later can read back. It cannot read raw payload, such as the target of a neighbour
-// advertisement, nor `meta nfproto` in the arp family. The flags that protect a table from `flush ruleset` (owner,
-// persist) would also prevent such a file from loading.
-//
-// # Why there are two lease sets
-//
-// The kernel counts a timeout from the moment when it reads the message. If the process is suspended between reading
-// the clock and sending, the fence would stay open too long by that time. [Fence.Extend] therefore writes the new element
-// into the set that is not in use, and reads the clock again. Only if that was quick enough, a second transaction, which
-// contains no time, selects this set.
+// only what nft 1.0.6 and later can read back. That excludes raw payload matches, such as the target of a neighbour
+// advertisement, and the flags that would protect a table from `flush ruleset` (owner, persist).
 package fence
 
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"net/netip"
 	"slices"
@@ -68,140 +43,410 @@ var (
 	// ErrPermission means that the process may not change the packet filter.
 	ErrPermission = errors.New("changing nftables needs CAP_NET_ADMIN: run as root or grant it, with " +
 		"AmbientCapabilities=CAP_NET_ADMIN in a systemd unit")
-	// ErrShut means that the lease expired, so the fence is shut. Each address must be acquired again.
+	// ErrShut means that the lease has expired. Block all addresses, then call [Fence.Open].
 	ErrShut = errors.New("fence is shut")
-	// ErrStalled means that every attempt to write the lease took too long, so that its end was uncertain. An open fence
-	// stays open until the previous end.
-	ErrStalled = errors.New("held up while writing the lease")
-	// ErrHeld means that the fence cannot open because addresses are held, which an older lease allowed.
+	// ErrStalled means that the new deadline could not be written in time. An open fence shuts by its previous deadline.
+	ErrStalled = errors.New("stalled while writing the lease")
+	// ErrHeld means that the fence cannot open because addresses are still held from an earlier lease.
 	ErrHeld = errors.New("addresses are held")
 	// ErrGone means that another program removed or changed the tables, so nothing is enforced. Call [Fence.Restore] at
 	// once. If that fails, remove all addresses from the host.
 	ErrGone = errors.New("fence was removed or changed by another program")
 )
 
+// missingFeatureErrors are the errors with which a kernel rejects tables that it cannot support.
+var missingFeatureErrors = []error{
+	unix.EOPNOTSUPP, unix.EAFNOSUPPORT, unix.EPROTONOSUPPORT, unix.ENOENT, unix.EINVAL, unix.ENOPROTOOPT, unix.ENOSYS,
+}
+
 // Options configure [Create] and [Adopt].
 type Options struct {
-	// Guard are addresses to guard from the start, in addition to those that a predecessor's tables guard.
+	// Guard lists addresses to guard from the start, in addition to those that a predecessor's tables guard.
 	Guard []netip.Addr
-	// Shared are the addresses for which only ARP and neighbour discovery are guarded. They are guarded from the start,
-	// too.
+	// Shared lists further addresses to guard from the start, for which only ARP and neighbour discovery are guarded.
 	Shared []netip.Addr
-	// Now returns the time in nanoseconds, on the clock in which the ends of leases are given. Nil means [clock.Now].
+	// Now returns the time in nanoseconds on the clock of the deadlines. Nil means [clock.Now].
 	Now func() int64
+	// Logger receives a warning when renewals have to use transactions. Nil discards it.
+	Logger *slog.Logger
 }
 
-// A Fence is the pair of nftables tables in the network namespace of the calling threads. Its methods may be called concurrently.
+// A Fence is the pair of nftables tables in the network namespace of the calling threads. It is safe for concurrent use.
+//
+// Open, Guard, Hold, Block, Restore and Close are nftables transactions. They wait while another program loads a
+// ruleset, which can take seconds. Extend and Shut wait neither for other programs nor for a concurrent Guard, Hold,
+// Block or Verify.
 type Fence struct {
-	now    func() int64
 	tables []*table
+	shape  shape // constant once the Fence is constructed
 	reader reader
 
-	mu        sync.Mutex // guards what follows
-	writer    writer
-	slot      int   // the lease set in use; noSlot if the fence is shut
-	until     int64 // end of the lease that was written last
-	expires   int64 // when its element is expected to expire, a little earlier; 0: another process wrote it
-	addresses addresses
-	shape     shape
+	// The locks are taken in this order.
+	writeMu sync.Mutex // held during changes of the address sets
+	writer  writer
+
+	leaseMu sync.Mutex
+	lease   lease
+
+	addressesMu sync.Mutex // never held during a system call
+	addresses   addresses  // what the kernel's sets contain
 }
 
-const noSlot = -1
+// Counters are the numbers of packets that the fence has dropped since [Create], by direction and protocol.
+type Counters struct {
+	ARPOut  uint64 // ARP requests and replies sent from a guarded address
+	IPv4In  uint64 // IPv4 packets to a guarded address
+	IPv4Out uint64 // IPv4 packets from a guarded address
+	IPv6In  uint64
+	IPv6Out uint64 // includes neighbour advertisements
+}
 
 func newFence(opts Options) *Fence {
-	f := &Fence{
-		now: opts.Now, tables: newTables(Name), slot: noSlot, writer: writer{port: writerPort},
+	if opts.Now == nil {
+		opts.Now = clock.Now
+	}
+	if opts.Logger == nil {
+		opts.Logger = slog.New(slog.DiscardHandler)
+	}
+	tables := newTables(Name)
+	return &Fence{
+		tables: tables,
+		writer: writer{port: writerPort},
+		lease: lease{
+			now:     opts.Now,
+			renewer: renewer{sets: []*timerSet{tables[arpTable].timers, tables[inetTable].timers}, log: opts.Logger},
+			spare:   map[*timerSet]timerID{},
+		},
 		addresses: addresses{guarded: setOf(opts.Guard, opts.Shared), held: setOf(), shared: setOf(opts.Shared)},
 	}
-	if f.now == nil {
-		f.now = clock.Now
-	}
-	return f
 }
 
-// Create creates the tables in place of a predecessor's, if there are any. The fence is shut, and no address is held.
-// Addresses that the predecessor guarded stay guarded (see [Fence.Guarded]), and the counters start at zero. To
-// continue a predecessor's lease, use [Adopt].
+// Create creates the tables, replacing those of a predecessor. The fence is shut, no address is held, and the counters
+// start at zero. Addresses that the predecessor guarded stay guarded. To continue a predecessor's lease, use [Adopt].
 func Create(opts Options) (*Fence, error) {
 	f := newFence(opts)
-	err := f.guardLeftovers()
+	err := f.create()
 	if err == nil {
-		err = f.Restore()
+		return f, nil
 	}
-	if err == nil {
-		f.shape, err = readShape(connect, f.tables)
-	}
+	f.Detach()
+	isMissingFeature := slices.ContainsFunc(missingFeatureErrors, func(e error) bool { return errors.Is(err, e) })
 	switch {
 	case errors.Is(err, unix.EPERM), errors.Is(err, unix.EACCES):
 		return nil, fmt.Errorf("%w (%w)", ErrPermission, err)
-	case slices.ContainsFunc(unsupported, func(e error) bool { return errors.Is(err, e) }):
+	case isMissingFeature:
 		return nil, fmt.Errorf("%w (%w)", ErrUnsupported, err)
-	case err != nil:
-		return nil, err
+	}
+	return nil, err
+}
+
+func (f *Fence) create() (err error) {
+	if err := f.reader.read(f.guardLeftovers); err != nil {
+		return err
+	}
+	if err := f.Restore(); err != nil {
+		return err
+	}
+	f.shape, err = readShape(&f.reader, f.tables)
+	return err
+}
+
+// guardLeftovers adds the addresses that a predecessor's tables guard. It reads both tables, in case one is missing.
+func (f *Fence) guardLeftovers(c *nftables.Conn) error {
+	for _, t := range f.tables {
+		_, existing, err := t.find(c)
+		if err != nil {
+			return err
+		}
+		for _, s := range t.addresses {
+			exists := slices.ContainsFunc(existing, func(e *nftables.Set) bool { return e.Name == s.Name })
+			if s.kind != guarded || !exists {
+				continue
+			}
+			leftovers, err := s.read(c)
+			if err != nil {
+				return err
+			}
+			maps.Copy(f.addresses[guarded], setOf(leftovers))
+		}
+	}
+	return nil
+}
+
+// Adopt takes over the tables of a predecessor that has exited. Held addresses keep passing without interruption, until
+// the deadline that the predecessor wrote.
+//
+// ErrShut means that the lease has expired. ErrGone means that the tables are missing or were created by another
+// version. After these and any other error, use [Create].
+func Adopt(opts Options) (*Fence, error) {
+	f := newFence(opts)
+	if err := f.adopt(); err != nil {
+		f.Detach()
+		return nil, fmt.Errorf("adopt the fence: %w", err)
 	}
 	return f, nil
 }
 
-// unsupported are the errors of a kernel that lacks a feature.
-var unsupported = []error{unix.EOPNOTSUPP, unix.EAFNOSUPPORT, unix.EPROTONOSUPPORT, unix.ENOENT, unix.EINVAL, unix.ENOPROTOOPT, unix.ENOSYS}
+func (f *Fence) adopt() (err error) {
+	f.shape, err = sampleShape(&f.reader, &f.writer)
+	if err != nil {
+		return err
+	}
+	if err := f.verifyShape(); err != nil {
+		return err
+	}
+	if err := f.reader.read(f.loadAddresses); err != nil {
+		return err
+	}
+	if err := f.verifyAddresses(); err != nil { // the arp table must agree with the inet table
+		return err
+	}
+	return f.lease.adopt()
+}
 
-// guardLeftovers adds the addresses that a predecessor's tables guard. It reads both tables, in case one is missing, and
-// ignores everything else in them.
-func (f *Fence) guardLeftovers() error {
-	return connect(func(c *nftables.Conn) error {
+// loadAddresses replaces f.addresses by the content of the inet table.
+func (f *Fence) loadAddresses(c *nftables.Conn) error {
+	f.addresses = addresses{setOf(), setOf(), setOf()}
+	for _, s := range f.tables[inetTable].addresses {
+		list, err := s.read(c)
+		if err != nil {
+			return err
+		}
+		maps.Copy(f.addresses[s.kind], setOf(list))
+	}
+	return nil
+}
+
+// Open opens the fence until a deadline on the clock [Options].Now, which is at most a minute away.
+//
+// It returns ErrHeld while addresses are held, because the new lease may not cover them. It returns ErrShut if less
+// than 14 ms remain, and ErrStalled if the deadline could not be written in time.
+func (f *Fence) Open(deadline int64) error {
+	f.writeMu.Lock()
+	defer f.writeMu.Unlock()
+	if n := len(f.Held()); n > 0 {
+		return fmt.Errorf("open the fence: %w", f.diagnose(fmt.Errorf("%d %w", n, ErrHeld)))
+	}
+	return f.updateLease("open the fence", func(l *lease) error { return l.start(deadline) })
+}
+
+// Extend moves the deadline of an open fence, either forwards or backwards. It does not change the generation of the
+// nftables ruleset, and its cost does not depend on the number of addresses.
+//
+// ErrShut means that the fence is shut: the lease had already expired, or the new deadline is earlier than the previous
+// one and less than 14 ms away. ErrStalled means that the previous deadline still applies.
+func (f *Fence) Extend(deadline int64) error {
+	return f.updateLease("extend the lease of the fence", func(l *lease) error { return l.extend(deadline) })
+}
+
+// Shut shuts the fence immediately.
+func (f *Fence) Shut() error {
+	return f.updateLease("shut the fence", (*lease).shut)
+}
+
+func (f *Fence) updateLease(action string, update func(*lease) error) error {
+	f.leaseMu.Lock()
+	defer f.leaseMu.Unlock()
+	err := update(&f.lease)
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, ErrShut), errors.Is(err, ErrStalled):
+		return fmt.Errorf("%s: %w", action, err)
+	}
+	return fmt.Errorf("%s: %w", action, f.diagnose(err))
+}
+
+// Guard sets the guarded addresses. Held addresses stay guarded in any case. For those in sharedAddrs, a subset of all,
+// only ARP and neighbour discovery are guarded. After an error, some of the changes may have been made.
+func (f *Fence) Guard(all, sharedAddrs []netip.Addr) error {
+	f.writeMu.Lock()
+	defer f.writeMu.Unlock()
+	current := f.snapshot()
+	return errors.Join(
+		f.change(without(current[shared], setOf(sharedAddrs)), removeFrom(shared)),
+		f.change(without(setOf(all), current[guarded]), addTo(guarded)),
+		f.change(without(setOf(sharedAddrs), current[shared]), addTo(shared)),
+		f.change(without(current[guarded], setOf(all), current[held]), removeFrom(guarded)),
+	)
+}
+
+// Hold lets this host serve addresses while the fence is open, and guards them if necessary. Call it before adding them
+// to an interface. More than 1000 addresses take several transactions, so some may be held after an error.
+func (f *Fence) Hold(addrs []netip.Addr) error {
+	f.writeMu.Lock()
+	defer f.writeMu.Unlock()
+	return f.change(addrs, addTo(guarded), addTo(held))
+}
+
+// Block stops this host from serving addresses, which stay guarded. Call it before removing them from an interface.
+func (f *Fence) Block(addrs []netip.Addr) error {
+	f.writeMu.Lock()
+	defer f.writeMu.Unlock()
+	return f.change(addrs, addTo(guarded), removeFrom(held))
+}
+
+// change commits edits for the addresses. The caller holds writeMu.
+func (f *Fence) change(addrs []netip.Addr, edits ...edit) error {
+	for batch := range slices.Chunk(sorted(setOf(addrs)), maxBatch) {
+		err := f.writer.commit(func(tx *transaction) {
+			for _, e := range edits {
+				e.queue(tx, f.tables, batch)
+			}
+		})
+		if err != nil {
+			return fmt.Errorf("change %d addresses from %s in the fence: %w", len(batch), batch[0], f.diagnose(err))
+		}
+		f.addressesMu.Lock()
+		for _, e := range edits {
+			e.record(f.addresses, batch)
+		}
+		f.addressesMu.Unlock()
+	}
+	return nil
+}
+
+// Guarded returns the guarded addresses, sorted.
+func (f *Fence) Guarded() []netip.Addr { return f.list(guarded) }
+
+// Held returns the addresses that this host may serve while the fence is open, sorted.
+func (f *Fence) Held() []netip.Addr { return f.list(held) }
+
+func (f *Fence) list(kind addressKind) []netip.Addr {
+	f.addressesMu.Lock()
+	defer f.addressesMu.Unlock()
+	return sorted(f.addresses[kind])
+}
+
+func (f *Fence) snapshot() addresses {
+	f.addressesMu.Lock()
+	defer f.addressesMu.Unlock()
+	return f.addresses.clone()
+}
+
+// Counters reads the drop counters from the kernel.
+func (f *Fence) Counters() (Counters, error) {
+	var counters Counters
+	fields := map[string]*uint64{
+		"arp_out":  &counters.ARPOut,
+		"ipv4_in":  &counters.IPv4In,
+		"ipv4_out": &counters.IPv4Out,
+		"ipv6_in":  &counters.IPv6In,
+		"ipv6_out": &counters.IPv6Out,
+	}
+	err := f.reader.read(func(c *nftables.Conn) error {
 		for _, t := range f.tables {
-			_, there, err := t.find(c)
+			for _, filter := range t.filters {
+				n, err := readCounter(c, t.nft, filter.name)
+				if err != nil {
+					return fmt.Errorf("read the counters of the fence: %w", err)
+				}
+				*fields[filter.name] = n
+			}
+		}
+		return nil
+	})
+	return counters, err
+}
+
+// Verify reads both tables and returns ErrGone if they differ from what this Fence created. Its cost grows with the
+// number of addresses.
+func (f *Fence) Verify() error {
+	if f.verify() == nil {
+		return nil
+	}
+	// A concurrent call may have caused the difference. Compare again with writers excluded.
+	f.writeMu.Lock()
+	defer f.writeMu.Unlock()
+	if err := f.verify(); err != nil {
+		return fmt.Errorf("verify the fence: %w", err)
+	}
+	return nil
+}
+
+func (f *Fence) verify() error {
+	if err := f.verifyShape(); err != nil {
+		return err
+	}
+	return f.verifyAddresses()
+}
+
+func (f *Fence) verifyShape() error {
+	actual, err := readShape(&f.reader, f.tables)
+	if err != nil {
+		return err
+	}
+	return actual.check(f.shape)
+}
+
+func (f *Fence) verifyAddresses() error {
+	expected := f.snapshot()
+	return f.reader.read(func(c *nftables.Conn) error {
+		for _, s := range slices.Concat(f.tables[arpTable].addresses, f.tables[inetTable].addresses) {
+			got, err := s.read(c)
 			if err != nil {
 				return err
 			}
-			for _, s := range t.addresses {
-				if s.kind != guarded || !slices.ContainsFunc(there, func(o *nftables.Set) bool { return o.Name == s.Name }) {
-					continue
-				}
-				left, err := s.read(c)
-				if err != nil {
-					return err
-				}
-				maps.Copy(f.addresses[guarded], setOf(left))
+			want := s.ofFamily(sorted(expected[s.kind]))
+			if !slices.Equal(got, want) {
+				return fmt.Errorf("set %s has %d addresses that differ from the %d expected: %w",
+					s.Name, len(got), len(want), ErrGone)
 			}
 		}
 		return nil
 	})
 }
 
+// diagnose adds ErrGone to the error of a failed change if another program has removed or changed the tables.
+func (f *Fence) diagnose(err error) error {
+	if gone := f.verifyShape(); errors.Is(gone, ErrGone) {
+		return errors.Join(gone, err)
+	}
+	return err
+}
+
 // Restore creates the tables again after another program removed or changed them. The fence is then shut, no address is
-// held, and the same addresses are guarded. It replaces both tables in one transaction, so that no packet passes in between.
+// held, and the same addresses are guarded.
 func (f *Fence) Restore() error {
-	return connect(func(c *nftables.Conn) error {
-		f.mu.Lock() // only now: connections take milliseconds, and must not delay a renewal
-		defer f.mu.Unlock()
-		f.slot = noSlot
-		clear(f.addresses[held])
-		if err := create(c, f.tables, f.addresses); err != nil {
-			return fmt.Errorf("create the fence: %w", err)
-		}
-		return nil
-	})
+	f.writeMu.Lock()
+	defer f.writeMu.Unlock()
+
+	// From here on, Extend returns ErrShut instead of waiting for the transaction.
+	f.leaseMu.Lock()
+	f.lease.open = false
+	f.leaseMu.Unlock()
+
+	f.addressesMu.Lock()
+	clear(f.addresses[held])
+	f.addressesMu.Unlock()
+
+	if err := createTables(&f.writer, f.tables, f.snapshot()); err != nil {
+		return fmt.Errorf("create the fence: %w", err)
+	}
+	return nil
 }
 
-// Detach ends the use of the Fence and leaves the tables in place for [Adopt]. An open fence stays open until its lease
-// expires.
+// Detach closes the Fence's sockets and leaves the tables in place for [Adopt]. An open fence stays open until its
+// deadline.
 func (f *Fence) Detach() {
-	f.reader.Close()
-	f.mu.Lock()
-	defer f.mu.Unlock()
+	f.writeMu.Lock()
+	defer f.writeMu.Unlock()
+	f.leaseMu.Lock()
+	defer f.leaseMu.Unlock()
+	f.reader.close()
 	f.writer.close()
+	f.lease.renewer.close()
 }
 
-// Close removes both tables and thereby all restrictions.
+// Close removes both tables, and with them all restrictions.
 func (f *Fence) Close() error {
 	f.Detach()
 	return Remove()
 }
 
-// Remove removes the tables, if they exist.
+// Remove removes the tables if they exist.
 func Remove() error {
-	if err := connect(func(c *nftables.Conn) error { return drop(c, newTables(Name)) }); err != nil {
+	if err := removeTables(newTables(Name)); err != nil {
 		return fmt.Errorf("remove the fence: %w", err)
 	}
 	return nil

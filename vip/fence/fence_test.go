@@ -12,67 +12,68 @@ import (
 	"vipd/vip/clock"
 )
 
-func wantAnswers(tb testing.TB, p *prober, when string, want []string, addrs ...netip.Addr) {
+func wantReplies(tb testing.TB, p *prober, when string, want []string, addrs ...netip.Addr) {
 	tb.Helper()
-	if diff := cmp.Diff(want, p.answers(addrs...)); diff != "" {
-		tb.Fatalf("%s: answers (-want +got):\n%s", when, diff)
+	if diff := cmp.Diff(want, p.replies(addrs...)); diff != "" {
+		tb.Fatalf("%s: replies (-want +got):\n%s", when, diff)
 	}
 }
 
-func TestGate(t *testing.T) {
+func TestOnlyHeldAddressesPassAnOpenFence(t *testing.T) {
 	l := newLab(t)
 	p := l.prober(t)
 	both := slices.Concat(vips, vips2)
-	wantAnswers(t, p, "no fence", all(both...), both...)
+	wantReplies(t, p, "no fence", all(both...), both...)
 
-	f := l.open(t, Options{Guard: vips})
-	wantAnswers(t, p, "one pair guarded from the start", all(vips2...), both...)
+	f := l.create(t, Options{Guard: vips})
+	wantReplies(t, p, "one pair guarded from the start", all(vips2...), both...)
 	check(t, f.Guard(both, nil))
-	wantAnswers(t, p, "both guarded", nil, both...)
+	wantReplies(t, p, "both guarded", nil, both...)
 	check(t, f.Open(after(patience)))
-	wantAnswers(t, p, "open, and nothing held", nil, both...)
+	wantReplies(t, p, "open, and nothing held", nil, both...)
 	check(t, f.Hold(vips))
-	wantAnswers(t, p, "one pair held", all(vips...), both...)
+	wantReplies(t, p, "one pair held", all(vips...), both...)
 	check(t, f.Shut())
-	wantAnswers(t, p, "shut", nil, both...)
+	wantReplies(t, p, "shut", nil, both...)
 
 	check(t, f.Block(both))
 	check(t, f.Open(after(patience)))
 	check(t, f.Hold(both))
-	wantAnswers(t, p, "held again", all(both...), both...)
+	wantReplies(t, p, "held again", all(both...), both...)
 	check(t, f.Block(vips))
-	wantAnswers(t, p, "one pair barred", all(vips2...), both...)
+	wantReplies(t, p, "one pair blocked", all(vips2...), both...)
 	check(t, f.Block(vips))
 	check(t, f.Extend(after(patience)))
 	check(t, f.Extend(after(patience)))
-	wantAnswers(t, p, "extended twice", all(vips2...), both...)
+	wantReplies(t, p, "extended twice", all(vips2...), both...)
 	check(t, f.Guard(nil, nil))
-	wantAnswers(t, p, "one pair not guarded any more, the other still held", all(both...), both...)
+	wantReplies(t, p, "one pair not guarded any more, the other still held", all(both...), both...)
 	check(t, f.Shut())
-	wantAnswers(t, p, "shut again", all(vips...), both...)
+	wantReplies(t, p, "shut again", all(vips...), both...)
 	check(t, f.Block(vips2))
 	check(t, f.Guard(nil, nil))
-	wantAnswers(t, p, "nothing guarded", all(both...), both...)
+	wantReplies(t, p, "nothing guarded", all(both...), both...)
 	check(t, f.Verify())
 }
 
-func TestGateShutsByItself(t *testing.T) {
+func TestFenceShutsByItself(t *testing.T) {
 	l := newLab(t)
 	p := l.prober(t)
-	f := l.open(t, Options{})
+	f := l.create(t, Options{})
 	check(t, f.Open(after(patience)))
 	check(t, f.Extend(after(patience)))
-	var middle, end int64 // the end of any earlier lease does not matter
+	var middle, end int64 // the deadline of the earlier lease must not matter
 	inTime(t, 400*time.Millisecond, func(e int64) error {
-		middle, end = (clock.Now()+e)/2, e
+		end = e
+		middle = (clock.Now() + end) / 2
 		return f.Open(end)
 	})
 	check(t, f.Hold(vips))
 	eventually(t, "fence shuts", func() bool {
 		start := clock.Now()
-		got := p.answers(vips...)
+		got := p.replies(vips...)
 		if len(got) > 0 && start > end {
-			t.Fatalf("answers %q after the end", got)
+			t.Fatalf("replies %q after the deadline", got)
 		}
 		return len(got) == 0
 	})
@@ -80,15 +81,15 @@ func TestGateShutsByItself(t *testing.T) {
 		t.Errorf("shut %v before half of the lease was over", early)
 	}
 	if err := f.Extend(after(patience)); !errors.Is(err, ErrShut) {
-		t.Errorf("Extend after the lease lapsed: %v, want ErrShut", err)
+		t.Errorf("Extend after the lease expired: %v, want ErrShut", err)
 	}
-	wantAnswers(t, p, "after the refused extension", nil, vips...)
+	wantReplies(t, p, "after the refused extension", nil, vips...)
 	if err := f.Open(after(patience)); !errors.Is(err, ErrHeld) {
 		t.Errorf("Open while addresses are held: %v, want ErrHeld", err)
 	}
-	wantAnswers(t, p, "after the refused raise", nil, vips...)
+	wantReplies(t, p, "after the refused Open", nil, vips...)
 	check(t, f.Block(vips))
 	check(t, f.Open(after(patience)))
 	check(t, f.Hold(vips))
-	wantAnswers(t, p, "taken anew", all(vips...), vips...)
+	wantReplies(t, p, "opened again", all(vips...), vips...)
 }

@@ -2,6 +2,7 @@ package fence
 
 import (
 	"errors"
+	"log/slog"
 	"net"
 	"net/netip"
 	"regexp"
@@ -24,21 +25,26 @@ func (l *lab) ip(tb testing.TB, args string) {
 func TestSavedRulesetLoads(t *testing.T) {
 	l := newLab(t)
 	p := l.prober(t)
-	f := l.open(t, Options{Guard: vips2})
+	f := l.create(t, Options{Guard: vips2})
 	check(t, f.Guard(vips2, vips2))
-	check(t, f.Open(after(patience)))
+	check(t, f.Open(after(patience/2)))
 	check(t, f.Hold(vips))
-	check(t, f.Extend(after(patience)))
+	check(t, f.Extend(after(patience))) // longer than the first timeout
+	routing := NewRouting(slog.New(slog.DiscardHandler))
+	check(t, routing.Pass(patience/2, patience/2))
+	check(t, routing.Pass(patience, patience))
+	defer routing.renewer.close()
 	saved := nft(t, l.host, "list ruleset")
 	nft(t, l.host, "flush ruleset")
 	nft(t, l.host, saved)
-	left := regexp.MustCompile(` expires \w+`)
-	if diff := cmp.Diff(left.ReplaceAllString(saved, ""), left.ReplaceAllString(nft(t, l.host, "list ruleset"), "")); diff != "" {
+	expires := regexp.MustCompile(` expires \w+`)
+	loaded := nft(t, l.host, "list ruleset")
+	if diff := cmp.Diff(expires.ReplaceAllString(saved, ""), expires.ReplaceAllString(loaded, "")); diff != "" {
 		t.Errorf("the ruleset (-saved +loaded):\n%s", diff)
 	}
-	f = l.open(t, Options{})
+	f = l.create(t, Options{})
 	check(t, f.Verify())
-	wantAnswers(t, p, "taken over", nil, slices.Concat(vips, vips2)...)
+	wantReplies(t, p, "replaced by the daemon", nil, slices.Concat(vips, vips2)...)
 }
 
 // Guarding does not depend on the interface of an address, nor on the program that added it.
@@ -47,9 +53,9 @@ func TestGuardedWhereverItIs(t *testing.T) {
 	for name, put := range map[string]string{
 		"on loopback":          "address add 192.0.2.30/32 dev lo",
 		"on another interface": "address add 192.0.2.30/32 dev eth1",
-		"on its own":           "address add 192.0.2.30/24 dev eth0",
-		"by a route":           "route add local 192.0.2.30 dev lo",
-		"behind it, by proxy":  "route add 192.0.2.30 via 198.51.100.2",
+		"on the usual one":     "address add 192.0.2.30/24 dev eth0",
+		"by a local route":     "route add local 192.0.2.30 dev lo",
+		"by proxy ARP":         "route add 192.0.2.30 via 198.51.100.2",
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := newLab(t)
@@ -59,61 +65,62 @@ func TestGuardedWhereverItIs(t *testing.T) {
 			})
 			in(t, l.peer, func() error { return neighbours(l.peerIf, l.hostMAC, addr) })
 			l.ip(t, put)
-			f := l.open(t, Options{})
-			if before := p.answers(addr); len(before) == 0 {
-				t.Fatal("no answer although the address is not guarded")
+			f := l.create(t, Options{})
+			if before := p.replies(addr); len(before) == 0 {
+				t.Fatal("no reply although the address is not guarded")
 			}
 			check(t, f.Guard([]netip.Addr{addr}, nil))
-			wantAnswers(t, p, "guarded", nil, addr)
+			wantReplies(t, p, "guarded", nil, addr)
 		})
 	}
 }
 
-// Other hosts also accept packets for the address, as hosts behind a load balancer do.
-func TestOnlyTheResolutionIsGuarded(t *testing.T) {
+// For a shared address, as behind a load balancer, only ARP and neighbour discovery are guarded.
+func TestSharedAddress(t *testing.T) {
 	l := newLab(t)
 	p := l.prober(t)
-	f := l.open(t, Options{Guard: vips})
+	f := l.create(t, Options{Guard: vips})
 	check(t, f.Guard(vips, vips))
-	wantAnswers(t, p, "not held", []string{"echo 192.0.2.10", "echo 2001:db8::10"}, vips...)
+	wantReplies(t, p, "not held", []string{"echo 192.0.2.10", "echo 2001:db8::10"}, vips...)
 	check(t, f.Open(after(patience)))
 	check(t, f.Hold(vips))
-	wantAnswers(t, p, "held", all(vips...), vips...)
+	wantReplies(t, p, "held", all(vips...), vips...)
 	check(t, f.Block(vips))
 	check(t, f.Guard(vips, nil))
-	wantAnswers(t, p, "guarded as a whole", nil, vips...)
+	wantReplies(t, p, "no longer shared", nil, vips...)
 }
 
-// The host forwards between networks behind it and an address that the peer has.
+// The host forwards between the network behind it and a virtual IP that the peer holds.
 func TestForwardsToAndFromAddressesElsewhere(t *testing.T) {
 	elsewhere := netip.MustParseAddr("192.0.2.40")
 	l := newLab(t)
 	l.address(t, l.peer, "eth0", elsewhere.String()+"/24")
-	f := l.open(t, Options{Guard: []netip.Addr{elsewhere}})
-	atPeer, atFar := l.listen(t, l.peer, elsewhere), l.listen(t, l.far, farV4)
-	for _, when := range []string{"while the daemon runs", "when it is dead"} {
+	f := l.create(t, Options{Guard: []netip.Addr{elsewhere}})
+	atPeer := l.listen(t, l.peer, elsewhere)
+	atFar := l.listen(t, l.far, farV4)
+	for _, when := range []string{"while the daemon runs", "when the daemon is dead"} {
 		in(t, l.far, func() error { return sendUDP(netip.Addr{}, elsewhere) })
 		if from := atPeer(patience); from != farV4 {
-			t.Errorf("%s the address hears %v, want %v", when, from, farV4)
+			t.Errorf("%s: the peer receives from %v, want %v", when, from, farV4)
 		}
 		in(t, l.peer, func() error { return sendUDP(elsewhere, farV4) })
 		if from := atFar(patience); from != elsewhere {
-			t.Errorf("%s the far host hears %v, want %v", when, from, elsewhere)
+			t.Errorf("%s: the far host receives from %v, want %v", when, from, elsewhere)
 		}
 		f.Detach()
 	}
 }
 
-// The host itself is a client of the address. It learns when the address moves.
-func TestHearsWhereAnAddressIs(t *testing.T) {
+// The host is itself a client of a virtual IP, so it must receive the gratuitous ARP when the address moves.
+func TestGratuitousARPComesIn(t *testing.T) {
 	elsewhere := netip.MustParseAddr("192.0.2.40")
 	l := newLab(t)
-	l.open(t, Options{Guard: []netip.Addr{elsewhere}})
+	l.create(t, Options{Guard: []netip.Addr{elsewhere}})
 	l.address(t, l.peer, "eth0", elsewhere.String()+"/24")
-	heard := l.listen(t, l.peer, elsewhere)
+	receive := l.listen(t, l.peer, elsewhere)
 	check(t, l.sendFrom(t, ownV4, elsewhere))
-	if from := heard(patience); from != ownV4 {
-		t.Fatalf("the address hears %v, want %v", from, ownV4)
+	if from := receive(patience); from != ownV4 {
+		t.Fatalf("the peer receives from %v, want %v", from, ownV4)
 	}
 	moved := net.HardwareAddr{2, 0, 0, 0, 0, 9}
 	in(t, l.peer, func() error {
@@ -141,10 +148,10 @@ func TestHearsWhereAnAddressIs(t *testing.T) {
 // An IPv6 connection continues to send from an address that was removed.
 func TestSendsNothingFromAnAddressThatWasRemoved(t *testing.T) {
 	l := newLab(t)
-	f := l.open(t, Options{Guard: vips})
+	f := l.create(t, Options{Guard: vips})
 	check(t, f.Open(after(patience)))
 	check(t, f.Hold(vips))
-	heard := l.listen(t, l.peer, peerV6)
+	receive := l.listen(t, l.peer, peerV6)
 	var c *net.UDPConn
 	in(t, l.host, func() (err error) {
 		c, err = net.DialUDP("udp", &net.UDPAddr{IP: vipV6.AsSlice()}, &net.UDPAddr{IP: peerV6.AsSlice(), Port: 9})
@@ -153,8 +160,8 @@ func TestSendsNothingFromAnAddressThatWasRemoved(t *testing.T) {
 	defer c.Close()
 	_, err := c.Write([]byte("x"))
 	check(t, err)
-	if from := heard(patience); from != vipV6 {
-		t.Fatalf("the peer hears %v, want %v", from, vipV6)
+	if from := receive(patience); from != vipV6 {
+		t.Fatalf("the peer receives from %v, want %v", from, vipV6)
 	}
 	check(t, f.Block(vips))
 	l.ip(t, "address delete 2001:db8::10/128 dev eth0")

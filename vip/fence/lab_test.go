@@ -36,10 +36,10 @@ var (
 	farV4  = netip.MustParseAddr("198.51.100.2")
 )
 
-const patience = 20 * time.Second // how long a condition may take on a loaded machine
+const patience = 20 * time.Second // how long a condition may take on a loaded machine; also the usual lease
 
-// A lab is a host with its own and virtual addresses, a peer on the same link, and a remote network behind the host. The test
-// runs on the host; goroutines that use a fence call nstest.Join.
+// A lab is a host with its own addresses and virtual IPs, a peer on the same link, and a remote network behind the host.
+// The test runs on the host. Other goroutines that use a fence must call nstest.Join.
 type lab struct {
 	host, peer, far netns.NsHandle
 	peerIf          *net.Interface // in peer
@@ -215,8 +215,8 @@ func run(name string, args ...string) error {
 	return nil
 }
 
-// open opens a fence on the lab's host.
-func (l *lab) open(tb testing.TB, opts Options) *Fence {
+// create creates a fence on the lab's host.
+func (l *lab) create(tb testing.TB, opts Options) *Fence {
 	tb.Helper()
 	f, err := Create(opts)
 	check(tb, err)
@@ -241,8 +241,8 @@ func eventually(tb testing.TB, what string, cond func() bool) {
 	}
 }
 
-// inTime calls try with the end of a lease, and again with a longer one if the lease ended before try was done: then this machine
-// was too slow.
+// inTime calls try with the deadline of a lease. If this machine was so slow that the lease expired before try was done,
+// it tries again with a longer lease.
 func inTime(tb testing.TB, lease time.Duration, try func(end int64) error) {
 	tb.Helper()
 	err := try(after(lease))

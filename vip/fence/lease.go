@@ -1,165 +1,155 @@
 package fence
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"vipd/vip/clock"
 )
 
 const (
-	// minTimeout is one jiffy of the slowest kernel (HZ=100). Kernels older than about 2024 treat a timeout that rounds
-	// to zero jiffies as "never expires", so no shorter one is ever written.
-	minTimeout = 10 * time.Millisecond
-	// maxTimeout limits the damage of a wrong end: the fence would stay open.
-	maxTimeout = time.Minute
-	// firstSlack is subtracted from the timeout to allow for the time that writing takes, usually about 30 µs. If writing
-	// took longer, the next attempt subtracts slackGrowth times as much.
-	firstSlack  = 2 * time.Millisecond
-	slackGrowth = 4
-	maxAttempts = 4
+	// If writing a timeout took too long, the next attempt allows allowanceGrowth times as much.
+	allowanceGrowth = 4
+	maxAttempts     = 4
 )
 
-// Open opens the fence until the given time of [Options].Now. It fails with ErrHeld while addresses are held: an older
-// lease allowed them, which says nothing about this one. It fails with ErrShut if less than 14 ms remain.
-func (f *Fence) Open(until int64) error {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if n := len(f.addresses[held]); n > 0 {
-		return fmt.Errorf("open the fence: %w", f.blame(fmt.Errorf("%d %w", n, ErrHeld)))
-	}
-	if err := f.shut(); err != nil {
+// A lease keeps the fence's deadline in the kernel. The fence is open while both timers of a table are running, so it
+// shuts when the first one expires.
+//
+// The kernel counts a timeout from the moment it processes the update. If the daemon is stopped between reading the
+// clock and sending the update, that timer runs too long. The lease therefore keeps this invariant: one timer, the
+// limiter, is known to expire by the deadline, and is never written. A renewal writes the other timer, the spare, and
+// reads the clock again. Only if the write was in time do the two swap roles. A late write is thus always capped by
+// the limiter.
+//
+// A lease is not safe for concurrent use.
+type lease struct {
+	now     func() int64
+	renewer renewer
+
+	open     bool
+	deadline int64                 // the last one that was written
+	spare    map[*timerSet]timerID // the other timer of each set is the limiter
+}
+
+// start opens the fence until the deadline.
+func (l *lease) start(deadline int64) error {
+	if err := l.shut(); err != nil {
 		return err
 	}
-	expires, err := f.prepare(0, until)
+	// The fence stays shut while only the spare timers run.
+	timeout, err := l.writeSpare(deadline, func(updates []timerUpdate) error { return l.renewer.start(true, updates) })
 	if err != nil {
-		return fmt.Errorf("open the fence: %w", err)
+		return err
 	}
-	err = f.writer.commit(func(tx *transaction) {
-		for _, t := range f.tables {
-			tx.add(t.use[0], t.protos, 0)
-		}
-	})
-	if err != nil {
-		return fmt.Errorf("open the fence: %w", f.blame(err))
+	l.swap(deadline)
+	if err := l.renewer.start(false, l.spareUpdates(timeout)); err != nil {
+		return err
 	}
-	f.slot, f.until, f.expires = 0, until, expires
+	l.open = true
 	return nil
 }
 
-// Extend keeps an open fence open until the given time, which may also be earlier than the previous end. Its cost does
-// not depend on the number of addresses.
-//
-// ErrShut means that the fence is shut: the lease expired before the extension arrived, or the new end is earlier than
-// the previous one and less than 14 ms away. ErrStalled means that nothing has changed.
-func (f *Fence) Extend(until int64) error {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if err := f.extend(until); err != nil {
-		return fmt.Errorf("extend the lease of the fence: %w", err)
-	}
-	return nil
-}
-
-func (f *Fence) extend(until int64) error {
-	if f.slot == noSlot {
+// extend moves the deadline of an open fence. See [Fence.Extend].
+func (l *lease) extend(deadline int64) error {
+	if !l.open {
 		return ErrShut
 	}
-	old, next := f.slot, 1-f.slot
-	expires, err := f.prepare(next, until)
-	if err != nil {
-		switch {
-		case !errors.Is(err, ErrShut):
-			return err
-		case until >= f.until:
-			return ErrStalled // the current lease ends no later
-		}
-		return errors.Join(err, f.shut())
+	timeout, err := l.writeSpare(deadline, l.renewer.restart)
+	if err == nil {
+		l.swap(deadline)
+		// The former limiter must run at least as long as the new one. It does not matter if this write is late.
+		err = l.renewer.restart(l.spareUpdates(timeout))
 	}
-	// The kernel would find that out, too. But it takes a grace period of RCU to reject a transaction: tens of milliseconds, or seconds on
-	// an overloaded host.
-	if f.expires != 0 && f.now() >= f.expires {
-		return cmp.Or(f.shut(), ErrShut)
-	}
-	err = f.writer.commit(func(tx *transaction) {
-		for _, t := range f.tables {
-			// If the old lease has expired, the kernel refuses to delete it, and rejects the whole transaction.
-			tx.remove(t.lease[old], t.protos)
-			tx.flush(t.use[old])
-			tx.add(t.use[next], t.protos, 0)
-		}
-	})
 	switch {
-	case errors.Is(err, unix.ENOENT):
-		return cmp.Or(f.shut(), ErrShut)
-	case err != nil:
+	case errors.Is(err, ErrShut) && deadline >= l.deadline:
+		return ErrStalled // too little is left to write, but the fence shuts in time anyway
+	case errors.Is(err, ErrShut), errors.Is(err, errExpired):
+		if err := l.shut(); err != nil {
+			return err
+		}
+		return ErrShut
+	}
+	return err
+}
+
+// shut stops the timers of an open fence.
+func (l *lease) shut() error {
+	if !l.open {
+		return nil
+	}
+	if err := l.renewer.stop(); err != nil {
 		return err
 	}
-	f.slot, f.until, f.expires = next, until, expires
+	l.open = false
 	return nil
 }
 
-// Shut shuts the fence at once.
-func (f *Fence) Shut() error {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.shut()
-}
-
-func (f *Fence) shut() error {
-	err := f.writer.commit(func(tx *transaction) {
-		for _, t := range f.tables {
-			for i := range t.lease {
-				tx.flush(t.use[i])
-				tx.flush(t.lease[i])
-			}
-		}
-	})
-	if err != nil {
-		return fmt.Errorf("shut the fence: %w", f.blame(err))
-	}
-	f.slot = noSlot
-	return nil
-}
-
-// prepare writes an element that is certain to expire by until into the lease set that is not in use, and returns when it is expected
-// to. The kernel counts the timeout in jiffies. While the time of day is being slowed down (adjtime), jiffies are slower, too.
-func (f *Fence) prepare(slot int, until int64) (expires int64, err error) {
-	slack := firstSlack
+// writeSpare sets the spare timers so that they are certain to expire by the deadline, and returns their timeout.
+// It returns ErrShut if too little time is left, and ErrStalled if every attempt took too long.
+func (l *lease) writeSpare(deadline int64, write func([]timerUpdate) error) (time.Duration, error) {
+	allowance := writeAllowance
 	for range maxAttempts {
-		start := f.now()
-		left := time.Duration(until - start)
-		timeout := clock.TimeoutWithin(left - slack)
+		left := time.Duration(deadline - l.now())
+		timeout := roundDown(clock.TimeoutWithin(left - allowance))
 		switch {
-		case clock.TimeoutWithin(left-firstSlack) < minTimeout:
+		case Timeout(left) == 0:
 			return 0, fmt.Errorf("%v left: %w", left, ErrShut)
 		case left > maxTimeout:
 			return 0, fmt.Errorf("a lease of %v is longer than %v", left, maxTimeout)
-		case timeout < minTimeout:
+		case timeout == 0:
 			return 0, ErrStalled
 		}
-		if err := f.writeLease(slot, timeout); err != nil {
-			return 0, f.blame(err)
+		if err := write(l.spareUpdates(timeout)); err != nil {
+			return 0, err
 		}
-		// The kernel added the element before now, and keeps it for timeout at most.
-		took := time.Duration(f.now() - start)
-		if took >= 0 && took <= slack {
-			return start + int64(took+timeout), nil
+		// The timers were set before this reading of the clock.
+		left = time.Duration(deadline - l.now())
+		if timeout <= clock.TimeoutWithin(left) {
+			return timeout, nil
 		}
-		slack *= slackGrowth
+		allowance *= allowanceGrowth
 	}
 	return 0, ErrStalled
 }
 
-func (f *Fence) writeLease(slot int, timeout time.Duration) error {
-	return f.writer.commit(func(tx *transaction) {
-		for _, t := range f.tables {
-			tx.flush(t.lease[slot])
-			tx.add(t.lease[slot], t.protos, timeout)
+// spareUpdates returns the updates that set the spare timer of each table.
+func (l *lease) spareUpdates(timeout time.Duration) []timerUpdate {
+	var updates []timerUpdate
+	for _, set := range l.renewer.sets {
+		updates = append(updates, timerUpdate{set: set, id: l.spare[set], timeout: timeout})
+	}
+	return updates
+}
+
+// swap makes the spare timers, which are known to expire by the deadline, the limiters.
+func (l *lease) swap(deadline int64) {
+	l.deadline = deadline
+	for _, set := range l.renewer.sets {
+		l.spare[set] = l.spare[set].other()
+	}
+}
+
+// adopt continues the lease that another process wrote. It returns ErrShut unless all timers are running.
+func (l *lease) adopt() error {
+	if err := l.renewer.newSession(); err != nil {
+		return err
+	}
+	for _, set := range l.renewer.sets {
+		left, err := l.renewer.remaining(set)
+		if err != nil {
+			return err
 		}
-	})
+		if len(left) != 2 {
+			return ErrShut
+		}
+		// One of the timers is known to expire in time, so the earlier one does.
+		if left[1] > left[0] {
+			l.spare[set] = 1
+		}
+	}
+	l.open = true
+	l.deadline = l.now() + int64(maxTimeout) // an upper bound; the kernel stores only timeouts
+	return nil
 }

@@ -16,8 +16,8 @@ import (
 	"golang.org/x/net/ipv6"
 )
 
-// A prober sends requests from the peer to the host and collects the replies. It asks for the host's own address last.
-// The link preserves the order, so once that reply has arrived, no earlier one is outstanding, and no test has to wait.
+// A prober sends requests from the peer to the host and collects the replies. It queries the host's own address last.
+// The link preserves the order, so once that reply has arrived, no earlier one is outstanding and no test has to wait.
 type prober struct {
 	tb    testing.TB
 	lab   *lab
@@ -56,8 +56,8 @@ func (l *lab) prober(tb testing.TB) *prober {
 	return p
 }
 
-// answers lists the replies of the host for the addresses, as "arp ADDR", "nd ADDR" and "echo ADDR".
-func (p *prober) answers(addrs ...netip.Addr) []string {
+// replies lists the host's replies for the addresses, as "arp ADDR", "nd ADDR" and "echo ADDR".
+func (p *prober) replies(addrs ...netip.Addr) []string {
 	p.tb.Helper()
 	var v4, v6 []netip.Addr
 	for _, a := range addrs {
@@ -69,18 +69,18 @@ func (p *prober) answers(addrs ...netip.Addr) []string {
 	}
 	var got []string
 	if len(v4) > 0 {
-		got = append(got, p.ask("arp", v4, ownV4, p.sendARP, p.readARP)...)
-		got = append(got, p.ask("echo", v4, ownV4, p.sendEcho4, p.readEcho4)...)
+		got = append(got, p.query("arp", v4, ownV4, p.sendARP, p.readARP)...)
+		got = append(got, p.query("echo", v4, ownV4, p.sendEcho4, p.readEcho4)...)
 	}
 	if len(v6) > 0 {
-		got = append(got, p.ask("nd", v6, ownV6, p.sendNS, p.readNA)...)
-		got = append(got, p.ask("echo", v6, ownV6, p.sendEcho6, p.readEcho6)...)
+		got = append(got, p.query("nd", v6, ownV6, p.sendNS, p.readNA)...)
+		got = append(got, p.query("echo", v6, ownV6, p.sendEcho6, p.readEcho6)...)
 	}
 	slices.Sort(got)
 	return got
 }
 
-func (p *prober) ask(kind string, addrs []netip.Addr, own netip.Addr, send func(netip.Addr) error,
+func (p *prober) query(kind string, addrs []netip.Addr, own netip.Addr, send func(netip.Addr) error,
 	read func() (netip.Addr, error)) (got []string) {
 	p.tb.Helper()
 	p.seq++
@@ -90,7 +90,7 @@ func (p *prober) ask(kind string, addrs []netip.Addr, own netip.Addr, send func(
 	for {
 		from, err := read()
 		if err != nil {
-			p.tb.Fatalf("%s: the host's own address does not answer: %v", kind, err)
+			p.tb.Fatalf("%s: no reply for the host's own address: %v", kind, err)
 		}
 		if from == own {
 			return got
@@ -101,7 +101,7 @@ func (p *prober) ask(kind string, addrs []netip.Addr, own netip.Addr, send func(
 	}
 }
 
-// all returns the result of answers if the host replies to everything.
+// all returns what replies returns if the host serves all of the addresses.
 func all(addrs ...netip.Addr) []string {
 	var want []string
 	for _, a := range addrs {

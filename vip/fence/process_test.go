@@ -31,8 +31,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// runChild holds the addresses. From the first line of its input on, it renews a short lease as a daemon does, and says when the fence
-// has shut.
+// runChild holds the addresses. After the first line of input it renews a short lease, as a daemon does, and prints
+// "shut" when the fence has shut.
 func runChild() error {
 	const lease, renew = 500 * time.Millisecond, 20 * time.Millisecond
 	f, err := Create(Options{})
@@ -80,7 +80,7 @@ func startChild(tb testing.TB, l *lab) (*os.Process, io.Writer, *bufio.Scanner) 
 func wantLine(tb testing.TB, lines *bufio.Scanner, want string) {
 	tb.Helper()
 	if !lines.Scan() || lines.Text() != want {
-		tb.Fatalf("child says %q, want %q (%v)", lines.Text(), want, lines.Err())
+		tb.Fatalf("the child printed %q, want %q (%v)", lines.Text(), want, lines.Err())
 	}
 }
 
@@ -88,14 +88,14 @@ func TestStoppedProcess(t *testing.T) {
 	l := newLab(t)
 	p := l.prober(t)
 	child, input, lines := startChild(t, l)
-	wantAnswers(t, p, "running", all(vips...), vips...)
+	wantReplies(t, p, "running", all(vips...), vips...)
 	fmt.Fprintln(input)
 	wantLine(t, lines, "renews")
 	check(t, child.Signal(syscall.SIGSTOP))
-	eventually(t, "fence of a stopped process shuts", func() bool { return len(p.answers(vips...)) == 0 })
+	eventually(t, "fence of a stopped process shuts", func() bool { return len(p.replies(vips...)) == 0 })
 	check(t, child.Signal(syscall.SIGCONT))
 	wantLine(t, lines, "shut")
-	wantAnswers(t, p, "continued", nil, vips...)
+	wantReplies(t, p, "continued", nil, vips...)
 }
 
 func TestKilledProcess(t *testing.T) {
@@ -103,20 +103,20 @@ func TestKilledProcess(t *testing.T) {
 	p := l.prober(t)
 	child, _, _ := startChild(t, l)
 	check(t, child.Kill())
-	f := l.open(t, Options{})
-	wantAnswers(t, p, "taken over", nil, vips...)
+	f := l.create(t, Options{})
+	wantReplies(t, p, "taken over", nil, vips...)
 	got := f.Guarded()
 	if diff := cmp.Diff(fmt.Sprint(vips), fmt.Sprint(got)); diff != "" {
-		t.Errorf("what the killed process left (-want +got):\n%s", diff)
+		t.Errorf("addresses that the killed process guarded (-want +got):\n%s", diff)
 	}
 	check(t, f.Open(after(patience)))
-	wantAnswers(t, p, "raised", nil, vips...)
+	wantReplies(t, p, "opened", nil, vips...)
 	f.Detach()
-	wantAnswers(t, p, "left", nil, vips...)
+	wantReplies(t, p, "detached", nil, vips...)
 
-	f = l.open(t, Options{})
+	f = l.create(t, Options{})
 	check(t, f.Close())
-	wantAnswers(t, p, "closed", all(vips...), vips...)
+	wantReplies(t, p, "closed", all(vips...), vips...)
 	if got := nft(t, l.host, "list ruleset"); strings.Contains(got, "vipd") {
 		t.Errorf("Close left:\n%s", got)
 	}

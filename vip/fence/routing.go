@@ -1,8 +1,10 @@
 package fence
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"log/slog"
 	"time"
 
 	"github.com/google/nftables"
@@ -10,41 +12,64 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Routing lets this host's routing daemon speak BGP and BFD (RFC 5880) only for as long as vipd says. When that ends, the kernel drops
-// their packets, and each router removes the routes that it has from this host, even if every process here hangs. BFD alone would not do:
-// the daemons would soon begin a new BGP session without it, and announce the addresses again. It has a table of its own.
-type Routing struct {
-	writer writer
-}
-
-var (
-	routingTable = &nftables.Table{Name: "vipd-routing", Family: nftables.TableFamilyINet}
-	routingPorts = &nftables.Set{
-		Table: routingTable, Name: "ports", ID: 1, KeyType: nftables.TypeInetService, HasTimeout: true,
-		Comment: "of BGP and BFD; they expire when this host has lost the addresses of a vipd that is dead",
-	}
-	routingLease = &nftables.Set{
-		Table: routingTable, Name: "lease", ID: 2, KeyType: nftables.TypeInetService, HasTimeout: true,
-		Comment: "vipd renews this; when it expires, routers remove this host's routes",
-	}
+// The timers of the routing table. BGP and BFD are dropped while limitTimer runs and passTimer does not.
+const (
+	passTimer  timerID = 0
+	limitTimer timerID = 1
 )
 
-// routingKeys are the ports 179 (BGP), 3784 (BFD over one hop) and 4784 (over several), as keys of the sets.
-var routingKeys = []byte{0, 179, 3784 >> 8, 3784 & 0xff, 4784 >> 8, 4784 & 0xff}
+// Offsets of the ports in a TCP or UDP header.
+const (
+	sourcePort      = 0
+	destinationPort = 2
+)
 
-// Pass lets the packets out for a time, and then drops them until limit is over.
-func (r *Routing) Pass(wait, limit time.Duration) error {
-	pass := func(t *transaction) {
-		for _, s := range []*nftables.Set{routingPorts, routingLease} {
-			t.flush(s)
-		}
-		t.add(routingPorts, routingKeys, limit)
-		t.add(routingLease, routingKeys, max(wait, minTimeout))
+// routingPackets lists the outgoing packets that Routing drops.
+var routingPackets = []struct {
+	name       string
+	protocol   byte
+	portOffset uint32
+	port       uint16
+}{
+	{"BGP", unix.IPPROTO_TCP, destinationPort, 179},
+	{"BGP", unix.IPPROTO_TCP, sourcePort, 179},
+	{"BFD", unix.IPPROTO_UDP, destinationPort, 3784},
+	{"multihop BFD", unix.IPPROTO_UDP, destinationPort, 4784},
+}
+
+// Routing ties this host's BGP and BFD (RFC 5880) sessions to the lease. When the lease expires, the kernel drops their
+// packets, so that routers withdraw this host's routes even if every process here hangs. Dropping only BFD would not be
+// enough: the routing daemons would soon open a new BGP session without it.
+//
+// Routing has its own table, vipd-routing. It is not safe for concurrent use.
+type Routing struct {
+	timers  *timerSet
+	renewer renewer
+}
+
+// NewRouting returns a Routing. The first call of Pass creates its table.
+func NewRouting(log *slog.Logger) *Routing {
+	table := &nftables.Table{Name: Name + "-routing", Family: nftables.TableFamilyINet}
+	timers := newInetTimerSet(table, routingProtocol, "BGP and BFD are dropped while timer 1 runs and timer 0 does not")
+	return &Routing{timers: timers, renewer: renewer{sets: []*timerSet{timers}, log: log}}
+}
+
+// Pass lets BGP and BFD packets leave for the duration pass, and then drops them until limit has elapsed. Both are
+// rounded down by up to 6 %, and limited to the range from 10 ms to a minute. While the previous pass has not elapsed,
+// Pass does not wait for the nftables lock or change the ruleset's generation.
+func (r *Routing) Pass(pass, limit time.Duration) error {
+	updates := []timerUpdate{
+		{set: r.timers, id: passTimer, timeout: roundDown(max(pass, minTimeout))},
+		{set: r.timers, id: limitTimer, timeout: roundDown(max(limit, minTimeout))},
 	}
-	err := r.writer.commit(pass)
-	if errors.Is(err, unix.ENOENT) { // it is the first time, or another program removed the table
-		if err = connect(createRouting); err == nil {
-			err = r.writer.commit(pass)
+	if r.renewer.sendPackets(updates) {
+		return nil
+	}
+	err := r.renewer.start(true, updates)
+	if errors.Is(err, unix.ENOENT) { // this is the first call, or another program removed the table
+		err = r.create()
+		if err == nil {
+			err = r.renewer.start(true, updates)
 		}
 	}
 	if err != nil {
@@ -53,31 +78,40 @@ func (r *Routing) Pass(wait, limit time.Duration) error {
 	return nil
 }
 
-// Remove lets the packets out without a limit.
+// Remove removes the table, so that BGP and BFD pass without a limit.
 func (r *Routing) Remove() error {
-	r.writer.close()
-	if err := connect(func(c *nftables.Conn) error { return drop(c, []*table{{nft: routingTable}}) }); err != nil {
-		return fmt.Errorf("end the limit of BGP and BFD: %w", err)
+	r.renewer.close()
+	r.renewer.session = 0
+	err := withConn(func(c *nftables.Conn) error {
+		queueRemoval(c, r.timers.table)
+		return c.Flush()
+	})
+	if err != nil {
+		return fmt.Errorf("remove the limit on BGP and BFD: %w", err)
 	}
 	return nil
 }
 
-func createRouting(c *nftables.Conn) error {
-	(&table{nft: routingTable}).queueRemoval(c)
-	c.AddTable(routingTable)
-	if err := errors.Join(c.AddSet(routingPorts, nil), c.AddSet(routingLease, nil)); err != nil {
+func (r *Routing) create() error {
+	if err := withConn(r.createTable); err != nil {
 		return err
 	}
-	accept, priority := nftables.ChainPolicyAccept, nftables.ChainPriority(0)
-	out := c.AddChain(&nftables.Chain{Table: routingTable, Name: "out", Type: nftables.ChainTypeFilter, Hooknum: nftables.ChainHookOutput, Priority: &priority, Policy: &accept})
-	for _, packets := range []struct {
-		protocol byte
-		port     uint32 // its position
-	}{{unix.IPPROTO_UDP, 2}, {unix.IPPROTO_TCP, 2}, {unix.IPPROTO_TCP, 0}} {
-		addRule(c, out, "routers forget this host",
-			[]expr.Any{&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: reg}, &expr.Cmp{Op: expr.CmpOpEq, Register: reg, Data: []byte{packets.protocol}}},
-			[]expr.Any{&expr.Payload{DestRegister: reg, Base: expr.PayloadBaseTransportHeader, Offset: packets.port, Len: 2}},
-			[]expr.Any{&expr.Lookup{SourceRegister: reg, SetName: routingPorts.Name}, &expr.Lookup{SourceRegister: reg, SetName: routingLease.Name, Invert: true}},
+	return r.renewer.writer.commit(r.timers.addCommands)
+}
+
+func (r *Routing) createTable(c *nftables.Conn) error {
+	table := r.timers.table
+	queueRemoval(c, table)
+	c.AddTable(table)
+	if err := r.timers.create(c); err != nil {
+		return err
+	}
+	out := addBaseChain(c, table, "out", *nftables.ChainHookOutput, 0)
+	for _, p := range routingPackets {
+		addRule(c, out, p.name+" after the lease has expired",
+			transportProtocol(expr.CmpOpEq, p.protocol),
+			loadTransport(p.portOffset, 2), equals(binary.BigEndian.AppendUint16(nil, p.port)),
+			r.timers.running(limitTimer), r.timers.expired(passTimer),
 			[]expr.Any{&expr.Counter{}}, verdict(expr.VerdictDrop, ""))
 	}
 	return c.Flush()

@@ -2,6 +2,7 @@ package fence
 
 import (
 	"errors"
+	"log/slog"
 	"net"
 	"strings"
 	"testing"
@@ -10,10 +11,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// BGP and BFD leave this host for as long as vipd says, and again when the addresses of a dead vipd are gone. All else always does.
+// BGP and BFD pass while the lease is valid, and again once a dead daemon's addresses have expired. Other packets
+// always pass.
 func TestRouting(t *testing.T) {
 	l := newLab(t)
-	udp, tcp := map[int]net.PacketConn{}, map[int]net.Listener{}
+	udp := map[int]net.PacketConn{}
+	tcp := map[int]net.Listener{}
 	for _, port := range []int{3784, 4784, 5000} {
 		in(t, l.peer, func() (err error) {
 			udp[port], err = net.ListenUDP("udp4", &net.UDPAddr{IP: peerV4.AsSlice(), Port: port})
@@ -42,7 +45,7 @@ func TestRouting(t *testing.T) {
 		check(t, err)
 		return true
 	}
-	pass := func(when string, want bool) {
+	expect := func(when string, want bool) {
 		t.Helper()
 		for port := range udp {
 			if got := arrives(port); got != (want || port == 5000) {
@@ -50,7 +53,8 @@ func TestRouting(t *testing.T) {
 			}
 		}
 		for port, at := range tcp {
-			pass, wait := want || port == 5000, patience
+			pass := want || port == 5000
+			wait := patience
 			if !pass {
 				wait = 100 * time.Millisecond
 			}
@@ -63,25 +67,33 @@ func TestRouting(t *testing.T) {
 			}
 		}
 	}
-	r := &Routing{}
+	r := NewRouting(slog.New(slog.DiscardHandler))
 	check(t, r.Pass(time.Minute, time.Minute))
-	pass("with a lease", true)
+	expect("with a lease", true)
+	before := generation(t)
+	check(t, r.Pass(time.Minute, time.Minute))
+	if generation(t) != before {
+		t.Error("a renewal changed the ruleset's generation")
+	}
 	check(t, r.Pass(time.Millisecond, time.Minute))
-	eventually(t, "the lease ends", func() bool { return !arrives(3784) })
-	pass("without one", false)
+	eventually(t, "the lease expires", func() bool { return !arrives(3784) })
+	expect("without a lease", false)
+	check(t, r.Pass(time.Minute, time.Minute))
+	expect("with a new lease", true)
 	check(t, r.Pass(time.Millisecond, time.Second))
-	eventually(t, "the limit ends", func() bool {
-		return !strings.Contains(nft(t, l.host, "list set inet vipd-routing ports"), "elements")
+	eventually(t, "the limit expires", func() bool {
+		return !strings.Contains(nft(t, l.host, "list set inet vipd-routing lease"), "elements")
 	})
-	pass("when the addresses are gone", true)
+	expect("after the limit", true)
+
 	nft(t, l.host, "flush ruleset")
 	check(t, r.Pass(time.Minute, time.Minute))
-	if got := nft(t, l.host, "list ruleset"); !strings.Contains(got, "tcp sport @ports tcp sport != @lease counter packets 0 bytes 0 drop") {
-		t.Errorf("another program removed the table, and it is not there again:\n%s", got)
+	if got := nft(t, l.host, "list ruleset"); !strings.Contains(got, "tcp sport 179 ") {
+		t.Errorf("the table was not restored after another program removed it:\n%s", got)
 	}
 	check(t, r.Remove())
 	check(t, r.Remove())
 	if got := nft(t, l.host, "list ruleset"); got != "" {
-		t.Errorf("left:\n%s", got)
+		t.Errorf("Remove left:\n%s", got)
 	}
 }

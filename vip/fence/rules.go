@@ -1,22 +1,21 @@
 package fence
 
 import (
-	"encoding/binary"
+	"slices"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
-	"github.com/google/nftables/userdata"
 	"golang.org/x/sys/unix"
 )
 
-// Priorities of the inet hooks; the package comment gives the reasons.
+// Priorities of the inet hooks.
 const (
+	// beforeDefrag precedes defragmentation, connection tracking and destination NAT. They must neither see packets that
+	// the fence drops nor change the destination first.
 	beforeDefrag = -450
-	afterSNAT    = 300
+	// afterSNAT follows source NAT, which may have put a guarded address on a forwarded packet.
+	afterSNAT = 300
 )
-
-// arpOut is the output hook of the arp family, from linux/netfilter_arp.h.
-const arpOut = 1
 
 // A hook is a base chain. It sends packets of guarded addresses to filters.
 type hook struct {
@@ -26,151 +25,112 @@ type hook struct {
 	selectors []selector
 }
 
-// A selector chooses packets of guarded addresses for a filter.
+// A selector is a rule of a hook. It matches the packets whose address, as its filter defines it, is guarded.
 type selector struct {
-	comment string
-	filter  *filter
-	also    []expr.Any // an additional condition
-	passes  bool       // these packets pass without the filter
+	comment   string
+	filter    *filter
+	condition []expr.Any // an additional match
+	exempt    bool       // the packets pass instead of going to the filter
 }
 
-// A filter is a chain that passes or drops packets by one address in them. Its counter has the same name.
+// A filter is a chain that passes or drops packets by one of their addresses. Its drop counter has the same name.
 type filter struct {
 	name    string
-	match   []expr.Any    // selects the packets that have such an address
-	address *expr.Payload // position of the address
-	suffix  string        // of the sets with such addresses
-	// unguarded selects the packets that always pass for a shared address. A packet needs to match only one element.
-	unguarded [][]expr.Any
+	match   []expr.Any // selects the packets that have such an address
+	address []expr.Any // loads the address
+	suffix  string     // of the names of the sets with such addresses
+	// passShared selects the packets that always pass if the address is shared. A packet must match one element.
+	passShared [][]expr.Any
 }
 
+// arpFilters returns the chains of the arp table. Incoming ARP always passes: a request is harmless if the reply cannot
+// leave, and this host may need to learn the address's new location as a client.
 func arpFilters() ([]*filter, []hook) {
-	// RFC 826 with 6-byte hardware addresses: the header has 8 bytes, then the sender 6+4. The kernel has checked the
-	// lengths.
-	out := &filter{name: "arp_out", address: network(14, 4)}
+	// The sender's IP address follows a header of 8 bytes and a MAC address (RFC 826).
+	out := &filter{name: "arp_out", address: loadNetwork(14, 4)}
 	return []*filter{out}, []hook{
-		{"arp_output", arpOut, 0, []selector{{comment: "ARP from it", filter: out}}},
+		{"arp_output", arpOutput, 0, []selector{{comment: "ARP from a virtual IP", filter: out}}},
 	}
 }
 
+// inetFilters returns the chains of the inet table. Packets that are merely forwarded to or from another host's virtual
+// IP pass, and so do those that a transparent proxy sends from an address that this host does not have.
 func inetFilters() ([]*filter, []hook) {
-	v4, v6 := family(unix.NFPROTO_IPV4), family(unix.NFPROTO_IPV6)
-	all := [][]expr.Any{nil}
-	in4 := &filter{"ipv4_in", v4, network(16, 4), "4", all}
-	in6 := &filter{"ipv6_in", v6, network(24, 16), "6", all}
-	out4 := &filter{"ipv4_out", v4, network(12, 4), "4", all}
-	out6 := &filter{"ipv6_out", v6, network(8, 16), "6", notDiscovery()}
+	v4 := family(unix.NFPROTO_IPV4)
+	v6 := family(unix.NFPROTO_IPV6)
+	anyPacket := [][]expr.Any{nil}
+	in4 := &filter{name: "ipv4_in", match: v4, address: loadNetwork(16, 4), suffix: "4", passShared: anyPacket}
+	in6 := &filter{name: "ipv6_in", match: v6, address: loadNetwork(24, 16), suffix: "6", passShared: anyPacket}
+	out4 := &filter{name: "ipv4_out", match: v4, address: loadNetwork(12, 4), suffix: "4", passShared: anyPacket}
+	out6 := &filter{name: "ipv6_out", match: v6, address: loadNetwork(8, 16), suffix: "6", passShared: notDiscovery()}
+	toLocal := isLocal(expr.Fib{FlagDADDR: true})
+	fromLocal := isLocal(expr.Fib{FlagSADDR: true})
 	return []*filter{in4, in6, out4, out6}, []hook{
 		{"inet_in", *nftables.ChainHookPrerouting, beforeDefrag, []selector{
-			{comment: "IPv4 to it, if this host has it", filter: in4, also: local(&expr.Fib{FlagDADDR: true})},
-			{comment: "IPv6 to it, if this host has it", filter: in6, also: local(&expr.Fib{FlagDADDR: true})},
+			{comment: "to a virtual IP on this host", filter: in4, condition: toLocal},
+			{comment: "to a virtual IP on this host", filter: in6, condition: toLocal},
 		}},
 		{"inet_out", *nftables.ChainHookOutput, beforeDefrag, []selector{
-			{comment: "transparent proxy", filter: out4, also: transparent(), passes: true},
-			{comment: "transparent proxy", filter: out6, also: transparent(), passes: true},
-			{comment: "IPv4 that this host sends from it", filter: out4},
-			{comment: "IPv6 that this host sends from it", filter: out6},
+			{comment: "transparent proxy", filter: out4, condition: transparent(), exempt: true},
+			{comment: "transparent proxy", filter: out6, condition: transparent(), exempt: true},
+			{comment: "sent from a virtual IP", filter: out4},
+			{comment: "sent from a virtual IP", filter: out6},
 		}},
 		{"inet_after_nat", *nftables.ChainHookPostrouting, afterSNAT, []selector{
-			{comment: "IPv4 translated to it, if this host has it", filter: out4, also: local(&expr.Fib{FlagSADDR: true})},
-			{comment: "IPv6 translated to it, if this host has it", filter: out6, also: local(&expr.Fib{FlagSADDR: true})},
+			{comment: "from a virtual IP on this host, after SNAT", filter: out4, condition: fromLocal},
+			{comment: "from a virtual IP on this host, after SNAT", filter: out6, condition: fromLocal},
 		}},
 	}
 }
 
-const reg = unix.NFT_REG_1
-
-func network(offset, length uint32) *expr.Payload {
-	return &expr.Payload{DestRegister: reg, Base: expr.PayloadBaseNetworkHeader, Offset: offset, Len: length}
-}
-
-func family(proto byte) []expr.Any {
-	return []expr.Any{
-		&expr.Meta{Key: expr.MetaKeyNFPROTO, Register: reg},
-		&expr.Cmp{Op: expr.CmpOpEq, Register: reg, Data: []byte{proto}},
-	}
-}
-
-// local matches if the routing table says that an address is this host's.
-func local(of *expr.Fib) []expr.Any {
-	of.Register, of.ResultADDRTYPE = reg, true
-	return []expr.Any{of, &expr.Cmp{Op: expr.CmpOpEq, Register: reg, Data: binary.NativeEndian.AppendUint32(nil, unix.RTN_LOCAL)}}
+// isLocal matches if the routing table says that the address that fib selects belongs to this host.
+func isLocal(fib expr.Fib) []expr.Any {
+	fib.Register = reg
+	fib.ResultADDRTYPE = true
+	return append([]expr.Any{&fib}, equals(nativeUint32(unix.RTN_LOCAL))...)
 }
 
 // transparent matches packets of sockets that act for addresses of other hosts (IP_TRANSPARENT).
 func transparent() []expr.Any {
-	return []expr.Any{
-		&expr.Socket{Key: expr.SocketKeyTransparent, Register: reg},
-		&expr.Cmp{Op: expr.CmpOpEq, Register: reg, Data: []byte{1}},
-	}
+	return append([]expr.Any{&expr.Socket{Key: expr.SocketKeyTransparent, Register: reg}}, equals([]byte{1})...)
 }
 
-// notDiscovery matches the IPv6 packets that do not announce an address: all except the messages of RFC 4861, section
-// 4.
+// notDiscovery matches all IPv6 packets except the neighbour discovery messages of RFC 4861 section 4.
 func notDiscovery() [][]expr.Any {
-	const routerSolicitation = 133 // the first of the five types; a virtual address sends no higher ones
-	protocol := func(op expr.CmpOp) []expr.Any {
-		return []expr.Any{
-			&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: reg},
-			&expr.Cmp{Op: op, Register: reg, Data: []byte{unix.IPPROTO_ICMPV6}},
-		}
+	const routerSolicitation = 133 // the first of the five types; a virtual IP sends no higher ones
+	return [][]expr.Any{
+		transportProtocol(expr.CmpOpNeq, unix.IPPROTO_ICMPV6),
+		slices.Concat(transportProtocol(expr.CmpOpEq, unix.IPPROTO_ICMPV6),
+			loadTransport(0, 1), compare(expr.CmpOpLt, []byte{routerSolicitation})),
 	}
-	return [][]expr.Any{protocol(expr.CmpOpNeq), append(protocol(expr.CmpOpEq),
-		&expr.Payload{DestRegister: reg, Base: expr.PayloadBaseTransportHeader, Offset: 0, Len: 1},
-		&expr.Cmp{Op: expr.CmpOpLt, Register: reg, Data: []byte{routerSolicitation}},
-	)}
 }
 
+// create queues the chain and its rules.
 func (h hook) create(c *nftables.Conn, t *table) {
-	accept := nftables.ChainPolicyAccept
-	base := c.AddChain(&nftables.Chain{
-		Table: t.nft, Name: h.name, Type: nftables.ChainTypeFilter,
-		Hooknum: &h.num, Priority: &h.priority, Policy: &accept,
-	})
+	chain := addBaseChain(c, t.nft, h.name, h.num, h.priority)
 	for _, s := range h.selectors {
-		then := verdict(expr.VerdictJump, s.filter.name)
-		if s.passes {
-			then = verdict(expr.VerdictReturn, "")
+		action := verdict(expr.VerdictJump, s.filter.name)
+		if s.exempt {
+			action = verdict(expr.VerdictReturn, "")
 		}
-		addRule(c, base, s.comment, s.filter.match, s.filter.in(guarded), s.also, then)
+		addRule(c, chain, s.comment, s.filter.match, s.filter.addressIn(guarded), s.condition, action)
 	}
 }
 
+// create queues the chain, its rules and its counter.
 func (f *filter) create(c *nftables.Conn, t *table) {
-	c.AddObj(&nftables.NamedObj{Table: t.nft, Name: f.name, Type: nftables.ObjTypeCounter, Obj: &expr.Counter{}})
+	addCounter(c, t.nft, f.name)
 	chain := c.AddChain(&nftables.Chain{Table: t.nft, Name: f.name})
-	for _, match := range f.unguarded {
-		addRule(c, chain, "shared with other hosts: pass", f.match, f.in(shared), match, verdict(expr.VerdictReturn, ""))
+	pass := verdict(expr.VerdictReturn, "")
+	for _, match := range f.passShared {
+		addRule(c, chain, "shared with other hosts: pass", f.match, f.addressIn(shared), match, pass)
 	}
-	// An extension may swap the sets while a packet is between two rules, so the first set is checked again.
-	for _, i := range []int{0, 1, 0} {
-		addRule(c, chain, "held, and the lease is valid: pass",
-			f.match, f.in(held), t.alive(t.use[i]), t.alive(t.lease[i]), verdict(expr.VerdictReturn, ""))
-	}
-	addRule(c, chain, "this host may not answer for it now",
-		[]expr.Any{&expr.Objref{Type: int(nftables.ObjTypeCounter), Name: f.name}}, verdict(expr.VerdictDrop, ""))
+	addRule(c, chain, "held, and the lease is valid: pass",
+		f.match, f.addressIn(held), t.timers.running(0), t.timers.running(1), pass)
+	addRule(c, chain, "this host has no lease for the address", count(f.name), verdict(expr.VerdictDrop, ""))
 }
 
-func (f *filter) in(kind int) []expr.Any {
-	return []expr.Any{f.address, &expr.Lookup{SourceRegister: reg, SetName: addressSets[kind].name + f.suffix}}
-}
-
-// alive matches if a lease set has an element for the packet's protocol.
-func (t *table) alive(s *nftables.Set) []expr.Any {
-	return []expr.Any{t.proto, &expr.Lookup{SourceRegister: reg, SetName: s.Name}}
-}
-
-func verdict(kind expr.VerdictKind, chain string) []expr.Any {
-	return []expr.Any{&expr.Verdict{Kind: kind, Chain: chain}}
-}
-
-func addRule(c *nftables.Conn, chain *nftables.Chain, comment string, parts ...[]expr.Any) {
-	r := &nftables.Rule{
-		Table: chain.Table, Chain: chain,
-		UserData: userdata.AppendString(nil, userdata.TypeComment, comment),
-	}
-	for _, p := range parts {
-		r.Exprs = append(r.Exprs, p...)
-	}
-	c.AddRule(r)
+// addressIn matches if the packet's address is in the set of a kind.
+func (f *filter) addressIn(kind addressKind) []expr.Any {
+	return slices.Concat(f.address, inSet(addressSets[kind].name+f.suffix))
 }

@@ -27,14 +27,16 @@ func (c *stallingClock) now() int64 {
 
 // arm delays the n-th reading from now.
 func (c *stallingClock) arm(n int, stall func()) {
-	c.reads, c.stalls = 0, map[int]func(){n: stall}
+	c.reads = 0
+	c.stalls = map[int]func(){n: stall}
 }
 
+// until returns a function that sleeps until an instant.
 func until(instant int64) func() {
 	return func() { <-time.After(time.Duration(instant - clock.Now())) }
 }
 
-// openBriefly opens the fence for some tenths of a second, and returns when that ends.
+// openBriefly opens the fence for a few tenths of a second, and returns the deadline.
 func (f *Fence) openBriefly(tb testing.TB) (end int64) {
 	tb.Helper()
 	inTime(tb, 300*time.Millisecond, func(e int64) error {
@@ -48,7 +50,7 @@ func TestExtendAfterShortStall(t *testing.T) {
 	l := newLab(t)
 	p := l.prober(t)
 	clock := &stallingClock{}
-	f := l.open(t, Options{Now: clock.now})
+	f := l.create(t, Options{Now: clock.now})
 	var end int64
 	inTime(t, 600*time.Millisecond, func(e int64) error {
 		end = e
@@ -60,30 +62,30 @@ func TestExtendAfterShortStall(t *testing.T) {
 	})
 	// If the first attempt counted, the fence would stay open for half the lease after the end.
 	until(end + int64(50*time.Millisecond))()
-	wantAnswers(t, p, "after the end", nil, vips...)
+	wantReplies(t, p, "after the end", nil, vips...)
 }
 
 func TestExtendAfterLongStall(t *testing.T) {
 	l := newLab(t)
 	p := l.prober(t)
 	clock := &stallingClock{}
-	f := l.open(t, Options{Now: clock.now})
+	f := l.create(t, Options{Now: clock.now})
 	first := f.openBriefly(t)
 	check(t, f.Hold(vips))
 
 	clock.arm(1, until(first+int64(50*time.Millisecond)))
 	if err := f.Extend(after(patience)); !errors.Is(err, ErrShut) {
-		t.Errorf("Extend held up beyond the lease: %v, want ErrShut", err)
+		t.Errorf("Extend stalled beyond the lease: %v, want ErrShut", err)
 	}
-	wantAnswers(t, p, "after the stale extension", nil, vips...)
+	wantReplies(t, p, "after the stale extension", nil, vips...)
 }
 
-// A process is stopped twice, before and after it writes. Its late write must not take effect.
+// The process is stopped after writing the spare timers and before checking the time. That write must not take effect.
 func TestStaleWriteDoesNotCount(t *testing.T) {
 	l := newLab(t)
 	p := l.prober(t)
 	clock := &stallingClock{}
-	f := l.open(t, Options{Now: clock.now})
+	f := l.create(t, Options{Now: clock.now})
 	first := f.openBriefly(t)
 	check(t, f.Hold(vips))
 
@@ -95,38 +97,81 @@ func TestStaleWriteDoesNotCount(t *testing.T) {
 	}()
 	<-written
 	until(first + int64(50*time.Millisecond))()
-	wantAnswers(t, p, "an extension is written but not confirmed", nil, vips...)
+	wantReplies(t, p, "an extension is written but not confirmed", nil, vips...)
 	close(resume)
 	if err := <-extended; !errors.Is(err, ErrShut) {
 		t.Errorf("Extend stopped halfway: %v, want ErrShut", err)
 	}
-	wantAnswers(t, p, "after the extension", nil, vips...)
+	wantReplies(t, p, "after the extension", nil, vips...)
 }
 
-func TestExtendNeverGetsThrough(t *testing.T) {
+// The process is stopped between reading the clock and writing, and is then never scheduled again. The late write must
+// not keep the fence open beyond the deadline, whether the process opened the fence or adopted it.
+func TestLateWriteIsCappedByThePreviousDeadline(t *testing.T) {
+	for _, tt := range []struct {
+		extensions int // decides which timer is the limiter
+		adopt      bool
+	}{{1, false}, {2, false}, {1, true}, {2, true}} {
+		l := newLab(t)
+		p := l.prober(t)
+		f := l.create(t, Options{})
+		// A write that is late by a whole minute looks to the kernel like a timeout of a minute.
+		writeLate := func() error { return f.lease.renewer.restart(f.lease.spareUpdates(maxTimeout)) }
+		var end int64
+		inTime(t, 300*time.Millisecond, func(e int64) error {
+			end = e
+			check(t, errors.Join(f.Block(vips), f.Open(after(patience)), f.Hold(vips)))
+			for range tt.extensions {
+				if err := f.Extend(end); err != nil {
+					return err
+				}
+			}
+			if writeLate() != nil {
+				return ErrShut
+			}
+			if !tt.adopt {
+				return nil
+			}
+			successor, err := l.adopt(t)
+			if err != nil {
+				return err
+			}
+			f = successor
+			if writeLate() != nil {
+				return ErrShut
+			}
+			return nil
+		})
+		until(end)()
+		wantReplies(t, p, "after the deadline", nil, vips...)
+	}
+}
+
+func TestExtendStallsOnEveryAttempt(t *testing.T) {
 	l := newLab(t)
 	p := l.prober(t)
-	clock := &stallingClock{stalls: map[int]func(){}}
-	f := l.open(t, Options{Now: clock.now})
+	var skew, stall time.Duration // each reading of the clock seems to take as long as stall
+	f := l.create(t, Options{Now: func() int64 {
+		skew += stall
+		return after(skew)
+	}})
 	check(t, f.Open(after(patience)))
 	check(t, f.Hold(vips))
-	clock.reads = 0
-	for attempt := range maxAttempts {
-		clock.stalls[2*attempt+1] = func() { until(after(200 * time.Millisecond))() }
+	stall = 2 * time.Second
+	if err := f.Extend(after(2 * patience)); !errors.Is(err, ErrStalled) {
+		t.Errorf("Extend stalled on every attempt: %v, want ErrStalled", err)
 	}
-	if err := f.Extend(after(patience / 2)); !errors.Is(err, ErrStalled) {
-		t.Errorf("Extend held up each time: %v, want ErrStalled", err)
-	}
-	wantAnswers(t, p, "the older lease still lives", all(vips...), vips...)
-	check(t, f.Extend(after(patience)))
+	wantReplies(t, p, "the previous lease is still valid", all(vips...), vips...)
+	stall = 0
+	check(t, f.Extend(after(skew+patience)))
 }
 
-// An answer of the voters that arrives late extends nothing and does not shorten the current lease.
+// An acknowledgement that arrives very late neither extends nor shortens the current lease.
 func TestExtendWithLittleLeft(t *testing.T) {
 	l := newLab(t)
 	p := l.prober(t)
 	passed := time.Duration(0) // added to the real time
-	f := l.open(t, Options{Now: func() int64 { return after(passed) }})
+	f := l.create(t, Options{Now: func() int64 { return after(passed) }})
 	end := after(patience)
 	check(t, f.Open(end))
 	check(t, f.Hold(vips))
@@ -134,14 +179,14 @@ func TestExtendWithLittleLeft(t *testing.T) {
 	if err := f.Extend(end + 1); !errors.Is(err, ErrStalled) {
 		t.Errorf("Extend with %v left: %v, want ErrStalled", minTimeout, err)
 	}
-	wantAnswers(t, p, "the older lease still lives", all(vips...), vips...)
+	wantReplies(t, p, "the previous lease is still valid", all(vips...), vips...)
 }
 
 // The kernel treats a timeout shorter than a jiffy as no timeout.
 func TestShortLeaseDoesNotStayOpen(t *testing.T) {
 	l := newLab(t)
 	p := l.prober(t)
-	f := l.open(t, Options{})
+	f := l.create(t, Options{})
 	for _, left := range []time.Duration{-time.Hour, 0, 1, time.Millisecond, minTimeout} {
 		if err := f.Open(after(left)); !errors.Is(err, ErrShut) {
 			t.Errorf("Open with %v left: %v, want ErrShut", left, err)
@@ -151,17 +196,17 @@ func TestShortLeaseDoesNotStayOpen(t *testing.T) {
 		if err := f.Extend(after(left)); !errors.Is(err, ErrShut) {
 			t.Errorf("Extend with %v left: %v, want ErrShut", left, err)
 		}
-		wantAnswers(t, p, "nothing left", nil, vips...)
+		wantReplies(t, p, "nothing left", nil, vips...)
 		check(t, f.Block(vips))
 	}
 	// The shortest accepted lease does expire.
 	for range 20 {
-		if err := f.Open(after(minTimeout*8/7 + firstSlack + 500*time.Microsecond)); err != nil && !errors.Is(err, ErrShut) &&
-			!errors.Is(err, ErrStalled) {
+		err := f.Open(after(minTimeout*8/7 + writeAllowance + 500*time.Microsecond))
+		if err != nil && !errors.Is(err, ErrShut) && !errors.Is(err, ErrStalled) {
 			t.Fatal(err)
 		}
 		check(t, f.Hold(vips))
-		eventually(t, "fence shuts", func() bool { return len(p.answers(vips...)) == 0 })
+		eventually(t, "fence shuts", func() bool { return len(p.replies(vips...)) == 0 })
 		check(t, f.Block(vips))
 	}
 	if err := f.Open(after(time.Hour)); err == nil {
@@ -169,13 +214,16 @@ func TestShortLeaseDoesNotStayOpen(t *testing.T) {
 	}
 }
 
-// The kernel takes a grace period of RCU to reject a transaction, and the daemon stands still meanwhile, also as a voter. On an overloaded
-// machine that was seconds, so one late renewal cost all members their leases.
-func TestLateExtensionIsNotLeftToTheKernel(t *testing.T) {
-	f := newLab(t).open(t, Options{})
+// The kernel takes an RCU grace period to reject a transaction, which can be seconds on an overloaded host. So a late
+// renewal must be detected without one.
+func TestLateExtensionNeedsNoTransaction(t *testing.T) {
+	f := newLab(t).create(t, Options{})
 	until(f.openBriefly(t))()
-	socket := f.writer.socket // a rejection closes it
-	if err := f.Extend(after(patience)); !errors.Is(err, ErrShut) || f.writer.socket != socket {
-		t.Errorf("Extend after the end: %v, want ErrShut; rejected by the kernel: %t", err, f.writer.socket != socket)
+	f.lease.renewer.writer.close()
+	if err := f.Extend(after(patience)); !errors.Is(err, ErrShut) {
+		t.Errorf("Extend after the deadline: %v, want ErrShut", err)
+	}
+	if f.lease.renewer.session == 0 || f.lease.renewer.writer.conn != nil {
+		t.Error("Extend attempted a transaction")
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/google/nftables"
-	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 )
 
@@ -15,134 +14,84 @@ import (
 // tables. There is only one vipd in a network namespace.
 const Name = "vipd"
 
-// Indices of [Fence].tables.
+// Indices of the tables that newTables returns.
 const (
 	arpTable = iota
 	inetTable
 )
 
-// addressSets describes the sets of each kind of addresses. The names get a suffix for the family.
-var addressSets = [kinds]struct{ name, comment string }{
-	guarded: {"guarded", "all virtual addresses of the cluster"},
-	held:    {"held", "those that this host may answer for while its lease is valid"},
-	shared:  {"shared", "those for which only ARP and neighbour discovery are guarded"},
+// The IP protocols of renewal packets. RFC 3692 reserves both for local experiments.
+const (
+	fenceProtocol   = 253
+	routingProtocol = 254
+)
+
+// addressSets describes the set of each kind of address. In the inet table, the names end in 4 or 6.
+var addressSets = [numKinds]struct{ name, comment string }{
+	guarded: {"guarded", "all virtual IPs of the cluster"},
+	held:    {"held", "virtual IPs that this host may serve while its lease is valid"},
+	shared:  {"shared", "virtual IPs for which only ARP and neighbour discovery are guarded"},
 }
 
 // A table describes the structure of one of the two tables. It has no state.
 type table struct {
 	nft       *nftables.Table
-	proto     expr.Any // loads a packet's protocol, which is the key of the lease sets
-	protos    []byte   // the protocols that the table's hooks see, as keys of the lease sets
-	lease     [2]*nftables.Set
-	use       [2]*nftables.Set
+	timers    *timerSet
 	addresses []addressSet
 	filters   []*filter
 	hooks     []hook
 }
 
-// An addressSet contains the addresses of one kind and family.
-type addressSet struct {
-	*nftables.Set
-	kind int
-	ipv6 bool
-}
-
 func newTables(name string) []*table {
-	// nft cannot read `meta nfproto` in the arp family. For ARP the protocol is always IPv4 (0x0800).
-	a := newTable(name, nftables.TableFamilyARP, nftables.TypeEtherType, network(2, 2), 0x08, 0x00)
-	a.addSets("", nftables.TypeIPAddr, guarded, held) // ARP is guarded for all
-	a.filters, a.hooks = arpFilters()
+	const timersComment = "vipd renews both timers; when one expires, packets of guarded addresses are dropped"
 
-	i := newTable(name, nftables.TableFamilyINet, nftables.TypeNFProto,
-		&expr.Meta{Key: expr.MetaKeyNFPROTO, Register: reg}, unix.NFPROTO_IPV4, unix.NFPROTO_IPV6)
-	i.addSets("4", nftables.TypeIPAddr, guarded, held, shared)
-	i.addSets("6", nftables.TypeIP6Addr, guarded, held, shared)
-	i.filters, i.hooks = inetFilters()
-	for _, t := range []*table{a, i} {
-		// Without these IDs, the library would take them from a global variable that it does not lock.
-		for n, s := range t.sets() {
-			s.ID = uint32(n + 1)
-		}
-	}
-	return []*table{arpTable: a, inetTable: i}
+	arp := &table{nft: &nftables.Table{Name: name, Family: nftables.TableFamilyARP}}
+	arp.timers = newARPTimerSet(arp.nft, timersComment)
+	arp.defineSets("", nftables.TypeIPAddr, guarded, held) // ARP is guarded for shared addresses too
+	arp.filters, arp.hooks = arpFilters()
+
+	inet := &table{nft: &nftables.Table{Name: name, Family: nftables.TableFamilyINet}}
+	inet.timers = newInetTimerSet(inet.nft, fenceProtocol, timersComment)
+	inet.defineSets("4", nftables.TypeIPAddr, guarded, held, shared)
+	inet.defineSets("6", nftables.TypeIP6Addr, guarded, held, shared)
+	inet.filters, inet.hooks = inetFilters()
+
+	return []*table{arpTable: arp, inetTable: inet}
 }
 
-func newTable(name string, family nftables.TableFamily, key nftables.SetDatatype, proto expr.Any, protos ...byte) *table {
-	t := &table{nft: &nftables.Table{Name: name, Family: family}, proto: proto, protos: protos}
-	for i, suffix := range []string{"_a", "_b"} {
-		t.lease[i] = &nftables.Set{
-			Table: t.nft, Name: "lease" + suffix, KeyType: key, HasTimeout: true,
-			Comment: "vipd renews this; when it expires, packets of guarded addresses are dropped",
-		}
-		t.use[i] = &nftables.Set{
-			Table: t.nft, Name: "use" + suffix, KeyType: key,
-			Comment: "not empty: lease" + suffix + " counts",
-		}
-	}
-	return t
-}
-
-func (t *table) addSets(suffix string, family nftables.SetDatatype, kinds ...int) {
+func (t *table) defineSets(suffix string, keyType nftables.SetDatatype, kinds ...addressKind) {
 	for _, kind := range kinds {
-		set := &nftables.Set{Table: t.nft, Name: addressSets[kind].name + suffix, KeyType: family, Comment: addressSets[kind].comment}
-		t.addresses = append(t.addresses, addressSet{set, kind, family == nftables.TypeIP6Addr})
+		set := &nftables.Set{
+			Table: t.nft, Name: addressSets[kind].name + suffix, KeyType: keyType, Comment: addressSets[kind].comment,
+			// Without an ID, the library takes one from a global variable that it does not lock.
+			ID: t.timers.session.ID + 1 + uint32(len(t.addresses)),
+		}
+		t.addresses = append(t.addresses, addressSet{Set: set, kind: kind, ipv6: keyType == nftables.TypeIP6Addr})
 	}
 }
 
-func (t *table) sets() []*nftables.Set {
-	all := slices.Concat(t.use[:], t.lease[:])
-	for _, s := range t.addresses {
-		all = append(all, s.Set)
-	}
-	return all
-}
-
-// create creates tables with these addresses, in place of those that exist.
-func create(c *nftables.Conn, tables []*table, content addresses) error {
-	for _, t := range tables {
-		t.queueRemoval(c)
-		c.AddTable(t.nft)
-		for _, s := range t.sets() {
-			if err := c.AddSet(s, nil); err != nil {
-				return fmt.Errorf("add set %s: %w", s.Name, err)
-			}
-		}
-		for _, s := range t.addresses {
-			for part := range slices.Chunk(s.only(sorted(content[s.kind])), perTransaction) { // the limit of one message
-				var elements []nftables.SetElement
-				for _, a := range part {
-					elements = append(elements, nftables.SetElement{Key: a.AsSlice()})
-				}
-				if err := c.SetAddElements(s.Set, elements); err != nil {
-					return fmt.Errorf("fill set %s: %w", s.Name, err)
-				}
-			}
-		}
-		for _, p := range t.filters {
-			p.create(c, t)
-		}
-		for _, h := range t.hooks {
-			h.create(c, t)
-		}
-	}
-	return c.Flush()
-}
-
-// drop removes tables, if they exist.
-func drop(c *nftables.Conn, tables []*table) error {
-	for _, t := range tables {
-		t.queueRemoval(c)
-	}
-	return c.Flush()
-}
-
-// queueRemoval adds the table first, because deleting one that does not exist fails.
-func (t *table) queueRemoval(c *nftables.Conn) {
+// create queues the table with these addresses, in place of an existing one.
+func (t *table) create(c *nftables.Conn, content addresses) error {
+	queueRemoval(c, t.nft)
 	c.AddTable(t.nft)
-	c.DelTable(t.nft)
+	if err := t.timers.create(c); err != nil {
+		return err
+	}
+	for _, s := range t.addresses {
+		if err := s.create(c, sorted(content[s.kind])); err != nil {
+			return err
+		}
+	}
+	for _, f := range t.filters {
+		f.create(c, t)
+	}
+	for _, h := range t.hooks {
+		h.create(c, t)
+	}
+	return nil
 }
 
-// find returns the kernel's table of this name and its sets; nil if there is none.
+// find returns the kernel's table of this name and its sets. It returns nil if there is no such table.
 func (t *table) find(c *nftables.Conn) (*nftables.Table, []*nftables.Set, error) {
 	found, err := c.ListTableOfFamily(t.nft.Name, t.nft.Family)
 	if errors.Is(err, unix.ENOENT) {
@@ -158,19 +107,80 @@ func (t *table) find(c *nftables.Conn) (*nftables.Table, []*nftables.Set, error)
 	return found, sets, nil
 }
 
-// only returns the addresses of the set's family.
-func (s addressSet) only(addrs []netip.Addr) []netip.Addr {
+// createTables replaces the tables in one transaction, so that no packet passes in between. A second transaction makes
+// their timers renewable.
+func createTables(w *writer, tables []*table, content addresses) error {
+	err := withConn(func(c *nftables.Conn) error {
+		for _, t := range tables {
+			if err := t.create(c, content); err != nil {
+				return err
+			}
+		}
+		return c.Flush()
+	})
+	if err != nil {
+		return err
+	}
+	return w.commit(func(tx *transaction) {
+		for _, t := range tables {
+			t.timers.addCommands(tx)
+		}
+	})
+}
+
+// removeTables removes the tables that exist.
+func removeTables(tables []*table) error {
+	return withConn(func(c *nftables.Conn) error {
+		for _, t := range tables {
+			queueRemoval(c, t.nft)
+		}
+		return c.Flush()
+	})
+}
+
+// queueRemoval queues the removal of a table. It adds the table first, because deleting a missing one fails.
+func queueRemoval(c *nftables.Conn, table *nftables.Table) {
+	c.AddTable(table)
+	c.DelTable(table)
+}
+
+// An addressSet is the nftables set of the addresses of one kind and family.
+type addressSet struct {
+	*nftables.Set
+	kind addressKind
+	ipv6 bool
+}
+
+// create queues the set with those of the addresses that are of its family.
+func (s addressSet) create(c *nftables.Conn, addrs []netip.Addr) error {
+	if err := c.AddSet(s.Set, nil); err != nil {
+		return fmt.Errorf("add set %s: %w", s.Name, err)
+	}
+	for chunk := range slices.Chunk(s.ofFamily(addrs), maxBatch) {
+		var elements []nftables.SetElement
+		for _, a := range chunk {
+			elements = append(elements, nftables.SetElement{Key: a.AsSlice()})
+		}
+		if err := c.SetAddElements(s.Set, elements); err != nil {
+			return fmt.Errorf("fill set %s: %w", s.Name, err)
+		}
+	}
+	return nil
+}
+
+// ofFamily returns those of the addresses that are of the set's family.
+func (s addressSet) ofFamily(addrs []netip.Addr) []netip.Addr {
 	return slices.DeleteFunc(slices.Clone(addrs), func(a netip.Addr) bool { return a.Is6() != s.ipv6 })
 }
 
-// read returns the addresses in the set, sorted.
+// read returns the addresses in the kernel's set, sorted.
 func (s addressSet) read(c *nftables.Conn) ([]netip.Addr, error) {
-	elems, err := c.GetSetElements(s.Set)
+	elements, err := c.GetSetElements(s.Set)
 	if err != nil {
 		return nil, fmt.Errorf("read set %s: %w", s.Name, err)
 	}
 	var addrs []netip.Addr
-	for _, e := range elems {
+	for _, e := range elements {
 		if a, ok := netip.AddrFromSlice(e.Key); ok {
 			addrs = append(addrs, a)
 		}

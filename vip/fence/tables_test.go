@@ -17,7 +17,7 @@ import (
 func TestOtherTablesUntouched(t *testing.T) {
 	const others = `
 		table inet filter {
-			set lease_a { type ipv4_addr; flags timeout; elements = { 192.0.2.77 } }
+			set lease { type ipv4_addr; flags timeout; elements = { 192.0.2.77 } }
 			chain input { type filter hook input priority 0; policy accept; ip daddr 192.0.2.99 drop; }
 		}
 		table arp mine { chain input { type filter hook input priority 0; policy accept; arp operation request accept; }
@@ -27,7 +27,7 @@ func TestOtherTablesUntouched(t *testing.T) {
 	l := newLab(t)
 	nft(t, l.host, others)
 	before := nft(t, l.host, "list ruleset")
-	f := l.open(t, Options{})
+	f := l.create(t, Options{})
 	check(t, f.Open(after(patience)))
 	check(t, f.Hold(vips))
 	check(t, f.Extend(after(patience)))
@@ -41,18 +41,18 @@ func TestOtherTablesUntouched(t *testing.T) {
 
 func TestRulesetIsReadable(t *testing.T) {
 	l := newLab(t)
-	f := l.open(t, Options{})
+	f := l.create(t, Options{})
 	check(t, f.Open(after(patience)))
 	check(t, f.Hold(vips))
 	got := nft(t, l.host, "list ruleset")
 	for _, want := range []string{
 		"table arp vipd {", "table inet vipd {",
-		`comment "vipd renews this; when it expires, packets of guarded addresses are dropped"`,
-		`comment "all virtual addresses of the cluster"`,
+		`comment "vipd renews both timers; when one expires, packets of guarded addresses are dropped"`,
+		`comment "all virtual IPs of the cluster"`,
 		"arp saddr ip @guarded jump arp_out", "ip daddr @guarded4 fib daddr type local jump ipv4_in",
 		"ip6 saddr @guarded6 socket transparent 1 return",
-		"ip6 daddr @held6 meta nfproto @use_a meta nfproto @lease_a return",
-		`counter name "arp_out" drop comment "this host may not answer for it now"`,
+		"ip6 daddr @held6 meta mark & 0x00000000",
+		`counter name "arp_out" drop comment "this host has no lease for the address"`,
 		"elements = { 2001:db8::10 }", "elements = { 192.0.2.10 }",
 	} {
 		if !strings.Contains(got, want) {
@@ -77,7 +77,7 @@ func TestTampering(t *testing.T) {
 	for name, input := range tests {
 		t.Run(name, func(t *testing.T) {
 			l := newLab(t)
-			f := l.open(t, Options{})
+			f := l.create(t, Options{})
 			check(t, f.Open(after(patience)))
 			check(t, f.Hold(vips))
 			check(t, f.Verify())
@@ -88,24 +88,24 @@ func TestTampering(t *testing.T) {
 			check(t, f.Restore())
 			check(t, f.Verify())
 			check(t, f.Open(after(patience)))
-			wantAnswers(t, l.prober(t), "made anew", nil, vips...)
+			wantReplies(t, l.prober(t), "restored", nil, vips...)
 		})
 	}
 }
 
-func TestGoneIsTold(t *testing.T) {
+func TestEveryChangeReportsARemovedFence(t *testing.T) {
 	l := newLab(t)
 	p := l.prober(t)
-	f := l.open(t, Options{})
+	f := l.create(t, Options{})
 	check(t, f.Open(after(patience)))
 	check(t, f.Hold(vips))
 	nft(t, l.host, "flush ruleset")
 	calls := map[string]func() error{
 		"Extend": func() error { return f.Extend(after(patience)) },
 		"Shut":   f.Shut,
-		"Raise":  func() error { return f.Open(after(patience)) },
+		"Open":   func() error { return f.Open(after(patience)) },
 		"Hold":   func() error { return f.Hold(vips2) },
-		"Bar":    func() error { return f.Block(vips) },
+		"Block":  func() error { return f.Block(vips) },
 		"Guard":  func() error { return f.Guard(vips2, nil) },
 	}
 	for name, call := range calls {
@@ -114,21 +114,21 @@ func TestGoneIsTold(t *testing.T) {
 		}
 	}
 	var many []netip.Addr
-	for i := range perTransaction {
+	for i := range maxBatch {
 		many = append(many, netip.AddrFrom4([4]byte{10, 1, byte(i >> 8), byte(i)}))
 	}
 	if err := f.Hold(many); !errors.Is(err, ErrGone) || !errors.Is(err, unix.ENOENT) {
-		t.Errorf("Hold of many: %v, want what the kernel said, too", err)
+		t.Errorf("Hold of many addresses: %v, want ErrGone and the kernel's error", err)
 	}
-	f = l.open(t, Options{})
+	f = l.create(t, Options{})
 	check(t, f.Open(after(patience)))
 	check(t, f.Hold(vips))
-	wantAnswers(t, p, "made anew", all(vips...), vips...)
+	wantReplies(t, p, "created again", all(vips...), vips...)
 
 	nft(t, l.host, "delete table arp vipd")
 	check(t, f.Close())
 	if got := nft(t, l.host, "list ruleset"); got != "" {
-		t.Errorf("Close left what another program had not removed:\n%s", got)
+		t.Errorf("Close left the table that the other program had not removed:\n%s", got)
 	}
 }
 
@@ -138,12 +138,12 @@ func TestTakeOverOfOtherLayout(t *testing.T) {
 	p := l.prober(t)
 	nft(t, l.host, `table inet vipd {
 		set guarded4 { type ipv4_addr; flags timeout; elements = { 192.0.2.10 timeout 1h } }
-		set lease_a { type ipv4_addr; }
-		chain inet_in { type filter hook forward priority 7; ip saddr @lease_a drop; }
+		set lease { type ipv4_addr; }
+		chain inet_in { type filter hook forward priority 7; ip saddr @lease drop; }
 	}`)
-	f := l.open(t, Options{})
+	f := l.create(t, Options{})
 	check(t, f.Verify())
-	wantAnswers(t, p, "taken over", all(vip2V4), vipV4, vip2V4)
+	wantReplies(t, p, "taken over", all(vip2V4), vipV4, vip2V4)
 }
 
 func TestManyAddresses(t *testing.T) {
@@ -154,14 +154,14 @@ func TestManyAddresses(t *testing.T) {
 	}
 	l := newLab(t)
 	p := l.prober(t)
-	f := l.open(t, Options{})
+	f := l.create(t, Options{})
 	check(t, f.Open(after(patience)))
 	check(t, f.Hold(append(many, vips...)))
-	wantAnswers(t, p, "2000 held", all(vips...), vips...)
+	wantReplies(t, p, "2000 held", all(vips...), vips...)
 	check(t, f.Block(many))
 	check(t, f.Verify())
 
-	f = l.open(t, Options{})
+	f = l.create(t, Options{})
 	got := f.Guarded()
 	if len(got) != len(many)+len(vips) {
 		t.Errorf("%d addresses after a takeover, want %d", len(got), len(many)+len(vips))
@@ -179,7 +179,7 @@ func TestOpenWithoutCapability(t *testing.T) {
 	need.Root(t)
 	opened := make(chan error)
 	go func() {
-		// The thread, which has lost its capabilities, ends with this goroutine.
+		// The thread loses its capabilities, so it must end with this goroutine.
 		runtime.LockOSThread()
 		var none [2]unix.CapUserData
 		header := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}

@@ -11,6 +11,8 @@ import (
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
+
+	"vipd/vip/internal/nstest"
 )
 
 // sendFrom sends a datagram from an address of the host to the peer.
@@ -40,7 +42,7 @@ func sendUDP(from, to netip.Addr) error {
 
 func TestNothingLeavesFromAShutAddress(t *testing.T) {
 	l := newLab(t)
-	f := l.open(t, Options{})
+	f := l.create(t, Options{})
 	check(t, f.Open(after(patience)))
 	check(t, f.Hold(vips))
 	pairs := map[netip.Addr]netip.Addr{vipV4: peerV4, vipV6: peerV6}
@@ -62,10 +64,10 @@ func TestNothingLeavesFromAShutAddress(t *testing.T) {
 	}
 }
 
-// With these settings the kernel itself announces the addresses of an interface whose link address changes.
+// With these sysctls, the kernel itself announces the addresses of an interface whose MAC address changes.
 func TestKernelAnnouncementOfAShutAddress(t *testing.T) {
 	l := newLab(t)
-	f := l.open(t, Options{})
+	f := l.create(t, Options{})
 	check(t, f.Hold(vips))
 	in(t, l.host, func() error {
 		err := errors.Join(sysctl("ipv4/conf/eth0/arp_notify", "1"), sysctl("ipv6/conf/eth0/ndisc_notify", "1"))
@@ -85,14 +87,18 @@ func TestKernelAnnouncementOfAShutAddress(t *testing.T) {
 	})
 }
 
-// Swapping the lease sets must not cost a packet that is being judged meanwhile.
+// A renewal must not drop a packet that is traversing the rules at the same time.
 func TestExtendDropsNothing(t *testing.T) {
 	l := newLab(t)
-	f := l.open(t, Options{})
+	f := l.create(t, Options{})
 	check(t, f.Open(after(patience)))
 	check(t, f.Hold(vips))
 	stop, extended := make(chan struct{}), make(chan error)
 	go func() {
+		if err := nstest.Join(l.host); err != nil {
+			extended <- err
+			return
+		}
 		for {
 			select {
 			case <-stop:
@@ -115,7 +121,7 @@ func TestExtendDropsNothing(t *testing.T) {
 		defer c.Close()
 		for range 100_000 {
 			if _, err := c.Write([]byte("x")); errors.Is(err, unix.EPERM) {
-				break // the counter tells
+				break // the counter shows it
 			}
 		}
 		return nil
@@ -124,36 +130,32 @@ func TestExtendDropsNothing(t *testing.T) {
 	check(t, <-extended)
 	c, err := f.Counters()
 	check(t, err)
-	// A processor that stands still between two rules may miss two extensions, of which a real lease has a few a second.
-	if c.IPv4Out <= 2 {
-		c.IPv4Out = 0
-	}
 	if diff := cmp.Diff(Counters{}, c); diff != "" {
 		t.Errorf("counters (-want +got):\n%s", diff)
 	}
 }
 
-// A renewal of the lease would wait while a connection is closed, and programs that watch a node ask all the time.
-func TestCountersWithOneConnection(t *testing.T) {
-	f := newLab(t).open(t, Options{})
+// Closing a connection waits for the nftables lock, and monitoring reads the counters all the time.
+func TestCountersReuseTheConnection(t *testing.T) {
+	f := newLab(t).create(t, Options{})
 	_, err := f.Counters()
 	check(t, err)
 	first := f.reader.conn
 	_, err = f.Counters()
 	check(t, err)
 	if first == nil || f.reader.conn != first {
-		t.Error("the second time had a connection of its own")
+		t.Error("the second call opened a new connection")
 	}
 }
 
 func TestCounters(t *testing.T) {
 	l := newLab(t)
 	p := l.prober(t)
-	f := l.open(t, Options{Guard: vips})
-	wantAnswers(t, p, "shut", nil, vips...)
+	f := l.create(t, Options{Guard: vips})
+	wantReplies(t, p, "shut", nil, vips...)
 	c, err := f.Counters()
 	check(t, err)
-	// The echo requests are dropped on their way in, the answers to ARP and neighbour solicitation on their way out.
+	// The echo requests are dropped on their way in, and the ARP reply and neighbour advertisement on their way out.
 	if diff := cmp.Diff(Counters{ARPOut: 1, IPv4In: 1, IPv6In: 1, IPv6Out: 1}, c); diff != "" {
 		t.Errorf("counters (-want +got):\n%s", diff)
 	}
@@ -162,16 +164,16 @@ func TestCounters(t *testing.T) {
 func TestForwardedTrafficPasses(t *testing.T) {
 	l := newLab(t)
 	p := l.prober(t)
-	f := l.open(t, Options{})
+	f := l.create(t, Options{})
 	check(t, f.Hold(vips))
-	got := p.ask("echo", []netip.Addr{vipV4}, farV4, p.sendEcho4, p.readEcho4)
+	got := p.query("echo", []netip.Addr{vipV4}, farV4, p.sendEcho4, p.readEcho4)
 	if diff := cmp.Diff([]string(nil), got); diff != "" {
-		t.Errorf("answers before the far host's (-want +got):\n%s", diff)
+		t.Errorf("replies before the far host's (-want +got):\n%s", diff)
 	}
-	wantAnswers(t, p, "shut", nil, vips...)
+	wantReplies(t, p, "shut", nil, vips...)
 }
 
-// listen returns a function that waits for a datagram and says where it came from.
+// listen returns a function that waits for a datagram and returns its source address.
 func (l *lab) listen(tb testing.TB, ns netns.NsHandle, addr netip.Addr) func(time.Duration) netip.Addr {
 	tb.Helper()
 	var c *net.UDPConn
@@ -187,23 +189,23 @@ func (l *lab) listen(tb testing.TB, ns netns.NsHandle, addr netip.Addr) func(tim
 	}
 }
 
-// A guarded address that is the target of DNAT must not be reached, nor must what is forwarded leave from it.
-func TestNATDoesNotLeadAround(t *testing.T) {
+// DNAT must not let packets to a guarded address in, and SNAT must not let forwarded packets leave from one.
+func TestNATDoesNotBypassTheFence(t *testing.T) {
 	l := newLab(t)
 	nft(t, l.host, `table ip nat {
 		chain pre { type nat hook prerouting priority -100; ip daddr 192.0.2.10 dnat to 198.51.100.2; }
 		chain post { type nat hook postrouting priority 100; oifname "eth0" ip saddr 198.51.100.0/24 snat to 192.0.2.11; }
 	}`)
-	f := l.open(t, Options{})
+	f := l.create(t, Options{})
 	check(t, f.Open(after(patience)))
 	check(t, f.Hold([]netip.Addr{vipV4, vip2V4}))
-	heard := l.listen(t, l.peer, peerV4)
+	receive := l.listen(t, l.peer, peerV4)
 	send := func() {
 		in(t, l.far, func() error { return sendUDP(netip.Addr{}, peerV4) })
 	}
 	send()
-	if from := heard(patience); from != vip2V4 {
-		t.Fatalf("open: the peer hears %v, want %v", from, vip2V4)
+	if from := receive(patience); from != vip2V4 {
+		t.Fatalf("open: the peer receives from %v, want %v", from, vip2V4)
 	}
 	check(t, f.Shut())
 	send()
@@ -212,8 +214,8 @@ func TestNATDoesNotLeadAround(t *testing.T) {
 		check(t, err)
 		return c.IPv4Out == 1
 	})
-	if from := heard(time.Millisecond); from.IsValid() {
-		t.Errorf("shut: the peer hears %v", from)
+	if from := receive(time.Millisecond); from.IsValid() {
+		t.Errorf("shut: the peer receives from %v", from)
 	}
 	in(t, l.peer, func() error { return sendUDP(netip.Addr{}, vipV4) })
 	eventually(t, "packet to a translated destination is dropped", func() bool {

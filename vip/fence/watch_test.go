@@ -9,14 +9,14 @@ import (
 
 func TestWatcher(t *testing.T) {
 	l := newLab(t)
-	f := l.open(t, Options{})
-	ctx, end := context.WithCancel(context.Background())
+	f := l.create(t, Options{})
+	ctx, cancel := context.WithCancel(context.Background())
 	changed, ended := make(chan struct{}, 100), make(chan error, 1)
 	go func() {
 		check(t, nstest.Join(l.host))
 		ended <- Watch(ctx, func() { changed <- struct{}{} })
 	}()
-	<-changed // it has begun
+	<-changed // the initial call
 
 	check(t, f.Open(after(patience)))
 	check(t, f.Hold(vips))
@@ -27,31 +27,31 @@ func TestWatcher(t *testing.T) {
 	}
 	nft(t, l.host, "add table inet first")
 	nft(t, l.host, "add table inet second")
-	eventually(t, "the changes of others are heard", func() bool { return len(changed) > 1 })
+	eventually(t, "changes by other programs are reported", func() bool { return len(changed) > 1 })
 	if n := len(changed); n > 2 {
-		t.Errorf("the daemon's own changes wake it %d times", n-2)
+		t.Errorf("the daemon's own changes were reported %d times", n-2)
 	}
 	for len(changed) > 0 {
 		<-changed
 	}
-	hears := func(input string) {
+	wantReported := func(input string) {
 		t.Helper()
 		nft(t, l.host, input)
-		eventually(t, input+" is heard", func() bool { return len(changed) > 0 })
+		eventually(t, input+" is reported", func() bool { return len(changed) > 0 })
 		for len(changed) > 0 {
 			<-changed
 		}
 	}
-	hears("add table inet vipd-like; add set inet vipd-like guarded4 { type ipv4_addr; }")
+	wantReported("add table inet vipd-like; add set inet vipd-like guarded4 { type ipv4_addr; }")
 	nft(t, l.host, "add element inet vipd-like guarded4 { 192.0.2.1 }")
 	nft(t, l.host, "flush set inet vipd-like guarded4")
 	if n := len(changed); n > 0 {
-		t.Errorf("addresses in the sets of others wake it %d times", n)
+		t.Errorf("changes of elements in another table were reported %d times", n)
 	}
 	for _, input := range []string{"add table inet other", "flush chain inet vipd inet_in",
 		"flush set inet vipd guarded4", "flush set inet vipd held6", "flush set arp vipd guarded", "flush ruleset"} {
-		hears(input)
+		wantReported(input)
 	}
-	end()
+	cancel()
 	check(t, <-ended)
 }

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"vipd/cluster/machine"
-	"vipd/vip/clock"
 	"vipd/vip/fence"
 )
 
@@ -18,13 +17,6 @@ type table struct {
 	guarded map[netip.Addr]bool
 	until   int64
 }
-
-// fenceSlack is what package fence subtracts from the kernel's timeout, and fenceLeast is the shortest timeout that it
-// writes.
-const (
-	fenceSlack = 2 * time.Millisecond
-	fenceLeast = 10 * time.Millisecond
-)
 
 // processFence is a host's fence as seen by a process, like fence.Fence.
 type processFence struct {
@@ -89,8 +81,8 @@ func (f *processFence) change(do func(*table) error) error {
 }
 
 func (f *processFence) arm(t *table, until int64) error {
-	left := clock.TimeoutWithin(time.Duration(until-f.host.hardware.now()) - fenceSlack)
-	if left < fenceLeast {
+	left := fence.Timeout(time.Duration(until - f.host.hardware.now()))
+	if left == 0 {
 		t.until, f.open = 0, false
 		return fence.ErrShut
 	}

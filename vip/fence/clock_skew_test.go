@@ -10,14 +10,14 @@ import (
 	"vipd/vip/clock"
 )
 
-// correct makes the virtual machine's clock run faster, in percent, as a time synchronisation client does. The kernel allows
-// at most ten. Package vipd/e2e/kernel runs the TestTime tests there.
-func correct(t *testing.T, percent int64) {
+// skewClock makes the virtual machine's clock run faster by a percentage, as an NTP client does. The kernel allows at
+// most 10 %. Package vipd/e2e/kernel runs these tests in the virtual machine.
+func skewClock(t *testing.T, percent int64) {
 	t.Helper()
 	if !vm.Inside() {
-		t.Skip("the virtual machine runs it")
+		t.Skip("runs only in the virtual machine")
 	}
-	const usual = 10_000 // µs for each of USER_HZ ticks
+	const usual = 10_000 // µs per USER_HZ tick
 	set := func(tick int64) {
 		_, err := unix.Adjtimex(&unix.Timex{Modes: unix.ADJ_TICK, Tick: tick})
 		check(t, err)
@@ -26,41 +26,42 @@ func correct(t *testing.T, percent int64) {
 	t.Cleanup(func() { set(usual) })
 
 	eventually(t, "the speed of the clock has changed", func() bool {
-		theirs, ours := time.Now(), clock.Now()
+		adjusted := time.Now()
+		raw := clock.Now()
 		time.Sleep(100 * time.Millisecond)
-		off := 100*int64(time.Since(theirs))/(clock.Now()-ours) - 100
+		off := 100*int64(time.Since(adjusted))/(clock.Now()-raw) - 100
 		return off == percent || off == percent-1
 	})
 }
 
-// The kernel counts the fence's timeout on a clock that runs slow. The fence still shuts in time.
-func TestTimeIsSlowAndTheGateShuts(t *testing.T) {
-	correct(t, -10)
+// The kernel counts the fence's timeout on a clock that runs slow. The fence must still shut in time.
+func TestSlowClockDoesNotExtendTheLease(t *testing.T) {
+	skewClock(t, -10)
 	l := newLab(t)
 	p := l.prober(t)
-	f := l.open(t, Options{})
+	f := l.create(t, Options{})
 	const lease = 4 * time.Second
 	end := after(lease)
 	check(t, f.Open(end))
 	check(t, f.Hold(vips))
 	eventually(t, "fence shuts", func() bool {
-		asked := clock.Now()
-		answers := p.answers(vips...)
-		if late := time.Duration(asked - end); len(answers) > 0 && late > 0 {
-			t.Errorf("answers %v after the end", late)
+		sent := clock.Now()
+		replies := p.replies(vips...)
+		if late := time.Duration(sent - end); len(replies) > 0 && late > 0 {
+			t.Errorf("the host replies %v after the deadline", late)
 		}
-		return len(answers) == 0
+		return len(replies) == 0
 	})
 	early := time.Duration(end - clock.Now())
 	t.Logf("shut %v before the end of a lease of %v", early, lease)
 	if early > lease/5 {
-		t.Error("want it just before the end")
+		t.Error("the fence shut too early")
 	}
 }
 
-// A timer that fires early does so by less than a ninth of the wait, and the caller can detect it.
-func TestTimeIsFastAndTimersFire(t *testing.T) {
-	correct(t, 10)
+// On a fast clock a timer fires early, but by less than a ninth of the wait.
+func TestFastClockFiresTimersEarly(t *testing.T) {
+	skewClock(t, 10)
 	timer, err := clock.NewTimer()
 	check(t, err)
 	defer timer.Close()

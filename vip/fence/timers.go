@@ -1,0 +1,167 @@
+package fence
+
+import (
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/binaryutil"
+	"github.com/google/nftables/expr"
+	"golang.org/x/sys/unix"
+)
+
+// A timerID names one of the two timers of a timerSet. It is also the key of the timer's set element.
+type timerID uint32
+
+// other returns the second timer of the same set.
+func (id timerID) other() timerID { return 1 - id }
+
+// The mark of a renewal packet is a command. In hexadecimal it reads SSSSSNNT.
+const (
+	sessionMask = 0xfffff000 // S: must be in the set lease_session
+	stepMask    = 0x00000ff0 // N: 1 + the index of the new timeout in timeoutSteps; 0 stops the timer
+	stepShift   = 4
+	timerMask   = 0x00000001 // T: the timerID
+)
+
+const (
+	// renewalChain is the name of the chain that executes renewal packets.
+	renewalChain = "lease_renew"
+	// renewalCounter is the name of the counter of executed renewal packets.
+	renewalCounter = "lease_renewals"
+	// renewalPriority makes the renewal hook run before the usual firewall chains, which might drop the packet.
+	renewalPriority = -500
+	// loopbackIndex is the interface index of lo in every network namespace.
+	loopbackIndex = 1
+	// dynsetDelete is NFT_DYNSET_OP_DELETE, which package unix lacks.
+	dynsetDelete = 2
+)
+
+// A timerSet describes two kernel timers in an nftables table, and the rules that restart them when a renewal packet
+// arrives. Each timer is a set element with a timeout, so other rules of the table can test whether it is running.
+// A timerSet has no state; a renewer operates it.
+type timerSet struct {
+	table   *nftables.Table
+	timers  *nftables.Set
+	session *nftables.Set
+
+	// Renewal packets arrive at hook. They have this EtherType and payload, and match selects them.
+	hook      nftables.ChainHook
+	etherType uint16
+	payload   []byte
+	match     []expr.Any
+}
+
+// newARPTimerSet returns the timers of a table in the arp family. Their renewal packet is an ARP packet with the
+// reserved operation 0 (RFC 5494), which the ARP stack would ignore.
+func newARPTimerSet(table *nftables.Table, comment string) *timerSet {
+	s := newTimerSet(table, comment)
+	s.hook = arpInput
+	s.etherType = unix.ETH_P_ARP
+	s.payload = make([]byte, 28)
+	copy(s.payload, []byte{0, unix.ARPHRD_ETHER, unix.ETH_P_IP >> 8, 0, 6, 4})
+	return s
+}
+
+// newInetTimerSet returns the timers of a table in the inet family. Their renewal packet is an empty IPv4 packet of the
+// given protocol. Each table needs its own protocol, because all inet tables see the same packets.
+func newInetTimerSet(table *nftables.Table, protocol byte, comment string) *timerSet {
+	const (
+		versionAndLength = 0x4500
+		headerSize       = 20
+	)
+	s := newTimerSet(table, comment)
+	s.hook = *nftables.ChainHookPrerouting
+	s.etherType = unix.ETH_P_IP
+	s.payload = make([]byte, headerSize)
+	binary.BigEndian.PutUint16(s.payload[0:], versionAndLength)
+	binary.BigEndian.PutUint16(s.payload[2:], headerSize)
+	s.payload[9] = protocol
+	checksum := ^(versionAndLength + headerSize + uint16(protocol)) // RFC 791; all other fields are zero
+	binary.BigEndian.PutUint16(s.payload[10:], checksum)
+	s.match = transportProtocol(expr.CmpOpEq, protocol)
+	return s
+}
+
+func newTimerSet(table *nftables.Table, comment string) *timerSet {
+	return &timerSet{
+		table: table,
+		timers: &nftables.Set{
+			Table: table, Name: "lease", ID: 1, KeyType: nftables.TypeMark, KeyByteOrder: binaryutil.NativeEndian,
+			HasTimeout: true, Dynamic: true, Comment: comment,
+		},
+		session: &nftables.Set{
+			Table: table, Name: "lease_session", ID: 2, KeyType: nftables.TypeMark, KeyByteOrder: binaryutil.NativeEndian,
+			Comment: "the mark of vipd's renewal packets on lo",
+		},
+	}
+}
+
+// create queues the sets and chains. Both timers are stopped and there is no session. Call addCommands afterwards.
+func (s *timerSet) create(c *nftables.Conn) error {
+	for _, set := range []*nftables.Set{s.timers, s.session} {
+		if err := c.AddSet(set, nil); err != nil {
+			return fmt.Errorf("add set %s: %w", set.Name, err)
+		}
+	}
+	addCounter(c, s.table, renewalCounter)
+
+	renew := c.AddChain(&nftables.Chain{Table: s.table, Name: renewalChain})
+	input := addBaseChain(c, s.table, "lease_input", s.hook, renewalPriority)
+	addRule(c, input, "renewal packet from vipd",
+		loadMeta(expr.MetaKeyIIF), equals(nativeUint32(loopbackIndex)), s.match,
+		loadMark(sessionMask, 0), inSet(s.session.Name), verdict(expr.VerdictGoto, renew.Name))
+	return nil
+}
+
+// addCommands queues the rules that execute renewal packets. They bypass the nftables library, which has the kernel echo
+// and acknowledge every rule: that many replies overflow the socket's buffer in a user namespace.
+func (s *timerSet) addCommands(tx *transaction) {
+	drop := verdict(expr.VerdictDrop, "")
+	command := func(step uint32, action *expr.Dynset) {
+		action.SrcRegKey = reg
+		action.SetName = s.timers.Name
+		tx.addRule(s.table, renewalChain,
+			loadMark(stepMask, 0), equals(nativeUint32(step<<stepShift)),
+			loadMark(timerMask, 0), []expr.Any{action}, count(renewalCounter), drop)
+	}
+	command(0, &expr.Dynset{Operation: dynsetDelete})
+	// An update would create a missing element, but a packet must never restart an expired timer.
+	tx.addRule(s.table, renewalChain, loadMark(timerMask, 0), notInSet(s.timers.Name), drop)
+	for i, timeout := range timeoutSteps {
+		command(uint32(i+1), &expr.Dynset{Operation: unix.NFT_DYNSET_OP_UPDATE, Timeout: timeout})
+	}
+}
+
+// running matches every packet while the timer runs. nft has no syntax for looking up a constant, so the key is
+// computed as (mark & 0) ^ id.
+func (s *timerSet) running(id timerID) []expr.Any {
+	return slices.Concat(loadMark(0, uint32(id)), inSet(s.timers.Name))
+}
+
+// expired is the negation of running.
+func (s *timerSet) expired(id timerID) []expr.Any {
+	return slices.Concat(loadMark(0, uint32(id)), notInSet(s.timers.Name))
+}
+
+// remaining returns the time left on each running timer. Reading does not wait for the nftables lock.
+func (s *timerSet) remaining(c *nftables.Conn) (map[timerID]time.Duration, error) {
+	elements, err := c.GetSetElements(s.timers)
+	if err != nil {
+		return nil, fmt.Errorf("read set %s: %w", s.timers.Name, err)
+	}
+	left := map[timerID]time.Duration{}
+	for _, e := range elements {
+		if len(e.Key) == 4 {
+			left[timerID(binary.NativeEndian.Uint32(e.Key))] = e.Expires
+		}
+	}
+	return left, nil
+}
+
+// renewals returns how many renewal packets the rules have executed. Reading does not wait for the nftables lock.
+func (s *timerSet) renewals(c *nftables.Conn) (uint64, error) {
+	return readCounter(c, s.table, renewalCounter)
+}
