@@ -227,7 +227,7 @@ func TestService(t *testing.T) {
 	s.Must(os.WriteFile(n.NodeFile, append(original, "fence: of\n"...), 0o644))
 	s.Must(syscall.Kill(n.Process().Pid, syscall.SIGHUP))
 	m.hears(s, "READY=1", "the node file did not take effect: "+n.NodeFile, "fence")
-	if _, err := api.Ask(s.Wait(), n.Client, api.ReloadRequest{}); err == nil || !strings.Contains(err.Error(), "of is not a choice") {
+	if _, err := api.Ask(s.Wait(), n.Client, api.ReloadRequest{}); err == nil || !strings.Contains(err.Error(), "of is not a valid choice") {
 		t.Errorf("reload says %v", err)
 	}
 	if status, err := n.Status(s.Wait()); err != nil || !status.Quorum {

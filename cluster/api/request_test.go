@@ -49,6 +49,7 @@ func TestRequestsThatAreNotUnderstood(t *testing.T) {
 		{"no JSON", "move", strings.NewReader(`group=web`), "invalid character"},
 		{"empty", "move", strings.NewReader(``), "EOF"},
 		{"too large", "apply", large, "request body too large"},
+		{"too many elements", "apply", strings.NewReader(`{"groups":[` + strings.Repeat("{},", 340_000) + "{}]}"), "too large"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			status, answer := post(t, socket, c.verb, c.body)

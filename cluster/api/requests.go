@@ -93,6 +93,9 @@ func Handle[In Request[Out], Out any](h Handlers, do func(context.Context, In, P
 	h[string(empty.verb())] = handler{
 		decode: func(text []byte) (any, error) {
 			var in In
+			if err := spec.CheckJSONSize(text); err != nil {
+				return nil, err
+			}
 			decoder := json.NewDecoder(bytes.NewReader(text))
 			decoder.DisallowUnknownFields()
 			err := decoder.Decode(&in)

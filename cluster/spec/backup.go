@@ -14,47 +14,45 @@ import (
 	"vipd/cluster/state"
 )
 
-// The file of `vipctl backup` says what a cluster serves and how. The first line contains the type of the file, its format,
-// and the SHA-256 of everything after the line, which is JSON for people to read. A file is refused if it contains anything
-// that this version does not know.
-
-// BackupFormat is the newest format that this version writes and reads.
+// BackupFormat is the newest backup format that this version writes and reads.
 const BackupFormat = 1
 
-// MaxBackupSize bounds a file, in bytes.
+// MaxBackupSize is the maximum size of a backup's JSON body, in bytes.
 const MaxBackupSize = 16 << 20
 
-// ErrInvalidBackup says that a file is no backup, or not all of one.
-var ErrInvalidBackup = errors.New("not a whole backup")
+// ErrInvalidBackup is returned for a file that is not a backup, or is truncated or corrupt.
+var ErrInvalidBackup = errors.New("invalid backup")
 
-// Backup is a cluster's state. It contains secrets only if they were asked for. It never contains the cluster's own secret,
-// which belongs to the members and not to what they serve.
+// Backup is the content of a file written by `vipctl backup`. It includes passwords only on request, and never includes
+// the cluster secret.
+//
+// The file starts with a header line that gives the format version and the SHA-256 of the rest, which is indented JSON.
 type Backup struct {
 	Made    time.Time `json:"made"`
-	By      string    `json:"by"`      // the node that was asked
-	Vipd    string    `json:"vipd"`    // its version
-	Cluster string    `json:"cluster"` // id
-	Index   uint64    `json:"index"`   // of the state
-	// LastGeneration is the newest that the cluster has handed out; after a restore, new ones are higher.
+	By      string    `json:"by"`      // the node that made the backup
+	Vipd    string    `json:"vipd"`    // that node's version
+	Cluster string    `json:"cluster"` // the cluster ID
+	Index   uint64    `json:"index"`   // the Raft index of the state
+	// LastGeneration is the highest generation issued so far. Generations after a restore exceed it.
 	LastGeneration uint64        `json:"last_generation"`
 	Profile        state.Profile `json:"profile"`
 	Groups         []state.Group `json:"groups"`
 	Checks         []state.Check `json:"checks,omitempty"`
-	// Voting is how many members should vote. Nil: it was left to the cluster.
+	// Voting is nil if the cluster used the default voter settings.
 	Voting *state.Voting `json:"voting,omitempty"`
-	// Withheld describes the possible passwords that were left out.
+	// Withheld describes the potential passwords that were omitted.
 	Withheld []string       `json:"withheld,omitempty"`
-	Members  []BackupMember `json:"members"` // for people: they are not restored
+	Members  []BackupMember `json:"members"` // informational; members are not restored
 }
 
-// BackupMember is a node that the cluster had.
+// BackupMember describes a member at the time of the backup.
 type BackupMember struct {
 	Name    string     `json:"name"`
 	Address string     `json:"address"`
 	Role    state.Role `json:"role"`
 }
 
-// BackupOf returns a backup of a state. secrets says whether it includes possible passwords. The caller sets Made, By and Vipd.
+// BackupOf returns a backup of s, including potential passwords if secrets is set. The caller sets Made, By and Vipd.
 func BackupOf(s *state.State, secrets bool) Backup {
 	served := Of(s)
 	var withheld []string
@@ -62,9 +60,13 @@ func BackupOf(s *state.State, secrets bool) Backup {
 		served, withheld = served.WithoutSecrets()
 	}
 	b := Backup{
-		Withheld: withheld,
-		Cluster:  s.Cluster, Index: s.Index, LastGeneration: s.LastGeneration,
-		Profile: s.Profile, Groups: served.Groups, Checks: served.Checks,
+		Cluster:        s.Cluster,
+		Index:          s.Index,
+		LastGeneration: s.LastGeneration,
+		Profile:        s.Profile,
+		Groups:         served.Groups,
+		Checks:         served.Checks,
+		Withheld:       withheld,
 	}
 	if s.Voting != (state.Voting{}) {
 		b.Voting = &s.Voting
@@ -76,19 +78,20 @@ func BackupOf(s *state.State, secrets bool) Backup {
 	return b
 }
 
-// Served returns the specification in the backup. What the backup leaves out is taken from what the cluster serves now.
+// Served returns the specification in the backup. Withheld passwords are taken from the current state, and it is an
+// error if one is missing there.
 func (b Backup) Served(now *state.State) (Spec, error) {
 	full, missing := Spec{Groups: b.Groups, Checks: b.Checks}.WithSecretsOf(Of(now))
 	if len(missing) > 0 {
-		return Spec{}, fmt.Errorf("the backup leaves out %s, and the cluster has none to keep: "+
-			"restore one that was made with --secrets, or first apply a specification that has them", strings.Join(missing, ", "))
+		return Spec{}, fmt.Errorf("the backup omits %s, and the cluster has no value to keep: "+
+			"restore a backup made with --secrets, or first apply a specification that contains them", strings.Join(missing, ", "))
 	}
 	return full.Normal(), nil
 }
 
 const head = "vipd backup %d sha256 %x\n"
 
-// Marshal returns the file.
+// Marshal encodes the backup as a file.
 func (b Backup) Marshal() ([]byte, error) {
 	text, err := json.MarshalIndent(b, "", "  ")
 	if err != nil {
@@ -96,38 +99,41 @@ func (b Backup) Marshal() ([]byte, error) {
 	}
 	text = append(text, '\n')
 	if len(text) > MaxBackupSize {
-		return nil, fmt.Errorf("the backup would have %d bytes, more than the %d that can be restored", len(text), MaxBackupSize)
+		return nil, fmt.Errorf("the backup would have %d bytes, but at most %d can be restored", len(text), MaxBackupSize)
 	}
 	return append(fmt.Appendf(nil, head, BackupFormat, sha256.Sum256(text)), text...), nil
 }
 
-// ParseBackup parses a whole file, whose name is only used in messages.
+// ParseBackup decodes a backup file and rejects unknown fields. The file name is used only in errors.
 func ParseBackup(file string, data []byte) (Backup, error) {
-	b, err := parse(data)
+	b, err := decodeBackup(data)
 	if err != nil {
 		return Backup{}, fmt.Errorf("%s: %w", file, err)
 	}
 	return b, nil
 }
 
-func parse(data []byte) (Backup, error) {
+func decodeBackup(data []byte) (Backup, error) {
 	var b Backup
 	first, text, _ := bytes.Cut(data, []byte("\n"))
 	var format int
 	var sum []byte
 	switch _, err := fmt.Sscanf(string(first)+"\n", head, &format, &sum); {
 	case format > BackupFormat:
-		return b, fmt.Errorf("it has format %d, and this vipctl reads up to %d; use that of the vipd which made it", format, BackupFormat)
+		return b, fmt.Errorf("the backup has format %d, but this vipctl supports up to %d; use the release that made it", format, BackupFormat)
 	case err != nil || format < 1:
-		return b, fmt.Errorf("%w: it does not begin with the line of `vipctl backup`", ErrInvalidBackup)
+		return b, fmt.Errorf("%w: the header line of `vipctl backup` is missing", ErrInvalidBackup)
 	}
 	if whole := sha256.Sum256(text); !bytes.Equal(whole[:], sum) {
-		return b, fmt.Errorf("%w: its checksum does not match, so it was cut off or changed; take another copy", ErrInvalidBackup)
+		return b, fmt.Errorf("%w: checksum mismatch; the file was truncated or modified", ErrInvalidBackup)
+	}
+	if err := CheckJSONSize(text); err != nil {
+		return b, fmt.Errorf("%w: %w", ErrInvalidBackup, err)
 	}
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(&b); err != nil {
-		return Backup{}, fmt.Errorf("%w: %w; a later version may have made it", ErrInvalidBackup, err)
+		return Backup{}, fmt.Errorf("%w: %w; a newer version may have written it", ErrInvalidBackup, err)
 	}
 	return b, nil
 }

@@ -28,7 +28,7 @@ func group(name, address, password string) state.Group {
 	return g
 }
 
-// cluster is a state with something of everything.
+// cluster returns a state with two members and the given groups.
 func cluster(t testing.TB, groups ...state.Group) *state.State {
 	t.Helper()
 	s := state.New()
@@ -68,7 +68,7 @@ var samePrefix = cmp.Options{
 	cmp.Comparer(func(a, b netip.Addr) bool { return a == b }),
 }
 
-func TestWhatIsWrittenIsRead(t *testing.T) {
+func TestBackupRoundTrip(t *testing.T) {
 	b := exampleBackup(t)
 	got, err := ParseBackup("f", marshal(t, b))
 	if err != nil {
@@ -85,7 +85,7 @@ func TestWhatIsWrittenIsRead(t *testing.T) {
 	}
 }
 
-// Whatever byte is changed and wherever the file ends, it is refused.
+// A backup is rejected if any byte is changed or if it is truncated anywhere.
 func TestDamagedFileIsRefused(t *testing.T) {
 	good := marshal(t, exampleBackup(t))
 	for i := range good {
@@ -103,10 +103,10 @@ func TestDamagedFileIsRefused(t *testing.T) {
 	}
 }
 
-func TestWhatIsNotKnownIsRefused(t *testing.T) {
+func TestUnknownBackupContentIsRefused(t *testing.T) {
 	b := exampleBackup(t)
 	newer := strings.Replace(string(marshal(t, b)), "backup 1", "backup 2", 1)
-	if _, err := ParseBackup("f", []byte(newer)); err == nil || !strings.Contains(err.Error(), "format 2, and this vipctl reads up to 1") {
+	if _, err := ParseBackup("f", []byte(newer)); err == nil || !strings.Contains(err.Error(), "format 2, but this vipctl supports up to 1") {
 		t.Errorf("a newer format: %v", err)
 	}
 	unknown := strings.Replace(string(marshal(t, b)), `"made"`, `"make"`, 1)
@@ -120,10 +120,10 @@ func TestPasswords(t *testing.T) {
 	web := group("web", "192.0.2.10/24", "secret")
 	without, with := BackupOf(cluster(t, web), false), BackupOf(cluster(t, web), true)
 	if text := string(marshal(t, without)); strings.Contains(text, "secret") {
-		t.Errorf("a password that nobody asked for: %s", text)
+		t.Errorf("the backup contains a password: %s", text)
 	}
 	if with.Groups[0].VRRP.AuthPass != "secret" || with.Withheld != nil {
-		t.Errorf("no password although it was asked for: %+v", with)
+		t.Errorf("the backup lacks the requested password: %+v", with)
 	}
 	other := cluster(t, group("web", "192.0.2.99/24", "changed"))
 	served, err := without.Served(other)
@@ -141,7 +141,8 @@ func TestPasswords(t *testing.T) {
 	}
 }
 
-// Arguments of scripts and queries of URLs may be passwords, too. They come back with the check that they are of.
+// Script arguments and URL queries may be passwords too. A restore takes them from the cluster's check of the same
+// name.
 func TestArgumentsAndQueries(t *testing.T) {
 	s := cluster(t, group("web", "192.0.2.10/24", ""))
 	script := state.Check{Name: "db", Interval: time.Second, Timeout: time.Second, Rise: 1, Fall: 1, Script: &state.ScriptCheck{Path: "/etc/vipd/scripts/db", Args: []string{"-p", "secret"}}}
@@ -150,7 +151,7 @@ func TestArgumentsAndQueries(t *testing.T) {
 	b := BackupOf(s, false)
 	text := marshal(t, b)
 	if strings.Contains(string(text), "secret") {
-		t.Errorf("a password that nobody asked for: %s", text)
+		t.Errorf("the backup contains a password: %s", text)
 	}
 	read, err := ParseBackup("f", text)
 	if err != nil {
@@ -166,7 +167,7 @@ func TestArgumentsAndQueries(t *testing.T) {
 	_, err = read.Served(state.New())
 	for _, want := range []string{"the arguments of check db (/etc/vipd/scripts/db)", "the query of check page (http://127.0.0.1/)", "--secrets"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("into an empty cluster: no word of %q in: %v", want, err)
+			t.Errorf("restore into an empty cluster: want %q in the error: %v", want, err)
 		}
 	}
 }
@@ -182,7 +183,7 @@ func FuzzParseBackup(f *testing.F) {
 				t.Fatalf("%v\n%s", err, d)
 			}
 		}
-		// The checksum keeps nearly all that fuzzing makes out; what is behind it is looked at as well.
+		// The checksum stops nearly all fuzzed input, so exercise the code behind it directly.
 		var b Backup
 		if err := json.Unmarshal(data, &b); err == nil {
 			_, _ = b.Served(state.New())

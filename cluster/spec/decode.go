@@ -9,19 +9,23 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// Decode reads the one YAML document in data into the struct that v points to, and returns what is known about the file. Keys are
-// the yaml tags of the struct's fields, or else their json tags; a key that is absent gets its default, or leaves its field as it
-// was. Fields may be structs, slices, maps with string keys, pointers, strings, bools, ints, times, addresses, and types that
-// implement encoding.TextUnmarshaler. A struct whose first field has the tag `yaml:",alone"` may be written as the text of that
-// field.
+// Decode reads the single YAML document in data into the struct that v points to. file is used only in messages. v is
+// valid only if the returned document's Err is nil. Decode applies defaults but does not check bounds; see
+// [Rules.Check].
 //
-// The problems found are in the document: v is complete only if its Err is nil. file is only a name. Decode does not check limits;
-// Check does.
+// Keys are the fields' yaml tags, or else their json tags. A field whose key is absent gets its default, or is left
+// unchanged. Supported types are structs, slices, maps with string keys, pointers, strings, bools, integers, durations,
+// IP addresses and implementations of encoding.TextUnmarshaler. A struct whose first field is tagged `yaml:",alone"`
+// may be written as just that field's value.
 func (r Rules) Decode(file string, data []byte, v any) *Document {
 	d := &Document{file: file, lines: map[string]int{}}
 	if root := d.parse(data); root != nil {
-		values := decoder{doc: d, rules: r, left: maxValues}
+		values := decoder{doc: d, rules: r, valuesLeft: maxValues, bytesLeft: MaxFileSize}
 		values.decode(root, "", root.Line, reflect.ValueOf(v).Elem())
+		if values.exhausted() {
+			reflect.ValueOf(v).Elem().SetZero() // Spare the caller from validating a huge partial result.
+			return d
+		}
 	}
 	r.visit(d, "", "", nil, reflect.ValueOf(v).Elem(), func(path, rule string, in Ancestors, field reflect.Value) {
 		if value, ok := r[rule].valueIn(in, field.Type()); ok && !d.Has(path) {
@@ -31,24 +35,52 @@ func (r Rules) Decode(file string, data []byte, v any) *Document {
 	return d
 }
 
-// decoder copies a parsed document to Go values.
+// decoder copies a YAML node tree into Go values.
 type decoder struct {
 	doc   *Document
 	rules Rules
-	left  int // values that may still be visited
+	// The budgets count a value every time an alias refers to it, which defeats "billion laughs" documents.
+	valuesLeft   int
+	elementsUsed int
+	bytesLeft    int
 }
 
-// decode reads n, written on a line, into v. Types do not recurse, so neither does decode without end.
+func (d *decoder) exhausted() bool {
+	return d.valuesLeft < 0 || d.bytesLeft < 0 || d.elementsUsed > maxListElements
+}
+
+// charge deducts the direct children of n from the budgets, before any memory is allocated for them. It reports whether
+// decoding may continue.
+func (d *decoder) charge(n *yaml.Node) bool {
+	d.valuesLeft -= len(n.Content)
+	d.bytesLeft -= len(n.Value)
+	for i := 0; n.Kind == yaml.MappingNode && i < len(n.Content) && !d.exhausted(); i += 2 {
+		d.bytesLeft -= len(n.Content[i].Value)
+	}
+	if n.Kind == yaml.SequenceNode {
+		d.elementsUsed += len(n.Content)
+	}
+	if d.exhausted() {
+		d.doc.Add("", "the file is too large once its aliases are expanded", "use fewer values or aliases")
+	}
+	return !d.exhausted()
+}
+
+// decode reads n, whose key is on the given line, into v. The recursion ends even for cyclic aliases, because no
+// supported type is recursive.
 func (d *decoder) decode(n *yaml.Node, path string, line int, v reflect.Value) {
 	if n.Kind == yaml.AliasNode {
 		n = n.Alias
 	}
-	if d.left--; d.left < 0 {
-		d.doc.Add("", fmt.Sprintf("the file has more than %d values", maxValues), "use fewer aliases")
-		return
+	if d.charge(n) {
+		d.decodeValue(n, path, line, v)
 	}
+}
+
+func (d *decoder) decodeValue(n *yaml.Node, path string, line int, v reflect.Value) {
 	d.doc.lines[path] = line
-	bound, single := d.rules[ruleOf(path)], n.Kind == yaml.ScalarNode
+	bound := d.rules[ruleOf(path)]
+	single := n.Kind == yaml.ScalarNode
 	parse := bound.Parse
 	if parse == nil {
 		parse = parserOf(v.Type())
@@ -60,7 +92,7 @@ func (d *decoder) decode(n *yaml.Node, path string, line int, v reflect.Value) {
 		d.doc.Add(path, "has no value", "give it one or remove the line")
 	case v.Kind() == reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))
-		d.decode(n, path, line, v.Elem())
+		d.decodeValue(n, path, line, v.Elem())
 	case single && parse != nil:
 		value, err := parse(n.Value)
 		if err == nil {
@@ -68,17 +100,17 @@ func (d *decoder) decode(n *yaml.Node, path string, line int, v reflect.Value) {
 		}
 		d.doc.AddError(path, err)
 	case single && standsAlone(v.Type()):
-		d.decode(n, path, line, v.Field(0))
+		d.decodeValue(n, path, line, v.Field(0))
 	case parse != nil && !keyed(v.Type()):
-		d.doc.Add(path, describe(n)+" cannot stand here", "write a single value")
+		d.doc.Add(path, describe(n)+" is not allowed here", "write a single value")
 	case single && v.Kind() == reflect.String && bound.OneOf != nil:
-		v.SetString(n.Value) // also a number, such as 0
+		v.SetString(n.Value) // The choice may look like a number, such as 0.
 	default:
 		d.decodeKind(n, path, v)
 	}
 }
 
-// kind is how a value of one of Go's kinds is written.
+// kind describes the YAML form of a Go kind, and the error message if the input has another form.
 type kind struct {
 	node         yaml.Kind
 	tag          string
@@ -92,7 +124,7 @@ var (
 		reflect.Struct: mappingKind,
 		reflect.Map:    mappingKind,
 		reflect.Slice:  {yaml.SequenceNode, "", "a list", "begin each element with `- ` on a line of its own, or write [a, b]"},
-		reflect.String: {yaml.ScalarNode, "!!str", "text", "write a single value"},
+		reflect.String: {yaml.ScalarNode, "!!str", "a string", "write a single value"},
 		reflect.Bool:   {yaml.ScalarNode, "!!bool", "true or false", "write true or false"},
 		reflect.Int:    numberKind,
 		reflect.Uint8:  numberKind,
@@ -104,7 +136,7 @@ func (d *decoder) decodeKind(n *yaml.Node, path string, v reflect.Value) {
 	want, known := yamlKinds[v.Kind()]
 	switch {
 	case !known:
-		panic(fmt.Sprintf("spec: %s has type %s, which Decode does not know", path, v.Type()))
+		panic(fmt.Sprintf("spec: %s has the unsupported type %s", path, v.Type()))
 	case n.Kind != want.node || n.Kind == yaml.ScalarNode && n.Tag != want.tag:
 		remedy := want.remedy
 		if v.Kind() == reflect.String && n.Kind == yaml.ScalarNode {
@@ -122,6 +154,8 @@ func (d *decoder) decodeKind(n *yaml.Node, path string, v reflect.Value) {
 			d.decode(value, JoinKeys(path, key.Value), key.Line, elem)
 			v.SetMapIndex(reflect.ValueOf(key.Value).Convert(v.Type().Key()), elem)
 		})
+	case v.Kind() == reflect.Slice && len(n.Content) > maxListLength:
+		d.doc.Add(path, fmt.Sprintf("the list has %d elements", len(n.Content)), fmt.Sprintf("use at most %d", maxListLength))
 	case v.Kind() == reflect.Slice:
 		v.Set(reflect.MakeSlice(v.Type(), len(n.Content), len(n.Content)))
 		for i, item := range n.Content {
@@ -144,7 +178,7 @@ func (d *decoder) decodeStruct(n *yaml.Node, path string, v reflect.Value) {
 		}
 		remedy := "known keys: " + strings.Join(names, ", ")
 		if key.Value == "<<" {
-			remedy = "vipd does not merge mappings: write the keys out"
+			remedy = "merge keys are not supported; write the keys out"
 		}
 		d.doc.lines[at] = key.Line
 		meant := Nearest(key.Value, names)
@@ -152,20 +186,20 @@ func (d *decoder) decodeStruct(n *yaml.Node, path string, v reflect.Value) {
 			remedy = fmt.Sprintf("did you mean `%s`? %s", meant, remedy)
 		}
 		d.doc.Add(at, "unknown key", remedy)
-		if meant != "" { // it is missing because of this mistake, which need not be reported, too
+		if meant != "" { // The intended key is missing only because of this typo, so suppress that error.
 			d.doc.failed = append(d.doc.failed, JoinKeys(path, meant))
 		}
 	})
 }
 
-// pairs calls f for each key of a mapping that is text and appears for the first time.
+// pairs calls f for each entry of a mapping. It reports and skips keys that are duplicates or not strings.
 func (d *decoder) pairs(n *yaml.Node, path string, f func(key, value *yaml.Node)) {
 	lines := map[string]int{}
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		key := n.Content[i]
 		switch first, again := lines[key.Value]; {
 		case key.Kind != yaml.ScalarNode || key.Tag == "!!null":
-			d.doc.Add(path, "a key is not text", "write `key: value`")
+			d.doc.Add(path, "a key is not a string", "write `key: value`")
 		case again:
 			d.doc.lines[JoinKeys(path, key.Value)] = key.Line
 			d.doc.Add(JoinKeys(path, key.Value), fmt.Sprintf("is also on line %d", first), "keep one of them")
@@ -188,18 +222,21 @@ func describe(n *yaml.Node) string {
 	return "`" + Short(n.Value) + "`"
 }
 
-// Nearest returns the name that was probably meant by a key: one that differs from it at one place, by two letters at most; "" if
-// there is none.
+// Nearest returns the name of which key is probably a misspelling, or "" if there is none. The two must differ in a
+// single place and by at most two characters, ignoring case.
 func Nearest(key string, names []string) string {
 	for _, name := range names {
-		a, b := strings.ToLower(key), strings.ToLower(name)
-		for a != "" && b != "" && a[0] == b[0] {
-			a, b = a[1:], b[1:]
+		a := strings.ToLower(key)
+		b := strings.ToLower(name)
+		shorter := min(len(a), len(b))
+		var prefix, suffix int
+		for prefix < shorter && a[prefix] == b[prefix] {
+			prefix++
 		}
-		for a != "" && b != "" && a[len(a)-1] == b[len(b)-1] {
-			a, b = a[:len(a)-1], b[:len(b)-1]
+		for prefix+suffix < shorter && a[len(a)-1-suffix] == b[len(b)-1-suffix] {
+			suffix++
 		}
-		if max(len(a), len(b)) < min(3, len(name)-1) {
+		if max(len(a), len(b))-prefix-suffix < min(3, len(name)-1) {
 			return name
 		}
 	}

@@ -24,7 +24,7 @@ type server struct {
 	} `yaml:"log"`
 }
 
-// exampleLink may be written as text, its target.
+// exampleLink has a short form that consists of its target.
 type exampleLink struct {
 	Target string `yaml:"target"`
 	Cost   int    `yaml:"cost"`
@@ -87,13 +87,13 @@ func TestDecodeRefuses(t *testing.T) {
 		{"unknown key that is not printable", "\"a\\nb\": x\n", "f:1: a\ufffdb: unknown key: known keys: name, port, enabled, timeout, limit, tags, weights, links, log"},
 		{"key twice", "name: a\nport: 1\nname: b\n", "f:3: name: is also on line 1: keep one of them"},
 		{"key twice in a map", "weights:\n  a: 1\n  a: 1\n", "f:3: weights.a: is also on line 2: keep one of them"},
-		{"key is a list", "? [a]\n: b\n", "f:1: a key is not text: write `key: value`"},
-		{"merge", "log: &l {level: a}\n<<: *l\n", "f:2: <<: unknown key: vipd does not merge mappings: write the keys out"},
+		{"key is a list", "? [a]\n: b\n", "f:1: a key is not a string: write `key: value`"},
+		{"merge", "log: &l {level: a}\n<<: *l\n", "f:2: <<: unknown key: merge keys are not supported; write the keys out"},
 
-		{"text is a number", "name: 12\n", "f:1: name: `12` is not text: put it in quotes: \"12\""},
-		{"text is a boolean", "name: true\n", "f:1: name: `true` is not text: put it in quotes: \"true\""},
-		{"text is a date", "name: 2026-01-02\n", "f:1: name: `2026-01-02` is not text: put it in quotes: \"2026-01-02\""},
-		{"text is a list", "name: [a]\n", "f:1: name: a list is not text: write a single value"},
+		{"text is a number", "name: 12\n", "f:1: name: `12` is not a string: put it in quotes: \"12\""},
+		{"text is a boolean", "name: true\n", "f:1: name: `true` is not a string: put it in quotes: \"true\""},
+		{"text is a date", "name: 2026-01-02\n", "f:1: name: `2026-01-02` is not a string: put it in quotes: \"2026-01-02\""},
+		{"text is a list", "name: [a]\n", "f:1: name: a list is not a string: write a single value"},
 		{"text is absent", "name:\n", "f:1: name: has no value: give it one or remove the line"},
 		{"number is text", "port: http\n", "f:1: port: `http` is not a whole number: write decimal digits"},
 		{"number too large", "port: 99999999999999999999\n", "f:1: port: `99999999999999999999` is not a whole number: write decimal digits"},
@@ -108,17 +108,17 @@ func TestDecodeRefuses(t *testing.T) {
 		{"duration without a unit", "timeout: 1.5\n", "f:1: timeout: 1.5 has no unit: write 1.5s or 1.5ms"},
 		{"duration in days", "timeout: 1d\n", "f:1: timeout: \"1d\" is not a duration: write it as 50ms, 3s or 1m30s"},
 		{"duration too long", "timeout: 9999999h\n", "f:1: timeout: \"9999999h\" is not a duration: write it as 50ms, 3s or 1m30s"},
-		{"duration is a list", "timeout: [1s]\n", "f:1: timeout: a list cannot stand here: write a single value"},
+		{"duration is a list", "timeout: [1s]\n", "f:1: timeout: a list is not allowed here: write a single value"},
 		{"tag", "name: !secret x\n", "f:1: name: has the tag !secret: remove the tag"},
 		{"long values are cut", "port: " + strings.Repeat("x", 200) + "\n", "f:1: port: `" + strings.Repeat("x", 60) + "…` is not a whole number: write decimal digits"},
 
-		{"tab", "log:\n\tlevel: info\n", "f:2: a tab indents this line: YAML wants spaces"},
+		{"tab", "log:\n\tlevel: info\n", "f:2: a tab indents this line: indent with spaces"},
 		{"two colons", "name: a: b\n", "f:1: invalid YAML: mapping values are not allowed in this context"},
 		{"unknown anchor", "name: *a\n", "f:1: invalid YAML: unknown anchor 'a' referenced"},
 		{"two documents", "name: a\n---\nname: b\n", "f:2: a second document begins here: remove the `---` line, or put the rest into a file of its own"},
 		{"not UTF-8", "port: 1\nname: \xff\n", "f: this is not UTF-8 text: save the file as UTF-8"},
 		{"zero bytes", "port: 1\nname: \x00\n", "f:1: invalid YAML: control characters are not allowed"},
-		{"alias of itself", "tags: &t [*t]\n", "f:1: tags[0]: a list is not text: write a single value"},
+		{"alias of itself", "tags: &t [*t]\n", "f:1: tags[0]: a list is not a string: write a single value"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -134,7 +134,7 @@ func TestDecodeRefuses(t *testing.T) {
 	}
 }
 
-// Files that would occupy the machine are refused.
+// Oversized input is rejected.
 func TestDecodeBounds(t *testing.T) {
 	var bomb strings.Builder
 	fmt.Fprintf(&bomb, "links:\n  a: &a [%s]\n", strings.Repeat("x,", 2000))
@@ -142,8 +142,8 @@ func TestDecodeBounds(t *testing.T) {
 		fmt.Fprintf(&bomb, "  a%d: *a\n", i)
 	}
 	tests := []struct{ name, in, want string }{
-		{"aliases", bomb.String(), "f:1: the file has more than 500000 values: use fewer aliases"},
-		{"size", strings.Repeat("#", maxBytes+1), "f: the file has 4194305 bytes: keep it within 4194304"},
+		{"aliases", bomb.String(), "f:1: the file is too large once its aliases are expanded: use fewer values or aliases"},
+		{"size", strings.Repeat("#", MaxFileSize+1), "f: the file has 4194305 bytes: keep it within 4194304"},
 		{"depth", "tags: " + strings.Repeat("[", 100_000), "f:1: invalid YAML: exceeded max depth of 10000"},
 	}
 	for _, tt := range tests {
@@ -169,7 +169,7 @@ func TestProblemsAreBounded(t *testing.T) {
 func TestProblemHasPosition(t *testing.T) {
 	var v server
 	err := Rules(nil).Decode("f", []byte("port: 1\nlog: {level: 7}\n"), &v).Err()
-	want := Errors{{File: "f", Line: 2, Key: "log.level", Text: "`7` is not text", Remedy: `put it in quotes: "7"`}}
+	want := Errors{{File: "f", Line: 2, Key: "log.level", Text: "`7` is not a string", Remedy: `put it in quotes: "7"`}}
 	if diff := cmp.Diff(error(want), err); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}

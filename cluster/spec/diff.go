@@ -27,22 +27,27 @@ type Diff struct {
 	Groups  []ItemDiff `json:"groups,omitempty"` // sorted by name
 }
 
-// ItemDiff is the change of one group or check. Addresses and What are those after the change, or before it if the item is removed.
+// ItemDiff is the change to one group or check. Addresses and What describe the item after the change or, if it is
+// removed, before.
 type ItemDiff struct {
 	Name      string `json:"name"`
 	Action    Action `json:"action"`
-	Addresses int    `json:"addresses,omitempty"` // the number of a group's
-	What      string `json:"what,omitempty"`      // the result of What for a check
+	Addresses int    `json:"addresses,omitempty"` // for a group, the number of addresses
+	What      string `json:"what,omitempty"`      // for a check, the result of What
 	// Changes describes each change for people, for example "priority 100 → 120" or "+ 10.0.0.7/24".
 	Changes []string `json:"changes,omitempty"`
 }
 
-// Compare returns how new differs from old. Both must be normalised. The result contains no passwords.
+// Compare returns the changes from old to new, both of which must be in normal form. The result contains no passwords.
 func Compare(old, new Spec) Diff {
 	old, new = withoutEqualSecrets(old, new)
 	d := Diff{
-		Checks: compare("checks[]", old.Checks, new.Checks, func(c *state.Check) ItemDiff { return ItemDiff{Name: c.Name, What: What(c)} }),
-		Groups: compare("groups[]", old.Groups, new.Groups, func(g *state.Group) ItemDiff { return ItemDiff{Name: g.Name, Addresses: len(g.Addresses)} }),
+		Checks: compare("checks[]", old.Checks, new.Checks, func(c *state.Check) ItemDiff {
+			return ItemDiff{Name: c.Name, What: What(c)}
+		}),
+		Groups: compare("groups[]", old.Groups, new.Groups, func(g *state.Group) ItemDiff {
+			return ItemDiff{Name: g.Name, Addresses: len(g.Addresses)}
+		}),
 	}
 	d.Changed = len(d.Groups)+len(d.Checks) > 0
 	return d
@@ -55,14 +60,15 @@ func compare[T any](rule string, old, new []T, describe func(*T) ItemDiff) (list
 	}
 	for i := range new {
 		d := describe(&new[i])
-		if was := before[d.Name]; was == nil {
-			d.Action = Add
-		} else if d.Action, d.Changes = Change, changesOf(rules.Changes(rule, was, &new[i])); len(d.Changes) == 0 {
-			delete(before, d.Name)
-			continue
+		d.Action = Add
+		if was := before[d.Name]; was != nil {
+			d.Action = Change
+			d.Changes = changesOf(rules.Changes(rule, was, &new[i]))
 		}
 		delete(before, d.Name)
-		list = append(list, d)
+		if d.Action == Add || len(d.Changes) > 0 {
+			list = append(list, d)
+		}
 	}
 	for _, was := range before {
 		d := describe(was)
@@ -77,11 +83,11 @@ func changesOf(changes []KeyChange) (texts []string) {
 	for _, c := range changes {
 		key := c.Key + " "
 		if c.Key == "addresses" {
-			key = "" // it is obvious
+			key = "" // An address needs no label.
 		}
 		switch {
 		case c.Before == "" && c.After == "":
-			texts = append(texts, c.Key+" in another order")
+			texts = append(texts, c.Key+" reordered")
 		case c.Before == "":
 			texts = append(texts, "+ "+key+c.After)
 		case c.After == "":
@@ -93,7 +99,7 @@ func changesOf(changes []KeyChange) (texts []string) {
 	return texts
 }
 
-// withoutEqualSecrets replaces possible passwords by placeholders. The placeholders differ if the password does.
+// withoutEqualSecrets replaces potential passwords with placeholders, which differ only where the passwords do.
 func withoutEqualSecrets(old, new Spec) (Spec, Spec) {
 	known := map[string][]string{}
 	old = old.withSecrets(func(what string, is []string) []string {
@@ -109,15 +115,20 @@ func withoutEqualSecrets(old, new Spec) (Spec, Spec) {
 	return old, new
 }
 
-// String returns a line for each check and group, for example "+ group web (2 addresses)". It is empty without changes.
+// String returns one line per changed check or group, such as "+ group web (2 addresses)".
 func (d Diff) String() string {
 	var b strings.Builder
 	for _, i := range slices.Concat(d.Checks, d.Groups) {
-		kind, what := "check", i.What
-		if i.Addresses == 1 {
-			kind, what = "group", "1 address"
-		} else if i.Addresses > 1 {
-			kind, what = "group", fmt.Sprintf("%d addresses", i.Addresses)
+		kind := "group"
+		var what string
+		switch i.Addresses {
+		case 0:
+			kind = "check"
+			what = i.What
+		case 1:
+			what = "1 address"
+		default:
+			what = fmt.Sprintf("%d addresses", i.Addresses)
 		}
 		switch i.Action {
 		case Add:
@@ -131,7 +142,7 @@ func (d Diff) String() string {
 	return b.String()
 }
 
-// What describes in a few words what a check tests. It contains no passwords, because unprivileged users see it.
+// What briefly describes what a check tests, such as "process nginx". Unprivileged users see it, so it omits passwords.
 func What(c *state.Check) string {
 	kind := kindsOf(c)[0]
 	value := reflect.Indirect(reflect.ValueOf(c).Elem().FieldByName(kind))

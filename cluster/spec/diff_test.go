@@ -27,7 +27,7 @@ func TestCompare(t *testing.T) {
 		{"the first group", "groups: []", groupWith("addresses: [10.0.0.1/24]"), "+ group web (1 address)\n"},
 		{"addresses", groupWith("addresses: [10.0.0.1/24, 10.0.0.2/24]"), groupWith("addresses: [10.0.0.7/24, 10.0.0.2/24]"), "~ group web: + 10.0.0.7/24, - 10.0.0.1/24\n"},
 		{"another prefix", groupWith("addresses: [10.0.0.1/24]"), groupWith("addresses: [10.0.0.1/25]"), "~ group web: + 10.0.0.1/25, - 10.0.0.1/24\n"},
-		{"order", groupWith("addresses: [10.0.0.1, 10.0.0.2]"), groupWith("addresses: [10.0.0.2, 10.0.0.1]"), "~ group web: addresses in another order\n"},
+		{"order", groupWith("addresses: [10.0.0.1, 10.0.0.2]"), groupWith("addresses: [10.0.0.2, 10.0.0.1]"), "~ group web: addresses reordered\n"},
 		{"interface of all", groupWith("addresses: [10.0.0.1, 10.0.0.2]"), "groups: [{name: web, interface: eth1, addresses: [10.0.0.1, 10.0.0.2]}]", "~ group web: interface eth0 → eth1\n"},
 		{"interface of one", groupWith("addresses: [10.0.0.1, 10.0.0.2]"), groupWith("addresses: [10.0.0.1, {address: 10.0.0.2, interface: eth1}]"), "~ group web: 10.0.0.2/32 → {address: 10.0.0.2/32, interface: eth1}\n"},
 		{"options", groupWith("addresses: [10.0.0.1/24]"), groupWith("addresses: [{address: 10.0.0.1/24, broadcast: +, scope: 200, preferred_lft: 0, peer: 10.0.0.2, noprefixroute: true}]"), "~ group web: 10.0.0.1/24 → {address: 10.0.0.1/24, peer: 10.0.0.2, broadcast: 10.0.0.255, scope: \"200\", noprefixroute: true, preferred_lft: \"0\"}\n"},
@@ -82,7 +82,7 @@ func TestDiffJSON(t *testing.T) {
 	}
 }
 
-// A difference is empty exactly when the specifications are equal.
+// The diff is empty if and only if the specifications are equal.
 func TestCompareSeesEveryDifference(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		old := specs().Draw(t, "old")

@@ -11,8 +11,11 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// Marshal writes the struct that v points to as YAML, without defaults. Decode reads it back to an equal struct. The elements
-// of top-level lists have a line for each key; only lists with the tag `yaml:",lines"` have a line for each element.
+// Marshal encodes the struct that v points to as YAML, omitting defaults. Decode reads the result back to an equal
+// value.
+//
+// The elements of top-level lists are written with one key per line, and anything deeper in flow style. Lists tagged
+// `yaml:",lines"` get one line per element.
 func (r Rules) Marshal(v any) ([]byte, error) {
 	e := encoder{rules: r}
 	root := e.mapping("", nil, reflect.ValueOf(v).Elem(), 0)
@@ -31,7 +34,7 @@ type encoder struct {
 	err   error
 }
 
-// blockDepth is the greatest depth of mappings with a line for each key: the document is 0, the elements of its lists are 1.
+// blockDepth is the deepest level at which mappings use block style. The document is level 0.
 const blockDepth = 1
 
 func (e *encoder) value(rule string, in Ancestors, v reflect.Value, depth int, lines bool) *yaml.Node {
@@ -58,11 +61,12 @@ func (e *encoder) value(rule string, in Ancestors, v reflect.Value, depth int, l
 	value := written(v.Interface())
 	if text, ok := value.(encoding.TextMarshaler); ok {
 		data, err := text.MarshalText()
-		value, e.err = string(data), errors.Join(e.err, err)
+		value = string(data)
+		e.err = errors.Join(e.err, err)
 	}
 	n := yaml.Node{Kind: yaml.ScalarNode, Value: fmt.Sprint(value)}
 	if reflect.TypeOf(value).Kind() == reflect.String {
-		n.Tag = "!!str" // so that it gets quotes if it looks like a number
+		n.Tag = "!!str" // The tag makes the encoder quote a string that looks like a number.
 	}
 	return &n
 }
@@ -75,19 +79,24 @@ func (e *encoder) mapping(rule string, in Ancestors, v reflect.Value, depth int)
 	in = append(in[:len(in):len(in)], v.Addr().Interface())
 	names := fieldNames(v.Type())
 	for i, name := range names {
-		field, tag, at := v.Field(i), v.Type().Field(i).Tag, JoinKeys(rule, name)
-		if _, has := e.rules[at].valueIn(in, field.Type()); e.rules[at].isDefault(in, field) || !has && omits(tag) && isEmpty(field) {
+		field := v.Field(i)
+		tag := v.Type().Field(i).Tag
+		at := JoinKeys(rule, name)
+		_, hasDefault := e.rules[at].valueIn(in, field.Type())
+		if e.rules[at].isDefault(in, field) || !hasDefault && omits(tag) && isEmpty(field) {
 			continue
 		}
-		n.Content = append(n.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: name}, e.value(at, in, field, depth+1, depth == 0 || strings.HasSuffix(tag.Get("yaml"), ",lines")))
+		lines := depth == 0 || strings.HasSuffix(tag.Get("yaml"), ",lines")
+		n.Content = append(n.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: name}, e.value(at, in, field, depth+1, lines))
 	}
-	if standsAlone(v.Type()) && len(n.Content) == 2 && n.Content[0].Value == names[0] && !strings.ContainsAny(n.Content[1].Value, " \t") {
+	onlyFirstField := len(n.Content) == 2 && n.Content[0].Value == names[0]
+	if standsAlone(v.Type()) && onlyFirstField && !strings.ContainsAny(n.Content[1].Value, " \t") {
 		return n.Content[1]
 	}
 	return &n
 }
 
-// omits reports whether a field's zero value is not written.
+// omits reports whether a field is left out when it is zero.
 func omits(tag reflect.StructTag) bool { return strings.Contains(tag.Get("json"), ",omit") }
 
 func isEmpty(v reflect.Value) bool {

@@ -9,16 +9,16 @@ import (
 	"unicode"
 )
 
-// Problem is a mistake in a configuration, with its place and its remedy.
+// Problem is one error in a configuration, with its location and a remedy.
 type Problem struct {
 	File   string `json:"file,omitempty"`
-	Line   int    `json:"line,omitempty"`   // counted from 1; 0: there is no file or no line
-	Key    string `json:"key,omitempty"`    // as groups[0].addresses[1]; empty for the file as a whole
+	Line   int    `json:"line,omitempty"`   // 1-based; 0 if unknown
+	Key    string `json:"key,omitempty"`    // such as groups[0].addresses[1]; empty for the whole file
 	Text   string `json:"text"`             // what is wrong
 	Remedy string `json:"remedy,omitempty"` // what to write instead
 }
 
-// Error is one line: file:line: key: text: remedy, without the parts that are empty.
+// Error returns "file:line: key: text: remedy", omitting empty parts.
 func (p Problem) Error() string {
 	place := p.File
 	if p.File != "" && p.Line > 0 {
@@ -28,7 +28,7 @@ func (p Problem) Error() string {
 	return strings.Map(printable, strings.Join(parts, ": "))
 }
 
-// printable replaces characters that would end the line or control the terminal.
+// printable replaces control characters, which could break the line or manipulate the terminal.
 func printable(r rune) rune {
 	if unicode.IsControl(r) {
 		return unicode.ReplacementChar
@@ -36,10 +36,10 @@ func printable(r rune) rune {
 	return r
 }
 
-// Errors are the problems of a configuration, in the order of its lines.
+// Errors lists the problems of a configuration in line order.
 type Errors []Problem
 
-// Error has a line for each problem.
+// Error returns one line per problem.
 func (e Errors) Error() string {
 	lines := make([]string, len(e))
 	for i, p := range e {
@@ -48,8 +48,8 @@ func (e Errors) Error() string {
 	return strings.Join(lines, "\n")
 }
 
-// In returns the problems of a specification with their places in the file that it was read from. Like those of Validate, they have
-// keys with names.
+// In locates problems in the file from which a specification was read. It translates keys of the form that Validate
+// returns, such as groups[web].priority, to indexes and line numbers.
 func (e Errors) In(file string, text []byte) Errors {
 	var s Spec
 	doc := rules.Decode(file, text, &s)
@@ -63,7 +63,8 @@ func (e Errors) In(file string, text []byte) Errors {
 		if key, known := indexed[item+"]"]; known {
 			p.Key = key + rest
 		}
-		p.File, p.Line = file, doc.line(p.Key)
+		p.File = file
+		p.Line = doc.line(p.Key)
 		found[i] = p
 	}
 	slices.SortStableFunc(found, func(a, b Problem) int { return cmp.Compare(a.Line, b.Line) })
@@ -72,8 +73,8 @@ func (e Errors) In(file string, text []byte) Errors {
 
 const maxProblems = 200
 
-// Document has the lines of a configuration's values, and their problems. The zero value is for values that were not read
-// from a file: they have keys but no lines.
+// Document collects the problems of a configuration and knows the line of each key. The zero value serves
+// configurations that did not come from a file, whose problems have no line numbers.
 type Document struct {
 	file     string
 	lines    map[string]int // by key
@@ -81,9 +82,9 @@ type Document struct {
 	failed   []string // keys that have a problem
 }
 
-// Add reports a problem with the value at a key, such as groups[0].name. If the key does not exist, the problem is shown at
-// the nearest key around it. If the value, a part of it, or a value around it already has a problem, the new one is
-// dropped, because it would only confuse.
+// Add reports a problem with the value at key, such as groups[0].name. If the key is absent, the line of its closest
+// ancestor is used. The problem is dropped if the value, an ancestor or a descendant already has one, because it is
+// probably a consequence.
 func (d *Document) Add(key, text, remedy string) {
 	if len(d.problems) < maxProblems && !d.Failed(key) {
 		d.problems = append(d.problems, Problem{File: d.file, Line: d.line(key), Key: key, Text: text, Remedy: remedy})
@@ -91,7 +92,7 @@ func (d *Document) Add(key, text, remedy string) {
 	}
 }
 
-// AddError reports an error with the value at a key, if there is one. A Problem also has a remedy.
+// AddError calls Add if err is not nil. If err is a Problem, its remedy is kept.
 func (d *Document) AddError(key string, err error) {
 	var p Problem
 	switch {
@@ -102,18 +103,18 @@ func (d *Document) AddError(key string, err error) {
 	}
 }
 
-// Failed reports whether the value at a key, a part of it, or a value around it has a problem.
+// Failed reports whether the value at key, an ancestor or a descendant has a problem.
 func (d *Document) Failed(key string) bool {
 	return slices.ContainsFunc(d.failed, func(failed string) bool { return isWithin(key, failed) || isWithin(failed, key) })
 }
 
-// isWithin reports whether a key is another one, or below it. All are below the empty one.
+// isWithin reports whether key equals outer or is nested in it. The empty key contains all keys.
 func isWithin(key, outer string) bool {
 	rest, ok := strings.CutPrefix(key, outer)
 	return ok && (outer == "" || rest == "" || rest[0] == '.' || rest[0] == '[')
 }
 
-// line returns the line on which a key was written, or else the nearest key around it; 0: there are no lines.
+// line returns the line of key or of its closest ancestor in the file, or 0 if there is no file.
 func (d *Document) line(key string) int {
 	for key != "" && !d.Has(key) {
 		key = key[:max(0, strings.LastIndexAny(key, ".["))]
@@ -121,13 +122,13 @@ func (d *Document) line(key string) int {
 	return d.lines[key]
 }
 
-// Has reports whether a key was written.
+// Has reports whether the file contains key.
 func (d *Document) Has(key string) bool {
 	_, ok := d.lines[key]
 	return ok
 }
 
-// Item returns the key of a list element. It contains the index, or the name if the values were not read from a file.
+// Item returns the key of a list element: by index if there is a file, and otherwise by name.
 func (d *Document) Item(list string, i int, name string) string {
 	if d.lines == nil {
 		return list + "[" + Short(name) + "]"
@@ -135,7 +136,7 @@ func (d *Document) Item(list string, i int, name string) string {
 	return fmt.Sprintf("%s[%d]", list, i)
 }
 
-// Where names a place for people: "on line 4", or "at" the key when there are no lines.
+// Where describes the location of key for a message: "on line 4", or "at KEY" if there is no file.
 func (d *Document) Where(key string) string {
 	if line := d.line(key); line > 0 {
 		return fmt.Sprintf("on line %d", line)
@@ -148,11 +149,13 @@ func (d *Document) Err() error {
 	if len(d.problems) == 0 {
 		return nil
 	}
-	slices.SortStableFunc(d.problems, func(a, b Problem) int { return cmp.Or(cmp.Compare(a.Line, b.Line), cmp.Compare(a.Key, b.Key)) })
+	slices.SortStableFunc(d.problems, func(a, b Problem) int {
+		return cmp.Or(cmp.Compare(a.Line, b.Line), cmp.Compare(a.Key, b.Key))
+	})
 	return d.problems
 }
 
-// JoinKeys returns the path of a key in a mapping.
+// JoinKeys appends a mapping key to a path.
 func JoinKeys(path, key string) string {
 	if path == "" {
 		return key

@@ -21,8 +21,8 @@ func TestAddPointsAtTheNearestKey(t *testing.T) {
 	}
 }
 
-// A value that could not be read is reported once, and so is a key that was mistyped.
-func TestAddDropsWhatFollowsFromAnotherProblem(t *testing.T) {
+// An unparsable value or a misspelled key causes one error, not several.
+func TestAddDropsConsequentProblems(t *testing.T) {
 	var v server
 	d := Rules(nil).Decode("f", []byte("port: x\ntags: [1, a]\nnme: a\n"), &v)
 	for _, key := range []string{"port", "port.low", "tags", "tags[0]", "name"} {
@@ -30,7 +30,7 @@ func TestAddDropsWhatFollowsFromAnotherProblem(t *testing.T) {
 	}
 	d.Add("tags[1]", "does not follow", "")
 	want := "f:1: port: `x` is not a whole number: write decimal digits\n" +
-		"f:2: tags[0]: `1` is not text: put it in quotes: \"1\"\n" +
+		"f:2: tags[0]: `1` is not a string: put it in quotes: \"1\"\n" +
 		"f:2: tags[1]: does not follow\n" +
 		"f:3: nme: unknown key: did you mean `name`? known keys: name, port, enabled, timeout, limit, tags, weights, links, log"
 	if diff := cmp.Diff(want, d.Err().Error()); diff != "" {

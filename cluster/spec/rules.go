@@ -9,29 +9,30 @@ import (
 	"time"
 )
 
-// Rules contains the limits and defaults of keys by their paths, such as groups[].priority. Reading, writing, validation and
-// schemas all use the same rules.
+// Rules maps key paths, such as groups[].priority, to their constraints and defaults. Decoding, encoding, validation
+// and the JSON Schema all derive from the same rules.
 type Rules map[string]Bound
 
-// Bound is the rule of one key. For a list or a mapping it applies to each value. Zero fields have no effect.
+// Bound is the rule for one key. For a list or map it applies to each value. Zero fields impose nothing.
 type Bound struct {
-	Least, Most any // int for a number, time.Duration for a time
+	Least, Most any // inclusive range, as int or time.Duration
 	OneOf       []any
 	Pattern     *regexp.Regexp
-	Longest     int    // the maximum length of a text
-	What        string // what Pattern matches, such as "a group name"
-	Remedy      string // for error messages; empty: the limits
-	Missing     string // the remedy if there is no value; empty: there need be none
-	// Default is the value if the key is absent, or a func(Ancestors) any that returns it. An empty text stands for it, too.
+	Longest     int    // maximum length of a string that matches Pattern
+	What        string // describes Pattern, such as "a group name"
+	Remedy      string // for error messages; by default derived from the range or choices
+	Missing     string // makes the key required; the remedy if it is absent
+	// Default is the value for an absent key, or a func(Ancestors) any that computes it. For a string, the empty value
+	// also means the default.
 	Default any
-	// Parse replaces the parser of the type. Its error may be a Problem with Text and Remedy.
+	// Parse overrides the type's parser. It may return a Problem to supply a remedy.
 	Parse func(text string) (any, error)
 }
 
-// Ancestors contains pointers to the structs around a value, the outermost first.
+// Ancestors holds pointers to the structs that enclose a value, outermost first.
 type Ancestors []any
 
-// Enclosing returns the innermost ancestor of a type.
+// Enclosing returns the innermost ancestor of type T, or a pointer to a zero T if there is none.
 func Enclosing[T any](in Ancestors) *T {
 	for _, v := range slices.Backward(in) {
 		if v, ok := v.(*T); ok {
@@ -41,13 +42,13 @@ func Enclosing[T any](in Ancestors) *T {
 	return new(T)
 }
 
-// WithDefault adds a default.
+// WithDefault returns b with the given default.
 func (b Bound) WithDefault(value any) Bound {
 	b.Default = value
 	return b
 }
 
-// Needed says that there has to be a value, with the remedy if there is none.
+// Needed returns b for a required key. remedy is shown if the key is absent.
 func (b Bound) Needed(remedy string) Bound {
 	b.Missing = remedy
 	return b
@@ -65,7 +66,7 @@ func (b Bound) remedy() string {
 	return ""
 }
 
-// valueIn returns the default, converted to a type. ok is false if there is none.
+// valueIn returns the default converted to t, and whether there is a default.
 func (b Bound) valueIn(in Ancestors, t reflect.Type) (reflect.Value, bool) {
 	value := b.Default
 	if f, ok := value.(func(Ancestors) any); ok {
@@ -82,7 +83,7 @@ func (b Bound) isDefault(in Ancestors, v reflect.Value) bool {
 	return ok && (reflect.DeepEqual(v.Interface(), value.Interface()) || v.Kind() == reflect.String && v.IsZero())
 }
 
-// written returns a value as it stands in a file.
+// written converts a value to the form that it has in a file.
 func written(value any) any {
 	if d, ok := value.(time.Duration); ok {
 		return Duration(d).String()
@@ -90,11 +91,11 @@ func written(value any) any {
 	return value
 }
 
-// Check returns the Problem of a value that violates the rule.
+// Check returns a Problem if value violates the rule.
 func (b Bound) Check(value any) error {
 	switch text := fmt.Sprint(written(value)); {
 	case b.OneOf != nil && !slices.ContainsFunc(b.OneOf, func(one any) bool { return fmt.Sprint(one) == text }):
-		return Problem{Text: Quoted(text) + " is not a choice", Remedy: b.remedy()}
+		return Problem{Text: Quoted(text) + " is not a valid choice", Remedy: b.remedy()}
 	case b.Pattern != nil && (!b.Pattern.MatchString(text) || b.Longest > 0 && len(text) > b.Longest):
 		return Problem{Text: fmt.Sprintf("%q is not %s", Short(text), b.What), Remedy: b.Remedy}
 	case b.Least != nil && (number(value) < number(b.Least) || number(value) > number(b.Most)):
@@ -107,11 +108,12 @@ func number(value any) int64 {
 	return reflect.ValueOf(value).Convert(reflect.TypeFor[int64]()).Int()
 }
 
-// Check adds a problem to doc for each value in the struct that v points to that violates its rule.
+// Check validates every field of the struct that v points to, and adds the problems to doc.
 func (r Rules) Check(doc *Document, v any) {
 	r.visit(doc, "", "", nil, reflect.ValueOf(v).Elem(), func(path, rule string, in Ancestors, field reflect.Value) {
 		b, ok := r[rule]
-		absent := !doc.Has(path) && (b.isDefault(in, field) || field.IsZero() && b.Default == nil) // the source of a default is checked
+		// A default may be copied from another key. It is validated there, so that the error is reported once.
+		absent := !doc.Has(path) && (b.isDefault(in, field) || field.IsZero() && b.Default == nil)
 		switch {
 		case b.Missing != "" && isEmpty(field):
 			doc.Add(path, "is missing", b.Missing)
@@ -130,13 +132,18 @@ func (r Rules) Check(doc *Document, v any) {
 	})
 }
 
-// visit calls f for each key of a struct and of the structs in it, with the key's path, the path of its rule, and its ancestors.
-func (r Rules) visit(doc *Document, path, rule string, in Ancestors, v reflect.Value, f func(path, rule string, in Ancestors, field reflect.Value)) {
+// visitor receives a field with its key path (groups[0].name), its rule path (groups[].name) and its ancestors.
+type visitor func(path, rule string, in Ancestors, field reflect.Value)
+
+// visit calls f for each field of the struct v and of the structs nested in it.
+func (r Rules) visit(doc *Document, path, rule string, in Ancestors, v reflect.Value, f visitor) {
 	in = append(in[:len(in):len(in)], v.Addr().Interface())
 	for i, name := range fieldNames(v.Type()) {
-		field, at, rule := v.Field(i), JoinKeys(path, name), JoinKeys(rule, name)
+		field := v.Field(i)
+		at := JoinKeys(path, name)
+		rule := JoinKeys(rule, name)
 		if i == 0 && standsAlone(v.Type()) && doc.Has(path) && !doc.Has(at) {
-			at = path // written as text
+			at = path // The struct was written in its short form.
 		}
 		f(at, rule, in, field)
 		switch {
@@ -176,12 +183,12 @@ func keyOf(f reflect.StructField) string {
 	return name
 }
 
-// keyed reports whether a type is a struct that is written as a mapping. Others, such as an address, are single values.
+// keyed reports whether t is a struct that is written as a mapping, unlike netip.Addr for example.
 func keyed(t reflect.Type) bool {
 	return t.Kind() == reflect.Struct && t.NumField() > 0 && keyOf(t.Field(0)) != ""
 }
 
-// standsAlone reports whether a struct can be written as the text of its first field.
+// standsAlone reports whether the struct t has a short form that consists of its first field alone.
 func standsAlone(t reflect.Type) bool {
 	return keyed(t) && strings.HasSuffix(t.Field(0).Tag.Get("yaml"), ",alone")
 }

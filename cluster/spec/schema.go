@@ -8,10 +8,10 @@ import (
 	"vipd/vrrp"
 )
 
-// Schema is the JSON Schema of a specification.
+// Schema returns the JSON Schema of a specification.
 func Schema() *JSONSchema { return rules.Schema("vipd cluster specification", Spec{}) }
 
-// Defaults of a group's keys that others need.
+// Defaults that other packages need.
 const (
 	DefaultPriority      = 100 // as in keepalived
 	DefaultNotifyTimeout = 30 * time.Second
@@ -21,14 +21,14 @@ const (
 const (
 	maxGroups    = 4096
 	maxAddresses = 16384
-	maxLabel     = 15  // IFNAMSIZ without the final zero
-	maxChecks    = 128 // the results of all checks of a node fit in one datagram
+	maxLabel     = 15  // IFNAMSIZ without the terminating NUL
+	maxChecks    = 128 // keeps a node's check results within one datagram
 	maxArgs      = 64
-	maxRoutes    = 1024 // of all groups together, with their rules
+	maxRoutes    = 1024 // routes and rules of all groups together
 )
 
 var (
-	inARow    = Bound{Least: 1, Most: 1000, Default: 1, Remedy: "use 1 to 1000, the results in a row that it takes"}
+	inARow    = Bound{Least: 1, Most: 1000, Default: 1, Remedy: "use 1 to 1000 consecutive results"}
 	anyWeight = Bound{Least: -state.MaxWeight, Most: state.MaxWeight, Remedy: "use -254 to 254; with 0 a node on which the check fails cannot hold the group"}
 	link      = InterfaceName
 
@@ -38,7 +38,7 @@ var (
 	}
 )
 
-// rules contains the limits of single values, and the defaults. checker has the rules that concern several values.
+// rules holds the constraints and defaults of individual keys. Rules that relate several keys are in checker.
 var rules = Rules{
 	"checks[].name":           PlainName("a check name").Needed("add `name: haproxy`"),
 	"checks[].process.name":   {Missing: "write the name of a process, as in `process: haproxy`"},
@@ -46,8 +46,8 @@ var rules = Rules{
 	"checks[].process.quorum": {Least: 0, Most: 65535, Default: 1},
 	"checks[].interface":      link,
 	"checks[].ping.interface": link,
-	"checks[].ping.count":     {Least: 1, Most: 20, Default: 3, Remedy: "use 1 to 20, the requests of a run at most"},
-	"checks[].ping.answers":   {Least: 1, Most: 20, Default: 1}, // one or two lost packets are no failure
+	"checks[].ping.count":     {Least: 1, Most: 20, Default: 3, Remedy: "use 1 to 20 requests per run"},
+	"checks[].ping.answers":   {Least: 1, Most: 20, Default: 1}, // tolerates one or two lost packets
 	"checks[].arp.interface":  link.Needed("write `{address: 192.0.2.1, interface: eth0}`"),
 	"checks[].bond.name":      link.Needed("write the name of a bond, as in `bond: bond0`"),
 	"checks[].bond.links":     {Least: 1, Most: 255, Remedy: "use 1 to 255, or leave it out for all links of the bond"},
@@ -85,34 +85,34 @@ var rules = Rules{
 	}),
 	"groups[].addresses[].broadcast":     {Parse: parseBroadcast},
 	"groups[].addresses[].scope":         {Parse: parseScope},
-	"groups[].addresses[].preferred_lft": {OneOf: []any{deprecated, preferred}, Remedy: "write `preferred_lft: 0` for an address that is not chosen as a source, or `forever`; vipd renews lifetimes itself"},
+	"groups[].addresses[].preferred_lft": {OneOf: []any{deprecated, preferred}, Remedy: "write `preferred_lft: 0` to keep the address from being used as a source, or `forever`; vipd renews lifetimes itself"},
 	"groups[].priority":                  {Least: 1, Most: 254, Default: DefaultPriority, Remedy: "use 1 to 254; to keep a node from holding the group, give it 0 under `priorities`"},
 	"groups[].priorities":                {Least: 0, Most: 254, Remedy: "use 1 to 254, or 0 for a node that never holds the group"},
 	"groups[].preempt":                   {Default: true},
 	"groups[].preempt_delay":             {Least: time.Duration(0), Most: 1000 * time.Second, Default: time.Duration(0), Remedy: "use 0s to 1000s"}, // as in keepalived
-	"groups[].link_weight":               {Least: 0, Most: 253, Remedy: "use 0 to 253; 0 lets a bond count as long as any of its links works"},
+	"groups[].link_weight":               {Least: 0, Most: 253, Remedy: "use 0 to 253; 0 ignores missing links as long as one works"},
 	"groups[].on_quorum_loss":            {OneOf: []any{"release", string(state.QuorumLossVRRP)}, Default: "release"},
 	"groups[].guard":                     {OneOf: []any{"all", string(state.GuardARP)}, Default: "all"},
 	"groups[].probe": {Default: func(in Ancestors) any {
 		g := Enclosing[state.Group](in)
-		return g.Attach == nil && !g.Routed // clouds answer for what they know, wherever it is
+		return g.Attach == nil && !g.Routed // Cloud networks reply to ARP for any address they know.
 	}},
 	"groups[].together":         PlainName("the name of a set"),
 	"groups[].apart.set":        PlainName("the name of a set"),
 	"groups[].nodes":            NodeName,
 	"groups[].balance":          {Default: false},
-	"groups[].damping":          {Least: time.Duration(0), Most: time.Hour, Default: placement.DefaultDamping, Remedy: "use 0s to 1h; 0s prefers a node again as soon as it is well"},
+	"groups[].damping":          {Least: time.Duration(0), Most: time.Hour, Default: placement.DefaultDamping, Remedy: "use 0s to 1h; 0s disables damping"},
 	"groups[].checks[].weight":  anyWeight.WithDefault(func(in Ancestors) any { return usedCheck(in).Weight }),
 	"groups[].checks[].reverse": {Default: func(in Ancestors) any { return usedCheck(in).Reverse }},
 	"groups[].notify.timeout":   {Least: time.Millisecond, Most: time.Hour, Default: DefaultNotifyTimeout, Remedy: "use 1ms to 1h; the default is 30s"},
 
-	"groups[].vrrp.virtual_router_id": {Least: 1, Most: 255, Missing: "add `virtual_router_id: 51`, the number of the peers"},
+	"groups[].vrrp.virtual_router_id": {Least: 1, Most: 255, Missing: "add `virtual_router_id: 51`, with the same ID as on the peers"},
 	"groups[].vrrp.version": {OneOf: []any{vrrp.V2, vrrp.V3}, Remedy: "use 2 (RFC 3768) or 3 (RFC 9568)", Default: func(in Ancestors) any {
 		return defaultVersion(Enclosing[state.Group](in))
 	}},
 	"groups[].vrrp.advert_int":  {Default: time.Second},
-	"groups[].vrrp.priority":    {Least: 1, Most: 255, Remedy: "use 1 to 254, or 255 for the owner of the addresses; without it the group's best priority counts"},
-	"groups[].vrrp.min_ttl":     {Least: 1, Most: 255, Remedy: "use 1 to 255; 255 is for peers on the same segment that send with that"},
+	"groups[].vrrp.priority":    {Least: 1, Most: 255, Remedy: "use 1 to 254, or 255 for the owner of the addresses; the default is the group's highest priority"},
+	"groups[].vrrp.min_ttl":     {Least: 1, Most: 255, Remedy: "use 1 to 255; 255 accepts only peers on the same link"},
 	"groups[].vrrp.virtual_mac": {Default: false},
 
 	"groups[].vrrp.virtual_mac_name": link,
@@ -122,7 +122,8 @@ var rules = Rules{
 	"groups[].keep_connections": {Default: false},
 }
 
-// usedCheck returns the check that a group refers to, or a zero Check if it does not exist, which checker reports.
+// usedCheck returns the check that a group refers to. For an undefined check, which checker reports, it returns a zero
+// Check.
 func usedCheck(in Ancestors) *state.Check {
 	name := Enclosing[state.CheckUse](in).Name
 	checks := Enclosing[Spec](in).Checks

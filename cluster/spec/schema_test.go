@@ -9,7 +9,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// bounded has every key that has a bound.
+// bounded is a specification that uses every key with a bound.
 const bounded = `
 checks:
 - {name: c0, http: {url: "http://h/", status: 200}, interval: 1s, timeout: 1s, rise: 1, fall: 1, init_fail: true, reverse: true}
@@ -42,8 +42,8 @@ groups:
   vrrp: {virtual_router_id: 51, version: 3, advert_int: 1s, priority: 100, virtual_mac: true, virtual_mac_name: v0, unicast_peers: [10.0.0.9], min_ttl: 255}
 `
 
-// An editor marks exactly what Parse refuses: a bound of the schema is the rule's, on both of its sides.
-func TestSchemaHasTheRulesBounds(t *testing.T) {
+// The schema and Parse agree on both sides of every bound, so an editor flags exactly what Parse rejects.
+func TestSchemaMatchesRules(t *testing.T) {
 	Schema().Keys("", func(path string, s *JSONSchema) {
 		if each, ok := s.Additional.(*JSONSchema); ok && each.Minimum != nil {
 			path, s = path+".n1", each
@@ -75,7 +75,7 @@ func TestSchemaHasTheRulesBounds(t *testing.T) {
 	})
 }
 
-// accepted wants Parse to refuse a value at a key, or not to, whatever it says of other keys.
+// accepted checks whether Parse accepts a value at a path. Problems with other keys are ignored.
 func accepted(t *testing.T, path string, value any, want bool) {
 	t.Helper()
 	var document any
@@ -84,7 +84,7 @@ func accepted(t *testing.T, path string, value any, want bool) {
 	}
 	at, ok := put(document, strings.Split(strings.ReplaceAll(path, "[]", ".[]"), "."), value)
 	if !ok {
-		t.Fatalf("%s has a bound, and no example here", path)
+		t.Fatalf("%s has a bound, but is missing from the example", path)
 	}
 	text, err := yaml.Marshal(document)
 	if err != nil {
@@ -96,7 +96,7 @@ func accepted(t *testing.T, path string, value any, want bool) {
 	}
 }
 
-// put sets the first value at a path, and returns where that is.
+// put sets the first value that matches path, and returns its key.
 func put(in any, path []string, value any) (at string, ok bool) {
 	switch in := in.(type) {
 	case []any:
@@ -124,7 +124,7 @@ func put(in any, path []string, value any) (at string, ok bool) {
 	return "", false
 }
 
-// The reference is a file that could be applied, but for a key that belongs to version 3 of VRRP.
+// The reference is a valid specification, except for one key that requires VRRP version 3.
 func TestReferenceIsValid(t *testing.T) {
 	var text strings.Builder
 	for line := range strings.Lines(Reference) {

@@ -8,16 +8,17 @@ import (
 	"vipd/cluster/state"
 )
 
-// NotShown replaces possible passwords for users who may only read. A specification that contains it is refused, so it
-// cannot be applied by mistake.
+// NotShown replaces potential passwords in output for read-only users. Validation rejects it, so redacted output cannot
+// be applied by accident.
 const NotShown = "(not shown)"
 
 var gap = []string{NotShown}
 
-// withSecrets returns a copy in which each possible password is replaced by the result of with: VRRP passwords, queries of
-// URLs, and arguments of scripts. what describes the password and its place.
+// withSecrets returns a copy of s in which each potential password is replaced by the result of with. Those are VRRP
+// passwords, URL queries and script arguments. what identifies the place, both for people and as a map key.
 func (s Spec) withSecrets(with func(what string, is []string) []string) Spec {
-	s.Groups, s.Checks = slices.Clone(s.Groups), slices.Clone(s.Checks)
+	s.Groups = slices.Clone(s.Groups)
+	s.Checks = slices.Clone(s.Checks)
 	script := func(what string, is *state.ScriptCheck) *state.ScriptCheck {
 		if is == nil || len(is.Args) == 0 {
 			return is
@@ -63,7 +64,7 @@ func (s Spec) withSecrets(with func(what string, is []string) []string) Spec {
 	return s
 }
 
-// WithoutSecrets returns a copy with NotShown instead of possible passwords, and a description of each.
+// WithoutSecrets returns a copy of s with potential passwords replaced by NotShown, and describes what it withheld.
 func (s Spec) WithoutSecrets() (shown Spec, withheld []string) {
 	shown = s.withSecrets(func(what string, _ []string) []string {
 		withheld = append(withheld, what)
@@ -73,8 +74,8 @@ func (s Spec) WithoutSecrets() (shown Spec, withheld []string) {
 	return shown, withheld
 }
 
-// WithSecretsOf replaces each NotShown by the value from the same place of another specification. missing describes those
-// without such a value.
+// WithSecretsOf replaces each NotShown with the value at the same place in other. missing describes the places for
+// which other has no value.
 func (s Spec) WithSecretsOf(other Spec) (full Spec, missing []string) {
 	known := map[string][]string{}
 	other.withSecrets(func(what string, is []string) []string {
@@ -95,7 +96,7 @@ func (s Spec) WithSecretsOf(other Spec) (full Spec, missing []string) {
 	return full, missing
 }
 
-// withoutQuery replaces the query of a URL by NotShown. A URL with a user or password is refused anyway.
+// withoutQuery replaces a URL's query with NotShown. Validation already rejects URLs with user information.
 func withoutQuery(text string) string {
 	if page, query, _ := strings.Cut(text, "?"); query != "" {
 		return page + "?" + NotShown

@@ -21,7 +21,7 @@ groups:
   notify: {master: {path: /etc/vipd/scripts/up, args: [secret4]}}
 `
 
-// Whoever may only look sees no password, wherever it stands, and cannot apply what he sees by mistake.
+// Redacted output contains no password and cannot be applied.
 func TestWithoutSecrets(t *testing.T) {
 	s, err := Parse("f", []byte(withSecrets))
 	if err != nil {
@@ -44,17 +44,17 @@ func TestWithoutSecrets(t *testing.T) {
 		t.Errorf("it shows a secret:\n%s", shown)
 	}
 	_, err = Parse("f", shown)
-	for _, want := range []string{"notify.master.args", "script.args", "its query was not shown", "auth_pass"} {
+	for _, want := range []string{"notify.master.args", "script.args", "the query was redacted", "auth_pass"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("no word of %s in: %v", want, err)
+			t.Errorf("want %s in the error: %v", want, err)
 		}
 	}
 	if again, err := Marshal(s); err != nil || strings.Count(string(again), "secret") != 4 {
-		t.Errorf("the original lost something: %v\n%s", err, again)
+		t.Errorf("the original was modified: %v\n%s", err, again)
 	}
 }
 
-// Differences are shown to everybody as well: they say that there is another secret, and not which.
+// Read-only users see diffs too. A diff shows that a password changed, but not its value.
 func TestDifferencesShowNoSecrets(t *testing.T) {
 	before, err := Parse("f", []byte(withSecrets))
 	if err != nil {
@@ -73,7 +73,7 @@ func TestDifferencesShowNoSecrets(t *testing.T) {
 	text := Compare(before, after).String()
 	for _, want := range []string{"db, args: [(another)]", "health?(another)", "up, args: [(another)]", "vrrp.auth_pass (not shown) → (another)"} {
 		if !strings.Contains(text, want) {
-			t.Errorf("no word of %q in\n%s", want, text)
+			t.Errorf("want %q in\n%s", want, text)
 		}
 	}
 }

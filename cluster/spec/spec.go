@@ -1,8 +1,8 @@
-// Package spec reads, writes and compares the cluster specification: the YAML of `vipctl apply` and `vipctl get`, which
-// lists the groups of addresses that the cluster serves, and the checks they depend on.
+// Package spec parses, validates, formats and compares the cluster specification: the YAML file of `vipctl apply` and
+// `vipctl get`, which lists the groups of virtual IPs and their health checks. It also defines the [Backup] format.
 //
-// [Document] reads YAML strictly, the node file, too: every key must be known and appear once, and every value must have the
-// right type. All problems are reported together, with line, key and remedy. A [Backup] is what `vipctl backup` writes.
+// [Rules.Decode] is a strict YAML decoder that the node file uses as well. Every key must be known and unique, and
+// every value must have the right type. All problems are reported at once, each with its line, key and remedy.
 package spec
 
 import (
@@ -13,21 +13,21 @@ import (
 	"vipd/cluster/state"
 )
 
-// Spec is what the cluster should serve. Parse and Of return it normalised: groups and checks sorted by name, all
-// defaults filled in, each address with its interface.
+// Spec describes what the cluster should serve. Parse and Of return it in normal form: groups and checks are sorted by
+// name, and all defaults are filled in.
 type Spec struct {
-	// Revision is that of the specification which this one is based on; 0: none is named. Normal and Compare leave it alone.
+	// Revision is the revision on which this specification is based, or 0 for none. Compare ignores it.
 	Revision uint64        `json:"revision,omitempty"`
 	Checks   []state.Check `json:"checks,omitempty"`
 	Groups   []state.Group `json:"groups"`
 }
 
-// Reference is a specification that explains every key.
+// Reference is an annotated specification that documents every key.
 //
 //go:embed reference.yaml
 var Reference string
 
-// Of returns the specification that is in force.
+// Of returns the cluster's current specification.
 func Of(view *state.State) Spec {
 	s := Spec{Revision: view.SpecIndex}
 	for _, g := range view.Groups {
@@ -39,8 +39,8 @@ func Of(view *state.State) Spec {
 	return s.Normal()
 }
 
-// Parse reads a specification. The error is of type Errors and contains all problems with their lines. file is
-// only used in messages.
+// Parse decodes and validates a specification. Any error is of type [Errors] and lists all problems. file is used only
+// in messages.
 func Parse(file string, data []byte) (Spec, error) {
 	var s Spec
 	doc := rules.Decode(file, data, &s)
@@ -65,7 +65,7 @@ func Parse(file string, data []byte) (Spec, error) {
 	return s.Normal(), nil
 }
 
-// withoutDefaults replaces written defaults by zero values, so that equal groups are equal values.
+// withoutDefaults replaces explicitly written defaults with zero values, so that equivalent groups compare equal.
 func withoutDefaults(g *state.Group) {
 	if g.Guard == "all" {
 		g.Guard = state.GuardAll
@@ -80,22 +80,22 @@ func withoutDefaults(g *state.Group) {
 	}
 }
 
-// Validate applies the rules of Parse to a specification that was not read from a file. Its Errors have keys such
-// as groups[web].priority.
+// Validate applies the rules of Parse to a specification that did not come from a file. The keys in its [Errors]
+// identify list elements by name, as in groups[web].priority.
 func Validate(s Spec) error {
 	var doc Document
 	check(&s, &doc)
 	return doc.Err()
 }
 
-// Marshal writes a valid specification as YAML. It omits defaults, and equal specifications give equal texts. Parse reads
-// the text back to an equal specification.
+// Marshal encodes a valid specification as canonical YAML without defaults. Parse reads the result back to an equal
+// value.
 func Marshal(s Spec) ([]byte, error) {
 	s = s.Normal()
 	return rules.Marshal(&s)
 }
 
-// Normal returns the specification in normal form, in which equal specifications are equal values.
+// Normal returns a copy of s in normal form, in which equivalent specifications are deeply equal.
 func (s Spec) Normal() Spec {
 	groups := slices.Clone(s.Groups)
 	for i := range groups {
@@ -115,13 +115,13 @@ func (s Spec) Normal() Spec {
 	}
 }
 
-// sorted returns a copy of a list, sorted by name; nil if it is empty.
+// sorted returns a copy of list sorted by name, or nil if list is empty.
 func sorted[T any](list []T, name func(T) string) []T {
 	return slices.SortedStableFunc(slices.Values(list), func(a, b T) int { return cmp.Compare(name(a), name(b)) })
 }
 
-// With returns the specification with the groups and checks of another one in place of those with the same names, and without some
-// groups and the checks that only these used.
+// With returns s after a partial update. The groups and checks in changed are added or replace those of the same name.
+// The groups named in without are removed, along with any checks that only they used.
 func (s Spec) With(changed Spec, without []string) Spec {
 	next := Spec{Revision: s.Revision, Groups: changed.Groups, Checks: changed.Checks}
 	unused := map[string]bool{}

@@ -41,8 +41,8 @@ const example = `groups:
   addresses: [{address: 10.0.0.7/31, interface: eth0}, {address: "fe80::1/64", interface: eth0}]
 `
 
-// What follows from `routed` and `attach` is not repeated in what vipctl get prints.
-func TestDefaultsThatFollow(t *testing.T) {
+// Defaults that follow from `routed` and `attach` are omitted from the output.
+func TestDerivedDefaults(t *testing.T) {
 	for text, want := range map[string]state.Group{
 		"- name: a\n  addresses: [10.99.0.1]\n  routed: true\n":                                   {Routed: true, Interface: "lo"},
 		"- name: a\n  interface: eth0\n  addresses: [10.99.0.1]\n  attach: /etc/vipd/scripts/a\n": {Interface: "eth0", Attach: &state.ScriptCheck{Path: "/etc/vipd/scripts/a"}},
@@ -232,7 +232,7 @@ func drawGroup(t *rapid.T, name string, next *int) state.Group {
 		*next++
 		g.OnQuorumLoss = rapid.SampledFrom([]state.QuorumLoss{state.QuorumLossRelease, state.QuorumLossVRRP}).Draw(t, "on_quorum_loss")
 		g.Guard = rapid.SampledFrom([]state.Guard{state.GuardAll, state.GuardARP}).Draw(t, "guard")
-		g.VRRP = drawVRRP(t, *next) // with virtual_mac there are no labels, and here are none
+		g.VRRP = drawVRRP(t, *next) // These addresses have no labels, which virtual_mac forbids.
 		g.Addresses = append(g.Addresses, state.Address{Prefix: netip.MustParsePrefix(fmt.Sprintf("10.0.%d.1/24", *next)), Interface: g.Interface})
 		count = 0
 	}
@@ -305,7 +305,7 @@ func FuzzParse(f *testing.F) {
 		if err != nil {
 			var problems Errors
 			if !errors.As(err, &problems) || len(strings.Split(err.Error(), "\n")) != len(problems) {
-				t.Fatalf("%d problems in other lines:\n%s", len(problems), err)
+				t.Fatalf("want one line for each of %d problems:\n%s", len(problems), err)
 			}
 			return
 		}

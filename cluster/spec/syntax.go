@@ -11,18 +11,14 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// Limits of a file, so that reading it cannot occupy the machine. The largest specification takes less than half.
-const (
-	maxBytes = 4 << 20
-	// maxValues counts a value each time it is used through an alias.
-	maxValues = 500_000
-)
-
-// parse returns the content of the only document, or nil if there is none or it is no YAML.
+// parse returns the root node of the file's only document. It returns nil if the file is empty or has a problem.
 func (d *Document) parse(data []byte) *yaml.Node {
 	switch {
-	case len(data) > maxBytes:
-		d.Add("", fmt.Sprintf("the file has %d bytes", len(data)), fmt.Sprintf("keep it within %d", maxBytes))
+	case len(data) > MaxFileSize:
+		d.Add("", fmt.Sprintf("the file has %d bytes", len(data)), fmt.Sprintf("keep it within %d", MaxFileSize))
+		return nil
+	case countYAMLEntries(data) > maxYAMLEntries:
+		d.Add("", fmt.Sprintf("the file has more than %d entries", maxYAMLEntries), "use fewer values")
 		return nil
 	case !utf8.Valid(data):
 		d.Add("", "this is not UTF-8 text", "save the file as UTF-8")
@@ -48,24 +44,25 @@ func (d *Document) parse(data []byte) *yaml.Node {
 	return first.Content[0]
 }
 
-// isBlank reports whether a document is missing or has no content but `---`.
+// isBlank reports whether a document is absent or consists only of `---`.
 func isBlank(doc *yaml.Node) bool {
 	c := doc.Content
 	return len(c) == 0 || c[0].Kind == yaml.ScalarNode && c[0].Tag == "!!null" && c[0].Value == ""
 }
 
-// addSyntaxError reports an error of the YAML parser, which names the line where it noticed the error. The most frequent cause
-// is a tab, which may be far above.
+// addSyntaxError reports an error from the YAML parser. The most common cause is a tab, which may be far above the line
+// that the parser names, so a tab is reported in preference.
 func (d *Document) addSyntaxError(data []byte, err error) {
 	i := 0
 	for line := range strings.Lines(string(data)) {
 		i++
 		if strings.HasPrefix(strings.TrimLeft(line, " "), "\t") && strings.TrimSpace(line) != "" {
 			d.lines[""] = i
-			d.Add("", "a tab indents this line", "YAML wants spaces")
+			d.Add("", "a tab indents this line", "indent with spaces")
 		}
 	}
-	line, text := 1, strings.TrimPrefix(err.Error(), "yaml: ")
+	line := 1
+	text := strings.TrimPrefix(err.Error(), "yaml: ")
 	if _, scanErr := fmt.Sscanf(text, "line %d: ", &line); scanErr == nil {
 		_, text, _ = strings.Cut(text, ": ")
 	}

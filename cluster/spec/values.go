@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// parserOf returns the function that reads a value of a type from text; nil if it has none.
+// parserOf returns the function that parses a scalar into type t, or nil if t has no special syntax.
 func parserOf(t reflect.Type) func(text string) (any, error) {
 	into := reflect.New(t)
 	switch v := into.Interface().(type) {
@@ -37,7 +37,7 @@ func parseAddress(text string) (any, error) {
 	return ip, nil
 }
 
-// parsePrefix reads an address with a prefix length. Without one, the network consists of the address.
+// parsePrefix parses an address in CIDR notation. Without a prefix length it assumes /32 or /128.
 func parsePrefix(text string) (any, error) {
 	if ip, err := netip.ParseAddr(text); err == nil && ip.Zone() == "" {
 		return netip.PrefixFrom(ip, ip.BitLen()), nil
@@ -49,7 +49,7 @@ func parsePrefix(text string) (any, error) {
 	return p, nil
 }
 
-// Duration is a time.Duration written with its unit, as 50ms, 3s or 1m30s; 0 needs none.
+// Duration formats a time.Duration as it is written in a configuration file.
 type Duration time.Duration
 
 func parseDuration(text string) (any, error) {
@@ -63,7 +63,7 @@ func parseDuration(text string) (any, error) {
 	return value, nil
 }
 
-// String is the shortest form that Decode reads back: 1m rather than 1m0s.
+// String omits trailing zero units: 1m instead of 1m0s.
 func (d Duration) String() string {
 	s := time.Duration(d).String()
 	if strings.HasSuffix(s, "m0s") {
@@ -75,7 +75,7 @@ func (d Duration) String() string {
 	return s
 }
 
-// Short cuts a text that is quoted in a message.
+// Short truncates user input for use in a message.
 func Short(text string) string {
 	const most = 60
 	if len(text) <= most {
@@ -84,7 +84,7 @@ func Short(text string) string {
 	return strings.ToValidUTF8(text[:most], "") + "…"
 }
 
-// Quoted puts a text in quotes if it is empty or contains unusual characters.
+// Quoted truncates user input, and quotes it if it is empty or contains spaces or unusual characters.
 func Quoted(text string) string {
 	text = Short(text)
 	if text == "" || strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' }) {

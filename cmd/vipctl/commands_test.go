@@ -136,7 +136,7 @@ func TestCommands(t *testing.T) {
 			{Key: "listen", Before: "", After: "10.9.0.2"}, {Key: "bonds", Before: "[]", After: "[bond0]", Live: true, Note: "bond0: create it"},
 		}}}},
 		{name: "reload of the same file", args: "reload", daemon: &daemon{reloaded: api.Reloaded{File: "/etc/vipd/vipd.yaml"}}},
-		{name: "reload refused", args: "reload", daemon: &daemon{refuse: "/etc/vipd/vipd.yaml:2: fence: \"of\" is not a choice: write nftables or none"}},
+		{name: "reload refused", args: "reload", daemon: &daemon{refuse: "/etc/vipd/vipd.yaml:2: fence: \"of\" is not a valid choice: write nftables or none"}},
 		{name: "join with two tokens", args: "join - --file testdata/token"},
 		{name: "join as a witness", args: "join - --role witness", stdin: "vipd1-c2VjcmV0"},
 		{name: "witness", args: "witness --ttl 1h"},
@@ -158,6 +158,9 @@ func TestCommands(t *testing.T) {
 		{name: "apply without changes", args: "apply -f -", stdin: webYAML},
 		{name: "apply in JSON", args: "apply -f - -o json", stdin: webYAML, daemon: &daemon{applied: api.ApplyResult{Diff: difference}}},
 		{name: "apply a wrong file", args: "apply -f testdata/wrong.yaml"},
+		{name: "validate", args: "validate -f testdata/web.yaml"},
+		{name: "validate a wrong file", args: "validate -f testdata/wrong.yaml"},
+		{name: "validate an endless file", args: "validate -f /dev/zero"},
 		{name: "apply what no node can hold", args: "apply -f testdata/web.yaml", daemon: &daemon{problems: spec.Errors{
 			{Key: "groups[web].interface", Text: "no node could hold web (n1, n2: it has no interface eth0)", Remedy: "did you mean `eth1`?"},
 		}}},

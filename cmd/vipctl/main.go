@@ -91,7 +91,7 @@ cluster is.`,
 	}
 	group("Show the state:", c.statusCommand(), c.bondCommand(), c.checksCommand(), c.whyCommand(), c.simulateCommand(), c.doctorCommand(), c.eventsCommand(),
 		c.watchCommand(), c.versionCommand())
-	group("Configure:", c.applyCommand(), c.getCommand(), c.groupCommand(), c.importCommand(), c.profileCommand(), c.schemaCommand(), c.hashPasswordCommand(),
+	group("Configure:", c.applyCommand(), c.validateCommand(), c.getCommand(), c.groupCommand(), c.importCommand(), c.profileCommand(), c.schemaCommand(), c.hashPasswordCommand(),
 		c.backupCommand(), c.restoreCommand())
 	group("Operate:", c.moveCommand(), c.drainCommand(), c.undrainCommand(), c.pauseCommand(), c.resumeCommand(), c.restartHoldCommand(), c.reloadCommand())
 	group("Manage members:", c.initCommand(), c.tokenCommand(), c.joinCommand(), c.witnessCommand(), c.leaveCommand(), c.removeCommand(), c.recoverCommand(), c.roleCommand(),

@@ -3,8 +3,6 @@ package main
 import (
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -102,13 +100,16 @@ func (c *ctl) readSpec(file string) (spec.Spec, error) {
 	return spec.Parse(name, text)
 }
 
+// maxInput limits the files that vipctl reads. The largest is a backup with its header line.
+const maxInput = spec.MaxBackupSize + 1<<10
+
 // read reads a file, or standard input for -, and returns its name for messages.
 func (c *ctl) read(file string) (name string, text []byte, err error) {
 	if file == "-" {
-		text, err = io.ReadAll(c.stdin)
+		text, err = spec.ReadAll(c.stdin, maxInput)
 		return "standard input", text, err
 	}
-	text, err = os.ReadFile(file)
+	text, err = spec.ReadFile(file, maxInput)
 	return file, text, err
 }
 

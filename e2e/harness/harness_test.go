@@ -76,7 +76,7 @@ func TestStartFails(t *testing.T) {
 	c := New(t, Options{Nodes: 1, Standalone: true})
 	ctx := limited(t)
 	_, err := c.AddHost(ctx, "node2", NodeOptions{Config: "fence: wall\n"})
-	if err == nil || !strings.Contains(err.Error(), "wall is not a choice") {
+	if err == nil || !strings.Contains(err.Error(), "wall is not a valid choice") {
 		t.Errorf("got %v", err)
 	}
 }

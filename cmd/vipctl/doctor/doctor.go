@@ -1,5 +1,5 @@
-// Package doctor examines a host for problems that prevent vipd from working: kernel settings, other programs that
-// manage the network, missing rights, unreachable peers. It changes nothing.
+// Package doctor examines a host for anything that keeps vipd from working: kernel settings, competing network
+// managers, missing privileges and unreachable peers. It changes nothing.
 package doctor
 
 import (
@@ -35,18 +35,18 @@ type Finding struct {
 	Remedy   string   `json:"remedy,omitempty"` // a command or an instruction; empty: none needed
 }
 
-// Host contains the known information about the examined host.
+// Host describes the host to examine.
 type Host struct {
 	// Root is the directory that contains /etc, /run, /sys and /lib/modules; "/" except in tests.
 	Root string
 	// File is the node file, resolved as far as possible. FileErr is its error.
 	File    nodefile.File
 	FileErr error
-	// Status and Spec are the daemon's answers. They are nil if it does not answer; SilentErr is the reason.
+	// Status and Spec come from the daemon. If it does not respond, they are nil and SilentErr holds the reason.
 	Status    *api.Status
 	Spec      *spec.Spec
 	SilentErr error
-	// Daemon is the id of its process; 0: unknown.
+	// Daemon is the daemon's process ID, or 0 if unknown.
 	Daemon int
 }
 
@@ -59,11 +59,12 @@ type use struct {
 
 // Examine returns all findings, the most severe first.
 func Examine(ctx context.Context, h Host) []Finding {
-	if !h.File.Listen.IsValid() { // then the daemon uses this one, too
+	if !h.File.Listen.IsValid() { // The daemon falls back to the same address.
 		h.File.Listen, _ = vip.DefaultAddress(func(netip.Addr) bool { return false })
 	}
 	looks := []func(context.Context) []Finding{
 		h.node, h.settings, h.bonds, h.managers, h.online, h.kernel, h.rights, h.clock, h.scripts, h.disk, h.peers, h.firewall, h.duplicates, h.sources, h.outside,
+		h.clusterNetwork,
 	}
 	if h.File.Witness {
 		looks = []func(context.Context) []Finding{h.node, h.clock, h.disk, h.peers, h.firewall}

@@ -20,7 +20,7 @@ const (
 	smallEcho = 64 // bytes, which every path supports
 )
 
-// peer is another node, and where it is reached: its port for the cluster, and that for gossip.
+// peer is another node, with its cluster and gossip addresses.
 type peer struct {
 	name       string
 	at, gossip netip.AddrPort
@@ -36,7 +36,7 @@ func (h Host) others() (others []peer) {
 			continue
 		}
 		gossip, err := netip.ParseAddrPort(n.Gossip)
-		if err != nil { // the daemon is older than this program
+		if err != nil { // The daemon is older than this vipctl.
 			gossip = netip.AddrPortFrom(at.Addr(), uint16(h.File.GossipPort))
 		}
 		others = append(others, peer{n.Name, at, gossip})
@@ -44,7 +44,7 @@ func (h Host) others() (others []peer) {
 	return others
 }
 
-// together looks at several things at the same time.
+// together examines all things concurrently.
 func together[T any](things []T, look func(T) []Finding) (found []Finding) {
 	for _, more := range loop.Parallel(things, look) {
 		found = append(found, more...)
@@ -52,7 +52,7 @@ func together[T any](things []T, look func(T) []Finding) (found []Finding) {
 	return found
 }
 
-// peers connects to both TCP ports of each other node, from this node's own address, and tries the size of packets.
+// peers connects to both TCP ports of every other node, from this node's own address, and tests the path MTU.
 func (h Host) peers(ctx context.Context) []Finding {
 	if !h.File.Listen.IsValid() {
 		return nil
@@ -88,7 +88,7 @@ func (h Host) dial(ctx context.Context, n peer, at netip.AddrPort) []Finding {
 // mtu sends a peer an unfragmented echo request of the largest size that this host can send. If the peer answers only a
 // small one, a device between the hosts drops full-size packets, and Raft's snapshots would not arrive.
 func mtu(ctx context.Context, n peer, link *net.Interface) []Finding {
-	if machine.EchoesWhole(ctx, n.at.Addr(), smallEcho, echoLimit) != nil { // without root, if it is down, or if it answers no echo requests
+	if machine.EchoesWhole(ctx, n.at.Addr(), smallEcho, echoLimit) != nil { // Either we lack root, or the peer is down or ignores pings.
 		return nil
 	}
 	if machine.EchoesWhole(ctx, n.at.Addr(), link.MTU, echoLimit) == nil || ctx.Err() != nil {

@@ -45,6 +45,8 @@ func importText(t *testing.T, texts ...string) string {
 // seen is a part of what a user sees that has to be there, or, after "!", must not be.
 func expect(t *testing.T, got string, seen ...string) {
 	t.Helper()
+	// Nearly every import warns about the failover timeout. Relabel that, so that cases can require no other warning.
+	got = strings.Replace(got, "warning: keepalived fails over", "note: keepalived fails over", 1)
 	for _, s := range seen {
 		part, absent := strings.CutPrefix(s, "!")
 		if strings.Contains(got, part) == absent {
@@ -169,7 +171,7 @@ func TestDraftsWaitForPeers(t *testing.T) {
 		{"an old checksum", withInstance("version 3\nold_unicast_checksum\nunicast_src_ip 192.0.2.1\nunicast_peer {\n192.0.2.2\n}"), "remove old_unicast_checksum"},
 		{"peers that are none", withInstance("unicast_peer {\nPEER\n}"), ":8: PEER: it is not an address of the instance's family"},
 		{"peers of other hosts", withInstance("unicast_peer {\n@web1 192.0.2.2\n@web2 192.0.2.3\n}"), ":7: all lines with peers are for other hosts"},
-		{"an address that vipd refuses", strings.Replace(withInstance(""), "192.0.2.10/24\n", "192.0.2.10/24\n192.0.2.0/24\n", 1), "a:6: 192.0.2.0/24 is not the address of one host"},
+		{"an address that vipd refuses", strings.Replace(withInstance(""), "192.0.2.10/24\n", "192.0.2.10/24\n192.0.2.0/24\n", 1), "a:6: 192.0.2.0/24 is not a host address"},
 		{"an address on two interfaces", withInstance("virtual_ipaddress_excluded {\n192.0.2.10/24 dev eth1\n}"), "decide whether the address belongs on eth0 or on eth1"},
 		{"no address in the adverts", strings.Replace(withInstance(""), "virtual_ipaddress", "virtual_ipaddress_excluded", 1), "a:5: move this address to virtual_ipaddress"},
 		{"unicast in strict mode", withInstance("strict_mode\nunicast_src_ip 192.0.2.1\nunicast_peer {\n192.0.2.2\n}"), "take vrrp_strict out"},
@@ -206,8 +208,8 @@ func TestNodesDiffer(t *testing.T) {
 		name, a, b string
 		seen       []string
 	}{
-		{"a notify script on the second", withInstance(""), withInstance(notify), []string{"notify: {fault: /etc/vipd/scripts/f}"}},
-		{"a notify script on the first", withInstance(notify), withInstance(""), []string{"notify: {fault: /etc/vipd/scripts/f}"}},
+		{"a notify script on the second", withInstance(""), withInstance(notify), []string{"notify: {fault: /etc/vipd/scripts/VI_1-notify_fault}", "node a needs the script /etc/vipd/scripts/VI_1-notify_fault, which runs `exec true"}},
+		{"a notify script on the first", withInstance(notify), withInstance(""), []string{"notify: {fault: /etc/vipd/scripts/VI_1-notify_fault}", "node a needs the script /etc/vipd/scripts/VI_1-notify_fault, which runs `exec true"}},
 		{"another interface", withInstance(""), strings.Replace(withInstance(""), "eth0", "ens18", 1), []string{"interface: eth0", "`ip link property add dev ens18 altname eth0`", "!differs"}},
 		{"an owner and the one below it", withInstance("priority 255"), withInstance("priority 254"), []string{"priorities: {a: 254, b: 253}", "/b:7: vrrp_instance VI_1 / priority 254: translated: 253, so that the node with 255 is preferred"}},
 		{"names the other way round", withInstance("priority 150") + second.Replace(withInstance("priority 90")), crossed.Replace(withInstance("priority 91") + second.Replace(withInstance("priority 160"))),

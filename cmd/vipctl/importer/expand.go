@@ -1,40 +1,43 @@
 package importer
 
 import (
-	"os"
+	"bytes"
+	"fmt"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"vipd/cluster/spec"
 )
 
-// line is one line as keepalived's directives see it: after includes, comments, conditions and variables. A brace
-// outside double quotes is a line of its own.
+// line is a logical line, after includes, comments, conditions and variables have been processed. A brace outside
+// double quotes is a line of its own.
 type line struct {
 	file   string
 	number int
 	text   string
-	only   string // the hosts that the line is for; empty: it holds here
+	only   string // the hosts to which the line is restricted; empty if it applies here
 }
 
 // expander turns files into lines.
 type expander struct {
-	id        string            // what conditions are compared with
+	id        string            // matched against @ conditions
 	variables map[string]string // a value may have several lines
 	lines     []line
-	work      int // what has been looked at so far
+	work      int // input processed so far; see maxWork
 	problems
 
 	elsewhere []line // the first line for each of the other hosts
-	here      bool   // a condition held
+	here      bool   // some condition matched this host
 }
 
-// Bounds on what a configuration may expand to, far beyond any that people run.
+// Limits on the expansion of a configuration, far above what real ones need.
 const (
-	maxDepth = 64      // of includes and variables, one inside the other
-	maxWork  = 4 << 20 // bytes of text, and what looking at a line costs
+	maxDepth = 64      // nesting of includes and variables
+	maxWork  = 4 << 20 // bytes of text, plus lineCost for each line
 	lineCost = 32
 )
 
@@ -48,20 +51,25 @@ var (
 	// template matches the placeholders and statements of Jinja, Go, ERB, autoconf and the like.
 	template = regexp.MustCompile(`\{\{|\{%|<%|\{\$\w+\}|(?:^|\s)@\w+@(?:\s|/|$)`)
 
-	// continued is the beginning of a definition, which a backslash at its end continues on the next line.
+	// continued matches a variable definition that a trailing backslash continues on the next line.
 	continued = regexp.MustCompile(`(?s)^(?:@\S+\s+)?\$[A-Za-z_]\w*=.*\\$`)
 )
 
 // file reads a file and what it includes.
 func (e *expander) file(name string, depth int) error {
-	text, err := os.ReadFile(name)
+	text, err := spec.ReadFile(name, maxWork)
 	if err != nil {
-		return err // it names the file
+		return err // The error names the file.
+	}
+	// Charge for the whole file now, so that nested includes cannot hold many large files in memory.
+	e.work += len(text) + lineCost*bytes.Count(text, []byte("\n"))
+	if e.work > maxWork {
+		return fmt.Errorf("read %s: %w: the variables or includes expand without end", name, spec.ErrTooLarge)
 	}
 	outer := e.variables["_PWD"]
 	e.variables["_PWD"] = filepath.Dir(name)
 	lines := strings.Split(string(text), "\n")
-	for i := 0; i < len(lines); i++ {
+	for i := 0; i < len(lines) && len(e.refused) == 0; i++ {
 		l := line{file: name, number: i + 1, text: uncomment(lines[i])}
 		for i+1 < len(lines) && continued.MatchString(l.text) {
 			i++
@@ -77,8 +85,8 @@ func (e *expander) file(name string, depth int) error {
 	return nil
 }
 
-// uncomment removes space around a line, and a comment: what follows # or ! outside double quotes. A backslash
-// before these does not help: keepalived removes it, and then looks for comments once more.
+// uncomment trims a line and removes its comment, which starts at # or ! outside double quotes. A backslash does not
+// escape these characters, because keepalived removes it and then scans for comments again.
 func uncomment(s string) string {
 	quoted := false
 	for i := 0; i < len(s); i++ {
@@ -101,7 +109,8 @@ func uncomment(s string) string {
 
 // line expands one line in keepalived's order: condition, definition, variables, include.
 func (e *expander) line(l line, depth int) {
-	if e.work += len(l.text) + lineCost; depth > maxDepth || e.work > maxWork {
+	e.work += len(l.text) + lineCost
+	if depth > maxDepth || e.work > maxWork {
 		e.refuse(l, "the variables or includes expand without end")
 	}
 	if l.text == "" || len(e.refused) > 0 {
@@ -150,7 +159,8 @@ func (e *expander) line(l line, depth int) {
 	e.split(l)
 }
 
-// checkID warns if the file has lines for other hosts, and none for this one: it is probably one of them, by another name.
+// checkID warns if the file has conditional lines for other hosts but none for this one. The host probably appears
+// under another name.
 func (e *expander) checkID() {
 	if e.here || len(e.elsewhere) == 0 {
 		return
@@ -176,7 +186,7 @@ func (e *expander) substitute(text string) (string, bool) {
 	return text, false
 }
 
-// include reads the files that match, relative to the including file.
+// include reads the files that match pattern, which is relative to the including file.
 func (e *expander) include(l line, pattern string, depth int) {
 	if !filepath.IsAbs(pattern) {
 		pattern = filepath.Join(filepath.Dir(l.file), pattern)
@@ -191,6 +201,9 @@ func (e *expander) include(l line, pattern string, depth int) {
 		e.warn(l, "include %s matches no file; if the host has some, copy them from there to the same place", pattern)
 	}
 	for _, name := range names {
+		if len(e.refused) > 0 {
+			return
+		}
 		if err := e.file(name, depth); err != nil {
 			e.refuse(l, "include: %v", err)
 		}

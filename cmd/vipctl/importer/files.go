@@ -2,14 +2,14 @@ package importer
 
 import "slices"
 
-// File is a file that nodes need.
+// File is a generated file that must be installed on one node or on all.
 type File struct {
-	Node string `json:"node,omitempty"` // empty: all
+	Node string `json:"node,omitempty"` // empty for all nodes
 	Name string `json:"name,omitempty"`
 	Text string `json:"text"`
 }
 
-// alike returns one file for all nodes if all have the same text.
+// alike collapses identical per-node files into one file for all nodes.
 func alike(files []File) []File {
 	if len(files) == 0 || slices.ContainsFunc(files, func(f File) bool { return f.Text != files[0].Text }) {
 		return files

@@ -1,12 +1,12 @@
-// Package importer converts keepalived's configuration files to vipd's specification, and reports what becomes of each
-// directive.
+// Package importer converts keepalived configuration files to a vipd specification, and reports how each directive was
+// handled.
 //
-// expand.go and quotes.go read the syntax. directives.go reads directives by tables, which say what becomes of
-// each and are in the file of their block, as vrrp_instance.go. What depends on several settings is decided by the finish
-// functions, what depends on other nodes by mergenodes.go.
+// An import has three stages. expand.go and quotes.go turn files into lines. directives.go interprets the lines with
+// keyword tables, which live in files named after their blocks, such as vrrp_instance.go. Finally the merger combines
+// the nodes' configurations: each node keeps its behaviour, or a warning names the difference.
 //
-// A mistake that keepalived works around is handled as keepalived 2.2 does, with a warning if somebody should know. A file
-// that keepalived cannot read, or of which it leaves out an instance, is refused.
+// Mistakes that keepalived 2.2 tolerates are handled in the same way, with a warning where they matter. A file is
+// rejected if keepalived could not parse it or would drop one of its instances.
 package importer
 
 import (
@@ -23,24 +23,25 @@ import (
 
 // Source is a configuration file to be read.
 type Source struct {
-	// Node is the node that it belongs to. Empty: what the file says holds for every node.
+	// Node is the node that the file belongs to. If it is empty, the file applies to every node.
 	Node string
-	// ID is what lines that begin with @ are compared with: keepalived's -i, by default the first part of the host's name.
+	// ID is matched against lines that start with @. It corresponds to keepalived's -i, which defaults to the short
+	// host name.
 	ID   string
 	File string
 }
 
-// Result is the specification that several files make together, and what was noticed on the way.
+// Result is the merged specification, with everything that the operator needs to know about it.
 type Result struct {
 	spec.Spec
-	// Drafts are groups that must not be applied before something has been changed at the peers or on the nodes.
+	// Drafts are groups that must not be applied until something has been changed on the peers or nodes.
 	Drafts []Draft `json:"drafts,omitempty"`
-	// Scripts have to be in /etc/vipd/scripts before the specification is used.
+	// Scripts must be installed in /etc/vipd/scripts before the specification is applied.
 	Scripts []File `json:"scripts,omitempty"`
-	// Rest is the load balancing, with which keepalived goes on.
+	// Rest is the load balancing configuration, which keepalived continues to run.
 	Rest   []File `json:"rest,omitempty"`
 	Report Report `json:"report"`
-	// Warnings are what somebody should look at before the specification is used.
+	// Warnings should be read before the specification is applied.
 	Warnings spec.Errors `json:"warnings,omitempty"`
 }
 
@@ -50,8 +51,8 @@ type Draft struct {
 	Prerequisites spec.Errors `json:"prerequisites"` // changes to make before it is applied
 }
 
-// Import reads files as keepalived would. The error for what cannot be converted is of type spec.Errors, with files
-// and lines. Either all sources name their node, or there is one source without a node.
+// Import reads files as keepalived would. Either every source names its node, or there is a single source without one.
+// If a file cannot be converted, the error is of type spec.Errors.
 func Import(sources ...Source) (Result, error) {
 	var m merger
 	for _, s := range sources {
@@ -77,16 +78,18 @@ func Import(sources ...Source) (Result, error) {
 		}
 	}
 	out.Report = m.report.joined()
-	out.Scripts, out.Rest = m.scripts(), alike(m.rest)
+	out.Scripts = m.scripts()
+	out.Rest = alike(m.rest)
+	m.warnOfShorterTimeout()
 	if len(out.Rest) > 0 {
-		m.warn(line{file: sources[0].File}, "keepalived has to go on balancing the load, without VRRP: `vipctl import --rest FILE` writes that part of the configuration, and how to start it")
+		m.warn(line{file: sources[0].File}, "keepalived must keep running for load balancing, without VRRP: `vipctl import --rest FILE` writes that part of the configuration, and how to start it")
 	}
 	if len(m.groups) == 0 {
 		m.warn(line{file: sources[0].File}, "there is nothing to hold, and `groups: []` removes all groups from a cluster that it is applied to")
 	}
 	seen := map[spec.Problem]bool{}
 	out.Warnings = slices.DeleteFunc(m.warnings, func(w spec.Problem) bool {
-		w.Line = 0 // once for a file
+		w.Line = 0 // Repeat a warning only once per file.
 		again := seen[w]
 		seen[w] = true
 		return again
@@ -94,11 +97,11 @@ func Import(sources ...Source) (Result, error) {
 	return out, nil
 }
 
-// ofGroup is the beginning of a key of the specification, with the group's name and the number of the address.
+// ofGroup extracts the group name and address index from a specification key.
 var ofGroup = regexp.MustCompile(`^groups\[(.*?)\](?:\.addresses\[(\d+)\])?`)
 
-// validate applies vipd's rules to a specification. A group that breaks one, though keepalived takes it, becomes a draft. Then the
-// rest has to be validated again.
+// validate applies vipd's rules. A group that keepalived accepts but vipd does not becomes a draft, after which the
+// remainder must be validated again.
 func (m *merger) validate(s spec.Spec) (valid bool, err error) {
 	var found, others spec.Errors
 	if err := spec.Validate(s); err == nil || !errors.As(err, &found) {
@@ -124,7 +127,7 @@ func (m *merger) validate(s spec.Spec) (valid bool, err error) {
 	return false, nil
 }
 
-// located points a problem of a check at the file that defines it.
+// located attributes a check's problem to the file that defines the check.
 func (m *merger) located(p spec.Problem) spec.Problem {
 	for _, c := range m.checks {
 		if strings.HasPrefix(p.Key, "checks["+c.state.Name+"]") {
@@ -134,8 +137,7 @@ func (m *merger) located(p spec.Problem) spec.Problem {
 	return p
 }
 
-// YAML returns the specification in the format of vipctl apply. Groups that must not be applied yet are commented out, with
-// what has to be done first.
+// YAML returns the specification in the format of `vipctl apply`. Drafts are commented out, below their prerequisites.
 func (r Result) YAML() (string, error) {
 	text, err := spec.Marshal(r.Spec)
 	if err != nil || len(r.Drafts) == 0 {
@@ -143,7 +145,7 @@ func (r Result) YAML() (string, error) {
 	}
 	var b strings.Builder
 	b.Write(text)
-	b.WriteString("\n# Two hosts would answer, or none, if these groups were applied now. First:\n")
+	b.WriteString("\n# Applying these groups now would cause split brain or an outage. First:\n")
 	drafts := spec.Spec{Checks: r.Spec.Checks}
 	for _, d := range r.Drafts {
 		drafts.Groups = append(drafts.Groups, d.Group)

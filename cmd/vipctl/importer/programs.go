@@ -10,23 +10,24 @@ import (
 	"vipd/cluster/state"
 )
 
-// defaultScripts is where scripts run from unless a node file says otherwise.
+// defaultScripts is the default of script_dirs in the node file.
 const defaultScripts = "/etc/vipd/scripts"
 
-// program is what keepalived runs for a check or a notify.
+// program is the command that keepalived runs for a check or a notify directive.
 type program struct {
-	name     string              // of a script, if there has to be one
-	commands map[string][]string // by node; there is at least one
+	name     string              // file name of the wrapper script, if one is needed
+	commands map[string][]string // by node; never empty
 }
 
-// Directories that no node should name in script_dirs: those with every program there is, and those to which users other than root
-// may write.
+// Directories that do not belong in script_dirs: those that contain every system program, and those that users other
+// than root can write to.
 var (
 	unsuitable = regexp.MustCompile(`^/$|^(/usr)?/s?bin$|^/root(/|$)`)
 	insecure   = regexp.MustCompile(`^/(home|tmp|var/tmp|dev/shm|run/(user|lock))(/|$)`)
 )
 
-// direct returns the command if vipd can run it as it is.
+// direct returns the command if all nodes run the same one and vipd can run it without a wrapper. Otherwise it returns
+// nil.
 func (p program) direct() *state.ScriptCheck {
 	command := p.any()
 	for _, other := range p.commands {
@@ -44,7 +45,7 @@ func (p program) direct() *state.ScriptCheck {
 // any returns the first node's command.
 func (p program) any() []string { return p.commands[slices.Min(slices.Collect(maps.Keys(p.commands)))] }
 
-// script returns what vipd runs.
+// script returns what vipd runs: the command itself or its wrapper.
 func (p program) script() *state.ScriptCheck {
 	if s := p.direct(); s != nil {
 		return s
@@ -58,15 +59,14 @@ func (p program) script() *state.ScriptCheck {
 	return &state.ScriptCheck{Path: path}
 }
 
-// reported says what becomes of the program of a directive.
+// reported notes in the report if the directive's command needs a wrapper.
 func (p program) reported(d *directive) {
 	if p.direct() == nil {
 		d.is(Translated, "becomes the script %s, which runs it", p.script().Path)
 	}
 }
 
-// files returns the scripts that some nodes need, one for all if it is the same. A node without a command gets that of another
-// one, as it gets the check.
+// files returns the wrapper scripts for the nodes. A node whose file lacks the command gets that of the first node.
 func (p program) files(nodes []string) (files []File) {
 	if p.direct() != nil {
 		return nil
@@ -83,7 +83,8 @@ func (p program) files(nodes []string) (files []File) {
 
 var harmless = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
 
-// shellLine writes a command for a shell. keepalived itself asks one only whether a file can be opened.
+// shellLine quotes a command for sh. A command that starts with < is a redirection, as in `</dev/tcp/HOST/PORT`, and is
+// passed through.
 func shellLine(command []string) string {
 	if strings.HasPrefix(command[0], "<") {
 		return strings.Join(command, " ")

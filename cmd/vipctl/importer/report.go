@@ -5,40 +5,41 @@ import (
 	"strings"
 )
 
-// Verdict is what becomes of a directive.
+// Verdict classifies how a directive was handled.
 type Verdict string
 
 // The verdicts.
 const (
-	Kept        Verdict = "kept"        // vipd has the same thing
-	Translated  Verdict = "translated"  // vipd does it in another way
+	Kept        Verdict = "kept"        // vipd has the same feature
+	Translated  Verdict = "translated"  // vipd achieves the same in another way
 	NotNeeded   Verdict = "not needed"  // nothing is lost without it
-	Unsupported Verdict = "unsupported" // something is lost
+	Unsupported Verdict = "unsupported" // a feature is lost
 )
 
-// Entry is a line of the report: a directive, and what becomes of it.
+// Entry is one line of the report: a directive and its verdict.
 type Entry struct {
 	File      string  `json:"file"`
 	Line      int     `json:"line"`
-	Directive string  `json:"directive"` // the blocks around it and its words, without secrets
+	Directive string  `json:"directive"` // with its enclosing blocks, and without secrets
 	Verdict   Verdict `json:"verdict"`
-	Text      string  `json:"text,omitempty"` // why, into what, or what to do
+	Text      string  `json:"text,omitempty"` // explanation or advice
 }
 
-// is decides what becomes of the directive.
+// is sets the verdict and its explanation.
 func (e *Entry) is(v Verdict, format string, args ...any) {
-	e.Verdict, e.Text = v, fmt.Sprintf(format, args...)
+	e.Verdict = v
+	e.Text = fmt.Sprintf(format, args...)
 }
 
-// also appends to the reason.
+// also appends to the explanation.
 func (e *Entry) also(format string, args ...any) {
 	e.Text = strings.Trim(e.Text+"; "+fmt.Sprintf(format, args...), "; ")
 }
 
-// onlyOn begins the reason of a line that holds on other hosts.
+// onlyOn starts the explanation of a line whose @ condition selects other hosts.
 const onlyOn = "only on "
 
-// String is one line for people.
+// String formats the entry as one line.
 func (e *Entry) String() string {
 	s := fmt.Sprintf("%s:%d: %s: %s", e.File, e.Line, e.Directive, e.Verdict)
 	if e.Text != "" {
@@ -47,10 +48,11 @@ func (e *Entry) String() string {
 	return s
 }
 
-// Report says what becomes of each directive.
+// Report lists how each directive was handled.
 type Report []*Entry
 
-// joined combines the reports of all nodes: equal entries appear once, and lines for other hosts only if they hold on none.
+// joined removes duplicates from the reports of all nodes. A line that is conditional on other hosts is kept only if it
+// applies to none of the nodes.
 func (r Report) joined() (out Report) {
 	here, seen := map[Entry]bool{}, map[Entry]bool{}
 	for _, e := range r {
@@ -75,7 +77,7 @@ func (r Report) leaveOut(of string) {
 	}
 }
 
-// Text is the warnings and the report, one a line.
+// Text returns the warnings followed by the report, one per line.
 func (r Result) Text() string {
 	var b strings.Builder
 	for _, w := range r.Warnings {

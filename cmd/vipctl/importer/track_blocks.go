@@ -8,17 +8,17 @@ import (
 	"vipd/vrrp"
 )
 
-// use is a line of a track_ block: what an instance or a sync group depends on.
+// use is one line of a track_* block.
 type use struct {
 	*directive
 	kind    string // of the check
-	weight  *int   // nil: that of the check
+	weight  *int   // nil to use the check's own weight
 	reverse string
 }
 
 func (u *use) name() string { return u.words[0] }
 
-// addTracking adds the track_ blocks, which instances and sync groups have alike.
+// addTracking adds the track_* blocks, which instances and sync groups share.
 func addTracking(t table) {
 	for _, kind := range []string{"script", "process", "file", "interface"} {
 		t["track_"+kind] = keyword{verdict: Kept, values: func(r *reader, d *directive) { r.track(&use{directive: d, kind: kind}) }}
@@ -99,7 +99,7 @@ func (r *reader) finishTracking(in *instance) {
 		switch {
 		case i < 0:
 			in.uses = append(in.uses, t)
-		case in.uses[i].Weight != 0: // a fault stays one
+		case in.uses[i].Weight != 0: // Weight 0 always takes precedence.
 			in.uses[i].Weight = t.Weight
 			if u.kind != "process" {
 				in.uses[i].Reverse = t.Reverse
@@ -108,8 +108,8 @@ func (r *reader) finishTracking(in *instance) {
 	}
 }
 
-// resolve finds the check that is meant, or makes one of an interface. There is none to be used where an interface counts anyway,
-// or where keepalived does not know what is tracked. Weight and direction are the check's own unless the line has others.
+// resolve finds the tracked check, or creates one for an interface. ok is false if the check is undefined or is one of
+// the group's own interfaces, which are always monitored. The line may override the check's weight and reverse.
 func (r *reader) resolve(in *instance, u *use) (t tracked, ok bool) {
 	c := r.checkOf(u.kind, u.name())
 	if c != nil {

@@ -42,11 +42,11 @@ func (r *reader) ignored(d *directive, why string) {
 	r.instance.ignored = append(r.instance.ignored, problemAt(d.line, "%s: %s", d.line.text, why))
 }
 
-// addressFlags are the words of an address that have no value. True: nothing is lost without the word.
+// addressFlags lists the address options without a value, and whether vipd preserves their effect.
 var addressFlags = map[string]bool{"home": false, "-nodad": true, "mngtmpaddr": false, "noprefixroute": true, "autojoin": false, "no_track": true, "use_vmac": false}
 
-// addressOptions are the words that have one, and what it says. Lost: vipd has no such thing. Wrong: keepalived ignores the
-// address, because of the value.
+// addressOptions lists the address options with a value. A handler returns lost if vipd has no equivalent, and wrong if
+// the value makes keepalived ignore the address.
 var addressOptions = map[string]func(a *state.Address, value string) (result optionResult){
 	"dev": setLink, "label": setLabel, "scope": setScope, "brd": setBroadcast, "broadcast": setBroadcast, "peer": setPeer, "preferred_lft": setPreferred,
 }
@@ -62,8 +62,8 @@ const (
 // maxLabel is the kernel's limit (IFNAMSIZ - 1).
 const maxLabel = 15
 
-// virtualAddress reads "ADDRESS[/LENGTH] [brd X] [dev X] [scope X] [label X] ...". keepalived ignores words that it does not know,
-// but not the address before them.
+// virtualAddress reads "ADDRESS[/LENGTH] [brd X] [dev X] [scope X] [label X] ...". keepalived skips unknown words but
+// keeps the address.
 func (r *reader) virtualAddress(d *directive) (a state.Address, ok bool) {
 	if a.Prefix, ok = prefix(d, d.words[0]); !ok {
 		r.ignored(d, "it is not an address, and keepalived ignores it")
@@ -103,6 +103,11 @@ func (r *reader) virtualAddress(d *directive) (a state.Address, ok bool) {
 	}
 	if a.Peer.IsValid() {
 		a.Broadcast = netip.Addr{} // keepalived ignores it then
+	}
+	// keepalived deprecates an IPv6 address only if it is a /128, whereas vipd does so by default. Router advertisement
+	// daemons ignore deprecated addresses.
+	if a.Prefix.Addr().Is6() && !a.Prefix.IsSingleIP() && a.PreferredLft == "" {
+		a.PreferredLft = "forever"
 	}
 	if len(without) > 0 {
 		d.is(Translated, "without %s", strings.Join(without, ", "))
@@ -179,8 +184,8 @@ func setPreferred(a *state.Address, value string) optionResult {
 	return set
 }
 
-// prefix reads an address with or without a prefix length. keepalived takes the number that the length begins with, and
-// the longest prefix where that is out of range, as those of a dotted mask are.
+// prefix parses an address with an optional prefix length. Like keepalived, it reads the leading digits of the length,
+// and assumes a host address if they are out of range, as with a dotted netmask.
 func prefix(d *directive, text string) (netip.Prefix, bool) {
 	bare, length, found := strings.Cut(text, "/")
 	ip, err := netip.ParseAddr(bare)

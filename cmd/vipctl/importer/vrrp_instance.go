@@ -12,7 +12,7 @@ import (
 	"vipd/vrrp"
 )
 
-// tracker is what a vrrp_instance and a vrrp_sync_group have alike.
+// tracker holds what a vrrp_instance and a vrrp_sync_group have in common.
 type tracker struct {
 	*directive
 	name    string
@@ -27,9 +27,9 @@ type instance struct {
 
 	id       int
 	master   bool
-	priority int // 0: none is given
-	version  int // 0: that of global_defs
-	family   int // 4 or 6; 0: nothing has said it yet
+	priority int // 0 if not set
+	version  int // 0 to use that of global_defs
+	family   int // 4 or 6; 0 until it is known
 	strict   *bool
 	checksum *bool
 	authType string
@@ -43,8 +43,8 @@ type instance struct {
 	uses          []tracked
 	sync          *syncGroup
 
-	// prerequisites are changes to make at the peers before the group is applied. Until then they and vipd would drop each
-	// other's adverts, and two hosts would answer.
+	// prerequisites are changes to make on the peers before the group is applied. Until then the peers and vipd would
+	// drop each other's adverts, which causes split brain.
 	prerequisites []spec.Problem
 }
 
@@ -81,7 +81,7 @@ func instanceTable() table {
 		"nopreempt":                  {verdict: Kept, read: func(r *reader, _ *directive) { r.instance.group.Preempt = false }},
 		"preempt":                    {verdict: Kept, text: "the default", read: func(r *reader, _ *directive) { r.instance.group.Preempt = true }},
 		"preempt_delay":              {verdict: Kept, read: func(r *reader, d *directive) { r.seconds(d, &r.instance.group.PreemptDelay, 0, 1000*time.Second) }},
-		"use_vmac":                   {read: func(r *reader, _ *directive) { r.instance.group.VRRP.VirtualMAC = true }},
+		"use_vmac":                   {read: (*reader).useVMAC},
 		"v3_checksum_as_v2":          {verdict: Kept, read: func(r *reader, d *directive) { r.instance.checksum = r.flag(d, r.instance.checksum) }},
 		"strict_mode":                {verdict: Translated, text: strictText, read: func(r *reader, d *directive) { r.instance.strict = r.flag(d, r.instance.strict) }},
 		"old_unicast_checksum":       {verdict: Unsupported, text: "this form of checksum, of keepalived before 1.3.7, is not spoken", usual: "never"},
@@ -109,7 +109,7 @@ func (r *reader) beginInstance(d *directive) {
 	r.instance.group.Name = r.instance.name
 }
 
-// endInstance adds the instance, unless there is one of its name: keepalived takes the first.
+// endInstance adds the instance unless its name is taken, in which case keepalived uses the first definition.
 func (r *reader) endInstance(d *directive) {
 	for _, other := range r.instances {
 		if other.name == r.instance.name {
@@ -130,7 +130,7 @@ func (r *reader) duplicate(d, first *directive) {
 	}
 }
 
-// finish decides what depends on the whole configuration.
+// finish resolves everything that depends on the whole configuration.
 func (r *reader) finish() {
 	var lost spec.Errors
 	for _, g := range r.groups {
@@ -151,7 +151,7 @@ func (r *reader) finish() {
 		return len(in.advertised) == 0
 	})
 	if len(r.instances) == 0 {
-		for _, p := range lost { // nothing that is meant is left
+		for _, p := range lost { // No usable instance remains.
 			p.Remedy = "write the address there, as 192.168.1.100; if this is a template, fill it in first"
 			r.refused = append(r.refused, p)
 		}
@@ -172,7 +172,7 @@ func (in *instance) sharesAddress(other *instance) bool {
 
 func (in *instance) isIPv6() bool { return in.family == 6 }
 
-// takes reports whether an address is of the instance's family, which the first address sets, wherever it is.
+// takes reports whether ip is in the instance's address family. The first address in any directive sets the family.
 func (in *instance) takes(ip netip.Addr) bool {
 	family := 4
 	if ip.Is6() {
@@ -182,7 +182,7 @@ func (in *instance) takes(ip netip.Addr) bool {
 	return in.family == family
 }
 
-// decide sets what becomes of some keywords of the instance, as far as it has them.
+// decide sets the verdict of those keywords that the instance contains.
 func (in *instance) decide(v Verdict, text string, keywords ...string) {
 	for _, k := range keywords {
 		if d := in.said[k]; d != nil {
@@ -214,7 +214,7 @@ func (r *reader) finishInstance(in *instance) {
 		in.takes(in.advertised[0].Prefix.Addr())
 		in.requires(in.advertised[0].line, "move this address to virtual_ipaddress in the configuration of all keepalived peers: their adverts list no address, and vipd's list at least one")
 	}
-	if peers := in.said["unicast_peer"]; len(in.unicast) == 0 && peers != nil { // keepalived uses multicast, which nobody meant
+	if peers := in.said["unicast_peer"]; len(in.unicast) == 0 && peers != nil { // keepalived silently falls back to multicast.
 		in.prerequisites = append(in.prerequisites, in.ignored...)
 		if slices.ContainsFunc(peers.parts, func(e *Entry) bool { return strings.HasPrefix(e.Text, onlyOn) }) {
 			in.requires(peers, "all lines with peers are for other hosts; import the file with --config-id and the name that its host has there")
@@ -228,6 +228,22 @@ func (r *reader) finishInstance(in *instance) {
 	in.finishPeers(r.globals)
 	in.finishAddresses()
 	r.routesAndRules(in)
-	mac := vrrp.VirtualMAC{VRID: v.RouterID, IPv6: in.isIPv6()}
-	in.decide(Translated, "virtual_mac; the interface is called "+mac.LinkName()+" and is up while the address is here", "use_vmac")
+	name := vrrp.VirtualMAC{VRID: v.RouterID, IPv6: in.isIPv6()}.LinkName()
+	if v.VirtualMACName == name {
+		v.VirtualMACName = ""
+	}
+	in.decide(Translated, "virtual_mac; the interface is called "+cmp.Or(v.VirtualMACName, name)+" and is up while the address is here", "use_vmac")
+}
+
+// useVMAC reads "use_vmac [NAME] [MAC]". The name is kept because firewall rules may refer to it.
+func (r *reader) useVMAC(d *directive) {
+	v := r.instance.group.VRRP
+	v.VirtualMAC = true
+	for _, word := range d.words[1:] {
+		if v.VirtualMACName == "" && word != "netlink_notify_msg" && spec.InterfaceName.Check(word) == nil {
+			v.VirtualMACName = word
+		} else {
+			r.warn(d.line, "use_vmac: vipd ignores %s, and always uses the standard VRRP MAC address", word)
+		}
+	}
 }

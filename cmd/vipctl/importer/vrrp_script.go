@@ -10,22 +10,22 @@ import (
 	"vipd/cluster/state"
 )
 
-// check is a block that defines a check, as vrrp_script, and the check that it becomes.
+// check is a block that defines a health check, such as vrrp_script, together with its translation.
 type check struct {
 	*directive
 	kind    string // script, process, file or interface
-	name    string // keepalived's; that of the state is vipd's, and empty until something tracks it
+	name    string // keepalived's name; state.Name is set once the check is tracked
 	state   state.Check
 	target  *directive // names what is checked
 	command []string
 	program program // of a script
 	leftOut bool
-	// isTracked is set when an instance names it, also in vain.
+	// isTracked is set if an instance refers to the check, even without effect.
 	isTracked bool
 	// weighted is set when a weight was read.
 	weighted bool
 	node     string
-	// differs is set if nodes run different programs. No group can depend on the check before they are one program.
+	// differs is set if the nodes' definitions conflict. Groups that depend on the check then become drafts.
 	differs *directive
 }
 
@@ -75,7 +75,7 @@ func fileTable() table {
 	}
 }
 
-// interval reads a number of seconds, of which the microseconds have to fit 32 bits. Like keepalived it takes 0 for 1.
+// interval reads a number of seconds. keepalived stores it as 32-bit microseconds and treats 0 as 1.
 func (r *reader) interval(d *directive, to *time.Duration) {
 	var n int
 	if r.number(d, &n, 0, 4294) {
@@ -83,7 +83,7 @@ func (r *reader) interval(d *directive, to *time.Duration) {
 	}
 }
 
-// delay reads for how long a process has to be missing, or to be back. It is looked for every second.
+// delay converts a process delay to fall and rise counts, given that the check runs once a second.
 func (r *reader) delay(d *directive) {
 	var t time.Duration
 	if !r.seconds(d, &t, time.Microsecond, time.Hour) {
@@ -98,8 +98,8 @@ func (r *reader) delay(d *directive) {
 	}
 }
 
-// weight reads "weight N [reverse]". Of scripts alone, keepalived takes any number. One beyond vipd's range has the same effect as
-// the limit, since priorities are from 1 to 254. A process and a file keep the first weight.
+// weight reads "weight N [reverse]". keepalived accepts any number for scripts; clamping it changes nothing, because
+// priorities range from 1 to 254. For processes and files, the first weight wins.
 func (r *reader) weight(d *directive) {
 	c, limit := &r.check.state, state.MaxWeight
 	if r.check.kind == "script" {
@@ -144,7 +144,7 @@ func (r *reader) beginCheck(d *directive) {
 	r.check = c
 }
 
-// checkOf returns the check of a kind that was defined by a name; nil: there is none.
+// checkOf returns the check with the given kind and name, or nil.
 func (r *reader) checkOf(kind, name string) *check {
 	if i := slices.IndexFunc(r.checks, func(c *check) bool { return c.kind == kind && c.name == name }); i >= 0 {
 		return r.checks[i]

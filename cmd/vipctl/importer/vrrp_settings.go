@@ -9,7 +9,7 @@ import (
 	"vipd/vrrp"
 )
 
-// link reads the name of the interface. Without one that exists, keepalived does not start.
+// link reads the interface name. keepalived does not start unless the interface exists.
 func (r *reader) link(d *directive) {
 	name := r.value(d)
 	r.instance.group.Interface = name
@@ -20,7 +20,7 @@ func (r *reader) link(d *directive) {
 	}
 }
 
-// version reads the version of VRRP. keepalived keeps one that it knows already.
+// version reads the VRRP version. keepalived ignores the directive if it contradicts earlier ones.
 func (r *reader) version(d *directive) {
 	in, v := r.instance, 0
 	switch ok := r.number(d, &v, vrrp.V2, vrrp.V3); {
@@ -96,7 +96,7 @@ func (in *instance) finishAuthentication() {
 	v.AuthPass = ""
 }
 
-// state reads the state to begin with. MASTER lasts, unless keepalived does not know a word behind it.
+// state reads the initial state. As in keepalived, BACKUP does not undo an earlier MASTER, but an unknown value does.
 func (r *reader) state(d *directive) {
 	switch r.value(d) {
 	case "MASTER":
@@ -115,7 +115,8 @@ func (r *reader) priority(d *directive) {
 	r.whole(d, &r.instance.priority, 1, 255)
 }
 
-// finishPriority fills in the priority: with `state MASTER` and without one it is 255. What keepalived ignores then is dropped.
+// finishPriority sets the default priority, which is 255 with `state MASTER`, and drops the preemption settings that
+// keepalived ignores.
 func (r *reader) finishPriority(in *instance) {
 	if in.priority == 0 && in.master {
 		in.priority = vrrp.PriorityOwner
@@ -141,7 +142,7 @@ func (r *reader) finishPriority(in *instance) {
 
 const sourceIPText = "adverts come from the interface's first address, which has to be this one if peers look at it"
 
-// hostAddress reads an address of a host. A mask or the end of a range behind it is tolerated, as keepalived does.
+// hostAddress parses a host address. Like keepalived, it ignores a trailing mask or range.
 func hostAddress(word string) (netip.Addr, bool) {
 	if i := strings.IndexAny(word, "-/"); i >= 0 {
 		word = word[:i]
@@ -178,7 +179,7 @@ func (r *reader) peer(d *directive) {
 	}
 }
 
-// finishPeers checks that peers and vipd send adverts to where the other listens.
+// finishPeers verifies that vipd and the peers will receive each other's adverts.
 func (in *instance) finishPeers(c globals) {
 	multicast := c.group4
 	if in.isIPv6() {

@@ -7,7 +7,7 @@ type syncGroup struct {
 	tracker
 	names   []*directive // lines with names of instances
 	members []*instance
-	weights bool // what instances track counts with its weight
+	weights bool // sync_group_tracking_weight is set
 }
 
 func syncGroupTable() table {
@@ -29,8 +29,8 @@ func (r *reader) beginSyncGroup(d *directive) {
 	r.groups = append(r.groups, r.group)
 }
 
-// finishSyncGroup finds the members, and gives them what the group tracks. Its scripts run with the first of them, which
-// the others move with.
+// finishSyncGroup resolves the members and puts them in a `together` set. The sync group's notify scripts are attached
+// to its first member.
 func (r *reader) finishSyncGroup(g *syncGroup) {
 	for _, d := range g.names {
 		for _, name := range d.words {

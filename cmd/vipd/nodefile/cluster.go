@@ -78,7 +78,7 @@ func (c Cluster) Bootstrap(ctx context.Context) (membership.BootstrapConfig, err
 	}
 	if c.Specification != "" {
 		b.Specification = func() (spec.Spec, error) {
-			data, err := os.ReadFile(c.Specification)
+			data, err := spec.ReadFile(c.Specification, spec.MaxFileSize)
 			if err != nil {
 				return spec.Spec{}, fmt.Errorf("read what the cluster should serve: %w", err)
 			}
@@ -121,7 +121,7 @@ func (c Cluster) secret() (trust.Secret, error) {
 	if path == "" {
 		return trust.Secret{}, errors.New("a secret: name a file with `secret_file`; `vipctl secret new` makes a secret")
 	}
-	data, err := os.ReadFile(path)
+	data, err := spec.ReadFile(path, spec.MaxFileSize)
 	switch {
 	case errors.Is(err, fs.ErrPermission):
 		return trust.Secret{}, fmt.Errorf("read the cluster's secret: %w; let the daemon's user read the file: `chown vipd %s`", err, path)

@@ -22,7 +22,7 @@ func TestClusterRefused(t *testing.T) {
 		"members: [10.0.0.1, vipd.example.com]":          "f:2: cluster.members: a DNS name stands beside others: write the addresses of all hosts, or one DNS name that stands for all of them",
 		"members: [10.0.0.1]\n  expect: 3":               "f:3: cluster.expect: the members are listed by their addresses: remove `expect`, which belongs to a DNS name",
 		"secret_file: /etc/vipd/secret":                  "f:1: cluster: there are no members: list the addresses of the hosts that found the cluster under `members`",
-		"members: [10.0.0.1]\n  specification: vip.yaml": `f:3: cluster.specification: "vip.yaml" is not a plain absolute path: write it from the root, as /etc/vipd/secret`,
+		"members: [10.0.0.1]\n  specification: vip.yaml": `f:3: cluster.specification: "vip.yaml" is not a plain absolute path: write it like /etc/vipd/secret`,
 	} {
 		_, err := Parse("f", []byte("cluster:\n  "+in+"\n"))
 		if err == nil {

@@ -81,7 +81,7 @@ func Reference() string { return reference }
 // Load reads a node file. Resolve fills in what depends on the host. If there is no file at DefaultPath, it counts as
 // empty. At any other path that is an error. Mistakes in the content are one error of type spec.Errors.
 func Load(path string) (File, error) {
-	data, err := os.ReadFile(path)
+	data, err := spec.ReadFile(path, spec.MaxFileSize)
 	switch {
 	case err == nil:
 		return Parse(path, data)

@@ -66,7 +66,7 @@ func TestParseRefuses(t *testing.T) {
 		{"unknown key of log", "log: {lvl: info}", "f:1: log.lvl: unknown key: known keys: level, format"},
 		{"key twice", "node: a\nnode: b", "f:2: node: is also on line 1: keep one of them"},
 		{"node with an underscore", "node: node_1", "f:1: node: \"node_1\" is not a node name: use at most 63 letters, digits, `-` and `.`, as in node1 or db-2.example"},
-		{"node is a number", "node: 1", "f:1: node: `1` is not text: put it in quotes: \"1\""},
+		{"node is a number", "node: 1", "f:1: node: `1` is not a string: put it in quotes: \"1\""},
 		{"node without a name", "node:", "f:1: node: has no value: give it one or remove the line"},
 		{"listen with a port", "listen: 10.0.0.1:7946", "f:1: listen: 10.0.0.1:7946 is not an address: write it as 192.168.1.2 or fe80::2, without a prefix length or port"},
 		{"listen with a prefix", "listen: 10.0.0.1/24", "f:1: listen: 10.0.0.1/24 is not an address: write it as 192.168.1.2 or fe80::2, without a prefix length or port"},
@@ -83,26 +83,26 @@ func TestParseRefuses(t *testing.T) {
 		{"port is text", "cluster_port: raft", "f:1: cluster_port: `raft` is not a whole number: write decimal digits"},
 		{"same port", "gossip_port: 7000\ncluster_port: 7000", "f:2: cluster_port: 7000 is the port of gossip and of the cluster: give them different ports"},
 		{"port of the other's default", "gossip_port: 7947", "f:1: gossip_port: 7947 is the port of gossip and of the cluster: give them different ports"},
-		{"relative directory", "data_dir: lib/vipd", "f:1: data_dir: \"lib/vipd\" is not a plain absolute path: write it from the root, as /var/lib/vipd"},
-		{"empty directory", "data_dir: ''", "f:1: data_dir: \"\" is not a plain absolute path: write it from the root, as /var/lib/vipd"},
-		{"root directory", "data_dir: /", "f:1: data_dir: \"/\" is not a plain absolute path: write it from the root, as /var/lib/vipd"},
-		{"directory with a slash", "data_dir: /srv/../vipd/", "f:1: data_dir: \"/srv/../vipd/\" is not a plain absolute path: write it from the root, as /var/lib/vipd"},
-		{"relative socket", "socket: vipd.sock", "f:1: socket: \"vipd.sock\" is not a plain absolute path: write it from the root, as /run/vipd/vipd.sock"},
+		{"relative directory", "data_dir: lib/vipd", "f:1: data_dir: \"lib/vipd\" is not a plain absolute path: write it like /var/lib/vipd"},
+		{"empty directory", "data_dir: ''", "f:1: data_dir: \"\" is not a plain absolute path: write it like /var/lib/vipd"},
+		{"root directory", "data_dir: /", "f:1: data_dir: \"/\" is not a plain absolute path: write it like /var/lib/vipd"},
+		{"directory with a slash", "data_dir: /srv/../vipd/", "f:1: data_dir: \"/srv/../vipd/\" is not a plain absolute path: write it like /var/lib/vipd"},
+		{"relative socket", "socket: vipd.sock", "f:1: socket: \"vipd.sock\" is not a plain absolute path: write it like /run/vipd/vipd.sock"},
 		{"socket too long", "socket: /" + strings.Repeat("s", 107), "f:1: socket: the path has 108 bytes: the kernel allows 107; choose a shorter one"},
 		{"socket_mode in words", "socket_mode: rw-rw----", "f:1: socket_mode: \"rw-rw----\" is not a mode that lets the owner read and write: write it in octal and in quotes, as \"0660\""},
-		{"socket_mode without quotes", "socket_mode: 0660", "f:1: socket_mode: `0660` is not text: put it in quotes: \"0660\""},
+		{"socket_mode without quotes", "socket_mode: 0660", "f:1: socket_mode: `0660` is not a string: put it in quotes: \"0660\""},
 		{"socket_mode that shuts the owner out", "socket_mode: \"0060\"", "f:1: socket_mode: \"0060\" is not a mode that lets the owner read and write: write it in octal and in quotes, as \"0660\""},
 		{"socket_mode with other bits", "socket_mode: \"4660\"", "f:1: socket_mode: \"4660\" is not a mode that lets the owner read and write: write it in octal and in quotes, as \"0660\""},
-		{"relative script_dirs", "script_dirs: [/a, scripts]", "f:1: script_dirs[1]: \"scripts\" is not a plain absolute path: write it from the root, as /etc/vipd/scripts"},
-		{"script_dirs of everything", "script_dirs: [/]", "f:1: script_dirs[0]: \"/\" is not a plain absolute path: write it from the root, as /etc/vipd/scripts"},
+		{"relative script_dirs", "script_dirs: [/a, scripts]", "f:1: script_dirs[1]: \"scripts\" is not a plain absolute path: write it like /etc/vipd/scripts"},
+		{"script_dirs of everything", "script_dirs: [/]", "f:1: script_dirs[0]: \"/\" is not a plain absolute path: write it like /etc/vipd/scripts"},
 		{"label without a value", "labels: {rack: ''}", "f:1: labels.rack: \"\" is not a label: use at most 63 letters, digits, `_`, `.` and `-`, with a letter or digit first"},
 		{"label with a space", "labels: {my rack: a}", "f:1: labels.my rack: \"my rack\" is not a label: use at most 63 letters, digits, `_`, `.` and `-`, with a letter or digit first"},
-		{"fence", "fence: iptables", "f:1: fence: iptables is not a choice: write one of nftables, none"},
-		{"fence is off", "fence: false", "f:1: fence: false is not a choice: write one of nftables, none"},
-		{"log level", "log:\n  level: INFO", "f:2: log.level: INFO is not a choice: write one of debug, info, warn, error"},
-		{"log format", "log: {format: logfmt}", "f:1: log.format: logfmt is not a choice: write one of text, json"},
+		{"fence", "fence: iptables", "f:1: fence: iptables is not a valid choice: write one of nftables, none"},
+		{"fence is off", "fence: false", "f:1: fence: false is not a valid choice: write one of nftables, none"},
+		{"log level", "log:\n  level: INFO", "f:2: log.level: INFO is not a valid choice: write one of debug, info, warn, error"},
+		{"log format", "log: {format: logfmt}", "f:1: log.format: logfmt is not a valid choice: write one of text, json"},
 		{"log is text", "log: debug", "f:1: log: `debug` is not a mapping: write it as `key: value`; known keys: level, format"},
-		{"two at once", "fence: x\ngossip_port: -1", "f:1: fence: x is not a choice: write one of nftables, none\nf:2: gossip_port: -1 is out of range: use 1 to 65535"},
+		{"two at once", "fence: x\ngossip_port: -1", "f:1: fence: x is not a valid choice: write one of nftables, none\nf:2: gossip_port: -1 is out of range: use 1 to 65535"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -131,7 +131,7 @@ func TestLoad(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = Load(path)
-	want = path + ":2: fence: of is not a choice: write one of nftables, none"
+	want = path + ":2: fence: of is not a valid choice: write one of nftables, none"
 	if err == nil || err.Error() != want {
 		t.Errorf("wrong file: %v, want %s", err, want)
 	}

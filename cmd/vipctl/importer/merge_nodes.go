@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"vipd/cluster/spec"
 	"vipd/cluster/state"
@@ -22,7 +23,7 @@ type merger struct {
 	checks []*check
 	report Report
 	rest   []File
-	// scriptUser is the one of the first node that names one.
+	// scriptUser is the script_user of the first node that sets one.
 	scriptUser string
 }
 
@@ -31,11 +32,11 @@ type group struct {
 	state.Group
 	members map[string]*instance // by node
 	first   *instance
-	node    string // of the first
+	node    string // the node of first
 }
 
-// add merges a node's configuration. What keepalived's peers see of a group must be the same on all nodes. Of the rest,
-// that of the first node counts, and the report says so.
+// add merges one node's configuration. Settings that VRRP peers can see must be identical on all nodes. Other
+// differences are resolved with a warning.
 func (m *merger) add(r *reader) {
 	found := m.match(r.instances)
 	for _, in := range r.instances {
@@ -62,8 +63,10 @@ func (m *merger) add(r *reader) {
 			m.warn(k.line, "%s: %s; if a group should depend on it, name it in a track_%s block first", redact(k.line.text), k.Text, k.kind)
 		}
 	}
-	m.nodes, m.report = append(m.nodes, r.node), append(m.report, r.report...)
-	m.warnings, m.scriptUser = append(m.warnings, r.warnings...), cmp.Or(m.scriptUser, r.globals.scriptUser)
+	m.nodes = append(m.nodes, r.node)
+	m.report = append(m.report, r.report...)
+	m.warnings = append(m.warnings, r.warnings...)
+	m.scriptUser = cmp.Or(m.scriptUser, r.globals.scriptUser)
 	if r.rest != "" {
 		m.rest = append(m.rest, File{Node: r.node, Text: r.rest})
 	}
@@ -80,7 +83,7 @@ func validName(word string) string {
 	return name[:min(len(name), 63)]
 }
 
-// freeName returns the name of an instance, with its router ID if a group has it already.
+// freeName returns the instance's name, with the router ID appended if another group already has that name.
 func (m *merger) freeName(in *instance) string {
 	name := validName(in.name)
 	if slices.ContainsFunc(m.groups, func(g *group) bool { return g.Name == name }) {
@@ -89,8 +92,9 @@ func (m *merger) freeName(in *instance) string {
 	return name
 }
 
-// match finds the groups of a node's instances: the same virtual routers, also if hosts call the interface otherwise. Names are a
-// host's own, and often VI_1 is another one on each. What has the same name and a part in common is found, too, to be refused.
+// match pairs a node's instances with existing groups that are the same virtual router. Interface and instance names
+// are local to a host, so they may differ. Instances that share a name and match only in part are paired too, so that
+// compare can reject them.
 func (m *merger) match(instances []*instance) map[*instance]*group {
 	found, taken := map[*instance]*group{}, map[*group]bool{}
 	for _, same := range []func(a, b *instance) bool{
@@ -108,14 +112,14 @@ func (m *merger) match(instances []*instance) map[*instance]*group {
 	return found
 }
 
-// compare merges the instance of a further node. What peers outside see must be the same: otherwise two virtual routers would be
-// made one.
+// compare merges another node's instance into g. It rejects the instance, and returns false, if external peers would
+// see a different virtual router.
 func (m *merger) compare(g *group, in *instance) (same bool) {
 	seen, rest := visible(in.group)
 	seenFirst, restFirst := visible(g.first.group)
 	where := fmt.Sprintf("%s:%d", g.first.File, g.first.Line)
 	if d := differences(seenFirst, seen); d != "" {
-		m.refuse(in.line, "vrrp_instance %s is not the one at %s: %s. Correct one of the files, and its host: as one virtual router, they have the same there", in.name, where, d)
+		m.refuse(in.line, "vrrp_instance %s is not the one at %s: %s. Both describe one virtual router, so correct one of the files and its host", in.name, where, d)
 	} else if (len(in.unicast) > 0) != (len(g.first.unicast) > 0) {
 		m.refuse(in.line, "vrrp_instance %s is not the one at %s: only one of them uses unicast", in.name, where)
 	} else {
@@ -129,7 +133,7 @@ func (m *merger) compare(g *group, in *instance) (same bool) {
 		rest = renamed(rest, other, one)
 	}
 	if d := differences(restFirst, rest); d != "" {
-		m.warn(in.line, "vrrp_instance %s differs from %s: %s. A group has the same on all nodes, as the specification says", in.name, where, d)
+		m.warn(in.line, "vrrp_instance %s differs from %s: %s. A group has the same settings on all nodes; check the ones in the specification", in.name, where, d)
 	}
 	for keyword, b := range in.notify {
 		switch a := g.first.notify[keyword]; {
@@ -143,7 +147,7 @@ func (m *merger) compare(g *group, in *instance) (same bool) {
 	return same
 }
 
-// renamed returns a group with another name for an interface.
+// renamed returns a copy of g with one interface renamed.
 func renamed(g state.Group, from, to string) state.Group {
 	g.Interface = to
 	g.Addresses = slices.Clone(g.Addresses)
@@ -155,16 +159,19 @@ func renamed(g state.Group, from, to string) state.Group {
 	return g
 }
 
-// visible separates what peers see of a group from the rest.
+// visible splits a group into the settings that VRRP peers can see and the rest.
 func visible(g state.Group) (seen, rest state.Group) {
-	seen.VRRP, rest = new(*g.VRRP), g
+	rest = g
+	seen.VRRP = new(*g.VRRP)
 	seen.VRRP.VirtualMAC = false
+	seen.VRRP.VirtualMACName = ""
 	rest.Addresses = slices.SortedFunc(slices.Values(g.Addresses), func(a, b state.Address) int { return a.Prefix.Addr().Compare(b.Prefix.Addr()) })
 	for _, a := range rest.Addresses {
 		ip := a.Prefix.Addr() // adverts have no prefix length
 		seen.Addresses = append(seen.Addresses, state.Address{Prefix: netip.PrefixFrom(ip, ip.BitLen())})
 	}
-	rest.Name, rest.VRRP = "", &state.VRRP{VirtualMAC: g.VRRP.VirtualMAC}
+	rest.Name = ""
+	rest.VRRP = &state.VRRP{VirtualMAC: g.VRRP.VirtualMAC, VirtualMACName: g.VRRP.VirtualMACName}
 	return seen, rest
 }
 
@@ -176,8 +183,8 @@ func differences(a, b state.Group) string {
 	return strings.Join(d.Groups[0].Changes, ", ")
 }
 
-// unicast sets the peers: all that keepalived spoke to, the nodes included, as long as keepalived runs on them. A node leaves
-// itself out.
+// unicast sets the group's peers to every host that any node's keepalived talked to. That includes the nodes
+// themselves, which run keepalived during the migration.
 func (m *merger) unicast(g *group) {
 	var peers []netip.Addr
 	for _, in := range g.members {
@@ -200,8 +207,8 @@ func (m *merger) unicast(g *group) {
 		"if one should, add its address to unicast_peer of every keepalived, and then to `unicast_peers`", g.VRRP.UnicastPeers)
 }
 
-// priorities sets the nodes' priorities. A node without a file comes last. A node whose file lacks the instance never holds
-// the group.
+// priorities sets the nodes' priorities. A node without a file gets the lowest one. A node whose file lacks the
+// instance never holds the group.
 func (m *merger) priorities(g *group) {
 	g.Priority, g.Priorities = vrrp.PriorityOwner-1, map[string]int{}
 	ranks := g.ranks()
@@ -223,8 +230,8 @@ func (m *merger) priorities(g *group) {
 	}
 }
 
-// ranks returns the priorities in the cluster. Two routers with an owner's priority would both be master at once, so keepalived alone
-// keeps it while it runs. Those below it make room.
+// ranks maps keepalived's priorities to the cluster's. Two routers with the owner's priority, 255, would both be
+// master, so only keepalived keeps it. Lower priorities are shifted down as needed to preserve the order.
 func (g *group) ranks() map[int]int {
 	var all []int
 	for _, in := range g.members {
@@ -239,7 +246,7 @@ func (g *group) ranks() map[int]int {
 	return ranks
 }
 
-// complete adds what depends on all nodes and groups.
+// complete fills in the settings that depend on all nodes and groups.
 func (m *merger) complete() {
 	all := make([]state.Group, len(m.groups))
 	for i, g := range m.groups {
@@ -252,6 +259,8 @@ func (m *merger) complete() {
 	for _, g := range m.groups {
 		m.priorities(g)
 		m.unicast(g)
+		m.warnOfPartialChecks(g)
+		g.skipMissingNotifyScripts()
 		g.Notify = g.first.notify.state()
 		for _, c := range m.checks {
 			if c.differs != nil && slices.ContainsFunc(g.Checks, func(u state.CheckUse) bool { return u.Name == c.state.Name }) {
@@ -261,7 +270,7 @@ func (m *merger) complete() {
 	}
 }
 
-// result is the specification, and the groups that have to wait.
+// result returns the groups that can be applied, and the drafts.
 func (m *merger) result() (s spec.Spec, drafts []Draft) {
 	for _, g := range m.groups {
 		if first := m.prerequisites(g); len(first) > 0 {
@@ -276,7 +285,7 @@ func (m *merger) result() (s spec.Spec, drafts []Draft) {
 	return s.Normal(), drafts
 }
 
-// prerequisites are those of a group and of all groups that it moves together with.
+// prerequisites returns those of g and of every group in its `together` set.
 func (m *merger) prerequisites(g *group) (list spec.Errors) {
 	for _, other := range m.groups {
 		if other == g || g.Together != "" && other.Together == g.Together {
@@ -284,4 +293,35 @@ func (m *merger) prerequisites(g *group) (list spec.Errors) {
 		}
 	}
 	return list
+}
+
+// skipMissingNotifyScripts gives a no-op to each node whose file lacks a notify script that another node has. Such a
+// node would otherwise run the other node's script.
+func (g *group) skipMissingNotifyScripts() {
+	for _, script := range g.first.notify {
+		for node := range g.members {
+			if script.commands[node] == nil {
+				script.commands[node] = []string{"true"}
+			}
+		}
+	}
+}
+
+// warnOfShorterTimeout warns if the default lease tolerates less downtime than keepalived did. A VRRP backup waits for
+// more than three advertisement intervals (RFC 9568 section 6.1).
+func (m *merger) warnOfShorterTimeout() {
+	var tolerated time.Duration
+	for _, g := range m.groups {
+		tolerated = max(tolerated, 3*g.VRRP.AdvertInt)
+	}
+	if tolerated <= state.LAN.Lease {
+		return
+	}
+	remedy := fmt.Sprintf("vipctl profile --lease %v", spec.Duration(min(tolerated, state.MaxLease)))
+	if tolerated == state.WAN.Lease {
+		remedy = "vipctl profile wan"
+	}
+	m.warn(line{}, "keepalived fails over after more than %v without adverts, but vipd after %v by default, so a short "+
+		"interruption can now move the addresses and run notify scripts; to keep the longer timeout, run `%s`",
+		spec.Duration(tolerated), spec.Duration(state.LAN.Lease), remedy)
 }

@@ -15,27 +15,28 @@ import (
 )
 
 func (c *checker) check(path string, check *state.Check) {
-	c.once(path+".name", "check "+check.Name, "give one of them another name")
+	c.once(path+".name", "check "+check.Name, "rename one of them")
 	c.known[check.Name] = check
 	c.kind(path, check)
 }
 
-// kinds are the fields of a check that say what it tests. One should be set.
+// kinds names the fields of state.Check that select the kind of check.
 var kinds = []string{"Script", "TCP", "HTTP", "Process", "File", "Interface", "Ping", "ARP", "Bond"}
 
 func kindsOf(check *state.Check) []string {
-	return slices.DeleteFunc(slices.Clone(kinds), func(name string) bool { return reflect.ValueOf(check).Elem().FieldByName(name).IsZero() })
+	fields := reflect.ValueOf(check).Elem()
+	return slices.DeleteFunc(slices.Clone(kinds), func(name string) bool { return fields.FieldByName(name).IsZero() })
 }
 
-// kind checks that the check has exactly one kind, and applies the rules of that kind.
+// kind verifies that the check has exactly one kind, and validates the settings of that kind.
 func (c *checker) kind(path string, check *state.Check) {
 	there := strings.Fields(strings.ToLower(strings.Join(kindsOf(check), " ")))
 	if len(there) == 0 {
-		c.doc.Add(path, "the check does not say what to look at", fmt.Sprintf("add one of `%s`", strings.ToLower(strings.Join(kinds, "`, `"))))
+		c.doc.Add(path, "the check has no kind", fmt.Sprintf("add one of `%s`", strings.ToLower(strings.Join(kinds, "`, `"))))
 		return
 	}
 	if len(there) > 1 {
-		c.doc.Add(path+"."+there[1], fmt.Sprintf("the check has both `%s` and `%s`", there[0], there[1]), "make two checks of it")
+		c.doc.Add(path+"."+there[1], fmt.Sprintf("the check has both `%s` and `%s`", there[0], there[1]), "split it into two checks")
 	}
 	switch key := path + "." + there[0]; there[0] {
 	case "script":
@@ -64,15 +65,15 @@ func (c *checker) kind(path string, check *state.Check) {
 
 func (c *checker) script(key string, s *state.ScriptCheck) {
 	if path, rest, more := strings.Cut(s.Path, " "); more && c.doc.Has(key) && !c.doc.Has(key+".path") {
-		c.doc.Add(key, "a script is a path alone, and no shell reads it",
+		c.doc.Add(key, "scripts are not run by a shell, so arguments need their own key",
 			fmt.Sprintf("write `{path: %s, args: [%s]}`", Short(path), Short(strings.Join(strings.Fields(rest), ", "))))
 	}
 	c.doc.AddError(key, CheckPath(s.Path, "/etc/vipd/scripts/check-haproxy"))
 	if len(s.Args) > maxArgs {
-		c.doc.Add(key+".args", fmt.Sprintf("there are %d", len(s.Args)), fmt.Sprintf("use at most %d", maxArgs))
+		c.doc.Add(key+".args", fmt.Sprintf("there are %d arguments", len(s.Args)), fmt.Sprintf("use at most %d", maxArgs))
 	}
 	if slices.Contains(s.Args, NotShown) {
-		c.doc.Add(key+".args", "they were not shown to the user who printed this", "write them, or print it with `vipctl get` as a user who may command")
+		c.doc.Add(key+".args", "they were redacted", "fill them in, or run `vipctl get` as a user with write access")
 	}
 	if strings.ContainsRune(strings.Join(s.Args, ""), 0) {
 		c.doc.Add(key+".args", "an argument contains a zero byte", "remove it")
@@ -90,24 +91,24 @@ func (c *checker) http(key string, h *state.HTTPCheck) {
 	u, err := url.Parse(h.URL)
 	switch {
 	case err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https":
-		c.doc.Add(key, fmt.Sprintf("%q is not a URL of HTTP", Short(h.URL)), "write it as http://127.0.0.1:8080/health")
+		c.doc.Add(key, fmt.Sprintf("%q is not an HTTP URL", Short(h.URL)), "write it as http://127.0.0.1:8080/health")
 	case u.User != nil:
-		c.doc.Add(key, "the URL has a password, which every node and log would see", "let the service answer the check without one")
+		c.doc.Add(key, "the URL has a password, which every node and log would see", "use an endpoint that needs no password")
 	case strings.HasSuffix(h.URL, "?"+NotShown):
-		c.doc.Add(key, "its query was not shown to the user who printed this", "write it, or print it with `vipctl get` as a user who may command")
+		c.doc.Add(key, "the query was redacted", "fill it in, or run `vipctl get` as a user with write access")
 	}
 	if h.Certificate == "" {
 		return
 	}
 	c.doc.AddError(key+".certificate", CheckPath(h.Certificate, "/etc/vipd/check.pem"))
 	if u != nil && u.Scheme != "https" {
-		c.doc.Add(key+".certificate", "only HTTPS has certificates", "write https:// in `url`, or remove `certificate`")
+		c.doc.Add(key+".certificate", "a client certificate requires HTTPS", "write https:// in `url`, or remove `certificate`")
 	}
 }
 
 func (c *checker) process(key string, p *state.ProcessCheck) {
 	if !p.FullCommand && strings.ContainsAny(p.Name, "/ ") {
-		c.doc.Add(key, fmt.Sprintf("%q is more than a process's name", Short(p.Name)), "write the name alone, or the whole command line with `full_command: true`")
+		c.doc.Add(key, fmt.Sprintf("%q is not a plain process name", Short(p.Name)), "write the name alone, or the whole command line with `full_command: true`")
 	}
 	if p.QuorumMax < 0 || p.QuorumMax != 0 && p.QuorumMax < p.Quorum {
 		c.doc.Add(key+".quorum_max", fmt.Sprintf("%d is less than the quorum", p.QuorumMax), "use no less than `quorum`, or leave it out for no limit")
@@ -117,16 +118,16 @@ func (c *checker) process(key string, p *state.ProcessCheck) {
 	}
 }
 
-// host applies the rules of an address that a check sends requests to.
+// host validates the target of a ping or arp check.
 func (c *checker) host(key, address, link string) {
 	ip, err := netip.ParseAddr(address)
 	switch {
 	case err != nil || ip.Zone() != "" || ip.Is4In6():
-		c.doc.Add(key, fmt.Sprintf("%q is not an address", Short(address)), "write it as 192.0.2.1 or \"2001:db8::1\"; a name would have to be looked up, and so check DNS as well")
+		c.doc.Add(key, fmt.Sprintf("%q is not an address", Short(address)), "write it as 192.0.2.1 or \"2001:db8::1\"; host names are not supported, because the check would depend on DNS")
 	case ip.IsUnspecified() || ip.IsMulticast() || ip == netip.AddrFrom4([4]byte{255, 255, 255, 255}):
-		c.doc.Add(key, address+" is not the address of one host", "write the gateway's, or another host's")
+		c.doc.Add(key, address+" is not a host address", "use the address of the gateway or of another host")
 	case ip.Is6() && ip.IsLinkLocalUnicast() && link == "":
-		c.doc.Add(key, address+" is on every link", "add `interface: eth0`")
+		c.doc.Add(key, address+" is link-local and needs an interface", "add `interface: eth0`")
 	}
 }
 
@@ -135,13 +136,13 @@ func (c *checker) groupChecks(path string, g *state.Group) {
 		key := fmt.Sprintf("%s.checks[%d]", path, i)
 		switch {
 		case c.known[u.Name] == nil:
-			remedy := "define it under `checks:` at the top"
+			remedy := "define it in the top-level `checks:` list"
 			if known := Nearest(u.Name, slices.Sorted(maps.Keys(c.known))); known != "" {
 				remedy += fmt.Sprintf("; did you mean `%s`?", known)
 			}
 			c.doc.Add(key, fmt.Sprintf("there is no check %s", Quoted(u.Name)), remedy)
 		case slices.ContainsFunc(g.Checks[:i], func(o state.CheckUse) bool { return o.Name == u.Name }):
-			c.doc.Add(key, fmt.Sprintf("%s is there twice", u.Name), "remove one of them")
+			c.doc.Add(key, fmt.Sprintf("%s is listed twice", u.Name), "remove one of them")
 		}
 	}
 }

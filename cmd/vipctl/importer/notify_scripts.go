@@ -8,7 +8,7 @@ import (
 	"vipd/cluster/state"
 )
 
-// notifyScripts are the scripts that an instance or a sync group runs, by their keyword.
+// notifyScripts maps each notify keyword of an instance or sync group to its script.
 type notifyScripts map[string]*notifyScript
 
 type notifyScript struct {
@@ -16,7 +16,7 @@ type notifyScript struct {
 	program
 }
 
-// addNotify adds the notify scripts, which instances and sync groups have alike.
+// addNotify adds the notify keywords, which instances and sync groups share.
 func addNotify(t table) {
 	for name, key := range map[string]string{"notify_master": "master", "notify_backup": "backup", "notify_fault": "fault", "notify_stop": "stop", "notify": "any"} {
 		t[name] = keyword{verdict: Translated, text: "becomes `notify: {" + key + ": ...}` of the group", read: (*reader).notifyScript}
@@ -43,13 +43,13 @@ func (r *reader) notifyScript(d *directive) {
 	r.tracker.notify[d.words[0]] = &notifyScript{d, p}
 }
 
-// isUser reports whether there is a user. keepalived's own exists where it runs.
+// isUser reports whether a user exists. keepalived_script is assumed to exist on keepalived's hosts.
 func isUser(name string) bool {
 	_, err := user.Lookup(name)
 	return err == nil || name == "keepalived_script"
 }
 
-// state is a group's notify; nil if there are no scripts.
+// state returns the group's notify section, or nil if there are no scripts.
 func (n notifyScripts) state() *state.Notify {
 	if len(n) == 0 {
 		return nil

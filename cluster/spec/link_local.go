@@ -9,10 +9,9 @@ import (
 	"vipd/cluster/state"
 )
 
-// A router usually is fe80::1 on each of its networks. An address is promised to one node, whatever its link, so groups that share one
-// are on the same node: they are in one `together` set.
-
-// JoinLinks puts groups that share a link-local address into one set, unless they name others.
+// JoinLinks puts groups that share a link-local address into one `together` set, unless they already name different
+// sets. A router typically uses fe80::1 on all its links, and voters promise an address to one node regardless of the
+// link.
 func JoinLinks(groups []state.Group) {
 	first := map[netip.Addr]*state.Group{}
 	for i := range groups {
@@ -24,17 +23,18 @@ func JoinLinks(groups []state.Group) {
 				continue
 			}
 			set := cmp.Or(other.Together, g.Together, other.Name)
-			other.Together, g.Together = cmp.Or(other.Together, set), cmp.Or(g.Together, set)
+			other.Together = cmp.Or(other.Together, set)
+			g.Together = cmp.Or(g.Together, set)
 		}
 	}
 }
 
-// linkLocal refuses a link-local address that is in another group, too, unless both are on the same node.
+// linkLocal rejects a link-local address that another group uses, unless the two groups are in one `together` set.
 func (c *checker) linkLocal(path string, g *state.Group) {
 	for _, ip := range linkLocal(g) {
 		set, again := c.links[ip]
 		if again && (set != g.Together || set == "") {
-			c.doc.Add(path+".together", fmt.Sprintf("%s is in another group, too, and an address is on one node", ip), "write the same `together` in both groups")
+			c.doc.Add(path+".together", fmt.Sprintf("%s is also in another group, and only one node can hold an address", ip), "write the same `together` in both groups")
 		}
 		c.links[ip] = g.Together
 	}

@@ -133,7 +133,7 @@ groups:
 	}
 }
 
-// checkWith is a specification of one check, its group and one more line of the check.
+// checkWith returns a specification with one check, which has the given lines, and a group that uses it.
 func checkWith(lines string) string {
 	return "checks:\n- name: c\n  " + strings.ReplaceAll(lines, "\n", "\n  ") + "\n" + groupWith(goodAddress+"checks: [c]")
 }
@@ -141,45 +141,45 @@ func checkWith(lines string) string {
 func TestParseRefusesChecks(t *testing.T) {
 	const kinds = "add one of `script`, `tcp`, `http`, `process`, `file`, `interface`, `ping`, `arp`, `bond`"
 	for _, tt := range []struct{ name, in, want string }{
-		{"no kind", checkWith("rise: 2"), "f:2: checks[0]: the check does not say what to look at: " + kinds},
-		{"two kinds", checkWith("process: a\ntcp: h:1"), "f:3: checks[0].process: the check has both `tcp` and `process`: make two checks of it"},
+		{"no kind", checkWith("rise: 2"), "f:2: checks[0]: the check has no kind: " + kinds},
+		{"two kinds", checkWith("process: a\ntcp: h:1"), "f:3: checks[0].process: the check has both `tcp` and `process`: split it into two checks"},
 		{"no name", "checks: [{process: a}]\ngroups: []", "f:1: checks[0].name: is missing: add `name: haproxy`"},
-		{"name twice", "checks: [{name: a, process: a}, {name: a, process: b}]\ngroups: []", "f:1: checks[1].name: check a is also on line 1: give one of them another name"},
-		{"unknown check", groupWith(goodAddress + "checks: [x]"), "f:5: groups[0].checks[0]: there is no check x: define it under `checks:` at the top"},
-		{"check of another case", "checks: [{name: Nginx, process: a}]\n" + groupWith(goodAddress+"checks: [nginx]"), "f:6: groups[0].checks[0]: there is no check nginx: define it under `checks:` at the top; did you mean `Nginx`?"},
-		{"check twice in a group", "checks: [{name: a, process: a}]\n" + groupWith(goodAddress+"checks: [a, {name: a, weight: 2}]"), "f:6: groups[0].checks[1]: a is there twice: remove one of them"},
+		{"name twice", "checks: [{name: a, process: a}, {name: a, process: b}]\ngroups: []", "f:1: checks[1].name: check a is also on line 1: rename one of them"},
+		{"unknown check", groupWith(goodAddress + "checks: [x]"), "f:5: groups[0].checks[0]: there is no check x: define it in the top-level `checks:` list"},
+		{"check of another case", "checks: [{name: Nginx, process: a}]\n" + groupWith(goodAddress+"checks: [nginx]"), "f:6: groups[0].checks[0]: there is no check nginx: define it in the top-level `checks:` list; did you mean `Nginx`?"},
+		{"check twice in a group", "checks: [{name: a, process: a}]\n" + groupWith(goodAddress+"checks: [a, {name: a, weight: 2}]"), "f:6: groups[0].checks[1]: a is listed twice: remove one of them"},
 		{"weight of the check", checkWith("process: a\nweight: -255"), "f:4: checks[0].weight: -255 is out of range: use -254 to 254; with 0 a node on which the check fails cannot hold the group"},
 		{"weight in the group", "checks: [{name: a, process: a}]\n" + groupWith(goodAddress+"checks: [{name: a, weight: 255}]"), "f:6: groups[0].checks[0].weight: 255 is out of range: use -254 to 254; with 0 a node on which the check fails cannot hold the group"},
 		{"interval", checkWith("process: a\ninterval: 50ms"), "f:4: checks[0].interval: 50ms is out of range: use 100ms to 1h"},
 		{"interval without a unit", checkWith("process: a\ninterval: 2"), "f:4: checks[0].interval: 2 has no unit: write 2s or 2ms"},
 		{"timeout", checkWith("process: a\ntimeout: 1ms"), "f:4: checks[0].timeout: 1ms is out of range: use 10ms to 1h"},
-		{"rise", checkWith("process: a\nrise: 0"), "f:4: checks[0].rise: 0 is out of range: use 1 to 1000, the results in a row that it takes"},
-		{"fall", checkWith("process: a\nfall: 1001"), "f:4: checks[0].fall: 1001 is out of range: use 1 to 1000, the results in a row that it takes"},
-		{"relative script", checkWith("script: check.sh"), "f:3: checks[0].script: \"check.sh\" is not a plain absolute path: write it from the root, as /etc/vipd/scripts/check-haproxy"},
-		{"script with arguments", checkWith("script: /bin/test -e /run/x"), "f:3: checks[0].script: a script is a path alone, and no shell reads it: write `{path: /bin/test, args: [-e, /run/x]}`"},
-		{"roundabout script", checkWith("script: /etc/vipd/../x"), "f:3: checks[0].script: \"/etc/vipd/../x\" is not a plain absolute path: write it from the root, as /etc/vipd/scripts/check-haproxy"},
+		{"rise", checkWith("process: a\nrise: 0"), "f:4: checks[0].rise: 0 is out of range: use 1 to 1000 consecutive results"},
+		{"fall", checkWith("process: a\nfall: 1001"), "f:4: checks[0].fall: 1001 is out of range: use 1 to 1000 consecutive results"},
+		{"relative script", checkWith("script: check.sh"), "f:3: checks[0].script: \"check.sh\" is not a plain absolute path: write it like /etc/vipd/scripts/check-haproxy"},
+		{"script with arguments", checkWith("script: /bin/test -e /run/x"), "f:3: checks[0].script: scripts are not run by a shell, so arguments need their own key: write `{path: /bin/test, args: [-e, /run/x]}`"},
+		{"roundabout script", checkWith("script: /etc/vipd/../x"), "f:3: checks[0].script: \"/etc/vipd/../x\" is not a plain absolute path: write it like /etc/vipd/scripts/check-haproxy"},
 		{"port too high", checkWith("tcp: 127.0.0.1:65536"), "f:3: checks[0].tcp: \"127.0.0.1:65536\" is not a host and a port: write it as 127.0.0.1:443 or \"[::1]:443\""},
 		{"port by name", checkWith("tcp: 127.0.0.1:https"), "f:3: checks[0].tcp: \"127.0.0.1:https\" is not a host and a port: write it as 127.0.0.1:443 or \"[::1]:443\""},
 		{"no port", checkWith("tcp: 127.0.0.1"), "f:3: checks[0].tcp: \"127.0.0.1\" is not a host and a port: write it as 127.0.0.1:443 or \"[::1]:443\""},
-		{"no URL", checkWith("http: 127.0.0.1/health"), "f:3: checks[0].http: \"127.0.0.1/health\" is not a URL of HTTP: write it as http://127.0.0.1:8080/health"},
-		{"URL with a password", checkWith("http: http://a:b@h/"), "f:3: checks[0].http: the URL has a password, which every node and log would see: let the service answer the check without one"},
+		{"no URL", checkWith("http: 127.0.0.1/health"), "f:3: checks[0].http: \"127.0.0.1/health\" is not an HTTP URL: write it as http://127.0.0.1:8080/health"},
+		{"URL with a password", checkWith("http: http://a:b@h/"), "f:3: checks[0].http: the URL has a password, which every node and log would see: use an endpoint that needs no password"},
 		{"status", checkWith("http: {url: http://h/, status: 99}"), "f:3: checks[0].http.status: 99 is out of range: use 100 to 599"},
-		{"process by path", checkWith("process: /usr/sbin/nginx"), "f:3: checks[0].process: \"/usr/sbin/nginx\" is more than a process's name: write the name alone, or the whole command line with `full_command: true`"},
+		{"process by path", checkWith("process: /usr/sbin/nginx"), "f:3: checks[0].process: \"/usr/sbin/nginx\" is not a plain process name: write the name alone, or the whole command line with `full_command: true`"},
 		{"no quorum", checkWith("process: {name: a, quorum: 0}"), "f:3: checks[0].process.quorum: with 0 the check never fails: use 1 or more"},
 		{"quorum_max", checkWith("process: {name: a, quorum: 3, quorum_max: 2}"), "f:3: checks[0].process.quorum_max: 2 is less than the quorum: use no less than `quorum`, or leave it out for no limit"},
-		{"relative file", checkWith("file: x"), "f:3: checks[0].file: \"x\" is not a plain absolute path: write it from the root, as /run/vipd/maintenance"},
-		{"ping of a name", checkWith("ping: gateway"), "f:3: checks[0].ping: \"gateway\" is not an address: write it as 192.0.2.1 or \"2001:db8::1\"; a name would have to be looked up, and so check DNS as well"},
-		{"ping of a prefix", checkWith("ping: 10.0.0.1/24"), "f:3: checks[0].ping: \"10.0.0.1/24\" is not an address: write it as 192.0.2.1 or \"2001:db8::1\"; a name would have to be looked up, and so check DNS as well"},
-		{"ping with a zone", checkWith("ping: fe80::1%eth1"), "f:3: checks[0].ping: \"fe80::1%eth1\" is not an address: write it as 192.0.2.1 or \"2001:db8::1\"; a name would have to be looked up, and so check DNS as well"},
-		{"ping of a link-local address", checkWith("ping: fe80::1"), "f:3: checks[0].ping: fe80::1 is on every link: add `interface: eth0`"},
-		{"ping of many", checkWith("ping: 224.0.0.1"), "f:3: checks[0].ping: 224.0.0.1 is not the address of one host: write the gateway's, or another host's"},
-		{"ping mapped", checkWith("ping: ::ffff:10.0.0.1"), "f:3: checks[0].ping: \"::ffff:10.0.0.1\" is not an address: write it as 192.0.2.1 or \"2001:db8::1\"; a name would have to be looked up, and so check DNS as well"},
-		{"ping never", checkWith("ping: {address: 10.0.0.1, count: 0}"), "f:3: checks[0].ping.count: 0 is out of range: use 1 to 20, the requests of a run at most"},
+		{"relative file", checkWith("file: x"), "f:3: checks[0].file: \"x\" is not a plain absolute path: write it like /run/vipd/maintenance"},
+		{"ping of a name", checkWith("ping: gateway"), "f:3: checks[0].ping: \"gateway\" is not an address: write it as 192.0.2.1 or \"2001:db8::1\"; host names are not supported, because the check would depend on DNS"},
+		{"ping of a prefix", checkWith("ping: 10.0.0.1/24"), "f:3: checks[0].ping: \"10.0.0.1/24\" is not an address: write it as 192.0.2.1 or \"2001:db8::1\"; host names are not supported, because the check would depend on DNS"},
+		{"ping with a zone", checkWith("ping: fe80::1%eth1"), "f:3: checks[0].ping: \"fe80::1%eth1\" is not an address: write it as 192.0.2.1 or \"2001:db8::1\"; host names are not supported, because the check would depend on DNS"},
+		{"ping of a link-local address", checkWith("ping: fe80::1"), "f:3: checks[0].ping: fe80::1 is link-local and needs an interface: add `interface: eth0`"},
+		{"ping of many", checkWith("ping: 224.0.0.1"), "f:3: checks[0].ping: 224.0.0.1 is not a host address: use the address of the gateway or of another host"},
+		{"ping mapped", checkWith("ping: ::ffff:10.0.0.1"), "f:3: checks[0].ping: \"::ffff:10.0.0.1\" is not an address: write it as 192.0.2.1 or \"2001:db8::1\"; host names are not supported, because the check would depend on DNS"},
+		{"ping never", checkWith("ping: {address: 10.0.0.1, count: 0}"), "f:3: checks[0].ping.count: 0 is out of range: use 1 to 20 requests per run"},
 		{"more answers than pings", checkWith("ping: {address: 10.0.0.1, answers: 4}"), "f:3: checks[0].ping.answers: 4 is out of range: use 1 to `count`, which is 3"},
 		{"ping by no interface", checkWith("ping: {address: 10.0.0.1, interface: a/b}"), "f:3: checks[0].ping.interface: \"a/b\" is not an interface name: use 1 to 15 characters without space, `/` and `:`, as in eth0 or bond0.100"},
 		{"arp anywhere", checkWith("arp: 10.0.0.1"), "f:3: checks[0].arp.interface: is missing: write `{address: 192.0.2.1, interface: eth0}`"},
 		{"arp without an interface", checkWith("arp: {address: 10.0.0.1}"), "f:3: checks[0].arp.interface: is missing: write `{address: 192.0.2.1, interface: eth0}`"},
-		{"arp for nobody", checkWith("arp: {interface: eth0}"), "f:3: checks[0].arp.address: \"\" is not an address: write it as 192.0.2.1 or \"2001:db8::1\"; a name would have to be looked up, and so check DNS as well"},
+		{"arp for nobody", checkWith("arp: {interface: eth0}"), "f:3: checks[0].arp.address: \"\" is not an address: write it as 192.0.2.1 or \"2001:db8::1\"; host names are not supported, because the check would depend on DNS"},
 		{"bond by path", checkWith("bond: /sys/class/net/bond0"), "f:3: checks[0].bond: \"/sys/class/net/bond0\" is not an interface name: use 1 to 15 characters without space, `/` and `:`, as in eth0 or bond0.100"},
 		{"bond of no links", checkWith("bond: {name: bond0, links: 0}"), "f:3: checks[0].bond.links: 0 is out of range: use 1 to 255, or leave it out for all links of the bond"},
 		{"bond of many links", checkWith("bond: {name: bond0, links: 256}"), "f:3: checks[0].bond.links: 256 is out of range: use 1 to 255, or leave it out for all links of the bond"},
@@ -224,7 +224,7 @@ func TestCompareChecks(t *testing.T) {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	if d := Compare(mustParse(t, old), mustParse(t, strings.Replace(old, "nginx", "httpd", 1))); !d.Changed {
-		t.Error("a check alone that changes is no change")
+		t.Error("a change to a check alone was not detected")
 	}
 }
 

@@ -11,12 +11,12 @@ import (
 	"vipd/cluster/state"
 )
 
-// groupWith puts one line, or several, into a group that is right without it.
+// groupWith returns a specification with one group that includes the given lines.
 func groupWith(lines string) string {
 	return "groups:\n- name: web\n  interface: eth0\n  " + strings.ReplaceAll(lines, "\n", "\n  ") + "\n"
 }
 
-// vrrpWith puts lines, if any, into the vrrp section of a group that is right without it.
+// vrrpWith returns a specification with one group whose vrrp section consists of the given lines.
 func vrrpWith(lines string) string {
 	if lines == "" {
 		return groupWith(goodAddress + "vrrp: {}")
@@ -40,9 +40,9 @@ func TestParseRefuses(t *testing.T) {
 
 		{"revision below 0", "revision: -1\ngroups: []\n", "f:1: revision: -1 is out of range"},
 		{"no name", "groups:\n- interface: eth0\n  addresses: [10.0.0.1/24]\n", "f:2: groups[0].name: is missing: add `name: web`"},
-		{"name is a number", "groups:\n- name: 7\n  interface: eth0\n  addresses: [10.0.0.1/24]\n", "f:2: groups[0].name: `7` is not text: put it in quotes: \"7\""},
+		{"name is a number", "groups:\n- name: 7\n  interface: eth0\n  addresses: [10.0.0.1/24]\n", "f:2: groups[0].name: `7` is not a string: put it in quotes: \"7\""},
 		{"name with a space", "groups:\n- name: a b\n  interface: eth0\n  addresses: [10.0.0.1/24]\n", "f:2: groups[0].name: \"a b\" is not a group name: use at most 63 letters, digits, `_`, `.` and `-`, with a letter or digit first"},
-		{"name twice", groupWith(goodAddress) + "- name: web\n  interface: eth0\n  addresses: [10.0.0.2/24]\n", "f:6: groups[1].name: group web is also on line 2: give one of them another name"},
+		{"name twice", groupWith(goodAddress) + "- name: web\n  interface: eth0\n  addresses: [10.0.0.2/24]\n", "f:6: groups[1].name: group web is also on line 2: rename one of them"},
 
 		{"route without a way", groupWith(goodAddress + "routes: [10.9.0.0/16]"), "f:5: groups[0].routes[0]: it leads nowhere: add `via ADDRESS` or `dev INTERFACE`"},
 		{"route with host bits", groupWith(goodAddress + "routes: [10.9.0.1/16 dev eth0]"), "f:5: groups[0].routes[0]: 10.9.0.1/16 has bits beyond its length; 10.9.0.0/16 is the network: write it as `ip route add` takes it: PREFIX|default [via ADDRESS] [dev INTERFACE] [src ADDRESS] [table N] [metric N] [onlink] [nexthop [via ADDRESS] [dev INTERFACE] [weight N] [onlink]]...; a `notify` script can add what needs other words"},
@@ -51,14 +51,14 @@ func TestParseRefuses(t *testing.T) {
 		{"rule without a priority", groupWith(goodAddress + "rules: [from 10.0.0.1 table 100]"), "f:5: groups[0].rules[0]: priority 0 is out of range: add `priority N`, 1 to 32765; lower ones are looked at first"},
 		{"rule without a table", groupWith(goodAddress + "rules: [from 10.0.0.1 priority 5]"), "f:5: groups[0].rules[0]: it does not say by which table packets are routed: add `table N`"},
 		{"certificate without TLS", "checks:\n- name: a\n  http: {url: \"http://127.0.0.1/\", certificate: c.pem}\ngroups: []\n",
-			"f:3: checks[0].http.certificate: \"c.pem\" is not a plain absolute path: write it from the root, as /etc/vipd/check.pem"},
+			"f:3: checks[0].http.certificate: \"c.pem\" is not a plain absolute path: write it like /etc/vipd/check.pem"},
 		{"certificate without HTTPS", "checks:\n- name: a\n  http: {url: \"http://127.0.0.1/\", certificate: /c.pem}\ngroups: []\n",
-			"f:3: checks[0].http.certificate: only HTTPS has certificates: write https:// in `url`, or remove `certificate`"},
-		{"routed with a network", "groups:\n- name: a\n  routed: true\n  addresses: [10.99.0.1/24]\n", "f:4: groups[0].addresses[0]: 10.99.0.1/24 has a network, and a routed address stands for itself: write 10.99.0.1/32"},
-		{"routed and probed", "groups:\n- name: a\n  routed: true\n  probe: true\n  addresses: [10.99.0.1/32]\n", "f:4: groups[0].probe: nobody can be asked on a network for a routed address: remove `probe` or `routed`"},
-		{"notify without a script", groupWith(goodAddress + "notify: {timeout: 5s}"), "f:5: groups[0].notify: it names no script: add one of `master`, `backup`, `fault`, `stop` and `any`, as in `any: /etc/vipd/scripts/notify`"},
-		{"notify with a command line", groupWith(goodAddress + "notify:\n  master: /bin/up now"), "f:6: groups[0].notify.master: a script is a path alone, and no shell reads it: write `{path: /bin/up, args: [now]}`"},
-		{"notify, not from the root", groupWith(goodAddress + "notify:\n  any: notify.sh"), "f:6: groups[0].notify.any: \"notify.sh\" is not a plain absolute path: write it from the root, as /etc/vipd/scripts/check-haproxy"},
+			"f:3: checks[0].http.certificate: a client certificate requires HTTPS: write https:// in `url`, or remove `certificate`"},
+		{"routed with a network", "groups:\n- name: a\n  routed: true\n  addresses: [10.99.0.1/24]\n", "f:4: groups[0].addresses[0]: 10.99.0.1/24 is a subnet, but a routed group needs host routes: write 10.99.0.1/32"},
+		{"routed and probed", "groups:\n- name: a\n  routed: true\n  probe: true\n  addresses: [10.99.0.1/32]\n", "f:4: groups[0].probe: a routed address cannot be probed with ARP: remove `probe` or `routed`"},
+		{"notify without a script", groupWith(goodAddress + "notify: {timeout: 5s}"), "f:5: groups[0].notify: no script is configured: add one of `master`, `backup`, `fault`, `stop` and `any`, as in `any: /etc/vipd/scripts/notify`"},
+		{"notify with a command line", groupWith(goodAddress + "notify:\n  master: /bin/up now"), "f:6: groups[0].notify.master: scripts are not run by a shell, so arguments need their own key: write `{path: /bin/up, args: [now]}`"},
+		{"notify, not from the root", groupWith(goodAddress + "notify:\n  any: notify.sh"), "f:6: groups[0].notify.any: \"notify.sh\" is not a plain absolute path: write it like /etc/vipd/scripts/check-haproxy"},
 		{"notify in keepalived's words", groupWith(goodAddress + "notify:\n  notify_master: /bin/up"), "f:6: groups[0].notify.notify_master: unknown key: known keys: master, backup, fault, stop, any, timeout"},
 		{"notify for too long", groupWith(goodAddress + "notify: {any: /bin/n, timeout: 2h}"), "f:5: groups[0].notify.timeout: 2h is out of range: use 1ms to 1h; the default is 30s"},
 		{"name of a set", groupWith(goodAddress + "together: a b"), "f:5: groups[0].together: \"a b\" is not the name of a set: use at most 63 letters, digits, `_`, `.` and `-`, with a letter or digit first"},
@@ -66,22 +66,22 @@ func TestParseRefuses(t *testing.T) {
 		{"empty addresses", groupWith("addresses: []"), "f:4: groups[0].addresses: is missing: list them under `addresses:`, or remove the group"},
 		{"octet too large", groupWith("addresses:\n- 10.0.0.1/24\n- 192.168.1.300/24"), "f:6: groups[0].addresses[1]: 192.168.1.300/24 is not an address: write it as 192.168.1.100/24 or 2001:db8::100/64"},
 		{"address is empty", groupWith(`addresses: [""]`), "f:4: groups[0].addresses[0]: \"\" is not an address: write it as 192.168.1.100/24 or 2001:db8::100/64"},
-		{"address without address", groupWith("addresses: [{label: eth0}]"), "f:4: groups[0].addresses[0]: there is no address here: add `address: 192.168.1.100/24`"},
+		{"address without address", groupWith("addresses: [{label: eth0}]"), "f:4: groups[0].addresses[0]: the address is missing: add `address: 192.168.1.100/24`"},
 		{"address is a list", groupWith("addresses: [[10.0.0.1]]"), "f:4: groups[0].addresses[0]: a list is not a mapping: write it as `key: value`; known keys: address, interface, label, peer, broadcast, scope, noprefixroute, preferred_lft"},
 		{"prefix too long", groupWith("addresses: [10.0.0.1/33]"), "f:4: groups[0].addresses[0]: 10.0.0.1/33 is not an address: write it as 192.168.1.100/24 or 2001:db8::100/64"},
 		{"prefix is empty", groupWith("addresses: ['2001:db8::1/']"), "f:4: groups[0].addresses[0]: 2001:db8::1/ is not an address: write it as 192.168.1.100/24 or 2001:db8::100/64"},
-		{"prefix of no length", groupWith("addresses: [10.0.0.1/0]"), "f:4: groups[0].addresses[0]: 10.0.0.1/0 is not the address of one host: choose a unicast address, as 192.168.1.100/24"},
+		{"prefix of no length", groupWith("addresses: [10.0.0.1/0]"), "f:4: groups[0].addresses[0]: 10.0.0.1/0 is not a host address: use a unicast address, such as 192.168.1.100/24"},
 		{"netmask", groupWith("addresses: [10.0.0.1/255.255.240.0]"), "f:4: groups[0].addresses[0]: 10.0.0.1/255.255.240.0 is not an address: write it as 192.168.1.100/24 or 2001:db8::100/64"},
 		{"zone", groupWith("addresses: ['fe80::1%eth1/64']"), "f:4: groups[0].addresses[0]: fe80::1%eth1/64 is not an address: write it as 192.168.1.100/24 or 2001:db8::100/64"},
-		{"mapped", groupWith("addresses: ['::ffff:10.0.0.1']"), "f:4: groups[0].addresses[0]: ::ffff:10.0.0.1/128 is not the address of one host: choose a unicast address, as 192.168.1.100/24"},
-		{"network", groupWith("addresses: [10.0.0.0/24]"), "f:4: groups[0].addresses[0]: 10.0.0.0/24 is not the address of one host: choose a unicast address, as 192.168.1.100/24"},
-		{"network of IPv6", groupWith("addresses: ['2001:db8::/64']"), "f:4: groups[0].addresses[0]: 2001:db8::/64 is not the address of one host: choose a unicast address, as 192.168.1.100/24"},
-		{"broadcast", groupWith("addresses: [10.0.0.63/26]"), "f:4: groups[0].addresses[0]: 10.0.0.63/26 is not the address of one host: choose a unicast address, as 192.168.1.100/24"},
-		{"all ones", groupWith("addresses: [255.255.255.255]"), "f:4: groups[0].addresses[0]: 255.255.255.255/32 is not the address of one host: choose a unicast address, as 192.168.1.100/24"},
-		{"multicast", groupWith("addresses: [224.0.0.18]"), "f:4: groups[0].addresses[0]: 224.0.0.18/32 is not the address of one host: choose a unicast address, as 192.168.1.100/24"},
-		{"multicast of IPv6", groupWith("addresses: ['ff02::12']"), "f:4: groups[0].addresses[0]: ff02::12/128 is not the address of one host: choose a unicast address, as 192.168.1.100/24"},
-		{"loopback", groupWith("addresses: [127.0.0.1/8]"), "f:4: groups[0].addresses[0]: 127.0.0.1/8 is not the address of one host: choose a unicast address, as 192.168.1.100/24"},
-		{"unspecified", groupWith("addresses: ['::']"), "f:4: groups[0].addresses[0]: ::/128 is not the address of one host: choose a unicast address, as 192.168.1.100/24"},
+		{"mapped", groupWith("addresses: ['::ffff:10.0.0.1']"), "f:4: groups[0].addresses[0]: ::ffff:10.0.0.1/128 is not a host address: use a unicast address, such as 192.168.1.100/24"},
+		{"network", groupWith("addresses: [10.0.0.0/24]"), "f:4: groups[0].addresses[0]: 10.0.0.0/24 is not a host address: use a unicast address, such as 192.168.1.100/24"},
+		{"network of IPv6", groupWith("addresses: ['2001:db8::/64']"), "f:4: groups[0].addresses[0]: 2001:db8::/64 is not a host address: use a unicast address, such as 192.168.1.100/24"},
+		{"broadcast", groupWith("addresses: [10.0.0.63/26]"), "f:4: groups[0].addresses[0]: 10.0.0.63/26 is not a host address: use a unicast address, such as 192.168.1.100/24"},
+		{"all ones", groupWith("addresses: [255.255.255.255]"), "f:4: groups[0].addresses[0]: 255.255.255.255/32 is not a host address: use a unicast address, such as 192.168.1.100/24"},
+		{"multicast", groupWith("addresses: [224.0.0.18]"), "f:4: groups[0].addresses[0]: 224.0.0.18/32 is not a host address: use a unicast address, such as 192.168.1.100/24"},
+		{"multicast of IPv6", groupWith("addresses: ['ff02::12']"), "f:4: groups[0].addresses[0]: ff02::12/128 is not a host address: use a unicast address, such as 192.168.1.100/24"},
+		{"loopback", groupWith("addresses: [127.0.0.1/8]"), "f:4: groups[0].addresses[0]: 127.0.0.1/8 is not a host address: use a unicast address, such as 192.168.1.100/24"},
+		{"unspecified", groupWith("addresses: ['::']"), "f:4: groups[0].addresses[0]: ::/128 is not a host address: use a unicast address, such as 192.168.1.100/24"},
 		{"address twice in a group", groupWith("addresses:\n- 10.0.0.1/24\n- {address: 10.0.0.1/32, label: eth0}"), "f:6: groups[0].addresses[1].address: 10.0.0.1 is also on line 5: remove one of them; an address can be in one group only"},
 		{"address in two groups", groupWith(goodAddress) + "- name: db\n  interface: eth0\n  addresses:\n  - 10.0.0.1\n", "f:9: groups[1].addresses[0]: 10.0.0.1 is also on line 4: remove one of them; an address can be in one group only"},
 
@@ -95,15 +95,15 @@ func TestParseRefuses(t *testing.T) {
 		{"label too long", groupWith("addresses: [{address: 10.0.0.1/24, label: 'eth0:abcdefghijk'}]"), "f:4: groups[0].addresses[0].label: eth0:abcdefghijk is not a label of an address on eth0: write eth0 or eth0:x, with at most 15 bytes"},
 		{"label on IPv6", groupWith("addresses: [{address: '2001:db8::1', label: eth0}]"), "f:4: groups[0].addresses[0].label: IPv6 addresses have no labels: remove it"},
 
-		{"scope of IPv6", groupWith("addresses: [{address: '2001:db8::1', scope: link}]"), "f:4: groups[0].addresses[0].scope: the scope of an IPv6 address is in the address: remove it"},
+		{"scope of IPv6", groupWith("addresses: [{address: '2001:db8::1', scope: link}]"), "f:4: groups[0].addresses[0].scope: an IPv6 address has an implicit scope: remove it"},
 		{"scope unknown", groupWith("addresses: [{address: 10.0.0.1, scope: lan}]"), "f:4: groups[0].addresses[0].scope: lan is not a scope: use global, site, link, host or a number, 0 to 254"},
 		{"scope nowhere", groupWith("addresses: [{address: 10.0.0.1, scope: 255}]"), "f:4: groups[0].addresses[0].scope: 255 is not a scope: use global, site, link, host or a number, 0 to 254"},
-		{"broadcast of IPv6", groupWith("addresses: [{address: '2001:db8::1', broadcast: +}]"), "f:4: groups[0].addresses[0].broadcast: 2001:db8::1/128 has no such broadcast address: remove it, or write `broadcast: +` for the last address of an IPv4 network"},
-		{"broadcast is the address", groupWith("addresses: [{address: 10.0.0.1, broadcast: +}]"), "f:4: groups[0].addresses[0].broadcast: 10.0.0.1/32 has no such broadcast address: remove it, or write `broadcast: +` for the last address of an IPv4 network"},
+		{"broadcast of IPv6", groupWith("addresses: [{address: '2001:db8::1', broadcast: +}]"), "f:4: groups[0].addresses[0].broadcast: 2001:db8::1/128 cannot have this broadcast address: remove it, or write `broadcast: +` for the last address of an IPv4 network"},
+		{"broadcast is the address", groupWith("addresses: [{address: 10.0.0.1, broadcast: +}]"), "f:4: groups[0].addresses[0].broadcast: 10.0.0.1/32 cannot have this broadcast address: remove it, or write `broadcast: +` for the last address of an IPv4 network"},
 		{"peer of the other family", groupWith("addresses: [{address: 10.0.0.1, peer: 'fd00::1'}]"), "f:4: groups[0].addresses[0].peer: fd00::1 cannot be the peer of 10.0.0.1: write the address of the other end of the link, of the same family"},
 		{"peer with a prefix", groupWith("addresses: [{address: 10.0.0.1, peer: 10.0.0.2/32}]"), "f:4: groups[0].addresses[0].peer: 10.0.0.2/32 is not an address: write it as 192.168.1.2 or fe80::2, without a prefix length or port"},
 		{"peer is the address", groupWith("addresses: [{address: 10.0.0.1, peer: 10.0.0.1}]"), "f:4: groups[0].addresses[0].peer: 10.0.0.1 cannot be the peer of 10.0.0.1: write the address of the other end of the link, of the same family"},
-		{"preferred for a while", groupWith("addresses: [{address: 10.0.0.1, preferred_lft: 300}]"), "f:4: groups[0].addresses[0].preferred_lft: 300 is not a choice: write `preferred_lft: 0` for an address that is not chosen as a source, or `forever`; vipd renews lifetimes itself"},
+		{"preferred for a while", groupWith("addresses: [{address: 10.0.0.1, preferred_lft: 300}]"), "f:4: groups[0].addresses[0].preferred_lft: 300 is not a valid choice: write `preferred_lft: 0` to keep the address from being used as a source, or `forever`; vipd renews lifetimes itself"},
 
 		{"priority 0", groupWith(goodAddress + "priority: 0"), "f:5: groups[0].priority: 0 is out of range: use 1 to 254; to keep a node from holding the group, give it 0 under `priorities`"},
 		{"priority 255", groupWith(goodAddress + "priority: 255"), "f:5: groups[0].priority: 255 is out of range: use 1 to 254; to keep a node from holding the group, give it 0 under `priorities`"},
@@ -119,45 +119,45 @@ func TestParseRefuses(t *testing.T) {
 		{"delay without a unit", groupWith(goodAddress + "preempt_delay: 30"), "f:5: groups[0].preempt_delay: 30 has no unit: write 30s or 30ms"},
 		{"delay is text", groupWith(goodAddress + "preempt_delay: soon"), "f:5: groups[0].preempt_delay: \"soon\" is not a duration: write it as 50ms, 3s or 1m30s"},
 		{"delay too long", groupWith(goodAddress + "preempt_delay: 1h"), "f:5: groups[0].preempt_delay: 1h is out of range: use 0s to 1000s"},
-		{"weight negative", groupWith(goodAddress + "link_weight: -10"), "f:5: groups[0].link_weight: -10 is out of range: use 0 to 253; 0 lets a bond count as long as any of its links works"},
+		{"weight negative", groupWith(goodAddress + "link_weight: -10"), "f:5: groups[0].link_weight: -10 is out of range: use 0 to 253; 0 ignores missing links as long as one works"},
 		{"apart without a name", groupWith(goodAddress + "apart: {strict: true}"), "f:5: groups[0].apart: \"\" is not the name of a set: use at most 63 letters, digits, `_`, `.` and `-`, with a letter or digit first"},
 		{"apart is a list", groupWith(goodAddress + "apart: [db]"), "f:5: groups[0].apart: a list is not a mapping: write it as `key: value`; known keys: set, strict"},
 		{"apart, strict in one", groupWith(goodAddress+"apart: s") + "- {name: db, interface: eth0, addresses: [10.0.0.2], apart: {set: s, strict: true}}\n", "f:6: groups[1].apart: set s is strict in one group and not in another: write the same in all groups of the set"},
-		{"apart and together", groupWith(goodAddress+"apart: s\ntogether: t") + "- {name: db, interface: eth0, addresses: [10.0.0.2], apart: s, together: t}\n", "f:7: groups[1].apart: a group apart by s and together by t is also on line 5: remove `apart` or `together` of one of them"},
-		{"nodes without any", groupWith(goodAddress + "nodes: []"), "f:5: groups[0].nodes: no node is named, so nobody could hold the group: name some, or remove the line"},
+		{"apart and together", groupWith(goodAddress+"apart: s\ntogether: t") + "- {name: db, interface: eth0, addresses: [10.0.0.2], apart: s, together: t}\n", "f:7: groups[1].apart: a group with `apart: s` and `together: t` is also on line 5: two groups cannot be both apart and together"},
+		{"nodes without any", groupWith(goodAddress + "nodes: []"), "f:5: groups[0].nodes: the list is empty, so no node could hold the group: list at least one node, or remove the key"},
 		{"nodes with a wrong name", groupWith(goodAddress + "nodes: [n1, n_2]"), "f:5: groups[0].nodes[1]: \"n_2\" is not a node name: use at most 63 letters, digits, `-` and `.`, as in node1 or db-2.example"},
 		{"a priority of none of the nodes", groupWith(goodAddress + "nodes: [n1]\npriorities: {n1: 5, n2: 6, n3: 0}"), "f:6: groups[0].priorities.n2: n2 is not under `nodes`, so it never holds the group: add it there, or remove it here"},
 		{"selector", groupWith(goodAddress + "selector: {rack: ''}"), "f:5: groups[0].selector.rack: \"\" is not a label: use at most 63 letters, digits, `_`, `.` and `-`, with a letter or digit first"},
 		{"selector is text", groupWith(goodAddress + "selector: rack=a"), "f:5: groups[0].selector: `rack=a` is not a mapping: write it as `key: value`"},
-		{"balance without preemption", groupWith(goodAddress + "balance: true\npreempt: false"), "f:5: groups[0].balance: with `preempt: false` the group leaves no node that can hold it: remove one of the two"},
-		{"damping too long", groupWith(goodAddress + "damping: 2h"), "f:5: groups[0].damping: 2h is out of range: use 0s to 1h; 0s prefers a node again as soon as it is well"},
+		{"balance without preemption", groupWith(goodAddress + "balance: true\npreempt: false"), "f:5: groups[0].balance: balancing requires preemption, but `preempt` is false: remove one of the two"},
+		{"damping too long", groupWith(goodAddress + "damping: 2h"), "f:5: groups[0].damping: 2h is out of range: use 0s to 1h; 0s disables damping"},
 		{"delay negative", groupWith(goodAddress + "preempt_delay: -1s"), "f:5: groups[0].preempt_delay: -1s is out of range: use 0s to 1000s"},
 
-		{"vrrp without a number", vrrpWith(""), "f:5: groups[0].vrrp.virtual_router_id: is missing: add `virtual_router_id: 51`, the number of the peers"},
-		{"number 0", vrrpWith("virtual_router_id: 0"), "f:6: groups[0].vrrp.virtual_router_id: is missing: add `virtual_router_id: 51`, the number of the peers"},
+		{"vrrp without a number", vrrpWith(""), "f:5: groups[0].vrrp.virtual_router_id: is missing: add `virtual_router_id: 51`, with the same ID as on the peers"},
+		{"number 0", vrrpWith("virtual_router_id: 0"), "f:6: groups[0].vrrp.virtual_router_id: is missing: add `virtual_router_id: 51`, with the same ID as on the peers"},
 		{"number 256", vrrpWith("virtual_router_id: 256"), "f:6: groups[0].vrrp.virtual_router_id: 256 is out of range: use 1 to 255"},
-		{"number twice", vrrpWith("virtual_router_id: 51") + "- {name: db, interface: eth0, addresses: [10.0.0.2], vrrp: {virtual_router_id: 51}}\n", "f:7: groups[1].vrrp.virtual_router_id: 51 for IPv4 on eth0 is also on line 6: two groups of one family need two numbers on an interface"},
-		{"version 4", vrrpWith("virtual_router_id: 51\nversion: 4"), "f:7: groups[0].vrrp.version: 4 is not a choice: use 2 (RFC 3768) or 3 (RFC 9568)"},
+		{"number twice", vrrpWith("virtual_router_id: 51") + "- {name: db, interface: eth0, addresses: [10.0.0.2], vrrp: {virtual_router_id: 51}}\n", "f:7: groups[1].vrrp.virtual_router_id: 51 for IPv4 on eth0 is also on line 6: groups on one interface need distinct IDs within an address family"},
+		{"version 4", vrrpWith("virtual_router_id: 51\nversion: 4"), "f:7: groups[0].vrrp.version: 4 is not a valid choice: use 2 (RFC 3768) or 3 (RFC 9568)"},
 		{"version 2 of IPv6", groupWith("addresses: ['2001:db8::1/64']\nvrrp: {virtual_router_id: 51, version: 2}"), "f:5: groups[0].vrrp.version: version 2 is for IPv4: use 3"},
 		{"fraction of a second in version 2", vrrpWith("virtual_router_id: 51\nadvert_int: 1500ms"), "f:7: groups[0].vrrp.advert_int: version 2 cannot advertise every 1.5s: use a multiple of 1s from 1s to 4m15s"},
 		{"interval 0", vrrpWith("virtual_router_id: 51\nversion: 3\nadvert_int: 0s"), "f:8: groups[0].vrrp.advert_int: version 3 cannot advertise every 0s: use a multiple of 10ms from 10ms to 40.95s"},
 		{"interval beyond version 3", vrrpWith("virtual_router_id: 51\nversion: 3\nadvert_int: 41s"), "f:8: groups[0].vrrp.advert_int: version 3 cannot advertise every 41s: use a multiple of 10ms from 10ms to 40.95s"},
 		{"password too long", vrrpWith("virtual_router_id: 51\nauth_pass: secretary"), "f:7: groups[0].vrrp.auth_pass: the password has 9 bytes: shorten it to 8, which is all that keepalived sends"},
-		{"password in version 3", vrrpWith("virtual_router_id: 51\nversion: 3\nauth_pass: secret"), "f:8: groups[0].vrrp.auth_pass: version 3 has no authentication: remove it; keepalived ignores its own likewise"},
-		{"checksum in version 2", vrrpWith("virtual_router_id: 51\nv3_checksum_as_v2: true"), "f:7: groups[0].vrrp.v3_checksum_as_v2: it is about version 3 over IPv4: remove it"},
-		{"least TTL 256", vrrpWith("virtual_router_id: 51\nunicast_peers: [10.0.0.9]\nmin_ttl: 256"), "f:8: groups[0].vrrp.min_ttl: 256 is out of range: use 1 to 255; 255 is for peers on the same segment that send with that"},
-		{"least TTL of multicast", vrrpWith("virtual_router_id: 51\nmin_ttl: 255"), "f:7: groups[0].vrrp.min_ttl: it is about `unicast_peers`, and there are none: remove it; multicast adverts must have 255 anyway"},
-		{"vrrp priority 0", vrrpWith("virtual_router_id: 51\npriority: 0"), "f:7: groups[0].vrrp.priority: 0 is out of range: use 1 to 254, or 255 for the owner of the addresses; without it the group's best priority counts"},
-		{"label on a virtual MAC", groupWith("addresses: [{address: 10.0.0.1, label: 'eth0:1'}]\nvrrp: {virtual_router_id: 51, virtual_mac: true}"), "f:4: groups[0].addresses[0].label: with virtual_mac the address is on an interface of its own, whose name is not eth0: remove the label, or `virtual_mac`"},
+		{"password in version 3", vrrpWith("virtual_router_id: 51\nversion: 3\nauth_pass: secret"), "f:8: groups[0].vrrp.auth_pass: version 3 has no authentication: remove it; keepalived ignores it too"},
+		{"checksum in version 2", vrrpWith("virtual_router_id: 51\nv3_checksum_as_v2: true"), "f:7: groups[0].vrrp.v3_checksum_as_v2: it applies only to version 3 over IPv4: remove it"},
+		{"least TTL 256", vrrpWith("virtual_router_id: 51\nunicast_peers: [10.0.0.9]\nmin_ttl: 256"), "f:8: groups[0].vrrp.min_ttl: 256 is out of range: use 1 to 255; 255 accepts only peers on the same link"},
+		{"least TTL of multicast", vrrpWith("virtual_router_id: 51\nmin_ttl: 255"), "f:7: groups[0].vrrp.min_ttl: it applies only with `unicast_peers`: remove it; multicast adverts must have 255 anyway"},
+		{"vrrp priority 0", vrrpWith("virtual_router_id: 51\npriority: 0"), "f:7: groups[0].vrrp.priority: 0 is out of range: use 1 to 254, or 255 for the owner of the addresses; the default is the group's highest priority"},
+		{"label on a virtual MAC", groupWith("addresses: [{address: 10.0.0.1, label: 'eth0:1'}]\nvrrp: {virtual_router_id: 51, virtual_mac: true}"), "f:4: groups[0].addresses[0].label: with virtual_mac the address is on a macvlan interface, not on eth0: remove the label, or `virtual_mac`"},
 		{"on_quorum_loss without vrrp", groupWith(goodAddress + "on_quorum_loss: vrrp"), "f:5: groups[0].on_quorum_loss: the group has no vrrp section to fall back to: add `vrrp: {virtual_router_id: 51}`, or write `on_quorum_loss: release`"},
-		{"guard", groupWith(goodAddress + "guard: none"), "f:5: groups[0].guard: none is not a choice: write one of all, arp"},
-		{"on_quorum_loss", groupWith(goodAddress + "on_quorum_loss: keep"), "f:5: groups[0].on_quorum_loss: keep is not a choice: write one of release, vrrp"},
-		{"two families", groupWith("addresses: [10.0.0.1/24, '2001:db8::1/64']\nvrrp: {virtual_router_id: 51}"), "f:5: groups[0].vrrp: the group has both IPv4 and IPv6 addresses (10.0.0.1, 2001:db8::1), and an advert has one family: make a second group for the others, or name them under `excluded`"},
+		{"guard", groupWith(goodAddress + "guard: none"), "f:5: groups[0].guard: none is not a valid choice: write one of all, arp"},
+		{"on_quorum_loss", groupWith(goodAddress + "on_quorum_loss: keep"), "f:5: groups[0].on_quorum_loss: keep is not a valid choice: write one of release, vrrp"},
+		{"two families", groupWith("addresses: [10.0.0.1/24, '2001:db8::1/64']\nvrrp: {virtual_router_id: 51}"), "f:5: groups[0].vrrp: the group has both IPv4 and IPv6 addresses (10.0.0.1, 2001:db8::1), but an advert carries only one family: make a second group for the others, or name them under `excluded`"},
 		{"vrrp without an interface", "groups:\n- name: web\n  addresses: [{address: 10.0.0.1, interface: eth0}]\n  vrrp: {virtual_router_id: 51}\n", "f:4: groups[0].vrrp: the group names no interface to send adverts on: add `interface: eth0` to the group"},
 		{"excluded is elsewhere", vrrpWith("virtual_router_id: 51\nexcluded: [10.0.0.9]"), "f:7: groups[0].vrrp.excluded[0]: 10.0.0.9 is not an address of the group: list it under the group's `addresses` too"},
 		{"all excluded", vrrpWith("virtual_router_id: 51\nexcluded: [10.0.0.1]"), "f:5: groups[0].vrrp: no address is left to advertise: remove one from `excluded`"},
 		{"peer with a length", vrrpWith("virtual_router_id: 51\nunicast_peers: [10.0.0.7/24]"), "f:7: groups[0].vrrp.unicast_peers[0]: 10.0.0.7/24 is not an address: write it as 192.168.1.2 or fe80::2, without a prefix length or port"},
-		{"peer of the other family", vrrpWith("virtual_router_id: 51\nunicast_peers: ['fe80::1']"), "f:7: groups[0].vrrp.unicast_peers[0]: fe80::1 is of another family than the group's addresses: name the peer's address of that family"},
+		{"peer of the other family", vrrpWith("virtual_router_id: 51\nunicast_peers: ['fe80::1']"), "f:7: groups[0].vrrp.unicast_peers[0]: fe80::1 is not in the address family of the group: use the peer's address in that family"},
 		{"peer is a group of hosts", vrrpWith("virtual_router_id: 51\nunicast_peers: [224.0.0.18]"), "f:7: groups[0].vrrp.unicast_peers[0]: 224.0.0.18 is not a host's address: name the peer's own address on the segment; for multicast leave `unicast_peers` out"},
 		{"peer is virtual", vrrpWith("virtual_router_id: 51\nunicast_peers: [10.0.0.7, 10.0.0.1]"), "f:7: groups[0].vrrp.unicast_peers[1]: 10.0.0.1 is an address of the group: name the peer's own address"},
 
@@ -194,9 +194,9 @@ func TestValidateNamesGroupsWithoutLines(t *testing.T) {
 	}}
 	want := strings.Join([]string{
 		"groups[db].addresses[0]: 10.0.0.1 is also at groups[web].addresses[0]: remove one of them; an address can be in one group only",
-		"groups[db].name: group db is also at groups[db].name: give one of them another name",
+		"groups[db].name: group db is also at groups[db].name: rename one of them",
 		"groups[db].priority: 300 is out of range: use 1 to 254; to keep a node from holding the group, give it 0 under `priorities`",
-		"groups[web].addresses[1]: ::ffff:10.0.0.2/128 is not the address of one host: choose a unicast address, as 192.168.1.100/24",
+		"groups[web].addresses[1]: ::ffff:10.0.0.2/128 is not a host address: use a unicast address, such as 192.168.1.100/24",
 		"groups[web].interface: no interface is named for ::ffff:10.0.0.2/128: add `interface: eth0` to the group or to the address",
 	}, "\n")
 	err := Validate(s)
@@ -226,7 +226,7 @@ func TestValidateBoundsCounts(t *testing.T) {
 	if err := Validate(full); err == nil || err.Error() != want {
 		t.Errorf("one address more: %v, want %s", err, want)
 	}
-	want = "groups: there are 4097 groups: use at most 4096; addresses that move together fit into one"
+	want = "groups: there are 4097 groups: use at most 4096; addresses that move together can share a group"
 	if err := Validate(Spec{Groups: make([]state.Group, maxGroups+1)}); err == nil || err.Error() != want {
 		t.Errorf("too many groups: %v, want %s", err, want)
 	}

@@ -7,11 +7,12 @@ import (
 	"vipd/cluster/state"
 )
 
-// wrapping matches a shell around a command, and what makes it discard the output.
+// wrapping matches a `sh -c` prefix, and redirections that discard output.
 var wrapping = regexp.MustCompile(`^\S*sh -c |(?: [12&]?> ?/dev/null| 2>&1)+$`)
 
-// builtIns are commands in whose place one of vipd's own checks can be: it succeeds whenever the command does. So pgrep is here
-// only with -x, for it takes a name for a part of one, and curl is not, which mostly accepts any answer.
+// builtIns lists the commands that a built-in check can replace, because it succeeds whenever the command does. pgrep
+// qualifies only with -x, since it otherwise matches substrings. curl does not, since it accepts any HTTP status by
+// default.
 var builtIns = []struct {
 	command *regexp.Regexp
 	set     func(c *state.Check, args []string)
@@ -27,7 +28,7 @@ var builtIns = []struct {
 
 func connect(c *state.Check, args []string) { c.TCP = net.JoinHostPort(args[0], args[1]) }
 
-// builtIn has vipd itself do what a command does, and says how. Empty: it cannot.
+// builtIn sets c to the built-in equivalent of command and returns a description. It returns "" if there is none.
 func builtIn(command string, c *state.Check) (how string) {
 	command = wrapping.ReplaceAllString(command, "")
 	for _, b := range builtIns {

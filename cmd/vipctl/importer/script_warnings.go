@@ -11,7 +11,7 @@ import (
 	"vipd/cluster/spec"
 )
 
-// scripts returns the scripts that nodes need, and says what else has to be done there for scripts to run.
+// scripts returns the wrapper scripts that the nodes need, and warns about the node file settings that scripts require.
 func (m *merger) scripts() (files []File) {
 	var programs []program
 	for _, c := range m.checks {
@@ -49,7 +49,7 @@ func (m *merger) scripts() (files []File) {
 		}
 		m.warn(line{}, "%s needs the script %s/%s, which runs `%s`; `vipctl import --scripts DIR` writes it", on, defaultScripts, f.Name, strings.TrimPrefix(strings.TrimSpace(f.Text), "#!/bin/sh\n"))
 	}
-	user := "`script_user: root` if the scripts need the rights that they mostly have under keepalived"
+	user := "`script_user: root` if the scripts need root privileges, as they usually have under keepalived"
 	if m.scriptUser != "" {
 		user = "`script_user: " + m.scriptUser + "`, as keepalived has"
 	}
@@ -58,14 +58,17 @@ func (m *merger) scripts() (files []File) {
 	return files
 }
 
-// stopping matches a line of a script that stops keepalived, and not one that only names its directory.
+// stopping matches a script line that stops keepalived, but not one that merely mentions its directory.
 var stopping = regexp.MustCompile(`\b(?:stop|kill|killall|pkill)\b.*\bkeepalived(?:[^/\w]|$)|\bkeepalived(?:\.service)?\b[^/].*\b(?:stop|kill)\b`)
 
-// stopsKeepalived warns of a check that stops keepalived when its service is dead, instead of failing. Many checks do that,
-// and to vipd they always succeed. The script can only be examined on the host that has it.
+// stopsKeepalived warns about a check script that stops keepalived instead of failing. That is a common pattern, and
+// under vipd such a check always succeeds. Only scripts that exist on the local host can be examined.
 func (m *merger) stopsKeepalived(p program) {
-	for _, path := range p.any() {
-		text, err := os.ReadFile(path)
+	for _, path := range slices.Concat(slices.Collect(maps.Values(p.commands))...) {
+		if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+			continue // Arguments such as /dev/stdout must not be opened.
+		}
+		text, err := spec.ReadFile(path, spec.MaxFileSize)
 		if err != nil || !filepath.IsAbs(path) || strings.HasPrefix(string(text), "\x7fELF") {
 			continue
 		}

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Routers are fe80::1 on each of their networks. The groups of one router are on one node.
+// A router may use fe80::1 on every link. Such groups form a `together` set automatically.
 func TestLinkLocalOnSeveralLinks(t *testing.T) {
 	const pair = "groups:\n- {name: lan10, interface: eth0, addresses: [fe80::1/64, 'fd00:10::1/64']}\n- {name: lan20, interface: eth1, addresses: [fe80::1/64, 'fd00:20::1/64']}\n"
 	s, err := Parse("f", []byte(pair))
@@ -14,7 +14,7 @@ func TestLinkLocalOnSeveralLinks(t *testing.T) {
 	}
 	for _, g := range s.Groups {
 		if g.Together != "lan10" {
-			t.Errorf("%s is together by %q", g.Name, g.Together)
+			t.Errorf("%s has together = %q, want lan10", g.Name, g.Together)
 		}
 	}
 	if err := Validate(s); err != nil {

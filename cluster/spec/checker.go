@@ -8,18 +8,18 @@ import (
 	"vipd/cluster/state"
 )
 
-// checker applies the rules that concern several values.
+// checker enforces the rules that relate several values.
 type checker struct {
 	doc       *Document
-	seen      map[string]string // the keys of what may exist only once, by its description
+	seen      map[string]string // for each thing that must be unique, the key of its first use
 	known     map[string]*state.Check
-	strict    map[string]bool       // by the name of an `apart` set
+	strict    map[string]bool       // whether each `apart` set is strict
 	links     map[netip.Addr]string // the `together` set of each link-local address
 	addresses int
-	routes    int // and rules
+	routes    int // routes and rules so far
 }
 
-// once reports a thing that may exist only once, such as a group's name or an address, if it is there again.
+// once reports a problem if the thing that what describes, such as a group name or an address, has been seen before.
 func (c *checker) once(key, what, remedy string) {
 	if first, again := c.seen[what]; again {
 		c.doc.Add(key, fmt.Sprintf("%s is also %s", what, c.doc.Where(first)), remedy)
@@ -30,15 +30,21 @@ func (c *checker) once(key, what, remedy string) {
 
 func check(s *Spec, doc *Document) {
 	if len(s.Groups) > maxGroups {
-		doc.Add("groups", fmt.Sprintf("there are %d groups", len(s.Groups)), fmt.Sprintf("use at most %d; addresses that move together fit into one", maxGroups))
+		doc.Add("groups", fmt.Sprintf("there are %d groups", len(s.Groups)), fmt.Sprintf("use at most %d; addresses that move together can share a group", maxGroups))
 		return
 	}
 	if len(s.Checks) > maxChecks {
-		doc.Add("checks", fmt.Sprintf("there are %d checks", len(s.Checks)), fmt.Sprintf("use at most %d; several groups can name one", maxChecks))
+		doc.Add("checks", fmt.Sprintf("there are %d checks", len(s.Checks)), fmt.Sprintf("use at most %d; several groups can share a check", maxChecks))
 		return
 	}
 	rules.Check(doc, s)
-	c := checker{doc: doc, seen: map[string]string{}, known: map[string]*state.Check{}, strict: map[string]bool{}, links: map[netip.Addr]string{}}
+	c := checker{
+		doc:    doc,
+		seen:   map[string]string{},
+		known:  map[string]*state.Check{},
+		strict: map[string]bool{},
+		links:  map[netip.Addr]string{},
+	}
 	for i := range s.Checks {
 		c.check(doc.Item("checks", i, s.Checks[i].Name), &s.Checks[i])
 	}
@@ -54,7 +60,7 @@ func check(s *Spec, doc *Document) {
 }
 
 func (c *checker) group(path string, g *state.Group) {
-	c.once(path+".name", "group "+g.Name, "give one of them another name")
+	c.once(path+".name", "group "+g.Name, "rename one of them")
 	c.addresses += len(g.Addresses)
 	for i, a := range g.Addresses {
 		c.address(fmt.Sprintf("%s.addresses[%d]", path, i), a)
@@ -89,27 +95,27 @@ func (c *checker) group(path string, g *state.Group) {
 	}
 }
 
-// routed checks a group that routers find by a routing protocol.
+// routed validates a group that a routing protocol announces.
 func (c *checker) routed(path string, g *state.Group) {
 	for i, a := range g.Addresses {
 		if !a.Prefix.IsSingleIP() {
-			c.doc.Add(fmt.Sprintf("%s.addresses[%d]", path, i), fmt.Sprintf("%s has a network, and a routed address stands for itself", a.Prefix),
+			c.doc.Add(fmt.Sprintf("%s.addresses[%d]", path, i), fmt.Sprintf("%s is a subnet, but a routed group needs host routes", a.Prefix),
 				fmt.Sprintf("write %s/%d", a.Prefix.Addr(), a.Prefix.Addr().BitLen()))
 		}
 	}
 	if g.VRRP != nil {
-		c.doc.Add(path+".vrrp", "VRRP needs hosts on one network, and a routed group has none", "remove `vrrp` or `routed`")
+		c.doc.Add(path+".vrrp", "VRRP requires a shared subnet, which a routed group lacks", "remove `vrrp` or `routed`")
 	}
 	if g.Probe {
-		c.doc.Add(path+".probe", "nobody can be asked on a network for a routed address", "remove `probe` or `routed`")
+		c.doc.Add(path+".probe", "a routed address cannot be probed with ARP", "remove `probe` or `routed`")
 	}
 }
 
-// placement checks what says on which nodes the group may be.
+// placement validates the keys that restrict where a group may run.
 func (c *checker) placement(path string, g *state.Group) {
 	c.apart(path+".apart", g)
 	if g.Nodes != nil && len(g.Nodes) == 0 {
-		c.doc.Add(path+".nodes", "no node is named, so nobody could hold the group", "name some, or remove the line")
+		c.doc.Add(path+".nodes", "the list is empty, so no node could hold the group", "list at least one node, or remove the key")
 	}
 	for node, priority := range g.Priorities {
 		key := JoinKeys(path+".priorities", node)
@@ -124,7 +130,7 @@ func (c *checker) placement(path string, g *state.Group) {
 		c.doc.AddError(key, Label.Check(value))
 	}
 	if g.Balance && !g.Preempt {
-		c.doc.Add(path+".balance", "with `preempt: false` the group leaves no node that can hold it", "remove one of the two")
+		c.doc.Add(path+".balance", "balancing requires preemption, but `preempt` is false", "remove one of the two")
 	}
 }
 
@@ -132,7 +138,7 @@ func (c *checker) apart(key string, g *state.Group) {
 	set := g.Apart.Set
 	if set == "" {
 		if g.Apart.Strict {
-			c.doc.Add(key, "it names no set", "write `{set: NAME, strict: true}`, with the same name in all of its groups")
+			c.doc.Add(key, "the set has no name", "write `{set: NAME, strict: true}`, with the same name in all of its groups")
 		}
 		return
 	}
@@ -141,11 +147,12 @@ func (c *checker) apart(key string, g *state.Group) {
 	}
 	c.strict[set] = g.Apart.Strict
 	if g.Together != "" {
-		c.once(key, fmt.Sprintf("a group apart by %s and together by %s", set, g.Together), "remove `apart` or `together` of one of them")
+		c.once(key, fmt.Sprintf("a group with `apart: %s` and `together: %s`", set, g.Together), "two groups cannot be both apart and together")
 	}
 }
 
-// routesAndRules checks what the group's holder adds to its routing tables. Two groups on one host would remove each other's.
+// routesAndRules validates a group's routes and policy rules. They must be unique across groups, because two groups on
+// one host would otherwise delete each other's.
 func (c *checker) routesAndRules(path string, g *state.Group) {
 	const remedy = "keep one, or give one another metric or table"
 	c.routes += len(g.Routes) + len(g.Rules)
@@ -175,7 +182,9 @@ type notifyScript struct {
 }
 
 func scriptsOf(n *state.Notify) []notifyScript {
-	return []notifyScript{{"master", &n.Master}, {"backup", &n.Backup}, {"fault", &n.Fault}, {"stop", &n.Stop}, {"any", &n.Any}}
+	return []notifyScript{
+		{"master", &n.Master}, {"backup", &n.Backup}, {"fault", &n.Fault}, {"stop", &n.Stop}, {"any", &n.Any},
+	}
 }
 
 func (c *checker) notify(path string, n *state.Notify) {
@@ -183,6 +192,6 @@ func (c *checker) notify(path string, n *state.Notify) {
 		c.script(path+"."+key, s)
 	}
 	if *n == (state.Notify{Timeout: n.Timeout}) {
-		c.doc.Add(path, "it names no script", "add one of `master`, `backup`, `fault`, `stop` and `any`, as in `any: /etc/vipd/scripts/notify`")
+		c.doc.Add(path, "no script is configured", "add one of `master`, `backup`, `fault`, `stop` and `any`, as in `any: /etc/vipd/scripts/notify`")
 	}
 }

@@ -7,14 +7,14 @@ import (
 	"strings"
 )
 
-// The rules of names.
+// The rules for names.
 var (
-	// NodeName is a host name of RFC 1123 section 2.1, of at most 63 bytes.
+	// NodeName accepts a host name (RFC 1123 section 2.1) of at most 63 bytes.
 	NodeName = Bound{
 		Pattern: regexp.MustCompile(`^[a-zA-Z0-9]([a-zA-Z0-9-]*[a-zA-Z0-9])?(\.[a-zA-Z0-9]([a-zA-Z0-9-]*[a-zA-Z0-9])?)*$`), Longest: 63,
 		What: "a node name", Remedy: "use at most 63 letters, digits, `-` and `.`, as in node1 or db-2.example",
 	}
-	// InterfaceName is what the kernel's dev_valid_name accepts, limited to ASCII. `.` and `..` are invalid.
+	// InterfaceName accepts what the kernel's dev_valid_name does, restricted to ASCII.
 	InterfaceName = Bound{
 		Pattern: regexp.MustCompile(`^(\.{0,2}[!-\-0-9;-~]|\.{3})[!-.0-9;-~]*$`), Longest: 15,
 		What: "an interface name", Remedy: "use 1 to 15 characters without space, `/` and `:`, as in eth0 or bond0.100",
@@ -23,7 +23,7 @@ var (
 	Label = PlainName("a label")
 )
 
-// PlainName is the rule for names of groups, checks and the like. what is such as "a group name".
+// PlainName returns the rule for the names of groups, checks and sets. what is a phrase such as "a group name".
 func PlainName(what string) Bound {
 	return Bound{
 		Pattern: regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,62}$`),
@@ -31,10 +31,10 @@ func PlainName(what string) Bound {
 	}
 }
 
-// CheckPath returns a Problem if a path is not absolute, or not in its shortest form.
+// CheckPath returns a Problem unless path is absolute and clean. The remedy quotes example.
 func CheckPath(path, example string) error {
 	if clean := filepath.Clean(path); clean != path || clean == "/" || strings.ContainsRune(path, 0) || !filepath.IsAbs(path) {
-		return Problem{Text: fmt.Sprintf("%q is not a plain absolute path", Short(path)), Remedy: "write it from the root, as " + example}
+		return Problem{Text: fmt.Sprintf("%q is not a plain absolute path", Short(path)), Remedy: "write it like " + example}
 	}
 	return nil
 }

@@ -9,19 +9,21 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// KeyChange is a key whose value differs between two configurations. Before and After are the values as YAML on one line, or
-// empty if the key is absent. Both are empty if a list only has another order.
+// KeyChange is a key whose value differs between two configurations. Before and After are single-line YAML, and are
+// empty where the key is absent. If both are empty, a list was only reordered.
 type KeyChange struct{ Key, Before, After string }
 
-// Changes compares two structs of one type, given as pointers, and returns the differences in the order of their keys. rule is
-// the path of the struct in the rules. For a list that is written on several lines, it returns a change for each element.
+// Changes compares two pointers to structs of the same type and returns the differences in key order. rule is the
+// struct's path in r. Lists tagged `yaml:",lines"` yield one change per element.
 func (r Rules) Changes(rule string, before, after any) []KeyChange {
 	return r.changes(rule, "", Ancestors{before}, Ancestors{after}, reflect.ValueOf(before).Elem(), reflect.ValueOf(after).Elem())
 }
 
 func (r Rules) changes(rule, path string, inBefore, inAfter Ancestors, before, after reflect.Value) (found []KeyChange) {
 	for i, name := range fieldNames(before.Type()) {
-		b, a, at, key := before.Field(i), after.Field(i), JoinKeys(rule, name), JoinKeys(path, name)
+		b, a := before.Field(i), after.Field(i)
+		at := JoinKeys(rule, name)
+		key := JoinKeys(path, name)
 		tag := before.Type().Field(i).Tag
 		if reflect.DeepEqual(b.Interface(), a.Interface()) {
 			continue
@@ -31,11 +33,14 @@ func (r Rules) changes(rule, path string, inBefore, inAfter Ancestors, before, a
 		}
 		switch {
 		case keyed(b.Type()) && !standsAlone(b.Type()):
-			found = append(found, r.changes(at, key, append(inBefore, b.Addr().Interface()), append(inAfter, a.Addr().Interface()), b, a)...)
+			nested := r.changes(at, key, append(inBefore, b.Addr().Interface()), append(inAfter, a.Addr().Interface()), b, a)
+			found = append(found, nested...)
 		case strings.HasSuffix(tag.Get("yaml"), ",lines"):
 			found = append(found, changedElements(key, r.elements(at, inBefore, b), r.elements(at, inAfter, a))...)
 		default:
-			if was, is := r.text(at, inBefore, b, omits(tag)), r.text(at, inAfter, a, omits(tag)); was != is {
+			was := r.text(at, inBefore, b, omits(tag))
+			is := r.text(at, inAfter, a, omits(tag))
+			if was != is {
 				found = append(found, KeyChange{key, was, is})
 			}
 		}
@@ -43,7 +48,7 @@ func (r Rules) changes(rule, path string, inBefore, inAfter Ancestors, before, a
 	return found
 }
 
-// element is an element of a list. One that has only changed keeps its id, the first of its values.
+// element is a list element. id, its first field, matches it with its counterpart in the other list.
 type element struct{ id, text string }
 
 func (r Rules) elements(rule string, in Ancestors, list reflect.Value) []element {
@@ -65,7 +70,8 @@ func changedElements(key string, before, after []element) (found []KeyChange) {
 		was[e.id] = e.text
 	}
 	for _, e := range after {
-		if is[e.id] = e.text; was[e.id] != e.text {
+		is[e.id] = e.text
+		if was[e.id] != e.text {
 			found = append(found, KeyChange{key, was[e.id], e.text})
 		}
 	}
@@ -80,7 +86,7 @@ func changedElements(key string, before, after []element) (found []KeyChange) {
 	return found
 }
 
-// text returns a value as YAML on one line. omits is true if the zero value is not written.
+// text returns a value as single-line YAML. If omits is set, a zero value without a default yields "".
 func (r Rules) text(rule string, in Ancestors, v reflect.Value, omits bool) string {
 	value, has := r[rule].valueIn(in, v.Type())
 	switch {
@@ -96,7 +102,7 @@ func (r Rules) text(rule string, in Ancestors, v reflect.Value, omits bool) stri
 	}
 	text, err := yaml.Marshal(node)
 	if err != nil {
-		return "?" // impossible: Marshal writes the same value
+		return "?" // Unreachable: Marshal encodes the same node.
 	}
 	return strings.TrimSpace(string(text))
 }

@@ -11,7 +11,8 @@ import (
 )
 
 func (c *checker) vrrp(path string, g *state.Group) {
-	v, list := g.VRRP, g.Advertised()
+	v := g.VRRP
+	list := g.Advertised()
 	if g.Interface == "" {
 		c.doc.Add(path, "the group names no interface to send adverts on", "add `interface: eth0` to the group")
 	}
@@ -22,7 +23,7 @@ func (c *checker) vrrp(path string, g *state.Group) {
 	}
 	for i, a := range g.Addresses {
 		if v.VirtualMAC && a.Label != "" && a.Interface == g.Interface {
-			c.doc.Add(fmt.Sprintf("%s.addresses[%d].label", strings.TrimSuffix(path, ".vrrp"), i), "with virtual_mac the address is on an interface of its own, whose name is not "+g.Interface, "remove the label, or `virtual_mac`")
+			c.doc.Add(fmt.Sprintf("%s.addresses[%d].label", strings.TrimSuffix(path, ".vrrp"), i), "with virtual_mac the address is on a macvlan interface, not on "+g.Interface, "remove the label, or `virtual_mac`")
 		}
 	}
 	if v.VirtualMACName != "" {
@@ -34,21 +35,24 @@ func (c *checker) vrrp(path string, g *state.Group) {
 	}
 	ipv6 := list[0].Is6()
 	if i := slices.IndexFunc(list, func(ip netip.Addr) bool { return ip.Is6() != ipv6 }); i >= 0 {
-		c.doc.Add(path, fmt.Sprintf("the group has both IPv4 and IPv6 addresses (%s, %s), and an advert has one family", list[0], list[i]),
+		c.doc.Add(path, fmt.Sprintf("the group has both IPv4 and IPv6 addresses (%s, %s), but an advert carries only one family", list[0], list[i]),
 			"make a second group for the others, or name them under `excluded`")
 		return
 	}
 	if most := vrrp.MaxAddresses(ipv6); len(list) > most {
 		c.doc.Add(path, fmt.Sprintf("%d addresses do not fit an advert", len(list)), fmt.Sprintf("name all but %d under `excluded`, here and at the peers", most))
 	}
-	family := map[bool]string{false: "IPv4", true: "IPv6"}[ipv6]
-	c.once(path+".virtual_router_id", fmt.Sprintf("%d for %s on %s", v.RouterID, family, g.Interface), "two groups of one family need two numbers on an interface")
+	family := "IPv4"
+	if ipv6 {
+		family = "IPv6"
+	}
+	c.once(path+".virtual_router_id", fmt.Sprintf("%d for %s on %s", v.RouterID, family, g.Interface), "groups on one interface need distinct IDs within an address family")
 	if !c.doc.Failed(path + ".version") {
 		c.version(path, v, ipv6)
 	}
 	c.unicastPeers(path+".unicast_peers", g, ipv6)
 	if v.MinTTL != 0 && len(v.UnicastPeers) == 0 {
-		c.doc.Add(path+".min_ttl", "it is about `unicast_peers`, and there are none", "remove it; multicast adverts must have 255 anyway")
+		c.doc.Add(path+".min_ttl", "it applies only with `unicast_peers`", "remove it; multicast adverts must have 255 anyway")
 	}
 }
 
@@ -75,10 +79,10 @@ func (c *checker) version(path string, v *state.VRRP, ipv6 bool) {
 			fmt.Sprintf("use a multiple of %v from %v to %v", Duration(unit), Duration(unit), Duration(longest)))
 	}
 	if v.ChecksumAsV2 && (v.Version == vrrp.V2 || ipv6) {
-		c.doc.Add(path+".v3_checksum_as_v2", "it is about version 3 over IPv4", "remove it")
+		c.doc.Add(path+".v3_checksum_as_v2", "it applies only to version 3 over IPv4", "remove it")
 	}
 	if v.AuthPass != "" && v.Version != vrrp.V2 {
-		c.doc.Add(path+".auth_pass", fmt.Sprintf("version %d has no authentication", v.Version), "remove it; keepalived ignores its own likewise")
+		c.doc.Add(path+".auth_pass", fmt.Sprintf("version %d has no authentication", v.Version), "remove it; keepalived ignores it too")
 	}
 	if len(v.AuthPass) > vrrp.MaxPassword {
 		c.doc.Add(path+".auth_pass", fmt.Sprintf("the password has %d bytes", len(v.AuthPass)), fmt.Sprintf("shorten it to %d, which is all that keepalived sends", vrrp.MaxPassword))
@@ -92,7 +96,7 @@ func (c *checker) unicastPeers(key string, g *state.Group, ipv6 bool) {
 		case ip.IsMulticast() || ip.IsUnspecified() || ip.IsLoopback() || !ip.IsValid():
 			c.doc.Add(at, fmt.Sprintf("%s is not a host's address", ip), "name the peer's own address on the segment; for multicast leave `unicast_peers` out")
 		case ip.Is6() != ipv6 || ip.Is4In6():
-			c.doc.Add(at, fmt.Sprintf("%s is of another family than the group's addresses", ip), "name the peer's address of that family")
+			c.doc.Add(at, fmt.Sprintf("%s is not in the address family of the group", ip), "use the peer's address in that family")
 		case slices.Contains(g.IPs(), ip):
 			c.doc.Add(at, fmt.Sprintf("%s is an address of the group", ip), "name the peer's own address")
 		}

@@ -19,23 +19,25 @@ func (c *checker) address(key string, a state.Address) {
 	}
 	switch {
 	case !a.Prefix.IsValid():
-		c.doc.Add(key, "there is no address here", "add `address: 192.168.1.100/24`")
-	case !isHosts(a.Prefix):
-		c.doc.Add(key, a.Prefix.String()+" is not the address of one host", "choose a unicast address, as 192.168.1.100/24")
+		c.doc.Add(key, "the address is missing", "add `address: 192.168.1.100/24`")
+	case !isHostAddress(a.Prefix):
+		c.doc.Add(key, a.Prefix.String()+" is not a host address", "use a unicast address, such as 192.168.1.100/24")
 	default:
 		c.once(key, a.Unique().String(), "remove one of them; an address can be in one group only")
 	}
 }
 
-// isHosts reports whether an address can be that of one host in its network.
-func isHosts(p netip.Prefix) bool {
+// isHostAddress reports whether p is a unicast address that a host can have in its subnet.
+func isHostAddress(p netip.Prefix) bool {
 	ip := p.Addr()
-	isNetwork := p.Bits() < ip.BitLen()-1 && ip == p.Masked().Addr() // networks of two addresses have none (RFC 3021, RFC 6164)
+	// Two-address subnets have no network address (RFC 3021, RFC 6164).
+	isNetwork := p.Bits() < ip.BitLen()-1 && ip == p.Masked().Addr()
 	isBroadcast := ip.Is4() && (p.Bits() < 31 && ip == BroadcastOf(p) || ip == netip.AddrFrom4([4]byte{255, 255, 255, 255}))
-	return p.Bits() > 0 && !isNetwork && !isBroadcast && !ip.Is4In6() && !ip.IsUnspecified() && !ip.IsLoopback() && !ip.IsMulticast()
+	isSpecial := ip.Is4In6() || ip.IsUnspecified() || ip.IsLoopback() || ip.IsMulticast()
+	return p.Bits() > 0 && !isNetwork && !isBroadcast && !isSpecial
 }
 
-// BroadcastOf returns the broadcast address of an IPv4 network, which is its last one.
+// BroadcastOf returns the last address of an IPv4 subnet.
 func BroadcastOf(p netip.Prefix) netip.Addr {
 	ip := p.Addr().As4()
 	mask := net.CIDRMask(p.Bits(), 32)
@@ -45,12 +47,12 @@ func BroadcastOf(p netip.Prefix) netip.Addr {
 	return netip.AddrFrom4(ip)
 }
 
-// labelEnd is what may follow the interface's name in a label.
+// labelEnd matches what may follow the interface name in an address label.
 var labelEnd = regexp.MustCompile(`^(:[!-.0-~]+)?$`)
 
 func (c *checker) label(key string, a state.Address) {
 	switch rest, fits := strings.CutPrefix(a.Label, a.Interface); {
-	case a.Label == "" || a.Interface == "": // a missing interface is reported
+	case a.Label == "" || a.Interface == "": // A missing interface is reported elsewhere.
 	case a.Prefix.Addr().Is6():
 		c.doc.Add(key, "IPv6 addresses have no labels", "remove it")
 	case !fits || !labelEnd.MatchString(rest) || len(a.Label) > maxLabel:
@@ -58,7 +60,7 @@ func (c *checker) label(key string, a state.Address) {
 	}
 }
 
-// The values of preferred_lft. The kernel does not choose a deprecated address as source.
+// The values of preferred_lft. The kernel avoids deprecated addresses when it selects a source address.
 const (
 	deprecated = "0"
 	preferred  = "forever"
@@ -72,7 +74,7 @@ func preferredLft(p netip.Prefix) string {
 	return preferred
 }
 
-// parseScope reads the scope of an address as ip(8) does; "" is global, the default.
+// parseScope parses an address scope as ip(8) does. It returns "" for the default scope, global.
 func parseScope(text string) (any, error) {
 	switch number, err := strconv.ParseUint(text, 10, 8); {
 	case text == "global" || err == nil && number == 0:
@@ -83,7 +85,7 @@ func parseScope(text string) (any, error) {
 	return nil, Problem{Text: Quoted(text) + " is not a scope", Remedy: "use global, site, link, host or a number, 0 to 254"}
 }
 
-// lastOfNetwork is a placeholder for the last address of a network, until the network is known.
+// lastOfNetwork stands for `broadcast: +` until Parse knows the subnet.
 var lastOfNetwork = netip.IPv6Unspecified()
 
 func parseBroadcast(text string) (any, error) {
@@ -98,14 +100,15 @@ func parseBroadcast(text string) (any, error) {
 }
 
 func (c *checker) options(key string, a state.Address) {
-	own, ipv6 := a.Prefix.Addr(), a.Prefix.Addr().Is6()
+	own := a.Prefix.Addr()
+	ipv6 := own.Is6()
 	if a.Scope != "" && ipv6 {
-		c.doc.Add(key+".scope", "the scope of an IPv6 address is in the address", "remove it")
+		c.doc.Add(key+".scope", "an IPv6 address has an implicit scope", "remove it")
 	}
 	if b := a.Broadcast; b.IsValid() && (ipv6 || b.IsUnspecified() || b == own) {
-		c.doc.Add(key+".broadcast", fmt.Sprintf("%s has no such broadcast address", a.Prefix), "remove it, or write `broadcast: +` for the last address of an IPv4 network")
+		c.doc.Add(key+".broadcast", fmt.Sprintf("%s cannot have this broadcast address", a.Prefix), "remove it, or write `broadcast: +` for the last address of an IPv4 network")
 	}
-	if peer := a.Peer; peer.IsValid() && (peer.Is6() != ipv6 || peer == own || !isHosts(netip.PrefixFrom(peer, peer.BitLen()))) {
+	if peer := a.Peer; peer.IsValid() && (peer.Is6() != ipv6 || peer == own || !isHostAddress(netip.PrefixFrom(peer, peer.BitLen()))) {
 		c.doc.Add(key+".peer", fmt.Sprintf("%s cannot be the peer of %s", peer, own), "write the address of the other end of the link, of the same family")
 	}
 }

@@ -1,0 +1,41 @@
+package main
+
+import (
+	"fmt"
+
+	"github.com/spf13/cobra"
+)
+
+// validation is the result of a successful `vipctl validate`.
+type validation struct {
+	Groups int `json:"groups"`
+	Checks int `json:"checks"`
+}
+
+func (c *ctl) validateCommand() *cobra.Command {
+	var file string
+	cmd := &cobra.Command{
+		Use:   "validate -f FILE",
+		Short: "Check a specification without contacting a daemon",
+		Long: `validate checks the syntax and consistency of a specification. It needs no daemon and no privileges, so it suits Git hooks
+and CI. It prints every problem with its line and a remedy, and exits with status 1 if there is any.
+
+validate cannot tell whether the hosts have the interfaces and scripts that the file names. vipctl apply --dry-run checks
+that as well.`,
+		Example: "  vipctl validate -f vips.yaml\n  git show HEAD:vips.yaml | vipctl validate -f -",
+		Args:    cobra.NoArgs,
+		RunE: func(*cobra.Command, []string) error {
+			s, err := c.readSpec(file)
+			if err != nil {
+				return err
+			}
+			result := validation{Groups: len(s.Groups), Checks: len(s.Checks)}
+			return c.print(result, func() string {
+				return fmt.Sprintf("the specification is valid (groups: %d, checks: %d)\n", result.Groups, result.Checks)
+			})
+		},
+	}
+	cmd.Flags().StringVarP(&file, "file", "f", "", "the file to check; - reads standard input")
+	_ = cmd.MarkFlagRequired("file") // This fails only for an undefined flag.
+	return cmd
+}
