@@ -1,4 +1,4 @@
-// Package manpage writes manual pages of commands, from what their --help says.
+// Package manpage generates manual pages from the help texts of cobra commands.
 package manpage
 
 import (
@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// Page is a manual page in troff's man macros (groff_man(7)), with all subcommands in it.
+// Page returns a manual page for root and all its subcommands, in the man macros of groff_man(7).
 func Page(root *cobra.Command, section int, version string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, ".TH %s %d \"\" \"vipd %s\" \"vipd\"\n", strings.ToUpper(root.Name()), section, escape(version))
@@ -28,7 +28,7 @@ func Page(root *cobra.Command, section int, version string) string {
 	return b.String()
 }
 
-// command writes the section of a subcommand, and of those below it.
+// command writes the sections for c and its descendants.
 func command(b *strings.Builder, c *cobra.Command) {
 	_, path, _ := strings.Cut(c.CommandPath(), " ")
 	fmt.Fprintf(b, ".SS %s\n", escape(path))
@@ -85,7 +85,7 @@ func flags(b *strings.Builder, head string, set *pflag.FlagSet) {
 	})
 }
 
-// text writes paragraphs. Lines that are indented stay as they are, between the others.
+// text writes a help text as paragraphs. Indented lines are reproduced verbatim.
 func text(b *strings.Builder, long string) {
 	verbatim := false
 	for line := range strings.SplitSeq(strings.TrimSpace("x" + long)[1:], "\n") {
@@ -111,7 +111,7 @@ func text(b *strings.Builder, long string) {
 	}
 }
 
-// escape makes troff print a line unchanged: with the dashes that users type, and without requests at its beginning.
+// escape makes troff print a line literally: hyphens stay ASCII, and a leading dot is not taken for a request.
 func escape(line string) string {
 	line = strings.NewReplacer(`\`, `\e`, "-", `\-`).Replace(line)
 	if strings.HasPrefix(line, ".") || strings.HasPrefix(line, "'") {

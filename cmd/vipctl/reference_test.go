@@ -26,7 +26,7 @@ func TestReferenceIsCurrent(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(written) != text {
-		t.Errorf("%s is not what the code says; run: go test -tags hashicorpmetrics ./cmd/vipctl -run Reference -update", referenceFile)
+		t.Errorf("%s is out of date; run: go test -tags hashicorpmetrics ./cmd/vipctl -run Reference -update", referenceFile)
 	}
 }
 
@@ -43,18 +43,18 @@ func TestHelpExplainsEveryKey(t *testing.T) {
 
 func referenceText() string {
 	var b strings.Builder
-	b.WriteString("# Configuration reference\n\nGenerated from the code. `vipctl schema node` and `vipctl schema spec` print the same for editors, as JSON Schema.\n\n" +
-		"## The node file\n\n`/etc/vipd/vipd.yaml`, one on each host; `vipd --check` validates it, and `vipctl reload` has the daemon read it again.\n\n")
+	b.WriteString("# Configuration reference\n\nThis page is generated from the code. `vipctl schema node` and `vipctl schema spec` print JSON Schemas for editors.\n\n" +
+		"## The node file\n\nEach host has its own `/etc/vipd/vipd.yaml`. Validate it with `vipd --check`, and apply changes with `vipctl reload`.\n\n")
 	keyTable(&b, nodefile.Schema())
-	b.WriteString("\nAs `vipd --print-reference` prints it:\n\n```yaml\n" + nodefile.Reference() + "```\n\n" +
-		"## The specification\n\nOne for the whole cluster, given to `vipctl apply`; `vipctl get` prints the one that is in force.\n\n")
+	b.WriteString("\n`vipd --print-reference` prints this annotated example:\n\n```yaml\n" + nodefile.Reference() + "```\n\n" +
+		"## The specification\n\nThe cluster has a single specification. Check it with `vipctl validate`, set it with `vipctl apply`, and print it with `vipctl get`.\n\n")
 	keyTable(&b, spec.Schema())
-	b.WriteString("\nAs `vipctl apply --help` explains it:\n\n```text\n" + new(ctl).applyCommand().Long + "\n```\n")
+	b.WriteString("\n`vipctl apply --help` explains each key:\n\n```text\n" + new(ctl).applyCommand().Long + "\n```\n")
 	return b.String()
 }
 
 func keyTable(b *strings.Builder, s *spec.JSONSchema) {
-	b.WriteString("| key | takes | default |\n|---|---|---|\n")
+	b.WriteString("| Key | Type | Default |\n|---|---|---|\n")
 	s.Keys("", func(path string, s *spec.JSONSchema) {
 		value := ""
 		if s.Default != nil {

@@ -30,7 +30,7 @@ func addresses() map[string][]netip.Prefix {
 	return found
 }
 
-// duplicates asks on the segment for addresses that no node holds. If a host answers, it is outside the cluster.
+// duplicates probes for the addresses of groups that have no holder. Any reply comes from a host outside the cluster.
 func (h Host) duplicates(ctx context.Context) []Finding {
 	return together(h.uses(), func(u use) []Finding {
 		if _, err := net.InterfaceByName(u.link); err != nil || u.held {
@@ -51,11 +51,11 @@ func (h Host) duplicates(ctx context.Context) []Finding {
 	})
 }
 
-// elsewhere are addresses beyond the host's routers (RFC 5737, RFC 3849). No packet is sent to them.
+// elsewhere holds documentation addresses (RFC 5737, RFC 3849) that select the default route. Nothing is sent to them.
 var elsewhere = []netip.Addr{netip.MustParseAddr("198.51.100.1"), netip.MustParseAddr("2001:db8::1")}
 
-// sources finds virtual addresses that the host's own connections, to other nodes and beyond its routers, use as their source.
-// vipd adds them after the host's own addresses, but if there is none, the kernel has no choice.
+// sources finds virtual IPs that the kernel selects as the source of the host's own connections. That happens if the
+// interface has no permanent address.
 func (h Host) sources(context.Context) (found []Finding) {
 	to := slices.Clone(elsewhere)
 	for _, n := range h.others() {
@@ -79,7 +79,7 @@ func (h Host) sources(context.Context) (found []Finding) {
 	return found
 }
 
-// outside finds IPv4 addresses of groups that are in none of the interface's networks, as in a specification that was copied.
+// outside finds virtual IPv4 addresses that are in none of their interface's subnets, which usually indicates a typo.
 func (h Host) outside(context.Context) (found []Finding) {
 	own, uses := addresses(), h.uses()
 	for _, u := range uses {

@@ -18,8 +18,9 @@ type packet struct {
 	link     *net.Interface // the incoming interface; nil: unknown
 }
 
-// firewall checks with the rules of nftables, which current versions of iptables also use, whether packets from other
-// nodes are dropped. It reports only certain results: a rule that it does not understand may accept the packet.
+// firewall evaluates the nftables ruleset, which includes the rules of iptables-nft, to see whether it drops packets
+// from other nodes. It reports only definite drops, and assumes that a rule it does not understand may accept the
+// packet.
 func (h Host) firewall(context.Context) []Finding {
 	conn, err := nftables.New()
 	if err != nil || !h.File.Listen.IsValid() {
@@ -28,11 +29,11 @@ func (h Host) firewall(context.Context) []Finding {
 	return dropping(conn, h.packets())
 }
 
-// dropping returns the packets that are certainly dropped.
+// dropping returns a finding for each packet that is definitely dropped.
 func dropping(conn *nftables.Conn, packets []packet) (found []Finding) {
 	chains, err := conn.ListChains()
 	if err != nil {
-		return nil // kernel reports the reason
+		return nil // The kernel check reports why.
 	}
 	for _, c := range chains {
 		if c.Hooknum == nil || *c.Hooknum != *nftables.ChainHookInput || c.Table.Family == nftables.TableFamilyARP {
@@ -51,7 +52,7 @@ func dropping(conn *nftables.Conn, packets []packet) (found []Finding) {
 	return found
 }
 
-// letIn returns the command that makes a chain accept the packet, also after a reboot.
+// letIn returns a command that makes the chain accept the packet.
 func (p packet) letIn(c *nftables.Chain, table ruleset) string {
 	protocol := map[byte]string{unix.IPPROTO_UDP: "udp", unix.IPPROTO_TCP: "tcp"}[p.protocol]
 	match, option := fmt.Sprintf("%s dport %d", protocol, p.port), fmt.Sprintf("--add-port=%d/%s", p.port, protocol)

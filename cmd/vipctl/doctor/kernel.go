@@ -35,7 +35,7 @@ func (h Host) kernel(context.Context) []Finding {
 		}
 	}
 	if h.File.Fence != nodefile.FenceNFTables {
-		return found // the daemon warns of that
+		return found // The daemon warns about this itself.
 	}
 	conn, err := nftables.New()
 	if err == nil {
@@ -72,7 +72,7 @@ func (h Host) rights(context.Context) []Finding {
 	if h.Daemon == 0 {
 		return nil
 	}
-	var sets [2]unix.CapUserData // the first has all that matter
+	var sets [2]unix.CapUserData // The first word holds all relevant capabilities.
 	if unix.Capget(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3, Pid: int32(h.Daemon)}, &sets[0]) != nil {
 		return nil
 	}
@@ -82,7 +82,7 @@ func (h Host) rights(context.Context) []Finding {
 // missing returns findings for capabilities that a daemon with this node file should have.
 func missing(effective uint64, file nodefile.File) []Finding {
 	var found []Finding
-	scripts := "scripts cannot run as " + cmp.Or(file.ScriptUser, "a user without rights") + ", so they do not run"
+	scripts := "scripts cannot run as " + cmp.Or(file.ScriptUser, "an unprivileged user") + ", so they do not run"
 	for _, need := range []struct {
 		name     string
 		bit      uint
@@ -95,7 +95,7 @@ func missing(effective uint64, file nodefile.File) []Finding {
 		{"CAP_SYS_NICE", unix.CAP_SYS_NICE, file.Realtime, Warning, "it may lose its lease while the host is busy"},
 		{"CAP_SETUID", unix.CAP_SETUID, true, Warning, scripts},
 		{"CAP_SETGID", unix.CAP_SETGID, true, Warning, scripts},
-		{"CAP_KILL", unix.CAP_KILL, true, Warning, "it cannot end scripts that hang"},
+		{"CAP_KILL", unix.CAP_KILL, true, Warning, "it cannot kill scripts that hang"},
 	} {
 		if need.wanted && effective&(1<<need.bit) == 0 {
 			found = append(found, Finding{need.severity, "rights", "the daemon runs without " + need.name + ": " + need.without,

@@ -75,10 +75,10 @@ func (h Host) dial(ctx context.Context, n peer, at netip.AddrPort) []Finding {
 		conn.Close()
 		return nil
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return []Finding{{Problem, "peer", fmt.Sprintf("%s refuses connections at %s: its vipd is not running, or a firewall rejects them", n.name, at),
+		return []Finding{{Problem, "peer", fmt.Sprintf("%s refuses connections at %s: vipd is not running there, or a firewall rejects them", n.name, at),
 			"on " + n.name + ": systemctl start vipd; vipctl doctor"}}
 	case os.IsTimeout(err), errors.Is(err, syscall.EHOSTUNREACH):
-		return []Finding{{Problem, "peer", fmt.Sprintf("%s cannot be reached at %s: it is down, or a firewall keeps the packets from it", n.name, at),
+		return []Finding{{Problem, "peer", fmt.Sprintf("%s cannot be reached at %s: it is down, or a firewall drops the packets", n.name, at),
 			fmt.Sprintf("on %s: vipctl doctor, which examines the firewall of the host; one between the hosts has to let TCP and UDP port %d and TCP port %d pass",
 				n.name, n.gossip.Port(), n.at.Port())}}
 	}

@@ -29,8 +29,8 @@ func sysctl(settings ...string) string {
 	return "printf '%s\\n' " + strings.Join(settings, " ") + " >>" + file + " && sysctl -p " + file
 }
 
-// effective returns the value in effect if the kernel uses the larger of an interface's setting and that for all
-// (ip-sysctl.rst).
+// effective returns the value of a setting for which the kernel uses the maximum of conf/all and the interface's own
+// value (ip-sysctl.rst).
 func effective(link, name string) int {
 	return max(setting("ipv4", link, name), setting("ipv4", "all", name))
 }

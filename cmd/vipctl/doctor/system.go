@@ -71,7 +71,7 @@ func (h Host) disk(context.Context) (found []Finding) {
 	case err != nil:
 		found = append(found, Finding{Problem, "disk", fmt.Sprintf("a file in %s cannot be written: %v", dir, err), "check the disk; dmesg may show the reason"})
 	case took > slowSync:
-		found = append(found, Finding{Warning, "disk", fmt.Sprintf("a sync in %s takes %v, which delays each failover", dir, took), "put data_dir on a faster disk"})
+		found = append(found, Finding{Warning, "disk", fmt.Sprintf("a sync in %s takes %v, which delays every commit", dir, took), "put data_dir on a faster disk"})
 	}
 	return found
 }

@@ -42,7 +42,7 @@ func importText(t *testing.T, texts ...string) string {
 	return strings.ReplaceAll(shown(t, r), dir, "")
 }
 
-// seen is a part of what a user sees that has to be there, or, after "!", must not be.
+// expect checks that got contains each of the strings. A string that starts with "!" must be absent.
 func expect(t *testing.T, got string, seen ...string) {
 	t.Helper()
 	// Nearly every import warns about the failover timeout. Relabel that, so that cases can require no other warning.
@@ -104,7 +104,7 @@ var readings = []struct {
 	{"a script by another name", chkBlock + withInstance("track_script {\nchkk\n}"), []string{"/a:12: warning: chkk is tracked and not defined, so that nothing checks it; did you mean `chk`?"}},
 	{"nopreempt with the wrong state", withInstance("state MASTER\npriority 100\nnopreempt"), []string{"!preempt: false}", "/a:9: warning: keepalived ignores nopreempt with state MASTER"}},
 	{"the last brace is missing", strings.TrimSuffix(withInstance(""), "\n}\n"), []string{"- name: VI_1", "vrrp_instance VI_1 is not closed"}},
-	{"a brace too many", withInstance("") + "}\n", []string{"- name: VI_1", "/a:9: warning: there is a } too many"}},
+	{"a brace too many", withInstance("") + "}\n", []string{"- name: VI_1", "/a:9: warning: unmatched }"}},
 	{"a virtual server without a brace", withInstance("") + "virtual_server 192.0.2.10 80\ndelay_loop 6\nreal_server 192.0.2.2 80 {\nweight 1\n}\n}\n", []string{"- name: VI_1"}},
 	{"a block where none belongs", withInstance("track_process {\np {\nprocess nginx\n}\n}"), []string{"- name: VI_1"}},
 	{"everything twice", chkBlock + withInstance(trackChk) + chkBlock + withInstance(trackChk), []string{"- name: VI_1", "checks: [chk]", "VI_1: not needed: it is defined above"}},
@@ -124,12 +124,12 @@ var readings = []struct {
 	{"a shell with a pipe", withInstance("notify_master \"/usr/bin/sh -c 'echo a | cat'\""), []string{"!starts no shell"}},
 	{"a script without quotes", "vrrp_script chk {\nscript /etc/vipd/scripts/chk 80\n}\n" + withInstance(trackChk), []string{"script: /etc/vipd/scripts/chk\n", "warning: keepalived runs /etc/vipd/scripts/chk without 80"}},
 	{"a route with the scope that it has anyway", withInstance("virtual_routes {\n198.51.100.0/24 dev eth1 scope link\n}"), []string{"- 198.51.100.0/24 dev eth1\n"}},
-	{"an unknown word where a weight belongs", chkBlock + withInstance("track_script {\nchk 5\n}"), []string{"!checks: [chk", "warning: chk 5: keepalived does not understand what is behind the name, and ignores the line, so that chk is not tracked"}},
+	{"an unknown word where a weight belongs", chkBlock + withInstance("track_script {\nchk 5\n}"), []string{"!checks: [chk", "warning: chk 5: keepalived does not understand the text after the name, and ignores the line, so that chk is not tracked"}},
 	{"a sync group without `group`", withInstance("") + "vrrp_sync_group G {\nVI_1\n}\n", []string{"/a:9: warning: vrrp_sync_group G: it has no vrrp_instance, and keepalived ignores it; the names belong in `group { }`"}},
 	{"a sync group of an instance that is not there", withInstance("") + "vrrp_sync_group G {\ngroup {\nVI_1\nVI_2\n}\n}\n", []string{"/a:12: warning: VI_2: there is no vrrp_instance VI_2", "!together"}},
-	{"a space from a web page", withInstance("\u00a0priority 150\nadvert_int\u00a02"), []string{"!150}", "!advert_int: 2s", "/a:7: warning: there is a space or an invisible sign here that is a letter to keepalived, as web pages and Windows have them; type the line again"}},
+	{"a space from a web page", withInstance("\u00a0priority 150\nadvert_int\u00a02"), []string{"!150}", "!advert_int: 2s", "/a:7: warning: the line contains a non-ASCII space or an invisible character, probably pasted from a web page; retype it"}},
 	{"a quote alone", withInstance("\"\nvirtual_ipaddress {\n\"192.0.2.11\n}"), []string{"/a:7: warning: \": its quote is not closed, and keepalived ignores it", "!- 192.0.2.11"}},
-	{"typographic quotes", "vrrp_script chk {\nscript “/etc/vipd/scripts/chk”\n}\n" + withInstance(""), []string{"/a:2: warning: script “/etc/vipd/scripts/chk”: “ and ” are letters to keepalived; write \" for a quote"}},
+	{"typographic quotes", "vrrp_script chk {\nscript “/etc/vipd/scripts/chk”\n}\n" + withInstance(""), []string{"/a:2: warning: script “/etc/vipd/scripts/chk”: “ and ” are ordinary characters to keepalived; write \" for a quote"}},
 	{"another weight, reversed", chkBlock + withInstance("track_script {\nchk weight 20 reverse\n}"), []string{"weight: 20"}},
 	{"an address of the other interface", strings.Replace(withInstance("virtual_ipaddress_excluded {\n2001:db8::1/64\n192.0.2.12 dev eth1\n}"), "/24", "/24 brd + scope link", 1), []string{"excluded: ['2001:db8::1', 192.0.2.12]"}},
 	{"IPv6", strings.Replace(withInstance("priority 20"), "192.0.2.10/24", "fe80::51\n2001:db8::51/64", 1), []string{"2001:db8::51/64"}},
@@ -208,8 +208,8 @@ func TestNodesDiffer(t *testing.T) {
 		name, a, b string
 		seen       []string
 	}{
-		{"a notify script on the second", withInstance(""), withInstance(notify), []string{"notify: {fault: /etc/vipd/scripts/VI_1-notify_fault}", "node a needs the script /etc/vipd/scripts/VI_1-notify_fault, which runs `exec true"}},
-		{"a notify script on the first", withInstance(notify), withInstance(""), []string{"notify: {fault: /etc/vipd/scripts/VI_1-notify_fault}", "node a needs the script /etc/vipd/scripts/VI_1-notify_fault, which runs `exec true"}},
+		{"a notify script on the second", withInstance(""), withInstance(notify), []string{"notify: {fault: /etc/vipd/scripts/VI_1-notify_fault}", "needs the script /etc/vipd/scripts/VI_1-notify_fault, which runs `exec true"}},
+		{"a notify script on the first", withInstance(notify), withInstance(""), []string{"notify: {fault: /etc/vipd/scripts/VI_1-notify_fault}", "needs the script /etc/vipd/scripts/VI_1-notify_fault, which runs `exec true"}},
 		{"another interface", withInstance(""), strings.Replace(withInstance(""), "eth0", "ens18", 1), []string{"interface: eth0", "`ip link property add dev ens18 altname eth0`", "!differs"}},
 		{"an owner and the one below it", withInstance("priority 255"), withInstance("priority 254"), []string{"priorities: {a: 254, b: 253}", "/b:7: vrrp_instance VI_1 / priority 254: translated: 253, so that the node with 255 is preferred"}},
 		{"names the other way round", withInstance("priority 150") + second.Replace(withInstance("priority 90")), crossed.Replace(withInstance("priority 91") + second.Replace(withInstance("priority 160"))),
@@ -219,9 +219,9 @@ func TestNodesDiffer(t *testing.T) {
 		{"the same name, and nothing else in common", withInstance(""), strings.Replace(second.Replace(withInstance("")), "VI_2", "VI_1", 1), []string{"- name: VI_1\n", "- name: VI_1-52\n"}},
 		{"the same name and address", withInstance(""), strings.Replace(withInstance(""), "51", "52", 1), []string{"refused: /b:1: vrrp_instance VI_1 is not the one at /a:1: vrrp.virtual_router_id 51 → 52"}},
 		{"another prefix length", withInstance(""), strings.Replace(withInstance(""), "/24", "", 1),
-			[]string{"- 192.0.2.10/24", "/b:1: warning: vrrp_instance VI_1 differs from /a:1: + 192.0.2.10/32, - 192.0.2.10/24. A group has the same on all nodes"}},
+			[]string{"- 192.0.2.10/24", "/b:1: warning: vrrp_instance VI_1 differs from /a:1: + 192.0.2.10/32, - 192.0.2.10/24. A group has the same settings on all nodes"}},
 		{"another interval", check + withInstance(track), strings.Replace(check, "interval 2", "interval 5", 1) + withInstance(track),
-			[]string{"interval: 2s", "the times of node a count for all nodes"}},
+			[]string{"interval: 2s", "the timings of node a count for all nodes"}},
 		{"another script", check + withInstance(track), strings.Replace(check, "scripts/chk", "scripts/other", 1) + withInstance(track),
 			[]string{"script: /etc/vipd/scripts/chk.node\n", "node a needs the script /etc/vipd/scripts/chk.node, which runs `exec /etc/vipd/scripts/chk ", "node b needs the script /etc/vipd/scripts/chk.node, which runs `exec /etc/vipd/scripts/other "}},
 		{"another notify script", withInstance(notify), withInstance("notify_fault \"/etc/vipd/scripts/f 2\""),

@@ -10,28 +10,28 @@ import (
 	"vipd/vrrp"
 )
 
-// directive is a directive while it is read, with its line of the report.
+// directive is a parsed line together with its entry in the report.
 type directive struct {
 	*Entry
 	line  line
 	words []string
 	parts Report                // the directives in its block
-	said  map[string]*directive // outside all others: the last of each keyword in its block
+	said  map[string]*directive // for a top-level block, the last occurrence of each keyword in it
 }
 
-// keyword says what becomes of a directive, unless read decides otherwise.
+// keyword describes how to handle a directive. read may override the verdict.
 type keyword struct {
 	verdict Verdict
 	text    string
-	usual   string // the values that are the default, with spaces between them
+	usual   string // space-separated values that match vipd's behaviour
 	read    func(*reader, *directive)
-	block   table                     // of the directives in its block
-	values  func(*reader, *directive) // reads each line of a block that has no directives
-	end     func(*reader, *directive) // is called behind the block
+	block   table                     // the directives allowed in its block
+	values  func(*reader, *directive) // reads each line of a block of values
+	end     func(*reader, *directive) // called after the closing brace
 }
 
-// table lists the directives that a block may have. These tables alone say what becomes of a directive; what depends on
-// the rest of the file, or on other nodes, is decided by the finish methods, and in mergenodes.go.
+// table lists the directives that a block may contain. Verdicts that depend on the rest of the file are decided by the
+// finish methods, and those that depend on other nodes by the merger.
 type table map[string]keyword
 
 // all adds keywords that share a verdict and a reason.
@@ -41,22 +41,22 @@ func (t table) all(v Verdict, text string, names ...string) {
 	}
 }
 
-// reader reads the configuration of one node by the tables.
+// reader interprets one node's configuration.
 type reader struct {
 	problems
-	node   string // empty: what it says holds for every node
+	node   string // empty if the file applies to every node
 	lines  []line
-	blocks []string // around the current line
+	blocks []string // the blocks that enclose the current line
 	report Report
 
 	globals   globals
 	instances []*instance
 	groups    []*syncGroup
 	checks    []*check
-	rules     int    // virtual_rules that had no priority
-	rest      string // what keepalived goes on with
+	rules     int    // number of virtual_rules without a priority
+	rest      string // the configuration that remains with keepalived
 
-	// What is being read.
+	// The blocks that are currently open.
 	instance *instance
 	group    *syncGroup
 	said     map[string]*directive // of the outermost block
@@ -64,8 +64,8 @@ type reader struct {
 	check    *check
 }
 
-// read reads a configuration and what it includes. The error is of type spec.Errors if keepalived cannot read the
-// configuration either, or leaves out an instance.
+// read reads a configuration with its includes. The error is of type spec.Errors if keepalived would reject the
+// configuration or drop an instance.
 func read(s Source) (*reader, error) {
 	e := expander{id: s.ID, variables: map[string]string{"_INSTANCE": s.ID, "_HASH": "#", "_BANG": "!"}}
 	if err := e.file(s.File, 0); err != nil {
@@ -90,9 +90,8 @@ func read(s Source) (*reader, error) {
 	return r, nil
 }
 
-// block reads up to the closing brace of a block. Outside all blocks it reads up to the end of the files. Like keepalived,
-// it ignores unknown words. It also ignores an opening brace in a wrong place, but not the closing brace that belongs to
-// it.
+// block reads up to the closing brace of a block or, at the top level, to the end of the input. Like keepalived, it
+// ignores unknown words, and ignores a stray opening brace but not the matching closing one.
 func (r *reader) block(k keyword, within *directive) {
 	for len(r.lines) > 0 {
 		l := r.lines[0]
@@ -103,9 +102,9 @@ func (r *reader) block(k keyword, within *directive) {
 		case l.text == "}" && within != nil:
 			return
 		case l.text == "}":
-			r.warn(l, "there is a } too many")
+			r.warn(l, "unmatched }")
 		case l.text == "{":
-			r.warn(l, "there is a { where none belongs, and the next } closes the block around it")
+			r.warn(l, "unexpected {; the next } closes the enclosing block")
 		default:
 			r.directive(l, k)
 		}
@@ -115,17 +114,17 @@ func (r *reader) block(k keyword, within *directive) {
 	}
 }
 
-// record begins a line of the report.
+// record adds an entry to the report.
 func (r *reader) record(l line) *Entry {
 	e := &Entry{File: l.file, Line: l.number, Directive: strings.Join(append(slices.Clone(r.blocks), redact(l.text)), " / ")}
 	r.report = append(r.report, e)
 	return e
 }
 
-// essential are directives without which an instance or an address would be lost.
+// essential lists the directives whose loss would drop an instance or an address.
 var essential = []string{"vrrp_instance", "virtual_ipaddress", "virtual_ipaddress_excluded"}
 
-// directive reads a line of a block, and the block that it begins.
+// directive reads one line, and the block that it opens.
 func (r *reader) directive(l line, within keyword) {
 	d := &directive{Entry: r.record(l), line: l}
 	if d.words = words(l.text); len(d.words) == 0 {
@@ -185,7 +184,7 @@ func (r *reader) directive(l line, within keyword) {
 	}
 }
 
-// unknown reports a word that keepalived does not know in its place, mostly a typing error.
+// unknown reports a word that keepalived does not recognize in this place, usually a typo.
 func (r *reader) unknown(d *directive, t table) {
 	d.is(NotNeeded, "keepalived does not know it here, and ignores it")
 	const text = "keepalived does not know %s here, and ignores it%s"
@@ -196,7 +195,7 @@ func (r *reader) unknown(d *directive, t table) {
 	}
 }
 
-// meant asks whether a known word was meant by another one, if one is alike.
+// meant returns a "did you mean" suffix if word resembles a known one, and otherwise "".
 func meant(word string, known []string) string {
 	if name := spec.Nearest(word, known); name != "" {
 		return fmt.Sprintf("; did you mean `%s`?", name)
@@ -215,7 +214,7 @@ func (r *reader) skipBlock() {
 	}
 }
 
-// value returns the word behind the keyword. keepalived exits if there is none.
+// value returns the keyword's argument. A missing argument is fatal, as in keepalived.
 func (r *reader) value(d *directive) string {
 	if len(d.words) < 2 {
 		r.refuse(d.line, "%s lacks a value, or its quote is not closed", d.words[0])
@@ -227,8 +226,8 @@ func (r *reader) value(d *directive) string {
 // problems collects what is wrong with files.
 type problems struct {
 	refused  spec.Errors // keepalived exits, or leaves out an instance
-	warnings spec.Errors // what somebody should look at before the result is used
-	hints    spec.Errors // those that may be the reason for a refusal below
+	warnings spec.Errors // to be read before the result is used
+	hints    spec.Errors // possible causes of a later refusal
 }
 
 func (p *problems) hint(l line, format string, args ...any) {

@@ -117,7 +117,7 @@ func (e *expander) line(l line, depth int) {
 		return
 	}
 	if !utf8.ValidString(l.text) || strings.ContainsFunc(l.text, func(c rune) bool { return unicode.IsControl(c) && c != '\t' && c != '\n' }) {
-		e.refuse(l, "there are characters that are no text in UTF-8")
+		e.refuse(l, "the line is not valid UTF-8 text")
 		return
 	}
 	if template.MatchString(l.text) {
@@ -214,10 +214,10 @@ func (e *expander) include(l line, pattern string, depth int) {
 func (e *expander) split(l line) {
 	quoted, from, text := false, 0, l.text
 	if strings.ContainsAny(text, "“”") {
-		e.warn(l, "%s: “ and ” are letters to keepalived; write \" for a quote", redact(text))
+		e.warn(l, "%s: “ and ” are ordinary characters to keepalived; write \" for a quote", redact(text))
 	}
 	if strings.ContainsFunc(text, func(c rune) bool { return c > unicode.MaxASCII && (unicode.IsSpace(c) || unicode.Is(unicode.Cf, c)) }) {
-		e.hint(l, "there is a space or an invisible sign here that is a letter to keepalived, as web pages and Windows have them; type the line again")
+		e.hint(l, "the line contains a non-ASCII space or an invisible character, probably pasted from a web page; retype it")
 	}
 	for _, m := range unexpanded.FindAllStringSubmatch(text, -1) {
 		if _, defined := e.variables[m[1]]; defined {

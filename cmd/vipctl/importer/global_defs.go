@@ -11,28 +11,28 @@ type globals struct {
 	version        int
 	strict         *bool
 	checksumV2     *bool
-	scriptUser     string     // empty: keepalived's choice
-	group4, group6 *directive // other multicast groups than the protocol's; nil: none
+	scriptUser     string     // empty for keepalived's default
+	group4, group6 *directive // non-standard multicast groups, or nil
 }
 
 // Reasons, and remedies, that several directives share.
 const (
-	staticText    = "what does not move belongs into the network configuration"
-	lvsText       = "keepalived goes on balancing the load, without VRRP: `vipctl import --rest FILE` writes this part"
+	staticText    = "static settings belong in the host's network configuration"
+	lvsText       = "keepalived continues to balance the load, without VRRP: `vipctl import --rest FILE` writes this part"
 	syncText      = "a `notify` script for master and backup does the same: `ipvsadm --start-daemon master --mcast-interface eth0`"
 	fifoText      = "there is no FIFO; a program reads the event stream instead, as `vipctl events --follow -o json | PROGRAM` in a unit of its own; for scripts of one role each there is `notify`"
 	mailText      = "there is no mail; have a `notify` script send it, or follow `vipctl events`"
 	snmpText      = "there is no SNMP or D-Bus; ask `vipctl status -o json`, or read the metrics"
-	userText      = "scripts have one user on a node: `script_user: NAME` in its file, or else vipd-script, which has no rights"
-	announceText  = "vipd has its own times: addresses are announced at once, again in the first 4 s, and then every 5 s, or less often if there are more than 50"
+	userText      = "all scripts run as one user: `script_user` in the node file, by default the unprivileged vipd-script"
+	announceText  = "vipd has its own schedule: addresses are announced at once, again in the first 4 s, and then every 5 s, or less often if there are more than 50"
 	namespaceText = "run the daemon inside the namespace instead"
 	strictText    = "no password is sent, as in keepalived's strict mode; packets to the addresses are answered, which keepalived drops in it"
 	multicastText = "adverts go to 224.0.0.18 and ff02::12 only"
-	bfdText       = "there is no BFD; the lease notices a dead node, and a check with `ping:` notices another host"
+	bfdText       = "there is no BFD; the lease detects a failed node, and a `ping:` check can monitor another host"
 	noneText      = "vipd has no such setting"
 	ownText       = "it concerns only keepalived's own processes, files and mail"
 	tuningText    = "it tunes how keepalived itself sends and receives; vipd needs no such setting"
-	firewallText  = "vipd adds by itself the firewall rules that it needs"
+	firewallText  = "vipd manages its own firewall rules"
 	balancingText = "it concerns only load balancing"
 )
 
@@ -97,7 +97,7 @@ func globalTable() table {
 	return t
 }
 
-// settings adds those that global_defs has for all instances, with a prefix, and an instance for itself.
+// settings adds the keywords that exist both in an instance and, with a prefix, in global_defs.
 func (t table) settings(prefix string) {
 	t["smtp_alert"] = keyword{verdict: Unsupported, text: mailText, usual: off}
 	t[prefix+"down_timer_adverts"] = keyword{verdict: Unsupported, text: "three adverts may be missed; choose a longer advert_int instead, here and at the peers", usual: "3"}

@@ -8,7 +8,7 @@ import (
 	"vipd/cluster/state"
 )
 
-// block is a directive with the block behind it, if it has one.
+// block is a directive with its nested block, if any.
 type block struct {
 	text   string
 	words  []string
@@ -16,7 +16,7 @@ type block struct {
 	within []block
 }
 
-// blocks reads lines up to the end of their block, and returns those behind it.
+// blocks parses lines up to the end of the enclosing block, and returns the remaining lines.
 func blocks(lines []line) (list []block, rest []line) {
 	for len(lines) > 0 {
 		l := lines[0]
@@ -52,7 +52,8 @@ const restHeader = `# The load balancing of keepalived, while vipd holds the add
 # DAEMON_ARGS="--check" in /etc/default/keepalived (Debian), KEEPALIVED_OPTIONS="--check" in /etc/sysconfig/keepalived (Red Hat).
 `
 
-// loadBalancing returns the half of a configuration with which keepalived goes on, the load balancing. It is empty if there is none.
+// loadBalancing returns the load balancing part of a configuration, which remains with keepalived, or "" if there is
+// none.
 func loadBalancing(all []block) string {
 	if !slices.ContainsFunc(all, func(b block) bool { return b.words[0] == "virtual_server" }) {
 		return ""
@@ -75,8 +76,8 @@ func loadBalancing(all []block) string {
 	return text.String()
 }
 
-// direct returns the addresses to which packets are passed on as they are, so that the real servers have them, too. marked: packets
-// are chosen by a mark, and nobody knows for which addresses.
+// direct returns the virtual servers that use direct routing or tunnelling, whose addresses the real servers also have.
+// marked is set if such a server is selected by fwmark, so that its addresses are unknown.
 func direct(all []block) (ips []netip.Addr, marked bool) {
 	groups := map[string][]block{}
 	for _, b := range all {
@@ -104,7 +105,7 @@ func direct(all []block) (ips []netip.Addr, marked bool) {
 	return ips, marked
 }
 
-// guardDirect has the fence let through packets to addresses that the real servers have.
+// guardDirect sets `guard: arp`, so that real servers can receive packets for the virtual IP.
 func (in *instance) guardDirect(ips []netip.Addr, marked bool) {
 	if marked || slices.ContainsFunc(in.group.IPs(), func(ip netip.Addr) bool { return slices.Contains(ips, ip) }) {
 		in.group.Guard = state.GuardARP

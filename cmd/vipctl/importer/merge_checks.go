@@ -88,7 +88,7 @@ func (m *merger) mergeDefinition(c, other *check) {
 	sameTiming := a.Interval == b.Interval && a.Timeout == b.Timeout &&
 		a.Rise == b.Rise && a.Fall == b.Fall && a.InitFail == b.InitFail
 	if !sameTiming {
-		other.also("the times of node %s count for all nodes", c.node)
+		other.also("the timings of node %s count for all nodes", c.node)
 		m.warn(other.line, "the timing of %s differs between nodes; all of them now use that of node %s", c.name, c.node)
 	}
 	b.Interval = a.Interval

@@ -322,6 +322,6 @@ func (m *merger) warnOfShorterTimeout() {
 		remedy = "vipctl profile wan"
 	}
 	m.warn(line{}, "keepalived fails over after more than %v without adverts, but vipd after %v by default, so a short "+
-		"interruption can now move the addresses and run notify scripts; to keep the longer timeout, run `%s`",
+		"interruption can now move the addresses and trigger notify hooks; to keep the longer timeout, run `%s`",
 		spec.Duration(tolerated), spec.Duration(state.LAN.Lease), remedy)
 }

@@ -12,22 +12,22 @@ import (
 
 var digits = regexp.MustCompile(`^[+-]?\d+`)
 
-// strtol returns the number that a word begins with, 0 without one, and whether it is the whole word.
+// strtol returns the number at the start of word, or 0 if there is none, and whether it makes up the whole word.
 func strtol(word string) (n int, whole bool) {
 	word = strings.TrimLeft(word, blanks)
 	number := digits.FindString(word)
-	n, _ = strconv.Atoi(number) // one out of range is the nearest
+	n, _ = strconv.Atoi(number) // Atoi clamps on overflow, like strtol.
 	return n, number == word
 }
 
-// number reads a whole number, as most directives do: "15s" is 15, and no number is 0. to keeps its value if keepalived ignores
-// the number.
+// number reads an integer leniently, as most directives do: "15s" is 15, and a non-number is 0. It leaves *to unchanged
+// if keepalived would ignore the value.
 func (r *reader) number(d *directive, to *int, low, high int) bool {
 	n, _ := strtol(r.value(d))
 	return r.within(d, to, n, low, high)
 }
 
-// whole reads a whole number where keepalived accepts nothing behind it.
+// whole reads an integer for a directive that allows no trailing characters.
 func (r *reader) whole(d *directive, to *int, low, high int) {
 	n, whole := strtol(r.value(d))
 	if !whole {
@@ -45,7 +45,8 @@ func (r *reader) within(d *directive, to *int, n, low, high int) bool {
 	return true
 }
 
-// seconds reads a time with a fraction. keepalived moves the point by six digits first, so "3s" is three microseconds.
+// seconds reads a fractional number of seconds. keepalived shifts the decimal point textually, so "3s" means three
+// microseconds.
 func (r *reader) seconds(d *directive, to *time.Duration, low, high time.Duration) bool {
 	whole, fraction, _ := strings.Cut(r.value(d), ".")
 	n, _ := strtol(whole + (fraction + "000000")[:6])
@@ -61,13 +62,13 @@ func (r *reader) seconds(d *directive, to *time.Duration, low, high time.Duratio
 	return true
 }
 
-// useless reports a directive that has no effect because of its value, which nobody meant.
+// useless warns about a directive that has no effect, probably by mistake.
 func (r *reader) useless(d *directive, format string, args ...any) {
 	d.is(NotNeeded, format, args...)
 	r.warn(d.line, "%s: %s", redact(d.line.text), d.Text)
 }
 
-// flag reads on or off; without a value it is on. Of another word keepalived takes no notice, so that it stays as it was.
+// flag reads on or off, and takes a missing value for on. keepalived ignores any other word, so flag then returns was.
 func (r *reader) flag(d *directive, was *bool) *bool {
 	switch {
 	case len(d.words) < 2 || slices.Contains([]string{"true", "on", "yes"}, d.words[1]):

@@ -8,8 +8,8 @@ import (
 
 const blanks = " \t\r\v\f"
 
-// words splits a line as keepalived does for most directives: double quotes hold words together, and begin or end one wherever
-// they are. What follows a quote that is not closed is lost.
+// words splits a line as keepalived does for most directives. Double quotes group words, and always start or end a
+// word. Text after an unclosed quote is dropped.
 func words(text string) (list []string) {
 	for {
 		text = strings.TrimLeft(text, blanks)
@@ -30,12 +30,12 @@ func words(text string) (list []string) {
 	}
 }
 
-// shellWords splits a line as keepalived does where it runs something: there are single quotes, too, quotes may be within a word,
-// and a backslash takes the next character for itself. Not ok: a quote is not closed.
+// shellWords splits a line as keepalived does for commands: single quotes also count, quotes may appear inside a word,
+// and a backslash escapes the next character. ok is false for an unclosed quote.
 func shellWords(text string) (list []string, ok bool) {
 	var word strings.Builder
 	var quote byte
-	open := false // there is a word, maybe an empty one in quotes
+	open := false // a word has begun, possibly an empty quoted one
 	end := func() {
 		if open {
 			list = append(list, word.String())
@@ -65,8 +65,8 @@ func shellWords(text string) (list []string, ok bool) {
 	return list, quote == 0
 }
 
-// command returns what a directive runs, and the user and group behind it. keepalived splits the line, and the
-// first word behind the keyword once more.
+// command returns a directive's command and the optional user and group after it. keepalived splits the line, and then
+// splits the first argument again.
 func (r *reader) command(d *directive) (command, user []string, ok bool) {
 	line, ok := shellWords(d.line.text)
 	if ok && len(line) > 1 {

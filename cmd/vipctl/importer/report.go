@@ -87,7 +87,7 @@ func (r Result) Text() string {
 	}
 	for _, d := range r.Drafts {
 		for _, p := range d.Prerequisites {
-			p.Text = "warning: the group " + d.Group.Name + " stands behind comment signs until this is done: " + p.Text
+			p.Text = "warning: the group " + d.Group.Name + " is commented out until this is done: " + p.Text
 			fmt.Fprintln(&b, p)
 		}
 	}

@@ -33,7 +33,7 @@ func (m *merger) scripts() (files []File) {
 		files = append(files, p.files(m.nodes)...)
 		for _, word := range p.any() {
 			if insecure.MatchString(filepath.Dir(word)) {
-				m.warn(line{}, "users other than root may be able to change %s, which is used with the rights of all scripts; move it to %s", word, defaultScripts)
+				m.warn(line{}, "users other than root may be able to change %s, which runs with the privileges of script_user; move it to %s", word, defaultScripts)
 			}
 		}
 		dir := filepath.Dir(p.script().Path)
@@ -74,7 +74,7 @@ func (m *merger) stopsKeepalived(p program) {
 		}
 		for i, s := range strings.Split(string(text), "\n") {
 			if command, _, _ := strings.Cut(s, "#"); stopping.MatchString(command) {
-				m.warnings = append(m.warnings, spec.Problem{File: path, Line: i + 1, Text: "it stops keepalived here, and vipd would go on: write `exit 1` instead, so that the check fails"})
+				m.warnings = append(m.warnings, spec.Problem{File: path, Line: i + 1, Text: "this stops keepalived, which has no effect on vipd: write `exit 1` instead, so that the check fails"})
 			}
 		}
 	}

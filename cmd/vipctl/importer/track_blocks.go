@@ -34,7 +34,7 @@ func (r *reader) track(u *use) {
 	}
 	if len(u.words) > 1 {
 		if u.words[1] != "weight" || len(u.words) == 2 {
-			r.useless(u.directive, "keepalived does not understand what is behind the name, and ignores the line, so that %s is not tracked", u.name())
+			r.useless(u.directive, "keepalived does not understand the text after the name, and ignores the line, so that %s is not tracked", u.name())
 			return
 		}
 		if v, _ := strtol(u.words[2]); v < -state.MaxWeight || v > state.MaxWeight {

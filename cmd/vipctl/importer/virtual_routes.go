@@ -9,7 +9,7 @@ import (
 	"vipd/vip/iproute"
 )
 
-// firstPriority is that of the first rule without one; keepalived counts down from it as well.
+// firstPriority is given to the first rule without a priority. Later ones count down from it, as in keepalived.
 const firstPriority = 16384
 
 // routesAndRules translates an instance's virtual_routes and virtual_rules.
@@ -38,7 +38,7 @@ func (r *reader) routesAndRules(in *instance) {
 	}
 }
 
-// becomes reads a route or a rule, and reports what the directive was translated to.
+// becomes parses a route or rule into to, and records the translation in the report.
 func (d *directive) becomes(to encoding.TextUnmarshaler, words []string) bool {
 	if err := to.UnmarshalText([]byte(strings.Join(words, " "))); err != nil {
 		d.is(Unsupported, "%v", err)
@@ -48,13 +48,13 @@ func (d *directive) becomes(to encoding.TextUnmarshaler, words []string) bool {
 	return true
 }
 
-// contains reports whether one of some words is there.
+// contains reports whether words includes any of the given ones.
 func contains(words []string, any ...string) bool {
 	return slices.ContainsFunc(words, func(w string) bool { return slices.Contains(any, w) })
 }
 
-// untracked are the words without those that say whether the loss of a route or rule counts, and without a scope that the
-// kernel chooses by itself.
+// untracked removes the words that have no effect in vipd: tracking options, and a scope that the kernel would choose
+// anyway.
 func untracked(words []string) []string {
 	rest := slices.DeleteFunc(slices.Clone(words), func(w string) bool { return w == "no_track" })
 	scope := "link"

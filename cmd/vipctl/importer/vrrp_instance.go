@@ -84,7 +84,7 @@ func instanceTable() table {
 		"use_vmac":                   {read: (*reader).useVMAC},
 		"v3_checksum_as_v2":          {verdict: Kept, read: func(r *reader, d *directive) { r.instance.checksum = r.flag(d, r.instance.checksum) }},
 		"strict_mode":                {verdict: Translated, text: strictText, read: func(r *reader, d *directive) { r.instance.strict = r.flag(d, r.instance.strict) }},
-		"old_unicast_checksum":       {verdict: Unsupported, text: "this form of checksum, of keepalived before 1.3.7, is not spoken", usual: "never"},
+		"old_unicast_checksum":       {verdict: Unsupported, text: "this form of checksum, of keepalived before 1.3.7, is not supported", usual: "never"},
 	}
 	t.settings("")
 	addTracking(t)

@@ -54,7 +54,7 @@ func scriptTable() table {
 }
 
 func processTable() table {
-	delay := keyword{verdict: Translated, text: "in whole seconds, the looks in a row that it takes, to fail and to recover", read: (*reader).delay}
+	delay := keyword{verdict: Translated, text: "in whole seconds, as the number of consecutive runs to fail and to recover", read: (*reader).delay}
 	t := table{
 		"process":         {verdict: Kept, read: (*reader).target},
 		"quorum":          {verdict: Kept, read: func(r *reader, d *directive) { r.number(d, &r.check.state.Process.Quorum, 1, maxProcesses) }},
@@ -189,7 +189,7 @@ func (c *check) finishScript() {
 func (c *check) finishProcess() {
 	p := c.state.Process
 	if p.QuorumMax == 0 {
-		c.leaveOut(Unsupported, "vipd wants processes to run; have a script look, and add a check of it by hand")
+		c.leaveOut(Unsupported, "vipd cannot require a process to be absent; add a script check by hand")
 		return
 	}
 	if p.QuorumMax < p.Quorum {

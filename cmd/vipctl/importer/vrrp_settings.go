@@ -88,7 +88,7 @@ func (in *instance) finishAuthentication() {
 	case in.authType == "" || *in.strict || v.Version == vrrp.V3 || v.AuthPass == "":
 		in.decide(NotNeeded, "keepalived sends no password without an auth_type, in strict mode, and in version 3", "authentication", "auth_type", "auth_pass")
 	case in.authType == "AH":
-		in.decide(Unsupported, "AH is not spoken: a failover looks like a replay to it, and keepalived itself advises against it", "authentication", "auth_type", "auth_pass")
+		in.decide(Unsupported, "AH is not supported: a failover looks like a replay to it, and keepalived itself advises against it", "authentication", "auth_type", "auth_pass")
 		in.requires(in.said["auth_type"], "remove `authentication` from the configuration of all keepalived peers: vipd does not speak AH")
 	default:
 		return

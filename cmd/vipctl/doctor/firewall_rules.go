@@ -10,18 +10,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ruleset has the rules and sets of a table. It can tell that a packet is certainly dropped: a rule that is not fully understood
-// may accept the packet, and does not drop it.
+// ruleset holds the rules and sets of one table, and evaluates them conservatively: a rule that is not fully understood
+// may accept a packet, but never counts as dropping it.
 type ruleset struct {
 	rules map[string][]*nftables.Rule
-	sets  map[string][]nftables.SetElement // of single values
+	sets  map[string][]nftables.SetElement // only sets without intervals
 }
 
 func rulesetOf(conn *nftables.Conn, table *nftables.Table, chains []*nftables.Chain) ruleset {
 	r := ruleset{rules: map[string][]*nftables.Rule{}, sets: map[string][]nftables.SetElement{}}
 	for _, c := range chains {
 		if c.Table.Name == table.Name && c.Table.Family == table.Family {
-			r.rules[c.Name], _ = conn.GetRules(table, c) // a chain that is gone by now has none
+			r.rules[c.Name], _ = conn.GetRules(table, c) // A chain that was just deleted has no rules.
 		}
 	}
 	all, _ := conn.GetSets(table)
@@ -44,10 +44,10 @@ func (r ruleset) drops(base *nftables.Chain, p packet) bool {
 	return false
 }
 
-// walk returns what a chain does with a packet: VerdictDrop; VerdictReturn if the calling chain decides; VerdictAccept if it accepts
-// the packet, or may do so.
+// walk evaluates a chain. It returns VerdictDrop for a definite drop, VerdictReturn if the calling chain decides, and
+// VerdictAccept if the packet is or may be accepted.
 func (r ruleset) walk(chain string, p packet) expr.VerdictKind {
-	dropped := expr.VerdictDrop // what a drop means, as far as is certain
+	dropped := expr.VerdictDrop // what a drop rule amounts to, given the uncertain rules before it
 	for _, rule := range r.rules[chain] {
 		is, certain := r.match(rule.Exprs, p)
 		verdict, ends := is.Kind, is.Kind == expr.VerdictGoto || is.Kind == expr.VerdictReturn
@@ -57,7 +57,7 @@ func (r ruleset) walk(chain string, p packet) expr.VerdictKind {
 		switch {
 		case verdict == expr.VerdictContinue, verdict == expr.VerdictReturn && !ends, verdict == expr.VerdictDrop && !certain:
 		case verdict == expr.VerdictReturn && !certain:
-			dropped = expr.VerdictReturn // perhaps only by the calling chain
+			dropped = expr.VerdictReturn // The packet may have returned to the calling chain already.
 		case verdict == expr.VerdictDrop:
 			return dropped
 		case verdict == expr.VerdictReturn:
@@ -77,7 +77,7 @@ func (r ruleset) match(exprs []expr.Any, p packet) (is expr.Verdict, certain boo
 	for _, e := range exprs {
 		switch e := e.(type) {
 		case *expr.Counter, *expr.Log:
-		case *expr.Match: // of iptables
+		case *expr.Match: // an iptables extension
 			conntrack, is := e.Info.(*xt.ConntrackMtinfo3)
 			switch {
 			case e.Name == "comment":
@@ -95,7 +95,7 @@ func (r ruleset) match(exprs []expr.Any, p packet) (is expr.Verdict, certain boo
 			switch {
 			case value == nil || e.Op != expr.CmpOpEq && e.Op != expr.CmpOpNeq:
 				certain = false
-			case bytes.HasPrefix(value, e.Data) != (e.Op == expr.CmpOpEq): // names of interfaces may be shorter
+			case bytes.HasPrefix(value, e.Data) != (e.Op == expr.CmpOpEq): // An interface name may be a prefix.
 				return none, certain
 			}
 		case *expr.Lookup:
@@ -128,8 +128,8 @@ func (r ruleset) match(exprs []expr.Any, p packet) (is expr.Verdict, certain boo
 	return none, certain
 }
 
-// verdictIn reads a verdict map's value: netlink's attributes NFTA_VERDICT_CODE and NFTA_VERDICT_CHAIN, each after a header of four
-// bytes.
+// verdictIn decodes the value of a verdict map: the netlink attributes NFTA_VERDICT_CODE and NFTA_VERDICT_CHAIN, each
+// with a four-byte header.
 func verdictIn(value []byte) expr.Verdict {
 	if len(value) < 8 {
 		return expr.Verdict{Kind: expr.VerdictAccept}
@@ -141,7 +141,8 @@ func verdictIn(value []byte) expr.Verdict {
 	return is
 }
 
-// isConcatenated reports whether a set has more than one value in each element, as { tcp . 7946 }. The registers know only the first.
+// isConcatenated reports whether a set's elements are concatenations such as { tcp . 7946 }, which match cannot
+// evaluate.
 func isConcatenated(elements []nftables.SetElement, value []byte) bool {
 	const register = 4 // bytes; a value is padded to a multiple
 	return len(elements) > 0 && len(elements[0].Key) > (len(value)+register-1)/register*register

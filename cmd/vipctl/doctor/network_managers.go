@@ -54,8 +54,8 @@ func (h Host) managers(context.Context) []Finding {
 	return found
 }
 
-// online checks whether other services wait in vain for the network at boot, on a host whose bonds vipd creates.
-// systemd-networkd-wait-online(8) waits for an interface that systemd-networkd configures, by default for two minutes.
+// online checks whether systemd-networkd-wait-online(8) will time out at boot. It waits two minutes for an interface
+// that systemd-networkd manages, and there may be none if vipd creates the host's bonds.
 func (h Host) online(context.Context) []Finding {
 	const wait = "systemd-networkd-wait-online"
 	if _, err := os.Stat(filepath.Join(h.Root, "etc/systemd/system/network-online.target.wants", wait+".service")); err != nil || len(h.File.Bonds) == 0 {
@@ -74,7 +74,7 @@ func (h Host) online(context.Context) []Finding {
 		"systemctl disable " + wait}}
 }
 
-// networkdLink returns what systemd-networkd says of a link that it configures; nil: it does not.
+// networkdLink returns systemd-networkd's state for a link, or nil if it does not manage the link.
 func (h Host) networkdLink(index int) map[string]string {
 	state := keys(filepath.Join(h.Root, "run/systemd/netif/links", fmt.Sprint(index)))
 	if state["ADMIN_STATE"] == "" || state["ADMIN_STATE"] == "unmanaged" {
