@@ -156,7 +156,7 @@ var readings = []struct {
 // What vipd's checks cannot do is left to people.
 func TestChecksLeftOut(t *testing.T) {
 	expect(t, importText(t, "vrrp_track_process p {\nprocess p\nquorum_max 0\n}\ntrack_file f {\nfile run/f\n}\n"+withInstance("track_process {\np\n}\ntrack_file {\nf\n}")),
-		"!checks:", "p: unsupported: vipd wants processes to run", "f: unsupported: its path is not absolute")
+		"!checks:", "p: unsupported: vipd cannot require a process to be absent", "f: unsupported: its path is not absolute")
 }
 
 // A group whose peers and vipd would not believe each other, so that two hosts answered, is a draft behind comment
@@ -267,7 +267,7 @@ func TestScriptsThatStopKeepalived(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := strings.Contains(r.Text(), dir+"/chk:2: warning: it stops keepalived here"); got != stops {
+		if got := strings.Contains(r.Text(), dir+"/chk:2: warning: this stops keepalived here"); got != stops {
 			t.Errorf("%s: %v", line, got)
 		}
 	}

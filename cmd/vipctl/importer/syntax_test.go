@@ -82,7 +82,7 @@ func TestRefusals(t *testing.T) {
 		{strings.Replace(withInstance(""), "51", "{{ vrid }}", 1), "/k.conf:3: virtual_router_id {{ vrid }}: this is a template; fill it in first"},
 		{"{% if master %}\n" + withInstance(""), "/k.conf:1: {% if master %}: this is a template"},
 		{strings.Replace(withInstance(""), "vrrp_instance", "vrrp_instence", 1), "/k.conf:1: keepalived does not know vrrp_instence here, and ignores it; did you mean `vrrp_instance`?"},
-		{"\ufeff" + withInstance(""), "/k.conf:1: there is a space or an invisible sign"},
+		{"\ufeff" + withInstance(""), "/k.conf:1: the line contains a non-ASCII space"},
 		{strings.Replace(withInstance(""), "192.0.2.10/24", "@VIP@", 1), "/k.conf:5: @VIP@: this is a template"},
 		{strings.Replace(withInstance(""), "eth0", "{$INTERFACE}", 1), "/k.conf:2: interface {$INTERFACE}: this is a template"},
 		{strings.Replace(withInstance(""), "eth0", "$INTERFACE", 1), "/k.conf:2: interface $INTERFACE: no interface has such a name; if this is a template, fill it in first"},
