@@ -97,7 +97,7 @@ func TestSettings(t *testing.T) {
 	}
 }
 
-// A remedy does what it says, and still does after a reboot.
+// The suggested command fixes the setting and makes it persistent.
 func TestSettingsAreKept(t *testing.T) {
 	need.Tools(t, "sysctl")
 	network(t, "10.9.2.1/24")
@@ -211,7 +211,7 @@ func TestManagers(t *testing.T) {
 	}
 }
 
-// If systemd-networkd configures nothing, its wait for the network ends only after two minutes.
+// If systemd-networkd manages no interface, network-online.target is delayed by two minutes.
 func TestNetworkOnlineIsLate(t *testing.T) {
 	h := Host{Root: t.TempDir()}
 	write := func(name, text string) {

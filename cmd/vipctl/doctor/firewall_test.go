@@ -15,7 +15,7 @@ import (
 	"vipd/e2e/need"
 )
 
-// firewalld is what firewalld 1.3 makes of its default configuration, as far as it concerns packets to the host.
+// firewalld is the input side of the ruleset that firewalld 1.3 generates by default.
 const firewalld = `table inet firewalld {
 	chain filter_IN_public_allow {
 		tcp dport 22 accept
@@ -41,7 +41,7 @@ const firewalld = `table inet firewalld {
 	}
 }`
 
-// The rulesets are in the syntax of nft(8), each with the packets from other nodes that it certainly drops.
+// Each case is a ruleset in nft(8) syntax, with the packets from other nodes that it definitely drops.
 func TestFirewall(t *testing.T) {
 	need.Tools(t, "nft")
 	runtime.LockOSThread() // for good: the thread has another namespace
@@ -93,7 +93,7 @@ func TestFirewall(t *testing.T) {
 	}
 }
 
-// Most rules of iptables become rules of nftables, but these do not.
+// These iptables rules use extensions that are not translated to native nftables expressions.
 func TestFirewallByIptables(t *testing.T) {
 	policy := nftables.ChainPolicyDrop
 	input := &nftables.Chain{Name: "INPUT", Policy: &policy}

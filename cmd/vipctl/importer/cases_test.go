@@ -8,18 +8,18 @@ import (
 	"testing"
 )
 
-// withInstance is a vrrp_instance that holds 192.0.2.10, with some more lines.
+// withInstance returns a vrrp_instance for 192.0.2.10 with additional lines.
 func withInstance(more string) string {
 	return "vrrp_instance VI_1 {\ninterface eth0\nvirtual_router_id 51\nvirtual_ipaddress {\n192.0.2.10/24\n}\n" + more + "\n}\n"
 }
 
-// script is a vrrp_script, and what makes an instance track it.
+// script returns a vrrp_script block and the directive that tracks it.
 func script(more string) (definition, track string) {
 	return "vrrp_script chk {\nscript /etc/vipd/scripts/chk\n" + more + "\n}\n", "track_script {\nchk\n}"
 }
 
-// importText imports a text for each node, or one for all nodes if there is only one, and returns what a user sees:
-// the specification, a line "---", and the report.
+// importText imports one configuration per node, or a single one for all nodes. It returns the specification, a line
+// "---", and the report.
 func importText(t *testing.T, texts ...string) string {
 	t.Helper()
 	files := map[string]string{}
@@ -55,18 +55,18 @@ func expect(t *testing.T, got string, seen ...string) {
 	}
 }
 
-// What keepalived 2.2 does with a line that means something else than it seems to, and with mistakes that it works
-// around, happens here too. Each case was looked up in keepalived's source or tried with it.
+// The importer reproduces keepalived 2.2's handling of misleading lines and tolerated mistakes. Each case was verified
+// against keepalived's source or behaviour.
 func TestReadsAsKeepalived(t *testing.T) {
 	for _, tt := range readings {
 		t.Run(tt.name, func(t *testing.T) { expect(t, importText(t, tt.text), tt.seen...) })
 	}
 }
 
-// What makes an instance track a script of 50 less.
+// An instance that tracks a script with weight -50.
 var chkBlock, trackChk = script("weight -50")
 
-// Processes and files that are tracked, two of them with a weight that keepalived ignores.
+// Tracked processes and files, two of them with weights that keepalived ignores.
 const (
 	trackable = "vrrp_track_process p {\nprocess p\nweight 300\nquorum 3\nquorum_max 2\n}\nvrrp_track_process process {\nprocess q\nweight 20\n}\n" +
 		"track_file f {\nfile /run/f\nweight 300\n}\ntrack_file file {\nfile /run/g\nweight 254\n}\n"
@@ -153,14 +153,13 @@ var readings = []struct {
 		[]string{"groups: []", "warning: there is nothing to hold", "interface eth0: not needed: part of an instance that is left out"}},
 }
 
-// What vipd's checks cannot do is left to people.
+// Checks that vipd cannot express are reported as unsupported.
 func TestChecksLeftOut(t *testing.T) {
 	expect(t, importText(t, "vrrp_track_process p {\nprocess p\nquorum_max 0\n}\ntrack_file f {\nfile run/f\n}\n"+withInstance("track_process {\np\n}\ntrack_file {\nf\n}")),
 		"!checks:", "p: unsupported: vipd cannot require a process to be absent", "f: unsupported: its path is not absolute")
 }
 
-// A group whose peers and vipd would not believe each other, so that two hosts answered, is a draft behind comment
-// signs, until somebody has changed the peers.
+// If vipd and the peers would drop each other's adverts, the group is commented out to prevent split brain.
 func TestDraftsWaitForPeers(t *testing.T) {
 	for _, tt := range []struct{ name, text, reason string }{
 		{"AH", withInstance("authentication {\nauth_type AH\nauth_pass a\n}"), "remove `authentication`"},
@@ -183,7 +182,7 @@ func TestDraftsWaitForPeers(t *testing.T) {
 	}
 }
 
-// Groups that move together wait together: one without the other would be on another host than the other.
+// If one group of a `together` set is a draft, so are the others.
 func TestDraftsOfASet(t *testing.T) {
 	other := strings.NewReplacer("VI_1", "VI_2", "51", "52", "192.0.2.10", "192.0.2.11").Replace(withInstance("authentication {\nauth_type AH\nauth_pass a\n}"))
 	pair := withInstance("") + other
@@ -191,14 +190,14 @@ func TestDraftsOfASet(t *testing.T) {
 	expect(t, importText(t, pair+"vrrp_sync_group G {\ngroup {\nVI_1\nVI_2\n}\n}\n"), "#- name: VI_1", "#- name: VI_2")
 }
 
-// A router is fe80::1 on each of its networks.
+// A router may use fe80::1 on each of its links.
 func TestLinkLocalOnTwoNetworks(t *testing.T) {
 	one := strings.Replace(withInstance(""), "192.0.2.10/24", "fe80::1/64\n2001:db8::1/64", 1)
 	two := strings.NewReplacer("VI_1", "VI_2", "eth0", "eth1", "db8::1", "db8:1::1").Replace(one)
 	expect(t, importText(t, one+two), "\n- name: VI_1", "\n- name: VI_2", "together: VI_1", "!#")
 }
 
-// What only one node has, or has otherwise.
+// Settings that differ between the nodes' files are merged, reported or rejected.
 func TestNodesDiffer(t *testing.T) {
 	check, track := script("interval 2")
 	const notify = "notify_fault /etc/vipd/scripts/f"
@@ -237,7 +236,7 @@ func TestNodesDiffer(t *testing.T) {
 	}
 }
 
-// What scripts need on the nodes is said once, with directories that hold nothing else and that nobody else may write to.
+// The advice on script_dirs appears once, and never names a system directory or one that other users can write to.
 func TestAdviceForScripts(t *testing.T) {
 	for dir, advice := range map[string]string{
 		"/etc/keepalived": "`script_dirs: [/etc/vipd/scripts, /etc/keepalived]`, and `script_user: root`", "/opt/ha": "`script_dirs: [/etc/vipd/scripts, /opt/ha]`",
@@ -253,7 +252,7 @@ func TestAdviceForScripts(t *testing.T) {
 	expect(t, importText(t, "vrrp_script chk {\nscript \"/usr/bin/curl -o /dev/null http://localhost\"\n}\n"+withInstance("track_script {\nchk\n}")), "!users other than root")
 }
 
-// Many checks stop keepalived where they should fail. vipd would go on with the address of a dead service.
+// A check that stops keepalived instead of failing would leave the address on a dead service.
 func TestScriptsThatStopKeepalived(t *testing.T) {
 	definition, track := script("")
 	for line, stops := range map[string]bool{

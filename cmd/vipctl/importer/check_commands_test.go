@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Commands in whose place vipd's own checks are, and others, which stay what they are.
+// Only commands with an exact equivalent become built-in checks.
 func TestCommands(t *testing.T) {
 	const script = "script /etc/vipd/scripts/chk: exec "
 	for _, tt := range []struct{ command, want string }{

@@ -20,8 +20,8 @@ var (
 	grammarSeed = flag.Uint64("grammar.seed", 0, "which instances; 0: others each time, if there is time for more than 250")
 )
 
-// grammar has the ways to write each part of a configuration, and the mistakes that people make. <x> stands for one of the
-// ways to write x, and # for the number of the instance.
+// grammar lists the ways to write each part of a configuration, including common mistakes. <x> expands to one of the
+// alternatives for x, and # to the number of the instance.
 var grammar = map[string][]string{
 	"instance": {"vrrp_instance VI_# {\ninterface <link>\nvirtual_router_id <id>\n<line><line><line><held><line><line>}\n<sync>"},
 	"id":       {"#", "#", "#", "#", "#", "#", "#", "#", "#", "#", "#", "#", "#", "#", "#", `"#"`},
@@ -132,14 +132,14 @@ weight 300
 
 var symbol = regexp.MustCompile(`<\w+>`)
 
-// written writes a part of the grammar, by chance.
+// written returns a random expansion of a part of the grammar.
 func written(r *rand.Rand, part string) string {
 	ways := grammar[part]
 	return symbol.ReplaceAllStringFunc(ways[r.IntN(len(ways))], func(s string) string { return written(r, strings.Trim(s, "<>")) })
 }
 
-// Whatever instance is made from keepalived's grammar, the specification says what keepalived itself understands. If that cannot
-// be, the group is a draft, with the reason. What the importer refuses keepalived refuses, too, or it has no address of it.
+// For any instance generated from the grammar, the specification matches keepalived's own interpretation, or the group
+// is a draft with a reason. The importer rejects only what keepalived rejects or leaves without addresses.
 func TestGrammar(t *testing.T) {
 	need.Root(t)
 	need.Tools(t, "keepalived", "unshare", "ip")
@@ -160,7 +160,7 @@ func TestGrammar(t *testing.T) {
 	t.Logf("-grammar.seed=%d: %v", seed, ended)
 }
 
-// compare compares what the importer and keepalived make of instances, and counts how that ends.
+// compare compares the importer's reading of instances with keepalived's, and counts the outcomes.
 func compare(t *testing.T, around string, instances []string, ended map[string]int) {
 	specifications := map[string]string{}
 	var accepted, refused []string
@@ -187,7 +187,7 @@ func compare(t *testing.T, around string, instances []string, ended map[string]i
 		}
 		ended["equal"]++
 	}
-	// keepalived refuses a file for one instance, so each of these is a file. That takes time, and a few of them will do.
+	// One bad instance makes keepalived reject the whole file, so each needs a run of its own. A sample is enough.
 	for _, text := range refused[:min(len(refused), 5)] {
 		understood, _ := keepalivedReads(t, around+text)
 		if held := understood[strings.Fields(text)[1]]; held != "" {

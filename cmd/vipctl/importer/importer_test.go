@@ -15,10 +15,10 @@ import (
 
 var update = flag.Bool("update", false, "rewrite testdata with what the importer says now")
 
-// samples are the reader's own files.
+// samples is the directory of the sample configurations.
 const samples = "testdata/"
 
-// Whole files: the specification and the report are what testdata has, and vipd takes the specification.
+// Complete configurations produce the golden specification and report, and the specification is valid.
 func TestImport(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
@@ -44,7 +44,7 @@ func TestImport(t *testing.T) {
 	}
 }
 
-// shown is what a user sees, of which vipd has to take the specification.
+// shown returns the output that a user sees, after verifying that the specification is valid.
 func shown(t *testing.T, r Result) string {
 	t.Helper()
 	text, err := r.YAML()
@@ -74,7 +74,7 @@ func golden(t *testing.T, name, text string) {
 	}
 }
 
-// The pair of files that everybody starts from is taken over in full.
+// The usual tutorial configuration is converted without loss.
 func TestTutorialIsTakenOverInFull(t *testing.T) {
 	r, err := Import(Source{Node: "web1", ID: "web1", File: samples + "tutorial/web1.conf"}, Source{Node: "web2", ID: "web2", File: samples + "tutorial/web2.conf"})
 	if err != nil || strings.Contains(r.Text(), "unsupported") {
@@ -82,7 +82,7 @@ func TestTutorialIsTakenOverInFull(t *testing.T) {
 	}
 }
 
-// Every unsupported directive says what to do, or at least why.
+// Every unsupported directive comes with a remedy or an explanation.
 func TestUnsupportedSaysMore(t *testing.T) {
 	for _, file := range []string{samples + "big/keepalived.conf", "testdata/odd-a.conf", "testdata/haproxy-a.conf", "testdata/router.conf", "testdata/dual.conf", "testdata/vyos.conf", "testdata/site/keepalived.conf"} {
 		r, err := Import(Source{Node: "lb1", ID: "lb1", File: file})

@@ -21,10 +21,10 @@ import (
 	"vipd/vrrp"
 )
 
-// existing puts a program that is there in the place of scripts, since keepalived drops those that are missing.
+// existing replaces script paths with an existing program, because keepalived drops scripts that are missing.
 var existing = regexp.MustCompile(`/etc/vipd/scripts/\w+`)
 
-// keepalived itself, run on the texts of TestReadsAsKeepalived, understands of each instance what the specification says.
+// The real keepalived interprets the cases of TestReadsAsKeepalived in the same way as the importer.
 func TestKeepalivedAgrees(t *testing.T) {
 	need.Root(t)
 	need.Tools(t, "keepalived", "unshare", "ip")
@@ -47,8 +47,8 @@ func TestKeepalivedAgrees(t *testing.T) {
 	}
 }
 
-// keepalivedReads runs keepalived on a host with eth0 to eth3, in namespaces that end with it, until it has printed what it
-// understood, and returns that for each instance. Without a result, keepalived refuses the text; the log says why.
+// keepalivedReads runs keepalived in temporary namespaces with eth0 to eth3, and returns the instances from its
+// configuration dump. If keepalived rejects the text, the result is empty and the log gives the reason.
 func keepalivedReads(t *testing.T, text string) (read map[string]string, log string) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "keepalived.conf")
@@ -86,7 +86,7 @@ func keepalivedReads(t *testing.T, text string) (read map[string]string, log str
 	return understood(lines), log
 }
 
-// reading is what is compared of an instance.
+// reading holds the properties of an instance that are compared.
 type reading struct {
 	id, version, priority, interval, password string
 	addresses, excluded, peers, tracks, runs  []string
@@ -101,12 +101,12 @@ func (r reading) String() string {
 		r.id, r.version, r.priority, r.interval, r.password, r.addresses, r.excluded, r.peers, r.tracks, r.runs)
 }
 
-// address is what is compared of an address.
+// address holds the properties of an address that are compared.
 func address(prefix, link string) string {
 	return strings.TrimSuffix(strings.TrimSuffix(prefix, "/32"), "/128") + " dev " + link
 }
 
-// understood reads keepalived's dump. An instance without addresses holds nothing.
+// understood parses keepalived's configuration dump. It skips instances without addresses.
 func understood(lines []string) map[string]string {
 	instances := map[string]*reading{}
 	in := &reading{}
@@ -190,7 +190,7 @@ func understood(lines []string) map[string]string {
 	return out
 }
 
-// run adds a script, unless there is one for the state: a sync group's comes after those of its instance.
+// run adds a notify script unless the state already has one. An instance's scripts precede those of its sync group.
 func (r *reading) run(state, command string) {
 	command, _, _ = strings.Cut(command, ", uid")
 	if !slices.ContainsFunc(r.runs, func(s string) bool { return strings.HasPrefix(s, state+":") }) {
@@ -198,8 +198,8 @@ func (r *reading) run(state, command string) {
 	}
 }
 
-// track adds something tracked. Interfaces that have the instance's addresses are always tracked. A weight beyond 254 is as good as
-// 254, and an owner's priority is fixed.
+// track adds a tracked item. The instance's own interfaces are always tracked, weights are clamped to 254, and an
+// owner's priority is fixed.
 func (r *reading) track(name, weight string, _ bool) {
 	carries := slices.ContainsFunc(slices.Concat(r.addresses, r.excluded), func(a string) bool { return strings.HasSuffix(a, " dev "+name) })
 	if carries || slices.Contains(r.links, name) || r.priority == "254" && !strings.HasPrefix(weight, "0") {
@@ -208,7 +208,7 @@ func (r *reading) track(name, weight string, _ bool) {
 	r.tracks = append(r.tracks, name+" weight "+strings.Replace(weight, "300", "254", 1))
 }
 
-// specified says the same of a result.
+// specified is the counterpart of understood for the importer's result.
 func specified(r Result) map[string]string {
 	out := map[string]string{}
 	groups := slices.Clone(r.Spec.Groups)
@@ -257,7 +257,7 @@ func specified(r Result) map[string]string {
 	return out
 }
 
-// command is what a script runs, also if the importer writes it.
+// command returns what a script runs, looking inside generated wrappers.
 func (r Result) command(s *state.ScriptCheck) string {
 	for _, f := range r.Scripts {
 		if s.Path == defaultScripts+"/"+f.Name {

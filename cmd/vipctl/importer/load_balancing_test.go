@@ -38,7 +38,7 @@ virtual_server 192.0.2.10 $PORT {
 }
 `
 
-// The load balancing of a configuration stays with keepalived, which reads that half alone.
+// The load balancing part is written to a configuration that keepalived accepts by itself.
 func TestLoadBalancingGoesOn(t *testing.T) {
 	file := write(t, map[string]string{"k.conf": balancer + withInstance("")}) + "/k.conf"
 	r, err := Import(Source{File: file, ID: "main"})
@@ -58,7 +58,7 @@ func TestLoadBalancingGoesOn(t *testing.T) {
 	}
 }
 
-// Where packets are passed on with another address, the real servers do not have that of the group, and the fence guards all.
+// With NAT the real servers do not have the virtual IP, so the fence can block all of its traffic.
 func TestGuardOfDirectRouting(t *testing.T) {
 	for _, tt := range []struct {
 		text string

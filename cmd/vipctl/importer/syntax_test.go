@@ -12,7 +12,7 @@ import (
 	"vipd/cluster/spec"
 )
 
-// linesOf returns what keepalived's directives see of /etc/k.conf on the host main.
+// linesOf returns the logical lines of /etc/k.conf as read on the host "main".
 func linesOf(t *testing.T, files map[string]string) (lines []string, refused spec.Errors) {
 	t.Helper()
 	dir := write(t, files)
@@ -70,7 +70,7 @@ func TestIncludes(t *testing.T) {
 	}
 }
 
-// What cannot be read is refused, with what is wrong, and without secrets.
+// Unreadable input is rejected with an explanation that contains no secrets.
 func TestRefusals(t *testing.T) {
 	for _, tt := range []struct{ text, want string }{
 		{"include k.conf", "expand without end"},
@@ -136,7 +136,7 @@ func TestWords(t *testing.T) {
 	}
 }
 
-// FuzzImport: no text makes the importer panic or run away, and what it accepts is a specification that vipd takes.
+// No input makes the importer panic or run away, and every result is a valid specification.
 func FuzzImport(f *testing.F) {
 	for _, name := range []string{"testdata/tutorial/web1.conf", "testdata/big/keepalived.conf", "testdata/odd-a.conf"} {
 		text, err := os.ReadFile(name)
