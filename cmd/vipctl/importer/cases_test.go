@@ -266,7 +266,7 @@ func TestScriptsThatStopKeepalived(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := strings.Contains(r.Text(), dir+"/chk:2: warning: this stops keepalived here"); got != stops {
+		if got := strings.Contains(r.Text(), dir+"/chk:2: warning: this stops keepalived"); got != stops {
 			t.Errorf("%s: %v", line, got)
 		}
 	}
