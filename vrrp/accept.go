@@ -14,9 +14,11 @@ type Packet struct {
 	Payload  []byte
 }
 
-// accept decodes a packet for this virtual router. The error wraps the Reason if the packet is rejected. An address list
-// that differs in part is no reason: keepalived accepts it since 2.3.3, because dropping such packets led to two masters.
-// The caller checks the list. known means that the caller knows the sender, which then need not be a peer.
+// accept decodes a packet for this virtual router. If it rejects the packet, the error wraps a Reason. A known sender
+// does not have to be one of the unicast peers.
+//
+// An address list that differs only in part is accepted, as by keepalived since 2.3.3, because dropping such adverts
+// causes split brain. The caller compares the lists.
 func (c *Config) accept(p Packet, known bool) (Advertisement, error) {
 	if err := c.acceptHeader(p, known); err != nil {
 		return Advertisement{}, err
@@ -53,12 +55,11 @@ func (c *Config) acceptHeader(p Packet, known bool) error {
 	return nil
 }
 
-// isPeer reports whether unicast adverts from an address are accepted. keepalived does not check that by default, so
-// that one packet from anywhere silences a router. Link-local addresses are always accepted: over IPv6, a peer's
-// adverts come from one whatever address it is configured with, and routers do not forward them (RFC 4291 section
-// 2.5.6).
+// isPeer reports whether unicast adverts from an address are accepted. keepalived does not check the sender by
+// default, so a single packet from anywhere can make it yield. Link-local addresses are always accepted: IPv6 adverts
+// come from one whatever address the peer is configured with, and routers do not forward them (RFC 4291 section 2.5.6).
 func (c *Config) isPeer(src netip.Addr) bool {
-	return src.Is6() && src.IsLinkLocalUnicast() || slices.Contains(c.Peers, src)
+	return (src.Is6() && src.IsLinkLocalUnicast()) || slices.Contains(c.Peers, src)
 }
 
 // acceptContent compares the advert with the configuration.
@@ -68,14 +69,14 @@ func (c *Config) acceptContent(a Advertisement) error {
 		return fmt.Errorf("%w: %d", WrongVRID, a.VRID)
 	case a.Auth.Type != c.Auth.Type:
 		return fmt.Errorf("%w: %v, configured is %v", BadAuthType, a.Auth.Type, c.Auth.Type)
-	case subtle.ConstantTimeCompare(c.Auth.Data[:], a.Auth.Data[:]) == 0: // otherwise it could be guessed byte by byte
+	case subtle.ConstantTimeCompare(c.Auth.Data[:], a.Auth.Data[:]) == 0: // timing must not reveal the password
 		return AuthMismatch
 	case a.Version == V2 && a.Interval != c.Interval:
 		// RFC 3768 section 7.1. Version 3 adopts the master's interval instead.
 		return fmt.Errorf("%w: %v, configured is %v", IntervalMismatch, a.Interval, c.Interval)
 	case !slices.ContainsFunc(a.Addresses, func(ip netip.Addr) bool { return slices.Contains(c.Addresses, ip) }):
-		// Many configurations have the number and the password of keepalived's samples. Somebody else's router that has them, too, is no
-		// master of these addresses.
+		// Many configurations use the VRID and password of keepalived's samples. An unrelated router that does so
+		// too is not a master for these addresses.
 		return fmt.Errorf("%w: %v", OtherRouter, a.Addresses)
 	}
 	return nil

@@ -11,7 +11,7 @@ import (
 // Protocol numbers (RFC 9568 section 5.1).
 const (
 	Protocol = 112 // IP protocol number
-	TTL      = 255 // of every advert; receivers drop multicast adverts with others
+	TTL      = 255 // of every advert; receivers drop multicast adverts with any other TTL
 )
 
 // The multicast groups (RFC 9568 sections 5.1.1.2 and 5.1.2.2).
@@ -41,8 +41,8 @@ func Intervals(version uint8) (unit, longest time.Duration) {
 	return 10 * time.Millisecond, 4095 * 10 * time.Millisecond // RFC 9568 section 5.2.7: 12 bits of centiseconds
 }
 
-// MaxAddresses returns how many addresses a router may advertise. Their number is one byte, and over IPv6 keepalived
-// sends only as many as fit in a frame of 1500 bytes.
+// MaxAddresses returns how many addresses a router may advertise. The count field has one byte, and with IPv6
+// keepalived sends only as many as fit in a frame of 1500 bytes.
 func MaxAddresses(ipv6 bool) int {
 	if ipv6 {
 		return 89
@@ -89,11 +89,12 @@ type Advertisement struct {
 	Auth      Auth // version 2
 }
 
-// Wire contains what affects the checksum of an advertisement beside its content.
+// Wire contains everything besides its content that affects the checksum of an advertisement.
 type Wire struct {
 	Src, Dst netip.Addr // of the IP header
-	// ChecksumAsV2 is for version 3 over IPv4, about which implementations disagree: the checksum that is sent covers only
-	// the message (RFC 9568 section 5.2.8, Cisco, Juniper), and no pseudo-header (keepalived's reading of RFC 5798).
+	// ChecksumAsV2 concerns version 3 over IPv4, where implementations disagree. If it is set, the checksum covers only
+	// the message (RFC 9568 section 5.2.8, Cisco, Juniper). Otherwise it includes a pseudo-header, which is how
+	// keepalived reads RFC 5798.
 	ChecksumAsV2 bool
 }
 
@@ -147,8 +148,9 @@ func Parse(b []byte, w Wire) (Advertisement, error) {
 		return Advertisement{}, BadLength
 	}
 	b = b[:length]
-	asV2, asV3 := w.Dst.Is4() && checksum(b, w, false) == 0, a.Version == V3 && checksum(b, w, true) == 0
-	if !asV2 && !asV3 {
+	validAsV2 := w.Dst.Is4() && checksum(b, w, false) == 0
+	validAsV3 := a.Version == V3 && checksum(b, w, true) == 0
+	if !validAsV2 && !validAsV3 {
 		return Advertisement{}, BadChecksum
 	}
 	for ip := range slices.Chunk(b[headerLen:end], size) {
@@ -156,7 +158,8 @@ func Parse(b []byte, w Wire) (Advertisement, error) {
 		a.Addresses = append(a.Addresses, address)
 	}
 	if a.Version == V3 {
-		a.Interval = time.Duration(binary.BigEndian.Uint16(b[4:])&0x0fff) * 10 * time.Millisecond // the high bits are reserved
+		centiseconds := binary.BigEndian.Uint16(b[4:]) & 0x0fff // the high bits are reserved
+		a.Interval = time.Duration(centiseconds) * 10 * time.Millisecond
 	} else {
 		a.Interval = time.Duration(b[5]) * time.Second
 		a.Auth.Type = AuthType(b[4])
@@ -172,12 +175,12 @@ func Parse(b []byte, w Wire) (Advertisement, error) {
 	return a, nil
 }
 
-// isPadded reports whether an IPv4 packet with a payload of this length fills the smallest frame, whose payload has 46
-// bytes, 20 of them IPv4's header.
+// isPadded reports whether an IPv4 packet with a payload of this length fits in the smallest Ethernet frame. That
+// frame carries 46 bytes, of which the IPv4 header takes 20.
 func isPadded(payload int, w Wire) bool { return w.Dst.Is4() && 20+payload <= 46 }
 
-// checksum returns the Internet checksum (RFC 1071) of a message and its pseudo-header, if it has one. It is zero if the
-// message contains the right one.
+// checksum returns the Internet checksum (RFC 1071) of a message and, optionally, its pseudo-header. The result is
+// zero if the message already contains the correct checksum.
 func checksum(message []byte, w Wire, pseudoHeader bool) uint16 {
 	var sum uint32
 	add := func(b []byte) {

@@ -21,16 +21,18 @@ import (
 var ErrNoSource = errors.New("no address to send adverts from")
 
 // SourceAddress returns the address to send adverts from: an interface's primary IPv4 address, or its link-local IPv6
-// address (RFC 9568 sections 5.1.1.1 and 5.1.2.1). It never returns one of except, the virtual addresses, which the
-// interface may already have.
+// address (RFC 9568 sections 5.1.1.1 and 5.1.2.1). It never returns one of except, which should list the virtual
+// addresses.
 func SourceAddress(iface string, ipv6 bool, except []netip.Addr) (netip.Addr, error) {
 	link, err := netlink.LinkByName(iface)
 	if err != nil {
 		return netip.Addr{}, fmt.Errorf("find interface %s: %w", iface, err)
 	}
-	family, wanted := netlink.FAMILY_V4, "an IPv4 address of its own"
+	family := netlink.FAMILY_V4
+	wanted := "an IPv4 address of its own"
 	if ipv6 {
-		family, wanted = netlink.FAMILY_V6, "a link-local IPv6 address"
+		family = netlink.FAMILY_V6
+		wanted = "a link-local IPv6 address"
 	}
 	list, err := vip.ConsistentList(func() ([]netlink.Addr, error) { return netlink.AddrList(link, family) })
 	if err != nil {
@@ -38,7 +40,8 @@ func SourceAddress(iface string, ipv6 bool, except []netip.Addr) (netip.Addr, er
 	}
 	for _, a := range list {
 		ip, ok := netip.AddrFromSlice(a.IP)
-		if ip = ip.Unmap(); ok && usable(a, ip) && !slices.Contains(except, ip) {
+		ip = ip.Unmap()
+		if ok && usable(a, ip) && !slices.Contains(except, ip) {
 			return ip, nil
 		}
 	}
@@ -56,7 +59,7 @@ func usable(a netlink.Addr, ip netip.Addr) bool {
 // ConnConfig configures a Conn.
 type ConnConfig struct {
 	Interface string
-	VRID      uint8 // whose adverts it receives
+	VRID      uint8 // adverts for other VRIDs are not received
 	// Source is the address that adverts are sent from; see SourceAddress. It determines the family.
 	Source netip.Addr
 	// Borrowed means that Source belongs to another interface, as with a virtual MAC.
@@ -86,16 +89,18 @@ func (c *Conn) listen() error {
 		return err
 	}
 	c.index = ifi.Index
-	network, any := "ip4:112", "0.0.0.0"
+	network := "ip4:112"
+	wildcard := "0.0.0.0"
 	if c.cfg.Source.Is6() {
-		network, any = "ip6:112", "::"
+		network = "ip6:112"
+		wildcard = "::"
 	}
 	config := net.ListenConfig{Control: func(_, _ string, raw syscall.RawConn) error {
 		var err error
 		failed := raw.Control(func(fd uintptr) { err = c.configure(int(fd)) })
 		return errors.Join(failed, err)
 	}}
-	socket, err := config.ListenPacket(context.Background(), network, any)
+	socket, err := config.ListenPacket(context.Background(), network, wildcard)
 	if err != nil {
 		return err
 	}
@@ -112,52 +117,71 @@ func (c *Conn) configure(fd int) error {
 	if err := unix.BindToDevice(fd, c.cfg.Interface); err != nil {
 		return fmt.Errorf("bind to %s: %w", c.cfg.Interface, err)
 	}
-	level, options := unix.IPPROTO_IP, [][2]int{
-		{unix.IP_TOS, tos}, {unix.IP_TTL, TTL}, {unix.IP_MULTICAST_TTL, TTL}, {unix.IP_MULTICAST_LOOP, 0},
-		{unix.IP_MTU_DISCOVER, unix.IP_PMTUDISC_DONT}, // DF is not set, as in keepalived's adverts
-	}
-	if c.cfg.Source.Is6() {
-		level, options = unix.IPPROTO_IPV6, [][2]int{
-			{unix.IPV6_TCLASS, tos}, {unix.IPV6_UNICAST_HOPS, TTL}, {unix.IPV6_MULTICAST_HOPS, TTL}, {unix.IPV6_MULTICAST_LOOP, 0},
-			{unix.IPV6_RECVHOPLIMIT, 1}, {unix.IPV6_RECVPKTINFO, 1}, // for Receive
-		}
-		if c.cfg.Borrowed { // otherwise a link-local source address must be on this interface
-			options = append(options, [2]int{unix.IPV6_FREEBIND, 1})
+	level, options := c.socketOptions()
+	for name, value := range options {
+		if err := unix.SetsockoptInt(fd, level, name, value); err != nil {
+			return fmt.Errorf("set socket option %d: %w", name, err)
 		}
 	}
-	for _, o := range options {
-		if err := unix.SetsockoptInt(fd, level, o[0], o[1]); err != nil {
-			return fmt.Errorf("set option %d of the socket: %w", o[0], err)
-		}
-	}
-	if err := c.receiveOwnVRID(fd); err != nil {
+	if err := c.filterByVRID(fd); err != nil {
 		return fmt.Errorf("filter adverts: %w", err)
 	}
-	var err error
-	if c.cfg.Source.Is6() {
-		err = unix.SetsockoptIPv6Mreq(fd, level, unix.IPV6_JOIN_GROUP, &unix.IPv6Mreq{Multiaddr: Group6.As16(), Interface: uint32(c.index)})
-	} else {
-		err = unix.SetsockoptIPMreqn(fd, level, unix.IP_ADD_MEMBERSHIP, &unix.IPMreqn{Multiaddr: Group4.As4(), Ifindex: int32(c.index)})
-	}
-	if err != nil {
+	if err := c.joinGroup(fd); err != nil {
 		return fmt.Errorf("join the multicast group: %w", err)
 	}
 	return nil
 }
 
-// receiveOwnVRID makes the kernel drop the adverts of other virtual routers, of which a network may have hundreds.
-func (c *Conn) receiveOwnVRID(fd int) error {
-	toAdvert := bpf.Instruction(bpf.LoadMemShift{Off: 0}) // past the header of IPv4, with which the packet begins (raw(7))
+func (c *Conn) socketOptions() (level int, options map[int]int) {
+	if c.cfg.Source.Is4() {
+		return unix.IPPROTO_IP, map[int]int{
+			unix.IP_TOS:            tos,
+			unix.IP_TTL:            TTL,
+			unix.IP_MULTICAST_TTL:  TTL,
+			unix.IP_MULTICAST_LOOP: 0,
+			unix.IP_MTU_DISCOVER:   unix.IP_PMTUDISC_DONT, // keepalived does not set DF either
+		}
+	}
+	options = map[int]int{
+		unix.IPV6_TCLASS:         tos,
+		unix.IPV6_UNICAST_HOPS:   TTL,
+		unix.IPV6_MULTICAST_HOPS: TTL,
+		unix.IPV6_MULTICAST_LOOP: 0,
+		unix.IPV6_RECVHOPLIMIT:   1,
+		unix.IPV6_RECVPKTINFO:    1,
+	}
+	if c.cfg.Borrowed {
+		options[unix.IPV6_FREEBIND] = 1 // otherwise a link-local source address must be on this interface
+	}
+	return unix.IPPROTO_IPV6, options
+}
+
+func (c *Conn) joinGroup(fd int) error {
 	if c.cfg.Source.Is6() {
-		toAdvert = bpf.LoadConstant{Dst: bpf.RegX, Val: 0}
+		request := &unix.IPv6Mreq{Multiaddr: Group6.As16(), Interface: uint32(c.index)}
+		return unix.SetsockoptIPv6Mreq(fd, unix.IPPROTO_IPV6, unix.IPV6_JOIN_GROUP, request)
+	}
+	request := &unix.IPMreqn{Multiaddr: Group4.As4(), Ifindex: int32(c.index)}
+	return unix.SetsockoptIPMreqn(fd, unix.IPPROTO_IP, unix.IP_ADD_MEMBERSHIP, request)
+}
+
+// filterByVRID makes the kernel drop the adverts of other virtual routers, of which a network may have hundreds.
+func (c *Conn) filterByVRID(fd int) error {
+	// On a raw socket, an IPv4 packet begins with its IP header, and an IPv6 packet with its payload (raw(7)).
+	var loadAdvertOffset bpf.Instruction = bpf.LoadMemShift{Off: 0}
+	if c.cfg.Source.Is6() {
+		loadAdvertOffset = bpf.LoadConstant{Dst: bpf.RegX, Val: 0}
 	}
 	return vip.SetFilter(fd, []bpf.Instruction{
-		toAdvert, bpf.LoadIndirect{Off: 1, Size: 1}, bpf.JumpIf{Cond: bpf.JumpEqual, Val: uint32(c.cfg.VRID), SkipFalse: 1},
-		bpf.RetConstant{Val: 1 << 16}, bpf.RetConstant{Val: 0},
+		loadAdvertOffset,
+		bpf.LoadIndirect{Off: 1, Size: 1}, // the VRID
+		bpf.JumpIf{Cond: bpf.JumpEqual, Val: uint32(c.cfg.VRID), SkipFalse: 1},
+		bpf.RetConstant{Val: 1 << 16},
+		bpf.RetConstant{Val: 0},
 	})
 }
 
-// IsLost reports whether the interface is gone. Another may have its name.
+// IsLost reports whether the interface has been deleted, even if a new one has the same name.
 func (c *Conn) IsLost() bool {
 	ifi, err := vip.InterfaceByName(c.cfg.Interface)
 	return err != nil || ifi.Index != c.index

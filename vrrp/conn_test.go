@@ -157,9 +157,8 @@ func sendPlainly(ctx context.Context, a vrrp.Advert) error {
 	return errors.Join(err, c.Close())
 }
 
-// TestHearing: a peer receives multicast and unicast adverts, with TTL and destination. A host does not receive its
-// own.
-func TestHearing(t *testing.T) {
+// A peer receives multicast and unicast adverts, with their TTL and destination. A host does not receive its own.
+func TestReceive(t *testing.T) {
 	for _, tt := range []struct{ name, ours, theirs, group string }{
 		{"IPv4", "10.0.0.1", "10.0.0.2", "224.0.0.18"},
 		{"IPv6", "fe80::1", "fe80::2", "ff02::12"},
@@ -280,9 +279,9 @@ func TestVirtualMACOnTheWire(t *testing.T) {
 	}
 }
 
-// TestStrangerOnTheWire: in unicast mode, no advert from a host that is not a peer changes the state. The same advert
-// from the peer makes the master yield.
-func TestStrangerOnTheWire(t *testing.T) {
+// In unicast mode, an advert from a host that is not a peer changes nothing. The same advert from the peer makes the
+// master yield.
+func TestUnknownPeerOnTheWire(t *testing.T) {
 	a, b := pair(t)
 	r := startRunner(t, a, "eth0", vrrp.Config{Version: vrrp.V3, VRID: 51, Priority: 100, Interval: time.Second,
 		Addresses: ips("10.0.0.100"), Source: ip("10.0.0.1"), Peers: ips("10.0.0.2")})

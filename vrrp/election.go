@@ -20,7 +20,7 @@ func (m *Machine) received(now time.Time, ev Received) []Action {
 	}
 	var actions []Action
 	if err := m.cfg.compareAddresses(a.Addresses); err != nil {
-		actions = append(actions, BadAdvert{AddressMismatch, from, err.Error(), false})
+		actions = append(actions, BadAdvert{Reason: AddressMismatch, From: from, Details: err.Error()})
 	}
 	if m.state == Master {
 		actions = append(actions, m.masterReceived(now, a, from, ev.Rank)...)
@@ -57,8 +57,8 @@ func (m *Machine) backupReceived(now time.Time, a Advertisement, rank Rank) {
 	m.follow(now, a.Interval)
 }
 
-// mayPreempt reports whether to replace the master that sent the advert. For PreemptDelay, it remembers when the first
-// lower advert arrived, until one arrives that is not lower.
+// mayPreempt reports whether to replace the master that sent the advert. To implement PreemptDelay, it records when
+// an unbroken series of adverts with a lower priority began.
 func (m *Machine) mayPreempt(now time.Time, theirs uint8) bool {
 	if theirs >= m.priority {
 		m.lowerSince = time.Time{}
@@ -75,7 +75,7 @@ func (m *Machine) mayPreempt(now time.Time, theirs uint8) bool {
 }
 
 // masterReceived implements RFC 9568 section 6.4.3. Preemption does not matter here: of two masters, the one with the
-// higher priority remains, and answers at once (keepalived's default).
+// higher priority remains, and sends an advert at once (keepalived's default).
 func (m *Machine) masterReceived(now time.Time, a Advertisement, from netip.Addr, rank Rank) []Action {
 	switch {
 	case a.Priority == PriorityStop:
@@ -91,8 +91,8 @@ func (m *Machine) masterReceived(now time.Time, a Advertisement, from netip.Addr
 	return []Action{SendAdvert{m.priority}, AnnounceAgain{}}
 }
 
-// yield sends a last advert (keepalived's higher_prio_send_advert). The other master may not know that there were two,
-// as after a split. Then it announces its addresses again, and clients find it.
+// yield becomes BACKUP after a last advert (keepalived's higher_prio_send_advert). After a partition, the other master
+// may not know that there were two. The advert makes it announce its addresses again, so that clients find it.
 func (m *Machine) yield(now time.Time, a Advertisement, to Become) []Action {
 	m.toBackup(now)
 	m.follow(now, a.Interval)

@@ -18,16 +18,17 @@ func (s State) String() string { return [...]string{"INIT", "BACKUP", "MASTER"}[
 // Event is an input of Step.
 type Event interface{ event() }
 
-// Start starts a virtual router whose interface is up (RFC 9568's Startup). A BACKUP continues with Wait, if another node
-// of the cluster ran the router until a moment ago.
+// Start starts a virtual router whose interface is up (RFC 9568's Startup). If another node of the cluster ran the
+// router until a moment ago, Wait continues that router's master down timer.
 type Start struct{ Wait Wait }
 
 // Inherit starts as MASTER at once and sends an advert. Another node of the cluster was master and has stopped, and the
 // peers should not notice. A master of higher priority still wins with its next advert.
 type Inherit struct{}
 
-// Shutdown stops without an advert. If no other node inherits, a master's caller sends one with PriorityStop, once the
-// addresses are gone: a peer that receives it may add them within its skew time (RFC 9568 section 6.4.3).
+// Shutdown stops without an advert. If no other node inherits from a master, the caller sends an advert with
+// PriorityStop after it has removed the addresses. A peer that receives it may add them within its skew time (RFC 9568
+// section 6.4.3).
 type Shutdown struct{}
 
 // Tick reports that time has passed. It has no effect before Deadline.
@@ -70,8 +71,8 @@ type Action interface{ action() }
 // SendAdvert sends an advert with this priority to each destination. Machine.Adverts builds the packets.
 type SendAdvert struct{ Priority uint8 }
 
-// Become follows a change of the state: a MASTER adds the virtual addresses to this host and announces them; others remove
-// them. From and Priority are the new master's; zero: unknown, or this router.
+// Become reports a change of state. A MASTER adds the virtual addresses to this host and announces them; in any other
+// state they are removed. From and Priority describe the new master. They are zero if that is unknown or this router.
 type Become struct {
 	State    State
 	Why      string
@@ -79,11 +80,11 @@ type Become struct {
 	Priority uint8
 }
 
-// AnnounceAgain makes a master announce the addresses once more. Another router was also master, so switches and neighbours
-// may have learned its MAC address (keepalived's MASTER_RX_LOWER_PRI).
+// AnnounceAgain makes a master announce the addresses once more. Another router was also master, so switches and
+// neighbours may have learned its MAC address (keepalived's MASTER_RX_LOWER_PRI).
 type AnnounceAgain struct{}
 
-// BadAdvert reports an advert with something wrong. Unless Dropped, it counts all the same.
+// BadAdvert reports an invalid advert. The router has still acted on it unless Dropped is set.
 type BadAdvert struct {
 	Reason  Reason
 	From    netip.Addr

@@ -8,8 +8,8 @@ import (
 )
 
 // foreign are adverts of priority 200 as other implementations send them, written byte by byte according to RFC 3768,
-// 5798 and
-// 9568. Their two addresses are in another order than ours, and their checksums were calculated independently.
+// RFC 5798 and RFC 9568. Their two addresses are in a different order from ours, and their checksums were calculated
+// independently.
 var foreign = []struct {
 	name     string
 	version  uint8
@@ -70,10 +70,13 @@ func TestForeignAdverts(t *testing.T) {
 	}
 }
 
-// Somebody else's router may have the same number and password: those of keepalived's samples. It advertises other addresses, so it
-// is no master of these, whatever its priority. One address in common is enough.
+// An unrelated router may use the same VRID and password, for example those of keepalived's samples. It advertises
+// other addresses, so it is not our master, whatever its priority. One address in common makes it the same router.
 func TestOtherAddressesAreNoMaster(t *testing.T) {
-	cfg := vrrp.Config{Version: vrrp.V2, VRID: 51, Priority: 100, Interval: time.Second, Addresses: ips("192.168.1.100", "192.168.1.101"), Source: ip("192.168.1.1")}
+	cfg := vrrp.Config{
+		Version: vrrp.V2, VRID: 51, Priority: 100, Interval: time.Second,
+		Addresses: ips("192.168.1.100", "192.168.1.101"), Source: ip("192.168.1.1"),
+	}
 	for other, want := range map[string]vrrp.State{"192.168.1.200": vrrp.Master, "192.168.1.101": vrrp.Backup} {
 		stranger := cfg
 		stranger.Source, stranger.Addresses = ip("192.168.1.2"), ips(other)

@@ -69,14 +69,14 @@ func startKeepalived(t testing.TB, n *namespace, config string) *keepalived {
 
 func (k *keepalived) path(name string) string { return filepath.Join(k.dir, name) }
 
-// Log is what keepalived said so far.
+// Log returns keepalived's output so far.
 func (k *keepalived) Log() string { return k.log.String() }
 
 // Said counts how often a text is in the log.
 func (k *keepalived) Said(text string) int { return strings.Count(k.Log(), text) }
 
-// Kill ends it without a farewell: the parent is stopped first, so that it neither restarts its child nor
-// takes it along with a signal that the child would obey politely.
+// Kill ends keepalived without a priority 0 advert. The parent is stopped first, so that it neither restarts its child
+// nor sends it SIGTERM.
 func (k *keepalived) Kill(t testing.TB) {
 	t.Helper()
 	if k.killed {
@@ -99,7 +99,7 @@ func (k *keepalived) Kill(t testing.TB) {
 	}
 }
 
-// killChild ends the process that speaks VRRP, if it has begun.
+// killChild kills the process that runs VRRP, if it has started.
 func (k *keepalived) killChild(t testing.TB) {
 	t.Helper()
 	text, err := os.ReadFile(k.path("vrrp.pid"))

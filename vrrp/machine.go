@@ -17,8 +17,8 @@ import (
 	"time"
 )
 
-// Config describes one virtual router on this host. It must be valid: the packets of its version can encode it. To
-// change anything except the priority, stop the Machine silently, create another one, and send it Inherit or Start.
+// Config describes one virtual router on this host. All values must fit in the packets of its version. To change
+// anything except the priority, shut the Machine down, create another one, and send it Inherit or Start.
 type Config struct {
 	Version  uint8 // V2 or V3
 	VRID     uint8 // 1 to 255
@@ -28,8 +28,8 @@ type Config struct {
 	Addresses    []netip.Addr
 	Auth         Auth // version 2
 	ChecksumAsV2 bool // see Wire
-	// Source is the address that adverts are sent from. It determines the family, and the winner among masters of equal
-	// priority.
+	// Source is the address that adverts are sent from. It determines the address family, and breaks the tie between
+	// masters of equal priority.
 	Source netip.Addr
 
 	// Peers receive the adverts by unicast instead of Group4 or Group6, if there are any.
@@ -75,7 +75,7 @@ func (m *Machine) Priority() uint8 { return m.priority }
 // Config returns the configuration that was passed to NewMachine.
 func (m *Machine) Config() Config { return m.cfg }
 
-// Master returns the address of the router that advertises as master; zero: unknown.
+// Master returns the address of the router that advertises as master. It is the zero address if that is unknown.
 func (m *Machine) Master() netip.Addr { return m.master }
 
 // Advert is a packet to send.
@@ -87,7 +87,14 @@ type Advert struct {
 // Adverts encodes an advert with this priority for each destination.
 func (m *Machine) Adverts(priority uint8) []Advert {
 	c := &m.cfg
-	a := Advertisement{Version: c.Version, VRID: c.VRID, Priority: priority, Interval: c.Interval, Addresses: c.Addresses, Auth: c.Auth}
+	a := Advertisement{
+		Version:   c.Version,
+		VRID:      c.VRID,
+		Priority:  priority,
+		Interval:  c.Interval,
+		Addresses: c.Addresses,
+		Auth:      c.Auth,
+	}
 	destinations := c.Peers
 	if len(destinations) == 0 {
 		destinations = []netip.Addr{Group4}
@@ -97,7 +104,8 @@ func (m *Machine) Adverts(priority uint8) []Advert {
 	}
 	var adverts []Advert
 	for _, dst := range destinations {
-		adverts = append(adverts, Advert{Dst: dst, Payload: a.Marshal(Wire{Src: c.Source, Dst: dst, ChecksumAsV2: c.ChecksumAsV2})})
+		wire := Wire{Src: c.Source, Dst: dst, ChecksumAsV2: c.ChecksumAsV2}
+		adverts = append(adverts, Advert{Dst: dst, Payload: a.Marshal(wire)})
 	}
 	return adverts
 }
@@ -113,7 +121,8 @@ func (m *Machine) Step(now time.Time, ev Event) []Action {
 		}
 	case Shutdown:
 		if m.state != Initialize {
-			m.state, m.timer = Initialize, noTimer
+			m.state = Initialize
+			m.timer = noTimer
 			return []Action{Become{State: Initialize, Why: "stopped"}}
 		}
 	case Tick:
@@ -161,12 +170,20 @@ func (m *Machine) tick(now time.Time) []Action {
 // toMaster implements RFC 9568 section 6.4.2 (370). It sends the advert before adding the addresses, so that another
 // router that is about to become master waits.
 func (m *Machine) toMaster(now time.Time, why string) []Action {
-	m.state, m.master, m.masterInterval, m.lowerSince = Master, m.cfg.Source, m.cfg.Interval, time.Time{}
+	m.enter(Master, m.cfg.Source)
 	m.startTimer(advertDue, now)
 	return []Action{SendAdvert{m.priority}, Become{State: Master, Why: why}}
 }
 
 func (m *Machine) toBackup(now time.Time) {
-	m.state, m.master, m.masterInterval, m.lowerSince = Backup, netip.Addr{}, m.cfg.Interval, time.Time{}
+	m.enter(Backup, netip.Addr{})
 	m.startTimer(masterDown, now)
+}
+
+// enter changes the state, and forgets what was learned from the previous master.
+func (m *Machine) enter(state State, master netip.Addr) {
+	m.state = state
+	m.master = master
+	m.masterInterval = m.cfg.Interval
+	m.lowerSince = time.Time{}
 }

@@ -66,7 +66,7 @@ func (n *namespace) Do(t testing.TB, f func() error) {
 func (n *namespace) do(f func() error) error {
 	done := make(chan error, 1)
 	go func() {
-		// The thread is not unlocked: it ends with the goroutine, and nobody gets it in a wrong namespace.
+		// The thread stays locked, so it exits with the goroutine and is never reused in the wrong namespace.
 		runtime.LockOSThread()
 		h, err := netns.GetFromName(n.Name)
 		if err != nil {
@@ -83,8 +83,8 @@ func (n *namespace) do(f func() error) error {
 	return <-done
 }
 
-// cable joins two namespaces, each end being eth0 with an IPv4 and a link-local IPv6 address that end in
-// the number, and are usable at once.
+// cable connects two namespaces. Both ends are named eth0, and have usable IPv4 and link-local IPv6 addresses that end
+// in 1 for a and in 2 for b.
 func cable(t testing.TB, a, b *namespace) {
 	t.Helper()
 	run(t, "ip", "link", "add", "eth0", "netns", a.Name, "type", "veth", "peer", "name", "eth0", "netns", b.Name)
@@ -97,11 +97,13 @@ func cable(t testing.TB, a, b *namespace) {
 	for i, n := range []*namespace{a, b} {
 		n.awaitCarrier(t, "eth0")
 		own := fmt.Sprintf("local fe80::%d ", i+1)
-		eventually(t, slack, own+"is usable", func() bool { return strings.Contains(n.IP(t, "-6", "route", "show", "table", "local"), own) })
+		eventually(t, slack, own+"is usable", func() bool {
+			return strings.Contains(n.IP(t, "-6", "route", "show", "table", "local"), own)
+		})
 	}
 }
 
-// awaitCarrier waits until an interface passes frames on. For a moment after it got its carrier it drops them without an error.
+// awaitCarrier waits until an interface transmits. For a moment after it gets a carrier, it silently drops frames.
 func (n *namespace) awaitCarrier(t testing.TB, name string) {
 	t.Helper()
 	eventually(t, slack, name+" passes frames on", func() bool {

@@ -40,8 +40,7 @@ func (r *ranked) hear(priority uint8, rank vrrp.Rank) []vrrp.Action {
 	return r.m.Step(r.now, vrrp.Received{Packet: p, Rank: rank})
 }
 
-// A BACKUP never preempts a senior that advertises, however low its priority. It takes over as soon as the senior is
-// silent or stops.
+// A BACKUP never preempts a senior router, however low its priority. It takes over when the senior's adverts stop.
 func TestSeniorIsLeftAlone(t *testing.T) {
 	r := newRanked(t, vrrp.Start{})
 	for range 10 {
@@ -75,8 +74,8 @@ func TestSeniorMasters(t *testing.T) {
 	}
 }
 
-// A junior of the highest priority does not delay a BACKUP. A MASTER answers it and remains master.
-func TestJuniorIsNotInTheWay(t *testing.T) {
+// A junior router of the highest priority does not delay a BACKUP. A MASTER responds to it and remains master.
+func TestJuniorIsIgnored(t *testing.T) {
 	r := newRanked(t, vrrp.Start{})
 	due := r.m.Deadline()
 	for range 3 {

@@ -16,7 +16,7 @@ type segment struct {
 	t        *rapid.T
 	now      time.Time
 	machines []*vrrp.Machine
-	deaf     map[int]bool // cut off in both directions
+	isolated map[int]bool // cut off in both directions
 }
 
 func (s *segment) step(i int, ev vrrp.Event) {
@@ -32,7 +32,7 @@ func (s *segment) step(i int, ev vrrp.Event) {
 func (s *segment) deliver(from int, advert vrrp.Advert) {
 	p := vrrp.Packet{Src: s.machines[from].Config().Source, Dst: advert.Dst, TTL: vrrp.TTL, Payload: advert.Payload}
 	for i := range s.machines {
-		if i != from && !s.deaf[i] && !s.deaf[from] {
+		if i != from && !s.isolated[i] && !s.isolated[from] {
 			s.step(i, vrrp.Received{Packet: p})
 		}
 	}
@@ -85,7 +85,7 @@ func (s *segment) highest() int {
 func TestOneMaster(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		version := rapid.SampledFrom([]uint8{vrrp.V2, vrrp.V3}).Draw(t, "version")
-		s := &segment{t: t, now: epoch, deaf: map[int]bool{}}
+		s := &segment{t: t, now: epoch, isolated: map[int]bool{}}
 		for i := range rapid.IntRange(2, 5).Draw(t, "routers") {
 			m := vrrp.NewMachine(vrrp.Config{Version: version, VRID: 1,
 				Priority: uint8(rapid.IntRange(1, 255).Draw(t, "priority")), Interval: time.Second,
@@ -99,12 +99,12 @@ func TestOneMaster(t *testing.T) {
 		s.checkOne(t, "after the start")
 
 		best := s.masters()[0]
-		s.deaf[best] = true
+		s.isolated[best] = true
 		s.run(settle)
 		if got := len(s.masters()); got != 2 {
 			t.Fatalf("%d masters while one is cut off, want it and one other", got)
 		}
-		s.deaf[best] = false
+		s.isolated[best] = false
 		s.run(settle)
 		s.checkOne(t, "after it came back")
 	})

@@ -14,7 +14,8 @@ const (
 
 // startTimer starts a timer at t.
 func (m *Machine) startTimer(kind timer, t time.Time) {
-	m.timer, m.timerStart = kind, t
+	m.timer = kind
+	m.timerStart = t
 }
 
 // Deadline returns the time when Step needs a Tick. It is zero if no timer is running.
@@ -45,25 +46,26 @@ func (m *Machine) downInterval() time.Duration {
 	return 3*m.masterInterval + m.skew()
 }
 
-// follow waits for the next advert of a master, by its interval in version 3. In version 2 that equals our own. A single
-// packet can specify 40 s, which would silence this router for two minutes. So no more than three times our own interval is
-// adopted, or three seconds. Some difference has to be, because an administrator changes one router after another.
+// follow waits for the next advert of a master. In version 3 the master's interval applies; in version 2 it equals our
+// own. A single packet can specify 40 s, which would keep this router from taking over for two minutes. So the
+// adopted interval is limited to three times our own, or 3 s if that is more. Some difference must be tolerated,
+// because administrators reconfigure one router at a time.
 func (m *Machine) follow(now time.Time, interval time.Duration) {
 	m.startTimer(masterDown, now)
 	m.masterInterval = min(interval, max(3*m.cfg.Interval, 3*time.Second))
 }
 
-// Wait is what a BACKUP knows of the master that it waits for. The zero value: nothing.
+// Wait is the state of a BACKUP's master down timer. The zero value means that no timer is running.
 type Wait struct {
 	Until time.Time // when it becomes MASTER, unless an advert prevents that
-	// Missing means that no advert is expected: the master said that it stops, or an advert did not arrive.
+	// Missing means that no advert is expected: the master has sent priority 0, or an advert is overdue.
 	Missing bool
 }
 
 // maxLateness is how late an advert may be before it counts as missing.
 const maxLateness = 250 * time.Millisecond
 
-// Wait returns what this router knows at now. It is the zero value unless the router is BACKUP.
+// Wait returns the state of the master down timer. It is the zero value unless the router is BACKUP.
 func (m *Machine) Wait(now time.Time) Wait {
 	if m.state != Backup {
 		return Wait{}
@@ -72,14 +74,14 @@ func (m *Machine) Wait(now time.Time) Wait {
 	return Wait{Until: m.Deadline(), Missing: m.timer == masterGone || late}
 }
 
-// resume continues the wait of another node. If that expected an advert, the master may have sent some that nobody
-// received. So this router listens for two intervals at least.
+// resume continues the timer of another node's router. If that router still expected adverts, the master may have sent
+// some while nobody was listening, so this router listens for at least two intervals.
 func (m *Machine) resume(now time.Time, w Wait) {
 	if w.Until.IsZero() {
 		return
 	}
-	if least := now.Add(2 * m.masterInterval); !w.Missing && w.Until.Before(least) {
-		w.Until = least
+	if earliest := now.Add(2 * m.masterInterval); !w.Missing && w.Until.Before(earliest) {
+		w.Until = earliest
 	}
 	m.startTimer(masterDown, w.Until.Add(-m.downInterval()))
 }

@@ -17,9 +17,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// TestTsharkUnderstandsUs passes our packets to Wireshark's decoder. It must read the same fields, and report neither
+// TestTsharkDecodesAdverts passes our packets to Wireshark's decoder. It must read the same fields, and report neither
 // malformed packets nor wrong checksums.
-func TestTsharkUnderstandsUs(t *testing.T) {
+func TestTsharkDecodesAdverts(t *testing.T) {
 	need.Tools(t, "tshark")
 	var file bytes.Buffer
 	writePcapHeader(&file)

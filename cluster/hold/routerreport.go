@@ -129,7 +129,7 @@ func (m *RouterManager) obstacles(view *state.State, own []netip.Addr) map[strin
 			found[name] = fmt.Sprintf("%v may send it no VRRP adverts, since `unicast_peers` has other nodes and not this one; "+
 				"add its address to the unicast_peer of all keepalived peers, and then to `unicast_peers`", silent[0])
 		} else if v := vmacOf(view, g); v != nil {
-			if err := v.Obstacle(); err != nil {
+			if err := v.CheckName(); err != nil {
 				found[name] = cannotSpeak + err.Error()
 			}
 		}

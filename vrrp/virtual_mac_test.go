@@ -51,7 +51,7 @@ func (h host) arp(ignore, announce string) {
 	}
 }
 
-// Whatever is there, the interface becomes as wanted, and another program's stays.
+// Create and Remove reach their goal from any state, and never touch another program's interface.
 func TestVirtualMACFromAnyState(t *testing.T) {
 	v := vrrp.VirtualMAC{Parent: "eth0", VRID: 1}
 	ours := "link add vrrp.1 group 1986621540 link %s address 00:00:5e:00:01:01 type macvlan mode private" // the group says vipd
@@ -119,9 +119,9 @@ func TestVirtualMACInTheKernel(t *testing.T) {
 	}
 }
 
-// While it has a virtual MAC, a parent does not answer ARP for the virtual addresses. Afterwards the parent's settings
-// are restored, even if the process that changed them was killed.
-func TestVirtualMACQuietensItsParent(t *testing.T) {
+// The parent of a virtual MAC interface does not reply to ARP for the virtual addresses. Its settings are restored
+// afterwards, even if the process that changed them was killed.
+func TestVirtualMACRestrictsARPOnItsParent(t *testing.T) {
 	h := newHost(t)
 	h.ns.Do(t, func() error { return os.WriteFile("/proc/sys/net/ipv4/conf/eth0/arp_announce", []byte("1"), 0) })
 	a := vrrp.VirtualMAC{Parent: "eth0", VRID: 1}

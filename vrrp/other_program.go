@@ -12,8 +12,8 @@ import (
 	"github.com/prometheus/procfs"
 )
 
-// OtherProgram reports whether another program has a socket for VRRP in this network namespace, as keepalived and FRR's
-// vrrpd have, also while they are BACKUP and send nothing. This program must open and close none meanwhile.
+// OtherProgram reports whether another program has a VRRP socket in this network namespace. keepalived and FRR's vrrpd
+// have one even while they are BACKUP and send nothing. The caller must not open or close a Conn concurrently.
 func OtherProgram() (bool, error) {
 	var sockets []string
 	for _, file := range []string{"/proc/thread-self/net/raw", "/proc/thread-self/net/raw6"} {
@@ -22,9 +22,11 @@ func OtherProgram() (bool, error) {
 			return false, fmt.Errorf("look for VRRP sockets: %w", err)
 		}
 		for line := range bytes.Lines(text) {
-			// The second field is the local address and the IP protocol, the tenth the inode (raw_sock_seq_show in net/ipv4/raw.c).
-			if f := strings.Fields(string(line)); len(f) > 9 && strings.HasSuffix(f[1], fmt.Sprintf(":%04X", Protocol)) {
-				sockets = append(sockets, "socket:["+f[9]+"]")
+			// The second field has the local address and the IP protocol, and the tenth has the inode (see
+			// raw_sock_seq_show in net/ipv4/raw.c).
+			fields := strings.Fields(string(line))
+			if len(fields) > 9 && strings.HasSuffix(fields[1], fmt.Sprintf(":%04X", Protocol)) {
+				sockets = append(sockets, "socket:["+fields[9]+"]")
 			}
 		}
 	}

@@ -10,12 +10,12 @@ import (
 	"github.com/vishvananda/netlink"
 )
 
-// arpSettings control how an interface handles ARP for addresses that it does not have (the kernel's ip-sysctl.rst). While
-// it has a virtual MAC, the parent must not answer for the virtual addresses, nor use them as the sender of its own
-// requests. Otherwise the neighbours would learn the parent's MAC address. least is the least strict value that suffices.
+// arpSettings control how an interface handles ARP for addresses that it does not have (see the kernel's
+// ip-sysctl.rst). The parent of a virtual MAC interface must neither reply for the virtual addresses nor use them as
+// the sender of its own requests. Otherwise the neighbours would learn the parent's MAC address.
 var arpSettings = [2]struct {
 	name  string
-	least int
+	least int // the most permissive value that suffices
 }{{"arp_ignore", 1}, {"arp_announce", 2}}
 
 // aliasFormat is the alias of a virtual MAC. It contains the parent's previous settings, so that any process that removes
@@ -37,7 +37,7 @@ func restrictARP(link, parent netlink.Link) error {
 		}
 	}
 	if err := netlink.LinkSetAlias(link, fmt.Sprintf(aliasFormat, before[0], before[1])); err != nil {
-		return fmt.Errorf("note the settings of %s: %w", parent.Attrs().Name, err)
+		return fmt.Errorf("record the settings of %s: %w", parent.Attrs().Name, err)
 	}
 	for i, s := range arpSettings {
 		if err := writeARP(parent, s.name, max(before[i], s.least)); err != nil {
@@ -47,8 +47,8 @@ func restrictARP(link, parent netlink.Link) error {
 	return nil
 }
 
-// restoreARP restores the parent's settings after a virtual MAC was removed, unless there is another one. Settings that
-// another program has changed since stay.
+// restoreARP restores the parent's settings after its last virtual MAC interface has been removed. It leaves a setting
+// alone if another program has changed it since.
 func restoreARP(removed netlink.Link) error {
 	_, others, err := recordedARP(removed.Attrs().ParentIndex)
 	before, recorded := parseAlias(removed)
@@ -71,15 +71,15 @@ func restoreARP(removed netlink.Link) error {
 	return nil
 }
 
-// recordedARP returns what a parent's virtual MACs have recorded of it; false if there are none.
+// recordedARP returns the original settings of a parent, if one of its virtual MAC interfaces has recorded them.
 func recordedARP(parent int) (before [2]int, recorded bool, err error) {
 	links, err := virtualMACs()
 	for _, link := range links {
-		if before, recorded = parseAlias(link); recorded && link.Attrs().ParentIndex == parent {
-			return before, true, nil
+		if settings, ok := parseAlias(link); ok && link.Attrs().ParentIndex == parent {
+			return settings, true, nil
 		}
 	}
-	return before, false, err
+	return [2]int{}, false, err
 }
 
 func parseAlias(link netlink.Link) (before [2]int, ok bool) {

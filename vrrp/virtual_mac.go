@@ -17,14 +17,14 @@ import (
 // ErrForeign means that another program's interface has the name of a virtual router's interface.
 var ErrForeign = errors.New("another program has an interface of that name")
 
-// VirtualMAC is the interface that gives a virtual router its MAC address: a macvlan on the parent interface. It exists
-// only while the router is master. Otherwise frames that the interface sends by itself, such as multicast reports, would
-// make the switches deliver the router's traffic here.
+// VirtualMAC is the interface that gives a virtual router its MAC address: a macvlan on the parent interface, in the
+// parent's VRF. It exists only while the router is master. Otherwise frames that the interface sends by itself, such
+// as multicast reports, would make the switches deliver the router's traffic here.
 type VirtualMAC struct {
 	Parent string // the interface below it
 	VRID   uint8
 	IPv6   bool
-	Name   string // empty: vrrp.VRID or vrrp6.VRID, as keepalived names them
+	Name   string // if empty, vrrp.VRID or vrrp6.VRID, as with keepalived
 }
 
 // MAC returns the address that the protocol assigns (RFC 9568 section 7.3).
@@ -52,12 +52,12 @@ func (v VirtualMAC) LinkName() string {
 	return fmt.Sprintf("vrrp.%d", v.VRID)
 }
 
-// linkGroup is the link group that marks vipd's interfaces. A network namespace has one vipd, so a start finds those of
-// any previous process. Unlike an alias, the kernel sets the group in the same step that creates the interface.
+// linkGroup is the link group that marks vipd's interfaces. A network namespace has one vipd, so a new process finds
+// those of any predecessor. Unlike an alias, the group is set atomically with the creation of the interface.
 const linkGroup = 'v'<<24 | 'i'<<16 | 'p'<<8 | 'd'
 
-// Create creates the interface and brings it up. If it is there already, nothing changes. The error wraps ErrForeign if it is
-// another program's.
+// Create creates the interface and brings it up. It changes nothing if the interface is already as it should be. The
+// error wraps ErrForeign if another program's interface has the name.
 func (v VirtualMAC) Create() error {
 	link, err := v.find()
 	if err != nil {
@@ -74,9 +74,14 @@ func (v VirtualMAC) create(link netlink.Link) error {
 	if err != nil {
 		return err
 	}
+	vrf, err := vrfOf(parent)
+	if err != nil {
+		return err
+	}
 	if link != nil {
 		a := link.Attrs()
-		if a.ParentIndex == parent.Attrs().Index && bytes.Equal(a.HardwareAddr, v.MAC()) && a.Flags&net.FlagUp != 0 {
+		placed := a.ParentIndex == parent.Attrs().Index && a.MasterIndex == vrf
+		if placed && bytes.Equal(a.HardwareAddr, v.MAC()) && a.Flags&net.FlagUp != 0 {
 			return nil
 		}
 		if err := remove(link); err != nil {
@@ -84,7 +89,11 @@ func (v VirtualMAC) create(link netlink.Link) error {
 		}
 	}
 	attrs := netlink.NewLinkAttrs()
-	attrs.Name, attrs.ParentIndex, attrs.HardwareAddr, attrs.Group = v.LinkName(), parent.Attrs().Index, v.MAC(), linkGroup
+	attrs.Name = v.LinkName()
+	attrs.ParentIndex = parent.Attrs().Index
+	attrs.MasterIndex = vrf // a macvlan does not inherit the VRF, so its traffic would use the main routing table
+	attrs.HardwareAddr = v.MAC()
+	attrs.Group = linkGroup
 	// In private mode, the virtual routers of one host cannot reach each other, which they do not need.
 	if err := netlink.LinkAdd(&netlink.Macvlan{LinkAttrs: attrs, Mode: netlink.MACVLAN_MODE_PRIVATE}); err != nil {
 		return err
@@ -96,6 +105,22 @@ func (v VirtualMAC) create(link netlink.Link) error {
 		return err
 	}
 	return netlink.LinkSetUp(link)
+}
+
+// vrfOf returns the index of the VRF that an interface belongs to, or 0 if there is none.
+func vrfOf(link netlink.Link) (int, error) {
+	index := link.Attrs().MasterIndex
+	if index == 0 {
+		return 0, nil
+	}
+	master, err := netlink.LinkByIndex(index)
+	if err != nil {
+		return 0, fmt.Errorf("find the master device of %s: %w", link.Attrs().Name, err)
+	}
+	if master.Type() != "vrf" {
+		return 0, nil
+	}
+	return index, nil
 }
 
 const sysctls = "/proc/sys/net"
@@ -118,9 +143,10 @@ func (v VirtualMAC) configure() error {
 	return nil
 }
 
-// reversePath returns the rp_filter of a virtual MAC. Replies to a neighbour leave through the parent, so the strict
-// filter (1) would drop the neighbour's packets as forged. The kernel uses the larger of this and conf/all. If conf/all
-// filters, the least strict value is loose (2), although that drops everything until the interface has an address.
+// reversePath returns the rp_filter setting for a virtual MAC interface. Replies to a neighbour leave through the
+// parent, so the strict filter (1) would drop the neighbour's packets as spoofed. The kernel applies the larger of this
+// value and conf/all. So if conf/all filters, the most permissive choice is loose (2), although that drops everything
+// until the interface has an address.
 func reversePath() string {
 	all, err := os.ReadFile(filepath.Join(sysctls, "ipv4/conf/all/rp_filter"))
 	if err != nil || strings.TrimSpace(string(all)) == "0" {
@@ -132,17 +158,17 @@ func reversePath() string {
 // Remove removes the interface, unless it is another program's.
 func (v VirtualMAC) Remove() error {
 	link, err := v.find()
-	if link == nil || err != nil {
-		if errors.Is(err, ErrForeign) {
-			return nil
-		}
+	if errors.Is(err, ErrForeign) {
+		return nil
+	}
+	if err != nil || link == nil {
 		return err
 	}
 	return remove(link)
 }
 
-// Obstacle returns an error if another program's interface has the name.
-func (v VirtualMAC) Obstacle() error {
+// CheckName returns an error that wraps ErrForeign if another program's interface has the name.
+func (v VirtualMAC) CheckName() error {
 	if _, err := v.find(); errors.Is(err, ErrForeign) {
 		return err
 	}
@@ -158,7 +184,8 @@ func (v VirtualMAC) find() (netlink.Link, error) {
 	case err != nil:
 		return nil, fmt.Errorf("find interface %s: %w", v.LinkName(), err)
 	case link.Attrs().Group != linkGroup:
-		return nil, fmt.Errorf("make %s on %s: %w; one that a killed keepalived left goes with `ip link delete %s`", v.LinkName(), v.Parent, ErrForeign, v.LinkName())
+		return nil, fmt.Errorf("create %[1]s on %[2]s: %[3]w; if a killed keepalived left it, run `ip link delete %[1]s`",
+			v.LinkName(), v.Parent, ErrForeign)
 	}
 	return link, nil
 }

@@ -6,7 +6,7 @@ import (
 	"vipd/vrrp"
 )
 
-// A keepalived on this host is noticed while it is BACKUP, and when it has ended. This program's own sockets do not count.
+// A keepalived on this host is detected even while it is BACKUP, until it exits. Our own sockets do not count.
 func TestOtherProgram(t *testing.T) {
 	t.Parallel()
 	a, b := pair(t)
