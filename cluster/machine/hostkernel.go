@@ -89,4 +89,8 @@ func (hostKernel) SetRoutes(routes []iproute.Route, rules []iproute.Rule) (vip.R
 	return vip.SetRoutes(routes, rules)
 }
 
+func (hostKernel) ResetConnections(addresses []vip.Address) (int, error) {
+	return vip.ResetConnections(addresses)
+}
+
 func (hostKernel) RemoveVirtualMACs() ([]string, error) { return vrrp.RemoveVMACs() }

@@ -45,6 +45,9 @@ type Kernel interface {
 	OpenPresence(name string) (Presence, error)
 	// SetRoutes makes these vipd's only routes and rules on the host, like [vip.SetRoutes].
 	SetRoutes([]iproute.Route, []iproute.Rule) (vip.RouteOutcome, error)
+	// ResetConnections aborts the TCP connections of addresses that are about to be removed, like
+	// [vip.ResetConnections].
+	ResetConnections([]vip.Address) (int, error)
 	// RemoveVirtualMACs removes the VRRP interfaces that a previous process left, and returns their names.
 	RemoveVirtualMACs() ([]string, error)
 }

@@ -32,6 +32,8 @@ func (withoutRights) SetRoutes([]iproute.Route, []iproute.Rule) (vip.RouteOutcom
 	return vip.RouteOutcome{}, nil
 }
 
+func (withoutRights) ResetConnections([]vip.Address) (int, error) { return 0, nil }
+
 type noAddresses struct{}
 
 func (noAddresses) Set([]vip.Address) (vip.Outcome, error)              { return vip.Outcome{}, nil }

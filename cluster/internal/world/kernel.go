@@ -65,6 +65,11 @@ func (processKernel) SetRoutes([]iproute.Route, []iproute.Rule) (vip.RouteOutcom
 	return vip.RouteOutcome{}, nil
 }
 
+// ResetConnections implements machine.Kernel.
+func (k processKernel) ResetConnections(addresses []vip.Address) (int, error) {
+	return 0, nil
+}
+
 // RemoveVirtualMACs implements machine.Kernel.
 func (processKernel) RemoveVirtualMACs() ([]string, error) { return nil, nil }
 
