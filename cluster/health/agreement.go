@@ -20,6 +20,16 @@ func (r *Reports) AgreeOnPause(view *state.State) bool {
 	return allLive(view, func(node string) bool { return r.reports[node].Paused == paused })
 }
 
+// AllReportOn reports whether every live member has reported the state of an interface.
+func (r *Reports) AllReportOn(view *state.State, iface string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return allLive(view, func(node string) bool {
+		_, reported := r.reports[node].Interfaces[iface]
+		return reported || view.Nodes[node].IsWitness() // a witness holds nothing, and may be far away
+	})
+}
+
 func allLive(view *state.State, test func(node string) bool) bool {
 	for name, node := range view.Nodes {
 		if node.Live() && !test(name) {

@@ -3,44 +3,52 @@ package health
 import (
 	"maps"
 	"slices"
+	"time"
+
+	"vipd/cluster/state"
 )
 
-// Gaps maps each member that reports it to the members that it does not hear, or cannot connect to. A cable, a switch port or a filter
-// may fail in one direction only, or between two members only.
+// Connectivity maps each reporting member to the peers that it cannot reach by one protocol. A cable, a switch port or a
+// firewall may fail in one direction only, or between two members only.
 type Connectivity map[string][]string
 
-// Count counts the connections of a member that fail in either direction. A leader could not reach the members at
-// their other ends, or would not hear that it does.
-func (g Connectivity) Count(member string) int {
-	n := len(g[member])
-	for other, unheard := range g {
-		if other != member && slices.Contains(unheard, member) {
+// Count returns the number of failed paths that begin or end at member.
+func (c Connectivity) Count(member string) int {
+	n := len(c[member])
+	for other, peers := range c {
+		if other != member && slices.Contains(peers, member) {
 			n++
 		}
 	}
 	return n
 }
 
-// Gap is a direction between two members in which nothing arrives.
+// Gap is a path from one member to another on which nothing arrives.
 type Gap struct{ From, To string }
 
 func (g Gap) String() string { return g.From + " to " + g.To }
 
-// List returns all gaps, sorted by the member that does not hear.
-func (g Connectivity) List() (gaps []Gap) {
-	for _, to := range slices.Sorted(maps.Keys(g)) {
-		for _, from := range g[to] {
+// List returns all gaps, sorted by the member that reports them.
+func (c Connectivity) List() (gaps []Gap) {
+	for _, to := range slices.Sorted(maps.Keys(c)) {
+		for _, from := range c[to] {
 			gaps = append(gaps, Gap{from, to})
 		}
 	}
 	return gaps
 }
 
-// Among returns only the gaps to members that are a key of members.
-func (g Connectivity) Among(members map[string]bool) Connectivity {
-	of := make(Connectivity, len(g))
-	for member, unheard := range g {
-		of[member] = slices.DeleteFunc(slices.Clone(unheard), func(other string) bool { return !members[other] })
+// Among returns a copy without the gaps to peers that are not in members.
+func (c Connectivity) Among(members map[string]bool) Connectivity {
+	of := make(Connectivity, len(c))
+	for member, peers := range c {
+		of[member] = slices.DeleteFunc(slices.Clone(peers), func(other string) bool { return !members[other] })
 	}
 	return of
+}
+
+// UDPTimeout returns how long a peer's datagrams may be absent before it is reported as unreachable: three renewals, but
+// at least 250 ms, so that a very short lease does not get every busy host reported.
+func UDPTimeout(view *state.State) time.Duration {
+	return max(3*view.Profile.Renew, 250*time.Millisecond)
 }

@@ -1,13 +1,13 @@
-// Package health finds out how well each node can serve, and tells the others.
+// Package health defines the report that each node publishes about itself, and derives from the reports how fit each
+// node is for each group.
 //
-// A node runs its health checks ([Monitor]). It also watches the other members in four ways, since each of them can fail
-// alone:
+// Data flows in one direction:
 //
-//	unheard      a member's datagrams do not arrive here ([MessageWatcher]). It is [Silent] if a majority does not hear it
-//	unreachable  no connection to it is possible, so one of the two cannot lead the other ([ConnectionWatcher])
-//	cut off      it is not heard on the network of a group, which need not be that of the cluster ([NetworkWatcher])
-//	unanswered   an address that it has does not answer, as a client would notice ([AnswerWatcher])
+//	components -> Report -> Reporter -> peers -> Reports -> placement.Health
 //
-// The [Reporter] sends all that, and what the other parts know, as a [Report]. The newest report of each node is in [Reports], which
-// derive from them how well each is suited for each group. The [Recorder] writes what changed into the cluster's history.
+// The [Reporter] puts this node's [Report] into [Reports] and sends it to all members. Other components only read
+// [Reports]. [Report.Health], [Probers] and [ProbeVerdicts] are pure functions of the
+// replicated state and the reports, so all nodes draw the same conclusions from the same reports.
+//
+// Reports are advisory. They decide where a group should be, never whether a node may serve it; only the lease does.
 package health

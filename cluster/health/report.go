@@ -10,96 +10,168 @@ import (
 
 	"vipd/cluster/check"
 	"vipd/cluster/condition"
+	"vipd/cluster/state"
 	"vipd/cluster/trust"
 	"vipd/vrrp"
 )
 
-// Report is what a node reports about itself to all others.
+// Report is what a node tells all other members about itself. A Report is immutable once it has been composed: its maps
+// and slices are shared between goroutines.
 type Report struct {
-	Disk           Disk                    `json:"disk,omitzero"`             // its data directory, and where its log ends
-	Applied        uint64                  `json:"applied"`                   // index of its state
-	Holds          map[string]uint64       `json:"holds,omitempty"`           // groups of which it has at least one address, with the serials it has them by
-	Guarded        uint64                  `json:"guarded"`                   // index of the specification whose addresses its fence guards; it has no others
-	Conditions     []condition.Condition   `json:"conditions,omitempty"`      // problems that are only displayed
-	Paused         bool                    `json:"paused,omitempty"`          // it knows that moves are paused
-	CommandVersion int                     `json:"command_version,omitempty"` // newest version of commands that it reads
-	Unfit          string                  `json:"unfit,omitempty"`           // why it should hold nothing
-	Stopping       bool                    `json:"stopping,omitempty"`        // it is unfit because its daemon stops, or the node leaves
-	Interfaces     map[string]string       `json:"interfaces,omitempty"`      // by interface that groups use: why it is unusable; "" if it is usable
-	Degraded       map[string]DegradedLink `json:"degraded,omitempty"`        // by interface: missing links below it
-	GroupProblems  map[string]string       `json:"group_problems,omitempty"`  // by group: why it cannot hold it
-	Refused        map[string]string       `json:"refused,omitempty"`         // by group: what its kernel refused
-	VRRPMismatches map[string]string       `json:"vrrp_mismatches,omitempty"` // by group that it holds: how a VRRP router outside is set up differently
-	NoTraffic      map[string]int          `json:"no_traffic,omitempty"`      // by interface that has received nothing since it got its carrier: seconds since then
-	Claimed        map[string]string       `json:"claimed,omitempty"`         // by address that it holds: who else claims it
-	InUse          map[string]string       `json:"in_use,omitempty"`          // by new address that it would hold: who has it, see Reports.HostOf
-	MACs           []net.HardwareAddr      `json:"macs,omitempty"`            // of its interfaces, see hardwareAddresses
-	NoIPv6         []string                `json:"no_ipv6,omitempty"`         // interfaces with IPv6 addresses on which IPv6 is off
-	Ports          map[string]string       `json:"ports,omitempty"`           // by interface that is a port: its bridge or bond
-	Routers        map[string]RouterStatus `json:"routers,omitempty"`         // by group: its virtual router here
-	Checks         map[string]check.Status `json:"checks,omitempty"`          // by check: its result here
-	ScriptProblems map[string]string       `json:"script_problems,omitempty"` // by group: what its notify scripts failed with
-	RouteProblems  map[string]string       `json:"route_problems,omitempty"`  // by group: which routes and rules are missing
-	Flaps          []string                `json:"flaps,omitempty"`           // groups that it lost too often to be preferred for them
-	UDPUnreachable []string                `json:"udp_unreachable,omitempty"` // live nodes whose datagrams do not reach it
-	// UnheardOn has, by interface on which it listens for other members, the members that it does not hear there.
-	MissingHellos map[string][]string `json:"missing_hellos,omitempty"`
-	IsolatedOn    []string            `json:"isolated_on,omitempty"` // interfaces on which it and the others do not hear each other
-	// Networks has, by interface that groups use, the networks of the host's own addresses.
-	Networks map[string][]netip.Prefix `json:"networks,omitempty"`
-	// Unanswered has the addresses of other holders for which it gets no answer. Unreached has, by group, what others said
-	// while it held the group and they got no answer.
-	FailedProbes map[netip.Addr]ProbeFailure `json:"failed_probes,omitempty"`
-	Blackholed   map[string]Blackhole        `json:"blackholed,omitempty"`
-	// Unattached says, by group that it holds, why the network around the hosts may not send the group to it, see [state.Group.Attach].
-	AttachFailed map[string]AttachFailure `json:"attach_failed,omitempty"`
-	// Away is for how long no majority of the voters answered it, if one has begun to answer a moment ago.
-	QuorumLostFor time.Duration `json:"quorum_lost_for,omitempty"`
-	// Unreachable are live nodes that it cannot connect to.
-	TCPUnreachable []string `json:"tcp_unreachable,omitempty"`
-	// Gateways are the next hops of its default routes.
-	Gateways         []netip.Addr     `json:"gateways,omitempty"`
-	ForeignAddresses []ForeignAddress `json:"foreign_addresses,omitempty"` // virtual addresses that another program put on its host
-	Unfenced         bool             `json:"unfenced,omitempty"`          // its kernel does not enforce the lease
-	FenceRemoved     bool             `json:"fence_removed,omitempty"`     // another program has just removed its fence, which it restores
-	// Secret says which of the cluster's secrets it has; nil: none is being rotated.
+	// Progress.
+
+	Disk Disk `json:"disk,omitzero"`
+	// Applied is the index of the node's replicated state.
+	Applied uint64 `json:"applied"`
+	// Guarded is the index of the specification whose addresses the node's fence guards.
+	Guarded uint64 `json:"guarded"`
+	// Paused is set if moves are paused in the node's state.
+	Paused bool `json:"paused,omitempty"`
+	// CommandVersion is the newest version of commands that the node can apply.
+	CommandVersion int `json:"command_version,omitempty"`
+	// Secret is the state of the node's keyring. It is nil unless the secret is being rotated.
 	Secret *trust.KeyringReport `json:"secret,omitempty"`
-	// Sources are the addresses by which VRRP routers know it: the sources of its adverts, and its own addresses among
-	// unicast_peers.
+
+	// What the node serves.
+
+	// Holds maps each group of which the node has at least one address to the generation of its assignment.
+	Holds map[string]uint64 `json:"holds,omitempty"`
+	// Routers has the node's virtual routers, by group.
+	Routers map[string]RouterStatus `json:"routers,omitempty"`
+	// Outages has the outages whose end the node has observed in the last few seconds, by group.
+	Outages map[string]Outage `json:"outages,omitempty"`
+
+	// Fitness. See [Report.Health] for the effect of these fields on placement.
+
+	// Unfit is why the node should hold no group at all. Stopping is set if the reason is a shutdown or a leave.
+	Unfit    string `json:"unfit,omitempty"`
+	Stopping bool   `json:"stopping,omitempty"`
+	// Checks has the status of the node's health checks, by name.
+	Checks map[string]check.Status `json:"checks,omitempty"`
+	// GroupProblems has the reason for each group that the node cannot hold.
+	GroupProblems map[string]string `json:"group_problems,omitempty"`
+	// Refused has the kernel's error for each group whose addresses could not be configured.
+	Refused map[string]string `json:"refused,omitempty"`
+	// Flaps lists the groups that the node has lost too often to be preferred for them.
+	Flaps []string `json:"flaps,omitempty"`
+	// Blackholed has the groups that were unreachable while the node held them.
+	Blackholed map[string]Blackhole `json:"blackholed,omitempty"`
+
+	// The interfaces that groups use. The maps are keyed by interface name.
+
+	// Interfaces has an entry for each of them: the reason why it is unusable, or "".
+	Interfaces map[string]string `json:"interfaces,omitempty"`
+	// InterfaceMACs has their MAC addresses.
+	InterfaceMACs map[string]string `json:"interface_macs,omitempty"`
+	// Networks has the networks of the host's own addresses.
+	Networks map[string][]netip.Prefix `json:"networks,omitempty"`
+	// Degraded has the interfaces on a bond that has lost a link.
+	Degraded map[string]DegradedLink `json:"degraded,omitempty"`
+	// NoTraffic has the interfaces that have received nothing since they got their carrier, with the seconds since then.
+	NoTraffic map[string]int `json:"no_traffic,omitempty"`
+	// NoIPv6 lists the interfaces that groups need for IPv6, but on which it is disabled.
+	NoIPv6 []string `json:"no_ipv6,omitempty"`
+	// Ports maps each interface that is a port of a bridge or bond to that master.
+	Ports map[string]string `json:"ports,omitempty"`
+
+	// How other hosts recognize the node.
+
+	// MACs has the MAC addresses of the host's interfaces, 16 at most.
+	MACs []net.HardwareAddr `json:"macs,omitempty"`
+	// Sources has the addresses by which VRRP routers know the node: the sources of its advertisements, and its own
+	// addresses among unicast_peers.
 	Sources []netip.Addr `json:"sources,omitempty"`
-	// OtherVRRP says that another program on its host speaks VRRP. It is only looked for while groups do.
+	// Gateways has the next hops of the host's default routes.
+	Gateways []netip.Addr `json:"gateways,omitempty"`
+
+	// Connectivity, as measured by package probe.
+
+	// UDPUnreachable lists the live peers whose datagrams do not reach the node.
+	UDPUnreachable []string `json:"udp_unreachable,omitempty"`
+	// TCPUnreachable lists the live peers that the node cannot connect to.
+	TCPUnreachable []string `json:"tcp_unreachable,omitempty"`
+	// MissingHellos has an entry for each interface on which the node exchanges hellos. The entry lists the peers whose
+	// hellos do not arrive.
+	MissingHellos map[string][]string `json:"missing_hellos,omitempty"`
+	// NeighborTests has an entry for each interface on which the hellos do not show who is cut off.
+	NeighborTests map[string]NeighborTest `json:"neighbor_tests,omitempty"`
+	// IsolatedOn maps each interface on which the node is cut off to the time since the interface last worked.
+	IsolatedOn map[string]time.Duration `json:"isolated_on,omitempty"`
+	// FailedProbes has the virtual IPs of other nodes that do not reply to this one.
+	FailedProbes map[netip.Addr]ProbeFailure `json:"failed_probes,omitempty"`
+	// QuorumLostFor is the duration of a loss of quorum that has just ended. It is zero at all other times.
+	QuorumLostFor time.Duration `json:"quorum_lost_for,omitempty"`
+
+	// Problems that do not affect placement.
+
+	// Conditions has the problems that are only displayed.
+	Conditions []condition.Condition `json:"conditions,omitempty"`
+	// InUse maps each new address that the node should hold, but another host has, to that host (see [Reports.HostOf]).
+	InUse map[string]string `json:"in_use,omitempty"`
+	// Claimed describes, for each address that the node holds, another host that claims it.
+	Claimed map[string]string `json:"claimed,omitempty"`
+	// AttachFailed has the groups that the node holds and whose attach script fails. See [state.Group.Attach].
+	AttachFailed map[string]AttachFailure `json:"attach_failed,omitempty"`
+	// VRRPMismatches describes, by group, how an outside VRRP router is configured differently.
+	VRRPMismatches map[string]string `json:"vrrp_mismatches,omitempty"`
+	// ScriptProblems has the errors of notify scripts, by group.
+	ScriptProblems map[string]string `json:"script_problems,omitempty"`
+	// RouteProblems describes the missing routes and rules, by group.
+	RouteProblems map[string]string `json:"route_problems,omitempty"`
+	// ForeignAddresses has the virtual IPs that another program has configured on the host.
+	ForeignAddresses []ForeignAddress `json:"foreign_addresses,omitempty"`
+	// Unfenced is set if the kernel does not enforce the node's lease.
+	Unfenced bool `json:"unfenced,omitempty"`
+	// FenceRemoved is set for a while after another program has removed the fence, which vipd restores.
+	FenceRemoved bool `json:"fence_removed,omitempty"`
+	// OtherVRRP is set if a group uses VRRP and another program on the host does too.
 	OtherVRRP bool `json:"other_vrrp,omitempty"`
 
-	// Outside has the checks that fail because of something outside the cluster, see failingEverywhere. Each node finds them out itself.
+	// Outside has the checks that do not count because they fail on every node. It is not transmitted: each reader
+	// derives it from all reports.
 	Outside map[string]bool `json:"-"`
 }
 
-// ForeignAddress stands for the virtual addresses that another program put on an interface.
+// DegradedLink describes a bond that has lost links but still works.
+type DegradedLink struct {
+	Link    string `json:"link"`    // the bond, which may be below a VLAN or a bridge
+	Missing int    `json:"missing"` // the number of unusable links
+	Why     string `json:"why"`
+}
+
+// Outage is a period in which a group was not served, as far as one observer knows.
+type Outage struct {
+	EndedBy string `json:"ended_by"` // the node that serves the group now
+	// Length is an upper bound: the observer may have missed that the group was served in between.
+	Length time.Duration `json:"length"`
+}
+
+// ForeignAddress summarizes the virtual IPs that another program has configured on one interface.
 type ForeignAddress struct {
 	Interface string       `json:"interface"`
 	First     netip.Prefix `json:"first"`
 	Count     int          `json:"count"`
-	// VirtualMAC says that the interface has a MAC address of VRRP: it exists only for such addresses.
+	// VirtualMAC is set if the interface has a VRRP MAC address, and so exists only for virtual IPs.
 	VirtualMAC bool `json:"virtual_mac,omitempty"`
 }
 
-// Removal returns the command that takes the first address off the interface.
+// Removal returns the shell command that removes the first address.
 func (a ForeignAddress) Removal() string {
 	if a.VirtualMAC {
-		return "ip link delete " + a.Interface // a killed keepalived left it
+		return "ip link delete " + a.Interface // left behind by a keepalived that was killed
 	}
 	return fmt.Sprintf("ip address delete %s dev %s", a.First, a.Interface)
 }
 
 // RouterStatus is the state of a group's virtual router.
 type RouterStatus struct {
-	Generation   uint64 `json:"n"` // of the assignment that it runs by
+	Generation   uint64 `json:"n"` // of the group's assignment
 	State        string `json:"s"`
-	WithoutLease bool   `json:"a,omitempty"` // it runs without a lease, by the quorum-loss fallback
-	// The rest is left out if there are too many routers for one datagram.
+	WithoutLease bool   `json:"a,omitempty"` // it runs because of on_quorum_loss
+	// The remaining fields are omitted if there are too many routers for one datagram.
 	Since    time.Time         `json:"t,omitzero"`
 	Priority uint8             `json:"p,omitempty"`
-	Master   netip.Addr        `json:"m,omitzero"` // the node or router that has the addresses; zero: unknown
+	Master   netip.Addr        `json:"m,omitzero"` // zero if the master is unknown
 	Sent     uint64            `json:"o,omitempty"`
 	Unsent   uint64            `json:"u,omitempty"`
 	Received uint64            `json:"i,omitempty"`
@@ -112,17 +184,17 @@ type RouterStatus struct {
 // IsMaster reports whether the virtual router is master.
 func (s RouterStatus) IsMaster() bool { return s.State == vrrp.Master.String() }
 
-// Unattached is why the network around the hosts may not send a group to its holder.
+// AttachFailure is why the provider's network may not route a group to its holder.
 type AttachFailure struct {
 	Why    string    `json:"why"`
-	Unsure bool      `json:"unsure,omitempty"` // it does not tell where it sends the group
+	Unsure bool      `json:"unsure,omitempty"` // the script could not find out where the group is routed
 	Since  time.Time `json:"since"`
 }
 
-// maxListed bounds how many entries a report has of problems that decide nothing.
+// maxListed limits the problems of one kind in a report, where they do not affect placement.
 const maxListed = 8
 
-// FirstFew returns a copy of the first entries; nil if there are none.
+// FirstFew returns a copy of the first eight entries of a map, in the order of their keys. It returns nil for an empty map.
 func FirstFew[T any](all map[string]T) map[string]T {
 	if len(all) == 0 {
 		return nil
@@ -134,12 +206,22 @@ func FirstFew[T any](all map[string]T) map[string]T {
 	return first
 }
 
-// LinkProblem returns what is wrong with one of the node's interfaces that groups use; "" if all are well.
-func (a Report) LinkProblem() string {
-	for _, name := range slices.Sorted(maps.Keys(a.Interfaces)) {
-		if problem := a.Interfaces[name]; problem != "" {
+// LinkProblem returns why one of the interfaces that groups use is unusable, or "" if all are usable.
+func (r Report) LinkProblem() string {
+	for _, name := range slices.Sorted(maps.Keys(r.Interfaces)) {
+		if problem := r.Interfaces[name]; problem != "" {
 			return problem
 		}
 	}
 	return ""
+}
+
+// UnreachableFor returns for how long clients have been unable to reach a group that the node holds. It returns 0 if
+// nothing is known to keep them from it.
+func (r Report) UnreachableFor(group *state.Group) time.Duration {
+	longest := r.Blackholed[group.Name].For
+	for _, address := range group.Addresses {
+		longest = max(longest, r.IsolatedOn[address.Interface])
+	}
+	return longest
 }

@@ -10,13 +10,14 @@ import (
 // Reports change all the time, and most changes concern nobody. The functions in this file tell the kinds apart, so
 // that a change wakes only the components that depend on it.
 
-// isRoutine reports whether r differs from the node's previous report only in how far the node has followed the log.
-// Such a report can wait for the next tick; otherwise every command would make every node report to all others.
+// isRoutine reports whether r differs from the node's previous report only in how far the node has followed the log, and in
+// durations that grow by themselves. Such a report can wait for the next tick; otherwise every command would
+// make every node report to all others.
 //
 // Reaching votersIndex, the index of the newest voter configuration, is not routine: the leader waits for that.
 func (r Report) isRoutine(previous Report, votersIndex uint64) bool {
 	reachedVoters := previous.Applied < votersIndex && r.Applied >= votersIndex
-	return !reachedVoters && reflect.DeepEqual(r.withoutLog(), previous.withoutLog())
+	return !reachedVoters && reflect.DeepEqual(r.withoutRoutine(), previous.withoutRoutine())
 }
 
 // hasSameHealth reports whether r and previous are equivalent for placement. They may still differ in the node's
@@ -25,17 +26,28 @@ func (r Report) hasSameHealth(previous Report) bool {
 	return reflect.DeepEqual(r.withoutProgress(), previous.withoutProgress())
 }
 
-func (r Report) withoutLog() Report {
+func (r Report) withoutRoutine() Report {
 	r.Applied = 0
 	r.Disk.End = consensus.LogPosition{}
 	r.Disk.Write = 0
+	r.IsolatedOn = maps.Clone(r.IsolatedOn)
+	for iface := range r.IsolatedOn {
+		r.IsolatedOn[iface] = 0
+	}
+	r.Blackholed = maps.Clone(r.Blackholed)
+	for group, blackhole := range r.Blackholed {
+		blackhole.For = min(blackhole.For, 1) // whether the group is unreachable is not routine
+		r.Blackholed[group] = blackhole
+	}
 	return r
 }
 
 func (r Report) withoutProgress() Report {
-	r = r.withoutLog()
+	r = r.withoutRoutine()
 	r.Holds = nil
 	r.Routers = nil
+	r.Outages = nil
+	r.NeighborTests = nil
 	r.Guarded = 0
 	r.Paused = false
 	r.Checks = maps.Clone(r.Checks)

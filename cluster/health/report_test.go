@@ -23,11 +23,14 @@ func reporterOf(view *state.State, parts ...part) (r *Reporter, said *broadcasts
 		"eth0": {Up: true, Running: true, IPv6: true}, "eth3": {Up: true, Running: true}, "eth1": {Up: true}, "eth2": {},
 		"eth4": {Up: true, Running: true, Master: 9}, "br0": {Index: 9, Name: "br0", Up: true, Running: true},
 	}}
-	return NewReporter(b, host, fakeLinks{}, func() (report Report) {
+	compose := func() (report Report) {
 		for _, p := range parts {
 			p(&report)
 		}
 		return report
+	}
+	return NewReporter(ReporterOptions{
+		Self: b.Self, Clock: b.Clock, Replica: b.Raft, Reports: b.Reports, Peers: said, Host: host, Links: fakeLinks{}, Compose: compose,
 	}), said
 }
 
@@ -88,18 +91,18 @@ func TestReportOfANodeThatIsUnfit(t *testing.T) {
 	r, _ := reporterOf(view)
 	r.SetStopping(true)
 	r.report()
-	clustertest.Diff(t, "unfit", "it stopped serving", r.Reports.health(view, func(string) string { return "" })["a"].Unfit)
+	clustertest.Diff(t, "unfit", "it stopped serving", r.opts.Reports.health(view, func(string) string { return "" })["a"].Unfit)
 
 	r, _ = reporterOf(view)
-	r.host = fakeHost{err: errors.New("netlink")}
+	r.opts.Host = fakeHost{err: errors.New("netlink")}
 	r.report()
-	clustertest.Diff(t, "unfit", "it cannot read its interfaces: netlink", r.Reports.health(view, func(string) string { return "" })["a"].Unfit)
+	clustertest.Diff(t, "unfit", "it cannot read its interfaces: netlink", r.opts.Reports.health(view, func(string) string { return "" })["a"].Unfit)
 }
 
 // A report that says nothing new is as old as the first that said it, so that nobody wakes for it.
 func TestUnchangedReportsAreNoNews(t *testing.T) {
 	r, said := reporterOf(clustertest.ClusterOf(t, "a"))
-	changed := loop.Subscribe(&r.Reports.Changed)
+	changed := loop.Subscribe(&r.opts.Reports.Changed)
 	r.report()
 	clustertest.Await(t, "the first", changed)
 	r.report()
@@ -192,11 +195,11 @@ func TestMembersAreRecognisedByHardware(t *testing.T) {
 		found[name] = vip.Interface{Index: int(i), Name: name, MAC: mac(i)}
 	}
 	r, _ := reporterOf(view)
-	r.host = fakeHost{links: found}
+	r.opts.Host = fakeHost{links: found}
 	r.report()
-	clustertest.Diff(t, "number of addresses in a report", maxHardware, len(r.Reports.MACs()))
-	clustertest.Diff(t, "the first", mac(90), r.Reports.MACs()[0])
+	clustertest.Diff(t, "number of addresses in a report", maxMACs, len(r.opts.Reports.MACs()))
+	clustertest.Diff(t, "the first", mac(90), r.opts.Reports.MACs()[0])
 	for by, want := range map[byte]string{90: "a", 2: "a", 99: "02:00:00:00:00:63"} {
-		clustertest.Diff(t, "host", want, r.Reports.HostOf(mac(by)))
+		clustertest.Diff(t, "host", want, r.opts.Reports.HostOf(mac(by)))
 	}
 }

@@ -7,10 +7,12 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"vipd/bond"
 	"vipd/cluster/check"
+	"vipd/cluster/consensus"
 	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 	"vipd/cluster/placement"
@@ -19,59 +21,87 @@ import (
 	"vipd/vip"
 )
 
-// Reporter sends this node's reports. Each part of the node that has something to report adds it.
-type Reporter struct {
-	Base
-	host       machine.Addresses
-	links      Links
-	components func() Report
-	wake       chan struct{}
-	outdated   chan struct{} // receives when a part has something else to report
-	last       promise.ReportMessage
-	sentAt     time.Time
-	view       *state.State    // from which the last report was composed
-	flaps      placement.Flaps // of this node; used by Run only
-	unreached  unreachedGroups // used by Run only
-
-	mu       sync.Mutex
-	stopping bool
+// Sender sends a datagram to other members, like [mesh.Peers]. The datagram may get lost.
+type Sender interface {
+	SendTo(names []string, message promise.Message)
 }
 
-// Links are this host's links, like [bond.Monitor].
+// Host lists the network interfaces by name, like [vip.Host].
+type Host interface {
+	Interfaces() (map[string]vip.Interface, error)
+}
+
+// Links monitors the links below the interfaces, like [bond.Monitor].
 type Links interface {
 	SetUses(uses map[string][]netip.Addr)
 	Health(name string) bond.Health
-	Status(name string) (bond.Status, error)
 }
 
-// NewReporter returns a Reporter for these parts. It starts nothing.
-func NewReporter(b Base, host machine.Addresses, links Links, components func() Report) *Reporter {
-	outdated := loop.Subscribe(&b.Reports.Outdated) // first, so that it knows when wake receives
-	wake := loop.Subscribe(&b.Reports.Outdated, b.Raft.Commits().Later())
-	return &Reporter{Base: b, host: host, links: links, components: components, unreached: unreachedGroups{}, outdated: outdated, wake: wake}
+// ReporterOptions configure a Reporter.
+type ReporterOptions struct {
+	Self    state.Identity
+	Clock   machine.Clock
+	Replica consensus.Replica
+	Reports *Reports
+	Peers   Sender
+	Host    Host
+	Links   Links
+	// Compose returns a report with the status of the node's components. The Reporter adds the rest. It calls
+	// Compose whenever Reports.Outdated is notified.
+	Compose func() Report
 }
 
-// restAfterReport is how long the Reporter rests after a report, in multiples of the time that the report took. That is
-// mostly a millisecond. On an overloaded machine a report takes much longer, and many things change. Without a rest, the node
-// would only report them, and have no time to mend them.
-const restAfterReport = 5
+// Reporter publishes this node's report. There is one rule at every cluster size: the report goes to every member as soon
+// as it changes, and again on every tick in case it was lost.
+type Reporter struct {
+	opts     ReporterOptions
+	wake     chan struct{}
+	outdated chan struct{}
+	stopping atomic.Bool
 
-// Run reports until ctx ends.
+	// The following are used only by Run.
+	view       *state.State // from which the last report was composed
+	last       promise.ReportMessage
+	sentAt     time.Time
+	flaps      placement.Flaps
+	blackholes blackholes
+}
+
+// NewReporter returns a Reporter that sends nothing until Run is called.
+func NewReporter(opts ReporterOptions) *Reporter {
+	causes := []*loop.Topic{&opts.Reports.Outdated, &opts.Reports.probesFailed}
+	outdated := loop.Subscribe(causes...) // subscribed first, so that it is signaled by the time wake is
+	wake := loop.Subscribe(append(causes, opts.Replica.Commits().Later())...)
+	return &Reporter{opts: opts, wake: wake, outdated: outdated, blackholes: blackholes{}}
+}
+
+// SetStopping reports that this node should hold nothing because its daemon is stopping, or takes that back.
+func (r *Reporter) SetStopping(stopping bool) {
+	r.stopping.Store(stopping)
+	r.opts.Reports.Outdated.Notify()
+}
+
+// restFactor is how long the Reporter rests after a report, as a multiple of the time that the report took. That is
+// normally a millisecond. An overloaded host would otherwise spend its CPU time on reporting problems instead of fixing
+// them.
+const restFactor = 5
+
+// Run publishes reports until ctx ends.
 func (r *Reporter) Run(ctx context.Context) error {
 	loop.Run(ctx, r.wake, func() time.Duration {
-		if loop.Woken(r.outdated) || r.isOutdatedBy(r.Raft.View()) || r.isRepetitionDue() {
+		if loop.Woken(r.outdated) || r.isOutdatedBy(r.opts.Replica.View()) || r.isRepetitionDue() {
 			began := time.Now()
 			r.report()
-			loop.Sleep(ctx, min(restAfterReport*time.Since(began), loop.Tick/2))
+			loop.Sleep(ctx, min(restFactor*time.Since(began), loop.Tick/2))
 		}
-		return loop.UntilTick() // a report may get lost, and a new leader needs all of them
+		return loop.UntilTick()
 	})
 	return nil
 }
 
-// isOutdatedBy reports whether a state has news for the report, or the leader waits to hear that this node has it.
+// isOutdatedBy reports whether a new state affects the report, or the leader waits to learn that this node has it.
 func (r *Reporter) isOutdatedBy(view *state.State) bool {
-	switch me := view.Nodes[r.Self.Node]; {
+	switch me := view.Nodes[r.opts.Self.Node]; {
 	case view == r.view:
 		return false
 	case r.view == nil || me == nil || me.Leaving || view.Trust.Rotation != r.view.Trust.Rotation:
@@ -80,102 +110,102 @@ func (r *Reporter) isOutdatedBy(view *state.State) bool {
 	return !view.SharesPlacementInputs(r.view) || view.Voters.Index != r.view.Voters.Index
 }
 
+// isRepetitionDue allows a quarter of a tick for jitter.
 func (r *Reporter) isRepetitionDue() bool { return time.Since(r.sentAt) >= loop.Tick*3/4 }
 
-// SetStopping reports at once that this node should hold nothing because its daemon stops, or that it does not stop after all.
-func (r *Reporter) SetStopping(is bool) {
-	r.mu.Lock()
-	r.stopping = is
-	r.mu.Unlock()
-	r.Reports.Outdated.Notify()
-}
-
+// report composes a report, stores it for the local components, and sends it if that is due.
 func (r *Reporter) report() {
-	view := r.Raft.View()
-	r.view = view
-	a := r.compose(view)
-	a.Blackholed = r.unreached.update(view, r.Self.Node, r.Reports.recentIfInDoubt(), r.Clock.Now())
-	a.Flaps = r.flaps.Update(view, r.Self.Node, sync.OnceValue(func() placement.NodeHealth { return a.Health(view) }), time.Duration(r.Clock.Now()))
+	self := r.opts.Self
+	r.view = r.opts.Replica.View()
+	report := r.compose(r.view)
+
 	changed := false
-	if body := a.encode(); bytes.Equal(body, r.last.Body) {
-		r.Reports.refresh(r.Self.Node, r.Self.Incarnation, r.last.Seq)
+	if body := report.encode(); bytes.Equal(body, r.last.Body) {
+		r.opts.Reports.refresh(self.Node, self.Incarnation, r.last.Seq)
 	} else {
-		r.last = promise.ReportMessage{Node: r.Self.Node, Incarnation: r.Self.Incarnation, Seq: r.last.Seq + 1, Body: body}
-		changed = r.Reports.store(r.Self.Node, r.Self.Incarnation, r.last.Seq, a)
+		r.last = promise.ReportMessage{Node: self.Node, Incarnation: self.Incarnation, Seq: r.last.Seq + 1, Body: body}
+		changed = r.opts.Reports.put(self.Node, self.Incarnation, r.last.Seq, report)
 	}
 	if changed || r.isRepetitionDue() {
 		r.sentAt = time.Now()
-		peers := slices.Sorted(maps.Keys(view.Nodes))
-		r.Peers.SendTo(slices.DeleteFunc(peers, func(name string) bool { return name == r.Self.Node }), r.last)
+		members := slices.Sorted(maps.Keys(r.view.Nodes))
+		r.opts.Peers.SendTo(slices.DeleteFunc(members, func(name string) bool { return name == self.Node }), r.last)
 	}
 }
 
 func (r *Reporter) compose(view *state.State) Report {
-	a := r.components()
-	a.Applied = view.Index
-	a.Paused = view.Paused != nil
-	a.CommandVersion = state.CommandVersion
-	a.Disk.DataDirID = r.Self.DataDirID
-	a.Disk.Incarnation = r.Self.Incarnation
-	a.Disk.End = r.Raft.LastPersisted()
-	a.Interfaces = map[string]string{}
-	a.Ports = map[string]string{}
-	a.NoTraffic = map[string]int{}
-	a.Degraded = map[string]DegradedLink{}
-	r.mu.Lock()
-	if a.Stopping = r.stopping; a.Stopping {
-		a.Unfit = "it stopped serving"
+	self := r.opts.Self
+	report := r.opts.Compose()
+	report.Applied = view.Index
+	report.Paused = view.Paused != nil
+	report.CommandVersion = state.CommandVersion
+	report.Disk.DataDirID = self.DataDirID
+	report.Disk.Incarnation = self.Incarnation
+	report.Disk.End = r.opts.Replica.LastPersisted()
+	if r.stopping.Load() {
+		report.Stopping = true
+		report.Unfit = "it stopped serving"
 	}
-	r.mu.Unlock()
-	found, err := r.host.Interfaces()
-	if err != nil {
-		a.Unfit = "it cannot read its interfaces: " + err.Error()
-		return a
+	if err := r.addInterfaces(&report, view.Catalog().ByInterface); err != nil {
+		report.Unfit = "it cannot read its interfaces: " + err.Error()
 	}
-	uses := view.Catalog().ByInterface
-	for name, ips := range uses {
-		a.Interfaces[name] = check.InterfaceProblem(found, name)
-		if a.Interfaces[name] == "" && !found[name].IPv6 && slices.ContainsFunc(ips, netip.Addr.Is6) {
-			a.NoIPv6 = append(a.NoIPv6, name)
-		}
-		if master := masterOf(found, name); master != "" {
-			a.Ports[name] = master
-		}
-	}
-	slices.Sort(a.NoIPv6)
-	a.MACs = hardwareAddresses(found, a.Interfaces)
-	r.addLinks(&a, uses)
-	return a
+
+	now := r.opts.Clock.Now()
+	report.Blackholed = r.blackholes.update(view, self.Node, r.opts.Reports.Current(), now)
+	fitness := sync.OnceValue(func() placement.NodeHealth { return report.Health(view) })
+	report.Flaps = r.flaps.Update(view, self.Node, fitness, time.Duration(now))
+	return report
 }
 
-// masterOf returns the bridge or bond that an interface is a port of; "" if it is none.
-func masterOf(links map[string]vip.Interface, name string) string {
-	if master := links[name].Master; master != 0 {
-		for _, l := range links {
-			if l.Index == master {
-				return l.Name
-			}
+// addInterfaces describes the interfaces that groups use. used has the virtual IPs on each.
+func (r *Reporter) addInterfaces(report *Report, used map[string][]netip.Addr) error {
+	links, err := r.opts.Host.Interfaces()
+	if err != nil {
+		return err
+	}
+	r.opts.Links.SetUses(used)
+	report.MACs = hostMACs(links, used)
+	report.Interfaces = map[string]string{}
+	report.InterfaceMACs = map[string]string{}
+	report.Ports = map[string]string{}
+	report.NoTraffic = map[string]int{}
+	report.Degraded = map[string]DegradedLink{}
+	for _, name := range slices.Sorted(maps.Keys(used)) {
+		link := links[name]
+		if isEthernet(link.MAC) {
+			report.InterfaceMACs[name] = link.MAC.String()
+		}
+		if master := masterOf(links, link); master != "" {
+			report.Ports[name] = master
+		}
+		report.Interfaces[name] = check.InterfaceProblem(links, name)
+		if report.Interfaces[name] != "" {
+			continue
+		}
+		if !link.IPv6 && slices.ContainsFunc(used[name], netip.Addr.Is6) {
+			report.NoIPv6 = append(report.NoIPv6, name)
+		}
+
+		below := r.opts.Links.Health(name)
+		if below.NoTraffic > 0 {
+			report.NoTraffic[name] = int(below.NoTraffic.Seconds())
+		}
+		switch {
+		case below.Unfit:
+			report.Interfaces[name] = below.Reason
+		case below.Missing > 0:
+			report.Degraded[name] = DegradedLink{Link: below.Link, Missing: below.Missing, Why: below.Reason}
+		}
+	}
+	return nil
+}
+
+// masterOf returns the name of the bridge or bond that port belongs to, or "".
+func masterOf(links map[string]vip.Interface, port vip.Interface) string {
+	for _, link := range links {
+		if port.Master != 0 && link.Index == port.Master {
+			return link.Name
 		}
 	}
 	return ""
-}
-
-// addLinks adds the state of the links below interfaces that seem usable.
-func (r *Reporter) addLinks(a *Report, uses map[string][]netip.Addr) {
-	r.links.SetUses(uses)
-	for name, problem := range a.Interfaces {
-		if problem != "" {
-			continue
-		}
-		s := r.links.Health(name)
-		if s.NoTraffic > 0 {
-			a.NoTraffic[name] = int(s.NoTraffic.Seconds())
-		}
-		switch {
-		case s.Unfit:
-			a.Interfaces[name] = s.Reason
-		case s.Missing > 0:
-			a.Degraded[name] = DegradedLink{Link: s.Link, Missing: s.Missing, Why: s.Reason}
-		}
-	}
 }

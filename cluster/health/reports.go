@@ -1,6 +1,7 @@
 package health
 
 import (
+	"maps"
 	"net/netip"
 	"reflect"
 	"slices"
@@ -19,40 +20,53 @@ import (
 // MaxReportAge is how long a report counts as current. Two reports in a row may be lost.
 const MaxReportAge = 3 * loop.Tick
 
-// Reports has the newest report of every node.
+// Reports holds the newest report of every node, including this one. Only the receiver of datagrams and the
+// [Reporter] store reports; all other components read them. It is safe for concurrent use.
 type Reports struct {
-	Changed       loop.Topic // a node's report has changed
-	HealthChanged loop.Topic // this node's health may have changed, see OwnHealth
-	GuardChanged  loop.Topic // a node guards other addresses than before
-	Outdated      loop.Topic // this node has something else to report than before, see Reporter
+	Changed       loop.Topic // some node's report has changed
+	HealthChanged loop.Topic // the result of OwnHealth may have changed
+	GuardChanged  loop.Topic // some node guards the addresses of another specification
+	Outdated      loop.Topic // the status of a local component has changed
 
-	self  string
-	clock machine.Clock
-	raft  consensus.Replica
-
+	self          string
+	clock         machine.Clock
+	raft          consensus.Replica
+	observe       func(node string, report Report)
+	probesFailed  loop.Topic // a peer's failed probes have changed, and they may concern this node's groups
 	healthVersion atomic.Uint64
 
+	// mu is also taken by the goroutine that receives lease renewals, so nothing slow may run under it.
 	mu            sync.Mutex
-	reports       map[string]received
+	reports       map[string]received      // by node
 	formerProcess map[string]received      // by node: the last report of its previous process
-	logEnds       map[string]LogEndHistory // by node: the newest log end that it ever reported
+	logEnds       map[string]LogEndHistory // by node
 	routers       map[string]LastRouter    // by group
 	resumed       bool                     // see Resume
-}
-
-// NewReports returns a Reports that has none yet.
-func NewReports(self state.Identity, clock machine.Clock, raft consensus.Replica) *Reports {
-	return &Reports{
-		self: self.Node, clock: clock, raft: raft,
-		reports: map[string]received{}, formerProcess: map[string]received{}, logEnds: map[string]LogEndHistory{}, routers: map[string]LastRouter{},
-	}
 }
 
 type received struct {
 	Report
 	seq uint64
-	at  promise.Instant
+	at  promise.Instant // when the report last arrived
 }
+
+// NewReports returns an empty Reports.
+func NewReports(self state.Identity, clock machine.Clock, raft consensus.Replica) *Reports {
+	return &Reports{
+		self:          self.Node,
+		clock:         clock,
+		raft:          raft,
+		observe:       func(string, Report) {},
+		reports:       map[string]received{},
+		formerProcess: map[string]received{},
+		logEnds:       map[string]LogEndHistory{},
+		routers:       map[string]LastRouter{},
+	}
+}
+
+// Observe has observe called with every report that is stored or repeated, including this node's own. observe must not
+// block. Call Observe before the first report arrives.
+func (r *Reports) Observe(observe func(node string, report Report)) { r.observe = observe }
 
 // Receive stores a peer's report, unless a newer one from the same node is known.
 func (r *Reports) Receive(m promise.ReportMessage) {
@@ -63,15 +77,36 @@ func (r *Reports) Receive(m promise.ReportMessage) {
 	if err != nil {
 		return // a later release may have changed the format
 	}
-	r.store(m.Node, m.Incarnation, m.Seq, report)
+	r.put(m.Node, m.Incarnation, m.Seq, report)
 }
 
-// store keeps a node's report and wakes the components that the change concerns. It returns false if the report is stale
+// refresh resets the age of a node's report if incarnation and seq identify the stored one. It reports whether they do.
+func (r *Reports) refresh(node, incarnation string, seq uint64) bool {
+	r.mu.Lock()
+	last, known := r.reports[node]
+	repeated := known && last.Disk.Incarnation == incarnation && last.seq == seq
+	if repeated {
+		last.at = r.clock.Now()
+		r.reports[node] = last
+		r.noteRouters(node, last.Routers, last.at)
+	}
+	r.mu.Unlock()
+	if repeated {
+		r.observe(node, last.Report)
+	}
+	return repeated
+}
+
+// put stores a node's report and wakes the components that the change concerns. It returns false if the report is stale
 // or routine.
-func (r *Reports) store(node, incarnation string, seq uint64, report Report) bool {
+func (r *Reports) put(node, incarnation string, seq uint64, report Report) bool {
 	previous, stored := r.replace(node, incarnation, seq, report)
+	if !stored {
+		return false
+	}
+	r.observe(node, report)
 	restarted := previous.at == 0 || previous.Disk.Incarnation != incarnation
-	if !stored || !restarted && report.isRoutine(previous.Report, r.raft.View().Voters.Index) {
+	if !restarted && report.isRoutine(previous.Report, r.raft.View().Voters.Index) {
 		return false
 	}
 	if restarted || !report.hasSameHealth(previous.Report) {
@@ -85,8 +120,8 @@ func (r *Reports) store(node, incarnation string, seq uint64, report Report) boo
 	if report.Guarded != previous.Guarded {
 		r.GuardChanged.Notify()
 	}
-	if node != r.self && len(report.FailedProbes) > 0 {
-		r.Outdated.Notify() // the failed probes may concern this node's groups
+	if node != r.self && !maps.Equal(report.FailedProbes, previous.FailedProbes) {
+		r.probesFailed.Notify()
 	}
 	return true
 }
@@ -117,24 +152,109 @@ func (r *Reports) replace(node, incarnation string, seq uint64, report Report) (
 	return previous, true
 }
 
-// News returns a number that grows whenever a report changes in a way that matters for placement.
-func (r *Reports) HealthVersion() uint64 { return r.healthVersion.Load() }
-
-// refresh resets the age of a node's report if incarnation and seq identify the stored one. It reports whether they do.
-func (r *Reports) refresh(node, incarnation string, seq uint64) bool {
+// Of returns the newest report of a node, however old it is. It returns false if the node has never reported.
+func (r *Reports) Of(node string) (Report, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	last, known := r.reports[node]
-	if !known || last.Disk.Incarnation != incarnation || last.seq != seq {
-		return false
-	}
-	last.at = r.clock.Now()
-	r.reports[node] = last
-	r.noteRouters(node, last.Routers, last.at)
-	return true
+	last, ok := r.reports[node]
+	return last.Report, ok
 }
 
-// OwnHealth returns this node's health by its last report. Everything is unknown before the first.
+// Current returns the reports that are younger than MaxReportAge, by node.
+func (r *Reports) Current() map[string]Report {
+	current := map[string]Report{}
+	r.eachCurrent(func(node string, report *Report) { current[node] = *report })
+	return current
+}
+
+// eachCurrent calls do with each current report, under mu. do must not keep the pointer.
+func (r *Reports) eachCurrent(do func(node string, report *Report)) {
+	now := r.clock.Now()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var node string
+	var last received // escapes to the heap, so one variable serves all iterations
+	for node, last = range r.reports {
+		if now.Sub(last.at) < MaxReportAge {
+			do(node, &last.Report)
+		}
+	}
+}
+
+// all returns the newest report of every node.
+func (r *Reports) all() map[string]Report {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	all := make(map[string]Report, len(r.reports))
+	for node, last := range r.reports {
+		all[node] = last.Report
+	}
+	return all
+}
+
+// HeardWithin reports whether a report from node has arrived within d.
+func (r *Reports) HeardWithin(node string, d time.Duration) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	last, ok := r.reports[node]
+	return ok && r.clock.Now().Sub(last.at) < d
+}
+
+// HeardOtherProcess reports whether a process other than incarnation has recently reported as node, from the given data
+// directory. Recently means within d, or within MaxReportAge if that is longer.
+func (r *Reports) HeardOtherProcess(node, dataDirID, incarnation string, d time.Duration) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, last := range []received{r.reports[node], r.formerProcess[node]} {
+		recent := last.at != 0 && r.clock.Now().Sub(last.at) < max(d, MaxReportAge)
+		if recent && last.Disk.DataDirID == dataDirID && last.Disk.Incarnation != incarnation {
+			return true
+		}
+	}
+	return false
+}
+
+// IsStopping reports whether a node has announced that its daemon is stopping.
+func (r *Reports) IsStopping(node string) bool {
+	report, _ := r.Of(node)
+	return report.Stopping
+}
+
+// MemberAt returns the peer that VRRP routers know by addr, and its report. It returns nil if there is no such peer.
+func (r *Reports) MemberAt(addr netip.Addr) (*state.Node, Report) {
+	members := r.raft.View().Nodes
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for node, last := range r.reports {
+		if node != r.self && members[node] != nil && slices.Contains(last.Sources, addr.WithZone("")) {
+			return members[node], last.Report
+		}
+	}
+	return nil, Report{}
+}
+
+// WriteTimes returns the duration of a durable write on each of the nodes that has a current report.
+func (r *Reports) WriteTimes(nodes []string) []time.Duration {
+	var times []time.Duration
+	r.eachCurrent(func(node string, report *Report) {
+		if slices.Contains(nodes, node) {
+			times = append(times, report.Disk.Write)
+		}
+	})
+	return times
+}
+
+// DiskOf returns how far a node's log has ever reached, according to its reports.
+func (r *Reports) DiskOf(node string) LogEndHistory {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.logEnds[node]
+}
+
+// HealthVersion returns a number that grows whenever a report changes in a way that matters for placement.
+func (r *Reports) HealthVersion() uint64 { return r.healthVersion.Load() }
+
+// OwnHealth returns this node's fitness for each group. Before the first report, it is unknown for all groups.
 func (r *Reports) OwnHealth(view *state.State) placement.NodeHealth {
 	return r.own(view).Health(view)
 }
@@ -144,179 +264,86 @@ func (r *Reports) OwnHealthFor(view *state.State, groups map[string]*state.Group
 	return r.own(view).HealthFor(view, groups)
 }
 
-// own returns this node's last report, with the checks that fail everywhere.
 func (r *Reports) own(view *state.State) Report {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	own := r.reports[r.self].Report
-	own.Outside = r.failingEverywhere(view)
+	own, _ := r.Of(r.self)
+	if len(view.Checks) > 0 {
+		own.Outside = failingEverywhere(view, r.all())
+	}
 	return own
 }
 
-// MemberAt returns the other member that VRRP routers know by an address, with its report; nil: there is none.
-func (r *Reports) MemberAt(addr netip.Addr) (*state.Node, Report) {
-	members := r.raft.View().Nodes
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for node, a := range r.reports {
-		if node != r.self && members[node] != nil && slices.Contains(a.Sources, addr.WithZone("")) {
-			return members[node], a.Report
-		}
+// HealthWith returns the fitness of all nodes. suspect returns why a node should get no further groups, or "". change may
+// alter a shallow copy of each report first, to answer a what-if question; it must not modify maps or slices in place.
+func (r *Reports) HealthWith(
+	view *state.State, suspect func(node string) string, change func(node string, report *Report),
+) placement.Health {
+	reports := r.all()
+	for node, report := range reports {
+		change(node, &report)
+		reports[node] = report
 	}
-	return nil, Report{}
-}
-
-// HeardWithin reports whether a node's last report has come within a time.
-func (r *Reports) HeardWithin(node string, d time.Duration) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	a, has := r.reports[node]
-	return has && r.clock.Now().Sub(a.at) < d
-}
-
-// HeardOtherProcess reports whether another process than run has reported for a node and its data directory within a time, or
-// within a longer one if the node reports here more rarely.
-func (r *Reports) HeardOtherProcess(node, instance, run string, within time.Duration) bool {
-	within = max(within, MaxReportAge)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, a := range []received{r.reports[node], r.formerProcess[node]} {
-		if a.at != 0 && a.Disk.DataDirID == instance && a.Disk.Incarnation != run && r.clock.Now().Sub(a.at) < within {
-			return true
-		}
+	outside := failingEverywhere(view, reports)
+	all := make(placement.Health, len(reports))
+	for node, report := range reports {
+		report.Outside = outside
+		fitness := report.Health(view)
+		fitness.Suspect = suspect(node)
+		all[node] = fitness
 	}
-	return false
+	return all
 }
 
-// IsStopping reports whether a node said that its daemon is about to end.
-func (r *Reports) IsStopping(node string) bool {
-	a, _ := r.Of(node)
-	return a.Stopping
+// ProbeVerdicts applies [ProbeVerdicts] to the current reports.
+func (r *Reports) ProbeVerdicts(view *state.State) map[string]*ProbeVerdict {
+	return ProbeVerdicts(view, r.Current())
 }
 
-// recent returns the reports that describe the present, by node.
-func (r *Reports) recent() map[string]Report {
-	recent := map[string]Report{}
-	r.eachRecent(func(node string, a *Report) { recent[node] = *a })
-	return recent
-}
-
-// eachRecent calls do with each report that describes the present. do must not keep the pointer.
-func (r *Reports) eachRecent(do func(node string, a *Report)) {
-	now := r.clock.Now()
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	var a received // one for all, or each would be allocated
-	var node string
-	for node, a = range r.reports {
-		if now.Sub(a.at) < MaxReportAge {
-			do(node, &a.Report)
-		}
-	}
-}
-
-// WriteTimes returns how long a durable write takes on those nodes that have reported lately.
-func (r *Reports) WriteTimes(nodes []string) (takes []time.Duration) {
-	r.eachRecent(func(node string, a *Report) {
-		if slices.Contains(nodes, node) {
-			takes = append(takes, a.Disk.Write)
-		}
-	})
-	return takes
-}
-
-// DiskOf returns the newest log end that a node ever reported.
-func (r *Reports) DiskOf(node string) LogEndHistory {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.logEnds[node]
-}
-
-// Of returns the newest report of a node; false if there is none.
-func (r *Reports) Of(node string) (Report, bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	a, ok := r.reports[node]
-	return a.Report, ok
-}
-
-// HealthWith returns the health of all nodes by their reports, after change was applied to a copy of each. change must
-// not modify what the report points to. suspect says why a node should get no further groups; "" if it may.
-func (r *Reports) HealthWith(view *state.State, suspect func(node string) string, change func(node string, a *Report)) placement.Health {
-	r.mu.Lock()
-	changed := make(map[string]Report, len(r.reports))
-	for node, a := range r.reports {
-		changed[node] = a.Report
-	}
-	r.mu.Unlock() // the goroutine that renews the lease also receives reports
-	for node, a := range changed {
-		change(node, &a)
-		changed[node] = a
-	}
-	h, outside := make(placement.Health, len(changed)), failingEverywhere(view, changed)
-	for node, a := range changed {
-		a.Outside = outside
-		of := a.Health(view)
-		of.Suspect = suspect(node)
-		h[node] = of
-	}
-	return h
-}
-
-// Unheard returns which live nodes each member does not hear.
+// UDPUnreachable returns, for each member, the live peers whose datagrams it does not receive.
 func (r *Reports) UDPUnreachable(view *state.State) Connectivity {
-	return r.byReports(view, func(a Report) []string { return a.UDPUnreachable })
+	return r.connectivity(view, func(report *Report) []string { return report.UDPUnreachable })
 }
 
-// Unreachable returns to which live nodes each member cannot connect.
+// TCPUnreachable returns, for each member, the live peers that it cannot connect to.
 func (r *Reports) TCPUnreachable(view *state.State) Connectivity {
-	return r.byReports(view, func(a Report) []string { return a.TCPUnreachable })
+	return r.connectivity(view, func(report *Report) []string { return report.TCPUnreachable })
 }
 
-// SomeKeptOut reports whether the log does not name the process of a member, and that cannot connect to every node. It depends on who leads
-// whether such a member can register, and after a boot it promises nothing before that.
-func (r *Reports) HasBlockedRegistration(view *state.State) (some bool) {
-	r.eachRecent(func(node string, a *Report) {
-		n := view.Nodes[node]
-		some = some || n != nil && n.Incarnation != a.Disk.Incarnation && len(a.TCPUnreachable) > 0
-	})
-	return some
-}
-
-// byReports collects names of live nodes from the members' recent reports. Reports of members that do not run, according to
-// the log, count as well: they may run, and not reach the leader.
-func (r *Reports) byReports(view *state.State, names func(Report) []string) Connectivity {
-	h := Connectivity{}
-	r.eachRecent(func(node string, a *Report) {
+// connectivity collects a list of peers from each current report. It includes the reports of members that the log
+// considers dead, because such a member may be running and merely unable to reach the leader.
+func (r *Reports) connectivity(view *state.State, peers func(*Report) []string) Connectivity {
+	c := Connectivity{}
+	r.eachCurrent(func(node string, report *Report) {
 		if view.Nodes[node] != nil {
-			h[node] = names(*a)
+			c[node] = peers(report)
 		}
 	})
-	return h.Among(view.Running())
+	return c.Among(view.Running())
 }
 
-// UnheardOn returns which members do not hear each other on an interface, by the reports of the live nodes that listen there.
-// It leaves out nodes with a restart-hold, which may be starting just now.
-func (r *Reports) MissingHellos(name string) Segment {
-	view, said := r.raft.View(), Segment{}
-	r.eachRecent(func(node string, a *Report) {
+// HasBlockedRegistration reports whether a restarted node has not registered yet and cannot reach some peer by TCP.
+// Whether that node can register depends on who leads, and after a reboot it grants no leases until it has.
+func (r *Reports) HasBlockedRegistration(view *state.State) bool {
+	blocked := false
+	r.eachCurrent(func(node string, report *Report) {
+		if n := view.Nodes[node]; n != nil && n.Incarnation != report.Disk.Incarnation && len(report.TCPUnreachable) > 0 {
+			blocked = true
+		}
+	})
+	return blocked
+}
+
+// MissingHellos returns the segment of the live nodes that exchange hellos on an interface. It omits nodes with a
+// restart-hold, which may be restarting.
+func (r *Reports) MissingHellos(iface string) Segment {
+	view := r.raft.View()
+	segment := Segment{}
+	r.eachCurrent(func(node string, report *Report) {
 		n := view.Nodes[node]
-		if unheard, listens := a.MissingHellos[name]; listens && n.Live() && n.ExtendedLease == 0 {
-			said[node] = unheard
+		if missing, listens := report.MissingHellos[iface]; listens && n.Live() && n.ExtendedLease == 0 {
+			segment[node] = missing
 		}
 	})
-	return said
-}
-
-// WorkingInterfaces returns this node's interfaces that groups use, without those that have a problem.
-func (r *Reports) WorkingInterfaces() (names []string) {
-	own, _ := r.Of(r.self)
-	for name, problem := range own.Interfaces {
-		if problem == "" {
-			names = append(names, name)
-		}
-	}
-	return names
+	return segment
 }
 
 // HasHeld reports whether another node has said after an instant that it holds a group.

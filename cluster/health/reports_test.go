@@ -18,7 +18,7 @@ func TestHearing(t *testing.T) {
 	view := clustertest.ClusterOf(t, "a", "b", "c")
 	reporter, _ := reporterOf(view, part(func(a *Report) { a.UDPUnreachable = []string{"b", "x"} }))
 	reporter.report()
-	r := reporter.Reports
+	r := reporter.opts.Reports
 	r.Receive(promise.ReportMessage{Node: "b", Incarnation: "r-b", Seq: 1, Body: []byte(`{"udp_unreachable":["c"]}`)})
 	r.Receive(promise.ReportMessage{Node: "c", Incarnation: "r-c", Seq: 1, Body: []byte(`{"udp_unreachable":["a"]}`)})
 	r.Receive(promise.ReportMessage{Node: "x", Incarnation: "r-x", Seq: 1, Body: []byte(`{"udp_unreachable":["a"]}`)})

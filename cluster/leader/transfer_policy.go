@@ -52,7 +52,7 @@ func (p *transferPolicy) next(
 	if p.betterSince == 0 {
 		p.betterSince = now
 	}
-	transferDelay := health.UnreachableAfter(view)
+	transferDelay := health.UDPTimeout(view)
 	if view.Nodes[better].IsWitness() || view.Nodes[p.self].IsWitness() {
 		transferDelay = max(transferDelay, witnessTransferDelay)
 	}

@@ -99,7 +99,7 @@ func TestTransferPolicy(t *testing.T) {
 		return to
 	}
 	apart := links{"a": {"d"}, "b": nil, "c": nil, "d": nil}
-	limit := health.UnreachableAfter(view)
+	limit := health.UDPTimeout(view)
 	clustertest.Diff(t, "at once", "", look(0, apart))
 	clustertest.Diff(t, "a little later", "", look(limit/2, apart))
 	clustertest.Diff(t, "when no voter hears d", "", look(0, links{"a": {"d"}, "b": {"d"}, "c": {"d"}, "d": nil}))
@@ -125,7 +125,7 @@ func TestTransferWithAWitness(t *testing.T) {
 		policy := &transferPolicy{self: leader}
 		now := promise.Instant(1 << 40)
 		policy.next(now, view, c.udp, nil)
-		early, _ := policy.next(now.Add(health.UnreachableAfter(view)+time.Millisecond), view, c.udp, nil)
+		early, _ := policy.next(now.Add(health.UDPTimeout(view)+time.Millisecond), view, c.udp, nil)
 		late, _ := policy.next(now.Add(witnessTransferDelay), view, c.udp, nil)
 		clustertest.Diff(t, "early and late target of "+leader, []string{"", c.to}, []string{early, late})
 	}
@@ -137,6 +137,6 @@ func TestTransferBehindAFirewall(t *testing.T) {
 	udp, tcp := links{"a": nil, "b": nil, "c": nil}, links{"b": {"a"}, "c": {"a"}}
 	policy, now := &transferPolicy{self: "a"}, promise.Instant(1<<40)
 	policy.next(now, view, udp, tcp)
-	to, _ := policy.next(now.Add(health.UnreachableAfter(view)), view, udp, tcp)
+	to, _ := policy.next(now.Add(health.UDPTimeout(view)), view, udp, tcp)
 	clustertest.Diff(t, "target", "b", to)
 }

@@ -41,6 +41,8 @@ type Kernel interface {
 	Resolve(ctx context.Context, name string, ips []netip.Addr, virtual map[netip.Addr]bool, wait time.Duration) (map[netip.Addr]net.HardwareAddr, error)
 	// Ping sends an echo request from an interface, and returns nil when it is answered, or os.ErrDeadlineExceeded if it is not in time.
 	Ping(ctx context.Context, name string, ip netip.Addr, wait time.Duration) error
+	// Neighbors returns the hosts in an interface's ARP and IPv6 neighbour tables, the most recently active first.
+	Neighbors(name string) ([]netip.Addr, error)
 	// OpenPresence begins to listen for other members on an interface's network.
 	OpenPresence(name string) (Presence, error)
 	// SetRoutes makes these vipd's only routes and rules on the host, like [vip.SetRoutes].

@@ -20,6 +20,7 @@ import (
 	"vipd/cluster/machine"
 	"vipd/cluster/membership"
 	"vipd/cluster/mesh"
+	"vipd/cluster/probe"
 	"vipd/cluster/state"
 	"vipd/cluster/trust"
 	"vipd/storage"
@@ -52,32 +53,32 @@ type Member struct {
 	admitter   *membership.Admitter
 	Joiner     *membership.Joiner
 
-	Reports     *health.Reports
-	Keeper      *lease.Manager
-	addresses   *hold.Reconciler
-	registrar   *hold.Registrar
-	Reporter    *health.Reporter
-	Recorder    *health.Recorder
-	Monitor     *check.Monitor
-	Routers     *hold.RouterManager
-	Notify      *hold.NotifyController
-	attacher    *hold.Attacher
-	routed      *hold.RoutedLease
-	routes      *hold.RouteReconciler
-	Fallback    *hold.Fallback
-	Nodes       leader.Nodes
-	scheduler   *leader.Scheduler
-	voters      *leader.VoterSelection
-	leadership  *leader.Leadership
-	transfer    *leader.Transfer
-	Rotator     *leader.Rotator
-	messages    *health.MessageWatcher
-	connections *health.ConnectionWatcher
-	networks    *health.NetworkWatcher
-	answers     *health.AnswerWatcher
-	disk        *diskMonitor
-	conflicts   *hold.ConflictProbe
-	announcer   machine.Announcer
+	Reports      *health.Reports
+	Keeper       *lease.Manager
+	addresses    *hold.Reconciler
+	registrar    *hold.Registrar
+	Reporter     *health.Reporter
+	Recorder     *health.Recorder
+	Monitor      *check.Monitor
+	Routers      *hold.RouterManager
+	Notify       *hold.NotifyController
+	attacher     *hold.Attacher
+	routed       *hold.RoutedLease
+	routes       *hold.RouteReconciler
+	Fallback     *hold.Fallback
+	Nodes        leader.Nodes
+	scheduler    *leader.Scheduler
+	voters       *leader.VoterSelection
+	leadership   *leader.Leadership
+	transfer     *leader.Transfer
+	Rotator      *leader.Rotator
+	udpProbe     *probe.UDP
+	tcpProbe     *probe.TCP
+	segmentProbe *probe.Segment
+	vipProbe     *probe.VIP
+	disk         *diskMonitor
+	conflicts    *hold.ConflictProbe
+	announcer    machine.Announcer
 
 	changes  []*loop.Topic  // all that a command may wait for
 	opened   []func() error // closes what was opened, the last first
@@ -121,7 +122,7 @@ func (m *Member) Run(ctx context.Context) error {
 	for _, run := range []func(context.Context) error{
 		m.mux.Run, m.serveCalls, m.Membership.AskBeforeVoting, m.keepInTouch, m.Peers.Run, m.watchStrangers, m.addresses.WatchHost, m.watchFence, m.host.StoreGuard, m.watchDisk,
 		m.Keeper.Run, m.addresses.Run, m.routes.Run, m.attacher.Run, m.routed.Run, m.Routers.Run, m.Fallback.Run, m.announcer.Run, m.registrar.Run, m.Reporter.Run, m.Recorder.Run, m.Monitor.Run,
-		m.leadership.Run, m.Rotator.Run, m.connections.Run, m.networks.Run, m.answers.Run, m.conflicts.Run,
+		m.leadership.Run, m.Rotator.Run, m.tcpProbe.Run, m.segmentProbe.Run, m.vipProbe.Run, m.conflicts.Run,
 	} {
 		parts.Go(func() error { return run(life) })
 	}

@@ -14,6 +14,7 @@ import (
 	"vipd/cluster/machine"
 	"vipd/cluster/membership"
 	"vipd/cluster/mesh"
+	"vipd/cluster/probe"
 	"vipd/cluster/state"
 )
 
@@ -134,12 +135,18 @@ func (m *Member) openParts() error {
 		Metrics:  m.metrics,
 		OnChange: m.Reports.Outdated.Notify,
 	})
-	m.messages = health.NewMessageWatcher(base)
-	m.connections = health.NewConnectionWatcher(base, network, m.Options.Listen)
-	m.networks = health.NewNetworkWatcher(base, kernel, m.Identity.ClusterID)
-	m.answers = health.NewAnswerWatcher(base, kernel)
+	m.openProbes()
 	m.disk = &diskMonitor{log: m.Log, stores: m.Stores, isLeader: m.Raft.Leads, changed: &m.Reports.Outdated}
-	m.Reporter = health.NewReporter(base, m.host.Addresses, links, m.composeReport)
+	m.Reporter = health.NewReporter(health.ReporterOptions{
+		Self:    m.Self,
+		Clock:   m.Clock,
+		Replica: m.Raft,
+		Reports: m.Reports,
+		Peers:   m.Peers,
+		Host:    m.host.Addresses,
+		Links:   links,
+		Compose: m.composeReport,
+	})
 
 	// Who is a member.
 	m.Membership = &membership.Verifier{Base: base, Raft: m.Raft, Peers: m.Peers, Calls: m.Calls, Proposer: m.Proposer}
@@ -169,4 +176,28 @@ func (m *Member) openParts() error {
 		m.Gossip.Changed, &m.Keyring.Changed, &m.Joiner.Changed,
 	}
 	return nil
+}
+
+// openProbes creates the probes of the network.
+func (m *Member) openProbes() {
+	outdated := m.Reports.Outdated.Notify
+	m.udpProbe = probe.NewUDP(probe.UDPOptions{Node: m.Self.Node, Clock: m.Clock, Replica: m.Raft, OnChange: outdated})
+	m.tcpProbe = probe.NewTCP(probe.TCPOptions{Self: m.Self, Replica: m.Raft, Dial: m.Options.Dial, OnChange: outdated})
+	m.segmentProbe = probe.NewSegment(probe.SegmentOptions{
+		Node:      m.Self.Node,
+		ClusterID: m.Identity.ClusterID,
+		Log:       m.Log,
+		Replica:   m.Raft,
+		Reports:   m.Reports,
+		Kernel:    m.Options.Kernel,
+		OnChange:  outdated,
+	})
+	m.vipProbe = probe.NewVIP(probe.VIPOptions{
+		Node:     m.Self.Node,
+		Log:      m.Log,
+		Replica:  m.Raft,
+		Reports:  m.Reports,
+		Kernel:   m.Options.Kernel,
+		OnChange: outdated,
+	})
 }

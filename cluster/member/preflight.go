@@ -59,6 +59,9 @@ func (m *Member) Preflight(ctx context.Context, q PreflightRequest) (PreflightRe
 		err  error
 	}
 	for _, a := range loop.Parallel(slices.Collect(maps.Keys(q.Outside)), func(name string) (a answer) { // each takes half a second
+		if m.Reports.SharesMAC(name) != "" {
+			return // a frame from a standby would divert the holder's traffic
+		}
 		a.used, a.err = m.Options.Kernel.Probe(ctx, name, q.Outside[name], m.Reports.MACs())
 		return a
 	}) {

@@ -22,5 +22,5 @@ func (m *Member) receive(datagrams [][]byte) {
 			m.Reports.Receive(report)
 		}
 	}
-	m.messages.Receive(messages, m.Keeper.SinceLastRenewal)
+	m.udpProbe.Receive(messages)
 }

@@ -34,10 +34,7 @@ func (m *Member) composeReport() health.Report {
 
 	// Checks and probes.
 	report.Checks = m.Monitor.Status()
-	m.messages.AddTo(&report)
-	m.connections.AddTo(&report)
-	m.networks.AddTo(&report)
-	m.answers.AddTo(&report)
+	m.addProbes(&report)
 
 	// The disk.
 	disk := m.disk.Status()
@@ -53,4 +50,26 @@ func (m *Member) composeReport() health.Report {
 
 	m.conditions.Stamp(report.Conditions, time.Now())
 	return report
+}
+
+func (m *Member) addProbes(report *health.Report) {
+	if report.QuorumLostFor != 0 {
+		// Connections that failed during this node's own loss of quorum would cause a needless leadership transfer.
+		m.tcpProbe.Reset()
+	}
+	report.TCPUnreachable = m.tcpProbe.Unreachable()
+	for _, peer := range m.udpProbe.Unreachable() {
+		if m.Keeper.SinceLastRenewal(peer) > health.UDPTimeout(m.Raft.View()) {
+			report.UDPUnreachable = append(report.UDPUnreachable, peer)
+		}
+	}
+	report.FailedProbes = m.vipProbe.Failures()
+
+	segments := m.segmentProbe.Status()
+	report.MissingHellos = segments.MissingHellos
+	report.NeighborTests = segments.NeighborTests
+	report.IsolatedOn = map[string]time.Duration{}
+	for iface, since := range segments.IsolatedSince {
+		report.IsolatedOn[iface] = time.Since(since)
+	}
 }

@@ -228,7 +228,7 @@ func (c *cluster) hostConditions(node *state.Node) (list []condition.Condition) 
 		switch problem := report.Interfaces[iface]; {
 		case problem != "" && c.needsInterface(node, iface):
 			add(condition.InterfaceDown, problem)
-		case slices.Contains(report.IsolatedOn, iface):
+		case report.IsolatedOn[iface] > 0:
 			add(condition.SegmentIsolated, "on "+iface)
 		case report.Degraded[iface].Missing > 0:
 			add(condition.BondDegraded, report.Degraded[iface].Why)

@@ -196,6 +196,12 @@ func describeCheck(name string, report *health.Report) string {
 // judgeReachability applies what the other nodes found when they probed the group's addresses.
 func (c *cluster) judgeReachability(g *group) {
 	verdict := c.Probes[g.spec.Name]
+	for _, address := range g.spec.Addresses {
+		if c.report(g.holder).IsolatedOn[address.Interface] > 0 {
+			g.add(condition.GroupUnreachable, g.holder+" is cut off from the network on "+address.Interface, time.Time{})
+			return
+		}
+	}
 	switch {
 	case verdict != nil && verdict.Holder == g.holder:
 		c.judgeFailedProbes(g, verdict)
@@ -205,12 +211,28 @@ func (c *cluster) judgeReachability(g *group) {
 		g.add(condition.GroupNotProbed, "", time.Time{})
 	default:
 		for _, address := range g.spec.Addresses {
+			if peer := c.sharesMAC(address.Interface, g.holder); peer != "" {
+				detail := fmt.Sprintf("%s and %s share a MAC address on %s, so the standby stays quiet", g.holder, peer, address.Interface)
+				g.add(condition.GroupNotProbed, detail, time.Time{})
+				return
+			}
 			if !c.hasProber(address.Interface, g.holder) {
 				g.add(condition.GroupUnverified, "no other node is available to probe it on "+address.Interface, time.Time{})
 				return
 			}
 		}
 	}
+}
+
+// sharesMAC returns another node that has the holder's MAC address on an interface, or "".
+func (c *cluster) sharesMAC(iface, holder string) string {
+	mac := c.report(holder).InterfaceMACs[iface]
+	for _, node := range c.nodeNames {
+		if mac != "" && node != holder && c.report(node).InterfaceMACs[iface] == mac {
+			return node
+		}
+	}
+	return ""
 }
 
 // hasProber reports whether a node other than the holder is able to send probes on an interface.

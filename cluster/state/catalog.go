@@ -16,6 +16,8 @@ type Catalog struct {
 	ByInterface map[string][]netip.Addr
 	ByTogether  map[string][]*Group
 	ByCheck     map[string][]*Group
+	// Probed is true for the interfaces of groups with `probe: true`.
+	Probed map[string]bool
 
 	Checked  map[string]*Group // groups with health checks
 	VRRP     map[string]*Group // groups with a vrrp section
@@ -32,6 +34,7 @@ func catalogOf(groups map[string]*Group) *Catalog {
 		ByInterface: map[string][]netip.Addr{},
 		ByTogether:  map[string][]*Group{},
 		ByCheck:     map[string][]*Group{},
+		Probed:      map[string]bool{},
 		Checked:     map[string]*Group{},
 		VRRP:        map[string]*Group{},
 		Notified:    map[string]*Group{},
@@ -48,6 +51,7 @@ func catalogOf(groups map[string]*Group) *Catalog {
 func (c *Catalog) add(name string, g *Group) {
 	for _, a := range g.Addresses {
 		ip := a.Prefix.Addr()
+		c.Probed[a.Interface] = c.Probed[a.Interface] || g.Probe
 		c.ByAddress[ip] = append(c.ByAddress[ip], g)
 		c.ByInterface[a.Interface] = append(c.ByInterface[a.Interface], ip)
 	}

@@ -106,6 +106,9 @@ func (k processKernel) Resolve(ctx context.Context, _ string, ips []netip.Addr, 
 	found := map[netip.Addr]net.HardwareAddr{}
 	w.mu.Lock()
 	for _, ip := range ips {
+		if ip == clientIP && k.host.unplugged == 0 {
+			found[ip] = net.HardwareAddr{2, 9, 0, 0, 0, 1}
+		}
 		for _, h := range w.hosts {
 			own := h.ip == ip
 			if h == k.host || !own && (h.ownOnly > 0 || !h.answers(ip)) || h.unplugged+k.host.unplugged > 0 {
@@ -123,6 +126,20 @@ func (k processKernel) Resolve(ctx context.Context, _ string, ips []netip.Addr, 
 	}
 	loop.Sleep(ctx, wait)
 	return found, ctx.Err()
+}
+
+// clientIP is the address of a client on the network of the groups.
+var clientIP = netip.MustParseAddr("10.0.1.250")
+
+// Neighbors implements machine.Kernel. Only a host that serves an address has talked to the client.
+func (k processKernel) Neighbors(string) ([]netip.Addr, error) {
+	w := k.host.world
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if slices.ContainsFunc(w.addresses(), k.host.answers) {
+		return []netip.Addr{clientIP}, nil
+	}
+	return nil, nil
 }
 
 // Ping implements machine.Kernel.

@@ -13,6 +13,7 @@ import (
 // hold groups again once the port is mended.
 func TestHolderCutOffFromClients(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		asksClients(w)
 		holder := w.Holder("g1")
 		mend := w.Unplug(holder)
 		w.Within(4*time.Second, "a host answers that clients reach", func() bool { h := w.Holder("g1"); return h != nil && h != holder })
@@ -29,6 +30,7 @@ func TestHolderCutOffFromClients(t *testing.T) {
 // Nobody is to blame if no host hears another one: the network passes no broadcasts.
 func TestNetworkWithoutBroadcasts(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		asksClients(w)
 		holder := w.Holder("g1")
 		for _, h := range w.Hosts() {
 			w.Unplug(h)
@@ -97,4 +99,42 @@ func TestAskerCutOffFromClients(t *testing.T) {
 			w.stays("g1", holder, time.Minute)
 		})
 	}
+}
+
+// pairWithWitness has two hosts on the clients' network, and a witness that is not on it.
+var pairWithWitness = Setup{Hosts: 3, Groups: 1, Witness: true}
+
+// Hellos cannot tell which of two hosts is cut off. The host that still reaches a client takes over, sooner than
+// keepalived would, and the group does not return to the dead port.
+func TestPairFailsOverWhenTheHoldersPortFails(t *testing.T) {
+	Play(t, pairWithWitness, func(w *World) {
+		asksClients(w)
+		for range 2 {
+			holder := w.Holder("g1")
+			repair := w.Unplug(holder)
+			w.Within(3*time.Second, "the standby takes over", func() bool { h := w.Holder("g1"); return h != nil && h != holder })
+			w.stays("g1", w.Holder("g1"), 2*time.Minute)
+			repair()
+			w.Sleep(10 * time.Second)
+		}
+	})
+}
+
+// The holder keeps its group if the standby's port fails, or if the whole network does.
+func TestPairKeepsAHolderThatIsNotAtFault(t *testing.T) {
+	Play(t, pairWithWitness, func(w *World) {
+		asksClients(w)
+		holder := w.Holder("g1")
+		repairStandby := w.Unplug(w.Hosts(holder)[0])
+		w.stays("g1", holder, 30*time.Second)
+		repairStandby()
+		w.Sleep(5 * time.Second)
+
+		repairStandby = w.Unplug(w.Hosts(holder)[0])
+		repairHolder := w.Unplug(holder)
+		w.stays("g1", holder, 30*time.Second)
+		repairHolder()
+		repairStandby()
+		w.stays("g1", holder, 10*time.Second)
+	})
 }

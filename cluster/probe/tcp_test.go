@@ -1,8 +1,7 @@
-package health
+package probe
 
 import (
 	"errors"
-	"net/netip"
 	"testing"
 
 	"vipd/cluster/internal/clustertest"
@@ -10,13 +9,12 @@ import (
 	"vipd/cluster/state"
 )
 
-// The live nodes are tried in turn. A node that does not answer is tried once more at once, and then counts as unreachable. It
-// has every other turn from then on.
-func TestConnectionWatcher(t *testing.T) {
+// Live peers are tried in turn. A peer that fails is retried at once, and then counts as unreachable. From then on it gets
+// every other attempt.
+func TestTCP(t *testing.T) {
 	view := clustertest.ClusterOf(t, "a", "b", "c", "d")
-	b, _ := baseOf("a", view)
-	r := NewConnectionWatcher(b, nil, netip.Addr{})
-	changed := loop.Subscribe(&b.Reports.Outdated)
+	changed := make(chan struct{}, 1)
+	r := NewTCP(TCPOptions{Self: state.Identity{Node: "a", Incarnation: "r-a"}, OnChange: func() { loop.Wake(changed) }})
 	try := func(wantNode string, err error) {
 		t.Helper()
 		n := r.next(view)

@@ -55,12 +55,6 @@ func (a Report) HealthFor(view *state.State, groups map[string]*state.Group) pla
 	return h
 }
 
-type DegradedLink struct {
-	Link    string `json:"link"`
-	Missing int    `json:"missing"`
-	Why     string `json:"why"`
-}
-
 // defaultLinkWeight is what a missing link takes off a node's priority if the group has no link_weight.
 const defaultLinkWeight = 10
 
@@ -104,7 +98,7 @@ func (a Report) scoreInterfaces(g *state.Group, h placement.NodeHealth) {
 		if master := a.Ports[name]; master != "" {
 			h.Refused[g.Name] = fmt.Sprintf("its interface %s is a port of %s, which gets what comes in", name, master)
 		}
-		if slices.Contains(a.IsolatedOn, name) {
+		if _, isolated := a.IsolatedOn[name]; isolated {
 			h.Refused[g.Name] = "it is cut off from the other nodes on its interface " + name
 		}
 		if since, silent := a.NoTraffic[name]; silent {

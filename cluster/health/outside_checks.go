@@ -5,8 +5,8 @@ import (
 	"vipd/cluster/state"
 )
 
-// failingEverywhere returns the checks of something outside that fail on all nodes that run them. The nodes are not to blame then, and
-// no group would be better off elsewhere.
+// failingEverywhere returns the checks with `about: outside` that fail on all nodes that run them. Such a failure is not
+// the fault of any node, and no group would be better off elsewhere.
 func failingEverywhere(view *state.State, reports map[string]Report) map[string]bool {
 	outside := map[string]bool{}
 	for name, c := range view.Checks {
@@ -24,15 +24,4 @@ func failsOnAll(view *state.State, name string, reports map[string]Report) bool 
 		}
 	}
 	return true
-}
-
-func (r *Reports) failingEverywhere(view *state.State) map[string]bool {
-	if len(view.Checks) == 0 {
-		return nil
-	}
-	reports := make(map[string]Report, len(r.reports))
-	for node, a := range r.reports {
-		reports[node] = a.Report
-	}
-	return failingEverywhere(view, reports)
 }

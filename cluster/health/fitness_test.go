@@ -30,8 +30,8 @@ func TestLinksWeighInTheElection(t *testing.T) {
 	degraded := bond.Health{Link: "bond0", Missing: 2, Reason: why}
 	r, said := reporterOf(view)
 	up := vip.Interface{Up: true, Running: true}
-	r.host = fakeHost{links: map[string]vip.Interface{"bond0": up, "bond0.7": up, "bond1": up, "bond2": up}}
-	r.links = fakeLinks{health: map[string]bond.Health{
+	r.opts.Host = fakeHost{links: map[string]vip.Interface{"bond0": up, "bond0.7": up, "bond1": up, "bond2": up}}
+	r.opts.Links = fakeLinks{health: map[string]bond.Health{
 		"bond0": degraded, "bond0.7": degraded, "bond1": {Link: "bond1"},
 		"bond2": {Link: "bond2", Unfit: true, Reason: "bond2 has 1 of 2 links usable, fewer than min_links (2)"},
 	}}
@@ -50,7 +50,7 @@ func TestLinksWeighInTheElection(t *testing.T) {
 	r.report()
 	clustertest.Diff(t, "reports sent without a change", 1, len(*said))
 	degraded.Missing = 1
-	r.links = fakeLinks{health: map[string]bond.Health{"bond0": degraded}}
+	r.opts.Links = fakeLinks{health: map[string]bond.Health{"bond0": degraded}}
 	r.report()
 	clustertest.Diff(t, "reports sent after a link was repaired", 2, len(*said))
 }
@@ -60,7 +60,7 @@ func TestLinksWeighInTheElection(t *testing.T) {
 func TestSilentLinkIsNotPreferred(t *testing.T) {
 	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a"), clustertest.Groups(on("web", "10.0.0.1/24", "eth0")))
 	r, said := reporterOf(view)
-	r.links = fakeLinks{health: map[string]bond.Health{"eth0": {Link: "eth0", NoTraffic: 3 * time.Second}}}
+	r.opts.Links = fakeLinks{health: map[string]bond.Health{"eth0": {Link: "eth0", NoTraffic: 3 * time.Second}}}
 	r.report()
 	leader := reportsOf(view)
 	leader.Receive((*said)[0])

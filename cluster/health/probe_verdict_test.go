@@ -46,7 +46,7 @@ func TestWhoAsks(t *testing.T) {
 		}, []string{"d", "e"}},
 		"one is silent": {"a", func(_ *state.State, r map[string]Report) { delete(r, "c") }, []string{"b", "d"}},
 		"nobody hears anybody": {"a", func(_ *state.State, r map[string]Report) {
-			maps.DeleteFunc(r, func(n string, a Report) bool { clear(a.MissingHellos); return n > "c" })
+			maps.DeleteFunc(r, func(n string, a Report) bool { a.MissingHellos["eth0"] = []string{"a", "b", "c"}; return n > "c" })
 		}, []string{"b", "c"}},
 		"the holder is alone": {"a", func(_ *state.State, r map[string]Report) { clear(r) }, nil},
 	} {
@@ -102,12 +102,12 @@ func TestWhatFollowsFromNoAnswer(t *testing.T) {
 // A node that nobody reached yields the group once. On the next node it stays, if it is not reached there either.
 func TestUnreachedGroupMovesOnce(t *testing.T) {
 	view, reports := segmentOf(t, "a", "b", "c")
-	first, second := unreachedGroups{}, unreachedGroups{}
+	first, second := blackholes{}, blackholes{}
 	var now promise.Instant
 	step := func(what string, firstYields, secondYields, firstLast, secondLast bool) {
 		t.Helper()
 		now = now.Add(time.Second)
-		for i, memory := range []unreachedGroups{first, second} {
+		for i, memory := range []blackholes{first, second} {
 			node := []string{"a", "b"}[i]
 			said := reports[node]
 			said.Blackholed = memory.update(view, node, reports, now)
@@ -130,7 +130,7 @@ func TestUnreachedGroupMovesOnce(t *testing.T) {
 	step("it stays", false, false, true, true)
 
 	reports["a"], reports["c"] = content(reports["a"]), content(reports["c"])
-	for range reachedAfter(view) / time.Second {
+	for range blackholeClearTime / time.Second {
 		step("the network is repaired, which has to last", false, false, true, true)
 	}
 	step("b is reached", false, false, true, false)
@@ -146,7 +146,7 @@ func content(a Report) Report {
 // A node on which alone a group was not reached is not preferred until it has the group again and is reached.
 func TestUnreachedIsRememberedUntilReached(t *testing.T) {
 	view, reports := segmentOf(t, "a", "b", "c")
-	memory := unreachedGroups{}
+	memory := blackholes{}
 	reports["b"], reports["c"] = silentTo(reports["b"], "a", Dropped), silentTo(reports["c"], "a", Dropped)
 	memory.update(view, "a", reports, 1)
 	reports["b"], reports["c"] = content(reports["b"]), content(reports["c"])
@@ -156,5 +156,5 @@ func TestUnreachedIsRememberedUntilReached(t *testing.T) {
 		view = clustertest.Grow(t, view, clustertest.Give(view, "a", "web"))
 		clustertest.Diff(t, "unreached groups, when it is back", 1, len(memory.update(view, "a", reports, promise.Instant(time.Hour))))
 	}
-	clustertest.Diff(t, "unreached groups, when it is reached", 0, len(memory.update(view, "a", reports, promise.Instant(time.Hour+reachedAfter(view)))))
+	clustertest.Diff(t, "unreached groups, when it is reached", 0, len(memory.update(view, "a", reports, promise.Instant(time.Hour+blackholeClearTime))))
 }
