@@ -6,18 +6,17 @@ import (
 	"slices"
 )
 
-// PerDatagram is how many claims or grants fit a datagram of 1400 bytes beside the rest. The other side asks for more at
-// once.
+// PerDatagram is how many claims or grants fit into a datagram of 1400 bytes. A client requests the rest at once.
 const PerDatagram = 40
 
-// Changes are the newest values of what changed, up to and including Upto. The receiver says up to where it knows them,
-// and gets the rest again until it does. So lost, repeated and late messages need no other care.
+// Changes holds the latest value of each address that changed, up to and including change number Upto. The sender
+// repeats whatever the receiver has not acknowledged, so lost, duplicated and reordered messages need no other handling.
 type Changes[T any] struct {
 	Upto uint64
 	List []T
 }
 
-// journal has the newest value of each address, numbered by when it changed.
+// journal holds the latest value of each address, numbered in the order of the changes.
 type journal[T any] struct {
 	last   uint64
 	values map[netip.Addr]numbered[T]
@@ -36,7 +35,7 @@ func (j *journal[T]) set(address netip.Addr, value T) {
 	j.values[address] = numbered[T]{j.last, value}
 }
 
-// after returns what the other side does not know yet, oldest first and no more than fits.
+// after returns the changes after number known, oldest first and at most PerDatagram of them.
 func (j *journal[T]) after(known uint64) Changes[T] {
 	if known >= j.last {
 		return Changes[T]{}
@@ -53,7 +52,7 @@ func (j *journal[T]) after(known uint64) Changes[T] {
 	return c
 }
 
-// since returns the values that changed after a change, oldest first.
+// since returns all changes after number known, oldest first.
 func (j *journal[T]) since(known uint64) (news []numbered[T]) {
 	for _, v := range j.values {
 		if v.number > known {

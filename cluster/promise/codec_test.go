@@ -188,13 +188,6 @@ func (c *stateCodec) end(t *Instant) {
 	}
 }
 
-// counted is the end of a session. Nobody looks at that of an idle one.
-func (c *stateCodec) counted(end *Instant, idle bool) {
-	if !idle || *everything {
-		c.end(end)
-	}
-}
-
 // former is a process that plays no part any more when it has left no trace.
 func (c *stateCodec) former(r *LeaseID) {
 	n := int(*r)

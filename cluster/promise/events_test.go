@@ -27,7 +27,6 @@ func (x *explorer) successors() {
 		x.memberUses(i)
 		x.memberStarts(i)
 		x.memberContinues(i)
-		x.memberSpares(i)
 		x.exchanges(i)
 	}
 	if !x.atomic {
@@ -88,9 +87,6 @@ func (x *explorer) voterAwakes(i int) {
 
 // voterStarts replaces a voter's process. What it was writing to its disk is there or not.
 func (x *explorer) voterStarts(i int) {
-	if x.spares && i > 0 {
-		return // only the first one may be spared
-	}
 	for _, written := range []bool{false, true} {
 		if x.forgets {
 			s := x.load()
@@ -140,7 +136,7 @@ func (x *explorer) rivalClaims(i int) {
 		s := x.load()
 		v := s.voters[i]
 		if v.sessions[run] == nil {
-			v.begin(now0, RenewRequest{LeaseID: run})
+			v.beginSession(now0, RenewRequest{LeaseID: run})
 		}
 		t := v.sessions[run]
 		t.lastRequest, t.claimsAcked = 0, 0
@@ -269,19 +265,6 @@ func (x *explorer) exchanges(i int) {
 func (m *Client) mayAsk() {
 	m.roundSentAt = 0
 	for _, p := range m.peers {
-		p.sent = 0
-	}
-}
-
-// memberSpares has the member spare the first voter, if the rules permit it, or need that one again: another one may always be late.
-func (x *explorer) memberSpares(i int) {
-	if !x.spares {
-		return
-	}
-	for _, spare := range []Spare{firstVoter, {}} {
-		x.load()
-		x.acts(i, spare)
-		x.happened("member %d can spare %v", i, spare.Voters)
 	}
 }
 

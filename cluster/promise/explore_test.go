@@ -27,7 +27,6 @@ type script struct {
 	continues       bool              // members start, and go on with what the process before them had
 	rival           bool              // somebody else claims the address and gives it back
 	leases          bool              // the member asks for longer leases and for shorter ones
-	spares          bool              // the member can spare the first voter at times. Messages of the second one take no time, and a third one is reliable
 	configs         []VotersCommitted // the voters change from one to the next
 	timing          Timing            // model, unless the script has another one
 	first           int               // only so many states are explored, those after the fewest events; 0: all
@@ -130,7 +129,6 @@ func (x *explorer) load() *state {
 		x.read(x.s, x.from)
 	}
 	x.sent, x.passed = nil, 0
-	x.s.calm()
 	return x.s
 }
 
@@ -201,8 +199,7 @@ func (s *state) problem() string {
 		}
 		// So nobody else is needed to find two that answer. After a change of the voters, the promises of earlier ones count too.
 		voters := len(m.voters.Names)
-		reliable := voters - len(s.voters)
-		if promised := s.promisedTo(m.id) + reliable; s.config == 0 && reliable >= 0 && promised < quorum(voters) {
+		if promised := s.promisedTo(m.id); s.config == 0 && voters >= len(s.voters) && promised+voters-len(s.voters) < quorum(voters) {
 			return fmt.Sprintf("member %d answers, and only %d voters would give the address to nobody else,", i, promised)
 		}
 	}

@@ -14,8 +14,8 @@ var (
 )
 
 var (
-	rack     = Timing{Renew: 50 * ms, Lease: 160 * ms, Margin: 10 * ms, Idle: 100 * ms}
-	fast     = Timing{Renew: 5 * ms, Lease: 22 * ms, Margin: 5 * ms, Idle: 100 * ms}
+	rack     = Timing{Renew: 50 * ms, Lease: 160 * ms, Margin: 10 * ms}
+	fast     = Timing{Renew: 5 * ms, Lease: 22 * ms, Margin: 5 * ms}
 	profiles = []Timing{lan, lan, rack, fast, wan}
 )
 
@@ -42,7 +42,7 @@ func (w *cluster) disturb() {
 	case 14:
 		w.changeProfile()
 	default:
-		h.do(func() { h.member(Awake{}); h.suspend(w.IntN(4) == 0) })
+		h.do(func() { h.member(Tick{}); h.suspend(w.IntN(4) == 0) })
 	}
 }
 

@@ -1,7 +1,7 @@
 package promise
 
-// heals reports whether somebody has the address soon if nothing disturbs the present state any more. What is under way is
-// lost. Then all hear each other, and the newest voters are committed. If the member can spare a voter, another one is dead then.
+// heals reports whether some client soon holds the address if all faults end now: messages in flight are lost, all
+// nodes reach each other, and the newest voter configuration is committed.
 func (x *explorer) heals() bool {
 	s := x.healing
 	x.read(s, x.from)
@@ -18,16 +18,9 @@ func (x *explorer) heals() bool {
 	for _, m := range s.members {
 		m.Step(now0, voters)
 	}
-	alive := s.voters
-	if x.spares {
-		alive = alive[:1]
-		s.calm()
-		s.members[0].Step(now0, Spare{})
-	}
 	for range 10 {
 		for range 4 { // a lease is as short as the time that passes, so all is said before
-			s.calm()
-			if s.talks(alive) {
+			if s.talks(s.voters) {
 				return true
 			}
 		}

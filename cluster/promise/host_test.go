@@ -82,19 +82,10 @@ func (h *host) start(former LeaseID) {
 	h.votes(TimingChanged{h.w.timing})
 	h.votes(LogConfigured{h.disk.configured})
 	h.votes(h.disk.voters)
-	h.member(h.spares())
 	h.member(h.disk.voters)
 	for _, x := range h.w.addresses {
 		h.claim(x)
 	}
-}
-
-// spares says which voters the host's member can spare.
-func (h *host) spares() Spare {
-	if h.w.witness == nil {
-		return Spare{}
-	}
-	return Spare{Voters: []string{h.w.witness.name}, All: h == h.w.witness}
 }
 
 // kill ends the process. The kernel answers on until its fence shuts.

@@ -64,8 +64,7 @@ func (c *stateCodec) ask(s *state, a *RenewRequest) {
 	c.number(asksOf(a.LeaseID), &a.Number)
 	c.heard(s.voters[0].sessions[a.LeaseID], &a.GrantsAcked)
 	c.applied(s, a.LeaseID, &a.Claims.Upto)
-	c.flag(&a.Idle)
-	c.counted(&a.Expiry, a.Idle)
+	c.end(&a.Expiry)
 	if c.leases {
 		c.lease(&a.Lease)
 	}
@@ -83,7 +82,7 @@ func (c *stateCodec) answer(s *state, a *RenewResponse) {
 	c.number(asksOf(a.LeaseID), &a.Number)
 	c.applied(s, a.LeaseID, &a.ClaimsAcked)
 	c.heard(s.voters[0].sessions[a.LeaseID], &a.Grants.Upto)
-	c.counted(&a.Expiry, s.members[0].peers[a.Voter].idle)
+	c.end(&a.Expiry)
 	if c.has(len(a.Grants.List) > 0) {
 		if c.reading {
 			a.Grants.List = append(a.Grants.List, Grant{})

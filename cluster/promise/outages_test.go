@@ -182,7 +182,7 @@ func TestOutages(t *testing.T) {
 	}
 }
 
-// The same if the third voter is a witness that the others have not asked for a while.
+// The same holds if the third voter is a witness.
 func TestOutagesWithWitness(t *testing.T) {
 	for _, o := range outages {
 		if o.voters == 3 {

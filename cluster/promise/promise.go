@@ -1,32 +1,35 @@
-// Package promise has the rules by which no two members ever answer for the same address.
+// Package promise defines the lease protocol, which prevents split brain: two nodes never serve the same address.
 //
-// A voter promises an address to one member at a time. A member answers for an address only while a majority of the
-// voters promises that address to it. Two majorities share a voter. Nothing else is needed: no log, no leader, no disk.
+// A [Voter] grants an address to one [Client] at a time, and promises to keep that grant for a known time. A client
+// serves an address only while a quorum of the voters grants it. Any two quorums share a voter, so no log, leader or
+// disk is needed.
 //
-// Each member has a session with each voter. One small [Ask] per interval renews all that a voter promised in its
-// session, however many addresses that is. Members say in advance what they would take, and in which order. So when a
-// holder falls silent, the voters give its addresses to the next in line by themselves.
+// Each client has a session with each voter. One small [RenewRequest] per interval renews every grant of the session.
+// Clients claim in advance the addresses for which they are successors, so when a holder fails, the voters grant its
+// addresses to the next in line without further coordination.
 //
-// [Voter] and [Member] are state machines without goroutine, clock, socket or disk. Each rule stands in one place, with
-// its reason beside it. The tests play every order of events on small clusters, and show for each rule what happens
-// without it.
+// Both types are pure state machines without goroutines, clocks or I/O; package lease drives them. The tests explore
+// every order of events on small clusters, and show for each rule what breaks without it.
 package promise
 
 import (
 	"cmp"
+	"math"
 	"net/netip"
 	"time"
 )
 
-// Instant is a time in nanoseconds on a machine's own clock. That clock runs at the rate of the hardware whatever
-// corrects the time of day, continues while the machine is suspended, and never jumps. Compare it only with instants of
-// the same boot of the same machine.
+// Instant is a time in nanoseconds on a machine's lease clock. That clock runs at the rate of the hardware, includes
+// suspensions and never jumps. Only instants from the same boot of the same machine can be compared.
 type Instant int64
 
-// Add returns the instant d later.
+// never is later than any instant that a clock returns.
+const never = Instant(math.MaxInt64)
+
+// Add returns t+d.
 func (t Instant) Add(d time.Duration) Instant { return t + Instant(d) }
 
-// Sub returns how much later t is than u.
+// Sub returns t-u.
 func (t Instant) Sub(u Instant) time.Duration { return time.Duration(t - u) }
 
 // Before reports whether t is earlier than u.
@@ -35,82 +38,79 @@ func (t Instant) Before(u Instant) bool { return t < u }
 // After reports whether t is later than u.
 func (t Instant) After(u Instant) bool { return t > u }
 
-// Timing has the times of the promises, which are the same in the whole cluster.
+// Timing holds the durations of the protocol.
 type Timing struct {
-	Renew  time.Duration // interval of a member's Asks
-	Lease  time.Duration // how long a member counts a promise, from when it sent the Ask
-	Margin time.Duration // how much longer a voter keeps a promise, because the kernel may shut the fence late
-	Idle   time.Duration // interval of the Asks to a voter that the member can spare: see Spare
+	Renew  time.Duration // the interval between a client's renewals
+	Lease  time.Duration // how long a client relies on a grant, counted from when it sent the renewal
+	Margin time.Duration // how much longer a voter keeps a grant, because the kernel may shut the fence late
 }
 
-// Promise returns how long a voter keeps its word after an Ask for this lease has arrived: 1 % more, for clocks that run
-// at different rates.
+// PromiseDuration returns how long a voter keeps its grants after a request for lease has arrived. It adds the margin,
+// and 1 % for clock drift.
 func (t Timing) PromiseDuration(lease time.Duration) time.Duration {
 	return lease + lease/100 + t.Margin
 }
 
-// Run is the random number of one process of a member. Promises are made to a process. For the voters, the next process on
-// the host is another member, and so is one that runs on a copy of the disk.
+// LeaseID is the random ID of a client. Voters grant addresses to clients, not to nodes, so neither a restarted daemon
+// nor one on a copy of the disk can use another process's grants. The value 0 means "none".
 type LeaseID uint64
 
-// Claim says which place a member has in the line for an address.
+// Claim is a client's place in line for an address.
 type Claim struct {
 	Address    netip.Addr
-	Number     uint64 // a member that gives an address back claims it under a new number
-	Generation uint64 // of the decision that named the line; a newer one has a higher number
-	Rank       int    // place in that line, or None
-	Used       bool   // the member, or an owner before it, has answered for the address: see the event Used
+	Number     uint64 // changes whenever the client releases the address
+	Generation uint64 // of the assignment that defined the line; newer assignments come first
+	Rank       int    // the place in that line, or None
+	Used       bool   // this client or an earlier holder has served the address; see [Used]
 }
 
-// Ranks that have a meaning. The others are places in line.
+// Special ranks. A positive rank is a successor's place in line.
 const (
-	Chosen = 0  // the member that should have the address. A holder makes way for it
-	None   = -1 // the member does not want the address
-	Leave  = -2 // the member keeps the address until somebody else comes, and does not want it afterwards
+	Chosen = 0  // the client is assigned the address, and the current holder yields to it
+	None   = -1 // the client does not want the address
+	Leave  = -2 // the client keeps the address until another one is chosen, but does not acquire it again
 )
 
-// before reports whether a comes before b in line.
-func before(a, b Claim, runA, runB LeaseID) bool {
-	return cmp.Or(cmp.Compare(b.Generation, a.Generation), cmp.Compare(a.Rank, b.Rank), cmp.Compare(runA, runB)) < 0
+// precedes reports whether claim a comes before claim b. The IDs of their clients break ties.
+func precedes(a, b Claim, idA, idB LeaseID) bool {
+	return cmp.Or(cmp.Compare(b.Generation, a.Generation), cmp.Compare(a.Rank, b.Rank), cmp.Compare(idA, idB)) < 0
 }
 
-// Grant says that the voter promises an address for the claim with this number.
+// Grant is a voter's promise of an address to the claim with the given number.
 type Grant struct {
 	Address netip.Addr
 	Number  uint64
-	// Vacant says that nobody had the address when it was claimed, as far as the voter knows. So a host outside the
-	// cluster may have taken it.
+	// Vacant is true if the voter knows of no previous holder, so a host outside the cluster may use the address.
 	Vacant bool
 }
 
-// Ask is what a member says to a voter: once per interval, and whenever it has news.
+// RenewRequest is sent by a client to a voter once per interval, and whenever its claims change.
 type RenewRequest struct {
 	LeaseID     LeaseID
-	Previous    LeaseID        // an earlier process on this host, which is dead and whose addresses are gone; 0: none
-	Session     uint64         // as the voter numbered it; 0: the member counts nothing that this voter promised
-	Number      uint64         // grows with each Ask of a run
-	Lease       time.Duration  // for which the member would count a promise, from when it sent this
-	Expiry      Instant        // of that lease, by the member's clock. The voter sends it back in the Answer
-	ConfigIndex uint64         // index of the voter configuration that the member counts by
-	Claims      Changes[Claim] // that the voter may not know yet. A member that no majority answers sends none
-	GrantsAcked uint64         // the member knows the grants up to this change
-	Idle        bool           // the member claims nothing in this session, however long it is
+	Previous    LeaseID        // a dead client on the same host that serves nothing any more, or 0
+	Session     uint64         // as numbered by the voter; 0 if the client relies on no grant of this voter
+	Number      uint64         // increases with each request of the client
+	Lease       time.Duration  // the requested lease, counted from when this request was sent
+	Expiry      Instant        // the end of that lease on the client's clock, for the voter to echo
+	ConfigIndex uint64         // the log index of the voter configuration that defines the client's quorum
+	Claims      Changes[Claim] // not acknowledged yet; empty while the client has no lease
+	GrantsAcked uint64         // the client knows the grants up to this change
 }
 
-// Answer is what a voter says to a member: to each Ask, and whenever it has news.
+// RenewResponse is sent by a voter for each request, and whenever a session's grants or challengers change.
 type RenewResponse struct {
 	Voter       string
 	LeaseID     LeaseID
-	Session     uint64
-	Number      uint64  // of the newest Ask
-	Expiry      Instant // what this session has been granted is promised beyond this instant of the member's clock
+	Session     uint64  // 0 if the session has ended
+	Number      uint64  // of the latest request
+	Expiry      Instant // the session's grants are valid until this instant on the client's clock
 	ClaimsAcked uint64  // the voter knows the claims up to this change
 	Grants      Changes[Grant]
-	Challengers []Claim // claims that come before the member's own, on addresses that it has been granted
+	Challengers []Claim // claims that precede the client's own on addresses that it has been granted
 }
 
-// VotersCommitted is a committed voter configuration: an event from a machine's own log, and what a voter answers to a
-// member that counts by an older one.
+// VotersCommitted is a committed voter configuration. A state machine learns it from its own log, or from a voter that
+// rejects an outdated request.
 type VotersCommitted struct {
 	Index uint64
 	Names []string
@@ -118,15 +118,14 @@ type VotersCommitted struct {
 
 func quorum(voters int) int { return voters/2 + 1 }
 
-// Events of both machines.
+// Events of both state machines.
 type (
-	// Batch has events that count together: what they cause is done once.
+	// Batch combines events, so that the actions they cause are produced only once.
 	Batch[Event any] []Event
-	// Tick says that time has passed and that everything that arrived before has been handled. It is due at Deadline. After a
-	// delay, the caller reads its socket first: otherwise the voter would take members for dead whose Asks are waiting there.
+	// Tick says that time has passed. It is due at the machine's Deadline.
 	Tick struct{}
-	// Suspended says that the machine was suspended: no instant from before may be compared with one from after it.
+	// Suspended says that the machine was suspended, so earlier instants cannot be compared with later ones.
 	Suspended struct{}
-	// TimingChanged says that the cluster has another timing, or that this member needs a longer lease for a restart.
+	// TimingChanged sets the timing, after a change of the profile or for a restart-hold.
 	TimingChanged struct{ Timing Timing }
 )

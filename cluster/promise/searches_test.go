@@ -19,9 +19,7 @@ var (
 )
 
 // longer has leases of two intervals.
-var longer = Timing{Renew: model.Renew, Lease: 2 * model.Lease, Margin: model.Margin, Idle: model.Idle}
-
-var firstVoter = Spare{Voters: []string{voterName(0)}}
+var longer = Timing{Renew: model.Renew, Lease: 2 * model.Lease, Margin: model.Margin}
 
 type search struct {
 	name string
@@ -36,13 +34,6 @@ func one(name string, sc script) search {
 		sc.wants = []Want{chosen}
 	}
 	return search{name, sc}
-}
-
-// spare is a search like one, with two more voters, so that the member can spare the first one.
-func spare(name string, sc script) search {
-	s := one(name, sc)
-	s.voters, s.spares, s.configs = 2, true, []VotersCommitted{{1, []string{"v0", "v1", reliable}}}
-	return s
 }
 
 // two is a search with two members that want the same, and several voters.
@@ -65,14 +56,9 @@ var searches = []search{
 	one("the member changes its mind", script{wants: []Want{chosen, none}}),
 	two("two voters", 2, script{}),
 	one("the member's next process goes on", script{wants: []Want{chosen, none}, continues: true}),
-	spare("the member spares a voter", script{}),
 }
 
 var longSearches = []search{
-	spare("the member spares a voter, and promises end at different times", script{timing: longer}),
-	spare("the member spares a voter, and changes its mind", script{wants: []Want{chosen, none}}),
-	spare("the member spares a voter, and the voter starts", script{forgets: true, resumes: true}),
-	spare("the member spares a voter, and its next process goes on", script{continues: true, resumes: true}),
 	one("the member changes its mind, and the voter starts", script{wants: []Want{chosen, none}, forgets: true, resumes: true}),
 	one("the member keeps the address until somebody else comes", script{wants: []Want{chosen, leave, none}, rival: true}),
 	one("the member and the voter start", script{restarts: true, forgets: true, resumes: true}),

@@ -30,7 +30,7 @@ type cluster struct {
 	timing    Timing
 	lines     map[netip.Addr]line
 	voters    VotersCommitted
-	witness   *host // never claims anything, so the others can spare it; nil: there is none
+	witness   *host // never claims anything; nil if there is none
 	// votersMayChange is when the promises have ended that were counted by the voters before the last change.
 	votersMayChange time.Duration
 
@@ -105,9 +105,6 @@ func (w *cluster) hasWitness() {
 	w.witness = w.host(w.voters.Names[len(w.voters.Names)-1])
 	for i, x := range w.addresses {
 		w.decide(x, w.someOrder(i%len(w.hosts)), 0)
-	}
-	for _, h := range w.hosts {
-		h.member(h.spares())
 	}
 }
 

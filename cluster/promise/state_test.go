@@ -16,9 +16,8 @@ const (
 	newest = 100 // any number that is higher than those that were used before
 )
 
-// model is the timing of explored clusters. A lease is as long as an interval, so that few states differ by time. That of an idle
-// session is longer than any other promise.
-var model = Timing{Renew: time.Duration(tick), Lease: time.Duration(tick), Margin: time.Duration(late), Idle: time.Duration(tick) * 4 / 3}
+// model is the timing of explored clusters. A lease is as long as an interval, so that few states differ only by time.
+var model = Timing{Renew: time.Duration(tick), Lease: time.Duration(tick), Margin: time.Duration(late)}
 
 // state is a small cluster. The first process of member i has the run i+1. There may be another one: an earlier process of
 // a member, or somebody else.
@@ -62,29 +61,7 @@ func newState(sc *script) *state {
 	return s
 }
 
-// reliable is the name of a voter that always promises everything.
-const reliable = "reliable"
-
 func voterName(i int) string { return [...]string{"v0", "v1", "v2"}[i] }
-
-// calm has the voter that is not simulated promise all that the member wants, so that it can do without one of the others. Which
-// sessions are idle changes only by memberSpares.
-func (s *state) calm() {
-	for _, m := range s.members {
-		p := m.peers[reliable]
-		if p == nil {
-			continue
-		}
-		p.session, p.number, p.expiry = 1, m.lastRequest, never
-		m.addresses[x1].granted |= p.bit
-		m.inPlay = nil
-		first := m.peers[voterName(0)]
-		first.roundTrip, m.calmAt, m.round, m.spare = 1, 0, 0, Spare{}
-		if first.idle {
-			m.spare = firstVoter
-		}
-	}
-}
 
 // answers reports whether a host answers for x1.
 func (s *state) answers(i int) bool {
@@ -194,8 +171,7 @@ func (c *stateCodec) session(s *state, i int, r LeaseID) {
 		c.number(asksOf(r), &t.lastRequest)
 		c.applied(s, r, &t.claimsAcked)
 		c.heard(t, &t.grantsAcked)
-		c.flag(&t.idle)
-		c.counted(&t.clientExpiry, t.idle)
+		c.end(&t.clientExpiry)
 	}
 	if c.leases {
 		c.lease(&t.lease)
@@ -203,7 +179,7 @@ func (c *stateCodec) session(s *state, i int, r LeaseID) {
 	claim, claims := t.claims[x1]
 	if c.has(claims) {
 		c.claim(r, &claim)
-		v.record(t, claim)
+		v.recordClaim(t, claim)
 	}
 	if c.has(v.owners[x1] == t) {
 		g := t.grants.values[x1].value
@@ -247,7 +223,7 @@ func (c *stateCodec) promised(s *state, i int, m *Client) {
 			p = &peer{}
 			m.peers[v.name] = p
 		}
-		*p = peer{bit: 1 << i, sent: now0}
+		*p = peer{bit: 1 << i}
 	}
 	if outrun := m.preemptedAt[x1]; c.bit(&outrun, p) {
 		m.preemptedAt[x1] = outrun
@@ -262,14 +238,13 @@ func (c *stateCodec) promised(s *state, i int, m *Client) {
 	if !c.atOnce(i) { // else only the newest messages arrive, and it tells its claims again and again, which does no harm
 		c.number(asksOf(m.id), &p.number)
 		c.applied(s, m.id, &p.claimsAcked)
-		c.flag(&p.idle)
 	}
 	t := v.sessions[m.id]
 	if t != nil && t.number != p.session {
 		t = nil // what the member heard was in an earlier session
 	}
 	c.heard(t, &p.grantsAcked)
-	c.counted(&p.expiry, p.idle)
+	c.end(&p.expiry)
 	if a := m.addresses[x1]; c.bit(&a.granted, p) && !a.held && !a.removing { // else nobody looks at it
 		c.bit(&a.vacant, p)
 	}

@@ -1,19 +1,20 @@
 package promise
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"time"
 )
 
-// VoterEvent is an input of Voter.Step, such as the Ask of a member.
+// VoterEvent is an input of [Voter.Step].
 type VoterEvent interface{ voterEvent() }
 
-// LogConfigured has the index of the newest voter configuration in this voter's log, committed or not. It comes before
-// the voter acknowledges that entry to the leader, and before the first Ask.
+// LogConfigured carries the index of the newest voter configuration in this voter's log, committed or not. Once the
+// node has acknowledged that entry to the leader, the event must precede every request.
 type LogConfigured struct{ Index uint64 }
 
-// LongestStored says that the disk has the longest lease that this voter may promise, as StoreLongest demanded.
+// MaxLeaseStored confirms a [StoreMaxLease].
 type MaxLeaseStored struct{ Lease time.Duration }
 
 func (Tick) voterEvent()            {}
@@ -25,16 +26,17 @@ func (MaxLeaseStored) voterEvent()  {}
 func (VotersCommitted) voterEvent() {}
 func (RenewRequest) voterEvent()    {}
 
-// VoterAction is what the caller of Voter.Step has to do.
+// VoterAction is an output of [Voter.Step], which the caller must perform.
 type VoterAction interface{ voterAction() }
 
-// Save has Memory written where the next process of the same boot finds it, before the actions that follow.
+// Save stores [Voter.State] for the next process of the same boot. It must complete before the following actions.
 type Save struct{}
 
-// StoreLongest has the longest lease that this voter may promise written to its disk. Answer with LongestStored.
+// StoreMaxLease writes the longest lease that this voter may grant to the disk. The caller may do that in the
+// background, and confirms it with [MaxLeaseStored].
 type StoreMaxLease struct{ Lease time.Duration }
 
-// SendVoters tells a member that a newer voter configuration was committed.
+// SendVoters tells a client that a newer voter configuration has been committed.
 type SendVoters struct {
 	To     LeaseID
 	Voters VotersCommitted
@@ -45,63 +47,78 @@ func (StoreMaxLease) voterAction() {}
 func (SendVoters) voterAction()    {}
 func (RenewResponse) voterAction() {}
 
-// Voter promises addresses, each to one member at a time.
+// Voter grants each address to at most one client at a time.
 type Voter struct {
 	name     string
 	timing   Timing
-	maxLease time.Duration // the longest lease that it may promise. The disk has it, or a longer one
-	storing  bool          // another value is being written to the disk
-	// silentUntil is when the promises of the former process have ended. It may have promised any address to anybody, so this
-	// process promises none before. 0: that time is over.
+	maxLease time.Duration // the longest lease that it may grant; the disk has at least this value
+	storing  bool          // a StoreMaxLease has not been confirmed yet
+	// grantAfter is the end of the startup wait, by which every grant that the voter may have forgotten has expired.
+	// It is 0 once the wait is over.
 	grantAfter  Instant
-	logConfig   uint64          // index of the newest voter configuration in its log
-	voters      VotersCommitted // the newest committed one
+	logConfig   uint64          // the index of the newest voter configuration in the log
+	voters      VotersCommitted // the newest committed configuration
 	sessions    map[LeaseID]*session
 	owners      map[netip.Addr]*session
-	claimants   map[netip.Addr][]*session // the sessions that have a claim on an address
-	lastSession uint64                    // number of the newest session
-	toAnswer    map[*session]bool
-	ended       []VoterAction // tells members that their sessions have ended
-	outdated    []VoterAction // tells members that newer voters were committed
-	unsaved     bool          // Memory has changed since the last Save
+	claimants   map[netip.Addr][]*session
+	lastSession uint64            // the number of the newest session
+	toAnswer    map[*session]bool // sessions that get a response in this step
+	ended       []VoterAction     // responses for sessions that expired in this step
+	outdated    []VoterAction     // responses for requests with an old configuration
+	unsaved     bool              // the state has changed since the last Save
 }
 
-// session is what a voter knows of a member's process.
+// session is the voter's side of its session with one client.
 type session struct {
 	id           LeaseID
 	number       uint64
-	idle         bool          // nothing is claimed in it, so it may last for long
-	expiry       Instant       // until then, everything granted stays granted
-	lease        time.Duration // that the member asked for last
-	lastRequest  uint64        // number and end of the newest Ask
-	clientExpiry Instant
+	expiry       Instant       // until when its grants stand
+	lease        time.Duration // as in the latest request
+	lastRequest  uint64        // the number of the latest request
+	clientExpiry Instant       // the expiry to echo, on the client's clock
 	claims       map[netip.Addr]Claim
-	claimsAcked  uint64 // the voter knows the member's claims up to this change
+	claimsAcked  uint64 // the voter knows the client's claims up to this change
 	grants       journal[Grant]
-	grantsAcked  uint64 // the member knows the grants up to this change
+	grantsAcked  uint64 // the client knows the grants up to this change
 	challengers  map[netip.Addr]Claim
-	saved        *SessionState // of its claims and grants; nil: they have changed. A voter saves all sessions after a change of one
+	saved        *SessionState // the cached form of claims and grants, or nil after a change
 }
 
-// NewVoter returns a voter whose process started at now, and that remembers nothing. seed is random: no other process of
-// this voter numbers its sessions alike. longest is the longest lease that the process before it may have promised: what the
-// disk has, see StoreLongest, or what the replicated state has. The disk may have been set back, as from a backup. So the caller
-// makes a voter only when it has a state that was committed after the start.
-func NewVoter(name string, now Instant, seed uint64, t Timing, longest time.Duration) *Voter {
-	v := &Voter{name: name, timing: t, maxLease: longest, lastSession: seed}
+// NewVoter returns a voter that remembers nothing, and therefore grants nothing until maxLease has passed since now.
+//
+// maxLease is the longest lease that a predecessor may have granted. The disk has that value unless it was rolled back,
+// so the caller must also consult a Raft state that was committed after the process started. seed must be random, so
+// that no two processes number their sessions alike.
+func NewVoter(name string, now Instant, seed uint64, timing Timing, maxLease time.Duration) *Voter {
+	v := &Voter{name: name, timing: timing, maxLease: maxLease, lastSession: seed}
 	v.forget(now)
 	return v
 }
 
+// forget discards all sessions and begins the startup wait.
 func (v *Voter) forget(now Instant) {
 	v.grantAfter = now.Add(v.timing.PromiseDuration(v.maxLease))
-	v.sessions, v.owners, v.toAnswer = map[LeaseID]*session{}, map[netip.Addr]*session{}, map[*session]bool{}
-	v.claimants, v.unsaved = map[netip.Addr][]*session{}, true
+	v.sessions = map[LeaseID]*session{}
+	v.owners = map[netip.Addr]*session{}
+	v.claimants = map[netip.Addr][]*session{}
+	v.toAnswer = map[*session]bool{}
+	v.unsaved = true
 }
 
-// Deadline returns when a Tick is due next, and false when there is nothing to wait for.
-func (v *Voter) Deadline() (Instant, bool) {
-	at := v.grantAfter
+// Step handles an event and returns the actions to perform, in order. now must never decrease.
+func (v *Voter) Step(now Instant, event VoterEvent) []VoterAction {
+	v.handle(now, event)
+	actions := append(v.adjustMaxLease(now), v.responses()...)
+	if v.unsaved {
+		v.unsaved = false
+		actions = slices.Insert(actions, 0, VoterAction(Save{}))
+	}
+	return actions
+}
+
+// Deadline returns when the next [Tick] is due. ok is false if none is needed.
+func (v *Voter) Deadline() (at Instant, ok bool) {
+	at = v.grantAfter
 	for _, s := range v.sessions {
 		if at == 0 || s.expiry.Before(at) {
 			at = s.expiry
@@ -110,7 +127,7 @@ func (v *Voter) Deadline() (Instant, bool) {
 	return at, at != 0
 }
 
-// Owner returns the process that this voter promises an address to; 0: none.
+// Owner returns the client to which this voter grants an address, or 0.
 func (v *Voter) Owner(address netip.Addr) LeaseID {
 	if s := v.owners[address]; s != nil {
 		return s.id
@@ -118,24 +135,15 @@ func (v *Voter) Owner(address netip.Addr) LeaseID {
 	return 0
 }
 
-// Silent reports whether this voter promises nothing yet after its start.
+// InStartupWait reports whether the voter is still waiting for forgotten grants to expire.
 func (v *Voter) InStartupWait() bool { return v.grantAfter != 0 }
 
-// Step handles an event at now, which must never go back. It returns what to do, in order.
-func (v *Voter) Step(now Instant, ev VoterEvent) []VoterAction {
-	v.handle(now, ev)
-	actions := append(v.adjustLongest(now), v.answers()...)
-	if v.unsaved {
-		v.unsaved = false
-		actions = slices.Insert(actions, 0, VoterAction(Save{}))
-	}
-	return actions
-}
+// Events.
 
-func (v *Voter) handle(now Instant, ev VoterEvent) {
-	switch ev := ev.(type) {
+func (v *Voter) handle(now Instant, event VoterEvent) {
+	switch event := event.(type) {
 	case Batch[VoterEvent]:
-		for _, e := range ev {
+		for _, e := range event {
 			v.handle(now, e)
 		}
 	case Tick:
@@ -143,68 +151,268 @@ func (v *Voter) handle(now Instant, ev VoterEvent) {
 	case Suspended:
 		v.forget(now)
 	case TimingChanged:
-		v.unsaved = v.unsaved || ev.Timing != v.timing
-		v.timing = ev.Timing
+		v.unsaved = v.unsaved || event.Timing != v.timing
+		v.timing = event.Timing
 	case LogConfigured:
-		v.configure(max(v.voters.Index, ev.Index))
+		v.setLogConfig(max(v.voters.Index, event.Index))
 	case VotersCommitted:
-		if ev.Index > v.voters.Index {
-			v.voters = ev
-			v.configure(max(v.logConfig, ev.Index))
+		if event.Index > v.voters.Index {
+			v.voters = event
+			v.setLogConfig(max(v.logConfig, event.Index))
 		}
 	case MaxLeaseStored:
-		v.unsaved = v.unsaved || ev.Lease > v.maxLease
-		v.maxLease, v.storing = max(v.maxLease, ev.Lease), false
+		v.unsaved = v.unsaved || event.Lease > v.maxLease
+		v.maxLease = max(v.maxLease, event.Lease)
+		v.storing = false
 	case RenewRequest:
-		if ev.ConfigIndex < v.logConfig {
-			// Once a configuration is committed, a majority of its voters has it, and renews nothing for members that count
-			// by the former one. So before the next change of the voters, the leader only has to wait for the promises that
-			// run.
-			v.outdated = append(v.outdated, SendVoters{To: ev.LeaseID, Voters: v.voters})
-			return
-		}
-		switch s := v.sessions[ev.LeaseID]; {
-		case ev.ConfigIndex > v.logConfig: // this host may have been removed, and another one may vote under its name
-		case s != nil && ev.Number <= s.lastRequest:
-		case s == nil || ev.Session != s.number || ev.Idle != s.idle:
-			v.begin(now, ev)
-		default:
-			v.renew(now, s, ev)
-		}
+		v.handleRequest(now, event)
 	}
 }
 
-func (v *Voter) configure(index uint64) {
+func (v *Voter) setLogConfig(index uint64) {
 	v.unsaved = v.unsaved || index != v.logConfig
 	v.logConfig = index
 }
 
-// adjustLongest has the disk remember the longest lease that this voter may promise. The next process is silent for that
-// long. The value is raised before a longer lease is promised, and lowered when no promise runs longer than one that begins
-// now.
-func (v *Voter) adjustLongest(now Instant) []VoterAction {
-	need := v.timing.Lease
-	for _, s := range v.sessions {
-		need = max(need, s.lease)
+func (v *Voter) handleRequest(now Instant, r RenewRequest) {
+	switch s := v.sessions[r.LeaseID]; {
+	case r.ConfigIndex < v.logConfig:
+		// Once a configuration is committed, a quorum has it and renews nothing under the previous one. Before the
+		// next change, the leader therefore only has to wait for the leases that are already running.
+		v.outdated = append(v.outdated, SendVoters{To: r.LeaseID, Voters: v.voters})
+	case r.ConfigIndex > v.logConfig:
+		// This node may have been removed, and another host may now vote under its name.
+	case s != nil && r.Number <= s.lastRequest:
+		// The request is a duplicate or was overtaken.
+	case s == nil || r.Session != s.number:
+		v.beginSession(now, r)
+	default:
+		v.renew(now, s, r)
 	}
-	covered := now.Add(v.timing.PromiseDuration(need))
-	switch {
-	case v.timing.Lease == 0 || v.storing || need == v.maxLease:
-		return nil
-	case need < v.maxLease:
-		if need > v.timing.Lease {
-			return nil // the rest of an extended lease gets shorter all the time
+}
+
+// beginSession handles a request that does not name the current session, which shows that the client relies on none of
+// its grants. The client gets an empty session. Nothing is granted until a request names that session, so a delayed or
+// replayed request has no effect.
+func (v *Voter) beginSession(now Instant, r RenewRequest) {
+	s := v.sessions[r.LeaseID]
+	if s != nil && s.claimsAcked != 0 {
+		v.endSession(s)
+		s = nil
+	}
+	if s == nil {
+		v.lastSession++
+		s = &session{
+			id:          r.LeaseID,
+			number:      v.lastSession,
+			expiry:      now.Add(v.timing.PromiseDuration(v.timing.Lease)),
+			claims:      map[netip.Addr]Claim{},
+			challengers: map[netip.Addr]Claim{},
 		}
-		if v.grantAfter != 0 {
+		v.sessions[r.LeaseID] = s
+		v.unsaved = true
+	}
+	s.lastRequest = r.Number
+	v.toAnswer[s] = true
+}
+
+// renew extends all grants of a session and applies the client's changed claims.
+func (v *Voter) renew(now Instant, s *session, r RenewRequest) {
+	lease := min(r.Lease, v.maxLease) // a longer lease has to wait for the disk
+	// The voter counts from the arrival of the request. The client counts from when it sent it, which was earlier.
+	if expiry := now.Add(v.timing.PromiseDuration(lease)); expiry.After(s.expiry) {
+		s.expiry = expiry
+		// ResumeVoter assumes an ordinary lease, so only a longer one has to be saved.
+		v.unsaved = v.unsaved || lease > v.timing.Lease
+	}
+	s.lease = r.Lease
+	s.lastRequest = r.Number
+	s.clientExpiry = r.Expiry.Add(lease - r.Lease)
+	s.grantsAcked = r.GrantsAcked
+	v.toAnswer[s] = true
+
+	if r.Claims.Upto > s.claimsAcked {
+		s.claimsAcked = r.Claims.Upto
+		v.unsaved = true
+	}
+	for _, claim := range r.Claims.List {
+		v.applyClaim(s, claim)
+	}
+	// This comes after the claims, so that addresses pass directly from one process of the host to the next.
+	if previous := v.sessions[r.Previous]; previous != nil {
+		v.endSession(previous)
+	}
+}
+
+// tick ends the startup wait and expires sessions. This is where a failover begins.
+func (v *Voter) tick(now Instant) {
+	if v.grantAfter != 0 && !now.Before(v.grantAfter) {
+		v.grantAfter = 0
+		v.unsaved = true
+		for address := range v.claimants {
+			v.assign(address, true)
+		}
+	}
+	for _, s := range v.sessions {
+		if !now.Before(s.expiry) {
+			v.endSession(s)
+			// If the client's virtual machine is paused, this response is waiting for it when it resumes.
+			v.ended = append(v.ended, RenewResponse{Voter: v.name, LeaseID: s.id, Number: s.lastRequest})
+		}
+	}
+}
+
+// endSession withdraws a session's claims and grants its addresses to the next in line.
+func (v *Voter) endSession(s *session) {
+	delete(v.sessions, s.id)
+	delete(v.toAnswer, s)
+	v.unsaved = true
+	for address := range s.claims {
+		_, unused := v.free(s, address)
+		v.recordClaim(s, Claim{Address: address, Rank: None})
+		v.assign(address, unused)
+	}
+}
+
+// applyClaim replaces a client's claim on an address. A new claim number means that the client has released the
+// address.
+func (v *Voter) applyClaim(s *session, claim Claim) {
+	var freed, unused bool
+	if s.claims[claim.Address].Number != claim.Number {
+		freed, unused = v.free(s, claim.Address)
+	}
+	v.recordClaim(s, claim)
+	v.assign(claim.Address, !freed || unused)
+}
+
+// recordClaim stores a session's claim, or deletes it if its rank is negative.
+func (v *Voter) recordClaim(s *session, claim Claim) {
+	s.saved = nil
+	claimants := slices.DeleteFunc(v.claimants[claim.Address], func(other *session) bool { return other == s })
+	if claim.Rank >= 0 {
+		s.claims[claim.Address] = claim
+		claimants = append(claimants, s)
+	} else {
+		delete(s.claims, claim.Address)
+	}
+	if len(claimants) == 0 {
+		delete(v.claimants, claim.Address)
+	} else {
+		v.claimants[claim.Address] = claimants
+	}
+}
+
+// free ends a session's grant of an address. It reports whether there was one, and whether the address is still unused.
+func (v *Voter) free(s *session, address netip.Addr) (freed, unused bool) {
+	if v.owners[address] != s {
+		return false, false
+	}
+	unused = s.grants.values[address].value.Vacant && !s.claims[address].Used
+	delete(v.owners, address)
+	delete(s.grants.values, address)
+	delete(s.challengers, address)
+	return true, unused
+}
+
+// assign grants a free address to the first claimant in line. If the address has an owner, it only tells that owner
+// about a challenger: a voter never takes back a grant. vacant is as in [Grant].
+func (v *Voter) assign(address netip.Addr, vacant bool) {
+	first := v.firstInLine(address)
+	owner := v.owners[address]
+	switch {
+	case owner != nil && first != nil && first != owner:
+		owner.challengers[address] = first.claims[address]
+		v.toAnswer[owner] = true
+	case owner != nil:
+		delete(owner.challengers, address)
+	case first != nil && !v.InStartupWait():
+		v.owners[address] = first
+		first.grants.set(address, Grant{Address: address, Number: first.claims[address].Number, Vacant: vacant})
+		first.saved = nil
+		v.toAnswer[first] = true
+		v.unsaved = true
+	}
+}
+
+func (v *Voter) firstInLine(address netip.Addr) *session {
+	var first *session
+	for _, s := range v.claimants[address] {
+		if first == nil || precedes(s.claims[address], first.claims[address], s.id, first.id) {
+			first = s
+		}
+	}
+	return first
+}
+
+// Actions.
+
+// adjustMaxLease keeps the longest lease on the disk up to date, because the voter waits that long after a reboot. The
+// value rises before a longer lease is granted, and falls when no grant outlasts one of the new length.
+func (v *Voter) adjustMaxLease(now Instant) []VoterAction {
+	needed := v.timing.Lease
+	for _, s := range v.sessions {
+		needed = max(needed, s.lease)
+	}
+	if v.timing.Lease == 0 || v.storing || needed == v.maxLease {
+		return nil
+	}
+	if needed < v.maxLease {
+		if !v.mayLowerMaxLease(now, needed) {
 			return nil
 		}
-		for _, s := range v.sessions {
-			if !s.idle && s.expiry.After(covered) {
-				return nil
-			}
-		}
-		v.maxLease, v.unsaved = need, true // nothing longer is promised from now on, not only once the disk has it
+		// The disk may have the new value at any moment, so it applies from now on.
+		v.maxLease = needed
+		v.unsaved = true
 	}
 	v.storing = true
-	return []VoterAction{StoreMaxLease{Lease: need}}
+	return []VoterAction{StoreMaxLease{Lease: needed}}
+}
+
+func (v *Voter) mayLowerMaxLease(now Instant, lease time.Duration) bool {
+	if lease > v.timing.Lease {
+		return false // an extended lease shrinks with every renewal, which is not worth a write each time
+	}
+	if v.InStartupWait() {
+		return false // forgotten grants may last longer
+	}
+	covered := now.Add(v.timing.PromiseDuration(lease))
+	for _, s := range v.sessions {
+		if s.expiry.After(covered) {
+			return false
+		}
+	}
+	return true
+}
+
+// responses returns the messages that this step has produced.
+func (v *Voter) responses() []VoterAction {
+	actions := v.ended
+	for s := range v.toAnswer {
+		r := RenewResponse{
+			Voter:       v.name,
+			LeaseID:     s.id,
+			Session:     s.number,
+			Number:      s.lastRequest,
+			Expiry:      s.clientExpiry,
+			ClaimsAcked: s.claimsAcked,
+			Grants:      s.grants.after(s.grantsAcked),
+		}
+		for _, challenger := range s.challengers {
+			r.Challengers = append(r.Challengers, challenger)
+		}
+		if room := PerDatagram - len(r.Grants.List); len(r.Challengers) > room {
+			// Sorting makes all voters report the same challengers, so that a quorum agrees on them.
+			slices.SortFunc(r.Challengers, func(a, b Claim) int { return a.Address.Compare(b.Address) })
+			r.Challengers = r.Challengers[:room]
+		}
+		actions = append(actions, r)
+	}
+	slices.SortFunc(actions, func(a, b VoterAction) int {
+		return cmp.Compare(a.(RenewResponse).LeaseID, b.(RenewResponse).LeaseID)
+	})
+	actions = append(actions, v.outdated...)
+	v.ended = nil
+	v.outdated = nil
+	clear(v.toAnswer)
+	return actions
 }

@@ -11,8 +11,7 @@ import (
 	"github.com/hashicorp/go-msgpack/v2/codec"
 )
 
-// Each datagram starts with the version of this format and the kind of message. The message's fields follow in order, as an
-// array of MessagePack.
+// A datagram consists of the format version, the kind of message, and the message's fields as a MessagePack array.
 
 // MessageVersion is the first byte of each datagram.
 const MessageVersion = 1
@@ -27,10 +26,10 @@ var (
 	ErrContent        = errors.New("datagram with invalid content")
 )
 
-// Message is the content of a datagram: an Answer or SendVoters of package promise, or one of the types in this package.
+// Message is the content of a datagram: a RenewMessage, RenewResponse, SendVoters or ReportMessage.
 type Message any
 
-// AskMessage is what a member asks a voter.
+// RenewMessage carries a node's request to a voter.
 type RenewMessage struct {
 	Node    string
 	Request RenewRequest
@@ -43,12 +42,12 @@ type ReportMessage struct {
 	Body              []byte
 }
 
-// kinds are the messages. The position of each is its second byte.
+// kinds lists the message types. A type's index is the second byte of its datagrams.
 var kinds = []reflect.Type{
 	nil, reflect.TypeFor[RenewMessage](), reflect.TypeFor[RenewResponse](), reflect.TypeFor[SendVoters](), reflect.TypeFor[ReportMessage](),
 }
 
-// format is more compact than JSON, which would also need a third more for binary content.
+// format is MessagePack, which is more compact than JSON, especially for binary content.
 var format = &codec.MsgpackHandle{WriteExt: true}
 
 func init() { format.StructToArray = true }
@@ -62,10 +61,10 @@ func MarshalMessage(m Message) []byte {
 	return appendEncoded(append(make([]byte, 0, usualSize), MessageVersion, byte(kind)), m)
 }
 
-// usualSize is enough for a message that only renews promises, in bytes.
+// usualSize is enough bytes for a renewal without claims.
 const usualSize = 96
 
-// Encoders and decoders are used again, since to make one takes longer than a renewal does.
+// Encoders and decoders are pooled, because creating one takes longer than handling a renewal.
 var (
 	encoders = sync.Pool{New: func() any {
 		e := &encoder{}

@@ -7,8 +7,8 @@ import (
 )
 
 var (
-	lan = Timing{Renew: 100 * time.Millisecond, Lease: 260 * time.Millisecond, Margin: 10 * time.Millisecond, Idle: 400 * time.Millisecond}
-	wan = Timing{Renew: 500 * time.Millisecond, Lease: 3 * time.Second, Margin: 50 * time.Millisecond, Idle: 5 * time.Second}
+	lan = Timing{Renew: 100 * time.Millisecond, Lease: 260 * time.Millisecond, Margin: 10 * time.Millisecond}
+	wan = Timing{Renew: 500 * time.Millisecond, Lease: 3 * time.Second, Margin: 50 * time.Millisecond}
 	x1  = netip.MustParseAddr("10.0.0.1")
 )
 

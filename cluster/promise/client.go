@@ -1,0 +1,577 @@
+package promise
+
+import (
+	"math/bits"
+	"net/netip"
+	"slices"
+	"time"
+)
+
+// ClientEvent is an input of [Client.Step].
+type ClientEvent interface{ clientEvent() }
+
+// Want sets the client's place in line for an address.
+type Want struct {
+	Address    netip.Addr
+	Generation uint64
+	Rank       int
+}
+
+// Removed confirms that the host no longer serves a revoked address. The client then releases it to the voters.
+type Removed struct{ Address netip.Addr }
+
+// Used says that the host serves addresses that were vacant, so no host outside the cluster uses them.
+type Used struct{ Addresses []netip.Addr }
+
+func (Tick) clientEvent()            {}
+func (Batch[E]) clientEvent()        {}
+func (Suspended) clientEvent()       {}
+func (TimingChanged) clientEvent()   {}
+func (VotersCommitted) clientEvent() {}
+func (Want) clientEvent()            {}
+func (Removed) clientEvent()         {}
+func (Used) clientEvent()            {}
+func (RenewResponse) clientEvent()   {}
+
+// ClientAction is an output of [Client.Step], which the caller must perform.
+type ClientAction interface{ clientAction() }
+
+// SendRequest sends a request to a voter, which may be on the same host.
+type SendRequest struct {
+	To      string
+	Request RenewRequest
+}
+
+// Revoke orders the host to stop serving an address. The caller confirms that with [Removed].
+type Revoke struct{ Address netip.Addr }
+
+// SetDeadline sets when the fence must shut for all addresses, which may be earlier than before. 0 means now.
+type SetDeadline struct{ At Instant }
+
+// Acquire permits the host to serve an address. Vacant is as in [Grant].
+type Acquire struct {
+	Address netip.Addr
+	Vacant  bool
+}
+
+func (SendRequest) clientAction() {}
+func (Revoke) clientAction()      {}
+func (SetDeadline) clientAction() {}
+func (Acquire) clientAction()     {}
+
+// Client renews a node's lease and decides which addresses the node may serve, and until when.
+type Client struct {
+	id, previous LeaseID
+	timing       Timing
+	voters       VotersCommitted
+	peers        map[string]*peer // by voter name
+	addresses    map[netip.Addr]*address
+	inPlay       []*address // the cached result of addressesInPlay, or nil
+	claims       journal[Claim]
+	preemptedAt  map[netip.Addr]voterSet // for each held address, the voters that report a chosen challenger
+
+	deadline    Instant // when the fence shuts; 0 if no address is held
+	removing    bool    // some revoked address has not been removed yet
+	hasLease    bool    // a quorum acknowledges the renewals
+	lastRequest uint64  // the number of the latest request
+	round       uint64  // the number of the latest request that went to all voters
+	roundSentAt Instant // when that request was sent
+	renewNow    bool    // a request to all voters is due at once
+}
+
+// peer is the client's side of its session with one voter.
+type peer struct {
+	bit             voterSet
+	session         uint64
+	previousSession uint64        // has ended; responses that name it are late
+	number          uint64        // of the latest acknowledged request
+	expiry          Instant       // of this voter's grants
+	grantsAcked     uint64        // the client knows the voter's grants up to this change
+	claimsAcked     uint64        // the voter knows the client's claims up to this change
+	renewNow        bool          // a request to this voter is due at once
+	roundTrip       time.Duration // smoothed; 0 if unknown
+}
+
+// voterSet has one bit per voter. Most addresses are granted by the same set, so their expiry is computed only once.
+type voterSet uint64
+
+// address is an address that the client claims or has claimed.
+type address struct {
+	Claim                 // as told to the voters
+	want         Want     // the latest one
+	granted      voterSet // the voters that grant the current claim
+	vacant       voterSet // those among them that know of no previous holder
+	held         bool     // the host may serve it
+	unused       bool     // it was vacant when acquired, and [Used] has not arrived yet
+	removing     bool     // it is revoked but stays claimed until [Removed], so that no other client acquires it
+	carriedUntil Instant  // the expiry of the grants under an earlier voter configuration
+}
+
+// NewClient returns the client of a new process. previous is the client of the preceding process on this host if that
+// process is certainly dead, its fence shut and its addresses removed. Otherwise previous must be 0.
+func NewClient(id, previous LeaseID, timing Timing) *Client {
+	return &Client{
+		id:          id,
+		previous:    previous,
+		timing:      timing,
+		peers:       map[string]*peer{},
+		addresses:   map[netip.Addr]*address{},
+		preemptedAt: map[netip.Addr]voterSet{},
+	}
+}
+
+// Step handles an event and returns the actions to perform, in order. now must never decrease.
+func (c *Client) Step(now Instant, event ClientEvent) []ClientAction {
+	c.handle(now, event)
+	return append(c.updateHeld(now), c.sendRequests(now)...)
+}
+
+// Deadline returns when the next [Tick] is due.
+func (c *Client) Deadline() Instant {
+	if c.deadline != 0 {
+		return min(c.nextRenewal(), c.deadline)
+	}
+	return c.nextRenewal()
+}
+
+// LeaseExpiry returns until when a quorum of the voters keeps this client's sessions. It returns 0 if none does.
+func (c *Client) LeaseExpiry() Instant { return c.quorumExpiry(^voterSet(0)) }
+
+// ConfigIndex returns the log index of the voter configuration that defines the client's quorum.
+func (c *Client) ConfigIndex() uint64 { return c.voters.Index }
+
+// LatestExpiry returns until when any voter keeps a session of this client.
+func (c *Client) LatestExpiry() Instant {
+	var latest Instant
+	for _, p := range c.peers {
+		latest = max(latest, p.expiry)
+	}
+	return latest
+}
+
+// RoundTrip returns the smoothed round-trip time to a voter, or 0 if that voter has not responded yet.
+func (c *Client) RoundTrip(voter string) time.Duration {
+	if p := c.peers[voter]; p != nil {
+		return p.roundTrip
+	}
+	return 0
+}
+
+// GrantedUntil returns until when a quorum of the voters grants ip to this client. It returns 0 if none does.
+func (c *Client) GrantedUntil(ip netip.Addr) Instant {
+	if a := c.addresses[ip]; a != nil {
+		return c.quorumExpiry(a.granted)
+	}
+	return 0
+}
+
+// Settled reports whether a quorum of the voters has acknowledged every claim and release.
+func (c *Client) Settled() bool {
+	return c.isQuorum(func(p *peer) bool { return p.session != 0 && p.claimsAcked >= c.claims.last })
+}
+
+func (c *Client) isQuorum(matches func(*peer) bool) bool {
+	n := 0
+	for _, p := range c.peers {
+		if matches(p) {
+			n++
+		}
+	}
+	return n >= quorum(len(c.voters.Names))
+}
+
+// quorumExpiry returns until when a quorum, drawn only from voters, keeps its grants. It returns 0 if voters is too
+// small for a quorum.
+func (c *Client) quorumExpiry(voters voterSet) Instant {
+	expiries := make([]Instant, 0, 8)
+	for _, p := range c.peers {
+		if voters&p.bit != 0 {
+			expiries = append(expiries, p.expiry)
+		}
+	}
+	needed := quorum(len(c.voters.Names))
+	if len(expiries) < needed {
+		return 0
+	}
+	slices.Sort(expiries)
+	return expiries[len(expiries)-needed]
+}
+
+// nextRenewal returns when the next request to all voters is due.
+func (c *Client) nextRenewal() Instant {
+	if len(c.peers) == 0 {
+		return never
+	}
+	wait := c.timing.Renew
+	if !c.isQuorum(func(p *peer) bool { return p.number >= c.round }) {
+		wait /= 2 // retry early, so that a lost datagram costs little
+	}
+	// Retries speed up as the lease runs out. This also covers a lease that the voters have shortened.
+	if left := c.LeaseExpiry().Sub(c.roundSentAt); left > 0 {
+		wait = min(wait, max(left*2/5, time.Millisecond))
+	}
+	return c.roundSentAt.Add(wait)
+}
+
+// Events.
+
+func (c *Client) handle(now Instant, event ClientEvent) {
+	switch event := event.(type) {
+	case Tick:
+	case Batch[ClientEvent]:
+		for _, e := range event {
+			c.handle(now, e)
+		}
+	case Suspended:
+		c.abandonSessions()
+	case TimingChanged:
+		if event.Timing != c.timing {
+			c.timing = event.Timing
+			c.renewNow = true
+		}
+	case VotersCommitted:
+		c.setVoters(event)
+	case Want:
+		c.setWant(event)
+	case Removed:
+		if a := c.addresses[event.Address]; a != nil && a.removing && !a.held {
+			a.removing = false
+			c.release(a)
+		}
+	case Used:
+		for _, ip := range event.Addresses {
+			if a := c.addresses[ip]; a != nil && a.held {
+				c.markUsed(a)
+			}
+		}
+	case RenewResponse:
+		c.handleResponse(now, event)
+	}
+}
+
+// abandonSessions discards all grants, including those in responses that are still in flight.
+func (c *Client) abandonSessions() {
+	c.lastRequest++
+	for _, p := range c.peers {
+		c.resetSession(p, 0, c.lastRequest)
+		// The voter may continue a session that has no grants. The request number excludes late responses.
+		p.previousSession = 0
+	}
+	c.dropCarriedGrants()
+	c.renewNow = true
+}
+
+// resetSession switches to another session with a voter and discards that voter's grants.
+func (c *Client) resetSession(p *peer, session, number uint64) {
+	previous := p.previousSession
+	if p.session != 0 {
+		previous = p.session
+	}
+	*p = peer{
+		bit:             p.bit,
+		session:         session,
+		previousSession: previous,
+		number:          number,
+		renewNow:        true,
+		roundTrip:       p.roundTrip,
+	}
+	c.dropGrants(p.bit)
+}
+
+func (c *Client) dropCarriedGrants() {
+	for _, a := range c.addresses {
+		a.carriedUntil = 0
+	}
+}
+
+func (c *Client) dropGrants(voters voterSet) {
+	for ip := range c.preemptedAt {
+		c.preemptedAt[ip] &^= voters
+	}
+	for _, a := range c.addresses {
+		a.granted &^= voters
+	}
+}
+
+// setVoters switches to a newer voter configuration. Grants from a quorum of the old one stay valid until they expire,
+// because the leader waits that long before it changes the voters again.
+func (c *Client) setVoters(voters VotersCommitted) {
+	if voters.Index <= c.voters.Index {
+		return
+	}
+	for _, a := range c.addresses {
+		if a.held {
+			a.carriedUntil = max(a.carriedUntil, c.quorumExpiry(a.granted))
+		}
+	}
+	oldPeers := c.peers
+	c.voters = voters
+	c.peers = map[string]*peer{}
+	c.renewNow = true
+
+	var usedBits voterSet
+	for _, name := range voters.Names {
+		if p := oldPeers[name]; p != nil {
+			c.peers[name] = p
+			usedBits |= p.bit
+		}
+	}
+	c.dropGrants(^usedBits)
+	for _, name := range voters.Names {
+		if c.peers[name] == nil {
+			lowestFree := ^usedBits & (usedBits + 1)
+			c.peers[name] = &peer{bit: lowestFree}
+			usedBits |= lowestFree
+		}
+	}
+}
+
+// setWant updates the claim on an address. A holder keeps the claim by which it acquired the address unless it is
+// chosen again, so the claims of a newer assignment precede it whether or not the holder knows that assignment.
+func (c *Client) setWant(w Want) {
+	a := c.addresses[w.Address]
+	if a == nil {
+		if w.Rank < 0 {
+			return // there is no claim to withdraw
+		}
+		a = &address{Claim: Claim{Address: w.Address, Rank: None}, want: Want{Rank: None}}
+		c.addresses[w.Address] = a
+	}
+	if w == a.want || w.Rank < 0 && w.Rank == a.want.Rank {
+		return
+	}
+	a.want = w
+	switch onHost := a.held || a.removing; {
+	case !onHost && w.Rank < 0 && a.Rank == None: // already withdrawn
+	case !onHost && (w.Rank < 0 || a.Number == 0):
+		c.release(a)
+	case !onHost || w.Rank == Chosen:
+		a.Generation = w.Generation
+		a.Rank = w.Rank
+		c.publish(a)
+	}
+}
+
+// release gives up an address that the host does not serve, and gets back in line if the address is still wanted. The
+// claim gets a new number, because a grant for the old one may be in flight.
+func (c *Client) release(a *address) {
+	a.granted = 0
+	a.Claim = Claim{
+		Address:    a.Address,
+		Number:     c.claims.last + 1,
+		Generation: a.want.Generation,
+		Rank:       max(a.want.Rank, None),
+	}
+	c.inPlay = nil
+	c.publish(a)
+}
+
+// markUsed tells the voters that the address has been served. A voter that started later would otherwise call it vacant.
+func (c *Client) markUsed(a *address) {
+	a.unused = false
+	if !a.Used {
+		a.Used = true
+		c.claims.set(a.Address, a.Claim) // this can wait for the next renewal
+	}
+}
+
+// publish sends a changed claim to the voters at once.
+func (c *Client) publish(a *address) {
+	c.claims.set(a.Address, a.Claim)
+	c.renewNow = true
+}
+
+func (c *Client) handleResponse(now Instant, r RenewResponse) {
+	p := c.peers[r.Voter]
+	if p == nil || r.LeaseID != c.id || r.Number < p.number {
+		return
+	}
+	c.measureRoundTrip(now, p, r)
+	switch {
+	case r.Session == p.session:
+	case r.Session != 0 && r.Session == p.previousSession:
+		return // naming the previous session again would end the current one and its grants
+	default:
+		// The voter has ended the session or has restarted, so it may have granted the addresses to others. That
+		// holds even if the lease is valid by this clock, which stands still while a virtual machine is paused.
+		if p.session != 0 {
+			c.dropCarriedGrants()
+		}
+		c.resetSession(p, r.Session, r.Number)
+		return
+	}
+
+	moreClaims := p.claimsAcked < r.ClaimsAcked && r.ClaimsAcked < c.claims.last
+	moreGrants := p.grantsAcked < r.Grants.Upto && len(r.Grants.List) == PerDatagram
+	p.renewNow = moreClaims || moreGrants
+	p.number = r.Number
+	p.expiry = max(p.expiry, r.Expiry)
+	p.claimsAcked = max(p.claimsAcked, r.ClaimsAcked)
+	p.grantsAcked = max(p.grantsAcked, r.Grants.Upto)
+
+	for _, grant := range r.Grants.List {
+		if a := c.addresses[grant.Address]; a != nil && a.Number == grant.Number {
+			a.granted |= p.bit
+			a.vacant &^= p.bit
+			if grant.Vacant {
+				a.vacant |= p.bit
+			}
+			c.inPlay = nil
+		}
+	}
+	for ip := range c.preemptedAt {
+		c.preemptedAt[ip] &^= p.bit
+	}
+	for _, challenger := range r.Challengers {
+		c.yield(p, challenger)
+	}
+}
+
+// yield reacts to a challenger that a voter reports. A client that does not hold the address releases it at once.
+//
+// A holder yields only to a node that was chosen by a newer assignment, and only when a quorum reports that node.
+// Otherwise the address could go to a successor, or to nobody. As long as the address is unused, the holder also yields
+// to the chosen node of its own assignment.
+func (c *Client) yield(p *peer, challenger Claim) {
+	a := c.addresses[challenger.Address]
+	if a == nil || a.removing || a.granted&p.bit == 0 {
+		return
+	}
+	isNewer := challenger.Generation > a.Generation || a.unused && challenger.Generation == a.Generation
+	switch {
+	case !a.held:
+		c.release(a)
+	case challenger.Rank == Chosen && isNewer:
+		c.preemptedAt[a.Address] |= p.bit
+		if bits.OnesCount64(uint64(c.preemptedAt[a.Address])) >= quorum(len(c.voters.Names)) {
+			a.removing = true
+		}
+	}
+}
+
+// measureRoundTrip updates the round-trip time, which rises at once and falls slowly. A response echoes the expiry of
+// its request, which was sent one lease before that.
+func (c *Client) measureRoundTrip(now Instant, p *peer, r RenewResponse) {
+	sample := now.Sub(r.Expiry) + c.timing.Lease
+	if r.Number >= c.round {
+		sample = min(sample, now.Sub(c.roundSentAt)) // the voter may have shortened the lease
+	}
+	switch {
+	case r.Expiry == 0 || r.Number <= p.number || sample <= 0: // unsolicited, or the lease has changed since
+	case sample > p.roundTrip:
+		p.roundTrip = sample
+	default:
+		p.roundTrip += (sample - p.roundTrip) / 8
+	}
+}
+
+// Actions.
+
+// addressesInPlay returns at least the addresses that are granted, held or being removed. Every step examines them,
+// and they are usually a small part of all claimed addresses.
+func (c *Client) addressesInPlay() []*address {
+	if c.inPlay == nil {
+		c.inPlay = []*address{}
+		for _, a := range c.addresses {
+			if a.granted != 0 || a.held || a.removing {
+				c.inPlay = append(c.inPlay, a)
+			}
+		}
+	}
+	return c.inPlay
+}
+
+// updateHeld acquires what a quorum grants, and revokes what is no longer granted or wanted.
+func (c *Client) updateHeld(now Instant) []ClientAction {
+	var revocations, acquisitions []ClientAction
+	var deadline Instant
+	expiries := map[voterSet]Instant{}
+	// The fence has one deadline. An address whose grants are about to expire is given up a little early, so that it
+	// does not shut the fence for the others.
+	horizon := max(now, min(now.Add(c.timing.Renew/2), c.LeaseExpiry()-1))
+	c.removing = false
+	for _, a := range c.addressesInPlay() {
+		expiry, ok := expiries[a.granted]
+		if !ok {
+			expiry = c.quorumExpiry(a.granted)
+			expiries[a.granted] = expiry
+		}
+		expiry = max(expiry, a.carriedUntil)
+		mayHold := a.want.Rank != None && !a.removing && horizon.Before(expiry)
+		switch {
+		case a.held && !mayHold:
+			a.held = false
+			a.removing = true
+			a.carriedUntil = 0
+			delete(c.preemptedAt, a.Address)
+			revocations = append(revocations, Revoke{a.Address})
+		case !a.held && mayHold && a.want.Rank >= 0:
+			a.held = true
+			a.unused = a.granted&^a.vacant == 0
+			acquisitions = append(acquisitions, Acquire{a.Address, a.unused})
+			if !a.unused {
+				c.markUsed(a)
+			}
+		}
+		if a.held && (deadline == 0 || expiry.Before(deadline)) {
+			deadline = expiry
+		}
+		c.removing = c.removing || a.removing
+	}
+
+	actions := revocations
+	if deadline != c.deadline {
+		c.deadline = deadline
+		actions = append(actions, SetDeadline{deadline})
+	}
+	return append(actions, acquisitions...)
+}
+
+// sendRequests returns the requests that are due.
+func (c *Client) sendRequests(now Instant) []ClientAction {
+	// A client without a lease releases everything and claims nothing. The voters may still hear it, and it could
+	// otherwise keep another client from a quorum without ever reaching one itself.
+	hasLease := c.deadline != 0 || now.Before(c.LeaseExpiry())
+	if c.hasLease && !hasLease {
+		c.abandonSessions()
+	}
+	toAll := c.renewNow || hasLease != c.hasLease || !now.Before(c.nextRenewal())
+	c.hasLease = hasLease
+	c.renewNow = false
+	if toAll {
+		c.roundSentAt = now
+		c.round = c.lastRequest + 1
+	}
+
+	var actions []ClientAction
+	for _, voter := range c.voters.Names {
+		p := c.peers[voter]
+		// A request without a session releases everything, so it must wait until revoked addresses are removed.
+		mustWait := c.removing && p.session == 0
+		if mustWait || !toAll && !p.renewNow {
+			continue
+		}
+		if len(actions) == 0 {
+			c.lastRequest++
+		}
+		p.renewNow = false
+		request := RenewRequest{
+			LeaseID:     c.id,
+			Session:     p.session,
+			Number:      c.lastRequest,
+			Lease:       c.timing.Lease,
+			Expiry:      now.Add(c.timing.Lease),
+			ConfigIndex: c.voters.Index,
+			GrantsAcked: p.grantsAcked,
+		}
+		if hasLease {
+			request.Claims = c.claims.after(p.claimsAcked)
+			// The predecessor is declared dead only with the last claim, or successors would get its addresses.
+			if max(p.claimsAcked, request.Claims.Upto) == c.claims.last {
+				request.Previous = c.previous
+			}
+		}
+		actions = append(actions, SendRequest{To: voter, Request: request})
+	}
+	return actions
+}
