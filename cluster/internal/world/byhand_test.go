@@ -21,7 +21,7 @@ func TestAddressAddedByHand(t *testing.T) {
 		w.Move("g1", third)
 		w.Within(time.Second, "the group moves", func() bool { return third.Holds("g1") && !holder.Holds("g1") })
 		third.Kill()
-		w.HeldWithin(400 * time.Millisecond)
+		w.HeldWithin(failover)
 		third.Start()
 		w.Sleep(time.Second)
 		w.HeldWithin(time.Second)

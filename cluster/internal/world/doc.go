@@ -6,7 +6,7 @@
 //		Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 //			holder := w.Holder("g1")
 //			w.CutOff(holder)
-//			w.Within(400*time.Millisecond, "another host answers", func() bool { return w.Holder("g1") != holder })
+//			w.Within(1100*time.Millisecond, "another host answers", func() bool { return w.Holder("g1") != holder })
 //		})
 //	}
 //

@@ -65,7 +65,7 @@ func TestPreemptDelay(t *testing.T) {
 			return err
 		})
 		best.PowerOff()
-		w.HeldWithin(400 * time.Millisecond)
+		w.HeldWithin(failover)
 		best.Start()
 		w.Sleep(9 * time.Second)
 		if best.Holds("g1") {
@@ -157,7 +157,7 @@ func TestEarlyHostRegistersWhenThereIsALeader(t *testing.T) {
 			w.Sleep(late)
 			w.Host("b").Start()
 			w.Within(settleLimit, "there is a leader", func() bool { return w.Leader() != nil })
-			w.HeldWithin(time.Second)
+			w.HeldWithin(time.Second + state.LAN.Lease)
 		})
 	}
 }

@@ -219,7 +219,7 @@ func TestNetworkFailsForAMoment(t *testing.T) {
 				do()
 			}
 			w.HeldWithin(3 * time.Second)
-			w.Sleep(time.Second)
+			w.Sleep(3 * time.Second)
 			if now := holders(); !slices.Equal(before, now) {
 				w.Fail("the groups were on %v, and are on %v", before, now)
 			}

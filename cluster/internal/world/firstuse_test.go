@@ -21,7 +21,7 @@ func TestAddressInUseAfterOutage(t *testing.T) {
 		w.Sleep(10 * time.Second)
 		holder := w.Holder("g1")
 		holder.Kill()
-		w.Within(400*time.Millisecond, "another host answers", func() bool { h := w.Holder("g1"); return h != nil && h != holder })
+		w.Within(failover, "another host answers", func() bool { h := w.Holder("g1"); return h != nil && h != holder })
 		for _, h := range w.hosts {
 			h.PowerOff()
 		}

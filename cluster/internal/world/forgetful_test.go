@@ -117,7 +117,7 @@ func TestLeaderDiesWhileAnotherVoterStarts(t *testing.T) {
 				voter.Start()
 				w.Sleep(after)
 				leader.PowerOff()
-				w.HeldWithin(800 * time.Millisecond)
+				w.HeldWithin(failover + 500*time.Millisecond)
 			})
 		})
 	}

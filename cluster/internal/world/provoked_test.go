@@ -15,7 +15,7 @@ import (
 // Each of these scenarios causes a situation that one rule of the promise is for.
 
 // lapse is longer than any promise of the lan profile.
-const lapse = 350 * time.Millisecond
+const lapse = 1100 * time.Millisecond
 
 // provoke runs a scenario several times, with different delays.
 func provoke(t *testing.T, hosts int, scenario func(w *World, leader, holder *Host, others []*Host)) {
@@ -170,7 +170,7 @@ func TestFewerVotersDuringShortenedHold(t *testing.T) {
 		w.CutDirection([]*Host{holder}, []*Host{leader, others[1]})
 		w.Sleep(lapse)
 		hold(w, holder, 12*time.Second)
-		hold(w, holder, time.Second)
+		hold(w, holder, 1500*time.Millisecond)
 		w.Deafen(holder)
 		w.Deafen(others[0])
 		leaveVoters(w, leader, others[0], holder)

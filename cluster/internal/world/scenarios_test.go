@@ -15,7 +15,7 @@ func TestCutOffHolder(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		holder := w.Holder("g1")
 		mend := w.CutOff(holder)
-		w.Within(400*time.Millisecond, "another host answers", func() bool { h := w.Holder("g1"); return h != nil && h != holder })
+		w.Within(failover, "another host answers", func() bool { h := w.Holder("g1"); return h != nil && h != holder })
 		mend()
 		w.Sleep(time.Second)
 		w.HeldWithin(time.Second)
@@ -54,7 +54,7 @@ func TestCorrectedClock(t *testing.T) {
 		holder.Run(1, 0.9)
 		w.Sleep(time.Second)
 		w.CutOff(holder)
-		w.HeldWithin(400 * time.Millisecond)
+		w.HeldWithin(failover)
 	})
 }
 
@@ -65,7 +65,7 @@ func TestPausedHolder(t *testing.T) {
 		w.Deafen(holder) // it has to hear of it from the voters, not from the log
 		w.CutDirection([]*Host{leader}, []*Host{holder})
 		holder.Pause()
-		w.HeldWithin(400 * time.Millisecond)
+		w.HeldWithin(failover)
 		w.Sleep(time.Second)
 		holder.Resume()
 		w.Within(state.LAN.Renew+10*time.Millisecond, "the paused holder lets go", func() bool { return !holder.Holds("g1") })

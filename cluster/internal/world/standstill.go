@@ -2,15 +2,15 @@ package world
 
 import "time"
 
-// Halt stops the daemon's process, like SIGSTOP. The kernel continues.
-func (h *Host) Halt() { h.halt("%s's daemon is stopped in its tracks", true) }
+// Halt stops the daemon's process, like SIGSTOP. The kernel keeps running.
+func (h *Host) Halt() { h.setStopped("%s's daemon receives SIGSTOP", true) }
 
 // Continue continues the daemon's process, like SIGCONT.
-func (h *Host) Continue() { h.halt("%s's daemon goes on", false) }
+func (h *Host) Continue() { h.setStopped("%s's daemon receives SIGCONT", false) }
 
-func (h *Host) halt(what string, stopped bool) {
+func (h *Host) setStopped(event string, stopped bool) {
 	w := h.world
-	w.note(what, h.Name)
+	w.note(event, h.Name)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if h.process != nil {
@@ -18,25 +18,50 @@ func (h *Host) halt(what string, stopped bool) {
 	}
 }
 
-// Pause pauses the whole machine, including its clocks, as a backup of a virtual machine does. The machine cannot
-// detect it.
-func (h *Host) Pause() { h.pace("%s is paused", 0, 0) }
-
-// Resume ends a pause.
-func (h *Host) Resume() { h.pace("%s is resumed", 1, 1) }
-
-// Run sets the rates of the host's clocks: that of the hardware, and that of the system time, which a time
-// synchronisation client may adjust by up to an eighth.
-func (h *Host) Run(hardware, corrected float64) {
-	h.world.note("%s's clock runs at %.4f, its corrected time at %.4f", h.Name, hardware, corrected)
-	h.pace("", hardware, corrected)
+// Pause pauses the whole machine, including its clocks, as a hypervisor does. The machine cannot detect that.
+func (h *Host) Pause() {
+	h.world.note("%s is paused", h.Name)
+	h.setClockRates(0, 0)
 }
 
-func (h *Host) pace(what string, hardware, corrected float64) {
+// Resume ends a pause.
+func (h *Host) Resume() {
+	h.world.note("%s is resumed", h.Name)
+	h.setClockRates(1, 1)
+}
+
+// Suspend suspends the machine to RAM. Unlike after a pause, the lease clock afterwards includes the time that has
+// passed, but only to the second.
+func (h *Host) Suspend() (resume func()) {
 	w := h.world
-	if what != "" {
-		w.note(what, h.Name)
+	w.note("%s is suspended", h.Name)
+	began := time.Now()
+	h.setClockRates(0, 0)
+	return func() {
+		measured := int64(max(time.Since(began).Round(time.Second), time.Second))
+		w.mu.Lock()
+		h.hardware.at += measured
+		h.asleep += measured
+		for t := range h.timers {
+			if t.waker {
+				t.fire()
+			}
+		}
+		w.mu.Unlock()
+		h.Resume()
 	}
+}
+
+// Run sets the rates of the host's clocks: that of the hardware, and that of the system time, which a time
+// synchronization client may slew by up to an eighth.
+func (h *Host) Run(hardware, corrected float64) {
+	h.world.note("%s's clock runs at %.4f, its corrected time at %.4f", h.Name, hardware, corrected)
+	h.setClockRates(hardware, corrected)
+}
+
+// setClockRates changes the rates of both clocks. A rate of 0 also stops the daemon.
+func (h *Host) setClockRates(hardware, corrected float64) {
+	w := h.world
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if hardware != 0 && h.hardware.rate == 0 {

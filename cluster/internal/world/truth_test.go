@@ -64,9 +64,9 @@ func (h *Host) history(group string, since time.Time) (told overview.GroupHistor
 // saw it: never shorter, and not much longer.
 func TestHistoryIsTrue(t *testing.T) {
 	const (
-		lease = 300 * time.Millisecond // for so long the voters wait for a holder that may be silent already
+		lease = failover // for so long the voters wait for a holder that may be silent already
 		disk  = 4 * time.Second        // the disk says when a host lost its power
-		asked = 100 * time.Millisecond // a successor knows when the holder last asked it for a promise
+		asked = 200 * time.Millisecond // a successor knows when the holder last asked it for a promise
 	)
 	down := func(w *World, hosts []*Host, fail func(h *Host) (mend func())) {
 		var ends []func()
@@ -84,7 +84,7 @@ func TestHistoryIsTrue(t *testing.T) {
 		atMost  time.Duration // longer than the client saw
 		happens func(w *World, holder *Host, others []*Host)
 	}{
-		"its daemon was killed": {state.DaemonKilled, lease, func(w *World, h *Host, _ []*Host) { h.Kill(); w.Sleep(time.Second); h.Start() }},
+		"its daemon was killed": {state.DaemonKilled, lease, func(w *World, h *Host, _ []*Host) { h.Kill(); w.Sleep(2 * time.Second); h.Start() }},
 		"and restarted at once": {state.DaemonKilled, lease, func(w *World, h *Host, _ []*Host) { h.Kill(); w.Sleep(100 * time.Millisecond); h.Start() }},
 		"the others were away before": {state.DaemonKilled, lease, func(w *World, h *Host, others []*Host) {
 			for _, other := range others {
@@ -96,7 +96,7 @@ func TestHistoryIsTrue(t *testing.T) {
 			h.Start()
 		}},
 		"it lost its power":           {state.HostRebooted, lease, func(w *World, h *Host, _ []*Host) { h.PowerOff(); w.Sleep(5 * time.Second); h.Start() }},
-		"its daemon was late":         {state.DaemonStalled, lease, func(w *World, h *Host, _ []*Host) { h.Halt(); w.Sleep(500 * time.Millisecond); h.Continue() }},
+		"its daemon was late":         {state.DaemonStalled, lease, func(w *World, h *Host, _ []*Host) { h.Halt(); w.Sleep(1500 * time.Millisecond); h.Continue() }},
 		"its machine was paused":      {state.VMPaused, lease, func(w *World, h *Host, _ []*Host) { h.Pause(); w.Sleep(5 * time.Second); h.Resume() }},
 		"its cable was pulled":        {state.NodePartitioned, lease, func(w *World, h *Host, _ []*Host) { down(w, []*Host{h}, w.CutOff) }},
 		"it was stopped":              {state.NodeStopped, asked, func(w *World, h *Host, _ []*Host) { h.Stop(); w.Sleep(time.Second); h.Start() }},
