@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"net/netip"
@@ -141,6 +142,7 @@ type Manager struct {
 	lastTick    promise.Instant
 	votingSince promise.Instant // 0 if this node does not vote
 	extendUntil promise.Instant // the end of the restart-hold, or 0
+	challenged  map[netip.Addr]bool
 	renewals    map[string]renewal
 	losses      lossTracker
 }
@@ -497,7 +499,18 @@ func (m *Manager) stepClient(event promise.ClientEvent) {
 	if len(revoked) > 0 || deadline != nil {
 		m.release(gate.drops)
 	}
+	m.publishChallenged()
 	m.publishLease()
+}
+
+func (m *Manager) publishChallenged() {
+	challenged := m.client.Challenged()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if !maps.Equal(challenged, m.challenged) {
+		m.challenged = challenged
+		m.options.Gate.Changed.Notify()
+	}
 }
 
 // blockRevoked blocks revoked addresses in the fence and then releases them. It runs outside the step, because the
@@ -775,6 +788,14 @@ func (m *Manager) HasLease() bool { return m.SinceLeaseExpiry() < 0 }
 func (m *Manager) SinceLeaseExpiry() time.Duration {
 	expiry := m.Status().Expiry
 	return m.options.Clock.Now().Sub(expiry)
+}
+
+// Challenged returns the addresses that this node retains although another node has been chosen for them; see
+// [promise.Want.Retain]. Gate.Changed is notified when the result changes. The caller must not modify it.
+func (m *Manager) Challenged() map[netip.Addr]bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.challenged
 }
 
 // LastTick returns when the timer last fired, which it does at least once a second unless the Manager is stuck.

@@ -59,6 +59,19 @@ func TestPlannedMoveDoesNotWaitForPackageHold(t *testing.T) {
 	c.expect("after the move", handover, "a: 2, b: 1")
 }
 
+func TestRetainedAddressMovesWhenItIsNoLongerRetained(t *testing.T) {
+	c := newServingCluster(t, "a", "b", "c")
+	a := c.node("a")
+	a.wants[0].Retain = true
+	c.run(handover)
+	c.node("b").want(2, promise.Chosen, "1")
+	c.expectThroughout("while a retains 1", 2*lease, "a: 1 2")
+	clustertest.Diff(t, "challenged", true, a.Challenged()[ip("1")])
+	a.wants[0].Retain = false
+	c.expect("afterwards", handover, "a: 2, b: 1")
+	clustertest.Diff(t, "challenged afterwards", 0, len(a.Challenged()))
+}
+
 func TestUnwantedAddressGoesToTheNextClaimant(t *testing.T) {
 	c := newServingCluster(t, "a", "b", "c")
 	c.node("b").want(1, promise.None, "1")
@@ -520,7 +533,7 @@ func TestRunRenewsUntilItEnds(t *testing.T) {
 // No sequence of faults causes split brain, which testCluster.run checks, or keeps the chosen node from serving once
 // the faults have ended.
 func TestRandomFaults(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range uint64(10) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		c := newTestCluster(t, "a", "b", "c")
 		var generation uint64

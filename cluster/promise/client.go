@@ -15,6 +15,9 @@ type Want struct {
 	Address    netip.Addr
 	Generation uint64
 	Rank       int
+	// Retain postpones yielding a held address to a challenger, for example until a release hook has finished. It
+	// does not prolong a grant.
+	Retain bool
 }
 
 // Removed confirms that the host no longer serves a revoked address. The client then releases it to the voters.
@@ -163,6 +166,20 @@ func (c *Client) GrantedUntil(ip netip.Addr) Instant {
 		return c.quorumExpiry(a.granted)
 	}
 	return 0
+}
+
+// Challenged returns the held addresses that the client would yield now if [Want.Retain] were not set, or nil.
+func (c *Client) Challenged() map[netip.Addr]bool {
+	var challenged map[netip.Addr]bool
+	for ip := range c.preemptedAt {
+		if a := c.addresses[ip]; a.held && c.isPreempted(a) {
+			if challenged == nil {
+				challenged = map[netip.Addr]bool{}
+			}
+			challenged[ip] = true
+		}
+	}
+	return challenged
 }
 
 // Settled reports whether a quorum of the voters has acknowledged every claim and release.
@@ -337,6 +354,10 @@ func (c *Client) setWant(w Want) {
 		a = &address{Claim: Claim{Address: w.Address, Rank: None}, want: Want{Rank: None}}
 		c.addresses[w.Address] = a
 	}
+	if w.Retain != a.want.Retain {
+		a.want.Retain = w.Retain
+		c.yieldIfPreempted(a)
+	}
 	if w == a.want || w.Rank < 0 && w.Rank == a.want.Rank {
 		return
 	}
@@ -443,10 +464,19 @@ func (c *Client) yield(p *peer, challenger Claim) {
 		c.release(a)
 	case challenger.Rank == Chosen && isNewer:
 		c.preemptedAt[a.Address] |= p.bit
-		if bits.OnesCount64(uint64(c.preemptedAt[a.Address])) >= quorum(len(c.voters.Names)) {
-			a.removing = true
-		}
+		c.yieldIfPreempted(a)
 	}
+}
+
+func (c *Client) yieldIfPreempted(a *address) {
+	if a.held && !a.want.Retain && c.isPreempted(a) {
+		a.removing = true
+	}
+}
+
+// isPreempted reports whether a quorum of the voters reports a chosen challenger for a held address.
+func (c *Client) isPreempted(a *address) bool {
+	return bits.OnesCount64(uint64(c.preemptedAt[a.Address])) >= quorum(len(c.voters.Names))
 }
 
 // measureRoundTrip updates the round-trip time, which rises at once and falls slowly. A response echoes the expiry of

@@ -264,8 +264,6 @@ func (x *explorer) exchanges(i int) {
 // mayAsk has the next event make the member ask. It may do so at any time, which includes the times when it has to.
 func (m *Client) mayAsk() {
 	m.roundSentAt = 0
-	for _, p := range m.peers {
-	}
 }
 
 // ask has a member ask a voter, and returns what that one answers.

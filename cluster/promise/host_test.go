@@ -189,7 +189,7 @@ func (h *host) claim(x netip.Addr) {
 	}
 	h.later(wait, func() {
 		if h.disk.lines[x].number == l.number {
-			h.member(Want{x, l.number, rank})
+			h.member(Want{Address: x, Generation: l.number, Rank: rank})
 		}
 	})
 }

@@ -12,10 +12,10 @@ var (
 )
 
 var (
-	chosen = Want{x1, 1, Chosen}
-	next   = Want{x1, 1, 1}
-	none   = Want{x1, 1, None}
-	leave  = Want{x1, 1, Leave}
+	chosen = Want{Address: x1, Generation: 1, Rank: Chosen}
+	next   = Want{Address: x1, Generation: 1, Rank: 1}
+	none   = Want{Address: x1, Generation: 1, Rank: None}
+	leave  = Want{Address: x1, Generation: 1, Rank: Leave}
 )
 
 // longer has leases of two intervals.
@@ -69,7 +69,7 @@ var longSearches = []search{
 	one("two messages each way", script{slots: 2}),
 	one("two messages each way, and the member changes its mind", script{slots: 2, wants: []Want{chosen, none}}),
 	two("the next process of two members goes on", 2, script{continues: true}),
-	two("the address moves", 2, script{wants: []Want{{x1, 2, Chosen}}}),
+	two("the address moves", 2, script{wants: []Want{{Address: x1, Generation: 2, Rank: Chosen}}}),
 	two("three voters", 3, script{}),
 	two("a voter is added", 2, changing([]string{"v0"}, []string{"v0", "v1"})),
 	two("a voter is removed", 2, changing([]string{"v0", "v1"}, []string{"v1"})),

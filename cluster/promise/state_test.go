@@ -279,7 +279,7 @@ func (c *stateCodec) member(m *Client) {
 		c.lease(&m.timing.Lease)
 	}
 	if c.reading {
-		a.want = Want{x1, want.Generation, want.Rank}
+		a.want = Want{Address: x1, Generation: want.Generation, Rank: want.Rank}
 		m.claims.values[x1] = numbered[Claim]{m.claims.last, a.Claim}
 	}
 }

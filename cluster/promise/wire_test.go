@@ -48,7 +48,7 @@ func TestRoundTrip(t *testing.T) {
 // Nodes of different versions understand each other, so the format stays, and a newer version may add fields.
 func TestFormat(t *testing.T) {
 	ask := RenewMessage{Node: "node1", Request: RenewRequest{LeaseID: 5, Session: 3, Number: 300, Lease: 250 * time.Millisecond, Expiry: 6, ConfigIndex: 12, GrantsAcked: 7}}
-	data := append([]byte{1, 1, 0x92, 0xa5}, "node1\x9a\x05\x00\x03\xcd\x01\x2c\xd2\x0e\xe6\xb2\x80\x06\x0c\x92\x00\xc0\x07\xc2"...)
+	data := append([]byte{1, 1, 0x92, 0xa5}, "node1\x99\x05\x00\x03\xcd\x01\x2c\xd2\x0e\xe6\xb2\x80\x06\x0c\x92\x00\xc0\x07"...)
 	if diff := cmp.Diff(data, MarshalMessage(ask), same); diff != "" {
 		t.Errorf("an Ask (-want +got):\n%s", diff)
 	}

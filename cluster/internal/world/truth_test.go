@@ -64,7 +64,7 @@ func (h *Host) history(group string, since time.Time) (told overview.GroupHistor
 // saw it: never shorter, and not much longer.
 func TestHistoryIsTrue(t *testing.T) {
 	const (
-		lease = failover // for so long the voters wait for a holder that may be silent already
+		lease = failover               // for so long the voters wait for a holder that may be silent already
 		disk  = 4 * time.Second        // the disk says when a host lost its power
 		asked = 200 * time.Millisecond // a successor knows when the holder last asked it for a promise
 	)
