@@ -45,6 +45,14 @@ func (m handler) apply(ctx context.Context, r api.ApplyRequest, progress api.Pro
 	if err := m.validate(view, next); err != nil {
 		return api.ApplyResult{}, err
 	}
+	if r.ReadOnly {
+		// An exact diff would confirm guessed passwords, and the preflight would reveal which files exist on the nodes.
+		return api.ApplyResult{
+			Diff:     spec.CompareRedacted(spec.Of(view), next),
+			DryRun:   true,
+			Warnings: []string{"you have read-only access, so passwords were not compared and the nodes were not consulted"},
+		}, nil
+	}
 	result := api.ApplyResult{Diff: spec.Compare(spec.Of(view), next), DryRun: r.DryRun}
 	if !result.Diff.Changed {
 		return result, nil
@@ -58,7 +66,7 @@ func (m handler) apply(ctx context.Context, r api.ApplyRequest, progress api.Pro
 		}
 		progress("asking the nodes whether they can hold the groups")
 		var err error
-		if result.Warnings, err = m.refuseUnholdable(ctx, view, next, result.Diff, !r.ReadOnly); err != nil {
+		if result.Warnings, err = m.refuseUnholdable(ctx, view, next, result.Diff); err != nil {
 			return result, err
 		}
 	}

@@ -101,7 +101,7 @@ type nextSpec struct {
 
 // refuseUnholdable returns an error for each new or changed group that no node could hold, or whose scripts some node could not
 // run. A group that nobody holds at present is refused only because of interfaces: the rest may come later.
-func (m handler) refuseUnholdable(ctx context.Context, view *state.State, next spec.Spec, diff spec.Diff, mayCheck bool) (warnings, error) {
+func (m handler) refuseUnholdable(ctx context.Context, view *state.State, next spec.Spec, diff spec.Diff) (warnings, error) {
 	n := nextSpec{Spec: next}
 	named := func(list []spec.ItemDiff, name string) bool {
 		return slices.ContainsFunc(list, func(d spec.ItemDiff) bool { return d.Name == name })
@@ -116,10 +116,7 @@ func (m handler) refuseUnholdable(ctx context.Context, view *state.State, next s
 	if n.after, err = suppose(view, assumed); err != nil {
 		return nil, err
 	}
-	var checks []state.Check
-	if mayCheck {
-		checks = n.newChecks(view)
-	}
+	checks := n.newChecks(view)
 	questions := questionsFor(view, n.changed, checks)
 	for node, q := range questions { // a node runs only the checks of groups that it may hold
 		q.Checks = slices.DeleteFunc(slices.Clone(checks), func(c state.Check) bool { return !n.after.UsedOn(node, c.Name) })

@@ -23,7 +23,7 @@ type ApplyRequest struct {
 	Groups   []state.Group `json:"groups"`
 	Checks   []state.Check `json:"checks,omitempty"`
 	DryRun   bool          `json:"dry_run,omitempty"`
-	ReadOnly bool          `json:"-"`               // the caller may send no commands, so his checks are not tried on the nodes
+	ReadOnly bool          `json:"-"`               // set by the server for read-only callers; limits what a dry run reveals
 	Force    bool          `json:"force,omitempty"` // even if no node could hold a group, or if a VRRP router outside is master of a virtual router that ends
 }
 

@@ -151,3 +151,11 @@ func What(c *state.Check) string {
 	}
 	return strings.ToLower(kind) + " " + withoutQuery(value.String())
 }
+
+// CompareRedacted is like Compare, but the result does not depend on the values of potential passwords. Read-only users
+// get this diff, because an exact one would let them confirm a guessed password.
+func CompareRedacted(old, new Spec) Diff {
+	old, _ = old.WithoutSecrets()
+	new, _ = new.WithoutSecrets()
+	return Compare(old, new)
+}

@@ -77,3 +77,11 @@ func TestDifferencesShowNoSecrets(t *testing.T) {
 		}
 	}
 }
+
+func TestCompareRedactedConfirmsNoGuess(t *testing.T) {
+	current := mustParse(t, withSecrets)
+	wrongGuess := mustParse(t, strings.ReplaceAll(withSecrets, "secret", "sesame"))
+	if d := CompareRedacted(current, wrongGuess); d.Changed {
+		t.Errorf("a wrong guess is distinguishable from the right one:\n%s", d)
+	}
+}

@@ -30,14 +30,14 @@ before you apply the specification. Then it has one line for each directive: kep
 reason), or unsupported (with what to do). No directive is silently omitted. The specification may contain
 keepalived's password, so only its owner can read the file.
 
-A command that is no script in a directory of its own, as ` + "`pgrep mysql`" + `, becomes one. With --scripts DIR, import writes
-these scripts, for you to copy to /etc/vipd/scripts on each node.
+System commands such as ` + "`pgrep mysql`" + `, and commands that differ between nodes, get wrapper scripts. --scripts DIR writes
+them; copy them to /etc/vipd/scripts on each node.
 
-If keepalived also balances load (virtual_server), it goes on with that, without VRRP. --rest FILE writes that part of its
-configuration. If the parts of the nodes differ, there is a file for each, as FILE.NODE.
+If keepalived also balances load (virtual_server), it keeps doing so, without VRRP. --rest FILE writes that part of its
+configuration. If that part differs between nodes, each gets its own FILE.NODE.
 
-Some groups must not be applied yet, because keepalived and vipd would reject each other's adverts, and two hosts
-would answer. Such groups are commented out, with instructions above them.
+Some groups must not be applied yet, because keepalived and vipd would reject each other's adverts, which would
+cause split brain. Such groups are commented out, with instructions above them.
 
 import rejects a file that keepalived cannot read, or with which it would not start. It then
 prints the line, and the exit code is 1.`,
