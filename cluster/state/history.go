@@ -66,7 +66,7 @@ type Event struct {
 	By       *Actor        `json:"by,omitempty"` // nil: vipd itself
 }
 
-// Who is the user who gave a command.
+// Actor is the user who issued a command.
 type Actor struct {
 	User string `json:"user"` // the number if the user has no name
 	UID  uint32 `json:"uid"`
