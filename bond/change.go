@@ -119,6 +119,17 @@ func addAddress(link string, address netlink.Addr) Change {
 	}}}
 }
 
+// makePermanent removes the lifetime of an address that a link already has.
+func makePermanent(link string, address netlink.Addr) Change {
+	replace := func(a netlink.Addr) func() error {
+		return func() error { return onLink(link, func(l netlink.Link) error { return netlink.AddrReplace(l, &a) }) }
+	}
+	return Change{
+		step{fmt.Sprintf("make address %s on %s permanent", address.IPNet, link), replace(withoutLifetime(address))},
+		step{fmt.Sprintf("restore the lifetime of address %s on %s", address.IPNet, link), replace(address)},
+	}
+}
+
 func addRoute(link string, route netlink.Route) Change {
 	over := func(change func(*netlink.Route) error) error {
 		index, err := indexOf(link)

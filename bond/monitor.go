@@ -14,6 +14,7 @@ import (
 type Monitor struct {
 	log    *slog.Logger
 	reader LinkReader
+	store  Store
 
 	changing sync.Mutex              // held while bonds are changed
 	looking  sync.Mutex              // held while links are read

@@ -50,6 +50,7 @@ type Link struct {
 	Addresses []netlink.Addr  // of a link that Observe was asked for
 	Routes    []netlink.Route // likewise, without those that the kernel adds for addresses
 
+	names         []string       // Name and the alternative names
 	master, lower int            // the indices of Master, and of the link below a VLAN or similar link
 	bond, member  vip.Attributes // what the driver says of a bond, and of a bond's member
 }
@@ -63,10 +64,10 @@ func (l Link) inUse() bool { return len(l.Addresses)+len(l.Routes) > 0 }
 // linkTable contains the links of a network namespace by index.
 type linkTable map[int]Link
 
-// named returns the link with a name, or the zero Link.
+// named returns the link with a name or alternative name, or the zero Link.
 func (t linkTable) named(name string) Link {
 	for _, l := range t {
-		if l.Name == name {
+		if l.Name == name || slices.Contains(l.names, name) {
 			return l
 		}
 	}
@@ -106,7 +107,7 @@ func newLink(a vip.Link) (l Link, err error) {
 		Ours: a.Text(unix.IFLA_IFALIAS) == mark, Up: a.Flags&unix.IFF_UP != 0, Carrier: a.Number(unix.IFLA_CARRIER) == 1,
 		MTU: a.Number(unix.IFLA_MTU),
 		MAC: a.MAC(unix.IFLA_ADDRESS), PermMAC: a.MAC(unix.IFLA_PERM_ADDRESS),
-		master: a.Number(unix.IFLA_MASTER),
+		names: a.Names(), master: a.Number(unix.IFLA_MASTER),
 	}
 	if slices.Contains(stacked, l.Kind) {
 		l.lower = a.Number(unix.IFLA_LINK)

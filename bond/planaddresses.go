@@ -1,6 +1,7 @@
 package bond
 
 import (
+	"math"
 	"net"
 	"net/netip"
 	"slices"
@@ -30,12 +31,31 @@ func (p *planner) strip(link Link, addresses []netlink.Addr) {
 	p.routes = append(p.routes, link.Routes...)
 }
 
-// planAddresses adds the moved and the configured addresses to the bond.
+// hasLifetime reports whether the kernel will remove an address by itself, as it does with one from DHCP.
+func hasLifetime(a netlink.Addr) bool {
+	return a.ValidLft != 0 && uint32(a.ValidLft) != math.MaxUint32
+}
+
+func withoutLifetime(a netlink.Addr) netlink.Addr {
+	a.ValidLft = 0
+	a.PreferedLft = 0
+	return a
+}
+
+// planAddresses adds the moved and the configured addresses to the bond. Configured addresses become permanent, because
+// the DHCP client of a member would not renew them on the bond.
 func (p *planner) planAddresses() {
 	have := slices.DeleteFunc(slices.Clone(p.actual.Link.Addresses), func(a netlink.Addr) bool { return slices.ContainsFunc(p.addresses, a.Equal) })
 	want := slices.Clone(p.addresses)
 	for _, prefix := range p.cfg.Addresses {
-		want = append(want, netlink.Addr{IPNet: ipNet(prefix)})
+		configured := netlink.Addr{IPNet: ipNet(prefix)}
+		if i := slices.IndexFunc(want, configured.Equal); i >= 0 {
+			want[i] = withoutLifetime(want[i])
+		}
+		if i := slices.IndexFunc(have, configured.Equal); i >= 0 && hasLifetime(have[i]) {
+			p.do(makePermanent(p.cfg.Name, have[i]))
+		}
+		want = append(want, configured)
 	}
 	for _, a := range want {
 		if !slices.ContainsFunc(have, a.Equal) {

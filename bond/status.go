@@ -133,7 +133,7 @@ func statusOf(name string, all linkTable) (Status, error) {
 	s := statusFrom(name, all)
 	switch s.Kind {
 	case "bond":
-		text, err := readProc(name)
+		text, err := readProc(all.named(name).Name)
 		if err != nil {
 			return Status{}, fmt.Errorf("read status of %s: %w", name, err)
 		}
@@ -237,6 +237,7 @@ func hasMembers(kind string) bool { return kind == "bond" || kind == "team" }
 func Watch(ctx context.Context, concerns func(link string, bundled bool) bool, look func() (again time.Duration, err error)) error {
 	return vip.WatchNetlink(ctx, []uint{unix.RTNLGRP_LINK}, func(m syscall.NetlinkMessage) bool {
 		l, err := vip.ParseLink(m.Data)
-		return err != nil || concerns(l.Name(), hasMembers(l.Kind()) || hasMembers(l.Info.Text(nl.IFLA_INFO_SLAVE_KIND)))
+		bundled := hasMembers(l.Kind()) || hasMembers(l.Info.Text(nl.IFLA_INFO_SLAVE_KIND))
+		return err != nil || slices.ContainsFunc(l.Names(), func(name string) bool { return concerns(name, bundled) })
 	}, look)
 }

@@ -112,6 +112,7 @@ func awaitTouch(ctx context.Context, m *member.Member, limit time.Duration) erro
 	for m.Keeper.Status().Expiry.Before(renewed) {
 		if !loop.Sleep(ctx, touchEach) {
 			return fmt.Errorf("the cluster was in touch before the change and is not within %v after it, so the change was undone; "+
+				"the node file still contains it, but a restart of vipd will not apply it; "+
 				"look at the cables and the switch, or use --confirm-within 0 to keep the change anyway", limit)
 		}
 	}

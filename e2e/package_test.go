@@ -26,6 +26,7 @@ mode /etc/vipd/scripts 'root:root 755'
 mode /usr/share/vipd/attach/aws 'root:root 755'
 mode /usr/lib/systemd/system/vipd.service 'root:root 644'
 mode /usr/lib/systemd/system/vipd-guard.service 'root:root 644'
+mode /usr/lib/systemd/system/vipd-bonds.service 'root:root 644'
 [ "$(getent passwd vipd | cut -d: -f6,7)" = /var/lib/vipd:/usr/sbin/nologin ] || wrong "user: $(getent passwd vipd)"
 [ "$(id -Gn vipd-script)" = vipd-script ] || wrong "the scripts' user: $(id vipd-script)"
 [ -z "$(find /etc/systemd -name 'vipd*')" ] || wrong 'it is enabled'

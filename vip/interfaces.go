@@ -1,7 +1,6 @@
 package vip
 
 import (
-	"bytes"
 	"net"
 
 	"github.com/vishvananda/netlink"
@@ -66,13 +65,8 @@ func interfaces(s *Netlink) (map[string]Interface, error) {
 		if err != nil {
 			return nil, err
 		}
-		byName[i.Name] = i
-		err = EachAttribute(l.Attributes[unix.IFLA_PROP_LIST], func(_ uint16, name []byte) error {
-			byName[string(bytes.TrimRight(name, "\x00"))] = i
-			return nil
-		})
-		if err != nil {
-			return nil, err
+		for _, name := range l.Names() {
+			byName[name] = i
 		}
 	}
 	return byName, nil

@@ -3,6 +3,7 @@ package vip
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
@@ -18,6 +19,16 @@ type Link struct {
 
 // Name returns the interface's name.
 func (l Link) Name() string { return l.Text(unix.IFLA_IFNAME) }
+
+// Names returns the interface's name, followed by its alternative names (`ip link property add ... altname`).
+func (l Link) Names() []string {
+	names := []string{l.Name()}
+	_ = EachAttribute(l.Attributes[unix.IFLA_PROP_LIST], func(_ uint16, name []byte) error { // the kernel's list is well-formed
+		names = append(names, strings.TrimRight(string(name), "\x00"))
+		return nil
+	})
+	return names
+}
 
 // Kind returns the kind of a virtual interface, or "" for hardware.
 func (l Link) Kind() string { return l.Info.Text(unix.IFLA_INFO_KIND) }

@@ -119,6 +119,12 @@ func applyWarnings(view *state.State, next []state.Group, conditions condition.L
 				w.add("group %s names the node %s, which is not a member of the cluster", g.Name, name)
 			}
 		}
+		onLoopback := slices.IndexFunc(g.Addresses, func(a state.Address) bool { return a.Interface == "lo" })
+		if onLoopback >= 0 && !g.Routed && g.Attach == nil {
+			w.add("group %s has %s on lo, where no gratuitous ARP or neighbour advertisement is sent, so clients on the LAN "+
+				"will not follow a failover; set `interface` to the one that faces the clients, or `routed: true` if BGP announces it",
+				g.Name, g.Addresses[onLoopback].Prefix.Addr())
+		}
 		was := view.Groups[g.Name]
 		if was == nil || was.VRRP == nil {
 			continue

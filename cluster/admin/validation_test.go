@@ -89,3 +89,16 @@ func TestUnknownNodes(t *testing.T) {
 	clustertest.Diff(t, "names", warnings{"group web names the node aa, which is not a member of the cluster"},
 		applyWarnings(clustertest.ClusterOf(t, "a", "b"), []state.Group{mistyped, fine}, nil))
 }
+
+// Linux replies to ARP for an address on lo, so such a group seems to work until it first moves.
+func TestAddressOnLoopbackWarnsUnlessRouted(t *testing.T) {
+	view := clustertest.ClusterOf(t, "a", "b")
+	group := state.Group{Name: "api", Addresses: []state.Address{{Prefix: netip.MustParsePrefix("10.0.0.1/32"), Interface: "lo"}}}
+	if got := applyWarnings(view, []state.Group{group}, nil); len(got) != 1 || !strings.Contains(got[0], "10.0.0.1 on lo") {
+		t.Errorf("warnings = %q, want one about lo", got)
+	}
+	group.Routed = true
+	if got := applyWarnings(view, []state.Group{group}, nil); len(got) != 0 {
+		t.Errorf("warnings for a routed group = %q, want none", got)
+	}
+}

@@ -62,7 +62,7 @@ func exitCode(err error) int {
 
 func command(stdout, stderr io.Writer) *cobra.Command {
 	var config, data, advertise string
-	var check, reference, man, guardOnly, http, witness bool
+	var check, reference, man, guardOnly, bondsOnly, http, witness bool
 	cmd := &cobra.Command{
 		Use:   "vipd",
 		Short: "Keep virtual IP addresses alive on a group of hosts",
@@ -94,6 +94,8 @@ Exit codes: 0 stopped cleanly, 1 failed, 2 wrong usage, 3 too old for its cluste
 				_, err = io.WriteString(stdout, nodefile.Reference())
 			case http:
 				err = web.Run(os.Stdin, stderr)
+			case bondsOnly:
+				err = restoreBonds(cmd.Context(), config, data, stderr)
 			default:
 				var file nodefile.File
 				if file, err = nodefile.Load(config); err == nil {
@@ -111,6 +113,10 @@ Exit codes: 0 stopped cleanly, 1 failed, 2 wrong usage, 3 too old for its cluste
 					err = serve(cmd.Context(), config, file, stderr)
 				}
 			}
+			isDaemon := !man && !reference && !http && !bondsOnly && !guardOnly && !check
+			if err != nil && isDaemon {
+				err = errors.Join(err, restoreBonds(cmd.Context(), config, data, stderr))
+			}
 			if err != nil {
 				return failure{err}
 			}
@@ -123,6 +129,7 @@ Exit codes: 0 stopped cleanly, 1 failed, 2 wrong usage, 3 too old for its cluste
 	cmd.Flags().StringVar(&data, "data", "", "the `DIRECTORY` for the node's data and its socket, vipd.sock, instead of those in the node file")
 	cmd.Flags().BoolVar(&check, "check", false, "check the node file and exit")
 	cmd.Flags().BoolVar(&guardOnly, "guard", false, "block the cluster's addresses on this host until vipd runs, and exit; for use at boot, before the network starts")
+	cmd.Flags().BoolVar(&bondsOnly, "restore-bonds", false, "create the bonds of the last configuration that worked, even if the node file is invalid, and exit; for use at boot")
 	cmd.Flags().BoolVar(&reference, "print-reference", false, "print the reference configuration, with every key, and exit")
 	cmd.Flags().BoolVar(&man, "print-man", false, "print the manual page and exit")
 	cmd.Flags().BoolVar(&http, "http", false, "be the HTTP listener, which the daemon starts")

@@ -63,6 +63,7 @@ func serve(ctx context.Context, config string, file nodefile.File, stderr io.Wri
 	}
 	r := &reloader{path: config, level: level, programs: script.NewRunner(scripts), running: file, ready: make(chan struct{})}
 	host := bond.NewMonitor(logger, bond.HostLinks)
+	host.UseStore(bond.Store{Dir: file.DataDir})
 	err = host.Build(ctx, file.Bonds)
 	if err == nil {
 		file, err = keepName(file, dir, logger)

@@ -95,7 +95,6 @@ func (w *sender) link(name string) (*link, error) {
 		w.links[name] = l
 	}
 	l.source, l.burst = source, w.burst
-	l.source.router = forwards(name)
 	return l, nil
 }
 

@@ -44,7 +44,7 @@ func describe(name string) (index int, s source, err error) {
 	if a.RawFlags&(unix.IFF_NOARP|unix.IFF_LOOPBACK) != 0 || len(a.HardwareAddr) != 6 {
 		return 0, s, errNoNeighbours
 	}
-	return a.Index, source{mac: a.HardwareAddr}, nil
+	return a.Index, source{mac: a.HardwareAddr, router: forwards(a.Name)}, nil
 }
 
 // Ask sends a probe for each address, as a host does before it starts to use one (RFC 5227 section 2.1.1, RFC 4862

@@ -7,28 +7,83 @@ import (
 	"slices"
 )
 
-// Build creates or changes the bonds of the node file when the daemon starts, one after another. If a bond exists but
-// cannot be changed as configured, Views reports the problem: the host may depend on that bond for its network. If a
-// bond does not exist and cannot be created, Build returns the error.
+// UseStore makes the Monitor remember which configurations worked and which were rolled back. Call it before Build,
+// Restore and Apply.
+func (l *Monitor) UseStore(store Store) { l.store = store }
+
+// Build creates or changes the bonds of the node file when the daemon starts. If Apply has rolled back exactly this
+// configuration, Build uses the last working one instead.
+//
+// If a bond exists but cannot be changed as configured, Links reports the problem: the host may depend on that bond for
+// its network. If a bond does not exist and cannot be created, Build returns the error.
 func (l *Monitor) Build(ctx context.Context, configs []Config) error {
 	l.changing.Lock()
 	defer l.changing.Unlock()
 	l.set(configs)
+	stored, err := l.store.load()
+	if err != nil {
+		l.log.Warn("cannot read the last working bond configuration", "error", err)
+	}
+	worked := true
+	if stored.isRejected(configs) {
+		const problem = "this configuration was rolled back, so the last working one is in use; " +
+			"correct the node file or the network, then run `vipctl bond apply`"
+		for _, c := range configs {
+			l.setProblem(c.Name, problem)
+		}
+		configs = stored.Working
+		worked = false
+	}
 	for _, c := range configs {
 		_, _, err := l.apply(ctx, c, func(string) {})
 		if err == nil {
 			continue
 		}
-		now, readErr := l.reader.one(c.Name)
-		if readErr != nil || now.Kind != "bond" {
+		status, readErr := l.reader.one(c.Name)
+		if readErr != nil || status.Kind != "bond" {
 			return errors.Join(fmt.Errorf("build the bonds of the node file: %w", err), readErr)
 		}
-		l.log.Error("a bond differs from the node file and could not be changed", "bond", c.Name, "error", err)
-		l.mu.Lock()
-		l.problems[c.Name] = err.Error()
-		l.mu.Unlock()
+		l.setProblem(c.Name, err.Error())
+		worked = false
+	}
+	if worked {
+		l.warnUnsaved(l.store.setWorking(configs))
 	}
 	return l.Refresh()
+}
+
+// Restore creates the missing bonds of the last working configuration. It needs no node file. Existing bonds are left
+// alone, so Restore is harmless while a daemon is running.
+func (l *Monitor) Restore(ctx context.Context) error {
+	l.changing.Lock()
+	defer l.changing.Unlock()
+	stored, err := l.store.load()
+	errs := []error{err}
+	for _, c := range stored.Working {
+		status, err := l.reader.one(c.Name)
+		if err == nil && !status.Exists {
+			_, _, err = l.apply(ctx, c, func(string) {})
+		}
+		errs = append(errs, err)
+	}
+	if err := errors.Join(errs...); err != nil {
+		return fmt.Errorf("restore the last working bonds: %w", err)
+	}
+	return nil
+}
+
+func (l *Monitor) setProblem(bond, problem string) {
+	l.log.Error("a bond differs from the node file", "bond", bond, "error", problem)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.problems[bond] = problem
+}
+
+// warnUnsaved logs an error of the store. A failing disk is no reason to refuse a change of the network.
+func (l *Monitor) warnUnsaved(err error) {
+	if err != nil {
+		l.log.Warn("cannot save the bond configuration for the next boot", "error", err)
+	}
 }
 
 // set replaces the configurations of the node file's bonds.
@@ -72,9 +127,9 @@ func texts(changes []Change) []string {
 	return list
 }
 
-// Apply changes all bonds as configured, or none. It calls keep after the changes. If keep returns an error, all
-// changes are undone.
-func (l *Monitor) Apply(ctx context.Context, configs []Config, say func(string), keep func() error) ([]PlannedBond, error) {
+// Apply changes all bonds as configured, or none, and reports each change to progress. It then calls confirm. If that
+// returns an error, all changes are rolled back, and Build does not apply this configuration either.
+func (l *Monitor) Apply(ctx context.Context, configs []Config, progress func(string), confirm func() error) ([]PlannedBond, error) {
 	if !l.changing.TryLock() {
 		return nil, errors.New("another change of the bonds is under way; wait until it is done, and try again")
 	}
@@ -82,29 +137,32 @@ func (l *Monitor) Apply(ctx context.Context, configs []Config, say func(string),
 	var steps []PlannedBond
 	var undo []Undo
 	for _, c := range configs {
-		step, back, err := l.apply(ctx, c, say)
+		step, back, err := l.apply(ctx, c, progress)
 		if err != nil {
 			return nil, errors.Join(err, l.undo(undo))
 		}
-		steps, undo = append(steps, step), append(undo, back)
+		steps = append(steps, step)
+		undo = append(undo, back)
 	}
 	if slices.ContainsFunc(steps, func(s PlannedBond) bool { return len(s.Changes) > 0 }) {
 		l.refresh()
-		if err := keep(); err != nil {
+		l.warnUnsaved(l.store.setRejected(configs)) // beforehand, in case the host is reset while it is unreachable
+		if err := confirm(); err != nil {
 			return nil, errors.Join(err, l.undo(undo))
 		}
 	}
+	l.warnUnsaved(l.store.setWorking(configs))
 	l.set(configs)
 	return steps, l.Refresh()
 }
 
-func (l *Monitor) apply(ctx context.Context, c Config, say func(string)) (PlannedBond, Undo, error) {
+func (l *Monitor) apply(ctx context.Context, c Config, progress func(string)) (PlannedBond, Undo, error) {
 	_, left, _ := Next(c) // Apply returns the same error
 	changes, undo, err := Apply(ctx, c)
 	step := PlannedBond{Bond: c.Name, Changes: texts(changes), Skipped: left}
 	for _, text := range step.Changes {
 		l.log.Info("bond: "+text, "bond", c.Name)
-		say(c.Name + ": " + text)
+		progress(c.Name + ": " + text)
 	}
 	return step, undo, err
 }
