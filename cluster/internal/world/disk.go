@@ -61,7 +61,7 @@ func (d *disk) Commit(write func() error) error {
 	return write()
 }
 
-// wait waits for the duration of a sync. A disk that takes minutes hangs for so long, or until it is repaired.
+// wait simulates the latency of a sync. A latency of a minute or more is a hang, which a repair ends early.
 func (d *disk) wait() error {
 	takes := func() time.Duration {
 		d.world.mu.Lock()
@@ -94,7 +94,7 @@ func (s *synced) take(f *os.File, root string) error {
 		return err
 	}
 	if !info.IsDir() {
-		data := s.files[inode(info)] // written to again: most files have their size for good
+		data := s.files[inode(info)] // reused, because most files never change their size
 		if int64(len(data)) != info.Size() {
 			data = make([]byte, info.Size())
 		}
@@ -106,7 +106,7 @@ func (s *synced) take(f *os.File, root string) error {
 		return err
 	}
 	dir, err := filepath.Rel(root, f.Name())
-	if err != nil || dir == ".." { // where the data directory is
+	if err != nil || dir == ".." { // the parent of the data directory
 		return err
 	}
 	entries, err := os.ReadDir(f.Name())
@@ -185,7 +185,7 @@ func (d *disk) lost() *disk {
 	return next
 }
 
-// libraries reports whether a library syncs a file itself, as bbolt does. The lock file is never read.
+// libraries reports whether the simulation leaves a file alone: bbolt syncs its own, and the lock file is never read.
 func libraries(path string) bool { return path == "lock" || path == "raft/raft.db" }
 
 func (s *synced) survivors(now image) image {

@@ -14,7 +14,7 @@ func (h *Host) SlowDisk(takes time.Duration) {
 	h.disk.takes = takes
 }
 
-// FullDisk makes all writes to a host's disk fail, or ends that. The daemon exits when it notices.
+// FullDisk makes all writes to a host's disk fail with ENOSPC, or succeed again.
 func (h *Host) FullDisk(full bool) {
 	h.world.note("%s's disk is full: %t", h.Name, full)
 	h.world.mu.Lock()
@@ -48,13 +48,13 @@ func (h *Host) Snapshot() Snapshot {
 	return Snapshot{h.disk.image()}
 }
 
-// SetBack restores a host's disk from a snapshot, as from a backup, and boots it.
+// SetBack powers a host off, rolls its disk back to a snapshot and boots it.
 func (h *Host) SetBack(to Snapshot) {
 	h.PowerOff()
 	h.PutBack(to)
 }
 
-// PutBack replaces the data directory of a daemon that has ended by a copy, and starts the daemon.
+// PutBack replaces the data directory of a stopped daemon with a snapshot, and starts the daemon.
 func (h *Host) PutBack(to Snapshot) {
 	h.world.note("%s is set back to a snapshot", h.Name)
 	h.insert(h.disk.next())

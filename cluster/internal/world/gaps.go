@@ -6,17 +6,17 @@ import (
 	"time"
 )
 
-// gapLimit is how long a group may be without a holder, in addition to a lease, while a majority of the hosts is
-// healthy and connected. It allows for one commit, and in the worst case for two elections by Raft's own timeouts.
+// gapLimit is how long a group may be down, in addition to a lease, while a majority of the hosts is healthy and
+// connected. It allows for one commit and two elections.
 const gapLimit = 8 * time.Second
 
 // lookEach is the interval between checks whether each group has a holder.
 const lookEach = 10 * time.Millisecond
 
-// gaps detects groups without a holder, although a host could hold them. The world's mu guards it.
+// gaps detects groups that are down although a host could serve them. The world's mu guards it.
 type gaps struct {
-	answered  map[netip.Addr]time.Time // when a host last answered for an address
-	disturbed map[way]time.Time        // when a connection was last cut, or when a host was last unhealthy (from it to itself)
+	answered  map[netip.Addr]time.Time // when an address was last served
+	disturbed map[way]time.Time        // when a path was last cut; a host's path to itself stands for its health
 	longest   time.Duration
 }
 
@@ -57,15 +57,15 @@ func (w *World) look() (over bool) {
 	return w.over
 }
 
-// longestGap returns how long a group was without a holder at most.
+// longestGap returns the longest downtime of any group while a majority was healthy.
 func (w *World) longestGap() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.gaps.longest
 }
 
-// calmSince returns since when a majority that includes the chosen hosts has been undisturbed. If there are several, it
-// returns the earliest time, but none after best.
+// calmSince returns the earliest time since which some majority has been healthy and connected, or best if that is
+// earlier. It considers the majorities that consist of all of chosen and some of rest.
 func (w *World) calmSince(chosen, rest []*Host, best time.Time) time.Time {
 	var last time.Time
 	for _, a := range chosen {

@@ -5,8 +5,7 @@ import (
 	"time"
 )
 
-// change changes something on a host, and then checks whether it answers for an address of another host. The caller
-// holds mu.
+// change applies a change to a host and then checks for split brain. The caller holds mu.
 func (w *World) change(h *Host, do func()) {
 	before := w.answered(h)
 	do()
@@ -26,7 +25,7 @@ func (w *World) change(h *Host, do func()) {
 	}
 }
 
-// clash handles two hosts that answer for the same address. The caller holds mu.
+// clash handles two hosts that serve the same address. The caller holds mu.
 func (w *World) clash(a, b *Host, ip netip.Addr) {
 	// A machine that was paused may use the rest of its lease, because it cannot detect that the lease is over.
 	excused := w.lease - min(time.Since(a.resumed), time.Since(b.resumed))

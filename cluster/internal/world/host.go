@@ -35,7 +35,7 @@ type Host struct {
 	timers     map[*timer]bool
 	have       []present
 	fence      *table
-	memory     []byte // what daemons leave to each other, until the next boot
+	memory     []byte // the runtime store, which a boot clears
 	watchers   map[chan<- struct{}]bool
 	process    *process // nil: no daemon is running
 	newest     *process // the process that was started last
@@ -44,7 +44,7 @@ type Host struct {
 	flooded    int      // number of faults that block datagrams to it
 	unplugged  int      // number of faults that block its port on the clients' network
 	ownOnly    int      // number of faults that have its port there pass only its own address
-	excused    bool     // an operator allows it to hold nothing
+	excused    bool     // it does not count as healthy, for example because it is drained
 	backup     Snapshot // of its disk, from an earlier moment
 }
 
@@ -168,7 +168,7 @@ func (h *Host) kill(how string, tell bool) {
 	}
 }
 
-// answers reports whether the host answers for an address. The caller holds the world's mu.
+// answers reports whether the host serves an address. The caller holds the world's mu.
 func (h *Host) answers(ip netip.Addr) bool {
 	if !h.on || h.kernelTime.rate == 0 {
 		return false

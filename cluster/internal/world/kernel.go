@@ -24,7 +24,7 @@ type present struct {
 // processKernel is a host's kernel, as seen by a process.
 type processKernel struct{ *process }
 
-// call is a system call. It takes some time. Afterwards the world checks which host answers for each address.
+// call simulates a system call, including its latency, and then checks for split brain.
 func (p *process) call(do func() error) error {
 	w := p.host.world
 	w.mu.Lock()

@@ -2,12 +2,12 @@ package world
 
 import "slices"
 
-// processMemory is a host's memory for daemons, as seen by a process.
+// processMemory is a host's runtime store, as seen by a process.
 type processMemory struct {
 	*process
 }
 
-// Load implements machine.Memory.
+// Load implements machine.RuntimeStore.
 func (m processMemory) Load() ([]byte, error) {
 	w := m.host.world
 	w.mu.Lock()
@@ -15,7 +15,7 @@ func (m processMemory) Load() ([]byte, error) {
 	return m.host.memory, nil
 }
 
-// Save implements machine.Memory.
+// Save implements machine.RuntimeStore.
 func (m processMemory) Save(data []byte) error {
 	w := m.host.world
 	w.mu.Lock()

@@ -18,9 +18,9 @@ type network struct {
 	streams   map[*stream]bool
 	presences map[*presence]bool
 	occupied  map[netip.Addr]bool    // addresses of hosts outside the cluster
-	asked     map[question]time.Time // when
+	asked     map[question]time.Time // when each conflict probe began
 	lastPort  uint16
-	// outside is where others reach the witness, which stands behind a port forwarding. Its name stands for that.
+	// outside is the public address of the witness, which is behind NAT. The witness's host name resolves to it.
 	outside netip.Addr
 }
 
@@ -69,7 +69,7 @@ func (n *network) both(from, to netip.Addr) (time.Duration, bool) {
 	return there + back, ok && answered
 }
 
-// inside returns where what is sent to an address arrives.
+// inside translates the witness's public address to its own.
 func (n *network) inside(to netip.AddrPort) netip.AddrPort {
 	if to.Addr() == n.outside {
 		return netip.AddrPortFrom(n.world.hosts[len(n.world.hosts)-1].ip, to.Port())

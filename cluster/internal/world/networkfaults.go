@@ -8,7 +8,7 @@ import (
 
 // Each of these methods starts a fault of the network and returns a function that ends it. Faults may overlap.
 
-// CutOff cuts a host off from all others.
+// CutOff partitions a host from all others.
 func (w *World) CutOff(h *Host) (mend func()) { return w.cut(w.Hosts(h), []*Host{h}, true) }
 
 // CutPath cuts the connection between two hosts in both directions.
@@ -17,8 +17,7 @@ func (w *World) CutPath(a, b *Host) (mend func()) { return w.cut([]*Host{a}, []*
 // CutDirection cuts the connection from some hosts to others, but not in the other direction.
 func (w *World) CutDirection(from, to []*Host) (mend func()) { return w.cut(from, to, false) }
 
-// Deafen prevents a host from learning decisions: it receives datagrams, including those of the lease, but no
-// connections.
+// Deafen blocks a host's TCP connections, so that it learns no decisions. Datagrams, including renewals, still arrive.
 func (w *World) Deafen(h *Host) (mend func()) {
 	return w.strike(&h.deaf, h.Name+" learns nothing of what is decided", h.Name+" learns what is decided")
 }
@@ -33,17 +32,18 @@ func (w *World) LoseDatagrams(h *Host) (mend func()) {
 	return w.strike(&h.flooded, h.Name+" receives no datagrams", h.Name+" receives datagrams")
 }
 
-// Unplug makes a host's port on the clients' network pass nothing, although it has a carrier. The cluster uses another network.
+// Unplug blackholes a host's port on the service network without taking its carrier away. The cluster uses another
+// network.
 func (w *World) Unplug(h *Host) (mend func()) {
 	return w.strike(&h.unplugged, h.Name+"'s port on the clients' network passes nothing", h.Name+"'s port on the clients' network passes everything")
 }
 
-// PassOwnOnly makes a host's port on the clients' network drop what comes from other addresses than its own, like port security.
+// PassOwnOnly makes a host's port on the service network drop all source addresses but its own, like port security.
 func (w *World) PassOwnOnly(h *Host) (mend func()) {
 	return w.strike(&h.ownOnly, h.Name+"'s port on the clients' network passes only its own address", h.Name+"'s port on the clients' network passes all addresses")
 }
 
-// strike begins a fault, of which count counts those in force, and returns a function that ends it.
+// strike begins a fault and returns a function that ends it. count tracks how many such faults are active.
 func (w *World) strike(count *int, begun, ended string) (mend func()) {
 	change := func(what string, by int) {
 		w.note("%s", what)
@@ -105,7 +105,7 @@ func (w *World) Slow(from, to []*Host, by time.Duration) (mend func()) {
 	return func() { change(0) }
 }
 
-// Renumber gives the witness another address, as a provider does. Its name stands for that now.
+// Renumber gives the witness another public address and updates its host name, as with dynamic DNS.
 func (w *World) Renumber(to string) {
 	w.note("the witness has the address %s now", to)
 	w.mu.Lock()

@@ -66,8 +66,8 @@ func (p *presence) Close() error {
 	return nil
 }
 
-// Probe implements machine.Kernel. Hosts outside have the addresses that [World.Occupy] gave them. Of two hosts that ask for one address
-// at the same time, and do not know each other as members, the one with the higher hardware address takes the other one for its owner.
+// Probe implements machine.Kernel. Hosts outside the cluster have the addresses that [World.Occupy] gave them. If two
+// hosts that do not know each other as members probe one address at once, the one with the higher MAC address loses.
 func (k processKernel) Probe(ctx context.Context, _ string, ips []netip.Addr, members []net.HardwareAddr) (map[netip.Addr]net.HardwareAddr, error) {
 	const takes = 450 * time.Millisecond
 	w := k.host.world
@@ -151,7 +151,7 @@ func (k processKernel) Ping(ctx context.Context, name string, ip netip.Addr, wai
 	return err
 }
 
-// question says who asks on the network for an address.
+// question identifies a conflict probe.
 type question struct {
 	by *Host
 	ip netip.Addr

@@ -19,7 +19,7 @@ type operator struct {
 	undo                map[string]func(at *Host) bool // reverts commands, by what that does
 }
 
-// How long an operator waits for an answer. A join is only answered when the node votes.
+// Timeouts of the operator's commands. A join returns only when the node votes.
 const (
 	patience     = 3 * time.Second
 	joinPatience = 30 * time.Second
@@ -78,7 +78,7 @@ func (o *operator) command(r *rand.Rand) {
 	case 6:
 		o.role(at, about, []string{"voter", "learner", "auto"}[r.IntN(3)])
 	case 7:
-		if at != about && !o.out[at] { // who may be out himself removes nobody
+		if at != about && !o.out[at] { // a host that may have been removed cannot remove another
 			o.remove(at, about)
 		}
 	case 8:

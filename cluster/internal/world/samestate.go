@@ -10,7 +10,7 @@ import (
 	"vipd/cluster/state"
 )
 
-// SameState fails the scenario if two hosts have different states of one index, or do not get to one index.
+// SameState fails the scenario unless all hosts reach the same log index with identical states.
 func (w *World) SameState() {
 	w.Within(settleLimit, "all hosts have the newest state", func() bool {
 		first, text := w.hosts[0].state()
@@ -27,7 +27,7 @@ func (w *World) SameState() {
 	})
 }
 
-// state returns what a host says of groups and history, and the index of its state; zero if that changed meanwhile.
+// state returns a host's log index, and its groups and history as text. The index is 0 if it changed during the call.
 func (h *Host) state() (index uint64, text string) {
 	node := h.Node()
 	if node == nil {

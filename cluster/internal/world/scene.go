@@ -30,7 +30,7 @@ next:
 	return rest
 }
 
-// Holder returns the host that answers for a group, or nil.
+// Holder returns the host that serves a group, or nil.
 func (w *World) Holder(group string) *Host {
 	for _, h := range w.hosts {
 		if h.Holds(group) {
@@ -40,7 +40,7 @@ func (w *World) Holder(group string) *Host {
 	return nil
 }
 
-// Holds reports whether a host answers for a group.
+// Holds reports whether a host serves a group.
 func (h *Host) Holds(group string) bool {
 	n, err := strconv.Atoi(strings.TrimPrefix(group, "g"))
 	if err != nil {
@@ -77,7 +77,7 @@ func (w *World) Leader() *Host {
 // Sleep waits in virtual time.
 func (w *World) Sleep(d time.Duration) { time.Sleep(d) }
 
-// Within waits until a condition is true. The scenario fails if that takes longer than limit. It looks a thousand times at most.
+// Within polls a condition up to a thousand times, and fails the scenario if it is not true within limit.
 func (w *World) Within(limit time.Duration, what string, holds func() bool) {
 	for late := time.Now().Add(limit); !holds(); time.Sleep(max(limit/1000, time.Millisecond)) {
 		if !time.Now().Before(late) {
@@ -122,7 +122,7 @@ func (w *World) HeldWithin(limit time.Duration) {
 // address each.
 type Setup struct {
 	Hosts, Groups int
-	Witness       bool   // the last host only votes, has no rights, and is behind a port forwarding
+	Witness       bool   // the last host is an unprivileged witness behind NAT
 	Seed          uint64 // for the network's random delays
 	LogBytes      int    // size of new entries that makes a host replace its log by a snapshot; 0: as shipped
 }

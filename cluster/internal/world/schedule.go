@@ -13,7 +13,7 @@ import (
 // playTime is the shortest duration of a schedule in virtual time.
 const playTime = time.Second
 
-// perCluster is the number of schedules that a cluster goes through. To start and to end one costs as much as a schedule.
+// perCluster is the number of schedules per cluster. Starting and stopping a cluster costs as much as one schedule.
 const perCluster = 8
 
 // Chance plays schedules of random faults. The first has the setup's seed, and each one after it the next.
@@ -141,13 +141,13 @@ func (h *Host) misfortune(r *rand.Rand) {
 			return err
 		})
 		if r.IntN(2) == 0 {
-			return // the operator thinks better of it
+			return // the operator does not restart after all
 		}
 		h.Stop()
 		time.Sleep(lasts)
 		h.Start()
 	case 10:
-		// More of them could lose what a majority had. And if another one was removed meanwhile, an operator would have to help.
+		// Rolling back several disks could lose committed entries, and a rollback after a removal needs an operator.
 		if h != w.hosts[w.setup.Seed/perCluster%uint64(len(w.hosts))] || w.isSomebodyOut() {
 			return
 		}

@@ -34,9 +34,9 @@ type World struct {
 	callTakes time.Duration // maximum duration of a daemon's system call
 	faults    int           // number of faults in this schedule
 	hits      int           // number of faults in it that affected a holder
-	// bootstrap is what all hosts' node files say of founding a cluster; nil: nothing.
+	// bootstrap returns the bootstrap section of every host's node file. It is nil if there is none.
 	bootstrap func(context.Context) (membership.BootstrapConfig, error)
-	// wrote is told what is synced in a file that had its size before, by the file's name; nil: nobody is.
+	// wrote, if set, observes each fdatasync with the file's name and content.
 	wrote func(d *disk, name string, content []byte)
 }
 
