@@ -10,19 +10,19 @@ import (
 	"vipd/cluster/promise"
 )
 
-// pace is a clock that runs at its own rate.
-type pace struct {
+// driftingClock is a clock that runs at its own rate.
+type driftingClock struct {
 	rate  float64
 	at    int64 // the time of this clock at since
 	since time.Time
 }
 
-func (p *pace) now() int64 { return p.at + int64(float64(time.Since(p.since))*p.rate) }
+func (p *driftingClock) now() int64 { return p.at + int64(float64(time.Since(p.since))*p.rate) }
 
-func (p *pace) set(rate float64) { p.at, p.since, p.rate = p.now(), time.Now(), rate }
+func (p *driftingClock) set(rate float64) { p.at, p.since, p.rate = p.now(), time.Now(), rate }
 
 // until returns how long it takes until this clock reaches a time. For a clock that stands still, that is forever.
-func (p *pace) until(at int64) time.Duration {
+func (p *driftingClock) until(at int64) time.Duration {
 	if p.rate == 0 {
 		return math.MaxInt64
 	}

@@ -185,20 +185,20 @@ func (d *disk) lost() *disk {
 	return next
 }
 
-// libraries reports whether the simulation leaves a file alone: bbolt syncs its own, and the lock file is never read.
-func libraries(path string) bool { return path == "lock" || path == "raft/raft.db" }
+// isUnmanaged reports whether the simulation leaves a file alone: bbolt syncs its own, and the lock file is never read.
+func isUnmanaged(path string) bool { return path == "lock" || path == "raft/raft.db" }
 
 func (s *synced) survivors(now image) image {
 	left := image{}
 	for path, file := range now {
-		if libraries(path) {
+		if isUnmanaged(path) {
 			left[path] = file
 		}
 	}
 	for dir, names := range s.names {
 		for name, file := range names {
 			path := filepath.Join(dir, name)
-			if _, isDir := s.names[path]; !isDir && !libraries(path) && name != "snapshots" {
+			if _, isDir := s.names[path]; !isDir && !isUnmanaged(path) && name != "snapshots" {
 				left[path] = &fstest.MapFile{Data: slices.Clone(s.files[file]), Mode: 0o600} // the killed process continues with the old disk
 			}
 		}
@@ -231,7 +231,7 @@ func (d *disk) write(files image) {
 		panic(fmt.Sprintf("write a disk: %v", err))
 	}
 	err := filepath.WalkDir(d.path, func(path string, _ fs.DirEntry, err error) error {
-		if err != nil || libraries(strings.TrimPrefix(path, d.path+"/")) {
+		if err != nil || isUnmanaged(strings.TrimPrefix(path, d.path+"/")) {
 			return err
 		}
 		f, err := os.Open(path)

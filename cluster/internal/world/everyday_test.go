@@ -266,7 +266,7 @@ func TestPlannedRestart(t *testing.T) {
 		third.Start()
 		w.Sleep(time.Second)
 		holder.Kill()
-		w.Within(failover, "another host answers", func() bool { return w.Holder("g1") != nil })
+		w.Within(failover, "another host serves", func() bool { return w.Holder("g1") != nil })
 	})
 }
 

@@ -61,7 +61,7 @@ func TestHolderFails(t *testing.T) {
 		w.Move("g1", holder)
 		w.Sleep(time.Second)
 		mend := fail()
-		w.Within(failover, "another host answers", func() bool { h := w.Holder("g1"); return h != nil && h != holder })
+		w.Within(failover, "another host serves", func() bool { h := w.Holder("g1"); return h != nil && h != holder })
 		next := w.Holder("g1")
 		w.stays("g1", next, time.Second)
 		mend()
@@ -177,7 +177,7 @@ func TestProfileChanges(t *testing.T) {
 			setProfile(w, w.Hosts(holder)[0], p)
 			w.stays("g1", holder, 5*time.Second)
 			holder.Kill()
-			w.Within(p.Lease+100*time.Millisecond, "another host answers", func() bool { return w.Holder("g1") != nil })
+			w.Within(p.Lease+100*time.Millisecond, "another host serves", func() bool { return w.Holder("g1") != nil })
 			holder.Start()
 			w.Sleep(5 * time.Second)
 		}
@@ -193,7 +193,7 @@ func TestHoldRunsOut(t *testing.T) {
 			hold(w, holder, lasts)
 			end(holder)
 			w.stays("g1", holder, lasts*3/4) // its own part is shorter than what the voters promise
-			w.Within(lasts/2, "another host answers", func() bool { h := w.Holder("g1"); return h != nil && h != holder })
+			w.Within(lasts/2, "another host serves", func() bool { h := w.Holder("g1"); return h != nil && h != holder })
 		})
 	}
 }

@@ -21,7 +21,7 @@ func TestAddressInUseAfterOutage(t *testing.T) {
 		w.Sleep(10 * time.Second)
 		holder := w.Holder("g1")
 		holder.Kill()
-		w.Within(failover, "another host answers", func() bool { h := w.Holder("g1"); return h != nil && h != holder })
+		w.Within(failover, "another host serves", func() bool { h := w.Holder("g1"); return h != nil && h != holder })
 		for _, h := range w.hosts {
 			h.PowerOff()
 		}
@@ -43,7 +43,7 @@ func TestNewAddressInUse(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		free := w.Occupy(1)
 		w.mu.Lock()
-		w.setup.Groups, w.gaps.answered[addressOf(1)] = 2, time.Now()
+		w.setup.Groups, w.gaps.lastServed[addressOf(1)] = 2, time.Now()
 		w.mu.Unlock()
 		groups := groupsOf(w.setup)
 		groups[1].Probe = true
@@ -69,7 +69,7 @@ func TestNewAddressInUse(t *testing.T) {
 func TestMembersAskAtTheSameMoment(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		w.mu.Lock()
-		w.setup.Groups, w.gaps.answered[addressOf(1)] = 2, time.Now()
+		w.setup.Groups, w.gaps.lastServed[addressOf(1)] = 2, time.Now()
 		w.mu.Unlock()
 		groups := groupsOf(w.setup)
 		groups[1].Probe, groups[1].Priorities = true, map[string]int{"a": 150}

@@ -30,7 +30,7 @@ func TestHeldWhileHostsJoin(t *testing.T) {
 				time.Sleep(time.Duration(after) * 50 * time.Millisecond)
 				w.Hosts(w.Holder("g1"))[0].Kill()
 				time.Sleep(time.Second)
-				if gap := w.longestGap(); gap > 2*lookEach {
+				if gap := w.longestGap(); gap > 2*checkInterval {
 					w.Fail("nobody answered for %v", gap)
 				}
 			})

@@ -10,40 +10,40 @@ import (
 // connected. It allows for one commit and two elections.
 const gapLimit = 8 * time.Second
 
-// lookEach is the interval between checks whether each group has a holder.
-const lookEach = 10 * time.Millisecond
+// checkInterval is the interval between checks whether each group has a holder.
+const checkInterval = 10 * time.Millisecond
 
 // gaps detects groups that are down although a host could serve them. The world's mu guards it.
 type gaps struct {
-	answered  map[netip.Addr]time.Time // when an address was last served
-	disturbed map[way]time.Time        // when a path was last cut; a host's path to itself stands for its health
-	longest   time.Duration
+	lastServed map[netip.Addr]time.Time // when an address was last served
+	disturbed  map[way]time.Time        // when a path was last cut; a host's path to itself stands for its health
+	longest    time.Duration
 }
 
 // watch checks the groups until the world ends.
 func (w *World) watch() {
-	for !w.look() {
-		time.Sleep(lookEach)
+	for !w.checkDowntime() {
+		time.Sleep(checkInterval)
 	}
 }
 
-func (w *World) look() (over bool) {
+func (w *World) checkDowntime() (over bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now := time.Now()
 	for _, a := range w.hosts {
 		for _, b := range w.hosts {
-			if way := (way{a.ip, b.ip}); a == b && !a.well() || w.network.cuts[way] > 0 || w.network.weather != fair {
+			if way := (way{a.ip, b.ip}); a == b && !a.healthy() || w.network.cuts[way] > 0 || w.network.weather != fair {
 				w.gaps.disturbed[way] = now
 			}
 		}
 	}
 	for _, ip := range w.addresses() {
-		if slices.ContainsFunc(w.hosts, func(h *Host) bool { return h.answers(ip) }) {
-			w.gaps.answered[ip] = now
+		if slices.ContainsFunc(w.hosts, func(h *Host) bool { return h.serves(ip) }) {
+			w.gaps.lastServed[ip] = now
 			continue
 		}
-		since, calm := w.gaps.answered[ip], w.calmSince(nil, w.hosts, now)
+		since, calm := w.gaps.lastServed[ip], w.quorumHealthySince(nil, w.hosts, now)
 		if calm.After(since) {
 			since = calm
 		}
@@ -51,7 +51,7 @@ func (w *World) look() (over bool) {
 		w.gaps.longest = max(w.gaps.longest, gap)
 		if gap > gapLimit+w.lease && !w.over {
 			w.fail("nobody answers for %s, although a majority has been well for %v", ip, now.Sub(calm))
-			w.gaps.answered[ip] = now
+			w.gaps.lastServed[ip] = now
 		}
 	}
 	return w.over
@@ -64,9 +64,9 @@ func (w *World) longestGap() time.Duration {
 	return w.gaps.longest
 }
 
-// calmSince returns the earliest time since which some majority has been healthy and connected, or best if that is
+// quorumHealthySince returns the earliest time since which some majority has been healthy and connected, or best if that is
 // earlier. It considers the majorities that consist of all of chosen and some of rest.
-func (w *World) calmSince(chosen, rest []*Host, best time.Time) time.Time {
+func (w *World) quorumHealthySince(chosen, rest []*Host, best time.Time) time.Time {
 	var last time.Time
 	for _, a := range chosen {
 		for _, b := range chosen {
@@ -82,12 +82,12 @@ func (w *World) calmSince(chosen, rest []*Host, best time.Time) time.Time {
 		return last
 	}
 	for i, h := range rest {
-		best = w.calmSince(append(chosen[:len(chosen):len(chosen)], h), rest[i+1:], best)
+		best = w.quorumHealthySince(append(chosen[:len(chosen):len(chosen)], h), rest[i+1:], best)
 	}
 	return best
 }
 
-// well reports whether a host could hold groups. The caller holds the world's mu.
-func (h *Host) well() bool {
+// healthy reports whether a host could hold groups. The caller holds the world's mu.
+func (h *Host) healthy() bool {
 	return h.on && h.process != nil && !h.process.stopped && h.kernelTime.rate > 0 && h.disk.broken == nil && h.disk.takes == 0 && !h.excused && h.deaf == 0
 }

@@ -28,8 +28,8 @@ type Host struct {
 	// The world's mu guards the following fields.
 	on         bool // it is turned on
 	boots      int
-	hardware   pace // the clock that measures leases
-	kernelTime pace // the adjusted clock, for timers and the fence's timeouts
+	hardware   driftingClock // the clock that measures leases
+	kernelTime driftingClock // the adjusted clock, for timers and the fence's timeouts
 	asleep     int64
 	resumed    time.Time // when it was last resumed after a pause
 	timers     map[*timer]bool
@@ -168,8 +168,8 @@ func (h *Host) kill(how string, tell bool) {
 	}
 }
 
-// answers reports whether the host serves an address. The caller holds the world's mu.
-func (h *Host) answers(ip netip.Addr) bool {
+// serves reports whether the host serves an address. The caller holds the world's mu.
+func (h *Host) serves(ip netip.Addr) bool {
 	if !h.on || h.kernelTime.rate == 0 {
 		return false
 	}

@@ -17,8 +17,8 @@ type network struct {
 	listeners map[netip.AddrPort]*listener
 	streams   map[*stream]bool
 	presences map[*presence]bool
-	occupied  map[netip.Addr]bool    // addresses of hosts outside the cluster
-	asked     map[question]time.Time // when each conflict probe began
+	occupied  map[netip.Addr]bool         // addresses of hosts outside the cluster
+	asked     map[conflictProbe]time.Time // when each conflict probe began
 	lastPort  uint16
 	// outside is the public address of the witness, which is behind NAT. The witness's host name resolves to it.
 	outside netip.Addr
@@ -39,7 +39,7 @@ var fair = Weather{Delay: 300 * time.Microsecond}
 func newNetwork(w *World, seed uint64) *network {
 	return &network{
 		world: w, rand: rand.New(rand.NewPCG(seed, 1)), weather: fair, cuts: map[way]int{}, slow: map[way]time.Duration{},
-		packets: map[netip.AddrPort]*packets{}, listeners: map[netip.AddrPort]*listener{}, streams: map[*stream]bool{}, presences: map[*presence]bool{}, occupied: map[netip.Addr]bool{}, asked: map[question]time.Time{},
+		packets: map[netip.AddrPort]*packets{}, listeners: map[netip.AddrPort]*listener{}, streams: map[*stream]bool{}, presences: map[*presence]bool{}, occupied: map[netip.Addr]bool{}, asked: map[conflictProbe]time.Time{},
 		lastPort: 32767, outside: netip.MustParseAddr("192.0.2.1"),
 	}
 }

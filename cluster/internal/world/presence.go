@@ -74,7 +74,7 @@ func (k processKernel) Probe(ctx context.Context, _ string, ips []netip.Addr, me
 	began := time.Now()
 	w.mu.Lock()
 	for _, ip := range ips {
-		w.network.asked[question{k.host, ip}] = began
+		w.network.asked[conflictProbe{k.host, ip}] = began
 	}
 	w.mu.Unlock()
 	select {
@@ -90,7 +90,7 @@ func (k processKernel) Probe(ctx context.Context, _ string, ips []netip.Addr, me
 			used[ip] = net.HardwareAddr{2, 9, 9, 9, 9, 9}
 		}
 		for _, h := range w.hosts {
-			at := w.network.asked[question{h, ip}]
+			at := w.network.asked[conflictProbe{h, ip}]
 			friend := slices.ContainsFunc(members, func(mac net.HardwareAddr) bool { return slices.Equal(mac, h.mac()) })
 			if bytes.Compare(h.mac(), k.host.mac()) < 0 && !at.IsZero() && at.After(began.Add(-takes)) && !friend {
 				used[ip] = h.mac()
@@ -111,7 +111,7 @@ func (k processKernel) Resolve(ctx context.Context, _ string, ips []netip.Addr, 
 		}
 		for _, h := range w.hosts {
 			own := h.ip == ip
-			if h == k.host || !own && (h.ownOnly > 0 || !h.answers(ip)) || h.unplugged+k.host.unplugged > 0 {
+			if h == k.host || !own && (h.ownOnly > 0 || !h.serves(ip)) || h.unplugged+k.host.unplugged > 0 {
 				continue
 			}
 			_, there := w.network.delay(k.host.ip, h.ip)
@@ -136,7 +136,7 @@ func (k processKernel) Neighbors(string) ([]netip.Addr, error) {
 	w := k.host.world
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if slices.ContainsFunc(w.addresses(), k.host.answers) {
+	if slices.ContainsFunc(w.addresses(), k.host.serves) {
 		return []netip.Addr{clientIP}, nil
 	}
 	return nil, nil
@@ -151,8 +151,8 @@ func (k processKernel) Ping(ctx context.Context, name string, ip netip.Addr, wai
 	return err
 }
 
-// question identifies a conflict probe.
-type question struct {
+// conflictProbe identifies a conflict probe.
+type conflictProbe struct {
 	by *Host
 	ip netip.Addr
 }

@@ -15,7 +15,7 @@ func TestCutOffHolder(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		holder := w.Holder("g1")
 		mend := w.CutOff(holder)
-		w.Within(failover, "another host answers", func() bool { h := w.Holder("g1"); return h != nil && h != holder })
+		w.Within(failover, "another host serves", func() bool { h := w.Holder("g1"); return h != nil && h != holder })
 		mend()
 		w.Sleep(time.Second)
 		w.HeldWithin(time.Second)

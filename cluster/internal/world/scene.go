@@ -48,14 +48,14 @@ func (h *Host) Holds(group string) bool {
 	}
 	h.world.mu.Lock()
 	defer h.world.mu.Unlock()
-	return h.answers(addressOf(n - 1))
+	return h.serves(addressOf(n - 1))
 }
 
 func (w *World) holder(ip netip.Addr) *Host {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, h := range w.hosts {
-		if h.answers(ip) {
+		if h.serves(ip) {
 			return h
 		}
 	}

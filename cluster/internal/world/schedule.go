@@ -38,7 +38,7 @@ func (w *World) begin(before int) {
 	w.note("schedule %d begins; -world.seed=%d plays it again, with what the cluster went through before", w.setup.Seed, w.setup.Seed-uint64(before))
 	for _, ip := range w.addresses() {
 		if h := w.holder(ip); h != nil {
-			w.note("%s answers for %s", h.Name, ip)
+			w.note("%s serves %s", h.Name, ip)
 		}
 	}
 }
@@ -67,10 +67,10 @@ func (w *World) schedule(o *operator) {
 		w.Slow([]*Host{last}, w.Hosts(last), line)
 	}
 	for i, h := range w.hosts {
-		course(10+i, h.misfortune)
+		course(10+i, h.injectHostFault)
 	}
-	course(2, w.trouble)
-	course(3, w.trouble)
+	course(2, w.injectNetworkFault)
+	course(3, w.injectNetworkFault)
 	course(4, o.command)
 	for time.Sleep(playTime); !w.isEnough(); time.Sleep(100 * time.Millisecond) {
 	}
@@ -98,8 +98,8 @@ func span(r *rand.Rand) time.Duration {
 	return time.Duration(r.ExpFloat64() * float64([]time.Duration{20, 200, 1000}[r.IntN(3)]) * float64(time.Millisecond))
 }
 
-// misfortune causes one fault of a host or its daemon.
-func (h *Host) misfortune(r *rand.Rand) {
+// injectHostFault causes one fault of a host or its daemon.
+func (h *Host) injectHostFault(r *rand.Rand) {
 	w, lasts := h.world, span(r)
 	w.hit(h)
 	switch r.IntN(11) {
@@ -159,8 +159,8 @@ func (h *Host) misfortune(r *rand.Rand) {
 	}
 }
 
-// trouble causes one fault of the network.
-func (w *World) trouble(r *rand.Rand) {
+// injectNetworkFault causes one fault of the network.
+func (w *World) injectNetworkFault(r *rand.Rand) {
 	h := w.hosts[r.IntN(len(w.hosts))]
 	others := w.Hosts(h)
 	other := others[r.IntN(len(others))]

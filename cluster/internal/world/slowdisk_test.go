@@ -30,7 +30,7 @@ func TestTakeoverWaitsForNoDisk(t *testing.T) {
 					}
 					w.Sleep(time.Second)
 					w.CutOff(holder)
-					w.Within(failover, "another host answers", func() bool { h := w.Holder("g1"); return h != nil && h != holder })
+					w.Within(failover, "another host serves", func() bool { h := w.Holder("g1"); return h != nil && h != holder })
 					for _, h := range w.hosts {
 						h.SlowDisk(0)
 					}

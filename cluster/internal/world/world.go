@@ -90,7 +90,7 @@ func (w *World) attempt(do func()) {
 }
 
 func newWorld(s Setup, root string) *World {
-	w := &World{setup: s, began: time.Now(), lease: usualLease, gaps: gaps{answered: map[netip.Addr]time.Time{}, disturbed: map[way]time.Time{}}}
+	w := &World{setup: s, began: time.Now(), lease: usualLease, gaps: gaps{lastServed: map[netip.Addr]time.Time{}, disturbed: map[way]time.Time{}}}
 	w.journal = newJournal(w)
 	w.network = newNetwork(w, s.Seed)
 	for i := range s.Hosts {
@@ -100,7 +100,7 @@ func newWorld(s Setup, root string) *World {
 			timers: map[*timer]bool{}, watchers: map[chan<- struct{}]bool{},
 		}
 		// The clocks of the hosts start at different times, none of them zero.
-		h.hardware, h.kernelTime = pace{1, int64(i+1) * int64(time.Hour), w.began}, pace{1, int64(i+1) * int64(time.Minute), w.began}
+		h.hardware, h.kernelTime = driftingClock{1, int64(i+1) * int64(time.Hour), w.began}, driftingClock{1, int64(i+1) * int64(time.Minute), w.began}
 		w.hosts = append(w.hosts, h)
 	}
 	return w

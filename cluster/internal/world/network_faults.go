@@ -145,7 +145,7 @@ func (w *World) hit(hosts ...*Host) {
 	defer w.mu.Unlock()
 	w.faults++
 	for _, h := range hosts {
-		if slices.Contains(w.answered(h), true) {
+		if slices.Contains(w.served(h), true) {
 			w.hits++
 			return
 		}
