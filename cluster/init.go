@@ -51,17 +51,14 @@ func (n *Node) found(ctx context.Context, secret trust.Secret, profile state.Pro
 	return api.MemberResult{Cluster: id.ClusterID, Node: m.Self.Node}, nil
 }
 
-// foundedAlready answers `vipctl init` on a member. It succeeds if this node founded its cluster and is still alone, as after
-// an init that was interrupted.
+// foundedAlready handles `vipctl init` on a member. It changes nothing and succeeds, so that automation can run the
+// command again. A node that is still alone first waits for its lease, in case an earlier init was interrupted.
 func foundedAlready(ctx context.Context, m *member.Member) (api.MemberResult, error) {
-	alone := len(m.Peers.List()) == 0
-	if alone {
+	if len(m.Peers.List()) == 0 {
 		if err := m.WaitLease(ctx); err != nil {
-			return api.MemberResult{}, fmt.Errorf("this node is a member of cluster %s already, and has no lease yet: %w", m.Identity.ClusterID, err)
+			return api.MemberResult{}, fmt.Errorf("this node is already a member of cluster %s, but has no lease yet: %w",
+				m.Identity.ClusterID, err)
 		}
-	}
-	if !alone || len(m.View().Nodes) > 1 {
-		return api.MemberResult{}, fmt.Errorf("this node is a member of cluster %s already; leave it first with `vipctl leave`", m.Identity.ClusterID)
 	}
 	return api.MemberResult{Cluster: m.Identity.ClusterID, Node: m.Self.Node, Already: true}, nil
 }

@@ -61,8 +61,8 @@ func TestForm(t *testing.T) {
 			t.Errorf("%s says (-want +got)\n%s", n, diff)
 		}
 	}
-	if _, err := api.Ask(s.Wait(), two.Client, api.InitRequest{}); err == nil {
-		t.Error("a member founded another cluster")
+	if result, err := api.Ask(s.Wait(), two.Client, api.InitRequest{}); err != nil || !result.Already || result.Cluster != first.Cluster {
+		t.Errorf("init on a member must change nothing: %+v, %v", result, err)
 	}
 }
 

@@ -5,12 +5,15 @@ package admin
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"log/slog"
 
 	"vipd/bond"
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
 	"vipd/cluster/member"
+	"vipd/cluster/state"
 	"vipd/cluster/trust"
 )
 
@@ -97,4 +100,14 @@ func on[In api.Request[Out], Out any](
 func allowedOnWitness(request any) bool {
 	_, readsSpec := request.(api.SpecRequest)
 	return readsSpec || !api.IsCommand(request)
+}
+
+var errNoGroup = errors.New("no such group")
+
+func unknownGroup(name string) error {
+	return fmt.Errorf("%s: %w; `vipctl status` lists the groups", name, errNoGroup)
+}
+
+func unknownNode(name string) error {
+	return fmt.Errorf("%s: %w; `vipctl status` lists the nodes", name, state.ErrUnknownNode)
 }

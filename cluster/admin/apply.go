@@ -11,10 +11,14 @@ import (
 	"vipd/cluster/state"
 )
 
-// Apply returns when each group has a holder, or is known to have none.
+// maxPartialRetries is how often a change of individual groups is retried if the rest of the specification changes
+// concurrently.
+const maxPartialRetries = 5
+
+// Apply commits a specification. It returns when every group has a holder or is known to get none.
 func (m handler) Apply(ctx context.Context, r api.ApplyRequest, progress api.Progress) (api.ApplyResult, error) {
 	result, err := m.apply(ctx, r, progress)
-	for again := 0; r.Partial && errors.Is(err, state.ErrSpecChanged) && again < applyAgain; again++ {
+	for retries := 0; r.Partial && errors.Is(err, state.ErrSpecChanged) && retries < maxPartialRetries; retries++ {
 		result, err = m.apply(ctx, r, progress)
 	}
 	if err != nil || r.DryRun {
@@ -25,10 +29,7 @@ func (m handler) Apply(ctx context.Context, r api.ApplyRequest, progress api.Pro
 	return result, err
 }
 
-// applyAgain is how often a change of some groups is tried again if the rest of the specification changed meanwhile.
-const applyAgain = 5
-
-// apply commits the specification, unless that changes nothing.
+// apply validates the specification, and commits it if it differs from the current one.
 func (m handler) apply(ctx context.Context, r api.ApplyRequest, progress api.Progress) (api.ApplyResult, error) {
 	if !r.DryRun {
 		// A node that was partitioned may not know the current specification.
@@ -42,7 +43,7 @@ func (m handler) apply(ctx context.Context, r api.ApplyRequest, progress api.Pro
 		next = spec.Of(view).With(next, r.Delete)
 		r.Revision = &next.Revision
 	}
-	if err := m.validate(view, next); err != nil {
+	if err := m.validate(view, next, r.Force); err != nil {
 		return api.ApplyResult{}, err
 	}
 	if r.ReadOnly {
@@ -58,15 +59,16 @@ func (m handler) apply(ctx context.Context, r api.ApplyRequest, progress api.Pro
 		return result, nil
 	}
 	if r.Revision != nil && *r.Revision != view.SpecIndex {
-		return result, changedSince(*r.Revision, view)
+		return result, revisionConflict(*r.Revision, view)
 	}
 	if !r.Force {
-		if err := m.refuseEndOfVRRP(view, next.Groups); err != nil {
+		if err := m.checkVRRPMasters(view, next.Groups); err != nil {
 			return result, err
 		}
-		progress("asking the nodes whether they can hold the groups")
-		var err error
-		if result.Warnings, err = m.refuseUnholdable(ctx, view, next, result.Diff); err != nil {
+		progress("checking that the nodes can hold the groups")
+		warnings, err := m.preflight(ctx, view, next, result.Diff)
+		result.Warnings = warnings
+		if err != nil {
 			return result, err
 		}
 	}
@@ -75,21 +77,24 @@ func (m handler) apply(ctx context.Context, r api.ApplyRequest, progress api.Pro
 		return result, nil
 	}
 	progress("committing the specification")
-	err := m.Proposer.Commit(ctx, state.Command{SetGroups: &state.SetGroups{Revision: r.Revision, Groups: next.Groups, Checks: next.Checks}})
+	set := &state.SetGroups{Revision: r.Revision, Groups: next.Groups, Checks: next.Checks}
+	err := m.Proposer.Commit(ctx, state.Command{SetGroups: set})
 	if errors.Is(err, state.ErrSpecChanged) {
-		err = changedSince(*r.Revision, m.View())
+		err = revisionConflict(*r.Revision, m.View())
 	}
 	return result, err
 }
 
-func changedSince(revision uint64, view *state.State) error {
-	return fmt.Errorf("%w: it has revision %d, and this change is based on revision %d; `vipctl events` says who changed it; get it again with `vipctl get` and repeat the change, "+
-		"or use --force to overwrite it", state.ErrSpecChanged, view.SpecIndex, revision)
+func revisionConflict(revision uint64, view *state.State) error {
+	return fmt.Errorf("%w: it has revision %d, but this change is based on revision %d; `vipctl events` shows who "+
+		"changed it; repeat the change on the output of `vipctl get`, or use --force to overwrite it",
+		state.ErrSpecChanged, view.SpecIndex, revision)
 }
 
+// Spec returns the current specification.
 func (m handler) Spec(ctx context.Context, r api.SpecRequest, progress api.Progress) (spec.Spec, error) {
 	if r.Consistent {
-		progress("asking a majority whether this node's state is current")
+		progress("confirming with a quorum that this node is up to date")
 		if err := m.Proposer.CatchUp(ctx); err != nil {
 			return spec.Spec{}, err
 		}
@@ -97,6 +102,7 @@ func (m handler) Spec(ctx context.Context, r api.SpecRequest, progress api.Progr
 	return spec.Of(m.View()), nil
 }
 
+// Profile returns the timing of the lease, after changing it if the request says so.
 func (m handler) Profile(ctx context.Context, r api.ProfileRequest, _ api.Progress) (state.Profile, error) {
 	if r.Set == nil {
 		return m.View().Profile, nil

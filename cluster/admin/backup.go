@@ -9,26 +9,29 @@ import (
 	"vipd/cluster/state"
 )
 
-// backupWaits is how long a backup waits for the others right after a start. Without a majority it is made of what the disk has.
-const backupWaits = 2 * time.Second
+// backupCatchUpTimeout is how long a node that has just started tries to catch up before it backs up the state on its
+// own disk instead.
+const backupCatchUpTimeout = 2 * time.Second
 
 // Backup returns a backup of the newest state that this node knows.
 func (m handler) Backup(ctx context.Context, r api.BackupRequest, progress api.Progress) (spec.Backup, error) {
-	limited, end := context.WithTimeout(ctx, backupWaits)
-	defer end()
-	err := m.CatchUpAfterStart(limited)
+	ctx, cancel := context.WithTimeout(ctx, backupCatchUpTimeout)
+	defer cancel()
+	err := m.CatchUpAfterStart(ctx)
 	if err != nil && m.View().Cluster == "" {
 		return spec.Backup{}, err
 	}
 	if err != nil || !m.HasLease() {
-		progress("this node has no majority, so the cluster may be further than the backup")
+		progress("this node has no quorum, so the backup may be out of date")
 	}
-	b := spec.BackupOf(m.View(), r.Secrets)
-	b.Made, b.By, b.Vipd = time.Now().UTC().Truncate(time.Second), m.Self.Node, m.Options.Version
-	return b, nil
+	backup := spec.BackupOf(m.View(), r.Secrets)
+	backup.Made = time.Now().UTC().Truncate(time.Second)
+	backup.By = m.Self.Node
+	backup.Vipd = m.Options.Version
+	return backup, nil
 }
 
-// Restore commits the backup in one command, and then waits as Apply does.
+// Restore commits a backup in a single command, and then waits like Apply.
 func (m handler) Restore(ctx context.Context, r api.RestoreRequest, progress api.Progress) (api.RestoreResult, error) {
 	if !r.DryRun {
 		if err := m.Proposer.CatchUp(ctx); err != nil {
@@ -40,7 +43,7 @@ func (m handler) Restore(ctx context.Context, r api.RestoreRequest, progress api
 	if err != nil {
 		return api.RestoreResult{}, err
 	}
-	if err := m.validate(view, next); err != nil {
+	if err := m.validate(view, next, r.Force); err != nil {
 		return api.RestoreResult{}, err
 	}
 	result := api.RestoreResult{ApplyResult: api.ApplyResult{Diff: spec.Compare(spec.Of(view), next), DryRun: r.DryRun}}
@@ -57,10 +60,14 @@ func (m handler) Restore(ctx context.Context, r api.RestoreRequest, progress api
 		return result, nil
 	}
 	progress("committing the backup")
-	if err := m.Proposer.Commit(ctx, state.Command{Restore: &state.Restore{
-		Groups: next.Groups, Checks: next.Checks, Profile: r.Backup.Profile,
-		LastGeneration: r.Backup.LastGeneration, Voting: result.Voting,
-	}}); err != nil {
+	restore := &state.Restore{
+		Groups:         next.Groups,
+		Checks:         next.Checks,
+		Profile:        r.Backup.Profile,
+		LastGeneration: r.Backup.LastGeneration,
+		Voting:         result.Voting,
+	}
+	if err := m.Proposer.Commit(ctx, state.Command{Restore: restore}); err != nil {
 		return result, err
 	}
 	progress("waiting until the groups are placed")

@@ -1,42 +1,47 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 
-	"cmp"
-
 	"vipd/cluster/api"
+	"vipd/cluster/consensus"
 	"vipd/cluster/loop"
 	"vipd/cluster/state"
 )
 
-// Events follows this node's view, so it works without a majority, and costs nothing while nothing is committed.
+// Events sends the matching events of the history. It reads the local state, so it works without a quorum.
 func (m handler) Events(ctx context.Context, r api.EventsRequest, _ api.Progress) (api.EventsResult, error) {
-	seen, skipped := r.After, false
+	return sendEvents(ctx, m.Raft, r)
+}
+
+func sendEvents(ctx context.Context, replica consensus.Replica, r api.EventsRequest) (api.EventsResult, error) {
+	last := r.After
+	missed := false
 	err := loop.Await(ctx, func() (bool, error) {
-		events, missed := m.View().EventsAfter(seen)
-		skipped = skipped || missed && seen > 0
+		events, dropped := replica.View().EventsAfter(last)
+		missed = missed || (dropped && last > 0)
 		for _, e := range events {
-			seen = e.Seq
+			last = e.Seq
 			if !r.Wants(e) {
 				continue
 			}
-			if err := r.Each(worded(e), skipped); err != nil {
+			if err := r.Each(withReasonText(e), missed); err != nil {
 				return false, err
 			}
-			skipped = false
+			missed = false
 		}
 		return !r.Follow, nil
-	}, m.Raft.Commits().Later())
+	}, replica.Commits().Later())
 	if ctx.Err() != nil {
-		err = nil
+		err = nil // A client ends a followed request by disconnecting.
 	}
-	return api.EventsResult{Last: seen}, err
+	return api.EventsResult{Last: last}, err
 }
 
-// worded returns an event with its reason in words.
-func worded(e *state.Event) *state.Event {
-	told := *e
-	told.Reason = cmp.Or(e.Reason, e.Why.String())
-	return &told
+// withReasonText returns a copy of an event whose Reason is set, from its structured reason if necessary.
+func withReasonText(e *state.Event) *state.Event {
+	described := *e
+	described.Reason = cmp.Or(e.Reason, e.Why.String())
+	return &described
 }

@@ -14,7 +14,7 @@ import (
 	"vipd/cluster/state"
 )
 
-// Remove returns when the member is out of the cluster.
+// Remove removes another member. It returns when that node is neither a member nor a voter.
 func (m handler) Remove(ctx context.Context, r api.RemoveRequest, progress api.Progress) (api.MemberResult, error) {
 	if err := m.Proposer.CatchUp(ctx); err != nil {
 		return api.MemberResult{}, err
@@ -27,7 +27,7 @@ func (m handler) Remove(ctx context.Context, r api.RemoveRequest, progress api.P
 	if err := m.checkRemove(target, r.Force); err != nil {
 		return api.MemberResult{}, err
 	}
-	progress("taking " + r.Node + " out of the cluster")
+	progress("removing " + r.Node + " from the cluster")
 	if err := m.Proposer.Commit(ctx, state.Command{Leave: &state.Leave{Node: r.Node}}); err != nil {
 		return api.MemberResult{}, err
 	}
@@ -36,7 +36,7 @@ func (m handler) Remove(ctx context.Context, r api.RemoveRequest, progress api.P
 		return s.Nodes[r.Node] == nil && !slices.Contains(s.Voters.Names, r.Node)
 	})
 	if err != nil {
-		return api.MemberResult{}, fmt.Errorf("%s is on its way out, and not out yet: %w", r.Node, err)
+		return api.MemberResult{}, fmt.Errorf("the removal of %s has started, but is not complete yet: %w", r.Node, err)
 	}
 	return api.MemberResult{Node: r.Node, Voters: m.View().Voters.Names}, nil
 }
@@ -73,7 +73,7 @@ func (m handler) refuseOutage(node string, loss snapshot.Loss) error {
 	return fmt.Errorf("without %s, %s; use --force to proceed anyway", node, strings.Join(reasons, "; "))
 }
 
-// SetRole returns when the member has the role, or an error that says why that takes longer.
+// SetRole sets the role of a member. It returns when the voters have changed accordingly.
 func (m handler) SetRole(ctx context.Context, r api.RoleRequest, progress api.Progress) (api.MemberResult, error) {
 	role, err := state.ParseRole(r.Role)
 	if err != nil {
@@ -84,14 +84,14 @@ func (m handler) SetRole(ctx context.Context, r api.RoleRequest, progress api.Pr
 	}
 	target := m.View().Nodes[r.Node]
 	if target == nil {
-		return api.MemberResult{}, fmt.Errorf("%s: %w; `vipctl status` lists them", r.Node, state.ErrUnknownNode)
+		return api.MemberResult{}, unknownNode(r.Node)
 	}
 	if role == state.Learner {
 		if err := placement.CheckRemovable(m.View(), r.Node); err != nil {
 			return api.MemberResult{}, err
 		}
 		if slices.Equal(m.View().Voters.Names, []string{r.Node}) {
-			return api.MemberResult{}, fmt.Errorf("%s is the only voter: make another one vote first", r.Node)
+			return api.MemberResult{}, fmt.Errorf("%s is the only voter: promote another node first", r.Node)
 		}
 	}
 	if target.Wanted != role {
@@ -99,7 +99,7 @@ func (m handler) SetRole(ctx context.Context, r api.RoleRequest, progress api.Pr
 			return api.MemberResult{}, err
 		}
 	}
-	progress("waiting until the right members vote")
+	progress("waiting for the change of the voters")
 	if role == state.Learner {
 		m.ReportRestartHolds(r.Node, progress)
 	}
@@ -108,12 +108,14 @@ func (m handler) SetRole(ctx context.Context, r api.RoleRequest, progress api.Pr
 		return role == state.Auto || votes == (role != state.Learner)
 	})
 	if err != nil {
-		return api.MemberResult{}, fmt.Errorf("the role is saved, but %s does not have it yet: a node votes once it is alive and has caught up: %w", r.Node, err)
+		return api.MemberResult{}, fmt.Errorf("the role was saved, but %s does not have it yet; "+
+			"a node is promoted once it is alive and has caught up: %w", r.Node, err)
 	}
-	return api.MemberResult{Node: r.Node, Role: string(m.View().RoleOf(r.Node)), Voters: m.View().Voters.Names}, nil
+	view := m.View()
+	return api.MemberResult{Node: r.Node, Role: string(view.RoleOf(r.Node)), Voters: view.Voters.Names}, nil
 }
 
-// Voters returns when as many members vote as should and can.
+// Voters returns the voters, after changing their target number if the request says so.
 func (m handler) Voters(ctx context.Context, r api.VotersRequest, progress api.Progress) (api.VotersResult, error) {
 	if r.Limit != nil || r.ReplaceAfter != nil {
 		if err := m.setVoting(ctx, r, progress); err != nil {
@@ -122,11 +124,14 @@ func (m handler) Voters(ctx context.Context, r api.VotersRequest, progress api.P
 	}
 	view := m.View()
 	return api.VotersResult{
-		Limit: view.Voting.Limit, ReplaceAfter: view.Voting.ReplaceDelay(), Voters: view.Voters.Names, Wanted: placement.WantedVotersOf(view),
+		Limit:        view.Voting.Limit,
+		ReplaceAfter: view.Voting.ReplaceDelay(),
+		Voters:       view.Voters.Names,
+		Wanted:       placement.WantedVotersOf(view),
 	}, nil
 }
 
-// setVoting changes the wanted number of voters and returns when the voters match it.
+// setVoting changes the target number of voters, and returns when the voters match it.
 func (m handler) setVoting(ctx context.Context, r api.VotersRequest, progress api.Progress) error {
 	if err := m.Proposer.CatchUp(ctx); err != nil {
 		return err
@@ -143,15 +148,15 @@ func (m handler) setVoting(ctx context.Context, r api.VotersRequest, progress ap
 			return err
 		}
 	}
-	progress("waiting until the right members vote")
-	if err := m.WaitFor(ctx, func(s *state.State) bool { return m.votersSettled(s) }); err != nil {
-		return fmt.Errorf("the number is saved, but the voters do not match it yet: %w", err)
+	progress("waiting for the change of the voters")
+	if err := m.WaitFor(ctx, votersSettled); err != nil {
+		return fmt.Errorf("the number was saved, but the voters do not match it yet: %w", err)
 	}
 	return nil
 }
 
-// votersSettled reports whether the voters need no change, if all live members count as fit.
-func (m handler) votersSettled(view *state.State) bool {
+// votersSettled reports whether the voters need no further change, assuming that every live member has caught up.
+func votersSettled(view *state.State) bool {
 	members := placement.VotingMembersOf(view)
 	for i := range members {
 		members[i].Ready = members[i].Live

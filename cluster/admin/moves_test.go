@@ -5,29 +5,36 @@ import (
 	"testing"
 
 	"vipd/cluster/api"
+	"vipd/cluster/health"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/state"
 )
 
 func TestPlanMove(t *testing.T) {
-	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a", "b", "c"), clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")))
+	view := clustertest.ClusterOf(t, "a", "b", "c")
+	view = clustertest.Grow(t, view, clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")))
 	view = clustertest.Grow(t, view, clustertest.Give(view, "a", "web"))
-	m := exampleMember(t, view)
-	move, err := m.planMove(view, api.MoveRequest{Group: "web", Node: "b"})
+	fitness := healthy("a", "b")(view, func(string, *health.Report) {})
+	plan := func(group, node string, diskHung bool) (state.Move, error) {
+		return planMove(view, fitness, api.MoveRequest{Group: group, Node: node}, diskHung)
+	}
+
+	move, err := plan("web", "b", false)
 	clustertest.Check(t, err)
 	after := clustertest.Grow(t, view, state.Command{Assign: &state.Assign{Moves: []state.Move{move}}})
 	clustertest.Diff(t, "holder", "b", after.Assignments["web"].Holder)
 	clustertest.Diff(t, "pinned", true, after.Assignments["web"].Pinned)
 
-	for node, want := range map[string]string{
-		"c": "c cannot hold web: it has not reported its health yet",
-		"d": "d: no such node; `vipctl status` lists them",
-	} {
-		if _, err := m.planMove(view, api.MoveRequest{Group: "web", Node: node}); err == nil || err.Error() != want {
-			t.Errorf("move to %s: %v", node, err)
-		}
+	if _, err := plan("web", "c", false); err == nil {
+		t.Error("a move to a node that has not reported was accepted")
 	}
-	if _, err := m.planMove(view, api.MoveRequest{Group: "none", Node: "b"}); !errors.Is(err, errNoGroup) {
-		t.Errorf("move of no group: %v", err)
+	if _, err := plan("web", "b", true); err == nil {
+		t.Error("a move to a node with a hung disk was accepted")
+	}
+	if _, err := plan("web", "d", false); !errors.Is(err, state.ErrUnknownNode) {
+		t.Errorf("move to an unknown node: %v", err)
+	}
+	if _, err := plan("db", "b", false); !errors.Is(err, errNoGroup) {
+		t.Errorf("move of an unknown group: %v", err)
 	}
 }

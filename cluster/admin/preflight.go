@@ -19,243 +19,326 @@ import (
 	"vipd/cluster/state"
 )
 
-// Before a specification comes into force, apply asks the nodes whether their hosts have what it needs. Otherwise one mistyped
-// interface would take a working address down everywhere at once.
+// preflightTimeout is how long a node may take to respond. Probing for address conflicts takes half a second.
+const preflightTimeout = 3 * time.Second
 
-// examineLimit is how long a node may take to answer. It asks the network for half a second.
-const examineLimit = 3 * time.Second
-
-// hostFacts has the answers of the nodes, by name.
+// hostFacts holds the results of a preflight request, by node.
 type hostFacts map[string]member.PreflightResult
 
-// examine asks nodes about their hosts. Those that do not answer in time are missing in the result.
-func (m handler) examine(ctx context.Context, nodes map[string]*state.Node, questions map[string]member.PreflightRequest) hostFacts {
-	limited, cancel := context.WithTimeout(ctx, examineLimit)
+// queryHosts sends each node its request. Nodes that do not respond in time are missing from the result.
+func (m handler) queryHosts(ctx context.Context, view *state.State, requests map[string]member.PreflightRequest) hostFacts {
+	ctx, cancel := context.WithTimeout(ctx, preflightTimeout)
 	defer cancel()
-	facts := hostFacts{}
-	for name, f := range loop.Parallel(slices.Collect(maps.Keys(questions)), func(name string) *member.PreflightResult {
-		f, err := m.PreflightOn(limited, nodes[name], questions[name])
+	results := loop.Parallel(slices.Collect(maps.Keys(requests)), func(name string) *member.PreflightResult {
+		result, err := m.PreflightOn(ctx, view.Nodes[name], requests[name])
 		if err != nil {
-			m.Log.Warn("cannot ask a node about its host", "member", name, "error", err)
+			m.Log.Warn("preflight request failed", "member", name, "error", err)
 			return nil
 		}
-		return &f
-	}) {
-		if f != nil {
-			facts[name] = *f
+		return &result
+	})
+	facts := hostFacts{}
+	for name, result := range results {
+		if result != nil {
+			facts[name] = *result
 		}
 	}
 	return facts
 }
 
-// questionsFor returns what to ask the nodes before next replaces groups that are in force. There is nothing to ask if the
-// new groups need only what the present ones need. checks are tried as well.
-func questionsFor(view *state.State, next []state.Group, checks []state.Check) map[string]member.PreflightRequest {
-	q := member.PreflightRequest{Checks: checks}
-	used, other := map[string]bool{}, false
-	for _, g := range view.Groups {
-		for _, a := range g.Addresses {
-			used[a.Interface] = true
-		}
-	}
-	for _, g := range next {
-		for _, a := range g.Addresses {
-			other = other || !used[a.Interface]
+// preflightRequests returns a request for each running host, in order to check some new or changed groups and to run
+// the given checks once. It returns no requests if the groups need nothing that the current ones do not.
+func preflightRequests(view *state.State, groups []state.Group, checks []state.Check) map[string]member.PreflightRequest {
+	request := member.PreflightRequest{Checks: checks}
+	hasNewAddress := false
+	for _, g := range groups {
+		for _, address := range g.Addresses {
+			hasNewAddress = hasNewAddress || isNewAddress(view, address)
 		}
 		for _, script := range newScripts(view.Groups[g.Name], &g) {
-			q.Scripts = append(q.Scripts, script.Path)
+			request.Scripts = append(request.Scripts, script.Path)
 		}
 	}
-	questions := map[string]member.PreflightRequest{}
-	if other || len(q.Scripts)+len(q.Checks) > 0 {
+	requests := map[string]member.PreflightRequest{}
+	if hasNewAddress || len(request.Scripts) > 0 || len(request.Checks) > 0 {
 		for name := range view.Running() {
 			if !view.Nodes[name].IsWitness() {
-				questions[name] = q
+				requests[name] = request
 			}
 		}
 	}
-	return questions
+	return requests
 }
 
-// newScripts returns the scripts that a group has not had yet, by key.
-func newScripts(was, next *state.Group) map[string]*state.ScriptCheck {
+// isNewAddress reports whether no current group has an address with the same prefix on the same interface.
+func isNewAddress(view *state.State, address state.Address) bool {
+	same := func(a state.Address) bool { return a.Prefix == address.Prefix && a.Interface == address.Interface }
+	return !slices.ContainsFunc(view.Catalog().ByAddress[address.Prefix.Addr()], func(g *state.Group) bool {
+		return slices.ContainsFunc(g.Addresses, same)
+	})
+}
+
+// newScripts returns the scripts of next that current does not have, by their key. current may be nil.
+func newScripts(current, next *state.Group) map[string]*state.ScriptCheck {
 	scripts := next.Scripts()
-	if was != nil {
-		for _, old := range was.Scripts() {
+	if current != nil {
+		for _, old := range current.Scripts() {
 			maps.DeleteFunc(scripts, func(_ string, s *state.ScriptCheck) bool { return s.Path == old.Path })
 		}
 	}
 	return scripts
 }
 
-// nextSpec is a specification that may replace the one in force.
-type nextSpec struct {
-	spec.Spec
-	changed []state.Group // its groups that are new or changed
-	// after is what the state would be.
-	after *state.State
-	hosts hostFacts
-	doc   spec.Document
-	warnings
+// review collects the problems of a proposed specification.
+type review struct {
+	view     *state.State  // the current state
+	changed  []state.Group // the proposed groups that are new or changed
+	hosts    hostFacts
+	doc      spec.Document // collects the reasons to refuse
+	warnings warnings
 }
 
-// refuseUnholdable returns an error for each new or changed group that no node could hold, or whose scripts some node could not
-// run. A group that nobody holds at present is refused only because of interfaces: the rest may come later.
-func (m handler) refuseUnholdable(ctx context.Context, view *state.State, next spec.Spec, diff spec.Diff) (warnings, error) {
-	n := nextSpec{Spec: next}
-	named := func(list []spec.ItemDiff, name string) bool {
-		return slices.ContainsFunc(list, func(d spec.ItemDiff) bool { return d.Name == name })
-	}
-	for _, g := range next.Groups {
-		if named(diff.Groups, g.Name) || slices.ContainsFunc(g.Checks, func(u state.CheckUse) bool { return named(diff.Checks, u.Name) }) {
-			n.changed = append(n.changed, g)
-		}
-	}
-	assumed := api.SimulateRequest{Spec: &next}
-	var err error
-	if n.after, err = suppose(view, assumed); err != nil {
+// preflight checks with the nodes that their hosts have what a specification needs. Otherwise one mistyped interface
+// or address would take a working group down on all nodes at once. It judges only the groups that diff changes.
+func (m handler) preflight(ctx context.Context, view *state.State, next spec.Spec, diff spec.Diff) (warnings, error) {
+	assumptions := api.SimulateRequest{Spec: &next}
+	after, err := stateAssuming(view, assumptions)
+	if err != nil {
 		return nil, err
 	}
-	checks := n.newChecks(view)
-	questions := questionsFor(view, n.changed, checks)
-	for node, q := range questions { // a node runs only the checks of groups that it may hold
-		q.Checks = slices.DeleteFunc(slices.Clone(checks), func(c state.Check) bool { return !n.after.UsedOn(node, c.Name) })
-		questions[node] = q
+	r := review{view: view, changed: changedGroups(next, diff)}
+	checks := r.checksToTry(next)
+	requests := preflightRequests(view, r.changed, checks)
+	for node, request := range requests {
+		request.Checks = slices.DeleteFunc(slices.Clone(checks), func(c state.Check) bool { return !after.UsedOn(node, c.Name) })
+		requests[node] = request
 	}
-	n.hosts = m.examine(ctx, view.Nodes, questions)
+	r.hosts = m.queryHosts(ctx, view, requests)
 	for _, name := range slices.Sorted(maps.Keys(view.Nodes)) {
-		if _, answered := n.hosts[name]; len(questions) > 0 && !answered && !view.Nodes[name].IsWitness() {
-			n.add("%s does not answer, so nobody knows whether its host has what the groups need", name)
+		if _, responded := r.hosts[name]; len(requests) > 0 && !responded && !view.Nodes[name].IsWitness() {
+			r.warnings.add("%s does not respond, so it is unknown whether it can hold the groups", name)
 		}
 	}
-	judged := m.Nodes.HealthIf(n.after, func(node string, a *health.Report) { assume(n.after, node, a, assumed, n.hosts) })
-	ask, places := map[string]member.PreflightRequest{}, placement.HoldersOf(n.after)
-	for _, g := range n.changed {
-		ranking := placement.Rank(n.after, judged, &g, places)
-		n.checkHolders(view, &g, ranking)
-		n.checkScripts(view, &g)
-		if i := slices.IndexFunc(ranking, func(c placement.Candidate) bool { return c.MayKeep }); i >= 0 { // it may have started just now
-			n.askOutside(view, &g, ranking[i].Node, ask)
+
+	fitness := m.Nodes.HealthIf(after, func(node string, report *health.Report) {
+		applyAssumptions(after, node, report, assumptions, r.hosts)
+	})
+	holders := placement.HoldersOf(after)
+	conflictProbes := map[string]member.PreflightRequest{}
+	for _, g := range r.changed {
+		ranking := placement.Rank(after, fitness, &g, holders)
+		r.checkCandidates(&g, ranking)
+		r.checkScripts(&g)
+		r.checkSubnets(&g)
+		// MayKeep also covers a node that has only just started.
+		if i := slices.IndexFunc(ranking, func(c placement.Candidate) bool { return c.MayKeep }); i >= 0 {
+			r.planConflictProbes(&g, ranking[i].Node, conflictProbes)
 		}
 	}
-	for _, f := range m.examine(ctx, view.Nodes, ask) {
-		n.checkOutside(f.Outside)
+	for _, result := range m.queryHosts(ctx, view, conflictProbes) {
+		r.checkConflicts(result.Outside)
 	}
-	return n.warnings, n.doc.Err()
+	return r.warnings, r.doc.Err()
 }
 
-// newChecks returns the new and changed checks of groups that are held. The service of a new group may start later.
-func (n *nextSpec) newChecks(view *state.State) (checks []state.Check) {
-	for _, c := range n.Checks {
-		if was := view.Checks[c.Name]; was != nil && was.Same(&c) {
-			continue
+// changedGroups returns the groups that are new or changed, or that use a check that is.
+func changedGroups(next spec.Spec, diff spec.Diff) (changed []state.Group) {
+	lists := func(items []spec.ItemDiff, name string) bool {
+		return slices.ContainsFunc(items, func(item spec.ItemDiff) bool { return item.Name == name })
+	}
+	usesChangedCheck := func(use state.CheckUse) bool { return lists(diff.Checks, use.Name) }
+	for _, g := range next.Groups {
+		if lists(diff.Groups, g.Name) || slices.ContainsFunc(g.Checks, usesChangedCheck) {
+			changed = append(changed, g)
 		}
-		if slices.ContainsFunc(n.changed, func(g state.Group) bool {
-			return isHeld(view, g.Name) && slices.ContainsFunc(g.Checks, func(u state.CheckUse) bool { return u.Name == c.Name })
-		}) {
+	}
+	return changed
+}
+
+// checksToTry returns the new and changed checks of groups that have a holder now. The checks of a new group are not
+// tried, because its service may be started later.
+func (r *review) checksToTry(next spec.Spec) (checks []state.Check) {
+	guardsHeldGroup := map[string]bool{}
+	for _, g := range r.changed {
+		for _, use := range g.Checks {
+			guardsHeldGroup[use.Name] = guardsHeldGroup[use.Name] || r.holderOf(&g) != ""
+		}
+	}
+	for _, c := range next.Checks {
+		current := r.view.Checks[c.Name]
+		if guardsHeldGroup[c.Name] && (current == nil || !current.Same(&c)) {
 			checks = append(checks, c)
 		}
 	}
 	return checks
 }
 
-func isHeld(view *state.State, group string) bool {
-	a := view.Assignments[group]
-	return a != nil && a.Holder != ""
+// holderOf returns the current holder of a proposed group, or "" if it has none or is new.
+func (r *review) holderOf(g *state.Group) string {
+	if a := r.view.Assignments[g.Name]; a != nil {
+		return a.Holder
+	}
+	return ""
 }
 
-func (n *nextSpec) key(g *state.Group) string { return n.doc.Item("groups", 0, g.Name) }
+// groupKey and addressKey return the positions in the specification to which a problem is attached.
+func (r *review) groupKey(g *state.Group) string { return r.doc.Item("groups", 0, g.Name) }
 
-// checkHolders reports a group that no node could hold, and warns of nodes that could not.
-func (n *nextSpec) checkHolders(view *state.State, g *state.Group, ranking []placement.Candidate) {
-	able, held := false, isHeld(view, g.Name)
-	for _, c := range ranking {
-		able = able || c.Eligible || c.MayKeep && !c.Pending && held && view.Assignments[g.Name].Holder == c.Node
-	}
-	if able {
+func (r *review) addressKey(g *state.Group, i int) string {
+	return fmt.Sprintf("%s.addresses[%d]", r.groupKey(g), i)
+}
+
+// checkCandidates refuses a group that no node could hold, and warns about each node that could not. A group that
+// has no holder now is refused only for a missing interface, because everything else may be set up later.
+func (r *review) checkCandidates(g *state.Group, ranking []placement.Candidate) {
+	holder := r.holderOf(g)
+	canHold := func(c placement.Candidate) bool { return c.Eligible || (c.Node == holder && c.MayKeep && !c.Pending) }
+	if slices.ContainsFunc(ranking, canHold) {
 		for _, c := range ranking {
 			if c.AtFault && c.Why != "" {
-				n.add("%s cannot hold %s: %s", c.Node, g.Name, c.Why)
+				r.warnings.add("%s cannot hold %s: %s", c.Node, g.Name, c.Why)
 			}
 		}
 		return
 	}
-	key, remedy := n.missingInterface(g)
-	if key == "" && held {
-		key, remedy = n.key(g), "change that first; "+orForce
-	}
-	if key != "" {
-		n.doc.Add(key, fmt.Sprintf("no node could hold %s (%s)", g.Name, snapshot.Exclusions(ranking)), remedy)
+	problem := fmt.Sprintf("no node could hold %s (%s)", g.Name, snapshot.Exclusions(ranking))
+	if key, remedy, found := r.missingInterface(g); found {
+		r.doc.Add(key, problem, remedy)
+	} else if holder != "" {
+		r.doc.Add(r.groupKey(g), problem, "fix that first; "+forceHint)
 	}
 }
 
-// missingInterface returns the key of an interface that a node lacks, and what to do; "" if there is none.
-func (n *nextSpec) missingInterface(g *state.Group) (key, remedy string) {
-	var names []string // of usable interfaces
-	for _, f := range n.hosts {
-		for name, problem := range f.Interfaces {
-			if problem == "" && name != "lo" && !slices.Contains(names, name) {
+// missingInterface finds an interface of a group that is unusable on some host.
+func (r *review) missingInterface(g *state.Group) (key, remedy string, found bool) {
+	for i, address := range g.Addresses {
+		for _, host := range r.hosts {
+			if host.InterfaceProblem(address.Interface) == "" {
+				continue
+			}
+			key = r.addressKey(g, i)
+			if address.Interface == g.Interface {
+				key = r.groupKey(g) + ".interface"
+			}
+			usable := r.usableInterfaces()
+			if meant := spec.Nearest(address.Interface, usable); meant != "" {
+				return key, fmt.Sprintf("did you mean `%s`? %s", meant, forceHint), true
+			}
+			return key, fmt.Sprintf("create %s on the hosts, or use an existing interface such as %s; %s",
+				address.Interface, strings.Join(usable[:min(len(usable), 3)], ", "), forceHint), true
+		}
+	}
+	return "", "", false
+}
+
+// usableInterfaces returns the sorted names of the interfaces that are usable on at least one host.
+func (r *review) usableInterfaces() (names []string) {
+	for _, host := range r.hosts {
+		for name, problem := range host.Interfaces {
+			if problem == "" && name != "lo" {
 				names = append(names, name)
 			}
 		}
 	}
 	slices.Sort(names)
-	for i, a := range g.Addresses {
-		for _, f := range n.hosts {
-			if f.InterfaceProblem(a.Interface) == "" {
-				continue
-			}
-			key = fmt.Sprintf("%s.addresses[%d]", n.key(g), i)
-			if a.Interface == g.Interface {
-				key = n.key(g) + ".interface"
-			}
-			if meant := spec.Nearest(a.Interface, names); meant != "" {
-				return key, fmt.Sprintf("did you mean `%s`? %s", meant, orForce)
-			}
-			return key, fmt.Sprintf("create %s on the hosts, or use one that they have, such as %s; %s", a.Interface, strings.Join(names[:min(len(names), 3)], ", "), orForce)
-		}
-	}
-	return "", ""
+	return slices.Compact(names)
 }
 
-const orForce = "--force applies it anyway"
-
-// checkScripts reports scripts of a group that nodes could not run.
-func (n *nextSpec) checkScripts(view *state.State, g *state.Group) {
-	for key, script := range newScripts(view.Groups[g.Name], g) {
-		nodes := map[string][]string{} // by problem
-		for _, node := range slices.Sorted(maps.Keys(n.hosts)) {
-			if problem := n.hosts[node].Scripts[script.Path]; problem != "" && !view.Nodes[node].IsWitness() && g.Excludes(view.Nodes[node]) == "" {
-				nodes[problem] = append(nodes[problem], node)
+// checkScripts refuses a group with a new script that one of its nodes could not run.
+func (r *review) checkScripts(g *state.Group) {
+	for key, script := range newScripts(r.view.Groups[g.Name], g) {
+		nodesByProblem := map[string][]string{}
+		for _, node := range slices.Sorted(maps.Keys(r.hosts)) {
+			if problem := r.hosts[node].Scripts[script.Path]; problem != "" && mayHold(r.view.Nodes[node], g) {
+				nodesByProblem[problem] = append(nodesByProblem[problem], node)
 			}
 		}
-		for _, problem := range slices.Sorted(maps.Keys(nodes)) {
-			n.doc.Add(n.key(g)+"."+key, fmt.Sprintf("%s cannot run it: %s", strings.Join(nodes[problem], ", "), problem), "repair that first; "+orForce)
+		for _, problem := range slices.Sorted(maps.Keys(nodesByProblem)) {
+			nodes := strings.Join(nodesByProblem[problem], ", ")
+			r.doc.Add(r.groupKey(g)+"."+key, nodes+" cannot run it: "+problem, "fix that first; "+forceHint)
 		}
 	}
 }
 
-// askOutside has a node that may hold a group ask the network for the group's new addresses.
-func (n *nextSpec) askOutside(view *state.State, g *state.Group, node string, ask map[string]member.PreflightRequest) {
-	for _, a := range g.Addresses {
-		ip := a.Prefix.Addr()
-		if view.GroupOf(ip) != nil || !g.NeedsConflictProbe() {
+// checkSubnets refuses a new address that does not fit the subnets of its interface, which is usually a typo. Routed
+// groups and those that a cloud attaches need no subnet.
+func (r *review) checkSubnets(g *state.Group) {
+	if g.Routed || g.Attach != nil {
+		return
+	}
+	for i, address := range g.Addresses {
+		ip := address.Prefix.Addr()
+		if ip.IsLinkLocalUnicast() || !isNewAddress(r.view, address) {
 			continue
 		}
-		if ask[node].Outside == nil {
-			ask[node] = member.PreflightRequest{Outside: map[string][]netip.Addr{}}
+		subnets := r.subnetsOf(g, address)
+		containsIP := func(subnet netip.Prefix) bool { return subnet.Contains(ip) }
+		if subnet, narrower := snapshot.NarrowerSubnet(address.Prefix, subnets); narrower {
+			r.doc.Add(r.addressKey(g, i),
+				fmt.Sprintf("%s has a shorter prefix than the subnet of %s, %s", address.Prefix, address.Interface, subnet),
+				fmt.Sprintf("write %s; %s", netip.PrefixFrom(ip, subnet.Bits()), forceHint))
+			continue
 		}
-		ask[node].Outside[a.Interface] = append(ask[node].Outside[a.Interface], ip)
+		if len(subnets) == 0 || slices.ContainsFunc(subnets, containsIP) || r.isInVirtualSubnet(address) {
+			continue
+		}
+		problem := fmt.Sprintf("%s is outside the subnets of %s (%s)", ip, address.Interface, subnets[0])
+		if ip.Is6() { // Several prefixes on one link are common in IPv6.
+			r.warnings.add("group %s: %s", g.Name, problem)
+		} else {
+			r.doc.Add(r.addressKey(g, i), problem, "correct the address; if the link has a second subnet, "+forceHint)
+		}
 	}
 }
 
-// checkOutside reports addresses that hosts outside the cluster have.
-func (n *nextSpec) checkOutside(used map[netip.Addr]string) {
-	for _, g := range n.changed {
+// subnetsOf returns the subnets of an address's family that the group's nodes have on its interface.
+func (r *review) subnetsOf(g *state.Group, address state.Address) (subnets []netip.Prefix) {
+	for _, node := range slices.Sorted(maps.Keys(r.hosts)) {
+		for _, subnet := range r.hosts[node].Subnets[address.Interface] {
+			if subnet.Addr().Is4() == address.Prefix.Addr().Is4() && mayHold(r.view.Nodes[node], g) {
+				subnets = append(subnets, subnet)
+			}
+		}
+	}
+	return subnets
+}
+
+// isInVirtualSubnet reports whether a current virtual IP on the same interface has a subnet that contains an address.
+// The operator has then confirmed that subnet before.
+func (r *review) isInVirtualSubnet(address state.Address) bool {
+	for _, g := range r.view.Groups {
+		for _, current := range g.Addresses {
+			if current.Interface == address.Interface && current.Prefix.Contains(address.Prefix.Addr()) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// planConflictProbes adds the group's new addresses to those for which a node will probe the network.
+func (r *review) planConflictProbes(g *state.Group, node string, requests map[string]member.PreflightRequest) {
+	for _, address := range g.Addresses {
+		ip := address.Prefix.Addr()
+		if r.view.GroupOf(ip) != nil || !g.NeedsConflictProbe() {
+			continue
+		}
+		if requests[node].Outside == nil {
+			requests[node] = member.PreflightRequest{Outside: map[string][]netip.Addr{}}
+		}
+		byInterface := requests[node].Outside
+		byInterface[address.Interface] = append(byInterface[address.Interface], ip)
+	}
+}
+
+// checkConflicts refuses the addresses that hosts outside the cluster use. users maps them to those hosts' MAC addresses.
+func (r *review) checkConflicts(users map[netip.Addr]string) {
+	for _, g := range r.changed {
 		for i, ip := range g.IPs() {
-			if by := used[ip]; by != "" {
-				n.doc.Add(fmt.Sprintf("%s.addresses[%d]", n.key(&g), i), fmt.Sprintf("%s is in use by the host %s, which does not belong to the cluster", ip, by),
-					"choose a free address, or take it off that host; "+orForce)
+			if mac := users[ip]; mac != "" {
+				r.doc.Add(r.addressKey(&g, i),
+					fmt.Sprintf("%s is in use by the host %s, which does not belong to the cluster", ip, mac),
+					"choose an unused address, or remove it from that host; "+forceHint)
 			}
 		}
 	}

@@ -8,21 +8,22 @@ import (
 	"vipd/cluster/state"
 )
 
-func TestHoldRefused(t *testing.T) {
-	fit := holdRequest{length: 10 * time.Second, profile: state.WAN, fenced: true, inTouch: true}
-	clustertest.Check(t, fit.refuse())
+func TestRestartHoldIsRefused(t *testing.T) {
+	valid := holdRequest{duration: 10 * time.Second, profile: state.Fast, fenced: true, hasLease: true}
+	clustertest.Check(t, valid.validate())
 	for name, change := range map[string]func(*holdRequest){
-		"too short":          func(r *holdRequest) { r.length, r.profile = time.Second-1, state.Fast },
-		"too long":           func(r *holdRequest) { r.length = time.Minute + 1 },
-		"no longer than now": func(r *holdRequest) { r.length = state.WAN.Lease },
-		"no fence":           func(r *holdRequest) { r.fenced = false },
-		"no majority":        func(r *holdRequest) { r.inTouch = false },
-		"just restarted":     func(r *holdRequest) { r.pending = true },
-		"speaks VRRP":        func(r *holdRequest) { r.vrrp = "web" },
+		"too short":                 func(r *holdRequest) { r.duration = time.Second - 1 },
+		"too long":                  func(r *holdRequest) { r.duration = time.Minute + 1 },
+		"not longer than the lease": func(r *holdRequest) { r.profile.Lease = r.duration },
+		"no fence":                  func(r *holdRequest) { r.fenced = false },
+		"no quorum":                 func(r *holdRequest) { r.hasLease = false },
+		"just restarted":            func(r *holdRequest) { r.catchingUp = true },
+		"runs a virtual router":     func(r *holdRequest) { r.vrrpGroup = "web" },
 	} {
-		r := fit
-		if change(&r); r.refuse() == nil {
-			t.Errorf("%s: not refused", name)
+		request := valid
+		change(&request)
+		if request.validate() == nil {
+			t.Errorf("%s: the request was accepted", name)
 		}
 	}
 }

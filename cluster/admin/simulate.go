@@ -15,49 +15,68 @@ import (
 	"vipd/cluster/state"
 )
 
-// Simulate returns what placement would decide under the given assumptions, and changes nothing.
+// simulateTimeout bounds the CPU time that a simulation takes away from the daemon's real work.
+const simulateTimeout = 5 * time.Second
+
+// Simulate returns what placement would decide under the given assumptions. It changes nothing.
 func (m handler) Simulate(ctx context.Context, r api.SimulateRequest, _ api.Progress) (api.SimulateResult, error) {
-	limited, cancel := context.WithTimeoutCause(ctx, simulateLimit, fmt.Errorf("it takes longer than %v; use fewer assumptions", simulateLimit))
+	tooSlow := fmt.Errorf("it takes longer than %v; use fewer assumptions", simulateTimeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, simulateTimeout, tooSlow)
 	defer cancel()
-	view, hosts := m.View(), hostFacts{}
+	view := m.View()
+	var hosts hostFacts
 	if r.Spec != nil {
-		hosts = m.examine(limited, view.Nodes, questionsFor(view, r.Spec.Normal().Groups, nil))
+		hosts = m.queryHosts(ctx, view, preflightRequests(view, r.Spec.Normal().Groups, nil))
 	}
-	return m.simulate(limited, view, r, hosts)
+	return simulate(ctx, view, r, hosts, m.Nodes.HealthIf)
 }
 
-// simulateLimit bounds a simulation. The node has a lease to renew meanwhile.
-const simulateLimit = 5 * time.Second
+// fitnessFunc returns the fitness of all nodes in a state, after change has been applied to a copy of each report.
+type fitnessFunc func(s *state.State, change func(node string, report *health.Report)) placement.Health
 
-func (m handler) simulate(ctx context.Context, view *state.State, r api.SimulateRequest, hosts hostFacts) (api.SimulateResult, error) {
-	supposed, err := suppose(view, r)
+func simulate(
+	ctx context.Context, view *state.State, r api.SimulateRequest, hosts hostFacts, fitnessIf fitnessFunc,
+) (api.SimulateResult, error) {
+	assumed, err := stateAssuming(view, r)
 	if err != nil {
 		return api.SimulateResult{}, err
 	}
 	result := api.SimulateResult{Groups: []placement.Outcome{}, Assumed: []string{}}
-	if supposed.Paused != nil {
+	if assumed.Paused != nil {
 		result.Assumed = append(result.Assumed, "automatic moves are paused")
 	}
-	if left := votersLeft(view, r.NodesDown); 2*left <= len(view.Voters.Names) {
-		result.Assumed = append(result.Assumed, fmt.Sprintf("%d of %d voters are left, which is no majority: nobody may hold anything", left, len(view.Voters.Names)))
-		result.Groups = withoutMajority(view)
+	voters := len(view.Voters.Names)
+	if left := remainingVoters(view, r.NodesDown); left <= voters/2 {
+		result.Assumed = append(result.Assumed, fmt.Sprintf("only %d of %d voters remain, so there is no quorum", left, voters))
+		for _, name := range view.Catalog().Names {
+			outcome := placement.Outcome{Group: name, From: view.Assignments[name].Holder, Reason: "no quorum"}
+			result.Groups = append(result.Groups, outcome)
+		}
 		return result, nil
 	}
 	if r.Spec != nil {
-		result.Assumed = append(result.Assumed, "checks that have not run yet are ok")
+		result.Assumed = append(result.Assumed, "checks that have not run yet pass")
 	}
-	judged := m.Nodes.HealthIf(supposed, func(node string, a *health.Report) { assume(supposed, node, a, r, hosts) })
-	outcomes, err := placement.Simulate(ctx, view, supposed, judged)
+	fitness := fitnessIf(assumed, func(node string, report *health.Report) {
+		applyAssumptions(assumed, node, report, r, hosts)
+	})
+	outcomes, err := placement.Simulate(ctx, view, assumed, fitness)
 	if err != nil {
 		return api.SimulateResult{}, err
 	}
 	result.Groups = append(result.Groups, outcomes...)
-	result.Unchanged = len(supposed.Groups) - len(slices.DeleteFunc(slices.Clone(result.Groups), func(g placement.Outcome) bool { return supposed.Groups[g.Group] == nil }))
+	result.Unchanged = len(assumed.Groups)
+	for _, outcome := range outcomes {
+		if assumed.Groups[outcome.Group] != nil {
+			result.Unchanged--
+		}
+	}
 	return result, nil
 }
 
-func suppose(view *state.State, r api.SimulateRequest) (*state.State, error) {
-	commands := []state.Command{}
+// stateAssuming returns the state that would follow from a request's specification, drains and failures.
+func stateAssuming(view *state.State, r api.SimulateRequest) (*state.State, error) {
+	var commands []state.Command
 	if r.Spec != nil {
 		next := r.Spec.Normal()
 		if err := spec.Validate(next); err != nil {
@@ -68,79 +87,72 @@ func suppose(view *state.State, r api.SimulateRequest) (*state.State, error) {
 	for _, node := range r.Drain {
 		commands = append(commands, state.Command{Drain: &state.Drain{Node: node, On: true}})
 	}
-	dead := state.Ended{Failed: true}
-	for _, node := range r.NodesDown {
-		n := view.Nodes[node]
-		if n == nil {
-			return nil, fmt.Errorf("%s: %w; `vipctl status` lists them", node, state.ErrUnknownNode)
+	failed := state.Ended{Failed: true}
+	for _, name := range r.NodesDown {
+		node := view.Nodes[name]
+		if node == nil {
+			return nil, unknownNode(name)
 		}
-		dead.Processes = append(dead.Processes, state.Process{Node: node, Incarnation: n.Incarnation})
+		failed.Processes = append(failed.Processes, state.Process{Node: name, Incarnation: node.Incarnation})
 	}
-	commands = append(commands, state.Command{Ended: &dead})
-	s := view
-	for _, cmd := range commands {
-		next, result := s.Apply(s.Index, cmd)
+	commands = append(commands, state.Command{Ended: &failed})
+
+	assumed := view
+	for _, command := range commands {
+		next, result := assumed.Apply(assumed.Index, command)
 		if result.Err != nil {
 			return nil, result.Err
 		}
-		s = next
+		assumed = next
 	}
-	for _, at := range r.ChecksFail {
-		if !s.UsedOn(at.Node, at.Check) {
-			return nil, fmt.Errorf("%s runs no check %s; `vipctl checks` lists them", at.Node, at.Check)
+	for _, failing := range r.ChecksFail {
+		if !assumed.UsedOn(failing.Node, failing.Check) {
+			return nil, fmt.Errorf("%s does not run the check %s; `vipctl checks` lists the checks", failing.Node, failing.Check)
 		}
 	}
-	return s, nil
+	return assumed, nil
 }
 
-// assume changes a node's report by the assumptions. Checks that it cannot have run yet count as ok. Its host's facts say which
-// further interfaces it can use.
-func assume(s *state.State, node string, a *health.Report, r api.SimulateRequest, hosts hostFacts) {
-	a.Checks, a.Interfaces = maps.Clone(a.Checks), maps.Clone(a.Interfaces)
-	if a.Checks == nil {
-		a.Checks = map[string]check.Status{}
-	}
-	if a.Interfaces == nil { // no group uses one yet
-		a.Interfaces = map[string]string{}
-	}
-	facts, answered := hosts[node]
+// applyAssumptions changes a copy of a node's report to what it would be in the assumed state.
+func applyAssumptions(assumed *state.State, node string, report *health.Report, r api.SimulateRequest, hosts hostFacts) {
+	// The maps are shared with the real report.
+	checks := map[string]check.Status{}
+	maps.Copy(checks, report.Checks)
+	report.Checks = checks
+	interfaces := map[string]string{}
+	maps.Copy(interfaces, report.Interfaces)
+	report.Interfaces = interfaces
+
 	if r.Spec != nil {
-		for name := range s.Checks {
-			if result, ran := facts.Checks[name]; ran {
-				a.Checks[name] = result
-			} else if _, ran := a.Checks[name]; !ran {
-				a.Checks[name] = check.Status{State: check.OK}
+		host, responded := hosts[node]
+		for name := range assumed.Checks {
+			if result, tried := host.Checks[name]; tried {
+				checks[name] = result
+			} else if _, ran := checks[name]; !ran {
+				checks[name] = check.Status{State: check.OK}
 			}
 		}
-		for _, g := range s.Groups {
-			for _, address := range g.Addresses {
-				if _, reported := a.Interfaces[address.Interface]; !reported && answered {
-					a.Interfaces[address.Interface] = facts.InterfaceProblem(address.Interface)
-				}
+		// A node reports only on the interfaces that the current groups use.
+		for name := range assumed.Catalog().ByInterface {
+			if _, reported := interfaces[name]; !reported && responded {
+				interfaces[name] = host.InterfaceProblem(name)
 			}
 		}
 	}
-	for _, at := range r.ChecksFail {
-		if at.Node == node {
-			a.Checks[at.Check] = check.Status{State: check.Failing, Since: time.Now(), Text: "supposed"}
+	for _, failing := range r.ChecksFail {
+		if failing.Node == node {
+			checks[failing.Check] = check.Status{State: check.Failing, Since: time.Now(), Text: "assumed"}
 		}
 	}
 }
 
-func votersLeft(view *state.State, down []string) int {
-	left := 0
+// remainingVoters counts the live voters that are not in down.
+func remainingVoters(view *state.State, down []string) int {
+	remaining := 0
 	for _, name := range view.Voters.Names {
 		if view.Nodes[name].Live() && !slices.Contains(down, name) {
-			left++
+			remaining++
 		}
 	}
-	return left
-}
-
-func withoutMajority(view *state.State) []placement.Outcome {
-	moves := []placement.Outcome{}
-	for _, name := range slices.Sorted(maps.Keys(view.Groups)) {
-		moves = append(moves, placement.Outcome{Group: name, From: view.Assignments[name].Holder, Reason: "no majority of the voters is left"})
-	}
-	return moves
+	return remaining
 }

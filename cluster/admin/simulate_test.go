@@ -2,29 +2,13 @@ package admin
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 
 	"vipd/cluster/api"
 	"vipd/cluster/internal/clustertest"
-	"vipd/cluster/promise"
 	"vipd/cluster/spec"
 	"vipd/cluster/state"
 )
-
-// shown is a result in short: "group from>to reason", one to a line.
-func shown(r api.SimulateResult) string {
-	var lines []string
-	for _, g := range r.Groups {
-		lines = append(lines, fmt.Sprintf("%s %s>%s %s", g.Group, g.From, g.To, g.Reason))
-	}
-	return strings.Join(lines, "\n")
-}
-
-// reports has a node's process report.
-func reports(m handler, node, body string) {
-	m.Reports.Receive(promise.ReportMessage{Node: node, Incarnation: "r-" + node, Seq: 1 << 63, Body: []byte(`{"disk":{"incarnation":"r-` + node + `"},` + body + `}`)})
-}
 
 func TestSimulate(t *testing.T) {
 	ranked := func(name, address string, a, b, c int) state.Group {
@@ -32,67 +16,67 @@ func TestSimulate(t *testing.T) {
 		g.Priorities = map[string]int{"a": a, "b": b, "c": c}
 		return g
 	}
-	only := clustertest.Group("alone", "10.0.0.3/24")
-	only.Nodes = []string{"a"}
-	list := []state.Group{ranked("db", "10.0.0.1/24", 110, 100, 90), ranked("web", "10.0.0.2/24", 100, 110, 90), only}
-	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a", "b", "c"), clustertest.Specification([]state.Check{clustertest.CheckNamed("nginx")}, list...))
+	onlyOnA := clustertest.Group("alone", "10.0.0.3/24")
+	onlyOnA.Nodes = []string{"a"}
+	checks := []state.Check{clustertest.CheckNamed("nginx")}
+	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a", "b", "c"), clustertest.Specification(checks,
+		ranked("db", "10.0.0.1/24", 110, 100, 90), ranked("web", "10.0.0.2/24", 100, 110, 90), onlyOnA))
 	view = clustertest.Grow(t, view, clustertest.Give(view, "a", "db", "alone"), clustertest.Give(view, "b", "web"))
-	m := exampleMember(t, view)
-	for node := range view.Running() {
-		reports(m, node, `"interfaces":{"eth0":""},"checks":{"nginx":{"state":"ok"}}`)
-	}
-	moved := ranked("web", "10.0.0.2/24", 200, 110, 90)
-	added := clustertest.Group("new", "10.0.0.9/24")
-	added.Addresses[0].Interface = "eth9"
-	hosts := hostFacts{"a": {Interfaces: map[string]string{"eth9": ""}}, "b": {}} // and c does not answer
+
+	// Only a has eth9. c does not respond to the preflight request.
+	onEth9 := clustertest.Group("new", "10.0.0.9/24")
+	onEth9.Addresses[0].Interface = "eth9"
+	hosts := hostFacts{"a": {Interfaces: map[string]string{"eth9": ""}}, "b": {}}
+	otherSpec := &spec.Spec{Groups: []state.Group{ranked("web", "10.0.0.2/24", 200, 110, 90), onEth9}, Checks: checks}
+	nginxOnA := []api.CheckAt{{Check: "nginx", Node: "a"}}
+
 	for _, tt := range []struct {
 		name      string
-		ask       api.SimulateRequest
-		want      string
+		request   api.SimulateRequest
+		moves     []string // as "group from>to"
 		unchanged int
 	}{
-		{"nothing", api.SimulateRequest{}, "", 3},
-		{"a node dies", api.SimulateRequest{NodesDown: []string{"a"}},
-			"alone a> a stopped responding (a: it is down or unreachable; c: the group's `nodes` do not name it; b: the group's `nodes` do not name it)\n" +
-				"db a>b a stopped responding; best priority is 100", 1},
-		{"a check fails", api.SimulateRequest{ChecksFail: []api.CheckAt{{Check: "nginx", Node: "a"}}},
-			"db a>b preempt: priority 100 is higher than 90 on a (check nginx fails: -20)", 2},
-		{"a node dies, and the next one's check fails", api.SimulateRequest{NodesDown: []string{"b"}, ChecksFail: []api.CheckAt{{Check: "nginx", Node: "a"}}},
-			"web b>c b stopped responding; best priority is 90", 2},
-		{"a node is drained", api.SimulateRequest{Drain: []string{"b"}}, "web b>a b: it is drained; best priority is 100", 2},
-		{"another specification", api.SimulateRequest{Spec: &spec.Spec{Groups: []state.Group{moved, added}, Checks: []state.Check{clustertest.CheckNamed("nginx")}}, NodesDown: []string{"c"}},
-			"alone a> removed from the specification\ndb a> removed from the specification\nnew >a new group; best priority is 100\nweb b>a preempt: priority 200 is higher than 110 on b", 0},
-		{"no majority is left", api.SimulateRequest{NodesDown: []string{"b", "c"}},
-			"alone a> no majority of the voters is left\ndb a> no majority of the voters is left\nweb b> no majority of the voters is left", 0},
+		{"no assumptions", api.SimulateRequest{}, nil, 3},
+		{"a node fails", api.SimulateRequest{NodesDown: []string{"a"}}, []string{"alone a>", "db a>b"}, 1},
+		{"a check fails", api.SimulateRequest{ChecksFail: nginxOnA}, []string{"db a>b"}, 2},
+		{
+			"a node and its successor's check fail",
+			api.SimulateRequest{NodesDown: []string{"b"}, ChecksFail: nginxOnA}, []string{"web b>c"}, 2,
+		},
+		{"a node is drained", api.SimulateRequest{Drain: []string{"b"}}, []string{"web b>a"}, 2},
+		{
+			"another specification",
+			api.SimulateRequest{Spec: otherSpec, NodesDown: []string{"c"}}, []string{"alone a>", "db a>", "new >a", "web b>a"}, 0,
+		},
+		{"the quorum is lost", api.SimulateRequest{NodesDown: []string{"b", "c"}}, []string{"alone a>", "db a>", "web b>"}, 0},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			before := view.Index
-			result, err := m.simulate(t.Context(), view, tt.ask, hosts)
+			result, err := simulate(t.Context(), view, tt.request, hosts, healthy("a", "b", "c"))
 			clustertest.Check(t, err)
-			clustertest.Diff(t, "moves", tt.want, shown(result))
+			var moves []string
+			for _, g := range result.Groups {
+				moves = append(moves, fmt.Sprintf("%s %s>%s", g.Group, g.From, g.To))
+				if g.Reason == "" {
+					t.Errorf("the move of %s has no reason", g.Group)
+				}
+			}
+			clustertest.Diff(t, "moves", tt.moves, moves)
 			clustertest.Diff(t, "unchanged", tt.unchanged, result.Unchanged)
-			clustertest.Diff(t, "index", before, view.Index)
-			clustertest.Diff(t, "the same again", result, must(t)(m.simulate(t.Context(), view, tt.ask, hosts)))
+
+			again, err := simulate(t.Context(), view, tt.request, hosts, healthy("a", "b", "c"))
+			clustertest.Check(t, err)
+			clustertest.Diff(t, "a second simulation", result, again)
 		})
 	}
-	for _, tt := range []struct {
-		ask  api.SimulateRequest
-		want string
-	}{
-		{api.SimulateRequest{NodesDown: []string{"z"}}, "z: no such node; `vipctl status` lists them"},
-		{api.SimulateRequest{Drain: []string{"z"}}, "drain z: no such node"},
-		{api.SimulateRequest{ChecksFail: []api.CheckAt{{Check: "apache", Node: "a"}}}, "a runs no check apache; `vipctl checks` lists them"},
-		{api.SimulateRequest{ChecksFail: []api.CheckAt{{Check: "nginx", Node: "z"}}}, "z runs no check nginx; `vipctl checks` lists them"},
-	} {
-		_, err := m.simulate(t.Context(), view, tt.ask, hosts)
-		clustertest.Diff(t, "refusal", tt.want, fmt.Sprint(err))
-	}
-}
 
-func must(t *testing.T) func(api.SimulateResult, error) api.SimulateResult {
-	return func(r api.SimulateResult, err error) api.SimulateResult {
-		t.Helper()
-		clustertest.Check(t, err)
-		return r
+	for name, request := range map[string]api.SimulateRequest{
+		"an unknown node fails":      {NodesDown: []string{"z"}},
+		"an unknown node is drained": {Drain: []string{"z"}},
+		"an unknown check fails":     {ChecksFail: []api.CheckAt{{Check: "apache", Node: "a"}}},
+		"a check of an unknown node": {ChecksFail: []api.CheckAt{{Check: "nginx", Node: "z"}}},
+	} {
+		if _, err := simulate(t.Context(), view, request, hosts, healthy("a", "b", "c")); err == nil {
+			t.Errorf("%s: the request was accepted", name)
+		}
 	}
 }

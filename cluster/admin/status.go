@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -79,7 +78,7 @@ func (m handler) localFacts(view *state.State) snapshot.Local {
 		Version:          m.Options.Version,
 		Cluster:          m.Identity.ClusterID,
 		Lease:            max(m.Keeper.Status().Expiry.Sub(now), 0),
-		CatchingUp:       !m.IsCurrent(view) && !m.Keeper.Status().Replaced,
+		CatchingUp:       m.isCatchingUp(view),
 		ReceivesRenewals: m.Keeper.VoterLongerThan(view.Profile.Lease),
 		Fence:            &api.FenceCounters{Enforced: m.Options.Fence, Open: m.Fence.IsOpen()},
 		Commands:         &api.Commands{Version: version, MaxCommandVersion: state.CommandVersion, Behind: behind},
@@ -101,6 +100,23 @@ func (m handler) localFacts(view *state.State) snapshot.Local {
 		local.Conditions = append(local.Conditions, condition.OfNode(condition.DuplicateNode, m.Self.Node, ""))
 	}
 	return local
+}
+
+// isCatchingUp reports whether this node has just started and still lacks the current state, or the first report of a
+// live node. A node whose report is merely outstanding must not be taken for one that has failed.
+func (m handler) isCatchingUp(view *state.State) bool {
+	if !m.IsCurrent(view) {
+		return !m.Keeper.Status().Replaced
+	}
+	if m.Clock.Now().Sub(m.OpenedAt) > health.MaxReportAge {
+		return false
+	}
+	for name := range view.Running() {
+		if _, received := m.Reports.Of(name); !received {
+			return true
+		}
+	}
+	return false
 }
 
 func (m handler) peers(view *state.State) map[string]snapshot.Peer {
@@ -187,16 +203,14 @@ func (m handler) Why(_ context.Context, r api.WhyRequest, _ api.Progress) (api.G
 func (m handler) explain(group string) (api.GroupStatus, error) {
 	in := m.rankedInput()
 	if in.State.Groups[group] == nil {
-		return api.GroupStatus{}, fmt.Errorf("%s: %w; `vipctl status` lists the groups", group, errNoGroup)
+		return api.GroupStatus{}, unknownGroup(group)
 	}
 	status := snapshot.Explain(in, group)
 	for _, e := range slices.Backward(in.State.History) {
 		if e.Kind == state.EventActive && e.Group == group && e.Duration >= overview.Noticeable {
-			status.Interruption = worded(e)
+			status.Interruption = withReasonText(e)
 			break
 		}
 	}
 	return status, nil
 }
-
-var errNoGroup = errors.New("no such group")

@@ -15,89 +15,118 @@ import (
 	"vipd/vrrp"
 )
 
-// validate returns what is wrong with a specification, whatever the state of the nodes.
-func (m handler) validate(view *state.State, next spec.Spec) error {
+// forceHint ends the remedy of every refusal that is based on an assumption about the hosts or the network.
+const forceHint = "--force applies it anyway"
+
+// validate returns the problems of a specification that can be found without contacting other nodes.
+func (m handler) validate(view *state.State, next spec.Spec, force bool) error {
 	if err := spec.Validate(next); err != nil {
 		return err
 	}
-	return m.refuseHostAddresses(view, next.Groups)
+	gateways := map[string][]netip.Addr{}
+	for name := range view.Nodes {
+		report, _ := m.Reports.Of(name)
+		gateways[name] = report.Gateways
+	}
+	return checkReservedAddresses(view, next.Groups, gateways, force)
 }
 
-// refuseHostAddresses returns an error for each virtual address that a host needs for itself. With a member's own address as
-// a virtual one, two hosts would answer for it, and the member would lose its lease. A node that takes its own gateway's
-// address cuts off itself and its whole network segment.
-func (m handler) refuseHostAddresses(view *state.State, groups []state.Group) error {
-	hops := map[netip.Addr]string{} // the group of each next hop of a route
-	for _, g := range groups {
-		for _, r := range g.Routes {
-			for _, hop := range r.Hops {
-				hops[hop.Via] = g.Name
-			}
+// checkReservedAddresses refuses virtual IPs that the hosts need for something else. gateways has the next hops of
+// each node's default routes.
+//
+// Only what is new is checked. Once an address belongs to the cluster, a standby may legitimately route through it,
+// and that must not block later changes to the specification.
+func checkReservedAddresses(view *state.State, next []state.Group, gateways map[string][]netip.Addr, force bool) error {
+	owners := map[netip.Addr]string{}
+	for name, node := range view.Nodes {
+		for _, ip := range node.IPs() {
+			owners[ip] = name
+		}
+	}
+	hops := map[netip.Addr]string{}
+	for i := range next {
+		for _, hop := range nextHops(&next[i]) {
+			hops[hop] = next[i].Name
 		}
 	}
 	var doc spec.Document
-	needed := m.hostAddresses(view)
-	for i := range groups {
-		for at, ip := range groups[i].IPs() {
-			owner := ""
-			if needed[ip] {
-				owner = m.usedAs(view, &groups[i], ip)
-			}
-			if to := hops[ip]; owner == "" && to != "" {
-				owner = "the next hop of a route of group " + to
-			}
-			if owner != "" {
-				doc.Add(fmt.Sprintf("%s.addresses[%d]", doc.Item("groups", i, groups[i].Name), at), fmt.Sprintf("%v is %s", ip, owner), "choose an address that no host has")
+	for i := range next {
+		g := &next[i]
+		for j, ip := range g.IPs() {
+			key := fmt.Sprintf("%s.addresses[%d]", doc.Item("groups", i, g.Name), j)
+			isNew := view.GroupOf(ip) == nil
+			router, isHop := hops[ip]
+			isNewHop := isHop && (isNew || !slices.Contains(nextHops(view.Groups[router]), ip))
+			switch {
+			case isNew && owners[ip] != "":
+				// Two hosts would have the address, and its owner would lose its lease.
+				doc.Add(key, fmt.Sprintf("%v is the cluster address of %s", ip, owners[ip]), "choose an unused address")
+			case force:
+			case isNewHop:
+				doc.Add(key, fmt.Sprintf("%v is the next hop of a route of group %s", ip, router),
+					"choose an unused address; "+forceHint)
+			case isNew:
+				if node := nodeBehindGateway(view, g, ip, gateways); node != "" {
+					doc.Add(key, fmt.Sprintf("%v is the gateway of %s, which may hold the group", ip, node),
+						"choose an unused address; "+forceHint)
+				}
 			}
 		}
 	}
 	return doc.Err()
 }
 
-// hostAddresses returns the members' own addresses and gateways.
-func (m handler) hostAddresses(view *state.State) map[netip.Addr]bool {
-	all := map[netip.Addr]bool{}
-	for name, n := range view.Nodes {
-		said, _ := m.Reports.Of(name)
-		for _, ip := range append(n.IPs(), said.Gateways...) {
-			all[ip] = true
+// nextHops returns the gateways of a group's routes. g may be nil.
+func nextHops(g *state.Group) (hops []netip.Addr) {
+	if g == nil {
+		return nil
+	}
+	for _, route := range g.Routes {
+		for _, hop := range route.Hops {
+			hops = append(hops, hop.Via)
 		}
 	}
-	return all
+	return hops
 }
 
-// usedAs says what a member needs an address for; "" if for nothing. The gateway of a node that never holds the group may
-// well be virtual: that is what two routers share an address for.
-func (m handler) usedAs(view *state.State, g *state.Group, ip netip.Addr) string {
-	for _, name := range slices.Sorted(maps.Keys(view.Nodes)) {
-		n := view.Nodes[name]
-		said, _ := m.Reports.Of(name)
-		switch {
-		case slices.Contains(n.IPs(), ip):
-			return name + "'s own address, at which the other nodes reach it"
-		case slices.Contains(said.Gateways, ip) && !n.IsWitness() && g.Excludes(n) == "":
-			return "the gateway of " + name + ", which may hold the group"
+// nodeBehindGateway returns a node that would take its own gateway's address by holding a group, which would cut off
+// its whole subnet. It returns "" if there is none. The gateway of a node that never holds the group may well be
+// virtual: that is how redundant routers work.
+func nodeBehindGateway(view *state.State, g *state.Group, ip netip.Addr, gateways map[string][]netip.Addr) string {
+	found := ""
+	for name, node := range view.Nodes {
+		if slices.Contains(gateways[name], ip) && mayHold(node, g) && (found == "" || name < found) {
+			found = name
 		}
 	}
-	return ""
+	return found
 }
 
-// refuseEndOfVRRP returns an error if a group's virtual router would end, or become another one, while a router outside is its master.
-func (m handler) refuseEndOfVRRP(view *state.State, next []state.Group) error {
+// mayHold reports whether the specification allows a node to hold a group.
+func mayHold(node *state.Node, g *state.Group) bool {
+	return !node.IsWitness() && g.Excludes(node) == ""
+}
+
+// checkVRRPMasters refuses to remove or replace a group's virtual router while a router outside the cluster is its
+// master.
+func (m handler) checkVRRPMasters(view *state.State, next []state.Group) error {
 	if len(view.Catalog().VRRP) == 0 {
 		return nil
 	}
-	for _, s := range snapshot.Take(m.rankedInput()).Groups {
-		if s.VRRP == nil || s.VRRP.State != vrrp.Backup.String() {
+	for _, current := range snapshot.Take(m.rankedInput()).Groups {
+		router := current.VRRP
+		if router == nil || router.State != vrrp.Backup.String() {
 			continue
 		}
-		master := fmt.Sprintf("group %s: %s is master of virtual router %d", s.Name, cmp.Or(s.VRRP.Master, "a router outside the cluster"), s.VRRP.RouterID)
-		i := slices.IndexFunc(next, func(g state.Group) bool { return g.Name == s.Name })
+		problem := fmt.Sprintf("group %s: %s is master of virtual router %d",
+			current.Name, cmp.Or(router.Master, "a router outside the cluster"), router.RouterID)
+		i := slices.IndexFunc(next, func(g state.Group) bool { return g.Name == current.Name })
 		switch {
 		case i < 0:
-			return fmt.Errorf("%s; use --force if it should keep the addresses, and no node should take over from it", master)
-		case next[i].VRRP == nil || next[i].VRRP.RouterID != s.VRRP.RouterID || next[i].Interface != s.VRRP.Interface:
-			return fmt.Errorf("%s, and both would answer; stop that router first (`systemctl disable --now keepalived`) and wait until `vipctl status` shows MASTER, or use --force", master)
+			return fmt.Errorf("%s; use --force to leave the addresses to that router, without a backup", problem)
+		case next[i].VRRP == nil || next[i].VRRP.RouterID != router.RouterID || next[i].Interface != router.Interface:
+			return fmt.Errorf("%s, so this change would cause split brain; stop that router first (`systemctl disable "+
+				"--now keepalived`) and wait until `vipctl status` shows MASTER, or use --force", problem)
 		}
 	}
 	return nil
@@ -108,14 +137,15 @@ type warnings []string
 
 func (w *warnings) add(format string, args ...any) { *w = append(*w, fmt.Sprintf(format, args...)) }
 
-// applyWarnings says what else has to be changed for a new specification to work.
+// applyWarnings says what else the operator has to change for a new specification to work. conditions are those of
+// the cluster before the change.
 func applyWarnings(view *state.State, next []state.Group, conditions condition.List) (w warnings) {
-	endsVRRP := false
+	removesVRRP := false
 	for _, g := range next {
 		named := slices.AppendSeq(slices.Clone(g.Nodes), maps.Keys(g.Priorities))
 		slices.Sort(named)
 		for _, name := range slices.Compact(named) {
-			if view.Nodes[name] == nil { // it may be mistyped, or its host joins later
+			if view.Nodes[name] == nil { // This may be a typo, or a host that joins later.
 				w.add("group %s names the node %s, which is not a member of the cluster", g.Name, name)
 			}
 		}
@@ -125,17 +155,18 @@ func applyWarnings(view *state.State, next []state.Group, conditions condition.L
 				"will not follow a failover; set `interface` to the one that faces the clients, or `routed: true` if BGP announces it",
 				g.Name, g.Addresses[onLoopback].Prefix.Addr())
 		}
-		was := view.Groups[g.Name]
-		if was == nil || was.VRRP == nil {
+		current := view.Groups[g.Name]
+		if current == nil || current.VRRP == nil {
 			continue
 		}
-		endsVRRP = endsVRRP || g.VRRP == nil
-		if keys := newVRRPSettings(was, &g); len(keys) > 0 {
-			w.add("group %s: if VRRP routers outside the cluster share it, change %s there now as well: until then they ignore its adverts, and both answer",
-				g.Name, strings.Join(keys, ", "))
+		if g.VRRP == nil {
+			removesVRRP = true
+		} else if keys := changedVRRPSettings(current, &g); len(keys) > 0 {
+			w.add("group %s: if it is shared with VRRP routers outside the cluster, change %s there too; until then "+
+				"they ignore its advertisements, which causes split brain", g.Name, strings.Join(keys, ", "))
 		}
 	}
-	if endsVRRP {
+	if removesVRRP {
 		for _, c := range conditions.WithCode(condition.ForeignVRRP) {
 			w.add("%s. %s", c.Message(), c.Remedy())
 		}
@@ -143,22 +174,19 @@ func applyWarnings(view *state.State, next []state.Group, conditions condition.L
 	return w
 }
 
-// newVRRPSettings returns the changed settings that VRRP routers outside need as well. They ignore adverts with other settings than
-// their own, and then have the addresses too.
-func newVRRPSettings(was, next *state.Group) (keys []string) {
-	if next.VRRP == nil {
-		return nil
-	}
-	if !slices.Equal(advertised(was), advertised(next)) {
+// changedVRRPSettings returns the keys of the changed settings that must be the same on all VRRP routers.
+func changedVRRPSettings(current, next *state.Group) (keys []string) {
+	if !slices.Equal(advertised(current), advertised(next)) {
 		keys = append(keys, "`addresses`")
 	}
-	if was.VRRP.Version != next.VRRP.Version {
+	if current.VRRP.Version != next.VRRP.Version {
 		keys = append(keys, "`version`")
 	}
-	if was.VRRP.AdvertInt != next.VRRP.AdvertInt && next.VRRP.Version == vrrp.V2 { // version 3 adopts the master's
+	// In version 3, a backup adopts the master's interval.
+	if current.VRRP.AdvertInt != next.VRRP.AdvertInt && next.VRRP.Version == vrrp.V2 {
 		keys = append(keys, "`advert_int`")
 	}
-	if was.VRRP.AuthPass != next.VRRP.AuthPass {
+	if current.VRRP.AuthPass != next.VRRP.AuthPass {
 		keys = append(keys, "`auth_pass`")
 	}
 	return keys

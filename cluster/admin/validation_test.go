@@ -1,55 +1,52 @@
 package admin
 
 import (
+	"fmt"
 	"net/netip"
 	"strings"
 	"testing"
 	"time"
 
-	"vipd/cluster/health"
 	"vipd/cluster/internal/clustertest"
-	"vipd/cluster/internal/parttest"
-	"vipd/cluster/member"
 	"vipd/cluster/state"
 	"vipd/vip/iproute"
 )
 
-// Addresses that hosts cannot do without are refused, with the group and whose they are, on whatever node.
-func TestRefuseTaken(t *testing.T) {
-	view := clustertest.ClusterOf(t, "a", "b", "router")
-	for i, name := range []string{"a", "b", "router"} {
-		view.Nodes[name].Gossip = netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(11 + i)}), 7946).String()
-	}
-	b := parttest.Base(view)
-	parttest.Hear(t, b, "b", health.Report{Gateways: []netip.Addr{netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("fd00::1")}})
-	m := handler{Member: &member.Member{Reports: b.Reports}}
-	good := clustertest.Group("web", "10.0.0.50/24", "fd00::50/64")
-	good.Routes = []iproute.Route{{Hops: []iproute.Hop{{Via: netip.MustParseAddr("10.0.0.2")}, {Via: netip.MustParseAddr("10.0.0.3")}}}}
-	elsewhere := clustertest.Group("gw", "10.0.0.1/24")
-	elsewhere.Priorities = map[string]int{"b": 0} // b is behind the routers that share its gateway
+func TestReservedAddresses(t *testing.T) {
+	view := clustertest.ClusterOf(t, "a", "b")
+	view.Nodes["b"].Gossip = "10.0.0.12:7946"
+	// b is a standby router that reaches the internet through the active one.
+	view = clustertest.Grow(t, view, clustertest.Groups(clustertest.Group("gateway", "10.0.0.100/24")))
+	gateways := map[string][]netip.Addr{"b": {netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.100")}}
+
+	withRoute := clustertest.Group("web", "10.0.0.50/24")
+	withRoute.Routes = []iproute.Route{{Hops: []iproute.Hop{{Via: netip.MustParseAddr("10.0.0.3")}}}}
+	notOnB := clustertest.Group("db", "10.0.0.1/24")
+	notOnB.Priorities = map[string]int{"b": 0}
 	for _, tt := range []struct {
-		name string
-		also state.Group
-		want string
+		name    string
+		group   state.Group
+		force   bool
+		refusal string // a part of the error; empty if the group is accepted
 	}{
-		{"addresses that nobody has", clustertest.Group("db", "10.0.0.51/24"), ""},
-		{"a member's", clustertest.Group("db", "10.0.0.12/24"), "groups[db].addresses[0]: 10.0.0.12 is b's own address, at which the other nodes reach it: choose an address that no host has"},
-		{"the gateway's", clustertest.Group("db", "fd00::1/64"), "groups[db].addresses[0]: fd00::1 is the gateway of b, which may hold the group: choose an address that no host has"},
-		{"the gateway's, of a node that never holds it", elsewhere, ""},
-		{"a next hop", clustertest.Group("db", "10.0.0.3/24"), "groups[db].addresses[0]: 10.0.0.3 is the next hop of a route of group web: choose an address that no host has"},
+		{name: "an unused address", group: clustertest.Group("db", "10.0.0.51/24")},
+		{name: "a member's address", group: clustertest.Group("db", "10.0.0.12/24"), force: true, refusal: "cluster address of b"},
+		{name: "a gateway", group: clustertest.Group("db", "10.0.0.1/24"), refusal: "groups[db].addresses[0]: 10.0.0.1 is the gateway of b"},
+		{name: "a gateway, by force", group: clustertest.Group("db", "10.0.0.1/24"), force: true},
+		{name: "the gateway of a node that never holds the group", group: notOnB},
+		{name: "a gateway that is already virtual", group: clustertest.Group("gateway", "10.0.0.100/24")},
+		{name: "a next hop", group: clustertest.Group("db", "10.0.0.3/24"), refusal: "next hop of a route of group web"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			got := ""
-			if err := m.refuseHostAddresses(view, []state.Group{good, tt.also}); err != nil {
-				got = err.Error()
+			err := checkReservedAddresses(view, []state.Group{withRoute, tt.group}, gateways, tt.force)
+			if (err != nil) != (tt.refusal != "") || !strings.Contains(fmt.Sprint(err), tt.refusal) {
+				t.Errorf("got error %v, want %q", err, tt.refusal)
 			}
-			clustertest.Diff(t, "error", tt.want, got)
 		})
 	}
 }
 
-// Apply names the settings that VRRP routers outside need as well.
-func TestSettingsOfRoutersOutside(t *testing.T) {
+func TestApplyWarnsOfVRRPSettingsThatOtherRoutersShare(t *testing.T) {
 	shared := func(change func(*state.Group)) state.Group {
 		g := clustertest.Group("web", "10.0.0.1/24", "10.0.0.2/24")
 		g.VRRP = &state.VRRP{RouterID: 51, Version: 2, AdvertInt: time.Second}
@@ -74,17 +71,18 @@ func TestSettingsOfRoutersOutside(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := strings.Join(applyWarnings(view, []state.Group{tt.next}, nil), "\n")
-			if !strings.Contains(got, tt.want) || tt.want == "" && got != "" {
-				t.Errorf("warns %q, want %q", got, tt.want)
+			if !strings.Contains(got, tt.want) || (got == "") != (tt.want == "") {
+				t.Errorf("warnings %q, want %q", got, tt.want)
 			}
 		})
 	}
 }
 
-func TestUnknownNodes(t *testing.T) {
-	mistyped, fine := clustertest.Group("web", "10.0.0.50/24"), clustertest.Group("db", "10.0.0.51/24")
+func TestApplyWarnsOfUnknownNodes(t *testing.T) {
+	mistyped := clustertest.Group("web", "10.0.0.50/24")
 	mistyped.Priorities = map[string]int{"aa": 110, "b": 100}
 	mistyped.Nodes = []string{"aa", "b"}
+	fine := clustertest.Group("db", "10.0.0.51/24")
 	fine.Nodes = []string{"a"}
 	clustertest.Diff(t, "names", warnings{"group web names the node aa, which is not a member of the cluster"},
 		applyWarnings(clustertest.ClusterOf(t, "a", "b"), []state.Group{mistyped, fine}, nil))

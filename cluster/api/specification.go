@@ -70,6 +70,7 @@ type BackupRequest struct {
 // RestoreRequest restores a backup.
 type RestoreRequest struct {
 	Backup spec.Backup `json:"backup"`
+	Force  bool        `json:"force,omitempty"` // even if a new address is a gateway of the hosts
 	DryRun bool        `json:"dry_run,omitempty"`
 }
 

@@ -101,6 +101,8 @@ type Report struct {
 	FailedProbes map[netip.Addr]ProbeFailure `json:"failed_probes,omitempty"`
 	// QuorumLostFor is the duration of a loss of quorum that has just ended. It is zero at all other times.
 	QuorumLostFor time.Duration `json:"quorum_lost_for,omitempty"`
+	// NoLease is set while the node has no quorum. Its peers cannot tell, because they may still receive its renewals.
+	NoLease bool `json:"no_lease,omitempty"`
 
 	// Problems that do not affect placement.
 

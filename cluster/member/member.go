@@ -21,6 +21,7 @@ import (
 	"vipd/cluster/membership"
 	"vipd/cluster/mesh"
 	"vipd/cluster/probe"
+	"vipd/cluster/promise"
 	"vipd/cluster/state"
 	"vipd/cluster/trust"
 	"vipd/storage"
@@ -34,6 +35,7 @@ type Member struct {
 
 	Self     state.Identity
 	Clock    machine.Clock
+	OpenedAt promise.Instant
 	Identity storage.Identity // as on the disk when this life began
 	Log      *slog.Logger
 
@@ -93,6 +95,7 @@ func Open(o Options, id storage.Identity, founding *state.Profile) (*Member, err
 		founding: founding,
 		Options:  o,
 		Clock:    o.Clock,
+		OpenedAt: o.Clock.Now(),
 		Self:     state.Identity{Node: o.Name, DataDirID: o.Dir.DataDirID(), Incarnation: rand.Text(), Gossip: o.GossipAddress(), Address: o.ClusterAddress()},
 		Identity: id,
 		Log:      o.Logger,

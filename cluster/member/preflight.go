@@ -24,10 +24,12 @@ type PreflightRequest struct {
 
 // HostFacts is what a node knows about its host.
 type PreflightResult struct {
-	Interfaces map[string]string       `json:"interfaces"`        // all, with the reasons why they are unusable; "" if they are usable
-	Scripts    map[string]string       `json:"scripts,omitempty"` // those that cannot run, with the reasons
-	Checks     map[string]check.Status `json:"checks,omitempty"`
-	Outside    map[netip.Addr]string   `json:"outside,omitempty"` // the hardware addresses of the hosts that have them
+	// Subnets has the subnets of the host's own addresses, by interface.
+	Subnets    map[string][]netip.Prefix `json:"subnets,omitempty"`
+	Interfaces map[string]string         `json:"interfaces"`        // all, with the reasons why they are unusable; "" if they are usable
+	Scripts    map[string]string         `json:"scripts,omitempty"` // those that cannot run, with the reasons
+	Checks     map[string]check.Status   `json:"checks,omitempty"`
+	Outside    map[netip.Addr]string     `json:"outside,omitempty"` // the hardware addresses of the hosts that have them
 }
 
 // InterfaceProblem returns why the host could hold no address on an interface; "" if it could.
@@ -47,6 +49,9 @@ func (m *Member) Preflight(ctx context.Context, q PreflightRequest) (PreflightRe
 	}
 	for name := range links {
 		f.Interfaces[name] = check.InterfaceProblem(links, name)
+	}
+	if f.Subnets, err = m.ownSubnets(); err != nil {
+		return f, err
 	}
 	for _, path := range q.Scripts {
 		if err := m.Options.Programs.MayRun(path); err != nil {
@@ -82,4 +87,19 @@ func (m *Member) PreflightOn(ctx context.Context, n *state.Node, q PreflightRequ
 	}
 	err = m.Calls.Call(ctx, n.Address, "examine", q, &f)
 	return f, err
+}
+
+// ownSubnets returns the subnets of the host's own addresses, by interface. Link-local addresses and host prefixes do
+// not define a subnet.
+func (m *Member) ownSubnets() (map[string][]netip.Prefix, error) {
+	addresses, err := m.host.Foreign()
+	view := m.View()
+	subnets := map[string][]netip.Prefix{}
+	for _, address := range addresses {
+		ip := address.Prefix.Addr()
+		if view.GroupOf(ip) == nil && !ip.IsLinkLocalUnicast() && !ip.IsLoopback() && !address.Prefix.IsSingleIP() {
+			subnets[address.Interface] = append(subnets[address.Interface], address.Prefix.Masked())
+		}
+	}
+	return subnets, err
 }

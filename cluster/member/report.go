@@ -16,6 +16,7 @@ func (m *Member) composeReport() health.Report {
 	var report health.Report
 
 	// The lease.
+	report.NoLease = !m.HasLease()
 	if loss := m.Keeper.Status().LastLoss; loss.EndedWithin(m.Clock.Now(), quorumLossReportedFor) {
 		report.QuorumLostFor = loss.Duration()
 	}

@@ -240,7 +240,8 @@ func (c *cluster) hasProber(iface, holder string) bool {
 	return slices.ContainsFunc(c.nodeNames, func(node string) bool {
 		report := c.report(node)
 		_, listens := report.MissingHellos[iface]
-		return node != holder && listens && report.Interfaces[iface] == "" && c.isReporting(node)
+		working := c.nodes[node] == api.Alive && c.isReporting(node)
+		return node != holder && working && listens && report.Interfaces[iface] == ""
 	})
 }
 

@@ -24,7 +24,7 @@ func (c *cluster) liveness(name string) api.NodeState {
 		return api.Restarting
 	case c.report(name).Stopping && (!heard || !node.Live()):
 		return api.Stopped
-	case heard && node.Live() && c.reachesQuorum(name):
+	case heard && node.Live() && c.reachesQuorum(name) && !c.report(name).NoLease:
 		return api.Alive
 	case heard:
 		return api.NoLease

@@ -53,7 +53,7 @@ type Local struct {
 	// QuorumLostAt and NoQuorumReason are only used while the node has no quorum. Both may be zero.
 	QuorumLostAt   time.Time
 	NoQuorumReason string
-	// CatchingUp reports that the replicated state is older than the start of the daemon.
+	// CatchingUp reports that the daemon has just started and does not have the current state and reports yet.
 	CatchingUp bool
 	// ReceivesRenewals reports that the node has been a voter for at least a lease, so Peer.SinceRenewal is valid.
 	ReceivesRenewals bool

@@ -135,6 +135,12 @@ func TestSituations(t *testing.T) {
 			codes: []condition.Code{condition.GroupUnverified, condition.UDPBlocked}, critical: []string{"w"},
 		},
 		{
+			name: "the witness sends renewals, but receives nothing", self: "a",
+			change: func(f *fixture) { f.report("w").NoLease = true },
+			level:  api.Warning, state: api.GroupServing, holder: "a",
+			codes: []condition.Code{condition.NodeWithoutLease}, critical: []string{"a", "b"},
+		},
+		{
 			name: "the check fails on the standby", self: "a", change: func(f *fixture) { f.failCheck("b") },
 			level: api.Warning, state: api.GroupServing, holder: "a",
 			codes: []condition.Code{condition.CheckFailing}, critical: []string{"a"},

@@ -115,11 +115,11 @@ func (s scenario) hasLease(node string) bool {
 	}
 	reached := 0
 	for _, voter := range s.voters {
-		if voter != s.lost && s.isRunning(voter) && s.connected(node, voter) {
+		if voter != s.lost && s.nodes[voter] == api.Alive && s.connected(node, voter) {
 			reached++
 		}
 	}
-	return s.isRunning(node) && reached > len(s.voters)/2
+	return s.nodes[node] == api.Alive && reached > len(s.voters)/2
 }
 
 // isRunning reports whether a node's daemon is known to be running.

@@ -14,7 +14,7 @@ import (
 	"vipd/cluster/state"
 )
 
-// daemon records requests and returns the results in the test.
+// daemon is a fake daemon that records requests and returns fixed results.
 type daemon struct {
 	status    api.Status
 	spec      spec.Spec
@@ -31,12 +31,12 @@ type daemon struct {
 	plan      api.BondPlan
 	backup    spec.Backup
 	events    []state.Event
-	happens   chan state.Event // to those who follow
+	happens   chan state.Event // events for requests that follow the history
 	already   bool
-	refuse    string      // every verb, with this
-	problems  spec.Errors // of a specification, with which it is refused
-	says      []string    // meanwhile
-	hang      bool        // after that, until the caller goes away
+	refuse    string      // if set, every request fails with this message
+	problems  spec.Errors // if set, every request fails with these problems
+	says      []string    // progress messages
+	hang      bool        // block after the progress messages until the caller gives up
 
 	mu    sync.Mutex
 	calls []string
@@ -67,7 +67,7 @@ func (d *daemon) answer(ctx context.Context, verb string, in any, progress api.P
 	return nil
 }
 
-// on adds the answer to one kind of request, which is recorded first.
+// on registers a handler that records a request and returns its result.
 func on[In api.Request[Out], Out any](h api.Handlers, d *daemon, verb string, result func(In) Out) {
 	api.Handle(h, func(ctx context.Context, in In, p api.Progress) (Out, error) {
 		return result(in), d.answer(ctx, verb, in, p)

@@ -34,7 +34,7 @@ func (c *ctl) backupCommand() *cobra.Command {
 file also lists the members, for information only. - writes to standard output.
 
 The backup never contains the cluster's secret: nodes that join again get it with a token. Values that may be
-passwords are omitted: those of VRRP, arguments of scripts, and queries of URLs. restore then keeps the cluster's
+passwords are omitted: VRRP passwords, script arguments and URL queries. restore then keeps the cluster's
 current values. A new cluster has none, so use --secrets to include them. Only the file's owner can read it.
 
 When backup returns, the file is complete, on the disk, and verified. After an error there is no new file. An
@@ -54,19 +54,19 @@ existing file is only replaced with --force.`,
 				_, err := c.stdout.Write(text)
 				return err
 			}
-			if err := keepFile(args[0], text, force); err != nil {
+			if err := writeBackup(args[0], text, force); err != nil {
 				return err
 			}
 			k := backupResult{args[0], len(text), b.Cluster, b.Index, len(b.Groups), len(b.Checks), b.Withheld}
-			return c.print(k, func() string { return keptText(k) })
+			return c.print(k, func() string { return backupText(k) })
 		},
 	}
 	cmd.Flags().BoolVar(&force, "force", false, "replace an existing file")
-	cmd.Flags().BoolVar(&r.Secrets, "secrets", false, "include values that may be passwords: of VRRP, in arguments of scripts, in URLs")
+	cmd.Flags().BoolVar(&r.Secrets, "secrets", false, "include VRRP passwords, script arguments and URL queries")
 	return cmd
 }
 
-func keptText(k backupResult) string {
+func backupText(k backupResult) string {
 	text := fmt.Sprintf("%s: cluster %s at index %d, groups: %d, checks: %d\n", k.File, k.Cluster, k.Index, k.Groups, k.Checks)
 	if len(k.Secrets) > 0 {
 		text += "without " + strings.Join(k.Secrets, ", ") + "; a restore to a new cluster needs them: create the backup with --secrets\n"
@@ -74,8 +74,8 @@ func keptText(k backupResult) string {
 	return text
 }
 
-// keepFile writes a backup to a temporary file, reads it back, and then renames it.
-func keepFile(name string, text []byte, replace bool) error {
+// writeBackup writes a backup to a temporary file, verifies it, and renames it into place.
+func writeBackup(name string, text []byte, replace bool) error {
 	if _, err := os.Lstat(name); err == nil && !replace {
 		return fmt.Errorf("%s already exists; choose another name, or use --force to replace it", name)
 	}
@@ -98,7 +98,7 @@ func keepFile(name string, text []byte, replace bool) error {
 		return err
 	}
 	if _, err := spec.ParseBackup(name, written); err != nil {
-		return fmt.Errorf("read back what was written: %w", err)
+		return fmt.Errorf("verify the backup: %w", err)
 	}
 	if err := os.Rename(f.Name(), name); err != nil {
 		return err
@@ -116,7 +116,7 @@ input. All changes take effect together, or none. restore checks the file first,
 incomplete, or from a newer version. --dry-run prints what would change.
 
 The cluster may be the original one or a new one, created with vipctl init. Its members, and which of them are
-drained, do not change. Serials continue above those of both the backup and the cluster, so a fencing token never
+drained, do not change. Generations continue above those of both the backup and the cluster, so the fencing token never
 decreases. Groups that exist in both stay on their nodes.
 
 All nodes must run a version of vipd that supports restore.`,
@@ -134,6 +134,7 @@ All nodes must run a version of vipd that supports restore.`,
 		},
 	}
 	cmd.Flags().BoolVar(&r.DryRun, "dry-run", false, "only print what would change")
+	cmd.Flags().BoolVar(&r.Force, "force", false, "restore even if a new address is a gateway of the hosts")
 	return cmd
 }
 
@@ -146,7 +147,7 @@ func restoreText(b spec.Backup, r api.RestoreResult, p paint) string {
 		text += fmt.Sprintf("~ profile %s → %s\n", profileText(r.Profile.From), profileText(r.Profile.To))
 	}
 	if r.LastGeneration != 0 {
-		text += fmt.Sprintf("~ serials continue above %d\n", r.LastGeneration)
+		text += fmt.Sprintf("~ generations continue above %d\n", r.LastGeneration)
 	}
 	return text + applyText(r.ApplyResult, p)
 }

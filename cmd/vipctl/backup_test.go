@@ -29,13 +29,13 @@ func TestBackupAndRestore(t *testing.T) {
 	hide := func(text string) string {
 		return strings.ReplaceAll(strings.ReplaceAll(text, filepath.Dir(file), "DIR"), socket, "SOCKET")
 	}
-	var story strings.Builder
+	var log strings.Builder
 	do := func(stdin string, args ...string) *invocation {
 		d.calls = nil
 		i := vipctl(t.Context(), stdin, append(args, "--socket", socket)...)
 		shown := transcript(args, i, &daemon{})
 		if i.stdout.Len() < 2000 {
-			story.WriteString(hide(shown) + "\n")
+			log.WriteString(hide(shown) + "\n")
 		}
 		return i
 	}
@@ -50,7 +50,7 @@ func TestBackupAndRestore(t *testing.T) {
 	d.backup.Index = 8
 	do("", "backup", file)
 	if again, _ := os.ReadFile(file); string(again) != string(text) {
-		t.Error("a file that was there was replaced without --force")
+		t.Error("an existing file was replaced without --force")
 	}
 	do("", "backup", "--force", file, "-o", "json")
 	got, err := spec.ParseBackup(file, must(os.ReadFile(file)))
@@ -60,21 +60,21 @@ func TestBackupAndRestore(t *testing.T) {
 	do("", "backup", filepath.Join(file, "no", "such", "directory"))
 	do("", "restore", file, "--dry-run")
 	if out := do("", "backup", "-").stdout.String(); do(out, "restore", "-").code != 0 {
-		t.Error("what was printed cannot be restored")
+		t.Error("a backup from standard output cannot be restored")
 	}
 	if err := os.WriteFile(file, text[:len(text)-2], 0o600); err != nil {
 		t.Fatal(err)
 	}
 	do("", "restore", file)
 	if len(d.calls) != 0 {
-		t.Errorf("asked for %v although the file is not whole", d.calls)
+		t.Errorf("sent %v although the file is truncated", d.calls)
 	}
 	do("", "restore")
 	left, _ := filepath.Glob(filepath.Join(filepath.Dir(file), ".*"))
 	if len(left) != 0 {
-		t.Errorf("left: %v", left)
+		t.Errorf("temporary files remain: %v", left)
 	}
-	golden(t, "backup and restore", story.String())
+	golden(t, "backup and restore", log.String())
 }
 
 func must[T any](v T, err error) T {

@@ -11,9 +11,11 @@ import (
 	"vipd/cluster/api"
 )
 
-// command makes cmd send *r, which its flags fill, and print the result. text returns the result's text form. The first words after
-// the name in cmd.Use are the arguments, which go into the given fields of r.
-func command[R api.Request[Out], Out any](c *ctl, cmd *cobra.Command, r *R, text func(Out, paint) string, fields ...*string) *cobra.Command {
+// command makes cmd send the request *r and print the result, which text formats. The positional arguments are stored
+// in fields, which point into *r. The words after the command's name in cmd.Use name them.
+func command[R api.Request[Out], Out any](
+	c *ctl, cmd *cobra.Command, r *R, text func(Out, paint) string, fields ...*string,
+) *cobra.Command {
 	names := strings.Fields(cmd.Use)[1 : 1+len(fields)]
 	cmd.Args = cobra.ExactArgs(len(fields))
 	cmd.ValidArgsFunction = c.complete(names...)
@@ -26,11 +28,11 @@ func command[R api.Request[Out], Out any](c *ctl, cmd *cobra.Command, r *R, text
 	return cmd
 }
 
-// ask sends a request to the daemon, prints what the daemon does meanwhile, and returns the result.
+// ask sends a request to the daemon, prints its progress messages, and returns the result.
 func ask[Out any](ctx context.Context, c *ctl, r api.Request[Out]) (Out, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	doing := "waiting for vipd's answer"
+	doing := "waiting for vipd to respond"
 	client := c.client(func(text string) {
 		if text != doing {
 			fmt.Fprintln(c.stderr, text)
@@ -47,7 +49,7 @@ func ask[Out any](ctx context.Context, c *ctl, r api.Request[Out]) (Out, error) 
 	return out, err
 }
 
-// unfinished is the error of a command that stops waiting because ctx has ended.
+// unfinished returns the error for a command that timed out or was interrupted while doing something.
 func (c *ctl) unfinished(ctx context.Context, doing string) error {
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return fmt.Errorf("timed out after %v (--timeout) while %s", c.timeout, doing)
@@ -55,7 +57,7 @@ func (c *ctl) unfinished(ctx context.Context, doing string) error {
 	return fmt.Errorf("interrupted while %s", doing)
 }
 
-// reply sends a request and prints the result, for which text returns the text form.
+// reply sends a request and prints the result, which text formats.
 func reply[Out any](ctx context.Context, c *ctl, r api.Request[Out], text func(Out, paint) string) error {
 	out, err := ask(ctx, c, r)
 	if err != nil {
@@ -64,7 +66,8 @@ func reply[Out any](ctx context.Context, c *ctl, r api.Request[Out], text func(O
 	return c.print(out, func() string { return text(out, paintFor(c.stdout)) })
 }
 
-// complete suggests arguments with these names: the cluster's groups for GROUP, its nodes for NODE, and each word of one|two.
+// complete returns the shell completion for positional arguments with the given names. GROUP completes to the cluster's
+// groups, NODE to its nodes, and a name such as one|two to its alternatives.
 func (c *ctl) complete(names ...string) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, _ string) (found []cobra.Completion, _ cobra.ShellCompDirective) {
 		if len(args) >= len(names) {

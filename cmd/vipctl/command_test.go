@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// timeout is long enough for an answer from a daemon on a busy machine.
+// timeout is long enough for a daemon on a busy machine to respond.
 const timeout = "1s"
 
 func TestTimeout(t *testing.T) {
@@ -23,10 +23,10 @@ func TestTimeout(t *testing.T) {
 	}
 }
 
-func TestTimeoutOfQuestion(t *testing.T) {
+func TestTimeoutOfReadOnlyRequest(t *testing.T) {
 	t.Parallel()
 	got := vipctl(t.Context(), "", "status", "--timeout", timeout, "--socket", serve(t, &daemon{hang: true}))
-	want := "vipctl: timed out after " + timeout + " (--timeout) while waiting for vipd's answer\n"
+	want := "vipctl: timed out after " + timeout + " (--timeout) while waiting for vipd to respond\n"
 	if got.stderr.String() != want || got.code != exitUnreachable {
 		t.Errorf("exit %d, stderr:\n%swant exit %d:\n%s", got.code, &got.stderr, exitUnreachable, want)
 	}
@@ -44,7 +44,7 @@ func TestInterrupt(t *testing.T) {
 	}
 }
 
-// trigger calls a function when a text was written to it.
+// trigger is a writer that calls do once, as soon as its output contains on.
 type trigger struct {
 	on   string
 	do   func()
@@ -64,14 +64,14 @@ func TestUnreachable(t *testing.T) {
 	socket := filepath.Join(t.TempDir(), "vipd.sock")
 	for _, command := range []string{"status", "token", "get", "profile", "leave", "drain n1", "version"} {
 		got := vipctl(t.Context(), "", append(strings.Fields(command), "--socket", socket)...)
-		want := "vipctl: vipd does not answer at " + socket + ": start it (systemctl start vipd), or specify its socket with --socket\n"
+		want := "vipctl: cannot connect to vipd at " + socket + ": start it (systemctl start vipd), or specify its socket with --socket\n"
 		if got.stderr.String() != want || got.code != exitUnreachable {
 			t.Errorf("%s: exit %d, stderr:\n%swant exit %d:\n%s", command, got.code, &got.stderr, exitUnreachable, want)
 		}
 	}
 }
 
-// version also prints vipctl's own version if no daemon answers.
+// version also prints vipctl's own version if the daemon is not running.
 func TestVersionWithoutDaemon(t *testing.T) {
 	got := vipctl(t.Context(), "", "version", "--socket", filepath.Join(t.TempDir(), "vipd.sock"))
 	if want := "vipctl  dev\n"; got.stdout.String() != want {

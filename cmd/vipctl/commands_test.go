@@ -155,6 +155,8 @@ func TestCommands(t *testing.T) {
 		{name: "leave refused", args: "leave", daemon: &daemon{refuse: "n1 is the last node of cluster c1"}},
 		{name: "apply", args: "apply -f testdata/web.yaml", daemon: &daemon{applied: api.ApplyResult{Diff: difference, Unheld: []string{"mail: n1 has no interface eth9"}, Warnings: []string{"group mail: something else has to change"}}}},
 		{name: "apply from standard input", args: "apply -f - --dry-run", stdin: webYAML, daemon: &daemon{applied: api.ApplyResult{Diff: difference}}},
+		{name: "apply with exit code", args: "apply -f - --dry-run --exit-code", stdin: webYAML, daemon: &daemon{applied: api.ApplyResult{Diff: difference}}},
+		{name: "apply with exit code and no changes", args: "apply -f - --dry-run --exit-code", stdin: webYAML},
 		{name: "apply without changes", args: "apply -f -", stdin: webYAML},
 		{name: "apply in JSON", args: "apply -f - -o json", stdin: webYAML, daemon: &daemon{applied: api.ApplyResult{Diff: difference}}},
 		{name: "apply a wrong file", args: "apply -f testdata/wrong.yaml"},
@@ -275,10 +277,10 @@ func TestCommands(t *testing.T) {
 	}
 }
 
-func TestEveryCommandTeaches(t *testing.T) {
+func TestEveryCommandHasHelp(t *testing.T) {
 	for _, cmd := range new(ctl).root().Commands() {
 		if cmd.Short == "" || len(cmd.Long) < 80 || !strings.Contains(cmd.Example, "vipctl "+cmd.Name()) {
-			t.Errorf("%s lacks a short text, a long one, or an example of itself", cmd.Name())
+			t.Errorf("%s lacks a summary, a description or an example", cmd.Name())
 		}
 	}
 }

@@ -147,7 +147,7 @@ func TestWatchedEventsAreExplained(t *testing.T) {
 	c, view, history := &ctl{socket: serve(t, d), stderr: &strings.Builder{}, timeout: time.Minute}, statusView{}, eventList{}
 	for _, reason := range []string{"n1 stopped responding", "vipd on n1 was killed or crashed"} {
 		d.events[4].Reason = reason
-		if err := c.look(t.Context(), &view, &history); err != nil {
+		if err := c.refresh(t.Context(), &view, &history); err != nil {
 			t.Fatal(err)
 		}
 		if text := historyText(history, false); len(history.Events) != followedBefore || !strings.Contains(text, reason) {

@@ -50,7 +50,7 @@ type ctl struct {
 	socket  string
 	format  string // table, json or yaml
 	timeout time.Duration
-	begun   bool // the command line was valid
+	begun   bool // the command line was valid, so a later error is not a usage error
 }
 
 func (c *ctl) root() *cobra.Command {
@@ -69,15 +69,15 @@ To create a cluster:
 
 Results are printed to standard output; progress messages and errors to standard error.
 
-Exit codes: 0 done; 1 refused, failed, or timed out; 2 wrong usage; 3 vipd does not answer. Those of status say how the
-cluster is.`,
+Exit codes: 0 done; 1 refused, failed, or timed out; 2 wrong usage; 3 vipd is not responding. status has its own exit
+codes, which describe the health of the cluster.`,
 		Version:       version,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
 	flags := root.PersistentFlags()
 	flags.StringVar(&c.socket, "socket", "", "vipd's socket (default: $VIPD_SOCKET, else "+defaultSocket+")")
-	flags.StringVarP(&c.format, "output", "o", "table", "`format` of the results: table, or json or yaml, in which durations are in nanoseconds")
+	flags.StringVarP(&c.format, "output", "o", "table", "output `format`: table, json or yaml (durations in nanoseconds)")
 	flags.DurationVar(&c.timeout, "timeout", 30*time.Second, "how long to wait for the result")
 	root.SetIn(c.stdin)
 	root.SetOut(c.stdout)
@@ -89,19 +89,25 @@ cluster is.`,
 		}
 		root.AddCommand(commands...)
 	}
-	group("Show the state:", c.statusCommand(), c.bondCommand(), c.checksCommand(), c.whyCommand(), c.simulateCommand(), c.doctorCommand(), c.eventsCommand(),
-		c.watchCommand(), c.versionCommand())
-	group("Configure:", c.applyCommand(), c.validateCommand(), c.getCommand(), c.groupCommand(), c.importCommand(), c.profileCommand(), c.schemaCommand(), c.hashPasswordCommand(),
-		c.backupCommand(), c.restoreCommand())
-	group("Operate:", c.moveCommand(), c.drainCommand(), c.undrainCommand(), c.pauseCommand(), c.resumeCommand(), c.restartHoldCommand(), c.reloadCommand())
-	group("Manage members:", c.initCommand(), c.tokenCommand(), c.joinCommand(), c.witnessCommand(), c.leaveCommand(), c.removeCommand(), c.recoverCommand(), c.roleCommand(),
-		c.votersCommand(), c.secretCommand())
+	group("Show the state:",
+		c.statusCommand(), c.bondCommand(), c.checksCommand(), c.whyCommand(), c.simulateCommand(), c.doctorCommand(),
+		c.eventsCommand(), c.watchCommand(), c.reportCommand(), c.versionCommand())
+	group("Configure:",
+		c.applyCommand(), c.validateCommand(), c.getCommand(), c.groupCommand(), c.importCommand(), c.profileCommand(),
+		c.schemaCommand(), c.hashPasswordCommand(), c.backupCommand(), c.restoreCommand())
+	group("Operate:",
+		c.moveCommand(), c.drainCommand(), c.undrainCommand(), c.pauseCommand(), c.resumeCommand(),
+		c.restartHoldCommand(), c.reloadCommand())
+	group("Manage members:",
+		c.initCommand(), c.tokenCommand(), c.joinCommand(), c.witnessCommand(), c.leaveCommand(),
+		c.removeCommand(), c.recoverCommand(), c.roleCommand(), c.votersCommand(), c.secretCommand())
 	root.AddCommand(c.manCommand())
 	c.checkCommandLines(root)
 	return root
 }
 
-// checkCommandLines has all commands refuse unknown formats, and arguments unless they say which they take.
+// checkCommandLines makes cmd and its subcommands reject unknown output formats, and also positional arguments unless
+// they declare some.
 func (c *ctl) checkCommandLines(cmd *cobra.Command) {
 	if run := cmd.RunE; run != nil {
 		if cmd.Args == nil {
@@ -109,7 +115,7 @@ func (c *ctl) checkCommandLines(cmd *cobra.Command) {
 		}
 		cmd.RunE = func(cmd *cobra.Command, args []string) error {
 			if !slices.Contains([]string{"table", "json", "yaml"}, c.format) {
-				return fmt.Errorf("there is no format %q: use table, json or yaml", c.format)
+				return fmt.Errorf("unknown format %q: use table, json or yaml", c.format)
 			}
 			c.begun = true
 			return run(cmd, args)
@@ -122,8 +128,7 @@ func (c *ctl) checkCommandLines(cmd *cobra.Command) {
 
 // client returns a client for this host's daemon. It calls progress with messages about a running request.
 func (c *ctl) client(progress api.Progress) *api.Client {
-	client := api.NewClient(c.path(), progress)
-	return client
+	return api.NewClient(c.path(), progress)
 }
 
 func (c *ctl) path() string { return cmp.Or(c.socket, os.Getenv("VIPD_SOCKET"), defaultSocket) }
@@ -134,12 +139,13 @@ const (
 	exitRefused     = 1
 	exitUsage       = 2
 	exitUnreachable = 3
+	exitChanged     = 4 // only with --exit-code
 )
 
 // exitError is an error with an exit code of its own.
 type exitError struct {
 	code  int
-	error // nil: there is nothing to print
+	error // nil if there is nothing to print
 }
 
 // usageError is a usage error that is only detected while a command runs.
@@ -173,28 +179,28 @@ func (c *ctl) report(cmd *cobra.Command, err error) int {
 	return exitRefused
 }
 
-// unreachable returns the remedy if the daemon does not answer.
+// unreachable explains why the daemon cannot be reached, and what to do.
 func (c *ctl) unreachable(err error) string {
 	socket := c.path()
 	switch {
 	case errors.Is(err, fs.ErrPermission):
 		return "no permission to use " + socket + ": run vipctl as root or as a member of the socket's group"
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ECONNREFUSED):
-		return "vipd does not answer at " + socket + ": start it (systemctl start vipd), or specify its socket with --socket"
+		return "cannot connect to vipd at " + socket + ": start it (systemctl start vipd), or specify its socket with --socket"
 	}
 	return err.Error()
 }
 
 type versions struct {
 	Client string `json:"client"`
-	Daemon string `json:"daemon,omitempty"` // empty: it does not answer
+	Daemon string `json:"daemon,omitempty"` // empty if the daemon is not responding
 }
 
 func (c *ctl) versionCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "version",
 		Short: "Show the versions of vipctl and of this host's vipd",
-		Long: `version shows the versions of vipctl and of the vipd on this host. If vipd does not answer, it shows only its own, and
+		Long: `version shows the versions of vipctl and of the vipd on this host. If vipd is not responding, it shows only its own, and
 the exit code is 3. For the versions of other nodes, see vipctl status.`,
 		Example: "  vipctl version",
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -16,17 +16,17 @@ func (c *ctl) removeCommand() *cobra.Command {
 	var r api.RemoveRequest
 	cmd := command(c, &cobra.Command{
 		Use:   "remove NODE",
-		Short: "Remove a dead node from the cluster",
-		Long: `remove removes a dead member from the cluster, so that it no longer counts as a voter. Run it on any other member. If
-the node is alive, run vipctl leave on it instead; remove then requires --force.
+		Short: "Remove a failed node from the cluster",
+		Long: `remove removes a failed member from the cluster, so that it no longer counts as a voter. Run it on any other member. If
+the node is alive, run vipctl leave on it instead.
 
-remove always refuses if too few of the remaining voters would be alive for a majority.
+remove refuses if the node is alive, or if a group would not be served afterwards; --force overrides both. It always
+refuses if the remaining voters would have no quorum.
 
-The host can join again with a token. If its vipd is started before, it reports that. After a host was wiped, remove
-its old node before it joins again with the same name.`,
+The host can join again with a token. If a host was reinstalled, remove its old node before it joins under the same name.`,
 		Example: "  vipctl remove n3\n  vipctl remove n3 --force",
 	}, &r, removeText, &r.Node)
-	cmd.Flags().BoolVar(&r.Force, "force", false, "even if it is alive")
+	cmd.Flags().BoolVar(&r.Force, "force", false, "remove the node even if it is alive or a group would be down")
 	return cmd
 }
 
@@ -37,15 +37,15 @@ func removeText(r api.MemberResult, _ paint) string {
 	return fmt.Sprintf("removed %s from the cluster; %s\n", r.Node, votersText(r.Voters))
 }
 
-// votersText lists the voters and the consequences of their number.
+// votersText lists the voters, and says how many of them can fail.
 func votersText(voters []string) string {
 	text := "voters: " + strings.Join(voters, ", ")
 	switch n := len(voters); n {
 	case 1:
-		return text + "; every decision requires it"
+		return text + "; the cluster tolerates no failure"
 	case 2:
-		return text + ". If either dies, the other one stops answering as well.\n" +
-			"Any third machine cures that: run `vipctl witness`, and there what it prints"
+		return text + ". If either fails, the other loses its quorum too.\n" +
+			"Add a witness: run `vipctl witness`, then run the command that it prints on a third machine"
 	default:
 		return fmt.Sprintf("%s; the cluster survives the loss of %d", text, (n-1)/2)
 	}
@@ -77,13 +77,12 @@ func (c *ctl) votersCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "voters [1|3|5|auto]",
 		Short: "Show the voters, or change their number",
-		Long: `voters shows which members vote, and can change their number. auto is the default: an odd number up to five, or both
-of two members.
+		Long: `voters shows which members vote, and can change their number. The default, auto, is the largest odd number up to five,
+or two in a cluster of two.
 
-The cluster maintains this number. It promotes learners that are alive and have caught up, and demotes surplus voters.
-If a voter has been dead for the time of --replace-after (default 2m), a learner replaces it, if there is one. When
-the dead node returns, it is a learner. Without a replacement, a dead voter keeps its vote. Otherwise, each failure
-would reduce the number of nodes that form a majority.`,
+The cluster maintains this number by promoting learners that are alive and have caught up, and by demoting surplus
+voters. If a voter has been down for the time set with --replace-after, a learner replaces it, and it is a learner when
+it returns. Without a replacement, a failed voter keeps its vote, so that failures never shrink the quorum.`,
 		Example: "  vipctl voters\n  vipctl voters 3\n  vipctl voters --replace-after 30s",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -101,6 +100,6 @@ would reduce the number of nodes that form a majority.`,
 			return reply(cmd.Context(), c, r, func(r api.VotersResult, _ paint) string { return votersText(r.Voters) + "\n" })
 		},
 	}
-	cmd.Flags().DurationVar(&after, "replace-after", state.DefaultReplaceAfter, "how long a voter must be dead before a learner replaces it")
+	cmd.Flags().DurationVar(&after, "replace-after", state.DefaultReplaceAfter, "how long a voter must be down before a learner replaces it")
 	return cmd
 }

@@ -17,16 +17,16 @@ func (c *ctl) moveCommand() *cobra.Command {
 	cmd := command(c, &cobra.Command{
 		Use:   "move GROUP NODE",
 		Short: "Move a group to a node",
-		Long: `move moves a group to a node, and returns when that node answers for the addresses. The old holder releases them
-first, so there is a short interruption, usually a few milliseconds.
+		Long: `move moves a group to a node, and returns when that node is serving it. The old holder releases the addresses first,
+which usually interrupts the service for a few milliseconds.
 
-The group then stays on that node, even if others have a higher priority, until the node cannot hold it any more, or until
-something fails there that did not fail when you moved it, and another node is better. From then on, the group moves by itself
-again. With --auto instead of a node, it does so at once.`,
+The group is then pinned to that node, even if other nodes have a higher priority. The pin ends when the node can no
+longer hold the group, or when a new fault appears there and another node is better. To remove the pin yourself, pass
+--auto instead of a node.`,
 		Example: "  vipctl move web n2\n  vipctl move web --auto",
 	}, &r, func(g api.GroupStatus, p paint) string {
 		if r.Auto {
-			return fmt.Sprintf("%s moves by itself again; at present %s holds it\n", g.Name, cmp.Or(g.Holder, "no node"))
+			return fmt.Sprintf("%s is no longer pinned; %s holds it\n", g.Name, cmp.Or(g.Holder, "no node"))
 		}
 		return moveText(g, p)
 	}, &r.Group, &r.Node)
@@ -34,11 +34,11 @@ again. With --auto instead of a node, it does so at once.`,
 	cmd.Args = cobra.RangeArgs(1, 2)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if r.Auto == (len(args) == 2) {
-			return usagef("name either a node or --auto")
+			return usagef("pass either a node or --auto")
 		}
 		return toNode(cmd, args)
 	}
-	cmd.Flags().BoolVar(&r.Auto, "auto", false, "let the group move by itself again")
+	cmd.Flags().BoolVar(&r.Auto, "auto", false, "return the group to automatic placement")
 	return cmd
 }
 
@@ -57,16 +57,16 @@ func (c *ctl) drainCommand() *cobra.Command {
 	cmd := command(c, &cobra.Command{
 		Use:   "drain NODE",
 		Short: "Move all groups away from a node, for maintenance",
-		Long: `drain moves all groups away from a node. The node gets no groups until vipctl undrain. It stays a member and continues
-to vote. drain returns when the node holds nothing.
+		Long: `drain moves all groups off a node, and returns when the node holds nothing. The node gets no groups until vipctl
+undrain. It remains a member and keeps voting.
 
-drain refuses if no other node can hold one of the groups. With --force it continues, and no node then holds that
-group.`,
+drain refuses if a group would not be served afterwards, because no other node is eligible, reachable and passing its
+checks. --force drains the node anyway.`,
 		Example: "  vipctl drain n1 && ssh n1 apt-get upgrade\n  vipctl undrain n1",
 	}, &r, func(api.None, paint) string {
 		return r.Node + " holds no groups, and gets none until `vipctl undrain " + r.Node + "`\n"
 	}, &r.Node)
-	cmd.Flags().BoolVar(&r.Force, "force", false, "even if no other node can hold some of the groups")
+	cmd.Flags().BoolVar(&r.Force, "force", false, "drain even if a group would not be served afterwards")
 	return cmd
 }
 
@@ -86,16 +86,14 @@ func (c *ctl) pauseCommand() *cobra.Command {
 	cmd := command(c, &cobra.Command{
 		Use:   "pause [--reason TEXT] [--for DURATION]",
 		Short: "Pause automatic moves, for maintenance",
-		Long: `pause stops automatic moves of groups in the whole cluster, until vipctl resume or the end of DURATION. It returns when
-the running nodes know of it, and waits two seconds at most for one that hangs.
+		Long: `pause stops all automatic moves, including failover, until vipctl resume or until DURATION has passed. It returns when
+the running nodes know about the pause, and waits at most two seconds for a node that hangs.
 
-MEANWHILE, IF A HOLDER FAILS OR STOPS, NO OTHER NODE TAKES OVER ITS GROUPS. No host answers for them until the node
-returns, or until you move them. Leases still apply: two nodes never answer for one address.
+WHILE THE CLUSTER IS PAUSED, NO NODE TAKES OVER FROM A HOLDER THAT FAILS OR STOPS. Its groups stay down until it returns
+or you move them. Leases still prevent split brain.
 
-Commands still work: vipctl move and vipctl drain, also for groups of a failed holder. New groups still get a holder.
-So you can restart the daemons one by one; each node's groups are only interrupted during its own restart.
-
-To change the reason or the remaining time, run pause again. vipctl status shows that moves are paused.`,
+vipctl move and vipctl drain keep working, also for the groups of a failed holder, and new groups still get a holder.
+To change the reason or the duration, run pause again.`,
 		Example: "  vipctl pause --reason 'switch replaced' --for 2h\n  vipctl resume",
 	}, &r, pauseResultText)
 	cmd.Flags().StringVar(&r.Reason, "reason", "", "the reason, shown by status")
@@ -106,7 +104,7 @@ To change the reason or the remaining time, run pause again. vipctl status shows
 func (c *ctl) resumeCommand() *cobra.Command {
 	return command(c, &cobra.Command{
 		Use:   "resume",
-		Short: "Enable automatic moves again",
+		Short: "Resume automatic moves",
 		Long: `resume enables automatic moves again after vipctl pause. Groups without a holder get one, and groups that should be on
 another node move there. If moves are not paused, resume does nothing.`,
 		Example: "  vipctl resume",
@@ -129,5 +127,5 @@ func pauseText(p state.Pause) string {
 	if p.Reason != "" {
 		text += " (" + strings.TrimSpace(p.Reason) + ")"
 	}
-	return text + ": if a holder fails, its groups are not taken over"
+	return text + ": if a holder fails, no node takes over"
 }

@@ -87,7 +87,7 @@ func table(p paint, titles []string, rows []row) string {
 	for _, r := range rows {
 		fmt.Fprintln(w, strings.Join(r.cells, "\t"))
 	}
-	w.Flush() // to memory, which does not fail
+	w.Flush() // Writing to memory cannot fail.
 	lines := strings.Split(cells.String(), "\n")
 	var b strings.Builder
 	fmt.Fprintln(&b, p.head(strings.TrimRight(lines[0], " ")))
@@ -104,7 +104,7 @@ func table(p paint, titles []string, rows []row) string {
 	return b.String()
 }
 
-// list joins names for a cell. Names beyond the limit are only counted. 0: no limit.
+// list joins names for a cell. Names beyond the limit are only counted. A limit of 0 means none.
 func list(names []string, limit int) string {
 	if limit > 0 && len(names) > limit {
 		return fmt.Sprintf("%s +%d more", strings.Join(names[:limit], ","), len(names)-limit)
@@ -129,7 +129,7 @@ func ago(since, now time.Time) string {
 	return fmt.Sprintf("%dd", int(passed.Hours())/24)
 }
 
-// terminalSize returns the columns and rows of the terminal behind a stream; 0 if it is none.
+// terminalSize returns the columns and rows of the terminal behind a stream, or zeros if it is not a terminal.
 func terminalSize(stream any) (columns, rows int) {
 	f, ok := stream.(*os.File)
 	if !ok {

@@ -15,29 +15,29 @@ func (c *ctl) recoverCommand() *cobra.Command {
 	cmd := command(c, &cobra.Command{
 		Use:   "recover",
 		Short: "Continue from this node after the permanent loss of a majority",
-		Long: `recover continues the cluster from this host's node after the majority of its voters was lost permanently. If
-possible, bring the lost nodes back with their data instead. Then no recovery is necessary, and no data is lost.
+		Long: `recover rebuilds the cluster from the local node after a majority of the voters has been lost for good. If you can bring
+the lost nodes back with their data, do that instead: no recovery is needed then, and nothing is lost.
 
-Without --yes, recover changes nothing. It prints which members answer, where their logs end, and which members would
-be dropped. Run it on the node with the newest log; on any other it refuses and names that node. It also refuses if a
-majority answers with all its data.
+Without --yes, recover changes nothing. It prints which members respond, where their Raft logs end, and which members
+would be dropped. Run it on the node with the newest log; on any other node it refuses and names that one. It also
+refuses if a majority responds with all its data.
 
-With --yes, this node becomes the only voter of a new generation of the cluster. The other members must join again
-(vipctl token here, vipctl join - there). That also applies to lost ones that return: the new generation rejects them,
-and they stop when they reach it.
+With --yes, the local node becomes the only voter of a new generation of the cluster. All other members must join again
+(vipctl token here, vipctl join - there). That includes lost nodes that return, which stop as soon as they reach the new
+generation.
 
-Name each member that does not answer with --lost. This confirms that it is off and will never run again with its old
-data. vipd cannot verify that. If the majority is alive and only disconnected from this node, it continues to hold the
-addresses. Then two hosts answer for each address until the connection is restored.
+Name each member that does not respond with --lost, to confirm that it is down and will never run with its old data
+again. vipd cannot verify this. If the majority is alive and merely partitioned from this node, recovery causes split
+brain until the partition ends.
 
-Groups of lost nodes are taken over after the longest possible lease, one minute. If all lost nodes have been off for
-some time already, specify it with --down-for to shorten the wait.
+The groups of lost nodes are taken over after the longest possible lease, which is one minute. If the nodes have already
+been down for some time, pass it with --down-for to shorten the wait.
 
-Changes that the lost majority had confirmed, but not sent to this node, are lost.`,
+Changes that the lost majority had committed but not replicated to this node are lost.`,
 		Example: "  vipctl recover\n  vipctl recover --lost n1 --lost n2\n  vipctl recover --lost n1 --lost n2 --down-for 10m --yes",
 	}, &r, recoverText)
-	cmd.Flags().StringSliceVar(&r.Lost, "lost", nil, "a `NODE` that is off and will never run again with its data; can be repeated")
-	cmd.Flags().DurationVar(&r.DownFor, "down-for", 0, "the minimum time for which all lost nodes have been off")
+	cmd.Flags().StringSliceVar(&r.Lost, "lost", nil, "a `NODE` that is down and will never run again with its data; can be repeated")
+	cmd.Flags().DurationVar(&r.DownFor, "down-for", 0, "the minimum time for which all lost nodes have been down")
 	cmd.Flags().BoolVar(&r.Yes, "yes", false, "execute the recovery")
 	return cmd
 }
@@ -45,13 +45,15 @@ Changes that the lost majority had confirmed, but not sent to this node, are los
 func recoverText(r api.RecoverResult, p paint) string {
 	rows := make([]row, len(r.Members))
 	for i, m := range r.Members {
-		answers, log := "no", "-"
+		responds := "no"
+		log := "-"
 		if m.Answers {
-			answers, log = "yes", fmt.Sprintf("term %d, entry %d", m.Term, m.Index)
+			responds = "yes"
+			log = fmt.Sprintf("term %d, entry %d", m.Term, m.Index)
 		}
-		rows[i].cells = []string{m.Name, m.Role, answers, log, m.Becomes}
+		rows[i].cells = []string{m.Name, m.Role, responds, log, m.Becomes}
 	}
-	text := table(p, []string{"NAME", "ROLE", "ANSWERS", "LOG ENDS", "BECOMES"}, rows)
+	text := table(p, []string{"NAME", "ROLE", "RESPONDS", "LOG ENDS", "BECOMES"}, rows)
 	if r.Done {
 		return text + fmt.Sprintf("\n%s continues alone, as cluster %s. It takes over the groups of other nodes within %v.\n"+
 			"To add nodes, run `vipctl token` here and `vipctl join -` there.\n", r.Node, r.Next, r.Wait.Round(time.Second))
@@ -59,7 +61,8 @@ func recoverText(r api.RecoverResult, p paint) string {
 	text = fmt.Sprintf("cluster %s would continue from %s alone. Nothing has been changed.\n\n", r.Cluster, r.Node) + text
 	text += fmt.Sprintf("\nIt would take over the groups of other nodes after %v (--down-for can reduce that).\n", r.Wait.Round(time.Second))
 	if len(r.Unconfirmed) > 0 {
-		return text + p.warn("These members do not answer. Start them again, or confirm that they are off permanently: --lost "+strings.Join(r.Unconfirmed, " --lost ")) + "\n"
+		return text + p.warn("These members do not respond. Start them, or confirm that they are lost for good: --lost "+
+			strings.Join(r.Unconfirmed, " --lost ")) + "\n"
 	}
-	return text + "To continue, use --yes. All dropped members must be off permanently.\n"
+	return text + "To continue, use --yes. All dropped members must stay down for good.\n"
 }

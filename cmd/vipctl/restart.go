@@ -16,7 +16,7 @@ func (c *ctl) reloadCommand() *cobra.Command {
 		Short: "Make this host's vipd read its node file again",
 		Long: `reload makes the daemon read its node file again, like systemctl reload vipd and SIGHUP, and prints the changes.
 Changes of bonds, labels, log.level, script_dirs and script_user take effect at once. Other keys require a restart of
-the daemon; to avoid a takeover, use: vipctl restart-hold 20s && systemctl restart vipd
+the daemon; to avoid a failover, use: vipctl restart-hold 20s && systemctl restart vipd
 
 If the file contains an error, nothing changes, and the exit code is 1. If a change of the bonds disconnects this node
 from its cluster, it is undone after 30s, as with vipctl bond apply. Then the other changes do not take effect either.`,
@@ -33,7 +33,8 @@ func reloadText(r api.Reloaded, _ paint) string {
 	for _, change := range r.Changes {
 		outcome := "applied"
 		if !change.Live {
-			outcome, restart = "requires a restart", true
+			outcome = "requires a restart"
+			restart = true
 		}
 		fmt.Fprintf(&b, "%s: %s → %s (%s)\n", change.Key, orDash(change.Before), orDash(change.After), outcome)
 		if change.Note != "" {
@@ -41,7 +42,7 @@ func reloadText(r api.Reloaded, _ paint) string {
 		}
 	}
 	if restart {
-		b.WriteString("to restart without a takeover: vipctl restart-hold 20s && systemctl restart vipd\n")
+		b.WriteString("to restart without a failover: vipctl restart-hold 20s && systemctl restart vipd\n")
 	}
 	return b.String()
 }
@@ -49,18 +50,16 @@ func reloadText(r api.Reloaded, _ paint) string {
 func (c *ctl) restartHoldCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "restart-hold DURATION",
-		Short: "Allow a restart of this host's vipd without a takeover",
-		Long: `restart-hold extends this node's lease to DURATION, once, so that you can restart its vipd without a takeover.
-Meanwhile the kernel continues to answer for the node's addresses. The restarted daemon continues to hold them.
-restart-hold returns when a majority of the voters has agreed. It prints how much time the restart may take: an eighth
-less than DURATION, since the kernel's clock may be slow. Then restart the daemon.
+		Short: "Allow a restart of this host's vipd without a failover",
+		Long: `restart-hold extends the local node's lease to DURATION, once, so that you can restart vipd without a failover. The
+kernel keeps serving the node's addresses in the meantime, and the restarted daemon takes them over. The command returns
+when a quorum has granted the extension, and prints how long the restart may take. That is slightly less than DURATION,
+because the kernel's clock may run slow.
 
-If you do not restart the daemon, the normal lease applies again after DURATION. Until then, the other nodes take over
-only at the end of DURATION, even if this node crashes. So choose a time that is only slightly longer than a
-restart: 10s to 20s, at most 1m.
+Until DURATION has passed, no other node takes over, even if this host crashes. So choose little more than a restart
+needs: 10s to 20s. The maximum is 1m. If you do not restart the daemon, the normal lease applies again afterwards.
 
-If the daemon returns too late, or after a reboot, it starts normally. Other nodes take over its groups at the end of
-DURATION, never earlier.`,
+If the daemon returns too late, or the host reboots, it starts normally.`,
 		Example: "  vipctl restart-hold 20s && systemctl restart vipd",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -76,7 +75,7 @@ DURATION, never earlier.`,
 func restartHoldText(r api.RestartHoldResult, _ paint) string {
 	left := r.Left.Round(100 * time.Millisecond)
 	if len(r.Groups) == 0 {
-		return fmt.Sprintf("restart vipd within %v; this node holds no groups at present\n", left)
+		return fmt.Sprintf("restart vipd within %v; this node holds no groups\n", left)
 	}
 	return fmt.Sprintf("restart vipd within %v to keep %s\n", left, strings.Join(r.Groups, ", "))
 }

@@ -44,17 +44,18 @@ func (c *ctl) hashPasswordCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "hash-password",
 		Short: "Print the hash of a password, for the HTTP listener",
-		Long: `hash-password reads a password, one line, and prints what the node file takes as ` + "`password`" + ` in its section
-` + "`http`" + `. The password itself is stored nowhere.`,
-		Example: "  systemd-ask-password | vipctl hash-password      # does not show what you type\n  pwgen 20 1 | tee /dev/tty | vipctl hash-password",
+		Long: `hash-password reads a password from the first line of standard input, and prints its bcrypt hash for the key
+http.password in the node file. The password itself is not stored anywhere.`,
+		Example: `  systemd-ask-password | vipctl hash-password      # does not echo the password
+  pwgen 20 1 | tee /dev/tty | vipctl hash-password`,
 		RunE: func(*cobra.Command, []string) error {
 			if columns, _ := terminalSize(c.stdin); columns > 0 {
 				fmt.Fprint(c.stderr, "Password: ")
 			}
-			line, _ := bufio.NewReader(c.stdin).ReadString('\n') // the last line may have no end
+			line, _ := bufio.NewReader(c.stdin).ReadString('\n') // The input need not end with a newline.
 			password := strings.TrimRight(line, "\r\n")
 			if password == "" {
-				return usagef("there is no password on the standard input")
+				return usagef("no password on standard input")
 			}
 			hash, err := bcrypt.GenerateFromPassword([]byte(password), bcrypt.DefaultCost)
 			if err != nil {

@@ -15,52 +15,58 @@ func (c *ctl) applyCommand() *cobra.Command {
 	return c.applyFile(&cobra.Command{
 		Use:   "apply -f FILE",
 		Short: "Set the cluster's specification",
-		Long: `apply replaces the cluster's specification with that in a file. Groups and checks that are not in the file are removed. apply
-prints the differences, and returns when the groups have their holders and the running nodes follow the file. It waits two
-seconds at most for a node that hangs.
+		Long: `apply replaces the cluster's specification with the contents of a file. Groups and checks that are not in the file are
+removed. It prints the differences, and returns when the groups are on their holders and all running nodes have applied
+the change. It waits at most two seconds for a node that hangs. To change only some groups, see vipctl group.
 
-vipctl get prints the specification with its revision. If the file has that line and the specification changed since, apply
-refuses the file, so that two people do not overwrite each other's changes. --force applies it all the same. A file without the
-line, for example from version control, is applied in any case. To change some groups only, see vipctl group.
+vipctl get prints the specification with its revision. If the file has that line and the specification has changed
+since, apply refuses the file, so that two people do not overwrite each other's changes. A file without the line, for
+example from version control, is always applied.
 
-Before it changes anything, and with --dry-run, apply asks the nodes whether their hosts have what the file needs. It refuses a
-file with a group that no node could hold, for example because of a mistyped interface; with a new address that a host outside the
-cluster has; or with a script that one of the group's nodes could not run. It tries the new checks of groups that are held.
-Nodes that are off or do not answer are named, and not waited for. --force applies the file all the same.
+Before it changes anything, and also with --dry-run, apply checks the new and changed groups against the hosts. It
+refuses:
+  - a group that no node could hold, for example because of a mistyped interface or a failing new check
+  - a new IPv4 address outside the subnets of its interface, or an address with a shorter prefix than its subnet
+  - a new address that is a node's gateway, or that a host outside the cluster is using
+  - a script that one of the group's nodes could not run
+  - removing or renumbering a virtual router while a VRRP router outside the cluster is its master
+--force overrides all of these, and the revision. Nodes that do not respond are listed and skipped.
 
-While a VRRP router outside the cluster is master for a group, apply does not end the group's own virtual router and does not
-change its number. Otherwise both would answer. Stop the other router first, or use --force.
-
-The file is in YAML, in the format that vipctl get prints:
+The file is YAML, in the format that vipctl get prints:
 
 ` + indented(spec.Reference) + `
-Routes and rules are added after the addresses, and removed after them. vipd marks its own with the protocol number 118. It
-never changes those of other programs. If one of them prevents a route, status reports that, and the addresses are held anyway.
+Routes and rules are added after the addresses, and also removed after them. vipd marks its own with protocol number
+118 and never changes those of other programs. If a route cannot be added, status reports it, and the group is held anyway.
 
-The rules for scripts of checks (script_dirs and script_user in the node file) also apply to notify scripts. For each group
-they run one after another; vipd does not wait for them. If the role changes several times while a script runs, the next script
-is only run for the last role. The environment contains VIPD_GROUP, VIPD_NODE, VIPD_STATE, VIPD_PREVIOUS, VIPD_PRIORITY,
-VIPD_ADDRESSES, VIPD_REASON, VIPD_SKIPPED (the skipped roles) and VIPD_SERIAL. VIPD_SERIAL increases with each move in the
-cluster. A service that remembers the highest value can reject requests of a former holder (0: held without a majority).
+Notify scripts are subject to script_dirs and script_user in the node file, like the scripts of checks. A group's
+scripts run one at a time, and vipd does not wait for them. If the role changes several times while a script is running,
+only the script for the latest role runs next. The environment contains VIPD_GROUP, VIPD_NODE, VIPD_STATE,
+VIPD_PREVIOUS, VIPD_PRIORITY, VIPD_ADDRESSES, VIPD_REASON, VIPD_SKIPPED (the skipped roles) and VIPD_SERIAL.
+VIPD_SERIAL is a fencing token: it increases with every move, so a service that remembers the highest value can reject
+a former holder. It is 0 if the group is held without a quorum.
 
-While a node has a group with attach, it runs that script with the argument check. If the exit status is not 0, it runs it with
-attach. It repeats that after pauses of 1s to 1m, since a late call of the former holder may win. If check exits with 1, clients do not
-reach the group; other errors mean that nobody knows. The environment contains VIPD_GROUP, VIPD_NODE, VIPD_INTERFACE and
-VIPD_ADDRESSES. A script runs for 30s at most, and is ended when the node releases the group.
+The holder of a group with attach runs that script with the argument check, and then with the argument attach if the
+exit status is not 0. It repeats this at intervals of 1s to 1m, because a late call from the former holder could undo
+it. Exit status 1 from check means that clients cannot reach the group; any other failure means that this is unknown. The
+environment contains VIPD_GROUP, VIPD_NODE, VIPD_INTERFACE and VIPD_ADDRESSES. The script is killed after 30s, or when
+the node releases the group.
 
-If the file contains an error, apply prints its line and changes nothing, and the exit code is 1.`,
-		Example: "  vipctl apply -f vips.yaml --dry-run\n  vipctl apply -f vips.yaml\n  vipctl get | sed s/eth0/eth1/ | vipctl apply -f -",
-	}, api.ApplyRequest{}, "apply the file even if no node could hold a group, if the specification changed since its revision, or if a VRRP router outside is master of one that ends")
+If the file has an error, apply prints its line, changes nothing, and exits with 1.`,
+		Example: `  vipctl apply -f vips.yaml
+  vipctl apply -f vips.yaml --dry-run --exit-code
+  vipctl get | sed s/eth0/eth1/ | vipctl apply -f -`,
+	}, api.ApplyRequest{}, "skip the checks against the hosts, and ignore the revision")
 }
 
-// indented returns a text as an example in a help text.
+// indented indents a text for use as an example in a help text.
 func indented(text string) string {
 	return strings.ReplaceAll("  "+strings.ReplaceAll(strings.TrimSpace(text), "\n", "\n  "), "\n  \n", "\n\n") + "\n"
 }
 
-// applyFile makes cmd send r with the specification in a file.
+// applyFile makes cmd send r with the specification from the file named by -f. force is the usage of --force.
 func (c *ctl) applyFile(cmd *cobra.Command, r api.ApplyRequest, force string) *cobra.Command {
 	var file string
+	var exitCode bool
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		name, text, err := c.read(file)
 		if err != nil {
@@ -74,15 +80,22 @@ func (c *ctl) applyFile(cmd *cobra.Command, r api.ApplyRequest, force string) *c
 		if wanted.Revision != 0 && !r.Force && !r.Partial {
 			r.Revision = &wanted.Revision
 		}
-		err = reply(cmd.Context(), c, r, applyText)
+		result, err := ask(cmd.Context(), c, r)
 		var refused *api.Refused
 		if errors.As(err, &refused) && refused.Problems != nil {
 			return refused.Problems.In(name, text)
 		}
+		if err == nil {
+			err = c.print(result, func() string { return applyText(result, paintFor(c.stdout)) })
+		}
+		if err == nil && exitCode && result.Diff.Changed {
+			return exitError{code: exitChanged}
+		}
 		return err
 	}
 	cmd.Flags().StringVarP(&file, "file", "f", "", "the file; - is standard input")
-	_ = cmd.MarkFlagRequired("file") // it is there
+	_ = cmd.MarkFlagRequired("file") // It fails only if the flag is not defined.
+	cmd.Flags().BoolVar(&exitCode, "exit-code", false, "exit with 4 if the specification changes, or would with --dry-run")
 	applyFlags(cmd, &r, force)
 	return cmd
 }
@@ -153,13 +166,12 @@ func (c *ctl) getCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "get",
 		Short: "Print the cluster's specification, in the format of apply",
-		Long: `get prints the cluster's current specification as YAML, in the format of vipctl apply. You can edit it and apply it
-again. Default values are omitted. With -o json it has the format of the API: with default values, and with durations
-in nanoseconds.
+		Long: `get prints the current specification as YAML, which you can edit and pass to vipctl apply. Default values are omitted.
+With -o json it prints the format of the API, which includes default values and has durations in nanoseconds.
 
-get prints what this node knows, so it also works without a majority. If the node is disconnected or still catching
-up, the result may be outdated. With --consistent, the result includes every apply that has succeeded before. That
-requires a majority and the right to send commands, since it writes an entry to the log.`,
+get reads the local node's state, so it works without a quorum, but may be out of date on a node that is partitioned or
+catching up. With --consistent, the result includes every apply that has completed. That needs a quorum and the
+permission to send commands, because it writes an entry to the Raft log.`,
 		Example: "  vipctl get > vips.yaml\n  vipctl get -o json | jq '.groups | length'\n  vipctl get --consistent --timeout 5s",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			served, err := ask(cmd.Context(), c, r)
@@ -171,29 +183,29 @@ requires a majority and the right to send commands, since it writes an entry to 
 				return err
 			}
 			if c.format == "yaml" {
-				c.format = "table" // there is one YAML form, the one that apply takes
+				c.format = "table" // The YAML output must be what apply reads.
 			}
 			return c.print(served, func() string { return string(text) })
 		},
 	}
-	cmd.Flags().BoolVar(&r.Consistent, "consistent", false, "ask a majority first whether there is a newer specification")
+	cmd.Flags().BoolVar(&r.Consistent, "consistent", false, "confirm with a quorum that the specification is current")
 	return cmd
 }
 
 func (c *ctl) groupCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "group",
-		Short: "Set or delete single groups of the specification",
-		Long: `group changes some groups and leaves all others as they are, also if somebody else changes those at the same time. To replace
-the whole specification, see vipctl apply, whose --help describes the format.`,
+		Short: "Set or delete individual groups",
+		Long: `group changes some groups and leaves the rest of the specification as it is, even if someone else changes it at the
+same time. vipctl apply --help describes the file format.`,
 		Example: "  vipctl group set -f web.yaml\n  vipctl group delete web",
 	}
 	cmd.AddCommand(c.groupSetCommand(), c.groupDeleteCommand())
 	return cmd
 }
 
-// forceVRRP describes --force for changes of single groups.
-const forceVRRP = "even if no node could hold a group, or if a VRRP router outside is master of one that ends"
+// forceGroupsUsage describes --force for changes to individual groups.
+const forceGroupsUsage = "skip the checks against the hosts"
 
 func (c *ctl) groupSetCommand() *cobra.Command {
 	return c.applyFile(&cobra.Command{
@@ -202,7 +214,7 @@ func (c *ctl) groupSetCommand() *cobra.Command {
 		Long: `set adds the groups and checks in a file to the specification, in place of those with the same names. It prints the
 differences, and returns when the groups have been assigned to nodes.`,
 		Example: "  vipctl group set -f web.yaml --dry-run\n  vipctl group set -f web.yaml",
-	}, api.ApplyRequest{Partial: true}, forceVRRP)
+	}, api.ApplyRequest{Partial: true}, forceGroupsUsage)
 }
 
 func (c *ctl) groupDeleteCommand() *cobra.Command {
@@ -210,8 +222,8 @@ func (c *ctl) groupDeleteCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "delete GROUP...",
 		Short: "Delete groups",
-		Long: `delete removes groups from the specification, and the checks that only these groups used. Their addresses are taken off the
-hosts. A group that is not there is no error.`,
+		Long: `delete removes groups from the specification, together with the checks that only they used. Their addresses are removed
+from the hosts. It is not an error if a group does not exist.`,
 		Example:           "  vipctl group delete web --dry-run\n  vipctl group delete web",
 		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: c.complete("GROUP"),
@@ -220,6 +232,6 @@ hosts. A group that is not there is no error.`,
 			return reply(cmd.Context(), c, r, applyText)
 		},
 	}
-	applyFlags(cmd, &r, forceVRRP)
+	applyFlags(cmd, &r, forceGroupsUsage)
 	return cmd
 }

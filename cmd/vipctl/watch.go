@@ -27,7 +27,7 @@ func (c *ctl) watchCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "watch",
 		Short: "Show the status, and keep it up to date",
-		Long: `watch shows the output of vipctl status and the newest events, and updates it every second. Press Ctrl-C to end it.
+		Long: `watch shows the output of vipctl status and the newest events, and updates it every second. Press Ctrl-C to quit.
 While vipd restarts, the last known state stays visible, with a note.
 
 If standard output is not a terminal, or if TERM is dumb, watch prints the status once and then one event per line.`,
@@ -63,7 +63,7 @@ func (c *ctl) watchScreen(ctx context.Context) error {
 	view := statusView{paint: paintFor(c.stdout)}
 	var history eventList
 	for begun := false; ; begun = true {
-		err := quiet.look(ctx, &view, &history)
+		err := quiet.refresh(ctx, &view, &history)
 		switch {
 		case ctx.Err() != nil:
 			return nil
@@ -75,7 +75,7 @@ func (c *ctl) watchScreen(ctx context.Context) error {
 		}
 		text := view.String()
 		if err != nil {
-			text = view.paint.bad("vipd does not answer; this is the last known state") + "\n" + text
+			text = view.paint.bad("vipd is not responding; this is the last known state") + "\n" + text
 		}
 		if len(history.Events) > 0 {
 			text += "\n" + historyText(history, view.paint)
@@ -86,18 +86,21 @@ func (c *ctl) watchScreen(ctx context.Context) error {
 	}
 }
 
-func (c *ctl) look(ctx context.Context, view *statusView, history *eventList) error {
+// refresh fetches the status and the newest events.
+func (c *ctl) refresh(ctx context.Context, view *statusView, history *eventList) error {
 	view.now = time.Now()
 	status, err := ask(ctx, c, api.StatusRequest{})
 	if err != nil {
 		return err
 	}
-	if view.Status = status; status.Cluster == "" {
+	view.Status = status
+	if status.Cluster == "" {
 		*history = eventList{}
 		return nil
 	}
 	var after uint64
-	if len(history.Events) > 0 { // again those that are shown: a node that is back says why its groups moved
+	if len(history.Events) > 0 {
+		// Fetch the visible events again, because a node that returns adds the cause of its failure to them.
 		after = history.Events[0].Seq - 1
 	}
 	events, err := c.pastEvents(ctx, api.EventsRequest{After: after}, followedBefore)
@@ -107,8 +110,8 @@ func (c *ctl) look(ctx context.Context, view *statusView, history *eventList) er
 	return err
 }
 
-// frame returns the control sequences that replace the previous text. If the text is too long, the end of the status is left out:
-// the newest events, which follow it, are not.
+// frame returns the control sequences that replace the previous text. If the text is too long, the end of the
+// status is cut, so that the newest events below it stay visible.
 func frame(text string, rows int) string {
 	lines := strings.Split(strings.TrimSuffix(text, "\n"), "\n")
 	if over := len(lines) - rows; over > 0 {

@@ -36,22 +36,22 @@ func TestPage(t *testing.T) {
 	s.Must(err)
 	page := reach(t, c.Nodes[0])
 	ctx := browser(t)
-	awaitHeading(t, ctx, page, "All 3 groups are held. One node can fail without an outage.")
+	awaitHeading(t, ctx, page, "All 3 groups are served. One node can fail without an outage.")
 	shoot(t, ctx, "well", 1200, false)
 
 	client := watch(s)
 	s.Must(c.Nodes[1].Host.Cut()) // after kill -9 the kernel would answer until the lease is over
-	awaitHeading(t, ctx, "", "node2 has failed. All 3 groups are held, but the next failure would be an outage.")
+	awaitHeading(t, ctx, "", "All 3 groups are served. node2 has failed. A failure of node1 or node3 would cause an outage.")
 	compare(t, ctx, longest(s, client))
-	awaitHeading(t, ctx, page, "node2 has failed")
+	awaitHeading(t, ctx, page, "All 3 groups are served. node2 has failed")
 	shoot(t, ctx, "failed", 1200, false)
 	shoot(t, ctx, "failed-dark", 800, true)
 	shoot(t, ctx, "failed-phone", 390, false)
 	s.Must(c.Nodes[2].Kill())
-	awaitHeading(t, ctx, "", "node1 has reached no majority of the nodes since")
+	awaitHeading(t, ctx, "", "node1 has no quorum")
 	shoot(t, ctx, "no-majority", 1200, false)
 	s.Must(c.Nodes[0].Kill())
-	awaitHeading(t, ctx, "", "node1 has not answered since")
+	awaitHeading(t, ctx, "", "node1 has not responded since")
 }
 
 // chooseSilence moves the focus to the mark of an interruption, once it is there.

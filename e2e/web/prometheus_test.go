@@ -39,8 +39,8 @@ func TestAlertRules(t *testing.T) {
 	}
 }
 
-// A real Prometheus watches a real cluster. What each alert looks for is not there while all is well, and is there after the fault that
-// it is made for. The dashboard's queries can be read.
+// A real Prometheus scrapes a real cluster. No alert's expression matches while the cluster is healthy, and each
+// matches after the fault that it is meant for. The dashboard's queries are valid.
 func TestLongPrometheus(t *testing.T) {
 	need.Tools(t, "prometheus", "promtool")
 	c := harness.New(t, harness.Options{Nodes: 3, Config: "http: {listen: '127.0.0.1:7948'}\n", Prepare: func(h *lab.Host) (string, error) {
@@ -61,11 +61,11 @@ func TestLongPrometheus(t *testing.T) {
 	c.Nodes = c.Nodes[:3] // the other is no member
 	checkFormat(t, p.targets[0])
 
-	p.await("node3 alone has no fence", "VipdNotFenced")
-	p.await("all is well") // but for that
+	p.await("node3 has no fence", "VipdCondition")
+	p.await("nothing else is wrong")
 
 	s.Must(api.Do(s.Wait(), c.Nodes[0].Client, api.DrainRequest{Node: "node2", On: true}))
-	p.await("node2 is drained, and lonely has nobody else", "VipdForgotten", "VipdNoBackup")
+	p.await("node2 is drained, and lonely has no standby", "VipdMaintenanceForgotten", "VipdNoRedundancy")
 	s.Must(api.Do(s.Wait(), c.Nodes[0].Client, api.DrainRequest{Node: "node2"}))
 	p.await("it is back")
 	p.dashboard()
@@ -82,7 +82,7 @@ func TestLongPrometheus(t *testing.T) {
 	_, err = api.Ask(s.Wait(), other.Client, api.ApplyRequest{Groups: []state.Group{harness.Group("web", virtual.String())}})
 	s.Must(err)
 	s.Must(other.Host.Repair())
-	p.await("a second cluster was founded while its host was cut off", "VipdTwoHolders")
+	p.await("a second cluster was founded while its host was cut off", "VipdSplitBrain")
 	s.Must(api.Do(s.Wait(), other.Client, api.LeaveRequest{Force: true}))
 	p.await("it is dissolved")
 
@@ -91,14 +91,17 @@ func TestLongPrometheus(t *testing.T) {
 		s.Must(err)
 		s.Must(holder.Kill())
 		s.Must(c.AwaitGroup(s.Wait(), "web", "has moved", func(g api.GroupStatus) bool { return g.Holder != "" && g.Holder != holder.Name }))
-		p.await("the next voter must not fail", "VipdNoSpareVoter")
+		p.await("the next voter must not fail", "VipdNoRedundancy", "VipdNodeDown")
 		s.Must(holder.Start(s.Wait()))
 		s.Must(c.AwaitHealthy(s.Wait()))
 	}
 	p.await("web keeps moving", "VipdFlapping")
 	s.Must(c.Nodes[0].Kill())
 	s.Must(c.Nodes[1].Kill())
-	p.await("a majority is gone", "VipdNoQuorum", "VipdNobodyHolds")
+	p.await("the quorum is lost", "VipdNoQuorum", "VipdGroupUnknown")
+	s.Must(c.Nodes[2].Kill())
+	s.Must(other.Kill())
+	p.await("all daemons are dead", "VipdClusterDown")
 }
 
 // prometheus is a running Prometheus.
@@ -183,7 +186,7 @@ func (p *prometheus) query(ctx context.Context, expr string) (int, error) {
 }
 
 // lasting are conditions that stay true: those of the whole scenario, and what looks at the last minutes.
-var lasting = map[string]bool{"VipdNotFenced": true, "VipdFlapping": true, "VipdLeaseTight": true}
+var lasting = map[string]bool{"VipdCondition": true, "VipdFlapping": true, "VipdLeaseTight": true}
 
 // await waits until there is what some alerts look for; without alerts, until there is nothing that any looks for.
 func (p *prometheus) await(when string, alerts ...string) {

@@ -93,7 +93,7 @@ func TestNewInASetDuringPause(t *testing.T) {
 			w.Fail("%s does not have the new group: %v", holder.Name, err)
 		}
 		said, err := ask(leader, api.ApplyRequest{Groups: set, Force: true})
-		if err != nil || len(said.Unheld) != 1 || !strings.Contains(said.Unheld[0], "moves are paused") {
+		if err != nil || len(said.Unheld) != 1 || !strings.Contains(said.Unheld[0], "failover is paused") {
 			w.Fail("of a group that cannot be there, apply says %q: %v", said.Unheld, err)
 		}
 	})

@@ -75,8 +75,8 @@ func TestHostWhoseDiskHangsIsPassedOver(t *testing.T) {
 		if _, err := ask(leader, api.DrainRequest{Node: holder.Name, On: true}); err != nil || !leader.Holds("g1") {
 			w.Fail("the drain does not move the group to %s: %v", leader.Name, err)
 		}
-		refused(leader, api.MoveRequest{Group: "g1", Node: hangs.Name}, "its disk hangs")
-		refused(leader, api.DrainRequest{Node: leader.Name, On: true}, "no other node can hold g1")
+		refused(leader, api.MoveRequest{Group: "g1", Node: hangs.Name}, "its disk is hung")
+		refused(leader, api.DrainRequest{Node: leader.Name, On: true}, "g1 would be down")
 		g.Priority++
 		said, err := ask(leader, api.ApplyRequest{Groups: []state.Group{g}})
 		if err != nil || !strings.Contains(strings.Join(said.Warnings, " "), "a node has not applied the change") {

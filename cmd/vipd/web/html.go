@@ -9,10 +9,10 @@ import (
 	h "maragu.dev/gomponents/html"
 )
 
-// The pages are made of functions and not of templates. A template calls methods by name, so the linker would have to keep all methods of
-// all libraries: 3 MiB more in each daemon.
+// The pages are built with functions instead of templates. Templates call methods by name, which forces the linker to
+// keep every method of every library and adds 3 MiB to the daemon.
 
-// document returns a whole page. root is the way from it to the first page.
+// document returns a whole page. root is the relative path from it to the main page.
 func document(title, root string, head g.Group, body ...g.Node) g.Node {
 	return h.Doctype(h.HTML(h.Lang("en"),
 		h.Head(
@@ -29,7 +29,7 @@ func section(id, heading string, content ...g.Node) g.Node {
 	return h.Section(h.Aria("labelledby", id), h.H2(h.ID(id), g.Text(heading)), g.Group(content))
 }
 
-// table returns a table, of which a telephone shows each row as a card. Its cells are made by cell.
+// table returns a table, whose rows become cards on a narrow screen. Create its cells with cell.
 func table(headings []string, rows g.Group) g.Node {
 	heading := func(text string) g.Node { return h.Th(g.Text(text)) }
 	return h.Table(h.Class("cards"), g.If(len(headings) > 0, h.THead(h.Tr(g.Map(headings, heading)))), h.TBody(rows))
@@ -39,7 +39,7 @@ func cell(heading string, content ...g.Node) g.Node {
 	return h.Td(h.Data("label", heading), g.Group(content))
 }
 
-// folded returns what a visitor sees after choosing its summary.
+// folded returns content that is hidden until the visitor clicks its summary.
 func folded(summary string, content ...g.Node) g.Node {
 	return h.Details(h.Summary(g.Text(summary)), g.Group(content))
 }
@@ -48,10 +48,10 @@ func bad(text string) g.Node { return h.Span(h.Class("bad"), g.Text(text)) }
 
 func command(line string) g.Node { return h.Code(h.Class("command"), g.Text(line)) }
 
-// code is a command in a message.
+// code matches a command in a message.
 var code = regexp.MustCompile("`([^`]+)`")
 
-// message returns a text with its commands set apart.
+// message returns a text with its commands marked up as code.
 func message(text string) g.Node {
 	return g.Raw(code.ReplaceAllString(html.EscapeString(text), "<code>$1</code>"))
 }

@@ -28,12 +28,12 @@ type view struct {
 	Names, Picture gomponents.Node
 	Begins         time.Time // of the history
 	Window         window
-	Still          int                         // groups that did not move in the time of the picture, and are left out of it
+	Still          int                         // the number of groups that the timeline omits
 	Keys           map[string]overview.NodeKey // of the nodes, as in the picture
 	Rows           []api.GroupStatus           // those in trouble first
 }
 
-// trouble orders the rows: first the groups that nobody holds or reaches, then those that nobody would take over.
+// trouble orders the rows: first the groups that are not up, then those without a successor.
 func trouble(r api.GroupStatus) int {
 	switch {
 	case !r.State.Up():
@@ -44,24 +44,24 @@ func trouble(r api.GroupStatus) int {
 	return 2
 }
 
-// window is how much of the history the picture shows.
+// window is the period that the timeline shows.
 type window struct {
 	Key  string
 	Text string
 	For  time.Duration // 0: all
 }
 
-// windows are those that a visitor can choose from.
-var windows = []window{{"1h", "1 hour", time.Hour}, {"24h", "24 hours", 24 * time.Hour}, {"all", "all of it", 0}}
+// windows are the periods that a visitor can choose.
+var windows = []window{{"1h", "1 hour", time.Hour}, {"24h", "24 hours", 24 * time.Hour}, {"all", "everything", 0}}
 
-// maxRows is how many groups the picture shows at most: those that moved last.
+// maxRows is the maximum number of groups in the timeline, which keeps those that moved last.
 const maxRows = 40
 
-// pictureWidth is how wide the time axis is at least, in pixels. On a telephone it is scrolled.
+// pictureWidth is the minimum width of the time axis in pixels. It scrolls on a narrow screen.
 const pictureWidth = 640
 
-// drawnSteps is the number of steps in which the picture moves on by its own width. Between two steps it stays the same,
-// and need not be sent again.
+// drawnSteps is the number of steps in which the timeline advances by its own width. It does not change between
+// steps, so the browser's cached copy stays valid.
 const drawnSteps = 360
 
 func newView(s snapshot, chosen string) view {
@@ -75,14 +75,18 @@ func newView(s snapshot, chosen string) view {
 		host := cmp.Or(s.Node, "this host")
 		v.Health = api.Unknown
 		v.Summary = "vipd is not responding on " + host + ", so the state of the cluster is unknown."
+		v.Groups = slices.Clone(s.Groups) // Other visitors share the snapshot.
+		for i := range v.Groups {
+			v.Groups[i].State = api.GroupUnknown
+		}
 		v.Conditions = condition.List{condition.OfNode(condition.NodeUnreachable, host, "")}
 	}
-	v.Rows = slices.SortedStableFunc(slices.Values(s.Groups), func(a, b api.GroupStatus) int { return cmp.Compare(trouble(a), trouble(b)) })
+	v.Rows = slices.SortedStableFunc(slices.Values(v.Groups), func(a, b api.GroupStatus) int { return cmp.Compare(trouble(a), trouble(b)) })
 	v.draw()
 	return v
 }
 
-// draw draws who held what.
+// draw renders the timeline.
 func (v *view) draw() {
 	to := v.At
 	v.Begins = to
@@ -107,16 +111,16 @@ func (v *view) draw() {
 		chart.Rows = append(chart.Rows, row)
 	}
 	if v.Known.Before(v.At) {
-		chart.Marks = append(chart.Marks, overview.Bar{From: v.Known, To: to, Class: "unknown", Title: "unknown: " + v.Node + " has no majority"})
+		chart.Marks = append(chart.Marks, overview.Bar{From: v.Known, To: to, Class: "unknown", Title: "unknown: " + v.Node + " has no quorum"})
 	}
 	names, picture := chart.Parts()
 	v.Names, v.Picture = gomponents.Raw(names), gomponents.Raw(picture) // escaped by the chart
 }
 
-// pages answers requests for pages.
+// pages serves the HTML pages.
 type pages struct{ daemon shared[snapshot] }
 
-// overview returns the handler for the page, or for the part of it that the page replaces by itself.
+// overview returns the handler for the main page, or for the part that its script refreshes.
 func (p *pages) overview(part func(view) gomponents.Node) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		render(w, r, part(newView(p.daemon.get(r.Context()), r.FormValue("show"))))
@@ -127,13 +131,13 @@ func (p *pages) event(w http.ResponseWriter, r *http.Request) {
 	seq, err := strconv.ParseUint(r.PathValue("seq"), 10, 64)
 	m, found := newMoment(p.daemon.get(r.Context()), seq)
 	if err != nil || !found {
-		http.Error(w, "The history has no such event any more.", http.StatusNotFound)
+		http.Error(w, "The history has no such event.", http.StatusNotFound)
 		return
 	}
 	render(w, r, m.page())
 }
 
-// render answers with a page, or with "304 Not Modified" if the browser has it already.
+// render responds with a page, or with 304 Not Modified if the browser has it cached.
 func render(w http.ResponseWriter, r *http.Request, page gomponents.Node) {
 	var b bytes.Buffer
 	if err := page.Render(&b); err != nil {

@@ -117,7 +117,7 @@ func says(t *testing.T, page string, texts ...string) {
 
 func TestPageOfACluster(t *testing.T) {
 	url, stop := cluster("web", "db").serve(t)
-	says(t, read(t, url), "As host1 knew it", "All groups are served.", "Who held what", "db", "252 ms", "Groups", "web", "host2", "host3, host1", "Nodes", "host3")
+	says(t, read(t, url), "As seen by host1", "All groups are served.", "Timeline", "db", "252 ms", "Groups", "web", "host2", "host3, host1", "Nodes", "host3")
 	stop()
 	time.Sleep(answerAge) // by the clock of a real socket
 	says(t, read(t, url), "vipd is not responding on host1", "systemctl status vipd", "Other nodes may have taken over", "Groups", "web")

@@ -13,29 +13,30 @@ import (
 	"vipd/cluster/condition"
 )
 
-// How many are shown at first.
+// Limits on what is shown before the visitor expands a list.
 const (
 	shownProblems  = 8
 	shownGroups    = 50
 	shownAddresses = 3 // of a group
 )
 
-// page returns the first page.
+// page returns the main page.
 func (v view) page() g.Node {
-	age := fmt.Sprintf("As %s knew it at %s", v.Node, localTime(v.At))
+	age := fmt.Sprintf("As seen by %s at %s", v.Node, localTime(v.At))
 	if v.Err != nil {
-		age = "vipd did not answer at " + localTime(v.At)
+		age = "vipd did not respond at " + localTime(v.At)
 	}
 	refresh := g.Group{h.NoScript(h.Meta(g.Attr("http-equiv", "refresh"), h.Content("5"))), h.Script(h.Src("page.js"), h.Defer())}
 	return document(v.Summary, "", refresh,
 		h.P(h.ID("age"), h.Role("status"), g.Text(age)),
 		h.Main(h.ID("content"), h.Data("show", v.Window.Key), h.Data("node", v.Node), v.content()),
-		h.Footer(h.P(g.Text("Nothing can be changed on this page. Commands are for a shell, on any node unless one is named. vipd "+v.Version))))
+		h.Footer(h.P(g.Text("This page is read-only. Run commands on any node, unless one is named. vipd "+v.Version))))
 }
 
-// content returns the part of the page that it replaces by itself.
+// content returns the part of the page that its script refreshes.
 func (v view) content() g.Node {
-	old, some := v.Err != nil || !v.Quorum, len(v.Rows) > 0
+	old := v.Err != nil || !v.Quorum
+	some := len(v.Rows) > 0
 	dimmed := g.If(old, h.Class("old"))
 	return g.Group{
 		h.Header(h.Class(string(v.Health)), h.H1(g.Text(v.Summary))),
@@ -51,7 +52,7 @@ func (v view) content() g.Node {
 func (v view) problems() g.Node {
 	list := func(all []condition.Condition) g.Node { return h.Ul(h.Class("problems"), g.Map(all, problem)) }
 	first, rest := cut(v.Conditions, shownProblems)
-	return section("problems", "What to do", list(first), g.If(len(rest) > 0, folded(fmt.Sprint(len(rest), " more"), h.ID("more"), list(rest))))
+	return section("problems", "Problems", list(first), g.If(len(rest) > 0, folded(fmt.Sprint(len(rest), " more"), h.ID("more"), list(rest))))
 }
 
 func problem(c condition.Condition) g.Node {
@@ -67,11 +68,11 @@ func timestamp(t time.Time) g.Node {
 }
 
 func (v view) staleness() g.Node {
-	what := "old"
+	what := "out of date"
 	if !v.Known.IsZero() {
-		what = fmt.Sprintf("what %s knew at %s", v.Node, localTime(v.Known))
+		what = fmt.Sprintf("the state that %s saw at %s", v.Node, localTime(v.Known))
 	}
-	return h.P(h.Class("stale"), g.Textf("What follows is %s. Other nodes may have taken over since.", what))
+	return h.P(h.Class("stale"), g.Textf("The information below is %s. Other nodes may have taken over since.", what))
 }
 
 func (v view) history() g.Node {
@@ -81,13 +82,13 @@ func (v view) history() g.Node {
 		}
 		return h.A(h.Href("?show="+w.Key), g.Text(w.Text))
 	}
-	return section("history", "Who held what",
+	return section("history", "Timeline",
 		h.P(h.Class("choice"), g.Map(windows, choice)),
-		h.Div(h.Class("time"), v.Names, h.Div(h.Class("scroll"), h.TabIndex("0"), h.Aria("label", "time line, can be scrolled"), v.Picture)),
+		h.Div(h.Class("time"), v.Names, h.Div(h.Class("scroll"), h.TabIndex("0"), h.Aria("label", "scrollable timeline"), v.Picture)),
 		h.P(h.Class("caption"),
-			g.Text("Red: nobody answered, for that long at most. A thin mark is a move that took less than 50 ms. "),
-			g.Textf("Choose a mark or a bar to see why, and the ten seconds around it. The history begins on %s.", localTime(v.Begins)),
-			g.If(v.Still > 0, g.Textf(" %d groups that did not move lately are left out.", v.Still))))
+			g.Text("Red marks downtime. A thin mark is a move that took less than 50 ms. "),
+			g.Textf("Click a mark or a bar for details. The history begins on %s.", localTime(v.Begins)),
+			g.If(v.Still > 0, g.Textf(" %d groups that have not moved recently are not shown.", v.Still))))
 }
 
 func (v view) groups(class g.Node) g.Node {
@@ -143,13 +144,13 @@ func (v view) nodeRow(n api.NodeStatus) g.Node {
 	return h.Tr(
 		h.Th(h.Scope("row"), v.nodeName(n.Name)),
 		cell("State", state, g.If(n.Drained, g.Text(", drained"))),
-		cell("Role", g.Text(n.Role), g.If(n.Leader, g.Text(", leads"))),
+		cell("Role", g.Text(n.Role), g.If(n.Leader, g.Text(", leader"))),
 		cell("Groups", g.Textf("%d", len(n.Groups))),
 		cell("Address", g.Text(n.Address)),
 		cell("Version", g.Text(cmp.Or(n.Version, "–"))))
 }
 
-// nodeName returns a node's name with its key in the picture.
+// nodeName returns a node's name with its colour and number in the timeline.
 func (v view) nodeName(name string) g.Node {
 	key := v.Keys[name]
 	return h.Span(h.Class("node"),
@@ -157,7 +158,7 @@ func (v view) nodeName(name string) g.Node {
 		h.Span(g.Text(name)))
 }
 
-// cut returns the first n of a list, and the others.
+// cut splits a list after its first n elements.
 func cut[T any](all []T, n int) (first, rest []T) {
 	n = min(n, len(all))
 	return all[:n], all[n:]

@@ -30,7 +30,7 @@ function renew(old, now) {
   if (focus) [...now.querySelectorAll("a, summary, .scroll")].find((e) => key(e) === focus)?.focus({ preventScroll: true });
 }
 
-// Times are easier to read as "3 min ago"; the pointer shows the rest.
+// Times are easier to read as "3 min ago"; the tooltip has the exact time.
 function relative() {
   for (const t of content.querySelectorAll("time")) {
     const s = Math.max(0, (Date.now() - Date.parse(t.dateTime)) / 1000);
@@ -39,7 +39,7 @@ function relative() {
   }
 }
 
-// The browser asks with the tag of the last answer, and is sent only what is new.
+// The browser revalidates with the last ETag, so unchanged content is not sent again.
 async function ask() {
   try {
     const answer = await fetch("content?show=" + content.dataset.show, { cache: "no-cache", signal: AbortSignal.timeout(3000) });
@@ -54,18 +54,18 @@ async function ask() {
   setTimeout(ask, 1000);
 }
 
-// A page that hears nothing must not look healthy.
+// A page that gets no updates must not look healthy.
 function showAge() {
   const node = content.dataset.node || "this host";
   if (Date.now() - heard < 4000) {
-    const text = content.querySelector("p.stale") ? "" : `As ${node} sees it now`;
+    const text = content.querySelector("p.stale") ? "" : `As seen by ${node} now`;
     if (age.textContent !== text) age.textContent = text;
   } else if (!content.classList.contains("old")) {
     content.classList.add("old");
     content.querySelector("header").className = "unknown";
-    content.querySelector("h1").textContent = `${node} has not answered since ${new Date(heard).toLocaleTimeString()}. Look at the page of another node.`;
+    content.querySelector("h1").textContent = `${node} has not responded since ${new Date(heard).toLocaleTimeString()}. Open the page of another node.`;
     document.title = content.querySelector("h1").textContent;
-    age.textContent = "What follows is old.";
+    age.textContent = "The information below is out of date.";
     parts = last = []; // all is replaced by the next answer
   }
   relative();
