@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// A member that holds 1000 addresses, and a voter that promises them, are at rest: nothing but renewals.
+// This measures the steady state: a client holds 1000 addresses and only renews them.
 func BenchmarkThousandAddressesAtRest(b *testing.B) {
 	now := Instant(1).Add(lan.PromiseDuration(lan.Lease))
 	m := NewClient(7, 0, lan)
@@ -18,7 +18,7 @@ func BenchmarkThousandAddressesAtRest(b *testing.B) {
 	for _, v := range voted {
 		v.Step(now, Batch[VoterEvent]{voters, Tick{}})
 	}
-	// renew has the member and the voters talk until all is said.
+	// renew exchanges messages between the client and the voters until none is left.
 	renew := func(ev ClientEvent) {
 		for queue := []ClientEvent{ev}; len(queue) > 0; queue = queue[1:] {
 			for _, action := range m.Step(now, queue[0]) {
@@ -61,7 +61,7 @@ func BenchmarkThousandAddressesAtRest(b *testing.B) {
 	})
 }
 
-// A voter that was cut off hears again from a hundred members, five of which claim each of a thousand addresses.
+// A voter that was partitioned hears again from a hundred clients. Each of a thousand addresses has five claimants.
 func BenchmarkVoterComesBack(b *testing.B) {
 	const members, addresses, inLine = 100, 1000, 5
 	claims := map[LeaseID][]Claim{}

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// started returns a voter that promises addresses, and when it began to.
+// started returns a voter that has finished its startup wait, and the time at which it did.
 func started(name string) (*Voter, Instant) {
 	v, now := NewVoter(name, 1, 1, lan, lan.Lease), Instant(1).Add(lan.PromiseDuration(lan.Lease))
 	v.Step(now, LogConfigured{1})
@@ -13,7 +13,7 @@ func started(name string) (*Voter, Instant) {
 	return v, now
 }
 
-// talk has a member handle an event, and everything that the voters answer.
+// talk gives a client an event and then all responses that result.
 func talk(now Instant, m *Client, v *Voter, ev ClientEvent, more ...*Voter) {
 	for _, action := range m.Step(now, ev) {
 		ask, _ := action.(SendRequest)
@@ -30,8 +30,9 @@ func talk(now Instant, m *Client, v *Voter, ev ClientEvent, more ...*Voter) {
 	}
 }
 
-// A member that lost its promises begins anew, which gives everything back. A host without a fence may still answer then.
-func TestNothingIsGivenBackBeforeItIsRemoved(t *testing.T) {
+// A client that has lost its lease starts new sessions, which releases everything. A host without a fence may still be
+// serving at that point.
+func TestNothingIsReleasedBeforeItIsRemoved(t *testing.T) {
 	v, now := started("n1")
 	holder, next := NewClient(7, 0, lan), NewClient(8, 0, lan)
 	for rank, m := range []*Client{holder, next} {
@@ -48,7 +49,7 @@ func TestNothingIsGivenBackBeforeItIsRemoved(t *testing.T) {
 	}
 }
 
-// The next in line got a new address first. While it has not answered for it, the chosen one gets it, and afterwards nobody does.
+// A successor acquired a new address first. It yields to the chosen node only as long as it has not served the address.
 func TestUnusedAddressGoesToTheChosenOne(t *testing.T) {
 	for _, used := range []bool{false, true} {
 		v, now := started("n1")
@@ -69,8 +70,8 @@ func TestUnusedAddressGoesToTheChosenOne(t *testing.T) {
 	}
 }
 
-// A process goes on with the run of the one before, which waited for an address. The next process does not want it. It must not
-// get it when the holder gives it up, for nobody would answer.
+// A resumed client does not want an address that its predecessor was waiting for. If it were granted that address
+// later, nobody would serve it.
 func TestResumedMemberWaitsForNothing(t *testing.T) {
 	v, now := started("n1")
 	holder, second, third := NewClient(7, 0, lan), NewClient(8, 0, lan), NewClient(9, 0, lan)
@@ -89,8 +90,8 @@ func TestResumedMemberWaitsForNothing(t *testing.T) {
 	}
 }
 
-// A virtual machine is paused while the voters change. Its clock stands still. So it learns from a voter, not by its clock, that
-// what the earlier voters promised is over.
+// A virtual machine is paused while the voters change. Its clock stands still, so only a voter can tell it that the
+// grants of the previous configuration have expired.
 func TestEarlierVotersPromisesEndWithTheSession(t *testing.T) {
 	v, now := started("n1")
 	m := NewClient(7, 0, lan)
@@ -111,7 +112,7 @@ func TestEarlierVotersPromisesEndWithTheSession(t *testing.T) {
 	}
 }
 
-// With a thousand groups, each member wants only some of the addresses. What it does not want costs nobody a datagram.
+// With a thousand groups, each client wants only some addresses. The others must cause no traffic.
 func TestVotersHearOnlyOfWhatIsWanted(t *testing.T) {
 	m := NewClient(7, 0, lan)
 	m.Step(1, VotersCommitted{1, []string{"n1"}})
@@ -127,8 +128,8 @@ func TestVotersHearOnlyOfWhatIsWanted(t *testing.T) {
 	}
 }
 
-// The host n3 was removed, lives on, and does not know that. Another host votes under its name. Members that are behind in the log
-// still ask the former one.
+// Host n3 was removed without learning of it, and another host now votes under its name. Clients that lag behind the
+// log still send requests to the old one.
 func TestRemovedVoterPromisesNothing(t *testing.T) {
 	names, answering := []string{"n1", "n2", "n3"}, 0
 	for i, known := range []uint64{3, 1} { // to the n3 that a member asks. It also reaches one of the others
@@ -148,8 +149,8 @@ func TestRemovedVoterPromisesNothing(t *testing.T) {
 	}
 }
 
-// A voter shortens a lease until its disk has the longer one. A member that took that for a late answer asked for a longer one still.
-func TestShortenedLeaseIsNoLateAnswer(t *testing.T) {
+// A voter shortens a lease until its disk has the longer one. That must not look like a long round trip.
+func TestShortenedLeaseDoesNotDistortTheRoundTrip(t *testing.T) {
 	v, now := started("n1")
 	m, longer := NewClient(7, 0, lan), lan
 	talk(now, m, v, VotersCommitted{1, []string{"n1"}})

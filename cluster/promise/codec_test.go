@@ -6,11 +6,11 @@ import (
 	"time"
 )
 
-// The explorer stores a state as bytes. States that cannot be told apart by what happens next have equal bytes: instants are
-// relative to now, and of numbers only that remains which the rules look at. One list of all fields serves to write and to
-// read.
+// The explorer stores each state as bytes, in a canonical form: states with the same future have equal bytes. Instants
+// are relative to now, and numbers are reduced to what the rules can observe of them. The same methods both encode and
+// decode, so the two directions cannot drift apart.
 
-// domain is a set of numbers that are compared with each other. There are at most 3 runs, and at most 3 voters.
+// domain is a set of numbers that are compared with each other. There are at most 3 lease IDs and 3 voters.
 type domain int
 
 func asksOf(r LeaseID) domain     { return domain(r) }
@@ -19,7 +19,7 @@ func sessionsOf(voter int) domain { return domain(7 + voter) }
 
 const domains = 10
 
-// stateCodec writes a state or reads one.
+// stateCodec encodes or decodes a state.
 type stateCodec struct {
 	*script
 	reading bool
@@ -33,7 +33,7 @@ type stateCodec struct {
 	other   bool // there is another process than those of the members
 }
 
-// mark is where a number was written. Its order is known in the end.
+// mark records where a number was written. It is replaced by its rank once all numbers of its domain are known.
 type mark struct {
 	at     int
 	domain domain
@@ -58,7 +58,7 @@ func (c *stateCodec) write(s *state) []byte {
 	return c.bytes
 }
 
-// sort gives things that are alike, one beside the other, the order of their bytes. So only one of their orders is explored.
+// sort orders adjacent interchangeable parts by their bytes, so that only one of their permutations is explored.
 func (c *stateCodec) sort(group [][]byte) {
 	if len(group) < 2 {
 		return
@@ -87,7 +87,7 @@ func (c *stateCodec) small(n int) int {
 	return n
 }
 
-// has writes or reads whether there is something. If not, the caller goes on.
+// has encodes or decodes whether an optional part is present.
 func (c *stateCodec) has(something bool) bool {
 	n := 0
 	if something {
@@ -98,7 +98,7 @@ func (c *stateCodec) has(something bool) bool {
 
 func (c *stateCodec) flag(b *bool) { *b = c.has(*b) }
 
-// number is one of which the order counts.
+// number encodes a number of which only the order matters.
 func (c *stateCodec) number(d domain, n *uint64) {
 	if c.reading {
 		*n = uint64(c.small(0))
@@ -129,7 +129,7 @@ func (c *stateCodec) name(d domain, n *uint64) {
 	c.small(i + 1)
 }
 
-// applied says up to where claims are known. It only counts whether there are newer ones.
+// applied encodes a claim acknowledgement. Only whether newer claims exist matters.
 func (c *stateCodec) applied(s *state, r LeaseID, n *uint64) {
 	if c.reading {
 		*n = uint64(c.small(0))
@@ -145,7 +145,7 @@ func (c *stateCodec) applied(s *state, r LeaseID, n *uint64) {
 	}
 }
 
-// heard encodes up to where a member knows the grants of a session. It only matters whether it knows the valid one.
+// heard encodes a grant acknowledgement. Only whether it covers the current grant matters.
 func (c *stateCodec) heard(t *session, n *uint64) {
 	known := false
 	if !c.reading && t != nil {
@@ -160,7 +160,7 @@ func (c *stateCodec) heard(t *session, n *uint64) {
 	}
 }
 
-// instant is one at which something is due; 0: nothing is. How long it has been due plays no part beyond a certain time.
+// instant encodes a deadline, or 0 for none. Deadlines that passed long ago are all equal.
 func (c *stateCodec) instant(t *Instant, beyond Instant) {
 	n := 0
 	if *t != 0 {
@@ -174,7 +174,7 @@ func (c *stateCodec) instant(t *Instant, beyond Instant) {
 	}
 }
 
-// end is an instant that plays no part any more when it is over.
+// end encodes an instant that is irrelevant once it has passed.
 func (c *stateCodec) end(t *Instant) {
 	n := 0
 	if !c.reading {
@@ -188,7 +188,7 @@ func (c *stateCodec) end(t *Instant) {
 	}
 }
 
-// former is a process that plays no part any more when it has left no trace.
+// former encodes a previous lease ID, which is irrelevant once no trace of it remains.
 func (c *stateCodec) former(r *LeaseID) {
 	n := int(*r)
 	if !c.other {
@@ -201,7 +201,7 @@ func (c *stateCodec) former(r *LeaseID) {
 
 func (c *stateCodec) lease(d *time.Duration) { *d = time.Duration(c.small(int(*d))) }
 
-// committed is a voter configuration, of which there is one with each index.
+// committed encodes a voter configuration by its index.
 func (c *stateCodec) committed(v *VotersCommitted) {
 	if index := c.small(int(v.Index)); c.reading {
 		*v = c.configs[index-1]

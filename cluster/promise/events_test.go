@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// This is all that may happen to an explored cluster. Each event is played on a copy of the present state.
+// This file lists everything that can happen to an explored cluster. Each event is applied to a copy of the state.
 
-// successors plays everything that may happen next.
+// successors applies every event that is possible in the current state.
 func (x *explorer) successors() {
 	x.nth = 0
 	if x.walk != nil {
@@ -47,14 +47,14 @@ func (x *explorer) timePasses() {
 
 // ------------------------------------------------------------------ voters
 
-// votes has a voter handle an event.
+// votes gives a voter an event.
 func (x *explorer) votes(i int, ev VoterEvent) {
 	v := x.s.voters[i]
 	for _, action := range v.Step(now0, ev) {
 		switch a := action.(type) {
 		case Save:
-			// Renewals are not saved. Nothing else differs from what the voter knows: if the process dies before it
-			// saves, that is as if the event had not come.
+			// Only ordinary renewals are not saved. A crash before any other change is saved is equivalent to
+			// the event not having arrived.
 			for r, t := range v.sessions {
 				if !x.atOnce(i) {
 					x.s.saved[r] = t.lastRequest
@@ -85,7 +85,7 @@ func (x *explorer) voterAwakes(i int) {
 	}
 }
 
-// voterStarts replaces a voter's process. What it was writing to its disk is there or not.
+// voterStarts restarts a voter. A disk write in progress may or may not have completed.
 func (x *explorer) voterStarts(i int) {
 	for _, written := range []bool{false, true} {
 		if x.forgets {
@@ -123,8 +123,8 @@ func (x *explorer) lastWrite(written bool) {
 	x.s.storing = 0
 }
 
-// rivalClaims has somebody else claim the address, or give it up. The voter always hears that one at once, so nothing but the
-// voter knows of it. (It may also fall silent: then time ends its session.)
+// rivalClaims makes a competing client claim or release the address. Its messages arrive at once, so only the voter has
+// state about it. If it fails instead, its session expires.
 func (x *explorer) rivalClaims(i int) {
 	if !x.rival {
 		return
@@ -149,9 +149,9 @@ func (x *explorer) rivalClaims(i int) {
 	}
 }
 
-// ------------------------------------------------------------------ members
+// ------------------------------------------------------------------ clients
 
-// acts has a member handle an event.
+// acts gives a client an event.
 func (x *explorer) acts(i int, ev ClientEvent) {
 	for _, action := range x.s.members[i].Step(now0, ev) {
 		if a, ok := action.(SendRequest); ok && a.To == voterName(0) {
@@ -187,7 +187,7 @@ func (x *explorer) memberWants(i int) {
 	}
 }
 
-// memberUses has a host answer for an address that nobody had before. (It may have answered already: that is the worst case.)
+// memberUses makes a host serve a vacant address. The model assumes the worst case, that it was serving already.
 func (x *explorer) memberUses(i int) {
 	if a := x.now.members[i].addresses[x1]; a.held && a.unused {
 		x.load()
@@ -196,7 +196,7 @@ func (x *explorer) memberUses(i int) {
 	}
 }
 
-// memberStarts replaces a member's process. The one before becomes the other process. The next one may know that.
+// memberStarts restarts a client. The new one may or may not know its predecessor's ID.
 func (x *explorer) memberStarts(i int) {
 	if !x.restarts {
 		return
@@ -231,7 +231,7 @@ func (x *explorer) memberStarts(i int) {
 	}
 }
 
-// memberContinues replaces a member's process by one that goes on with its promises. The addresses may be off the host then.
+// memberContinues resumes a client, as under a restart-hold. Its addresses may have been removed in between.
 func (x *explorer) memberContinues(i int) {
 	if !x.continues {
 		return
@@ -245,7 +245,7 @@ func (x *explorer) memberContinues(i int) {
 	}
 }
 
-// exchanges has a member ask each voter. The Answer arrives at once, or never.
+// exchanges makes a client send a request to each voter. The response arrives at once or is lost.
 func (x *explorer) exchanges(i int) {
 	for j := range x.voters {
 		if !x.atOnce(j) {
@@ -261,12 +261,12 @@ func (x *explorer) exchanges(i int) {
 	}
 }
 
-// mayAsk has the next event make the member ask. It may do so at any time, which includes the times when it has to.
+// mayAsk makes the client renew in its next step. Allowing that at any time covers every real schedule.
 func (m *Client) mayAsk() {
 	m.roundSentAt = 0
 }
 
-// ask has a member ask a voter, and returns what that one answers.
+// ask sends a client's request to a voter and returns the responses.
 func ask(m *Client, v *Voter) (answers []ClientEvent) {
 	m.mayAsk()
 	for _, action := range m.Step(now0, Tick{}) {
@@ -301,8 +301,8 @@ func (x *explorer) leaseChanges() {
 
 // ------------------------------------------------------------------ messages
 
-// A message that has arrived remains under way, so it may arrive again, and later than newer ones. That it does not is no
-// other case: something else takes its place, or it never arrives.
+// A delivered message stays in flight, so it can be duplicated and reordered. That covers single delivery as well,
+// because the message may be replaced or never arrive again.
 func (x *explorer) askArrives() {
 	for j := range x.now.links[0] {
 		ask := *x.load().links[0][j].ask

@@ -11,34 +11,34 @@ import (
 	"time"
 )
 
-// The explorer runs the real Step functions through every order of events that a small cluster can see. It needs no
-// horizon: it ends when nothing new can happen. Voters share nothing. So it is enough to explore one voter with every
-// order of messages, and several voters without messages that are late.
+// The explorer is a model checker. It runs the real Step functions through every order of events in a small cluster,
+// until no new state appears. Voters share no state, so it is enough to explore one voter with every order of messages,
+// and several voters without delayed messages.
 
-// script says how large a cluster is, and what may happen to it.
+// script describes an explored cluster and what may happen to it.
 type script struct {
 	voters, members int
-	wants           []Want            // what the members may want, at any time. At first, member i wants the one with number i
-	slots           int               // how many messages may be under way in each direction
-	atomic          bool              // instead, an Ask and its Answer take no time. The Answer may be lost
-	forgets         bool              // voters start and remember nothing
-	resumes         bool              // voters start and remember what was saved last
-	restarts        bool              // members start
-	continues       bool              // members start, and go on with what the process before them had
-	rival           bool              // somebody else claims the address and gives it back
-	leases          bool              // the member asks for longer leases and for shorter ones
-	configs         []VotersCommitted // the voters change from one to the next
-	timing          Timing            // model, unless the script has another one
-	first           int               // only so many states are explored, those after the fewest events; 0: all
+	wants           []Want            // what clients may want at any time; client i starts with wants[i]
+	slots           int               // how many messages may be in flight in each direction
+	atomic          bool              // instead, a request and its response take no time; the response may be lost
+	forgets         bool              // voters reboot
+	resumes         bool              // voters restart with their saved state
+	restarts        bool              // clients restart
+	continues       bool              // clients restart and resume their lease
+	rival           bool              // a competing client claims and releases the address
+	leases          bool              // the client requests longer and shorter leases
+	configs         []VotersCommitted // successive voter configurations
+	timing          Timing            // the default is model
+	first           int               // limits the search to this many states, breadth first; 0 means no limit
 }
 
 // atOnce reports whether messages from and to a voter take no time.
 func (sc *script) atOnce(voter int) bool { return sc.atomic || voter > 0 }
 
-// alike reports whether a voter may change places with others.
+// alike reports whether a voter is interchangeable with others.
 func (sc *script) alike(voter int) bool { return sc.atOnce(voter) && len(sc.configs) == 1 }
 
-// explorer remembers hashes of the states that it has seen, and the states whose successors are to come.
+// explorer holds the hashes of the visited states and the queue of those still to expand.
 type explorer struct {
 	stateCodec
 	now     *state   // the present state
@@ -60,20 +60,20 @@ type explorer struct {
 	walk    *walk // instead of the search
 }
 
-// origin says how a state was found: as which successor of which state.
+// origin identifies the state and the event from which a state was reached.
 type origin struct {
 	from uint32
 	nth  uint16
 }
 
-// step is played again to say what happened.
+// step is a transition that is replayed to describe a counterexample.
 type step struct {
 	nth   uint16
 	event string
 	state []byte
 }
 
-// explore visits all states, and fails if two members answer in one.
+// explore visits all states, and fails on split brain.
 func explore(t *testing.T, sc script) {
 	t.Helper()
 	x := newExplorer(&sc)
@@ -121,7 +121,7 @@ func newExplorer(sc *script) *explorer {
 	return x
 }
 
-// load begins a successor of the present state.
+// load returns a fresh copy of the current state, to apply an event to.
 func (x *explorer) load() *state {
 	if x.walk != nil {
 		x.s = clone(x.walk.now)
@@ -132,8 +132,8 @@ func (x *explorer) load() *state {
 	return x.s
 }
 
-// happened ends a successor: once for each way in which the network may treat what was sent. There is only so much under
-// way. What does not fit replaces something, or is lost.
+// happened records the result of an event, once for each way in which the network can treat the message that was sent.
+// If the link is full, the message replaces another one or is lost.
 func (x *explorer) happened(event string, args ...any) {
 	if x.sent == nil || x.atomic {
 		x.found(event, args...)
@@ -187,7 +187,7 @@ func (x *explorer) key(b []byte) [2]uint64 {
 	return [2]uint64{maphash.Bytes(x.seeds[0], b), maphash.Bytes(x.seeds[1], b)}
 }
 
-// problem says what is wrong with a state.
+// problem describes the invariant that a state violates, or returns "".
 func (s *state) problem() string {
 	answering := 0
 	for i, m := range s.members {
@@ -197,7 +197,7 @@ func (s *state) problem() string {
 		if answering++; answering > 1 {
 			return "two members answer"
 		}
-		// So nobody else is needed to find two that answer. After a change of the voters, the promises of earlier ones count too.
+		// This finds split brain without a second client. After a change of the voters, carried grants count too.
 		voters := len(m.voters.Names)
 		if promised := s.promisedTo(m.id); s.config == 0 && voters >= len(s.voters) && promised+voters-len(s.voters) < quorum(voters) {
 			return fmt.Sprintf("member %d answers, and only %d voters would give the address to nobody else,", i, promised)
@@ -206,7 +206,7 @@ func (s *state) problem() string {
 	return ""
 }
 
-// promisedTo returns how many voters would let nobody but this process have the address.
+// promisedTo returns how many voters would grant the address to no other client.
 func (s *state) promisedTo(r LeaseID) int {
 	n := 0
 	for _, v := range s.voters {
@@ -217,7 +217,7 @@ func (s *state) promisedTo(r LeaseID) int {
 	return n
 }
 
-// events returns what led to the state that is wrong.
+// events returns the trace that leads to the faulty state.
 func (x *explorer) events() []string {
 	var path []uint16
 	for i := x.wrong; i > 0; i = int(x.origins[i].from) {
@@ -234,7 +234,7 @@ func (x *explorer) events() []string {
 	return events
 }
 
-// queue has states in large chunks, which are forgotten one by one.
+// queue stores states in large chunks, which are freed one by one.
 type queue struct {
 	chunks [][]byte
 	first  int // where the next state begins in the first chunk

@@ -19,7 +19,7 @@ var (
 	profiles = []Timing{lan, lan, rack, fast, wan}
 )
 
-// disturb has something happen to some host.
+// disturb injects a random fault into a random host.
 func (w *cluster) disturb() {
 	h, o, x := w.hosts[w.IntN(len(w.hosts))], w.hosts[w.IntN(len(w.hosts))], w.addresses[w.IntN(len(w.addresses))]
 	switch w.IntN(16) {
@@ -46,7 +46,7 @@ func (w *cluster) disturb() {
 	}
 }
 
-// crash ends the process of a host, and sometimes the machine. It is back after some time.
+// crash kills a host's process, and sometimes the machine, and restarts it later.
 func (h *host) crash(back time.Duration) {
 	if !h.up || !h.w.faulty {
 		return
@@ -89,8 +89,7 @@ func (h *host) suspend(suspended bool) {
 	}
 }
 
-// restartWithoutTakeover gives a host time to start its process anew while the kernel answers: the member asks for a
-// longer lease. It may change its mind.
+// restartWithoutTakeover simulates a restart-hold, which the operator may cancel.
 func (w *cluster) restartWithoutTakeover(h *host) {
 	w.note("%s: wants a longer lease", h)
 	long := w.timing
@@ -128,8 +127,8 @@ func (w *cluster) repair() {
 	}
 }
 
-// blockedUntil returns when the last promise ends that was made to a process that is dead now, or that a voter cannot remember.
-// That may get later: an Ask of a dead process may still be under way.
+// blockedUntil returns when the last grant expires that belongs to a dead process or that a voter has forgotten. The
+// result can still increase, because a dead process's request may be in flight.
 func (w *cluster) blockedUntil() time.Duration {
 	alive, last := map[LeaseID]bool{}, time.Duration(0)
 	for _, h := range w.hosts {
@@ -151,7 +150,7 @@ func (h *host) trueTime(t Instant) time.Duration {
 	return h.w.now + time.Duration(float64(t-h.clock())/h.rate)
 }
 
-// Whatever happens to random clusters, no two hosts answer for an address. Soon after the last fault, one does.
+// No random sequence of faults causes split brain, and every address has a holder soon after the last fault.
 func TestRandomFaults(t *testing.T) {
 	steps, worst := 0, 0.0
 	for seed := *seed0; seed < *seed0+uint64(*clusters); seed++ {

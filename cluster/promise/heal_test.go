@@ -19,7 +19,7 @@ func (x *explorer) heals() bool {
 		m.Step(now0, voters)
 	}
 	for range 10 {
-		for range 4 { // a lease is as short as the time that passes, so all is said before
+		for range 4 { // the lease is only one tick, so all messages are exchanged before time passes
 			if s.talks(s.voters) {
 				return true
 			}
@@ -34,7 +34,7 @@ func (x *explorer) heals() bool {
 	return false
 }
 
-// talks has each member ask these voters. It reports whether one answers for the address, or nobody wants it.
+// talks lets each client renew with voters. It reports whether the address is held, or is wanted by nobody.
 func (s *state) talks(voters []*Voter) bool {
 	wanted := false
 	for _, m := range s.members {

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// host is a machine of a simulated cluster: its clock, its kernel, its disk, and a process that is a member and may vote.
+// host is a machine of a simulated cluster, with its clock, kernel and disk, and a process with a client and a voter.
 type host struct {
 	w        *cluster
 	id       int
@@ -14,8 +14,8 @@ type host struct {
 	booted   time.Duration // when its clock began
 	rate     float64       // of its clock
 	slow     time.Duration // how much later its datagrams arrive, in both directions
-	unfenced bool          // nothing but the process keeps the host from answering. So the process neither hangs nor dies
-	paused   bool          // clients do not reach the host, whatever it believes
+	unfenced bool          // it has no fence, so its process must neither hang nor die
+	paused   bool          // it serves nothing, whatever its state says
 
 	// What the process leaves to the next one.
 	disk  disk
@@ -51,7 +51,7 @@ func (h *host) String() string { return h.name }
 // clock returns what the machine's own clock says.
 func (h *host) clock() Instant { return 1 + Instant(float64(h.w.now-h.booted)*h.rate) }
 
-// answers reports whether clients get an answer from the host. Its kernel shuts the fence as late as it may.
+// answers reports whether the host serves an address. Its kernel shuts the fence as late as it is allowed to.
 func (h *host) answers(x netip.Addr) bool {
 	return h.open[x] && !h.paused && (h.unfenced || h.clock() < h.until+Instant(kernelLate))
 }
@@ -62,7 +62,7 @@ func (h *host) boot() {
 	h.start(0)
 }
 
-// start begins a process. It takes the addresses off the host first, so it may name the process before. Or it goes on with them.
+// start starts a process. It either removes the addresses and declares its predecessor dead, or adopts them.
 func (h *host) start(former LeaseID) {
 	if h.left != nil {
 		h.m = ResumeClient(h.w.timing, *h.left)
@@ -88,7 +88,7 @@ func (h *host) start(former LeaseID) {
 	}
 }
 
-// kill ends the process. The kernel answers on until its fence shuts.
+// kill ends the process. The kernel keeps serving until the fence shuts.
 func (h *host) kill() {
 	h.w.note("%s: the process dies", h)
 	h.up, h.inbox = false, nil
@@ -98,7 +98,7 @@ func (h *host) kill() {
 	}
 }
 
-// leave has the next process go on with the promises of this one, which ends.
+// leave ends the process and lets the next one resume its lease.
 func (h *host) leave() {
 	memory := h.m.State()
 	h.left = &memory
@@ -120,7 +120,7 @@ func (h *host) hang(d time.Duration) {
 	})
 }
 
-// wake lets a process continue that hung. It reads what has arrived before it looks at the time.
+// wake continues a hung process. It handles waiting messages before its timer.
 func (h *host) wake() {
 	h.hung = false
 	waiting := h.inbox
@@ -131,7 +131,7 @@ func (h *host) wake() {
 	h.do(h.tick)
 }
 
-// do has the process do something, once it is able to.
+// do runs a function in the process as soon as the process is able to.
 func (h *host) do(f func()) {
 	switch {
 	case !h.up:
@@ -142,7 +142,7 @@ func (h *host) do(f func()) {
 	}
 }
 
-// later has this process do something after some time.
+// later runs a function in this process after a delay.
 func (h *host) later(d time.Duration, f func()) {
 	epoch := h.epoch
 	h.w.after(d, func() {
@@ -157,7 +157,7 @@ func (h *host) tick() {
 	h.votes(Tick{})
 }
 
-// setTimer has the process woken at its next deadline.
+// setTimer wakes the process at its next deadline.
 func (h *host) setTimer() {
 	at := h.m.Deadline()
 	if d, ok := h.v.Deadline(); ok {
@@ -177,7 +177,7 @@ func (h *host) setTimer() {
 	})
 }
 
-// claim takes the host's place in line. All but the one that was chosen wait a little, so that it gets the address first.
+// claim claims the host's place in line. Successors wait a little, so that the chosen host acquires the address.
 func (h *host) claim(x netip.Addr) {
 	l := h.disk.lines[x]
 	if l.number == 0 {
@@ -212,7 +212,7 @@ func (h *host) commit(v VotersCommitted) {
 	}
 }
 
-// adopt has the host learn the timing of the cluster.
+// adopt tells the host the cluster's timing.
 func (h *host) adopt(t Timing) {
 	h.do(func() { h.votes(TimingChanged{t}); h.member(TimingChanged{t}) })
 }
@@ -311,7 +311,7 @@ func (h *host) actAsVoter(action VoterAction) {
 	}
 }
 
-// read has the process handle the datagrams that are waiting. Sometimes it takes a moment, and more of them come.
+// read handles the waiting datagrams, sometimes after a delay in which more arrive.
 func (h *host) read() {
 	if h.w.faulty && h.w.IntN(3) == 0 {
 		h.later(h.w.upTo(h.w.timing.Renew/2), h.read)
@@ -327,7 +327,7 @@ func (h *host) read() {
 	}
 }
 
-// reply sends to a member's process.
+// reply sends a voter's message to a client.
 func (h *host) reply(run LeaseID, ev ClientEvent) {
 	for _, to := range h.w.hosts {
 		if to.m.id == run {

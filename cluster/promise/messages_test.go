@@ -2,11 +2,11 @@ package promise
 
 import "flag"
 
-// These are the messages that are under way in an explored cluster.
+// This file encodes the messages that are in flight in an explored cluster.
 
 var everything = flag.Bool("everything", false, "explore also what messages do that are ignored by the rules")
 
-// link lists the messages that can still do something.
+// link encodes the messages that can still have an effect.
 func (c *stateCodec) link(s *state, i int) {
 	if c.reading {
 		memory := s.links[i][:cap(s.links[i])]
@@ -97,7 +97,7 @@ func (c *stateCodec) answer(s *state, a *RenewResponse) {
 	}
 }
 
-// useless reports whether a message that is under way will be ignored, whenever it arrives.
+// useless reports whether a message in flight will be ignored whenever it arrives.
 func (c *stateCodec) useless(s *state, m message) bool {
 	if a := m.answer; a != nil {
 		member := s.members[0]

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// outage is a disturbance of a cluster in which all is well.
+// outage is a fault in an otherwise healthy cluster.
 type outage struct {
 	name                     string
 	hosts, voters, addresses int
@@ -15,16 +15,16 @@ type outage struct {
 	disturb                  func(w *cluster, holder *host)
 }
 
-// die takes a host away for good.
+// die fails a host permanently.
 func (h *host) die() {
 	h.kill()
 	h.paused = true
 }
 
-// next returns the host that should have the first address if its holder dies.
+// next returns the successor for the first address.
 func (w *cluster) next() *host { return w.hosts[w.lines[w.addresses[0]].order[1]] }
 
-// reachesOnly cuts a host off from all but some of the others, beside a holder that will die.
+// reachesOnly partitions a host from all but some of the others and a holder that is about to fail.
 func (w *cluster) reachesOnly(h, holder *host, n int) {
 	for _, o := range w.hosts {
 		if o != h && o != holder {
@@ -34,7 +34,7 @@ func (w *cluster) reachesOnly(h, holder *host, n int) {
 	}
 }
 
-// restart replaces a process. The next one finds what a voter has saved, or not.
+// restart restarts a process, with or without its saved voter state.
 func (h *host) restart(takes time.Duration, remembers bool) {
 	h.kill()
 	h.w.after(takes, func() {
@@ -45,7 +45,7 @@ func (h *host) restart(takes time.Duration, remembers bool) {
 	})
 }
 
-// move has another host than the holder chosen.
+// move assigns the address to another host.
 func (w *cluster) move(holder, to *host) {
 	order := slices.DeleteFunc(w.someOrder(to.id), func(i int) bool { return i == holder.id })
 	w.decide(w.addresses[0], append(order, holder.id), 500*time.Microsecond)
@@ -175,7 +175,7 @@ var outages = []outage{
 	}},
 }
 
-// Each disturbance costs clients no more than it has to.
+// No fault causes more downtime than it has to.
 func TestOutages(t *testing.T) {
 	for _, o := range outages {
 		t.Run(o.name, func(t *testing.T) { o.test(t, false) })
@@ -204,7 +204,7 @@ func (o outage) test(t *testing.T, witness bool) {
 	}
 }
 
-// play returns how long an address was without a holder at a stretch.
+// play returns the longest downtime of any address.
 func (o outage) play(t *testing.T, seed uint64, witness bool) time.Duration {
 	w := newCluster(seed, lan, o.hosts, o.voters, o.addresses)
 	if witness {
@@ -231,8 +231,7 @@ func (o outage) play(t *testing.T, seed uint64, witness bool) time.Duration {
 	return longest
 }
 
-// The next process of a host gets what the one before had, although others are waiting for it. There is more than the
-// process can tell in one datagram.
+// A restarted holder gets its addresses back ahead of the successors, even if its claims need several datagrams.
 func TestNextProcessHasTheSameAddresses(t *testing.T) {
 	for seed := range uint64(2) {
 		w := newCluster(seed, lan, 3, 3, 6*PerDatagram)

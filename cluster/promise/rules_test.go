@@ -14,7 +14,7 @@ import (
 var rules = flag.String("rules", "a grant names its claim",
 	"leave out the rules whose names match, one at a time; -long: all")
 
-// omission is a rule, and the change of the source that removes it.
+// omission is a rule of the protocol, with a source change that removes it.
 type omission struct {
 	rule     string
 	file     string
@@ -104,8 +104,7 @@ var omissions = []omission{
 		"request := RenewRequest{", "request := RenewRequest{Previous: c.previous,", "NextProcess", regexp.MustCompile("are left")},
 }
 
-// Without any one of these rules, two hosts answer, or an address has no holder for ever, or something else is wrong that a
-// test sees.
+// Removing any one rule causes split brain, a permanent outage or another failure that a test detects.
 func TestEachRuleIsNeeded(t *testing.T) {
 	chosen := regexp.MustCompile(*rules)
 	for _, o := range omissions {
@@ -135,7 +134,7 @@ func (o omission) leaveOut(t *testing.T) string {
 	return strings.Replace(string(source), o.old, o.new, 1)
 }
 
-// build builds the tests of this package with another text in one file.
+// build compiles this package's tests with one file replaced by text.
 func build(t *testing.T, file, text string) string {
 	dir := t.TempDir()
 	other, overlay, binary := filepath.Join(dir, "other.go"), filepath.Join(dir, "overlay.json"), filepath.Join(dir, "promise.test")

@@ -12,7 +12,7 @@ var (
 	x1  = netip.MustParseAddr("10.0.0.1")
 )
 
-// remembering is a voter whose process may die at any time. The next one gets what was saved last.
+// remembering is a voter that may crash at any time and resume from its last saved state.
 type remembering struct {
 	*Voter
 	now   Instant
@@ -20,7 +20,7 @@ type remembering struct {
 	asks  uint64
 }
 
-// step carries out the actions up to the first StoreLongest, and returns the lease that this writes to the disk.
+// step performs the actions up to the first StoreMaxLease, and returns the lease that it writes.
 func (r *remembering) step(ev VoterEvent) time.Duration {
 	for _, action := range r.Step(r.now, ev) {
 		switch a := action.(type) {
@@ -40,7 +40,7 @@ func (r *remembering) wait(d time.Duration) {
 
 func (r *remembering) crash() { r.Voter = ResumeVoter(r.name, r.now, r.saved) }
 
-// ask has a process begin a session, if it has none, and claim x1 in it. It returns what is written to the disk.
+// ask makes a client claim x1, in a new session if necessary. It returns the lease that is written to the disk.
 func (r *remembering) ask(run LeaseID, lease time.Duration) (longest time.Duration) {
 	for range 2 {
 		session := uint64(0)
@@ -56,8 +56,8 @@ func (r *remembering) ask(run LeaseID, lease time.Duration) (longest time.Durati
 	return longest
 }
 
-// The process before may have begun its silence because of promises that nobody remembers.
-func TestResumedVoterRemainsSilent(t *testing.T) {
+// The startup wait covers grants that no saved state records, so a restart must not end it.
+func TestResumedVoterContinuesTheStartupWait(t *testing.T) {
 	r := &remembering{Voter: NewVoter("n1", 1, 1, lan, lan.Lease), now: 1}
 	r.ask(7, lan.Lease)
 	r.crash()
@@ -73,7 +73,7 @@ func TestResumedVoterRemainsSilent(t *testing.T) {
 	}
 }
 
-// Renewals are not saved. So the longest that any of them may have promised has to be.
+// Ordinary renewals are not saved, but a restarted voter must still honor a long lease.
 func TestResumedVoterKeepsLongPromises(t *testing.T) {
 	const long = 30 * time.Second
 	r := &remembering{Voter: NewVoter("n1", 1, 1, lan, lan.Lease), now: 1}
@@ -89,8 +89,8 @@ func TestResumedVoterKeepsLongPromises(t *testing.T) {
 	}
 }
 
-// The process may die as soon as the disk has a shorter lease. The next one must not promise a longer one then, for the
-// disk is all that remains after a boot.
+// The process may crash as soon as the disk has a shorter maximum lease. Its successor must not grant a longer one,
+// because only the disk survives a reboot.
 func TestResumedVoterPromisesNoMoreThanDiskHas(t *testing.T) {
 	const long = 30 * time.Second
 	r := &remembering{Voter: NewVoter("n1", 1, 1, lan, lan.Lease), now: 1}
@@ -110,8 +110,8 @@ func TestResumedVoterPromisesNoMoreThanDiskHas(t *testing.T) {
 	}
 }
 
-// Whoever has recorded the Asks of a process that is dead cannot block its addresses.
-func TestRecordedAsksDoNothing(t *testing.T) {
+// An attacker who replays the requests of a dead process cannot block its addresses.
+func TestRecordedRequestsHaveNoEffect(t *testing.T) {
 	r := &remembering{Voter: NewVoter("n1", 1, 1, lan, lan.Lease), now: 1}
 	r.wait(lan.PromiseDuration(lan.Lease))
 	r.ask(7, lan.Lease)

@@ -26,8 +26,8 @@ type search struct {
 	script
 }
 
-// one is a search with one voter, one member, and every order of their messages. Whoever answers then is the voter's only
-// owner. So another member is needed only to see what its claims do.
+// one returns a search with one voter, one client and every order of their messages. The invariant is that the client
+// serves only while it is the voter's owner, so a second client is needed only as a challenger.
 func one(name string, sc script) search {
 	sc.voters, sc.members, sc.slots = 1, 1, max(sc.slots, 1)
 	if sc.wants == nil {
@@ -36,13 +36,13 @@ func one(name string, sc script) search {
 	return search{name, sc}
 }
 
-// two is a search with two members that want the same, and several voters.
+// two returns a search with several voters and two clients that compete for the address.
 func two(name string, voters int, sc script) search {
 	sc.voters, sc.members, sc.atomic, sc.wants = voters, 2, true, append([]Want{chosen, next}, sc.wants...)
 	return search{name, sc}
 }
 
-// changing has voters that are added and removed.
+// changing returns a search in which voters are added and removed.
 func changing(names ...[]string) script {
 	var sc script
 	for i, n := range names {
@@ -78,14 +78,14 @@ var longSearches = []search{
 	two("three voters start and forget", 3, script{forgets: true, first: 10_000_000}), // all would take longer than everything else together
 }
 
-// In every order of events, no two members answer for an address.
+// No order of events causes split brain.
 func TestEveryOrder(t *testing.T) {
 	for _, s := range searches {
 		t.Run(s.name, func(t *testing.T) { explore(t, s.script) })
 	}
 }
 
-// The same for more that may happen.
+// The same holds for larger combinations of faults.
 func TestLongEveryOrder(t *testing.T) {
 	if !*long {
 		t.Skip("takes minutes: -long")

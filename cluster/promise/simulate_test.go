@@ -12,12 +12,12 @@ import (
 	"time"
 )
 
-// The simulation runs whole clusters in virtual time. Hosts have clocks of their own, see host_test.go. The network loses,
-// repeats and delays. Whenever a host begins to answer for an address, it looks whether another one still does.
+// This simulation runs the state machines of whole clusters in virtual time. Each host has its own clock, and the
+// network loses, duplicates and delays messages. It checks for split brain whenever a host acquires an address.
 
 const ms = time.Millisecond
 
-// kernelLate is the most that a kernel shuts its fence late. No profile has a shorter margin.
+// kernelLate is how late a kernel may shut its fence. No profile has a shorter margin.
 const kernelLate = 5 * ms
 
 type cluster struct {
@@ -31,7 +31,7 @@ type cluster struct {
 	lines     map[netip.Addr]line
 	voters    VotersCommitted
 	witness   *host // never claims anything; nil if there is none
-	// votersMayChange is when the promises have ended that were counted by the voters before the last change.
+	// votersMayChange is when all leases from before the last change of the voters have expired.
 	votersMayChange time.Duration
 
 	faulty bool              // datagrams may be lost, repeated and late, and processes may hang or die between two actions
@@ -46,7 +46,7 @@ type cluster struct {
 	still     int // events in a row without any time between
 }
 
-// line is the order in which hosts should have an address, as the log has it.
+// line is an address's assignment: the chosen host and its successors.
 type line struct {
 	number uint64
 	order  []int
@@ -122,7 +122,7 @@ func (w *cluster) after(d time.Duration, do func()) {
 // upTo returns a random time.
 func (w *cluster) upTo(d time.Duration) time.Duration { return time.Duration(w.Int64N(int64(d) + 1)) }
 
-// run lets time pass, until there is a problem.
+// run advances time, and stops early if an invariant is violated.
 func (w *cluster) run(d time.Duration) {
 	end := w.now + d
 	for len(w.queue) > 0 && w.queue[0].at <= end && w.problem == "" {
@@ -140,7 +140,7 @@ func (w *cluster) run(d time.Duration) {
 	w.now = end
 }
 
-// send has a datagram arrive at a host, or not.
+// send delivers a datagram, subject to the faults of the network.
 func (w *cluster) send(from, to *host, arrive func()) {
 	w.datagrams++
 	copies := 1
@@ -163,7 +163,7 @@ func (w *cluster) send(from, to *host, arrive func()) {
 	}
 }
 
-// reach says whether what a host sends reaches others.
+// reach connects or cuts the paths from one host to others.
 func (w *cluster) reach(from *host, reached bool, to ...*host) {
 	for _, o := range to {
 		if o != from {
@@ -199,8 +199,7 @@ func (w *cluster) decide(x netip.Addr, order []int, within time.Duration) {
 	}
 }
 
-// changeVoters adds a host to the voters or removes it, as a leader does: one at a time, and not before the promises have
-// ended that were counted by the voters before the last change.
+// changeVoters adds or removes one voter. Like a leader, it first waits for the leases from before the previous change.
 func (w *cluster) changeVoters(h *host) {
 	next := VotersCommitted{Index: w.voters.Index + 1, Names: slices.Clone(w.voters.Names)}
 	if i := slices.Index(next.Names, h.name); i >= 0 {
@@ -244,7 +243,7 @@ func (w *cluster) host(name string) *host {
 	return w.hosts[slices.IndexFunc(w.hosts, func(h *host) bool { return h.name == name })]
 }
 
-// answering returns the hosts that answer for an address.
+// answering returns the hosts that serve an address.
 func (w *cluster) answering(x netip.Addr) (who []*host) {
 	for _, h := range w.hosts {
 		if h.answers(x) {
@@ -254,7 +253,7 @@ func (w *cluster) answering(x netip.Addr) (who []*host) {
 	return who
 }
 
-// held returns how many addresses a host answers for.
+// held returns how many addresses are being served.
 func (w *cluster) held() int {
 	n := 0
 	for _, x := range w.addresses {
@@ -265,7 +264,7 @@ func (w *cluster) held() int {
 	return n
 }
 
-// check looks for two hosts that answer for an address.
+// check detects split brain.
 func (w *cluster) check(x netip.Addr) {
 	if who := w.answering(x); len(who) > 1 && w.problem == "" {
 		w.problem = fmt.Sprintf("%v answer for %v", who, x)
@@ -280,7 +279,7 @@ func (w *cluster) note(format string, args ...any) {
 	w.history = append(w.history, fmt.Sprintf("%10.3f ms  ", float64(w.now)/1e6)+fmt.Sprintf(format, args...))
 }
 
-// fatal ends the test with what has happened last.
+// fatal fails the test and prints the latest events.
 func (w *cluster) fatal(t *testing.T, seed uint64, problem string) {
 	t.Helper()
 	t.Fatalf("seed %d: %s\n%s", seed, problem, strings.Join(w.history[max(0, len(w.history)-60):], "\n"))

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// This is a small cluster as the explorer knows it, and the list of all that a state has: see codec_test.go.
+// This file defines the explorer's model of a cluster and how each part of it is encoded; see codec_test.go.
 
 const (
 	now0 = Instant(1000) // it is always now
@@ -19,10 +19,9 @@ const (
 // model is the timing of explored clusters. A lease is as long as an interval, so that few states differ only by time.
 var model = Timing{Renew: time.Duration(tick), Lease: time.Duration(tick), Margin: time.Duration(late)}
 
-// state is a small cluster. The first process of member i has the run i+1. There may be another one: an earlier process of
-// a member, or somebody else.
+// state is a small cluster. Client i starts with lease ID i+1. One further ID may exist, for a predecessor or a rival.
 //
-// A host does at once what its member says. So it answers for x1 if the member has it open, and until the fence shuts.
+// A host performs its client's actions at once, so it serves x1 while the client holds it and the fence is open.
 type state struct {
 	voters  []*Voter
 	members []*Client
@@ -35,7 +34,7 @@ type state struct {
 	spare   [][]*session // by voter and run: memory for sessions
 }
 
-// message is under way.
+// message is a message in flight.
 type message struct {
 	ask    *RenewRequest
 	answer *RenewResponse
@@ -63,14 +62,14 @@ func newState(sc *script) *state {
 
 func voterName(i int) string { return [...]string{"v0", "v1", "v2"}[i] }
 
-// answers reports whether a host answers for x1.
+// answers reports whether a host serves x1.
 func (s *state) answers(i int) bool {
 	m := s.members[i]
 	a := m.addresses[x1]
 	return a != nil && a.held && now0 < m.deadline+late
 }
 
-// state lists all that a state has.
+// state encodes a whole state.
 func (c *stateCodec) state(s *state) {
 	if c.reading {
 		s.reset(c.timing)
@@ -106,7 +105,7 @@ func (c *stateCodec) state(s *state) {
 	}
 }
 
-// reset leaves nothing but what is always the same, and memory to be used again.
+// reset clears a state for decoding, and keeps its memory for reuse.
 func (s *state) reset(t Timing) {
 	for _, v := range s.voters {
 		clear(v.sessions)
@@ -130,7 +129,7 @@ func (s *state) reset(t Timing) {
 	}
 }
 
-// voter lists a voter, and what the members know of it.
+// voter encodes a voter and the clients' sessions with it.
 func (c *stateCodec) voter(s *state, i int) {
 	v := s.voters[i]
 	c.instant(&v.grantAfter, 0)
@@ -195,7 +194,7 @@ func (c *stateCodec) session(s *state, i int, r LeaseID) {
 	}
 }
 
-// spareSession returns an empty session whose memory is used again and again.
+// spareSession returns an empty session that reuses memory.
 func (s *state) spareSession(i int, r LeaseID) *session {
 	t := s.spare[i][r]
 	if t == nil {
@@ -210,7 +209,7 @@ func (s *state) spareSession(i int, r LeaseID) *session {
 	return t
 }
 
-// promised lists what a member knows of a voter.
+// promised encodes a client's side of its session with a voter.
 func (c *stateCodec) promised(s *state, i int, m *Client) {
 	v := s.voters[i]
 	p := m.peers[v.name]
@@ -250,7 +249,7 @@ func (c *stateCodec) promised(s *state, i int, m *Client) {
 	}
 }
 
-// bit says whether a set has a voter.
+// bit encodes whether a set contains a voter.
 func (c *stateCodec) bit(set *voterSet, p *peer) bool {
 	has := c.has(*set&p.bit != 0)
 	if has {
@@ -284,7 +283,7 @@ func (c *stateCodec) member(m *Client) {
 	}
 }
 
-// hasOther reports whether there is any trace of the process that is not a member now.
+// hasOther reports whether any trace of the further lease ID remains.
 func (s *state) hasOther() bool {
 	other := LeaseID(len(s.members) + 1)
 	for _, v := range s.voters {
@@ -300,13 +299,13 @@ func (s *state) hasOther() bool {
 	return false
 }
 
-// unbegun reports whether a session may as well not have begun.
+// unbegun reports whether a session is equivalent to none.
 func (c *stateCodec) unbegun(s *state, i int, t *session) bool {
 	return t.claimsAcked == 0 && int(t.id) <= len(s.members) && c.blank(s, i, s.members[t.id-1])
 }
 
-// blank reports whether a session and what the member knows of it are as if they had not begun. That is so if an Ask and its
-// Answer take no time, and the member counts nothing that this voter promised.
+// blank reports whether both sides of a session are equivalent to none. That is the case if messages take no time and
+// the client relies on no grant of this voter.
 func (c *stateCodec) blank(s *state, i int, m *Client) bool {
 	if c.reading || !c.atOnce(i) {
 		return false

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// A host that takes an address has to know whether the cluster had it before. If not, somebody else may have it.
+// A new holder has to know whether the cluster served the address before. If not, an outside host may be using it.
 func TestVacant(t *testing.T) {
 	for seed := range uint64(20) {
 		w := newCluster(seed, lan, 5, 5, 1)
@@ -33,8 +33,7 @@ func TestVacant(t *testing.T) {
 	}
 }
 
-// Voters that started after the holder took the address know of no owner before it. Still, whoever comes next is told that
-// there was one.
+// Voters that started after the holder acquired the address must still tell its successor that it is not vacant.
 func TestVacantAfterVotersStarted(t *testing.T) {
 	for seed := range uint64(20) {
 		w := newCluster(seed, lan, 5, 5, 1)

@@ -10,15 +10,15 @@ import (
 	"unsafe"
 )
 
-// The explorer forgets what no rule looks at. A walk that remembers everything shows whether that is true: it must not find any
-// state that is new to the explorer. Only when time passes, the walk forgets too.
+// The explorer's encoding drops what no rule observes. A random walk that keeps everything checks that reduction: it
+// must not reach a state that the explorer has not seen. The walk is reduced only when time passes.
 type walk struct {
 	*rand.Rand
 	now, next *state
 	found     int // successors of the present state
 }
 
-// walks begins at the start again and again.
+// walks performs many random walks from the initial state.
 func (x *explorer) walks(times, steps int) {
 	for seed := range times {
 		x.walk = &walk{Rand: rand.New(rand.NewPCG(uint64(seed), 0)), next: newState(x.script)}
@@ -30,7 +30,7 @@ func (x *explorer) walks(times, steps int) {
 	x.walk = nil
 }
 
-// met compares a state with those that the explorer knows, and perhaps goes on from there.
+// met checks that the explorer knows a state, and may choose it as the walk's next one.
 func (x *explorer) met(b []byte, event string, args ...any) {
 	if _, known := x.seen[x.key(b)]; !known && x.problem == "" {
 		x.problem = "the explorer does not know the state after: " + fmt.Sprintf(event, args...)

@@ -45,7 +45,7 @@ func TestRoundTrip(t *testing.T) {
 	}
 }
 
-// Nodes of different versions understand each other, so the format stays, and a newer version may add fields.
+// Different versions must interoperate, so the format is fixed, except that a newer version may append fields.
 func TestFormat(t *testing.T) {
 	ask := RenewMessage{Node: "node1", Request: RenewRequest{LeaseID: 5, Session: 3, Number: 300, Lease: 250 * time.Millisecond, Expiry: 6, ConfigIndex: 12, GrantsAcked: 7}}
 	data := append([]byte{1, 1, 0x92, 0xa5}, "node1\x99\x05\x00\x03\xcd\x01\x2c\xd2\x0e\xe6\xb2\x80\x06\x0c\x92\x00\xc0\x07"...)
@@ -100,8 +100,8 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// Some networks drop fragments, and an Answer renews the lease.
-func TestAnswerFitsAFrame(t *testing.T) {
+// Some networks drop fragments, which must not cost a node its lease.
+func TestResponseFitsAFrame(t *testing.T) {
 	now := Instant(1).Add(lan.PromiseDuration(lan.Lease))
 	v := NewVoter("node1", 1, 1<<62, lan, lan.Lease)
 	v.Step(now, Tick{})

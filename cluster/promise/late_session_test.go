@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// A late answer takes a member back to a session that the voter has ended. It then counts what is promised to somebody else.
-func TestLateAnswerRevivesNoSession(t *testing.T) {
+// A delayed response must not take a client back to an ended session, whose addresses are granted to another client.
+func TestDelayedResponseRevivesNoSession(t *testing.T) {
 	now := Instant(1)
 	names := []string{"v1", "v2", "v3"}
 	voters := map[string]*Voter{}
@@ -82,7 +82,7 @@ func TestLateAnswerRevivesNoSession(t *testing.T) {
 		t.Fatalf("before: %v", open)
 	}
 
-	// An Ask reaches v2. Its answer and a copy of it will be late. The next ones are lost.
+	// A request reaches v2. Its response and a duplicate are delayed, and the following requests are lost.
 	holdAnswers = true
 	for len(fromV2) == 0 {
 		pass(time.Millisecond)

@@ -2,7 +2,7 @@ package promise
 
 import "slices"
 
-// votersChange has the next configuration written into the logs, committed by a majority of its own voters, and learnt.
+// votersChange advances a change of the voters: it is appended to logs, committed by a new quorum, or learned.
 func (x *explorer) votersChange() {
 	if len(x.configs) == 1 {
 		return
