@@ -59,7 +59,8 @@ func (s *scene) wasTold(dir string, n *harness.Node, want ...string) (last told)
 		var roles []string
 		last = told{}
 		for _, t := range list {
-			if t.serial < last.serial || t.previous != last.state {
+			takeover := t.state == "MASTER" && t.serial == 0 // the script ran before the log had the takeover
+			if (t.serial < last.serial && !takeover) || t.previous != last.state {
 				s.Fatalf("%s was told %+v after %+v", n, t, last)
 			}
 			roles, last = append(roles, t.state), t
@@ -137,7 +138,7 @@ echo "$VIPD_GROUP $VIPD_STATE $VIPD_SERIAL <$VIPD_PREVIOUS>" >> `+dir+`/$VIPD_NO
 	w.held("web", first, web4)
 	routes(first)
 	s.Await("the survivor was told", func(context.Context) error {
-		if list := s.tells(dir, first); len(list) != 2 || list[1].state != "MASTER" || list[1].serial <= master.serial {
+		if list := s.tells(dir, first); len(list) != 2 || list[1].state != "MASTER" || (list[1].serial != 0 && list[1].serial <= master.serial) {
 			return fmt.Errorf("it was told %v", list)
 		}
 		return nil

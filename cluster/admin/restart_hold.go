@@ -33,7 +33,7 @@ func (m handler) RestartHold(
 		hasLease:   m.HasLease(),
 		catchingUp: m.Keeper.AdoptionPending(),
 	}
-	for group := range m.Routers.Status() {
+	for group := range m.Routers.Routers() {
 		request.vrrpGroup = group
 	}
 	if err := request.validate(); err != nil {

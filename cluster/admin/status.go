@@ -136,7 +136,7 @@ func (m handler) peers(view *state.State) map[string]snapshot.Peer {
 		if name == m.Self.Node {
 			// The node's own report lags by a few milliseconds, during which another node may have taken over.
 			report.Holds = m.ActiveGroups()
-			report.Routers = m.Routers.Status()
+			report.Routers = m.Routers.Routers()
 			peer.ReportIsCurrent = true
 			received = true
 		}

@@ -54,6 +54,8 @@ const (
 	CannotHold     Code = "cannot_hold"
 	Blackholed     Code = "blackholed"
 	RoutesMissing  Code = "routes_missing"
+	PrepareFailed  Code = "prepare_failed"
+	ReleaseFailed  Code = "release_failed"
 	NotifyFailed   Code = "notify_failed"
 	PrefixTooWide  Code = "prefix_too_wide"
 	ForeignAddress Code = "foreign_address"
@@ -349,6 +351,18 @@ var table = []Definition{
 		Code: RoutesMissing, Severity: Warning,
 		Message: "{node} could not add the routes of {group}",
 		Remedy:  "Correct `routes` and `rules` in the specification, or the network configuration of {node}.",
+	},
+	{
+		Code: PrepareFailed, Severity: Warning,
+		Message: "The prepare script of {group} failed on {node}",
+		Remedy: "`journalctl -u vipd` on {node} has the script's output. {node} is the last choice for the group " +
+			"until the script succeeds there; run `vipctl move {group} {node}` to try again.",
+	},
+	{
+		Code: ReleaseFailed, Severity: Warning,
+		Message: "The release script of {group} failed on {node}",
+		Remedy: "The group has moved anyway, so check what the script left behind on {node}. " +
+			"`journalctl -u vipd` there has its output.",
 	},
 	{
 		Code: NotifyFailed, Severity: Warning,

@@ -28,7 +28,7 @@ func (a Report) isWell(view *state.State) bool {
 			return false
 		}
 	}
-	return !a.Disk.Hangs && len(a.GroupProblems)+len(a.Blackholed)+len(a.NoIPv6)+len(a.Ports)+len(a.IsolatedOn)+len(a.NoTraffic)+len(a.Degraded) == 0
+	return !a.Disk.Hangs && len(a.GroupProblems)+len(a.Avoided)+len(a.Blackholed)+len(a.NoIPv6)+len(a.Ports)+len(a.IsolatedOn)+len(a.NoTraffic)+len(a.Degraded) == 0
 }
 
 // HealthFor is Health for some of the groups. What it looks at has to be in isWell, too.
@@ -37,6 +37,9 @@ func (a Report) HealthFor(view *state.State, groups map[string]*state.Group) pla
 	h.Flapping = a.Flaps
 	maps.Copy(h.Refused, a.Refused)
 	for name, g := range groups {
+		if reason := a.Avoided[name]; reason != "" {
+			h.Damped[name] = reason
+		}
 		if problem := a.GroupProblems[name]; problem != "" {
 			h.Ineligible[name] = problem
 		}

@@ -50,7 +50,10 @@ type Report struct {
 	Checks map[string]check.Status `json:"checks,omitempty"`
 	// GroupProblems has the reason for each group that the node cannot hold.
 	GroupProblems map[string]string `json:"group_problems,omitempty"`
-	// Refused has the kernel's error for each group whose addresses could not be configured.
+	// Avoided has the reason for each group for which the node is the last choice, such as a failed prepare script.
+	Avoided map[string]string `json:"avoided,omitempty"`
+	// Refused has the reason for each group that any other node should take over: the kernel refused an address, or
+	// the attach script keeps failing.
 	Refused map[string]string `json:"refused,omitempty"`
 	// Flaps lists the groups that the node has lost too often to be preferred for them.
 	Flaps []string `json:"flaps,omitempty"`
@@ -114,12 +117,6 @@ type Report struct {
 	Claimed map[string]string `json:"claimed,omitempty"`
 	// AttachFailed has the groups that the node holds and whose attach script fails. See [state.Group.Attach].
 	AttachFailed map[string]AttachFailure `json:"attach_failed,omitempty"`
-	// VRRPMismatches describes, by group, how an outside VRRP router is configured differently.
-	VRRPMismatches map[string]string `json:"vrrp_mismatches,omitempty"`
-	// ScriptProblems has the errors of notify scripts, by group.
-	ScriptProblems map[string]string `json:"script_problems,omitempty"`
-	// RouteProblems describes the missing routes and rules, by group.
-	RouteProblems map[string]string `json:"route_problems,omitempty"`
 	// ForeignAddresses has the virtual IPs that another program has configured on the host.
 	ForeignAddresses []ForeignAddress `json:"foreign_addresses,omitempty"`
 	// Unfenced is set if the kernel does not enforce the node's lease.

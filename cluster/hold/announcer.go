@@ -3,23 +3,37 @@ package hold
 import (
 	"net/netip"
 
-	"vipd/cluster/health"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"vipd/cluster/consensus"
 	"vipd/cluster/lease"
 	"vipd/cluster/machine"
 )
 
-// OpenAnnouncer returns an announcer for the addresses that this host may answer for. The caller closes it.
-func OpenAnnouncer(b health.Base, fence *lease.Gate, kernel machine.Kernel) machine.Announcer {
-	mayAnnounce := func(addr netip.Addr) bool { // is asked right before each frame, so it also counts the frames
-		if !fence.Serves(addr) {
+// OpenAnnouncer returns an announcer that sends a frame only while the gate passes its address. The caller closes it.
+func OpenAnnouncer(kernel machine.Kernel, gate *lease.Gate, replica consensus.Replica, registry prometheus.Registerer) machine.Announcer {
+	frames := promauto.With(registry).NewCounterVec(prometheus.CounterOpts{
+		Name: "vipd_announcements_total",
+		Help: "Gratuitous ARP and unsolicited neighbour advertisements that this node has sent.",
+	}, []string{"protocol"})
+
+	// Announcements bypass the packet filter, so the announcer calls permit immediately before each frame.
+	permit := func(ip netip.Addr) bool {
+		if !gate.Serves(ip) {
 			return false
 		}
-		b.Counters.Announced(addr.Is4())
+		protocol := "ndp"
+		if ip.Is4() {
+			protocol = "arp"
+		}
+		frames.WithLabelValues(protocol).Inc()
 		return true
 	}
-	sharedOutside := func(ip netip.Addr) bool { // VRRP routers outside the cluster may hold it, too
-		g := b.Raft.View().GroupOf(ip)
+	// External VRRP routers take turns with the cluster, so their announcements are not conflicts.
+	shared := func(ip netip.Addr) bool {
+		g := replica.View().GroupOf(ip)
 		return g != nil && g.VRRP != nil
 	}
-	return kernel.OpenAnnouncer(mayAnnounce, sharedOutside)
+	return kernel.OpenAnnouncer(permit, shared)
 }

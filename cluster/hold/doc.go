@@ -1,36 +1,15 @@
-// Package hold makes this host answer for the addresses that are assigned to it, as long as it may.
+// Package hold claims the addresses that are assigned to this node, and configures those that are granted to it.
 //
-// The [Keeper] runs the rules of package promise: it has addresses promised to this node, and the [Fence] lets only those
-// through. The [Reconciler] gives the host its addresses, and the [RouteReconciler] their routes and rules. The
-// [RouterManager] runs virtual routers for groups that are shared with VRRP routers outside the cluster, and the
-// [NotifyRunner] the groups' notify scripts. The [Attacher] has the network around the hosts, such as a cloud's, send the
-// packets to the holder, and the [RoutedLease] has routers forget a host that may not answer.
+// The [Reconciler] works in steps. Each step observes the Raft state, the lease's grants and the node's fitness,
+// computes what should happen without any I/O, and then executes the result:
 //
-// A [Host] passes fence and addresses from one process of the daemon to the next. The [ConflictProbe] finds out whether a
-// host outside the cluster has an address that is new to the cluster. The [Fallback] lets a node that lost the majority hold
-// groups by VRRP alone, if they ask for that.
+//   - plan.go decides which addresses to claim, and which of the granted ones the node may hold.
+//   - handover.go orders the prepare script, serving, the reset of connections and the release script.
+//   - takeover.go works out what has to be written to the Raft log and the history.
+//   - host_sync.go applies the result to the gate, the kernel's addresses and the announcer.
+//
+// The [ConflictProbe] checks that no host outside the cluster is using an address before its first use.
+//
+// Nothing in this package is needed for safety. Whatever it does, or fails to do in time, the gate of package lease
+// passes only addresses that are granted.
 package hold
-
-import (
-	"net/netip"
-	"time"
-
-	"vipd/cluster/lease"
-	"vipd/cluster/loop"
-	"vipd/cluster/promise"
-)
-
-// Keeper is what this package uses of a [lease.Manager].
-type Keeper interface {
-	Status() lease.Status
-	HasLease() bool
-	SinceLeaseExpiry() time.Duration
-	SinceLastRenewal(node string) time.Duration
-	MaxDowntime(node string) time.Duration
-	ExtensionOver() bool
-	LongestGrant() time.Duration
-	Claim([]promise.Want)
-	MarkUsed([]netip.Addr)
-	ConfirmRemoved([]netip.Addr)
-	Changes() *loop.Topic
-}

@@ -8,16 +8,25 @@ import (
 
 	"vipd/cluster/consensus"
 	"vipd/cluster/health"
+	"vipd/cluster/lease"
 	"vipd/cluster/loop"
 	"vipd/cluster/state"
 )
+
+// RegistrarLease is the part of [lease.Manager] that a Registrar uses.
+type RegistrarLease interface {
+	Status() lease.Status
+	Changes() *loop.Topic
+	ExtensionOver() bool
+	LongestGrant() time.Duration
+}
 
 // Registrar writes into the log what this node's daemon does: that it runs, and which groups it has taken over. No promise depends on
 // that, so nobody waits for it.
 type Registrar struct {
 	health.Base
 	proposer  consensus.Proposer
-	keeper    Keeper
+	keeper    RegistrarLease
 	addresses *Reconciler
 	wake      chan struct{}
 	elected   chan struct{}
@@ -28,10 +37,10 @@ type Registrar struct {
 }
 
 // NewRegistrar returns a Registrar. It starts nothing.
-func NewRegistrar(b health.Base, proposer consensus.Proposer, keeper Keeper, addresses *Reconciler) *Registrar {
+func NewRegistrar(b health.Base, proposer consensus.Proposer, keeper RegistrarLease, addresses *Reconciler) *Registrar {
 	return &Registrar{
 		Base: b, proposer: proposer, keeper: keeper, addresses: addresses, elected: loop.Subscribe(b.Raft.Elections()),
-		wake: loop.Subscribe(b.Raft.Commits().Later(), b.Raft.Elections(), addresses.Changed.Later(), keeper.Changes()),
+		wake: loop.Subscribe(b.Raft.Commits().Later(), b.Raft.Elections(), addresses.ActiveChanged().Later(), keeper.Changes()),
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"vipd/cluster/consensus"
 	"vipd/cluster/health"
 	"vipd/cluster/hold"
+	"vipd/cluster/hook"
 	"vipd/cluster/leader"
 	"vipd/cluster/lease"
 	"vipd/cluster/loop"
@@ -22,6 +23,7 @@ import (
 	"vipd/cluster/mesh"
 	"vipd/cluster/probe"
 	"vipd/cluster/promise"
+	"vipd/cluster/router"
 	"vipd/cluster/state"
 	"vipd/cluster/trust"
 	"vipd/storage"
@@ -62,12 +64,12 @@ type Member struct {
 	Reporter     *health.Reporter
 	Recorder     *health.Recorder
 	Monitor      *check.Monitor
-	Routers      *hold.RouterManager
-	Notify       *hold.NotifyController
-	attacher     *hold.Attacher
-	routed       *hold.RoutedLease
-	routes       *hold.RouteReconciler
-	Fallback     *hold.Fallback
+	Routers      *router.Manager
+	Notify       *hook.Notifier
+	attacher     *hook.Attacher
+	routed       *hook.RoutingFence
+	routes       *hook.Routes
+	Fallback     *router.Fallback
 	Nodes        leader.Nodes
 	scheduler    *leader.Scheduler
 	voters       *leader.VoterSelection

@@ -15,12 +15,16 @@ import (
 	"vipd/cluster/membership"
 	"vipd/cluster/mesh"
 	"vipd/cluster/probe"
+	"vipd/cluster/promise"
+	"vipd/cluster/router"
 	"vipd/cluster/state"
 )
 
 // openParts creates the parts that run. Each gets those before it that it uses, and subscribes to what it depends on.
 func (m *Member) openParts() error {
-	kernel, network, links, programs := m.Options.Kernel, m.Options.Network, m.Options.Links, m.Options.Programs
+	kernel := m.Options.Kernel
+	links := m.Options.Links
+	programs := m.Options.Programs
 	boot, err := kernel.BootID()
 	if err != nil {
 		return err
@@ -68,37 +72,18 @@ func (m *Member) openParts() error {
 		Fatal:         m.fatal,
 		Metrics:       m.metrics,
 		OnChange:      m.Reports.Outdated.Notify,
-		FallbackDelay: hold.FallbackDelay,
+		FallbackDelay: func(timing promise.Timing) time.Duration { return router.FallbackDelay(timing.Lease) },
 		LinkProblem: func() string {
 			own, _ := m.Reports.Of(m.Self.Node)
 			return own.LinkProblem()
 		},
 	})
-	m.Fallback = hold.NewFallback(base, m.Fence, m.Keeper)
 
 	// What puts addresses, routes and virtual routers on this host.
-	m.announcer = hold.OpenAnnouncer(base, m.Fence, kernel)
-	m.opened = append(m.opened, m.announcer.Close)
-	m.Routers = hold.NewRouterManager(base, m.Fence, m.Keeper, network)
-	m.routes = hold.NewRouteReconciler(base, m.Fence, kernel)
-	m.addresses = hold.NewReconciler(hold.ReconcilerOptions{
-		Base:      base,
-		Host:      m.host,
-		Links:     links,
-		Announcer: m.announcer,
-		Keeper:    m.Keeper,
-		Fallback:  m.Fallback,
-		Routers:   m.Routers,
-		Routes:    m.routes,
-		History:   m.Recorder,
-	})
-	links.OnChange(m.addresses.LinksChanged)
-	m.opened = append(m.opened, func() error { links.OnChange(func([]string) {}); return nil })
-	m.conflicts = hold.NewConflictProbe(base, kernel, m.Keeper, m.addresses)
+	m.openRouters()
+	m.openHolder()
+	m.openHooks()
 	m.registrar = hold.NewRegistrar(base, m.Proposer, m.Keeper, m.addresses)
-	m.Notify = hold.NewNotifyController(base, programs, m.Keeper, m.addresses)
-	m.routed = hold.NewRoutedLease(base, m.Fence, m.addresses, kernel)
-	m.attacher = hold.NewAttacher(base, programs, m.addresses)
 
 	// What only the leader does, and who should lead.
 	m.Nodes = leader.Nodes{Self: m.Self, Clock: m.Clock, Reports: m.Reports, Lease: m.Keeper}
@@ -172,7 +157,7 @@ func (m *Member) openParts() error {
 	}, m.founding == nil && !m.hadState)
 
 	m.changes = []*loop.Topic{
-		m.Raft.Commits().Later(), m.Raft.Elections(), &m.Reports.Changed, m.Keeper.Changes(), &m.Fallback.Changed, m.addresses.Changed.Later(),
+		m.Raft.Commits().Later(), m.Raft.Elections(), &m.Reports.Changed, m.Keeper.Changes(), &m.Fallback.Changed, m.addresses.ActiveChanged().Later(),
 		m.Gossip.Changed, &m.Keyring.Changed, &m.Joiner.Changed,
 	}
 	return nil

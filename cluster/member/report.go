@@ -21,17 +21,8 @@ func (m *Member) composeReport() health.Report {
 		report.QuorumLostFor = loss.Duration()
 	}
 
-	// Virtual routers.
-	m.Routers.AddTo(&report)
-
-	// Addresses.
-	m.addresses.AddTo(&report)
-	m.conflicts.AddTo(&report)
-
-	// Routes and hooks.
-	m.routes.AddTo(&report)
-	m.Notify.Runner.AddTo(&report)
-	m.attacher.AddTo(&report)
+	// Virtual routers, addresses and hooks.
+	m.reportHolding(&report)
 
 	// Checks and probes.
 	report.Checks = m.Monitor.Status()

@@ -19,7 +19,13 @@ import (
 
 // stop gives back all addresses, which the next in line have within milliseconds, and passes on the leadership.
 func (m *Member) stop(life context.Context) {
-	ctx, cancel := context.WithTimeout(life, stopLimit)
+	timeout := stopLimit
+	for name := range m.ActiveGroups() {
+		if g := m.View().Groups[name]; g != nil && g.Release != nil {
+			timeout = stopLimit + releaseTimeout
+		}
+	}
+	ctx, cancel := context.WithTimeout(life, timeout)
 	defer cancel()
 	if err := m.handOver(ctx, func(string) {}); err != nil {
 		m.Log.Warn("stopped before everything was handed over", "error", err)
@@ -30,7 +36,7 @@ func (m *Member) stop(life context.Context) {
 }
 
 // stopDropped gives back the addresses. There is no cluster to hand anything over to.
-func (m *Member) stopDropped(context.Context) { m.addresses.Stop(true) }
+func (m *Member) stopDropped(context.Context) { m.addresses.SetStopping(true) }
 
 // handOver gives back all addresses, tells the cluster that this daemon stops, and passes on the leadership.
 func (m *Member) handOver(ctx context.Context, progress api.Progress) error {
@@ -38,10 +44,10 @@ func (m *Member) handOver(ctx context.Context, progress api.Progress) error {
 		progress("handing over " + strings.Join(held, ", "))
 	}
 	m.registrar.Stop(true)
-	m.addresses.Stop(true)
+	m.addresses.SetStopping(true)
 	m.Reporter.SetStopping(true)
 	// Without a majority nobody takes the addresses over, and their promises end by themselves.
-	for !m.addresses.IsEmpty() || m.HasLease() && !m.Keeper.Status().Settled {
+	for !m.addresses.IsIdle() || m.HasLease() && !m.Keeper.Status().Settled {
 		if !loop.Sleep(ctx, time.Millisecond) {
 			return fmt.Errorf("give the addresses back: %w", ctx.Err())
 		}
@@ -80,6 +86,10 @@ func (m *Member) tellOfStop(ctx context.Context, progress api.Progress) error {
 
 // stopLimit bounds a clean stop. Handing groups over takes milliseconds if another node can take them.
 const stopLimit = 5 * time.Second
+
+// releaseTimeout is the additional time that a stop allows for release scripts. It keeps the whole stop within the
+// unit's TimeoutStopSec.
+const releaseTimeout = 10 * time.Second
 
 // addressesMayStay reports whether the addresses may stay on the host when this process ends.
 func (m *Member) addressesMayStay() bool { return m.Keeper.ExtendedUntil() != 0 && m.Fence.IsOpen() }
@@ -131,7 +141,7 @@ func (m *Member) Leave(ctx context.Context, progress api.Progress) error {
 	}
 	if err != nil {
 		m.registrar.Stop(false)
-		m.addresses.Stop(false)
+		m.addresses.SetStopping(false)
 		m.Reporter.SetStopping(false)
 		return err
 	}

@@ -267,15 +267,8 @@ func (c *cluster) isExpectedToPass(check string) bool {
 // groupConditionsOn returns the problems that a node reports for particular groups.
 func (c *cluster) groupConditionsOn(node string) (list []condition.Condition) {
 	report := c.report(node)
-	for code, details := range map[condition.Code]map[string]string{
-		condition.CannotHold:    report.GroupProblems,
-		condition.VRRPMismatch:  report.VRRPMismatches,
-		condition.NotifyFailed:  report.ScriptProblems,
-		condition.RoutesMissing: report.RouteProblems,
-	} {
-		for name, detail := range details {
-			list = append(list, condition.OfGroup(code, name, node, detail))
-		}
+	for name, detail := range report.GroupProblems {
+		list = append(list, condition.OfGroup(condition.CannotHold, name, node, detail))
 	}
 	for name, detail := range report.Refused {
 		list = append(list, condition.OfGroup(condition.CannotHold, name, node, detail))

@@ -11,8 +11,8 @@ import (
 	"vipd/cluster/check"
 	"vipd/cluster/condition"
 	"vipd/cluster/health"
-	"vipd/cluster/hold"
 	"vipd/cluster/placement"
+	"vipd/cluster/router"
 	"vipd/cluster/state"
 )
 
@@ -341,29 +341,29 @@ func (c *cluster) groupStatus(g *group) api.GroupStatus {
 }
 
 func (c *cluster) vrrpStatus(g *group) *api.VRRPStatus {
-	router := c.report(g.holder).Routers[g.spec.Name]
+	reported := c.report(g.holder).Routers[g.spec.Name]
 	if own := c.report(c.Local.Name).Routers[g.spec.Name]; own.WithoutLease {
-		router = own
+		reported = own
 	}
 	status := &api.VRRPStatus{
 		RouterID:  g.spec.VRRP.RouterID,
 		Version:   g.spec.VRRP.Version,
 		Interface: g.spec.Interface,
-		State:     router.State,
-		Fallback:  router.WithoutLease,
-		Since:     router.Since,
-		Priority:  router.Priority,
-		Sent:      router.Sent,
-		Unsent:    router.Unsent,
-		Received:  router.Received,
+		State:     reported.State,
+		Fallback:  reported.WithoutLease,
+		Since:     reported.Since,
+		Priority:  reported.Priority,
+		Sent:      reported.Sent,
+		Unsent:    reported.Unsent,
+		Received:  reported.Received,
 		Dropped:   map[string]uint64{},
 	}
-	maps.Copy(status.Dropped, router.Dropped)
-	if router.Master.IsValid() {
-		status.Master = router.Master.String()
+	maps.Copy(status.Dropped, reported.Dropped)
+	if reported.Master.IsValid() {
+		status.Master = reported.Master.String()
 	}
 	if status.Priority == 0 {
-		status.Priority = hold.AdvertPriority(c.State, g.spec, 0)
+		status.Priority = router.AdvertPriority(c.State, g.spec, 0)
 	}
 	return status
 }

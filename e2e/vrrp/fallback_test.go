@@ -122,6 +122,30 @@ func TestFallBack(t *testing.T) {
 	t.Logf("the consensus had decided after %v; the longest silence since was %v", time.Since(at).Round(time.Millisecond), w.longestSilence(at).Round(time.Millisecond))
 }
 
+// The holder keeps serving without an interruption when both other voters are killed.
+func TestHolderOfThreeGoesOn(t *testing.T) {
+	t.Parallel()
+	f := fallingBack
+	s := form(t, 3)
+	s.apply(fallbackGroup(f))
+	s.becomes("MASTER")
+	w := s.watch(f.addr())
+	holder := s.holder()
+	w.answered(holder.Host.Name)
+
+	at := time.Now()
+	for _, n := range s.Except(holder) {
+		s.Must(n.Kill())
+	}
+	s.says(holder, "MASTER")
+	w.answered(holder.Host.Name)
+	downtime := w.longestSilence(at)
+	t.Logf("longest downtime: %v", downtime)
+	if downtime > 100*time.Millisecond+loaded {
+		t.Errorf("the address was down for %v", downtime)
+	}
+}
+
 // Of two hosts and nothing else either goes on alone, as with keepalived: the holder without a pause, and the other one when it has
 // missed three adverts.
 func TestPairGoesOn(t *testing.T) {

@@ -1,0 +1,177 @@
+package member
+
+import (
+	"maps"
+	"time"
+
+	"vipd/cluster/condition"
+	"vipd/cluster/health"
+	"vipd/cluster/hold"
+	"vipd/cluster/hook"
+	"vipd/cluster/loop"
+	"vipd/cluster/router"
+)
+
+// fenceRemovalReportedFor is how long a node reports that another program has removed its fence. Restoring the fence
+// takes milliseconds, but a program that removes it again and again must not flood the history.
+const fenceRemovalReportedFor = 10 * time.Second
+
+// openRouters creates the components that run VRRP.
+func (m *Member) openRouters() {
+	m.Fallback = router.NewFallback(router.FallbackOptions{
+		Self:         m.Self,
+		Clock:        m.Clock,
+		Log:          m.Log,
+		Replica:      m.Raft,
+		Reports:      m.Reports,
+		Gate:         m.Fence,
+		Lease:        m.Keeper,
+		LeaseChanged: m.Keeper.Changes(),
+	})
+	m.Routers = router.NewManager(router.Options{
+		Node:          m.Self.Node,
+		Clock:         m.Clock,
+		Log:           m.Log,
+		Replica:       m.Raft,
+		Reports:       m.Reports,
+		Lease:         m.Keeper,
+		Permits:       m.Fence.Permits,
+		HasAddress:    m.Options.Network.HasAddress,
+		StatusChanged: &m.Reports.Outdated,
+	})
+}
+
+// openHolder creates the components that claim and serve addresses.
+func (m *Member) openHolder() {
+	kernel := m.Options.Kernel
+	links := m.Options.Links
+	m.announcer = hold.OpenAnnouncer(kernel, m.Fence, m.Raft, m.metrics)
+	m.opened = append(m.opened, m.announcer.Close)
+	m.addresses = hold.NewReconciler(hold.Options{
+		Self:             m.Self,
+		Clock:            m.Clock,
+		Log:              m.Log,
+		Fatal:            m.fatal,
+		Replica:          m.Raft,
+		Reports:          m.Reports,
+		Host:             m.host,
+		Lease:            m.Keeper,
+		Fallback:         m.Fallback,
+		Routers:          m.Routers,
+		Announcer:        m.announcer,
+		Scripts:          hook.Handover{Node: m.Self.Node, Log: m.Log, Scripts: m.Options.Programs},
+		LinkHealth:       links.Health,
+		ResetConnections: kernel.ResetConnections,
+		RecordTakeovers: func(takeovers []hold.Takeover) {
+			converted := make([]health.Takeover, len(takeovers))
+			for i, takeover := range takeovers {
+				converted[i] = health.Takeover(takeover)
+			}
+			m.Recorder.RecordTakeovers(converted)
+		},
+		Triggers:      []*loop.Topic{m.Keeper.Changes(), &m.Fallback.Changed},
+		StatusChanged: &m.Reports.Outdated,
+	})
+	links.OnChange(m.addresses.LinksChanged)
+	m.opened = append(m.opened, func() error {
+		links.OnChange(func([]string) {})
+		return nil
+	})
+	m.conflicts = hold.NewConflictProbe(hold.ConflictProbeOptions{
+		Log:           m.Log,
+		Replica:       m.Raft,
+		Gate:          m.Fence,
+		Probe:         kernel.Probe,
+		MemberMACs:    m.Reports.MACs,
+		MarkUsed:      m.Keeper.MarkUsed,
+		StatusChanged: &m.Reports.Outdated,
+	})
+}
+
+// openHooks creates the components that follow the served groups.
+func (m *Member) openHooks() {
+	m.routes = hook.NewRoutes(hook.RoutesOptions{
+		Node:           m.Self.Node,
+		Log:            m.Log,
+		Replica:        m.Raft,
+		Holder:         m.addresses,
+		SetRoutes:      m.Options.Kernel.SetRoutes,
+		KeptForRestart: m.Fence.Kept,
+		HostChanged:    &m.addresses.HostChanged,
+		StatusChanged:  &m.Reports.Outdated,
+	})
+	m.Notify = hook.NewNotifier(hook.NotifierOptions{
+		Node:          m.Self.Node,
+		Log:           m.Log,
+		Replica:       m.Raft,
+		Holder:        m.addresses,
+		Scripts:       m.Options.Programs,
+		Registry:      m.metrics,
+		HasLease:      m.Keeper.HasLease,
+		Fitness:       m.Reports.OwnHealth,
+		Triggers:      []*loop.Topic{m.Keeper.Changes(), &m.Reports.HealthChanged},
+		StatusChanged: &m.Reports.Outdated,
+	})
+	m.attacher = hook.NewAttacher(hook.AttacherOptions{
+		Node:          m.Self.Node,
+		Log:           m.Log,
+		Replica:       m.Raft,
+		Holder:        m.addresses,
+		Scripts:       m.Options.Programs,
+		Resumed:       m.host.Adopted != nil,
+		StatusChanged: &m.Reports.Outdated,
+	})
+	limitRouting := m.Options.Kernel.LimitRouting
+	if !m.Fence.Enforced() {
+		limitRouting = func(time.Duration) error { return nil } // `fence: none` means no packet filter at all
+	}
+	m.routed = hook.NewRoutingFence(hook.RoutingFenceOptions{
+		Log:            m.Log,
+		Replica:        m.Raft,
+		Holder:         m.addresses,
+		LimitRouting:   limitRouting,
+		LeaseLeft:      func() time.Duration { return m.Fence.Deadline().Sub(m.Clock.Now()) },
+		KeptForRestart: m.Fence.Kept,
+	})
+}
+
+// reportHolding adds the status of the routers, the addresses and the hooks to a report.
+func (m *Member) reportHolding(report *health.Report) {
+	routers := m.Routers.Status()
+	report.Routers = routers.Routers
+	report.Sources = routers.Sources
+	report.OtherVRRP = routers.OtherProgram
+
+	held := m.addresses.Status()
+	report.Guarded = held.GuardedIndex
+	report.Holds = held.Groups
+	report.Claimed = health.FirstFew(held.Conflicts)
+	report.ForeignAddresses = held.ForeignAddresses
+	report.Networks = held.Networks
+	report.Gateways = held.Gateways
+	report.Unfenced = !m.Fence.Enforced()
+	report.FenceRemoved = m.Fence.RemovedWithin(fenceRemovalReportedFor)
+	report.InUse = map[string]string{}
+	for ip, mac := range m.conflicts.InUse() {
+		report.InUse[ip.String()] = m.Reports.HostOf(mac)
+	}
+
+	attach := m.attacher.Status()
+	report.AttachFailed = attach.Failures
+	report.GroupProblems = merge(routers.Obstacles, held.Ineligible)
+	report.Refused = merge(held.Refused, attach.Refused)
+	report.Avoided = merge(held.Avoided, attach.Avoided)
+
+	// One cause often affects every group, so each list is cut to keep the report within a datagram.
+	const maxConditions = 8
+	for _, conditions := range [][]condition.Condition{routers.Conditions, held.Conditions, m.routes.Status(), m.Notify.Status()} {
+		report.Conditions = append(report.Conditions, conditions[:min(len(conditions), maxConditions)]...)
+	}
+}
+
+func merge(a, b map[string]string) map[string]string {
+	merged := make(map[string]string, len(a)+len(b))
+	maps.Copy(merged, a)
+	maps.Copy(merged, b)
+	return merged
+}
