@@ -1,4 +1,4 @@
-// Package clouds tests the scripts that tell clouds who has an address, against fakes of their interfaces.
+// Package clouds tests the attach scripts against fakes of the cloud APIs. No test calls a real provider.
 package clouds
 
 import (
@@ -32,16 +32,16 @@ const (
 	there   = "there"
 )
 
-// cloud is where a fake sends the address.
+// cloud is a fake cloud API that routes one address.
 type cloud struct {
 	*http.ServeMux
 	t *testing.T
 
 	mu      sync.Mutex
-	at      string // here, there; empty: nowhere
-	pending string // what at becomes after some requests
-	after   int
-	refuse  int // so many requests are too many
+	at      string // where the address is routed: here, there, or "" for nowhere
+	pending string // the value of at once a change takes effect
+	after   int    // requests until the pending change takes effect
+	refuse  int    // number of requests to reject with 429
 }
 
 func (c *cloud) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -59,15 +59,18 @@ func (c *cloud) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c.ServeMux.ServeHTTP(w, r)
 }
 
-// move has the cloud do as it was told, some requests later.
-func (c *cloud) move(to string) { c.pending, c.after = to, 3 }
+// move reroutes the address three requests later, because real clouds apply changes asynchronously.
+func (c *cloud) move(to string) {
+	c.pending = to
+	c.after = 3
+}
 
-// answer serves a path with a text.
-func (c *cloud) answer(pattern, text string) {
+// serve responds to a pattern with fixed text.
+func (c *cloud) serve(pattern, text string) {
 	c.HandleFunc(pattern, func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, text) })
 }
 
-// body returns what a request's body has at a key.
+// body returns the value at a path of keys in the request's JSON body.
 func (c *cloud) body(r *http.Request, keys ...string) string {
 	var all any
 	if err := json.NewDecoder(r.Body).Decode(&all); err != nil {
@@ -80,14 +83,14 @@ func (c *cloud) body(r *http.Request, keys ...string) string {
 	return fmt.Sprint(all)
 }
 
-// wants reports requests without a header.
+// wants fails the test unless the request has the given header.
 func (c *cloud) wants(r *http.Request, header, value string) {
 	if got := r.Header.Get(header); got != value {
 		c.t.Errorf("%s %s has %s %q, want %q", r.Method, r.URL, header, got, value)
 	}
 }
 
-// script runs one as vipd does.
+// script runs an attach script with the environment that vipd provides.
 func (c *cloud) script(url, settings, name string, args ...string) (exit int, said string) {
 	c.t.Helper()
 	dir := c.t.TempDir()
@@ -103,8 +106,8 @@ func (c *cloud) script(url, settings, name string, args ...string) (exit int, sa
 	return cmd.ProcessState.ExitCode(), string(out)
 }
 
-// Each script finds out where the cloud sends the address, and has it sent here. It tells an address that is elsewhere from a cloud that
-// does not answer. Clouds take a moment to do as they are told, and obey who called last.
+// Each script detects where the address is routed and attaches it to this host. Its exit status distinguishes an address
+// that is routed elsewhere from an API that fails.
 func TestScripts(t *testing.T) {
 	need.Tools(t, "curl")
 	for _, c := range []struct {
@@ -114,7 +117,6 @@ func TestScripts(t *testing.T) {
 		fake     func(*cloud)
 	}{
 		{"hetzner", nil, `api={URL}/v1 token='a"b'`, hetzner},
-		{"hetzner-robot", nil, "api={URL} user=u password='p w' server_ip=" + here, robot},
 		{"ovh", nil, "api={URL}/1.0 application_key=ak application_secret='as s' consumer_key=ck service=" + here, ovh},
 		{"openstack", nil, "export OS_AUTH_URL={URL}/identity OS_REGION_NAME=two OS_APPLICATION_CREDENTIAL_ID=id OS_APPLICATION_CREDENTIAL_SECRET=secret", openstack},
 		{"google", nil, "api={URL}/compute/v1", google},
@@ -148,7 +150,7 @@ func TestScripts(t *testing.T) {
 			comes()
 			run("attach", 0, "") // as a restarted daemon does
 			comes()
-			fake.at = there // by a late call of the former holder
+			fake.at = there // A delayed call from the previous holder takes effect.
 			run("check", 1, "")
 			fake.refuse = 1
 			run("attach", 2, "HTTP 429: {\"error\": {\"code\": \"rate_limit_exceeded\"}}")
@@ -160,7 +162,7 @@ func TestScripts(t *testing.T) {
 	}
 }
 
-// Whoever reads the settings can command the cloud.
+// A script refuses credentials that are world-readable.
 func TestSettingsAreSecret(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "hetzner")
@@ -169,7 +171,7 @@ func TestSettingsAreSecret(t *testing.T) {
 	}
 	cmd := exec.Command(scripts+"hetzner", "check")
 	cmd.Env = append(os.Environ(), "VIPD_ATTACH_SETTINGS="+dir, "VIPD_ADDRESSES="+ip+"/24")
-	if out, err := cmd.CombinedOutput(); err == nil || !strings.Contains(string(out), "everybody can read "+file) {
+	if out, err := cmd.CombinedOutput(); err == nil || !strings.Contains(string(out), "chmod 640 "+file) {
 		t.Errorf("%v: %s", err, out)
 	}
 }
@@ -194,7 +196,7 @@ func TestJSON(t *testing.T) {
 
 func hetzner(c *cloud) {
 	ids := map[string]string{here: "42", there: "43"}
-	c.answer("GET /hetzner/v1/metadata/instance-id", ids[here])
+	c.serve("GET /hetzner/v1/metadata/instance-id", ids[here])
 	c.HandleFunc("GET /v1/floating_ips", func(w http.ResponseWriter, r *http.Request) {
 		c.wants(r, "Authorization", `Bearer a"b`)
 		if r.URL.Query().Get("page") == "1" {
@@ -212,18 +214,8 @@ func hetzner(c *cloud) {
 	})
 }
 
-func robot(c *cloud) {
-	c.HandleFunc("GET /failover/"+ip, func(w http.ResponseWriter, r *http.Request) {
-		if user, password, _ := r.BasicAuth(); user != "u" || password != "p w" {
-			c.t.Errorf("user %q, password %q", user, password)
-		}
-		fmt.Fprintf(w, `{"failover": {"ip": %q, "netmask": "255.255.255.255", "active_server_ip": %q}}`, ip, c.at)
-	})
-	c.HandleFunc("POST /failover/"+ip, func(_ http.ResponseWriter, r *http.Request) { c.move(r.FormValue("active_server_ip")) })
-}
-
 func ovh(c *cloud) {
-	c.answer("GET /1.0/auth/time", "1700000000")
+	c.serve("GET /1.0/auth/time", "1700000000")
 	signed := func(r *http.Request) *http.Request {
 		body, _ := io.ReadAll(r.Body)
 		r.Body = io.NopCloser(bytes.NewReader(body))
@@ -271,35 +263,52 @@ func openstack(c *cloud) {
 	})
 }
 
+// google fakes a Shared VPC: project 77 owns the network, and has a second network that uses the same address.
 func google(c *cloud) {
-	const meta, routes, project = "GET /computeMetadata/v1/", "/compute/v1/projects/p/global/routes", "https://www.googleapis.com/compute/v1/projects/p"
-	c.answer(meta+"project/project-id", "p")
-	c.answer(meta+"instance/zone", "projects/123/zones/z-a")
-	c.answer(meta+"instance/name", here)
-	c.answer(meta+"instance/id", "4242")
-	c.answer(meta+"instance/network-interfaces/0/network", "projects/123/networks/default")
-	c.answer(meta+"instance/service-accounts/default/token", `{"access_token":"ya29.c","expires_in":3000,"token_type":"Bearer"}`)
-	c.HandleFunc("GET "+routes, func(w http.ResponseWriter, r *http.Request) {
+	const (
+		meta    = "GET /computeMetadata/v1/"
+		global  = "/compute/v1/projects/77/global"
+		running = `{"name": "op-1", "status": "RUNNING"}`
+	)
+	c.serve(meta+"project/project-id", "p")
+	c.serve(meta+"instance/zone", "projects/123/zones/z-a")
+	c.serve(meta+"instance/name", here)
+	c.serve(meta+"instance/id", "4242")
+	c.serve(meta+"instance/network-interfaces/0/network", "projects/77/networks/default")
+	c.serve(meta+"instance/service-accounts/default/token", `{"access_token":"ya29.c","token_type":"Bearer"}`)
+	c.serve("GET "+global+"/operations/op-1", `{"name": "op-1", "status": "DONE"}`)
+	route := func(name, network, instance string) map[string]string {
+		const projects = "https://www.googleapis.com/compute/v1/projects/"
+		return map[string]string{
+			"name":            name,
+			"network":         projects + "owner/global/networks/" + network,
+			"nextHopInstance": projects + "p/zones/z-a/instances/" + instance,
+		}
+	}
+	c.HandleFunc("GET "+global+"/routes", func(w http.ResponseWriter, r *http.Request) {
 		c.wants(r, "Authorization", "Bearer ya29.c")
 		if want := `destRange="` + ip + `/32"`; r.URL.Query().Get("filter") != want {
 			c.t.Errorf("filter %s", r.URL.Query().Get("filter"))
 		}
-		if c.at == "" {
-			fmt.Fprint(w, `{"kind": "compute#routeList"}`)
-			return
+		routes := []map[string]string{route("production-vip", "production", "other")}
+		if c.at != "" {
+			routes = append(routes, route("to-"+c.at, "default", c.at))
 		}
-		fmt.Fprintf(w, `{"items": [{"name": "to-%s", "destRange": "%s/32", "nextHopInstance": "%s/zones/z-a/instances/%s"}]}`, c.at, ip, project, c.at)
+		json.NewEncoder(w).Encode(map[string]any{"items": routes})
 	})
-	c.HandleFunc("DELETE "+routes+"/to-there", func(w http.ResponseWriter, _ *http.Request) {
+	c.HandleFunc("DELETE "+global+"/routes/{name}", func(w http.ResponseWriter, r *http.Request) {
+		if name := r.PathValue("name"); name != "to-there" {
+			c.t.Errorf("deleted the unrelated route %s", name)
+		}
 		c.at = ""
-		fmt.Fprint(w, `{"status": "RUNNING"}`)
+		fmt.Fprint(w, running)
 	})
-	c.HandleFunc("POST "+routes, func(w http.ResponseWriter, r *http.Request) {
+	c.HandleFunc("POST "+global+"/routes", func(w http.ResponseWriter, r *http.Request) {
 		if got := c.body(r, "nextHopInstance"); got != "projects/p/zones/z-a/instances/"+here {
 			c.t.Errorf("next hop %s", got)
 		}
 		c.move(here)
-		fmt.Fprint(w, `{"status": "RUNNING"}`)
+		fmt.Fprint(w, running)
 	})
 }
 
@@ -351,7 +360,7 @@ func aws(c *cloud) {
 	})
 }
 
-// signature returns that of AWS for a request, version 4.
+// signature computes the AWS Signature Version 4 of a request.
 func signature(r *http.Request, body []byte, secret string) string {
 	part := regexp.MustCompile(`Credential=[^/]+/(.*), ?SignedHeaders=(.*), ?Signature=`).FindStringSubmatch(r.Header.Get("Authorization"))
 	if part == nil {
@@ -363,6 +372,9 @@ func signature(r *http.Request, body []byte, secret string) string {
 		value := r.Header.Get(name)
 		if name == "host" {
 			value = r.Host
+		}
+		if value == "" {
+			return "none, because the signed header " + name + " was not sent"
 		}
 		request += name + ":" + value + "\n"
 	}

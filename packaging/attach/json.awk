@@ -1,4 +1,4 @@
-# Writes a JSON text as lines PATH=VALUE, such as servers/0/name=web. It fails if the text is not complete.
+# Flattens JSON into PATH=VALUE lines, such as servers/0/name=web. Exits with an error if the input is incomplete.
 { text = text $0 "\n" }
 
 END {
