@@ -1,4 +1,4 @@
-// Package kubernetes plays docs/kubernetes.md with real apiservers and their etcds.
+// Package kubernetes plays docs/guides/kubernetes.md with real apiservers and their etcds.
 package kubernetes
 
 import (
@@ -41,7 +41,7 @@ type plane struct {
 // block returns a code block of the guide, by a part of it, without indentation, for this lab.
 func (p *plane) block(part string) string {
 	p.Helper()
-	guide, err := os.ReadFile("../../docs/kubernetes.md")
+	guide, err := os.ReadFile("../../docs/guides/kubernetes.md")
 	p.Must(err)
 	for _, found := range regexp.MustCompile("(?s)\n( *)```[a-z]+\n(.*?)```").FindAllStringSubmatch(string(guide), -1) {
 		if text := strings.ReplaceAll("\n"+found[2], "\n"+found[1], "\n"); strings.Contains(text, part) {

@@ -1,22 +1,41 @@
 package systemd
 
 import (
+	"context"
+	"fmt"
 	"os"
 	"regexp"
 	"strings"
+
+	"vipd/e2e/harness"
 )
 
-// document is a section of the README or of a guide.
+var (
+	// codeBlock matches a fenced code block, and captures its language and its text.
+	codeBlock = regexp.MustCompile("(?ms)^```(\\w*)\n(.*?)^```$")
+	// onHosts matches the first line of a block that is run on some hosts, such as "# On host1 and host2:".
+	onHosts   = regexp.MustCompile(`^# On (.*):\n`)
+	joinToken = regexp.MustCompile(`(?m)^vipd1-\S+$`)
+)
+
+// document is the text of the README or of a guide, or one section of it.
 type document struct {
 	*scene
 	text string
 }
 
-func (s *scene) document(file, heading string) document {
+// page loads a file, given by its path from the root of the repository.
+func (s *scene) page(file string) document {
 	s.Helper()
 	text, err := os.ReadFile("../../" + file)
 	s.Must(err)
-	_, section, found := strings.Cut("\n"+string(text), "\n"+heading+"\n")
+	return document{s, string(text)}
+}
+
+// document loads the section of a file that begins with heading.
+func (s *scene) document(file, heading string) document {
+	s.Helper()
+	_, section, found := strings.Cut("\n"+s.page(file).text, "\n"+heading+"\n")
 	if !found {
 		s.Fatalf("%s has no %q", file, heading)
 	}
@@ -24,19 +43,86 @@ func (s *scene) document(file, heading string) document {
 	return document{s, section}
 }
 
-// block returns the code block that contains a text.
+// before returns the part of the document that precedes a text.
+func (d document) before(text string) document {
+	d.Helper()
+	head, _, found := strings.Cut(d.text, text)
+	if !found {
+		d.Fatalf("the document does not contain %q", text)
+	}
+	return document{d.scene, head}
+}
+
+// follow does what a reader would do. It runs the shell blocks in order, each on the hosts that its first line names,
+// and pastes the join tokens that earlier blocks printed. If a block is followed by its output, follow repeats the
+// block's last command until the output matches. The words in variable differ from run to run, and match any word.
+func (d document) follow(variable ...string) {
+	d.Helper()
+	var tokens []string
+	blocks := codeBlock.FindAllStringSubmatch(d.text, -1)
+	for i, block := range blocks {
+		script := block[2]
+		header := onHosts.FindStringSubmatch(script)
+		if header == nil {
+			continue
+		}
+		showsOutput := i+1 < len(blocks) && blocks[i+1][1] == ""
+		for _, h := range d.hosts {
+			switch {
+			case !strings.Contains(header[1], h.Name):
+			case showsOutput:
+				h.expect(script, outputPattern(blocks[i+1][2], variable))
+			case strings.Contains(script, "vipctl join -"):
+				h.input(script, tokens[0])
+				tokens = tokens[1:]
+			default:
+				output := h.run(interactiveShell + script)
+				tokens = append(tokens, joinToken.FindAllString(output, -1)...)
+			}
+		}
+	}
+}
+
+// interactiveShell stops a block at the first error, as a reader would, and accepts the defaults of apt's questions.
+const interactiveShell = "set -e; export DEBIAN_FRONTEND=noninteractive\n"
+
+// expect runs a script, and repeats its last line until that prints the expected output.
+func (h *host) expect(script string, want *regexp.Regexp) {
+	h.Helper()
+	script = strings.TrimSpace(script)
+	last := script[strings.LastIndex(script, "\n")+1:]
+	h.run(interactiveShell + strings.TrimSuffix(script, last))
+	h.Must(harness.Await(h.Wait(), last+" prints "+want.String(), func(ctx context.Context) error {
+		got, err := h.try(ctx, last, "")
+		if err == nil && !want.MatchString(got) {
+			return fmt.Errorf("the output is:\n%s", got)
+		}
+		return err
+	}))
+}
+
+// outputPattern returns a pattern for output that a document shows. It ignores the width of columns.
+func outputPattern(output string, variable []string) *regexp.Regexp {
+	pattern := regexp.QuoteMeta(strings.TrimSpace(output))
+	for _, word := range variable {
+		pattern = strings.ReplaceAll(pattern, regexp.QuoteMeta(word), `\S+`)
+	}
+	return regexp.MustCompile(regexp.MustCompile(` +`).ReplaceAllString(pattern, ` +`))
+}
+
+// block returns the first code block that contains a text.
 func (d document) block(with string) string {
 	d.Helper()
-	for _, block := range regexp.MustCompile("(?ms)^```\\w*\n(.*?)^```$").FindAllStringSubmatch(d.text, -1) {
-		if strings.Contains(block[1], with) {
-			return block[1]
+	for _, block := range codeBlock.FindAllStringSubmatch(d.text, -1) {
+		if strings.Contains(block[2], with) {
+			return block[2]
 		}
 	}
 	d.Fatalf("the section has no block with %q", with)
 	return ""
 }
 
-// command returns the command in the text that begins with some words.
+// command returns the inline command that begins with the given words.
 func (d document) command(words string) string {
 	d.Helper()
 	command := regexp.MustCompile("`(" + regexp.QuoteMeta(words) + "[^`]*)`").FindStringSubmatch(d.text)
@@ -44,13 +130,4 @@ func (d document) command(words string) string {
 		d.Fatalf("the section has no command %q", words)
 	}
 	return command[1]
-}
-
-// like returns a pattern for what a document shows of a program's output. Some words differ each time.
-func (d document) like(output string, differ ...string) *regexp.Regexp {
-	pattern := regexp.QuoteMeta(strings.TrimSpace(output))
-	for _, word := range differ {
-		pattern = strings.ReplaceAll(pattern, regexp.QuoteMeta(word), `\S+`)
-	}
-	return regexp.MustCompile(regexp.MustCompile(` +`).ReplaceAllString(pattern, ` +`))
 }

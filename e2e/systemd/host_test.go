@@ -16,24 +16,26 @@ import (
 	"vipd/e2e/lab"
 )
 
-// Files of Debians for the hosts' disks: a minimal one, which `.ci/setup test` makes, and one that also has dnf, from `.ci/setup long`.
+// The hosts' root file systems. `.ci/setup test` creates the first, and `.ci/setup long` the others.
 const (
-	debian        = "../../.cache/debian"
-	debianWithDNF = "../../.cache/debian-dnf"
+	debian          = "../../.cache/debian"
+	debianWithDNF   = "../../.cache/debian-dnf"
+	debianForGuides = "../../.cache/debian-guides"
 )
 
-// host is a Debian with systemd as process 1. Its disk is an overlay on the files that all have, so it survives a power cut.
+// host is a Debian system with systemd as PID 1. Its disk is an overlay on the shared root file system, and survives a
+// power failure.
 type host struct {
 	*lab.Host
 	*scene
-	own       string       // its address
-	machine   *lab.Process // nil: it was never on
-	found     string       // its inventory, before anything was installed
-	unplugged bool         // it boots without a link
+	own       string       // the host's own address
+	machine   *lab.Process // nil before the first boot
+	found     string       // the inventory before vipd was installed
+	unplugged bool         // whether the host boots without carrier
 }
 
-// power is the hardware of a host: it runs as process 1 of a PID namespace, in the network of the host, in its directory.
-// $1 is what all hosts have on their disks, $2 the host's name, $3 a name for its control group.
+// power boots a host. It runs as PID 1 of a PID namespace, in the host's network namespace and directory. The arguments
+// are the shared root file system, the host's name, and a name for its cgroup.
 const power = `
 mount -t cgroup2 cgroup /sys/fs/cgroup
 until mkdir -p "/sys/fs/cgroup/$3" && echo 0 >"/sys/fs/cgroup/$3/cgroup.procs"; do :; done # see removeGroups
@@ -46,17 +48,17 @@ export SYSTEMD_NSPAWN_API_VFS_WRITABLE=network
 exec systemd-nspawn --quiet --boot --directory=root --machine="$2" --register=no --keep-unit --console=pipe \
 	--resolv-conf=off --timezone=off --link-journal=no --capability=CAP_NET_ADMIN,CAP_NET_RAW,CAP_SYS_NICE,CAP_IPC_LOCK`
 
-// removeGroups removes the control groups of hosts that are off, also those that an earlier test left.
+// removeGroups removes the cgroups of hosts that are off, including those left by earlier tests.
 const removeGroups = `
 mount -t cgroup2 cgroup /mnt
 for group in /mnt/vipd-*; do
 	! grep -qs 'populated 0' "$group/cgroup.events" || find "$group" -depth -type d -exec rmdir {} + || true
 done`
 
-// rebooted is the exit status of nspawn when its machine wants to be started again.
+// rebooted is the exit status of systemd-nspawn when the machine requests a reboot.
 const rebooted = 133
 
-// files writes what the installation of a host writes: the rest of its disk is as all have it.
+// files writes the host-specific files to the host's disk, as an installer would.
 func (h *host) files() {
 	h.Helper()
 	for name, text := range map[string]string{
@@ -74,7 +76,7 @@ func (h *host) files() {
 	}
 }
 
-// boot switches the host on, and returns when everything on it has started.
+// boot powers the host on and waits until all its services have started.
 func (h *host) boot() {
 	h.Helper()
 	h.switchOn()
@@ -96,13 +98,13 @@ func (h *host) switchOn() {
 	h.Must(err)
 }
 
-// powerOff takes the host's power away. Not even its kernel says a last word to others.
+// powerOff cuts the host's power. The cable is cut first, so that the kernel cannot close connections.
 func (h *host) powerOff() {
 	h.Helper()
 	h.Must(errors.Join(h.Cut(), h.machine.Kill()))
 }
 
-// reboot has the host shut down and start again.
+// reboot shuts the host down cleanly and boots it again.
 func (h *host) reboot() {
 	h.Helper()
 	h.run("systemctl reboot")
@@ -113,7 +115,7 @@ func (h *host) reboot() {
 	h.boot()
 }
 
-// journal returns the end of what vipd has logged, also on a host that is off.
+// journal returns the tail of vipd's log. It also works on a host that is off.
 func (h *host) journal() string {
 	out, err := exec.Command("journalctl", "-D", filepath.Join(h.Dir, "disk/var/log/journal"), "-u", "vipd", "-n", "100").CombinedOutput()
 	if err != nil {
@@ -122,8 +124,11 @@ func (h *host) journal() string {
 	return string(out)
 }
 
-// run runs what somebody types who is logged in as root, and returns what it prints.
-func (h *host) run(text string) string { h.Helper(); return h.input(text, "") }
+// run runs a command line in root's login shell and returns its output.
+func (h *host) run(text string) string {
+	h.Helper()
+	return h.input(text, "")
+}
 
 func (h *host) input(text, input string) string {
 	h.Helper()
@@ -153,7 +158,7 @@ func (h *host) try(ctx context.Context, text, input string) (string, error) {
 	return stdout.String(), nil
 }
 
-// init returns the id of the host's process 1, as it is known here.
+// init returns the process ID of the host's PID 1 in the test's PID namespace.
 func (h *host) init() (string, error) {
 	children, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", h.machine.Pid))
 	if err != nil {

@@ -3,6 +3,7 @@ package systemd
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -10,55 +11,53 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// Three hosts from their first day on. Each part continues with what the previous one left.
+// TestHosts follows three hosts from installation to upgrade. Each part continues from the state of the previous one.
 func TestHosts(t *testing.T) {
-	s := install(t)
+	s := newScene(t, debian, builtPackage(t))
 	s.each((*host).boot)
 	s.part("quick start", s.quickStart)
 	s.part("reboot", s.rebootHolder)
 	s.part("uninstall", s.uninstall)
-	s.part("node file", s.foundByNodeFile)
+	s.part("node file", s.formByNodeFile)
 	s.part("power cut", s.powerCut)
 	s.part("new disk", s.replaceDisk)
 	s.part("upgrade", s.upgradeHolder)
 }
 
-// quickStart does what the README says, word for word.
+// example returns the README's example.
+func (s *scene) example() document {
+	s.Helper()
+	return s.document("README.md", "## Example: nginx on two hosts")
+}
+
+// quickStart follows the README's example word for word, including the failover that it suggests.
 func (s *scene) quickStart() {
-	d := s.document("README.md", "## Three hosts in five minutes")
 	s.each(func(h *host) {
 		h.openPorts()
 		h.found = h.run(inventory)
-		h.run(d.command("apt install"))
-		h.run(d.block("systemctl enable"))
 	})
-	got := s.found(d)
-	if want := d.like(d.block("host1 leads"), "31e11d7529fe8dd4", "1.0.0", "5s"); !want.MatchString(got) {
-		s.Errorf("`vipctl status` prints what the README does not show:\n%s\nwant: %s", got, want)
-	}
-	s.watch().answered("host1")
-	s.each(func(h *host) { h.run("vipctl doctor") })
-}
+	example := s.example()
+	example.follow("31e11d7529fe8dd4", "1.0.0", "5s")
+	w := s.watch()
+	w.answered("host1")
+	s.each(func(h *host) { h.run(example.command("vipctl doctor")) })
 
-// found founds a cluster of all hosts as a document says, and returns what the last command prints.
-func (s *scene) found(d document) string {
-	s.Helper()
-	lines := strings.Fields(s.hosts[0].run(d.block("vipctl init")))
-	for _, h := range s.hosts[1:] {
-		h.input(d.block("vipctl join"), lines[len(lines)-1])
-	}
-	return s.hosts[0].run(d.block("vipctl apply"))
+	s.hosts[0].run(example.command("systemctl stop nginx"))
+	w.answered("host2")
+	s.hosts[2].expect(example.command("curl http"), regexp.MustCompile("Welcome to nginx"))
+	s.hosts[0].run("systemctl start nginx")
+	w.answered("host1")
 }
 
 // openPorts opens the cluster's ports in the firewall, now and after a reboot.
 func (h *host) openPorts() {
 	h.Helper()
-	open := h.document("README.md", "## Three hosts in five minutes").command("nft insert rule")
+	open := h.example().command("nft insert rule")
 	_, rule, _ := strings.Cut(open, " input ")
 	h.run(open + " && sed -i '/hook input/a " + rule + "' /etc/nftables.conf")
 }
 
-// A holder hands its addresses over before it reboots, and gets them back afterwards, because it is preferred.
+// A holder hands its VIPs over before it reboots. It gets them back afterwards, because it has the highest priority.
 func (s *scene) rebootHolder() {
 	w := s.watch()
 	w.answered("host1")
@@ -68,7 +67,7 @@ func (s *scene) rebootHolder() {
 	w.shorter(before, plannedLimit)
 }
 
-// inventory lists what a package, a daemon and its commands can leave on a host.
+// inventory lists everything that the package, the daemon and its commands could leave behind on a host.
 const inventory = `
 find / -xdev -regextype egrep -regex '/(tmp|var/(cache|log|tmp|lib/(apt|dpkg)))' -prune -o -printf '%p %u:%g %m\n' | sort
 getent passwd; getent group
@@ -76,7 +75,7 @@ nft list tables; ip -o -4 address; ip rule; ip route
 systemctl list-units --all --plain --no-legend 'vip*'
 grep -r . /proc/sys/net/ipv4/conf /proc/sys/net/ipv6/conf 2>/dev/null | sort`
 
-// A host that leaves hands its addresses over. Purging the package leaves nothing on it.
+// A host that leaves hands its VIPs over, and purging the package leaves nothing behind.
 func (s *scene) uninstall() {
 	w := s.watch()
 	before := time.Now()
@@ -95,31 +94,37 @@ func (s *scene) uninstall() {
 	})
 }
 
-// Hosts that get the files of "Without a prompt" found a cluster by themselves.
-func (s *scene) foundByNodeFile() {
+// automatic returns the instructions for forming a cluster from the node file.
+func (s *scene) automatic() document {
+	s.Helper()
+	return s.document("docs/operations.md", "## Form a cluster automatically")
+}
+
+// Hosts whose node files list the members form a cluster without any command.
+func (s *scene) formByNodeFile() {
 	s.each(func(h *host) {
 		h.run("apt install ./vipd_*.deb")
 		h.describe()
 	})
-	secret := s.hosts[0].run(s.document("README.md", "### Without a prompt").command("vipctl secret new"))
+	secret := s.hosts[0].run(s.automatic().command("vipctl secret new"))
 	s.each(func(h *host) { h.join(secret) })
 	s.watch().answered("host1")
 	s.allVote()
 }
 
-// allVote waits until the cluster survives the loss of any host.
+// allVote waits until all three hosts are live voters.
 func (s *scene) allVote() {
 	s.Helper()
 	s.hosts[1].run("until [ $(vipctl status | grep -c ' voter  *alive ') = 3 ]; do sleep .1; done")
 }
 
-// describe writes the node file and the specification that the README shows.
+// describe writes the node file and the specification from the documentation.
 func (h *host) describe() {
 	h.Helper()
-	_, specification, _ := strings.Cut(h.document("README.md", "## Three hosts in five minutes").block("vipctl apply"), "<<'YAML'\n")
+	_, specification, _ := strings.Cut(h.example().block("vipctl apply"), "<<'YAML'\n")
 	specification, _, _ = strings.Cut(specification, "YAML\n")
 	h.input("mkdir -p /etc/vipd && cat >/etc/vipd/vips.yaml", specification)
-	h.input("cat >/etc/vipd/vipd.yaml", h.document("README.md", "### Without a prompt").block("secret_file"))
+	h.input("cat >/etc/vipd/vipd.yaml", h.automatic().block("secret_file"))
 }
 
 // join writes the secret and starts the daemon.
@@ -128,7 +133,7 @@ func (h *host) join(secret string) {
 	h.input("install -m 400 -o vipd /dev/stdin /etc/vipd/secret && systemctl enable --now vipd", secret)
 }
 
-// After a power cut the hosts are faster than the switch. They have no addresses yet, and wait for them.
+// After a power failure, the hosts boot before the switch does. vipd waits for their addresses and then recovers.
 func (s *scene) powerCut() {
 	w := s.watch()
 	for _, h := range s.hosts {
@@ -145,18 +150,18 @@ func (s *scene) powerCut() {
 		s.Must(h.Repair())
 	}
 	w.answered("")
-	s.Logf("the address answers %v after the switch is back", time.Since(plugged).Round(time.Millisecond))
+	s.Logf("the VIP is served %v after the switch is back", time.Since(plugged).Round(time.Millisecond))
 	s.allVote()
 }
 
-// move moves the group to a host, as soon as that is possible. One that lost the group twice does not get it back by itself at once.
+// move moves the group to a host as soon as the host is eligible.
 func (w *watch) move(h *host) {
 	w.Helper()
 	h.run("until vipctl move web " + h.Name + "; do sleep .1; done")
 	w.answered(h.Name)
 }
 
-// A host that gets a new disk, and the same files, takes its former place. The files may be there before the package.
+// A host that is reinstalled with the same files rejoins under its old name. The files may exist before the package.
 func (s *scene) replaceDisk() {
 	w := s.watch()
 	h := s.hosts[0]
@@ -174,7 +179,7 @@ func (s *scene) replaceDisk() {
 	w.shorter(before, failoverLimit)
 }
 
-// A later package replaces the holder's without a question, although the node file was edited. The address stays there.
+// Upgrading the holder's package asks no questions, although the node file was edited, and does not move the VIP.
 func (s *scene) upgradeHolder() {
 	h := s.hosts[0]
 	h.run(`set -e

@@ -50,7 +50,7 @@ func (s *scene) serve(dir string) {
 		l, err = net.Listen("tcp", strings.TrimPrefix(repositoryURL, "http://"))
 		return err
 	}))
-	server := &http.Server{Handler: http.FileServer(http.Dir(dir)), ReadHeaderTimeout: waitLimit}
+	server := &http.Server{Handler: http.FileServer(http.Dir(dir)), ReadHeaderTimeout: waitTimeout}
 	go func() {
 		if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 			s.Errorf("serve the repository: %v", err)
@@ -91,18 +91,21 @@ const (
 	onlyDNF = `mv /usr/bin/apt-get /usr/bin/apt-get.away; dnf install -y /system.rpm`
 )
 
-// installRelease does what the README begins with, and founds a cluster.
+// installRelease installs vipd from the repository, as documented, and forms a cluster.
 func (s *scene) installRelease() {
 	s.hosts[2].run(onlyDNF)
-	d := s.document("README.md", "## Three hosts in five minutes")
 	s.each(func(h *host) {
 		h.run(alone)
 		h.openPorts()
 		h.found = h.run(inventory)
-		h.run("export REPOSITORY=" + repositoryURL + "\n" + s.document("README.md", "# vipd").block("install.sh"))
-		h.run(d.block("systemctl enable"))
+		h.run("export REPOSITORY=" + repositoryURL + "\n" + s.page("docs/releases.md").block("install.sh"))
+		h.run("systemctl enable --now vipd")
 	})
-	s.found(d)
+	s.hosts[0].run("vipctl init")
+	for _, h := range s.hosts[1:] {
+		h.input("vipctl join -", s.hosts[0].run("vipctl token"))
+	}
+	s.hosts[0].run(s.example().block("vipctl apply"))
 	s.watch().answered("host1")
 	s.allVote()
 }

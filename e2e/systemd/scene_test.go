@@ -1,4 +1,4 @@
-// Package systemd plays vipd on Debian hosts with systemd as process 1, installed from its package.
+// Package systemd tests the vipd package and its documentation on Debian hosts that run systemd as PID 1.
 package systemd
 
 import (
@@ -19,11 +19,11 @@ import (
 )
 
 const (
-	// waitLimit is for conditions that are only waited for.
-	waitLimit = 40 * time.Second
-	// plannedLimit limits the silence when a group moves on purpose. It is generous for a loaded machine.
+	// waitTimeout bounds conditions that need not become true quickly.
+	waitTimeout = 40 * time.Second
+	// plannedLimit is the longest acceptable downtime of a planned move. It allows for a busy machine.
 	plannedLimit = 200 * time.Millisecond
-	// failoverLimit limits it when a holder fails.
+	// failoverLimit is the longest acceptable downtime when a holder fails, with the default lease of one second.
 	failoverLimit = 3 * time.Second
 )
 
@@ -35,7 +35,7 @@ var (
 	client  = netip.MustParseAddr("192.168.1.200")
 )
 
-// firewall is Debian's file, with a policy.
+// firewall is Debian's default nftables.conf with a drop policy.
 const firewall = `#!/usr/sbin/nft -f
 
 flush ruleset
@@ -46,7 +46,7 @@ table inet filter {
 		ct state { established, related } accept
 		iif lo accept
 		meta l4proto { icmp, ipv6-icmp } accept
-		tcp dport 22 accept
+		tcp dport { 22, 80 } accept
 	}
 }
 `
@@ -56,25 +56,25 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// scene has three hosts, and a client on their network that is also their gateway.
+// scene consists of three hosts and a client, which is also their gateway.
 type scene struct {
 	*harness.Scene
 	hosts []*host
-	base  string // what all hosts have on their disks
-	deb   string // the package that they also have; empty: none
+	base  string // the root file system that all hosts start from
+	deb   string // the package that is copied to each host, or ""
 }
 
-// install makes hosts that have vipd's package.
-func install(t *testing.T) *scene {
+// builtPackage returns the path of the Debian package that `make package` built.
+func builtPackage(t *testing.T) string {
 	t.Helper()
 	packages, err := filepath.Glob(filepath.Join(os.Getenv("VIPD_BIN"), "vipd_*.deb"))
 	if err != nil || len(packages) != 1 {
 		need.OK(t, errors.New("there is no package; `make package` builds it"))
 	}
-	return newScene(t, debian, packages[0])
+	return packages[0]
 }
 
-// newScene makes the hosts, which are off.
+// newScene creates the hosts, powered off.
 func newScene(t *testing.T, base, deb string) *scene {
 	t.Helper()
 	lab.Require(t)
@@ -88,7 +88,11 @@ func newScene(t *testing.T, base, deb string) *scene {
 		}
 	})
 	l := lab.New(t, lab.Options{})
-	s := &scene{&harness.Scene{T: t, Cluster: &harness.Cluster{Lab: l}, Timeout: waitLimit}, nil, base, deb}
+	s := &scene{
+		Scene: &harness.Scene{T: t, Cluster: &harness.Cluster{Lab: l}, Timeout: waitTimeout},
+		base:  base,
+		deb:   deb,
+	}
 	for _, own := range []string{gateway, client.String()} {
 		s.Must(l.Client.Command(t.Context(), "ip", "address", "add", own+"/24", "dev", "eth0").Run())
 	}
@@ -108,7 +112,7 @@ func newScene(t *testing.T, base, deb string) *scene {
 	return s
 }
 
-// part runs a part of the story as a subtest. If one fails, the following ones are skipped.
+// part runs one step as a subtest, and ends the whole test if the step fails.
 func (s *scene) part(name string, play func()) {
 	s.Helper()
 	whole := s.T
@@ -122,7 +126,7 @@ func (s *scene) part(name string, play func()) {
 	}
 }
 
-// each does something on all hosts at once.
+// each runs do on all hosts concurrently.
 func (s *scene) each(do func(*host)) {
 	s.Helper()
 	done := make(chan bool)
@@ -140,7 +144,7 @@ func (s *scene) each(do func(*host)) {
 	}
 }
 
-// watch is a client that asks for the virtual address all the time.
+// watch is a client that probes the VIP continuously.
 type watch struct {
 	*scene
 	*probe.Probe
@@ -158,14 +162,14 @@ func (s *scene) watch() *watch {
 	return w
 }
 
-// end fails the test if two hosts ever answered at the same time.
+// end fails the test if the probe saw a split brain.
 func (w *watch) end() {
 	r, err := w.Stop()
 	if err != nil {
 		w.Errorf("probe: %v", err)
 	}
 	for _, d := range r.SplitBrains() {
-		w.Errorf("%s and %s both answered, for %v (%d proofs)", d.Hosts[0], d.Hosts[1], d.Until.Sub(d.At), d.Proofs)
+		w.Errorf("split brain: %s and %s for %v (%d proofs)", d.Hosts[0], d.Hosts[1], d.Until.Sub(d.At), d.Proofs)
 	}
 	if w.Failed() {
 		var b bytes.Buffer
@@ -174,20 +178,20 @@ func (w *watch) end() {
 	}
 }
 
-// answered waits until a host, or any if its name is empty, answers new requests.
+// answered waits until the named host serves the VIP. If host is empty, any host will do.
 func (w *watch) answered(host string) {
 	w.Helper()
 	w.Must(w.Await(w.Wait(), virtual, host))
 }
 
-// shorter checks that no silence that lasted beyond a time was longer than a limit.
+// shorter checks that no outage that ended after since was longer than limit.
 func (w *watch) shorter(since time.Time, limit time.Duration) {
 	w.Helper()
 	var longest time.Duration
-	for _, silence := range w.Outages(virtual, since) {
-		longest = max(longest, silence.Duration-silence.Stalled)
+	for _, outage := range w.Outages(virtual, since) {
+		longest = max(longest, outage.Duration-outage.Stalled)
 	}
-	w.Logf("longest silence: %v", longest.Round(100*time.Microsecond))
+	w.Logf("longest outage: %v", longest.Round(100*time.Microsecond))
 	if longest > limit {
 		w.Errorf("want at most %v", limit)
 	}

@@ -12,7 +12,7 @@ systemctl start --no-block demo
 // Scripts of root can do what they did under keepalived, which has no restrictions: they run in units of their own. One that fails
 // is in the status.
 func TestScriptsOfRoot(t *testing.T) {
-	s := install(t)
+	s := newScene(t, debian, builtPackage(t))
 	h := s.hosts[0]
 	s.hosts = s.hosts[:1]
 	h.boot()
