@@ -23,19 +23,19 @@ import (
 
 const (
 	nodeCount = 5
-	// diskSize is that of a node's file system: small enough to be filled in a moment, and room for Raft's log at its
-	// bound of 16 MiB, as bbolt stores it, and for two snapshots.
+	// diskSize is the size of a node's file system. It is small enough to fill quickly, but has room for a Raft log at its
+	// limit of 16 MiB and for two snapshots.
 	diskSize = 64 << 20
-	// sharedID is the virtual router that the cluster shares with the peers.
+	// sharedID is the VRRP router ID that the cluster shares with the keepalived peers.
 	sharedID = 51
 )
 
-// arena is where it all happens.
+// arena holds the cluster, the keepalived peers and the observers of one run.
 type arena struct {
 	*harness.Cluster
 	began  time.Time
 	peers  []*peer
-	disks  map[string]string // where a node's file system is, by name
+	disks  map[string]string // mount point of each node's file system, by node name
 	keeper *supervisor
 	watch  *watcher
 	out    io.Writer
@@ -45,10 +45,10 @@ type arena struct {
 
 	mu     sync.Mutex
 	notes  []string
-	leader *harness.Node // whom the fault at the leader struck
+	leader *harness.Node // the node that the current fault against the leader hit
 }
 
-// Addresses that are watched. The last one is in one group or another, or in none, as the clients' specifications say.
+// The watched addresses. The clients' specifications move the last one between groups, or omit it.
 var (
 	web4     = netip.MustParseAddr("10.9.0.50")
 	web6     = netip.MustParseAddr("fd09::50:1")
@@ -58,7 +58,7 @@ var (
 	watched  = []netip.Addr{web4, web6, db4, shared4, roaming4}
 )
 
-// build makes the cluster, its peers and the probe. What was made is the caller's to close, even after an error.
+// build creates the cluster, the peers and the probe. The caller must close the arena, even after an error.
 func build(ctx context.Context, upgrade bool, out io.Writer) (*arena, error) {
 	a := &arena{disks: map[string]string{}, out: out, began: time.Now()}
 	if a.releases.upgrade = upgrade; upgrade {
@@ -95,10 +95,11 @@ func build(ctx context.Context, upgrade bool, out io.Writer) (*arena, error) {
 	return a, err
 }
 
-// mountDisk gives a host's node a small file system of its own.
+// mountDisk mounts a small file system for a host's data directory and returns its path.
 func (a *arena) mountDisk(h *lab.Host) string {
 	dir := filepath.Join(h.Dir, "disk")
-	if err := errors.Join(os.MkdirAll(dir, 0o755), unix.Mount("chaos", dir, "tmpfs", 0, fmt.Sprintf("size=%d", diskSize))); err != nil {
+	size := fmt.Sprintf("size=%d", diskSize)
+	if err := errors.Join(os.MkdirAll(dir, 0o755), unix.Mount("chaos", dir, "tmpfs", 0, size)); err != nil {
 		a.note("%s keeps its data without a disk of its own: %v", h, err)
 		return ""
 	}
@@ -124,17 +125,17 @@ func (a *arena) close() error {
 	return errors.Join(errs...)
 }
 
-// since is the time since the beginning.
+// since returns the time since the run began.
 func (a *arena) since() time.Duration { return time.Since(a.began) }
 
-// say tells the terminal what happens.
+// say prints a progress message.
 func (a *arena) say(format string, args ...any) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	fmt.Fprintf(a.out, "%8.1f s  %s\n", a.since().Seconds(), fmt.Sprintf(format, args...))
 }
 
-// note keeps a remark for the report.
+// note adds a remark to the report.
 func (a *arena) note(format string, args ...any) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -159,8 +160,8 @@ func (a *arena) peer(name string) *peer {
 	return a.peers[i]
 }
 
-// specification returns the specification that a client's value stands for. The value is the priority of a node that does not
-// exist. The roaming address is in one of the groups, or in none.
+// specification encodes a client's register value as a specification. The value is stored as the priority of a node that
+// does not exist, and also decides which group, if any, has the roaming address.
 func specification(value int) []state.Group {
 	shared := harness.Group("shared", shared4.String())
 	shared.VRRP = &state.VRRP{RouterID: sharedID, Version: 3, AdvertInt: 200 * time.Millisecond}
@@ -180,7 +181,7 @@ func specification(value int) []state.Group {
 
 func valueName(value int) string { return fmt.Sprintf("value-%d", value) }
 
-// valueOf reads what [specification] wrote; not ok: it is another's.
+// valueOf decodes what [specification] wrote. ok is false for any other specification.
 func valueOf(groups []state.Group) (value int, ok bool) {
 	for _, g := range groups {
 		for name := range g.Priorities {
@@ -194,8 +195,8 @@ func valueOf(groups []state.Group) (value int, ok bool) {
 
 func (a *arena) probeOptions() probe.Options {
 	o := a.ProbeOptions(watched...)
-	o.MaxRate = 4000 // the hosts that answer share the machine's processors
-	// A node that lost its lease may get back what prefers it some 20 ms later: that is no double answer.
+	o.MaxRate = 4000 // The hosts that reply share this machine's CPUs.
+	// A preferred node that lost its lease can regain a group about 20 ms later. That must not count as split brain.
 	o.Window = 12 * time.Millisecond
 	o.Threshold = 100 * time.Millisecond
 	return o

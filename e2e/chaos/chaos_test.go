@@ -16,17 +16,17 @@ import (
 	"vipd/e2e/need"
 )
 
-// The slice that is part of `make test`; `make chaos` plays for longer and with other seeds.
+// These flags configure the short run that is part of `make test`. `make chaos` runs longer, with other seeds.
 var (
 	forFlag  = flag.Duration("chaos.for", 15*time.Second, "play faults for so long")
 	seedFlag = flag.Uint64("chaos.seed", 1, "the schedule's seed")
-	// Nothing is upgraded by default, which would take another build: TestRollingUpgrade does that.
+	// Upgrades are off by default because they need a second build. TestRollingUpgrade covers them.
 	upgradeFlag = flag.Bool("chaos.upgrade", false, "upgrade the nodes to a release to come, and some back")
 )
 
 func TestMain(m *testing.M) { harness.Main(m) }
 
-// A short run finds nothing, and leaves a report that can be looked at.
+// A short run finds no violation and writes a readable report.
 func TestSlice(t *testing.T) {
 	lab.Require(t)
 	_, err := os.Stat(keepalivedProgram)
@@ -41,7 +41,7 @@ func TestSlice(t *testing.T) {
 	}
 	for _, a := range r.Addresses {
 		if len(a.Holders) == 0 {
-			t.Errorf("nobody ever answered for %s", a.Address)
+			t.Errorf("no host ever served %s", a.Address)
 		}
 	}
 	for _, name := range []string{"report.json", "report.html", "logs/node1-vipd.log", "logs/legacy1-keepalived.log"} {
@@ -58,16 +58,28 @@ func (w testWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// The drawing is well formed, and shows faults, holders, silences and, above all, two that answer.
+// The chart is well-formed and shows faults, holders, outages and split brains.
 func TestDrawing(t *testing.T) {
 	r := &Report{
 		Took:  time.Minute,
 		Nodes: []Lane{{Node: "node1", Up: []Span{{To: time.Minute}}, Led: []Span{{To: time.Second}}}},
-		Faults: []Deed{{Fault: Fault{Kind: "kill -9", Target: "node1"}, Text: "node1: kill -9 <&>", On: "node1", Struck: time.Second, Mended: 3 * time.Second},
-			{Fault: Fault{Kind: "partition", Sides: [][]string{{"node1"}, {"node2"}}}, Text: "partition", Mended: time.Second, Error: "no \"room\""}},
-		Addresses: []Address{{Address: web4, Holders: []Span{{To: time.Second, Who: "node1"}}, Silences: []Span{{From: time.Second, To: 2 * time.Second}}}},
-		Doubles:   []Double{{Address: web4, Hosts: [2]string{"node1", "node2"}, Violation: true}},
-		Commands:  []Op{{Kind: Write, Value: 1, Node: "node1", Error: "<timeout>"}},
+		Faults: []Injection{
+			{
+				Fault: Fault{Kind: "kill -9", Target: "node1"},
+				Text:  "node1: kill -9 <&>", On: "node1", Injected: time.Second, Repaired: 3 * time.Second,
+			},
+			{
+				Fault: Fault{Kind: "partition", Sides: [][]string{{"node1"}, {"node2"}}},
+				Text:  "partition", Repaired: time.Second, Error: "no \"room\"",
+			},
+		},
+		Addresses: []Address{{
+			Address: web4,
+			Holders: []Span{{To: time.Second, Who: "node1"}},
+			Outages: []Span{{From: time.Second, To: 2 * time.Second}},
+		}},
+		Doubles:  []Double{{Address: web4, Hosts: [2]string{"node1", "node2"}, Violation: true}},
+		Commands: []Op{{Kind: Write, Value: 1, Node: "node1", Error: "<timeout>"}},
 	}
 	names, svg := r.chart().Parts()
 	for _, picture := range []string{names, svg} {
@@ -82,14 +94,17 @@ func TestDrawing(t *testing.T) {
 	if page, err := r.html(); err != nil || !strings.Contains(string(page), svg) {
 		t.Errorf("the page: %v, or without the drawing", err)
 	}
-	for _, want := range []string{"kill -9 &lt;&amp;&gt;", `class="violation"`, `class="silence"`, `class="leads"`, `class="fault vain"`, "&lt;timeout&gt;", "node1 and node2 both answer"} {
+	for _, want := range []string{
+		"kill -9 &lt;&amp;&gt;", `class="violation"`, `class="outage"`, `class="leads"`, `class="fault vain"`,
+		"&lt;timeout&gt;", "split brain between node1 and node2",
+	} {
 		if !strings.Contains(svg, want) {
 			t.Errorf("the drawing lacks %s", want)
 		}
 	}
 }
 
-// What a silence lasted while somebody led is the longest overlap.
+// whileLed returns the longest overlap between an outage and a period with a leader.
 func TestWhileLed(t *testing.T) {
 	lanes := []Lane{{Led: []Span{{From: 0, To: 10}, {From: 30, To: 40}}}, {Led: []Span{{From: 12, To: 20}}}}
 	for _, tt := range []struct {
@@ -104,7 +119,7 @@ func TestWhileLed(t *testing.T) {
 	}
 }
 
-// Commands are counted while a node has a lease; one that catches up is not busy.
+// The command rate is measured only while a node has a lease, so catching up does not count.
 func TestBusiest(t *testing.T) {
 	l := &Lane{Held: []Span{{From: 0}}}
 	for _, m := range []mark{{0, 100}, {5 * second, 150}, {11 * second, 210}, {21 * second, 3210}} {

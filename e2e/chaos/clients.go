@@ -15,14 +15,14 @@ import (
 
 const (
 	clientCount = 3
-	// patience is how long a client waits for an answer. After that it does not know what became of a command.
-	patience = 3 * time.Second
+	// clientTimeout is how long a client waits for a response. After that, the outcome of its command is unknown.
+	clientTimeout = 3 * time.Second
 )
 
-// clients issue commands through any node, each one after the other, and write down what they are told.
+// clients send commands to random nodes and record the responses. Each client has one command in flight at a time.
 type clients struct {
 	arena *arena
-	next  atomic.Int64 // the value that is written next; each is written once
+	next  atomic.Int64 // the next value to write; every value is written once
 	mu    sync.Mutex
 	ops   []Op
 }
@@ -45,7 +45,7 @@ func (c *clients) run(ctx context.Context, seed uint64) {
 	all.Wait()
 }
 
-// act does one thing at one node.
+// act sends one random command to a random node.
 func (c *clients) act(client int, r *rand.Rand) {
 	nodes := c.arena.Nodes
 	n := nodes[r.IntN(len(nodes))]
@@ -62,25 +62,25 @@ func (c *clients) act(client int, r *rand.Rand) {
 func (c *clients) write(client int, n *harness.Node) {
 	op := c.begin(client, n, Write)
 	op.Value = int(c.next.Add(1))
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), clientTimeout)
 	defer cancel()
 	_, err := api.Ask(ctx, n.Client, api.ApplyRequest{Groups: specification(op.Value)})
 	if err != nil && strings.Contains(err.Error(), "the specification is in force") {
-		err = nil // it waited for holders, which is another promise
+		err = nil // The write was committed. Only the wait for holders failed.
 	}
 	c.end(op, err)
 }
 
 func (c *clients) read(client int, n *harness.Node, kind OpKind) {
 	op := c.begin(client, n, kind)
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), clientTimeout)
 	defer cancel()
 	s, err := api.Ask(ctx, n.Client, api.SpecRequest{Consistent: kind == Read})
 	if err == nil {
 		value, ok := valueOf(s.Groups)
 		op.Value = value
 		if kind == Glance && (!ok || op.Membership != c.arena.memberships.of(n)) {
-			return // a node that has joined and knows nothing yet, or nobody knows which member answered
+			return // The node has just joined and has no state, or its membership changed during the call.
 		}
 		if !ok {
 			err = errors.New("the specification is none of ours")

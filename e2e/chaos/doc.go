@@ -1,22 +1,20 @@
-// Command chaos plays faults at random against real daemons and looks for what must never be: two hosts that answer for
-// one address, an acknowledged command that is lost or out of order, a cluster that does not recover.
+// Command chaos injects random faults into a cluster of real daemons. It looks for split brain, for acknowledged
+// commands that are lost or reordered, and for a cluster that does not recover.
 //
-// Five nodes of vipd, a client and two keepalived peers are in network namespaces of this machine. A schedule of faults
-// comes from a seed ([Plan], a pure function), so that a schedule that found something can be played again; what the
-// daemons do meanwhile is theirs, so a second run may end otherwise. Executors do what the schedule says
-// (executors), a supervisor starts daemons again as systemd would, and these look on:
+// Five vipd nodes, a client and two keepalived peers run in network namespaces. [Plan] derives the fault schedule from a
+// seed, so a schedule can be replayed, although the daemons may behave differently the second time. A supervisor
+// restarts daemons that exit, as systemd would. Three observers check the result:
 //
-//   - a probe asks each host for each address (package probe);
-//   - clients apply specifications and read them through any node; what they were told is checked by porcupine, a
-//     checker of linearizability, see [history];
-//   - when the faults are over, all groups must have holders within a bound, and all nodes' status must agree and
-//     be true.
+//   - A probe queries every host for every address (see package probe).
+//   - Clients write and read the specification through random nodes, and porcupine checks that their [history] is
+//     linearizable.
+//   - After the last fault, every group must have a holder within a time limit, and the status of all nodes must agree
+//     with each other and with what the probe sees.
 //
-// Each run leaves a directory with report.json, report.html (a drawn timeline) and the daemons' logs.
+// Each run writes a directory with report.json, report.html (a timeline) and the daemons' logs.
 //
-// Between vipd and keepalived VRRP hands over as VRRP does, and in a divided network each part has its master: two that
-// answer are an error only if both are nodes of vipd.
+// VRRP elects a master on each side of a partition, so two holders are a violation only if both are vipd nodes.
 //
-// Not played: jumps of the clock, since the wall clock belongs to the whole machine and namespaces of time leave it out
-// (e2e/bonds sets it inside a virtual machine).
+// Clock jumps are not injected, because time namespaces do not cover the wall clock. e2e/bonds tests them in a virtual
+// machine.
 package main

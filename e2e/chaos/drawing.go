@@ -19,7 +19,7 @@ var page = template.Must(template.New("report").Funcs(template.FuncMap{
 	"exactly": func(d time.Duration) string { return fmt.Sprintf("%.3f s", d.Seconds()) },
 }).Parse(pageText))
 
-// html is the report as a page that needs nothing else.
+// html renders the report as a self-contained page.
 func (r *Report) html() ([]byte, error) {
 	var b bytes.Buffer
 	chart := r.chart()
@@ -28,11 +28,11 @@ func (r *Report) html() ([]byte, error) {
 		*Report
 		Names, Drawing template.HTML
 		Colours        map[string]string
-	}{r, template.HTML(names), template.HTML(drawn), colours}) // all text in it is escaped where it is written
+	}{r, template.HTML(names), template.HTML(drawn), colours}) // The chart escapes all text that it contains.
 	return b.Bytes(), err
 }
 
-// colours tell hosts apart, for the eyes of everyone (after Okabe and Ito).
+// colours assigns each host a colour from the Okabe-Ito palette, which is safe for colour-blind readers.
 var colours = map[string]string{
 	"node1": "#0072b2", "node2": "#e69f00", "node3": "#009e73", "node4": "#cc79a7", "node5": "#56b4e9",
 	"legacy1": "#8d8d8d", "legacy2": "#b5b5b5",
@@ -51,9 +51,9 @@ const (
 	rowHeight  = 26
 )
 
-// chart draws the time line: faults of the whole cluster, the nodes, the addresses, the clients.
+// chart draws the timeline, with rows for cluster-wide faults, nodes, addresses and client commands.
 func (r *Report) chart() *overview.Chart {
-	scale := 6.0 // pixels a second
+	scale := 6.0 // pixels per second
 	if r.Took > 10*time.Minute {
 		scale = 3
 	}
@@ -79,7 +79,7 @@ func (r *Report) chart() *overview.Chart {
 	return c
 }
 
-// at returns the time of something that happened so long after the beginning.
+// at converts a time since the start of the run to an absolute time.
 func (r *Report) at(since time.Duration) time.Time { return r.Began.Add(since) }
 
 func (r *Report) peers() (names []string) {
@@ -93,35 +93,39 @@ func (r *Report) peers() (names []string) {
 	return names
 }
 
-// node draws one node: its daemon, its lease, whether it leads, and what is done to it.
+// node draws a node's row: its daemon, its lease, its leadership and its faults.
 func (r *Report) node(lane *Lane) overview.Row {
 	row := overview.Row{Name: lane.Node, Height: nodeHeight}
 	add := func(spans []Span, top, height int, class, fill, what string) {
 		for _, s := range spans {
-			row.Bars = append(row.Bars, overview.Bar{From: r.at(s.From), To: r.at(s.To), Top: top, Height: height, Class: class, Fill: fill, Title: lane.Node + " " + what})
+			row.Bars = append(row.Bars, overview.Bar{
+				From: r.at(s.From), To: r.at(s.To), Top: top, Height: height, Class: class, Fill: fill,
+				Title: lane.Node + " " + what,
+			})
 		}
 	}
-	add(lane.Up, nodeHeight-10, 8, "up", colour(lane.Node), "answers")
+	add(lane.Up, nodeHeight-10, 8, "up", colour(lane.Node), "is running")
 	add(lane.Held, nodeHeight-10, 8, "", colour(lane.Node), "has a lease")
 	add(lane.Led, nodeHeight-15, 4, "leads", "", "leads")
 	add(lane.Earlier, nodeHeight-2, 2, "earlier", "", "runs the earlier vipd")
 	row.Bars = append(row.Bars, r.faultsOf(lane.Node, nodeHeight-16)...)
 	for _, e := range r.Endings {
 		if e.Node == lane.Node {
-			row.Bars = append(row.Bars, overview.Bar{From: r.at(e.At), To: r.at(e.At), Class: "ended", Title: fmt.Sprintf("%.1f s: ended by itself: %s", e.At.Seconds(), e.Said)})
+			title := fmt.Sprintf("%.1f s: exited unexpectedly: %s", e.At.Seconds(), e.Said)
+			row.Bars = append(row.Bars, overview.Bar{From: r.at(e.At), To: r.at(e.At), Class: "ended", Title: title})
 		}
 	}
 	return row
 }
 
-// faultsOf draws what is done to one host, or to the whole cluster, in two lines: faults of different parts may overlap.
+// faultsOf draws the faults of one host, or of the whole cluster. It uses two lines, because faults can overlap.
 func (r *Report) faultsOf(host string, height int) (bars []overview.Bar) {
 	for _, f := range r.Faults {
 		if f.On != host {
 			continue
 		}
-		bar := overview.Bar{From: r.at(f.Struck), To: r.at(f.Mended), Class: "fault", Text: f.Kind, Top: 3, Height: height - 6,
-			Title: fmt.Sprintf("%s, from %.1f s to %.1f s", f.describe(), f.Struck.Seconds(), f.Mended.Seconds())}
+		bar := overview.Bar{From: r.at(f.Injected), To: r.at(f.Repaired), Class: "fault", Text: f.Kind, Top: 3, Height: height - 6,
+			Title: fmt.Sprintf("%s, from %.1f s to %.1f s", f.describe(), f.Injected.Seconds(), f.Repaired.Seconds())}
 		if host != "" {
 			bar.Top, bar.Height = 2, (height-3)/2
 			if kindNamed(f.Kind).part != "process" {
@@ -136,14 +140,17 @@ func (r *Report) faultsOf(host string, height int) (bars []overview.Bar) {
 	return bars
 }
 
-// address draws who answered, where nobody did, and where two did.
+// address draws an address's holders, outages and split brains.
 func (r *Report) address(a Address) overview.Row {
 	row := overview.Row{Name: a.Address.String()}
 	for _, s := range a.Holders {
-		row.Bars = append(row.Bars, overview.Bar{From: r.at(s.From), To: r.at(s.To), Fill: colour(s.Who), Title: fmt.Sprintf("%s (%s): %s answers, from %.2f s", a.Address, a.Group, s.Who, s.From.Seconds())})
+		title := fmt.Sprintf("%s (%s): served by %s from %.2f s", a.Address, a.Group, s.Who, s.From.Seconds())
+		row.Bars = append(row.Bars, overview.Bar{From: r.at(s.From), To: r.at(s.To), Fill: colour(s.Who), Title: title})
 	}
-	for _, s := range a.Silences {
-		row.Bars = append(row.Bars, overview.Bar{From: r.at(s.From), To: r.at(s.To), Class: "silence", Title: fmt.Sprintf("%s: silence of %v, from %.2f s", a.Address, (s.To - s.From).Round(time.Millisecond), s.From.Seconds())})
+	for _, s := range a.Outages {
+		downtime := (s.To - s.From).Round(time.Millisecond)
+		title := fmt.Sprintf("%s: down for %v from %.2f s", a.Address, downtime, s.From.Seconds())
+		row.Bars = append(row.Bars, overview.Bar{From: r.at(s.From), To: r.at(s.To), Class: "outage", Title: title})
 	}
 	for _, two := range r.Doubles {
 		if two.Address != a.Address {
@@ -154,12 +161,13 @@ func (r *Report) address(a Address) overview.Row {
 			class = "violation"
 		}
 		row.Bars = append(row.Bars, overview.Bar{From: r.at(two.From), To: r.at(two.To), Class: class,
-			Title: fmt.Sprintf("%s and %s both answer, for %v from %.3f s", two.Hosts[0], two.Hosts[1], two.To-two.From, two.From.Seconds())})
+			Title: fmt.Sprintf("split brain between %s and %s, for %v from %.3f s",
+				two.Hosts[0], two.Hosts[1], two.To-two.From, two.From.Seconds())})
 	}
 	return row
 }
 
-// commands draws the clients' commands: one tick each.
+// commands draws one tick for each client command.
 func (r *Report) commands() overview.Row {
 	row := overview.Row{Name: "clients"}
 	for _, op := range r.Commands {
@@ -167,8 +175,11 @@ func (r *Report) commands() overview.Row {
 		if op.Error != "" {
 			class, top = "unanswered", 2
 		}
-		row.Bars = append(row.Bars, overview.Bar{From: r.at(op.Call), To: r.at(op.Call), Top: top, Height: rowHeight/2 - 2, Class: class,
-			Title: fmt.Sprintf("%s of %d at %s, from %.2f s to %.2f s %s", op.Kind, op.Value, op.Node, op.Call.Seconds(), op.Return.Seconds(), op.Error)})
+		title := fmt.Sprintf("%s of %d at %s, from %.2f s to %.2f s %s",
+			op.Kind, op.Value, op.Node, op.Call.Seconds(), op.Return.Seconds(), op.Error)
+		row.Bars = append(row.Bars, overview.Bar{
+			From: r.at(op.Call), To: r.at(op.Call), Top: top, Height: rowHeight/2 - 2, Class: class, Title: title,
+		})
 	}
 	return row
 }

@@ -12,48 +12,48 @@ import (
 	"vipd/e2e/lab"
 )
 
-// executor does a kind of fault and mends it. A strike that fails is part of the game, as when an operator's command
-// meets no majority; it is mended all the same. A mending is tried until it succeeds, so it may be done twice.
+// executor injects and repairs one kind of fault. An injection may fail, for example when an operator's command finds no
+// quorum, and the fault is then repaired anyway. A repair is retried until it succeeds, so it must be idempotent.
 type executor struct {
-	strike, mend func(ctx context.Context, a *arena, f Fault) error
+	inject, repair func(ctx context.Context, a *arena, f Fault) error
 }
 
-// executors do the kinds of faults, by name.
+// executors maps each kind of fault to its executor.
 var executors = map[string]executor{
-	"kill -9":              {onNode((*arena).kill), onNode((*arena).revive)},
-	"kill -9 of who leads": {killLeader, reviveLeader},
-	"SIGSTOP":              {onNode((*arena).suspend), onNode((*arena).resume)},
-	"planned restart":      {onNode((*arena).terminate), onNode((*arena).revive)},
-	"restart under a hold": {onNode((*arena).terminateUnderHold), onNode((*arena).revive)},
-	"leave and join":       {onNode((*arena).leave), onNode((*arena).joinAgain)},
-	"cable cut":            onCable((*lab.Port).Cut),
-	"cable pulled":         onCable((*lab.Port).CutCarrier),
-	"hears nothing":        onCable((*lab.Port).CutInbound),
-	"is not heard":         onCable((*lab.Port).CutOutbound),
-	"narrow cable":         onCable(func(p *lab.Port) error { return p.Throttle(60_000) }),
-	"loses frames":         {loseFrames, mendCable},
-	"delay":                travels(delayed),
-	"frames overtake":      travels(overtaking),
-	"frames come twice":    travels(twice),
-	"partition":            {partition, heal},
-	"full disk":            {onNode((*arena).fillDisk), onNode((*arena).emptyDisk)},
-	"drain":                {drain(true), drain(false)},
-	"move":                 {move, nothing},
-	"learner":              {role("learner"), role("auto")},
-	"three voters":         {voters(3), voters(0)},
-	"pause":                {pause(true), pause(false)},
-	"profile wan":          {profile(state.WAN), profile(state.LAN)},
-	"secret rotated":       {command(rotate), command(awaitRotation)},
-	"upgrade":              {upgrade, upgraded},
-	"downgrade":            {downgrade, upgraded},
-	"keepalived killed":    {onPeer((*peer).kill), onPeer((*peer).revive)},
-	"keepalived stopped":   {onPeer((*peer).stop), onPeer((*peer).revive)},
-	"peer's cable cut":     onCable((*lab.Port).Cut),
+	"kill -9":               {onNode((*arena).kill), onNode((*arena).revive)},
+	"kill -9 of the leader": {killLeader, reviveLeader},
+	"SIGSTOP":               {onNode((*arena).suspend), onNode((*arena).resume)},
+	"planned restart":       {onNode((*arena).terminate), onNode((*arena).revive)},
+	"restart under a hold":  {onNode((*arena).terminateUnderHold), onNode((*arena).revive)},
+	"leave and join":        {onNode((*arena).leave), onNode((*arena).joinAgain)},
+	"cable cut":             onCable((*lab.Port).Cut),
+	"cable pulled":          onCable((*lab.Port).CutCarrier),
+	"inbound cut":           onCable((*lab.Port).CutInbound),
+	"outbound cut":          onCable((*lab.Port).CutOutbound),
+	"narrow cable":          onCable(func(p *lab.Port) error { return p.Throttle(60_000) }),
+	"loses frames":          {loseFrames, repairCable},
+	"delay":                 impairs(delayed),
+	"frames overtake":       impairs(overtaking),
+	"frames come twice":     impairs(twice),
+	"partition":             {partition, heal},
+	"full disk":             {onNode((*arena).fillDisk), onNode((*arena).emptyDisk)},
+	"drain":                 {drain(true), drain(false)},
+	"move":                  {move, nothing},
+	"learner":               {role("learner"), role("auto")},
+	"three voters":          {voters(3), voters(0)},
+	"pause":                 {pause(true), pause(false)},
+	"profile wan":           {profile(state.WAN), profile(state.LAN)},
+	"secret rotated":        {command(rotate), command(awaitRotation)},
+	"upgrade":               {upgrade, upgraded},
+	"downgrade":             {downgrade, upgraded},
+	"keepalived killed":     {onPeer((*peer).kill), onPeer((*peer).revive)},
+	"keepalived stopped":    {onPeer((*peer).stop), onPeer((*peer).revive)},
+	"peer's cable cut":      onCable((*lab.Port).Cut),
 }
 
 func nothing(context.Context, *arena, Fault) error { return nil }
 
-// onNode makes an executor's half of something that is done to a node.
+// onNode adapts an action on a node to one half of an executor.
 func onNode(do func(a *arena, ctx context.Context, n *harness.Node) error) func(context.Context, *arena, Fault) error {
 	return func(ctx context.Context, a *arena, f Fault) error { return do(a, ctx, a.Node(f.Target)) }
 }
@@ -62,20 +62,21 @@ func onPeer(do func(*peer, context.Context) error) func(context.Context, *arena,
 	return func(ctx context.Context, a *arena, f Fault) error { return do(a.peer(f.Target), ctx) }
 }
 
-// onCable makes the executor of a fault of a host's cable.
+// onCable returns the executor for a fault in a host's cable.
 func onCable(do func(*lab.Port) error) executor {
-	return executor{func(_ context.Context, a *arena, f Fault) error { return do(a.Lab.Host(f.Target).Port) }, mendCable}
+	return executor{func(_ context.Context, a *arena, f Fault) error { return do(a.Lab.Host(f.Target).Port) }, repairCable}
 }
 
-func mendCable(_ context.Context, a *arena, f Fault) error { return a.Lab.Host(f.Target).Repair() }
+func repairCable(_ context.Context, a *arena, f Fault) error { return a.Lab.Host(f.Target).Repair() }
 
 func loseFrames(_ context.Context, a *arena, f Fault) error {
 	return a.Lab.Host(f.Target).DropFrames(uint32(f.Value))
 }
 
-// travels makes the executor of a fault by which frames of a host's cable travel otherwise.
-func travels(how func(value int) lab.Impairment) executor {
-	return executor{func(_ context.Context, a *arena, f Fault) error { return a.Lab.Host(f.Target).Impair(how(f.Value)) }, mendCable}
+// impairs returns the executor for a fault that delays, reorders or duplicates the frames on a host's cable.
+func impairs(how func(value int) lab.Impairment) executor {
+	inject := func(_ context.Context, a *arena, f Fault) error { return a.Lab.Host(f.Target).Impair(how(f.Value)) }
+	return executor{inject, repairCable}
 }
 
 func delayed(value int) lab.Impairment {
@@ -87,7 +88,7 @@ func overtaking(value int) lab.Impairment {
 	return lab.Impairment{Delay: 20 * ms, Jitter: 20 * ms, Reorder: uint32(value)}
 }
 
-// Copies come late enough to be of a command that has been answered.
+// The delay makes a duplicate arrive after the original command has been completed.
 func twice(value int) lab.Impairment { return lab.Impairment{Delay: 10 * ms, Duplicate: uint32(value)} }
 
 func partition(_ context.Context, a *arena, f Fault) error {
@@ -104,7 +105,7 @@ func partition(_ context.Context, a *arena, f Fault) error {
 
 func heal(_ context.Context, a *arena, _ Fault) error { return a.Lab.Heal() }
 
-// anyMember is a node that takes commands.
+// anyMember returns a client for a node that accepts commands.
 func (a *arena) anyMember(ctx context.Context) (*api.Client, error) {
 	n, err := a.Quorate(ctx)
 	if err != nil {
@@ -113,7 +114,7 @@ func (a *arena) anyMember(ctx context.Context) (*api.Client, error) {
 	return n.Client, nil
 }
 
-// command makes an executor's half of an operator's command through any node.
+// command adapts an operator's command, sent through any node, to one half of an executor.
 func command(do func(ctx context.Context, c *api.Client, f Fault) error) func(context.Context, *arena, Fault) error {
 	return func(ctx context.Context, a *arena, f Fault) error {
 		c, err := a.anyMember(ctx)
@@ -171,7 +172,7 @@ func rotate(ctx context.Context, c *api.Client, _ Fault) error {
 	return err
 }
 
-// awaitRotation waits for a rotation that is under way, which waits for the nodes that are down.
+// awaitRotation waits for a secret rotation in progress, which in turn waits for nodes that are down.
 func awaitRotation(ctx context.Context, c *api.Client, f Fault) error {
 	s, err := api.Ask(ctx, c, api.SecretStatusRequest{})
 	if err != nil || s.Rotation == nil {
@@ -185,7 +186,7 @@ func (a *arena) leave(ctx context.Context, n *harness.Node) error {
 	return api.Do(ctx, n.Client, api.LeaveRequest{})
 }
 
-// joinAgain makes a member of a node that is none, whether it left or was taken out.
+// joinAgain rejoins a node that has left the cluster or was removed.
 func (a *arena) joinAgain(ctx context.Context, n *harness.Node) error {
 	via, err := a.quorateBut(ctx, n)
 	if err != nil {
@@ -196,7 +197,7 @@ func (a *arena) joinAgain(ctx context.Context, n *harness.Node) error {
 	return err
 }
 
-// quorateBut is a node that has a lease, other than one.
+// quorateBut returns a node other than n that has a lease.
 func (a *arena) quorateBut(ctx context.Context, n *harness.Node) (*harness.Node, error) {
 	errs := []error{errors.New("no other node has a lease")}
 	for _, other := range a.Except(n) {

@@ -2,7 +2,7 @@ package main
 
 import "time"
 
-// aim is whom a kind of fault is for.
+// aim is the type of target that a kind of fault has.
 type aim int
 
 const (
@@ -10,40 +10,43 @@ const (
 	atLeader
 	atPeer
 	atSides   // the network between groups of hosts
-	atCluster // a command of an operator
-	atNext    // the node whose turn it is to be upgraded
+	atCluster // the cluster, through an operator's command
+	atNext    // the next node to be upgraded
 )
 
-// kind is a way to disturb.
+// kind describes a class of faults.
 type kind struct {
 	name string
 	aims aim
-	// part is the part of the target that no other fault may concern meanwhile: otherwise the end of one would undo the
-	// other.
+	// part is the component of the target that the fault occupies. Two faults must not overlap on one part, because
+	// repairing one would undo the other.
 	part string
-	// disables says that its target counts for no majority meanwhile.
+	// disables is true if the target does not count towards quorum during the fault.
 	disables bool
-	// fewer says that fewer members vote, then and for a while.
+	// fewer is true if the fault reduces the number of voters, also for some time afterwards.
 	fewer bool
-	// weight is how often it is drawn, compared with others; 0: it is never drawn, see [planner.upgrades].
+	// weight is the relative probability of the kind. Kinds with weight 0 are scheduled by [planner.upgrades].
 	weight int
-	// values is how many values a fault of this kind may have, from 1; 0: it has none.
+	// values is the largest Value that a fault of this kind can have, counting from 1. It is 0 if there is no Value.
 	values      int
 	least, most time.Duration
 }
 
-// kinds are all of them. What is done and undone by name is in executors.
+// kinds lists all kinds of faults. Each has an entry in executors.
 var kinds = []kind{
 	{name: "kill -9", aims: atNode, part: "process", disables: true, weight: 8, least: 200 * ms, most: 6 * second},
-	{name: "kill -9 of who leads", aims: atLeader, part: "process", disables: true, weight: 5, least: 200 * ms, most: 4 * second},
+	{name: "kill -9 of the leader", aims: atLeader, part: "process", disables: true, weight: 5, least: 200 * ms, most: 4 * second},
 	{name: "SIGSTOP", aims: atNode, part: "process", disables: true, weight: 8, least: 300 * ms, most: 5 * second},
 	{name: "planned restart", aims: atNode, part: "process", disables: true, weight: 4, least: 300 * ms, most: 2 * second},
 	{name: "restart under a hold", aims: atNode, part: "process", disables: true, weight: 3, least: 300 * ms, most: 2 * second},
-	{name: "leave and join", aims: atNode, part: "process", disables: true, fewer: true, weight: 4, least: 2 * second, most: 8 * second},
+	{
+		name: "leave and join", aims: atNode, part: "process", disables: true, fewer: true, weight: 4,
+		least: 2 * second, most: 8 * second,
+	},
 	{name: "cable cut", aims: atNode, part: "cable", disables: true, weight: 5, least: 200 * ms, most: 6 * second},
 	{name: "cable pulled", aims: atNode, part: "cable", disables: true, weight: 5, least: 200 * ms, most: 6 * second},
-	{name: "hears nothing", aims: atNode, part: "cable", disables: true, weight: 4, least: 200 * ms, most: 5 * second},
-	{name: "is not heard", aims: atNode, part: "cable", disables: true, weight: 4, least: 200 * ms, most: 5 * second},
+	{name: "inbound cut", aims: atNode, part: "cable", disables: true, weight: 4, least: 200 * ms, most: 5 * second},
+	{name: "outbound cut", aims: atNode, part: "cable", disables: true, weight: 4, least: 200 * ms, most: 5 * second},
 	{name: "loses frames", aims: atNode, part: "cable", weight: 4, values: 300, least: second, most: 8 * second},
 	{name: "narrow cable", aims: atNode, part: "cable", weight: 3, least: second, most: 6 * second},
 	{name: "delay", aims: atNode, part: "cable", weight: 3, values: 200, least: second, most: 8 * second},
@@ -59,7 +62,10 @@ var kinds = []kind{
 	{name: "profile wan", aims: atCluster, part: "profile", weight: 2, least: 2 * second, most: 8 * second},
 	{name: "secret rotated", aims: atCluster, part: "secret", weight: 2, least: 2 * second, most: 6 * second},
 	{name: "upgrade", aims: atNext, part: "process", disables: true, values: int(upgradeWays), least: second, most: 3 * second},
-	{name: "downgrade", aims: atNext, part: "process", disables: true, values: int(downgradeWays), least: 2 * second, most: 5 * second},
+	{
+		name: "downgrade", aims: atNext, part: "process", disables: true, values: int(downgradeWays),
+		least: 2 * second, most: 5 * second,
+	},
 	{name: "keepalived killed", aims: atPeer, part: "process", weight: 3, least: 500 * ms, most: 6 * second},
 	{name: "keepalived stopped", aims: atPeer, part: "process", weight: 3, least: 500 * ms, most: 6 * second},
 	{name: "peer's cable cut", aims: atPeer, part: "cable", weight: 3, least: 500 * ms, most: 6 * second},

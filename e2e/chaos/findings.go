@@ -8,16 +8,16 @@ import (
 	"time"
 )
 
-// Finding is what broke a promise, and when.
+// Finding is a violation of a guarantee, and its time.
 type Finding struct {
 	At   time.Duration `json:"at_ns"`
 	Text string        `json:"text"`
 }
 
-// afterwards is how long after a fault what happens may be by it.
+// afterwards is how long after its repair a fault still counts as a possible cause.
 const afterwards = time.Second
 
-// Findings are all that the verdicts have, in the order of time.
+// Findings returns the findings of all verdicts, in chronological order.
 func (r *Report) Findings() (all []Finding) {
 	for _, v := range r.Verdicts {
 		all = append(all, v.Findings...)
@@ -26,12 +26,12 @@ func (r *Report) Findings() (all []Finding) {
 	return all
 }
 
-// During says what was in force at a time, or had just been mended.
+// During lists the faults that were active at a time, or had just been repaired.
 func (r *Report) During(at time.Duration) string {
 	var faults []string
 	for _, d := range r.Faults {
-		if d.Struck <= at && at < d.Mended+afterwards {
-			faults = append(faults, fmt.Sprintf("%s (%.1f to %.1f s)", d.describe(), d.Struck.Seconds(), d.Mended.Seconds()))
+		if d.Injected <= at && at < d.Repaired+afterwards {
+			faults = append(faults, fmt.Sprintf("%s (%.1f to %.1f s)", d.describe(), d.Injected.Seconds(), d.Repaired.Seconds()))
 		}
 	}
 	if len(faults) == 0 {
@@ -40,8 +40,8 @@ func (r *Report) During(at time.Duration) string {
 	return strings.Join(faults, "; ")
 }
 
-// describe names who was struck, where that was open on the schedule.
-func (d Deed) describe() string {
+// describe returns the fault's text, with the name of the target if that was chosen at run time.
+func (d Injection) describe() string {
 	text := d.Text
 	if d.Target == leading && d.On != "" {
 		text = strings.Replace(text, leading, d.On, 1)
@@ -52,15 +52,15 @@ func (d Deed) describe() string {
 	return text
 }
 
-// Clock is a time as the daemons' logs write it.
+// Clock formats a time as the daemons' logs do.
 func (r *Report) Clock(at time.Duration) string { return r.Began.Add(at).UTC().Format("15:04:05.000") }
 
-// merged has one ending for all of a node that say the same, as when a disk stays full.
-func merged(ends []ending) []ending {
-	var kept []ending
+// merged combines a node's exits that have the same message, as when its disk stays full.
+func merged(ends []unexpectedExit) []unexpectedExit {
+	var kept []unexpectedExit
 	var times []int
 	for _, e := range ends {
-		i := slices.IndexFunc(kept, func(k ending) bool { return k.Node == e.Node && k.Said == e.Said })
+		i := slices.IndexFunc(kept, func(k unexpectedExit) bool { return k.Node == e.Node && k.Said == e.Said })
 		if i < 0 {
 			kept, times = append(kept, e), append(times, 1)
 			continue
@@ -75,8 +75,8 @@ func merged(ends []ending) []ending {
 	return kept
 }
 
-// broken is the moment at which a history is for the first time not as promised, with what was told shortly before. What
-// had not returned by then counts as under way.
+// broken returns the first moment at which the history is not linearizable, with the commands just before it. Commands
+// that had not returned by then are treated as still in flight.
 func (h history) broken(limit time.Duration) []Finding {
 	ends := make([]time.Duration, 0, len(h))
 	for _, op := range h {
@@ -102,7 +102,7 @@ func (h history) broken(limit time.Duration) []Finding {
 	return []Finding{{At: ends[at], Text: "no order of these is possible: " + strings.Join(told, "; ")}}
 }
 
-// until is what was known at a time.
+// until returns the history as it was known at a time.
 func (h history) until(at time.Duration) (known history) {
 	for _, op := range h {
 		switch {
@@ -116,7 +116,7 @@ func (h history) until(at time.Duration) (known history) {
 	return known
 }
 
-// String says what was asked and told, for people.
+// String describes the command and its result.
 func (o Op) String() string {
 	text := fmt.Sprintf("%s of %d at %s from %.3f to %.3f s", o.Kind, o.Value, o.Node, o.Call.Seconds(), o.Return.Seconds())
 	if o.Kind != Write && o.Error != "" {

@@ -8,7 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// Of a history that is not as promised the report tells the moment and the commands around it, and nothing of those before.
+// For a history that is not linearizable, the report shows the moment and the commands around it, but no earlier ones.
 func TestBrokenIsFound(t *testing.T) {
 	at := func(seconds int) time.Duration { return time.Duration(seconds) * second }
 	h := history{
@@ -32,26 +32,35 @@ func TestBrokenIsFound(t *testing.T) {
 	}
 }
 
-// A report says what was in force when something was found, by whom it struck, and what each kind of fault cost.
+// The report names the faults that were active at each finding, their targets, and the downtime per kind of fault.
 func TestFindingsAreExplained(t *testing.T) {
 	r := &Report{
 		Began: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC),
-		Faults: []Deed{
-			{Fault: Fault{Kind: "kill -9 of who leads", Target: leading}, Text: "leader: kill -9 of who leads", On: "node3", Struck: second, Mended: 4 * second},
-			{Fault: Fault{Kind: "drain", Target: "node1"}, Text: "node1: drain", On: "node1", Struck: 3 * second, Mended: 9 * second, Error: "no majority"},
-			{Fault: Fault{Kind: "cable cut", Target: "node2"}, Text: "node2: cable cut", On: "node2", Struck: 20 * second, Mended: 21 * second},
+		Faults: []Injection{
+			{
+				Fault: Fault{Kind: "kill -9 of the leader", Target: leading},
+				Text:  "leader: kill -9 of the leader", On: "node3", Injected: second, Repaired: 4 * second,
+			},
+			{
+				Fault: Fault{Kind: "drain", Target: "node1"},
+				Text:  "node1: drain", On: "node1", Injected: 3 * second, Repaired: 9 * second, Error: "no quorum",
+			},
+			{
+				Fault: Fault{Kind: "cable cut", Target: "node2"},
+				Text:  "node2: cable cut", On: "node2", Injected: 20 * second, Repaired: 21 * second,
+			},
 		},
 		Verdicts: []Verdict{{Findings: []Finding{{At: 30 * second}}}, {Findings: []Finding{{At: 4500 * ms}}}},
 		Addresses: []Address{
-			{Address: web4, Silences: []Span{{From: 2 * second, To: 2500 * ms}, {From: 10 * second, To: 19 * second}}},
-			{Address: roaming4, Silences: []Span{{From: 20 * second, To: 25 * second}}},
+			{Address: web4, Outages: []Span{{From: 2 * second, To: 2500 * ms}, {From: 10 * second, To: 19 * second}}},
+			{Address: roaming4, Outages: []Span{{From: 20 * second, To: 25 * second}}},
 		},
 	}
 	if found := r.Findings(); len(found) != 2 || found[0].At != 4500*ms {
 		t.Errorf("findings %+v", found)
 	}
 	for at, want := range map[time.Duration]string{
-		4500 * ms:   "node3: kill -9 of who leads (1.0 to 4.0 s); node1: drain, in vain (3.0 to 9.0 s)",
+		4500 * ms:   "node3: kill -9 of the leader (1.0 to 4.0 s); node1: drain, in vain (3.0 to 9.0 s)",
 		15 * second: "no fault",
 	} {
 		if diff := cmp.Diff(want, r.During(at)); diff != "" {
@@ -63,9 +72,12 @@ func TestFindingsAreExplained(t *testing.T) {
 	}
 	costs := r.Costs()
 	for i := range costs {
-		costs[i].Worst = Deed{}
+		costs[i].Worst = Injection{}
 	}
-	want := []Cost{{Kind: "kill -9 of who leads", Faults: 1, Silent: 1, Median: 500 * ms, Longest: 500 * ms}, {Kind: "cable cut", Faults: 1}}
+	want := []Cost{
+		{Kind: "kill -9 of the leader", Faults: 1, WithOutage: 1, Median: 500 * ms, Longest: 500 * ms},
+		{Kind: "cable cut", Faults: 1},
+	}
 	if diff := cmp.Diff(want, costs); diff != "" {
 		t.Errorf("costs (-want +got)\n%s", diff)
 	}
@@ -74,10 +86,12 @@ func TestFindingsAreExplained(t *testing.T) {
 	}
 }
 
-// What a daemon says again and again is one finding.
+// A daemon that exits repeatedly with the same message produces one finding.
 func TestEndsAreMerged(t *testing.T) {
-	got := merged([]ending{{"node1", second, "full"}, {"node2", second, "full"}, {"node1", 2 * second, "full"}, {"node1", 3 * second, "panic"}})
-	want := []ending{{"node1", second, "full (2 times)"}, {"node2", second, "full"}, {"node1", 3 * second, "panic"}}
+	got := merged([]unexpectedExit{
+		{"node1", second, "full"}, {"node2", second, "full"}, {"node1", 2 * second, "full"}, {"node1", 3 * second, "panic"},
+	})
+	want := []unexpectedExit{{"node1", second, "full (2 times)"}, {"node2", second, "full"}, {"node1", 3 * second, "panic"}}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
 	}

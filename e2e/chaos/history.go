@@ -10,54 +10,52 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// OpKind is what a client did.
+// OpKind is the type of a client's command.
 type OpKind string
 
-// A Read asks a majority first (`vipctl get --consistent`); a Glance is answered by what the node knows.
+// A Read consults a quorum first (`vipctl get --consistent`). A Glance reads the node's local state.
 const (
 	Write  OpKind = "write"
 	Read   OpKind = "read"
 	Glance OpKind = "glance"
 )
 
-// unknownValue is what nobody wrote.
+// unknownValue stands for a value that no client wrote.
 const unknownValue = -1
 
-// Op is a command and what its client was told.
+// Op is a client's command and its result.
 type Op struct {
 	Client  int    `json:"client"`
 	Kind    OpKind `json:"kind"`
 	Node    string `json:"node"`
-	Process int    `json:"process"` // of the node's daemon
-	// Membership counts how often the node was told to leave or join: a new member learns all anew.
+	Process int    `json:"process"` // the process ID of the node's daemon
+	// Membership counts the node's leaves and joins. A node that rejoins replays the log from the start.
 	Membership int           `json:"membership"`
 	Value      int           `json:"value"`
 	Call       time.Duration `json:"call_ns"`
 	Return     time.Duration `json:"return_ns"`
-	Error      string        `json:"error,omitempty"` // of a write: it may have been done, or may be still
+	Error      string        `json:"error,omitempty"` // A write that failed may still take effect.
 }
 
-// A history is what all clients did. What is promised:
+// A history is the list of all clients' commands. It must satisfy these guarantees:
 //
-//   - The specification is one register. Writes that succeeded and Reads are linearizable: each happens at one moment
-//     between its call and its return. So a write that was acknowledged is in every later Read until another one
-//     comes, whatever fails.
-//   - A write whose client gave up may happen at any later moment, or never.
-//   - A command that got lost between the nodes is sent again, so while its caller waits it may happen twice.
-//   - Glances may be old, but what one start of a daemon tells does not go back as long as it is the same member: one
-//     that starts or joins learns the log from its beginning.
+//   - The specification is a linearizable register. Each successful write and each Read takes effect at one instant
+//     between its call and its return, so an acknowledged write survives any failure.
+//   - A write that timed out may take effect at any later time, or never.
+//   - Nodes retry commands that were lost between them, so a write may take effect twice while its caller waits.
+//   - A Glance may be stale. However, one daemon process never returns older values than before, unless it has rejoined.
 type history []Op
 
-// Verdict is the answer to one question.
+// Verdict is the result of one check.
 type Verdict struct {
 	Question string `json:"question"`
 	OK       bool   `json:"ok"`
 	Text     string `json:"text"`
-	// Findings are what made it no, where that has a time.
+	// Findings lists the violations whose time is known.
 	Findings []Finding `json:"findings,omitempty"`
 }
 
-// check asks whether the history is as promised. Limit bounds the search for an order.
+// check verifies the history's guarantees. limit bounds the search for a linearization.
 func (h history) check(limit time.Duration) []Verdict {
 	return []Verdict{h.linearizable(limit), h.forward()}
 }
@@ -65,10 +63,10 @@ func (h history) check(limit time.Duration) []Verdict {
 func (h history) linearizable(limit time.Duration) Verdict {
 	v := Verdict{Question: "acknowledged commands are in one order, and none is lost"}
 	writes, reads, lost := h.count()
-	told := fmt.Sprintf("%d writes and %d reads answered, %d writes of unknown outcome", writes, reads, lost)
+	told := fmt.Sprintf("%d writes and %d reads completed, %d writes with unknown outcome", writes, reads, lost)
 	once := porcupine.CheckOperationsTimeout(register, h.operations(false), limit)
 	if once == porcupine.Illegal {
-		// The search with repetitions is much longer, so it is made only where it is needed.
+		// The search that allows repeated writes is much slower, so it runs only if the first search has failed.
 		if twice := porcupine.CheckOperationsTimeout(register, h.operations(true), limit); twice != porcupine.Illegal {
 			v.OK, v.Text = true, told+"; some happened twice while their callers waited ("+string(twice)+")"
 			return v
@@ -82,7 +80,7 @@ func (h history) linearizable(limit time.Duration) Verdict {
 	return v
 }
 
-// ordered reports whether there is an order, with or without repetitions.
+// ordered reports whether the history is linearizable, with or without repeated writes.
 func (h history) ordered(limit time.Duration) bool {
 	return porcupine.CheckOperationsTimeout(register, h.operations(false), limit) != porcupine.Illegal ||
 		porcupine.CheckOperationsTimeout(register, h.operations(true), limit) != porcupine.Illegal
@@ -102,7 +100,7 @@ func (h history) count() (writes, reads, lost int) {
 	return writes, reads, lost
 }
 
-// register is a value that is written and read; an echo is a write that happens or does not.
+// register is porcupine's model of the specification. An echo is a repeated write that may or may not take effect.
 var register = (&porcupine.NondeterministicModel{
 	Init: func() []any { return []any{0} },
 	Step: func(state, input, output any) []any {
@@ -125,8 +123,8 @@ type step struct {
 	echo  bool
 }
 
-// operations puts the history in porcupine's form. A write of unknown outcome that nobody saw never needs to have
-// happened, so it is left out; one that was seen happened before the first sight returned.
+// operations converts the history for porcupine. A write with unknown outcome is omitted if no client saw its value.
+// Otherwise it must have taken effect before the first Read of that value returned.
 func (h history) operations(twice bool) []porcupine.Operation {
 	first, last := h.sights()
 	var ops []porcupine.Operation
@@ -156,7 +154,7 @@ func (h history) operations(twice bool) []porcupine.Operation {
 	return ops
 }
 
-// sights are when the first and the last Read of each value returned.
+// sights returns when the first and the last Read of each value returned.
 func (h history) sights() (first, last map[int]time.Duration) {
 	first, last = map[int]time.Duration{}, map[int]time.Duration{}
 	for _, op := range h {
@@ -171,10 +169,10 @@ func (h history) sights() (first, last map[int]time.Duration) {
 	return first, last
 }
 
-// forward looks at what each start of a daemon told.
+// forward checks that no daemon process ever went back to an older value.
 func (h history) forward() Verdict {
 	v := Verdict{Question: "what a member tells does not go back", OK: true}
-	pending := map[int]time.Duration{0: 0} // until when a value may be written once more
+	pending := map[int]time.Duration{0: 0} // the last time at which each value could be written again
 	for _, op := range h {
 		if op.Kind == Write {
 			pending[op.Value] = op.Return
@@ -192,7 +190,7 @@ func (h history) forward() Verdict {
 			answered++
 		}
 	}
-	v.Text = fmt.Sprintf("%d answers of %d starts of daemons", answered, len(byProcess))
+	v.Text = fmt.Sprintf("%d responses from %d daemon processes", answered, len(byProcess))
 	for _, ops := range byProcess {
 		if a, b, back := goesBack(ops, pending); back {
 			v.OK = false
@@ -203,15 +201,16 @@ func (h history) forward() Verdict {
 	return v
 }
 
-// goesBack finds a value that was told, then another, and then the first again, although it was not written any more
-// when the other had been told. Only answers that follow each other count, not those under way at once.
+// goesBack searches for reads that return value A, then B, then A again, although A could no longer be written when B
+// was read. It considers only reads that do not overlap.
 func goesBack(ops []Op, pending map[int]time.Duration) (between, again Op, found bool) {
 	slices.SortFunc(ops, func(a, b Op) int { return cmp.Compare(a.Return, b.Return) })
 	toldFirst := map[int]Op{}
 	for i, op := range ops {
 		if earlier, told := toldFirst[op.Value]; told {
 			for _, other := range ops[:i] {
-				if other.Value != op.Value && other.Call > earlier.Return && other.Return < op.Call && pending[op.Value] < other.Call {
+				inBetween := other.Call > earlier.Return && other.Return < op.Call
+				if other.Value != op.Value && inBetween && pending[op.Value] < other.Call {
 					return other, op, true
 				}
 			}

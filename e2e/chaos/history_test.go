@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// A history that is as promised is told from one that is not.
+// The checker accepts exactly the histories that satisfy the guarantees.
 func TestHistory(t *testing.T) {
 	w := func(value int, call, ret time.Duration) Op {
 		return Op{Kind: Write, Value: value, Call: call, Return: ret}

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// keepLogs copies what the daemons and the peers wrote, and returns it by name.
+// keepLogs copies the logs of the daemons and peers to dir, and returns their contents by name.
 func (a *arena) keepLogs(dir string) (map[string]string, error) {
 	logs := map[string]string{}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -31,9 +31,9 @@ func (a *arena) keepLogs(dir string) (map[string]string, error) {
 	return logs, errors.Join(errs...)
 }
 
-// sizeOf is how many bytes are allocated to the files below a directory.
+// sizeOf returns the bytes allocated to the files below a directory.
 func sizeOf(dir string) (total int64) {
-	// What goes away meanwhile has no size.
+	// A file that disappears during the walk counts as empty.
 	_ = filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
 		var st unix.Stat_t
 		if err == nil && unix.Lstat(path, &st) == nil {

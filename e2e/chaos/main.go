@@ -19,8 +19,8 @@ import (
 	"vipd/e2e/probe"
 )
 
-// errFound is that the run found something.
-var errFound = errors.New("a promise was broken")
+// errFound reports that the run found a violation.
+var errFound = errors.New("a guarantee was violated")
 
 const usage = `chaos plays random faults against five real daemons and two keepalived peers, in network namespaces of this machine,
 and checks that never two nodes answer for one address, that no acknowledged command is lost or out of order, and that
@@ -34,12 +34,12 @@ that has vipd; else it is built. Exit status: 0 nothing found, 1 a promise was b
 
 `
 
-// options are what a run is asked for.
+// options configures a run.
 type options struct {
 	length  time.Duration
 	seed    uint64
-	dir     string // of the report
-	upgrade bool   // the nodes are upgraded to a release to come, and some go back
+	dir     string // where to write the report
+	upgrade bool   // whether to upgrade the nodes to a simulated future release, and downgrade some
 }
 
 func main() {
@@ -50,7 +50,7 @@ func main() {
 	}
 	if err == nil {
 		ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
-		context.AfterFunc(ctx, stop) // a second Ctrl-C ends the clean-up too
+		context.AfterFunc(ctx, stop) // A second Ctrl-C aborts the cleanup.
 		_, err = run(ctx, o, os.Stdout)
 		err = errors.Join(err, harness.RemoveBinaries())
 	}
@@ -89,7 +89,7 @@ func parse(args []string) (o options, err error) {
 	return o, nil
 }
 
-// run plays a schedule, judges what was seen, and leaves the report. Whatever happens, nothing else remains.
+// run plays a schedule, checks the observations, and writes the report. It always removes the lab.
 func run(ctx context.Context, o options, out io.Writer) (r *Report, err error) {
 	if _, err := os.Stat(keepalivedProgram); err != nil {
 		return nil, fmt.Errorf("keepalived is missing: %w", err)
@@ -124,7 +124,7 @@ func run(ctx context.Context, o options, out io.Writer) (r *Report, err error) {
 	return r, nil
 }
 
-// play has the faults and the clients act, and then all settle.
+// play runs the faults and the clients, and then waits for the cluster to recover.
 func play(ctx context.Context, a *arena, r *Report) *clients {
 	acting, stop := context.WithCancel(context.Background())
 	if a.releases.upgrade {
@@ -136,19 +136,19 @@ func play(ctx context.Context, a *arena, r *Report) *clients {
 		c.run(acting, r.Seed)
 	}()
 	r.Faults = (&nemesis{arena: a}).play(ctx, Plan(r.Seed, a.cast(), r.For))
-	slices.SortFunc(r.Faults, func(a, b Deed) int { return cmp.Compare(a.Struck, b.Struck) })
+	slices.SortFunc(r.Faults, func(a, b Injection) int { return cmp.Compare(a.Injected, b.Injected) })
 	stop()
 	<-done
 	a.say("the faults are over")
 	r.Verdicts = a.settle(context.WithoutCancel(ctx))
-	// What was acknowledged must still be there at the very end.
+	// Acknowledged writes must still be visible at the very end.
 	for _, n := range a.Nodes {
 		c.read(clientCount, n, Read)
 	}
 	return c
 }
 
-// judge draws the conclusions.
+// judge adds the verdicts to the report.
 func judge(a *arena, r *Report, c *clients, logDir string) error {
 	a.keeper.end()
 	err := a.watch.end()
@@ -176,9 +176,10 @@ func judge(a *arena, r *Report, c *clients, logDir string) error {
 	return nil
 }
 
-// summary tells the terminal what matters.
+// summary prints the main results.
 func (r *Report) summary(out io.Writer, dir string) {
-	fmt.Fprintf(out, "\n%d faults in %v, %d commands, %d double answers with keepalived\n", len(r.Faults), r.Took.Round(time.Second), len(r.Commands), len(r.Doubles))
+	fmt.Fprintf(out, "\n%d faults in %v, %d commands, %d overlaps with keepalived\n",
+		len(r.Faults), r.Took.Round(time.Second), len(r.Commands), len(r.Doubles))
 	for _, v := range r.Verdicts {
 		sign := "yes"
 		if !v.OK {
@@ -187,8 +188,8 @@ func (r *Report) summary(out io.Writer, dir string) {
 		fmt.Fprintf(out, "%s  %s\n       %s\n", sign, v.Question, v.Text)
 	}
 	for _, a := range r.Addresses {
-		fmt.Fprintf(out, "     %-12s %d silences above 100 ms, longest %v, and %v while a node led\n",
-			a.Address, len(a.Silences), a.Longest().Round(time.Millisecond), a.WhileLed.Round(time.Millisecond))
+		fmt.Fprintf(out, "     %-12s %d outages above 100 ms, longest %v, and %v while there was a leader\n",
+			a.Address, len(a.Outages), a.Longest().Round(time.Millisecond), a.WhileLed.Round(time.Millisecond))
 	}
 	fmt.Fprintf(out, "     the data directories have %d KiB at most\n", slices.Max(append(r.Data, 0))>>10)
 	fmt.Fprintf(out, "report: %s\n", filepath.Join(dir, "report.html"))

@@ -6,13 +6,13 @@ import (
 	"vipd/e2e/harness"
 )
 
-// memberships counts how often each node may have become another member.
+// memberships counts, for each node, the starts and ends of operations that may change its membership.
 type memberships struct {
 	mu    sync.Mutex
 	count map[string]int
 }
 
-// change counts the beginning of a change; what it returns counts its end.
+// change counts the start of such an operation, and returns a function that counts its end.
 func (m *memberships) change(n *harness.Node) (end func()) {
 	m.add(n)
 	return func() { m.add(n) }

@@ -8,24 +8,24 @@ import (
 )
 
 const (
-	// strikeLimit bounds a strike that waits for something: an operator's patience.
-	strikeLimit = 6 * time.Second
-	// mendLimit bounds all attempts at a mending. What is not mended then, [arena.mendAll] tries.
-	mendLimit = 30 * time.Second
+	// injectTimeout bounds an injection that has to wait, such as an operator's command.
+	injectTimeout = 6 * time.Second
+	// repairTimeout bounds all attempts to repair one fault. [arena.repairAll] retries whatever is left.
+	repairTimeout = 30 * time.Second
 )
 
-// Deed is a fault as it was done.
-type Deed struct {
+// Injection records how a scheduled fault was carried out.
+type Injection struct {
 	Fault
 	Text string `json:"text"`
-	// On is the host that it struck; empty: the cluster.
-	On     string        `json:"on,omitempty"`
-	Struck time.Duration `json:"struck_ns"`
-	Done   time.Duration `json:"done_ns"` // the strike; from then on the fault is in force
-	Mended time.Duration `json:"mended_ns"`
-	// Error is why the strike failed; Unmended why the mending did.
-	Error    string `json:"error,omitempty"`
-	Unmended string `json:"unmended,omitempty"`
+	// On is the affected host. It is empty for a cluster-wide fault.
+	On       string        `json:"on,omitempty"`
+	Injected time.Duration `json:"injected_ns"`
+	Done     time.Duration `json:"done_ns"` // when the injection completed and the fault became active
+	Repaired time.Duration `json:"repaired_ns"`
+	// Error is why the injection failed, and RepairError is why the repair failed.
+	Error       string `json:"error,omitempty"`
+	RepairError string `json:"repair_error,omitempty"`
 }
 
 // nemesis plays a schedule.
@@ -33,12 +33,12 @@ type nemesis struct {
 	arena *arena
 	locks locks
 	mu    sync.Mutex
-	deeds []Deed
+	deeds []Injection
 }
 
-// play does all faults in their time and returns when all are mended; when ctx ends, those that have not struck are left
-// out and the others are mended at once.
-func (n *nemesis) play(ctx context.Context, faults []Fault) []Deed {
+// play injects each fault at its scheduled time and returns when all are repaired. When ctx is done, play skips the
+// remaining faults and repairs the active ones immediately.
+func (n *nemesis) play(ctx context.Context, faults []Fault) []Injection {
 	var all sync.WaitGroup
 	for _, f := range faults {
 		all.Go(func() { n.do(ctx, f) })
@@ -52,25 +52,25 @@ func (n *nemesis) do(ctx context.Context, f Fault) {
 		return
 	}
 	defer n.locks.lock(f)()
-	if n.arena.since() > f.Until { // the one before took too long
+	if n.arena.since() > f.Until { // The previous fault on this part overran.
 		return
 	}
-	e, d := executors[f.Kind], Deed{Fault: f, Text: f.String(), Struck: n.arena.since()}
+	e, d := executors[f.Kind], Injection{Fault: f, Text: f.String(), Injected: n.arena.since()}
 	n.arena.say("%s", f)
-	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), strikeLimit)
-	d.Error = text(e.strike(limited, n.arena, f))
+	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), injectTimeout)
+	d.Error = text(e.inject(limited, n.arena, f))
 	cancel()
-	d.Done, d.On = n.arena.since(), n.arena.struck(f)
+	d.Done, d.On = n.arena.since(), n.arena.affectedHost(f)
 	n.pause(ctx, f.Until)
-	d.Unmended = text(n.mend(e, f))
-	d.Mended = n.arena.since()
+	d.RepairError = text(n.repair(e, f))
+	d.Repaired = n.arena.since()
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.deeds = append(n.deeds, d)
 }
 
-// struck is the host that a fault struck.
-func (a *arena) struck(f Fault) string {
+// affectedHost returns the name of the host that a fault has hit.
+func (a *arena) affectedHost(f Fault) string {
 	if f.Target != leading {
 		return f.Target
 	}
@@ -82,20 +82,20 @@ func (a *arena) struck(f Fault) string {
 	return a.leader.Name
 }
 
-// mend tries until it succeeds.
-func (n *nemesis) mend(e executor, f Fault) error {
-	all, cancel := context.WithTimeout(context.Background(), mendLimit)
+// repair retries the repair of a fault until it succeeds or times out.
+func (n *nemesis) repair(e executor, f Fault) error {
+	all, cancel := context.WithTimeout(context.Background(), repairTimeout)
 	defer cancel()
 	var last error
 	for {
-		limited, cancel := context.WithTimeout(all, strikeLimit)
-		err := e.mend(limited, n.arena, f)
+		limited, cancel := context.WithTimeout(all, injectTimeout)
+		err := e.repair(limited, n.arena, f)
 		cancel()
 		switch {
 		case err == nil:
 			return nil
 		case all.Err() == nil || last == nil:
-			last = err // else it says no more than that the time is over
+			last = err // After the timeout, err would only report the timeout.
 		}
 		if all.Err() != nil {
 			return last
@@ -107,7 +107,7 @@ func (n *nemesis) mend(e executor, f Fault) error {
 	}
 }
 
-// pause waits until a time since the beginning; it is false if ctx ended before.
+// pause waits until a time since the start of the run. It returns false if ctx is done first.
 func (n *nemesis) pause(ctx context.Context, until time.Duration) bool {
 	select {
 	case <-time.After(until - n.arena.since()):
@@ -124,14 +124,14 @@ func text(err error) string {
 	return fmt.Sprintf("%.300s", err)
 }
 
-// locks see to it that a fault waits for the one before on the same part of a host, where that lasts longer than planned.
+// locks makes a fault wait for an earlier one on the same part of a host, if that one overruns.
 type locks struct {
-	everybody sync.RWMutex // write: a process whose name is not known yet
+	everybody sync.RWMutex // write-locked by a fault against a process that is not chosen yet
 	mu        sync.Mutex
 	parts     map[string]*sync.Mutex
 }
 
-// lock returns what unlocks.
+// lock locks the fault's part and returns the function that unlocks it.
 func (l *locks) lock(f Fault) func() {
 	part := kindNamed(f.Kind).part
 	if f.Target == leading {

@@ -15,7 +15,7 @@ import (
 
 const keepalivedProgram = "/usr/sbin/keepalived"
 
-// peer is a host beside the cluster on which keepalived runs, with the same virtual router.
+// peer is a host outside the cluster that runs keepalived with the shared router ID.
 type peer struct {
 	host     *lab.Host
 	priority int
@@ -24,7 +24,7 @@ type peer struct {
 	parent   *lab.Process
 }
 
-// start runs keepalived with files of its own.
+// start runs keepalived with its own configuration and PID files.
 func (p *peer) start() error {
 	p.starts++
 	p.dir = filepath.Join(p.host.Dir, fmt.Sprintf("keepalived-%d", p.starts))
@@ -43,20 +43,20 @@ func (p *peer) start() error {
 
 func (p *peer) path(name string) string { return filepath.Join(p.dir, name) }
 
-// kill ends it without a farewell and takes off what it left, as a host that is switched off would. The parent is
-// stopped first, which would otherwise start another child.
+// kill simulates a power failure: keepalived sends no priority-0 advert, and its address is removed. The parent process
+// is stopped first, because it would otherwise restart the VRRP child.
 func (p *peer) kill(ctx context.Context) error {
 	errs := []error{p.parent.Stop()}
 	if text, err := os.ReadFile(p.path("vrrp.pid")); err == nil {
 		child, err := strconv.Atoi(strings.TrimSpace(string(text)))
 		errs = append(errs, err, syscall.Kill(child, syscall.SIGKILL))
 	}
-	// It may not have had the address.
+	// The command fails if the peer was not the master.
 	_ = p.host.Command(ctx, "ip", "addr", "del", shared4.String()+"/24", "dev", "eth0").Run()
 	return errors.Join(append(errs, p.parent.Kill())...)
 }
 
-// revive starts it, if it does not run.
+// revive starts keepalived unless it is running.
 func (p *peer) revive(context.Context) error {
 	select {
 	case <-p.parent.Done():
@@ -66,5 +66,5 @@ func (p *peer) revive(context.Context) error {
 	}
 }
 
-// stop ends it with a farewell.
+// stop stops keepalived cleanly.
 func (p *peer) stop(ctx context.Context) error { return p.parent.Terminate(ctx) }

@@ -15,18 +15,18 @@ import (
 )
 
 const (
-	// stopLimit is how long a daemon that was asked to end may take; more is a finding.
-	stopLimit = 15 * time.Second
-	// holdFor is a restart-hold that outlives the restart.
+	// stopTimeout is how long a daemon may take to exit after SIGTERM. Taking longer is a finding.
+	stopTimeout = 15 * time.Second
+	// holdFor is the duration of a restart-hold, long enough to cover the restart.
 	holdFor = 10 * time.Second
 )
 
 func (a *arena) kill(_ context.Context, n *harness.Node) error {
-	a.keeper.fell(n)
+	a.keeper.expectExit(n)
 	return n.Kill()
 }
 
-// revive has a daemon started, if it does not run, and waits for that.
+// revive makes the supervisor start a daemon that is not running, and waits until it runs.
 func (a *arena) revive(ctx context.Context, n *harness.Node) error {
 	a.keeper.want(n)
 	return harness.Await(ctx, n.Name+" runs", func(context.Context) error {
@@ -46,7 +46,7 @@ func killLeader(ctx context.Context, a *arena, _ Fault) error {
 	defer cancel()
 	n, err := a.Leader(limited)
 	a.mu.Lock()
-	a.leader = n // nil: there is none
+	a.leader = n // n is nil if there is no leader.
 	a.mu.Unlock()
 	if err != nil {
 		return err
@@ -66,15 +66,15 @@ func reviveLeader(ctx context.Context, a *arena, _ Fault) error {
 }
 
 func (a *arena) terminate(_ context.Context, n *harness.Node) error {
-	a.keeper.fell(n)
+	a.keeper.expectExit(n)
 	if !n.Running() {
 		return nil
 	}
-	limited, cancel := context.WithTimeout(context.Background(), stopLimit)
+	limited, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
 	err := n.Terminate(limited)
 	if limited.Err() != nil {
-		a.note("%s did not end within %v of SIGTERM; its log has its stacks", n, stopLimit)
+		a.note("%s did not end within %v of SIGTERM; its log has its stacks", n, stopTimeout)
 	}
 	return err
 }
@@ -86,7 +86,7 @@ func (a *arena) terminateUnderHold(ctx context.Context, n *harness.Node) error {
 	return errors.Join(err, a.terminate(ctx, n))
 }
 
-// fillDisk leaves no room on a node's disk.
+// fillDisk fills a node's file system.
 func (a *arena) fillDisk(_ context.Context, n *harness.Node) error {
 	if a.disks[n.Name] == "" {
 		return fmt.Errorf("%s has no disk of its own", n)

@@ -14,59 +14,59 @@ import (
 	"vipd/e2e/probe"
 )
 
-// Report is what a run found.
+// Report is the result of a run.
 type Report struct {
 	Seed    uint64        `json:"seed"`
-	For     time.Duration `json:"for_ns"` // that faults were asked for
+	For     time.Duration `json:"for_ns"` // the requested duration of the faults
 	Took    time.Duration `json:"took_ns"`
 	Began   time.Time     `json:"began"`
 	Version string        `json:"version"` // of vipd
 	Kernel  string        `json:"kernel"`
 	// Replay is the command that plays the same schedule.
-	Replay    string    `json:"replay"`
-	Verdicts  []Verdict `json:"verdicts"`
-	Notes     []string  `json:"notes,omitempty"`
-	Faults    []Deed    `json:"faults"`
-	Nodes     []Lane    `json:"nodes"`
-	Addresses []Address `json:"addresses"`
-	Doubles   []Double  `json:"double_answers"`
-	Endings   []ending  `json:"ended_by_themselves"`
-	Commands  []Op      `json:"commands"`
+	Replay    string           `json:"replay"`
+	Verdicts  []Verdict        `json:"verdicts"`
+	Notes     []string         `json:"notes,omitempty"`
+	Faults    []Injection      `json:"faults"`
+	Nodes     []Lane           `json:"nodes"`
+	Addresses []Address        `json:"addresses"`
+	Doubles   []Double         `json:"double_answers"`
+	Endings   []unexpectedExit `json:"ended_by_themselves"`
+	Commands  []Op             `json:"commands"`
 	// Data are the sizes of the nodes' data directories at the end, in bytes.
 	Data   []int64        `json:"data_bytes"`
 	Prober []probe.Prober `json:"prober"`
 }
 
-// Address is what the client saw of one.
+// Address holds the client's observations of one address.
 type Address struct {
-	Address  netip.Addr `json:"address"`
-	Group    string     `json:"group"`
-	Holders  []Span     `json:"holders"`
-	Silences []Span     `json:"silences"`
-	// WhileLed is the longest part of a silence in which a node led with a lease. It is to be short, but a pause, the wan
-	// profile, a restart-hold or a busy machine may make it long, so it is no verdict.
+	Address netip.Addr `json:"address"`
+	Group   string     `json:"group"`
+	Holders []Span     `json:"holders"`
+	Outages []Span     `json:"outages"`
+	// WhileLed is the longest part of an outage during which a leader had a lease. It is informational, because a pause,
+	// the wan profile, a restart-hold or a busy machine can legitimately make it long.
 	WhileLed time.Duration `json:"longest_while_led_ns"`
 }
 
-// Double is a time in which two hosts answered for an address.
+// Double is a period in which two hosts served the same address.
 type Double struct {
 	Address netip.Addr `json:"address"`
 	Span
 	Hosts  [2]string `json:"hosts"`
 	Proofs int       `json:"proofs"`
-	// Violation says that both are nodes of vipd.
+	// Violation is true if both hosts are vipd nodes.
 	Violation bool `json:"violation"`
 }
 
-// OK reports whether nothing was found.
+// OK reports whether all checks passed.
 func (r *Report) OK() bool {
 	return !slices.ContainsFunc(r.Verdicts, func(v Verdict) bool { return !v.OK })
 }
 
-// groupOf names what an address belongs to.
+// groupOf maps each address to a description of its group.
 var groupOf = map[netip.Addr]string{web4: "web", web6: "web", db4: "db", shared4: "shared by VRRP", roaming4: "one, other, none"}
 
-// look puts together what the probes reported.
+// look merges the probes' reports into r.
 func (r *Report) look(reports []probe.Report) {
 	for _, addr := range watched {
 		a := Address{Address: addr, Group: groupOf[addr]}
@@ -74,7 +74,7 @@ func (r *Report) look(reports []probe.Report) {
 			seen := p.Address(addr)
 			a.Holders = append(a.Holders, r.holders(p, seen)...)
 			for _, s := range seen.Echo.Outages {
-				a.Silences = append(a.Silences, Span{From: s.Start.Sub(r.Began), To: s.End.Sub(r.Began)})
+				a.Outages = append(a.Outages, Span{From: s.Start.Sub(r.Began), To: s.End.Sub(r.Began)})
 			}
 			for _, d := range seen.SplitBrains {
 				r.Doubles = append(r.Doubles, Double{
@@ -83,7 +83,7 @@ func (r *Report) look(reports []probe.Report) {
 				})
 			}
 		}
-		a.WhileLed = whileLed(a.Silences, r.Nodes)
+		a.WhileLed = whileLed(a.Outages, r.Nodes)
 		r.Addresses = append(r.Addresses, a)
 	}
 	for _, p := range reports {
@@ -93,7 +93,7 @@ func (r *Report) look(reports []probe.Report) {
 
 func isNode(host string) bool { return strings.HasPrefix(host, "node") }
 
-// holders are who answered, by the changes that the probe saw.
+// holders returns the periods in which each host served an address, according to the probe.
 func (r *Report) holders(p probe.Report, seen *probe.AddressReport) []Span {
 	if seen.First.IsZero() {
 		return nil
@@ -109,9 +109,9 @@ func (r *Report) holders(p probe.Report, seen *probe.AddressReport) []Span {
 	return spans
 }
 
-// oneHolder is the verdict on the first promise.
+// oneHolder checks the guarantee of at most one holder.
 func (r *Report) oneHolder() Verdict {
-	v := Verdict{Question: "never two nodes of vipd answer for one address", OK: true}
+	v := Verdict{Question: "no two vipd nodes ever serve the same address", OK: true}
 	requests, handovers := 0, 0
 	for _, p := range r.Prober {
 		requests += p.Sent
@@ -124,10 +124,10 @@ func (r *Report) oneHolder() Verdict {
 		v.Findings = append(v.Findings, Finding{d.From, fmt.Sprintf("%s and %s for %s, from %.3f s for %v, %d proofs",
 			d.Hosts[0], d.Hosts[1], d.Address, d.From.Seconds(), (d.To - d.From).Round(10*time.Microsecond), d.Proofs)})
 	}
-	return v.orElse("%d requests; %d hand-overs between vipd and keepalived in which both answered", requests, handovers)
+	return v.orElse("%d requests; %d handovers between vipd and keepalived overlapped", requests, handovers)
 }
 
-// wellBehaved is the verdict on daemons that ended by themselves. That is right if the disk was full and the daemon said so.
+// wellBehaved checks that no daemon exited unexpectedly, except with a clear message about a full disk.
 func (r *Report) wellBehaved(logs map[string]string) Verdict {
 	v := Verdict{Question: "no daemon crashes, or ends without a reason", OK: true}
 	for _, name := range sortedKeys(logs) {
@@ -144,7 +144,7 @@ func (r *Report) wellBehaved(logs map[string]string) Verdict {
 	return v.orElse("%d ends, on full disks or as too old for the cluster", len(r.Endings))
 }
 
-// orElse completes a verdict: its text is what was found, or else another.
+// orElse sets the verdict's text to its findings or, if there are none, to the given text.
 func (v Verdict) orElse(format string, args ...any) Verdict {
 	v.OK, v.Text = len(v.Findings) == 0, fmt.Sprintf(format, args...)
 	var found []string
@@ -157,10 +157,10 @@ func (v Verdict) orElse(format string, args ...any) Verdict {
 	return v
 }
 
-// calmLimit is how many commands a second are more than anybody asked for: the daemons then talk to themselves.
-const calmLimit = 100
+// maxCommandRate is the rate in commands per second above which the daemons must be generating commands in a loop.
+const maxCommandRate = 100
 
-// calm is the verdict on what the daemons write down of their own accord.
+// calm checks that the daemons do not flood the Raft log with commands of their own.
 func (r *Report) calm() Verdict {
 	v := Verdict{Question: "the daemons write down no more than there is to", OK: true}
 	var most Lane
@@ -169,27 +169,28 @@ func (r *Report) calm() Verdict {
 			most = lane
 		}
 	}
-	v.OK = most.Busiest <= calmLimit
-	v.Text = fmt.Sprintf("at most %.0f commands a second for %v, until %.0f s by %s", most.Busiest, busyFor, most.BusiestAt.Seconds(), most.Node)
+	v.OK = most.Busiest <= maxCommandRate
+	v.Text = fmt.Sprintf("at most %.0f commands per second for %v, until %.0f s on %s",
+		most.Busiest, busyFor, most.BusiestAt.Seconds(), most.Node)
 	return v
 }
 
-// excused reports whether the daemon ended since its disk was full, which it may be no more when all is handed over, or
-// whether it was an earlier vipd that said why it cannot go on.
-func (r *Report) excused(e ending) bool {
-	return slices.ContainsFunc(r.Faults, func(d Deed) bool {
+// excused reports whether an exit is legitimate: either the disk was full, possibly until shortly before the exit, or an
+// older vipd refused to start and said why.
+func (r *Report) excused(e unexpectedExit) bool {
+	return slices.ContainsFunc(r.Faults, func(d Injection) bool {
 		switch {
-		case d.On != e.Node || e.At < d.Struck:
+		case d.On != e.Node || e.At < d.Injected:
 			return false
-		case d.Kind == "downgrade" && e.At <= d.Mended:
+		case d.Kind == "downgrade" && e.At <= d.Repaired:
 			return strings.Contains(e.Said, refused)
 		default:
-			return d.Kind == "full disk" && e.At < d.Mended+stopLimit && strings.Contains(e.Said, "no space left on device")
+			return d.Kind == "full disk" && e.At < d.Repaired+stopTimeout && strings.Contains(e.Said, "no space left on device")
 		}
 	})
 }
 
-// write leaves the report in a directory.
+// write saves the report in a directory.
 func (r *Report) write(dir string) error {
 	text, err := json.MarshalIndent(r, "", " ")
 	if err != nil {
@@ -201,19 +202,19 @@ func (r *Report) write(dir string) error {
 		os.WriteFile(filepath.Join(dir, "report.html"), page, 0o644))
 }
 
-// Longest is the longest silence.
+// Longest returns the duration of the longest outage.
 func (a Address) Longest() time.Duration {
 	var longest time.Duration
-	for _, s := range a.Silences {
+	for _, s := range a.Outages {
 		longest = max(longest, s.To-s.From)
 	}
 	return longest
 }
 
-// whileLed is the longest time that is in a silence and in a span in which a node led.
-func whileLed(silences []Span, lanes []Lane) time.Duration {
+// whileLed returns the longest overlap between an outage and a period in which some node was the leader.
+func whileLed(outages []Span, lanes []Lane) time.Duration {
 	var longest time.Duration
-	for _, s := range silences {
+	for _, s := range outages {
 		for _, lane := range lanes {
 			for _, led := range lane.Led {
 				longest = max(longest, min(s.To, led.To)-max(s.From, led.From))

@@ -9,23 +9,23 @@ import (
 	"time"
 )
 
-// Fault is one thing that the nemesis does, and when it is mended.
+// Fault is one entry of the schedule.
 type Fault struct {
 	Kind   string `json:"kind"`
-	Target string `json:"target,omitempty"` // a node, a peer, or leader: whoever leads then; empty: the cluster
-	// Sides are the hosts that no longer reach those of other sides.
+	Target string `json:"target,omitempty"` // a node, a peer, "leader", or "" for the whole cluster
+	// Sides lists the hosts on each side of a partition.
 	Sides [][]string `json:"sides,omitempty"`
-	// Value is the kind's own: a group's number for move, milliseconds for delay, a thousandth for what happens to some frames.
+	// Value depends on the kind: a group index for a move, milliseconds for a delay, or parts per thousand of the frames.
 	Value int `json:"value,omitempty"`
-	// At and Until count from the beginning.
+	// At and Until are the times of injection and repair, since the start of the run.
 	At    time.Duration `json:"at_ns"`
 	Until time.Duration `json:"until_ns"`
 }
 
-// leading is the target that is chosen when the fault strikes.
+// leading is the target that stands for whichever node is the leader at the time of injection.
 const leading = "leader"
 
-// String says what is done, for people.
+// String describes the fault.
 func (f Fault) String() string {
 	text := f.Kind
 	if f.Target != "" {
@@ -41,31 +41,31 @@ func (f Fault) String() string {
 	return text
 }
 
-// Cast is who there is to be hurt.
+// Cast lists the possible targets of a run.
 type Cast struct {
 	Nodes, Peers, Groups []string
-	Upgrade              bool // the nodes are upgraded
+	Upgrade              bool // whether the run upgrades the nodes
 }
 
 const (
-	// meanGap is the time from one fault to the next, on average.
+	// meanGap is the average time between two faults.
 	meanGap = 1300 * time.Millisecond
-	// breath is what lies between two faults of one part of one host.
-	breath = 400 * time.Millisecond
-	// daring is how many of a hundred faults may cost the majority.
-	daring = 35
-	// voteAgain is how long members that were learners take to vote again: each has to be stable for ten seconds.
+	// minGap is the shortest time between two faults on the same part of a host.
+	minGap = 400 * time.Millisecond
+	// quorumRiskPercent is the percentage of faults that may cause a loss of quorum.
+	quorumRiskPercent = 35
+	// voteAgain is how long learners take to become voters again. Each must first be stable for ten seconds.
 	voteAgain = 20 * time.Second
 )
 
-// Plan is the schedule of a seed, in the order in which faults strike. All are mended when the time is over. The number
-// of nodes that are out at a time mostly leaves a majority.
+// Plan returns the schedule for a seed, in order of injection. Every fault is repaired within length, and the cluster
+// keeps quorum most of the time.
 func Plan(seed uint64, cast Cast, length time.Duration) []Fault {
 	p := &planner{rand: rand.New(rand.NewPCG(seed, 0)), cast: cast}
 	if cast.Upgrade {
 		p.upgrades(length)
 	}
-	for at := breath; ; at += p.gap() {
+	for at := minGap; ; at += p.gap() {
 		f, ok := p.next(at, length)
 		if !ok {
 			break
@@ -88,12 +88,12 @@ func (p *planner) gap() time.Duration {
 	return min(time.Duration(p.rand.ExpFloat64()*float64(meanGap)), 4*meanGap)
 }
 
-// next is a fault for a time; none, if the dice found no place for one, is a pause. It is not ok at the end.
+// next draws a fault for a time. It returns the zero Fault if the draw does not fit, and false at the end of the run.
 func (p *planner) next(at, length time.Duration) (Fault, bool) {
-	if at+breath >= length {
+	if at+minGap >= length {
 		return Fault{}, false
 	}
-	daring := p.rand.IntN(100) < daring
+	daring := p.rand.IntN(100) < quorumRiskPercent
 	for range 10 {
 		k := p.kind()
 		f := Fault{Kind: k.name, At: at.Round(time.Millisecond)}
@@ -108,7 +108,7 @@ func (p *planner) next(at, length time.Duration) (Fault, bool) {
 	return Fault{}, true
 }
 
-// kind draws one, by weight.
+// kind draws a kind of fault, by weight.
 func (p *planner) kind() kind {
 	total := 0
 	for _, k := range kinds {
@@ -123,7 +123,7 @@ func (p *planner) kind() kind {
 	panic("unreachable")
 }
 
-// aim chooses whom a fault is for.
+// aim chooses the fault's target.
 func (p *planner) aim(k kind, f *Fault) {
 	any := func(names []string) string { return names[p.rand.IntN(len(names))] }
 	switch k.aims {
@@ -142,7 +142,7 @@ func (p *planner) aim(k kind, f *Fault) {
 	}
 }
 
-// sides divides all hosts in two, seldom in three; each has at least one node.
+// sides splits the hosts into two sides, or occasionally three. Each side has at least one node.
 func (p *planner) sides() [][]string {
 	parts := 2
 	if p.rand.IntN(5) == 0 {
@@ -157,7 +157,7 @@ func (p *planner) sides() [][]string {
 		sides[side] = append(sides[side], p.cast.Nodes[at])
 	}
 	for _, peer := range p.cast.Peers {
-		if side := p.rand.IntN(parts + 1); side < parts { // else it reaches all
+		if side := p.rand.IntN(parts + 1); side < parts { // Otherwise the host reaches all sides.
 			sides[side] = append(sides[side], peer)
 		}
 	}
@@ -168,16 +168,16 @@ func (p *planner) sides() [][]string {
 	return sides
 }
 
-// collides reports whether a fault concerns a part of a host, or of the cluster, that another one has at the time.
+// collides reports whether a fault overlaps with another on the same part of a host or of the cluster.
 func (p *planner) collides(k kind, f Fault) bool {
 	return slices.ContainsFunc(p.faults, func(other Fault) bool {
-		return f.At < other.Until+breath && other.At < f.Until+breath && kindNamed(other.Kind).part == k.part &&
+		return f.At < other.Until+minGap && other.At < f.Until+minGap && kindNamed(other.Kind).part == k.part &&
 			(f.Target == other.Target || f.Target == leading || other.Target == leading)
 	})
 }
 
-// keepsMajority reports whether a majority of the nodes is in order and together as long as a fault lasts, as far as the
-// schedule is known.
+// keepsMajority reports whether a majority of the nodes stays healthy and connected for the duration of a fault, given
+// the schedule so far.
 func (p *planner) keepsMajority(f Fault) bool {
 	during := []Fault{f}
 	for _, other := range p.faults {
@@ -189,12 +189,12 @@ func (p *planner) keepsMajority(f Fault) bool {
 	if slices.ContainsFunc(p.faults, func(other Fault) bool {
 		return kindNamed(other.Kind).fewer && other.At < f.Until && f.At < other.Until+voteAgain
 	}) {
-		left-- // those that are left need not be those that vote
+		left-- // The remaining nodes are not necessarily voters.
 	}
 	return left > len(p.cast.Nodes)/2
 }
 
-// together is the most nodes that are in order and reach each other under some faults.
+// together returns the size of the largest set of healthy, connected nodes under the given faults.
 func (c Cast) together(faults []Fault) int {
 	out := map[string]bool{}
 	sides := [][]string{c.Nodes}
@@ -222,7 +222,7 @@ func (c Cast) together(faults []Fault) int {
 	return most
 }
 
-// kindNamed panics on a kind that there is not.
+// kindNamed returns the kind with the given name, and panics if there is none.
 func kindNamed(name string) kind {
 	for _, k := range kinds {
 		if k.name == name {

@@ -14,7 +14,7 @@ var someCast = Cast{
 	Upgrade: true,
 }
 
-// A seed is a schedule, and another seed another one.
+// The schedule depends on the seed and on nothing else.
 func TestPlanIsItsSeed(t *testing.T) {
 	if diff := cmp.Diff(Plan(7, someCast, time.Minute), Plan(7, someCast, time.Minute)); diff != "" {
 		t.Errorf("two schedules of one seed:\n%s", diff)
@@ -24,7 +24,7 @@ func TestPlanIsItsSeed(t *testing.T) {
 	}
 }
 
-// Each fault is over before the end, has a kind, a target of the right sort, and shares no part of its target with another.
+// Each fault ends within the run, has a target of the right type, and does not overlap with another on the same part.
 func TestPlanIsSound(t *testing.T) {
 	const length = 2 * time.Minute
 	for seed := range uint64(50) {
@@ -37,7 +37,8 @@ func TestPlanIsSound(t *testing.T) {
 			if f.At <= 0 || f.Until > length || f.Until-f.At < k.least {
 				t.Errorf("seed %d: %s from %v to %v", seed, f, f.At, f.Until)
 			}
-			if (k.aims == atSides) != (len(f.Sides) > 0) || (k.aims == atNode || k.aims == atPeer || k.aims == atLeader || k.aims == atNext) != (f.Target != "") {
+			hasTarget := k.aims == atNode || k.aims == atPeer || k.aims == atLeader || k.aims == atNext
+			if (k.aims == atSides) != (len(f.Sides) > 0) || hasTarget != (f.Target != "") {
 				t.Errorf("seed %d: %s is for %q and %q", seed, f, f.Target, f.Sides)
 			}
 			for _, other := range faults[:i] {
@@ -50,7 +51,7 @@ func TestPlanIsSound(t *testing.T) {
 	}
 }
 
-// Most of the time a majority is left, but not always; every kind comes up.
+// The schedule keeps quorum most of the time, but not always, and it uses every kind of fault.
 func TestPlanMostlyKeepsMajority(t *testing.T) {
 	seen := map[string]bool{}
 	var with, without int
@@ -72,9 +73,9 @@ func TestPlanMostlyKeepsMajority(t *testing.T) {
 		}
 	}
 	if share := float64(without) / float64(with+without); share < 0.02 || share > 0.3 {
-		t.Errorf("no majority for %.0f %% of the time", 100*share)
+		t.Errorf("no quorum for %.0f %% of the time", 100*share)
 	}
-	t.Logf("no majority for %d of %d looks", without, with+without)
+	t.Logf("no quorum in %d of %d samples", without, with+without)
 	for _, k := range kinds {
 		if !seen[k.name] {
 			t.Errorf("%s never comes", k.name)
@@ -82,11 +83,11 @@ func TestPlanMostlyKeepsMajority(t *testing.T) {
 	}
 }
 
-// Whatever may be on a schedule can be done and undone.
+// Every kind of fault can be injected and repaired.
 func TestEveryKindHasAnExecutor(t *testing.T) {
 	for _, k := range kinds {
-		if e := executors[k.name]; e.strike == nil || e.mend == nil {
-			t.Errorf("%s cannot be done, or not be mended", k.name)
+		if e := executors[k.name]; e.inject == nil || e.repair == nil {
+			t.Errorf("%s cannot be injected or repaired", k.name)
 		}
 	}
 	for name := range executors {

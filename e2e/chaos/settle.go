@@ -17,12 +17,12 @@ import (
 	"vipd/e2e/harness"
 )
 
-// settleLimit is how long the cluster may take after the last fault. A node that joined votes after ten stable seconds,
-// and each further one after it; a machine that does other things is slower.
-const settleLimit = 90 * time.Second
+// settleTimeout is how long the cluster may take to recover after the last fault. Nodes that rejoined become voters one
+// at a time, each after ten stable seconds, and a busy machine is slower.
+const settleTimeout = 90 * time.Second
 
-// mendAll undoes whatever the faults may have left, on hosts and network; what takes the cluster is mended in settle.
-func (a *arena) mendAll() error {
+// repairAll repairs any remaining faults of the hosts and the network. settle undoes the operators' commands.
+func (a *arena) repairAll() error {
 	errs := []error{a.Lab.Heal()}
 	for _, h := range a.Lab.Hosts {
 		errs = append(errs, h.Repair())
@@ -41,12 +41,12 @@ func (a *arena) mendAll() error {
 	return errors.Join(errs...)
 }
 
-// settle waits until all is well again, and says what it waited for if it never was.
+// settle waits for the cluster to recover. If it does not, the verdicts say which condition was not met.
 func (a *arena) settle(ctx context.Context) []Verdict {
-	ctx, cancel := context.WithTimeout(ctx, settleLimit)
+	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
 	from := a.since()
-	err := errors.Join(a.mendAll(), harness.Await(ctx, "all nodes are in the cluster and all groups held", a.whole))
+	err := errors.Join(a.repairAll(), harness.Await(ctx, "all nodes are in the cluster and all groups held", a.whole))
 	if err == nil {
 		err = a.restore(ctx)
 	}
@@ -55,11 +55,11 @@ func (a *arena) settle(ctx context.Context) []Verdict {
 	}
 	verdict := Verdict{Question: "after the faults every group has a holder, and all nodes say the same", OK: err == nil}
 	verdict.Text = fmt.Sprintf("%.1f s after the last fault", (a.since() - from).Seconds())
-	truth := Verdict{Question: "status says the truth", Text: "the clients' answers and the hosts' addresses agree with it"}
+	truth := Verdict{Question: "the status is correct", Text: "it agrees with the probe and with the hosts' addresses"}
 	verdicts := []Verdict{verdict, truth}
 	if err != nil {
 		verdicts[0].Text = err.Error()
-		verdicts[1].Text = "not asked, since the nodes do not agree"
+		verdicts[1].Text = "not checked, because the nodes do not agree"
 		return verdicts
 	}
 	err = until(ctx, a.truthful)
@@ -72,7 +72,7 @@ func (a *arena) settle(ctx context.Context) []Verdict {
 	return verdicts
 }
 
-// whole is nil when each node runs, is a member and has a lease; one that is no member joins again.
+// whole returns nil if every node is running, is a member and has a lease. It rejoins nodes that are not members.
 func (a *arena) whole(ctx context.Context) error {
 	var errs []error
 	for _, n := range a.Nodes {
@@ -91,13 +91,13 @@ func (a *arena) whole(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// outdated reports whether a node missed the end of a rotation of the secret; it joins again with a token.
+// outdated reports whether a node missed a secret rotation and must rejoin with a token.
 func (a *arena) outdated(ctx context.Context, n *harness.Node) bool {
 	s, err := api.Ask(ctx, n.Client, api.SecretStatusRequest{})
 	return err == nil && s.Outdated
 }
 
-// restore ends what operators began.
+// restore undoes the operators' commands.
 func (a *arena) restore(ctx context.Context) error {
 	for _, n := range a.Nodes {
 		for _, undo := range []func(context.Context, *arena, Fault) error{drain(false), role("auto")} {
@@ -110,7 +110,7 @@ func (a *arena) restore(ctx context.Context) error {
 		command(awaitRotation)(ctx, a, Fault{}))
 }
 
-// told is what all nodes' status must have in common.
+// told is the part of the status on which all nodes must agree.
 type told struct {
 	Leader string
 	Voters []string
@@ -119,7 +119,7 @@ type told struct {
 	Value  int
 }
 
-// agree is nil when all nodes say the same, and that is well.
+// agree returns nil if all nodes report the same, healthy state.
 func (a *arena) agree(ctx context.Context) error {
 	var first told
 	for i, n := range a.Nodes {
@@ -169,7 +169,7 @@ func (t told) well() error {
 	return nil
 }
 
-// until tries something that may take some seconds each time.
+// until retries an operation that may take several seconds per attempt.
 func until(ctx context.Context, try func(context.Context) error) error {
 	for {
 		limited, cancel := context.WithTimeout(ctx, 20*time.Second)
@@ -185,7 +185,7 @@ func until(ctx context.Context, try func(context.Context) error) error {
 	}
 }
 
-// truthful is nil when the addresses answer where status says, and no other host of the cluster has them.
+// truthful returns nil if each address is served by the holder in the status, and configured on no other node.
 func (a *arena) truthful(ctx context.Context) error {
 	n, err := a.Leader(ctx)
 	if err != nil {
@@ -202,7 +202,7 @@ func (a *arena) truthful(ctx context.Context) error {
 	for _, g := range s.Groups {
 		holder := g.Holder
 		if g.VRRP != nil && g.VRRP.State != "MASTER" {
-			holder = "" // a peer has them
+			holder = "" // A keepalived peer is the master.
 		}
 		for _, text := range g.Addresses {
 			addr := netip.MustParsePrefix(text).Addr()
@@ -217,7 +217,7 @@ func (a *arena) truthful(ctx context.Context) error {
 	return err
 }
 
-// carried is which of the cluster's hosts have each address.
+// carried returns the nodes on which each address is configured.
 func (a *arena) carried(ctx context.Context) (map[netip.Addr][]string, error) {
 	on := map[netip.Addr][]string{}
 	for _, n := range a.Nodes {

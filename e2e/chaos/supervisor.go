@@ -10,34 +10,34 @@ import (
 	"vipd/e2e/harness"
 )
 
-// restartAfter is what lies between the end of a daemon and its next start, as in vipd's unit.
+// restartAfter is the delay before a daemon that has exited is restarted.
 const restartAfter = time.Second
 
-// supervisor starts daemons, and starts them again when they end by themselves.
+// supervisor starts the daemons and restarts those that exit unexpectedly.
 type supervisor struct {
 	arena *arena
 	stop  context.CancelFunc
 	tasks sync.WaitGroup
 
 	mu sync.Mutex
-	// down are the nodes whose daemons are meant not to run.
+	// down marks the nodes whose daemons must stay stopped.
 	down map[string]bool
-	// felled are the processes that were made to end.
-	felled map[int]bool
-	// ends are daemons that ended although nobody had them end.
-	ends []ending
+	// killed marks the processes that a fault has ended on purpose.
+	killed map[int]bool
+	// ends lists the unexpected exits.
+	ends []unexpectedExit
 }
 
-// ending is a daemon's end by itself.
-type ending struct {
+// unexpectedExit is a daemon's exit that no fault requested.
+type unexpectedExit struct {
 	Node string        `json:"node"`
 	At   time.Duration `json:"at_ns"`
-	Said string        `json:"said"` // last
+	Said string        `json:"said"` // the last line of the log
 }
 
 func supervise(a *arena) *supervisor {
 	ctx, stop := context.WithCancel(context.Background())
-	s := &supervisor{arena: a, stop: stop, down: map[string]bool{}, felled: map[int]bool{}}
+	s := &supervisor{arena: a, stop: stop, down: map[string]bool{}, killed: map[int]bool{}}
 	for _, n := range a.Nodes {
 		s.tasks.Go(func() { s.run(ctx, n) })
 	}
@@ -49,15 +49,15 @@ func (s *supervisor) end() {
 	s.tasks.Wait()
 }
 
-// fell says that a node's daemon is about to be made to end, and is not to run until [supervisor.want].
-func (s *supervisor) fell(n *harness.Node) {
+// expectExit announces that a daemon is about to be ended, and must stay stopped until [supervisor.want].
+func (s *supervisor) expectExit(n *harness.Node) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.down[n.Name] = true
-	s.felled[n.Process().Pid] = true
+	s.killed[n.Process().Pid] = true
 }
 
-// want says that a node's daemon is to run.
+// want allows a node's daemon to run.
 func (s *supervisor) want(n *harness.Node) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -70,7 +70,7 @@ func (s *supervisor) wanted(n *harness.Node) bool {
 	return !s.down[n.Name]
 }
 
-// run keeps one daemon as it is wanted.
+// run supervises one daemon.
 func (s *supervisor) run(ctx context.Context, n *harness.Node) {
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
@@ -99,18 +99,18 @@ func (s *supervisor) run(ctx context.Context, n *harness.Node) {
 func (s *supervisor) start(ctx context.Context, n *harness.Node) {
 	limited, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	// Whatever keeps it from starting is seen at its next end, or when the faults are over.
+	// A failure to start shows up as the next exit, or when the cluster does not recover.
 	_ = n.Start(limited)
 }
 
-// ended notes the end of a daemon, once, and reports whether it was by itself.
+// ended records a daemon's exit once, and reports whether the exit was unexpected.
 func (s *supervisor) ended(n *harness.Node) bool {
-	e := ending{Node: n.Name, At: s.arena.since(), Said: lastLine(n.Log(4 << 10))}
+	e := unexpectedExit{Node: n.Name, At: s.arena.since(), Said: lastLine(n.Log(4 << 10))}
 	pid := n.Process().Pid
 	s.mu.Lock()
-	felled := s.felled[pid]
+	felled := s.killed[pid]
 	if !felled {
-		s.felled[pid] = true
+		s.killed[pid] = true
 		s.ends = append(s.ends, e)
 	}
 	s.mu.Unlock()
@@ -120,13 +120,13 @@ func (s *supervisor) ended(n *harness.Node) bool {
 	return !felled
 }
 
-func (s *supervisor) endings() []ending {
+func (s *supervisor) endings() []unexpectedExit {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return append([]ending(nil), s.ends...)
+	return append([]unexpectedExit(nil), s.ends...)
 }
 
-// lastLine is the last line of a log that says something.
+// lastLine returns the last non-empty line of a log.
 func lastLine(log string) string {
 	lines := strings.Split(strings.TrimSpace(log), "\n")
 	return fmt.Sprintf("%.400s", lines[len(lines)-1])

@@ -15,18 +15,18 @@ import (
 	"vipd/e2e/harness"
 )
 
-// upgradeWay is how a daemon is replaced. The new program is always there first, as a package leaves it.
+// upgradeWay is how a daemon is replaced. The new binary is always installed first, as with a package upgrade.
 type upgradeWay int
 
 const (
 	byRestart       upgradeWay = 1 + iota
-	byRestartOnHold            // the addresses stay
-	byKill                     // the daemon ends by kill -9
-	killedMidway               // the new one is killed while it starts, and started again
+	byRestartOnHold            // The VIPs stay on the node.
+	byKill                     // The old daemon is killed with SIGKILL.
+	killedMidway               // The new daemon is killed during its startup, and started again.
 	upgradeWays     = killedMidway
 )
 
-// downgradeWay is how the daemon ended that an earlier one is started after.
+// downgradeWay is how the newer daemon ends before the older one is started.
 type downgradeWay int
 
 const (
@@ -35,25 +35,25 @@ const (
 	downgradeWays = afterKill
 )
 
-// refused is what an earlier vipd says, last of all, where it may not go on.
+// refused is the last message of an older vipd that cannot run with the cluster's data.
 const refused = "this vipd is too old for its cluster"
 
-// releases is which vipd the nodes run.
+// releases tracks which version of vipd the nodes run.
 type releases struct {
-	// upgrade says that the nodes are upgraded, to the vipd of a release to come.
+	// upgrade is true if the run upgrades the nodes to the simulated future release.
 	upgrade bool
 
 	mu       sync.Mutex
-	raised   time.Duration // when the cluster was seen to use what an earlier vipd cannot read; 0: never
+	raised   time.Duration // when the cluster began to use the new command version, or 0
 	attempts []attempt
 }
 
-// attempt is what came of starting an earlier vipd on what the present one left.
+// attempt is the result of starting the older vipd on the data of the newer one.
 type attempt struct {
 	Node    string        `json:"node"`
 	At      time.Duration `json:"at_ns"`
 	Outcome string        `json:"outcome"`
-	Wrong   bool          `json:"wrong,omitempty"` // it must not be
+	Wrong   bool          `json:"wrong,omitempty"` // whether the result is a violation
 }
 
 // upgrade replaces a node's vipd by the next.
@@ -68,14 +68,14 @@ func upgrade(ctx context.Context, a *arena, f Fault) error {
 	case byKill:
 		return a.kill(ctx, n)
 	case killedMidway:
-		// The moment is the schedule's: somewhere between the first instruction and a lease.
+		// Derive the moment from the schedule, so that it falls anywhere between process start and the first lease.
 		return errors.Join(a.terminate(ctx, n), a.killStarting(ctx, n, f.At%(400*ms)))
 	default:
 		return a.terminate(ctx, n)
 	}
 }
 
-// killStarting has a daemon start and kills it a moment later.
+// killStarting starts a daemon and kills it after a delay.
 func (a *arena) killStarting(ctx context.Context, n *harness.Node, later time.Duration) error {
 	if err := a.revive(ctx, n); err != nil {
 		return err
@@ -87,7 +87,7 @@ func (a *arena) killStarting(ctx context.Context, n *harness.Node, later time.Du
 	return a.kill(ctx, n)
 }
 
-// upgraded has the next vipd run, whatever runs now.
+// upgraded makes a node run the newer vipd, whichever version it runs now.
 func upgraded(ctx context.Context, a *arena, f Fault) error {
 	n := a.Node(f.Target)
 	if err := n.Upgrade(ctx); err != nil {
@@ -101,8 +101,8 @@ func upgraded(ctx context.Context, a *arena, f Fault) error {
 	return a.revive(ctx, n)
 }
 
-// downgrade starts an earlier vipd on the data of a newer one. It has to serve as long as the cluster writes nothing that it
-// cannot read. After that it has to say so, and to end.
+// downgrade starts the older vipd on the data of the newer one. The daemon must work as long as it can read the log.
+// Otherwise it must say so and exit.
 func downgrade(ctx context.Context, a *arena, f Fault) error {
 	n := a.Node(f.Target)
 	made := attempt{Node: n.Name, At: a.since()}
@@ -120,7 +120,7 @@ func downgrade(ctx context.Context, a *arena, f Fault) error {
 	return nil
 }
 
-// startEarlier starts a node's daemon, and returns nil when it has a lease, or else why not.
+// startEarlier starts a node's daemon and waits for its lease. The error says why it got none.
 func (a *arena) startEarlier(ctx context.Context, n *harness.Node) error {
 	if err := n.Start(ctx); err != nil {
 		return err
@@ -142,7 +142,7 @@ func (a *arena) startEarlier(ctx context.Context, n *harness.Node) error {
 	return err
 }
 
-// outcome says in words what became of an earlier vipd that was started, and whether that must not be.
+// outcome describes the result of starting the older vipd, and reports whether that result is a violation.
 func outcome(err error, ended, raised bool, log string) (text string, wrong bool) {
 	said := lastLine(log)
 	switch {
@@ -172,7 +172,7 @@ func (r *releases) isRaised() bool {
 	return r.raised > 0
 }
 
-// followRaise waits until the cluster's history tells that all members read what the next vipd reads.
+// followRaise waits until the cluster's history shows that all members support the new command version.
 func (a *arena) followRaise(ctx context.Context) {
 	tick := time.NewTicker(500 * ms)
 	defer tick.Stop()
@@ -182,7 +182,7 @@ func (a *arena) followRaise(ctx context.Context) {
 			return
 		case <-tick.C:
 		}
-		// Who does not answer is asked again.
+		// Errors are retried on the next tick.
 		_ = a.lookForRaise(ctx)
 	}
 }
@@ -207,7 +207,7 @@ func (a *arena) lookForRaise(ctx context.Context) error {
 	return err
 }
 
-// allUpgraded is nil when each node runs the next vipd and the cluster may use all that it has.
+// allUpgraded returns nil if every node runs the newer vipd and the cluster uses its command version.
 func (a *arena) allUpgraded(ctx context.Context) error {
 	for _, n := range a.Nodes {
 		s, err := n.Status(ctx)
@@ -226,7 +226,7 @@ func (a *arena) allUpgraded(ctx context.Context) error {
 	return nil
 }
 
-// upgradeRest upgrades whom the schedule left, as when it was cut short.
+// upgradeRest upgrades the nodes that the schedule did not reach, for example because the run was interrupted.
 func (a *arena) upgradeRest(ctx context.Context) error {
 	if !a.releases.upgrade {
 		return nil
@@ -238,7 +238,7 @@ func (a *arena) upgradeRest(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// verdict is on the upgrades and on the ways back. Err is what all nodes lacked at the end.
+// verdict checks the upgrades and downgrades. err is the final result of allUpgraded.
 func (r *releases) verdict(err error, now time.Duration) Verdict {
 	v := Verdict{Question: "nodes are upgraded one by one, and there is a way back only until all are"}
 	count := map[string]int{}

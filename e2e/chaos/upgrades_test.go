@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Each node is upgraded once, in the first half; nobody goes back before, and somebody does when all are upgraded. Without
-// an earlier vipd there is none of it.
+// Each node is upgraded once, in the first half of the run. No node is downgraded before its upgrade, and one is
+// downgraded after all are upgraded. A run without upgrades has none of these faults.
 func TestPlanUpgradesEachNodeOnce(t *testing.T) {
 	for seed := range uint64(50) {
 		var upgraded, back []string
@@ -45,7 +45,7 @@ func TestPlanUpgradesEachNodeOnce(t *testing.T) {
 	}
 }
 
-// An earlier vipd serves, or refuses in words that it is known for; and it does not serve when it cannot read the log.
+// An older vipd must either work or refuse with the known message. It must not work if it cannot read the log.
 func TestOutcome(t *testing.T) {
 	const tooOld = "vipd: this vipd is too old for its cluster: a command of version 13 has to be read\n"
 	for _, tt := range []struct {
@@ -59,7 +59,10 @@ func TestOutcome(t *testing.T) {
 		{name: "serves", want: "served"},
 		{name: "serves in vain", raised: true, want: "served, although the cluster uses what it cannot read", wrong: true},
 		{name: "too old", err: errors.New("it ended"), ended: true, log: tooOld, want: "refused: too old for its cluster"},
-		{name: "crash", err: errors.New("it ended"), ended: true, log: tooOld + "panic: nil map\n", want: "ended: panic: nil map", wrong: true},
+		{
+			name: "crash", err: errors.New("it ended"), ended: true, log: tooOld + "panic: nil map\n",
+			want: "ended: panic: nil map", wrong: true,
+		},
 		{name: "cut off", err: errors.New("no lease"), raised: true, want: "undecided when its time was over: no lease"},
 	} {
 		if text, wrong := outcome(tt.err, tt.ended, tt.raised, tt.log); text != tt.want || wrong != tt.wrong {
@@ -68,24 +71,24 @@ func TestOutcome(t *testing.T) {
 	}
 }
 
-// The end of an earlier vipd, and of one whose disk is full, is excused by what it says, and only then.
+// An exit is excused only if the daemon's last message names an old version or a full disk.
 func TestEndsAreExcused(t *testing.T) {
-	r := &Report{Faults: []Deed{
-		{Fault: Fault{Kind: "downgrade"}, On: "node1", Struck: second, Mended: 5 * second},
-		{Fault: Fault{Kind: "full disk"}, On: "node3", Struck: second, Mended: 5 * second},
+	r := &Report{Faults: []Injection{
+		{Fault: Fault{Kind: "downgrade"}, On: "node1", Injected: second, Repaired: 5 * second},
+		{Fault: Fault{Kind: "full disk"}, On: "node3", Injected: second, Repaired: 5 * second},
 	}}
 	const full = "write to the data directory: no space left on device; make room"
 	for _, tt := range []struct {
-		e    ending
+		e    unexpectedExit
 		want bool
 	}{
-		{ending{Node: "node1", At: 2 * second, Said: "this vipd is too old for its cluster: ..."}, true},
-		{ending{Node: "node1", At: 2 * second, Said: "panic"}, false},
-		{ending{Node: "node2", At: 2 * second, Said: "this vipd is too old for its cluster: ..."}, false},
-		{ending{Node: "node3", At: 13 * second, Said: full}, true}, // it took its time to hand over
-		{ending{Node: "node3", At: 2 * second, Said: "panic"}, false},
-		{ending{Node: "node3", At: 60 * second, Said: full}, false},
-		{ending{Node: "node1", At: 9 * second, Said: "this vipd is too old for its cluster: ..."}, false},
+		{unexpectedExit{Node: "node1", At: 2 * second, Said: "this vipd is too old for its cluster: ..."}, true},
+		{unexpectedExit{Node: "node1", At: 2 * second, Said: "panic"}, false},
+		{unexpectedExit{Node: "node2", At: 2 * second, Said: "this vipd is too old for its cluster: ..."}, false},
+		{unexpectedExit{Node: "node3", At: 13 * second, Said: full}, true}, // The handover took some time.
+		{unexpectedExit{Node: "node3", At: 2 * second, Said: "panic"}, false},
+		{unexpectedExit{Node: "node3", At: 60 * second, Said: full}, false},
+		{unexpectedExit{Node: "node1", At: 9 * second, Said: "this vipd is too old for its cluster: ..."}, false},
 	} {
 		if got := r.excused(tt.e); got != tt.want {
 			t.Errorf("%+v: excused %t, want %t", tt.e, got, tt.want)
@@ -93,7 +96,7 @@ func TestEndsAreExcused(t *testing.T) {
 	}
 }
 
-// What must not be is a finding, and what may be is counted.
+// Violations become findings, and legitimate outcomes are counted.
 func TestReleasesVerdict(t *testing.T) {
 	r := &releases{raised: 8 * second, attempts: []attempt{
 		{Node: "node1", Outcome: "served"}, {Node: "node2", Outcome: "served"},

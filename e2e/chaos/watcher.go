@@ -12,45 +12,45 @@ import (
 )
 
 const (
-	// lookEach is how often each node is asked what it is.
-	lookEach = 400 * time.Millisecond
-	// recordFor is how much one recording has: it is kept in memory until it is analysed. Between two nobody looks, for
-	// as long as a process takes to start.
+	// pollInterval is how often each node's status is requested.
+	pollInterval = 400 * time.Millisecond
+	// recordFor is the length of one recording, which stays in memory until it is analysed. Between two recordings, the
+	// addresses are unwatched for as long as the next prober takes to start.
 	recordFor = 5 * time.Minute
 )
 
-// Span is a time, since the beginning.
+// Span is a period, in time since the start of the run.
 type Span struct {
 	From time.Duration `json:"from_ns"`
 	To   time.Duration `json:"to_ns"`
-	// Who answered, or what held.
+	// Who is the host that the period refers to, if any.
 	Who string `json:"who,omitempty"`
 }
 
-// Lane is what was seen of a node.
+// Lane holds the observations of one node.
 type Lane struct {
 	Node string `json:"node"`
-	Up   []Span `json:"up"`    // its daemon answered at its socket
-	Held []Span `json:"lease"` // it had the lease
-	Led  []Span `json:"led"`   // it believed to lead, and had the lease
-	// Earlier is when it ran the vipd that the cluster began with.
+	Up   []Span `json:"up"`    // The daemon responded on its socket.
+	Held []Span `json:"lease"` // The node had a lease.
+	Led  []Span `json:"led"`   // The node was the leader and had a lease.
+	// Earlier is when the node ran the version that the cluster started with.
 	Earlier []Span `json:"earlier,omitempty"`
-	// Busiest is the most commands a second that it learnt of in one go of busyFor or more, and when that ended.
+	// Busiest is the highest rate of commands per second over a period of at least busyFor, which ended at BusiestAt.
 	Busiest   float64       `json:"busiest"`
 	BusiestAt time.Duration `json:"busiest_at_ns"`
 	from      mark
 }
 
-// busyFor is how long commands are counted for; see [Lane.Busiest].
+// busyFor is the period over which the command rate is measured.
 const busyFor = 10 * time.Second
 
-// mark is what the newest command was at a time.
+// mark is the latest log index at some time.
 type mark struct {
 	at    time.Duration
 	index uint64
 }
 
-// learnt takes in the newest command that a node knows. A node that is new, or was away, catches up, which says nothing.
+// learnt records a node's latest log index. Progress while a node catches up does not count towards its command rate.
 func (l *Lane) learnt(index uint64, now time.Duration) {
 	switch span := now - l.from.at; {
 	case index < l.from.index || l.from.index == 0 || len(l.Held) == 0 || now-l.Held[len(l.Held)-1].From < span:
@@ -63,7 +63,7 @@ func (l *Lane) learnt(index uint64, now time.Duration) {
 	}
 }
 
-// watcher looks on: what nodes say of themselves, and what a client sees of the addresses.
+// watcher records the nodes' status and a client's view of the addresses.
 type watcher struct {
 	arena *arena
 	stop  context.CancelFunc
@@ -92,7 +92,7 @@ func startWatcher(a *arena) (*watcher, error) {
 	return w, nil
 }
 
-// end stops looking; all is in lanes and reports then.
+// end stops the watcher. Afterwards, lanes and reports are complete.
 func (w *watcher) end() error {
 	w.stop()
 	w.tasks.Wait()
@@ -107,7 +107,7 @@ func (w *watcher) end() error {
 	return w.err
 }
 
-// turn begins a new recording now and then.
+// turn starts a new recording periodically.
 func (w *watcher) turn(ctx context.Context) {
 	tick := time.NewTicker(recordFor)
 	defer tick.Stop()
@@ -121,7 +121,7 @@ func (w *watcher) turn(ctx context.Context) {
 	}
 }
 
-// next begins a new recording as soon as the former has ended; conclusions are drawn meanwhile.
+// next starts a new recording as soon as the previous one has stopped, and analyses that one concurrently.
 func (w *watcher) next() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -141,7 +141,7 @@ func (w *watcher) next() {
 	w.err = errors.Join(w.err, err)
 }
 
-// await waits until a host, or anybody if its name is empty, answers for an address.
+// await waits until a host serves an address. If host is empty, any host will do.
 func (w *watcher) await(ctx context.Context, addr netip.Addr, host string) error {
 	w.mu.Lock()
 	p := w.current
@@ -149,12 +149,12 @@ func (w *watcher) await(ctx context.Context, addr netip.Addr, host string) error
 	return p.Await(ctx, addr, host)
 }
 
-// look asks a node again and again.
+// look polls a node's status.
 func (w *watcher) look(ctx context.Context, n *harness.Node, lane *Lane) {
-	tick := time.NewTicker(lookEach)
+	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 	for {
-		limited, cancel := context.WithTimeout(ctx, lookEach)
+		limited, cancel := context.WithTimeout(ctx, pollInterval)
 		s, err := n.Status(limited)
 		cancel()
 		now := w.arena.since()
@@ -174,12 +174,12 @@ func (w *watcher) look(ctx context.Context, n *harness.Node, lane *Lane) {
 	}
 }
 
-// extend goes on with the last span, if it was so a moment ago too, or begins one.
+// extend lengthens the last span if the condition still holds, or starts a new span if it has just become true.
 func extend(spans *[]Span, so bool, now time.Duration) {
 	if !so {
 		return
 	}
-	if last := len(*spans) - 1; last >= 0 && now-(*spans)[last].To < 2*lookEach+lookEach/2 {
+	if last := len(*spans) - 1; last >= 0 && now-(*spans)[last].To < 2*pollInterval+pollInterval/2 {
 		(*spans)[last].To = now
 		return
 	}

@@ -2,13 +2,14 @@ package main
 
 import "time"
 
-// upgrades has the nodes upgraded one by one, in the first third of the time, so that the rest is played on what is new;
-// in between one of the upgraded goes back, and once more when all are upgraded. Other faults are drawn around them.
+// upgrades schedules a rolling upgrade in the first third of the run, so that the rest exercises the new version. One
+// node is downgraded during the upgrade, and one after it. The other faults are drawn around these.
 func (p *planner) upgrades(length time.Duration) {
 	nodes := p.rand.Perm(len(p.cast.Nodes))
-	each := max(length/3/time.Duration(len(nodes)+1), 4*second) // one is back before the next one's turn
-	at := 2 * breath
-	back := 1 + p.rand.IntN(len(nodes)-2) // after which turn
+	// Each node is back before the next one's turn.
+	each := max(length/3/time.Duration(len(nodes)+1), 4*second)
+	at := 2 * minGap
+	back := 1 + p.rand.IntN(len(nodes)-2) // the turn after which a node is downgraded
 	for turn, i := range nodes {
 		p.turn("upgrade", p.cast.Nodes[i], at, length)
 		at += each
@@ -18,13 +19,13 @@ func (p *planner) upgrades(length time.Duration) {
 		}
 	}
 	p.turn("downgrade", p.cast.Nodes[nodes[p.rand.IntN(len(nodes))]], at+each, length)
-	// After a kill it is refused anyway; the last one is to be refused for what the cluster uses.
+	// After a kill, the older vipd refuses to start in any case. The last downgrade must fail because of the log instead.
 	if last := &p.faults[len(p.faults)-1]; last.Kind == "downgrade" {
 		last.Value = int(afterStop)
 	}
 }
 
-// turn is one node's; those that do not fit into the time are left out.
+// turn schedules one node's upgrade or downgrade, unless it does not fit into the run.
 func (p *planner) turn(name, node string, at, length time.Duration) {
 	k := kindNamed(name)
 	f := Fault{Kind: name, Target: node, At: at.Round(time.Millisecond)}
