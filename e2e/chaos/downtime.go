@@ -38,22 +38,22 @@ func (r *Report) Downtime(d Injection) (longest time.Duration) {
 func (r *Report) Costs() (costs []Cost) {
 	for _, k := range kinds {
 		c := Cost{Kind: k.name}
-		var silences []time.Duration
+		var outages []time.Duration
 		for _, d := range r.Faults {
 			if d.Kind != k.name || d.Error != "" {
 				continue
 			}
 			c.Faults++
 			if s := r.Downtime(d); s > 0 {
-				silences = append(silences, s)
+				outages = append(outages, s)
 				if s > c.Longest {
 					c.Longest, c.Worst = s, d
 				}
 			}
 		}
-		if c.WithOutage = len(silences); c.WithOutage > 0 {
-			slices.Sort(silences)
-			c.Median = silences[len(silences)/2]
+		if c.WithOutage = len(outages); c.WithOutage > 0 {
+			slices.Sort(outages)
+			c.Median = outages[len(outages)/2]
 		}
 		if c.Faults > 0 {
 			costs = append(costs, c)

@@ -55,8 +55,8 @@ func (d document) before(text string) document {
 
 // follow does what a reader would do. It runs the shell blocks in order, each on the hosts that its first line names,
 // and pastes the join tokens that earlier blocks printed. If a block is followed by its output, follow repeats the
-// block's last command until the output matches. The words in variable differ from run to run, and match any word.
-func (d document) follow(variable ...string) {
+// block's last command until the output matches.
+func (d document) follow() {
 	d.Helper()
 	var tokens []string
 	blocks := codeBlock.FindAllStringSubmatch(d.text, -1)
@@ -71,7 +71,7 @@ func (d document) follow(variable ...string) {
 			switch {
 			case !strings.Contains(header[1], h.Name):
 			case showsOutput:
-				h.expect(script, outputPattern(blocks[i+1][2], variable))
+				h.expect(script, outputPattern(blocks[i+1][2]))
 			case strings.Contains(script, "vipctl join -"):
 				h.input(script, tokens[0])
 				tokens = tokens[1:]
@@ -102,11 +102,8 @@ func (h *host) expect(script string, want *regexp.Regexp) {
 }
 
 // outputPattern returns a pattern for output that a document shows. It ignores the width of columns.
-func outputPattern(output string, variable []string) *regexp.Regexp {
+func outputPattern(output string) *regexp.Regexp {
 	pattern := regexp.QuoteMeta(strings.TrimSpace(output))
-	for _, word := range variable {
-		pattern = strings.ReplaceAll(pattern, regexp.QuoteMeta(word), `\S+`)
-	}
 	return regexp.MustCompile(regexp.MustCompile(` +`).ReplaceAllString(pattern, ` +`))
 }
 

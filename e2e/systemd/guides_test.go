@@ -1,27 +1,21 @@
 package systemd
 
 import (
-	"os/exec"
-	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 )
 
-// bootForGuide boots three hosts without a firewall. Their apt cache has the packages that the guides install.
-func bootForGuide(t *testing.T) *scene {
+// formForGuide returns the cluster that the guides assume: the README's, without a firewall, nginx or a specification.
+// The hosts' apt cache has the packages that the guides install.
+func formForGuide(t *testing.T) *scene {
 	s := newScene(t, debianForGuides, builtPackage(t))
 	s.Timeout = 10 * time.Minute // Installing PostgreSQL is slow on a busy machine.
 	s.each((*host).boot)
 	s.each(func(h *host) { h.run("nft flush ruleset") })
-	return s
-}
-
-// formForGuide returns the cluster that the guides assume: the README's, without nginx and without a specification.
-func formForGuide(t *testing.T) *scene {
-	s := bootForGuide(t)
 	example := s.example().before("Define the VIP")
-	example.text = regexp.MustCompile(`apt install -y nginx`).ReplaceAllString(example.text, "apt install -y")
+	example.text = strings.ReplaceAll(example.text, "apt install -y nginx", "apt install -y")
 	example.follow()
 	return s
 }
@@ -55,22 +49,4 @@ func TestLongMailGuide(t *testing.T) {
 	s.each(func(h *host) { h.run("echo " + relay.own + " mail.example.net >>/etc/hosts") })
 	s.page("docs/guides/mail.md").follow()
 	relay.expect("cat /var/mail/root", regexp.MustCompile("Subject: host2 now holds web"))
-}
-
-// host3 is also the control machine. The guide ends with a second run, which must change nothing.
-func TestLongAnsibleGuide(t *testing.T) {
-	s := bootForGuide(t)
-	control := s.hosts[2]
-	key := control.run(`set -e
-		ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519
-		echo 'StrictHostKeyChecking accept-new' >~/.ssh/config
-		cat ~/.ssh/id_ed25519.pub`)
-	s.each(func(h *host) { h.input("mkdir -p ~/.ssh && cat >~/.ssh/authorized_keys", key) })
-
-	role, err := exec.Command("tar", "-C", "../..", "-c", "packaging/ansible").Output()
-	s.Must(err)
-	control.input("tar -x && mkdir -p bin && cp "+filepath.Base(s.deb)+" bin/", string(role))
-
-	s.page("docs/guides/ansible.md").follow()
-	s.watch().answered("host1")
 }

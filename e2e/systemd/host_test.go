@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -150,6 +151,7 @@ func (h *host) try(ctx context.Context, text, input string) (string, error) {
 	}
 	cmd := exec.CommandContext(ctx, "nsenter", "--target", init, "--all", "--root", "--wd",
 		"env", "-i", "HOME=/root", "TERM=dumb", "bash", "-lc", text)
+	cmd.WaitDelay = time.Second // After a timeout, the shell's children still hold the pipes open.
 	var stdout, stderr bytes.Buffer
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(input), &stdout, &stderr
 	if err := cmd.Run(); err != nil {

@@ -37,7 +37,7 @@ func (s *scene) quickStart() {
 		h.found = h.run(inventory)
 	})
 	example := s.example()
-	example.follow("31e11d7529fe8dd4", "1.0.0", "5s")
+	example.follow()
 	w := s.watch()
 	w.answered("host1")
 	s.each(func(h *host) { h.run(example.command("vipctl doctor")) })

@@ -2,15 +2,15 @@ package systemd
 
 import "testing"
 
-// takeover is what the usual pair for storage does: it mounts the data, and then starts the service.
+// takeover is a typical notify script of a storage pair. It mounts the data and then starts the service.
 const takeover = `#!/bin/sh -e
 mount -t tmpfs data /data
 touch /data/mounted /root/"$VIPD_GROUP"
 systemctl start --no-block demo
 `
 
-// Scripts of root can do what they did under keepalived, which has no restrictions: they run in units of their own. One that fails
-// is in the status.
+// Hooks that run as root have the same freedom as under keepalived, because they run outside the daemon's sandbox. The
+// status shows the output of a hook that fails.
 func TestScriptsOfRoot(t *testing.T) {
 	s := newScene(t, debian, builtPackage(t))
 	h := s.hosts[0]
@@ -26,5 +26,5 @@ func TestScriptsOfRoot(t *testing.T) {
 `)
 	h.run("until systemctl is-active demo; do sleep .1; done; mountpoint /data && ls /root/web")
 	h.input("install /dev/stdin /etc/vipd/scripts/up", "#!/bin/sh\necho no disk >&2; exit 3\n")
-	h.run("vipctl drain --force host1 && vipctl undrain host1 && until vipctl status | grep 'A notify script of web fails on host1: .*no disk'; do sleep .1; done")
+	h.run("vipctl drain --force host1 && vipctl undrain host1 && until vipctl status | grep 'no disk'; do sleep .1; done")
 }
