@@ -42,13 +42,6 @@ func TestDoctor(t *testing.T) {
 	}
 	s := form(t, 3)
 	n, other := s.Nodes[0], s.Nodes[1]
-	nobodys := harness.Group("nobodys", web4.String()+"/24", web6.String()+"/64")
-	nobodys.Priorities = map[string]int{}
-	for _, n := range s.Nodes {
-		nobodys.Priorities[n.Name] = 0
-	}
-	_, err := s.Apply(s.Wait(), nobodys)
-	s.Must(err)
 	found, code := s.consult(n)
 	for _, f := range found {
 		if f.Severity == doctor.Problem {
@@ -58,6 +51,15 @@ func TestDoctor(t *testing.T) {
 	if code != 0 {
 		t.Errorf("nothing is wrong, and it exits with %d", code)
 	}
+
+	// A group without a holder is itself a problem, so it is applied only after the check of the healthy host.
+	nobodys := harness.Group("nobodys", web4.String()+"/24", web6.String()+"/64")
+	nobodys.Priorities = map[string]int{}
+	for _, n := range s.Nodes {
+		nobodys.Priorities[n.Name] = 0
+	}
+	_, err := s.Apply(s.Wait(), nobodys)
+	s.Must(err)
 
 	for _, args := range [][]string{
 		{"sysctl", "-qw", "net.ipv4.conf.eth0.arp_ignore=8", "net.ipv6.conf.eth0.disable_ipv6=1"},

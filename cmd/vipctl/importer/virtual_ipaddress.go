@@ -108,6 +108,10 @@ func (r *reader) virtualAddress(d *directive) (a state.Address, ok bool) {
 	// daemons ignore deprecated addresses.
 	if a.Prefix.Addr().Is6() && !a.Prefix.IsSingleIP() && a.PreferredLft == "" {
 		a.PreferredLft = "forever"
+		if !a.Prefix.Addr().IsLinkLocalUnicast() {
+			r.warn(d.line, "vipd gives IPv6 addresses a lifetime of one minute and renews it, whereas keepalived's are permanent; "+
+				"if a daemon advertises the interface's prefixes, as dnsmasq does with `constructor:`, configure the prefix there explicitly")
+		}
 	}
 	if len(without) > 0 {
 		d.is(Translated, "without %s", strings.Join(without, ", "))
