@@ -52,7 +52,8 @@ func TestApart(t *testing.T) {
 			newCluster(3).group("a", "n1", apart(100, 110, 90)).group("b", "n2", apart(100, 110, 90)).sick("n1", func(h *NodeHealth) { h.Unfit = "it is stopping" }),
 			"a>n3 n1: it is stopping; best priority is 90"},
 		{"more groups than nodes are spread evenly",
-			newCluster(2).group("a", "n1", apart(110, 100)).group("b", "n1", apart(110, 100)).group("c", "n1", apart(110, 100)).group("d", "", apart(110, 100)),
+			newCluster(2).group("a", "n1", apart(110, 100)).group("b", "n1", apart(110, 100)).group("c", "n1",
+				apart(110, 100)).group("d", "", apart(110, 100)),
 			"a>n2 apart: n1 held other groups of the same set\nd>n2 new group; best priority is 100"},
 		{"a strict group stays unassigned rather than share a node",
 			newCluster(1).group("a", "n1", strict()).group("b", "", strict()), ""},
@@ -96,10 +97,15 @@ func TestSelection(t *testing.T) {
 		group *state.Group
 		want  [3]string // Candidate.Why of n1, n2 and n3
 	}{
-		{choosing(map[string]string{"rack": "a"}), [3]string{"its label rack is \"\", but the group selects rack: a", "", "its label rack is \"b\", but the group selects rack: a"}},
-		{choosing(map[string]string{"rack": "a", "disk": "hdd"}), [3]string{"its label disk is \"\", but the group selects disk: hdd", "its label disk is \"ssd\", but the group selects disk: hdd", "its label disk is \"\", but the group selects disk: hdd"}},
+		{choosing(map[string]string{"rack": "a"}),
+			[3]string{"its label rack is \"\", but the group selects rack: a", "",
+				"its label rack is \"b\", but the group selects rack: a"}},
+		{choosing(map[string]string{"rack": "a", "disk": "hdd"}),
+			[3]string{"its label disk is \"\", but the group selects disk: hdd",
+				"its label disk is \"ssd\", but the group selects disk: hdd", "its label disk is \"\", but the group selects disk: hdd"}},
 		{choosing(nil, "n1", "n3"), [3]string{"", "the group's `nodes` do not name it", ""}},
-		{choosing(map[string]string{"rack": "b"}, "n1", "n3"), [3]string{"its label rack is \"\", but the group selects rack: b", "the group's `nodes` do not name it", ""}},
+		{choosing(map[string]string{"rack": "b"}, "n1", "n3"),
+			[3]string{"its label rack is \"\", but the group selects rack: b", "the group's `nodes` do not name it", ""}},
 	} {
 		c.Groups["g"], c.Assignments["g"] = tt.group, &state.Assignment{Group: "g"}
 		var got [3]string

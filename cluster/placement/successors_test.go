@@ -135,7 +135,8 @@ func TestSuccessorsProperties(t *testing.T) {
 			if !n.Live() {
 				continue
 			}
-			dead, _ := s.Apply(s.Index+1, state.Command{Ended: &state.Ended{Processes: []state.Process{{Node: name, Incarnation: n.Incarnation}}, Failed: true}})
+			dead, _ := s.Apply(s.Index+1,
+				state.Command{Ended: &state.Ended{Processes: []state.Process{{Node: name, Incarnation: n.Incarnation}}, Failed: true}})
 			for _, d := range decisions(Decide(dead, c.health, 0, nil)) {
 				if a := s.Assignments[d.Group]; a.Holder == name && d.To != "" && a.Next[0] != d.To {
 					t.Fatalf("if %s fails, %s moves to %s, but its successors are %v", name, d.Group, d.To, a.Next)

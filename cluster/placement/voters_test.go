@@ -78,7 +78,8 @@ func TestNextVoterChange(t *testing.T) {
 		{"the dead voter is demoted next",
 			"a:votes,fit,leads b:votes,fit c:votes,dead d:votes,fit", 0, VoterChange{Demote: "c", Reason: "too many voters"}},
 		{"a dead voter is demoted before one that is briefly down",
-			"a:votes,dead b:votes,fit,leads c:votes,fit d:votes,fit e:votes,off f:votes,fit", 0, VoterChange{Demote: "a", Reason: "too many voters"}},
+			"a:votes,dead b:votes,fit,leads c:votes,fit d:votes,fit e:votes,off f:votes,fit", 0,
+			VoterChange{Demote: "a", Reason: "too many voters"}},
 		{"the dead voter returned during its replacement",
 			"a:votes,fit,leads b:votes,fit c:votes,live d:votes,fit", 0, VoterChange{Demote: "d", Reason: "too many voters"}},
 		{"a dead voter without a replacement is kept", "a:votes,fit,leads b:votes,fit c:votes,dead", 0, VoterChange{}},
@@ -103,13 +104,16 @@ func TestNextVoterChange(t *testing.T) {
 			"a:votes,fit,leads b:votes,off c:votes,fit,want-learner", 0, VoterChange{Demote: "b", Reason: "too many voters"}},
 		{"no demotion may cost quorum", "a:votes,fit,leads b:votes,off,want-voter c:votes,fit,want-learner", 0, VoterChange{}},
 		{"a node with the role voter is promoted beyond the limit",
-			"a:votes,fit,leads b:votes,fit c:votes,fit d:fit,want-voter", 0, VoterChange{Promote: "d", Reason: "its role requires a vote"}},
+			"a:votes,fit,leads b:votes,fit c:votes,fit d:fit,want-voter", 0,
+			VoterChange{Promote: "d", Reason: "its role requires a vote"}},
 		{"another voter is then demoted",
-			"a:votes,fit,leads b:votes,fit c:votes,fit d:votes,fit,want-voter", 0, VoterChange{Demote: "c", Reason: "too many voters"}},
+			"a:votes,fit,leads b:votes,fit c:votes,fit d:votes,fit,want-voter", 0,
+			VoterChange{Demote: "c", Reason: "too many voters"}},
 		{"four voters shrink to three",
 			"a:votes,fit,leads b:votes,fit c:votes,fit d:votes,fit", 0, VoterChange{Demote: "d", Reason: "too many voters"}},
 		{"a live voter is demoted if the dead one must vote",
-			"a:votes,fit,leads b:votes,fit c:votes,dead,want-voter d:votes,fit", 0, VoterChange{Demote: "d", Reason: "too many voters"}},
+			"a:votes,fit,leads b:votes,fit c:votes,dead,want-voter d:votes,fit", 0,
+			VoterChange{Demote: "d", Reason: "too many voters"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if got := NextVoterChange(parse(t, tt.members), tt.limit); got != tt.want {
@@ -127,8 +131,10 @@ func TestChangesAreSafeAndEnd(t *testing.T) {
 		for i := range members {
 			live := rapid.Bool().Draw(rt, "live")
 			members[i] = VotingMember{
-				Name: string(rune('a' + i)), IsVoter: rapid.Bool().Draw(rt, "votes"), Live: live, Ready: live, Dead: !live, Leaving: rapid.Bool().Draw(rt, "leaving"),
-				Role: rapid.SampledFrom([]state.Role{state.Auto, state.Auto, state.Voter, state.Learner, state.Witness}).Draw(rt, "role"),
+				Name: string(rune('a' + i)), IsVoter: rapid.Bool().Draw(rt, "votes"), Live: live, Ready: live, Dead: !live,
+				Leaving: rapid.Bool().Draw(rt, "leaving"),
+				Role: rapid.SampledFrom([]state.Role{state.Auto, state.Auto, state.Voter, state.Learner,
+					state.Witness}).Draw(rt, "role"),
 			}
 		}
 		members[0].IsVoter, members[0].Live, members[0].Ready, members[0].Dead, members[0].IsLeader = true, true, true, false, true

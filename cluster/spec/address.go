@@ -56,7 +56,8 @@ func (c *checker) label(key string, a state.Address) {
 	case a.Prefix.Addr().Is6():
 		c.doc.Add(key, "IPv6 addresses have no labels", "remove it")
 	case !fits || !labelEnd.MatchString(rest) || len(a.Label) > maxLabel:
-		c.doc.Add(key, fmt.Sprintf("%s is not a label of an address on %s", Quoted(a.Label), a.Interface), fmt.Sprintf("write %[1]s or %[1]s:x, with at most %[2]d bytes", a.Interface, maxLabel))
+		c.doc.Add(key, fmt.Sprintf("%s is not a label of an address on %s", Quoted(a.Label), a.Interface),
+			fmt.Sprintf("write %[1]s or %[1]s:x, with at most %[2]d bytes", a.Interface, maxLabel))
 	}
 }
 
@@ -94,7 +95,8 @@ func parseBroadcast(text string) (any, error) {
 	}
 	ip, err := netip.ParseAddr(text)
 	if err != nil || !ip.Is4() {
-		return nil, Problem{Text: Quoted(text) + " is not an IPv4 address", Remedy: "write `broadcast: +` for the last address of the network"}
+		return nil, Problem{Text: Quoted(text) + " is not an IPv4 address",
+			Remedy: "write `broadcast: +` for the last address of the network"}
 	}
 	return ip, nil
 }
@@ -106,9 +108,11 @@ func (c *checker) options(key string, a state.Address) {
 		c.doc.Add(key+".scope", "an IPv6 address has an implicit scope", "remove it")
 	}
 	if b := a.Broadcast; b.IsValid() && (ipv6 || b.IsUnspecified() || b == own) {
-		c.doc.Add(key+".broadcast", fmt.Sprintf("%s cannot have this broadcast address", a.Prefix), "remove it, or write `broadcast: +` for the last address of an IPv4 network")
+		c.doc.Add(key+".broadcast", fmt.Sprintf("%s cannot have this broadcast address", a.Prefix),
+			"remove it, or write `broadcast: +` for the last address of an IPv4 network")
 	}
 	if peer := a.Peer; peer.IsValid() && (peer.Is6() != ipv6 || peer == own || !isHostAddress(netip.PrefixFrom(peer, peer.BitLen()))) {
-		c.doc.Add(key+".peer", fmt.Sprintf("%s cannot be the peer of %s", peer, own), "write the address of the other end of the link, of the same family")
+		c.doc.Add(key+".peer", fmt.Sprintf("%s cannot be the peer of %s", peer, own),
+			"write the address of the other end of the link, of the same family")
 	}
 }

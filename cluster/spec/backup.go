@@ -120,7 +120,8 @@ func decodeBackup(data []byte) (Backup, error) {
 	var sum []byte
 	switch _, err := fmt.Sscanf(string(first)+"\n", head, &format, &sum); {
 	case format > BackupFormat:
-		return b, fmt.Errorf("the backup has format %d, but this vipctl supports up to %d; use the release that made it", format, BackupFormat)
+		return b, fmt.Errorf("the backup has format %d, but this vipctl supports up to %d; use the release that made it",
+			format, BackupFormat)
 	case err != nil || format < 1:
 		return b, fmt.Errorf("%w: the header line of `vipctl backup` is missing", ErrInvalidBackup)
 	}

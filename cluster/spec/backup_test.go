@@ -33,7 +33,8 @@ func cluster(t testing.TB, groups ...state.Group) *state.State {
 	t.Helper()
 	s := state.New()
 	for i, cmd := range []state.Command{
-		{Init: &state.Init{Cluster: "c1", Profile: state.WAN, Node: state.Node{Name: "a", DataDirID: "i-a", Gossip: "a:1", Address: "a:2"}}},
+		{Init: &state.Init{Cluster: "c1", Profile: state.WAN,
+			Node: state.Node{Name: "a", DataDirID: "i-a", Gossip: "a:1", Address: "a:2"}}},
 		{Join: &state.Join{Node: state.Node{Name: "b", DataDirID: "i-b", Gossip: "b:1", Address: "b:2"}}},
 		{Started: &state.Started{Process: state.Process{Node: "a", Incarnation: "r"}, DataDirID: "i-a"}},
 		{SetGroups: &state.SetGroups{Groups: groups}},
@@ -145,8 +146,10 @@ func TestPasswords(t *testing.T) {
 // name.
 func TestArgumentsAndQueries(t *testing.T) {
 	s := cluster(t, group("web", "192.0.2.10/24", ""))
-	script := state.Check{Name: "db", Interval: time.Second, Timeout: time.Second, Rise: 1, Fall: 1, Script: &state.ScriptCheck{Path: "/etc/vipd/scripts/db", Args: []string{"-p", "secret"}}}
-	page := state.Check{Name: "page", Interval: time.Second, Timeout: time.Second, Rise: 1, Fall: 1, HTTP: &state.HTTPCheck{URL: "http://127.0.0.1/?key=secret", Status: 200}}
+	script := state.Check{Name: "db", Interval: time.Second, Timeout: time.Second, Rise: 1, Fall: 1,
+		Script: &state.ScriptCheck{Path: "/etc/vipd/scripts/db", Args: []string{"-p", "secret"}}}
+	page := state.Check{Name: "page", Interval: time.Second, Timeout: time.Second, Rise: 1, Fall: 1,
+		HTTP: &state.HTTPCheck{URL: "http://127.0.0.1/?key=secret", Status: 200}}
 	s.Checks = map[string]*state.Check{"db": &script, "page": &page}
 	b := BackupOf(s, false)
 	text := marshal(t, b)

@@ -30,11 +30,13 @@ func (c *checker) once(key, what, remedy string) {
 
 func check(s *Spec, doc *Document) {
 	if len(s.Groups) > maxGroups {
-		doc.Add("groups", fmt.Sprintf("there are %d groups", len(s.Groups)), fmt.Sprintf("use at most %d; addresses that move together can share a group", maxGroups))
+		doc.Add("groups", fmt.Sprintf("there are %d groups", len(s.Groups)),
+			fmt.Sprintf("use at most %d; addresses that move together can share a group", maxGroups))
 		return
 	}
 	if len(s.Checks) > maxChecks {
-		doc.Add("checks", fmt.Sprintf("there are %d checks", len(s.Checks)), fmt.Sprintf("use at most %d; several groups can share a check", maxChecks))
+		doc.Add("checks", fmt.Sprintf("there are %d checks", len(s.Checks)),
+			fmt.Sprintf("use at most %d; several groups can share a check", maxChecks))
 		return
 	}
 	rules.Check(doc, s)
@@ -65,14 +67,16 @@ func (c *checker) group(path string, g *state.Group) {
 	for i, a := range g.Addresses {
 		c.address(fmt.Sprintf("%s.addresses[%d]", path, i), a)
 		if a.Interface == "" {
-			c.doc.Add(path+".interface", fmt.Sprintf("no interface is named for %s", a.Prefix), "add `interface: eth0` to the group or to the address")
+			c.doc.Add(path+".interface", fmt.Sprintf("no interface is named for %s", a.Prefix),
+				"add `interface: eth0` to the group or to the address")
 		}
 	}
 	c.linkLocal(path, g)
 	c.groupChecks(path, g)
 	c.placement(path, g)
 	if g.OnQuorumLoss == state.QuorumLossVRRP && g.VRRP == nil {
-		c.doc.Add(path+".on_quorum_loss", "the group has no vrrp section to fall back to", "add `vrrp: {virtual_router_id: 51}`, or write `on_quorum_loss: release`")
+		c.doc.Add(path+".on_quorum_loss", "the group has no vrrp section to fall back to",
+			"add `vrrp: {virtual_router_id: 51}`, or write `on_quorum_loss: release`")
 	}
 	if g.VRRP != nil {
 		c.vrrp(path+".vrrp", g)
@@ -99,7 +103,8 @@ func (c *checker) group(path string, g *state.Group) {
 func (c *checker) routed(path string, g *state.Group) {
 	for i, a := range g.Addresses {
 		if !a.Prefix.IsSingleIP() {
-			c.doc.Add(fmt.Sprintf("%s.addresses[%d]", path, i), fmt.Sprintf("%s is a subnet, but a routed group needs host routes", a.Prefix),
+			c.doc.Add(fmt.Sprintf("%s.addresses[%d]", path, i),
+				fmt.Sprintf("%s is a subnet, but a routed group needs host routes", a.Prefix),
 				fmt.Sprintf("write %s/%d", a.Prefix.Addr(), a.Prefix.Addr().BitLen()))
 		}
 	}
@@ -121,7 +126,8 @@ func (c *checker) placement(path string, g *state.Group) {
 		key := JoinKeys(path+".priorities", node)
 		c.doc.AddError(key, NodeName.Check(node))
 		if len(g.Nodes) > 0 && priority > 0 && !slices.Contains(g.Nodes, node) {
-			c.doc.Add(key, fmt.Sprintf("%s is not under `nodes`, so it never holds the group", Quoted(node)), "add it there, or remove it here")
+			c.doc.Add(key, fmt.Sprintf("%s is not under `nodes`, so it never holds the group", Quoted(node)),
+				"add it there, or remove it here")
 		}
 	}
 	for label, value := range g.Selector {
@@ -147,7 +153,8 @@ func (c *checker) apart(key string, g *state.Group) {
 	}
 	c.strict[set] = g.Apart.Strict
 	if g.Together != "" {
-		c.once(key, fmt.Sprintf("a group with `apart: %s` and `together: %s`", set, g.Together), "two groups cannot be both apart and together")
+		c.once(key, fmt.Sprintf("a group with `apart: %s` and `together: %s`", set, g.Together),
+			"two groups cannot be both apart and together")
 	}
 }
 
@@ -192,6 +199,7 @@ func (c *checker) notify(path string, n *state.Notify) {
 		c.script(path+"."+key, s)
 	}
 	if *n == (state.Notify{Timeout: n.Timeout}) {
-		c.doc.Add(path, "no script is configured", "add one of `master`, `backup`, `fault`, `stop` and `any`, as in `any: /etc/vipd/scripts/notify`")
+		c.doc.Add(path, "no script is configured",
+			"add one of `master`, `backup`, `fault`, `stop` and `any`, as in `any: /etc/vipd/scripts/notify`")
 	}
 }

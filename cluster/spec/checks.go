@@ -56,7 +56,8 @@ func (c *checker) kind(path string, check *state.Check) {
 		}
 		c.host(at, check.Ping.Address, check.Ping.Interface)
 		if check.Ping.Answers > check.Ping.Count && !c.doc.Failed(key+".count") {
-			c.doc.Add(key+".answers", fmt.Sprintf("%d is out of range", check.Ping.Answers), fmt.Sprintf("use 1 to `count`, which is %d", check.Ping.Count))
+			c.doc.Add(key+".answers", fmt.Sprintf("%d is out of range", check.Ping.Answers),
+				fmt.Sprintf("use 1 to `count`, which is %d", check.Ping.Count))
 		}
 	case "arp":
 		c.host(key+".address", check.ARP.Address, check.ARP.Interface)
@@ -108,10 +109,12 @@ func (c *checker) http(key string, h *state.HTTPCheck) {
 
 func (c *checker) process(key string, p *state.ProcessCheck) {
 	if !p.FullCommand && strings.ContainsAny(p.Name, "/ ") {
-		c.doc.Add(key, fmt.Sprintf("%q is not a plain process name", Short(p.Name)), "write the name alone, or the whole command line with `full_command: true`")
+		c.doc.Add(key, fmt.Sprintf("%q is not a plain process name", Short(p.Name)),
+			"write the name alone, or the whole command line with `full_command: true`")
 	}
 	if p.QuorumMax < 0 || p.QuorumMax != 0 && p.QuorumMax < p.Quorum {
-		c.doc.Add(key+".quorum_max", fmt.Sprintf("%d is less than the quorum", p.QuorumMax), "use no less than `quorum`, or leave it out for no limit")
+		c.doc.Add(key+".quorum_max", fmt.Sprintf("%d is less than the quorum", p.QuorumMax),
+			"use no less than `quorum`, or leave it out for no limit")
 	}
 	if p.Quorum == 0 && p.QuorumMax == 0 {
 		c.doc.Add(key+".quorum", "with 0 the check never fails", "use 1 or more")
@@ -123,7 +126,8 @@ func (c *checker) host(key, address, link string) {
 	ip, err := netip.ParseAddr(address)
 	switch {
 	case err != nil || ip.Zone() != "" || ip.Is4In6():
-		c.doc.Add(key, fmt.Sprintf("%q is not an address", Short(address)), "write it as 192.0.2.1 or \"2001:db8::1\"; host names are not supported, because the check would depend on DNS")
+		c.doc.Add(key, fmt.Sprintf("%q is not an address", Short(address)),
+			"write it as 192.0.2.1 or \"2001:db8::1\"; host names are not supported, because the check would depend on DNS")
 	case ip.IsUnspecified() || ip.IsMulticast() || ip == netip.AddrFrom4([4]byte{255, 255, 255, 255}):
 		c.doc.Add(key, address+" is not a host address", "use the address of the gateway or of another host")
 	case ip.Is6() && ip.IsLinkLocalUnicast() && link == "":

@@ -29,8 +29,9 @@ const (
 
 var (
 	inARow    = Bound{Least: 1, Most: 1000, Default: 1, Remedy: "use 1 to 1000 consecutive results"}
-	anyWeight = Bound{Least: -state.MaxWeight, Most: state.MaxWeight, Remedy: "use -254 to 254; with 0 a node on which the check fails cannot hold the group"}
-	link      = InterfaceName
+	anyWeight = Bound{Least: -state.MaxWeight, Most: state.MaxWeight,
+		Remedy: "use -254 to 254; with 0 a node on which the check fails cannot hold the group"}
+	link = InterfaceName
 
 	hookTimeout = Bound{
 		Least: time.Millisecond, Most: time.Hour, Default: 30 * time.Second,
@@ -83,35 +84,41 @@ var rules = Rules{
 	"groups[].addresses[].interface": link.WithDefault(func(in Ancestors) any {
 		return Enclosing[state.Group](in).Interface
 	}),
-	"groups[].addresses[].broadcast":     {Parse: parseBroadcast},
-	"groups[].addresses[].scope":         {Parse: parseScope},
-	"groups[].addresses[].preferred_lft": {OneOf: []any{deprecated, preferred}, Remedy: "write `preferred_lft: 0` to keep the address from being used as a source, or `forever`; vipd renews lifetimes itself"},
-	"groups[].priority":                  {Least: 1, Most: 254, Default: DefaultPriority, Remedy: "use 1 to 254; to keep a node from holding the group, give it 0 under `priorities`"},
-	"groups[].priorities":                {Least: 0, Most: 254, Remedy: "use 1 to 254, or 0 for a node that never holds the group"},
-	"groups[].preempt":                   {Default: true},
-	"groups[].preempt_delay":             {Least: time.Duration(0), Most: 1000 * time.Second, Default: time.Duration(0), Remedy: "use 0s to 1000s"}, // as in keepalived
-	"groups[].link_weight":               {Least: 0, Most: 253, Remedy: "use 0 to 253; 0 ignores missing links as long as one works"},
-	"groups[].on_quorum_loss":            {OneOf: []any{"release", string(state.QuorumLossVRRP)}, Default: "release"},
-	"groups[].guard":                     {OneOf: []any{"all", string(state.GuardARP)}, Default: "all"},
+	"groups[].addresses[].broadcast": {Parse: parseBroadcast},
+	"groups[].addresses[].scope":     {Parse: parseScope},
+	"groups[].addresses[].preferred_lft": {OneOf: []any{deprecated, preferred},
+		Remedy: "write `preferred_lft: 0` to keep the address from being used as a source, or `forever`; vipd renews lifetimes itself"},
+	"groups[].priority": {Least: 1, Most: 254, Default: DefaultPriority,
+		Remedy: "use 1 to 254; to keep a node from holding the group, give it 0 under `priorities`"},
+	"groups[].priorities": {Least: 0, Most: 254, Remedy: "use 1 to 254, or 0 for a node that never holds the group"},
+	"groups[].preempt":    {Default: true},
+	"groups[].preempt_delay": {Least: time.Duration(0), Most: 1000 * time.Second, Default: time.Duration(0),
+		Remedy: "use 0s to 1000s"}, // as in keepalived
+	"groups[].link_weight":    {Least: 0, Most: 253, Remedy: "use 0 to 253; 0 ignores missing links as long as one works"},
+	"groups[].on_quorum_loss": {OneOf: []any{"release", string(state.QuorumLossVRRP)}, Default: "release"},
+	"groups[].guard":          {OneOf: []any{"all", string(state.GuardARP)}, Default: "all"},
 	"groups[].probe": {Default: func(in Ancestors) any {
 		g := Enclosing[state.Group](in)
 		return g.Attach == nil && !g.Routed // Cloud networks reply to ARP for any address they know.
 	}},
-	"groups[].together":         PlainName("the name of a set"),
-	"groups[].apart.set":        PlainName("the name of a set"),
-	"groups[].nodes":            NodeName,
-	"groups[].balance":          {Default: false},
-	"groups[].damping":          {Least: time.Duration(0), Most: time.Hour, Default: placement.DefaultDamping, Remedy: "use 0s to 1h; 0s disables damping"},
+	"groups[].together":  PlainName("the name of a set"),
+	"groups[].apart.set": PlainName("the name of a set"),
+	"groups[].nodes":     NodeName,
+	"groups[].balance":   {Default: false},
+	"groups[].damping": {Least: time.Duration(0), Most: time.Hour, Default: placement.DefaultDamping,
+		Remedy: "use 0s to 1h; 0s disables damping"},
 	"groups[].checks[].weight":  anyWeight.WithDefault(func(in Ancestors) any { return usedCheck(in).Weight }),
 	"groups[].checks[].reverse": {Default: func(in Ancestors) any { return usedCheck(in).Reverse }},
-	"groups[].notify.timeout":   {Least: time.Millisecond, Most: time.Hour, Default: DefaultNotifyTimeout, Remedy: "use 1ms to 1h; the default is 30s"},
+	"groups[].notify.timeout": {Least: time.Millisecond, Most: time.Hour, Default: DefaultNotifyTimeout,
+		Remedy: "use 1ms to 1h; the default is 30s"},
 
 	"groups[].vrrp.virtual_router_id": {Least: 1, Most: 255, Missing: "add `virtual_router_id: 51`, with the same ID as on the peers"},
 	"groups[].vrrp.version": {OneOf: []any{vrrp.V2, vrrp.V3}, Remedy: "use 2 (RFC 3768) or 3 (RFC 9568)", Default: func(in Ancestors) any {
 		return defaultVersion(Enclosing[state.Group](in))
 	}},
-	"groups[].vrrp.advert_int":  {Default: time.Second},
-	"groups[].vrrp.priority":    {Least: 1, Most: 255, Remedy: "use 1 to 254, or 255 for the owner of the addresses; the default is the group's highest priority"},
+	"groups[].vrrp.advert_int": {Default: time.Second},
+	"groups[].vrrp.priority": {Least: 1, Most: 255,
+		Remedy: "use 1 to 254, or 255 for the owner of the addresses; the default is the group's highest priority"},
 	"groups[].vrrp.min_ttl":     {Least: 1, Most: 255, Remedy: "use 1 to 255; 255 accepts only peers on the same link"},
 	"groups[].vrrp.virtual_mac": {Default: false},
 

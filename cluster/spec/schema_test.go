@@ -69,7 +69,8 @@ func TestSchemaMatchesRules(t *testing.T) {
 		}
 		if s.Pattern != "" {
 			for _, name := range []string{"a", "eth0.1", "a/b", "a b", strings.Repeat("x", 15), strings.Repeat("x", 16), strings.Repeat("x", 63), strings.Repeat("x", 64)} {
-				accepted(t, path, name, regexp.MustCompile(s.Pattern).MatchString(name) && (s.MaxLength == 0 || len(name) <= s.MaxLength))
+				accepted(t, path, name,
+					regexp.MustCompile(s.Pattern).MatchString(name) && (s.MaxLength == 0 || len(name) <= s.MaxLength))
 			}
 		}
 	})

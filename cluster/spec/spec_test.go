@@ -44,8 +44,9 @@ const example = `groups:
 // Defaults that follow from `routed` and `attach` are omitted from the output.
 func TestDerivedDefaults(t *testing.T) {
 	for text, want := range map[string]state.Group{
-		"- name: a\n  addresses: [10.99.0.1]\n  routed: true\n":                                   {Routed: true, Interface: "lo"},
-		"- name: a\n  interface: eth0\n  addresses: [10.99.0.1]\n  attach: /etc/vipd/scripts/a\n": {Interface: "eth0", Attach: &state.ScriptCheck{Path: "/etc/vipd/scripts/a"}},
+		"- name: a\n  addresses: [10.99.0.1]\n  routed: true\n": {Routed: true, Interface: "lo"},
+		"- name: a\n  interface: eth0\n  addresses: [10.99.0.1]\n  attach: /etc/vipd/scripts/a\n": {Interface: "eth0",
+			Attach: &state.ScriptCheck{Path: "/etc/vipd/scripts/a"}},
 	} {
 		s, err := Parse("f", []byte("groups:\n"+text))
 		if err != nil {
@@ -164,7 +165,8 @@ func specs() *rapid.Generator[Spec] {
 		s := Spec{Revision: rapid.Uint64Max(1<<62).Draw(t, "revision")}
 		next := 0
 		s.Checks = drawChecks(t)
-		names := rapid.SliceOfNDistinct(rapid.StringMatching(`[a-zA-Z0-9][a-zA-Z0-9_.-]{0,9}`), 0, 4, rapid.ID[string]).Draw(t, "names")
+		names := rapid.SliceOfNDistinct(rapid.StringMatching(`[a-zA-Z0-9][a-zA-Z0-9_.-]{0,9}`), 0, 4,
+			rapid.ID[string]).Draw(t, "names")
 		for _, name := range names {
 			g := drawGroup(t, name, &next)
 			g.Checks = drawUses(t, s.Checks)
@@ -180,10 +182,11 @@ func specs() *rapid.Generator[Spec] {
 func drawGroup(t *rapid.T, name string, next *int) state.Group {
 	device := rapid.StringMatching(`[!-.0-9;-~]{3,15}`)
 	g := state.Group{
-		Name:         name,
-		Interface:    rapid.OneOf(rapid.Just(""), device).Draw(t, "interface"),
-		Priority:     rapid.IntRange(1, 254).Draw(t, "priority"),
-		Priorities:   rapid.MapOfN(rapid.StringMatching(`[a-z0-9]([a-z0-9-]{0,8}[a-z0-9])?`), rapid.IntRange(0, 254), 0, 12).Draw(t, "priorities"),
+		Name:      name,
+		Interface: rapid.OneOf(rapid.Just(""), device).Draw(t, "interface"),
+		Priority:  rapid.IntRange(1, 254).Draw(t, "priority"),
+		Priorities: rapid.MapOfN(rapid.StringMatching(`[a-z0-9]([a-z0-9-]{0,8}[a-z0-9])?`), rapid.IntRange(0, 254), 0,
+			12).Draw(t, "priorities"),
 		Preempt:      rapid.Bool().Draw(t, "preempt"),
 		Probe:        rapid.Bool().Draw(t, "probe"),
 		PreemptDelay: time.Duration(rapid.Int64Range(0, int64(1000*time.Second)).Draw(t, "delay")),
@@ -202,20 +205,23 @@ func drawGroup(t *rapid.T, name string, next *int) state.Group {
 	if rapid.Bool().Draw(t, "routes") {
 		*next++
 		g.Routes = []iproute.Route{
-			{To: netip.MustParsePrefix("::/0"), Metric: uint32(*next), Hops: []iproute.Hop{{Via: netip.MustParseAddr("fe80::1"), Interface: "eth0", OnLink: true}}},
+			{To: netip.MustParsePrefix("::/0"), Metric: uint32(*next),
+				Hops: []iproute.Hop{{Via: netip.MustParseAddr("fe80::1"), Interface: "eth0", OnLink: true}}},
 			{To: netip.MustParsePrefix("0.0.0.0/0"), Source: netip.MustParseAddr("10.0.0.1"), Table: uint32(1000 + *next), Hops: []iproute.Hop{
 				{Via: netip.MustParseAddr("10.0.0.1"), Interface: "eth0", Weight: 5, OnLink: true}, {Interface: "eth1"},
 			}},
 		}
 		g.Rules = []iproute.Rule{
 			{IPv6: true, Mark: 7, Interface: "eth0", Table: 254, Priority: uint32(*next)},
-			{From: netip.MustParsePrefix("10.0.0.1/32"), To: netip.MustParsePrefix("10.9.0.0/16"), Table: 100, Priority: uint32(*next)},
+			{From: netip.MustParsePrefix("10.0.0.1/32"), To: netip.MustParsePrefix("10.9.0.0/16"), Table: 100,
+				Priority: uint32(*next)},
 		}
 	}
 	if rapid.Bool().Draw(t, "notify") {
 		g.Notify = &state.Notify{
-			Any:     &state.ScriptCheck{Path: "/bin/any"},
-			Stop:    &state.ScriptCheck{Path: "/bin/stop", Args: rapid.SliceOfN(rapid.StringMatching(`[ -~]{0,5}`), 1, 3).Draw(t, "args")},
+			Any: &state.ScriptCheck{Path: "/bin/any"},
+			Stop: &state.ScriptCheck{Path: "/bin/stop",
+				Args: rapid.SliceOfN(rapid.StringMatching(`[ -~]{0,5}`), 1, 3).Draw(t, "args")},
 			Timeout: time.Duration(rapid.Int64Range(int64(time.Millisecond), int64(time.Hour)).Draw(t, "timeout")),
 		}
 	}
@@ -233,19 +239,23 @@ func drawGroup(t *rapid.T, name string, next *int) state.Group {
 		g.OnQuorumLoss = rapid.SampledFrom([]state.QuorumLoss{state.QuorumLossRelease, state.QuorumLossVRRP}).Draw(t, "on_quorum_loss")
 		g.Guard = rapid.SampledFrom([]state.Guard{state.GuardAll, state.GuardARP}).Draw(t, "guard")
 		g.VRRP = drawVRRP(t, *next) // These addresses have no labels, which virtual_mac forbids.
-		g.Addresses = append(g.Addresses, state.Address{Prefix: netip.MustParsePrefix(fmt.Sprintf("10.0.%d.1/24", *next)), Interface: g.Interface})
+		g.Addresses = append(g.Addresses,
+			state.Address{Prefix: netip.MustParsePrefix(fmt.Sprintf("10.0.%d.1/24", *next)), Interface: g.Interface})
 		count = 0
 	}
 	if g.VRRP == nil && rapid.Bool().Draw(t, "options") {
 		*next++
 		four, six := netip.AddrFrom4([4]byte{172, 16, byte(*next), 1}), netip.AddrFrom16([16]byte{0xfd, 15: byte(*next)})
 		g.Addresses = append(g.Addresses,
-			state.Address{Prefix: netip.PrefixFrom(four, 24), Interface: "eth0", Peer: four.Next(), Broadcast: BroadcastOf(netip.PrefixFrom(four, 24)), Scope: rapid.SampledFrom([]string{"", "link", "77"}).Draw(t, "scope"), PreferredLft: "0"},
+			state.Address{Prefix: netip.PrefixFrom(four, 24), Interface: "eth0", Peer: four.Next(),
+				Broadcast: BroadcastOf(netip.PrefixFrom(four, 24)),
+				Scope:     rapid.SampledFrom([]string{"", "link", "77"}).Draw(t, "scope"), PreferredLft: "0"},
 			state.Address{Prefix: netip.PrefixFrom(six, 64), Interface: "eth0", NoPrefixRoute: true, PreferredLft: "forever"})
 	}
 	for range count {
 		*next++
-		a := state.Address{Prefix: netip.MustParsePrefix(fmt.Sprintf("10.0.%d.1/%d", *next, rapid.IntRange(17, 32).Draw(t, "bits"))), Interface: g.Interface}
+		a := state.Address{Prefix: netip.MustParsePrefix(fmt.Sprintf("10.0.%d.1/%d", *next,
+			rapid.IntRange(17, 32).Draw(t, "bits"))), Interface: g.Interface}
 		if a.Interface == "" || rapid.Bool().Draw(t, "own interface") {
 			a.Interface = device.Draw(t, "address interface")
 		}

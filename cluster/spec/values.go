@@ -32,7 +32,8 @@ func parserOf(t reflect.Type) func(text string) (any, error) {
 func parseAddress(text string) (any, error) {
 	ip, err := netip.ParseAddr(text)
 	if err != nil || ip.Zone() != "" {
-		return nil, Problem{Text: Quoted(text) + " is not an address", Remedy: "write it as 192.168.1.2 or fe80::2, without a prefix length or port"}
+		return nil, Problem{Text: Quoted(text) + " is not an address",
+			Remedy: "write it as 192.168.1.2 or fe80::2, without a prefix length or port"}
 	}
 	return ip, nil
 }

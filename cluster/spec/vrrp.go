@@ -18,12 +18,14 @@ func (c *checker) vrrp(path string, g *state.Group) {
 	}
 	for i, ip := range v.Excluded {
 		if !slices.Contains(g.IPs(), ip) {
-			c.doc.Add(fmt.Sprintf("%s.excluded[%d]", path, i), fmt.Sprintf("%s is not an address of the group", ip), "list it under the group's `addresses` too")
+			c.doc.Add(fmt.Sprintf("%s.excluded[%d]", path, i), fmt.Sprintf("%s is not an address of the group", ip),
+				"list it under the group's `addresses` too")
 		}
 	}
 	for i, a := range g.Addresses {
 		if v.VirtualMAC && a.Label != "" && a.Interface == g.Interface {
-			c.doc.Add(fmt.Sprintf("%s.addresses[%d].label", strings.TrimSuffix(path, ".vrrp"), i), "with virtual_mac the address is on a macvlan interface, not on "+g.Interface, "remove the label, or `virtual_mac`")
+			c.doc.Add(fmt.Sprintf("%s.addresses[%d].label", strings.TrimSuffix(path, ".vrrp"), i),
+				"with virtual_mac the address is on a macvlan interface, not on "+g.Interface, "remove the label, or `virtual_mac`")
 		}
 	}
 	if v.VirtualMACName != "" {
@@ -40,13 +42,15 @@ func (c *checker) vrrp(path string, g *state.Group) {
 		return
 	}
 	if most := vrrp.MaxAddresses(ipv6); len(list) > most {
-		c.doc.Add(path, fmt.Sprintf("%d addresses do not fit an advert", len(list)), fmt.Sprintf("name all but %d under `excluded`, here and at the peers", most))
+		c.doc.Add(path, fmt.Sprintf("%d addresses do not fit an advert", len(list)),
+			fmt.Sprintf("name all but %d under `excluded`, here and at the peers", most))
 	}
 	family := "IPv4"
 	if ipv6 {
 		family = "IPv6"
 	}
-	c.once(path+".virtual_router_id", fmt.Sprintf("%d for %s on %s", v.RouterID, family, g.Interface), "groups on one interface need distinct IDs within an address family")
+	c.once(path+".virtual_router_id", fmt.Sprintf("%d for %s on %s", v.RouterID, family, g.Interface),
+		"groups on one interface need distinct IDs within an address family")
 	if !c.doc.Failed(path + ".version") {
 		c.version(path, v, ipv6)
 	}
@@ -82,10 +86,12 @@ func (c *checker) version(path string, v *state.VRRP, ipv6 bool) {
 		c.doc.Add(path+".v3_checksum_as_v2", "it applies only to version 3 over IPv4", "remove it")
 	}
 	if v.AuthPass != "" && v.Version != vrrp.V2 {
-		c.doc.Add(path+".auth_pass", fmt.Sprintf("version %d has no authentication", v.Version), "remove it; keepalived ignores it too")
+		c.doc.Add(path+".auth_pass", fmt.Sprintf("version %d has no authentication", v.Version),
+			"remove it; keepalived ignores it too")
 	}
 	if len(v.AuthPass) > vrrp.MaxPassword {
-		c.doc.Add(path+".auth_pass", fmt.Sprintf("the password has %d bytes", len(v.AuthPass)), fmt.Sprintf("shorten it to %d, which is all that keepalived sends", vrrp.MaxPassword))
+		c.doc.Add(path+".auth_pass", fmt.Sprintf("the password has %d bytes", len(v.AuthPass)),
+			fmt.Sprintf("shorten it to %d, which is all that keepalived sends", vrrp.MaxPassword))
 	}
 }
 
@@ -94,7 +100,8 @@ func (c *checker) unicastPeers(key string, g *state.Group, ipv6 bool) {
 		at := fmt.Sprintf("%s[%d]", key, i)
 		switch {
 		case ip.IsMulticast() || ip.IsUnspecified() || ip.IsLoopback() || !ip.IsValid():
-			c.doc.Add(at, fmt.Sprintf("%s is not a host's address", ip), "name the peer's own address on the segment; for multicast leave `unicast_peers` out")
+			c.doc.Add(at, fmt.Sprintf("%s is not a host's address", ip),
+				"name the peer's own address on the segment; for multicast leave `unicast_peers` out")
 		case ip.Is6() != ipv6 || ip.Is4In6():
 			c.doc.Add(at, fmt.Sprintf("%s is not in the address family of the group", ip), "use the peer's address in that family")
 		case slices.Contains(g.IPs(), ip):

@@ -17,11 +17,13 @@ func TestWith(t *testing.T) {
 		return g
 	}
 	check := func(name string) state.Check { return state.Check{Name: name} }
-	before := Spec{Groups: []state.Group{group("db", 1, "all", "pg"), group("web", 1, "all")}, Checks: []state.Check{check("all"), check("other"), check("pg")}}
+	before := Spec{Groups: []state.Group{group("db", 1, "all", "pg"), group("web", 1, "all")},
+		Checks: []state.Check{check("all"), check("other"), check("pg")}}
 	for name, tt := range map[string]struct{ got, want Spec }{
 		"a group changes, and brings a check": {
 			before.With(Spec{Groups: []state.Group{group("web", 2, "nginx")}, Checks: []state.Check{check("nginx")}}, nil),
-			Spec{Groups: []state.Group{group("db", 1, "all", "pg"), group("web", 2, "nginx")}, Checks: []state.Check{check("all"), check("nginx"), check("other"), check("pg")}},
+			Spec{Groups: []state.Group{group("db", 1, "all", "pg"), group("web", 2, "nginx")},
+				Checks: []state.Check{check("all"), check("nginx"), check("other"), check("pg")}},
 		},
 		"a group goes with the check that only it used": {
 			before.With(Spec{}, []string{"db", "unknown"}),

@@ -40,13 +40,15 @@ func (h Host) duplicates(ctx context.Context) []Finding {
 		mac := used[u.prefix.Addr()]
 		switch {
 		case errors.Is(err, os.ErrPermission):
-			return []Finding{{Note, "address", "whether another host has a group's address cannot be checked without root", "sudo vipctl doctor"}}
+			return []Finding{{Note, "address", "whether another host has a group's address cannot be checked without root",
+				"sudo vipctl doctor"}}
 		case err != nil:
 			return []Finding{{Note, "address", fmt.Sprintf("ask for %s on %s: %v", u.prefix.Addr(), u.link, err), ""}}
 		case mac == nil:
 			return nil
 		}
-		return []Finding{{Problem, "address", fmt.Sprintf("no node holds %s of group %s, but %s answers for it on %s", u.prefix.Addr(), u.group, mac, u.link),
+		return []Finding{{Problem, "address",
+			fmt.Sprintf("no node holds %s of group %s, but %s answers for it on %s", u.prefix.Addr(), u.group, mac, u.link),
 			fmt.Sprintf("find that host, with the switch's table of MAC addresses or: ip neigh | grep %s; then remove the address there", mac)}}
 	})
 }
@@ -70,9 +72,10 @@ func (h Host) sources(context.Context) (found []Finding) {
 		conn.Close()
 		for _, u := range h.uses() {
 			if u.prefix.Addr() == from {
-				found = append(found, Finding{Warning, "address", fmt.Sprintf("this host's own connections use the virtual address %s: "+
-					"they break when group %s moves, and firewalls may not recognise the host", from, u.group),
-					fmt.Sprintf("add an address of the host's own to the interface that has %s, or set the source of the route: ip route change ... src ADDRESS", from)})
+				found = append(found,
+					Finding{Warning, "address", fmt.Sprintf("this host's own connections use the virtual address %s: "+
+						"they break when group %s moves, and firewalls may not recognise the host", from, u.group),
+						fmt.Sprintf("add an address of the host's own to the interface that has %s, or set the source of the route: ip route change ... src ADDRESS", from)})
 			}
 		}
 	}
@@ -87,8 +90,10 @@ func (h Host) outside(context.Context) (found []Finding) {
 			return slices.ContainsFunc(uses, func(u use) bool { return u.prefix.Addr() == p.Addr() })
 		})
 		if u.prefix.Addr().Is4() && len(networks) > 0 && !slices.ContainsFunc(networks, func(p netip.Prefix) bool { return p.Contains(u.prefix.Addr()) }) {
-			found = append(found, Finding{Warning, "address", fmt.Sprintf("%s of group %s is in no network that %s has, %s: its hosts do not reach it without a route",
-				u.prefix, u.group, u.link, networks[0].Masked()), "if there is no such route, choose an address of that network"})
+			found = append(found,
+				Finding{Warning, "address",
+					fmt.Sprintf("%s of group %s is in no network that %s has, %s: its hosts do not reach it without a route",
+						u.prefix, u.group, u.link, networks[0].Masked()), "if there is no such route, choose an address of that network"})
 		}
 	}
 	return found

@@ -63,7 +63,8 @@ func Examine(ctx context.Context, h Host) []Finding {
 		h.File.Listen, _ = vip.DefaultAddress(func(netip.Addr) bool { return false })
 	}
 	looks := []func(context.Context) []Finding{
-		h.node, h.settings, h.bonds, h.managers, h.online, h.kernel, h.rights, h.clock, h.scripts, h.disk, h.peers, h.firewall, h.duplicates, h.sources, h.outside,
+		h.node, h.settings, h.bonds, h.managers, h.online, h.kernel, h.rights, h.clock, h.scripts, h.disk, h.peers,
+		h.firewall, h.duplicates, h.sources, h.outside,
 		h.clusterNetwork,
 	}
 	if h.File.Witness {
@@ -87,7 +88,8 @@ func (h Host) node(context.Context) []Finding {
 	}
 	switch {
 	case h.Status == nil:
-		return append(found, Finding{Problem, "daemon", fmt.Sprintf("vipd does not answer, so peers and groups were not checked: %v", h.SilentErr),
+		return append(found, Finding{Problem, "daemon",
+			fmt.Sprintf("vipd does not answer, so peers and groups were not checked: %v", h.SilentErr),
 			"systemctl start vipd && systemctl status vipd"})
 	}
 	for _, c := range h.Status.Conditions {
@@ -115,7 +117,8 @@ func (h Host) uses() []use {
 	for _, g := range h.Spec.Groups {
 		for _, a := range g.Addresses {
 			all = append(all, use{
-				group: g.Name, link: a.Interface, prefix: a.Prefix, held: holders[g.Name] != "", virtualMAC: g.VRRP != nil && g.VRRP.VirtualMAC,
+				group: g.Name, link: a.Interface, prefix: a.Prefix, held: holders[g.Name] != "",
+				virtualMAC: g.VRRP != nil && g.VRRP.VirtualMAC,
 			})
 		}
 	}

@@ -64,7 +64,8 @@ func set(t *testing.T, link, key, value string) {
 func served() Host {
 	return Host{
 		Root: "/nowhere", File: nodefile.Defaults(), Status: &api.Status{Cluster: "c", Quorum: true},
-		Spec: &spec.Spec{Groups: []state.Group{{Name: "web", Interface: "a0", Addresses: []state.Address{{Prefix: netip.MustParsePrefix("10.9.1.100/24"), Interface: "a0"}}}}},
+		Spec: &spec.Spec{Groups: []state.Group{{Name: "web", Interface: "a0",
+			Addresses: []state.Address{{Prefix: netip.MustParsePrefix("10.9.1.100/24"), Interface: "a0"}}}}},
 	}
 }
 

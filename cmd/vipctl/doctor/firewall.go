@@ -65,7 +65,8 @@ func (p packet) letIn(c *nftables.Chain, table ruleset) string {
 	case (table.rules["ufw-user-input"] != nil || table.rules["ufw6-user-input"] != nil) && p.port != 0:
 		return fmt.Sprintf("ufw allow %d", p.port)
 	}
-	family := map[nftables.TableFamily]string{nftables.TableFamilyIPv4: "ip", nftables.TableFamilyIPv6: "ip6", nftables.TableFamilyINet: "inet"}[c.Table.Family]
+	family := map[nftables.TableFamily]string{nftables.TableFamilyIPv4: "ip", nftables.TableFamilyIPv6: "ip6",
+		nftables.TableFamilyINet: "inet"}[c.Table.Family]
 	return fmt.Sprintf("nft insert rule %s %s %s %s accept; for the next boot, add it to the configuration of the firewall as well, for example /etc/nftables.conf",
 		family, c.Table.Name, c.Name, match)
 }
@@ -85,7 +86,8 @@ func (h Host) packets() []packet {
 	if h.Spec != nil {
 		for _, g := range h.Spec.Groups {
 			if g.VRRP != nil && len(g.Addresses) > 0 {
-				all = append(all, packet{what: "the adverts of other VRRP routers", protocol: 112, ipv6: g.Addresses[0].Prefix.Addr().Is6()})
+				all = append(all,
+					packet{what: "the adverts of other VRRP routers", protocol: 112, ipv6: g.Addresses[0].Prefix.Addr().Is6()})
 				break
 			}
 		}

@@ -110,8 +110,9 @@ func TestFirewallByIptables(t *testing.T) {
 		"--ctstate RELATED,ESTABLISHED": {[]expr.Any{states(6, 0), accept}, true},
 		"--ctstate NEW":                 {[]expr.Any{states(8, 0), accept}, false},
 		"! --ctstate INVALID":           {[]expr.Any{states(1, 1), accept}, false},
-		"--comment, of a jump":          {[]expr.Any{&expr.Match{Name: "comment"}, &expr.Verdict{Kind: expr.VerdictJump, Chain: "none"}}, true},
-		"-m recent":                     {[]expr.Any{&expr.Match{Name: "recent"}, accept}, false},
+		"--comment, of a jump": {[]expr.Any{&expr.Match{Name: "comment"},
+			&expr.Verdict{Kind: expr.VerdictJump, Chain: "none"}}, true},
+		"-m recent": {[]expr.Any{&expr.Match{Name: "recent"}, accept}, false},
 	} {
 		rules := ruleset{rules: map[string][]*nftables.Rule{"INPUT": {{Exprs: tt.rule}}}}
 		if got := rules.drops(input, packet{protocol: unix.IPPROTO_TCP, port: 7901}); got != tt.drops {

@@ -22,14 +22,21 @@ func (h Host) kernel(context.Context) []Finding {
 		release := unix.ByteSliceToString(name.Release[:])
 		var major, minor int
 		if n, _ := fmt.Sscanf(release, "%d.%d", &major, &minor); n == 2 && (major < 5 || major == 5 && minor < 14) {
-			found = append(found, Finding{Problem, "kernel", "Linux " + release + " is not supported: vipd requires 5.14 or later", "install a newer kernel"})
+			found = append(found,
+				Finding{Problem, "kernel", "Linux " + release + " is not supported: vipd requires 5.14 or later",
+					"install a newer kernel"})
 		}
 		if len(h.File.Bonds) > 0 && !h.driver(release, "bonding") {
-			found = append(found, Finding{Problem, "kernel", "the node file contains bonds, but the kernel has no bonding driver", "install the package with the kernel's modules, then: modprobe bonding"})
+			found = append(found,
+				Finding{Problem, "kernel", "the node file contains bonds, but the kernel has no bonding driver",
+					"install the package with the kernel's modules, then: modprobe bonding"})
 		}
 		for _, u := range h.uses() {
 			if u.virtualMAC && !h.driver(release, "macvlan") {
-				found = append(found, Finding{Problem, "kernel", "group " + u.group + " has a virtual MAC, but the kernel has no macvlan driver", "install the package with the kernel's modules, then: modprobe macvlan"})
+				found = append(found,
+					Finding{Problem, "kernel",
+						"group " + u.group + " has a virtual MAC, but the kernel has no macvlan driver",
+						"install the package with the kernel's modules, then: modprobe macvlan"})
 				break
 			}
 		}
@@ -44,9 +51,11 @@ func (h Host) kernel(context.Context) []Finding {
 	switch {
 	case err == nil:
 	case errors.Is(err, unix.EPERM):
-		found = append(found, Finding{Note, "kernel", "whether the kernel has nftables cannot be checked without root", "sudo vipctl doctor"})
+		found = append(found, Finding{Note, "kernel", "whether the kernel has nftables cannot be checked without root",
+			"sudo vipctl doctor"})
 	default:
-		found = append(found, Finding{Problem, "kernel", fmt.Sprintf("nftables, which enforces the lease, does not answer: %v", err), "modprobe nf_tables"})
+		found = append(found, Finding{Problem, "kernel",
+			fmt.Sprintf("nftables, which enforces the lease, does not answer: %v", err), "modprobe nf_tables"})
 	}
 	return found
 }

@@ -42,13 +42,18 @@ func (h Host) managers(context.Context) []Finding {
 			continue
 		}
 		if state := h.networkdLink(ifi.Index); state != nil && !h.keeps(state) {
-			found = append(found, Finding{Warning, "systemd-networkd", fmt.Sprintf("systemd-networkd configures %s: when it is restarted or the link comes back, "+
-				"it removes addresses that it does not know, until vipd puts them back", link),
-				dropin(state, "[Network]", "KeepConfiguration=static")})
+			found = append(found,
+				Finding{Warning, "systemd-networkd",
+					fmt.Sprintf("systemd-networkd configures %s: when it is restarted or the link comes back, "+
+						"it removes addresses that it does not know, until vipd puts them back", link),
+					dropin(state, "[Network]", "KeepConfiguration=static")})
 		}
 		if h.networkManager(ifi.Index) {
-			found = append(found, Finding{Note, "NetworkManager", fmt.Sprintf("NetworkManager configures %s: when it activates or reapplies the connection, "+
-				"virtual addresses are missing for some milliseconds, until vipd puts them back", link), "to avoid that, run vipctl drain NODE before"})
+			found = append(found,
+				Finding{Note, "NetworkManager",
+					fmt.Sprintf("NetworkManager configures %s: when it activates or reapplies the connection, "+
+						"virtual addresses are missing for some milliseconds, until vipd puts them back", link),
+					"to avoid that, run vipctl drain NODE before"})
 		}
 	}
 	return found
@@ -70,7 +75,8 @@ func (h Host) online(context.Context) []Finding {
 			return nil
 		}
 	}
-	return []Finding{{Warning, "systemd-networkd", "systemd-networkd configures no interface of this host: after a boot, services that wait for the network start two minutes late",
+	return []Finding{{Warning, "systemd-networkd",
+		"systemd-networkd configures no interface of this host: after a boot, services that wait for the network start two minutes late",
 		"systemctl disable " + wait}}
 }
 
@@ -93,7 +99,8 @@ func dropin(link map[string]string, section, setting string) string {
 func (h Host) keeps(state map[string]string) bool {
 	files := []string{filepath.Join(h.Root, state["NETWORK_FILE"])}
 	for _, dir := range []string{"etc", "run", "usr/lib"} {
-		dropins, err := filepath.Glob(filepath.Join(h.Root, dir, "systemd/network", filepath.Base(state["NETWORK_FILE"])+".d", "*.conf"))
+		dropins, err := filepath.Glob(filepath.Join(h.Root, dir, "systemd/network",
+			filepath.Base(state["NETWORK_FILE"])+".d", "*.conf"))
 		if err == nil {
 			files = append(files, dropins...)
 		}

@@ -75,14 +75,17 @@ func (h Host) dial(ctx context.Context, n peer, at netip.AddrPort) []Finding {
 		conn.Close()
 		return nil
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return []Finding{{Problem, "peer", fmt.Sprintf("%s refuses connections at %s: vipd is not running there, or a firewall rejects them", n.name, at),
+		return []Finding{{Problem, "peer",
+			fmt.Sprintf("%s refuses connections at %s: vipd is not running there, or a firewall rejects them", n.name, at),
 			"on " + n.name + ": systemctl start vipd; vipctl doctor"}}
 	case os.IsTimeout(err), errors.Is(err, syscall.EHOSTUNREACH):
-		return []Finding{{Problem, "peer", fmt.Sprintf("%s cannot be reached at %s: it is down, or a firewall drops the packets", n.name, at),
+		return []Finding{{Problem, "peer",
+			fmt.Sprintf("%s cannot be reached at %s: it is down, or a firewall drops the packets", n.name, at),
 			fmt.Sprintf("on %s: vipctl doctor, which examines the firewall of the host; one between the hosts has to let TCP and UDP port %d and TCP port %d pass",
 				n.name, n.gossip.Port(), n.at.Port())}}
 	}
-	return []Finding{{Problem, "peer", fmt.Sprintf("%s cannot be reached at %s: %v", n.name, at, err), "ip route get " + at.Addr().String()}}
+	return []Finding{{Problem, "peer", fmt.Sprintf("%s cannot be reached at %s: %v", n.name, at, err),
+		"ip route get " + at.Addr().String()}}
 }
 
 // mtu sends a peer an unfragmented echo request of the largest size that this host can send. If the peer answers only a
@@ -94,7 +97,8 @@ func mtu(ctx context.Context, n peer, link *net.Interface) []Finding {
 	if machine.EchoesWhole(ctx, n.at.Addr(), link.MTU, echoLimit) == nil || ctx.Err() != nil {
 		return nil
 	}
-	return []Finding{{Problem, "peer", fmt.Sprintf("packets of %d bytes, the MTU of %s, do not reach %s, but small ones do", link.MTU, link.Name, n.name),
+	return []Finding{{Problem, "peer",
+		fmt.Sprintf("packets of %d bytes, the MTU of %s, do not reach %s, but small ones do", link.MTU, link.Name, n.name),
 		fmt.Sprintf("use the same MTU on both hosts and on all devices between them, or reduce this host's: ip link set %s mtu 1400", link.Name)}}
 }
 

@@ -56,8 +56,9 @@ func (h Host) settings(context.Context) []Finding {
 	own := addresses()
 	for _, link := range h.links() {
 		if setting("ipv4", link, "arp_ignore") < 0 {
-			found = append(found, Finding{Warning, "interface", "groups use " + link + ", which does not exist on this host, so it cannot hold them",
-				"see vipctl why GROUP, and ip link for the existing interfaces"})
+			found = append(found,
+				Finding{Warning, "interface", "groups use " + link + ", which does not exist on this host, so it cannot hold them",
+					"see vipctl why GROUP, and ip link for the existing interfaces"})
 			continue
 		}
 		found = append(found, deaf(link)...)
@@ -66,7 +67,8 @@ func (h Host) settings(context.Context) []Finding {
 		found = append(found, h.ipv6(link)...)
 	}
 	if number("ipv4/ip_nonlocal_bind") == 0 && len(h.uses()) > 0 {
-		found = append(found, Finding{Note, "sysctl", "net.ipv4.ip_nonlocal_bind is 0: a service that binds to a virtual address can only start on the holder",
+		found = append(found, Finding{Note, "sysctl",
+			"net.ipv4.ip_nonlocal_bind is 0: a service that binds to a virtual address can only start on the holder",
 			"if there is such a service: " + sysctl("net.ipv4.ip_nonlocal_bind=1", "net.ipv6.ip_nonlocal_bind=1")})
 	}
 	return found
@@ -82,7 +84,8 @@ func deaf(link string) []Finding {
 	if setting("ipv4", "all", "arp_ignore") == value {
 		where = "all"
 	}
-	return []Finding{{Problem, "sysctl", fmt.Sprintf("arp_ignore is %d on %s: the host does not answer ARP requests for virtual addresses there", value, link),
+	return []Finding{{Problem, "sysctl",
+		fmt.Sprintf("arp_ignore is %d on %s: the host does not answer ARP requests for virtual addresses there", value, link),
 		sysctl("net.ipv4.conf." + where + ".arp_ignore=1")}}
 }
 
@@ -96,8 +99,9 @@ func shared(link string, own map[string][]netip.Prefix) []Finding {
 		for _, p := range prefixes {
 			for _, mine := range own[link] {
 				if other != link && p.Overlaps(mine) {
-					return []Finding{{Warning, "sysctl", fmt.Sprintf("%s and %s are in the same network, %s, and arp_ignore and arp_announce have their defaults: "+
-						"clients may reach addresses of one through the other", min(link, other), max(link, other), mine.Masked()),
+					return []Finding{{Warning, "sysctl",
+						fmt.Sprintf("%s and %s are in the same network, %s, and arp_ignore and arp_announce have their defaults: "+
+							"clients may reach addresses of one through the other", min(link, other), max(link, other), mine.Masked()),
 						sysctl("net.ipv4.conf.all.arp_ignore=1", "net.ipv4.conf.all.arp_announce=2")}}
 				}
 			}
@@ -112,14 +116,16 @@ func routing(link string, own map[string][]netip.Prefix) []Finding {
 	if effective(link, "rp_filter") != 1 || len(own) < 2 {
 		return nil
 	}
-	return []Finding{{Warning, "sysctl", fmt.Sprintf("rp_filter is strict on %s, and the host has several networks: packets from clients are dropped "+
-		"if the route back to them uses another interface", link), sysctl("net.ipv4.conf." + link + ".rp_filter=2")}}
+	return []Finding{{Warning, "sysctl",
+		fmt.Sprintf("rp_filter is strict on %s, and the host has several networks: packets from clients are dropped "+
+			"if the route back to them uses another interface", link), sysctl("net.ipv4.conf." + link + ".rp_filter=2")}}
 }
 
 func (h Host) ipv6(link string) []Finding {
 	for _, u := range h.uses() {
 		if u.link == link && u.prefix.Addr().Is6() && setting("ipv6", link, "disable_ipv6") != 0 {
-			return []Finding{{Problem, "sysctl", fmt.Sprintf("IPv6 is disabled on %s, but group %s has %s there", link, u.group, u.prefix),
+			return []Finding{{Problem, "sysctl",
+				fmt.Sprintf("IPv6 is disabled on %s, but group %s has %s there", link, u.group, u.prefix),
 				sysctl("net.ipv6.conf." + link + ".disable_ipv6=0")}}
 		}
 	}

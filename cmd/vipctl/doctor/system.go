@@ -34,7 +34,8 @@ func rate(tick, freq float64) []Finding {
 	if percent > -0.5 && percent < 0.5 {
 		return nil
 	}
-	return []Finding{{Problem, "clock", fmt.Sprintf("the clock's speed is adjusted by %+.2f %%; the lease tolerates 1 %% between two hosts", percent),
+	return []Finding{{Problem, "clock",
+		fmt.Sprintf("the clock's speed is adjusted by %+.2f %%; the lease tolerates 1 %% between two hosts", percent),
 		"adjtimex --tick 10000 --frequency 0, and correct the program that changed it"}}
 }
 
@@ -61,7 +62,9 @@ const (
 func (h Host) disk(context.Context) (found []Finding) {
 	dir := h.File.DataDir
 	if free, err := storage.FreeSpace(dir); err == nil && free < storage.LeastFree {
-		found = append(found, Finding{Problem, "disk", fmt.Sprintf("%s has only %d MiB left; a node with a full disk cannot vote", dir, free>>20), "free some space: du -xh " + dir + " | sort -h | tail"})
+		found = append(found, Finding{Problem, "disk",
+			fmt.Sprintf("%s has only %d MiB left; a node with a full disk cannot vote", dir, free>>20),
+			"free some space: du -xh " + dir + " | sort -h | tail"})
 	}
 	took, err := syncTime(dir)
 	switch {
@@ -69,9 +72,11 @@ func (h Host) disk(context.Context) (found []Finding) {
 	case errors.Is(err, fs.ErrPermission):
 		found = append(found, Finding{Note, "disk", "the speed of the disk cannot be measured without root", "sudo vipctl doctor"})
 	case err != nil:
-		found = append(found, Finding{Problem, "disk", fmt.Sprintf("a file in %s cannot be written: %v", dir, err), "check the disk; dmesg may show the reason"})
+		found = append(found, Finding{Problem, "disk", fmt.Sprintf("a file in %s cannot be written: %v", dir, err),
+			"check the disk; dmesg may show the reason"})
 	case took > slowSync:
-		found = append(found, Finding{Warning, "disk", fmt.Sprintf("a sync in %s takes %v, which delays every commit", dir, took), "put data_dir on a faster disk"})
+		found = append(found, Finding{Warning, "disk",
+			fmt.Sprintf("a sync in %s takes %v, which delays every commit", dir, took), "put data_dir on a faster disk"})
 	}
 	return found
 }

@@ -23,7 +23,8 @@ var builtIns = []struct {
 		"looks for the process of exactly this name itself, and runs nothing"},
 	// The first is from keepalived's own samples.
 	{regexp.MustCompile(`^<\s*/dev/tcp/([^/\s]+)/(\d+)$`), connect, "connects itself, and runs nothing"},
-	{regexp.MustCompile(`^(?:/\S*/)?(?:nc|ncat|netcat)(?: -v| -w ?\d+)* -v?zv?(?: -v| -w ?\d+)* (\S+) (\d+)$`), connect, "connects itself, and runs nothing"},
+	{regexp.MustCompile(`^(?:/\S*/)?(?:nc|ncat|netcat)(?: -v| -w ?\d+)* -v?zv?(?: -v| -w ?\d+)* (\S+) (\d+)$`), connect,
+		"connects itself, and runs nothing"},
 }
 
 func connect(c *state.Check, args []string) { c.TCP = net.JoinHostPort(args[0], args[1]) }

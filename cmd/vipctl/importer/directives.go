@@ -72,7 +72,8 @@ func read(s Source) (*reader, error) {
 		return nil, err
 	}
 	e.checkID()
-	r := &reader{problems: e.problems, node: s.Node, lines: e.lines, globals: globals{version: vrrp.V2, strict: new(false), checksumV2: new(false)}}
+	r := &reader{problems: e.problems, node: s.Node, lines: e.lines,
+		globals: globals{version: vrrp.V2, strict: new(false), checksumV2: new(false)}}
 	if len(r.refused) == 0 {
 		r.block(keyword{block: top()}, nil)
 	}

@@ -39,8 +39,9 @@ const (
 // top returns the table of directives outside all blocks.
 func top() table {
 	t := table{
-		"global_defs":        {verdict: Translated, block: globalTable()},
-		"vrrp_instance":      {verdict: Translated, text: "becomes a group with a vrrp section", read: (*reader).beginInstance, block: instanceTable(), end: (*reader).endInstance},
+		"global_defs": {verdict: Translated, block: globalTable()},
+		"vrrp_instance": {verdict: Translated, text: "becomes a group with a vrrp section",
+			read: (*reader).beginInstance, block: instanceTable(), end: (*reader).endInstance},
 		"vrrp_sync_group":    {verdict: Translated, read: (*reader).beginSyncGroup, block: syncGroupTable()},
 		"vrrp_script":        checkKeyword(scriptTable()),
 		"vrrp_track_process": checkKeyword(processTable()),
@@ -52,7 +53,8 @@ func top() table {
 	t.all(Unsupported, staticText, "static_ipaddress", "static_routes", "static_rules", "track_group")
 	t.all(Unsupported, bfdText, "bfd_instance")
 	t.all(Unsupported, noneText, "garp_group", "linkbeat_interfaces", "interface_up_down_delays")
-	t.all(NotNeeded, ownText, "instance", "use_pid_dir", "child_wait_time", "net_namespace_ipvs", "namespace_with_ipsets", "linkbeat_use_polling")
+	t.all(NotNeeded, ownText, "instance", "use_pid_dir", "child_wait_time", "net_namespace_ipvs", "namespace_with_ipsets",
+		"linkbeat_use_polling")
 	return t
 }
 
@@ -71,12 +73,15 @@ func globalTable() table {
 	}
 	t.settings("vrrp_")
 	t.all(Unsupported, fifoText, "vrrp_notify_fifo", "notify_fifo", "vrrp_notify_fifo_script", "notify_fifo_script")
-	t.all(Unsupported, snmpText, "enable_snmp_vrrp", "enable_snmp_keepalived", "enable_snmp_rfc", "enable_snmp_rfcv2", "enable_snmp_rfcv3", "enable_traps", "enable_dbus")
+	t.all(Unsupported, snmpText, "enable_snmp_vrrp", "enable_snmp_keepalived", "enable_snmp_rfc", "enable_snmp_rfcv2",
+		"enable_snmp_rfcv3", "enable_traps", "enable_dbus")
 	t.all(Unsupported, syncText, "lvs_sync_daemon")
 	t.all(Unsupported, "there is no such hook; let systemd run it", "startup_script", "shutdown_script")
 	t.all(Unsupported, "if switches need time after a boot, delay vipd's start: `systemctl edit vipd`, with ExecStartPre=/usr/bin/sleep SECONDS in [Service]", "vrrp_startup_delay", "vrrp_delay_after_boot")
-	t.all(NotNeeded, firewallText, "vrrp_iptables", "vrrp_ipsets", "nftables", "nftables_priority", "nftables_ifindex", "nftables_counters")
-	t.all(NotNeeded, tuningText, "vrrp_min_garp", "disable_local_igmp", "log_unknown_vrids", "vrrp_rx_bufs_policy", "vrrp_rx_bufs_multiplier")
+	t.all(NotNeeded, firewallText, "vrrp_iptables", "vrrp_ipsets", "nftables", "nftables_priority", "nftables_ifindex",
+		"nftables_counters")
+	t.all(NotNeeded, tuningText, "vrrp_min_garp", "disable_local_igmp", "log_unknown_vrids", "vrrp_rx_bufs_policy",
+		"vrrp_rx_bufs_multiplier")
 	t.all(NotNeeded, ownText, strings.Fields(`
 		notification_email_from smtp_server smtp_helo_name smtp_connect_timeout smtp_alert_checker no_email_faults no_checker_emails
 		net_namespace_ipvs namespace_with_ipsets instance use_pid_dir child_wait_time linkbeat_use_polling
@@ -100,8 +105,10 @@ func globalTable() table {
 // settings adds the keywords that exist both in an instance and, with a prefix, in global_defs.
 func (t table) settings(prefix string) {
 	t["smtp_alert"] = keyword{verdict: Unsupported, text: mailText, usual: off}
-	t[prefix+"down_timer_adverts"] = keyword{verdict: Unsupported, text: "three adverts may be missed; choose a longer advert_int instead, here and at the peers", usual: "3"}
-	t.all(Unsupported, "announcements go out on the interfaces that have the addresses", prefix+"garp_extra_if", prefix+"vmac_garp_intvl")
+	t[prefix+"down_timer_adverts"] = keyword{verdict: Unsupported,
+		text: "three adverts may be missed; choose a longer advert_int instead, here and at the peers", usual: "3"}
+	t.all(Unsupported, "announcements go out on the interfaces that have the addresses", prefix+"garp_extra_if",
+		prefix+"vmac_garp_intvl")
 	for _, name := range []string{"lower_prio_no_advert", "higher_prio_send_advert", "owner_ignore_adverts", "check_unicast_src", "skip_check_adv_addr"} {
 		t.all(NotNeeded, tuningText, prefix+name)
 	}

@@ -16,7 +16,8 @@ import (
 )
 
 var (
-	grammarFor  = flag.Duration("grammar.for", 0, "for how long keepalived and the importer read instances made from keepalived's grammar; 0: the same 250 each time")
+	grammarFor = flag.Duration("grammar.for", 0,
+		"for how long keepalived and the importer read instances made from keepalived's grammar; 0: the same 250 each time")
 	grammarSeed = flag.Uint64("grammar.seed", 0, "which instances; 0: others each time, if there is time for more than 250")
 )
 
@@ -27,10 +28,14 @@ var grammar = map[string][]string{
 	"id":       {"#", "#", "#", "#", "#", "#", "#", "#", "#", "#", "#", "#", "#", "#", "#", `"#"`},
 	"link":     {"eth0", "eth0", "eth1"},
 	"line": {
-		"", "", "state <state>\n", "priority <priority>\n", "advert_int <seconds>\n", "<authentication>", "<authentication>", "<peers>",
-		"nopreempt\n", "preempt_delay <seconds>\n", "version <version>\n", "garp_master_delay 1\n", "smtp_alert\n", "strict_mode <flag>\n", "<word>\n", "virtual_ipaddress {\n<address>}\n",
-		"track_script {\n<script>}\n", "track_script {\n<script><script>}\n", "track_process {\n<process>}\n", "track_file {\n<file>}\n", "track_interface {\n<interface>}\n",
-		"track_interface {\n<interface><interface>}\n", "<notify> <program>\n", "debug 1\n", "mcast_src_ip 192.0.2.1\n", "native_ipv6\n",
+		"", "", "state <state>\n", "priority <priority>\n", "advert_int <seconds>\n", "<authentication>",
+		"<authentication>", "<peers>",
+		"nopreempt\n", "preempt_delay <seconds>\n", "version <version>\n", "garp_master_delay 1\n", "smtp_alert\n",
+		"strict_mode <flag>\n", "<word>\n", "virtual_ipaddress {\n<address>}\n",
+		"track_script {\n<script>}\n", "track_script {\n<script><script>}\n", "track_process {\n<process>}\n",
+		"track_file {\n<file>}\n", "track_interface {\n<interface>}\n",
+		"track_interface {\n<interface><interface>}\n", "<notify> <program>\n", "debug 1\n",
+		"mcast_src_ip 192.0.2.1\n", "native_ipv6\n",
 	},
 	"state":    {"MASTER", "BACKUP", "BACKUP", "backup", "EQUAL"},
 	"priority": {"100", "150", "90", "255", "256", "0", "-1", "1", "150,", "150;", `"120"`, "+7", "0x10", "1.5", "010"},
@@ -41,28 +46,40 @@ var grammar = map[string][]string{
 
 	"authentication": {"authentication {\nauth_type <type>\nauth_pass <password>\n}\n"},
 	"type":           {"PASS", "PASS", "PASS", "PASS", "AH", "pass", "PASS;", `"PASS"`},
-	"password":       {"1111", "1111", "secret99", "ninechars", `"with space"`, `"p\"w"`, `p"w`, `"a" "b"`, `a\b`, `a\\b`, `'1111'`, `"#1!"`, `a#b`, `a;`, `"a'b"`, `$x`, `""`, `a\"b`, `"a"b`, `ä`, `%s`},
+	"password": {"1111", "1111", "secret99", "ninechars", `"with space"`, `"p\"w"`, `p"w`, `"a" "b"`, `a\b`, `a\\b`,
+		`'1111'`, `"#1!"`, `a#b`, `a;`, `"a'b"`, `$x`, `""`, `a\"b`, `"a"b`, `ä`, `%s`},
 
 	"peers": {"unicast_src_ip 192.0.2.1\nunicast_peer {\n<peer>}\n", "unicast_src_ip 192.0.2.1/24\nunicast_peer {\n<peer><peer>}\n"},
-	"peer":  {"192.0.2.2\n", "192.0.2.2\n", "192.0.2.3\n", "192.0.2.4/24\n", "192.0.2.5 min_ttl 255\n", "192.0.2.2,\n", "192.0.2.6 192.0.2.7\n", "2001:db8::2\n", "peer\n"},
+	"peer": {"192.0.2.2\n", "192.0.2.2\n", "192.0.2.3\n", "192.0.2.4/24\n", "192.0.2.5 min_ttl 255\n", "192.0.2.2,\n",
+		"192.0.2.6 192.0.2.7\n", "2001:db8::2\n", "peer\n"},
 
 	"held": {
-		"virtual_ipaddress {\n<address>}\n", "virtual_ipaddress {\n<address><address>}\n", "virtual_ipaddress {\n<address><address><address>}\n",
-		"virtual_ipaddress {\n<address>}\nvirtual_ipaddress_excluded {\n<address>}\n", "virtual_ipaddress {\n<address>}\nvirtual_ipaddress_excluded {\n<address><address>}\n",
-		"virtual_ipaddress {\n<address6><address6>}\n", "virtual_ipaddress { <ip4>/24 }\n", "virtual_ipaddress\n{\n<address>\n}\n", "virtual_ipaddress_excluded {\n<address>}\n",
+		"virtual_ipaddress {\n<address>}\n", "virtual_ipaddress {\n<address><address>}\n",
+		"virtual_ipaddress {\n<address><address><address>}\n",
+		"virtual_ipaddress {\n<address>}\nvirtual_ipaddress_excluded {\n<address>}\n",
+		"virtual_ipaddress {\n<address>}\nvirtual_ipaddress_excluded {\n<address><address>}\n",
+		"virtual_ipaddress {\n<address6><address6>}\n", "virtual_ipaddress { <ip4>/24 }\n",
+		"virtual_ipaddress\n{\n<address>\n}\n", "virtual_ipaddress_excluded {\n<address>}\n",
 	},
-	"address":  {"<ip4><length> <option>\n", "<ip4><length> <option> <option>\n", "<ip4><length>\n", "<ip4><length>\n", "<ip4>/24 <option> <option> <option>\n", "<ip4>/24 <option> <last>\n", "<address6>"},
+	"address": {"<ip4><length> <option>\n", "<ip4><length> <option> <option>\n", "<ip4><length>\n", "<ip4><length>\n",
+		"<ip4>/24 <option> <option> <option>\n", "<ip4>/24 <option> <last>\n", "<address6>"},
 	"address6": {"<ip6><length6>\n", "<ip6><length6> <option>\n"},
-	"ip4":      {"<host4>", "<host4>", "<host4>", "<host4>", "<host4>", "<host4>", "<host4>", "<host4>", "<host4>", "<host4>", "<wrong4>"},
-	"host4":    {"192.0.2.10", "192.0.2.11", "192.0.2.12", "192.0.2.13", "198.51.100.14", "198.51.100.15", "198.51.100.16", "198.51.100.17", "203.0.113.18", "203.0.113.19"},
-	"wrong4":   {"10.0.0", "192.0.2.300", "192.0.2.010", "a", "192.0.2.17-19", "192.0.2.0", "192.0.2.255"},
-	"ip6":      {"2001:db8::10", "2001:db8::11", "2001:db8::12", "fe80::1", "2001:DB8::13", "2001:db8:0:0::14", "fe80::1%eth0", "::ffff:192.0.2.1"},
-	"length":   {"/24", "/24", "/24", "/24", "/24", "/24", "/24", "/24", "/32", "", "/33", "/255.255.255.0", "/24,", "/024", "/-1", "<wrong>"},
-	"wrong":    {"/0", "/", "/ 24"},
-	"length6":  {"/64", "/64", "/128", "", "/129"},
+	"ip4": {"<host4>", "<host4>", "<host4>", "<host4>", "<host4>", "<host4>", "<host4>", "<host4>", "<host4>",
+		"<host4>", "<wrong4>"},
+	"host4": {"192.0.2.10", "192.0.2.11", "192.0.2.12", "192.0.2.13", "198.51.100.14", "198.51.100.15", "198.51.100.16",
+		"198.51.100.17", "203.0.113.18", "203.0.113.19"},
+	"wrong4": {"10.0.0", "192.0.2.300", "192.0.2.010", "a", "192.0.2.17-19", "192.0.2.0", "192.0.2.255"},
+	"ip6": {"2001:db8::10", "2001:db8::11", "2001:db8::12", "fe80::1", "2001:DB8::13", "2001:db8:0:0::14",
+		"fe80::1%eth0", "::ffff:192.0.2.1"},
+	"length": {"/24", "/24", "/24", "/24", "/24", "/24", "/24", "/24", "/32", "", "/33", "/255.255.255.0", "/24,",
+		"/024", "/-1", "<wrong>"},
+	"wrong":   {"/0", "/", "/ 24"},
+	"length6": {"/64", "/64", "/128", "", "/129"},
 	"option": {
-		"dev <link>", "dev <link>", "dev <link>", "label <link>:1", "label web", "label muchtoolonglabel:1", "brd <broadcast>", "broadcast <broadcast>", "scope <scope>", "peer 192.0.2.99", "peer 2001:db8::99",
-		"noprefixroute", "-nodad", "nodad", "home", "no_track", "use_vmac", "preferred_lft <lifetime>", "valid_lft 5", "<link>", "<link>", "secondary", ";", "192.0.2.18", "netmask 255.255.255.0", "#1", "metric 5",
+		"dev <link>", "dev <link>", "dev <link>", "label <link>:1", "label web", "label muchtoolonglabel:1",
+		"brd <broadcast>", "broadcast <broadcast>", "scope <scope>", "peer 192.0.2.99", "peer 2001:db8::99",
+		"noprefixroute", "-nodad", "nodad", "home", "no_track", "use_vmac", "preferred_lft <lifetime>", "valid_lft 5",
+		"<link>", "<link>", "secondary", ";", "192.0.2.18", "netmask 255.255.255.0", "#1", "metric 5",
 	},
 	"last":      {"dev", "label", "brd", "peer", "scope", "preferred_lft"},
 	"broadcast": {"192.0.2.255", "+", "-", "x", "0.0.0.0"},
@@ -77,13 +94,17 @@ var grammar = map[string][]string{
 	"path":      {"file", "file0", "file20", "file300", "nobody"},
 	"interface": {"<other><weight>\n"},
 	"other":     {"eth0", "eth1", "eth2", "eth3"},
-	"weight":    {"", "", "", " weight 20", " weight -20", " weight 0", " weight 254", " weight -300", " weight 5 reverse", " weight 5 noreverse", " weight 0 reverse", " weight", " 20", " weight 7 x", " weight 5,", " weight x"},
+	"weight": {"", "", "", " weight 20", " weight -20", " weight 0", " weight 254", " weight -300", " weight 5 reverse",
+		" weight 5 noreverse", " weight 0 reverse", " weight", " 20", " weight 7 x", " weight 5,", " weight x"},
 
-	"notify":  {"notify", "notify_master", "notify_backup", "notify_fault", "notify_stop"},
-	"program": {"/usr/bin/true", `"/usr/bin/true a b"`, `"/usr/bin/true 'a b'"`, "/usr/bin/true root", "/usr/bin/true nosuchuser", `"/usr/bin/true \"a b\" c"`, `'/usr/bin/true a'`, `"/usr/bin/true a\\ b"`},
+	"notify": {"notify", "notify_master", "notify_backup", "notify_fault", "notify_stop"},
+	"program": {"/usr/bin/true", `"/usr/bin/true a b"`, `"/usr/bin/true 'a b'"`, "/usr/bin/true root",
+		"/usr/bin/true nosuchuser", `"/usr/bin/true \"a b\" c"`, `'/usr/bin/true a'`, `"/usr/bin/true a\\ b"`},
 
-	"sync":   {"", "", "", "vrrp_sync_group G_# {\ngroup {\nVI_#\n}\n<member>}\n", "vrrp_sync_group G_# {\ngroup {\nVI_# nobody\n}\n<member><member>}\n"},
-	"member": {"", "global_tracking\n", "sync_group_tracking_weight\n", "<notify> <program>\n", "track_script {\n<script>}\n", "track_process {\n<process>}\n", "track_file {\n<file>}\n", "track_interface {\n<interface>}\n"},
+	"sync": {"", "", "", "vrrp_sync_group G_# {\ngroup {\nVI_#\n}\n<member>}\n",
+		"vrrp_sync_group G_# {\ngroup {\nVI_# nobody\n}\n<member><member>}\n"},
+	"member": {"", "global_tracking\n", "sync_group_tracking_weight\n", "<notify> <program>\n", "track_script {\n<script>}\n",
+		"track_process {\n<process>}\n", "track_file {\n<file>}\n", "track_interface {\n<interface>}\n"},
 }
 
 // tracked is what the instances track.

@@ -82,10 +82,12 @@ func Import(sources ...Source) (Result, error) {
 	out.Rest = alike(m.rest)
 	m.warnOfShorterTimeout()
 	if len(out.Rest) > 0 {
-		m.warn(line{file: sources[0].File}, "keepalived must keep running for load balancing, without VRRP: `vipctl import --rest FILE` writes that part of the configuration, and how to start it")
+		m.warn(line{file: sources[0].File},
+			"keepalived must keep running for load balancing, without VRRP: `vipctl import --rest FILE` writes that part of the configuration, and how to start it")
 	}
 	if len(m.groups) == 0 {
-		m.warn(line{file: sources[0].File}, "there is nothing to hold, and `groups: []` removes all groups from a cluster that it is applied to")
+		m.warn(line{file: sources[0].File},
+			"there is nothing to hold, and `groups: []` removes all groups from a cluster that it is applied to")
 	}
 	seen := map[spec.Problem]bool{}
 	out.Warnings = slices.DeleteFunc(m.warnings, func(w spec.Problem) bool {

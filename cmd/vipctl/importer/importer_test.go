@@ -24,14 +24,18 @@ func TestImport(t *testing.T) {
 		name    string
 		sources []Source
 	}{
-		{"tutorial", []Source{{Node: "web1", ID: "web1", File: samples + "tutorial/web1.conf"}, {Node: "web2", ID: "web2", File: samples + "tutorial/web2.conf"}}},
+		{"tutorial", []Source{{Node: "web1", ID: "web1", File: samples + "tutorial/web1.conf"},
+			{Node: "web2", ID: "web2", File: samples + "tutorial/web2.conf"}}},
 		{"one", []Source{{ID: "web1", File: samples + "tutorial/web1.conf"}}},
-		{"big", []Source{{Node: "lb1", ID: "lb1", File: samples + "big/keepalived.conf"}, {Node: "lb2", ID: "lb2", File: samples + "big/keepalived.conf"}}},
-		{"haproxy", []Source{{Node: "lb1", ID: "lb1", File: "testdata/haproxy-a.conf"}, {Node: "lb2", ID: "lb2", File: "testdata/haproxy-b.conf"}}},
+		{"big", []Source{{Node: "lb1", ID: "lb1", File: samples + "big/keepalived.conf"},
+			{Node: "lb2", ID: "lb2", File: samples + "big/keepalived.conf"}}},
+		{"haproxy", []Source{{Node: "lb1", ID: "lb1", File: "testdata/haproxy-a.conf"},
+			{Node: "lb2", ID: "lb2", File: "testdata/haproxy-b.conf"}}},
 		{"router", []Source{{ID: "fw1", File: "testdata/router.conf"}}},
 		{"dual", []Source{{ID: "ns1", File: "testdata/dual.conf"}}},
 		{"vyos", []Source{{ID: "vyos", File: "testdata/vyos.conf"}}},
-		{"site", []Source{{Node: "web1", ID: "web1", File: "testdata/site/keepalived.conf"}, {Node: "web2", ID: "web2", File: "testdata/site/keepalived.conf"}}},
+		{"site", []Source{{Node: "web1", ID: "web1", File: "testdata/site/keepalived.conf"},
+			{Node: "web2", ID: "web2", File: "testdata/site/keepalived.conf"}}},
 		{"odd", []Source{{Node: "a", ID: "a", File: "testdata/odd-a.conf"}, {Node: "b", ID: "b", File: "testdata/odd-b.conf"}}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -76,7 +80,8 @@ func golden(t *testing.T, name, text string) {
 
 // The usual tutorial configuration is converted without loss.
 func TestTutorialIsTakenOverInFull(t *testing.T) {
-	r, err := Import(Source{Node: "web1", ID: "web1", File: samples + "tutorial/web1.conf"}, Source{Node: "web2", ID: "web2", File: samples + "tutorial/web2.conf"})
+	r, err := Import(Source{Node: "web1", ID: "web1", File: samples + "tutorial/web1.conf"},
+		Source{Node: "web2", ID: "web2", File: samples + "tutorial/web2.conf"})
 	if err != nil || strings.Contains(r.Text(), "unsupported") {
 		t.Errorf("%v: %v", err, r.Report)
 	}

@@ -62,7 +62,8 @@ func keepalivedReads(t *testing.T, text string) (read map[string]string, log str
 	sandbox += "ip link add last type veth peer name peer && "
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	c := exec.CommandContext(ctx, "unshare", "--net", "--mount", "--pid", "--fork", "--mount-proc", "--kill-child", "sh", "-c", sandbox+"exec keepalived -P -n -l -d -f "+file)
+	c := exec.CommandContext(ctx, "unshare", "--net", "--mount", "--pid", "--fork", "--mount-proc", "--kill-child", "sh",
+		"-c", sandbox+"exec keepalived -P -n -l -d -f "+file)
 	out, err := c.StderrPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -217,7 +218,8 @@ func specified(r Result) map[string]string {
 	}
 	for _, g := range groups {
 		v := g.VRRP
-		is := reading{id: fmt.Sprint(v.RouterID), version: fmt.Sprint(v.Version), password: v.AuthPass, priority: fmt.Sprint(g.Priority)}
+		is := reading{id: fmt.Sprint(v.RouterID), version: fmt.Sprint(v.Version), password: v.AuthPass,
+			priority: fmt.Sprint(g.Priority)}
 		is.interval = fmt.Sprintf("%v sec", v.AdvertInt.Seconds())
 		if v.Version == vrrp.V3 {
 			is.interval = fmt.Sprintf("%d milli-sec", v.AdvertInt.Milliseconds())

@@ -45,8 +45,10 @@ func TestLoadBalancingGoesOn(t *testing.T) {
 	if err != nil || len(r.Rest) != 1 {
 		t.Fatalf("%v, %v", r.Rest, err)
 	}
-	expect(t, shown(t, r), "guard: arp", "warning: keepalived must keep running for load balancing", "virtual_server 192.0.2.10 80: translated", "!real_server")
-	expect(t, r.Rest[0].Text, "--check", "admin@example.com", "virtual_server 192.0.2.10 80 {\n    delay_loop 6\n", `path "/a b"`, "!vrrp", "!lvs_sync_daemon", "!quorum", "!$")
+	expect(t, shown(t, r), "guard: arp", "warning: keepalived must keep running for load balancing",
+		"virtual_server 192.0.2.10 80: translated", "!real_server")
+	expect(t, r.Rest[0].Text, "--check", "admin@example.com", "virtual_server 192.0.2.10 80 {\n    delay_loop 6\n",
+		`path "/a b"`, "!vrrp", "!lvs_sync_daemon", "!quorum", "!$")
 
 	need.Tools(t, "keepalived")
 	rest := filepath.Join(t.TempDir(), "rest.conf")

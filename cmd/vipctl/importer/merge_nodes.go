@@ -60,7 +60,8 @@ func (m *merger) add(r *reader) {
 			k.leaveOut(NotNeeded, "what tracks it has no effect in keepalived")
 		default:
 			k.leaveOut(NotNeeded, "nothing tracks it, so keepalived does not run it either")
-			m.warn(k.line, "%s: %s; if a group should depend on it, name it in a track_%s block first", redact(k.line.text), k.Text, k.kind)
+			m.warn(k.line, "%s: %s; if a group should depend on it, name it in a track_%s block first",
+				redact(k.line.text), k.Text, k.kind)
 		}
 	}
 	m.nodes = append(m.nodes, r.node)

@@ -21,7 +21,8 @@ func addNotify(t table) {
 	for name, key := range map[string]string{"notify_master": "master", "notify_backup": "backup", "notify_fault": "fault", "notify_stop": "stop", "notify": "any"} {
 		t[name] = keyword{verdict: Translated, text: "becomes `notify: {" + key + ": ...}` of the group", read: (*reader).notifyScript}
 	}
-	t.all(Unsupported, "no script runs for it; follow `vipctl events`", "notify_master_rx_lower_pri", "notify_priority_changes", "notify_deleted")
+	t.all(Unsupported, "no script runs for it; follow `vipctl events`", "notify_master_rx_lower_pri",
+		"notify_priority_changes", "notify_deleted")
 }
 
 func (r *reader) notifyScript(d *directive) {
@@ -61,7 +62,8 @@ func (n notifyScripts) state() *state.Notify {
 		return nil
 	}
 	return &state.Notify{
-		Master: script("notify_master"), Backup: script("notify_backup"), Fault: script("notify_fault"), Stop: script("notify_stop"), Any: script("notify"),
+		Master: script("notify_master"), Backup: script("notify_backup"), Fault: script("notify_fault"),
+		Stop: script("notify_stop"), Any: script("notify"),
 		Timeout: spec.DefaultNotifyTimeout,
 	}
 }

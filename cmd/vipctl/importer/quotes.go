@@ -77,7 +77,8 @@ func (r *reader) command(d *directive) (command, user []string, ok bool) {
 		return nil, nil, false
 	}
 	if i := slices.IndexFunc(command, forShell.MatchString); i > 0 {
-		r.warn(d.line, "keepalived starts no shell, so that %s is an argument of %s; write a script for the whole command", command[i], command[0])
+		r.warn(d.line, "keepalived starts no shell, so that %s is an argument of %s; write a script for the whole command",
+			command[i], command[0])
 	}
 	return command, line[2:], true
 }

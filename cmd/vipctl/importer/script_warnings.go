@@ -47,14 +47,16 @@ func (m *merger) scripts() (files []File) {
 		if f.Node != "" {
 			on = "node " + f.Node
 		}
-		m.warn(line{}, "%s needs the script %s/%s, which runs `%s`; `vipctl import --scripts DIR` writes it", on, defaultScripts, f.Name, strings.TrimPrefix(strings.TrimSpace(f.Text), "#!/bin/sh\n"))
+		m.warn(line{}, "%s needs the script %s/%s, which runs `%s`; `vipctl import --scripts DIR` writes it", on,
+			defaultScripts, f.Name, strings.TrimPrefix(strings.TrimSpace(f.Text), "#!/bin/sh\n"))
 	}
 	user := "`script_user: root` if the scripts need root privileges, as they usually have under keepalived"
 	if m.scriptUser != "" {
 		user = "`script_user: " + m.scriptUser + "`, as keepalived has"
 	}
 	m.warn(line{}, "/etc/vipd/vipd.yaml on each node needs `script_dirs: [%s]`, and %s; "+
-		"scripts, and all directories above them, have to belong to root and be writable by nobody else", strings.Join(dirs, ", "), user)
+		"scripts, and all directories above them, have to belong to root and be writable by nobody else",
+		strings.Join(dirs, ", "), user)
 	return files
 }
 
@@ -74,7 +76,9 @@ func (m *merger) stopsKeepalived(p program) {
 		}
 		for i, s := range strings.Split(string(text), "\n") {
 			if command, _, _ := strings.Cut(s, "#"); stopping.MatchString(command) {
-				m.warnings = append(m.warnings, spec.Problem{File: path, Line: i + 1, Text: "this stops keepalived, which has no effect on vipd: write `exit 1` instead, so that the check fails"})
+				m.warnings = append(m.warnings,
+					spec.Problem{File: path, Line: i + 1,
+						Text: "this stops keepalived, which has no effect on vipd: write `exit 1` instead, so that the check fails"})
 			}
 		}
 	}

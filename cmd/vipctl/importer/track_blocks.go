@@ -34,7 +34,8 @@ func (r *reader) track(u *use) {
 	}
 	if len(u.words) > 1 {
 		if u.words[1] != "weight" || len(u.words) == 2 {
-			r.useless(u.directive, "keepalived does not understand the text after the name, and ignores the line, so that %s is not tracked", u.name())
+			r.useless(u.directive,
+				"keepalived does not understand the text after the name, and ignores the line, so that %s is not tracked", u.name())
 			return
 		}
 		if v, _ := strtol(u.words[2]); v < -state.MaxWeight || v > state.MaxWeight {
@@ -48,7 +49,8 @@ func (r *reader) track(u *use) {
 	}
 	if len(u.words) > 3 {
 		if u.reverse = u.words[3]; u.kind == "file" && u.reverse != "reverse" && u.reverse != "noreverse" {
-			r.useless(u.directive, "keepalived does not understand %s, and ignores the line, so that %s is not tracked", u.reverse, u.name())
+			r.useless(u.directive, "keepalived does not understand %s, and ignores the line, so that %s is not tracked",
+				u.reverse, u.name())
 			return
 		}
 	}
@@ -77,7 +79,8 @@ func (r *reader) finishTracking(in *instance) {
 			u.also("a failure is a fault: keepalived ignores the weight in a sync group, and at priority 255")
 			t.Weight = 0
 		default:
-			r.useless(u.directive, "keepalived ignores weights at priority 255, and in a sync group without sync_group_tracking_weight, so that nothing happens if %s fails", u.name())
+			r.useless(u.directive,
+				"keepalived ignores weights at priority 255, and in a sync group without sync_group_tracking_weight, so that nothing happens if %s fails", u.name())
 			continue
 		}
 		in.uses = append(in.uses, t)
@@ -117,7 +120,8 @@ func (r *reader) resolve(in *instance, u *use) (t tracked, ok bool) {
 	}
 	switch {
 	case u.kind == "interface":
-		c = &check{directive: u.directive, kind: u.kind, name: u.name(), state: state.Check{Interface: u.name(), Interval: time.Second, Timeout: time.Second, Rise: 1, Fall: 1}}
+		c = &check{directive: u.directive, kind: u.kind, name: u.name(),
+			state: state.Check{Interface: u.name(), Interval: time.Second, Timeout: time.Second, Rise: 1, Fall: 1}}
 		u.is(Translated, "becomes a check of the interface, which has to be up and running")
 	case c == nil:
 		u.is(NotNeeded, "it is not defined, and keepalived ignores it")
@@ -133,7 +137,8 @@ func (r *reader) resolve(in *instance, u *use) (t tracked, ok bool) {
 	case c.File == u.File && c.Line > u.Line:
 		r.warn(u.line, "%s is defined below, at line %d: keepalived 2.2 does not track it then, vipd does", u.name(), c.Line)
 	}
-	t = tracked{u, c, state.CheckUse{Weight: c.state.Weight, Reverse: c.state.Reverse && u.reverse != "noreverse" || u.reverse == "reverse"}}
+	t = tracked{u, c, state.CheckUse{Weight: c.state.Weight,
+		Reverse: c.state.Reverse && u.reverse != "noreverse" || u.reverse == "reverse"}}
 	if u.weight != nil {
 		t.Weight = *u.weight
 	}

@@ -43,12 +43,14 @@ func (r *reader) ignored(d *directive, why string) {
 }
 
 // addressFlags lists the address options without a value, and whether vipd preserves their effect.
-var addressFlags = map[string]bool{"home": false, "-nodad": true, "mngtmpaddr": false, "noprefixroute": true, "autojoin": false, "no_track": true, "use_vmac": false}
+var addressFlags = map[string]bool{"home": false, "-nodad": true, "mngtmpaddr": false, "noprefixroute": true,
+	"autojoin": false, "no_track": true, "use_vmac": false}
 
 // addressOptions lists the address options with a value. A handler returns lost if vipd has no equivalent, and wrong if
 // the value makes keepalived ignore the address.
 var addressOptions = map[string]func(a *state.Address, value string) (result optionResult){
-	"dev": setLink, "label": setLabel, "scope": setScope, "brd": setBroadcast, "broadcast": setBroadcast, "peer": setPeer, "preferred_lft": setPreferred,
+	"dev": setLink, "label": setLabel, "scope": setScope, "brd": setBroadcast, "broadcast": setBroadcast, "peer": setPeer,
+	"preferred_lft": setPreferred,
 }
 
 type optionResult int

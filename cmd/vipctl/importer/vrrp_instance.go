@@ -76,22 +76,26 @@ func instanceTable() table {
 		"unicast_src_ip":             {verdict: Translated, text: sourceIPText, read: (*reader).source},
 		"mcast_src_ip":               {verdict: Translated, text: sourceIPText, read: (*reader).source},
 		"native_ipv6":                {verdict: Kept, text: "as the addresses say, too", read: (*reader).nativeIPv6},
-		"mcast_dst_ip":               {verdict: Unsupported, text: multicastText, usual: vrrp.Group4.String() + " " + vrrp.Group6.String()},
-		"unicast_ttl":                {verdict: Unsupported, text: "adverts have a TTL of 255; set the peers' min_ttl and max_ttl so", usual: "255"},
-		"nopreempt":                  {verdict: Kept, read: func(r *reader, _ *directive) { r.instance.group.Preempt = false }},
-		"preempt":                    {verdict: Kept, text: "the default", read: func(r *reader, _ *directive) { r.instance.group.Preempt = true }},
-		"preempt_delay":              {verdict: Kept, read: func(r *reader, d *directive) { r.seconds(d, &r.instance.group.PreemptDelay, 0, 1000*time.Second) }},
-		"use_vmac":                   {read: (*reader).useVMAC},
-		"v3_checksum_as_v2":          {verdict: Kept, read: func(r *reader, d *directive) { r.instance.checksum = r.flag(d, r.instance.checksum) }},
-		"strict_mode":                {verdict: Translated, text: strictText, read: func(r *reader, d *directive) { r.instance.strict = r.flag(d, r.instance.strict) }},
-		"old_unicast_checksum":       {verdict: Unsupported, text: "this form of checksum, of keepalived before 1.3.7, is not supported", usual: "never"},
+		"mcast_dst_ip": {verdict: Unsupported, text: multicastText,
+			usual: vrrp.Group4.String() + " " + vrrp.Group6.String()},
+		"unicast_ttl": {verdict: Unsupported,
+			text: "adverts have a TTL of 255; set the peers' min_ttl and max_ttl so", usual: "255"},
+		"nopreempt":         {verdict: Kept, read: func(r *reader, _ *directive) { r.instance.group.Preempt = false }},
+		"preempt":           {verdict: Kept, text: "the default", read: func(r *reader, _ *directive) { r.instance.group.Preempt = true }},
+		"preempt_delay":     {verdict: Kept, read: func(r *reader, d *directive) { r.seconds(d, &r.instance.group.PreemptDelay, 0, 1000*time.Second) }},
+		"use_vmac":          {read: (*reader).useVMAC},
+		"v3_checksum_as_v2": {verdict: Kept, read: func(r *reader, d *directive) { r.instance.checksum = r.flag(d, r.instance.checksum) }},
+		"strict_mode":       {verdict: Translated, text: strictText, read: func(r *reader, d *directive) { r.instance.strict = r.flag(d, r.instance.strict) }},
+		"old_unicast_checksum": {verdict: Unsupported,
+			text: "this form of checksum, of keepalived before 1.3.7, is not supported", usual: "never"},
 	}
 	t.settings("")
 	addTracking(t)
 	addNotify(t)
 	t.all(Translated, "multicast adverts come from the virtual MAC address, which peers accept, unicast ones from the interface itself", "vmac_xmit_base")
 	t.all(Unsupported, "packets to the addresses are always accepted", "no_accept")
-	t.all(Unsupported, "a node whose interface is down never holds the group; use an interface that stays up, as a bridge", "dont_track_primary")
+	t.all(Unsupported, "a node whose interface is down never holds the group; use an interface that stays up, as a bridge",
+		"dont_track_primary")
 	t.all(Unsupported, "virtual interfaces are macvlans that all addresses of a group share", "use_vmac_addr", "use_ipvlan")
 	t.all(Unsupported, syncText, "lvs_sync_daemon_interface", "lvs_sync_daemon")
 	t.all(Unsupported, noneText, "vrf", "timer_expired_backup", "thread_timer_expired", "track_src_ip")
@@ -140,7 +144,8 @@ func (r *reader) finish() {
 		r.finishInstance(in)
 		for _, other := range r.instances[:i] {
 			if in.id != 0 && in.sameRouter(other) && len(in.unicast)+len(other.unicast) == 0 {
-				r.refuse(in.line, "vrrp_instance %s has the virtual_router_id %d on %s, and so has %s at line %d", in.name, in.id, in.group.Interface, other.name, other.Line)
+				r.refuse(in.line, "vrrp_instance %s has the virtual_router_id %d on %s, and so has %s at line %d", in.name,
+					in.id, in.group.Interface, other.name, other.Line)
 			}
 		}
 	}
@@ -197,7 +202,9 @@ func (r *reader) finishInstance(in *instance) {
 	r.warnings = append(r.warnings, in.ignored...)
 	switch {
 	case in.id == 0 && in.said["virtual_router_id"] != nil:
-		r.refuse(in.said["virtual_router_id"].line, "%s: it is not a whole number from 1 to 255, so that keepalived leaves vrrp_instance %s out", in.said["virtual_router_id"].line.text, in.name)
+		r.refuse(in.said["virtual_router_id"].line,
+			"%s: it is not a whole number from 1 to 255, so that keepalived leaves vrrp_instance %s out",
+			in.said["virtual_router_id"].line.text, in.name)
 		return
 	case in.id == 0:
 		r.refuse(in.line, "vrrp_instance %s has no virtual_router_id, and keepalived leaves it out", in.name)
@@ -212,7 +219,8 @@ func (r *reader) finishInstance(in *instance) {
 	case len(in.advertised) == 0:
 		in.advertised, in.excluded = in.excluded[:1], in.excluded[1:]
 		in.takes(in.advertised[0].Prefix.Addr())
-		in.requires(in.advertised[0].line, "move this address to virtual_ipaddress in the configuration of all keepalived peers: their adverts list no address, and vipd's list at least one")
+		in.requires(in.advertised[0].line,
+			"move this address to virtual_ipaddress in the configuration of all keepalived peers: their adverts list no address, and vipd's list at least one")
 	}
 	if peers := in.said["unicast_peer"]; len(in.unicast) == 0 && peers != nil { // keepalived silently falls back to multicast.
 		in.prerequisites = append(in.prerequisites, in.ignored...)
@@ -232,7 +240,8 @@ func (r *reader) finishInstance(in *instance) {
 	if v.VirtualMACName == name {
 		v.VirtualMACName = ""
 	}
-	in.decide(Translated, "virtual_mac; the interface is called "+cmp.Or(v.VirtualMACName, name)+" and is up while the address is here", "use_vmac")
+	in.decide(Translated, "virtual_mac; the interface is called "+cmp.Or(v.VirtualMACName,
+		name)+" and is up while the address is here", "use_vmac")
 }
 
 // useVMAC reads "use_vmac [NAME] [MAC]". The name is kept because firewall rules may refer to it.

@@ -54,7 +54,8 @@ func scriptTable() table {
 }
 
 func processTable() table {
-	delay := keyword{verdict: Translated, text: "in whole seconds, as the number of consecutive runs to fail and to recover", read: (*reader).delay}
+	delay := keyword{verdict: Translated, text: "in whole seconds, as the number of consecutive runs to fail and to recover",
+		read: (*reader).delay}
 	t := table{
 		"process":         {verdict: Kept, read: (*reader).target},
 		"quorum":          {verdict: Kept, read: func(r *reader, d *directive) { r.number(d, &r.check.state.Process.Quorum, 1, maxProcesses) }},
@@ -70,8 +71,9 @@ func processTable() table {
 
 func fileTable() table {
 	return table{
-		"file":      {verdict: Translated, text: "read every second; a file that is missing counts as 0", read: (*reader).target},
-		"init_file": {verdict: Unsupported, text: "vipd does not write the file; have a service do that at boot if it should begin with another number than 0", usual: "0"},
+		"file": {verdict: Translated, text: "read every second; a file that is missing counts as 0", read: (*reader).target},
+		"init_file": {verdict: Unsupported,
+			text: "vipd does not write the file; have a service do that at boot if it should begin with another number than 0", usual: "0"},
 	}
 }
 
@@ -128,7 +130,8 @@ func (r *reader) script(d *directive) {
 	}
 	r.check.target, r.check.command = d, command
 	if len(more) > 0 {
-		r.warn(d.line, "keepalived runs %s without %s; put the whole command in quotes, if it should have them", command[0], strings.Join(more, " "))
+		r.warn(d.line, "keepalived runs %s without %s; put the whole command in quotes, if it should have them", command[0],
+			strings.Join(more, " "))
 	}
 }
 

@@ -46,7 +46,8 @@ func (in *instance) finishVersion(global int) {
 	case !in.isIPv6():
 		in.version = cmp.Or(in.version, global)
 	case in.version == vrrp.V2 && !*in.strict:
-		in.requires(in.said["version"], "set `version 3` in the configuration of all keepalived peers: vipd does not speak version 2 over IPv6")
+		in.requires(in.said["version"],
+			"set `version 3` in the configuration of all keepalived peers: vipd does not speak version 2 over IPv6")
 		fallthrough
 	default:
 		in.version = vrrp.V3
@@ -86,10 +87,12 @@ func (in *instance) finishAuthentication() {
 	v := in.group.VRRP
 	switch {
 	case in.authType == "" || *in.strict || v.Version == vrrp.V3 || v.AuthPass == "":
-		in.decide(NotNeeded, "keepalived sends no password without an auth_type, in strict mode, and in version 3", "authentication", "auth_type", "auth_pass")
+		in.decide(NotNeeded, "keepalived sends no password without an auth_type, in strict mode, and in version 3",
+			"authentication", "auth_type", "auth_pass")
 	case in.authType == "AH":
 		in.decide(Unsupported, "AH is not supported: a failover looks like a replay to it, and keepalived itself advises against it", "authentication", "auth_type", "auth_pass")
-		in.requires(in.said["auth_type"], "remove `authentication` from the configuration of all keepalived peers: vipd does not speak AH")
+		in.requires(in.said["auth_type"],
+			"remove `authentication` from the configuration of all keepalived peers: vipd does not speak AH")
 	default:
 		return
 	}
@@ -129,7 +132,8 @@ func (r *reader) finishPriority(in *instance) {
 	g := &in.group
 	if in.master || in.priority == vrrp.PriorityOwner {
 		if !g.Preempt {
-			r.warn(in.said["nopreempt"].line, "keepalived ignores nopreempt with state MASTER, and at priority 255; if the addresses should stay where they are, set `preempt: false`")
+			r.warn(in.said["nopreempt"].line,
+				"keepalived ignores nopreempt with state MASTER, and at priority 255; if the addresses should stay where they are, set `preempt: false`")
 		}
 		g.Preempt, g.PreemptDelay = true, 0
 		in.decide(NotNeeded, "keepalived ignores it with state MASTER, and at priority 255", "nopreempt", "preempt_delay")
@@ -173,9 +177,11 @@ func (r *reader) peer(d *directive) {
 	switch {
 	case len(d.words) == 1:
 	case strings.HasSuffix(d.words[1], "_ttl"):
-		d.is(Translated, "without %s: `min_ttl` of the vrrp section holds for all peers; set it there if all send so", strings.Join(d.words[1:], " "))
+		d.is(Translated, "without %s: `min_ttl` of the vrrp section holds for all peers; set it there if all send so",
+			strings.Join(d.words[1:], " "))
 	default:
-		r.warn(d.line, "keepalived does not read %s behind the first address; it has to be on a line of its own", strings.Join(d.words[1:], " "))
+		r.warn(d.line, "keepalived does not read %s behind the first address; it has to be on a line of its own",
+			strings.Join(d.words[1:], " "))
 	}
 }
 
@@ -188,13 +194,15 @@ func (in *instance) finishPeers(c globals) {
 	multicast = cmp.Or(in.said["mcast_dst_ip"], multicast)
 	switch {
 	case len(in.unicast) > 0 && *in.strict:
-		in.requires(in.said["unicast_peer"], "take vrrp_strict out of the configuration of all keepalived peers: with it, keepalived does not start if there are unicast peers")
+		in.requires(in.said["unicast_peer"],
+			"take vrrp_strict out of the configuration of all keepalived peers: with it, keepalived does not start if there are unicast peers")
 	case len(in.unicast) == 0 && multicast != nil:
 		in.requires(multicast, "remove %s from the configuration of all keepalived peers: vipd sends adverts to the protocol's own group only", multicast.words[0])
 	case len(in.unicast) == 0:
 		in.decide(NotNeeded, "there are no peers, so that keepalived uses multicast", "unicast_peer", "unicast_src_ip")
 		in.source = netip.Addr{}
 	case in.said["old_unicast_checksum"] != nil && in.version == vrrp.V3 && !in.isIPv6():
-		in.requires(in.said["old_unicast_checksum"], "remove old_unicast_checksum from the configuration of all keepalived peers: vipd does not form that checksum")
+		in.requires(in.said["old_unicast_checksum"],
+			"remove old_unicast_checksum from the configuration of all keepalived peers: vipd does not form that checksum")
 	}
 }
