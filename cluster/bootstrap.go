@@ -70,7 +70,8 @@ func (n *Node) bootstrapStep(ctx context.Context) (waits string, err error) {
 		return "`vipctl join`, since it left its cluster on command", nil
 	}
 	n.mu.Lock()
-	if n.member.Load() != nil || n.formerCluster != nil || n.blocked.Load() != nil {
+	inactive := n.formerCluster != nil && !isOfLaterGeneration(c.Token, n.formerCluster.ClusterID)
+	if n.member.Load() != nil || inactive || n.blocked.Load() != nil {
 		n.mu.Unlock()
 		return "", nil
 	}
@@ -101,6 +102,13 @@ func (n *Node) bootstrapStep(ctx context.Context) (waits string, err error) {
 		return strings.Join(d.Waits, ", "), nil
 	}
 	return waits, err // the next step finds out whether the cluster serves something
+}
+
+// isOfLaterGeneration reports whether a token is for a recovered successor of a cluster. A witness that a recovery has
+// dropped rejoins when it is restarted with such a token.
+func isOfLaterGeneration(token, cluster string) bool {
+	parsed, err := trust.ParseToken(token)
+	return err == nil && membership.Supersedes(parsed.Cluster, cluster)
 }
 
 // joinByToken joins the cluster of a token that the daemon was started with.

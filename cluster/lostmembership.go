@@ -18,6 +18,9 @@ func (n *Node) newInstance(id storage.Identity) error {
 	if next.Replaces == "" { // otherwise the cluster has not admitted this instance
 		next.Replaces = n.options.Dir.DataDirID()
 	}
+	if err := n.options.Dir.DiscardLog(); err != nil {
+		return err
+	}
 	if err := n.options.Dir.ForgetCluster(); err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"net/netip"
 	"sync"
 	"sync/atomic"
@@ -18,6 +19,7 @@ import (
 	"vipd/bond"
 	"vipd/cluster/admin"
 	"vipd/cluster/api"
+	"vipd/cluster/consensus"
 	"vipd/cluster/loop"
 	"vipd/cluster/member"
 	"vipd/cluster/membership"
@@ -90,7 +92,7 @@ func (n *Node) Run(ctx context.Context) error {
 	n.life = context.WithoutCancel(ctx)
 	if err := n.start(); err != nil {
 		stopServing()
-		return errors.Join(err, listener.Close())
+		return errors.Join(n.adviseIfUnreadable(err), listener.Close())
 	}
 	go func() { served <- api.Serve(serving, listener, n.Handlers, n.options.Access) }()
 	var watching sync.WaitGroup
@@ -121,7 +123,7 @@ func (n *Node) Run(ctx context.Context) error {
 	err = r.stop()
 	stopServing()
 	watching.Wait()
-	return errors.Join(cause, err, <-served)
+	return n.adviseIfUnreadable(errors.Join(cause, err, <-served))
 }
 
 // start finds this node's address and starts the member, if there is one.
@@ -149,4 +151,13 @@ func (n *Node) fail(err error) {
 	case n.err <- err:
 	default:
 	}
+}
+
+// adviseIfUnreadable adds the way out to an error about a log entry that this version cannot read.
+func (n *Node) adviseIfUnreadable(err error) error {
+	if !errors.Is(err, consensus.ErrUnreadable) {
+		return err
+	}
+	return fmt.Errorf("%w; if no release can read it, create the file %s on every node, start vipd, and run `vipctl recover` on one host",
+		err, n.options.Dir.RecoveryModeFile())
 }

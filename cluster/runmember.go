@@ -34,6 +34,11 @@ func (n *Node) resume() error {
 		n.formerCluster = &id
 		return nil
 	}
+	if n.options.Dir.InRecoveryMode() {
+		n.options.Logger.Warn("waiting", "error", n.inactiveError(id))
+		n.formerCluster = &id
+		return nil
+	}
 	if id.Recovers != "" {
 		if err := n.disk().Resume(id); err != nil {
 			return fmt.Errorf("continue an interrupted recovery: %w", err)
@@ -55,6 +60,15 @@ func (n *Node) resume() error {
 	}
 	n.launch(m)
 	return nil
+}
+
+// inactiveError explains why a node with this identity runs no member.
+func (n *Node) inactiveError(id storage.Identity) error {
+	if id.Superseded != "" {
+		return &member.SupersededError{By: id.Superseded}
+	}
+	return fmt.Errorf("this node is in recovery mode: run `vipctl recover` on one host and `vipctl join` on the others, "+
+		"or delete %s and restart vipd", n.options.Dir.RecoveryModeFile())
 }
 
 // moveTo restarts the member at another address. The other members learn of it as after a restart of the daemon.
@@ -128,7 +142,7 @@ func (n *Node) joined() (*member.Member, error) {
 	case r != nil:
 		return r.Member, nil
 	case n.formerCluster != nil:
-		return nil, &member.SupersededError{By: n.formerCluster.Superseded}
+		return nil, n.inactiveError(*n.formerCluster)
 	case n.blocked.Load() != nil:
 		return nil, errors.New("this node waits for " + n.blocked.Load().For)
 	}

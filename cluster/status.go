@@ -27,6 +27,9 @@ func (n *Node) Startup() (cluster string, conditions []condition.Condition, err 
 	case n.blocked.Load() != nil:
 		id, _, err := n.options.Dir.Identity()
 		return id.ClusterID, conditions, err
+	case n.formerCluster != nil && n.formerCluster.Superseded == "":
+		blocked := condition.OfNode(condition.StartupBlocked, n.options.Name, n.inactiveError(*n.formerCluster).Error())
+		return n.formerCluster.ClusterID, append(conditions, blocked), nil
 	case n.formerCluster != nil:
 		detail := "it continues as cluster " + n.formerCluster.Superseded
 		dropped := condition.OfNode(condition.DroppedByRecovery, n.options.Name, detail)

@@ -26,7 +26,7 @@ func (d *Dir) finishForget() error {
 		return nil
 	}
 	// The order does not matter, because the file "forgetting" is removed last.
-	for _, name := range []string{"identity", "hold", "guard", "raft", "voter", "instance"} {
+	for _, name := range []string{"identity", "hold", "guard", "raft", "voter", "instance", "recovery-mode"} {
 		if err := errors.Join(os.RemoveAll(d.file(name)), os.RemoveAll(temporary(d.file(name)))); err != nil {
 			return err
 		}
@@ -51,4 +51,27 @@ func (d *Dir) SetLeft(left bool) error {
 		return fmt.Errorf("record whether this host left its cluster: %w", err)
 	}
 	return nil
+}
+
+// DiscardLog moves Raft's log and snapshots to raft.discarded, replacing an earlier copy, so that an operator can still
+// inspect them after ForgetCluster. Raft's stores must be closed.
+func (d *Dir) DiscardLog() error {
+	if !exists(d.file("raft")) {
+		return nil
+	}
+	if err := os.RemoveAll(d.file("raft.discarded")); err != nil {
+		return err
+	}
+	return os.Rename(d.file("raft"), d.file("raft.discarded"))
+}
+
+// RecoveryModeFile returns the path of the file that an operator creates to start the daemon without running Raft.
+func (d *Dir) RecoveryModeFile() string { return d.file("recovery-mode") }
+
+// InRecoveryMode reports whether RecoveryModeFile exists.
+func (d *Dir) InRecoveryMode() bool { return exists(d.RecoveryModeFile()) }
+
+// EndRecoveryMode removes RecoveryModeFile, if it exists.
+func (d *Dir) EndRecoveryMode() error {
+	return errors.Join(os.RemoveAll(d.RecoveryModeFile()), syncDir(d.disk, d.path))
 }

@@ -132,7 +132,7 @@ var table = []Definition{
 		Code: NoQuorum, Severity: Critical,
 		Message: "{node} has no quorum",
 		Remedy: "Start the voters that are down, or repair the network; `vipctl doctor` tests the connections. If " +
-			"a majority of the voters is lost for good, run `vipctl recover`.",
+			"a majority of the voters is lost for good, or is up but elects no leader, run `vipctl recover`.",
 	},
 	{
 		Code: VRRPFallback, Severity: Warning,

@@ -81,5 +81,6 @@ type SupersededError struct{ By string }
 
 func (e *SupersededError) Error() string {
 	return "the cluster was recovered without this node, and continues as " + e.By + ": this node's data is no longer valid; " +
-		"let it join again: `vipctl token` on a member, `vipctl join -` here, which removes its former data"
+		"let it join again: `vipctl token` on a member, `vipctl join -` here, which removes its former data; " +
+		"if that cluster does not exist, run `vipctl recover` here"
 }

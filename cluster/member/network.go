@@ -146,6 +146,9 @@ func (m *Member) serveCalls(ctx context.Context) error {
 	handle("standing", trust.HandleCall(func(context.Context, struct{}) (membership.RecoveryStatus, error) {
 		return membership.RecoveryStatusOf(m.Raft), nil
 	}))
+	handle("log-state", trust.HostsOnly(m.isMember, trust.HandleCall(func(context.Context, struct{}) (membership.LogState, error) {
+		return membership.LogStateOf(m.Raft)
+	})))
 	handle("propose", trust.MembersOnly(m.isMember, trust.HandleCall(m.Proposer.Receive)))
 	handle("examine", trust.HostsOnly(m.isMember, trust.HandleCall(m.Preflight)))
 	handle("rotate", trust.HostsOnly(m.isMember, trust.HandleCall(m.Rotator.Begin)))

@@ -134,7 +134,15 @@ func (m *Member) openParts() error {
 	})
 
 	// Who is a member.
-	m.Membership = &membership.Verifier{Base: base, Raft: m.Raft, Peers: m.Peers, Calls: m.Calls, Proposer: m.Proposer}
+	m.Membership = &membership.Verifier{
+		Self:     m.Self,
+		Log:      m.Log,
+		Reports:  m.Reports,
+		Raft:     m.Raft,
+		Peers:    m.Peers,
+		Calls:    m.Calls,
+		Proposer: m.Proposer,
+	}
 	m.admitter = &membership.Admitter{
 		Log:      m.Log,
 		Proposer: m.Proposer,

@@ -11,51 +11,136 @@ import (
 	"vipd/cluster/state"
 )
 
-// RecoveryMember is a member, as seen by the node that should continue. If it answers, it was reached and has the same
-// generation, and Term and Index are those of its last log entry.
-type RecoveryMember struct {
-	api.RecoverMember
-	Leader  string // the leader that it knows
-	SetBack bool   // its disk was set back, so it may vote for nobody
-	Problem string // why nothing is known of a member that was reached
-}
-
-// RecoverySituation is what the node knows.
-type RecoverySituation struct {
-	Self    string
-	Leased  bool // it has a lease, so there is a majority
-	Members []RecoveryMember
-	Lost    []string // members that never come back as they were, as the operator says
-}
-
-// ErrRecoveryNotNeeded says that the cluster still has a majority.
+// ErrRecoveryNotNeeded is returned for a cluster that has a quorum or can elect a leader.
 var ErrRecoveryNotNeeded = errors.New("nothing to recover")
 
-// DecideRecovery says what becomes of each member if the cluster continues from one node. unconfirmed do not answer, and the
-// operator has not declared them lost. DecideRecovery refuses if the majority is not lost, and if a member that answers has
-// commands that would be thrown away.
-func DecideRecovery(s RecoverySituation) (members []api.RecoverMember, unconfirmed []string, err error) {
-	named := func(name string) int {
-		return slices.IndexFunc(s.Members, func(m RecoveryMember) bool { return m.Name == name })
-	}
-	if named(s.Self) < 0 {
-		return nil, nil, errors.New("by its own state this node is not a member, so the cluster cannot continue from it")
-	}
-	if err := checkMajorityLost(s); err != nil {
-		return nil, nil, err
-	}
-	if err := checkNewestLog(s.Members[named(s.Self)], s.Members); err != nil {
-		return nil, nil, err
-	}
-	for _, name := range s.Lost {
-		switch i := named(name); {
-		case name == s.Self:
-			return nil, nil, fmt.Errorf("%s is this node: it cannot be lost", name)
-		case i < 0:
-			return nil, nil, fmt.Errorf("%s is not a member", name)
-		case s.Members[i].Answers:
-			return nil, nil, fmt.Errorf("%s answers, so it is not lost; leave it out of --lost, and let it join again afterwards", name)
+// RecoveryMember is a member as seen by the node that runs the recovery.
+type RecoveryMember struct {
+	api.RecoverMember
+	Leader     string   // see RecoveryStatus
+	Voters     []string // see RecoveryStatus
+	CannotVote bool     // see RecoveryStatus
+	Successor  string   // the ID of the later generation that the member belongs to, if any
+	Problem    string   // why a reachable member gave no status
+}
+
+func (m *RecoveryMember) setStatus(s RecoveryStatus) {
+	m.Answers = true
+	m.Term = s.Term
+	m.Index = s.Index
+	m.Leader = s.Leader
+	m.Voters = s.Voters
+	m.CannotVote = s.CannotVote
+}
+
+func (m *RecoveryMember) position() consensus.LogPosition {
+	return consensus.LogPosition{Term: m.Term, Index: m.Index}
+}
+
+// wouldVoteFor reports whether m would grant its vote to a candidate.
+func (m *RecoveryMember) wouldVoteFor(candidate RecoveryMember) bool {
+	return m.Answers && !m.CannotVote && slices.Contains(m.Voters, candidate.Name) &&
+		!m.position().IsNewer(candidate.position())
+}
+
+// RecoverySituation is the input of DecideRecovery.
+type RecoverySituation struct {
+	Self    string
+	Leased  bool // this node has a lease, so a quorum exists
+	Members []RecoveryMember
+	Lost    []string // members that the operator has declared lost for good
+}
+
+// NewestLog returns the reachable member with the most up-to-date log. On a tie it prefers Self, and then a host to a
+// witness.
+func (s RecoverySituation) NewestLog() RecoveryMember {
+	best, _ := s.member(s.Self)
+	for _, m := range s.Members {
+		hostTiesWitness := m.position() == best.position() && best.Role == string(state.Witness)
+		if m.Answers && (m.position().IsNewer(best.position()) || hostTiesWitness) {
+			best = m
 		}
+	}
+	return best
+}
+
+func (s RecoverySituation) member(name string) (RecoveryMember, bool) {
+	for _, m := range s.Members {
+		if m.Name == name {
+			return m, true
+		}
+	}
+	return RecoveryMember{}, false
+}
+
+// checkQuorumLost returns an error if the cluster has a quorum, or may have one.
+func (s RecoverySituation) checkQuorumLost() error {
+	if s.Leased {
+		return fmt.Errorf("%w: this node has a lease, which requires a quorum", ErrRecoveryNotNeeded)
+	}
+	for _, m := range s.Members {
+		switch {
+		case m.Leader != "":
+			return fmt.Errorf("%w: %s leads, according to %s", ErrRecoveryNotNeeded, m.Leader, m.Name)
+		case m.Successor != "":
+			return fmt.Errorf("%w: %s has already continued as cluster %s; run `vipctl token` there and `vipctl join -` here, "+
+				"or stop its vipd if nobody ran a recovery", ErrRecoveryNotNeeded, m.Name, m.Successor)
+		case m.Problem != "":
+			return fmt.Errorf("%s is reachable but does not report its log position: %s; stop or upgrade its vipd first",
+				m.Name, m.Problem)
+		}
+	}
+	// Counting reachable voters is not enough: one that missed a promotion does not vote for the promoted node.
+	for _, candidate := range s.Members {
+		var votes []string
+		for _, name := range candidate.Voters {
+			if voter, _ := s.member(name); voter.wouldVoteFor(candidate) {
+				votes = append(votes, name)
+			}
+		}
+		if slices.Contains(votes, candidate.Name) && len(votes) > len(candidate.Voters)/2 {
+			return fmt.Errorf("%w: %s are reachable and can elect a leader; `vipctl status` says what they are waiting for",
+				ErrRecoveryNotNeeded, strings.Join(votes, ", "))
+		}
+	}
+	return nil
+}
+
+// checkLost returns an error if the operator has declared a node lost that cannot be.
+func (s RecoverySituation) checkLost() error {
+	for _, name := range s.Lost {
+		switch m, found := s.member(name); {
+		case name == s.Self:
+			return fmt.Errorf("%s is this node, so it cannot be lost", name)
+		case !found:
+			return fmt.Errorf("%s is not a member", name)
+		case m.Answers:
+			return fmt.Errorf("%s is reachable, so it is not lost; leave it out of --lost and let it join again afterwards", name)
+		}
+	}
+	return nil
+}
+
+// DecideRecovery says what becomes of each member if the cluster continues from s.Self alone. unconfirmed lists the
+// unreachable members that the operator has not declared lost.
+//
+// It refuses unless quorum is lost, and if another reachable host has a newer log. A witness cannot run a recovery, so
+// if the newest log is a witness's, the caller must continue from that; see FetchLogState.
+func DecideRecovery(s RecoverySituation) (members []api.RecoverMember, unconfirmed []string, err error) {
+	self, found := s.member(s.Self)
+	if !found {
+		return nil, nil, errors.New("this node is not a member according to its own log, so the cluster cannot continue from it")
+	}
+	if err := s.checkQuorumLost(); err != nil {
+		return nil, nil, err
+	}
+	if newest := s.NewestLog(); newest.Name != s.Self && newest.Role != string(state.Witness) {
+		return nil, nil, fmt.Errorf("%s has a newer log (entry %d of term %d; this node has entry %d of term %d): "+
+			"run `vipctl recover` there, so that no acknowledged change is lost",
+			newest.Name, newest.Index, newest.Term, self.Index, self.Term)
+	}
+	if err := s.checkLost(); err != nil {
+		return nil, nil, err
 	}
 	for _, m := range s.Members {
 		switch {
@@ -66,54 +151,10 @@ func DecideRecovery(s RecoverySituation) (members []api.RecoverMember, unconfirm
 		case slices.Contains(s.Lost, m.Name):
 			m.Becomes = "dropped"
 		default:
-			m.Becomes, unconfirmed = "?", append(unconfirmed, m.Name)
+			m.Becomes = "?"
+			unconfirmed = append(unconfirmed, m.Name)
 		}
 		members = append(members, m.RecoverMember)
 	}
 	return members, unconfirmed, nil
-}
-
-// checkMajorityLost returns an error while there is a majority, or may be one.
-func checkMajorityLost(s RecoverySituation) error {
-	if s.Leased {
-		return fmt.Errorf("%w: this node has a lease, which takes a majority", ErrRecoveryNotNeeded)
-	}
-	var voters, answering []string
-	for _, m := range s.Members {
-		if m.Answers && m.Leader != "" {
-			return fmt.Errorf("%w: %s leads, according to %s", ErrRecoveryNotNeeded, m.Leader, m.Name)
-		}
-		if m.Problem != "" {
-			return fmt.Errorf("%s answers, but does not say how new its log is: %s; stop its vipd, or upgrade it, first", m.Name, m.Problem)
-		}
-		if m.Role == string(state.Learner) {
-			continue
-		}
-		voters = append(voters, m.Name)
-		if m.Answers && !m.SetBack {
-			answering = append(answering, m.Name)
-		}
-	}
-	if 2*len(answering) > len(voters) {
-		return fmt.Errorf("%w: %s answer, a majority of the voters %s; `vipctl status` says what they wait for", ErrRecoveryNotNeeded, strings.Join(answering, ", "), strings.Join(voters, ", "))
-	}
-	return nil
-}
-
-// checkNewestLog returns an error if another member that answers has entries that this one lacks.
-func checkNewestLog(self RecoveryMember, members []RecoveryMember) error {
-	end := func(m RecoveryMember) consensus.LogPosition {
-		return consensus.LogPosition{Term: m.Term, Index: m.Index}
-	}
-	best := self
-	for _, m := range members {
-		if m.Answers && end(m).IsNewer(end(best)) {
-			best = m
-		}
-	}
-	if best.Name != self.Name {
-		return fmt.Errorf("%s has a newer log (it ends with entry %d of term %d, the one here with %d of %d): run `vipctl recover` there, or what was acknowledged would be lost",
-			best.Name, best.Index, best.Term, self.Index, self.Term)
-	}
-	return nil
 }

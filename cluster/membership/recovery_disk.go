@@ -11,60 +11,97 @@ import (
 	"vipd/storage"
 )
 
-// RecoveryDisk is the data directory of a member that does not run.
+// RecoveryDisk performs a recovery on the data directory of a stopped member.
 type RecoveryDisk struct {
 	*storage.Dir
-	Address string // at which the other nodes reach this one
+	Address string // at which other nodes reach this one
 	Log     *slog.Logger
 }
 
-// Begin writes the next generation of a cluster. id has the new cluster's ID, and who ordered the recovery. own is this
-// node as it was when the recovery was decided. wait is how long leases that others granted may still last.
+// RecoveryBase is the state from which a recovery continues, and the log position that it corresponds to.
+type RecoveryBase struct {
+	State    *state.State
+	Position consensus.LogPosition
+	Skipped  []uint64 // indexes of unreadable entries that State does not include
+}
+
+// Read returns the state at the end of the log, without the entries that this version cannot read.
+func (d RecoveryDisk) Read() (base RecoveryBase, err error) {
+	err = d.withStores("", func(_ *storage.Raft, o consensus.Options, last consensus.LogPosition) (err error) {
+		base.Position = last
+		base.State, base.Skipped, err = consensus.ReplayStores(o)
+		return err
+	})
+	return base, err
+}
+
+// Begin starts the next generation of a cluster. id has the new cluster ID and says who ordered the recovery. decidedAt
+// is this node's log position when the recovery was decided, and wait is how long the lost voters' leases may still
+// last. If base is not nil, it replaces this node's log.
 //
-// The identity comes first, with a note of what is left to do. If the daemon is killed in between, its next start completes
-// the rest by Resume.
-func (d RecoveryDisk) Begin(id storage.Identity, own RecoveryMember, wait time.Duration) error {
-	return d.change(id, func(stores *storage.Raft, end consensus.LogPosition) error {
-		if end.Term != own.Term || end.Index != own.Index {
-			return fmt.Errorf("the log has grown meanwhile, from entry %d to %d: the cluster has a majority again", own.Index, end.Index)
+// The identity is saved before the log records the recovery. If the daemon is killed in between, Resume finishes the job.
+func (d RecoveryDisk) Begin(id storage.Identity, decidedAt consensus.LogPosition, base *RecoveryBase, wait time.Duration) error {
+	return d.withStores(id.Node, func(stores *storage.Raft, o consensus.Options, last consensus.LogPosition) error {
+		if last.Term != decidedAt.Term || last.Index != decidedAt.Index {
+			return fmt.Errorf("the log has grown from entry %d to %d meanwhile: the cluster has a quorum again",
+				decidedAt.Index, last.Index)
 		}
-		// After its next start this voter waits for the end of leases that others may have granted.
+		// A voter grants nothing for its longest lease after a start, which lets the lost voters' leases expire.
 		if err := stores.Ceiling.Set(max(wait, stores.Ceiling.Lease())); err != nil {
 			return err
 		}
-		d.Log.Warn("the cluster continues from this node alone", "cluster", id.ClusterID, "entry", end.Index, "term", end.Term)
-		return d.SaveIdentity(id)
+		if base != nil {
+			if err := consensus.InstallState(o, base.State, base.Position); err != nil {
+				return err
+			}
+		}
+		d.Log.Warn("recovering: the cluster continues from this node alone", "cluster", id.ClusterID)
+		if err := d.SaveIdentity(id); err != nil {
+			return err
+		}
+		return d.finish(id, o)
 	})
 }
 
-// Resume completes a recovery that was interrupted. Repeating it does no harm.
+// Resume completes an interrupted recovery. It is idempotent.
 func (d RecoveryDisk) Resume(id storage.Identity) error {
-	d.Log.Warn("continuing an interrupted recovery", "cluster", id.ClusterID)
-	return d.change(id, func(*storage.Raft, consensus.LogPosition) error { return nil })
+	d.Log.Warn("resuming an interrupted recovery", "cluster", id.ClusterID)
+	return d.withStores(id.Node, func(_ *storage.Raft, o consensus.Options, _ consensus.LogPosition) error {
+		return d.finish(id, o)
+	})
 }
 
-// change calls prepare, appends what begins the identity's generation to the log, and saves the identity.
-func (d RecoveryDisk) change(id storage.Identity, prepare func(*storage.Raft, consensus.LogPosition) error) (err error) {
-	stores, err := d.OpenRaft(consensus.Logger(d.Log))
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, stores.Close()) }()
-	o := consensus.Options{Name: id.Node, Address: d.Address, Logger: d.Log, Logs: stores.Logs, Stable: stores.Stable, Snapshots: stores.Snapshots}
-	end, err := consensus.ReadLastPosition(o)
-	switch {
-	case err != nil:
-		return err
-	case end.Index == 0:
-		return errors.New("the log is empty, so there is nothing to recover")
-	}
-	if err := prepare(stores, end); err != nil {
-		return err
-	}
+// finish appends the recovery to the log, and records in the identity that nothing is left to do.
+func (d RecoveryDisk) finish(id storage.Identity, o consensus.Options) error {
 	cmd := state.Command{At: time.Now(), By: id.Recovers, Recover: &state.Recover{Cluster: id.ClusterID, Node: id.Node}}
 	if err := consensus.Bootstrap(o, cmd); err != nil {
 		return err
 	}
 	id.Recovers = ""
 	return d.SaveIdentity(id)
+}
+
+// withStores opens Raft's stores for the duration of do. It fails if the log is empty.
+func (d RecoveryDisk) withStores(node string, do func(*storage.Raft, consensus.Options, consensus.LogPosition) error) (err error) {
+	stores, err := d.OpenRaft(consensus.Logger(d.Log))
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, stores.Close()) }()
+	o := consensus.Options{
+		Name:      node,
+		Address:   d.Address,
+		Logger:    d.Log,
+		Logs:      stores.Logs,
+		Stable:    stores.Stable,
+		Snapshots: stores.Snapshots,
+	}
+	last, err := consensus.ReadLastPosition(o)
+	if err != nil {
+		return err
+	}
+	if last.Index == 0 {
+		return errors.New("the log is empty, so there is nothing to recover")
+	}
+	return do(stores, o, last)
 }

@@ -1,8 +1,10 @@
 package membership
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"net/url"
 	"slices"
@@ -14,52 +16,95 @@ import (
 	"vipd/cluster/trust"
 )
 
-// askLimit bounds how long members may take to answer.
+// recoveryQueryTimeout is how long a member may take to respond before it counts as unreachable.
 const recoveryQueryTimeout = 2 * time.Second
 
-// LogPosition is a member's last log entry and the leader that it knows.
+// RecoveryStatus is a member's response to the "standing" call.
 type RecoveryStatus struct {
-	Term   uint64 `json:"term"` // of the last entry
+	Term   uint64 `json:"term"` // of the last log entry
 	Index  uint64 `json:"index"`
-	Leader string `json:"leader,omitempty"` // empty: none is known
-	// SetBack says that its disk was set back. Such a voter elects at most one that has everything.
-	SetBack bool `json:"set_back,omitempty"`
+	Leader string `json:"leader,omitempty"` // empty if the member knows no leader
+	// Voters are the voters in the member's newest configuration. It votes for no other candidate.
+	Voters []string `json:"voters,omitempty"`
+	// CannotVote is set if the member's disk was rolled back or has failed.
+	CannotVote bool `json:"cannot_vote,omitempty"`
 }
 
-// LogPositionOf returns the position of this node.
-func RecoveryStatusOf(raft *consensus.Node) (p RecoveryStatus) {
+// RecoveryStatusOf returns the status of a running node.
+func RecoveryStatusOf(raft *consensus.Node) RecoveryStatus {
 	last := raft.LastPersisted()
-	p.Term, p.Index = last.Term, last.Index
-	if raft.HasLeader() {
-		p.Leader, _ = raft.Leader()
+	status := RecoveryStatus{
+		Term:       last.Term,
+		Index:      last.Index,
+		Voters:     raft.VoterNames(),
+		CannotVote: raft.RolledBack() != nil || raft.DiskErr() != nil,
 	}
-	p.SetBack = raft.RolledBack() != nil
-	return p
+	if raft.HasLeader() {
+		status.Leader, _ = raft.Leader()
+	}
+	return status
 }
 
-// AskMembers asks the members of a state for their positions. self is this node, which has raft.
-func QueryMembers(ctx context.Context, view *state.State, self string, raft *consensus.Node, calls *trust.CallClient) []RecoveryMember {
+// QueryMembers returns the status of every member of a state, sorted by name. own is the status of the node self.
+func QueryMembers(
+	ctx context.Context, calls *trust.CallClient, view *state.State, self string, own RecoveryStatus,
+) []RecoveryMember {
 	ctx, cancel := context.WithTimeout(ctx, recoveryQueryTimeout)
 	defer cancel()
 	members := make([]RecoveryMember, len(view.Nodes))
-	var asking sync.WaitGroup
+	var queries sync.WaitGroup
 	for i, name := range slices.Sorted(maps.Keys(view.Nodes)) {
-		is := &members[i]
-		is.Name, is.Role = name, string(view.RoleOf(name))
-		asking.Go(func() {
-			at, err := RecoveryStatusOf(raft), error(nil)
-			if name != self {
-				err = calls.Call(ctx, view.Nodes[name].Address, "standing", struct{}{}, &at)
-			}
-			var unreachable *url.Error
+		m := &members[i]
+		m.Name = name
+		m.Role = string(view.RoleOf(name))
+		if name == self {
+			m.setStatus(own)
+			continue
+		}
+		queries.Go(func() {
+			var status RecoveryStatus
+			err := calls.Call(ctx, view.Nodes[name].Address, "standing", struct{}{}, &status)
+			var other *trust.WrongClusterError
 			switch {
 			case err == nil:
-				is.Answers, is.Term, is.Index, is.Leader, is.SetBack = true, at.Term, at.Index, at.Leader, at.SetBack
-			case !errors.As(err, &unreachable):
-				is.Problem = err.Error()
+				m.setStatus(status)
+			case errors.As(err, &other) && Supersedes(other.Peer, other.Own):
+				m.Successor = other.Peer
+			case !errors.As(err, new(*url.Error)):
+				m.Problem = err.Error()
 			}
 		})
 	}
-	asking.Wait()
+	queries.Wait()
 	return members
+}
+
+// LogState is the state at the end of a log, including uncommitted entries. It is the response to the "log-state" call.
+type LogState struct {
+	Position consensus.LogPosition `json:"position"`
+	Snapshot []byte                `json:"snapshot"` // as written by state.State.Encode
+}
+
+// LogStateOf returns the state at the end of a running node's log.
+func LogStateOf(raft *consensus.Node) (LogState, error) {
+	s, position, err := raft.StateAtLogEnd()
+	if err != nil {
+		return LogState{}, err
+	}
+	var snapshot bytes.Buffer
+	err = s.Encode(&snapshot)
+	return LogState{Position: position, Snapshot: snapshot.Bytes()}, err
+}
+
+// FetchLogState returns the state at the end of another member's log.
+func FetchLogState(ctx context.Context, calls *trust.CallClient, from *state.Node) (*RecoveryBase, error) {
+	var response LogState
+	if err := calls.Call(ctx, from.Address, "log-state", struct{}{}, &response); err != nil {
+		return nil, fmt.Errorf("fetch the newest state from %s: %w", from.Name, err)
+	}
+	s, err := state.Decode(bytes.NewReader(response.Snapshot))
+	if err != nil {
+		return nil, fmt.Errorf("decode the state of %s: %w", from.Name, err)
+	}
+	return &RecoveryBase{State: s, Position: response.Position}, nil
 }

@@ -47,7 +47,7 @@ func TestDecideRecovery(t *testing.T) {
 	learner := at("n4", 5, 100)
 	learner.Role = "learner"
 	back := at("n2", 5, 90)
-	back.SetBack = true
+	back.CannotVote = true
 	old := silent("n2")
 	old.Problem = "old"
 	for _, c := range []struct {
@@ -70,17 +70,26 @@ func TestDecideRecovery(t *testing.T) {
 		{name: "one is lost, and one was set back", members: []RecoveryMember{silent("n1"), back, here}, lost: []string{"n1"}, want: "n1: dropped, n2: joins again, n3: the only voter"},
 
 		{name: "a lease", leased: true, members: []RecoveryMember{silent("n1"), silent("n2"), here}, refused: "nothing to recover: this node has a lease"},
-		{name: "a majority answers", members: []RecoveryMember{silent("n1"), at("n2", 5, 90), here}, refused: "nothing to recover: n2, n3 answer"},
+		{name: "a majority answers", members: []RecoveryMember{silent("n1"), at("n2", 5, 90), here}, refused: "nothing to recover: n2, n3 are reachable"},
 		{name: "a leader is known", members: []RecoveryMember{silent("n1"), silent("n2"), here, led, silent("n5")}, refused: "nothing to recover: n1 leads"},
 		{name: "a longer log elsewhere", members: []RecoveryMember{silent("n1"), silent("n2"), here, at("n4", 5, 101), silent("n5")}, refused: "n4 has a newer log"},
 		{name: "a newer term elsewhere", members: []RecoveryMember{silent("n1"), silent("n2"), here, at("n4", 6, 3), silent("n5")}, refused: "n4 has a newer log"},
-		{name: "one does not say", members: []RecoveryMember{silent("n1"), old, here}, refused: "n2 answers, but does not say how new"},
-		{name: "a lost one answers", members: []RecoveryMember{silent("n1"), silent("n2"), here, at("n4", 5, 100), silent("n5")}, lost: []string{"n4"}, refused: "n4 answers"},
+		{name: "one does not say", members: []RecoveryMember{silent("n1"), old, here}, refused: "n2 is reachable but does not report"},
+		{name: "a lost one answers", members: []RecoveryMember{silent("n1"), silent("n2"), here, at("n4", 5, 100), silent("n5")}, lost: []string{"n4"}, refused: "n4 is reachable"},
 		{name: "a stranger is lost", members: []RecoveryMember{silent("n1"), here}, lost: []string{"n9"}, refused: "n9 is not a member"},
 		{name: "itself", members: []RecoveryMember{silent("n1"), here}, lost: []string{"n3"}, refused: "n3 is this node"},
 		{name: "no member", members: []RecoveryMember{silent("n1")}, refused: "not a member"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
+			var voters []string
+			for _, m := range c.members {
+				if m.Role == "voter" {
+					voters = append(voters, m.Name)
+				}
+			}
+			for i := range c.members {
+				c.members[i].Voters = voters
+			}
 			members, unconfirmed, err := DecideRecovery(RecoverySituation{Self: "n3", Leased: c.leased, Members: c.members, Lost: c.lost})
 			if c.refused != "" {
 				if err == nil || !strings.Contains(err.Error(), c.refused) || errors.Is(err, ErrRecoveryNotNeeded) != strings.HasPrefix(c.refused, "nothing") {

@@ -3,6 +3,7 @@ package membership
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"sync/atomic"
 	"time"
 
@@ -10,12 +11,15 @@ import (
 	"vipd/cluster/health"
 	"vipd/cluster/leader"
 	"vipd/cluster/mesh"
+	"vipd/cluster/state"
 	"vipd/cluster/trust"
 )
 
 // Membership asks the other members about this node, and answers the same questions about them.
 type Verifier struct {
-	health.Base
+	Self     state.Identity
+	Log      *slog.Logger
+	Reports  *health.Reports
 	Raft     *consensus.Node
 	Peers    *mesh.Peers
 	Calls    *trust.CallClient

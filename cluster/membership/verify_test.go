@@ -28,7 +28,7 @@ func TestMembersInLogAreKnown(t *testing.T) {
 	g, err := mesh.NewGossip(mesh.GossipOptions{Node: "a", Listen: netip.MustParseAddr("127.0.0.1"), Key: make([]byte, 32), Logger: log, Network: machine.HostNetwork(log)})
 	clustertest.Check(t, err)
 	t.Cleanup(func() { clustertest.Check(t, g.Close()) })
-	m := &Verifier{Base: parttest.Base(raft.View()), Raft: raft, Peers: mesh.NewPeers(mesh.PeersOptions{Self: state.Node{Name: "a"}, Log: log, Gossip: g}, nil)}
+	m := &Verifier{Self: state.Identity{Node: "a"}, Log: log, Raft: raft, Peers: mesh.NewPeers(mesh.PeersOptions{Self: state.Node{Name: "a"}, Log: log, Gossip: g}, nil)}
 	for range 2 {
 		m.findMembersInLog()
 		clustertest.Diff(t, "known", []storage.Peer{{Name: "b", Gossip: clustertest.NodeNamed("b").Gossip, Address: clustertest.NodeNamed("b").Address}}, m.Peers.List())
@@ -56,7 +56,7 @@ func TestEnoughAnswered(t *testing.T) {
 func TestMovedMemberAnswers(t *testing.T) {
 	secret := trust.NewSecret()
 	here := clustertest.Callee(t, secret, trust.HandleCall(func(context.Context, presenceCall) (presence, error) { return presence{Present: true}, nil }))
-	m := &Verifier{Base: parttest.Base(state.New()), Raft: clustertest.IdleRaft(t), Calls: clustertest.CallerOf(t, secret)}
+	m := &Verifier{Log: clustertest.Quiet(), Reports: parttest.Base(state.New()).Reports, Raft: clustertest.IdleRaft(t), Calls: clustertest.CallerOf(t, secret)}
 	const nowhere = "127.0.0.1:1"
 	_, silent := m.askAll(t.Context(), clustertest.Limit, []storage.Peer{{Name: "b", Address: nowhere}, {Name: "b", Address: here}, {Name: "c", Address: nowhere}})
 	clustertest.Diff(t, "silent", []storage.Peer{{Name: "c", Address: nowhere}}, silent)

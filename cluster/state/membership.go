@@ -1,6 +1,10 @@
 package state
 
-import "fmt"
+import (
+	"cmp"
+	"fmt"
+	"maps"
+)
 
 // Init creates the cluster with its first member.
 type Init struct {
@@ -41,6 +45,9 @@ func (j Join) apply(c *change) error {
 	if old := c.Nodes[n.Name]; old != nil {
 		next = *old
 	} else {
+		kept := c.takeReplaced(n.Name)
+		next.Drained = kept.Drained
+		next.Wanted = cmp.Or(n.Wanted, kept.Wanted)
 		c.record(Event{Kind: EventJoined, Node: n.Name, Reason: "at " + n.Address})
 	}
 	next.Gossip = n.Gossip
@@ -84,6 +91,9 @@ type Leave struct {
 }
 
 func (l Leave) apply(c *change) error {
+	if l.DataDirID == "" {
+		c.takeReplaced(l.Node) // an operator's removal forgets the settings
+	}
 	if c.Nodes[l.Node] == nil {
 		return nil
 	}
@@ -95,6 +105,9 @@ func (l Leave) apply(c *change) error {
 		return fmt.Errorf("replace %s: %w", l.Node, ErrWrongDataDir)
 	case l.DataDirID != "" && n.Live():
 		return fmt.Errorf("replace %s: %w", l.Node, ErrRunning)
+	}
+	if l.DataDirID != "" {
+		c.keepReplaced(n.Name, NodeSettings{Drained: n.Drained, Wanted: n.Wanted})
 	}
 	if !n.Leaving {
 		c.record(Event{Kind: EventLeaving, Node: l.Node})
@@ -143,4 +156,29 @@ func (r Recover) apply(c *change) error {
 	}
 	c.record(Event{Kind: EventRescued, Node: r.Node, Reason: "quorum was lost; the cluster continues as " + r.Cluster})
 	return nil
+}
+
+// NodeSettings are what an operator has set for a node. They survive the replacement of its data directory.
+type NodeSettings struct {
+	Drained bool `json:"drained,omitempty"`
+	Wanted  Role `json:"wanted,omitempty"`
+}
+
+// keepReplaced remembers the settings of a node that is about to rejoin with a new data directory.
+func (c *change) keepReplaced(node string, settings NodeSettings) {
+	replaced := map[string]NodeSettings{}
+	maps.Copy(replaced, c.Replaced)
+	replaced[node] = settings
+	c.Replaced = replaced
+}
+
+// takeReplaced returns and forgets the settings that keepReplaced remembered for a node, if any.
+func (c *change) takeReplaced(node string) NodeSettings {
+	settings := c.Replaced[node]
+	c.Replaced = maps.Clone(c.Replaced)
+	delete(c.Replaced, node)
+	if len(c.Replaced) == 0 {
+		c.Replaced = nil // as after decoding a snapshot
+	}
+	return settings
 }

@@ -46,6 +46,8 @@ type State struct {
 	Voters Voters `json:"voters"`
 	// Voting holds the operator's settings for choosing voters.
 	Voting Voting `json:"voting,omitzero"`
+	// Replaced keeps the operator's settings for nodes that lost their data and have not rejoined yet.
+	Replaced map[string]NodeSettings `json:"replaced,omitempty"`
 	// Trust holds the join tokens and the public parts of the cluster secrets.
 	Trust Trust `json:"trust,omitzero"`
 

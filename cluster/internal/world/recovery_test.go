@@ -1,0 +1,215 @@
+package world
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"vipd/cluster"
+	"vipd/cluster/api"
+	"vipd/cluster/condition"
+	"vipd/cluster/consensus"
+	"vipd/cluster/membership"
+	"vipd/storage"
+)
+
+// excuseOutages disables the simulator's own check for outages in a scenario that loses its quorum on purpose.
+func excuseOutages(w *World) {
+	for _, h := range w.Hosts() {
+		h.excuse(true)
+	}
+}
+
+// recoverAsAdvised does what `vipctl recover` tells an operator to do, starting on the given host: it moves to the host
+// with the newest log, and declares the unreachable members lost. It returns the host that continues.
+func recoverAsAdvised(w *World, at *Host) *Host {
+	plan, err := ask(at, api.RecoverRequest{})
+	if err != nil && strings.Contains(err.Error(), " has a newer log") {
+		at = w.Host(err.Error())
+		plan, err = ask(at, api.RecoverRequest{})
+	}
+	if err == nil {
+		_, err = ask(at, api.RecoverRequest{Yes: true, Lost: plan.Unconfirmed, DownFor: time.Minute})
+	}
+	if err != nil {
+		w.Fail("recover on %s: %v", at.Name, err)
+	}
+	w.Within(settleLimit, at.Name+" serves the group", func() bool { return at.Holds("g1") })
+	return at
+}
+
+// rejoinAsAdvised runs `vipctl token` on a member and `vipctl join` on a host that a recovery has dropped.
+func rejoinAsAdvised(w *World, member, h *Host) {
+	w.Sleep(10 * time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	token, err := api.Ask(ctx, member.Node(), api.TokenRequest{})
+	if err == nil {
+		_, err = api.Ask(ctx, h.Node(), api.JoinRequest{Token: token.Token})
+	}
+	if err != nil {
+		w.Fail("join on %s: %v", h.Name, err)
+	}
+}
+
+func isDrained(at, node *Host) bool {
+	status, _ := ask(at, api.StatusRequest{})
+	return slices.ContainsFunc(status.Nodes, func(n api.NodeStatus) bool { return n.Name == node.Name && n.Drained })
+}
+
+// Both hosts of a pair are lost and one is restored from a backup, while the witness has kept running. The recovery
+// must keep the changes that only the witness has.
+func TestPairIsRestoredBesideItsWitness(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1, Witness: true}, func(w *World) {
+		a, b, witness := w.Host("a"), w.Host("b"), w.Host("c")
+		excuseOutages(w)
+		backup := a.Snapshot()
+		w.Move("g1", b)
+		w.Move("g1", a)
+		limit := 3
+		if _, err := ask(a, api.VotersRequest{Limit: &limit}); err != nil {
+			w.Fail("voters: %v", err)
+		}
+		w.Sleep(5 * time.Second)
+		b.PowerOff()
+		a.SetBack(backup)
+		w.Sleep(10 * time.Second)
+		recoverAsAdvised(w, a)
+		if voting, err := ask(a, api.VotersRequest{}); err != nil || voting.Limit != limit {
+			w.Fail("the change after the backup was lost: %+v, %v", voting, err)
+		}
+		rejoinAsAdvised(w, a, witness)
+	})
+}
+
+// A voter that missed two promotions does not vote for the promoted nodes, so three of five voters elect no leader.
+func TestRecoverAfterVoterMissedPromotions(t *testing.T) {
+	Play(t, Setup{Hosts: 5, Groups: 1}, func(w *World) {
+		excuseOutages(w)
+		setVoters := func(limit int) {
+			replaceAfter := time.Hour
+			if _, err := ask(w.Leader(), api.VotersRequest{Limit: &limit, ReplaceAfter: &replaceAfter}); err != nil {
+				w.Fail("voters: %v", err)
+			}
+			w.Sleep(10 * time.Second)
+		}
+		setVoters(3)
+		leader := w.Leader()
+		voters := slices.DeleteFunc(w.Hosts(leader), func(h *Host) bool { return role(leader, h) != "voter" })
+		voters[0].PowerOff()
+		setVoters(5)
+		leader.PowerOff()
+		voters[1].PowerOff()
+		voters[0].Start()
+		w.Sleep(15 * time.Second)
+		recoverAsAdvised(w, voters[0])
+	})
+}
+
+// editDataDir stops a host, lets edit change its data directory, and starts the host again.
+func editDataDir(w *World, h *Host, edit func(*storage.Dir) error) {
+	h.Stop()
+	dir, err := storage.OpenOn(h.disk, h.disk.path)
+	if err == nil {
+		err = errors.Join(edit(dir), dir.Close())
+	}
+	if err != nil {
+		w.Fail("edit the data directory of %s: %v", h.Name, err)
+	}
+	h.Start()
+}
+
+// Every node believes that it was superseded, but no later generation exists.
+func TestRecoverSupersededNodes(t *testing.T) {
+	Play(t, Setup{Hosts: 2, Groups: 1}, func(w *World) {
+		excuseOutages(w)
+		for _, h := range w.Hosts() {
+			editDataDir(w, h, func(dir *storage.Dir) error {
+				return dir.ChangeIdentity(func(id *storage.Identity) {
+					id.Superseded = membership.NextClusterID(id.ClusterID, "0000")
+				})
+			})
+		}
+		rejoinAsAdvised(w, recoverAsAdvised(w, w.Host("a")), w.Host("b"))
+	})
+}
+
+// No version can read the last log entry. Recovery mode starts the daemon without applying it.
+func TestRecoverFromUnreadableEntry(t *testing.T) {
+	Play(t, Setup{Hosts: 2, Groups: 1}, func(w *World) {
+		excuseOutages(w)
+		for _, h := range w.Hosts() {
+			editDataDir(w, h, func(dir *storage.Dir) error {
+				stores, err := dir.OpenRaft(consensus.Logger(slog.New(slog.DiscardHandler)))
+				if err != nil {
+					return err
+				}
+				var last raft.Log
+				index, _ := stores.Logs.LastIndex()
+				return errors.Join(
+					stores.Logs.GetLog(index, &last),
+					stores.Logs.StoreLog(&raft.Log{Index: index + 1, Term: last.Term, Data: []byte(`{"v":999}`)}),
+					stores.Close(),
+					os.WriteFile(dir.RecoveryModeFile(), nil, 0o600))
+			})
+		}
+		rejoinAsAdvised(w, recoverAsAdvised(w, w.Host("a")), w.Host("b"))
+		w.Move("g1", w.Host("b"))
+	})
+}
+
+// A drained host finds its data damaged and rejoins by itself. It must stay drained, and keep a copy of its log.
+func TestDrainSurvivesAutomaticRejoin(t *testing.T) {
+	Play(t, Setup{Hosts: 4, Groups: 1}, func(w *World) {
+		leader, _, drained := roles(w)
+		w.Command(leader, "drain", func(ctx context.Context, node *cluster.Node) error {
+			return api.Do(ctx, node, api.DrainRequest{Node: drained.Name, On: true})
+		})
+		files := drained.Snapshot()
+		files.files["voter"].Data = []byte("nonsense")
+		drained.SetBack(files)
+		w.Sleep(20 * time.Second)
+		w.Rejoined()
+		if !isDrained(leader, drained) {
+			w.Fail("%s is no longer drained", drained.Name)
+		}
+		if _, err := os.Stat(filepath.Join(drained.disk.path, "raft.discarded", "raft.db")); err != nil {
+			w.Fail("no copy of the log: %v", err)
+		}
+	})
+}
+
+// The disks of both standbys stop accepting writes. The holder must not notice, and the standbys resume afterwards.
+func TestFailedDisksKeepGrantingLeases(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		holder := w.Holder("g1")
+		staysHolder := func(d time.Duration) {
+			for end := time.Now().Add(d); time.Now().Before(end); w.Sleep(10 * time.Millisecond) {
+				if !holder.Holds("g1") {
+					w.Fail("%s lost the group", holder.Name)
+				}
+			}
+		}
+		standbys := w.Hosts(holder)
+		for _, h := range standbys {
+			h.FullDisk(true)
+		}
+		staysHolder(20 * time.Second)
+		if status, _ := ask(holder, api.StatusRequest{}); !status.Conditions.Has(condition.DiskFailed, standbys[0].Name) {
+			w.Fail("the status does not report the failed disk: %+v", status.Conditions)
+		}
+		for _, h := range standbys {
+			h.FullDisk(false)
+		}
+		staysHolder(20 * time.Second)
+		w.Move("g1", standbys[0])
+	})
+}
