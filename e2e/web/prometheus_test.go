@@ -3,10 +3,13 @@ package web
 import (
 	"bytes"
 	"context"
+	"crypto/x509"
 	"encoding/json"
+	"encoding/pem"
 	"fmt"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"os"
 	"os/exec"
@@ -17,6 +20,7 @@ import (
 	"time"
 
 	"go.yaml.in/yaml/v3"
+	"golang.org/x/crypto/bcrypt"
 
 	"vipd/cluster/api"
 	"vipd/cluster/state"
@@ -43,7 +47,8 @@ func TestAlertRules(t *testing.T) {
 // matches after the fault that it is meant for. The dashboard's queries are valid.
 func TestLongPrometheus(t *testing.T) {
 	need.Tools(t, "prometheus", "promtool")
-	c := harness.New(t, harness.Options{Nodes: 3, Config: "http: {listen: '127.0.0.1:7948'}\n", Prepare: func(h *lab.Host) (string, error) {
+	credentials := newCredentials(t)
+	c := harness.New(t, harness.Options{Nodes: 3, Config: credentials.nodeFile, Prepare: func(h *lab.Host) (string, error) {
 		if h.Name == "node3" {
 			return "fence: none\n", nil
 		}
@@ -57,9 +62,9 @@ func TestLongPrometheus(t *testing.T) {
 	s.Must(err)
 	other, err := c.AddHost(s.Wait(), "other", harness.NodeOptions{})
 	s.Must(err)
-	p := watchBy(t, c.Nodes)
+	p := watchBy(t, credentials.dir, c.Nodes)
 	c.Nodes = c.Nodes[:3] // the other is no member
-	checkFormat(t, p.targets[0])
+	checkFormat(t, credentials.client, p.targets[0])
 
 	p.await("node3 has no fence", "VipdCondition")
 	p.await("nothing else is wrong")
@@ -104,6 +109,60 @@ func TestLongPrometheus(t *testing.T) {
 	p.await("all daemons are dead", "VipdClusterDown")
 }
 
+const scrapePassword = "correct-horse"
+
+// credentials are the certificate and the password that docs/monitoring.md asks for.
+type credentials struct {
+	dir      string       // stands in for /etc/prometheus
+	nodeFile string       // the section http
+	client   *http.Client // trusts the certificate
+}
+
+func newCredentials(t *testing.T) credentials {
+	t.Helper()
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	// The standard library's test certificate is valid for 127.0.0.1, where Prometheus reaches the nodes.
+	server := httptest.NewTLSServer(nil)
+	server.Close()
+	key, err := x509.MarshalPKCS8PrivateKey(server.TLS.Certificates[0].PrivateKey)
+	check(err)
+	hash, err := bcrypt.GenerateFromPassword([]byte(scrapePassword), bcrypt.MinCost)
+	check(err)
+	rules, err := os.ReadFile(packaged + "vipd.rules.yaml")
+	check(err)
+	dir, err := os.MkdirTemp("", "vipd-prometheus-") // Unlike t.TempDir, this can be opened to the listener's user.
+	check(err)
+	t.Cleanup(func() { check(os.RemoveAll(dir)) })
+	check(os.Chmod(dir, 0o755))
+	for name, content := range map[string][]byte{
+		"vipd-ca.pem":     pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}),
+		"http.key":        pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}),
+		"vipd-password":   []byte(scrapePassword + "\n"),
+		"vipd.rules.yaml": rules,
+	} {
+		check(os.WriteFile(filepath.Join(dir, name), content, 0o644))
+	}
+	const section = "http: {listen: '0.0.0.0:7948', certificate: %s/vipd-ca.pem, key: %[1]s/http.key, password: '%[2]s'}\n"
+	return credentials{dir: dir, nodeFile: fmt.Sprintf(section, dir, hash), client: server.Client()}
+}
+
+// documentedConfig returns the Prometheus configuration from docs/monitoring.md, with other paths and targets.
+func documentedConfig(t *testing.T, dir string, targets []string) string {
+	t.Helper()
+	page, err := os.ReadFile("../../docs/monitoring.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	config := regexp.MustCompile("rule_files:[^`]*").FindString(string(page))
+	config = strings.ReplaceAll(config, "/etc/prometheus", dir)
+	return regexp.MustCompile(`targets: .*`).ReplaceAllLiteralString(config, "targets: ['"+strings.Join(targets, "', '")+"']")
+}
+
 // prometheus is a running Prometheus.
 type prometheus struct {
 	*testing.T
@@ -113,14 +172,13 @@ type prometheus struct {
 }
 
 // watchBy starts a Prometheus that scrapes the nodes each second.
-func watchBy(t *testing.T, nodes []*harness.Node) *prometheus {
+func watchBy(t *testing.T, dir string, nodes []*harness.Node) *prometheus {
 	t.Helper()
-	dir := t.TempDir()
 	p := &prometheus{T: t, rules: map[string]string{}}
 	for _, n := range nodes {
 		p.targets = append(p.targets, strings.TrimPrefix(reach(t, n), "http://"))
 	}
-	config := fmt.Sprintf("global: {scrape_interval: 1s, scrape_timeout: 1s}\nscrape_configs: [{job_name: vips, static_configs: [{targets: ['%s']}]}]\n", strings.Join(p.targets, "', '"))
+	config := "global: {scrape_interval: 1s, scrape_timeout: 1s}\n" + documentedConfig(t, dir, p.targets)
 	file := filepath.Join(dir, "prometheus.yaml")
 	if err := os.WriteFile(file, []byte(config), 0o644); err != nil {
 		t.Fatal(err)
@@ -132,7 +190,7 @@ func watchBy(t *testing.T, nodes []*harness.Node) *prometheus {
 	at := l.Addr().String()
 	l.Close()
 	p.url = "http://" + at
-	cmd := exec.CommandContext(t.Context(), "prometheus", "--config.file="+file, "--storage.tsdb.path="+dir, "--web.listen-address="+at, "--log.level=warn")
+	cmd := exec.CommandContext(t.Context(), "prometheus", "--config.file="+file, "--storage.tsdb.path="+t.TempDir(), "--web.listen-address="+at, "--log.level=warn")
 	var log bytes.Buffer
 	cmd.Stderr = &log
 	if err := cmd.Start(); err != nil {
@@ -227,7 +285,7 @@ func (p *prometheus) dashboard() {
 		if err := json.Unmarshal(m[1], &expr); err != nil {
 			p.Fatal(err)
 		}
-		expr = strings.NewReplacer("$job", "vips", "$__rate_interval", "10s").Replace(expr)
+		expr = strings.NewReplacer("$job", "vipd", "$__rate_interval", "10s").Replace(expr)
 		n, err := p.query(p.Context(), expr)
 		if err != nil {
 			p.Error(err)
@@ -239,9 +297,9 @@ func (p *prometheus) dashboard() {
 }
 
 // checkFormat has Prometheus's own tool read the metrics.
-func checkFormat(t *testing.T, target string) {
+func checkFormat(t *testing.T, client *http.Client, target string) {
 	t.Helper()
-	response, err := http.Get("http://" + target + "/metrics")
+	response, err := client.Get("https://anyone:" + scrapePassword + "@" + target + "/metrics")
 	if err != nil {
 		t.Fatal(err)
 	}
