@@ -1,17 +1,17 @@
-# Bare `make` lists what there is. Each target installs what it lacks (.ci/setup).
+# Run `make` to list the targets. Each target installs its own prerequisites with .ci/setup.
 
 # A tag v1.0.0 is the version 1.0.0.
 VERSION := $(patsubst v%,%,$(shell git -c safe.directory='*' describe --tags --always --dirty 2>/dev/null || echo unknown))
 
-# Go from .cache is there only where the machine's own was too old.
+# .cache/go exists only if the machine's own Go is too old.
 export PATH := $(CURDIR)/.cache/go/bin:$(PATH):/usr/local/go/bin
 export GOTOOLCHAIN := local
 
-# The same for whatever is built, also by tests, so that each package is compiled once.
+# Tests that build programs use the same flags, so that each package is compiled only once.
 export CGO_ENABLED := 0
 export GOFLAGS := -trimpath -buildvcs=false -tags=hashicorpmetrics
 BUILD := go build -ldflags "-s -w -X main.version=$(VERSION)"
-# The time only ends what hangs, and is enough on a slow or busy machine.
+# The timeout only catches tests that hang. It is long enough for a slow or busy machine.
 TEST := go test -timeout 1h
 
 .DEFAULT_GOAL := help
@@ -41,7 +41,7 @@ release: build ## build bin/release: packages, archives and an image of VERSION 
 	for arch in $(ARCHS); do GOARCH=$$arch GOARM=6 $(BUILD) -o bin/linux-$$arch/ ./cmd/vipd ./cmd/vipctl || exit 1; done
 	packaging/release "$(VERSION)" $(ARCHS)
 
-keep: ## keep what VERSION (1.0.0) writes on disks and sends, so that later versions are tested with it
+keep: ## save the disk and wire formats of VERSION (1.0.0) as fixtures for later versions
 	@.ci/setup build
 	go test ./cluster/internal/world -run TestDisksOfFormerReleases -keep "$(VERSION)"
 	go test ./cluster/member -run TestMessagesOfFormerReleases -keep "$(VERSION)"
@@ -55,13 +55,13 @@ repository: ## add bin/release to the apt and dnf repositories in REPOSITORY (bi
 
 test: test-unit test-e2e ## run all tests; those that need root are skipped without it, unless CI=true
 
-# Two at a time, for the packages mostly wait and the simulated clusters never do.
+# The two run in parallel, because the unit tests mostly wait while the simulator is CPU-bound.
 test-unit: ## test the packages, with the race detector, and clusters in virtual time
 	@.ci/setup test
 	@$(MAKE) --no-print-directory -j2 --output-sync=target test-packages test-world
 
-# The race detector needs cgo; what is shipped does without. By default each program that it made sleeps for a second before it ends.
-# The packages that take longest come first, so that nobody waits for them alone. All of them yield to test-world, which takes longer.
+# The race detector needs cgo, and by default makes every test binary sleep for a second at exit. The slowest packages
+# start first. All of them run at a lower priority than test-world, which takes longer.
 test-packages:
 	CGO_ENABLED=1 GORACE=atexit_sleep_ms=100 nice -n 3 $(TEST) -race -p 4 -parallel 8 -skip '^TestLong' \
 		$$(go list ./storage ./vrrp ./cluster/consensus ./cluster/api ./... | grep -v '^vipd/e2e\b\|/internal/world$$\|/cluster/promise$$')
@@ -73,10 +73,10 @@ test-world:
 	$(TEST) ./cluster/promise
 	$(TEST) ./cluster/internal/world -world.for=$(WORLD)
 
-# A scenario mostly waits, so several run side by side; daemons and probes have real-time priority and keep their times.
+# Scenarios mostly wait, so several run in parallel. Real-time priority keeps the daemons and probes on schedule.
 E2E := VIPD_BIN=$(CURDIR)/bin $(TEST) -count=1
 
-# A cluster in an emulated machine needs both processors. The other packages mostly wait, so two run at a time, the longest first.
+# A cluster in an emulated machine needs both CPUs. The other packages mostly wait, so two run at a time, the longest first.
 test-e2e: package ## test whole clusters in network namespaces and virtual machines
 	@.ci/setup test
 	@failed=0; set -x; \
@@ -88,7 +88,7 @@ test-release: ## test what users do with releases: install, upgrade, downgrade, 
 	@.ci/setup long
 	$(E2E) -run TestLongRelease -v ./e2e/systemd
 
-# What is called TestLong... takes over a minute by itself. The last line does as the README says.
+# Tests named TestLong... take over a minute each. The last command follows the README on a bare Debian.
 test-long: package ## test what takes longer: every partition, every order of events, the README on a bare Debian (needs root; hours)
 	@.ci/setup long
 	$(E2E) -run '^TestLong' -p 1 ./e2e/... ./vip/fence
@@ -109,14 +109,13 @@ demo: ## show a failover on a cluster in network namespaces; KEEP=1 leaves it ru
 	$(BUILD) -o bin/demo ./e2e/demo
 	@VIPD_BIN=$(CURDIR)/bin $(if $(KEEP),KEEP=$(KEEP)) bin/demo
 
-# Searching for what nobody thought of, for as long as one likes. FOR and FUZZTIME are Go durations.
+# Open-ended searches for bugs. FOR and FUZZTIME are Go durations.
 FOR ?= 10m
 SIM ?= 2m
 SEED ?= 0
 FUZZTIME ?= 30s
 
-# First whole nodes in virtual time; then real daemons, which are slower and all there is. One after the other, for each wants
-# the processors. SIM=0 leaves the first out.
+# The simulator runs first and real daemons second, because each needs all CPUs. SIM=0 skips the simulator.
 chaos: ## play faults in virtual time for SIM (2m), then on real daemons for FOR (10m), by SEED (random); needs root
 	@[ "$$(id -u)" = 0 ] || { echo "make chaos makes network namespaces: run it as root" >&2; exit 1; }
 	@.ci/setup test
@@ -136,8 +135,8 @@ bench: ## measure against keepalived in the same lab and write docs/benchmarks.m
 	$(BUILD) -o bin/bench ./e2e/bench
 	VIPD_BIN=$(CURDIR)/bin bin/bench $(BENCHFLAGS)
 
-setup: ## install what any of these targets needs
+setup: ## install the prerequisites of all targets
 	@.ci/setup long
 
-clean: ## remove what was built; .cache, with what was fetched, stays
+clean: ## remove build output, but keep the downloads in .cache
 	rm -rf bin
