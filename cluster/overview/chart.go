@@ -11,50 +11,50 @@ import (
 	"time"
 )
 
-// Chart is a picture with a time axis.
+// Chart is a timeline that renders as SVG.
 type Chart struct {
 	From, To time.Time
-	Width    int                    // of the time axis, in pixels, at least
-	Tick     func(time.Time) string // text at the axis; nil: the local time
+	Width    int                    // minimum width of the time axis, in pixels
+	Tick     func(time.Time) string // labels the axis; if nil, the local time is used
 	Rows     []Row
-	Marks    []Bar  // through all rows
-	Caption  string // below the picture in a file
+	Marks    []Bar  // drawn across all rows
+	Caption  string // shown below the chart in a standalone file
 }
 
 // Row is one line of a chart.
 type Row struct {
 	Name   string
-	Link   string // where the name leads to; empty: nowhere
-	Height int    // in pixels; 0: 26
-	Middle int    // of the name, in pixels; 0: that of the row
-	Bars   []Bar  // later ones cover earlier ones
+	Link   string // optional target of a click on the name
+	Height int    // in pixels; 0 means 26
+	Middle int    // vertical position of the name in pixels; 0 centres it
+	Bars   []Bar  // later bars are drawn over earlier ones
 }
 
-// Bar is something that lasted for some time.
+// Bar is an interval on the time axis.
 type Bar struct {
-	ID          string // to link to; empty: none
+	ID          string // optional anchor for links
 	From, To    time.Time
 	Class       string // CSS class
-	Fill        string // colour; empty: that of the class
-	Title       string // shown at the pointer, and read aloud
+	Fill        string // optional colour that overrides the class
+	Title       string // the tooltip, which screen readers also use
 	Text        string // shown in the bar if there is room
 	Short       string // shown in the bar if there is no room for Text
 	Above       string // shown above the bar if there is room; the longest bars come first
-	Link        string // where a click leads to; empty: nowhere
-	Top, Height int    // place in the row, in pixels; Height 0: all but 2 pixels at the edges
+	Link        string // optional target of a click
+	Top, Height int    // position in the row in pixels; a Height of 0 fills the row
 }
 
 const (
 	axisHeight    = 22
 	rowHeight     = 26
 	rowGap        = 4
-	letterWidth   = 7 // of the widest letters, roughly
+	letterWidth   = 7 // approximate width of the widest letters
 	minTickWidth  = 80
 	maxNameLength = 24
 	minBarWidth   = 0.1 // percent
 )
 
-// SVG returns the chart as one picture with the names on the left, for a file.
+// SVG returns the chart as a standalone SVG file, with the names on the left.
 func (c *Chart) SVG() string {
 	names := c.nameWidth()
 	caption := fmt.Sprintf(`<text x="4" y="%d">%s</text>`, c.height()+14, html.EscapeString(c.Caption))
@@ -62,8 +62,8 @@ func (c *Chart) SVG() string {
 		names+c.Width+8, c.height()+rowHeight, style, c.names(), names, c.Width, c.picture(), caption)
 }
 
-// Parts returns the names and the picture as two SVGs of the same height for a page, so that the names stay in place while the picture
-// is scrolled. The picture is as wide as there is room.
+// Parts returns the names and the timeline as two SVG elements of the same height, so that a page can keep the names
+// in place while the timeline scrolls. The timeline fills the available width.
 func (c *Chart) Parts() (names, picture string) {
 	return fmt.Sprintf(`<svg width="%d" height="%d">%s</svg>`, c.nameWidth(), c.height(), c.names()),
 		fmt.Sprintf(`<svg width="100%%" height="%d" style="min-width:%dpx" role="group" aria-label="time line">%s</svg>`, c.height(), c.Width, c.picture())
@@ -132,7 +132,7 @@ func (c *Chart) picture() string {
 	return b.String()
 }
 
-// above writes the texts above the bars of a row that begins at y, the longest bars first, as far as there is room.
+// above writes the labels above the bars of the row at y. If they do not all fit, the longest bars get theirs.
 func (c *Chart) above(b *strings.Builder, r Row, y int) {
 	bars := slices.DeleteFunc(slices.Clone(r.Bars), func(bar Bar) bool { return bar.Above == "" || bar.To.Before(c.From) || bar.From.After(c.To) })
 	slices.SortStableFunc(bars, func(a, b Bar) int { return cmp.Compare(b.To.Sub(b.From), a.To.Sub(a.From)) })
@@ -188,7 +188,7 @@ func linked(to, content string) string {
 	return fmt.Sprintf(`<a href="%s">%s</a>`, html.EscapeString(to), content)
 }
 
-// x returns the place of a time on the axis in percent. What lies outside the picture is at its edge.
+// x returns the position of a time on the axis in percent, clamped to the chart.
 func (c *Chart) x(at time.Time) float64 {
 	return 100 * min(max(float64(at.Sub(c.From))/float64(max(c.To.Sub(c.From), 1)), 0), 1)
 }
@@ -244,7 +244,7 @@ func layoutFor(step time.Duration) string {
 	return "2 Jan"
 }
 
-// style makes a separate SVG file legible on light and on dark screens. Silences have an outline, so that even the shortest is
+// style makes a separate SVG file legible on light and on dark screens. Outages have an outline, so that even the shortest is
 // visible.
 const style = `<style>
 text { fill: #1c2024; font: 12px system-ui, sans-serif } .tick { font-size: 11px } .name { font-weight: 600 }

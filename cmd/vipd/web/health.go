@@ -10,32 +10,31 @@ import (
 	"vipd/vip/clock"
 )
 
-// Times of health requests.
 const (
-	healthTimeout  = 500 * time.Millisecond // for the daemon's answer
-	healthInterval = 10 * time.Millisecond  // between two questions to the daemon, however many ask here
+	healthTimeout  = 500 * time.Millisecond // for the daemon's response
+	healthInterval = 10 * time.Millisecond  // the minimum time between two queries to the daemon
 )
 
-// health answers load balancers. Requests that arrive at the same time share an answer. The daemon is asked after all of
-// them have arrived, because an older answer could name a former holder.
+// health serves load balancers. Concurrent requests share one query to the daemon. That query always starts after they
+// have arrived, because an older response could name a former holder.
 type health struct {
 	ask  func(context.Context) (api.Health, error)
-	turn chan struct{} // taken while the daemon is asked
-	last question
+	turn chan struct{} // a semaphore that is held during a query
+	last query
 }
 
-type question struct {
+type query struct {
 	api.Health
 	err   error
-	asked int64 // when, by the clock of leases
+	asked int64 // when the query started, on the lease clock
 }
 
 func newHealth(ask func(context.Context) (api.Health, error)) *health {
 	return &health{ask: ask, turn: make(chan struct{}, 1)}
 }
 
-// present returns the daemon's present answer.
-func (h *health) present() question {
+// current returns the result of a query that started after the call.
+func (h *health) current() query {
 	came := clock.Now()
 	h.turn <- struct{}{}
 	defer func() { <-h.turn }()
@@ -50,30 +49,30 @@ func (h *health) present() question {
 	return h.last
 }
 
-// expired reports whether the answer is no longer valid. The daemon may have been stopped for a while before it was read.
-func (q question) expired() bool { return clock.Now() >= q.asked+int64(q.Lease) }
+// expired reports whether the lease in the response has run out, which can happen before it is read.
+func (q query) expired() bool { return clock.Now() >= q.asked+int64(q.Lease) }
 
-// node answers GET /healthz.
+// node handles GET /healthz.
 func (h *health) node(w http.ResponseWriter, _ *http.Request) {
-	switch q := h.present(); {
+	switch q := h.current(); {
 	case q.err != nil:
-		answer(w, false, "vipd does not answer: "+q.err.Error())
+		answer(w, false, "vipd is not responding: "+q.err.Error())
 	case q.Problem != "":
 		answer(w, false, q.Problem)
 	case q.expired():
-		answer(w, false, "the lease is over")
+		answer(w, false, "the lease has expired")
 	default:
 		answer(w, true, q.Node+" can hold groups")
 	}
 }
 
-// group answers GET /holds/GROUP.
+// group handles GET /holds/GROUP.
 func (h *health) group(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("group")
-	q := h.present()
+	q := h.current()
 	switch state, held := q.Holds[name]; {
 	case q.err != nil:
-		answer(w, false, "vipd does not answer: "+q.err.Error())
+		answer(w, false, "vipd is not responding: "+q.err.Error())
 	case !held || q.expired():
 		answer(w, false, fmt.Sprintf("%s does not hold %s", q.Node, name))
 	case state != api.GroupServing: // a load balancer reaches the host by the host's own address

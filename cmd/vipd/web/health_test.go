@@ -57,7 +57,7 @@ func TestHealth(t *testing.T) {
 	}
 }
 
-// Many requests cost the daemon a question in ten milliseconds, and each gets an answer that is newer than itself.
+// A flood of requests costs the daemon one query per healthInterval, and no response is older than its request.
 func TestManyRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var asked atomic.Int64
@@ -76,14 +76,14 @@ func TestManyRequests(t *testing.T) {
 		for range 1000 {
 			visitors.Go(func() {
 				if get(h, "/holds/web") != 200 {
-					t.Error("the holder denies it")
+					t.Error("the holder responded with an error")
 				}
 			})
 		}
 		visitors.Wait()
 		holds.Store(false)
 		if get(h, "/holds/web") != 503 {
-			t.Error("an answer is older than its question")
+			t.Error("a response is older than its request")
 		}
 		took := time.Duration(clock.Now() - began) // by the clock of leases, which no bubble stops
 		if n := asked.Load(); n > 3+int64(took/healthInterval) {

@@ -19,7 +19,7 @@ import (
 	"vipd/cluster/state"
 )
 
-// daemon is a daemon that knows a status and a history.
+// daemon is a fake daemon with a fixed status and history.
 type daemon struct {
 	status api.Status
 	events []*state.Event
@@ -123,7 +123,7 @@ func TestPageOfACluster(t *testing.T) {
 	says(t, read(t, url), "vipd is not responding on host1", "systemctl status vipd", "Other nodes may have taken over", "Groups", "web")
 }
 
-// A group that nobody would take over comes first, and says so.
+// A group without a successor is listed first.
 func TestPageWithoutASuccessor(t *testing.T) {
 	d := cluster("web", "db")
 	d.status.Groups[1].Next = []string{}
@@ -146,7 +146,7 @@ func TestPageOfAnEvent(t *testing.T) {
 	}
 }
 
-// Whatever names and reasons contain, it is text.
+// Markup in names and reasons is shown as text.
 func TestPageEscapes(t *testing.T) {
 	d := cluster(`<script>alert("g")</script>`)
 	d.status.Groups[0].Reason = "`<b>`"

@@ -10,23 +10,23 @@ import (
 	"vipd/cluster/state"
 )
 
-// Times of asking the daemon for its status or its metrics, which costs it more than a health request.
+// The status and the metrics are cached, because they cost the daemon more than a health request.
 const (
-	answerAge     = time.Second // of an answer that may be given to more than one visitor
+	answerAge     = time.Second // how long a response is reused
 	answerTimeout = 2 * time.Second
-	maxEvents     = 5000 // more than the history has
+	maxEvents     = 5000 // more than the history keeps
 )
 
-// shared is an answer of the daemon for all visitors together. It is only asked while there are some.
+// shared caches one response of the daemon for all visitors. The daemon is queried only on demand.
 type shared[T any] struct {
 	ask func(ctx context.Context, last T) T
 
-	mu   sync.Mutex // held while the daemon is asked: others wait for the answer
+	mu   sync.Mutex // held during a query, so that concurrent visitors wait for its response
 	last T
 	at   time.Time
 }
 
-// get returns an answer that is at most answerAge old.
+// get returns a response that is at most answerAge old.
 func (s *shared[T]) get(ctx context.Context) T {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -38,13 +38,13 @@ func (s *shared[T]) get(ctx context.Context) T {
 	return s.last
 }
 
-// snapshot is what the daemon knew at one moment.
+// snapshot is the status and the history as of one query.
 type snapshot struct {
 	api.Status
 	Events []*state.Event // the history, oldest first
 	At     time.Time
-	Known  time.Time // when the daemon last had a majority, as far as this process knows
-	Err    error     // the daemon did not answer; the rest is what it said before
+	Known  time.Time // when the daemon last had a quorum, as far as this process knows
+	Err    error     // set if the query failed; Status is then that of the last successful one
 }
 
 func askStatus(daemon *api.Client) func(context.Context, snapshot) snapshot {
@@ -53,7 +53,7 @@ func askStatus(daemon *api.Client) func(context.Context, snapshot) snapshot {
 		next.Status, next.Err = api.Ask(ctx, daemon, api.StatusRequest{})
 		if next.Err == nil && next.Cluster != "" {
 			if next.Cluster != last.Cluster {
-				next.Events = nil // another life
+				next.Events = nil // The history belongs to another cluster.
 			}
 			next.Err = next.readEvents(ctx, daemon)
 		}
@@ -66,13 +66,13 @@ func askStatus(daemon *api.Client) func(context.Context, snapshot) snapshot {
 	}
 }
 
-// readEvents adds the events since those that are there.
+// readEvents appends the events that are new since the last query.
 func (s *snapshot) readEvents(ctx context.Context, daemon *api.Client) error {
 	var after uint64
 	if n := len(s.Events); n > 0 {
 		after = s.Events[n-1].Seq
 	}
-	events := s.Events[:len(s.Events):len(s.Events)] // earlier snapshots keep theirs
+	events := s.Events[:len(s.Events):len(s.Events)] // Appending must not change earlier snapshots.
 	explained := false
 	_, err := api.Ask(ctx, daemon, api.EventsRequest{After: after, Each: func(e *state.Event, _ bool) error {
 		events = append(events, e)
@@ -81,7 +81,8 @@ func (s *snapshot) readEvents(ctx context.Context, daemon *api.Client) error {
 	}})
 	s.Events = events[max(0, len(events)-maxEvents):]
 	if err == nil && explained && after != 0 {
-		s.Events = nil // a node stopped or is back, and has said why its groups moved: earlier events have another reason now
+		// A node that stops or returns adds the cause of its failure to earlier events, so read them all again.
+		s.Events = nil
 		return s.readEvents(ctx, daemon)
 	}
 	return err

@@ -17,10 +17,10 @@ import (
 type moment struct {
 	snapshot
 	Event   *state.Event
-	Move    *state.Event           // to the same holder, if the event is of a group
-	Silence *overview.Interruption // of the group, of which the event is a part; nil: there was none
-	Around  []*state.Event         // that happened shortly before and after
-	More    int                    // that did so, too, and are left out
+	Move    *state.Event           // the assignment that the event belongs to, if it concerns a group
+	Silence *overview.Interruption // the outage that includes the event; nil if there was none
+	Around  []*state.Event         // the events shortly before and after
+	More    int                    // how many of those are omitted
 }
 
 const (
@@ -48,9 +48,9 @@ func newMoment(s snapshot, seq uint64) (moment, bool) {
 		}
 	}
 	if m.Event.Kind == state.EventActive && m.Event.From == "" && m.Event.Reason != "" {
-		m.Move = nil // the group was interrupted long after that, and stayed
+		m.Move = nil // This outage came long after the move, and the group stayed on its node.
 	}
-	slices.SortStableFunc(m.Around, func(a, b *state.Event) int { return a.At.Compare(b.At) }) // by several hosts' clocks
+	slices.SortStableFunc(m.Around, func(a, b *state.Event) int { return a.At.Compare(b.At) }) // The times come from several clocks.
 	for _, group := range overview.GroupHistories(m.Groups, m.Events, from, to) {
 		for _, i := range group.Interruptions {
 			if group.Name == m.Event.Group && !m.Event.At.Before(i.From) && !m.Event.At.After(i.To) {
@@ -73,11 +73,11 @@ func (m moment) page() g.Node {
 		h.H1(g.Text(m.title())),
 		h.Dl(
 			fact("When", g.Text(localTime(m.Event.At))),
-			g.If(m.Move != nil, fact("Interruption", m.interruption())),
+			g.If(m.Move != nil, fact("Downtime", m.interruption())),
 			g.If(cause.Reason != "", fact("Why", message(cause.Reason))),
 			fact("By", g.Text(by)),
 			g.If(group != "", fact("Now", h.A(h.Href("../#group-"+group), g.Text("who holds "+group)), g.Text(", and why: "), command("vipctl why "+group)))),
-		h.H2(g.Text("The ten seconds around it")),
+		h.H2(g.Text("The ten seconds around this event")),
 		h.Ol(h.Class("events"), g.Map(m.Around, m.line)),
 		g.If(m.More > 0, h.P(g.Textf("And %d events of other groups: ", m.More), command("vipctl events")))))
 }
@@ -100,9 +100,9 @@ func (m moment) interruption() g.Node {
 	case m.Silence == nil:
 		return g.Text("none")
 	case m.Silence.Lasts():
-		return g.Text("nobody has answered since")
+		return g.Text("still ongoing")
 	}
-	return g.Group{g.Text("nobody answered for "), h.Strong(g.Text(state.BriefDuration(m.Silence.Duration()))), g.Text(" at most")}
+	return g.Group{h.Strong(g.Text(state.BriefDuration(m.Silence.Duration()))), g.Text(" at most")}
 }
 
 // line returns one of the events around this one.
