@@ -120,7 +120,7 @@ func TestWrongSpecification(t *testing.T) {
 		"multicast address":   {[]state.Group{web, harness.Group("mc", "224.0.0.18/32")}, "not the address of one host"},
 		"network's address":   {[]state.Group{web, harness.Group("net", "10.9.0.0/24")}, "not the address of one host"},
 		"priority of 255":     {[]state.Group{priority}, "255"},
-		"a member's address":  {[]state.Group{web, harness.Group("own", s.Nodes[0].Host.IPv4.Addr().String())}, "groups[own].addresses[0]: " + s.Nodes[0].Host.IPv4.Addr().String() + " is node1's own address"},
+		"a member's address":  {[]state.Group{web, harness.Group("own", s.Nodes[0].Host.IPv4.Addr().String())}, "groups[own].addresses[0]: " + s.Nodes[0].Host.IPv4.Addr().String() + " is the cluster address of node1"},
 		"group without addrs": {[]state.Group{web, harness.Group("empty")}, "empty"},
 	} {
 		_, err := api.Ask(s.Wait(), s.Nodes[0].Client, api.ApplyRequest{Groups: tt.groups})
