@@ -19,7 +19,14 @@ import (
 	"vipd/vrrp"
 )
 
-// Join makes this node join the token's cluster.
+// regroupTimeout is how long a member that has found its cluster again waits for a quorum. The other members may need
+// `vipctl join` first.
+const regroupTimeout = 15 * time.Second
+
+// Join makes this node a member of the token's cluster.
+//
+// On a member of that cluster, Join repairs whatever keeps the node out: outdated peer addresses, a missed rotation of
+// the secret, a removal, or a recovery that left the node behind.
 func (n *Node) Join(ctx context.Context, r api.JoinRequest, progress api.Progress) (api.MemberResult, error) {
 	token, err := trust.ParseToken(r.Token)
 	if err != nil {
@@ -32,176 +39,246 @@ func (n *Node) Join(ctx context.Context, r api.JoinRequest, progress api.Progres
 		}
 	}
 	if n.options.Witness {
-		role, r.Role = state.Witness, ""
+		role = state.Witness
+		r.Role = ""
 	}
 	if err := errors.Join(n.address.Await(ctx, progress), n.awaitAdvertised(ctx, progress)); err != nil {
 		return api.MemberResult{}, err
 	}
-	if token.Ticket != nil {
-		// A member whose membership is valid needs no secret, so the ticket is not used up.
-		if m := n.current(); m != nil && !membership.Supersedes(token.Cluster, m.Identity.ClusterID) &&
-			(m.Identity.ClusterID != token.Cluster || !m.Keyring.Outdated() && !m.WasRemoved(ctx)) {
-			return n.joinedAlready(ctx, m, token, r.Role, progress)
-		}
-		if token, err = n.redeem(ctx, token, progress); err != nil {
+	if err := n.verifyToken(ctx, token); err != nil {
+		return api.MemberResult{}, err
+	}
+
+	m := n.current()
+	if m != nil && m.Identity.ClusterID == token.Cluster {
+		if token, err = n.catchUpOnSecret(ctx, m, token, progress); err != nil {
 			return api.MemberResult{}, err
+		}
+		if !m.WasRemoved(ctx) {
+			return n.resumeMembership(ctx, m, token, r.Role, progress)
 		}
 	}
-	if n.options.Witness && !token.Secret.IsForWitness() {
-		if token.Secret, err = token.Secret.ForWitness(token.Cluster, n.options.Name); err != nil {
-			return api.MemberResult{}, err
-		}
+
+	if err := checkNoOtherVRRP(r.Force); err != nil {
+		return api.MemberResult{}, err
 	}
-	if m := n.current(); m != nil {
-		over, err := whyOver(ctx, m, token, progress)
-		if err != nil {
-			return api.MemberResult{}, err
-		}
-		if over == "" {
-			return n.joinedAlready(ctx, m, token, r.Role, progress)
-		}
-		progress(over + "; joining anew")
+	if token, err = n.obtainSecret(ctx, token, progress); err != nil {
+		return api.MemberResult{}, err
+	}
+	if m != nil {
+		progress("this node was removed, or the cluster was recovered without it; joining anew")
 		if err := n.abandon(); err != nil {
 			return api.MemberResult{}, err
 		}
 	}
-	if other, err := vrrp.OtherProgram(); err != nil {
-		return api.MemberResult{}, err
-	} else if other && !r.Force {
-		return api.MemberResult{}, errors.New("another program speaks VRRP on this host, and a member keeps it from answering for the cluster's addresses: " +
-			"run `systemctl disable --now keepalived` first; or use --force, if it has none of them")
-	}
 	id := storage.Identity{
-		Node: n.options.Name, ClusterID: token.Cluster, Secret: token.Secret.Bytes(), Role: string(role), RequestedBy: leader.CommandBy(ctx, n.options.Name),
-		Peers: token.Peers,
+		Node:        n.options.Name,
+		ClusterID:   token.Cluster,
+		Secret:      token.Secret.Bytes(),
+		Role:        string(role),
+		RequestedBy: leader.CommandBy(ctx, n.options.Name),
+		Peers:       token.Peers,
 	}
 	return n.enter(ctx, id, false, progress)
 }
 
-// whyOver returns why this node's membership is over, so that it has to join anew. "": it is not, and goes on with the token's secret.
-func whyOver(ctx context.Context, m *member.Member, token trust.Token, progress api.Progress) (why string, err error) {
-	if membership.Supersedes(token.Cluster, m.Identity.ClusterID) {
-		return "the cluster was recovered without this node", nil
+// verifyToken protects the data of a node that belongs to a cluster, or did before a recovery. Cluster IDs are public
+// and anyone can make up a token, so a token that would replace the node's secret or its data has to prove that it
+// continues the same cluster.
+func (n *Node) verifyToken(ctx context.Context, token trust.Token) error {
+	n.mu.Lock()
+	id, isMember, err := n.options.Dir.Identity()
+	dial := n.options.Dial
+	n.mu.Unlock()
+	if err != nil || !isMember {
+		return err
 	}
-	if m.Identity.ClusterID != token.Cluster {
-		return "", nil
+	sameGeneration := token.Cluster == id.ClusterID
+	if !sameGeneration && !membership.Supersedes(token.Cluster, id.ClusterID) {
+		return fmt.Errorf("this node is a member of cluster %s already; leave it first with `vipctl leave`", id.ClusterID)
 	}
-	switch _, have := m.Keyring.Find(token.Secret.Fingerprint()); {
-	case have && m.Keyring.Outdated():
-		return "", membership.ErrFormerToken
-	case !have:
-		progress("the token's secret differs from this node's; asking members with the token's")
-		if err := m.Joiner.AdoptSecret(ctx, token); err != nil {
-			return "", err
-		}
+	keyring, err := trust.NewKeyring(trust.KeyringOptions{Node: id.Node, Identity: id, Dial: dial})
+	if err != nil {
+		return err
 	}
-	if m.WasRemoved(ctx) {
-		return "this node was removed from the cluster", nil
+	if _, known := keyring.Find(token.Fingerprint()); known && sameGeneration {
+		return nil
 	}
-	return "", nil
+	if err := keyring.Credentials.VerifySuccessor(ctx, token); err != nil {
+		return fmt.Errorf("this node keeps its data of cluster %s: make a new token with `vipctl token` on a member, "+
+			"or discard the data with `vipctl leave --force` and join again: %w", id.ClusterID, err)
+	}
+	return nil
 }
 
-// redeem exchanges a join token for one with the cluster's secret.
+// catchUpOnSecret gives a member that missed a rotation the secret of a verified token. It returns the token, whose
+// ticket is redeemed only if that was necessary.
+func (n *Node) catchUpOnSecret(
+	ctx context.Context, m *member.Member, token trust.Token, progress api.Progress,
+) (trust.Token, error) {
+	if _, known := m.Keyring.Find(token.Fingerprint()); known {
+		if m.Keyring.Outdated() {
+			return token, membership.ErrFormerToken
+		}
+		return token, nil
+	}
+	progress("the cluster secret was rotated; fetching the new one")
+	token, err := n.obtainSecret(ctx, token, progress)
+	if err != nil {
+		return token, err
+	}
+	m.Peers.Add(token.Peers)
+	return token, m.Keyring.Replace(token.Secret)
+}
+
+// obtainSecret returns a token that contains the cluster secret or, on a witness, the witness's keys.
+func (n *Node) obtainSecret(ctx context.Context, token trust.Token, progress api.Progress) (trust.Token, error) {
+	if token.Ticket != nil {
+		return n.redeem(ctx, token, progress)
+	}
+	var err error
+	if n.options.Witness && !token.Secret.IsForWitness() {
+		// The Raft index is unknown here. With 0, any removal of a witness with this name revokes the keys.
+		token.Secret, err = token.Secret.ForWitness(token.Cluster, n.options.Name, 0)
+	}
+	return token, err
+}
+
+// redeem exchanges the token's ticket at one of the cluster's hosts.
 func (n *Node) redeem(ctx context.Context, token trust.Token, progress api.Progress) (trust.Token, error) {
 	n.mu.Lock()
-	in := membership.TokenRequest{Attempt: n.joinAttempt, Node: n.options.Name, MaxCommandVersion: state.CommandVersion, Witness: n.options.Witness}
-	if m := n.member.Load(); m != nil && m.Identity.ClusterID == token.Cluster {
-		in.DataDirID = m.Self.DataDirID
+	request := membership.TokenRequest{
+		Attempt:           n.joinAttempt,
+		Node:              n.options.Name,
+		MaxCommandVersion: state.CommandVersion,
+		Witness:           n.options.Witness,
 	}
-	dial := n.options.Dial // from the address that this node has now
+	if m := n.member.Load(); m != nil && m.Identity.ClusterID == token.Cluster {
+		request.DataDirID = m.Self.DataDirID
+	}
+	dial := n.options.Dial // It is bound to the node's current address.
 	n.mu.Unlock()
-	return membership.RedeemToken(ctx, dial, token, in, progress)
+	return membership.RedeemToken(ctx, dial, token, request, progress)
 }
 
-// enter makes this node a member of the cluster of an identity. With persist it continues to ask after a refusal, until ctx
-// ends, because the cluster may first have to find out that this host's former instance is dead.
-func (n *Node) enter(ctx context.Context, id storage.Identity, persist bool, progress api.Progress) (api.MemberResult, error) {
+func checkNoOtherVRRP(force bool) error {
+	running, err := vrrp.OtherProgram()
+	if err != nil || !running || force {
+		return err
+	}
+	return errors.New("another program speaks VRRP on this host, and vipd would block the cluster's addresses for it: " +
+		"run `systemctl disable --now keepalived` first, or use --force if it serves none of them")
+}
+
+// enter joins the cluster of the given identity.
+//
+// With retry, it keeps trying after a refusal until ctx is done. The cluster may first have to declare this host's
+// previous data directory failed.
+func (n *Node) enter(ctx context.Context, id storage.Identity, retry bool, progress api.Progress) (api.MemberResult, error) {
 	m, err := n.begin(id, nil)
 	if err != nil {
 		return api.MemberResult{}, err
 	}
-	progress("asking " + m.Peers.String() + " to let this node in (TCP; `vipctl doctor` there looks at the firewall)")
+	progress("asking " + m.Peers.String() + " to admit this node (TCP; `vipctl doctor` there checks the firewall)")
 	result, err := n.awaitMembership(ctx, m, progress, false)
-	for persist && err != nil && loop.Sleep(ctx, time.Second) {
+	for retry && err != nil && loop.Sleep(ctx, time.Second) {
 		result, err = n.awaitMembership(ctx, m, progress, false)
 	}
 	if err != nil {
-		err = errors.Join(err, n.giveUp(m))
+		return result, errors.Join(err, n.undoJoin(m))
 	}
-	return result, err
+	return result, nil
 }
 
-// giveUp undoes a join that failed. If a member may have admitted this data directory, the directory stays, because the
-// cluster would refuse another one.
-func (n *Node) giveUp(m *member.Member) error {
+// undoJoin cleans up after a failed join. It keeps the data directory if a member may have admitted it, because the
+// cluster would then refuse another one under the same name.
+func (n *Node) undoJoin(m *member.Member) error {
 	if m.Joiner.MayBeAdmitted() {
 		return nil
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	err := n.stopMember()
-	if m.Joiner.MayBeAdmitted() { // it asked until it was stopped
+	if m.Joiner.MayBeAdmitted() { // The joiner kept retrying until it was stopped.
 		return errors.Join(err, n.resume())
 	}
 	return errors.Join(err, n.options.Dir.ForgetCluster())
 }
 
-// joinedAlready answers a join on a member, or on a node whose join was interrupted. It succeeds if the token is of the same
-// cluster.
-func (n *Node) joinedAlready(ctx context.Context, m *member.Member, token trust.Token, role string, progress api.Progress) (api.MemberResult, error) {
-	if m.Identity.ClusterID != token.Cluster {
-		return api.MemberResult{}, fmt.Errorf("this node is a member of cluster %s already; leave it first with `vipctl leave`", m.Identity.ClusterID)
-	}
+// resumeMembership handles a join on a node that is a member already, or whose earlier join was interrupted. It uses
+// only the token's addresses, so a single-use token remains valid.
+func (n *Node) resumeMembership(
+	ctx context.Context, m *member.Member, token trust.Token, role string, progress api.Progress,
+) (api.MemberResult, error) {
 	m.Peers.Add(token.Peers)
-	for _, p := range token.Peers {
-		m.Gossip.Hint(p.Gossip) // the node may no longer know any member's address
+	for _, peer := range token.Peers {
+		m.Gossip.Hint(peer.Gossip)
 	}
 	result, err := n.awaitMembership(ctx, m, progress, true)
-	if err == nil && role != "" {
-		var is api.MemberResult
-		progress("waiting until the right members vote")
-		is, err = api.Ask(ctx, n, api.RoleRequest{Node: m.Self.Node, Role: role})
-		result.Role, result.Voters = is.Role, is.Voters
+	if err != nil || role == "" {
+		return result, err
 	}
+	progress("waiting for the voters to change")
+	changed, err := api.Ask(ctx, n, api.RoleRequest{Node: m.Self.Node, Role: role})
+	result.Role = changed.Role
+	result.Voters = changed.Voters
 	return result, err
 }
 
-// regroupLimit is how long a member that has found the cluster again waits for a majority. The others may need the same command first.
-const regroupLimit = 15 * time.Second
-
-// awaitMembership waits until this node is a member with a lease, and votes if the cluster wants another voter.
-func (n *Node) awaitMembership(ctx context.Context, m *member.Member, progress api.Progress, already bool) (api.MemberResult, error) {
-	none := api.MemberResult{}
+// awaitMembership waits until this node is a member with a lease, and until it votes if the cluster needs another
+// voter. already says that the node was a member before the command.
+func (n *Node) awaitMembership(
+	ctx context.Context, m *member.Member, progress api.Progress, already bool,
+) (api.MemberResult, error) {
 	if err := m.Joiner.Await(ctx, progress); err != nil {
-		return none, err
+		return api.MemberResult{}, err
 	}
 	n.mu.Lock()
-	n.joinAttempt = rand.Text() // for the next join
+	n.joinAttempt = rand.Text() // The next join must not pass for a retry of this one.
 	n.mu.Unlock()
+
 	progress("joined; waiting for a lease")
-	limited, cancel := ctx, func() {}
-	if already {
-		limited, cancel = context.WithTimeout(ctx, regroupLimit)
+	if err := awaitFirstLease(ctx, m, already); err != nil {
+		return api.MemberResult{}, err
 	}
-	defer cancel()
-	switch err := m.WaitLease(limited); {
-	// Only a majority of the voters can tell a moved node from a copy of its data: this one, or another that it needs.
-	case already && (errors.Is(err, state.ErrRunning) || errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil):
-		return none, fmt.Errorf("this node has found the cluster, and continues by itself as soon as a majority of the voters has; if other hosts have "+
-			"new addresses as well, run the same command there: %w", err)
-	case err != nil:
-		return none, fmt.Errorf("this node is a member, but has no lease yet: %w", err)
+	progress("waiting until this node has caught up and votes")
+	if err := m.WaitFor(ctx, func(s *state.State) bool { return hasFinalRole(s, m.Self.Node) }); err != nil {
+		return api.MemberResult{}, fmt.Errorf("this node is a member, but does not vote yet: %w", err)
 	}
-	progress("waiting until it has caught up and votes")
-	err := m.WaitFor(ctx, func(s *state.State) bool {
-		me := s.Nodes[m.Self.Node]
-		return s.RoleOf(m.Self.Node) != state.Learner || me != nil && me.Wanted == state.Learner || len(s.Voters.Names) >= placement.WantedVotersOf(s)
-	})
-	if err != nil {
-		return none, fmt.Errorf("this node is a member, but does not vote yet: %w", err)
-	}
+	view := m.View()
 	return api.MemberResult{
-		Cluster: m.Identity.ClusterID, Node: m.Self.Node,
-		Role: string(m.View().RoleOf(m.Self.Node)), Already: already, Voters: m.View().Voters.Names,
+		Cluster: m.Identity.ClusterID,
+		Node:    m.Self.Node,
+		Role:    string(view.RoleOf(m.Self.Node)),
+		Already: already,
+		Voters:  view.Voters.Names,
 	}, nil
+}
+
+func awaitFirstLease(ctx context.Context, m *member.Member, already bool) error {
+	waitCtx := ctx
+	if already {
+		var cancel context.CancelFunc
+		waitCtx, cancel = context.WithTimeout(ctx, regroupTimeout)
+		defer cancel()
+	}
+	err := m.WaitLease(waitCtx)
+	if err == nil {
+		return nil
+	}
+	// Only a quorum can tell a node with a new address from a copy of its data directory.
+	timedOut := errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil
+	if already && (timedOut || errors.Is(err, state.ErrRunning)) {
+		return fmt.Errorf("this node has found the cluster, and continues by itself as soon as there is a quorum; "+
+			"if other hosts have new addresses too, run the same command there: %w", err)
+	}
+	return fmt.Errorf("this node is a member, but has no lease yet: %w", err)
+}
+
+// hasFinalRole reports whether the leader has no reason left to promote a new node.
+func hasFinalRole(s *state.State, name string) bool {
+	node := s.Nodes[name]
+	staysLearner := node != nil && node.Wanted == state.Learner
+	enoughVoters := len(s.Voters.Names) >= placement.WantedVotersOf(s)
+	return s.RoleOf(name) != state.Learner || staysLearner || enoughVoters
 }

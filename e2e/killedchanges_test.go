@@ -52,7 +52,7 @@ func joining(role string) beginning {
 				if err != nil {
 					return err
 				}
-				if token, err = api.Ask(ctx, via.Client, api.TokenRequest{Once: once}); err != nil {
+				if token, err = api.Ask(ctx, via.Client, api.TokenRequest{WithSecret: !once}); err != nil {
 					return err
 				}
 			}

@@ -47,7 +47,7 @@ func TestForm(t *testing.T) {
 	}
 	t.Log("the others join; one of them by way of the other")
 	for _, join := range [][2]*harness.Node{{two, one}, {three, two}} {
-		token, err := api.Ask(s.Wait(), join[1].Client, api.TokenRequest{Once: join[0] == three})
+		token, err := api.Ask(s.Wait(), join[1].Client, api.TokenRequest{WithSecret: join[0] == two})
 		s.Must(err)
 		result, err := api.Ask(s.Wait(), join[0].Client, api.JoinRequest{Token: token.Token})
 		s.Must(err)

@@ -44,9 +44,9 @@ func TestRotateTheSecret(t *testing.T) {
 	s.move("web", n)
 	w := s.watch(web4)
 	w.held("web", n, web4)
-	former, err := api.Ask(s.Wait(), n.Client, api.TokenRequest{})
+	former, err := api.Ask(s.Wait(), n.Client, api.TokenRequest{WithSecret: true})
 	s.Must(err)
-	formerOnce, err := api.Ask(s.Wait(), n.Client, api.TokenRequest{Once: true})
+	formerOnce, err := api.Ask(s.Wait(), n.Client, api.TokenRequest{})
 	s.Must(err)
 	first, lost, at := s.fingerprint(n), s.losses(), time.Now()
 
@@ -88,7 +88,7 @@ func TestRotateTheSecret(t *testing.T) {
 			t.Errorf("join with %s: %v", what, err)
 		}
 	}
-	token, err := api.Ask(s.Wait(), n.Client, api.TokenRequest{Once: true})
+	token, err := api.Ask(s.Wait(), n.Client, api.TokenRequest{})
 	s.Must(err)
 	if _, err := api.Ask(s.Wait(), stranger.Client, api.JoinRequest{Token: token.Token}); err == nil || !strings.Contains(err.Error(), "is already a member") {
 		t.Errorf("join under a member's name: %v", err)

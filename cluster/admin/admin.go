@@ -70,6 +70,7 @@ func (s *Server) Register(h api.Handlers) {
 	on(h, s, handler.Pause)
 	on(h, s, handler.RestartHold)
 	on(h, s, handler.Remove)
+	on(h, s, handler.Evict)
 	on(h, s, handler.SetRole)
 	on(h, s, handler.Voters)
 	on(h, s, handler.Token)

@@ -38,7 +38,7 @@ func (m handler) Remove(ctx context.Context, r api.RemoveRequest, progress api.P
 	if err != nil {
 		return api.MemberResult{}, fmt.Errorf("the removal of %s has started, but is not complete yet: %w", r.Node, err)
 	}
-	return api.MemberResult{Node: r.Node, Voters: m.View().Voters.Names}, nil
+	return api.MemberResult{Node: r.Node, Role: string(view.RoleOf(r.Node)), Voters: m.View().Voters.Names}, nil
 }
 
 func (m handler) checkRemove(target *state.Node, force bool) error {

@@ -1,94 +1,166 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"slices"
-	"time"
+	"strings"
 
 	"vipd/cluster/api"
 	"vipd/cluster/leader"
+	"vipd/cluster/placement"
 	"vipd/cluster/state"
-	"vipd/cluster/trust"
-	"vipd/storage"
 )
 
-// SecretRotate returns when no node accepts the former secret any more.
-func (m handler) SecretRotate(ctx context.Context, r api.SecretRotateRequest, progress api.Progress) (api.SecretResult, error) {
-	if r.Abort {
-		return m.abortRotation(ctx)
-	}
-	in := leader.RotationOrder{Without: r.Without, By: leader.CommandBy(ctx, m.Self.Node)}
-	out, err := leader.CallLeader(ctx, m.Proposer, "rotate", in, m.Rotator.Begin)
-	if err != nil {
-		return api.SecretResult{}, err
-	}
-	if out.Already {
-		progress("a rotation is already under way; continuing it")
-	}
-	next, aborted := out.Next, false
-	err = m.WaitFor(ctx, func(s *state.State) bool {
-		if s.Trust.Rotation == nil {
-			aborted = out.Index != 0 && s.Index >= out.Index && s.Trust.Current == out.From
-			return s.Trust.Current == next || aborted
-		}
-		next = s.Trust.Rotation.Next
-		progress(m.secretStatus(s).Rotation.String())
-		return false
-	})
-	if aborted {
-		return api.SecretResult{}, errors.New("the rotation was given up by `vipctl secret rotate --abort`; the secret stays")
-	}
-	status := m.secretStatus(m.View())
-	if err != nil && status.Rotation != nil {
-		return api.SecretResult{}, fmt.Errorf("the secret is not rotated yet, and vipd continues in the background: %s; %w", status.Rotation, err)
-	}
-	return api.SecretResult{Fingerprint: status.Fingerprint, Without: m.missing(m.View())}, err
-}
-
+// SecretStatus describes this node's secret and any rotation in progress.
 func (m handler) SecretStatus(context.Context, api.SecretStatusRequest, api.Progress) (api.SecretStatus, error) {
 	return *m.secretStatus(m.View()), nil
 }
 
-func (m handler) abortRotation(ctx context.Context) (api.SecretResult, error) {
-	in := leader.RotationOrder{By: leader.CommandBy(ctx, m.Self.Node)}
-	out, err := leader.CallLeader(ctx, m.Proposer, "abort-rotation", in, m.Rotator.Abort)
+// SecretRotate rotates the cluster secret, and returns when the former one is no longer accepted.
+func (m handler) SecretRotate(
+	ctx context.Context, r api.SecretRotateRequest, progress api.Progress,
+) (api.SecretResult, error) {
+	if r.Abort {
+		return m.abortRotation(ctx)
+	}
+	request := leader.RotationRequest{Without: r.Without, By: leader.CommandBy(ctx, m.Self.Node)}
+	started, err := leader.CallLeader(ctx, m.Proposer, "rotate", request, m.Rotator.Begin)
 	if err != nil {
 		return api.SecretResult{}, err
 	}
-	if err := m.WaitFor(ctx, func(s *state.State) bool { return s.Index >= out.Index }); err != nil {
+	if started.Already {
+		progress("a rotation is already in progress; waiting for it")
+	}
+	return m.awaitRotation(ctx, started.From, progress, func(s *state.State) bool {
+		ended := s.Trust.Rotation == nil || s.Trust.Current != started.From
+		return s.Index >= started.Index && ended
+	})
+}
+
+// Evict removes a node that may be compromised and rotates the secret. It returns when the node's keys are no longer
+// accepted. The leader completes the eviction even if the command is interrupted; see [state.Eviction].
+func (m handler) Evict(ctx context.Context, r api.EvictRequest, progress api.Progress) (api.EvictResult, error) {
+	if err := m.Proposer.CatchUp(ctx); err != nil {
+		return api.EvictResult{}, err
+	}
+	before := m.View()
+	if err := m.checkEvictable(before, r.Node); err != nil {
+		return api.EvictResult{}, err
+	}
+	if err := m.Proposer.Commit(ctx, state.Command{Leave: &state.Leave{Node: r.Node, Evict: true}}); err != nil {
+		return api.EvictResult{}, err
+	}
+	progress("removing " + r.Node + "; joins are refused until the secret has been rotated")
+	m.ReportRestartHolds(r.Node, progress)
+	secret, err := m.awaitRotation(ctx, before.Trust.Current, progress, func(s *state.State) bool {
+		return s.Trust.Eviction == nil
+	})
+	if err != nil {
+		return api.EvictResult{}, fmt.Errorf("%s is not evicted yet: %w", r.Node, err)
+	}
+	view := m.View()
+	return api.EvictResult{
+		Node:    r.Node,
+		Members: slices.Sorted(maps.Keys(view.Nodes)),
+		Voters:  view.Voters.Names,
+		Secret:  secret,
+	}, nil
+}
+
+// checkEvictable accepts a member, and a former member, which still has the secret. It rejects other names, because
+// after a typo the rotation would send the new secret to the compromised host.
+func (m handler) checkEvictable(view *state.State, name string) error {
+	if name == m.Self.Node {
+		return fmt.Errorf("%s is this node: run the command on another host", name)
+	}
+	if view.Nodes[name] != nil {
+		return placement.CheckRemovable(view, name)
+	}
+	wasRemoved := func(e *state.Event) bool { return e.Kind == state.EventRemoved && e.Node == name }
+	if slices.ContainsFunc(view.History, wasRemoved) {
+		return nil
+	}
+	return fmt.Errorf("%s: %w; the members are %s. If it was removed long ago, run `vipctl secret rotate`",
+		name, state.ErrUnknownNode, strings.Join(slices.Sorted(maps.Keys(view.Nodes)), ", "))
+}
+
+// awaitRotation reports the progress of a rotation until done returns true. from is Trust.Current before the rotation.
+func (m handler) awaitRotation(
+	ctx context.Context, from string, progress api.Progress, done func(*state.State) bool,
+) (api.SecretResult, error) {
+	err := m.WaitFor(ctx, func(s *state.State) bool {
+		if rotation := m.rotationStatus(s); rotation != nil {
+			progress(rotation.String())
+		}
+		return done(s)
+	})
+	view := m.View()
+	switch {
+	case err != nil && view.Trust.Rotation != nil:
+		return api.SecretResult{}, fmt.Errorf("the secret is not rotated yet, and vipd continues in the background: "+
+			"%s; %w", m.rotationStatus(view), err)
+	case err != nil:
+		return api.SecretResult{}, err
+	case view.Trust.Current == from:
+		return api.SecretResult{}, errors.New(
+			"the rotation was aborted by `vipctl secret rotate --abort`; the secret is unchanged")
+	}
+	return api.SecretResult{Fingerprint: view.Trust.Current, Without: m.missedRotation(view)}, nil
+}
+
+func (m handler) abortRotation(ctx context.Context) (api.SecretResult, error) {
+	request := leader.RotationRequest{By: leader.CommandBy(ctx, m.Self.Node)}
+	aborted, err := leader.CallLeader(ctx, m.Proposer, "abort-rotation", request, m.Rotator.Abort)
+	if err != nil {
 		return api.SecretResult{}, err
 	}
-	return api.SecretResult{Fingerprint: m.Keyring.Report().Current, Aborted: out.Next != ""}, nil
+	if err := m.WaitFor(ctx, func(s *state.State) bool { return s.Index >= aborted.Index }); err != nil {
+		return api.SecretResult{}, err
+	}
+	return api.SecretResult{Fingerprint: m.Keyring.Report().Current, Aborted: aborted.Next != ""}, nil
 }
 
 func (m handler) secretStatus(view *state.State) *api.SecretStatus {
-	s := &api.SecretStatus{
-		Fingerprint: m.Keyring.Report().Current, Outdated: m.Keyring.Outdated(), Stragglers: m.stragglers(view),
+	// A host with a former secret can claim any name, so only members are listed.
+	stragglers := slices.DeleteFunc(m.Keyring.OutdatedNodes(), func(name string) bool { return view.Nodes[name] == nil })
+	status := &api.SecretStatus{
+		Fingerprint: m.Keyring.Report().Current,
+		Outdated:    m.Keyring.Outdated(),
+		Stragglers:  stragglers,
+		Rotation:    m.rotationStatus(view),
 	}
 	if former := view.Trust.Former; len(former) > 0 {
-		s.Rotated = former[len(former)-1].At
+		status.Rotated = former[len(former)-1].At
 	}
-	r := view.Trust.Rotation
-	if r == nil {
-		return s
+	if eviction := view.Trust.Eviction; eviction != nil {
+		status.Evicting = eviction.Nodes
 	}
-	due := leader.NextRotationStep(view, m.Rotator.ReportOf)
-	s.Rotation = &api.RotationStatus{
-		Phase: string(r.Phase), Next: r.Next, Since: r.Since, By: r.By, Without: r.Without, Ready: due.Ready, Waiting: due.Waiting,
-	}
-	if who := state.ParseActor(r.By); who != nil {
-		s.Rotation.By = who.String()
-	}
-	return s
+	return status
 }
 
-// missing returns the members that are off and reported another secret than the cluster's.
-func (m handler) missing(view *state.State) []string {
+// rotationStatus returns nil if no rotation is in progress.
+func (m handler) rotationStatus(view *state.State) *api.RotationStatus {
+	rotation := view.Trust.Rotation
+	if rotation == nil {
+		return nil
+	}
+	step := leader.NextRotationStep(view, m.Rotator.ReportOf)
+	return &api.RotationStatus{
+		Phase:   string(rotation.Phase),
+		Next:    rotation.Next,
+		Since:   rotation.Since,
+		By:      displayActor(rotation.By),
+		Without: rotation.Without,
+		Ready:   step.Ready,
+		Waiting: step.Waiting,
+	}
+}
+
+// missedRotation returns the members that are down and have not reported the current secret.
+func (m handler) missedRotation(view *state.State) []string {
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(view.Nodes)) {
 		if !view.Nodes[name].Live() && m.Rotator.ReportOf(name).Current != view.Trust.Current {
@@ -98,67 +170,10 @@ func (m handler) missing(view *state.State) []string {
 	return names
 }
 
-// stragglers returns the members that recently connected with a former secret. A host that has one can use any name, so
-// unknown names are left out.
-func (m handler) stragglers(view *state.State) []string {
-	return slices.DeleteFunc(m.Keyring.OutdatedNodes(), func(name string) bool { return view.Nodes[name] == nil })
-}
-
-func (m handler) TokenList(context.Context, api.TokenListRequest, api.Progress) (api.TokenList, error) {
-	list := api.TokenList{Tokens: []api.TokenStatus{}}
-	for _, t := range m.View().Trust.Tokens {
-		s := api.TokenStatus{ID: t.ID, Made: t.Created, By: t.By, Expires: t.Expires, Once: t.Once, Used: t.Used, State: "good"}
-		if who := state.ParseActor(t.By); who != nil {
-			s.By = who.String()
-		}
-		switch err := t.Validate(time.Now()); {
-		case t.Revoked:
-			s.State = "revoked"
-		case errors.Is(err, state.ErrTokenUsed):
-			s.State = "used"
-		case err != nil:
-			s.State = "expired"
-		}
-		list.Tokens = append(list.Tokens, s)
+// displayActor formats a value of state.Command.By for people.
+func displayActor(by string) string {
+	if actor := state.ParseActor(by); actor != nil {
+		return actor.String()
 	}
-	return list, nil
-}
-
-func (m handler) TokenRevoke(ctx context.Context, r api.TokenRevokeRequest, _ api.Progress) (api.None, error) {
-	for _, t := range m.View().Trust.Tokens {
-		if t.ID == r.ID {
-			return api.None{}, m.Proposer.Commit(ctx, state.Command{SetToken: &state.SetToken{Revoke: r.ID}})
-		}
-	}
-	return api.None{}, fmt.Errorf("%s: no such token; `vipctl token list` lists them", r.ID)
-}
-
-// Token returns a join token: one with the secret, or one that expires and does not contain it.
-func (m handler) Token(ctx context.Context, r api.TokenRequest, _ api.Progress) (api.TokenText, error) {
-	token := trust.Token{Cluster: m.Identity.ClusterID, Peers: []storage.Peer{{Gossip: m.Options.GossipAddress(), Address: m.Options.ClusterAddress()}}}
-	for _, p := range m.Peers.List() {
-		if len(token.Peers) < 5 {
-			token.Peers = append(token.Peers, storage.Peer{Gossip: p.Gossip, Address: p.Address})
-		}
-	}
-	if r == (api.TokenRequest{}) {
-		token.Secret = m.Keyring.Current()
-		return api.TokenText{Token: token.String()}, nil
-	}
-	secret := m.Keyring.Current()
-	token.Ticket = trust.NewTicket(secret)
-	id := fmt.Sprintf("%08x", rand.Uint32())
-	err := m.Proposer.Commit(ctx, state.Command{SetToken: &state.SetToken{
-		Create: &state.CreateToken{ID: id, Hash: secret.TicketHash(token.Ticket.Key[:], r.Witness), TTL: cmp.Or(r.TTL, state.DefaultTokenTTL), Once: r.Once},
-	}})
-	if err != nil {
-		return api.TokenText{}, err
-	}
-	text := api.TokenText{Token: token.String(), ID: id}
-	for _, t := range m.View().Trust.Tokens {
-		if t.ID == id {
-			text.Expires = t.Expires
-		}
-	}
-	return text, nil
+	return by
 }

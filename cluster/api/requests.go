@@ -42,6 +42,7 @@ func (InitRequest) verb() verb[MemberResult]             { return "init" }
 func (JoinRequest) verb() verb[MemberResult]             { return "join" }
 func (LeaveRequest) verb() verb[None]                    { return "leave" }
 func (RemoveRequest) verb() verb[MemberResult]           { return "remove" }
+func (EvictRequest) verb() verb[EvictResult]             { return "evict" }
 func (RecoverRequest) verb() verb[RecoverResult]         { return "recover" }
 func (RoleRequest) verb() verb[MemberResult]             { return "role" }
 func (VotersRequest) verb() verb[VotersResult]           { return "voters" }

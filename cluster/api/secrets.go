@@ -6,25 +6,27 @@ import (
 	"time"
 )
 
-// TokenRequest asks for a join token. The zero value returns one that contains the cluster's secret. Otherwise the
-// token expires and is only valid at the members.
+// TokenRequest creates a join token. The zero value asks for a token that admits one node within an hour.
 type TokenRequest struct {
-	TTL     time.Duration `json:"ttl,omitempty"` // 0 with Once: an hour
-	Once    bool          `json:"once,omitempty"`
-	Witness bool          `json:"witness,omitempty"` // the token is good for a witness alone
+	TTL      time.Duration `json:"ttl,omitempty"`
+	Reusable bool          `json:"reusable,omitempty"` // admit any number of nodes until the token expires
+	Witness  bool          `json:"witness,omitempty"`  // admit only a witness
+	// WithSecret asks for a token that contains the cluster secret itself. Such a token never expires, is not
+	// recorded, and cannot be revoked. The other fields are ignored.
+	WithSecret bool `json:"with_secret,omitempty"`
 }
 
-// TokenText is a join token.
+// TokenText is a join token. ID and Expires are set only if the cluster has recorded the token.
 type TokenText struct {
 	Token   string    `json:"token"`
-	ID      string    `json:"id,omitempty"`     // only if the token expires
-	Expires time.Time `json:"expires,omitzero"` // according to the leader's clock
+	ID      string    `json:"id,omitempty"`
+	Expires time.Time `json:"expires,omitzero"` // by the leader's clock
 }
 
-// TokenListRequest asks for the tokens that expire.
+// TokenListRequest lists the recorded tokens.
 type TokenListRequest struct{}
 
-// TokenList contains the tokens that expire.
+// TokenList is the result of a TokenListRequest.
 type TokenList struct {
 	Tokens []TokenStatus `json:"tokens"`
 }
@@ -32,12 +34,12 @@ type TokenList struct {
 // TokenStatus describes a token without revealing it.
 type TokenStatus struct {
 	ID      string    `json:"id"`
-	State   string    `json:"state"` // good, used, expired or revoked
-	Made    time.Time `json:"made"`
+	State   string    `json:"state"` // valid, used, expired or revoked
+	Created time.Time `json:"created"`
 	By      string    `json:"by,omitempty"`
-	Expires time.Time `json:"expires"` // according to the leader's clock
+	Expires time.Time `json:"expires"` // by the leader's clock
 	Once    bool      `json:"once,omitempty"`
-	Used    int       `json:"used"` // number of uses
+	Used    int       `json:"used"` // the number of uses
 }
 
 // TokenRevokeRequest revokes a token.
@@ -45,50 +47,65 @@ type TokenRevokeRequest struct {
 	ID string `json:"id"`
 }
 
-// SecretStatusRequest asks for information about the secret.
+// SecretStatusRequest asks for the SecretStatus.
 type SecretStatusRequest struct{}
 
-// SecretStatus describes the cluster's secret without revealing it.
+// SecretStatus describes the cluster secret without revealing it.
 type SecretStatus struct {
 	Fingerprint string          `json:"fingerprint"`          // of this node's secret
-	Rotated     time.Time       `json:"rotated,omitzero"`     // time of the last rotation
-	Outdated    bool            `json:"outdated,omitempty"`   // the other nodes have a newer one
-	Rotation    *RotationStatus `json:"rotation,omitempty"`   // nil: no rotation is in progress
-	Stragglers  []string        `json:"stragglers,omitempty"` // nodes that recently used a former secret
+	Rotated     time.Time       `json:"rotated,omitzero"`     // when the last rotation ended
+	Outdated    bool            `json:"outdated,omitempty"`   // this node missed a rotation
+	Rotation    *RotationStatus `json:"rotation,omitempty"`   // nil unless a rotation is in progress
+	Evicting    []string        `json:"evicting,omitempty"`   // nodes whose eviction is in progress
+	Stragglers  []string        `json:"stragglers,omitempty"` // members that recently used a former secret
 }
 
 // RotationStatus describes a rotation in progress.
 type RotationStatus struct {
-	Phase   string    `json:"phase"` // offer: all nodes store the next secret; use: all nodes start to use it
-	Next    string    `json:"next"`  // fingerprint of the next secret
+	Phase   string    `json:"phase"` // "offer" or "use"; see state.Phase
+	Next    string    `json:"next"`  // the fingerprint of the next secret
 	Since   time.Time `json:"since"`
 	By      string    `json:"by,omitempty"`
-	Without []string  `json:"without,omitempty"` // nodes that are off and need not take part
-	Ready   []string  `json:"ready"`             // for the next phase
-	Waiting []string  `json:"waiting,omitempty"` // nodes that the rotation waits for
+	Without []string  `json:"without,omitempty"` // members that are not waited for while they are down
+	Ready   []string  `json:"ready"`             // members that are ready for the next phase
+	Waiting []string  `json:"waiting,omitempty"` // all other members
 }
 
-// String describes the progress of a rotation, and which nodes it waits for.
+// String describes the phase of the rotation, and which nodes it waits for.
 func (r RotationStatus) String() string {
-	text := "all nodes store the next secret"
+	text := "distributing the next secret"
 	if r.Phase == "use" {
-		text = "all nodes have the next secret, and begin to use it"
+		text = "switching to the next secret"
 	}
 	if len(r.Waiting) > 0 {
-		text += fmt.Sprintf("; waiting for %s: to continue without one that is off, run `vipctl secret rotate --without %s`", strings.Join(r.Waiting, ", "), r.Waiting[0])
+		text += fmt.Sprintf("; waiting for %s (to skip a node that is down: `vipctl secret rotate --without %s`)",
+			strings.Join(r.Waiting, ", "), r.Waiting[0])
 	}
 	return text
 }
 
-// SecretRotateRequest starts a rotation, waits for one in progress, or aborts it.
+// SecretRotateRequest starts a rotation, waits for the one in progress, or aborts it.
 type SecretRotateRequest struct {
-	Without []string `json:"without,omitempty"` // nodes that are off
-	Abort   bool     `json:"abort,omitempty"`   // abort the rotation in progress
+	Without []string `json:"without,omitempty"` // members not to wait for while they are down
+	Abort   bool     `json:"abort,omitempty"`
 }
 
-// SecretResult is the state after a rotation.
+// SecretResult is the outcome of a rotation.
 type SecretResult struct {
-	Fingerprint string   `json:"fingerprint"`
-	Without     []string `json:"without,omitempty"` // members that do not have the new secret
-	Aborted     bool     `json:"aborted,omitempty"` // the rotation was aborted, and the previous secret is in use
+	Fingerprint string   `json:"fingerprint"`       // of the secret that is now in use
+	Without     []string `json:"without,omitempty"` // members that missed the rotation
+	Aborted     bool     `json:"aborted,omitempty"`
+}
+
+// EvictRequest removes a node and rotates the secret, and refuses joins in between.
+type EvictRequest struct {
+	Node string `json:"node"`
+}
+
+// EvictResult is the outcome of an eviction.
+type EvictResult struct {
+	Node    string       `json:"node"`
+	Members []string     `json:"members"` // the remaining members
+	Voters  []string     `json:"voters"`
+	Secret  SecretResult `json:"secret"`
 }

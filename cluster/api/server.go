@@ -43,7 +43,7 @@ func Serve(ctx context.Context, l net.Listener, h Handlers, access Access) error
 			web.Close()
 		}
 	})
-	err := web.Serve(userListener{l, access.Only, machine.NewConnectionLimiter(maxConnections)})
+	err := web.Serve(userListener{l, access.Only, machine.NewConnectionLimiter(maxConnections, nil)})
 	if errors.Is(err, http.ErrServerClosed) {
 		err = nil
 	}

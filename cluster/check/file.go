@@ -51,7 +51,8 @@ func numberIn(path string) (int, error) {
 	text, _, _ := strings.Cut(strings.TrimSpace(string(data)), "\n")
 	n, err := strconv.Atoi(strings.TrimSpace(text))
 	if err != nil {
-		return 0, fmt.Errorf("%q is not a number", text)
+		// Never quote the file: the daemon can read secrets, and check results reach logs and every member.
+		return 0, errors.New("its first line is not a number")
 	}
 	return min(max(n, -maxNumber), maxNumber), nil
 }

@@ -8,51 +8,49 @@ import (
 	"vipd/cluster/trust"
 )
 
-// A rotation has two phases. In the first, offer, each node stores the next secret and accepts it beside the current one. In
-// the second, use, each node uses it and still accepts the previous one. At the end no node accepts the previous one. So at
-// any time all nodes accept each secret that one of them uses. The leader begins a phase only when every node has reported
-// that it completed the one before. A node stores its secrets before it reports, so that a daemon that is killed continues
-// where it was.
-
-// RotationStep is what the leader has to do.
+// RotationStep is what the leader has to do next in a rotation of the cluster secret.
 type RotationStep struct {
-	// Push are the nodes that need the next secret.
-	Push []string
-	// Waiting are the nodes that the rotation waits for.
-	Waiting []string
-	// To is the phase that is due; empty: none yet. Ready are the members that are prepared for it, see state.Rotate.
-	To    state.Phase
-	Ready []string
+	Push    []string    // members that still need the next secret
+	Waiting []string    // members that have not completed the current phase
+	Ready   []string    // all other members
+	To      state.Phase // the phase to enter; empty while any member is waiting
 }
 
-// NextRotationStep returns what the leader has to do, by the state and the nodes' reports. It also waits for a node that an
-// operator excluded, as long as that node is alive, because it would be cut off.
-func NextRotationStep(view *state.State, told func(node string) trust.KeyringReport) RotationStep {
-	var d RotationStep
-	r := view.Trust.Rotation
-	if r == nil {
-		return d
+// NextRotationStep returns the leader's next step, given the state and each member's latest report.
+//
+// In the offer phase, each node saves the next secret and accepts it in addition to the current one. In the use phase,
+// each node uses the next secret and still accepts the previous one. The leader enters a phase only when every member
+// has completed the one before, so every node always accepts what any other node uses.
+//
+// A member that the operator has excluded is still waited for while it is alive, because it would be cut off.
+func NextRotationStep(view *state.State, reportOf func(node string) trust.KeyringReport) RotationStep {
+	var step RotationStep
+	rotation := view.Trust.Rotation
+	if rotation == nil {
+		return step
 	}
+	offering := rotation.Phase == state.PhaseOffer
 	for _, name := range slices.Sorted(maps.Keys(view.Nodes)) {
-		report := told(name)
-		uses := report.Current == r.Next
-		has := uses || report.Next == r.Next
-		if !has && r.Phase == state.PhaseOffer {
-			d.Push = append(d.Push, name)
+		report := reportOf(name)
+		usesNext := report.Current == rotation.Next
+		hasNext := usesNext || report.Next == rotation.Next
+		if offering && !hasNext {
+			step.Push = append(step.Push, name)
 		}
-		through := uses || has && r.Phase == state.PhaseOffer
-		if !through && (view.Nodes[name].Live() || !slices.Contains(r.Without, name)) {
-			d.Waiting = append(d.Waiting, name)
-			continue
+		completed := usesNext || offering && hasNext
+		excused := slices.Contains(rotation.Without, name) && !view.Nodes[name].Live()
+		if completed || excused {
+			step.Ready = append(step.Ready, name)
+		} else {
+			step.Waiting = append(step.Waiting, name)
 		}
-		d.Ready = append(d.Ready, name)
 	}
 	switch {
-	case len(d.Waiting) > 0:
-	case r.Phase == state.PhaseOffer:
-		d.To = state.PhaseUse
-	case r.Phase == state.PhaseUse:
-		d.To = state.PhaseEnded
+	case len(step.Waiting) > 0:
+	case offering:
+		step.To = state.PhaseUse
+	default:
+		step.To = state.PhaseEnded
 	}
-	return d
+	return step
 }

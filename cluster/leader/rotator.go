@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -14,113 +16,234 @@ import (
 )
 
 const (
-	// retryAfter is the pause before the next secret is sent again to a node that did not get it.
-	retryAfter = time.Second
-	// pushLimit bounds the sending of the next secret to one node.
-	pushLimit = 3 * time.Second
-	// idle is the wait while there is nothing to do. Changes wake the rotator.
-	idle = time.Hour
+	// rotationRetryInterval is how often a step of a rotation is repeated until it has succeeded.
+	rotationRetryInterval = time.Second
+	// rotationIdleInterval is the wait while there is nothing to do. Any change wakes the rotator earlier.
+	rotationIdleInterval = time.Hour
+
+	secretPushTimeout     = 3 * time.Second
+	rotationCommitTimeout = 5 * time.Second
 )
 
-// Rotator makes this node's secrets follow the state. On the leader it also advances the rotation of the secret.
+// RotationRequest asks the leader to start a rotation, to continue it without some nodes, or to abort it.
+type RotationRequest struct {
+	Without []string `json:"without,omitempty"`
+	By      string   `json:"by"` // in the format of state.Command.By
+}
+
+// RotationResponse identifies the rotation that a RotationRequest affected.
+type RotationResponse struct {
+	Next    string `json:"next"`              // the fingerprint of the next secret
+	From    string `json:"from,omitempty"`    // state.Trust.Current before the rotation
+	Index   uint64 `json:"index,omitempty"`   // the Raft index of a state that reflects the request
+	Already bool   `json:"already,omitempty"` // the rotation was in progress before the request
+}
+
+// OfferedSecret carries the next secret, or a witness's next keys, from the leader to a member.
+type OfferedSecret struct {
+	Secret []byte `json:"secret"`
+	Index  uint64 `json:"index"` // the Raft index of a state that offers it
+}
+
+// RotatorOptions configure a Rotator.
+type RotatorOptions struct {
+	Log      *slog.Logger
+	Keyring  *trust.Keyring
+	Proposer *Proposer
+	Reports  *health.Reports // tell which secrets the other members have
+	OnChange func()          // called when Status has changed
+}
+
+// Rotator keeps this node's keyring in line with the replicated state. On the leader it also drives rotations of the
+// cluster secret; see [NextRotationStep].
 type Rotator struct {
-	health.Base
-	keys       *trust.Keyring
-	proposer   *Proposer
-	wake       chan struct{} // the state, or what handshakes show, has changed
-	wakeLeader chan struct{} // or a node's report of its secrets
+	log      *slog.Logger
+	keys     *trust.Keyring
+	proposer *Proposer
+	reports  *health.Reports
+	onChange func()
+
+	wakeRun  chan struct{}
+	wakeLead chan struct{}
 }
 
-// NewRotator returns a Rotator. It starts nothing.
-func NewRotator(b health.Base, keys *trust.Keyring, proposer *Proposer) *Rotator {
+// NewRotator returns a Rotator. Call Run on every node, and Lead while the node is the leader.
+func NewRotator(o RotatorOptions) *Rotator {
+	commits := o.Proposer.Raft.Commits().Later()
 	return &Rotator{
-		Base: b, keys: keys, proposer: proposer,
-		wake:       loop.Subscribe(b.Raft.Commits().Later(), &keys.Changed),
-		wakeLeader: loop.Subscribe(b.Raft.Commits().Later(), &keys.Changed, &b.Reports.Changed),
+		log:      o.Log,
+		keys:     o.Keyring,
+		proposer: o.Proposer,
+		reports:  o.Reports,
+		onChange: o.OnChange,
+		wakeRun:  loop.Subscribe(commits, &o.Keyring.Changed),
+		wakeLead: loop.Subscribe(commits, &o.Keyring.Changed, &o.Reports.Changed),
 	}
 }
 
-func (r *Rotator) view() *state.State { return r.Raft.View() }
+func (r *Rotator) view() *state.State { return r.proposer.Raft.View() }
 
-// Run makes this node's secrets, and its report of them, follow the state until ctx ends.
-func (r *Rotator) Run(ctx context.Context) error {
-	loop.Run(ctx, r.wake, func() time.Duration {
-		before := r.keys.Report()
-		err := r.keys.Follow(r.view())
-		if r.keys.Report() != before {
-			r.Reports.Outdated.Notify()
-		}
-		if err != nil {
-			r.Log.Error("cannot follow the rotation of the cluster's secret", "error", err)
-			return retryAfter
-		}
-		return idle
-	})
-	return nil
-}
-
-// Lead advances the rotation of the secret until ctx ends, which is when this node no longer leads.
-func (r *Rotator) Lead(ctx context.Context) error {
-	loop.Run(ctx, r.wakeLeader, func() time.Duration {
-		view := r.view()
-		if view.Trust.Rotation == nil {
-			return idle
-		}
-		if err := r.takeStep(ctx, view); err != nil && ctx.Err() == nil && !errors.Is(err, state.ErrNotLeader) {
-			r.Log.Warn("cannot rotate the cluster's secret", "error", err)
-		}
-		return retryAfter
-	})
-	return nil
-}
-
-// takeStep does what is due next.
-func (r *Rotator) takeStep(ctx context.Context, view *state.State) error {
-	rot := view.Trust.Rotation
-	due := NextRotationStep(view, r.ReportOf)
-	next, have := r.keys.Find(rot.Next)
-	switch {
-	case due.To != "":
-		return r.propose(ctx, state.Rotate{To: due.To, Next: rot.Next, Ready: due.Ready}, r.Self.Node)
-	case len(due.Push) == 0, r.keys.IsWitness(): // the next leader has the secret
+// Status returns which secrets this node has, or nil if no rotation is in progress.
+func (r *Rotator) Status() *trust.KeyringReport {
+	if r.view().Trust.Rotation == nil {
 		return nil
-	case !have && rot.Phase == state.PhaseOffer:
-		// The node that made the secret is gone. No node uses that secret yet, so a new one can replace it.
-		return r.offer(ctx, state.Rotate{Replaces: rot.Next}, rot.By)
 	}
-	r.push(ctx, view, next, due.Push)
-	return nil
+	return new(r.keys.Report())
 }
 
-// AddTo adds to a report which secrets this node has, while one is being rotated.
-func (r *Rotator) AddTo(report *health.Report) {
-	if r.view().Trust.Rotation != nil {
-		secrets := r.keys.Report()
-		report.Secret = &secrets
-	}
-}
-
-// ReportOf returns which secrets a node has, by its last report; the zero value if it has none.
+// ReportOf returns which secrets a node last reported. It returns the zero value if the node has reported none.
 func (r *Rotator) ReportOf(node string) trust.KeyringReport {
-	if node == r.Self.Node {
+	if node == r.proposer.Node {
 		return r.keys.Report()
 	}
-	if said, _ := r.Reports.Of(node); said.Secret != nil {
-		return *said.Secret
+	if report, _ := r.reports.Of(node); report.Secret != nil {
+		return *report.Secret
 	}
 	return trust.KeyringReport{}
 }
 
-// offer makes a new secret and offers it. Before the offer is committed only this node knows the secret. If the node
-// dies then, the next leader makes another.
+// Run updates the keyring after each change of the state, until ctx is done.
+func (r *Rotator) Run(ctx context.Context) error {
+	loop.Run(ctx, r.wakeRun, func() time.Duration {
+		before := r.keys.Report()
+		err := r.keys.Follow(r.view())
+		if r.keys.Report() != before {
+			r.onChange()
+		}
+		if err != nil {
+			r.log.Error("cannot update this node's cluster secrets", "error", err)
+			return rotationRetryInterval
+		}
+		return rotationIdleInterval
+	})
+	return nil
+}
+
+// Lead advances rotations, and starts the one that completes an eviction. The caller cancels ctx when this node loses
+// leadership.
+func (r *Rotator) Lead(ctx context.Context) error {
+	loop.Run(ctx, r.wakeLead, func() time.Duration {
+		view := r.view()
+		var err error
+		switch {
+		case view.Trust.Rotation != nil:
+			err = r.advance(ctx, view)
+		case view.EvictionNeedsRotation():
+			err = r.offer(ctx, state.Rotate{}, view.Trust.Eviction.By)
+		default:
+			return rotationIdleInterval
+		}
+		if err != nil && ctx.Err() == nil && !errors.Is(err, state.ErrNotLeader) {
+			r.log.Warn("cannot rotate the cluster secret", "error", err)
+		}
+		return rotationRetryInterval
+	})
+	return nil
+}
+
+// Begin starts a rotation, or adds request.Without to the one in progress. It fails unless this node is the leader.
+func (r *Rotator) Begin(ctx context.Context, request RotationRequest) (RotationResponse, error) {
+	view := r.view()
+	for _, name := range request.Without {
+		if view.Nodes[name] == nil {
+			return RotationResponse{}, fmt.Errorf("%s: %w; `vipctl status` lists them", name, state.ErrUnknownNode)
+		}
+	}
+	if state.ParseActor(request.By) == nil {
+		request.By = r.proposer.Node
+	}
+	if rotation := view.Trust.Rotation; rotation != nil {
+		response := RotationResponse{Next: rotation.Next, From: view.Trust.Current, Index: view.Index, Already: true}
+		if len(request.Without) == 0 {
+			return response, nil
+		}
+		extend := state.Rotate{To: state.PhaseOffer, Next: rotation.Next, Without: request.Without}
+		return response, r.commit(ctx, extend, request.By)
+	}
+
+	if err := r.offer(ctx, state.Rotate{Without: request.Without}, request.By); err != nil {
+		return RotationResponse{}, err
+	}
+	loop.Wake(r.wakeRun, r.wakeLead)
+	view = r.view()
+	if view.Trust.Rotation == nil {
+		return RotationResponse{}, errors.New("the rotation did not start; try again")
+	}
+	return RotationResponse{Next: view.Trust.Rotation.Next, From: view.Trust.Current, Index: view.Index}, nil
+}
+
+// Abort cancels the rotation in progress. The response's Next is empty if there was none. Abort fails unless this node
+// is the leader.
+func (r *Rotator) Abort(ctx context.Context, request RotationRequest) (RotationResponse, error) {
+	// Commit a no-op first, because a newly elected or deposed leader may not know of the rotation.
+	if err := r.proposer.CommitHere(ctx, state.Command{By: request.By, Assign: &state.Assign{}}); err != nil {
+		return RotationResponse{}, err
+	}
+	rotation := r.view().Trust.Rotation
+	if rotation == nil {
+		return RotationResponse{Index: r.view().Index}, nil
+	}
+	err := r.commit(ctx, state.Rotate{Next: rotation.Next, Abort: true}, request.By)
+	return RotationResponse{Next: rotation.Next, Index: r.view().Index}, err
+}
+
+// Receive saves the next secret that the leader has sent. It rejects a secret that the state does not offer.
+func (r *Rotator) Receive(ctx context.Context, offered OfferedSecret) (struct{}, error) {
+	ctx, cancel := context.WithTimeout(ctx, secretPushTimeout)
+	defer cancel()
+	next, err := trust.SecretFromBytes(offered.Secret)
+	if err != nil {
+		return struct{}{}, err
+	}
+	if err := r.proposer.WaitFor(ctx, func(s *state.State) bool { return s.Index >= offered.Index }); err != nil {
+		return struct{}{}, err
+	}
+	view := r.view()
+	if rotation := view.Trust.Rotation; rotation == nil || rotation.Next != next.Fingerprint() {
+		return struct{}{}, fmt.Errorf("%s is not the next secret", next.Fingerprint())
+	}
+	if err := r.keys.Offer(next, view.Index); err != nil {
+		return struct{}{}, err
+	}
+	r.onChange()
+	return struct{}{}, nil
+}
+
+// advance takes the next step of the rotation in progress.
+func (r *Rotator) advance(ctx context.Context, view *state.State) error {
+	rotation := view.Trust.Rotation
+	step := NextRotationStep(view, r.ReportOf)
+	if step.To != "" {
+		return r.commit(ctx, state.Rotate{To: step.To, Next: rotation.Next, Ready: step.Ready}, r.proposer.Node)
+	}
+	if len(step.Push) == 0 || r.keys.IsWitness() { // A witness leaves the pushing to the next leader.
+		return nil
+	}
+	next, ok := r.keys.Find(rotation.Next)
+	if !ok {
+		// The leader that generated the secret is gone. No node uses that secret yet, so a new one can replace it.
+		return r.offer(ctx, state.Rotate{Replaces: rotation.Next}, rotation.By)
+	}
+	r.push(ctx, view, next, step.Push)
+	return nil
+}
+
+// offer generates the next secret and commits its offer. Until the secret has been pushed, only this node has it.
 func (r *Rotator) offer(ctx context.Context, cmd state.Rotate, by string) error {
-	from, next := r.keys.Current(), trust.NewSecret()
-	link, err := trust.Succession(from, next)
+	current := r.keys.Current()
+	if current.IsForWitness() {
+		return state.ErrNotLeader // A witness soon transfers leadership to a host.
+	}
+	next := trust.NewSecret()
+	link, err := trust.Succession(current, next)
 	if err != nil {
 		return err
 	}
-	cmd.To, cmd.Next, cmd.Key, cmd.Link = state.PhaseOffer, next.Fingerprint(), from.Public(), link
-	if err := r.propose(ctx, cmd, by); err != nil {
+	cmd.To = state.PhaseOffer
+	cmd.Next = next.Fingerprint()
+	cmd.Key = current.Public()
+	cmd.Link = link
+	if err := r.commit(ctx, cmd, by); err != nil {
 		return err
 	}
 	if view := r.view(); view.Trust.Rotation != nil && view.Trust.Rotation.Next == cmd.Next {
@@ -129,72 +252,46 @@ func (r *Rotator) offer(ctx context.Context, cmd state.Rotate, by string) error 
 	return nil
 }
 
-// push sends the next secret to nodes, in parallel. Each must be at the address in the state, and be the node that is
-// expected there.
-func (r *Rotator) push(ctx context.Context, view *state.State, next trust.Secret, nodes []string) {
-	ctx, cancel := context.WithTimeout(ctx, pushLimit)
+// commit commits one step of a rotation. It fails unless this node is the leader.
+func (r *Rotator) commit(ctx context.Context, cmd state.Rotate, by string) error {
+	ctx, cancel := context.WithTimeout(ctx, rotationCommitTimeout)
 	defer cancel()
-	var calls sync.WaitGroup
-	for _, name := range nodes {
-		n := view.Nodes[name]
-		if name == r.Self.Node || n == nil {
+	return r.proposer.CommitHere(ctx, state.Command{By: by, Rotate: &cmd})
+}
+
+// push sends the next secret to the given members in parallel. It skips members that are being evicted.
+func (r *Rotator) push(ctx context.Context, view *state.State, next trust.Secret, members []string) {
+	ctx, cancel := context.WithTimeout(ctx, secretPushTimeout)
+	defer cancel()
+	var sends sync.WaitGroup
+	for _, name := range members {
+		evicted := view.Trust.Eviction != nil && slices.Contains(view.Trust.Eviction.Nodes, name)
+		if name == r.proposer.Node || evicted {
 			continue
 		}
-		calls.Go(func() {
-			if err := r.send(ctx, n, next, view.Index); err != nil {
-				r.Log.Debug("give a member the next secret", "member", name, "error", err)
+		sends.Go(func() {
+			if err := r.send(ctx, view, view.Nodes[name], next); err != nil {
+				r.log.Debug("cannot send the next secret", "member", name, "error", err)
 			}
 		})
 	}
-	calls.Wait()
+	sends.Wait()
 }
 
-// propose commits a step of a rotation. It fails if this node does not lead.
-func (r *Rotator) propose(ctx context.Context, cmd state.Rotate, by string) error {
-	limited, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
-	return r.proposer.CommitHere(limited, state.Command{By: by, Rotate: &cmd})
-}
-
-// OfferedSecret gives a node the next secret.
-type OfferedSecret struct {
-	Secret []byte `json:"secret"`
-	Index  uint64 `json:"index"` // of the state that offers it
-}
-
-// send sends the next secret to a member, or its keys to a witness. The connection is refused if another node answers at the member's
-// address.
-func (r *Rotator) send(ctx context.Context, to *state.Node, next trust.Secret, index uint64) error {
-	witness, err := r.keys.Credentials.FindsWitness(ctx, to.Address, to.Name)
-	if err == nil && witness {
-		next, err = next.ForWitness(r.view().Cluster, to.Name)
+// send sends the next secret to a host, or new keys to a witness. The certificate on the connection that would carry
+// the secret decides which; the role in the state does not count, because a witness could have forged it.
+func (r *Rotator) send(ctx context.Context, view *state.State, to *state.Node, next trust.Secret) error {
+	call := func(client *trust.CallClient, secret trust.Secret) error {
+		defer client.Close()
+		return client.Call(ctx, to.Address, "secret", OfferedSecret{Secret: secret.Bytes(), Index: view.Index}, nil)
 	}
+	err := call(trust.NewHostCallClient(r.keys.Credentials, to.Name), next)
+	if !errors.Is(err, trust.ErrPeerIsWitness) {
+		return err
+	}
+	keys, err := next.ForWitness(view.Cluster, to.Name, view.Index)
 	if err != nil {
 		return err
 	}
-	c := trust.NewCallClient(r.keys.Credentials, to.Name)
-	defer c.Close()
-	return c.Call(ctx, to.Address, "secret", OfferedSecret{Secret: next.Bytes(), Index: index}, nil)
-}
-
-// Receive stores the next secret. It refuses one that the state does not offer.
-func (r *Rotator) Receive(ctx context.Context, o OfferedSecret) (struct{}, error) {
-	limited, cancel := context.WithTimeout(ctx, pushLimit)
-	defer cancel()
-	next, err := trust.SecretFromBytes(o.Secret)
-	if err != nil {
-		return struct{}{}, err
-	}
-	var view *state.State
-	if err := r.proposer.WaitFor(limited, func(s *state.State) bool { view = s; return s.Index >= o.Index }); err != nil {
-		return struct{}{}, err
-	}
-	if now := view.Trust.Rotation; now == nil || now.Next != next.Fingerprint() {
-		return struct{}{}, fmt.Errorf("%s is not the next secret", next.Fingerprint())
-	}
-	if err := r.keys.Offer(next, view.Index); err != nil {
-		return struct{}{}, err
-	}
-	r.Reports.Outdated.Notify()
-	return struct{}{}, nil
+	return call(trust.NewCallClient(r.keys.Credentials, to.Name), keys)
 }

@@ -95,6 +95,11 @@ func (s raftStream) AddressOf(node string, is *state.Node) string {
 
 // openRaft creates the Raft node, which uses the connections of the mux.
 func (m *Member) openRaft() (err error) {
+	stream := trust.RaftStream{
+		Listener:        m.mux.Listener(trust.RaftProtocol),
+		Credentials:     m.Keyring.Credentials,
+		InConfiguration: m.inConfiguration,
+	}
 	o := consensus.Options{
 		Name:      m.Self.Node,
 		DataDirID: m.Self.DataDirID,
@@ -103,7 +108,7 @@ func (m *Member) openRaft() (err error) {
 		Stable:    m.Stores.Stable,
 		Snapshots: m.Stores.Snapshots,
 		Disk:      m.Stores,
-		Stream:    raftStream{trust.RaftStream{Listener: m.mux.Listener(trust.RaftProtocol), Credentials: m.Keyring.Credentials}, m.Gossip},
+		Stream:    raftStream{stream, m.Gossip},
 		Logger:    m.Log,
 		Fatal:     m.fatal,
 		LogBytes:  m.Options.LogBytes,
@@ -116,6 +121,9 @@ func (m *Member) openRaft() (err error) {
 			return err
 		}
 	}
+	m.Keyring.Credentials.SetRevocationCheck(func(witness string, issuedAt uint64) bool {
+		return m.View().IsRevoked(witness, issuedAt)
+	})
 	m.Raft, err = consensus.New(o)
 	return err
 }
@@ -140,7 +148,8 @@ func (m *Member) startNetwork() error {
 func (m *Member) serveCalls(ctx context.Context) error {
 	mux := http.NewServeMux()
 	handle := func(verb string, answer http.HandlerFunc) { mux.HandleFunc("POST /"+verb, answer) }
-	handle("join", trust.HandleCall(m.admitter.Admit))
+	handle("join", trust.NotRevoked(trust.HandleCall(m.admitter.Admit)))
+	// Open to a revoked witness, which learns from the response that it was removed.
 	handle("presence", trust.HandleCall(m.Membership.Answer))
 	// Not for members only: during a recovery, no members are known.
 	handle("standing", trust.HandleCall(func(context.Context, struct{}) (membership.RecoveryStatus, error) {
@@ -157,12 +166,15 @@ func (m *Member) serveCalls(ctx context.Context) error {
 	return trust.ServeCalls(ctx, m.mux.Listener(trust.CallProtocol), mux, m.Log)
 }
 
-// isMember reports whether a node is a member. Raft's configuration counts, too, because the view lags behind the log after a
-// start.
+// isMember reports whether a node is a member. Raft's configuration counts too, because the view lags behind the log
+// after a restart.
 func (m *Member) isMember(node string) bool {
-	if m.View().Nodes[node] != nil {
-		return true
-	}
+	return m.View().Nodes[node] != nil || m.inConfiguration(node)
+}
+
+// inConfiguration reports whether a node is in Raft's latest configuration. A joining node has none yet, and has to
+// accept any leader.
+func (m *Member) inConfiguration(node string) bool {
 	servers := m.Raft.Servers()
 	return len(servers) == 0 || servers[node] != ""
 }

@@ -1,17 +1,12 @@
 package member
 
 import (
-	"time"
-
-	"golang.org/x/time/rate"
-
 	"vipd/cluster/check"
 	"vipd/cluster/health"
 	"vipd/cluster/hold"
 	"vipd/cluster/leader"
 	"vipd/cluster/lease"
 	"vipd/cluster/loop"
-	"vipd/cluster/machine"
 	"vipd/cluster/membership"
 	"vipd/cluster/mesh"
 	"vipd/cluster/probe"
@@ -106,7 +101,13 @@ func (m *Member) openParts() error {
 		Transfer: m.transfer,
 		MaxLease: m.Stores.Ceiling.Lease,
 	})
-	m.Rotator = leader.NewRotator(base, m.Keyring, m.Proposer)
+	m.Rotator = leader.NewRotator(leader.RotatorOptions{
+		Log:      m.Log,
+		Keyring:  m.Keyring,
+		Proposer: m.Proposer,
+		Reports:  m.Reports,
+		OnChange: m.Reports.Outdated.Notify,
+	})
 	m.leadership = leader.NewLeadership(m.Raft, m.scheduler.Run, m.voters.Run, m.Rotator.Lead, m.transfer.TransferToBestConnected)
 
 	// What examines this node, and tells the others.
@@ -143,15 +144,8 @@ func (m *Member) openParts() error {
 		Calls:    m.Calls,
 		Proposer: m.Proposer,
 	}
-	m.admitter = &membership.Admitter{
-		Log:      m.Log,
-		Proposer: m.Proposer,
-		Reports:  m.Reports,
-		Keyring:  m.Keyring,
-		Attempts: machine.NewRateLimiter(membership.TokenRate),
-		Refusals: rate.Sometimes{Interval: 10 * time.Second},
-	}
-	m.mux.ServeTickets(m.admitter.ServeToken)
+	m.admitter = &membership.Admitter{Proposer: m.Proposer, Reports: m.Reports}
+	m.mux.ServeTickets(membership.NewTokenServer(m.Log, m.Proposer, m.Keyring).Serve)
 	self := m.Options.Node(m.Self.DataDirID)
 	self.Wanted = state.Role(m.Identity.Role)
 	m.Joiner = membership.NewJoiner(membership.JoinerOptions{

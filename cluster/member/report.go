@@ -38,7 +38,7 @@ func (m *Member) composeReport() health.Report {
 	}
 
 	// Secret rotation.
-	m.Rotator.AddTo(&report)
+	report.Secret = m.Rotator.Status()
 
 	m.conditions.Stamp(report.Conditions, time.Now())
 	return report

@@ -13,8 +13,8 @@ import (
 // Nor does a node become a member at an address that may be on any other.
 func TestRefuseVirtual(t *testing.T) {
 	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a"), clustertest.Groups(clustertest.Group("web", "10.0.0.50/24")))
-	clustertest.Check(t, refuseVirtual(view, state.Node{Name: "b", Gossip: "10.0.0.12:7946", Address: "10.0.0.12:7947"}))
-	if err := refuseVirtual(view, state.Node{Name: "b", Gossip: "10.0.0.50:7946", Address: "10.0.0.50:7947"}); err == nil {
+	clustertest.Check(t, checkNotVirtual(view, state.Node{Name: "b", Gossip: "10.0.0.12:7946", Address: "10.0.0.12:7947"}))
+	if err := checkNotVirtual(view, state.Node{Name: "b", Gossip: "10.0.0.50:7946", Address: "10.0.0.50:7947"}); err == nil {
 		t.Error("a node joins at a group's address")
 	}
 }
@@ -24,7 +24,7 @@ func TestRefuseVirtual(t *testing.T) {
 func TestWhoMayMove(t *testing.T) {
 	raft := clustertest.RaftOfOne(t)
 	reports := parttest.Base(raft.View()).Reports
-	a := &Admitter{Log: clustertest.Quiet(), Proposer: &leader.Proposer{Node: "a", Raft: raft, Reports: reports}, Reports: reports}
+	a := &Admitter{Proposer: &leader.Proposer{Node: "a", Raft: raft, Reports: reports}, Reports: reports}
 	ask := func(name, instance string, member bool) error {
 		_, err := a.Admit(t.Context(), AdmissionRequest{Node: state.Node{Name: name, DataDirID: instance, Address: "new:2"}, MaxCommandVersion: state.CommandVersion, Member: member})
 		return err

@@ -64,7 +64,7 @@ func newTransport(o GossipOptions) (*transport, error) {
 		sealer:      sealer,
 		packetCh:    make(chan *memberlist.Packet, packetsWaiting),
 		streamCh:    make(chan net.Conn),
-		streamLimit: machine.NewConnectionLimiter(maxStreams),
+		streamLimit: machine.NewConnectionLimiter(maxStreams, nil),
 		closed:      make(chan struct{}),
 		rate:        machine.NewRateLimiter(packetRate),
 	}

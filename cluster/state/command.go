@@ -127,6 +127,9 @@ func (c Command) IsOpenToWitness(witness string) bool {
 	if assign, ok := op.(*Assign); ok {
 		return len(assign.Moves) == 0 // An empty Assign serves as a read barrier.
 	}
+	if leave, ok := op.(*Leave); ok && leave.Evict {
+		return false
+	}
 	return c.Subject() == witness
 }
 

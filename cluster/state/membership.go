@@ -35,6 +35,9 @@ func (j Join) apply(c *change) error {
 	if n.Name == "" || n.DataDirID == "" {
 		return fmt.Errorf("%w: a node needs a name and a data directory ID", ErrInvalid)
 	}
+	if err := c.checkJoinDuringEviction(n); err != nil {
+		return err
+	}
 	if err := c.CheckNameFree(n.Name, n.DataDirID); err != nil {
 		return err
 	}
@@ -54,6 +57,7 @@ func (j Join) apply(c *change) error {
 	next.Address = n.Address
 	next.Labels = n.Labels
 	next.Leaving = false
+	next.RevokeOnRemoval = false
 	c.Nodes[n.Name] = &next
 	return nil
 }
@@ -88,11 +92,16 @@ type Leave struct {
 	// DataDirID is set if a reinstalled host is replacing the member. It must then match the member's data directory,
 	// and the member must not be running.
 	DataDirID string `json:"data_dir_id,omitempty"`
+	// Evict also starts an [Eviction], even if the node has been removed already.
+	Evict bool `json:"evict,omitempty"`
 }
 
 func (l Leave) apply(c *change) error {
 	if l.DataDirID == "" {
 		c.takeReplaced(l.Node) // an operator's removal forgets the settings
+	}
+	if l.Evict {
+		c.evict(l.Node)
 	}
 	if c.Nodes[l.Node] == nil {
 		return nil
@@ -113,6 +122,9 @@ func (l Leave) apply(c *change) error {
 		c.record(Event{Kind: EventLeaving, Node: l.Node})
 	}
 	n.Leaving = true
+	if n.IsWitness() && l.DataDirID == "" {
+		n.RevokeOnRemoval = true
+	}
 	return nil
 }
 
@@ -128,6 +140,9 @@ func (r Remove) apply(c *change) error {
 	}
 	if n.Live() {
 		return fmt.Errorf("remove %s: %w", r.Node, ErrRunning)
+	}
+	if n.RevokeOnRemoval {
+		c.revoke(r.Node)
 	}
 	delete(c.Nodes, r.Node)
 	delete(c.Recorded, r.Node)

@@ -29,6 +29,8 @@ type Node struct {
 	// Wanted is the role that an operator chose, or Auto.
 	Wanted Role      `json:"wanted,omitempty"`
 	Joined time.Time `json:"joined"`
+	// RevokeOnRemoval is set on a leaving witness, unless it only replaces its data directory and keeps its keys.
+	RevokeOnRemoval bool `json:"revoke_on_removal,omitempty"`
 }
 
 // IPs returns the IP addresses at which other nodes reach n. The result may contain duplicates.

@@ -121,7 +121,7 @@ func TestRotationGoesFromPhaseToPhase(t *testing.T) {
 			told = append(told, e.By.String()+": "+e.Reason)
 		}
 	}
-	if got := strings.Join(told, "; "); got != "eve@n1: a rotation begins; eve@n1: no node accepts the former one any more" {
+	if got := strings.Join(told, "; "); got != "eve@n1: rotation started; eve@n1: rotation finished; the former secret is no longer accepted" {
 		t.Errorf("history: %s", got)
 	}
 }

@@ -7,114 +7,42 @@ import (
 	"time"
 )
 
-// Token describes a one-time or time-limited join token, without its key. A node that shows the token's key is given the
-// secret.
+const (
+	// DefaultTokenTTL is how long a join token is valid by default.
+	DefaultTokenTTL = time.Hour
+	// MaxTokenTTL is the longest that a join token can be valid.
+	MaxTokenTTL = 365 * 24 * time.Hour
+
+	maxTokens = 256
+	// tokenRetention is how long an expired token is remembered, so that a node that presents it gets a precise error.
+	tokenRetention = 24 * time.Hour
+
+	newTokenRemedy = "make a new one with `vipctl token` on a member"
+)
+
+// Reasons for refusing a join token.
+var (
+	ErrNoToken = errors.New("no such token: it was revoked, was printed without quorum, " +
+		"or is from before the cluster secret was rotated; " + newTokenRemedy)
+	ErrTokenUsed    = errors.New("the token was used already, and each node needs its own; " + newTokenRemedy)
+	ErrTokenExpired = errors.New("the token has expired, by the leader's clock; " + newTokenRemedy)
+)
+
+// Token is the record of a join token. It does not contain the token's key, which a host exchanges for the cluster
+// secret. All times are by the leader's clock.
 type Token struct {
-	ID          string    `json:"id"`      // for people
-	Hash        string    `json:"hash"`    // of the key
-	Created     time.Time `json:"created"` // this and the other times are by the leader's clock
+	ID          string    `json:"id"`   // for `vipctl token list` and `vipctl token revoke`
+	Hash        string    `json:"hash"` // of the key
+	Created     time.Time `json:"created"`
 	By          string    `json:"by,omitempty"`
 	Expires     time.Time `json:"expires"`
 	Once        bool      `json:"once,omitempty"`
-	Used        int       `json:"used,omitempty"`         // how many times
-	LastAttempt string    `json:"last_attempt,omitempty"` // random id of the attempt that used it last
+	Used        int       `json:"used,omitempty"`         // the number of uses
+	LastAttempt string    `json:"last_attempt,omitempty"` // UseToken.Attempt of the latest use
 	Revoked     bool      `json:"revoked,omitempty"`
 }
 
-// Why a token is refused. A node that shows one learns no more than this.
-var (
-	ErrNoToken      = errors.New("no such token: it was revoked, or is from before the cluster's secret was rotated; make a new one with `vipctl token --ttl 1h --once` on a member")
-	ErrTokenUsed    = errors.New("the token was used already; make a new one with `vipctl token --ttl 1h --once` on a member")
-	ErrTokenExpired = errors.New("the token has expired, by the clock of the leader; make a new one with `vipctl token --ttl 1h --once` on a member")
-)
-
-const (
-	maxTokens = 100
-	// tokenRetention is how long an expired token is remembered, so that a node that shows it learns what is wrong.
-	tokenRetention = 24 * time.Hour
-	// DefaultTokenTTL is how long a token is valid if nobody says otherwise.
-	DefaultTokenTTL = time.Hour
-	// MaxTokenTTL bounds how long a token is valid.
-	MaxTokenTTL = 365 * 24 * time.Hour
-)
-
-// SetToken creates, uses or revokes a token. Exactly one field is set.
-type SetToken struct {
-	Create *CreateToken `json:"create,omitempty"`
-	Use    *UseToken    `json:"use,omitempty"`
-	Revoke string       `json:"revoke,omitempty"` // ID
-}
-
-// CreateToken creates a token.
-type CreateToken struct {
-	ID   string        `json:"id"`
-	Hash string        `json:"hash"`
-	TTL  time.Duration `json:"ttl"`
-	Once bool          `json:"once,omitempty"`
-}
-
-// UseToken uses a token. The same attempt may come twice.
-type UseToken struct {
-	Hash    string `json:"hash"`
-	Attempt string `json:"attempt"`
-	Node    string `json:"node"` // name of the joining node, as it says
-}
-
-func (t SetToken) apply(c *change) error {
-	switch {
-	case t.Create != nil:
-		return c.createToken(*t.Create)
-	case t.Use != nil:
-		return c.useToken(*t.Use)
-	}
-	for i, known := range c.Trust.Tokens {
-		if known.ID == t.Revoke && !known.Revoked {
-			c.Trust.Tokens = slices.Clone(c.Trust.Tokens)
-			c.Trust.Tokens[i].Revoked = true
-			c.record(Event{Kind: EventToken, Reason: "token " + t.Revoke + " revoked"})
-		}
-	}
-	return nil
-}
-
-func (c *change) createToken(m CreateToken) error {
-	if m.TTL <= 0 || m.TTL > MaxTokenTTL {
-		return fmt.Errorf("%w token: it must be valid for at most %v", ErrInvalid, MaxTokenTTL)
-	}
-	if slices.ContainsFunc(c.Trust.Tokens, func(t Token) bool { return t.ID == m.ID }) {
-		return nil // the command came twice
-	}
-	kept := slices.DeleteFunc(slices.Clone(c.Trust.Tokens), func(t Token) bool { return c.at.Sub(t.Expires) > tokenRetention })
-	if len(kept) >= maxTokens {
-		return fmt.Errorf("%w token: there are %d already; `vipctl token list` shows them", ErrInvalid, len(kept))
-	}
-	c.Trust.Tokens = append(kept, Token{ID: m.ID, Hash: m.Hash, Created: c.at, By: c.proposer, Expires: c.at.Add(m.TTL), Once: m.Once})
-	uses := map[bool]string{true: "for one node", false: "for any number of nodes"}[m.Once]
-	c.record(Event{Kind: EventToken, Duration: m.TTL, Reason: "token " + m.ID + " made, " + uses})
-	return nil
-}
-
-func (c *change) useToken(u UseToken) error {
-	i := slices.IndexFunc(c.Trust.Tokens, func(t Token) bool { return t.Hash == u.Hash })
-	if i < 0 || u.Attempt == "" {
-		return ErrNoToken
-	}
-	t := c.Trust.Tokens[i]
-	switch err := t.Validate(c.at); {
-	case t.Used > 0 && t.LastAttempt == u.Attempt && !t.Revoked:
-		return nil
-	case err != nil:
-		return err
-	}
-	t.Used++
-	t.LastAttempt = u.Attempt
-	c.Trust.Tokens = slices.Clone(c.Trust.Tokens)
-	c.Trust.Tokens[i] = t
-	c.record(Event{Kind: EventToken, Node: u.Node, Reason: "asks to join by token " + t.ID})
-	return nil
-}
-
-// Validate returns why the token is not valid at a time, or nil if it is.
+// Validate returns the reason why the token cannot be used at the given time, or nil if it can.
 func (t Token) Validate(now time.Time) error {
 	switch {
 	case t.Revoked:
@@ -127,14 +55,117 @@ func (t Token) Validate(now time.Time) error {
 	return nil
 }
 
-// IsTokenUsed reports whether another attempt has used up a token.
+// SetToken creates, uses or revokes a token. Exactly one field is set.
+type SetToken struct {
+	Create *CreateToken `json:"create,omitempty"`
+	Use    *UseToken    `json:"use,omitempty"`
+	Revoke string       `json:"revoke,omitempty"` // the token's ID
+}
+
+// CreateToken creates a token.
+type CreateToken struct {
+	ID   string        `json:"id"`
+	Hash string        `json:"hash"`
+	TTL  time.Duration `json:"ttl"`
+	Once bool          `json:"once,omitempty"`
+}
+
+// UseToken records one use of a token.
+type UseToken struct {
+	Hash string `json:"hash"`
+	// Attempt is a random ID. A node that lost the response may repeat its attempt, even with a single-use token.
+	Attempt string `json:"attempt"`
+	Node    string `json:"node"` // the name that the joining node claims
+}
+
+func (t SetToken) apply(c *change) error {
+	switch {
+	case c.Trust.Eviction != nil:
+		return ErrEvicting
+	case t.Create != nil:
+		return c.createToken(*t.Create)
+	case t.Use != nil:
+		return c.useToken(*t.Use)
+	}
+	c.revokeToken(t.Revoke)
+	return nil
+}
+
+func (c *change) createToken(create CreateToken) error {
+	if create.TTL <= 0 || create.TTL > MaxTokenTTL {
+		return fmt.Errorf("%w token: its lifetime must be positive and at most %v", ErrInvalid, MaxTokenTTL)
+	}
+	if slices.ContainsFunc(c.Trust.Tokens, func(t Token) bool { return t.ID == create.ID }) {
+		return nil // a duplicate command
+	}
+	tokens := slices.DeleteFunc(slices.Clone(c.Trust.Tokens), func(t Token) bool {
+		return c.at.Sub(t.Expires) > tokenRetention
+	})
+	if len(tokens) >= maxTokens {
+		tokens = slices.DeleteFunc(tokens, func(t Token) bool { return t.Validate(c.at) != nil })
+	}
+	if len(tokens) >= maxTokens {
+		return fmt.Errorf("%w token: there are %d valid ones already; see `vipctl token list`", ErrInvalid, len(tokens))
+	}
+	c.Trust.Tokens = append(tokens, Token{
+		ID:      create.ID,
+		Hash:    create.Hash,
+		Created: c.at,
+		By:      c.proposer,
+		Expires: c.at.Add(create.TTL),
+		Once:    create.Once,
+	})
+	kind := "reusable"
+	if create.Once {
+		kind = "single-use"
+	}
+	c.record(Event{Kind: EventToken, Duration: create.TTL, Reason: kind + " token " + create.ID + " created"})
+	return nil
+}
+
+func (c *change) useToken(use UseToken) error {
+	i := slices.IndexFunc(c.Trust.Tokens, func(t Token) bool { return t.Hash == use.Hash })
+	if i < 0 || use.Attempt == "" {
+		return ErrNoToken
+	}
+	token := c.Trust.Tokens[i]
+	if token.LastAttempt == use.Attempt && !token.Revoked {
+		return nil
+	}
+	if err := token.Validate(c.at); err != nil {
+		return err
+	}
+	token.Used++
+	token.LastAttempt = use.Attempt
+	c.replaceToken(i, token)
+	c.record(Event{Kind: EventToken, Node: use.Node, Reason: "token " + token.ID + " used"})
+	return nil
+}
+
+func (c *change) revokeToken(id string) {
+	for i, token := range c.Trust.Tokens {
+		if token.ID == id && !token.Revoked {
+			token.Revoked = true
+			c.replaceToken(i, token)
+			c.record(Event{Kind: EventToken, Reason: "token " + id + " revoked"})
+		}
+	}
+}
+
+// replaceToken copies the list before it writes, because the previous state shares it.
+func (c *change) replaceToken(i int, token Token) {
+	c.Trust.Tokens = slices.Clone(c.Trust.Tokens)
+	c.Trust.Tokens[i] = token
+}
+
+// IsTokenUsed reports whether a different attempt has used up the token with the given hash.
 func (s *State) IsTokenUsed(hash, attempt string) bool {
 	return slices.ContainsFunc(s.Trust.Tokens, func(t Token) bool {
 		return t.Hash == hash && t.Once && t.Used > 0 && t.LastAttempt != attempt
 	})
 }
 
-// HasToken reports whether a token is known, valid or not.
+// HasToken reports whether there is a record of the token with the given hash, valid or not.
 func (s *State) HasToken(hash string) bool {
 	return slices.ContainsFunc(s.Trust.Tokens, func(t Token) bool { return t.Hash == hash })
 }

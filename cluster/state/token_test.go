@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// A token is valid until it expires, was used as often as it may be, or was revoked. The same attempt may come twice.
+// A token is valid until it expires, is used up, or is revoked. A repeated attempt does not count as another use.
 func TestTokens(t *testing.T) {
 	begin := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 	s := oneNode(t)
@@ -60,7 +60,7 @@ func TestTokens(t *testing.T) {
 		}
 	}
 	if told != 10 { // 4 made, 5 used, 1 revoked
-		t.Errorf("the history tells of %d", told)
+		t.Errorf("the history has %d token events, want 10", told)
 	}
 
 	before := s // which others may be reading
@@ -68,7 +68,7 @@ func TestTokens(t *testing.T) {
 		t.Errorf("the state before: %+v, %v", before.Trust.Tokens, err)
 	}
 	var err error
-	for i := range maxTokens {
+	for i := range maxTokens + 1 { // The used token makes room for one.
 		err = apply(26*time.Hour, made(fmt.Sprint(i), true))
 	}
 	if !errors.Is(err, ErrInvalid) {

@@ -1,15 +1,21 @@
 package trust
 
 import (
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
 	"errors"
 	"io"
 	"testing"
 	"time"
 
 	"vipd/cluster/state"
+	"vipd/storage"
 )
 
-// formerly returns the public part of a sequence of secrets, without the last one.
+// formerly returns what the state records after rotations through the given secrets.
 func formerly(t *testing.T, secrets ...Secret) (former []state.FormerSecret) {
 	t.Helper()
 	for i := range len(secrets) - 1 {
@@ -22,14 +28,14 @@ func formerly(t *testing.T, secrets ...Secret) (former []state.FormerSecret) {
 
 // A node that has missed rotations learns that from its peers, and they learn it from its certificate. Both reject the
 // connection.
-func TestFormerSecretIsToldFromAStranger(t *testing.T) {
+func TestMissedRotationIsRecognized(t *testing.T) {
 	first, second, third := NewSecret(), NewSecret(), NewSecret()
 	current := credentials(t, "c1", "current", third)
 	check(t, current.SetFormer(formerly(t, first, second, third)))
 	addr := startEcho(t, current)
 	for what, tc := range map[string]struct {
 		secret      Secret
-		here, there error // what each side makes of the other
+		here, there error // on the outdated node, and on the current one
 	}{
 		"one rotation missed":  {second, ErrRotated, ErrFormerSecret},
 		"two rotations missed": {first, ErrRotated, ErrFormerSecret},
@@ -47,8 +53,68 @@ func TestFormerSecretIsToldFromAStranger(t *testing.T) {
 	}
 }
 
-// The links are public. A peer with the links but without the last key is not accepted as a successor.
-func TestLinksOfOthersProveNothing(t *testing.T) {
+// A witness has a key that the CA has certified. A certificate signed with that key must not pass for a rotation or a
+// recovery, which would make the hosts stop serving.
+func TestWitnessCannotSignSuccessor(t *testing.T) {
+	secret := NewSecret()
+	witness := witnessCredentials(t, "c1", "w", secret, 1)
+	own := witness.current.Load().cert
+	public, private, err := ed25519.GenerateKey(nil)
+	check(t, err)
+	template := &x509.Certificate{
+		Subject:   pkix.Name{Organization: []string{"c1-g9-00"}, CommonName: "w"},
+		NotBefore: notBefore,
+		NotAfter:  notAfter,
+	}
+	forged, err := x509.CreateCertificate(rand.Reader, template, own.Leaf, public, own.PrivateKey)
+	check(t, err)
+	*own = tls.Certificate{Certificate: [][]byte{forged, own.Leaf.Raw}, PrivateKey: private}
+
+	host := credentials(t, "c1", "a", secret)
+	_, err = greeting(t, host, startEcho(t, witness), "", rpcProto)
+	if !errors.Is(err, ErrWrongSecret) || errors.Is(err, ErrRotated) || host.Stranger() != nil {
+		t.Errorf("got %v and stranger %v, want only %v", err, host.Stranger(), ErrWrongSecret)
+	}
+}
+
+func TestVerifySuccessor(t *testing.T) {
+	const recovered = "c1-g2-00"
+	first, second, foreign := NewSecret(), NewSecret(), NewSecret()
+	rotated := credentials(t, recovered, "b", second)
+	check(t, rotated.SetFormer(formerly(t, first, second)))
+	for name, tc := range map[string]struct {
+		peer   *Credentials
+		secret Secret // in the token
+		want   error
+	}{
+		"same secret":               {credentials(t, recovered, "b", first), first, nil},
+		"rotated secret":            {rotated, second, nil},
+		"made-up cluster":           {credentials(t, recovered, "b", foreign), foreign, ErrWrongSecret},
+		"real host, made-up secret": {rotated, foreign, ErrWrongSecret},
+		"real host, made-up ID":     {credentials(t, "c1", "b", first), first, ErrWrongCluster},
+		"witness":                   {witnessCredentials(t, recovered, "w", first, 1), first, ErrPeerIsWitness},
+	} {
+		token := Token{Cluster: recovered, Secret: tc.secret, Peers: []storage.Peer{{Address: startEcho(t, tc.peer)}}}
+		err := credentials(t, "c1", "a", first).VerifySuccessor(deadline(t), token)
+		if !errors.Is(err, tc.want) {
+			t.Errorf("%s: got %v, want %v", name, err, tc.want)
+		}
+	}
+}
+
+// The decision to send the secret is made on the connection that would carry it.
+func TestHostCallClientRejectsWitness(t *testing.T) {
+	secret := NewSecret()
+	addr := startEcho(t, witnessCredentials(t, "c1", "w", secret, 1))
+	client := NewHostCallClient(credentials(t, "c1", "a", secret), "w")
+	defer client.Close()
+	if err := client.Call(deadline(t), addr, "secret", "confidential", nil); !errors.Is(err, ErrPeerIsWitness) {
+		t.Errorf("got %v, want %v", err, ErrPeerIsWitness)
+	}
+}
+
+// Succession certificates are public. A peer that has them, but not the newest key, is not a successor.
+func TestCopiedSuccessionProvesNothing(t *testing.T) {
 	first, second := NewSecret(), NewSecret()
 	thief := credentials(t, "c1", "thief", NewSecret())
 	check(t, thief.SetFormer(formerly(t, first, second)))
@@ -78,7 +144,7 @@ func TestConnectionsEndWithTheirSecret(t *testing.T) {
 	check(t, server.SetSecrets(next))
 	requireCloses(t, bad)
 	go func() { _, _ = io.WriteString(accepted, "x") }()
-	check(t, good.SetReadDeadline(time.Now().Add(patience)))
+	check(t, good.SetReadDeadline(time.Now().Add(testTimeout)))
 	if _, err := good.Read(make([]byte, 1)); err != nil {
 		t.Errorf("a connection of the secret that stays: %v", err)
 	}

@@ -54,3 +54,26 @@ func (c *handshakeConn) Read(b []byte) (int, error) {
 	c.remaining -= n
 	return n, err
 }
+
+// baseConfig returns the TLS settings that all connections on the cluster port share.
+func baseConfig(protos ...string) *tls.Config {
+	return &tls.Config{
+		MinVersion: tls.VersionTLS13,
+		NextProtos: protos,
+		// A resumed session would remain valid after a rotation of the secret.
+		SessionTicketsDisabled: true,
+	}
+}
+
+// dialTLS connects to addr and runs the client side of a handshake.
+func dialTLS(ctx context.Context, dial DialFunc, addr string, config *tls.Config) (*tls.Conn, error) {
+	raw, err := dial(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+	conn, err := handshake(ctx, raw, config, tls.Client)
+	if err != nil {
+		return nil, fmt.Errorf("TLS handshake with %s: %w", addr, err)
+	}
+	return conn, nil
+}

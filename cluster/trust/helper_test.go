@@ -14,10 +14,10 @@ import (
 )
 
 const (
-	raftProto = "vipd-raft/1"
-	rpcProto  = "vipd-rpc/1"
-	// patience is the time that a loaded machine may need for something that usually takes milliseconds.
-	patience = 20 * time.Second
+	raftProto = RaftProtocol
+	rpcProto  = CallProtocol
+	// testTimeout is generous, because a loaded machine may need seconds for what usually takes milliseconds.
+	testTimeout = 20 * time.Second
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -43,8 +43,16 @@ func credentials(t testing.TB, cluster, node string, secret Secret, also ...Secr
 	return c
 }
 
+// witnessCredentials returns the credentials of a witness that joined at the given Raft index.
+func witnessCredentials(t testing.TB, cluster, node string, secret Secret, index uint64) *Credentials {
+	t.Helper()
+	keys, err := secret.ForWitness(cluster, node, index)
+	check(t, err)
+	return credentials(t, cluster, node, keys)
+}
+
 func deadline(t testing.TB) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	t.Cleanup(cancel)
 	return ctx
 }
@@ -55,6 +63,11 @@ func startMux(t testing.TB, c *Credentials) *Mux {
 	inner, err := net.Listen("tcp", "127.0.0.1:0")
 	check(t, err)
 	m := NewMux(inner, c, slog.New(slog.DiscardHandler), raftProto, rpcProto)
+	runMux(t, m)
+	return m
+}
+
+func runMux(t testing.TB, m *Mux) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- m.Run(ctx) }()
@@ -64,7 +77,6 @@ func startMux(t testing.TB, c *Credentials) *Mux {
 			t.Errorf("Run: %v", err)
 		}
 	})
-	return m
 }
 
 // startEcho runs a Mux whose protocols send "PROTOCOL PEER" and close the connection.
@@ -95,7 +107,7 @@ func greeting(t testing.TB, c *Credentials, addr, node, proto string) (string, e
 		return "", err
 	}
 	defer conn.Close()
-	check(t, conn.SetDeadline(time.Now().Add(patience)))
+	check(t, conn.SetDeadline(time.Now().Add(testTimeout)))
 	b, err := io.ReadAll(conn)
 	return string(b), err
 }
@@ -115,7 +127,7 @@ func requireServes(t testing.TB, c *Credentials, addr string) {
 // requireCloses reads until the peer closes the connection.
 func requireCloses(t testing.TB, conn net.Conn) {
 	t.Helper()
-	check(t, conn.SetReadDeadline(time.Now().Add(patience)))
+	check(t, conn.SetReadDeadline(time.Now().Add(testTimeout)))
 	if _, err := io.Copy(io.Discard, conn); errors.Is(err, context.DeadlineExceeded) || isTimeout(err) {
 		t.Fatal("the connection stays open")
 	}

@@ -1,33 +1,39 @@
-// Package trust derives everything that authenticates the nodes of a cluster from one secret: the gossip key, and a
-// certificate authority. Each node issues its own certificate, for TLS 1.3 with verification on both sides.
-//
-// Every process that has the secret is a node of the cluster, with any name. To exclude a node, rotate the secret on the
-// others. Expiring certificates would not help, because every node has the authority's key. So certificates do not expire,
-// and their verification ignores the time; a node works even if its clock is wrong by years. The private key of a
-// certificate is generated at each start and never stored. Only a witness has keys of its own instead of the secret, see
-// [Secret.ForWitness].
-//
-// The [Keyring] has the secrets that a node knows while one replaces another. By a [CallClient], nodes call each other.
 package trust
 
 import (
 	"crypto/ed25519"
 	"crypto/hkdf"
+	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/asn1"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 )
 
 const secretSize = 32
 
-// Secret is the cluster's secret, or what a witness has instead. Only Bytes reveals it, not formatting, logging or marshalling.
+// ErrWitness is returned when a witness attempts an operation that is reserved for hosts.
+var ErrWitness = errors.New("a witness votes, but cannot command the cluster: run this on one of the cluster's hosts")
+
+// Secret is the cluster secret, or the keys that a witness has in its place. Only Bytes reveals it; formatting, logging
+// and marshaling do not.
 type Secret struct {
 	key     [secretSize]byte
-	witness *witnessKeys // nil: this is the secret
+	witness *witnessKeys // nil on a host
+}
+
+// witnessKeys identify one witness. They are not sufficient to derive the secret or to issue certificates.
+type witnessKeys struct {
+	Authority   []byte // the CA's public key
+	Gossip      []byte // the gossip key
+	Certificate []byte // in DER
+	Key         []byte // the seed of the certificate's private key
 }
 
 // NewSecret returns a random secret.
@@ -37,30 +43,61 @@ func NewSecret() Secret {
 	return s
 }
 
-// SecretFromBytes returns the secret for the result of Bytes.
+// SecretFromBytes is the inverse of [Secret.Bytes].
 func SecretFromBytes(b []byte) (Secret, error) {
-	if len(b) != secretSize {
-		return witnessKeysFrom(b)
+	if len(b) == secretSize {
+		return Secret{key: [secretSize]byte(b)}, nil
 	}
-	return Secret{key: [secretSize]byte(b)}, nil
+	var keys witnessKeys
+	rest, err := asn1.Unmarshal(b, &keys)
+	valid := err == nil && len(rest) == 0 &&
+		len(keys.Authority) == ed25519.PublicKeySize &&
+		len(keys.Gossip) == secretSize &&
+		len(keys.Key) == ed25519.SeedSize
+	if !valid {
+		return Secret{}, fmt.Errorf("cluster secret has %d bytes, want %d or the keys of a witness", len(b), secretSize)
+	}
+	return Secret{witness: &keys}, nil
 }
 
 // Bytes returns a copy of the secret. Store it where only its owner can read it.
 func (s Secret) Bytes() []byte {
-	if s.IsForWitness() {
-		b, err := asn1.Marshal(*s.witness)
-		if err != nil {
-			panic(err) // only for types that DER does not know
-		}
-		return b
+	if !s.IsForWitness() {
+		return slices.Clone(s.key[:])
 	}
-	return append([]byte(nil), s.key[:]...)
+	der, err := asn1.Marshal(*s.witness)
+	if err != nil {
+		panic(err) // Marshal fails only for unsupported types.
+	}
+	return der
 }
 
-// IsZero reports whether s is empty.
+// IsZero reports whether s is the zero value.
 func (s Secret) IsZero() bool { return s == Secret{} }
 
-// GossipKey returns memberlist's AES-256 key.
+// IsForWitness reports whether s holds the keys of a witness instead of the secret.
+func (s Secret) IsForWitness() bool { return s.witness != nil }
+
+// ForWitness returns the keys that the named witness gets instead of the secret. index is the current Raft index; a
+// removal of the witness at a later index revokes the keys' certificate.
+func (s Secret) ForWitness(cluster, node string, index uint64) (Secret, error) {
+	if s.IsForWitness() {
+		return Secret{}, ErrWitness
+	}
+	cert, err := issue(s.authorityKey(), peerID{cluster: cluster, node: node, witness: true, issuedAt: index})
+	if err != nil {
+		return Secret{}, err
+	}
+	keys := &witnessKeys{
+		Authority:   s.Public(),
+		Gossip:      s.GossipKey(),
+		Certificate: cert.Leaf.Raw,
+		Key:         cert.PrivateKey.(ed25519.PrivateKey).Seed(),
+	}
+	return Secret{witness: keys}, nil
+}
+
+// GossipKey returns the 256-bit key for memberlist and for lease datagrams.
 func (s Secret) GossipKey() []byte {
 	if s.IsForWitness() {
 		return s.witness.Gossip
@@ -68,16 +105,7 @@ func (s Secret) GossipKey() []byte {
 	return s.derive("vipd gossip key 1")
 }
 
-// Fingerprint identifies the secret without revealing it. It is the beginning of the SHA-256 of its authority's public
-// key, in hexadecimal.
-func (s Secret) Fingerprint() string { return fingerprintOf(s.Public()) }
-
-// authorityKey returns the key of the cluster's certificate authority, which a witness does not have.
-func (s Secret) authorityKey() ed25519.PrivateKey {
-	return ed25519.NewKeyFromSeed(s.derive("vipd certificate authority 1"))
-}
-
-// Public returns the public key of the certificate authority.
+// Public returns the public key of the cluster's CA.
 func (s Secret) Public() ed25519.PublicKey {
 	if s.IsForWitness() {
 		return s.witness.Authority
@@ -85,25 +113,60 @@ func (s Secret) Public() ed25519.PublicKey {
 	return s.authorityKey().Public().(ed25519.PublicKey)
 }
 
-// fingerprintOf returns the fingerprint of the secret whose authority has this public key.
-func fingerprintOf(key ed25519.PublicKey) string {
-	sum := sha256.Sum256(key)
-	return hex.EncodeToString(sum[:16])
-}
+// Fingerprint identifies the secret without revealing it. It is the first half of the SHA-256 of the CA's public key,
+// in hexadecimal.
+func (s Secret) Fingerprint() string { return fingerprintOf(s.Public()) }
 
-// derive returns a key for a purpose, by HKDF-SHA256 (RFC 5869). The secret is uniformly random, so no salt is needed.
-func (s Secret) derive(purpose string) []byte {
-	key, err := hkdf.Key(sha256.New, s.key[:], nil, purpose, 32)
-	if err != nil {
-		panic(err) // only for more than 255 hashes
+// TicketHash returns the value by which the replicated state recognizes a ticket's key. It is an HMAC, so a witness
+// that writes to the log can neither invent a ticket nor turn a ticket for a witness into one for a host.
+func (s Secret) TicketHash(key []byte, forWitness bool) string {
+	purpose := "vipd ticket 1"
+	if forWitness {
+		purpose = "vipd witness ticket 1"
 	}
-	return key
+	mac := hmac.New(sha256.New, s.derive(purpose))
+	mac.Write(key)
+	return hex.EncodeToString(mac.Sum(nil))
 }
 
 // Format writes a placeholder for every verb.
 func (s Secret) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, "(secret)") }
 
-// MarshalText returns an error, because a secret must not be part of an encoded structure by mistake.
+// MarshalText always fails, so that a secret cannot end up in an encoded structure by mistake.
 func (s Secret) MarshalText() ([]byte, error) {
-	return nil, errors.New("a cluster secret must not be marshalled; use Bytes")
+	return nil, errors.New("a cluster secret must not be marshaled; use Bytes")
+}
+
+// certificate returns a node's certificate. A host issues a new one, whose key is never stored. A witness has only
+// the one that it was given.
+func (s Secret) certificate(id peerID) (*tls.Certificate, error) {
+	if !s.IsForWitness() {
+		return issue(s.authorityKey(), id)
+	}
+	leaf, err := x509.ParseCertificate(s.witness.Certificate)
+	if err != nil {
+		return nil, fmt.Errorf("parse the certificate of this witness: %w", err)
+	}
+	key := ed25519.NewKeyFromSeed(s.witness.Key)
+	return &tls.Certificate{Certificate: [][]byte{leaf.Raw}, PrivateKey: key, Leaf: leaf}, nil
+}
+
+// authorityKey returns the private key of the cluster's CA. It must not be called with the keys of a witness.
+func (s Secret) authorityKey() ed25519.PrivateKey {
+	return ed25519.NewKeyFromSeed(s.derive("vipd certificate authority 1"))
+}
+
+// derive returns the key for one purpose, by HKDF-SHA256 (RFC 5869). The secret is uniformly random, so no salt is
+// needed.
+func (s Secret) derive(purpose string) []byte {
+	key, err := hkdf.Key(sha256.New, s.key[:], nil, purpose, secretSize)
+	if err != nil {
+		panic(err) // Key fails only if more than 255 hashes of output are requested.
+	}
+	return key
+}
+
+func fingerprintOf(authority ed25519.PublicKey) string {
+	sum := sha256.Sum256(authority)
+	return hex.EncodeToString(sum[:16])
 }

@@ -15,7 +15,7 @@ func TestSecretBytesRoundTrip(t *testing.T) {
 	back, err := SecretFromBytes(s.Bytes())
 	check(t, err)
 	if back != s || s == NewSecret() || s.IsZero() {
-		t.Fatal("secrets differ where they should not, or agree where they should not")
+		t.Fatal("the secret does not survive a round trip, is not random, or is zero")
 	}
 	for _, n := range []int{0, 31, 33} {
 		if _, err := SecretFromBytes(make([]byte, n)); err == nil {
@@ -57,17 +57,16 @@ func TestSecretIsNotPrinted(t *testing.T) {
 	}
 }
 
-// A witness has keys that its peers accept, and that no other key can be derived from.
-func TestKeysOfAWitness(t *testing.T) {
+func TestWitnessKeysCannotIssueCertificates(t *testing.T) {
 	secret := NewSecret()
-	given, err := secret.ForWitness("c", "w")
+	given, err := secret.ForWitness("c", "w", 7)
 	check(t, err)
 	back, err := SecretFromBytes(given.Bytes())
 	check(t, err)
 	if !back.IsForWitness() || back.Fingerprint() != secret.Fingerprint() || !bytes.Equal(back.GossipKey(), secret.GossipKey()) {
 		t.Error("the keys are not the cluster's")
 	}
-	if _, err := back.ForWitness("c", "x"); err == nil {
+	if _, err := back.ForWitness("c", "x", 7); err == nil {
 		t.Error("a witness made keys for another one")
 	}
 	if _, err := Succession(back, NewSecret()); err == nil {
@@ -77,7 +76,7 @@ func TestKeysOfAWitness(t *testing.T) {
 	check(t, err)
 	id, err := certifiedID(cert.Leaf)
 	check(t, err)
-	diff(t, "certificate", fmt.Sprint(peerID{"c", "w", true}), fmt.Sprint(id))
+	diff(t, "certificate", fmt.Sprint(peerID{cluster: "c", node: "w", witness: true, issuedAt: 7}), fmt.Sprint(id))
 	if bytes.Contains(given.Bytes(), secret.Bytes()) {
 		t.Error("they contain the secret")
 	}

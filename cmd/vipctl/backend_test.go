@@ -83,6 +83,10 @@ func (d *daemon) handlers() api.Handlers {
 	on(h, d, "spec", func(api.SpecRequest) spec.Spec { return d.spec })
 	on(h, d, "checks", func(api.ChecksRequest) api.CheckList { return d.checks })
 	on(h, d, "token", func(api.TokenRequest) api.TokenText { return api.TokenText{Token: "vipd1-c2VjcmV0"} })
+	on(h, d, "evict", func(in api.EvictRequest) api.EvictResult {
+		rest := []string{"n1", "n2", "n4"}
+		return api.EvictResult{Node: in.Node, Members: rest, Voters: rest, Secret: api.SecretResult{Fingerprint: "5e1f"}}
+	})
 	on(h, d, "token-list", func(api.TokenListRequest) api.TokenList { return d.tokens })
 	on(h, d, "token-revoke", func(api.TokenRevokeRequest) api.None { return api.None{} })
 	on(h, d, "recover", recovered)

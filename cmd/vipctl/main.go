@@ -100,7 +100,7 @@ codes, which describe the health of the cluster.`,
 		c.restartHoldCommand(), c.reloadCommand())
 	group("Manage members:",
 		c.initCommand(), c.tokenCommand(), c.joinCommand(), c.witnessCommand(), c.leaveCommand(),
-		c.removeCommand(), c.recoverCommand(), c.roleCommand(), c.votersCommand(), c.secretCommand())
+		c.removeCommand(), c.evictCommand(), c.recoverCommand(), c.roleCommand(), c.votersCommand(), c.secretCommand())
 	root.AddCommand(c.manCommand())
 	c.checkCommandLines(root)
 	return root

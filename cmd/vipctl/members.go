@@ -23,7 +23,10 @@ the node is alive, run vipctl leave on it instead.
 remove refuses if the node is alive, or if a group would not be served afterwards; --force overrides both. It always
 refuses if the remaining voters would have no quorum.
 
-The host can join again with a token. If a host was reinstalled, remove its old node before it joins under the same name.`,
+The host can join again with a token. If a host was reinstalled, remove its old node before it joins under the same name.
+
+remove does not lock the host out: it keeps the cluster secret, or a witness's gossip key. If the host is lost or
+may be compromised, use vipctl evict.`,
 		Example: "  vipctl remove n3\n  vipctl remove n3 --force",
 	}, &r, removeText, &r.Node)
 	cmd.Flags().BoolVar(&r.Force, "force", false, "remove the node even if it is alive or a group would be down")
@@ -34,7 +37,13 @@ func removeText(r api.MemberResult, _ paint) string {
 	if r.Already {
 		return fmt.Sprintf("%s is not a member\n", r.Node)
 	}
-	return fmt.Sprintf("removed %s from the cluster; %s\n", r.Node, votersText(r.Voters))
+	keys := "the cluster secret, and can use it to join again"
+	if r.Role == string(state.Witness) {
+		keys = "the gossip key, which derives from the cluster secret"
+	}
+	return fmt.Sprintf("removed %[1]s from the cluster; %[2]s\n"+
+		"%[1]s still has %[3]s. If it is lost or may be compromised, run `vipctl evict %[1]s`.\n",
+		r.Node, votersText(r.Voters), keys)
 }
 
 // votersText lists the voters, and says how many of them can fail.

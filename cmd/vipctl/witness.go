@@ -49,7 +49,7 @@ alone: it does not get the cluster's secret, and cannot command the cluster.`,
 			if err != nil {
 				return err
 			}
-			token, err := ask(cmd.Context(), c, api.TokenRequest{TTL: ttl, Once: true, Witness: true})
+			token, err := ask(cmd.Context(), c, api.TokenRequest{TTL: ttl, Witness: true})
 			if err != nil {
 				return err
 			}

@@ -150,7 +150,7 @@ func TestTokenAtACutOffMember(t *testing.T) {
 		})
 		w.cut([]*Host{cut}, w.Hosts(cut, late), true)
 		w.Within(settleLimit, "another host leads", func() bool { l := w.Leader(); return l != nil && l != cut })
-		token, err := ask(maker, api.TokenRequest{TTL: time.Hour, Once: true})
+		token, err := ask(maker, api.TokenRequest{})
 		if err != nil {
 			w.Fail("%v", err)
 		}

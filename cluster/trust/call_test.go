@@ -39,11 +39,11 @@ func TestErrorsAcrossACall(t *testing.T) {
 	err := calls.Call(t.Context(), address, "ask", question{}, nil)
 	var answered *trust.CallError
 	if !errors.As(err, &answered) || err.Error() != fails.Error() || answered.Unwrap() != nil {
-		t.Errorf("an error of no kind came as %v", err)
+		t.Errorf("an error without a code arrived as %v", err)
 	}
 }
 
-func TestCallThereAndBack(t *testing.T) {
+func TestCallRoundTrip(t *testing.T) {
 	secret := trust.NewSecret()
 	address := clustertest.Callee(t, secret, trust.HandleCall(func(_ context.Context, q question) (question, error) {
 		return question{Text: strings.ToUpper(q.Text)}, nil
@@ -55,16 +55,16 @@ func TestCallThereAndBack(t *testing.T) {
 		clustertest.Diff(t, "answer", "HELLO", got.Text)
 	}
 	if err := calls.Call(t.Context(), address, "ask", 17, nil); err == nil || !strings.Contains(err.Error(), "read request") {
-		t.Errorf("a number for a question: %v", err)
+		t.Errorf("request of the wrong type: %v", err)
 	}
 }
 
-// Who was removed from the cluster has the secret still, and a connection: what he asks from then on is refused.
+// A removed node still has the secret and an open connection, so membership is checked for each call.
 func TestCallsOfNonMembersAreRefused(t *testing.T) {
 	secret, members := trust.NewSecret(), sync.Map{}
 	isMember := func(node string) bool { _, ok := members.Load(node); return ok }
 	address := clustertest.Callee(t, secret, trust.MembersOnly(isMember, trust.HandleCall(func(_ context.Context, q question) (question, error) { return q, nil })))
-	calls := clustertest.CallerOf(t, secret) // it is a
+	calls := clustertest.CallerOf(t, secret) // The caller's name is "a".
 	members.Store("a", true)
 	var got question
 	clustertest.Check(t, calls.Call(t.Context(), address, "ask", question{Text: "hello"}, &got))
@@ -72,12 +72,12 @@ func TestCallsOfNonMembersAreRefused(t *testing.T) {
 	members.Delete("a")
 	members.Store("b", true)
 	if err := calls.Call(t.Context(), address, "ask", question{}, nil); !errors.Is(err, state.ErrUnknownNode) || !strings.Contains(err.Error(), "not a member") {
-		t.Errorf("then: %v", err)
+		t.Errorf("call after the removal: %v", err)
 	}
 }
 
-// Whether a call that got no answer was carried out is not known, so it must not look like a refusal.
-func TestCallWithoutAnAnswer(t *testing.T) {
+// A call without a response may have taken effect, so its error must not look like a refusal.
+func TestCallWithoutResponse(t *testing.T) {
 	secret := trust.NewSecret()
 	address := clustertest.Callee(t, secret, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
 	var answered *trust.CallError

@@ -114,7 +114,7 @@ func readTLS(t *testing.T, addr string, cfg *tls.Config) (string, error) {
 	raw, err := net.Dial("tcp", addr)
 	check(t, err)
 	defer raw.Close()
-	check(t, raw.SetDeadline(time.Now().Add(patience)))
+	check(t, raw.SetDeadline(time.Now().Add(testTimeout)))
 	b := make([]byte, 100)
 	n, err := tls.Client(raw, cfg).Read(b)
 	if isTimeout(err) {
@@ -231,9 +231,9 @@ func TestNamesInCertificates(t *testing.T) {
 	}
 }
 
-// A node learns the cluster of a peer that has the secret or a newer one, but does not trust an unauthenticated peer.
-// By that, a member of a former generation of a recovered cluster learns about the recovery.
-func TestAnotherClusterIsToldByTheSecretAlone(t *testing.T) {
+// A node learns of a recovery from the cluster ID in a peer's certificate. It believes that ID only if the certificate
+// was issued with its own secret or a successor.
+func TestOtherClusterIDRequiresTheSecret(t *testing.T) {
 	first, second := NewSecret(), NewSecret()
 	rotated := credentials(t, "c1-g2-00", "new", second)
 	check(t, rotated.SetFormer(formerly(t, first, second)))
@@ -243,10 +243,10 @@ func TestAnotherClusterIsToldByTheSecretAlone(t *testing.T) {
 		other *Credentials
 		told  bool
 	}{
-		"the same secret":                 {credentials(t, "c1-g2-00", "new", first), true},
-		"one that came after it":          {rotated, true},
-		"a stranger":                      {credentials(t, "c1-g2-00", "new", NewSecret()), false},
-		"one with the public links alone": {thief, false},
+		"the same secret":                {credentials(t, "c1-g2-00", "new", first), true},
+		"a newer secret":                 {rotated, true},
+		"a stranger":                     {credentials(t, "c1-g2-00", "new", NewSecret()), false},
+		"copied succession certificates": {thief, false},
 	} {
 		_, err := greeting(t, credentials(t, "c1", "old", first), startEcho(t, c.other), "", rpcProto)
 		var wrong *WrongClusterError

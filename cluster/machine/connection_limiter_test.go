@@ -29,7 +29,7 @@ func (c conn) Close() error {
 
 func TestWhoGivesWay(t *testing.T) {
 	var closed []string
-	c := NewConnectionLimiter(4)
+	c := NewConnectionLimiter(4, nil)
 	enter := func(host string, n int) func() {
 		return c.Add(conn{name: fmt.Sprintf("%s/%d", host[strings.LastIndex(host, ".")+1:], n), host: host, closed: &closed})
 	}
@@ -86,7 +86,7 @@ func TestRate(t *testing.T) {
 	if let > 100 {
 		t.Errorf("a thousand hosts may try %d times at once", let)
 	}
-	if len(r.hosts) > maxHosts {
-		t.Errorf("%d hosts are remembered", len(r.hosts))
+	if len(r.sources) > maxSources {
+		t.Errorf("%d hosts are remembered", len(r.sources))
 	}
 }

@@ -1,6 +1,7 @@
 package trust
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -9,8 +10,11 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
+
+	"vipd/cluster/machine"
 )
 
 func TestGarbageIsRefused(t *testing.T) {
@@ -27,9 +31,8 @@ func TestGarbageIsRefused(t *testing.T) {
 	requireServes(t, c, addr)
 }
 
-// More unauthenticated connections are opened than the limit for handshakes, and send nothing. Nodes can still connect,
-// and the oldest other connections are closed.
-func TestSilentStrangersBlockNobody(t *testing.T) {
+// Idle unauthenticated connections beyond the limit displace each other, and do not lock nodes out.
+func TestIdleStrangersDoNotBlockNodes(t *testing.T) {
 	t.Parallel()
 	c := credentials(t, "c1", "a", NewSecret())
 	addr := startEcho(t, c)
@@ -44,7 +47,7 @@ func TestSilentStrangersBlockNobody(t *testing.T) {
 	requireServes(t, c, addr)
 	t.Logf("served in %v with %d strangers waiting", time.Since(start), len(strangers))
 	for _, raw := range strangers {
-		requireCloses(t, raw) // the younger ones by the handshake's deadline
+		requireCloses(t, raw) // The newer ones are closed by the handshake timeout.
 	}
 }
 
@@ -69,14 +72,41 @@ func TestFloodOfOneHostLeavesRoomForOthers(t *testing.T) {
 		client := tls.Client(slow, c.ClientConfig("", rpcProto))
 		err = client.HandshakeContext(t.Context())
 		if err != nil && time.Since(began) < handshakeTimeout {
-			t.Fatalf("a handshake that began before the flood had to give way: %v", err)
+			t.Fatalf("a handshake that began before the flood was displaced: %v", err)
 		}
-		done = err == nil // else this machine was too slow for a handshake's time limit
+		done = err == nil // Otherwise this machine was too slow for the handshake timeout.
 	}
 }
 
-// Sending a byte from time to time does not extend the limit for a handshake.
-func TestTricklingStrangerIsCutOff(t *testing.T) {
+// A source that keeps failing is dropped before its handshake, and is logged once with its address.
+func TestFailingSourceIsThrottledAndLogged(t *testing.T) {
+	inner, err := net.Listen("tcp", "127.0.0.1:0")
+	check(t, err)
+	var log bytes.Buffer
+	m := NewMux(inner, credentials(t, "c1", "a", NewSecret()), slog.New(slog.NewTextHandler(&log, nil)), rpcProto)
+	m.failures = machine.NewRateLimiter(0.5) // a burst of one
+	ctx, cancel := context.WithCancel(t.Context())
+	done := make(chan error, 1)
+	go func() { done <- m.Run(ctx) }()
+
+	config := &tls.Config{InsecureSkipVerify: true, NextProtos: []string{rpcProto}}
+	for handshakes := 0; ; handshakes++ {
+		conn, err := tls.Dial("tcp", inner.Addr().String(), config)
+		if err != nil {
+			break // The server hung up without responding.
+		}
+		requireCloses(t, conn)
+		conn.Close()
+		if handshakes == 100 {
+			t.Fatal("the server still responds after 100 failed handshakes")
+		}
+	}
+	cancel()
+	check(t, <-done)
+	diff(t, "log lines with the source", 1, strings.Count(log.String(), "from=127.0.0.1"))
+}
+
+func TestSlowHandshakeTimesOut(t *testing.T) {
 	t.Parallel()
 	c := credentials(t, "c1", "a", NewSecret())
 	raw, err := net.Dial("tcp", startEcho(t, c))
@@ -86,7 +116,7 @@ func TestTricklingStrangerIsCutOff(t *testing.T) {
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
 	start := time.Now()
-	for time.Since(start) < patience {
+	for time.Since(start) < testTimeout {
 		<-tick.C
 		if _, err := raw.Write([]byte{0}); err != nil {
 			return
@@ -95,8 +125,7 @@ func TestTricklingStrangerIsCutOff(t *testing.T) {
 	t.Fatal("the connection stays open")
 }
 
-// If the connections of one protocol are not accepted, the other one still works.
-func TestUnacceptedProtocolBlocksNobody(t *testing.T) {
+func TestStalledProtocolDoesNotBlockOthers(t *testing.T) {
 	c := credentials(t, "c1", "a", NewSecret())
 	m := startMux(t, c)
 	addr := m.inner.Addr().String()
@@ -180,7 +209,7 @@ func TestRunEndsWithItsContext(t *testing.T) {
 	}
 	requireCloses(t, silent)
 	// Accepted connections belong to the caller.
-	check(t, accepted.SetDeadline(time.Now().Add(patience)))
+	check(t, accepted.SetDeadline(time.Now().Add(testTimeout)))
 	go io.WriteString(kept, "x")
 	if _, err := accepted.Read(make([]byte, 1)); err != nil {
 		t.Errorf("accepted connection: %v", err)
@@ -217,7 +246,7 @@ func TestHTTP(t *testing.T) {
 		return caller.Dial(ctx, addr, "server", rpcProto)
 	}}
 	defer transport.CloseIdleConnections()
-	client := &http.Client{Transport: transport, Timeout: patience}
+	client := &http.Client{Transport: transport, Timeout: testTimeout}
 	for range 2 {
 		resp, err := client.Get("http://" + m.inner.Addr().String() + "/")
 		check(t, err)

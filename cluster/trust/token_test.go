@@ -33,7 +33,7 @@ func sameToken(a, b Token) bool {
 func TestTokenRoundTrip(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		want := Token{
-			Cluster: rapid.String().Draw(rt, "cluster"),
+			Cluster: rapid.StringMatching(`[0-9a-f]{16}(-g[2-9]-[0-9a-f]{4})?`).Draw(rt, "cluster"),
 			Secret:  Secret{key: [secretSize]byte(rapid.SliceOfN(rapid.Byte(), secretSize, secretSize).Draw(rt, "secret"))},
 		}
 		for range rapid.IntRange(0, 5).Draw(rt, "peers") {
@@ -44,6 +44,16 @@ func TestTokenRoundTrip(t *testing.T) {
 			rt.Fatalf("%v: got %v, %v", want, got, err)
 		}
 	})
+}
+
+func TestTokenWithInvalidClusterID(t *testing.T) {
+	for _, id := range []string{"", "../../elsewhere", "ab12-g9-x", "ab12\x1b[2J", strings.Repeat("a", 300)} {
+		token := exampleToken()
+		token.Cluster = id
+		if _, err := ParseToken(token.String()); !errors.Is(err, ErrDamagedToken) {
+			t.Errorf("cluster ID %q: got %v, want %v", id, err, ErrDamagedToken)
+		}
+	}
 }
 
 func TestTokenIsOneSafeWord(t *testing.T) {
@@ -65,7 +75,7 @@ func TestTokenBrokenByATerminal(t *testing.T) {
 	got, err := ParseToken("  " + s[:3] + "\n" + s[3:80] + "\r\n    " + s[80:] + " \n")
 	check(t, err)
 	if !sameToken(want, got) {
-		t.Fatal("another token")
+		t.Fatal("white space changed the token")
 	}
 }
 
@@ -133,26 +143,18 @@ func FuzzParseToken(f *testing.F) {
 	})
 }
 
-// startTaker runs a Mux that sends "taken" to clients with a ticket.
-func startTaker(t *testing.T, c *Credentials) string {
+// startTicketServer runs a Mux that sends "taken" to clients with a ticket, and returns its address.
+func startTicketServer(t *testing.T, c *Credentials) string {
 	t.Helper()
 	inner, err := net.Listen("tcp", "127.0.0.1:0")
 	check(t, err)
-	take := func(_ context.Context, conn net.Conn) { fmt.Fprint(conn, "taken") }
 	m := NewMux(inner, c, slog.New(slog.DiscardHandler), raftProto, rpcProto)
-	m.ServeTickets(take)
-	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan error, 1)
-	go func() { done <- m.Run(ctx) }()
-	t.Cleanup(func() {
-		cancel()
-		check(t, <-done)
-	})
+	m.ServeTickets(func(_ context.Context, conn net.Conn) { fmt.Fprint(conn, "taken") })
+	runMux(t, m)
 	return inner.Addr().String()
 }
 
-// A node with a ticket recognises members by it, and does not send it to others.
-func TestTicketKnowsMembers(t *testing.T) {
+func TestTicketIsSentOnlyToHosts(t *testing.T) {
 	secret, next := NewSecret(), NewSecret()
 	ticket := NewTicket(secret)
 	after := credentials(t, "c1", "a", next)
@@ -162,32 +164,33 @@ func TestTicketKnowsMembers(t *testing.T) {
 		want   error
 	}{
 		"a member":           {credentials(t, "c1", "a", secret), nil},
+		"a witness":          {witnessCredentials(t, "c1", "w", secret, 1), ErrPeerIsWitness},
 		"a stranger":         {credentials(t, "c1", "a", next), ErrWrongSecret},
 		"of another cluster": {credentials(t, "c2", "a", secret), ErrWrongCluster},
 		"after the rotation": {after, ErrRotated},
 	} {
-		conn, err := ticket.Dial(deadline(t), dial, startTaker(t, tc.member), "c1")
+		conn, err := ticket.Dial(deadline(t), dial, startTicketServer(t, tc.member), "c1")
 		if !errors.Is(err, tc.want) {
 			t.Errorf("%s: %v, want %v", what, err, tc.want)
 		}
 		if err != nil {
 			continue
 		}
-		check(t, conn.SetDeadline(time.Now().Add(patience)))
+		check(t, conn.SetDeadline(time.Now().Add(testTimeout)))
 		if got, err := io.ReadAll(conn); err != nil || string(got) != "taken" {
-			t.Errorf("%s: it says %q, %v", what, got, err)
+			t.Errorf("%s: got %q, %v", what, got, err)
 		}
 		conn.Close()
 	}
 	if conn, err := ticket.Dial(deadline(t), dial, startEcho(t, credentials(t, "c1", "a", secret)), "c1"); err == nil {
 		conn.Close()
-		t.Error("a member that takes none took it")
+		t.Error("a node that does not serve tickets accepted the connection")
 	}
 }
 
 // Without a certificate, only the ticket's protocol is available, even if the client requests others as well.
 func TestTicketOpensNothingElse(t *testing.T) {
-	addr := startTaker(t, credentials(t, "c1", "a", NewSecret()))
+	addr := startTicketServer(t, credentials(t, "c1", "a", NewSecret()))
 	for _, protos := range [][]string{{rpcProto}, {rpcProto, TicketProto}, {TicketProto, rpcProto}, nil} {
 		got, err := readTLS(t, addr, &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS13, NextProtos: protos})
 		if err == nil || got != "" {

@@ -22,10 +22,10 @@ func TestFollow(t *testing.T) {
 	}{
 		{"nothing", view(5, state.Trust{}), Fingerprints{Current: "old"}, Fingerprints{Current: "old"}},
 		{"offered", view(11, offered), has, has},
-		{"a view of before the offer", view(9, state.Trust{}), has, has},
+		{"view predates the offer", view(9, state.Trust{}), has, has},
 		{"another offered in its place", view(12, state.Trust{Rotation: &state.Rotation{Phase: state.PhaseOffer, Next: "newer"}}), has, Fingerprints{Current: "old"}},
 		{"used", view(12, used), has, Fingerprints{Current: "new", Since: 10, Former: "old"}},
-		{"used, of the phase before", view(11, offered), Fingerprints{Current: "new", Since: 10, Former: "old"}, Fingerprints{Current: "new", Since: 10, Former: "old"}},
+		{"already in use, view still in the offer phase", view(11, offered), Fingerprints{Current: "new", Since: 10, Former: "old"}, Fingerprints{Current: "new", Since: 10, Former: "old"}},
 		{"used by the others", view(12, used), Fingerprints{Current: "old"}, Fingerprints{Current: "old"}},
 		{"ended", view(13, ended), Fingerprints{Current: "new", Since: 10, Former: "old"}, Fingerprints{Current: "new"}},
 		{"ended, and this node missed the phase before", view(13, ended), has, Fingerprints{Current: "new"}},

@@ -1,0 +1,112 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"vipd/cluster/api"
+	"vipd/cluster/state"
+	"vipd/cluster/trust"
+	"vipd/storage"
+)
+
+// tokenLeaderTimeout is how long `vipctl token` waits for a leader. It covers an election.
+const tokenLeaderTimeout = 8 * time.Second
+
+// Token creates a join token. By default it is valid for one node and one hour, and does not contain the secret.
+//
+// Recording a token requires a quorum. Without one, Token returns an unrecorded token, which admits no node. It still
+// tells existing members this node's address, which is how they regain a quorum after all addresses have changed.
+func (m handler) Token(ctx context.Context, r api.TokenRequest, progress api.Progress) (api.TokenText, error) {
+	secret := m.Keyring.Current()
+	token := trust.Token{Cluster: m.Identity.ClusterID, Peers: m.tokenPeers()}
+	if r.WithSecret {
+		token.Secret = secret
+		return api.TokenText{Token: token.String()}, nil
+	}
+
+	token.Ticket = trust.NewTicket(secret)
+	create := &state.CreateToken{
+		ID:   fmt.Sprintf("%08x", rand.Uint32()),
+		Hash: secret.TicketHash(token.Ticket.Key[:], r.Witness),
+		TTL:  cmp.Or(r.TTL, state.DefaultTokenTTL),
+		Once: !r.Reusable,
+	}
+	commitCtx, cancel := context.WithTimeout(ctx, tokenLeaderTimeout)
+	defer cancel()
+	err := m.Proposer.Commit(commitCtx, state.Command{SetToken: &state.SetToken{Create: create}})
+	if err != nil {
+		noQuorum := commitCtx.Err() != nil && ctx.Err() == nil && !m.Raft.HasLeader()
+		if !noQuorum || r.Witness {
+			return api.TokenText{}, err
+		}
+		progress("warning: there is no quorum, so this token cannot admit a new node; it only tells existing members " +
+			"where to find this one. For a member that missed a rotation of the secret, use --with-secret")
+		return api.TokenText{Token: token.String()}, nil
+	}
+	recorded, _ := findToken(m.View(), create.ID)
+	return api.TokenText{Token: token.String(), ID: create.ID, Expires: recorded.Expires}, nil
+}
+
+// tokenPeers returns the members that a token lists, beginning with this node. Witnesses cannot redeem tokens.
+func (m handler) tokenPeers() []storage.Peer {
+	view := m.View()
+	peers := []storage.Peer{{Gossip: m.Options.GossipAddress(), Address: m.Options.ClusterAddress()}}
+	for _, peer := range m.Peers.List() {
+		if len(peers) < trust.MaxTokenPeers && !view.Nodes[peer.Name].IsWitness() {
+			peers = append(peers, storage.Peer{Gossip: peer.Gossip, Address: peer.Address})
+		}
+	}
+	return peers
+}
+
+// TokenList describes the recorded tokens without revealing them.
+func (m handler) TokenList(context.Context, api.TokenListRequest, api.Progress) (api.TokenList, error) {
+	list := api.TokenList{Tokens: []api.TokenStatus{}}
+	for _, token := range m.View().Trust.Tokens {
+		list.Tokens = append(list.Tokens, api.TokenStatus{
+			ID:      token.ID,
+			State:   tokenState(token, time.Now()),
+			Created: token.Created,
+			By:      displayActor(token.By),
+			Expires: token.Expires,
+			Once:    token.Once,
+			Used:    token.Used,
+		})
+	}
+	return list, nil
+}
+
+// TokenRevoke invalidates a token. Nodes that have joined with it remain members.
+func (m handler) TokenRevoke(ctx context.Context, r api.TokenRevokeRequest, _ api.Progress) (api.None, error) {
+	if _, ok := findToken(m.View(), r.ID); !ok {
+		return api.None{}, fmt.Errorf("%s: no such token; `vipctl token list` lists them", r.ID)
+	}
+	return api.None{}, m.Proposer.Commit(ctx, state.Command{SetToken: &state.SetToken{Revoke: r.ID}})
+}
+
+func findToken(view *state.State, id string) (state.Token, bool) {
+	i := slices.IndexFunc(view.Trust.Tokens, func(t state.Token) bool { return t.ID == id })
+	if i < 0 {
+		return state.Token{}, false
+	}
+	return view.Trust.Tokens[i], true
+}
+
+func tokenState(token state.Token, now time.Time) string {
+	err := token.Validate(now)
+	switch {
+	case err == nil:
+		return "valid"
+	case token.Revoked:
+		return "revoked"
+	case errors.Is(err, state.ErrTokenUsed):
+		return "used"
+	}
+	return "expired"
+}
