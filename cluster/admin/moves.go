@@ -162,6 +162,10 @@ func (m handler) Drain(ctx context.Context, r api.DrainRequest, progress api.Pro
 
 // Pause pauses or resumes automatic moves.
 func (m handler) Pause(ctx context.Context, r api.PauseRequest, _ api.Progress) (api.PauseResult, error) {
+	// The reason is shown in other users' terminals, where escape sequences would take effect.
+	if strings.ContainsFunc(r.Reason, unicode.IsControl) {
+		return api.PauseResult{}, fmt.Errorf("the reason %q must be one line without control characters", r.Reason)
+	}
 	switch {
 	case r.For < 0:
 		return api.PauseResult{}, fmt.Errorf("the duration of a pause must be positive, not %v", r.For)

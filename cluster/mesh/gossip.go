@@ -81,7 +81,7 @@ func NewGossip(o GossipOptions) (*Gossip, error) {
 	if err != nil {
 		return nil, fmt.Errorf("make the keyring of gossip: %w", err)
 	}
-	transport, err := newTransport(o)
+	transport, err := newTransport(o, keyring)
 	if err != nil {
 		return nil, err
 	}
@@ -102,11 +102,14 @@ func (g *Gossip) Start(receive func(datagrams [][]byte)) error {
 	return nil
 }
 
+// labelOf returns the label that memberlist puts on a cluster's packets and streams.
+func labelOf(cluster string) string { return "vipd " + cluster }
+
 func config(o GossipOptions, d *delegate) *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
 	c.Name = o.Node
 	c.BindAddr, c.BindPort = o.Listen.String(), o.Port
-	c.Label = "vipd " + o.Cluster
+	c.Label = labelOf(o.Cluster)
 	c.EnableCompression = false // for such small datagrams it costs more time than it saves
 	c.PushPullInterval = 30 * time.Second
 	c.ProbeInterval = 4 * time.Second // a node that is gone is found by the promises, long before

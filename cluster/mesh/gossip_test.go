@@ -282,14 +282,14 @@ func isTimeout(err error) bool {
 func TestPortInUse(t *testing.T) {
 	a := start(t, "a", 1, nil)
 	at := netip.MustParseAddrPort(a.address)
-	if _, err := newTransport(GossipOptions{Listen: at.Addr(), Port: int(at.Port()), Logger: slog.New(slog.DiscardHandler), Network: machine.HostNetwork(slog.New(slog.DiscardHandler))}); err == nil {
+	if _, err := newTransport(GossipOptions{Listen: at.Addr(), Port: int(at.Port()), Logger: slog.New(slog.DiscardHandler), Network: machine.HostNetwork(slog.New(slog.DiscardHandler))}, nil); err == nil {
 		t.Fatal("two nodes at one port")
 	}
 }
 
 func TestShutdownTwice(t *testing.T) {
 	listen := netip.MustParseAddr("127.0.0.1")
-	tr, err := newTransport(GossipOptions{Listen: listen, Port: 0, Logger: slog.New(slog.DiscardHandler), Network: machine.HostNetwork(slog.New(slog.DiscardHandler))})
+	tr, err := newTransport(GossipOptions{Listen: listen, Port: 0, Logger: slog.New(slog.DiscardHandler), Network: machine.HostNetwork(slog.New(slog.DiscardHandler))}, nil)
 	check(t, err)
 	conn, err := net.Dial("tcp", tr.streams.Addr().String()) // nobody takes it
 	check(t, err)

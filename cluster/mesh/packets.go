@@ -51,7 +51,7 @@ func (t *transport) readBatch(socket machine.Packets, buffer []byte) (datagrams 
 			t.passToMemberlist(buffer[:n], from)
 		default:
 			if data, err := t.sealer.open(buffer[:n]); err != nil {
-				t.log.Debug("dropped a datagram", "error", err)
+				t.rejections.Add(from.Addr().Unmap().String(), err)
 			} else {
 				datagrams = append(datagrams, data)
 			}
@@ -64,6 +64,10 @@ func (t *transport) readBatch(socket machine.Packets, buffer []byte) (datagrams 
 // high.
 func (t *transport) passToMemberlist(packet []byte, source netip.AddrPort) {
 	if !source.IsValid() || !t.rate.Take(source.Addr().Unmap().String(), time.Now()) {
+		return
+	}
+	if err := t.filter.checkPacket(packet); err != nil {
+		t.rejections.Add(source.Addr().Unmap().String(), err)
 		return
 	}
 	select {

@@ -69,7 +69,7 @@ func makeSegment() error {
 // and packets to other hosts must not be lost.
 func TestDeadHostsHoldUpNobody(t *testing.T) {
 	inSegment(t, func() {
-		tr, err := newTransport(GossipOptions{Listen: netip.MustParseAddr("10.1.0.1"), Port: 7946, Logger: slog.New(slog.DiscardHandler), Network: machine.HostNetwork(slog.New(slog.DiscardHandler))})
+		tr, err := newTransport(GossipOptions{Listen: netip.MustParseAddr("10.1.0.1"), Port: 7946, Logger: slog.New(slog.DiscardHandler), Network: machine.HostNetwork(slog.New(slog.DiscardHandler))}, nil)
 		if err != nil {
 			t.Error(err)
 			return

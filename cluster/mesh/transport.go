@@ -37,15 +37,16 @@ type transport struct {
 	// broadcasts receives those of members that look for others; nil if there is no such socket.
 	broadcasts machine.Packets
 
-	packetCh    chan *memberlist.Packet
-	streamCh    chan net.Conn
-	streamLimit *machine.ConnectionLimiter // incoming streams
-	closed      chan struct{}
-	once        sync.Once
-	readers     sync.WaitGroup
+	packetCh   chan *memberlist.Packet
+	streamCh   chan net.Conn
+	filter     memberlistFilter
+	rejections *machine.RejectionLog
+	closed     chan struct{}
+	once       sync.Once
+	readers    sync.WaitGroup
 }
 
-func newTransport(o GossipOptions) (*transport, error) {
+func newTransport(o GossipOptions, keyring *memberlist.Keyring) (*transport, error) {
 	sealer, err := newSealer(append([][]byte{o.Key}, o.Also...), o.Cluster)
 	if err != nil {
 		return nil, err
@@ -59,14 +60,16 @@ func newTransport(o GossipOptions) (*transport, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("listen for gossip packets: %w", err), streams.Close())
 	}
+	rejections := machine.NewRejectionLog(o.Logger, "gossip")
 	t := &transport{
-		log: o.Logger, listen: o.Listen, network: o.Network, packets: packets, streams: streams,
-		sealer:      sealer,
-		packetCh:    make(chan *memberlist.Packet, packetsWaiting),
-		streamCh:    make(chan net.Conn),
-		streamLimit: machine.NewConnectionLimiter(maxStreams, nil),
-		closed:      make(chan struct{}),
-		rate:        machine.NewRateLimiter(packetRate),
+		filter:     memberlistFilter{keyring: keyring, label: labelOf(o.Cluster)},
+		rejections: rejections,
+		log:        o.Logger, listen: o.Listen, network: o.Network, packets: packets, streams: machine.NewConnectionLimiter(maxStreams, rejections).Wrap(streams),
+		sealer:   sealer,
+		packetCh: make(chan *memberlist.Packet, packetsWaiting),
+		streamCh: make(chan net.Conn),
+		closed:   make(chan struct{}),
+		rate:     machine.NewRateLimiter(packetRate),
 	}
 	if t.reached = o.ReachedAt; !t.reached.IsValid() {
 		t.reached = netip.AddrPortFrom(o.Listen, uint16(packets.Port()))
@@ -99,7 +102,7 @@ func (t *transport) acceptStreams() {
 			time.Sleep(acceptPause)
 			continue
 		}
-		bounded := &stream{Conn: conn, left: maxStreamBytes, leave: t.streamLimit.Add(conn)}
+		bounded := t.filtered(conn)
 		select {
 		case t.streamCh <- bounded:
 		case <-t.closed:
@@ -109,27 +112,8 @@ func (t *transport) acceptStreams() {
 	}
 }
 
-// stream is an incoming connection with a limit on the received data.
-type stream struct {
-	net.Conn
-	left  int
-	leave func()
-}
-
-// Read implements net.Conn.
-func (s *stream) Read(b []byte) (int, error) {
-	if s.left == 0 {
-		return 0, errors.New("the gossip stream exceeds its limit")
-	}
-	n, err := s.Conn.Read(b[:min(len(b), s.left)])
-	s.left -= n
-	return n, err
-}
-
-// Close implements net.Conn.
-func (s *stream) Close() error {
-	s.leave()
-	return s.Conn.Close()
+func (t *transport) filtered(conn net.Conn) net.Conn {
+	return &filteredStream{Conn: conn, filter: t.filter, rejections: t.rejections}
 }
 
 // FinalAdvertiseAddr implements memberlist.Transport.
@@ -156,7 +140,11 @@ func (t *transport) PacketCh() <-chan *memberlist.Packet { return t.packetCh }
 func (t *transport) DialTimeout(address string, limit time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
-	return t.network.Dial(ctx, t.listen, address)
+	conn, err := t.network.Dial(ctx, t.listen, address)
+	if err != nil {
+		return nil, err
+	}
+	return t.filtered(conn), nil
 }
 
 // StreamCh implements memberlist.Transport.
