@@ -26,18 +26,21 @@ func (c *ctl) witnessCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "witness [HOST[:PORT]]",
 		Short: "Print the command that makes a third machine this cluster's witness",
-		Long: `witness prints one command. Run it on a third machine, and the cluster of two hosts survives the loss of either. It can be any
-machine that is always on and runs Linux: a NAS, a router, a Raspberry Pi, a small virtual server, also 100 ms away. The witness
-votes, but never holds an address. It needs no rights, no packet filter and no access to the service network.
+		Long: `witness prints a command to run on a third machine, after which a cluster of two hosts survives the loss of
+either. Any Linux machine that is always on will do: a NAS, a router, a Raspberry Pi or a small virtual server.
+A witness votes but never holds an address. It needs no privileges and no access to the service network.
+
+Trust the witness as you trust the hosts, and run it yourself. Like every voter, it receives the specification
+with its passwords, and if it is compromised it can rewrite the specification or take the addresses down. It
+does not receive the cluster secret. Allow only the members' addresses to reach its ports.
 
 A witness serves one cluster. For several, run one witness for each, with its own data directory and ports.
 
-With HOST, the command starts a container with published ports. HOST is the name or address at which the members reach the
-machine, and PORT the first of two ports in a row there, TCP and UDP (default 7946). Without HOST, the command runs vipd
-itself, as any user, at the machine's own address.
+With HOST, the command starts a container with published ports. HOST is the name or address at which the members
+reach the machine, and PORT is the first of two consecutive ports, TCP and UDP (default 7946). Without HOST, the
+command runs vipd directly, as any user. The witness must also be able to reach the members.
 
-The witness also has to reach the members. The command contains a token for one machine, which expires, and is good for a witness
-alone: it does not get the cluster's secret, and cannot command the cluster.`,
+The command contains a single-use token that expires and admits only a witness.`,
 		Example: "  vipctl witness\n  vipctl witness nas.example.net\n  vipctl witness nas.example.net | ssh nas.example.net sh",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

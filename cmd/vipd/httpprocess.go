@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -35,8 +34,7 @@ type webProcess struct {
 
 // newWebProcess returns the process that a node file asks for.
 func newWebProcess(file nodefile.File, daemon api.Handlers, programs *script.Runner, log *slog.Logger) (*webProcess, error) {
-	file.ScriptUser = "" // which may have rights
-	user, err := file.ScriptCredential()
+	user, err := nodefile.HTTPCredential()
 	if user == nil {
 		user = &syscall.Credential{Uid: uint32(os.Geteuid()), Gid: uint32(os.Getegid())} //nolint:gosec // they have 32 bits
 	}
@@ -87,10 +85,10 @@ func (w *webProcess) process(ctx context.Context, listener *os.File, socket stri
 	if err != nil {
 		return err
 	}
-	var said bytes.Buffer
+	output := &webOutput{log: w.log}
 	cmd := exec.Command("/proc/self/exe", "--http") //nolint:noctx // ended below
 	cmd.Dir, cmd.Env = "/", []string{"GOMEMLIMIT=64MiB", "GOMAXPROCS=2"}
-	cmd.ExtraFiles, cmd.Stderr = []*os.File{listener}, &said
+	cmd.ExtraFiles, cmd.Stderr = []*os.File{listener}, output
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Credential: &w.user}
 	if os.Geteuid() == int(w.user.Uid) {
 		cmd.SysProcAttr.Credential = nil
@@ -107,10 +105,22 @@ func (w *webProcess) process(ctx context.Context, listener *os.File, socket stri
 		w.log.Info("HTTP listener", "at", w.http.Listen)
 	}
 	err = cmd.Wait()
-	if said.Len() > 0 {
-		err = errors.Join(errors.New(script.Summary("it ended", said.String())), err)
+	if output.last != "" {
+		err = errors.Join(errors.New(script.Summary("it ended", output.last)), err)
 	}
 	return err
+}
+
+// webOutput logs what the HTTP process writes to standard error. It keeps only the last write, which explains an exit.
+type webOutput struct {
+	log  *slog.Logger
+	last string
+}
+
+func (o *webOutput) Write(text []byte) (int, error) {
+	o.last = string(text)
+	o.log.Info("HTTP listener output", "text", script.OneLine(o.last))
+	return len(text), nil
 }
 
 func (w *webProcess) options(socket string) ([]byte, error) {

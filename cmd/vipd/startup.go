@@ -49,6 +49,10 @@ func serve(ctx context.Context, config string, file nodefile.File, stderr io.Wri
 			logger.Warn("this node may lose its lease while the host is busy", "error", err)
 		}
 	}
+	if err := lockExecutable(); err != nil && !file.Witness { // A witness is expected to lack the privilege.
+		logger.Warn("cannot lock the daemon in memory; this node may lose its lease under memory pressure",
+			"error", err, "remedy", "set LimitMEMLOCK=64M in the unit, or use `docker run --ulimit memlock=67108864`")
+	}
 	scripts, err := scriptsOf(file)
 	if err != nil {
 		return err

@@ -15,6 +15,18 @@ import (
 // daemon's user, because that can read the cluster's secret and send commands to the socket.
 const scriptUser = "vipd-script"
 
+// httpUser runs the HTTP listener. It differs from scriptUser, which may be able to read cloud credentials.
+const httpUser = "vipd-http"
+
+// HTTPCredential returns the user and groups of the HTTP listener. It returns nil if the daemon itself runs as that
+// user. If the user does not exist, the listener runs as nobody.
+func HTTPCredential() (*syscall.Credential, error) {
+	if _, err := user.Lookup(httpUser); err == nil {
+		return credentialOf(httpUser)
+	}
+	return &syscall.Credential{Uid: nobody, Gid: nobody}, nil
+}
+
 // nobody is that user's number on all distributions (user_namespaces(7), overflowuid).
 const nobody = 65534
 

@@ -18,9 +18,8 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/net/netutil"
-
 	"vipd/cluster/api"
+	"vipd/cluster/machine"
 )
 
 // Options configure the listener. The daemon sends them to the process as JSON.
@@ -66,7 +65,7 @@ func Run(input io.Reader, stderr io.Writer) error {
 
 // serve answers requests until ctx ends.
 func serve(ctx context.Context, l net.Listener, o Options, log *slog.Logger) error {
-	l = netutil.LimitListener(l, maxConnections)
+	l = machine.NewConnectionLimiter(maxConnections, machine.NewRejectionLog(log, "http")).Wrap(l)
 	if len(o.Certificate) > 0 {
 		pair, err := tls.X509KeyPair(o.Certificate, o.Key)
 		if err != nil {

@@ -3,51 +3,68 @@ package web
 import (
 	"crypto/sha256"
 	"net/http"
+	"net/netip"
+	"net/url"
 	"sync"
+	"sync/atomic"
 
 	"golang.org/x/crypto/bcrypt"
 )
 
-// guard asks for the password. Any user name is accepted.
+// guard protects the page and the metrics with HTTP basic authentication. It accepts any user name.
 type guard struct {
-	open bool   // nobody is asked
-	hash []byte // of bcrypt; empty: nobody is let in
+	open bool   // no password is required
+	hash []byte // bcrypt; empty if no password is configured
 
-	mu   sync.Mutex // one attempt at a time: each costs some 50 ms of a processor, on purpose
-	good [sha256.Size]byte
+	// verified is the SHA-256 of the correct password, once it has been presented. Clients that know the password
+	// then neither pay for bcrypt nor queue behind wrong guesses.
+	verified atomic.Pointer[[sha256.Size]byte]
+	bcryptMu sync.Mutex // limits guessing to one CPU
 }
 
 func newGuard(o Options) *guard { return &guard{open: o.Open, hash: []byte(o.Password)} }
 
-// protect returns a handler that serves only visitors who may see everything.
+// protect returns a handler that calls next only for authorized clients.
 func (g *guard) protect(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		switch _, password, _ := r.BasicAuth(); {
-		case g.open || password != "" && g.knows(password):
+		_, password, _ := r.BasicAuth()
+		switch {
+		case g.open && !isLocalName(r.Host):
+			http.Error(w, "Without a password, this page is served only under an IP address or localhost. "+
+				"Set `password` in the `http` section of the node file.", http.StatusForbidden)
+		case g.open || g.matches(password):
 			next(w, r)
 		case len(g.hash) == 0:
-			http.Error(w, "From other hosts only /healthz and /holds/GROUP can be seen, since the node file of this host has no password for them: "+
-				"set `password` and `certificate` in its section `http`.", http.StatusForbidden)
+			http.Error(w, "Without a password, other hosts can see only /healthz and /holds/GROUP. "+
+				"Set `password` and `certificate` in the `http` section of the node file.", http.StatusForbidden)
 		default:
 			w.Header().Set("WWW-Authenticate", `Basic realm="vipd", charset="UTF-8"`)
-			http.Error(w, "This takes the password of the node file's section `http`.", http.StatusUnauthorized)
+			http.Error(w, "This page requires the password from the node file's `http` section.", http.StatusUnauthorized)
 		}
 	}
 }
 
-func (g *guard) knows(password string) bool {
-	if len(g.hash) == 0 {
+func (g *guard) matches(password string) bool {
+	if password == "" || len(g.hash) == 0 {
 		return false
 	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
 	sum := sha256.Sum256([]byte(password))
-	if sum == g.good { // the same visitor asks again; only the right one is remembered
+	if verified := g.verified.Load(); verified != nil && *verified == sum {
 		return true
 	}
+	g.bcryptMu.Lock()
+	defer g.bcryptMu.Unlock()
 	if bcrypt.CompareHashAndPassword(g.hash, []byte(password)) != nil {
 		return false
 	}
-	g.good = sum
+	g.verified.Store(&sum)
 	return true
+}
+
+// isLocalName reports whether a Host header is safe from DNS rebinding, in which a web site points its own name at
+// 127.0.0.1 to read local pages through the visitor's browser.
+func isLocalName(hostHeader string) bool {
+	host := (&url.URL{Host: hostHeader}).Hostname()
+	_, err := netip.ParseAddr(host)
+	return err == nil || host == "localhost" || host == ""
 }

@@ -8,6 +8,17 @@ import (
 	"golang.org/x/crypto/bcrypt"
 )
 
+func TestOpenPageResistsDNSRebinding(t *testing.T) {
+	handler := newGuard(Options{Open: true}).protect(func(http.ResponseWriter, *http.Request) {})
+	for host, want := range map[string]int{"127.0.0.1:7948": 200, "[::1]:7948": 200, "rebound.example:7948": 403} {
+		w := httptest.NewRecorder()
+		handler(w, httptest.NewRequest(http.MethodGet, "http://"+host+"/", nil))
+		if w.Code != want {
+			t.Errorf("Host %s: got status %d, want %d", host, w.Code, want)
+		}
+	}
+}
+
 func TestPassword(t *testing.T) {
 	hash, err := bcrypt.GenerateFromPassword([]byte("sesame"), bcrypt.MinCost)
 	if err != nil {
@@ -29,7 +40,7 @@ func TestPassword(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			h := newGuard(c.o).protect(func(http.ResponseWriter, *http.Request) {})
 			for range 2 { // the second time it is remembered
-				w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/", nil)
+				w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "http://localhost:7948/", nil)
 				if c.password != "" {
 					r.SetBasicAuth("anybody", c.password)
 				}
