@@ -38,6 +38,8 @@ package: build ## build the .deb and the .rpm in bin/
 ARCHS := amd64 arm64 arm
 release: build ## build bin/release: packages, archives and an image of VERSION (1.0.0) for all architectures
 	@.ci/setup release
+	@[ "$(SKIP_VULNCHECK)" = 1 ] || .ci/vulncheck || \
+		{ echo "release: the vulnerability check did not pass; SKIP_VULNCHECK=1 overrides it" >&2; exit 1; }
 	for arch in $(ARCHS); do GOARCH=$$arch GOARM=6 $(BUILD) -o bin/linux-$$arch/ ./cmd/vipd ./cmd/vipctl || exit 1; done
 	packaging/release "$(VERSION)" $(ARCHS)
 

@@ -97,7 +97,7 @@ func (n *Node) verifyToken(ctx context.Context, token trust.Token) error {
 	if !sameGeneration && !membership.Supersedes(token.Cluster, id.ClusterID) {
 		return fmt.Errorf("this node is a member of cluster %s already; leave it first with `vipctl leave`", id.ClusterID)
 	}
-	keyring, err := trust.NewKeyring(trust.KeyringOptions{Node: id.Node, Identity: id, Dial: dial})
+	keyring, err := trust.NewKeyring(trust.KeyringOptions{Node: id.Node, Identity: id, Dial: dial, Log: n.options.Logger})
 	if err != nil {
 		return err
 	}

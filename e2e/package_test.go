@@ -29,6 +29,7 @@ mode /usr/lib/systemd/system/vipd-guard.service 'root:root 644'
 mode /usr/lib/systemd/system/vipd-bonds.service 'root:root 644'
 [ "$(getent passwd vipd | cut -d: -f6,7)" = /var/lib/vipd:/usr/sbin/nologin ] || wrong "user: $(getent passwd vipd)"
 [ "$(id -Gn vipd-script)" = vipd-script ] || wrong "the scripts' user: $(id vipd-script)"
+[ "$(id -Gn vipd-http)" = vipd-http ] || wrong "the HTTP listener's user: $(id vipd-http)"
 [ -z "$(find /etc/systemd -name 'vipd*')" ] || wrong 'it is enabled'
 [ ! -e /var/lib/vipd ] || wrong 'there are data of a daemon that never ran'
 vipd --print-reference | cmp - /usr/share/doc/vipd/examples/vipd.yaml

@@ -67,7 +67,7 @@ func (w *workshop) run(name string, args ...string) string {
 func (w *workshop) try(name string, args ...string) (string, error) {
 	cmd := exec.Command(name, args...)
 	cmd.Dir = "../.."
-	cmd.Env = append(os.Environ(), "GNUPGHOME="+w.gnupg, "MAKEFLAGS=")
+	cmd.Env = append(os.Environ(), "GNUPGHOME="+w.gnupg, "MAKEFLAGS=", "SKIP_VULNCHECK=1")
 	out, err := cmd.CombinedOutput()
 	return strings.TrimSpace(string(out)), err
 }

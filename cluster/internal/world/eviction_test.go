@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"log/slog"
 	"net"
 	"testing"
 	"time"
@@ -29,7 +30,12 @@ func (w *World) stealKeys(h *Host) thief {
 		w.Fail("read the identity of %s: %v", h.Name, err)
 	}
 	dial := func(ctx context.Context, to string) (net.Conn, error) { return h.running().Dial(ctx, h.ip, to) }
-	keyring, err := trust.NewKeyring(trust.KeyringOptions{Node: id.Node, Identity: id, Dial: dial})
+	keyring, err := trust.NewKeyring(trust.KeyringOptions{
+		Node:     id.Node,
+		Identity: id,
+		Dial:     dial,
+		Log:      slog.New(slog.DiscardHandler),
+	})
 	if err != nil {
 		w.Fail("load the keys of %s: %v", h.Name, err)
 	}
