@@ -1,6 +1,8 @@
 package member
 
 import (
+	"time"
+
 	"vipd/cluster/check"
 	"vipd/cluster/health"
 	"vipd/cluster/hold"
