@@ -1,12 +1,12 @@
 // Package announce tells the neighbours on a link which host has an address, by gratuitous ARP for IPv4 (RFC 5227
 // section 3, RFC 5944 section 4.6) and by unsolicited neighbour advertisements for IPv6 (RFC 4861 section 7.2.6).
 //
-// It builds complete frames and sends them through packet sockets. So neither routing nor the state of the address in
-// the kernel matters, and an announcement can leave as soon as the address exists. But no packet filter for ARP or IP
-// sees these frames: only Stop and Options.Permit prevent a host from announcing an address that it must not announce.
+// It sends complete frames through packet sockets, so neither routing nor the state of the address in the kernel
+// matters. The fence does not see these frames either: only [Announcer.Stop] and [Options].Permit keep a host from
+// announcing an address that it has lost.
 //
-// An Announcer also detects other hosts that claim an announced address, and answers them according to RFC 5227. A
-// LinkTest checks whether a link carries frames from other hosts.
+// An [Announcer] also detects address conflicts and defends its addresses (RFC 5227). [Probe] checks that an address is
+// free, [Resolve] checks that it is served, and [LinkTest] and [HelloSocket] check that a link carries frames.
 package announce
 
 import (
@@ -28,11 +28,11 @@ type Target struct {
 // Options configure an Announcer.
 type Options struct {
 	Logger *slog.Logger
-	// Shared reports whether hosts outside the cluster take turns with an address, as VRRP routers do. Their claims are
-	// not answered. It must not call the Announcer.
+	// Shared reports whether an address is shared with VRRP routers outside the cluster. Such an address is not
+	// defended. Shared must not call the Announcer.
 	Shared func(netip.Addr) bool
-	// repeats are the delays after Announce at which an address is announced again, before that happens every few seconds.
-	// They ascend. nil: defaultRepeats.
+	// repeats are the ascending delays after Announce at which an address is announced again, before the periodic
+	// refresh takes over. Nil means defaultRepeats.
 	repeats []time.Duration
 	// Permit reports whether this host may still announce an address. It is called immediately before each frame; if it
 	// returns false, that frame is not sent. A process that was stopped in between must not announce an address that
@@ -49,7 +49,7 @@ type Announcer struct {
 	schedule       *schedule
 	sender         *sender
 	states         map[string]string // last logged state of each interface
-	claims         claims
+	conflicts      conflictTable
 	listenersStale bool // the listeners do not match the schedule
 }
 
@@ -60,7 +60,7 @@ func New(opts Options) *Announcer {
 	}
 	return &Announcer{
 		Options: opts, wakeup: make(chan struct{}, 1),
-		schedule: newSchedule(opts.repeats), sender: newSender(), states: map[string]string{}, claims: claims{},
+		schedule: newSchedule(opts.repeats), sender: newSender(), states: map[string]string{}, conflicts: conflictTable{},
 	}
 }
 
@@ -73,8 +73,8 @@ func (a *Announcer) Close() error {
 }
 
 // Announce sends the first announcement of each target, in the given order, before it returns. Run sends the repeats.
-// Announce never waits for an interface: if one cannot accept a frame now, Run sends it a little later. If a target is
-// already being announced, its repeats start again.
+// Announce never blocks on an interface: if the transmit queue is full, Run retries shortly. Announcing a target again
+// restarts its repeats.
 func (a *Announcer) Announce(targets []Target) {
 	if len(targets) == 0 {
 		return
@@ -83,7 +83,7 @@ func (a *Announcer) Announce(targets []Target) {
 	a.listenersStale = true
 	a.sender.beginBurst()
 	for _, e := range a.schedule.add(time.Now(), targets) {
-		if slices.Contains(a.schedule.entries[e.target.Addr], e) { // else the address is there twice
+		if slices.Contains(a.schedule.entries[e.target.Addr], e) { // false if a later target replaced this one
 			a.send(e)
 		}
 	}
@@ -91,7 +91,8 @@ func (a *Announcer) Announce(targets []Target) {
 	a.wake()
 }
 
-// SetGroups says how many groups all hosts of the cluster have together, so that their announcements do not grow with that.
+// SetGroups sets the number of groups in the cluster. With more groups, each address is refreshed less often, which
+// keeps the cluster's total broadcast rate constant.
 func (a *Announcer) SetGroups(n int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -113,21 +114,21 @@ func (a *Announcer) Stop(addrs []netip.Addr) {
 	a.mu.Lock()
 	for _, addr := range addrs {
 		a.schedule.stop(addr)
-		delete(a.claims, addr)
+		delete(a.conflicts, addr)
 	}
 	a.listenersStale = true
 	a.mu.Unlock()
 	a.wake()
 }
 
-// maxWaitingClaims is how many claims can arrive while Run is sending.
-const maxWaitingClaims = 256
+// maxQueuedConflicts is how many conflicting packets can queue up while Run is sending.
+const maxQueuedConflicts = 256
 
-// Run sends the repeats until ctx ends, and returns ctx's error. It also listens for other hosts that claim an
-// announced address, and answers them according to RFC 5227 section 2.4.
+// Run sends the repeats and defends the announced addresses (RFC 5227 section 2.4). It returns ctx's error when ctx is
+// done.
 func (a *Announcer) Run(ctx context.Context) error {
-	claims := make(chan received, maxWaitingClaims)
-	listeners, stop := a.listen(ctx, claims)
+	conflicts := make(chan received, maxQueuedConflicts)
+	listeners, stop := a.listen(ctx, conflicts)
 	defer stop()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -137,10 +138,10 @@ func (a *Announcer) Run(ctx context.Context) error {
 			return ctx.Err()
 		case <-timer.C:
 		case <-a.wakeup:
-		case c := <-claims:
-			a.handleClaim(c)
-			for range len(claims) { // drain the queue before the next pass
-				a.handleClaim(<-claims)
+		case c := <-conflicts:
+			a.handleConflict(c)
+			for range len(conflicts) { // drain the queue before the next pass
+				a.handleConflict(<-conflicts)
 			}
 		}
 		timer.Reset(a.pass())

@@ -18,11 +18,11 @@ import (
 	"vipd/vip/internal/nstest"
 )
 
-var sameIP = cmp.Options{cmp.Comparer(func(a, b netip.Addr) bool { return a == b }), cmp.AllowUnexported(heard{})}
+var sameIP = cmp.Options{cmp.Comparer(func(a, b netip.Addr) bool { return a == b }), cmp.AllowUnexported(announcement{})}
 
 const (
 	long  = 10 * time.Second
-	short = 50 * time.Millisecond // how long to listen for what must not come
+	short = 50 * time.Millisecond // how long to wait for a frame that must not arrive
 )
 
 func open(t testing.TB, opts Options) *Announcer {
@@ -68,12 +68,12 @@ func run(t *testing.T, a *Announcer, ns netns.NsHandle) {
 	})
 }
 
-func expectHeard(t *testing.T, p tap, want ...heard) {
+func expectAnnouncements(t *testing.T, p tap, want ...announcement) {
 	t.Helper()
 	for i, w := range want {
 		got, ok := p.next(t, long)
 		if !ok {
-			t.Fatalf("heard %d of %d announcements; %v is missing", i, len(want), w)
+			t.Fatalf("received %d of %d announcements; %v is missing", i, len(want), w)
 		}
 		if diff := cmp.Diff(w, got, sameIP); diff != "" {
 			t.Fatalf("announcement %d (-want +got):\n%s", i, diff)
@@ -81,10 +81,10 @@ func expectHeard(t *testing.T, p tap, want ...heard) {
 	}
 }
 
-func expectSilence(t *testing.T, p tap) {
+func expectNothing(t *testing.T, p tap) {
 	t.Helper()
 	if got, ok := p.next(t, short); ok {
-		t.Errorf("heard %v", got)
+		t.Errorf("unexpected announcement %v", got)
 	}
 }
 
@@ -93,8 +93,8 @@ func TestFirstRoundIsSentAtOnceAndInOrder(t *testing.T) {
 	a := open(t, Options{repeats: []time.Duration{}})
 	nine, six, one := target("10.0.0.9"), target("fd00::1"), target("10.0.0.1")
 	a.Announce([]Target{nine, six, one}) // without Run
-	expectHeard(t, p, heard{"request", nine.Addr}, heard{"advertisement", six.Addr}, heard{"request", one.Addr})
-	expectSilence(t, p)
+	expectAnnouncements(t, p, announcement{"request", nine.Addr}, announcement{"advertisement", six.Addr}, announcement{"request", one.Addr})
+	expectNothing(t, p)
 }
 
 func TestOnce(t *testing.T) {
@@ -103,8 +103,8 @@ func TestOnce(t *testing.T) {
 	if err := Once("eth0", []netip.Addr{one.Addr, six.Addr}); err != nil {
 		t.Fatal(err)
 	}
-	expectHeard(t, p, heard{"request", one.Addr}, heard{"advertisement", six.Addr})
-	expectSilence(t, p)
+	expectAnnouncements(t, p, announcement{"request", one.Addr}, announcement{"advertisement", six.Addr})
+	expectNothing(t, p)
 	if err := Once("eth7", []netip.Addr{one.Addr}); err == nil {
 		t.Error("no error for an interface that does not exist")
 	}
@@ -116,11 +116,11 @@ func TestRepeats(t *testing.T) {
 	run(t, a, ns)
 	one := target("10.0.0.1")
 	a.Announce([]Target{one})
-	expectHeard(t, p, heard{"request", one.Addr}, heard{"reply", one.Addr}, heard{"request", one.Addr})
-	expectSilence(t, p)
+	expectAnnouncements(t, p, announcement{"request", one.Addr}, announcement{"reply", one.Addr}, announcement{"request", one.Addr})
+	expectNothing(t, p)
 }
 
-func TestRouterSaysSo(t *testing.T) {
+func TestForwardingHostSetsTheRouterFlag(t *testing.T) {
 	p, _ := cable(t)
 	a := open(t, Options{})
 	if err := os.WriteFile("/proc/sys/net/ipv6/conf/eth0/forwarding", []byte("1"), 0); err != nil {
@@ -128,7 +128,7 @@ func TestRouterSaysSo(t *testing.T) {
 	}
 	six := target("fd00::1")
 	a.Announce([]Target{six})
-	expectHeard(t, p, heard{"router's advertisement", six.Addr})
+	expectAnnouncements(t, p, announcement{"router's advertisement", six.Addr})
 }
 
 func TestNothingAfterStop(t *testing.T) {
@@ -146,13 +146,13 @@ func TestNothingAfterStop(t *testing.T) {
 	for stopped := false; !stopped; {
 		got, ok := p.next(t, long)
 		if !ok {
-			t.Fatal("the announcement after Stop was not heard")
+			t.Fatal("the announcement after Stop did not arrive")
 		}
 		stopped = got.ip == after.Addr
 	}
 	for got, ok := p.next(t, short); ok; got, ok = p.next(t, short) {
 		if got.ip != after.Addr {
-			t.Fatalf("heard %v after Stop", got)
+			t.Fatalf("received %v after Stop", got)
 		}
 	}
 }
@@ -166,47 +166,47 @@ func TestOnlyWhatIsPermitted(t *testing.T) {
 	})
 	run(t, a, ns)
 	a.Announce([]Target{one, two})
-	expectHeard(t, p, heard{"request", two.Addr}, heard{"reply", two.Addr})
-	expectSilence(t, p)
+	expectAnnouncements(t, p, announcement{"request", two.Addr}, announcement{"reply", two.Addr})
+	expectNothing(t, p)
 }
 
-func TestTheMACIsReadAnew(t *testing.T) {
+func TestChangedMACIsAnnounced(t *testing.T) {
 	p, _ := cable(t)
 	a := open(t, Options{})
 	one := target("10.0.0.1")
 	a.Announce([]Target{one})
-	expectHeard(t, p, heard{"request", one.Addr})
+	expectAnnouncements(t, p, announcement{"request", one.Addr})
 	nstest.IP(t, "link set eth0 address 02:00:00:00:00:42")
 	p.mac = net.HardwareAddr{2, 0, 0, 0, 0, 0x42}
 	a.Announce([]Target{one})
-	expectHeard(t, p, heard{"request", one.Addr})
+	expectAnnouncements(t, p, announcement{"request", one.Addr})
 }
 
-func TestInterfaceThatGoesAndComesBack(t *testing.T) {
+func TestInterfaceDisappearsAndReturns(t *testing.T) {
 	p, _ := cable(t)
 	var log bytes.Buffer
 	a := open(t, Options{Logger: slog.New(slog.NewTextHandler(&log, nil)), repeats: []time.Duration{}})
 	one, two := target("10.0.0.1"), target("10.0.0.2")
 	a.Announce([]Target{one, two})
-	expectHeard(t, p, heard{"request", one.Addr}, heard{"request", two.Addr})
+	expectAnnouncements(t, p, announcement{"request", one.Addr}, announcement{"request", two.Addr})
 
 	nstest.IP(t, "link set eth0 down")
 	a.Announce([]Target{one, two})
 	nstest.IP(t, "link set eth0 up")
 	nstest.AwaitCarrier(t, "eth0")
 	a.Announce([]Target{one})
-	expectHeard(t, p, heard{"request", one.Addr})
+	expectAnnouncements(t, p, announcement{"request", one.Addr})
 
 	nstest.IP(t, "link delete eth0")
 	a.Announce([]Target{one, two})
 	p = replug(t)
 	a.Announce([]Target{one})
-	expectHeard(t, p, heard{"request", one.Addr})
+	expectAnnouncements(t, p, announcement{"request", one.Addr})
 
 	nstest.IP(t, "link delete eth0") // and add it again before the Announcer looks
 	p = replug(t)
 	a.Announce([]Target{one})
-	expectHeard(t, p, heard{"request", one.Addr})
+	expectAnnouncements(t, p, announcement{"request", one.Addr})
 	if lines := strings.Count(log.String(), "\n"); lines != 4 {
 		t.Errorf("logged %d lines, want one for each of down, up, gone, back:\n%s", lines, log.String())
 	}
@@ -218,7 +218,7 @@ func TestInterfacesWithoutNeighboursAreSkipped(t *testing.T) {
 	a := open(t, Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	nstest.IP(t, "link set eth0 arp off")
 	a.Announce([]Target{target("10.0.0.1"), {Addr: netip.MustParseAddr("10.0.0.2"), Interface: "lo"}})
-	expectSilence(t, p)
+	expectNothing(t, p)
 	if log.Len() > 0 {
 		t.Errorf("logged %s", log.String())
 	}
@@ -245,7 +245,7 @@ func TestThousandsInOneBurst(t *testing.T) {
 	}
 	for _, form := range []string{"request", "reply"} {
 		if len(rounds[form]) != len(targets) {
-			t.Fatalf("heard %d of %d in the form of a %s", len(rounds[form]), len(targets), form)
+			t.Fatalf("received %d of %d announcements of type %s", len(rounds[form]), len(targets), form)
 		}
 		for i, ip := range rounds[form] {
 			if ip != targets[i].Addr {

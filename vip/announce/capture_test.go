@@ -48,8 +48,8 @@ func replug(t *testing.T) tap {
 	return tap{conn: listen(t, "eth1"), mac: near.HardwareAddr}
 }
 
-// pin binds the calling thread to one processor, the same for all threads, and returns its previous set of processors.
-// Frames from different processors may overtake each other on a veth.
+// pin binds the calling thread to one CPU, the same for all threads, and returns its previous affinity. Frames from
+// different CPUs can overtake each other on a veth.
 func pin() (before unix.CPUSet, err error) {
 	if err := unix.SchedGetaffinity(0, &before); err != nil {
 		return before, err
@@ -86,14 +86,14 @@ func listen(t *testing.T, name string) *packet.Conn {
 	return conn
 }
 
-// heard is an announcement as a neighbour sees it.
-type heard struct {
+// announcement is a gratuitous ARP or neighbour advertisement as a neighbour sees it.
+type announcement struct {
 	form string // "request", "reply" or "advertisement"
 	ip   netip.Addr
 }
 
 // next returns the next announcement that arrives within the given time. It checks every field.
-func (p tap) next(t *testing.T, within time.Duration) (heard, bool) {
+func (p tap) next(t *testing.T, within time.Duration) (announcement, bool) {
 	t.Helper()
 	if err := p.conn.SetReadDeadline(time.Now().Add(within)); err != nil {
 		t.Fatal(err)
@@ -102,7 +102,7 @@ func (p tap) next(t *testing.T, within time.Duration) (heard, bool) {
 	for {
 		n, _, err := p.conn.ReadFrom(b)
 		if err != nil {
-			return heard{}, false
+			return announcement{}, false
 		}
 		h, ours, err := p.check(b[:n])
 		if err != nil {
@@ -115,9 +115,9 @@ func (p tap) next(t *testing.T, within time.Duration) (heard, bool) {
 }
 
 // check decodes a frame without a library. ours is false for other frames that the kernel may send.
-func (p tap) check(b []byte) (h heard, ours bool, err error) {
+func (p tap) check(b []byte) (h announcement, ours bool, err error) {
 	if len(b) < 14 || string(b[6:12]) != string(p.mac) {
-		return heard{}, false, nil
+		return announcement{}, false, nil
 	}
 	switch kind := binary.BigEndian.Uint16(b[12:]); {
 	case kind == 0x0806:
@@ -127,45 +127,45 @@ func (p tap) check(b []byte) (h heard, ours bool, err error) {
 		h, err = p.checkAdvertisement(b)
 		return h, true, err
 	}
-	return heard{}, false, nil
+	return announcement{}, false, nil
 }
 
-func (p tap) checkARP(b []byte) (heard, error) {
+func (p tap) checkARP(b []byte) (announcement, error) {
 	if len(b) < 42 || string(b[:6]) != "\xff\xff\xff\xff\xff\xff" {
-		return heard{}, fmt.Errorf("not a broadcast ARP packet")
+		return announcement{}, fmt.Errorf("not a broadcast ARP packet")
 	}
 	a := b[14:]
 	if string(a[:7]) != "\x00\x01\x08\x00\x06\x04\x00" || string(a[8:14]) != string(p.mac) {
-		return heard{}, fmt.Errorf("wrong ARP header or sender")
+		return announcement{}, fmt.Errorf("wrong ARP header or sender")
 	}
 	form, target := "request", "\xff\xff\xff\xff\xff\xff"
 	if a[7] == 2 {
 		form, target = "reply", string(p.mac)
 	} else if a[7] != 1 {
-		return heard{}, fmt.Errorf("operation %d", a[7])
+		return announcement{}, fmt.Errorf("operation %d", a[7])
 	}
 	if string(a[18:24]) != target || string(a[14:18]) != string(a[24:28]) {
-		return heard{}, fmt.Errorf("wrong target")
+		return announcement{}, fmt.Errorf("wrong target")
 	}
 	ip, _ := netip.AddrFromSlice(a[14:18])
-	return heard{form, ip}, nil
+	return announcement{form, ip}, nil
 }
 
-func (p tap) checkAdvertisement(b []byte) (heard, error) {
+func (p tap) checkAdvertisement(b []byte) (announcement, error) {
 	ip6, icmp := b[14:54], b[54:]
 	from, _ := netip.AddrFromSlice(ip6[8:24])
 	to, _ := netip.AddrFromSlice(ip6[24:40])
 	switch {
 	case string(b[:6]) != "\x33\x33\x00\x00\x00\x01" || to.String() != "ff02::1":
-		return heard{}, fmt.Errorf("sent to %s", to)
+		return announcement{}, fmt.Errorf("sent to %s", to)
 	case ip6[0] != 0x60 || int(binary.BigEndian.Uint16(ip6[4:])) != len(icmp) || ip6[7] != 255:
-		return heard{}, fmt.Errorf("wrong IPv6 header")
+		return announcement{}, fmt.Errorf("wrong IPv6 header")
 	case len(icmp) != 32 || icmp[1] != 0 || string(icmp[8:24]) != string(ip6[8:24]):
-		return heard{}, fmt.Errorf("the target is not the source")
+		return announcement{}, fmt.Errorf("the target is not the source")
 	case string(icmp[24:26]) != "\x02\x01" || string(icmp[26:32]) != string(p.mac):
-		return heard{}, fmt.Errorf("wrong link-layer address option")
+		return announcement{}, fmt.Errorf("wrong link-layer address option")
 	case checksum(ip6, icmp) != 0xffff:
-		return heard{}, fmt.Errorf("checksum is wrong by %#x", checksum(ip6, icmp))
+		return announcement{}, fmt.Errorf("checksum is wrong by %#x", checksum(ip6, icmp))
 	}
 	form := "advertisement"
 	switch icmp[4] {
@@ -173,9 +173,9 @@ func (p tap) checkAdvertisement(b []byte) (heard, error) {
 	case 0xa0:
 		form = "router's advertisement"
 	default:
-		return heard{}, fmt.Errorf("flags %#x", icmp[4])
+		return announcement{}, fmt.Errorf("flags %#x", icmp[4])
 	}
-	return heard{form, from}, nil
+	return announcement{form, from}, nil
 }
 
 // checksum sums the pseudo-header (RFC 8200 section 8.1) and the message, including its checksum.

@@ -14,15 +14,15 @@ import (
 
 var allNodes = netip.MustParseAddr("ff02::1")
 
-// source is the interface on which an address is announced.
+// source describes the interface that frames are sent from.
 type source struct {
 	mac    net.HardwareAddr
 	router bool // it forwards IPv6
 }
 
-// frame returns the Ethernet frame of an address's announcement number round, which starts at 0. For IPv4 that is the request that
-// keepalived also sends, or in odd rounds the reply of RFC 5944 section 4.6. Most hosts accept both, but some accept only requests
-// and others only replies.
+// frame returns the Ethernet frame of an address's announcement in a round, counted from 0. For IPv4, even rounds send
+// a gratuitous ARP request, as keepalived does, and odd rounds a reply (RFC 5944 section 4.6). Some hosts accept only
+// one of the two.
 func (s source) frame(ip netip.Addr, round int) ([]byte, error) {
 	switch {
 	case ip.Is6():
@@ -56,8 +56,8 @@ func (s source) advertisement(ip netip.Addr) ([]byte, error) {
 	})
 }
 
-// request returns the frame that asks which host has an address. from is an address of the asking host. If it is unspecified, the frame
-// is a probe, which changes no neighbour's cache (RFC 5227 section 2.1.1, RFC 4862 section 5.4.2).
+// request returns an ARP request or neighbour solicitation for ip. If from is unspecified, the frame is a probe, which
+// changes no neighbour's cache (RFC 5227 section 2.1.1, RFC 4862 section 5.4.2).
 func (s source) request(from, ip netip.Addr) ([]byte, error) {
 	if ip.Is4() {
 		return s.arp(arp.OperationRequest, from, make(net.HardwareAddr, 6), ip)
@@ -73,7 +73,7 @@ func (s source) request(from, ip netip.Addr) ([]byte, error) {
 	return s.icmpv6(from, group, m)
 }
 
-// unspecified returns the sender of a probe for an address.
+// unspecified returns the unspecified address of ip's family, which is the sender of a probe.
 func unspecified(ip netip.Addr) netip.Addr {
 	if ip.Is4() {
 		return netip.IPv4Unspecified()
@@ -86,7 +86,7 @@ func (s source) icmpv6(from, group netip.Addr, m ndp.Message) ([]byte, error) {
 	const icmpv6, hopLimit = 58, 255
 	message, err := ndp.MarshalMessageChecksum(m, from, group)
 	if err != nil {
-		return nil, fmt.Errorf("make a message of neighbour discovery: %w", err)
+		return nil, fmt.Errorf("make a neighbour discovery message: %w", err)
 	}
 	packet := binary.BigEndian.AppendUint32(nil, 6<<28) // RFC 8200 section 3
 	packet = binary.BigEndian.AppendUint16(packet, uint16(len(message)))

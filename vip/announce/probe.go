@@ -14,22 +14,23 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Each address is asked for several times, with the same pause after each question, and after the last. In that time, the
-// addresses are asked for in parts, and answers are read after each part. So neither fills a socket's buffer.
+// Probe sends several rounds of probes. Within a round it sends them in batches and reads replies after each batch, so
+// that neither fills a socket buffer.
 const (
-	probes       = 3
-	readInterval = 10 * time.Millisecond
-	readsPerTime = 15
-	askedAtOnce  = 128
-	// turns limits how often a host asks for an address that another host asks for at the same time.
-	turns = 3
+	probeRounds   = 3
+	readInterval  = 10 * time.Millisecond
+	readsPerRound = 15
+	probeBatch    = 128
+	// maxTieBreaks limits how often Probe starts over because another host probes for the same address.
+	maxTieBreaks = 3
 )
 
-// Probe asks whether other hosts have addresses on an interface's network, like a host that is about to use them (RFC 5227 section
-// 2.1, RFC 4862 section 5.4), but within half a second. It returns the hardware address of the host for each address in use. A host
-// that asks for the same address at the same time counts as well, since both would take it. Of two such hosts, the one with the lower
-// hardware address asks again at once, while the other one gives up: otherwise both might continue like this for a long time.
-// Hosts with one of the friends' hardware addresses may ask: they agree with this one on who takes an address.
+// Probe checks whether other hosts on an interface's link use the addresses (RFC 5227 section 2.1, RFC 4862 section
+// 5.4), compressed into half a second. It returns the MAC address of the user of each address that is taken.
+//
+// A host that probes for the same address at the same time also counts, because both would take it. To break the tie,
+// the host with the lower MAC address probes again and the other one gives up. Probes from the MAC addresses in friends
+// are ignored: those are cluster members, which the lease keeps from taking the address.
 func Probe(ctx context.Context, name string, ips []netip.Addr, friends []net.HardwareAddr) (map[netip.Addr]net.HardwareAddr, error) {
 	used := map[netip.Addr]net.HardwareAddr{}
 	s, err := listenOn(name, unix.ETH_P_ALL, resolution)
@@ -37,22 +38,22 @@ func Probe(ctx context.Context, name string, ips []netip.Addr, friends []net.Har
 		return used, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("ask for other hosts with an address: %w", err)
+		return nil, fmt.Errorf("probe for address conflicts: %w", err)
 	}
 	defer s.Close()
-	if slices.ContainsFunc(ips, netip.Addr.Is6) { // other hosts ask a multicast group of their own for each address
+	if slices.ContainsFunc(ips, netip.Addr.Is6) { // other hosts send their probes to solicited-node multicast groups
 		all := unix.PacketMreq{Ifindex: int32(s.index), Type: unix.PACKET_MR_ALLMULTI}
 		if err := unix.SetsockoptPacketMreq(s.fd, unix.SOL_PACKET, unix.PACKET_ADD_MEMBERSHIP, &all); err != nil {
-			return nil, fmt.Errorf("ask on %s for other hosts with an address: %w", name, err)
+			return nil, fmt.Errorf("probe for address conflicts on %s: %w", name, err)
 		}
 	}
 	for turn := 1; ; turn++ {
 		rivals, err := s.probe(ctx, ips, friends, used)
-		ips = nil // next, only ask for addresses that are in dispute
+		ips = nil // the next attempt probes only for the contested addresses
 		for ip, by := range rivals {
 			switch {
 			case used[ip] != nil:
-			case turn == turns, bytes.Compare(by, s.source.mac) < 0:
+			case turn == maxTieBreaks, bytes.Compare(by, s.source.mac) < 0:
 				used[ip] = by
 			default:
 				ips = append(ips, ip)
@@ -64,16 +65,16 @@ func Probe(ctx context.Context, name string, ips []netip.Addr, friends []net.Har
 	}
 }
 
-// probe asks for half a second. It adds the hosts that have addresses to used, and returns those that ask for them and are
-// no friends.
+// probe probes for half a second. It adds the hosts that use the addresses to used, and returns the hosts outside the
+// cluster that are probing for them too.
 func (s packetSocket) probe(ctx context.Context, ips []netip.Addr, friends []net.HardwareAddr, used map[netip.Addr]net.HardwareAddr) (rivals map[netip.Addr]net.HardwareAddr, err error) {
 	rivals = map[netip.Addr]net.HardwareAddr{}
 	next := time.NewTicker(readInterval)
 	defer next.Stop()
-	parts := slices.Collect(slices.Chunk(ips, max(askedAtOnce, len(ips)/readsPerTime+1)))
+	parts := slices.Collect(slices.Chunk(ips, max(probeBatch, len(ips)/readsPerRound+1)))
 	b := make([]byte, 256)
-	for i := range probes * readsPerTime {
-		if part := i % readsPerTime; part < len(parts) {
+	for i := range probeRounds * readsPerRound {
+		if part := i % readsPerRound; part < len(parts) {
 			if err := s.SendProbes(parts[part]); err != nil {
 				return rivals, err
 			}
@@ -84,9 +85,9 @@ func (s packetSocket) probe(ctx context.Context, ips []netip.Addr, friends []net
 			return rivals, ctx.Err()
 		}
 		for frame := s.receive(b); frame != nil; frame = s.receive(b) {
-			switch ip, by, asks := claimedBy(frame); {
+			switch ip, by, isProbe := parseAddressUse(frame); {
 			case !slices.Contains(ips, ip) || slices.Equal(by, s.source.mac):
-			case !asks:
+			case !isProbe:
 				used[ip] = by
 			case !slices.ContainsFunc(friends, func(friend net.HardwareAddr) bool { return slices.Equal(friend, by) }):
 				rivals[ip] = by
@@ -119,9 +120,9 @@ var resolution = []bpf.Instruction{
 	bpf.RetConstant{Val: 0},
 }
 
-// claimedBy returns the address that the sender of a frame has, or asks for because it wants to use it, and the sender's hardware
-// address.
-func claimedBy(b []byte) (ip netip.Addr, by net.HardwareAddr, asks bool) {
+// parseAddressUse returns the address that the sender of a frame uses or is probing for, and the sender's MAC address.
+// The address is invalid if the frame shows neither.
+func parseAddressUse(b []byte) (ip netip.Addr, by net.HardwareAddr, isProbe bool) {
 	if len(b) >= 14 && [2]byte(b[12:14]) == [2]byte{0x08, 0x06} { // ARP
 		ip, by := parseARP(b)
 		if ip.IsUnspecified() { // a probe
@@ -133,9 +134,9 @@ func claimedBy(b []byte) (ip netip.Addr, by net.HardwareAddr, asks bool) {
 		return netip.Addr{}, nil, false
 	}
 	from, _ := netip.AddrFromSlice(b[22:38])
-	asks = b[icmpv6At] == neighbourSolicitation
-	if asks && !from.IsUnspecified() {
-		return netip.Addr{}, nil, false // it only looks for a neighbour
+	isProbe = b[icmpv6At] == neighbourSolicitation
+	if isProbe && !from.IsUnspecified() {
+		return netip.Addr{}, nil, false // ordinary address resolution
 	}
-	return netip.AddrFrom16([16]byte(b[icmpv6At+8 : icmpv6At+24])), slices.Clone(b[6:12]), asks
+	return netip.AddrFrom16([16]byte(b[icmpv6At+8 : icmpv6At+24])), slices.Clone(b[6:12]), isProbe
 }

@@ -9,10 +9,10 @@ import (
 	"vipd/vip/internal/nstest"
 )
 
-// Other hosts' addresses are found, and so are hosts that ask for the same one.
+// Probe finds hosts that use an address, and hosts that probe for it at the same time.
 func TestProbe(t *testing.T) {
 	ns := nstest.Enter(t)
-	nstest.Veth(t, "eth0", "eth1") // the same host at both ends: it answers at eth1
+	nstest.Veth(t, "eth0", "eth1") // this host is at both ends, and replies on eth1
 	used4, used6 := netip.MustParseAddr("10.0.0.5"), netip.MustParseAddr("fd00::5")
 	free4, free6 := netip.MustParseAddr("10.0.0.6"), netip.MustParseAddr("fd00::6")
 	nstest.IP(t, "address add 10.0.0.5/24 dev eth1")
@@ -48,7 +48,7 @@ func TestProbe(t *testing.T) {
 		a, b = bothAsk(nil)
 	}
 	if a+b != 2 || a == 1 {
-		t.Errorf("two hosts ask for two addresses, and find %d and %d in use: one should get both", a, b)
+		t.Errorf("two hosts probe for two addresses and find %d and %d in use; want one host to get both", a, b)
 	}
 	var friends []net.HardwareAddr
 	for _, name := range []string{"eth0", "eth1"} {
@@ -59,6 +59,6 @@ func TestProbe(t *testing.T) {
 		friends = append(friends, link.HardwareAddr)
 	}
 	if a, b := bothAsk(friends); a+b != 0 {
-		t.Errorf("two members ask for two free addresses, and find %d and %d in use", a, b)
+		t.Errorf("two members probe for two free addresses and find %d and %d in use", a, b)
 	}
 }

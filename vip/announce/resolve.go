@@ -15,11 +15,13 @@ import (
 	"vipd/vip"
 )
 
-// Resolve asks once on an interface's network for addresses, as a client does that wants to reach them. It returns the hardware address of
-// the host that answers for each, when all have been answered, or after wait. It asks from no address that virtual contains: a question
-// tells all neighbours where its sender is, and only the holder of a virtual address may do that.
+// Resolve sends one ARP request or neighbour solicitation for each address, as a client would. It returns the MAC
+// addresses from the replies, as soon as all have arrived or after wait.
+//
+// No request is sent from an address in virtual: a request updates the neighbours' caches with its sender, which only
+// the holder of a virtual IP may do.
 func Resolve(ctx context.Context, name string, ips []netip.Addr, virtual map[netip.Addr]bool, wait time.Duration) (map[netip.Addr]net.HardwareAddr, error) {
-	own, err := ownOn(name, virtual)
+	own, err := nonVirtualAddresses(name, virtual)
 	if err != nil {
 		return nil, err
 	}
@@ -30,7 +32,7 @@ func Resolve(ctx context.Context, name string, ips []netip.Addr, virtual map[net
 	if err != nil {
 		return nil, err
 	}
-	socket := os.NewFile(uintptr(s.fd), name) // waits, unlike s
+	socket := os.NewFile(uintptr(s.fd), name) // reads block, unlike those of s
 	defer socket.Close()
 	for _, ip := range ips {
 		for _, from := range sendersOf(own, ip) {
@@ -44,7 +46,7 @@ func Resolve(ctx context.Context, name string, ips []netip.Addr, virtual map[net
 		}
 	}
 	if err := socket.SetReadDeadline(time.Now().Add(wait)); err != nil {
-		return nil, fmt.Errorf("limit the time for answers: %w", err)
+		return nil, fmt.Errorf("set the deadline for replies: %w", err)
 	}
 	defer context.AfterFunc(ctx, func() { _ = socket.SetReadDeadline(time.Now()) })()
 	found := map[netip.Addr]net.HardwareAddr{}
@@ -52,23 +54,23 @@ func Resolve(ctx context.Context, name string, ips []netip.Addr, virtual map[net
 		n, err := socket.Read(b)
 		frame := b[:n]
 		switch {
-		case errors.Is(err, os.ErrDeadlineExceeded): // on a busy host, answers may have come while this process had to wait
+		case errors.Is(err, os.ErrDeadlineExceeded): // on a busy host, replies may have arrived while this process was waiting for a CPU
 			if frame = s.receive(b); frame == nil {
 				return found, ctx.Err()
 			}
 		case err != nil:
 			return nil, err
 		}
-		if ip, by, asks := claimedBy(frame); slices.Contains(ips, ip) && !asks {
+		if ip, by, isProbe := parseAddressUse(frame); slices.Contains(ips, ip) && !isProbe {
 			found[ip] = by
 		}
 	}
 	return found, nil
 }
 
-// sendersOf returns the addresses to ask from. For IPv6 that is the link-local one, if there is one. For IPv4 it is one in the network of
-// the requested address. If there is none, two questions are needed: some hosts answer only an address that they have a route to, and
-// others only a probe without a sender (RFC 5227 section 2.1.1).
+// sendersOf returns the source addresses for requests for ip. For IPv6 that is the link-local address, if there is one.
+// For IPv4 it is an address in ip's subnet. Without one, two requests are needed: some hosts reply only to an address
+// that they have a route to, and others only to a probe (RFC 5227 section 2.1.1).
 func sendersOf(own []netip.Prefix, ip netip.Addr) []netip.Addr {
 	var other netip.Addr
 	for _, p := range own {
@@ -89,8 +91,8 @@ func sendersOf(own []netip.Prefix, ip netip.Addr) []netip.Addr {
 	return []netip.Addr{netip.IPv4Unspecified()}
 }
 
-// ownOn lists an interface's addresses without virtual ones.
-func ownOn(name string, virtual map[netip.Addr]bool) ([]netip.Prefix, error) {
+// nonVirtualAddresses lists the addresses of an interface that are not in virtual.
+func nonVirtualAddresses(name string, virtual map[netip.Addr]bool) ([]netip.Prefix, error) {
 	ifi, err := vip.InterfaceByName(name)
 	if err != nil {
 		return nil, fmt.Errorf("it has no interface %s", name)

@@ -10,10 +10,10 @@ import (
 	"vipd/vip/internal/nstest"
 )
 
-// A client learns who answers for an address, and does not wait once all have answered.
+// Resolve returns the MAC addresses as soon as all replies have arrived.
 func TestResolve(t *testing.T) {
 	nstest.Enter(t)
-	nstest.Veth(t, "eth0", "eth1") // the same host at both ends: it answers at eth1
+	nstest.Veth(t, "eth0", "eth1") // this host is at both ends, and replies on eth1
 	nstest.IP(t, "address add 10.0.0.5/24 dev eth1")
 	nstest.IP(t, "address add 10.0.0.6/24 dev eth1")
 	there, err := net.InterfaceByName("eth1")
@@ -25,7 +25,7 @@ func TestResolve(t *testing.T) {
 	if err != nil || len(found) != 2 || found[known[0]].String() != there.HardwareAddr.String() {
 		t.Errorf("found %v, %v", found, err)
 	}
-	// Nobody has the third address, so the time runs out. What has come by then counts, even if this process had to wait meanwhile.
+	// No host has the third address, so Resolve times out. It must still return the replies that are already queued.
 	found = nil
 	for late := time.Now().Add(long); len(found) != 2; {
 		if found, err = Resolve(t.Context(), "eth0", append(known, netip.MustParseAddr("10.0.0.7")), nil, 1); err != nil || time.Now().After(late) {
@@ -34,19 +34,18 @@ func TestResolve(t *testing.T) {
 	}
 }
 
-// A request announces the location of its sender. It never contains a virtual address, which another node may have by
-// now.
-func TestSpeaksForNoVirtualAddress(t *testing.T) {
+// A request updates the neighbours' caches with its sender, so it must never be sent from a virtual IP.
+func TestResolveNeverSendsFromAVirtualIP(t *testing.T) {
 	nstest.Enter(t)
 	nstest.Veth(t, "eth0", "eth1")
 	senders := func(want ...string) {
 		t.Helper()
-		own, err := ownOn("eth0", map[netip.Addr]bool{netip.MustParseAddr("10.9.0.3"): true})
+		own, err := nonVirtualAddresses("eth0", map[netip.Addr]bool{netip.MustParseAddr("10.9.0.3"): true})
 		if err != nil {
 			t.Fatal(err)
 		}
 		if from := sendersOf(own, netip.MustParseAddr("10.9.0.1")); fmt.Sprint(from) != fmt.Sprint(want) {
-			t.Errorf("it asks as %v, want %v", from, want)
+			t.Errorf("senders = %v, want %v", from, want)
 		}
 	}
 	senders("0.0.0.0")

@@ -20,16 +20,16 @@ const (
 	retryAfter = time.Millisecond
 	maxRetries = 50
 
-	// refreshInterval is the time between the announcements of an address after its repeats. A part of the network that
-	// was cut off may have learned another host's MAC address, and no host can know that. With many addresses here, or many
-	// groups in the cluster, it is longer, so that there are never more than refreshTogether per refreshSpacing. These share an instant,
-	// so that an idle host wakes once for them, and so do its neighbours.
+	// refreshInterval is the time between gratuitous ARPs for an address after its repeats. They correct the caches of
+	// clients that learned another MAC address during a partition, which no node can observe. The interval grows with
+	// the number of addresses and groups, so that at most refreshBatch are sent per refreshSpacing. A batch shares one
+	// instant, so an idle host and its neighbours wake only once for it.
 	refreshInterval = 5 * time.Second
 	refreshSpacing  = time.Second
-	refreshTogether = 10
+	refreshBatch    = 10
 )
 
-// schedule determines when to announce which address. It reads no clock and sends nothing.
+// A schedule decides when to send each gratuitous ARP or neighbour advertisement. It reads no clock and sends nothing.
 type schedule struct {
 	rounds  []time.Duration         // delays since Announce, ascending; the first is 0
 	entries map[netip.Addr][]*entry // several if a link-local address is on several links
@@ -54,8 +54,8 @@ func (e *entry) compare(other *entry) int {
 	return cmp.Or(e.due.Compare(other.due), cmp.Compare(e.order, other.order))
 }
 
-// newSchedule returns a schedule that announces at once, after each of repeats, which must be ascending, and then as long
-// as the address is there.
+// newSchedule returns a schedule that announces an address immediately, after each of the ascending repeats, and then
+// periodically until it is stopped.
 func newSchedule(repeats []time.Duration) *schedule {
 	return &schedule{rounds: append([]time.Duration{0}, repeats...), entries: map[netip.Addr][]*entry{}}
 }
@@ -87,7 +87,8 @@ func (s *schedule) remove(addr netip.Addr, which func(*entry) bool) {
 		}
 		return false
 	})
-	if s.entries[addr] = rest; len(rest) == 0 {
+	s.entries[addr] = rest
+	if len(rest) == 0 {
 		delete(s.entries, addr)
 	}
 }
@@ -117,16 +118,18 @@ func (s *schedule) next(now time.Time) (*entry, time.Duration) {
 // done ends the current round of an entry.
 func (s *schedule) done(e *entry, now time.Time) {
 	s.dequeue(e)
-	e.round, e.retries = e.round+1, 0
+	e.round++
+	e.retries = 0
 	if e.round < len(s.rounds) {
 		s.enqueue(e, e.start.Add(s.rounds[e.round]))
 		return
 	}
-	interval := max(refreshInterval, time.Duration(s.groups/refreshTogether)*refreshSpacing)
+	interval := max(refreshInterval, time.Duration(s.groups/refreshBatch)*refreshSpacing)
 	// last may be far ahead, from when there were more addresses.
-	ahead := min(s.last.Sub(now), interval+time.Duration(len(s.entries)/refreshTogether)*refreshSpacing)
-	if ahead <= interval-refreshSpacing || s.atLast == refreshTogether {
-		s.last, s.atLast = now.Add(max(interval, ahead+refreshSpacing)), 0
+	ahead := min(s.last.Sub(now), interval+time.Duration(len(s.entries)/refreshBatch)*refreshSpacing)
+	if ahead <= interval-refreshSpacing || s.atLast == refreshBatch {
+		s.last = now.Add(max(interval, ahead+refreshSpacing))
+		s.atLast = 0
 	}
 	s.atLast++
 	s.enqueue(e, s.last)
@@ -134,7 +137,8 @@ func (s *schedule) done(e *entry, now time.Time) {
 
 // retry schedules the same round again after a short delay. After maxRetries it ends the round and returns false.
 func (s *schedule) retry(e *entry, now time.Time) bool {
-	if e.retries++; e.retries > maxRetries {
+	e.retries++
+	if e.retries > maxRetries {
 		s.done(e, now)
 		return false
 	}
@@ -144,4 +148,6 @@ func (s *schedule) retry(e *entry, now time.Time) bool {
 }
 
 // defaultRepeats allow for a switch that is still learning and for neighbours that missed the first frame.
-var defaultRepeats = []time.Duration{100 * time.Millisecond, 500 * time.Millisecond, time.Second, 2 * time.Second, 4 * time.Second}
+var defaultRepeats = []time.Duration{
+	100 * time.Millisecond, 500 * time.Millisecond, time.Second, 2 * time.Second, 4 * time.Second,
+}

@@ -46,7 +46,7 @@ func TestRoundsComeWhenDueAndInOrder(t *testing.T) {
 	expectDue(t, s, time.Second, "10.0.0.9/2", "fd00::1/2", "10.0.0.1/2")
 }
 
-// After its repeats an address is announced every few seconds, but never more than ten a second, also by all hosts of a cluster together.
+// After its repeats, an address is refreshed every few seconds, but the cluster as a whole sends at most ten per second.
 func TestRefresh(t *testing.T) {
 	for _, tt := range []struct {
 		addresses, groups int
@@ -64,7 +64,7 @@ func TestRefresh(t *testing.T) {
 			last := map[string]time.Duration{}
 			for at := time.Duration(0); at < 4*tt.each; at += refreshSpacing {
 				list := drain(s, at)
-				if len(list) > refreshTogether {
+				if len(list) > refreshBatch {
 					t.Fatalf("%d at %v", len(list), at)
 				}
 				for _, text := range list {
@@ -90,7 +90,7 @@ func TestStoppedIsNeverDue(t *testing.T) {
 	expectDue(t, s, time.Hour, "10.0.0.2/0", "10.0.0.2/1")
 }
 
-func TestAddingAgainStartsAnew(t *testing.T) {
+func TestAddingAgainRestartsTheRepeats(t *testing.T) {
 	s := newSchedule([]time.Duration{time.Second})
 	s.add(noon, []Target{target("10.0.0.1")})
 	expectDue(t, s, 0, "10.0.0.1/0")
@@ -122,8 +122,8 @@ func TestBusyRoundIsRetriedAndGivenUp(t *testing.T) {
 	expectDue(t, s, time.Hour, "10.0.0.1/1")
 }
 
-// TestScheduleLikeADumbOne compares the schedule with a plain list.
-func TestScheduleLikeADumbOne(t *testing.T) {
+// TestScheduleMatchesModel compares the schedule with a plain list.
+func TestScheduleMatchesModel(t *testing.T) {
 	repeats := []time.Duration{3, 7}
 	rapid.Check(t, func(t *rapid.T) {
 		type coming struct {
@@ -178,7 +178,7 @@ func TestScheduleLikeADumbOne(t *testing.T) {
 	})
 }
 
-// A link-local address is announced on each link that has it; another one only where it is now.
+// A link-local address is announced on every link that has it. Any other address is announced only on its latest link.
 func TestSeveralLinks(t *testing.T) {
 	for address, want := range map[string]int{"fe80::1": 2, "fd00::1": 1} {
 		ip, s := netip.MustParseAddr(address), newSchedule(nil)

@@ -11,9 +11,9 @@ import (
 )
 
 var (
-	// errBusy: the interface accepts no more frames at the moment.
+	// errBusy means that the interface accepts no more frames at the moment.
 	errBusy = errors.New("transmit queue full")
-	// errNoNeighbours: hosts on this kind of interface do not use ARP or neighbour discovery.
+	// errNoNeighbours means that the interface is not an Ethernet, or does not use ARP and neighbour discovery.
 	errNoNeighbours = errors.New("interface has no ARP")
 )
 
@@ -94,7 +94,8 @@ func (w *sender) link(name string) (*link, error) {
 		l = &link{packetSocket: packetSocket{fd: fd, index: index}}
 		w.links[name] = l
 	}
-	l.source, l.burst = source, w.burst
+	l.source = source
+	l.burst = w.burst
 	return l, nil
 }
 

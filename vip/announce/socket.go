@@ -21,24 +21,25 @@ type packetSocket struct {
 	source source
 }
 
-// listenOn opens a socket on an interface in this process's network namespace. It receives the frames of a protocol that
-// a BPF program accepts; nil: all. errNoNeighbours means that the interface is not an Ethernet.
-func listenOn(name string, protocol uint16, program []bpf.Instruction) (s packetSocket, err error) {
-	if s.index, s.source, err = describe(name); err == nil {
-		s.fd, err = openSocket(s.index, protocol, program)
-	}
+// listenOn opens a socket on an interface that receives the frames of an EtherType. program filters them unless it is
+// nil. The error wraps errNoNeighbours if the interface is not an Ethernet.
+func listenOn(name string, protocol uint16, program []bpf.Instruction) (packetSocket, error) {
+	index, source, err := describe(name)
 	if err != nil {
-		return s, fmt.Errorf("listen on %s: %w", name, err)
+		return packetSocket{}, fmt.Errorf("listen on %s: %w", name, err)
 	}
-	return s, nil
+	fd, err := openSocket(index, protocol, program)
+	if err != nil {
+		return packetSocket{}, fmt.Errorf("listen on %s: %w", name, err)
+	}
+	return packetSocket{fd: fd, index: index, source: source}, nil
 }
 
-// describe returns the index and hardware address of an interface in the network namespace of the calling thread.
-// errNoNeighbours means that hosts there do not use ARP, or that it is not an Ethernet.
+// describe looks up an interface in the network namespace of the calling thread.
 func describe(name string) (index int, s source, err error) {
 	link, err := netlink.LinkByName(name)
 	if err != nil {
-		return 0, s, fmt.Errorf("look at interface %s: %w", name, err)
+		return 0, s, fmt.Errorf("look up interface %s: %w", name, err)
 	}
 	a := link.Attrs()
 	if a.RawFlags&(unix.IFF_NOARP|unix.IFF_LOOPBACK) != 0 || len(a.HardwareAddr) != 6 {
@@ -47,8 +48,8 @@ func describe(name string) (index int, s source, err error) {
 	return a.Index, source{mac: a.HardwareAddr, router: forwards(a.Name)}, nil
 }
 
-// Ask sends a probe for each address, as a host does before it starts to use one (RFC 5227 section 2.1.1, RFC 4862
-// section 5.4.2). The hosts that have the addresses answer, and no neighbour updates its cache.
+// SendProbes sends an ARP probe or a duplicate address detection request for each address (RFC 5227 section 2.1.1,
+// RFC 4862 section 5.4.2). Hosts that use the addresses reply, and no neighbour updates its cache.
 func (s packetSocket) SendProbes(ips []netip.Addr) error {
 	for _, ip := range ips {
 		b, err := s.source.request(unspecified(ip), ip)
@@ -56,13 +57,13 @@ func (s packetSocket) SendProbes(ips []netip.Addr) error {
 			return err
 		}
 		if _, err := s.transfer(unix.SYS_SENDTO, b); err != nil {
-			return fmt.Errorf("ask who has %s: %w", ip, err)
+			return fmt.Errorf("send a probe for %s: %w", ip, err)
 		}
 	}
 	return nil
 }
 
-// receive returns the start of a frame that has arrived, in b; nil if there is none.
+// receive reads the beginning of the next frame into b and returns it. It returns nil if no frame is waiting.
 func (s packetSocket) receive(b []byte) []byte {
 	n, err := s.transfer(unix.SYS_RECVFROM, b)
 	if err != nil {
@@ -71,9 +72,11 @@ func (s packetSocket) receive(b []byte) []byte {
 	return b[:n]
 }
 
-// transfer sends or receives a frame. The call never waits, so Go's scheduler need not know of it: that would wake a further thread.
+// transfer sends or receives a frame. The system call never blocks, so it bypasses Go's scheduler, which would wake
+// another thread.
 func (s packetSocket) transfer(call uintptr, frame []byte) (int, error) {
-	n, _, errno := unix.RawSyscall6(call, uintptr(s.fd), uintptr(unsafe.Pointer(&frame[0])), uintptr(len(frame)), unix.MSG_DONTWAIT, 0, 0)
+	n, _, errno := unix.RawSyscall6(call, uintptr(s.fd),
+		uintptr(unsafe.Pointer(&frame[0])), uintptr(len(frame)), unix.MSG_DONTWAIT, 0, 0)
 	if errno != 0 {
 		return 0, errno
 	}
@@ -82,7 +85,7 @@ func (s packetSocket) transfer(call uintptr, frame []byte) (int, error) {
 
 func (s packetSocket) Close() error { return unix.Close(s.fd) }
 
-// openSocket opens a packet socket that receives the frames of a protocol; 0: none.
+// openSocket opens a packet socket that receives the frames of an EtherType. With protocol 0 it only sends.
 func openSocket(index int, protocol uint16, program []bpf.Instruction) (int, error) {
 	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {

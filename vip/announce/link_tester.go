@@ -17,8 +17,8 @@ func OpenLinkTest(name string) (LinkTest, error) {
 }
 
 // forwarded accepts only frames that prove that the switch port forwards. It rejects what a switch sends itself:
-// messages to its neighbour (spanning tree, LLDP, LACP) and multicast, such as membership queries. Neighbour
-// advertisements are also multicast but count, because they may answer Ask.
+// link-layer control frames (spanning tree, LLDP, LACP) and multicast, such as membership queries. Neighbour
+// advertisements count although they are multicast, because they may be replies to SendProbes.
 var forwarded = []bpf.Instruction{
 	bpf.LoadExtension{Num: bpf.ExtType},
 	bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.PACKET_OUTGOING, SkipTrue: 9}, // drop
@@ -34,10 +34,11 @@ var forwarded = []bpf.Instruction{
 	bpf.RetConstant{Val: 0},
 }
 
-// Heard reports whether a frame from another host has arrived since the last call. It does not wait.
-func (t LinkTest) Received() (heard bool) {
+// Received reports whether a frame from another host has arrived since the last call. It does not block.
+func (t LinkTest) Received() bool {
+	received := false
 	for b := make([]byte, 1); t.receive(b) != nil; {
-		heard = true
+		received = true
 	}
-	return heard
+	return received
 }

@@ -16,9 +16,9 @@ import (
 
 var stranger = source{mac: net.HardwareAddr{2, 0, 0, 0, 0, 99}}
 
-// Two hosts that answer each other's announcements must stop at some point.
-func TestClaimsAreAnsweredAtOnceAndThenSeldom(t *testing.T) {
-	c, start := claims{}, time.Unix(1000, 0)
+// Two hosts that both defend an address must not flood the link.
+func TestDefenceIsImmediateAndThenRateLimited(t *testing.T) {
+	c, start := conflictTable{}, time.Unix(1000, 0)
 	claim := func(after time.Duration, by net.HardwareAddr) Conflict {
 		return Conflict{target("10.0.0.1"), by, start.Add(after)}
 	}
@@ -39,23 +39,23 @@ func TestClaimsAreAnsweredAtOnceAndThenSeldom(t *testing.T) {
 			t.Errorf("after %v: answer %v, news %v", step.after, answer, news)
 		}
 	}
-	if told := c.recent(start.Add(2 * time.Minute)); len(told) != 1 || !slices.Equal(told[0].MAC, other) {
-		t.Errorf("tells of %v", told)
+	if got := c.recent(start.Add(2 * time.Minute)); len(got) != 1 || !slices.Equal(got[0].MAC, other) {
+		t.Errorf("recent conflicts = %v, want one with %v", got, other)
 	}
-	if told := c.recent(start.Add(4 * time.Minute)); len(told) != 0 {
-		t.Errorf("still tells of %v", told)
+	if got := c.recent(start.Add(4 * time.Minute)); len(got) != 0 {
+		t.Errorf("expired conflicts are still reported: %v", got)
 	}
 }
 
-// A filter accepts claims to all addresses. It is exact, unless that would take too many instructions.
-func TestClaimFilter(t *testing.T) {
+// The filter accepts packets about every watched address. It is exact unless that would take too many instructions.
+func TestConflictFilter(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		numbers := rapid.SliceOfN(rapid.Uint32Range(0, 1000), 0, 2*maxFiltered).Draw(t, "numbers")
 		var addrs []netip.Addr
 		for _, n := range numbers {
 			addrs = append(addrs, netip.AddrFrom4([4]byte{10, 0, byte(n >> 8), byte(n)}))
 		}
-		program := claimFilter(addrs, false)
+		program := conflictFilter(addrs, false)
 		if len(program) > 2*maxFiltered+3 {
 			t.Fatalf("%d instructions", len(program))
 		}
@@ -80,7 +80,7 @@ func TestClaimFilter(t *testing.T) {
 
 // A host was stopped between calling Permit and sending. When it continues, it announces an address that another host
 // has taken over. The other host detects that and corrects it.
-func TestHolderAnswersAClaim(t *testing.T) {
+func TestHolderDefendsItsAddress(t *testing.T) {
 	p, ns := cable(t)
 	shared := netip.MustParseAddr("10.0.0.7")
 	a := open(t, Options{repeats: []time.Duration{}, Shared: func(ip netip.Addr) bool { return ip == shared }})
@@ -88,7 +88,7 @@ func TestHolderAnswersAClaim(t *testing.T) {
 	four, six := target("10.0.0.1"), target("fd00::1")
 	nstest.IP(t, "address add fd00::1/64 dev eth0 nodad") // a raw socket receives only what the host itself accepts
 	a.Announce([]Target{four, six, {Addr: shared, Interface: "eth0"}})
-	expectHeard(t, p, heard{"request", four.Addr}, heard{"advertisement", six.Addr}, heard{"request", shared})
+	expectAnnouncements(t, p, announcement{"request", four.Addr}, announcement{"advertisement", six.Addr}, announcement{"request", shared})
 
 	claim := func(ip netip.Addr) {
 		t.Helper()
@@ -106,11 +106,11 @@ func TestHolderAnswersAClaim(t *testing.T) {
 	}{{four, "request"}, {six, "advertisement"}} {
 		for deadline := time.Now().Add(long); ; { // until Run has opened its sockets
 			if claim(c.of.Addr); time.Now().After(deadline) {
-				t.Fatalf("a claim of %s is not answered", c.of.Addr)
+				t.Fatalf("%s is not defended", c.of.Addr)
 			}
 			if got, ok := p.next(t, short); ok {
 				if got.ip != c.of.Addr || got.form != c.form {
-					t.Fatalf("heard %v", got)
+					t.Fatalf("unexpected announcement %v", got)
 				}
 				break
 			}
@@ -119,22 +119,22 @@ func TestHolderAnswersAClaim(t *testing.T) {
 	}
 	claim(shared)
 	claim(netip.MustParseAddr("10.0.0.2"))
-	expectSilence(t, p)
-	told := a.Conflicts()
-	if len(told) != 2 || told[0].Addr != four.Addr || told[1].Addr != six.Addr || !slices.Equal(told[0].MAC, stranger.mac) {
-		t.Errorf("tells of %v", told)
+	expectNothing(t, p)
+	got := a.Conflicts()
+	if len(got) != 2 || got[0].Addr != four.Addr || got[1].Addr != six.Addr || !slices.Equal(got[0].MAC, stranger.mac) {
+		t.Errorf("Conflicts = %v, want one for each unshared address", got)
 	}
 
 	a.Stop([]netip.Addr{four.Addr})
 	claim(four.Addr)
-	expectSilence(t, p)
-	if told := a.Conflicts(); len(told) != 1 {
-		t.Errorf("after one is held no more it tells of %v", told)
+	expectNothing(t, p)
+	if got := a.Conflicts(); len(got) != 1 {
+		t.Errorf("Conflicts after Stop = %v, want one", got)
 	}
 }
 
-// An address went to another host and came back, before this one had time for what it had received.
-func TestFormerHolderIsNoClaimant(t *testing.T) {
+// An address moves away and back before this host has processed the other holder's announcement.
+func TestFormerHolderIsNoConflict(t *testing.T) {
 	cable(t)
 	a := open(t, Options{Shared: func(netip.Addr) bool { return false }})
 	eth0, err := net.InterfaceByName("eth0")
@@ -142,13 +142,15 @@ func TestFormerHolderIsNoClaimant(t *testing.T) {
 		t.Fatal(err)
 	}
 	four := target("10.0.0.1")
-	claim := received{ip: four.Addr, by: stranger.mac, index: eth0.Index, at: time.Now()}
+	claim := received{ip: four.Addr, mac: stranger.mac, index: eth0.Index, at: time.Now()}
 	a.Announce([]Target{four})
-	if a.handleClaim(claim); len(a.Conflicts()) != 0 {
-		t.Errorf("tells of %v", a.Conflicts())
+	a.handleConflict(claim)
+	if got := a.Conflicts(); len(got) != 0 {
+		t.Errorf("Conflicts after a stale packet = %v, want none", got)
 	}
 	claim.at = time.Now()
-	if a.handleClaim(claim); len(a.Conflicts()) != 1 {
-		t.Errorf("tells of %v after a new claim", a.Conflicts())
+	a.handleConflict(claim)
+	if got := a.Conflicts(); len(got) != 1 {
+		t.Errorf("Conflicts after a fresh packet = %v, want one", got)
 	}
 }

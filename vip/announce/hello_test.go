@@ -8,8 +8,8 @@ import (
 	"vipd/vip/internal/nstest"
 )
 
-// A host hears what others broadcast, but not itself, and nothing else that is sent.
-func TestPresence(t *testing.T) {
+// A host receives the hellos of other hosts, but not its own.
+func TestHello(t *testing.T) {
 	nstest.Enter(t)
 	nstest.Veth(t, "eth0", "eth1")
 	open := func(name string) HelloSocket {
@@ -24,14 +24,14 @@ func TestPresence(t *testing.T) {
 	if err := a.Send([]byte("c1\na")); err != nil {
 		t.Fatal(err)
 	}
-	heard := b.Receive()
-	for late := time.Now().Add(10 * time.Second); len(heard) == 0 && time.Now().Before(late); {
-		heard = b.Receive()
+	got := b.Receive()
+	for deadline := time.Now().Add(long); len(got) == 0 && time.Now().Before(deadline); {
+		got = b.Receive()
 	}
-	if len(heard) != 1 || !bytes.Equal(heard[0], []byte("c1\na")) {
-		t.Errorf("heard %q", heard)
+	if len(got) != 1 || !bytes.Equal(got[0], []byte("c1\na")) {
+		t.Errorf("received %q, want the one hello", got)
 	}
 	if own := a.Receive(); len(own) != 0 {
-		t.Errorf("a host hears itself: %q", own)
+		t.Errorf("the sender received its own hello: %q", own)
 	}
 }

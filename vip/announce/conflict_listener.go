@@ -22,8 +22,8 @@ import (
 	"vipd/vip"
 )
 
-// listener receives claims to addresses on all interfaces: ARP through a packet socket, or neighbour advertisements
-// through a raw one. A BPF program rejects nearly all irrelevant packets, so they do not wake an idle host.
+// A listener receives packets in which other hosts use an address, on all interfaces: ARP through a packet socket, or
+// neighbour advertisements through a raw socket. A BPF filter keeps irrelevant packets from waking an idle host.
 type listener struct {
 	file *os.File
 	raw  syscall.RawConn
@@ -35,12 +35,13 @@ func openListener(ipv6 bool) (*listener, error) {
 	if ipv6 {
 		open = openICMPv6
 	}
-	socket, err := open(0, unix.ETH_P_ARP, claimFilter(nil, ipv6))
+	socket, err := open(0, unix.ETH_P_ARP, conflictFilter(nil, ipv6))
 	if err != nil {
 		return nil, err
 	}
-	l := &listener{file: os.NewFile(uintptr(socket), "claims"), ipv6: ipv6}
-	if l.raw, err = l.file.SyscallConn(); err != nil {
+	l := &listener{file: os.NewFile(uintptr(socket), "conflicts"), ipv6: ipv6}
+	l.raw, err = l.file.SyscallConn()
+	if err != nil {
 		return nil, errors.Join(err, l.file.Close())
 	}
 	return l, nil
@@ -51,28 +52,33 @@ func openICMPv6(_ int, _ uint16, program []bpf.Instruction) (int, error) {
 	if err != nil {
 		return 0, fmt.Errorf("open a socket: %w", err)
 	}
-	if err := errors.Join(vip.SetFilter(socket, program), unix.SetsockoptInt(socket, unix.IPPROTO_IPV6, unix.IPV6_RECVPKTINFO, 1)); err != nil {
+	err = errors.Join(vip.SetFilter(socket, program), unix.SetsockoptInt(socket, unix.IPPROTO_IPV6, unix.IPV6_RECVPKTINFO, 1))
+	if err != nil {
 		return 0, errors.Join(err, unix.Close(socket))
 	}
 	return socket, nil
 }
 
-// setAddresses sets the addresses whose claims the listener receives.
-func (l *listener) setAddresses(addrs []netip.Addr) (err error) {
-	return errors.Join(l.raw.Control(func(fd uintptr) { err = vip.SetFilter(int(fd), claimFilter(addrs, l.ipv6)) }), err)
+// setAddresses sets the addresses that the listener watches.
+func (l *listener) setAddresses(addrs []netip.Addr) error {
+	var filterErr error
+	err := l.raw.Control(func(fd uintptr) { filterErr = vip.SetFilter(int(fd), conflictFilter(addrs, l.ipv6)) })
+	return errors.Join(err, filterErr)
 }
 
-// received is a claim to an address.
+// received describes a packet in which a host uses an address.
 type received struct {
 	ip    netip.Addr
-	by    net.HardwareAddr
+	mac   net.HardwareAddr
 	index int // of the interface
 	at    time.Time
 }
 
-// next waits for a claim. After an error the listener cannot be used any more.
+// next waits for a packet. After an error the listener is unusable.
 func (l *listener) next() (c received, err error) {
-	for b, control := make([]byte, 256), make([]byte, 64); c.by == nil; {
+	b := make([]byte, 256)
+	control := make([]byte, 64)
+	for c.mac == nil {
 		var n, size int
 		var from unix.Sockaddr
 		waitErr := l.raw.Read(func(fd uintptr) bool {
@@ -82,9 +88,9 @@ func (l *listener) next() (c received, err error) {
 		if err = errors.Join(waitErr, err); err != nil {
 			return c, err
 		}
-		if at, is := from.(*unix.SockaddrLinklayer); is {
-			c.index = at.Ifindex
-			c.ip, c.by = parseARP(b[:n])
+		if link, ok := from.(*unix.SockaddrLinklayer); ok {
+			c.index = link.Ifindex
+			c.ip, c.mac = parseARP(b[:n])
 			continue
 		}
 		var m ipv6.ControlMessage
@@ -92,7 +98,7 @@ func (l *listener) next() (c received, err error) {
 			return c, err
 		}
 		c.index = m.IfIndex
-		c.ip, c.by = parseAdvertisement(b[:n])
+		c.ip, c.mac = parseAdvertisement(b[:n])
 	}
 	c.at = time.Now()
 	return c, nil
@@ -106,8 +112,8 @@ func parseARP(b []byte) (netip.Addr, net.HardwareAddr) {
 	return netip.AddrFrom4([4]byte(b[28:32])), slices.Clone(b[22:28])
 }
 
-// parseAdvertisement returns the target of a neighbour advertisement and its hardware address. The latter is nil if it
-// is missing.
+// parseAdvertisement returns the target of a neighbour advertisement and its MAC address. The MAC address is nil if the
+// advertisement has none.
 func parseAdvertisement(b []byte) (netip.Addr, net.HardwareAddr) {
 	m, _ := ndp.ParseMessage(b)
 	if advertisement, ok := m.(*ndp.NeighborAdvertisement); ok {
@@ -123,9 +129,9 @@ func parseAdvertisement(b []byte) (netip.Addr, net.HardwareAddr) {
 // maxFiltered limits the length of a filter. Linux before 6.8 has room for about 2500 instructions.
 const maxFiltered = 512
 
-// claimFilter returns a filter that accepts claims to these addresses, by their last 32 bits. For very many addresses it accepts
-// all claims.
-func claimFilter(addrs []netip.Addr, ipv6 bool) []bpf.Instruction {
+// conflictFilter returns a filter that accepts packets about these addresses, comparing their last 32 bits. With more
+// than maxFiltered addresses it accepts packets about any address.
+func conflictFilter(addrs []netip.Addr, ipv6 bool) []bpf.Instruction {
 	const network = 0xfff00000 // SKF_NET_OFF: offsets are relative to the IP header
 	program := []bpf.Instruction{bpf.LoadAbsolute{Off: 28, Size: 4}}
 	if ipv6 {
@@ -139,24 +145,26 @@ func claimFilter(addrs []netip.Addr, ipv6 bool) []bpf.Instruction {
 	if len(addrs) > maxFiltered {
 		return append(program, accept)
 	}
-	ends := make([]uint32, len(addrs))
+	suffixes := make([]uint32, len(addrs))
 	for i, ip := range addrs {
 		b := ip.AsSlice()
-		ends[i] = binary.BigEndian.Uint32(b[len(b)-4:])
+		suffixes[i] = binary.BigEndian.Uint32(b[len(b)-4:])
 	}
-	slices.Sort(ends)
-	return append(program, among(ends)...)
+	slices.Sort(suffixes)
+	return append(program, binarySearch(suffixes)...)
 }
 
 var accept = bpf.RetConstant{Val: 256}
 
-// among returns instructions that accept a packet if the loaded value is one of these, which are sorted. They halve the list until few
-// are left: most packets are about the addresses of other hosts, and each costs only some steps.
-func among(values []uint32) (program []bpf.Instruction) {
+// binarySearch returns instructions that accept a packet if the loaded value is among the sorted values. Most packets
+// are about other hosts' addresses, so rejecting one must take few steps.
+func binarySearch(values []uint32) (program []bpf.Instruction) {
 	if half := len(values) / 2; half > 4 {
-		lower := among(values[:half])
-		program = append(program, bpf.JumpIf{Cond: bpf.JumpLessThan, Val: values[half], SkipTrue: 1}, bpf.Jump{Skip: uint32(len(lower))})
-		return append(append(program, lower...), among(values[half:])...)
+		lower := binarySearch(values[:half])
+		program = append(program,
+			bpf.JumpIf{Cond: bpf.JumpLessThan, Val: values[half], SkipTrue: 1},
+			bpf.Jump{Skip: uint32(len(lower))})
+		return append(append(program, lower...), binarySearch(values[half:])...)
 	}
 	for i, v := range values {
 		program = append(program, bpf.JumpIf{Cond: bpf.JumpEqual, Val: v, SkipTrue: uint8(len(values) - i)})
@@ -164,9 +172,9 @@ func among(values []uint32) (program []bpf.Instruction) {
 	return append(program, bpf.RetConstant{Val: 0}, accept)
 }
 
-// listen opens the sockets that receive claims, one for each address family, and sends what they receive to claims. After
-// ctx has ended, stop closes them.
-func (a *Announcer) listen(ctx context.Context, claims chan<- received) (listeners []*listener, stop func()) {
+// listen opens a listener for each address family and forwards what they receive to conflicts. Call stop after ctx is
+// done to close them.
+func (a *Announcer) listen(ctx context.Context, conflicts chan<- received) (listeners []*listener, stop func()) {
 	var readers sync.WaitGroup
 	for _, ipv6 := range []bool{false, true} {
 		l, err := openListener(ipv6)
@@ -174,14 +182,14 @@ func (a *Announcer) listen(ctx context.Context, claims chan<- received) (listene
 			continue // this host has no IPv6
 		}
 		if err != nil {
-			a.Logger.Warn("cannot detect other hosts that claim virtual addresses", "error", err)
+			a.Logger.Warn("cannot detect address conflicts", "error", err)
 			continue
 		}
 		listeners = append(listeners, l)
 		readers.Go(func() {
 			for c, err := l.next(); err == nil && ctx.Err() == nil; c, err = l.next() {
 				select {
-				case claims <- c:
+				case conflicts <- c:
 				case <-ctx.Done():
 				}
 			}
@@ -198,19 +206,17 @@ func (a *Announcer) listen(ctx context.Context, claims chan<- received) (listene
 // updateListeners tells the listeners which addresses are announced, if that has changed.
 func (a *Announcer) updateListeners(listeners []*listener) {
 	a.mu.Lock()
-	var announced []netip.Addr
-	stale := a.listenersStale
-	if a.listenersStale = false; stale {
-		announced = slices.Collect(maps.Keys(a.schedule.entries))
-	}
-	a.mu.Unlock()
-	if !stale {
+	if !a.listenersStale {
+		a.mu.Unlock()
 		return
 	}
+	a.listenersStale = false
+	announced := slices.Collect(maps.Keys(a.schedule.entries))
+	a.mu.Unlock()
 	for _, l := range listeners {
-		others := func(ip netip.Addr) bool { return ip.Is6() != l.ipv6 }
-		if err := l.setAddresses(slices.DeleteFunc(slices.Clone(announced), others)); err != nil {
-			a.Logger.Warn("cannot detect other hosts that claim virtual addresses", "error", err)
+		otherFamily := func(ip netip.Addr) bool { return ip.Is6() != l.ipv6 }
+		if err := l.setAddresses(slices.DeleteFunc(slices.Clone(announced), otherFamily)); err != nil {
+			a.Logger.Warn("cannot detect address conflicts", "error", err)
 		}
 	}
 }

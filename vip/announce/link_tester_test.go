@@ -10,7 +10,7 @@ import (
 )
 
 // A switch port has a carrier at once, but starts to forward seconds later. Frames from the switch itself do not count.
-func TestLinkIsTestedByWhatOthersSend(t *testing.T) {
+func TestLinkTestWaitsForAForwardingPort(t *testing.T) {
 	nstest.Enter(t)
 	nstest.IP(t, "link add br0 type bridge stp_state 1 forward_delay 200 hello_time 100")
 	nstest.IP(t, "link set br0 up")
@@ -32,7 +32,7 @@ func TestLinkIsTestedByWhatOthersSend(t *testing.T) {
 		defer ticker.Stop()
 		for deadline := time.Now().Add(20 * time.Second); ; <-ticker.C {
 			if time.Now().After(deadline) {
-				t.Fatalf("heard nothing of %s", neighbour)
+				t.Fatalf("no reply from %s", neighbour)
 			}
 			if err := test.SendProbes([]netip.Addr{neighbour}); err != nil {
 				t.Fatal(err)
@@ -41,8 +41,8 @@ func TestLinkIsTestedByWhatOthersSend(t *testing.T) {
 				break
 			}
 		}
-		if !forwarding(t, "port0") { // the bridge is a host in this test, and answers as well
-			t.Error("heard something of a port that does not forward yet")
+		if !forwarding(t, "port0") { // the bridge is a host in this test, and replies as well
+			t.Error("the link test passed before the port was forwarding")
 		}
 	}
 }
