@@ -95,7 +95,7 @@ func TestKernelMovesAddresses(t *testing.T) {
 		"remove address 10.0.0.9/24 from eth0",
 		"bring eth0 down",
 		"add member eth0 to bond0",
-		"keep hardware address " + mac + " on bond0",
+		"keep MAC address " + mac + " on bond0",
 		"add address 10.0.0.9/24 to bond0",
 		"add address 10.0.0.10/24 to bond0",
 		"add address 2001:db8::9/64 to bond0",
@@ -108,7 +108,7 @@ func TestKernelMovesAddresses(t *testing.T) {
 	}
 	got := h.observe("bond0")
 	if got.Link.MAC != mac || !got.Link.Ours {
-		t.Errorf("hardware address %s, ours %v; want %s, true", got.Link.MAC, got.Link.Ours, mac)
+		t.Errorf("MAC address %s, ours %v; want %s, true", got.Link.MAC, got.Link.Ours, mac)
 	}
 	began = time.Now()
 	h.must("undo", undo.Run)
@@ -173,7 +173,7 @@ func undoModeChange(t *testing.T, options string, otherMAC bool) {
 	_, undo := h.mustApply(parse(t, "{name: bond0, mode: 802.3ad, members: [eth0, eth1], lacp_rate: fast}"))
 	after := h.snapshot("bond0")
 	if otherMAC && !strings.Contains(after, "mac 02:00:00:00:00:99") {
-		t.Errorf("the bond lost its hardware address:\n%s", after)
+		t.Errorf("the bond lost its MAC address:\n%s", after)
 	}
 	for _, want := range []string{"mode=802.3ad", "[10.0.0.9/24 2001:db8::9/64]", "[default via 10.0.0.1 default via 2001:db8::1 metric 1024]"} {
 		if !strings.Contains(after, want) {
@@ -183,7 +183,7 @@ func undoModeChange(t *testing.T, options string, otherMAC bool) {
 	h.must("undo", undo.Run)
 	after = h.snapshot("bond0", "eth0", "eth1")
 	if strings.Contains(options, "fail_over_mac") {
-		// The bond has the hardware address of the active member.
+		// The bond has the MAC address of the active member.
 		mac := regexp.MustCompile(" mac [0-9a-f:]+")
 		before, after = mac.ReplaceAllString(before, ""), mac.ReplaceAllString(after, "")
 	}

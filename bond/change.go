@@ -19,7 +19,7 @@ import (
 // Change is one step of a plan, with the step that undoes it.
 type Change struct {
 	step
-	undo step // without apply: there is nothing to undo
+	undo step // its apply is nil if there is nothing to undo
 }
 
 // step changes something on the host. If it fails, nothing has changed.
@@ -45,10 +45,11 @@ func createBond(name, mode string) Change {
 	}}, remove}
 }
 
-// setting is the change of a value of a link.
+// setting returns the change of one of a link's settings.
 func setting[T any](key, link string, from, to T, set func(T) error) Change {
 	one := func(from, to T) step {
-		return step{fmt.Sprintf("set %s of %s from %s to %s", key, link, orNone(fmt.Sprint(from)), orNone(fmt.Sprint(to))), func() error { return set(to) }}
+		text := fmt.Sprintf("set %s of %s from %s to %s", key, link, orNone(fmt.Sprint(from)), orNone(fmt.Sprint(to)))
+		return step{text, func() error { return set(to) }}
 	}
 	return Change{one(from, to), one(to, from)}
 }
@@ -65,7 +66,8 @@ func setOption(bond, key, from, to string) Change {
 
 func setPrio(member string, from, to int) Change {
 	return setting("prio", member, from, to, func(prio int) error {
-		return setLinkInfo(member, nl.IFLA_INFO_SLAVE_KIND, nl.IFLA_INFO_SLAVE_DATA, nl.NewRtAttr(memberPrio, nl.Uint32Attr(uint32(int32(prio)))))
+		attribute := nl.NewRtAttr(memberPrio, nl.Uint32Attr(uint32(int32(prio))))
+		return setLinkInfo(member, nl.IFLA_INFO_SLAVE_KIND, nl.IFLA_INFO_SLAVE_DATA, attribute)
 	})
 }
 
@@ -76,23 +78,30 @@ func setMTU(link string, from, to int) Change {
 }
 
 func addMember(bond, member string) Change {
-	return Change{step{fmt.Sprintf("add member %s to %s", member, bond), func() error {
+	add := func() error {
 		index, err := indexOf(bond)
 		if err != nil {
 			return err
 		}
 		return onLink(member, func(l netlink.Link) error { return netlink.LinkSetMasterByIndex(l, index) })
-	}}, step{fmt.Sprintf("remove member %s from %s", member, bond), func() error { return onLink(member, netlink.LinkSetNoMaster) }}}
+	}
+	remove := func() error { return onLink(member, netlink.LinkSetNoMaster) }
+	return Change{
+		step{fmt.Sprintf("add member %s to %s", member, bond), add},
+		step{fmt.Sprintf("remove member %s from %s", member, bond), remove},
+	}
 }
 
 func setUp(link string) Change {
-	return Change{step{"bring " + link + " up", func() error { return onLink(link, netlink.LinkSetUp) }},
-		step{"bring " + link + " down", func() error { return onLink(link, netlink.LinkSetDown) }}}
+	return Change{
+		step{"bring " + link + " up", func() error { return onLink(link, netlink.LinkSetUp) }},
+		step{"bring " + link + " down", func() error { return onLink(link, netlink.LinkSetDown) }},
+	}
 }
 
-// keepMAC sets the hardware address of a bond to the one that the host had before. Undoing it does the same.
+// keepMAC sets the MAC address of a bond to the one that the host had before. Undoing it does the same.
 func keepMAC(link, mac string) Change {
-	keep := step{fmt.Sprintf("keep hardware address %s on %s", mac, link), func() error {
+	keep := step{fmt.Sprintf("keep MAC address %s on %s", mac, link), func() error {
 		address, err := net.ParseMAC(mac)
 		if err != nil {
 			return err
@@ -141,8 +150,11 @@ func addRoute(link string, route netlink.Route) Change {
 		r.Flags &= unix.RTNH_F_ONLINK
 		return change(&r)
 	}
-	return Change{step{fmt.Sprintf("add route %s over %s", routeText(route), link), func() error { return ignore(unix.EEXIST, over(netlink.RouteAdd)) }},
-		step{fmt.Sprintf("remove route %s over %s", routeText(route), link), func() error { return ignore(unix.ESRCH, over(netlink.RouteDel)) }}}
+	text := routeText(route) + " over " + link
+	return Change{
+		step{"add route " + text, func() error { return ignore(unix.EEXIST, over(netlink.RouteAdd)) }},
+		step{"remove route " + text, func() error { return ignore(unix.ESRCH, over(netlink.RouteDel)) }},
+	}
 }
 
 func onLink(name string, do func(netlink.Link) error) error {
@@ -176,15 +188,15 @@ func orNone(value string) string {
 }
 
 const (
-	awaitAtMost = 5 * time.Second
-	awaitStep   = 10 * time.Millisecond
+	awaitTimeout  = 5 * time.Second
+	awaitInterval = 10 * time.Millisecond
 )
 
-// await calls done until it returns true or an error, or awaitAtMost has passed.
+// await calls done until it returns true or an error. It gives up without an error after awaitTimeout.
 func await(done func() (bool, error)) error {
-	tick := time.NewTicker(awaitStep)
+	tick := time.NewTicker(awaitInterval)
 	defer tick.Stop()
-	for limit := time.Now().Add(awaitAtMost); time.Now().Before(limit); <-tick.C {
+	for limit := time.Now().Add(awaitTimeout); time.Now().Before(limit); <-tick.C {
 		if ok, err := done(); ok || err != nil {
 			return err
 		}
@@ -195,7 +207,7 @@ func await(done func() (bool, error)) error {
 // awaitLink waits until a new bond can carry traffic, before the host's addresses move to it. Links need a few seconds
 // to come up, and LACP some more. It does not fail, because members that join later may work.
 func awaitLink(bond string) Change {
-	return Change{step: step{fmt.Sprintf("wait until %s works, at most %s", bond, awaitAtMost), func() error {
+	return Change{step: step{fmt.Sprintf("wait until %s works, at most %s", bond, awaitTimeout), func() error {
 		return await(func() (bool, error) {
 			s, err := readStatus(bond)
 			return s.Carrier && s.Usable() > 0, err

@@ -1,14 +1,14 @@
 // Package bond manages this host's bonds: several network interfaces (members) that act as one, so that the host survives
 // the failure of a cable, port or switch.
 //
-// A Config is one bond in the node file. Observe reads the kernel's state, Next lists the differences, and Apply makes the
-// changes and can undo them. Watch, Status and Diagnose report the state of a bond, and Health what it means for addresses.
+// A [Config] is one bond in the node file. [Next] compares it with the kernel's state and plans the changes, and [Apply]
+// makes them and can undo them. A [Store] keeps the last configuration that worked for the next boot.
+//
+// A [Monitor] watches the links that the host's virtual IPs depend on: bonds, team devices and plain interfaces. Their
+// [Health] affects placement, and [Diagnose] explains their [Status] to an operator.
 //
 // Options have the kernel's names (Documentation/networking/bonding.rst). All functions use rtnetlink in the network
 // namespace of the calling thread. A caller that changes namespaces must lock its goroutine to its thread.
-//
-// A [Monitor] watches the links that a host's addresses depend on: bonds, team devices, and the interfaces that groups use.
-// It reports their health, which affects where the cluster places addresses.
 package bond
 
 import (
@@ -102,7 +102,7 @@ func (c Config) monitor() monitor {
 	return miiMonitor
 }
 
-// interval returns the time between two looks at the carriers, in milliseconds; 0: never.
+// interval returns the effective miimon in milliseconds. It is 0 if the ARP monitor is used.
 func (c Config) interval() int {
 	switch {
 	case c.monitor() == arpMonitor:
@@ -113,7 +113,7 @@ func (c Config) interval() int {
 	return *c.MIIMon
 }
 
-// stated returns what the node file contains, as text by key.
+// stated returns the settings that the node file contains, as text by key.
 func (c Config) stated() map[string]string {
 	s := make(map[string]string)
 	for field, value := range reflect.ValueOf(c).Fields() {
@@ -142,7 +142,8 @@ func (c Config) stated() map[string]string {
 // wanted returns the desired value of each option by key. It omits options that the mode or the monitor does not use.
 func (c Config) wanted() map[string]string {
 	stated := c.stated()
-	stated["mode"], stated["miimon"] = c.mode(), strconv.Itoa(c.interval())
+	stated["mode"] = c.mode()
+	stated["miimon"] = strconv.Itoa(c.interval())
 	if c.monitor() == miiMonitor {
 		stated["arp_interval"] = "0"
 	}
@@ -152,7 +153,8 @@ func (c Config) wanted() map[string]string {
 		if !isStated {
 			value = o.unset
 		}
-		if slices.Contains(o.modes, c.mode()) && (o.monitor == noMonitor || o.monitor == c.monitor() || isStated) {
+		appliesToMonitor := o.monitor == noMonitor || o.monitor == c.monitor() || isStated
+		if slices.Contains(o.modes, c.mode()) && appliesToMonitor {
 			w[o.key] = value
 		}
 	}

@@ -37,8 +37,8 @@ func (f *findings) add(severity Severity, member, remedy, format string, args ..
 	*f = append(*f, Finding{severity, member, fmt.Sprintf(format, args...), remedy})
 }
 
-// Diagnose returns the problems of a bond or team: first those of the whole, then those of each member. For a plain
-// interface it checks only existence and carrier.
+// Diagnose returns the problems of a bond or team, followed by those of each member. For a plain interface it checks only
+// existence and carrier.
 func Diagnose(s Status) []Finding {
 	var f findings
 	switch {
@@ -63,14 +63,16 @@ func Diagnose(s Status) []Finding {
 }
 
 func (s Status) diagnoseLinks(f *findings) {
-	usable, total := s.Usable(), len(s.Members)
+	usable := s.Usable()
+	total := len(s.Members)
 	switch {
 	case total == 0:
 		f.add(SeverityError, "", "add members", "it has no members")
 	case usable == 0:
 		f.add(SeverityError, "", "check the cables and switch ports", "none of its %d links can be used", total)
 	case usable < s.MinLinks:
-		f.add(SeverityError, "", "repair the other links, or lower min_links", "%d of %d links can be used, fewer than min_links (%d)", usable, total, s.MinLinks)
+		f.add(SeverityError, "", "repair the other links, or lower min_links",
+			"%d of %d links can be used, fewer than min_links (%d)", usable, total, s.MinLinks)
 	case total == 1:
 		f.add(SeverityWarning, "", "add a second member", "its only link is the only one it has: nothing takes over when it fails")
 	case usable == 1:
@@ -104,7 +106,7 @@ func (s Status) diagnoseMember(f *findings, m MemberStatus) {
 		f.add(SeverityWarning, m.Name, "check the switch beyond the port, its VLAN, and that the targets are alive",
 			"it has a carrier, but none of %s answers: the network behind it is dead", s.ARPTargets)
 	case m.Link == "down":
-		f.add(SeverityWarning, m.Name, "check the driver: ethtool "+m.Name, "it has a carrier, but the monitor holds it for down")
+		f.add(SeverityWarning, m.Name, "check the driver: ethtool "+m.Name, "it has a carrier, but the link monitor reports it as down")
 	case m.Link == "fail":
 		f.add(SeverityWarning, m.Name, "wait", "it lost its link and is still used until down_delay is over")
 	case m.Link == "back":

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// differences describes what has changed in a link, such as "active member: eth1; before: eth0" and "eth0: it has no
-// carrier". The former state of a member is in the history already.
+// differences describes how a link has changed, such as "active member: eth1; before: eth0" or "eth0: it has no carrier".
+// A member's former state is omitted, because the history already has it.
 func differences(before, after Status) []string {
 	switch {
 	case !before.Exists && !after.Exists:
@@ -39,13 +39,20 @@ func differences(before, after Status) []string {
 	return changes
 }
 
-// fact is a property of a link that is worth an entry in its history.
+// A fact is a property of a link whose changes are recorded in the history.
 type fact struct{ name, value string }
 
 func (s Status) facts() []fact {
 	facts := []fact{
-		{"active member", s.Active}, {"up", strconv.FormatBool(s.Up)}, {"carrier", strconv.FormatBool(s.Carrier)}, {"mode", s.Mode},
-		{"hardware address", s.MAC}, {"monitor", MonitorText(s)}, {"primary", s.Primary}, {"min_links", strconv.Itoa(s.MinLinks)}, {"mtu", strconv.Itoa(s.MTU)},
+		{"active member", s.Active},
+		{"up", strconv.FormatBool(s.Up)},
+		{"carrier", strconv.FormatBool(s.Carrier)},
+		{"mode", s.Mode},
+		{"MAC address", s.MAC},
+		{"monitor", MonitorText(s)},
+		{"primary", s.Primary},
+		{"min_links", strconv.Itoa(s.MinLinks)},
+		{"mtu", strconv.Itoa(s.MTU)},
 	}
 	if s.LACP != nil {
 		facts = append(facts, fact{"LACP partner", s.LACP.PartnerMAC})

@@ -13,8 +13,8 @@ const maxRounds = 3
 // process must keep running until then.
 type Undo struct {
 	Changes []Change // the steps that Run executes, in order
-	// active was the active member of bond before the changes. The driver may choose another one that has a link but
-	// leads nowhere.
+	// active was the bond's active member before the changes. The driver might otherwise choose one that has a carrier
+	// but no connectivity.
 	bond, active string
 	options      map[string]string // before the changes
 }
@@ -41,7 +41,9 @@ func (u Undo) Run() error {
 func (u Undo) restoreOptions() error {
 	now, err := observe(u.bond)
 	for _, o := range options {
-		if was, is := u.options[o.key], now.Options[o.key]; is != was {
+		was := u.options[o.key]
+		is := now.Options[o.key]
+		if is != was {
 			err = errors.Join(err, setOption(u.bond, o.key, is, was).apply())
 		}
 	}
@@ -88,12 +90,13 @@ func Apply(ctx context.Context, cfg Config) ([]Change, Undo, error) {
 	undo := Undo{bond: cfg.Name, active: before.Active, options: actual.Options}
 	for round := 1; err == nil; round++ {
 		var changes []Change
-		switch changes, _, err = Next(cfg); {
+		changes, _, err = Next(cfg)
+		switch {
 		case err != nil:
 		case len(changes) == 0:
 			return done, undo, nil
 		case round > maxRounds:
-			err = fmt.Errorf("the kernel did not take: %s", changes[0])
+			err = fmt.Errorf("a change did not take effect: %s", changes[0])
 		default:
 			err = undo.execute(ctx, changes)
 			done = append(done, changes...)
@@ -102,9 +105,9 @@ func Apply(ctx context.Context, cfg Config) ([]Change, Undo, error) {
 	return nil, Undo{}, errors.Join(fmt.Errorf("bond %s: %w", cfg.Name, err), undo.Run())
 }
 
-// Next observes the bond, and returns the changes that it needs. left is the reason why it is not changed, or "". The
-// error says what prevents them on this host.
-func Next(cfg Config) (changes []Change, left string, err error) {
+// Next observes the bond and returns the changes that it needs. If vipd only watches the bond, skipped says why. The
+// error describes what on this host prevents the changes.
+func Next(cfg Config) (changes []Change, skipped string, err error) {
 	actual, err := observe(cfg.Name, cfg.MemberNames()...)
 	if err != nil {
 		return nil, "", err
@@ -112,9 +115,9 @@ func Next(cfg Config) (changes []Change, left string, err error) {
 	return next(cfg, actual)
 }
 
-func next(cfg Config, actual Actual) (changes []Change, left string, err error) {
-	if left = leftAlone(cfg, actual); left != "" {
-		return nil, left, nil
+func next(cfg Config, actual Actual) (changes []Change, skipped string, err error) {
+	if reason := skipReason(cfg, actual); reason != "" {
+		return nil, reason, nil
 	}
 	for _, p := range check(cfg, actual) {
 		err = errors.Join(err, p)

@@ -11,17 +11,19 @@ type Health struct {
 	Link    string // the bond, team or other link that the interface is or is based on
 	Missing int    // unusable members of the link, while others are usable
 	Reason  string // describes the problem; empty if there is none
-	Unfit   bool   // too little works: the node should hold no address on it
+	Unfit   bool   // too few links work, so the node should hold no address on the interface
 	Dead    bool   // no frame can pass
-	// Silent is the time since the interface got its carrier, if it has received no frame from another host since then.
-	// 0: it passes frames.
+	// NoTraffic is the time since the interface got its carrier, if it has received no frame from another host since
+	// then. It is 0 once the link test has passed.
 	NoTraffic time.Duration
 }
 
 // Health returns the condition of a link. It is unfit if fewer members than minLinks are usable; 0 means the bond's own
 // min_links, or at least one.
 func (s Status) Health(minLinks int) Health {
-	usable, total, need := s.Usable(), len(s.Members), max(1, cmp.Or(minLinks, s.MinLinks))
+	usable := s.Usable()
+	total := len(s.Members)
+	need := max(1, cmp.Or(minLinks, s.MinLinks))
 	bundle := hasMembers(s.Kind)
 	h := Health{Link: s.Name, Unfit: true, Dead: !s.Exists || !s.Up || !s.Carrier || bundle && usable == 0}
 	switch {
@@ -36,7 +38,9 @@ func (s Status) Health(minLinks int) Health {
 	case !s.Carrier:
 		h.Reason = s.Name + " has no carrier"
 	case bundle && usable < total:
-		h.Unfit, h.Missing, h.Reason = false, total-usable, fmt.Sprintf("%s has %d of %d links usable", s.Name, usable, total)
+		h.Unfit = false
+		h.Missing = total - usable
+		h.Reason = fmt.Sprintf("%s has %d of %d links usable", s.Name, usable, total)
 	default:
 		h.Unfit = false
 	}

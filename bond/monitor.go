@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 )
@@ -16,48 +17,48 @@ type Monitor struct {
 	reader LinkReader
 	store  Store
 
-	changing sync.Mutex              // held while bonds are changed
-	looking  sync.Mutex              // held while links are read
-	mu       sync.Mutex              // guards the following fields
-	configs  map[string]Config       // the node file's bonds
-	problems map[string]string       // the reason why a bond differs from the node file
-	uses     map[string][]netip.Addr // interfaces that groups use, with some of the addresses there
-	silent   map[string]*silence     // links that have received nothing since they got their carrier
-	statuses map[string]Status
-	events   []LinkEvent // oldest first
-	onChange func(moved []string)
+	changing  sync.Mutex              // held while bonds are changed
+	reading   sync.Mutex              // held while links are read
+	mu        sync.Mutex              // guards the following fields
+	configs   map[string]Config       // the node file's bonds
+	problems  map[string]string       // the reason why a bond differs from the node file
+	uses      map[string][]netip.Addr // interfaces that groups use, with some of the addresses there
+	linkTests map[string]*linkTest    // links that have received no frame since they got their carrier
+	statuses  map[string]Status
+	events    []LinkEvent // oldest first
+	onChange  func(moved []string)
 }
 
 // NewMonitor returns a Monitor. It starts no goroutine and reads nothing yet.
 func NewMonitor(log *slog.Logger, reader LinkReader) *Monitor {
 	return &Monitor{
 		log: log, reader: reader, configs: map[string]Config{}, problems: map[string]string{}, statuses: map[string]Status{},
-		uses: map[string][]netip.Addr{}, silent: map[string]*silence{}, onChange: func([]string) {},
+		uses: map[string][]netip.Addr{}, linkTests: map[string]*linkTest{}, onChange: func([]string) {},
 	}
 }
 
 // retryDelay is the pause before watching again after an error from the kernel.
 const retryDelay = time.Second
 
-// Run watches until ctx ends, and returns its error. If the links cannot be read for a while, for example because there
-// are no free file descriptors, it continues: that is no reason to stop holding addresses.
-func (l *Monitor) Run(ctx context.Context) error {
+// Run watches the links and returns ctx's error when ctx is done. It retries if the links cannot be read, for example
+// for lack of file descriptors, because that is no reason to release addresses.
+func (m *Monitor) Run(ctx context.Context) error {
 	defer func() {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		for name := range l.silent {
-			l.endSilence(name)
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		for name := range m.linkTests {
+			m.endLinkTest(name)
 		}
 	}()
 	for {
-		err := l.reader.Watch(ctx, l.concerns, func() (time.Duration, error) {
-			err := l.Refresh()
-			return min(l.nextRead(), l.testSilent()), err
+		err := m.reader.Watch(ctx, m.concerns, func() (time.Duration, error) {
+			err := m.Refresh()
+			return min(m.nextRead(), m.runLinkTests()), err
 		})
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		l.log.Warn("cannot watch the links at present", "error", err)
+		m.log.Warn("cannot watch the links at present", "error", err)
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -74,10 +75,10 @@ const (
 )
 
 // nextRead returns when to read the links again without a notification.
-func (l *Monitor) nextRead() time.Duration {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, s := range l.statuses {
+func (m *Monitor) nextRead() time.Duration {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, s := range m.statuses {
 		if s.Kind == "bond" || s.Kind == "team" {
 			return bondInterval
 		}
@@ -87,55 +88,196 @@ func (l *Monitor) nextRead() time.Duration {
 
 // OnChange sets a function that is called after each change. It must not block. moved contains the links whose
 // addresses must be announced again.
-func (l *Monitor) OnChange(call func(moved []string)) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.onChange = call
+func (m *Monitor) OnChange(call func(moved []string)) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.onChange = call
 }
 
 // SetUses sets the interfaces that groups use, and their addresses.
-func (l *Monitor) SetUses(uses map[string][]netip.Addr) {
-	l.mu.Lock()
-	same := maps.EqualFunc(l.uses, uses, func(_, _ []netip.Addr) bool { return true })
-	l.uses = uses
-	l.mu.Unlock()
+func (m *Monitor) SetUses(uses map[string][]netip.Addr) {
+	m.mu.Lock()
+	same := maps.EqualFunc(m.uses, uses, func(_, _ []netip.Addr) bool { return true })
+	m.uses = uses
+	m.mu.Unlock()
 	if !same {
-		l.refresh()
+		m.refresh()
 	}
 }
 
-func (l *Monitor) concerns(link string, bundled bool) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	_, watched := l.statuses[link]
-	return bundled || watched || l.uses[link] != nil
+func (m *Monitor) concerns(link string, bundled bool) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	_, watched := m.statuses[link]
+	return bundled || watched || m.uses[link] != nil
 }
 
 // Refresh reads the state of the links now and reports changes.
-func (l *Monitor) Refresh() error {
-	l.looking.Lock()
-	defer l.looking.Unlock()
-	now, err := l.reader.All(l.names()...)
+func (m *Monitor) Refresh() error {
+	m.reading.Lock()
+	defer m.reading.Unlock()
+	now, err := m.reader.All(m.names()...)
 	if err != nil {
 		return err
 	}
-	if changed, moved := l.update(now); changed {
-		l.notify(moved)
+	if changed, moved := m.update(now); changed {
+		m.notify(moved)
 	}
 	return nil
 }
 
-func (l *Monitor) notify(moved []string) {
-	l.mu.Lock()
-	call := l.onChange
-	l.mu.Unlock()
+func (m *Monitor) notify(moved []string) {
+	m.mu.Lock()
+	call := m.onChange
+	m.mu.Unlock()
 	call(moved)
 }
 
-func (l *Monitor) names() []string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return slices.AppendSeq(slices.Collect(maps.Keys(l.uses)), maps.Keys(l.configs))
+func (m *Monitor) names() []string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.AppendSeq(slices.Collect(maps.Keys(m.uses)), maps.Keys(m.configs))
+}
+
+// Health returns the health of an interface. If the interface is not watched, for example a virtual MAC on a bond,
+// Health reads its state now. If that fails, it reports no problem.
+func (m *Monitor) Health(name string) Health {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	s, known := m.statuses[name]
+	if !known {
+		var err error
+		if s, err = m.reader.one(name); err != nil || !s.Exists {
+			return Health{Link: name}
+		}
+	}
+	health := m.health(s)
+	if below, ok := m.statuses[s.Lower]; ok && !health.Dead {
+		health = m.health(below)
+	}
+	if test, ok := m.linkTests[name]; ok && !health.Dead && time.Since(test.since) < linkTestTimeout {
+		health.NoTraffic = max(time.Since(test.since), 1)
+	}
+	return health
+}
+
+// Status returns the state of a link. Bonds and teams are always watched. Other links may be read now.
+func (m *Monitor) Status(name string) (Status, error) {
+	m.mu.Lock()
+	s, known := m.statuses[name]
+	m.mu.Unlock()
+	if known {
+		return s, nil
+	}
+	return m.reader.one(name)
+}
+
+// health returns the health of one link, without the links below it. The caller holds mu.
+func (m *Monitor) health(s Status) Health {
+	minLinks := 0
+	if c := m.configs[s.Name]; c.MinLinks != nil {
+		minLinks = *c.MinLinks
+	}
+	return s.Health(minLinks)
+}
+
+// MonitoredLink is a link with its health and history.
+type MonitoredLink struct {
+	Status
+	Health  Health
+	InFile  bool        // it is a bond in the node file
+	Problem string      // the reason why it differs from the node file
+	Events  []LinkEvent // oldest first
+}
+
+// Links returns the watched bonds, teams and interfaces, sorted by name.
+func (m *Monitor) Links() []MonitoredLink {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	var views []MonitoredLink
+	for _, name := range slices.Sorted(maps.Keys(m.statuses)) {
+		v := MonitoredLink{Status: m.statuses[name], Health: m.health(m.statuses[name]), Problem: m.problems[name]}
+		_, v.InFile = m.configs[name]
+		if v.Problem == "" {
+			v.Problem = missingMembers(m.configs[name], v.Status)
+		}
+		for _, e := range m.events {
+			if e.Link == name {
+				v.Events = append(v.Events, e)
+			}
+		}
+		views = append(views, v)
+	}
+	return views
+}
+
+// missingMembers describes the configured members that are not in a bond that vipd manages, typically because their
+// driver loaded after the daemon started. It returns "" if there are none.
+func missingMembers(cfg Config, s Status) string {
+	if s.Kind != "bond" || !s.Ours && !cfg.Manage {
+		return ""
+	}
+	missing := slices.DeleteFunc(cfg.MemberNames(), func(name string) bool { return s.find(name) != nil })
+	if len(missing) == 0 {
+		return ""
+	}
+	return "missing members: " + strings.Join(missing, ", ") + "; once they exist, add them with `vipctl bond apply`"
+}
+
+// maxEvents is the number of events in the history.
+const maxEvents = 512
+
+// LinkEvent is a change of a link.
+type LinkEvent struct {
+	At   time.Time `json:"at"`
+	Link string    `json:"link"`
+	Text string    `json:"text"`
+}
+
+// update replaces the known state of the links. moved lists those whose addresses must be announced again.
+func (m *Monitor) update(now map[string]Status) (changed bool, moved []string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	watched := maps.Clone(m.statuses)
+	maps.Copy(watched, now)
+	for _, name := range slices.Sorted(maps.Keys(watched)) {
+		before, known := m.statuses[name]
+		after, ok := now[name]
+		if !ok {
+			after = Status{Name: name}
+		}
+		m.noteCarrier(name, known, before.Carrier, after.Carrier)
+		if !known {
+			changed = true
+			continue
+		}
+		differences := differences(before, after)
+		for _, text := range differences {
+			m.record(name, text)
+		}
+		changed = changed || len(differences) > 0
+		if needsAnnouncement(before, after) {
+			moved = append(moved, name)
+		}
+	}
+	m.statuses = now
+	return changed, moved
+}
+
+// record adds an event to the history. The caller holds mu.
+func (m *Monitor) record(link, text string) {
+	m.log.Info("link: "+text, "link", link)
+	m.events = append(m.events, LinkEvent{At: time.Now(), Link: link, Text: text})
+	m.events = m.events[max(0, len(m.events)-maxEvents):]
+}
+
+// needsAnnouncement reports whether frames to a link's addresses may be lost until the next gratuitous ARP. That is the
+// case if the link now uses another switch port or MAC address, or has just come back.
+func needsAnnouncement(before, after Status) bool {
+	if !after.Exists || !after.Carrier {
+		return false
+	}
+	return !before.Carrier || before.MAC != after.MAC || before.Active != after.Active && after.Active != ""
 }
 
 // LinkReader reads the state of a host's links.

@@ -116,3 +116,16 @@ func TestStanding(t *testing.T) {
 		}
 	}
 }
+
+func TestMissingMembers(t *testing.T) {
+	cfg := parse(t, "{name: bond0, members: [eth0, eth1]}")
+	status := Status{Name: "bond0", Exists: true, Kind: "bond", Members: []MemberStatus{{Name: "eth0"}}}
+	if got := missingMembers(cfg, status); got != "" {
+		t.Errorf("for another program's bond: %q, want no problem", got)
+	}
+	status.Ours = true
+	want := "missing members: eth1; once they exist, add them with `vipctl bond apply`"
+	if got := missingMembers(cfg, status); got != want {
+		t.Errorf("missingMembers = %q, want %q", got, want)
+	}
+}

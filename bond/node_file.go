@@ -9,60 +9,60 @@ import (
 
 // UseStore makes the Monitor remember which configurations worked and which were rolled back. Call it before Build,
 // Restore and Apply.
-func (l *Monitor) UseStore(store Store) { l.store = store }
+func (m *Monitor) UseStore(store Store) { m.store = store }
 
 // Build creates or changes the bonds of the node file when the daemon starts. If Apply has rolled back exactly this
 // configuration, Build uses the last working one instead.
 //
 // If a bond exists but cannot be changed as configured, Links reports the problem: the host may depend on that bond for
 // its network. If a bond does not exist and cannot be created, Build returns the error.
-func (l *Monitor) Build(ctx context.Context, configs []Config) error {
-	l.changing.Lock()
-	defer l.changing.Unlock()
-	l.set(configs)
-	stored, err := l.store.load()
+func (m *Monitor) Build(ctx context.Context, configs []Config) error {
+	m.changing.Lock()
+	defer m.changing.Unlock()
+	m.set(configs)
+	stored, err := m.store.load()
 	if err != nil {
-		l.log.Warn("cannot read the last working bond configuration", "error", err)
+		m.log.Warn("cannot read the last working bond configuration", "error", err)
 	}
 	worked := true
 	if stored.isRejected(configs) {
 		const problem = "this configuration was rolled back, so the last working one is in use; " +
 			"correct the node file or the network, then run `vipctl bond apply`"
 		for _, c := range configs {
-			l.setProblem(c.Name, problem)
+			m.setProblem(c.Name, problem)
 		}
 		configs = stored.Working
 		worked = false
 	}
 	for _, c := range configs {
-		_, _, err := l.apply(ctx, c, func(string) {})
+		_, _, err := m.apply(ctx, c, func(string) {})
 		if err == nil {
 			continue
 		}
-		status, readErr := l.reader.one(c.Name)
+		status, readErr := m.reader.one(c.Name)
 		if readErr != nil || status.Kind != "bond" {
 			return errors.Join(fmt.Errorf("build the bonds of the node file: %w", err), readErr)
 		}
-		l.setProblem(c.Name, err.Error())
+		m.setProblem(c.Name, err.Error())
 		worked = false
 	}
 	if worked {
-		l.warnUnsaved(l.store.setWorking(configs))
+		m.warnUnsaved(m.store.setWorking(configs))
 	}
-	return l.Refresh()
+	return m.Refresh()
 }
 
 // Restore creates the missing bonds of the last working configuration. It needs no node file. Existing bonds are left
 // alone, so Restore is harmless while a daemon is running.
-func (l *Monitor) Restore(ctx context.Context) error {
-	l.changing.Lock()
-	defer l.changing.Unlock()
-	stored, err := l.store.load()
+func (m *Monitor) Restore(ctx context.Context) error {
+	m.changing.Lock()
+	defer m.changing.Unlock()
+	stored, err := m.store.load()
 	errs := []error{err}
 	for _, c := range stored.Working {
-		status, err := l.reader.one(c.Name)
+		status, err := m.reader.one(c.Name)
 		if err == nil && !status.Exists {
-			_, _, err = l.apply(ctx, c, func(string) {})
+			_, _, err = m.apply(ctx, c, func(string) {})
 		}
 		errs = append(errs, err)
 	}
@@ -72,28 +72,28 @@ func (l *Monitor) Restore(ctx context.Context) error {
 	return nil
 }
 
-func (l *Monitor) setProblem(bond, problem string) {
-	l.log.Error("a bond differs from the node file", "bond", bond, "error", problem)
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.problems[bond] = problem
+func (m *Monitor) setProblem(bond, problem string) {
+	m.log.Error("a bond differs from the node file", "bond", bond, "error", problem)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.problems[bond] = problem
 }
 
 // warnUnsaved logs an error of the store. A failing disk is no reason to refuse a change of the network.
-func (l *Monitor) warnUnsaved(err error) {
+func (m *Monitor) warnUnsaved(err error) {
 	if err != nil {
-		l.log.Warn("cannot save the bond configuration for the next boot", "error", err)
+		m.log.Warn("cannot save the bond configuration for the next boot", "error", err)
 	}
 }
 
 // set replaces the configurations of the node file's bonds.
-func (l *Monitor) set(configs []Config) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	clear(l.configs)
-	clear(l.problems)
+func (m *Monitor) set(configs []Config) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	clear(m.configs)
+	clear(m.problems)
 	for _, c := range configs {
-		l.configs[c.Name] = c
+		m.configs[c.Name] = c
 	}
 }
 
@@ -129,79 +129,79 @@ func texts(changes []Change) []string {
 
 // Apply changes all bonds as configured, or none, and reports each change to progress. It then calls confirm. If that
 // returns an error, all changes are rolled back, and Build does not apply this configuration either.
-func (l *Monitor) Apply(ctx context.Context, configs []Config, progress func(string), confirm func() error) ([]PlannedBond, error) {
-	if !l.changing.TryLock() {
+func (m *Monitor) Apply(ctx context.Context, configs []Config, progress func(string), confirm func() error) ([]PlannedBond, error) {
+	if !m.changing.TryLock() {
 		return nil, errors.New("another change of the bonds is under way; wait until it is done, and try again")
 	}
-	defer l.changing.Unlock()
+	defer m.changing.Unlock()
 	var steps []PlannedBond
 	var undo []Undo
 	for _, c := range configs {
-		step, back, err := l.apply(ctx, c, progress)
+		step, back, err := m.apply(ctx, c, progress)
 		if err != nil {
-			return nil, errors.Join(err, l.undo(undo))
+			return nil, errors.Join(err, m.undo(undo))
 		}
 		steps = append(steps, step)
 		undo = append(undo, back)
 	}
 	if slices.ContainsFunc(steps, func(s PlannedBond) bool { return len(s.Changes) > 0 }) {
-		l.refresh()
-		l.warnUnsaved(l.store.setRejected(configs)) // beforehand, in case the host is reset while it is unreachable
+		m.refresh()
+		m.warnUnsaved(m.store.setRejected(configs)) // beforehand, in case the host is reset while it is unreachable
 		if err := confirm(); err != nil {
-			return nil, errors.Join(err, l.undo(undo))
+			return nil, errors.Join(err, m.undo(undo))
 		}
 	}
-	l.warnUnsaved(l.store.setWorking(configs))
-	l.set(configs)
-	return steps, l.Refresh()
+	m.warnUnsaved(m.store.setWorking(configs))
+	m.set(configs)
+	return steps, m.Refresh()
 }
 
-func (l *Monitor) apply(ctx context.Context, c Config, progress func(string)) (PlannedBond, Undo, error) {
+func (m *Monitor) apply(ctx context.Context, c Config, progress func(string)) (PlannedBond, Undo, error) {
 	_, left, _ := Next(c) // Apply returns the same error
 	changes, undo, err := Apply(ctx, c)
 	step := PlannedBond{Bond: c.Name, Changes: texts(changes), Skipped: left}
 	for _, text := range step.Changes {
-		l.log.Info("bond: "+text, "bond", c.Name)
+		m.log.Info("bond: "+text, "bond", c.Name)
 		progress(c.Name + ": " + text)
 	}
 	return step, undo, err
 }
 
 // undo undoes the changes of several bonds, the last one first.
-func (l *Monitor) undo(changes []Undo) error {
+func (m *Monitor) undo(changes []Undo) error {
 	var errs []error
 	for _, u := range slices.Backward(changes) {
 		for _, text := range texts(u.Changes) {
-			l.log.Info("bond: undoing a change: " + text)
+			m.log.Info("bond: undoing a change: " + text)
 		}
 		errs = append(errs, u.Run())
 	}
-	l.refresh()
+	m.refresh()
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("undo the changes: %w", err)
 	}
 	return nil
 }
 
-func (l *Monitor) refresh() {
-	if err := l.Refresh(); err != nil {
-		l.log.Warn("cannot read the state of the links", "error", err)
+func (m *Monitor) refresh() {
+	if err := m.Refresh(); err != nil {
+		m.log.Warn("cannot read the state of the links", "error", err)
 	}
 }
 
 // Failover makes a member of a bond the active one.
-func (l *Monitor) Failover(name, member string) error {
-	l.changing.Lock()
-	defer l.changing.Unlock()
-	before, err := l.reader.one(name)
+func (m *Monitor) Failover(name, member string) error {
+	m.changing.Lock()
+	defer m.changing.Unlock()
+	before, err := m.reader.one(name)
 	if err != nil {
 		return err
 	}
 	if err := Failover(name, member); err != nil {
 		return err
 	}
-	l.mu.Lock()
-	l.record(name, fmt.Sprintf("an operator made %s the active member instead of %s", member, before.Active))
-	l.mu.Unlock()
-	return l.Refresh()
+	m.mu.Lock()
+	m.record(name, fmt.Sprintf("an operator made %s the active member instead of %s", member, before.Active))
+	m.mu.Unlock()
+	return m.Refresh()
 }

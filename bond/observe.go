@@ -47,12 +47,12 @@ type Link struct {
 	Master    string          // the bond, bridge or team that it is a member of
 	Uppers    []string        // VLANs and similar links on top of it
 	Prio      string          // of a bond's member, a number; "" if the kernel does not support it
-	Addresses []netlink.Addr  // of a link that Observe was asked for
+	Addresses []netlink.Addr  // only for the links that observe was asked for
 	Routes    []netlink.Route // likewise, without those that the kernel adds for addresses
 
 	names         []string       // Name and the alternative names
 	master, lower int            // the indices of Master, and of the link below a VLAN or similar link
-	bond, member  vip.Attributes // what the driver says of a bond, and of a bond's member
+	bond, member  vip.Attributes // the driver's data about a bond, and about a member of one
 }
 
 // exists reports whether there is such a link.

@@ -22,7 +22,7 @@ type planner struct {
 	up      bool // whether the bond is up at this point of the plan
 	parked  bool // the plan has taken the bond down, so its routes are gone
 	changes []Change
-	// addresses and routes were removed from other links or from the bond, and must be on the bond at the end.
+	// addresses and routes were removed from members or from the bond, and must end up on the bond.
 	addresses []netlink.Addr
 	routes    []netlink.Route
 	// restore contains changes that restore the addresses and routes of links on top of the bond, lost while it was down.
@@ -31,7 +31,7 @@ type planner struct {
 
 func (p *planner) do(c Change) { p.changes = append(p.changes, c) }
 
-// undo does the opposite of a change.
+// undo plans the inverse of a change.
 func (p *planner) undo(c Change) { p.do(c.inverse()) }
 
 func (p *planner) plan() {
@@ -89,8 +89,8 @@ func (p *planner) prepare(diffs []optionDiff) (released bool) {
 	}
 	released = needs == noMembers && len(p.actual.Members) > 0
 	if released {
-		// Without members, the bond loses its hardware address. This step restores it during an undo; macToKeep restores it
-		// in the plan itself.
+		// A bond without members loses its MAC address. This step restores it during an undo, and macToKeep does so in the
+		// plan itself.
 		p.do(keepMAC(p.cfg.Name, p.actual.Link.MAC))
 		for _, m := range p.actual.Members {
 			p.undo(addMember(p.cfg.Name, m))
@@ -113,7 +113,8 @@ func (p *planner) park() {
 	}
 	p.strip(p.actual.Link, ipv6(p.actual.Link))
 	p.undo(setUp(p.cfg.Name))
-	p.up, p.parked = false, true
+	p.up = false
+	p.parked = true
 }
 
 // planMTU sets the MTU that the node file contains. Without one, a new bond gets that of its first member.
@@ -136,8 +137,8 @@ func (p *planner) planMTU() {
 	}
 }
 
-// macToKeep returns the hardware address of the host's addresses before the change, which its neighbours know. It returns
-// "" if no address moves, or if fail_over_mac chooses the bond's.
+// macToKeep returns the MAC address that the neighbours have cached for the host's addresses. It returns "" if no address
+// moves, or if fail_over_mac determines the bond's MAC address.
 func (p *planner) macToKeep(released bool, inUse []Link) string {
 	switch {
 	case p.cfg.FailOverMAC != "" && p.cfg.FailOverMAC != "none":
@@ -156,7 +157,9 @@ type optionDiff struct{ key, from, to string }
 // optionDiffs compares the options. If the kernel does not report an option, it is changed only if the node file
 // contains it.
 func (p *planner) optionDiffs() []optionDiff {
-	stated, wanted, current := p.cfg.stated(), p.cfg.wanted(), p.currentOptions()
+	stated := p.cfg.stated()
+	wanted := p.cfg.wanted()
+	current := p.currentOptions()
 	var diffs []optionDiff
 	for _, o := range options {
 		to, isWanted := wanted[o.key]

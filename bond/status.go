@@ -180,7 +180,8 @@ func lowest(l Link, all linkTable) string {
 		if !ok {
 			break
 		}
-		l, name = lower, lower.Name
+		l = lower
+		name = lower.Name
 	}
 	return name
 }
@@ -193,10 +194,12 @@ func (s *Status) addBond(self Link, all linkTable) {
 	s.MinLinks = get("min_links")
 	s.Monitor = "none"
 	if n := get("miimon"); n > 0 {
-		s.Monitor, s.Interval = "miimon", n
+		s.Monitor = "miimon"
+		s.Interval = n
 	}
 	if n := get("arp_interval"); n > 0 {
-		s.Monitor, s.Interval = "arp_interval", n
+		s.Monitor = "arp_interval"
+		s.Interval = n
 		s.ARPTargets = decodeTargets(self.bond[findOption("arp_ip_targets").attr])
 	}
 	info, err := vip.ParseAttributes(self.bond[bondADInfo])
@@ -228,7 +231,7 @@ func (s *Status) memberStatus(l Link) MemberStatus {
 	return m
 }
 
-// hasMembers reports whether links of a kind combine others.
+// hasMembers reports whether links of a kind aggregate other links.
 func hasMembers(kind string) bool { return kind == "bond" || kind == "team" }
 
 // Watch calls look at the start, after each change of a link for which concerns returns true, and after the duration

@@ -26,7 +26,7 @@ func (p *problems) add(key, remedy, format string, args ...any) {
 	*p = append(*p, Problem{Key: key, Text: fmt.Sprintf(format, args...), Remedy: remedy})
 }
 
-// Validate returns the problems of the bonds of a node file in a stable order. What remains is for the kernel to refuse.
+// Validate returns the problems of a node file's bonds in a stable order. The kernel may still refuse a valid bond.
 func Validate(bonds []Config) []Problem {
 	var all []Problem
 	users := make(map[string]string) // the bond of each member
@@ -146,8 +146,8 @@ func (c Config) checkAddresses(p *problems) {
 	}
 }
 
-// leftAlone returns the reason why Apply does not change the bond, or "" if it does.
-func leftAlone(cfg Config, actual Actual) string {
+// skipReason returns why Apply must not change the bond, or "" if it may.
+func skipReason(cfg Config, actual Actual) string {
 	switch {
 	case len(cfg.Members) == 0:
 		return fmt.Sprintf("%s is only watched: the configuration lists no members", cfg.Name)

@@ -80,8 +80,8 @@ func (n *Node) BondPlan(context.Context, api.BondPlanRequest, api.Progress) (api
 	return api.BondPlan{Bonds: bond.PlanAll(configs)}, err
 }
 
-// BondApply returns when the bonds match the node file and the cluster is still in touch, or when
-// the change was undone.
+// BondApply changes the bonds to match the node file. If the node had a lease before and cannot renew it afterwards, the
+// change is rolled back.
 func (n *Node) BondApply(ctx context.Context, r api.BondApplyRequest, progress api.Progress) (api.BondPlan, error) {
 	configs, err := n.options.Bonds()
 	if err != nil {
@@ -90,13 +90,13 @@ func (n *Node) BondApply(ctx context.Context, r api.BondApplyRequest, progress a
 	// The change may disconnect the caller. It is completed or undone in any case.
 	ctx = context.WithoutCancel(ctx)
 	m := n.current()
-	before := m.HasLease()
+	hadLease := m.HasLease()
 	steps, err := n.options.Links.Apply(ctx, configs, progress, func() error {
-		if r.ConfirmWithin == 0 || !before {
+		if r.ConfirmWithin == 0 || !hadLease {
 			return nil
 		}
-		progress(fmt.Sprintf("waiting at most %v for the cluster to be in touch", r.ConfirmWithin))
-		return awaitTouch(ctx, m, r.ConfirmWithin)
+		progress(fmt.Sprintf("waiting at most %v for the lease to be renewed", r.ConfirmWithin))
+		return awaitRenewal(ctx, m, r.ConfirmWithin)
 	})
 	if err == nil {
 		record(ctx, n.current(), "bond apply")
@@ -104,22 +104,22 @@ func (n *Node) BondApply(ctx context.Context, r api.BondApplyRequest, progress a
 	return api.BondPlan{Bonds: steps}, err
 }
 
-// awaitTouch waits until this node got a new lease. The old one proves nothing: it lasts for a while after a cable is cut.
-func awaitTouch(ctx context.Context, m *member.Member, limit time.Duration) error {
+// awaitRenewal waits until this node has renewed its lease. The old lease proves nothing, because it outlasts a cut cable.
+func awaitRenewal(ctx context.Context, m *member.Member, limit time.Duration) error {
 	renewed := m.Clock.Now().Add(m.View().Profile.Lease)
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for m.Keeper.Status().Expiry.Before(renewed) {
-		if !loop.Sleep(ctx, touchEach) {
-			return fmt.Errorf("the cluster was in touch before the change and is not within %v after it, so the change was undone; "+
+		if !loop.Sleep(ctx, renewalPollInterval) {
+			return fmt.Errorf("this node lost quorum for %v after the change, so the change was undone; "+
 				"the node file still contains it, but a restart of vipd will not apply it; "+
-				"look at the cables and the switch, or use --confirm-within 0 to keep the change anyway", limit)
+				"check the cables and the switch, or use --confirm-within 0 to keep the change anyway", limit)
 		}
 	}
 	return nil
 }
 
-const touchEach = 20 * time.Millisecond
+const renewalPollInterval = 20 * time.Millisecond
 
 // BondFailover makes a member of a bond the active one.
 func (n *Node) BondFailover(ctx context.Context, r api.BondFailoverRequest, _ api.Progress) (api.None, error) {
@@ -142,7 +142,7 @@ func (n *Node) Reload(ctx context.Context, _ api.ReloadRequest, progress api.Pro
 	return out, err
 }
 
-// record records a command that concerned only this host. One without a cluster has no history.
+// record adds a command that concerned only this host to the history. A host without a cluster has no history.
 func record(ctx context.Context, m *member.Member, what string) {
 	if m != nil {
 		m.Recorder.RecordCommand(what, leader.CommandBy(ctx, m.Self.Node))

@@ -17,7 +17,7 @@ const mark = 0x76
 
 // Reasons why a wanted address, route or rule is not on this host.
 var (
-	ErrForeign     = errors.New("exists, not ours: left untouched") // another program added such a route or rule
+	ErrForeign     = errors.New("already added by another program; left unchanged") // for routes and rules
 	ErrNoInterface = errors.New("no such interface on this host")
 )
 
@@ -46,14 +46,15 @@ func (a Address) normalize() Address {
 	if a.Peer == a.Prefix.Addr() {
 		a.Peer = netip.Addr{}
 	}
-	lft := "0"
-	switch {
-	case a.Prefix.Addr().Is6():
-		a.Broadcast, a.Scope = netip.Addr{}, ""
-	default:
-		a.Scope, lft = scopeName(scopeNumber(a.Scope)), "forever"
+	defaultLifetime := "0"
+	if a.Prefix.Addr().Is6() {
+		a.Broadcast = netip.Addr{}
+		a.Scope = ""
+	} else {
+		a.Scope = scopeName(scopeNumber(a.Scope))
+		defaultLifetime = "forever"
 	}
-	if a.PreferredLft == lft {
+	if a.PreferredLft == defaultLifetime {
 		a.PreferredLft = ""
 	}
 	return a
@@ -67,7 +68,12 @@ func (a Address) deprecated() bool {
 }
 
 // scopes are the named scopes of routes and IPv4 addresses.
-var scopes = map[string]uint8{"global": unix.RT_SCOPE_UNIVERSE, "site": unix.RT_SCOPE_SITE, "link": unix.RT_SCOPE_LINK, "host": unix.RT_SCOPE_HOST}
+var scopes = map[string]uint8{
+	"global": unix.RT_SCOPE_UNIVERSE,
+	"site":   unix.RT_SCOPE_SITE,
+	"link":   unix.RT_SCOPE_LINK,
+	"host":   unix.RT_SCOPE_HOST,
+}
 
 // scopeNumber parses the name or number of a scope. It returns global for anything else.
 func scopeNumber(text string) uint8 {

@@ -38,9 +38,9 @@ func (*Host) Gateways() (gateways []netip.Addr, err error) {
 	return gateways, err
 }
 
-// hasNoRoute reports whether the error of a look-up means that there is no route, or one that rejects packets, or that the
-// host has no IPv6.
+// hasNoRoute reports whether the error of a route lookup means that there is no route, that the route rejects packets,
+// or that the host has no IPv6.
 func hasNoRoute(err error) bool {
-	return slices.ContainsFunc([]error{unix.ENETUNREACH, unix.EHOSTUNREACH, unix.EACCES, unix.EINVAL, unix.EOPNOTSUPP, unix.EAFNOSUPPORT},
-		func(e error) bool { return errors.Is(err, e) })
+	noRoute := []error{unix.ENETUNREACH, unix.EHOSTUNREACH, unix.EACCES, unix.EINVAL, unix.EOPNOTSUPP, unix.EAFNOSUPPORT}
+	return slices.ContainsFunc(noRoute, func(e error) bool { return errors.Is(err, e) })
 }

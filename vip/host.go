@@ -1,8 +1,8 @@
-// Package vip adds virtual addresses, routes and rules to this host and removes them. It observes what the kernel has, plans
-// the difference (a pure function), executes the plan, and reads back the result. It also finds the host's own addresses, at
-// which other hosts reach it. README.md says which addresses it changes, and which properties it gives them.
+// Package vip adds virtual IP addresses, routes and rules to this host and removes them. It observes the kernel's state,
+// plans the difference with a pure function, executes the plan, and reads back the result. It also finds the host's own
+// addresses. README.md describes which addresses it changes and which properties it gives them.
 //
-// [Netlink] is what the packages share that talk to the kernel about links and addresses.
+// [Netlink] is the rtnetlink client that the packages bond and vrrp share with this one.
 package vip
 
 import (
@@ -22,7 +22,7 @@ type Host struct {
 
 	mu     sync.Mutex
 	socket *Netlink
-	// added are all addresses that this Host has ever added or adopted, as last wanted. The marked ones among them are ours.
+	// added contains every address that this Host has added or adopted, as last wanted. Those that carry the mark are ours.
 	added map[key]Address
 
 	noMarks bool // ignore the marks of addresses; tests use it to behave as on Linux before 5.18
@@ -62,14 +62,14 @@ func (h *Host) Set(want []Address) (Outcome, error) {
 			return Outcome{}, err
 		}
 	}
-	outcome, w, err := h.achieve(w, func(w snapshot) plan { return makePlan(want, w) })
+	outcome, w, err := h.converge(w, func(w snapshot) plan { return makePlan(want, w) })
 	if err != nil {
 		return Outcome{}, err
 	}
 	for _, f := range outcome.Failed {
 		h.log.Debug("address not as wanted", "address", f.Address, "err", f.Err)
 	}
-	// The host's own address that provides their route may have gone or returned.
+	// The host's own address, which provides the connected route, may have been removed or added.
 	otherRoute := func(now observed, c change) bool { return (now.flags^c.flags)&unix.IFA_F_NOPREFIXROUTE != 0 }
 	if err := h.renew(w, otherRoute); err != nil {
 		h.log.Warn("cannot change the routes of addresses", "err", err)

@@ -38,7 +38,7 @@ func (h *Host) RemoveLeftovers(known []netip.Addr) ([]Address, error) {
 	if err != nil {
 		return nil, err
 	}
-	outcome, _, err := h.achieve(w, func(w snapshot) (p plan) {
+	outcome, _, err := h.converge(w, func(w snapshot) (p plan) {
 		names := w.names()
 		for _, a := range w.have {
 			if !w.isOurs(a) && a.marked() && (a.proto == mark || slices.Contains(known, a.prefix.Addr())) {

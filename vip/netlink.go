@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The errors of the netlink package contain the kernel's explanation, such as "Nexthop has invalid gateway".
+// Make the netlink package's errors include the kernel's explanation, such as "Nexthop has invalid gateway".
 func init() { nl.EnableErrorMessageReporting = true }
 
 // Netlink sends requests to the kernel. Its methods may be called concurrently. The zero value can only list, and opens a
@@ -47,46 +47,48 @@ func NewNetlinkRequest(kind, flags int, body nl.NetlinkRequestData) *nl.NetlinkR
 	return r
 }
 
-// List returns the messages of a type that answer a request, without their netlink headers.
-func (s *Netlink) List(r *nl.NetlinkRequest, answer uint16) ([][]byte, error) {
+// List dumps objects, and returns the replies of the given type without their netlink headers.
+func (s *Netlink) List(r *nl.NetlinkRequest, replyType uint16) ([][]byte, error) {
 	r.Flags |= unix.NLM_F_DUMP
 	if s.handle != nil {
 		r.Sockets = map[int]*nl.SocketHandle{unix.NETLINK_ROUTE: s.handle}
 	}
-	return ConsistentList(func() ([][]byte, error) { return r.Execute(unix.NETLINK_ROUTE, answer) })
+	return ConsistentList(func() ([][]byte, error) { return r.Execute(unix.NETLINK_ROUTE, replyType) })
 }
 
-// atOnce limits the changes in one datagram, so that their answers fit the socket's buffer.
-const atOnce = 100
+// maxBatch limits the changes in one datagram, so that their acknowledgements fit the socket's buffer.
+const maxBatch = 100
 
-// errUnanswered means that the answer to a request was lost. Only reading back shows whether it took effect.
-var errUnanswered = errors.New("the kernel's answer was lost")
+// errNoReply means that the reply to a request was lost. Only reading back shows whether the request took effect.
+var errNoReply = errors.New("the kernel's reply was lost")
 
 // Change makes changes in order, and returns the result of each. The kernel continues after one that it refused.
 func (s *Netlink) Change(requests []*nl.NetlinkRequest) []error {
 	s.handle.Socket.Lock()
 	defer s.handle.Socket.Unlock()
 	results := make([]error, 0, len(requests))
-	for part := range slices.Chunk(requests, atOnce) {
+	for part := range slices.Chunk(requests, maxBatch) {
 		results = append(results, s.exchange(part)...)
 	}
 	return results
 }
 
 func (s *Netlink) exchange(requests []*nl.NetlinkRequest) []error {
-	fd, first := s.handle.Socket.GetFd(), s.handle.Seq+1
+	fd := s.handle.Socket.GetFd()
+	first := s.handle.Seq + 1
 	var datagram []byte
 	for _, r := range requests {
 		s.handle.Seq++
-		r.Seq, r.Flags = s.handle.Seq, r.Flags|unix.NLM_F_ACK
+		r.Seq = s.handle.Seq
+		r.Flags |= unix.NLM_F_ACK
 		datagram = append(datagram, r.Serialize()...)
 	}
 	err := unix.Sendto(fd, datagram, 0, &unix.SockaddrNetlink{Family: unix.AF_NETLINK})
 	if err == nil {
-		err = errUnanswered
+		err = errNoReply
 	}
 	results := slices.Repeat([]error{err}, len(requests))
-	for buffer := make([]byte, 8<<10); ; { // all answers have arrived when sending returns
+	for buffer := make([]byte, 8<<10); ; { // all replies are queued by the time Sendto returns
 		n, _, err := unix.Recvfrom(fd, buffer, unix.MSG_DONTWAIT)
 		if err != nil {
 			return results
@@ -95,14 +97,14 @@ func (s *Netlink) exchange(requests []*nl.NetlinkRequest) []error {
 		for _, m := range messages {
 			// The difference wraps around for older messages, to more than any length.
 			if i := m.Header.Seq - first; m.Header.Type == unix.NLMSG_ERROR && i < uint32(len(results)) {
-				results[i] = answer(m)
+				results[i] = parseAck(m)
 			}
 		}
 	}
 }
 
-// answer returns the result of a request: nil, or the kernel's error with its explanation, if there is one.
-func answer(m syscall.NetlinkMessage) error {
+// parseAck returns the result of a request: nil, or the kernel's error with its explanation if there is one.
+func parseAck(m syscall.NetlinkMessage) error {
 	errno := syscall.Errno(-int32(binary.NativeEndian.Uint32(m.Data)))
 	if errno == 0 {
 		return nil
@@ -120,7 +122,7 @@ func answer(m syscall.NetlinkMessage) error {
 
 const maxDumps = 20
 
-// ConsistentList lists objects of the kernel, again if a concurrent change made the list incomplete.
+// ConsistentList calls list until its netlink dump is not interrupted by a concurrent change, at most 20 times.
 func ConsistentList[T any](list func() (T, error)) (found T, err error) {
 	for range maxDumps {
 		if found, err = list(); !errors.Is(err, netlink.ErrDumpInterrupted) {

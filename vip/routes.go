@@ -23,16 +23,17 @@ type RouteOutcome struct {
 	Stuck         error
 }
 
-// SetRoutes makes the wanted routes and rules the only marked ones of this host: it removes the others, and adds the
-// missing ones in the given order, routes first. One that cannot be added does not affect the others. The kernel's marks
-// say which are vipd's, including those of a daemon that was killed. So there may be one vipd in a network namespace.
+// SetRoutes makes the wanted routes and rules the only ones on this host that carry vipd's mark. It removes the others,
+// including those of a daemon that was killed, and adds the missing ones in the given order, routes first. One that
+// cannot be added does not affect the others. There must be only one vipd in a network namespace.
 func SetRoutes(routes []iproute.Route, rules []iproute.Rule) (RouteOutcome, error) {
 	out := RouteOutcome{Routes: map[int]error{}, Rules: map[int]error{}}
 	haveRoutes, haveRules, err := markedRoutes()
 	if err != nil {
 		return out, fmt.Errorf("list the routes and rules: %w", err)
 	}
-	wantRoutes, wantRules := make([]netlink.Route, len(routes)), make([]netlink.Rule, len(rules))
+	wantRoutes := make([]netlink.Route, len(routes))
+	wantRules := make([]netlink.Rule, len(rules))
 	for i, r := range routes {
 		if wantRoutes[i], err = kernelRoute(r); err != nil {
 			out.Routes[i] = err
@@ -126,7 +127,10 @@ func kernelRoute(r iproute.Route) (netlink.Route, error) {
 		route.MultiPath = append(route.MultiPath, hop)
 	}
 	if only := route.MultiPath[0]; len(route.MultiPath) == 1 {
-		route.MultiPath, route.Gw, route.LinkIndex, route.Flags = nil, only.Gw, only.LinkIndex, only.Flags
+		route.MultiPath = nil
+		route.Gw = only.Gw
+		route.LinkIndex = only.LinkIndex
+		route.Flags = only.Flags
 	}
 	switch {
 	case r.To.Addr().Is6():
@@ -143,7 +147,9 @@ func sameRoute(want, have netlink.Route) bool {
 	there := nextHops(have)
 	for _, w := range nextHops(want) {
 		i := slices.IndexFunc(there, func(h netlink.NexthopInfo) bool {
-			return h.Gw.Equal(w.Gw) && h.Hops == w.Hops && (h.Flags^w.Flags)&unix.RTNH_F_ONLINK == 0 && (w.LinkIndex == 0 || h.LinkIndex == w.LinkIndex)
+			sameOnLink := (h.Flags^w.Flags)&unix.RTNH_F_ONLINK == 0
+			sameLink := w.LinkIndex == 0 || h.LinkIndex == w.LinkIndex
+			return h.Gw.Equal(w.Gw) && h.Hops == w.Hops && sameOnLink && sameLink
 		})
 		if i < 0 {
 			return false
@@ -166,11 +172,17 @@ func nextHops(r netlink.Route) (hops []netlink.NexthopInfo) {
 
 func kernelRule(r iproute.Rule) netlink.Rule {
 	rule := netlink.NewRule()
-	rule.Family, rule.Src, rule.Dst, rule.IifName = netlink.FAMILY_V4, ipNet(r.From), ipNet(r.To), r.Interface
+	rule.Family = netlink.FAMILY_V4
 	if r.IPv6 {
 		rule.Family = netlink.FAMILY_V6
 	}
-	rule.Mark, rule.Table, rule.Priority, rule.Protocol = r.Mark, int(r.Table), int(r.Priority), mark
+	rule.Src = ipNet(r.From)
+	rule.Dst = ipNet(r.To)
+	rule.IifName = r.Interface
+	rule.Mark = r.Mark
+	rule.Table = int(r.Table)
+	rule.Priority = int(r.Priority)
+	rule.Protocol = mark
 	return *rule
 }
 

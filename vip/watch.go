@@ -16,7 +16,7 @@ var watched = []uint{unix.RTNLGRP_LINK, unix.RTNLGRP_IPV4_IFADDR, unix.RTNLGRP_I
 // network namespace of the calling thread. It returns ctx's error when ctx ends. It never blocks on changed: use a channel
 // with a buffer of one, in which several changes become one.
 func (h *Host) Watch(ctx context.Context, changed chan<- struct{}) error {
-	return WatchNetlink(ctx, watched, h.isNews, func() (time.Duration, error) {
+	return WatchNetlink(ctx, watched, h.isExternal, func() (time.Duration, error) {
 		select {
 		case changed <- struct{}{}:
 		default:
@@ -25,9 +25,9 @@ func (h *Host) Watch(ctx context.Context, changed chan<- struct{}) error {
 	})
 }
 
-// isNews reports whether a notification is of a change that this Host did not make. For IPv6 the kernel does not say who
-// added or renewed an address; there the mark does. Otherwise Set and Refresh would trigger Watch forever.
-func (h *Host) isNews(m syscall.NetlinkMessage) bool {
+// isExternal reports whether a notification is about a change that this Host did not make. For IPv6 the kernel does not
+// name the sender, so the mark decides. Otherwise Set and Refresh would trigger Watch forever.
+func (h *Host) isExternal(m syscall.NetlinkMessage) bool {
 	if m.Header.Pid == h.socket.Port {
 		return false
 	}

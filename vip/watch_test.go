@@ -45,7 +45,7 @@ func news(t *testing.T, h *Host) func() (all, news []syscall.NetlinkMessage) {
 	notifications := subscribe(t, watched...)
 	return func() (all, news []syscall.NetlinkMessage) {
 		all = notifications()
-		return all, slices.DeleteFunc(slices.Clone(all), func(m syscall.NetlinkMessage) bool { return !h.isNews(m) })
+		return all, slices.DeleteFunc(slices.Clone(all), func(m syscall.NetlinkMessage) bool { return !h.isExternal(m) })
 	}
 }
 

@@ -56,9 +56,9 @@ func (c *ctl) bondApplyCommand() *cobra.Command {
 the bond in place if the driver allows that. Addresses and routes of new members move to the bond. If a step fails,
 the previous ones are undone.
 
-A change may disconnect this host. If the node reached a majority of the cluster before, and does not reach one
-again within the time of --confirm-within, all changes are undone. This requires that the daemon keeps running. vipd
-only checks the connection to the cluster, not whether you can still log in. 0 never undoes the changes.`,
+A change may disconnect this host. If the node had a quorum before, and does not regain it within --confirm-within,
+all changes are rolled back, and a restart of vipd does not apply them either. vipd only checks the connection to the
+cluster, not whether you can still log in. --confirm-within 0 never rolls back.`,
 		Example: "  vipctl bond plan && vipctl bond apply\n  vipctl bond apply --confirm-within 1m",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			c.timeout += r.ConfirmWithin

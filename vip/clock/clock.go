@@ -1,8 +1,8 @@
-// Package clock is the clock that measures leases. It runs at the rate of the hardware, is not affected by changes of
-// the system time, and includes the time during which the machine was suspended.
+// Package clock provides the clock that measures leases. It runs at the rate of the hardware, ignores changes of the
+// system time, and includes the time during which the machine was suspended.
 //
-// All other clocks of the kernel, its timers and its jiffies run slower or faster while a time synchronisation client
-// adjusts the time. A lease measured by them could outlast the votes that it depends on.
+// The kernel's other clocks, its timers and its jiffies all run slower or faster while NTP adjusts the time. A lease
+// measured by them could outlast the voters' promises.
 package clock
 
 import (
@@ -17,7 +17,7 @@ import (
 // Now returns the time in nanoseconds: CLOCK_MONOTONIC_RAW plus the time during which the machine was suspended, which
 // that clock omits. Values from the same boot can be compared across processes.
 func Now() int64 {
-	asleep := host.total() // first: if a suspension follows, the result must not include it
+	asleep := host.total() // read first, so that a suspension between the two readings is not included
 	return read(unix.CLOCK_MONOTONIC_RAW) + asleep
 }
 

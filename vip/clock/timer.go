@@ -11,12 +11,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Timer fires at a given time of this clock. If that time passes while the machine is suspended, it fires on resume;
-// Go's own timers would wait on. It wakes an idle process only when it fires, and does not wake Go's monitor thread
-// (sysmon), as each of Go's own timers does.
+// A Timer fires at a given time of this clock. If that time passes while the machine is suspended, the Timer fires on
+// resume, whereas Go's own timers would keep waiting.
 //
-// The kernel measures the wait on a clock that may be adjusted. So a timer may fire too early or too late, by up to a
-// ninth of the wait. The caller reads the clock and sets the timer again if it was early.
+// The kernel measures the wait on a clock that NTP may adjust, so a Timer can fire early or late by up to a ninth of the
+// wait. The caller must read the clock and set the Timer again if it was early.
 type Timer struct {
 	file *os.File // a timerfd(2) that Go's poller watches
 	raw  syscall.RawConn
@@ -31,7 +30,8 @@ func newTimer(clock int) (*Timer, error) {
 		return nil, fmt.Errorf("create a timer: %w", err)
 	}
 	t := &Timer{file: os.NewFile(uintptr(fd), "timer")}
-	if t.raw, err = t.file.SyscallConn(); err != nil {
+	t.raw, err = t.file.SyscallConn()
+	if err != nil {
 		return nil, errors.Join(fmt.Errorf("create a timer: %w", err), t.file.Close())
 	}
 	return t, nil
@@ -44,7 +44,7 @@ func NewResumeTimer() (*Timer, error) {
 	if err != nil {
 		return nil, err
 	}
-	const end = math.MaxInt // the last second that the kernel can name, on 32 bits in 2038
+	const end = math.MaxInt // the last representable second, which is in 2038 on 32-bit systems
 	if err := t.set(unix.TFD_TIMER_ABSTIME|unix.TFD_TIMER_CANCEL_ON_SET, unix.Timespec{Sec: end}); err != nil {
 		return nil, errors.Join(err, t.Close())
 	}
@@ -64,9 +64,10 @@ func (t *Timer) Set(at int64) error {
 func (t *Timer) set(flags uintptr, at unix.Timespec) error {
 	spec := unix.ItimerSpec{Value: at}
 	var errno syscall.Errno
-	if t.raw.Control(func(fd uintptr) {
+	err := t.raw.Control(func(fd uintptr) {
 		_, _, errno = unix.RawSyscall6(unix.SYS_TIMERFD_SETTIME, fd, flags, uintptr(unsafe.Pointer(&spec)), 0, 0, 0)
-	}) != nil {
+	})
+	if err != nil {
 		return os.ErrClosed
 	}
 	if errno != 0 {

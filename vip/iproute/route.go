@@ -30,7 +30,9 @@ type Hop struct {
 	Weight    uint32     // its share of the packets, relative to the other next hops; 0: 1
 }
 
-const routeForm = "write it as `ip route add` takes it: PREFIX|default [via ADDRESS] [dev INTERFACE] [src ADDRESS] [table N] [metric N] [onlink] [nexthop [via ADDRESS] [dev INTERFACE] [weight N] [onlink]]...; a `notify` script can add what needs other words"
+const routeForm = "write it as `ip route add` takes it: PREFIX|default [via ADDRESS] [dev INTERFACE] [src ADDRESS] " +
+	"[table N] [metric N] [onlink] [nexthop [via ADDRESS] [dev INTERFACE] [weight N] [onlink]]...; " +
+	"a `notify` script can add what needs other words"
 
 // String returns the route as `ip route add` takes it.
 func (r Route) String() string {
@@ -38,7 +40,9 @@ func (r Route) String() string {
 	if len(r.Hops) == 1 {
 		text += r.Hops[0].String()
 	}
-	text += word("src", r.Source, r.Source.IsValid()) + word("table", r.Table, r.Table != 0) + word("metric", r.Metric, r.Metric != 0)
+	text += option("src", r.Source, r.Source.IsValid())
+	text += option("table", r.Table, r.Table != 0)
+	text += option("metric", r.Metric, r.Metric != 0)
 	if len(r.Hops) > 1 {
 		for _, h := range r.Hops {
 			text += " nexthop" + h.String()
@@ -47,8 +51,11 @@ func (r Route) String() string {
 	return text
 }
 
+// String returns the next hop in the syntax of `ip route add`, with a leading space.
 func (h Hop) String() string {
-	text := word("via", h.Via, h.Via.IsValid()) + word("dev", h.Interface, h.Interface != "") + word("weight", h.Weight, h.Weight != 0)
+	text := option("via", h.Via, h.Via.IsValid())
+	text += option("dev", h.Interface, h.Interface != "")
+	text += option("weight", h.Weight, h.Weight != 0)
 	if h.OnLink {
 		text += " onlink"
 	}
@@ -58,11 +65,12 @@ func (h Hop) String() string {
 // MarshalText returns String.
 func (r Route) MarshalText() ([]byte, error) { return []byte(r.String()), nil }
 
-// UnmarshalText reads a route in the words of `ip route add`.
+// UnmarshalText parses a route in the syntax of `ip route add`.
 func (r *Route) UnmarshalText(text []byte) error {
-	w := words{list: strings.Fields(string(text)), form: routeForm}
+	w := parser{list: strings.Fields(string(text)), form: routeForm}
 	*r = Route{}
-	to, single := "", Hop{}
+	var to string
+	var single Hop
 	hop := &single
 	for len(w.list) > 0 && w.err == nil {
 		switch word := w.next(); word {
@@ -73,7 +81,8 @@ func (r *Route) UnmarshalText(text []byte) error {
 		case "onlink":
 			hop.OnLink = true
 		case "weight":
-			if hop.Weight = w.number(word); hop == &single {
+			hop.Weight = w.number(word)
+			if hop == &single {
 				w.fail("weight belongs to a nexthop")
 			}
 		case "nexthop":

@@ -23,7 +23,8 @@ type Rule struct {
 	Priority  uint32 // lower is earlier
 }
 
-const ruleForm = "write it as `ip rule add` takes it: [from PREFIX] [to PREFIX] [iif INTERFACE] [fwmark N] table N priority N; a `notify` script can add what needs other words"
+const ruleForm = "write it as `ip rule add` takes it: [from PREFIX] [to PREFIX] [iif INTERFACE] [fwmark N] " +
+	"table N priority N; a `notify` script can add what needs other words"
 
 // String returns the rule as `ip rule add` takes it. A rule for all of IPv6 has the prefix ::/0, to show its family.
 func (r Rule) String() string {
@@ -31,24 +32,24 @@ func (r Rule) String() string {
 	if r.IPv6 && !r.From.IsValid() && !r.To.IsValid() {
 		from = "::/0"
 	}
-	text := word("from", from, from != "") + word("to", network(r.To), r.To.IsValid()) + word("iif", r.Interface, r.Interface != "") +
-		word("fwmark", r.Mark, r.Mark != 0) + word("table", r.Table, true) + word("priority", r.Priority, true)
+	text := option("from", from, from != "") + option("to", network(r.To), r.To.IsValid()) + option("iif", r.Interface, r.Interface != "") +
+		option("fwmark", r.Mark, r.Mark != 0) + option("table", r.Table, true) + option("priority", r.Priority, true)
 	return text[1:]
 }
 
 // MarshalText returns String.
 func (r Rule) MarshalText() ([]byte, error) { return []byte(r.String()), nil }
 
-// UnmarshalText reads a rule in the words of `ip rule add`.
+// UnmarshalText parses a rule in the syntax of `ip rule add`.
 func (r *Rule) UnmarshalText(text []byte) error {
-	w := words{list: strings.Fields(string(text)), form: ruleForm}
+	w := parser{list: strings.Fields(string(text)), form: ruleForm}
 	*r = Rule{}
 	for len(w.list) > 0 && w.err == nil {
 		switch word := w.next(); word {
 		case "from":
-			r.From = w.end(word, r)
+			r.From = w.selector(word, r)
 		case "to":
-			r.To = w.end(word, r)
+			r.To = w.selector(word, r)
 		case "iif", "dev":
 			r.Interface = w.value(word)
 		case "fwmark":

@@ -14,9 +14,8 @@ import (
 	"vipd/e2e/need"
 )
 
-// Enter moves the calling goroutine, and nothing else, into a fresh network namespace until the test
-// ends. Goroutines that should be in it too call Join. Without root the test fails where CI=true and is
-// skipped elsewhere.
+// Enter moves the calling goroutine into a fresh network namespace until the test ends. Other goroutines call Join to
+// enter it. Without root, the test fails if CI=true and is skipped otherwise.
 func Enter(t testing.TB) netns.NsHandle {
 	t.Helper()
 	need.Root(t)
@@ -51,8 +50,7 @@ func Join(ns netns.NsHandle) error {
 	return netns.Set(ns)
 }
 
-// Veth makes a cable between two interfaces of the namespace and switches both on. IPv6 makes no
-// addresses of its own on them.
+// Veth creates a veth pair in the namespace and brings both ends up, without IPv6 link-local addresses.
 func Veth(t testing.TB, a, b string) {
 	t.Helper()
 	IP(t, "link add "+a+" type veth peer name "+b)
@@ -64,8 +62,7 @@ func Veth(t testing.TB, a, b string) {
 	AwaitCarrier(t, b)
 }
 
-// AwaitCarrier waits until an interface passes frames on. For a moment after it got its carrier it
-// drops them without an error.
+// AwaitCarrier waits until an interface transmits. For a moment after getting its carrier, it silently drops frames.
 func AwaitCarrier(t testing.TB, name string) {
 	t.Helper()
 	var state string

@@ -185,7 +185,7 @@ func TestAddressThatStays(t *testing.T) {
 	gone, stays := on("10.0.0.1/24", "eth0"), on("10.0.0.2/24", "eth0")
 	h := &Host{added: owning(gone, stays)}
 	removal := func(a Address) change { return change{address: a, key: keyOf(a)} }
-	out := h.conclude(plan{remove: []change{removal(gone), removal(stays)}}, plan{remove: []change{removal(stays)}}, map[key]error{keyOf(stays): unix.EBUSY})
+	out := h.outcome(plan{remove: []change{removal(gone), removal(stays)}}, plan{remove: []change{removal(stays)}}, map[key]error{keyOf(stays): unix.EBUSY})
 	if len(out.Removed) != 1 || out.Removed[0] != gone || len(out.Failed) != 1 || out.Failed[0] != (Failure{stays, unix.EBUSY}) {
 		t.Errorf("removed %v, failed %v", out.Removed, out.Failed)
 	}

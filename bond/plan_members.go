@@ -36,7 +36,8 @@ func (p *planner) planPrio(released bool) {
 	}
 	for _, m := range p.cfg.Members {
 		link, ok := p.actual.Links[m.Name]
-		now, want := atoi(link.Prio), 0
+		now := atoi(link.Prio)
+		want := 0
 		if m.Prio != nil {
 			want = *m.Prio
 		}

@@ -15,20 +15,20 @@ const (
 
 var tables = map[string]uint32{"default": defaultTable, "main": mainTable, "local": localTable}
 
-// words parses a line word by word. err is the first error.
-type words struct {
+// A parser consumes a line word by word. err is the first error.
+type parser struct {
 	list []string
 	form string // the remedy of each error
 	err  error
 }
 
-func (w *words) fail(text string, args ...any) {
+func (w *parser) fail(text string, args ...any) {
 	if w.err == nil {
 		w.err = fmt.Errorf("%s: %s", fmt.Sprintf(text, args...), w.form)
 	}
 }
 
-func (w *words) next() string {
+func (w *parser) next() string {
 	if len(w.list) == 0 {
 		return ""
 	}
@@ -37,15 +37,15 @@ func (w *words) next() string {
 	return word
 }
 
-// value returns the next word, which `of` requires.
-func (w *words) value(of string) string {
+// value returns the next word, which is the value of the keyword of.
+func (w *parser) value(of string) string {
 	if len(w.list) == 0 {
 		w.fail("%s lacks a value", of)
 	}
 	return w.next()
 }
 
-func (w *words) number(of string) uint32 {
+func (w *parser) number(of string) uint32 {
 	text := w.value(of)
 	n, err := strconv.ParseUint(text, 0, 32)
 	if err != nil {
@@ -55,7 +55,7 @@ func (w *words) number(of string) uint32 {
 }
 
 // table returns the number of a table. It refuses other names, because hosts may name their tables differently.
-func (w *words) table() uint32 {
+func (w *parser) table() uint32 {
 	if len(w.list) > 0 {
 		if n, ok := tables[w.list[0]]; ok {
 			w.next()
@@ -65,7 +65,7 @@ func (w *words) table() uint32 {
 	return w.number("table")
 }
 
-func (w *words) address(of string) netip.Addr {
+func (w *parser) address(of string) netip.Addr {
 	text := w.value(of)
 	ip, err := netip.ParseAddr(text)
 	if err != nil || ip.Zone() != "" || ip.Is4In6() {
@@ -75,7 +75,7 @@ func (w *words) address(of string) netip.Addr {
 	return ip
 }
 
-func (w *words) prefix(text string) netip.Prefix {
+func (w *parser) prefix(text string) netip.Prefix {
 	p, err := netip.ParsePrefix(text)
 	if ip, alone := netip.ParseAddr(text); alone == nil {
 		p, err = netip.PrefixFrom(ip, ip.BitLen()), nil
@@ -90,8 +90,8 @@ func (w *words) prefix(text string) netip.Prefix {
 	return p
 }
 
-// end parses the source or destination of a rule. Zero means all.
-func (w *words) end(of string, r *Rule) netip.Prefix {
+// selector parses the source or destination of a rule. The zero prefix means all addresses.
+func (w *parser) selector(of string, r *Rule) netip.Prefix {
 	text := w.value(of)
 	if text == "all" || text == "any" || text == "default" {
 		return netip.Prefix{}
@@ -104,9 +104,9 @@ func (w *words) end(of string, r *Rule) netip.Prefix {
 	return p
 }
 
-// word returns " name value", or "" if said is false.
-func word(name string, value any, said bool) string {
-	if !said {
+// option returns " name value", or "" if present is false.
+func option(name string, value any, present bool) string {
+	if !present {
 		return ""
 	}
 	return fmt.Sprintf(" %s %v", name, value)

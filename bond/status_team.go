@@ -29,7 +29,7 @@ const (
 func addTeam(s *Status, all linkTable) error {
 	options, err := teamOptions(all.named(s.Name).Index)
 	if errors.Is(err, unix.ENODEV) || errors.Is(err, unix.EINVAL) || errors.Is(err, unix.EPERM) {
-		return nil // the device was removed, or the driver answers only administrators
+		return nil // the device was removed, or this process lacks CAP_NET_ADMIN
 	}
 	if err != nil {
 		return fmt.Errorf("read the options of the team: %w", err)

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// WatchNetlink calls look at the start, after each notification of the groups for which concerns returns true, and after the
-// duration that look returned. It returns ctx's error when ctx ends, or another one if it cannot watch.
+// WatchNetlink subscribes to rtnetlink multicast groups. It calls look at the start, after each notification for which
+// concerns returns true, and when the duration that look returned has elapsed. It returns ctx's error when ctx is done.
 func WatchNetlink(ctx context.Context, groups []uint, concerns func(syscall.NetlinkMessage) bool, look func() (again time.Duration, err error)) error {
 	socket, err := nl.Subscribe(unix.NETLINK_ROUTE, groups...)
 	if err != nil {

@@ -15,25 +15,27 @@ var (
 	errNotThere   = errors.New("not there after adding it")
 )
 
-// achieve executes a plan, reads back the addresses, and plans again: what is then still to be done has failed. It
-// returns the state of the host after that.
-func (h *Host) achieve(w snapshot, makePlan func(snapshot) plan) (Outcome, snapshot, error) {
+// converge executes a plan, reads back the addresses, and plans again: whatever is still to be done has failed. It also
+// returns the new state of the host.
+func (h *Host) converge(w snapshot, makePlan func(snapshot) plan) (Outcome, snapshot, error) {
 	p := makePlan(w)
 	if p.empty() {
-		return h.conclude(p, p, nil), w, nil
+		return h.outcome(p, p, nil), w, nil
 	}
 	refused := h.execute(w, p)
-	var err error
-	if w.have, err = h.addresses(); err != nil {
+	have, err := h.addresses()
+	if err != nil {
 		return Outcome{}, w, fmt.Errorf("read back: %w", err)
 	}
-	return h.conclude(p, makePlan(w), refused), w, nil
+	w.have = have
+	return h.outcome(p, makePlan(w), refused), w, nil
 }
 
-// conclude compares a plan with what is left to do after it. refused are the kernel's errors.
-func (h *Host) conclude(p, left plan, refused map[key]error) Outcome {
+// outcome compares a plan with what is left to do after executing it. refused contains the kernel's errors.
+func (h *Host) outcome(p, left plan, refused map[key]error) Outcome {
 	out := Outcome{Failed: left.failed}
-	missing, stuck := keysOf(left.add), keysOf(left.remove)
+	missing := keysOf(left.add)
+	stuck := keysOf(left.remove)
 	for _, c := range p.add {
 		if !missing[c.key] {
 			out.Added = append(out.Added, c.address)
@@ -55,7 +57,7 @@ func (h *Host) conclude(p, left plan, refused map[key]error) Outcome {
 			continue
 		}
 		if _, ours := h.added[c.key]; ours {
-			h.added[c.key] = c.address // it may have changed in what is not read back
+			h.added[c.key] = c.address // properties that are not read back may have changed
 		}
 		out.Present = append(out.Present, c.key.prefix.Addr())
 	}
@@ -80,7 +82,8 @@ func (h *Host) execute(w snapshot, p plan) map[key]error {
 		return int(b.flags&unix.IFA_F_SECONDARY) - int(a.flags&unix.IFA_F_SECONDARY)
 	})
 	// The kernel removes the connected route of an IPv6 subnet only along with an address of unlimited lifetime.
-	h.change(slices.DeleteFunc(slices.Clone(p.remove), func(c change) bool { return !c.bringsRoute() }), func(c change) *nl.NetlinkRequest {
+	withRoute := slices.DeleteFunc(slices.Clone(p.remove), func(c change) bool { return !c.hasOwnRoute() })
+	h.change(withRoute, func(c change) *nl.NetlinkRequest {
 		return putAddress(unix.NLM_F_REPLACE, c, forever)
 	})
 	refused := map[key]error{}
@@ -94,7 +97,7 @@ func (h *Host) execute(w snapshot, p plan) map[key]error {
 	return refused
 }
 
-// add adds addresses. They are recorded first: without an answer of the kernel, an address may exist.
+// add adds addresses. It records them first, because an address may exist even if the kernel's reply is lost.
 func (h *Host) add(changes []change) []error {
 	return h.change(changes, func(c change) *nl.NetlinkRequest {
 		h.added[c.key] = c.address
@@ -132,8 +135,8 @@ func (h *Host) promote(w snapshot, changes ...[]change) bool {
 	return done
 }
 
-// bringsRoute reports whether an address of ours has an IPv6 connected route of its own.
-func (c change) bringsRoute() bool {
+// hasOwnRoute reports whether one of this Host's addresses has its own IPv6 connected route.
+func (c change) hasOwnRoute() bool {
 	single := c.key.prefix.IsSingleIP() && !c.address.Peer.IsValid()
 	return c.key.prefix.Addr().Is6() && !single && c.flags&unix.IFA_F_NOPREFIXROUTE == 0
 }

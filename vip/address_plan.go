@@ -52,7 +52,7 @@ func makePlan(want []Address, w snapshot) plan {
 	staying := map[netip.Addr][]observed{}
 	for _, a := range w.have {
 		target, ok := wanted[a.key]
-		if w.isOurs(a) && !(ok && a.is(target, names[a.index])) {
+		if w.isOurs(a) && !(ok && a.matches(target, names[a.index])) {
 			p.remove = append(p.remove, change{address: w.added[a.key], key: a.key, flags: a.flags})
 		} else {
 			staying[a.prefix.Addr()] = append(staying[a.prefix.Addr()], a)
@@ -60,7 +60,7 @@ func makePlan(want []Address, w snapshot) plan {
 	}
 	others := w.routedByOthers()
 	for _, c := range p.wanted {
-		p.consider(w.shape(c, others), w, staying[c.key.prefix.Addr()])
+		p.consider(w.withFlags(c, others), w, staying[c.key.prefix.Addr()])
 	}
 	return p
 }
@@ -122,18 +122,21 @@ func (w snapshot) routedByOthers() map[key]bool {
 	return others
 }
 
-// fallback is the metric of connected routes that the kernel should use only if there is no other.
-const fallback = 1 << 20
+// fallbackMetric is the metric of connected routes that the kernel should use only if there is no other.
+const fallbackMetric = 1 << 20
 
-// shape sets the IFA_F_* and the metric that an address of ours should have now. An IPv6 address needs no duplicate address
-// detection, since the lease and the fence ensure that the previous holder has stopped. It adds its connected route, unless
-// another program's address on the interface has the same: sharing it would give that route our finite lifetime. A macvlan
-// reaches the same neighbours as its parent, and the host's own connections should use the parent's routes.
-func (w snapshot) shape(c change, routedByOthers map[key]bool) change {
+// withFlags returns the change with the IFA_F_* flags and the metric that the address should have now.
+//
+// An IPv6 address needs no duplicate address detection, because the lease and the fence ensure that the previous holder
+// has stopped. It gets a connected route unless another program's address on the interface already has that route, which
+// would otherwise inherit the finite lifetime. Routes on a macvlan get a high metric, so that the host's own connections
+// use the parent interface.
+func (w snapshot) withFlags(c change, routedByOthers map[key]bool) change {
 	k := c.key
-	c.flags, c.metric = 0, 0
+	c.flags = 0
+	c.metric = 0
 	if w.links[c.address.Interface].Parent != 0 {
-		c.metric = fallback
+		c.metric = fallbackMetric
 	}
 	if k.prefix.Addr().Is6() {
 		c.flags = unix.IFA_F_NODAD
@@ -163,14 +166,15 @@ func (a observed) address(name string) Address {
 		address.PreferredLft = "0"
 	}
 	if a.prefix.Addr().Is4() {
-		address.Broadcast, address.Scope = a.broadcast, scopeName(a.scope)
+		address.Broadcast = a.broadcast
+		address.Scope = scopeName(a.scope)
 		address.NoPrefixRoute = a.flags&unix.IFA_F_NOPREFIXROUTE != 0
 	}
 	return address.normalize()
 }
 
-// is reports whether an observed address matches a wanted one.
-func (a observed) is(wanted Address, name string) bool {
+// matches reports whether an observed address is the wanted one.
+func (a observed) matches(wanted Address, name string) bool {
 	if a.prefix.Addr().Is6() && a.flags&unix.IFA_F_NOPREFIXROUTE != 0 {
 		wanted.NoPrefixRoute = false // it has no route, which is acceptable; the next Refresh checks again
 	}

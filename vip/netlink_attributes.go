@@ -27,7 +27,8 @@ func ParseAttributes(b []byte) (Attributes, error) {
 // header of four bytes, a type, and a value padded to four bytes.
 func EachAttribute(b []byte, each func(kind uint16, value []byte) error) error {
 	for len(b) >= unix.SizeofRtAttr {
-		size, kind := int(binary.NativeEndian.Uint16(b)), binary.NativeEndian.Uint16(b[2:])&typeMask
+		size := int(binary.NativeEndian.Uint16(b))
+		kind := binary.NativeEndian.Uint16(b[2:]) & typeMask
 		if size < unix.SizeofRtAttr || size > len(b) {
 			return fmt.Errorf("netlink attribute %d: bad length %d", kind, size)
 		}
@@ -61,5 +62,5 @@ func (a Attributes) IP(kind uint16) netip.Addr {
 	return ip
 }
 
-// MAC decodes a hardware address, as text.
+// MAC decodes a MAC address as text.
 func (a Attributes) MAC(kind uint16) string { return net.HardwareAddr(a[kind]).String() }

@@ -42,12 +42,14 @@ type key struct {
 
 // addressRequest is the common part of adding and removing. For IPv4, the kernel also distinguishes addresses by peer.
 func addressRequest(kind, flags int, c change) *nl.NetlinkRequest {
-	ip, peer := c.key.prefix.Addr(), c.address.Peer
+	ip := c.key.prefix.Addr()
+	peer := c.address.Peer
 	body := nl.NewIfAddrmsg(unix.AF_INET)
 	if ip.Is6() {
 		body.Family = unix.AF_INET6
 	}
-	body.Prefixlen, body.Index = uint8(c.key.prefix.Bits()), c.key.index
+	body.Prefixlen = uint8(c.key.prefix.Bits())
+	body.Index = c.key.index
 	r := NewNetlinkRequest(kind, flags, body)
 	r.AddData(nl.NewRtAttr(unix.IFA_LOCAL, ip.AsSlice()))
 	if !peer.IsValid() {
@@ -123,7 +125,8 @@ func parseAddress(message []byte) (observed, error) {
 	if err != nil {
 		return observed{}, fmt.Errorf("address message: %w", err)
 	}
-	local, remote := attributes.IP(unix.IFA_LOCAL), attributes.IP(unix.IFA_ADDRESS)
+	local := attributes.IP(unix.IFA_LOCAL)
+	remote := attributes.IP(unix.IFA_ADDRESS)
 	if !local.IsValid() { // for IPv6 the kernel omits it if there is no peer
 		local = remote
 	}

@@ -30,7 +30,8 @@ func addProc(s *Status, text string) {
 			continue
 		}
 		if key == "Slave Interface" {
-			m, partner = s.find(value), false
+			m = s.find(value)
+			partner = false
 			continue
 		}
 		if m == nil {

@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Lifetime is how long the kernel keeps an address after the last Refresh. If the daemon dies, its addresses go.
+// Lifetime is how long the kernel keeps an address after the last Refresh. It makes a dead daemon's addresses expire.
 const Lifetime = time.Minute
 
 // Refresh renews the full lifetime of every address of this Host that still exists, without disturbing its use. Call it
@@ -31,13 +31,14 @@ func (h *Host) renew(w snapshot, chosen func(now observed, then change) bool) er
 	others := w.routedByOthers()
 	var changes []change
 	for _, a := range w.have {
-		if c := w.shape(change{address: h.added[a.key], key: a.key}, others); w.isOurs(a) && chosen(a, c) {
+		if c := w.withFlags(change{address: h.added[a.key], key: a.key}, others); w.isOurs(a) && chosen(a, c) {
 			changes = append(changes, c)
 		}
 	}
-	h.promote(w, changes) // if this daemon dies, the kernel removes them
+	h.promote(w, changes) // the kernel will remove the addresses if this daemon dies
 	var failed []Failure
-	for i, err := range h.change(changes, func(c change) *nl.NetlinkRequest { return putAddress(unix.NLM_F_REPLACE, c, h.valid) }) {
+	replace := func(c change) *nl.NetlinkRequest { return putAddress(unix.NLM_F_REPLACE, c, h.valid) }
+	for i, err := range h.change(changes, replace) {
 		if err != nil {
 			failed = append(failed, Failure{changes[i].address, err})
 		}

@@ -54,10 +54,10 @@ func (a observed) subnet() key {
 	return key{a.index, netip.PrefixFrom(ip, a.prefix.Bits()).Masked()}
 }
 
-// moveBehind removes addresses and adds them again after all others. The host keeps answering for them: meanwhile it
-// has each with another prefix length (see placeholder). promote_secondaries must be on. It removes the last address of
-// each subnet first, so that the kernel promotes only the host's own: for each promotion, the kernel updates the
-// address's routes. The caller must observe again afterwards.
+// moveBehind removes addresses and adds them again after all others. The host keeps serving them, because a placeholder
+// with another prefix length stands in meanwhile. promote_secondaries must be on. The last address of each subnet is
+// removed first, so that the kernel promotes only the host's own: each promotion updates routes. The caller must observe
+// again afterwards.
 func (h *Host) moveBehind(w snapshot, ahead []change) {
 	var placeholders, moving, added []change
 	ahead = slices.DeleteFunc(ahead, func(c change) bool {
@@ -71,7 +71,8 @@ func (h *Host) moveBehind(w snapshot, ahead []change) {
 			h.log.Warn("the host's own connections may leave from a virtual address", "address", ahead[i].address, "err", err)
 			continue
 		}
-		moving, added = append(moving, ahead[i]), append(added, placeholders[i])
+		moving = append(moving, ahead[i])
+		added = append(added, placeholders[i])
 	}
 	h.change(moving, deleteAddress)
 	slices.Reverse(moving)

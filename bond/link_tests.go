@@ -1,0 +1,87 @@
+package bond
+
+import (
+	"net/netip"
+	"time"
+
+	"vipd/vip/announce"
+	"vipd/vip/clock"
+)
+
+// A link that has just got its carrier may still drop all frames: a switch port that runs the spanning tree protocol
+// starts forwarding after 30 seconds, or 50 at worst. So the Monitor tests such a link until it receives a frame from
+// another host. To provoke one, it probes for addresses that other hosts hold. The test ends after linkTestTimeout even
+// if no host replies.
+const (
+	linkTestTimeout     = time.Minute
+	firstInterval       = 10 * time.Millisecond // the first interval; doubled each time
+	lastInterval        = time.Second           // the longest interval
+	addressesPerRequest = 8                     // the number of addresses to probe for each time
+)
+
+// linkTest is the state of a link that is being tested.
+type linkTest struct {
+	since  time.Time          // when the link got its carrier
+	rounds int                // the number of probe rounds so far
+	socket *announce.LinkTest // nil before the first round
+}
+
+// noteCarrier starts a test of a link that has just got its carrier, or is first seen shortly after boot. It ends the
+// test of a link without a carrier. The caller holds mu.
+func (m *Monitor) noteCarrier(name string, known, before, after bool) {
+	cameUp := known && !before
+	justBooted := !known && clock.Now() < int64(linkTestTimeout)
+	switch {
+	case !after:
+		m.endLinkTest(name)
+	case m.uses[name] != nil && (cameUp || justBooted):
+		m.linkTests[name] = &linkTest{since: time.Now()}
+	}
+}
+
+// runLinkTests ends the tests that have passed, timed out or failed to run, and sends probes for the others. It returns
+// when to call it again.
+func (m *Monitor) runLinkTests() time.Duration {
+	m.mu.Lock()
+	again := linkInterval
+	ended := false
+	for name, s := range m.linkTests {
+		received, err := s.probe(name, m.uses[name])
+		if err != nil {
+			m.log.Info("cannot test whether a link passes frames", "link", name, "error", err)
+		}
+		if err != nil || received || time.Since(s.since) >= linkTestTimeout {
+			m.endLinkTest(name)
+			ended = true
+			continue
+		}
+		again = min(again, firstInterval<<min(s.rounds, 10), lastInterval)
+		s.rounds++
+	}
+	m.mu.Unlock()
+	if ended {
+		m.notify(nil)
+	}
+	return again
+}
+
+// probe sends probes for some of the addresses, and reports whether a frame has arrived since the last call.
+func (s *linkTest) probe(name string, ips []netip.Addr) (received bool, err error) {
+	if s.socket == nil {
+		test, err := announce.OpenLinkTest(name)
+		if err != nil {
+			return false, err
+		}
+		s.socket = &test
+	}
+	_ = s.socket.SendProbes(ips[:min(len(ips), addressesPerRequest)]) // the next call tries again
+	return s.socket.Received(), nil
+}
+
+// endLinkTest ends the test of a link. The caller holds mu.
+func (m *Monitor) endLinkTest(name string) {
+	if s := m.linkTests[name]; s != nil && s.socket != nil {
+		_ = s.socket.Close()
+	}
+	delete(m.linkTests, name)
+}
