@@ -37,7 +37,7 @@ var errSeen = errors.New("seen")
 // carriedAfter waits until a node other than last has a group's addresses, according to a node's events.
 func carriedAfter(ctx context.Context, n *harness.Node, group string, last *harness.Node) (carried state.Event, err error) {
 	_, err = api.Ask(ctx, n.Client, api.EventsRequest{Follow: true, Group: group, Each: func(e *state.Event, _ bool) error {
-		if e.Kind == state.EventActive && e.From == last.Name {
+		if !e.ServedAt.IsZero() && e.From == last.Name {
 			carried = *e
 			return errSeen
 		}
@@ -85,8 +85,8 @@ func TestHistory(t *testing.T) {
 	}
 	told := s.history(survivors[0])
 	t.Logf("told as silent for %v", carried.Duration)
-	lost, given, on := find(told, state.EventLost, "", n), find(told, state.EventHolder, "web", next), find(told, state.EventActive, "web", next)
-	if lost < 0 || given < 0 || on < given || told[given].From != n.Name { // who takes over may say so before anybody misses the other one
+	lost, given := find(told, state.EventLost, "", n), find(told, state.EventHolder, "web", next)
+	if lost < 0 || given < 0 || told[given].ServedAt.IsZero() || told[given].From != n.Name { // who takes over may say so before anybody misses the other one
 		t.Errorf("the failover is told as %+v", told)
 	}
 	if i := find(told, state.EventDrained, "", survivors[0]); i < 0 || told[i].By == nil || told[i].By.User != "root" || told[i].By.UID != 0 {

@@ -207,7 +207,7 @@ func (m handler) explain(group string) (api.GroupStatus, error) {
 	}
 	status := snapshot.Explain(in, group)
 	for _, e := range slices.Backward(in.State.History) {
-		if e.Kind == state.EventActive && e.Group == group && e.Duration >= overview.Noticeable {
+		if !e.ServedSince().IsZero() && e.Group == group && e.Duration >= overview.Noticeable {
 			status.Interruption = withReasonText(e)
 			break
 		}

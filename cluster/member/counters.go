@@ -1,7 +1,6 @@
 package member
 
 import (
-	"slices"
 	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -20,8 +19,9 @@ type Counters struct {
 	silence  *prometheus.HistogramVec
 	leaders  prometheus.Counter
 
-	mu   sync.Mutex
-	seen uint64 // newest event that is counted
+	mu         sync.Mutex
+	seen       uint64          // newest event that is counted
+	incomplete map[uint64]bool // counted moves whose downtime is not known yet, by Seq
 }
 
 // NewCounters returns counters that start at 0.
@@ -46,37 +46,34 @@ func (c *Counters) Gather(view *state.State) ([]*dto.MetricFamily, error) {
 	return c.registry.Gather()
 }
 
-// countHistory counts new events in the cluster's history. It does not count those from before the daemon's start, because
-// a counter that begins with them would look like many events at once.
+// countHistory counts new events in the cluster's history. It skips those from before the daemon's start, which would
+// look like a burst.
 func (c *Counters) countHistory(view *state.State) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	first := c.seen == 0
-	for i, e := range view.History {
-		if e.Seq <= c.seen {
-			continue
-		}
-		c.seen = e.Seq
-		if first {
-			continue
-		}
-		switch e.Kind {
-		case state.EventLeader:
+	incomplete := map[uint64]bool{}
+	for _, e := range view.History {
+		isNew := e.Seq > c.seen && !first
+		c.seen = max(c.seen, e.Seq)
+		switch {
+		case !isNew:
+		case e.Kind == state.EventLeader:
 			c.leaders.Inc()
-		case state.EventHolder:
-			if e.From != "" && e.Node != "" {
-				c.moves.WithLabelValues(e.Group, cause(e)).Inc()
-			}
-		case state.EventActive:
-			because := e
-			if move := slices.IndexFunc(view.History[:i], func(m *state.Event) bool { return m.Kind == state.EventHolder && m.Generation == e.Generation }); move >= 0 && e.Why.Cause == "" {
-				because = view.History[move]
-			}
-			if e.Duration > 0 {
-				c.silence.WithLabelValues(cause(because)).Observe(e.Duration.Seconds())
-			}
+		case e.Kind == state.EventHolder && e.From != "" && e.Node != "":
+			c.moves.WithLabelValues(e.Group, cause(e)).Inc()
+		}
+
+		endsOutage := e.Kind == state.EventHolder || e.Kind == state.EventActive
+		switch {
+		case !endsOutage || !isNew && !c.incomplete[e.Seq]:
+		case e.Duration > 0:
+			c.silence.WithLabelValues(cause(e)).Observe(e.Duration.Seconds())
+		case e.ServedAt.IsZero():
+			incomplete[e.Seq] = true
 		}
 	}
+	c.incomplete = incomplete
 }
 
 // cause is the label of a new holder's reason.

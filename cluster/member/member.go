@@ -13,6 +13,7 @@ import (
 	"vipd/cluster/condition"
 	"vipd/cluster/consensus"
 	"vipd/cluster/health"
+	"vipd/cluster/history"
 	"vipd/cluster/hold"
 	"vipd/cluster/hook"
 	"vipd/cluster/leader"
@@ -62,7 +63,8 @@ type Member struct {
 	addresses    *hold.Reconciler
 	registrar    *hold.Registrar
 	Reporter     *health.Reporter
-	Recorder     *health.Recorder
+	Recorder     *history.Recorder
+	outages      *history.Observer
 	Monitor      *check.Monitor
 	Routers      *router.Manager
 	Notify       *hook.Notifier

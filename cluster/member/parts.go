@@ -5,6 +5,7 @@ import (
 
 	"vipd/cluster/check"
 	"vipd/cluster/health"
+	"vipd/cluster/history"
 	"vipd/cluster/hold"
 	"vipd/cluster/leader"
 	"vipd/cluster/lease"
@@ -52,7 +53,22 @@ func (m *Member) openParts() error {
 		Counters: m.Options.Counters.Counters,
 		Fatal:    m.fatal,
 	}
-	m.Recorder = health.NewRecorder(base, m.Proposer)
+	m.outages = history.NewObserver(history.ObserverOptions{
+		Node:     m.Self.Node,
+		Clock:    m.Clock,
+		Replica:  m.Raft,
+		OnChange: m.Reports.Outdated.NotifyLater,
+	})
+	m.Reports.Observe(m.outages.Report)
+	m.Recorder = history.NewRecorder(history.Options{
+		Node:     m.Self.Node,
+		Clock:    m.Clock,
+		Log:      m.Log,
+		Replica:  m.Raft,
+		Proposer: m.Proposer,
+		Reports:  m.Reports,
+		Observer: m.outages,
+	})
 
 	// Which addresses this host may answer for.
 	m.Keeper = lease.NewManager(lease.Options{

@@ -18,8 +18,11 @@ func (m *Member) receive(datagrams [][]byte) {
 	}
 	m.Keeper.Receive(messages...) // first: no lease waits for reports to be read
 	for _, message := range messages {
-		if report, is := message.(promise.ReportMessage); is {
-			m.Reports.Receive(report)
+		switch message := message.(type) {
+		case promise.ReportMessage:
+			m.Reports.Receive(message)
+		case promise.RenewMessage:
+			m.outages.Renewal(message.Node)
 		}
 	}
 	m.udpProbe.Receive(messages)

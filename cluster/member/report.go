@@ -27,6 +27,7 @@ func (m *Member) composeReport() health.Report {
 	// Checks and probes.
 	report.Checks = m.Monitor.Status()
 	m.addProbes(&report)
+	report.Outages = m.outages.Outages()
 
 	// The disk.
 	disk := m.disk.Status()
@@ -50,11 +51,7 @@ func (m *Member) addProbes(report *health.Report) {
 		m.tcpProbe.Reset()
 	}
 	report.TCPUnreachable = m.tcpProbe.Unreachable()
-	for _, peer := range m.udpProbe.Unreachable() {
-		if m.Keeper.SinceLastRenewal(peer) > health.UDPTimeout(m.Raft.View()) {
-			report.UDPUnreachable = append(report.UDPUnreachable, peer)
-		}
-	}
+	report.UDPUnreachable = m.udpProbe.Unreachable()
 	report.FailedProbes = m.vipProbe.Failures()
 
 	segments := m.segmentProbe.Status()

@@ -38,6 +38,13 @@ func EventText(e *state.Event) string {
 	case e.Reason != "":
 		text += ": " + e.Reason
 	}
+	if e.From != "" && !e.ServedAt.IsZero() {
+		if e.Duration > 0 {
+			text += "; downtime at most " + state.BriefDuration(e.Duration)
+		} else {
+			text += "; downtime unknown"
+		}
+	}
 	if e.By != nil {
 		text += " (" + e.By.String() + ")"
 	}

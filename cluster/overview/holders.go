@@ -34,7 +34,7 @@ type Interruption struct {
 func (i Interruption) Duration() time.Duration { return i.To.Sub(i.From) }
 
 // Lasts reports whether nobody has answered since.
-func (i Interruption) Lasts() bool { return i.Event.Kind != state.EventActive }
+func (i Interruption) Lasts() bool { return i.Event.ServedSince().IsZero() }
 
 // GroupHistories derives from the cluster's history, oldest first, who held each group from one time to another. The history
 // says nothing of a group that has not moved since it begins.
@@ -81,25 +81,28 @@ func (g *GroupHistory) follow(now Holding, events []*state.Event, to time.Time) 
 			if e.Node == "" {
 				released = e
 			}
+		}
+		servedAt := e.ServedSince()
+		if servedAt.IsZero() {
 			continue
 		}
 		if now.Node != e.Node {
 			continue // another node has it by now
 		}
 		// The new holder answers. Until silent the previous one may have answered.
-		silent := e.At.Add(-e.Duration)
+		silent := servedAt.Add(-e.Duration)
 		if released != nil && released.At.Before(silent) {
 			silent = released.At
 		}
 		if answered && e.Duration > 0 && now.From.Before(silent) {
 			end(silent) // it was interrupted, and answers again
 		}
-		released, now.From, answered = nil, e.At, true
+		released, now.From, answered = nil, servedAt, true
 		if last := len(g.Holdings) - 1; last >= 0 && (g.Holdings[last].To.After(silent) || e.Duration > 0) {
 			g.Holdings[last].To = silent
 		}
-		if silent.Before(e.At) {
-			g.Interruptions = append(g.Interruptions, Interruption{From: silent, To: e.At, Event: e})
+		if silent.Before(servedAt) {
+			g.Interruptions = append(g.Interruptions, Interruption{From: silent, To: servedAt, Event: e})
 		}
 	}
 	end(to)

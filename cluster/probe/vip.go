@@ -123,12 +123,13 @@ func (p *VIP) anyDue(now time.Time) bool {
 }
 
 func (p *VIP) step(ctx context.Context, now time.Time, view *state.State, reports map[string]health.Report) {
+	began := time.Now()
 	p.updateTargets(now, assignedPaths(view, reports, p.opts.Node))
 	for on, ips := range p.due(now) {
 		p.probe(ctx, now, view, reports, on, ips)
 	}
 	if ctx.Err() == nil {
-		p.publish()
+		p.publish(now.Add(time.Since(began))) // failing probes take most of a tick
 	}
 }
 
@@ -236,9 +237,6 @@ func (s *probeState) fail(now time.Time, result health.ProbeResult) {
 	}
 	s.failure.Result = result
 	s.failure.By = ""
-	if s.streak == vipFailureThreshold {
-		s.failure.DetectionTime = now.Sub(s.lastReply)
-	}
 	if s.streak >= vipFailureThreshold {
 		s.due = now // go to the back of the queue, or maxProbesPerTick such addresses would starve the others
 	}
@@ -321,10 +319,13 @@ func (p *VIP) ping(ctx context.Context, iface string, ip netip.Addr) error {
 }
 
 // publish makes the confirmed failures available to Failures.
-func (p *VIP) publish() {
+func (p *VIP) publish(now time.Time) {
 	failures := map[netip.Addr]health.ProbeFailure{}
 	for _, ip := range slices.SortedFunc(maps.Keys(p.targets), netip.Addr.Compare) {
 		if target := p.targets[ip]; target.streak >= vipFailureThreshold && len(failures) < maxReportedFailures {
+			if target.failure.DetectionTime == 0 {
+target.failure.DetectionTime = now.Sub(target.lastReply)
+}
 			failures[ip] = target.failure
 		}
 	}

@@ -61,7 +61,11 @@ type Event struct {
 	Reason     string    `json:"reason,omitempty"`     // in words
 	Why        Reason    `json:"why,omitzero"`         // the same for programs; Reason is empty then, until somebody reads it
 	Fault      bool      `json:"fault,omitempty"`      // From lost the group by its own fault
-	// Duration is in nanoseconds. With EventActive it is how long at most nobody answered for the group.
+	// ServedAt is when the new holder of an EventHolder began to serve the group, by its own clock. It is zero until that
+	// node has reported the takeover, about a quarter of a second later. The event is then completed in place.
+	ServedAt time.Time `json:"served_at,omitzero"`
+	// Duration is in nanoseconds. For EventHolder and EventActive it is an upper bound on the downtime, or zero if the
+	// downtime is unknown.
 	Duration time.Duration `json:"duration,omitempty"`
 	By       *Actor        `json:"by,omitempty"` // nil: vipd itself
 }
@@ -94,6 +98,14 @@ const maxEventsPerCommand = 100_000
 // SameCommand reports whether two events belong to one command.
 func (e *Event) SameCommand(other *Event) bool {
 	return e.Seq/maxEventsPerCommand == other.Seq/maxEventsPerCommand
+}
+
+// ServedSince returns when the event's group was served again. It returns the zero time if the event ends no outage.
+func (e *Event) ServedSince() time.Time {
+	if e.Kind == EventActive {
+		return e.At
+	}
+	return e.ServedAt
 }
 
 // EventsAfter returns the events newer than seq, oldest first. missed says that some of them were dropped already.
@@ -138,11 +150,38 @@ func (c *change) finishHistory() {
 	for i, e := range c.events {
 		e.Seq = c.Index*maxEventsPerCommand + uint64(i) //nolint:gosec // not negative
 	}
-	all := slices.Concat(c.History, c.events)
+	all := limitPerSource(slices.Concat(c.History, c.events))
 	kept := 1000 + 4*len(c.Groups) // a command that moves all groups must not displace all other events
 	if more := len(all) - kept; more > 0 {
 		c.Forgotten = all[more-1].Seq
 		all = slices.Delete(all, 0, more)
 	}
 	c.History = all
+}
+
+// maxEventsPerSource is how many automatic events the history keeps about one node or one group.
+const maxEventsPerSource = 100
+
+// limitPerSource removes the oldest automatic events of each node and group that has too many, so that one flapping link
+// cannot flush everything else out of the history. It modifies events.
+func limitPerSource(events []*Event) []*Event {
+	type source struct{ node, group string }
+	counts := map[source]int{}
+	for i, e := range slices.Backward(events) {
+		var from source
+		switch e.Kind {
+		case EventHolder, EventActive:
+			from.group = e.Group
+		case EventLost, EventReturned, EventStarted, EventStopped, EventLeader, EventPromoted, EventDemoted,
+			EventFailing, EventRecovered:
+			from.node = e.Node
+		default:
+			continue
+		}
+		counts[from]++
+		if counts[from] > maxEventsPerSource {
+			events[i] = nil
+		}
+	}
+	return slices.DeleteFunc(events, func(e *Event) bool { return e == nil })
 }

@@ -95,35 +95,61 @@ func (c *change) recordVoters() {
 	c.RecordedVoters = c.Voters.Names
 }
 
-// recordActive adds an event when the holder that an assignment names has the group, and one for each later interruption
-// under the same assignment. If the log named no holder for a while before, that time counts as interruption.
-func (c *change) recordActive(node string, n GroupActive) {
-	for i, e := range slices.Backward(c.History) {
-		if e.Group != n.Group || e.Generation != n.Generation {
-			continue
-		}
-		if e.Node == node && (e.Kind == EventHolder || n.Downtime > 0 && n.At.After(e.At)) {
-			active := Event{Kind: EventActive, At: n.At, Node: node, Group: n.Group, Generation: n.Generation, Duration: n.Downtime, Why: n.Why}
-			if e.Kind == EventHolder && e.From != "" {
-				active.From = e.From
-				if free := c.lastHolder(n.Group, c.History[:i]); free != nil && free.Node == "" && free.From != "" {
-					active.Duration = max(n.Downtime, n.At.Sub(free.At))
-				}
-			}
-			c.record(active)
-		}
+// recordActive completes the event that gave the group to node, so that one failover is one event. If that event is
+// complete already, the group was down without moving, which is an event of its own.
+func (c *change) recordActive(node string, active GroupActive) {
+	i := lastIndex(c.History, func(e *Event) bool { return e.Group == active.Group && e.Generation == active.Generation })
+	if i >= 0 && c.History[i].Node != node {
 		return
+	}
+	if i >= 0 && c.History[i].ServedSince().IsZero() {
+		c.completeMove(i, active)
+		return
+	}
+	if active.Downtime > 0 && (i < 0 || active.At.After(c.History[i].ServedSince())) {
+		c.record(Event{
+			Kind:       EventActive,
+			At:         active.At,
+			Node:       node,
+			Group:      active.Group,
+			Generation: active.Generation,
+			Duration:   active.Downtime,
+			Why:        active.Why,
+		})
 	}
 }
 
-// lastHolder returns the newest event that gave a group to a node, or took it from one; nil: there is none.
-func (c *change) lastHolder(group string, events []*Event) *Event {
-	for _, e := range slices.Backward(events) {
-		if e.Kind == EventHolder && e.Group == group {
-			return e
+// sameFailover is how close together a group must lose its holder and get a new one for that to count as one failover.
+const sameFailover = 5 * time.Second
+
+// completeMove adds the downtime to the EventHolder at index i of the history.
+func (c *change) completeMove(i int, active GroupActive) {
+	move := *c.History[i]
+	move.ServedAt = active.At
+	if move.From != "" {
+		move.Duration = active.Downtime
+	}
+	if active.Why.Cause == QuorumLost {
+		move.Why = active.Why
+	}
+	c.History = slices.Clone(c.History)
+	c.History[i] = &move
+
+	// The leader may have declared the old holder failed just before the successor's takeover reached the log.
+	j := lastIndex(c.History[:i], func(e *Event) bool { return e.Kind == EventHolder && e.Group == move.Group })
+	if j >= 0 && c.History[j].Node == "" && move.At.Sub(c.History[j].At) < sameFailover {
+		c.History = slices.Delete(c.History, j, j+1)
+	}
+}
+
+// lastIndex returns the index of the newest event that matches, or -1.
+func lastIndex(events []*Event, match func(*Event) bool) int {
+	for i, e := range slices.Backward(events) {
+		if match(e) {
+			return i
 		}
 	}
-	return nil
+	return -1
 }
 
 func (c *change) recordHealth(n RecordEvents, failing map[string]string) map[string]string {

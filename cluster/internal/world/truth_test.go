@@ -147,3 +147,37 @@ func TestHistoryIsTrue(t *testing.T) {
 		})
 	}
 }
+
+// An address that is held but unreachable is down. The failover that ends such an outage is one event, and its downtime
+// includes the time it took to detect the fault.
+func TestHistoryIncludesUnreachableTime(t *testing.T) {
+	for name, fail := range map[string]func(*World, *Host) func(){
+		"the port stops forwarding":    (*World).Unplug,
+		"the switch drops the address": (*World).PassOwnOnly,
+	} {
+		t.Run(name, func(t *testing.T) {
+			Play(t, pairWithWitness, func(w *World) {
+				asksClients(w)
+				holder := w.Holder("g1")
+				began := time.Now()
+				repair := fail(w, holder)
+				w.Within(10*time.Second, "the standby takes over", func() bool { h := w.Holder("g1"); return h != nil && h != holder })
+				actual := time.Since(began)
+				w.Sleep(3 * time.Second)
+				told, _ := w.Holder("g1").history("g1", began)
+				if len(told.Interruptions) != 1 {
+					w.Fail("the history has %d outages", len(told.Interruptions))
+				}
+				event := told.Interruptions[0].Event
+				w.note("downtime %v, recorded as %v", actual, event.Duration)
+				if event.Kind != state.EventHolder || event.From != holder.Name {
+					w.Fail("the outage is not part of the move: %+v", event)
+				}
+				if event.Duration < actual-2*time.Millisecond || event.Duration > actual+2*time.Second {
+					w.Fail("clients were cut off for %v, and the history says %v", actual, event.Duration)
+				}
+				repair()
+			})
+		})
+	}
+}

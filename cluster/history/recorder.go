@@ -1,0 +1,309 @@
+// Package history writes into the cluster's history what only this node knows: how long a group was down before this node
+// served it, what fails on this host, that it leads, and the commands that concerned it alone. Nothing waits for these
+// records, and no decision depends on them.
+package history
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"vipd/cluster/check"
+	"vipd/cluster/consensus"
+	"vipd/cluster/health"
+	"vipd/cluster/loop"
+	"vipd/cluster/machine"
+	"vipd/cluster/promise"
+	"vipd/cluster/state"
+)
+
+// The history must not keep Raft busy, least of all during a failover.
+const (
+	// batchDelay lets related events share a command, and lets the peers report their measurements of an outage.
+	batchDelay = 250 * time.Millisecond
+	// minInterval is the minimum time between two commands of a node.
+	minInterval = time.Second
+)
+
+// Options configure a Recorder.
+type Options struct {
+	Node     string // the name of this node
+	Clock    machine.Clock
+	Log      *slog.Logger
+	Replica  consensus.Replica
+	Proposer consensus.Proposer
+	Reports  *health.Reports
+	Observer *Observer
+}
+
+// Recorder batches this node's events and proposes them. Each batch has a sequence number and is retried until it is in
+// the log, so every event is recorded exactly once.
+type Recorder struct {
+	opts Options
+	wake chan struct{}
+
+	// The following are used only by Run.
+	damper     eventDamper
+	active     []state.GroupActive // measured, and not yet committed
+	pending    *state.RecordEvents // proposed, but not known to be committed
+	dueSince   promise.Instant     // zero if there is nothing to record
+	proposedAt promise.Instant
+
+	mu        sync.Mutex
+	takeovers []health.Takeover // not yet measured
+	commands  []state.LocalCommand
+}
+
+// NewRecorder returns a Recorder that proposes nothing until Run is called.
+func NewRecorder(opts Options) *Recorder {
+	wake := loop.Subscribe(
+		opts.Replica.Commits().Later(), opts.Replica.Elections(), &opts.Reports.HealthChanged, &opts.Observer.restored)
+	return &Recorder{opts: opts, wake: wake, damper: eventDamper{}}
+}
+
+// Run records events until ctx ends.
+func (r *Recorder) Run(ctx context.Context) error {
+	loop.Run(ctx, r.wake, func() time.Duration { return r.step(ctx) })
+	return nil
+}
+
+// RecordTakeovers records that this node has begun to serve groups.
+func (r *Recorder) RecordTakeovers(takeovers []health.Takeover) {
+	r.mu.Lock()
+	r.takeovers = append(r.takeovers, takeovers...)
+	r.mu.Unlock()
+	loop.Wake(r.wake)
+}
+
+// RecordCommand records a command that concerned this node alone. by has the format of state.Command.By.
+func (r *Recorder) RecordCommand(what, by string) {
+	r.mu.Lock()
+	r.commands = append(r.commands, state.LocalCommand{What: what, By: by})
+	r.mu.Unlock()
+	loop.Wake(r.wake)
+}
+
+// step proposes a batch if one is due, and returns how long to wait.
+func (r *Recorder) step(ctx context.Context) time.Duration {
+	view := r.opts.Replica.View()
+	own, reported := r.opts.Reports.Of(r.opts.Node)
+	if view.Nodes[r.opts.Node] == nil || !reported {
+		return loop.UntilWoken
+	}
+	now := r.opts.Clock.Now()
+	untilMeasured := r.measure(view, now)
+	batch, untilUndamped := r.compose(view, own, now)
+	if batch == nil {
+		r.dueSince = 0
+		return min(untilMeasured, cmp.Or(untilUndamped, loop.UntilWoken))
+	}
+	if r.dueSince == 0 && len(batch.Active) == 0 { // takeovers have waited in measure
+		r.dueSince = now
+	}
+	if wait := max(r.dueSince.Add(batchDelay), r.proposedAt.Add(minInterval)).Sub(now); wait > 0 {
+		return min(wait, untilMeasured)
+	}
+
+	r.pending = batch
+	r.proposedAt = now
+	r.dueSince = 0
+	err := consensus.ProposeAndWait(ctx, r.opts.Replica, r.opts.Proposer, r.opts.Node, state.Command{RecordEvents: batch})
+	if err != nil {
+		r.opts.Log.Debug("cannot record events", "error", err)
+		return minInterval
+	}
+	return 0
+}
+
+// measure determines the downtime of each takeover that is batchDelay old. It returns the time until the next one is.
+func (r *Recorder) measure(view *state.State, now promise.Instant) time.Duration {
+	wallClock := func(at promise.Instant) time.Time { return time.Now().Add(at.Sub(now)) }
+	for _, restored := range r.opts.Observer.takeRestored() {
+		r.active = append(r.active, state.GroupActive{
+			Group:      restored.Group,
+			Generation: restored.Generation,
+			At:         wallClock(restored.At),
+			Downtime:   restored.Downtime,
+			Why:        state.Reason{Cause: state.NodeUnhealthy, Node: r.opts.Node, Detail: "clients could not reach it"},
+		})
+	}
+
+	reports := sync.OnceValue(r.opts.Reports.Current)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for len(r.takeovers) > 0 {
+		t := r.takeovers[0]
+		if wait := t.At.Add(batchDelay).Sub(now); wait > 0 {
+			return wait
+		}
+		r.takeovers = r.takeovers[1:]
+		active := state.GroupActive{Group: t.Group, Generation: t.Generation, At: wallClock(t.At)}
+		active.Downtime, active.Why = r.downtime(view, reports(), t)
+		r.active = append(r.active, active)
+	}
+	return loop.UntilWoken
+}
+
+// downtime returns an upper bound on the outage that a takeover ended, or zero if there is none. It also returns the cause
+// of the outage, unless the previous holder was the cause.
+func (r *Recorder) downtime(
+	view *state.State, reports map[string]health.Report, t health.Takeover,
+) (time.Duration, state.Reason) {
+	var observed, quorumLosses []time.Duration
+	if length, ok := r.opts.Observer.lastOutage(t.Group); ok {
+		observed = append(observed, length)
+	}
+	for node, report := range reports {
+		if node == r.opts.Node {
+			continue
+		}
+		if outage := report.Outages[t.Group]; outage.EndedBy == r.opts.Node {
+			observed = append(observed, outage.Length)
+		}
+		if report.QuorumLostFor != 0 {
+			quorumLosses = append(quorumLosses, report.QuorumLostFor)
+		}
+	}
+	lostQuorum := t.After.Since != 0
+	why := t.After.Why
+	if lostQuorum && len(quorumLosses) > 0 {
+		why = state.Reason{Cause: state.QuorumLost}
+	}
+
+	switch {
+	case len(observed) > 0:
+		// Observers see a holder only once per renewal. If that is all they disagree by, the handover itself is exact.
+		shortest := slices.Min(observed)
+		if t.Gap > 0 && shortest-t.Gap <= view.Profile.Renew+batchDelay {
+			return min(shortest, t.Gap), why
+		}
+		return shortest, why
+	case lostQuorum && len(quorumLosses)+1 >= len(view.Voters.Names):
+		// All voters have restarted, and know from their disks when they last had a quorum.
+		return t.At.Sub(t.After.Until) + slices.Min(append(quorumLosses, t.After.Duration())), why
+	case !lostQuorum && t.Gap <= 2*view.Profile.Lease:
+		return t.Gap, why
+	}
+	return 0, why
+}
+
+// compose returns the batch to propose. If there is none, it returns nil and the time until the damper releases an event,
+// or zero if it holds none back.
+func (r *Recorder) compose(view *state.State, own health.Report, now promise.Instant) (*state.RecordEvents, time.Duration) {
+	recorded := view.Recorded[r.opts.Node]
+	if r.pending != nil {
+		if recorded.Seq < r.pending.Seq {
+			return r.pending, 0
+		}
+		r.committed(view, now)
+	}
+
+	leads := r.opts.Replica.Leads()
+	failing, unknown := r.failures(view, own)
+	changes, untilUndamped := r.damper.due(now, recorded.Failing, failing, unknown)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	batch := &state.RecordEvents{
+		Node:     r.opts.Node,
+		Seq:      recorded.Seq + 1,
+		Leads:    leads && view.RecordedLeader != r.opts.Node,
+		Active:   slices.Clone(r.active),
+		Health:   changes,
+		Commands: slices.Clone(r.commands),
+	}
+	hasEvents := batch.Leads || len(batch.Health)+len(batch.Active)+len(batch.Commands) > 0
+	votersChanged := leads && !view.VotersRecorded() // any batch records that
+	if !hasEvents && !votersChanged {
+		return nil, untilUndamped
+	}
+	return batch, 0
+}
+
+// committed forgets the events of the pending batch, which is in the log now.
+func (r *Recorder) committed(view *state.State, now promise.Instant) {
+	for _, active := range r.pending.Active {
+		r.logOutage(view, active)
+	}
+	r.damper.record(now, r.pending.Health)
+	r.active = r.active[len(r.pending.Active):]
+	r.mu.Lock()
+	r.commands = r.commands[len(r.pending.Commands):]
+	r.mu.Unlock()
+	r.pending = nil
+}
+
+// logOutage writes one log line with the fields of the event that records a takeover or the end of an outage.
+func (r *Recorder) logOutage(view *state.State, active state.GroupActive) {
+	for _, e := range slices.Backward(view.History) {
+		if e.Group != active.Group || !e.ServedSince().Equal(active.At) {
+			continue
+		}
+		downtime := "unknown"
+		if e.Duration > 0 {
+			downtime = e.Duration.Round(100 * time.Microsecond).String()
+		}
+		switch {
+		case e.Kind == state.EventActive:
+			r.opts.Log.Warn("outage ended", "group", e.Group, "holder", e.Node, "cause", e.Why.String(), "downtime", downtime)
+		case e.From != "":
+			r.opts.Log.Warn("failover", "group", e.Group, "from", e.From, "to", e.Node, "cause", e.Why.String(), "downtime", downtime)
+		}
+		return
+	}
+}
+
+// failures returns a message for each subject that fails on this node, and the subjects whose state is unknown.
+func (r *Recorder) failures(view *state.State, own health.Report) (failing map[string]string, unknown map[string]bool) {
+	failing = map[string]string{}
+	add := func(subject, problem string) {
+		if problem != "" {
+			failing[subject] = problem
+		}
+	}
+	addAll := func(kind string, problems map[string]string) {
+		for name, problem := range problems {
+			add(kind+" "+name, problem)
+		}
+	}
+	addAll("interface", own.Interfaces)
+	addAll("group", own.GroupProblems)
+	addAll("group", own.Refused)
+	addAll("address", own.Claimed)
+	for iface := range own.IsolatedOn {
+		add("interface "+iface, "it has a carrier, but is cut off from the network")
+	}
+	for group, blackhole := range own.Blackholed {
+		add("group "+group, blackhole.Why)
+	}
+	for _, degraded := range own.Degraded {
+		add("link "+degraded.Link, degraded.Why)
+	}
+	for ip, host := range health.FirstFew(own.InUse) {
+		if view.Nodes[host] == nil {
+			host = "host " + host + ", which is not a member of the cluster,"
+		}
+		add("address "+ip, host+" has it")
+	}
+	if own.FenceRemoved {
+		add("fence", "another program removed or changed vipd's nftables tables; vipd restored them")
+	}
+	if !own.Stopping {
+		add("node", own.Unfit)
+	}
+
+	unknown = map[string]bool{}
+	for name := range view.Checks {
+		switch status := own.Checks[name]; {
+		case !view.UsedOn(r.opts.Node, name) || view.LooksForRole(name):
+		case status.State == check.Failing:
+			failing["check "+name] = strings.ToValidUTF8(status.Text, "?")
+		case status.State != check.OK:
+			unknown["check "+name] = true
+		}
+	}
+	return failing, unknown
+}
