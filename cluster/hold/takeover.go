@@ -212,6 +212,6 @@ func hadEarlierHolder(view *state.State, group string) bool {
 // wasServed reports whether the holder has already served the group under this assignment.
 func wasServed(view *state.State, a *state.Assignment) bool {
 	return slices.ContainsFunc(view.History, func(e *state.Event) bool {
-		return e.Kind == state.EventActive && e.Group == a.Group && e.Generation == a.Generation
+		return !e.ServedSince().IsZero() && e.Group == a.Group && e.Generation == a.Generation
 	})
 }

@@ -46,7 +46,7 @@ func TestHistoryOfAFailover(t *testing.T) {
 	serial := s.Assignments["web"].Generation
 	s = mustApply(t, s, failed("a"))
 	s = mustApply(t, s, assign(s, "web", "b"))
-	carried := note(RecordEvents{Node: "b", Seq: 1, Active: []GroupActive{{Group: "web", Generation: s.Assignments["web"].Generation, Downtime: 410 * time.Millisecond}}})
+	carried := note(RecordEvents{Node: "b", Seq: 1, Active: []GroupActive{{Group: "web", Generation: s.Assignments["web"].Generation, At: noon, Downtime: 410 * time.Millisecond}}})
 	s = mustApply(t, s, carried)
 	s = mustApply(t, s, carried) // the answer to the first got lost
 	carried.RecordEvents.Seq = 2
@@ -55,16 +55,14 @@ func TestHistoryOfAFailover(t *testing.T) {
 	tellsOf(t, s,
 		"holder web a test",
 		"lost a no longer heard by a quorum of voters",
-		"holder web a a stopped responding",
-		"holder web a b test",
-		"active web a b 410ms",
+		"holder web a b test 410ms",
 	)
 	events, missed := s.EventsAfter(0)
-	lost, gone := events[len(events)-4], events[len(events)-3]
-	if missed || !lost.SameCommand(gone) || lost.Seq >= gone.Seq {
-		t.Errorf("events %+v and %+v, missed: %v", lost, gone, missed)
+	lost, moved := events[len(events)-2], events[len(events)-1]
+	if missed || lost.SameCommand(moved) || lost.Seq >= moved.Seq {
+		t.Errorf("events %+v and %+v, missed: %v", lost, moved, missed)
 	}
-	if newer, _ := s.EventsAfter(lost.Seq); len(newer) != 3 {
+	if newer, _ := s.EventsAfter(lost.Seq); len(newer) != 1 {
 		t.Errorf("after the loss come %+v", newer)
 	}
 }
@@ -86,7 +84,7 @@ func TestHistoryOfInterruptions(t *testing.T) {
 	answers(1, time.Minute, time.Millisecond)
 	answers(2, time.Minute, 0)            // the daemon was restarted, and the addresses stayed
 	answers(3, time.Hour, 10*time.Second) // there was no majority
-	tellsOf(t, s, "holder web a test", "holder web a test", "holder web a b test", "active web a b 59s", "active web b 10s")
+	tellsOf(t, s, "holder web a test", "holder web a test", "holder web a b test 59s", "active web b 10s")
 }
 
 func TestHistoryOfCommands(t *testing.T) {
@@ -229,4 +227,17 @@ func TestHistoryTellsOfFaults(t *testing.T) {
 	s = given(s, "n1", false)
 	s = mustApply(t, s, Command{At: at.Add(time.Minute), Ended: failed("n1").Ended})
 	tells(s, "n1 web", "n1 db", "n1 web")
+}
+
+// A node whose link flaps displaces only its own events.
+func TestFlappingDoesNotFlushTheHistory(t *testing.T) {
+	s := history(t, founded()...)
+	s = mustApply(t, s, assign(s, "web", "a"))
+	before := len(s.History)
+	for i := range uint64(2000) {
+		s = mustApply(t, s, note(RecordEvents{Node: "b", Seq: i + 1, Health: []HealthChange{{Subject: "link", Failing: i%2 == 0}}}))
+	}
+	if s.History[0].Kind != EventFounded || len(s.History) > before+maxEventsPerSource {
+		t.Errorf("the history has %d events, and begins with %+v", len(s.History), s.History[0])
+	}
 }

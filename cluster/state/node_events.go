@@ -135,10 +135,15 @@ func (c *change) completeMove(i int, active GroupActive) {
 	c.History = slices.Clone(c.History)
 	c.History[i] = &move
 
-	// The leader may have declared the old holder failed just before the successor's takeover reached the log.
 	j := lastIndex(c.History[:i], func(e *Event) bool { return e.Kind == EventHolder && e.Group == move.Group })
-	if j >= 0 && c.History[j].Node == "" && move.At.Sub(c.History[j].At) < sameFailover {
+	if j < 0 || c.History[j].Node != "" {
+		return
+	}
+	if unassigned := c.History[j]; move.At.Sub(unassigned.At) < sameFailover {
+		// The leader declared the old holder failed just before the successor's takeover reached the log.
 		c.History = slices.Delete(c.History, j, j+1)
+	} else if move.Duration > 0 {
+		c.History[i].Duration = max(move.Duration, move.ServedAt.Sub(unassigned.At))
 	}
 }
 
