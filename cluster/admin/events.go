@@ -6,49 +6,61 @@ import (
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/consensus"
 	"vipd/cluster/loop"
 	"vipd/cluster/state"
 )
 
-// completionTimeout is how long a follower of the history waits for a move to be completed with its downtime.
-const completionTimeout = 2 * time.Second
-
-// Events reads the history from this node's replica, so it works without a quorum.
+// Events sends the matching events of the history. It reads the local state, so it works without a quorum.
 func (m handler) Events(ctx context.Context, r api.EventsRequest, _ api.Progress) (api.EventsResult, error) {
-	seen, skipped := r.After, false
-	var waitedFor uint64 // the newest event that is sent even if it is incomplete
+	return sendEvents(ctx, m.Raft, r)
+}
+
+func sendEvents(ctx context.Context, replica consensus.Replica, r api.EventsRequest) (api.EventsResult, error) {
+	last := r.After
+	missed := false
+	// sendAll stops at a move that hold selects, and returns it.
+	sendAll := func(hold func(*state.Event) bool) (*state.Event, error) {
+		events, dropped := replica.View().EventsAfter(last)
+		missed = missed || (dropped && last > 0)
+		for _, e := range events {
+			if r.Wants(e) && hold(e) {
+				return e, nil
+			}
+			last = e.Seq
+			if !r.Wants(e) {
+				continue
+			}
+			if err := r.Each(withReasonText(e), missed); err != nil {
+				return nil, err
+			}
+			missed = false
+		}
+		return nil, nil
+	}
+	// A follower sees each event only once, so it waits until a move has its downtime.
+	var overdue uint64 // the newest event that is sent even if it is incomplete
+	hold := func(e *state.Event) bool { return r.Follow && e.Seq > overdue && isIncomplete(e) }
 	err := loop.Await(ctx, func() (bool, error) {
 		for {
-			events, missed := m.View().EventsAfter(seen)
-			skipped = skipped || missed && seen > 0
-			incomplete := len(events)
-			for i, e := range events {
-				if r.Follow && e.Seq > waitedFor && r.Wants(e) && isIncomplete(e) {
-					incomplete = i
-					break
-				}
-				seen = e.Seq
-				if !r.Wants(e) {
-					continue
-				}
-				if err := r.Each(worded(e), skipped); err != nil {
-					return false, err
-				}
-				skipped = false
+			move, err := sendAll(hold)
+			if move == nil {
+				return !r.Follow, err
 			}
-			if incomplete == len(events) {
-				return !r.Follow, nil
-			}
-			if !m.awaitCompletion(ctx, events[incomplete]) {
-				waitedFor = events[len(events)-1].Seq
+			history := replica.View().History
+			if !awaitCompletion(ctx, replica, move) {
+				overdue = history[len(history)-1].Seq
 			}
 		}
-	}, m.Raft.Commits().Later())
+	}, replica.Commits().Later())
 	if ctx.Err() != nil {
-		err = nil
+		err = nil // A client ends a followed request by disconnecting.
 	}
-	return api.EventsResult{Last: seen}, err
+	return api.EventsResult{Last: last}, err
 }
+
+// completionTimeout is how long a follower of the history waits for the downtime of a move.
+const completionTimeout = 2 * time.Second
 
 // isIncomplete reports whether e is a recent move whose downtime has not been recorded yet.
 func isIncomplete(e *state.Event) bool {
@@ -56,19 +68,19 @@ func isIncomplete(e *state.Event) bool {
 }
 
 // awaitCompletion waits until a move has been completed, or merged into a later one. It returns false after a timeout.
-func (m handler) awaitCompletion(ctx context.Context, move *state.Event) bool {
+func awaitCompletion(ctx context.Context, replica consensus.Replica, move *state.Event) bool {
 	ctx, cancel := context.WithTimeout(ctx, completionTimeout)
 	defer cancel()
 	completed := func() (bool, error) {
-		events, _ := m.View().EventsAfter(move.Seq - 1)
+		events, _ := replica.View().EventsAfter(move.Seq - 1)
 		return len(events) == 0 || events[0].Seq != move.Seq || !events[0].ServedAt.IsZero(), nil
 	}
-	return loop.Await(ctx, completed, m.Raft.Commits().Later()) == nil
+	return loop.Await(ctx, completed, replica.Commits().Later()) == nil
 }
 
-// worded returns an event with its reason in words.
-func worded(e *state.Event) *state.Event {
-	told := *e
-	told.Reason = cmp.Or(e.Reason, e.Why.String())
-	return &told
+// withReasonText returns a copy of an event whose Reason is set, from its structured reason if necessary.
+func withReasonText(e *state.Event) *state.Event {
+	described := *e
+	described.Reason = cmp.Or(e.Reason, e.Why.String())
+	return &described
 }

@@ -50,7 +50,7 @@ type service struct {
 	generation uint64
 	from       promise.Instant
 	until      promise.Instant // the last time at which the group is known to have been served
-	lastSeen promise.Instant // the last report or renewal
+	lastSeen   promise.Instant // the last report or renewal
 	ended      bool
 	// unreachable is set if the period ended although the node still holds the group.
 	unreachable bool

@@ -324,8 +324,8 @@ func (p *VIP) publish(now time.Time) {
 	for _, ip := range slices.SortedFunc(maps.Keys(p.targets), netip.Addr.Compare) {
 		if target := p.targets[ip]; target.streak >= vipFailureThreshold && len(failures) < maxReportedFailures {
 			if target.failure.DetectionTime == 0 {
-target.failure.DetectionTime = now.Sub(target.lastReply)
-}
+				target.failure.DetectionTime = now.Sub(target.lastReply)
+			}
 			failures[ip] = target.failure
 		}
 	}

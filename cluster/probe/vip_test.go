@@ -78,8 +78,8 @@ func TestVIPProbeResults(t *testing.T) {
 			tt.want.Since = clustertest.At.Add(vipInterval)
 			tt.want.DetectionTime = got.DetectionTime
 			if got.DetectionTime < 2*vipInterval+loop.Tick {
-t.Errorf("%s: the detection is said to have taken %v", name, got.DetectionTime)
-}
+				t.Errorf("%s: the detection is said to have taken %v", name, got.DetectionTime)
+			}
 		}
 		if failed != (tt.want != nil) || failed && got != *tt.want {
 			t.Errorf("%s: got %+v, want %+v", name, got, tt.want)
