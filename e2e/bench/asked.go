@@ -9,17 +9,17 @@ import (
 	"time"
 )
 
-// listener is where the HTTP listener of each host is.
+// listener is the address of each host's HTTP listener.
 const listener = "127.0.0.1:7948"
 
-// asked is a system that is asked all the time.
+// asked wraps a system whose daemons receive a steady stream of requests.
 type asked struct {
 	system
 	end      context.CancelFunc
 	visitors sync.WaitGroup
 }
 
-// askedVariant has the HTTP listeners asked for metrics, and by load balancers who holds the first group.
+// askedVariant polls the HTTP listeners for metrics, and for the holder of the first group as a load balancer would.
 func askedVariant(v variant) variant {
 	return v.with("HTTP", func(ctx context.Context, sys system) (system, error) {
 		life, end := context.WithCancel(ctx)
@@ -41,7 +41,7 @@ func askedVariant(v variant) variant {
 	})
 }
 
-// statusVariant has each daemon of vipd asked for its status.
+// statusVariant polls the status of each vipd daemon.
 func statusVariant(v variant) variant {
 	return v.with("asked", func(ctx context.Context, sys system) (system, error) {
 		life, end := context.WithCancel(ctx)
@@ -63,7 +63,7 @@ func ask(client *http.Client, path string) (ok bool) {
 	return err == nil && response.StatusCode == http.StatusOK
 }
 
-// visit asks ten times a second. The daemon may be down.
+// visit calls ask ten times per second. The daemon may be down.
 func visit(ctx context.Context, ask func()) {
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()

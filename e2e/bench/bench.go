@@ -13,18 +13,18 @@ import (
 	"vipd/e2e/lab"
 )
 
-// hosts is how many a lab has.
+// hosts is the number of hosts in a lab.
 const hosts = 3
 
-// bench is one run of some sections.
+// bench holds the settings and the results of one run.
 type bench struct {
 	repetitions, perRound int
 	quick                 bool
-	count                 int // the only number of groups or addresses to try; 0: several
-	hosts                 int // the only number of hosts to try for growth; 0: several
+	count                 int // if not 0, the only number of groups or addresses to measure
+	hosts                 int // if not 0, the only cluster size to measure in the growth section
 	idleFor, loadFor      time.Duration
 	filter                filter
-	logs                  string // where the labs' directories are kept; empty: nowhere
+	logs                  string // if not empty, where the labs' directories are kept
 	labs                  int
 	stderr                io.Writer
 	report                Report
@@ -85,8 +85,7 @@ func (b *bench) failover(ctx context.Context) error {
 	return c.run(ctx, b)
 }
 
-// ipv6 does with an IPv6 address what differs from IPv4 by more than the packets' form: how it is added, barred and
-// announced.
+// ipv6 repeats the faults for which IPv6 differs in how an address is added, blocked and announced.
 func (b *bench) ipv6(ctx context.Context) error {
 	c := course{
 		section: "ipv6", faults: []fault{cutFault, stopFault, moveFault}, services: []service{newService(first6, 1, 1)},
@@ -95,7 +94,7 @@ func (b *bench) ipv6(ctx context.Context) error {
 	return c.run(ctx, b)
 }
 
-// http compares hosts whose HTTP listeners are asked all the time with those that have none.
+// http compares hosts whose HTTP listeners are under constant load with hosts that have no listener.
 func (b *bench) http(ctx context.Context) error {
 	c := course{
 		section: "http", faults: allFaults, services: []service{newService(first4, 1, 1)},
@@ -104,8 +103,8 @@ func (b *bench) http(ctx context.Context) error {
 	return c.run(ctx, b)
 }
 
-// sizeVariants are tried with many addresses and groups. keepalived has its default interval: at 0.1 s and with a
-// hundred addresses its hosts took over from each other for minutes after a repair, and the machine with them.
+// sizeVariants are measured with many addresses and groups. keepalived uses its default interval, because at 0.1 s and
+// with 100 addresses its hosts flapped for minutes after a repair and overloaded the machine.
 var sizeVariants = []variant{vipdLAN, keepalivedSlow}
 
 func (b *bench) addresses(ctx context.Context) error {
@@ -124,7 +123,7 @@ func (b *bench) groups(ctx context.Context) error {
 	return c.run(ctx, b)
 }
 
-// disk cuts the cable and moves while the voters' disks are slow.
+// disk measures a cut cable and a planned move while the voters' disks are slow.
 func (b *bench) disk(ctx context.Context) error {
 	c := course{
 		section: "disk", faults: []fault{cutFault, moveFault}, services: []service{newService(first4, 1, 1)},
@@ -133,7 +132,7 @@ func (b *bench) disk(ctx context.Context) error {
 	return c.run(ctx, b)
 }
 
-// counts are the sizes to try: in a quick run a small one.
+// counts returns the sizes to measure. A quick run uses a single small size.
 func (b *bench) counts(full ...int) []int {
 	switch {
 	case b.count != 0:
@@ -144,7 +143,7 @@ func (b *bench) counts(full ...int) []int {
 	return full
 }
 
-// series finds the series of an experiment, or begins it.
+// series returns the series of an experiment, and creates it if necessary.
 func (b *bench) series(section, system string, r role, f fault, s service) *Series {
 	for _, old := range b.report.Series {
 		if old.Section == section && old.System == system && old.Role == r && old.Fault == f &&
@@ -157,7 +156,7 @@ func (b *bench) series(section, system string, r role, f fault, s service) *Seri
 	return n
 }
 
-// labOptions are those of the next lab.
+// labOptions returns the options for the next lab.
 func (b *bench) labOptions(v variant) lab.Options {
 	o := lab.Options{Hosts: hosts}
 	if b.logs != "" {
@@ -171,7 +170,7 @@ func (b *bench) progress(format string, args ...any) {
 	fmt.Fprintf(b.stderr, "%s %s\n", time.Now().Format(time.TimeOnly), fmt.Sprintf(format, args...))
 }
 
-// loadAverage is what the kernel says of how busy the machine is.
+// loadAverage returns the machine's three load averages.
 func loadAverage() string {
 	text, err := os.ReadFile("/proc/loadavg")
 	if err != nil {

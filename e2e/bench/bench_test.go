@@ -27,7 +27,7 @@ func TestMain(m *testing.M) {
 	harness.Main(m)
 }
 
-// A quick run of a cut and a clean stop, of both programs, comes to plausible figures. It is long for what it tells of vipd.
+// A quick run with a cut cable and a clean stop produces plausible figures for both programs.
 func TestLongQuick(t *testing.T) {
 	lab.Require(t)
 	_, err := exec.LookPath("keepalived")
@@ -54,14 +54,14 @@ func TestLongQuick(t *testing.T) {
 		}
 	}
 	checkMerge(t, file, r)
-	for _, want := range []string{"### Client's silence: cable cut", "| vipd lan | not leader | 3 |", "| keepalived 0.1 s |"} {
+	for _, want := range []string{"### Downtime: cable cut", "| vipd lan | not leader | 3 |", "| keepalived 0.1 s |"} {
 		if !strings.Contains(tables.String(), want) {
 			t.Errorf("the tables lack %q", want)
 		}
 	}
 }
 
-// What one run found can be given to the next, which replaces the measured part of a document with all of it.
+// checkMerge checks that a run can import earlier results and write all of them into a document.
 func checkMerge(t *testing.T, file string, r Report) {
 	t.Helper()
 	document := filepath.Join(t.TempDir(), "doc.md")
@@ -75,7 +75,7 @@ func checkMerge(t *testing.T, file string, r Report) {
 	var merged Report
 	read(t, again, &merged)
 	if diff := cmp.Diff(r.Series, merged.Series); diff != "" {
-		t.Errorf("what an earlier run found (-want +got):\n%s", diff)
+		t.Errorf("results of the earlier run (-want +got):\n%s", diff)
 	}
 	text, err := os.ReadFile(document)
 	if err != nil {
@@ -83,7 +83,7 @@ func checkMerge(t *testing.T, file string, r Report) {
 	}
 	got := string(text)
 	if !strings.HasPrefix(got, "before\n") || !strings.HasSuffix(got, "after\n") || strings.Contains(got, "old\n") ||
-		!strings.Contains(got, "### Client's silence: cable cut") {
+		!strings.Contains(got, "### Downtime: cable cut") {
 		t.Errorf("the document is:\n%s", got)
 	}
 }
@@ -107,18 +107,18 @@ func checkSeries(t *testing.T, s *Series) {
 	if s.Summary.Median <= 0 || s.Summary.Worst < s.Summary.Median {
 		t.Errorf("%s %s, %s: %+v", s.System, s.Role, s.Fault, s.Summary)
 	}
-	// A lease of 250 ms, of which at most a renewal's 50 ms are spent; three adverts of 100 ms.
+	// A cut cable costs most of a lease, or three advert intervals, so at least 100 ms.
 	if s.Fault == cutFault && (s.Summary.Median < 100 || s.Summary.Worst > 10000) {
-		t.Errorf("%s %s: a cut was silent for %+v", s.System, s.Role, s.Summary)
+		t.Errorf("%s %s: implausible downtime after a cut: %+v", s.System, s.Role, s.Summary)
 	}
 	for _, trial := range s.Trials {
 		if strings.HasPrefix(s.System, "vipd") && trial.Double+trial.DoubleAfter > 0 {
-			t.Errorf("two answered: %s %s, %s: %+v", s.System, s.Role, s.Fault, trial)
+			t.Errorf("split brain: %s %s, %s: %+v", s.System, s.Role, s.Fault, trial)
 		}
 	}
 }
 
-// A thread of the watcher that waits for one of lower priority stops a processor itself.
+// If one of the watcher's threads waited for a thread of lower priority, the watcher itself would stall a CPU.
 func TestAllThreadsOfTheWatcherAreRealtime(t *testing.T) {
 	lab.Require(t)
 	p, err := watchProcessors(t.Context())

@@ -1,19 +1,13 @@
-// Command bench compares vipd with keepalived: both run as real processes in the
-// same kind of lab, in turn, and a probe on a client measures what they are for,
-// the time during which nobody answers.
+// Command bench compares vipd with keepalived. Both run as real processes in identical labs, and a probe on a client
+// measures the downtime.
 //
-// The sections (-only): failover, ipv6, addresses, groups, disk, idle, growth, load. Each opens a
-// fresh lab for a system, does a few repetitions, closes it and goes on with the
-// next system, and all of that for several rounds, so that whatever disturbs the
-// machine for a while disturbs all of them.
+// The flag -only selects sections: failover, ipv6, http, addresses, groups, disk, idle, growth and load. A section opens
+// a fresh lab for one system, runs a few trials, and moves on to the next system. It repeats this for several rounds, so
+// that a temporary disturbance of the machine affects all systems alike.
 //
-// A repetition begins with all hosts well and one of them holding everything.
-// The probe watches from before the fault until after the repair. Two numbers
-// come out: the longest time between two answers around the fault, and the times
-// during which two hosts answered.
+// A trial starts with healthy hosts, one of which holds all addresses. The probe runs from before the fault until after
+// the repair, and yields the longest gap between two replies and the duration of any split brain.
 //
-// keepalived is configured as its users do it: the defaults, priorities that
-// differ, nopreempt so that a repaired host does not cause another change.
-// Everything after the first twenty addresses of an instance is in
-// virtual_ipaddress_excluded, as its manual advises.
+// keepalived runs with its defaults, distinct priorities, and nopreempt, so that a repaired host does not cause a second
+// failover. As its manual advises, addresses beyond the first twenty are in virtual_ipaddress_excluded.
 package main

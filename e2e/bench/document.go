@@ -6,7 +6,7 @@ import (
 	"os"
 )
 
-// Between these lines a document has what was measured last.
+// These marker lines enclose the generated part of a document.
 const (
 	measuredBegin = "<!-- measured: make bench writes what follows -->\n"
 	measuredEnd   = "<!-- end of what was measured -->\n"

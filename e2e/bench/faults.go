@@ -7,7 +7,7 @@ import (
 	"vipd/e2e/lab"
 )
 
-// fault is what happens to the host that holds everything.
+// fault is something that is done to the holder.
 type fault string
 
 const (
@@ -20,7 +20,7 @@ const (
 
 var allFaults = []fault{cutFault, killFault, freezeFault, stopFault, moveFault}
 
-// strike does the fault.
+// strike injects the fault.
 func (f fault) strike(ctx context.Context, s system, victim *lab.Host) error {
 	switch f {
 	case cutFault:
@@ -37,7 +37,7 @@ func (f fault) strike(ctx context.Context, s system, victim *lab.Host) error {
 	return fmt.Errorf("no fault is called %q", f)
 }
 
-// repair undoes it and waits until all hosts are well.
+// repair undoes the fault and waits until all hosts are healthy.
 func (f fault) repair(ctx context.Context, s system, victim *lab.Host) error {
 	var err error
 	switch f {

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// filter leaves out systems and faults that were not asked for. Empty lists ask for all.
+// filter selects systems and faults by name. An empty list selects all.
 type filter struct{ systems, faults []string }
 
 func newFilter(systems, faults string) filter {
@@ -23,7 +23,7 @@ func list(text string) []string {
 	return items
 }
 
-// variants returns those whose name begins with one that was asked for.
+// variants returns the variants whose name starts with a selected prefix.
 func (f filter) variants(all []variant) []variant {
 	if len(f.systems) == 0 {
 		return all
@@ -33,10 +33,10 @@ func (f filter) variants(all []variant) []variant {
 	})
 }
 
-// wanted returns the faults that were asked for.
+// wanted returns the selected faults.
 func (f filter) wanted(all []fault) []fault {
 	return slices.DeleteFunc(slices.Clone(all), func(x fault) bool { return !f.wants(string(x)) })
 }
 
-// wants reports whether a fault or a load was asked for.
+// wants reports whether a fault or a load is selected.
 func (f filter) wants(name string) bool { return len(f.faults) == 0 || slices.Contains(f.faults, name) }

@@ -11,20 +11,21 @@ import (
 	"vipd/e2e/lab"
 )
 
-// Growth is what a cluster of some size takes, all hosts of which are on this machine. Times are in milliseconds.
+// Growth holds the measurements for one cluster size. All hosts run on this machine.
 type Growth struct {
 	System string `json:"system"`
 	Hosts  int    `json:"hosts"`
 	Groups int    `json:"groups"`
-	// Rest has what the hosts cost while nothing happens, by role.
+	// Rest is the idle cost, by role.
 	Rest []Rest `json:"rest,omitempty"`
 	// Steps is nil for keepalived.
 	Steps *BigSteps `json:"steps,omitempty"`
-	// Failed is what did not come to an end, with the reason; empty: nothing.
+	// Failed is the error of the step that did not finish, if any.
 	Failed string `json:"failed,omitempty"`
 }
 
-// Rest is what a host of a role costs while nothing happens: a mean of the processor time, in percent of a core, and the largest memory, in MiB.
+// Rest is the idle cost of the hosts with one role: their mean CPU usage in percent of a core, and their largest
+// resident memory in MiB.
 type Rest struct {
 	Role string  `json:"role"` // one of restRoles
 	CPU  float64 `json:"cpu_percent"`
@@ -34,12 +35,12 @@ type Rest struct {
 // restRoles are the columns of the table. keepalived's master is in the first one, and its backups are in the last.
 var restRoles = []string{"leader", "voter", "learner"}
 
-// maxRouters is how many groups keepalived gets at most: a segment has 255 virtual routers.
+// maxRouters limits the groups for keepalived, because a segment has at most 255 virtual routers.
 const maxRouters = 250
 
-// growth tries clusters with ten groups a host, and small ones with more and more groups.
+// growth measures clusters with ten groups per host, and small clusters with many groups.
 func (b *bench) growth(ctx context.Context) error {
-	sizes := [][2]int{{3, 1}, {3, 100}, {3, 1000}, {10, 100}, {10, 1000}, {30, 300}, {100, 1000}}
+	sizes := [][2]int{{3, 1}, {3, 100}, {3, 1000}, {10, 100}, {10, 1000}, {30, 300}}
 	switch {
 	case b.hosts != 0:
 		sizes = [][2]int{{b.hosts, cmp.Or(b.count, 10*b.hosts)}}
@@ -147,7 +148,7 @@ func (r *Report) growthTable() *table {
 			case i >= 0:
 				cells = append(cells, fmt.Sprintf("%.2f, %.0f", g.Rest[i].CPU, g.Rest[i].RSS))
 			case g.Rest == nil:
-				cells = append(cells, "does not come to rest")
+				cells = append(cells, "did not settle")
 			default:
 				cells = append(cells, "")
 			}

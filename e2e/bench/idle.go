@@ -9,19 +9,19 @@ import (
 	"vipd/e2e/lab"
 )
 
-// Idle is what a host costs while nothing happens.
+// Idle is the cost of an idle host.
 type Idle struct {
 	System string `json:"system"`
 	Groups int    `json:"groups"`
-	// Role is what the host is: leader or not; for keepalived, master of most or not.
+	// Role is "leader" or "other" for vipd, and "master" or "backup" for keepalived.
 	Role string `json:"role"`
 	// CPU is in percent of one core, the mean over the hosts of this role.
 	CPU float64 `json:"cpu_percent"`
-	// RSS is in MiB, the largest.
+	// RSS is the largest resident memory, in MiB.
 	RSS float64 `json:"rss_mib"`
-	// Sent is packets a second by a host.
+	// Sent is the packets per second from one host.
 	Sent float64 `json:"sent_pps"`
-	// Segment is packets a second by all hosts together.
+	// Segment is the packets per second from all hosts together.
 	Segment float64 `json:"segment_pps"`
 }
 
@@ -58,9 +58,9 @@ func (b *bench) idleWith(ctx context.Context, v variant, groups int) (err error)
 	return err
 }
 
-// atRest returns what the hosts use while nothing happens.
+// atRest measures the resource usage of idle hosts.
 func (b *bench) atRest(ctx context.Context, sys system) (map[*lab.Host]usage, error) {
-	if err := pause(ctx, b.idleFor*2/3); err != nil { // what starting brought about is over by then
+	if err := pause(ctx, b.idleFor*2/3); err != nil { // Let the startup activity die down.
 		return nil, err
 	}
 	before, err := measureAll(sys)
@@ -77,7 +77,7 @@ func (b *bench) atRest(ctx context.Context, sys system) (map[*lab.Host]usage, er
 	return spent, err
 }
 
-// idleRows makes two rows: of the host that leads or, with keepalived, has the most, and of the others.
+// idleRows returns one row for the leader, or keepalived's busiest master, and one for the other hosts.
 func (b *bench) idleRows(ctx context.Context, v variant, sys system, s service, used map[*lab.Host]usage) ([]Idle, error) {
 	names := [2]string{"leader", "other"}
 	first, err := sys.leads(ctx)
@@ -111,7 +111,7 @@ func (b *bench) idleRows(ctx context.Context, v variant, sys system, s service, 
 	return rows, nil
 }
 
-// usage is what a host's daemon has used so far.
+// usage is the cumulative resource usage of a host's daemon.
 type usage struct {
 	at   time.Time
 	wall time.Duration // only in a difference

@@ -14,7 +14,7 @@ import (
 	"vipd/e2e/lab"
 )
 
-// keepalived runs Debian's on each host, in the foreground and with its own files.
+// keepalived runs Debian's keepalived on each host, in the foreground and with separate files.
 type keepalived struct {
 	lab     *lab.Lab
 	service service
@@ -23,11 +23,11 @@ type keepalived struct {
 	starts  int
 }
 
-// vrrpDaemon is one start of it: a parent, and the child that speaks VRRP.
+// vrrpDaemon is a running keepalived: a parent process, and the child that speaks VRRP.
 type vrrpDaemon struct {
 	parent *lab.Process
 	dir    string
-	raised bool // its configuration wants to have everything
+	raised bool // whether it is configured to preempt all other hosts
 }
 
 func keepalivedVariant(name string, a advert) variant {
@@ -127,8 +127,7 @@ func (k *keepalived) stop(ctx context.Context, h *lab.Host) error {
 	return k.daemons[h].parent.Terminate(ctx)
 }
 
-// move raises the priority of another host, without nopreempt, and reloads it:
-// the nearest that keepalived has.
+// move raises another host's priority, removes its nopreempt, and reloads it.
 func (k *keepalived) move(_ context.Context, from *lab.Host) error {
 	for _, h := range k.lab.Hosts {
 		if h != from {
@@ -147,7 +146,7 @@ func (k *keepalived) raise(h *lab.Host, raised bool) error {
 	return syscall.Kill(d.parent.Pid, syscall.SIGHUP)
 }
 
-// place takes the holder that there is: the hosts are alike.
+// place returns the current master, because keepalived's hosts have no other roles.
 func (k *keepalived) place(ctx context.Context, _ role) (*lab.Host, error) {
 	if err := k.settle(ctx); err != nil {
 		return nil, err
@@ -155,8 +154,7 @@ func (k *keepalived) place(ctx context.Context, _ role) (*lab.Host, error) {
 	return holderOf(k.lab, k.service)
 }
 
-// settle lowers what move raised, waits for one holder, and then for as long as
-// it takes until every backup has heard its adverts.
+// settle undoes the effect of move, and waits until there is one master and every backup has received its adverts.
 func (k *keepalived) settle(ctx context.Context) error {
 	for h, d := range k.daemons {
 		if d.raised {
@@ -185,7 +183,7 @@ func (k *keepalived) pids(h *lab.Host) []int {
 
 func (k *keepalived) leads(context.Context) (*lab.Host, error) { return nil, nil }
 
-// changes counts how often an instance became master, as the logs say.
+// changes counts the transitions to MASTER in the logs.
 func (k *keepalived) changes(context.Context) (int, error) {
 	n := 0
 	for _, d := range k.daemons {

@@ -12,27 +12,26 @@ import (
 	"vipd/e2e/probe"
 )
 
-// Load is what a system without any fault did on a machine that is busy.
+// Load records how a system behaved on a busy machine, without any injected fault.
 type Load struct {
 	System  string  `json:"system"`
 	Kind    string  `json:"kind"`
 	Minutes float64 `json:"minutes"`
-	// Changes counts, for the client, how often another host answered.
+	// Changes counts the changes of holder that the client saw.
 	Changes int `json:"changes"`
-	// Decisions counts changes by the system's own account.
+	// Decisions counts the changes of holder that the system itself reported.
 	Decisions int `json:"decisions"`
-	// Doubles counts times at which two hosts answered, LongestDouble is the
-	// longest of them.
+	// Doubles counts the split brains, and LongestDouble is the duration of the longest.
 	Doubles       int     `json:"doubles"`
 	LongestDouble float64 `json:"longest_double_ms"`
-	// Silence is the longest time between two answers.
-	Silence float64 `json:"silence_ms"`
-	// Stalled is how much of that the prober itself could not see.
+	// Downtime is the longest time between two replies.
+	Downtime float64 `json:"downtime_ms"`
+	// Stalled is the part of Downtime during which the prober itself stalled.
 	Stalled float64 `json:"stalled_ms"`
 }
 
-// load is several kinds of it, for each profile. Systems that run together suffer the same load at the same time. Jitter and slow disks are
-// made by ordinary processes, so they need a machine without other work.
+// load runs each profile under several kinds of load. Systems that run together get the same load at the same time.
+// Ordinary processes produce the jitter and the slow disks, so those loads need an otherwise idle machine.
 func (b *bench) load(ctx context.Context) error {
 	for _, l := range []struct {
 		burden   burden
@@ -59,19 +58,19 @@ func (b *bench) load(ctx context.Context) error {
 // burden is a kind of load.
 type burden struct {
 	short, name string
-	// carry lasts for a while, or until ctx ends.
+	// carry applies the load for a duration, or until ctx is done.
 	carry func(context.Context, time.Duration) error
 }
 
 var (
 	busyCores = burden{"stress", "stress-ng --cpu 0", stress}
-	// The system brings these along.
+	// These loads are part of the system's variant, so carry only waits.
 	asking    = burden{"status", "ten requests for the status a second, if asked", pause}
 	slowSyncs = burden{"slow disk", "each disk sync 20 ms slower", pause}
 	jitter    = burden{"jitter", fmt.Sprintf("each cable takes 0 to %v", maxJitter), pause}
 )
 
-// maxJitter is how long a frame takes at most on each host's cable. A question and its answer pass four.
+// maxJitter is the longest delay of a frame on one cable. A request and its response cross four cables.
 const maxJitter = 15 * time.Millisecond
 
 func jitterVariant(v variant) variant {
@@ -126,7 +125,7 @@ func (b *bench) loadAll(ctx context.Context, load burden, d time.Duration, varia
 // stress keeps every core busy for a while, or until ctx ends.
 func stress(ctx context.Context, d time.Duration) error {
 	cmd := exec.CommandContext(ctx, "stress-ng", "--quiet", "--cpu", "0", "--timeout", fmt.Sprintf("%.0fs", d.Seconds()))
-	// Asked politely it ends its workers, too.
+	// On SIGTERM, stress-ng also stops its workers.
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("stress-ng: %w: %s", err, out)
@@ -167,8 +166,8 @@ func (w *watch) end(ctx context.Context) (Load, error) {
 		for _, d := range a.SplitBrains {
 			row.LongestDouble = max(row.LongestDouble, ms(d.Until.Sub(d.At)))
 		}
-		if s := a.Echo.Longest; ms(s.Duration) > row.Silence {
-			row.Silence, row.Stalled = ms(s.Duration), ms(s.Stalled)
+		if s := a.Echo.Longest; ms(s.Duration) > row.Downtime {
+			row.Downtime, row.Stalled = ms(s.Duration), ms(s.Stalled)
 		}
 	}
 	now, err := w.system.changes(ctx)

@@ -29,7 +29,7 @@ func main() {
 	}
 }
 
-// run benchmarks and writes what was found, also what was found before it failed.
+// run runs the benchmarks and writes the results, including those obtained before an error.
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	b := &bench{stderr: stderr}
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
@@ -44,7 +44,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	only := flags.String("only", strings.Join(sections, ","), "sections to run")
 	from := flags.String("from", "", "files of earlier runs whose figures to include")
 	systems := flags.String("systems", "", "only systems whose names begin so: vipd, vipd fast, keepalived 0.1, ...")
-	faults := flags.String("faults", "", "only these faults: cable cut, kill -9, SIGSTOP, clean stop, planned move; or loads: stress, jitter, status, slow disk")
+	faults := flags.String("faults", "",
+		"only these faults: cable cut, kill -9, SIGSTOP, clean stop, planned move; or loads: stress, jitter, status, slow disk")
 	flags.StringVar(&b.logs, "logs", "", "directory in which to keep what the daemons said, vipd's in detail")
 	file := flags.String("json", "", "file for all figures")
 	document := flags.String("doc", "", "document whose measured part to replace, as docs/benchmarks.md")

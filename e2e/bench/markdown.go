@@ -33,8 +33,10 @@ func line(cells []string) string { return "| " + strings.Join(cells, " | ") + " 
 // markdown writes the tables of a report.
 func (r *Report) markdown(w io.Writer) error {
 	m := r.Machine
-	_, err := fmt.Fprintf(w, "%s UTC, %.0f minutes, %d repetitions; %d cores (%s), %.0f GiB, %s, kernel %s, %s, keepalived %s, vipd %s; load average %s before, %s after.\n",
-		r.Started.Format("2006-01-02 15:04"), r.Minutes, r.Repetitions, m.Cores, m.CPU, m.Memory, m.System, m.Kernel, m.Go, m.Keepalived, m.Vipd, r.LoadBefore, r.LoadAfter)
+	_, err := fmt.Fprintf(w, "%s UTC, %.0f minutes, %d repetitions; %d cores (%s), %.0f GiB, %s, kernel %s, %s, "+
+		"keepalived %s, vipd %s; load average %s before, %s after.\n",
+		r.Started.Format("2006-01-02 15:04"), r.Minutes, r.Repetitions, m.Cores, m.CPU, m.Memory, m.System, m.Kernel,
+		m.Go, m.Keepalived, m.Vipd, r.LoadBefore, r.LoadAfter)
 	if err != nil {
 		return err
 	}
@@ -42,7 +44,10 @@ func (r *Report) markdown(w io.Writer) error {
 		return err
 	}
 	for _, s := range []struct{ section, title string }{
-		{"failover", "Client's silence: "}, {"ipv6", "IPv6: "}, {"http", "With and without the HTTP listener: "}, {"disk", "Each disk sync 20 ms slower: "},
+		{"failover", "Downtime: "},
+		{"ipv6", "IPv6: "},
+		{"http", "With and without the HTTP listener: "},
+		{"disk", "Each disk sync 20 ms slower: "},
 	} {
 		for _, f := range allFaults {
 			if err := r.failoverTable(s.section, f).write(w, s.title+string(f)); err != nil {
@@ -58,19 +63,24 @@ func (r *Report) markdown(w io.Writer) error {
 	if err := r.idleTable().write(w, "Idle"); err != nil {
 		return err
 	}
-	if err := r.growthTable().write(w, "At rest, by hosts and groups"); err != nil {
+	if err := r.growthTable().write(w, "Idle, by cluster size"); err != nil {
 		return err
 	}
-	if err := r.bigStepsTable().write(w, "Big steps of vipd"); err != nil {
+	if err := r.bigStepsTable().write(w, "Large operations"); err != nil {
 		return err
 	}
 	return r.loadTable().write(w, "Under load")
 }
 
 func (r *Report) failoverTable(section string, f fault) *table {
-	t := &table{head: []string{"system", "holder", "n", "median ms", "worst ms", "disturbed", "worst of the others", "median against keepalived 0.1 s", "two answered during the fault", "and during the repair", "longest ms"}}
+	t := &table{head: []string{
+		"system", "holder", "n", "median ms", "worst ms", "trials with a CPU stall", "worst ms without a stall",
+		"median relative to keepalived 0.1 s", "split brains during the fault", "during the repair", "longest ms",
+	}}
 	all := r.find(section)
-	reference := medianOf(slices.Concat(all, r.find("failover")), func(s *Series) bool { return s.Fault == f && s.System == keepalivedMiddle.name })
+	reference := medianOf(slices.Concat(all, r.find("failover")), func(s *Series) bool {
+		return s.Fault == f && s.System == keepalivedMiddle.name
+	})
 	for _, s := range all {
 		if s.Fault == f {
 			t.add(s.System, string(s.Role), s.count(), number(s.Summary.Median), number(s.Summary.Worst),
@@ -82,7 +92,10 @@ func (r *Report) failoverTable(section string, f fault) *table {
 }
 
 func (r *Report) sizeTable(section string) *table {
-	t := &table{head: []string{"system", section, "n", "median ms", "worst ms", "disturbed", "worst of the others", "median against one", "two answered during the fault", "and during the repair", "longest ms"}}
+	t := &table{head: []string{
+		"system", section, "n", "median ms", "worst ms", "trials with a CPU stall", "worst ms without a stall",
+		"median relative to one", "split brains during the fault", "during the repair", "longest ms",
+	}}
 	all := r.find(section)
 	for _, s := range all {
 		one := medianOf(all, func(o *Series) bool { return o.System == s.System && o.Groups == 1 && o.Addresses == 1 })
@@ -102,10 +115,13 @@ func (r *Report) idleTable() *table {
 }
 
 func (r *Report) loadTable() *table {
-	t := &table{head: []string{"system", "load", "minutes", "changes the client saw", "decisions", "two answered", "longest ms", "longest silence ms", "of it the prober's"}}
+	t := &table{head: []string{
+		"system", "load", "minutes", "changes the client saw", "decisions", "split brains", "longest ms",
+		"longest downtime ms", "of which prober stalls",
+	}}
 	for _, l := range r.Load {
 		t.add(l.System, l.Kind, fmt.Sprintf("%.1f", l.Minutes), fmt.Sprint(l.Changes), fmt.Sprint(l.Decisions), fmt.Sprint(l.Doubles),
-			number(l.LongestDouble), number(l.Silence), number(l.Stalled))
+			number(l.LongestDouble), number(l.Downtime), number(l.Stalled))
 	}
 	return t
 }
@@ -117,7 +133,7 @@ func medianOf(all []*Series, which func(*Series) bool) float64 {
 	return 0
 }
 
-// count is the number of trials, with those that failed.
+// count formats the number of trials, and the number of failed ones if there are any.
 func (s *Series) count() string {
 	if len(s.Failed) > 0 {
 		return fmt.Sprintf("%d, %d failed", len(s.Trials), len(s.Failed))

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Report is all that a run found out.
+// Report holds all results of a run.
 type Report struct {
 	Started     time.Time `json:"started"`
 	Minutes     float64   `json:"minutes"`
@@ -23,14 +23,14 @@ type Report struct {
 	Load       []Load    `json:"load,omitempty"`
 }
 
-// begin notes the circumstances of a run.
+// begin records the start time and describes the machine.
 func (r *Report) begin(ctx context.Context, repetitions int) (err error) {
 	r.Started, r.LoadBefore, r.Repetitions = time.Now().UTC(), loadAverage(), repetitions
 	r.Machine, err = describeMachine(ctx)
 	return err
 }
 
-// addFrom takes over what an earlier run found, and its circumstances if they are the first.
+// addFrom imports the results of an earlier run. The report keeps the start time and machine of the earliest run.
 func (r *Report) addFrom(path string) error {
 	text, err := os.ReadFile(path)
 	if err != nil {

@@ -6,7 +6,7 @@ import (
 	"fmt"
 )
 
-// Series is the same experiment many times.
+// Series holds the trials of one experiment.
 type Series struct {
 	Section   string  `json:"section"`
 	System    string  `json:"system"`
@@ -17,17 +17,17 @@ type Series struct {
 	Trials    []Trial `json:"trials"`
 	// Summary is of the trials.
 	Summary Summary `json:"summary"`
-	// Failed are repetitions that did not come to an end, with the reason.
+	// Failed lists the errors of the trials that did not finish.
 	Failed []string `json:"failed,omitempty"`
 }
 
-// course is what is done with each system of a section.
+// course describes the experiments that a section runs for each system.
 type course struct {
 	section  string
 	variants []variant
 	faults   []fault
 	services []service
-	// follow leaves out the role of the leader.
+	// follow restricts the experiments to a holder that is not the leader.
 	follow bool
 }
 
@@ -54,7 +54,7 @@ func (c course) run(ctx context.Context, b *bench) error {
 	return nil
 }
 
-// visit does n repetitions of each fault in each role with a system of its own.
+// visit opens a system and runs n trials of each fault in each role.
 func (c course) visit(ctx context.Context, b *bench, v variant, s service, n int) error {
 	b.progress("%s: %s, %d groups, %d addresses, load %s", c.section, v.name, len(s.groups), len(s.all()), loadAverage())
 	t := theatre{variant: v, service: s}
@@ -68,8 +68,7 @@ func (c course) visit(ctx context.Context, b *bench, v variant, s service, n int
 	return t.close()
 }
 
-// theatre keeps a system open from one experiment to the next, until one fails:
-// nobody knows what state it is in then.
+// theatre reuses an open system across experiments. After a failed trial, the system's state is unknown, so it is closed.
 type theatre struct {
 	variant variant
 	service service
@@ -100,8 +99,8 @@ func (t *theatre) play(ctx context.Context, b *bench, s *Series, n int) error {
 			}
 		default:
 			s.Trials = append(s.Trials, trial)
-			b.progress("%s %s, %s: silence %.1f ms, two answered for %.0f and %.0f ms",
-				s.System, s.Role, s.Fault, trial.Silence, trial.Double, trial.DoubleAfter)
+			b.progress("%s %s, %s: downtime %.1f ms, split brain for %.0f and %.0f ms",
+				s.System, s.Role, s.Fault, trial.Downtime, trial.Double, trial.DoubleAfter)
 		}
 	}
 	return nil
@@ -114,7 +113,8 @@ func (t *theatre) once(ctx context.Context, b *bench, s *Series) (Trial, error) 
 			return Trial{}, fmt.Errorf("open %s: %w", t.variant.name, err)
 		}
 	}
-	watching, stop := context.WithCancel(ctx) // for the trial only: the watcher takes a tenth of a processor
+	// The watcher uses a tenth of a CPU, so it runs only during the trial.
+	watching, stop := context.WithCancel(ctx)
 	defer stop()
 	processors, err := watchProcessors(watching)
 	if err != nil {

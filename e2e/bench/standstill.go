@@ -15,20 +15,20 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// On a virtual machine a processor may stand still for longer than a lease lasts, and nothing that runs there
-// can help it. A process with one thread on each processor, before everything else, notices that.
+// A hypervisor can stall a CPU for longer than a lease. To detect that, a watcher process runs one thread per CPU at the
+// highest real-time priority, and records when a thread wakes up late.
 
-// standstillVariable is in the environment of a process that is to watch the processors.
+// standstillVariable is the environment variable that tells a child process to act as the watcher.
 const standstillVariable = "VIPD_E2E_STANDSTILL"
 
 const (
 	standstillEach = 2 * time.Millisecond
-	// standstillFrom is the shortest that is noted, and what counts as a disturbance.
+	// standstillFrom is the shortest stall that is recorded.
 	standstillFrom     = 5 * time.Millisecond
 	standstillPriority = 20
 )
 
-// standstillMain turns this process into a watcher if watchProcessors made it for that.
+// standstillMain runs the watcher if watchProcessors started this process for that purpose.
 func standstillMain() {
 	if os.Getenv(standstillVariable) == "" {
 		return
@@ -52,7 +52,7 @@ func watchProcessor(cpu int, late func(start, gap int64)) {
 	runtime.LockOSThread()
 	var set unix.CPUSet
 	set.Set(cpu)
-	_ = unix.SchedSetaffinity(0, &set) // without the right to, it watches as well as it can
+	_ = unix.SchedSetaffinity(0, &set) // A failure only makes the watcher less precise.
 	for last := time.Now(); ; {
 		pause := unix.NsecToTimespec(int64(standstillEach))
 		_ = unix.Nanosleep(&pause, nil) // cut short by a signal, it sleeps again
@@ -99,9 +99,8 @@ func watchProcessors(ctx context.Context) (*processors, error) {
 	return p, nil
 }
 
-// startInRealtime starts a process whose threads all have standstillPriority, if that is permitted. Go's threads wait for each other in loops.
-// One that waits for a thread of lower priority keeps its processor from everybody else, until that thread gets another one: on a busy
-// machine for half a second.
+// startInRealtime starts a process in which all threads have standstillPriority, if permitted. Go's threads spin while
+// they wait for each other, so a real-time thread that waited for an ordinary one could block its CPU for half a second.
 func startInRealtime(cmd *exec.Cmd) error {
 	started := make(chan error)
 	go func() {
@@ -125,7 +124,7 @@ func (p *processors) read(from io.Reader) {
 	}
 }
 
-// longest returns the longest standstill of any processor that touched a time.
+// longest returns the longest stall of any CPU that overlaps with a period.
 func (p *processors) longest(from, to time.Time) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -2,16 +2,14 @@ package main
 
 import "slices"
 
-// Summary is what a table says of a series.
+// Summary holds the statistics of a series.
 type Summary struct {
 	Median float64 `json:"median_ms"`
 	Worst  float64 `json:"worst_ms"`
-	// Disturbed counts the trials in which a processor stood still for 5 ms or
-	// more, WorstCalm is the worst of all others.
+	// Disturbed counts the trials in which a CPU stalled for at least 5 ms. WorstCalm is the worst of the other trials.
 	Disturbed int     `json:"disturbed"`
 	WorstCalm float64 `json:"worst_undisturbed_ms"`
-	// Doubles counts the trials in which two hosts answered before the repair,
-	// DoublesAfter those in which they did afterwards.
+	// Doubles counts the trials with split brain before the repair, and DoublesAfter those with split brain after it.
 	Doubles      int `json:"doubles"`
 	DoublesAfter int `json:"doubles_after"`
 	// LongestDouble is the longest of both.
@@ -22,11 +20,11 @@ func summarize(trials []Trial) Summary {
 	var s Summary
 	var silences []float64
 	for _, t := range trials {
-		silences = append(silences, t.Silence)
+		silences = append(silences, t.Downtime)
 		if t.disturbed() {
 			s.Disturbed++
 		} else {
-			s.WorstCalm = max(s.WorstCalm, t.Silence)
+			s.WorstCalm = max(s.WorstCalm, t.Downtime)
 		}
 		if t.Double > 0 {
 			s.Doubles++
@@ -43,7 +41,7 @@ func summarize(trials []Trial) Summary {
 	return s
 }
 
-// median is 0 of nothing.
+// median returns 0 for an empty slice.
 func median(values []float64) float64 {
 	if len(values) == 0 {
 		return 0

@@ -19,8 +19,8 @@ func TestSummarize(t *testing.T) {
 		want   Summary
 	}{
 		{"nothing", nil, Summary{}},
-		{"odd", []Trial{{Silence: 3}, {Silence: 1}, {Silence: 9}}, Summary{Median: 3, Worst: 9, WorstCalm: 9}},
-		{"even", []Trial{{Silence: 4}, {Silence: 1}, {Silence: 2}, {Silence: 9, Standstill: 30}}, Summary{Median: 3, Worst: 9, Disturbed: 1, WorstCalm: 4}},
+		{"odd", []Trial{{Downtime: 3}, {Downtime: 1}, {Downtime: 9}}, Summary{Median: 3, Worst: 9, WorstCalm: 9}},
+		{"even", []Trial{{Downtime: 4}, {Downtime: 1}, {Downtime: 2}, {Downtime: 9, Standstill: 30}}, Summary{Median: 3, Worst: 9, Disturbed: 1, WorstCalm: 4}},
 		{"doubles", []Trial{{Double: 5}, {DoubleAfter: 7}, {Double: 1, DoubleAfter: 2}}, Summary{Doubles: 2, DoublesAfter: 2, LongestDouble: 7}},
 	}
 	for _, tt := range tests {
@@ -32,8 +32,8 @@ func TestSummarize(t *testing.T) {
 	}
 }
 
-// The silence counts from the last answer before the fault; silences elsewhere
-// do not; a double answer is split where the repair begins.
+// Downtime counts from the last reply before the fault, and outages at other times are ignored. A split brain is divided
+// at the start of the repair.
 func TestJudge(t *testing.T) {
 	start := time.Unix(1000, 0)
 	at := func(ms int) time.Time { return start.Add(time.Duration(ms) * time.Millisecond) }
@@ -47,7 +47,7 @@ func TestJudge(t *testing.T) {
 			SplitBrains: []probe.SplitBrain{{At: at(480), Until: at(530)}},
 		},
 	}}
-	want := Trial{At: at(100), Silence: 51, Double: 20, DoubleAfter: 30, Observed: 400}
+	want := Trial{At: at(100), Downtime: 51, Double: 20, DoubleAfter: 30, Observed: 400}
 	if diff := cmp.Diff(want, judge(r, at(100), at(500))); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
@@ -69,7 +69,7 @@ func TestSample(t *testing.T) {
 	}
 }
 
-// What does not fit into an advert is excluded, and one host wants everything when raised.
+// Addresses that do not fit into an advert are excluded, and a raised host preempts.
 func TestKeepalivedConfig(t *testing.T) {
 	text := advert{3, 100 * time.Millisecond}.config(newService(first4, 2, 21), 2, false)
 	for want, times := range map[string]int{

@@ -8,41 +8,40 @@ import (
 	"vipd/e2e/lab"
 )
 
-// role is what the holder of the addresses is besides.
+// role is the holder's role in Raft.
 type role string
 
 const (
-	anyRole  role = ""           // keepalived knows no other
-	leader   role = "leader"     // it leads the cluster, too
-	follower role = "not leader" // another node leads
+	anyRole  role = "" // keepalived has no roles.
+	leader   role = "leader"
+	follower role = "not leader"
 )
 
 // system is keepalived or vipd on all hosts of a lab.
 type system interface {
-	// network is the lab; close ends all processes and removes it.
+	// network returns the lab. close stops all processes and removes the lab.
 	network() *lab.Lab
 	close() error
-	// place returns the host that holds everything, in the given role. All
-	// hosts are well before and after.
+	// place makes a host with the given role hold all addresses, and returns it. All hosts are healthy before and after.
 	place(ctx context.Context, r role) (*lab.Host, error)
 	// start runs the daemon on a host where it does not run.
 	start(ctx context.Context, h *lab.Host) error
 	// kill ends the daemon as kill -9 does.
 	kill(h *lab.Host) error
-	// freeze suspends the process that matters, thaw resumes it.
+	// freeze suspends the process that speaks the protocol, and thaw resumes it.
 	freeze(h *lab.Host) error
 	thaw(h *lab.Host) error
-	// stop ends the daemon as its users do, and waits for that.
+	// stop stops the daemon cleanly and waits for it to exit.
 	stop(ctx context.Context, h *lab.Host) error
-	// move makes another host the holder while all are well.
+	// move performs a planned move away from a host.
 	move(ctx context.Context, from *lab.Host) error
-	// settle waits until all hosts are well and one host alone has each address.
+	// settle waits until all hosts are healthy and each address has exactly one holder.
 	settle(ctx context.Context) error
 	// pids are the daemon's processes on a host.
 	pids(h *lab.Host) []int
-	// leads returns the host that leads, nil where there is no such thing.
+	// leads returns the leader, or nil if the system has no leaders.
 	leads(ctx context.Context) (*lab.Host, error)
-	// changes counts decisions about who holds what, for comparison with a later count.
+	// changes returns a counter that increases with every change of holder.
 	changes(ctx context.Context) (int, error)
 }
 
@@ -52,11 +51,11 @@ type variant struct {
 	roles []role
 	// patience bounds how long a failover may take.
 	patience time.Duration
-	// open makes a lab and runs the program on all its hosts. On an error nothing remains.
+	// open creates a lab and runs the program on all its hosts. On error, it leaves nothing behind.
 	open func(ctx context.Context, o lab.Options, s service) (system, error)
 }
 
-// with returns a variant whose systems are changed after they were opened. On an error change closes the system.
+// with returns a variant that applies change to each system after opening it. On error, change must close the system.
 func (v variant) with(what string, change func(context.Context, system) (system, error)) variant {
 	open := v.open
 	v.name += ", " + what
@@ -70,10 +69,10 @@ func (v variant) with(what string, change func(context.Context, system) (system,
 	return v
 }
 
-// service is what is served: addresses in groups that fail over by themselves.
+// service is the set of addresses under test, in groups that fail over independently.
 type service struct {
 	groups [][]netip.Addr
-	// spread lets the holders be different ones; otherwise one host holds all.
+	// spread allows the groups to have different holders. Otherwise one host holds all of them.
 	spread bool
 }
 

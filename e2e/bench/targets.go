@@ -2,7 +2,7 @@ package main
 
 import "fmt"
 
-// target is what vipd is meant to reach: the median and the worst of the client's silence, in milliseconds.
+// target is a goal for vipd's median and worst downtime, in milliseconds.
 type target struct {
 	system        string
 	role          role
@@ -10,7 +10,7 @@ type target struct {
 	median, worst float64 // worst 0: none is set
 }
 
-// targets are the design's. A killed or stopped holder is to be as quick as a cut cable.
+// targets lists the design goals. A killed or hung holder should fail over as fast as one whose cable is cut.
 var targets = []target{
 	{vipdLAN.name, follower, cutFault, 1050, 1150},
 	{vipdLAN.name, leader, cutFault, 1050, 1200},
@@ -52,7 +52,7 @@ func (r *Report) targetTable() *table {
 func (g target) verdict(s Summary) string {
 	switch {
 	case s.Doubles+s.DoublesAfter > 0:
-		return "no: two answered"
+		return "no: split brain"
 	case s.Median > g.median:
 		return "no: the median"
 	case g.worst > 0 && s.Worst > g.worst:

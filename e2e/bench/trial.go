@@ -14,57 +14,52 @@ import (
 
 // Trial is one repetition of a fault. Its JSON has milliseconds.
 type Trial struct {
-	// At is when the fault happened, and Victim to whom.
+	// At is the time of the fault, and Victim is the affected host.
 	At     time.Time `json:"at"`
 	Victim string    `json:"victim"`
-	// Silence is the longest time between two answers around the fault, of
-	// the watched address that had the longest.
-	Silence float64 `json:"silence_ms"`
-	// Double is for how long two hosts answered from the fault up to the
-	// repair, at least, and DoubleAfter the same from the repair on.
+	// Downtime is the longest time between two replies around the fault, over all watched addresses.
+	Downtime float64 `json:"downtime_ms"`
+	// Double is a lower bound on the duration of split brain before the repair. DoubleAfter is the same after it.
 	Double      float64 `json:"double_ms"`
 	DoubleAfter float64 `json:"double_after_ms"`
 	// Observed is the time from fault to repair.
 	Observed float64 `json:"observed_ms"`
 	// ProberCPU is the share of a core that the probe took, in percent.
 	ProberCPU float64 `json:"prober_cpu_percent"`
-	// Standstill is for how long a processor of the machine stood still around
-	// the fault, at most.
+	// Standstill is the longest CPU stall around the fault.
 	Standstill float64 `json:"standstill_ms"`
-	// Stalled is how much of the silence the prober itself could not see.
+	// Stalled is the part of Downtime during which the prober itself stalled.
 	Stalled float64 `json:"stalled_ms,omitempty"`
 }
 
 // observed is Observed as a duration.
 func (t Trial) observed() time.Duration { return time.Duration(t.Observed * float64(time.Millisecond)) }
 
-// disturbed reports whether a processor stood still for long enough to matter.
+// disturbed reports whether a CPU stalled during the trial.
 func (t Trial) disturbed() bool { return t.Standstill > 0 }
 
-// How long the probe watches before the fault, and after another host answers. Before the fault it watches for up to anyMoment
-// longer: the hosts' messages follow the move that came before, and the fault should come at any moment between two of them.
+// The probe runs for watchBefore before the fault and for watchAfter after the failover. A random delay of up to anyMoment
+// keeps the fault from being synchronised with the hosts' renewals or adverts.
 const (
 	watchBefore = 150 * time.Millisecond
 	anyMoment   = time.Second
 	watchAfter  = 250 * time.Millisecond
 )
 
-// How often a holder is looked for, and how long it may take to answer.
+// The number of attempts to place the holder, and how long it may take to reply.
 const (
 	placings     = 5
 	placingLimit = 2 * time.Second
 )
 
-// watched is how many addresses the probe watches at most: more would make it
-// too slow for each of them.
+// watched is the maximum number of addresses that the probe watches. More would reduce its resolution.
 const watched = 8
 
-// maxRate bounds the probe's packets a second. It runs before everything else
-// on the machine, and what hosts do for its packets counts as its time: at the
-// rate of which it is capable it would starve them.
+// maxRate limits the probe's packets per second. The hosts process those packets at the probe's real-time priority, so a
+// higher rate would starve the daemons.
 const maxRate = 6000
 
-// experiment is a fault at a system that serves something.
+// experiment is one fault applied to one system and service.
 type experiment struct {
 	system  system
 	service service
@@ -90,8 +85,8 @@ func (e experiment) run(ctx context.Context) (Trial, error) {
 	return t, nil
 }
 
-// prepare returns the host that has everything and a probe that it answers. Where the holder changes by itself
-// in between, as when the machine stood still, it begins again.
+// prepare places the holder and starts a probe that gets replies from it. It retries if the holder changes in between,
+// for example because the machine stalled.
 func (e experiment) prepare(ctx context.Context) (*lab.Host, *probe.Probe, error) {
 	var errs []error
 	for range placings {
@@ -112,7 +107,7 @@ func (e experiment) prepare(ctx context.Context) (*lab.Host, *probe.Probe, error
 	return nil, nil, errors.Join(errs...)
 }
 
-// watch does the fault and the repair and returns when each began.
+// watch injects and repairs the fault, and returns when each of the two began.
 func (e experiment) watch(ctx context.Context, p *probe.Probe, victim *lab.Host) (at, repaired time.Time, err error) {
 	if err := pause(ctx, watchBefore+rand.N(anyMoment)); err != nil {
 		return at, repaired, err
@@ -133,7 +128,7 @@ func (e experiment) watch(ctx context.Context, p *probe.Probe, victim *lab.Host)
 	return at, repaired, pause(ctx, watchAfter)
 }
 
-// awaitAll waits until, for each address, one of some hosts answers.
+// awaitAll waits until each address is served by one of the given hosts.
 func awaitAll(ctx context.Context, p *probe.Probe, addrs []netip.Addr, hosts []*lab.Host, limit time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -173,9 +168,8 @@ func except(hosts []*lab.Host, one *lab.Host) []*lab.Host {
 	return rest
 }
 
-// probeOptions are those of a client that behaves as a real one: it follows
-// announcements, and a broadcast only when nobody has answered for a second.
-// Every time between two answers is listed.
+// probeOptions configures a probe that behaves like a real client: it follows announcements, and resolves an address
+// again only after a second without replies. It lists every gap between two replies.
 func probeOptions(l *lab.Lab, addrs []netip.Addr, interval time.Duration) probe.Options {
 	o := probe.Options{
 		Do: l.Client.Do, Separate: true, Interface: l.Client.Interface,
@@ -188,15 +182,14 @@ func probeOptions(l *lab.Lab, addrs []netip.Addr, interval time.Duration) probe.
 	return o
 }
 
-// judge reads the numbers off a report. at and repaired are when the fault and
-// the repair began.
+// judge computes a trial's results from the probe's report. at and repaired are when the fault and the repair began.
 func judge(r probe.Report, at, repaired time.Time) Trial {
 	t := Trial{At: at, Observed: ms(repaired.Sub(at))}
 	t.ProberCPU = r.Prober.CPU.Seconds() / r.End.Sub(r.Start).Seconds() * 100
 	for _, a := range r.Addresses {
 		for _, s := range a.Echo.Outages {
-			if s.End.After(at) && s.Start.Before(repaired) && ms(s.Duration) > t.Silence {
-				t.Silence, t.Stalled = ms(s.Duration), ms(s.Stalled)
+			if s.End.After(at) && s.Start.Before(repaired) && ms(s.Duration) > t.Downtime {
+				t.Downtime, t.Stalled = ms(s.Duration), ms(s.Stalled)
 			}
 		}
 		var double, after float64
@@ -209,7 +202,7 @@ func judge(r probe.Report, at, repaired time.Time) Trial {
 	return t
 }
 
-// overlap is how much of a double answer lies between two times.
+// overlap returns how much of a split brain falls between two times.
 func overlap(d probe.SplitBrain, from, to time.Time) time.Duration {
 	start, end := d.At, d.Until
 	if start.Before(from) {

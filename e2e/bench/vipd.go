@@ -14,7 +14,7 @@ import (
 	"vipd/e2e/lab"
 )
 
-// vipd runs a daemon of ours on each host.
+// vipd runs a vipd daemon on each host.
 type vipd struct {
 	cluster *harness.Cluster
 	service service
@@ -62,7 +62,7 @@ func groupName(i int) string { return fmt.Sprintf("group%d", i+1) }
 // apply serves the groups, preferring a node if one is named.
 func (v *vipd) apply(ctx context.Context, preferred string) error {
 	var groups []state.Group
-	// A host whose cable was cut twice within a minute would not be preferred, and moveAll would wait in vain.
+	// With damping, a host that was cut off twice within a minute would not be preferred, and moveAll would time out.
 	var undamped time.Duration
 	for i, addrs := range v.service.groups {
 		g := state.Group{Name: groupName(i), Interface: "eth0", Priority: spec.DefaultPriority, Preempt: true, Probe: v.service.spread, Damping: &undamped}
@@ -81,7 +81,7 @@ func (v *vipd) apply(ctx context.Context, preferred string) error {
 	return err
 }
 
-// place looks for a holder in the right role first, since moving many groups takes its time.
+// place prefers a current holder that has the right role, because moving many groups is slow.
 func (v *vipd) place(ctx context.Context, r role) (*lab.Host, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, settleLimit, errors.New("it takes too long"))
 	defer cancel()
@@ -105,8 +105,8 @@ func (v *vipd) place(ctx context.Context, r role) (*lab.Host, error) {
 	return target.Host, v.settle(ctx)
 }
 
-// moveAll makes a node hold everything. One group is moved as an operator does it; for many a preference,
-// taken back afterwards, is one command.
+// moveAll makes a node hold all groups. It moves a single group like an operator would. For many groups, it temporarily
+// raises the node's priority, which needs only one command.
 func (v *vipd) moveAll(ctx context.Context, to *harness.Node) error {
 	if len(v.service.groups) == 1 {
 		// A node that has just come back is refused until its health is known.
@@ -164,7 +164,7 @@ func (v *vipd) leads(ctx context.Context) (*lab.Host, error) {
 	return n.Host, nil
 }
 
-// changes is the newest serial, which each decision about a group raises.
+// changes returns the highest generation, which increases with every assignment.
 func (v *vipd) changes(ctx context.Context) (int, error) {
 	n, err := v.cluster.Leader(ctx)
 	if err != nil {

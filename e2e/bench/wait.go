@@ -11,10 +11,10 @@ import (
 	"vipd/e2e/lab"
 )
 
-// settleLimit bounds every wait for hosts to be well.
+// settleLimit is the timeout for the hosts to become healthy.
 const settleLimit = 45 * time.Second
 
-// pause lets time pass: what is measured is what happens meanwhile.
+// pause waits for the duration of a measurement.
 func pause(ctx context.Context, d time.Duration) error {
 	select {
 	case <-time.After(d):
@@ -24,7 +24,7 @@ func pause(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// until asks now and then until the answer is yes: for settleLimit, unless ctx has a deadline of its own.
+// until polls yes until it returns true. The timeout is settleLimit, unless ctx has its own deadline.
 func until(ctx context.Context, what string, yes func() (bool, error)) error {
 	if _, limited := ctx.Deadline(); !limited {
 		var cancel context.CancelFunc
@@ -84,8 +84,7 @@ func holders(l *lab.Lab, s service) (map[*lab.Host]int, error) {
 	return counts, nil
 }
 
-// awaitOneHolder waits until each address is on one host, and unless they are
-// spread all are on the same.
+// awaitOneHolder waits until each address is on exactly one host. Unless the service is spread, that must be one host.
 func awaitOneHolder(ctx context.Context, l *lab.Lab, s service) error {
 	all := len(s.all())
 	return until(ctx, "one host has everything", func() (bool, error) {

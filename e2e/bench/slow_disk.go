@@ -19,15 +19,14 @@ import (
 // syncDelay is how much longer each sync of a slow disk takes.
 const syncDelay = 20 * time.Millisecond
 
-// slowDisk is a system whose daemons wait longer for each sync. strace makes them wait; it costs the daemons
-// a little time at every other system call, too.
+// slowDisk is a system whose daemons' syncs are delayed by strace. Tracing also slows their other system calls slightly.
 type slowDisk struct {
 	system
 	end     context.CancelFunc
 	tracers sync.WaitGroup
 }
 
-// slowDiskVariant is for faults that no daemon has to be started again for: a new one would be fast.
+// slowDiskVariant works only for faults that do not restart a daemon, because a new process would not be traced.
 func slowDiskVariant(v variant) variant {
 	return v.with("slow disk", func(ctx context.Context, sys system) (system, error) {
 		life, end := context.WithCancel(ctx)
@@ -43,14 +42,13 @@ func slowDiskVariant(v variant) variant {
 	})
 }
 
-// slowDown traces a process for as long as life lasts.
+// slowDown traces a process until the context life is done.
 func (d *slowDisk) slowDown(ctx, life context.Context, pid int) error {
 	syncs := "fsync,fdatasync"
-	// No parent death signal: it would come when the thread ends that happens to start this. strace ends with
-	// the process.
+	// A parent-death signal would fire when the starting thread exits, so none is set. strace exits with its tracee.
 	cmd := exec.CommandContext(life, "strace", "-f", "-qq", "-o", "/dev/null", "-e", "trace="+syncs,
 		"-e", fmt.Sprintf("inject=%s:delay_enter=%d", syncs, syncDelay.Microseconds()), "-p", strconv.Itoa(pid))
-	// Asked politely it lets go of the process.
+	// On SIGTERM, strace detaches from the process.
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("slow process %d down: %w", pid, err)

@@ -16,8 +16,7 @@ type advert struct {
 // advertised is how many addresses are in the adverts of an instance.
 const advertised = 20
 
-// config is the keepalived.conf of a host: number counts them from 1. A raised
-// one has the highest priority and takes everything over.
+// config returns the keepalived.conf of a host, numbered from 1. A raised host has the highest priority and preempts.
 func (a advert) config(s service, number int, raised bool) string {
 	priority, preempt := max(250-50*number, 103-number), "nopreempt"
 	if raised {

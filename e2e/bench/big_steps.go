@@ -17,30 +17,30 @@ import (
 	"vipd/e2e/probe"
 )
 
-// BigSteps is what the steps take that concern many hosts or groups. Times are in milliseconds; 0: the step did not come to an end, or
-// there is no such host.
+// BigSteps holds the durations, in milliseconds, of operations that involve many hosts or groups. A value is 0 if the
+// operation did not finish or did not apply.
 type BigSteps struct {
 	// FirstJoins and LastJoins are the medians of the first and the last ten.
 	FirstJoins float64 `json:"first_joins_ms"`
 	LastJoins  float64 `json:"last_joins_ms"`
-	// Apply is how long it took until all groups were held, and Most how many of them one host got.
+	// Apply is the time until all groups were served, and Most is the largest number of groups on one host.
 	Apply float64 `json:"apply_ms"`
 	Most  int     `json:"most_groups"`
-	// Cuts has, by one of restRoles, the client's silence after a cut cable, and Doubles after how many of them two hosts answered.
+	// Cuts is the downtime after a cut cable, by the holder's role. Doubles counts the cuts that caused split brain.
 	Cuts    map[string]float64 `json:"cut_ms"`
 	Doubles int                `json:"doubles"`
-	// Drain is of the host with the most groups.
+	// Drain is the time to drain the host with the most groups.
 	Drain float64 `json:"drain_ms"`
-	// LeasesLost is by all hosts during the apply and the drain.
+	// LeasesLost counts the leases that all hosts lost during the apply and the drain.
 	LeasesLost int `json:"leases_lost"`
-	// Restart is from the start of all daemons until each address is on one host.
+	// Restart is the time from starting all daemons until each address has exactly one holder.
 	Restart float64 `json:"restart_ms"`
 }
 
 // stepLimit bounds a step.
 const stepLimit = 3 * time.Minute
 
-// form has the hosts join one after the other, and applies the specification.
+// form joins the hosts one at a time and applies the specification.
 func (s *BigSteps) form(ctx context.Context, v *vipd) error {
 	c := v.cluster
 	if _, err := api.Ask(ctx, c.Nodes[0].Client, api.InitRequest{}); err != nil {
@@ -63,7 +63,7 @@ func (s *BigSteps) form(ctx context.Context, v *vipd) error {
 	return err
 }
 
-// disturb cuts a host of each role, drains one, and restarts all. Between these it waits for calm.
+// disturb cuts off a host of each role, drains one host, and restarts all. It waits for calm between the steps.
 func (s *BigSteps) disturb(ctx context.Context, v *vipd, calm time.Duration) error {
 	s.Cuts = map[string]float64{}
 	for _, role := range slices.Backward(restRoles) {
@@ -92,14 +92,14 @@ func (s *BigSteps) disturb(ctx context.Context, v *vipd, calm time.Duration) err
 	})
 }
 
-// How a cut is watched. Each broadcast of the probe goes to all hosts, which takes this machine's processors as well.
+// The probe's settings during a cut. They are modest, because every host spends CPU time on each broadcast.
 const (
 	cutProbeEach = 10 * time.Millisecond
 	cutProbeRate = 1000
 	cutFor       = 3 * time.Second
 )
 
-// cut cuts the cable of a host with a role and an address, if there is one, while a probe watches that address.
+// cut measures the downtime after cutting off a holder with the given role, if there is one.
 func (s *BigSteps) cut(ctx context.Context, v *vipd, role string, calm time.Duration) error {
 	roles, err := v.roles(ctx)
 	if err != nil {
@@ -115,7 +115,7 @@ func (s *BigSteps) cut(ctx context.Context, v *vipd, role string, calm time.Dura
 			continue
 		}
 		t, err := watchCut(ctx, v.network(), victim, held[0])
-		if s.Cuts[role] = t.Silence; t.Double+t.DoubleAfter > 0 {
+		if s.Cuts[role] = t.Downtime; t.Double+t.DoubleAfter > 0 {
 			s.Doubles++
 		}
 		return errors.Join(err, pause(ctx, calm))
@@ -139,7 +139,7 @@ func watchCut(ctx context.Context, l *lab.Lab, victim *lab.Host, addr netip.Addr
 	return judge(report, at, repaired), errors.Join(err, stopErr)
 }
 
-// planned times a step that should cost no host its lease.
+// planned times a step during which no host should lose its lease.
 func (s *BigSteps) planned(ctx context.Context, v *vipd, took *float64, step func(context.Context) error) error {
 	before := v.leasesLost()
 	err := timed(ctx, took, step)
@@ -147,15 +147,15 @@ func (s *BigSteps) planned(ctx context.Context, v *vipd, took *float64, step fun
 	return err
 }
 
-// leasesLost counts them in the logs: to ask a hundred daemons would disturb them.
+// leasesLost counts the losses of quorum in the logs, because polling many daemons would disturb them.
 func (v *vipd) leasesLost() (lost int) {
 	for _, n := range v.cluster.Nodes {
-		lost += strings.Count(n.Log(16<<20), "no majority of the voters answers")
+		lost += strings.Count(n.Log(16<<20), "lost quorum")
 	}
 	return lost
 }
 
-// timed notes how long a step takes, if it succeeds.
+// timed runs a step and, if it succeeds, stores its duration in took.
 func timed(ctx context.Context, took *float64, step func(context.Context) error) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, stepLimit, errors.New("it takes too long"))
 	defer cancel()
@@ -167,7 +167,7 @@ func timed(ctx context.Context, took *float64, step func(context.Context) error)
 	return nil
 }
 
-// onAll does something with all nodes at once.
+// onAll runs do for all nodes concurrently.
 func onAll(v *vipd, do func(*harness.Node) error) error {
 	var errs []error
 	for _, err := range loop.Parallel(v.cluster.Nodes, do) {
@@ -177,8 +177,11 @@ func onAll(v *vipd, do func(*harness.Node) error) error {
 }
 
 func (r *Report) bigStepsTable() *table {
-	t := &table{head: []string{"hosts", "groups", "join ms, first ten", "last ten", "apply ms", "most groups on a host", "drain ms", "leases lost by these",
-		"cut of the leader: silence ms", "of a voter", "of a learner", "two answered", "start of all ms"}}
+	t := &table{head: []string{
+		"hosts", "groups", "join ms, first ten", "last ten", "apply ms", "most groups on a host", "drain ms",
+		"leases lost meanwhile", "downtime ms, leader cut off", "voter cut off", "learner cut off", "split brains",
+		"restart of all ms",
+	}}
 	cell := func(ms float64) string {
 		if ms == 0 {
 			return ""
@@ -191,8 +194,9 @@ func (r *Report) bigStepsTable() *table {
 			if g.Failed != "" {
 				last = "a step did not come to an end"
 			}
-			t.add(fmt.Sprint(g.Hosts), fmt.Sprint(g.Groups), cell(s.FirstJoins), cell(s.LastJoins), cell(s.Apply), fmt.Sprint(s.Most), cell(s.Drain),
-				fmt.Sprint(s.LeasesLost), cell(s.Cuts["leader"]), cell(s.Cuts["voter"]), cell(s.Cuts["learner"]), fmt.Sprint(s.Doubles), last)
+			t.add(fmt.Sprint(g.Hosts), fmt.Sprint(g.Groups), cell(s.FirstJoins), cell(s.LastJoins), cell(s.Apply),
+				fmt.Sprint(s.Most), cell(s.Drain), fmt.Sprint(s.LeasesLost),
+				cell(s.Cuts["leader"]), cell(s.Cuts["voter"]), cell(s.Cuts["learner"]), fmt.Sprint(s.Doubles), last)
 		}
 	}
 	return t
