@@ -12,11 +12,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// What a clock is set to concerns nobody: it is set forwards and backwards by an hour under a cluster that serves, on
-// all nodes at once, and no node loses its lease or its group. What it is suspended for concerns all. A holder that
-// dies is replaced as ever.
+// setsClock steps the wall clock forwards and backwards by an hour on all nodes. No node may lose its lease or its group,
+// and failover must still work.
 func (s *scene) setsClock() {
-	// The prober goes by the clock that is set, so a client that does not looks on.
+	// The probe uses the wall clock, so this test needs a client with a monotonic one.
 	c := s.connects(virtual.String())
 	before, changes := s.assignment(), s.addressChanges()
 	for _, by := range []time.Duration{time.Hour, -time.Hour} {
@@ -49,7 +48,7 @@ func (s *scene) setsClock() {
 	}
 }
 
-// A client asks an address for a connection again and again. It measures with the clock that nobody sets.
+// client connects to an address repeatedly, and measures with the monotonic clock.
 type client struct {
 	*scene
 	addr string
@@ -63,7 +62,7 @@ func (s *scene) connects(addr string) *client {
 	return c
 }
 
-// ask returns nil if the host answered, which has nothing that listens.
+// ask returns nil if the host responded. No service listens, so the response is a TCP reset.
 func (c *client) ask(ctx context.Context) error {
 	return c.Lab.Client.Do(func() error {
 		d := net.Dialer{Timeout: 200 * time.Millisecond}
@@ -79,7 +78,7 @@ func (c *client) ask(ctx context.Context) error {
 	})
 }
 
-// longest asks for a while and returns the longest time between two answers, from the last answer before.
+// longest keeps connecting for d, and returns the longest time between two responses.
 func (c *client) longest(d time.Duration) (quiet time.Duration) {
 	pause := time.NewTicker(20 * time.Millisecond)
 	defer pause.Stop()
@@ -91,7 +90,7 @@ func (c *client) longest(d time.Duration) (quiet time.Duration) {
 	return quiet
 }
 
-// addressChanges counts in the daemons' logs how often a host got or lost addresses.
+// addressChanges counts the address changes in the daemons' logs.
 func (s *scene) addressChanges() int {
 	s.Helper()
 	n := 0

@@ -12,8 +12,7 @@ import (
 	"vipd/e2e/lab"
 )
 
-// wired is a host with three bonds besides its own interface: one by LACP, one that asks by ARP, and one that others
-// built.
+// wired gives a host three extra bonds: one with LACP, one with ARP monitoring, and one that another program created.
 func wired(h *lab.Host) (string, error) {
 	for i := range 6 {
 		if _, err := h.AddPort(fmt.Sprintf("eth%d", i+1)); err != nil {
@@ -43,7 +42,7 @@ bonds:
 `, err
 }
 
-// What is wrong with a bond is said in words, and counts.
+// vipd explains each problem of a bond, and takes it into account in placement.
 func TestHostsDiagnoses(t *testing.T) {
 	s := form(t, harness.Options{Nodes: 1, Prepare: wired, Config: "http: {listen: '127.0.0.1:7948'}\n"})
 	s.Must(ips(s.Lab.Client.Namespace, "address add 10.8.0.100/24 dev eth0"))
@@ -56,7 +55,7 @@ func TestHostsDiagnoses(t *testing.T) {
 	s.Run("failover", func(t *testing.T) { on(t, s.Cluster).failsOver(n) })
 }
 
-// A bond that others made is watched and otherwise left as it is, until the file says manage.
+// adopts checks that vipd only monitors a bond that it did not create, until the node file says manage.
 func (s *scene) adopts(n *harness.Node) {
 	b := s.becomes(n, "old0", "two usable links", usable(2))
 	if b.Ours || b.Interval != 70 {
@@ -71,7 +70,7 @@ func (s *scene) adopts(n *harness.Node) {
 	s.says(s.ip(n.Host.Namespace, "address show dev old0"), "10.7.0.1/24")
 }
 
-// The switch forgets one port's LACP.
+// losesLACP disables LACP on one switch port.
 func (s *scene) losesLACP(n *harness.Node) {
 	s.becomes(n, "lag0", "both links in one aggregator", func(b api.BondStatus) bool { return b.LACP != nil && b.LACP.Ports == 2 && len(b.Findings) == 0 })
 	s.Must(ips(s.Lab.Switch, "link set node1-eth2 nomaster", "link set node1-eth2 master br0", "link set node1-eth2 up"))
@@ -86,7 +85,7 @@ func (s *scene) losesLACP(n *harness.Node) {
 	s.says(string(metrics.Text), `vipd_bond_links{bond="lag0"} 2`, `vipd_bond_links_usable{bond="lag0"} 1`) // which is what VipdBondDegraded looks for
 }
 
-// Behind links with a carrier the network is dead: first behind one, then behind both, and the group cannot stay.
+// losesUpstream cuts the network behind one link and then both, without loss of carrier. The group must then move.
 func (s *scene) losesUpstream(n *harness.Node) {
 	s.becomes(n, "arp0", "both links answered", func(b api.BondStatus) bool { return b.Usable == 2 && b.Active == "eth3" })
 	group := harness.Group("far", "10.8.0.50")
@@ -116,7 +115,7 @@ func (s *scene) losesUpstream(n *harness.Node) {
 	s.Must(s.AwaitHolder(s.Wait(), "far", n))
 }
 
-// An operator chooses the active member.
+// failsOver switches the active member by command.
 func (s *scene) failsOver(n *harness.Node) {
 	b := s.becomes(n, "old0", "two usable links", usable(2))
 	other := map[string]string{"eth5": "eth6", "eth6": "eth5"}[b.Active]

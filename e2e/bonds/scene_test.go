@@ -16,7 +16,7 @@ import (
 	"vipd/e2e/lab"
 )
 
-// patience is for what is only waited for: every instruction in the machine is emulated.
+// patience is the timeout for conditions. It is long because every instruction in the machine is emulated.
 const patience = 90 * time.Second
 
 type scene struct{ *harness.Scene }
@@ -75,7 +75,7 @@ func (s *scene) ip(ns *lab.Namespace, args string) string {
 	return out
 }
 
-// bond is what a daemon says of one link.
+// bond returns a daemon's status of a link.
 func (s *scene) bond(n *harness.Node, name string) api.BondStatus {
 	s.Helper()
 	b, err := bondOf(s.Wait(), n, name)
@@ -91,7 +91,7 @@ func bondOf(ctx context.Context, n *harness.Node, name string) (api.BondStatus, 
 	return list.Bonds[0], nil
 }
 
-// becomes waits until a daemon says of a link what is wanted.
+// becomes waits until a daemon's status of a link satisfies wanted.
 func (s *scene) becomes(n *harness.Node, name, what string, wanted func(api.BondStatus) bool) api.BondStatus {
 	s.Helper()
 	var b api.BondStatus
@@ -108,7 +108,7 @@ func usable(n int) func(api.BondStatus) bool {
 	return func(b api.BondStatus) bool { return b.Usable == n }
 }
 
-// forwards waits until the switch uses a port: the kernel tells a bridge of a carrier that came back once a second.
+// forwards waits until the switch uses the ports. The kernel reports a restored carrier to a bridge only once per second.
 func (s *scene) forwards(ports ...string) {
 	s.Helper()
 	for _, port := range ports {
@@ -139,7 +139,7 @@ func unless(fine bool, text string) error {
 	return errors.New(text)
 }
 
-// says checks that a text has all of some parts.
+// says checks that text contains all parts.
 func (s *scene) says(text string, parts ...string) {
 	s.Helper()
 	for _, part := range parts {
@@ -160,7 +160,7 @@ func (s *scene) rewrite(n *harness.Node, old, new string) {
 	s.Must(os.WriteFile(n.NodeFile, []byte(strings.Replace(string(text), old, new, 1)), 0o644))
 }
 
-// spread says how long things took.
+// spread returns the median of some durations, and a summary of them.
 func spread(times []time.Duration) (median time.Duration, text string) {
 	slices.Sort(times)
 	median = times[len(times)/2]

@@ -12,9 +12,8 @@ import (
 	"vipd/vip/clock"
 )
 
-// outlivesSuspension suspends the machine to its memory for less than a lease, and all nodes with it. Resumed, each
-// shuts its gate before it does anything else, nobody answers for the address while nothing is promised anew, and the cluster
-// serves again by itself.
+// outlivesSuspension suspends the machine to RAM for less than a lease. On resume, each node must close its gate first,
+// no host may serve the address until it has been granted again, and the cluster must recover by itself.
 func (s *scene) outlivesSuspension(c *client) {
 	const suspended, serves = "the machine was suspended", `added="[`
 	diaries := map[*harness.Node]*diary{}
@@ -59,8 +58,7 @@ func (s *scene) outlivesSuspension(c *client) {
 	}
 }
 
-// suspend has the machine sleep until its hardware's clock has counted some seconds. It returns for how long it did, as
-// the machine sees it.
+// suspend suspends the machine until the RTC alarm fires, and returns the suspended time as the machine sees it.
 func (s *scene) suspend(seconds int) time.Duration {
 	s.Helper()
 	const alarm = "/sys/class/rtc/rtc0/wakealarm"
@@ -72,10 +70,10 @@ func (s *scene) suspend(seconds int) time.Duration {
 	return clock.Suspended() - before
 }
 
-// An answer is one that a client got, by the clock that the logs go by.
+// answer is a response that the client received, on the same clock as the logs.
 type answer struct{ asked, came time.Time }
 
-// until asks until something is so and the client is answered after that.
+// until keeps connecting until so returns true and a further response has arrived.
 func (c *client) until(so func() bool, limit time.Duration) (answers []answer) {
 	pause := time.NewTicker(10 * time.Millisecond)
 	defer pause.Stop()
@@ -93,7 +91,7 @@ func (c *client) until(so func() bool, limit time.Duration) (answers []answer) {
 	}
 }
 
-// A diary is what a daemon's log has had to say for a while.
+// diary is the part of a daemon's log after some point.
 type diary struct {
 	*scene
 	file  string
@@ -107,12 +105,12 @@ func (d *diary) read() string {
 	return string(text)
 }
 
-// skip forgets what it says until now.
+// skip discards the log so far.
 func (d *diary) skip() { d.start = len(d.read()) }
 
 func (d *diary) text() string { return d.read()[d.start:] }
 
-// find returns when a daemon first said something, by its log; zero: it did not.
+// find returns the timestamp of the first log line that contains what, or the zero time.
 func (d *diary) find(what string) (at time.Time) {
 	for line := range strings.Lines(d.text()) {
 		if strings.Contains(line, what) {
@@ -125,7 +123,7 @@ func (d *diary) find(what string) (at time.Time) {
 	return at
 }
 
-// first returns which of some things a daemon said first.
+// first returns which of the given messages was logged first.
 func (d *diary) first(things ...string) string {
 	for line := range strings.Lines(d.text()) {
 		for _, thing := range things {

@@ -19,15 +19,14 @@ import (
 var virtual = netip.MustParseAddr("192.168.1.100")
 
 const (
-	// pullLimit bounds the median silence after the active member of a bond with miimon 20 ms lost its link. On
-	// hardware it is some 20 ms; here every instruction is emulated, and processors are shared.
+	// pullLimit bounds the median downtime after the active member of a bond with miimon 20 ms loses its link. On hardware
+	// that is about 20 ms, but this machine is emulated and shares its CPUs.
 	pullLimit = 200 * time.Millisecond
-	// failoverLimit bounds the silence after all links of the holder are lost: the wan profile's lease of 3 s, and
-	// what it takes to give the group away.
+	// failoverLimit bounds the downtime after the holder loses all links: the wan profile's lease plus a margin.
 	failoverLimit = 3*time.Second + 3*time.Second
 )
 
-// tutorial is a host with two network cards, without addresses, and what its node file says of them.
+// tutorial gives a host two NICs without addresses, and returns its node file.
 func tutorial(h *lab.Host) (string, error) {
 	if _, err := h.AddPort("eth1"); err != nil {
 		return "", err
@@ -48,8 +47,7 @@ bonds:
 `, own), nil
 }
 
-// The set-up of the tutorial, from nothing but two cards a host: vipd builds the bonds, the cluster forms over them,
-// and serves an address on them.
+// Starting from two NICs per host, vipd creates the bonds, forms a cluster over them, and serves a VIP on them.
 func TestHostsTutorial(t *testing.T) {
 	s := form(t, harness.Options{Nodes: 3, Profile: "wan", Prepare: tutorial})
 	s.Must(ips(s.Lab.Client.Namespace, "address add 192.168.1.1/24 dev eth0", "address add 192.168.1.200/24 dev eth0"))
@@ -92,7 +90,7 @@ func (s *scene) serve() {
 	s.Must(s.AwaitHolder(s.Wait(), "web", s.Nodes[0]))
 }
 
-// watch is a client that asks for the address all the time.
+// watch starts a client that probes the VIP continuously.
 func (s *scene) watch() *probe.Probe {
 	s.Helper()
 	o := s.ProbeOptions(virtual)
@@ -105,7 +103,7 @@ func (s *scene) watch() *probe.Probe {
 	return p
 }
 
-// silence is the longest one that lasted beyond a moment, without what the prober itself missed.
+// silence returns the longest outage that ended after since, excluding stalls of the prober.
 func silence(w *probe.Probe, since time.Time) time.Duration {
 	r := w.Report()
 	longest := time.Duration(0)
@@ -124,7 +122,7 @@ func port(h *lab.Host, name string) *lab.Port {
 	return h.More[0]
 }
 
-// Members that are pulled one by one move nothing.
+// pullOneByOne unplugs one bond member at a time, which must not move the group.
 func (s *scene) pullOneByOne(w *probe.Probe, n *harness.Node) {
 	before := s.assignment()
 	const pulls = 3
@@ -175,7 +173,7 @@ func (s *scene) assignment() string {
 	return said
 }
 
-// A daemon that starts anew finds its bonds as they should be.
+// restartChangesNothing checks that a restarted daemon leaves its bonds untouched.
 func (s *scene) restartChangesNothing(n *harness.Node) {
 	look := func() string {
 		return s.ip(n.Host.Namespace, "-d -o link show bond0") + s.ip(n.Host.Namespace, "-o address show dev bond0") + s.ip(n.Host.Namespace, "route")
@@ -196,7 +194,7 @@ func (s *scene) restartChangesNothing(n *harness.Node) {
 	}
 }
 
-// A change that cuts the host off does not last; nonsense does not even begin.
+// takesBack checks that a change that disconnects the host is rolled back, and that an invalid one is never applied.
 func (s *scene) takesBack(n *harness.Node) {
 	look := func() string {
 		return s.ip(n.Host.Namespace, "-o link show master bond0") + s.ip(n.Host.Namespace, "route")
@@ -233,7 +231,7 @@ func (s *scene) takesBack(n *harness.Node) {
 	s.becomes(n, "bond0", "two usable links", usable(2))
 }
 
-// When all links are lost the node lets go by itself, and another takes over.
+// pullAll unplugs all links. The node must release the group, and another node must take over.
 func (s *scene) pullAll(w *probe.Probe, n *harness.Node) {
 	s.Must(w.Await(s.Wait(), virtual, n.Name))
 	pulled := time.Now()

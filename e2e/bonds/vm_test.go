@@ -1,5 +1,5 @@
-// Package bonds plays whole clusters on hosts with bonded uplinks. The tests run inside a virtual machine, whose
-// kernel has the bonding driver whatever this one has.
+// Package bonds tests whole clusters on hosts with bonded uplinks. The tests run in a virtual machine, because the
+// host's kernel may lack the bonding driver.
 package bonds
 
 import (

@@ -22,8 +22,8 @@ import (
 
 func TestMain(m *testing.M) { harness.Main(m) }
 
-// region is a fake of Hetzner Cloud with a floating IP, whose servers are known by their addresses. It is slow to do what the first server
-// wants: that takes effect when another one has the address.
+// region fakes Hetzner Cloud with one floating IP, and identifies servers by their addresses. It delays the first server's
+// request until another server has the address.
 type region struct {
 	mu          sync.Mutex
 	at, first   string
@@ -61,8 +61,8 @@ func (r *region) ask() string {
 	return r.at
 }
 
-// The holder dies, and what it wanted last of the cloud takes effect after what its successor wanted. With one call for each takeover,
-// the address would go to a dead host for good.
+// The holder dies, and its last API call takes effect after its successor's. With only one call per failover, the address
+// would stay routed to the dead host.
 func TestLateCallOfFormerHolder(t *testing.T) {
 	t.Parallel()
 	lab.Require(t)

@@ -1,5 +1,5 @@
-// Package kernel runs tests of other packages in a virtual machine: those that need drivers which this host may lack, or
-// change the speed of its clock. Each package skips them elsewhere.
+// Package kernel runs other packages' tests in a virtual machine, if they need drivers that the host may lack or change
+// the clock's rate. Outside the machine, those tests skip themselves.
 package kernel
 
 import (

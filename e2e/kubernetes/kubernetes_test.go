@@ -1,4 +1,4 @@
-// Package kubernetes plays docs/guides/kubernetes.md with real apiservers and their etcds.
+// Package kubernetes tests docs/guides/kubernetes.md with real API servers and etcd.
 package kubernetes
 
 import (
@@ -30,7 +30,7 @@ const (
 	programs = "../../.cache/kubernetes/bin/" // see .ci/setup
 )
 
-// plane is three servers of a control plane.
+// plane is a control plane of three servers.
 type plane struct {
 	*harness.Scene
 	dir        string // has the certificates
@@ -38,7 +38,7 @@ type plane struct {
 	client     *http.Client
 }
 
-// block returns a code block of the guide, by a part of it, without indentation, for this lab.
+// block returns the guide's code block that contains part, unindented and adapted to this lab.
 func (p *plane) block(part string) string {
 	p.Helper()
 	guide, err := os.ReadFile("../../docs/guides/kubernetes.md")
@@ -79,7 +79,7 @@ func (p *plane) start(n *harness.Node, name string, args ...string) *lab.Process
 	return process
 }
 
-// serve starts the apiserver of a node. As those of k3s and RKE2, it refuses strangers.
+// serve starts a node's API server. Like those of k3s and RKE2, it rejects anonymous requests.
 func (p *plane) serve(n *harness.Node) {
 	p.Helper()
 	pki := filepath.Join(p.dir, "pki")
@@ -89,7 +89,7 @@ func (p *plane) serve(n *harness.Node) {
 		"--service-cluster-ip-range=10.96.0.0/16", "--authorization-mode=Node,RBAC", "--anonymous-auth=false", "--disable-admission-plugins=ServiceAccount")
 }
 
-// as has the visitor ask with a certificate.
+// as makes the client authenticate with a certificate.
 func (p *plane) as(file string) {
 	p.Helper()
 	own, err := tls.LoadX509KeyPair(filepath.Join(p.dir, file), filepath.Join(p.dir, file))
@@ -97,7 +97,7 @@ func (p *plane) as(file string) {
 	p.client.Transport.(*http.Transport).TLSClientConfig = &tls.Config{InsecureSkipVerify: true, Certificates: []tls.Certificate{own}}
 }
 
-// ask returns what the apiserver behind the address answers.
+// ask sends a request to the API server behind the VIP and returns the response body.
 func (p *plane) ask(method, path string, body io.Reader) (string, error) {
 	request, err := http.NewRequest(method, "https://"+address+":6443"+path, body)
 	if err != nil {
@@ -121,7 +121,8 @@ func (p *plane) ready() {
 	p.Await("an apiserver is ready at the address", func(context.Context) error { _, err := p.ask(http.MethodGet, "/readyz", nil); return err })
 }
 
-// tryPod returns what an apiserver has against a pod. It asks until one answers: that takes a while after etcd has lost a member.
+// tryPod submits a pod as a dry run and returns the API server's objection, if any. It retries until a server responds,
+// which takes a while after etcd has lost a member.
 func (p *plane) tryPod(pod []byte) (refusal error) {
 	p.Helper()
 	p.Await("an apiserver judges the pod", func(context.Context) error {
@@ -134,7 +135,7 @@ func (p *plane) tryPod(pod []byte) (refusal error) {
 	return refusal
 }
 
-// silence returns for how long nobody answered at the address from when something is done until another node has it.
+// silence applies a fault to the holder, waits for another node to take over, and returns the downtime.
 func (p *plane) silence(do func(holder *harness.Node) error) (former *harness.Node, took time.Duration) {
 	p.Helper()
 	p.ready()
@@ -240,7 +241,7 @@ func TestLongControlPlane(t *testing.T) {
 	p.ready()
 }
 
-// checks returns what vipctl prints of them.
+// checks returns the output of `vipctl checks -o json`.
 func (p *plane) checks(ctx context.Context) (string, error) {
 	cmd := exec.CommandContext(ctx, filepath.Join(p.bin(), "vipctl"), "checks", "-o", "json")
 	cmd.Env = append(os.Environ(), "VIPD_SOCKET="+p.Nodes[0].Socket)

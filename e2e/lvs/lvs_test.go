@@ -1,5 +1,4 @@
-// Package lvs plays keepalived's load balancing behind an address of a cluster. It needs IPVS, so it runs inside a virtual
-// machine, whose kernel has it.
+// Package lvs tests keepalived's load balancer behind a VIP. It needs IPVS, so it runs in a virtual machine.
 package lvs
 
 import (
@@ -40,7 +39,7 @@ func TestLongInMachine(t *testing.T) {
 
 const (
 	virtual = "10.9.0.50"
-	// balancer passes packets on as they are, to a member of the cluster that has the address, too.
+	// balancer uses direct routing to a real server that is also a cluster member.
 	balancer = `vrrp_instance web {
     interface eth0
     virtual_router_id 51
@@ -63,8 +62,8 @@ virtual_server ` + virtual + ` 80 {
 `
 )
 
-// The configuration of a pair that balances load is imported. vipd holds the address, and keepalived goes on balancing behind it.
-// A client keeps its answers while the address moves to the other host.
+// After the import of a load-balancing pair, vipd holds the VIP and keepalived keeps balancing. A client is still served
+// when the VIP moves to the other host.
 func TestBalancingGoesOn(t *testing.T) {
 	if !vm.Inside() {
 		t.Skip("the virtual machine runs it")
@@ -119,7 +118,7 @@ func TestBalancingGoesOn(t *testing.T) {
 	}
 }
 
-// answers has a host be the real server: it has the address, of which it says nothing to the network, and a service.
+// answers makes a host the real server: it gets the VIP without ARP, and runs a service.
 func answers(s *harness.Scene, h *lab.Host) {
 	s.Must(h.Do(func() error {
 		if out, err := exec.Command("ip", "address", "add", virtual+"/32", "dev", "lo").CombinedOutput(); err != nil {

@@ -1,4 +1,4 @@
-// Package paused has a member of a cluster in a virtual machine, which is paused while it holds an address.
+// Package paused tests a cluster member in a virtual machine that is paused while it holds a VIP.
 package paused
 
 import (
@@ -16,13 +16,12 @@ import (
 	"vipd/e2e/vm"
 )
 
-// patience is for what is only waited for: every instruction in the machine is emulated.
+// patience is the timeout for conditions. It is long because every instruction in the machine is emulated.
 const patience = 90 * time.Second
 
 func TestMain(m *testing.M) { harness.Main(m) }
 
-// A machine whose clocks stood still while others took over believes in its lease when it resumes, until the voters have
-// refused its next renewal.
+// A paused machine's clocks stop, so on resume it considers its lease valid until the voters refuse its next renewal.
 func TestPausedHolder(t *testing.T) {
 	if vm.Inside() {
 		t.Skip("inside already")
@@ -67,7 +66,7 @@ var addr = netip.MustParseAddr("10.9.0.50")
 
 type scene struct{ *harness.Scene }
 
-// await waits until the others say something of the machine.
+// awaitMachine waits until the other nodes' status of the machine satisfies so.
 func (s *scene) awaitMachine(what string, so func(api.NodeStatus) bool) {
 	s.Helper()
 	s.Await(what, func(ctx context.Context) error {

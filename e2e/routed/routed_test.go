@@ -1,4 +1,4 @@
-// Package routed plays groups whose addresses routers learn by BGP, with the routing daemons and the examples that vipd's users have.
+// Package routed tests groups that are announced by BGP, with BIRD, FRR and the shipped example configurations.
 package routed
 
 import (
@@ -28,7 +28,7 @@ const frrPrograms = "/usr/lib/frr/"
 
 var web = netip.MustParseAddr("10.99.0.1")
 
-// fabric is three hosts, each in a subnet of its own, and two routers, which are in all of these and in that of a visitor.
+// fabric consists of three hosts in separate subnets, a client in a fourth, and two routers that connect them.
 type fabric struct {
 	*harness.Scene
 	routers []*lab.Host
@@ -82,7 +82,7 @@ func (f *fabric) frr(h *lab.Host, config string) {
 	f.run(h, "vtysh --vty_socket "+dir+" -f "+file)
 }
 
-// example returns one from packaging/examples for the host in a subnet.
+// example returns a file from packaging/examples, adapted to the host in the given subnet.
 func (f *fabric) example(name string, subnet int) string {
 	f.Helper()
 	text, err := os.ReadFile("../../packaging/examples/" + name)
@@ -90,7 +90,7 @@ func (f *fabric) example(name string, subnet int) string {
 	return strings.ReplaceAll(string(text), "10.1.1.", fmt.Sprintf("10.1.%d.", subnet))
 }
 
-// weave makes one. The first router notices by BFD or by the hold time that a host is silent.
+// weave builds a fabric. notices configures how the first router detects a dead host: by BFD or by the hold time.
 func weave(t *testing.T, notices string) *fabric {
 	lab.Require(t)
 	need.Tools(t, "bird", frrPrograms+"bgpd")
@@ -154,7 +154,7 @@ router bgp 65000
 	return f
 }
 
-// settled waits until a host has the address, other than one, and both routers send packets for it there and nowhere else.
+// settled waits until a node that is not other holds the VIP, and both routers route it to that node only.
 func (f *fabric) settled(other *harness.Node) (holder *harness.Node) {
 	f.Helper()
 	f.Await("both routers send the address to its holder", func(ctx context.Context) (err error) {
@@ -171,7 +171,7 @@ func (f *fabric) settled(other *harness.Node) (holder *harness.Node) {
 	return holder
 }
 
-// move moves the group to a node, as soon as nothing speaks against that.
+// move moves the group to a node as soon as that node's checks pass.
 func (f *fabric) move(to *harness.Node) {
 	f.Helper()
 	f.Must(f.AwaitGroup(f.Wait(), "web", "can as well be held by "+to.Name, func(g api.GroupStatus) bool {
@@ -183,7 +183,7 @@ func (f *fabric) move(to *harness.Node) {
 	f.Must(err)
 }
 
-// silence returns for how long the visitor got no answer while something is done and until the address is at another host.
+// silence runs do, waits for the VIP to reach another host, and returns the client's downtime.
 func (f *fabric) silence(do func()) time.Duration {
 	f.Helper()
 	var asks *machine.Echoes
@@ -210,14 +210,14 @@ func (f *fabric) silence(do func()) time.Duration {
 	return <-longest
 }
 
-// fault ends a host's permission to answer, or only its ability to.
+// fault takes away a host's lease or its connectivity.
 type fault struct {
 	name     string
 	do, undo func(*fabric, *harness.Node) error
 }
 
-// Hosts in different subnets take over an address from each other. Routers forget a host that may not answer within the time of BFD, also
-// if its daemon hangs while its routing daemon is well.
+// A VIP fails over between subnets. The routers withdraw the route of a host without a lease within the BFD detection
+// time, even if only vipd hangs and the routing daemon is healthy.
 func TestRoutedGroup(t *testing.T) {
 	play(t, hangs)
 }
@@ -240,7 +240,7 @@ func TestLongRoutedGroup(t *testing.T) {
 	)
 }
 
-// each does something to each process of a node's routing daemon.
+// each calls do for every process of a node's routing daemon.
 func (f *fabric) each(n *harness.Node, do func(*lab.Process) error) (err error) {
 	for _, p := range f.daemons[n.Name] {
 		err = errors.Join(err, do(p))
@@ -248,7 +248,7 @@ func (f *fabric) each(n *harness.Node, do func(*lab.Process) error) (err error) 
 	return err
 }
 
-// A router without BFD notices after the hold time, since BGP is silent, too.
+// A router without BFD withdraws the route after the hold time, because the fence also blocks BGP.
 func TestLongRouterWithoutBFD(t *testing.T) {
 	playOn(t, "hold time 3", 10*time.Second, hangs)
 }

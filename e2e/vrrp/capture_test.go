@@ -11,14 +11,14 @@ import (
 	"vipd/e2e/lab"
 )
 
-// capture is a tshark that writes down every advert on a host's segment.
+// capture is a tshark process that records every VRRP advert on a host's segment.
 type capture struct {
 	*scene
 	file    string
 	process *lab.Process
 }
 
-// captureOn begins on a host; it returns nil where there is no tshark.
+// captureOn starts a capture on a host. It returns nil if tshark is not installed.
 func (s *scene) captureOn(h *lab.Host) *capture {
 	s.Helper()
 	program, err := exec.LookPath("tshark")
@@ -41,8 +41,8 @@ func (s *scene) captureOn(h *lab.Host) *capture {
 	return c
 }
 
-// judge has Wireshark's decoder look at all adverts: none malformed, no wrong checksum, no complaint, and some of
-// the cluster's.
+// judge decodes the capture with tshark. It requires adverts from the cluster, and no malformed packets, bad checksums
+// or expert warnings.
 func (c *capture) judge() {
 	if c == nil {
 		return

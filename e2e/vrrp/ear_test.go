@@ -10,27 +10,27 @@ import (
 	"vipd/vrrp"
 )
 
-// heard is an advert as the client's host heard it.
+// heard is an advert that the client's host received.
 type heard struct {
 	at       time.Time
 	from     netip.Addr
 	priority uint8
 }
 
-// ear listens to the multicast adverts on the segment.
+// ear records the multicast adverts on the segment.
 type ear struct {
 	*scene
 	mu   sync.Mutex
 	list []heard
 }
 
-// listen hears all adverts over IPv4 from now on, until the test ends.
+// listen records all IPv4 adverts until the test ends.
 func (s *scene) listen() *ear {
 	s.Helper()
 	return s.listenIn(false)
 }
 
-// listenIn hears those over IPv6 or IPv4.
+// listenIn is like listen, for either address family.
 func (s *scene) listenIn(ipv6 bool) *ear {
 	s.Helper()
 	e := &ear{scene: s}
@@ -69,7 +69,7 @@ func (e *ear) hear(conn *vrrp.Conn) error {
 	}
 }
 
-// since returns what was heard from a time on.
+// since returns the adverts received since a time.
 func (e *ear) since(at time.Time) []heard {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -82,8 +82,8 @@ func (e *ear) since(at time.Time) []heard {
 	return list
 }
 
-// unnoticed asserts that peers had no reason to notice anything since a time: one priority throughout, no
-// farewell, never a pause that a backup of a priority would not bear, and a given number of changes of speaker.
+// unnoticed asserts that the cluster looked like one stable master since a time: a constant priority, no priority-0
+// advert, no gap longer than pause, and the given number of changes of sender.
 func (e *ear) unnoticed(at time.Time, priority uint8, pause time.Duration, changes int) {
 	e.Helper()
 	list := e.since(at)

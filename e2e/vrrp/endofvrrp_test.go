@@ -8,7 +8,8 @@ import (
 	"vipd/cluster/state"
 )
 
-// The cluster does not take the addresses beside a master outside by leaving its virtual router, unless it is forced to.
+// While an external router is master, the cluster refuses to drop its VRRP section without --force, because it would
+// then serve the addresses too.
 func TestMasterOutsideKeepsVRRP(t *testing.T) {
 	t.Parallel()
 	f := flavours[1]

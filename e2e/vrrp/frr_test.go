@@ -27,8 +27,8 @@ type frr struct {
 	zebra, vrrpd *lab.Process
 }
 
-// prepare makes the interface with the virtual MAC address, which FRR expects. As a backup it lets the addresses there be
-// and only takes the carrier away, so the host must not answer for them elsewhere.
+// prepare creates the virtual MAC interface that FRR expects. A backup keeps the addresses and only drops the carrier,
+// so the host must not reply to ARP for them on other interfaces.
 func (r *frr) prepare(f flavour) {
 	r.Helper()
 	family := 1
@@ -43,7 +43,7 @@ func (r *frr) prepare(f flavour) {
 	r.ipOn(r.host, "address", "add", f.address, "dev", "vrrp")
 }
 
-// start runs it with a priority and waits until it is a backup.
+// start runs vrrpd with a priority and waits until it is a backup.
 func (r *frr) start(f flavour, priority int) {
 	r.Helper()
 	r.starts++
@@ -71,7 +71,7 @@ func (r *frr) run(name, config string) *lab.Process {
 	return p
 }
 
-// changes is how often it has changed to a state since its start.
+// changes counts vrrpd's transitions to a state.
 func (r *frr) changes(to string) int { return strings.Count(r.vrrpd.Log(1<<20), "-> "+to) }
 
 func (r *frr) enters(state string, times int) {

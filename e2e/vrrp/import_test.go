@@ -34,7 +34,7 @@ func tutorialFile(t *testing.T, dir, name string) string {
 	return file
 }
 
-// service stands for the nginx of a node, among the node's own processes.
+// service stands in for nginx in a node's PID namespace.
 type service struct {
 	*mover
 	node    *harness.Node
@@ -42,7 +42,7 @@ type service struct {
 	process *lab.Process
 }
 
-// services are one for each node, started.
+// services starts a service on each node.
 func (m *mover) services() (list []*service) {
 	m.Helper()
 	path, err := exec.LookPath("sleep")
@@ -86,12 +86,12 @@ func (s *service) childOf(pid int) (child int) {
 	return child
 }
 
-// The tutorial's pair of files becomes a cluster of three nodes: nothing of it is lost, and when the process that it
-// looks for ends on the holder, the address moves by a planned hand-over, and comes back.
+// Importing the tutorial's two files yields an equivalent three-node cluster. When the tracked process exits on the
+// holder, the address moves by a planned handover, and it returns when the process does.
 func TestImportedTutorial(t *testing.T) {
 	t.Parallel()
 	lab.Require(t)
-	// Each daemon has processes of its own, as on hosts of their own.
+	// Each daemon gets its own PID namespace, so that a process check sees only its own host.
 	m := &mover{scene: on(t, harness.New(t, harness.Options{Nodes: 3, Wrapper: []string{"/usr/bin/unshare", "--pid", "--fork", "--mount-proc", "--kill-child"}}))}
 	bin, err := harness.Binaries(m.Wait())
 	m.Must(err)
@@ -136,11 +136,11 @@ func TestImportedTutorial(t *testing.T) {
 	})
 }
 
-// draft matches the comment sign before a group that may be applied once the peers are as the comment says.
+// draft matches the comment markers with which the importer disables a group until the peers have been adapted.
 var draft = regexp.MustCompile(`(?m)^groups: \[\]$|^#(groups:|- |  )`)
 
-// An imported group shares its addresses with keepalived: the higher priority has them, whichever side that is. Where the importer wants
-// something changed at the peers first, that is all it takes.
+// An imported group shares its addresses with keepalived, and the higher priority wins. Where the importer asks for a
+// change on the peers, that change is sufficient.
 func TestImportedShares(t *testing.T) {
 	t.Parallel()
 	const password = "  advert_int 1\n  authentication {\n    auth_type PASS\n    auth_pass 1111\n  }\n"

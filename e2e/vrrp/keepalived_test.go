@@ -15,7 +15,7 @@ import (
 
 const program = "/usr/sbin/keepalived"
 
-// keepalived is Debian's on a host, in the foreground and with its own files.
+// keepalived is Debian's keepalived on one host, running in the foreground with its own files.
 type keepalived struct {
 	*scene
 	host   *lab.Host
@@ -34,7 +34,7 @@ func instance(lines string, addresses ...string) string {
 	return b.String() + "  }\n}\n"
 }
 
-// start runs it with a configuration and waits until it is a backup.
+// start runs keepalived with a configuration and waits until it is a backup.
 func (k *keepalived) start(config string) {
 	k.Helper()
 	k.starts++
@@ -57,12 +57,12 @@ func (k *keepalived) start(config string) {
 
 func (k *keepalived) path(name string) string { return filepath.Join(k.dir, name) }
 
-// masters is how often it has become master since its start.
+// masters counts keepalived's transitions to MASTER.
 func (k *keepalived) masters() int {
 	return strings.Count(k.parent.Log(16<<20), "Entering MASTER STATE")
 }
 
-// said waits until a text is in the log so often.
+// said waits until the log contains text the given number of times.
 func (k *keepalived) said(text string, times int) {
 	k.Helper()
 	k.Await("keepalived on "+k.host.Name+" says "+text, func(context.Context) error {
@@ -73,7 +73,7 @@ func (k *keepalived) said(text string, times int) {
 	})
 }
 
-// kill ends it without a farewell, and takes off what it left, as a host that is switched off would.
+// kill simulates a power failure: keepalived sends no priority-0 advert, and its addresses are removed.
 func (k *keepalived) kill(addresses ...string) {
 	k.Helper()
 	k.killThen(func() {
@@ -83,8 +83,7 @@ func (k *keepalived) kill(addresses ...string) {
 	})
 }
 
-// killThen ends it without a farewell, and then does something. The parent is stopped first, which would
-// otherwise start another child.
+// killThen kills keepalived and then calls do. It stops the parent first, which would otherwise restart the VRRP child.
 func (k *keepalived) killThen(do func()) {
 	k.Helper()
 	text, err := os.ReadFile(k.path("vrrp.pid"))
@@ -96,7 +95,7 @@ func (k *keepalived) killThen(do func()) {
 	k.Must(k.parent.Kill())
 }
 
-// ip runs the tool on its host.
+// ip runs ip(8) on keepalived's host.
 func (k *keepalived) ip(args ...string) string {
 	k.Helper()
 	return k.ipOn(k.host, args...)
@@ -111,7 +110,7 @@ func (s *scene) ipOn(h *lab.Host, args ...string) string {
 	return string(out)
 }
 
-// stop ends it cleanly.
+// stop stops keepalived cleanly.
 func (k *keepalived) stop() {
 	k.Helper()
 	if err := k.parent.Terminate(k.Wait()); err != nil {

@@ -11,8 +11,8 @@ import (
 	"vipd/cluster/state"
 )
 
-// keepalived on a member's own host cannot answer, since the fence there is in the way. So the cluster keeps the addresses,
-// however high that one's priority, and names the host. keepalived gets them once the member has left the cluster.
+// The fence blocks a keepalived that runs on a member's own host. The cluster therefore keeps the addresses, whatever
+// that keepalived's priority, and reports the host. keepalived takes over once the member has left the cluster.
 func TestKeepalivedOnMemberHost(t *testing.T) {
 	t.Parallel()
 	f := flavours[1]

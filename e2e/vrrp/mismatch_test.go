@@ -11,7 +11,7 @@ import (
 	"vipd/e2e/harness"
 )
 
-// A keepalived with other settings is master beside the cluster. Status says which setting it is, until keepalived has the same.
+// A keepalived with mismatched settings becomes a second master. The status names the setting until it is corrected.
 func TestOtherSettings(t *testing.T) {
 	t.Parallel()
 	const password = "  authentication {\n    auth_type PASS\n    auth_pass secret\n  }\n"

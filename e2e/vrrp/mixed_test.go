@@ -16,7 +16,7 @@ import (
 	"vipd/e2e/harness"
 )
 
-// flavour is a way to speak VRRP.
+// flavour is a VRRP configuration, for both vipd and keepalived.
 type flavour struct {
 	name    string
 	section state.VRRP
@@ -26,7 +26,7 @@ type flavour struct {
 
 func (f flavour) addr() netip.Addr { return netip.MustParsePrefix(f.address).Addr() }
 
-// down is how long a backup of a priority waits for a master's adverts.
+// down returns the Master_Down_Interval of a backup with the given priority.
 func (f flavour) down(priority int) time.Duration {
 	unit := time.Second
 	if f.section.Version == 3 {
@@ -44,8 +44,8 @@ var flavours = []flavour{
 		"  version 3\n  advert_int 0.2\n  unicast_peer {\n    10.9.0.1\n    10.9.0.2\n    10.9.0.3\n  }\n"},
 }
 
-// When the speaker is killed while it is master, its successor is master from its first advert, and keepalived
-// notices nothing. When no node may succeed it, keepalived takes over at once.
+// When the cluster's master is killed, its successor advertises as master at once, and keepalived notices nothing. If
+// there is no successor, keepalived takes over immediately.
 func TestSpeakerKilled(t *testing.T) {
 	t.Parallel()
 	f := flavours[0]
@@ -112,7 +112,7 @@ func TestSpeakerKilled(t *testing.T) {
 	}
 }
 
-// What is wrong with a packet is counted by name.
+// Dropped adverts are counted by reason.
 func TestDropsAreCounted(t *testing.T) {
 	t.Parallel()
 	f := flavours[0]
@@ -123,8 +123,7 @@ func TestDropsAreCounted(t *testing.T) {
 	s.router("counts the wrong password", func(v api.VRRPStatus) bool { return v.Dropped["auth mismatch"] > 0 })
 }
 
-// The cluster becomes master again only by the rules: with nopreempt it leaves a lesser master alone, and takes
-// over as soon as that says goodbye.
+// With nopreempt, the cluster leaves a master of lower priority alone, and takes over as soon as that master resigns.
 func TestNoPreempt(t *testing.T) {
 	t.Parallel()
 	f := flavours[1]
@@ -146,7 +145,7 @@ func TestNoPreempt(t *testing.T) {
 	}
 }
 
-// A node that keepalived does not know takes no part: it would hear no adverts, and be a second master.
+// A node that is not among keepalived's unicast peers is ineligible. It would get no adverts and become a second master.
 func TestUnicastLeavesOutNode(t *testing.T) {
 	t.Parallel()
 	s := form(t, 2)
@@ -167,8 +166,7 @@ func TestUnicastLeavesOutNode(t *testing.T) {
 	}))
 }
 
-// Three nodes of vipd and two of keepalived lose nodes one after the other: there is always one master, the best
-// that is left.
+// Three vipd nodes and two keepalived hosts fail one after the other. The best remaining host is always the only master.
 func TestMixedClusterShrinks(t *testing.T) {
 	t.Parallel()
 	f := flavour{section: state.VRRP{Version: 3, AdvertInt: 100 * time.Millisecond}, address: "10.9.0.50/24"}
@@ -210,7 +208,7 @@ func TestMixedClusterShrinks(t *testing.T) {
 	worse.stop()
 }
 
-// A cluster whose nodes all stop at once says goodbye, once its addresses are gone.
+// When all nodes stop at once, the cluster removes its addresses and then sends a priority-0 advert.
 func TestGoodbye(t *testing.T) {
 	t.Parallel()
 	f := flavours[0]

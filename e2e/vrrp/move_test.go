@@ -16,8 +16,8 @@ import (
 	"vipd/e2e/probe"
 )
 
-// mover takes the steps of docs/migrate-from-keepalived.md, while a client uses the address. Its nodes stand for web1, web2 and
-// web3, and belong to no cluster yet. keepalived runs on the first two.
+// mover follows docs/migrate-from-keepalived.md while a client uses the address. Its nodes play web1, web2 and web3, and
+// start without a cluster. keepalived runs on the first two.
 type mover struct {
 	*scene
 	bin    string
@@ -47,7 +47,7 @@ vrrp_instance VI_1 {
 `, state, priority, more)
 }
 
-// unicast are the lines of an instance that speaks to one peer only; the hosts are given by number.
+// unicast returns the configuration lines for a single unicast peer. The hosts are given by number.
 func unicast(own, other int) string {
 	return fmt.Sprintf("    unicast_src_ip 10.9.0.%d\n    unicast_peer {\n        10.9.0.%d\n    }\n", own, other)
 }
@@ -110,8 +110,7 @@ func (m *mover) watchClient() {
 	})
 }
 
-// step does something, and then nobody may have answered together with another, and nobody have been silent for
-// longer than a limit.
+// step runs do, and checks that it caused no split brain and no downtime above limit.
 func (m *mover) step(what string, limit time.Duration, do func()) {
 	m.Helper()
 	at := time.Now()
@@ -133,18 +132,18 @@ func (m *mover) step(what string, limit time.Duration, do func()) {
 	}
 }
 
-// holds waits until a node's host is the one that answers.
+// holds waits until n serves the address.
 func (m *mover) holds(n *harness.Node) {
 	m.Helper()
 	m.Must(m.client.Await(m.Wait(), flavours[0].addr(), n.Host.Name))
 }
 
-// Limits of what the client may see in a step, on a loaded machine.
+// The longest downtime or overlap that a step may cause on a busy machine.
 const (
 	nothing = 300 * time.Millisecond
-	// goodbye is keepalived's clean hand-over to priority 90: the skew time of version 2.
+	// goodbye is the skew time of VRRP version 2 at priority 90, which a clean handover from keepalived takes.
 	goodbye = 166*time.Second/256 + loaded
-	// overlap is for how long a keepalived that takes over may answer together with the cluster, which has to hear of it first.
+	// overlap is how long a preempting keepalived may serve the address before the cluster has received its advert.
 	overlap = 100 * time.Millisecond
 )
 
@@ -159,7 +158,7 @@ func (m *mover) replaceBackup() {
 	})
 }
 
-// keepalivedIsMaster waits until the cluster says so of web1.
+// keepalivedIsMaster waits until the cluster reports web1 as the master.
 func (m *mover) keepalivedIsMaster() {
 	m.Helper()
 	m.Await("status says BACKUP", func(context.Context) error {
@@ -221,7 +220,7 @@ func (m *mover) forgetKeepalived() {
 	})
 }
 
-// An owner's priority leaves the address with keepalived until that stops. The third host is not ready until the end.
+// A keepalived with the owner's priority of 255 keeps the address until it stops. The third host joins last.
 func TestLongMoveFromOwner(t *testing.T) {
 	t.Parallel()
 	m := migration(t, tutorial("MASTER", 255, ""), tutorial("BACKUP", 90, ""))
@@ -231,8 +230,7 @@ func TestLongMoveFromOwner(t *testing.T) {
 	m.disableVRRP()
 }
 
-// With unicast, web3 hears nothing of keepalived, which does not know it. It takes no part until web1 has joined, whatever becomes of
-// web2.
+// With unicast, keepalived sends no adverts to web3. web3 must stay ineligible until web1 has joined, even if web2 fails.
 func TestLongMoveUnicast(t *testing.T) {
 	t.Parallel()
 	m := migration(t, tutorial("MASTER", 100, unicast(1, 2)), tutorial("BACKUP", 90, unicast(2, 1)))

@@ -7,14 +7,14 @@ import (
 	"vipd/e2e/harness"
 )
 
-// leave takes a node out of the cluster, and has keepalived run on its host with its old file again.
+// leave removes a node from the cluster and restarts keepalived on its host with the original configuration.
 func (m *mover) leave(i int, how ...string) {
 	m.Helper()
 	m.vipctl(m.Nodes[i], "", append([]string{"leave"}, how...)...)
 	m.pair[i].start(m.files[i])
 }
 
-// The guide, step by step. Every step can be undone.
+// The migration guide works step by step, and every step can be undone.
 func TestMoveAndReturn(t *testing.T) {
 	t.Parallel()
 	for name, peers := range map[string]func(own, other int) string{

@@ -1,4 +1,4 @@
-// Package vrrp plays clusters of vipd and real keepalived on one segment.
+// Package vrrp tests vipd clusters together with real keepalived and FRR routers on one segment.
 package vrrp
 
 import (
@@ -16,7 +16,7 @@ import (
 	"vipd/e2e/probe"
 )
 
-// waitLimit is for conditions that are only waited for.
+// waitLimit is the timeout for conditions that need not become true quickly.
 const waitLimit = 40 * time.Second
 
 // loaded is what a busy test machine may add to a time that is measured.
@@ -34,7 +34,7 @@ func on(t *testing.T, c *harness.Cluster) *scene {
 	return &scene{Scene: &harness.Scene{T: t, Cluster: c, Timeout: waitLimit}}
 }
 
-// form makes a cluster of n nodes, and a host beside it on which keepalived does not run yet.
+// form creates a cluster of n nodes, and an extra host on which keepalived has not been started.
 func form(t *testing.T, n int) *scene {
 	t.Helper()
 	lab.Require(t)
@@ -63,7 +63,7 @@ func (s *scene) holder() *harness.Node {
 	return n
 }
 
-// router waits until what the cluster says of the group's virtual router satisfies a condition.
+// router waits until the status of the group's virtual router satisfies a condition.
 func (s *scene) router(what string, condition func(api.VRRPStatus) bool) (last api.VRRPStatus) {
 	s.Helper()
 	s.Must(s.AwaitGroup(s.Wait(), "web", what, func(g api.GroupStatus) bool {
@@ -81,15 +81,14 @@ func (s *scene) becomes(vrrpState string) api.VRRPStatus {
 	return s.router("is "+vrrpState, func(v api.VRRPStatus) bool { return v.State == vrrpState })
 }
 
-// watch is a client that looks at the group's addresses. When the scene ends it must have seen no two vipd nodes
-// answer at once.
+// watch is a client that probes the group's addresses. It fails the test if two vipd nodes ever serve one address.
 type watch struct {
 	*scene
 	probe *probe.Probe
 	addrs []netip.Addr
-	// merges is for how long two nodes may answer that held the address in different parts of the network.
+	// merges is how long two masters from different sides of a partition may overlap after it heals.
 	merges time.Duration
-	// leaseless says that nodes may be master without a lease. If the test machine stalls, several become it at once.
+	// leaseless allows masters without a lease. If the test machine stalls, several nodes can become master at once.
 	leaseless bool
 }
 
@@ -129,7 +128,7 @@ func (w *watch) end() {
 	}
 }
 
-// answered waits until a host, or anybody if its name is empty, answers new requests for each address.
+// answered waits until a host serves all addresses. If host is empty, any host will do.
 func (w *watch) answered(host string) {
 	w.Helper()
 	ctx := w.Wait()
@@ -138,8 +137,8 @@ func (w *watch) answered(host string) {
 	}
 }
 
-// answeredByCluster waits until a node of the cluster other than one has answered for the first address since a
-// time, and returns when it first did.
+// answeredByCluster waits until a vipd node that is not other replies for the first address, and returns the time of
+// its first reply after from.
 func (w *watch) answeredByCluster(from time.Time, other *harness.Node) time.Time {
 	w.Helper()
 	var at time.Time

@@ -10,8 +10,8 @@ import (
 	"vipd/cluster/api"
 )
 
-// When the master outside is gone, the cluster takes over in the protocol's time, even if the group moves within the
-// cluster meanwhile, and its next holder dies.
+// When the external master is gone, the cluster takes over within the Master_Down_Interval, even if the group moves
+// within the cluster in the meantime and its next holder dies.
 func TestMovesWhileItWaits(t *testing.T) {
 	t.Parallel()
 	f := flavours[0]
@@ -59,7 +59,7 @@ func (s *scene) move() {
 	s.Must(err)
 }
 
-// silent waits until nobody has advertised for a time.
+// silent waits until no advert has arrived for d.
 func (e *ear) silent(d time.Duration) {
 	e.Helper()
 	e.Await("nobody advertises", func(context.Context) error {

@@ -11,9 +11,9 @@ import (
 	"vipd/e2e/harness"
 )
 
-// The cluster takes the addresses when it is alone, yields to a keepalived of higher priority, takes over when that
-// fails, and does not yield to one of lower priority, which does not notice when the cluster's speaker fails: in
-// every way to speak the protocol, and with packets that Wireshark finds right.
+// In every VRRP flavour, the cluster becomes master when it is alone, yields to a keepalived of higher priority, and
+// takes over when that fails. A keepalived of lower priority does not notice a failover inside the cluster. tshark
+// validates all adverts.
 func TestSharesWithKeepalived(t *testing.T) {
 	t.Parallel()
 	for _, f := range flavours {
@@ -50,7 +50,7 @@ func (m *mixture) config(priority string) string {
 	return instance("  priority "+priority+"\n"+m.lines, m.address)
 }
 
-// keepalivedFails kills, cuts off and stops one of higher priority, which comes back in between.
+// keepalivedFails kills, cuts off and stops a keepalived of higher priority, which recovers after each fault.
 func (m *mixture) keepalivedFails() {
 	m.Helper()
 	m.yields(func() { m.peer.start(m.config("200")) })
@@ -69,7 +69,7 @@ func (m *mixture) keepalivedFails() {
 	m.takesOver("keepalived stops", m.down(100)-3*m.section.AdvertInt, m.peer.stop)
 }
 
-// yields does something after which keepalived has to have the addresses.
+// yields runs do and expects keepalived to become master.
 func (m *mixture) yields(do func()) {
 	m.Helper()
 	do()
@@ -77,7 +77,7 @@ func (m *mixture) yields(do func()) {
 	m.w.answered(m.peer.host.Name)
 }
 
-// takesOver does something after which the cluster has to take over within a time.
+// takesOver runs do and expects the cluster to become master within limit.
 func (m *mixture) takesOver(what string, limit time.Duration, do func()) {
 	m.Helper()
 	at := time.Now()
@@ -90,7 +90,7 @@ func (m *mixture) takesOver(what string, limit time.Duration, do func()) {
 	m.becomes("MASTER")
 }
 
-// prioritiesChange has keepalived come with a lower priority and read a higher one and the lower one again.
+// prioritiesChange starts keepalived with a lower priority, and reloads it with a higher and then the lower one again.
 func (m *mixture) prioritiesChange() {
 	m.Helper()
 	m.peer.start(m.config("50"))
@@ -112,8 +112,7 @@ func (m *mixture) reload(priority string) {
 	m.Must(syscall.Kill(m.peer.parent.Pid, syscall.SIGHUP))
 }
 
-// speakerFails kills, cuts off and stops the node that speaks, in front of a keepalived of lower priority that
-// must not notice.
+// speakerFails kills, cuts off and stops the cluster's master. A keepalived of lower priority must not notice.
 func (m *mixture) speakerFails() {
 	m.Helper()
 	before := m.peer.masters()

@@ -14,8 +14,8 @@ var splitFlavour = flavour{
 	lines: "  version 3\n  advert_int 0.5\n",
 }
 
-// A client that was cut off from the cluster together with a weaker keepalived finds the cluster again soon, although
-// that never hears the keepalived.
+// A client that was partitioned together with a keepalived of lower priority soon reaches the cluster again, even though
+// the cluster never receives that keepalived's adverts.
 func TestClientFindsCluster(t *testing.T) {
 	t.Parallel()
 	f := splitFlavour
@@ -27,7 +27,7 @@ func TestClientFindsCluster(t *testing.T) {
 		func() { s.peer.said("Entering MASTER STATE", 1) }, func() { s.peer.said("Entering BACKUP STATE", 2) })
 }
 
-// One that was cut off from a stronger keepalived together with the cluster finds that keepalived.
+// A client that was partitioned from a keepalived of higher priority soon reaches that keepalived again.
 func TestClientFindsKeepalived(t *testing.T) {
 	t.Parallel()
 	f := splitFlavour
@@ -39,8 +39,8 @@ func TestClientFindsKeepalived(t *testing.T) {
 	s.findsAgain(f, s.peer.host, 0, 100, func() { s.becomes("MASTER") }, func() { s.becomes("BACKUP") })
 }
 
-// findsAgain cuts the stronger router off until the weaker one, which advertises a priority, has taken over. When the
-// network is whole again and that one has yielded, the client should reach the address in the allowed time.
+// findsAgain cuts off the stronger router until the weaker one has taken over. After the partition heals and the weaker
+// router has yielded, the client must reach the address within allowed.
 func (s *scene) findsAgain(f flavour, stronger *lab.Host, allowed time.Duration, weaker uint8, taken, yielded func()) {
 	s.Helper()
 	ear, began := s.listen(), time.Now()

@@ -10,7 +10,7 @@ import (
 	"vipd/cluster/state"
 )
 
-// timed is a flavour whose take-over is measured, and how often: one that the machine held up must not decide.
+// timed is a flavour whose failover is measured several times, so that one stall of the machine does not fail the test.
 type timed struct {
 	flavour
 	times int
@@ -24,8 +24,8 @@ func timedFlavour(name, address, interval string, times int) timed {
 	return timed{flavour{name, state.VRRP{Version: 3, AdvertInt: every}, address, "  version 3\n  advert_int " + interval + "\n"}, times}
 }
 
-// The cluster's first advert follows the last one of a keepalived that was killed within the protocol's time,
-// three intervals and the skew, and 20 ms; in the median, as heard by a third host.
+// After keepalived is killed, the cluster's first advert follows within the Master_Down_Interval plus 20 ms, in the
+// median and as seen by a third host.
 func TestTakesOverInTime(t *testing.T) {
 	takesOverInTime(t,
 		timedFlavour("version 3, 0.1 s", "10.9.0.50/24", "0.1", 5),
@@ -33,7 +33,7 @@ func TestTakesOverInTime(t *testing.T) {
 	)
 }
 
-// The same the other way round, and with adverts of a second, which each time is ten seconds.
+// This is TestTakesOverInTime in the opposite direction, and with one-second adverts.
 func TestLongTakesOverInTime(t *testing.T) {
 	takesOverInTime(t,
 		timedFlavour("version 3, 0.01 s", "10.9.0.50/24", "0.01", 5),
@@ -69,8 +69,7 @@ func takesOverInTime(t *testing.T, all ...timed) {
 	}
 }
 
-// takeover waits until somebody advertises another priority after a master that ended, and returns how long after its
-// last advert that was.
+// takeover waits for an advert with a priority other than the given one, and returns the gap since the old master's last.
 func (e *ear) takeover(priority uint8) (gap time.Duration) {
 	e.Helper()
 	e.Await("another router advertises", func(context.Context) error {
@@ -86,7 +85,7 @@ func (e *ear) takeover(priority uint8) (gap time.Duration) {
 	return gap
 }
 
-// hears reports whether somebody has advertised a priority.
+// hears returns nil if an advert with the given priority has been received.
 func (e *ear) hears(priority uint8) error {
 	for _, h := range e.since(time.Time{}) {
 		if h.priority == priority {

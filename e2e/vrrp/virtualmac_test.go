@@ -14,8 +14,7 @@ import (
 	"vipd/e2e/probe"
 )
 
-// oneMAC asserts that everybody who asked for the address, or was told of it, since the beginning got one MAC
-// address.
+// oneMAC asserts that every ARP reply, neighbour advertisement and announcement carried the same MAC address.
 func (w *watch) oneMAC(want net.HardwareAddr) {
 	w.Helper()
 	rec := w.probe.Recording()
@@ -39,8 +38,8 @@ func (s *scene) left(n *harness.Node, name string) bool {
 	return strings.Contains(s.ipOn(n.Host, "-o", "link", "show"), " "+name+"@")
 }
 
-// The MAC address stays the same wherever the addresses are: in failovers inside the cluster and at keepalived,
-// which has use_vmac. What a killed daemon left is gone after its next start.
+// The virtual MAC address survives failovers within the cluster and to a keepalived with use_vmac. A daemon that was
+// killed removes its leftover interface when it restarts.
 func TestVirtualMAC(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
@@ -119,7 +118,8 @@ func TestVirtualMAC(t *testing.T) {
 	}
 }
 
-// What a keepalived that was killed on a member's host left there is silent, and the member takes the group once it is removed.
+// The fence blocks a virtual MAC interface that a killed keepalived left on a member. Once the interface is removed, the
+// member can hold the group.
 func TestLeftVirtualMAC(t *testing.T) {
 	t.Parallel()
 	const address = "10.9.0.50/24"
@@ -142,7 +142,7 @@ func TestLeftVirtualMAC(t *testing.T) {
 	w.answered(first.Name)
 }
 
-// A group without a virtual MAC is served beside what a killed keepalived left, and that is silent as soon as vipd runs there.
+// A group without a virtual MAC works beside such a leftover interface, which is blocked as soon as vipd starts.
 func TestServesBesideLeftVirtualMAC(t *testing.T) {
 	t.Parallel()
 	const address = "10.9.0.50/24"
