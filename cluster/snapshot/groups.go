@@ -253,7 +253,8 @@ func (c *cluster) judgeFailedProbes(g *group, verdict *health.ProbeVerdict) {
 	case verdict.Result == health.PingsDropped:
 		g.add(condition.PingsDropped, probes+" get a reply to ARP or neighbour discovery only", since)
 	case len(verdict.SuccessfulProbers) > 0:
-		g.add(condition.GroupPartlyReachable, probes+" fail, while those from "+condition.Enumerate(verdict.SuccessfulProbers)+" succeed", since)
+		others := condition.Enumerate(verdict.SuccessfulProbers)
+		g.add(condition.GroupPartlyReachable, probes+" fail, while those from "+others+" succeed", since)
 	case verdict.Result == health.OtherHost:
 		g.add(condition.AddressInUse, probes+" are answered by "+verdict.By+", which is not a member of the cluster", since)
 	case verdict.Result == health.HolderUnreachable:

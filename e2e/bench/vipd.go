@@ -74,7 +74,12 @@ func (v *vipd) apply(ctx context.Context, preferred string) error {
 		}
 		groups = append(groups, g)
 	}
-	result, err := v.cluster.Apply(ctx, groups...)
+	node, err := v.cluster.Quorate(ctx)
+	if err != nil {
+		return err
+	}
+	// The addresses are in a second subnet, because there are too many for that of the hosts.
+	result, err := api.Ask(ctx, node.Client, api.ApplyRequest{Groups: groups, Force: true})
 	if err == nil && len(result.Unheld) > 0 {
 		err = fmt.Errorf("groups without a holder: %q", result.Unheld)
 	}

@@ -82,7 +82,7 @@ func (s *scene) losesLACP(n *harness.Node) {
 	s.Logf("vipctl bond show lag0:\n%s", text)
 	metrics, err := api.Ask(s.Wait(), n.Client, api.MetricsRequest{})
 	s.Must(err)
-	s.says(string(metrics.Text), `vipd_bond_links{bond="lag0"} 2`, `vipd_bond_links_usable{bond="lag0"} 1`) // which is what VipdBondDegraded looks for
+	s.says(string(metrics.Text), `vipd_bond_links{bond="lag0"} 2`, `vipd_bond_links_usable{bond="lag0"} 1`)
 }
 
 // losesUpstream cuts the network behind one link and then both, without loss of carrier. The group must then move.

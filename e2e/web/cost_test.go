@@ -28,7 +28,7 @@ func TestScrapeCost(t *testing.T) {
 	for i := range groups {
 		groups[i] = harness.Group(fmt.Sprint("web", i), fmt.Sprintf("10.9.1.%d", i+1))
 	}
-	_, err := s.Apply(s.Wait(), groups...)
+	_, err := api.Ask(s.Wait(), s.Nodes[0].Client, api.ApplyRequest{Groups: groups, Force: true}) // They need a second subnet.
 	s.Must(err)
 	s.Must(s.AwaitHealthy(s.Wait()))
 	n := s.Nodes[0]
