@@ -79,7 +79,7 @@ func TestStrangerOnTheNetwork(t *testing.T) {
 	s.move("web", s.Except(n)[0])
 }
 
-// losses returns how many times a node fell silent since the cluster was founded.
+// losses returns how often a node has been declared failed since the cluster was created.
 func (s *scene) losses() (n int) {
 	s.Helper()
 	for _, e := range s.history(s.leader()) {

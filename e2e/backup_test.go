@@ -10,8 +10,8 @@ import (
 	"vipd/e2e/harness"
 )
 
-// A restore returns the specification at the time of the backup. A group that exists in both stays on its node without
-// interruption, even if its fencing token must increase because the backup is from a cluster with higher serials.
+// A restore brings back the specification of the backup. A group that exists in both stays on its node without downtime,
+// even if its fencing token must increase because the backup comes from a cluster with higher generations.
 func TestBackupAndRestore(t *testing.T) {
 	t.Parallel()
 	s := form(t, 2)

@@ -14,8 +14,8 @@ import (
 	"vipd/e2e/harness"
 )
 
-// Hosts that get the same files found a cluster by themselves, in whatever order they start. One that is made anew later takes its
-// former place, while its group stays with another.
+// Hosts with identical node files form a cluster by themselves, in any start order. A host that is reinstalled later
+// rejoins under its old name, and its group stays on another node.
 func TestFoundedByNodeFile(t *testing.T) {
 	t.Parallel()
 	files := t.TempDir()

@@ -65,7 +65,7 @@ func (s *scene) checksSay(check string, n *harness.Node, state string) (said api
 	return said
 }
 
-// Groups with the same value of together move together, because of a check of one of them, or by an operator.
+// Groups with the same together key move as one, whether a check of one of them or an operator causes the move.
 func TestTogether(t *testing.T) {
 	t.Parallel()
 	s := form(t, 3)

@@ -17,8 +17,8 @@ import (
 	"vipd/e2e/lab"
 )
 
-// hangLimit limits the interruption if a holder fails while the leader's disk hangs. It consists of the second until
-// the next test write, the second until that counts as hung, and a failover.
+// hangLimit bounds the downtime if a holder fails while the leader's disk hangs: one second until the next test write,
+// one until that write counts as hung, and a failover.
 const hangLimit = 2*time.Second + failoverLimit
 
 // A disk hangs, for example because its controller or network has failed. The node continues to hold its addresses,

@@ -29,7 +29,7 @@ func (s *scene) nft(n *harness.Node, rules string) string {
 	return string(out)
 }
 
-// reaches waits until a node's host gets an answer from an address, like any client.
+// reaches waits until a node's host can ping an address, like any client.
 func (s *scene) reaches(n *harness.Node, addr netip.Addr) {
 	s.Helper()
 	s.Await(fmt.Sprintf("%s reaches %s", n, addr), func(context.Context) error {
@@ -51,7 +51,7 @@ func (s *scene) reaches(n *harness.Node, addr netip.Addr) {
 	})
 }
 
-// Whatever administrators do on the hosts, the holder answers, and no other host does.
+// Routine administration on the hosts never interrupts the holder, and never lets another host serve the VIP.
 func TestEverydayActions(t *testing.T) {
 	t.Parallel()
 	s := form(t, 3)
@@ -156,8 +156,8 @@ func TestEverydayActions(t *testing.T) {
 	w.held("web", next, web4, web6)
 }
 
-// A killed daemon leaves addresses, and then a firewall is loaded that removes the fence. From the next boot on, the
-// host does not answer for these addresses, and the next start of the daemon removes them.
+// A killed daemon leaves its addresses behind, and a firewall reload then removes the fence. After the next boot, the
+// host blocks these addresses, and the daemon removes them when it starts.
 func TestStartRemovesWhatNothingGuards(t *testing.T) {
 	t.Parallel()
 	s := form(t, 3)

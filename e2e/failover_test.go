@@ -42,7 +42,7 @@ var faults = []fault{
 		func(s *scene, n *harness.Node) { s.Must(n.Cont()) }},
 }
 
-// After every kind of failure of a group's holder, another node answers soon, and never both.
+// Every kind of holder failure leads to a prompt failover, without split brain.
 func TestHolderLost(t *testing.T) {
 	t.Parallel()
 	s := on(t, harness.New(t, harness.Options{Nodes: 3, Profile: "lan"}))
@@ -74,7 +74,7 @@ func TestHolderLost(t *testing.T) {
 
 func mend(s *scene, n *harness.Node) { s.Must(n.Host.Repair()) }
 
-// Planned changes cause hardly any interruption: moves, drains, and a clean stop.
+// Moves, drains and a clean stop cause almost no downtime.
 func TestPlanned(t *testing.T) {
 	t.Parallel()
 	s := form(t, 3)

@@ -51,7 +51,7 @@ func (s *scene) tells(dir string, n *harness.Node) (list []told) {
 	return list
 }
 
-// wasTold waits until a node's scripts were called for these roles, in this order and with serials that never decrease.
+// wasTold waits until a node's scripts were called for these roles, in order and with generations that never decrease.
 func (s *scene) wasTold(dir string, n *harness.Node, want ...string) (last told) {
 	s.Helper()
 	s.Await(fmt.Sprintf("%s was told %v", n, want), func(context.Context) error {
@@ -73,8 +73,8 @@ func (s *scene) wasTold(dir string, n *harness.Node, want ...string) (last told)
 	return last
 }
 
-// A group moves because of an operator, a check, and the death of its holder, and back. The scripts of each node are
-// called in order, with increasing serials. A slow script delays only itself. The group's route is on the holder.
+// A group moves because of an operator, a check and the death of its holder, and then moves back. Each node's scripts run
+// in order, with increasing generations. A slow script delays only itself, and the group's route follows the holder.
 func TestNotifyScripts(t *testing.T) {
 	t.Parallel()
 	dir := scriptDir(t)

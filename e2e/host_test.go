@@ -96,8 +96,8 @@ func TestOwnAddressReturns(t *testing.T) {
 	s.Must(from(s.Wait()))
 }
 
-// A machine outside the cluster also has a group's address. The holder answers each of its claims within the allowed
-// rate, so neighbours find the group again. The status of every node shows the other machine.
+// A machine outside the cluster also uses a VIP. The holder defends the address within the rate limit, so neighbours find
+// the holder again, and every node's status reports the conflict.
 func TestSomebodyElseClaimsTheAddress(t *testing.T) {
 	s := form(t, 3)
 	s.apply(web)
@@ -134,8 +134,8 @@ func TestSomebodyElseClaimsTheAddress(t *testing.T) {
 	})
 }
 
-// A host already has a group's address, from another program. It still can hold the group, and reports the address. It
-// keeps the address, but stops answering for it when it no longer holds the group.
+// Another program has already added a VIP to a host. The host can still hold the group, and reports the address. When the
+// group moves away, vipd leaves the address in place but blocks it.
 func TestAddressIsForeign(t *testing.T) {
 	t.Parallel()
 	s := form(t, 3)

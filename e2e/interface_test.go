@@ -15,9 +15,8 @@ import (
 	"vipd/e2e/harness"
 )
 
-// Something happens to the interface with a holder's addresses, while its lease remains valid. Netlink rejects changes
-// that were possible before, or the addresses are gone. Another node takes over after this one has released the
-// remaining addresses, and two nodes never answer.
+// The holder's interface fails while its lease remains valid: netlink rejects changes, or the addresses disappear. The
+// holder releases the remaining addresses and another node takes over, without split brain.
 func TestInterfaceLost(t *testing.T) {
 	t.Parallel()
 	s := on(t, harness.New(t, harness.Options{Nodes: 3, Backbone: true}))
@@ -91,8 +90,8 @@ func TestInterfaceLost(t *testing.T) {
 	}
 }
 
-// The port of the holder on the clients' network passes nothing any more, though its link is up and the cluster has a network of
-// its own. Clients reach the next holder sooner than keepalived with its default interval of a second would take over.
+// The holder's switch port on the service network stops forwarding but keeps its carrier, and the cluster has a separate
+// network. The failover is faster than that of keepalived with its default interval.
 func TestPortPassesNothing(t *testing.T) {
 	t.Parallel()
 	s := on(t, harness.New(t, harness.Options{Nodes: 3, Backbone: true}))

@@ -23,8 +23,7 @@ var (
 	killedOnly   = flag.String("killed.only", "", "the changes that are drawn, separated by commas; empty: all")
 )
 
-// againLimit is the time for a command that was interrupted to succeed. A node that fell silent votes again
-// after ten seconds at the earliest.
+// againLimit is the timeout for repeating an interrupted command. A failed node votes again after at least ten seconds.
 const againLimit = 60 * time.Second
 
 // tour is a cluster whose members change again and again, while daemons are killed.

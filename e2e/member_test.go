@@ -241,8 +241,8 @@ func TestWholeClusterRestarts(t *testing.T) {
 	})
 }
 
-// One of two voters returns with another address and an old log. The other one must find it there, because only that
-// one can become the leader, and no majority knew the new address before.
+// One of two voters returns with a new address and an old log. The other voter must find it there, because only the other
+// can become the leader, and no quorum has ever recorded the new address.
 func TestOneOfTwoMoves(t *testing.T) {
 	t.Parallel()
 	s := form(t, 2)

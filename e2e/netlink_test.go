@@ -12,9 +12,8 @@ import (
 	"vipd/e2e/lab"
 )
 
-// All netlink calls of a holder's daemon fail, and so do the messages that it sends. It cannot remove its addresses,
-// but its fence shuts, and only the successor answers. When the calls work again, the daemon removes the addresses and
-// works normally.
+// All netlink and send calls of the holder's daemon fail. The daemon cannot remove its addresses, but its fence closes,
+// and only the successor serves them. When the calls work again, the daemon removes the addresses and recovers.
 func TestNetlinkFails(t *testing.T) {
 	t.Parallel()
 	s := form(t, 3)

@@ -15,7 +15,7 @@ import (
 	"vipd/e2e/harness"
 )
 
-// networkLimit is the maximum time from when the hosts have their network until a client gets an answer.
+// networkLimit bounds the time from the return of the hosts' network until the VIP is served.
 const networkLimit = 10 * time.Second
 
 // loseAddresses removes the host's own addresses, as if it had started before its network.

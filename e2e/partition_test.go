@@ -42,7 +42,7 @@ func splits(nodes []*harness.Node) (minorities [][]*harness.Node) {
 	return minorities
 }
 
-// home waits until every group is back on its node and answers from there.
+// home waits until every group is served by its preferred node again.
 func (w *watch) home(groups []state.Group) {
 	w.Helper()
 	w.whole()
@@ -52,9 +52,9 @@ func (w *watch) home(groups []state.Group) {
 	w.settle()
 }
 
-// Five nodes are divided in every way, with the client on either side or reaching both. The majority takes what the
-// minority held and continues with its own without interruption. When the network heals, all groups move back, so that
-// healing and moving meet.
+// Five nodes are partitioned in every possible way, with the client on either side or on both. The majority takes over the
+// minority's groups and keeps serving its own without downtime. When the partition heals, all groups move back, so that
+// the moves overlap with the recovery.
 func TestLongPartitions(t *testing.T) {
 	t.Parallel()
 	s := form(t, 5)
@@ -79,7 +79,7 @@ func names(nodes []*harness.Node) string {
 	return strings.Join(all, " and ")
 }
 
-// mayBeOld reads the state from a node that is cut off. The answer is its own knowledge, and may be outdated.
+// mayBeOld reads the state from a partitioned node, whose local copy may be stale.
 func (w *watch) mayBeOld(n *harness.Node, groups []state.Group) {
 	w.Helper()
 	if _, err := api.Ask(w.Wait(), n.Client, api.SpecRequest{}); err != nil {
@@ -112,7 +112,7 @@ func (w *watch) divide(groups []state.Group, minority []*harness.Node, client st
 		lost := slices.Contains(minority, w.Nodes[i])
 		switch {
 		case client == "with the minority":
-			// It hears the minority until the leases are over, and then nobody.
+			// The client reaches the minority until the leases expire, and then no holder at all.
 			w.silent(addr, quietFor)
 		case lost:
 			w.Must(w.AwaitGroup(w.Wait(), g.Name, "is held by the majority", func(g api.GroupStatus) bool {
@@ -132,7 +132,7 @@ func (w *watch) divide(groups []state.Group, minority []*harness.Node, client st
 	if client == "everywhere" && len(minority) == 1 && minority[0] == w.Nodes[0] {
 		w.mayBeOld(minority[0], groups)
 	}
-	// The leader's own fall is its followers' business for a moment; all others must not notice anything.
+	// Losing the leader may briefly affect its followers, but no other node may notice anything.
 	untouched := func(limit time.Duration) {
 		w.Helper()
 		for i, g := range groups {

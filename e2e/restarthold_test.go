@@ -96,7 +96,7 @@ func (s *scene) serial(group string) (serial uint64) {
 	return serial
 }
 
-// If the state cannot be continued, the node releases it at its start, and other nodes take over at once.
+// If the restarted daemon cannot resume the held lease, it releases the lease, and other nodes take over at once.
 func TestRestartHoldGivenUp(t *testing.T) {
 	t.Parallel()
 	s := form(t, 3)

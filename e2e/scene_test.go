@@ -12,16 +12,15 @@ import (
 	"vipd/e2e/harness"
 )
 
-// Limits for interruptions. They are generous for a loaded machine; on an idle one, the values are at most a fifth.
+// The downtime limits allow for a busy machine. An idle machine needs at most a fifth of them.
 const (
 	// waitLimit is the limit for other conditions.
 	waitLimit = time.Minute
-	// failoverLimit limits the interruption if a holder fails, with the profile fast or lan.
+	// failoverLimit bounds the downtime when a holder fails, with the profile fast or lan.
 	failoverLimit = 2 * time.Second
-	// plannedLimit limits the interruption of a planned move.
+	// plannedLimit bounds the downtime of a planned move.
 	plannedLimit = 200 * time.Millisecond
-	// undisturbed limits the interruption for a holder that a failure does not affect. It is shorter than that after the
-	// loss of a lease.
+	// undisturbed bounds the downtime of a holder that a failure should not affect. Losing a lease would take longer.
 	undisturbed = 100 * time.Millisecond
 )
 

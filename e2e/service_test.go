@@ -19,7 +19,7 @@ import (
 	"vipd/e2e/lab"
 )
 
-// daemonUser is a user id that does not exist on any host, so the daemon gets no rights from it.
+// daemonUser is a user ID that exists on no host, so it gives the daemon no privileges.
 const daemonUser = 64321
 
 // granted returns the capabilities in the unit, in the format of setpriv(1).

@@ -18,7 +18,7 @@ import (
 	"vipd/e2e/harness"
 )
 
-// samePrefix compares prefixes and addresses, whose insides are nobody's business.
+// samePrefix lets cmp compare netip values, which have unexported fields.
 var samePrefix = cmp.Options{
 	cmp.Comparer(func(a, b netip.Prefix) bool { return a == b }),
 	cmp.Comparer(func(a, b netip.Addr) bool { return a == b }),
@@ -44,8 +44,7 @@ func (s *scene) holders() map[string]string {
 	return held
 }
 
-// Ten groups with IPv4 and IPv6 addresses are distributed over three nodes. Each address answers on the node that
-// status shows.
+// Ten dual-stack groups are spread over three nodes, and each address is served by the node that the status shows.
 func TestTenGroups(t *testing.T) {
 	t.Parallel()
 	s := form(t, 3)

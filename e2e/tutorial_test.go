@@ -138,7 +138,7 @@ func (v *visitor) since(at time.Time) []asked {
 	return nil
 }
 
-// sees waits until a node answers. It returns how many requests have failed since a time, and when the last of those
+// sees waits until n serves the visitor. It returns the number of failed requests after since, and when the last of them
 // was sent.
 func (s *scene) sees(v *visitor, n *harness.Node, since time.Time) (failed int, last time.Time) {
 	s.Helper()

@@ -10,8 +10,8 @@ import (
 	"vipd/e2e/harness"
 )
 
-// A second cluster was founded by mistake, and is to serve the same address. It says which host has it, and takes it when that one is
-// gone.
+// A second cluster is created by mistake with the same VIP. It reports which host has the address, and takes the address
+// only when that host is gone.
 func TestSecondCluster(t *testing.T) {
 	t.Parallel()
 	s := on(t, harness.New(t, harness.Options{Nodes: 2, Standalone: true}))

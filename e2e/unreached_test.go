@@ -13,7 +13,8 @@ import (
 	"vipd/e2e/harness"
 )
 
-// drop has the switch drop what matches at the ports of some nodes, like port security. Without nodes, all passes.
+// drop makes the switch drop matching frames on the ports of some nodes, as port security does. An empty list of nodes
+// removes the filter.
 func (s *scene) drop(nodes []*harness.Node, matches ...string) {
 	s.Helper()
 	rules := "table bridge ports\ndelete table bridge ports\n"
@@ -36,8 +37,9 @@ func (s *scene) drop(nodes []*harness.Node, matches ...string) {
 	}))
 }
 
-// The switch passes only the hosts' own addresses: first at the holder's port, then at all. The address has a holder all the time, and no
-// client reaches it. The group moves to where clients reach it, if there is such a node, and every node says what is wrong.
+// The switch forwards only the hosts' own addresses, first on the holder's port and then on all ports. The VIP has a holder
+// throughout, but clients cannot reach it. The group moves to a reachable node if there is one, and every node reports
+// the problem.
 func TestSwitchDropsTheAddress(t *testing.T) {
 	t.Parallel()
 	s := form(t, 3)

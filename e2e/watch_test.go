@@ -13,7 +13,7 @@ import (
 	"vipd/e2e/probe"
 )
 
-// quietFor is how long an address must not answer to count as unavailable.
+// quietFor is how long an address must go without replies to count as down.
 const quietFor = 300 * time.Millisecond
 
 // watch is a client that monitors addresses during a scenario.
@@ -23,14 +23,14 @@ type watch struct {
 	addrs []netip.Addr
 }
 
-// watch starts to monitor addresses and waits until each answers. At the end of the scenario, it fails the test if two
-// hosts ever answered at the same time. If the scenario failed, it prints everything that it has seen.
+// watch starts to probe addresses and waits until each is served. When the scenario ends, it fails the test if there was
+// a split brain, and prints the timeline if the test has failed.
 func (s *scene) watch(addrs ...netip.Addr) *watch {
 	s.Helper()
 	o := s.ProbeOptions(addrs...)
 	o.MaxRate = 8000 // the hosts that answer share the machine's processors
-	// A node may lose its lease, and get its preferred groups back about 20 ms later. That is no double answer. When the
-	// answering host changes, the probe repeats its request at once, so it detects an overlap of one or two milliseconds.
+	// A preferred node that lost its lease can regain its groups about 20 ms later, which must not count as split brain. The
+	// probe repeats its request at once when the holder changes, so it still detects an overlap of a millisecond or two.
 	o.Window = time.Duration(10+len(addrs)/2) * time.Millisecond
 	p, err := probe.Start(o)
 	s.Must(err)
@@ -67,7 +67,7 @@ func (w *watch) step(format string, args ...any) {
 	w.probe.Mark(format, args...)
 }
 
-// answered waits until a host answers new requests for each address, or any host if the name is empty.
+// answered waits until a host serves all the addresses. If host is empty, any host will do.
 func (w *watch) answered(host string, addrs ...netip.Addr) {
 	w.Helper()
 	ctx := w.Wait()
@@ -102,15 +102,15 @@ func (w *watch) taken(group string, n *harness.Node, addrs ...netip.Addr) (holde
 	return holder
 }
 
-// settle lets time pass. Otherwise addresses that return to their previous host at once would look like two hosts that
-// answer.
+// settle lets the probe's window pass. Otherwise an address that returns to its previous host at once would look like
+// split brain.
 func (w *watch) settle() { w.dwell(100 * time.Millisecond) }
 
 // dwell watches for a while, because the test needs time to pass.
 func (w *watch) dwell(d time.Duration) { <-time.After(d) }
 
-// shorter checks that no interruption of the echo stream that lasted beyond since was longer than the limit, and
-// returns the longest one. Delays of the probe itself do not count.
+// shorter checks that no outage that ended after since exceeded limit, and returns the longest. Stalls of the probe
+// itself do not count.
 func (w *watch) shorter(addr netip.Addr, since time.Time, limit time.Duration) time.Duration {
 	w.Helper()
 	var longest time.Duration
@@ -125,7 +125,7 @@ func (w *watch) shorter(addr netip.Addr, since time.Time, limit time.Duration) t
 	return longest
 }
 
-// silent waits until no host has answered for an address for a while, with any kind of request.
+// silent waits until no host has replied for an address for d, on any stream.
 func (w *watch) silent(addr netip.Addr, d time.Duration) {
 	w.Helper()
 	w.Await("nobody answers for "+addr.String(), func(context.Context) error {

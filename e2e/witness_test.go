@@ -20,8 +20,8 @@ import (
 	"vipd/e2e/lab"
 )
 
-// nas is a machine outside the cluster's hosts that runs the witness in a container: in a network of its own, as a user without rights,
-// behind published ports.
+// nas is a third machine that runs the witness in a container: in its own network namespace, as an unprivileged user,
+// and behind published ports.
 type nas struct {
 	*scene
 	host    *lab.Host
@@ -48,7 +48,7 @@ const publish = `
 		}
 	RULES`
 
-// contained waits for the container's network, and becomes a program without any rights.
+// contained waits for the container's network, and then executes a program without any privileges.
 const contained = `
 	until ip link set eth0 up 2>/dev/null; do sleep 0.01; done
 	ip link set lo up
@@ -56,7 +56,7 @@ const contained = `
 	until ip route add default via 172.17.0.1 2>/dev/null; do sleep 0.01; done
 	exec setpriv --reuid 65534 --regid 65534 --clear-groups --no-new-privs --bounding-set=-all --inh-caps=-all "$@"`
 
-// newNAS runs there what `vipctl witness` prints on a member.
+// newNAS creates the machine and runs the command that `vipctl witness` prints on a member.
 func newNAS(s *scene, member *harness.Node) *nas {
 	s.Helper()
 	host, err := s.Lab.AddHost("nas")
@@ -74,7 +74,7 @@ func newNAS(s *scene, member *harness.Node) *nas {
 	return n
 }
 
-// invite has a member print the command, and takes it.
+// invite obtains the witness command from a member.
 func (n *nas) invite(member *harness.Node) {
 	n.Helper()
 	bin, err := harness.Binaries(n.Wait())
@@ -137,7 +137,7 @@ func (n *nas) traffic() (total int) {
 	return links[0].Stats.RX.Bytes + links[0].Stats.TX.Bytes
 }
 
-// awaitVote waits until the witness votes, by its own word and that of all hosts. They ask it so rarely that they do not notice a restart.
+// awaitVote waits until the witness and all hosts agree that the witness is a voter.
 func (n *nas) awaitVote() {
 	n.Helper()
 	n.Await("the witness has caught up", func(ctx context.Context) error {
@@ -166,7 +166,7 @@ func (n *nas) awaitVote() {
 	}
 }
 
-// Two hosts, and a witness in a container without rights, behind published ports: whichever of the three dies, the address answers.
+// With two hosts and an unprivileged witness behind published ports, the VIP survives the death of any one of the three.
 func TestWitness(t *testing.T) {
 	t.Parallel()
 	s := form(t, 2)

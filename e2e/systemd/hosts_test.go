@@ -141,8 +141,9 @@ func (s *scene) powerCut() {
 	}
 	s.each(func(h *host) {
 		h.unplugged = true
-		h.boot()
-		h.run("systemctl is-active vipd && ! ip -4 -o address show dev eth0 | grep .")
+		// The boot does not complete yet, because nginx waits for the network. vipd must start without it.
+		h.switchOn()
+		h.run("until systemctl is-active vipd; do sleep .1; done; ! ip -4 -o address show dev eth0 | grep .")
 	})
 	plugged := time.Now()
 	for _, h := range s.hosts {

@@ -15,7 +15,7 @@ import (
 	"vipd/e2e/need"
 )
 
-// A release as its users meet it: installed, upgraded and removed on whole systems, from a repository. Two hosts have apt, the third has dnf.
+// A release can be installed, upgraded and removed from a repository. Two hosts use apt, and the third uses dnf.
 func TestLongRelease(t *testing.T) {
 	lab.Require(t)
 	need.Tools(t, "make", "git")
@@ -84,8 +84,8 @@ func (h *host) packages() packages {
 	return apt
 }
 
-// The hosts are a Debian whose other repositories cannot be reached. Without apt it is like one that has dnf, but for a package
-// that stands for its system.
+// The hosts run Debian and cannot reach its repositories. To imitate an RPM system, one host loses apt and gets a package
+// that provides vipd's dependencies.
 const (
 	alone   = `rm -rf /etc/apt/sources.list /etc/apt/sources.list.d/* /etc/apt/apt.conf.d/99mmdebstrap`
 	onlyDNF = `mv /usr/bin/apt-get /usr/bin/apt-get.away; dnf install -y /system.rpm`
@@ -126,7 +126,8 @@ func (s *scene) upgradeRelease() {
 	}
 }
 
-// downgrade installs the former version again, which cannot read what the cluster writes by now. It says so and stops, and nothing is lost.
+// downgrade reinstalls the previous version, which cannot read the cluster's current log. The daemon must say so and exit
+// without losing data.
 func (s *scene) downgrade(version string) {
 	w := s.watch()
 	s.hosts[0].run("until vipctl events | grep 'commands up to version'; do sleep .1; done")
@@ -141,8 +142,8 @@ func (s *scene) downgrade(version string) {
 	}
 }
 
-// container runs the image in $1 as engines do: as process 1, with nothing else in its file system, and with the capabilities in $2. It
-// needs another one to get there.
+// container runs the image in $1 as a container engine would: as PID 1, in its own root file system, and with the
+// capabilities in $2 plus the one that chroot needs.
 const container = `
 cd "$1"
 mkdir -p proc sys dev
@@ -176,7 +177,7 @@ func (s *scene) runImage(c checkout) {
 	}
 }
 
-// purge removes the packages. Nothing stays on a host that has apt; dnf keeps configuration, data and users, as is its custom.
+// purge removes the packages. apt must leave nothing behind. dnf keeps the configuration, data and users by convention.
 func (s *scene) purge() {
 	s.each(func(h *host) {
 		h.run(h.packages().purge)

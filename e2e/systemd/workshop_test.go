@@ -14,13 +14,13 @@ import (
 // repositoryURL is where the hosts find the repository: on their gateway.
 const repositoryURL = "http://" + gateway + ":8000"
 
-// firstVersion is what there will always have been, and newerVersion a release to come.
+// firstVersion is the oldest release, and newerVersion a simulated future one.
 const (
 	firstVersion = "1.0.0"
 	newerVersion = "1000.0.0"
 )
 
-// workshop makes releases and publishes them, as docs/releases.md says, with keys of its own.
+// workshop builds and publishes releases as docs/releases.md describes, with throwaway keys.
 type workshop struct {
 	*testing.T
 	dir        string
@@ -92,7 +92,7 @@ func (c checkout) publish(keys string) {
 	c.make("repository", "REPOSITORY="+c.repository, "URL="+repositoryURL, "KEY="+keys)
 }
 
-// sameElsewhere checks that a commit gives the same bytes in another directory, on another host, and for somebody with other habits.
+// sameElsewhere checks that the build is reproducible in another directory, with another host name and environment.
 func (c checkout) sameElsewhere() {
 	c.Helper()
 	other := filepath.Join(c.workshop.dir, "some", "where else")
@@ -106,7 +106,7 @@ func (c checkout) sameElsewhere() {
 	}
 }
 
-// former returns the last release before this commit, and its version. Until there is one, the present plays it.
+// former returns the latest release before this commit, and its version. If there is none yet, it uses this commit.
 func (w *workshop) former(present checkout) (former checkout, version string) {
 	w.Helper()
 	tag, err := w.try("git", "describe", "--tags", "--abbrev=0", "--match", "v*", "HEAD^")
@@ -118,7 +118,7 @@ func (w *workshop) former(present checkout) (former checkout, version string) {
 	return former, version
 }
 
-// refusesOtherBytes checks that a version that was published cannot change: who has installed it must be able to compare.
+// refusesOtherBytes checks that a published version cannot be replaced with different files.
 func (c checkout) refusesOtherBytes() {
 	c.Helper()
 	files, err := filepath.Glob(filepath.Join(c.dir, "bin/release/*.deb"))
@@ -134,7 +134,7 @@ func (c checkout) refusesOtherBytes() {
 	}
 }
 
-// releaseNext makes a release whose commands present ones cannot read.
+// releaseNext builds a release with a higher command version.
 func (c checkout) releaseNext() {
 	c.Helper()
 	overlay, err := harness.NextOverlay(c.dir, c.workshop.dir)
@@ -157,7 +157,7 @@ func (c checkout) unpackImage(to string) {
 		tar -C "$2" -xzf "$(blob '.layers[0]' "$manifest")"`, "-", c.dir, to, runtime.GOARCH)
 }
 
-// packSystem makes a package that provides what vipd's needs of a system.
+// packSystem builds an RPM that provides the dependencies of vipd's package.
 func (c checkout) packSystem(to string) {
 	c.Helper()
 	const system = `{name: system, arch: all, version: "1", maintainer: nobody, description: the system, provides: [/bin/sh, /usr/sbin/useradd]}`
