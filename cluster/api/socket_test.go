@@ -39,7 +39,7 @@ func TestSilentCallersAreClosed(t *testing.T) {
 }
 
 // Handling a request may take longer than the time limit for sending it.
-func TestLongCallIsNotCutOff(t *testing.T) {
+func TestSlowCallIsNotCutOff(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("it takes as long as a request may")

@@ -296,7 +296,7 @@ func TestPairWithoutLeasesReachesQuorumAgain(t *testing.T) {
 
 // The disk.
 
-func TestLongerLeaseWaitsForTheDisk(t *testing.T) {
+func TestRaisedLeaseWaitsForTheDisk(t *testing.T) {
 	c := newServingCluster(t, "a")
 	a := c.node("a")
 	written := make(chan struct{})

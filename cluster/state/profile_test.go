@@ -20,7 +20,7 @@ func TestProfiles(t *testing.T) {
 }
 
 // A member that missed a change of profile still counts by the longer lease.
-func TestLongestLeaseStays(t *testing.T) {
+func TestMaxLeaseNeverFalls(t *testing.T) {
 	s := oneNode(t)
 	for _, p := range []Profile{WAN, Fast} {
 		s = mustApply(t, s, Command{SetProfile: new(p)})

@@ -139,7 +139,7 @@ func hold(w *World, h *Host, d time.Duration) {
 }
 
 // A holder has a long lease, and its daemon is stopped. The voters restart and do not hear it.
-func TestLongLeaseIsRemembered(t *testing.T) {
+func TestMaxLeaseIsRemembered(t *testing.T) {
 	provoke(t, 5, func(w *World, _, holder *Host, others []*Host) {
 		hold(w, holder, 3*time.Second)
 		w.Deafen(holder)
