@@ -35,7 +35,8 @@ func (n *Node) bootstrap(ctx context.Context) {
 		waits, err := n.bootstrapStep(ctx)
 		level := slog.LevelInfo
 		if err != nil && ctx.Err() == nil {
-			level, waits = slog.LevelWarn, "a remedy for this error: "+err.Error()
+			level = slog.LevelWarn
+			waits = "a remedy for this error: " + err.Error()
 		}
 		n.noteBootstrapping(level, waits)
 		if !loop.Sleep(ctx, loop.UntilTick()) {

@@ -145,7 +145,8 @@ func (a *address) observe(now time.Time, has bool, byRoute netip.Addr) (moveTo n
 	case has:
 		a.missing = time.Time{}
 	case !a.named && byRoute.IsValid():
-		a.at, a.missing = byRoute, time.Time{}
+		a.at = byRoute
+		a.missing = time.Time{}
 		return byRoute
 	case a.missing.IsZero():
 		a.missing = now

@@ -2,23 +2,23 @@ package e2e
 
 import (
 	"context"
-	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"vipd/cluster/api"
+	"vipd/cluster/condition"
 	"vipd/cluster/state"
 	"vipd/e2e/harness"
 	"vipd/e2e/lab"
 )
 
-// After an error, a file system becomes read-only, as ext4 does by default on most systems. The node fails and reports
-// the reason, the cluster continues, and the node returns when the file system is repaired.
+// A file system turns read-only after an error, as ext4 does on most systems. The node reports that and keeps running,
+// its group moves to a healthy node, and it returns to normal after the repair.
 func TestDiskReadOnly(t *testing.T) {
 	t.Parallel()
 	s, disks := formOnDisks(t, 3, func(h *lab.Host) string {
@@ -44,16 +44,15 @@ func TestDiskReadOnly(t *testing.T) {
 	})
 	w.taken("web", n, web4, web6)
 	w.shorter(web4, at, failoverLimit)
-	s.Await(n.Name+" ends", func(context.Context) error {
-		if n.Running() {
-			return errors.New("it runs")
+	s.Await(n.Name+" keeps its lease and reports the failed disk", func(ctx context.Context) error {
+		status, err := n.Status(ctx)
+		if err == nil && (!status.Quorum || !harness.HasCondition(status, condition.DiskFailed, "is read-only")) {
+			return fmt.Errorf("quorum %t, conditions %v", status.Quorum, status.Conditions)
 		}
-		return nil
+		return err
 	})
-	if !strings.Contains(n.Log(64<<10), "is read-only, as after errors of its disk") {
-		t.Errorf("%s ended and does not say why: %s", n, n.Log(4<<10))
-	}
-	w.step("the file system is mended, which is a copy here since this one is still in use")
+	s.Must(n.Kill())
+	w.step("a repaired copy of the file system is mounted")
 	image := filepath.Join(n.Host.Dir, "mended.img")
 	s.shell("cp", "--sparse=always", filepath.Join(n.Host.Dir, "disk.img"), image)
 	s.shell("e2fsck", "-fp", image)

@@ -3,13 +3,15 @@
 //	lock       held (flock) by the daemon that uses the directory; contains its process id
 //	version    the directory's format
 //	instance   a random id of this directory, new after each ForgetCluster
-//	voter      what this node promised as a voter: Raft's term, its vote, and the longest lease that it grants
+//	voter      Raft's term, this node's vote, and the longest lease that it grants
 //	identity   which cluster this node joined, under which name, with which secret
 //	guard      the addresses that the fence guards, so that the next start guards them before it knows the cluster's state
 //	hold       the lease and the addresses that a daemon kept for a planned restart; the next start removes this file
 //	raft/      Raft's log (raft.db) and its snapshots
 //	forgetting present while ForgetCluster is under way
 //	left       present if this host left its cluster on command
+//	recovery-mode   created by an operator, to start the daemon without running Raft
+//	raft.discarded/ the previous raft/, if it was damaged or had diverged
 //
 // A write returns when its data is on the disk. Small files are replaced as a whole (write, fsync, rename,
 // fsync of the directory), so a crash or a full disk leaves the old file or the new one. Damage is
@@ -48,8 +50,8 @@ type Dir struct {
 	instance string
 }
 
-// Open locks the data directory at path for this process. It creates the directory if there is none, and finishes a ForgetCluster
-// that was interrupted. Only the owner can read the directory. Errors: ErrLocked, ErrNewerVersion, ErrDamaged.
+// Open locks the data directory at path for this process. It creates the directory with mode 0700 if necessary, and
+// completes an interrupted ForgetCluster. Its errors include ErrLocked, ErrNewerVersion and ErrDamaged.
 func Open(path string) (*Dir, error) { return OpenOn(hostDisk{}, path) }
 
 // OpenOn is Open with a simulated or observed disk.
@@ -86,8 +88,8 @@ func (d *Dir) OnSync(synced func(time.Duration)) {
 	d.disk.synced = synced
 }
 
-// DataDirID returns this directory's ID: 128 random bits in hexadecimal, which only ForgetCluster changes. It distinguishes
-// two hosts that are configured with the same node name.
+// DataDirID returns this directory's ID: 128 random bits in hexadecimal, which only ForgetCluster changes. It
+// distinguishes two hosts with the same node name.
 func (d *Dir) DataDirID() string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -96,8 +98,8 @@ func (d *Dir) DataDirID() string {
 
 func (d *Dir) file(name string) string { return filepath.Join(d.path, name) }
 
-// prepare creates missing files and reads the instance. It creates files in the order version, voter, instance, so a directory that
-// has an instance has had all of them.
+// prepare creates missing files and reads the ID. The ID is created last, so any other file that is missing beside it
+// is damage.
 func (d *Dir) prepare() error {
 	if err := d.checkVersion(); err != nil {
 		return err
@@ -138,7 +140,7 @@ func (d *Dir) checkVersion() error {
 			ErrNewerVersion, d.path, version, formatVersion)
 	case version < formatVersion:
 		return fmt.Errorf("%w: %s has format %d, this vipd knows %d; install the earlier vipd again and save the specification (`vipctl get > FILE`), "+
-			"then stop vipd on all hosts, empty their data directories, found the cluster with this one, and run `vipctl apply --force -f FILE`",
+			"then stop vipd on all hosts, empty their data directories, create the cluster with this one, and run `vipctl apply --force -f FILE`",
 			ErrOlderVersion, d.path, version, formatVersion)
 	}
 	return nil
@@ -157,8 +159,8 @@ func (d *Dir) createInstance() ([]byte, error) {
 	return text, replaceFile(d.disk, d.file("instance"), seal(text))
 }
 
-// lock locks the directory for this process. The kernel unlocks it however the process ends. The file stays: if it were removed, two
-// processes could lock two files of the same name.
+// lock takes an flock on the directory, which the kernel releases however the process exits. The lock file is never
+// deleted, or two processes could lock different files of the same name.
 func lock(dir string) (*os.File, error) {
 	f, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {

@@ -9,17 +9,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Disk makes written data survive a loss of power. Tests simulate it.
+// Disk makes written data durable. Tests substitute a simulated one.
 type Disk interface {
 	// Sync syncs a new file, or the names in a directory.
 	Sync(*os.File) error
 	// SyncData syncs data that was written to a file without changing its size.
 	SyncData(*os.File) error
-	// Commit runs a transaction of bbolt. bbolt syncs by itself, syncsPerCommit times in a row.
+	// Commit runs a bbolt transaction, which does its own syncing.
 	Commit(write func() error) error
 }
 
-// syncsPerCommit: bbolt syncs the pages that it wrote, and then the root that leads to them.
+// syncsPerCommit is how often bbolt syncs in a transaction: once for the data pages and once for the meta page.
 const syncsPerCommit = 2
 
 type hostDisk struct{}
@@ -31,28 +31,27 @@ func (hostDisk) Commit(write func() error) error { return write() }
 // SlowWrite is the typical sync duration from which a disk counts as slow.
 const SlowWrite = 50 * time.Millisecond
 
-// HangsAfter is the time after which a sync counts as hanging. On slow disks the time is longer, up to maxHangsAfter.
+// A sync counts as hanging after HangsAfter, or later on a slow disk, but always after maxHangsAfter.
 const (
 	HangsAfter    = time.Second
 	maxHangsAfter = 8 * time.Second
 )
 
-// The usual time of a sync is that of the slowest recent one, without the exceptions. So a single slow sync does not change
-// it.
+// The typical sync duration is the longest of the last recentSyncs, ignoring a few outliers.
 const (
 	recentSyncs = 6
-	exceptions  = 1
+	outliers    = 1
 )
 
-// timedDisk measures how long a disk's syncs take. A sync that hangs cannot be stopped, but it can be reported.
+// timedDisk measures a disk's syncs. A hanging sync cannot be interrupted, but it can be reported.
 type timedDisk struct {
 	disk  Disk
 	hangs chan struct{} // capacity 1: see Hangs
 
 	mu     sync.Mutex
-	took   []time.Duration           // the newest recentSyncs at most
-	synced func(time.Duration)       // called after each sync; nil: none
-	began  map[*time.Timer]time.Time // of the syncs under way, by the timer that reports them as hanging
+	took   []time.Duration           // durations of the last recentSyncs syncs
+	synced func(time.Duration)       // called after each sync, unless nil
+	began  map[*time.Timer]time.Time // start of each sync in progress, by the timer that reports its hang
 	ended  time.Time                 // when a sync last ended
 }
 
@@ -99,23 +98,23 @@ func (d *timedDisk) reportHang() {
 	}
 }
 
-// usual returns how long a sync usually takes; 0 before the second one. The caller holds mu.
-func (d *timedDisk) usual() time.Duration {
-	if len(d.took) <= exceptions {
+// typical returns the typical sync duration, or zero before the second sync. The caller holds mu.
+func (d *timedDisk) typical() time.Duration {
+	if len(d.took) <= outliers {
 		return 0
 	}
-	return slices.Sorted(slices.Values(d.took))[len(d.took)-1-exceptions]
+	return slices.Sorted(slices.Values(d.took))[len(d.took)-1-outliers]
 }
 
 // hangsAfter returns how long a sync may take on this disk before it counts as hanging. The caller holds mu.
 func (d *timedDisk) hangsAfter() time.Duration {
-	return min(max(HangsAfter, 5*d.usual()), maxHangsAfter)
+	return min(max(HangsAfter, 5*d.typical()), maxHangsAfter)
 }
 
-// Hangs receives a value when a sync begins to count as hanging. Several of them may cause only one value.
+// Hangs is signaled when a sync starts to count as hanging. Signals may be coalesced.
 func (d *timedDisk) Hangs() <-chan struct{} { return d.hangs }
 
-// Hanging returns how long the oldest current sync has taken, if it counts as hanging; else 0.
+// Hanging returns the age of the oldest sync in progress if it counts as hanging, and otherwise zero.
 func (d *timedDisk) Hanging() time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -129,24 +128,24 @@ func (d *timedDisk) Hanging() time.Duration {
 	return longest
 }
 
-// Wrote reports whether a sync ended within the given time or is under way.
+// Wrote reports whether a sync is in progress or ended within the given time.
 func (d *timedDisk) Wrote(within time.Duration) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return len(d.began) > 0 || time.Since(d.ended) < within
 }
 
-// WriteTime returns how long a sync usually takes; 0 before the second one.
+// WriteTime returns the typical sync duration, or zero before the second sync.
 func (d *timedDisk) WriteTime() time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.usual()
+	return d.typical()
 }
 
-// LeastFree is how many bytes the file system of a data directory should have left: for Raft's log, its snapshots and a reserve.
+// LeastFree is the free space, in bytes, that a data directory needs for Raft's log, its snapshots and a reserve.
 const LeastFree = 200 << 20
 
-// FreeSpace returns how many bytes the file system of a directory has left.
+// FreeSpace returns the bytes available on a directory's file system.
 func FreeSpace(dir string) (uint64, error) {
 	var s unix.Statfs_t
 	err := unix.Statfs(dir, &s)

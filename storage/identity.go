@@ -10,21 +10,21 @@ type Identity struct {
 	Node      string `json:"node"`
 	ClusterID string `json:"cluster"`
 	Secret    []byte `json:"secret"`
-	// Accepted are secrets that other nodes may still use while the secret is being rotated.
+	// Accepted are previous secrets that other nodes may still use during a rotation.
 	Accepted [][]byte `json:"accepted,omitempty"`
-	// Next is the secret that this node will use, and others may use already. NextSince is the index of the state that offered it.
+	// Next is the secret that a rotation is switching to. NextSince is the index of the state that offered it.
 	Next      []byte `json:"next,omitempty"`
 	NextSince uint64 `json:"next_since,omitempty"`
-	// Superseded is the ID of a later generation of the cluster, to which this node does not belong. Empty: there is none.
+	// Superseded is the ID of a later generation of the cluster that does not include this node, if one is known.
 	Superseded string `json:"superseded,omitempty"`
-	// Replaces is this node's former instance, whose disk lost data. The cluster removes it before it admits the new instance.
-	// Empty: none.
+	// Replaces is the ID of this node's previous data directory if that lost data. The cluster removes it before it
+	// admits this one.
 	Replaces string `json:"replaces,omitempty"`
-	// Role is the role that the node asks for, until the cluster has admitted it. Empty: the cluster chooses.
+	// Role is the requested role until the node is admitted. If it is empty, the cluster chooses.
 	Role string `json:"role,omitempty"`
-	// RequestedBy is who ordered the node to join, until the cluster has admitted it.
+	// RequestedBy is who ordered the join, until the node is admitted.
 	RequestedBy string `json:"requested_by,omitempty"`
-	// Recovers is who ordered the recovery of ClusterID from this node alone, until the log has recorded that. Empty: it has.
+	// Recovers is who ordered a recovery from this node. It is cleared once the log records the recovery.
 	Recovers string `json:"recovers,omitempty"`
 	// Listen is the address that this node listened on last.
 	Listen string `json:"listen,omitempty"`
@@ -48,13 +48,14 @@ func (i Identity) GoString() string { return i.String() }
 // LogValue leaves the secrets out.
 func (i Identity) LogValue() slog.Value { return slog.StringValue(i.String()) }
 
-// Identity returns the saved identity; false if this node has joined no cluster. Error: ErrDamaged.
+// Identity returns the saved identity, and whether this node has joined a cluster. It fails with ErrDamaged if the
+// file is corrupt.
 func (d *Dir) Identity() (Identity, bool, error) { return load[Identity](d, "identity") }
 
-// SaveIdentity replaces the identity. It is on the disk when SaveIdentity returns nil.
+// SaveIdentity durably replaces the identity.
 func (d *Dir) SaveIdentity(id Identity) error { return d.save("identity", id) }
 
-// ChangeIdentity changes the identity on the disk.
+// ChangeIdentity reads, changes and saves the identity. Concurrent calls are serialized.
 func (d *Dir) ChangeIdentity(change func(*Identity)) error {
 	d.changing.Lock()
 	defer d.changing.Unlock()

@@ -6,10 +6,9 @@ import (
 	"os"
 )
 
-// ForgetCluster makes this the directory of a node that has joined nothing. It removes the identity, Raft's files and the
-// voter's promises, and creates a new instance. Raft's stores must be closed first.
+// ForgetCluster resets the directory to that of a node without a cluster, with a new ID. Raft's stores must be closed.
 //
-// The node stops being a member when the file "forgetting" is on the disk. After a crash the next Open removes the rest.
+// The reset takes effect when the file "forgetting" is durable. After a crash, the next Open completes it.
 func (d *Dir) ForgetCluster() error {
 	err := replaceFile(d.disk, d.file("forgetting"), nil)
 	if err == nil {
@@ -37,11 +36,11 @@ func (d *Dir) finishForget() error {
 	return os.Remove(d.file("forgetting"))
 }
 
-// HasLeft reports whether this host left its cluster on command and has joined none since. Then it must not join one
-// automatically.
+// HasLeft reports whether an operator made this host leave its cluster, and it has joined none since. Such a host must
+// not join automatically.
 func (d *Dir) HasLeft() bool { return exists(d.file("left")) }
 
-// SetLeft records whether this host left its cluster on command.
+// SetLeft sets what HasLeft reports.
 func (d *Dir) SetLeft(left bool) error {
 	err := os.RemoveAll(d.file("left"))
 	if left {

@@ -10,8 +10,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Raft contains the stores of hashicorp/raft: the log, the term and vote, and the snapshots. It also contains this voter's
-// other promises.
+// Raft holds the stores of hashicorp/raft: the log, the term and vote, and the snapshots. It also holds the longest
+// lease that this voter grants.
 type Raft struct {
 	Logs      raft.LogStore
 	Stable    raft.StableStore
@@ -24,8 +24,8 @@ type Raft struct {
 	checks sync.WaitGroup
 }
 
-// OpenRaft opens Raft's stores. It creates the log if the node has joined nothing yet. An error names the damaged file. A
-// damaged snapshot is no error if an older one and the log contain its data; then it is removed. Error: ErrDamaged.
+// OpenRaft opens Raft's stores, and creates the log if the node has not joined a cluster. It fails with ErrDamaged,
+// naming the file, if data was lost. A damaged snapshot is merely removed if an older one and the log cover it.
 func (d *Dir) OpenRaft(logger hclog.Logger) (*Raft, error) {
 	r := &Raft{timedDisk: d.disk, writes: newWrites(d.path)}
 	if err := r.open(d, logger); err != nil {
@@ -48,15 +48,16 @@ func (r *Raft) open(d *Dir, logger hclog.Logger) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := snapshots.fit(r.log.ends()); err != nil {
+	if err := snapshots.checkCoverage(r.log.ends()); err != nil {
 		return err
 	}
-	r.Logs, r.Stable, r.Snapshots = r.log, &termAndVote{voter: r.Ceiling, writes: r.writes}, snapshots
+	r.Logs = r.log
+	r.Stable = &termAndVote{voter: r.Ceiling, writes: r.writes}
+	r.Snapshots = snapshots
 	return errors.Join(syncDir(d.disk, d.file("raft")), syncDir(d.disk, d.path))
 }
 
-// HasState reports whether Raft can start from these stores. Otherwise the node has to bootstrap or join. Raft writes a term
-// before anything else.
+// HasState reports whether Raft has run on these stores before. It writes a term before anything else.
 func (r *Raft) HasState() bool { return r.Ceiling.state.Load().Term > 0 }
 
 // NearlyFull reports whether the data directory has less than LeastFree left.
@@ -65,11 +66,11 @@ func (r *Raft) NearlyFull() bool {
 	return err == nil && free < LeastFree
 }
 
-// MarkDiverged records that the cluster has committed other entries than this log has. It returns the error of all writes from
-// then on: ErrDamaged.
-func (r *Raft) MarkDiverged(why error) error { return r.writes.fail(contradicted(r.log.path, why)) }
+// MarkDiverged records that the cluster has committed other entries than this log contains. All later writes fail with
+// the returned error, which wraps ErrDamaged.
+func (r *Raft) MarkDiverged(why error) error { return r.writes.fail(diverged(r.log.path, why)) }
 
-// CheckDisk writes a little in the background, so that a disk that hangs is noticed.
+// CheckDisk starts a small write in the background, so that a hanging or failed disk is noticed.
 func (r *Raft) CheckDisk() {
 	r.checks.Go(func() {
 		_ = r.writes.do("check the disk", func() error { return r.Ceiling.change(nil) }) // see Failed
@@ -95,7 +96,7 @@ func (r *Raft) TestWrite() error {
 	return errors.Join(err, os.Remove(scratch))
 }
 
-// Close closes the stores, after Raft has been shut down. It waits for a write that is under way.
+// Close closes the stores. Raft must be shut down first. Close waits for a write in progress.
 func (r *Raft) Close() error {
 	r.checks.Wait()
 	var err error

@@ -17,15 +17,15 @@ import (
 
 const keptSnapshots = 2
 
-// snapshots keeps Raft's newest snapshots, each in a sealed file: a line with raft.SnapshotMeta, and the content. The name
-// is the ID.
+// snapshots stores Raft's newest snapshots. Each is a sealed file, named by its ID, with one line of raft.SnapshotMeta
+// followed by the content.
 type snapshots struct {
 	disk   *timedDisk
 	dir    string
 	logger hclog.Logger
 }
 
-// openSnapshots removes what a crash left unfinished.
+// openSnapshots opens the store and removes snapshots that a crash left unfinished.
 func openSnapshots(disk *timedDisk, dir string, logger hclog.Logger) (*snapshots, error) {
 	unfinished, err := filepath.Glob(temporary(filepath.Join(dir, "*")))
 	for _, name := range unfinished {
@@ -38,7 +38,7 @@ func openSnapshots(disk *timedDisk, dir string, logger hclog.Logger) (*snapshots
 type snapshotSink struct {
 	bytes.Buffer
 	meta  raft.SnapshotMeta
-	store *snapshots // nil: the snapshot is complete or cancelled
+	store *snapshots // nil once the snapshot is closed or canceled
 }
 
 func (s *snapshots) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, configIndex uint64, _ raft.Transport) (raft.SnapshotSink, error) {
@@ -95,7 +95,7 @@ func (s *snapshots) List() (list []*raft.SnapshotMeta, err error) {
 	return list, err
 }
 
-// Open implements raft.SnapshotStore. Error: ErrDamaged.
+// Open implements raft.SnapshotStore. It fails with ErrDamaged if the file is corrupt.
 func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	text, err := readSealed(s.file(id))
 	if err != nil {
@@ -109,9 +109,9 @@ func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	return meta, io.NopCloser(bytes.NewReader(content)), nil
 }
 
-// fit checks that a snapshot has everything before the log, whose entries are first to last. It removes damaged snapshots
-// that are not needed for that.
-func (s *snapshots) fit(first, last uint64) error {
+// checkCoverage checks that an intact snapshot covers everything before the log's entries first to last. It removes
+// damaged snapshots that are not needed for that.
+func (s *snapshots) checkCoverage(first, last uint64) error {
 	ids, err := s.ids()
 	if err != nil {
 		return err
@@ -121,14 +121,15 @@ func (s *snapshots) fit(first, last uint64) error {
 	for _, id := range ids {
 		meta, _, err := s.Open(id)
 		if err != nil {
-			bad, why = append(bad, s.file(id)), errors.Join(why, err)
+			bad = append(bad, s.file(id))
+			why = errors.Join(why, err)
 			continue
 		}
 		newest = max(newest, meta.Index)
 	}
 	switch {
 	case last > 0 && first > newest+1 && why == nil:
-		return damaged(s.dir, fmt.Errorf("the log begins with entry %d, and no snapshot reaches to it", first))
+		return damaged(s.dir, fmt.Errorf("the log begins with entry %d, and no snapshot covers the entries before it", first))
 	case why != nil && (last == 0 || first > newest+1):
 		return why
 	}

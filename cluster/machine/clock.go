@@ -1,8 +1,7 @@
-// Package machine contains the interfaces between a node and its host: the clock that measures leases, the network and the
-// kernel. The same code runs on a Linux host and in a simulated world.
+// Package machine defines the interfaces between a node and its host: the lease clock, the network and the kernel. The
+// same node therefore runs on Linux and in the simulator.
 //
-// It also has what the parts of a node share: loops that take steps when they are woken, sockets that rarely wake an idle
-// process, and limits for the connections of peers that may be hostile.
+// It also has the limits that protect listeners from hostile peers.
 package machine
 
 import (
@@ -12,7 +11,7 @@ import (
 	"vipd/vip/clock"
 )
 
-// Clock measures promises and leases.
+// Clock is the monotonic clock by which leases are measured.
 type Clock interface {
 	Now() promise.Instant
 	// NewTimer returns a timer that is not set. The caller closes it.
@@ -25,8 +24,8 @@ type Clock interface {
 	Suspended() time.Duration
 }
 
-// Timer fires once for each time that it is set to. It may fire too early or too late, by up to a ninth of the wait.
-// The caller reads the clock and sets the timer again if it was early.
+// Timer fires once for each Set. It may be early or late by up to a ninth of the delay, so the caller must read the
+// clock and set the timer again if it was early.
 type Timer interface {
 	// Set replaces the time, a [promise.Instant]. If it has passed, the timer fires at once. Set returns os.ErrClosed after Close.
 	Set(at int64) error
@@ -45,16 +44,16 @@ func (hostClock) NewTimer() (Timer, error)       { return clock.NewTimer() }
 func (hostClock) NewResumeTimer() (Timer, error) { return clock.NewResumeTimer() }
 func (hostClock) Suspended() time.Duration       { return clock.Suspended() }
 
-// Suspensions are the times for which the machine is suspended.
+// Suspensions detects when the host has been suspended.
 type Suspensions struct {
 	clock Clock
 	told  time.Duration
 }
 
-// SuspensionsOf returns the suspensions of a clock's machine from now on.
+// SuspensionsOf starts detecting suspends with the given clock.
 func SuspensionsOf(c Clock) *Suspensions { return &Suspensions{c, c.Suspended()} }
 
-// Since returns for how long the machine was suspended since the last call; 0: it was not.
+// Since returns how long the host was suspended since the previous call, or zero.
 func (s *Suspensions) Since() time.Duration {
 	before := s.told
 	s.told = s.clock.Suspended()

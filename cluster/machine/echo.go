@@ -28,8 +28,8 @@ type Echoes struct {
 	token []byte
 }
 
-// NewEchoes opens a socket that receives what one address sends. size is that of the requests' content, which no router may
-// divide; 0: the least.
+// NewEchoes opens a raw socket for pinging one address. size is the payload size, which routers must not fragment;
+// zero means the minimum.
 func NewEchoes(ctx context.Context, to netip.Addr, link string, size int) (*Echoes, error) {
 	network := "ip4:icmp"
 	if to.Is6() {
@@ -61,10 +61,10 @@ func NewEchoes(ctx context.Context, to netip.Addr, link string, size int) (*Echo
 	return &Echoes{conn: conn.(*net.IPConn), v6: to.Is6(), token: token, id: int(binary.BigEndian.Uint16(token))}, nil
 }
 
-// Close closes the socket. A request that waits for its answer ends.
+// Close closes the socket and aborts a pending request.
 func (e *Echoes) Close() { _ = e.conn.Close() }
 
-// Ask sends a request and waits for its answer. The error is os.ErrDeadlineExceeded if there is none in time.
+// Ask sends an echo request and waits for the reply. It returns os.ErrDeadlineExceeded on a timeout.
 func (e *Echoes) Ask(turn int, wait time.Duration) error {
 	m := icmp.Message{Type: ipv4.ICMPTypeEcho, Body: &icmp.Echo{ID: e.id, Seq: turn, Data: e.token}}
 	if e.v6 {
@@ -101,7 +101,8 @@ func (e *Echoes) Ask(turn int, wait time.Duration) error {
 func (e *Echoes) answers(message []byte, turn int) bool {
 	protocol, reply := ipv4.ICMPTypeEchoReply.Protocol(), icmp.Type(ipv4.ICMPTypeEchoReply)
 	if e.v6 {
-		protocol, reply = ipv6.ICMPTypeEchoReply.Protocol(), ipv6.ICMPTypeEchoReply
+		protocol = ipv6.ICMPTypeEchoReply.Protocol()
+		reply = ipv6.ICMPTypeEchoReply
 	}
 	m, err := icmp.ParseMessage(protocol, message)
 	if err != nil || m.Type != reply {
@@ -111,8 +112,7 @@ func (e *Echoes) answers(message []byte, turn int) bool {
 	return ok && echo.ID == e.id && echo.Seq <= turn && slices.Equal(echo.Data, e.token)
 }
 
-// EchoesWhole returns an error if an IPv4 address does not answer an echo request of a size, headers included, that no router
-// may divide.
+// EchoesWhole returns an error unless an IPv4 address replies to an unfragmented echo request of the given total size.
 func EchoesWhole(ctx context.Context, to netip.Addr, size int, wait time.Duration) error {
 	const icmpHeader = 8
 	e, err := NewEchoes(ctx, to, "", size-ipv4.HeaderLen-icmpHeader)

@@ -12,12 +12,12 @@ import (
 	"vipd/vip/iproute"
 )
 
-// Kernel contains what a node reads and changes on its host. The caller closes what it opens.
+// Kernel is what a node reads and changes on its host. The caller closes what it opens.
 type Kernel interface {
 	// BootID identifies the current boot. Times of a Clock can only be compared within one boot.
 	BootID() (string, error)
-	// OpenFence creates a fence that is shut, in place of a predecessor's. It guards these addresses from the start (see
-	// Fence.Guard), in addition to those that the predecessor's guarded.
+	// OpenFence replaces the previous process's fence with a closed one. It guards the given addresses and those that
+	// the previous fence guarded.
 	OpenFence(all, shared []netip.Addr) (Fence, error)
 	// AdoptFence continues with a predecessor's fence, without changing it.
 	AdoptFence() (Fence, error)
@@ -31,13 +31,14 @@ type Kernel interface {
 	// OpenAddresses returns the interface for managing virtual addresses. The kernel removes an address by itself when it
 	// has not been refreshed for [vip.Lifetime].
 	OpenAddresses() (Addresses, error)
-	// OpenAnnouncer returns an Announcer. It calls permit before each frame. It does not answer claims to addresses for
-	// which shared returns true, because hosts outside the cluster take turns with them.
+	// OpenAnnouncer returns an Announcer that calls permit before each frame. It does not defend addresses for which
+	// shared returns true, because VRRP routers outside the cluster may hold them.
 	OpenAnnouncer(permit, shared func(netip.Addr) bool) Announcer
-	// Probe returns the hardware addresses of other hosts that have addresses on an interface's network. It takes half a second.
-	// Members that ask at the same time are no reason to give up, see [announce.Probe].
+	// Probe returns the MAC addresses of other hosts that use the given addresses on an interface's network. It takes
+	// half a second, and ignores simultaneous probes by members; see [announce.Probe].
 	Probe(ctx context.Context, name string, ips []netip.Addr, members []net.HardwareAddr) (map[netip.Addr]net.HardwareAddr, error)
-	// Resolve asks once on an interface's network for addresses, as a client does, like [announce.Resolve].
+	// Resolve sends one ARP request or neighbour solicitation for each address, as a client would; see
+	// [announce.Resolve].
 	Resolve(ctx context.Context, name string, ips []netip.Addr, virtual map[netip.Addr]bool, wait time.Duration) (map[netip.Addr]net.HardwareAddr, error)
 	// Ping sends an echo request from an interface, and returns nil when it is answered, or os.ErrDeadlineExceeded if it is not in time.
 	Ping(ctx context.Context, name string, ip netip.Addr, wait time.Duration) error

@@ -6,22 +6,20 @@ import (
 	"strings"
 )
 
-// A recovered cluster has a new id. It consists of the id of the founded cluster, the number of the generation, and a
-// random part that distinguishes two recoveries that did not know of each other. The id is in each certificate, in
-// gossip's label and in the keys of datagrams. So members of different generations cannot vote for each other, grant
-// leases to each other, or commit together.
+// A recovered cluster gets a new ID of the form BASE-gGENERATION-RANDOM. The random part distinguishes two independent
+// recoveries. The ID is in every certificate, in gossip's label and in the datagram keys, so nodes of different
+// generations cannot vote for each other or grant each other leases.
 
-// generationMark separates the founded cluster's id, which is hexadecimal, from the rest.
+// generationMark separates the original, hexadecimal ID from the rest.
 const generationMark = "-g"
 
-// NextClusterID returns the id of the next generation of a cluster.
+// NextClusterID returns the ID of a cluster's next generation.
 func NextClusterID(cluster, random string) string {
 	base, generation := clusterGeneration(cluster)
 	return fmt.Sprintf("%s%s%d-%s", base, generationMark, generation+1, random)
 }
 
-// clusterGeneration splits a cluster's id into that of the founded cluster and the generation, which is 1 before any
-// recovery.
+// clusterGeneration splits a cluster ID into the original ID and the generation, which is 1 before any recovery.
 func clusterGeneration(cluster string) (base string, generation int) {
 	base, rest, recovered := strings.Cut(cluster, generationMark)
 	number, _, _ := strings.Cut(rest, "-")
@@ -32,7 +30,7 @@ func clusterGeneration(cluster string) (base string, generation int) {
 	return base, n
 }
 
-// Supersedes reports whether later belongs to a later generation of the same cluster than earlier.
+// Supersedes reports whether later is a later generation of the same cluster as earlier.
 func Supersedes(later, earlier string) bool {
 	base, n := clusterGeneration(later)
 	founded, old := clusterGeneration(earlier)

@@ -18,19 +18,19 @@ import (
 	"vipd/cluster/trust"
 )
 
-// newHost stands in the certificates of hosts that belong to no cluster yet, in place of a cluster's ID. Members refuse such a
-// certificate, and their own tells the new host which cluster they belong to.
+// newHost replaces the cluster ID in the certificates of hosts without a cluster. Members reject such a certificate,
+// and their own certificate tells the new host which cluster they belong to.
 const newHost = "new"
 
-// Port is where hosts that belong to no cluster yet ask each other which hosts should found one.
+// Discovery lets hosts without a cluster find each other on the cluster port.
 type Discovery struct {
 	DiscoveryOptions
 	calls   *trust.CallClient
-	end     context.CancelFunc
+	cancel  context.CancelFunc
 	serving sync.WaitGroup
 }
 
-// Options configure a Port.
+// DiscoveryOptions configure a Discovery.
 type DiscoveryOptions struct {
 	BootstrapConfig
 	Name    string // of this node
@@ -39,12 +39,12 @@ type DiscoveryOptions struct {
 	Log     *slog.Logger
 }
 
-// newHostAnswer is the answer of a host that belongs to no cluster yet.
-type newHostAnswer struct {
-	Hosts []netip.Addr `json:"hosts"` // in its node file
+// discoveryResponse is the response of a host without a cluster.
+type discoveryResponse struct {
+	Hosts []netip.Addr `json:"hosts"` // as listed in the host's node file
 }
 
-// Open makes this host answer by its node file, until Close.
+// StartDiscovery starts responding to other new hosts. The caller must call Close.
 func StartDiscovery(o DiscoveryOptions) (*Discovery, error) {
 	dial := func(ctx context.Context, address string) (net.Conn, error) {
 		return o.Network.Dial(ctx, o.At.Addr(), address)
@@ -59,50 +59,50 @@ func StartDiscovery(o DiscoveryOptions) (*Discovery, error) {
 	}
 	mux := trust.NewMux(listener, credentials, o.Log, trust.CallProtocol)
 	answers := http.NewServeMux()
-	answers.HandleFunc("POST /new", trust.HandleCall(func(context.Context, struct{}) (newHostAnswer, error) { return newHostAnswer{o.Hosts}, nil }))
-	ctx, end := context.WithCancel(context.Background())
-	p := &Discovery{DiscoveryOptions: o, calls: trust.NewCallClient(credentials, ""), end: end}
+	answers.HandleFunc("POST /new", trust.HandleCall(func(context.Context, struct{}) (discoveryResponse, error) { return discoveryResponse{o.Hosts}, nil }))
+	ctx, cancel := context.WithCancel(context.Background())
+	p := &Discovery{DiscoveryOptions: o, calls: trust.NewCallClient(credentials, ""), cancel: cancel}
 	for _, serve := range []func() error{
 		func() error { return mux.Run(ctx) },
 		func() error { return trust.ServeCalls(ctx, mux.Listener(trust.CallProtocol), answers, o.Log) },
 	} {
 		p.serving.Go(func() {
 			if err := serve(); err != nil {
-				o.Log.Warn("cannot answer other new hosts", "error", err)
+				o.Log.Warn("cannot serve discovery requests", "error", err)
 			}
 		})
 	}
 	return p, nil
 }
 
-// Close frees the port.
+// Close stops responding and frees the port.
 func (p *Discovery) Close() {
 	p.calls.Close()
-	p.end()
+	p.cancel()
 	p.serving.Wait()
 }
 
-// Ask asks all other listed hosts which cluster they belong to, or with whom they would found one.
+// Ask queries all other listed hosts for their cluster, or for their own list if they have none.
 func (p *Discovery) Ask(ctx context.Context) map[netip.Addr]DiscoveryResult {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	others := slices.DeleteFunc(slices.Clone(p.Hosts), func(host netip.Addr) bool { return host == p.At.Addr() })
 	return maps.Collect(loop.Parallel(others, func(host netip.Addr) DiscoveryResult {
-		var a newHostAnswer
+		var a discoveryResponse
 		err := p.calls.Call(ctx, netip.AddrPortFrom(host, p.At.Port()).String(), "new", struct{}{}, &a)
-		return answerOf(a, err, p.At.Port())
+		return resultOf(a, err, p.At.Port())
 	}))
 }
 
-func answerOf(a newHostAnswer, err error, port uint16) DiscoveryResult {
+func resultOf(a discoveryResponse, err error, port uint16) DiscoveryResult {
 	var member *trust.WrongClusterError
 	switch {
 	case errors.As(err, &member):
 		return DiscoveryResult{Cluster: member.Peer, Rotated: member.Rotated}
 	case errors.Is(err, trust.ErrWrongSecret):
-		return DiscoveryResult{Problem: "it has another secret"}
+		return DiscoveryResult{Problem: "it has a different secret"}
 	case err != nil:
-		return DiscoveryResult{Problem: fmt.Sprintf("no answer at TCP port %d", port)}
+		return DiscoveryResult{Problem: fmt.Sprintf("no response on TCP port %d", port)}
 	}
 	return DiscoveryResult{Hosts: a.Hosts}
 }

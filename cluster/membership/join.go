@@ -21,35 +21,35 @@ import (
 
 // JoinerOptions configure a Joiner.
 type JoinerOptions struct {
-	Request  AdmissionRequest // how this node should be recorded
+	Request  AdmissionRequest // how this node wants to be recorded
 	Log      *slog.Logger
 	Raft     *consensus.Node
 	Peers    *mesh.Peers
 	Calls    *trust.CallClient
 	Keyring  *trust.Keyring
-	Admitter *Admitter // decides while this node is the only member
+	Admitter *Admitter // used directly while this node is the only member
 }
 
-// Joiner asks the cluster to record this node: as a member, and later its new addresses and labels.
+// Joiner asks the cluster to record this node: first as a member, and later with new addresses or labels.
 type Joiner struct {
 	JoinerOptions
-	Changed loop.Topic // the status has changed
+	Changed loop.Topic // notified when Status changes
 
 	mu     sync.Mutex
 	labels map[string]string
 	status JoinStatus
-	asked  bool   // a member has the request, and may have accepted it although no answer came
-	logged string // the last refusal
+	asked  bool   // a member received the request, and may have accepted it without responding
+	logged string // the last refusal that was logged
 }
 
 // JoinStatus is the progress of a join.
 type JoinStatus struct {
-	Joining  bool  // it was never a member, and asks to become one
-	Accepted bool  // a member has confirmed that the cluster accepted it
-	Refused  error // why the cluster refuses it; nil: it does not
+	Joining  bool  // this node has never been a member, and is asking to become one
+	Accepted bool  // a member has confirmed the admission
+	Refused  error // why the cluster refuses this node, or nil
 }
 
-// NewJoiner returns a Joiner that has not asked yet. joining: this node was never a member.
+// NewJoiner returns a Joiner. joining is true for a node that has never been a member.
 func NewJoiner(o JoinerOptions, joining bool) *Joiner {
 	return &Joiner{JoinerOptions: o, labels: o.Request.Node.Labels, status: JoinStatus{Joining: joining}}
 }
@@ -61,52 +61,53 @@ func (j *Joiner) Status() JoinStatus {
 	return j.status
 }
 
-// SetLabels changes this node's labels. The next Ask tells the cluster.
+// SetLabels changes this node's labels. The next RequestJoin tells the cluster.
 func (j *Joiner) SetLabels(labels map[string]string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.labels = labels
 }
 
-// Stop ends joining, so that a node that leaves the cluster does not ask to be admitted again.
+// Stop keeps a node that is leaving the cluster from asking to be admitted again.
 func (j *Joiner) Stop() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.status.Joining = false
 }
 
-// Ask asks a member to record this node, or its new address or labels, unless that is done. Asking twice does no harm.
+// RequestJoin asks a member to record this node, its new address or its new labels, unless the state already has them.
+// It is idempotent.
 func (j *Joiner) RequestJoin(ctx context.Context) {
-	r, me := j.Request, j.entry()
+	r, self := j.Request, j.entry()
 	j.mu.Lock()
 	r.Node.Labels = j.labels
-	j.status.Joining = j.status.Joining && me == nil
+	j.status.Joining = j.status.Joining && self == nil
 	joining, accepted := j.status.Joining, j.status.Accepted
 	j.mu.Unlock()
 	r.Member = !joining
 	switch {
-	case me == nil && (accepted || !joining && !j.Peers.SelfMoved()):
-		return // a member whose state has not caught up yet, or that was removed
-	case me != nil && me.IsAt(r.Node) && maps.Equal(me.Labels, r.Node.Labels):
+	case self == nil && (accepted || (!joining && !j.Peers.SelfMoved())):
+		return // the view has not caught up yet, or this node was removed
+	case self != nil && self.IsAt(r.Node) && maps.Equal(self.Labels, r.Node.Labels):
 		return
 	}
-	limited, cancel := context.WithTimeout(ctx, 5*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	if len(j.Peers.List()) == 0 && me != nil {
-		_, err := j.Admitter.Admit(limited, r)
-		j.note(err)
+	if len(j.Peers.List()) == 0 && self != nil {
+		_, err := j.Admitter.Admit(ctx, r)
+		j.recordResponse(err)
 		return
 	}
-	j.note(j.askAny(limited, r))
+	j.recordResponse(j.askAny(ctx, r))
 }
 
-// entry returns this node's entry in the state; nil: it is not a member.
+// entry returns this node's entry in the state, or nil if it is not a member.
 func (j *Joiner) entry() *state.Node {
 	return j.Raft.View().Member(j.Request.Node.Name, j.Request.Node.DataDirID)
 }
 
-// askAny asks the known members one after the other, until one answers. The order is random, because a member that hangs or
-// is cut off may take all the time.
+// askAny sends the request to one member after another until one responds. The order is random, because a hung or
+// partitioned member may use up the whole timeout.
 func (j *Joiner) askAny(ctx context.Context, r AdmissionRequest) error {
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { j.setAsked(true) }})
 	err := errors.New("no other member is known")
@@ -122,63 +123,67 @@ func (j *Joiner) askAny(ctx context.Context, r AdmissionRequest) error {
 	return err
 }
 
-func (j *Joiner) setAsked(is bool) {
+func (j *Joiner) setAsked(asked bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.asked = is
+	j.asked = asked
 }
 
-// MayBeAdmitted reports whether the cluster knows this node, or might.
+// MayBeAdmitted reports whether the cluster has admitted this node, or may have.
 func (j *Joiner) MayBeAdmitted() bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.asked || j.status.Accepted || j.entry() != nil
 }
 
-// note records the answer of a member.
-func (j *Joiner) note(err error) {
+// recordResponse records a member's response to a join request.
+func (j *Joiner) recordResponse(err error) {
 	var refused *trust.CallError
 	if err != nil && (!errors.As(err, &refused) || refused.Unwrap() == nil) {
-		j.Log.Debug("ask to join", "error", err)
+		j.Log.Debug("join request failed", "error", err)
 		return
 	}
 	j.mu.Lock()
-	j.status.Accepted, j.status.Refused = j.status.Accepted || err == nil, err
+	j.status.Accepted = j.status.Accepted || err == nil
+	j.status.Refused = err
 	if err != nil && err.Error() != j.logged {
 		j.logged = err.Error()
-		j.Log.Warn("the cluster does not let this node in", "error", err)
+		j.Log.Warn("join refused", "error", err)
 	}
 	j.mu.Unlock()
 	j.Changed.Notify()
 }
 
-// Await waits until the state lists this node as a member, or the cluster refuses it. Earlier answers do not count: somebody may
-// have removed the reason of a refusal, or this node.
+// Await waits until the state lists this node as a member, or the cluster refuses it. Earlier responses are discarded,
+// because an operator may since have removed this node or the reason for a refusal.
 func (j *Joiner) Await(ctx context.Context, progress api.Progress) error {
 	j.mu.Lock()
-	j.status.Accepted, j.status.Refused = false, nil
+	j.status.Accepted = false
+	j.status.Refused = nil
 	j.mu.Unlock()
-	told := false
+	reported := false
 	err := loop.Await(ctx, func() (bool, error) {
-		is := j.Status()
-		if is.Accepted && !told {
-			told = true
-			progress(fmt.Sprintf("waiting for a member to connect to this node at %s (TCP; and %s, TCP and UDP; `vipctl doctor` looks at the firewall)",
+		status := j.Status()
+		if status.Accepted && !reported {
+			reported = true
+			progress(fmt.Sprintf("waiting for a member to connect to this node at %s (TCP) and %s (TCP and UDP); "+
+				"`vipctl doctor` checks the firewall",
 				j.Request.Node.Address, j.Request.Node.Gossip))
 		}
 		switch {
 		case j.entry() != nil:
 			return true, nil
-		case is.Refused == nil && is.Joining && j.Keyring.Outdated():
+		case status.Refused == nil && status.Joining && j.Keyring.Outdated():
 			return false, ErrFormerToken
 		}
-		return false, is.Refused
+		return false, status.Refused
 	}, j.Raft.Commits().Later(), &j.Changed, &j.Keyring.Changed)
 	if err != nil && errors.Is(err, context.Cause(ctx)) {
-		return fmt.Errorf("none of the token's members (%s) let this node in: is one reachable from here, on its gossip and its cluster port? %w", j.Peers, err)
+		return fmt.Errorf("none of the token's members (%s) admitted this node; "+
+			"check that one is reachable on its gossip and cluster ports: %w", j.Peers, err)
 	}
 	return err
 }
 
-// ErrFormerToken says that a join token contains a secret that is no longer in use.
+// ErrFormerToken is returned for a join token that predates a rotation of the cluster secret.
 var ErrFormerToken = errors.New("the token is from before the cluster's secret was rotated; make a new one with `vipctl token` on a member")

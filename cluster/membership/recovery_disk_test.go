@@ -9,9 +9,8 @@ import (
 	"vipd/storage"
 )
 
-// A daemon that was killed between the new generation's identity and its entries in the log writes these at its next start,
-// and once more if it is killed again before it has noted that.
-func TestRecoveryGoesOn(t *testing.T) {
+// A daemon that is killed after saving the new identity completes the recovery at its next start, also repeatedly.
+func TestInterruptedRecoveryResumes(t *testing.T) {
 	dir, err := storage.Open(t.TempDir())
 	clustertest.Check(t, err)
 	t.Cleanup(func() { clustertest.Check(t, dir.Close()) })
@@ -29,7 +28,7 @@ func TestRecoveryGoesOn(t *testing.T) {
 	}
 	begun := storage.Identity{Node: "a", ClusterID: "test-g2-00", Secret: []byte("secret"), Recovers: "a"}
 	if err := d.Resume(begun); err == nil {
-		t.Error("an empty log was gone on from")
+		t.Error("Resume succeeded with an empty log")
 	}
 	end(func(o consensus.Options) { clustertest.Check(t, consensus.Bootstrap(o, clustertest.Founding("a"))) })
 	for i := range uint64(2) {
@@ -37,13 +36,13 @@ func TestRecoveryGoesOn(t *testing.T) {
 		clustertest.Check(t, d.Resume(begun))
 		id, _, err := dir.Identity()
 		clustertest.Check(t, err)
-		clustertest.Diff(t, "what is left to do", "", id.Recovers)
+		clustertest.Diff(t, "pending recovery", "", id.Recovers)
 		clustertest.Diff(t, "cluster", "test-g2-00", id.ClusterID)
 		got := end(func(consensus.Options) {})
 		clustertest.Diff(t, "end of the log", consensus.LogPosition{Term: 2 + i, Index: 4 + 2*i, CurrentTerm: 2 + i}, got)
 	}
 	s := clustertest.Grow(t, state.New(), clustertest.Founding("a"), state.Command{Join: &state.Join{Node: clustertest.NodeNamed("b")}})
 	again := clustertest.Grow(t, s, state.Command{Recover: &state.Recover{Cluster: "test-g2-00", Node: "a"}}, state.Command{Recover: &state.Recover{Cluster: "test-g2-00", Node: "a"}})
-	clustertest.Diff(t, "b is on its way out", true, again.Nodes["b"].Leaving)
-	clustertest.Diff(t, "a is not", false, again.Nodes["a"].Leaving)
+	clustertest.Diff(t, "b is leaving", true, again.Nodes["b"].Leaving)
+	clustertest.Diff(t, "a is leaving", false, again.Nodes["a"].Leaving)
 }

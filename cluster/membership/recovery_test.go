@@ -21,7 +21,7 @@ func TestGenerations(t *testing.T) {
 		{third, second, true},
 		{"ab12", second, false},
 		{second, second, false},
-		{NextClusterID("ab12", "99"), second, false}, // recovered twice, apart from each other
+		{NextClusterID("ab12", "99"), second, false}, // recovered twice, independently
 		{second, "cd34", false},
 		{"ab12", "ab12", false},
 	} {
@@ -35,7 +35,7 @@ func TestGenerations(t *testing.T) {
 }
 
 func TestDecideRecovery(t *testing.T) {
-	silent := func(name string) RecoveryMember {
+	down := func(name string) RecoveryMember {
 		return RecoveryMember{RecoverMember: api.RecoverMember{Name: name, Role: "voter"}}
 	}
 	at := func(name string, term, index uint64) RecoveryMember {
@@ -48,7 +48,7 @@ func TestDecideRecovery(t *testing.T) {
 	learner.Role = "learner"
 	back := at("n2", 5, 90)
 	back.CannotVote = true
-	old := silent("n2")
+	old := down("n2")
 	old.Problem = "old"
 	for _, c := range []struct {
 		name    string
@@ -58,27 +58,27 @@ func TestDecideRecovery(t *testing.T) {
 		want    string
 		refused string
 	}{
-		{name: "two of three are silent", members: []RecoveryMember{silent("n1"), silent("n2"), here}, want: "n1: ?, n2: ?, n3: the only voter"},
-		{name: "one is confirmed", members: []RecoveryMember{silent("n2"), here, silent("n1")}, lost: []string{"n1"}, want: "n2: ?, n3: the only voter, n1: dropped"},
-		{name: "both are", members: []RecoveryMember{silent("n1"), silent("n2"), here}, lost: []string{"n2", "n1"}, want: "n1: dropped, n2: dropped, n3: the only voter"},
-		{name: "of two one is left", members: []RecoveryMember{silent("n1"), here}, lost: []string{"n1"}, want: "n1: dropped, n3: the only voter"},
+		{name: "two of three are down", members: []RecoveryMember{down("n1"), down("n2"), here}, want: "n1: ?, n2: ?, n3: the only voter"},
+		{name: "one is confirmed", members: []RecoveryMember{down("n2"), here, down("n1")}, lost: []string{"n1"}, want: "n2: ?, n3: the only voter, n1: dropped"},
+		{name: "both are confirmed", members: []RecoveryMember{down("n1"), down("n2"), here}, lost: []string{"n2", "n1"}, want: "n1: dropped, n2: dropped, n3: the only voter"},
+		{name: "of two one is left", members: []RecoveryMember{down("n1"), here}, lost: []string{"n1"}, want: "n1: dropped, n3: the only voter"},
 		{
-			name: "a survivor with as new a log", members: []RecoveryMember{silent("n1"), silent("n2"), here, at("n4", 5, 100), silent("n5")}, lost: []string{"n1", "n2", "n5"},
+			name: "a survivor with as new a log", members: []RecoveryMember{down("n1"), down("n2"), here, at("n4", 5, 100), down("n5")}, lost: []string{"n1", "n2", "n5"},
 			want: "n1: dropped, n2: dropped, n3: the only voter, n4: joins again, n5: dropped",
 		},
-		{name: "a learner does not make a majority", members: []RecoveryMember{silent("n1"), silent("n2"), here, learner}, lost: []string{"n1", "n2"}, want: "n1: dropped, n2: dropped, n3: the only voter, n4: joins again"},
-		{name: "one is lost, and one was set back", members: []RecoveryMember{silent("n1"), back, here}, lost: []string{"n1"}, want: "n1: dropped, n2: joins again, n3: the only voter"},
+		{name: "a learner does not make a majority", members: []RecoveryMember{down("n1"), down("n2"), here, learner}, lost: []string{"n1", "n2"}, want: "n1: dropped, n2: dropped, n3: the only voter, n4: joins again"},
+		{name: "one is lost, and one was rolled back", members: []RecoveryMember{down("n1"), back, here}, lost: []string{"n1"}, want: "n1: dropped, n2: joins again, n3: the only voter"},
 
-		{name: "a lease", leased: true, members: []RecoveryMember{silent("n1"), silent("n2"), here}, refused: "nothing to recover: this node has a lease"},
-		{name: "a majority answers", members: []RecoveryMember{silent("n1"), at("n2", 5, 90), here}, refused: "nothing to recover: n2, n3 are reachable"},
-		{name: "a leader is known", members: []RecoveryMember{silent("n1"), silent("n2"), here, led, silent("n5")}, refused: "nothing to recover: n1 leads"},
-		{name: "a longer log elsewhere", members: []RecoveryMember{silent("n1"), silent("n2"), here, at("n4", 5, 101), silent("n5")}, refused: "n4 has a newer log"},
-		{name: "a newer term elsewhere", members: []RecoveryMember{silent("n1"), silent("n2"), here, at("n4", 6, 3), silent("n5")}, refused: "n4 has a newer log"},
-		{name: "one does not say", members: []RecoveryMember{silent("n1"), old, here}, refused: "n2 is reachable but does not report"},
-		{name: "a lost one answers", members: []RecoveryMember{silent("n1"), silent("n2"), here, at("n4", 5, 100), silent("n5")}, lost: []string{"n4"}, refused: "n4 is reachable"},
-		{name: "a stranger is lost", members: []RecoveryMember{silent("n1"), here}, lost: []string{"n9"}, refused: "n9 is not a member"},
-		{name: "itself", members: []RecoveryMember{silent("n1"), here}, lost: []string{"n3"}, refused: "n3 is this node"},
-		{name: "no member", members: []RecoveryMember{silent("n1")}, refused: "not a member"},
+		{name: "a lease", leased: true, members: []RecoveryMember{down("n1"), down("n2"), here}, refused: "nothing to recover: this node has a lease"},
+		{name: "a quorum is reachable", members: []RecoveryMember{down("n1"), at("n2", 5, 90), here}, refused: "nothing to recover: n2, n3 are reachable"},
+		{name: "a leader is known", members: []RecoveryMember{down("n1"), down("n2"), here, led, down("n5")}, refused: "nothing to recover: n1 leads"},
+		{name: "a longer log elsewhere", members: []RecoveryMember{down("n1"), down("n2"), here, at("n4", 5, 101), down("n5")}, refused: "n4 has a newer log"},
+		{name: "a newer term elsewhere", members: []RecoveryMember{down("n1"), down("n2"), here, at("n4", 6, 3), down("n5")}, refused: "n4 has a newer log"},
+		{name: "a member gives no status", members: []RecoveryMember{down("n1"), old, here}, refused: "n2 is reachable but does not report"},
+		{name: "a lost member is reachable", members: []RecoveryMember{down("n1"), down("n2"), here, at("n4", 5, 100), down("n5")}, lost: []string{"n4"}, refused: "n4 is reachable"},
+		{name: "a stranger is lost", members: []RecoveryMember{down("n1"), here}, lost: []string{"n9"}, refused: "n9 is not a member"},
+		{name: "itself", members: []RecoveryMember{down("n1"), here}, lost: []string{"n3"}, refused: "n3 is this node"},
+		{name: "no member", members: []RecoveryMember{down("n1")}, refused: "not a member"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var voters []string

@@ -16,7 +16,7 @@ import (
 	"vipd/storage"
 )
 
-// A node that was killed before it wrote a member down finds it in its log.
+// A node that was killed before it saved a new member finds that member in its log.
 func TestMembersInLogAreKnown(t *testing.T) {
 	raft, _ := clustertest.RaftNode(t, "a", true, func(o *consensus.Options) { o.DataDirID = "other" })
 	clustertest.Eventually(t, "a leads", raft.Leads)
@@ -36,28 +36,27 @@ func TestMembersInLogAreKnown(t *testing.T) {
 	clustertest.Diff(t, "it may promise though another data directory has its name in the log", false, raft.MayPromise())
 }
 
-// A majority that this node was part of has members among those that answered, whichever it was.
-func TestEnoughAnswered(t *testing.T) {
-	for _, tt := range []struct{ voters, silent, enough string }{
+func TestEnoughResponded(t *testing.T) {
+	for _, tt := range []struct{ voters, pending, enough string }{
 		{"a", "", "yes"}, {"a", "x", "yes"}, {"ab", "", "yes"}, {"ab", "b", "no"}, {"abc", "", "yes"}, {"abc", "c", "no"},
 		{"abcd", "d", "yes"}, {"abcd", "cd", "no"}, {"abcde", "e", "yes"}, {"abcde", "ex", "yes"}, {"abcde", "de", "no"},
 	} {
-		var silent []storage.Peer
-		for _, name := range strings.Split(tt.silent, "") {
-			silent = append(silent, storage.Peer{Name: name})
+		var pending []storage.Peer
+		for _, name := range strings.Split(tt.pending, "") {
+			pending = append(pending, storage.Peer{Name: name})
 		}
-		if got := enoughAnswered(strings.Split(tt.voters, ""), "a", silent); got != (tt.enough == "yes") {
-			t.Errorf("%s of the voters %s are silent: %t", tt.silent, tt.voters, got)
+		if got := enoughResponded(strings.Split(tt.voters, ""), "a", pending); got != (tt.enough == "yes") {
+			t.Errorf("%s of the voters %s are pending: %t", tt.pending, tt.voters, got)
 		}
 	}
 }
 
-// Who answers at its new address is not silent because nobody answers at its former one.
-func TestMovedMemberAnswers(t *testing.T) {
+// A member that responds at its new address is not pending, although its old address is dead.
+func TestMovedMemberResponds(t *testing.T) {
 	secret := trust.NewSecret()
-	here := clustertest.Callee(t, secret, trust.HandleCall(func(context.Context, presenceCall) (presence, error) { return presence{Present: true}, nil }))
+	here := clustertest.Callee(t, secret, trust.HandleCall(func(context.Context, Query) (QueryResponse, error) { return QueryResponse{Present: true}, nil }))
 	m := &Verifier{Log: clustertest.Quiet(), Reports: parttest.Base(state.New()).Reports, Raft: clustertest.IdleRaft(t), Calls: clustertest.CallerOf(t, secret)}
 	const nowhere = "127.0.0.1:1"
-	_, silent := m.askAll(t.Context(), clustertest.Limit, []storage.Peer{{Name: "b", Address: nowhere}, {Name: "b", Address: here}, {Name: "c", Address: nowhere}})
-	clustertest.Diff(t, "silent", []storage.Peer{{Name: "c", Address: nowhere}}, silent)
+	_, pending := m.query(t.Context(), clustertest.Limit, []storage.Peer{{Name: "b", Address: nowhere}, {Name: "b", Address: here}, {Name: "c", Address: nowhere}})
+	clustertest.Diff(t, "pending", []storage.Peer{{Name: "c", Address: nowhere}}, pending)
 }

@@ -5,11 +5,11 @@ import "net/netip"
 // broadcast reaches all hosts in the network of the sender's address. IPv6 has no broadcasts.
 var broadcast = netip.AddrFrom4([4]byte{255, 255, 255, 255})
 
-// BroadcastAddress tells members in the same network the address of this node. They receive it in Hints.
+// BroadcastAddress announces this node's address to the members on the local network, which receive it in Hints.
 //
-// It helps members find each other again when all known addresses have become invalid, for example because a DHCP server
-// assigned new ones. The message is encrypted and accepted only once, like all datagrams. So an attacker who repeats it can
-// at most make members try an address that a member once had.
+// It lets members find each other when all known addresses have become invalid, for example after a DHCP server
+// assigned new ones. Like every datagram it is encrypted and accepted only once, so a replay can at most make members
+// try an old address.
 func (g *Gossip) BroadcastAddress() error {
 	t := g.transport
 	if t.broadcasts == nil {
@@ -18,7 +18,7 @@ func (g *Gossip) BroadcastAddress() error {
 	return t.packets.Send(t.sealer.seal([]byte(t.reached.String())), netip.AddrPortFrom(broadcast, uint16(t.packets.Port())))
 }
 
-// hearBroadcasts notes the addresses of members that look for others.
+// hearBroadcasts turns received broadcasts into hints.
 func (g *Gossip) hearBroadcasts(datagrams [][]byte) {
 	for _, said := range datagrams {
 		if at, err := netip.ParseAddrPort(string(said)); err == nil && at != g.transport.reached {
@@ -27,13 +27,13 @@ func (g *Gossip) hearBroadcasts(datagrams [][]byte) {
 	}
 }
 
-// maxHints bounds the addresses that wait to be contacted.
+// maxHints is the capacity of Hints.
 const maxHints = 16
 
-// Hint adds an address to Hints, unless too many wait there.
+// Hint adds an address to Hints, or drops it if the queue is full.
 func (g *Gossip) Hint(address string) {
 	select {
 	case g.Hints <- address:
-	default: // a member that looks for others broadcasts again
+	default: // an isolated member keeps broadcasting
 	}
 }

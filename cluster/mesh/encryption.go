@@ -17,28 +17,26 @@ import (
 	"golang.org/x/crypto/chacha20poly1305"
 )
 
-// A datagram consists of a mark, a salt, a counter and encrypted data. The salt identifies one start of a daemon: 16
-// random bytes. Together with the counter it is the nonce, so no nonce is ever used twice. AES-GCM's
-// nonces have no room for such a salt. Random ones would be safe for only 2^32 datagrams (NIST SP 800-38D, 8.3), which the
-// fastest profile sends in weeks.
+// A datagram consists of a mark, a salt, a counter and the ciphertext. The salt is random for each process and forms
+// the nonce together with the counter, so no nonce repeats. AES-GCM's nonce is too short for that, and random nonces
+// would be safe for only 2^32 datagrams (NIST SP 800-38D, section 8.3).
 const (
 	datagramMark = 'v' // distinguishes datagrams from memberlist's packets on the same port
 	saltSize     = 16
 	headerSize   = 1 + chacha20poly1305.NonceSizeX
 )
 
-// maxSenders is the number of senders whose counters are remembered. It is larger than the number of members: otherwise
-// senders would displace each other's counters, and repetitions would pass.
+// maxSenders is the number of senders whose counters are remembered. It must exceed the number of members, or they
+// would evict each other and replays would be accepted.
 const maxSenders = 256
 
 var (
 	errForeign  = errors.New("the datagram is not from this cluster")
-	errReplayed = errors.New("the datagram is a repetition")
+	errReplayed = errors.New("the datagram is a replay")
 )
 
-// sealer encrypts and authenticates datagrams. They bypass memberlist, which creates a cipher for each packet and
-// passes it between goroutines. At the rate of lease renewals, that took most of an idle node's processor time. Its
-// methods may be called concurrently.
+// sealer encrypts and authenticates datagrams. They bypass memberlist, which would queue lease renewals behind gossip.
+// A sealer is safe for concurrent use.
 type sealer struct {
 	cluster string
 	ciphers atomic.Pointer[[]cipher.AEAD] // one for each key of the cluster; the first one is for sending
@@ -50,7 +48,7 @@ type sealer struct {
 	received uint64                     // number of received datagrams
 }
 
-// sender is one start of a daemon.
+// sender is one process of a peer.
 type sender struct {
 	window       window
 	lastReceived uint64 // the value of sealer.received at its last datagram
@@ -68,7 +66,7 @@ func (s *sealer) set(keys [][]byte) error {
 	for _, key := range keys {
 		derived, err := hkdf.Key(sha256.New, key, []byte(s.cluster), "vipd datagram", chacha20poly1305.KeySize)
 		if err != nil {
-			return fmt.Errorf("derive a key of datagrams: %w", err)
+			return fmt.Errorf("derive a datagram key: %w", err)
 		}
 		aead, err := chacha20poly1305.NewX(derived)
 		if err != nil {
@@ -107,10 +105,10 @@ func (s *sealer) open(packet []byte) ([]byte, error) {
 	return nil, errForeign
 }
 
-// accept records the counter of an authentic datagram. It returns false if the datagram is or may be a repetition.
+// accept records the counter of an authentic datagram. It returns false if the datagram may be a replay.
 //
-// If there are too many senders, a new one replaces the one that has been silent for the longest time. So an attacker who
-// replays datagrams of former starts cannot displace active members, whose counters must not be forgotten.
+// When the table is full, the least recently heard sender is evicted, so replaying datagrams of old processes cannot
+// evict active members.
 func (s *sealer) accept(salt [saltSize]byte, counter uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -129,8 +127,7 @@ func (s *sealer) accept(salt [saltSize]byte, counter uint64) bool {
 	return from.window.accept(counter)
 }
 
-// window remembers which counters a sender has used, in order to reject repeated datagrams. As in RFC 6479, counters
-// older than the window count as used. The network may reorder some datagrams, but not that many.
+// window is a sliding anti-replay window as in RFC 6479. Counters older than the window count as used.
 type window struct {
 	newest uint64
 	seen   [windowBits/64 + 1]uint64 // a ring; one additional word, because the newest one is not full

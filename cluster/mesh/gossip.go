@@ -23,7 +23,7 @@ type GossipOptions struct {
 	Node   string
 	Listen netip.Addr // the address to bind
 	Port   int
-	// ReachedAt is the address to announce, if others do not reach this node at the one that it binds.
+	// ReachedAt is the address to advertise if it differs from the bound one.
 	ReachedAt netip.AddrPort
 	Key       []byte   // AES key of 32 bytes, shared by the cluster
 	Also      [][]byte // other accepted keys; see SetKeys
@@ -38,12 +38,11 @@ type MemberMeta struct {
 	Address   string `json:"a"` // host:port of Raft and node-to-node calls
 	DataDirID string `json:"i"`
 	Version   string `json:"v"`
-	// Known means that the node had entries of the cluster's log when it started. So it is not a new node that uses the
-	// name of a member.
+	// Known is set if the node had a Raft log at startup, so it is not a new host that reuses a member's name.
 	Known bool `json:"k,omitempty"`
 }
 
-// Member is a node as known to gossip.
+// Peer is a node as known to gossip.
 type Peer struct {
 	Name  string
 	Addr  string // host:port of gossip
@@ -54,8 +53,7 @@ type Peer struct {
 // MemberState is gossip's opinion of a member. It is only a hint: decisions depend on the lease.
 type MemberState string
 
-// The states. memberlist distinguishes more but does not report them. Only the member itself knows whether it left or
-// failed.
+// Gossip cannot tell whether a member that is gone has left or failed.
 const (
 	Alive MemberState = "alive"
 	Gone  MemberState = "gone"
@@ -63,10 +61,10 @@ const (
 
 // Gossip is memberlist with the transport of datagrams.
 type Gossip struct {
-	// Hints are addresses, host:port, at which a member may be: those of members that look for others, see
-	// [Gossip.BroadcastAddress], and those given to Hint.
+	// Hints delivers host:port addresses at which a member may be listening. See [Gossip.BroadcastAddress] and
+	// [Gossip.Hint].
 	Hints chan string
-	// Changed tells that a member appeared, failed, left or changed.
+	// Changed is notified when a member appears, fails, leaves or changes.
 	Changed *loop.Topic
 
 	list      *memberlist.Memberlist // nil before Start
@@ -79,7 +77,7 @@ type Gossip struct {
 func NewGossip(o GossipOptions) (*Gossip, error) {
 	keyring, err := memberlist.NewKeyring(o.Also, o.Key)
 	if err != nil {
-		return nil, fmt.Errorf("make the keyring of gossip: %w", err)
+		return nil, fmt.Errorf("create the gossip keyring: %w", err)
 	}
 	transport, err := newTransport(o, keyring)
 	if err != nil {
@@ -89,12 +87,13 @@ func NewGossip(o GossipOptions) (*Gossip, error) {
 	return &Gossip{Hints: make(chan string, maxHints), Changed: &d.changed, keyring: keyring, d: d, transport: transport}, nil
 }
 
-// Start starts to receive datagrams and to gossip, at first without other members. receive gets the datagrams in order, and after a
-// pause all waiting ones at once. It must not block.
+// Start starts gossip and the reception of datagrams. receive gets the datagrams in order, in batches of all that are
+// queued. It must not block.
 func (g *Gossip) Start(receive func(datagrams [][]byte)) error {
 	g.transport.start(receive, g.hearBroadcasts)
 	c := config(g.d.options, g.d)
-	c.Transport, c.Keyring = g.transport, g.keyring
+	c.Transport = g.transport
+	c.Keyring = g.keyring
 	var err error
 	if g.list, err = memberlist.Create(c); err != nil {
 		return fmt.Errorf("start gossip: %w", err)
@@ -108,11 +107,12 @@ func labelOf(cluster string) string { return "vipd " + cluster }
 func config(o GossipOptions, d *delegate) *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
 	c.Name = o.Node
-	c.BindAddr, c.BindPort = o.Listen.String(), o.Port
+	c.BindAddr = o.Listen.String()
+	c.BindPort = o.Port
 	c.Label = labelOf(o.Cluster)
 	c.EnableCompression = false // for such small datagrams it costs more time than it saves
 	c.PushPullInterval = 30 * time.Second
-	c.ProbeInterval = 4 * time.Second // a node that is gone is found by the promises, long before
+	c.ProbeInterval = 4 * time.Second // missed lease renewals detect failures much sooner
 	c.SuspicionMult = 1
 	c.TCPTimeout = 2 * time.Second
 	c.SuspicionMaxTimeoutMult = 2       // the lease decides, so a long period of suspicion is useless
@@ -121,15 +121,16 @@ func config(o GossipOptions, d *delegate) *memberlist.Config {
 	c.GossipInterval = time.Second // only membership is gossiped, and it is not urgent
 	c.LogOutput = nil
 	c.Logger = slog.NewLogLogger(o.Logger.Handler(), slog.LevelDebug)
-	c.Delegate, c.Events = d, d
+	c.Delegate = d
+	c.Events = d
 	return c
 }
 
-// enoughContacts is after how many members that have answered Join ends. Gossip tells the others.
+// enoughContacts is the number of successful contacts after which Join stops. Gossip informs the rest.
 const enoughContacts = 3
 
-// Join contacts members of the cluster, each host:port, in random order. At least one must answer. One that does not takes seconds, so it
-// is the last if another has answered, or if ctx has ended.
+// Join contacts members at the given host:port addresses in random order, and fails if none responds. A dead address
+// takes seconds, so Join stops after one if another has responded or ctx has ended.
 func (g *Gossip) Join(ctx context.Context, addresses []string) error {
 	var errs []error
 	reached := 0
@@ -157,16 +158,16 @@ func (g *Gossip) SetKeys(key []byte, also ...[]byte) error {
 	all := append([][]byte{key}, also...)
 	for _, k := range all {
 		if err := g.keyring.AddKey(k); err != nil {
-			return fmt.Errorf("take up a key of gossip: %w", err)
+			return fmt.Errorf("add a gossip key: %w", err)
 		}
 	}
 	if err := errors.Join(g.keyring.UseKey(key), g.transport.sealer.set(all)); err != nil {
-		return fmt.Errorf("use a key of gossip: %w", err)
+		return fmt.Errorf("use a gossip key: %w", err)
 	}
 	for _, k := range g.keyring.GetKeys() {
 		if !slices.ContainsFunc(all, func(good []byte) bool { return bytes.Equal(good, k) }) {
 			if err := g.keyring.RemoveKey(k); err != nil {
-				return fmt.Errorf("drop a key of gossip: %w", err)
+				return fmt.Errorf("remove a gossip key: %w", err)
 			}
 		}
 	}
@@ -179,7 +180,8 @@ func (g *Gossip) Members() []Peer { return g.d.all() }
 // Find returns a member that is alive.
 func (g *Gossip) Find(name string) (Peer, bool) { return g.d.find(name) }
 
-// AddressOf returns the address for Raft that a live node announces; "" if none does. is has its entry in the state; nil: there is none.
+// AddressOf returns the Raft address that a live node advertises, or "". The second argument is the node's entry in
+// the state, or nil.
 func (g *Gossip) AddressOf(node string, is *state.Node) string {
 	found, alive := g.Find(node)
 	if !alive {
@@ -188,10 +190,9 @@ func (g *Gossip) AddressOf(node string, is *state.Node) string {
 	return addressNow(found, is)
 }
 
-// addressNow returns the address that a live node announces; "" if the node has only the name of a member, and another data
-// directory: that does not have the member's votes. After a start, the state may not have the member yet. Then the node
-// counts if it says that it was admitted. Gossip itself accepts no other node under a member's name while the member answers
-// at its former address.
+// addressNow returns the address that a live node advertises. It returns "" for a node that has a member's name but
+// another data directory, and thus lacks the member's votes. If the state does not have the member yet, as after a
+// restart, the node's own claim to be admitted counts.
 func addressNow(found Peer, is *state.Node) string {
 	if is != nil && found.Meta.DataDirID != is.DataDirID || is == nil && !found.Meta.Known {
 		return ""
@@ -199,7 +200,7 @@ func addressNow(found Peer, is *state.Node) string {
 	return found.Meta.Address
 }
 
-// Leave tells the others that this node leaves intentionally. It waits for at most limit.
+// Leave announces that this node is leaving on purpose, and waits at most the given time.
 func (g *Gossip) Leave(limit time.Duration) error { return g.list.Leave(limit) }
 
 // Close stops gossip. Unless Leave was called before, the others consider this node failed.

@@ -16,8 +16,8 @@ import (
 const (
 	maxPacket      = 65536 // UDP's limit, rounded up
 	packetsWaiting = 256   // length of memberlist's queue
-	// batchPackets is how many packets are handled together: more than the kernel's buffer holds. During a flood the socket is
-	// never empty, so reading has to stop to handle the valid ones.
+	// batchPackets limits a batch to somewhat more than the socket buffer holds. During a flood the socket is never
+	// empty, so reading has to pause to handle the valid packets.
 	batchPackets = 4096
 	// packetRate is how many packets per second memberlist gets from each host, and a tenth of what it gets from all
 	// together. It creates a cipher for each packet, so a flood of forged ones would delay the lease. Then gossip may report a
@@ -25,8 +25,8 @@ const (
 	packetRate = 50
 )
 
-// read passes datagrams to receive, and other packets to memberlist, until the socket is closed. It reads all waiting
-// packets first: after a pause, the receiver must not conclude from the first one that the other members are silent.
+// read passes datagrams to receive and other packets to memberlist, until the socket is closed. It drains the socket
+// first, so that after a stall the receiver does not conclude from one datagram that the other members have failed.
 func (t *transport) read(socket machine.Packets, receive func(datagrams [][]byte)) {
 	buffer := make([]byte, maxPacket)
 	socket.Wait(func() {

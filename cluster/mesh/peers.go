@@ -23,25 +23,27 @@ type PeersOptions struct {
 	Gossip *Gossip
 	Raft   consensus.Replica
 	Listen netip.Addr   // of this node
-	Dir    *storage.Dir // has the members' addresses for the next start
+	Dir    *storage.Dir // stores the members' addresses for the next start
 }
 
-// Peers are the other members. Each may be at the address that was written down, that the state has, or that gossip knows.
+// Peers tracks the addresses of the other members. A member may be at its saved address, the one in the state, or the
+// one that gossip knows.
 type Peers struct {
 	PeersOptions
-	Isolated atomic.Bool // no member answers at any known address
-	informed time.Time   // when gossip was last told that this node has moved; used by Join only
+	Isolated atomic.Bool // no member is reachable at any known address
+	informed time.Time   // when Join last rejoined gossip after a move
 
 	mu    sync.Mutex
-	saved []storage.Peer // all members, this one included, as last written down; and those that Add added
+	saved []storage.Peer // the saved members, including this node, and those from Add
 }
 
-// NewPeers returns the members that were written down. It contacts nobody.
+// NewPeers returns the Peers for the saved members. It contacts nobody.
 func NewPeers(o PeersOptions, saved []storage.Peer) *Peers {
 	return &Peers{PeersOptions: o, saved: saved}
 }
 
-// List returns the saved members. If gossip knows another address of a member, the list has that first.
+// List returns the other known members. A member that gossip knows at a different address is listed with that address
+// first.
 func (p *Peers) List() []storage.Peer {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -79,7 +81,7 @@ func (p *Peers) Add(more []storage.Peer) {
 	}
 }
 
-// Remember writes the addresses of a state's members down, if they changed.
+// Remember saves the addresses of a state's members if they have changed.
 func (p *Peers) Remember(view *state.State) {
 	p.mu.Lock()
 	same := len(p.saved) == len(view.Nodes) && !slices.ContainsFunc(p.saved, func(at storage.Peer) bool {
@@ -96,7 +98,8 @@ func (p *Peers) Remember(view *state.State) {
 		peers = append(peers, storage.Peer{Name: name, Gossip: n.Gossip, Address: n.Address})
 	}
 	err := p.Dir.ChangeIdentity(func(id *storage.Identity) {
-		id.Peers, id.Listen = peers, p.Listen.String()
+		id.Peers = peers
+		id.Listen = p.Listen.String()
 		id.Role, id.Replaces, id.RequestedBy = "", "", "" // the cluster has admitted this node
 	})
 	if err != nil {
@@ -108,8 +111,8 @@ func (p *Peers) Remember(view *state.State) {
 	p.saved = peers
 }
 
-// SelfMoved reports whether this node was a member at another address. In that case Raft cannot reach it, and it has to ask for
-// the state.
+// SelfMoved reports whether this node was a member at a different address. Raft cannot reach it then, so it has to
+// contact a member.
 func (p *Peers) SelfMoved() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -139,8 +142,8 @@ func (p *Peers) SendTo(names []string, message promise.Message) {
 	}
 }
 
-// send sends to the address in the state, and also to the one that gossip knows if they differ. The cluster may need this
-// very member's answers to record its new address. Receiving a datagram twice does no harm.
+// send sends to the address in the state, and also to the gossiped one if that differs, because the cluster may need
+// this very member's vote to record its new address. Duplicates are harmless.
 func (p *Peers) send(to *state.Node, data []byte) {
 	err := p.Gossip.Send(to.Gossip, data)
 	if now, alive := p.Gossip.Find(to.Name); alive && now.Addr != to.Gossip && now.Meta.DataDirID == to.DataDirID {

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Guard lists the addresses that a node may answer for only under a lease. The next start guards them before it knows the cluster's
+// Guard lists the addresses that the fence guards, so that the next start can guard them before it knows the cluster's
 // state.
 type Guard struct {
 	Index     uint64       `json:"index"` // of the state that has these addresses
@@ -18,7 +18,7 @@ type Guard struct {
 	Shared []netip.Addr `json:"shared,omitempty"`
 }
 
-// SaveGuard replaces the list.
+// SaveGuard durably replaces the guarded addresses.
 func (d *Dir) SaveGuard(g Guard) error { return d.save("guard", g) }
 
 // Guard returns the list that SaveGuard saved last. It is empty if there is none.
@@ -27,25 +27,25 @@ func (d *Dir) Guard() (Guard, error) {
 	return g, err
 }
 
-// Hold is what a daemon leaves to the next one under a restart-hold: its lease and its addresses.
+// Hold is what a daemon passes to its successor during a restart-hold: its lease and its addresses.
 type Hold struct {
-	// Promises are what the voters promised to the daemon, as its keeper wrote them.
+	// Promises is the lease client's state, which this package does not interpret.
 	Promises json.RawMessage `json:"promises"`
-	// Index is the newest state that the daemon acted on. By an older one, the next start could give addresses back.
+	// Index is the newest state that the daemon acted on. With an older one, its successor might release addresses.
 	Index uint64 `json:"index"`
-	Until int64  `json:"until"` // end of the lease, in nanoseconds of the clock that leases are counted by
+	Until int64  `json:"until"` // expiry of the lease, in nanoseconds of the lease clock
 	Boot  string `json:"boot"`  // the host's boot ID; after another boot, Until is invalid
-	// Asleep is how long the host had been suspended since that boot. If it was suspended again, Until is invalid.
+	// Asleep is how long the host had been suspended since boot. Another suspend invalidates Until.
 	Asleep time.Duration `json:"asleep"`
-	// Addresses are on the host. The next start finds them by this list even if the fence is gone.
+	// Addresses are configured on the host. The next start needs the list if the fence is gone.
 	Addresses []netip.Addr `json:"addresses,omitempty"`
 }
 
 // SaveHold saves what a restart-hold leaves to the next start.
 func (d *Dir) SaveHold(h Hold) error { return d.save("hold", h) }
 
-// TakeHold returns what SaveHold saved, or false if there is nothing. It removes that from the disk first, so nobody takes it
-// twice, and also if it is damaged (ErrDamaged). Then the addresses only have to wait until the promises end.
+// TakeHold returns what SaveHold saved, and whether there was anything. It deletes the file first, even if it is
+// damaged, so that a hold is never adopted twice.
 func (d *Dir) TakeHold() (Hold, bool, error) {
 	h, found, err := load[Hold](d, "hold")
 	if !found && err == nil {

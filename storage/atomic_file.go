@@ -12,19 +12,19 @@ import (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// temporary returns the name that a file has until it is complete. The name is always the same, so that crashes do not leave
-// more and more files behind.
+// temporary returns the name of a file while it is being written. The name is fixed, so that crashes do not accumulate
+// leftovers.
 func temporary(path string) string { return path + ".new" }
 
-// replaceFile gives the file at path this content. Only its owner can read it. After an error the file has the old content or
-// the new one, never a mixture.
+// replaceFile atomically replaces the file at path, with mode 0600. After an error the file has either the old or the
+// new content.
 func replaceFile(disk *timedDisk, path string, data []byte) error {
 	err := writeFile(disk, temporary(path), data)
 	if err == nil {
 		err = os.Rename(temporary(path), path)
 	}
 	if err != nil {
-		_ = os.Remove(temporary(path)) // there may be none, and the next write replaces it
+		_ = os.Remove(temporary(path)) // best effort: the next write overwrites it
 		return fmt.Errorf("write %s: %w", path, err)
 	}
 	return syncDir(disk, filepath.Dir(path))
@@ -53,13 +53,13 @@ func syncDir(disk *timedDisk, path string) error {
 	return nil
 }
 
-// exists reports whether there is a file. One that cannot be read counts.
+// exists reports whether a path exists. A path that cannot be examined counts as existing.
 func exists(path string) bool {
 	_, err := os.Lstat(path)
 	return !errors.Is(err, os.ErrNotExist)
 }
 
-// seal puts a line with a checksum before a text. People can still read the file, and vipd notices a changed byte.
+// seal prepends a checksum line to a text, which stays readable for people.
 func seal(text []byte) []byte {
 	return append(sealLine(text), text...)
 }
@@ -68,7 +68,7 @@ func sealLine(text []byte) []byte {
 	return fmt.Appendf(nil, "crc32c %08x\n", crc32.Checksum(text, castagnoli))
 }
 
-// unseal returns the text that was sealed.
+// unseal verifies and strips the checksum line.
 func unseal(data []byte) ([]byte, error) {
 	_, text, _ := bytes.Cut(data, []byte("\n"))
 	if !bytes.Equal(data, seal(text)) {
@@ -77,7 +77,7 @@ func unseal(data []byte) ([]byte, error) {
 	return text, nil
 }
 
-// readSealed returns the text of a sealed file. Errors: fs.ErrNotExist, ErrDamaged.
+// readSealed returns the text of a sealed file. Its errors include fs.ErrNotExist and ErrDamaged.
 func readSealed(path string) ([]byte, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
@@ -90,8 +90,7 @@ func readSealed(path string) ([]byte, error) {
 	return text, nil
 }
 
-// save replaces a small file by a record, as JSON with a checksum. The record is on the disk when save returns nil. After an error
-// the file has the old record or the new one.
+// save durably and atomically replaces a file with a record, as sealed JSON.
 func (d *Dir) save(name string, record any) error {
 	text, err := json.MarshalIndent(record, "", "  ")
 	if err == nil {
@@ -103,7 +102,7 @@ func (d *Dir) save(name string, record any) error {
 	return nil
 }
 
-// load returns the record that was saved last; false if there is none. Error: ErrDamaged.
+// load returns the last saved record, and whether there is one. It fails with ErrDamaged if the file is corrupt.
 func load[T any](d *Dir, name string) (record T, found bool, err error) {
 	text, err := readSealed(d.file(name))
 	if errors.Is(err, os.ErrNotExist) {

@@ -14,11 +14,11 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 )
 
-// logStore is Raft's log in a bbolt file. bbolt has no checksums for its data, so each entry is written with one. It is
-// checked whenever the entry is read, before Raft applies or sends it. The log has no gaps.
+// logStore is Raft's log in a bbolt file, without gaps. bbolt does not checksum its data, so each entry carries a
+// checksum that is verified on every read.
 //
-// The checksum is in the entry's Extensions, which travel with it. It covers that of the entry before, so two logs with the
-// same Extensions at one entry have the same contents up to there.
+// The checksum is stored in the entry's Extensions and replicated with it. It covers the previous entry's checksum, so
+// two logs with equal Extensions at one index are equal up to there.
 type logStore struct {
 	bolt   *raftboltdb.BoltStore
 	path   string
@@ -29,10 +29,10 @@ type logStore struct {
 	span   atomic.Pointer[span]
 }
 
-// span has the first and the last entry of the log. Both are 0 if it is empty.
+// span holds the indexes of the first and last entries. Both are zero if the log is empty.
 type span struct {
 	first, last uint64
-	checksum    uint32 // of the last entry; 0: unknown
+	checksum    uint32 // of the last entry, or zero if unknown
 }
 
 func (s *logStore) ends() (first, last uint64) { e := s.span.Load(); return e.first, e.last }
@@ -54,7 +54,8 @@ func (s *logStore) FirstIndex() (uint64, error) { first, _ := s.ends(); return f
 
 func (s *logStore) LastIndex() (uint64, error) { _, last := s.ends(); return last, nil }
 
-// GetLog implements raft.LogStore. Errors: raft.ErrLogNotFound; ErrDamaged, after which Raft's stores take no more writes.
+// GetLog implements raft.LogStore. If it detects damage, it returns ErrDamaged and the stores refuse all further
+// writes.
 func (s *logStore) GetLog(index uint64, l *raft.Log) error {
 	if !s.has(index) {
 		return raft.ErrLogNotFound
@@ -72,10 +73,10 @@ func (s *logStore) GetLog(index uint64, l *raft.Log) error {
 
 func (s *logStore) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs implements raft.LogStore. If there is a gap between the log and the new entries, these follow a snapshot from
-// another node. The snapshot contains everything before them, so the old entries are deleted.
+// StoreLogs implements raft.LogStore. A gap before the new entries means that they follow a snapshot from the leader,
+// which covers the old entries, so those are deleted.
 //
-// It gives new entries their Extensions. Those from a leader have them, and must follow the last entry here.
+// New entries get their checksum here. Replicated ones already have it, and must continue this log's chain.
 func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	if len(logs) == 0 {
 		return nil
@@ -108,13 +109,13 @@ func (s *logStore) append(logs []*raft.Log) error {
 	return nil
 }
 
-// add adds the next entry. Error: it is not the one that was written, or does not follow the last one.
+// add extends the span by an entry. It fails if the entry is corrupt or does not continue the chain.
 func (e *span) add(l *raft.Log) error {
-	if !isWhole(l) {
+	if !isIntact(l) {
 		return fmt.Errorf("the checksum of entry %d does not match", l.Index)
 	}
 	if before := binary.BigEndian.Uint32(l.Extensions); before != 0 && e.checksum != 0 && before != e.checksum {
-		return fmt.Errorf("entry %d was written after another entry than the one before it here", l.Index)
+		return fmt.Errorf("entry %d does not continue the checksum chain of this log", l.Index)
 	}
 	*e = span{cmp.Or(e.first, l.Index), l.Index, checksumOf(l)}
 	return nil
@@ -122,17 +123,17 @@ func (e *span) add(l *raft.Log) error {
 
 func checksumOf(l *raft.Log) uint32 { return binary.BigEndian.Uint32(l.Extensions[4:]) }
 
-// isWhole reports whether an entry is the one that was written.
-func isWhole(l *raft.Log) bool {
+// isIntact reports whether an entry matches its checksum.
+func isIntact(l *raft.Log) bool {
 	return len(l.Extensions) == 8 && bytes.Equal(l.Extensions, extensions(l, binary.BigEndian.Uint32(l.Extensions)))
 }
 
 func (s *logStore) DeleteRange(first, last uint64) error {
-	return s.commit("shorten Raft's log", func() error { return s.delete(first, last) })
+	return s.commit("truncate Raft's log", func() error { return s.delete(first, last) })
 }
 
-// delete removes entries at the log's start or at its end. The voter file contains an entry that the log reaches at least.
-// That number must be lowered before the log's end is removed.
+// delete removes a head or a tail of the log. The voter file records how far the log reaches at least, and that must
+// be lowered before a tail is removed.
 func (s *logStore) delete(from, to uint64) error {
 	switch end := *s.span.Load(); {
 	case end.last == 0:
@@ -141,7 +142,8 @@ func (s *logStore) delete(from, to uint64) error {
 		end.first = to + 1
 		s.setEnds(end)
 	default:
-		end.last, end.checksum = from-1, 0
+		end.last = from - 1
+		end.checksum = 0
 		if end.first < from {
 			l, err := readEntry(s.bolt, s.path, end.last)
 			if err != nil {
@@ -176,23 +178,22 @@ func extensions(l *raft.Log, before uint32) []byte {
 	return binary.BigEndian.AppendUint32(head[:4:4], crc32.Update(crc32.Checksum(head, castagnoli), castagnoli, l.Data))
 }
 
-// readEntry reads an entry that the log has, and compares it with its checksum. Error: ErrDamaged.
+// readEntry reads an entry that the log must have, and verifies it. Any failure wraps ErrDamaged.
 func readEntry(bolt *raftboltdb.BoltStore, path string, index uint64) (*raft.Log, error) {
 	l := new(raft.Log)
 	err := catchDamage(path, func() error { return bolt.GetLog(index, l) })
 	switch {
 	case errors.Is(err, ErrDamaged):
 		return nil, err
-	case err != nil: // also raft.ErrLogNotFound: the log should have the entry, so callers must not see that error
+	case err != nil: // not wrapped, so that Raft does not mistake a lost entry for a compacted one
 		return nil, damaged(path, fmt.Errorf("entry %d: %s", index, err.Error()))
-	case l.Index != index || !isWhole(l):
+	case l.Index != index || !isIntact(l):
 		return nil, damaged(path, fmt.Errorf("the checksum of entry %d does not match", index))
 	}
 	return l, nil
 }
 
-// catchDamage returns ErrDamaged if bbolt panics or reads outside its file. bbolt does that on damaged pages, because it
-// does not check them.
+// catchDamage converts a panic or memory fault in bbolt, which does not validate its pages, to ErrDamaged.
 func catchDamage(path string, do func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {

@@ -16,12 +16,13 @@ import (
 
 const (
 	boltLockTimeout = time.Second
-	boltFirstSize   = 1 << 20 // so that the file does not have to grow soon, which takes another sync
+	boltFirstSize   = 1 << 20 // avoids the extra sync of growing a small file
 )
 
-// openLog writes the entries of Raft's log to a new file and opens that. When bbolt opens a file for writing, it looks for
-// free pages. If it finds damage there, it panics in a goroutine of its own, where nobody can catch that. A new file has no
-// damage. A node gets its identity after its log, so a node with an identity must have the file.
+// openLog copies Raft's log to a new file and opens that. When bbolt opens a damaged file for writing, it panics in a
+// goroutine of its own, where the panic cannot be recovered. Reading and rewriting the entries avoids that.
+//
+// The log is created before the identity, so a missing log is damage if the node has an identity.
 func (d *Dir) openLog(voter *voterFile, writes *writes) (*logStore, error) {
 	path := filepath.Join(d.file("raft"), "raft.db")
 	var logs []*raft.Log
@@ -31,19 +32,19 @@ func (d *Dir) openLog(voter *voterFile, writes *writes) (*logStore, error) {
 			return nil, err
 		}
 	}
-	if err := voter.fits(path, logs); err != nil {
+	if err := voter.checkLog(path, logs); err != nil {
 		return nil, err
 	}
 	s := &logStore{write: newDiskLock(), path: path, disk: d.disk, voter: voter, writes: writes}
 	if err := d.disk.commit(func() error { return s.rewrite(logs) }); err != nil {
-		_ = os.Remove(temporary(path)) // there may be none, and the next start replaces it
+		_ = os.Remove(temporary(path)) // best effort: the next start overwrites it
 		return nil, fmt.Errorf("rewrite Raft's log: %w", err)
 	}
 	return s, nil
 }
 
-// fits compares the log with the voter file. Raft writes a term before the first entry of that term.
-func (v *voterFile) fits(path string, logs []*raft.Log) error {
+// checkLog checks that the log and the voter file are consistent. Raft writes a term before any entry of that term.
+func (v *voterFile) checkLog(path string, logs []*raft.Log) error {
 	s, last := v.state.Load(), new(raft.Log)
 	if len(logs) > 0 {
 		last = logs[len(logs)-1]
@@ -57,7 +58,7 @@ func (v *voterFile) fits(path string, logs []*raft.Log) error {
 	return nil
 }
 
-// readLog returns all entries of a log. Error: ErrDamaged.
+// readLog returns all entries of a log, or an error that wraps ErrDamaged.
 func readLog(path string) (logs []*raft.Log, err error) {
 	if err := checkRoots(path); err != nil {
 		return nil, damaged(path, err)
@@ -104,8 +105,7 @@ func (s *logStore) rewrite(logs []*raft.Log) (err error) {
 	if len(logs) > 0 {
 		err = s.append(logs)
 	}
-	// The same content once more gives blocks to the file's holes, so that no later sync has to wait until the file system
-	// has found some.
+	// Writing the content again allocates the blocks of the sparse file, so that later syncs need not.
 	data, readErr := os.ReadFile(name)
 	if err = errors.Join(err, readErr); err == nil {
 		err = writeFile(s.disk, name, data)
@@ -119,7 +119,7 @@ func (s *logStore) rewrite(logs []*raft.Log) (err error) {
 	return nil
 }
 
-// checkRoots compares bbolt's two roots with their checksums. If one of them is damaged, bbolt silently uses the other one,
+// checkRoots verifies bbolt's two meta pages, its roots. If one is damaged, bbolt silently uses the other one,
 // which may be from the previous transaction. A crash does not damage a root, because bbolt writes it within one sector.
 //
 //	root: 0 header of the page  16 magic, version  24 page size  56 pages in use  64 transaction  72 FNV-1a of all since 16
@@ -132,7 +132,7 @@ func checkRoots(path string) error {
 	var transactions [2]uint64
 	for i := range transactions {
 		if len(file) < page+80 {
-			return errors.New("it is cut")
+			return errors.New("it is truncated")
 		}
 		root := file[page:]
 		sum := fnv.New64a()

@@ -8,19 +8,20 @@ import (
 	"vipd/cluster/loop"
 )
 
-// informEach is how often gossip is told that this node has moved.
-const informEach = 2 * time.Second
+// rejoinInterval is how often a node that has moved rejoins gossip.
+const rejoinInterval = 2 * time.Second
 
-// Join joins gossip while it has no other member. It also joins again while members know this node at its former address,
-// because they keep that until nobody has answered there for a while.
+// Join joins gossip while it has no other member. It also rejoins while peers know this node by its previous address,
+// which they keep until that address has been dead for a while.
 func (p *Peers) Join(ctx context.Context) {
 	var addresses []string
 	if p.Gossip.d.hasOther() {
 		p.Isolated.Store(false)
-		if time.Since(p.informed) < informEach || !p.SelfMoved() {
+		if time.Since(p.informed) < rejoinInterval || !p.SelfMoved() {
 			return
 		}
-		p.informed, addresses = time.Now(), p.alive()
+		p.informed = time.Now()
+		addresses = p.alive()
 	} else {
 		for _, at := range p.List() {
 			addresses = append(addresses, at.Gossip)
@@ -30,7 +31,7 @@ func (p *Peers) Join(ctx context.Context) {
 		return
 	}
 	if err := p.Gossip.Join(ctx, addresses); err != nil {
-		p.Log.Debug("no other member answers", "error", err)
+		p.Log.Debug("no other member is reachable", "error", err)
 		p.Isolated.Store(!p.Gossip.d.hasOther())
 	}
 }
@@ -45,8 +46,8 @@ func (p *Peers) alive() (addresses []string) {
 	return addresses
 }
 
-// Run finds members at addresses that nobody knew, until ctx ends: it broadcasts this node's address on the local network while
-// no member answers at any known one, and contacts members that do the same.
+// Run finds members at unknown addresses until ctx ends. It broadcasts this node's address while no member is
+// reachable, and contacts members that do the same.
 func (p *Peers) Run(ctx context.Context) error {
 	beat := time.NewTimer(loop.UntilTick())
 	defer beat.Stop()
@@ -60,14 +61,14 @@ func (p *Peers) Run(ctx context.Context) error {
 				continue
 			}
 			if err := p.Gossip.BroadcastAddress(); err != nil {
-				p.Log.Debug("call for other members on this network", "error", err)
+				p.Log.Debug("cannot broadcast for other members", "error", err)
 			}
 		case address := <-p.Gossip.Hints:
 			if slices.Contains(p.alive(), address) {
 				continue
 			}
 			if err := p.Gossip.Join(ctx, []string{address}); err != nil {
-				p.Log.Debug("look for a member", "address", address, "error", err)
+				p.Log.Debug("cannot reach a member at a hinted address", "address", address, "error", err)
 			}
 		}
 	}

@@ -12,28 +12,28 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// The voter file has four slots of one page each. Each contains the whole state as sealed text, padded with spaces. A write
-// goes to two slots that are not adjacent, and the next write goes to the other two. So one sync makes a write durable, a
-// damaged page loses nothing, and a loss of power during a write leaves the previous state.
+// The voter file has four slots of one page each, and each slot holds the whole state as sealed, padded text. Writes
+// alternate between two pairs of non-adjacent slots. So one sync makes a write durable, a damaged page loses nothing,
+// and a power loss during a write leaves the previous state.
 const (
 	voterSlot     = 4096
 	voterFileSize = 4 * voterSlot
 )
 
-// voterState is what a voter has promised. A voter that forgets it may elect two leaders, or let two nodes hold an address.
+// voterState is what a voter must never forget. Otherwise it could help to elect two leaders, or cause split brain.
 type voterState struct {
-	Sequence  uint64        `json:"sequence"`            // of the write; the highest one counts
-	Term      uint64        `json:"term"`                // the newest that Raft knows
-	VoteTerm  uint64        `json:"vote_term"`           // in which the node voted last
-	Candidate []byte        `json:"candidate,omitempty"` // for whom
-	Lease     time.Duration `json:"lease"`               // the longest that it grants, see Lease
+	Sequence  uint64        `json:"sequence"`            // increases with each write; the highest one is current
+	Term      uint64        `json:"term"`                // Raft's current term
+	VoteTerm  uint64        `json:"vote_term"`           // the term of the last vote
+	Candidate []byte        `json:"candidate,omitempty"` // who got that vote
+	Lease     time.Duration `json:"lease"`               // see voterFile.Lease
 	LogEnd    uint64        `json:"log_end"`             // Raft's log reaches at least to this entry
 	Opened    uint64        `json:"opened,omitempty"`    // how often the file was opened
 	Answered  Answered      `json:"answered,omitzero"`
 }
 
-// Answered is when a majority of the voters last answered this node, by its wall clock, and in which boot of the host. After a loss of
-// power it is up to some seconds too early, since nothing is written for it alone. Only the history depends on it.
+// Answered records when this node last had a quorum, by its wall clock, and in which boot. It is only saved along with
+// other writes, so it may be a few seconds early after a power loss. Only the history uses it.
 type Answered struct {
 	At   time.Time `json:"at"`
 	Boot string    `json:"boot"`
@@ -64,7 +64,8 @@ func parseVoterFile(data []byte) (newest voterState, err error) {
 			continue
 		}
 		if !found || s.Sequence > newest.Sequence {
-			newest, found = s, true
+			newest = s
+			found = true
 		}
 	}
 	if !found {
@@ -84,7 +85,7 @@ type voterFile struct {
 	state    atomic.Pointer[voterState]
 }
 
-// createVoterFile writes the state of a voter that has promised nothing. An existing file stays.
+// createVoterFile writes the state of a new voter, unless the file exists.
 func createVoterFile(disk *timedDisk, path string) error {
 	if exists(path) {
 		return nil
@@ -96,15 +97,15 @@ func createVoterFile(disk *timedDisk, path string) error {
 	return replaceFile(disk, path, bytes.Repeat(slot, voterFileSize/voterSlot))
 }
 
-// openVoterFile reads the file, and writes the same state again. The previous process may have been killed between a write
-// and its sync, and nobody may act on a state that the next loss of power could remove. Error: ErrDamaged.
+// openVoterFile reads the file and rewrites its state. The previous process may have been killed between a write and
+// its sync, and the node must not act on state that a power loss could still undo.
 func openVoterFile(disk *timedDisk, path string) (*voterFile, error) {
 	data, err := os.ReadFile(path)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, damaged(path, err)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read the voter's promises: %w", err)
+		return nil, fmt.Errorf("read the voter file: %w", err)
 	}
 	s, err := parseVoterFile(data)
 	if err != nil {
@@ -112,7 +113,7 @@ func openVoterFile(disk *timedDisk, path string) (*voterFile, error) {
 	}
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
-		return nil, fmt.Errorf("open the voter's promises: %w", err)
+		return nil, fmt.Errorf("open the voter file: %w", err)
 	}
 	v := &voterFile{disk: disk, write: newDiskLock(), file: f}
 	v.logEnd.Store(s.LogEnd)
@@ -124,9 +125,8 @@ func openVoterFile(disk *timedDisk, path string) (*voterFile, error) {
 	return v, nil
 }
 
-// change changes the state and writes it; nil: it writes the state as it is. When change returns nil, the state is on the
-// disk. After an error the new state may or may not be there. The old one stays in memory, and the next change writes to
-// the same slots.
+// change applies a change, if not nil, and writes the state durably. After an error the disk may have either state;
+// memory keeps the old one, and the next call writes the same slots.
 func (v *voterFile) change(change func(*voterState)) error {
 	v.write.Lock()
 	defer v.write.Unlock()
@@ -135,7 +135,8 @@ func (v *voterFile) change(change func(*voterState)) error {
 		change(&next)
 	}
 	next.Sequence++
-	next.LogEnd, next.Answered = v.logEnd.Load(), *v.answered.Load()
+	next.LogEnd = v.logEnd.Load()
+	next.Answered = *v.answered.Load()
 	slot, err := next.marshal()
 	if err != nil {
 		return fmt.Errorf("write %s: %w", v.file.Name(), err)
@@ -153,26 +154,27 @@ func (v *voterFile) change(change func(*voterState)) error {
 	return nil
 }
 
-// Lease returns the ceiling: the longest lease that this voter grants. It also covers each lease that the voter has granted and whose
-// promise may not have expired.
+// Lease returns the longest lease that this voter grants, which also covers every earlier grant that may not have
+// expired.
 func (v *voterFile) Lease() time.Duration { return v.state.Load().Lease }
 
-// Opened returns how often a member has begun to use this data directory. So the next one knows that it is the next.
+// Opened returns how often the stores have been opened, so that a process can tell whether another ran since its
+// predecessor.
 func (v *voterFile) Opened() uint64 { return v.state.Load().Opened }
 
-// Set records the longest lease that this voter promises from now on. When it returns nil, that is on the disk. After an error it
-// may or may not be there.
+// Set durably records the longest lease that this voter grants from now on. After an error, the disk may have either
+// value.
 func (v *voterFile) Set(lease time.Duration) error {
 	return v.change(func(s *voterState) { s.Lease = lease })
 }
 
-// Answered returns what SetAnswered was given last, or the disk had at the start.
+// Answered returns the last value passed to SetAnswered, or the one on disk at startup.
 func (v *voterFile) Answered() Answered { return *v.answered.Load() }
 
-// SetAnswered notes that a majority of the voters answers now. The next write has that.
+// SetAnswered records that this node has a quorum now. The value is saved with the next write.
 func (v *voterFile) SetAnswered(now Answered) { v.answered.Store(&now) }
 
-// IsBehind reports whether the disk has an answer that is older than the newest one by a time.
+// IsBehind reports whether the saved Answered is at least the given time older than the current one.
 func (v *voterFile) IsBehind(by time.Duration) bool {
 	return v.Answered().At.Sub(v.state.Load().Answered.At) >= by
 }
@@ -194,8 +196,7 @@ const (
 type termAndVote struct {
 	voter  *voterFile
 	writes *writes
-	// voteTerm is not written before the candidate. Raft stores both, one after the other, before it votes. So one sync is
-	// enough.
+	// voteTerm is buffered until Raft sets the candidate, which it always does next, so that a vote takes one sync.
 	voteTerm atomic.Uint64
 }
 

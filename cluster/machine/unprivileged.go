@@ -11,28 +11,28 @@ import (
 	"vipd/vip/iproute"
 )
 
-// WithoutRights returns the kernel of a host on which the daemon only votes. It changes nothing there, so it needs no rights, and any
-// kernel will do. As far as the node knows, the host has no interfaces: so it can hold no address, and asks nobody for one.
-func Unprivileged(k Kernel) Kernel { return withoutRights{k} }
+// Unprivileged returns the kernel as a witness sees it. It changes nothing, so it needs no privileges and works on any
+// kernel version. It reports no interfaces, so the node holds and probes no addresses.
+func Unprivileged(k Kernel) Kernel { return unprivileged{k} }
 
-type withoutRights struct{ Kernel }
+type unprivileged struct{ Kernel }
 
-var errNoFence = errors.New("a host without rights has no fence")
+var errNoFence = errors.New("an unprivileged node has no fence")
 
-func (withoutRights) OpenFence(_, _ []netip.Addr) (Fence, error) { return nil, errNoFence }
-func (withoutRights) AdoptFence() (Fence, error)                 { return nil, errNoFence }
-func (withoutRights) RemoveFence() error                         { return nil }
-func (withoutRights) LimitRouting(time.Duration) error           { return nil }
-func (withoutRights) RemoveVirtualMACs() ([]string, error)       { return nil, nil }
-func (withoutRights) OpenAddresses() (Addresses, error)          { return noAddresses{}, nil }
+func (unprivileged) OpenFence(_, _ []netip.Addr) (Fence, error) { return nil, errNoFence }
+func (unprivileged) AdoptFence() (Fence, error)                 { return nil, errNoFence }
+func (unprivileged) RemoveFence() error                         { return nil }
+func (unprivileged) LimitRouting(time.Duration) error           { return nil }
+func (unprivileged) RemoveVirtualMACs() ([]string, error)       { return nil, nil }
+func (unprivileged) OpenAddresses() (Addresses, error)          { return noAddresses{}, nil }
 
-func (withoutRights) OpenAnnouncer(_, _ func(netip.Addr) bool) Announcer { return noAnnouncer{} }
+func (unprivileged) OpenAnnouncer(_, _ func(netip.Addr) bool) Announcer { return noAnnouncer{} }
 
-func (withoutRights) SetRoutes([]iproute.Route, []iproute.Rule) (vip.RouteOutcome, error) {
+func (unprivileged) SetRoutes([]iproute.Route, []iproute.Rule) (vip.RouteOutcome, error) {
 	return vip.RouteOutcome{}, nil
 }
 
-func (withoutRights) ResetConnections([]vip.Address) (int, error) { return 0, nil }
+func (unprivileged) ResetConnections([]vip.Address) (int, error) { return 0, nil }
 
 type noAddresses struct{}
 

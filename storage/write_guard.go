@@ -1,0 +1,44 @@
+package storage
+
+import (
+	"context"
+	"fmt"
+)
+
+// writes guards the writes to Raft's stores, and refuses all of them after the first failure or detected damage. Raft
+// would retry, and a second sync can succeed although the data of the failed one never reached the disk.
+type writes struct {
+	dir    string
+	failed context.Context // canceled with the first error
+	stop   context.CancelCauseFunc
+}
+
+func newWrites(dir string) *writes {
+	failed, stop := context.WithCancelCause(context.Background())
+	return &writes{dir, failed, stop}
+}
+
+// do runs a write unless an earlier one has failed.
+func (w *writes) do(what string, write func() error) error {
+	if err := w.Err(); err != nil {
+		return fmt.Errorf("%s: the data directory no longer accepts writes: %w", what, err)
+	}
+	if err := write(); err != nil {
+		return w.fail(fmt.Errorf("%s: %w", what, err))
+	}
+	return nil
+}
+
+// fail refuses all further writes, and returns err with its remedy.
+func (w *writes) fail(err error) error {
+	err = advise(err, w.dir)
+	w.stop(err)
+	return err
+}
+
+// Failed is closed after the first failed write or detected damage. Raft must then stop, and may resume only with
+// stores that are opened anew.
+func (w *writes) Failed() <-chan struct{} { return w.failed.Done() }
+
+// Err returns why Failed is closed, or nil.
+func (w *writes) Err() error { return context.Cause(w.failed) }
