@@ -90,6 +90,8 @@ func (r *Registrar) due(view *state.State) *state.Command {
 		return &state.Command{Started: &state.Started{Process: state.Process{Node: me.Name, Incarnation: r.Self.Incarnation}, DataDirID: r.Self.DataDirID, Previous: me.Incarnation, Why: r.keeper.Status().LastLoss.Why}}
 	case me.ExtendedLease != 0 && r.keeper.ExtensionOver():
 		return &state.Command{ExtendLease: &state.ExtendLease{Node: me.Name}}
+	case view.AwaitsProfileConfirmation(me) && r.keeper.ExtensionOver():
+		return &state.Command{ConfirmProfile: &state.ConfirmProfile{Node: me.Name, ProfileIndex: view.ProfileIndex}}
 	}
 	// The leader may have taken this node for dead during a restart-hold, and forgotten that. It has to wait for what was promised.
 	if left := r.keeper.LongestGrant(); left > view.MaxLeaseInUse() {

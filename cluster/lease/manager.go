@@ -369,7 +369,7 @@ func (m *Manager) deliver(messages []promise.Message) {
 		switch message := message.(type) {
 		case promise.RenewMessage:
 			if m.admit(message) {
-				requests = append(requests, message.Request)
+				requests = append(requests, m.limitLease(message.Request))
 			}
 		case promise.RenewResponse:
 			responses = append(responses, message)
@@ -641,6 +641,19 @@ func (m *Manager) admit(message promise.RenewMessage) bool {
 		return m.now.Sub(current.since) > m.options.FallbackDelay(timingOf(view))
 	}
 	return true
+}
+
+// limitLease shortens a request to the longest lease that the log permits. The leader and rebooted voters wait only
+// that long, and a node whose disk was rolled back may request the lease of a profile from long ago.
+func (m *Manager) limitLease(request promise.RenewRequest) promise.RenewRequest {
+	if !m.caughtUp || request.Lease <= m.options.Replica.View().Profile.Lease {
+		return request
+	}
+	if excess := request.Lease - m.options.Replica.View().MaxLeaseInUse(); excess > 0 {
+		request.Lease -= excess
+		request.Expiry = request.Expiry.Add(-excess)
+	}
+	return request
 }
 
 // stepVoter gives the voter an event and performs the resulting actions in order.

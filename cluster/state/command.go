@@ -19,28 +19,29 @@ type Command struct {
 	// By is the name of the proposing node, or a user in the format of [Actor.Text].
 	By string `json:"by,omitempty"`
 
-	Init          *Init          `json:"init,omitempty"`
-	Join          *Join          `json:"join,omitempty"`
-	Leave         *Leave         `json:"leave,omitempty"`
-	Remove        *Remove        `json:"remove,omitempty"`
-	Started       *Started       `json:"started,omitempty"`
-	Ended         *Ended         `json:"ended,omitempty"`
-	Assign        *Assign        `json:"assign,omitempty"`
-	SetSuccessors *SetSuccessors `json:"set_successors,omitempty"`
-	Explain       *Explain       `json:"explain,omitempty"`
-	SetGroups     *SetGroups     `json:"set_groups,omitempty"`
-	SetProfile    *Profile       `json:"set_profile,omitempty"`
-	Drain         *Drain         `json:"drain,omitempty"`
-	ExtendLease   *ExtendLease   `json:"extend_lease,omitempty"`
-	Restore       *Restore       `json:"restore,omitempty"`
-	SetRole       *SetRole       `json:"set_role,omitempty"`
-	SetVoting     *Voting        `json:"set_voting,omitempty"`
-	SetPause      *SetPause      `json:"set_pause,omitempty"`
-	RecordEvents  *RecordEvents  `json:"record_events,omitempty"`
-	SetVersion    *SetVersion    `json:"set_version,omitempty"`
-	Rotate        *Rotate        `json:"rotate,omitempty"`
-	SetToken      *SetToken      `json:"set_token,omitempty"`
-	Recover       *Recover       `json:"recover,omitempty"`
+	Init           *Init           `json:"init,omitempty"`
+	Join           *Join           `json:"join,omitempty"`
+	Leave          *Leave          `json:"leave,omitempty"`
+	Remove         *Remove         `json:"remove,omitempty"`
+	Started        *Started        `json:"started,omitempty"`
+	Ended          *Ended          `json:"ended,omitempty"`
+	Assign         *Assign         `json:"assign,omitempty"`
+	SetSuccessors  *SetSuccessors  `json:"set_successors,omitempty"`
+	Explain        *Explain        `json:"explain,omitempty"`
+	SetGroups      *SetGroups      `json:"set_groups,omitempty"`
+	SetProfile     *Profile        `json:"set_profile,omitempty"`
+	Drain          *Drain          `json:"drain,omitempty"`
+	ExtendLease    *ExtendLease    `json:"extend_lease,omitempty"`
+	ConfirmProfile *ConfirmProfile `json:"confirm_profile,omitempty"`
+	Restore        *Restore        `json:"restore,omitempty"`
+	SetRole        *SetRole        `json:"set_role,omitempty"`
+	SetVoting      *Voting         `json:"set_voting,omitempty"`
+	SetPause       *SetPause       `json:"set_pause,omitempty"`
+	RecordEvents   *RecordEvents   `json:"record_events,omitempty"`
+	SetVersion     *SetVersion     `json:"set_version,omitempty"`
+	Rotate         *Rotate         `json:"rotate,omitempty"`
+	SetToken       *SetToken       `json:"set_token,omitempty"`
+	Recover        *Recover        `json:"recover,omitempty"`
 }
 
 // operation is the payload of a Command. If apply returns an error, the change is discarded.
@@ -107,6 +108,8 @@ func (c Command) Subject() string {
 	case *Leave:
 		return op.Node
 	case *ExtendLease:
+		return op.Node
+	case *ConfirmProfile:
 		return op.Node
 	case *Explain:
 		return op.Why.Node

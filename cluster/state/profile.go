@@ -49,7 +49,7 @@ func (p Profile) Warning() string {
 		"after the lease has expired, which causes split brain; use it only on bare metal", p.Lease)
 }
 
-// Validate returns why the values do not fit each other, or nil.
+// Validate returns an error if the durations are out of range or inconsistent.
 func (p Profile) Validate() error {
 	switch {
 	case p.Renew < MinRenew:
@@ -71,6 +71,7 @@ func (p Profile) apply(c *change) error {
 		return fmt.Errorf("%w profile: %w", ErrInvalid, err)
 	}
 	if p != c.Profile {
+		c.ProfileIndex = c.old.Index + 1
 		c.record(Event{Kind: EventProfile, Reason: fmt.Sprintf("%s: renew %v, lease %v, margin %v", p.Name, p.Renew, p.Lease, p.Margin)})
 	}
 	c.Profile = p
@@ -78,11 +79,43 @@ func (p Profile) apply(c *change) error {
 	return nil
 }
 
-// IsLarge reports whether the cluster has so many members that its voters have much to do when much changes.
-func (s *State) IsLarge() bool { return len(s.Nodes) > 16 }
+// ConfirmProfile says that a node uses the current profile, and that nothing granted to it outlasts that profile's
+// lease. When all nodes have confirmed a shorter lease, State.MaxLease falls to it. Until then, a node that lags behind
+// the log may still be using the longer one.
+type ConfirmProfile struct {
+	Node string `json:"node"`
+	// ProfileIndex identifies the profile. A confirmation of an earlier one has no effect.
+	ProfileIndex uint64 `json:"profile_index"`
+}
 
-// MaxLeaseInUse returns the longest lease that any member may still count by: that of a profile, or an extended
-// one.
+func (p ConfirmProfile) apply(c *change) error {
+	n, err := c.node("confirm the profile on", p.Node)
+	if err != nil {
+		return err
+	}
+	n.ProfileIndex = max(n.ProfileIndex, p.ProfileIndex)
+	if c.isProfileConfirmed() {
+		c.MaxLease = c.Profile.Lease
+	}
+	return nil
+}
+
+func (s *State) isProfileConfirmed() bool {
+	for _, n := range s.Nodes {
+		if n.ProfileIndex != s.ProfileIndex {
+			return false
+		}
+	}
+	return true
+}
+
+// AwaitsProfileConfirmation reports whether a [ConfirmProfile] from n would help to lower MaxLease. That includes the
+// case that the last node to withhold its confirmation has been removed.
+func (s *State) AwaitsProfileConfirmation(n *Node) bool {
+	return s.MaxLease > s.Profile.Lease && (n.ProfileIndex != s.ProfileIndex || s.isProfileConfirmed())
+}
+
+// MaxLeaseInUse returns the longest lease that any node may be relying on: that of a profile or of a restart-hold.
 func (s *State) MaxLeaseInUse() time.Duration {
 	longest := s.MaxLease
 	for _, n := range s.Nodes {

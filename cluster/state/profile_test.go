@@ -44,3 +44,23 @@ func TestProfileWithoutSense(t *testing.T) {
 		}
 	}
 }
+
+func TestMaxLeaseFallsWhenAllNodesHaveConfirmed(t *testing.T) {
+	s := mustApply(t, oneNode(t), Command{Join: &Join{Node: Node{Name: "n2", DataDirID: "i2"}}})
+	s = mustApply(t, s, Command{SetProfile: new(WAN)})
+	outdated := s.ProfileIndex
+	s = mustApply(t, s, Command{SetProfile: new(LAN)})
+	for _, step := range []struct {
+		confirmation ConfirmProfile
+		want         time.Duration
+	}{
+		{ConfirmProfile{Node: "n1", ProfileIndex: s.ProfileIndex}, WAN.Lease},
+		{ConfirmProfile{Node: "n2", ProfileIndex: outdated}, WAN.Lease},
+		{ConfirmProfile{Node: "n2", ProfileIndex: s.ProfileIndex}, LAN.Lease},
+	} {
+		s = mustApply(t, s, Command{ConfirmProfile: &step.confirmation})
+		if s.MaxLease != step.want {
+			t.Errorf("after %+v: MaxLease = %v, want %v", step.confirmation, s.MaxLease, step.want)
+		}
+	}
+}

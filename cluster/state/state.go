@@ -23,7 +23,9 @@ type State struct {
 	// Cluster is the cluster ID. It is empty until Init is applied.
 	Cluster string  `json:"cluster,omitempty"`
 	Profile Profile `json:"profile"`
-	// MaxLease is the longest lease of any profile so far. A node that lags behind the log may still use it.
+	// ProfileIndex increases whenever the profile changes.
+	ProfileIndex uint64 `json:"profile_index,omitempty"`
+	// MaxLease is the longest lease of any profile that a node may still be using; see [ConfirmProfile].
 	MaxLease time.Duration `json:"max_lease"`
 
 	Nodes  map[string]*Node  `json:"nodes,omitempty"`

@@ -178,3 +178,20 @@ func TestRecoveryDuringARestartHold(t *testing.T) {
 		w.Sleep(12 * time.Second)
 	})
 }
+
+// A long lease that was tried once must not slow down every later boot.
+func TestEarlierLongLeaseIsForgotten(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		long := state.Profile{Name: "custom", Renew: time.Second, Lease: 15 * time.Second, Margin: state.LAN.Margin}
+		for _, profile := range []state.Profile{long, state.LAN} {
+			setProfile(w, w.Leader(), profile)
+			w.Sleep(time.Second)
+		}
+		w.Sleep(long.Lease + 3*time.Second)
+		for _, h := range w.Hosts() {
+			h.PowerOff()
+			h.Start()
+		}
+		w.HeldWithin(8 * time.Second)
+	})
+}

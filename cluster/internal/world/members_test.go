@@ -243,9 +243,11 @@ func TestOnlyLearnerRemains(t *testing.T) {
 			w.Fail("%v", err)
 		}
 		voter.excuse(true)
-		if _, err := ask(learner, api.RemoveRequest{Node: voter.Name, Force: true}); err != nil {
-			w.Fail("%v", err)
-		}
+		// This takes two changes of the voters, each of which waits for a lease.
+		w.Command(learner, "remove "+voter.Name, func(ctx context.Context, node *cluster.Node) error {
+			_, err := api.Ask(ctx, node, api.RemoveRequest{Node: voter.Name, Force: true})
+			return err
+		})
 		w.Within(settleLimit, "the other host leads", func() bool { return w.Leader() == learner })
 		w.Move("g1", learner)
 	})

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/state"
 )
 
 // anElection is how long the voters may take to elect a leader and promise again, if the first candidates fail.
@@ -48,7 +49,7 @@ func TestLeaderDiesDuringADemotion(t *testing.T) {
 		stays := w.Hosts(leader, learner)[0] // the last by name goes
 		w.Move("g1", stays)
 		w.promote(learner)
-		w.Sleep(100 * time.Millisecond)
+		w.Sleep(state.LAN.Lease - 150*time.Millisecond) // the demotion follows one lease after the promotion
 		w.CutPath(leader, stays)
 		w.CutPath(leader, learner)
 		w.awaitLog("demoting a voter to learner")
