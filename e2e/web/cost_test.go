@@ -19,7 +19,7 @@ import (
 	"vipd/e2e/harness"
 )
 
-// With 250 groups, a scrape takes about 5 ms of processor time, in the daemon and in the listener's process together. A slow or busy
+// With 250 groups, a scrape takes a few milliseconds of CPU time, in the daemon and in the listener's process together. A slow or busy
 // machine needs longer for any work, so the test allows what it takes to print 20,000 lines, which is 7 ms on the same machine. It never
 // allows less: a third of a scrape is waking a process, which is no quicker where printing is.
 func TestScrapeCost(t *testing.T) {

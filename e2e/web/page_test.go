@@ -10,6 +10,7 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
+	"vipd/cluster/state"
 	"vipd/e2e/harness"
 	"vipd/e2e/probe"
 )
@@ -32,7 +33,11 @@ func TestPage(t *testing.T) {
 	c := s.Cluster
 	web := harness.Group("web", virtual.String())
 	web.Priorities = map[string]int{"node2": 110}
-	_, err := c.Apply(s.Wait(), harness.Group("db", "10.9.0.51"), harness.Group("mail", "10.9.0.52"), web)
+	groups := []state.Group{harness.Group("db", "10.9.0.51"), harness.Group("mail", "10.9.0.52"), web}
+	for i := range groups {
+		groups[i].Probe = true // Otherwise the page says that their reachability is not verified.
+	}
+	_, err := c.Apply(s.Wait(), groups...)
 	s.Must(err)
 	page := reach(t, c.Nodes[0])
 	ctx := browser(t)
