@@ -76,7 +76,7 @@ func TestKernelMovesAddresses(t *testing.T) {
 	began := time.Now()
 	changes, undo := h.mustApply(parse(t, "{name: bond0, members: [eth0, eth1], miimon: 20}"))
 	p.flows(t, peer, "answers from the bond", patience)
-	silence := p.silence(began, time.Now())
+	silence := p.downtime(began, time.Now())
 	t.Logf("silence while the address moved to the bond: %s", silence.Round(time.Millisecond))
 	if silence > 5*time.Second {
 		t.Errorf("silence of %s, want the bond to work before the address moves", silence)
@@ -116,7 +116,7 @@ func TestKernelMovesAddresses(t *testing.T) {
 		t.Errorf("after undo (-want +got):\n%s", diff)
 	}
 	p.flows(t, peer, "answers after undo", patience)
-	t.Logf("silence while it moved back: %s", p.silence(began, time.Now()).Round(time.Millisecond))
+	t.Logf("silence while it moved back: %s", p.downtime(began, time.Now()).Round(time.Millisecond))
 }
 
 // Changing options and members affects nothing else.

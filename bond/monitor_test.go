@@ -26,7 +26,7 @@ func look(l *Monitor, statuses ...Status) (changed bool, moved []string) {
 	return l.update(now)
 }
 
-func TestHistoryAndWhoMustLearn(t *testing.T) {
+func TestHistoryAndReannouncements(t *testing.T) {
 	l := NewMonitor(slog.New(slog.DiscardHandler), HostLinks)
 	if changed, moved := look(l, bonded(nil)); !changed || moved != nil {
 		t.Errorf("the first look: changed %v, moved %v", changed, moved)
@@ -69,7 +69,7 @@ func TestHistoryAndWhoMustLearn(t *testing.T) {
 }
 
 // The history is limited.
-func TestHistoryForgets(t *testing.T) {
+func TestHistoryIsBounded(t *testing.T) {
 	l := NewMonitor(slog.New(slog.DiscardHandler), HostLinks)
 	for i := range 2 * maxEvents {
 		look(l, bonded(func(s *Status) { s.Up = i%2 == 0 }))
@@ -80,7 +80,7 @@ func TestHistoryForgets(t *testing.T) {
 }
 
 // The health of an interface includes that of the link below it.
-func TestStanding(t *testing.T) {
+func TestHealthIncludesTheLowerLink(t *testing.T) {
 	l := NewMonitor(slog.New(slog.DiscardHandler), HostLinks)
 	two := 2
 	l.set([]Config{{Name: "bond1", MinLinks: &two}})

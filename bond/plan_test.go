@@ -167,7 +167,7 @@ func made(what string, log *[]string, fails error) Change {
 }
 
 // If a change fails, the earlier ones are reverted.
-func TestExecuteTakesBackWhatItMade(t *testing.T) {
+func TestExecuteRollsBack(t *testing.T) {
 	var log []string
 	failed := errors.New("busy")
 	var undo Undo

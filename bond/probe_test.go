@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// echo answers datagrams to an address of the host until the test ends.
+// echo replies to datagrams to an address of the host until the test ends.
 func (h *host) echo(addr string) {
 	h.t.Helper()
 	var conn net.PacketConn
@@ -34,7 +34,7 @@ func (h *host) echo(addr string) {
 	}()
 }
 
-// probe sends requests to an echo server at regular intervals and records when answers arrive.
+// probe sends requests to an echo server at regular intervals and records when replies arrive.
 type probe struct {
 	mu      sync.Mutex
 	answers []time.Time
@@ -89,8 +89,8 @@ func (p *probe) receive(conn net.Conn) {
 	}
 }
 
-// answeredSince returns the number of answers after a time.
-func (p *probe) answeredSince(t time.Time) int {
+// repliesSince returns the number of replies after a time.
+func (p *probe) repliesSince(t time.Time) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	n := 0
@@ -103,8 +103,8 @@ func (p *probe) answeredSince(t time.Time) int {
 	return n
 }
 
-// silence returns the longest period without an answer that overlaps from..to.
-func (p *probe) silence(from, to time.Time) time.Duration {
+// downtime returns the longest period without a reply that overlaps from..to.
+func (p *probe) downtime(from, to time.Time) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	longest := time.Duration(0)
@@ -117,9 +117,9 @@ func (p *probe) silence(from, to time.Time) time.Duration {
 	return longest
 }
 
-// flows waits until several consecutive answers have arrived.
+// flows waits until several consecutive replies have arrived.
 func (p *probe) flows(t *testing.T, h *host, what string, limit time.Duration) {
 	t.Helper()
 	since := time.Now()
-	h.eventually(what, limit, func() (bool, error) { return p.answeredSince(since) >= 5, nil })
+	h.eventually(what, limit, func() (bool, error) { return p.repliesSince(since) >= 5, nil })
 }

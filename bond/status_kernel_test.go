@@ -59,7 +59,7 @@ var peerModes = map[string]string{
 }
 
 // In each mode, traffic continues when either cable fails and is repaired. Status and Health report the failure.
-func TestKernelBreakAndMend(t *testing.T) {
+func TestKernelCableFailsAndIsRepaired(t *testing.T) {
 	for _, mode := range modes {
 		t.Run(mode, func(t *testing.T) {
 			h, peer := newHost(t, "host"), newHost(t, "switch")
@@ -95,7 +95,7 @@ func TestKernelBreakAndMend(t *testing.T) {
 					t.Errorf("%s lost: health %v, %d, %q", port, !health.Unfit, health.Missing, health.Reason)
 				}
 				p.flows(t, peer, "answers without "+port, patience)
-				t.Logf("silence after losing %s: %s", port, p.silence(pulled, time.Now()).Round(time.Millisecond))
+				t.Logf("silence after losing %s: %s", port, p.downtime(pulled, time.Now()).Round(time.Millisecond))
 				peer.up(port)
 				h.becomes("bond0", port+" mended", bothUsable)
 				peer.usesPort(port)

@@ -22,14 +22,14 @@ func labelled(a Address, label string) Address {
 
 func keyOf(a Address) key { return key{uint32(testLinks[a.Interface].Index), a.Prefix} }
 
-// held returns an address of ours as the kernel reports it. somebodys returns one that another program added.
+// held returns an address of ours as the kernel reports it.
 func held(a Address) observed {
-	o := somebodys(a)
+	o := foreign(a)
 	o.proto = mark
 	return o
 }
 
-func somebodys(a Address) observed {
+func foreign(a Address) observed {
 	o := observed{key: keyOf(a), label: a.Label, valid: forever}
 	if a.deprecated() {
 		o.flags |= unix.IFA_F_DEPRECATED
@@ -105,7 +105,7 @@ func TestPlan(t *testing.T) {
 		{name: "not wanted any more: remove", added: owning(a), have: []observed{held(a)},
 			plan: summary{Remove: []string{"10.0.0.5/24 on eth0"}}},
 		{name: "not wanted and gone already", added: owning(a)},
-		{name: "not wanted, and somebody has it now", added: owning(a), have: []observed{somebodys(a)}},
+		{name: "not wanted, and somebody has it now", added: owning(a), have: []observed{foreign(a)}},
 		{name: "another label", want: []Address{labelled(a, "eth0:v")}, added: owning(a), have: []observed{held(a)},
 			plan: summary{Remove: []string{"10.0.0.5/24 on eth0"}, Add: []string{"10.0.0.5/24 on eth0 as eth0:v"}}},
 		{name: "another prefix length", want: []Address{on("fd00::5/128", "eth0")}, added: owning(six),
@@ -114,24 +114,24 @@ func TestPlan(t *testing.T) {
 		{name: "another interface", want: []Address{on("10.0.0.5/24", "eth1")}, added: owning(a),
 			have: []observed{held(a)},
 			plan: summary{Remove: []string{"10.0.0.5/24 on eth0"}, Add: []string{"10.0.0.5/24 on eth1"}}},
-		{name: "somebody has it", want: []Address{a}, have: []observed{somebodys(a)}},
-		{name: "somebody replaced ours", want: []Address{a}, added: owning(a), have: []observed{somebodys(a)}},
-		{name: "somebody has it elsewhere", want: []Address{a, six}, have: []observed{somebodys(on("10.0.0.5/32", "eth1")), somebodys(on("fd00::5/64", "eth1"))},
+		{name: "somebody has it", want: []Address{a}, have: []observed{foreign(a)}},
+		{name: "somebody replaced ours", want: []Address{a}, added: owning(a), have: []observed{foreign(a)}},
+		{name: "somebody has it elsewhere", want: []Address{a, six}, have: []observed{foreign(on("10.0.0.5/32", "eth1")), foreign(on("fd00::5/64", "eth1"))},
 			plan: summary{Add: []string{"10.0.0.5/24 on eth0", "fd00::5/64 on eth0"}}},
 		{name: "another daemon's", want: []Address{a}, have: []observed{held(a)}},
 		{name: "a kernel without marks", want: []Address{a}, added: owning(a, six), have: []observed{unmarked(held(a)), unmarked(held(six))},
 			plan: summary{Remove: []string{"fd00::5/64 on eth0"}}},
-		{name: "refused by the kernel, since another host has it", want: []Address{six}, have: []observed{unusable(somebodys(six))},
+		{name: "refused by the kernel, since another host has it", want: []Address{six}, have: []observed{unusable(foreign(six))},
 			plan: summary{Remove: []string{"fd00::5/64 on eth0"}, Add: []string{"fd00::5/64 on eth0"}}},
 		{name: "somebody's address with a peer", want: []Address{b}, added: owning(b),
 			have: []observed{{key: keyOf(b), valid: forever, peer: netip.MustParseAddr("10.0.0.9")}}},
 		{name: "IPv4 beside another prefix length", want: []Address{on("10.0.0.5/32", "eth0")},
-			have: []observed{somebodys(a)}, plan: summary{Add: []string{"10.0.0.5/32 on eth0"}}},
+			have: []observed{foreign(a)}, plan: summary{Add: []string{"10.0.0.5/32 on eth0"}}},
 		{name: "IPv6 not beside another prefix length", want: []Address{on("fd00::5/128", "eth0")},
-			have: []observed{somebodys(six)}},
+			have: []observed{foreign(six)}},
 		{name: "IPv6 on another interface is another address", want: []Address{on("fd00::5/64", "eth1")},
-			have: []observed{somebodys(six)}, plan: summary{Add: []string{"fd00::5/64 on eth1"}}},
-		{name: "never touch what is not ours", have: []observed{somebodys(a), held(b), somebodys(six)}},
+			have: []observed{foreign(six)}, plan: summary{Add: []string{"fd00::5/64 on eth1"}}},
+		{name: "never touch what is not ours", have: []observed{foreign(a), held(b), foreign(six)}},
 		{name: "no such interface", want: []Address{on("10.0.0.5/24", "bond0"), b},
 			plan: summary{Add: []string{"10.0.0.6/32 on eth0"}, Failed: []string{"10.0.0.5/24 on bond0"}}, err: ErrNoInterface},
 	}
@@ -152,7 +152,7 @@ func TestPlan(t *testing.T) {
 
 func TestPlannedRoutes(t *testing.T) {
 	const bare, routed = unix.IFA_F_NODAD | unix.IFA_F_NOPREFIXROUTE, unix.IFA_F_NODAD
-	own := somebodys(on("fd00::1/64", "eth0"))
+	own := foreign(on("fd00::1/64", "eth0"))
 	unrouted := own
 	unrouted.flags = unix.IFA_F_NOPREFIXROUTE
 	cases := []struct {

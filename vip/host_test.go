@@ -31,7 +31,7 @@ func openHost(t *testing.T) *Host {
 	return another(t)
 }
 
-// noMarks is how every Host is that a test opens.
+// noMarks makes every Host that a test opens ignore address marks.
 var noMarks bool
 
 // TestMain runs all tests twice: with the kernel as it is, and without marks, as on Linux before 5.18.
@@ -149,7 +149,7 @@ func TestStolenAddressIsPutBack(t *testing.T) {
 	expect(t, set(t, h), Outcome{})
 }
 
-func TestOtherPeoplesAddressesAreLeftAlone(t *testing.T) {
+func TestForeignAddressesAreLeftAlone(t *testing.T) {
 	h, neighbour := openHost(t), another(t)
 	nstest.IP(t, "address add 10.0.0.5/24 dev eth0")
 	nstest.IP(t, "address add fd00::5/64 dev eth0 nodad")
@@ -170,7 +170,7 @@ func TestOtherPeoplesAddressesAreLeftAlone(t *testing.T) {
 	}
 }
 
-func TestFirstAddressOfASubnetTakesNothingAlong(t *testing.T) {
+func TestRemovingThePrimaryKeepsTheSecondaries(t *testing.T) {
 	h := openHost(t)
 	first, second := on("10.0.0.5/24", "eth0"), on("10.0.0.6/24", "eth0")
 	set(t, h, first, second)
@@ -216,7 +216,7 @@ func TestRemovalSparesTheHostsOwnAddress(t *testing.T) {
 	}
 }
 
-func TestRefusalsSayWhy(t *testing.T) {
+func TestFailuresIncludeTheReason(t *testing.T) {
 	h := openHost(t)
 	nstest.IP(t, "link set eth0 mtu 1000") // too small for IPv6, which is then off there
 	six, four, nowhere := on("fd00::5/128", "eth0"), on("10.0.0.5/32", "eth0"), on("10.0.0.6/32", "bond0")
@@ -304,9 +304,9 @@ func TestManyAtOnce(t *testing.T) {
 	if err := h.Refresh(); err != nil {
 		t.Error(err)
 	}
-	before := worked(t)
+	before := cpuTime(t)
 	outcome = set(t, h)
-	if took := worked(t) - before; took > 5*time.Second {
+	if took := cpuTime(t) - before; took > 5*time.Second {
 		t.Errorf("removed %d in %v of processor time", len(outcome.Removed), took)
 	}
 	if len(outcome.Removed) != len(want) || len(outcome.Failed) != 0 {
@@ -314,8 +314,8 @@ func TestManyAtOnce(t *testing.T) {
 	}
 }
 
-// worked returns the processor time that this test has used, which does not depend on what else runs.
-func worked(t *testing.T) time.Duration {
+// cpuTime returns the CPU time that this test has used, which does not depend on other load.
+func cpuTime(t *testing.T) time.Duration {
 	t.Helper()
 	var use unix.Rusage
 	if err := unix.Getrusage(unix.RUSAGE_THREAD, &use); err != nil { // nstest.Enter keeps the test on its thread

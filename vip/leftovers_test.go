@@ -8,7 +8,7 @@ import (
 	"vipd/vip/internal/nstest"
 )
 
-func TestAdoptedAddressesAreOnesOwn(t *testing.T) {
+func TestAdoptedAddressesAreManaged(t *testing.T) {
 	before := openHost(t)
 	four, six := labelled(on("10.0.0.5/24", "eth0"), "eth0:vip"), on("fd00::5/64", "eth1")
 	unguarded := on("10.0.0.6/24", "eth0")

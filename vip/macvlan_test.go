@@ -11,7 +11,7 @@ import (
 
 // The addresses on a macvlan belong to a network that the host also reaches through the parent interface. The host's
 // own connections keep using the parent, also after its own address was removed and added again.
-func TestVirtualMACTakesNoRoutesOver(t *testing.T) {
+func TestVirtualMACKeepsTheParentsRoutes(t *testing.T) {
 	for _, c := range []struct{ family, own, virtual, neighbour string }{
 		{"-4", "10.0.0.1/24", "10.0.0.5/24", "10.0.0.9"},
 		{"-6", "fd00::1/64", "fd00::5/64", "fd00::9"},

@@ -14,8 +14,8 @@ import (
 	"vipd/vip/internal/nstest"
 )
 
-// The kernel drops notifications that nobody reads. Watch then looks, since one of them may have concerned the caller.
-func TestWatchLooksAfterAFlood(t *testing.T) {
+// The kernel drops notifications when the socket overflows. Any of them may have mattered, so the state is read again.
+func TestWatchRereadsAfterLostNotifications(t *testing.T) {
 	nstest.Enter(t)
 	nstest.Veth(t, "eth0", "eth1")
 	link, err := netlink.LinkByName("eth0")

@@ -100,7 +100,7 @@ func TestHostsOwnConnectionsLeaveFromItsOwnAddress(t *testing.T) {
 	}
 }
 
-func TestManyAddressesStandBehindTheHostsOwn(t *testing.T) {
+func TestManyAddressesMoveBehindTheHostsOwn(t *testing.T) {
 	h := openHost(t)
 	var virtual []Address
 	for ip := netip.MustParseAddr("10.0.1.0"); len(virtual) < 200; ip = ip.Next() {

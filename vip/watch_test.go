@@ -40,8 +40,8 @@ func subscribe(t *testing.T, groups ...uint) func() []syscall.NetlinkMessage {
 	}
 }
 
-// news returns a function that returns the notifications since its last call, and those among them that Watch reports.
-func news(t *testing.T, h *Host) func() (all, news []syscall.NetlinkMessage) {
+// externalChanges returns a function that returns the notifications since its last call, and those among them that Watch reports.
+func externalChanges(t *testing.T, h *Host) func() (all, news []syscall.NetlinkMessage) {
 	notifications := subscribe(t, watched...)
 	return func() (all, news []syscall.NetlinkMessage) {
 		all = notifications()
@@ -49,10 +49,10 @@ func news(t *testing.T, h *Host) func() (all, news []syscall.NetlinkMessage) {
 	}
 }
 
-func TestWhatIsNews(t *testing.T) {
+func TestExternalChangesAreReported(t *testing.T) {
 	h := openHost(t)
 	set(t, h, on("10.0.0.5/24", "eth0"), on("fd00::5/64", "eth0"))
-	notified := news(t, h)
+	notified := externalChanges(t, h)
 	for _, command := range []string{
 		"address delete 10.0.0.5/24 dev eth0", "address delete fd00::5/64 dev eth0", "address add 10.0.0.9/24 dev eth0",
 		"link set eth1 down", "link set eth0 mtu 1400", "link delete eth0",
@@ -64,9 +64,9 @@ func TestWhatIsNews(t *testing.T) {
 	}
 }
 
-func TestOwnDoingIsNoNews(t *testing.T) {
+func TestOwnChangesAreNotReported(t *testing.T) {
 	h := openHost(t)
-	notified := news(t, h)
+	notified := externalChanges(t, h)
 	five, six := on("fd00::5/64", "eth0"), on("fd00::6/64", "eth0")
 	set(t, h, on("10.0.0.5/24", "eth0"), five, six)
 	if err := h.Refresh(); err != nil {

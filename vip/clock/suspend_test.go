@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-func TestSleep(t *testing.T) {
+func TestSuspension(t *testing.T) {
 	var boot, monotonic int64
 	busy := 0 // by how many seconds the process is delayed between two readings of clocks
 	readings := 0
@@ -56,7 +56,7 @@ func TestSleep(t *testing.T) {
 }
 
 // While the machine is awake, Suspended does not change, no matter how often the clocks are read.
-func TestSleepOfThisMachine(t *testing.T) {
+func TestSuspendedIsStableWhileAwake(t *testing.T) {
 	before := Suspended()
 	for range 100_000 {
 		if d := Suspended() - before; d != 0 && d < time.Second {
@@ -65,7 +65,7 @@ func TestSleepOfThisMachine(t *testing.T) {
 	}
 }
 
-func TestWaker(t *testing.T) {
+func TestResumeTimer(t *testing.T) {
 	w, err := NewResumeTimer()
 	if err != nil {
 		t.Fatal(err)

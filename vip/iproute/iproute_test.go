@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// What is read is written back in one form, so that equal routes have equal texts.
+// Routes and rules have one canonical text form.
 func TestText(t *testing.T) {
 	for text, want := range map[string]string{
 		"default via 10.0.0.2":                                       "0.0.0.0/0 via 10.0.0.2",

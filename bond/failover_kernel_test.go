@@ -9,7 +9,7 @@ import (
 )
 
 // An active-backup bond that checks its links every 20 ms loses little traffic when its active member fails.
-func TestKernelFailoverSilence(t *testing.T) {
+func TestKernelFailoverDowntime(t *testing.T) {
 	h, peer := newHost(t, "host"), newHost(t, "switch")
 	h.cable("eth0", peer, "p0")
 	h.cable("eth1", peer, "p1")
@@ -26,11 +26,11 @@ func TestKernelFailoverSilence(t *testing.T) {
 	for range 20 {
 		active := h.status("bond0").Active
 		pulled := time.Now()
-		quiet = append(quiet, p.silence(pulled.Add(-100*time.Millisecond), pulled))
+		quiet = append(quiet, p.downtime(pulled.Add(-100*time.Millisecond), pulled))
 		peer.down(port[active])
 		h.becomes("bond0", "another active member", func(s Status) bool { return s.Active != "" && s.Active != active })
 		p.flows(t, peer, "answers from the other member", patience)
-		silences = append(silences, p.silence(pulled, time.Now()))
+		silences = append(silences, p.downtime(pulled, time.Now()))
 		peer.up(port[active])
 		h.becomes("bond0", "two usable links", func(s Status) bool { return s.Usable() == 2 })
 		peer.usesPort(port[active])
