@@ -26,8 +26,6 @@ const receiveRetryInterval = 100 * time.Millisecond
 
 // Lease is the part of the lease manager that this package reads.
 type Lease interface {
-	// HasLease reports whether a quorum of the voters acknowledges this node's renewals.
-	HasLease() bool
 	// SinceLeaseExpiry returns how long ago the lease expired. The result is negative while the lease is valid.
 	SinceLeaseExpiry() time.Duration
 	// SinceLastRenewal returns how long ago another node last renewed its lease with this one.

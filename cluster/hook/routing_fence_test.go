@@ -1,0 +1,56 @@
+package hook
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"vipd/cluster/internal/clustertest"
+)
+
+// BGP and BFD depend on the lease only while the host serves a routed group, so a crash of vipd on any other host
+// leaves its sessions alone.
+func TestRoutingIsLimitedOnlyWhileARoutedGroupIsServed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		routed := clustertest.Group("routed", "10.99.0.1/32")
+		routed.Routed = true
+		s := newScene(t, routed, clustertest.Group("plain", "10.0.0.1/24"))
+		const inherited, leaseLeft = time.Minute, 700 * time.Millisecond
+		var limit atomic.Int64
+		limit.Store(int64(inherited))
+		expect := func(when string, want time.Duration) {
+			t.Helper()
+			synctest.Wait()
+			clustertest.Diff(t, "limit "+when, want, time.Duration(limit.Load()))
+		}
+		fence := NewRoutingFence(RoutingFenceOptions{
+			Log:     clustertest.Quiet(),
+			Replica: s.raft,
+			Holder:  s,
+			LimitRouting: func(timeout time.Duration) error {
+				limit.Store(int64(timeout))
+				return nil
+			},
+			LeaseLeft:      func() time.Duration { return leaseLeft },
+			KeptForRestart: func() bool { return false },
+		})
+		ctx, cancel := context.WithCancel(t.Context())
+		go func() { _ = fence.Run(ctx) }()
+
+		expect("before the served groups are known", inherited)
+		s.serve("plain")
+		expect("without a routed group", 0)
+		s.serve("routed")
+		expect("with a routed group", leaseLeft)
+		limit.Store(0)
+		time.Sleep(s.raft.View().Profile.Renew)
+		expect("after the next renewal", leaseLeft)
+		s.serve()
+		expect("after the release", 0)
+		s.serve("routed")
+		cancel()
+		expect("after a stop", 0)
+	})
+}
