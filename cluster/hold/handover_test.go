@@ -52,10 +52,10 @@ func TestPlannedMoveResetsConnectionsFirst(t *testing.T) {
 	s := sceneServing(t, "10.0.0.1/24")
 	s.assign("web", "b")
 	s.expectStep("before b has claimed the address") // b may be dead
-	s.expectClaim("while serving", promise.Leave, true)
+	s.expectClaim("while serving", 1, true)          // the former holder is now the first successor
 	s.challenge()
 	s.expectStep("once b has claimed it", resetAndRemoveFirst...)
-	s.expectClaim("after the release", promise.Leave, false)
+	s.expectClaim("after the release", 1, false)
 }
 
 func TestStopResetsConnectionsAndGivesTheAddressBack(t *testing.T) {

@@ -104,6 +104,7 @@ func sceneServing(t testing.TB, addresses ...string) *scene {
 	if settled, actions := s.step(); !settled {
 		t.Fatalf("web is not served after %v", actions)
 	}
+	s.clock.advance(s.raft.View().Profile.Lease) // the addresses are no longer new
 	return s
 }
 

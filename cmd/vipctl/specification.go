@@ -43,13 +43,23 @@ scripts run one at a time, and vipd does not wait for them. If the role changes 
 only the script for the latest role runs next. The environment contains VIPD_GROUP, VIPD_NODE, VIPD_STATE,
 VIPD_PREVIOUS, VIPD_PRIORITY, VIPD_ADDRESSES, VIPD_REASON, VIPD_SKIPPED (the skipped roles) and VIPD_SERIAL.
 VIPD_SERIAL is a fencing token: it increases with every move, so a service that remembers the highest value can reject
-a former holder. It is 0 if the group is held without a quorum.
+a former holder. It is 0 if the group is held without a quorum, and in a failover that the cluster has not recorded yet,
+because scripts never wait for that. A script that needs the token repeats vipctl status -o json until the group's
+"assigned" is its own node, and then uses the group's "generation".
+
+In a planned move, the old holder resets the TCP connections that terminate on the addresses, removes the addresses and
+runs release. The new holder then runs prepare, and adds the addresses if that succeeds. Both scripts add to the
+downtime. If prepare fails, the next node in line gets the group. If release fails, the move continues. A node that loses
+its lease waits for no script and does not run release. The lease fences only the addresses, so shared storage needs its
+own fencing. The environment contains VIPD_HOOK, VIPD_GROUP, VIPD_NODE, VIPD_INTERFACE and VIPD_ADDRESSES, and for
+prepare also VIPD_SERIAL.
 
 The holder of a group with attach runs that script with the argument check, and then with the argument attach if the
 exit status is not 0. It repeats this at intervals of 1s to 1m, because a late call from the former holder could undo
 it. Exit status 1 from check means that clients cannot reach the group; any other failure means that this is unknown. The
 environment contains VIPD_GROUP, VIPD_NODE, VIPD_INTERFACE and VIPD_ADDRESSES. The script is killed after 30s, or when
-the node releases the group.
+the node releases the group. After four failures of attach in a row, another node takes over, unless the last conclusive
+check found the group attached.
 
 If the file has an error, apply prints its line, changes nothing, and exits with 1.`,
 		Example: `  vipctl apply -f vips.yaml
