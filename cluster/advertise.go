@@ -14,27 +14,27 @@ import (
 	"vipd/storage"
 )
 
-// The host in `advertise` may be a name. This node looks that up, so the others need no DNS. They learn of another address in the same
-// way as when the host itself gets one.
+// The host in `advertise` may be a name. This node resolves it, so that its peers need no DNS. They learn of a new
+// address as they would if the host itself had moved.
 const (
-	lookUpEach  = time.Minute
-	lookUpLimit = 5 * time.Second
+	lookUpInterval = time.Minute
+	lookUpTimeout  = 5 * time.Second
 )
 
-// followAdvertised moves the member when the name in `advertise` stands for another address, until ctx ends.
+// followAdvertised moves the member whenever the name in `advertise` resolves to a new address, until ctx ends.
 func (n *Node) followAdvertised(ctx context.Context) {
-	for n.options.Advertise != "" && loop.Sleep(ctx, lookUpEach) {
+	for n.options.Advertise != "" && loop.Sleep(ctx, lookUpInterval) {
 		n.checkAdvertised(ctx)
 	}
 }
 
 func (n *Node) checkAdvertised(ctx context.Context) {
 	if err := n.lookUp(ctx); err != nil && ctx.Err() == nil {
-		n.options.Logger.Warn("cannot find out where others reach this node; it goes on where it was", "error", err)
+		n.options.Logger.Warn("cannot resolve the advertised address; keeping the previous one", "error", err)
 	}
 }
 
-// awaitAdvertised waits until the name in `advertise` stands for an address.
+// awaitAdvertised waits until the name in `advertise` resolves.
 func (n *Node) awaitAdvertised(ctx context.Context, progress api.Progress) error {
 	for n.options.Advertise != "" {
 		err := n.lookUp(ctx)
@@ -49,9 +49,9 @@ func (n *Node) awaitAdvertised(ctx context.Context, progress api.Progress) error
 	return nil
 }
 
-// lookUp finds out what `advertise` stands for now.
+// lookUp resolves `advertise`, and moves the member if the address has changed.
 func (n *Node) lookUp(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, lookUpLimit)
+	ctx, cancel := context.WithTimeout(ctx, lookUpTimeout)
 	defer cancel()
 	host, text, err := net.SplitHostPort(n.options.Advertise)
 	if err != nil {
@@ -80,15 +80,15 @@ func (n *Node) advertiseAt(to netip.AddrPort) {
 	if n.member.Load() == nil {
 		return
 	}
-	n.options.Logger.Warn("others reach this host at another address; the node moves to it", "address", to, "before", before)
+	n.options.Logger.Warn("the advertised address has changed; moving this node to it", "address", to, "before", before)
 	n.restart()
 }
 
-// formerlyAdvertised returns where the others reached this node before it was started.
+// formerlyAdvertised returns the address that this node advertised before its restart.
 func formerlyAdvertised(id storage.Identity) netip.AddrPort {
 	for _, p := range id.Peers {
 		if p.Name == id.Node {
-			at, _ := netip.ParseAddrPort(p.Gossip) // which this node has written
+			at, _ := netip.ParseAddrPort(p.Gossip) // this node wrote it, so it is valid
 			return at
 		}
 	}

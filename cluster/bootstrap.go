@@ -18,10 +18,11 @@ import (
 	"vipd/storage"
 )
 
-// bootstrapLimit is how long an attempt to found or join a cluster may take.
-const bootstrapLimit = 30 * time.Second
+// bootstrapTimeout limits one attempt to create or join a cluster.
+const bootstrapTimeout = 30 * time.Second
 
-// bootstrap founds or joins a cluster by the node file while this host belongs to none, until ctx ends.
+// bootstrap creates or joins a cluster as the node file or the start token says, whenever this host has none, until
+// ctx ends.
 func (n *Node) bootstrap(ctx context.Context) {
 	if n.options.Bootstrap == nil {
 		return
@@ -29,7 +30,7 @@ func (n *Node) bootstrap(ctx context.Context) {
 	defer func() {
 		n.mu.Lock()
 		defer n.mu.Unlock()
-		n.closeNewHostPort()
+		n.stopDiscovery()
 	}()
 	for {
 		waits, err := n.bootstrapStep(ctx)
@@ -45,7 +46,7 @@ func (n *Node) bootstrap(ctx context.Context) {
 	}
 }
 
-// noteBootstrapping records what this host waits for; "": nothing.
+// noteBootstrapping records and logs what this host is waiting for. An empty text means nothing.
 func (n *Node) noteBootstrapping(level slog.Level, waits string) {
 	before := n.bootstrapping.Load()
 	switch {
@@ -58,20 +59,21 @@ func (n *Node) noteBootstrapping(level slog.Level, waits string) {
 	}
 }
 
-// bootstrapStep does what can be done now. It returns what this host waits for.
+// bootstrapStep makes one attempt, and returns what this host is still waiting for.
 func (n *Node) bootstrapStep(ctx context.Context) (waits string, err error) {
 	if m := n.current(); m != nil {
 		return n.serveFirst(ctx, m)
 	}
 	c, err := n.options.Bootstrap(ctx)
-	if err != nil || c.Hosts == nil && c.Token == "" || n.address.Waiting() != nil {
+	configured := c.Hosts != nil || c.Token != ""
+	if err != nil || !configured || n.address.Waiting() != nil {
 		return "", err
 	}
 	if n.options.Dir.HasLeft() {
-		return "`vipctl join`, since it left its cluster on command", nil
+		return "`vipctl join`, because an operator made it leave its cluster", nil
 	}
 	n.mu.Lock()
-	inactive := n.formerCluster != nil && !isOfLaterGeneration(c.Token, n.formerCluster.ClusterID)
+	inactive := n.inactive != nil && !isOfLaterGeneration(c.Token, n.inactive.ClusterID)
 	if n.member.Load() != nil || inactive || n.blocked.Load() != nil {
 		n.mu.Unlock()
 		return "", nil
@@ -80,29 +82,29 @@ func (n *Node) bootstrapStep(ctx context.Context) (waits string, err error) {
 		n.mu.Unlock()
 		return n.joinByToken(ctx, c.Token)
 	}
-	port, err := n.openNewHostPort(c)
+	port, err := n.startDiscovery(c)
 	n.mu.Unlock()
 	if err != nil {
 		return "", err
 	}
 	answers := port.Ask(ctx)
 	d := membership.DecideBootstrap(port.At.Addr(), c.Hosts, answers)
-	limited, cancel := context.WithTimeout(ctx, bootstrapLimit)
+	ctx, cancel := context.WithTimeout(ctx, bootstrapTimeout)
 	defer cancel()
-	progress := func(text string) { n.options.Logger.Info("by the node file: " + text) }
+	progress := func(text string) { n.options.Logger.Info("bootstrap: " + text) }
 	switch {
 	case d.Join != "":
-		waits = "cluster " + d.Join + " to let this node in"
+		waits = "cluster " + d.Join + " to admit this node"
 		n.noteBootstrapping(slog.LevelInfo, waits)
-		err = n.joinListed(limited, c, d.Join, answers, progress)
+		err = n.joinListed(ctx, c, d.Join, answers, progress)
 	case d.Found:
 		waits = "the new cluster's first lease"
 		n.noteBootstrapping(slog.LevelInfo, waits)
-		_, err = n.found(limited, c.Secret, state.LAN, progress)
+		_, err = n.create(ctx, c.Secret, state.LAN, progress)
 	default:
 		return strings.Join(d.Waits, ", "), nil
 	}
-	return waits, err // the next step finds out whether the cluster serves something
+	return waits, err // the next step applies the first specification
 }
 
 // isOfLaterGeneration reports whether a token is for a recovered successor of a cluster. A witness that a recovery has
@@ -114,36 +116,36 @@ func isOfLaterGeneration(token, cluster string) bool {
 
 // joinByToken joins the cluster of a token that the daemon was started with.
 func (n *Node) joinByToken(ctx context.Context, token string) (waits string, err error) {
-	waits = "the cluster to let this node in"
+	waits = "the cluster to admit this node"
 	n.noteBootstrapping(slog.LevelInfo, waits)
-	limited, cancel := context.WithTimeout(ctx, bootstrapLimit)
+	ctx, cancel := context.WithTimeout(ctx, bootstrapTimeout)
 	defer cancel()
-	_, err = n.Join(limited, api.JoinRequest{Token: token}, func(text string) { n.options.Logger.Info("by the token: " + text) })
+	_, err = n.Join(ctx, api.JoinRequest{Token: token}, func(text string) { n.options.Logger.Info("join: " + text) })
 	return waits, err
 }
 
-// openNewHostPort makes this host answer by the node file, unless it does already. The caller holds mu.
-func (n *Node) openNewHostPort(c membership.BootstrapConfig) (*membership.Discovery, error) {
+// startDiscovery starts discovery, unless it is running with the same settings. The caller holds mu.
+func (n *Node) startDiscovery(c membership.BootstrapConfig) (*membership.Discovery, error) {
 	at := netip.AddrPortFrom(n.options.Listen, uint16(n.options.ClusterPort))
-	if p := n.newHostPort; p != nil && p.At == at && p.Secret == c.Secret && slices.Equal(p.Hosts, c.Hosts) {
+	if p := n.discovery; p != nil && p.At == at && p.Secret == c.Secret && slices.Equal(p.Hosts, c.Hosts) {
 		return p, nil
 	}
-	n.closeNewHostPort()
+	n.stopDiscovery()
 	var err error
-	n.newHostPort, err = membership.StartDiscovery(membership.DiscoveryOptions{BootstrapConfig: c, Name: n.options.Name, At: at, Network: n.options.Network, Log: n.options.Logger})
-	return n.newHostPort, err
+	n.discovery, err = membership.StartDiscovery(membership.DiscoveryOptions{BootstrapConfig: c, Name: n.options.Name, At: at, Network: n.options.Network, Log: n.options.Logger})
+	return n.discovery, err
 }
 
-// closeNewHostPort frees the port. The caller holds mu.
-func (n *Node) closeNewHostPort() {
-	if n.newHostPort != nil {
-		n.newHostPort.Close()
-		n.newHostPort = nil
+// stopDiscovery frees the cluster port. The caller holds mu.
+func (n *Node) stopDiscovery() {
+	if n.discovery != nil {
+		n.discovery.Close()
+		n.discovery = nil
 	}
 }
 
-// joinListed joins the cluster that listed hosts belong to. If this host was a member before it lost its disk, it replaces
-// its former instance.
+// joinListed joins the cluster that the listed hosts belong to. If this host was a member before it lost its disk, it
+// replaces its former self.
 func (n *Node) joinListed(ctx context.Context, c membership.BootstrapConfig, cluster string, answers map[netip.Addr]membership.DiscoveryResult, progress api.Progress) error {
 	n.mu.Lock()
 	here := n.options
@@ -164,7 +166,7 @@ func (n *Node) joinListed(ctx context.Context, c membership.BootstrapConfig, clu
 		id.Peers = append(id.Peers, storage.Peer{Gossip: there.GossipAddress(), Address: there.ClusterAddress()})
 		former, err := membership.FormerDataDirID(ctx, calls, there.ClusterAddress(), here.Name, here.ClusterAddress())
 		if err != nil {
-			progress("ask " + host.String() + " for this host's former instance: " + err.Error())
+			progress("cannot ask " + host.String() + " for this host's previous data directory: " + err.Error())
 		}
 		if former != "" {
 			id.Replaces = former
@@ -174,7 +176,7 @@ func (n *Node) joinListed(ctx context.Context, c membership.BootstrapConfig, clu
 	return err
 }
 
-// serveFirst gives the cluster its first specification, by the node file.
+// serveFirst applies the node file's specification if the cluster has none yet.
 func (n *Node) serveFirst(ctx context.Context, m *member.Member) (waits string, err error) {
 	view := m.View()
 	if view.SpecIndex != 0 || m.Me(view) == nil {
@@ -189,16 +191,17 @@ func (n *Node) serveFirst(ctx context.Context, m *member.Member) (waits string, 
 		members = append(members, node.IPs()...)
 	}
 	if !membership.MayServe(c.Hosts, members) {
-		return "more than half of the listed hosts to join, before the cluster serves what the node file's specification says", nil
+		return "more than half of the listed hosts to join, before the node file's specification is applied", nil
 	}
 	s, err := c.Specification()
 	if err != nil {
 		return "", err
 	}
-	limited, cancel := context.WithTimeout(ctx, bootstrapLimit)
+	ctx, cancel := context.WithTimeout(ctx, bootstrapTimeout)
 	defer cancel()
-	// Nothing that works could be lost, and hosts may still lack what is installed later.
-	_, err = api.Ask(limited, n, api.ApplyRequest{Groups: s.Groups, Checks: s.Checks, Revision: new(uint64), Force: true})
+	// Force is safe because nothing is served yet, and needed because hosts may still lack software that is installed
+	// later.
+	_, err = api.Ask(ctx, n, api.ApplyRequest{Groups: s.Groups, Checks: s.Checks, Revision: new(uint64), Force: true})
 	if errors.Is(err, state.ErrSpecChanged) {
 		err = nil // another member was first
 	}

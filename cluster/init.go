@@ -14,7 +14,7 @@ import (
 	"vipd/storage"
 )
 
-// Init founds a cluster with this node.
+// Init creates a cluster with this node as its only member.
 func (n *Node) Init(ctx context.Context, r api.InitRequest, progress api.Progress) (api.MemberResult, error) {
 	profile := state.LAN
 	if r.Profile != "" {
@@ -27,16 +27,17 @@ func (n *Node) Init(ctx context.Context, r api.InitRequest, progress api.Progres
 		return foundedAlready(ctx, m)
 	}
 	if n.bootstrapping.Load() != nil {
-		return api.MemberResult{}, errors.New("this host founds or joins a cluster by the section `cluster` of its node file; remove the section to found one by hand")
+		return api.MemberResult{}, errors.New("this host gets its cluster from the `cluster` section of its node file; " +
+			"remove that section to create one by hand")
 	}
 	if err := n.address.Await(ctx, progress); err != nil {
 		return api.MemberResult{}, err
 	}
-	return n.found(ctx, trust.NewSecret(), profile, progress)
+	return n.create(ctx, trust.NewSecret(), profile, progress)
 }
 
-// found makes this node the first member of a new cluster.
-func (n *Node) found(ctx context.Context, secret trust.Secret, profile state.Profile, progress api.Progress) (api.MemberResult, error) {
+// create makes this node the first member of a new cluster.
+func (n *Node) create(ctx context.Context, secret trust.Secret, profile state.Profile, progress api.Progress) (api.MemberResult, error) {
 	id := storage.Identity{
 		Node: n.options.Name, ClusterID: fmt.Sprintf("%016x", rand.Uint64()), Secret: secret.Bytes(), RequestedBy: leader.CommandBy(ctx, n.options.Name),
 	}
@@ -44,9 +45,9 @@ func (n *Node) found(ctx context.Context, secret trust.Secret, profile state.Pro
 	if err != nil {
 		return api.MemberResult{}, err
 	}
-	progress("founding cluster " + id.ClusterID)
+	progress("creating cluster " + id.ClusterID)
 	if err := m.WaitLease(ctx); err != nil {
-		return api.MemberResult{}, fmt.Errorf("the cluster was founded, but this node has no lease yet: %w", err)
+		return api.MemberResult{}, fmt.Errorf("the cluster was created, but this node has no lease yet: %w", err)
 	}
 	return api.MemberResult{Cluster: id.ClusterID, Node: m.Self.Node}, nil
 }

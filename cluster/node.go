@@ -1,10 +1,8 @@
-// Package cluster runs the daemon of one host, and answers vipctl.
+// Package cluster implements the life cycle of one host's daemon. A [Node] creates or joins a cluster, on command or
+// from its node file, and runs a member of it. It restarts that member when the host's address changes or its data is
+// damaged, and it recovers or leaves the cluster.
 //
-// The methods of [Node] are the daemon's life: it founds a cluster (init.go, bootstrap.go) or joins one (join.go), runs as a
-// member (runmember.go), follows its own address (ownaddress.go, advertise.go), starts anew after it lost its data
-// (lostmembership.go), and leaves (leave.go).
-//
-// Package admin handles what vipctl asks of a member, and package member has what a member does by itself.
+// Package member has what a running member does, and package admin handles vipctl's requests to it.
 package cluster
 
 import (
@@ -31,29 +29,30 @@ type Options = member.Options
 
 // Node is one host's daemon. It may belong to a cluster or not.
 type Node struct {
-	api.Handlers // answer vipctl's requests
+	api.Handlers // serve vipctl's requests
 	options      Options
 	admin        *admin.Server
 
-	mu            loop.Mutex
-	life          context.Context   // context of Run, which a cancelled caller does not end
-	err           chan error        // why the member failed
-	formerCluster *storage.Identity // a cluster that was recovered without this node; nil: none
-	// joinAttempt is a random ID that goes with each join token, so that this host can repeat a failed join, and no other can.
+	mu       loop.Mutex
+	life     context.Context   // the members' parent context, which outlasts the context of Run
+	err      chan error        // receives the error that ends Run
+	inactive *storage.Identity // the identity of an inactive node: superseded, or in recovery mode
+	// joinAttempt is a random ID that accompanies a join token, so that only this host can retry a failed join with
+	// it.
 	joinAttempt string
-	// blocked says why the member cannot start yet; nil: it can, or there is none. Changed under mu.
+	// blocked says why the member cannot start yet, or is nil. It is changed under mu.
 	blocked atomic.Pointer[api.Waiting]
-	// member is nil if this node belongs to no cluster, or cannot start as a member yet. Changed under mu.
+	// member is nil unless a member is running. It is changed under mu.
 	member atomic.Pointer[running]
 
-	// bootstrapping says what this host waits for before it founds or joins a cluster by the node file; nil: nothing.
+	// bootstrapping says what an automatic bootstrap or join is waiting for, or is nil.
 	bootstrapping atomic.Pointer[api.Waiting]
-	newHostPort   *membership.Discovery // nil: closed; guarded by mu
+	discovery     *membership.Discovery // nil unless discovery is running; guarded by mu
 
 	address *addressFollower
 }
 
-// New makes a Node. It starts nothing.
+// New returns a Node. It starts nothing.
 func New(o Options) *Node {
 	if o.Links == nil {
 		o.Links = bond.NewMonitor(o.Logger, bond.HostLinks)
@@ -102,21 +101,21 @@ func (n *Node) Run(ctx context.Context) error {
 		}
 	})
 	watching.Go(func() { n.admin.Run(serving) })
-	// These may start the member, or restart it.
-	beginning, stopBeginning := context.WithCancel(serving)
-	var beginners sync.WaitGroup
-	beginners.Go(func() { n.address.Run(beginning) })
-	beginners.Go(func() { n.followAdvertised(beginning) })
-	beginners.Go(func() { n.retry(beginning) })
-	beginners.Go(func() { n.bootstrap(beginning) })
+	// These goroutines may start or restart the member, so they must end before it is stopped.
+	starting, stopStarting := context.WithCancel(serving)
+	var starters sync.WaitGroup
+	starters.Go(func() { n.address.Run(starting) })
+	starters.Go(func() { n.followAdvertised(starting) })
+	starters.Go(func() { n.retry(starting) })
+	starters.Go(func() { n.bootstrap(starting) })
 	n.options.Ready()
 	var cause error
 	select {
 	case <-ctx.Done():
 	case cause = <-n.err:
 	}
-	stopBeginning()
-	beginners.Wait()
+	stopStarting()
+	starters.Wait()
 	n.mu.Lock()
 	r := n.member.Swap(nil)
 	n.mu.Unlock()

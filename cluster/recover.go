@@ -97,14 +97,14 @@ func sameAddress(a, b *state.Node) bool { return a.Address == b.Address }
 // restarted node may lack even committed ones.
 func (n *Node) survivor() (s survivor, err error) {
 	n.mu.Lock()
-	inactive := n.formerCluster != nil
-	if inactive {
-		s.id = *n.formerCluster
+	isInactive := n.inactive != nil
+	if isInactive {
+		s.id = *n.inactive
 		s.base, err = n.disk().Read()
 		s.status = membership.RecoveryStatus{Term: s.base.Position.Term, Index: s.base.Position.Index, CannotVote: true}
 	}
 	n.mu.Unlock()
-	if inactive {
+	if isInactive {
 		return s, err
 	}
 	if s.member, err = n.joined(); err != nil {
@@ -156,14 +156,14 @@ func (n *Node) continueAlone(self survivor, replacement *membership.RecoveryBase
 	if r := n.member.Load(); r != nil {
 		current = r.Member
 	}
-	if current != self.member || (current == nil && n.formerCluster == nil) {
+	if current != self.member || (current == nil && n.inactive == nil) {
 		return errors.New("this node's membership changed meanwhile; try again")
 	}
 	err := n.stopMember()
 	if err == nil {
 		err = n.writeRecovery(self, replacement, plan, by)
 	}
-	n.formerCluster = nil
+	n.inactive = nil
 	if resumeErr := n.resume(); resumeErr != nil {
 		n.fail(resumeErr)
 		return errors.Join(err, resumeErr)

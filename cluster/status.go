@@ -27,13 +27,13 @@ func (n *Node) Startup() (cluster string, conditions []condition.Condition, err 
 	case n.blocked.Load() != nil:
 		id, _, err := n.options.Dir.Identity()
 		return id.ClusterID, conditions, err
-	case n.formerCluster != nil && n.formerCluster.Superseded == "":
-		blocked := condition.OfNode(condition.StartupBlocked, n.options.Name, n.inactiveError(*n.formerCluster).Error())
-		return n.formerCluster.ClusterID, append(conditions, blocked), nil
-	case n.formerCluster != nil:
-		detail := "it continues as cluster " + n.formerCluster.Superseded
+	case n.inactive != nil && n.inactive.Superseded == "":
+		blocked := condition.OfNode(condition.StartupBlocked, n.options.Name, n.inactiveError(*n.inactive).Error())
+		return n.inactive.ClusterID, append(conditions, blocked), nil
+	case n.inactive != nil:
+		detail := "it continues as cluster " + n.inactive.Superseded
 		dropped := condition.OfNode(condition.DroppedByRecovery, n.options.Name, detail)
-		return n.formerCluster.ClusterID, append(conditions, dropped), nil
+		return n.inactive.ClusterID, append(conditions, dropped), nil
 	}
 	return "", conditions, nil
 }

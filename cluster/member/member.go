@@ -39,7 +39,7 @@ type Member struct {
 	Self     state.Identity
 	Clock    machine.Clock
 	OpenedAt promise.Instant
-	Identity storage.Identity // as on the disk when this life began
+	Identity storage.Identity // as it was on disk when this member was opened
 	Log      *slog.Logger
 
 	Stores   *storage.Raft
@@ -86,14 +86,14 @@ type Member struct {
 	conflicts    *hold.ConflictProbe
 	announcer    machine.Announcer
 
-	changes  []*loop.Topic  // all that a command may wait for
-	opened   []func() error // closes what was opened, the last first
-	founding *state.Profile // of the cluster that this node founds; nil: it exists
+	changes  []*loop.Topic  // everything that a command may wait for
+	opened   []func() error // closers, called in reverse order
+	founding *state.Profile // of the cluster to create, or nil if it exists
 	fatal    loop.Fatal
 }
 
-// Open opens everything that a member needs. It starts no part and changes no address; Run does. After an error nothing stays
-// open. founding is the profile of a cluster to found; nil to join or rejoin one.
+// Open opens everything that a member needs, but runs no component and changes no address. After an error nothing
+// stays open. founding is the profile of a cluster to create, or nil to join or rejoin one.
 func Open(o Options, id storage.Identity, founding *state.Profile) (*Member, error) {
 	m := &Member{
 		founding: founding,
@@ -119,7 +119,7 @@ func Open(o Options, id storage.Identity, founding *state.Profile) (*Member, err
 	return m, nil
 }
 
-// Run runs the parts until ctx ends or one of them fails. Then it hands its groups over and stops.
+// Run runs the components until ctx ends or one of them fails. It then hands over this node's groups and stops.
 func (m *Member) Run(ctx context.Context) error {
 	defer m.Raft.Commits().End(ErrEnded)
 	life, end := context.WithCancel(context.WithoutCancel(ctx))
@@ -127,7 +127,7 @@ func (m *Member) Run(ctx context.Context) error {
 	parts, life := errgroup.WithContext(life)
 	endRoles := m.Notify.Start() // outlives the parts, because it reports last, after everything was released
 	for _, run := range []func(context.Context) error{
-		m.mux.Run, m.serveCalls, m.Membership.AskBeforeVoting, m.keepInTouch, m.Peers.Run, m.watchStrangers, m.addresses.WatchHost, m.watchFence, m.host.StoreGuard, m.watchDisk,
+		m.mux.Run, m.serveCalls, m.Membership.AskBeforeVoting, m.maintainMembership, m.Peers.Run, m.watchSuccessors, m.addresses.WatchHost, m.watchFence, m.host.StoreGuard, m.watchDisk,
 		m.Keeper.Run, m.addresses.Run, m.routes.Run, m.attacher.Run, m.routed.Run, m.Routers.Run, m.Fallback.Run, m.announcer.Run, m.registrar.Run, m.Reporter.Run, m.Recorder.Run, m.Monitor.Run,
 		m.leadership.Run, m.Rotator.Run, m.tcpProbe.Run, m.segmentProbe.Run, m.vipProbe.Run, m.conflicts.Run,
 	} {

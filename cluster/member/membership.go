@@ -8,8 +8,7 @@ import (
 	"vipd/cluster/membership"
 )
 
-// InTouch reports whether this node has a lease, which takes answers from a majority. A nil Member, of a node outside any
-// cluster, is never in touch.
+// HasLease reports whether this node holds a lease, which requires a quorum. It returns false for a nil Member.
 func (m *Member) HasLease() bool {
 	if m == nil {
 		return false
@@ -17,7 +16,7 @@ func (m *Member) HasLease() bool {
 	return m.Keeper.HasLease()
 }
 
-// WaitLease waits until a majority of the voters answers this node, and the cluster knows that it runs.
+// WaitLease waits until this node has a lease and the cluster has registered its process.
 func (m *Member) WaitLease(ctx context.Context) error {
 	return m.await(ctx, func() (bool, error) {
 		if m.HasLease() && m.IsCurrent(m.View()) {
@@ -27,9 +26,9 @@ func (m *Member) WaitLease(ctx context.Context) error {
 	})
 }
 
-// keepInTouch joins gossip and saves the members' addresses for the next start. It also makes the cluster record this node,
-// or finds out that it was removed.
-func (m *Member) keepInTouch(ctx context.Context) error {
+// maintainMembership joins gossip, has the cluster record this node, saves the peers' addresses for the next start,
+// and notices a removal, until ctx ends.
+func (m *Member) maintainMembership(ctx context.Context) error {
 	for {
 		m.Peers.Join(ctx)
 		m.Joiner.RequestJoin(ctx)
@@ -37,7 +36,7 @@ func (m *Member) keepInTouch(ctx context.Context) error {
 			m.Peers.Remember(view)
 		}
 		m.Membership.NoticeRemoval(ctx, m.HasLease(), m.Joiner.Status().Joining)
-		wait := meetEach
+		wait := joinRetry
 		if m.HasLease() {
 			wait = loop.UntilTick()
 		}
@@ -47,24 +46,23 @@ func (m *Member) keepInTouch(ctx context.Context) error {
 	}
 }
 
-// WasRemoved reports whether this node was a member and is no longer one. It is false for a node that was never admitted:
-// that node continues to ask, and must not come back as another instance while the cluster may be admitting this one.
+// WasRemoved reports whether this node was a member and no longer is. It is false for a node that is still joining,
+// which must not reset its data directory while the cluster may be admitting it.
 func (m *Member) WasRemoved(ctx context.Context) bool {
 	return !m.Joiner.Status().Joining && m.RemovedByOthers(ctx)
 }
 
-// RemovedByOthers reports whether another member says that this node is no longer a member, as after a leave that was
-// interrupted.
+// RemovedByOthers reports whether another member says that this node is no longer a member, for example after an
+// interrupted leave.
 func (m *Member) RemovedByOthers(ctx context.Context) bool {
 	return !m.HasLease() && m.Membership.IsRemoved(ctx)
 }
 
-// meetEach is how often a node that is not a member yet looks for members.
-const meetEach = 500 * time.Millisecond
+// joinRetry is the interval of maintainMembership while this node has no lease.
+const joinRetry = 500 * time.Millisecond
 
-// watchStrangers ends the membership when a node answers that has the secret and belongs to a later generation of the cluster: this
-// node's generation is over.
-func (m *Member) watchStrangers(ctx context.Context) error {
+// watchSuccessors stops the member when it meets an authenticated node of a later generation of the cluster.
+func (m *Member) watchSuccessors(ctx context.Context) error {
 	credentials := m.Keyring.Credentials
 	loop.Run(ctx, loop.Subscribe(&credentials.Strangers), func() time.Duration {
 		if who := credentials.Stranger(); who != nil && membership.Supersedes(who.Peer, m.Identity.ClusterID) {
@@ -76,7 +74,7 @@ func (m *Member) watchStrangers(ctx context.Context) error {
 	return nil
 }
 
-// SupersededError ends a membership after a recovery that dropped this node.
+// SupersededError ends a member whose cluster was recovered without it. By is the new cluster ID.
 type SupersededError struct{ By string }
 
 func (e *SupersededError) Error() string {

@@ -82,7 +82,7 @@ func (m *Member) openStores() (err error) {
 	return nil
 }
 
-// raftStream makes Raft's connections over the cluster port, also to nodes that have moved.
+// raftStream implements consensus.Stream over the cluster port.
 type raftStream struct {
 	trust.RaftStream
 	gossip *mesh.Gossip
@@ -128,8 +128,8 @@ func (m *Member) openRaft() (err error) {
 	return err
 }
 
-// startNetwork starts gossip and Raft. From then on the parts receive datagrams and commits. They act on them once they
-// run.
+// startNetwork starts gossip and Raft. From then on the components receive datagrams and commits, and act on them once
+// they run.
 func (m *Member) startNetwork() error {
 	if err := m.Gossip.Start(m.receive); err != nil {
 		return err
@@ -151,7 +151,7 @@ func (m *Member) serveCalls(ctx context.Context) error {
 	handle("join", trust.NotRevoked(trust.HandleCall(m.admitter.Admit)))
 	// Open to a revoked witness, which learns from the response that it was removed.
 	handle("presence", trust.HandleCall(m.Membership.Answer))
-	// Not for members only: during a recovery, no members are known.
+	// Open to non-members, because a restarted node without a leader may not know the members.
 	handle("standing", trust.HandleCall(func(context.Context, struct{}) (membership.RecoveryStatus, error) {
 		return membership.RecoveryStatusOf(m.Raft), nil
 	}))

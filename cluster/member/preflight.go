@@ -13,26 +13,26 @@ import (
 	"vipd/cluster/state"
 )
 
-// Question asks a node about its host, before a specification that depends on the answer comes into force.
+// PreflightRequest asks a node about its host before a specification is applied.
 type PreflightRequest struct {
-	Scripts []string `json:"scripts,omitempty"` // could it run them?
-	// Checks are run once. Those that take long are left out of the answer.
+	Scripts []string `json:"scripts,omitempty"` // scripts that the node would have to run
+	// Checks are run once. Slow ones are left out of the result.
 	Checks []state.Check `json:"checks,omitempty"`
-	// Outside are addresses to ask the network of each interface for: does a host outside the cluster have them?
+	// Outside lists, by interface, the addresses to probe for hosts outside the cluster.
 	Outside map[string][]netip.Addr `json:"outside,omitempty"`
 }
 
-// HostFacts is what a node knows about its host.
+// PreflightResult is the response to a PreflightRequest.
 type PreflightResult struct {
 	// Subnets has the subnets of the host's own addresses, by interface.
 	Subnets    map[string][]netip.Prefix `json:"subnets,omitempty"`
-	Interfaces map[string]string         `json:"interfaces"`        // all, with the reasons why they are unusable; "" if they are usable
-	Scripts    map[string]string         `json:"scripts,omitempty"` // those that cannot run, with the reasons
+	Interfaces map[string]string         `json:"interfaces"`        // why each interface is unusable, or ""
+	Scripts    map[string]string         `json:"scripts,omitempty"` // why each failing script cannot run
 	Checks     map[string]check.Status   `json:"checks,omitempty"`
-	Outside    map[netip.Addr]string     `json:"outside,omitempty"` // the hardware addresses of the hosts that have them
+	Outside    map[netip.Addr]string     `json:"outside,omitempty"` // the MAC address of the host that uses each address
 }
 
-// InterfaceProblem returns why the host could hold no address on an interface; "" if it could.
+// InterfaceProblem returns why the host could not hold an address on an interface, or "" if it could.
 func (f PreflightResult) InterfaceProblem(name string) string {
 	if problem, exists := f.Interfaces[name]; exists {
 		return problem
@@ -40,7 +40,7 @@ func (f PreflightResult) InterfaceProblem(name string) string {
 	return check.InterfaceProblem(nil, name)
 }
 
-// Examine answers a question about this node's host.
+// Preflight serves a PreflightRequest about this host.
 func (m *Member) Preflight(ctx context.Context, q PreflightRequest) (PreflightResult, error) {
 	f := PreflightResult{Interfaces: map[string]string{}, Scripts: map[string]string{}, Outside: map[netip.Addr]string{}}
 	links, err := m.host.Interfaces()
@@ -72,7 +72,7 @@ func (m *Member) Preflight(ctx context.Context, q PreflightRequest) (PreflightRe
 	}) {
 		err = errors.Join(err, a.err)
 		for ip, by := range a.used {
-			if mac := by.String(); m.Reports.HostOf(by) == mac { // a member's copy will be silent
+			if mac := by.String(); m.Reports.HostOf(by) == mac { // a member's copy of the address is fenced
 				f.Outside[ip] = mac
 			}
 		}
@@ -80,7 +80,7 @@ func (m *Member) Preflight(ctx context.Context, q PreflightRequest) (PreflightRe
 	return f, err
 }
 
-// ExamineOn asks another node, or this one.
+// PreflightOn sends a PreflightRequest to a node, which may be this one.
 func (m *Member) PreflightOn(ctx context.Context, n *state.Node, q PreflightRequest) (f PreflightResult, err error) {
 	if n.Name == m.Self.Node {
 		return m.Preflight(ctx, q)

@@ -2,7 +2,7 @@ package member
 
 import "vipd/cluster/promise"
 
-// receive passes datagrams to the parts. It drops those that it cannot parse; the network may lose datagrams, too.
+// receive passes datagrams to the components, and drops those that it cannot parse.
 func (m *Member) receive(datagrams [][]byte) {
 	var messages []promise.Message
 	for _, data := range datagrams {

@@ -17,12 +17,12 @@ import (
 	"vipd/storage"
 )
 
-// stop gives back all addresses, which the next in line have within milliseconds, and passes on the leadership.
+// stop releases all addresses, which their successors acquire within milliseconds, and transfers leadership.
 func (m *Member) stop(life context.Context) {
-	timeout := stopLimit
+	timeout := stopTimeout
 	for name := range m.ActiveGroups() {
 		if g := m.View().Groups[name]; g != nil && g.Release != nil {
-			timeout = stopLimit + releaseTimeout
+			timeout = stopTimeout + releaseTimeout
 		}
 	}
 	ctx, cancel := context.WithTimeout(life, timeout)
@@ -35,10 +35,10 @@ func (m *Member) stop(life context.Context) {
 	}
 }
 
-// stopDropped gives back the addresses. There is no cluster to hand anything over to.
+// stopDropped releases the addresses of a superseded node, which has no cluster to hand them to.
 func (m *Member) stopDropped(context.Context) { m.addresses.SetStopping(true) }
 
-// handOver gives back all addresses, tells the cluster that this daemon stops, and passes on the leadership.
+// handOver releases all addresses, tells the cluster that this daemon is stopping, and transfers leadership.
 func (m *Member) handOver(ctx context.Context, progress api.Progress) error {
 	if held := slices.Sorted(maps.Keys(m.ActiveGroups())); len(held) > 0 {
 		progress("handing over " + strings.Join(held, ", "))
@@ -46,24 +46,24 @@ func (m *Member) handOver(ctx context.Context, progress api.Progress) error {
 	m.registrar.Stop(true)
 	m.addresses.SetStopping(true)
 	m.Reporter.SetStopping(true)
-	// Without a majority nobody takes the addresses over, and their promises end by themselves.
-	for !m.addresses.IsIdle() || m.HasLease() && !m.Keeper.Status().Settled {
+	// Without a quorum no release is acknowledged, and the leases simply expire.
+	for !m.addresses.IsIdle() || (m.HasLease() && !m.Keeper.Status().Settled) {
 		if !loop.Sleep(ctx, time.Millisecond) {
-			return fmt.Errorf("give the addresses back: %w", ctx.Err())
+			return fmt.Errorf("release the addresses: %w", ctx.Err())
 		}
 	}
 	if leader, _ := m.Raft.Leader(); !m.HasLease() || leader == "" {
 		return nil
 	}
-	err := m.tellOfStop(ctx, progress)
+	err := m.announceStop(ctx, progress)
 	if err != nil && !m.HasLease() {
-		return nil // all others stop as well
+		return nil // the other nodes are stopping too
 	}
 	return err
 }
 
-// tellOfStop tells the cluster that this daemon stops, and passes on the leadership. It gives up when no majority answers any more.
-func (m *Member) tellOfStop(ctx context.Context, progress api.Progress) error {
+// announceStop commits that this daemon is stopping, and transfers leadership. It gives up when quorum is lost.
+func (m *Member) announceStop(ctx context.Context, progress api.Progress) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
@@ -76,16 +76,16 @@ func (m *Member) tellOfStop(ctx context.Context, progress api.Progress) error {
 	case errors.Is(err, state.ErrUnknownNode):
 		return nil // it has left the cluster
 	case errors.Is(result.Err, state.ErrNotRunning):
-		result.Err = nil // the leader was faster
+		result.Err = nil // the leader has already declared this process ended
 	}
 	if err := errors.Join(err, result.Err); err != nil {
-		return fmt.Errorf("tell the cluster that this daemon stops: %w", err)
+		return fmt.Errorf("tell the cluster that this daemon is stopping: %w", err)
 	}
 	return m.transfer.StepDown(ctx, progress)
 }
 
-// stopLimit bounds a clean stop. Handing groups over takes milliseconds if another node can take them.
-const stopLimit = 5 * time.Second
+// stopTimeout limits a clean stop. A handover takes milliseconds if another node can take the groups.
+const stopTimeout = 5 * time.Second
 
 // releaseTimeout is the additional time that a stop allows for release scripts. It keeps the whole stop within the
 // unit's TimeoutStopSec.
@@ -94,9 +94,9 @@ const releaseTimeout = 10 * time.Second
 // addressesMayStay reports whether the addresses may stay on the host when this process ends.
 func (m *Member) addressesMayStay() bool { return m.Keeper.ExtendedUntil() != 0 && m.Fence.IsOpen() }
 
-// stopForRestart stops a process whose addresses stay. It hands over the leadership only.
+// stopForRestart stops a process whose addresses stay on the host. It only transfers leadership.
 func (m *Member) stopForRestart(life context.Context) {
-	ctx, cancel := context.WithTimeout(life, stopLimit)
+	ctx, cancel := context.WithTimeout(life, stopTimeout)
 	defer cancel()
 	if err := m.transfer.StepDown(ctx, func(string) {}); err != nil {
 		m.Log.Warn("stopping without a new leader", "error", err)
@@ -104,8 +104,8 @@ func (m *Member) stopForRestart(life context.Context) {
 	m.Fence.KeepForRestart()
 }
 
-// leaveAddresses leaves the lease and the addresses to the next process, after all parts have ended. If that is not possible,
-// or if a part failed, it removes the addresses.
+// leaveAddresses passes the lease and the addresses to the next process, after all components have stopped. It removes
+// the addresses instead if that fails, or if a component failed.
 func (m *Member) leaveAddresses(failed error) error {
 	err := failed
 	if err == nil {
@@ -132,8 +132,8 @@ func (m *Member) saveRestartHold() error {
 	return m.host.SaveHold(storage.Hold{Promises: promises, Index: m.View().Index, Asleep: asleep, Addresses: hold.IPs(m.addresses.OnHost())})
 }
 
-// Leave hands everything over and removes this node from the state and from Raft's configuration. A node that cannot
-// tell the cluster takes part again.
+// Leave hands everything over and removes this node from the state and from Raft's configuration. If the cluster
+// cannot be told, the node resumes its work.
 func (m *Member) Leave(ctx context.Context, progress api.Progress) error {
 	err := m.handOver(ctx, progress)
 	if err == nil {
@@ -168,7 +168,7 @@ func (m *Member) proposeLeave(ctx context.Context, progress api.Progress) error 
 	return nil
 }
 
-// TellOfRestartHolds reports the restart-hold that delays the removal of a voter, if there is one.
+// ReportRestartHolds reports any restart-hold that delays the removal of a voter.
 func (m *Member) ReportRestartHolds(voter string, progress api.Progress) {
 	view := m.View()
 	if !slices.Contains(view.Voters.Names, voter) {

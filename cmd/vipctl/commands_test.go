@@ -112,7 +112,7 @@ func TestCommands(t *testing.T) {
 		stdin  string
 		daemon *daemon
 	}{
-		{name: "init", args: "init", daemon: &daemon{says: []string{"founding cluster c1"}}},
+		{name: "init", args: "init", daemon: &daemon{says: []string{"creating cluster c1"}}},
 		{name: "init with profile", args: "init --profile wan -o json"},
 		{name: "init again", args: "init", daemon: &daemon{already: true}},
 		{name: "token", args: "token"},

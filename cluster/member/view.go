@@ -13,12 +13,13 @@ import (
 // View returns the newest state that is known to be committed.
 func (m *Member) View() *state.State { return m.Raft.View() }
 
-// Me returns this node's entry in a state; nil if there is none, or if it belongs to another data directory.
+// Me returns this node's entry in a state. It returns nil if there is none, or if the entry has another data
+// directory.
 func (m *Member) Me(view *state.State) *state.Node {
 	return m.Self.EntryIn(view)
 }
 
-// await checks a condition now and after each change that this node notices, until it is met.
+// await waits until a condition holds. It is checked after each change that this node notices.
 func (m *Member) await(ctx context.Context, met func() (bool, error)) error {
 	return loop.Await(ctx, met, m.changes...)
 }
@@ -31,17 +32,17 @@ func (m *Member) WaitFor(ctx context.Context, wanted func(*state.State) bool) er
 	return nil
 }
 
-// ErrEnded ends all waits for a change when Run returns.
+// ErrEnded is returned by every wait that is still in progress when Run returns.
 var ErrEnded = errors.New("this node's membership ended meanwhile; try again")
 
-// IsCurrent reports whether a state is not older than this node's start: it names this process.
+// IsCurrent reports whether a state has registered this process, and is therefore newer than its start.
 func (m *Member) IsCurrent(view *state.State) bool {
 	me := m.Me(view)
 	return me != nil && me.Incarnation == m.Self.Incarnation
 }
 
-// CatchUpAfterStart returns when the view is not older than this node's start. Before that it may be empty, or as old as the newest
-// snapshot.
+// CatchUpAfterStart waits until the view is newer than this process's start. Before that it may be empty, or as old as
+// the last snapshot.
 func (m *Member) CatchUpAfterStart(ctx context.Context) error {
 	if m.IsCurrent(m.View()) {
 		return nil
@@ -49,8 +50,8 @@ func (m *Member) CatchUpAfterStart(ctx context.Context) error {
 	return m.Proposer.CatchUp(ctx)
 }
 
-// ActiveGroups returns the groups whose addresses this host has, with the serials of their assignments. The result must not be
-// changed.
+// ActiveGroups returns the generation of each group whose addresses are on this host. The caller must not modify the
+// map.
 func (m *Member) ActiveGroups() map[string]uint64 { return m.addresses.Active().Groups }
 
 // ForeignAddresses returns virtual addresses on this host that vipd did not put there.

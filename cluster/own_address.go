@@ -13,16 +13,16 @@ import (
 	"vipd/cluster/machine"
 )
 
-// Without `listen` in the node file, a default route may come up before its address does. The kernel does not report that, so
-// the node looks every findEach, as long as it has no address.
+// Without `listen` in the node file, the node needs a default route. The kernel's address notifications do not cover
+// routes, so a node without an address polls every searchInterval.
 const (
-	findEach  = 250 * time.Millisecond
-	checkEach = 10 * time.Second // in case a message of the kernel was lost
+	searchInterval  = 250 * time.Millisecond
+	recheckInterval = 10 * time.Second // in case a notification was lost
 )
 
 const remedy = "the node continues when the address is back; if the host has another address now, correct `listen` in the node file and restart vipd"
 
-// addressFollower follows this node's address.
+// addressFollower tracks the address on which this node listens.
 type addressFollower struct {
 	Log       *slog.Logger
 	Network   machine.Network
@@ -33,8 +33,8 @@ type addressFollower struct {
 	now address
 }
 
-// Find determines the address before anything is opened: the one that the node file names, or else the former one, if the host still
-// has it. Any other address of the host may be a virtual address that the previous process left.
+// Find determines the address at startup: the one in the node file, or else the previous one if the host still has it.
+// Any other address might be a virtual IP that the previous process left behind.
 func (f *addressFollower) Find(named, former netip.Addr) (netip.Addr, error) {
 	f.now = address{named: named.IsValid(), at: named} // nothing else uses f yet
 	if !f.now.named {
@@ -49,14 +49,14 @@ func (f *addressFollower) Find(named, former netip.Addr) (netip.Addr, error) {
 	return f.now.at, nil
 }
 
-// Waiting returns what the host lacks; nil: it has the address.
+// Waiting says what the host is missing, or returns nil if it has the address.
 func (f *addressFollower) Waiting() *api.Waiting {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.now.waiting()
 }
 
-// look looks for the address, and returns the one to move to, if any.
+// look checks the host's addresses, and returns the one to move to, if any.
 func (f *addressFollower) look() (moveTo netip.Addr, err error) {
 	has := false
 	if f.now.at.IsValid() {
@@ -78,19 +78,19 @@ func (f *addressFollower) look() (moveTo netip.Addr, err error) {
 // Run watches the address until ctx ends.
 func (f *addressFollower) Run(ctx context.Context) {
 	searches := func() bool { return !f.now.missing.IsZero() && !f.now.named }
-	concerns := func(ip netip.Addr, came bool) bool { return ip == f.now.at || came && searches() }
+	concerns := func(ip netip.Addr, added bool) bool { return ip == f.now.at || (added && searches()) }
 	for {
 		err := f.Network.WatchAddresses(ctx, concerns, func() time.Duration {
 			f.check()
 			if searches() {
-				return findEach
+				return searchInterval
 			}
-			return checkEach
+			return recheckInterval
 		})
 		if ctx.Err() != nil {
 			return
 		}
-		f.Log.Warn("cannot watch this host's address at present", "error", err)
+		f.Log.Warn("cannot watch this host's addresses; retrying", "error", err)
 		if !loop.Sleep(ctx, time.Second) {
 			return
 		}
@@ -102,9 +102,9 @@ func (f *addressFollower) check() {
 	moveTo, err := f.look()
 	switch {
 	case err != nil:
-		f.Log.Warn("cannot find out this host's address", "error", err)
+		f.Log.Warn("cannot determine this host's address", "error", err)
 	case moveTo.IsValid():
-		f.Log.Warn("this host has another address; the node moves to it", "address", moveTo, "before", before.at)
+		f.Log.Warn("the host's address has changed; moving this node to it", "address", moveTo, "before", before.at)
 		f.MoveTo(moveTo)
 	case before.missing.IsZero() && !f.now.missing.IsZero():
 		f.Log.Error("this host lost the address at which the other nodes reach it", "address", before.at, "remedy", remedy)
@@ -123,7 +123,7 @@ func (f *addressFollower) Await(ctx context.Context, progress api.Progress) erro
 		if !told {
 			progress("waiting for " + w.For)
 		}
-		if !loop.Sleep(ctx, findEach) {
+		if !loop.Sleep(ctx, searchInterval) {
 			return fmt.Errorf("waiting for %s: %w", w.For, context.Cause(ctx))
 		}
 	}
@@ -134,12 +134,12 @@ func (f *addressFollower) Await(ctx context.Context, progress api.Progress) erro
 // address usually comes back.
 type address struct {
 	named   bool       // by `listen` in the node file
-	at      netip.Addr // the zero Addr: none so far
-	missing time.Time  // since when the host lacks the address; zero: it has it
+	at      netip.Addr // zero until one is found
+	missing time.Time  // since when the host has lacked the address, or zero
 }
 
-// observe records whether the host has the address, and which address belongs to its default route. It returns the address to
-// move to; the zero Addr: stay.
+// observe records whether the host has the address, and the source address of its default route. It returns the
+// address to move to, or the zero Addr to stay.
 func (a *address) observe(now time.Time, has bool, byRoute netip.Addr) (moveTo netip.Addr) {
 	switch {
 	case has:
@@ -154,7 +154,7 @@ func (a *address) observe(now time.Time, has bool, byRoute netip.Addr) (moveTo n
 	return netip.Addr{}
 }
 
-// waiting describes what is missing; nil: nothing.
+// waiting describes what is missing, or returns nil.
 func (a *address) waiting() *api.Waiting {
 	w := &api.Waiting{Since: a.missing}
 	switch {

@@ -10,7 +10,8 @@ import (
 	"vipd/cluster/loop"
 )
 
-// waitForDisk records that the disk is too full to start the member, and reports whether err says so. The caller holds mu.
+// waitForDisk reports whether err means that the disk is too full to start the member, and records that for the
+// status. The caller holds mu.
 func (n *Node) waitForDisk(err error) bool {
 	if !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) {
 		n.blocked.Store(nil)
@@ -26,7 +27,8 @@ func (n *Node) waitForDisk(err error) bool {
 	return true
 }
 
-// retry starts a blocked member as soon as it can start, until ctx ends. No event reports that a full disk has room again.
+// retry polls until a blocked member can start, because no event reports that a disk has free space again. It runs
+// until ctx ends.
 func (n *Node) retry(ctx context.Context) {
 	for loop.Sleep(ctx, loop.UntilTick()) {
 		if n.blocked.Load() == nil {

@@ -11,7 +11,7 @@ import (
 	"vipd/storage"
 )
 
-// running is a member and what is needed to stop it.
+// running is a member together with the means to stop it.
 type running struct {
 	*member.Member
 	end  context.CancelFunc
@@ -31,12 +31,12 @@ func (n *Node) resume() error {
 	}
 	if id.Superseded != "" {
 		n.options.Logger.Error("waiting", "error", (&member.SupersededError{By: id.Superseded}).Error())
-		n.formerCluster = &id
+		n.inactive = &id
 		return nil
 	}
 	if n.options.Dir.InRecoveryMode() {
 		n.options.Logger.Warn("waiting", "error", n.inactiveError(id))
-		n.formerCluster = &id
+		n.inactive = &id
 		return nil
 	}
 	if id.Recovers != "" {
@@ -47,8 +47,8 @@ func (n *Node) resume() error {
 	}
 	m, err := member.Open(n.options, id, nil)
 	if errors.Is(err, storage.ErrDamaged) && hasOtherMembers(id) {
-		n.options.Logger.Error("this node's data is damaged; it joins its cluster anew, as after `vipctl remove` and `vipctl join`", "error", err)
-		if err = n.newInstance(id); err == nil {
+		n.options.Logger.Error("this node's data is damaged; rejoining the cluster with a new data directory", "error", err)
+		if err = n.replaceDataDir(id); err == nil {
 			return n.resume()
 		}
 	}
@@ -71,7 +71,7 @@ func (n *Node) inactiveError(id storage.Identity) error {
 		"or delete %s and restart vipd", n.options.Dir.RecoveryModeFile())
 }
 
-// moveTo restarts the member at another address. The other members learn of it as after a restart of the daemon.
+// moveTo restarts the member at another address. Its peers learn of that as they would after a restart of the daemon.
 func (n *Node) moveTo(to netip.Addr) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -111,7 +111,7 @@ func (n *Node) launch(m *member.Member) {
 	}()
 }
 
-// stop ends a member cleanly and waits for that. Nil is no member.
+// stop stops a member cleanly and waits for it. It does nothing for nil.
 func (r *running) stop() error {
 	if r == nil {
 		return nil
@@ -131,7 +131,7 @@ func (n *Node) current() *member.Member {
 	return nil
 }
 
-var errNotMember = errors.New("this node belongs to no cluster yet; found one with `vipctl init`, or join one with " +
+var errNotMember = errors.New("this node belongs to no cluster yet; create one with `vipctl init`, or join one with " +
 	"`vipctl join -`, which reads what `vipctl token` prints on a member")
 
 // joined returns the member, or an error that says how to become one.
@@ -141,16 +141,16 @@ func (n *Node) joined() (*member.Member, error) {
 	switch r := n.member.Load(); {
 	case r != nil:
 		return r.Member, nil
-	case n.formerCluster != nil:
-		return nil, n.inactiveError(*n.formerCluster)
+	case n.inactive != nil:
+		return nil, n.inactiveError(*n.inactive)
 	case n.blocked.Load() != nil:
 		return nil, errors.New("this node waits for " + n.blocked.Load().For)
 	}
 	return nil, errNotMember
 }
 
-// begin makes the data directory that of a new member, and runs the member. founding is the profile of a cluster to found;
-// nil: the member joins one.
+// begin resets the data directory for a new member and runs that member. founding is the profile of a cluster to
+// create, or nil to join one.
 func (n *Node) begin(id storage.Identity, founding *state.Profile) (*member.Member, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -160,12 +160,12 @@ func (n *Node) begin(id storage.Identity, founding *state.Profile) (*member.Memb
 	if w := n.blocked.Load(); w != nil {
 		return nil, fmt.Errorf("this node is a member of a cluster already, and waits for %s", w.For)
 	}
-	n.closeNewHostPort() // the member needs the port
+	n.stopDiscovery() // the member needs the port
 	// An earlier attempt may have been interrupted.
 	if err := errors.Join(n.options.Dir.ForgetCluster(), n.options.Dir.SetLeft(false)); err != nil {
 		return nil, err
 	}
-	id.Listen = n.options.Listen.String() // after a loss of power, the host may be up before its network is
+	id.Listen = n.options.Listen.String() // after a power failure, the daemon may start before the network is up
 	m, err := member.Open(n.options, id, founding)
 	if err != nil {
 		return nil, err
@@ -173,20 +173,21 @@ func (n *Node) begin(id storage.Identity, founding *state.Profile) (*member.Memb
 	if err := n.options.Dir.SaveIdentity(id); err != nil {
 		return nil, errors.Join(err, m.Close())
 	}
-	n.formerCluster = nil
+	n.inactive = nil
 	n.launch(m)
 	return m, nil
 }
 
 // abandon stops the member and removes the cluster's data.
 func (n *Node) abandon() error {
-	n.mu.Lock() // until the directory is free: another attempt waits
+	n.mu.Lock() // held throughout, so that a concurrent join waits for the directory
 	defer n.mu.Unlock()
-	n.formerCluster = nil
+	n.inactive = nil
 	return errors.Join(n.stopMember(), n.options.Dir.ForgetCluster())
 }
 
-// stopMember stops the member, if there is one, and waits for its end. No lease outlasts this. The caller holds mu.
+// stopMember stops the member, if any, and waits for it. It cancels a restart-hold, so no address stays behind. The
+// caller holds mu.
 func (n *Node) stopMember() error {
 	r := n.member.Swap(nil)
 	if r != nil {
@@ -205,7 +206,7 @@ func (n *Node) SetLabels(labels map[string]string) {
 	}
 }
 
-// NoteSignal records a command that came as a signal. The kernel does not say who sent it.
+// NoteSignal records a command that arrived as a signal, whose sender is unknown.
 func (n *Node) NoteSignal(what string) {
 	if m := n.current(); m != nil {
 		m.Recorder.RecordCommand(what+", told by SIGHUP", m.Self.Node)

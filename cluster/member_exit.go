@@ -1,0 +1,73 @@
+package cluster
+
+import (
+	"errors"
+
+	"vipd/cluster/consensus"
+	"vipd/cluster/member"
+	"vipd/storage"
+)
+
+// replaceDataDir resets a data directory that lost data. The node then asks the cluster to replace its former self,
+// because a voter that has forgotten something must not continue. The caller holds mu, and no member is running.
+func (n *Node) replaceDataDir(id storage.Identity) error {
+	next := storage.Identity{
+		Node: id.Node, ClusterID: id.ClusterID, Secret: id.Secret, Accepted: id.Accepted, Listen: id.Listen, Peers: id.Peers, Replaces: id.Replaces,
+	}
+	if next.Replaces == "" { // otherwise the cluster never admitted the current directory
+		next.Replaces = n.options.Dir.DataDirID()
+	}
+	if err := n.options.Dir.DiscardLog(); err != nil {
+		return err
+	}
+	if err := n.options.Dir.ForgetCluster(); err != nil {
+		return err
+	}
+	stores, err := n.options.Dir.OpenRaft(consensus.Logger(n.options.Logger)) // the stores must exist before the identity
+	if err == nil {
+		err = stores.Close()
+	}
+	return errors.Join(err, n.options.Dir.SaveIdentity(next))
+}
+
+// ended handles the error with which a member has stopped, and returns it unless the node can continue.
+//
+// After damage, the node rejoins with a new data directory. When a failed disk works again, it restarts the member. If
+// it was superseded, it records that and stays inactive until it joins, leaves or recovers.
+func (n *Node) ended(r *running, err error) error {
+	var superseded *member.SupersededError
+	damaged := errors.Is(err, storage.ErrDamaged)
+	recovered := errors.Is(err, member.ErrDiskRecovered)
+	if !damaged && !recovered && !errors.As(err, &superseded) {
+		return err
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.member.Load() != r {
+		return nil
+	}
+	id, _, dirErr := n.options.Dir.Identity()
+	switch {
+	case dirErr != nil, damaged && !hasOtherMembers(id):
+		return errors.Join(err, dirErr)
+	case damaged:
+		dirErr = n.replaceDataDir(id)
+	case superseded != nil:
+		dirErr = n.options.Dir.ChangeIdentity(func(id *storage.Identity) { id.Superseded = superseded.By })
+	}
+	n.member.Store(nil)
+	if dirErr != nil {
+		return dirErr
+	}
+	return n.resume()
+}
+
+// hasOtherMembers reports whether the cluster has other members from which this node can get its data back.
+func hasOtherMembers(id storage.Identity) bool {
+	for _, p := range id.Peers {
+		if p.Name != id.Node {
+			return true
+		}
+	}
+	return false
+}
