@@ -52,23 +52,37 @@ func dropping(conn *nftables.Conn, packets []packet) (found []Finding) {
 	return found
 }
 
-// letIn returns a command that makes the chain accept the packet.
+// letIn returns a command that makes the chain accept the packet from one peer. The operator fills in the address.
 func (p packet) letIn(c *nftables.Chain, table ruleset) string {
+	const perPeer = "; run it with each peer's address for PEER"
 	protocol := map[byte]string{unix.IPPROTO_UDP: "udp", unix.IPPROTO_TCP: "tcp"}[p.protocol]
-	match, option := fmt.Sprintf("%s dport %d", protocol, p.port), fmt.Sprintf("--add-port=%d/%s", p.port, protocol)
+	match := fmt.Sprintf("%s dport %d", protocol, p.port)
+	richMatch := fmt.Sprintf("port port=%d protocol=%s", p.port, protocol)
 	if p.port == 0 {
-		match, option = "meta l4proto vrrp", "--add-protocol=vrrp"
+		match = "meta l4proto vrrp"
+		richMatch = "protocol value=vrrp"
 	}
+	source := "ip saddr PEER"
+	richSource := "family=ipv4 source address=PEER"
+	if p.ipv6 {
+		source = "ip6 saddr PEER"
+		richSource = "family=ipv6 source address=PEER"
+	}
+	usesUFW := table.rules["ufw-user-input"] != nil || table.rules["ufw6-user-input"] != nil
 	switch {
-	case c.Table.Name == "firewalld": // it recreates the table from its own configuration
-		return "firewall-cmd --permanent " + option + " && firewall-cmd --reload; with --zone if the interface is not in the default zone"
-	case (table.rules["ufw-user-input"] != nil || table.rules["ufw6-user-input"] != nil) && p.port != 0:
-		return fmt.Sprintf("ufw allow %d", p.port)
+	case c.Table.Name == "firewalld": // It recreates the table from its own configuration.
+		return fmt.Sprintf("firewall-cmd --permanent --add-rich-rule='rule %s %s accept' && firewall-cmd --reload%s, "+
+			"and with --zone if the interface is not in the default zone", richSource, richMatch, perPeer)
+	case usesUFW && p.port != 0:
+		return fmt.Sprintf("ufw allow from PEER to any port %d%s", p.port, perPeer)
 	}
-	family := map[nftables.TableFamily]string{nftables.TableFamilyIPv4: "ip", nftables.TableFamilyIPv6: "ip6",
-		nftables.TableFamilyINet: "inet"}[c.Table.Family]
-	return fmt.Sprintf("nft insert rule %s %s %s %s accept; for the next boot, add it to the configuration of the firewall as well, for example /etc/nftables.conf",
-		family, c.Table.Name, c.Name, match)
+	families := map[nftables.TableFamily]string{
+		nftables.TableFamilyIPv4: "ip",
+		nftables.TableFamilyIPv6: "ip6",
+		nftables.TableFamilyINet: "inet",
+	}
+	return fmt.Sprintf("nft insert rule %s %s %s %s %s accept%s, and add the rules to the firewall's configuration, "+
+		"such as /etc/nftables.conf", families[c.Table.Family], c.Table.Name, c.Name, source, match, perPeer)
 }
 
 // packets returns the packets that other nodes and routers send to this one.
