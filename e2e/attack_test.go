@@ -2,12 +2,19 @@ package e2e
 
 import (
 	"context"
+	"crypto/ed25519"
+	cryptorand "crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"math/rand/v2"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -15,6 +22,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"vipd/cluster/state"
+	"vipd/cluster/trust"
 	"vipd/e2e/harness"
 	"vipd/e2e/lab"
 )
@@ -23,6 +31,7 @@ import (
 const (
 	gossipPort  = 7946
 	clusterPort = 7947
+	httpPort    = 7948
 )
 
 const (
@@ -39,11 +48,13 @@ type attack struct {
 	until    time.Time
 }
 
-// A host without the secret sends many kinds of data to all ports. No address becomes unavailable, no node loses its
-// lease, and no daemon needs much more memory.
+// A host without the secret sends hostile traffic to every network listener of a cluster of two, in which the holder
+// needs every vote. Clients see no downtime, no node loses its lease, and memory stays bounded.
 func TestStrangerOnTheNetwork(t *testing.T) {
 	t.Parallel()
-	s := form(t, 3)
+	config := fmt.Sprintf("http: {listen: '0.0.0.0:%d'}\n", httpPort)
+	s := on(t, harness.New(t, harness.Options{Nodes: 2, Config: config}))
+	s.whole()
 	s.apply(web)
 	stranger, err := s.Lab.AddHost("stranger")
 	s.Must(err)
@@ -59,10 +70,10 @@ func TestStrangerOnTheNetwork(t *testing.T) {
 	at := time.Now()
 	a.until = at.Add(attackFor)
 	w.step("a stranger sends noise, %d recorded datagrams, and opens connections by the hundreds", len(a.captured))
-	a.wage(a.noise, a.replay, a.strangers, a.heavyStreams)
+	a.wage(a.noise, a.replay, a.strangers, a.heavyStreams, a.longChains)
 	w.step("it stops")
 	w.held("web", n, web4, web6)
-	w.shorter(web4, at, failoverLimit)
+	w.shorter(web4, at, undisturbed)
 	if got := s.losses(); got != lost {
 		t.Errorf("%d nodes fell silent", got-lost)
 	}
@@ -210,7 +221,7 @@ func (a *attack) strangers(ctx context.Context) error {
 	garbage := make([]byte, 70_000) // more than a record or a handshake may have
 	said := [][]byte{nil, []byte("GET / HTTP/1.1\r\n"), {0x16, 3, 1, 0xff, 0xff, 1, 0xff, 0xff, 0xff}, garbage}
 	for i := 0; ctx.Err() == nil; i++ {
-		for _, port := range []uint16{clusterPort, gossipPort} {
+		for _, port := range []uint16{clusterPort, gossipPort, httpPort} {
 			for _, to := range a.targets(port) {
 				c, err := net.DialTimeout("tcp", to.String(), time.Second)
 				if err != nil {
@@ -231,11 +242,37 @@ func (a *attack) strangers(ctx context.Context) error {
 	return nil
 }
 
+// longChains presents a thousand certificates in each TLS handshake.
+func (a *attack) longChains(ctx context.Context) error {
+	public, private, err := ed25519.GenerateKey(nil)
+	if err != nil {
+		return err
+	}
+	template := &x509.Certificate{Subject: pkix.Name{Organization: []string{"x"}, CommonName: "x"}}
+	der, err := x509.CreateCertificate(cryptorand.Reader, template, template, public, private)
+	if err != nil {
+		return err
+	}
+	config := &tls.Config{
+		InsecureSkipVerify: true,
+		NextProtos:         []string{trust.CallProtocol},
+		Certificates:       []tls.Certificate{{Certificate: slices.Repeat([][]byte{der}, 1000), PrivateKey: private}},
+	}
+	for ctx.Err() == nil {
+		for _, to := range a.targets(clusterPort) {
+			if conn, err := tls.DialWithDialer(&net.Dialer{Timeout: time.Second}, "tcp", to.String(), config); err == nil {
+				conn.Close()
+			}
+		}
+	}
+	return nil
+}
+
 // heavyStreams sends as much data as memberlist accepts, with the cluster's own label.
 func (a *attack) heavyStreams(ctx context.Context) error {
 	head := append([]byte{244, 21}, "vipd "+a.status(a.Nodes[0]).Cluster...)
-	head = append(head, 10) // encrypted
-	head = binary.BigEndian.AppendUint32(head, 19<<20)
+	head = append(head, 9) // memberlist's type for an encrypted message
+	head = binary.BigEndian.AppendUint32(head, 1000<<10) // just below the limit
 	head[1] = byte(len(head) - 7)
 	block := make([]byte, 1<<16)
 	for ctx.Err() == nil {
