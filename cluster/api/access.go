@@ -71,7 +71,7 @@ func peerGroups(fd uintptr) ([]uint32, error) {
 		case errno == 0:
 			return groups[:size/4], nil
 		case errno == unix.ENOPROTOOPT:
-			return nil, nil // before Linux 4.13, which a witness may have. Members of a command group cannot command there
+			return nil, nil // A witness may run on Linux before 4.13, where only the primary group is known.
 		case errno != unix.ERANGE || n > 1<<16:
 			return nil, errno
 		}
@@ -84,10 +84,10 @@ type Access struct {
 	Mode  os.FileMode // 0: 0660
 	Owner *uint32     // user of the socket; nil: the daemon's
 	Group *uint32     // nil: the daemon's
-	// Command is a group whose members may send commands, in addition to root and the daemon's own user. nil: none.
+	// Command is a group whose members may send commands, in addition to root and the daemon's own user. It may be nil.
 	Command     *uint32
 	CommandName string // the name of that group
-	// Only is the one user who may use the socket, and only to look; nil: all who can open it.
+	// Only, if set, is the only user who may connect. That user has read-only access.
 	Only *uint32
 }
 

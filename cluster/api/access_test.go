@@ -206,7 +206,7 @@ func TestConnectionsAreBounded(t *testing.T) {
 		t.Errorf("the oldest connection: %v", err)
 	}
 	check(t, open[1].SetReadDeadline(time.Now().Add(10*time.Millisecond)))
-	if _, err := open[1].Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) && time.Since(began) < requestLimit {
+	if _, err := open[1].Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) && time.Since(began) < requestTimeout {
 		t.Errorf("another connection: %v", err)
 	}
 	diff(t, "what a connection counts for", "user 7", userConn{caller: Caller{UID: 7}}.RemoteAddr().String())

@@ -35,12 +35,13 @@ var ErrUnreachable = errors.New("vipd does not answer")
 // Refused is an error that the daemon returned.
 type Refused struct {
 	Text     string
-	Problems spec.Errors // of a specification; nil: the error is another one
+	Problems spec.Errors // set if a specification was invalid
 }
 
 func (r *Refused) Error() string { return r.Text }
 
-// ask sends a request and waits for the result. Errors: *Refused, ErrUnreachable, ctx's, or that of EventsRequest.Each.
+// ask sends a request and waits for the result. The error is a *Refused, wraps ErrUnreachable, or comes from ctx or
+// EventsRequest.Each.
 func (c *Client) ask(ctx context.Context, verb string, in, out any) error {
 	body, err := json.Marshal(in)
 	if err != nil {

@@ -2,9 +2,9 @@ package api
 
 import "time"
 
-// MemberResult describes a member after a command that concerned it.
+// MemberResult describes the node that a membership command acted on.
 type MemberResult struct {
-	Cluster string   `json:"cluster,omitempty"` // that it founded or joined
+	Cluster string   `json:"cluster,omitempty"` // set by init and join
 	Node    string   `json:"node"`
 	Role    string   `json:"role,omitempty"`
 	Already bool     `json:"already,omitempty"` // nothing had to be done
@@ -54,9 +54,9 @@ type VotersResult struct {
 	Voters       []string      `json:"voters"`
 }
 
-// RecoverRequest continues the cluster from this node after the loss of a majority of the voters.
+// RecoverRequest continues the cluster from this node after a permanent loss of quorum.
 type RecoverRequest struct {
-	// Lost are the members that are off and will not return with their old data, as the operator confirms.
+	// Lost lists the members that the operator confirms are down and will not return with their data.
 	Lost []string `json:"lost,omitempty"`
 	// DownFor is the minimum time for which they have been off. The cluster need not wait for leases that have expired
 	// since.
@@ -77,7 +77,7 @@ type RecoverResult struct {
 	Done bool          `json:"done"`
 }
 
-// RecoverMember is a member of the cluster that lost its majority.
+// RecoverMember describes one member's part in a recovery.
 type RecoverMember struct {
 	Name    string `json:"name"`
 	Role    string `json:"role"`

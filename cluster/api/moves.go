@@ -6,7 +6,8 @@ import (
 	"vipd/cluster/state"
 )
 
-// MoveRequest moves a group to a node, where it stays until the node gets worse. With Auto, the group moves by itself again.
+// MoveRequest moves a group to a node, where it stays until the node's health degrades. Auto returns the group to
+// automatic placement.
 type MoveRequest struct {
 	Group string `json:"group"`
 	Node  string `json:"node,omitempty"`

@@ -14,13 +14,13 @@ import (
 	"vipd/cluster/state"
 )
 
-// Request is a request that the daemon answers with an Out.
+// Request is implemented by every request type. Out is the type of its result.
 type Request[Out any] interface{ verb() verb[Out] }
 
 // verb is the name of a request with the result Out.
 type verb[Out any] string
 
-// These are all requests.
+// The verb of each request is the last element of its URL path.
 func (StatusRequest) verb() verb[Status]                 { return "status" }
 func (HealthRequest) verb() verb[Health]                 { return "health" }
 func (MetricsRequest) verb() verb[Metrics]               { return "metrics" }
@@ -59,12 +59,12 @@ func (BondFailoverRequest) verb() verb[None]             { return "bond-failover
 // None is an empty result.
 type None struct{}
 
-// Daemon answers requests: that of a Client, or Handlers in this process.
+// Daemon handles requests. It is implemented by Client for a remote daemon, and by Handlers within the process.
 type Daemon interface {
 	ask(ctx context.Context, verb string, in, out any) error
 }
 
-// Ask sends a request, and returns the result when the effect is complete.
+// Ask sends a request and returns its result. A command has taken effect by the time Ask returns without an error.
 func Ask[Out any](ctx context.Context, d Daemon, r Request[Out]) (Out, error) {
 	var out Out
 	err := d.ask(ctx, string(r.verb()), r, &out)
@@ -80,7 +80,7 @@ func Do(ctx context.Context, d Daemon, r Request[None]) error {
 // Progress is called with short messages about a running request.
 type Progress func(text string)
 
-// Handlers are the functions that answer requests, by verb.
+// Handlers maps verbs to the functions that handle them.
 type Handlers map[string]handler
 
 type handler struct {
@@ -88,7 +88,7 @@ type handler struct {
 	do     func(ctx context.Context, in any, progress Progress) (any, error)
 }
 
-// Handle adds the function that answers one kind of request. It returns when the effect is complete.
+// Handle registers the handler for one type of request. The handler must not return before the request has taken effect.
 func Handle[In Request[Out], Out any](h Handlers, do func(context.Context, In, Progress) (Out, error)) {
 	var empty In
 	h[string(empty.verb())] = handler{

@@ -17,6 +17,7 @@ import (
 	"vipd/cluster/state"
 )
 
+// line is one line of a response. A response ends with the line that has a Result or an Error.
 type line struct {
 	Progress string       `json:"progress,omitempty"`
 	Error    string       `json:"error,omitempty"`
@@ -26,10 +27,10 @@ type line struct {
 	Result   any          `json:"result,omitempty"`
 }
 
-// Serve answers requests until ctx ends. Then it gives active requests a moment to finish.
+// Serve handles requests until ctx is done, and then gives active requests a second to finish.
 func Serve(ctx context.Context, l net.Listener, h Handlers, access Access) error {
 	web := &http.Server{
-		Handler: newServer(ctx, h, access).routes(), ReadHeaderTimeout: 5 * time.Second, IdleTimeout: idleLimit, MaxHeaderBytes: maxHeader,
+		Handler: newServer(ctx, h, access).routes(), ReadHeaderTimeout: 5 * time.Second, IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeaderBytes,
 		ConnContext: func(ctx context.Context, conn net.Conn) context.Context {
 			return context.WithValue(ctx, callerKey{}, conn.(limitedConn).caller)
 		},
@@ -53,11 +54,10 @@ func Serve(ctx context.Context, l net.Listener, h Handlers, access Access) error
 
 type server struct {
 	handlers Handlers
-	ending   context.Context //nolint:containedctx // its end is that of requests that follow events
+	ending   context.Context //nolint:containedctx // When it is done, event streams end.
 	access   Access
-	// These limit the requests that are handled at the same time: those of callers who may only read, their questions for
-	// health, which must not wait for the others, and simulations, which may take seconds. Further requests wait, so that no
-	// user can slow down the lease.
+	// These semaphores limit concurrent requests, so that no user can delay lease renewals. Health requests have their
+	// own, because a load balancer must not wait for other readers. Simulations can take seconds.
 	reading, probing, simulating chan struct{}
 }
 
@@ -68,11 +68,11 @@ func newServer(ending context.Context, h Handlers, access Access) *server {
 	}
 }
 
-// maxReading is the number of requests from callers who may only read that are handled at the same time. Most take less
-// than a millisecond.
+// maxReading is how many requests from read-only callers are handled concurrently. Most take less than a millisecond.
 const maxReading = 2
 
-func (s *server) turns(verb string, trusted bool) chan struct{} {
+// semaphore returns the semaphore that a request has to acquire, or nil if it is not limited.
+func (s *server) semaphore(verb string, trusted bool) chan struct{} {
 	switch {
 	case verb == "simulate":
 		return s.simulating
@@ -105,7 +105,7 @@ func (s *server) answer(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		l := line{Error: err.Error()}
 		errors.As(err, &l.Problems)
-		_ = a.put(l) // to nobody if the client is gone
+		_ = a.put(l) // An error means that the client has gone.
 	} else if m, is := out.(Metrics); is {
 		_ = a.send(m.Text)
 	}
@@ -119,10 +119,10 @@ func (s *server) handle(a *response, r *http.Request, verb string) (any, error) 
 	if err != nil {
 		return nil, fmt.Errorf("read request: %w", err)
 	}
-	if turns := s.turns(verb, trusted); turns != nil {
+	if semaphore := s.semaphore(verb, trusted); semaphore != nil {
 		select {
-		case turns <- struct{}{}:
-			defer func() { <-turns }()
+		case semaphore <- struct{}{}:
+			defer func() { <-semaphore }()
 		case <-r.Context().Done():
 			return nil, r.Context().Err()
 		}
@@ -139,7 +139,7 @@ func (s *server) handle(a *response, r *http.Request, verb string) (any, error) 
 		in = apply
 	}
 	ctx := r.Context()
-	if events, ok := in.(EventsRequest); ok { // they are sent as they come, until the server stops
+	if events, ok := in.(EventsRequest); ok { // Events are streamed until the server stops.
 		following, end := context.WithCancel(ctx)
 		defer end()
 		defer context.AfterFunc(s.ending, end)()
@@ -157,14 +157,14 @@ func (s *server) handle(a *response, r *http.Request, verb string) (any, error) 
 // readRequest limits the size of a request and the time for receiving each MiB of it, but not the time for handling it.
 func readRequest(w http.ResponseWriter, r *http.Request, trusted bool) ([]byte, error) {
 	controller := http.NewResponseController(w)
-	limit := int64(maxOfOther)
+	limit := int64(maxReadOnlyRequest)
 	if trusted {
 		limit = maxRequest
 	}
 	var text bytes.Buffer
 	var err error
 	for body := http.MaxBytesReader(w, r.Body, limit); err == nil; _, err = io.CopyN(&text, body, 1<<20) {
-		_ = controller.SetReadDeadline(time.Now().Add(requestLimit))
+		_ = controller.SetReadDeadline(time.Now().Add(requestTimeout))
 	}
 	if !errors.Is(err, io.EOF) { // net/http reads the rest of the request before it answers
 		return nil, err
@@ -191,7 +191,7 @@ func (a *response) send(text []byte) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	controller := http.NewResponseController(a.w)
-	_ = controller.SetWriteDeadline(time.Now().Add(writeLimit))
+	_ = controller.SetWriteDeadline(time.Now().Add(writeTimeout))
 	defer func() { _ = controller.SetWriteDeadline(time.Time{}) }()
 	if _, err := a.w.Write(text); err != nil {
 		return err

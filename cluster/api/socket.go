@@ -13,24 +13,23 @@ import (
 	"vipd/cluster/spec"
 )
 
-// Limits of the socket, which prevent one user from blocking others.
+// Limits that keep one user of the socket from blocking the others.
 const (
-	maxConnections = 256 // beyond it, the user with the most loses one
+	maxConnections = 256 // Beyond this, the user with the most connections loses the oldest.
+	maxHeaderBytes = 16 << 10
 
-	maxHeader    = 16 << 10        // bytes
-	requestLimit = 5 * time.Second // to receive a request, or a MiB of a large one
-	writeLimit   = 5 * time.Second // to send one line of an answer
-	idleLimit    = 30 * time.Second
+	requestTimeout = 5 * time.Second // to receive a request, or each MiB of a large one
+	writeTimeout   = 5 * time.Second // to send one line of a response
+	idleTimeout    = 30 * time.Second
 )
 
-// Maximum size of a request's body in bytes: for callers who may send commands, and for others.
+// The maximum size of a request body in bytes, for callers that may send commands and for read-only callers.
 const (
-	maxRequest = spec.MaxBackupSize + 1<<10 // the largest backup fits
-	maxOfOther = 1 << 20
+	maxRequest         = spec.MaxBackupSize + 1<<10 // the largest backup fits
+	maxReadOnlyRequest = 1 << 20
 )
 
-// Listen opens the daemon's socket. It replaces a socket without a daemon, but returns an error if a daemon answers
-// there.
+// Listen opens the daemon's socket. It replaces a stale socket, but fails if another daemon is listening on it.
 func Listen(path string, access Access) (net.Listener, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return nil, fmt.Errorf("make the socket's directory: %w", err)
@@ -58,7 +57,7 @@ func Listen(path string, access Access) (net.Listener, error) {
 // userListener accepts connections to a unix socket, identifies their users, and limits their number.
 type userListener struct {
 	net.Listener
-	only  *uint32 // the one user who may connect; nil: all
+	only  *uint32 // if set, the only user who may connect
 	limit *machine.ConnectionLimiter
 }
 
@@ -93,7 +92,7 @@ func (l userListener) Accept() (net.Conn, error) {
 		}
 		unixConn := conn.(*net.UnixConn) // Listen creates only unix sockets
 		caller, err := PeerOf(unixConn)
-		if err != nil || l.only != nil && caller.UID != *l.only { // an error: the client is already gone
+		if err != nil || l.only != nil && caller.UID != *l.only { // After an error, the client is already gone.
 			conn.Close()
 			continue
 		}

@@ -46,14 +46,14 @@ func TestSlowCallIsNotCutOff(t *testing.T) {
 	}
 	socket, _ := serve(t, by(func(ctx context.Context, _ MoveRequest, progress Progress) (GroupStatus, error) {
 		select {
-		case <-time.After(requestLimit + time.Second):
+		case <-time.After(requestTimeout + time.Second):
 			progress("done")
 			return GroupStatus{Name: "web"}, nil
 		case <-ctx.Done():
 			return GroupStatus{}, context.Cause(ctx)
 		}
 	}))
-	ctx, end := context.WithTimeout(t.Context(), requestLimit+limit)
+	ctx, end := context.WithTimeout(t.Context(), requestTimeout+limit)
 	defer end()
 	_, err := Ask(ctx, NewClient(socket, func(string) {}), MoveRequest{})
 	check(t, err)
@@ -76,7 +76,7 @@ func TestLargeRequestMayTakeLonger(t *testing.T) {
 	socket, _ := serve(t, by(func(context.Context, MoveRequest, Progress) (GroupStatus, error) {
 		return GroupStatus{Name: "web"}, nil
 	}))
-	wait, part := pause(requestLimit/2), strings.Repeat(" ", 1<<20)
+	wait, part := pause(requestTimeout/2), strings.Repeat(" ", 1<<20)
 	_, answer := post(t, socket, "move", io.MultiReader(strings.NewReader(part), wait, strings.NewReader(part), wait, strings.NewReader(part), wait, strings.NewReader(`{"group":"web"}`)))
 	if !strings.Contains(answer, `"web"`) {
 		t.Errorf("answered %q", answer)

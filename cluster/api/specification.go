@@ -18,7 +18,7 @@ type ApplyRequest struct {
 	// Partial keeps the groups and checks that the request does not name, except those in Delete and checks that only these used.
 	Partial bool     `json:"partial,omitempty"`
 	Delete  []string `json:"delete,omitempty"`
-	// Revision refuses the change if the specification changed since that revision; nil: it does not matter.
+	// Revision refuses the change if the specification changed since that revision. It may be nil.
 	Revision *uint64       `json:"revision,omitempty"`
 	Groups   []state.Group `json:"groups"`
 	Checks   []state.Check `json:"checks,omitempty"`
@@ -79,7 +79,7 @@ type RestoreResult struct {
 	ApplyResult
 	Profile        *ProfileChange `json:"profile,omitempty"`         // nil: unchanged
 	Voting         *state.Voting  `json:"voting,omitempty"`          // the new number of voters; nil: unchanged
-	LastGeneration uint64         `json:"last_generation,omitempty"` // new serials will be higher than this, if the backup is newer than the cluster
+	LastGeneration uint64         `json:"last_generation,omitempty"` // new generations will be higher than this, if the backup is newer than the cluster
 }
 
 // ProfileChange is a change of the lease's timing.

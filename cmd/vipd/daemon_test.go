@@ -33,18 +33,18 @@ func TestMain(m *testing.M) {
 // startLimit is the time that a loaded machine may need for something that usually takes milliseconds.
 const startLimit = 20 * time.Second
 
-// daemon is a process of vipd with its own directory.
-type daemon struct {
+// testDaemon is a process of vipd with its own directory.
+type testDaemon struct {
 	*exec.Cmd
 	dir    string
 	client *api.Client
 }
 
 // newDaemon returns a daemon with a node file. It is not started yet.
-func newDaemon(t *testing.T, config string) *daemon {
+func newDaemon(t *testing.T, config string) *testDaemon {
 	t.Helper()
 	dir := t.TempDir()
-	d := &daemon{dir: dir, client: api.NewClient(dir+"/sock", func(string) {})}
+	d := &testDaemon{dir: dir, client: api.NewClient(dir+"/sock", func(string) {})}
 	config = "data_dir: " + dir + "/data\nsocket: " + dir + "/sock\nrealtime: false\n" + config
 	path := filepath.Join(dir, "vipd.yaml")
 	if err := os.WriteFile(path, []byte(config), 0o600); err != nil {
@@ -60,7 +60,7 @@ func newDaemon(t *testing.T, config string) *daemon {
 }
 
 // start runs the daemon until the test ends. It returns when the daemon answers.
-func (d *daemon) start(t *testing.T) {
+func (d *testDaemon) start(t *testing.T) {
 	t.Helper()
 	if err := d.Start(); err != nil {
 		t.Fatal(err)
@@ -73,7 +73,7 @@ func (d *daemon) start(t *testing.T) {
 }
 
 // await waits until the daemon's status fulfils a condition.
-func (d *daemon) await(t *testing.T, what string, holds func(api.Status) bool) {
+func (d *testDaemon) await(t *testing.T, what string, holds func(api.Status) bool) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), startLimit)
 	defer cancel()

@@ -26,7 +26,7 @@ var version = "dev"
 const (
 	exitFailed = 1
 	exitUsage  = 2
-	exitTooOld = 3 // too old for its cluster: a restart would not help, see packaging/vipd.service
+	exitTooOld = 3 // The cluster requires a newer vipd. The unit does not restart the daemon after this code.
 )
 
 func main() {
@@ -35,7 +35,7 @@ func main() {
 	os.Exit(run(ctx, os.Args[1:], os.Stdout, os.Stderr))
 }
 
-// failure is an error of the daemon, as opposed to one of the command line.
+// failure marks a runtime error, as opposed to a usage error.
 type failure struct{ error }
 
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
@@ -66,21 +66,21 @@ func command(stdout, stderr io.Writer) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "vipd",
 		Short: "Keep virtual IP addresses alive on a group of hosts",
-		Long: `vipd runs on each host of a cluster. The hosts agree by Raft who holds each group of virtual addresses;
-a lease, which the kernel enforces, ensures that two hosts never answer for the same address.
+		Long: `vipd runs on each host of a cluster. The hosts use Raft to agree on the holder of each group of virtual IPs.
+A quorum lease, enforced by the kernel, ensures that two hosts never serve the same address.
 
-A daemon without a cluster waits for ` + "`vipctl init` or `vipctl join`" + `. What it joined survives
-restarts. Stopped with SIGTERM, it hands its groups over first. On SIGHUP it reads the node file again: bonds,
-log.level, script_dirs and script_user change at once, other keys with the next start, and the log says which did; a
-file with a mistake changes nothing.
+A new daemon waits for ` + "`vipctl init` or `vipctl join`" + `, or joins by itself if the environment variable
+VIPD_TOKEN contains a join token. Membership survives restarts.
 
-With a join token in the environment variable VIPD_TOKEN, a daemon without a cluster joins that one by itself.
+On SIGTERM the daemon hands over its groups before it exits. On SIGHUP it rereads the node file: bonds, labels,
+log.level, script_dirs and script_user take effect at once, and other keys at the next start. An invalid file
+changes nothing.
 
-With --witness the daemon runs as any user, on any kernel, also in a container with published ports. It votes, so that two
-other hosts survive the loss of one. ` + "`vipctl witness`" + ` on one of them prints the command to run. A witness can vote in many
-clusters: it joins each that it gets a token of, also if VIPD_TOKEN has several, with spaces between them.
+With --witness the daemon only votes, so that a cluster of two hosts survives the loss of one. It needs no
+privileges; ` + "`vipctl witness`" + ` on a host prints the command to run. Like every voter, a witness can change the
+cluster's state if it is compromised, so run it on a machine that you trust as much as the hosts.
 
-Exit codes: 0 stopped cleanly, 1 failed, 2 wrong usage, 3 too old for its cluster: a newer vipd has to be installed.`,
+Exit codes: 0 clean stop, 1 failure, 2 usage error, 3 too old for its cluster (install a newer vipd).`,
 		Args:          cobra.NoArgs,
 		Version:       version,
 		SilenceUsage:  true,
@@ -124,7 +124,7 @@ Exit codes: 0 stopped cleanly, 1 failed, 2 wrong usage, 3 too old for its cluste
 		},
 	}
 	cmd.Flags().StringVar(&config, "config", nodefile.DefaultPath, "the node file")
-	cmd.Flags().BoolVar(&witness, "witness", false, "only vote, and hold no addresses: this needs no rights, and no access to the service network")
+	cmd.Flags().BoolVar(&witness, "witness", false, "only vote, and hold no addresses: needs no privileges, but must be trusted like a host")
 	cmd.Flags().StringVar(&advertise, "advertise", "", "`HOST[:PORT]` where the other nodes reach this one, if that is not its own address")
 	cmd.Flags().StringVar(&data, "data", "", "the `DIRECTORY` for the node's data and its socket, vipd.sock, instead of those in the node file")
 	cmd.Flags().BoolVar(&check, "check", false, "check the node file and exit")
@@ -140,7 +140,7 @@ Exit codes: 0 stopped cleanly, 1 failed, 2 wrong usage, 3 too old for its cluste
 	return cmd
 }
 
-// checkFile implements --check: it checks the parts of a node file that depend on this host, and prints the result.
+// checkFile implements --check. It validates the settings that depend on this host, and prints the result.
 func checkFile(stdout io.Writer, path string, file nodefile.File) error {
 	file, err := nodefile.Resolve(file)
 	if err != nil {

@@ -3,56 +3,38 @@ package main
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
-	"vipd/cluster"
 	"vipd/cluster/api"
 	"vipd/cluster/script"
 	"vipd/cmd/vipd/nodefile"
 )
 
-// confirmWithin is how long to wait for the cluster after a change of the bonds, before undoing it; see `vipctl bond
-// apply`.
+// confirmWithin is how long a reload waits to reach the cluster after it has changed bonds, before it undoes the change.
 const confirmWithin = 30 * time.Second
 
-type reloader struct {
-	path     string
-	log      *slog.Logger
-	level    *slog.LevelVar
-	service  *service
-	programs *script.Runner
-	node     *cluster.Node // set before the first reload
-	web      *webProcess   // nil: no HTTP listener
-	ready    chan struct{} // closed when the node has started
-
-	mu      sync.Mutex
-	running nodefile.File // the settings in force
-}
-
-// reload applies the current node file, as far as possible without a restart. If the file is invalid or its bonds
+// reload rereads the node file and applies the keys that do not require a restart. If the file is invalid or its bonds
 // cannot be created, nothing changes.
-func (r *reloader) reload(ctx context.Context, progress api.Progress) (api.Reloaded, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.service.reloading()
-	result, err := r.apply(ctx, progress)
+func (d *daemon) reload(ctx context.Context, progress api.Progress) (api.Reloaded, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.service.reloading()
+	result, err := d.apply(ctx, progress)
 	if err != nil {
-		r.log.Error("the node file did not take effect; the previous settings remain in force", "error", err)
-		r.service.remark("the node file did not take effect: " + err.Error())
+		d.log.Error("the node file did not take effect; the previous settings remain in force", "error", err)
+		d.service.remark("the node file did not take effect: " + err.Error())
 	} else {
-		r.note(result)
+		d.logChanges(result)
 	}
-	r.service.ready(r.node.Describe())
+	d.service.ready(d.node.Describe())
 	return result, err
 }
 
-func (r *reloader) apply(ctx context.Context, progress api.Progress) (api.Reloaded, error) {
-	result := api.Reloaded{File: r.path, Changes: []api.FileChange{}}
-	written, err := nodefile.Load(r.path)
+func (d *daemon) apply(ctx context.Context, progress api.Progress) (api.Reloaded, error) {
+	result := api.Reloaded{File: d.path, Changes: []api.FileChange{}}
+	written, err := nodefile.Load(d.path)
 	if err != nil {
 		return result, err
 	}
@@ -63,14 +45,19 @@ func (r *reloader) apply(ctx context.Context, progress api.Progress) (api.Reload
 	if err != nil {
 		return result, err
 	}
-	next := r.running // with the keys that take effect without a restart
-	next.Log.Level, next.ScriptDirs, next.ScriptUser = written.Log.Level, written.ScriptDirs, written.ScriptUser
-	next.Labels, next.Bonds, next.Cluster = written.Labels, written.Bonds, written.Cluster
+	// These keys take effect without a restart.
+	next := d.running
+	next.Log.Level = written.Log.Level
+	next.ScriptDirs = written.ScriptDirs
+	next.ScriptUser = written.ScriptUser
+	next.Labels = written.Labels
+	next.Bonds = written.Bonds
+	next.Cluster = written.Cluster
 	later := nodefile.Changes(next, written)
-	for _, c := range nodefile.Changes(r.running, written) {
+	for _, c := range nodefile.Changes(d.running, written) {
 		change := api.FileChange{Key: c.Key, Before: c.Before, After: c.After, Live: !slices.Contains(later, c)}
-		if c.Key == "bonds" { // only they can fail, so nothing else is changed before
-			plan, err := r.node.BondApply(ctx, api.BondApplyRequest{ConfirmWithin: confirmWithin}, progress)
+		if c.Key == "bonds" { // Only bonds can fail, so they are applied before everything else.
+			plan, err := d.node.BondApply(ctx, api.BondApplyRequest{ConfirmWithin: confirmWithin}, progress)
 			if err != nil {
 				return api.Reloaded{}, fmt.Errorf("bonds: %w", err)
 			}
@@ -78,10 +65,10 @@ func (r *reloader) apply(ctx context.Context, progress api.Progress) (api.Reload
 		}
 		result.Changes = append(result.Changes, change)
 	}
-	r.programs.Allow(scripts)
-	r.node.SetLabels(written.Labels)
-	_ = r.level.UnmarshalText([]byte(written.Log.Level)) // which was checked
-	r.running = next
+	d.scripts.Allow(scripts)
+	d.node.SetLabels(written.Labels)
+	_ = d.level.UnmarshalText([]byte(written.Log.Level)) // Load has validated the level.
+	d.running = next
 	return result, nil
 }
 
@@ -98,24 +85,24 @@ func bondNote(plan api.BondPlan) string {
 	return strings.Join(notes, "; ")
 }
 
-// note logs the changes. If some require a restart, `systemctl status` shows that, too.
-func (r *reloader) note(result api.Reloaded) {
+// logChanges logs the result of a reload. Changes that require a restart also appear in `systemctl status`.
+func (d *daemon) logChanges(result api.Reloaded) {
 	var restart []string
 	for _, c := range result.Changes {
 		if c.Live {
-			r.log.Info("node file: applied", "key", c.Key, "before", c.Before, "after", c.After, "note", c.Note)
+			d.log.Info("node file: applied", "key", c.Key, "before", c.Before, "after", c.After, "note", c.Note)
 			continue
 		}
-		r.log.Warn("node file: change requires a restart of the daemon", "key", c.Key, "before", c.Before, "after", c.After)
+		d.log.Warn("node file: change requires a restart of the daemon", "key", c.Key, "before", c.Before, "after", c.After)
 		restart = append(restart, c.Key)
 	}
 	if len(result.Changes) == 0 {
-		r.log.Info("node file: nothing changed")
+		d.log.Info("node file: nothing changed")
 	}
-	r.log.Debug("node file: read again", "file", result.File)
-	r.service.remark("")
+	d.log.Debug("node file: read again", "file", result.File)
+	d.service.remark("")
 	if len(restart) > 0 {
-		r.service.remark("restart required: " + strings.Join(restart, ", "))
+		d.service.remark("restart required: " + strings.Join(restart, ", "))
 	}
 }
 

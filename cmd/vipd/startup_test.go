@@ -18,7 +18,7 @@ func TestMemoryIsNotBesideTheData(t *testing.T) {
 		{"/srv/vipd", "/srv/vipd/vipd.sock", false},
 		{"/srv/vipd", "/srv/vipd/run/vipd.sock", false},
 	} {
-		if got := memoryOf(nodefile.File{DataDir: c.data, Socket: c.socket}) != machine.DiscardStore(); got != c.want {
+		if got := runtimeStoreOf(nodefile.File{DataDir: c.data, Socket: c.socket}) != machine.DiscardStore(); got != c.want {
 			t.Errorf("data in %s and the socket %s: remembers %v", c.data, c.socket, got)
 		}
 	}

@@ -10,15 +10,15 @@ import (
 	systemd "github.com/coreos/go-systemd/v22/daemon"
 )
 
-// statusEach is the interval between updates of the status in `systemctl status`, if there is no watchdog.
-const statusEach = 5 * time.Second
+// statusInterval is how often the text in `systemctl status` is updated if there is no watchdog.
+const statusInterval = 5 * time.Second
 
 // service sends notifications to the service manager (sd_notify(3)). Without one, it does nothing.
 type service struct {
 	log *slog.Logger
 
 	mu   sync.Mutex
-	note string // additional text in the status; empty: none
+	note string // appended to the status, unless it is empty
 	ends bool   // the daemon is stopping, so the node's status is no longer sent
 }
 
@@ -86,14 +86,14 @@ type alive interface {
 	Describe() string
 }
 
-// feed sends the status until ctx ends. It notifies the watchdog only while the lease loop runs. If that hangs, the
-// daemon is useless, and systemd restarts it.
+// feed sends the status until ctx is done. It notifies the watchdog only while the lease loop makes progress, so that
+// systemd restarts a daemon that hangs.
 func (s *service) feed(ctx context.Context, node alive) {
 	limit, err := systemd.SdWatchdogEnabled(false)
 	if err != nil {
 		s.log.Warn("the service manager's watchdog is not notified", "error", err)
 	}
-	each := statusEach
+	each := statusInterval
 	if limit > 0 {
 		each = max(limit/4, 10*time.Millisecond)
 	}

@@ -9,12 +9,12 @@ import (
 	"vipd/cluster/spec"
 )
 
-// HTTP is the listener for monitoring: health, metrics and a page. It changes nothing.
+// HTTP configures the read-only listener for health checks, metrics and the status page.
 type HTTP struct {
-	Listen      netip.AddrPort `yaml:"listen"`      // invalid: no listener
-	Certificate string         `yaml:"certificate"` // paths of PEM files; empty: no TLS
-	Key         string         `yaml:"key"`
-	Password    string         `yaml:"password"` // bcrypt hash; empty: none is asked for
+	Listen      netip.AddrPort `yaml:"listen"`      // The zero value disables the listener.
+	Certificate string         `yaml:"certificate"` // the path of a PEM file; empty for plain HTTP
+	Key         string         `yaml:"key"`         // the path of a PEM file
+	Password    string         `yaml:"password"`    // a bcrypt hash; may be empty
 }
 
 // httpListen is the rule of the listener's address.

@@ -11,8 +11,8 @@ import (
 	"vipd/cluster/api"
 )
 
-// scriptUser runs the scripts if the node file names no user. The package creates it. Without it, nobody does. It is never the
-// daemon's user, because that can read the cluster's secret and send commands to the socket.
+// scriptUser runs scripts unless the node file names another user. If it does not exist, scripts run as nobody. The
+// default is never the daemon's user, which can read the cluster secret and send commands.
 const scriptUser = "vipd-script"
 
 // httpUser runs the HTTP listener. It differs from scriptUser, which may be able to read cloud credentials.
@@ -27,10 +27,10 @@ func HTTPCredential() (*syscall.Credential, error) {
 	return &syscall.Credential{Uid: nobody, Gid: nobody}, nil
 }
 
-// nobody is that user's number on all distributions (user_namespaces(7), overflowuid).
+// nobody is the ID of the user nobody on all distributions (user_namespaces(7), overflowuid).
 const nobody = 65534
 
-// ScriptCredential returns the user and groups of scripts; nil: those of the daemon, because the node file names its user.
+// ScriptCredential returns the user and groups of scripts. It returns nil if the node file names the daemon's own user.
 func (f File) ScriptCredential() (*syscall.Credential, error) {
 	if _, err := user.Lookup(scriptUser); f.ScriptUser == "" && err != nil {
 		return &syscall.Credential{Uid: nobody, Gid: nobody}, nil
@@ -57,7 +57,7 @@ func credentialOf(name string) (*syscall.Credential, error) {
 	return c, nil
 }
 
-// number reads the id of a user or group, which the system has written (getpwnam(3)).
+// number parses a user or group ID from the system's databases.
 func number(id string) uint32 {
 	n, err := strconv.ParseUint(id, 10, 32)
 	if err != nil {
@@ -66,7 +66,7 @@ func number(id string) uint32 {
 	return uint32(n)
 }
 
-// Access says who may do what at the socket.
+// Access returns the ownership and permissions of the API socket.
 func (f File) Access() (api.Access, error) {
 	mode, err := strconv.ParseUint(f.SocketMode, 8, 32)
 	if err != nil {

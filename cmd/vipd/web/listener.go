@@ -1,6 +1,6 @@
-// Package web is the HTTP listener for monitoring: health for load balancers, metrics, and a page. It runs in a process of
-// its own, without rights, and asks the daemon through a socket that permits no changes. So no request to the listener can
-// cost a lease.
+// Package web is the HTTP listener for monitoring: health checks for load balancers, metrics, and a status page. It runs
+// in a separate, unprivileged process and queries the daemon over a read-only socket, so that no request can delay a
+// lease renewal.
 package web
 
 import (

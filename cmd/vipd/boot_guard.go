@@ -9,7 +9,8 @@ import (
 	"vipd/vip/fence"
 )
 
-// guard makes the kernel block the addresses that the previous daemon guarded, until the next one runs.
+// guard implements --guard. It fences the cluster's virtual IPs at boot, so that this host cannot serve one before the
+// daemon has a lease.
 func guard(file nodefile.File, log *slog.Logger) (err error) {
 	if file.Fence != nodefile.FenceNFTables {
 		return nil

@@ -20,19 +20,20 @@ import (
 	"vipd/cmd/vipd/web"
 )
 
-// webRetry is how long to wait before the HTTP listener is started again.
+// webRetry is the delay before the HTTP process is restarted.
 const webRetry = 2 * time.Second
 
-// webProcess runs the HTTP listener in a process of its own, as a user without rights and with ordinary scheduling.
+// webProcess runs the HTTP listener in a separate, unprivileged process without real-time priority, so that no
+// request can delay a lease renewal.
 type webProcess struct {
 	http   nodefile.HTTP
 	user   syscall.Credential
 	daemon api.Handlers
-	start  func(context.Context, *exec.Cmd) error // without the daemon's rights
+	start  func(context.Context, *exec.Cmd) error // starts a process without the daemon's capabilities
 	log    *slog.Logger
 }
 
-// newWebProcess returns the process that a node file asks for.
+// newWebProcess configures the process from the node file. It starts nothing.
 func newWebProcess(file nodefile.File, daemon api.Handlers, programs *script.Runner, log *slog.Logger) (*webProcess, error) {
 	user, err := nodefile.HTTPCredential()
 	if user == nil {
@@ -53,7 +54,7 @@ func (w *webProcess) run(ctx context.Context) {
 	}
 }
 
-// runOnce starts the process and serves its questions until it ends.
+// runOnce starts the process and serves its read-only API requests until it exits.
 func (w *webProcess) runOnce(ctx context.Context) error {
 	ctx, end := context.WithCancel(ctx)
 	defer end()
@@ -67,7 +68,7 @@ func (w *webProcess) runOnce(ctx context.Context) error {
 		return err
 	}
 	defer passed.Close()
-	name := "@vipd-http-" + rand.Text() // abstract: no file can remain
+	name := "@vipd-http-" + rand.Text() // An abstract socket leaves no file behind.
 	socket, err := net.Listen("unix", name)
 	if err != nil {
 		return err
@@ -79,7 +80,8 @@ func (w *webProcess) runOnce(ctx context.Context) error {
 	return errors.Join(err, <-served)
 }
 
-// process runs the process to its end. It ends itself when its standard input is closed, and the kernel ends it with the daemon.
+// process runs the child until it exits. The child exits when its standard input is closed, and the kernel kills it if
+// the daemon dies.
 func (w *webProcess) process(ctx context.Context, listener *os.File, socket string) error {
 	options, err := w.options(socket)
 	if err != nil {
@@ -87,8 +89,10 @@ func (w *webProcess) process(ctx context.Context, listener *os.File, socket stri
 	}
 	output := &webOutput{log: w.log}
 	cmd := exec.Command("/proc/self/exe", "--http") //nolint:noctx // ended below
-	cmd.Dir, cmd.Env = "/", []string{"GOMEMLIMIT=64MiB", "GOMAXPROCS=2"}
-	cmd.ExtraFiles, cmd.Stderr = []*os.File{listener}, output
+	cmd.Dir = "/"
+	cmd.Env = []string{"GOMEMLIMIT=64MiB", "GOMAXPROCS=2"}
+	cmd.ExtraFiles = []*os.File{listener}
+	cmd.Stderr = output
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Credential: &w.user}
 	if os.Geteuid() == int(w.user.Uid) {
 		cmd.SysProcAttr.Credential = nil

@@ -1,0 +1,233 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"net"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"strings"
+	"sync"
+	"syscall"
+
+	"vipd/bond"
+	"vipd/cluster"
+	"vipd/cluster/api"
+	"vipd/cluster/machine"
+	"vipd/cluster/member"
+	"vipd/cluster/membership"
+	"vipd/cluster/script"
+	"vipd/cmd/vipd/nodefile"
+	"vipd/storage"
+	"vipd/vip/realtime"
+)
+
+// tokenVariable is the environment variable that may hold a join token. Unlike the command line, the environment is not
+// visible to other users.
+const tokenVariable = "VIPD_TOKEN"
+
+// daemon ties the cluster node to the process: the node file, signals, systemd, scripts and the HTTP listener.
+type daemon struct {
+	path    string // of the node file
+	log     *slog.Logger
+	level   *slog.LevelVar
+	service *service
+	scripts *script.Runner
+	node    *cluster.Node
+	web     *webProcess   // nil if the node file configures no HTTP listener
+	ready   chan struct{} // closed when the node has started
+
+	mu      sync.Mutex    // serializes reloads
+	running nodefile.File // the settings in effect
+}
+
+// serve runs the daemon until ctx is done. It first locks the data directory, which keeps out a second daemon. Then it
+// creates the bonds, which may carry the node's address, and finally it starts the node.
+func serve(ctx context.Context, config string, file nodefile.File, stderr io.Writer) error {
+	hangup := make(chan os.Signal, 1)
+	signal.Notify(hangup, syscall.SIGHUP) // This comes first, so that an early SIGHUP does not kill the daemon.
+	defer signal.Stop(hangup)
+	// The daemon must survive the exit of whatever reads its log. SIGPIPE is caught rather than ignored, because scripts
+	// would inherit an ignored signal.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
+	lines := startLineWriter(stderr)
+	defer lines.close()
+	level := &slog.LevelVar{}
+	_ = level.UnmarshalText([]byte(file.Log.Level)) // Load has validated the level.
+	journal := toJournal(stderr)
+	logger := newLogger(file.Log, level, lines, journal)
+	if file.Realtime {
+		if err := realtime.Become(); err != nil {
+			logger.Warn("this node may lose its lease while the host is busy", "error", err)
+		}
+	}
+	if err := lockExecutable(); err != nil && !file.Witness { // A witness is expected to lack the privilege.
+		logger.Warn("cannot lock the daemon in memory; this node may lose its lease under memory pressure",
+			"error", err, "remedy", "set LimitMEMLOCK=64M in the unit, or use `docker run --ulimit memlock=67108864`")
+	}
+	scripts, err := scriptsOf(file)
+	if err != nil {
+		return err
+	}
+	access, err := file.Access()
+	if err != nil {
+		return err
+	}
+	dir, err := storage.Open(file.DataDir)
+	if err != nil {
+		return err
+	}
+	d := &daemon{path: config, level: level, scripts: script.NewRunner(scripts), running: file, ready: make(chan struct{})}
+	host := bond.NewMonitor(logger, bond.HostLinks)
+	host.UseStore(bond.Store{Dir: file.DataDir})
+	err = host.Build(ctx, file.Bonds)
+	if err == nil {
+		file, err = keepName(file, dir, logger)
+	}
+	if err == nil {
+		file, err = nodefile.Resolve(file)
+	}
+	if err != nil {
+		return errors.Join(err, dir.Close())
+	}
+	d.log = logger
+	if !journal { // The journal records the host name itself.
+		d.log = logger.With("node", file.Node)
+	}
+	d.service = &service{log: d.log}
+	options := d.options(file, access, dir, host)
+	dir.OnSync(options.Counters.DiskSynced)
+	d.node = cluster.New(options)
+	if file.HTTP.Listen.IsValid() {
+		if d.web, err = newWebProcess(file, d.node.Handlers, d.scripts, d.log); err != nil {
+			return errors.Join(err, dir.Close())
+		}
+	}
+	err = d.run(ctx, hangup)
+	d.log.Info("stopped")
+	return errors.Join(err, dir.Close())
+}
+
+// keepName fills in the member's stored name if the node file sets none. A node cannot be renamed, so this lets the
+// daemon start after the host name has changed.
+func keepName(file nodefile.File, dir *storage.Dir, log *slog.Logger) (nodefile.File, error) {
+	if file.Node != "" {
+		return file, nil
+	}
+	id, member, err := dir.Identity()
+	if err != nil || !member {
+		return file, err
+	}
+	file.Node = id.Node
+	if host, _ := os.Hostname(); host != id.Node && !strings.HasPrefix(host, id.Node+".") {
+		log.Warn("the host's name differs from the node's name, which does not change", "host", host, "node", id.Node,
+			"remedy", "set `node: "+id.Node+"` in the node file, or let the node leave the cluster and join again with the new name")
+	}
+	return file, nil
+}
+
+func (d *daemon) options(file nodefile.File, access api.Access, dir *storage.Dir, host *bond.Monitor) cluster.Options {
+	kernel := machine.HostKernel(d.log)
+	if file.Witness {
+		kernel = machine.Unprivileged(kernel)
+	}
+	return cluster.Options{
+		Name:        file.Node,
+		Listen:      file.Listen,
+		Advertise:   file.AdvertisedAt(),
+		GossipPort:  file.GossipPort,
+		ClusterPort: file.ClusterPort,
+		Socket:      func() (net.Listener, error) { return api.Listen(file.Socket, access) },
+		Access:      access,
+		Labels:      file.Labels,
+		Witness:     file.Witness,
+		Fence:       file.Fence == nodefile.FenceNFTables,
+		Programs:    d.scripts,
+		Dir:         dir,
+		Logger:      d.log,
+		Version:     version,
+		Clock:       machine.HostClock(),
+		Network:     machine.HostNetwork(d.log),
+		Kernel:      kernel,
+		Memory:      runtimeStoreOf(file),
+		Links:       host,
+		Counters:    member.NewCounters(),
+		Bonds: func() ([]bond.Config, error) {
+			written, err := nodefile.Load(d.path)
+			return written.Bonds, err
+		},
+		Bootstrap: func(ctx context.Context) (membership.BootstrapConfig, error) {
+			written, err := nodefile.Load(d.path)
+			if err != nil {
+				return membership.BootstrapConfig{}, err
+			}
+			c, err := written.Cluster.Bootstrap(ctx)
+			c.Token = os.Getenv(tokenVariable)
+			return c, err
+		},
+		Reload: d.reload,
+		Ready: func() {
+			status := d.node.Describe()
+			d.log.Info("ready", "version", version, "status", status, "socket", file.Socket)
+			d.service.ready(status)
+			close(d.ready)
+		},
+	}
+}
+
+// runtimeStoreOf returns where a voter saves its promises for the next process of the same boot: in a file beside the
+// socket.
+//
+// If the socket is inside the data directory, nothing is saved. A restored backup from the same boot could bring back
+// an outdated file, and the voter would then promise an address twice.
+func runtimeStoreOf(file nodefile.File) machine.RuntimeStore {
+	if path, err := filepath.Rel(file.DataDir, file.Socket); err == nil && filepath.IsLocal(path) {
+		return machine.DiscardStore()
+	}
+	return machine.FileStore(file.Socket + ".promises")
+}
+
+// run runs the node until ctx is done. The helpers outlive ctx, because the node needs them while it hands over its
+// groups.
+func (d *daemon) run(ctx context.Context, hangup <-chan os.Signal) error {
+	helperCtx, stopHelpers := context.WithCancel(context.WithoutCancel(ctx))
+	var helpers sync.WaitGroup
+	helpers.Go(func() { d.scripts.Run(helperCtx) })
+	helpers.Go(func() { d.reloadOnHangup(helperCtx, hangup) })
+	if os.Getenv("NOTIFY_SOCKET") != "" {
+		helpers.Go(func() { d.service.feed(helperCtx, d.node) })
+	}
+	if d.web != nil {
+		helpers.Go(func() { d.web.run(helperCtx) })
+	}
+	defer context.AfterFunc(ctx, d.service.stopping)()
+
+	err := d.node.Run(ctx)
+	stopHelpers()
+	helpers.Wait()
+	d.service.ended(err)
+	return err
+}
+
+// reloadOnHangup reloads the node file after each SIGHUP, until ctx is done.
+func (d *daemon) reloadOnHangup(ctx context.Context, hangup <-chan os.Signal) {
+	// A reload ends by telling systemd that the daemon is ready, so it must wait until that is true.
+	select {
+	case <-d.ready:
+	case <-ctx.Done():
+		return
+	}
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-hangup:
+			if _, err := d.reload(ctx, func(string) {}); err == nil { // reload logs its own errors.
+				d.node.NoteSignal("reload")
+			}
+		}
+	}
+}
