@@ -17,8 +17,8 @@ import (
 // Constants of memberlist's wire format, which it does not export.
 const (
 	compoundMsg = 7
-	compressMsg = 8
-	encryptMsg  = 9
+	compressMsg = 9
+	encryptMsg  = 10
 	hasCRCMsg   = 12
 	hasLabelMsg = 244
 
