@@ -271,7 +271,7 @@ func (a *attack) longChains(ctx context.Context) error {
 // heavyStreams sends as much data as memberlist accepts, with the cluster's own label.
 func (a *attack) heavyStreams(ctx context.Context) error {
 	head := append([]byte{244, 21}, "vipd "+a.status(a.Nodes[0]).Cluster...)
-	head = append(head, 10) // memberlist's type for an encrypted message
+	head = append(head, 10)                              // memberlist's type for an encrypted message
 	head = binary.BigEndian.AppendUint32(head, 1000<<10) // just below the limit
 	head[1] = byte(len(head) - 7)
 	block := make([]byte, 1<<16)
