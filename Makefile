@@ -94,7 +94,8 @@ test-release: ## test what users do with releases: install, upgrade, downgrade, 
 test-long: package ## test what takes longer: every partition, every order of events, the README on a bare Debian (needs root; hours)
 	@.ci/setup long
 	$(E2E) -run '^TestLong' -p 1 ./e2e/... ./vip/fence
-	CGO_ENABLED=1 $(TEST) -race ./cluster/internal/world -world.for=2m
+	$(TEST) -run '^TestLong' -timeout 60m ./cluster/internal/world
+	CGO_ENABLED=1 $(TEST) -race -skip '^TestLong' ./cluster/internal/world -world.for=2m
 	GOARCH=arm GOARM=6 $(TEST) -exec qemu-arm-static ./cluster/internal/world -run 'CutOffHolder|FormerReleases'
 	$(TEST) ./cmd/vipctl/importer -run Grammar -grammar.for=5m
 	$(TEST) -timeout 3h ./cluster/promise -long -clusters 2000

@@ -20,9 +20,9 @@ func TestAmong(t *testing.T) {
 // That is needed only while one of them is not registered. The next leader does not hand back before it is.
 func TestSomeKeptOut(t *testing.T) {
 	view := clustertest.ClusterOf(t, "a", "b", "c")
-	b, _ := baseOf("a", view)
+	reports := reportsAt("a", view)
 	for run, want := range map[string]bool{view.Nodes["c"].Incarnation: false, "a new one": true} {
-		b.Reports.reports["c"] = received{Report: Report{Disk: Disk{Incarnation: run}, TCPUnreachable: []string{"b"}}, at: b.Clock.Now()}
-		clustertest.Diff(t, "with the run "+run, want, b.Reports.HasBlockedRegistration(view))
+		reports.reports["c"] = received{Report: Report{Disk: Disk{Incarnation: run}, TCPUnreachable: []string{"b"}}, at: clustertest.BootNow()}
+		clustertest.Diff(t, "with the run "+run, want, reports.HasBlockedRegistration(view))
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"vipd/cluster/promise"
 )
 
-// A report that is too large for a datagram would never arrive, and the leader would go by an old one.
+// A report that exceeded a datagram would never arrive, and the leader would decide on a stale one.
 func TestReportAboutAThousandGroupsFits(t *testing.T) {
 	a := Report{Disk: Disk{Incarnation: "r"}, Holds: map[string]uint64{}, GroupProblems: map[string]string{}}
 	for i := range 1000 {

@@ -11,66 +11,77 @@ import (
 	"vipd/cluster/state"
 )
 
-// Health returns what a report means for each group. The report itself covers interfaces, checks and links, and names
-// a group only where it has to.
-func (a Report) Health(view *state.State) placement.NodeHealth {
-	if a.isWell(view) {
-		return a.HealthFor(view, view.Catalog().Checked)
+// Health returns the node's fitness for every group.
+func (r Report) Health(view *state.State) placement.NodeHealth {
+	if r.hasOnlyChecks(view) {
+		return r.HealthFor(view, view.Catalog().Checked)
 	}
-	return a.HealthFor(view, view.Groups)
+	return r.HealthFor(view, view.Groups)
 }
 
-// isWell reports whether nothing but checks could count against a node for any group. That is true of most nodes, and saves looking at
-// a thousand groups for each.
-func (a Report) isWell(view *state.State) bool {
+// hasOnlyChecks reports whether nothing but checks can count against the node. That is true of most nodes, and saves
+// going through a thousand groups for each of them.
+func (r Report) hasOnlyChecks(view *state.State) bool {
 	for name := range view.Catalog().ByInterface {
-		if problem, reported := a.Interfaces[name]; !reported || problem != "" {
+		if problem, reported := r.Interfaces[name]; !reported || problem != "" {
 			return false
 		}
 	}
-	return !a.Disk.Hangs && len(a.GroupProblems)+len(a.Avoided)+len(a.Blackholed)+len(a.NoIPv6)+len(a.Ports)+len(a.IsolatedOn)+len(a.NoTraffic)+len(a.Degraded) == 0
+	problems := len(r.GroupProblems) + len(r.Avoided) + len(r.Blackholed) + len(r.NoIPv6) + len(r.Ports) +
+		len(r.IsolatedOn) + len(r.NoTraffic) + len(r.Degraded)
+	return problems == 0 && !r.Disk.Hangs
 }
 
-// HealthFor is Health for some of the groups. What it looks at has to be in isWell, too.
-func (a Report) HealthFor(view *state.State, groups map[string]*state.Group) placement.NodeHealth {
-	h := placement.NodeHealth{Incarnation: a.Disk.Incarnation, Unfit: a.Unfit, Stopping: a.Stopping, Ineligible: map[string]string{}, OtherRole: map[string]bool{}, Unknown: map[string]string{}, Adjust: map[string]placement.Adjustment{}, Refused: map[string]string{}, Damped: map[string]string{}}
-	h.Flapping = a.Flaps
-	maps.Copy(h.Refused, a.Refused)
+// HealthFor is Health for some of the groups. Every field that it scores must also appear in hasOnlyChecks.
+func (r Report) HealthFor(view *state.State, groups map[string]*state.Group) placement.NodeHealth {
+	h := placement.NodeHealth{
+		Incarnation: r.Disk.Incarnation,
+		Unfit:       r.Unfit,
+		Stopping:    r.Stopping,
+		Ineligible:  map[string]string{},
+		OtherRole:   map[string]bool{},
+		Unknown:     map[string]string{},
+		Adjust:      map[string]placement.Adjustment{},
+		Refused:     map[string]string{},
+		Damped:      map[string]string{},
+	}
+	h.Flapping = r.Flaps
+	maps.Copy(h.Refused, r.Refused)
 	for name, g := range groups {
-		if reason := a.Avoided[name]; reason != "" {
+		if reason := r.Avoided[name]; reason != "" {
 			h.Damped[name] = reason
 		}
-		if problem := a.GroupProblems[name]; problem != "" {
+		if problem := r.GroupProblems[name]; problem != "" {
 			h.Ineligible[name] = problem
 		}
-		if u, is := a.Blackholed[name]; is && !u.Everywhere && u.Generation == view.Assignments[name].Generation {
+		if u, is := r.Blackholed[name]; is && !u.Everywhere && u.Generation == view.Assignments[name].Generation {
 			h.Refused[name] = u.Why
 		} else if is {
 			h.Damped[name] = u.Why
 		}
-		a.scoreInterfaces(g, h)
-		if a.Disk.Hangs {
+		r.scoreInterfaces(g, h)
+		if r.Disk.Hangs {
 			h.Damped[name] = "its disk hangs"
 		}
-		a.scoreChecks(view, g, h)
-		a.scoreLinks(g, h)
+		r.scoreChecks(view, g, h)
+		r.scoreLinks(g, h)
 	}
 	return h
 }
 
-// defaultLinkWeight is what a missing link takes off a node's priority if the group has no link_weight.
+// defaultLinkWeight is what each lost link of a bond costs if the group has no link_weight.
 const defaultLinkWeight = 10
 
-// scoreLinks subtracts a group's link_weight for each missing member of the bonds below its addresses, be it directly
-// or below a VLAN. A bond counts once, however many addresses are on it.
-func (a Report) scoreLinks(g *state.Group, h placement.NodeHealth) {
+// scoreLinks subtracts the group's link_weight for each lost link of the bonds below its addresses. A bond counts once,
+// however many addresses or VLANs are on it.
+func (r Report) scoreLinks(g *state.Group, h placement.NodeHealth) {
 	weight := defaultLinkWeight
 	if g.LinkWeight != nil {
 		weight = *g.LinkWeight
 	}
 	counted := map[string]bool{}
 	for _, address := range g.Addresses {
-		d := a.Degraded[address.Interface]
+		d := r.Degraded[address.Interface]
 		by := -d.Missing * weight
 		if by == 0 || counted[d.Link] {
 			continue
@@ -78,57 +89,57 @@ func (a Report) scoreLinks(g *state.Group, h placement.NodeHealth) {
 		counted[d.Link] = true
 		change := placement.Adjustment{By: by, Deficit: -by}
 		if g.LinkWeight == nil {
-			change = placement.Adjustment{By: by, Mild: by} // a bond is there so that a lost cable moves nothing
+			change = placement.Adjustment{By: by, Mild: by} // by default, one lost cable does not move the group
 		}
 		adjust(h, g.Name, change, d.Why)
 	}
 }
 
-func (a Report) scoreInterfaces(g *state.Group, h placement.NodeHealth) {
+func (r Report) scoreInterfaces(g *state.Group, h placement.NodeHealth) {
 	for _, address := range g.Addresses {
 		name := address.Interface
-		problem, reported := a.Interfaces[name]
+		problem, reported := r.Interfaces[name]
 		if !reported {
 			h.Unknown[g.Name] = "it has not reported on interface " + name + " yet"
 		}
 		if problem != "" && h.Ineligible[g.Name] == "" {
 			h.Ineligible[g.Name] = problem
 		}
-		if slices.Contains(a.NoIPv6, name) && address.Prefix.Addr().Is6() {
+		if slices.Contains(r.NoIPv6, name) && address.Prefix.Addr().Is6() {
 			h.Refused[g.Name] = "IPv6 is off on its interface " + name
 		}
-		// The addresses may work there, depending on the host's routes. That is better than no holder.
-		if master := a.Ports[name]; master != "" {
+		// The addresses may still work there, depending on the routes, so the node remains a last resort.
+		if master := r.Ports[name]; master != "" {
 			h.Refused[g.Name] = fmt.Sprintf("its interface %s is a port of %s, which gets what comes in", name, master)
 		}
-		if _, isolated := a.IsolatedOn[name]; isolated {
+		if _, isolated := r.IsolatedOn[name]; isolated {
 			h.Refused[g.Name] = "it is cut off from the other nodes on its interface " + name
 		}
-		if since, silent := a.NoTraffic[name]; silent {
+		if since, silent := r.NoTraffic[name]; silent {
 			h.Damped[g.Name] = fmt.Sprintf("its interface %s has had its carrier for %d s, and has received nothing yet", name, since)
 		}
 	}
 }
 
-func (a Report) scoreChecks(view *state.State, g *state.Group, h placement.NodeHealth) {
+func (r Report) scoreChecks(view *state.State, g *state.Group, h placement.NodeHealth) {
 	for _, u := range g.Checks {
-		c, said := view.Checks[u.Name], a.Checks[u.Name]
+		c, status := view.Checks[u.Name], r.Checks[u.Name]
 		switch {
 		case c == nil:
-		case a.Outside[u.Name]:
+		case r.Outside[u.Name]:
 			adjust(h, g.Name, placement.Adjustment{}, fmt.Sprintf("check %s fails on all nodes, so it does not count", u.Name))
-		case said.State != check.OK && said.State != check.Failing:
+		case status.State != check.OK && status.State != check.Failing:
 			h.Unknown[g.Name] = fmt.Sprintf("it has not run check %s yet", u.Name)
-		case c.File != "" && said.State == check.OK:
-			scoreNumber(u, said.Value, g.Name, h)
+		case c.File != "" && status.State == check.OK:
+			scoreNumber(u, status.Value, g.Name, h)
 		default:
-			scoreResult(c, u, said, g.Name, h)
+			scoreResult(c, u, status, g.Name, h)
 		}
 	}
 }
 
-func scoreResult(c *state.Check, u state.CheckUse, said check.Status, group string, h placement.NodeHealth) {
-	fails := said.State == check.Failing
+func scoreResult(c *state.Check, u state.CheckUse, status check.Status, group string, h placement.NodeHealth) {
+	fails := status.State == check.Failing
 	what := fmt.Sprintf("check %s is ok", u.Name)
 	if fails {
 		what = fmt.Sprintf("check %s fails", u.Name)
@@ -137,14 +148,14 @@ func scoreResult(c *state.Check, u state.CheckUse, said check.Status, group stri
 		what += ", which is reversed"
 	}
 	if u.Excludes(fails) {
-		exclude(h, group, what+because(said.Text), c.About == state.AboutRole)
+		exclude(h, group, what+because(status.Text), c.About == state.AboutRole)
 		return
 	}
 	by, most := u.Adds(fails)
 	adjust(h, group, placement.Adjustment{By: by, Deficit: most - by}, what)
 }
 
-// excludingNumber is the number in a file from which on the node may not hold the group, as in keepalived.
+// excludingNumber is the weighted number in a file at or below which the node may not hold the group, as in keepalived.
 const excludingNumber = -254
 
 // scoreNumber applies the number in a file, as keepalived does: without a weight any number but 0 is a failure.
@@ -152,7 +163,8 @@ func scoreNumber(u state.CheckUse, number int, group string, h placement.NodeHea
 	by := number * u.Weight
 	what := fmt.Sprintf("the file of check %s says %d", u.Name, number)
 	if u.Reverse {
-		by, what = -by, what+", which is reversed"
+		by = -by
+		what += ", which is reversed"
 	}
 	switch {
 	case u.Excludes(number != 0), by <= excludingNumber:
@@ -162,11 +174,12 @@ func scoreNumber(u state.CheckUse, number int, group string, h placement.NodeHea
 	}
 }
 
-// exclude makes the node ineligible for a group, by a fault of its own or because it lacks a role. The first reason is kept, and a fault
-// counts more.
+// exclude makes the node ineligible for a group, because of a fault or because it lacks a role. The first reason is kept,
+// except that a fault replaces a missing role.
 func exclude(h placement.NodeHealth, group, why string, otherRole bool) {
 	if h.Ineligible[group] == "" || h.OtherRole[group] && !otherRole {
-		h.Ineligible[group], h.OtherRole[group] = why, otherRole
+		h.Ineligible[group] = why
+		h.OtherRole[group] = otherRole
 	}
 }
 
@@ -179,7 +192,9 @@ func adjust(h placement.NodeHealth, group string, by placement.Adjustment, what 
 	if by.By != 0 {
 		a.Why += fmt.Sprintf("%s: %+d", what, by.By)
 	}
-	a.By, a.Mild, a.Deficit = a.By+by.By, a.Mild+by.Mild, a.Deficit+by.Deficit
+	a.By += by.By
+	a.Mild += by.Mild
+	a.Deficit += by.Deficit
 	a.Terms = append(a.Terms, placement.Term{By: by.By, What: what})
 	h.Adjust[group] = a
 }
@@ -191,12 +206,12 @@ func because(text string) string {
 	return ": " + text
 }
 
-// Failing returns the failing checks of a node with their messages, sorted, without those that look for a role.
-func (a Report) Failing(view *state.State) []string {
+// Failing returns the node's failing checks with their messages, sorted. It omits checks with `about: role`.
+func (r Report) Failing(view *state.State) []string {
 	var list []string
-	for _, name := range slices.Sorted(maps.Keys(a.Checks)) {
-		if said := a.Checks[name]; said.State == check.Failing && !view.LooksForRole(name) {
-			list = append(list, strings.TrimSpace(name+because(said.Text)))
+	for _, name := range slices.Sorted(maps.Keys(r.Checks)) {
+		if status := r.Checks[name]; status.State == check.Failing && !view.LooksForRole(name) {
+			list = append(list, strings.TrimSpace(name+because(status.Text)))
 		}
 	}
 	return list

@@ -13,9 +13,8 @@ import (
 	"vipd/vip"
 )
 
-// What a bond lacks is taken off the priority of the groups on it, once for all addresses on it and by each group's
-// own weight; a bond that is of no use takes the groups away.
-func TestLinksWeighInTheElection(t *testing.T) {
+// Each lost link of a bond costs a group its link_weight, once for all its addresses. An unusable bond excludes the node.
+func TestLostLinksLowerThePriority(t *testing.T) {
 	weight := func(g state.Group, w int) state.Group {
 		g.LinkWeight = &w
 		return g
@@ -28,7 +27,7 @@ func TestLinksWeighInTheElection(t *testing.T) {
 	))
 	const why = "bond0 has 1 of 3 links usable"
 	degraded := bond.Health{Link: "bond0", Missing: 2, Reason: why}
-	r, said := reporterOf(view)
+	r, sent := reporterOf(view)
 	up := vip.Interface{Up: true, Running: true}
 	r.opts.Host = fakeHost{links: map[string]vip.Interface{"bond0": up, "bond0.7": up, "bond1": up, "bond2": up}}
 	r.opts.Links = fakeLinks{health: map[string]bond.Health{
@@ -37,7 +36,7 @@ func TestLinksWeighInTheElection(t *testing.T) {
 	}}
 	r.report()
 	leader := reportsOf(view)
-	leader.Receive((*said)[0])
+	leader.Receive((*sent)[0])
 	h := leader.health(view, func(string) string { return "" })["a"]
 	term := func(by int) []placement.Term { return []placement.Term{{By: by, What: why}} }
 	clustertest.Diff(t, "adjustments", map[string]placement.Adjustment{
@@ -48,22 +47,22 @@ func TestLinksWeighInTheElection(t *testing.T) {
 
 	// An unchanged report is not sent again at once; a change is.
 	r.report()
-	clustertest.Diff(t, "reports sent without a change", 1, len(*said))
+	clustertest.Diff(t, "reports sent without a change", 1, len(*sent))
 	degraded.Missing = 1
 	r.opts.Links = fakeLinks{health: map[string]bond.Health{"bond0": degraded}}
 	r.report()
-	clustertest.Diff(t, "reports sent after a link was repaired", 2, len(*said))
+	clustertest.Diff(t, "reports sent after a link was repaired", 2, len(*sent))
 }
 
 // A switch port that has just got its carrier may forward nothing yet. That is no reason to release a group, but the node is
 // not preferred for one.
-func TestSilentLinkIsNotPreferred(t *testing.T) {
+func TestLinkWithoutTrafficIsNotPreferred(t *testing.T) {
 	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a"), clustertest.Groups(on("web", "10.0.0.1/24", "eth0")))
-	r, said := reporterOf(view)
+	r, sent := reporterOf(view)
 	r.opts.Links = fakeLinks{health: map[string]bond.Health{"eth0": {Link: "eth0", NoTraffic: 3 * time.Second}}}
 	r.report()
 	leader := reportsOf(view)
-	leader.Receive((*said)[0])
+	leader.Receive((*sent)[0])
 	h := leader.health(view, func(string) string { return "" })["a"]
 	clustertest.Diff(t, "ineligible", map[string]string{}, h.Ineligible)
 	clustertest.Diff(t, "not preferred", map[string]string{"web": "its interface eth0 has had its carrier for 3 s, and has received nothing yet"}, h.Damped)
@@ -72,10 +71,10 @@ func TestSilentLinkIsNotPreferred(t *testing.T) {
 func TestFlappingNodeSaysSo(t *testing.T) {
 	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a"), clustertest.Groups(on("web", "10.0.0.1/24", "eth0")))
 	view.Assignments["web"].Losses = []state.Loss{{Node: "a", Generation: 1, Repeated: true}}
-	r, said := reporterOf(view)
+	r, sent := reporterOf(view)
 	r.report()
 	leader := reportsOf(view)
-	leader.Receive((*said)[0])
+	leader.Receive((*sent)[0])
 	h := leader.health(view, func(string) string { return "" })["a"]
 	clustertest.Diff(t, "flapping", []string{"web"}, h.Flapping)
 }
@@ -84,12 +83,12 @@ func fileNamed(name string) state.Check {
 	return state.Check{Name: name, File: "/run/" + name, Interval: time.Second, Timeout: time.Second, Rise: 1, Fall: 1}
 }
 
-// judged is what node a's checks mean for the group web, by its report as others hear it.
-func judged(t *testing.T, said map[string]check.Status, list ...state.CheckUse) placement.NodeHealth {
+// fitnessWith returns the fitness that a peer derives from node a's report with the given check results.
+func fitnessWith(t *testing.T, sent map[string]check.Status, list ...state.CheckUse) placement.NodeHealth {
 	t.Helper()
 	checks := []state.Check{clustertest.CheckNamed("nginx"), clustertest.CheckNamed("uplink"), fileNamed("maintenance")}
 	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a"), clustertest.Specification(checks, clustertest.Uses("web", "10.0.0.1/24", list...)))
-	r, reports := reporterOf(view, part(func(a *Report) { a.Checks = said }))
+	r, reports := reporterOf(view, part(func(a *Report) { a.Checks = sent }))
 	r.report()
 	leader := reportsOf(view)
 	leader.Receive((*reports)[0])
@@ -108,7 +107,7 @@ func TestChecksMoveThePriority(t *testing.T) {
 	file := func(weight int) state.CheckUse { return state.CheckUse{Name: "maintenance", Weight: weight} }
 	for _, tt := range []struct {
 		name       string
-		said       map[string]check.Status
+		sent       map[string]check.Status
 		uses       []state.CheckUse
 		by         int
 		why        string
@@ -139,7 +138,7 @@ func TestChecksMoveThePriority(t *testing.T) {
 		{"used by nobody", map[string]check.Status{"nginx": fails}, nil, 0, "", ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			h := judged(t, tt.said, tt.uses...)
+			h := fitnessWith(t, tt.sent, tt.uses...)
 			clustertest.Diff(t, "adjustment", tt.by, h.Adjust["web"].By)
 			clustertest.Diff(t, "why", tt.why, h.Adjust["web"].Why)
 			sum := 0
@@ -152,10 +151,10 @@ func TestChecksMoveThePriority(t *testing.T) {
 	}
 }
 
-// A node that has not run a check yet gets no new group, and keeps those that it has: nobody knows that it is unable.
+// A node that has not run a check yet gets no new group, but keeps those that it has.
 func TestCheckThatHasNotRun(t *testing.T) {
-	for name, said := range map[string]map[string]check.Status{"absent": nil, "waiting": {"nginx": {State: check.Waiting}}} {
-		h := judged(t, said, state.CheckUse{Name: "nginx"}, state.CheckUse{Name: "maintenance"})
+	for name, sent := range map[string]map[string]check.Status{"absent": nil, "waiting": {"nginx": {State: check.Waiting}}} {
+		h := fitnessWith(t, sent, state.CheckUse{Name: "nginx"}, state.CheckUse{Name: "maintenance"})
 		clustertest.Diff(t, name, "", h.Ineligible["web"])
 		if h.Unknown["web"] == "" {
 			t.Errorf("%s: nothing is unknown", name)
@@ -163,20 +162,20 @@ func TestCheckThatHasNotRun(t *testing.T) {
 	}
 }
 
-// A result that is the same as before is no news, although it comes anew from the monitor.
-func TestSameCheckIsNoNews(t *testing.T) {
+// An unchanged check result does not trigger a report.
+func TestUnchangedCheckSendsNoReport(t *testing.T) {
 	view := clustertest.ClusterOf(t, "a")
 	since := time.Now()
-	r, said := reporterOf(view, part(func(a *Report) {
+	r, sent := reporterOf(view, part(func(a *Report) {
 		a.Checks = map[string]check.Status{"nginx": {State: check.OK, Since: since.Round(0).UTC(), Text: "3 running"}}
 	}))
 	r.report()
 	r.report()
-	clustertest.Diff(t, "reports sent", 1, len(*said))
+	clustertest.Diff(t, "reports sent", 1, len(*sent))
 }
 
-// Health leaves out the groups if a report is well. That holds whichever list of the report names a group or its interface.
-func TestWellReportHidesNothing(t *testing.T) {
+// Health skips most groups if hasOnlyChecks is true. That must not hide a problem in any field of the report.
+func TestShortcutHidesNoProblem(t *testing.T) {
 	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a"), clustertest.Groups(clustertest.Group("web", "10.0.0.1/24", "fd00::1/64")))
 	for field := range reflect.TypeFor[Report]().Fields() {
 		for _, name := range []string{"web", "eth0"} {

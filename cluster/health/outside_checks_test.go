@@ -48,8 +48,8 @@ func TestWhatAFailingCheckIsAbout(t *testing.T) {
 				if c.Cause == state.LacksRole {
 					role[c.Node] = true
 				}
-				if said, _ := r.Of(c.Node); len(said.Failing(view)) > 0 {
-					failing[c.Node] = said.Failing(view)
+				if sent, _ := r.Of(c.Node); len(sent.Failing(view)) > 0 {
+					failing[c.Node] = sent.Failing(view)
 				}
 			}
 			clustertest.Diff(t, "may hold the group", tt.able, able)
@@ -68,8 +68,8 @@ func set(nodes ...string) map[string]bool {
 	return all
 }
 
-// A script may print something else each time. The leader would decide anew about all groups for each host and second.
-func TestTextOfACheckIsNoNewsOfHealth(t *testing.T) {
+// A script may print something different on every run. That must not make the leader reconsider all groups.
+func TestCheckOutputDoesNotChangeHealth(t *testing.T) {
 	r := reportsAt("n0", clusterOf(t, 5))
 	says := func(state check.State, text string) uint64 {
 		hear(t, r, "n1", Report{Checks: map[string]check.Status{"x": {State: state, Text: text}}})

@@ -13,7 +13,7 @@ import (
 
 var webAddress = netip.MustParseAddr("10.0.0.1")
 
-// segmentOf is a cluster whose first node holds web, and what the nodes report: all hear each other on eth0.
+// segmentOf returns a cluster whose first node holds web, and reports in which all nodes exchange hellos on eth0.
 func segmentOf(t *testing.T, nodes ...string) (*state.State, map[string]Report) {
 	t.Helper()
 	view := clustertest.Grow(t, clustertest.ClusterOf(t, nodes...), clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")))
@@ -25,8 +25,8 @@ func segmentOf(t *testing.T, nodes ...string) (*state.State, map[string]Report) 
 	return view, reports
 }
 
-// Two members ask. Those that are known to be in the holder's network come first.
-func TestWhoAsks(t *testing.T) {
+// Two nodes probe an address. Those that are known to be on the holder's network are preferred.
+func TestProbers(t *testing.T) {
 	for name, tt := range map[string]struct {
 		holder string
 		change func(view *state.State, reports map[string]Report)
@@ -58,13 +58,13 @@ func TestWhoAsks(t *testing.T) {
 	}
 }
 
-// silentTo returns the report of a member that gets no answer from a holder.
-func silentTo(a Report, holder string, what ProbeResult) Report {
+// withFailedProbe returns the report of a node whose probes of web fail.
+func withFailedProbe(a Report, holder string, what ProbeResult) Report {
 	a.FailedProbes = map[netip.Addr]ProbeFailure{webAddress: {Holder: holder, Since: clustertest.At, Result: what}}
 	return a
 }
 
-func TestWhatFollowsFromNoAnswer(t *testing.T) {
+func TestVerdict(t *testing.T) {
 	const answered = "" // not silent
 	for name, tt := range map[string]struct {
 		b, c             ProbeResult
@@ -84,7 +84,7 @@ func TestWhatFollowsFromNoAnswer(t *testing.T) {
 		view, reports := segmentOf(t, "a", "b", "c")
 		for node, what := range map[string]ProbeResult{"b": tt.b, "c": tt.c} {
 			if what != answered {
-				reports[node] = silentTo(reports[node], "a", what)
+				reports[node] = withFailedProbe(reports[node], "a", what)
 			}
 		}
 		d := verdictOf(view, reports, view.Groups["web"], "a")
@@ -99,8 +99,8 @@ func TestWhatFollowsFromNoAnswer(t *testing.T) {
 	}
 }
 
-// A node that nobody reached yields the group once. On the next node it stays, if it is not reached there either.
-func TestUnreachedGroupMovesOnce(t *testing.T) {
+// A blackholed group moves once. If it is unreachable on the next node too, it stays there.
+func TestBlackholedGroupMovesOnce(t *testing.T) {
 	view, reports := segmentOf(t, "a", "b", "c")
 	first, second := blackholes{}, blackholes{}
 	var now promise.Instant
@@ -109,9 +109,9 @@ func TestUnreachedGroupMovesOnce(t *testing.T) {
 		now = now.Add(time.Second)
 		for i, memory := range []blackholes{first, second} {
 			node := []string{"a", "b"}[i]
-			said := reports[node]
-			said.Blackholed = memory.update(view, node, reports, now)
-			reports[node] = said
+			sent := reports[node]
+			sent.Blackholed = memory.update(view, node, reports, now)
+			reports[node] = sent
 		}
 		for node, want := range map[string][]bool{"a": {firstYields, firstLast}, "b": {secondYields, secondLast}} {
 			h := reports[node].Health(view)
@@ -119,17 +119,17 @@ func TestUnreachedGroupMovesOnce(t *testing.T) {
 		}
 	}
 	step("all is well", false, false, false, false)
-	reports["b"], reports["c"] = silentTo(reports["b"], "a", Dropped), silentTo(reports["c"], "a", Dropped)
+	reports["b"], reports["c"] = withFailedProbe(reports["b"], "a", Dropped), withFailedProbe(reports["c"], "a", Dropped)
 	step("nobody reaches a", true, false, false, false)
 
 	view = clustertest.Grow(t, view, clustertest.Give(view, "b", "web"))
-	reports["b"], reports["c"] = content(reports["b"]), content(reports["c"])
+	reports["b"], reports["c"] = withoutFailedProbes(reports["b"]), withoutFailedProbes(reports["c"])
 	step("b has it", false, false, true, false)
-	reports["a"], reports["c"] = silentTo(reports["a"], "b", Dropped), silentTo(reports["c"], "b", Dropped)
+	reports["a"], reports["c"] = withFailedProbe(reports["a"], "b", Dropped), withFailedProbe(reports["c"], "b", Dropped)
 	step("nobody reaches b", false, false, true, true)
 	step("it stays", false, false, true, true)
 
-	reports["a"], reports["c"] = content(reports["a"]), content(reports["c"])
+	reports["a"], reports["c"] = withoutFailedProbes(reports["a"]), withoutFailedProbes(reports["c"])
 	for range blackholeClearTime / time.Second {
 		step("the network is repaired, which has to last", false, false, true, true)
 	}
@@ -137,19 +137,19 @@ func TestUnreachedGroupMovesOnce(t *testing.T) {
 	step("the cause was the same at a", false, false, false, false)
 }
 
-// content returns a report without doubts.
-func content(a Report) Report {
+// withoutFailedProbes returns a report in which all probes succeed.
+func withoutFailedProbes(a Report) Report {
 	a.FailedProbes = nil
 	return a
 }
 
-// A node on which alone a group was not reached is not preferred until it has the group again and is reached.
-func TestUnreachedIsRememberedUntilReached(t *testing.T) {
+// A node on which a group was blackholed is not preferred until it holds the group again and is reachable.
+func TestBlackholeIsRememberedUntilReachable(t *testing.T) {
 	view, reports := segmentOf(t, "a", "b", "c")
 	memory := blackholes{}
-	reports["b"], reports["c"] = silentTo(reports["b"], "a", Dropped), silentTo(reports["c"], "a", Dropped)
+	reports["b"], reports["c"] = withFailedProbe(reports["b"], "a", Dropped), withFailedProbe(reports["c"], "a", Dropped)
 	memory.update(view, "a", reports, 1)
-	reports["b"], reports["c"] = content(reports["b"]), content(reports["c"])
+	reports["b"], reports["c"] = withoutFailedProbes(reports["b"]), withoutFailedProbes(reports["c"])
 	for range 2 {
 		view = clustertest.Grow(t, view, clustertest.Give(view, "b", "web"))
 		clustertest.Diff(t, "unreached groups, elsewhere", 1, len(memory.update(view, "a", reports, promise.Instant(time.Hour))))

@@ -6,11 +6,12 @@ import (
 	"testing"
 
 	"vipd/cluster/internal/clustertest"
+	"vipd/cluster/machine"
 	"vipd/cluster/promise"
 	"vipd/cluster/state"
 )
 
-// clusterOf returns a cluster of so many members, n0 and so on, of which the first five vote.
+// clusterOf returns a cluster of the members n0, n1 and so on, of which the first five vote.
 func clusterOf(t *testing.T, members int) *state.State {
 	t.Helper()
 	var names []string
@@ -22,8 +23,8 @@ func clusterOf(t *testing.T, members int) *state.State {
 	return &view
 }
 
-// Each command is applied by all nodes. If that were news, all would tell all others.
-func TestFollowingTheLogIsNoNews(t *testing.T) {
+// Every node applies every command. If that triggered a report, each command would make all nodes report to all others.
+func TestFollowingTheLogIsRoutine(t *testing.T) {
 	before := Report{Applied: 7, Interfaces: map[string]string{"eth0": ""}}
 	after := before
 	after.Applied = 8
@@ -33,9 +34,9 @@ func TestFollowingTheLogIsNoNews(t *testing.T) {
 	clustertest.Diff(t, "says the same with a dead link", false, after.isRoutine(before, 5))
 }
 
+// reportsAt returns the empty Reports of a node.
 func reportsAt(node string, view *state.State) *Reports {
-	b, _ := baseOf(node, view)
-	return b.Reports
+	return NewReports(state.Identity{Node: node}, machine.HostClock(), clustertest.ReplicaOf(view))
 }
 
 var heard uint64

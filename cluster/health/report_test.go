@@ -10,15 +10,16 @@ import (
 
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/loop"
+	"vipd/cluster/machine"
 	"vipd/cluster/placement"
 	"vipd/cluster/promise"
 	"vipd/cluster/state"
 	"vipd/vip"
 )
 
-// reporterOf is the reporter of node a and what it says to the others.
-func reporterOf(view *state.State, parts ...part) (r *Reporter, said *broadcasts) {
-	b, said := baseOf("a", view)
+// reporterOf returns the reporter of node a, and the reports that it sends.
+func reporterOf(view *state.State, parts ...part) (r *Reporter, sent *broadcasts) {
+	sent = &broadcasts{}
 	host := fakeHost{links: map[string]vip.Interface{
 		"eth0": {Up: true, Running: true, IPv6: true}, "eth3": {Up: true, Running: true}, "eth1": {Up: true}, "eth2": {},
 		"eth4": {Up: true, Running: true, Master: 9}, "br0": {Index: 9, Name: "br0", Up: true, Running: true},
@@ -30,14 +31,20 @@ func reporterOf(view *state.State, parts ...part) (r *Reporter, said *broadcasts
 		return report
 	}
 	return NewReporter(ReporterOptions{
-		Self: b.Self, Clock: b.Clock, Replica: b.Raft, Reports: b.Reports, Peers: said, Host: host, Links: fakeLinks{}, Compose: compose,
-	}), said
+		Self:    state.Identity{Node: "a", DataDirID: "i-a", Incarnation: "r-a"},
+		Clock:   machine.HostClock(),
+		Replica: clustertest.ReplicaOf(view),
+		Reports: reportsOf(view),
+		Peers:   sent,
+		Host:    host,
+		Links:   fakeLinks{},
+		Compose: compose,
+	}), sent
 }
 
-// reportsOf are the reports that node a knows.
+// reportsOf returns the empty Reports of node a.
 func reportsOf(view *state.State) *Reports {
-	b, _ := baseOf("a", view)
-	return b.Reports
+	return reportsAt("a", view)
 }
 
 // part adds something to each report.
@@ -55,21 +62,21 @@ func on(name, address, link string) state.Group {
 	return g
 }
 
-func TestReportSaysWhatANodeCannotCarry(t *testing.T) {
+func TestReportExplainsUnusableInterfaces(t *testing.T) {
 	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a"), clustertest.Groups(
 		on("good", "10.0.0.1/24", "eth0"), on("unplugged", "10.0.0.2/24", "eth1"),
 		on("off", "10.0.0.3/24", "eth2"), on("absent", "10.0.0.4/24", "eth9"), on("foreign", "10.0.0.5/24", "eth0"),
 		on("refused", "10.0.0.6/24", "eth0"), on("six", "fd00::6/64", "eth0"), on("no six", "fd00::7/64", "eth3"), on("four", "10.0.0.7/24", "eth3"),
 		on("bridged", "10.0.0.8/24", "eth4"), on("bridge", "10.0.0.9/24", "br0"),
 	))
-	r, said := reporterOf(view, part(func(a *Report) {
+	r, sent := reporterOf(view, part(func(a *Report) {
 		a.GroupProblems, a.Refused = map[string]string{"foreign": "somebody else has it"}, map[string]string{"refused": "no buffer space"}
 	}))
 	r.report()
-	clustertest.Diff(t, "reports", 1, len(*said))
+	clustertest.Diff(t, "reports", 1, len(*sent))
 
 	leader := reportsOf(view) // what another node makes of it
-	leader.Receive((*said)[0])
+	leader.Receive((*sent)[0])
 	h := leader.health(view, func(node string) string { return "it is silent" })["a"]
 	clustertest.Diff(t, "ineligible", map[string]string{
 		"unplugged": "its interface eth1 has no carrier", "off": "its interface eth2 is down",
@@ -99,9 +106,9 @@ func TestReportOfANodeThatIsUnfit(t *testing.T) {
 	clustertest.Diff(t, "unfit", "it cannot read its interfaces: netlink", r.opts.Reports.health(view, func(string) string { return "" })["a"].Unfit)
 }
 
-// A report that says nothing new is as old as the first that said it, so that nobody wakes for it.
-func TestUnchangedReportsAreNoNews(t *testing.T) {
-	r, said := reporterOf(clustertest.ClusterOf(t, "a"))
+// An unchanged report wakes no component, and is not sent before the next tick.
+func TestUnchangedReportWakesNobody(t *testing.T) {
+	r, sent := reporterOf(clustertest.ClusterOf(t, "a"))
 	changed := loop.Subscribe(&r.opts.Reports.Changed)
 	r.report()
 	clustertest.Await(t, "the first", changed)
@@ -110,10 +117,10 @@ func TestUnchangedReportsAreNoNews(t *testing.T) {
 	r.SetStopping(true)
 	r.report()
 	clustertest.Diff(t, "news", 1, len(changed))
-	clustertest.Diff(t, "reports", 2, len(*said))
+	clustertest.Diff(t, "reports", 2, len(*sent))
 }
 
-func TestStaleReportsArePassedOver(t *testing.T) {
+func TestStaleReportsAreIgnored(t *testing.T) {
 	r := reportsOf(clustertest.ClusterOf(t, "a", "b"))
 	hear := func(run string, seq uint64, unfit string) {
 		body, err := json.Marshal(Report{Unfit: unfit, Disk: Disk{Incarnation: run}})
@@ -148,8 +155,8 @@ func TestStaleReportsArePassedOver(t *testing.T) {
 	clustertest.Diff(t, "after what cannot be read", before, after)
 }
 
-// Two processes that report by one node's name are its own, one after the other, or those of a copy of its disk.
-func TestOtherProcessIsHeard(t *testing.T) {
+// Two processes report under one name after a restart, or if one runs on a copy of the node's disk.
+func TestHeardOtherProcess(t *testing.T) {
 	r := reportsOf(clustertest.ClusterOf(t, "a", "b"))
 	heard := func(but string) bool { return r.HeardOtherProcess("b", "i-b", but, time.Minute) }
 	clustertest.Diff(t, "before anything was said", false, heard("new"))
@@ -168,8 +175,8 @@ func TestOtherProcessIsHeard(t *testing.T) {
 	clustertest.Diff(t, "when it reports again", true, heard("new"))
 }
 
-// A node that says the same again is still there.
-func TestRepeatedReportIsNew(t *testing.T) {
+// A repetition resets the age of a report.
+func TestRepetitionKeepsAReportCurrent(t *testing.T) {
 	r := reportsOf(clustertest.ClusterOf(t, "a", "b"))
 	report := promise.ReportMessage{Node: "b", Incarnation: "r", Seq: 1, Body: []byte(`{"disk":{"incarnation":"r","write":70000000}}`)}
 	r.Receive(report)
@@ -181,9 +188,9 @@ func TestRepeatedReportIsNew(t *testing.T) {
 	clustertest.Diff(t, "writes", []time.Duration{70 * time.Millisecond}, r.WriteTimes([]string{"b"}))
 }
 
-// Members recognise each other by the hardware addresses of all their interfaces: a host may answer with another one's. Those that groups
-// use come first, since a report has only some of a host with many containers.
-func TestMembersAreRecognisedByHardware(t *testing.T) {
+// A host may reply to ARP on any interface, so all its MAC addresses identify it. Those of the interfaces that groups use
+// come first, because the list is truncated.
+func TestMembersAreRecognizedByMAC(t *testing.T) {
 	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a"), clustertest.Groups(on("web", "10.0.0.1/24", "eth1")))
 	mac := func(last byte) net.HardwareAddr { return net.HardwareAddr{2, 0, 0, 0, 0, last} }
 	found := map[string]vip.Interface{

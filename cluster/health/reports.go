@@ -346,7 +346,7 @@ func (r *Reports) MissingHellos(iface string) Segment {
 	return segment
 }
 
-// HasHeld reports whether another node has said after an instant that it holds a group.
+// HasHeld reports whether a peer's report that arrived after the given instant lists the group as held.
 func (r *Reports) HasHeld(group string, after promise.Instant) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

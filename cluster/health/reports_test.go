@@ -12,9 +12,8 @@ import (
 	"vipd/cluster/state"
 )
 
-// Recent reports say who hears whom. The report of a member that does not run, according to the log, counts as well: it may
-// run, and not reach the leader. Nobody misses the dead.
-func TestHearing(t *testing.T) {
+// Only current reports count, including those of members that the log considers dead. Paths to dead members are omitted.
+func TestUDPUnreachable(t *testing.T) {
 	view := clustertest.ClusterOf(t, "a", "b", "c")
 	reporter, _ := reporterOf(view, part(func(a *Report) { a.UDPUnreachable = []string{"b", "x"} }))
 	reporter.report()
@@ -35,7 +34,7 @@ func TestHearing(t *testing.T) {
 	clustertest.Diff(t, "b does not run by the log", "[c to b]", fmt.Sprint(r.UDPUnreachable(lapsed).List()))
 }
 
-// VRRP routers know members by the addresses that those report. One that left is none any more.
+// VRRP routers know a peer by the addresses in its report. A node that has left is no longer a peer.
 func TestMemberAt(t *testing.T) {
 	source := netip.MustParseAddr("10.0.0.2")
 	view := clustertest.ClusterOf(t, "a", "b")

@@ -9,16 +9,16 @@ import (
 	"vipd/cluster/state"
 )
 
-// The history should have every lasting change of what fails, such as a check or an interface. Of a subject that flaps, it
-// should only say that it flaps. So the pause after each event of a subject doubles from minPause to maxPause, and starts
-// again once there was none for stableAfter.
+// The history should show every lasting change of a subject, such as a check or an interface, but only the fact that a
+// subject flaps. So the pause after each of its events doubles from minPause to maxPause, and starts over after
+// stableAfter without an event.
 const (
 	minPause    = time.Second
 	maxPause    = 5 * time.Minute
 	stableAfter = 10 * time.Minute
 )
 
-// eventDamper has the pause after the last event of each subject.
+// eventDamper has the pause that follows the last event of each subject.
 type eventDamper map[string]pause
 
 type pause struct {
@@ -26,9 +26,9 @@ type pause struct {
 	until  promise.Instant
 }
 
-// due compares what fails now with what is recorded as failing, both with their messages. It returns the changes to
-// record now, sorted by subject, and how long until more are due; 0: none are pending. A subject in unknown stays as it is
-// recorded.
+// due compares the failing subjects with those that are recorded as failing; both map to messages. It returns the changes
+// to record now, sorted by subject, and the time until the next one is due, or zero if none is held back. A subject in
+// unknown stays as it is recorded.
 func (d eventDamper) due(now promise.Instant, recorded, failing map[string]string, unknown map[string]bool) (due []state.HealthChange, next time.Duration) {
 	subjects := map[string]string{}
 	maps.Copy(subjects, failing)
@@ -50,7 +50,7 @@ func (d eventDamper) due(now promise.Instant, recorded, failing map[string]strin
 
 const maxEventText = 200 // bytes
 
-// record begins the pauses of subjects whose changes are in the history now.
+// record starts the pauses of subjects whose changes have been committed.
 func (d eventDamper) record(now promise.Instant, changes []state.HealthChange) {
 	for _, c := range changes {
 		p := d[c.Subject]

@@ -1,6 +1,8 @@
-// Package history writes into the cluster's history what only this node knows: how long a group was down before this node
-// served it, what fails on this host, that it leads, and the commands that concerned it alone. Nothing waits for these
-// records, and no decision depends on them.
+// Package history writes into the Raft log what only this node knows.
+//
+// The [StateSyncer] records that the daemon runs and which groups it has taken over. The [Recorder] adds events to the
+// cluster's history: how long a group was down, what fails on this host, and commands that concerned this node alone.
+// The [Observer] measures the downtime. No failover waits for any of them.
 package history
 
 import (
@@ -15,6 +17,7 @@ import (
 	"vipd/cluster/check"
 	"vipd/cluster/consensus"
 	"vipd/cluster/health"
+	"vipd/cluster/hold"
 	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 	"vipd/cluster/promise"
@@ -54,7 +57,7 @@ type Recorder struct {
 	proposedAt promise.Instant
 
 	mu        sync.Mutex
-	takeovers []health.Takeover // not yet measured
+	takeovers []hold.Takeover // not yet measured
 	commands  []state.LocalCommand
 }
 
@@ -72,7 +75,7 @@ func (r *Recorder) Run(ctx context.Context) error {
 }
 
 // RecordTakeovers records that this node has begun to serve groups.
-func (r *Recorder) RecordTakeovers(takeovers []health.Takeover) {
+func (r *Recorder) RecordTakeovers(takeovers []hold.Takeover) {
 	r.mu.Lock()
 	r.takeovers = append(r.takeovers, takeovers...)
 	r.mu.Unlock()
@@ -151,7 +154,7 @@ func (r *Recorder) measure(view *state.State, now promise.Instant) time.Duration
 // downtime returns an upper bound on the outage that a takeover ended, or zero if there is none. It also returns the cause
 // of the outage, unless the previous holder was the cause.
 func (r *Recorder) downtime(
-	view *state.State, reports map[string]health.Report, t health.Takeover,
+	view *state.State, reports map[string]health.Report, t hold.Takeover,
 ) (time.Duration, state.Reason) {
 	var observed, quorumLosses []time.Duration
 	if length, ok := r.opts.Observer.lastOutage(t.Group); ok {

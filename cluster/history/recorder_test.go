@@ -10,6 +10,7 @@ import (
 
 	"vipd/cluster/check"
 	"vipd/cluster/health"
+	"vipd/cluster/hold"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/lease"
 	"vipd/cluster/machine"
@@ -131,17 +132,17 @@ func TestDowntime(t *testing.T) {
 	}
 	lost := lease.QuorumLoss{Since: 1, Until: promise.Instant(10*time.Second + 1)}
 	for name, tt := range map[string]struct {
-		takeover health.Takeover
+		takeover hold.Takeover
 		peer     health.Report
 		want     time.Duration
 	}{
-		"planned move":                     {health.Takeover{Gap: 3 * ms}, observed(90 * ms), 3 * ms},
-		"unreachable before the move":      {health.Takeover{Gap: 3 * ms}, observed(4000 * ms), 4000 * ms},
-		"partitioned from the old holder":  {health.Takeover{Gap: 10000 * ms}, observed(900 * ms), 900 * ms},
-		"no quorum":                        {health.Takeover{At: lost.Until, After: lost}, observed(7000 * ms), 7000 * ms},
-		"all voters rebooted":              {health.Takeover{At: lost.Until, After: lost}, health.Report{QuorumLostFor: 8000 * ms}, 8000 * ms},
-		"no observer after a quorum loss":  {health.Takeover{At: lost.Until, After: lost}, health.Report{}, 0},
-		"no observer after a long silence": {health.Takeover{Gap: 20000 * ms}, health.Report{}, 0},
+		"planned move":                     {hold.Takeover{Gap: 3 * ms}, observed(90 * ms), 3 * ms},
+		"unreachable before the move":      {hold.Takeover{Gap: 3 * ms}, observed(4000 * ms), 4000 * ms},
+		"partitioned from the old holder":  {hold.Takeover{Gap: 10000 * ms}, observed(900 * ms), 900 * ms},
+		"no quorum":                        {hold.Takeover{At: lost.Until, After: lost}, observed(7000 * ms), 7000 * ms},
+		"all voters rebooted":              {hold.Takeover{At: lost.Until, After: lost}, health.Report{QuorumLostFor: 8000 * ms}, 8000 * ms},
+		"no observer after a quorum loss":  {hold.Takeover{At: lost.Until, After: lost}, health.Report{}, 0},
+		"no observer after a long silence": {hold.Takeover{Gap: 20000 * ms}, health.Report{}, 0},
 	} {
 		d := newTestRecorder(t)
 		tt.takeover.Group = "web"

@@ -58,24 +58,25 @@ func newScene(t testing.TB) *scene {
 	}
 	s.fence = &fakeFence{scene: s, guarded: map[netip.Addr]bool{}}
 	s.host = &fakeHost{scene: s}
-	b := parttest.Base(clustertest.ClusterOf(t, "a", "b"))
-	b.Reports = health.NewReports(b.Self, s.clock, b.Raft)
-	s.raft = b.Raft.(*clustertest.Replica)
-	s.gate = lease.NewGate(s.clock, s.fence, b.Log)
-	s.hear = func(node string, report health.Report) { parttest.Hear(t, b, node, report) }
+	self := state.Identity{Node: "a", DataDirID: "i-a", Incarnation: "r-a", Gossip: "a:1", Address: "a:2"}
+	replica := clustertest.ReplicaOf(clustertest.ClusterOf(t, "a", "b"))
+	reports := health.NewReports(self, s.clock, replica)
+	s.raft = replica
+	s.gate = lease.NewGate(s.clock, s.fence, clustertest.Quiet())
+	s.hear = func(node string, report health.Report) { parttest.Hear(t, reports, node, report) }
 	statusChanged := new(loop.Topic)
 	s.statusChanged = loop.Subscribe(statusChanged)
 	s.reconciler = NewReconciler(Options{
-		Self:      b.Self,
+		Self:      self,
 		Clock:     s.clock,
-		Log:       b.Log,
+		Log:       clustertest.Quiet(),
 		Fatal:     loop.NewFatal(),
 		Replica:   s.raft,
-		Reports:   b.Reports,
+		Reports:   reports,
 		Host:      &lease.Host{Addresses: s.host, Gate: s.gate},
 		Lease:     fakeLease{s},
 		Fallback:  fakeLease{s},
-		Routers:   router.NewManager(router.Options{Reports: b.Reports}),
+		Routers:   router.NewManager(router.Options{Reports: reports}),
 		Announcer: fakeAnnouncer{s},
 		Scripts:   fakeScripts{s},
 		LinkHealth: func(name string) bond.Health {

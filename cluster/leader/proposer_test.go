@@ -59,7 +59,7 @@ func TestRefusedCommandKeepsItsReason(t *testing.T) {
 
 // proposerOf returns a proposer that has received no reports.
 func proposerOf(node string, raft *consensus.Node) *Proposer {
-	return &Proposer{Node: node, Raft: raft, Reports: parttest.Base(raft.View()).Reports}
+	return &Proposer{Node: node, Raft: raft, Reports: parttest.Reports(raft.View())}
 }
 
 // nextVersion is a command version that does not exist yet.
@@ -86,11 +86,11 @@ func TestUsableVersion(t *testing.T) {
 		{"newer than the raised version", raised, map[string]int{"a": nextVersion + 2}, nextVersion + 2, nextVersion + 1, []string{"b", "c"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			b := parttest.Base(c.view)
+			reports := parttest.Reports(c.view)
 			for node, supported := range c.supported {
-				parttest.Hear(t, b, node, health.Report{CommandVersion: supported})
+				parttest.Hear(t, reports, node, health.Report{CommandVersion: supported})
 			}
-			p := Proposer{Reports: b.Reports}
+			p := Proposer{Reports: reports}
 			version, behind := p.UsableVersion(c.view, c.wanted)
 			clustertest.Diff(t, "version", c.version, version)
 			clustertest.Diff(t, "behind", c.behind, behind)

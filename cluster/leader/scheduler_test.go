@@ -149,7 +149,7 @@ func TestABurstIsOneDecision(t *testing.T) {
 	clustertest.Runs(t, c.Run)
 	nodes.Store(true)
 	for i := range 1000 {
-		parttest.Hear(t, health.Base{Reports: c.Proposer.Reports}, "b", health.Report{Interfaces: map[string]string{"eth0": fmt.Sprint("problem ", i)}})
+		parttest.Hear(t, c.Proposer.Reports, "b", health.Report{Interfaces: map[string]string{"eth0": fmt.Sprint("problem ", i)}})
 	}
 	clustertest.Eventually(t, "a has all", func() bool { return len(a.View().AssignedTo("a")) == len(list) })
 	commands := map[time.Time]bool{} // by when they were made

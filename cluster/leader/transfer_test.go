@@ -14,8 +14,8 @@ import (
 func TestStepDown(t *testing.T) {
 	t.Parallel()
 	a, b := clustertest.RaftOfTwo(t)
-	b0 := parttest.Base(a.View())
-	transfer := newTestTransfer(a, b0.Reports)
+	reports := parttest.Reports(a.View())
+	transfer := newTestTransfer(a, reports)
 	messages := 0
 	clustertest.Check(t, transfer.StepDown(t.Context(), func(string) { messages++ }))
 	clustertest.Diff(t, "a leads", false, a.Leads())
@@ -28,23 +28,23 @@ func TestStepDown(t *testing.T) {
 func TestNoTransferToStoppingVoter(t *testing.T) {
 	t.Parallel()
 	a, _ := clustertest.RaftOfTwo(t)
-	b := parttest.Base(a.View())
-	transfer := newTestTransfer(a, b.Reports)
-	parttest.Hear(t, b, "b", health.Report{Stopping: true})
+	reports := parttest.Reports(a.View())
+	transfer := newTestTransfer(a, reports)
+	parttest.Hear(t, reports, "b", health.Report{Stopping: true})
 	clustertest.Diff(t, "another voter is available", false, transfer.TransferToAny(t.Context()))
 }
 
 func TestNoSecondTransferToLaggingVoter(t *testing.T) {
 	t.Parallel()
 	a, _ := clustertest.RaftOfTwo(t)
-	b := parttest.Base(a.View())
-	transfer := newTestTransfer(a, b.Reports)
+	reports := parttest.Reports(a.View())
+	transfer := newTestTransfer(a, reports)
 	now := a.LastPersisted()
 	transfer.attempted["b"] = now
-	parttest.Hear(t, b, "b", health.Report{Disk: health.Disk{End: consensus.LogPosition{Term: now.Term, Index: now.Index - 1, CurrentTerm: now.CurrentTerm}}})
+	parttest.Hear(t, reports, "b", health.Report{Disk: health.Disk{End: consensus.LogPosition{Term: now.Term, Index: now.Index - 1, CurrentTerm: now.CurrentTerm}}})
 	clustertest.Diff(t, "transferred while b is behind", false, transfer.transferTo(t.Context(), "b"))
 	clustertest.Diff(t, "a leads", true, a.Leads())
-	parttest.Hear(t, b, "b", health.Report{Disk: health.Disk{End: now}})
+	parttest.Hear(t, reports, "b", health.Report{Disk: health.Disk{End: now}})
 	clustertest.Diff(t, "transferred", true, transfer.transferTo(t.Context(), "b"))
 }
 

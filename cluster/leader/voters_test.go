@@ -28,7 +28,7 @@ func TestVoterSelectionSetsTheVersion(t *testing.T) {
 	before := a.View().Index
 	s := newTestSelection(a)
 	s.reset(a.View())
-	parttest.Hear(t, health.Base{Reports: s.Reports}, "a", health.Report{CommandVersion: state.CommandVersion})
+	parttest.Hear(t, s.Reports, "a", health.Report{CommandVersion: state.CommandVersion})
 	s.step(t.Context())
 	clustertest.Diff(t, "index while there is nothing new", before, a.View().Index)
 	s.setVersion(t.Context(), nextVersion)
@@ -88,7 +88,7 @@ func TestVoterSelection(t *testing.T) {
 				if name == c.lags {
 					applied--
 				}
-				parttest.Hear(t, health.Base{Reports: s.Reports}, name, health.Report{Applied: applied})
+				parttest.Hear(t, s.Reports, name, health.Report{Applied: applied})
 			}
 			if !c.delayed {
 				s.changeDelay.Elected(0) // long ago

@@ -2,22 +2,22 @@ package member
 
 import (
 	"sync"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 	dto "github.com/prometheus/client_model/go"
 
-	"vipd/cluster/health"
 	"vipd/cluster/state"
 )
 
-// Counters count what a node does, and what it hears of the cluster, from the start of its daemon.
+// Counters are the metrics that last as long as the daemon, across memberships.
 type Counters struct {
-	*health.Counters
 	registry *prometheus.Registry
 	moves    *prometheus.CounterVec
-	silence  *prometheus.HistogramVec
+	downtime *prometheus.HistogramVec
 	leaders  prometheus.Counter
+	diskSync prometheus.Histogram
 
 	mu         sync.Mutex
 	seen       uint64          // newest event that is counted
@@ -29,14 +29,30 @@ func NewCounters() *Counters {
 	registry := prometheus.NewRegistry()
 	with := promauto.With(registry)
 	return &Counters{
-		Counters: health.NewCounters(registry),
 		registry: registry,
-		moves:    with.NewCounterVec(prometheus.CounterOpts{Name: "vipd_group_moves_total", Help: "Changes of a group's holder that this node heard of. Cause is failure, check, preempt, command or stop."}, []string{"group", "cause"}),
-		silence: with.NewHistogramVec(prometheus.HistogramOpts{Name: "vipd_group_interruption_seconds", Help: "How long at most nobody answered for a group, whether it moved or not.",
-			Buckets: []float64{.005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10}}, []string{"cause"}),
-		leaders: with.NewCounter(prometheus.CounterOpts{Name: "vipd_leader_changes_total", Help: "New leaders that this node heard of."}),
+		moves: with.NewCounterVec(prometheus.CounterOpts{
+			Name: "vipd_group_moves_total",
+			Help: "Changes of a group's holder that this node heard of. Cause is failure, check, preempt, command or stop.",
+		}, []string{"group", "cause"}),
+		downtime: with.NewHistogramVec(prometheus.HistogramOpts{
+			Name:    "vipd_group_interruption_seconds",
+			Help:    "How long at most nobody answered for a group, whether it moved or not.",
+			Buckets: []float64{.005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10},
+		}, []string{"cause"}),
+		leaders: with.NewCounter(prometheus.CounterOpts{
+			Name: "vipd_leader_changes_total",
+			Help: "New leaders that this node heard of.",
+		}),
+		diskSync: with.NewHistogram(prometheus.HistogramOpts{
+			Name:    "vipd_disk_sync_seconds",
+			Help:    "How long a sync of the data directory took.",
+			Buckets: prometheus.ExponentialBuckets(.0005, 2, 12),
+		}),
 	}
 }
+
+// DiskSynced records the duration of a sync of the data directory.
+func (c *Counters) DiskSynced(took time.Duration) { c.diskSync.Observe(took.Seconds()) }
 
 // Gather returns the counters, after counting the new events of view. view is nil if the node is not a member.
 func (c *Counters) Gather(view *state.State) ([]*dto.MetricFamily, error) {
@@ -68,7 +84,7 @@ func (c *Counters) countHistory(view *state.State) {
 		switch {
 		case !endsOutage || !isNew && !c.incomplete[e.Seq]:
 		case e.Duration > 0:
-			c.silence.WithLabelValues(cause(e)).Observe(e.Duration.Seconds())
+			c.downtime.WithLabelValues(cause(e)).Observe(e.Duration.Seconds())
 		case e.ServedAt.IsZero():
 			incomplete[e.Seq] = true
 		}

@@ -62,15 +62,9 @@ func (m *Member) openHolder() {
 		Scripts:          hook.Handover{Node: m.Self.Node, Log: m.Log, Scripts: m.Options.Programs},
 		LinkHealth:       links.Health,
 		ResetConnections: kernel.ResetConnections,
-		RecordTakeovers: func(takeovers []hold.Takeover) {
-			converted := make([]health.Takeover, len(takeovers))
-			for i, takeover := range takeovers {
-				converted[i] = health.Takeover(takeover)
-			}
-			m.Recorder.RecordTakeovers(converted)
-		},
-		Triggers:      []*loop.Topic{m.Keeper.Changes(), &m.Fallback.Changed},
-		StatusChanged: &m.Reports.Outdated,
+		RecordTakeovers:  m.Recorder.RecordTakeovers,
+		Triggers:         []*loop.Topic{m.Keeper.Changes(), &m.Fallback.Changed},
+		StatusChanged:    &m.Reports.Outdated,
 	})
 	links.OnChange(m.addresses.LinksChanged)
 	m.opened = append(m.opened, func() error {

@@ -61,7 +61,7 @@ type Member struct {
 	Reports      *health.Reports
 	Keeper       *lease.Manager
 	addresses    *hold.Reconciler
-	registrar    *hold.Registrar
+	syncer       *history.StateSyncer
 	Reporter     *health.Reporter
 	Recorder     *history.Recorder
 	outages      *history.Observer
@@ -128,7 +128,7 @@ func (m *Member) Run(ctx context.Context) error {
 	endRoles := m.Notify.Start() // outlives the parts, because it reports last, after everything was released
 	for _, run := range []func(context.Context) error{
 		m.mux.Run, m.serveCalls, m.Membership.AskBeforeVoting, m.maintainMembership, m.Peers.Run, m.watchSuccessors, m.addresses.WatchHost, m.watchFence, m.host.StoreGuard, m.watchDisk,
-		m.Keeper.Run, m.addresses.Run, m.routes.Run, m.attacher.Run, m.routed.Run, m.Routers.Run, m.Fallback.Run, m.announcer.Run, m.registrar.Run, m.Reporter.Run, m.Recorder.Run, m.Monitor.Run,
+		m.Keeper.Run, m.addresses.Run, m.routes.Run, m.attacher.Run, m.routed.Run, m.Routers.Run, m.Fallback.Run, m.announcer.Run, m.syncer.Run, m.Reporter.Run, m.Recorder.Run, m.Monitor.Run,
 		m.leadership.Run, m.Rotator.Run, m.tcpProbe.Run, m.segmentProbe.Run, m.vipProbe.Run, m.conflicts.Run,
 	} {
 		parts.Go(func() error { return run(life) })

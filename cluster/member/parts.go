@@ -6,7 +6,6 @@ import (
 	"vipd/cluster/check"
 	"vipd/cluster/health"
 	"vipd/cluster/history"
-	"vipd/cluster/hold"
 	"vipd/cluster/leader"
 	"vipd/cluster/lease"
 	"vipd/cluster/loop"
@@ -43,16 +42,6 @@ func (m *Member) openParts() error {
 	m.Raft.DisableCampaign(m.founding == nil && len(m.Peers.List()) > 0) // see AskBeforeVoting
 	m.Reports = health.NewReports(m.Self, m.Clock, m.Raft)
 	m.Proposer = &leader.Proposer{Node: m.Self.Node, Version: m.Options.Version, Raft: m.Raft, Calls: m.Calls, Reports: m.Reports}
-	base := health.Base{
-		Self:     m.Self,
-		Clock:    m.Clock,
-		Log:      m.Log,
-		Raft:     m.Raft,
-		Peers:    m.Peers,
-		Reports:  m.Reports,
-		Counters: m.Options.Counters.Counters,
-		Fatal:    m.fatal,
-	}
 	m.outages = history.NewObserver(history.ObserverOptions{
 		Node:     m.Self.Node,
 		Clock:    m.Clock,
@@ -96,7 +85,16 @@ func (m *Member) openParts() error {
 	m.openRouters()
 	m.openHolder()
 	m.openHooks()
-	m.registrar = hold.NewRegistrar(base, m.Proposer, m.Keeper, m.addresses)
+	m.syncer = history.NewStateSyncer(history.StateSyncerOptions{
+		Self:     m.Self,
+		Clock:    m.Clock,
+		Log:      m.Log,
+		Replica:  m.Raft,
+		Proposer: m.Proposer,
+		Reports:  m.Reports,
+		Lease:    m.Keeper,
+		Holdings: m.addresses,
+	})
 
 	// What only the leader does, and who should lead.
 	m.Nodes = leader.Nodes{Self: m.Self, Clock: m.Clock, Reports: m.Reports, Lease: m.Keeper}

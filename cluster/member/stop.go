@@ -43,7 +43,7 @@ func (m *Member) handOver(ctx context.Context, progress api.Progress) error {
 	if held := slices.Sorted(maps.Keys(m.ActiveGroups())); len(held) > 0 {
 		progress("handing over " + strings.Join(held, ", "))
 	}
-	m.registrar.Stop(true)
+	m.syncer.SetStopping(true)
 	m.addresses.SetStopping(true)
 	m.Reporter.SetStopping(true)
 	// Without a quorum no release is acknowledged, and the leases simply expire.
@@ -140,7 +140,7 @@ func (m *Member) Leave(ctx context.Context, progress api.Progress) error {
 		err = m.proposeLeave(ctx, progress)
 	}
 	if err != nil {
-		m.registrar.Stop(false)
+		m.syncer.SetStopping(false)
 		m.addresses.SetStopping(false)
 		m.Reporter.SetStopping(false)
 		return err

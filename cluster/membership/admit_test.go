@@ -23,7 +23,7 @@ func TestRefuseVirtual(t *testing.T) {
 // member is alive, whether or not the copy's state has the member.
 func TestWhoMayMove(t *testing.T) {
 	raft := clustertest.RaftOfOne(t)
-	reports := parttest.Base(raft.View()).Reports
+	reports := parttest.Reports(raft.View())
 	a := &Admitter{Proposer: &leader.Proposer{Node: "a", Raft: raft, Reports: reports}, Reports: reports}
 	ask := func(name, instance string, member bool) error {
 		_, err := a.Admit(t.Context(), AdmissionRequest{Node: state.Node{Name: name, DataDirID: instance, Address: "new:2"}, MaxCommandVersion: state.CommandVersion, Member: member})

@@ -55,7 +55,7 @@ func TestEnoughResponded(t *testing.T) {
 func TestMovedMemberResponds(t *testing.T) {
 	secret := trust.NewSecret()
 	here := clustertest.Callee(t, secret, trust.HandleCall(func(context.Context, Query) (QueryResponse, error) { return QueryResponse{Present: true}, nil }))
-	m := &Verifier{Log: clustertest.Quiet(), Reports: parttest.Base(state.New()).Reports, Raft: clustertest.IdleRaft(t), Calls: clustertest.CallerOf(t, secret)}
+	m := &Verifier{Log: clustertest.Quiet(), Reports: parttest.Reports(state.New()), Raft: clustertest.IdleRaft(t), Calls: clustertest.CallerOf(t, secret)}
 	const nowhere = "127.0.0.1:1"
 	_, pending := m.query(t.Context(), clustertest.Limit, []storage.Peer{{Name: "b", Address: nowhere}, {Name: "b", Address: here}, {Name: "c", Address: nowhere}})
 	clustertest.Diff(t, "pending", []storage.Peer{{Name: "c", Address: nowhere}}, pending)

@@ -17,23 +17,23 @@ type GroupHistory struct {
 	Interruptions []Interruption // oldest first
 }
 
-// Holding is a time during which a node answered for a group.
+// Holding is a period in which a node served a group.
 type Holding struct {
 	Node     string
 	From, To time.Time
-	Event    *state.Event // that gave the node the group; nil: older than the history
+	Event    *state.Event // the move to the node; nil if that predates the history
 }
 
-// Interruption is a time during which perhaps nobody answered for a group.
+// Interruption is a period in which a group may have been down.
 type Interruption struct {
 	From, To time.Time
-	Event    *state.Event // that ended it, or, if it lasts, that began it
+	Event    *state.Event // the event that ended the outage, or that began it if it lasts
 }
 
-// Duration returns how long it took, at most.
+// Duration returns an upper bound on the downtime.
 func (i Interruption) Duration() time.Duration { return i.To.Sub(i.From) }
 
-// Lasts reports whether nobody has answered since.
+// Lasts reports whether the group is still down.
 func (i Interruption) Lasts() bool { return i.Event.ServedSince().IsZero() }
 
 // GroupHistories derives from the cluster's history, oldest first, who held each group from one time to another. The history
@@ -64,7 +64,7 @@ func GroupHistories(now []api.GroupStatus, history []*state.Event, from, to time
 	return groups
 }
 
-// follow goes through a group's events. now has the first holder; "": nobody.
+// follow goes through a group's events. now describes the first holder, and has no Node if there was none.
 func (g *GroupHistory) follow(now Holding, events []*state.Event, to time.Time) {
 	end := func(at time.Time) {
 		if now.Node != "" {
@@ -72,12 +72,12 @@ func (g *GroupHistory) follow(now Holding, events []*state.Event, to time.Time) 
 			g.Holdings = append(g.Holdings, now)
 		}
 	}
-	var released *state.Event // since when no node has the group; nil: one answers
-	answered := true          // the present holder has, at least once
+	var released *state.Event // the event that left the group unassigned; nil while it is served
+	served := true            // the current holder has served the group at least once
 	for _, e := range events {
 		if e.Kind == state.EventHolder {
 			end(e.At)
-			now, answered = Holding{Node: e.Node, From: e.At, Event: e}, false
+			now, served = Holding{Node: e.Node, From: e.At, Event: e}, false
 			if e.Node == "" {
 				released = e
 			}
@@ -89,20 +89,20 @@ func (g *GroupHistory) follow(now Holding, events []*state.Event, to time.Time) 
 		if now.Node != e.Node {
 			continue // another node has it by now
 		}
-		// The new holder answers. Until silent the previous one may have answered.
-		silent := servedAt.Add(-e.Duration)
-		if released != nil && released.At.Before(silent) {
-			silent = released.At
+		// The new holder serves the group. The previous one may have served it until downSince.
+		downSince := servedAt.Add(-e.Duration)
+		if released != nil && released.At.Before(downSince) {
+			downSince = released.At
 		}
-		if answered && e.Duration > 0 && now.From.Before(silent) {
-			end(silent) // it was interrupted, and answers again
+		if served && e.Duration > 0 && now.From.Before(downSince) {
+			end(downSince) // an outage without a move
 		}
-		released, now.From, answered = nil, servedAt, true
-		if last := len(g.Holdings) - 1; last >= 0 && (g.Holdings[last].To.After(silent) || e.Duration > 0) {
-			g.Holdings[last].To = silent
+		released, now.From, served = nil, servedAt, true
+		if last := len(g.Holdings) - 1; last >= 0 && (g.Holdings[last].To.After(downSince) || e.Duration > 0) {
+			g.Holdings[last].To = downSince
 		}
-		if silent.Before(servedAt) {
-			g.Interruptions = append(g.Interruptions, Interruption{From: silent, To: servedAt, Event: e})
+		if downSince.Before(servedAt) {
+			g.Interruptions = append(g.Interruptions, Interruption{From: downSince, To: servedAt, Event: e})
 		}
 	}
 	end(to)
@@ -133,17 +133,17 @@ func NodeKeys(nodes []api.NodeStatus) map[string]NodeKey {
 	return keys
 }
 
-// Sizes of a group's row in pixels. How long nobody answered stands above the bars.
+// Sizes of a group's row in pixels. The downtime is printed above the bars.
 const (
 	groupHeight = 34
 	groupTop    = 13
 )
 
-// Noticeable is how long nobody has to answer for a client to notice it. A planned move takes less.
+// Noticeable is the downtime that a client is likely to notice. A planned move takes less.
 const Noticeable = 50 * time.Millisecond
 
-// Row returns the row of a group: who held it, by the node's key, red where nobody answered, and thin marks at other moves.
-// link returns where an event leads to; nil: nowhere.
+// Row returns the row of a group: who held it, by the node's key, red for outages, and thin marks at other moves.
+// link returns the URL of an event, and may be nil.
 func (g *GroupHistory) Row(keys map[string]NodeKey, link func(*state.Event) string) Row {
 	row := Row{Name: g.Name, Height: groupHeight, Middle: (groupTop + groupHeight) / 2}
 	add := func(e *state.Event, bar Bar) {

@@ -49,19 +49,19 @@ func TestUDP(t *testing.T) {
 	}
 	clustertest.Diff(t, "unreachable, when all are heard again", nil, l.Unreachable())
 
-	// A process that did not run heard nobody.
+	// A process that was stalled does not blame its peers.
 	l.now = l.now.Add(time.Minute)
 	l.receives("b")
 	clustertest.Diff(t, "unreachable after a minute without a processor", nil, l.Unreachable())
 
-	// Nor is who is dead missed, or who said that it starts anew.
+	// Dead peers are not reported, and neither are those with a restart-hold.
 	l.view = clustertest.Grow(t, view, state.Command{Ended: &state.Ended{Processes: []state.Process{clustertest.RunOf("c")}}})
 	for range 6 {
 		l.receives("b")
 	}
 	clustertest.Diff(t, "unreachable of the dead", nil, l.Unreachable())
 
-	// Who lives again is not missed for the time before.
+	// A peer that returns is not blamed for the time in which it was dead.
 	l.view = view
 	l.receives("b")
 	clustertest.Diff(t, "unreachable of who was dead", nil, l.Unreachable())

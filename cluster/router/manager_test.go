@@ -29,15 +29,16 @@ type scene struct {
 
 func newScene(t *testing.T, view *state.State) *scene {
 	s := &scene{now: promise.Instant(time.Hour)}
-	b := parttest.Base(view)
-	b.Reports = health.NewReports(b.Self, s, b.Raft)
-	s.hear = func(node string, report health.Report) { parttest.Hear(t, b, node, report) }
+	self := state.Identity{Node: "a", DataDirID: "i-a", Incarnation: "r-a", Gossip: "a:1", Address: "a:2"}
+	replica := clustertest.ReplicaOf(view)
+	reports := health.NewReports(self, s, replica)
+	s.hear = func(node string, report health.Report) { parttest.Hear(t, reports, node, report) }
 	s.Manager = NewManager(Options{
 		Node:          "a",
 		Clock:         s,
-		Log:           b.Log,
-		Replica:       b.Raft,
-		Reports:       b.Reports,
+		Log:           clustertest.Quiet(),
+		Replica:       replica,
+		Reports:       reports,
 		Lease:         s,
 		Permits:       func(netip.Addr, bool) bool { return false },
 		StatusChanged: new(loop.Topic),

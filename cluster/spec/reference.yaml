@@ -40,7 +40,8 @@ groups:
                                 # lease, the kernel blocks its BGP and BFD sessions
   probe: true                   # check that no other host uses a new address before serving it, and let other nodes verify
                                 # that it is reachable. Turn it off on networks that reply to all ARP requests or to none,
-                                # as some clouds do (default true; false with attach or routed)
+                                # as some clouds do (default true; false with attach or routed). If it is off for all groups
+                                # of an interface, standbys send nothing there, and a dead switch port goes unnoticed
   vrrp:                         # only needed to share the addresses with VRRP routers outside the cluster
     virtual_router_id: 51       # 1 to 255; must match the peers
     version: 2                  # 2 or 3 (default 2, or 3 for IPv6)

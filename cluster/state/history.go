@@ -17,21 +17,21 @@ const (
 	EventFounded     Kind = "founded"   // the cluster was founded with Node
 	EventJoined      Kind = "joined"    // Node became a member
 	EventLeaving     Kind = "leaving"   // Node is being removed
-	EventRemoved     Kind = "removed"   // Node is no member any more
+	EventRemoved     Kind = "removed"   // Node is no longer a member
 	EventStarted     Kind = "started"   // Node's daemon started
 	EventStopped     Kind = "stopped"   // Node's daemon stopped
-	EventLost        Kind = "lost"      // a majority of the voters does not hear Node any more
-	EventReturned    Kind = "returned"  // a majority hears Node again, whose daemon had run on
+	EventLost        Kind = "lost"      // Node was declared failed
+	EventReturned    Kind = "returned"  // Node is back, and its daemon had not restarted
 	EventPromoted    Kind = "promoted"  // Node became a voter
 	EventDemoted     Kind = "demoted"   // Node stopped being a voter
 	EventLeader      Kind = "leads"     // Node became the leader
-	EventHolder      Kind = "holder"    // Group was assigned to Node instead of From; empty: no node
-	EventActive      Kind = "active"    // Node has Group's addresses, after Duration without an answer at most
+	EventHolder      Kind = "holder"    // Group moved from From to Node; either may be empty
+	EventActive      Kind = "active"    // Node serves Group again after an outage, without a move
 	EventFailing     Kind = "failing"   // Subject fails on Node
 	EventRecovered   Kind = "recovered" // Subject has recovered on Node
 	EventDrained     Kind = "drained"   // Node was drained
 	EventUndrained   Kind = "undrained" // Node may hold groups again
-	EventPaused      Kind = "paused"    // moves were paused for Duration; 0: until they are resumed
+	EventPaused      Kind = "paused"    // moves were paused for Duration, or indefinitely if that is zero
 	EventResumed     Kind = "resumed"   // moves were resumed
 	EventRole        Kind = "role"      // an operator changed Node's role
 	EventVoters      Kind = "voters"    // an operator changed the number of voters
@@ -39,7 +39,7 @@ const (
 	EventProfile     Kind = "profile"   // the profile was changed
 	EventRestartHold Kind = "hold"      // Node got a restart-hold of Duration
 	EventRescued     Kind = "rescued"   // the cluster was recovered from Node alone
-	EventVersion     Kind = "version"   // all members read a newer version of commands, which may be used now
+	EventVersion     Kind = "version"   // all members support a newer command version
 	EventToken       Kind = "token"     // a token was made, used or revoked
 	EventSecret      Kind = "secret"    // a rotation of the cluster's secret has begun, advanced or ended
 	EventCommand     Kind = "done"      // a command that concerned Node alone
@@ -59,7 +59,7 @@ type Event struct {
 	Generation uint64    `json:"generation,omitempty"` // of the group's assignment
 	Subject    string    `json:"subject,omitempty"`    // what fails or has recovered, such as "check nginx"
 	Reason     string    `json:"reason,omitempty"`     // in words
-	Why        Reason    `json:"why,omitzero"`         // the same for programs; Reason is empty then, until somebody reads it
+	Why        Reason    `json:"why,omitzero"`         // the structured form, from which the API fills in Reason
 	Fault      bool      `json:"fault,omitempty"`      // From lost the group by its own fault
 	// ServedAt is when the new holder of an EventHolder began to serve the group, by its own clock. It is zero until that
 	// node has reported the takeover, about a quarter of a second later. The event is then completed in place.
@@ -67,7 +67,7 @@ type Event struct {
 	// Duration is in nanoseconds. For EventHolder and EventActive it is an upper bound on the downtime, or zero if the
 	// downtime is unknown.
 	Duration time.Duration `json:"duration,omitempty"`
-	By       *Actor        `json:"by,omitempty"` // nil: vipd itself
+	By       *Actor        `json:"by,omitempty"` // nil if vipd acted by itself
 }
 
 // Actor is the user who issued a command.
@@ -108,7 +108,8 @@ func (e *Event) ServedSince() time.Time {
 	return e.ServedAt
 }
 
-// EventsAfter returns the events newer than seq, oldest first. missed says that some of them were dropped already.
+// EventsAfter returns the events newer than seq, oldest first. missed is set if older events had to be
+// dropped before the caller saw them.
 func (s *State) EventsAfter(seq uint64) (events []*Event, missed bool) {
 	i, _ := slices.BinarySearchFunc(s.History, seq+1, func(e *Event, seq uint64) int { return cmp.Compare(e.Seq, seq) })
 	return s.History[i:], seq < s.Forgotten

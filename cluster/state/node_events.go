@@ -10,7 +10,7 @@ import (
 // RecordEvents adds events that only one node knows to the history. No decision depends on them.
 type RecordEvents struct {
 	Node string `json:"node"`
-	// Seq numbers the commands of a node, so that a repeated one counts once.
+	// Seq numbers the commands of a node, so that a retry is applied only once.
 	Seq      uint64         `json:"seq"`
 	Leads    bool           `json:"leads,omitempty"` // the node leads, and the history has another leader
 	Active   []GroupActive  `json:"active,omitempty"`
@@ -18,13 +18,13 @@ type RecordEvents struct {
 	Commands []LocalCommand `json:"commands,omitempty"`
 }
 
-// GroupActive says that a node has a group's addresses.
+// GroupActive says that a node has begun to serve a group.
 type GroupActive struct {
 	Group      string        `json:"group"`
 	Generation uint64        `json:"generation"`
 	At         time.Time     `json:"at,omitzero"`        // since when, by the node's clock
-	Downtime   time.Duration `json:"downtime,omitempty"` // for how long at most nobody answered before; 0: unknown
-	Why        Reason        `json:"why,omitzero"`       // the reason of the interruption, if the former holder was not the cause
+	Downtime   time.Duration `json:"downtime,omitempty"` // an upper bound; zero if unknown
+	Why        Reason        `json:"why,omitzero"`       // the cause of the outage, unless that was the previous holder
 }
 
 // HealthChange says that something on a node has begun or ceased to fail.
@@ -52,14 +52,14 @@ func (s *State) VotersRecorded() bool { return slices.Equal(s.Voters.Names, s.Re
 
 func (n RecordEvents) apply(c *change) error {
 	if c.Nodes[n.Node] == nil {
-		return fmt.Errorf("note of %s: %w", n.Node, ErrUnknownNode)
+		return fmt.Errorf("events of %s: %w", n.Node, ErrUnknownNode)
 	}
 	c.recordVoters()
-	noted := c.Recorded[n.Node]
-	if n.Seq <= noted.Seq {
+	recorded := c.Recorded[n.Node]
+	if n.Seq <= recorded.Seq {
 		return nil
 	}
-	noted.Seq = n.Seq
+	recorded.Seq = n.Seq
 	if n.Leads && c.RecordedLeader != n.Node {
 		c.RecordedLeader = n.Node
 		c.record(Event{Kind: EventLeader, Node: n.Node})
@@ -67,12 +67,12 @@ func (n RecordEvents) apply(c *change) error {
 	for _, active := range n.Active {
 		c.recordActive(n.Node, active)
 	}
-	noted.Failing = c.recordHealth(n, noted.Failing)
+	recorded.Failing = c.recordHealth(n, recorded.Failing)
 	for _, done := range n.Commands {
 		c.by = ParseActor(done.By)
 		c.record(Event{Kind: EventCommand, Node: n.Node, Reason: done.What})
 	}
-	c.Recorded[n.Node] = noted
+	c.Recorded[n.Node] = recorded
 	return nil
 }
 

@@ -287,3 +287,16 @@ func TestWarningOfAFirewallEnds(t *testing.T) {
 		w.Within(10*time.Second, "the warning ends", func() bool { return !warns(leader, condition.TCPBlocked, warning) })
 	})
 }
+
+// A hundred nodes form a cluster, and fail over as fast as three do.
+func TestLongHundredNodes(t *testing.T) {
+	Play(t, Setup{Hosts: 100, Groups: 100}, func(w *World) {
+		for _, role := range []string{"learner", "leader"} {
+			w.Sleep(5 * time.Second)
+			holder, group := w.withRole(role)
+			holder.PowerOff()
+			w.Within(failover, "another host takes over from a "+role, func() bool { return w.Holder(group) != nil })
+		}
+		w.Settle()
+	})
+}

@@ -13,7 +13,9 @@ import (
 )
 
 // Host returns the host with a name.
-func (w *World) Host(name string) *Host { return w.hosts[name[0]-'a'] }
+func (w *World) Host(name string) *Host {
+	return w.hosts[slices.IndexFunc(w.hosts, func(h *Host) bool { return h.Name == name })]
+}
 
 // Hosts returns all hosts except some.
 func (w *World) Hosts(but ...*Host) []*Host {

@@ -94,7 +94,7 @@ func newWorld(s Setup, root string) *World {
 	w.journal = newJournal(w)
 	w.network = newNetwork(w, s.Seed)
 	for i := range s.Hosts {
-		name := string(rune('a' + i))
+		name := hostName(i)
 		h := &Host{
 			Name: name, world: w, ip: netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)}), on: true, disk: newDisk(w, filepath.Join(root, name)),
 			timers: map[*timer]bool{}, watchers: map[chan<- struct{}]bool{},
@@ -211,4 +211,12 @@ func groupsOf(s Setup) []state.Group {
 		})
 	}
 	return groups
+}
+
+// hostName returns the name of the host with an index: a to z, and then n27, n28 and so on.
+func hostName(i int) string {
+	if i < 26 {
+		return string(rune('a' + i))
+	}
+	return fmt.Sprintf("n%d", i+1)
 }

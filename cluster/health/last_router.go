@@ -10,15 +10,15 @@ import (
 // LastRouter is the last reported state of a group's virtual router on any node.
 type LastRouter struct {
 	Node  string
-	Next  vrrp.Event      // starts the router of a successor
+	Next  vrrp.Event      // the event with which a successor starts its router
 	At    promise.Instant // when it was reported
-	Ended bool            // its node no longer reports it, since At
+	Ended bool            // the node stopped reporting it at At
 
-	serial uint64
+	generation uint64
 }
 
-// LastRouter returns the last state of a group's virtual router, with which the next holder's router can continue: as master,
-// or with the wait for a missing master. It returns false if none was reported.
+// LastRouter returns the last reported state of a group's virtual router. The next holder's router continues from it,
+// either as master or with the rest of the wait for a missing master. LastRouter returns false if there is none.
 func (r *Reports) LastRouter(group string) (LastRouter, bool) {
 	view := r.raft.View()
 	r.mu.Lock()
@@ -31,20 +31,20 @@ func (r *Reports) LastRouter(group string) (LastRouter, bool) {
 	return last, known
 }
 
-// HeardRouters are the virtual routers that a node reported last, and how long ago that was.
+// HeardRouters has the virtual routers in a node's last report, and the age of that report.
 type HeardRouters struct {
 	Routers map[string]RouterStatus `json:"routers"` // by group
 	Age     time.Duration           `json:"age"`
 }
 
-// HeardRouters returns the routers of all nodes that have some, by node. For node, they are what its former process reported,
-// the one before run.
-func (r *Reports) HeardRouters(node, run string) map[string]HeardRouters {
+// HeardRouters returns the virtual routers of all nodes, by node, for a process that has just started as node. The entry
+// for node itself comes from the process before incarnation.
+func (r *Reports) HeardRouters(node, incarnation string) map[string]HeardRouters {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	heard := map[string]HeardRouters{}
 	for name, last := range r.reports {
-		if name == node && last.Disk.Incarnation == run {
+		if name == node && last.Disk.Incarnation == incarnation {
 			last = r.formerProcess[name]
 		}
 		if len(last.Routers) > 0 {
@@ -54,8 +54,8 @@ func (r *Reports) HeardRouters(node, run string) map[string]HeardRouters {
 	return heard
 }
 
-// Resume notes which routers another node has heard of. The first answer counts, even if it is that there are none. Until then this node
-// starts no virtual router: it would not know whether the cluster had the master a moment ago, maybe on this very host.
+// Resume adopts a peer's HeardRouters. Only the first call counts, even if heard is empty. This node starts no virtual
+// router before that call, because it does not know whether the cluster was master a moment ago, perhaps on this host.
 func (r *Reports) Resume(heard map[string]HeardRouters) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -70,7 +70,8 @@ func (r *Reports) Resume(heard map[string]HeardRouters) {
 		r.noteRouters(node, h.Routers, r.clock.Now())
 		for group, last := range r.routers {
 			if last.Node == node {
-				last.Ended, last.At = true, r.clock.Now().Add(-h.Age) // as far as is known, until the node reports
+				last.Ended = true
+				last.At = r.clock.Now().Add(-h.Age) // assumed until the node reports
 				r.routers[group] = last
 			}
 		}
@@ -85,23 +86,24 @@ func (r *Reports) Resumed() bool {
 	return r.resumed
 }
 
-// noteRouters notes the virtual routers that a node reports now. The caller holds mu.
+// noteRouters records the virtual routers in a node's report. The caller holds mu.
 func (r *Reports) noteRouters(node string, groups map[string]RouterStatus, now promise.Instant) {
 	for group, last := range r.routers {
 		if _, speaks := groups[group]; last.Node == node && !speaks && !last.Ended {
-			last.Ended, last.At = true, now
+			last.Ended = true
+			last.At = now
 			r.routers[group] = last
 		}
 	}
 	for group, s := range groups {
-		if s.WithoutLease && node != r.self || s.Generation < r.routers[group].serial {
-			continue // nobody continues what another node holds without a lease
+		if s.WithoutLease && node != r.self || s.Generation < r.routers[group].generation {
+			continue // a router that another node runs without a lease has no successor
 		}
-		last := LastRouter{Node: node, Next: vrrp.Start{}, At: now, serial: s.Generation}
+		last := LastRouter{Node: node, Next: vrrp.Start{}, At: now, generation: s.Generation}
 		switch {
 		case s.IsMaster():
 			last.Next = vrrp.Inherit{}
-		case s.TakeoverIn != 0: // the report has just been sent, so no clock is compared with another node's
+		case s.TakeoverIn != 0: // a relative time, so the clocks of two nodes are never compared
 			last.Next = vrrp.Start{Wait: vrrp.Wait{Until: time.Now().Add(s.TakeoverIn), Missing: s.Missing}}
 		}
 		r.routers[group] = last
