@@ -130,7 +130,7 @@ func TestFlippedByteWhileRunning(t *testing.T) {
 						w.Fail("%s read what is damaged, and goes on with it", victim.Name)
 					}
 					w.CutOff(w.Holder("g1"))
-					w.HeldWithin(time.Second)
+					w.HeldWithin(failover)
 				})
 			})
 		}

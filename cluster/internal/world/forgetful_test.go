@@ -135,7 +135,7 @@ func TestTwoOfThreeVotersAreSetBack(t *testing.T) {
 		w.HeldWithin(5 * time.Second)
 		w.Sleep(30 * time.Second) // they have joined anew, and vote
 		leader.PowerOff()
-		w.HeldWithin(time.Second)
+		w.HeldWithin(failover)
 	})
 }
 
@@ -174,7 +174,7 @@ func TestDamagedDisk(t *testing.T) {
 		voter.SetBack(files)
 		w.Sleep(30 * time.Second)
 		w.CutOff(w.Holder("g1")) // which takes the others
-		w.HeldWithin(time.Second)
+		w.HeldWithin(failover)
 	})
 }
 
