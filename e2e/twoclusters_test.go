@@ -37,7 +37,7 @@ func TestSecondCluster(t *testing.T) {
 	}
 	result, err = apply(two, true)
 	s.Must(err)
-	if len(result.Unheld) != 1 || !strings.Contains(result.Unheld[0], "in use by the host "+one.Host.MAC.String()) {
+	if len(result.Unheld) != 1 || !strings.Contains(result.Unheld[0], "in use by "+one.Host.MAC.String()) {
 		t.Errorf("the second cluster says %q", result.Unheld)
 	}
 	if warnings := s.status(two).Conditions.WithCode(condition.AddressInUse); !strings.Contains(warnings.String(), one.Host.MAC.String()) {
