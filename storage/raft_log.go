@@ -129,7 +129,7 @@ func isIntact(l *raft.Log) bool {
 }
 
 func (s *logStore) DeleteRange(first, last uint64) error {
-	return s.commit("truncate Raft's log", func() error { return s.delete(first, last) })
+	return s.commit("delete entries of Raft's log", func() error { return s.delete(first, last) })
 }
 
 // delete removes a head or a tail of the log. The voter file records how far the log reaches at least, and that must
