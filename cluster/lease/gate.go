@@ -147,6 +147,11 @@ func (g *Gate) drops(ip netip.Addr) bool {
 	return g.Enforced() && !g.broken && (!g.open || !g.passing[ip])
 }
 
+// needsNoGrant reports whether the grant of a revoked address can be released: the kernel drops the address, or it is
+// allowed to pass without a lease. The latter is never blocked, and a client that waited for that could not start a
+// new session with the voters.
+func (g *Gate) needsNoGrant(ip netip.Addr) bool { return g.drops(ip) || g.Permits(ip, true) }
+
 // leaks reports whether ip has been revoked but still passes a working fence.
 func (g *Gate) leaks(ip netip.Addr) bool {
 	g.mu.Lock()

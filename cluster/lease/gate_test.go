@@ -205,6 +205,7 @@ func TestOnlyListedAddressesPassWithoutALease(t *testing.T) {
 	g.Revoke(ips("1 2"))
 	g.SetDeadline(0)
 	g.blockRevoked()
+	clustertest.Diff(t, "the grant can be released", true, g.needsNoGrant(ip("1")))
 	g.clock.advance(2 * lease)
 	clustertest.Diff(t, "passing after the lease", "1", g.kernel.passes())
 	clustertest.Diff(t, "holds without a lease", true, g.HoldsWithoutLease())

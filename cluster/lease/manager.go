@@ -497,7 +497,7 @@ func (m *Manager) stepClient(event promise.ClientEvent) {
 		m.send(request.To, promise.RenewMessage{Node: m.options.Self.Node, Request: request.Request})
 	}
 	if len(revoked) > 0 || deadline != nil {
-		m.release(gate.drops)
+		m.release(gate.needsNoGrant)
 	}
 	m.publishChallenged()
 	m.publishLease()
@@ -517,7 +517,7 @@ func (m *Manager) publishChallenged() {
 // transaction waits for a lock that any other user of nftables may hold for seconds.
 func (m *Manager) blockRevoked() {
 	m.options.Gate.blockRevoked()
-	m.step(func() { m.release(m.options.Gate.drops) })
+	m.step(func() { m.release(m.options.Gate.needsNoGrant) })
 }
 
 // release gives up each revoked address for which isSafe returns true. The voters may then grant it to another node.
