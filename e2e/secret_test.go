@@ -125,7 +125,7 @@ func TestRotateTheSecret(t *testing.T) {
 			t.Errorf("given up: %+v; the secret was %s", result, before)
 		}
 	}
-	if err := <-waiting; err == nil || !strings.Contains(err.Error(), "given up") {
+	if err := <-waiting; err == nil || !strings.Contains(err.Error(), "aborted") {
 		t.Errorf("who waits for a rotation that is given up is told %v", err)
 	}
 	if _, err := api.Ask(s.Within(2*time.Second), leader.Client, api.SecretRotateRequest{}); err == nil {
