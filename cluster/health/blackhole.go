@@ -30,6 +30,7 @@ type blackholes map[string]*blackholeState
 type blackholeState struct {
 	Blackhole
 	failingSince promise.Instant // zero unless the group is unreachable here now
+	failedAt     promise.Instant // when the probes were last known to fail
 	passingSince promise.Instant // zero unless the group is here and no probe fails
 }
 
@@ -45,14 +46,18 @@ func (b blackholes) update(view *state.State, self string, reports map[string]Re
 
 	entries := map[string]Blackhole{}
 	for group, entry := range b {
-		if verdicts[group].IsBlackholed() {
+		// The verdict ends as soon as the group is reassigned, but this node holds the group until the handover.
+		assignment := view.Assignments[group]
+		handingOver := entry.failingSince != 0 && assignment != nil && assignment.Holder != self &&
+			now.Sub(entry.failedAt) < MaxReportAge
+		if verdicts[group].IsBlackholed() || handingOver {
 			entry.For = now.Sub(entry.failingSince)
 		} else {
 			entry.For = 0
 			entry.failingSince = 0
 		}
 		elsewhere := len(blackholedOn(reports, group, self)) > 0
-		switch assignment := view.Assignments[group]; {
+		switch {
 		case assignment == nil:
 			delete(b, group)
 		case assignment.Holder != self && entry.Everywhere && !elsewhere:
@@ -83,6 +88,7 @@ func (b blackholes) detect(group string, generation uint64, verdict *ProbeVerdic
 	b[group] = &blackholeState{
 		Blackhole:    Blackhole{Generation: generation, Why: verdict.String(), Everywhere: len(verdict.BlackholedOn) > 0},
 		failingSince: since,
+		failedAt:     now,
 	}
 }
 

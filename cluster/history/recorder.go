@@ -181,7 +181,7 @@ func (r *Recorder) downtime(
 	case len(observed) > 0:
 		// Observers see a holder only once per renewal. If that is all they disagree by, the handover itself is exact.
 		shortest := slices.Min(observed)
-		if t.Gap > 0 && shortest-t.Gap <= view.Profile.Renew+batchDelay {
+		if !lostQuorum && t.Gap > 0 && shortest-t.Gap <= view.Profile.Renew+batchDelay {
 			return min(shortest, t.Gap), why
 		}
 		return shortest, why
