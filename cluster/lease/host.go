@@ -187,9 +187,9 @@ func (h *Host) StoreGuard(ctx context.Context) error {
 
 // SaveHold leaves the lease and the addresses to the next process. It fills in hold.Until and hold.Boot.
 func (h *Host) SaveHold(hold storage.Hold) error {
-	clock := h.options.Clock
+	now := h.options.Clock.Now
 	deadline := h.Gate.Deadline()
-	if !h.Gate.IsOpen() || !clock.Now().Before(deadline) {
+	if !h.Gate.IsOpen() || !now().Before(deadline) {
 		return errors.New("keep the addresses for a restart: the lease has expired")
 	}
 	bootID, err := h.options.Kernel.BootID()
@@ -205,7 +205,7 @@ func (h *Host) SaveHold(hold storage.Hold) error {
 	if err := h.options.Dir.SaveHold(hold); err != nil {
 		return err
 	}
-	left := hostclock.TimeoutWithin(deadline.Sub(clock.Now())).Round(time.Millisecond)
+	left := hostclock.TimeoutWithin(deadline.Sub(now())).Round(time.Millisecond)
 	h.options.Log.Info("addresses stay for a restart", "addresses", len(hold.Addresses), "for", left)
 	return nil
 }
