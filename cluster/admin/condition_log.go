@@ -17,7 +17,7 @@ const sampleInterval = 2 * time.Second
 // asks for the status, and puts the conditions into the log.
 func (s *Server) Run(ctx context.Context) {
 	var previous condition.List
-	for loop.Sleep(ctx, sampleInterval) {
+	for sample := 0; loop.Sleep(ctx, sampleInterval); sample++ {
 		in, _, err := s.input()
 		if err != nil {
 			continue // A request for the status returns this error.
@@ -25,6 +25,9 @@ func (s *Server) Run(ctx context.Context) {
 		current := snapshot.Conditions(in)
 		s.tracker.Stamp(current, in.Now)
 		current = slices.DeleteFunc(current, func(c condition.Condition) bool { return !isLogged(c, s.options.Name) })
+		if sample == 0 { // The first election after a start may take longer than one interval.
+			current = slices.DeleteFunc(current, func(c condition.Condition) bool { return c.Code == condition.NoQuorum })
+		}
 		for _, c := range missingFrom(previous, current) {
 			s.options.Log.Warn("condition raised", "code", c.Code, "subject", c.Subject, "message", c.Message())
 		}
