@@ -12,6 +12,7 @@ import (
 	"vipd/cluster"
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
+	"vipd/cluster/state"
 )
 
 // ask sends a request to a host's node, and returns what it is told.
@@ -307,7 +308,7 @@ func TestRemoveAHostThatHasJustDied(t *testing.T) {
 		dead := w.learner()
 		dead.excuse(true)
 		dead.PowerOff()
-		w.Sleep(time.Second)
+		w.Sleep(2 * state.LAN.Lease)
 		if _, err := ask(w.Leader(), api.RemoveRequest{Node: dead.Name}); err != nil {
 			w.Fail("%v", err)
 		}
