@@ -96,7 +96,7 @@ func (m *Manager) mismatches() []condition.Condition {
 		case r.mismatch.text != "" && time.Since(r.mismatch.at) < mismatchTimeout:
 			detail = r.mismatch.text
 		case r.challenger.outranked && !r.fallsBack: // with the fallback, the challenger may be vipd itself
-			detail = fmt.Sprintf("another program on the member at %v runs virtual router %d with priority %d, and "+
+			detail = fmt.Sprintf("on the member at %v, another program runs virtual router %d with priority %d, and "+
 				"the cluster outranks it because the fence blocks its addresses: run `systemctl disable --now "+
 				"keepalived` there, or take the host out of the cluster with `vipctl leave` or `vipctl remove`",
 				r.challenger.source, r.machine.Config().VRID, r.challenger.priority)
