@@ -17,8 +17,8 @@ import (
 	"vipd/e2e/lab"
 )
 
-// A file system turns read-only after an error, as ext4 does on most systems. The node reports that and keeps running,
-// its group moves to a healthy node, and it returns to normal after the repair.
+// A file system turns read-only after an error, as ext4 does on most systems. The node reports that, keeps its lease
+// and its group, and returns to normal after the repair.
 func TestDiskReadOnly(t *testing.T) {
 	t.Parallel()
 	s, disks := formOnDisks(t, 3, func(h *lab.Host) string {
@@ -42,7 +42,7 @@ func TestDiskReadOnly(t *testing.T) {
 		_, err := api.Ask(ctx, s.Except(n)[0].Client, api.ApplyRequest{Groups: []state.Group{web, harness.Group("more", "10.9.0.110")}})
 		return err
 	})
-	w.taken("web", n, web4, web6)
+	w.held("web", n, web4, web6)
 	w.shorter(web4, at, failoverLimit)
 	s.Await(n.Name+" keeps its lease and reports the failed disk", func(ctx context.Context) error {
 		status, err := n.Status(ctx)
