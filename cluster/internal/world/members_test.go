@@ -290,12 +290,12 @@ func TestCutOffHostKnowsNothingNew(t *testing.T) {
 			}
 			refused(h, api.SpecRequest{Consistent: true}, "")
 			limit := 0
-			refused(h, api.ApplyRequest{Groups: groupsOf(w.setup)}, "majority")
-			refused(h, api.PauseRequest{}, "majority")
-			refused(h, api.MoveRequest{Group: "g1", Auto: true}, "majority")
-			refused(h, api.RoleRequest{Node: h.Name, Role: "auto"}, "majority")
-			refused(h, api.VotersRequest{Limit: &limit}, "majority")
-			refused(h, api.RemoveRequest{Node: "z"}, "majority")
+			refused(h, api.ApplyRequest{Groups: groupsOf(w.setup)}, "quorum")
+			refused(h, api.PauseRequest{}, "quorum")
+			refused(h, api.MoveRequest{Group: "g1", Auto: true}, "quorum")
+			refused(h, api.RoleRequest{Node: h.Name, Role: "auto"}, "quorum")
+			refused(h, api.VotersRequest{Limit: &limit}, "quorum")
+			refused(h, api.RemoveRequest{Node: "z"}, "quorum")
 			mend()
 			w.Sleep(5 * time.Second)
 		}

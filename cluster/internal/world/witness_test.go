@@ -65,7 +65,7 @@ func TestWitnessIsFar(t *testing.T) {
 		mend()
 		w.back(other)
 		holder.PowerOff()
-		w.HeldWithin(failover)
+		w.HeldWithin(failover + 200*time.Millisecond) // the witness is 100 ms away
 		w.stays("g1", other, 5*time.Second)
 	})
 }
@@ -77,7 +77,7 @@ func TestWitnessIsRenumbered(t *testing.T) {
 		w.stays("g1", holder, 90*time.Second)
 		w.Rejoined()
 		holder.PowerOff()
-		w.HeldWithin(failover)
+		w.HeldWithin(failover + 200*time.Millisecond) // the witness is 100 ms away
 		w.stays("g1", other, 5*time.Second)
 	})
 }
