@@ -54,7 +54,7 @@ func statusVariant(v variant) variant {
 }
 
 func ask(client *http.Client, path string) (ok bool) {
-	response, err := client.Get("http://vipd" + path)
+	response, err := client.Get("http://localhost" + path)
 	if err != nil {
 		return false
 	}

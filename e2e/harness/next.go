@@ -42,7 +42,7 @@ func nextSource(path string) (string, error) {
 	text := string(source)
 	for _, change := range [][2]string{
 		{fmt.Sprintf("const CommandVersion = %d\n", state.CommandVersion), fmt.Sprintf("const CommandVersion = %d\n", NextCommands)},
-		{"func (c Command) MinVersion() int {", fmt.Sprintf(`func (c Command) Needs() int {
+		{"func (c Command) MinVersion() int {", fmt.Sprintf(`func (c Command) MinVersion() int {
 	if c.SetGroups != nil {
 		for _, g := range c.SetGroups.Groups {
 			if g.Apart.Set != "" {
@@ -50,10 +50,10 @@ func nextSource(path string) (string, error) {
 			}
 		}
 	}
-	return c.needed()
+	return c.minVersionBefore()
 }
 
-func (c Command) needed() int {`, NextCommands)},
+func (c Command) minVersionBefore() int {`, NextCommands)},
 	} {
 		if !strings.Contains(text, change[0]) {
 			return "", fmt.Errorf("make the next release of %s: it has no %q", path, change[0])

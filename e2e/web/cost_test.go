@@ -46,7 +46,7 @@ func TestScrapeCost(t *testing.T) {
 	before, daemon, allowed := used(t, pid), time.Hour, time.Duration(0)
 	for range visits {
 		allowed += printing(t, 20_000) / visits
-		response, err := client.Get("http://vipd/metrics")
+		response, err := client.Get("http://localhost/metrics")
 		s.Must(err)
 		size, err := io.Copy(io.Discard, response.Body)
 		s.Must(err)

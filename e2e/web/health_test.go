@@ -130,7 +130,7 @@ func TestFlood(t *testing.T) {
 			client, count := visitor(holder), 0
 			defer client.CloseIdleConnections()
 			for ctx.Err() == nil {
-				request, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://vipd"+[]string{"/", "/metrics", "/healthz", "/holds/web", "/content"}[i%5], nil)
+				request, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://localhost"+[]string{"/", "/metrics", "/healthz", "/holds/web", "/content"}[i%5], nil)
 				if response, err := client.Do(request); err == nil {
 					_, _ = io.Copy(io.Discard, response.Body)
 					response.Body.Close()
