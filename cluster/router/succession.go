@@ -165,7 +165,9 @@ func (m *Manager) hasSuccessor(view *state.State, r *router) bool {
 	if a == nil {
 		return false
 	}
-	if expiredFor := m.opts.Lease.SinceLeaseExpiry(); a.Holder == m.opts.Node && expiredFor > 0 {
+	// A successor takes over under its predecessor's generation, and may lose quorum before the log names it.
+	notReassigned := a.Holder == m.opts.Node || a.Generation == r.generation
+	if expiredFor := m.opts.Lease.SinceLeaseExpiry(); notReassigned && expiredFor > 0 {
 		// This node cannot tell whether the others still have a quorum. If they do, the next holder starts to
 		// advertise about now. Priority 0 shortens the peers' wait to a fraction of the interval, so with a short
 		// interval they could take over first, and would gain little. A daemon that was stalled may have been
