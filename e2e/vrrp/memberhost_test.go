@@ -70,6 +70,7 @@ func TestKeepalivedOnMemberHost(t *testing.T) {
 	s.Must(s.AwaitHealthy(s.Wait()))
 
 	t.Log("it leaves the cluster, and keepalived has them")
+	w.left = map[string]time.Time{other.Name: time.Now()}
 	s.Must(api.Do(s.Wait(), other.Client, api.LeaveRequest{}))
 	w.answered(other.Name)
 	warns("another program", false)

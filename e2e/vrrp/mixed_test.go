@@ -93,6 +93,10 @@ func TestSpeakerKilled(t *testing.T) {
 		}
 		s.Must(fault.mend(n))
 		s.Must(s.AwaitHealthy(s.Wait()))
+		// With an outdated list, the successor and the leader could pick different nodes, and the group would move twice.
+		s.Must(s.AwaitGroup(s.Wait(), "web", "has both other nodes as successors", func(g api.GroupStatus) bool {
+			return len(g.Next) == 2
+		}))
 	}
 	ear.unnoticed(began, 120, f.down(90), 4)
 	if n := s.peer.masters(); n > 0 {

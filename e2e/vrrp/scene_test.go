@@ -90,6 +90,14 @@ type watch struct {
 	merges time.Duration
 	// leaseless allows masters without a lease. If the test machine stalls, several nodes can become master at once.
 	leaseless bool
+	// left has the time at which a node began to leave the cluster. From then on it counts as an external router.
+	left map[string]time.Time
+}
+
+// isMember reports whether a host was a member of the cluster at a time.
+func (w *watch) isMember(host string, at time.Time) bool {
+	leftAt, left := w.left[host]
+	return w.Node(host) != nil && (!left || at.Before(leftAt))
 }
 
 func (s *scene) watch(addrs ...netip.Addr) *watch {
@@ -116,7 +124,7 @@ func (w *watch) end() {
 		w.merges = 500 * time.Millisecond
 	}
 	for _, d := range r.SplitBrains() {
-		if w.Node(d.Hosts[0]) == nil || w.Node(d.Hosts[1]) == nil {
+		if !w.isMember(d.Hosts[0], d.At) || !w.isMember(d.Hosts[1], d.At) {
 			w.Logf("%s and %s both answered for %s, for %v", d.Hosts[0], d.Hosts[1], d.Addr, d.Until.Sub(d.At))
 			continue // VRRP's own hand-over, in which the new master does not wait for the old one
 		}
@@ -124,7 +132,8 @@ func (w *watch) end() {
 			w.Logf("%s and %s both answered for %s when they met, for %v", d.Hosts[0], d.Hosts[1], d.Addr, d.Until.Sub(d.At))
 			continue
 		}
-		w.Errorf("%s and %s both answered for %s, for %v", d.Hosts[0], d.Hosts[1], d.Addr, d.Until.Sub(d.At))
+		w.Errorf("%s and %s both answered for %s, for %v from %s",
+			d.Hosts[0], d.Hosts[1], d.Addr, d.Until.Sub(d.At), d.At.Format(time.StampMilli))
 	}
 }
 
