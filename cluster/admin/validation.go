@@ -115,7 +115,18 @@ func (m handler) checkVRRPMasters(view *state.State, next []state.Group) error {
 	}
 	for _, current := range snapshot.Take(m.rankedInput()).Groups {
 		router := current.VRRP
-		if router == nil || router.State != vrrp.Backup.String() {
+		if router == nil {
+			continue
+		}
+		routerState := router.State
+		if routerState == "" {
+			// The snapshot ignores a report that is overdue, but an old report is still a reason to refuse.
+			if assignment := view.Assignments[current.Name]; assignment != nil {
+				report, _ := m.Reports.Of(assignment.Holder)
+				routerState = report.Routers[current.Name].State
+			}
+		}
+		if routerState != vrrp.Backup.String() {
 			continue
 		}
 		problem := fmt.Sprintf("group %s: %s is master of virtual router %d",
