@@ -64,6 +64,7 @@ type Manager struct {
 	vmacs        map[string]vrrp.VirtualMAC // the virtual MAC interfaces that exist, by name
 	sources      map[network]netip.Addr     // cache for source
 	failures     map[string]failure         // by group
+	withoutVRRP  map[string]bool            // the groups that the last Sync served without a router
 	fallback     Priorities                 // nil unless the quorum-loss fallback is active
 	hostChanged  bool                       // interfaces or addresses have changed since the last Sync
 	prioritiesAt time.Time                  // when the priorities were last computed; zero forces an update
@@ -124,8 +125,10 @@ func (m *Manager) Sync(view *state.State, allocation state.Allocation, fallback 
 
 	priorityOf := m.priorityFunc(view)
 	var serve []state.Holding
+	withoutVRRP := map[string]bool{}
 	for _, h := range allocation.Allowed {
 		if !needsRouter[h.Group] {
+			withoutVRRP[h.Group] = true
 			serve = append(serve, h)
 			continue
 		}
@@ -139,6 +142,7 @@ func (m *Manager) Sync(view *state.State, allocation state.Allocation, fallback 
 		}
 	}
 
+	m.withoutVRRP = withoutVRRP
 	m.hostChanged = false
 	if len(m.routers) > 0 {
 		loop.Wake(m.wake)

@@ -46,6 +46,9 @@ func (m *Manager) ensureRouter(view *state.State, h state.Holding, priorityOf pr
 	switch {
 	case old != nil && old.machine.State() == vrrp.Master:
 		start = vrrp.Inherit{}
+	case m.fallback == nil && m.servesWithoutVRRP(g):
+		// VRRP has just been enabled. Starting as BACKUP would remove the addresses for a master-down interval.
+		start = vrrp.Inherit{}
 	case m.fallback == nil:
 		start = m.startWithLease(g.Name, masterDown)
 	default:
@@ -76,6 +79,15 @@ func (m *Manager) ensureRouter(view *state.State, h state.Holding, priorityOf pr
 	m.routers[g.Name] = r
 	m.step(r, start)
 	return r, r.vmacErr
+}
+
+// servesWithoutVRRP reports whether this host has been serving a group without a router. The caller holds mu.
+func (m *Manager) servesWithoutVRRP(g *state.Group) bool {
+	if !m.withoutVRRP[g.Name] {
+		return false
+	}
+	configured, err := m.opts.HasAddress(g.Advertised()[0])
+	return err == nil && configured
 }
 
 // isReusable reports whether a running router still fits its group and its interfaces still exist.

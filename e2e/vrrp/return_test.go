@@ -32,6 +32,7 @@ func TestMoveAndReturn(t *testing.T) {
 			m.forgetKeepalived()
 			m.replaceMaster()
 			m.disableVRRP()
+			time.Sleep(3 * time.Second) // three advert intervals, so that the new router has no predecessor to continue from
 			m.step("return from step 5", nothing, func() {
 				m.vipctl(web2, "", "apply", "-f", m.specs)
 				m.holds(web1)
