@@ -62,7 +62,8 @@ func TestLeaderDiesDuringADemotion(t *testing.T) {
 	})
 }
 
-// Only one voter has the newest entry, so only that one can be elected. It may stand while the other still waits for the leader.
+// Only one voter has the newest entry, so only that one can be elected. Its first campaign is rejected if the
+// other voter still waits for the leader, and Raft campaigns again only after the election timeout.
 func TestOnlyElectableVoterAsksAgain(t *testing.T) {
 	for seed := range uint64(10) {
 		Play(t, Setup{Hosts: 3, Groups: 1, Seed: seed}, func(w *World) {
@@ -71,7 +72,8 @@ func TestOnlyElectableVoterAsksAgain(t *testing.T) {
 			w.zombies.Go(func() { _, _ = ask(leader, api.PauseRequest{On: true}) })
 			w.Sleep(20 * time.Millisecond)
 			leader.PowerOff()
-			w.Within(3500*time.Millisecond, "another host leads", func() bool { return w.Leader() != nil }) // a voter waits for 3 s at most
+			// Both voters give up on the leader within 3 s, and the next campaign follows within 4 s.
+			w.Within(8*time.Second, "another host leads", func() bool { return w.Leader() != nil })
 		})
 	}
 }
