@@ -145,8 +145,17 @@ func (m handler) Drain(ctx context.Context, r api.DrainRequest, progress api.Pro
 			return api.None{}, err
 		}
 	}
+	hadGroups := len(m.View().AssignedTo(r.Node)) > 0
 	if err := m.Proposer.Commit(ctx, command); err != nil {
 		return api.None{}, err
+	}
+	if hadGroups {
+		// A report from before the drain may lack a group that the node has just acquired.
+		drainIndex := m.View().Index
+		m.Proposer.AwaitMembers(ctx, func(s *state.State) bool {
+			report, _ := m.Reports.Of(r.Node)
+			return !s.Nodes[r.Node].Live() || report.Applied >= drainIndex
+		})
 	}
 	err := m.WaitFor(ctx, func(s *state.State) bool {
 		if left := len(s.AssignedTo(r.Node)); left > 0 {

@@ -214,8 +214,9 @@ func TestForcedDrainAtALearner(t *testing.T) {
 		g := groupsOf(w.setup)[0]
 		g.Nodes = []string{holder.Name}
 		w.apply(at, g)
+		w.Within(settleLimit, "the only eligible host holds the group", func() bool { return holder.Holds("g1") })
 		holder.SlowDisk(time.Hour)
-		refused(at, api.DrainRequest{Node: holder.Name, On: true, Force: true}, "has not released everything yet")
+		refused(at, api.DrainRequest{Node: holder.Name, On: true, Force: true}, "has not released all its groups yet")
 		holder.SlowDisk(0)
 		if _, err := ask(at, api.DrainRequest{Node: holder.Name}); err != nil {
 			w.Fail("%v", err)
