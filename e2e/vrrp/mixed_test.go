@@ -105,11 +105,14 @@ func TestSpeakerKilled(t *testing.T) {
 
 	t.Log("the majority is lost: the last node says goodbye")
 	last, at := s.holder(), time.Now()
+	// Kill waits for the process to exit, which can take many seconds on a busy machine and must not be measured.
+	var kills errgroup.Group
 	for _, n := range s.Except(last) {
-		s.Must(n.Kill())
+		kills.Go(n.Kill)
 	}
 	w.answered(s.peer.host.Name)
 	took, allowed := time.Since(at), state.Fast.Lease+166*time.Second/256
+	s.Must(kills.Wait())
 	t.Logf("keepalived answered after %v", took.Round(time.Millisecond))
 	if took > allowed+loaded {
 		t.Errorf("keepalived answered after %v, want %v", took, allowed)
