@@ -18,11 +18,16 @@ type Nodes struct {
 
 // Failed returns the running processes that a quorum of voters no longer hears from.
 //
-// The other voters' reports count only once this node has had its lease for a full lease duration. After an outage of
-// the whole network, their first reports still say that nobody is reachable.
+// After a loss of quorum, the other voters' reports count only once this node has had its lease for a full lease
+// duration. After an outage of the whole network, their first reports still say that nobody is reachable.
+//
+// The reports do count before this process has had any lease. When all hosts have new addresses, no node can acquire
+// one until the processes at the old addresses have been declared failed.
 func (n Nodes) Failed(view *state.State) []state.Process {
 	var udp health.Connectivity
-	if n.Clock.Now().Sub(n.Lease.Status().AcquiredAt) > view.Profile.Lease {
+	status := n.Lease.Status()
+	neverHadLease := status.Expiry == 0
+	if neverHadLease || n.Clock.Now().Sub(status.AcquiredAt) > view.Profile.Lease {
 		udp = n.Reports.UDPUnreachable(view)
 	}
 	self := state.Process{Node: n.Self.Node, Incarnation: n.Self.Incarnation}

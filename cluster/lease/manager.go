@@ -149,7 +149,8 @@ type Manager struct {
 
 // Status describes this node's lease.
 type Status struct {
-	// Expiry is when the lease ends unless it is renewed. It is in the past while the node has no quorum.
+	// Expiry is when the lease ends unless it is renewed. It is in the past while the node has no quorum, and 0
+	// before the first lease.
 	Expiry promise.Instant
 	// AcquiredAt is when the node acquired its current lease. It is [Never] while the node has none.
 	AcquiredAt promise.Instant
