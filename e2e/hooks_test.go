@@ -78,7 +78,7 @@ func (s *scene) wasTold(dir string, n *harness.Node, want ...string) (last told)
 func TestNotifyScripts(t *testing.T) {
 	t.Parallel()
 	dir := scriptDir(t)
-	s := on(t, harness.New(t, harness.Options{Nodes: 3, Config: "script_dirs: [" + dir + "]\nscript_user: root\n"}))
+	s := on(t, harness.New(t, harness.Options{Nodes: 3, Profile: "lan", Config: "script_dirs: [" + dir + "]\nscript_user: root\n"}))
 	s.whole()
 	first, second, third := s.Nodes[0], s.Nodes[1], s.Nodes[2]
 	script(t, dir, "notify", `[ "$1 $2 $3" = "INSTANCE $VIPD_GROUP $VIPD_STATE" ] || exit 9

@@ -64,7 +64,7 @@ func TestOtherHands(t *testing.T) {
 // still use it, and it remains when the group moves, regardless of the sysctls.
 func TestOwnAddressReturns(t *testing.T) {
 	t.Parallel()
-	s := form(t, 3)
+	s := formLAN(t, 3)
 	s.apply(web)
 	n := s.holder("web")
 	next := s.Except(n)[0]

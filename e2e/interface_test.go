@@ -96,7 +96,7 @@ func TestPortPassesNothing(t *testing.T) {
 	t.Parallel()
 	s := on(t, harness.New(t, harness.Options{Nodes: 3, Backbone: true}))
 	s.whole()
-	s.apply(web)
+	s.apply(probed(web))
 	n := s.holder("web")
 	w := s.watch(web4, web6)
 	w.held("web", n, web4, web6)

@@ -40,6 +40,20 @@ func form(t *testing.T, n int) *scene {
 	return s
 }
 
+// formLAN is like form, but uses the profile lan. Its lease outlasts a slow link or a brief interruption.
+func formLAN(t *testing.T, n int) *scene {
+	t.Helper()
+	s := on(t, harness.New(t, harness.Options{Nodes: n, Profile: "lan"}))
+	s.whole()
+	return s
+}
+
+// probed returns g with `probe: true`, the default of a specification. Without it, the nodes send no hellos or probes.
+func probed(g state.Group) state.Group {
+	g.Probe = true
+	return g
+}
+
 // part runs a part of the scenario as a subtest. The parts run one after another on the same cluster. If one fails, the
 // following ones are skipped.
 func (s *scene) part(name string, play func(*scene)) {

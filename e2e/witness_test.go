@@ -169,7 +169,7 @@ func (n *nas) awaitVote() {
 // With two hosts and an unprivileged witness behind published ports, the VIP survives the death of any one of the three.
 func TestWitness(t *testing.T) {
 	t.Parallel()
-	s := form(t, 2)
+	s := formLAN(t, 2)
 	s.apply(web)
 	n := newNAS(s, s.Nodes[0])
 	t.Cleanup(func() {

@@ -16,7 +16,7 @@ import (
 type Options struct {
 	// Nodes is the number of hosts. Each runs a daemon.
 	Nodes int
-	// Profile names the lease profile. The default is lan.
+	// Profile names the lease profile. The default is fast.
 	Profile string
 	// Standalone starts the daemons without forming a cluster.
 	Standalone bool
