@@ -151,14 +151,25 @@ func TestWhoResigns(t *testing.T) {
 			holder, next, _ := strings.Cut(tt.line, " ")
 			view := state.New()
 			view.Profile = state.LAN
-			view.Assignments = map[string]*state.Assignment{"web": {Holder: holder, Next: strings.Fields(next)}}
+			view.Assignments = map[string]*state.Assignment{"web": {Holder: holder, Next: strings.Fields(next), Generation: 2}}
 			s := newScene(t, view)
 			s.expiredFor = tt.expiredFor
 			s.hear("stopping", health.Report{Stopping: true})
-			r := &router{group: "web", machine: vrrp.NewMachine(vrrp.Config{Interval: tt.interval})}
+			r := &router{group: "web", generation: 1, machine: vrrp.NewMachine(vrrp.Config{Interval: tt.interval})}
 			clustertest.Diff(t, "resigns", tt.want, !s.hasSuccessor(view, r))
 		})
 	}
+}
+
+// A successor that loses quorum before the log names it must not count on the recorded holder.
+func TestUnrecordedSuccessorResigns(t *testing.T) {
+	view := state.New()
+	view.Profile = state.LAN
+	view.Assignments = map[string]*state.Assignment{"web": {Holder: "b", Next: []string{"a"}, Generation: 1}}
+	s := newScene(t, view)
+	s.expiredFor = 5 * time.Millisecond
+	r := &router{group: "web", generation: 1, machine: vrrp.NewMachine(vrrp.Config{Interval: time.Second})}
+	clustertest.Diff(t, "resigns", true, !s.hasSuccessor(view, r))
 }
 
 // A tick sees the deadlines that it sets. If they also woke Run, the loop would never rest.
