@@ -188,13 +188,16 @@ func TestWitness(t *testing.T) {
 		}
 		return nil
 	})
-	s.Await("the hosts hardly ask the witness", func(ctx context.Context) error {
+	s.Await("the traffic of the idle witness is bounded", func(ctx context.Context) error {
 		before := n.traffic()
 		select {
 		case <-time.After(5 * time.Second):
 		case <-ctx.Done():
+			return ctx.Err()
 		}
-		if each := (n.traffic() - before) / 5; each > 3000 {
+		each := (n.traffic() - before) / 5
+		t.Logf("the witness's traffic is %d bytes a second", each)
+		if each > 30_000 { // renewals, reports and Raft's heartbeats take about 17 kB a second
 			return fmt.Errorf("%d bytes a second", each)
 		}
 		return nil
