@@ -98,8 +98,8 @@ func TestReimagedWithoutMajority(t *testing.T) {
 		h := w.Host("a")
 		h.Wipe()
 		h.Start()
-		w.Within(time.Minute, "it names the majority", func() bool {
-			return warns(h, condition.StartupBlocked, "majority")
+		w.Within(time.Minute, "the status says that a quorum is missing", func() bool {
+			return warns(h, condition.StartupBlocked, "only a quorum")
 		})
 	})
 }

@@ -129,7 +129,7 @@ func TestJoiningHostIsRemoved(t *testing.T) {
 		})
 		mend := w.Filter(third)
 		token := w.token(leader)
-		refused(third, api.JoinRequest{Token: token}, "is one reachable from here")
+		refused(third, api.JoinRequest{Token: token}, "check that one is reachable")
 		if _, err := ask(leader, api.RemoveRequest{Node: third.Name, Force: true}); err != nil {
 			w.Fail("%v", err)
 		}
