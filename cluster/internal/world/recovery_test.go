@@ -33,7 +33,8 @@ func excuseOutages(w *World) {
 func recoverAsAdvised(w *World, at *Host) *Host {
 	plan, err := ask(at, api.RecoverRequest{})
 	if err != nil && strings.Contains(err.Error(), " has a newer log") {
-		at = w.Host(err.Error())
+		name, _, _ := strings.Cut(err.Error(), " has a newer log")
+		at = w.Host(name)
 		plan, err = ask(at, api.RecoverRequest{})
 	}
 	if err == nil {
