@@ -3,6 +3,7 @@ package vrrp
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
@@ -54,6 +55,7 @@ func TestSpeakerKilled(t *testing.T) {
 	// keepalived is between the best node and the others.
 	g.Priorities = map[string]int{"node1": 120, "node2": 80, "node3": 80}
 	g.Preempt = false
+	g.Damping = new(time.Duration) // node1 fails twice, and must stay the preferred successor.
 	s.apply(g)
 	s.becomes("MASTER")
 	s.peer.start(instance("  priority 90\n"+f.lines, f.address))
@@ -93,10 +95,7 @@ func TestSpeakerKilled(t *testing.T) {
 		}
 		s.Must(fault.mend(n))
 		s.Must(s.AwaitHealthy(s.Wait()))
-		// With an outdated list, the successor and the leader could pick different nodes, and the group would move twice.
-		s.Must(s.AwaitGroup(s.Wait(), "web", "has both other nodes as successors", func(g api.GroupStatus) bool {
-			return len(g.Next) == 2
-		}))
+		s.awaitSuccessors("node1")
 	}
 	ear.unnoticed(began, 120, f.down(90), 4)
 	if n := s.peer.masters(); n > 0 {
@@ -117,6 +116,27 @@ func TestSpeakerKilled(t *testing.T) {
 	if took > allowed+loaded {
 		t.Errorf("keepalived answered after %v, want %v", took, allowed)
 	}
+}
+
+// awaitSuccessors waits until both standbys have claimed the group, with best first in line unless it is the holder.
+// Until then, a successor and the leader can pick different nodes, and the group moves twice.
+func (s *scene) awaitSuccessors(best string) {
+	s.Helper()
+	s.Await("every node knows the successors", func(ctx context.Context) error {
+		for _, n := range s.Nodes {
+			status, err := n.Status(ctx)
+			if err != nil {
+				return err
+			}
+			g := status.Groups[0]
+			if len(g.Next) != 2 || (g.Holder != best && g.Next[0] != best) {
+				return fmt.Errorf("%s reports the holder %q and the successors %q", n, g.Holder, g.Next)
+			}
+		}
+		return nil
+	})
+	// A node that has just regained its lease waits for one lease before it claims a group.
+	<-time.After(state.Fast.Lease)
 }
 
 // Dropped adverts are counted by reason.
