@@ -262,8 +262,8 @@ func (x *explorer) exchanges(i int) {
 }
 
 // mayAsk makes the client renew in its next step. Allowing that at any time covers every real schedule.
-func (m *Client) mayAsk() {
-	m.roundSentAt = 0
+func (c *Client) mayAsk() {
+	c.roundSentAt = 0
 }
 
 // ask sends a client's request to a voter and returns the responses.

@@ -18,9 +18,6 @@ var (
 	leave  = Want{Address: x1, Generation: 1, Rank: Leave}
 )
 
-// longer has leases of two intervals.
-var longer = Timing{Renew: model.Renew, Lease: 2 * model.Lease, Margin: model.Margin}
-
 type search struct {
 	name string
 	script

@@ -44,7 +44,7 @@ func TestStory(t *testing.T) {
 	for _, want := range []string{
 		`runs vipd, pid \d+`,
 		`node3 joined cluster`,
-		`web +node\d .* 10\.9\.0\.50/24`,
+		`web +\w+ +node\d .* 10\.9\.0\.50/24`,
 		`node\d sends a gratuitous ARP`,
 		`node\d sends an unsolicited neighbour advertisement`,
 		`No split brain`,
@@ -84,7 +84,7 @@ func (i *interrupter) Write(p []byte) (int, error) {
 // Ctrl-C at any time leaves nothing behind.
 func TestInterrupted(t *testing.T) {
 	lab.Require(t)
-	for _, at := range []string{"Three nodes", "vipctl init", "is cut at the switch", "killed with -9"} {
+	for _, at := range []string{"Three nodes", "vipctl init", "Cut the cable", "kill -9 the daemon"} {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		err := run(ctx, &interrupter{at: at, press: cancel}, false)
 		cancel()

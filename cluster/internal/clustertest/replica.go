@@ -56,7 +56,7 @@ func (r *Replica) NewestConfig() uint64 { return r.View().Voters.Index }
 // MayPromise implements consensus.Replica.
 func (r *Replica) MayPromise() bool { return true }
 
-// Disk implements consensus.Replica.
+// LastPersisted implements consensus.Replica.
 func (r *Replica) LastPersisted() consensus.LogPosition { return consensus.LogPosition{} }
 
 // Leads implements consensus.Replica.
