@@ -113,7 +113,7 @@ func await(ctx context.Context, group int, ended <-chan error) error {
 	}
 	_ = syscall.Kill(-group, syscall.SIGTERM) // fails only if the group has just exited
 	kill := time.AfterFunc(killAfter, func() { _ = syscall.Kill(-group, syscall.SIGKILL) })
-	_ = <-ended // The exit status of a killed script says nothing.
+	<-ended //nolint:errcheck // The exit status of a killed script says nothing.
 	kill.Stop()
 	_ = syscall.Kill(-group, syscall.SIGKILL)
 	return ctx.Err()
