@@ -16,11 +16,11 @@ import (
 // moment is what the page of one event shows.
 type moment struct {
 	snapshot
-	Event   *state.Event
-	Move    *state.Event           // the assignment that the event belongs to, if it concerns a group
-	Silence *overview.Interruption // the outage that includes the event; nil if there was none
-	Around  []*state.Event         // the events shortly before and after
-	More    int                    // how many of those are omitted
+	Event  *state.Event
+	Move   *state.Event           // the assignment that the event belongs to, if it concerns a group
+	Outage *overview.Interruption // the outage that includes the event; nil if there was none
+	Around []*state.Event         // the events shortly before and after
+	More   int                    // how many of those are omitted
 }
 
 const (
@@ -53,8 +53,10 @@ func newMoment(s snapshot, seq uint64) (moment, bool) {
 	slices.SortStableFunc(m.Around, func(a, b *state.Event) int { return a.At.Compare(b.At) }) // The times come from several clocks.
 	for _, group := range overview.GroupHistories(m.Groups, m.Events, from, to) {
 		for _, i := range group.Interruptions {
-			if group.Name == m.Event.Group && !m.Event.At.Before(i.From) && !m.Event.At.After(i.To) {
-				m.Silence = &i
+			// A failover is logged after its outage has ended, so the event's time alone does not identify the outage.
+			during := !m.Event.At.Before(i.From) && !m.Event.At.After(i.To)
+			if group.Name == m.Event.Group && (i.Event == m.Event || during) {
+				m.Outage = &i
 			}
 		}
 	}
@@ -97,12 +99,12 @@ func (m moment) title() string {
 
 func (m moment) interruption() g.Node {
 	switch {
-	case m.Silence == nil:
+	case m.Outage == nil:
 		return g.Text("none")
-	case m.Silence.Lasts():
+	case m.Outage.Lasts():
 		return g.Text("still ongoing")
 	}
-	return g.Group{h.Strong(g.Text(state.BriefDuration(m.Silence.Duration()))), g.Text(" at most")}
+	return g.Group{h.Strong(g.Text(state.BriefDuration(m.Outage.Duration()))), g.Text(" at most")}
 }
 
 // line returns one of the events around this one.
