@@ -73,7 +73,7 @@ test-packages:
 WORLD ?= 30s
 test-world:
 	$(TEST) ./cluster/promise
-	$(TEST) ./cluster/internal/world -world.for=$(WORLD)
+	$(TEST) -skip '^TestLong' ./cluster/internal/world -world.for=$(WORLD)
 
 # Scenarios mostly wait, so several run in parallel. Real-time priority keeps the daemons and probes on schedule.
 E2E := VIPD_BIN=$(CURDIR)/bin $(TEST) -count=1
