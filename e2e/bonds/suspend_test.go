@@ -15,7 +15,7 @@ import (
 // outlivesSuspension suspends the machine to RAM for less than a lease. On resume, each node must close its gate first,
 // no host may serve the address until it has been granted again, and the cluster must recover by itself.
 func (s *scene) outlivesSuspension(c *client) {
-	const suspended, serves = "the machine was suspended", `added="[`
+	const suspended, serves = "machine was suspended", `added="[`
 	diaries := map[*harness.Node]*diary{}
 	for _, n := range s.Nodes {
 		diaries[n] = &diary{scene: s, file: filepath.Join(n.Host.Dir, "vipd.log")}
