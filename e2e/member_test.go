@@ -56,10 +56,15 @@ func TestForm(t *testing.T) {
 		}
 	}
 	s.whole()
+	// A follower learns of a commit up to 100 ms after the leader.
+	want := map[string]string{"node1": "voter", "node2": "voter", "node3": "voter"}
 	for _, n := range s.Nodes {
-		if diff := cmp.Diff(map[string]string{"node1": "voter", "node2": "voter", "node3": "voter"}, s.roles(n)); diff != "" {
-			t.Errorf("%s says (-want +got)\n%s", n, diff)
-		}
+		s.Await(n.Name+" sees three voters", func(context.Context) error {
+			if diff := cmp.Diff(want, s.roles(n)); diff != "" {
+				return fmt.Errorf("roles (-want +got)\n%s", diff)
+			}
+			return nil
+		})
 	}
 	if result, err := api.Ask(s.Wait(), two.Client, api.InitRequest{}); err != nil || !result.Already || result.Cluster != first.Cluster {
 		t.Errorf("init on a member must change nothing: %+v, %v", result, err)
