@@ -247,9 +247,9 @@ func TestFallBackBesideKeepalived(t *testing.T) {
 	lone := s.Except(holder)[0]
 	majority := append(harness.HostsOf(s.Except(lone)...), s.Lab.Client)
 	s.Must(s.Lab.Partition(majority, []*lab.Host{lone.Host, s.peer.host}))
-	s.peer.said("Entering MASTER STATE", 1)
 	s.says(lone, "MASTER")
-	s.peer.said("Entering BACKUP STATE", 2)
+	// keepalived may have been master for a moment, if its timer expired before the node's first advert.
+	s.peer.said("Entering BACKUP STATE", 1+s.peer.masters())
 	if holder = s.holder(); holder == lone {
 		t.Errorf("%s holds the group by consensus", lone)
 	}
