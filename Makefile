@@ -73,6 +73,7 @@ test-packages:
 WORLD ?= 30s
 test-world:
 	$(TEST) ./cluster/promise
+	$(TEST) ./cluster/spec -run BoundsAllocation
 	$(TEST) -skip '^TestLong' ./cluster/internal/world -world.for=$(WORLD)
 
 # Scenarios mostly wait, so several run in parallel. Real-time priority keeps the daemons and probes on schedule.

@@ -262,8 +262,8 @@ func TestJunkDoesNoHarm(t *testing.T) {
 		check(t, err)
 		junk := make([]byte, i*100)
 		random.Read(junk)
-		_, _ = stream.Write(junk) // it may have been refused already
-		check(t, stream.(*net.TCPConn).CloseWrite())
+		_, _ = stream.Write(junk)              // it may have been refused already
+		_ = stream.(*net.TCPConn).CloseWrite() // This fails if the server has reset the connection.
 		check(t, stream.SetReadDeadline(time.Now().Add(limit)))
 		if _, err := io.Copy(io.Discard, stream); err != nil && isTimeout(err) {
 			t.Fatal("a stream of junk stays open")

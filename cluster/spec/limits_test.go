@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"runtime/debug"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -29,7 +31,8 @@ func TestParseBoundsAllocation(t *testing.T) {
 	} {
 		data := []byte(text)
 		var err error
-		if got := allocatedBy(func() { _, err = Parse("f", data) }); err == nil || got > limit {
+		got := allocatedBy(func() { _, err = Parse("f", data) })
+		if err == nil || (got > limit && !raceEnabled()) {
 			t.Errorf("%s: allocated %d MB, want at most %d; error: %.100v", name, got>>20, limit>>20, err)
 		}
 	}
@@ -74,4 +77,11 @@ func TestReadFileStopsAtLimit(t *testing.T) {
 	if _, err := ReadFile("/dev/zero", 1<<10); !errors.Is(err, ErrTooLarge) {
 		t.Errorf("got %v, want ErrTooLarge", err)
 	}
+}
+
+// raceEnabled reports whether the race detector is on. It makes sync.Pool discard items, which inflates allocation, so
+// `make test` also runs the allocation test without it.
+func raceEnabled() bool {
+	info, ok := debug.ReadBuildInfo()
+	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
 }
