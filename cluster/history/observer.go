@@ -54,7 +54,7 @@ type service struct {
 	ended      bool
 	// unreachable is set if the period ended although the node still holds the group.
 	unreachable bool
-	// restartHold is set if the node's kernel may have kept serving after its daemon fell silent.
+	// restartHold is set if the node's kernel may have kept serving after its daemon stopped renewing.
 	restartHold bool
 	// resumed is set if the period is only known from the first report of a node that had been silent.
 	resumed bool
