@@ -9,7 +9,7 @@ export GOTOOLCHAIN := local
 
 # Tests that build programs use the same flags, so that each package is compiled only once.
 export CGO_ENABLED := 0
-export GOFLAGS := -trimpath -buildvcs=false -tags=hashicorpmetrics
+export GOFLAGS := -trimpath -buildvcs=false
 BUILD := go build -ldflags "-s -w -X main.version=$(VERSION)"
 # The timeout only catches tests that hang. It is long enough for a slow or busy machine.
 TEST := go test -timeout 1h

@@ -26,7 +26,7 @@ func TestReferenceIsCurrent(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(written) != text {
-		t.Errorf("%s is out of date; run: go test -tags hashicorpmetrics ./cmd/vipctl -run Reference -update", referenceFile)
+		t.Errorf("%s is out of date; run: go test ./cmd/vipctl -run Reference -update", referenceFile)
 	}
 }
 

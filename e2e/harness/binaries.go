@@ -57,7 +57,7 @@ func buildPresent(ctx context.Context) (string, error) {
 
 // build compiles vipd and vipctl into dir.
 func build(ctx context.Context, dir string, flags ...string) error {
-	args := append([]string{"build", "-buildvcs=false", "-tags", "hashicorpmetrics", "-o", dir + "/"}, flags...)
+	args := append([]string{"build", "-buildvcs=false", "-o", dir + "/"}, flags...)
 	cmd := exec.CommandContext(ctx, "go", append(args, "vipd/cmd/vipd", "vipd/cmd/vipctl")...)
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {

@@ -141,7 +141,7 @@ func (c checkout) releaseNext() {
 	if err != nil {
 		c.Fatal(err)
 	}
-	c.make("release", "VERSION="+newerVersion, "ARCHS="+runtime.GOARCH, "GOFLAGS=-trimpath -buildvcs=false -tags=hashicorpmetrics -overlay="+overlay)
+	c.make("release", "VERSION="+newerVersion, "ARCHS="+runtime.GOARCH, "GOFLAGS=-trimpath -buildvcs=false -overlay="+overlay)
 }
 
 // unpackImage unpacks the image for this machine, as an engine does: from index to index, to the manifest, to its layer.

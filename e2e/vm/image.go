@@ -111,9 +111,6 @@ func addTree(archive *cpioWriter, from, to string) error {
 
 // goTool runs the go command with cgo disabled and returns its output.
 func goTool(ctx context.Context, verb string, args ...string) (string, error) {
-	if verb != "list" {
-		args = append([]string{"-tags=hashicorpmetrics"}, args...)
-	}
 	cmd := exec.CommandContext(ctx, "go", append([]string{verb}, args...)...)
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS=linux", "GOARCH=amd64")
 	out, err := cmd.Output()
