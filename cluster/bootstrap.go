@@ -201,7 +201,7 @@ func (n *Node) serveFirst(ctx context.Context, m *member.Member) (waits string, 
 	defer cancel()
 	// Force is safe because nothing is served yet, and needed because hosts may still lack software that is installed
 	// later.
-	_, err = api.Ask(ctx, n, api.ApplyRequest{Groups: s.Groups, Checks: s.Checks, Revision: new(uint64), Force: true})
+	_, err = api.Call(ctx, n, api.ApplyRequest{Groups: s.Groups, Checks: s.Checks, Revision: new(uint64), Force: true})
 	if errors.Is(err, state.ErrSpecChanged) {
 		err = nil // another member was first
 	}

@@ -219,7 +219,7 @@ func (n *Node) resumeMembership(
 		return result, err
 	}
 	progress("waiting for the voters to change")
-	changed, err := api.Ask(ctx, n, api.RoleRequest{Node: m.Self.Node, Role: role})
+	changed, err := api.Call(ctx, n, api.RoleRequest{Node: m.Self.Node, Role: role})
 	result.Role = changed.Role
 	result.Voters = changed.Voters
 	return result, err

@@ -18,7 +18,7 @@ func TestBackupAndRestore(t *testing.T) {
 	db := harness.Group("db", "10.9.0.60")
 	s.apply(web, db)
 	holder := s.holder("web")
-	kept, err := api.Ask(s.Wait(), s.leader().Client, api.BackupRequest{})
+	kept, err := api.Call(s.Wait(), s.leader().Client, api.BackupRequest{})
 	s.Must(err)
 	text, err := kept.Marshal()
 	s.Must(err)
@@ -26,7 +26,7 @@ func TestBackupAndRestore(t *testing.T) {
 	t.Log("db is gone, mail is new, and the profile is another one")
 	s.apply(web, harness.Group("mail", "10.9.0.61"))
 	wan := state.WAN
-	_, err = api.Ask(s.Wait(), s.leader().Client, api.ProfileRequest{Set: &wan})
+	_, err = api.Call(s.Wait(), s.leader().Client, api.ProfileRequest{Set: &wan})
 	s.Must(err)
 
 	w := s.watch(web4, web6)
@@ -36,9 +36,9 @@ func TestBackupAndRestore(t *testing.T) {
 	b, err := spec.ParseBackup("backup", text)
 	s.Must(err)
 	b.LastGeneration = 5000 // as one of a cluster that was there before this one
-	dry, err := api.Ask(s.Wait(), s.follower().Client, api.RestoreRequest{Backup: b, DryRun: true})
+	dry, err := api.Call(s.Wait(), s.follower().Client, api.RestoreRequest{Backup: b, DryRun: true})
 	s.Must(err)
-	result, err := api.Ask(s.Wait(), s.follower().Client, api.RestoreRequest{Backup: b})
+	result, err := api.Call(s.Wait(), s.follower().Client, api.RestoreRequest{Backup: b})
 	s.Must(err)
 	if dry.Diff.String() != result.Diff.String() || len(result.Diff.Groups) != 2 || result.Profile == nil || result.LastGeneration != 5000 {
 		t.Errorf("announced %+v, did %+v", dry, result)
@@ -54,7 +54,7 @@ func TestBackupAndRestore(t *testing.T) {
 			t.Errorf("group %s of %s has serial %d", g.Name, g.Holder, g.Generation)
 		}
 	}
-	again, err := api.Ask(s.Wait(), s.leader().Client, api.RestoreRequest{Backup: b})
+	again, err := api.Call(s.Wait(), s.leader().Client, api.RestoreRequest{Backup: b})
 	s.Must(err)
 	if again.Diff.Changed || again.Profile != nil || again.LastGeneration != 0 {
 		t.Errorf("restored once more it changes %+v", again)

@@ -48,7 +48,7 @@ func TestFoundedByNodeFile(t *testing.T) {
 	s.Must(n.Terminate(s.Wait()))
 	s.Must(n.Start(s.Wait()))
 	s.Await("it says how to come back", func(ctx context.Context) error {
-		status, err := api.Ask(ctx, n.Client, api.StatusRequest{})
+		status, err := api.Call(ctx, n.Client, api.StatusRequest{})
 		if err == nil && !harness.HasCondition(status, condition.StartupBlocked, "vipctl join") {
 			err = fmt.Errorf("it waits for %v", status.Conditions)
 		}

@@ -49,7 +49,7 @@ func every(name string, c state.Check) state.Check {
 func (s *scene) checksSay(check string, n *harness.Node, state string) (said api.CheckResult) {
 	s.Helper()
 	s.Await(fmt.Sprintf("%s is %s on %s", check, state, n), func(ctx context.Context) error {
-		list, err := api.Ask(ctx, s.Except(n)[0].Client, api.ChecksRequest{})
+		list, err := api.Call(ctx, s.Except(n)[0].Client, api.ChecksRequest{})
 		if err != nil {
 			return err
 		}
@@ -81,7 +81,7 @@ func TestTogether(t *testing.T) {
 	inside.Priorities = map[string]int{first.Name: 100, second.Name: 50, third.Name: 90}
 	outside.Together, inside.Together = "front", "front"
 	inside.Checks = []state.CheckUse{{Name: "uplink"}}
-	_, err := api.Ask(s.Wait(), first.Client, api.ApplyRequest{Groups: []state.Group{outside, inside}, Checks: []state.Check{every("uplink", state.Check{Interface: "up0"})}})
+	_, err := api.Call(s.Wait(), first.Client, api.ApplyRequest{Groups: []state.Group{outside, inside}, Checks: []state.Check{every("uplink", state.Check{Interface: "up0"})}})
 	s.Must(err)
 	w := s.watch(web4, web6)
 	both := func(n *harness.Node) {
@@ -120,7 +120,7 @@ func TestChecks(t *testing.T) {
 		every("uplink", state.Check{Interface: "up0"}),
 		every("well", state.Check{Script: &state.ScriptCheck{Path: dir + "/well"}}),
 	}
-	_, err := api.Ask(s.Wait(), first.Client, api.ApplyRequest{Groups: []state.Group{g}, Checks: checks})
+	_, err := api.Call(s.Wait(), first.Client, api.ApplyRequest{Groups: []state.Group{g}, Checks: checks})
 	s.Must(err)
 	for name, fault := range map[string]struct {
 		check, text, why string
@@ -167,14 +167,14 @@ func TestChecks(t *testing.T) {
 		s.move("web", second)
 		w.held("web", second, web4)
 		w.step("the operator lets it move by itself again")
-		_, err := api.Ask(s.Wait(), second.Client, api.MoveRequest{Group: "web", Auto: true})
+		_, err := api.Call(s.Wait(), second.Client, api.MoveRequest{Group: "web", Auto: true})
 		s.Must(err)
 		w.held("web", first, web4)
 		w.settle()
 	})
 	s.part("a check that flaps", func(s *scene) {
 		g.Damping = nil
-		_, err := api.Ask(s.Wait(), first.Client, api.ApplyRequest{Groups: []state.Group{g}, Checks: checks})
+		_, err := api.Call(s.Wait(), first.Client, api.ApplyRequest{Groups: []state.Group{g}, Checks: checks})
 		s.Must(err)
 		w := s.watch(web4)
 		for range 5 {

@@ -39,7 +39,7 @@ func TestDiskHangs(t *testing.T) {
 		to := s.Except(n, learner)[0]
 		w.step("%s is asked to have web moved to it", to)
 		s.Await("the move is done", func(context.Context) error {
-			_, err := api.Ask(s.Wait(), to.Client, api.MoveRequest{Group: "web", Node: to.Name})
+			_, err := api.Call(s.Wait(), to.Client, api.MoveRequest{Group: "web", Node: to.Name})
 			return err
 		})
 		w.held("web", to, web4, web6)

@@ -39,7 +39,7 @@ func TestDiskReadOnly(t *testing.T) {
 	s.Must(os.WriteFile("/sys/fs/ext4/"+filepath.Base(device)+"/trigger_fs_error", []byte("1"), 0o200))
 	w.step("the cluster goes on taking commands")
 	s.Await("apply is done", func(ctx context.Context) error {
-		_, err := api.Ask(ctx, s.Except(n)[0].Client, api.ApplyRequest{Groups: []state.Group{web, harness.Group("more", "10.9.0.110")}})
+		_, err := api.Call(ctx, s.Except(n)[0].Client, api.ApplyRequest{Groups: []state.Group{web, harness.Group("more", "10.9.0.110")}})
 		return err
 	})
 	w.held("web", n, web4, web6)

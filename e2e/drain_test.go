@@ -60,7 +60,7 @@ func (s *scene) pausedRestart(w *watch) {
 	holder := s.holder("g0")
 	others := s.Except(holder)
 	before := s.holdersBy(others[0])
-	_, err := api.Ask(s.Wait(), others[0].Client, api.PauseRequest{On: true, Reason: "a restart"})
+	_, err := api.Call(s.Wait(), others[0].Client, api.PauseRequest{On: true, Reason: "a restart"})
 	s.Must(err)
 	w.step("%s is stopped while moves are paused", holder)
 	s.Must(holder.Terminate(s.Wait()))
@@ -77,7 +77,7 @@ func (s *scene) pausedRestart(w *watch) {
 		return nil
 	})
 	w.answered("", w.addrs...)
-	result, err := api.Ask(s.Wait(), holder.Client, api.PauseRequest{})
+	result, err := api.Call(s.Wait(), holder.Client, api.PauseRequest{})
 	if err != nil || result.Paused != nil {
 		s.Errorf("resume: %+v, %v", result, err)
 	}
@@ -99,7 +99,7 @@ func (s *scene) simulate(r api.SimulateRequest, by ...*harness.Node) api.Simulat
 	if len(by) == 0 {
 		by = []*harness.Node{s.leader()}
 	}
-	result, err := api.Ask(s.Wait(), by[0].Client, r)
+	result, err := api.Call(s.Wait(), by[0].Client, r)
 	s.Must(err)
 	return result
 }

@@ -19,7 +19,7 @@ import (
 func (s *scene) history(n *harness.Node) []state.Event {
 	s.Helper()
 	var list []state.Event
-	_, err := api.Ask(s.Wait(), n.Client, api.EventsRequest{Each: func(e *state.Event, _ bool) error {
+	_, err := api.Call(s.Wait(), n.Client, api.EventsRequest{Each: func(e *state.Event, _ bool) error {
 		list = append(list, *e)
 		return nil
 	}})
@@ -36,7 +36,7 @@ var errSeen = errors.New("seen")
 
 // carriedAfter waits until a node other than last has a group's addresses, according to a node's events.
 func carriedAfter(ctx context.Context, n *harness.Node, group string, last *harness.Node) (carried state.Event, err error) {
-	_, err = api.Ask(ctx, n.Client, api.EventsRequest{Follow: true, Group: group, Each: func(e *state.Event, _ bool) error {
+	_, err = api.Call(ctx, n.Client, api.EventsRequest{Follow: true, Group: group, Each: func(e *state.Event, _ bool) error {
 		if !e.ServedAt.IsZero() && e.From == last.Name {
 			carried = *e
 			return errSeen

@@ -107,7 +107,7 @@ func TestPortPassesNothing(t *testing.T) {
 	w.shorter(web4, at, 3400*time.Millisecond)
 	warned := func(want bool) func(context.Context) error {
 		return func(ctx context.Context) error {
-			status, err := api.Ask(ctx, s.Nodes[0].Client, api.StatusRequest{})
+			status, err := api.Call(ctx, s.Nodes[0].Client, api.StatusRequest{})
 			if err != nil {
 				return err
 			}

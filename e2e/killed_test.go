@@ -208,7 +208,7 @@ func TestKilledWhileFew(t *testing.T) {
 	}
 	u := &tour{scene: on(t, harness.New(t, harness.Options{Nodes: 3, Standalone: true})), wanted: map[string]state.Role{}, keeps: 2}
 	u.rand = rand.New(rand.NewPCG(*killedSeed, 2))
-	_, err := api.Ask(u.Wait(), u.Nodes[0].Client, api.InitRequest{})
+	_, err := api.Call(u.Wait(), u.Nodes[0].Client, api.InitRequest{})
 	u.Must(err)
 	u.apply(web)
 	u.wanted["node1"] = state.Auto

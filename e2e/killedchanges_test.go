@@ -28,7 +28,7 @@ func restoring(u *tour, n *harness.Node, b spec.Backup) command {
 	b, err = spec.ParseBackup("backup", text)
 	u.Must(err)
 	return func(ctx context.Context) error {
-		_, err := api.Ask(ctx, n.Client, api.RestoreRequest{Backup: b})
+		_, err := api.Call(ctx, n.Client, api.RestoreRequest{Backup: b})
 		return err
 	}
 }
@@ -52,11 +52,11 @@ func joining(role string) beginning {
 				if err != nil {
 					return err
 				}
-				if token, err = api.Ask(ctx, via.Client, api.TokenRequest{WithSecret: !once}); err != nil {
+				if token, err = api.Call(ctx, via.Client, api.TokenRequest{WithSecret: !once}); err != nil {
 					return err
 				}
 			}
-			_, err := api.Ask(ctx, n.Client, api.JoinRequest{Token: token.Token, Role: role})
+			_, err := api.Call(ctx, n.Client, api.JoinRequest{Token: token.Token, Role: role})
 			if err != nil && (strings.Contains(err.Error(), "vipctl token") || strings.Contains(err.Error(), "used already")) {
 				token = api.TokenText{}
 			}
@@ -73,7 +73,7 @@ func gone(u *tour, n *harness.Node) { delete(u.wanted, n.Name) }
 
 func removing(_ *tour, n, via *harness.Node) command {
 	return func(ctx context.Context) error {
-		_, err := api.Ask(ctx, via.Client, api.RemoveRequest{Node: n.Name, Force: true})
+		_, err := api.Call(ctx, via.Client, api.RemoveRequest{Node: n.Name, Force: true})
 		return err
 	}
 }
@@ -111,7 +111,7 @@ func role(r state.Role) change {
 		via: (*tour).another,
 		begin: func(_ *tour, n, via *harness.Node) command {
 			return func(ctx context.Context) error {
-				_, err := api.Ask(ctx, via.Client, api.RoleRequest{Node: n.Name, Role: name})
+				_, err := api.Call(ctx, via.Client, api.RoleRequest{Node: n.Name, Role: name})
 				return err
 			}
 		},
@@ -131,7 +131,7 @@ func voters(limit int) change {
 		},
 		begin: func(_ *tour, n, _ *harness.Node) command {
 			return func(ctx context.Context) error {
-				_, err := api.Ask(ctx, n.Client, api.VotersRequest{Limit: &limit})
+				_, err := api.Call(ctx, n.Client, api.VotersRequest{Limit: &limit})
 				return err
 			}
 		},
@@ -163,7 +163,7 @@ func recovering(u *tour, n, _ *harness.Node) command {
 		}
 	}
 	return func(ctx context.Context) error {
-		_, err := api.Ask(ctx, n.Client, api.RecoverRequest{Lost: lost, DownFor: time.Hour, Yes: true})
+		_, err := api.Call(ctx, n.Client, api.RecoverRequest{Lost: lost, DownFor: time.Hour, Yes: true})
 		if err != nil && strings.Contains(err.Error(), "nothing to recover: this node has a lease") {
 			return nil
 		}
@@ -182,13 +182,13 @@ func recovered(u *tour, left *harness.Node) {
 		u.Must(n.Start(u.Wait()))
 		u.superseded(n, generation)
 		u.Must(harness.Await(u.Within(againLimit), n.Name+" joins again", func(ctx context.Context) error {
-			token, err := api.Ask(ctx, left.Client, api.TokenRequest{})
+			token, err := api.Call(ctx, left.Client, api.TokenRequest{})
 			if err != nil {
 				return err
 			}
 			limited, cancel := context.WithTimeout(u.Context(), 30*time.Second)
 			defer cancel()
-			_, err = api.Ask(limited, n.Client, api.JoinRequest{Token: token.Token})
+			_, err = api.Call(limited, n.Client, api.JoinRequest{Token: token.Token})
 			return errors.Join(err, ctx.Err())
 		}))
 		u.wanted[n.Name] = state.Auto

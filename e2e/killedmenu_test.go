@@ -20,7 +20,7 @@ var alone = []change{
 		pick: (*tour).only,
 		begin: func(_ *tour, n, _ *harness.Node) command {
 			return func(ctx context.Context) error {
-				_, err := api.Ask(ctx, n.Client, api.InitRequest{Profile: "wan"})
+				_, err := api.Call(ctx, n.Client, api.InitRequest{Profile: "wan"})
 				return err
 			}
 		},
@@ -30,7 +30,7 @@ var alone = []change{
 				u.Errorf("the profile is %v", p)
 			}
 			lan := state.LAN
-			_, err := api.Ask(u.Wait(), n.Client, api.ProfileRequest{Set: &lan})
+			_, err := api.Call(u.Wait(), n.Client, api.ProfileRequest{Set: &lan})
 			u.Must(err)
 		},
 	},
@@ -162,7 +162,7 @@ var together = []change{
 		pick: func(u *tour) *harness.Node { members, _ := u.members(); return u.any(members) },
 		begin: func(_ *tour, n, _ *harness.Node) command {
 			return func(ctx context.Context) error {
-				_, err := api.Ask(ctx, n.Client, api.SecretRotateRequest{})
+				_, err := api.Call(ctx, n.Client, api.SecretRotateRequest{})
 				return err
 			}
 		},
@@ -172,7 +172,7 @@ var together = []change{
 		name: "restore", lasts: 300 * time.Millisecond,
 		pick: func(u *tour) *harness.Node { members, _ := u.members(); return u.any(members) },
 		begin: func(u *tour, n, _ *harness.Node) command {
-			b, err := api.Ask(u.Wait(), n.Client, api.BackupRequest{})
+			b, err := api.Call(u.Wait(), n.Client, api.BackupRequest{})
 			u.Must(err)
 			b.LastGeneration += 1000 // as one of a cluster that was further
 			return restoring(u, n, b)

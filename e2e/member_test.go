@@ -31,25 +31,25 @@ func TestForm(t *testing.T) {
 	s := on(t, harness.New(t, harness.Options{Nodes: 3, Standalone: true}))
 	one, two, three := s.Nodes[0], s.Nodes[1], s.Nodes[2]
 	t.Log("a daemon that belongs to no cluster says what to do")
-	if _, err := api.Ask(s.Wait(), two.Client, api.TokenRequest{}); err == nil || !strings.Contains(err.Error(), "vipctl init") {
+	if _, err := api.Call(s.Wait(), two.Client, api.TokenRequest{}); err == nil || !strings.Contains(err.Error(), "vipctl init") {
 		t.Errorf("token on a node without a cluster: %v", err)
 	}
-	if _, err := api.Ask(s.Wait(), two.Client, api.JoinRequest{Token: "nonsense"}); err == nil || !strings.Contains(err.Error(), "vipctl token") {
+	if _, err := api.Call(s.Wait(), two.Client, api.JoinRequest{Token: "nonsense"}); err == nil || !strings.Contains(err.Error(), "vipctl token") {
 		t.Errorf("join with nonsense: %v", err)
 	}
 	t.Log("node1 founds a cluster, twice")
-	first, err := api.Ask(s.Wait(), one.Client, api.InitRequest{})
+	first, err := api.Call(s.Wait(), one.Client, api.InitRequest{})
 	s.Must(err)
-	again, err := api.Ask(s.Wait(), one.Client, api.InitRequest{})
+	again, err := api.Call(s.Wait(), one.Client, api.InitRequest{})
 	s.Must(err)
 	if !again.Already || again.Cluster != first.Cluster {
 		t.Errorf("the second init says %+v, the first %+v", again, first)
 	}
 	t.Log("the others join; one of them by way of the other")
 	for _, join := range [][2]*harness.Node{{two, one}, {three, two}} {
-		token, err := api.Ask(s.Wait(), join[1].Client, api.TokenRequest{WithSecret: join[0] == two})
+		token, err := api.Call(s.Wait(), join[1].Client, api.TokenRequest{WithSecret: join[0] == two})
 		s.Must(err)
-		result, err := api.Ask(s.Wait(), join[0].Client, api.JoinRequest{Token: token.Token})
+		result, err := api.Call(s.Wait(), join[0].Client, api.JoinRequest{Token: token.Token})
 		s.Must(err)
 		if result.Cluster != first.Cluster || result.Role != "voter" {
 			t.Errorf("%s joined %+v", join[0], result)
@@ -66,7 +66,7 @@ func TestForm(t *testing.T) {
 			return nil
 		})
 	}
-	if result, err := api.Ask(s.Wait(), two.Client, api.InitRequest{}); err != nil || !result.Already || result.Cluster != first.Cluster {
+	if result, err := api.Call(s.Wait(), two.Client, api.InitRequest{}); err != nil || !result.Already || result.Cluster != first.Cluster {
 		t.Errorf("init on a member must change nothing: %+v, %v", result, err)
 	}
 }
@@ -145,9 +145,9 @@ func TestImpostors(t *testing.T) {
 	w.step("a second host by the name of %s asks to join", n)
 	double, err := s.AddHost(s.Wait(), "double", harness.NodeOptions{Name: n.Name})
 	s.Must(err)
-	token, err := api.Ask(s.Wait(), s.Nodes[0].Client, api.TokenRequest{})
+	token, err := api.Call(s.Wait(), s.Nodes[0].Client, api.TokenRequest{})
 	s.Must(err)
-	if _, err := api.Ask(s.Wait(), double.Client, api.JoinRequest{Token: token.Token}); err == nil {
+	if _, err := api.Call(s.Wait(), double.Client, api.JoinRequest{Token: token.Token}); err == nil {
 		t.Error("it was let in")
 	} else if !strings.Contains(err.Error(), n.Name) || !strings.Contains(err.Error(), "`node: NAME`") {
 		t.Errorf("the refusal does not name it, or no way out: %v", err)
@@ -190,7 +190,7 @@ func TestWholeClusterRestarts(t *testing.T) {
 	groups, addrs := tenGroups()
 	s.apply(groups...)
 	s.drain(s.Nodes[2], true)
-	before, err := api.Ask(s.Wait(), s.Nodes[0].Client, api.SpecRequest{})
+	before, err := api.Call(s.Wait(), s.Nodes[0].Client, api.SpecRequest{})
 	s.Must(err)
 	roles := s.roles(s.Nodes[0])
 	check := func(s *scene) {
@@ -206,7 +206,7 @@ func TestWholeClusterRestarts(t *testing.T) {
 		}
 		s.whole()
 		for _, n := range s.Nodes {
-			after, err := api.Ask(s.Wait(), n.Client, api.SpecRequest{})
+			after, err := api.Call(s.Wait(), n.Client, api.SpecRequest{})
 			s.Must(err)
 			if diff := cmp.Diff(before, after, samePrefix); diff != "" {
 				s.Errorf("%s: specification (-before +after)\n%s", n, diff)
@@ -254,7 +254,7 @@ func TestOneOfTwoMoves(t *testing.T) {
 	s.apply(web)
 	leads, moves := s.leader(), s.follower()
 	s.Must(moves.Kill())
-	if _, err := api.Ask(s.Within(500*time.Millisecond), leads.Client, api.ApplyRequest{}); err == nil {
+	if _, err := api.Call(s.Within(500*time.Millisecond), leads.Client, api.ApplyRequest{}); err == nil {
 		t.Fatal("one of two voters committed something")
 	}
 	s.Must(leads.Kill()) // so that neither has a state, or has heard of the other, when it starts
@@ -284,14 +284,14 @@ func TestJoinBehindAFirewall(t *testing.T) {
 	nft("add table ip t")
 	nft("add chain ip t in { type filter hook input priority 0; }")
 	nft("add rule ip t in tcp dport 7947 drop")
-	token, err := api.Ask(s.Wait(), s.Nodes[0].Client, api.TokenRequest{})
+	token, err := api.Call(s.Wait(), s.Nodes[0].Client, api.TokenRequest{})
 	s.Must(err)
 	steps := make(chan string, 100)
 	client := api.NewClient(n.Socket, func(step string) { steps <- step })
 	ctx, giveUp := context.WithCancel(s.Wait())
 	done := make(chan error, 1)
 	go func() {
-		_, err := api.Ask(ctx, client, api.JoinRequest{Token: token.Token})
+		_, err := api.Call(ctx, client, api.JoinRequest{Token: token.Token})
 		done <- err
 	}()
 	for named := false; !named; {
@@ -307,6 +307,6 @@ func TestJoinBehindAFirewall(t *testing.T) {
 		t.Fatal("it joined through a closed firewall")
 	}
 	nft("delete table ip t")
-	_, err = api.Ask(s.Wait(), n.Client, api.JoinRequest{Token: token.Token})
+	_, err = api.Call(s.Wait(), n.Client, api.JoinRequest{Token: token.Token})
 	s.Must(err)
 }

@@ -212,10 +212,10 @@ func TestLongRenumberedAcrossNetworks(t *testing.T) {
 			return err
 		})
 	}
-	token, err := api.Ask(s.Wait(), s.Nodes[0].Client, api.TokenRequest{})
+	token, err := api.Call(s.Wait(), s.Nodes[0].Client, api.TokenRequest{})
 	s.Must(err)
 	for _, n := range s.Nodes[1:] {
-		_, err := api.Ask(s.Wait(), n.Client, api.JoinRequest{Token: token.Token})
+		_, err := api.Call(s.Wait(), n.Client, api.JoinRequest{Token: token.Token})
 		if err != nil && !strings.Contains(err.Error(), "continues by itself") { // until a majority is together, nobody is let in
 			t.Error(err)
 		}

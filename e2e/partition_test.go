@@ -82,13 +82,13 @@ func names(nodes []*harness.Node) string {
 // mayBeOld reads the state from a partitioned node, whose local copy may be stale.
 func (w *watch) mayBeOld(n *harness.Node, groups []state.Group) {
 	w.Helper()
-	if _, err := api.Ask(w.Wait(), n.Client, api.SpecRequest{}); err != nil {
+	if _, err := api.Call(w.Wait(), n.Client, api.SpecRequest{}); err != nil {
 		w.Errorf("%s does not say what it knows: %v", n, err)
 	}
-	if _, err := api.Ask(w.Within(500*time.Millisecond), n.Client, api.SpecRequest{Consistent: true}); err == nil {
+	if _, err := api.Call(w.Within(500*time.Millisecond), n.Client, api.SpecRequest{Consistent: true}); err == nil {
 		w.Errorf("%s, cut off, claims that nothing newer is in force", n)
 	}
-	if _, err := api.Ask(w.Within(500*time.Millisecond), n.Client, api.ApplyRequest{Groups: groups}); err == nil {
+	if _, err := api.Call(w.Within(500*time.Millisecond), n.Client, api.ApplyRequest{Groups: groups}); err == nil {
 		w.Errorf("%s, cut off, claims that the specification is in force", n)
 	}
 }

@@ -30,7 +30,7 @@ func TestRecover(t *testing.T) {
 	w.held("web", lost[0], web4, web6)
 
 	w.step("a majority is there: recover is refused")
-	if _, err := api.Ask(s.Wait(), left.Client, api.RecoverRequest{}); err == nil || !strings.Contains(err.Error(), "nothing to recover") {
+	if _, err := api.Call(s.Wait(), left.Client, api.RecoverRequest{}); err == nil || !strings.Contains(err.Error(), "nothing to recover") {
 		t.Errorf("recover with a majority: %v", err)
 	}
 	w.step("all are killed, as by a power failure, and %s alone is started again", left)
@@ -46,18 +46,18 @@ func TestRecover(t *testing.T) {
 		return err
 	})
 	s.Await("the plan names the lost", func(ctx context.Context) error {
-		plan, err := api.Ask(ctx, left.Client, api.RecoverRequest{})
+		plan, err := api.Call(ctx, left.Client, api.RecoverRequest{})
 		if err == nil && (len(plan.Unconfirmed) != 2 || plan.Done || plan.Wait < state.MaxLease) {
 			err = fmt.Errorf("it is %+v", plan)
 		}
 		return err
 	})
-	if _, err := api.Ask(s.Wait(), left.Client, api.RecoverRequest{Lost: []string{lost[0].Name}, Yes: true}); err == nil || !strings.Contains(err.Error(), lost[1].Name) {
+	if _, err := api.Call(s.Wait(), left.Client, api.RecoverRequest{Lost: []string{lost[0].Name}, Yes: true}); err == nil || !strings.Contains(err.Error(), lost[1].Name) {
 		t.Errorf("recover without a word on %s: %v", lost[1], err)
 	}
 	w.step("%s is recovered", left)
 	// The lost nodes have not been off for that long. That is safe here, because nobody had a restart-hold.
-	result, err := api.Ask(s.Wait(), left.Client, api.RecoverRequest{Lost: []string{lost[0].Name, lost[1].Name}, DownFor: time.Hour, Yes: true})
+	result, err := api.Call(s.Wait(), left.Client, api.RecoverRequest{Lost: []string{lost[0].Name, lost[1].Name}, DownFor: time.Hour, Yes: true})
 	s.Must(err)
 	w.answered(left.Host.Name, web4, web6)
 	if status := s.status(left); status.Cluster != result.Next || len(status.Nodes) == 0 {
@@ -141,7 +141,7 @@ func (s *scene) superseded(n *harness.Node, by string) {
 	if s.carries(n, web4) || s.carries(n, web6) {
 		s.Errorf("%s has addresses", n)
 	}
-	if _, err := api.Ask(s.Wait(), n.Client, api.TokenRequest{}); err == nil || !strings.Contains(err.Error(), "vipctl join") {
+	if _, err := api.Call(s.Wait(), n.Client, api.TokenRequest{}); err == nil || !strings.Contains(err.Error(), "vipctl join") {
 		s.Error(errors.Join(errors.New("the refusal does not say how to go on"), err))
 	}
 }

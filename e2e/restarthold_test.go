@@ -21,7 +21,7 @@ const (
 // restartHold extends a node's lease for a restart.
 func (s *scene) restartHold(n *harness.Node) {
 	s.Helper()
-	result, err := api.Ask(s.Wait(), n.Client, api.RestartHoldRequest{Duration: hold})
+	result, err := api.Call(s.Wait(), n.Client, api.RestartHoldRequest{Duration: hold})
 	s.Must(err)
 	if !s.warned(n) {
 		s.Errorf("%s does not warn of the hold: %q", n, s.status(n).Conditions)

@@ -127,7 +127,7 @@ func (s *scene) move(group string, to *harness.Node) {
 }
 
 func (s *scene) tryMove(group string, to *harness.Node) error {
-	_, err := api.Ask(s.Wait(), s.leader().Client, api.MoveRequest{Group: group, Node: to.Name})
+	_, err := api.Call(s.Wait(), s.leader().Client, api.MoveRequest{Group: group, Node: to.Name})
 	return err
 }
 

@@ -17,7 +17,7 @@ import (
 func (s *scene) awaitRotation(by, waitsFor *harness.Node) {
 	s.Helper()
 	s.Await("the rotation waits for "+waitsFor.Name, func(ctx context.Context) error {
-		status, err := api.Ask(ctx, by.Client, api.SecretStatusRequest{})
+		status, err := api.Call(ctx, by.Client, api.SecretStatusRequest{})
 		if err == nil && (status.Rotation == nil || fmt.Sprint(status.Rotation.Waiting) != "["+waitsFor.Name+"]") {
 			err = fmt.Errorf("it says %+v", status.Rotation)
 		}
@@ -27,7 +27,7 @@ func (s *scene) awaitRotation(by, waitsFor *harness.Node) {
 
 func (s *scene) fingerprint(n *harness.Node) string {
 	s.Helper()
-	status, err := api.Ask(s.Wait(), n.Client, api.SecretStatusRequest{})
+	status, err := api.Call(s.Wait(), n.Client, api.SecretStatusRequest{})
 	s.Must(err)
 	return status.Fingerprint
 }
@@ -44,14 +44,14 @@ func TestRotateTheSecret(t *testing.T) {
 	s.move("web", n)
 	w := s.watch(web4)
 	w.held("web", n, web4)
-	former, err := api.Ask(s.Wait(), n.Client, api.TokenRequest{WithSecret: true})
+	former, err := api.Call(s.Wait(), n.Client, api.TokenRequest{WithSecret: true})
 	s.Must(err)
-	formerOnce, err := api.Ask(s.Wait(), n.Client, api.TokenRequest{})
+	formerOnce, err := api.Call(s.Wait(), n.Client, api.TokenRequest{})
 	s.Must(err)
 	first, lost, at := s.fingerprint(n), s.losses(), time.Now()
 
 	w.step("the secret is rotated")
-	_, err = api.Ask(s.Wait(), missed.Client, api.SecretRotateRequest{})
+	_, err = api.Call(s.Wait(), missed.Client, api.SecretRotateRequest{})
 	s.Must(err)
 	for _, other := range s.Nodes {
 		if got := s.fingerprint(other); got == first || got != s.fingerprint(n) {
@@ -66,11 +66,11 @@ func TestRotateTheSecret(t *testing.T) {
 	s.Must(missed.Kill())
 	rotated := make(chan error, 1)
 	go func() {
-		_, err := api.Ask(s.Wait(), n.Client, api.SecretRotateRequest{})
+		_, err := api.Call(s.Wait(), n.Client, api.SecretRotateRequest{})
 		rotated <- err
 	}()
 	s.awaitRotation(n, missed)
-	_, err = api.Ask(s.Wait(), n.Client, api.SecretRotateRequest{Without: []string{missed.Name}})
+	_, err = api.Call(s.Wait(), n.Client, api.SecretRotateRequest{Without: []string{missed.Name}})
 	s.Must(err)
 	s.Must(<-rotated)
 	s.Must(missed.Start(s.Wait()))
@@ -84,22 +84,22 @@ func TestRotateTheSecret(t *testing.T) {
 	stranger, err := s.AddHost(s.Wait(), "stranger", harness.NodeOptions{Name: missed.Name})
 	s.Must(err)
 	for what, token := range map[string]api.TokenText{"a former token": former, "one for a node that was not used": formerOnce} {
-		if _, err := api.Ask(s.Wait(), stranger.Client, api.JoinRequest{Token: token.Token}); err == nil || !strings.Contains(err.Error(), "rotated") {
+		if _, err := api.Call(s.Wait(), stranger.Client, api.JoinRequest{Token: token.Token}); err == nil || !strings.Contains(err.Error(), "rotated") {
 			t.Errorf("join with %s: %v", what, err)
 		}
 	}
-	token, err := api.Ask(s.Wait(), n.Client, api.TokenRequest{})
+	token, err := api.Call(s.Wait(), n.Client, api.TokenRequest{})
 	s.Must(err)
-	if _, err := api.Ask(s.Wait(), stranger.Client, api.JoinRequest{Token: token.Token}); err == nil || !strings.Contains(err.Error(), "is already a member") {
+	if _, err := api.Call(s.Wait(), stranger.Client, api.JoinRequest{Token: token.Token}); err == nil || !strings.Contains(err.Error(), "is already a member") {
 		t.Errorf("join under a member's name: %v", err)
 	}
 	// This does not use up the token.
-	result, err := api.Ask(s.Wait(), missed.Client, api.JoinRequest{Token: token.Token})
+	result, err := api.Call(s.Wait(), missed.Client, api.JoinRequest{Token: token.Token})
 	s.Must(err)
 	if !result.Already {
 		t.Errorf("%s is another node than before: %+v", missed, result)
 	}
-	if _, err := api.Ask(s.Wait(), stranger.Client, api.JoinRequest{Token: token.Token}); err == nil || !strings.Contains(err.Error(), "used already") {
+	if _, err := api.Call(s.Wait(), stranger.Client, api.JoinRequest{Token: token.Token}); err == nil || !strings.Contains(err.Error(), "used already") {
 		t.Errorf("join with a token that was used: %v", err)
 	}
 	s.Must(stranger.Kill())
@@ -113,13 +113,13 @@ func TestRotateTheSecret(t *testing.T) {
 	before := s.fingerprint(leader)
 	waiting := make(chan error, 1)
 	go func() {
-		_, err := api.Ask(s.Wait(), leader.Client, api.SecretRotateRequest{})
+		_, err := api.Call(s.Wait(), leader.Client, api.SecretRotateRequest{})
 		waiting <- err
 	}()
 	asked := s.Except(leader, stranger, off)[0]
 	s.awaitRotation(asked, off)
 	for _, aborted := range []bool{true, false} {
-		result, err := api.Ask(s.Wait(), asked.Client, api.SecretRotateRequest{Abort: true})
+		result, err := api.Call(s.Wait(), asked.Client, api.SecretRotateRequest{Abort: true})
 		s.Must(err)
 		if result.Aborted != aborted || result.Fingerprint != before {
 			t.Errorf("given up: %+v; the secret was %s", result, before)
@@ -128,7 +128,7 @@ func TestRotateTheSecret(t *testing.T) {
 	if err := <-waiting; err == nil || !strings.Contains(err.Error(), "aborted") {
 		t.Errorf("who waits for a rotation that is given up is told %v", err)
 	}
-	if _, err := api.Ask(s.Within(2*time.Second), leader.Client, api.SecretRotateRequest{}); err == nil {
+	if _, err := api.Call(s.Within(2*time.Second), leader.Client, api.SecretRotateRequest{}); err == nil {
 		t.Error("it was rotated without a node that is off")
 	}
 	s.Must(leader.Kill())
@@ -137,7 +137,7 @@ func TestRotateTheSecret(t *testing.T) {
 	}
 	s.Await("all have another secret", func(context.Context) error {
 		for _, other := range []*harness.Node{off, leader, missed} {
-			status, err := api.Ask(s.Wait(), other.Client, api.SecretStatusRequest{})
+			status, err := api.Call(s.Wait(), other.Client, api.SecretStatusRequest{})
 			if err != nil || status.Rotation != nil || status.Fingerprint == before {
 				return errors.Join(err, fmt.Errorf("%s: %+v", other, status))
 			}

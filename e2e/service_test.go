@@ -131,7 +131,7 @@ func TestUnprivileged(t *testing.T) {
 	gateway := s.Lab.Client
 	hangs := every("hangs", state.Check{Script: &state.ScriptCheck{Path: dir + "/hangs"}})
 	hangs.Timeout = 200 * time.Millisecond
-	_, err := api.Ask(s.Wait(), n.Client, api.ApplyRequest{Groups: []state.Group{g}, Checks: []state.Check{
+	_, err := api.Call(s.Wait(), n.Client, api.ApplyRequest{Groups: []state.Group{g}, Checks: []state.Check{
 		every("rights", state.Check{Script: &state.ScriptCheck{Path: dir + "/rights"}}),
 		every("init", state.Check{Process: &state.ProcessCheck{Name: "vipd", Quorum: 1}}),
 		every("gateway", state.Check{Ping: &state.PingCheck{Address: gateway.IPv4.Addr().String(), Count: 3, Answers: 2}}),
@@ -148,7 +148,7 @@ func TestUnprivileged(t *testing.T) {
 		return nil
 	})
 	s.Await("the checks say what they should", func(ctx context.Context) error {
-		list, err := api.Ask(ctx, n.Client, api.ChecksRequest{})
+		list, err := api.Call(ctx, n.Client, api.ChecksRequest{})
 		if err != nil {
 			return err
 		}
@@ -207,7 +207,7 @@ func TestService(t *testing.T) {
 	s.Must(syscall.Kill(n.Process().Pid, syscall.SIGHUP))
 	m.hears(s, "RELOADING=1", "MONOTONIC_USEC=")
 	m.hears(s, "READY=1", "STATUS=member of cluster", "restart required: realtime")
-	result, err := api.Ask(s.Wait(), n.Client, api.ReloadRequest{})
+	result, err := api.Call(s.Wait(), n.Client, api.ReloadRequest{})
 	s.Must(err)
 	if len(result.Changes) != 1 || result.Changes[0].Key != "realtime" || result.Changes[0].Live {
 		t.Errorf("a second reload finds %+v", result.Changes)
@@ -227,7 +227,7 @@ func TestService(t *testing.T) {
 	s.Must(os.WriteFile(n.NodeFile, append(original, "fence: of\n"...), 0o644))
 	s.Must(syscall.Kill(n.Process().Pid, syscall.SIGHUP))
 	m.hears(s, "READY=1", "the node file did not take effect: "+n.NodeFile, "fence")
-	if _, err := api.Ask(s.Wait(), n.Client, api.ReloadRequest{}); err == nil || !strings.Contains(err.Error(), "of is not a valid choice") {
+	if _, err := api.Call(s.Wait(), n.Client, api.ReloadRequest{}); err == nil || !strings.Contains(err.Error(), "of is not a valid choice") {
 		t.Errorf("reload says %v", err)
 	}
 	if status, err := n.Status(s.Wait()); err != nil || !status.Quorum {
@@ -237,7 +237,7 @@ func TestService(t *testing.T) {
 
 	t.Log("the file as it was")
 	s.Must(os.WriteFile(n.NodeFile, original, 0o644))
-	result, err = api.Ask(s.Wait(), n.Client, api.ReloadRequest{})
+	result, err = api.Call(s.Wait(), n.Client, api.ReloadRequest{})
 	s.Must(err)
 	for _, c := range result.Changes {
 		if !c.Live {

@@ -74,14 +74,14 @@ func TestTenGroups(t *testing.T) {
 	}
 	w.step("two operators change it at once: the second is refused")
 	client := s.Nodes[1].Client
-	got, err := api.Ask(s.Wait(), client, api.SpecRequest{Consistent: true})
+	got, err := api.Call(s.Wait(), client, api.SpecRequest{Consistent: true})
 	s.Must(err)
 	s.apply(groups[1:]...)
-	if _, err = api.Ask(s.Wait(), client, api.ApplyRequest{Groups: groups[:5], Revision: &got.Revision}); err == nil || !strings.Contains(err.Error(), "--force") {
+	if _, err = api.Call(s.Wait(), client, api.ApplyRequest{Groups: groups[:5], Revision: &got.Revision}); err == nil || !strings.Contains(err.Error(), "--force") {
 		t.Errorf("a change that is based on the former revision: %v", err)
 	}
 	w.step("one group is set, and one deleted, beside the others")
-	_, err = api.Ask(s.Wait(), client, api.ApplyRequest{Partial: true, Groups: groups[:1], Delete: []string{"g9"}})
+	_, err = api.Call(s.Wait(), client, api.ApplyRequest{Partial: true, Groups: groups[:1], Delete: []string{"g9"}})
 	s.Must(err)
 	if diff := cmp.Diff([]string{"g0", "g1", "g2", "g3", "g4", "g5", "g6", "g7", "g8"}, slices.Sorted(maps.Keys(s.holders()))); diff != "" {
 		t.Errorf("groups (-want +got)\n%s", diff)
@@ -102,7 +102,7 @@ func TestWrongSpecification(t *testing.T) {
 	t.Parallel()
 	s := form(t, 1)
 	s.apply(web)
-	before, err := api.Ask(s.Wait(), s.Nodes[0].Client, api.SpecRequest{})
+	before, err := api.Call(s.Wait(), s.Nodes[0].Client, api.SpecRequest{})
 	s.Must(err)
 	duplicate := harness.Group("other", web4.String())
 	unnamed := harness.Group("", "10.9.0.60")
@@ -122,20 +122,20 @@ func TestWrongSpecification(t *testing.T) {
 		"a member's address":  {[]state.Group{web, harness.Group("own", s.Nodes[0].Host.IPv4.Addr().String())}, "groups[own].addresses[0]: " + s.Nodes[0].Host.IPv4.Addr().String() + " is the cluster address of node1"},
 		"group without addrs": {[]state.Group{web, harness.Group("empty")}, "empty"},
 	} {
-		_, err := api.Ask(s.Wait(), s.Nodes[0].Client, api.ApplyRequest{Groups: tt.groups})
+		_, err := api.Call(s.Wait(), s.Nodes[0].Client, api.ApplyRequest{Groups: tt.groups})
 		if err == nil || !strings.Contains(err.Error(), tt.reason) {
 			t.Errorf("%s: got %v, want a refusal that names %q", name, err, tt.reason)
 		}
 	}
 	s.ip(s.Nodes[0], "route", "add", "default", "via", "10.9.0.99")
 	s.Await("the gateway's address is refused", func(ctx context.Context) error {
-		_, err := api.Ask(ctx, s.Nodes[0].Client, api.ApplyRequest{Groups: []state.Group{web, harness.Group("gw", "10.9.0.99")}, DryRun: true})
+		_, err := api.Call(ctx, s.Nodes[0].Client, api.ApplyRequest{Groups: []state.Group{web, harness.Group("gw", "10.9.0.99")}, DryRun: true})
 		if err == nil || !strings.Contains(err.Error(), "groups[gw].addresses[0]: 10.9.0.99 is the gateway of node1") {
 			return errors.Join(errors.New("it is not"), err)
 		}
 		return nil
 	})
-	after, err := api.Ask(s.Wait(), s.Nodes[0].Client, api.SpecRequest{})
+	after, err := api.Call(s.Wait(), s.Nodes[0].Client, api.SpecRequest{})
 	s.Must(err)
 	if diff := cmp.Diff(before, after, samePrefix); diff != "" {
 		t.Errorf("specification (-before +after)\n%s", diff)
@@ -199,7 +199,7 @@ func TestUnknownInterface(t *testing.T) {
 		t.Errorf("apply says %v", err)
 	}
 	force := func() api.ApplyResult {
-		result, err := api.Ask(s.Wait(), s.leader().Client, api.ApplyRequest{Groups: groups, Force: true})
+		result, err := api.Call(s.Wait(), s.leader().Client, api.ApplyRequest{Groups: groups, Force: true})
 		s.Must(err)
 		return result
 	}

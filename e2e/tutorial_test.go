@@ -182,7 +182,7 @@ func TestTutorial(t *testing.T) {
 	g := harness.Group("web", web4.String()+"/24")
 	g.Priorities = map[string]int{first.Name: 110, second.Name: 100, s.Nodes[2].Name: 90}
 	g.Checks = []state.CheckUse{{Name: "nginx", Weight: -20}}
-	_, err := api.Ask(s.Wait(), first.Client, api.ApplyRequest{Groups: []state.Group{g}, Checks: []state.Check{check}})
+	_, err := api.Call(s.Wait(), first.Client, api.ApplyRequest{Groups: []state.Group{g}, Checks: []state.Check{check}})
 	s.Must(err)
 	for _, n := range s.Nodes {
 		s.checksSay("nginx", n, "ok")

@@ -19,11 +19,11 @@ func TestSecondCluster(t *testing.T) {
 	both := web
 	both.Probe = true
 	for _, n := range s.Nodes {
-		_, err := api.Ask(s.Wait(), n.Client, api.InitRequest{})
+		_, err := api.Call(s.Wait(), n.Client, api.InitRequest{})
 		s.Must(err)
 	}
 	apply := func(n *harness.Node, force bool) (api.ApplyResult, error) {
-		return api.Ask(s.Wait(), n.Client, api.ApplyRequest{Groups: []state.Group{both}, Force: force})
+		return api.Call(s.Wait(), n.Client, api.ApplyRequest{Groups: []state.Group{both}, Force: force})
 	}
 	result, err := apply(one, false)
 	s.Must(err)

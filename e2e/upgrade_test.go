@@ -38,7 +38,7 @@ func TestRollingUpgrade(t *testing.T) {
 		case i == 0:
 			s.move("web", n)
 			w.step("%s is restarted within a hold", n)
-			_, err := api.Ask(s.Wait(), n.Client, api.RestartHoldRequest{Duration: 5 * time.Second})
+			_, err := api.Call(s.Wait(), n.Client, api.RestartHoldRequest{Duration: 5 * time.Second})
 			s.Must(err)
 		case i == 1:
 			s.move("web", n)
@@ -78,7 +78,7 @@ func TestRollingUpgrade(t *testing.T) {
 // refusedFor checks that a node with the new version rejects a new command and names the nodes to upgrade.
 func (w *watch) refusedFor(newer state.Group, by *harness.Node, left []*harness.Node) {
 	w.Helper()
-	_, err := api.Ask(w.Wait(), by.Client, api.ApplyRequest{Groups: []state.Group{newer}})
+	_, err := api.Call(w.Wait(), by.Client, api.ApplyRequest{Groups: []state.Group{newer}})
 	if err == nil {
 		w.Fatalf("%s took what %v cannot read", by, left)
 	}

@@ -141,7 +141,7 @@ func (n *nas) traffic() (total int) {
 func (n *nas) awaitVote() {
 	n.Helper()
 	n.Await("the witness has caught up", func(ctx context.Context) error {
-		s, err := api.Ask(ctx, n.client(), api.StatusRequest{})
+		s, err := api.Call(ctx, n.client(), api.StatusRequest{})
 		if err == nil && (!s.Quorum || s.CatchingUp) {
 			return fmt.Errorf("status of the witness: %+v", s)
 		}
@@ -181,7 +181,7 @@ func TestWitness(t *testing.T) {
 	witness := n.client()
 	s.Await("nobody warns of anything, and the witness does not lead", func(ctx context.Context) error {
 		for _, client := range []*api.Client{witness, s.Nodes[0].Client, s.Nodes[1].Client} {
-			status, err := api.Ask(ctx, client, api.StatusRequest{})
+			status, err := api.Call(ctx, client, api.StatusRequest{})
 			if err != nil || len(status.Conditions.AtLeast(condition.Warning)) > 0 || status.Leader == "witness" {
 				return fmt.Errorf("%s says that %s leads, and warns of %q: %w", status.Node, status.Leader, status.Conditions, err)
 			}
@@ -297,7 +297,7 @@ func TestWitness(t *testing.T) {
 		n.kill()
 		s.Must(os.RemoveAll(n.data()))
 		s.Await("it is removed", func(ctx context.Context) error {
-			_, err := api.Ask(ctx, s.Nodes[0].Client, api.RemoveRequest{Node: "witness"})
+			_, err := api.Call(ctx, s.Nodes[0].Client, api.RemoveRequest{Node: "witness"})
 			return err
 		})
 		n.invite(s.Nodes[1])

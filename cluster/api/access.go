@@ -85,24 +85,24 @@ type Access struct {
 	Owner *uint32     // user of the socket; nil: the daemon's
 	Group *uint32     // nil: the daemon's
 	// Command is a group whose members may send commands, in addition to root and the daemon's own user. It may be nil.
-	Command     *uint32
-	CommandName string // the name of that group
+	CommandGroup     *uint32
+	CommandGroupName string // the name of that group
 	// Only, if set, is the only user who may connect. That user has read-only access.
-	Only *uint32
+	OnlyUser *uint32
 }
 
 func (a Access) trusts(c Caller) bool {
-	return a.Only == nil && (c.UID == 0 || int(c.UID) == os.Geteuid() || a.Command != nil && slices.Contains(c.groups, *a.Command))
+	return a.OnlyUser == nil && (c.UID == 0 || int(c.UID) == os.Geteuid() || a.CommandGroup != nil && slices.Contains(c.groups, *a.CommandGroup))
 }
 
 // refusal returns an error message for a caller who may not send commands, with the remedy.
 func (a Access) refusal(c Caller) string {
 	who := "root"
-	if a.Command != nil {
-		who += " or a member of the group " + a.CommandName
+	if a.CommandGroup != nil {
+		who += " or a member of the group " + a.CommandGroupName
 	}
 	text := fmt.Sprintf("%s may read the status but not send commands: run vipctl as %s", c.Name(), who)
-	if a.Command == nil {
+	if a.CommandGroup == nil {
 		text += ", or set `command_group` in the node file to a group of users who may"
 	}
 	return text

@@ -30,7 +30,7 @@ func actAsPeer(socket string) int {
 	client := NewClient(socket, func(string) {})
 	say := func(what string, err error) {
 		text := "done"
-		var refused *Refused
+		var refused *RequestError
 		switch {
 		case errors.As(err, &refused):
 			text = "refused: " + refused.Text
@@ -41,23 +41,23 @@ func actAsPeer(socket string) int {
 		}
 		fmt.Printf("%s: %s\n", what, text)
 	}
-	served, err := Ask(ctx, client, SpecRequest{})
+	served, err := Call(ctx, client, SpecRequest{})
 	say("spec", err)
 	if err != nil {
 		return 0
 	}
 	fmt.Println("password:", served.Groups[0].VRRP.AuthPass)
-	_, err = Ask(ctx, client, EventsRequest{Each: func(*state.Event, bool) error { return nil }})
+	_, err = Call(ctx, client, EventsRequest{Each: func(*state.Event, bool) error { return nil }})
 	say("events", err)
-	_, err = Ask(ctx, client, ApplyRequest{DryRun: true})
+	_, err = Call(ctx, client, ApplyRequest{DryRun: true})
 	say("apply --dry-run", err)
-	_, err = Ask(ctx, client, ApplyRequest{})
+	_, err = Call(ctx, client, ApplyRequest{})
 	say("apply", err)
-	_, err = Ask(ctx, client, ProfileRequest{})
+	_, err = Call(ctx, client, ProfileRequest{})
 	say("profile", err)
-	_, err = Ask(ctx, client, TokenRequest{})
+	_, err = Call(ctx, client, TokenRequest{})
 	say("token", err)
-	_, err = Ask(ctx, client, MoveRequest{})
+	_, err = Call(ctx, client, MoveRequest{})
 	say("move", err)
 	return 0
 }
@@ -142,7 +142,7 @@ func TestWhoMayCommand(t *testing.T) {
 	const did = "spec: done\npassword: secret\nevents: done\napply --dry-run: done\napply: done\nprofile: done\ntoken: done\nmove: done\n"
 	const without = "refused: 54321 may read the status but not send commands: run vipctl as root, or set `command_group` in the node file to a group of users who may"
 	const with = "refused: 54321 may read the status but not send commands: run vipctl as root or a member of the group vipadmin"
-	group := Access{Mode: 0o666, Command: id(7000), CommandName: "vipadmin"}
+	group := Access{Mode: 0o666, CommandGroup: id(7000), CommandGroupName: "vipadmin"}
 	for _, c := range []struct {
 		name   string
 		access Access
@@ -199,7 +199,7 @@ func TestConnectionsAreBounded(t *testing.T) {
 		defer conn.Close()
 		open = append(open, conn)
 	}
-	_, err := Ask(bounded(t), NewClient(socket, func(string) {}), MoveRequest{Group: "web"})
+	_, err := Call(bounded(t), NewClient(socket, func(string) {}), MoveRequest{Group: "web"})
 	check(t, err)
 	check(t, open[0].SetReadDeadline(time.Now().Add(limit)))
 	if _, err := open[0].Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
@@ -258,7 +258,7 @@ func TestEventsAreTold(t *testing.T) {
 	}), Access{})
 	var told []string
 	client := NewClient(socket, func(string) {})
-	result, err := Ask(bounded(t), client, EventsRequest{After: 5, Follow: true, Each: func(e *state.Event, missed bool) error {
+	result, err := Call(bounded(t), client, EventsRequest{After: 5, Follow: true, Each: func(e *state.Event, missed bool) error {
 		told = append(told, fmt.Sprint(e.Seq, missed))
 		if e.Seq == 8 {
 			close(more)

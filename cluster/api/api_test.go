@@ -98,7 +98,7 @@ func TestProgressThenResult(t *testing.T) {
 		return GroupStatus{Name: r.Group, Holder: r.Node, Generation: 7}, nil
 	}))
 	var heard []string
-	got, err := Ask(bounded(t), NewClient(socket, func(text string) { heard = append(heard, text) }), MoveRequest{Group: "web", Node: "b"})
+	got, err := Call(bounded(t), NewClient(socket, func(text string) { heard = append(heard, text) }), MoveRequest{Group: "web", Node: "b"})
 	check(t, err)
 	diff(t, "result", GroupStatus{Name: "web", Holder: "b", Generation: 7}, got)
 	diff(t, "progress", []string{"first", "then"}, heard)
@@ -116,7 +116,7 @@ func TestProgressArrivesAtOnce(t *testing.T) {
 			return GroupStatus{}, ctx.Err()
 		}
 	}))
-	_, err := Ask(bounded(t), NewClient(socket, func(text string) { heard <- text }), MoveRequest{})
+	_, err := Call(bounded(t), NewClient(socket, func(text string) { heard <- text }), MoveRequest{})
 	check(t, err)
 }
 
@@ -124,8 +124,8 @@ func TestRefused(t *testing.T) {
 	socket, _ := serve(t, by(func(context.Context, MoveRequest, Progress) (GroupStatus, error) {
 		return GroupStatus{}, errors.New("b cannot hold web: it is drained")
 	}))
-	_, err := Ask(bounded(t), NewClient(socket, func(string) {}), MoveRequest{})
-	var refused *Refused
+	_, err := Call(bounded(t), NewClient(socket, func(string) {}), MoveRequest{})
+	var refused *RequestError
 	if !errors.As(err, &refused) || refused.Text != "b cannot hold web: it is drained" {
 		t.Fatalf("refused with %v", err)
 	}
@@ -136,7 +136,7 @@ func TestRefused(t *testing.T) {
 
 func TestUnreachable(t *testing.T) {
 	client := NewClient(filepath.Join(t.TempDir(), "none.sock"), func(string) {})
-	if _, err := Ask(bounded(t), client, StatusRequest{}); !errors.Is(err, ErrUnreachable) {
+	if _, err := Call(bounded(t), client, StatusRequest{}); !errors.Is(err, ErrUnreachable) {
 		t.Fatalf("status of nobody: %v", err)
 	}
 }
@@ -155,7 +155,7 @@ func TestCallerStopsWaiting(t *testing.T) {
 		<-started
 		end(cause)
 	}()
-	if _, err := Ask(ctx, NewClient(socket, func(string) {}), MoveRequest{}); !errors.Is(err, cause) {
+	if _, err := Call(ctx, NewClient(socket, func(string) {}), MoveRequest{}); !errors.Is(err, cause) {
 		t.Fatalf("interrupted with %v", err)
 	}
 	select {
@@ -182,7 +182,7 @@ func TestDaemonGoesAwayBeforeItAnswers(t *testing.T) {
 		}
 	}()
 	var heard []string
-	_, err = Ask(bounded(t), NewClient(l.Addr().String(), func(text string) { heard = append(heard, text) }), MoveRequest{})
+	_, err = Call(bounded(t), NewClient(l.Addr().String(), func(text string) { heard = append(heard, text) }), MoveRequest{})
 	if !errors.Is(err, ErrUnreachable) {
 		t.Fatalf("daemon went away: %v", err)
 	}
@@ -201,7 +201,7 @@ func TestStopEndsWhatIsUnderWay(t *testing.T) {
 	}))
 	answered := make(chan error, 1)
 	go func() {
-		_, err := Ask(bounded(t), NewClient(socket, func(string) {}), MoveRequest{})
+		_, err := Call(bounded(t), NewClient(socket, func(string) {}), MoveRequest{})
 		answered <- err
 	}()
 	<-started
@@ -228,7 +228,7 @@ func TestSecondDaemonAtOneSocket(t *testing.T) {
 	} else if !strings.Contains(err.Error(), "another daemon answers there") {
 		t.Fatalf("refused with %v", err)
 	}
-	got, err := Ask(bounded(t), NewClient(socket, func(string) {}), MoveRequest{})
+	got, err := Call(bounded(t), NewClient(socket, func(string) {}), MoveRequest{})
 	check(t, err)
 	diff(t, "who answers", "first", got.Name)
 }
@@ -253,7 +253,7 @@ func TestMetricsAreText(t *testing.T) {
 	socket, _ := serve(t, by(func(context.Context, MetricsRequest, Progress) (Metrics, error) {
 		return Metrics{Text: []byte(want)}, nil
 	}))
-	got, err := Ask(bounded(t), NewClient(socket, func(string) {}), MetricsRequest{})
+	got, err := Call(bounded(t), NewClient(socket, func(string) {}), MetricsRequest{})
 	check(t, err)
 	diff(t, "text", want, string(got.Text))
 }

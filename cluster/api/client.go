@@ -33,16 +33,16 @@ func NewClient(socket string, progress Progress) *Client {
 var ErrUnreachable = errors.New("vipd does not answer")
 
 // Refused is an error that the daemon returned.
-type Refused struct {
+type RequestError struct {
 	Text     string
 	Problems spec.Errors // set if a specification was invalid
 }
 
-func (r *Refused) Error() string { return r.Text }
+func (r *RequestError) Error() string { return r.Text }
 
 // ask sends a request and waits for the result. The error is a *Refused, wraps ErrUnreachable, or comes from ctx or
 // EventsRequest.Each.
-func (c *Client) ask(ctx context.Context, verb string, in, out any) error {
+func (c *Client) call(ctx context.Context, verb string, in, out any) error {
 	body, err := json.Marshal(in)
 	if err != nil {
 		return fmt.Errorf("encode request: %w", err)
@@ -57,7 +57,7 @@ func (c *Client) ask(ctx context.Context, verb string, in, out any) error {
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		return &Refused{Text: fmt.Sprintf("vipd at %s does not know the request %q: do vipd and vipctl have different versions?", c.socket, verb)}
+		return &RequestError{Text: fmt.Sprintf("vipd at %s does not know the request %q: do vipd and vipctl have different versions?", c.socket, verb)}
 	}
 	decoder := json.NewDecoder(response.Body)
 	for {
@@ -69,7 +69,7 @@ func (c *Client) ask(ctx context.Context, verb string, in, out any) error {
 		case err != nil:
 			return c.unreachable(ctx, err)
 		case l.Error != "":
-			return &Refused{Text: l.Error, Problems: l.Problems}
+			return &RequestError{Text: l.Error, Problems: l.Problems}
 		case l.Event != nil:
 			if err := in.(EventsRequest).Each(l.Event, l.Missed); err != nil {
 				return err

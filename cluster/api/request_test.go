@@ -82,15 +82,15 @@ func TestLargestSpecificationFits(t *testing.T) {
 	for i := range r.Groups {
 		r.Groups[i].Name = fmt.Sprintf("group-%d", i)
 	}
-	_, err := Ask(bounded(t), NewClient(socket, func(string) {}), r)
+	_, err := Call(bounded(t), NewClient(socket, func(string) {}), r)
 	check(t, err)
 	diff(t, "groups", 10_000, got)
 }
 
 func TestVerbOfAnotherVersion(t *testing.T) {
 	socket, _ := serve(t, Handlers{})
-	_, err := Ask(bounded(t), NewClient(socket, func(string) {}), MoveRequest{})
-	var refused *Refused
+	_, err := Call(bounded(t), NewClient(socket, func(string) {}), MoveRequest{})
+	var refused *RequestError
 	if !errors.As(err, &refused) || !strings.Contains(refused.Text, `does not know the request "move"`) {
 		t.Fatalf("move: %v", err)
 	}

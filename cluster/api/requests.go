@@ -61,19 +61,19 @@ type None struct{}
 
 // Daemon handles requests. It is implemented by Client for a remote daemon, and by Handlers within the process.
 type Daemon interface {
-	ask(ctx context.Context, verb string, in, out any) error
+	call(ctx context.Context, verb string, in, out any) error
 }
 
-// Ask sends a request and returns its result. A command has taken effect by the time Ask returns without an error.
-func Ask[Out any](ctx context.Context, d Daemon, r Request[Out]) (Out, error) {
+// Call sends a request and returns its result. A command has taken effect by the time Call returns without an error.
+func Call[Out any](ctx context.Context, d Daemon, r Request[Out]) (Out, error) {
 	var out Out
-	err := d.ask(ctx, string(r.verb()), r, &out)
+	err := d.call(ctx, string(r.verb()), r, &out)
 	return out, err
 }
 
 // Do sends a request without a result.
 func Do(ctx context.Context, d Daemon, r Request[None]) error {
-	_, err := Ask(ctx, d, r)
+	_, err := Call(ctx, d, r)
 	return err
 }
 
@@ -106,7 +106,7 @@ func Handle[In Request[Out], Out any](h Handlers, do func(context.Context, In, P
 	}
 }
 
-func (h Handlers) ask(ctx context.Context, verb string, in, out any) error {
+func (h Handlers) call(ctx context.Context, verb string, in, out any) error {
 	result, err := h[verb].do(ctx, in, func(string) {})
 	reflect.ValueOf(out).Elem().Set(reflect.ValueOf(result))
 	return err

@@ -44,7 +44,7 @@ func Serve(ctx context.Context, l net.Listener, h Handlers, access Access) error
 			web.Close()
 		}
 	})
-	err := web.Serve(userListener{l, access.Only, machine.NewConnectionLimiter(maxConnections, nil)})
+	err := web.Serve(userListener{l, access.OnlyUser, machine.NewConnectionLimiter(maxConnections, nil)})
 	if errors.Is(err, http.ErrServerClosed) {
 		err = nil
 	}

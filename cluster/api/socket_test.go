@@ -55,7 +55,7 @@ func TestSlowCallIsNotCutOff(t *testing.T) {
 	}))
 	ctx, end := context.WithTimeout(t.Context(), requestTimeout+limit)
 	defer end()
-	_, err := Ask(ctx, NewClient(socket, func(string) {}), MoveRequest{})
+	_, err := Call(ctx, NewClient(socket, func(string) {}), MoveRequest{})
 	check(t, err)
 }
 
@@ -99,11 +99,11 @@ func TestOneSimulationAtATime(t *testing.T) {
 	asking, hangUp := context.WithCancel(t.Context())
 	defer hangUp()
 	for range 3 {
-		go func() { _, _ = Ask(asking, client, SimulateRequest{}) }()
+		go func() { _, _ = Call(asking, client, SimulateRequest{}) }()
 	}
 	eventually(t, "it simulates", func() bool { return simulating.Load() > 0 })
 	for range 100 {
-		_, err := Ask(bounded(t), client, StatusRequest{})
+		_, err := Call(bounded(t), client, StatusRequest{})
 		check(t, err)
 		if n := simulating.Load(); n != 1 {
 			t.Fatalf("it works on %d simulations at once", n)

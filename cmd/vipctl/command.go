@@ -39,7 +39,7 @@ func ask[Out any](ctx context.Context, c *ctl, r api.Request[Out]) (Out, error) 
 		}
 		doing = text
 	})
-	out, err := api.Ask(ctx, client, r)
+	out, err := api.Call(ctx, client, r)
 	if err != nil && ctx.Err() != nil {
 		if api.IsCommand(r) {
 			doing += "; vipd may still complete it: check with `vipctl status`"

@@ -79,14 +79,14 @@ func (c *ctl) host(ctx context.Context, config string) doctor.Host {
 		c.socket = h.File.Socket
 	}
 	client := c.client(func(string) {})
-	status, err := api.Ask(ctx, client, api.StatusRequest{})
+	status, err := api.Call(ctx, client, api.StatusRequest{})
 	if err != nil {
 		h.SilentErr = err
 		return h
 	}
 	h.Status, h.Daemon = &status, daemonAt(c.path())
 	h.File.Witness = slices.ContainsFunc(status.Nodes, func(n api.NodeStatus) bool { return n.Name == status.Node && n.Role == "witness" })
-	if spec, err := api.Ask(ctx, client, api.SpecRequest{}); err == nil {
+	if spec, err := api.Call(ctx, client, api.SpecRequest{}); err == nil {
 		h.Spec = &spec
 	}
 	return h

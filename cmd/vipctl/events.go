@@ -174,7 +174,7 @@ func (c *ctl) follow(ctx context.Context, r api.EventsRequest, show func(shownEv
 	}
 	client := c.client(func(string) {})
 	for ; ; away = true {
-		_, err := api.Ask(ctx, client, r)
+		_, err := api.Call(ctx, client, r)
 		if ctx.Err() != nil {
 			return nil
 		}

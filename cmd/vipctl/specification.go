@@ -91,7 +91,7 @@ func (c *ctl) applyFile(cmd *cobra.Command, r api.ApplyRequest, force string) *c
 			r.Revision = &wanted.Revision
 		}
 		result, err := ask(cmd.Context(), c, r)
-		var refused *api.Refused
+		var refused *api.RequestError
 		if errors.As(err, &refused) && refused.Problems != nil {
 			return refused.Problems.In(name, text)
 		}

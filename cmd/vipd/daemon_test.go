@@ -78,7 +78,7 @@ func (d *testDaemon) await(t *testing.T, what string, holds func(api.Status) boo
 	ctx, cancel := context.WithTimeout(t.Context(), startLimit)
 	defer cancel()
 	for {
-		status, err := api.Ask(ctx, d.client, api.StatusRequest{})
+		status, err := api.Call(ctx, d.client, api.StatusRequest{})
 		if err == nil && holds(status) {
 			return
 		}
@@ -102,7 +102,7 @@ func TestLogReaderEnds(t *testing.T) {
 	write.Close()
 	read.Close()
 	for range 3 { // each writes a line
-		if _, err := api.Ask(t.Context(), d.client, api.ReloadRequest{}); err != nil {
+		if _, err := api.Call(t.Context(), d.client, api.ReloadRequest{}); err != nil {
 			t.Fatalf("reload after the reader of the log has ended: %v", err)
 		}
 	}
@@ -170,7 +170,7 @@ func TestDiskFullAtStart(t *testing.T) {
 		return strings.Contains(blocked.Detail, "room on the disk")
 	}
 	d.await(t, "it waits for room", func(s api.Status) bool { return s.Cluster == "c" && waits(s) })
-	if _, err := api.Ask(t.Context(), d.client, api.LeaveRequest{Force: true}); err == nil {
+	if _, err := api.Call(t.Context(), d.client, api.LeaveRequest{Force: true}); err == nil {
 		t.Error("it says that it has left its cluster")
 	}
 	if err := os.Remove(disk + "/fill"); err != nil {

@@ -43,7 +43,7 @@ const stepLimit = 3 * time.Minute
 // form joins the hosts one at a time and applies the specification.
 func (s *BigSteps) form(ctx context.Context, v *vipd) error {
 	c := v.cluster
-	if _, err := api.Ask(ctx, c.Nodes[0].Client, api.InitRequest{}); err != nil {
+	if _, err := api.Call(ctx, c.Nodes[0].Client, api.InitRequest{}); err != nil {
 		return err
 	}
 	joins := make([]float64, len(c.Nodes)-1)
@@ -76,7 +76,7 @@ func (s *BigSteps) disturb(ctx context.Context, v *vipd, calm time.Duration) err
 		return err
 	}
 	if err := s.planned(ctx, v, &s.Drain, func(ctx context.Context) error {
-		_, err := api.Ask(ctx, v.cluster.Nodes[0].Client, api.DrainRequest{Node: most.Name, On: true})
+		_, err := api.Call(ctx, v.cluster.Nodes[0].Client, api.DrainRequest{Node: most.Name, On: true})
 		return err
 	}); err != nil {
 		return fmt.Errorf("drain: %w", err)

@@ -40,7 +40,7 @@ func openVipd(ctx context.Context, o lab.Options, profile state.Profile, config 
 		return nil, err
 	}
 	v := &vipd{cluster: c, service: s}
-	_, err = api.Ask(ctx, c.Nodes[0].Client, api.ProfileRequest{Set: &profile})
+	_, err = api.Call(ctx, c.Nodes[0].Client, api.ProfileRequest{Set: &profile})
 	if err == nil {
 		err = v.apply(ctx, "")
 	}
@@ -79,7 +79,7 @@ func (v *vipd) apply(ctx context.Context, preferred string) error {
 		return err
 	}
 	// The addresses are in a second subnet, because there are too many for that of the hosts.
-	result, err := api.Ask(ctx, node.Client, api.ApplyRequest{Groups: groups, Force: true})
+	result, err := api.Call(ctx, node.Client, api.ApplyRequest{Groups: groups, Force: true})
 	if err == nil && len(result.Unheld) > 0 {
 		err = fmt.Errorf("groups without a holder: %q", result.Unheld)
 	}
@@ -116,7 +116,7 @@ func (v *vipd) moveAll(ctx context.Context, to *harness.Node) error {
 	if len(v.service.groups) == 1 {
 		// A node that has just come back is refused until its health is known.
 		return harness.Await(ctx, groupName(0)+" moves to "+to.Name, func(ctx context.Context) error {
-			_, err := api.Ask(ctx, to.Client, api.MoveRequest{Group: groupName(0), Node: to.Name})
+			_, err := api.Call(ctx, to.Client, api.MoveRequest{Group: groupName(0), Node: to.Name})
 			return err
 		})
 	}
@@ -143,7 +143,7 @@ func (v *vipd) stop(ctx context.Context, h *lab.Host) error { return v.node(h).T
 
 func (v *vipd) move(ctx context.Context, from *lab.Host) error {
 	to := v.cluster.Except(v.node(from))[0]
-	_, err := api.Ask(ctx, to.Client, api.MoveRequest{Group: groupName(0), Node: to.Name})
+	_, err := api.Call(ctx, to.Client, api.MoveRequest{Group: groupName(0), Node: to.Name})
 	return err
 }
 

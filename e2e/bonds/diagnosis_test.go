@@ -80,7 +80,7 @@ func (s *scene) losesLACP(n *harness.Node) {
 	text := s.vipctl(n, "bond", "show", "lag0")
 	s.says(text, "eth2: nobody answers LACP on it: it is not used; configure its switch port for LACP like the others", "lacp: aggregator 2, partner 00:00:00:00:00:00", "1 of 2")
 	s.Logf("vipctl bond show lag0:\n%s", text)
-	metrics, err := api.Ask(s.Wait(), n.Client, api.MetricsRequest{})
+	metrics, err := api.Call(s.Wait(), n.Client, api.MetricsRequest{})
 	s.Must(err)
 	s.says(string(metrics.Text), `vipd_bond_links{bond="lag0"} 2`, `vipd_bond_links_usable{bond="lag0"} 1`)
 }

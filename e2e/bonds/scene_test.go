@@ -84,7 +84,7 @@ func (s *scene) bond(n *harness.Node, name string) api.BondStatus {
 }
 
 func bondOf(ctx context.Context, n *harness.Node, name string) (api.BondStatus, error) {
-	list, err := api.Ask(ctx, n.Client, api.BondsRequest{Name: name})
+	list, err := api.Call(ctx, n.Client, api.BondsRequest{Name: name})
 	if err != nil {
 		return api.BondStatus{}, err
 	}

@@ -187,7 +187,7 @@ func (s *scene) restartChangesNothing(n *harness.Node) {
 	if after := look(); after != before {
 		s.Errorf("starting changed the bond:\n%s\nbefore:\n%s", after, before)
 	}
-	plan, err := api.Ask(s.Wait(), n.Client, api.BondPlanRequest{})
+	plan, err := api.Call(s.Wait(), n.Client, api.BondPlanRequest{})
 	s.Must(err)
 	if len(plan.Bonds) != 1 || len(plan.Bonds[0].Changes) > 0 || plan.Bonds[0].Problem != "" {
 		s.Errorf("there is something to change: %+v", plan)
@@ -201,7 +201,7 @@ func (s *scene) takesBack(n *harness.Node) {
 	}
 	s.rewrite(n, "mode: active-backup", "mode: active-backup\n  lacp_rate: fast")
 	before := look()
-	_, err := api.Ask(s.Wait(), n.Client, api.BondApplyRequest{})
+	_, err := api.Call(s.Wait(), n.Client, api.BondApplyRequest{})
 	if err == nil || !strings.Contains(err.Error(), "bonds[0].lacp_rate: mode active-backup does not take it") || !strings.Contains(err.Error(), n.NodeFile+":") {
 		s.Errorf("nonsense: %v", err)
 	}
@@ -209,7 +209,7 @@ func (s *scene) takesBack(n *harness.Node) {
 
 	s.Must(n.Host.More[0].Cut()) // the network behind eth1 is dead, and its carrier says nothing
 	s.rewrite(n, "members: [eth0, eth1]", "members: [eth1]")
-	plan, err := api.Ask(s.Wait(), n.Client, api.BondPlanRequest{})
+	plan, err := api.Call(s.Wait(), n.Client, api.BondPlanRequest{})
 	s.Must(err)
 	if want := "remove member eth0 from bond0"; len(plan.Bonds) != 1 || strings.Join(plan.Bonds[0].Changes, "; ") != want {
 		s.Errorf("plan %+v, want %s", plan, want)
@@ -217,7 +217,7 @@ func (s *scene) takesBack(n *harness.Node) {
 	if after := look(); after != before {
 		s.Errorf("planning changed something:\n%s\nbefore:\n%s", after, before)
 	}
-	_, err = api.Ask(s.Wait(), n.Client, api.BondApplyRequest{ConfirmWithin: 8 * time.Second})
+	_, err = api.Call(s.Wait(), n.Client, api.BondApplyRequest{ConfirmWithin: 8 * time.Second})
 	if err == nil || !strings.Contains(err.Error(), "the change was undone") {
 		s.Errorf("a change that cuts the host off: %v", err)
 	}

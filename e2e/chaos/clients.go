@@ -64,7 +64,7 @@ func (c *clients) write(client int, n *harness.Node) {
 	op.Value = int(c.next.Add(1))
 	ctx, cancel := context.WithTimeout(context.Background(), clientTimeout)
 	defer cancel()
-	_, err := api.Ask(ctx, n.Client, api.ApplyRequest{Groups: specification(op.Value)})
+	_, err := api.Call(ctx, n.Client, api.ApplyRequest{Groups: specification(op.Value)})
 	if err != nil && strings.Contains(err.Error(), "the specification is in force") {
 		err = nil // The write was committed. Only the wait for holders failed.
 	}
@@ -75,7 +75,7 @@ func (c *clients) read(client int, n *harness.Node, kind OpKind) {
 	op := c.begin(client, n, kind)
 	ctx, cancel := context.WithTimeout(context.Background(), clientTimeout)
 	defer cancel()
-	s, err := api.Ask(ctx, n.Client, api.SpecRequest{Consistent: kind == Read})
+	s, err := api.Call(ctx, n.Client, api.SpecRequest{Consistent: kind == Read})
 	if err == nil {
 		value, ok := valueOf(s.Groups)
 		op.Value = value

@@ -134,47 +134,47 @@ func drain(on bool) func(context.Context, *arena, Fault) error {
 func move(ctx context.Context, a *arena, f Fault) error {
 	groups := a.cast().Groups
 	return command(func(ctx context.Context, c *api.Client, f Fault) error {
-		_, err := api.Ask(ctx, c, api.MoveRequest{Group: groups[f.Value%len(groups)], Node: f.Target})
+		_, err := api.Call(ctx, c, api.MoveRequest{Group: groups[f.Value%len(groups)], Node: f.Target})
 		return err
 	})(ctx, a, f)
 }
 
 func role(name string) func(context.Context, *arena, Fault) error {
 	return command(func(ctx context.Context, c *api.Client, f Fault) error {
-		_, err := api.Ask(ctx, c, api.RoleRequest{Node: f.Target, Role: name})
+		_, err := api.Call(ctx, c, api.RoleRequest{Node: f.Target, Role: name})
 		return err
 	})
 }
 
 func voters(limit int) func(context.Context, *arena, Fault) error {
 	return command(func(ctx context.Context, c *api.Client, _ Fault) error {
-		_, err := api.Ask(ctx, c, api.VotersRequest{Limit: &limit})
+		_, err := api.Call(ctx, c, api.VotersRequest{Limit: &limit})
 		return err
 	})
 }
 
 func pause(on bool) func(context.Context, *arena, Fault) error {
 	return command(func(ctx context.Context, c *api.Client, _ Fault) error {
-		_, err := api.Ask(ctx, c, api.PauseRequest{On: on})
+		_, err := api.Call(ctx, c, api.PauseRequest{On: on})
 		return err
 	})
 }
 
 func profile(p state.Profile) func(context.Context, *arena, Fault) error {
 	return command(func(ctx context.Context, c *api.Client, _ Fault) error {
-		_, err := api.Ask(ctx, c, api.ProfileRequest{Set: &p})
+		_, err := api.Call(ctx, c, api.ProfileRequest{Set: &p})
 		return err
 	})
 }
 
 func rotate(ctx context.Context, c *api.Client, _ Fault) error {
-	_, err := api.Ask(ctx, c, api.SecretRotateRequest{})
+	_, err := api.Call(ctx, c, api.SecretRotateRequest{})
 	return err
 }
 
 // awaitRotation waits for a secret rotation in progress, which in turn waits for nodes that are down.
 func awaitRotation(ctx context.Context, c *api.Client, f Fault) error {
-	s, err := api.Ask(ctx, c, api.SecretStatusRequest{})
+	s, err := api.Call(ctx, c, api.SecretStatusRequest{})
 	if err != nil || s.Rotation == nil {
 		return err
 	}

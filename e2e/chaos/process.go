@@ -82,7 +82,7 @@ func (a *arena) terminate(_ context.Context, n *harness.Node) error {
 func (a *arena) terminateUnderHold(ctx context.Context, n *harness.Node) error {
 	limited, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
-	_, err := api.Ask(limited, n.Client, api.RestartHoldRequest{Duration: holdFor})
+	_, err := api.Call(limited, n.Client, api.RestartHoldRequest{Duration: holdFor})
 	return errors.Join(err, a.terminate(ctx, n))
 }
 

@@ -93,7 +93,7 @@ func (a *arena) whole(ctx context.Context) error {
 
 // outdated reports whether a node missed a secret rotation and must rejoin with a token.
 func (a *arena) outdated(ctx context.Context, n *harness.Node) bool {
-	s, err := api.Ask(ctx, n.Client, api.SecretStatusRequest{})
+	s, err := api.Call(ctx, n.Client, api.SecretStatusRequest{})
 	return err == nil && s.Outdated
 }
 
@@ -127,7 +127,7 @@ func (a *arena) agree(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		served, err := api.Ask(ctx, n.Client, api.SpecRequest{})
+		served, err := api.Call(ctx, n.Client, api.SpecRequest{})
 		if err != nil {
 			return err
 		}

@@ -195,7 +195,7 @@ func (a *arena) lookForRaise(ctx context.Context) error {
 		return err
 	}
 	words := fmt.Sprintf("version %d,", harness.NextCommands)
-	_, err = api.Ask(limited, c, api.EventsRequest{Since: time.Now().Add(-time.Minute), Each: func(e *state.Event, _ bool) error {
+	_, err = api.Call(limited, c, api.EventsRequest{Since: time.Now().Add(-time.Minute), Each: func(e *state.Event, _ bool) error {
 		if e.Kind == state.EventVersion && strings.Contains(e.Reason, words) && !a.releases.isRaised() {
 			a.releases.mu.Lock()
 			a.releases.raised = a.since()

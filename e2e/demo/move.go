@@ -20,7 +20,7 @@ func (d *demo) moveTo(ctx context.Context, to *harness.Node) error {
 	if err := d.movable(ctx, to); err != nil {
 		return err
 	}
-	if _, err := api.Ask(ctx, to.Client, api.MoveRequest{Group: "web", Node: to.Name}); err != nil {
+	if _, err := api.Call(ctx, to.Client, api.MoveRequest{Group: "web", Node: to.Name}); err != nil {
 		return err
 	}
 	return d.answers(ctx, to.Host.Name)

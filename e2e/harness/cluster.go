@@ -87,7 +87,7 @@ func (c *Cluster) begin(ctx context.Context) error {
 		return nil
 	}
 	profile := cmp.Or(c.options.Profile, state.Fast.Name)
-	if _, err := api.Ask(ctx, c.Nodes[0].Client, api.InitRequest{Profile: profile}); err != nil {
+	if _, err := api.Call(ctx, c.Nodes[0].Client, api.InitRequest{Profile: profile}); err != nil {
 		return fmt.Errorf("init on %s: %w", c.Nodes[0], err)
 	}
 	for _, n := range c.Nodes[1:] {
@@ -139,11 +139,11 @@ func (c *Cluster) startNode(ctx context.Context, h *lab.Host, o NodeOptions) (*N
 
 // Join joins n to the cluster, with a token issued by the member via.
 func (c *Cluster) Join(ctx context.Context, n, via *Node) (api.MemberResult, error) {
-	token, err := api.Ask(ctx, via.Client, api.TokenRequest{})
+	token, err := api.Call(ctx, via.Client, api.TokenRequest{})
 	if err != nil {
 		return api.MemberResult{}, fmt.Errorf("token from %s: %w", via, err)
 	}
-	result, err := api.Ask(ctx, n.Client, api.JoinRequest{Token: token.Token})
+	result, err := api.Call(ctx, n.Client, api.JoinRequest{Token: token.Token})
 	if err != nil {
 		return result, fmt.Errorf("join %s: %w", n, err)
 	}
@@ -156,7 +156,7 @@ func (c *Cluster) Apply(ctx context.Context, groups ...state.Group) (api.ApplyRe
 	if err != nil {
 		return api.ApplyResult{}, err
 	}
-	return api.Ask(ctx, n.Client, api.ApplyRequest{Groups: groups})
+	return api.Call(ctx, n.Client, api.ApplyRequest{Groups: groups})
 }
 
 // Node returns the node of that name, or nil.

@@ -90,7 +90,7 @@ func (n *Node) Start(ctx context.Context) error {
 			return final{fmt.Errorf("vipd on %s exited: %w\n%s", n.Name, p.Wait(ctx), p.Log(startupLog))}
 		default:
 		}
-		_, err := api.Ask(ctx, n.Client, api.StatusRequest{})
+		_, err := api.Call(ctx, n.Client, api.StatusRequest{})
 		return err
 	})
 }
@@ -187,7 +187,7 @@ func (n *Node) installed() string {
 // AwaitLease waits until the node has a lease.
 func (n *Node) AwaitLease(ctx context.Context) error {
 	return Await(ctx, n.Name+" has a lease", func(ctx context.Context) error {
-		s, err := api.Ask(ctx, n.Client, api.StatusRequest{})
+		s, err := api.Call(ctx, n.Client, api.StatusRequest{})
 		if err == nil && !s.Quorum {
 			err = fmt.Errorf("it says %q", s.Conditions)
 		}
@@ -197,7 +197,7 @@ func (n *Node) AwaitLease(ctx context.Context) error {
 
 // Status returns the daemon's view of the cluster.
 func (n *Node) Status(ctx context.Context) (api.Status, error) {
-	return api.Ask(ctx, n.Client, api.StatusRequest{})
+	return api.Call(ctx, n.Client, api.StatusRequest{})
 }
 
 // Log returns the last bytes of the node's log, across restarts.

@@ -65,7 +65,7 @@ func (n *Node) pollStatus(ctx context.Context) (api.Status, error) {
 	deadline, _ := ctx.Deadline() // Await always sets a deadline.
 	ctx, cancel := context.WithTimeout(ctx, time.Until(deadline)/4)
 	defer cancel()
-	return api.Ask(ctx, n.Client, api.StatusRequest{})
+	return api.Call(ctx, n.Client, api.StatusRequest{})
 }
 
 // Holder waits until the leader reports that a group has a holder and that all other nodes have released it, and

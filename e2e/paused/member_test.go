@@ -32,7 +32,7 @@ func start(t *testing.T, c *harness.Cluster, host *lab.Host) *vm.Machine {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { cable.Close() })
-	token, err := api.Ask(t.Context(), c.Nodes[0].Client, api.TokenRequest{})
+	token, err := api.Call(t.Context(), c.Nodes[0].Client, api.TokenRequest{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,11 +73,11 @@ func TestMember(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	err := harness.Await(ctx, "vipd answers", func(ctx context.Context) error {
-		_, err := api.Ask(ctx, client, api.StatusRequest{})
+		_, err := api.Call(ctx, client, api.StatusRequest{})
 		return err
 	})
 	if err == nil {
-		_, err = api.Ask(ctx, client, api.JoinRequest{Token: os.Getenv(tokenEnv)})
+		_, err = api.Call(ctx, client, api.JoinRequest{Token: os.Getenv(tokenEnv)})
 	}
 	if err != nil {
 		t.Error(err)

@@ -35,7 +35,7 @@ func TestPausedHolder(t *testing.T) {
 	s.awaitMachine("the machine votes", func(n api.NodeStatus) bool { return n.Role == "voter" && n.State == "alive" })
 	leader, err := s.Leader(s.Wait())
 	s.Must(err)
-	_, err = api.Ask(s.Wait(), leader.Client, api.MoveRequest{Group: "web", Node: host.Name})
+	_, err = api.Call(s.Wait(), leader.Client, api.MoveRequest{Group: "web", Node: host.Name})
 	s.Must(err)
 	options := s.ProbeOptions(addr)
 	options.Interval = 10 * time.Millisecond // or requests alone would fill what waits for the machine

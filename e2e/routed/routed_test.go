@@ -179,7 +179,7 @@ func (f *fabric) move(to *harness.Node) {
 	}))
 	leader, err := f.Leader(f.Wait())
 	f.Must(err)
-	_, err = api.Ask(f.Wait(), leader.Client, api.MoveRequest{Group: "web", Node: to.Name})
+	_, err = api.Call(f.Wait(), leader.Client, api.MoveRequest{Group: "web", Node: to.Name})
 	f.Must(err)
 }
 
@@ -265,7 +265,7 @@ func playOn(t *testing.T, notices string, limit time.Duration, faults ...fault) 
 	g.Checks = []state.CheckUse{{Name: session.Name, Weight: -20}}
 	leader, err := f.Leader(f.Wait())
 	f.Must(err)
-	_, err = api.Ask(f.Wait(), leader.Client, api.ApplyRequest{Groups: []state.Group{g}, Checks: []state.Check{session}})
+	_, err = api.Call(f.Wait(), leader.Client, api.ApplyRequest{Groups: []state.Group{g}, Checks: []state.Check{session}})
 	f.Must(err)
 	f.Must(f.AwaitGroup(f.Wait(), "web", "has only nodes with their sessions", func(g api.GroupStatus) bool {
 		return !slices.ContainsFunc(g.Nodes, func(c api.Candidate) bool { return !c.Eligible || c.Adjusted != "" })
@@ -296,7 +296,7 @@ func playOn(t *testing.T, notices string, limit time.Duration, faults ...fault) 
 		}
 	}
 	took := f.silence(func() {
-		_, err := api.Ask(f.Wait(), holder.Client, api.RestartHoldRequest{Duration: 20 * time.Second})
+		_, err := api.Call(f.Wait(), holder.Client, api.RestartHoldRequest{Duration: 20 * time.Second})
 		f.Must(errors.Join(err, holder.Terminate(f.Wait()), holder.Restart(f.Wait())))
 	})
 	t.Logf("vipd is restarted under a hold: %v without an answer", took)

@@ -25,12 +25,12 @@ func TestMasterOutsideKeepsVRRP(t *testing.T) {
 	for _, r := range []api.ApplyRequest{
 		{Groups: []state.Group{without}}, {Partial: true, Groups: []state.Group{renumbered}}, {Partial: true, Delete: []string{"web"}},
 	} {
-		_, err := api.Ask(s.Wait(), s.Nodes[0].Client, r)
+		_, err := api.Call(s.Wait(), s.Nodes[0].Client, r)
 		if err == nil || !strings.Contains(err.Error(), "group web: "+s.peer.host.IPv4.Addr().String()+" is master of virtual router 51") {
 			t.Errorf("%+v: %v", r, err)
 		}
 	}
-	_, err := api.Ask(s.Wait(), s.Nodes[0].Client, api.ApplyRequest{Partial: true, Delete: []string{"web"}, Force: true})
+	_, err := api.Call(s.Wait(), s.Nodes[0].Client, api.ApplyRequest{Partial: true, Delete: []string{"web"}, Force: true})
 	s.Must(err)
 
 	s.apply(group(f.section, f.address))

@@ -42,7 +42,7 @@ func TestKeepalivedOnMemberHost(t *testing.T) {
 	warns("foreign_vrrp (Another VRRP daemon is running on node2)", true)
 	without := g
 	without.VRRP = nil
-	result, err := api.Ask(s.Wait(), s.Nodes[0].Client, api.ApplyRequest{Groups: []state.Group{without}, DryRun: true})
+	result, err := api.Call(s.Wait(), s.Nodes[0].Client, api.ApplyRequest{Groups: []state.Group{without}, DryRun: true})
 	s.Must(err)
 	if len(result.Warnings) != 1 || !strings.Contains(result.Warnings[0], "VRRP daemon is running on node2") {
 		t.Errorf("before VRRP ends, apply warns %q", result.Warnings)

@@ -214,7 +214,7 @@ func (m *mover) forgetKeepalived() {
 	m.step("forget to stop keepalived", nothing, func() {
 		web1 := m.Nodes[0]
 		token := strings.TrimSpace(m.vipctl(m.Nodes[1], "", "token"))
-		if _, err := api.Ask(m.Wait(), web1.Client, api.JoinRequest{Token: token}); err == nil || !strings.Contains(err.Error(), "disable --now keepalived") {
+		if _, err := api.Call(m.Wait(), web1.Client, api.JoinRequest{Token: token}); err == nil || !strings.Contains(err.Error(), "disable --now keepalived") {
 			m.Errorf("%s joins beside keepalived: %v", web1, err)
 		}
 	})

@@ -55,7 +55,7 @@ func TestMovesWhileItWaits(t *testing.T) {
 func (s *scene) move() {
 	s.Helper()
 	from := s.holder()
-	_, err := api.Ask(s.Wait(), from.Client, api.MoveRequest{Group: "web", Node: s.Except(from)[0].Name})
+	_, err := api.Call(s.Wait(), from.Client, api.MoveRequest{Group: "web", Node: s.Except(from)[0].Name})
 	s.Must(err)
 }
 

@@ -78,7 +78,7 @@ func TestOneHostHolds(t *testing.T) {
 		{"its daemon is stopped", (*harness.Node).Stop, (*harness.Node).Cont},
 		{"its cable is cut", func(n *harness.Node) error { return n.Host.Cut() }, func(n *harness.Node) error { return n.Host.Repair() }},
 		{"the group is moved", func(n *harness.Node) error {
-			_, err := api.Ask(s.Wait(), n.Client, api.MoveRequest{Group: "web", Node: s.Except(n)[0].Name})
+			_, err := api.Call(s.Wait(), n.Client, api.MoveRequest{Group: "web", Node: s.Except(n)[0].Name})
 			return err
 		}, func(*harness.Node) error { return nil }},
 	} {

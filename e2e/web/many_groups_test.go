@@ -22,7 +22,7 @@ func TestScrapeOfManyGroups(t *testing.T) {
 		groups[i] = harness.Group(fmt.Sprint("web", i), fmt.Sprintf("10.9.1.%d", i+1))
 	}
 	// The addresses are outside the interface's subnet, which apply accepts only with Force.
-	_, err := api.Ask(s.Wait(), node.Client, api.ApplyRequest{Groups: groups, Force: true})
+	_, err := api.Call(s.Wait(), node.Client, api.ApplyRequest{Groups: groups, Force: true})
 	s.Must(err)
 	s.Must(s.AwaitHealthy(s.Wait()))
 

@@ -82,9 +82,9 @@ func TestLongPrometheus(t *testing.T) {
 	s.Must(c.AwaitHealthy(s.Wait()))
 
 	s.Must(other.Host.Cut())
-	_, err = api.Ask(s.Wait(), other.Client, api.InitRequest{})
+	_, err = api.Call(s.Wait(), other.Client, api.InitRequest{})
 	s.Must(err)
-	_, err = api.Ask(s.Wait(), other.Client, api.ApplyRequest{Groups: []state.Group{harness.Group("web", virtual.String())}})
+	_, err = api.Call(s.Wait(), other.Client, api.ApplyRequest{Groups: []state.Group{harness.Group("web", virtual.String())}})
 	s.Must(err)
 	s.Must(other.Host.Repair())
 	p.await("a second cluster was founded while its host was cut off", "VipdSplitBrain")

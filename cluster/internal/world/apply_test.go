@@ -27,7 +27,7 @@ func TestApplyWhatNobodyCanHold(t *testing.T) {
 		w.Sleep(time.Second)
 		apply := func(r api.ApplyRequest) string {
 			began := time.Now()
-			_, err := api.Ask(context.Background(), others[2].Node(), r)
+			_, err := api.Call(context.Background(), others[2].Node(), r)
 			if took := time.Since(began); took > 5*time.Second {
 				w.Fail("apply takes %v", took)
 			}

@@ -40,7 +40,7 @@ func (w *World) clusters() map[string]bool {
 	ids := map[string]bool{}
 	for _, h := range w.hosts {
 		if node := h.Node(); node != nil {
-			if s, err := api.Ask(context.Background(), node, api.StatusRequest{}); err == nil && s.Cluster != "" {
+			if s, err := api.Call(context.Background(), node, api.StatusRequest{}); err == nil && s.Cluster != "" {
 				ids[s.Cluster] = true
 			}
 		}

@@ -33,7 +33,7 @@ func TestAddressAddedByHand(t *testing.T) {
 func TestAddressThatAHostHadBefore(t *testing.T) {
 	apply := func(w *World, at *Host, groups ...state.Group) {
 		w.Command(at, "apply", func(ctx context.Context, node *cluster.Node) error {
-			_, err := api.Ask(ctx, node, api.ApplyRequest{Groups: groups})
+			_, err := api.Call(ctx, node, api.ApplyRequest{Groups: groups})
 			return err
 		})
 	}

@@ -79,7 +79,7 @@ func (w *World) learner() (learner *Host) {
 		if leader == nil {
 			return false
 		}
-		status, err := api.Ask(context.Background(), leader.Node(), api.StatusRequest{})
+		status, err := api.Call(context.Background(), leader.Node(), api.StatusRequest{})
 		if err != nil {
 			return false
 		}

@@ -19,7 +19,7 @@ func preferHost(w *World, preferred *Host) {
 	g.Damping = nil
 	g.Checks = []state.CheckUse{{Name: ServiceCheck().Name, Weight: -20}}
 	w.Command(preferred, "apply", func(ctx context.Context, node *cluster.Node) error {
-		_, err := api.Ask(ctx, node, api.ApplyRequest{Groups: []state.Group{g}, Checks: []state.Check{ServiceCheck()}})
+		_, err := api.Call(ctx, node, api.ApplyRequest{Groups: []state.Group{g}, Checks: []state.Check{ServiceCheck()}})
 		return err
 	})
 	w.Within(5*time.Second, "the preferred host holds g1", func() bool { return preferred.Holds("g1") })

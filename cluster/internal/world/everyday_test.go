@@ -44,11 +44,11 @@ func TestDecisionIsKnownWithoutDatagrams(t *testing.T) {
 		w.Sleep(time.Second)
 		w.LoseDatagrams(third)
 		w.Command(leader, "pause", func(ctx context.Context, node *cluster.Node) error {
-			_, err := api.Ask(ctx, node, api.PauseRequest{On: true})
+			_, err := api.Call(ctx, node, api.PauseRequest{On: true})
 			return err
 		})
 		w.Within(20*time.Millisecond, third.Name+" knows of the pause", func() bool {
-			s, err := api.Ask(context.Background(), third.Node(), api.StatusRequest{})
+			s, err := api.Call(context.Background(), third.Node(), api.StatusRequest{})
 			return err == nil && s.Paused != nil
 		})
 	})
@@ -61,7 +61,7 @@ func TestPreemptDelay(t *testing.T) {
 		g := groupsOf(w.setup)[0]
 		g.Priorities, g.Preempt, g.PreemptDelay = map[string]int{best.Name: 200}, true, 10*time.Second
 		w.Command(leader, "apply", func(ctx context.Context, node *cluster.Node) error {
-			_, err := api.Ask(ctx, node, api.ApplyRequest{Groups: []state.Group{g}})
+			_, err := api.Call(ctx, node, api.ApplyRequest{Groups: []state.Group{g}})
 			return err
 		})
 		best.PowerOff()
@@ -80,7 +80,7 @@ func TestForgottenPause(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		leader, holder, _ := roles(w)
 		w.Command(leader, "pause", func(ctx context.Context, node *cluster.Node) error {
-			_, err := api.Ask(ctx, node, api.PauseRequest{On: true, For: 5 * time.Second})
+			_, err := api.Call(ctx, node, api.PauseRequest{On: true, For: 5 * time.Second})
 			return err
 		})
 		holder.PowerOff()
@@ -112,7 +112,7 @@ func TestLeaderBehindAFirewall(t *testing.T) {
 			h.Kill()
 			h.Start()
 			w.Within(10*time.Second, h.Name+" has a lease again", func() bool {
-				s, err := api.Ask(context.Background(), h.Node(), api.StatusRequest{})
+				s, err := api.Call(context.Background(), h.Node(), api.StatusRequest{})
 				return err == nil && s.Quorum
 			})
 		}
@@ -218,7 +218,7 @@ func TestJoinGivenUp(t *testing.T) {
 			w.Command(late, "join for "+patience.String(), func(ctx context.Context, node *cluster.Node) error {
 				limited, cancel := context.WithTimeout(ctx, patience)
 				defer cancel()
-				_, err = api.Ask(limited, node, api.JoinRequest{Token: token})
+				_, err = api.Call(limited, node, api.JoinRequest{Token: token})
 				return nil
 			})
 			if err == nil {
@@ -236,12 +236,12 @@ func TestOnlyVoterIsRemoved(t *testing.T) {
 		a, c := w.Host("a"), w.Host("c")
 		for _, r := range []api.RoleRequest{{Node: "a", Role: "learner"}, {Node: "b", Role: "learner"}, {Node: "b", Role: "auto"}} {
 			w.Command(c, r.Node+" is "+r.Role, func(ctx context.Context, node *cluster.Node) error {
-				_, err := api.Ask(ctx, node, r)
+				_, err := api.Call(ctx, node, r)
 				return err
 			})
 		}
 		w.Command(a, "remove c", func(ctx context.Context, node *cluster.Node) error {
-			_, err := api.Ask(ctx, node, api.RemoveRequest{Node: "c", Force: true})
+			_, err := api.Call(ctx, node, api.RemoveRequest{Node: "c", Force: true})
 			return err
 		})
 	})
@@ -297,7 +297,7 @@ func TestRecoverFromOne(t *testing.T) {
 		w.Sleep(5 * time.Second) // until Raft on the third believes in no leader
 		recoverFrom := func(lost ...string) (err error) {
 			w.Command(third, "recover", func(ctx context.Context, node *cluster.Node) error {
-				_, err = api.Ask(ctx, node, api.RecoverRequest{Yes: true, Lost: lost, DownFor: 40 * time.Second})
+				_, err = api.Call(ctx, node, api.RecoverRequest{Yes: true, Lost: lost, DownFor: 40 * time.Second})
 				return nil
 			})
 			return err

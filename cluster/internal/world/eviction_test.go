@@ -92,7 +92,7 @@ func (s *thiefStream) Addr() net.Addr { return &net.TCPAddr{} }
 
 func (w *World) expectNoLease(h *Host) {
 	w.Within(settleLimit, h.Name+" has no lease", func() bool {
-		status, err := api.Ask(context.Background(), h.Node(), api.StatusRequest{})
+		status, err := api.Call(context.Background(), h.Node(), api.StatusRequest{})
 		return err == nil && !status.Quorum
 	})
 }
@@ -105,7 +105,7 @@ func TestRemovedWitnessStaysOut(t *testing.T) {
 			w.Fail("a witness that is a member does not reach Raft, so this test proves nothing")
 		}
 		w.Command(holder, "remove the witness", func(ctx context.Context, node *cluster.Node) error {
-			_, err := api.Ask(ctx, node, api.RemoveRequest{Node: witness.Name, Force: true})
+			_, err := api.Call(ctx, node, api.RemoveRequest{Node: witness.Name, Force: true})
 			return err
 		})
 		w.expectNoLease(witness)
@@ -133,7 +133,7 @@ func TestEvictedHostStaysOut(t *testing.T) {
 		thief := w.stealKeys(other)
 		unusedToken := w.token(other)
 		w.Command(holder, "evict "+other.Name, func(ctx context.Context, node *cluster.Node) error {
-			_, err := api.Ask(ctx, node, api.EvictRequest{Node: other.Name})
+			_, err := api.Call(ctx, node, api.EvictRequest{Node: other.Name})
 			return err
 		})
 		w.expectNoLease(other)
@@ -145,7 +145,7 @@ func TestEvictedHostStaysOut(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
-		if _, err := api.Ask(ctx, other.Node(), api.JoinRequest{Token: unusedToken}); err == nil {
+		if _, err := api.Call(ctx, other.Node(), api.JoinRequest{Token: unusedToken}); err == nil {
 			w.Fail("the evicted host joined with a token that it had made before")
 		}
 		w.stays("g1", holder, time.Second)
@@ -162,7 +162,7 @@ func TestMadeUpTokenDeletesNothing(t *testing.T) {
 			peers := []storage.Peer{{Address: holder.ip.String() + ":7947"}}
 			token := trust.Token{Cluster: clusterID, Secret: trust.NewSecret(), Peers: peers}
 			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-			_, err := api.Ask(ctx, witness.Node(), api.JoinRequest{Token: token.String()})
+			_, err := api.Call(ctx, witness.Node(), api.JoinRequest{Token: token.String()})
 			cancel()
 			if !errors.Is(err, trust.ErrWrongSecret) {
 				w.Fail("join with a made-up token for %s: %v", clusterID, err)

@@ -155,7 +155,7 @@ func TestHealsDuringTakeover(t *testing.T) {
 			w.Sleep(after)
 			mend()
 			others[0].try("move g2", func(ctx context.Context, node api.Daemon) error {
-				_, err := api.Ask(ctx, node, api.MoveRequest{Group: "g2", Node: others[1].Name})
+				_, err := api.Call(ctx, node, api.MoveRequest{Group: "g2", Node: others[1].Name})
 				return err
 			})
 			w.HeldWithin(failover)

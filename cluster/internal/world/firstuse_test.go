@@ -15,7 +15,7 @@ func TestAddressInUseAfterOutage(t *testing.T) {
 		groups := groupsOf(w.setup)
 		groups[0].Probe = true
 		w.Command(w.Host("a"), "apply", func(ctx context.Context, node *cluster.Node) error {
-			_, err := api.Ask(ctx, node, api.ApplyRequest{Groups: groups})
+			_, err := api.Call(ctx, node, api.ApplyRequest{Groups: groups})
 			return err
 		})
 		w.Sleep(10 * time.Second)
@@ -48,7 +48,7 @@ func TestNewAddressInUse(t *testing.T) {
 		groups := groupsOf(w.setup)
 		groups[1].Probe = true
 		w.Command(w.Host("a"), "apply", func(ctx context.Context, node *cluster.Node) error {
-			result, err := api.Ask(ctx, node, api.ApplyRequest{Groups: groups, Force: true})
+			result, err := api.Call(ctx, node, api.ApplyRequest{Groups: groups, Force: true})
 			if err == nil && len(result.Unheld) != 1 {
 				w.Fail("apply says %+v", result)
 			}
@@ -74,7 +74,7 @@ func TestMembersAskAtTheSameMoment(t *testing.T) {
 		groups := groupsOf(w.setup)
 		groups[1].Probe, groups[1].Priorities = true, map[string]int{"a": 150}
 		go w.Host("b").try("apply", func(ctx context.Context, node api.Daemon) error {
-			_, err := api.Ask(ctx, node, api.ApplyRequest{Groups: groups, Force: true})
+			_, err := api.Call(ctx, node, api.ApplyRequest{Groups: groups, Force: true})
 			return err
 		})
 		w.Sleep(200 * time.Millisecond)

@@ -273,7 +273,7 @@ func TestVoterIsSetBackBeforeTwoChanges(t *testing.T) {
 		give := func(role string, hosts ...*Host) {
 			for _, h := range hosts {
 				w.Command(leader, h.Name+" becomes a "+role, func(ctx context.Context, node *cluster.Node) error {
-					_, err := api.Ask(ctx, node, api.RoleRequest{Node: h.Name, Role: role})
+					_, err := api.Call(ctx, node, api.RoleRequest{Node: h.Name, Role: role})
 					return err
 				})
 			}

@@ -67,10 +67,10 @@ func (w *World) form() {
 func (w *World) found(first *Host) {
 	ctx := context.Background()
 	first.Start()
-	if _, err := api.Ask(ctx, first.Node(), api.InitRequest{}); err != nil {
+	if _, err := api.Call(ctx, first.Node(), api.InitRequest{}); err != nil {
 		w.Fail("init: %v", err)
 	}
-	if _, err := api.Ask(ctx, first.Node(), api.ApplyRequest{Groups: groupsOf(w.setup)}); err != nil {
+	if _, err := api.Call(ctx, first.Node(), api.ApplyRequest{Groups: groupsOf(w.setup)}); err != nil {
 		w.Fail("apply: %v", err)
 	}
 	w.Settle()
@@ -79,9 +79,9 @@ func (w *World) found(first *Host) {
 func (w *World) join(member, joining *Host) {
 	ctx := context.Background()
 	joining.Start()
-	token, err := api.Ask(ctx, member.Node(), api.TokenRequest{})
+	token, err := api.Call(ctx, member.Node(), api.TokenRequest{})
 	if err == nil {
-		_, err = api.Ask(ctx, joining.Node(), api.JoinRequest{Token: token.Token})
+		_, err = api.Call(ctx, joining.Node(), api.JoinRequest{Token: token.Token})
 	}
 	if err != nil {
 		w.Fail("%s joins: %v", joining.Name, err)

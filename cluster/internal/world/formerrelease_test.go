@@ -46,7 +46,7 @@ func TestDisksOfFormerReleases(t *testing.T) {
 			formedMu.Unlock()
 			Play(t, keptSetup, func(w *World) {
 				w.Rejoined()
-				specification, err := api.Ask(context.Background(), w.Leader().Node(), api.SpecRequest{})
+				specification, err := api.Call(context.Background(), w.Leader().Node(), api.SpecRequest{})
 				if err != nil || len(specification.Groups) != 2 || len(specification.Checks) != 1 || specification.Checks[0].Interval != 3*time.Second {
 					w.Fail("the specification is not what it was: %+v, %v", specification, err)
 				}
@@ -64,7 +64,7 @@ func (w *World) formWithHistory() {
 	ctx, node := context.Background(), w.hosts[0].Node()
 	groups := groupsOf(w.setup)
 	groups[0].Checks = []state.CheckUse{{Name: "network", Weight: -10}}
-	_, err := api.Ask(ctx, node, api.ApplyRequest{Groups: groups, Checks: []state.Check{{
+	_, err := api.Call(ctx, node, api.ApplyRequest{Groups: groups, Checks: []state.Check{{
 		Name: "network", Interface: "eth0", Interval: 3 * time.Second, Timeout: time.Second, Rise: 1, Fall: 2, Weight: -10,
 	}}})
 	for _, drained := range []bool{true, false} {

@@ -27,7 +27,7 @@ func ask[Out any](h *Host, r api.Request[Out]) (Out, error) {
 		var none Out
 		return none, fmt.Errorf("no daemon runs on %s", h.Name)
 	}
-	return api.Ask(ctx, node, r)
+	return api.Call(ctx, node, r)
 }
 
 // refused fails the scenario unless a request was refused with a text.
@@ -157,7 +157,7 @@ func TestTokenAtACutOffMember(t *testing.T) {
 		}
 		maker.Stop()
 		if !late.tryFor(joinPatience, "join", func(ctx context.Context, node api.Daemon) error {
-			_, err := api.Ask(ctx, node, api.JoinRequest{Token: token.Token})
+			_, err := api.Call(ctx, node, api.JoinRequest{Token: token.Token})
 			return err
 		}) {
 			w.Fail("nobody accepts the token")
@@ -246,7 +246,7 @@ func TestOnlyLearnerRemains(t *testing.T) {
 		voter.excuse(true)
 		// This takes two changes of the voters, each of which waits for a lease.
 		w.Command(learner, "remove "+voter.Name, func(ctx context.Context, node *cluster.Node) error {
-			_, err := api.Ask(ctx, node, api.RemoveRequest{Node: voter.Name, Force: true})
+			_, err := api.Call(ctx, node, api.RemoveRequest{Node: voter.Name, Force: true})
 			return err
 		})
 		w.Within(settleLimit, "the other host leads", func() bool { return w.Leader() == learner })

@@ -24,7 +24,7 @@ func (w *World) Command(at *Host, what string, command func(context.Context, *cl
 // Move moves a group to a host.
 func (w *World) Move(group string, to *Host) {
 	w.Command(to, "move "+group+" to "+to.Name, func(ctx context.Context, node *cluster.Node) error {
-		_, err := api.Ask(ctx, node, api.MoveRequest{Group: group, Node: to.Name})
+		_, err := api.Call(ctx, node, api.MoveRequest{Group: group, Node: to.Name})
 		return err
 	})
 }
@@ -34,7 +34,7 @@ func (w *World) Move(group string, to *Host) {
 func (w *World) Reinstall(h, at *Host) {
 	h.Wipe()
 	w.Command(at, "remove "+h.Name, func(ctx context.Context, node *cluster.Node) error {
-		_, err := api.Ask(ctx, node, api.RemoveRequest{Node: h.Name, Force: true})
+		_, err := api.Call(ctx, node, api.RemoveRequest{Node: h.Name, Force: true})
 		return err
 	})
 	token := w.token(at)
@@ -45,7 +45,7 @@ func (w *World) Reinstall(h, at *Host) {
 // token returns a new join token, made at a member.
 func (w *World) token(at *Host) (text string) {
 	w.Command(at, "token", func(ctx context.Context, node *cluster.Node) error {
-		token, err := api.Ask(ctx, node, api.TokenRequest{})
+		token, err := api.Call(ctx, node, api.TokenRequest{})
 		text = token.Token
 		return err
 	})
@@ -54,7 +54,7 @@ func (w *World) token(at *Host) (text string) {
 
 func (w *World) joinWith(h *Host, token string) {
 	w.Command(h, "join", func(ctx context.Context, node *cluster.Node) error {
-		_, err := api.Ask(ctx, node, api.JoinRequest{Token: token})
+		_, err := api.Call(ctx, node, api.JoinRequest{Token: token})
 		return err
 	})
 }

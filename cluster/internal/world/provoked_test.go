@@ -79,7 +79,7 @@ func restart(hosts []*Host) {
 func setProfile(w *World, at *Host, p state.Profile) {
 	w.useProfile(p)
 	w.Command(at, "profile "+p.Name, func(ctx context.Context, node *cluster.Node) error {
-		_, err := api.Ask(ctx, node, api.ProfileRequest{Set: &p})
+		_, err := api.Call(ctx, node, api.ProfileRequest{Set: &p})
 		return err
 	})
 }
@@ -133,7 +133,7 @@ func TestSlowClock(t *testing.T) {
 func hold(w *World, h *Host, d time.Duration) {
 	w.leaseOf(d)
 	w.Command(h, "restart-hold", func(ctx context.Context, node *cluster.Node) error {
-		_, err := api.Ask(ctx, node, api.RestartHoldRequest{Duration: d})
+		_, err := api.Call(ctx, node, api.RestartHoldRequest{Duration: d})
 		return err
 	})
 }
@@ -208,7 +208,7 @@ func TestHoldThatNobodyKnowsOf(t *testing.T) {
 		w.Deafen(others[0])
 		w.leaseOf(6 * time.Second)
 		go holder.try("restart-hold", func(ctx context.Context, node api.Daemon) error {
-			_, err := api.Ask(ctx, node, api.RestartHoldRequest{Duration: 6 * time.Second})
+			_, err := api.Call(ctx, node, api.RestartHoldRequest{Duration: 6 * time.Second})
 			return err
 		})
 		w.Sleep(time.Second)
@@ -221,7 +221,7 @@ func TestHoldThatNobodyKnowsOf(t *testing.T) {
 func leaveVoters(w *World, leader *Host, hosts ...*Host) {
 	for _, h := range hosts {
 		go leader.try(h.Name+" does not vote", func(ctx context.Context, node api.Daemon) error {
-			_, err := api.Ask(ctx, node, api.RoleRequest{Node: h.Name, Role: "learner"})
+			_, err := api.Call(ctx, node, api.RoleRequest{Node: h.Name, Role: "learner"})
 			return err
 		})
 	}
@@ -233,7 +233,7 @@ func TestOldViewDuringHold(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		leader, holder, _ := roles(w)
 		var commands sync.WaitGroup
-		pause := func(on bool) { _, _ = api.Ask(context.Background(), leader.Node(), api.PauseRequest{On: on}) }
+		pause := func(on bool) { _, _ = api.Call(context.Background(), leader.Node(), api.PauseRequest{On: on}) }
 		for range 1100 { // enough for a snapshot
 			commands.Go(func() { pause(true) })
 		}

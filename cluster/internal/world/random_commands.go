@@ -68,7 +68,7 @@ func (o *operator) command(r *rand.Rand) {
 	case 3:
 		group := fmt.Sprintf("g%d", 1+r.IntN(w.setup.Groups))
 		at.try("move "+group+" to "+about.Name, func(ctx context.Context, node api.Daemon) error {
-			_, err := api.Ask(ctx, node, api.MoveRequest{Group: group, Node: about.Name})
+			_, err := api.Call(ctx, node, api.MoveRequest{Group: group, Node: about.Name})
 			return err
 		})
 	case 4:
@@ -121,7 +121,7 @@ func (o *operator) voters(at *Host, limit int) bool {
 		o.undo["as many vote as are useful"] = func(at *Host) bool { return o.voters(at, 0) }
 	}
 	return at.try(fmt.Sprintf("%d voters", limit), func(ctx context.Context, node api.Daemon) error {
-		_, err := api.Ask(ctx, node, api.VotersRequest{Limit: &limit})
+		_, err := api.Call(ctx, node, api.VotersRequest{Limit: &limit})
 		return err
 	})
 }
@@ -131,7 +131,7 @@ func (o *operator) role(at, about *Host, role string) bool {
 		o.undo[about.Name+" has no role"] = func(at *Host) bool { return o.role(at, about, "auto") }
 	}
 	return at.try(about.Name+" is "+role, func(ctx context.Context, node api.Daemon) error {
-		_, err := api.Ask(ctx, node, api.RoleRequest{Node: about.Name, Role: role})
+		_, err := api.Call(ctx, node, api.RoleRequest{Node: about.Name, Role: role})
 		return err
 	})
 }
@@ -142,7 +142,7 @@ func (o *operator) profile(at *Host, p state.Profile) bool {
 		o.undo["the profile is lan"] = func(at *Host) bool { return o.profile(at, state.LAN) }
 	}
 	return at.try("profile "+p.Name, func(ctx context.Context, node api.Daemon) error {
-		_, err := api.Ask(ctx, node, api.ProfileRequest{Set: &p})
+		_, err := api.Call(ctx, node, api.ProfileRequest{Set: &p})
 		return err
 	})
 }
@@ -156,7 +156,7 @@ func (o *operator) apply(at *Host) {
 		groups[i].Priority = version
 	}
 	if at.try(fmt.Sprintf("apply version %d", version), func(ctx context.Context, node api.Daemon) error {
-		_, err := api.Ask(ctx, node, api.ApplyRequest{Groups: groups})
+		_, err := api.Call(ctx, node, api.ApplyRequest{Groups: groups})
 		return err
 	}) {
 		o.ackVersion = version
@@ -168,7 +168,7 @@ func (o *operator) remove(at, about *Host) {
 	o.out[about] = true
 	about.excuse(true)
 	if !at.try("remove "+about.Name, func(ctx context.Context, node api.Daemon) error {
-		_, err := api.Ask(ctx, node, api.RemoveRequest{Node: about.Name, Force: true})
+		_, err := api.Call(ctx, node, api.RemoveRequest{Node: about.Name, Force: true})
 		return err
 	}) {
 		return
@@ -190,10 +190,10 @@ func (o *operator) leave(at, about *Host) {
 func (o *operator) join(at, about *Host) bool {
 	var token api.TokenText
 	return at.try("token", func(ctx context.Context, node api.Daemon) (err error) {
-		token, err = api.Ask(ctx, node, api.TokenRequest{})
+		token, err = api.Call(ctx, node, api.TokenRequest{})
 		return err
 	}) && about.tryFor(joinPatience, "join", func(ctx context.Context, node api.Daemon) error {
-		_, err := api.Ask(ctx, node, api.JoinRequest{Token: token.Token})
+		_, err := api.Call(ctx, node, api.JoinRequest{Token: token.Token})
 		return err
 	})
 }
@@ -234,7 +234,7 @@ func (o *operator) check() {
 		var got int
 		w.Within(settleLimit, h.Name+" says what is in force", func() bool {
 			return h.try("show the specification", func(ctx context.Context, node api.Daemon) error {
-				s, err := api.Ask(ctx, node, api.SpecRequest{Consistent: true})
+				s, err := api.Call(ctx, node, api.SpecRequest{Consistent: true})
 				if err == nil {
 					got = s.Groups[0].Priority
 				}

@@ -52,9 +52,9 @@ func rejoinAsAdvised(w *World, member, h *Host) {
 	w.Sleep(10 * time.Second)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	token, err := api.Ask(ctx, member.Node(), api.TokenRequest{})
+	token, err := api.Call(ctx, member.Node(), api.TokenRequest{})
 	if err == nil {
-		_, err = api.Ask(ctx, h.Node(), api.JoinRequest{Token: token.Token})
+		_, err = api.Call(ctx, h.Node(), api.JoinRequest{Token: token.Token})
 	}
 	if err != nil {
 		w.Fail("join on %s: %v", h.Name, err)

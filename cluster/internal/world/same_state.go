@@ -35,16 +35,16 @@ func (h *Host) state() (index uint64, text string) {
 	}
 	ctx, end := context.WithTimeout(context.Background(), time.Second)
 	defer end()
-	before, _ := api.Ask(ctx, node, api.StatusRequest{})
+	before, _ := api.Call(ctx, node, api.StatusRequest{})
 	var b strings.Builder
 	for _, g := range before.Groups {
 		fmt.Fprintln(&b, g.Name, g.Assigned, g.Generation, g.Reason)
 	}
-	_, _ = api.Ask(ctx, node, api.EventsRequest{Each: func(e *state.Event, _ bool) error {
+	_, _ = api.Call(ctx, node, api.EventsRequest{Each: func(e *state.Event, _ bool) error {
 		fmt.Fprintln(&b, *e)
 		return nil
 	}})
-	if after, _ := api.Ask(ctx, node, api.StatusRequest{}); before.Index != after.Index {
+	if after, _ := api.Call(ctx, node, api.StatusRequest{}); before.Index != after.Index {
 		return 0, ""
 	}
 	return before.Index, b.String()

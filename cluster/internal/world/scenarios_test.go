@@ -78,7 +78,7 @@ func TestRemovedHostThatDoesNotHearOfIt(t *testing.T) {
 		leader, holder, _ := roles(w)
 		w.Deafen(holder)
 		w.Command(leader, "remove "+holder.Name, func(ctx context.Context, node *cluster.Node) error {
-			_, err := api.Ask(ctx, node, api.RemoveRequest{Node: holder.Name, Force: true})
+			_, err := api.Call(ctx, node, api.RemoveRequest{Node: holder.Name, Force: true})
 			return err
 		})
 		w.HeldWithin(time.Second)
@@ -92,7 +92,7 @@ func TestOnlyOneKnowsTheNewestVoters(t *testing.T) {
 			leader, out, stays := roles(w)
 			mend := w.Deafen(stays)
 			leader.try("remove "+out.Name, func(ctx context.Context, node api.Daemon) error {
-				_, err := api.Ask(ctx, node, api.RemoveRequest{Node: out.Name, Force: true})
+				_, err := api.Call(ctx, node, api.RemoveRequest{Node: out.Name, Force: true})
 				return err
 			})
 			leader.Kill()

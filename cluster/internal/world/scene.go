@@ -68,7 +68,7 @@ func (w *World) holder(ip netip.Addr) *Host {
 func (w *World) Leader() *Host {
 	for _, h := range w.hosts {
 		if node := h.Node(); node != nil {
-			if s, err := api.Ask(context.Background(), node, api.StatusRequest{}); err == nil && s.Leader == h.Name {
+			if s, err := api.Call(context.Background(), node, api.StatusRequest{}); err == nil && s.Leader == h.Name {
 				return h
 			}
 		}
@@ -102,7 +102,7 @@ func (w *World) Rejoined() {
 		if leader == nil {
 			return false
 		}
-		s, err := api.Ask(context.Background(), leader.Node(), api.StatusRequest{})
+		s, err := api.Call(context.Background(), leader.Node(), api.StatusRequest{})
 		return err == nil && !slices.ContainsFunc(s.Nodes, func(n api.NodeStatus) bool { return n.State != "alive" })
 	})
 	w.Settle()

@@ -137,7 +137,7 @@ func (h *Host) injectHostFault(r *rand.Rand) {
 		holds := time.Second + time.Duration(r.Int64N(int64(4*time.Second)))
 		w.leaseOf(holds)
 		h.try("restart-hold", func(ctx context.Context, node api.Daemon) error {
-			_, err := api.Ask(ctx, node, api.RestartHoldRequest{Duration: holds})
+			_, err := api.Call(ctx, node, api.RestartHoldRequest{Duration: holds})
 			return err
 		})
 		if r.IntN(2) == 0 {

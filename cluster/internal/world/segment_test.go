@@ -49,7 +49,7 @@ func asksClients(w *World) {
 		groups[i].Probe, groups[i].Preempt = true, true
 	}
 	w.Command(w.Host("a"), "apply", func(ctx context.Context, node *cluster.Node) error {
-		_, err := api.Ask(ctx, node, api.ApplyRequest{Groups: groups})
+		_, err := api.Call(ctx, node, api.ApplyRequest{Groups: groups})
 		return err
 	})
 	w.Sleep(15 * time.Second)

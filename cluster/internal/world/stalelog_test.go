@@ -19,7 +19,7 @@ func staleLog(w *World) (restarted *Host) {
 	mend := w.CutDirection([]*Host{former}, rest)
 	for range 20 {
 		go w.Command(former, "gives up a move", func(ctx context.Context, node *cluster.Node) error {
-			_, _ = api.Ask(ctx, node, api.MoveRequest{Group: "g1", Node: restarted.Name})
+			_, _ = api.Call(ctx, node, api.MoveRequest{Group: "g1", Node: restarted.Name})
 			return nil
 		})
 	}
@@ -59,7 +59,7 @@ func TestCommandsDuringHold(t *testing.T) {
 		holder.Stop()
 		holder.Start()
 		w.Command(holder, "make a backup", func(ctx context.Context, node *cluster.Node) error {
-			backup, err := api.Ask(ctx, node, api.BackupRequest{})
+			backup, err := api.Call(ctx, node, api.BackupRequest{})
 			if len(backup.Groups) != 2 {
 				w.Fail("the backup has the groups %v", backup.Groups)
 			}

@@ -41,12 +41,12 @@ func (w *World) listen(group string) (end func() []unanswered) {
 // history returns what a host tells of a group since a time, and the newest reason that it has for that.
 func (h *Host) history(group string, since time.Time) (told overview.GroupHistory, why state.Reason) {
 	ctx := context.Background()
-	s, err := api.Ask(ctx, h.Node(), api.StatusRequest{})
+	s, err := api.Call(ctx, h.Node(), api.StatusRequest{})
 	if err != nil {
 		h.world.Fail("status: %v", err)
 	}
 	var events []*state.Event
-	_, err = api.Ask(ctx, h.Node(), api.EventsRequest{Group: group, Each: func(e *state.Event, _ bool) error {
+	_, err = api.Call(ctx, h.Node(), api.EventsRequest{Group: group, Each: func(e *state.Event, _ bool) error {
 		h.world.note("%s tells: %s", h.Name, overview.EventText(e))
 		events = append(events, e)
 		if e.Why.Cause != "" {

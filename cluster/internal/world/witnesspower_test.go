@@ -72,7 +72,7 @@ func TestWitnessGetsNewKeys(t *testing.T) {
 		_, former := w.keys(witness)
 		defer former.Close()
 		w.Command(holder, "rotate the secret", func(ctx context.Context, node *cluster.Node) error {
-			_, err := api.Ask(ctx, node, api.SecretRotateRequest{})
+			_, err := api.Call(ctx, node, api.SecretRotateRequest{})
 			return err
 		})
 		secret, calls := w.keys(witness)

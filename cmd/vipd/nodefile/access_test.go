@@ -23,7 +23,7 @@ func TestAccess(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := api.Access{Mode: 0o666, Owner: ptr(uint32(0)), Group: ptr(uint32(4711)), Command: ptr(uint32(0)), CommandName: "root"}
+	want := api.Access{Mode: 0o666, Owner: ptr(uint32(0)), Group: ptr(uint32(4711)), CommandGroup: ptr(uint32(0)), CommandGroupName: "root"}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("access (-want +got):\n%s", diff)
 	}

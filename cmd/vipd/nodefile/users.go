@@ -72,11 +72,11 @@ func (f File) Access() (api.Access, error) {
 	if err != nil {
 		return api.Access{}, fmt.Errorf("read socket_mode: %w", err) // impossible: the node file was checked
 	}
-	a := api.Access{Mode: os.FileMode(mode), CommandName: f.CommandGroup}
+	a := api.Access{Mode: os.FileMode(mode), CommandGroupName: f.CommandGroup}
 	for _, who := range []struct {
 		key, name string
 		to        **uint32
-	}{{"socket_owner", f.SocketOwner, &a.Owner}, {"socket_group", f.SocketGroup, &a.Group}, {"command_group", f.CommandGroup, &a.Command}} {
+	}{{"socket_owner", f.SocketOwner, &a.Owner}, {"socket_group", f.SocketGroup, &a.Group}, {"command_group", f.CommandGroup, &a.CommandGroup}} {
 		if who.name == "" {
 			continue
 		}

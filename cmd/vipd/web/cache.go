@@ -50,7 +50,7 @@ type snapshot struct {
 func askStatus(daemon *api.Client) func(context.Context, snapshot) snapshot {
 	return func(ctx context.Context, last snapshot) snapshot {
 		next := snapshot{At: time.Now(), Events: last.Events, Known: last.Known}
-		next.Status, next.Err = api.Ask(ctx, daemon, api.StatusRequest{})
+		next.Status, next.Err = api.Call(ctx, daemon, api.StatusRequest{})
 		if next.Err == nil && next.Cluster != "" {
 			if next.Cluster != last.Cluster {
 				next.Events = nil // The history belongs to another cluster.
@@ -74,7 +74,7 @@ func (s *snapshot) readEvents(ctx context.Context, daemon *api.Client) error {
 	}
 	events := s.Events[:len(s.Events):len(s.Events)] // Appending must not change earlier snapshots.
 	explained := false
-	_, err := api.Ask(ctx, daemon, api.EventsRequest{After: after, Each: func(e *state.Event, _ bool) error {
+	_, err := api.Call(ctx, daemon, api.EventsRequest{After: after, Each: func(e *state.Event, _ bool) error {
 		events = append(events, e)
 		explained = explained || slices.Contains([]state.Kind{state.EventStarted, state.EventReturned, state.EventStopped}, e.Kind)
 		return nil

@@ -88,7 +88,7 @@ func serve(ctx context.Context, l net.Listener, o Options, log *slog.Logger) err
 
 func routes(daemon *api.Client, o Options) http.Handler {
 	mux := http.NewServeMux()
-	health := newHealth(func(ctx context.Context) (api.Health, error) { return api.Ask(ctx, daemon, api.HealthRequest{}) })
+	health := newHealth(func(ctx context.Context) (api.Health, error) { return api.Call(ctx, daemon, api.HealthRequest{}) })
 	mux.HandleFunc("GET /healthz", health.node)
 	mux.HandleFunc("GET /holds/{group}", health.group)
 	g, p := newGuard(o), &pages{shared[snapshot]{ask: askStatus(daemon)}}
@@ -108,7 +108,7 @@ func metrics(daemon *api.Client) http.HandlerFunc {
 		err error
 	}
 	all := shared[answer]{ask: func(ctx context.Context, _ answer) answer {
-		said, err := api.Ask(ctx, daemon, api.MetricsRequest{})
+		said, err := api.Call(ctx, daemon, api.MetricsRequest{})
 		return answer{said, err}
 	}}
 	return func(w http.ResponseWriter, r *http.Request) {
