@@ -42,7 +42,7 @@ const (
 
 // attack is a host on the network that does not know the cluster's secret.
 type attack struct {
-	*scene
+	*scenario
 	from     *lab.Host
 	captured [][]byte // datagrams that nodes sent to one another
 	until    time.Time
@@ -53,12 +53,12 @@ type attack struct {
 func TestStrangerOnTheNetwork(t *testing.T) {
 	t.Parallel()
 	config := fmt.Sprintf("http: {listen: '0.0.0.0:%d'}\n", httpPort)
-	s := on(t, harness.New(t, harness.Options{Nodes: 2, Config: config}))
-	s.whole()
+	s := newScenario(t, harness.New(t, harness.Options{Nodes: 2, Config: config}))
+	s.awaitHealthy()
 	s.apply(web)
 	stranger, err := s.Lab.AddHost("stranger")
 	s.Must(err)
-	a := &attack{scene: s, from: stranger, captured: capture(s, s.Nodes[0])}
+	a := &attack{scenario: s, from: stranger, captured: capture(s, s.Nodes[0])}
 	n := s.holder("web")
 	lost, serial := s.losses(), s.serial("web")
 	var before []uint64
@@ -73,7 +73,7 @@ func TestStrangerOnTheNetwork(t *testing.T) {
 	a.wage(a.noise, a.replay, a.strangers, a.heavyStreams, a.longChains)
 	w.step("it stops")
 	w.held("web", n, web4, web6)
-	w.shorter(web4, at, undisturbed)
+	w.shorter(web4, at, undisturbedLimit)
 	if got := s.losses(); got != lost {
 		t.Errorf("%d nodes fell silent", got-lost)
 	}
@@ -91,7 +91,7 @@ func TestStrangerOnTheNetwork(t *testing.T) {
 }
 
 // losses returns how often a node has been declared failed since the cluster was created.
-func (s *scene) losses() (n int) {
+func (s *scenario) losses() (n int) {
 	s.Helper()
 	for _, e := range s.history(s.leader()) {
 		if e.Kind == state.EventLost {
@@ -101,7 +101,7 @@ func (s *scene) losses() (n int) {
 	return n
 }
 
-func rss(s *scene, n *harness.Node) uint64 {
+func rss(s *scenario, n *harness.Node) uint64 {
 	s.Helper()
 	u, err := lab.UsageOf(n.Process().Pid)
 	s.Must(err)
@@ -109,7 +109,7 @@ func rss(s *scene, n *harness.Node) uint64 {
 }
 
 // capture records the packets to a node's gossip port for a moment.
-func capture(s *scene, n *harness.Node) (datagrams [][]byte) {
+func capture(s *scenario, n *harness.Node) (datagrams [][]byte) {
 	s.Helper()
 	s.Must(n.Host.Do(func() error {
 		fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_DGRAM, int(binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, unix.ETH_P_IP))))

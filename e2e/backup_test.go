@@ -14,7 +14,7 @@ import (
 // even if its fencing token must increase because the backup comes from a cluster with higher generations.
 func TestBackupAndRestore(t *testing.T) {
 	t.Parallel()
-	s := form(t, 2)
+	s := formCluster(t, 2)
 	db := harness.Group("db", "10.9.0.60")
 	s.apply(web, db)
 	holder := s.holder("web")
@@ -44,7 +44,7 @@ func TestBackupAndRestore(t *testing.T) {
 		t.Errorf("announced %+v, did %+v", dry, result)
 	}
 	w.held("web", holder, web4, web6)
-	w.shorter(web4, at, undisturbed)
+	w.shorter(web4, at, undisturbedLimit)
 	status := s.status(s.leader())
 	if *status.Profile != state.Fast {
 		t.Errorf("profile %v", status.Profile)

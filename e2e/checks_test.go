@@ -46,7 +46,7 @@ func every(name string, c state.Check) state.Check {
 }
 
 // checksSay waits until a check has a state on a node, according to another node.
-func (s *scene) checksSay(check string, n *harness.Node, state string) (said api.CheckResult) {
+func (s *scenario) checksSay(check string, n *harness.Node, state string) (said api.CheckResult) {
 	s.Helper()
 	s.Await(fmt.Sprintf("%s is %s on %s", check, state, n), func(ctx context.Context) error {
 		list, err := api.Call(ctx, s.Except(n)[0].Client, api.ChecksRequest{})
@@ -68,7 +68,7 @@ func (s *scene) checksSay(check string, n *harness.Node, state string) (said api
 // Groups with the same together key move as one, whether a check of one of them or an operator causes the move.
 func TestTogether(t *testing.T) {
 	t.Parallel()
-	s := form(t, 3)
+	s := formCluster(t, 3)
 	first, second, third := s.Nodes[0], s.Nodes[1], s.Nodes[2]
 	s.ip(first, "link", "add", "up0", "type", "bridge")
 	for _, n := range s.Nodes[1:] {
@@ -105,8 +105,8 @@ func TestTogether(t *testing.T) {
 func TestChecks(t *testing.T) {
 	t.Parallel()
 	dir := scriptDir(t)
-	s := on(t, harness.New(t, harness.Options{Nodes: 3, Config: "script_dirs: [" + dir + "]\n"}))
-	s.whole()
+	s := newScenario(t, harness.New(t, harness.Options{Nodes: 3, Config: "script_dirs: [" + dir + "]\n"}))
+	s.awaitHealthy()
 	first, second := s.Nodes[0], s.Nodes[1]
 	for _, n := range s.Nodes {
 		s.ip(n, "link", "add", "up0", "type", "bridge")
@@ -129,7 +129,7 @@ func TestChecks(t *testing.T) {
 		"script":    {"well", "exit status 7: bad0 is there", "check well fails: -20", []string{"link", "add", "bad0", "type", "bridge"}, []string{"link", "del", "bad0"}},
 		"interface": {"uplink", "its interface up0 is down", "check uplink fails: its interface up0 is down", []string{"link", "set", "up0", "down"}, []string{"link", "set", "up0", "up"}},
 	} {
-		s.part(name, func(s *scene) {
+		s.step(name, func(s *scenario) {
 			w := s.watch(web4, web6)
 			w.held("web", first, web4, web6)
 			at := time.Now()
@@ -155,7 +155,7 @@ func TestChecks(t *testing.T) {
 			w.settle()
 		})
 	}
-	s.part("a move by hand", func(s *scene) {
+	s.step("a move by hand", func(s *scenario) {
 		w := s.watch(web4)
 		s.move("web", second)
 		w.held("web", second, web4)
@@ -172,7 +172,7 @@ func TestChecks(t *testing.T) {
 		w.held("web", first, web4)
 		w.settle()
 	})
-	s.part("a check that flaps", func(s *scene) {
+	s.step("a check that flaps", func(s *scenario) {
 		g.Damping = nil
 		_, err := api.Call(s.Wait(), first.Client, api.ApplyRequest{Groups: []state.Group{g}, Checks: checks})
 		s.Must(err)
@@ -193,7 +193,7 @@ func TestChecks(t *testing.T) {
 		w.held("web", first, web4)
 		w.settle()
 	})
-	s.part("a script that cannot run", func(s *scene) {
+	s.step("a script that cannot run", func(s *scenario) {
 		s.Must(os.Chmod(filepath.Join(dir, "well"), 0o777))
 		for _, n := range s.Nodes {
 			if said := s.checksSay("well", n, "failing"); !strings.Contains(said.Text, "cannot run it") {

@@ -21,7 +21,7 @@ func (d disks) at(n *harness.Node) string { return d[n.Host.Name] }
 
 // formOnDisks creates a cluster whose nodes store their data on disks created by mount. If mount returns "", the node
 // has no separate disk.
-func formOnDisks(t *testing.T, nodes int, mount func(*lab.Host) string) (*scene, disks) {
+func formOnDisks(t *testing.T, nodes int, mount func(*lab.Host) string) (*scenario, disks) {
 	t.Helper()
 	made := disks{}
 	c := harness.New(t, harness.Options{Nodes: nodes, DataDir: func(h *lab.Host) string {
@@ -42,8 +42,8 @@ func formOnDisks(t *testing.T, nodes int, mount func(*lab.Host) string) (*scene,
 			}
 		}
 	})
-	s := on(t, c)
-	s.whole()
+	s := newScenario(t, c)
+	s.awaitHealthy()
 	return s, made
 }
 
@@ -62,7 +62,7 @@ func blockDisk(t *testing.T, h *lab.Host) string {
 }
 
 // shell runs a command on the machine with the lab. Exit status 1 of e2fsck means that it has repaired something.
-func (s *scene) shell(name string, args ...string) string {
+func (s *scenario) shell(name string, args ...string) string {
 	s.Helper()
 	out, err := exec.CommandContext(s.Context(), name, args...).CombinedOutput()
 	var exit *exec.ExitError

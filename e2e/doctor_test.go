@@ -15,7 +15,7 @@ import (
 )
 
 // consult runs `vipctl doctor` on a node's host.
-func (s *scene) consult(n *harness.Node) (found []doctor.Finding, code int) {
+func (s *scenario) consult(n *harness.Node) (found []doctor.Finding, code int) {
 	s.Helper()
 	cmd := n.Host.Command(s.Wait(), filepath.Join(os.Getenv("VIPD_BIN"), "vipctl"), "doctor", "--config", n.NodeFile, "-o", "json")
 	var stderr strings.Builder
@@ -40,7 +40,7 @@ func TestDoctor(t *testing.T) {
 	if os.Getenv("VIPD_BIN") == "" {
 		t.Skip("needs VIPD_BIN")
 	}
-	s := form(t, 3)
+	s := formCluster(t, 3)
 	n, other := s.Nodes[0], s.Nodes[1]
 	found, code := s.consult(n)
 	for _, f := range found {

@@ -19,8 +19,8 @@ import (
 // simulate, and each move causes only a short interruption. Then moves are paused, and a holder restarts.
 func TestDrainOneByOne(t *testing.T) {
 	t.Parallel()
-	s := on(t, harness.New(t, harness.Options{Nodes: 5, Config: "labels: {rack: a}\n"}))
-	s.whole()
+	s := newScenario(t, harness.New(t, harness.Options{Nodes: 5, Config: "labels: {rack: a}\n"}))
+	s.awaitHealthy()
 	var groups []state.Group
 	var addrs []netip.Addr
 	for i := range 10 {
@@ -52,11 +52,11 @@ func TestDrainOneByOne(t *testing.T) {
 		s.drain(n, false)
 		w.settle()
 	}
-	s.part("paused", func(s *scene) { s.pausedRestart(w) })
+	s.step("paused", func(s *scenario) { s.pausedRestart(w) })
 }
 
 // pausedRestart restarts a holder while moves are paused. Its groups wait for it.
-func (s *scene) pausedRestart(w *watch) {
+func (s *scenario) pausedRestart(w *watch) {
 	holder := s.holder("g0")
 	others := s.Except(holder)
 	before := s.holdersBy(others[0])
@@ -84,7 +84,7 @@ func (s *scene) pausedRestart(w *watch) {
 }
 
 // holdersBy returns the holder of each group according to a node.
-func (s *scene) holdersBy(by *harness.Node) map[string]string {
+func (s *scenario) holdersBy(by *harness.Node) map[string]string {
 	s.Helper()
 	holders := map[string]string{}
 	for _, g := range s.status(by).Groups {
@@ -94,7 +94,7 @@ func (s *scene) holdersBy(by *harness.Node) map[string]string {
 }
 
 // simulate runs a simulation on a node, or on the leader if none is given.
-func (s *scene) simulate(r api.SimulateRequest, by ...*harness.Node) api.SimulateResult {
+func (s *scenario) simulate(r api.SimulateRequest, by ...*harness.Node) api.SimulateResult {
 	s.Helper()
 	if len(by) == 0 {
 		by = []*harness.Node{s.leader()}

@@ -22,34 +22,34 @@ var web = harness.Group("web", web4.String(), web6.String())
 // fault is a failure of a node, and its repair.
 type fault struct {
 	name       string
-	fail, undo func(*scene, *harness.Node)
+	fail, undo func(*scenario, *harness.Node)
 }
 
 var faults = []fault{
 	{"kill -9",
-		func(s *scene, n *harness.Node) { s.Must(n.Kill()) },
-		func(s *scene, n *harness.Node) { s.Must(n.Restart(s.Wait())) }},
+		func(s *scenario, n *harness.Node) { s.Must(n.Kill()) },
+		func(s *scenario, n *harness.Node) { s.Must(n.Restart(s.Wait())) }},
 	{"cable cut far away",
-		func(s *scene, n *harness.Node) { s.Must(n.Host.Cut()) }, mend},
+		func(s *scenario, n *harness.Node) { s.Must(n.Host.Cut()) }, mend},
 	{"cable pulled",
-		func(s *scene, n *harness.Node) { s.Must(n.Host.CutCarrier()) }, mend},
+		func(s *scenario, n *harness.Node) { s.Must(n.Host.CutCarrier()) }, mend},
 	{"nothing arrives at it",
-		func(s *scene, n *harness.Node) { s.Must(n.Host.CutInbound()) }, mend},
+		func(s *scenario, n *harness.Node) { s.Must(n.Host.CutInbound()) }, mend},
 	{"nothing arrives from it",
-		func(s *scene, n *harness.Node) { s.Must(n.Host.CutOutbound()) }, mend},
+		func(s *scenario, n *harness.Node) { s.Must(n.Host.CutOutbound()) }, mend},
 	{"suspended",
-		func(s *scene, n *harness.Node) { s.Must(n.Stop()) },
-		func(s *scene, n *harness.Node) { s.Must(n.Cont()) }},
+		func(s *scenario, n *harness.Node) { s.Must(n.Stop()) },
+		func(s *scenario, n *harness.Node) { s.Must(n.Cont()) }},
 }
 
 // Every kind of holder failure leads to a prompt failover, without split brain.
 func TestHolderLost(t *testing.T) {
 	t.Parallel()
-	s := on(t, harness.New(t, harness.Options{Nodes: 3, Profile: "lan"}))
-	s.whole()
+	s := newScenario(t, harness.New(t, harness.Options{Nodes: 3, Profile: "lan"}))
+	s.awaitHealthy()
 	s.apply(web)
 	for i, fault := range faults {
-		s.part(fault.name, func(s *scene) {
+		s.step(fault.name, func(s *scenario) {
 			n := s.follower()
 			if i%2 == 0 {
 				n = s.leader()
@@ -66,20 +66,20 @@ func TestHolderLost(t *testing.T) {
 			w.shorter(web6, at, failoverLimit)
 			w.step("%s comes back", n)
 			fault.undo(s, n)
-			s.whole()
+			s.awaitHealthy()
 			w.held("web", next, web4, web6)
 		})
 	}
 }
 
-func mend(s *scene, n *harness.Node) { s.Must(n.Host.Repair()) }
+func mend(s *scenario, n *harness.Node) { s.Must(n.Host.Repair()) }
 
 // Moves, drains and a clean stop cause almost no downtime.
 func TestPlanned(t *testing.T) {
 	t.Parallel()
-	s := form(t, 3)
+	s := formCluster(t, 3)
 	s.apply(web)
-	s.part("move", func(s *scene) {
+	s.step("move", func(s *scenario) {
 		w := s.watch(web4, web6)
 		for _, n := range s.Nodes {
 			at := time.Now()
@@ -91,12 +91,12 @@ func TestPlanned(t *testing.T) {
 			w.settle()
 		}
 	})
-	s.part("drain", func(s *scene) {
+	s.step("drain", func(s *scenario) {
 		w := s.watch(web4, web6)
 		n, at := s.holder("web"), time.Now()
 		w.step("%s is drained", n)
 		s.drain(n, true)
-		if s.carries(n, web4) {
+		if s.hasAddress(n, web4) {
 			s.Errorf("%s has %s after drain returned", n, web4)
 		}
 		w.taken("web", n, web4, web6)
@@ -115,7 +115,7 @@ func TestPlanned(t *testing.T) {
 		if leads {
 			name = "clean restart of the leader"
 		}
-		s.part(name, func(s *scene) {
+		s.step(name, func(s *scenario) {
 			n := s.follower()
 			if leads {
 				n = s.leader()
@@ -126,7 +126,7 @@ func TestPlanned(t *testing.T) {
 			at := time.Now()
 			w.step("%s is stopped with SIGTERM", n)
 			s.Must(n.Terminate(s.Wait()))
-			if s.carries(n, web4) || s.carries(n, web6) {
+			if s.hasAddress(n, web4) || s.hasAddress(n, web6) {
 				s.Errorf("%s has addresses after a clean stop", n)
 			}
 			next := w.taken("web", n, web4, web6)
@@ -138,7 +138,7 @@ func TestPlanned(t *testing.T) {
 			})
 			w.step("%s starts again", n)
 			s.Must(n.Restart(s.Wait()))
-			s.whole()
+			s.awaitHealthy()
 			w.held("web", next, web4, web6)
 			w.shorter(web4, at, plannedLimit)
 			w.shorter(web6, at, plannedLimit)

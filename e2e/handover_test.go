@@ -25,8 +25,8 @@ func TestPrepareAndRelease(t *testing.T) {
 	t.Parallel()
 	dir := scriptDir(t)
 	config := "script_dirs: [" + dir + "]\nscript_user: root\n"
-	s := on(t, harness.New(t, harness.Options{Nodes: 3, Config: config}))
-	s.whole()
+	s := newScenario(t, harness.New(t, harness.Options{Nodes: 3, Config: config}))
+	s.awaitHealthy()
 	first, second, third := s.Nodes[0], s.Nodes[1], s.Nodes[2]
 	log := filepath.Join(dir, "log")
 	script(t, dir, "hook", `cd `+dir+`
@@ -78,8 +78,8 @@ echo "$VIPD_NODE ${VIPD_HOOK:-$VIPD_STATE} $served" >>log`)
 // Clients that are waiting for data learn of a planned move at once, on another host and on the holder itself.
 func TestPlannedMoveResetsConnections(t *testing.T) {
 	t.Parallel()
-	s := on(t, harness.New(t, harness.Options{Nodes: 3}))
-	s.whole()
+	s := newScenario(t, harness.New(t, harness.Options{Nodes: 3}))
+	s.awaitHealthy()
 	first, second := s.Nodes[0], s.Nodes[1]
 	for _, n := range []*harness.Node{first, second} {
 		s.Must(n.Host.Do(func() error {

@@ -23,7 +23,7 @@ type told struct {
 
 // tells returns the log of a node's notify script. On a loaded machine a node may lose its lease for a moment, which is
 // a FAULT. This function omits such changes and the return to the previous role.
-func (s *scene) tells(dir string, n *harness.Node) (list []told) {
+func (s *scenario) tells(dir string, n *harness.Node) (list []told) {
 	s.Helper()
 	text, err := os.ReadFile(filepath.Join(dir, n.Name))
 	if err != nil && !os.IsNotExist(err) {
@@ -52,7 +52,7 @@ func (s *scene) tells(dir string, n *harness.Node) (list []told) {
 }
 
 // wasTold waits until a node's scripts were called for these roles, in order and with generations that never decrease.
-func (s *scene) wasTold(dir string, n *harness.Node, want ...string) (last told) {
+func (s *scenario) wasTold(dir string, n *harness.Node, want ...string) (last told) {
 	s.Helper()
 	s.Await(fmt.Sprintf("%s was told %v", n, want), func(context.Context) error {
 		list := s.tells(dir, n)
@@ -78,8 +78,8 @@ func (s *scene) wasTold(dir string, n *harness.Node, want ...string) (last told)
 func TestNotifyScripts(t *testing.T) {
 	t.Parallel()
 	dir := scriptDir(t)
-	s := on(t, harness.New(t, harness.Options{Nodes: 3, Profile: "lan", Config: "script_dirs: [" + dir + "]\nscript_user: root\n"}))
-	s.whole()
+	s := newScenario(t, harness.New(t, harness.Options{Nodes: 3, Profile: "lan", Config: "script_dirs: [" + dir + "]\nscript_user: root\n"}))
+	s.awaitHealthy()
 	first, second, third := s.Nodes[0], s.Nodes[1], s.Nodes[2]
 	script(t, dir, "notify", `[ "$1 $2 $3" = "INSTANCE $VIPD_GROUP $VIPD_STATE" ] || exit 9
 echo "$VIPD_GROUP $VIPD_STATE $VIPD_SERIAL <$VIPD_PREVIOUS>" >> `+dir+`/$VIPD_NODE`)

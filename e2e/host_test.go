@@ -17,7 +17,7 @@ import (
 // Other programs change a host's addresses. vipd restores its own and does not touch the others.
 func TestOtherHands(t *testing.T) {
 	t.Parallel()
-	s := form(t, 3)
+	s := formCluster(t, 3)
 	s.apply(web)
 	n := s.holder("web")
 	foreign := netip.MustParseAddr("10.9.0.77")
@@ -36,7 +36,7 @@ func TestOtherHands(t *testing.T) {
 	w.step("%s is killed and starts again: its leftovers go, others stay", n)
 	s.Must(n.Kill())
 	next := w.taken("web", n, web4, web6)
-	if !s.carries(n, web4) {
+	if !s.hasAddress(n, web4) {
 		t.Logf("the kernel has removed the leftovers already")
 	}
 	s.Must(n.Start(s.Wait()))
@@ -46,7 +46,7 @@ func TestOtherHands(t *testing.T) {
 		}
 		return nil
 	})
-	s.whole()
+	s.awaitHealthy()
 	w.held("web", next, web4, web6)
 
 	w.step("the group goes back to %s and is taken away", n)
@@ -64,7 +64,7 @@ func TestOtherHands(t *testing.T) {
 // still use it, and it remains when the group moves, regardless of the sysctls.
 func TestOwnAddressReturns(t *testing.T) {
 	t.Parallel()
-	s := formLAN(t, 3)
+	s := formLANCluster(t, 3)
 	s.apply(web)
 	n := s.holder("web")
 	next := s.Except(n)[0]
@@ -99,7 +99,7 @@ func TestOwnAddressReturns(t *testing.T) {
 // A machine outside the cluster also uses a VIP. The holder defends the address within the rate limit, so neighbours find
 // the holder again, and every node's status reports the conflict.
 func TestSomebodyElseClaimsTheAddress(t *testing.T) {
-	s := form(t, 3)
+	s := formCluster(t, 3)
 	s.apply(web)
 	n, other := s.holder("web"), s.Lab.Client
 	neighbour := s.Except(n)[0]
@@ -138,7 +138,7 @@ func TestSomebodyElseClaimsTheAddress(t *testing.T) {
 // group moves away, vipd leaves the address in place but blocks it.
 func TestAddressIsForeign(t *testing.T) {
 	t.Parallel()
-	s := form(t, 3)
+	s := formCluster(t, 3)
 	n := s.Nodes[0]
 	foreign := web4.String() + "/24"
 	s.ip(n, "addr", "add", foreign, "dev", "eth0")

@@ -19,48 +19,48 @@ import (
 // holder releases the remaining addresses and another node takes over, without split brain.
 func TestInterfaceLost(t *testing.T) {
 	t.Parallel()
-	s := on(t, harness.New(t, harness.Options{Nodes: 3, Backbone: true}))
-	s.whole()
+	s := newScenario(t, harness.New(t, harness.Options{Nodes: 3, Backbone: true}))
+	s.awaitHealthy()
 	s.apply(web)
 	for _, fault := range []struct {
 		name, why  string
-		fail, undo func(*scene, *harness.Node)
+		fail, undo func(*scenario, *harness.Node)
 	}{
 		{"cable pulled", "no carrier",
-			func(s *scene, n *harness.Node) { s.Must(n.Host.CutCarrier()) }, mend},
+			func(s *scenario, n *harness.Node) { s.Must(n.Host.CutCarrier()) }, mend},
 		{"set down", "is down",
-			func(s *scene, n *harness.Node) { s.ip(n, "link", "set", "eth0", "down") },
-			func(s *scene, n *harness.Node) {
+			func(s *scenario, n *harness.Node) { s.ip(n, "link", "set", "eth0", "down") },
+			func(s *scenario, n *harness.Node) {
 				s.ip(n, "link", "set", "eth0", "up")
 				s.ip(n, "addr", "replace", n.Host.IPv6.String(), "dev", "eth0", "nodad")
 			}},
 		{"another name", "no interface eth0",
-			func(s *scene, n *harness.Node) { s.ip(n, "link", "set", "eth0", "name", "lan0") },
-			func(s *scene, n *harness.Node) { s.ip(n, "link", "set", "lan0", "name", "eth0") }},
+			func(s *scenario, n *harness.Node) { s.ip(n, "link", "set", "eth0", "name", "lan0") },
+			func(s *scenario, n *harness.Node) { s.ip(n, "link", "set", "lan0", "name", "eth0") }},
 		{"another name, and all addresses flushed", "no interface eth0",
-			func(s *scene, n *harness.Node) {
+			func(s *scenario, n *harness.Node) {
 				s.ip(n, "link", "set", "eth0", "name", "lan0")
 				s.ip(n, "addr", "flush", "dev", "lan0")
 			},
-			func(s *scene, n *harness.Node) {
+			func(s *scenario, n *harness.Node) {
 				s.ip(n, "link", "set", "lan0", "name", "eth0")
 				s.ip(n, "addr", "replace", n.Host.IPv4.String(), "dev", "eth0")
 				s.ip(n, "addr", "replace", n.Host.IPv6.String(), "dev", "eth0", "nodad")
 			}},
 		{"made a port of a bridge, which gets the host's address", "is a port of br9",
-			func(s *scene, n *harness.Node) {
+			func(s *scenario, n *harness.Node) {
 				s.ip(n, "link", "add", "br9", "type", "bridge")
 				s.ip(n, "link", "set", "br9", "up")
 				s.ip(n, "link", "set", "eth0", "master", "br9")
 				s.ip(n, "addr", "del", n.Host.IPv4.String(), "dev", "eth0")
 				s.ip(n, "addr", "add", n.Host.IPv4.String(), "dev", "br9")
 			},
-			func(s *scene, n *harness.Node) {
+			func(s *scenario, n *harness.Node) {
 				s.ip(n, "link", "del", "br9")
 				s.ip(n, "addr", "add", n.Host.IPv4.String(), "dev", "eth0")
 			}},
 	} {
-		s.part(fault.name, func(s *scene) {
+		s.step(fault.name, func(s *scenario) {
 			n := s.holder("web")
 			w := s.watch(web4, web6)
 			w.held("web", n, web4, web6)
@@ -70,7 +70,7 @@ func TestInterfaceLost(t *testing.T) {
 			next := w.taken("web", n, web4, web6)
 			w.shorter(web4, at, failoverLimit)
 			w.shorter(web6, at, failoverLimit)
-			if s.carries(n, web4) || s.carries(n, web6) {
+			if s.hasAddress(n, web4) || s.hasAddress(n, web6) {
 				s.Errorf("%s still has addresses:\n%s", n, s.ip(n, "-o", "addr"))
 			}
 			s.Await("the status says why", func(context.Context) error {
@@ -94,8 +94,8 @@ func TestInterfaceLost(t *testing.T) {
 // network. The failover is faster than that of keepalived with its default interval.
 func TestPortPassesNothing(t *testing.T) {
 	t.Parallel()
-	s := on(t, harness.New(t, harness.Options{Nodes: 3, Backbone: true}))
-	s.whole()
+	s := newScenario(t, harness.New(t, harness.Options{Nodes: 3, Backbone: true}))
+	s.awaitHealthy()
 	s.apply(probed(web))
 	n := s.holder("web")
 	w := s.watch(web4, web6)
@@ -129,8 +129,8 @@ func TestPortPassesNothing(t *testing.T) {
 // The group returns to its preferred node when frames pass, not earlier.
 func TestPortThatForwardsLater(t *testing.T) {
 	t.Parallel()
-	s := on(t, harness.New(t, harness.Options{Nodes: 3, Backbone: true}))
-	s.whole()
+	s := newScenario(t, harness.New(t, harness.Options{Nodes: 3, Backbone: true}))
+	s.awaitHealthy()
 	onSwitch := func(args ...string) string {
 		t.Helper()
 		var out []byte
@@ -175,7 +175,7 @@ func TestPortThatForwardsLater(t *testing.T) {
 // all addresses of a group is preferred. If there is none, half of the group is better than nothing.
 func TestIPv6IsOffForAMoment(t *testing.T) {
 	t.Parallel()
-	s := form(t, 3)
+	s := formCluster(t, 3)
 	s.apply(web)
 	off := func(n *harness.Node, value string) {
 		t.Helper()
@@ -205,7 +205,7 @@ func TestIPv6IsOffForAMoment(t *testing.T) {
 		s.ip(n, "addr", "replace", n.Host.IPv6.String(), "dev", "eth0", "nodad")
 	}
 	s.Await("the holder has all of web again", func(context.Context) error {
-		if holder := s.holder("web"); !s.carries(holder, web6) {
+		if holder := s.holder("web"); !s.hasAddress(holder, web6) {
 			return fmt.Errorf("%s has\n%s", holder, s.ip(holder, "-o", "addr"))
 		}
 		return nil
@@ -215,7 +215,7 @@ func TestIPv6IsOffForAMoment(t *testing.T) {
 }
 
 // candidate returns the leader's opinion of a node as a holder of a group.
-func (s *scene) candidate(group string, n *harness.Node) (found api.Candidate) {
+func (s *scenario) candidate(group string, n *harness.Node) (found api.Candidate) {
 	s.Helper()
 	s.Must(s.AwaitGroup(s.Wait(), group, "is known", func(g api.GroupStatus) bool {
 		for _, c := range g.Nodes {

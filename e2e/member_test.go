@@ -16,7 +16,7 @@ import (
 )
 
 // roles returns the roles of the members, according to a node.
-func (s *scene) roles(by *harness.Node) map[string]string {
+func (s *scenario) roles(by *harness.Node) map[string]string {
 	s.Helper()
 	roles := map[string]string{}
 	for _, n := range s.status(by).Nodes {
@@ -28,7 +28,7 @@ func (s *scene) roles(by *harness.Node) map[string]string {
 // Three daemons form a cluster in which all nodes vote and have the same state.
 func TestForm(t *testing.T) {
 	t.Parallel()
-	s := on(t, harness.New(t, harness.Options{Nodes: 3, Standalone: true}))
+	s := newScenario(t, harness.New(t, harness.Options{Nodes: 3, Standalone: true}))
 	one, two, three := s.Nodes[0], s.Nodes[1], s.Nodes[2]
 	t.Log("a daemon that belongs to no cluster says what to do")
 	if _, err := api.Call(s.Wait(), two.Client, api.TokenRequest{}); err == nil || !strings.Contains(err.Error(), "vipctl init") {
@@ -55,7 +55,7 @@ func TestForm(t *testing.T) {
 			t.Errorf("%s joined %+v", join[0], result)
 		}
 	}
-	s.whole()
+	s.awaitHealthy()
 	// A follower learns of a commit up to 100 ms after the leader.
 	want := map[string]string{"node1": "voter", "node2": "voter", "node3": "voter"}
 	for _, n := range s.Nodes {
@@ -74,7 +74,7 @@ func TestForm(t *testing.T) {
 // Members join and leave while addresses are held.
 func TestJoinAndLeave(t *testing.T) {
 	t.Parallel()
-	s := form(t, 3)
+	s := formCluster(t, 3)
 	s.apply(web)
 	w := s.watch(web4, web6)
 	holder, at := s.holder("web"), time.Now()
@@ -85,7 +85,7 @@ func TestJoinAndLeave(t *testing.T) {
 		s.Must(err)
 		added = append(added, n)
 	}
-	s.whole()
+	s.awaitHealthy()
 	s.Await("five vote", func(context.Context) error {
 		voters := 0
 		for _, role := range s.roles(s.leader()) {
@@ -99,12 +99,12 @@ func TestJoinAndLeave(t *testing.T) {
 		return nil
 	})
 	w.held("web", holder, web4, web6)
-	w.shorter(web4, at, undisturbed)
+	w.shorter(web4, at, undisturbedLimit)
 
 	w.step("the holder %s leaves", holder)
 	at = time.Now()
 	s.Must(api.Do(s.Wait(), holder.Client, api.LeaveRequest{}))
-	if s.carries(holder, web4) || s.carries(holder, web6) {
+	if s.hasAddress(holder, web4) || s.hasAddress(holder, web6) {
 		t.Errorf("%s has addresses after it left", holder)
 	}
 	w.taken("web", holder, web4, web6)
@@ -122,7 +122,7 @@ func TestJoinAndLeave(t *testing.T) {
 	at = time.Now()
 	s.Must(api.Do(s.Wait(), leader.Client, api.LeaveRequest{}))
 	w.taken("web", leader, web4, web6)
-	w.shorter(web4, at, undisturbed)
+	w.shorter(web4, at, undisturbedLimit)
 
 	w.step("%s comes back", holder)
 	_, err := s.Join(s.Wait(), holder, added[0])
@@ -134,7 +134,7 @@ func TestJoinAndLeave(t *testing.T) {
 // Neither a copy of a data directory nor a new host with the name of a member gets an address.
 func TestImpostors(t *testing.T) {
 	t.Parallel()
-	s := form(t, 3)
+	s := formCluster(t, 3)
 	s.apply(web)
 	n := s.Nodes[1]
 	s.move("web", n)
@@ -168,7 +168,7 @@ func TestImpostors(t *testing.T) {
 	// This is long enough for several leases and elections.
 	w.dwell(3 * time.Second)
 	for _, fake := range []*harness.Node{double, clone} {
-		if s.carries(fake, web4) || s.carries(fake, web6) {
+		if s.hasAddress(fake, web4) || s.hasAddress(fake, web6) {
 			t.Errorf("%s on %s has addresses", fake, fake.Host)
 		}
 	}
@@ -186,14 +186,14 @@ func TestImpostors(t *testing.T) {
 // If all daemons end at once, no confirmed change is lost, and the addresses return automatically.
 func TestWholeClusterRestarts(t *testing.T) {
 	t.Parallel()
-	s := form(t, 3)
+	s := formCluster(t, 3)
 	groups, addrs := tenGroups()
 	s.apply(groups...)
 	s.drain(s.Nodes[2], true)
 	before, err := api.Call(s.Wait(), s.Nodes[0].Client, api.SpecRequest{})
 	s.Must(err)
 	roles := s.roles(s.Nodes[0])
-	check := func(s *scene) {
+	check := func(s *scenario) {
 		s.Helper()
 		for i, n := range s.Nodes {
 			s.Must(n.Start(s.Wait()))
@@ -204,7 +204,7 @@ func TestWholeClusterRestarts(t *testing.T) {
 				s.Errorf("%s alone, asked to leave, says %v", n, err)
 			}
 		}
-		s.whole()
+		s.awaitHealthy()
 		for _, n := range s.Nodes {
 			after, err := api.Call(s.Wait(), n.Client, api.SpecRequest{})
 			s.Must(err)
@@ -225,19 +225,19 @@ func TestWholeClusterRestarts(t *testing.T) {
 		}
 		w.settle()
 	}
-	s.part("killed", func(s *scene) {
+	s.step("killed", func(s *scenario) {
 		for _, n := range s.Nodes {
 			s.Must(n.Kill())
 		}
 		check(s)
 	})
-	s.part("stopped cleanly", func(s *scene) {
+	s.step("stopped cleanly", func(s *scenario) {
 		for _, n := range s.Nodes {
 			s.Must(n.Terminate(s.Wait()))
 		}
 		for _, n := range s.Nodes {
 			for _, addr := range addrs {
-				if s.carries(n, addr) {
+				if s.hasAddress(n, addr) {
 					s.Errorf("%s has %s after a clean stop", n, addr)
 				}
 			}
@@ -250,7 +250,7 @@ func TestWholeClusterRestarts(t *testing.T) {
 // can become the leader, and no quorum has ever recorded the new address.
 func TestOneOfTwoMoves(t *testing.T) {
 	t.Parallel()
-	s := form(t, 2)
+	s := formCluster(t, 2)
 	s.apply(web)
 	leads, moves := s.leader(), s.follower()
 	s.Must(moves.Kill())
@@ -261,7 +261,7 @@ func TestOneOfTwoMoves(t *testing.T) {
 	s.readdress(moves, "10.9.0.77")
 	s.Must(moves.Start(s.Wait()))
 	s.Must(leads.Start(s.Wait()))
-	s.whole()
+	s.awaitHealthy()
 	for _, n := range s.status(leads).Nodes {
 		if n.Name == moves.Name && !strings.HasPrefix(n.Address, "10.9.0.77:") {
 			t.Errorf("it is at %s", n.Address)
@@ -272,7 +272,7 @@ func TestOneOfTwoMoves(t *testing.T) {
 // A join is blocked by the firewall of the new host. It continues when the firewall is open, and can be repeated.
 func TestJoinBehindAFirewall(t *testing.T) {
 	t.Parallel()
-	s := form(t, 1)
+	s := formCluster(t, 1)
 	n, err := s.AddHost(s.Wait(), "late", harness.NodeOptions{})
 	s.Must(err)
 	nft := func(command string) {

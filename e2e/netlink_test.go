@@ -16,7 +16,7 @@ import (
 // and only the successor serves them. When the calls work again, the daemon removes the addresses and recovers.
 func TestNetlinkFails(t *testing.T) {
 	t.Parallel()
-	s := form(t, 3)
+	s := formCluster(t, 3)
 	s.apply(web)
 	n := s.follower()
 	s.move("web", n)
@@ -29,7 +29,7 @@ func TestNetlinkFails(t *testing.T) {
 	w.taken("web", n, web4, web6)
 	w.shorter(web4, at, failoverLimit)
 	w.shorter(web6, at, failoverLimit)
-	if !s.carries(n, web4) || !s.carries(n, web6) {
+	if !s.hasAddress(n, web4) || !s.hasAddress(n, web6) {
 		s.Errorf("%s could take its addresses away, so nothing was shown:\n%s", n, s.ip(n, "-o", "addr"))
 	}
 	w.dwell(quietFor) // in which two would be seen to answer
@@ -37,7 +37,7 @@ func TestNetlinkFails(t *testing.T) {
 	w.step("calls succeed again")
 	s.Must(failing.Kill()) // the daemon goes on, traced no more
 	s.Await(n.Name+" has let go", func(context.Context) error {
-		if s.carries(n, web4) || s.carries(n, web6) {
+		if s.hasAddress(n, web4) || s.hasAddress(n, web6) {
 			return errors.New(s.ip(n, "-o", "addr"))
 		}
 		return nil
@@ -47,7 +47,7 @@ func TestNetlinkFails(t *testing.T) {
 }
 
 // failing makes a system call of a daemon fail, as with a lack of buffers, until the returned process is ended.
-func (s *scene) failing(n *harness.Node, call string) *lab.Process {
+func (s *scenario) failing(n *harness.Node, call string) *lab.Process {
 	s.Helper()
 	pid := n.Process().Pid
 	tracer, err := n.Host.Start(lab.Spec{Name: "strace", Path: "strace", Args: []string{

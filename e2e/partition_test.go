@@ -45,7 +45,7 @@ func splits(nodes []*harness.Node) (minorities [][]*harness.Node) {
 // home waits until every group is served by its preferred node again.
 func (w *watch) home(groups []state.Group) {
 	w.Helper()
-	w.whole()
+	w.awaitHealthy()
 	for i, g := range groups {
 		w.held(g.Name, w.Nodes[i], g.IPs()...)
 	}
@@ -57,14 +57,14 @@ func (w *watch) home(groups []state.Group) {
 // the moves overlap with the recovery.
 func TestLongPartitions(t *testing.T) {
 	t.Parallel()
-	s := form(t, 5)
+	s := formCluster(t, 5)
 	groups, addrs := homes(s.Nodes)
 	s.apply(groups...)
 	w := s.watch(addrs...)
 	w.home(groups)
 	for _, minority := range splits(s.Nodes) {
 		for _, client := range []string{"everywhere", "with the majority", "with the minority"} {
-			s.part(fmt.Sprintf("%s, client %s", names(minority), client), func(s *scene) {
+			s.step(fmt.Sprintf("%s, client %s", names(minority), client), func(s *scenario) {
 				(&watch{s, w.probe, w.addrs}).divide(groups, minority, client)
 			})
 		}
@@ -141,7 +141,7 @@ func (w *watch) divide(groups []state.Group, minority []*harness.Node, client st
 			}
 		}
 	}
-	untouched(undisturbed)
+	untouched(undisturbedLimit)
 	w.step("the network heals")
 	w.Must(w.Lab.Heal())
 	w.home(groups)

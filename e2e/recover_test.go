@@ -21,7 +21,7 @@ import (
 // data, they get neither a vote nor an address before they join again.
 func TestRecover(t *testing.T) {
 	t.Parallel()
-	s := form(t, 3)
+	s := formCluster(t, 3)
 	s.apply(web)
 	left := s.follower()
 	lost := s.Except(left)
@@ -87,7 +87,7 @@ func TestRecover(t *testing.T) {
 		})
 	}
 	s.Must(joining.Wait())
-	s.whole()
+	s.awaitHealthy()
 	at := time.Now()
 	w.step("%s gets another address", lost[1])
 	s.Must(lost[1].Terminate(s.Wait()))
@@ -102,7 +102,7 @@ func TestRecover(t *testing.T) {
 		}
 		return errors.Join(err, fmt.Errorf("the nodes are %+v", status.Nodes))
 	})
-	s.whole()
+	s.awaitHealthy()
 	w.step("%s gets another name, which is refused", lost[1])
 	s.Must(lost[1].Terminate(s.Wait()))
 	s.edit(lost[1], "node: "+lost[1].Name, "node: other")
@@ -110,18 +110,18 @@ func TestRecover(t *testing.T) {
 		t.Errorf("a node with another name: %v", err)
 	}
 	w.answered("", web4, web6)
-	w.shorter(web4, at, undisturbed)
+	w.shorter(web4, at, undisturbedLimit)
 }
 
 // readdress changes the address of a node from its next start on.
-func (s *scene) readdress(n *harness.Node, address string) {
+func (s *scenario) readdress(n *harness.Node, address string) {
 	s.Helper()
 	s.ip(n, "addr", "add", address+"/24", "dev", "eth0")
 	s.edit(n, "listen: "+n.Host.IPv4.Addr().String(), "listen: "+address)
 }
 
 // edit changes a node file.
-func (s *scene) edit(n *harness.Node, from, to string) {
+func (s *scenario) edit(n *harness.Node, from, to string) {
 	s.Helper()
 	text, err := os.ReadFile(n.NodeFile)
 	s.Must(err)
@@ -129,7 +129,7 @@ func (s *scene) edit(n *harness.Node, from, to string) {
 }
 
 // superseded waits until a node knows that the cluster continues without it, and reports that.
-func (s *scene) superseded(n *harness.Node, by string) {
+func (s *scenario) superseded(n *harness.Node, by string) {
 	s.Helper()
 	s.Await(n.Name+" knows that the cluster goes on without it", func(ctx context.Context) error {
 		status, err := n.Status(ctx)
@@ -138,7 +138,7 @@ func (s *scene) superseded(n *harness.Node, by string) {
 		}
 		return err
 	})
-	if s.carries(n, web4) || s.carries(n, web6) {
+	if s.hasAddress(n, web4) || s.hasAddress(n, web6) {
 		s.Errorf("%s has addresses", n)
 	}
 	if _, err := api.Call(s.Wait(), n.Client, api.TokenRequest{}); err == nil || !strings.Contains(err.Error(), "vipctl join") {

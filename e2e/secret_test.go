@@ -14,7 +14,7 @@ import (
 )
 
 // awaitRotation waits until a node reports a rotation that is waiting for another node.
-func (s *scene) awaitRotation(by, waitsFor *harness.Node) {
+func (s *scenario) awaitRotation(by, waitsFor *harness.Node) {
 	s.Helper()
 	s.Await("the rotation waits for "+waitsFor.Name, func(ctx context.Context) error {
 		status, err := api.Call(ctx, by.Client, api.SecretStatusRequest{})
@@ -25,7 +25,7 @@ func (s *scene) awaitRotation(by, waitsFor *harness.Node) {
 	})
 }
 
-func (s *scene) fingerprint(n *harness.Node) string {
+func (s *scenario) fingerprint(n *harness.Node) string {
 	s.Helper()
 	status, err := api.Call(s.Wait(), n.Client, api.SecretStatusRequest{})
 	s.Must(err)
@@ -37,7 +37,7 @@ func (s *scene) fingerprint(n *harness.Node) string {
 // afterwards.
 func TestRotateTheSecret(t *testing.T) {
 	t.Parallel()
-	s := form(t, 3)
+	s := formCluster(t, 3)
 	s.apply(web)
 	missed := s.follower()
 	n := s.Except(missed)[0]
@@ -104,7 +104,7 @@ func TestRotateTheSecret(t *testing.T) {
 	}
 	s.Must(stranger.Kill())
 	w.held("web", n, web4)
-	w.shorter(web4, at, undisturbed)
+	w.shorter(web4, at, undisturbedLimit)
 
 	w.step("the leader is killed while a rotation waits, and goes on after its start")
 	leader := s.leader()

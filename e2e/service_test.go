@@ -94,7 +94,7 @@ func listen(t *testing.T) (*manager, string) {
 }
 
 // hears waits for a message that contains all of some texts, and discards the earlier ones.
-func (m *manager) hears(s *scene, texts ...string) {
+func (m *manager) hears(s *scenario, texts ...string) {
 	s.Helper()
 	s.Await(fmt.Sprintf("the service manager is told %q", texts), func(context.Context) error {
 		m.mu.Lock()
@@ -121,7 +121,7 @@ func TestUnprivileged(t *testing.T) {
 	dir := scriptDir(t)
 	script(t, dir, "rights", `[ "$(id -u)" != "$(stat -c %u /proc/$PPID)" ] && [ "$(id -u)" != 0 ] && grep -q '^CapEff:.0000000000000000$' /proc/self/status || { id; grep Cap /proc/self/status | tr '\n' ' '; exit 1; }`)
 	script(t, dir, "hangs", "sleep 600")
-	s := on(t, harness.New(t, harness.Options{
+	s := newScenario(t, harness.New(t, harness.Options{
 		Nodes: 1, Wrapper: unprivileged(t), Prepare: give, Config: "script_dirs: [" + dir + "]\n",
 	}))
 	n := s.Nodes[0]
@@ -191,7 +191,7 @@ func atMost(word string, limit int) error {
 func TestService(t *testing.T) {
 	t.Parallel()
 	m, socket := listen(t)
-	s := on(t, harness.New(t, harness.Options{
+	s := newScenario(t, harness.New(t, harness.Options{
 		Nodes: 1, Prepare: give,
 		Wrapper: unprivileged(t, "NOTIFY_SOCKET="+socket, "WATCHDOG_USEC=400000"),
 	}))

@@ -35,7 +35,7 @@ func tenGroups() (groups []state.Group, addrs []netip.Addr) {
 }
 
 // holders returns the holder of each group, according to the leader.
-func (s *scene) holders() map[string]string {
+func (s *scenario) holders() map[string]string {
 	s.Helper()
 	held := map[string]string{}
 	for _, g := range s.status(s.leader()).Groups {
@@ -47,7 +47,7 @@ func (s *scene) holders() map[string]string {
 // Ten dual-stack groups are spread over three nodes, and each address is served by the node that the status shows.
 func TestTenGroups(t *testing.T) {
 	t.Parallel()
-	s := form(t, 3)
+	s := formCluster(t, 3)
 	groups, addrs := tenGroups()
 	t.Log("ten groups are applied")
 	s.apply(groups...)
@@ -90,7 +90,7 @@ func TestTenGroups(t *testing.T) {
 	s.apply()
 	for _, addr := range addrs {
 		for _, n := range s.Nodes {
-			if s.carries(n, addr) {
+			if s.hasAddress(n, addr) {
 				t.Errorf("%s has %s although no group has", n, addr)
 			}
 		}
@@ -100,7 +100,7 @@ func TestTenGroups(t *testing.T) {
 // An invalid specification is rejected with the reason, and nothing changes.
 func TestWrongSpecification(t *testing.T) {
 	t.Parallel()
-	s := form(t, 1)
+	s := formCluster(t, 1)
 	s.apply(web)
 	before, err := api.Call(s.Wait(), s.Nodes[0].Client, api.SpecRequest{})
 	s.Must(err)
@@ -147,7 +147,7 @@ func TestWrongSpecification(t *testing.T) {
 // Groups change while they are held: addresses are added, removed, and moved to another group, on the same node or not.
 func TestChangedGroups(t *testing.T) {
 	t.Parallel()
-	s := form(t, 3)
+	s := formCluster(t, 3)
 	extra := netip.MustParseAddr("10.9.0.60")
 	s.apply(web, harness.Group("db", extra.String()))
 	s.move("web", s.Nodes[0])
@@ -157,7 +157,7 @@ func TestChangedGroups(t *testing.T) {
 	s.apply(harness.Group("web", web6.String()), harness.Group("db", extra.String(), web4.String()))
 	w.held("db", s.Nodes[1], web4, extra)
 	w.held("web", s.Nodes[0], web6)
-	if s.carries(s.Nodes[0], web4) {
+	if s.hasAddress(s.Nodes[0], web4) {
 		t.Errorf("node1 still has %s", web4)
 	}
 	w.settle()
@@ -166,7 +166,7 @@ func TestChangedGroups(t *testing.T) {
 	s.apply(web, harness.Group("db", other.String()))
 	w.held("web", s.Nodes[0], web4, web6)
 	w.silent(extra, quietFor)
-	if !s.carries(s.Nodes[1], other) || s.carries(s.Nodes[1], extra) || s.carries(s.Nodes[1], web4) {
+	if !s.hasAddress(s.Nodes[1], other) || s.hasAddress(s.Nodes[1], extra) || s.hasAddress(s.Nodes[1], web4) {
 		t.Errorf("node2 has %s", s.ip(s.Nodes[1], "-o", "addr"))
 	}
 	w.step("a group of IPv6 alone")
@@ -184,7 +184,7 @@ func TestChangedGroups(t *testing.T) {
 // A node without the interface of a group cannot hold it. If no node has it, apply refuses that, or reports it if it is forced.
 func TestUnknownInterface(t *testing.T) {
 	t.Parallel()
-	s := form(t, 3)
+	s := formCluster(t, 3)
 	s.ip(s.Nodes[2], "link", "add", "lan7", "type", "veth", "peer", "name", "lan7b")
 	s.ip(s.Nodes[2], "link", "set", "lan7", "up")
 	s.ip(s.Nodes[2], "link", "set", "lan7b", "up")

@@ -23,7 +23,7 @@ import (
 )
 
 // serve starts nginx on a node as a single process. It returns the node's name.
-func (s *scene) serve(n *harness.Node) *lab.Process {
+func (s *scenario) serve(n *harness.Node) *lab.Process {
 	s.Helper()
 	program, err := exec.LookPath("nginx")
 	if err != nil {
@@ -68,7 +68,7 @@ type visitor struct {
 }
 
 // visit sends requests to an address from the client's host until the test ends.
-func (s *scene) visit(addr netip.Addr) *visitor {
+func (s *scenario) visit(addr netip.Addr) *visitor {
 	v := &visitor{}
 	dial := func(ctx context.Context, network, at string) (conn net.Conn, err error) {
 		err = s.Lab.Client.Do(func() error {
@@ -140,7 +140,7 @@ func (v *visitor) since(at time.Time) []asked {
 
 // sees waits until n serves the visitor. It returns the number of failed requests after since, and when the last of them
 // was sent.
-func (s *scene) sees(v *visitor, n *harness.Node, since time.Time) (failed int, last time.Time) {
+func (s *scenario) sees(v *visitor, n *harness.Node, since time.Time) (failed int, last time.Time) {
 	s.Helper()
 	s.Await("the visitor reads "+n.Name, func(context.Context) error {
 		log := v.since(since)
@@ -164,8 +164,8 @@ func (s *scene) sees(v *visitor, n *harness.Node, since time.Time) (failed int, 
 func TestTutorial(t *testing.T) {
 	t.Parallel()
 	dir := scriptDir(t)
-	s := on(t, harness.New(t, harness.Options{Nodes: 3, Config: "script_dirs: [" + dir + "]\n"}))
-	s.whole()
+	s := newScenario(t, harness.New(t, harness.Options{Nodes: 3, Config: "script_dirs: [" + dir + "]\n"}))
+	s.awaitHealthy()
 	first, second := s.Nodes[0], s.Nodes[1]
 	s.Must(os.WriteFile(filepath.Join(dir, "check-nginx"), []byte("#!/bin/bash\nexec 3<>/dev/tcp/127.0.0.1/80\n"), 0o755))
 	var web *lab.Process

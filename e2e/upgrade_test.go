@@ -25,8 +25,8 @@ func TestRollingUpgrade(t *testing.T) {
 	if _, err := harness.NextBinaries(ctx); err != nil {
 		t.Fatal(err)
 	}
-	s := on(t, harness.New(t, harness.Options{Nodes: 3}))
-	s.whole()
+	s := newScenario(t, harness.New(t, harness.Options{Nodes: 3}))
+	s.awaitHealthy()
 	s.apply(web)
 	w := s.watch(web4, web6)
 	at := time.Now()
@@ -53,7 +53,7 @@ func TestRollingUpgrade(t *testing.T) {
 		if i == 1 {
 			s.drain(n, false)
 		}
-		s.whole()
+		s.awaitHealthy()
 		w.answered("", web4, web6)
 		if left := s.Nodes[i+1:]; len(left) > 0 {
 			w.refusedFor(newer, s.Nodes[0], left)

@@ -18,14 +18,14 @@ const quietFor = 300 * time.Millisecond
 
 // watch is a client that monitors addresses during a scenario.
 type watch struct {
-	*scene
+	*scenario
 	probe *probe.Probe
 	addrs []netip.Addr
 }
 
 // watch starts to probe addresses and waits until each is served. When the scenario ends, it fails the test if there was
 // a split brain, and prints the timeline if the test has failed.
-func (s *scene) watch(addrs ...netip.Addr) *watch {
+func (s *scenario) watch(addrs ...netip.Addr) *watch {
 	s.Helper()
 	o := s.ProbeOptions(addrs...)
 	o.MaxRate = 8000 // the hosts that answer share the machine's processors

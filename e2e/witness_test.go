@@ -23,7 +23,7 @@ import (
 // nas is a third machine that runs the witness in a container: in its own network namespace, as an unprivileged user,
 // and behind published ports.
 type nas struct {
-	*scene
+	*scenario
 	host    *lab.Host
 	dir     string // what the container keeps
 	command []string
@@ -57,7 +57,7 @@ const contained = `
 	exec setpriv --reuid 65534 --regid 65534 --clear-groups --no-new-privs --bounding-set=-all --inh-caps=-all "$@"`
 
 // newNAS creates the machine and runs the command that `vipctl witness` prints on a member.
-func newNAS(s *scene, member *harness.Node) *nas {
+func newNAS(s *scenario, member *harness.Node) *nas {
 	s.Helper()
 	host, err := s.Lab.AddHost("nas")
 	s.Must(err)
@@ -68,7 +68,7 @@ func newNAS(s *scene, member *harness.Node) *nas {
 	s.Cleanup(func() { os.RemoveAll(dir) })
 	s.Must(os.Chmod(dir, 0o777))
 	s.Must(exec.Command("install", filepath.Join(bin, "vipd"), dir).Run()) // that user cannot read the other directory
-	n := &nas{scene: s, host: host, dir: dir}
+	n := &nas{scenario: s, host: host, dir: dir}
 	n.invite(member)
 	n.start()
 	return n
@@ -169,7 +169,7 @@ func (n *nas) awaitVote() {
 // With two hosts and an unprivileged witness behind published ports, the VIP survives the death of any one of the three.
 func TestWitness(t *testing.T) {
 	t.Parallel()
-	s := formLAN(t, 2)
+	s := formLANCluster(t, 2)
 	s.apply(web)
 	n := newNAS(s, s.Nodes[0])
 	t.Cleanup(func() {
@@ -202,25 +202,25 @@ func TestWitness(t *testing.T) {
 		}
 		return nil
 	})
-	s.part("the witness dies", func(s *scene) {
-		n.scene = s
+	s.step("the witness dies", func(s *scenario) {
+		n.scenario = s
 		w := s.watch(web4, web6)
 		at := time.Now()
 		n.kill()
 		n.Must(exec.Command("cp", "-a", n.data(), n.backup()).Run())
 		w.dwell(2 * time.Second)
-		w.shorter(web4, at, undisturbed)
+		w.shorter(web4, at, undisturbedLimit)
 		n.start()
 		n.awaitVote()
 	})
 	for _, holds := range []bool{true, false} {
-		s.part(fmt.Sprintf("a host dies that holds the address: %v", holds), func(s *scene) {
-			n.scene = s
+		s.step(fmt.Sprintf("a host dies that holds the address: %v", holds), func(s *scenario) {
+			n.scenario = s
 			w := s.watch(web4, web6)
 			holder := s.holder("web")
 			dies, limit := holder, failoverLimit
 			if !holds {
-				dies, limit = s.Except(holder)[0], undisturbed
+				dies, limit = s.Except(holder)[0], undisturbedLimit
 			}
 			at := time.Now()
 			w.step("%s loses its cable; %s holds web", dies, holder)
@@ -232,10 +232,10 @@ func TestWitness(t *testing.T) {
 			w.shorter(web4, at, limit)
 			w.step("it is back")
 			s.Must(dies.Host.Repair())
-			s.whole()
+			s.awaitHealthy()
 		})
 	}
-	s.part("the hosts do not hear each other", func(s *scene) {
+	s.step("the hosts do not hear each other", func(s *scenario) {
 		w := s.watch(web4, web6)
 		at := time.Now()
 		s.Must(s.Lab.Partition(harness.HostsOf(s.Nodes[0]), harness.HostsOf(s.Nodes[1])))
@@ -243,10 +243,10 @@ func TestWitness(t *testing.T) {
 		w.answered("", web4, web6)
 		w.shorter(web4, at, failoverLimit)
 		s.Must(s.Lab.Heal())
-		s.whole()
+		s.awaitHealthy()
 	})
-	s.part("the line to the witness flaps, and is long", func(s *scene) {
-		n.scene = s
+	s.step("the line to the witness flaps, and is long", func(s *scenario) {
+		n.scenario = s
 		w := s.watch(web4, web6)
 		at := time.Now()
 		for range 4 {
@@ -257,7 +257,7 @@ func TestWitness(t *testing.T) {
 		}
 		s.Must(n.host.Impair(lab.Impairment{Delay: 50 * time.Millisecond, Jitter: 5 * time.Millisecond}))
 		w.dwell(2 * time.Second)
-		w.shorter(web4, at, undisturbed)
+		w.shorter(web4, at, undisturbedLimit)
 		n.awaitVote()
 		holder, at := s.holder("web"), time.Now()
 		w.step("%s dies", holder)
@@ -266,11 +266,11 @@ func TestWitness(t *testing.T) {
 		w.dwell(5 * time.Second)
 		w.shorter(web4, at, failoverLimit)
 		s.Must(holder.Host.Repair())
-		s.whole()
+		s.awaitHealthy()
 		s.Must(n.host.Repair())
 	})
-	s.part("the witness is restored from an old backup", func(s *scene) {
-		n.scene = s
+	s.step("the witness is restored from an old backup", func(s *scenario) {
+		n.scenario = s
 		w := s.watch(web4, web6)
 		at := time.Now()
 		w.step("the witness is killed, and restored")
@@ -280,18 +280,18 @@ func TestWitness(t *testing.T) {
 		n.start()
 		n.awaitVote()
 		w.dwell(3 * time.Second) // a voter promises nothing before it has caught up and former promises have ended
-		w.shorter(web4, at, undisturbed)
+		w.shorter(web4, at, undisturbedLimit)
 		holder, at := s.holder("web"), time.Now()
 		w.step("%s dies", holder)
 		s.Must(holder.Host.Cut())
 		w.answered(s.Except(holder)[0].Host.Name, web4, web6)
 		w.shorter(web4, at, failoverLimit)
 	})
-	s.part("the witness loses its disk", func(s *scene) {
-		n.scene = s
+	s.step("the witness loses its disk", func(s *scenario) {
+		n.scenario = s
 		s.Must(s.Nodes[0].Host.Repair())
 		s.Must(s.Nodes[1].Host.Repair())
-		s.whole()
+		s.awaitHealthy()
 		w := s.watch(web4, web6)
 		at := time.Now()
 		n.kill()
@@ -303,6 +303,6 @@ func TestWitness(t *testing.T) {
 		n.invite(s.Nodes[1])
 		n.start()
 		n.awaitVote()
-		w.shorter(web4, at, undisturbed)
+		w.shorter(web4, at, undisturbedLimit)
 	})
 }

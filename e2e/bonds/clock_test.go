@@ -14,7 +14,7 @@ import (
 
 // setsClock steps the wall clock forwards and backwards by an hour on all nodes. No node may lose its lease or its group,
 // and failover must still work.
-func (s *scene) setsClock() {
+func (s *scenario) setsClock() {
 	// The probe uses the wall clock, so this test needs a client with a monotonic one.
 	c := s.connects(virtual.String())
 	before, changes := s.assignment(), s.addressChanges()
@@ -50,14 +50,14 @@ func (s *scene) setsClock() {
 
 // client connects to an address repeatedly, and measures with the monotonic clock.
 type client struct {
-	*scene
+	*scenario
 	addr string
 	last time.Time // when the last answer came
 }
 
-func (s *scene) connects(addr string) *client {
+func (s *scenario) connects(addr string) *client {
 	s.Helper()
-	c := &client{scene: s, addr: addr}
+	c := &client{scenario: s, addr: addr}
 	s.Await("the client is answered", func(ctx context.Context) error { return c.ask(ctx) })
 	return c
 }
@@ -91,7 +91,7 @@ func (c *client) longest(d time.Duration) (quiet time.Duration) {
 }
 
 // addressChanges counts the address changes in the daemons' logs.
-func (s *scene) addressChanges() int {
+func (s *scenario) addressChanges() int {
 	s.Helper()
 	n := 0
 	for _, node := range s.Nodes {

@@ -56,7 +56,7 @@ func TestHostsDiagnoses(t *testing.T) {
 }
 
 // adopts checks that vipd only monitors a bond that it did not create, until the node file says manage.
-func (s *scene) adopts(n *harness.Node) {
+func (s *scenario) adopts(n *harness.Node) {
 	b := s.becomes(n, "old0", "two usable links", usable(2))
 	if b.Ours || b.Interval != 70 {
 		s.Errorf("the bond of others: %+v", b)
@@ -71,7 +71,7 @@ func (s *scene) adopts(n *harness.Node) {
 }
 
 // losesLACP disables LACP on one switch port.
-func (s *scene) losesLACP(n *harness.Node) {
+func (s *scenario) losesLACP(n *harness.Node) {
 	s.becomes(n, "lag0", "both links in one aggregator", func(b api.BondStatus) bool { return b.LACP != nil && b.LACP.Ports == 2 && len(b.Findings) == 0 })
 	s.Must(ips(s.Lab.Switch, "link set node1-eth2 nomaster", "link set node1-eth2 master br0", "link set node1-eth2 up"))
 	s.becomes(n, "lag0", "a diagnosis", func(b api.BondStatus) bool {
@@ -86,21 +86,21 @@ func (s *scene) losesLACP(n *harness.Node) {
 }
 
 // losesUpstream cuts the network behind one link and then both, without loss of carrier. The group must then move.
-func (s *scene) losesUpstream(n *harness.Node) {
+func (s *scenario) losesUpstream(n *harness.Node) {
 	s.becomes(n, "arp0", "both links answered", func(b api.BondStatus) bool { return b.Usable == 2 && b.Active == "eth3" })
 	group := harness.Group("far", "10.8.0.50")
 	group.Interface, group.Addresses[0].Interface = "arp0", "arp0"
 	_, err := s.Apply(s.Wait(), group)
 	s.Must(err)
 	s.Must(s.AwaitHolder(s.Wait(), "far", n))
-	s.Must(n.Host.More[2].Cut())
+	s.Must(n.Host.ExtraPorts[2].Cut())
 	b := s.becomes(n, "arp0", "eth3 silent", func(b api.BondStatus) bool { return b.Usable == 1 && b.Active == "eth4" })
 	if !b.Members[0].Carrier {
 		s.Error("eth3 lost its carrier")
 	}
 	s.says(s.vipctl(n, "bond", "show", "arp0"), "eth3: it has a carrier, but none of 10.8.0.100 answers: the network behind it is dead")
 	s.Must(s.AwaitHolder(s.Wait(), "far", n))
-	s.Must(n.Host.More[3].Cut())
+	s.Must(n.Host.ExtraPorts[3].Cut())
 	s.Must(s.AwaitGroup(s.Wait(), "far", "is held by nobody", func(g api.GroupStatus) bool {
 		return g.Holder == "" && strings.Contains(g.Nodes[0].Why, "arp0 has no")
 	}))
@@ -111,12 +111,12 @@ func (s *scene) losesUpstream(n *harness.Node) {
 		}
 		return err
 	})
-	s.Must(errors.Join(n.Host.More[2].Repair(), n.Host.More[3].Repair()))
+	s.Must(errors.Join(n.Host.ExtraPorts[2].Repair(), n.Host.ExtraPorts[3].Repair()))
 	s.Must(s.AwaitHolder(s.Wait(), "far", n))
 }
 
 // failsOver switches the active member by command.
-func (s *scene) failsOver(n *harness.Node) {
+func (s *scenario) failsOver(n *harness.Node) {
 	b := s.becomes(n, "old0", "two usable links", usable(2))
 	other := map[string]string{"eth5": "eth6", "eth6": "eth5"}[b.Active]
 	s.says(s.vipctl(n, "bond", "failover", "old0", other), other+" is the active member of old0")

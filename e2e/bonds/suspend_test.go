@@ -14,11 +14,11 @@ import (
 
 // outlivesSuspension suspends the machine to RAM for less than a lease. On resume, each node must close its gate first,
 // no host may serve the address until it has been granted again, and the cluster must recover by itself.
-func (s *scene) outlivesSuspension(c *client) {
+func (s *scenario) outlivesSuspension(c *client) {
 	const suspended, serves = "machine was suspended", `added="[`
 	diaries := map[*harness.Node]*diary{}
 	for _, n := range s.Nodes {
-		diaries[n] = &diary{scene: s, file: filepath.Join(n.Host.Dir, "vipd.log")}
+		diaries[n] = &diary{scenario: s, file: filepath.Join(n.Host.Dir, "vipd.log")}
 		diaries[n].skip()
 	}
 	slept := s.suspend(3)
@@ -59,7 +59,7 @@ func (s *scene) outlivesSuspension(c *client) {
 }
 
 // suspend suspends the machine until the RTC alarm fires, and returns the suspended time as the machine sees it.
-func (s *scene) suspend(seconds int) time.Duration {
+func (s *scenario) suspend(seconds int) time.Duration {
 	s.Helper()
 	const alarm = "/sys/class/rtc/rtc0/wakealarm"
 	before := clock.Suspended()
@@ -93,7 +93,7 @@ func (c *client) until(so func() bool, limit time.Duration) (answers []answer) {
 
 // diary is the part of a daemon's log after some point.
 type diary struct {
-	*scene
+	*scenario
 	file  string
 	start int
 }

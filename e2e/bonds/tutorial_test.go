@@ -76,7 +76,7 @@ func TestHostsTutorial(t *testing.T) {
 	s.Run("the clock is set", func(t *testing.T) { on(t, s.Cluster).setsClock() })
 }
 
-func (s *scene) serve() {
+func (s *scenario) serve() {
 	s.Helper()
 	group := harness.Group("web")
 	group.Interface = "bond0"
@@ -91,7 +91,7 @@ func (s *scene) serve() {
 }
 
 // watch starts a client that probes the VIP continuously.
-func (s *scene) watch() *probe.Probe {
+func (s *scenario) watch() *probe.Probe {
 	s.Helper()
 	o := s.ProbeOptions(virtual)
 	o.Source4 = netip.MustParseAddr("192.168.1.200")
@@ -119,11 +119,11 @@ func port(h *lab.Host, name string) *lab.Port {
 	if name == h.Port.Interface {
 		return h.Port
 	}
-	return h.More[0]
+	return h.ExtraPorts[0]
 }
 
 // pullOneByOne unplugs one bond member at a time, which must not move the group.
-func (s *scene) pullOneByOne(w *probe.Probe, n *harness.Node) {
+func (s *scenario) pullOneByOne(w *probe.Probe, n *harness.Node) {
 	before := s.assignment()
 	const pulls = 3
 	var silences, noticed []time.Duration
@@ -163,7 +163,7 @@ func (s *scene) pullOneByOne(w *probe.Probe, n *harness.Node) {
 }
 
 // assignment says who holds the group, by the number of its last change.
-func (s *scene) assignment() string {
+func (s *scenario) assignment() string {
 	s.Helper()
 	var said string
 	s.Must(s.AwaitGroup(s.Wait(), "web", "is held", func(g api.GroupStatus) bool {
@@ -174,7 +174,7 @@ func (s *scene) assignment() string {
 }
 
 // restartChangesNothing checks that a restarted daemon leaves its bonds untouched.
-func (s *scene) restartChangesNothing(n *harness.Node) {
+func (s *scenario) restartChangesNothing(n *harness.Node) {
 	look := func() string {
 		return s.ip(n.Host.Namespace, "-d -o link show bond0") + s.ip(n.Host.Namespace, "-o address show dev bond0") + s.ip(n.Host.Namespace, "route")
 	}
@@ -195,7 +195,7 @@ func (s *scene) restartChangesNothing(n *harness.Node) {
 }
 
 // takesBack checks that a change that disconnects the host is rolled back, and that an invalid one is never applied.
-func (s *scene) takesBack(n *harness.Node) {
+func (s *scenario) takesBack(n *harness.Node) {
 	look := func() string {
 		return s.ip(n.Host.Namespace, "-o link show master bond0") + s.ip(n.Host.Namespace, "route")
 	}
@@ -207,7 +207,7 @@ func (s *scene) takesBack(n *harness.Node) {
 	}
 	s.rewrite(n, "\n  lacp_rate: fast", "")
 
-	s.Must(n.Host.More[0].Cut()) // the network behind eth1 is dead, and its carrier says nothing
+	s.Must(n.Host.ExtraPorts[0].Cut()) // the network behind eth1 is dead, and its carrier says nothing
 	s.rewrite(n, "members: [eth0, eth1]", "members: [eth1]")
 	plan, err := api.Call(s.Wait(), n.Client, api.BondPlanRequest{})
 	s.Must(err)
@@ -225,17 +225,17 @@ func (s *scene) takesBack(n *harness.Node) {
 		s.Errorf("eth0 is not back: %+v", b.Members)
 	}
 	s.Must(n.AwaitLease(s.Wait()))
-	s.Must(n.Host.More[0].Repair())
-	s.forwards(n.Host.More[0].String())
+	s.Must(n.Host.ExtraPorts[0].Repair())
+	s.forwards(n.Host.ExtraPorts[0].String())
 	s.rewrite(n, "members: [eth1]", "members: [eth0, eth1]")
 	s.becomes(n, "bond0", "two usable links", usable(2))
 }
 
 // pullAll unplugs all links. The node must release the group, and another node must take over.
-func (s *scene) pullAll(w *probe.Probe, n *harness.Node) {
+func (s *scenario) pullAll(w *probe.Probe, n *harness.Node) {
 	s.Must(w.Await(s.Wait(), virtual, n.Name))
 	pulled := time.Now()
-	s.Must(errors.Join(n.Host.Port.CutCarrier(), n.Host.More[0].CutCarrier()))
+	s.Must(errors.Join(n.Host.Port.CutCarrier(), n.Host.ExtraPorts[0].CutCarrier()))
 	s.Await(n.Name+" let go", func(context.Context) error {
 		out, err := ip(n.Host.Namespace, "address show dev bond0")
 		if err == nil && strings.Contains(out, virtual.String()) {
@@ -259,7 +259,7 @@ func (s *scene) pullAll(w *probe.Probe, n *harness.Node) {
 	if !strings.Contains(b.Ineligible, "no usable link of 2") || len(b.Findings) == 0 {
 		s.Errorf("%s says of its bond: %+v", n, b)
 	}
-	s.Must(errors.Join(n.Host.Port.Repair(), n.Host.More[0].Repair()))
+	s.Must(errors.Join(n.Host.Port.Repair(), n.Host.ExtraPorts[0].Repair()))
 	s.becomes(n, "bond0", "two usable links", usable(2))
 	s.Must(s.AwaitHealthy(s.Wait()))
 	s.Must(s.AwaitHolder(s.Wait(), "web", n)) // it is preferred

@@ -32,7 +32,7 @@ const (
 
 // plane is a control plane of three servers.
 type plane struct {
-	*harness.Scene
+	*harness.Scenario
 	dir        string // has the certificates
 	apiservers map[*harness.Node]*lab.Process
 	client     *http.Client
@@ -160,7 +160,7 @@ func TestLongControlPlane(t *testing.T) {
 	lab.Require(t)
 	need.Tools(t, programs+"kube-apiserver", programs+"etcd", "openssl")
 	p := &plane{dir: t.TempDir(), apiservers: map[*harness.Node]*lab.Process{},
-		Scene: &harness.Scene{T: t, Timeout: 2 * time.Minute, Cluster: harness.New(t, harness.Options{Nodes: 3})}}
+		Scenario: &harness.Scenario{T: t, Timeout: 2 * time.Minute, Cluster: harness.New(t, harness.Options{Nodes: 3})}}
 	visitor, err := p.Lab.AddHost("visitor")
 	p.Must(err)
 

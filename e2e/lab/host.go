@@ -30,8 +30,8 @@ type Host struct {
 	// Dir is an initially empty directory for the host's configuration, data and process logs.
 	Dir string
 
-	// More lists the ports created by AddPort.
-	More []*Port
+	// ExtraPorts lists the ports created by AddPort.
+	ExtraPorts []*Port
 
 	lab *Lab
 }
@@ -111,12 +111,12 @@ func (l *Lab) connect(h *Host, number, network int) (*Port, error) {
 // AddPort adds another cable to the first network, for example as the second member of a bond. The new interface is
 // down and has no address.
 func (h *Host) AddPort(name string) (*Port, error) {
-	mac := net.HardwareAddr{2, 0, 1, byte(len(h.More)), h.MAC[4], h.MAC[5]}
+	mac := net.HardwareAddr{2, 0, 1, byte(len(h.ExtraPorts)), h.MAC[4], h.MAC[5]}
 	p := &Port{Interface: name, MAC: mac, lab: h.lab, bridge: h.Port.bridge}
 	if err := p.plug(h, h.Name+"-"+name); err != nil {
 		return nil, fmt.Errorf("add port %s to %s: %w", name, h, err)
 	}
-	h.More = append(h.More, p)
+	h.ExtraPorts = append(h.ExtraPorts, p)
 	return p, nil
 }
 

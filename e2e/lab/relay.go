@@ -100,7 +100,7 @@ func endRelays(hosts []*Host) error {
 		if h == nil {
 			continue
 		}
-		for _, p := range append([]*Port{h.Port, h.Second}, h.More...) {
+		for _, p := range append([]*Port{h.Port, h.Second}, h.ExtraPorts...) {
 			if p != nil {
 				errs = append(errs, p.removeRelay())
 			}

@@ -5,7 +5,7 @@ import "fmt"
 // ResetNetwork returns the host's network to its power-on state: interfaces are down, and addresses, nftables rules and
 // sysctls are gone. It kills the host's processes and repairs its cables.
 func (h *Host) ResetNetwork() error {
-	ports := append([]*Port{h.Port}, h.More...)
+	ports := append([]*Port{h.Port}, h.ExtraPorts...)
 	if h.Second != nil {
 		ports = append(ports, h.Second)
 	}

@@ -76,7 +76,7 @@ func TestBalancingGoesOn(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	s := &harness.Scene{T: t, Cluster: c, Timeout: patience}
+	s := &harness.Scenario{T: t, Cluster: c, Timeout: patience}
 	directors, server := s.Nodes[:2], s.Nodes[2].Host
 	answers(s, server)
 
@@ -119,7 +119,7 @@ func TestBalancingGoesOn(t *testing.T) {
 }
 
 // answers makes a host the real server: it gets the VIP without ARP, and runs a service.
-func answers(s *harness.Scene, h *lab.Host) {
+func answers(s *harness.Scenario, h *lab.Host) {
 	s.Must(h.Do(func() error {
 		if out, err := exec.Command("ip", "address", "add", virtual+"/32", "dev", "lo").CombinedOutput(); err != nil {
 			return fmt.Errorf("%w: %s", err, out)
@@ -144,7 +144,7 @@ func answers(s *harness.Scene, h *lab.Host) {
 }
 
 // ask returns nil if the service answers the client.
-func ask(ctx context.Context, s *harness.Scene) error {
+func ask(ctx context.Context, s *harness.Scenario) error {
 	return s.Lab.Client.Do(func() error {
 		d := net.Dialer{Timeout: time.Second}
 		c, err := d.DialContext(ctx, "tcp", virtual+":80")
@@ -157,7 +157,7 @@ func ask(ctx context.Context, s *harness.Scene) error {
 	})
 }
 
-func vipctl(s *harness.Scene, args ...string) {
+func vipctl(s *harness.Scenario, args ...string) {
 	bin, err := harness.Binaries(s.Context())
 	s.Must(err)
 	if out, err := exec.CommandContext(s.Wait(), bin+"/vipctl", append([]string{"--socket", s.Nodes[0].Socket}, args...)...).CombinedOutput(); err != nil {

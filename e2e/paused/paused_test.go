@@ -26,7 +26,7 @@ func TestPausedHolder(t *testing.T) {
 	if vm.Inside() {
 		t.Skip("inside already")
 	}
-	s := &scene{&harness.Scene{T: t, Cluster: harness.New(t, harness.Options{Nodes: 2, Profile: "wan"}), Timeout: patience}}
+	s := &scenario{&harness.Scenario{T: t, Cluster: harness.New(t, harness.Options{Nodes: 2, Profile: "wan"}), Timeout: patience}}
 	host, err := s.Lab.AddHost("machine")
 	s.Must(err)
 	m := start(t, s.Cluster, host)
@@ -64,10 +64,10 @@ func TestPausedHolder(t *testing.T) {
 
 var addr = netip.MustParseAddr("10.9.0.50")
 
-type scene struct{ *harness.Scene }
+type scenario struct{ *harness.Scenario }
 
 // awaitMachine waits until the other nodes' status of the machine satisfies so.
-func (s *scene) awaitMachine(what string, so func(api.NodeStatus) bool) {
+func (s *scenario) awaitMachine(what string, so func(api.NodeStatus) bool) {
 	s.Helper()
 	s.Await(what, func(ctx context.Context) error {
 		status, err := s.Nodes[0].Status(ctx)

@@ -30,7 +30,7 @@ var web = netip.MustParseAddr("10.99.0.1")
 
 // fabric consists of three hosts in separate subnets, a client in a fourth, and two routers that connect them.
 type fabric struct {
-	*harness.Scene
+	*harness.Scenario
 	routers []*lab.Host
 	visitor *lab.Host
 	daemons map[string][]*lab.Process // by host: its routing daemon
@@ -98,7 +98,7 @@ func weave(t *testing.T, notices string) *fabric {
 	need.OK(t, err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	need.OK(t, errors.Join(os.Chmod(dir, 0o755), exec.Command("install", "-m", "755", "../../packaging/examples/bgp-sessions", dir).Run()))
-	f := &fabric{scripts: dir, daemons: map[string][]*lab.Process{}, Scene: &harness.Scene{T: t, Timeout: 40 * time.Second,
+	f := &fabric{scripts: dir, daemons: map[string][]*lab.Process{}, Scenario: &harness.Scenario{T: t, Timeout: 40 * time.Second,
 		Cluster: harness.New(t, harness.Options{Nodes: 3, Config: "script_dirs: [" + dir + "]\n"})}}
 	for _, name := range []string{"router1", "router2", "visitor"} {
 		h, err := f.Lab.AddHost(name)

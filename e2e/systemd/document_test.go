@@ -20,12 +20,12 @@ var (
 
 // document is the text of the README or of a guide, or one section of it.
 type document struct {
-	*scene
+	*scenario
 	text string
 }
 
 // page loads a file, given by its path from the root of the repository.
-func (s *scene) page(file string) document {
+func (s *scenario) page(file string) document {
 	s.Helper()
 	text, err := os.ReadFile("../../" + file)
 	s.Must(err)
@@ -33,7 +33,7 @@ func (s *scene) page(file string) document {
 }
 
 // document loads the section of a file that begins with heading.
-func (s *scene) document(file, heading string) document {
+func (s *scenario) document(file, heading string) document {
 	s.Helper()
 	_, section, found := strings.Cut("\n"+s.page(file).text, "\n"+heading+"\n")
 	if !found {
@@ -50,7 +50,7 @@ func (d document) before(text string) document {
 	if !found {
 		d.Fatalf("the document does not contain %q", text)
 	}
-	return document{d.scene, head}
+	return document{d.scenario, head}
 }
 
 // follow does what a reader would do. It runs the shell blocks in order, each on the hosts that its first line names,

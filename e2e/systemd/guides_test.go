@@ -9,8 +9,8 @@ import (
 
 // formForGuide returns the cluster that the guides assume: the README's, without a firewall, nginx or a specification.
 // The hosts' apt cache has the packages that the guides install.
-func formForGuide(t *testing.T) *scene {
-	s := newScene(t, debianForGuides, builtPackage(t))
+func formForGuide(t *testing.T) *scenario {
+	s := newScenario(t, debianForGuides, builtPackage(t))
 	s.Timeout = 10 * time.Minute // Installing PostgreSQL is slow on a busy machine.
 	s.each((*host).boot)
 	s.each(func(h *host) { h.run("nft flush ruleset") })

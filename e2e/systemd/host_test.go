@@ -28,7 +28,7 @@ const (
 // power failure.
 type host struct {
 	*lab.Host
-	*scene
+	*scenario
 	own       string       // the host's own address
 	machine   *lab.Process // nil before the first boot
 	found     string       // the inventory before vipd was installed

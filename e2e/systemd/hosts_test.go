@@ -13,7 +13,7 @@ import (
 
 // TestHosts follows three hosts from installation to upgrade. Each part continues from the state of the previous one.
 func TestHosts(t *testing.T) {
-	s := newScene(t, debian, builtPackage(t))
+	s := newScenario(t, debian, builtPackage(t))
 	s.each((*host).boot)
 	s.part("quick start", s.quickStart)
 	s.part("reboot", s.rebootHolder)
@@ -25,13 +25,13 @@ func TestHosts(t *testing.T) {
 }
 
 // example returns the README's example.
-func (s *scene) example() document {
+func (s *scenario) example() document {
 	s.Helper()
 	return s.document("README.md", "## Example: nginx on two hosts")
 }
 
 // quickStart follows the README's example word for word, including the failover that it suggests.
-func (s *scene) quickStart() {
+func (s *scenario) quickStart() {
 	s.each(func(h *host) {
 		h.openPorts()
 		h.found = h.run(inventory)
@@ -58,7 +58,7 @@ func (h *host) openPorts() {
 }
 
 // A holder hands its VIPs over before it reboots. It gets them back afterwards, because it has the highest priority.
-func (s *scene) rebootHolder() {
+func (s *scenario) rebootHolder() {
 	w := s.watch()
 	w.answered("host1")
 	before := time.Now()
@@ -76,7 +76,7 @@ systemctl list-units --all --plain --no-legend 'vip*'
 grep -r . /proc/sys/net/ipv4/conf /proc/sys/net/ipv6/conf 2>/dev/null | sort`
 
 // A host that leaves hands its VIPs over, and purging the package leaves nothing behind.
-func (s *scene) uninstall() {
+func (s *scenario) uninstall() {
 	w := s.watch()
 	before := time.Now()
 	d := s.document("docs/operations.md", "## Uninstall")
@@ -95,13 +95,13 @@ func (s *scene) uninstall() {
 }
 
 // automatic returns the instructions for forming a cluster from the node file.
-func (s *scene) automatic() document {
+func (s *scenario) automatic() document {
 	s.Helper()
 	return s.document("docs/operations.md", "## Form a cluster automatically")
 }
 
 // Hosts whose node files list the members form a cluster without any command.
-func (s *scene) formByNodeFile() {
+func (s *scenario) formByNodeFile() {
 	s.each(func(h *host) {
 		h.run("apt install ./vipd_*.deb")
 		h.describe()
@@ -113,7 +113,7 @@ func (s *scene) formByNodeFile() {
 }
 
 // allVote waits until all three hosts are live voters.
-func (s *scene) allVote() {
+func (s *scenario) allVote() {
 	s.Helper()
 	s.hosts[1].run("until [ $(vipctl status | grep -c ' voter  *alive ') = 3 ]; do sleep .1; done")
 }
@@ -134,7 +134,7 @@ func (h *host) join(secret string) {
 }
 
 // After a power failure, the hosts boot before the switch does. vipd waits for their addresses and then recovers.
-func (s *scene) powerCut() {
+func (s *scenario) powerCut() {
 	w := s.watch()
 	for _, h := range s.hosts {
 		h.powerOff()
@@ -163,7 +163,7 @@ func (w *watch) move(h *host) {
 }
 
 // A host that is reinstalled with the same files rejoins under its old name. The files may exist before the package.
-func (s *scene) replaceDisk() {
+func (s *scenario) replaceDisk() {
 	w := s.watch()
 	h := s.hosts[0]
 	w.move(h)
@@ -181,7 +181,7 @@ func (s *scene) replaceDisk() {
 }
 
 // Upgrading the holder's package asks no questions, although the node file was edited, and does not move the VIP.
-func (s *scene) upgradeHolder() {
+func (s *scenario) upgradeHolder() {
 	h := s.hosts[0]
 	h.run(`set -e
 		cp /etc/vipd/vipd.yaml good

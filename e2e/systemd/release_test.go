@@ -27,7 +27,7 @@ func TestLongRelease(t *testing.T) {
 	former.publish("vipd-old")
 	former.refusesOtherBytes()
 
-	s := newScene(t, debianWithDNF, "")
+	s := newScenario(t, debianWithDNF, "")
 	s.serve(w.repository)
 	present.packSystem(filepath.Join(s.hosts[2].Dir, "disk/system.rpm"))
 	s.each((*host).boot)
@@ -43,7 +43,7 @@ func TestLongRelease(t *testing.T) {
 }
 
 // serve serves a directory to the hosts, from their gateway.
-func (s *scene) serve(dir string) {
+func (s *scenario) serve(dir string) {
 	s.Helper()
 	var l net.Listener
 	s.Must(s.Lab.Client.Do(func() (err error) {
@@ -92,7 +92,7 @@ const (
 )
 
 // installRelease installs vipd from the repository, as documented, and forms a cluster.
-func (s *scene) installRelease() {
+func (s *scenario) installRelease() {
 	s.hosts[2].run(onlyDNF)
 	s.each(func(h *host) {
 		h.run(alone)
@@ -111,7 +111,7 @@ func (s *scene) installRelease() {
 }
 
 // upgradeRelease upgrades one host after another, as the documentation says. The address stays where it is.
-func (s *scene) upgradeRelease() {
+func (s *scenario) upgradeRelease() {
 	w := s.watch()
 	before := time.Now()
 	steps := s.document("docs/operations.md", "## Upgrade or restart").block("restart-hold")
@@ -128,7 +128,7 @@ func (s *scene) upgradeRelease() {
 
 // downgrade reinstalls the previous version, which cannot read the cluster's current log. The daemon must say so and exit
 // without losing data.
-func (s *scene) downgrade(version string) {
+func (s *scenario) downgrade(version string) {
 	w := s.watch()
 	s.hosts[0].run("until vipctl events | grep 'commands up to version'; do sleep .1; done")
 	for _, h := range s.hosts[1:] {
@@ -155,7 +155,7 @@ hostname "$3"
 exec setpriv --bounding-set "-all,+sys_chroot$2" --inh-caps -all chroot . /usr/sbin/vipd $4`
 
 // runImage unpacks the image and starts it on further hosts, where it joins the cluster as a member and as a witness.
-func (s *scene) runImage(c checkout) {
+func (s *scenario) runImage(c checkout) {
 	for _, run := range []struct{ name, address, capabilities, args string }{
 		{"member", "192.168.1.14/24", ",+net_admin,+net_raw", ""},
 		{"witness", "192.168.1.15/24", "", "--witness"},
@@ -178,7 +178,7 @@ func (s *scene) runImage(c checkout) {
 }
 
 // purge removes the packages. apt must leave nothing behind. dnf keeps the configuration, data and users by convention.
-func (s *scene) purge() {
+func (s *scenario) purge() {
 	s.each(func(h *host) {
 		h.run(h.packages().purge)
 		if h.packages() == dnf {

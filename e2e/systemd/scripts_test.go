@@ -12,7 +12,7 @@ systemctl start --no-block demo
 // Hooks that run as root have the same freedom as under keepalived, because they run outside the daemon's sandbox. The
 // status shows the output of a hook that fails.
 func TestScriptsOfRoot(t *testing.T) {
-	s := newScene(t, debian, builtPackage(t))
+	s := newScenario(t, debian, builtPackage(t))
 	h := s.hosts[0]
 	s.hosts = s.hosts[:1]
 	h.boot()

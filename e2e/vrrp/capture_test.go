@@ -13,13 +13,13 @@ import (
 
 // capture is a tshark process that records every VRRP advert on a host's segment.
 type capture struct {
-	*scene
+	*scenario
 	file    string
 	process *lab.Process
 }
 
 // captureOn starts a capture on a host. It returns nil if tshark is not installed.
-func (s *scene) captureOn(h *lab.Host) *capture {
+func (s *scenario) captureOn(h *lab.Host) *capture {
 	s.Helper()
 	program, err := exec.LookPath("tshark")
 	if err != nil && os.Getenv("CI") == "true" {
@@ -28,7 +28,7 @@ func (s *scene) captureOn(h *lab.Host) *capture {
 		s.Logf("without tshark nothing judges the packets: %v", err)
 		return nil
 	}
-	c := &capture{scene: s, file: filepath.Join(h.Dir, "adverts.pcapng")}
+	c := &capture{scenario: s, file: filepath.Join(h.Dir, "adverts.pcapng")}
 	c.process, err = h.Start(lab.Spec{Name: "tshark", Path: program,
 		Args: []string{"-q", "-i", "eth0", "-f", "ip proto 112 or ip6 proto 112", "-w", c.file}})
 	s.Must(err)

@@ -41,7 +41,7 @@ func alone(ctx context.Context, n *harness.Node) (state string, warnings conditi
 }
 
 // says waits until a node is alone in a state.
-func (s *scene) says(n *harness.Node, want string) {
+func (s *scenario) says(n *harness.Node, want string) {
 	s.Helper()
 	s.Await(fmt.Sprintf("%s alone is %q", n, want), func(ctx context.Context) error {
 		got, warnings, err := alone(ctx, n)
@@ -53,7 +53,7 @@ func (s *scene) says(n *harness.Node, want string) {
 }
 
 // loneMaster waits until all nodes are alone and agree on a master, and returns it. Before, two may have become master at once.
-func (s *scene) loneMaster() (master *harness.Node) {
+func (s *scenario) loneMaster() (master *harness.Node) {
 	s.Helper()
 	s.Await("one node alone is MASTER, and the others are BACKUP", func(ctx context.Context) error {
 		nodes := map[string][]*harness.Node{}
@@ -321,7 +321,7 @@ func TestLongFallBackOnAnotherNetwork(t *testing.T) {
 }
 
 // watchSecond watches addresses on the second network.
-func (s *scene) watchSecond(addrs ...netip.Addr) *watch {
+func (s *scenario) watchSecond(addrs ...netip.Addr) *watch {
 	s.Helper()
 	o := s.ProbeOptions(addrs...)
 	second := s.Lab.Client.Second

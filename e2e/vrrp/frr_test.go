@@ -20,7 +20,7 @@ const frrPrograms = "/usr/lib/frr/"
 
 // frr is FRR's vrrpd on a host, with the zebra that it needs.
 type frr struct {
-	*scene
+	*scenario
 	host         *lab.Host
 	starts       int
 	dir          string
@@ -96,7 +96,7 @@ func TestLongSharesWithFRR(t *testing.T) {
 		t.Run(f.name, func(t *testing.T) {
 			t.Parallel()
 			s := form(t, 3)
-			r := &frr{scene: s, host: s.peer.host}
+			r := &frr{scenario: s, host: s.peer.host}
 			r.prepare(f)
 			r.start(f, 200)
 			r.enters("Master", 1)

@@ -92,7 +92,7 @@ func TestImportedTutorial(t *testing.T) {
 	t.Parallel()
 	lab.Require(t)
 	// Each daemon gets its own PID namespace, so that a process check sees only its own host.
-	m := &mover{scene: on(t, harness.New(t, harness.Options{Nodes: 3, Wrapper: []string{"/usr/bin/unshare", "--pid", "--fork", "--mount-proc", "--kill-child"}}))}
+	m := &mover{scenario: on(t, harness.New(t, harness.Options{Nodes: 3, Wrapper: []string{"/usr/bin/unshare", "--pid", "--fork", "--mount-proc", "--kill-child"}}))}
 	bin, err := harness.Binaries(m.Wait())
 	m.Must(err)
 	m.bin = bin
@@ -153,7 +153,7 @@ func TestImportedShares(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			m := &mover{scene: form(t, 1)}
+			m := &mover{scenario: form(t, 1)}
 			bin, err := harness.Binaries(m.Wait())
 			m.Must(err)
 			m.bin = bin

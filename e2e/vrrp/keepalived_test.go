@@ -17,7 +17,7 @@ const program = "/usr/sbin/keepalived"
 
 // keepalived is Debian's keepalived on one host, running in the foreground with its own files.
 type keepalived struct {
-	*scene
+	*scenario
 	host   *lab.Host
 	dir    string
 	starts int
@@ -101,7 +101,7 @@ func (k *keepalived) ip(args ...string) string {
 	return k.ipOn(k.host, args...)
 }
 
-func (s *scene) ipOn(h *lab.Host, args ...string) string {
+func (s *scenario) ipOn(h *lab.Host, args ...string) string {
 	s.Helper()
 	out, err := h.Command(s.Context(), "ip", args...).CombinedOutput()
 	if err != nil {

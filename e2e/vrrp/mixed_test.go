@@ -120,7 +120,7 @@ func TestSpeakerKilled(t *testing.T) {
 
 // awaitSuccessors waits until both standbys have claimed the group, with best first in line unless it is the holder.
 // Until then, a successor and the leader can pick different nodes, and the group moves twice.
-func (s *scene) awaitSuccessors(best string) {
+func (s *scenario) awaitSuccessors(best string) {
 	s.Helper()
 	s.Await("every node knows the successors", func(ctx context.Context) error {
 		for _, n := range s.Nodes {
@@ -201,7 +201,7 @@ func TestMixedClusterShrinks(t *testing.T) {
 	s := form(t, 3)
 	h, err := s.Lab.AddHost("legacy2")
 	s.Must(err)
-	better, worse := s.peer, &keepalived{scene: s, host: h}
+	better, worse := s.peer, &keepalived{scenario: s, host: h}
 	s.apply(group(f.section, f.address))
 	s.becomes("MASTER")
 	better.start(instance(lines("150"), f.address))

@@ -60,7 +60,7 @@ func (c *claims) last(n *harness.Node) (newest claim) {
 // group is moved.
 func TestOneHostHolds(t *testing.T) {
 	t.Parallel()
-	s := scene(t, "")
+	s := scenario(t, "")
 	_, err := s.Apply(s.Wait(), harness.Group("web", virtual.String()))
 	s.Must(err)
 	seen := &claims{said: map[*harness.Node][]claim{}}
@@ -115,7 +115,7 @@ func TestOneHostHolds(t *testing.T) {
 
 // However many ask the holder, and however badly, clients of its address notice nothing.
 func TestFlood(t *testing.T) {
-	s := scene(t, "")
+	s := scenario(t, "")
 	_, err := s.Apply(s.Wait(), harness.Group("web", virtual.String()))
 	s.Must(err)
 	holder, err := s.Holder(s.Wait(), "web")

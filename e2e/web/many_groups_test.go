@@ -15,7 +15,7 @@ import (
 // The metrics travel from the daemon to the listener's process in one message, whose size is limited. A scrape must
 // still be complete in a large cluster.
 func TestScrapeOfManyGroups(t *testing.T) {
-	s := scene(t, "")
+	s := scenario(t, "")
 	node := s.Nodes[0]
 	groups := make([]state.Group, 250)
 	for i := range groups {

@@ -29,7 +29,7 @@ func look(width int64, dark bool) chromedp.Action {
 
 // The page says what is wrong with a cluster, and what is not. What it says of a failover is what a client of the address has seen.
 func TestPage(t *testing.T) {
-	s := scene(t, "")
+	s := scenario(t, "")
 	c := s.Cluster
 	web := harness.Group("web", virtual.String())
 	web.Priorities = map[string]int{"node2": 110}

@@ -54,7 +54,7 @@ func TestLongPrometheus(t *testing.T) {
 		}
 		return "", nil
 	}})
-	s := harness.Scene{T: t, Cluster: c, Timeout: 30 * time.Second}
+	s := harness.Scenario{T: t, Cluster: c, Timeout: 30 * time.Second}
 	s.Must(c.AwaitHealthy(s.Wait()))
 	lonely := harness.Group("lonely", "10.9.0.51")
 	lonely.Nodes = []string{"node1", "node2"}

@@ -15,7 +15,7 @@ import (
 
 // drop makes the switch drop matching frames on the ports of some nodes, as port security does. An empty list of nodes
 // removes the filter.
-func (s *scene) drop(nodes []*harness.Node, matches ...string) {
+func (s *scenario) drop(nodes []*harness.Node, matches ...string) {
 	s.Helper()
 	rules := "table bridge ports\ndelete table bridge ports\n"
 	if len(nodes) > 0 {
@@ -42,7 +42,7 @@ func (s *scene) drop(nodes []*harness.Node, matches ...string) {
 // the problem.
 func TestSwitchDropsTheAddress(t *testing.T) {
 	t.Parallel()
-	s := form(t, 3)
+	s := formCluster(t, 3)
 	asked := web
 	asked.Probe = true
 	s.apply(asked)

@@ -59,5 +59,5 @@ func TestDiskReadOnly(t *testing.T) {
 	s.shell("mount", "-o", "loop", image, disks.at(n))
 	s.Cleanup(func() { s.Must(unix.Unmount(disks.at(n), unix.MNT_DETACH)) })
 	s.Must(n.Restart(s.Wait()))
-	s.whole()
+	s.awaitHealthy()
 }

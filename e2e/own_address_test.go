@@ -19,7 +19,7 @@ import (
 const networkLimit = 10 * time.Second
 
 // loseAddresses removes the host's own addresses, as if it had started before its network.
-func (s *scene) loseAddresses(n *harness.Node) {
+func (s *scenario) loseAddresses(n *harness.Node) {
 	s.Helper()
 	for _, own := range []netip.Prefix{n.Host.IPv4, n.Host.IPv6} {
 		s.ip(n, "addr", "del", own.String(), "dev", "eth0")
@@ -27,7 +27,7 @@ func (s *scene) loseAddresses(n *harness.Node) {
 }
 
 // address adds an address with this number in the lab's network to a host.
-func (s *scene) address(n *harness.Node, number int) netip.Addr {
+func (s *scenario) address(n *harness.Node, number int) netip.Addr {
 	s.Helper()
 	ip := netip.AddrFrom4([4]byte{10, 9, 0, byte(number)})
 	s.ip(n, "addr", "add", ip.String()+"/24", "dev", "eth0")
@@ -35,21 +35,21 @@ func (s *scene) address(n *harness.Node, number int) netip.Addr {
 }
 
 // byRoute makes a node use the address of the default route from its next start on.
-func (s *scene) byRoute(n *harness.Node) {
+func (s *scenario) byRoute(n *harness.Node) {
 	s.Helper()
 	text, err := os.ReadFile(n.NodeFile)
 	s.Must(err)
 	s.Must(os.WriteFile(n.NodeFile, regexp.MustCompile(`(?m)^listen:.*$`).ReplaceAll(text, nil), 0o644))
 }
 
-func (s *scene) route(n *harness.Node) {
+func (s *scenario) route(n *harness.Node) {
 	s.Helper()
 	s.ip(n, "route", "replace", "default", "via", s.Lab.Client.IPv4.Addr().String())
 }
 
 // says waits until a node's status shows that it is waiting for something with this text, or for nothing if the text is
 // empty.
-func (s *scene) says(n *harness.Node, text string) {
+func (s *scenario) awaitStartupBlocked(n *harness.Node, text string) {
 	s.Helper()
 	s.Await(fmt.Sprintf("%s waits for %q", n, text), func(ctx context.Context) error {
 		status, err := n.Status(ctx)
@@ -64,7 +64,7 @@ func (s *scene) says(n *harness.Node, text string) {
 // and continue when the network is available.
 func TestNetworkComesLater(t *testing.T) {
 	t.Parallel()
-	s := form(t, 3)
+	s := formCluster(t, 3)
 	s.apply(web)
 	for _, n := range s.Nodes {
 		s.Must(n.Kill())
@@ -75,7 +75,7 @@ func TestNetworkComesLater(t *testing.T) {
 	}
 	for _, n := range s.Nodes {
 		s.Must(n.Start(s.Wait()))
-		s.says(n, n.Host.IPv4.Addr().String())
+		s.awaitStartupBlocked(n, n.Host.IPv4.Addr().String())
 	}
 	at := time.Now()
 	for i, n := range s.Nodes {
@@ -88,16 +88,16 @@ func TestNetworkComesLater(t *testing.T) {
 	} else {
 		t.Logf("web answers %v after the network is there", took)
 	}
-	s.whole()
+	s.awaitHealthy()
 	for _, n := range s.Nodes {
-		s.says(n, "")
+		s.awaitStartupBlocked(n, "")
 	}
 }
 
 // DHCP may assign another address to a running host. The node continues with that address.
 func TestOwnAddressChanges(t *testing.T) {
 	t.Parallel()
-	s := form(t, 3)
+	s := formCluster(t, 3)
 	s.apply(web)
 	n := s.follower()
 	s.byRoute(n)
@@ -109,12 +109,12 @@ func TestOwnAddressChanges(t *testing.T) {
 	t.Log("the address goes, and comes back")
 	was := n.Host.IPv4.Addr()
 	s.loseAddresses(n)
-	s.says(n, was.String())
+	s.awaitStartupBlocked(n, was.String())
 	s.address(n, int(was.As4()[3]))
 	s.ip(n, "addr", "add", n.Host.IPv6.String(), "dev", "eth0", "nodad")
 	s.route(n)
-	s.says(n, "")
-	s.whole()
+	s.awaitStartupBlocked(n, "")
+	s.awaitHealthy()
 
 	t.Log("another one comes in its place")
 	at := time.Now()
@@ -140,9 +140,9 @@ func TestOwnAddressChanges(t *testing.T) {
 }
 
 // byRoutes creates a cluster whose nodes use the address of the default route.
-func byRoutes(t *testing.T) *scene {
+func byRoutes(t *testing.T) *scenario {
 	t.Helper()
-	s := form(t, 3)
+	s := formCluster(t, 3)
 	for _, n := range s.Nodes {
 		s.byRoute(n)
 		s.route(n)
@@ -151,12 +151,12 @@ func byRoutes(t *testing.T) *scene {
 	for _, n := range s.Nodes {
 		s.Must(n.Start(s.Wait()))
 	}
-	s.whole()
+	s.awaitHealthy()
 	return s
 }
 
 // renumber gives new addresses to all hosts, starting with a number.
-func (s *scene) renumber(from int) {
+func (s *scenario) renumber(from int) {
 	s.Helper()
 	for _, n := range s.Nodes {
 		s.ip(n, "addr", "flush", "dev", "eth0", "scope", "global")
@@ -174,7 +174,7 @@ func TestAllHostsRenumbered(t *testing.T) {
 	s.apply(web)
 	at := time.Now()
 	s.renumber(31)
-	s.whole()
+	s.awaitHealthy()
 	t.Logf("together again after %v", time.Since(at))
 	s.watch(web4)
 
@@ -187,7 +187,7 @@ func TestAllHostsRenumbered(t *testing.T) {
 	for _, n := range s.Nodes {
 		s.Must(n.Start(s.Wait()))
 	}
-	s.whole()
+	s.awaitHealthy()
 	t.Logf("together again after %v", time.Since(at))
 	s.watch(web4)
 }
@@ -220,5 +220,5 @@ func TestLongRenumberedAcrossNetworks(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	s.whole()
+	s.awaitHealthy()
 }

@@ -19,21 +19,21 @@ type heard struct {
 
 // ear records the multicast adverts on the segment.
 type ear struct {
-	*scene
+	*scenario
 	mu   sync.Mutex
 	list []heard
 }
 
 // listen records all IPv4 adverts until the test ends.
-func (s *scene) listen() *ear {
+func (s *scenario) listen() *ear {
 	s.Helper()
 	return s.listenIn(false)
 }
 
 // listenIn is like listen, for either address family.
-func (s *scene) listenIn(ipv6 bool) *ear {
+func (s *scenario) listenIn(ipv6 bool) *ear {
 	s.Helper()
-	e := &ear{scene: s}
+	e := &ear{scenario: s}
 	client := s.Lab.Client
 	var conn *vrrp.Conn
 	s.Must(client.Do(func() error {

@@ -52,7 +52,7 @@ func TestMovesWhileItWaits(t *testing.T) {
 }
 
 // move moves the group to another node.
-func (s *scene) move() {
+func (s *scenario) move() {
 	s.Helper()
 	from := s.holder()
 	_, err := api.Call(s.Wait(), from.Client, api.MoveRequest{Group: "web", Node: s.Except(from)[0].Name})

@@ -28,7 +28,7 @@ func TestDiskHangs(t *testing.T) {
 	s, disks := formOnDisks(t, 4, func(h *lab.Host) string { return blockDisk(t, h) })
 	s.apply(web)
 	learner := s.only("learner")
-	s.part("of the leader; then a move, then the holder dies", func(s *scene) {
+	s.step("of the leader; then a move, then the holder dies", func(s *scenario) {
 		n := s.leader()
 		s.move("web", learner)
 		w := s.watch(web4, web6)
@@ -65,9 +65,9 @@ func TestDiskHangs(t *testing.T) {
 		w.step("the disk of %s writes again", n)
 		mend()
 		s.Must(learner.Restart(s.Wait()))
-		s.whole()
+		s.awaitHealthy()
 	})
-	s.part("of the leader, at the moment when the holder dies", func(s *scene) {
+	s.step("of the leader, at the moment when the holder dies", func(s *scenario) {
 		n := s.leader()
 		s.move("web", learner)
 		w := s.watch(web4, web6)
@@ -81,9 +81,9 @@ func TestDiskHangs(t *testing.T) {
 		w.step("the disk writes again")
 		mend()
 		s.Must(learner.Restart(s.Wait()))
-		s.whole()
+		s.awaitHealthy()
 	})
-	s.part("of a leader that holds, and is drained", func(s *scene) {
+	s.step("of a leader that holds, and is drained", func(s *scenario) {
 		n := s.leader()
 		s.move("web", n)
 		w := s.watch(web4, web6)
@@ -98,15 +98,15 @@ func TestDiskHangs(t *testing.T) {
 		})
 		w.taken("web", n, web4, web6)
 		w.shorter(web4, at, plannedLimit)
-		if s.carries(n, web4) || s.carries(n, web6) {
+		if s.hasAddress(n, web4) || s.hasAddress(n, web6) {
 			s.Errorf("%s has addresses after it was drained", n)
 		}
 		w.step("the disk writes again")
 		mend()
 		s.drain(n, false)
-		s.whole()
+		s.awaitHealthy()
 	})
-	s.part("of the holder", func(s *scene) {
+	s.step("of the holder", func(s *scenario) {
 		n := s.Except(s.leader(), learner)[0]
 		s.move("web", n)
 		w := s.watch(web4, web6)
@@ -116,19 +116,19 @@ func TestDiskHangs(t *testing.T) {
 		mend := hang(s, disks.at(n))
 		w.dwell(3 * time.Second)
 		w.held("web", n, web4, web6)
-		w.shorter(web4, at, undisturbed)
+		w.shorter(web4, at, undisturbedLimit)
 		w.step("web is moved away")
 		s.move("web", learner)
 		w.held("web", learner, web4, web6)
 		w.shorter(web4, at, plannedLimit)
 		w.step("the disk writes again")
 		mend()
-		s.whole()
+		s.awaitHealthy()
 	})
 }
 
 // only returns the only node with a role.
-func (s *scene) only(role string) *harness.Node {
+func (s *scenario) only(role string) *harness.Node {
 	s.Helper()
 	var found []*harness.Node
 	for name, r := range s.roles(s.leader()) {
@@ -150,7 +150,7 @@ const (
 
 // hang blocks all writes to a file system until mend is called, at the latest at the end of the scenario. Not even kill
 // -9 ends a blocked write.
-func hang(s *scene, dir string) (mend func()) {
+func hang(s *scenario, dir string) (mend func()) {
 	s.Helper()
 	f, err := os.Open(dir)
 	s.Must(err)

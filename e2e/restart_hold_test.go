@@ -19,7 +19,7 @@ const (
 )
 
 // restartHold extends a node's lease for a restart.
-func (s *scene) restartHold(n *harness.Node) {
+func (s *scenario) restartHold(n *harness.Node) {
 	s.Helper()
 	result, err := api.Call(s.Wait(), n.Client, api.RestartHoldRequest{Duration: hold})
 	s.Must(err)
@@ -32,7 +32,7 @@ func (s *scene) restartHold(n *harness.Node) {
 }
 
 // warned reports whether a node's status mentions a restart-hold.
-func (s *scene) warned(n *harness.Node) bool {
+func (s *scenario) warned(n *harness.Node) bool {
 	s.Helper()
 	return harness.HasCondition(s.status(n), condition.RestartHold, "")
 }
@@ -40,7 +40,7 @@ func (s *scene) warned(n *harness.Node) bool {
 // A restart during a restart-hold causes no interruption, and the holder does not change.
 func TestRestartHold(t *testing.T) {
 	t.Parallel()
-	s := form(t, 3)
+	s := formCluster(t, 3)
 	s.apply(web)
 	n := s.leader()
 	s.move("web", n)
@@ -52,17 +52,17 @@ func TestRestartHold(t *testing.T) {
 	s.restartHold(n)
 	w.step("%s is stopped", n)
 	s.Must(n.Terminate(s.Wait()))
-	if !s.carries(n, web4) || !s.carries(n, web6) {
+	if !s.hasAddress(n, web4) || !s.hasAddress(n, web6) {
 		s.Errorf("%s lost addresses when it stopped", n)
 	}
 	<-time.After(time.Second)
 	w.step("%s starts again", n)
 	s.Must(n.Restart(s.Wait()))
-	s.whole()
+	s.awaitHealthy()
 	w.held("web", n, web4, web6)
 	w.step("the hold ends")
 	<-time.After(time.Until(at.Add(hold + time.Second)))
-	s.whole()
+	s.awaitHealthy()
 	w.held("web", n, web4, web6)
 	s.Await("the hold is forgotten", func(context.Context) error {
 		if s.warned(n) {
@@ -79,7 +79,7 @@ func TestRestartHold(t *testing.T) {
 	w.step("%s can fail over as before, even if %s, which granted so long a lease, has just started", n, other)
 	s.Must(other.Kill())
 	s.Must(other.Restart(s.Wait()))
-	s.whole()
+	s.awaitHealthy()
 	s.Must(n.Kill())
 	failed := time.Now()
 	w.taken("web", n, web4, web6)
@@ -87,7 +87,7 @@ func TestRestartHold(t *testing.T) {
 }
 
 // serial returns the serial of a group's assignment.
-func (s *scene) serial(group string) (serial uint64) {
+func (s *scenario) serial(group string) (serial uint64) {
 	s.Helper()
 	s.Must(s.AwaitGroup(s.Wait(), group, "is known", func(g api.GroupStatus) bool {
 		serial = g.Generation
@@ -99,7 +99,7 @@ func (s *scene) serial(group string) (serial uint64) {
 // If the restarted daemon cannot resume the held lease, it releases the lease, and other nodes take over at once.
 func TestRestartHoldGivenUp(t *testing.T) {
 	t.Parallel()
-	s := form(t, 3)
+	s := formCluster(t, 3)
 	s.apply(web)
 	n := s.holder("web")
 	w := s.watch(web4, web6)
@@ -114,14 +114,14 @@ func TestRestartHoldGivenUp(t *testing.T) {
 	}
 	w.step("%s starts", n)
 	s.Must(n.Restart(s.Wait()))
-	s.whole()
+	s.awaitHealthy()
 	w.answered("", web4, web6)
 	if took := time.Since(at); took > hold {
 		s.Errorf("web came back %v after a hold of %v began", took, hold)
 	}
 	next := s.holder("web")
 	w.held("web", next, web4, web6)
-	if s.carries(n, web4) != (next == n) {
-		s.Errorf("%s holds web; %s has its address: %v", next, n, s.carries(n, web4))
+	if s.hasAddress(n, web4) != (next == n) {
+		s.Errorf("%s holds web; %s has its address: %v", next, n, s.hasAddress(n, web4))
 	}
 }

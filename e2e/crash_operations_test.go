@@ -59,7 +59,7 @@ var alone = []change{
 		},
 		after: func(u *tour, n *harness.Node) {
 			delete(u.wanted, n.Name)
-			if s := u.status(n); s.Cluster != "" || u.carries(n, web4) {
+			if s := u.status(n); s.Cluster != "" || u.hasAddress(n, web4) {
 				u.Errorf("after it left: %+v", s)
 			}
 		},

@@ -67,7 +67,7 @@ func TestDiskFull(t *testing.T) {
 	if !n.Running() {
 		s.Must(n.Restart(s.Wait()))
 	}
-	s.whole()
+	s.awaitHealthy()
 	s.Must(s.Except(n)[1].Kill())
 	w.answered("", web4, web6)
 	s.Must(s.AwaitGroup(s.Wait(), "more", "is held", func(g api.GroupStatus) bool { return g.Holder != "" }))

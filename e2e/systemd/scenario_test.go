@@ -56,9 +56,9 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// scene consists of three hosts and a client, which is also their gateway.
-type scene struct {
-	*harness.Scene
+// scenario consists of three hosts and a client, which is also their gateway.
+type scenario struct {
+	*harness.Scenario
 	hosts []*host
 	base  string // the root file system that all hosts start from
 	deb   string // the package that is copied to each host, or ""
@@ -75,7 +75,7 @@ func builtPackage(t *testing.T) string {
 }
 
 // newScene creates the hosts, powered off.
-func newScene(t *testing.T, base, deb string) *scene {
+func newScenario(t *testing.T, base, deb string) *scenario {
 	t.Helper()
 	lab.Require(t)
 	need.Tools(t, "systemd-nspawn", "nsenter", "unshare")
@@ -88,10 +88,10 @@ func newScene(t *testing.T, base, deb string) *scene {
 		}
 	})
 	l := lab.New(t, lab.Options{})
-	s := &scene{
-		Scene: &harness.Scene{T: t, Cluster: &harness.Cluster{Lab: l}, Timeout: waitTimeout},
-		base:  base,
-		deb:   deb,
+	s := &scenario{
+		Scenario: &harness.Scenario{T: t, Cluster: &harness.Cluster{Lab: l}, Timeout: waitTimeout},
+		base:     base,
+		deb:      deb,
 	}
 	for _, own := range []string{gateway, client.String()} {
 		s.Must(l.Client.Command(t.Context(), "ip", "address", "add", own+"/24", "dev", "eth0").Run())
@@ -99,7 +99,7 @@ func newScene(t *testing.T, base, deb string) *scene {
 	for i := range 3 {
 		h, err := l.AddHost(fmt.Sprintf("host%d", i+1))
 		s.Must(err)
-		s.hosts = append(s.hosts, &host{Host: h, scene: s, own: fmt.Sprintf("192.168.1.%d", 11+i)})
+		s.hosts = append(s.hosts, &host{Host: h, scenario: s, own: fmt.Sprintf("192.168.1.%d", 11+i)})
 		s.hosts[i].files()
 	}
 	t.Cleanup(func() {
@@ -113,7 +113,7 @@ func newScene(t *testing.T, base, deb string) *scene {
 }
 
 // part runs one step as a subtest, and ends the whole test if the step fails.
-func (s *scene) part(name string, play func()) {
+func (s *scenario) part(name string, play func()) {
 	s.Helper()
 	whole := s.T
 	whole.Run(name, func(t *testing.T) {
@@ -127,7 +127,7 @@ func (s *scene) part(name string, play func()) {
 }
 
 // each runs do on all hosts concurrently.
-func (s *scene) each(do func(*host)) {
+func (s *scenario) each(do func(*host)) {
 	s.Helper()
 	done := make(chan bool)
 	for _, h := range s.hosts {
@@ -146,11 +146,11 @@ func (s *scene) each(do func(*host)) {
 
 // watch is a client that probes the VIP continuously.
 type watch struct {
-	*scene
+	*scenario
 	*probe.Probe
 }
 
-func (s *scene) watch() *watch {
+func (s *scenario) watch() *watch {
 	s.Helper()
 	o := s.ProbeOptions(virtual)
 	o.Source4, o.MaxRate = client, 2000

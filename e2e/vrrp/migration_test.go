@@ -19,7 +19,7 @@ import (
 // mover follows docs/migrate-from-keepalived.md while a client uses the address. Its nodes play web1, web2 and web3, and
 // start without a cluster. keepalived runs on the first two.
 type mover struct {
-	*scene
+	*scenario
 	bin    string
 	specs  string // vips.yaml
 	client *probe.Probe
@@ -57,12 +57,12 @@ func migration(t *testing.T, files ...string) *mover {
 	t.Helper()
 	lab.Require(t)
 	need.Tools(t, program)
-	m := &mover{scene: on(t, harness.New(t, harness.Options{Nodes: 3, Standalone: true})), files: files}
+	m := &mover{scenario: on(t, harness.New(t, harness.Options{Nodes: 3, Standalone: true})), files: files}
 	bin, err := harness.Binaries(m.Wait())
 	m.Must(err)
 	m.bin = bin
 	for i, text := range files {
-		m.pair = append(m.pair, &keepalived{scene: m.scene, host: m.Nodes[i].Host})
+		m.pair = append(m.pair, &keepalived{scenario: m.scenario, host: m.Nodes[i].Host})
 		m.pair[i].start(text)
 		if i == 0 {
 			m.pair[i].said("Entering MASTER STATE", 1) // before the other starts, or both may be master for a moment

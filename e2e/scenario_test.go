@@ -15,36 +15,36 @@ import (
 // The downtime limits allow for a busy machine. An idle machine needs at most a fifth of them.
 const (
 	// waitLimit is the limit for other conditions.
-	waitLimit = time.Minute
+	waitTimeout = time.Minute
 	// failoverLimit bounds the downtime when a holder fails, with the profile fast or lan.
 	failoverLimit = 2 * time.Second
 	// plannedLimit bounds the downtime of a planned move.
 	plannedLimit = 200 * time.Millisecond
 	// undisturbed bounds the downtime of a holder that a failure should not affect. Losing a lease would take longer.
-	undisturbed = 100 * time.Millisecond
+	undisturbedLimit = 100 * time.Millisecond
 )
 
 func TestMain(m *testing.M) { harness.Main(m) }
 
-type scene struct{ *harness.Scene }
+type scenario struct{ *harness.Scenario }
 
-func on(t *testing.T, c *harness.Cluster) *scene {
-	return &scene{&harness.Scene{T: t, Cluster: c, Timeout: waitLimit}}
+func newScenario(t *testing.T, c *harness.Cluster) *scenario {
+	return &scenario{&harness.Scenario{T: t, Cluster: c, Timeout: waitTimeout}}
 }
 
 // form creates a cluster of n nodes.
-func form(t *testing.T, n int) *scene {
+func formCluster(t *testing.T, n int) *scenario {
 	t.Helper()
-	s := on(t, harness.New(t, harness.Options{Nodes: n}))
-	s.whole()
+	s := newScenario(t, harness.New(t, harness.Options{Nodes: n}))
+	s.awaitHealthy()
 	return s
 }
 
 // formLAN is like form, but uses the profile lan. Its lease outlasts a slow link or a brief interruption.
-func formLAN(t *testing.T, n int) *scene {
+func formLANCluster(t *testing.T, n int) *scenario {
 	t.Helper()
-	s := on(t, harness.New(t, harness.Options{Nodes: n, Profile: "lan"}))
-	s.whole()
+	s := newScenario(t, harness.New(t, harness.Options{Nodes: n, Profile: "lan"}))
+	s.awaitHealthy()
 	return s
 }
 
@@ -56,20 +56,20 @@ func probed(g state.Group) state.Group {
 
 // part runs a part of the scenario as a subtest. The parts run one after another on the same cluster. If one fails, the
 // following ones are skipped.
-func (s *scene) part(name string, play func(*scene)) {
+func (s *scenario) step(name string, play func(*scenario)) {
 	s.Helper()
-	s.Run(name, func(t *testing.T) { play(on(t, s.Cluster)) })
+	s.Run(name, func(t *testing.T) { play(newScenario(t, s.Cluster)) })
 	if s.Failed() {
 		s.FailNow()
 	}
 }
 
-func (s *scene) whole() {
+func (s *scenario) awaitHealthy() {
 	s.Helper()
 	s.Must(s.AwaitHealthy(s.Wait()))
 }
 
-func (s *scene) leader() *harness.Node {
+func (s *scenario) leader() *harness.Node {
 	s.Helper()
 	n, err := s.Leader(s.Wait())
 	s.Must(err)
@@ -77,12 +77,12 @@ func (s *scene) leader() *harness.Node {
 }
 
 // follower returns a running node that is not the leader.
-func (s *scene) follower() *harness.Node {
+func (s *scenario) follower() *harness.Node {
 	s.Helper()
 	return s.Except(s.leader())[0]
 }
 
-func (s *scene) apply(groups ...state.Group) {
+func (s *scenario) apply(groups ...state.Group) {
 	s.Helper()
 	result, err := s.Apply(s.Wait(), groups...)
 	s.Must(err)
@@ -92,7 +92,7 @@ func (s *scene) apply(groups ...state.Group) {
 }
 
 // status returns the status according to a node.
-func (s *scene) status(n *harness.Node) api.Status {
+func (s *scenario) status(n *harness.Node) api.Status {
 	s.Helper()
 	status, err := n.Status(s.Wait())
 	s.Must(err)
@@ -100,7 +100,7 @@ func (s *scene) status(n *harness.Node) api.Status {
 }
 
 // stateOf returns the state of a node according to the leader.
-func (s *scene) stateOf(n *harness.Node) string {
+func (s *scenario) stateOf(n *harness.Node) string {
 	s.Helper()
 	for _, ns := range s.status(s.leader()).Nodes {
 		if ns.Name == n.Name {
@@ -110,7 +110,7 @@ func (s *scene) stateOf(n *harness.Node) string {
 	return ""
 }
 
-func (s *scene) holder(group string) *harness.Node {
+func (s *scenario) holder(group string) *harness.Node {
 	s.Helper()
 	n, err := s.Holder(s.Wait(), group)
 	s.Must(err)
@@ -118,7 +118,7 @@ func (s *scene) holder(group string) *harness.Node {
 }
 
 // move moves a group to a node, after the leader knows that the node can hold it.
-func (s *scene) move(group string, to *harness.Node) {
+func (s *scenario) move(group string, to *harness.Node) {
 	s.Helper()
 	s.Must(s.AwaitGroup(s.Wait(), group, "can be held by "+to.Name, func(g api.GroupStatus) bool {
 		return slices.ContainsFunc(g.Nodes, func(c api.Candidate) bool { return c.Node == to.Name && c.Eligible })
@@ -126,19 +126,19 @@ func (s *scene) move(group string, to *harness.Node) {
 	s.Must(s.tryMove(group, to))
 }
 
-func (s *scene) tryMove(group string, to *harness.Node) error {
+func (s *scenario) tryMove(group string, to *harness.Node) error {
 	_, err := api.Call(s.Wait(), s.leader().Client, api.MoveRequest{Group: group, Node: to.Name})
 	return err
 }
 
 // drain drains a node, or ends that.
-func (s *scene) drain(n *harness.Node, on bool) {
+func (s *scenario) drain(n *harness.Node, on bool) {
 	s.Helper()
 	s.Must(api.Do(s.Wait(), s.leader().Client, api.DrainRequest{Node: n.Name, On: on}))
 }
 
 // ip runs ip(8) on a node's host.
-func (s *scene) ip(n *harness.Node, args ...string) string {
+func (s *scenario) ip(n *harness.Node, args ...string) string {
 	s.Helper()
 	out, err := n.Host.Command(s.Context(), "ip", args...).CombinedOutput()
 	if err != nil {
@@ -148,7 +148,7 @@ func (s *scene) ip(n *harness.Node, args ...string) string {
 }
 
 // carries reports whether a node's host has an address, whether its fence is open or not.
-func (s *scene) carries(n *harness.Node, addr netip.Addr) bool {
+func (s *scenario) hasAddress(n *harness.Node, addr netip.Addr) bool {
 	s.Helper()
 	return s.ip(n, "-o", "addr", "show", "to", addr.String()) != ""
 }

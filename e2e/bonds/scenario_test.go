@@ -19,13 +19,13 @@ import (
 // patience is the timeout for conditions. It is long because every instruction in the machine is emulated.
 const patience = 90 * time.Second
 
-type scene struct{ *harness.Scene }
+type scenario struct{ *harness.Scenario }
 
-func on(t *testing.T, c *harness.Cluster) *scene {
-	return &scene{&harness.Scene{T: t, Cluster: c, Timeout: patience}}
+func on(t *testing.T, c *harness.Cluster) *scenario {
+	return &scenario{&harness.Scenario{T: t, Cluster: c, Timeout: patience}}
 }
 
-func form(t *testing.T, o harness.Options) *scene {
+func form(t *testing.T, o harness.Options) *scenario {
 	t.Helper()
 	inside(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
@@ -68,7 +68,7 @@ func ips(ns *lab.Namespace, commands ...string) error {
 	return nil
 }
 
-func (s *scene) ip(ns *lab.Namespace, args string) string {
+func (s *scenario) ip(ns *lab.Namespace, args string) string {
 	s.Helper()
 	out, err := ip(ns, args)
 	s.Must(err)
@@ -76,7 +76,7 @@ func (s *scene) ip(ns *lab.Namespace, args string) string {
 }
 
 // bond returns a daemon's status of a link.
-func (s *scene) bond(n *harness.Node, name string) api.BondStatus {
+func (s *scenario) bond(n *harness.Node, name string) api.BondStatus {
 	s.Helper()
 	b, err := bondOf(s.Wait(), n, name)
 	s.Must(err)
@@ -92,7 +92,7 @@ func bondOf(ctx context.Context, n *harness.Node, name string) (api.BondStatus, 
 }
 
 // becomes waits until a daemon's status of a link satisfies wanted.
-func (s *scene) becomes(n *harness.Node, name, what string, wanted func(api.BondStatus) bool) api.BondStatus {
+func (s *scenario) becomes(n *harness.Node, name, what string, wanted func(api.BondStatus) bool) api.BondStatus {
 	s.Helper()
 	var b api.BondStatus
 	s.Await(fmt.Sprintf("%s on %s: %s", name, n, what), func(ctx context.Context) (err error) {
@@ -109,7 +109,7 @@ func usable(n int) func(api.BondStatus) bool {
 }
 
 // forwards waits until the switch uses the ports. The kernel reports a restored carrier to a bridge only once per second.
-func (s *scene) forwards(ports ...string) {
+func (s *scenario) forwards(ports ...string) {
 	s.Helper()
 	for _, port := range ports {
 		s.Await("the switch uses "+port, func(context.Context) error {
@@ -123,7 +123,7 @@ func (s *scene) forwards(ports ...string) {
 }
 
 // vipctl runs vipctl against a daemon.
-func (s *scene) vipctl(n *harness.Node, args ...string) string {
+func (s *scenario) vipctl(n *harness.Node, args ...string) string {
 	s.Helper()
 	bin, err := harness.Binaries(s.Context())
 	s.Must(err)
@@ -140,7 +140,7 @@ func unless(fine bool, text string) error {
 }
 
 // says checks that text contains all parts.
-func (s *scene) says(text string, parts ...string) {
+func (s *scenario) says(text string, parts ...string) {
 	s.Helper()
 	for _, part := range parts {
 		if !strings.Contains(text, part) {
@@ -150,7 +150,7 @@ func (s *scene) says(text string, parts ...string) {
 }
 
 // rewrite replaces a part of a node file.
-func (s *scene) rewrite(n *harness.Node, old, new string) {
+func (s *scenario) rewrite(n *harness.Node, old, new string) {
 	s.Helper()
 	text, err := os.ReadFile(n.NodeFile)
 	s.Must(err)

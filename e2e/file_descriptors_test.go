@@ -23,7 +23,7 @@ func warns(s api.Status, code condition.Code, text string, is bool) error {
 // A daemon that cannot open any more files keeps its addresses or loses them to other nodes, and recovers.
 func TestNoFileDescriptors(t *testing.T) {
 	t.Parallel()
-	s := form(t, 3)
+	s := formCluster(t, 3)
 	s.apply(web)
 	n := s.leader()
 	s.move("web", n)
@@ -44,6 +44,6 @@ func TestNoFileDescriptors(t *testing.T) {
 	s.Must(other.Start(s.Wait()))
 	w.step("%s may again", n)
 	s.Must(unix.Prlimit(n.Process().Pid, unix.RLIMIT_NOFILE, &before, nil))
-	s.whole()
+	s.awaitHealthy()
 	w.held("web", s.holder("web"), web4, web6)
 }

@@ -41,7 +41,7 @@ func TestClientFindsKeepalived(t *testing.T) {
 
 // findsAgain cuts off the stronger router until the weaker one has taken over. After the partition heals and the weaker
 // router has yielded, the client must reach the address within allowed.
-func (s *scene) findsAgain(f flavour, stronger *lab.Host, allowed time.Duration, weaker uint8, taken, yielded func()) {
+func (s *scenario) findsAgain(f flavour, stronger *lab.Host, allowed time.Duration, weaker uint8, taken, yielded func()) {
 	s.Helper()
 	ear, began := s.listen(), time.Now()
 	s.Must(s.Lab.Partition([]*lab.Host{stronger}, append(s.Lab.Hosts, s.Lab.Client)))
@@ -62,7 +62,7 @@ func (s *scene) findsAgain(f flavour, stronger *lab.Host, allowed time.Duration,
 }
 
 // pings waits until the client's own kernel, with its neighbour table, reaches the address.
-func (s *scene) pings(f flavour) {
+func (s *scenario) pings(f flavour) {
 	s.Helper()
 	s.Await("the client reaches "+f.address, func(ctx context.Context) error {
 		return s.Lab.Client.Command(ctx, "ping", "-c", "1", "-W", "0.2", f.addr().String()).Run()

@@ -18,7 +18,7 @@ import (
 )
 
 // nft runs nft(8) on a node's host.
-func (s *scene) nft(n *harness.Node, rules string) string {
+func (s *scenario) nft(n *harness.Node, rules string) string {
 	s.Helper()
 	cmd := n.Host.Command(s.Context(), "nft", "-f", "-")
 	cmd.Stdin = strings.NewReader(rules)
@@ -30,7 +30,7 @@ func (s *scene) nft(n *harness.Node, rules string) string {
 }
 
 // reaches waits until a node's host can ping an address, like any client.
-func (s *scene) reaches(n *harness.Node, addr netip.Addr) {
+func (s *scenario) reaches(n *harness.Node, addr netip.Addr) {
 	s.Helper()
 	s.Await(fmt.Sprintf("%s reaches %s", n, addr), func(context.Context) error {
 		return n.Host.Do(func() error {
@@ -54,7 +54,7 @@ func (s *scene) reaches(n *harness.Node, addr netip.Addr) {
 // Routine administration on the hosts never interrupts the holder, and never lets another host serve the VIP.
 func TestEverydayActions(t *testing.T) {
 	t.Parallel()
-	s := form(t, 3)
+	s := formCluster(t, 3)
 	n, next, third := s.Nodes[0], s.Nodes[1], s.Nodes[2]
 	copies := func(n *harness.Node) {
 		s.ip(n, "addr", "add", web4.String()+"/32", "dev", "lo")
@@ -77,8 +77,8 @@ func TestEverydayActions(t *testing.T) {
 		do()
 		w.dwell(50 * time.Millisecond)
 		w.held("web", s.holder("web"), web4, web6)
-		w.shorter(web4, at, undisturbed)
-		w.shorter(web6, at, undisturbed)
+		w.shorter(web4, at, undisturbedLimit)
+		w.shorter(web6, at, undisturbedLimit)
 	}
 	undisturbedBy("somebody replaces the holder's addresses", func() {
 		s.ip(n, "addr", "replace", web4.String()+"/24", "dev", "eth0")
@@ -152,7 +152,7 @@ func TestEverydayActions(t *testing.T) {
 	next = w.taken("web", n, web4, web6)
 	w.settle()
 	s.nft(n, "delete table inet filter")
-	s.whole()
+	s.awaitHealthy()
 	w.held("web", next, web4, web6)
 }
 
@@ -160,7 +160,7 @@ func TestEverydayActions(t *testing.T) {
 // host blocks these addresses, and the daemon removes them when it starts.
 func TestStartRemovesWhatNothingGuards(t *testing.T) {
 	t.Parallel()
-	s := form(t, 3)
+	s := formCluster(t, 3)
 	s.apply(web)
 	n := s.holder("web")
 	w := s.watch(web4, web6)
@@ -174,17 +174,17 @@ func TestStartRemovesWhatNothingGuards(t *testing.T) {
 	s.Must(n.Host.Repair())
 	w.dwell(100 * time.Millisecond)
 	w.held("web", next, web4, web6)
-	if !s.carries(n, web4) {
+	if !s.hasAddress(n, web4) {
 		t.Fatal("there is nothing left to remove")
 	}
 	w.step("the daemon starts")
 	s.Must(n.Start(s.Wait()))
 	s.Await("the leftovers are gone", func(context.Context) error {
-		if s.carries(n, web4) || s.carries(n, web6) {
+		if s.hasAddress(n, web4) || s.hasAddress(n, web6) {
 			return errors.New("they are there")
 		}
 		return nil
 	})
-	s.whole()
+	s.awaitHealthy()
 	w.held("web", next, web4, web6)
 }

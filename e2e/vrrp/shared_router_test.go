@@ -19,7 +19,7 @@ func TestSharesWithKeepalived(t *testing.T) {
 	for _, f := range flavours {
 		t.Run(f.name, func(t *testing.T) {
 			t.Parallel()
-			m := &mixture{scene: form(t, 3), flavour: f}
+			m := &mixture{scenario: form(t, 3), flavour: f}
 			if got := m.peer.host.IPv4.Addr(); len(f.section.UnicastPeers) > 0 && got != f.section.UnicastPeers[0] {
 				t.Fatalf("the peer is %s", got)
 			}
@@ -41,7 +41,7 @@ func TestSharesWithKeepalived(t *testing.T) {
 
 // mixture is a cluster with a keepalived beside it.
 type mixture struct {
-	*scene
+	*scenario
 	flavour
 	w *watch
 }

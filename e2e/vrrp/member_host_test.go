@@ -25,7 +25,7 @@ func TestKeepalivedOnMemberHost(t *testing.T) {
 	w.answered("node1")
 
 	other := s.Nodes[1]
-	k := &keepalived{scene: s, host: other.Host}
+	k := &keepalived{scenario: s, host: other.Host}
 	k.start(instance("  priority 200\n"+f.lines, f.address))
 	k.said("Entering MASTER STATE", 1)
 	k.said("Entering BACKUP STATE", 2)

@@ -28,10 +28,10 @@ func TestFoundedByNodeFile(t *testing.T) {
 	}
 	secret := write("secret", base64.StdEncoding.EncodeToString(trust.NewSecret().Bytes())+"\n")
 	specification := write("vips.yaml", fmt.Sprintf("groups:\n- {name: web, interface: eth0, addresses: [%s/24]}\n", web4))
-	s := on(t, harness.New(t, harness.Options{Nodes: 3, Standalone: true, Config: fmt.Sprintf(
+	s := newScenario(t, harness.New(t, harness.Options{Nodes: 3, Standalone: true, Config: fmt.Sprintf(
 		"cluster:\n  members: [10.9.0.1, 10.9.0.2, 10.9.0.3]\n  secret_file: %s\n  specification: %s\n", secret, specification)}))
 	s.Must(s.AwaitGroup(s.Wait(), "web", "is held", func(g api.GroupStatus) bool { return g.Settled() }))
-	s.whole()
+	s.awaitHealthy()
 
 	n := s.holder("web")
 	w := s.watch(web4)
@@ -40,7 +40,7 @@ func TestFoundedByNodeFile(t *testing.T) {
 	next := w.taken("web", n, web4)
 	s.Must(os.RemoveAll(n.DataDir))
 	s.Must(n.Start(s.Wait()))
-	s.whole()
+	s.awaitHealthy()
 	w.held("web", next, web4)
 
 	w.step("%s leaves, and does not come back by itself", n)

@@ -14,7 +14,7 @@ import (
 // only when that host is gone.
 func TestSecondCluster(t *testing.T) {
 	t.Parallel()
-	s := on(t, harness.New(t, harness.Options{Nodes: 2, Standalone: true}))
+	s := newScenario(t, harness.New(t, harness.Options{Nodes: 2, Standalone: true}))
 	one, two := s.Nodes[0], s.Nodes[1]
 	both := web
 	both.Probe = true

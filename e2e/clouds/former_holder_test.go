@@ -74,7 +74,7 @@ func TestLateCallOfFormerHolder(t *testing.T) {
 	for _, name := range []string{"common", "json.awk", "hetzner"} {
 		need.OK(t, exec.Command("install", "-m", "755", scripts+name, dir).Run())
 	}
-	s := &harness.Scene{T: t, Timeout: 30 * time.Second,
+	s := &harness.Scenario{T: t, Timeout: 30 * time.Second,
 		Cluster: harness.New(t, harness.Options{Nodes: 3, Config: "script_dirs: [" + dir + "]\nscript_user: root\n"})}
 	host, err := s.Lab.AddHost("cloud")
 	s.Must(err)

@@ -34,7 +34,7 @@ func (w *watch) oneMAC(want net.HardwareAddr) {
 }
 
 // left reports whether a host has the interface of a virtual MAC.
-func (s *scene) left(n *harness.Node, name string) bool {
+func (s *scenario) left(n *harness.Node, name string) bool {
 	return strings.Contains(s.ipOn(n.Host, "-o", "link", "show"), " "+name+"@")
 }
 
@@ -167,9 +167,9 @@ func TestServesBesideLeftVirtualMAC(t *testing.T) {
 }
 
 // leaveVirtualMAC leaves the interface of a killed keepalived on a member's host, with the address.
-func (s *scene) leaveVirtualMAC(n *harness.Node, address string) {
+func (s *scenario) leaveVirtualMAC(n *harness.Node, address string) {
 	s.Helper()
-	killed := &keepalived{scene: s, host: n.Host}
+	killed := &keepalived{scenario: s, host: n.Host}
 	killed.start(instance("  version 3\n  advert_int 0.1\n  priority 200\n  use_vmac\n", address))
 	killed.said("Sending gratuitous ARP", 1) // the address is there
 	killed.killThen(func() {})

@@ -24,11 +24,11 @@ const port = 7948
 
 func TestMain(m *testing.M) { harness.Main(m) }
 
-// scene makes a cluster of three nodes with HTTP listeners.
-func scene(t *testing.T, config string) *harness.Scene {
+// scenario makes a cluster of three nodes with HTTP listeners.
+func scenario(t *testing.T, config string) *harness.Scenario {
 	t.Helper()
 	c := harness.New(t, harness.Options{Nodes: 3, Config: fmt.Sprintf("http: {listen: '127.0.0.1:%d'}\n", port) + config})
-	s := &harness.Scene{T: t, Cluster: c, Timeout: 20 * time.Second}
+	s := &harness.Scenario{T: t, Cluster: c, Timeout: 20 * time.Second}
 	s.Must(c.AwaitHealthy(s.Wait()))
 	return s
 }
@@ -37,7 +37,7 @@ func scene(t *testing.T, config string) *harness.Scene {
 var virtual = netip.MustParseAddr("10.9.0.50")
 
 // watch starts a client that asks for the virtual address all the time, and waits until it has an answer.
-func watch(s *harness.Scene) *probe.Probe {
+func watch(s *harness.Scenario) *probe.Probe {
 	s.Helper()
 	o := s.ProbeOptions(virtual)
 	o.MaxRate = 2000
@@ -48,7 +48,7 @@ func watch(s *harness.Scene) *probe.Probe {
 }
 
 // longest stops the client, and returns the longest time that it had no answer.
-func longest(s *harness.Scene, p *probe.Probe) probe.Outage {
+func longest(s *harness.Scenario, p *probe.Probe) probe.Outage {
 	s.Helper()
 	report, err := p.Stop()
 	s.Must(err)

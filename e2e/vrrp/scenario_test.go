@@ -24,39 +24,39 @@ const loaded = time.Second
 
 func TestMain(m *testing.M) { harness.Main(m) }
 
-// scene is a cluster and a host with keepalived beside it.
-type scene struct {
-	*harness.Scene
+// scenario is a cluster and a host with keepalived beside it.
+type scenario struct {
+	*harness.Scenario
 	peer *keepalived
 }
 
-func on(t *testing.T, c *harness.Cluster) *scene {
-	return &scene{Scene: &harness.Scene{T: t, Cluster: c, Timeout: waitLimit}}
+func on(t *testing.T, c *harness.Cluster) *scenario {
+	return &scenario{Scenario: &harness.Scenario{T: t, Cluster: c, Timeout: waitLimit}}
 }
 
 // form creates a cluster of n nodes, and an extra host on which keepalived has not been started.
-func form(t *testing.T, n int) *scene {
+func form(t *testing.T, n int) *scenario {
 	t.Helper()
 	lab.Require(t)
 	need.Tools(t, program)
 	s := on(t, harness.New(t, harness.Options{Nodes: n}))
 	h, err := s.Lab.AddHost("legacy")
 	s.Must(err)
-	s.peer = &keepalived{scene: s, host: h}
+	s.peer = &keepalived{scenario: s, host: h}
 	if n > 0 {
 		s.Must(s.AwaitHealthy(s.Wait()))
 	}
 	return s
 }
 
-func (s *scene) apply(groups ...state.Group) {
+func (s *scenario) apply(groups ...state.Group) {
 	s.Helper()
 	_, err := s.Apply(s.Wait(), groups...)
 	s.Must(err)
 }
 
 // holder is the node that Raft picked.
-func (s *scene) holder() *harness.Node {
+func (s *scenario) holder() *harness.Node {
 	s.Helper()
 	n, err := s.Holder(s.Wait(), "web")
 	s.Must(err)
@@ -64,7 +64,7 @@ func (s *scene) holder() *harness.Node {
 }
 
 // router waits until the status of the group's virtual router satisfies a condition.
-func (s *scene) router(what string, condition func(api.VRRPStatus) bool) (last api.VRRPStatus) {
+func (s *scenario) router(what string, condition func(api.VRRPStatus) bool) (last api.VRRPStatus) {
 	s.Helper()
 	s.Must(s.AwaitGroup(s.Wait(), "web", what, func(g api.GroupStatus) bool {
 		if g.VRRP == nil || !condition(*g.VRRP) {
@@ -76,14 +76,14 @@ func (s *scene) router(what string, condition func(api.VRRPStatus) bool) (last a
 	return last
 }
 
-func (s *scene) becomes(vrrpState string) api.VRRPStatus {
+func (s *scenario) becomes(vrrpState string) api.VRRPStatus {
 	s.Helper()
 	return s.router("is "+vrrpState, func(v api.VRRPStatus) bool { return v.State == vrrpState })
 }
 
 // watch is a client that probes the group's addresses. It fails the test if two vipd nodes ever serve one address.
 type watch struct {
-	*scene
+	*scenario
 	probe *probe.Probe
 	addrs []netip.Addr
 	// merges is how long two masters from different sides of a partition may overlap after it heals.
@@ -100,17 +100,17 @@ func (w *watch) isMember(host string, at time.Time) bool {
 	return w.Node(host) != nil && (!left || at.Before(leftAt))
 }
 
-func (s *scene) watch(addrs ...netip.Addr) *watch {
+func (s *scenario) watch(addrs ...netip.Addr) *watch {
 	s.Helper()
 	return s.watchWith(s.ProbeOptions(addrs...))
 }
 
-func (s *scene) watchWith(o probe.Options) *watch {
+func (s *scenario) watchWith(o probe.Options) *watch {
 	s.Helper()
 	o.MaxRate = 2000
 	p, err := probe.Start(o)
 	s.Must(err)
-	w := &watch{scene: s, probe: p, addrs: o.Addrs}
+	w := &watch{scenario: s, probe: p, addrs: o.Addrs}
 	s.Cleanup(func() { w.end() })
 	return w
 }

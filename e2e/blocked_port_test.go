@@ -12,7 +12,7 @@ import (
 // it within seconds, with name and port, although the existing connections still work.
 func TestBlockedPort(t *testing.T) {
 	t.Parallel()
-	s := form(t, 3)
+	s := formCluster(t, 3)
 	n := s.follower()
 	nft := func(args ...string) {
 		t.Helper()

@@ -16,7 +16,7 @@ import (
 )
 
 // history returns all events according to a node.
-func (s *scene) history(n *harness.Node) []state.Event {
+func (s *scenario) history(n *harness.Node) []state.Event {
 	s.Helper()
 	var list []state.Event
 	_, err := api.Call(s.Wait(), n.Client, api.EventsRequest{Each: func(e *state.Event, _ bool) error {
@@ -62,7 +62,7 @@ func withoutSilence(list []state.Event) []state.Event {
 // Every node has the same history, even after all nodes were killed. Then the one that was killed first says so.
 func TestHistory(t *testing.T) {
 	t.Parallel()
-	s := form(t, 3)
+	s := formCluster(t, 3)
 	s.apply(web)
 	n := s.holder("web")
 	s.drain(s.Except(n)[0], true)
@@ -104,7 +104,7 @@ func TestHistory(t *testing.T) {
 	for _, each := range s.Nodes {
 		s.Must(each.Start(s.Wait()))
 	}
-	s.whole()
+	s.awaitHealthy()
 	for _, each := range s.Nodes {
 		s.Await(each.Name+" tells what was before", func(context.Context) error {
 			now := s.history(each)

@@ -28,7 +28,7 @@ const againLimit = 60 * time.Second
 
 // tour is a cluster whose members change again and again, while daemons are killed.
 type tour struct {
-	*scene
+	*scenario
 	watch *watch // nil: nobody is
 	rand  *rand.Rand
 	// wanted are the expected members with their roles.
@@ -87,7 +87,7 @@ func (u *tour) round(c change) {
 	u.step("%s of %s is done after %.1f s", c.name, n, time.Since(at).Seconds())
 	if least := min(voters, u.voters()); u.watch != nil && least > 2 && (voters > 3 || !c.fewer) {
 		longest := u.watch.shorter(web4, at, failoverLimit)
-		if holder != victim.Name && holder != n.Name && longest > undisturbed {
+		if holder != victim.Name && holder != n.Name && longest > undisturbedLimit {
 			u.Logf("NOTE: the holder was none of those, and %s was silent for %v", web4, longest)
 		}
 	}
@@ -187,7 +187,7 @@ func (u *tour) draw(all []change) change {
 // each change.
 func TestKilledWhileFounded(t *testing.T) {
 	t.Parallel()
-	u := &tour{scene: on(t, harness.New(t, harness.Options{Nodes: 1, Standalone: true})), wanted: map[string]state.Role{}}
+	u := &tour{scenario: newScenario(t, harness.New(t, harness.Options{Nodes: 1, Standalone: true})), wanted: map[string]state.Role{}}
 	u.rand = rand.New(rand.NewPCG(*killedSeed, 1))
 	rounds := *killedRounds
 	if rounds == 0 {
@@ -206,7 +206,7 @@ func TestKilledWhileFew(t *testing.T) {
 	if *killedRounds == 0 {
 		t.Skip("-killed.rounds says how many")
 	}
-	u := &tour{scene: on(t, harness.New(t, harness.Options{Nodes: 3, Standalone: true})), wanted: map[string]state.Role{}, keeps: 2}
+	u := &tour{scenario: newScenario(t, harness.New(t, harness.Options{Nodes: 3, Standalone: true})), wanted: map[string]state.Role{}, keeps: 2}
 	u.rand = rand.New(rand.NewPCG(*killedSeed, 2))
 	_, err := api.Call(u.Wait(), u.Nodes[0].Client, api.InitRequest{})
 	u.Must(err)
@@ -233,14 +233,14 @@ func TestKilledWhileMembersChange(t *testing.T) {
 	if rounds == 0 {
 		t.Skip("-killed.rounds says how many")
 	}
-	u := &tour{scene: on(t, harness.New(t, harness.Options{Nodes: 5})), wanted: map[string]state.Role{}, moved: map[string]bool{}, keeps: 4}
+	u := &tour{scenario: newScenario(t, harness.New(t, harness.Options{Nodes: 5})), wanted: map[string]state.Role{}, moved: map[string]bool{}, keeps: 4}
 	u.rand = rand.New(rand.NewPCG(*killedSeed, 0))
 	for _, n := range u.Nodes {
 		u.wanted[n.Name] = state.Auto
 		u.ip(n, "addr", "add", second(n)+"/24", "dev", "eth0")
 	}
 	u.apply(web, harness.Group("db", "10.9.0.60"))
-	u.watch = u.scene.watch(web4)
+	u.watch = u.scenario.watch(web4)
 	u.settled()
 	for range rounds {
 		u.round(u.draw(together))
