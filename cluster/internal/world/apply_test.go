@@ -23,7 +23,7 @@ func TestApplyWhatNobodyCanHold(t *testing.T) {
 		holder := w.Holder("g1")
 		others := w.Hosts(holder)
 		others[0].PowerOff()
-		defer w.Filter(others[1])()
+		defer w.BlockNewConnections(others[1])()
 		w.Sleep(time.Second)
 		apply := func(r api.ApplyRequest) string {
 			began := time.Now()
@@ -85,14 +85,14 @@ func TestNewInASetDuringPause(t *testing.T) {
 			set[i].Together = "s"
 		}
 		set[2].Nodes = []string{leader.Name, third.Name}
-		_, err := ask(leader, api.ApplyRequest{Groups: set[:1]})
-		_, err1 := ask(leader, api.PauseRequest{On: true})
+		_, err := call(leader, api.ApplyRequest{Groups: set[:1]})
+		_, err1 := call(leader, api.PauseRequest{On: true})
 		w.Sleep(time.Second)
-		_, err2 := ask(leader, api.ApplyRequest{Groups: set[:2]})
+		_, err2 := call(leader, api.ApplyRequest{Groups: set[:2]})
 		if err := errors.Join(err, err1, err2); err != nil || !holder.Holds("g2") {
 			w.Fail("%s does not have the new group: %v", holder.Name, err)
 		}
-		said, err := ask(leader, api.ApplyRequest{Groups: set, Force: true})
+		said, err := call(leader, api.ApplyRequest{Groups: set, Force: true})
 		if err != nil || len(said.Unheld) != 1 || !strings.Contains(said.Unheld[0], "failover is paused") {
 			w.Fail("of a group that cannot be there, apply says %q: %v", said.Unheld, err)
 		}
@@ -103,15 +103,15 @@ func TestNewInASetDuringPause(t *testing.T) {
 func TestCommandsAreInForceEverywhere(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		leader, holder, _ := roles(w)
-		defer w.Slow([]*Host{leader}, []*Host{holder}, 30*time.Millisecond)()
-		if _, err := ask(leader, api.ApplyRequest{}); err != nil || holder.Holds("g1") {
+		defer w.Delay([]*Host{leader}, []*Host{holder}, 30*time.Millisecond)()
+		if _, err := call(leader, api.ApplyRequest{}); err != nil || holder.Holds("g1") {
 			w.Fail("%s still has a group that apply has deleted: %v", holder.Name, err)
 		}
 	})
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		leader, holder, third := roles(w)
-		defer w.Slow([]*Host{leader}, []*Host{third}, 30*time.Millisecond)()
-		if _, err := ask(leader, api.PauseRequest{On: true}); err != nil {
+		defer w.Delay([]*Host{leader}, []*Host{third}, 30*time.Millisecond)()
+		if _, err := call(leader, api.PauseRequest{On: true}); err != nil {
 			w.Fail("pause: %v", err)
 		}
 		holder.Stop()
@@ -138,12 +138,12 @@ func TestDeletedAddressDoesNotComeBack(t *testing.T) {
 				}
 			}
 		})
-		if _, err := ask(leader, api.ApplyRequest{}); err != nil {
+		if _, err := call(leader, api.ApplyRequest{}); err != nil {
 			w.Fail("apply: %v", err)
 		}
 		watcher.Wait()
 		lags.SlowDisk(0)
-		if _, err := ask(leader, api.ApplyRequest{Groups: groupsOf(w.setup)}); err != nil {
+		if _, err := call(leader, api.ApplyRequest{Groups: groupsOf(w.setup)}); err != nil {
 			w.Fail("apply: %v", err)
 		}
 	})
@@ -156,11 +156,11 @@ func TestNewAddressThatNobodyHas(t *testing.T) {
 		learner := w.learner()
 		holder := w.Hosts(learner, w.Leader())[0]
 		w.Move("g1", holder)
-		w.Slow([]*Host{holder}, []*Host{learner}, 20*time.Millisecond) // the other voters say first that it has the specification
+		w.Delay([]*Host{holder}, []*Host{learner}, 20*time.Millisecond) // the other voters say first that it has the specification
 		g := groupsOf(w.setup)[0]
 		g.Probe, g.Addresses[0].Prefix = true, prefix(7)
 		for _, at := range w.Hosts() {
-			if said, err := ask(at, api.ApplyRequest{Groups: []state.Group{g}, Force: true}); len(said.Unheld) == 0 {
+			if said, err := call(at, api.ApplyRequest{Groups: []state.Group{g}, Force: true}); len(said.Unheld) == 0 {
 				w.Fail("apply at %s says that it is held: %v", at.Name, err)
 			}
 			for range 30 {

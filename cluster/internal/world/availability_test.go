@@ -27,7 +27,7 @@ var singleFaults = []struct {
 	{"SIGSTOP", failover, func(_ *World, h *Host) func() { h.Halt(); return h.Continue }},
 	{"pause", failover, func(_ *World, h *Host) func() { h.Pause(); return h.Resume }},
 	{"suspend", failover, func(_ *World, h *Host) func() { return h.Suspend() }},
-	{"partition", failover, (*World).CutOff},
+	{"partition", failover, (*World).Isolate},
 	{"clean stop", plannedDowntime, func(_ *World, h *Host) func() { h.Stop(); return h.Start }},
 	{"full disk", plannedDowntime, func(_ *World, h *Host) func() {
 		h.FullDisk(true)
@@ -124,7 +124,7 @@ func (w *World) checkFault(index int, victim *Host) {
 func TestFailoverAfterRestartHoldOfAStandby(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		_, holder, standby := roles(w)
-		hold(w, standby, 20*time.Second)
+		restartHold(w, standby, 20*time.Second)
 		standby.Stop()
 		standby.Start()
 		w.Rejoined()
@@ -141,7 +141,7 @@ func TestRestartHoldDoesNotInterruptTheOtherHost(t *testing.T) {
 		w.Move("g1", a)
 		w.Move("g2", b)
 		w.leaseOf(20 * time.Second)
-		hold(w, b, 20*time.Second)
+		restartHold(w, b, 20*time.Second)
 		w.Sleep(6 * time.Second)
 		b.Stop()
 		w.stays("g1", a, 16*time.Second)
@@ -154,7 +154,7 @@ func TestRestartHoldDoesNotInterruptTheOtherHost(t *testing.T) {
 func TestVotersBootDuringARestartHold(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		_, holder, _ := roles(w)
-		hold(w, holder, 15*time.Second)
+		restartHold(w, holder, 15*time.Second)
 		holder.Stop()
 		for _, h := range w.Hosts(holder) {
 			h.PowerOff()
@@ -167,12 +167,12 @@ func TestVotersBootDuringARestartHold(t *testing.T) {
 func TestRecoveryDuringARestartHold(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		leader, holder, survivor := roles(w)
-		w.CutOff(survivor)
-		hold(w, holder, 20*time.Second)
+		w.Isolate(survivor)
+		restartHold(w, holder, 20*time.Second)
 		holder.Stop()
 		leader.PowerOff()
 		w.Sleep(3*time.Second + state.LAN.Lease)
-		if _, err := ask(survivor, api.RecoverRequest{Yes: true, Lost: []string{leader.Name, holder.Name}}); err != nil {
+		if _, err := call(survivor, api.RecoverRequest{Yes: true, Lost: []string{leader.Name, holder.Name}}); err != nil {
 			w.Fail("%v", err)
 		}
 		w.Sleep(12 * time.Second)

@@ -17,9 +17,9 @@ import (
 )
 
 // byFile plays a scenario with new hosts whose node files have the same `cluster` section.
-func byFile(t *testing.T, s Setup, scenario func(*World)) {
+func playBootstrap(t *testing.T, s Setup, scenario func(*World)) {
 	t.Helper()
-	root := directory(t)
+	root := tempDir(t)
 	defer os.RemoveAll(root)
 	var w *World
 	synctest.Test(t, func(*testing.T) {
@@ -50,7 +50,7 @@ func (w *World) clusters() map[string]bool {
 
 // Hosts with the same node file found one cluster when the last of them is there, and no sooner.
 func TestFoundedWhenAllAreThere(t *testing.T) {
-	byFile(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+	playBootstrap(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		w.Host("a").Start()
 		w.Host("c").Start()
 		w.Sleep(20 * time.Second)
@@ -64,12 +64,12 @@ func TestFoundedWhenAllAreThere(t *testing.T) {
 
 // A host that comes back with an empty disk takes the place of its former self.
 func TestReimagedHostTakesItsPlace(t *testing.T) {
-	byFile(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+	playBootstrap(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		for _, h := range w.hosts {
 			h.Start()
 		}
 		w.HeldWithin(20 * time.Second)
-		w.Within(settleLimit, "all vote", func() bool {
+		w.Within(settleTimeout, "all vote", func() bool {
 			return !slices.ContainsFunc(w.hosts, func(h *Host) bool { return role(w.Host("a"), h) != "voter" })
 		})
 		for _, name := range []string{"a", "b"} {
@@ -89,7 +89,7 @@ func TestReimagedHostTakesItsPlace(t *testing.T) {
 // If a host lost its disk, and the cluster its majority by that, the host says so, and not that its former instance is still
 // alive.
 func TestReimagedWithoutMajority(t *testing.T) {
-	byFile(t, Setup{Hosts: 2, Groups: 1}, func(w *World) {
+	playBootstrap(t, Setup{Hosts: 2, Groups: 1}, func(w *World) {
 		for _, h := range w.hosts {
 			h.Start()
 		}
@@ -107,7 +107,7 @@ func TestReimagedWithoutMajority(t *testing.T) {
 // Whatever happens to the hosts meanwhile, they found one cluster.
 func TestFoundedOnceInAnyOrder(t *testing.T) {
 	for seed := range uint64(5) {
-		byFile(t, Setup{Hosts: 3, Groups: 1, Seed: seed}, func(w *World) {
+		playBootstrap(t, Setup{Hosts: 3, Groups: 1, Seed: seed}, func(w *World) {
 			chance := rand.New(rand.NewPCG(seed, 5))
 			for range 30 {
 				h := w.hosts[chance.IntN(len(w.hosts))]

@@ -46,7 +46,7 @@ func (c processClock) NewTimer() (machine.Timer, error) { return c.host.newTimer
 // NewResumeTimer implements machine.Clock.
 func (c processClock) NewResumeTimer() (machine.Timer, error) {
 	t := c.host.newTimer(c.process)
-	t.waker = true
+	t.firesOnResume = true
 	return t, nil
 }
 
@@ -60,14 +60,14 @@ func (c processClock) Suspended() time.Duration {
 
 // timer measures its wait with the kernel's adjusted clock, like the real one. The world's mu guards it.
 type timer struct {
-	owner   *process
-	changed *sync.Cond
-	waker   bool
-	set     bool
-	at      int64 // on the kernel's clock
-	due     bool
-	closed  bool
-	running *time.Timer
+	owner         *process
+	changed       *sync.Cond
+	firesOnResume bool
+	set           bool
+	at            int64 // on the kernel's clock
+	due           bool
+	closed        bool
+	running       *time.Timer
 }
 
 func (h *Host) newTimer(owner *process) *timer {
@@ -97,11 +97,11 @@ func (t *timer) arm() {
 		t.running.Stop()
 	}
 	if wait := t.owner.host.kernelTime.until(t.at); t.set && wait != math.MaxInt64 {
-		t.running = t.owner.host.world.after(max(wait, 0), t.look)
+		t.running = t.owner.host.world.after(max(wait, 0), t.expire)
 	}
 }
 
-func (t *timer) look() {
+func (t *timer) expire() {
 	if !t.set || t.closed {
 		return
 	}

@@ -50,7 +50,7 @@ func (w *World) watchVotes(hosts ...*Host) {
 	given := map[string]string{} // candidates, by host and term
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.wrote = func(d *disk, name string, content []byte) {
+	w.onSyncData = func(d *disk, name string, content []byte) {
 		if name != "voter" || !slices.ContainsFunc(hosts, func(h *Host) bool { return h.disk == d }) {
 			return
 		}
@@ -74,7 +74,7 @@ func (w *World) watchVotes(hosts ...*Host) {
 
 // learner returns a host that does not vote. All others must vote.
 func (w *World) learner() (learner *Host) {
-	w.Within(settleLimit, "all but one host vote", func() bool {
+	w.Within(settleTimeout, "all but one host vote", func() bool {
 		leader := w.Leader()
 		if leader == nil {
 			return false
@@ -129,7 +129,7 @@ func TestFlippedByteWhileRunning(t *testing.T) {
 					if file == "raft/raft.db" && leads && victim.running().dir.DataDirID() == instance {
 						w.Fail("%s read what is damaged, and goes on with it", victim.Name)
 					}
-					w.CutOff(w.Holder("g1"))
+					w.Isolate(w.Holder("g1"))
 					w.HeldWithin(failover)
 				})
 			})

@@ -29,7 +29,7 @@ func preferHost(w *World, preferred *Host) {
 // the host is not damped and gets the group back.
 func TestOneFailureIsNotFlapping(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1, Witness: true}, func(w *World) {
-		w.Within(settleLimit, "there is a leader", func() bool { return w.Leader() != nil })
+		w.Within(settleTimeout, "there is a leader", func() bool { return w.Leader() != nil })
 		holder := w.Leader()
 		preferHost(w, holder)
 		holder.PowerOff()

@@ -21,9 +21,9 @@ type disk struct {
 	first string
 	made  *int // number of replacement disks; each has its own directory
 	// The world's mu guards the following fields.
-	takes  time.Duration // maximum duration of a sync
-	broken error         // returned by each sync; nil: the disk works
-	synced *synced
+	latency time.Duration // maximum duration of a sync
+	broken  error         // returned by each sync; nil: the disk works
+	synced  *synced
 }
 
 // synced contains what survives a loss of power: the names at the last sync of their directory, and the content of
@@ -43,9 +43,9 @@ func (d *disk) Sync(f *os.File) error { return d.sync(f) }
 // SyncData implements storage.Disk.
 func (d *disk) SyncData(f *os.File) error {
 	d.world.mu.Lock()
-	if d.world.wrote != nil {
+	if d.world.onSyncData != nil {
 		content, _ := os.ReadFile(f.Name())
-		d.world.wrote(d, filepath.Base(f.Name()), content)
+		d.world.onSyncData(d, filepath.Base(f.Name()), content)
 	}
 	d.world.mu.Unlock()
 	return d.sync(f)
@@ -66,10 +66,10 @@ func (d *disk) wait() error {
 	takes := func() time.Duration {
 		d.world.mu.Lock()
 		defer d.world.mu.Unlock()
-		return d.takes
+		return d.latency
 	}
 	if takes() < time.Minute {
-		d.world.take(takes())
+		d.world.sleepUpTo(takes())
 	}
 	for began := time.Now(); takes() >= time.Minute && time.Since(began) < takes(); {
 		time.Sleep(time.Second / 2)
@@ -85,10 +85,10 @@ func (d *disk) sync(f *os.File) error {
 	}
 	d.world.mu.Lock()
 	defer d.world.mu.Unlock()
-	return d.synced.take(f, d.path)
+	return d.synced.record(f, d.path)
 }
 
-func (s *synced) take(f *os.File, root string) error {
+func (s *synced) record(f *os.File, root string) error {
 	info, err := f.Stat()
 	if err != nil {
 		return err
@@ -128,7 +128,7 @@ func (d *disk) next() *disk {
 	next.first, next.made = d.first, d.made
 	d.world.mu.Lock()
 	defer d.world.mu.Unlock()
-	next.takes = d.takes
+	next.latency = d.latency
 	return next
 }
 
@@ -175,7 +175,7 @@ func (s *synced) moved(from, to string) *synced {
 }
 
 // lost returns the disk after a loss of power.
-func (d *disk) lost() *disk {
+func (d *disk) afterPowerLoss() *disk {
 	next := d.next()
 	now := d.image()
 	d.world.mu.Lock()
@@ -238,7 +238,7 @@ func (d *disk) write(files image) {
 		if err != nil {
 			return err
 		}
-		return errors.Join(d.synced.take(f, d.path), f.Close())
+		return errors.Join(d.synced.record(f, d.path), f.Close())
 	})
 	if err != nil {
 		panic(fmt.Sprintf("sync a disk: %v", err))

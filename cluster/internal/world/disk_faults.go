@@ -11,7 +11,7 @@ func (h *Host) SlowDisk(takes time.Duration) {
 	h.world.note("a sync takes %s up to %v", h.Name, takes)
 	h.world.mu.Lock()
 	defer h.world.mu.Unlock()
-	h.disk.takes = takes
+	h.disk.latency = takes
 }
 
 // FullDisk makes all writes to a host's disk fail with ENOSPC, or succeed again.
@@ -49,13 +49,13 @@ func (h *Host) Snapshot() Snapshot {
 }
 
 // SetBack powers a host off, rolls its disk back to a snapshot and boots it.
-func (h *Host) SetBack(to Snapshot) {
+func (h *Host) RollBack(to Snapshot) {
 	h.PowerOff()
-	h.PutBack(to)
+	h.RestoreDataDir(to)
 }
 
 // PutBack replaces the data directory of a stopped daemon with a snapshot, and starts the daemon.
-func (h *Host) PutBack(to Snapshot) {
+func (h *Host) RestoreDataDir(to Snapshot) {
 	h.world.note("%s is set back to a snapshot", h.Name)
 	h.insert(h.disk.next())
 	h.disk.write(to.files)

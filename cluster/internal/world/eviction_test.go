@@ -91,7 +91,7 @@ func (s *thiefStream) Close() error {
 func (s *thiefStream) Addr() net.Addr { return &net.TCPAddr{} }
 
 func (w *World) expectNoLease(h *Host) {
-	w.Within(settleLimit, h.Name+" has no lease", func() bool {
+	w.Within(settleTimeout, h.Name+" has no lease", func() bool {
 		status, err := api.Call(context.Background(), h.Node(), api.StatusRequest{})
 		return err == nil && !status.Quorum
 	})

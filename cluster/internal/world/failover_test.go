@@ -24,7 +24,7 @@ var failures = []struct {
 	{"kill -9", func(_ *World, h *Host) func() { h.Kill(); return h.Start }},
 	{"power off", func(_ *World, h *Host) func() { h.PowerOff(); return h.Start }},
 	{"suspended", func(_ *World, h *Host) func() { h.Halt(); return h.Continue }},
-	{"cut off", (*World).CutOff},
+	{"cut off", (*World).Isolate},
 	{"nothing arrives at it", func(w *World, h *Host) func() { return w.CutDirection(w.Hosts(h), []*Host{h}) }},
 	{"nothing arrives from it", func(w *World, h *Host) func() { return w.CutDirection([]*Host{h}, w.Hosts(h)) }},
 }
@@ -151,7 +151,7 @@ func TestHealsDuringTakeover(t *testing.T) {
 			w.Move("g1", alone)
 			w.Move("g2", others[0])
 			w.Sleep(time.Second)
-			mend := w.CutOff(alone)
+			mend := w.Isolate(alone)
 			w.Sleep(after)
 			mend()
 			others[0].try("move g2", func(ctx context.Context, node api.Daemon) error {
@@ -190,7 +190,7 @@ func TestHoldRunsOut(t *testing.T) {
 	for _, end := range []func(*Host){(*Host).Stop, (*Host).Kill} {
 		Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 			_, holder, _ := roles(w)
-			hold(w, holder, lasts)
+			restartHold(w, holder, lasts)
 			end(holder)
 			w.stays("g1", holder, lasts*3/4) // its own part is shorter than what the voters promise
 			w.Within(lasts/2, "another host serves", func() bool { h := w.Holder("g1"); return h != nil && h != holder })
@@ -212,7 +212,7 @@ func TestNetworkFailsForAMoment(t *testing.T) {
 		for range 5 {
 			var mend []func()
 			for _, h := range w.Hosts() {
-				mend = append(mend, w.CutOff(h))
+				mend = append(mend, w.Isolate(h))
 			}
 			w.Sleep(2 * time.Second)
 			for _, do := range mend {
@@ -236,7 +236,7 @@ func TestHostIsBackSoonAfterACut(t *testing.T) {
 			for _, h := range []*Host{learner, w.Hosts(learner, leader)[0]} {
 				// Between two heartbeats. If only an answer is lost, the leader has nothing to send again, and waits for up to 11 s.
 				w.Sleep(time.Until(loop.NextBeat(time.Now(), state.LAN.Renew)) + state.LAN.Renew/2)
-				mend := w.CutOff(h)
+				mend := w.Isolate(h)
 				w.Sleep(cut)
 				mend()
 				w.Sleep(200 * time.Millisecond) // it has a lease again
@@ -261,14 +261,14 @@ func TestShortOutageIsNotFollowedByAProbe(t *testing.T) {
 		w.apply(w.Leader(), g)
 		w.Sleep(3 * time.Second)
 		hosts := w.Hosts()
-		one, other := w.CutOff(hosts[0]), w.CutOff(hosts[1])
+		one, other := w.Isolate(hosts[0]), w.Isolate(hosts[1])
 		w.Sleep(state.LAN.Lease + 200*time.Millisecond)
 		one()
 		other()
 		w.HeldWithin(200 * time.Millisecond)
 		w.Sleep(5 * time.Second)
 		holder := w.Holder("g1")
-		w.CutOff(holder)
+		w.Isolate(holder)
 		w.Within(failover, "nor does the next holder", func() bool { h := w.Holder("g1"); return h != nil && h != holder })
 	})
 }

@@ -26,26 +26,26 @@ type Host struct {
 	serviceDown atomic.Bool
 
 	// The world's mu guards the following fields.
-	on         bool // it is turned on
-	boots      int
-	hardware   driftingClock // the clock that measures leases
-	kernelTime driftingClock // the adjusted clock, for timers and the fence's timeouts
-	asleep     int64
-	resumed    time.Time // when it was last resumed after a pause
-	timers     map[*timer]bool
-	have       []present
-	fence      *table
-	memory     []byte // the runtime store, which a boot clears
-	watchers   map[chan<- struct{}]bool
-	process    *process // nil: no daemon is running
-	newest     *process // the process that was started last
-	deaf       int      // number of faults that block connections to it
-	filtered   int      // number of faults that block new connections to it
-	flooded    int      // number of faults that block datagrams to it
-	unplugged  int      // number of faults that block its port on the clients' network
-	ownOnly    int      // number of faults that have its port there pass only its own address
-	excused    bool     // it does not count as healthy, for example because it is drained
-	backup     Snapshot // of its disk, from an earlier moment
+	on             bool // it is turned on
+	boots          int
+	hardware       driftingClock // the clock that measures leases
+	kernelTime     driftingClock // the adjusted clock, for timers and the fence's timeouts
+	asleep         int64
+	resumed        time.Time // when it was last resumed after a pause
+	timers         map[*timer]bool
+	addresses      []hostAddress
+	fence          *table
+	runtimeStore   []byte // the runtime store, which a boot clears
+	watchers       map[chan<- struct{}]bool
+	process        *process // nil: no daemon is running
+	newest         *process // the process that was started last
+	tcpBlocked     int      // number of faults that block connections to it
+	connectBlocked int      // number of faults that block new connections to it
+	udpBlocked     int      // number of faults that block datagrams to it
+	unplugged      int      // number of faults that block its port on the clients' network
+	vipsFiltered   int      // number of faults that have its port there pass only its own address
+	excused        bool     // it does not count as healthy, for example because it is drained
+	backup         Snapshot // of its disk, from an earlier moment
 }
 
 // Node returns the daemon's node, for sending commands, or nil if no daemon is running.
@@ -88,16 +88,16 @@ func (h *Host) Start() {
 	}
 	w.mu.Lock()
 	h.process, h.newest = p, p
-	w.gaps.disturbed[way{h.ip, h.ip}] = time.Now()
+	w.gaps.disturbed[route{h.ip, h.ip}] = time.Now()
 	w.mu.Unlock()
-	w.zombies.Go(func() { w.attempt(func() { h.follow(p) }) })
+	w.background.Go(func() { w.attempt(func() { h.supervise(p) }) })
 }
 
 // follow restarts the daemon when it exits by itself, like the service manager.
-func (h *Host) follow(p *process) {
+func (h *Host) supervise(p *process) {
 	<-p.ended
 	h.world.mu.Lock()
-	byItself := h.process == p && !p.asked
+	byItself := h.process == p && !p.stopRequested
 	if h.process == p {
 		h.process = nil
 	}
@@ -119,18 +119,18 @@ func (h *Host) Stop() {
 	h.service.Lock()
 	defer h.service.Unlock()
 	h.world.note("%s is stopped", h.Name)
-	if p := h.ask(); p != nil {
+	if p := h.requestStop(); p != nil {
 		<-p.ended
 	}
 }
 
 // ask asks the daemon to exit, and returns its process, or nil if none is running.
-func (h *Host) ask() *process {
+func (h *Host) requestStop() *process {
 	h.world.mu.Lock()
 	defer h.world.mu.Unlock()
 	p := h.process
 	if p != nil {
-		p.asked, h.process = true, nil
+		p.stopRequested, h.process = true, nil
 		p.end()
 	}
 	return p
@@ -158,13 +158,13 @@ func (h *Host) kill(how string, tell bool) {
 		p.end()
 	}
 	if !tell {
-		w.change(h, func() { h.on, h.have, h.fence, h.memory = false, nil, nil, nil })
+		w.change(h, func() { h.on, h.addresses, h.fence, h.runtimeStore = false, nil, nil, nil })
 	}
 	w.mu.Unlock()
 	if tell {
 		h.insert(h.disk.copy())
 	} else {
-		h.insert(h.disk.lost())
+		h.insert(h.disk.afterPowerLoss())
 	}
 }
 
@@ -173,7 +173,7 @@ func (h *Host) serves(ip netip.Addr) bool {
 	if !h.on || h.kernelTime.rate == 0 {
 		return false
 	}
-	for _, has := range h.have {
+	for _, has := range h.addresses {
 		if has.Prefix.Addr() != ip || has.owner != nil && has.until <= h.kernelTime.now() {
 			continue
 		}
@@ -193,7 +193,7 @@ func (h *Host) AddAddress(prefix string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.change(h, func() {
-		h.have = append(h.have, present{Address: vip.Address{Prefix: netip.MustParsePrefix(prefix), Interface: "eth0"}})
+		h.addresses = append(h.addresses, hostAddress{Address: vip.Address{Prefix: netip.MustParsePrefix(prefix), Interface: "eth0"}})
 	})
 	for changed := range h.watchers {
 		select {

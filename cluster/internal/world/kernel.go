@@ -15,7 +15,7 @@ import (
 )
 
 // present is an address on a host.
-type present struct {
+type hostAddress struct {
 	vip.Address
 	owner *process // the process that added it; nil: added manually
 	until int64    // end of its lifetime, on the kernel's clock
@@ -28,9 +28,9 @@ type processKernel struct{ *process }
 func (p *process) call(do func() error) error {
 	w := p.host.world
 	w.mu.Lock()
-	takes := w.callTakes
+	takes := w.syscallLatency
 	w.mu.Unlock()
-	w.take(takes)
+	w.sleepUpTo(takes)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for p.stopped && !p.dead {
@@ -84,7 +84,7 @@ func (a *addresses) expiry() int64 { return a.host.kernelTime.now() + int64(vip.
 func (a *addresses) Set(want []vip.Address) (out vip.Outcome, err error) {
 	err = a.call(func() error {
 		h := a.host
-		h.have = slices.DeleteFunc(h.have, func(has present) bool {
+		h.addresses = slices.DeleteFunc(h.addresses, func(has hostAddress) bool {
 			unwanted := has.owner == a.process && !slices.Contains(want, has.Address)
 			if unwanted {
 				out.Removed = append(out.Removed, has.Address)
@@ -92,11 +92,11 @@ func (a *addresses) Set(want []vip.Address) (out vip.Outcome, err error) {
 			return unwanted
 		})
 		for _, address := range want {
-			i := slices.IndexFunc(h.have, func(has present) bool {
+			i := slices.IndexFunc(h.addresses, func(has hostAddress) bool {
 				return has.Prefix == address.Prefix && has.Interface == address.Interface
 			})
 			if i < 0 {
-				h.have = append(h.have, present{address, a.process, a.expiry()})
+				h.addresses = append(h.addresses, hostAddress{address, a.process, a.expiry()})
 				out.Added = append(out.Added, address)
 			}
 			out.Present = append(out.Present, address.Prefix.Addr())
@@ -109,9 +109,9 @@ func (a *addresses) Set(want []vip.Address) (out vip.Outcome, err error) {
 // Refresh implements machine.Addresses.
 func (a *addresses) Refresh() error {
 	return a.call(func() error {
-		for i, has := range a.host.have {
+		for i, has := range a.host.addresses {
 			if has.owner == a.process {
-				a.host.have[i].until = a.expiry()
+				a.host.addresses[i].until = a.expiry()
 			}
 		}
 		return nil
@@ -119,14 +119,14 @@ func (a *addresses) Refresh() error {
 }
 
 // left reports whether a predecessor of the process left an address. The caller holds the world's mu.
-func (a *addresses) left(has present, guarded []netip.Addr) bool {
+func (a *addresses) left(has hostAddress, guarded []netip.Addr) bool {
 	return has.owner != nil && has.owner != a.process && slices.Contains(guarded, has.Prefix.Addr())
 }
 
 // RemoveLeftovers implements machine.Addresses.
 func (a *addresses) RemoveLeftovers(guarded []netip.Addr) (removed []vip.Address, err error) {
 	err = a.call(func() error {
-		a.host.have = slices.DeleteFunc(a.host.have, func(has present) bool {
+		a.host.addresses = slices.DeleteFunc(a.host.addresses, func(has hostAddress) bool {
 			if a.left(has, guarded) {
 				removed = append(removed, has.Address)
 				return true
@@ -141,9 +141,9 @@ func (a *addresses) RemoveLeftovers(guarded []netip.Addr) (removed []vip.Address
 // Adopt implements machine.Addresses.
 func (a *addresses) Adopt(guarded []netip.Addr) (adopted []vip.Address, err error) {
 	err = a.call(func() error {
-		for i, has := range a.host.have {
+		for i, has := range a.host.addresses {
 			if a.left(has, guarded) {
-				a.host.have[i].owner = a.process
+				a.host.addresses[i].owner = a.process
 				adopted = append(adopted, has.Address)
 			}
 		}
@@ -155,7 +155,7 @@ func (a *addresses) Adopt(guarded []netip.Addr) (adopted []vip.Address, err erro
 // Foreign implements machine.Addresses.
 func (a *addresses) Foreign() (foreign []vip.Address, err error) {
 	err = a.call(func() error {
-		for _, has := range a.host.have {
+		for _, has := range a.host.addresses {
 			if has.owner != a.process {
 				foreign = append(foreign, has.Address)
 			}
@@ -170,7 +170,7 @@ func (a *addresses) Local(addrs []netip.Addr) []netip.Addr {
 	local := slices.Clone(addrs)
 	_ = a.call(func() error { // fails only for a killed process, which does not use the result
 		local = slices.DeleteFunc(local, func(ip netip.Addr) bool {
-			return !slices.ContainsFunc(a.host.have, func(has present) bool { return has.Prefix.Addr() == ip })
+			return !slices.ContainsFunc(a.host.addresses, func(has hostAddress) bool { return has.Prefix.Addr() == ip })
 		})
 		return nil
 	})

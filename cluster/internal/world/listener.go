@@ -32,7 +32,7 @@ func (p *process) DefaultAddress(func(netip.Addr) bool) (netip.Addr, error) { re
 func (p *process) LookUp(context.Context, string) ([]netip.Addr, error) {
 	p.host.world.mu.Lock()
 	defer p.host.world.mu.Unlock()
-	return []netip.Addr{p.host.world.network.outside}, nil
+	return []netip.Addr{p.host.world.network.witnessAddress}, nil
 }
 
 // WatchAddresses implements machine.Network. Addresses of hosts never change.
@@ -128,7 +128,7 @@ func (p *process) dial(to netip.AddrPort) (net.Conn, time.Duration, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	n := w.network
-	to = n.inside(to)
+	to = n.translate(to)
 	refused := &net.OpError{Op: "dial", Net: "tcp", Addr: net.TCPAddrFromAddrPort(to), Err: syscall.ECONNREFUSED}
 	if p.dead {
 		return nil, 0, errKilled
@@ -136,8 +136,8 @@ func (p *process) dial(to netip.AddrPort) (net.Conn, time.Duration, error) {
 	if p.stopped {
 		return nil, time.Millisecond, nil
 	}
-	filtered := slices.ContainsFunc(w.hosts, func(h *Host) bool { return h.filtered > 0 && h.ip == to.Addr() && h != p.host })
-	if _, ok := n.both(p.host.ip, to.Addr()); !ok || filtered {
+	filtered := slices.ContainsFunc(w.hosts, func(h *Host) bool { return h.connectBlocked > 0 && h.ip == to.Addr() && h != p.host })
+	if _, ok := n.roundTrip(p.host.ip, to.Addr()); !ok || filtered {
 		return nil, 0, nil
 	}
 	l := n.listeners[to]

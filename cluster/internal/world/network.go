@@ -10,37 +10,37 @@ import (
 type network struct {
 	world     *World
 	rand      *rand.Rand
-	cuts      map[way]int           // number of faults that cut it
-	slow      map[way]time.Duration // additional delay
-	weather   Weather
+	cuts      map[route]int           // number of faults that cut it
+	delays    map[route]time.Duration // additional delay
+	quality   LinkQuality
 	packets   map[netip.AddrPort]*packets
 	listeners map[netip.AddrPort]*listener
 	streams   map[*stream]bool
 	presences map[*presence]bool
 	occupied  map[netip.Addr]bool         // addresses of hosts outside the cluster
-	asked     map[conflictProbe]time.Time // when each conflict probe began
+	probedAt  map[conflictProbe]time.Time // when each conflict probe began
 	lastPort  uint16
 	// outside is the public address of the witness, which is behind NAT. The witness's host name resolves to it.
-	outside netip.Addr
+	witnessAddress netip.Addr
 }
 
 // way is one direction between two hosts.
-type way struct{ from, to netip.Addr }
+type route struct{ from, to netip.Addr }
 
 // Weather is the quality of the network. Delays are random, so packets may arrive out of order.
-type Weather struct {
-	Loss, Twice float64       // fractions of all packets that are lost and duplicated
-	Delay       time.Duration // the maximum
+type LinkQuality struct {
+	Loss, Duplication float64       // fractions of all packets that are lost and duplicated
+	Delay             time.Duration // the maximum
 }
 
 // fair is the quality of a good switch.
-var fair = Weather{Delay: 300 * time.Microsecond}
+var healthyLink = LinkQuality{Delay: 300 * time.Microsecond}
 
 func newNetwork(w *World, seed uint64) *network {
 	return &network{
-		world: w, rand: rand.New(rand.NewPCG(seed, 1)), weather: fair, cuts: map[way]int{}, slow: map[way]time.Duration{},
-		packets: map[netip.AddrPort]*packets{}, listeners: map[netip.AddrPort]*listener{}, streams: map[*stream]bool{}, presences: map[*presence]bool{}, occupied: map[netip.Addr]bool{}, asked: map[conflictProbe]time.Time{},
-		lastPort: 32767, outside: netip.MustParseAddr("192.0.2.1"),
+		world: w, rand: rand.New(rand.NewPCG(seed, 1)), quality: healthyLink, cuts: map[route]int{}, delays: map[route]time.Duration{},
+		packets: map[netip.AddrPort]*packets{}, listeners: map[netip.AddrPort]*listener{}, streams: map[*stream]bool{}, presences: map[*presence]bool{}, occupied: map[netip.Addr]bool{}, probedAt: map[conflictProbe]time.Time{},
+		lastPort: 32767, witnessAddress: netip.MustParseAddr("192.0.2.1"),
 	}
 }
 
@@ -51,16 +51,16 @@ func (n *network) delay(from, to netip.Addr) (time.Duration, bool) {
 			return 0, false
 		}
 	}
-	if n.cuts[way{from, to}] > 0 || n.rand.Float64() < n.weather.Loss {
+	if n.cuts[route{from, to}] > 0 || n.rand.Float64() < n.quality.Loss {
 		return 0, false
 	}
-	return 100*time.Microsecond + rand.N(n.weather.Delay) + n.slow[way{from, to}], true
+	return 100*time.Microsecond + rand.N(n.quality.Delay) + n.delays[route{from, to}], true
 }
 
 // both is like delay, but for a connection, which needs both directions.
-func (n *network) both(from, to netip.Addr) (time.Duration, bool) {
+func (n *network) roundTrip(from, to netip.Addr) (time.Duration, bool) {
 	for _, h := range n.world.hosts {
-		if h.deaf > 0 && (h.ip == from || h.ip == to) {
+		if h.tcpBlocked > 0 && (h.ip == from || h.ip == to) {
 			return 0, false
 		}
 	}
@@ -70,8 +70,8 @@ func (n *network) both(from, to netip.Addr) (time.Duration, bool) {
 }
 
 // inside translates the witness's public address to its own.
-func (n *network) inside(to netip.AddrPort) netip.AddrPort {
-	if to.Addr() == n.outside {
+func (n *network) translate(to netip.AddrPort) netip.AddrPort {
+	if to.Addr() == n.witnessAddress {
 		return netip.AddrPortFrom(n.world.hosts[len(n.world.hosts)-1].ip, to.Port())
 	}
 	return to

@@ -9,7 +9,7 @@ import (
 // Each of these methods starts a fault of the network and returns a function that ends it. Faults may overlap.
 
 // CutOff partitions a host from all others.
-func (w *World) CutOff(h *Host) (mend func()) { return w.cut(w.Hosts(h), []*Host{h}, true) }
+func (w *World) Isolate(h *Host) (mend func()) { return w.cut(w.Hosts(h), []*Host{h}, true) }
 
 // CutPath cuts the connection between two hosts in both directions.
 func (w *World) CutPath(a, b *Host) (mend func()) { return w.cut([]*Host{a}, []*Host{b}, true) }
@@ -18,18 +18,18 @@ func (w *World) CutPath(a, b *Host) (mend func()) { return w.cut([]*Host{a}, []*
 func (w *World) CutDirection(from, to []*Host) (mend func()) { return w.cut(from, to, false) }
 
 // Deafen blocks a host's TCP connections, so that it learns no decisions. Datagrams, including renewals, still arrive.
-func (w *World) Deafen(h *Host) (mend func()) {
-	return w.strike(&h.deaf, h.Name+" learns nothing of what is decided", h.Name+" learns what is decided")
+func (w *World) BlockTCP(h *Host) (mend func()) {
+	return w.strike(&h.tcpBlocked, h.Name+" learns nothing of what is decided", h.Name+" learns what is decided")
 }
 
 // Filter makes a host's packet filter drop new connections to it. Existing ones and datagrams pass.
-func (w *World) Filter(h *Host) (mend func()) {
-	return w.strike(&h.filtered, h.Name+" lets no new connections in", h.Name+" lets new connections in")
+func (w *World) BlockNewConnections(h *Host) (mend func()) {
+	return w.strike(&h.connectBlocked, h.Name+" lets no new connections in", h.Name+" lets new connections in")
 }
 
 // LoseDatagrams drops all datagrams to a host, as with a full receive buffer. Connections work.
-func (w *World) LoseDatagrams(h *Host) (mend func()) {
-	return w.strike(&h.flooded, h.Name+" receives no datagrams", h.Name+" receives datagrams")
+func (w *World) BlockUDP(h *Host) (mend func()) {
+	return w.strike(&h.udpBlocked, h.Name+" receives no datagrams", h.Name+" receives datagrams")
 }
 
 // Unplug blackholes a host's port on the service network without taking its carrier away. The cluster uses another
@@ -39,8 +39,8 @@ func (w *World) Unplug(h *Host) (mend func()) {
 }
 
 // PassOwnOnly makes a host's port on the service network drop all source addresses but its own, like port security.
-func (w *World) PassOwnOnly(h *Host) (mend func()) {
-	return w.strike(&h.ownOnly, h.Name+"'s port on the clients' network passes only its own address", h.Name+"'s port on the clients' network passes all addresses")
+func (w *World) FilterVIPs(h *Host) (mend func()) {
+	return w.strike(&h.vipsFiltered, h.Name+"'s port on the clients' network passes only its own address", h.Name+"'s port on the clients' network passes all addresses")
 }
 
 // strike begins a fault and returns a function that ends it. count tracks how many such faults are active.
@@ -56,12 +56,12 @@ func (w *World) strike(count *int, begun, ended string) (mend func()) {
 }
 
 func (w *World) cut(from, to []*Host, both bool) func() {
-	var ways []way
+	var ways []route
 	for _, a := range from {
 		for _, b := range to {
-			ways = append(ways, way{a.ip, b.ip})
+			ways = append(ways, route{a.ip, b.ip})
 			if both {
-				ways = append(ways, way{b.ip, a.ip})
+				ways = append(ways, route{b.ip, a.ip})
 			}
 		}
 	}
@@ -90,14 +90,14 @@ func names(hosts []*Host) string {
 }
 
 // Slow delays packets from some hosts to others.
-func (w *World) Slow(from, to []*Host, by time.Duration) (mend func()) {
+func (w *World) Delay(from, to []*Host, by time.Duration) (mend func()) {
 	change := func(by time.Duration) {
 		w.note("what %s sends to %s takes %v longer", names(from), names(to), by)
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		for _, a := range from {
 			for _, b := range to {
-				w.network.slow[way{a.ip, b.ip}] = by
+				w.network.delays[route{a.ip, b.ip}] = by
 			}
 		}
 	}
@@ -110,43 +110,43 @@ func (w *World) Renumber(to string) {
 	w.note("the witness has the address %s now", to)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.network.outside = netip.MustParseAddr(to)
+	w.network.witnessAddress = netip.MustParseAddr(to)
 }
 
 // Weather changes the quality of the network.
-func (w *World) Weather(now Weather) (mend func()) {
-	before := w.weather(now)
-	return func() { w.weather(before) }
+func (w *World) Degrade(now LinkQuality) (mend func()) {
+	before := w.setQuality(now)
+	return func() { w.setQuality(before) }
 }
 
-func (w *World) weather(now Weather) (before Weather) {
+func (w *World) setQuality(now LinkQuality) (before LinkQuality) {
 	w.note("the network has %+v", now)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	before, w.network.weather = w.network.weather, now
+	before, w.network.quality = w.network.quality, now
 	return before
 }
 
 // mend ends all faults of the network.
-func (w *World) mend() {
-	w.weather(fair)
+func (w *World) repairNetwork() {
+	w.setQuality(healthyLink)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.network.cuts = map[way]int{}
-	clear(w.network.slow)
+	w.network.cuts = map[route]int{}
+	clear(w.network.delays)
 	for _, h := range w.hosts {
-		h.deaf, h.filtered, h.flooded, h.unplugged, h.ownOnly = 0, 0, 0, 0, 0
+		h.tcpBlocked, h.connectBlocked, h.udpBlocked, h.unplugged, h.vipsFiltered = 0, 0, 0, 0, 0
 	}
 }
 
 // hit counts a fault, and whether it affects a holder.
-func (w *World) hit(hosts ...*Host) {
+func (w *World) countFault(hosts ...*Host) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.faults++
 	for _, h := range hosts {
 		if slices.Contains(w.served(h), true) {
-			w.hits++
+			w.holderFaults++
 			return
 		}
 	}

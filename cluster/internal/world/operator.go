@@ -14,7 +14,7 @@ func (w *World) Command(at *Host, what string, command func(context.Context, *cl
 		w.Fail("%s at %s: no daemon runs there", what, at.Name)
 	}
 	w.note("an operator at %s: %s", at.Name, what)
-	ctx, cancel := context.WithTimeout(context.Background(), settleLimit)
+	ctx, cancel := context.WithTimeout(context.Background(), settleTimeout)
 	defer cancel()
 	if err := command(ctx, node); err != nil {
 		w.Fail("%s at %s: %v", what, at.Name, err)

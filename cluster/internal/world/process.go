@@ -18,17 +18,17 @@ var errKilled = errors.New("the process was killed")
 
 // process is one start of a daemon. The world's mu guards the fields that change.
 type process struct {
-	host      *Host
-	node      *cluster.Node
-	dir       *storage.Dir
-	end       context.CancelFunc
-	ended     chan struct{}
-	err       error // set when it has ended
-	asked     bool  // it was asked to end
-	dead      bool  // killed: its goroutines have no effect any more
-	stopped   bool  // by SIGSTOP, or because its host is paused
-	continued *sync.Cond
-	delayed   []func() // effects that wait until it continues
+	host          *Host
+	node          *cluster.Node
+	dir           *storage.Dir
+	end           context.CancelFunc
+	ended         chan struct{}
+	err           error // set when it has ended
+	stopRequested bool  // it was asked to end
+	dead          bool  // killed: its goroutines have no effect any more
+	stopped       bool  // by SIGSTOP, or because its host is paused
+	continued     *sync.Cond
+	delayed       []func() // effects that wait until it continues
 }
 
 // start starts the daemon with the data on the host's disk. It returns when the daemon is ready or has failed.
@@ -42,7 +42,7 @@ func (h *Host) start() (*process, error) {
 	ready := make(chan struct{})
 	o := cluster.Options{
 		Name: h.Name, Listen: h.ip, GossipPort: 7946, ClusterPort: 7947, Fence: true, Dir: p.dir, Logger: log, Version: "world",
-		Clock: processClock{p}, Network: p, Kernel: processKernel{p}, Memory: processMemory{process: p}, Links: bond.NewMonitor(log, bond.NoLinks),
+		Clock: processClock{p}, Network: p, Kernel: processKernel{p}, Memory: processRuntimeStore{process: p}, Links: bond.NewMonitor(log, bond.NoLinks),
 		Socket: func() (net.Listener, error) { return machine.IdleListener(), nil },
 		Ready:  func() { close(ready) }, Bootstrap: h.world.bootstrap, Counters: member.NewCounters(),
 		LogBytes: h.world.setup.LogBytes,

@@ -21,13 +21,13 @@ type operator struct {
 
 // Timeouts of the operator's commands. A join returns only when the node votes.
 const (
-	patience     = 3 * time.Second
-	joinPatience = 30 * time.Second
+	commandTimeout = 3 * time.Second
+	joinTimeout    = 30 * time.Second
 )
 
 // try sends a command to a host's node, and reports whether it was acknowledged.
 func (h *Host) try(what string, command func(context.Context, api.Daemon) error) bool {
-	return h.tryFor(patience, what, command)
+	return h.tryFor(commandTimeout, what, command)
 }
 
 func (h *Host) tryFor(patience time.Duration, what string, command func(context.Context, api.Daemon) error) bool {
@@ -192,7 +192,7 @@ func (o *operator) join(at, about *Host) bool {
 	return at.try("token", func(ctx context.Context, node api.Daemon) (err error) {
 		token, err = api.Call(ctx, node, api.TokenRequest{})
 		return err
-	}) && about.tryFor(joinPatience, "join", func(ctx context.Context, node api.Daemon) error {
+	}) && about.tryFor(joinTimeout, "join", func(ctx context.Context, node api.Daemon) error {
 		_, err := api.Call(ctx, node, api.JoinRequest{Token: token.Token})
 		return err
 	})
@@ -203,7 +203,7 @@ func (o *operator) finish() {
 	w := o.world
 	var member *Host
 	for _, h := range w.hosts {
-		h.Run(1, 1)
+		h.SetClockRates(1, 1)
 		h.SlowDisk(0)
 		h.Start()
 	}
@@ -214,11 +214,11 @@ func (o *operator) finish() {
 	}
 	for _, h := range w.hosts {
 		if o.out[h] {
-			w.Within(2*joinPatience, h.Name+" is a member again", func() bool { o.remove(member, h); return !o.out[h] })
+			w.Within(2*joinTimeout, h.Name+" is a member again", func() bool { o.remove(member, h); return !o.out[h] })
 		}
 	}
 	for what, undo := range o.undo {
-		w.Within(settleLimit, what, func() bool { return undo(member) })
+		w.Within(settleTimeout, what, func() bool { return undo(member) })
 	}
 	clear(o.undo)
 	for _, h := range w.hosts {
@@ -232,7 +232,7 @@ func (o *operator) check() {
 	w := o.world
 	for _, h := range w.hosts {
 		var got int
-		w.Within(settleLimit, h.Name+" says what is in force", func() bool {
+		w.Within(settleTimeout, h.Name+" says what is in force", func() bool {
 			return h.try("show the specification", func(ctx context.Context, node api.Daemon) error {
 				s, err := api.Call(ctx, node, api.SpecRequest{Consistent: true})
 				if err == nil {

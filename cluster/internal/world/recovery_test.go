@@ -31,19 +31,19 @@ func excuseOutages(w *World) {
 // recoverAsAdvised does what `vipctl recover` tells an operator to do, starting on the given host: it moves to the host
 // with the newest log, and declares the unreachable members lost. It returns the host that continues.
 func recoverAsAdvised(w *World, at *Host) *Host {
-	plan, err := ask(at, api.RecoverRequest{})
+	plan, err := call(at, api.RecoverRequest{})
 	if err != nil && strings.Contains(err.Error(), " has a newer log") {
 		name, _, _ := strings.Cut(err.Error(), " has a newer log")
 		at = w.Host(name)
-		plan, err = ask(at, api.RecoverRequest{})
+		plan, err = call(at, api.RecoverRequest{})
 	}
 	if err == nil {
-		_, err = ask(at, api.RecoverRequest{Yes: true, Lost: plan.Unconfirmed, DownFor: time.Minute})
+		_, err = call(at, api.RecoverRequest{Yes: true, Lost: plan.Unconfirmed, DownFor: time.Minute})
 	}
 	if err != nil {
 		w.Fail("recover on %s: %v", at.Name, err)
 	}
-	w.Within(settleLimit, at.Name+" serves the group", func() bool { return at.Holds("g1") })
+	w.Within(settleTimeout, at.Name+" serves the group", func() bool { return at.Holds("g1") })
 	return at
 }
 
@@ -62,7 +62,7 @@ func rejoinAsAdvised(w *World, member, h *Host) {
 }
 
 func isDrained(at, node *Host) bool {
-	status, _ := ask(at, api.StatusRequest{})
+	status, _ := call(at, api.StatusRequest{})
 	return slices.ContainsFunc(status.Nodes, func(n api.NodeStatus) bool { return n.Name == node.Name && n.Drained })
 }
 
@@ -76,15 +76,15 @@ func TestPairIsRestoredBesideItsWitness(t *testing.T) {
 		w.Move("g1", b)
 		w.Move("g1", a)
 		limit := 3
-		if _, err := ask(a, api.VotersRequest{Limit: &limit}); err != nil {
+		if _, err := call(a, api.VotersRequest{Limit: &limit}); err != nil {
 			w.Fail("voters: %v", err)
 		}
 		w.Sleep(5 * time.Second)
 		b.PowerOff()
-		a.SetBack(backup)
+		a.RollBack(backup)
 		w.Sleep(10 * time.Second)
 		recoverAsAdvised(w, a)
-		if voting, err := ask(a, api.VotersRequest{}); err != nil || voting.Limit != limit {
+		if voting, err := call(a, api.VotersRequest{}); err != nil || voting.Limit != limit {
 			w.Fail("the change after the backup was lost: %+v, %v", voting, err)
 		}
 		rejoinAsAdvised(w, a, witness)
@@ -97,7 +97,7 @@ func TestRecoverAfterVoterMissedPromotions(t *testing.T) {
 		excuseOutages(w)
 		setVoters := func(limit int) {
 			replaceAfter := time.Hour
-			if _, err := ask(w.Leader(), api.VotersRequest{Limit: &limit, ReplaceAfter: &replaceAfter}); err != nil {
+			if _, err := call(w.Leader(), api.VotersRequest{Limit: &limit, ReplaceAfter: &replaceAfter}); err != nil {
 				w.Fail("voters: %v", err)
 			}
 			w.Sleep(10 * time.Second)
@@ -176,7 +176,7 @@ func TestDrainSurvivesAutomaticRejoin(t *testing.T) {
 		})
 		files := drained.Snapshot()
 		files.files["voter"].Data = []byte("nonsense")
-		drained.SetBack(files)
+		drained.RollBack(files)
 		w.Sleep(20 * time.Second)
 		w.Rejoined()
 		if !isDrained(leader, drained) {
@@ -204,7 +204,7 @@ func TestFailedDisksKeepGrantingLeases(t *testing.T) {
 			h.FullDisk(true)
 		}
 		staysHolder(20 * time.Second)
-		if status, _ := ask(holder, api.StatusRequest{}); !status.Conditions.Has(condition.DiskFailed, standbys[0].Name) {
+		if status, _ := call(holder, api.StatusRequest{}); !status.Conditions.Has(condition.DiskFailed, standbys[0].Name) {
 			w.Fail("the status does not report the failed disk: %+v", status.Conditions)
 		}
 		for _, h := range standbys {

@@ -12,7 +12,7 @@ import (
 
 // SameState fails the scenario unless all hosts reach the same log index with identical states.
 func (w *World) SameState() {
-	w.Within(settleLimit, "all hosts have the newest state", func() bool {
+	w.Within(settleTimeout, "all hosts have the newest state", func() bool {
 		first, text := w.hosts[0].state()
 		for _, h := range w.hosts[1:] {
 			index, other := h.state()

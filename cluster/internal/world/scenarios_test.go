@@ -14,7 +14,7 @@ import (
 func TestCutOffHolder(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		holder := w.Holder("g1")
-		mend := w.CutOff(holder)
+		mend := w.Isolate(holder)
 		w.Within(failover, "another host serves", func() bool { h := w.Holder("g1"); return h != nil && h != holder })
 		mend()
 		w.Sleep(time.Second)
@@ -27,7 +27,7 @@ func TestCutOffHolder(t *testing.T) {
 func TestMoveByOldView(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		leader, _, third := roles(w)
-		mend := w.Deafen(third)
+		mend := w.BlockTCP(third)
 		for _, to := range []*Host{leader, third} {
 			w.Move("g1", to)
 			if !to.Holds("g1") {
@@ -40,7 +40,7 @@ func TestMoveByOldView(t *testing.T) {
 
 // roles returns the leader, a holder of g1 that is not the leader, and a third host.
 func roles(w *World) (leader, holder, third *Host) {
-	w.Within(settleLimit, "there is a leader", func() bool { leader = w.Leader(); return leader != nil })
+	w.Within(settleTimeout, "there is a leader", func() bool { leader = w.Leader(); return leader != nil })
 	holder, third = w.Hosts(leader)[0], w.Hosts(leader)[1]
 	w.Move("g1", holder)
 	w.Within(time.Second, "the leader leads on", func() bool { return w.Leader() == leader })
@@ -51,9 +51,9 @@ func roles(w *World) (leader, holder, third *Host) {
 func TestCorrectedClock(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		_, holder, _ := roles(w)
-		holder.Run(1, 0.9)
+		holder.SetClockRates(1, 0.9)
 		w.Sleep(time.Second)
-		w.CutOff(holder)
+		w.Isolate(holder)
 		w.HeldWithin(failover)
 	})
 }
@@ -62,7 +62,7 @@ func TestCorrectedClock(t *testing.T) {
 func TestPausedHolder(t *testing.T) {
 	Play(t, Setup{Hosts: 5, Groups: 1}, func(w *World) {
 		leader, holder, _ := roles(w)
-		w.Deafen(holder) // it has to hear of it from the voters, not from the log
+		w.BlockTCP(holder) // it has to hear of it from the voters, not from the log
 		w.CutDirection([]*Host{leader}, []*Host{holder})
 		holder.Pause()
 		w.HeldWithin(failover)
@@ -76,7 +76,7 @@ func TestPausedHolder(t *testing.T) {
 func TestRemovedHostThatDoesNotHearOfIt(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		leader, holder, _ := roles(w)
-		w.Deafen(holder)
+		w.BlockTCP(holder)
 		w.Command(leader, "remove "+holder.Name, func(ctx context.Context, node *cluster.Node) error {
 			_, err := api.Call(ctx, node, api.RemoveRequest{Node: holder.Name, Force: true})
 			return err
@@ -90,7 +90,7 @@ func TestOnlyOneKnowsTheNewestVoters(t *testing.T) {
 	for seed := range uint64(5) {
 		Play(t, Setup{Hosts: 3, Groups: 1, Seed: seed + 1}, func(w *World) {
 			leader, out, stays := roles(w)
-			mend := w.Deafen(stays)
+			mend := w.BlockTCP(stays)
 			leader.try("remove "+out.Name, func(ctx context.Context, node api.Daemon) error {
 				_, err := api.Call(ctx, node, api.RemoveRequest{Node: out.Name, Force: true})
 				return err

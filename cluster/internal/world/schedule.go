@@ -17,7 +17,7 @@ const playTime = time.Second
 const perCluster = 8
 
 // Chance plays schedules of random faults. The first has the setup's seed, and each one after it the next.
-func (w *World) Chance() {
+func (w *World) PlayRandomSchedules() {
 	o := &operator{world: w, version: formedPriority, ackVersion: formedPriority, out: map[*Host]bool{}, undo: map[string]func(*Host) bool{}}
 	for i := range perCluster {
 		w.begin(i)
@@ -31,8 +31,8 @@ func (w *World) begin(before int) {
 	if before > 0 {
 		w.setup.Seed++
 	}
-	w.faults, w.hits = 0, 0
-	w.callTakes = time.Duration(w.setup.Seed%3) * 300 * time.Microsecond
+	w.faults, w.holderFaults = 0, 0
+	w.syscallLatency = time.Duration(w.setup.Seed%3) * 300 * time.Microsecond
 	w.mu.Unlock()
 	w.journal.clear()
 	w.note("schedule %d begins; -world.seed=%d plays it again, with what the cluster went through before", w.setup.Seed, w.setup.Seed-uint64(before))
@@ -63,8 +63,8 @@ func (w *World) schedule(o *operator) {
 	}
 	if last := w.hosts[len(w.hosts)-1]; w.setup.Witness {
 		line := time.Duration(w.setup.Seed%4) * 15 * time.Millisecond
-		w.Slow(w.Hosts(last), []*Host{last}, line)
-		w.Slow([]*Host{last}, w.Hosts(last), line)
+		w.Delay(w.Hosts(last), []*Host{last}, line)
+		w.Delay([]*Host{last}, w.Hosts(last), line)
 	}
 	for i, h := range w.hosts {
 		course(10+i, h.injectHostFault)
@@ -79,7 +79,7 @@ func (w *World) schedule(o *operator) {
 	if len(w.failures) > 0 {
 		panic(failed{})
 	}
-	w.mend()
+	w.repairNetwork()
 	o.finish()
 	w.Settle()
 	o.check()
@@ -90,18 +90,18 @@ func (w *World) schedule(o *operator) {
 func (w *World) isEnough() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.faults >= 3 && w.hits > 0 || len(w.failures) > 0
+	return w.faults >= 3 && w.holderFaults > 0 || len(w.failures) > 0
 }
 
 // span returns a random duration: usually short, sometimes seconds.
-func span(r *rand.Rand) time.Duration {
+func randomDuration(r *rand.Rand) time.Duration {
 	return time.Duration(r.ExpFloat64() * float64([]time.Duration{20, 200, 1000}[r.IntN(3)]) * float64(time.Millisecond))
 }
 
 // injectHostFault causes one fault of a host or its daemon.
 func (h *Host) injectHostFault(r *rand.Rand) {
-	w, lasts := h.world, span(r)
-	w.hit(h)
+	w, lasts := h.world, randomDuration(r)
+	w.countFault(h)
 	switch r.IntN(11) {
 	case 0:
 		h.Kill()
@@ -125,7 +125,7 @@ func (h *Host) injectHostFault(r *rand.Rand) {
 		h.Resume()
 	case 6:
 		// The hardware's clocks of two hosts differ by up to 1 %.
-		h.Run(1+(r.Float64()-0.5)/100, 1+(r.Float64()-0.5)/4)
+		h.SetClockRates(1+(r.Float64()-0.5)/100, 1+(r.Float64()-0.5)/4)
 	case 7:
 		h.SlowDisk(lasts / 10)
 	case 8:
@@ -155,7 +155,7 @@ func (h *Host) injectHostFault(r *rand.Rand) {
 			h.backup = Snapshot{h.disk.image()}
 			return
 		}
-		h.SetBack(h.backup)
+		h.RollBack(h.backup)
 	}
 }
 
@@ -164,11 +164,11 @@ func (w *World) injectNetworkFault(r *rand.Rand) {
 	h := w.hosts[r.IntN(len(w.hosts))]
 	others := w.Hosts(h)
 	other := others[r.IntN(len(others))]
-	w.hit(h)
+	w.countFault(h)
 	var mend func()
 	switch r.IntN(6) {
 	case 0:
-		mend = w.CutOff(h)
+		mend = w.Isolate(h)
 	case 1:
 		mend = w.CutPath(h, other)
 	case 2:
@@ -178,8 +178,8 @@ func (w *World) injectNetworkFault(r *rand.Rand) {
 	case 4:
 		mend = w.CutDirection([]*Host{h}, others)
 	case 5:
-		mend = w.Weather(Weather{Loss: r.Float64() / 3, Twice: r.Float64() / 4, Delay: time.Duration(1 + r.Int64N(int64(100*time.Millisecond)))})
+		mend = w.Degrade(LinkQuality{Loss: r.Float64() / 3, Duplication: r.Float64() / 4, Delay: time.Duration(1 + r.Int64N(int64(100*time.Millisecond)))})
 	}
-	time.Sleep(span(r))
+	time.Sleep(randomDuration(r))
 	mend()
 }

@@ -32,7 +32,7 @@ func TestChance(t *testing.T) {
 		if s/perCluster%2 == 0 {
 			setup.LogBytes = 4 << 10 // some dozen entries
 		}
-		w := run(t, setup, (*World).Chance)
+		w := run(t, setup, (*World).PlayRandomSchedules)
 		if w.report(t); t.Failed() {
 			return
 		}

@@ -56,7 +56,7 @@ func (s *situation) run() {
 		groups[i].Probe = true
 		groups[i].Checks = []state.CheckUse{{Name: "service", Weight: -20}}
 	}
-	if _, err := ask(s.hosts[0], api.ApplyRequest{Groups: groups, Checks: []state.Check{ServiceCheck()}}); err != nil {
+	if _, err := call(s.hosts[0], api.ApplyRequest{Groups: groups, Checks: []state.Check{ServiceCheck()}}); err != nil {
 		s.Fail("apply: %v", err)
 	}
 	s.Within(snapshot.DetectionTime, "the cluster is healthy", func() bool { return s.statusAt(s.hosts[0]).Health == api.OK })
@@ -96,7 +96,7 @@ func (s *situation) causeFault() {
 		stop := []func(){h.PowerOff, h.Kill, h.Stop, h.Halt}[s.random.IntN(4)]
 		stop()
 	case 2:
-		s.CutOff(h)
+		s.Isolate(h)
 		s.severed = s.Hosts()
 	case 3:
 		s.CutPath(h, other)
@@ -108,11 +108,11 @@ func (s *situation) causeFault() {
 		s.CutDirection(s.Hosts(h), []*Host{h})
 		s.severed = s.Hosts()
 	case 6:
-		s.Filter(h)
+		s.BlockNewConnections(h)
 	case 7:
 		s.Unplug(h)
 	case 8:
-		s.PassOwnOnly(h)
+		s.FilterVIPs(h)
 	case 9:
 		h.SetService(false)
 	}
@@ -161,7 +161,7 @@ func (s *situation) truthOf(group string) groupTruth {
 	return groupTruth{
 		holder:     h.Name,
 		unplugged:  h.unplugged > 0,
-		filtered:   h.ownOnly > 0,
+		filtered:   h.vipsFiltered > 0,
 		severed:    slices.Contains(s.severed, h),
 		serviceOff: h.serviceDown.Load(),
 	}
@@ -202,7 +202,7 @@ func (s *situation) compare(status api.Status) {
 func (s *situation) isCut(from, to *Host) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.network.cuts[way{from.ip, to.ip}] > 0
+	return s.network.cuts[route{from.ip, to.ip}] > 0
 }
 
 // failOneNode tests the claim that one node can fail without an outage.

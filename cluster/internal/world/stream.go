@@ -100,7 +100,7 @@ func (s *stream) put(segment []byte) {
 // transmit sends all waiting segments, and tries again after a timeout.
 func (s *stream) transmit(timeout time.Duration) {
 	w := s.owner.host.world
-	delay, ok := w.network.both(s.local.Addr(), s.remote.Addr())
+	delay, ok := w.network.roundTrip(s.local.Addr(), s.remote.Addr())
 	switch waited := timeout - firstRetransmission; {
 	case s.forgotten:
 	case ok && s.peer.forgotten:

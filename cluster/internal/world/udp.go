@@ -88,13 +88,13 @@ func (s *packets) Send(data []byte, to netip.AddrPort) error {
 		return net.ErrClosed
 	}
 	sent := packet{bytes.Clone(data), s.at}
-	s.owner.act(func() { w.network.send(sent, w.network.inside(to)) })
+	s.owner.act(func() { w.network.send(sent, w.network.translate(to)) })
 	return nil
 }
 
 func (n *network) send(p packet, to netip.AddrPort) {
 	copies := 1
-	if n.rand.Float64() < n.weather.Twice {
+	if n.rand.Float64() < n.quality.Duplication {
 		copies = 2
 	}
 	for range copies {
@@ -107,7 +107,7 @@ func (n *network) send(p packet, to netip.AddrPort) {
 func (n *network) arrive(p packet, to netip.AddrPort) {
 	n.world.mu.Lock()
 	defer n.world.mu.Unlock()
-	if s := n.packets[to]; s != nil && len(s.waiting) < receiveBuffer && s.owner.host.flooded == 0 {
+	if s := n.packets[to]; s != nil && len(s.waiting) < receiveBuffer && s.owner.host.udpBlocked == 0 {
 		s.waiting = append(s.waiting, p)
 		s.changed.Broadcast()
 	}

@@ -12,15 +12,15 @@ func farWitness(t *testing.T, scenario func(w *World, holder, other, witness *Ho
 	t.Helper()
 	Play(t, Setup{Hosts: 3, Groups: 1, Witness: true}, func(w *World) {
 		a, b, witness := w.Host("a"), w.Host("b"), w.Host("c")
-		w.Slow([]*Host{witness}, []*Host{a, b}, 50*time.Millisecond)
-		w.Slow([]*Host{a, b}, []*Host{witness}, 50*time.Millisecond)
+		w.Delay([]*Host{witness}, []*Host{a, b}, 50*time.Millisecond)
+		w.Delay([]*Host{a, b}, []*Host{witness}, 50*time.Millisecond)
 		w.Move("g1", a)
 		scenario(w, a, b, witness)
 	})
 }
 
 // back starts a host, and waits until all three can do without any other one: a voter that has booted promises nothing at first.
-func (w *World) back(h *Host) {
+func (w *World) startAndSettle(h *Host) {
 	h.Start()
 	w.Rejoined()
 	w.Sleep(5 * time.Second)
@@ -41,13 +41,13 @@ func TestWitnessDoesNotLead(t *testing.T) {
 			}
 		}
 		for range 4 { // the witness is elected in some of them
-			w.Within(settleLimit, "a host leads", leads(holder, other))
+			w.Within(settleTimeout, "a host leads", leads(holder, other))
 			leader := w.Leader()
 			leader.PowerOff()
-			w.Within(settleLimit, "the other host leads", leads(w.Hosts(leader, witness)...))
-			w.back(leader)
+			w.Within(settleTimeout, "the other host leads", leads(w.Hosts(leader, witness)...))
+			w.startAndSettle(leader)
 		}
-		w.Within(settleLimit, "a host leads", leads(holder, other))
+		w.Within(settleTimeout, "a host leads", leads(holder, other))
 	})
 }
 
@@ -56,14 +56,14 @@ func TestWitnessIsFar(t *testing.T) {
 	farWitness(t, func(w *World, holder, other, witness *Host) {
 		witness.PowerOff()
 		w.stays("g1", holder, 5*time.Second)
-		w.back(witness)
+		w.startAndSettle(witness)
 		other.PowerOff()
 		w.stays("g1", holder, 5*time.Second)
-		w.back(other)
+		w.startAndSettle(other)
 		mend := w.CutPath(holder, other)
 		w.stays("g1", holder, 5*time.Second)
 		mend()
-		w.back(other)
+		w.startAndSettle(other)
 		holder.PowerOff()
 		w.HeldWithin(failover + 200*time.Millisecond) // the witness is 100 ms away
 		w.stays("g1", other, 5*time.Second)
@@ -98,9 +98,9 @@ func TestHostFindsOnlyTheWitness(t *testing.T) {
 // The witness boots, and does not know yet that one of the hosts dies at that moment. The other one leads on, and soon has its group again.
 func TestHostDiesWhileTheWitnessBoots(t *testing.T) {
 	farWitness(t, func(w *World, a, b, witness *Host) {
-		w.back(witness)
+		w.startAndSettle(witness)
 		for range 3 {
-			w.Within(settleLimit, "a host leads", func() bool { l := w.Leader(); return l == a || l == b })
+			w.Within(settleTimeout, "a host leads", func() bool { l := w.Leader(); return l == a || l == b })
 			leader := w.Leader()
 			other := w.Hosts(leader, witness)[0]
 			w.Move("g1", leader)
@@ -110,7 +110,7 @@ func TestHostDiesWhileTheWitnessBoots(t *testing.T) {
 			other.PowerOff()
 			w.Sleep(state.LAN.Lease)
 			w.HeldWithin(10 * time.Second) // an election, which may need a second attempt
-			w.back(other)
+			w.startAndSettle(other)
 			w.Sleep(5 * time.Second)
 		}
 	})

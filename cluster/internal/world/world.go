@@ -19,25 +19,25 @@ import (
 
 // World contains hosts in a network.
 type World struct {
-	setup   Setup
-	began   time.Time
-	journal *journal
-	zombies sync.WaitGroup
+	setup      Setup
+	began      time.Time
+	journal    *journal
+	background sync.WaitGroup
 
-	mu        sync.Mutex // guards the network, the kernels and the following fields; held only briefly
-	network   *network
-	hosts     []*Host
-	failures  []string
-	gaps      gaps
-	over      bool          // nothing may be started any more
-	lease     time.Duration // the longest possible lease
-	callTakes time.Duration // maximum duration of a daemon's system call
-	faults    int           // number of faults in this schedule
-	hits      int           // number of faults in it that affected a holder
+	mu             sync.Mutex // guards the network, the kernels and the following fields; held only briefly
+	network        *network
+	hosts          []*Host
+	failures       []string
+	gaps           gaps
+	over           bool          // nothing may be started any more
+	lease          time.Duration // the longest possible lease
+	syscallLatency time.Duration // maximum duration of a daemon's system call
+	faults         int           // number of faults in this schedule
+	holderFaults   int           // number of faults in it that affected a holder
 	// bootstrap returns the bootstrap section of every host's node file. It is nil if there is none.
 	bootstrap func(context.Context) (membership.BootstrapConfig, error)
 	// wrote, if set, observes each fdatasync with the file's name and content.
-	wrote func(d *disk, name string, content []byte)
+	onSyncData func(d *disk, name string, content []byte)
 }
 
 // failed is the panic value that ends a scenario.
@@ -58,8 +58,8 @@ func (w *World) report(t *testing.T) {
 // run runs a scenario and returns its world when everything has ended.
 func run(t *testing.T, s Setup, scenario func(*World)) (w *World) {
 	t.Helper()
-	images := formed(t, s)
-	root := directory(t)
+	images := formedDisks(t, s)
+	root := tempDir(t)
 	defer os.RemoveAll(root)
 	synctest.Test(t, func(*testing.T) {
 		w = newWorld(s, root)
@@ -72,7 +72,7 @@ func run(t *testing.T, s Setup, scenario func(*World)) (w *World) {
 			}
 			w.Settle()
 			time.Sleep(time.Second) // the last host may still get a group
-			w.zombies.Go(w.watch)
+			w.background.Go(w.watch)
 			scenario(w)
 		})
 	})
@@ -90,7 +90,7 @@ func (w *World) attempt(do func()) {
 }
 
 func newWorld(s Setup, root string) *World {
-	w := &World{setup: s, began: time.Now(), lease: usualLease, gaps: gaps{lastServed: map[netip.Addr]time.Time{}, disturbed: map[way]time.Time{}}}
+	w := &World{setup: s, began: time.Now(), lease: usualLease, gaps: gaps{lastServed: map[netip.Addr]time.Time{}, disturbed: map[route]time.Time{}}}
 	w.journal = newJournal(w)
 	w.network = newNetwork(w, s.Seed)
 	for i := range s.Hosts {
@@ -109,13 +109,13 @@ func newWorld(s Setup, root string) *World {
 // end stops everything. Virtual time stops when the bubble's function returns, so nothing may wait for it then.
 func (w *World) end() {
 	w.attempt(func() {
-		w.mend()
+		w.repairNetwork()
 		w.mu.Lock()
 		w.over = true
 		w.mu.Unlock()
 		for _, h := range w.hosts {
-			h.Run(1, 1)
-			h.ask()
+			h.SetClockRates(1, 1)
+			h.requestStop()
 		}
 	})
 	for range 2 { // killed processes may still connect
@@ -124,7 +124,7 @@ func (w *World) end() {
 			s.forget()
 		}
 		w.mu.Unlock()
-		w.zombies.Wait()
+		w.background.Wait()
 	}
 	time.Sleep(time.Minute)
 }
@@ -165,7 +165,7 @@ func (w *World) outlastLeases() {
 }
 
 // take waits for a random time up to limit.
-func (w *World) take(limit time.Duration) {
+func (w *World) sleepUpTo(limit time.Duration) {
 	if limit > 0 {
 		time.Sleep(rand.N(limit))
 	}

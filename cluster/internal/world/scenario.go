@@ -90,14 +90,14 @@ func (w *World) Within(limit time.Duration, what string, holds func() bool) {
 
 // settleLimit is the maximum time for a cluster to recover after all faults have ended. It allows for elections by
 // Raft's own timeouts.
-const settleLimit = 15 * time.Second
+const settleTimeout = 15 * time.Second
 
 // Settle waits until all groups have a holder.
-func (w *World) Settle() { w.HeldWithin(settleLimit) }
+func (w *World) Settle() { w.HeldWithin(settleTimeout) }
 
 // Rejoined waits until all groups have a holder, and all hosts take part again.
 func (w *World) Rejoined() {
-	w.Within(settleLimit, "all hosts are alive", func() bool {
+	w.Within(settleTimeout, "all hosts are alive", func() bool {
 		leader := w.Leader()
 		if leader == nil {
 			return false

@@ -21,13 +21,13 @@ func (h *Host) setStopped(event string, stopped bool) {
 // Pause pauses the whole machine, including its clocks, as a hypervisor does. The machine cannot detect that.
 func (h *Host) Pause() {
 	h.world.note("%s is paused", h.Name)
-	h.setClockRates(0, 0)
+	h.changeClockRates(0, 0)
 }
 
 // Resume ends a pause.
 func (h *Host) Resume() {
 	h.world.note("%s is resumed", h.Name)
-	h.setClockRates(1, 1)
+	h.changeClockRates(1, 1)
 }
 
 // Suspend suspends the machine to RAM. Unlike after a pause, the lease clock afterwards includes the time that has
@@ -36,14 +36,14 @@ func (h *Host) Suspend() (resume func()) {
 	w := h.world
 	w.note("%s is suspended", h.Name)
 	began := time.Now()
-	h.setClockRates(0, 0)
+	h.changeClockRates(0, 0)
 	return func() {
 		measured := int64(max(time.Since(began).Round(time.Second), time.Second))
 		w.mu.Lock()
 		h.hardware.at += measured
 		h.asleep += measured
 		for t := range h.timers {
-			if t.waker {
+			if t.firesOnResume {
 				t.fire()
 			}
 		}
@@ -54,13 +54,13 @@ func (h *Host) Suspend() (resume func()) {
 
 // Run sets the rates of the host's clocks: that of the hardware, and that of the system time, which a time
 // synchronization client may slew by up to an eighth.
-func (h *Host) Run(hardware, corrected float64) {
+func (h *Host) SetClockRates(hardware, corrected float64) {
 	h.world.note("%s's clock runs at %.4f, its corrected time at %.4f", h.Name, hardware, corrected)
-	h.setClockRates(hardware, corrected)
+	h.changeClockRates(hardware, corrected)
 }
 
 // setClockRates changes the rates of both clocks. A rate of 0 also stops the daemon.
-func (h *Host) setClockRates(hardware, corrected float64) {
+func (h *Host) changeClockRates(hardware, corrected float64) {
 	w := h.world
 	w.mu.Lock()
 	defer w.mu.Unlock()

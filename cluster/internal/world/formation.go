@@ -11,7 +11,7 @@ import (
 )
 
 // directory creates a directory in memory if possible, because the world determines the speed of disks.
-func directory(t *testing.T) string {
+func tempDir(t *testing.T) string {
 	root, err := os.MkdirTemp("/dev/shm", "vipd-world-")
 	if err != nil {
 		return t.TempDir()
@@ -25,7 +25,7 @@ var (
 )
 
 // formed returns the disks of a cluster that was created and stopped. They are created only once for each setup.
-func formed(t *testing.T, s Setup) []image {
+func formedDisks(t *testing.T, s Setup) []image {
 	t.Helper()
 	s.Seed = 0
 	formedMu.Lock()
@@ -33,14 +33,14 @@ func formed(t *testing.T, s Setup) []image {
 	if images[s] != nil {
 		return images[s]
 	}
-	images[s] = left(t, s, (*World).form)
+	images[s] = disksAfter(t, s, (*World).form)
 	return images[s]
 }
 
 // left returns the disks of hosts that were stopped after a scenario.
-func left(t *testing.T, s Setup, scenario func(*World)) (disks []image) {
+func disksAfter(t *testing.T, s Setup, scenario func(*World)) (disks []image) {
 	t.Helper()
-	root := directory(t)
+	root := tempDir(t)
 	defer os.RemoveAll(root)
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(s, root)
@@ -58,13 +58,13 @@ func left(t *testing.T, s Setup, scenario func(*World)) (disks []image) {
 
 // form creates a cluster with its groups and adds all other hosts, in the same way as vipctl.
 func (w *World) form() {
-	w.found(w.hosts[0])
+	w.initCluster(w.hosts[0])
 	for _, h := range w.hosts[1:] {
 		w.join(w.hosts[0], h)
 	}
 }
 
-func (w *World) found(first *Host) {
+func (w *World) initCluster(first *Host) {
 	ctx := context.Background()
 	first.Start()
 	if _, err := api.Call(ctx, first.Node(), api.InitRequest{}); err != nil {

@@ -12,7 +12,7 @@ import (
 )
 
 // withdrawn makes a voter withdraw the holder's lease, by a short interruption of their connection.
-func withdrawn(w *World, holder, voter *Host) {
+func interruptRenewals(w *World, holder, voter *Host) {
 	mend := w.CutPath(holder, voter)
 	w.Sleep(time.Second)
 	mend()
@@ -24,7 +24,7 @@ func withdrawn(w *World, holder, voter *Host) {
 func TestHoldIsPutBack(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 2}, func(w *World) {
 		_, holder, third := roles(w)
-		hold(w, holder, 15*time.Second)
+		restartHold(w, holder, 15*time.Second)
 		holder.Stop()
 		before := holder.Snapshot()
 		holder.Start()
@@ -36,7 +36,7 @@ func TestHoldIsPutBack(t *testing.T) {
 		w.Move("g1", third)
 		w.Sleep(time.Second)
 		holder.Kill()
-		holder.PutBack(before)
+		holder.RestoreDataDir(before)
 		w.Sleep(40 * time.Second) // it has joined anew, and votes
 		w.Hosts(holder, third)[0].PowerOff()
 		w.Sleep(time.Second)
@@ -49,7 +49,7 @@ func TestHoldIsPutBack(t *testing.T) {
 func TestReinstalledVoter(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		leader, holder, voter := roles(w)
-		withdrawn(w, holder, voter)
+		interruptRenewals(w, holder, voter)
 		w.Reinstall(voter, w.Hosts(voter)[0])
 		w.Sleep(15 * time.Second) // it votes
 		w.CutPath(holder, leader)
@@ -64,8 +64,8 @@ func TestVoterThatWasSetBack(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		leader, holder, voter := roles(w)
 		before := voter.Snapshot()
-		withdrawn(w, holder, voter)
-		voter.SetBack(before)
+		interruptRenewals(w, holder, voter)
+		voter.RollBack(before)
 		w.Sleep(10 * time.Second) // it has caught up, and votes again
 		w.CutPath(holder, leader)
 		w.Sleep(2 * time.Second)
@@ -86,21 +86,21 @@ func TestOneIsLostAndOneIsSetBack(t *testing.T) {
 				h.excuse(true)
 			}
 			lost.PowerOff()
-			back.SetBack(before)
+			back.RollBack(before)
 			w.Within(5*time.Second, back.Name+" says what it waits for", func() bool { return warns(back, condition.NoQuorum, "waiting for the voters that are down") })
 			if !leads {
 				leader.Kill()
 				leader.Start()
 				w.Sleep(5 * time.Second)
 			}
-			_, err := ask(leader, api.RemoveRequest{Node: lost.Name, Force: true})
+			_, err := call(leader, api.RemoveRequest{Node: lost.Name, Force: true})
 			if err != nil {
-				_, err = ask(leader, api.RecoverRequest{Yes: true, Lost: []string{lost.Name}, DownFor: time.Minute})
+				_, err = call(leader, api.RecoverRequest{Yes: true, Lost: []string{lost.Name}, DownFor: time.Minute})
 			}
 			if err != nil {
 				w.Fail("%v", err)
 			}
-			w.Within(settleLimit, "somebody answers", func() bool { return w.Holder("g1") != nil })
+			w.Within(settleTimeout, "somebody answers", func() bool { return w.Holder("g1") != nil })
 		})
 	}
 }
@@ -130,8 +130,8 @@ func TestTwoOfThreeVotersAreSetBack(t *testing.T) {
 		beforeB, beforeC := b.Snapshot(), c.Snapshot()
 		w.Move("g1", leader)
 		w.Sleep(2 * time.Second)
-		b.SetBack(beforeB)
-		c.SetBack(beforeC)
+		b.RollBack(beforeB)
+		c.RollBack(beforeC)
 		w.HeldWithin(5 * time.Second)
 		w.Sleep(30 * time.Second) // they have joined anew, and vote
 		leader.PowerOff()
@@ -151,10 +151,10 @@ func TestAllVotersAreSetBack(t *testing.T) {
 		w.Move("g1", spare)
 		w.Sleep(2 * time.Second)
 		for h, then := range before {
-			h.SetBack(then)
+			h.RollBack(then)
 		}
 		w.Sleep(10 * time.Second)
-		if _, err := ask(spare, api.RecoverRequest{Yes: true, DownFor: time.Minute}); err != nil {
+		if _, err := call(spare, api.RecoverRequest{Yes: true, DownFor: time.Minute}); err != nil {
 			w.Fail("%v", err)
 		}
 		w.Settle()
@@ -171,9 +171,9 @@ func TestDamagedDisk(t *testing.T) {
 				files.files[name].Data = []byte("nonsense")
 			}
 		}
-		voter.SetBack(files)
+		voter.RollBack(files)
 		w.Sleep(30 * time.Second)
-		w.CutOff(w.Holder("g1")) // which takes the others
+		w.Isolate(w.Holder("g1")) // which takes the others
 		w.HeldWithin(failover)
 	})
 }
@@ -186,7 +186,7 @@ func TestOneOfTwoVotersIsSetBack(t *testing.T) {
 		w.Move("g1", a)
 		w.Move("g1", b)
 		w.Sleep(2 * time.Second)
-		b.SetBack(before)
+		b.RollBack(before)
 		w.Sleep(30 * time.Second)
 		w.Settle()
 		a.Kill()
@@ -225,9 +225,9 @@ func TestVoterForgetsALongLease(t *testing.T) {
 			voter = hear[1]
 		}
 		before := voter.Snapshot()
-		hold(w, holder, 6*time.Second)
+		restartHold(w, holder, 6*time.Second)
 		holder.Halt()
-		voter.SetBack(before)
+		voter.RollBack(before)
 		w.Sleep(6 * time.Second)
 	})
 }
@@ -242,14 +242,14 @@ func TestVoteIsForgotten(t *testing.T) {
 			backups[h] = h.Snapshot()
 		}
 		first.PowerOff()
-		w.Within(settleLimit, "another leads", func() bool { return w.Leader() != nil && w.Leader() != first })
+		w.Within(settleTimeout, "another leads", func() bool { return w.Leader() != nil && w.Leader() != first })
 		second := w.Leader()
 		voter := w.Hosts(first, second)[0]
 		w.Move("g1", second)
 		w.Move("g2", second)
 		w.Sleep(time.Second)
-		mend := w.CutOff(second)
-		voter.SetBack(backups[voter])
+		mend := w.Isolate(second)
+		voter.RollBack(backups[voter])
 		first.Start()
 		w.Sleep(4 * time.Second)
 		mend()
@@ -282,13 +282,13 @@ func TestVoterIsSetBackBeforeTwoChanges(t *testing.T) {
 		give("learner", added...)
 		lastWeek := leader.Snapshot()
 		w.Sleep(time.Minute)
-		mend := w.CutOff(behind)
+		mend := w.Isolate(behind)
 		give("voter", added...)
 		w.Sleep(5 * time.Second)
 		mend2 := w.cut([]*Host{leader}, append([]*Host{holder}, added...), true)
 		mend3 := w.cut([]*Host{behind}, append([]*Host{holder}, added...), true)
 		mend()
-		leader.SetBack(lastWeek)
+		leader.RollBack(lastWeek)
 		w.Sleep(30 * time.Second)
 		if !holder.Holds("g1") {
 			w.Fail("%s, which most voters hear, does not hold the group", holder.Name)

@@ -14,7 +14,7 @@ import (
 )
 
 // keys returns what a witness has on its disk, and a client that uses it without the daemon's restraint.
-func (w *World) keys(witness *Host) (trust.Secret, *trust.CallClient) {
+func (w *World) witnessKeys(witness *Host) (trust.Secret, *trust.CallClient) {
 	p := witness.running()
 	id, _, err := p.dir.Identity()
 	secret, damaged := trust.SecretFromBytes(id.Secret)
@@ -34,12 +34,12 @@ func TestWitnessCannotCommand(t *testing.T) {
 		if err := api.Do(ctx, witness.Node(), api.DrainRequest{Node: holder.Name, On: true}); !errors.Is(err, trust.ErrWitness) {
 			w.Fail("vipctl drain at the witness: %v", err)
 		}
-		secret, calls := w.keys(witness)
+		secret, calls := w.witnessKeys(witness)
 		defer calls.Close()
 		if !secret.IsForWitness() {
 			w.Fail("the witness has the cluster's secret")
 		}
-		w.Within(settleLimit, "a host leads", func() bool { l := w.Leader(); return l == holder || l == other })
+		w.Within(settleTimeout, "a host leads", func() bool { l := w.Leader(); return l == holder || l == other })
 		drain := map[string]any{"command": state.Command{Drain: &state.Drain{Node: holder.Name, On: true}}, "term": 1}
 		for method, in := range map[string]any{
 			"propose": drain, "examine": struct{}{}, "rotate": struct{}{}, "abort-rotation": struct{}{}, "secret": struct{}{},
@@ -68,14 +68,14 @@ func TestWitnessCannotCommand(t *testing.T) {
 // A new secret comes with new keys for the witness, and the former ones are worth nothing.
 func TestWitnessGetsNewKeys(t *testing.T) {
 	farWitness(t, func(w *World, holder, other, witness *Host) {
-		w.Within(settleLimit, "a host leads", func() bool { l := w.Leader(); return l == holder || l == other })
-		_, former := w.keys(witness)
+		w.Within(settleTimeout, "a host leads", func() bool { l := w.Leader(); return l == holder || l == other })
+		_, former := w.witnessKeys(witness)
 		defer former.Close()
 		w.Command(holder, "rotate the secret", func(ctx context.Context, node *cluster.Node) error {
 			_, err := api.Call(ctx, node, api.SecretRotateRequest{})
 			return err
 		})
-		secret, calls := w.keys(witness)
+		secret, calls := w.witnessKeys(witness)
 		defer calls.Close()
 		ctx, end := context.WithTimeout(context.Background(), time.Minute)
 		defer end()

@@ -29,7 +29,7 @@ func TestTakeoverWaitsForNoDisk(t *testing.T) {
 						h.SlowDisk(takes)
 					}
 					w.Sleep(time.Second)
-					w.CutOff(holder)
+					w.Isolate(holder)
 					w.Within(failover, "another host serves", func() bool { h := w.Holder("g1"); return h != nil && h != holder })
 					for _, h := range w.hosts {
 						h.SlowDisk(0)
@@ -72,13 +72,13 @@ func TestHostWhoseDiskHangsIsPassedOver(t *testing.T) {
 		w.apply(leader, g)
 		hangs.SlowDisk(time.Hour)
 		w.Within(15*time.Second, "the status says so", func() bool { return warns(leader, condition.DiskHung, hangs.Name) })
-		if _, err := ask(leader, api.DrainRequest{Node: holder.Name, On: true}); err != nil || !leader.Holds("g1") {
+		if _, err := call(leader, api.DrainRequest{Node: holder.Name, On: true}); err != nil || !leader.Holds("g1") {
 			w.Fail("the drain does not move the group to %s: %v", leader.Name, err)
 		}
-		refused(leader, api.MoveRequest{Group: "g1", Node: hangs.Name}, "its disk is hung")
-		refused(leader, api.DrainRequest{Node: leader.Name, On: true}, "g1 would be down")
+		expectRefusal(leader, api.MoveRequest{Group: "g1", Node: hangs.Name}, "its disk is hung")
+		expectRefusal(leader, api.DrainRequest{Node: leader.Name, On: true}, "g1 would be down")
 		g.Priority++
-		said, err := ask(leader, api.ApplyRequest{Groups: []state.Group{g}})
+		said, err := call(leader, api.ApplyRequest{Groups: []state.Group{g}})
 		if err != nil || !strings.Contains(strings.Join(said.Warnings, " "), "a node has not applied the change") {
 			w.Fail("apply says %q: %v", said.Warnings, err)
 		}

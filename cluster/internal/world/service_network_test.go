@@ -13,7 +13,7 @@ import (
 // hold groups again once the port is mended.
 func TestHolderCutOffFromClients(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
-		asksClients(w)
+		enableProbes(w)
 		holder := w.Holder("g1")
 		mend := w.Unplug(holder)
 		w.Within(4*time.Second, "a host answers that clients reach", func() bool { h := w.Holder("g1"); return h != nil && h != holder })
@@ -30,7 +30,7 @@ func TestHolderCutOffFromClients(t *testing.T) {
 // Nobody is to blame if no host hears another one: the network passes no broadcasts.
 func TestNetworkWithoutBroadcasts(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
-		asksClients(w)
+		enableProbes(w)
 		holder := w.Holder("g1")
 		for _, h := range w.Hosts() {
 			w.Unplug(h)
@@ -43,7 +43,7 @@ func TestNetworkWithoutBroadcasts(t *testing.T) {
 }
 
 // asksClients has the members ask for the groups' addresses, as they do unless a specification says otherwise.
-func asksClients(w *World) {
+func enableProbes(w *World) {
 	groups := groupsOf(w.setup)
 	for i := range groups {
 		groups[i].Probe, groups[i].Preempt = true, true
@@ -60,9 +60,9 @@ func asksClients(w *World) {
 func TestSwitchDropsAddressAtOneHost(t *testing.T) {
 	for _, hosts := range []int{2, 3, 5} {
 		Play(t, Setup{Hosts: hosts, Groups: 1}, func(w *World) {
-			asksClients(w)
+			enableProbes(w)
 			holder := w.Holder("g1")
-			mend := w.PassOwnOnly(holder)
+			mend := w.FilterVIPs(holder)
 			w.Within(15*time.Second, "a host answers that clients reach", func() bool { h := w.Holder("g1"); return h != nil && h != holder })
 			next := w.Holder("g1")
 			w.stays("g1", next, 10*time.Second)
@@ -78,10 +78,10 @@ func TestSwitchDropsAddressAtOneHost(t *testing.T) {
 func TestSwitchDropsAddressEverywhere(t *testing.T) {
 	for _, hosts := range []int{2, 3, 5} {
 		Play(t, Setup{Hosts: hosts, Groups: 1}, func(w *World) {
-			asksClients(w)
+			enableProbes(w)
 			holder := w.Holder("g1")
 			for _, h := range w.Hosts() {
-				w.PassOwnOnly(h)
+				w.FilterVIPs(h)
 			}
 			w.Within(15*time.Second, "another host tries", func() bool { h := w.Holder("g1"); return h != nil && h != holder })
 			w.stays("g1", w.Holder("g1"), 2*time.Minute)
@@ -93,7 +93,7 @@ func TestSwitchDropsAddressEverywhere(t *testing.T) {
 func TestAskerCutOffFromClients(t *testing.T) {
 	for _, hosts := range []int{2, 3} {
 		Play(t, Setup{Hosts: hosts, Groups: 1}, func(w *World) {
-			asksClients(w)
+			enableProbes(w)
 			holder := w.Holder("g1")
 			w.Unplug(w.Hosts(holder)[0])
 			w.stays("g1", holder, time.Minute)
@@ -108,7 +108,7 @@ var pairWithWitness = Setup{Hosts: 3, Groups: 1, Witness: true}
 // keepalived would, and the group does not return to the dead port.
 func TestPairFailsOverWhenTheHoldersPortFails(t *testing.T) {
 	Play(t, pairWithWitness, func(w *World) {
-		asksClients(w)
+		enableProbes(w)
 		for range 2 {
 			holder := w.Holder("g1")
 			repair := w.Unplug(holder)
@@ -123,7 +123,7 @@ func TestPairFailsOverWhenTheHoldersPortFails(t *testing.T) {
 // The holder keeps its group if the standby's port fails, or if the whole network does.
 func TestPairKeepsAHolderThatIsNotAtFault(t *testing.T) {
 	Play(t, pairWithWitness, func(w *World) {
-		asksClients(w)
+		enableProbes(w)
 		holder := w.Holder("g1")
 		repairStandby := w.Unplug(w.Hosts(holder)[0])
 		w.stays("g1", holder, 30*time.Second)

@@ -29,7 +29,7 @@ func staleLog(w *World) (restarted *Host) {
 	restarted.Start()
 	w.Sleep(5 * time.Second)
 	mend()
-	w.Sleep(settleLimit) // nobody waits for the moves any more
+	w.Sleep(settleTimeout) // nobody waits for the moves any more
 	w.Rejoined()
 	return restarted
 }
@@ -54,8 +54,8 @@ func TestUncommittedMove(t *testing.T) {
 func TestCommandsDuringHold(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 2}, func(w *World) {
 		_, holder, third := roles(w)
-		hold(w, holder, 5*time.Second)
-		w.CutOff(holder)
+		restartHold(w, holder, 5*time.Second)
+		w.Isolate(holder)
 		holder.Stop()
 		holder.Start()
 		w.Command(holder, "make a backup", func(ctx context.Context, node *cluster.Node) error {
@@ -65,7 +65,7 @@ func TestCommandsDuringHold(t *testing.T) {
 			}
 			return err
 		})
-		if result, err := ask(holder, api.RemoveRequest{Node: third.Name}); err == nil {
+		if result, err := call(holder, api.RemoveRequest{Node: third.Name}); err == nil {
 			w.Fail("%s is removed: %+v", third.Name, result)
 		}
 	})

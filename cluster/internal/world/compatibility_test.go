@@ -27,7 +27,7 @@ var keptSetup = Setup{Hosts: 3, Groups: 2, LogBytes: 1000}
 // and that version is not released yet, run `make keep VERSION=...`.
 func TestDisksOfFormerReleases(t *testing.T) {
 	if *keepRelease != "" {
-		if err := keep(left(t, keptSetup, (*World).formWithHistory)); err != nil {
+		if err := keep(disksAfter(t, keptSetup, (*World).formWithHistory)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -52,7 +52,7 @@ func TestDisksOfFormerReleases(t *testing.T) {
 				}
 				holder := w.Holder("g1")
 				holder.Kill()
-				w.Within(settleLimit, "another host takes over", func() bool { h := w.Holder("g1"); return h != nil && h != holder })
+				w.Within(settleTimeout, "another host takes over", func() bool { h := w.Holder("g1"); return h != nil && h != holder })
 			})
 		})
 	}

@@ -16,11 +16,11 @@ import (
 )
 
 // ask sends a request to a host's node, and returns what it is told.
-func ask[Out any](h *Host, r api.Request[Out]) (Out, error) {
+func call[Out any](h *Host, r api.Request[Out]) (Out, error) {
 	if _, looks := any(r).(api.StatusRequest); !looks {
 		h.world.note("an operator at %s: %T%+v", h.Name, r, r)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), commandTimeout)
 	defer cancel()
 	node := h.Node()
 	if node == nil {
@@ -31,15 +31,15 @@ func ask[Out any](h *Host, r api.Request[Out]) (Out, error) {
 }
 
 // refused fails the scenario unless a request was refused with a text.
-func refused[Out any](h *Host, r api.Request[Out], text string) {
-	if _, err := ask(h, r); err == nil || !strings.Contains(err.Error(), text) {
+func expectRefusal[Out any](h *Host, r api.Request[Out], text string) {
+	if _, err := call(h, r); err == nil || !strings.Contains(err.Error(), text) {
 		h.world.Fail("%T at %s, which should be refused because of %q: %v", r, h.Name, text, err)
 	}
 }
 
 // warns reports whether the status at a host has a condition with the given code whose message contains text.
 func warns(at *Host, code condition.Code, text string) bool {
-	s, err := ask(at, api.StatusRequest{})
+	s, err := call(at, api.StatusRequest{})
 	return err == nil && slices.ContainsFunc(s.Conditions.WithCode(code), func(c condition.Condition) bool {
 		return strings.Contains(c.Message(), text)
 	})
@@ -47,7 +47,7 @@ func warns(at *Host, code condition.Code, text string) bool {
 
 // role returns the role of a member according to a host, or "" if it is none.
 func role(at, of *Host) string {
-	s, _ := ask(at, api.StatusRequest{})
+	s, _ := call(at, api.StatusRequest{})
 	for _, n := range s.Nodes {
 		if n.Name == of.Name {
 			return n.Role
@@ -64,7 +64,7 @@ func TestVotersAreReplaced(t *testing.T) {
 		victim, other := w.Hosts(spare, leader)[0], w.Hosts(spare, leader)[1]
 		w.Move("g1", leader)
 		steps := make(chan struct{})
-		w.zombies.Go(func() {
+		w.background.Go(func() {
 			defer close(steps)
 			w.attempt(func() { w.replaceVoters(leader, spare, victim, other) })
 		})
@@ -81,27 +81,27 @@ func TestVotersAreReplaced(t *testing.T) {
 
 func (w *World) replaceVoters(leader, spare, victim, other *Host) {
 	after := time.Second
-	_, err := ask(leader, api.VotersRequest{ReplaceAfter: &after})
-	refused(leader, api.RemoveRequest{Node: victim.Name}, "alive")
+	_, err := call(leader, api.VotersRequest{ReplaceAfter: &after})
+	expectRefusal(leader, api.RemoveRequest{Node: victim.Name}, "alive")
 	victim.Kill()
-	w.Within(settleLimit, "the spare host votes instead", func() bool { return role(leader, spare) == "voter" && role(leader, victim) == "learner" })
+	w.Within(settleTimeout, "the spare host votes instead", func() bool { return role(leader, spare) == "voter" && role(leader, victim) == "learner" })
 	victim.excuse(true)
-	_, err1 := ask(spare, api.RemoveRequest{Node: victim.Name, Force: true})
+	_, err1 := call(spare, api.RemoveRequest{Node: victim.Name, Force: true})
 	if err := errors.Join(err, err1); err != nil || role(leader, victim) != "" {
 		w.Fail("%s is still a member: %v", victim.Name, err)
 	}
 	victim.Start()
-	w.Within(settleLimit, "it says that it was removed", func() bool { return warns(victim, condition.NodeRemoved, "") })
+	w.Within(settleTimeout, "it says that it was removed", func() bool { return warns(victim, condition.NodeRemoved, "") })
 	w.joinWith(victim, w.token(leader))
-	if _, err := ask(leader, api.RoleRequest{Node: victim.Name, Role: "witness"}); err != nil {
+	if _, err := call(leader, api.RoleRequest{Node: victim.Name, Role: "witness"}); err != nil {
 		w.Fail("%v", err)
 	}
-	w.Within(settleLimit, "it is a witness", func() bool { return role(leader, victim) == "witness" })
+	w.Within(settleTimeout, "it is a witness", func() bool { return role(leader, victim) == "witness" })
 	other.excuse(true)
-	if _, err := ask(leader, api.RemoveRequest{Node: other.Name, Force: true}); err != nil {
+	if _, err := call(leader, api.RemoveRequest{Node: other.Name, Force: true}); err != nil {
 		w.Fail("%v", err)
 	}
-	refused(other, api.DrainRequest{Node: leader.Name, On: true}, "")
+	expectRefusal(other, api.DrainRequest{Node: leader.Name, On: true}, "")
 }
 
 // A host that was removed stays out, also if it gets other labels then.
@@ -109,7 +109,7 @@ func TestRemovedHostGetsLabels(t *testing.T) {
 	Play(t, Setup{Hosts: 4, Groups: 1}, func(w *World) {
 		leader, _, third := roles(w)
 		third.excuse(true)
-		if _, err := ask(leader, api.RemoveRequest{Node: third.Name, Force: true}); err != nil {
+		if _, err := call(leader, api.RemoveRequest{Node: third.Name, Force: true}); err != nil {
 			w.Fail("%v", err)
 		}
 		third.Node().SetLabels(map[string]string{"rack": "b"})
@@ -127,10 +127,10 @@ func TestJoiningHostIsRemoved(t *testing.T) {
 		w.Command(third, "leave", func(ctx context.Context, node *cluster.Node) error {
 			return api.Do(ctx, node, api.LeaveRequest{})
 		})
-		mend := w.Filter(third)
+		mend := w.BlockNewConnections(third)
 		token := w.token(leader)
-		refused(third, api.JoinRequest{Token: token}, "check that one is reachable")
-		if _, err := ask(leader, api.RemoveRequest{Node: third.Name, Force: true}); err != nil {
+		expectRefusal(third, api.JoinRequest{Token: token}, "check that one is reachable")
+		if _, err := call(leader, api.RemoveRequest{Node: third.Name, Force: true}); err != nil {
 			w.Fail("%v", err)
 		}
 		w.Sleep(5 * time.Second)
@@ -150,13 +150,13 @@ func TestTokenAtACutOffMember(t *testing.T) {
 			return api.Do(ctx, node, api.LeaveRequest{})
 		})
 		w.cut([]*Host{cut}, w.Hosts(cut, late), true)
-		w.Within(settleLimit, "another host leads", func() bool { l := w.Leader(); return l != nil && l != cut })
-		token, err := ask(maker, api.TokenRequest{})
+		w.Within(settleTimeout, "another host leads", func() bool { l := w.Leader(); return l != nil && l != cut })
+		token, err := call(maker, api.TokenRequest{})
 		if err != nil {
 			w.Fail("%v", err)
 		}
 		maker.Stop()
-		if !late.tryFor(joinPatience, "join", func(ctx context.Context, node api.Daemon) error {
+		if !late.tryFor(joinTimeout, "join", func(ctx context.Context, node api.Daemon) error {
 			_, err := api.Call(ctx, node, api.JoinRequest{Token: token.Token})
 			return err
 		}) {
@@ -169,7 +169,7 @@ func TestTokenAtACutOffMember(t *testing.T) {
 func TestOneOfTwoLeaves(t *testing.T) {
 	for _, leads := range []bool{true, false} {
 		Play(t, Setup{Hosts: 2, Groups: 1}, func(w *World) {
-			w.Within(settleLimit, "there is a leader", func() bool { return w.Leader() != nil })
+			w.Within(settleTimeout, "there is a leader", func() bool { return w.Leader() != nil })
 			leaves := w.Leader()
 			if !leads {
 				leaves = w.Hosts(leaves)[0]
@@ -177,7 +177,7 @@ func TestOneOfTwoLeaves(t *testing.T) {
 			stays := w.Hosts(leaves)[0]
 			w.Move("g1", stays)
 			leaves.excuse(true)
-			if _, err := ask(leaves, api.LeaveRequest{}); err != nil {
+			if _, err := call(leaves, api.LeaveRequest{}); err != nil {
 				w.Fail("%v", err)
 			}
 			w.stays("g1", stays, 5*time.Second)
@@ -194,7 +194,7 @@ func TestSlowHostLeaves(t *testing.T) {
 			_, err := node.Leave(ctx, api.LeaveRequest{}, func(step string) {
 				if step == "leaving the cluster" {
 					slow.SlowDisk(200 * time.Millisecond)
-					_, _ = ask(leader, api.SpecRequest{Consistent: true}) // which writes an entry
+					_, _ = call(leader, api.SpecRequest{Consistent: true}) // which writes an entry
 				}
 			})
 			return err
@@ -206,9 +206,9 @@ func TestSlowHostLeaves(t *testing.T) {
 func TestLeaveThatFails(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		_, _, stays := roles(w)
-		mend := w.CutOff(stays)
+		mend := w.Isolate(stays)
 		w.Sleep(time.Second)
-		refused(stays, api.LeaveRequest{}, "leave the cluster")
+		expectRefusal(stays, api.LeaveRequest{}, "leave the cluster")
 		mend()
 		w.Rejoined()
 		w.Move("g1", stays)
@@ -220,13 +220,13 @@ func TestCommandsAtAHostThatLags(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		leader, holder, lags := roles(w)
 		drain := func(at, h *Host, on bool) {
-			if _, err := ask(at, api.DrainRequest{Node: h.Name, On: on}); err != nil {
+			if _, err := call(at, api.DrainRequest{Node: h.Name, On: on}); err != nil {
 				w.Fail("%v", err)
 			}
 		}
 		drain(lags, lags, true)
 		drain(lags, leader, true)
-		w.Slow([]*Host{leader}, []*Host{lags}, 30*time.Millisecond)
+		w.Delay([]*Host{leader}, []*Host{lags}, 30*time.Millisecond)
 		drain(leader, leader, false)
 		drain(lags, holder, true)
 		drain(leader, lags, false)
@@ -237,10 +237,10 @@ func TestCommandsAtAHostThatLags(t *testing.T) {
 // The only voter is removed, and an operator wanted the other host not to vote. It does so now, since nobody else can.
 func TestOnlyLearnerRemains(t *testing.T) {
 	Play(t, Setup{Hosts: 2, Groups: 1}, func(w *World) {
-		w.Within(settleLimit, "there is a leader", func() bool { return w.Leader() != nil })
+		w.Within(settleTimeout, "there is a leader", func() bool { return w.Leader() != nil })
 		voter := w.Leader()
 		learner := w.Hosts(voter)[0]
-		if _, err := ask(voter, api.RoleRequest{Node: learner.Name, Role: "learner"}); err != nil {
+		if _, err := call(voter, api.RoleRequest{Node: learner.Name, Role: "learner"}); err != nil {
 			w.Fail("%v", err)
 		}
 		voter.excuse(true)
@@ -249,7 +249,7 @@ func TestOnlyLearnerRemains(t *testing.T) {
 			_, err := api.Call(ctx, node, api.RemoveRequest{Node: voter.Name, Force: true})
 			return err
 		})
-		w.Within(settleLimit, "the other host leads", func() bool { return w.Leader() == learner })
+		w.Within(settleTimeout, "the other host leads", func() bool { return w.Leader() == learner })
 		w.Move("g1", learner)
 	})
 }
@@ -272,7 +272,7 @@ func TestLeaderAndHostDoNotHearEachOther(t *testing.T) {
 				w.Move("g1", apart)
 				w.stays("g1", apart, time.Second)
 				mend()
-				w.Within(settleLimit, "the status no longer says so", func() bool { return !warns(holder, condition.UDPBlocked, text) })
+				w.Within(settleTimeout, "the status no longer says so", func() bool { return !warns(holder, condition.UDPBlocked, text) })
 			})
 		})
 	}
@@ -283,19 +283,19 @@ func TestLeaderAndHostDoNotHearEachOther(t *testing.T) {
 func TestCutOffHostKnowsNothingNew(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		for _, h := range w.Hosts() {
-			mend := w.CutOff(h)
+			mend := w.Isolate(h)
 			w.Sleep(time.Second)
-			if _, err := ask(h, api.SpecRequest{}); err != nil {
+			if _, err := call(h, api.SpecRequest{}); err != nil {
 				w.Fail("%v", err)
 			}
-			refused(h, api.SpecRequest{Consistent: true}, "")
+			expectRefusal(h, api.SpecRequest{Consistent: true}, "")
 			limit := 0
-			refused(h, api.ApplyRequest{Groups: groupsOf(w.setup)}, "quorum")
-			refused(h, api.PauseRequest{}, "quorum")
-			refused(h, api.MoveRequest{Group: "g1", Auto: true}, "quorum")
-			refused(h, api.RoleRequest{Node: h.Name, Role: "auto"}, "quorum")
-			refused(h, api.VotersRequest{Limit: &limit}, "quorum")
-			refused(h, api.RemoveRequest{Node: "z"}, "quorum")
+			expectRefusal(h, api.ApplyRequest{Groups: groupsOf(w.setup)}, "quorum")
+			expectRefusal(h, api.PauseRequest{}, "quorum")
+			expectRefusal(h, api.MoveRequest{Group: "g1", Auto: true}, "quorum")
+			expectRefusal(h, api.RoleRequest{Node: h.Name, Role: "auto"}, "quorum")
+			expectRefusal(h, api.VotersRequest{Limit: &limit}, "quorum")
+			expectRefusal(h, api.RemoveRequest{Node: "z"}, "quorum")
 			mend()
 			w.Sleep(5 * time.Second)
 		}
@@ -309,7 +309,7 @@ func TestRemoveAHostThatHasJustDied(t *testing.T) {
 		dead.excuse(true)
 		dead.PowerOff()
 		w.Sleep(2 * state.LAN.Lease)
-		if _, err := ask(w.Leader(), api.RemoveRequest{Node: dead.Name}); err != nil {
+		if _, err := call(w.Leader(), api.RemoveRequest{Node: dead.Name}); err != nil {
 			w.Fail("%v", err)
 		}
 	})

@@ -30,7 +30,7 @@ func TestHostThatBootsWithAVirtualAddress(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		_, _, third := roles(w)
 		third.PowerOff()
-		w.CutOff(third)
+		w.Isolate(third)
 		third.Start()
 		third.AddAddress("10.0.1.1/24")
 		w.Sleep(2 * time.Second)
@@ -42,7 +42,7 @@ func TestDecisionIsKnownWithoutDatagrams(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		leader, _, third := roles(w)
 		w.Sleep(time.Second)
-		w.LoseDatagrams(third)
+		w.BlockUDP(third)
 		w.Command(leader, "pause", func(ctx context.Context, node *cluster.Node) error {
 			_, err := api.Call(ctx, node, api.PauseRequest{On: true})
 			return err
@@ -107,7 +107,7 @@ func TestLeaderThatDoesNotHearAHost(t *testing.T) {
 func TestLeaderBehindAFirewall(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		leader, holder, third := roles(w)
-		w.Filter(leader)
+		w.BlockNewConnections(leader)
 		for _, h := range []*Host{holder, third} {
 			h.Kill()
 			h.Start()
@@ -129,12 +129,12 @@ func TestOnlyLeaderBehindAFirewall(t *testing.T) {
 				end(holder)
 				holder.PowerOff()
 				third.PowerOff()
-				defer w.Filter(leader)()
+				defer w.BlockNewConnections(leader)()
 				leader.excuse(true) // nobody reaches it, so only the other two are a majority
 				defer leader.excuse(false)
 				w.Sleep(5 * time.Second)
 				holder.Start()
-				w.Within(settleLimit, "the host behind the firewall is elected", func() bool { return w.Leader() == leader })
+				w.Within(settleTimeout, "the host behind the firewall is elected", func() bool { return w.Leader() == leader })
 				third.Start()
 				w.Settle()
 			})
@@ -156,20 +156,20 @@ func TestEarlyHostRegistersWhenThereIsALeader(t *testing.T) {
 			w.Host("a").Start()
 			w.Sleep(late)
 			w.Host("b").Start()
-			w.Within(settleLimit, "there is a leader", func() bool { return w.Leader() != nil })
+			w.Within(settleTimeout, "there is a leader", func() bool { return w.Leader() != nil })
 			w.HeldWithin(time.Second + state.LAN.Lease)
 		})
 	}
 }
 
 // replaced waits until another host answers for a group. It fails if the interruption was too long.
-func replaced(w *World, former *Host, gap time.Duration, do func()) {
+func expectHandover(w *World, former *Host, gap time.Duration, do func()) {
 	done := make(chan struct{})
-	w.zombies.Go(func() {
+	w.background.Go(func() {
 		defer close(done)
 		w.attempt(do)
 	})
-	w.Within(settleLimit, "the group leaves its holder", func() bool { return !former.Holds("g1") })
+	w.Within(settleTimeout, "the group leaves its holder", func() bool { return !former.Holds("g1") })
 	w.HeldWithin(gap)
 	<-done
 }
@@ -178,11 +178,11 @@ func replaced(w *World, former *Host, gap time.Duration, do func()) {
 func TestHoldersThatStop(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		leader, holder, _ := roles(w)
-		replaced(w, holder, 20*time.Millisecond, holder.Stop)
+		expectHandover(w, holder, 20*time.Millisecond, holder.Stop)
 		holder.Start()
 		w.Sleep(time.Second)
 		w.Move("g1", leader)
-		replaced(w, leader, 20*time.Millisecond, leader.Stop)
+		expectHandover(w, leader, 20*time.Millisecond, leader.Stop)
 		if next := w.Leader(); next == nil || next == leader {
 			w.Fail("nobody leads when the leader has stopped")
 		}
@@ -194,7 +194,7 @@ func TestLeaderLeaves(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		leader, _, _ := roles(w)
 		w.Move("g1", leader)
-		replaced(w, leader, 20*time.Millisecond, func() {
+		expectHandover(w, leader, 20*time.Millisecond, func() {
 			w.Command(leader, "leave", func(ctx context.Context, node *cluster.Node) error {
 				return api.Do(ctx, node, api.LeaveRequest{})
 			})
@@ -252,7 +252,7 @@ func TestOnlyVoterIsRemoved(t *testing.T) {
 func TestPlannedRestart(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		_, holder, third := roles(w)
-		hold(w, holder, 10*time.Second)
+		restartHold(w, holder, 10*time.Second)
 		holder.Stop()
 		w.Sleep(3 * time.Second)
 		holder.Start()
@@ -274,7 +274,7 @@ func TestPlannedRestart(t *testing.T) {
 func TestLeaveDuringRestartHold(t *testing.T) {
 	Play(t, Setup{Hosts: 4, Groups: 1}, func(w *World) {
 		_, holder, third := roles(w)
-		hold(w, holder, 10*time.Second)
+		restartHold(w, holder, 10*time.Second)
 		var said []string
 		w.Command(third, "leave", func(ctx context.Context, node *cluster.Node) error {
 			_, err := node.Leave(ctx, api.LeaveRequest{}, func(text string) { said = append(said, text) })

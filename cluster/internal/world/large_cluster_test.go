@@ -30,7 +30,7 @@ func (w *World) withRole(role string) (*Host, string) {
 }
 
 func (w *World) statusAt(h *Host) api.Status {
-	s, err := ask(h, api.StatusRequest{})
+	s, err := call(h, api.StatusRequest{})
 	if err != nil {
 		w.Fail("%v", err)
 	}
@@ -43,7 +43,7 @@ func TestLargeClusterFailsOver(t *testing.T) {
 		for _, role := range []string{"learner", "voter", "leader"} {
 			w.Sleep(calm)
 			holder, group := w.withRole(role)
-			mend := w.CutOff(holder)
+			mend := w.Isolate(holder)
 			w.Within(failover, "another host answers for a "+role, func() bool { h := w.Holder(group); return h != nil && h != holder })
 			w.Sleep(5 * time.Second)
 			mend()
@@ -66,7 +66,7 @@ func TestLearnerKnowsTheLeader(t *testing.T) {
 		learner.Start()
 		w.Within(time.Second, "its next process knows the leader", func() bool { return learner.Node() != nil && knows() })
 		w.Sleep(calm)
-		w.CutOff(learner)
+		w.Isolate(learner)
 		w.Within(3*time.Second, "it knows none", func() bool { return !knows() })
 	})
 }
@@ -96,7 +96,7 @@ func TestLargeClusterRestarts(t *testing.T) {
 }
 
 func (w *World) apply(at *Host, groups ...state.Group) {
-	if _, err := ask(at, api.ApplyRequest{Groups: groups}); err != nil {
+	if _, err := call(at, api.ApplyRequest{Groups: groups}); err != nil {
 		w.Fail("%v", err)
 	}
 }
@@ -126,7 +126,7 @@ func TestRemovedLearnerHearsOfIt(t *testing.T) {
 	Play(t, twenty, func(w *World) {
 		learner, group := w.withRole("learner")
 		learner.excuse(true)
-		if _, err := ask(w.Leader(), api.RemoveRequest{Node: learner.Name, Force: true}); err != nil {
+		if _, err := call(w.Leader(), api.RemoveRequest{Node: learner.Name, Force: true}); err != nil {
 			w.Fail("%v", err)
 		}
 		w.Within(2*time.Second, "it says so, and another host has its group", func() bool {
@@ -164,15 +164,15 @@ func TestCommandsAtALearner(t *testing.T) {
 			}
 			h.Start()
 			w.Within(5*time.Second, "the leader counts on it", func() bool { return w.statusAt(w.Leader()).Groups[0].Standbys+1 == twenty.Hosts })
-			if _, err := ask(at, api.MoveRequest{Group: "g1", Node: h.Name}); err != nil {
+			if _, err := call(at, api.MoveRequest{Group: "g1", Node: h.Name}); err != nil {
 				w.Fail("%v", err)
 			}
 			w.Sleep(3 * time.Second)
 			began := time.Now()
-			if _, err := ask(at, api.DrainRequest{Node: h.Name, On: true}); err != nil || time.Since(began) > 500*time.Millisecond || h.Holds("g1") {
+			if _, err := call(at, api.DrainRequest{Node: h.Name, On: true}); err != nil || time.Since(began) > 500*time.Millisecond || h.Holds("g1") {
 				w.Fail("the drain of %s takes %v: %v", h.Name, time.Since(began), err)
 			}
-			if _, err := ask(at, api.DrainRequest{Node: h.Name}); err != nil {
+			if _, err := call(at, api.DrainRequest{Node: h.Name}); err != nil {
 				w.Fail("%v", err)
 			}
 		}
@@ -198,7 +198,7 @@ func TestStatusAtALearner(t *testing.T) {
 				w.Fail("it says that %s is %s", n.Name, n.State)
 			}
 		}
-		defer w.Filter(w.Leader())() // so the log does not hear of the start
+		defer w.BlockNewConnections(w.Leader())() // so the log does not hear of the start
 		dies.Start()
 		w.Within(10*time.Second, "it says that vipd runs there", func() bool {
 			return slices.ContainsFunc(w.statusAt(at).Nodes, func(n api.NodeStatus) bool { return n.Name == dies.Name && n.State != api.Failed })
@@ -214,11 +214,11 @@ func TestForcedDrainAtALearner(t *testing.T) {
 		g := groupsOf(w.setup)[0]
 		g.Nodes = []string{holder.Name}
 		w.apply(at, g)
-		w.Within(settleLimit, "the only eligible host holds the group", func() bool { return holder.Holds("g1") })
+		w.Within(settleTimeout, "the only eligible host holds the group", func() bool { return holder.Holds("g1") })
 		holder.SlowDisk(time.Hour)
-		refused(at, api.DrainRequest{Node: holder.Name, On: true, Force: true}, "has not released all its groups yet")
+		expectRefusal(at, api.DrainRequest{Node: holder.Name, On: true, Force: true}, "has not released all its groups yet")
 		holder.SlowDisk(0)
-		if _, err := ask(at, api.DrainRequest{Node: holder.Name}); err != nil {
+		if _, err := call(at, api.DrainRequest{Node: holder.Name}); err != nil {
 			w.Fail("%v", err)
 		}
 	})
@@ -249,7 +249,7 @@ func TestLargeClientsNetworkFails(t *testing.T) {
 func TestLoneMemberOfALargeClusterStops(t *testing.T) {
 	Play(t, twenty, func(w *World) {
 		h, _ := w.withRole("learner")
-		mend := w.CutOff(h)
+		mend := w.Isolate(h)
 		h.Kill()
 		h.Start()
 		w.Sleep(time.Second)
@@ -282,7 +282,7 @@ func TestWarningOfAFirewallEnds(t *testing.T) {
 		leader := w.Leader()
 		closed := w.hosts[slices.IndexFunc(w.hosts, func(h *Host) bool { return role(leader, h) == "learner" })]
 		warning := "cannot connect to " + closed.Name
-		mend := w.Filter(closed)
+		mend := w.BlockNewConnections(closed)
 		w.Within(time.Minute+10*time.Second, "the status warns", func() bool { return warns(leader, condition.TCPBlocked, warning) })
 		mend()
 		w.Within(10*time.Second, "the warning ends", func() bool { return !warns(leader, condition.TCPBlocked, warning) })

@@ -74,7 +74,7 @@ func (k processKernel) Probe(ctx context.Context, _ string, ips []netip.Addr, me
 	began := time.Now()
 	w.mu.Lock()
 	for _, ip := range ips {
-		w.network.asked[conflictProbe{k.host, ip}] = began
+		w.network.probedAt[conflictProbe{k.host, ip}] = began
 	}
 	w.mu.Unlock()
 	select {
@@ -90,7 +90,7 @@ func (k processKernel) Probe(ctx context.Context, _ string, ips []netip.Addr, me
 			used[ip] = net.HardwareAddr{2, 9, 9, 9, 9, 9}
 		}
 		for _, h := range w.hosts {
-			at := w.network.asked[conflictProbe{h, ip}]
+			at := w.network.probedAt[conflictProbe{h, ip}]
 			friend := slices.ContainsFunc(members, func(mac net.HardwareAddr) bool { return slices.Equal(mac, h.mac()) })
 			if bytes.Compare(h.mac(), k.host.mac()) < 0 && !at.IsZero() && at.After(began.Add(-takes)) && !friend {
 				used[ip] = h.mac()
@@ -111,7 +111,7 @@ func (k processKernel) Resolve(ctx context.Context, _ string, ips []netip.Addr, 
 		}
 		for _, h := range w.hosts {
 			own := h.ip == ip
-			if h == k.host || !own && (h.ownOnly > 0 || !h.serves(ip)) || h.unplugged+k.host.unplugged > 0 {
+			if h == k.host || !own && (h.vipsFiltered > 0 || !h.serves(ip)) || h.unplugged+k.host.unplugged > 0 {
 				continue
 			}
 			_, there := w.network.delay(k.host.ip, h.ip)

@@ -13,15 +13,15 @@ import (
 func TestHeldWhileHostsJoin(t *testing.T) {
 	for after := range 6 {
 		s := Setup{Hosts: 3, Groups: 1, Seed: uint64(after)}
-		root := directory(t)
+		root := tempDir(t)
 		defer os.RemoveAll(root)
 		var w *World
 		synctest.Test(t, func(*testing.T) {
 			w = newWorld(s, root)
 			defer w.end()
 			w.attempt(func() {
-				w.found(w.Host("a"))
-				w.zombies.Go(w.watch)
+				w.initCluster(w.Host("a"))
+				w.background.Go(w.watch)
 				w.join(w.Host("a"), w.Host("b"))
 				w.join(w.Host("a"), w.Host("c"))
 				if strings.Contains(w.journal.String(), "level=WARN") {

@@ -11,13 +11,13 @@ import (
 )
 
 // unanswered is a time in which no host answered for an address.
-type unanswered struct{ from, to time.Time }
+type outageSpan struct{ from, to time.Time }
 
 // listen asks for a group each millisecond, as a client on the hosts' network, until end is called. That returns when nobody answered.
-func (w *World) listen(group string) (end func() []unanswered) {
-	over, result := make(chan struct{}), make(chan []unanswered, 1)
-	w.zombies.Go(func() {
-		var heard []unanswered
+func (w *World) recordOutages(group string) (end func() []outageSpan) {
+	over, result := make(chan struct{}), make(chan []outageSpan, 1)
+	w.background.Go(func() {
+		var heard []outageSpan
 		since := time.Time{}
 		for {
 			select {
@@ -30,12 +30,12 @@ func (w *World) listen(group string) (end func() []unanswered) {
 			case !answered && since.IsZero():
 				since = time.Now()
 			case answered && !since.IsZero():
-				heard = append(heard, unanswered{since, time.Now()})
+				heard = append(heard, outageSpan{since, time.Now()})
 				since = time.Time{}
 			}
 		}
 	})
-	return func() []unanswered { close(over); return <-result }
+	return func() []outageSpan { close(over); return <-result }
 }
 
 // history returns what a host tells of a group since a time, and the newest reason that it has for that.
@@ -88,7 +88,7 @@ func TestHistoryIsTrue(t *testing.T) {
 		"and restarted at once": {state.DaemonKilled, lease, func(w *World, h *Host, _ []*Host) { h.Kill(); w.Sleep(100 * time.Millisecond); h.Start() }},
 		"the others were away before": {state.DaemonKilled, lease, func(w *World, h *Host, others []*Host) {
 			for _, other := range others {
-				down(w, []*Host{other}, w.CutOff)
+				down(w, []*Host{other}, w.Isolate)
 			}
 			w.Sleep(1500 * time.Millisecond) // members say what they hold once a second
 			h.Kill()
@@ -98,19 +98,19 @@ func TestHistoryIsTrue(t *testing.T) {
 		"it lost its power":           {state.HostRebooted, lease, func(w *World, h *Host, _ []*Host) { h.PowerOff(); w.Sleep(5 * time.Second); h.Start() }},
 		"its daemon was late":         {state.DaemonStalled, lease, func(w *World, h *Host, _ []*Host) { h.Halt(); w.Sleep(1500 * time.Millisecond); h.Continue() }},
 		"its machine was paused":      {state.VMPaused, lease, func(w *World, h *Host, _ []*Host) { h.Pause(); w.Sleep(5 * time.Second); h.Resume() }},
-		"its cable was pulled":        {state.NodePartitioned, lease, func(w *World, h *Host, _ []*Host) { down(w, []*Host{h}, w.CutOff) }},
+		"its cable was pulled":        {state.NodePartitioned, lease, func(w *World, h *Host, _ []*Host) { down(w, []*Host{h}, w.Isolate) }},
 		"it was stopped":              {state.NodeStopped, asked, func(w *World, h *Host, _ []*Host) { h.Stop(); w.Sleep(time.Second); h.Start() }},
 		"an operator moved it":        {state.ByOperator, time.Millisecond, func(w *World, _ *Host, others []*Host) { w.Move("g1", others[1]) }},
-		"the others were cut off":     {state.QuorumLost, lease, func(w *World, _ *Host, others []*Host) { down(w, others, w.CutOff) }},
+		"the others were cut off":     {state.QuorumLost, lease, func(w *World, _ *Host, others []*Host) { down(w, others, w.Isolate) }},
 		"the others lost their power": {state.QuorumLost, lease, func(w *World, _ *Host, others []*Host) { down(w, others, off) }},
-		"the switch was off":          {state.QuorumLost, lease, func(w *World, _ *Host, _ []*Host) { down(w, w.Hosts(), w.CutOff) }},
+		"the switch was off":          {state.QuorumLost, lease, func(w *World, _ *Host, _ []*Host) { down(w, w.Hosts(), w.Isolate) }},
 		"all lost their power":        {state.QuorumLost, disk, func(w *World, _ *Host, _ []*Host) { down(w, w.Hosts(), off) }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 				leader, holder, third := roles(w)
 				w.Sleep(5 * time.Second)
-				began, end := time.Now(), w.listen("g1")
+				began, end := time.Now(), w.recordOutages("g1")
 				c.happens(w, holder, []*Host{leader, third})
 				w.Rejoined()
 				w.Sleep(3 * time.Second)
@@ -153,11 +153,11 @@ func TestHistoryIsTrue(t *testing.T) {
 func TestHistoryIncludesUnreachableTime(t *testing.T) {
 	for name, fail := range map[string]func(*World, *Host) func(){
 		"the port stops forwarding":    (*World).Unplug,
-		"the switch drops the address": (*World).PassOwnOnly,
+		"the switch drops the address": (*World).FilterVIPs,
 	} {
 		t.Run(name, func(t *testing.T) {
 			Play(t, pairWithWitness, func(w *World) {
-				asksClients(w)
+				enableProbes(w)
 				holder := w.Holder("g1")
 				began := time.Now()
 				repair := fail(w, holder)

@@ -15,10 +15,10 @@ import (
 // Each of these scenarios causes a situation that one rule of the promise is for.
 
 // lapse is longer than any promise of the lan profile.
-const lapse = 1100 * time.Millisecond
+const grantExpiry = 1100 * time.Millisecond
 
 // provoke runs a scenario several times, with different delays.
-func provoke(t *testing.T, hosts int, scenario func(w *World, leader, holder *Host, others []*Host)) {
+func withSeeds(t *testing.T, hosts int, scenario func(w *World, leader, holder *Host, others []*Host)) {
 	for seed := range uint64(3) {
 		Play(t, Setup{Hosts: hosts, Groups: 1, Seed: seed + 1}, func(w *World) {
 			leader, holder, _ := roles(w)
@@ -30,29 +30,29 @@ func provoke(t *testing.T, hosts int, scenario func(w *World, leader, holder *Ho
 
 // A holder is stopped for longer than its lease. When it continues, grants are waiting for it.
 func TestHaltedHolder(t *testing.T) {
-	provoke(t, 3, func(w *World, _, holder *Host, _ []*Host) {
-		w.Deafen(holder)
+	withSeeds(t, 3, func(w *World, _, holder *Host, _ []*Host) {
+		w.BlockTCP(holder)
 		holder.Halt()
-		w.Sleep(lapse)
+		w.Sleep(grantExpiry)
 		holder.Continue()
 	})
 }
 
 // The voters' grants reach the holder late, and then the holder is cut off. The promises started earlier.
 func TestSlowGrants(t *testing.T) {
-	provoke(t, 3, func(w *World, _, holder *Host, _ []*Host) {
-		w.Slow(w.Hosts(holder), []*Host{holder}, 100*time.Millisecond)
+	withSeeds(t, 3, func(w *World, _, holder *Host, _ []*Host) {
+		w.Delay(w.Hosts(holder), []*Host{holder}, 100*time.Millisecond)
 		w.Sleep(2 * time.Second)
-		w.CutOff(holder)
+		w.Isolate(holder)
 	})
 }
 
 // Two of five voters do not hear the holder and withdraw its lease. Then they hear it again, but a third one does not.
 func TestVotersDeafInTurn(t *testing.T) {
-	provoke(t, 5, func(w *World, _, holder *Host, others []*Host) {
-		w.Deafen(holder)
+	withSeeds(t, 5, func(w *World, _, holder *Host, others []*Host) {
+		w.BlockTCP(holder)
 		mend := w.CutDirection([]*Host{holder}, others[:2])
-		w.Sleep(lapse)
+		w.Sleep(grantExpiry)
 		mend()
 		w.CutDirection([]*Host{holder}, others[2:])
 	})
@@ -60,10 +60,10 @@ func TestVotersDeafInTurn(t *testing.T) {
 
 // All voters except the holder and the leader are killed and restart. They no longer hear the holder.
 func TestVotersRestartAtOnce(t *testing.T) {
-	provoke(t, 5, func(w *World, leader, holder *Host, others []*Host) {
+	withSeeds(t, 5, func(w *World, leader, holder *Host, others []*Host) {
 		setProfile(w, leader, state.WAN)
 		w.Sleep(5 * time.Second)
-		w.Deafen(holder)
+		w.BlockTCP(holder)
 		w.CutDirection([]*Host{holder}, others)
 		restart(others)
 	})
@@ -86,10 +86,10 @@ func setProfile(w *World, at *Host, p state.Profile) {
 
 // The leases become shorter. The holder does not learn that, and the voters restart.
 func TestShorterLeases(t *testing.T) {
-	provoke(t, 5, func(w *World, leader, holder *Host, others []*Host) {
+	withSeeds(t, 5, func(w *World, leader, holder *Host, others []*Host) {
 		setProfile(w, leader, state.WAN)
 		w.Sleep(5 * time.Second)
-		w.Deafen(holder)
+		w.BlockTCP(holder)
 		setProfile(w, leader, state.LAN)
 		w.Sleep(50 * time.Millisecond)
 		w.CutDirection([]*Host{holder}, others)
@@ -101,36 +101,36 @@ func TestShorterLeases(t *testing.T) {
 // Two of five voters, one of them the leader, withdraw the holder's lease. Then the number of voters is reduced to
 // three, including these two. The holder and another voter do not learn that.
 func TestFewerVoters(t *testing.T) {
-	provoke(t, 5, func(w *World, leader, holder *Host, others []*Host) {
-		w.Deafen(holder)
-		w.Deafen(others[0])
+	withSeeds(t, 5, func(w *World, leader, holder *Host, others []*Host) {
+		w.BlockTCP(holder)
+		w.BlockTCP(others[0])
 		w.CutDirection([]*Host{holder}, []*Host{leader, others[1]})
-		w.Sleep(lapse)
-		leaveVoters(w, leader, others[0], holder)
-		w.Sleep(patience)
+		w.Sleep(grantExpiry)
+		demote(w, leader, others[0], holder)
+		w.Sleep(commandTimeout)
 	})
 }
 
 // The holder's clocks run as slowly as allowed, and those of all others as fast as allowed. When the others no longer
 // hear the holder, its daemon is stopped, so only the kernel ends its lease.
 func TestSlowClock(t *testing.T) {
-	provoke(t, 3, func(w *World, leader, holder *Host, _ []*Host) {
+	withSeeds(t, 3, func(w *World, leader, holder *Host, _ []*Host) {
 		setProfile(w, leader, state.WAN)
 		for _, h := range w.Hosts() {
 			if h == holder {
-				h.Run(1, 0.875)
+				h.SetClockRates(1, 0.875)
 			} else {
-				h.Run(1.01, 1.125)
+				h.SetClockRates(1.01, 1.125)
 			}
 		}
 		w.Sleep(5 * time.Second)
-		w.CutOff(holder)
+		w.Isolate(holder)
 		holder.Halt()
 		w.Sleep(2 * time.Second)
 	})
 }
 
-func hold(w *World, h *Host, d time.Duration) {
+func restartHold(w *World, h *Host, d time.Duration) {
 	w.leaseOf(d)
 	w.Command(h, "restart-hold", func(ctx context.Context, node *cluster.Node) error {
 		_, err := api.Call(ctx, node, api.RestartHoldRequest{Duration: d})
@@ -140,9 +140,9 @@ func hold(w *World, h *Host, d time.Duration) {
 
 // A holder has a long lease, and its daemon is stopped. The voters restart and do not hear it.
 func TestMaxLeaseIsRemembered(t *testing.T) {
-	provoke(t, 5, func(w *World, _, holder *Host, others []*Host) {
-		hold(w, holder, 3*time.Second)
-		w.Deafen(holder)
+	withSeeds(t, 5, func(w *World, _, holder *Host, others []*Host) {
+		restartHold(w, holder, 3*time.Second)
+		w.BlockTCP(holder)
 		w.CutDirection([]*Host{holder}, others)
 		holder.Halt()
 		restart(others)
@@ -152,28 +152,28 @@ func TestMaxLeaseIsRemembered(t *testing.T) {
 
 // Like TestFewerVoters, but the holder has a long lease from the voters that are removed and from one that stays.
 func TestFewerVotersDuringHold(t *testing.T) {
-	provoke(t, 5, func(w *World, leader, holder *Host, others []*Host) {
+	withSeeds(t, 5, func(w *World, leader, holder *Host, others []*Host) {
 		w.CutDirection([]*Host{holder}, []*Host{leader, others[1]})
-		w.Sleep(lapse)
-		hold(w, holder, 6*time.Second)
+		w.Sleep(grantExpiry)
+		restartHold(w, holder, 6*time.Second)
 		w.Sleep(1500 * time.Millisecond)
-		w.Deafen(holder)
-		w.Deafen(others[0])
-		leaveVoters(w, leader, others[0], holder)
-		w.Sleep(2 * patience)
+		w.BlockTCP(holder)
+		w.BlockTCP(others[0])
+		demote(w, leader, others[0], holder)
+		w.Sleep(2 * commandTimeout)
 	})
 }
 
 // Like TestFewerVotersDuringHold, but the operator has asked for a shorter time meanwhile. What was promised lasts.
 func TestFewerVotersDuringShortenedHold(t *testing.T) {
-	provoke(t, 5, func(w *World, leader, holder *Host, others []*Host) {
+	withSeeds(t, 5, func(w *World, leader, holder *Host, others []*Host) {
 		w.CutDirection([]*Host{holder}, []*Host{leader, others[1]})
-		w.Sleep(lapse)
-		hold(w, holder, 12*time.Second)
-		hold(w, holder, 1500*time.Millisecond)
-		w.Deafen(holder)
-		w.Deafen(others[0])
-		leaveVoters(w, leader, others[0], holder)
+		w.Sleep(grantExpiry)
+		restartHold(w, holder, 12*time.Second)
+		restartHold(w, holder, 1500*time.Millisecond)
+		w.BlockTCP(holder)
+		w.BlockTCP(others[0])
+		demote(w, leader, others[0], holder)
 		w.Sleep(12 * time.Second)
 	})
 }
@@ -181,44 +181,44 @@ func TestFewerVotersDuringShortenedHold(t *testing.T) {
 // The first of two voters is removed during a long lease, which two others have withdrawn. The second one is removed as
 // soon as the long lease no longer counts.
 func TestFewerVotersAtTheEndOfHold(t *testing.T) {
-	provoke(t, 5, func(w *World, leader, holder *Host, others []*Host) {
+	withSeeds(t, 5, func(w *World, leader, holder *Host, others []*Host) {
 		setProfile(w, leader, state.WAN)
 		w.Sleep(10 * time.Second)
 		mend := w.CutDirection([]*Host{holder}, []*Host{leader, others[1]})
-		w.Sleep(state.WAN.Lease + lapse)
+		w.Sleep(state.WAN.Lease + grantExpiry)
 		mend()
-		hold(w, holder, 6*time.Second)
+		restartHold(w, holder, 6*time.Second)
 		w.Sleep(4 * time.Second)
-		hold(w, holder, 6*time.Second) // the voters need not get ready for it again
-		leaveVoters(w, leader, others[0], holder)
+		restartHold(w, holder, 6*time.Second) // the voters need not get ready for it again
+		demote(w, leader, others[0], holder)
 		w.Sleep(2500 * time.Millisecond)
 		w.Within(6*time.Second, "the long lease is written off", func() bool { return !warns(leader, condition.RestartHold, "") })
-		w.Deafen(holder)
-		w.Sleep(2 * patience)
+		w.BlockTCP(holder)
+		w.Sleep(2 * commandTimeout)
 	})
 }
 
 // An operator requests a long lease for a holder that can only send datagrams. Then the number of voters is reduced.
 func TestHoldThatNobodyKnowsOf(t *testing.T) {
-	provoke(t, 5, func(w *World, leader, holder *Host, others []*Host) {
+	withSeeds(t, 5, func(w *World, leader, holder *Host, others []*Host) {
 		w.CutDirection([]*Host{holder}, []*Host{leader})
 		w.CutDirection([]*Host{holder, others[0], others[2]}, []*Host{others[1]}) // so that nobody is better placed to lead
-		w.Sleep(lapse)
-		w.Deafen(holder)
-		w.Deafen(others[0])
+		w.Sleep(grantExpiry)
+		w.BlockTCP(holder)
+		w.BlockTCP(others[0])
 		w.leaseOf(6 * time.Second)
 		go holder.try("restart-hold", func(ctx context.Context, node api.Daemon) error {
 			_, err := api.Call(ctx, node, api.RestartHoldRequest{Duration: 6 * time.Second})
 			return err
 		})
 		w.Sleep(time.Second)
-		leaveVoters(w, leader, others[0], holder)
-		w.Sleep(2 * patience)
+		demote(w, leader, others[0], holder)
+		w.Sleep(2 * commandTimeout)
 	})
 }
 
 // leaveVoters removes the vote of several hosts, with simultaneous requests to the leader's node.
-func leaveVoters(w *World, leader *Host, hosts ...*Host) {
+func demote(w *World, leader *Host, hosts ...*Host) {
 	for _, h := range hosts {
 		go leader.try(h.Name+" does not vote", func(ctx context.Context, node api.Daemon) error {
 			_, err := api.Call(ctx, node, api.RoleRequest{Node: h.Name, Role: "learner"})
@@ -240,10 +240,10 @@ func TestOldViewDuringHold(t *testing.T) {
 		commands.Wait()
 		pause(false)
 		w.Sleep(4 * time.Minute) // until there is one
-		hold(w, holder, 5*time.Second)
+		restartHold(w, holder, 5*time.Second)
 		w.Move("g1", leader)
 		holder.Stop()
-		w.Deafen(holder)
+		w.BlockTCP(holder)
 		holder.Start()
 		w.Sleep(5 * time.Second)
 	})

@@ -10,7 +10,7 @@ import (
 )
 
 // anElection is how long the voters may take to elect a leader and promise again, if the first candidates fail.
-const anElection = 8 * time.Second
+const electionTime = 8 * time.Second
 
 // awaitLog returns when a host logs a text from now on, at most 3 ms later.
 func (w *World) awaitLog(text string) {
@@ -21,7 +21,7 @@ func (w *World) awaitLog(text string) {
 // promote has an operator make a voter of a learner, and returns when the leader begins that. Another voter is demoted afterwards.
 func (w *World) promote(learner *Host) {
 	leader := w.Leader()
-	w.zombies.Go(func() { _, _ = ask(leader, api.RoleRequest{Node: learner.Name, Role: "voter"}) })
+	w.background.Go(func() { _, _ = call(leader, api.RoleRequest{Node: learner.Name, Role: "voter"}) })
 	w.awaitLog("promoting a learner to voter")
 }
 
@@ -31,12 +31,12 @@ func TestLeaderDiesDuringAPromotion(t *testing.T) {
 	for after := 5 * way / 2; after < 5*way; after += way {
 		Play(t, Setup{Hosts: 4, Groups: 1}, func(w *World) {
 			learner, leader := w.learner(), w.Leader()
-			w.Slow(w.Hosts(learner), []*Host{learner}, way)
-			w.Slow([]*Host{learner}, w.Hosts(learner), way)
+			w.Delay(w.Hosts(learner), []*Host{learner}, way)
+			w.Delay([]*Host{learner}, w.Hosts(learner), way)
 			w.promote(learner)
 			w.Sleep(after)
 			leader.PowerOff()
-			w.Within(anElection, "another host leads", func() bool { return w.Leader() != nil })
+			w.Within(electionTime, "another host leads", func() bool { return w.Leader() != nil })
 			w.HeldWithin(time.Second)
 		})
 	}
@@ -55,7 +55,7 @@ func TestLeaderDiesDuringADemotion(t *testing.T) {
 		w.awaitLog("demoting a voter to learner")
 		w.Sleep(20 * time.Millisecond)
 		leader.PowerOff()
-		w.stays("g1", stays, anElection)
+		w.stays("g1", stays, electionTime)
 		if w.Leader() == nil {
 			w.Fail("nobody leads")
 		}
@@ -69,7 +69,7 @@ func TestOnlyElectableVoterAsksAgain(t *testing.T) {
 		Play(t, Setup{Hosts: 3, Groups: 1, Seed: seed}, func(w *World) {
 			leader, lags, _ := roles(w)
 			w.CutPath(leader, lags)
-			w.zombies.Go(func() { _, _ = ask(leader, api.PauseRequest{On: true}) })
+			w.background.Go(func() { _, _ = call(leader, api.PauseRequest{On: true}) })
 			w.Sleep(20 * time.Millisecond)
 			leader.PowerOff()
 			// Both voters give up on the leader within 3 s, and the next campaign follows within 4 s.
@@ -82,7 +82,7 @@ func TestOnlyElectableVoterAsksAgain(t *testing.T) {
 func TestUnreachableLearnerIsPassedOver(t *testing.T) {
 	Play(t, Setup{Hosts: 5, Groups: 1}, func(w *World) {
 		leader, limit, after := w.Leader(), 3, time.Second
-		if _, err := ask(leader, api.VotersRequest{Limit: &limit, ReplaceAfter: &after}); err != nil {
+		if _, err := call(leader, api.VotersRequest{Limit: &limit, ReplaceAfter: &after}); err != nil {
 			w.Fail("%v", err)
 		}
 		w.Sleep(3 * time.Second) // the learners report that they know the voters
@@ -90,7 +90,7 @@ func TestUnreachableLearnerIsPassedOver(t *testing.T) {
 		for _, h := range w.Hosts(leader) {
 			hosts[role(leader, h)] = append(hosts[role(leader, h)], h)
 		}
-		w.Deafen(hosts["learner"][0])
+		w.BlockTCP(hosts["learner"][0])
 		hosts["voter"][0].PowerOff()
 		w.Within(30*time.Second, "the other learner votes", func() bool { return role(leader, hosts["learner"][1]) == "voter" })
 	})

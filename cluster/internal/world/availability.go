@@ -16,7 +16,7 @@ const checkInterval = 10 * time.Millisecond
 // gaps detects groups that are down although a host could serve them. The world's mu guards it.
 type gaps struct {
 	lastServed map[netip.Addr]time.Time // when an address was last served
-	disturbed  map[way]time.Time        // when a path was last cut; a host's path to itself stands for its health
+	disturbed  map[route]time.Time      // when a path was last cut; a host's path to itself stands for its health
 	longest    time.Duration
 }
 
@@ -33,7 +33,7 @@ func (w *World) checkDowntime() (over bool) {
 	now := time.Now()
 	for _, a := range w.hosts {
 		for _, b := range w.hosts {
-			if way := (way{a.ip, b.ip}); a == b && !a.healthy() || w.network.cuts[way] > 0 || w.network.weather != fair {
+			if way := (route{a.ip, b.ip}); a == b && !a.healthy() || w.network.cuts[way] > 0 || w.network.quality != healthyLink {
 				w.gaps.disturbed[way] = now
 			}
 		}
@@ -70,7 +70,7 @@ func (w *World) quorumHealthySince(chosen, rest []*Host, best time.Time) time.Ti
 	var last time.Time
 	for _, a := range chosen {
 		for _, b := range chosen {
-			if at := w.gaps.disturbed[way{a.ip, b.ip}]; at.After(last) {
+			if at := w.gaps.disturbed[route{a.ip, b.ip}]; at.After(last) {
 				last = at
 			}
 		}
@@ -89,5 +89,5 @@ func (w *World) quorumHealthySince(chosen, rest []*Host, best time.Time) time.Ti
 
 // healthy reports whether a host could hold groups. The caller holds the world's mu.
 func (h *Host) healthy() bool {
-	return h.on && h.process != nil && !h.process.stopped && h.kernelTime.rate > 0 && h.disk.broken == nil && h.disk.takes == 0 && !h.excused && h.deaf == 0
+	return h.on && h.process != nil && !h.process.stopped && h.kernelTime.rate > 0 && h.disk.broken == nil && h.disk.latency == 0 && !h.excused && h.tcpBlocked == 0
 }
