@@ -24,7 +24,7 @@ func TestHealthByAlternativeName(t *testing.T) {
 	}
 	defer ns.Close()
 	h := &host{t: t, ns: ns, name: "host"}
-	h.cable("eth0", h, "port0")
+	h.connect("eth0", h, "port0")
 	h.up("eth0", "port0")
 	h.must("add the name", func() error {
 		return onLink("eth0", func(l netlink.Link) error { return netlink.LinkAddAltName(l, "service") })

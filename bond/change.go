@@ -16,13 +16,13 @@ import (
 	"vipd/vip/announce"
 )
 
-// Change is one step of a plan, with the step that undoes it.
+// Change is one step of a plan, paired with the step that undoes it.
 type Change struct {
 	step
-	undo step // its apply is nil if there is nothing to undo
+	undo step // undo.apply is nil if there is nothing to undo
 }
 
-// step changes something on the host. If it fails, nothing has changed.
+// step is one atomic operation on the host: if it fails, nothing has changed.
 type step struct {
 	text  string
 	apply func() error
@@ -30,28 +30,32 @@ type step struct {
 
 func (s step) String() string { return s.text }
 
-func (c Change) inverse() Change { return Change{c.undo, c.step} }
+func (c Change) inverse() Change { return Change{step: c.undo, undo: c.step} }
 
 func createBond(name, mode string) Change {
-	remove := step{"delete bond " + name, func() error { return onLink(name, netlink.LinkDel) }}
-	return Change{step{fmt.Sprintf("create bond %s, mode %s", name, mode), func() error {
+	remove := func() error { return onLink(name, netlink.LinkDel) }
+	create := func() error {
 		if err := createLink(name, mode); err != nil {
 			return err
 		}
-		if err := onLink(name, func(l netlink.Link) error { return netlink.LinkSetAlias(l, mark) }); err != nil {
-			return errors.Join(err, remove.apply())
+		if err := onLink(name, func(l netlink.Link) error { return netlink.LinkSetAlias(l, ownerAlias) }); err != nil {
+			return errors.Join(err, remove())
 		}
 		return nil
-	}}, remove}
+	}
+	return Change{
+		step{fmt.Sprintf("create bond %s, mode %s", name, mode), create},
+		step{"delete bond " + name, remove},
+	}
 }
 
-// setting returns the change of one of a link's settings.
+// setting returns a Change that calls set with the new value of a link's setting, and with the old value to undo it.
 func setting[T any](key, link string, from, to T, set func(T) error) Change {
-	one := func(from, to T) step {
+	transition := func(from, to T) step {
 		text := fmt.Sprintf("set %s of %s from %s to %s", key, link, orNone(fmt.Sprint(from)), orNone(fmt.Sprint(to)))
 		return step{text, func() error { return set(to) }}
 	}
-	return Change{one(from, to), one(to, from)}
+	return Change{transition(from, to), transition(to, from)}
 }
 
 func setOption(bond, key, from, to string) Change {
@@ -99,7 +103,7 @@ func setUp(link string) Change {
 	}
 }
 
-// keepMAC sets the MAC address of a bond to the one that the host had before. Undoing it does the same.
+// keepMAC restores a bond's earlier MAC address. The change is its own inverse.
 func keepMAC(link, mac string) Change {
 	keep := step{fmt.Sprintf("keep MAC address %s on %s", mac, link), func() error {
 		address, err := net.ParseMAC(mac)
@@ -112,20 +116,25 @@ func keepMAC(link, mac string) Change {
 }
 
 func addAddress(link string, address netlink.Addr) Change {
-	return Change{step{fmt.Sprintf("add address %s to %s", address.IPNet, link), func() error {
+	add := func() error {
 		a := address
 		a.Flags &^= unix.IFA_F_TENTATIVE | unix.IFA_F_PERMANENT | unix.IFA_F_SECONDARY | unix.IFA_F_DADFAILED
 		if a.IP.To4() == nil {
-			a.Flags |= unix.IFA_F_NODAD // this host already had the address, or the configuration requires it
+			a.Flags |= unix.IFA_F_NODAD // This host already had the address, or the configuration requires it.
 		}
 		if !strings.HasPrefix(a.Label, link) {
-			a.Label = "" // it names the link that had the address
+			a.Label = "" // The label names the link that the address came from.
 		}
 		return onLink(link, func(l netlink.Link) error { return ignore(unix.EEXIST, netlink.AddrAdd(l, &a)) })
-	}}, step{fmt.Sprintf("remove address %s from %s", address.IPNet, link), func() error {
+	}
+	remove := func() error {
 		a := netlink.Addr{IPNet: address.IPNet, Peer: address.Peer}
 		return onLink(link, func(l netlink.Link) error { return ignore(unix.EADDRNOTAVAIL, netlink.AddrDel(l, &a)) })
-	}}}
+	}
+	return Change{
+		step{fmt.Sprintf("add address %s to %s", address.IPNet, link), add},
+		step{fmt.Sprintf("remove address %s from %s", address.IPNet, link), remove},
+	}
 }
 
 // makePermanent removes the lifetime of an address that a link already has.
@@ -140,7 +149,7 @@ func makePermanent(link string, address netlink.Addr) Change {
 }
 
 func addRoute(link string, route netlink.Route) Change {
-	over := func(change func(*netlink.Route) error) error {
+	onRoute := func(change func(*netlink.Route) error) error {
 		index, err := indexOf(link)
 		if err != nil {
 			return err
@@ -150,10 +159,10 @@ func addRoute(link string, route netlink.Route) Change {
 		r.Flags &= unix.RTNH_F_ONLINK
 		return change(&r)
 	}
-	text := routeText(route) + " over " + link
+	text := routeText(route) + " dev " + link
 	return Change{
-		step{"add route " + text, func() error { return ignore(unix.EEXIST, over(netlink.RouteAdd)) }},
-		step{"remove route " + text, func() error { return ignore(unix.ESRCH, over(netlink.RouteDel)) }},
+		step{"add route " + text, func() error { return ignore(unix.EEXIST, onRoute(netlink.RouteAdd)) }},
+		step{"remove route " + text, func() error { return ignore(unix.ESRCH, onRoute(netlink.RouteDel)) }},
 	}
 }
 
@@ -173,8 +182,9 @@ func indexOf(name string) (int, error) {
 	return link.Attrs().Index, nil
 }
 
-func ignore(which, err error) error {
-	if errors.Is(err, which) {
+// ignore returns nil if err is the expected error, and err otherwise.
+func ignore(expected, err error) error {
+	if errors.Is(err, expected) {
 		return nil
 	}
 	return err
@@ -196,7 +206,7 @@ const (
 func await(done func() (bool, error)) error {
 	tick := time.NewTicker(awaitInterval)
 	defer tick.Stop()
-	for limit := time.Now().Add(awaitTimeout); time.Now().Before(limit); <-tick.C {
+	for deadline := time.Now().Add(awaitTimeout); time.Now().Before(deadline); <-tick.C {
 		if ok, err := done(); ok || err != nil {
 			return err
 		}
@@ -204,10 +214,10 @@ func await(done func() (bool, error)) error {
 	return nil
 }
 
-// awaitLink waits until a new bond can carry traffic, before the host's addresses move to it. Links need a few seconds
-// to come up, and LACP some more. It does not fail, because members that join later may work.
+// awaitLink waits until a new bond can carry traffic, so that the host's addresses can move to it. Links need a few
+// seconds to come up, and LACP takes longer. A timeout is not an error, because members that join later may work.
 func awaitLink(bond string) Change {
-	return Change{step: step{fmt.Sprintf("wait until %s works, at most %s", bond, awaitTimeout), func() error {
+	return Change{step: step{fmt.Sprintf("wait up to %s for %s to carry traffic", awaitTimeout, bond), func() error {
 		return await(func() (bool, error) {
 			s, err := readStatus(bond)
 			return s.Carrier && s.Usable() > 0, err
@@ -215,7 +225,7 @@ func awaitLink(bond string) Change {
 	}}}
 }
 
-// announceAddresses tells switches and neighbours that the IPv4 addresses of a link have moved.
+// announceAddresses sends gratuitous ARP for the IPv4 addresses of a link.
 func announceAddresses(link string) Change {
 	return Change{step: step{"announce the addresses of " + link, func() error {
 		actual, err := observe(link)

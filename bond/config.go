@@ -1,5 +1,5 @@
-// Package bond manages this host's bonds: several network interfaces (members) that act as one, so that the host survives
-// the failure of a cable, port or switch.
+// Package bond manages this host's bonds. A bond combines several network interfaces, its members, so that the host
+// survives the failure of a cable, port or switch.
 //
 // A [Config] is one bond in the node file. [Next] compares it with the kernel's state and plans the changes, and [Apply]
 // makes them and can undo them. A [Store] keeps the last configuration that worked for the next boot.
@@ -20,12 +20,12 @@ import (
 	"strings"
 )
 
-// Config is one bond in the node file. For a nil pointer or an empty value, the kernel's default applies. There is one
-// exception: link monitoring is never off, so without a configured monitor, miimon is 100. Times are in milliseconds
-// unless stated otherwise. Call Validate before using a Config.
+// Config is one bond in the node file. A nil pointer or an empty value selects the kernel's default, with one
+// exception: miimon defaults to 100, so that link monitoring is never off. Times are in milliseconds unless stated
+// otherwise. Call Validate before using a Config.
 type Config struct {
 	Name    string   `yaml:"name"`
-	Mode    string   `yaml:"mode"` // default active-backup, which needs no support by the switch
+	Mode    string   `yaml:"mode"` // defaults to active-backup, which works with any switch
 	Members []Member `yaml:"members"`
 
 	Primary         string `yaml:"primary"`          // a member
@@ -48,7 +48,7 @@ type Config struct {
 	ADSysPrio   *int   `yaml:"ad_actor_sys_prio"`
 	ADPortKey   *int   `yaml:"ad_user_port_key"`
 	HashPolicy  string `yaml:"xmit_hash_policy"` // layer2, layer2+3, layer3+4, encap2+3, encap3+4, vlan+srcmac
-	MinLinks    *int   `yaml:"min_links"`        // fewer usable links make the node ineligible; the kernel uses it in 802.3ad only
+	MinLinks    *int   `yaml:"min_links"`        // with fewer usable links, the node is ineligible in every mode
 	FailOverMAC string `yaml:"fail_over_mac"`    // none, active, follow
 
 	NumGratARP     *int `yaml:"num_grat_arp"` // also known as num_peer_notif and num_unsol_na
@@ -61,7 +61,7 @@ type Config struct {
 	LPInterval      *int  `yaml:"lp_interval"` // seconds
 
 	MTU       *int           `yaml:"mtu"`       // bytes; nil: unchanged
-	Addresses []netip.Prefix `yaml:"addresses"` // in addition to those that the bond has
+	Addresses []netip.Prefix `yaml:"addresses"` // added to the bond's existing addresses
 	Gateway   netip.Addr     `yaml:"gateway"`   // of the IPv4 default route
 	Gateway6  netip.Addr     `yaml:"gateway6"`  // of the IPv6 default route
 
@@ -113,8 +113,8 @@ func (c Config) interval() int {
 	return *c.MIIMon
 }
 
-// stated returns the settings that the node file contains, as text by key.
-func (c Config) stated() map[string]string {
+// explicit returns the settings that the node file sets explicitly, as text, indexed by key.
+func (c Config) explicit() map[string]string {
 	s := make(map[string]string)
 	for field, value := range reflect.ValueOf(c).Fields() {
 		text := ""
@@ -141,19 +141,19 @@ func (c Config) stated() map[string]string {
 
 // wanted returns the desired value of each option by key. It omits options that the mode or the monitor does not use.
 func (c Config) wanted() map[string]string {
-	stated := c.stated()
-	stated["mode"] = c.mode()
-	stated["miimon"] = strconv.Itoa(c.interval())
+	explicit := c.explicit()
+	explicit["mode"] = c.mode()
+	explicit["miimon"] = strconv.Itoa(c.interval())
 	if c.monitor() == miiMonitor {
-		stated["arp_interval"] = "0"
+		explicit["arp_interval"] = "0"
 	}
 	w := make(map[string]string)
 	for _, o := range options {
-		value, isStated := stated[o.key]
-		if !isStated {
+		value, isExplicit := explicit[o.key]
+		if !isExplicit {
 			value = o.unset
 		}
-		appliesToMonitor := o.monitor == noMonitor || o.monitor == c.monitor() || isStated
+		appliesToMonitor := o.monitor == noMonitor || o.monitor == c.monitor() || isExplicit
 		if slices.Contains(o.modes, c.mode()) && appliesToMonitor {
 			w[o.key] = value
 		}

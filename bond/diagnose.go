@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Finding is a problem of a bond, with a remedy.
+// Finding is a problem with a bond, and its remedy.
 type Finding struct {
 	Severity Severity `json:"severity"`
 	Member   string   `json:"member,omitempty"` // empty: the bond as a whole
@@ -30,7 +30,7 @@ func (f Finding) String() string {
 	return fmt.Sprintf("%s: %s%s; %s", f.Severity, where, f.Text, f.Remedy)
 }
 
-// findings collects the results of the rules.
+// findings accumulates the results of Diagnose.
 type findings []Finding
 
 func (f *findings) add(severity Severity, member, remedy, format string, args ...any) {
@@ -67,53 +67,54 @@ func (s Status) diagnoseLinks(f *findings) {
 	total := len(s.Members)
 	switch {
 	case total == 0:
-		f.add(SeverityError, "", "add members", "it has no members")
+		f.add(SeverityError, "", "add members", "the bond has no members")
 	case usable == 0:
-		f.add(SeverityError, "", "check the cables and switch ports", "none of its %d links can be used", total)
+		f.add(SeverityError, "", "check the cables and switch ports", "0 of %d links are usable", total)
 	case usable < s.MinLinks:
 		f.add(SeverityError, "", "repair the other links, or lower min_links",
-			"%d of %d links can be used, fewer than min_links (%d)", usable, total, s.MinLinks)
+			"%d of %d links are usable, fewer than min_links (%d)", usable, total, s.MinLinks)
 	case total == 1:
-		f.add(SeverityWarning, "", "add a second member", "its only link is the only one it has: nothing takes over when it fails")
+		f.add(SeverityWarning, "", "add a second member", "the bond has only one member, so there is no redundancy")
 	case usable == 1:
-		f.add(SeverityWarning, "", "repair the other links", "1 of %d links can be used: nothing takes over when it fails", total)
+		f.add(SeverityWarning, "", "repair the other links", "1 of %d links is usable, so there is no redundancy", total)
 	}
 	if s.Kind == "bond" && hasActiveMember(s.Mode) && usable > 0 && s.Active == "" {
-		f.add(SeverityError, "", "wait a moment, then see ip -d link show "+s.Name, "no member is the active one")
+		f.add(SeverityError, "", "if this persists, check ip -d link show "+s.Name, "the bond has no active member")
 	}
 }
 
 func (s Status) diagnoseMonitor(f *findings) {
 	if s.Kind == "bond" && s.Monitor == "none" {
-		f.add(SeverityError, "", "set miimon to 100", "no link monitoring: a dead member goes on being used")
+		f.add(SeverityError, "", "set miimon to 100", "link monitoring is off, so a failed member stays in use")
 	}
 	if s.Monitor == "arp_interval" && s.ARPTargets == "" {
-		f.add(SeverityError, "", "set arp_ip_targets, such as the gateway", "ARP monitoring has nobody to ask")
+		f.add(SeverityError, "", "set arp_ip_targets, for example to the gateway", "ARP monitoring has no targets")
 	}
 	if s.LACP != nil && s.LACP.PartnerMAC == noMAC && s.Usable() > 0 {
 		f.add(SeverityError, "", "configure the switch ports as one LACP group, or use mode active-backup",
-			"nobody answers LACP: the switch is not configured for it, and one link at most is used")
+			"the switch does not respond to LACP, so at most one link is used")
 	}
 }
 
 func (s Status) diagnoseMember(f *findings, m MemberStatus) {
 	switch {
 	case !m.Up:
-		f.add(SeverityWarning, m.Name, "ip link set "+m.Name+" up", "it is administratively down")
+		f.add(SeverityWarning, m.Name, "ip link set "+m.Name+" up", "administratively down")
 	case !m.Carrier:
-		f.add(SeverityWarning, m.Name, "check the cable and the switch port", "it has no carrier")
+		f.add(SeverityWarning, m.Name, "check the cable and the switch port", "no carrier")
 	case s.Monitor == "arp_interval" && m.Link == "down":
-		f.add(SeverityWarning, m.Name, "check the switch beyond the port, its VLAN, and that the targets are alive",
-			"it has a carrier, but none of %s answers: the network behind it is dead", s.ARPTargets)
+		f.add(SeverityWarning, m.Name, "check the port's VLAN, the switch's uplink and the ARP targets",
+			"has a carrier, but gets no ARP replies from %s", s.ARPTargets)
 	case m.Link == "down":
-		f.add(SeverityWarning, m.Name, "check the driver: ethtool "+m.Name, "it has a carrier, but the link monitor reports it as down")
+		f.add(SeverityWarning, m.Name, "check the driver: ethtool "+m.Name,
+			"has a carrier, but the link monitor reports it as down")
 	case m.Link == "fail":
-		f.add(SeverityWarning, m.Name, "wait", "it lost its link and is still used until down_delay is over")
+		f.add(SeverityWarning, m.Name, "wait", "link lost; still in use until down_delay expires")
 	case m.Link == "back":
-		f.add(SeverityWarning, m.Name, "wait", "its link is back and is not used until up_delay is over")
+		f.add(SeverityWarning, m.Name, "wait", "link restored; unused until up_delay expires")
 	}
 	if m.Duplex == "half" {
-		f.add(SeverityWarning, m.Name, "check auto-negotiation on both ends", "it runs half duplex")
+		f.add(SeverityWarning, m.Name, "check auto-negotiation on both ends", "running at half duplex")
 	}
 	s.diagnoseLACPMember(f, m)
 }
@@ -123,18 +124,21 @@ func (s Status) diagnoseLACPMember(f *findings, m MemberStatus) {
 		return
 	}
 	partner := m.LACP.PartnerMAC
+	negotiationFailed := strings.Contains(m.LACP.Actor, "defaulted") || strings.Contains(m.LACP.Actor, "expired")
 	switch {
-	case strings.Contains(m.LACP.Actor, "defaulted") || strings.Contains(m.LACP.Actor, "expired") || partner == noMAC:
-		f.add(SeverityWarning, m.Name, "configure its switch port for LACP like the others", "nobody answers LACP on it: it is not used")
+	case negotiationFailed || partner == noMAC:
+		f.add(SeverityWarning, m.Name, "add the port to the LACP group",
+			"unused, because its switch port does not respond to LACP")
 	case partner != "" && partner != s.LACP.PartnerMAC:
-		f.add(SeverityWarning, m.Name, "connect it to the same switch, or join the switches (MLAG)",
-			"it is connected to another switch (%s) than the others (%s): it is not used", partner, s.LACP.PartnerMAC)
+		f.add(SeverityWarning, m.Name, "connect it to the same switch, or configure MLAG on the switches",
+			"unused, because it is connected to switch %s and the other members to %s", partner, s.LACP.PartnerMAC)
 	case m.LACP.Aggregator != s.LACP.Aggregator:
 		f.add(SeverityWarning, m.Name, "give its switch port the same group, speed and duplex as the others",
-			"it is in aggregator %d, the bond uses %d: it is not used", m.LACP.Aggregator, s.LACP.Aggregator)
+			"unused, because it is in aggregator %d and the bond uses %d", m.LACP.Aggregator, s.LACP.Aggregator)
 	}
 	if strings.Contains(m.LACP.ActorChurn+m.LACP.PartnerChurn, "churned") {
-		f.add(SeverityWarning, m.Name, "compare the LACP settings of both ends", "it cannot agree with the switch (churned)")
+		f.add(SeverityWarning, m.Name, "compare the LACP settings of both ends",
+			"LACP negotiation does not converge (churned)")
 	}
 }
 
@@ -148,6 +152,7 @@ func (s Status) diagnoseSpeeds(f *findings) {
 		}
 	}
 	if len(seen) > 1 && s.Mode != activeBackup {
-		f.add(SeverityWarning, "", "use links of one speed", "its links differ in speed: %s", strings.Join(speeds, ", "))
+		f.add(SeverityWarning, "", "use links of the same speed", "the members run at different speeds: %s",
+			strings.Join(speeds, ", "))
 	}
 }

@@ -6,44 +6,45 @@ import (
 	"strings"
 )
 
-// differences describes how a link has changed, such as "active member: eth1; before: eth0" or "eth0: it has no carrier".
-// A member's former state is omitted, because the history already has it.
+// differences describes how a link has changed, for example "active member: eth1 (was eth0)" or "eth0: no carrier".
+// A member's previous state is omitted, because the history already has it.
 func differences(before, after Status) []string {
 	switch {
 	case !before.Exists && !after.Exists:
 		return nil
 	case !after.Exists:
-		return []string{"it is gone"}
+		return []string{"interface removed"}
 	case !before.Exists:
-		return []string{"it is there"}
+		return []string{"interface added"}
 	}
 	var changes []string
-	was := make(map[string]string)
-	for _, f := range before.facts() {
-		was[f.name] = f.value
+	previous := make(map[string]string)
+	for _, f := range before.properties() {
+		previous[f.name] = f.value
 	}
-	for _, f := range after.facts() {
-		switch isMember := after.find(f.name) != nil; {
-		case f.value == was[f.name]:
+	for _, f := range after.properties() {
+		isMember := after.find(f.name) != nil
+		switch {
+		case f.value == previous[f.name]:
 		case isMember:
 			changes = append(changes, f.name+": "+f.value)
 		default:
-			changes = append(changes, fmt.Sprintf("%s: %s; before: %s", f.name, orNone(f.value), orNone(was[f.name])))
+			changes = append(changes, fmt.Sprintf("%s: %s (was %s)", f.name, orNone(f.value), orNone(previous[f.name])))
 		}
 	}
 	for _, m := range before.Members {
 		if after.find(m.Name) == nil {
-			changes = append(changes, m.Name+": no member any more")
+			changes = append(changes, m.Name+": left the bond")
 		}
 	}
 	return changes
 }
 
-// A fact is a property of a link whose changes are recorded in the history.
-type fact struct{ name, value string }
+// A property is a property of a link whose changes are recorded in the history.
+type property struct{ name, value string }
 
-func (s Status) facts() []fact {
-	facts := []fact{
+func (s Status) properties() []property {
+	properties := []property{
 		{"active member", s.Active},
 		{"up", strconv.FormatBool(s.Up)},
 		{"carrier", strconv.FormatBool(s.Carrier)},
@@ -55,7 +56,7 @@ func (s Status) facts() []fact {
 		{"mtu", strconv.Itoa(s.MTU)},
 	}
 	if s.LACP != nil {
-		facts = append(facts, fact{"LACP partner", s.LACP.PartnerMAC})
+		properties = append(properties, property{"LACP partner", s.LACP.PartnerMAC})
 	}
 	for _, m := range s.Members {
 		var problems findings
@@ -63,12 +64,12 @@ func (s Status) facts() []fact {
 		state := "no problem"
 		if len(problems) > 0 {
 			state = problems[0].Text
-		} else if m.Failures > 0 { // the link may have failed for too short a time to be seen
+		} else if m.Failures > 0 { // A brief outage shows only in the counter.
 			state += fmt.Sprintf(" (link failures: %d)", m.Failures)
 		}
-		facts = append(facts, fact{m.Name, state}, fact{"speed of " + m.Name, SpeedText(m)})
+		properties = append(properties, property{m.Name, state}, property{"speed of " + m.Name, SpeedText(m)})
 	}
-	return facts
+	return properties
 }
 
 // SpeedText returns the speed and duplex mode of a member.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 )
 
-// maxRounds limits how often Apply plans again because the driver changed options by itself.
+// maxRounds limits how many times Apply replans. Setting one option can make the driver change others.
 const maxRounds = 3
 
 // Undo reverts the changes of Apply, for example if they disconnected the host. It exists only in memory, so the
@@ -37,7 +37,7 @@ func (u Undo) Run() error {
 	return errors.Join(errs...)
 }
 
-// restoreOptions sets the options that the driver has reset by itself when others, such as the mode, were set.
+// restoreOptions restores the options that the driver reset as a side effect of other changes, such as the mode.
 func (u Undo) restoreOptions() error {
 	now, err := observe(u.bond)
 	for _, o := range options {
@@ -50,17 +50,20 @@ func (u Undo) restoreOptions() error {
 	return err
 }
 
-// reactivate makes the previous active member active again, as soon as the driver has detected its link. It does not
-// fail, because a member without a link cannot be active.
+// reactivate makes the previous active member active again, as soon as the driver has detected its link. It is best
+// effort, because a member without a link cannot be active.
 func (u Undo) reactivate() {
 	_ = await(func() (bool, error) {
 		s, err := readStatus(u.bond)
-		return s.Active == u.active || s.Active != "" && Failover(u.bond, u.active) == nil, err
+		if s.Active == u.active {
+			return true, err
+		}
+		return s.Active != "" && Failover(u.bond, u.active) == nil, err
 	})
 }
 
-// execute makes the changes in order, up to the first that fails, and records how to undo them. It checks ctx only between
-// changes, because a change must not be interrupted.
+// execute applies the changes in order and records how to undo them. It stops at the first error. It checks ctx only
+// between changes, because a change must not be interrupted.
 func (u *Undo) execute(ctx context.Context, changes []Change) error {
 	for _, c := range changes {
 		err := ctx.Err()
@@ -77,9 +80,8 @@ func (u *Undo) execute(ctx context.Context, changes []Change) error {
 	return nil
 }
 
-// Apply makes the bond match its configuration: it observes, plans, executes, and reads back. It returns the
-// changes, nil if there were none, and a way to undo them. After an error nothing has changed. The configuration must
-// be valid.
+// Apply makes a bond match its configuration, which must be valid. It repeats observing, planning and executing until
+// the plan is empty, and returns the changes that it made and an Undo for them. On error, it rolls all changes back.
 func Apply(ctx context.Context, cfg Config) ([]Change, Undo, error) {
 	before, err := readStatus(cfg.Name)
 	if err != nil {
@@ -105,8 +107,8 @@ func Apply(ctx context.Context, cfg Config) ([]Change, Undo, error) {
 	return nil, Undo{}, errors.Join(fmt.Errorf("bond %s: %w", cfg.Name, err), undo.Run())
 }
 
-// Next observes the bond and returns the changes that it needs. If vipd only watches the bond, skipped says why. The
-// error describes what on this host prevents the changes.
+// Next observes a bond and returns the changes that it needs. If vipd only monitors the bond, skipped says why. If the
+// state of the host conflicts with the configuration, the error lists the conflicts.
 func Next(cfg Config) (changes []Change, skipped string, err error) {
 	actual, err := observe(cfg.Name, cfg.MemberNames()...)
 	if err != nil {

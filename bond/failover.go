@@ -13,18 +13,22 @@ func Failover(bond, member string) error {
 	if err != nil {
 		return err
 	}
-	err = canFailover(s, member)
-	to := 0
-	if err == nil {
-		to, err = indexOf(member)
-	}
-	if err == nil {
-		err = setLinkInfo(bond, nl.IFLA_INFO_KIND, nl.IFLA_INFO_DATA, nl.NewRtAttr(bondActiveMember, nl.Uint32Attr(uint32(to))))
-	}
-	if err != nil {
+	if err := activate(s, member); err != nil {
 		return fmt.Errorf("make %s the active member of %s: %w", member, bond, err)
 	}
 	return nil
+}
+
+func activate(s Status, member string) error {
+	if err := canFailover(s, member); err != nil {
+		return err
+	}
+	index, err := indexOf(member)
+	if err != nil {
+		return err
+	}
+	attribute := nl.NewRtAttr(bondActiveMember, nl.Uint32Attr(uint32(index)))
+	return setLinkInfo(s.Name, nl.IFLA_INFO_KIND, nl.IFLA_INFO_DATA, attribute)
 }
 
 // canFailover returns an error if a member cannot become the active one.

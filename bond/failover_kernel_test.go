@@ -10,51 +10,52 @@ import (
 
 // An active-backup bond that checks its links every 20 ms loses little traffic when its active member fails.
 func TestKernelFailoverDowntime(t *testing.T) {
-	h, peer := newHost(t, "host"), newHost(t, "switch")
-	h.cable("eth0", peer, "p0")
-	h.cable("eth1", peer, "p1")
-	peer.sw("br0", "p0", "p1")
+	h := newHost(t, "host")
+	peer := newHost(t, "switch")
+	h.connect("eth0", peer, "p0")
+	h.connect("eth1", peer, "p1")
+	peer.addBridge("br0", "p0", "p1")
 	peer.address("br0", "10.0.0.1/24")
 	h.mustApply(parse(t, "{name: bond0, miimon: 20, members: [eth0, eth1], addresses: [10.0.0.9/24]}"))
-	h.becomes("bond0", "two usable links", func(s Status) bool { return s.Usable() == 2 })
+	h.awaitStatus("bond0", "two usable links", func(s Status) bool { return s.Usable() == 2 })
 	h.echo("10.0.0.9:7")
 	p := peer.startProbe("10.0.0.9:7", 2*time.Millisecond)
-	p.flows(t, peer, "answers at first", patience)
+	p.awaitReplies(t, peer, "initial replies", settleTimeout)
 
 	port := map[string]string{"eth0": "p0", "eth1": "p1"}
-	var silences, quiet []time.Duration
+	var downtimes, baseline []time.Duration
 	for range 20 {
 		active := h.status("bond0").Active
 		pulled := time.Now()
-		quiet = append(quiet, p.downtime(pulled.Add(-100*time.Millisecond), pulled))
+		baseline = append(baseline, p.downtime(pulled.Add(-100*time.Millisecond), pulled))
 		peer.down(port[active])
-		h.becomes("bond0", "another active member", func(s Status) bool { return s.Active != "" && s.Active != active })
-		p.flows(t, peer, "answers from the other member", patience)
-		silences = append(silences, p.downtime(pulled, time.Now()))
+		h.awaitStatus("bond0", "another active member", func(s Status) bool { return s.Active != "" && s.Active != active })
+		p.awaitReplies(t, peer, "replies from the other member", settleTimeout)
+		downtimes = append(downtimes, p.downtime(pulled, time.Now()))
 		peer.up(port[active])
-		h.becomes("bond0", "two usable links", func(s Status) bool { return s.Usable() == 2 })
-		peer.usesPort(port[active])
-		p.flows(t, peer, "answers after mending", patience)
+		h.awaitStatus("bond0", "two usable links", func(s Status) bool { return s.Usable() == 2 })
+		peer.awaitForwarding(port[active])
+		p.awaitReplies(t, peer, "replies after the repair", settleTimeout)
 	}
-	median := logSpread(t, "silence after losing the active member, miimon 20 ms", silences)
-	usual := logSpread(t, "longest silence in the 100 ms before, for comparison", quiet)
+	median := logPercentiles(t, "downtime after losing the active member, miimon 20 ms", downtimes)
+	usual := logPercentiles(t, "longest gap in the 100 ms before, for comparison", baseline)
 	if median > usual+500*time.Millisecond {
-		t.Errorf("median silence %s, want at most half a second more than the usual %s", median, usual)
+		t.Errorf("median downtime %s, want at most 500ms above the baseline of %s", median, usual)
 	}
 }
 
-// usesPort waits until a bridge forwards on a port that has come up. Unlike a real switch, the kernel's bridge notices
+// awaitForwarding waits until a bridge forwards on a port that has come up. Unlike a real switch, the kernel's bridge notices
 // a new carrier only once a second.
-func (h *host) usesPort(port string) {
+func (h *host) awaitForwarding(port string) {
 	h.t.Helper()
-	h.eventually("the switch uses "+port, patience, func() (bool, error) {
+	h.eventually("the switch uses "+port, settleTimeout, func() (bool, error) {
 		link, err := netlink.LinkByName(port)
 		return err == nil && link.Attrs().OperState == netlink.OperUp, err
 	})
 }
 
-// logSpread logs the median and the maximum, and returns the median.
-func logSpread(t *testing.T, what string, times []time.Duration) time.Duration {
+// logPercentiles logs the median and the maximum, and returns the median.
+func logPercentiles(t *testing.T, what string, times []time.Duration) time.Duration {
 	t.Helper()
 	slices.Sort(times)
 	median := times[len(times)/2]

@@ -12,8 +12,9 @@ import (
 
 // VLANs on the bond keep their addresses and routes if the bond must go down.
 func TestKernelKeepsVLANs(t *testing.T) {
-	h, peer := newHost(t, "host"), newHost(t, "switch")
-	h.cable("eth0", peer, "p0")
+	h := newHost(t, "host")
+	peer := newHost(t, "switch")
+	h.connect("eth0", peer, "p0")
 	peer.up("p0")
 	h.mustApply(parse(t, "{name: bond0, members: [eth0]}"))
 	h.must("VLAN", func() error {
@@ -30,9 +31,10 @@ func TestKernelKeepsVLANs(t *testing.T) {
 	h.route("bond0.7", "2001:db8:7::1")
 	state := func() string {
 		u := h.observe("bond0").Uppers
-		return fmt.Sprintf("%s up %v %s", u[0].Name, u[0].Up, shown(u[0]))
+		return fmt.Sprintf("%s up %v %s", u[0].Name, u[0].Up, describe(u[0]))
 	}
-	want := "bond0.7 up true addresses [10.7.0.9/24 2001:db8:7::9/64] routes [default via 10.7.0.1 default via 2001:db8:7::1 metric 1024]"
+	want := "bond0.7 up true addresses [10.7.0.9/24 2001:db8:7::9/64] routes [default via 10.7.0.1 default via " +
+		"2001:db8:7::1 metric 1024]"
 	if diff := cmp.Diff(want, state()); diff != "" {
 		t.Fatalf("before (-want +got):\n%s", diff)
 	}
@@ -48,14 +50,16 @@ func TestKernelKeepsVLANs(t *testing.T) {
 
 // A bond that "ip link" created is not changed unless the configuration says manage: true.
 func TestKernelAdoption(t *testing.T) {
-	h, peer := newHost(t, "host"), newHost(t, "switch")
-	h.cable("eth0", peer, "p0")
-	h.cable("eth1", peer, "p1")
+	h := newHost(t, "host")
+	peer := newHost(t, "switch")
+	h.connect("eth0", peer, "p0")
+	h.connect("eth1", peer, "p1")
 	peer.up("p0", "p1")
 	h.must("ip", func() error {
 		for _, args := range []string{
 			"link add bond0 type bond mode active-backup miimon 100 num_grat_arp 1",
-			"link set eth0 master bond0", "link set eth1 master bond0", "link set bond0 up", "address add 10.0.0.9/24 dev bond0",
+			"link set eth0 master bond0", "link set eth1 master bond0", "link set bond0 up",
+			"address add 10.0.0.9/24 dev bond0",
 		} {
 			if out, err := exec.Command("ip", strings.Fields(args)...).CombinedOutput(); err != nil {
 				t.Logf("ip %s: %s", args, out)
@@ -87,26 +91,32 @@ func TestKernelAdoption(t *testing.T) {
 }
 
 // Impossible changes are rejected, and incomplete ones are undone.
-func TestKernelRefused(t *testing.T) {
-	h, peer := newHost(t, "host"), newHost(t, "switch")
-	h.cable("eth0", peer, "p0")
-	h.cable("eth1", peer, "p1")
+func TestKernelRejectsImpossibleChanges(t *testing.T) {
+	h := newHost(t, "host")
+	peer := newHost(t, "switch")
+	h.connect("eth0", peer, "p0")
+	h.connect("eth1", peer, "p1")
 	h.up("eth0", "eth1")
 	h.address("eth0", "10.0.0.9/24")
-	h.sw("br0", "eth1")
-	h.cable("eth2", peer, "p2")
+	h.addBridge("br0", "eth1")
+	h.connect("eth2", peer, "p2")
 	h.must("VLAN", func() error {
 		return onLink("eth2", func(l netlink.Link) error {
-			return netlink.LinkAdd(&netlink.Vlan{LinkAttrs: netlink.LinkAttrs{Name: "eth2.7", ParentIndex: l.Attrs().Index}, VlanId: 7})
+			return netlink.LinkAdd(&netlink.Vlan{
+				LinkAttrs: netlink.LinkAttrs{Name: "eth2.7", ParentIndex: l.Attrs().Index}, VlanId: 7,
+			})
 		})
 	})
 	for name, tt := range map[string]struct{ text, want string }{
-		"no such member":    {"{name: bond0, members: [eth7]}", "none of them exists on this host"},
+		"no such member":    {"{name: bond0, members: [eth7]}", "none of these interfaces exists"},
 		"member of another": {"{name: bond0, members: [eth0, eth1]}", "eth1 belongs to br0"},
 		"no bond":           {"{name: br0, members: [eth0]}", "br0 exists and is not a bond (bridge)"},
-		"a VLAN":            {"{name: bond0, members: [eth0, eth2]}", "eth2 carries eth2.7"},
+		"a VLAN":            {"{name: bond0, members: [eth0, eth2]}", "eth2 is the parent of eth2.7"},
 		"a bridge":          {"{name: bond0, members: [br0]}", "br0 is a bridge"},
-		"half way":          {"{name: bond0, members: [eth0], mtu: 65535, addresses: [10.0.0.10/24], gateway: 10.0.0.1, gateway6: '2001:db8::1'}", "2001:db8::1"},
+		"fails midway": {
+			"{name: bond0, members: [eth0], mtu: 65535, addresses: [10.0.0.10/24], gateway: 10.0.0.1, " +
+				"gateway6: '2001:db8::1'}", "2001:db8::1",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			before := h.snapshot("bond0", "eth0", "eth1", "br0")
@@ -123,11 +133,12 @@ func TestKernelRefused(t *testing.T) {
 
 // A missing member joins when it appears.
 func TestKernelMissingMember(t *testing.T) {
-	h, peer := newHost(t, "host"), newHost(t, "switch")
-	h.cable("eth0", peer, "p0")
+	h := newHost(t, "host")
+	peer := newHost(t, "switch")
+	h.connect("eth0", peer, "p0")
 	cfg := parse(t, "{name: bond0, members: [eth0, eth1], primary: eth0}")
 	h.mustApply(cfg)
-	h.cable("eth1", peer, "p1")
+	h.connect("eth1", peer, "p1")
 	changes, _ := h.mustApply(cfg)
 	if diff := cmp.Diff([]string{"add member eth1 to bond0"}, changes); diff != "" {
 		t.Errorf("changes (-want +got):\n%s", diff)

@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// Health is the condition of an interface, as far as it matters for addresses on it.
+// Health summarizes whether an interface can serve virtual IPs.
 type Health struct {
-	Link    string // the bond, team or other link that the interface is or is based on
-	Missing int    // unusable members of the link, while others are usable
+	Link    string // the interface itself, or the bond, team or other link below it
+	Missing int    // the number of unusable members, if the link still works
 	Reason  string // describes the problem; empty if there is none
 	Unfit   bool   // too few links work, so the node should hold no address on the interface
 	Dead    bool   // no frame can pass
@@ -18,26 +18,27 @@ type Health struct {
 	NoTraffic time.Duration
 }
 
-// Health returns the condition of a link. It is unfit if fewer members than minLinks are usable; 0 means the bond's own
-// min_links, or at least one.
+// Health returns the health of a link. The link is unfit if fewer than minLinks members are usable. A minLinks of 0
+// selects the bond's own min_links. At least one member is always required.
 func (s Status) Health(minLinks int) Health {
 	usable := s.Usable()
 	total := len(s.Members)
-	need := max(1, cmp.Or(minLinks, s.MinLinks))
-	bundle := hasMembers(s.Kind)
-	h := Health{Link: s.Name, Unfit: true, Dead: !s.Exists || !s.Up || !s.Carrier || bundle && usable == 0}
+	required := max(1, cmp.Or(minLinks, s.MinLinks))
+	aggregate := hasMembers(s.Kind)
+	dead := !s.Exists || !s.Up || !s.Carrier || aggregate && usable == 0
+	h := Health{Link: s.Name, Unfit: true, Dead: dead}
 	switch {
 	case !s.Exists:
 		h.Reason = s.Name + " does not exist"
 	case !s.Up:
 		h.Reason = s.Name + " is down"
-	case bundle && usable == 0:
+	case aggregate && usable == 0:
 		h.Reason = fmt.Sprintf("%s has no usable link of %d", s.Name, total)
-	case bundle && usable < need:
-		h.Reason = fmt.Sprintf("%s has %d of %d links usable, fewer than min_links (%d)", s.Name, usable, total, need)
+	case aggregate && usable < required:
+		h.Reason = fmt.Sprintf("%s has %d of %d links usable, fewer than min_links (%d)", s.Name, usable, total, required)
 	case !s.Carrier:
 		h.Reason = s.Name + " has no carrier"
-	case bundle && usable < total:
+	case aggregate && usable < total:
 		h.Unfit = false
 		h.Missing = total - usable
 		h.Reason = fmt.Sprintf("%s has %d of %d links usable", s.Name, usable, total)

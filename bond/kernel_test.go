@@ -31,7 +31,7 @@ type host struct {
 func newHost(t *testing.T, name string) *host {
 	t.Helper()
 	if os.Geteuid() != 0 {
-		t.Skip("needs root; the virtual machine runs it")
+		t.Skip("needs root; runs in the virtual machine")
 	}
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -49,7 +49,7 @@ func newHost(t *testing.T, name string) *host {
 	h := &host{t: t, ns: ns, name: name}
 	err = createLink("probe", activeBackup)
 	if err != nil && !vm.Inside() {
-		t.Skipf("the virtual machine runs it: %v", err)
+		t.Skipf("runs in the virtual machine: %v", err)
 	}
 	if err == nil {
 		err = onLink("probe", netlink.LinkDel)
@@ -85,8 +85,8 @@ func (h *host) must(what string, do func() error) {
 	}
 }
 
-// cable connects two hosts. Both ends are down.
-func (h *host) cable(here string, peer *host, there string) {
+// connect connects two hosts. Both ends are down.
+func (h *host) connect(here string, peer *host, there string) {
 	h.t.Helper()
 	h.must("cable "+here, func() error {
 		return netlink.LinkAdd(&netlink.Veth{
@@ -123,8 +123,8 @@ func address(prefix string) netlink.Addr {
 	return netlink.Addr{IPNet: ipNet(netip.MustParsePrefix(prefix))}
 }
 
-// sw creates a bridge with the named links of the host as ports.
-func (h *host) sw(name string, ports ...string) {
+// addBridge creates a bridge with the named links of the host as ports.
+func (h *host) addBridge(name string, ports ...string) {
 	h.t.Helper()
 	h.must("switch "+name, func() error {
 		if err := netlink.LinkAdd(&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: name}}); err != nil {
@@ -171,12 +171,12 @@ func (h *host) mustApply(cfg Config) ([]string, Undo) {
 	h.t.Logf("%s:\n\t%s", h.name, strings.Join(changes, "\n\t"))
 	again, _, err := h.apply(cfg)
 	if err != nil || len(again) > 0 {
-		h.t.Errorf("applied again, %s changed %q, %v", h.name, again, err)
+		h.t.Errorf("second Apply on %s = %q, %v; want no changes", h.name, again, err)
 	}
 	return changes, undo
 }
 
-// eventually waits for a condition that the kernel fulfils after some time.
+// eventually waits for a condition that becomes true asynchronously in the kernel.
 func (h *host) eventually(what string, limit time.Duration, cond func() (bool, error)) {
 	h.t.Helper()
 	deadline := time.Now().Add(limit)
@@ -192,14 +192,14 @@ func (h *host) eventually(what string, limit time.Duration, cond func() (bool, e
 			return
 		}
 		if time.Now().After(deadline) {
-			h.t.Fatalf("%s: not within %s: %s", h.name, limit, what)
+			h.t.Fatalf("%s: timed out after %s waiting for: %s", h.name, limit, what)
 		}
 		<-tick.C
 	}
 }
 
-// shown describes the addresses and routes of a link.
-func shown(l Link) string {
+// describe describes the addresses and routes of a link.
+func describe(l Link) string {
 	var addresses, routes []string
 	for _, a := range l.Addresses {
 		addresses = append(addresses, a.IPNet.String())
@@ -215,13 +215,13 @@ func (h *host) snapshot(bond string, others ...string) string {
 	h.t.Helper()
 	a := h.observe(bond, others...)
 	s := fmt.Sprintf("exists %v ours %v members %v up %v %s mtu %d mac %s\n",
-		a.Link.exists(), a.Link.Ours, a.Members, a.Link.Up, shown(a.Link), a.Link.MTU, a.Link.MAC)
+		a.Link.exists(), a.Link.Ours, a.Members, a.Link.Up, describe(a.Link), a.Link.MTU, a.Link.MAC)
 	for _, o := range options {
 		s += fmt.Sprintf("%s=%s ", o.key, a.Options[o.key])
 	}
 	for _, name := range slices.Sorted(maps.Keys(a.Links)) {
 		l := a.Links[name]
-		s += fmt.Sprintf("\n%s: up %v master %q %s mtu %d prio %s", name, l.Up, l.Master, shown(l), l.MTU, l.Prio)
+		s += fmt.Sprintf("\n%s: up %v master %q %s mtu %d prio %s", name, l.Up, l.Master, describe(l), l.MTU, l.Prio)
 	}
 	return s
 }

@@ -58,7 +58,7 @@ func (m *Monitor) Run(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		m.log.Warn("cannot watch the links at present", "error", err)
+		m.log.Warn("cannot watch links; retrying", "error", err)
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -67,14 +67,14 @@ func (m *Monitor) Run(ctx context.Context) error {
 	}
 }
 
-// The kernel does not report all changes of a bond or team. For other links, reading again only makes up for lost
-// notifications.
+// Polling intervals. The kernel does not report every change of a bond or team, so these are polled often. Other links
+// are polled only to make up for lost notifications.
 const (
 	bondInterval = time.Second
 	linkInterval = 10 * time.Second
 )
 
-// nextRead returns when to read the links again without a notification.
+// nextRead returns how long to wait for a notification before reading the links anyway.
 func (m *Monitor) nextRead() time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -105,6 +105,7 @@ func (m *Monitor) SetUses(uses map[string][]netip.Addr) {
 	}
 }
 
+// concerns reports whether a notification about a link is relevant to the Monitor.
 func (m *Monitor) concerns(link string, bundled bool) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -186,7 +187,7 @@ type MonitoredLink struct {
 	Status
 	Health  Health
 	InFile  bool        // it is a bond in the node file
-	Problem string      // the reason why it differs from the node file
+	Problem string      // why the bond differs from the node file; empty if it matches
 	Events  []LinkEvent // oldest first
 }
 
@@ -194,21 +195,21 @@ type MonitoredLink struct {
 func (m *Monitor) Links() []MonitoredLink {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	var views []MonitoredLink
+	var links []MonitoredLink
 	for _, name := range slices.Sorted(maps.Keys(m.statuses)) {
-		v := MonitoredLink{Status: m.statuses[name], Health: m.health(m.statuses[name]), Problem: m.problems[name]}
-		_, v.InFile = m.configs[name]
-		if v.Problem == "" {
-			v.Problem = missingMembers(m.configs[name], v.Status)
+		link := MonitoredLink{Status: m.statuses[name], Health: m.health(m.statuses[name]), Problem: m.problems[name]}
+		_, link.InFile = m.configs[name]
+		if link.Problem == "" {
+			link.Problem = missingMembers(m.configs[name], link.Status)
 		}
 		for _, e := range m.events {
 			if e.Link == name {
-				v.Events = append(v.Events, e)
+				link.Events = append(link.Events, e)
 			}
 		}
-		views = append(views, v)
+		links = append(links, link)
 	}
-	return views
+	return links
 }
 
 // missingMembers describes the configured members that are not in a bond that vipd manages, typically because their
@@ -266,7 +267,7 @@ func (m *Monitor) update(now map[string]Status) (changed bool, moved []string) {
 
 // record adds an event to the history. The caller holds mu.
 func (m *Monitor) record(link, text string) {
-	m.log.Info("link: "+text, "link", link)
+	m.log.Info("link changed", "link", link, "change", text)
 	m.events = append(m.events, LinkEvent{At: time.Now(), Link: link, Text: text})
 	m.events = m.events[max(0, len(m.events)-maxEvents):]
 }
@@ -277,16 +278,16 @@ func needsAnnouncement(before, after Status) bool {
 	if !after.Exists || !after.Carrier {
 		return false
 	}
-	return !before.Carrier || before.MAC != after.MAC || before.Active != after.Active && after.Active != ""
+	portChanged := after.Active != "" && after.Active != before.Active
+	return !before.Carrier || before.MAC != after.MAC || portChanged
 }
 
 // LinkReader reads the state of a host's links.
 type LinkReader struct {
 	// All returns the named links, the links below them, and every bond and team, by name. A missing link is no error.
 	All func(names ...string) (map[string]Status, error)
-	// Watch calls look at the start, after each change for which concerns returns true, and after the duration that look
-	// returned. It returns ctx's error when ctx ends.
-	Watch func(ctx context.Context, concerns func(link string, bundled bool) bool, look func() (again time.Duration, err error)) error
+	// Watch behaves like the function [Watch].
+	Watch func(ctx context.Context, concerns LinkFilter, read ReadFunc) error
 }
 
 // HostLinks reads this host's links.
@@ -295,7 +296,7 @@ var HostLinks = LinkReader{ReadAll, Watch}
 // NoLinks is a host without bonds and teams.
 var NoLinks = LinkReader{
 	All: func(...string) (map[string]Status, error) { return nil, nil },
-	Watch: func(ctx context.Context, _ func(string, bool) bool, _ func() (time.Duration, error)) error {
+	Watch: func(ctx context.Context, _ LinkFilter, _ ReadFunc) error {
 		<-ctx.Done()
 		return ctx.Err()
 	},

@@ -7,10 +7,13 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func bonded(change func(*Status)) Status {
+func activeBackupStatus(change func(*Status)) Status {
 	s := Status{
-		Name: "bond0", Exists: true, Kind: "bond", Up: true, Carrier: true, Mode: "active-backup", Monitor: "miimon", Interval: 100, Active: "eth0",
-		Members: []MemberStatus{{Name: "eth0", Up: true, Carrier: true, Link: "up"}, {Name: "eth1", Up: true, Carrier: true, Link: "up"}},
+		Name: "bond0", Exists: true, Kind: "bond", Up: true, Carrier: true, Mode: "active-backup", Monitor: "miimon",
+		Interval: 100, Active: "eth0",
+		Members: []MemberStatus{
+			{Name: "eth0", Up: true, Carrier: true, Link: "up"}, {Name: "eth1", Up: true, Carrier: true, Link: "up"},
+		},
 	}
 	if change != nil {
 		change(&s)
@@ -18,7 +21,7 @@ func bonded(change func(*Status)) Status {
 	return s
 }
 
-func look(l *Monitor, statuses ...Status) (changed bool, moved []string) {
+func update(l *Monitor, statuses ...Status) (changed bool, moved []string) {
 	now := map[string]Status{}
 	for _, s := range statuses {
 		now[s.Name] = s
@@ -28,54 +31,58 @@ func look(l *Monitor, statuses ...Status) (changed bool, moved []string) {
 
 func TestHistoryAndReannouncements(t *testing.T) {
 	l := NewMonitor(slog.New(slog.DiscardHandler), HostLinks)
-	if changed, moved := look(l, bonded(nil)); !changed || moved != nil {
-		t.Errorf("the first look: changed %v, moved %v", changed, moved)
+	if changed, moved := update(l, activeBackupStatus(nil)); !changed || moved != nil {
+		t.Errorf("first update: changed %v, moved %v", changed, moved)
 	}
-	if changed, moved := look(l, bonded(nil)); changed || moved != nil {
-		t.Errorf("nothing happened: changed %v, moved %v", changed, moved)
+	if changed, moved := update(l, activeBackupStatus(nil)); changed || moved != nil {
+		t.Errorf("same status: changed %v, moved %v", changed, moved)
 	}
 	failed := func(s *Status) {
-		s.Active, s.Members[0].Carrier, s.Members[0].Link = "eth1", false, "down"
+		s.Active = "eth1"
+		s.Members[0].Carrier = false
+		s.Members[0].Link = "down"
 	}
-	if changed, moved := look(l, bonded(failed)); !changed || !cmp.Equal(moved, []string{"bond0"}) {
+	if changed, moved := update(l, activeBackupStatus(failed)); !changed || !cmp.Equal(moved, []string{"bond0"}) {
 		t.Errorf("the active member changed: changed %v, moved %v", changed, moved)
 	}
 	dead := func(s *Status) {
 		failed(s)
-		s.Active, s.Carrier, s.Members[1].Carrier, s.Members[1].Link = "", false, false, "down"
+		s.Active = ""
+		s.Carrier = false
+		s.Members[1].Carrier = false
+		s.Members[1].Link = "down"
 	}
-	if changed, moved := look(l, bonded(dead)); !changed || moved != nil {
+	if changed, moved := update(l, activeBackupStatus(dead)); !changed || moved != nil {
 		t.Errorf("all links are lost: changed %v, moved %v", changed, moved)
 	}
-	if changed, moved := look(l, bonded(failed)); !changed || !cmp.Equal(moved, []string{"bond0"}) {
-		t.Errorf("one is back: changed %v, moved %v", changed, moved)
+	if changed, moved := update(l, activeBackupStatus(failed)); !changed || !cmp.Equal(moved, []string{"bond0"}) {
+		t.Errorf("one link restored: changed %v, moved %v", changed, moved)
 	}
-	if changed, _ := look(l); !changed {
-		t.Error("the bond went away: nothing changed")
+	if changed, _ := update(l); !changed {
+		t.Error("update reported no change after the bond was removed")
 	}
 	var texts []string
 	for _, e := range l.events {
 		texts = append(texts, e.Link+": "+e.Text)
 	}
 	want := []string{
-		"bond0: active member: eth1; before: eth0", "bond0: eth0: it has no carrier",
-		"bond0: active member: none; before: eth1", "bond0: carrier: false; before: true", "bond0: eth1: it has no carrier",
-		"bond0: active member: eth1; before: none", "bond0: carrier: true; before: false", "bond0: eth1: no problem",
-		"bond0: it is gone",
+		"bond0: active member: eth1 (was eth0)", "bond0: eth0: no carrier",
+		"bond0: active member: none (was eth1)", "bond0: carrier: false (was true)", "bond0: eth1: no carrier",
+		"bond0: active member: eth1 (was none)", "bond0: carrier: true (was false)", "bond0: eth1: no problem",
+		"bond0: interface removed",
 	}
 	if diff := cmp.Diff(want, texts); diff != "" {
 		t.Errorf("events (-want +got):\n%s", diff)
 	}
 }
 
-// The history is limited.
 func TestHistoryIsBounded(t *testing.T) {
 	l := NewMonitor(slog.New(slog.DiscardHandler), HostLinks)
 	for i := range 2 * maxEvents {
-		look(l, bonded(func(s *Status) { s.Up = i%2 == 0 }))
+		update(l, activeBackupStatus(func(s *Status) { s.Up = i%2 == 0 }))
 	}
 	if len(l.events) != maxEvents {
-		t.Errorf("%d events are remembered, want %d", len(l.events), maxEvents)
+		t.Errorf("history has %d events, want %d", len(l.events), maxEvents)
 	}
 }
 
@@ -84,11 +91,16 @@ func TestHealthIncludesTheLowerLink(t *testing.T) {
 	l := NewMonitor(slog.New(slog.DiscardHandler), HostLinks)
 	two := 2
 	l.set([]Config{{Name: "bond1", MinLinks: &two}})
-	lost := func(s *Status) { s.Members[1].Link, s.Members[1].Carrier = "down", false }
+	lost := func(s *Status) {
+		s.Members[1].Link = "down"
+		s.Members[1].Carrier = false
+	}
 	dead := func(s *Status) {
-		s.Carrier, s.Active = false, ""
+		s.Carrier = false
+		s.Active = ""
 		for i := range s.Members {
-			s.Members[i].Link, s.Members[i].Carrier = "down", false
+			s.Members[i].Link = "down"
+			s.Members[i].Carrier = false
 		}
 	}
 	named := func(name string, s Status) Status {
@@ -98,8 +110,11 @@ func TestHealthIncludesTheLowerLink(t *testing.T) {
 	vlan := func(name, lower string) Status {
 		return Status{Name: name, Exists: true, Kind: "vlan", Lower: lower, Up: true, Carrier: true}
 	}
-	look(l, bonded(lost), named("bond1", bonded(lost)), named("bond2", bonded(dead)), vlan("bond0.7", "bond0"), vlan("bond2.7", "bond2"),
-		Status{Name: "eth8", Exists: true, Up: true, Carrier: true}, Status{Name: "eth9", Exists: true, Up: true}, Status{Name: "eth10"})
+	update(l, activeBackupStatus(lost), named("bond1", activeBackupStatus(lost)),
+		named("bond2", activeBackupStatus(dead)), vlan("bond0.7", "bond0"), vlan("bond2.7", "bond2"),
+		Status{
+			Name: "eth8", Exists: true, Up: true, Carrier: true,
+		}, Status{Name: "eth9", Exists: true, Up: true}, Status{Name: "eth10"})
 	for name, want := range map[string]Health{
 		"bond0":   {Link: "bond0", Missing: 1, Reason: "bond0 has 1 of 2 links usable"},
 		"bond0.7": {Link: "bond0", Missing: 1, Reason: "bond0 has 1 of 2 links usable"},

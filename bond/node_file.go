@@ -100,17 +100,17 @@ func (m *Monitor) set(configs []Config) {
 // PlannedBond is the planned or executed change of one bond.
 type PlannedBond struct {
 	Bond    string   `json:"bond"`
-	Changes []string `json:"changes"`           // in order; empty: the bond is as configured
-	Skipped string   `json:"left,omitempty"`    // the reason why the bond is not changed
-	Problem string   `json:"problem,omitempty"` // the reason why the bond cannot be as configured
+	Changes []string `json:"changes"`           // in order; empty if the bond matches its configuration
+	Skipped string   `json:"skipped,omitempty"` // why vipd leaves the bond alone
+	Problem string   `json:"problem,omitempty"` // why the configuration cannot be applied
 }
 
 // PlanAll returns what Apply would do. It changes nothing.
 func PlanAll(configs []Config) []PlannedBond {
 	steps := make([]PlannedBond, 0, len(configs))
 	for _, c := range configs {
-		changes, left, err := Next(c)
-		step := PlannedBond{Bond: c.Name, Changes: texts(changes), Skipped: left}
+		changes, skipped, err := Next(c)
+		step := PlannedBond{Bond: c.Name, Changes: texts(changes), Skipped: skipped}
 		if err != nil {
 			step.Problem = err.Error()
 		}
@@ -129,24 +129,27 @@ func texts(changes []Change) []string {
 
 // Apply changes all bonds as configured, or none, and reports each change to progress. It then calls confirm. If that
 // returns an error, all changes are rolled back, and Build does not apply this configuration either.
-func (m *Monitor) Apply(ctx context.Context, configs []Config, progress func(string), confirm func() error) ([]PlannedBond, error) {
+func (m *Monitor) Apply(
+	ctx context.Context, configs []Config, progress func(string), confirm func() error,
+) ([]PlannedBond, error) {
 	if !m.changing.TryLock() {
-		return nil, errors.New("another change of the bonds is under way; wait until it is done, and try again")
+		return nil, errors.New("another bond change is in progress; try again when it has finished")
 	}
 	defer m.changing.Unlock()
 	var steps []PlannedBond
 	var undo []Undo
 	for _, c := range configs {
-		step, back, err := m.apply(ctx, c, progress)
+		step, rollback, err := m.apply(ctx, c, progress)
 		if err != nil {
 			return nil, errors.Join(err, m.undo(undo))
 		}
 		steps = append(steps, step)
-		undo = append(undo, back)
+		undo = append(undo, rollback)
 	}
 	if slices.ContainsFunc(steps, func(s PlannedBond) bool { return len(s.Changes) > 0 }) {
 		m.refresh()
-		m.warnUnsaved(m.store.setRejected(configs)) // beforehand, in case the host is reset while it is unreachable
+		// Save the rejection first, in case the operator resets the host while it is unreachable.
+		m.warnUnsaved(m.store.setRejected(configs))
 		if err := confirm(); err != nil {
 			return nil, errors.Join(err, m.undo(undo))
 		}
@@ -157,22 +160,22 @@ func (m *Monitor) Apply(ctx context.Context, configs []Config, progress func(str
 }
 
 func (m *Monitor) apply(ctx context.Context, c Config, progress func(string)) (PlannedBond, Undo, error) {
-	_, left, _ := Next(c) // Apply returns the same error
+	_, skipped, _ := Next(c) // Apply returns the same error
 	changes, undo, err := Apply(ctx, c)
-	step := PlannedBond{Bond: c.Name, Changes: texts(changes), Skipped: left}
+	step := PlannedBond{Bond: c.Name, Changes: texts(changes), Skipped: skipped}
 	for _, text := range step.Changes {
-		m.log.Info("bond: "+text, "bond", c.Name)
+		m.log.Info("bond changed", "bond", c.Name, "change", text)
 		progress(c.Name + ": " + text)
 	}
 	return step, undo, err
 }
 
-// undo undoes the changes of several bonds, the last one first.
+// undo rolls back the changes to several bonds, in reverse order.
 func (m *Monitor) undo(changes []Undo) error {
 	var errs []error
 	for _, u := range slices.Backward(changes) {
 		for _, text := range texts(u.Changes) {
-			m.log.Info("bond: undoing a change: " + text)
+			m.log.Info("rolling back bond change", "bond", u.bond, "change", text)
 		}
 		errs = append(errs, u.Run())
 	}
@@ -201,7 +204,7 @@ func (m *Monitor) Failover(name, member string) error {
 		return err
 	}
 	m.mu.Lock()
-	m.record(name, fmt.Sprintf("an operator made %s the active member instead of %s", member, before.Active))
+	m.record(name, fmt.Sprintf("manual failover from %s to %s", orNone(before.Active), member))
 	m.mu.Unlock()
 	return m.Refresh()
 }

@@ -27,10 +27,10 @@ const (
 	memberPrio      = 9
 )
 
-// mark is the alias of a bond that this package created. It persists when the daemon exits, and "ip link" shows it.
-const mark = "vipd"
+// ownerAlias is the interface alias that identifies a bond as created by vipd. It outlives the daemon.
+const ownerAlias = "vipd"
 
-// stacked are the kinds of links that are on top of another one.
+// stacked lists the kinds of link that sit on top of another link.
 var stacked = []string{"vlan", "macvlan", "macvtap", "ipvlan", "ipvtap"}
 
 // Link is one network interface.
@@ -47,7 +47,7 @@ type Link struct {
 	Master    string          // the bond, bridge or team that it is a member of
 	Uppers    []string        // VLANs and similar links on top of it
 	Prio      string          // of a bond's member, a number; "" if the kernel does not support it
-	Addresses []netlink.Addr  // only for the links that observe was asked for
+	Addresses []netlink.Addr  // set only for the links passed to observe
 	Routes    []netlink.Route // likewise, without those that the kernel adds for addresses
 
 	names         []string       // Name and the alternative names
@@ -104,9 +104,10 @@ func links() (linkTable, error) {
 func newLink(a vip.Link) (l Link, err error) {
 	l = Link{
 		Name: a.Name(), Index: a.Index, Kind: a.Kind(),
-		Ours: a.Text(unix.IFLA_IFALIAS) == mark, Up: a.Flags&unix.IFF_UP != 0, Carrier: a.Number(unix.IFLA_CARRIER) == 1,
-		MTU: a.Number(unix.IFLA_MTU),
-		MAC: a.MAC(unix.IFLA_ADDRESS), PermMAC: a.MAC(unix.IFLA_PERM_ADDRESS),
+		Ours: a.Text(unix.IFLA_IFALIAS) == ownerAlias, Up: a.Flags&unix.IFF_UP != 0,
+		Carrier: a.Number(unix.IFLA_CARRIER) == 1,
+		MTU:     a.Number(unix.IFLA_MTU),
+		MAC:     a.MAC(unix.IFLA_ADDRESS), PermMAC: a.MAC(unix.IFLA_PERM_ADDRESS),
 		names: a.Names(), master: a.Number(unix.IFLA_MASTER),
 	}
 	if slices.Contains(stacked, l.Kind) {
@@ -171,7 +172,8 @@ func observe(name string, others ...string) (Actual, error) {
 	actual := Actual{Options: map[string]string{}, Links: map[string]Link{}}
 	for _, index := range slices.Sorted(maps.Keys(all)) {
 		l := all[index]
-		isMember, isUpper := bond.exists() && l.master == bond.Index, slices.Contains(bond.Uppers, l.Name)
+		isMember := bond.exists() && l.master == bond.Index
+		isUpper := slices.Contains(bond.Uppers, l.Name)
 		if !isMember && !isUpper && l.Name != name && !slices.Contains(others, l.Name) {
 			continue
 		}
@@ -192,7 +194,9 @@ func observe(name string, others ...string) (Actual, error) {
 	}
 	for _, o := range options {
 		// The kernel omits options without a value.
-		if _, reported := bond.bond[o.attr]; reported || bond.bond != nil && o.unset == "" {
+		_, reported := bond.bond[o.attr]
+		mayBeOmitted := bond.bond != nil && o.unset == ""
+		if reported || mayBeOmitted {
 			actual.Options[o.key] = o.decode(bond.bond, all.nameOf)
 		}
 	}
@@ -207,17 +211,21 @@ func (l *Link) readAddresses() error {
 	if err != nil {
 		return fmt.Errorf("list addresses of %s: %w", l.Name, err)
 	}
-	l.Addresses = slices.DeleteFunc(addresses, func(a netlink.Addr) bool { // for IPv4, IFA_F_TEMPORARY means "secondary"
-		return a.IP.To4() == nil && (a.IP.IsLinkLocalUnicast() || a.Flags&(unix.IFA_F_MANAGETEMPADDR|unix.IFA_F_TEMPORARY) != 0)
+	l.Addresses = slices.DeleteFunc(addresses, func(a netlink.Addr) bool {
+		// The flags apply to IPv6 only. For IPv4, the same bit as IFA_F_TEMPORARY marks a secondary address.
+		autoconfigured := a.Flags&(unix.IFA_F_MANAGETEMPADDR|unix.IFA_F_TEMPORARY) != 0
+		return a.IP.To4() == nil && (a.IP.IsLinkLocalUnicast() || autoconfigured)
 	})
 	routes, err := vip.ConsistentList(func() ([]netlink.Route, error) {
-		return netlink.RouteListFiltered(netlink.FAMILY_ALL, &netlink.Route{LinkIndex: l.Index}, netlink.RT_FILTER_OIF|netlink.RT_FILTER_TABLE)
+		filter := &netlink.Route{LinkIndex: l.Index}
+		return netlink.RouteListFiltered(netlink.FAMILY_ALL, filter, netlink.RT_FILTER_OIF|netlink.RT_FILTER_TABLE)
 	})
 	if err != nil {
-		return fmt.Errorf("list routes over %s: %w", l.Name, err)
+		return fmt.Errorf("list routes of %s: %w", l.Name, err)
 	}
 	l.Routes = slices.DeleteFunc(routes, func(r netlink.Route) bool {
-		return r.Protocol == unix.RTPROT_KERNEL || r.Protocol == unix.RTPROT_RA || r.Table == unix.RT_TABLE_LOCAL || r.Type != unix.RTN_UNICAST
+		generated := r.Protocol == unix.RTPROT_KERNEL || r.Protocol == unix.RTPROT_RA || r.Table == unix.RT_TABLE_LOCAL
+		return generated || r.Type != unix.RTN_UNICAST
 	})
 	// Routes through a gateway come after the routes to that gateway.
 	slices.SortStableFunc(l.Routes, func(a, b netlink.Route) int { return len(a.Gw) - len(b.Gw) })

@@ -33,7 +33,9 @@ func TestOptionRoundTrip(t *testing.T) {
 		var value string
 		switch {
 		case o.kind == addressList:
-			value = strings.Join(rapid.SliceOfNDistinct(rapid.SampledFrom([]string{"10.0.0.1", "192.0.2.254", "0.0.0.1"}), 0, 3, rapid.ID).Draw(t, "targets"), ",")
+			value = strings.Join(
+				rapid.SliceOfNDistinct(rapid.SampledFrom([]string{"10.0.0.1", "192.0.2.254", "0.0.0.1"}), 0,
+					3, rapid.ID).Draw(t, "targets"), ",")
 		case o.kind == linkIndex:
 			value = rapid.SampledFrom([]string{"", "eth0", "eth1"}).Draw(t, "link")
 		case o.names != nil:
@@ -69,14 +71,14 @@ func TestOptionTable(t *testing.T) {
 			}
 		}
 		if n, err := strconv.Atoi(o.unset); o.unset != "" && (err != nil || n < o.min || n > o.max) {
-			t.Errorf("%s: default %q is not a value of it", o.key, o.unset)
+			t.Errorf("%s: default %q is not one of its values", o.key, o.unset)
 		}
 	}
 }
 
 func TestLinkMessageTooShort(t *testing.T) {
 	if _, err := vip.ParseLink(make([]byte, unix.SizeofIfInfomsg-1)); err == nil {
-		t.Error("no error")
+		t.Error("ParseLink accepted a truncated message")
 	}
 }
 
@@ -92,7 +94,8 @@ func FuzzParseLink(f *testing.F) {
 		f.Fatal(err)
 	}
 	data.AddChild(targets)
-	f.Add(append(append(msg.Serialize(), nl.NewRtAttr(unix.IFLA_IFNAME, nl.ZeroTerminated("bond0")).Serialize()...), info.Serialize()...))
+	f.Add(append(append(msg.Serialize(), nl.NewRtAttr(unix.IFLA_IFNAME, nl.ZeroTerminated("bond0")).Serialize()...),
+		info.Serialize()...))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		message, err := vip.ParseLink(b)
 		if err != nil {

@@ -17,11 +17,11 @@ func plan(cfg Config, actual Actual) []Change {
 
 // planner collects the changes of a plan.
 type planner struct {
-	cfg     Config
-	actual  Actual
-	up      bool // whether the bond is up at this point of the plan
-	parked  bool // the plan has taken the bond down, so its routes are gone
-	changes []Change
+	cfg       Config
+	actual    Actual
+	up        bool // whether the bond is up at this point of the plan
+	takenDown bool // the plan has taken the bond down, so its routes are gone
+	changes   []Change
 	// addresses and routes were removed from members or from the bond, and must end up on the bond.
 	addresses []netlink.Addr
 	routes    []netlink.Route
@@ -53,7 +53,7 @@ func (p *planner) plan() {
 		p.do(awaitLink(p.cfg.Name))
 	}
 	for _, m := range inUse {
-		p.strip(m, m.Addresses)
+		p.moveToBond(m, m.Addresses)
 		p.join(m)
 	}
 	if mac := p.macToKeep(released, inUse); mac != "" {
@@ -73,21 +73,21 @@ func (p *planner) plan() {
 	}
 }
 
-// prepare creates the bond, or brings it into the state in which its options can be changed. It returns whether it
-// removed all members for that.
+// prepare creates the bond, or puts it in the state that changing its options requires. It reports whether that meant
+// releasing all members.
 func (p *planner) prepare(diffs []optionDiff) (released bool) {
 	if !p.actual.Link.exists() {
 		p.do(createBond(p.cfg.Name, p.cfg.mode()))
 		return false
 	}
-	needs := always
+	required := always
 	for _, d := range diffs {
-		needs = max(needs, findOption(d.key).when)
+		required = max(required, findOption(d.key).requires)
 	}
-	if needs > always && p.up {
-		p.park()
+	if required > always && p.up {
+		p.takeDown()
 	}
-	released = needs == noMembers && len(p.actual.Members) > 0
+	released = required == noMembers && len(p.actual.Members) > 0
 	if released {
 		// A bond without members loses its MAC address. This step restores it during an undo, and macToKeep does so in the
 		// plan itself.
@@ -99,9 +99,9 @@ func (p *planner) prepare(diffs []optionDiff) (released bool) {
 	return released
 }
 
-// park takes the bond down. First it removes what the bond and the VLANs on it would lose: all routes, and the IPv6
-// addresses.
-func (p *planner) park() {
+// takeDown brings the bond down. The bond and its VLANs would lose their routes and IPv6 addresses, so takeDown first
+// removes these explicitly, which lets both the plan and its undo restore them.
+func (p *planner) takeDown() {
 	for _, upper := range p.actual.Uppers {
 		p.clear(upper, ipv6(upper))
 		for _, a := range ipv6(upper) {
@@ -111,18 +111,18 @@ func (p *planner) park() {
 			p.restore = append(p.restore, addRoute(upper.Name, r))
 		}
 	}
-	p.strip(p.actual.Link, ipv6(p.actual.Link))
+	p.moveToBond(p.actual.Link, ipv6(p.actual.Link))
 	p.undo(setUp(p.cfg.Name))
 	p.up = false
-	p.parked = true
+	p.takenDown = true
 }
 
-// planMTU sets the MTU that the node file contains. Without one, a new bond gets that of its first member.
+// planMTU sets the configured MTU. If there is none, a new bond inherits the MTU of its first member.
 func (p *planner) planMTU() {
-	now := p.actual.Link.MTU
-	want := now
+	current := p.actual.Link.MTU
+	want := current
 	if !p.actual.Link.exists() {
-		now = 1500
+		current = 1500
 		for _, name := range slices.Backward(p.cfg.MemberNames()) {
 			if link, ok := p.actual.Links[name]; ok {
 				want = link.MTU
@@ -132,8 +132,8 @@ func (p *planner) planMTU() {
 	if p.cfg.MTU != nil {
 		want = *p.cfg.MTU
 	}
-	if want != now {
-		p.do(setMTU(p.cfg.Name, now, want))
+	if want != current {
+		p.do(setMTU(p.cfg.Name, current, want))
 	}
 }
 
@@ -151,39 +151,39 @@ func (p *planner) macToKeep(released bool, inUse []Link) string {
 	return ""
 }
 
-// optionDiff is an option to change, with its present value.
+// optionDiff is an option whose current value differs from the desired one.
 type optionDiff struct{ key, from, to string }
 
 // optionDiffs compares the options. If the kernel does not report an option, it is changed only if the node file
 // contains it.
 func (p *planner) optionDiffs() []optionDiff {
-	stated := p.cfg.stated()
+	explicit := p.cfg.explicit()
 	wanted := p.cfg.wanted()
 	current := p.currentOptions()
 	var diffs []optionDiff
 	for _, o := range options {
 		to, isWanted := wanted[o.key]
 		from, known := current[o.key]
-		_, isStated := stated[o.key]
-		if isWanted && from != to && (known || isStated) {
+		_, isExplicit := explicit[o.key]
+		if isWanted && from != to && (known || isExplicit) {
 			diffs = append(diffs, optionDiff{o.key, from, to})
 		}
 	}
 	return diffs
 }
 
-// currentOptions returns the observed options, or those of a new bond. The driver may change some when others are set: then
-// Apply plans again.
+// currentOptions returns the observed options, or the defaults for a new bond. If the driver changes an option as a side
+// effect of setting another, Apply corrects that in its next round.
 func (p *planner) currentOptions() map[string]string {
 	if p.actual.Link.exists() {
 		return p.actual.Options
 	}
-	now := make(map[string]string)
+	current := make(map[string]string)
 	for _, o := range options {
-		now[o.key] = o.unset
+		current[o.key] = o.unset
 	}
-	now["mode"] = p.cfg.mode()
-	return now
+	current["mode"] = p.cfg.mode()
+	return current
 }
 
 func atoi(s string) int {

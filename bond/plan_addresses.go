@@ -14,7 +14,7 @@ func ipv6(link Link) []netlink.Addr {
 	return slices.DeleteFunc(slices.Clone(link.Addresses), func(a netlink.Addr) bool { return a.IP.To4() != nil })
 }
 
-// clear removes the routes and some addresses of a link.
+// clear removes all routes and the given addresses from a link.
 func (p *planner) clear(link Link, addresses []netlink.Addr) {
 	for _, r := range slices.Backward(link.Routes) {
 		p.undo(addRoute(link.Name, r))
@@ -24,14 +24,14 @@ func (p *planner) clear(link Link, addresses []netlink.Addr) {
 	}
 }
 
-// strip clears a link, and remembers for the bond what it had.
-func (p *planner) strip(link Link, addresses []netlink.Addr) {
+// moveToBond clears a link, and queues its routes and the given addresses to be added to the bond.
+func (p *planner) moveToBond(link Link, addresses []netlink.Addr) {
 	p.clear(link, addresses)
 	p.addresses = append(p.addresses, addresses...)
 	p.routes = append(p.routes, link.Routes...)
 }
 
-// hasLifetime reports whether the kernel will remove an address by itself, as it does with one from DHCP.
+// hasLifetime reports whether an address expires, as one from DHCP does.
 func hasLifetime(a netlink.Addr) bool {
 	return a.ValidLft != 0 && uint32(a.ValidLft) != math.MaxUint32
 }
@@ -45,7 +45,8 @@ func withoutLifetime(a netlink.Addr) netlink.Addr {
 // planAddresses adds the moved and the configured addresses to the bond. Configured addresses become permanent, because
 // the DHCP client of a member would not renew them on the bond.
 func (p *planner) planAddresses() {
-	have := slices.DeleteFunc(slices.Clone(p.actual.Link.Addresses), func(a netlink.Addr) bool { return slices.ContainsFunc(p.addresses, a.Equal) })
+	have := slices.DeleteFunc(slices.Clone(p.actual.Link.Addresses),
+		func(a netlink.Addr) bool { return slices.ContainsFunc(p.addresses, a.Equal) })
 	want := slices.Clone(p.addresses)
 	for _, prefix := range p.cfg.Addresses {
 		configured := netlink.Addr{IPNet: ipNet(prefix)}
@@ -72,19 +73,20 @@ func (p *planner) planRoutes() {
 		if !gw.IsValid() {
 			continue
 		}
-		ours := func(r netlink.Route) bool { return isDefault(r) && r.Gw.Equal(gw.AsSlice()) }
-		other := func(r netlink.Route) bool {
-			return isDefault(r) && !ours(r) && (r.Gw.To4() != nil) == gw.Is4() && r.Table == unix.RT_TABLE_MAIN
+		isConfigured := func(r netlink.Route) bool { return isDefault(r) && r.Gw.Equal(gw.AsSlice()) }
+		conflicts := func(r netlink.Route) bool {
+			return isDefault(r) && !isConfigured(r) && (r.Gw.To4() != nil) == gw.Is4() && r.Table == unix.RT_TABLE_MAIN
 		}
-		if !p.parked {
+		if !p.takenDown {
 			for _, r := range p.actual.Link.Routes {
-				if other(r) {
+				if conflicts(r) {
 					p.undo(addRoute(p.cfg.Name, r))
 				}
 			}
 		}
-		routes = slices.DeleteFunc(slices.Clone(routes), other)
-		present := slices.ContainsFunc(routes, ours) || !p.parked && slices.ContainsFunc(p.actual.Link.Routes, ours)
+		routes = slices.DeleteFunc(slices.Clone(routes), conflicts)
+		present := slices.ContainsFunc(routes, isConfigured) ||
+			!p.takenDown && slices.ContainsFunc(p.actual.Link.Routes, isConfigured)
 		if !present {
 			routes = append(routes, defaultRoute(gw))
 		}

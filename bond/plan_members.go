@@ -2,8 +2,8 @@ package bond
 
 import "slices"
 
-// newMembers returns the members that must join the bond. Those that the host currently uses are separate: they join
-// last, when the bond already works.
+// newMembers returns the members that must join the bond. Members with addresses or routes are returned separately,
+// because they join last, when the bond already works.
 func (p *planner) newMembers(released bool) (unused, inUse []Link) {
 	for _, name := range p.cfg.MemberNames() {
 		link, ok := p.actual.Links[name]
@@ -36,16 +36,16 @@ func (p *planner) planPrio(released bool) {
 	}
 	for _, m := range p.cfg.Members {
 		link, ok := p.actual.Links[m.Name]
-		now := atoi(link.Prio)
+		current := atoi(link.Prio)
 		want := 0
 		if m.Prio != nil {
 			want = *m.Prio
 		}
 		if released || link.Master != p.cfg.Name {
-			now = 0 // it joins again
+			current = 0 // Joining resets the priority.
 		}
-		if ok && now != want {
-			p.do(setPrio(m.Name, now, want))
+		if ok && current != want {
+			p.do(setPrio(m.Name, current, want))
 		}
 	}
 }

@@ -37,7 +37,7 @@ func (h *host) echo(addr string) {
 // probe sends requests to an echo server at regular intervals and records when replies arrive.
 type probe struct {
 	mu      sync.Mutex
-	answers []time.Time
+	replies []time.Time
 }
 
 // startProbe sends requests from the host until the test ends.
@@ -83,7 +83,7 @@ func (p *probe) receive(conn net.Conn) {
 		}
 		if err == nil {
 			p.mu.Lock()
-			p.answers = append(p.answers, time.Now())
+			p.replies = append(p.replies, time.Now())
 			p.mu.Unlock()
 		}
 	}
@@ -94,7 +94,7 @@ func (p *probe) repliesSince(t time.Time) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	n := 0
-	for _, a := range slices.Backward(p.answers) {
+	for _, a := range slices.Backward(p.replies) {
 		if !a.After(t) {
 			break
 		}
@@ -108,8 +108,8 @@ func (p *probe) downtime(from, to time.Time) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	longest := time.Duration(0)
-	for i := 1; i < len(p.answers); i++ {
-		a, b := p.answers[i-1], p.answers[i]
+	for i := 1; i < len(p.replies); i++ {
+		a, b := p.replies[i-1], p.replies[i]
 		if b.After(from) && a.Before(to) {
 			longest = max(longest, b.Sub(a))
 		}
@@ -117,8 +117,8 @@ func (p *probe) downtime(from, to time.Time) time.Duration {
 	return longest
 }
 
-// flows waits until several consecutive replies have arrived.
-func (p *probe) flows(t *testing.T, h *host, what string, limit time.Duration) {
+// awaitReplies waits until several consecutive replies have arrived.
+func (p *probe) awaitReplies(t *testing.T, h *host, what string, limit time.Duration) {
 	t.Helper()
 	since := time.Now()
 	h.eventually(what, limit, func() (bool, error) { return p.repliesSince(since) >= 5, nil })

@@ -23,7 +23,7 @@ type Status struct {
 	// Lower is the lowest link below a VLAN, macvlan or similar link. It is empty for others.
 	Lower string `json:"lower,omitempty"`
 	Up    bool   `json:"up"` // administratively
-	// Carrier is the kernel's decision whether frames can pass.
+	// Carrier is true if the kernel considers the link able to pass frames.
 	Carrier bool   `json:"carrier"`
 	MAC     string `json:"mac,omitempty"`
 	MTU     int    `json:"mtu,omitempty"`
@@ -42,8 +42,8 @@ type Status struct {
 
 // LACPBond is the result of the 802.3ad negotiation for the bond (IEEE 802.1AX).
 type LACPBond struct {
-	Aggregator int    `json:"aggregator"` // the active one
-	Ports      int    `json:"ports"`      // in it
+	Aggregator int    `json:"aggregator"` // ID of the active aggregator
+	Ports      int    `json:"ports"`      // number of ports in that aggregator
 	ActorKey   int    `json:"actor_key"`
 	PartnerKey int    `json:"partner_key"`
 	PartnerMAC string `json:"partner_mac"` // zeros: no partner
@@ -58,7 +58,7 @@ type MemberStatus struct {
 	// is always up. It is empty for team ports.
 	Link     string      `json:"link,omitempty"`
 	Active   bool        `json:"active"`   // carries traffic, according to the mode
-	Failures int         `json:"failures"` // times the link was lost, since it joined
+	Failures int         `json:"failures"` // link failures since the member joined
 	PermMAC  string      `json:"perm_mac,omitempty"`
 	Speed    int         `json:"speed_mbit,omitempty"` // 0: unknown
 	Duplex   string      `json:"duplex,omitempty"`     // full or half
@@ -92,7 +92,7 @@ func portState(octet int) string {
 
 const noMAC = "00:00:00:00:00:00"
 
-var linkVerdicts = []string{"up", "fail", "down", "back"} // BOND_LINK_*, linux/if_bonding.h
+var linkStates = []string{"up", "fail", "down", "back"} // BOND_LINK_*, linux/if_bonding.h
 
 // readStatus reads the state of a bond, a team or any other link. A missing link is no error.
 func readStatus(name string) (Status, error) {
@@ -100,7 +100,7 @@ func readStatus(name string) (Status, error) {
 	return all[name], err
 }
 
-// ReadAll reads the states of links, of the links below them, and of every bond and team of the host, by name.
+// ReadAll returns the status of the named links, the links below them, and every bond and team, indexed by name.
 func ReadAll(names ...string) (map[string]Status, error) {
 	all, err := links()
 	if err != nil {
@@ -218,8 +218,8 @@ func (s *Status) memberStatus(l Link) MemberStatus {
 	}
 	m.Active = l.member.Number(memberState) == 0
 	m.Failures = l.member.Number(memberFailures)
-	if verdict := l.member.Number(memberMII); verdict < len(linkVerdicts) {
-		m.Link = linkVerdicts[verdict]
+	if state := l.member.Number(memberMII); state < len(linkStates) {
+		m.Link = linkStates[state]
 	}
 	if s.Mode == lacpMode {
 		m.LACP = &LACPMember{
@@ -234,13 +234,19 @@ func (s *Status) memberStatus(l Link) MemberStatus {
 // hasMembers reports whether links of a kind aggregate other links.
 func hasMembers(kind string) bool { return kind == "bond" || kind == "team" }
 
-// Watch calls look at the start, after each change of a link for which concerns returns true, and after the duration
-// that look returned. The latter is necessary because the kernel does not report all changes (LACP's churn, counters,
-// speed). bundled means that the link is a bond or team, or a member of one. Watch returns ctx's error when ctx ends.
-func Watch(ctx context.Context, concerns func(link string, bundled bool) bool, look func() (again time.Duration, err error)) error {
+// LinkFilter reports whether a change of a link is relevant. bundled is true for a bond, a team, or a member of one.
+type LinkFilter = func(link string, bundled bool) bool
+
+// ReadFunc reads the links, and returns how long to wait for a notification before reading them again.
+type ReadFunc = func() (again time.Duration, err error)
+
+// Watch calls read at the start, after each change of a link that concerns accepts, and whenever the duration that read
+// returned has passed. Polling is necessary because the kernel does not report changes of LACP churn, counters or speed.
+// Watch returns ctx's error when ctx is done.
+func Watch(ctx context.Context, concerns LinkFilter, read ReadFunc) error {
 	return vip.WatchNetlink(ctx, []uint{unix.RTNLGRP_LINK}, func(m syscall.NetlinkMessage) bool {
 		l, err := vip.ParseLink(m.Data)
 		bundled := hasMembers(l.Kind()) || hasMembers(l.Info.Text(nl.IFLA_INFO_SLAVE_KIND))
 		return err != nil || slices.ContainsFunc(l.Names(), func(name string) bool { return concerns(name, bundled) })
-	}, look)
+	}, read)
 }

@@ -40,12 +40,15 @@ func setTeam(name string, kind uint8, data []byte) error {
 
 // The package reads team devices and never changes them.
 func TestKernelTeam(t *testing.T) {
-	h, peer := newHost(t, "host"), newHost(t, "switch")
-	h.cable("eth0", peer, "p0")
-	h.cable("eth1", peer, "p1")
+	h := newHost(t, "host")
+	peer := newHost(t, "switch")
+	h.connect("eth0", peer, "p0")
+	h.connect("eth1", peer, "p1")
 	peer.up("p0", "p1")
 	h.must("team", func() error {
-		if err := netlink.LinkAdd(&netlink.GenericLink{LinkAttrs: netlink.LinkAttrs{Name: "team0"}, LinkType: "team"}); err != nil {
+		if err := netlink.LinkAdd(&netlink.GenericLink{
+			LinkAttrs: netlink.LinkAttrs{Name: "team0"}, LinkType: "team",
+		}); err != nil {
 			return err
 		}
 		return setTeam("mode", typeString, nl.ZeroTerminated("activebackup"))
@@ -64,19 +67,19 @@ func TestKernelTeam(t *testing.T) {
 		})
 	}
 	activate("eth0")
-	s := h.becomes("team0", "two usable ports", func(s Status) bool { return s.Usable() == 2 && s.Active == "eth0" })
+	s := h.awaitStatus("team0", "two usable ports", func(s Status) bool { return s.Usable() == 2 && s.Active == "eth0" })
 	if s.Kind != "team" || s.Mode != "activebackup" || len(s.Members) != 2 || !s.Members[0].Active || s.Members[1].Active {
 		t.Errorf("status %+v", s)
 	}
 	activate("eth1")
-	h.becomes("team0", "another active port", func(s Status) bool { return s.Active == "eth1" && s.Members[1].Active })
+	h.awaitStatus("team0", "another active port", func(s Status) bool { return s.Active == "eth1" && s.Members[1].Active })
 	peer.down("p1")
-	s = h.becomes("team0", "one usable port", func(s Status) bool { return s.Usable() == 1 })
+	s = h.awaitStatus("team0", "one usable port", func(s Status) bool { return s.Usable() == 1 })
 	if health := s.Health(0); health.Unfit || health.Missing != 1 || health.Reason != "team0 has 1 of 2 links usable" {
 		t.Errorf("health %v, %d, %q", !health.Unfit, health.Missing, health.Reason)
 	}
 	peer.down("p0")
-	h.becomes("team0", "no port", func(s Status) bool { return s.Health(0).Dead })
+	h.awaitStatus("team0", "no port", func(s Status) bool { return s.Health(0).Dead })
 	_, _, err := h.apply(parse(t, "{name: team0, members: [eth0], manage: true}"))
 	if err == nil || !strings.Contains(err.Error(), "team0 exists and is not a bond (team)") {
 		t.Errorf("error %v", err)

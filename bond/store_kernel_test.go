@@ -14,9 +14,9 @@ func boot(t *testing.T, store Store) (*host, *Monitor) {
 	t.Helper()
 	h := newHost(t, "host")
 	sw := newHost(t, "switch")
-	h.cable("eth0", sw, "port0")
-	h.cable("eth1", sw, "port1")
-	sw.sw("br0", "port0", "port1")
+	h.connect("eth0", sw, "port0")
+	h.connect("eth1", sw, "port1")
+	sw.addBridge("br0", "port0", "port1")
 	monitor := NewMonitor(slog.New(slog.DiscardHandler), HostLinks)
 	monitor.UseStore(store)
 	return h, monitor
@@ -31,7 +31,8 @@ func TestKernelBootUsesTheLastWorkingConfiguration(t *testing.T) {
 		actual := h.observe("bond0")
 		slices.Sort(actual.Members)
 		if !slices.Equal(actual.Members, members) || len(actual.Link.Addresses) != 1 || len(actual.Link.Routes) != 1 {
-			t.Errorf("%s: members %v, %s; want members %v, the address and the route", when, actual.Members, shown(actual.Link), members)
+			t.Errorf("%s: members %v, %s; want members %v, the address and the route",
+				when, actual.Members, describe(actual.Link), members)
 		}
 	}
 	apply := func(h *host, m *Monitor, verdict error) error {

@@ -37,7 +37,7 @@ func someBonds() api.Bonds {
 		{Status: bond0, InFile: true, Usable: 1, Groups: []string{"web"}, Findings: bond.Diagnose(bond0)},
 		{Status: vlan, Groups: []string{"db"}, Findings: []bond.Finding{}},
 		{Status: bond1, InFile: true, Usable: 1, Groups: []string{"mail", "ntp", "proxy", "smtp"}, Findings: bond.Diagnose(bond1),
-			Problem: "members: eth3 belongs to br0; take it out of br0 first", Ineligible: "bond1 has 1 of 2 links usable, fewer than min_links (2)"},
+			Problem: "members: eth3 belongs to br0; remove it from br0 first", Ineligible: "bond1 has 1 of 2 links usable, fewer than min_links (2)"},
 		{Status: bond.Status{Name: "eth9"}, Groups: []string{"old"}, Findings: bond.Diagnose(bond.Status{Name: "eth9"}), Ineligible: "eth9 does not exist"},
 	}}
 }
@@ -56,8 +56,8 @@ func somePlan() api.BondPlan {
 	return api.BondPlan{Bonds: []bond.PlannedBond{
 		{Bond: "bond0", Changes: []string{"set miimon of bond0 from 100 to 50", "add member eth2 to bond0"}},
 		{Bond: "bond1", Changes: []string{}},
-		{Bond: "bond2", Changes: []string{}, Skipped: "bond2 was made by others: manage: true takes it over"},
-		{Bond: "bond3", Changes: []string{}, Problem: "members: eth7 belongs to br0; take it out of br0 first"},
+		{Bond: "bond2", Changes: []string{}, Skipped: "bond2 was not created by vipd; set `manage: true` to take it over"},
+		{Bond: "bond3", Changes: []string{}, Problem: "members: eth7 belongs to br0; remove it from br0 first"},
 	}}
 }
 

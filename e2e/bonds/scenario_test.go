@@ -16,25 +16,25 @@ import (
 	"vipd/e2e/lab"
 )
 
-// patience is the timeout for conditions. It is long because every instruction in the machine is emulated.
-const patience = 90 * time.Second
+// waitTimeout is the timeout for conditions. It is long because every instruction in the machine is emulated.
+const waitTimeout = 90 * time.Second
 
 type scenario struct{ *harness.Scenario }
 
-func on(t *testing.T, c *harness.Cluster) *scenario {
-	return &scenario{&harness.Scenario{T: t, Cluster: c, Timeout: patience}}
+func newScenario(t *testing.T, c *harness.Cluster) *scenario {
+	return &scenario{&harness.Scenario{T: t, Cluster: c, Timeout: waitTimeout}}
 }
 
-func form(t *testing.T, o harness.Options) *scenario {
+func formCluster(t *testing.T, o harness.Options) *scenario {
 	t.Helper()
-	inside(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+	requireVM(t)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*waitTimeout)
 	defer cancel()
 	c, err := harness.Create(ctx, o)
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := on(t, c)
+	s := newScenario(t, c)
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Logf("%s", c.Logs(12<<10))
@@ -59,7 +59,7 @@ func ip(ns *lab.Namespace, args string) (string, error) {
 	return string(out), err
 }
 
-func ips(ns *lab.Namespace, commands ...string) error {
+func ipBatch(ns *lab.Namespace, commands ...string) error {
 	for _, args := range commands {
 		if _, err := ip(ns, args); err != nil {
 			return err
@@ -91,13 +91,13 @@ func bondOf(ctx context.Context, n *harness.Node, name string) (api.BondStatus, 
 	return list.Bonds[0], nil
 }
 
-// becomes waits until a daemon's status of a link satisfies wanted.
-func (s *scenario) becomes(n *harness.Node, name, what string, wanted func(api.BondStatus) bool) api.BondStatus {
+// awaitBond waits until a daemon's status of a link satisfies wanted.
+func (s *scenario) awaitBond(n *harness.Node, name, what string, wanted func(api.BondStatus) bool) api.BondStatus {
 	s.Helper()
 	var b api.BondStatus
 	s.Await(fmt.Sprintf("%s on %s: %s", name, n, what), func(ctx context.Context) (err error) {
 		if b, err = bondOf(ctx, n, name); err == nil && !wanted(b) {
-			err = fmt.Errorf("it is %+v", b)
+			err = fmt.Errorf("status is %+v", b)
 		}
 		return err
 	})
@@ -108,8 +108,8 @@ func usable(n int) func(api.BondStatus) bool {
 	return func(b api.BondStatus) bool { return b.Usable == n }
 }
 
-// forwards waits until the switch uses the ports. The kernel reports a restored carrier to a bridge only once per second.
-func (s *scenario) forwards(ports ...string) {
+// awaitForwarding waits until the switch uses the ports. The kernel reports a restored carrier to a bridge only once per second.
+func (s *scenario) awaitForwarding(ports ...string) {
 	s.Helper()
 	for _, port := range ports {
 		s.Await("the switch uses "+port, func(context.Context) error {
@@ -127,20 +127,16 @@ func (s *scenario) vipctl(n *harness.Node, args ...string) string {
 	s.Helper()
 	bin, err := harness.Binaries(s.Context())
 	s.Must(err)
-	out, err := exec.CommandContext(s.Wait(), bin+"/vipctl", append([]string{"--socket", n.Socket}, args...)...).CombinedOutput()
-	s.Must(errors.Join(err, unless(err == nil, string(out))))
+	out, err := exec.CommandContext(s.Wait(), bin+"/vipctl",
+		append([]string{"--socket", n.Socket}, args...)...).CombinedOutput()
+	if err != nil {
+		s.Fatalf("vipctl %q: %v\n%s", args, err, out)
+	}
 	return string(out)
 }
 
-func unless(fine bool, text string) error {
-	if fine {
-		return nil
-	}
-	return errors.New(text)
-}
-
-// says checks that text contains all parts.
-func (s *scenario) says(text string, parts ...string) {
+// checkContains checks that text contains all parts.
+func (s *scenario) checkContains(text string, parts ...string) {
 	s.Helper()
 	for _, part := range parts {
 		if !strings.Contains(text, part) {
@@ -160,9 +156,10 @@ func (s *scenario) rewrite(n *harness.Node, old, new string) {
 	s.Must(os.WriteFile(n.NodeFile, []byte(strings.Replace(string(text), old, new, 1)), 0o644))
 }
 
-// spread returns the median of some durations, and a summary of them.
-func spread(times []time.Duration) (median time.Duration, text string) {
+// summarize returns the median of some durations, and a summary of them.
+func summarize(times []time.Duration) (median time.Duration, text string) {
 	slices.Sort(times)
 	median = times[len(times)/2]
-	return median, fmt.Sprintf("median %v, worst %v of %d", median.Round(time.Millisecond), times[len(times)-1].Round(time.Millisecond), len(times))
+	return median, fmt.Sprintf("median %v, worst %v of %d",
+		median.Round(time.Millisecond), times[len(times)-1].Round(time.Millisecond), len(times))
 }

@@ -12,48 +12,48 @@ import (
 	"vipd/vip/clock"
 )
 
-// outlivesSuspension suspends the machine to RAM for less than a lease. On resume, each node must close its gate first,
+// checkSuspend suspends the machine to RAM for less than a lease. On resume, each node must close its gate first,
 // no host may serve the address until it has been granted again, and the cluster must recover by itself.
-func (s *scenario) outlivesSuspension(c *client) {
+func (s *scenario) checkSuspend(c *client) {
 	const suspended, serves = "machine was suspended", `added="[`
-	diaries := map[*harness.Node]*diary{}
+	logs := map[*harness.Node]*logTail{}
 	for _, n := range s.Nodes {
-		diaries[n] = &diary{scenario: s, file: filepath.Join(n.Host.Dir, "vipd.log")}
-		diaries[n].skip()
+		logs[n] = &logTail{scenario: s, file: filepath.Join(n.Host.Dir, "vipd.log")}
+		logs[n].skip()
 	}
 	slept := s.suspend(3)
 	s.Logf("the machine was suspended for %v", slept.Round(time.Millisecond))
 	if slept < 500*time.Millisecond {
-		s.Fatal("that is no time")
+		s.Fatalf("suspended for only %v, want at least 500ms", slept)
 	}
 	resumed := time.Now()
-	answers := c.until(func() bool {
-		for _, d := range diaries {
+	responses := c.until(func() bool {
+		for _, d := range logs {
 			if !d.find(serves).IsZero() {
 				return true
 			}
 		}
 		return false
-	}, patience)
-	s.Logf("%v later the client had an answer", time.Since(resumed).Round(time.Millisecond))
+	}, waitTimeout)
+	s.Logf("the client got a response %v after the resume", time.Since(resumed).Round(time.Millisecond))
 	s.Must(s.AwaitHealthy(s.Wait()))
-	var shut, served time.Time // by the last, and by the first
-	for n, d := range diaries {
+	var closed, served time.Time // when the last node closed its gate, and when the first node served again
+	for n, d := range logs {
 		if first := d.first(suspended, "addresses changed"); first != suspended {
-			s.Errorf("the first thing that %s did was: %s\n%s", n, first, d.text())
+			s.Errorf("after the resume, %s first logged %q, want %q\n%s", n, first, suspended, d.text())
 		}
-		if at := d.find(suspended); shut.Before(at) {
-			shut = at
+		if at := d.find(suspended); closed.Before(at) {
+			closed = at
 		}
 		if at := d.find(serves); !at.IsZero() && (served.IsZero() || at.Before(served)) {
 			served = at
 		}
 	}
-	s.Logf("nobody served for %v", served.Sub(shut))
-	early := served.Add(-served.Sub(shut) / 2) // a host answers a moment before its daemon says so
-	for _, a := range answers {
-		if a.asked.After(shut.Add(time.Millisecond)) && a.came.Before(early) {
-			s.Errorf("somebody answered at %v; nobody served from %v to %v", a.came, shut, served)
+	s.Logf("no node served the VIP for %v", served.Sub(closed))
+	early := served.Add(-served.Sub(closed) / 2) // A host starts serving shortly before its daemon logs that.
+	for _, r := range responses {
+		if r.sent.After(closed.Add(time.Millisecond)) && r.received.Before(early) {
+			s.Errorf("got a response at %v, although no node served the VIP from %v to %v", r.received, closed, served)
 		}
 	}
 }
@@ -64,25 +64,25 @@ func (s *scenario) suspend(seconds int) time.Duration {
 	const alarm = "/sys/class/rtc/rtc0/wakealarm"
 	before := clock.Suspended()
 	s.Must(errors.Join(
-		os.WriteFile(alarm, []byte("0"), 0), // a second one is refused
+		os.WriteFile(alarm, []byte("0"), 0), // The kernel refuses a new alarm while one is pending.
 		os.WriteFile(alarm, fmt.Appendf(nil, "+%d", seconds), 0),
-		os.WriteFile("/sys/power/state", []byte("mem"), 0))) // returns when it has resumed
+		os.WriteFile("/sys/power/state", []byte("mem"), 0))) // The write returns after the resume.
 	return clock.Suspended() - before
 }
 
-// answer is a response that the client received, on the same clock as the logs.
-type answer struct{ asked, came time.Time }
+// response is a response that the client received, on the same clock as the logs.
+type response struct{ sent, received time.Time }
 
-// until keeps connecting until so returns true and a further response has arrived.
-func (c *client) until(so func() bool, limit time.Duration) (answers []answer) {
+// until keeps connecting until done returns true and a further response has arrived.
+func (c *client) until(done func() bool, limit time.Duration) (responses []response) {
 	pause := time.NewTicker(10 * time.Millisecond)
 	defer pause.Stop()
 	for begin := time.Now(); ; <-pause.C {
-		was, asked := so(), time.Now()
-		if c.ask(c.Context()) == nil {
-			answers = append(answers, answer{asked.Round(0), time.Now().Round(0)})
-			if was {
-				return answers
+		finished, sent := done(), time.Now()
+		if c.connect(c.Context()) == nil {
+			responses = append(responses, response{sent.Round(0), time.Now().Round(0)})
+			if finished {
+				return responses
 			}
 		}
 		if time.Since(begin) > limit {
@@ -91,14 +91,14 @@ func (c *client) until(so func() bool, limit time.Duration) (answers []answer) {
 	}
 }
 
-// diary is the part of a daemon's log after some point.
-type diary struct {
+// logTail is the part of a daemon's log after some point.
+type logTail struct {
 	*scenario
 	file  string
 	start int
 }
 
-func (d *diary) read() string {
+func (d *logTail) read() string {
 	d.Helper()
 	text, err := os.ReadFile(d.file)
 	d.Must(err)
@@ -106,12 +106,12 @@ func (d *diary) read() string {
 }
 
 // skip discards the log so far.
-func (d *diary) skip() { d.start = len(d.read()) }
+func (d *logTail) skip() { d.start = len(d.read()) }
 
-func (d *diary) text() string { return d.read()[d.start:] }
+func (d *logTail) text() string { return d.read()[d.start:] }
 
 // find returns the timestamp of the first log line that contains what, or the zero time.
-func (d *diary) find(what string) (at time.Time) {
+func (d *logTail) find(what string) (at time.Time) {
 	for line := range strings.Lines(d.text()) {
 		if strings.Contains(line, what) {
 			stamp, _, _ := strings.Cut(strings.TrimPrefix(line, "time="), " ")
@@ -124,11 +124,11 @@ func (d *diary) find(what string) (at time.Time) {
 }
 
 // first returns which of the given messages was logged first.
-func (d *diary) first(things ...string) string {
+func (d *logTail) first(messages ...string) string {
 	for line := range strings.Lines(d.text()) {
-		for _, thing := range things {
-			if strings.Contains(line, thing) {
-				return thing
+		for _, message := range messages {
+			if strings.Contains(line, message) {
+				return message
 			}
 		}
 	}

@@ -15,7 +15,7 @@ func TestMain(m *testing.M) { harness.Main(m) }
 
 func TestInMachine(t *testing.T) {
 	if vm.Inside() {
-		t.Skip("inside already")
+		t.Skip("already in the virtual machine")
 	}
 	bin, err := harness.Binaries(t.Context())
 	need.OK(t, err)
@@ -29,10 +29,10 @@ func TestInMachine(t *testing.T) {
 	})
 }
 
-// inside skips what only the machine's kernel can do.
-func inside(t *testing.T) {
+// requireVM skips the test unless it runs in the virtual machine.
+func requireVM(t *testing.T) {
 	t.Helper()
 	if !vm.Inside() {
-		t.Skip("the virtual machine runs it")
+		t.Skip("runs in the virtual machine")
 	}
 }

@@ -188,7 +188,7 @@ func (s *scenario) upgradeHolder() {
 		echo 'bonds: [{name: bond0, mode: active-backup, members: [eth7]}]' >>/etc/vipd/vipd.yaml
 		! systemctl reload vipd
 		systemctl is-active vipd
-		systemctl show -P StatusText vipd | grep 'bond0: members: none of them exists'
+		systemctl show -P StatusText vipd | grep 'bond0: members: none of these interfaces exists'
 		cp good /etc/vipd/vipd.yaml
 		echo 'labels: {rack: a}' >>/etc/vipd/vipd.yaml
 		systemctl reload vipd`)

@@ -68,17 +68,17 @@ func TestBondRefused(t *testing.T) {
 			"num_grat_arp, peer_notif_delay, all_slaves_active, packets_per_slave, resend_igmp, tlb_dynamic_lb, lp_interval, mtu, addresses, gateway, gateway6, manage"},
 		{"unknown mode", head + "mode: lacp", "f:4: bonds[0].mode: \"lacp\" is not a bonding mode: use one of balance-rr, active-backup, balance-xor, broadcast, 802.3ad, balance-tlb, balance-alb"},
 		{"mode that cannot be read says nothing of its options", head + "mode: 4\n  lacp_rate: fast", "f:4: bonds[0].mode: `4` is not a string: put it in quotes: \"4\""},
-		{"option of another mode", head + "mode: active-backup\n  lacp_rate: fast", "f:5: bonds[0].lacp_rate: mode active-backup does not take it: remove it, or use mode 802.3ad"},
+		{"option of another mode", head + "mode: active-backup\n  lacp_rate: fast", "f:5: bonds[0].lacp_rate: mode active-backup does not support it: remove it, or use mode 802.3ad"},
 		{"duration", head + "miimon: often", "f:4: bonds[0].miimon: \"often\" is not a duration: write it as 100ms, 2s, or 100 for milliseconds"},
 		{"too fine", head + "miimon: 1500us", "f:4: bonds[0].miimon: 1500us is not a multiple of 1ms: write it as 100ms, 2s, or 100 for milliseconds"},
-		{"no monitoring", head + "miimon: 0", "f:4: bonds[0].miimon: 0 turns monitoring off: a dead member would go on being used: use 100, or remove it"},
+		{"no monitoring", head + "miimon: 0", "f:4: bonds[0].miimon: 0 turns monitoring off, so a failed member would stay in use: use 100, or remove it"},
 		{"delay", head + "miimon: 100ms\n  up_delay: 250ms", "f:5: bonds[0].up_delay: 250 is not a multiple of miimon (100): use 200 or 300"},
 		{"address", head + "addresses: [192.168.1.10]", "f:4: bonds[0].addresses[0]: \"192.168.1.10\" is not an address with a prefix length: write it as 192.168.1.10/24 or 2001:db8::10/64"},
-		{"gateway elsewhere", head + "addresses: [192.168.1.10/24]\n  gateway: 10.0.0.1", "f:5: bonds[0].gateway: 10.0.0.1 cannot be reached from the bond's addresses: use a gateway within one of the addresses' networks"},
+		{"gateway elsewhere", head + "addresses: [192.168.1.10/24]\n  gateway: 10.0.0.1", "f:5: bonds[0].gateway: 10.0.0.1 is outside the subnets of the bond's addresses: use a gateway in one of those subnets"},
 		{"primary", head + "primary: eth7", "f:4: bonds[0].primary: eth7 is not a member: name one of the members"},
 		{"key of a member", "bonds:\n- name: bond0\n  members: [{name: eth0, priority: 3}]", "f:3: bonds[0].members[0].priority: unknown key: known keys: name, prio"},
-		{"member of two", head + "mode: 802.3ad\n- name: bond1\n  members: [eth1]", "f:6: bonds[1].members: eth1 is a member of bond0 already: leave it in one of them"},
-		{"name twice", head + "mode: 802.3ad\n- name: bond0\n  members: [eth2]", "f:5: bonds[1].name: two bonds are called bond0: give each bond a name of its own"},
+		{"member of two", head + "mode: 802.3ad\n- name: bond1\n  members: [eth1]", "f:6: bonds[1].members: eth1 is already a member of bond0: remove it from one of the bonds"},
+		{"name twice", head + "mode: 802.3ad\n- name: bond0\n  members: [eth2]", "f:5: bonds[1].name: two bonds are named bond0: give each bond a unique name"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

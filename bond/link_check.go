@@ -13,10 +13,10 @@ import (
 // another host. To provoke one, it probes for addresses that other hosts hold. The test ends after linkTestTimeout even
 // if no host replies.
 const (
-	linkTestTimeout     = time.Minute
-	firstInterval       = 10 * time.Millisecond // the first interval; doubled each time
-	lastInterval        = time.Second           // the longest interval
-	addressesPerRequest = 8                     // the number of addresses to probe for each time
+	linkTestTimeout   = time.Minute
+	minProbeInterval  = 10 * time.Millisecond // doubles after each round
+	maxProbeInterval  = time.Second
+	addressesPerRound = 8
 )
 
 // linkTest is the state of a link that is being tested.
@@ -45,18 +45,18 @@ func (m *Monitor) runLinkTests() time.Duration {
 	m.mu.Lock()
 	again := linkInterval
 	ended := false
-	for name, s := range m.linkTests {
-		received, err := s.probe(name, m.uses[name])
+	for name, test := range m.linkTests {
+		received, err := test.probe(name, m.uses[name])
 		if err != nil {
 			m.log.Info("cannot test whether a link passes frames", "link", name, "error", err)
 		}
-		if err != nil || received || time.Since(s.since) >= linkTestTimeout {
+		if err != nil || received || time.Since(test.since) >= linkTestTimeout {
 			m.endLinkTest(name)
 			ended = true
 			continue
 		}
-		again = min(again, firstInterval<<min(s.rounds, 10), lastInterval)
-		s.rounds++
+		again = min(again, minProbeInterval<<min(test.rounds, 10), maxProbeInterval)
+		test.rounds++
 	}
 	m.mu.Unlock()
 	if ended {
@@ -66,22 +66,22 @@ func (m *Monitor) runLinkTests() time.Duration {
 }
 
 // probe sends probes for some of the addresses, and reports whether a frame has arrived since the last call.
-func (s *linkTest) probe(name string, ips []netip.Addr) (received bool, err error) {
-	if s.socket == nil {
-		test, err := announce.OpenLinkTest(name)
+func (test *linkTest) probe(name string, ips []netip.Addr) (received bool, err error) {
+	if test.socket == nil {
+		socket, err := announce.OpenLinkTest(name)
 		if err != nil {
 			return false, err
 		}
-		s.socket = &test
+		test.socket = &socket
 	}
-	_ = s.socket.SendProbes(ips[:min(len(ips), addressesPerRequest)]) // the next call tries again
-	return s.socket.Received(), nil
+	_ = test.socket.SendProbes(ips[:min(len(ips), addressesPerRound)]) // the next call tries again
+	return test.socket.Received(), nil
 }
 
 // endLinkTest ends the test of a link. The caller holds mu.
 func (m *Monitor) endLinkTest(name string) {
-	if s := m.linkTests[name]; s != nil && s.socket != nil {
-		_ = s.socket.Close()
+	if test := m.linkTests[name]; test != nil && test.socket != nil {
+		_ = test.socket.Close()
 	}
 	delete(m.linkTests, name)
 }
