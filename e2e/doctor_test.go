@@ -14,10 +14,11 @@ import (
 	"vipd/e2e/harness"
 )
 
-// consult runs `vipctl doctor` on a node's host.
-func (s *scenario) consult(n *harness.Node) (found []doctor.Finding, code int) {
+// runDoctor runs `vipctl doctor` on a node's host.
+func (s *scenario) runDoctor(n *harness.Node) (found []doctor.Finding, code int) {
 	s.Helper()
-	cmd := n.Host.Command(s.Wait(), filepath.Join(os.Getenv("VIPD_BIN"), "vipctl"), "doctor", "--config", n.NodeFile, "-o", "json")
+	cmd := n.Host.Command(s.Wait(), filepath.Join(os.Getenv("VIPD_BIN"), "vipctl"), "doctor",
+		"--config", n.NodeFile, "-o", "json")
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
@@ -42,36 +43,41 @@ func TestDoctor(t *testing.T) {
 	}
 	s := formCluster(t, 3)
 	n, other := s.Nodes[0], s.Nodes[1]
-	found, code := s.consult(n)
+	found, code := s.runDoctor(n)
 	for _, f := range found {
 		if f.Severity == doctor.Problem {
-			t.Errorf("nothing is wrong, and it finds %+v", f)
+			t.Errorf("healthy host: unexpected problem %+v", f)
 		}
 	}
 	if code != 0 {
-		t.Errorf("nothing is wrong, and it exits with %d", code)
+		t.Errorf("healthy host: exit code = %d, want 0", code)
 	}
 
 	// A group without a holder is itself a problem, so it is applied only after the check of the healthy host.
-	nobodys := harness.Group("nobodys", web4.String()+"/24", web6.String()+"/64")
-	nobodys.Priorities = map[string]int{}
+	unheld := harness.Group("unheld", web4.String()+"/24", web6.String()+"/64")
+	unheld.Priorities = map[string]int{}
 	for _, n := range s.Nodes {
-		nobodys.Priorities[n.Name] = 0
+		unheld.Priorities[n.Name] = 0
 	}
-	_, err := s.Apply(s.Wait(), nobodys)
+	_, err := s.Apply(s.Wait(), unheld)
 	s.Must(err)
 
 	for _, args := range [][]string{
 		{"sysctl", "-qw", "net.ipv4.conf.eth0.arp_ignore=8", "net.ipv6.conf.eth0.disable_ipv6=1"},
-		{"nft", "add table inet trap; add chain inet trap out { type filter hook output priority 0; }; add rule inet trap out ip daddr " + other.Host.IPv4.Addr().String() + " tcp dport 7946 drop"},
+		{
+			"nft", "add table inet trap; add chain inet trap out { type filter hook output priority 0; }; " +
+				"add rule inet trap out ip daddr " + other.Host.IPv4.Addr().String() + " tcp dport 7946 drop",
+		},
 	} {
 		out, err := n.Host.Command(s.Wait(), args[0], args[1:]...).CombinedOutput()
 		if err != nil {
 			t.Fatalf("%q: %v: %s", args, err, out)
 		}
 	}
-	// As firewalld does.
-	out, err := other.Host.Command(s.Wait(), "nft", "add table inet trap; add chain inet trap in { type filter hook input priority 0; }; add rule inet trap in tcp dport 7947 reject with icmpx admin-prohibited").CombinedOutput()
+	// Reject connections the way that firewalld does.
+	out, err := other.Host.Command(s.Wait(), "nft",
+		"add table inet trap; add chain inet trap in { type filter hook input priority 0; }; "+
+			"add rule inet trap in tcp dport 7947 reject with icmpx admin-prohibited").CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
@@ -81,9 +87,9 @@ func TestDoctor(t *testing.T) {
 	}
 	s.ip(other, "link", "set", "eth0", "mtu", "1400")
 	s.Must(s.Nodes[2].Kill())
-	found, code = s.consult(n)
+	found, code = s.runDoctor(n)
 	if code != 1 {
-		t.Errorf("exits with %d", code)
+		t.Errorf("exit code = %d, want 1", code)
 	}
 	for _, want := range []struct {
 		severity     doctor.Severity
@@ -91,18 +97,25 @@ func TestDoctor(t *testing.T) {
 	}{
 		{doctor.Problem, "arp_ignore is 8 on eth0", "net.ipv4.conf.eth0.arp_ignore=1 >>/etc/sysctl.d/"},
 		{doctor.Problem, "IPv6 is disabled on eth0", "disable_ipv6=0"},
-		{doctor.Problem, other.Name + " cannot be reached at " + other.Host.IPv4.Addr().String() + ":7946: it is down, or a firewall", "vipctl doctor"},
-		{doctor.Problem, other.Name + " cannot be reached at " + other.Host.IPv4.Addr().String() + ":7947: it is down, or a firewall", "vipctl doctor"},
+		{
+			doctor.Problem, other.Name + " cannot be reached at " + other.Host.IPv4.Addr().String() +
+				":7946: it is down, or a firewall", "vipctl doctor",
+		},
+		{
+			doctor.Problem, other.Name + " cannot be reached at " + other.Host.IPv4.Addr().String() +
+				":7947: it is down, or a firewall", "vipctl doctor",
+		},
 		{doctor.Problem, "packets of 1500 bytes, the MTU of eth0, do not reach " + other.Name, "ip link set eth0 mtu"},
 		{doctor.Problem, s.Nodes[2].Name + " refuses connections", "systemctl start vipd"},
-		{doctor.Problem, fmt.Sprintf("no node holds %s of group nobodys, but", web4), "ip neigh"},
+		{doctor.Problem, fmt.Sprintf("no node holds %s of group unheld, but", web4), "ip neigh"},
 	} {
 		seen := false
 		for _, f := range found {
-			seen = seen || f.Severity == want.severity && strings.Contains(f.Text, want.text) && strings.Contains(f.Remedy, want.remedy)
+			seen = seen || f.Severity == want.severity && strings.Contains(f.Text, want.text) &&
+				strings.Contains(f.Remedy, want.remedy)
 		}
 		if !seen {
-			t.Errorf("does not find %+v, but %+v", want, found)
+			t.Errorf("missing finding %+v; got %+v", want, found)
 		}
 	}
 }

@@ -81,7 +81,7 @@ func (c *ctl) host(ctx context.Context, config string) doctor.Host {
 	client := c.client(func(string) {})
 	status, err := api.Call(ctx, client, api.StatusRequest{})
 	if err != nil {
-		h.SilentErr = err
+		h.DaemonErr = err
 		return h
 	}
 	h.Status, h.Daemon = &status, daemonAt(c.path())

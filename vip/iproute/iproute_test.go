@@ -38,23 +38,23 @@ func TestText(t *testing.T) {
 	}
 }
 
-func TestRefusals(t *testing.T) {
+func TestParseErrors(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                                              "is not a prefix",
-		"10.9.0.0/16":                                   "it leads nowhere",
-		"10.9.0.1/16 dev eth0":                          "10.9.0.1/16 has bits beyond its length; 10.9.0.0/16 is the network",
-		"10.9.0.0/16 via fd00::1":                       "both families",
-		"default via":                                   "via lacks a value",
-		"default via 10.0.0.2 weight 5":                 "weight belongs to a nexthop",
-		"default via 10.0.0.2 mtu 1400":                 "a route here has no \"mtu\"",
-		"blackhole 10.9.0.0/16":                         "a route here has no \"blackhole\"",
-		"10.9.0.0/16 dev eth0 table 255":                "the kernel's own",
+		"10.9.0.0/16":                                   "the route has no next hop",
+		"10.9.0.1/16 dev eth0":                          "10.9.0.1/16 has host bits set; the network is 10.9.0.0/16",
+		"10.9.0.0/16 via fd00::1":                       "mixes IPv4 and IPv6",
+		"default via":                                   "via needs a value",
+		"default via 10.0.0.2 weight 5":                 "weight is only valid after nexthop",
+		"default via 10.0.0.2 mtu 1400":                 "unknown route option \"mtu\"",
+		"blackhole 10.9.0.0/16":                         "unknown route option \"blackhole\"",
+		"10.9.0.0/16 dev eth0 table 255":                "reserved for the kernel",
 		"10.9.0.0/16 dev eth0 table isp":                "\"isp\" is not a number for table",
 		"10.9.0.0/16 via 10.0.0.1 onlink":               "onlink needs both",
-		"default dev eth0 nexthop dev eth1":             "one next hop and several",
-		"default nexthop via 10.0.0.2 nexthop weight 5": "it leads nowhere",
+		"default dev eth0 nexthop dev eth1":             "nexthop cannot be combined",
+		"default nexthop via 10.0.0.2 nexthop weight 5": "the route has no next hop",
 		"default nexthop via 10.0.0.2 weight 257 nexthop dev eth0": "weight 257 is out of range",
-		"fd01::/64 nexthop via fd00::2 nexthop dev eth0":           "a next hop has no router",
+		"fd01::/64 nexthop via fd00::2 nexthop dev eth0":           "needs a gateway for each next hop",
 	} {
 		if err := new(Route).UnmarshalText([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %q", text, err, want)
@@ -63,8 +63,8 @@ func TestRefusals(t *testing.T) {
 	for text, want := range map[string]string{
 		"from 10.0.0.1 priority 5":                        "add `table N`",
 		"from 10.0.0.1 table 100":                         "add `priority N`",
-		"from 10.0.0.1 to fd00::/64 table 100 priority 5": "both families",
-		"not from 10.0.0.1 table 100 priority 5":          "a rule here has no \"not\"",
+		"from 10.0.0.1 to fd00::/64 table 100 priority 5": "mixes IPv4 and IPv6",
+		"not from 10.0.0.1 table 100 priority 5":          "unknown rule option \"not\"",
 		"fwmark 1/3 table 100 priority 5":                 "\"1/3\" is not a number for fwmark",
 	} {
 		if err := new(Rule).UnmarshalText([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {

@@ -17,47 +17,47 @@ var tables = map[string]uint32{"default": defaultTable, "main": mainTable, "loca
 
 // A parser consumes a line word by word. err is the first error.
 type parser struct {
-	list []string
-	form string // the remedy of each error
-	err  error
+	words []string // the remaining input
+	usage string   // appended to each error
+	err   error
 }
 
 func (w *parser) fail(text string, args ...any) {
 	if w.err == nil {
-		w.err = fmt.Errorf("%s: %s", fmt.Sprintf(text, args...), w.form)
+		w.err = fmt.Errorf("%s: %s", fmt.Sprintf(text, args...), w.usage)
 	}
 }
 
 func (w *parser) next() string {
-	if len(w.list) == 0 {
+	if len(w.words) == 0 {
 		return ""
 	}
-	word := w.list[0]
-	w.list = w.list[1:]
+	word := w.words[0]
+	w.words = w.words[1:]
 	return word
 }
 
-// value returns the next word, which is the value of the keyword of.
-func (w *parser) value(of string) string {
-	if len(w.list) == 0 {
-		w.fail("%s lacks a value", of)
+// value consumes the argument of a keyword.
+func (w *parser) value(keyword string) string {
+	if len(w.words) == 0 {
+		w.fail("%s needs a value", keyword)
 	}
 	return w.next()
 }
 
-func (w *parser) number(of string) uint32 {
-	text := w.value(of)
+func (w *parser) number(keyword string) uint32 {
+	text := w.value(keyword)
 	n, err := strconv.ParseUint(text, 0, 32)
 	if err != nil {
-		w.fail("%q is not a number for %s", text, of)
+		w.fail("%q is not a number for %s", text, keyword)
 	}
 	return uint32(n)
 }
 
-// table returns the number of a table. It refuses other names, because hosts may name their tables differently.
+// table consumes a table number or a standard table name. Other names are refused, because they can differ between hosts.
 func (w *parser) table() uint32 {
-	if len(w.list) > 0 {
-		if n, ok := tables[w.list[0]]; ok {
+	if len(w.words) > 0 {
+		if n, ok := tables[w.words[0]]; ok {
 			w.next()
 			return n
 		}
@@ -65,11 +65,11 @@ func (w *parser) table() uint32 {
 	return w.number("table")
 }
 
-func (w *parser) address(of string) netip.Addr {
-	text := w.value(of)
+func (w *parser) address(keyword string) netip.Addr {
+	text := w.value(keyword)
 	ip, err := netip.ParseAddr(text)
 	if err != nil || ip.Zone() != "" || ip.Is4In6() {
-		w.fail("%q is not an address for %s", text, of)
+		w.fail("%q is not an address for %s", text, keyword)
 		return netip.Addr{}
 	}
 	return ip
@@ -77,22 +77,23 @@ func (w *parser) address(of string) netip.Addr {
 
 func (w *parser) prefix(text string) netip.Prefix {
 	p, err := netip.ParsePrefix(text)
-	if ip, alone := netip.ParseAddr(text); alone == nil {
-		p, err = netip.PrefixFrom(ip, ip.BitLen()), nil
+	if ip, addrErr := netip.ParseAddr(text); addrErr == nil { // A bare address is a host prefix.
+		p = netip.PrefixFrom(ip, ip.BitLen())
+		err = nil
 	}
 	switch {
 	case err != nil || p.Addr().Zone() != "" || p.Addr().Is4In6():
 		w.fail("%q is not a prefix", text)
 		return netip.Prefix{}
 	case p != p.Masked():
-		w.fail("%s has bits beyond its length; %s is the network", p, p.Masked())
+		w.fail("%s has host bits set; the network is %s", p, p.Masked())
 	}
 	return p
 }
 
 // selector parses the source or destination of a rule. The zero prefix means all addresses.
-func (w *parser) selector(of string, r *Rule) netip.Prefix {
-	text := w.value(of)
+func (w *parser) selector(keyword string, r *Rule) netip.Prefix {
+	text := w.value(keyword)
 	if text == "all" || text == "any" || text == "default" {
 		return netip.Prefix{}
 	}

@@ -1,5 +1,5 @@
-// Package iproute contains routes and policy routing rules. Their text form, which is also used for storage, is the syntax of
-// ip(8).
+// Package iproute defines routes and policy routing rules. Their text form, which is also used for storage, is the
+// syntax of ip(8).
 package iproute
 
 import (
@@ -30,11 +30,11 @@ type Hop struct {
 	Weight    uint32     // its share of the packets, relative to the other next hops; 0: 1
 }
 
-const routeForm = "write it as `ip route add` takes it: PREFIX|default [via ADDRESS] [dev INTERFACE] [src ADDRESS] " +
+const routeUsage = "use `ip route add` syntax: PREFIX|default [via ADDRESS] [dev INTERFACE] [src ADDRESS] " +
 	"[table N] [metric N] [onlink] [nexthop [via ADDRESS] [dev INTERFACE] [weight N] [onlink]]...; " +
-	"a `notify` script can add what needs other words"
+	"for other options, use a `notify` script"
 
-// String returns the route as `ip route add` takes it.
+// String returns the route in the syntax of `ip route add`.
 func (r Route) String() string {
 	text := network(r.To)
 	if len(r.Hops) == 1 {
@@ -62,17 +62,17 @@ func (h Hop) String() string {
 	return text
 }
 
-// MarshalText returns String.
+// MarshalText implements [encoding.TextMarshaler].
 func (r Route) MarshalText() ([]byte, error) { return []byte(r.String()), nil }
 
 // UnmarshalText parses a route in the syntax of `ip route add`.
 func (r *Route) UnmarshalText(text []byte) error {
-	w := parser{list: strings.Fields(string(text)), form: routeForm}
+	w := parser{words: strings.Fields(string(text)), usage: routeUsage}
 	*r = Route{}
 	var to string
 	var single Hop
 	hop := &single
-	for len(w.list) > 0 && w.err == nil {
+	for len(w.words) > 0 && w.err == nil {
 		switch word := w.next(); word {
 		case "via", "gw":
 			hop.Via = w.address(word)
@@ -83,7 +83,7 @@ func (r *Route) UnmarshalText(text []byte) error {
 		case "weight":
 			hop.Weight = w.number(word)
 			if hop == &single {
-				w.fail("weight belongs to a nexthop")
+				w.fail("weight is only valid after nexthop")
 			}
 		case "nexthop":
 			r.Hops = append(r.Hops, Hop{})
@@ -96,14 +96,15 @@ func (r *Route) UnmarshalText(text []byte) error {
 			r.Metric = w.number(word)
 		case "to":
 		default:
-			if to != "" || word != "default" && !strings.ContainsAny(word, ".:/") {
-				w.fail("a route here has no %q", word)
+			isDestination := word == "default" || strings.ContainsAny(word, ".:/")
+			if to != "" || !isDestination {
+				w.fail("unknown route option %q", word)
 			}
 			to = word
 		}
 	}
 	if single != (Hop{}) && r.Hops != nil {
-		w.fail("it has one next hop and several")
+		w.fail("nexthop cannot be combined with a top-level via or dev")
 	} else if r.Hops == nil {
 		r.Hops = []Hop{single}
 	}
@@ -131,21 +132,21 @@ func (r *Route) UnmarshalText(text []byte) error {
 // Validate returns an error, with a remedy, if the kernel would refuse the route.
 func (r Route) Validate() error {
 	ipv6 := r.To.Addr().Is6()
-	other := func(ip netip.Addr) bool { return ip.IsValid() && ip.Is6() != ipv6 }
+	wrongFamily := func(ip netip.Addr) bool { return ip.IsValid() && ip.Is6() != ipv6 }
 	switch {
 	case !r.To.IsValid():
-		return fmt.Errorf("it has no destination: %s", routeForm)
-	case other(r.Source) || slices.ContainsFunc(r.Hops, func(h Hop) bool { return other(h.Via) }):
-		return errors.New("it has addresses of both families: use one family in a route")
+		return fmt.Errorf("the route has no destination: %s", routeUsage)
+	case wrongFamily(r.Source) || slices.ContainsFunc(r.Hops, func(h Hop) bool { return wrongFamily(h.Via) }):
+		return errors.New("the route mixes IPv4 and IPv6: use one address family")
 	case r.Table == localTable:
-		return fmt.Errorf("table %d is the kernel's own: use another table", localTable)
+		return fmt.Errorf("table %d is reserved for the kernel: use another table", localTable)
 	}
 	for _, h := range r.Hops {
 		switch {
 		case !h.Via.IsValid() && h.Interface == "":
-			return errors.New("it leads nowhere: add `via ADDRESS` or `dev INTERFACE`")
+			return errors.New("the route has no next hop: add `via ADDRESS` or `dev INTERFACE`")
 		case !h.Via.IsValid() && ipv6 && len(r.Hops) > 1:
-			return errors.New("a next hop has no router: add `via ADDRESS`, since IPv6 shares only between routers")
+			return errors.New("an IPv6 multipath route needs a gateway for each next hop: add `via ADDRESS`")
 		case h.OnLink && (!h.Via.IsValid() || h.Interface == ""):
 			return errors.New("onlink needs both `via` and `dev`: add them, or remove it")
 		case h.Weight > maxWeight:

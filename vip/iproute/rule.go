@@ -20,31 +20,35 @@ type Rule struct {
 	Interface string       // the incoming interface; empty: any
 	Mark      uint32       // firewall mark; 0: any
 	Table     uint32
-	Priority  uint32 // lower is earlier
+	Priority  uint32 // rules with lower values are evaluated first
 }
 
-const ruleForm = "write it as `ip rule add` takes it: [from PREFIX] [to PREFIX] [iif INTERFACE] [fwmark N] " +
-	"table N priority N; a `notify` script can add what needs other words"
+const ruleUsage = "use `ip rule add` syntax: [from PREFIX] [to PREFIX] [iif INTERFACE] [fwmark N] " +
+	"table N priority N; for other options, use a `notify` script"
 
-// String returns the rule as `ip rule add` takes it. A rule for all of IPv6 has the prefix ::/0, to show its family.
+// String returns the rule in the syntax of `ip rule add`. An IPv6 rule without selectors gets ::/0, to show its family.
 func (r Rule) String() string {
 	from := network(r.From)
 	if r.IPv6 && !r.From.IsValid() && !r.To.IsValid() {
 		from = "::/0"
 	}
-	text := option("from", from, from != "") + option("to", network(r.To), r.To.IsValid()) + option("iif", r.Interface, r.Interface != "") +
-		option("fwmark", r.Mark, r.Mark != 0) + option("table", r.Table, true) + option("priority", r.Priority, true)
+	text := option("from", from, from != "") +
+		option("to", network(r.To), r.To.IsValid()) +
+		option("iif", r.Interface, r.Interface != "") +
+		option("fwmark", r.Mark, r.Mark != 0) +
+		option("table", r.Table, true) +
+		option("priority", r.Priority, true)
 	return text[1:]
 }
 
-// MarshalText returns String.
+// MarshalText implements [encoding.TextMarshaler].
 func (r Rule) MarshalText() ([]byte, error) { return []byte(r.String()), nil }
 
 // UnmarshalText parses a rule in the syntax of `ip rule add`.
 func (r *Rule) UnmarshalText(text []byte) error {
-	w := parser{list: strings.Fields(string(text)), form: ruleForm}
+	w := parser{words: strings.Fields(string(text)), usage: ruleUsage}
 	*r = Rule{}
-	for len(w.list) > 0 && w.err == nil {
+	for len(w.words) > 0 && w.err == nil {
 		switch word := w.next(); word {
 		case "from":
 			r.From = w.selector(word, r)
@@ -59,7 +63,7 @@ func (r *Rule) UnmarshalText(text []byte) error {
 		case "priority", "preference", "pref", "order":
 			r.Priority = w.number(word)
 		default:
-			w.fail("a rule here has no %q", word)
+			w.fail("unknown rule option %q", word)
 		}
 	}
 	if w.err == nil {
@@ -72,11 +76,12 @@ func (r *Rule) UnmarshalText(text []byte) error {
 func (r Rule) Validate() error {
 	switch {
 	case r.From.IsValid() && r.To.IsValid() && r.From.Addr().Is6() != r.To.Addr().Is6():
-		return errors.New("it has addresses of both families: use one family in a rule")
+		return errors.New("the rule mixes IPv4 and IPv6: use one address family")
 	case r.Table == 0:
-		return errors.New("it does not say by which table packets are routed: add `table N`")
+		return errors.New("the rule has no table: add `table N`")
 	case r.Priority < minPriority || r.Priority > maxPriority:
-		return fmt.Errorf("priority %d is out of range: add `priority N`, %d to %d; lower ones are looked at first", r.Priority, minPriority, maxPriority)
+		return fmt.Errorf("priority %d is out of range: add `priority N`, %d to %d; lower values are evaluated first",
+			r.Priority, minPriority, maxPriority)
 	}
 	return nil
 }

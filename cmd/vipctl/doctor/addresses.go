@@ -30,9 +30,9 @@ func addresses() map[string][]netip.Prefix {
 	return found
 }
 
-// duplicates probes for the addresses of groups that have no holder. Any reply comes from a host outside the cluster.
-func (h Host) duplicates(ctx context.Context) []Finding {
-	return together(h.uses(), func(u use) []Finding {
+// checkDuplicates probes for the addresses of groups that have no holder. Any reply comes from a host outside the cluster.
+func (h Host) checkDuplicates(ctx context.Context) []Finding {
+	return checkAll(h.virtualIPs(), func(u virtualIP) []Finding {
 		if _, err := net.InterfaceByName(u.link); err != nil || u.held {
 			return nil
 		}
@@ -40,60 +40,63 @@ func (h Host) duplicates(ctx context.Context) []Finding {
 		mac := used[u.prefix.Addr()]
 		switch {
 		case errors.Is(err, os.ErrPermission):
-			return []Finding{{Note, "address", "whether another host has a group's address cannot be checked without root",
+			return []Finding{{Note, "address", "checking for duplicate addresses requires root",
 				"sudo vipctl doctor"}}
 		case err != nil:
-			return []Finding{{Note, "address", fmt.Sprintf("ask for %s on %s: %v", u.prefix.Addr(), u.link, err), ""}}
+			return []Finding{{Note, "address", fmt.Sprintf("probe for %s on %s: %v", u.prefix.Addr(), u.link, err), ""}}
 		case mac == nil:
 			return nil
 		}
 		return []Finding{{Problem, "address",
-			fmt.Sprintf("no node holds %s of group %s, but %s answers for it on %s", u.prefix.Addr(), u.group, mac, u.link),
-			fmt.Sprintf("find that host, with the switch's table of MAC addresses or: ip neigh | grep %s; then remove the address there", mac)}}
+			fmt.Sprintf("no node holds %s of group %s, but %s is using it on %s", u.prefix.Addr(), u.group, mac, u.link),
+			fmt.Sprintf("find that host in the switch's MAC table or with `ip neigh | grep %s`, and "+
+				"remove the address from it", mac)}}
 	})
 }
 
-// elsewhere holds documentation addresses (RFC 5737, RFC 3849) that select the default route. Nothing is sent to them.
-var elsewhere = []netip.Addr{netip.MustParseAddr("198.51.100.1"), netip.MustParseAddr("2001:db8::1")}
+// remoteAddrs holds documentation addresses (RFC 5737, RFC 3849) that select the default route. Nothing is sent to them.
+var remoteAddrs = []netip.Addr{netip.MustParseAddr("198.51.100.1"), netip.MustParseAddr("2001:db8::1")}
 
-// sources finds virtual IPs that the kernel selects as the source of the host's own connections. That happens if the
+// checkSourceAddress finds virtual IPs that the kernel selects as the source of the host's own connections. That happens if the
 // interface has no permanent address.
-func (h Host) sources(context.Context) (found []Finding) {
-	to := slices.Clone(elsewhere)
+func (h Host) checkSourceAddress(context.Context) (found []Finding) {
+	to := slices.Clone(remoteAddrs)
 	for _, n := range h.others() {
-		to = append(to, n.at.Addr())
+		to = append(to, n.addr.Addr())
 	}
 	for _, ip := range to {
 		conn, err := net.Dial("udp", netip.AddrPortFrom(ip, 9).String())
 		if err != nil {
 			continue // there is no route
 		}
-		from := conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap() //nolint:forcetypeassert // that is what such a Dial returns
+		from := conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap() //nolint:forcetypeassert // dialed as UDP
 		conn.Close()
-		for _, u := range h.uses() {
+		for _, u := range h.virtualIPs() {
 			if u.prefix.Addr() == from {
 				found = append(found,
-					Finding{Warning, "address", fmt.Sprintf("this host's own connections use the virtual address %s: "+
+					Finding{Warning, "address", fmt.Sprintf("outgoing connections use the virtual IP %s as their source: "+
 						"they break when group %s moves, and firewalls may not recognise the host", from, u.group),
-						fmt.Sprintf("add an address of the host's own to the interface that has %s, or set the source of the route: ip route change ... src ADDRESS", from)})
+						fmt.Sprintf("add a permanent address to the interface that has %s, or set the route's source: ip route change ... src ADDRESS", from)})
 			}
 		}
 	}
 	return found
 }
 
-// outside finds virtual IPv4 addresses that are in none of their interface's subnets, which usually indicates a typo.
-func (h Host) outside(context.Context) (found []Finding) {
-	own, uses := addresses(), h.uses()
+// checkSubnets finds virtual IPv4 addresses that are in none of their interface's subnets, which usually indicates a typo.
+func (h Host) checkSubnets(context.Context) (found []Finding) {
+	own, uses := addresses(), h.virtualIPs()
 	for _, u := range uses {
 		networks := slices.DeleteFunc(slices.Clone(own[u.link]), func(p netip.Prefix) bool {
-			return slices.ContainsFunc(uses, func(u use) bool { return u.prefix.Addr() == p.Addr() })
+			return slices.ContainsFunc(uses, func(u virtualIP) bool { return u.prefix.Addr() == p.Addr() })
 		})
-		if u.prefix.Addr().Is4() && len(networks) > 0 && !slices.ContainsFunc(networks, func(p netip.Prefix) bool { return p.Contains(u.prefix.Addr()) }) {
+		reachable := slices.ContainsFunc(networks, func(p netip.Prefix) bool { return p.Contains(u.prefix.Addr()) })
+		if u.prefix.Addr().Is4() && len(networks) > 0 && !reachable {
 			found = append(found,
 				Finding{Warning, "address",
-					fmt.Sprintf("%s of group %s is in no network that %s has, %s: its hosts do not reach it without a route",
-						u.prefix, u.group, u.link, networks[0].Masked()), "if there is no such route, choose an address of that network"})
+					fmt.Sprintf("%s of group %s is outside the subnet of %s (%s): clients need a route to reach it",
+						u.prefix, u.group, u.link, networks[0].Masked()),
+					"if there is no such route, choose an address in that subnet"})
 		}
 	}
 	return found

@@ -8,15 +8,15 @@ import (
 	"strings"
 )
 
-// clusterNetwork warns if the nodes talk to each other on a different interface than the one that clients use. The
+// checkClusterNetwork warns if the nodes talk to each other on a different interface than the one that clients use. The
 // virtual IPs then depend on both networks, whereas keepalived depends only on the clients' network.
-func (h Host) clusterNetwork(context.Context) []Finding {
+func (h Host) checkClusterNetwork(context.Context) []Finding {
 	link := linkOf(h.File.Listen)
 	if link == nil || len(h.others()) == 0 {
 		return nil
 	}
 	var service []string
-	for _, u := range h.uses() {
+	for _, u := range h.virtualIPs() {
 		// Compare indexes, because an interface can have alternative names. Routed addresses are on loopback.
 		other, err := net.InterfaceByName(u.link)
 		if err == nil && other.Index != link.Index && other.Flags&net.FlagLoopback == 0 {

@@ -42,15 +42,16 @@ type Host struct {
 	// File is the node file, resolved as far as possible. FileErr is its error.
 	File    nodefile.File
 	FileErr error
-	// Status and Spec come from the daemon. If it does not respond, they are nil and SilentErr holds the reason.
+	// Status and Spec come from the daemon. If it does not respond, they are nil and DaemonErr holds the reason.
 	Status    *api.Status
 	Spec      *spec.Spec
-	SilentErr error
+	DaemonErr error
 	// Daemon is the daemon's process ID, or 0 if unknown.
 	Daemon int
 }
 
-type use struct {
+// virtualIP is one virtual IP of the specification.
+type virtualIP struct {
 	group, link string
 	prefix      netip.Prefix
 	held        bool
@@ -62,17 +63,18 @@ func Examine(ctx context.Context, h Host) []Finding {
 	if !h.File.Listen.IsValid() { // The daemon falls back to the same address.
 		h.File.Listen, _ = vip.DefaultAddress(func(netip.Addr) bool { return false })
 	}
-	looks := []func(context.Context) []Finding{
-		h.node, h.settings, h.bonds, h.managers, h.online, h.kernel, h.rights, h.clock, h.scripts, h.disk, h.peers,
-		h.firewall, h.duplicates, h.sources, h.outside,
-		h.clusterNetwork,
+	checks := []func(context.Context) []Finding{
+		h.node, h.checkSysctls, h.bonds, h.checkNetworkManagers, h.checkWaitOnline, h.kernel, h.checkPrivileges,
+		h.clock, h.scripts, h.disk, h.peers,
+		h.firewall, h.checkDuplicates, h.checkSourceAddress, h.checkSubnets,
+		h.checkClusterNetwork,
 	}
 	if h.File.Witness {
-		looks = []func(context.Context) []Finding{h.node, h.clock, h.disk, h.peers, h.firewall}
+		checks = []func(context.Context) []Finding{h.node, h.clock, h.disk, h.peers, h.firewall}
 	}
 	var found []Finding
-	for _, look := range looks {
-		found = append(found, look(ctx)...)
+	for _, check := range checks {
+		found = append(found, check(ctx)...)
 	}
 	order := []Severity{Problem, Warning, Note}
 	slices.SortStableFunc(found, func(a, b Finding) int {
@@ -81,15 +83,16 @@ func Examine(ctx context.Context, h Host) []Finding {
 	return slices.CompactFunc(found, func(a, b Finding) bool { return a == b })
 }
 
+// node reports an invalid node file, an unreachable daemon, and the daemon's own conditions.
 func (h Host) node(context.Context) []Finding {
 	var found []Finding
 	if h.FileErr != nil {
-		found = append(found, Finding{Problem, "node file", h.FileErr.Error(), "correct the file, and check it with: vipd --check"})
+		found = append(found,
+			Finding{Problem, "node file", h.FileErr.Error(), "correct the file, and check it with: vipd --check"})
 	}
-	switch {
-	case h.Status == nil:
+	if h.Status == nil {
 		return append(found, Finding{Problem, "daemon",
-			fmt.Sprintf("vipd does not answer, so peers and groups were not checked: %v", h.SilentErr),
+			fmt.Sprintf("vipd is not responding, so peers and groups were not checked: %v", h.DaemonErr),
 			"systemctl start vipd && systemctl status vipd"})
 	}
 	for _, c := range h.Status.Conditions {
@@ -105,7 +108,8 @@ func (h Host) node(context.Context) []Finding {
 	return found
 }
 
-func (h Host) uses() []use {
+// virtualIPs returns the virtual IPs of all groups. It returns nil if the daemon is unreachable.
+func (h Host) virtualIPs() []virtualIP {
 	if h.Spec == nil || h.Status == nil {
 		return nil
 	}
@@ -113,10 +117,10 @@ func (h Host) uses() []use {
 	for _, g := range h.Status.Groups {
 		holders[g.Name] = g.Holder
 	}
-	var all []use
+	var all []virtualIP
 	for _, g := range h.Spec.Groups {
 		for _, a := range g.Addresses {
-			all = append(all, use{
+			all = append(all, virtualIP{
 				group: g.Name, link: a.Interface, prefix: a.Prefix, held: holders[g.Name] != "",
 				virtualMAC: g.VRRP != nil && g.VRRP.VirtualMAC,
 			})

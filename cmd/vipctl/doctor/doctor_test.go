@@ -60,8 +60,8 @@ func set(t *testing.T, link, key, value string) {
 	}
 }
 
-// served returns a host whose cluster has a group on a0.
-func served() Host {
+// hostWithGroup returns a host whose cluster has a group on a0.
+func hostWithGroup() Host {
 	return Host{
 		Root: "/nowhere", File: nodefile.Defaults(), Status: &api.Status{Cluster: "c", Quorum: true},
 		Spec: &spec.Spec{Groups: []state.Group{{Name: "web", Interface: "a0",
@@ -80,44 +80,50 @@ func texts(found []Finding) string {
 func TestSettings(t *testing.T) {
 	for _, tt := range []struct {
 		name, b0, link, key, value string
-		want                       string // a beginning
+		want                       string // the start of a finding
 	}{
-		{"nothing", "10.9.2.1/24", "a0", "rp_filter", "2", ""},
-		{"loose ARP, one network", "10.9.1.2/24", "a0", "arp_ignore", "0", "warning: a0 and b0 are in the same network, 10.9.1.0/24"},
+		{"no problem", "10.9.2.1/24", "a0", "rp_filter", "2", ""},
+		{
+			"loose ARP, one network", "10.9.1.2/24", "a0", "arp_ignore",
+			"0", "warning: a0 and b0 are in the same network, 10.9.1.0/24",
+		},
 		{"strict routing", "10.9.2.1/24", "all", "rp_filter", "1", "warning: rp_filter is strict on a0"},
-		{"deaf", "10.9.2.1/24", "all", "arp_ignore", "8", "problem: arp_ignore is 8 on a0"},
+		{"ARP ignored", "10.9.2.1/24", "all", "arp_ignore", "8", "problem: arp_ignore is 8 on a0"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			network(t, tt.b0)
 			set(t, tt.link, tt.key, tt.value)
-			found := texts(served().settings(t.Context()))
-			if rest := strings.ReplaceAll(found, "note: net.ipv4.ip_nonlocal_bind", ""); tt.want == "" && strings.Contains(rest, "warning") || !strings.Contains(found, tt.want) {
-				t.Errorf("finds\n%swant %q", found, tt.want)
+			found := texts(hostWithGroup().checkSysctls(t.Context()))
+			if rest := strings.ReplaceAll(found, "note: net.ipv4.ip_nonlocal_bind", ""); tt.want == "" &&
+				strings.Contains(rest, "warning") || !strings.Contains(found, tt.want) {
+				t.Errorf("findings:\n%swant %q", found, tt.want)
 			}
 		})
 	}
 }
 
 // The suggested command fixes the setting and makes it persistent.
-func TestSettingsAreKept(t *testing.T) {
+func TestSysctlRemedy(t *testing.T) {
 	need.Tools(t, "sysctl")
 	network(t, "10.9.2.1/24")
 	set(t, "a0", "arp_ignore", "8")
 	file := filepath.Join(t.TempDir(), "vipd.conf")
-	for _, f := range served().settings(t.Context()) {
+	for _, f := range hostWithGroup().checkSysctls(t.Context()) {
 		if f.Severity != Problem {
 			continue
 		}
-		if out, err := exec.Command("sh", "-c", strings.ReplaceAll(f.Remedy, "/etc/sysctl.d/vipd.conf", file)).CombinedOutput(); err != nil {
+		if out, err := exec.Command("sh",
+			"-c", strings.ReplaceAll(f.Remedy, "/etc/sysctl.d/vipd.conf", file)).CombinedOutput(); err != nil {
 			t.Errorf("%s: %v: %s", f.Remedy, err, out)
 		}
 	}
-	if text, err := os.ReadFile(file); err != nil || string(text) != "net.ipv4.conf.a0.arp_ignore=1\n" || setting("ipv4", "a0", "arp_ignore") != 1 {
-		t.Errorf("arp_ignore is %d, and the file says %q, %v", setting("ipv4", "a0", "arp_ignore"), text, err)
+	if text, err := os.ReadFile(file); err != nil || string(text) != "net.ipv4.conf.a0.arp_ignore=1\n" ||
+		setting("ipv4", "a0", "arp_ignore") != 1 {
+		t.Errorf("arp_ignore is %d, and the file contains %q, %v", setting("ipv4", "a0", "arp_ignore"), text, err)
 	}
 }
 
-func TestOwnConnectionsFromAVirtualAddress(t *testing.T) {
+func TestVirtualIPAsSourceAddress(t *testing.T) {
 	network(t, "10.9.2.1/24")
 	link, err := netlink.LinkByName("a0")
 	if err != nil {
@@ -140,28 +146,30 @@ func TestOwnConnectionsFromAVirtualAddress(t *testing.T) {
 		t.Fatal(err)
 	}
 	change(netlink.AddrAdd, "10.9.1.100/24")
-	if found := served().sources(t.Context()); len(found) > 0 {
-		t.Errorf("the host's own address comes first: %+v", found)
+	if found := hostWithGroup().checkSourceAddress(t.Context()); len(found) > 0 {
+		t.Errorf("with a permanent primary address: findings = %+v, want none", found)
 	}
 	change(netlink.AddrDel, "10.9.1.1/24")
 	change(netlink.AddrAdd, "10.9.1.1/24")
-	if found := texts(served().sources(t.Context())); !strings.Contains(found, "use the virtual address 10.9.1.100") {
-		t.Errorf("the virtual address comes first, and it finds %q", found)
+	if found := texts(hostWithGroup().checkSourceAddress(t.Context())); !strings.Contains(found,
+		"use the virtual IP 10.9.1.100") {
+		t.Errorf("with the virtual IP as primary address: findings = %q, want a warning", found)
 	}
 }
 
 func TestAddressOutsideTheNetwork(t *testing.T) {
 	network(t, "192.168.1.100/24")
-	h := served()
-	if found := h.outside(t.Context()); len(found) > 0 {
+	h := hostWithGroup()
+	if found := h.checkSubnets(t.Context()); len(found) > 0 {
 		t.Errorf("an address of the interface's network: %+v", found)
 	}
 	h.Spec.Groups[0].Addresses[0].Prefix = netip.MustParsePrefix("192.168.1.100/24")
-	if found, want := texts(h.outside(t.Context())), "192.168.1.100/24 of group web is in no network that a0 has, 10.9.1.0/24"; !strings.Contains(found, want) {
-		t.Errorf("finds %q, want %q", found, want)
+	if found, want := texts(
+		h.checkSubnets(t.Context())), "192.168.1.100/24 of group web is outside the subnet of a0 (10.9.1.0/24)"; !strings.Contains(found, want) {
+		t.Errorf("findings = %q, want %q", found, want)
 	}
 	h.Spec.Groups[0].Addresses[0].Interface = "b0"
-	if found := h.outside(t.Context()); len(found) > 0 {
+	if found := h.checkSubnets(t.Context()); len(found) > 0 {
 		t.Errorf("an interface without an address of its own: %+v", found)
 	}
 }
@@ -174,7 +182,7 @@ func TestManagers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	h := served()
+	h := hostWithGroup()
 	h.Root = t.TempDir()
 	write := func(name, text string) {
 		path := filepath.Join(h.Root, name)
@@ -186,29 +194,34 @@ func TestManagers(t *testing.T) {
 		}
 	}
 	index := "/" + strconv.Itoa(link.Attrs().Index)
-	if found := h.managers(t.Context()); len(found) > 0 {
-		t.Errorf("without any: %+v", found)
+	if found := h.checkNetworkManagers(t.Context()); len(found) > 0 {
+		t.Errorf("without network managers: findings = %+v, want none", found)
 	}
 	write("run/systemd/netif/links"+index, "ADMIN_STATE=configured\nNETWORK_FILE=/etc/systemd/network/a.network\n")
 	write("etc/systemd/network/a.network", "[Match]\nName=a0\n")
 	write("run/NetworkManager/devices"+index, "[device]\nmanaged=true\n")
-	found := texts(h.managers(t.Context()))
-	for _, want := range []string{"systemd-networkd configures a0", "KeepConfiguration=static", "NetworkManager configures a0"} {
+	found := texts(h.checkNetworkManagers(t.Context()))
+	for _, want := range []string{
+		"systemd-networkd configures a0", "KeepConfiguration=static", "NetworkManager configures a0",
+	} {
 		if !strings.Contains(found, want) {
 			t.Errorf("no %q in\n%s", want, found)
 		}
 	}
 	h.File.Bonds = []bond.Config{{Name: "bond0", Members: []bond.Member{{Name: "a0"}}}}
 	found = texts(h.bonds(t.Context()))
-	for _, want := range []string{"systemd-networkd configures a0, and so takes it out of bond0", "Unmanaged=yes >>/etc/systemd/network/a.network.d/vipd.conf", "NetworkManager configures a0", "interface-name:a0"} {
+	for _, want := range []string{
+		"systemd-networkd configures a0, and will remove it from bond0",
+		"Unmanaged=yes >>/etc/systemd/network/a.network.d/vipd.conf", "NetworkManager configures a0", "interface-name:a0",
+	} {
 		if !strings.Contains(found, want) {
 			t.Errorf("no %q in\n%s", want, found)
 		}
 	}
 	write("etc/systemd/network/a.network.d/keep.conf", "[Network]\nKeepConfiguration=static\n")
 	write("run/NetworkManager/devices"+index, "[device]\nmanaged=false\n")
-	if found := h.managers(t.Context()); len(found) > 0 {
-		t.Errorf("both leave it alone: %+v", found)
+	if found := h.checkNetworkManagers(t.Context()); len(found) > 0 {
+		t.Errorf("with the remedies applied: findings = %+v, want none", found)
 	}
 }
 
@@ -223,8 +236,8 @@ func TestNetworkOnlineIsLate(t *testing.T) {
 	}
 	finds := func(want string) {
 		t.Helper()
-		if found := texts(h.online(t.Context())); !strings.Contains(found, want) || want == "" && found != "" {
-			t.Errorf("finds %q, want %q", found, want)
+		if found := texts(h.checkWaitOnline(t.Context())); !strings.Contains(found, want) || want == "" && found != "" {
+			t.Errorf("findings = %q, want %q", found, want)
 		}
 	}
 	write("etc/systemd/system/network-online.target.wants/systemd-networkd-wait-online.service", "")
@@ -236,14 +249,18 @@ func TestNetworkOnlineIsLate(t *testing.T) {
 	finds("")
 }
 
-func TestMissingRights(t *testing.T) {
+func TestMissingCapabilities(t *testing.T) {
 	file := nodefile.Defaults()
-	all := uint64(1<<unix.CAP_NET_ADMIN | 1<<unix.CAP_NET_RAW | 1<<unix.CAP_SYS_NICE | 1<<unix.CAP_SETUID | 1<<unix.CAP_SETGID | 1<<unix.CAP_KILL)
-	if found := missing(all, file); len(found) > 0 {
-		t.Errorf("all there: %+v", found)
+	all := uint64(1<<unix.CAP_NET_ADMIN | 1<<unix.CAP_NET_RAW | 1<<unix.CAP_SYS_NICE | 1<<unix.CAP_SETUID |
+		1<<unix.CAP_SETGID | 1<<unix.CAP_KILL)
+	if found := missingCapabilities(all, file); len(found) > 0 {
+		t.Errorf("with all capabilities: findings = %+v, want none", found)
 	}
-	found := texts(missing(1<<unix.CAP_NET_ADMIN, file))
-	for _, want := range []string{"problem: the daemon runs without CAP_NET_RAW", "warning: the daemon runs without CAP_SYS_NICE", "CAP_SETUID", "CAP_SETGID", "CAP_KILL"} {
+	found := texts(missingCapabilities(1<<unix.CAP_NET_ADMIN, file))
+	for _, want := range []string{
+		"problem: the daemon runs without CAP_NET_RAW", "warning: the daemon runs without CAP_SYS_NICE", "CAP_SETUID",
+		"CAP_SETGID", "CAP_KILL",
+	} {
 		if !strings.Contains(found, want) {
 			t.Errorf("no %q in\n%s", want, found)
 		}
@@ -254,8 +271,11 @@ func TestClockRate(t *testing.T) {
 	for _, tt := range []struct {
 		tick, freq float64
 		bad        bool
-	}{{10000, 0, false}, {10000, 500 << 16, false}, {10049, 0, false}, {10051, 0, true}, {9949, 0, true}, {9952, -300 << 16, true}} {
-		if got := len(rate(tt.tick, tt.freq)) > 0; got != tt.bad {
+	}{
+		{10000, 0, false}, {10000, 500 << 16, false}, {10049, 0, false}, {10051, 0, true}, {9949, 0, true},
+		{9952, -300 << 16, true},
+	} {
+		if got := len(checkClockRate(tt.tick, tt.freq)) > 0; got != tt.bad {
 			t.Errorf("tick %v, frequency %v: found %v", tt.tick, tt.freq, got)
 		}
 	}
@@ -264,28 +284,29 @@ func TestClockRate(t *testing.T) {
 func TestDiskAndScripts(t *testing.T) {
 	dir := t.TempDir()
 	if took, err := syncTime(dir); err != nil || took < 0 {
-		t.Errorf("%v, %v", took, err)
+		t.Errorf("syncTime = %v, %v", took, err)
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
-		t.Errorf("leaves %v, %v", left, err)
+		t.Errorf("syncTime left files behind: %v, %v", left, err)
 	}
 	h := Host{File: nodefile.Defaults()}
 	h.File.ScriptDirs = []string{dir, "/nowhere", "/etc"}
-	found := texts(h.scripts(t.Context())) // a temporary directory is below one that all can write to
-	if !strings.Contains(found, "scripts in "+dir+" do not run") || strings.Contains(found, "nowhere") || strings.Contains(found, "/etc") {
-		t.Errorf("finds\n%s", found)
+	found := texts(h.scripts(t.Context())) // The parent of a temporary directory is world-writable.
+	if !strings.Contains(found, "scripts in "+dir+" do not run") || strings.Contains(found, "nowhere") ||
+		strings.Contains(found, "/etc") {
+		t.Errorf("findings:\n%swant only the untrusted directory", found)
 	}
 }
 
 // Without a daemon, doctor uses the node file and lists the checks that were not possible.
 func TestWithoutDaemon(t *testing.T) {
-	h := Host{Root: "/", File: nodefile.Defaults(), FileErr: os.ErrInvalid, SilentErr: api.ErrUnreachable}
+	h := Host{Root: "/", File: nodefile.Defaults(), FileErr: os.ErrInvalid, DaemonErr: api.ErrUnreachable}
 	h.File.DataDir = t.TempDir()
 	found := Examine(t.Context(), h)
 	if len(found) == 0 || found[0].Severity != Problem || found[0].About != "node file" {
-		t.Errorf("the worst is not first: %+v", found)
+		t.Errorf("findings = %+v, want the node file's problem first", found)
 	}
-	if !strings.Contains(texts(found), "problem: vipd does not answer") {
-		t.Errorf("does not say that there is no daemon:\n%s", texts(found))
+	if !strings.Contains(texts(found), "problem: vipd is not responding") {
+		t.Errorf("no finding about the unreachable daemon:\n%s", texts(found))
 	}
 }

@@ -26,11 +26,11 @@ func (h Host) firewall(context.Context) []Finding {
 	if err != nil || !h.File.Listen.IsValid() {
 		return nil
 	}
-	return dropping(conn, h.packets())
+	return droppedPackets(conn, h.packets())
 }
 
-// dropping returns a finding for each packet that is definitely dropped.
-func dropping(conn *nftables.Conn, packets []packet) (found []Finding) {
+// droppedPackets returns a finding for each packet that is definitely dropped.
+func droppedPackets(conn *nftables.Conn, packets []packet) (found []Finding) {
 	chains, err := conn.ListChains()
 	if err != nil {
 		return nil // The kernel check reports why.
@@ -41,19 +41,20 @@ func dropping(conn *nftables.Conn, packets []packet) (found []Finding) {
 		}
 		table := rulesetOf(conn, c.Table, chains)
 		for _, p := range packets {
-			if !speaksOf(c.Table.Family, p.ipv6) || !table.drops(c, p) {
+			if !familyMatches(c.Table.Family, p.ipv6) || !table.drops(c, p) {
 				continue
 			}
 			found = append(found, Finding{
-				Problem, "firewall", fmt.Sprintf("chain %s of table %s drops %s", c.Name, c.Table.Name, p.what), p.letIn(c, table),
+				Problem, "firewall", fmt.Sprintf("chain %s of table %s drops %s",
+					c.Name, c.Table.Name, p.what), p.allowCommand(c, table),
 			})
 		}
 	}
 	return found
 }
 
-// letIn returns a command that makes the chain accept the packet from one peer. The operator fills in the address.
-func (p packet) letIn(c *nftables.Chain, table ruleset) string {
+// allowCommand returns a command that makes the chain accept the packet from one peer. The operator fills in the address.
+func (p packet) allowCommand(c *nftables.Chain, table ruleset) string {
 	const perPeer = "; run it with each peer's address for PEER"
 	protocol := map[byte]string{unix.IPPROTO_UDP: "udp", unix.IPPROTO_TCP: "tcp"}[p.protocol]
 	match := fmt.Sprintf("%s dport %d", protocol, p.port)
@@ -93,15 +94,19 @@ func (h Host) packets() []packet {
 		{"connections to TCP", unix.IPPROTO_TCP, uint16(h.File.GossipPort), false, nil},
 		{"connections to TCP", unix.IPPROTO_TCP, uint16(h.File.ClusterPort), false, nil},
 	} {
-		p.what = fmt.Sprintf("the other nodes' %s port %d", p.what, p.port)
-		p.ipv6, p.link = h.File.Listen.Is6(), linkOf(h.File.Listen)
+		p.what = fmt.Sprintf("%s port %d from other nodes", p.what, p.port)
+		p.ipv6 = h.File.Listen.Is6()
+		p.link = linkOf(h.File.Listen)
 		all = append(all, p)
 	}
 	if h.Spec != nil {
 		for _, g := range h.Spec.Groups {
 			if g.VRRP != nil && len(g.Addresses) > 0 {
 				all = append(all,
-					packet{what: "the adverts of other VRRP routers", protocol: 112, ipv6: g.Addresses[0].Prefix.Addr().Is6()})
+					packet{
+						what: "VRRP advertisements from other routers", protocol: 112,
+						ipv6: g.Addresses[0].Prefix.Addr().Is6(),
+					})
 				break
 			}
 		}
@@ -109,6 +114,13 @@ func (h Host) packets() []packet {
 	return all
 }
 
-func speaksOf(family nftables.TableFamily, ipv6 bool) bool {
-	return family == nftables.TableFamilyINet || family == nftables.TableFamilyIPv6 && ipv6 || family == nftables.TableFamilyIPv4 && !ipv6
+// familyMatches reports whether a table of the given family sees packets of an IP version.
+func familyMatches(family nftables.TableFamily, ipv6 bool) bool {
+	switch family {
+	case nftables.TableFamilyIPv4:
+		return !ipv6
+	case nftables.TableFamilyIPv6:
+		return ipv6
+	}
+	return family == nftables.TableFamilyINet
 }

@@ -49,13 +49,16 @@ func (r ruleset) drops(base *nftables.Chain, p packet) bool {
 func (r ruleset) walk(chain string, p packet) expr.VerdictKind {
 	dropped := expr.VerdictDrop // what a drop rule amounts to, given the uncertain rules before it
 	for _, rule := range r.rules[chain] {
-		is, certain := r.match(rule.Exprs, p)
-		verdict, ends := is.Kind, is.Kind == expr.VerdictGoto || is.Kind == expr.VerdictReturn
-		if is.Chain != "" {
-			verdict = r.walk(is.Chain, p)
+		result, certain := r.match(rule.Exprs, p)
+		verdict := result.Kind
+		endsChain := result.Kind == expr.VerdictGoto || result.Kind == expr.VerdictReturn
+		if result.Chain != "" {
+			verdict = r.walk(result.Chain, p)
 		}
 		switch {
-		case verdict == expr.VerdictContinue, verdict == expr.VerdictReturn && !ends, verdict == expr.VerdictDrop && !certain:
+		case verdict == expr.VerdictContinue:
+		case verdict == expr.VerdictReturn && !endsChain: // The target of a jump returned to this chain.
+		case verdict == expr.VerdictDrop && !certain: // A possible drop does not count.
 		case verdict == expr.VerdictReturn && !certain:
 			dropped = expr.VerdictReturn // The packet may have returned to the calling chain already.
 		case verdict == expr.VerdictDrop:
@@ -70,7 +73,7 @@ func (r ruleset) walk(chain string, p packet) expr.VerdictKind {
 }
 
 // match returns the verdict of a rule for a packet, VerdictContinue if it has none, and whether the rule certainly applies.
-func (r ruleset) match(exprs []expr.Any, p packet) (is expr.Verdict, certain bool) {
+func (r ruleset) match(exprs []expr.Any, p packet) (result expr.Verdict, certain bool) {
 	none := expr.Verdict{Kind: expr.VerdictContinue}
 	registers := map[uint32][]byte{}
 	certain = true
@@ -78,10 +81,10 @@ func (r ruleset) match(exprs []expr.Any, p packet) (is expr.Verdict, certain boo
 		switch e := e.(type) {
 		case *expr.Counter, *expr.Log:
 		case *expr.Match: // an iptables extension
-			conntrack, is := e.Info.(*xt.ConntrackMtinfo3)
+			conntrack, isConntrack := e.Info.(*xt.ConntrackMtinfo3)
 			switch {
 			case e.Name == "comment":
-			case !is || conntrack.MatchFlags&^uint16(xt.ConntrackStateAlias) != uint16(xt.ConntrackState):
+			case !isConntrack || conntrack.MatchFlags&^uint16(xt.ConntrackStateAlias) != uint16(xt.ConntrackState):
 				certain = false
 			case (conntrack.StateMask&stateNew == 0) != (conntrack.InvertFlags&uint16(xt.ConntrackState) != 0):
 				return none, certain
@@ -101,18 +104,18 @@ func (r ruleset) match(exprs []expr.Any, p packet) (is expr.Verdict, certain boo
 		case *expr.Lookup:
 			elements, known := r.sets[e.SetName]
 			value := registers[e.SourceRegister]
-			verdicts := e.IsDestRegSet && e.DestRegister == unix.NFT_REG_VERDICT
+			isVerdictMap := e.IsDestRegSet && e.DestRegister == unix.NFT_REG_VERDICT
 			found := find(elements, value)
 			switch {
 			case value == nil || !known || isConcatenated(elements, value):
 				certain = false
-				if verdicts {
+				if isVerdictMap {
 					return expr.Verdict{Kind: expr.VerdictAccept}, certain
 				}
 			case (found == nil) != e.Invert:
 				return none, certain
-			case verdicts:
-				return verdictIn(found.Val), certain
+			case isVerdictMap:
+				return decodeVerdict(found.Val), certain
 			}
 			if e.IsDestRegSet {
 				registers[e.DestRegister] = nil
@@ -128,17 +131,18 @@ func (r ruleset) match(exprs []expr.Any, p packet) (is expr.Verdict, certain boo
 	return none, certain
 }
 
-// verdictIn decodes the value of a verdict map: the netlink attributes NFTA_VERDICT_CODE and NFTA_VERDICT_CHAIN, each
+// decodeVerdict decodes the value of a verdict map: the netlink attributes NFTA_VERDICT_CODE and NFTA_VERDICT_CHAIN, each
 // with a four-byte header.
-func verdictIn(value []byte) expr.Verdict {
+func decodeVerdict(value []byte) expr.Verdict {
 	if len(value) < 8 {
 		return expr.Verdict{Kind: expr.VerdictAccept}
 	}
-	is := expr.Verdict{Kind: expr.VerdictKind(int32(binary.BigEndian.Uint32(value[4:])))} //nolint:gosec // the kernel's codes are negative
+	code := int32(binary.BigEndian.Uint32(value[4:])) //nolint:gosec // The kernel's codes are negative.
+	result := expr.Verdict{Kind: expr.VerdictKind(code)}
 	if len(value) > 12 {
-		is.Chain = string(bytes.TrimRight(value[12:], "\x00"))
+		result.Chain = string(bytes.TrimRight(value[12:], "\x00"))
 	}
-	return is
+	return result
 }
 
 // isConcatenated reports whether a set's elements are concatenations such as { tcp . 7946 }, which match cannot

@@ -44,7 +44,7 @@ const firewalld = `table inet firewalld {
 // Each case is a ruleset in nft(8) syntax, with the packets from other nodes that it definitely drops.
 func TestFirewall(t *testing.T) {
 	need.Tools(t, "nft")
-	runtime.LockOSThread() // for good: the thread has another namespace
+	runtime.LockOSThread() // Never unlocked, because the thread changes its namespace.
 	need.OK(t, unix.Unshare(unix.CLONE_NEWNET))
 	const head = "table inet f { chain input { type filter hook input priority 0; policy drop; "
 	for _, tt := range []struct{ rules, want string }{
@@ -57,19 +57,48 @@ func TestFirewall(t *testing.T) {
 		{head + "meta l4proto . th dport vmap { tcp . 7901 : accept, udp . 7900 : accept }; }; }", ""},
 		{head + "meta l4proto . th dport { tcp . 7901, udp . 7900 } drop; accept; }; }", ""}, // not certain
 		{head + "ip saddr 10.0.0.0/24 accept; }; }", ""},
-		{"table inet f { chain more { }; chain input { type filter hook input priority 0; policy drop; jump more; }; }", "udp tcp"},
-		{"table inet f { chain more { tcp dport 7901 accept; return; accept; }; chain input { type filter hook input priority 0; jump more; drop; }; }", "udp"},
-		{"table inet f { chain more { }; chain input { type filter hook input priority 0; policy drop; goto more; accept; }; }", "udp tcp"},
-		{"table inet f { chain more { drop; }; chain input { type filter hook input priority 0; ip saddr 10.0.0.0/24 jump more; }; }", ""},
-		{"table inet f { chain more { return; }; chain input { type filter hook input priority 0; policy drop; ip saddr 10.0.0.0/24 goto more; accept; }; }", ""},
-		{"table inet f { chain more { fib daddr type local return; drop; }; chain input { type filter hook input priority 0; policy drop; jump more; }; }", "udp tcp"},
-		{"table inet f { chain more { fib daddr type local return; drop; }; chain input { type filter hook input priority 0; jump more; }; }", ""},
+		{
+			"table inet f { chain more { }; chain input { type filter hook input priority 0; policy drop; jump more; }; }", "udp tcp",
+		},
+		{
+			"table inet f { chain more { tcp dport 7901 accept; return; accept; }; " +
+				"chain input { type filter hook input priority 0; jump more; drop; }; }", "udp",
+		},
+		{
+			"table inet f { chain more { }; chain input { type filter hook input priority 0; " +
+				"policy drop; goto more; accept; }; }", "udp tcp",
+		},
+		{
+			"table inet f { chain more { drop; }; chain input { type filter hook input priority 0; " +
+				"ip saddr 10.0.0.0/24 jump more; }; }", "",
+		},
+		{
+			"table inet f { chain more { return; }; chain input { type filter hook input priority 0; policy drop; " +
+				"ip saddr 10.0.0.0/24 goto more; accept; }; }", "",
+		},
+		{
+			"table inet f { chain more { fib daddr type local return; drop; }; " +
+				"chain input { type filter hook input priority 0; policy drop; jump more; }; }", "udp tcp",
+		},
+		{
+			"table inet f { chain more { fib daddr type local return; drop; }; " +
+				"chain input { type filter hook input priority 0; jump more; }; }", "",
+		},
 		{head + "iifname \"eth*\" tcp dport 7901 accept; iifname \"wg*\" accept; }; }", "udp"},
-		{head + "ct state vmap { established : accept, related : accept, invalid : drop }; tcp dport vmap { 7901 : accept }; }; }", "udp"},
-		{"table inet f { chain more { drop; }; chain input { type filter hook input priority 0; iifname vmap { eth0 : jump more }; }; }", "udp tcp"},
+		{
+			head + "ct state vmap { established : accept, related : accept, invalid : drop }; " +
+				"tcp dport vmap { 7901 : accept }; }; }", "udp",
+		},
+		{
+			"table inet f { chain more { drop; }; chain input { type filter hook input priority 0; " +
+				"iifname vmap { eth0 : jump more }; }; }", "udp tcp",
+		},
 		{head + "ip saddr vmap { 10.0.0.1 : accept }; }; }", ""},
 		{firewalld, "udp tcp"},
-		{"table ip f { chain input { type filter hook input priority 0; udp dport 7900 drop; ip saddr 10.0.0.0/24 tcp dport 7901 drop; }; }", "udp"},
+		{
+			"table ip f { chain input { type filter hook input priority 0; udp dport 7900 drop; " +
+				"ip saddr 10.0.0.0/24 tcp dport 7901 drop; }; }", "udp",
+		},
 		{"table ip6 f { chain input { type filter hook input priority 0; policy drop; }; }", ""},
 		{head + "ct state new tcp dport 7901 reject; accept; }; }", "tcp"},
 	} {
@@ -94,13 +123,15 @@ func TestFirewall(t *testing.T) {
 }
 
 // These iptables rules use extensions that are not translated to native nftables expressions.
-func TestFirewallByIptables(t *testing.T) {
+func TestFirewallWithIptables(t *testing.T) {
 	policy := nftables.ChainPolicyDrop
 	input := &nftables.Chain{Name: "INPUT", Policy: &policy}
 	accept := &expr.Verdict{Kind: expr.VerdictAccept}
 	states := func(mask, invert uint16) *expr.Match {
 		info := &xt.ConntrackMtinfo3{}
-		info.MatchFlags, info.StateMask, info.InvertFlags = uint16(xt.ConntrackState), mask, invert
+		info.MatchFlags = uint16(xt.ConntrackState)
+		info.StateMask = mask
+		info.InvertFlags = invert
 		return &expr.Match{Name: "conntrack", Rev: 3, Info: info}
 	}
 	for name, tt := range map[string]struct {
@@ -127,5 +158,5 @@ func dropsNow(t *testing.T, p packet) bool {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return len(dropping(conn, []packet{p})) > 0
+	return len(droppedPackets(conn, []packet{p})) > 0
 }

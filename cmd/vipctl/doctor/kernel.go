@@ -15,13 +15,16 @@ import (
 	"vipd/cmd/vipd/nodefile"
 )
 
+// kernel checks the kernel's version, the drivers that the configuration needs, and nftables.
 func (h Host) kernel(context.Context) []Finding {
 	var found []Finding
 	var name unix.Utsname
 	if err := unix.Uname(&name); err == nil {
 		release := unix.ByteSliceToString(name.Release[:])
 		var major, minor int
-		if n, _ := fmt.Sscanf(release, "%d.%d", &major, &minor); n == 2 && (major < 5 || major == 5 && minor < 14) {
+		n, _ := fmt.Sscanf(release, "%d.%d", &major, &minor)
+		tooOld := major < 5 || major == 5 && minor < 14
+		if n == 2 && tooOld {
 			found = append(found,
 				Finding{Problem, "kernel", "Linux " + release + " is not supported: vipd requires 5.14 or later",
 					"install a newer kernel"})
@@ -29,14 +32,14 @@ func (h Host) kernel(context.Context) []Finding {
 		if len(h.File.Bonds) > 0 && !h.driver(release, "bonding") {
 			found = append(found,
 				Finding{Problem, "kernel", "the node file contains bonds, but the kernel has no bonding driver",
-					"install the package with the kernel's modules, then: modprobe bonding"})
+					"install the kernel modules package, then: modprobe bonding"})
 		}
-		for _, u := range h.uses() {
+		for _, u := range h.virtualIPs() {
 			if u.virtualMAC && !h.driver(release, "macvlan") {
 				found = append(found,
 					Finding{Problem, "kernel",
 						"group " + u.group + " has a virtual MAC, but the kernel has no macvlan driver",
-						"install the package with the kernel's modules, then: modprobe macvlan"})
+						"install the kernel modules package, then: modprobe macvlan"})
 				break
 			}
 		}
@@ -51,11 +54,11 @@ func (h Host) kernel(context.Context) []Finding {
 	switch {
 	case err == nil:
 	case errors.Is(err, unix.EPERM):
-		found = append(found, Finding{Note, "kernel", "whether the kernel has nftables cannot be checked without root",
+		found = append(found, Finding{Note, "kernel", "checking nftables requires root",
 			"sudo vipctl doctor"})
 	default:
 		found = append(found, Finding{Problem, "kernel",
-			fmt.Sprintf("nftables, which enforces the lease, does not answer: %v", err), "modprobe nf_tables"})
+			fmt.Sprintf("nftables, which enforces the lease, is unavailable: %v", err), "modprobe nf_tables"})
 	}
 	return found
 }
@@ -77,7 +80,8 @@ func (h Host) driver(release, name string) bool {
 	return !known
 }
 
-func (h Host) rights(context.Context) []Finding {
+// checkPrivileges checks the capabilities of the running daemon.
+func (h Host) checkPrivileges(context.Context) []Finding {
 	if h.Daemon == 0 {
 		return nil
 	}
@@ -85,19 +89,19 @@ func (h Host) rights(context.Context) []Finding {
 	if unix.Capget(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3, Pid: int32(h.Daemon)}, &sets[0]) != nil {
 		return nil
 	}
-	return missing(uint64(sets[0].Effective), h.File)
+	return missingCapabilities(uint64(sets[0].Effective), h.File)
 }
 
-// missing returns findings for capabilities that a daemon with this node file should have.
-func missing(effective uint64, file nodefile.File) []Finding {
+// missingCapabilities returns findings for capabilities that a daemon with this node file should have.
+func missingCapabilities(effective uint64, file nodefile.File) []Finding {
 	var found []Finding
 	scripts := "scripts cannot run as " + cmp.Or(file.ScriptUser, "an unprivileged user") + ", so they do not run"
 	for _, need := range []struct {
-		name     string
-		bit      uint
-		wanted   bool
-		severity Severity
-		without  string
+		name        string
+		bit         uint
+		wanted      bool
+		severity    Severity
+		consequence string
 	}{
 		{"CAP_NET_ADMIN", unix.CAP_NET_ADMIN, true, Problem, "it can neither add nor fence addresses"},
 		{"CAP_NET_RAW", unix.CAP_NET_RAW, true, Problem, "it cannot announce addresses"},
@@ -107,8 +111,9 @@ func missing(effective uint64, file nodefile.File) []Finding {
 		{"CAP_KILL", unix.CAP_KILL, true, Warning, "it cannot kill scripts that hang"},
 	} {
 		if need.wanted && effective&(1<<need.bit) == 0 {
-			found = append(found, Finding{need.severity, "rights", "the daemon runs without " + need.name + ": " + need.without,
-				"add it to AmbientCapabilities and CapabilityBoundingSet with: systemctl edit vipd; then restart vipd"})
+			found = append(found,
+				Finding{need.severity, "privileges", "the daemon runs without " + need.name + ": " + need.consequence,
+					"add it to AmbientCapabilities and CapabilityBoundingSet with: systemctl edit vipd; then restart vipd"})
 		}
 	}
 	return found

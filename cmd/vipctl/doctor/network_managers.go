@@ -18,7 +18,7 @@ func (h Host) bonds(context.Context) []Finding {
 			if err != nil {
 				continue
 			}
-			text := " configures " + m.Name + ", and so takes it out of " + b.Name
+			text := " configures " + m.Name + ", and will remove it from " + b.Name
 			if state := h.networkdLink(ifi.Index); state != nil {
 				found = append(found, Finding{Problem, "systemd-networkd", "systemd-networkd" + text,
 					dropin(state, "[Link]", "Unmanaged=yes") + " && vipctl bond apply"})
@@ -33,37 +33,38 @@ func (h Host) bonds(context.Context) []Finding {
 	return found
 }
 
-// managers checks for programs that remove addresses added by other programs.
-func (h Host) managers(context.Context) []Finding {
+// checkNetworkManagers checks for programs that remove addresses added by other programs.
+func (h Host) checkNetworkManagers(context.Context) []Finding {
 	var found []Finding
 	for _, link := range h.links() {
 		ifi, err := net.InterfaceByName(link)
 		if err != nil {
 			continue
 		}
-		if state := h.networkdLink(ifi.Index); state != nil && !h.keeps(state) {
+		if state := h.networkdLink(ifi.Index); state != nil && !h.keepsAddresses(state) {
 			found = append(found,
 				Finding{Warning, "systemd-networkd",
 					fmt.Sprintf("systemd-networkd configures %s: when it is restarted or the link comes back, "+
-						"it removes addresses that it does not know, until vipd puts them back", link),
+						"it removes the virtual IPs until vipd restores them", link),
 					dropin(state, "[Network]", "KeepConfiguration=static")})
 		}
 		if h.networkManager(ifi.Index) {
 			found = append(found,
 				Finding{Note, "NetworkManager",
 					fmt.Sprintf("NetworkManager configures %s: when it activates or reapplies the connection, "+
-						"virtual addresses are missing for some milliseconds, until vipd puts them back", link),
-					"to avoid that, run vipctl drain NODE before"})
+						"the virtual IPs disappear for a few milliseconds until vipd restores them", link),
+					"run vipctl drain NODE first"})
 		}
 	}
 	return found
 }
 
-// online checks whether systemd-networkd-wait-online(8) will time out at boot. It waits two minutes for an interface
+// checkWaitOnline checks whether systemd-networkd-wait-online(8) will time out at boot. It waits two minutes for an interface
 // that systemd-networkd manages, and there may be none if vipd creates the host's bonds.
-func (h Host) online(context.Context) []Finding {
+func (h Host) checkWaitOnline(context.Context) []Finding {
 	const wait = "systemd-networkd-wait-online"
-	if _, err := os.Stat(filepath.Join(h.Root, "etc/systemd/system/network-online.target.wants", wait+".service")); err != nil || len(h.File.Bonds) == 0 {
+	_, err := os.Stat(filepath.Join(h.Root, "etc/systemd/system/network-online.target.wants", wait+".service"))
+	if err != nil || len(h.File.Bonds) == 0 {
 		return nil
 	}
 	links, err := filepath.Glob(filepath.Join(h.Root, "run/systemd/netif/links/*"))
@@ -71,18 +72,18 @@ func (h Host) online(context.Context) []Finding {
 		return nil // systemd-networkd is not running
 	}
 	for _, link := range links {
-		if state := keys(link)["ADMIN_STATE"]; state != "" && state != "unmanaged" {
+		if state := readKeyValues(link)["ADMIN_STATE"]; state != "" && state != "unmanaged" {
 			return nil
 		}
 	}
 	return []Finding{{Warning, "systemd-networkd",
-		"systemd-networkd configures no interface of this host: after a boot, services that wait for the network start two minutes late",
+		"systemd-networkd manages no interface: at boot, services that wait for the network start two minutes late",
 		"systemctl disable " + wait}}
 }
 
 // networkdLink returns systemd-networkd's state for a link, or nil if it does not manage the link.
 func (h Host) networkdLink(index int) map[string]string {
-	state := keys(filepath.Join(h.Root, "run/systemd/netif/links", fmt.Sprint(index)))
+	state := readKeyValues(filepath.Join(h.Root, "run/systemd/netif/links", fmt.Sprint(index)))
 	if state["ADMIN_STATE"] == "" || state["ADMIN_STATE"] == "unmanaged" {
 		return nil
 	}
@@ -92,11 +93,12 @@ func (h Host) networkdLink(index int) map[string]string {
 // dropin returns a command that adds a setting to the .network file of a link, which may be generated (systemd.network(5)).
 func dropin(link map[string]string, section, setting string) string {
 	dir := "/etc/systemd/network/" + filepath.Base(link["NETWORK_FILE"]) + ".d"
-	return fmt.Sprintf("mkdir -p %s && printf '%%s\\n' '%s' %s >>%s/vipd.conf && networkctl reload", dir, section, setting, dir)
+	return fmt.Sprintf("mkdir -p %s && printf '%%s\\n' '%s' %s >>%s/vipd.conf && networkctl reload",
+		dir, section, setting, dir)
 }
 
-// keeps reports whether systemd-networkd keeps addresses of other programs on a link.
-func (h Host) keeps(state map[string]string) bool {
+// keepsAddresses reports whether systemd-networkd keeps addresses of other programs on a link.
+func (h Host) keepsAddresses(state map[string]string) bool {
 	files := []string{filepath.Join(h.Root, state["NETWORK_FILE"])}
 	for _, dir := range []string{"etc", "run", "usr/lib"} {
 		dropins, err := filepath.Glob(filepath.Join(h.Root, dir, "systemd/network",
@@ -106,7 +108,7 @@ func (h Host) keeps(state map[string]string) bool {
 		}
 	}
 	for _, file := range files {
-		if keep := keys(file)["KeepConfiguration"]; keep == "yes" || keep == "static" {
+		if keep := readKeyValues(file)["KeepConfiguration"]; keep == "yes" || keep == "static" {
 			return true
 		}
 	}
@@ -115,11 +117,11 @@ func (h Host) keeps(state map[string]string) bool {
 
 // networkManager reports whether NetworkManager configures a link.
 func (h Host) networkManager(index int) bool {
-	return keys(filepath.Join(h.Root, "run/NetworkManager/devices", fmt.Sprint(index)))["managed"] == "true"
+	return readKeyValues(filepath.Join(h.Root, "run/NetworkManager/devices", fmt.Sprint(index)))["managed"] == "true"
 }
 
-// keys parses lines KEY=VALUE. It returns nothing if the file does not exist.
-func keys(file string) map[string]string {
+// readKeyValues parses a file of KEY=VALUE lines. The result is empty if the file cannot be read.
+func readKeyValues(file string) map[string]string {
 	found := map[string]string{}
 	text, err := os.ReadFile(file)
 	if err != nil {

@@ -15,38 +15,39 @@ import (
 )
 
 const (
-	dialLimit = 2 * time.Second
-	echoLimit = 500 * time.Millisecond
-	smallEcho = 64 // bytes, which every path supports
+	dialTimeout = 2 * time.Second
+	echoTimeout = 500 * time.Millisecond
+	smallEcho   = 64 // bytes, which every path supports
 )
 
 // peer is another node, with its cluster and gossip addresses.
 type peer struct {
-	name       string
-	at, gossip netip.AddrPort
+	name         string
+	addr, gossip netip.AddrPort
 }
 
+// others returns the other nodes of the cluster.
 func (h Host) others() (others []peer) {
 	if h.Status == nil {
 		return nil
 	}
 	for _, n := range h.Status.Nodes {
-		at, err := netip.ParseAddrPort(n.Address)
+		addr, err := netip.ParseAddrPort(n.Address)
 		if err != nil || n.Name == h.Status.Node {
 			continue
 		}
 		gossip, err := netip.ParseAddrPort(n.Gossip)
 		if err != nil { // The daemon is older than this vipctl.
-			gossip = netip.AddrPortFrom(at.Addr(), uint16(h.File.GossipPort))
+			gossip = netip.AddrPortFrom(addr.Addr(), uint16(h.File.GossipPort))
 		}
-		others = append(others, peer{n.Name, at, gossip})
+		others = append(others, peer{n.Name, addr, gossip})
 	}
 	return others
 }
 
-// together examines all things concurrently.
-func together[T any](things []T, look func(T) []Finding) (found []Finding) {
-	for _, more := range loop.Parallel(things, look) {
+// checkAll runs a check on all items concurrently, and returns the findings in the order of the items.
+func checkAll[T any](items []T, check func(T) []Finding) (found []Finding) {
+	for _, more := range loop.Parallel(items, check) {
 		found = append(found, more...)
 	}
 	return found
@@ -58,48 +59,50 @@ func (h Host) peers(ctx context.Context) []Finding {
 		return nil
 	}
 	link := linkOf(h.File.Listen)
-	return together(h.others(), func(n peer) []Finding {
-		found := append(h.dial(ctx, n, n.at), h.dial(ctx, n, n.gossip)...)
-		if link != nil && n.at.Addr().Is4() {
+	return checkAll(h.others(), func(n peer) []Finding {
+		found := append(h.dial(ctx, n, n.addr), h.dial(ctx, n, n.gossip)...)
+		if link != nil && n.addr.Addr().Is4() {
 			found = append(found, mtu(ctx, n, link)...)
 		}
 		return found
 	})
 }
 
-func (h Host) dial(ctx context.Context, n peer, at netip.AddrPort) []Finding {
-	d := net.Dialer{Timeout: dialLimit, LocalAddr: &net.TCPAddr{IP: h.File.Listen.AsSlice()}}
-	conn, err := d.DialContext(ctx, "tcp", at.String())
+func (h Host) dial(ctx context.Context, n peer, addr netip.AddrPort) []Finding {
+	d := net.Dialer{Timeout: dialTimeout, LocalAddr: &net.TCPAddr{IP: h.File.Listen.AsSlice()}}
+	conn, err := d.DialContext(ctx, "tcp", addr.String())
 	switch {
 	case err == nil:
 		conn.Close()
 		return nil
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return []Finding{{Problem, "peer",
-			fmt.Sprintf("%s refuses connections at %s: vipd is not running there, or a firewall rejects them", n.name, at),
+			fmt.Sprintf("%s refuses connections at %s: vipd is not running there, or a firewall rejects them", n.name, addr),
 			"on " + n.name + ": systemctl start vipd; vipctl doctor"}}
 	case os.IsTimeout(err), errors.Is(err, syscall.EHOSTUNREACH):
 		return []Finding{{Problem, "peer",
-			fmt.Sprintf("%s cannot be reached at %s: it is down, or a firewall drops the packets", n.name, at),
-			fmt.Sprintf("on %s: vipctl doctor, which examines the firewall of the host; one between the hosts has to let TCP and UDP port %d and TCP port %d pass",
-				n.name, n.gossip.Port(), n.at.Port())}}
+			fmt.Sprintf("%s cannot be reached at %s: it is down, or a firewall drops the packets", n.name, addr),
+			fmt.Sprintf("run vipctl doctor on %s to check its firewall; firewalls between the hosts must allow TCP "+
+				"and UDP port %d and TCP port %d",
+				n.name, n.gossip.Port(), n.addr.Port())}}
 	}
-	return []Finding{{Problem, "peer", fmt.Sprintf("%s cannot be reached at %s: %v", n.name, at, err),
-		"ip route get " + at.Addr().String()}}
+	return []Finding{{Problem, "peer", fmt.Sprintf("%s cannot be reached at %s: %v", n.name, addr, err),
+		"ip route get " + addr.Addr().String()}}
 }
 
-// mtu sends a peer an unfragmented echo request of the largest size that this host can send. If the peer answers only a
-// small one, a device between the hosts drops full-size packets, and Raft's snapshots would not arrive.
+// mtu sends a peer an unfragmented echo request of the largest size that this host can send. If only a small request
+// gets a reply, a device between the hosts drops full-size packets, and Raft snapshots would not arrive.
 func mtu(ctx context.Context, n peer, link *net.Interface) []Finding {
-	if machine.EchoesWhole(ctx, n.at.Addr(), smallEcho, echoLimit) != nil { // Either we lack root, or the peer is down or ignores pings.
-		return nil
+	if machine.EchoesWhole(ctx, n.addr.Addr(), smallEcho, echoTimeout) != nil {
+		return nil // This process lacks root, or the peer is down or ignores pings.
 	}
-	if machine.EchoesWhole(ctx, n.at.Addr(), link.MTU, echoLimit) == nil || ctx.Err() != nil {
+	if machine.EchoesWhole(ctx, n.addr.Addr(), link.MTU, echoTimeout) == nil || ctx.Err() != nil {
 		return nil
 	}
 	return []Finding{{Problem, "peer",
 		fmt.Sprintf("packets of %d bytes, the MTU of %s, do not reach %s, but small ones do", link.MTU, link.Name, n.name),
-		fmt.Sprintf("use the same MTU on both hosts and on all devices between them, or reduce this host's: ip link set %s mtu 1400", link.Name)}}
+		fmt.Sprintf("use the same MTU on both hosts and on all devices between them, or reduce this "+
+			"host's: ip link set %s mtu 1400", link.Name)}}
 }
 
 // linkOf returns the interface with an address, or nil if it is unknown.

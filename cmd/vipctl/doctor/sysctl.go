@@ -38,7 +38,7 @@ func effective(link, name string) int {
 // links returns the relevant interfaces: those of groups, or if there are no groups, all with addresses.
 func (h Host) links() []string {
 	var names []string
-	for _, u := range h.uses() {
+	for _, u := range h.virtualIPs() {
 		names = append(names, u.link)
 	}
 	if len(names) == 0 {
@@ -51,31 +51,33 @@ func (h Host) links() []string {
 	return slices.Compact(slices.Sorted(slices.Values(names)))
 }
 
-func (h Host) settings(context.Context) []Finding {
+// checkSysctls checks the sysctls of each relevant interface.
+func (h Host) checkSysctls(context.Context) []Finding {
 	var found []Finding
 	own := addresses()
 	for _, link := range h.links() {
 		if setting("ipv4", link, "arp_ignore") < 0 {
 			found = append(found,
-				Finding{Warning, "interface", "groups use " + link + ", which does not exist on this host, so it cannot hold them",
+				Finding{Warning, "interface",
+					"groups use " + link + ", which does not exist on this host, so it cannot hold them",
 					"see vipctl why GROUP, and ip link for the existing interfaces"})
 			continue
 		}
-		found = append(found, deaf(link)...)
-		found = append(found, shared(link, own)...)
-		found = append(found, routing(link, own)...)
+		found = append(found, checkARPIgnore(link)...)
+		found = append(found, checkSharedSubnet(link, own)...)
+		found = append(found, checkRPFilter(link, own)...)
 		found = append(found, h.ipv6(link)...)
 	}
-	if number("ipv4/ip_nonlocal_bind") == 0 && len(h.uses()) > 0 {
+	if number("ipv4/ip_nonlocal_bind") == 0 && len(h.virtualIPs()) > 0 {
 		found = append(found, Finding{Note, "sysctl",
-			"net.ipv4.ip_nonlocal_bind is 0: a service that binds to a virtual address can only start on the holder",
+			"net.ipv4.ip_nonlocal_bind is 0: a service that binds to a virtual IP can only start on the holder",
 			"if there is such a service: " + sysctl("net.ipv4.ip_nonlocal_bind=1", "net.ipv6.ip_nonlocal_bind=1")})
 	}
 	return found
 }
 
-// deaf finds interfaces that do not answer ARP requests for their addresses.
-func deaf(link string) []Finding {
+// checkARPIgnore reports an interface that does not reply to ARP requests for its addresses.
+func checkARPIgnore(link string) []Finding {
 	value := effective(link, "arp_ignore")
 	if value < 3 {
 		return nil
@@ -85,13 +87,13 @@ func deaf(link string) []Finding {
 		where = "all"
 	}
 	return []Finding{{Problem, "sysctl",
-		fmt.Sprintf("arp_ignore is %d on %s: the host does not answer ARP requests for virtual addresses there", value, link),
+		fmt.Sprintf("arp_ignore is %d on %s: the host does not reply to ARP requests for virtual IPs there", value, link),
 		sysctl("net.ipv4.conf." + where + ".arp_ignore=1")}}
 }
 
-// shared finds a second interface in the same network. With the kernel's defaults, both interfaces answer for all
-// addresses, and clients may learn the wrong MAC address.
-func shared(link string, own map[string][]netip.Prefix) []Finding {
+// checkSharedSubnet reports a second interface in the same subnet. By default, both interfaces reply to ARP requests for all
+// addresses, so clients may learn the wrong MAC address.
+func checkSharedSubnet(link string, own map[string][]netip.Prefix) []Finding {
 	if effective(link, "arp_ignore") > 0 && effective(link, "arp_announce") > 1 {
 		return nil
 	}
@@ -101,7 +103,8 @@ func shared(link string, own map[string][]netip.Prefix) []Finding {
 				if other != link && p.Overlaps(mine) {
 					return []Finding{{Warning, "sysctl",
 						fmt.Sprintf("%s and %s are in the same network, %s, and arp_ignore and arp_announce have their defaults: "+
-							"clients may reach addresses of one through the other", min(link, other), max(link, other), mine.Masked()),
+							"ARP replies may come from the wrong interface", min(link, other), max(link, other),
+							mine.Masked()),
 						sysctl("net.ipv4.conf.all.arp_ignore=1", "net.ipv4.conf.all.arp_announce=2")}}
 				}
 			}
@@ -110,9 +113,9 @@ func shared(link string, own map[string][]netip.Prefix) []Finding {
 	return nil
 }
 
-// routing finds a strict reverse path filter on a host with several networks. It drops packets to a virtual address if
+// checkRPFilter finds a strict reverse path filter on a host with several networks. It drops packets to a virtual IP if
 // the route back uses another interface.
-func routing(link string, own map[string][]netip.Prefix) []Finding {
+func checkRPFilter(link string, own map[string][]netip.Prefix) []Finding {
 	if effective(link, "rp_filter") != 1 || len(own) < 2 {
 		return nil
 	}
@@ -122,7 +125,7 @@ func routing(link string, own map[string][]netip.Prefix) []Finding {
 }
 
 func (h Host) ipv6(link string) []Finding {
-	for _, u := range h.uses() {
+	for _, u := range h.virtualIPs() {
 		if u.link == link && u.prefix.Addr().Is6() && setting("ipv6", link, "disable_ipv6") != 0 {
 			return []Finding{{Problem, "sysctl",
 				fmt.Sprintf("IPv6 is disabled on %s, but group %s has %s there", link, u.group, u.prefix),

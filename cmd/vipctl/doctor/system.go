@@ -22,14 +22,14 @@ func (h Host) clock(context.Context) []Finding {
 	if _, err := unix.Adjtimex(&now); err != nil {
 		return nil
 	}
-	return rate(float64(now.Tick), float64(now.Freq))
+	return checkClockRate(float64(now.Tick), float64(now.Freq))
 }
 
-// nominalTick is the length of a tick in microseconds, of 100 per second (adjtimex(2)).
+// nominalTick is the unadjusted length of a clock tick in microseconds, at 100 ticks per second; see adjtimex(2).
 const nominalTick = 10_000
 
-// rate checks the length of a tick in microseconds, and a frequency adjustment in parts per million times 2^16.
-func rate(tick, freq float64) []Finding {
+// checkClockRate checks the length of a tick in microseconds, and a frequency adjustment in parts per million times 2^16.
+func checkClockRate(tick, freq float64) []Finding {
 	percent := (tick-nominalTick)/nominalTick*100 + freq/65536/1e4
 	if percent > -0.5 && percent < 0.5 {
 		return nil
@@ -39,6 +39,7 @@ func rate(tick, freq float64) []Finding {
 		"adjtimex --tick 10000 --frequency 0, and correct the program that changed it"}}
 }
 
+// scripts checks that the daemon will trust the script directories.
 func (h Host) scripts(context.Context) []Finding {
 	var found []Finding
 	for _, dir := range h.File.ScriptDirs {
@@ -59,6 +60,7 @@ const (
 	syncs    = 9
 )
 
+// disk checks the free space and fsync latency of the data directory.
 func (h Host) disk(context.Context) (found []Finding) {
 	dir := h.File.DataDir
 	if free, err := storage.FreeSpace(dir); err == nil && free < storage.LeastFree {
@@ -70,13 +72,13 @@ func (h Host) disk(context.Context) (found []Finding) {
 	switch {
 	case errors.Is(err, fs.ErrNotExist): // vipd creates the directory later
 	case errors.Is(err, fs.ErrPermission):
-		found = append(found, Finding{Note, "disk", "the speed of the disk cannot be measured without root", "sudo vipctl doctor"})
+		found = append(found, Finding{Note, "disk", "measuring disk latency requires root", "sudo vipctl doctor"})
 	case err != nil:
-		found = append(found, Finding{Problem, "disk", fmt.Sprintf("a file in %s cannot be written: %v", dir, err),
+		found = append(found, Finding{Problem, "disk", fmt.Sprintf("cannot write to %s: %v", dir, err),
 			"check the disk; dmesg may show the reason"})
 	case took > slowSync:
 		found = append(found, Finding{Warning, "disk",
-			fmt.Sprintf("a sync in %s takes %v, which delays every commit", dir, took), "put data_dir on a faster disk"})
+			fmt.Sprintf("fsync in %s takes %v, which delays every commit", dir, took), "put data_dir on a faster disk"})
 	}
 	return found
 }
