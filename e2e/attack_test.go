@@ -35,9 +35,9 @@ const (
 )
 
 const (
-	attackFor = 4 * time.Second
-	// mostGrowth is how much additional memory an attack may cause in a daemon.
-	mostGrowth = 64 << 20
+	attackDuration = 4 * time.Second
+	// maxGrowth is how much additional memory an attack may cause in a daemon.
+	maxGrowth = 64 << 20
 )
 
 // attack is a host on the network that does not know the cluster's secret.
@@ -50,48 +50,49 @@ type attack struct {
 
 // A host without the secret sends hostile traffic to every network listener of a cluster of two, in which the holder
 // needs every vote. Clients see no downtime, no node loses its lease, and memory stays bounded.
-func TestStrangerOnTheNetwork(t *testing.T) {
+func TestAttackerOnTheNetwork(t *testing.T) {
 	t.Parallel()
 	config := fmt.Sprintf("http: {listen: '0.0.0.0:%d'}\n", httpPort)
 	s := newScenario(t, harness.New(t, harness.Options{Nodes: 2, Config: config}))
 	s.awaitHealthy()
 	s.apply(web)
-	stranger, err := s.Lab.AddHost("stranger")
+	attacker, err := s.Lab.AddHost("attacker")
 	s.Must(err)
-	a := &attack{scenario: s, from: stranger, captured: capture(s, s.Nodes[0])}
+	a := &attack{scenario: s, from: attacker, captured: capture(s, s.Nodes[0])}
 	n := s.holder("web")
-	lost, serial := s.losses(), s.serial("web")
+	lost := s.nodeFailures()
+	generation := s.generation("web")
 	var before []uint64
 	for _, n := range s.Nodes {
 		before = append(before, rss(s, n))
 	}
 	w := s.watch(web4, web6)
-	w.held("web", n, web4, web6)
+	w.awaitHeld("web", n, web4, web6)
 	at := time.Now()
-	a.until = at.Add(attackFor)
-	w.step("a stranger sends noise, %d recorded datagrams, and opens connections by the hundreds", len(a.captured))
-	a.wage(a.noise, a.replay, a.strangers, a.heavyStreams, a.longChains)
-	w.step("it stops")
-	w.held("web", n, web4, web6)
-	w.shorter(web4, at, undisturbedLimit)
-	if got := s.losses(); got != lost {
-		t.Errorf("%d nodes fell silent", got-lost)
+	a.until = at.Add(attackDuration)
+	w.step("the attacker sends noise, replays %d datagrams, and opens hundreds of connections", len(a.captured))
+	a.launch(a.noise, a.replay, a.junkConnections, a.largeStreams, a.longChains)
+	w.step("the attack ends")
+	w.awaitHeld("web", n, web4, web6)
+	w.checkDowntime(web4, at, undisturbedLimit)
+	if got := s.nodeFailures(); got != lost {
+		t.Errorf("%d nodes were declared failed", got-lost)
 	}
-	if got := s.serial("web"); got != serial {
-		t.Errorf("web moved: serial %d, then %d", serial, got)
+	if got := s.generation("web"); got != generation {
+		t.Errorf("web moved: generation changed from %d to %d", generation, got)
 	}
 	for i, n := range s.Nodes {
 		now := rss(s, n)
-		t.Logf("%s has %d MiB and had %d", n, now>>20, before[i]>>20)
-		if now > before[i]+mostGrowth {
-			t.Errorf("%s grew by more than %d MiB", n, mostGrowth>>20)
+		t.Logf("%s uses %d MiB, up from %d MiB", n, now>>20, before[i]>>20)
+		if now > before[i]+maxGrowth {
+			t.Errorf("%s grew by more than %d MiB", n, maxGrowth>>20)
 		}
 	}
 	s.move("web", s.Except(n)[0])
 }
 
-// losses returns how often a node has been declared failed since the cluster was created.
-func (s *scenario) losses() (n int) {
+// nodeFailures returns how often a node has been declared failed since the cluster was created.
+func (s *scenario) nodeFailures() (n int) {
 	s.Helper()
 	for _, e := range s.history(s.leader()) {
 		if e.Kind == state.EventLost {
@@ -108,11 +109,12 @@ func rss(s *scenario, n *harness.Node) uint64 {
 	return u.RSS
 }
 
-// capture records the packets to a node's gossip port for a moment.
+// capture records 60 datagrams sent to a node's gossip port.
 func capture(s *scenario, n *harness.Node) (datagrams [][]byte) {
 	s.Helper()
 	s.Must(n.Host.Do(func() error {
-		fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_DGRAM, int(binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, unix.ETH_P_IP))))
+		protocol := binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, unix.ETH_P_IP)) // network byte order
+		fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_DGRAM, int(protocol))
 		if err != nil {
 			return err
 		}
@@ -138,20 +140,20 @@ func capture(s *scenario, n *harness.Node) (datagrams [][]byte) {
 	return datagrams
 }
 
-// wage runs several attacks at once, each on a separate thread in the attacker's namespace.
-func (a *attack) wage(ways ...func(context.Context) error) {
+// launch runs several attacks at once, each on a separate thread in the attacker's namespace.
+func (a *attack) launch(attacks ...func(context.Context) error) {
 	a.Helper()
 	ctx, cancel := context.WithDeadline(a.Context(), a.until)
 	defer cancel()
-	var doing sync.WaitGroup
-	for _, way := range ways {
-		doing.Go(func() {
-			if err := a.from.Do(func() error { return way(ctx) }); err != nil && ctx.Err() == nil {
-				a.Errorf("the stranger cannot do what it should: %v", err)
+	var wg sync.WaitGroup
+	for _, run := range attacks {
+		wg.Go(func() {
+			if err := a.from.Do(func() error { return run(ctx) }); err != nil && ctx.Err() == nil {
+				a.Errorf("attack failed to run: %v", err)
 			}
 		})
 	}
-	doing.Wait()
+	wg.Wait()
 }
 
 func (a *attack) targets(port uint16) (targets []netip.AddrPort) {
@@ -174,7 +176,7 @@ func (a *attack) send(ctx context.Context, next func() []byte) error {
 	for ctx.Err() == nil {
 		for range 10 {
 			for _, to := range targets {
-				_, _ = conn.WriteToUDPAddrPort(next(), to) // a buffer that is full is no reason to stop
+				_, _ = conn.WriteToUDPAddrPort(next(), to) // Keep going if the send buffer is full.
 			}
 		}
 		<-tick.C
@@ -182,12 +184,12 @@ func (a *attack) send(ctx context.Context, next func() []byte) error {
 	return nil
 }
 
-// noise returns random data that begin like a datagram.
+// noise sends random datagrams, some of which start with a valid prefix.
 func (a *attack) noise(ctx context.Context) error {
 	random := rand.New(rand.NewPCG(1, 2))
-	beginnings := [][]byte{nil, {'v'}, {244}, append([]byte{244, 21}, "vipd 0123456789abcdef"...)}
+	prefixes := [][]byte{nil, {'v'}, {244}, append([]byte{244, 21}, "vipd 0123456789abcdef"...)}
 	return a.send(ctx, func() []byte {
-		packet := append([]byte(nil), beginnings[random.IntN(len(beginnings))]...)
+		packet := append([]byte(nil), prefixes[random.IntN(len(prefixes))]...)
 		for range random.IntN(40) {
 			packet = binary.BigEndian.AppendUint64(packet, random.Uint64())
 		}
@@ -210,25 +212,25 @@ func (a *attack) replay(ctx context.Context) error {
 	})
 }
 
-// strangers opens connections that send nothing, or random data byte by byte.
-func (a *attack) strangers(ctx context.Context) error {
+// junkConnections opens connections that send nothing, or random data byte by byte.
+func (a *attack) junkConnections(ctx context.Context) error {
 	var open []net.Conn
 	defer func() {
 		for _, c := range open {
 			c.Close()
 		}
 	}()
-	garbage := make([]byte, 70_000) // more than a record or a handshake may have
-	said := [][]byte{nil, []byte("GET / HTTP/1.1\r\n"), {0x16, 3, 1, 0xff, 0xff, 1, 0xff, 0xff, 0xff}, garbage}
+	garbage := make([]byte, 70_000) // larger than any TLS record or handshake
+	payloads := [][]byte{nil, []byte("GET / HTTP/1.1\r\n"), {0x16, 3, 1, 0xff, 0xff, 1, 0xff, 0xff, 0xff}, garbage}
 	for i := 0; ctx.Err() == nil; i++ {
 		for _, port := range []uint16{clusterPort, gossipPort, httpPort} {
 			for _, to := range a.targets(port) {
 				c, err := net.DialTimeout("tcp", to.String(), time.Second)
 				if err != nil {
-					continue // the backlog is full for the moment
+					continue // The listen backlog is full.
 				}
 				_ = c.SetWriteDeadline(time.Now().Add(10 * time.Millisecond))
-				_, _ = c.Write(said[i%len(said)])
+				_, _ = c.Write(payloads[i%len(payloads)])
 				open = append(open, c)
 			}
 		}
@@ -268,8 +270,8 @@ func (a *attack) longChains(ctx context.Context) error {
 	return nil
 }
 
-// heavyStreams sends as much data as memberlist accepts, with the cluster's own label.
-func (a *attack) heavyStreams(ctx context.Context) error {
+// largeStreams sends as much data as memberlist accepts, with the cluster's own label.
+func (a *attack) largeStreams(ctx context.Context) error {
 	head := append([]byte{244, 21}, "vipd "+a.status(a.Nodes[0]).Cluster...)
 	head = append(head, 10)                              // memberlist's type for an encrypted message
 	head = binary.BigEndian.AppendUint32(head, 1000<<10) // just below the limit

@@ -18,45 +18,46 @@ func TestBackupAndRestore(t *testing.T) {
 	db := harness.Group("db", "10.9.0.60")
 	s.apply(web, db)
 	holder := s.holder("web")
-	kept, err := api.Call(s.Wait(), s.leader().Client, api.BackupRequest{})
+	backup, err := api.Call(s.Wait(), s.leader().Client, api.BackupRequest{})
 	s.Must(err)
-	text, err := kept.Marshal()
+	text, err := backup.Marshal()
 	s.Must(err)
 
-	t.Log("db is gone, mail is new, and the profile is another one")
+	t.Log("remove db, add mail, and change the profile")
 	s.apply(web, harness.Group("mail", "10.9.0.61"))
 	wan := state.WAN
 	_, err = api.Call(s.Wait(), s.leader().Client, api.ProfileRequest{Set: &wan})
 	s.Must(err)
 
 	w := s.watch(web4, web6)
-	w.held("web", holder, web4, web6)
+	w.awaitHeld("web", holder, web4, web6)
 	at := time.Now()
-	w.step("the backup is restored, on a node that does not lead")
+	w.step("restore the backup on a follower")
 	b, err := spec.ParseBackup("backup", text)
 	s.Must(err)
-	b.LastGeneration = 5000 // as one of a cluster that was there before this one
+	b.LastGeneration = 5000 // as if the backup came from an earlier cluster
 	dry, err := api.Call(s.Wait(), s.follower().Client, api.RestoreRequest{Backup: b, DryRun: true})
 	s.Must(err)
 	result, err := api.Call(s.Wait(), s.follower().Client, api.RestoreRequest{Backup: b})
 	s.Must(err)
-	if dry.Diff.String() != result.Diff.String() || len(result.Diff.Groups) != 2 || result.Profile == nil || result.LastGeneration != 5000 {
-		t.Errorf("announced %+v, did %+v", dry, result)
+	if dry.Diff.String() != result.Diff.String() || len(result.Diff.Groups) != 2 || result.Profile == nil ||
+		result.LastGeneration != 5000 {
+		t.Errorf("dry run = %+v, but restore = %+v", dry, result)
 	}
-	w.held("web", holder, web4, web6)
-	w.shorter(web4, at, undisturbedLimit)
+	w.awaitHeld("web", holder, web4, web6)
+	w.checkDowntime(web4, at, undisturbedLimit)
 	status := s.status(s.leader())
 	if *status.Profile != state.Fast {
-		t.Errorf("profile %v", status.Profile)
+		t.Errorf("profile = %v, want %v", status.Profile, state.Fast)
 	}
 	for _, g := range status.Groups {
 		if g.Name == "mail" || g.Holder == "" || g.Generation <= 5000 {
-			t.Errorf("group %s of %s has serial %d", g.Name, g.Holder, g.Generation)
+			t.Errorf("after the restore, group %s has holder %q and generation %d", g.Name, g.Holder, g.Generation)
 		}
 	}
 	again, err := api.Call(s.Wait(), s.leader().Client, api.RestoreRequest{Backup: b})
 	s.Must(err)
 	if again.Diff.Changed || again.Profile != nil || again.LastGeneration != 0 {
-		t.Errorf("restored once more it changes %+v", again)
+		t.Errorf("second restore = %+v, want no changes", again)
 	}
 }

@@ -43,43 +43,43 @@ func (s *scenario) drop(nodes []*harness.Node, matches ...string) {
 func TestSwitchDropsTheAddress(t *testing.T) {
 	t.Parallel()
 	s := formCluster(t, 3)
-	asked := web
-	asked.Probe = true
-	s.apply(asked)
+	s.apply(probed(web))
 	n := s.holder("web")
-	arp, packets := "arp saddr ip "+web4.String(), "ip saddr "+web4.String()
+	arp := "arp saddr ip " + web4.String()
+	packets := "ip saddr " + web4.String()
 	w := s.watch(web4, web6)
-	w.held("web", n, web4, web6)
+	w.awaitHeld("web", n, web4, web6)
 	w.step("the switch drops %s at the port of %s", web4, n)
 	s.drop([]*harness.Node{n}, arp, packets)
-	next := w.taken("web", n, web4, web6)
-	s.Await("status says how it gets back", func(context.Context) error {
+	next := w.awaitTakeover("web", n, web4, web6)
+	s.Await("the status reports the blackholed node", func(context.Context) error {
 		if status := s.status(next); !harness.HasCondition(status, condition.Blackholed, n.Name) {
 			return fmt.Errorf("the conditions are %v", status.Conditions)
 		}
 		return nil
 	})
 
-	w.step("and now at all ports")
+	w.step("the switch drops the address at all ports")
 	s.drop(s.Nodes, arp, packets)
-	says := func(level api.Level, code condition.Code) {
+	awaitCondition := func(level api.Level, code condition.Code) {
 		t.Helper()
 		for _, by := range s.Nodes {
 			s.Await(by.Name+" reports "+string(code), func(context.Context) error {
 				if status := s.status(by); status.Health != level || !status.Conditions.Has(code, "web") {
-					return fmt.Errorf("it says %q: %v", status.Summary, status.Conditions)
+					return fmt.Errorf("summary = %q, conditions = %v", status.Summary, status.Conditions)
 				}
 				return nil
 			})
 		}
 	}
-	says(api.Critical, condition.GroupUnreachable)
-	w.step("ARP passes again, and nothing else")
+	awaitCondition(api.Critical, condition.GroupUnreachable)
+	w.step("the switch forwards ARP again, but still drops IP")
 	s.drop(s.Nodes, packets)
-	says(api.Warning, condition.PingsDropped)
+	awaitCondition(api.Warning, condition.PingsDropped)
 	s.drop(nil)
-	s.Must(s.AwaitGroup(s.Wait(), "web", "is reached again", func(g api.GroupStatus) bool {
-		return g.State == api.GroupServing && slices.ContainsFunc(s.Nodes, func(n *harness.Node) bool { return n.Name == g.Holder })
+	s.Must(s.AwaitGroup(s.Wait(), "web", "is reachable again", func(g api.GroupStatus) bool {
+		return g.State == api.GroupServing &&
+			slices.ContainsFunc(s.Nodes, func(n *harness.Node) bool { return n.Name == g.Holder })
 	}))
-	w.answered("", web4, web6)
+	w.awaitServed("", web4, web6)
 }

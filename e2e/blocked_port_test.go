@@ -20,21 +20,23 @@ func TestBlockedPort(t *testing.T) {
 			t.Fatalf("nft %v: %v: %s", args, err, out)
 		}
 	}
-	say := func(is bool) {
+	awaitWarning := func(want bool) {
 		t.Helper()
 		for _, by := range s.Nodes {
-			s.Await(by.Name+" says so", func(context.Context) error {
-				return warns(s.status(by), condition.TCPBlocked, n.Name+" ("+n.Host.IPv4.Addr().String()+":7947)", is)
+			s.Await(by.Name+" updates its warning", func(context.Context) error {
+				return checkCondition(s.status(by), condition.TCPBlocked,
+					n.Name+" ("+n.Host.IPv4.Addr().String()+":7947)", want)
 			})
 		}
 	}
-	say(false)
+	awaitWarning(false)
 	at := time.Now()
-	nft("add table inet site; add chain inet site in { type filter hook input priority 0; }; add rule inet site in tcp dport 7947 ct state new drop")
-	say(true)
+	nft("add table inet site; add chain inet site in { type filter hook input priority 0; }; " +
+		"add rule inet site in tcp dport 7947 ct state new drop")
+	awaitWarning(true)
 	if took := time.Since(at); took > 15*time.Second {
-		t.Errorf("all nodes warn after %v only", took)
+		t.Errorf("the warning took %v to reach all nodes, want at most 15s", took)
 	}
 	nft("delete", "table", "inet", "site")
-	say(false)
+	awaitWarning(false)
 }

@@ -16,7 +16,7 @@ import (
 	"vipd/e2e/lab"
 )
 
-// scriptDir creates a directory for scripts, with a script that fails if there is an interface bad0.
+// scriptDir creates a script directory. It contains the script "healthy", which fails if an interface bad0 exists.
 func scriptDir(t *testing.T) string {
 	t.Helper()
 	lab.Require(t)
@@ -28,7 +28,7 @@ func scriptDir(t *testing.T) string {
 	if err := os.Chmod(dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	script(t, dir, "well", "! grep -q bad0: /proc/net/dev || { echo bad0 is there; exit 7; }")
+	script(t, dir, "healthy", "! grep -q bad0: /proc/net/dev || { echo bad0 is there; exit 7; }")
 	return dir
 }
 
@@ -39,14 +39,18 @@ func script(t *testing.T, dir, name, text string) {
 	}
 }
 
-// every returns a check that runs ten times per second and takes effect at once.
-func every(name string, c state.Check) state.Check {
-	c.Name, c.Interval, c.Timeout, c.Rise, c.Fall = name, 100*time.Millisecond, 5*time.Second, 1, 1
+// fastCheck returns a check that runs ten times per second and takes effect at once.
+func fastCheck(name string, c state.Check) state.Check {
+	c.Name = name
+	c.Interval = 100 * time.Millisecond
+	c.Timeout = 5 * time.Second
+	c.Rise = 1
+	c.Fall = 1
 	return c
 }
 
-// checksSay waits until a check has a state on a node, according to another node.
-func (s *scenario) checksSay(check string, n *harness.Node, state string) (said api.CheckResult) {
+// awaitCheck waits until another node reports that a check has the given state on n.
+func (s *scenario) awaitCheck(check string, n *harness.Node, state string) (result api.CheckResult) {
 	s.Helper()
 	s.Await(fmt.Sprintf("%s is %s on %s", check, state, n), func(ctx context.Context) error {
 		list, err := api.Call(ctx, s.Except(n)[0].Client, api.ChecksRequest{})
@@ -56,49 +60,55 @@ func (s *scenario) checksSay(check string, n *harness.Node, state string) (said 
 		for _, c := range list.Checks {
 			i := slices.IndexFunc(c.Nodes, func(r api.CheckResult) bool { return r.Node == n.Name })
 			if c.Name == check && i >= 0 && c.Nodes[i].State == state {
-				said = c.Nodes[i]
+				result = c.Nodes[i]
 				return nil
 			}
 		}
-		return fmt.Errorf("they say %+v", list)
+		return fmt.Errorf("checks = %+v", list)
 	})
-	return said
+	return result
 }
 
 // Groups with the same together key move as one, whether a check of one of them or an operator causes the move.
 func TestTogether(t *testing.T) {
 	t.Parallel()
 	s := formCluster(t, 3)
-	first, second, third := s.Nodes[0], s.Nodes[1], s.Nodes[2]
+	first := s.Nodes[0]
+	second := s.Nodes[1]
+	third := s.Nodes[2]
 	s.ip(first, "link", "add", "up0", "type", "bridge")
 	for _, n := range s.Nodes[1:] {
 		s.ip(n, "link", "add", "up0", "type", "bridge")
 		s.ip(n, "link", "set", "up0", "up")
 	}
 	s.ip(first, "link", "set", "up0", "up")
-	outside, inside := harness.Group("outside", web4.String()), harness.Group("inside", web6.String())
+	outside := harness.Group("outside", web4.String())
+	inside := harness.Group("inside", web6.String())
 	outside.Priorities = map[string]int{first.Name: 100, second.Name: 95, third.Name: 90}
 	inside.Priorities = map[string]int{first.Name: 100, second.Name: 50, third.Name: 90}
-	outside.Together, inside.Together = "front", "front"
+	outside.Together = "front"
+	inside.Together = "front"
 	inside.Checks = []state.CheckUse{{Name: "uplink"}}
-	_, err := api.Call(s.Wait(), first.Client, api.ApplyRequest{Groups: []state.Group{outside, inside}, Checks: []state.Check{every("uplink", state.Check{Interface: "up0"})}})
+	_, err := api.Call(s.Wait(), first.Client, api.ApplyRequest{
+		Groups: []state.Group{outside, inside}, Checks: []state.Check{fastCheck("uplink", state.Check{Interface: "up0"})},
+	})
 	s.Must(err)
 	w := s.watch(web4, web6)
-	both := func(n *harness.Node) {
+	awaitBoth := func(n *harness.Node) {
 		s.Helper()
-		w.held("outside", n, web4)
-		w.held("inside", n, web6)
+		w.awaitHeld("outside", n, web4)
+		w.awaitHeld("inside", n, web6)
 	}
-	both(first)
+	awaitBoth(first)
 	at := time.Now()
 	w.step("the uplink of %s is cut", first)
 	s.ip(first, "link", "set", "up0", "down")
-	both(third) // second is the better one for one of them only
+	awaitBoth(third) // second has the higher priority for only one of the groups.
 	w.step("outside is moved to %s", second)
 	s.move("outside", second)
-	both(second)
-	w.shorter(web4, at, plannedLimit)
-	w.shorter(web6, at, plannedLimit)
+	awaitBoth(second)
+	w.checkDowntime(web4, at, plannedLimit)
+	w.checkDowntime(web6, at, plannedLimit)
 }
 
 // If a check fails on the holder, its group moves in an orderly way, and returns later.
@@ -114,62 +124,68 @@ func TestChecks(t *testing.T) {
 	}
 	g := harness.Group("web", web4.String()+"/24", web6.String()+"/64")
 	g.Priorities = map[string]int{first.Name: 100, second.Name: 95, s.Nodes[2].Name: 90}
-	g.Checks = []state.CheckUse{{Name: "uplink"}, {Name: "well", Weight: -20}}
-	g.Damping = new(time.Duration) // it is to come back each time
+	g.Checks = []state.CheckUse{{Name: "uplink"}, {Name: "healthy", Weight: -20}}
+	g.Damping = new(time.Duration) // No damping, so that the group moves back every time.
 	checks := []state.Check{
-		every("uplink", state.Check{Interface: "up0"}),
-		every("well", state.Check{Script: &state.ScriptCheck{Path: dir + "/well"}}),
+		fastCheck("uplink", state.Check{Interface: "up0"}),
+		fastCheck("healthy", state.Check{Script: &state.ScriptCheck{Path: dir + "/healthy"}}),
 	}
 	_, err := api.Call(s.Wait(), first.Client, api.ApplyRequest{Groups: []state.Group{g}, Checks: checks})
 	s.Must(err)
 	for name, fault := range map[string]struct {
 		check, text, why string
-		make, mend       []string
+		inject, undo     []string
 	}{
-		"script":    {"well", "exit status 7: bad0 is there", "check well fails: -20", []string{"link", "add", "bad0", "type", "bridge"}, []string{"link", "del", "bad0"}},
-		"interface": {"uplink", "its interface up0 is down", "check uplink fails: its interface up0 is down", []string{"link", "set", "up0", "down"}, []string{"link", "set", "up0", "up"}},
+		"script": {
+			"healthy", "exit status 7: bad0 is there", "check healthy fails: -20",
+			[]string{"link", "add", "bad0", "type", "bridge"}, []string{"link", "del", "bad0"},
+		},
+		"interface": {
+			"uplink", "its interface up0 is down", "check uplink fails: its interface up0 is down",
+			[]string{"link", "set", "up0", "down"}, []string{"link", "set", "up0", "up"},
+		},
 	} {
 		s.step(name, func(s *scenario) {
 			w := s.watch(web4, web6)
-			w.held("web", first, web4, web6)
+			w.awaitHeld("web", first, web4, web6)
 			at := time.Now()
 			w.step("%s fails on %s", fault.check, first)
-			s.ip(first, fault.make...)
-			w.held("web", second, web4, web6)
+			s.ip(first, fault.inject...)
+			w.awaitHeld("web", second, web4, web6)
 			s.Logf("%s: held by %s %v after the fault", name, second, time.Since(at).Round(time.Millisecond))
-			said := s.checksSay(fault.check, first, "failing")
-			if said.Text != fault.text {
-				s.Errorf("%s says %q, want %q", fault.check, said.Text, fault.text)
+			result := s.awaitCheck(fault.check, first, "failing")
+			if result.Text != fault.text {
+				s.Errorf("output of %s = %q, want %q", fault.check, result.Text, fault.text)
 			}
-			s.Must(s.AwaitGroup(s.Wait(), "web", "tells why", func(g api.GroupStatus) bool {
+			s.Must(s.AwaitGroup(s.Wait(), "web", "reports the reason", func(g api.GroupStatus) bool {
 				return slices.ContainsFunc(g.Nodes, func(c api.Candidate) bool {
 					return c.Node == first.Name && (c.Adjusted == fault.why || c.Why == fault.why)
 				}) && strings.Contains(g.Reason, fault.check)
 			}))
-			w.step("%s is well on %s", fault.check, first)
-			s.ip(first, fault.mend...)
-			w.held("web", first, web4, web6)
-			s.checksSay(fault.check, first, "ok")
-			w.shorter(web4, at, plannedLimit)
-			w.shorter(web6, at, plannedLimit)
+			w.step("%s passes again on %s", fault.check, first)
+			s.ip(first, fault.undo...)
+			w.awaitHeld("web", first, web4, web6)
+			s.awaitCheck(fault.check, first, "ok")
+			w.checkDowntime(web4, at, plannedLimit)
+			w.checkDowntime(web6, at, plannedLimit)
 			w.settle()
 		})
 	}
-	s.step("a move by hand", func(s *scenario) {
+	s.step("manual move", func(s *scenario) {
 		w := s.watch(web4)
 		s.move("web", second)
-		w.held("web", second, web4)
-		w.step("well fails on %s, to which an operator has moved web", second)
+		w.awaitHeld("web", second, web4)
+		w.step("the script fails on %s, where the operator pinned web", second)
 		s.ip(second, "link", "add", "bad0", "type", "bridge")
-		w.held("web", first, web4)
+		w.awaitHeld("web", first, web4)
 		s.ip(second, "link", "del", "bad0")
-		s.checksSay("well", second, "ok")
+		s.awaitCheck("healthy", second, "ok")
 		s.move("web", second)
-		w.held("web", second, web4)
-		w.step("the operator lets it move by itself again")
+		w.awaitHeld("web", second, web4)
+		w.step("the operator unpins web")
 		_, err := api.Call(s.Wait(), second.Client, api.MoveRequest{Group: "web", Auto: true})
 		s.Must(err)
-		w.held("web", first, web4)
+		w.awaitHeld("web", first, web4)
 		w.settle()
 	})
 	s.step("a check that flaps", func(s *scenario) {
@@ -179,28 +195,28 @@ func TestChecks(t *testing.T) {
 		w := s.watch(web4)
 		for range 5 {
 			s.ip(first, "link", "set", "up0", "down")
-			w.held("web", second, web4)
+			w.awaitHeld("web", second, web4)
 			s.ip(first, "link", "set", "up0", "up")
-			s.checksSay("uplink", first, "ok")
+			s.awaitCheck("uplink", first, "ok")
 		}
 		s.Must(s.AwaitGroup(s.Wait(), "web", "stays", func(g api.GroupStatus) bool {
 			return g.Holder == second.Name && slices.ContainsFunc(g.Nodes, func(c api.Candidate) bool {
 				return c.Node == first.Name && c.Eligible && strings.Contains(c.Damped, "it lost web twice within a minute")
 			})
 		}))
-		w.step("an operator moves web to %s in spite of that", first)
+		w.step("an operator moves web to %s despite the damping", first)
 		s.move("web", first)
-		w.held("web", first, web4)
+		w.awaitHeld("web", first, web4)
 		w.settle()
 	})
 	s.step("a script that cannot run", func(s *scenario) {
-		s.Must(os.Chmod(filepath.Join(dir, "well"), 0o777))
+		s.Must(os.Chmod(filepath.Join(dir, "healthy"), 0o777))
 		for _, n := range s.Nodes {
-			if said := s.checksSay("well", n, "failing"); !strings.Contains(said.Text, "cannot run it") {
-				s.Errorf("%s says %q", n, said.Text)
+			if result := s.awaitCheck("healthy", n, "failing"); !strings.Contains(result.Text, "cannot run it") {
+				s.Errorf("output on %s = %q, want an error about running the script", n, result.Text)
 			}
 		}
-		s.Must(os.Chmod(filepath.Join(dir, "well"), 0o755))
-		s.checksSay("well", first, "ok")
+		s.Must(os.Chmod(filepath.Join(dir, "healthy"), 0o755))
+		s.awaitCheck("healthy", first, "ok")
 	})
 }

@@ -15,11 +15,11 @@ import (
 
 func wantedVoters(able, limit int) int { return placement.WantedVoters(able, limit) }
 
-// truth returns an error unless every node's status is correct and as expected.
-func (u *tour) truth(ctx context.Context) error {
-	members, others := u.members()
+// checkInvariants returns an error unless every node's status is correct and as expected.
+func (ct *crashTest) checkInvariants(ctx context.Context) error {
+	members, others := ct.members()
 	for _, n := range others {
-		if err := u.outside(ctx, n); err != nil {
+		if err := ct.checkNonMember(ctx, n); err != nil {
 			return err
 		}
 	}
@@ -29,19 +29,20 @@ func (u *tour) truth(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err := u.well(n, s); err != nil {
-			return fmt.Errorf("%s says: %w", n, err)
+		if err := ct.checkMember(n, s); err != nil {
+			return fmt.Errorf("status of %s: %w", n, err)
 		}
 		if i == 0 {
 			first = s
 		}
-		if s.Leader != first.Leader || s.Cluster != first.Cluster || votersOf(s) != votersOf(first) || holdersOf(s) != holdersOf(first) {
+		sameCluster := s.Leader == first.Leader && s.Cluster == first.Cluster
+		if !sameCluster || votersOf(s) != votersOf(first) || holdersOf(s) != holdersOf(first) {
 			return fmt.Errorf("%s and %s differ: %+v, %+v", members[0], n, first, s)
 		}
 	}
 	for _, g := range first.Groups {
 		for _, address := range g.Addresses {
-			if err := u.carried(ctx, address, g.Holder); err != nil {
+			if err := ct.checkAddress(ctx, address, g.Holder); err != nil {
 				return err
 			}
 		}
@@ -49,49 +50,48 @@ func (u *tour) truth(ctx context.Context) error {
 	return nil
 }
 
-// outside returns an error unless a node that is not a member reports that, or at least the remedy.
-func (u *tour) outside(ctx context.Context, n *harness.Node) error {
+// checkNonMember returns an error unless a non-member has no lease and explains how to join.
+func (ct *crashTest) checkNonMember(ctx context.Context, n *harness.Node) error {
 	s, err := n.Status(ctx)
 	if err != nil {
 		return err
 	}
-	saysHow := slices.ContainsFunc(s.Conditions, func(c condition.Condition) bool {
+	explains := slices.ContainsFunc(s.Conditions, func(c condition.Condition) bool {
 		return strings.Contains(c.Message()+c.Remedy(), "vipctl join")
 	})
-	if !saysHow || s.Quorum {
-		return fmt.Errorf("%s is not a member, and says %+v", n, s)
+	if !explains || s.Quorum {
+		return fmt.Errorf("%s is not a member, but its status is %+v", n, s)
 	}
 	return nil
 }
 
-// well returns an error unless a member's status is as expected.
-func (u *tour) well(n *harness.Node, s api.Status) error {
+// checkMember returns an error unless a member's status is as expected.
+func (ct *crashTest) checkMember(n *harness.Node, s api.Status) error {
 	if !s.Quorum || s.Leader == "" {
 		return fmt.Errorf("no lease, or no leader: %q", s.Conditions)
 	}
 	votes := 0
 	for _, ns := range s.Nodes {
-		want, is := u.wanted[ns.Name]
+		want, ok := ct.wanted[ns.Name]
 		switch {
-		case !is:
-			return fmt.Errorf("%s is a member", ns.Name)
+		case !ok:
+			return fmt.Errorf("%s is a member, but should not be", ns.Name)
 		case ns.State != "alive":
 			return fmt.Errorf("%s is %s", ns.Name, ns.State)
-		case want == state.Witness && ns.Role != "witness" && ns.Role != "learner",
-			want == state.Learner && ns.Role != "learner", want == state.Voter && ns.Role != "voter", want == state.Auto && ns.Role == "witness":
+		case !roleMatches(want, ns.Role):
 			return fmt.Errorf("%s should be a %s, and is a %s", ns.Name, want, ns.Role)
-		case u.moved[ns.Name] != strings.HasPrefix(ns.Address, second(u.Node(ns.Name))+":"):
+		case ct.moved[ns.Name] != strings.HasPrefix(ns.Address, secondAddress(ct.Node(ns.Name))+":"):
 			return fmt.Errorf("%s is at %s", ns.Name, ns.Address)
 		}
 		if ns.Role != "learner" {
 			votes++
 		}
 	}
-	if len(s.Nodes) != len(u.wanted) {
-		return fmt.Errorf("of %v there are %d", u.wanted, len(s.Nodes))
+	if len(s.Nodes) != len(ct.wanted) {
+		return fmt.Errorf("%d members, want %v", len(s.Nodes), ct.wanted)
 	}
-	if votes != u.voters() {
-		return fmt.Errorf("%d vote, of %v: %+v", votes, u.wanted, s.Nodes)
+	if votes != ct.voters() {
+		return fmt.Errorf("%d voters, want %d: %+v", votes, ct.voters(), s.Nodes)
 	}
 	if r := s.Secret; r == nil || r.Rotation != nil || r.Outdated || len(r.Stragglers) > 0 {
 		return fmt.Errorf("the secret is %+v", r)
@@ -104,16 +104,31 @@ func (u *tour) well(n *harness.Node, s api.Status) error {
 	return nil
 }
 
-// carried returns an error unless only the holder's host has a group's address.
-func (u *tour) carried(ctx context.Context, address, holder string) error {
+// roleMatches reports whether a node with the configured role want may appear in the status with the role got.
+func roleMatches(want state.Role, got string) bool {
+	switch want {
+	case state.Witness:
+		return got == "witness" || got == "learner"
+	case state.Learner:
+		return got == "learner"
+	case state.Voter:
+		return got == "voter"
+	case state.Auto:
+		return got != "witness"
+	}
+	return true
+}
+
+// checkAddress returns an error unless only the holder's host has a group's address.
+func (ct *crashTest) checkAddress(ctx context.Context, address, holder string) error {
 	ip, _, _ := strings.Cut(address, "/")
-	for _, n := range u.Nodes {
+	for _, n := range ct.Nodes {
 		out, err := n.Host.Command(ctx, "ip", "-o", "addr", "show", "to", ip).CombinedOutput()
 		if err != nil {
 			return fmt.Errorf("%s: %w: %s", n, err, out)
 		}
 		if has := len(out) > 0; has != (n.Name == holder) {
-			return fmt.Errorf("%s is held by %s; that %s carries it is %v", address, holder, n, has)
+			return fmt.Errorf("%s is held by %s; configured on %s: %t", address, holder, n, has)
 		}
 	}
 	return nil
@@ -136,5 +151,5 @@ func holdersOf(s api.Status) string {
 	return text
 }
 
-// second is the other address of a node's host.
-func second(n *harness.Node) string { return "10.9.0.8" + strings.TrimPrefix(n.Name, "node") }
+// secondAddress returns the alternative address of a node's host.
+func secondAddress(n *harness.Node) string { return "10.9.0.8" + strings.TrimPrefix(n.Name, "node") }

@@ -18,127 +18,131 @@ import (
 
 // For more rounds than in a normal run, use -killed.rounds=40 -killed.seed=7.
 var (
-	killedRounds = flag.Int("killed.rounds", 0, "change the members so often, and kill a daemon each time; 0: a few")
-	killedSeed   = flag.Uint64("killed.seed", 1, "what is drawn in these rounds")
-	killedOnly   = flag.String("killed.only", "", "the changes that are drawn, separated by commas; empty: all")
+	killedRounds = flag.Int("killed.rounds", 0, "number of membership changes to interrupt with SIGKILL; 0 runs a few")
+	killedSeed   = flag.Uint64("killed.seed", 1, "random seed")
+	killedOnly   = flag.String("killed.only", "", "comma-separated names of the changes to prefer; empty for all")
 )
 
-// againLimit is the timeout for repeating an interrupted command. A failed node votes again after at least ten seconds.
-const againLimit = 60 * time.Second
+// retryTimeout is the timeout for repeating an interrupted command. A failed node votes again after at least ten seconds.
+const retryTimeout = 60 * time.Second
 
-// tour is a cluster whose members change again and again, while daemons are killed.
-type tour struct {
+// crashTest is a cluster that goes through a series of membership changes, each interrupted by a crash.
+type crashTest struct {
 	*scenario
-	watch *watch // nil: nobody is
+	watch *watch // nil if no client is watching
 	rand  *rand.Rand
-	// wanted are the expected members with their roles.
-	wanted map[string]state.Role
-	limit  int             // of voters; 0: as usual
-	keeps  int             // that many members are needed for one to go
-	moved  map[string]bool // those that listen on their second address
+	// wanted maps each expected member to its role.
+	wanted     map[string]state.Role
+	limit      int             // the voter limit; 0 for the default
+	minMembers int             // the minimum number of members for one to be removed
+	moved      map[string]bool // the nodes that listen on their second address
 }
 
-// change is one kind of change of the members.
+// change is one kind of membership change.
 type change struct {
 	name string
-	// lasts is the approximate duration. The daemon is killed within that time.
-	lasts time.Duration
-	// fewer means that the change removes a vote, so that another failure may cost the majority.
-	fewer bool
-	// pick chooses the node to change and prepares the change. Nil: the change is impossible now.
-	pick func(*tour) *harness.Node
-	// via chooses the node that gets the command; nil: the node that changes.
-	via func(*tour, *harness.Node) *harness.Node
-	// begin sends the command. It is sent again after an interruption.
-	begin func(*tour, *harness.Node, *harness.Node) func(context.Context) error
+	// duration is the approximate duration. The daemon is killed within that time.
+	duration time.Duration
+	// removesVoter means that the change removes a voter, so that one more failure may cost quorum.
+	removesVoter bool
+	// pick chooses the node to change and prepares the change. It returns nil if the change is not possible now.
+	pick func(*crashTest) *harness.Node
+	// via chooses the node that receives the command. If via is nil, that is the picked node.
+	via func(*crashTest, *harness.Node) *harness.Node
+	// begin returns the command, which is repeated after an interruption.
+	begin func(*crashTest, *harness.Node, *harness.Node) func(context.Context) error
 	// after updates wanted.
-	after func(*tour, *harness.Node)
+	after func(*crashTest, *harness.Node)
 }
 
 // round chooses a change, interrupts it with kill -9, starts the killed daemon, and repeats the command.
-func (u *tour) round(c change) {
-	u.Helper()
+func (ct *crashTest) round(c change) {
+	ct.Helper()
 	holder := ""
-	if u.watch != nil {
-		holder = u.holder("web").Name
+	if ct.watch != nil {
+		holder = ct.holder("web").Name
 	}
-	n := c.pick(u)
+	n := c.pick(ct)
 	if n == nil {
 		return
 	}
 	via := n
 	if c.via != nil {
-		via = c.via(u, n)
+		via = c.via(ct, n)
 	}
-	do := c.begin(u, n, via)
-	whom, victim := u.victim(n, via)
-	r := u.rand.Float64()
-	moment := time.Duration(r * r * float64(c.lasts)) // more often early, for some machines are fast
-	u.step("%s of %s, by a command on %s; %s, %s, is killed after %v", c.name, n, via, victim, whom, moment.Round(time.Millisecond))
-	voters, at := u.voters(), time.Now()
+	do := c.begin(ct, n, via)
+	description, victim := ct.victim(n, via)
+	r := ct.rand.Float64()
+	moment := time.Duration(r * r * float64(c.duration)) // Favour early moments, because a fast machine finishes early.
+	ct.step("%s of %s, by a command on %s; %s, %s, is killed after %v",
+		c.name, n, via, victim, description, moment.Round(time.Millisecond))
+	voters, at := ct.voters(), time.Now()
 	first := make(chan error, 1)
-	go func() { first <- do(u.Within(againLimit)) }()
+	go func() { first <- do(ct.Within(retryTimeout)) }()
 	<-time.After(moment)
-	u.Must(victim.Kill())
-	u.Must(victim.Start(u.Wait()))
-	u.again(c, do, <-first)
-	c.after(u, n)
-	u.settled()
-	u.step("%s of %s is done after %.1f s", c.name, n, time.Since(at).Seconds())
-	if least := min(voters, u.voters()); u.watch != nil && least > 2 && (voters > 3 || !c.fewer) {
-		longest := u.watch.shorter(web4, at, failoverLimit)
+	ct.Must(victim.Kill())
+	ct.Must(victim.Start(ct.Wait()))
+	ct.retry(c, do, <-first)
+	c.after(ct, n)
+	ct.awaitSettled()
+	ct.step("%s of %s is done after %.1f s", c.name, n, time.Since(at).Seconds())
+	minVoters := min(voters, ct.voters())
+	survivesCrash := minVoters > 2 && (voters > 3 || !c.removesVoter)
+	if ct.watch != nil && survivesCrash {
+		longest := ct.watch.checkDowntime(web4, at, failoverLimit)
 		if holder != victim.Name && holder != n.Name && longest > undisturbedLimit {
-			u.Logf("NOTE: the holder was none of those, and %s was silent for %v", web4, longest)
+			ct.Logf("NOTE: %s was down for %v, although its holder was not involved", web4, longest)
 		}
 	}
 }
 
 // victim chooses the daemon to kill.
-func (u *tour) victim(n, via *harness.Node) (whom string, victim *harness.Node) {
-	switch pick := u.rand.IntN(3); {
-	case pick == 0 && len(u.wanted) > 0:
-		ctx, cancel := context.WithTimeout(u.Context(), 5*time.Second)
+func (ct *crashTest) victim(n, via *harness.Node) (description string, victim *harness.Node) {
+	switch pick := ct.rand.IntN(3); {
+	case pick == 0 && len(ct.wanted) > 0:
+		ctx, cancel := context.WithTimeout(ct.Context(), 5*time.Second)
 		defer cancel()
-		if leader, err := u.Leader(ctx); err == nil {
+		if leader, err := ct.Leader(ctx); err == nil {
 			return "the leader", leader
 		}
 		fallthrough
 	case pick == 1 && n.Running():
-		return "which changes", n
+		return "the changed node", n
 	}
-	return "where the command is given", via
+	return "the node that got the command", via
 }
 
-// again repeats an interrupted command until it succeeds.
-func (u *tour) again(c change, do func(context.Context) error, err error) {
-	u.Helper()
-	u.Logf("first: %v", err)
-	end, said := time.Now().Add(againLimit), ""
-	for err = do(u.Within(againLimit)); err != nil; err = do(u.Within(againLimit)) {
-		if err.Error() != said {
-			said = err.Error()
-			u.Logf("again: %v", err)
+// retry repeats an interrupted command until it succeeds.
+func (ct *crashTest) retry(c change, do func(context.Context) error, err error) {
+	ct.Helper()
+	ct.Logf("first attempt: %v", err)
+	deadline := time.Now().Add(retryTimeout)
+	lastError := ""
+	for err = do(ct.Within(retryTimeout)); err != nil; err = do(ct.Within(retryTimeout)) {
+		if err.Error() != lastError {
+			lastError = err.Error()
+			ct.Logf("retry: %v", err)
 		}
-		if time.Now().After(end) {
-			u.Fatalf("%s never succeeds: %v", c.name, err)
+		if time.Now().After(deadline) {
+			ct.Fatalf("%s never succeeds: %v", c.name, err)
 		}
-		<-time.After(300 * time.Millisecond) // as people do
+		<-time.After(300 * time.Millisecond) // Retry at about the pace of an operator.
 	}
 }
 
-func (u *tour) step(format string, args ...any) {
-	u.Helper()
-	if u.watch != nil {
-		u.watch.step(format, args...)
+func (ct *crashTest) step(format string, args ...any) {
+	ct.Helper()
+	if ct.watch != nil {
+		ct.watch.step(format, args...)
 	} else {
-		u.Logf(format, args...)
+		ct.Logf(format, args...)
 	}
 }
 
-// members returns the nodes that are members, in order. others returns the remaining nodes.
-func (u *tour) members() (members, others []*harness.Node) {
-	for _, n := range u.Nodes {
-		if _, is := u.wanted[n.Name]; is {
+// members splits the nodes into the expected members and all others.
+func (ct *crashTest) members() (members, others []*harness.Node) {
+	for _, n := range ct.Nodes {
+		if _, ok := ct.wanted[n.Name]; ok {
 			members = append(members, n)
 		} else {
 			others = append(others, n)
@@ -147,83 +151,100 @@ func (u *tour) members() (members, others []*harness.Node) {
 	return members, others
 }
 
-// any returns a random node, or nil if there is none.
-func (u *tour) any(nodes []*harness.Node) *harness.Node {
+// random returns a random node, or nil if there is none.
+func (ct *crashTest) random(nodes []*harness.Node) *harness.Node {
 	if len(nodes) == 0 {
 		return nil
 	}
-	return nodes[u.rand.IntN(len(nodes))]
+	return nodes[ct.rand.IntN(len(nodes))]
+}
+
+func (ct *crashTest) randomMember() *harness.Node {
+	members, _ := ct.members()
+	return ct.random(members)
+}
+
+func (ct *crashTest) randomNonMember() *harness.Node {
+	_, others := ct.members()
+	return ct.random(others)
 }
 
 // another returns a random member other than a node.
-func (u *tour) another(n *harness.Node) *harness.Node {
-	members, _ := u.members()
-	return u.any(slices.DeleteFunc(members, func(m *harness.Node) bool { return m == n }))
+func (ct *crashTest) another(n *harness.Node) *harness.Node {
+	members, _ := ct.members()
+	return ct.random(slices.DeleteFunc(members, func(m *harness.Node) bool { return m == n }))
 }
 
 // voters returns the expected number of voters.
-func (u *tour) voters() int {
+func (ct *crashTest) voters() int {
 	able := 0
-	for _, role := range u.wanted {
+	for _, role := range ct.wanted {
 		if role != state.Learner {
 			able++
 		}
 	}
-	return wantedVoters(able, u.limit)
+	return wantedVoters(able, ct.limit)
 }
 
 // draw chooses a random change, or the requested one.
-func (u *tour) draw(all []change) change {
+func (ct *crashTest) draw(all []change) change {
 	if only := strings.Split(*killedOnly, ","); *killedOnly != "" {
 		some := slices.DeleteFunc(slices.Clone(all), func(c change) bool { return !slices.Contains(only, c.name) })
-		if len(some) > 0 && u.rand.IntN(3) > 0 {
-			return some[u.rand.IntN(len(some))]
+		if len(some) > 0 && ct.rand.IntN(3) > 0 {
+			return some[ct.rand.IntN(len(some))]
 		}
 	}
-	return all[u.rand.IntN(len(all))]
+	return all[ct.rand.IntN(len(all))]
 }
 
 // A cluster with one node is created, restored from the backup of another one, and dissolved. A daemon is killed during
 // each change.
-func TestKilledWhileFounded(t *testing.T) {
+func TestKilledDuringBootstrap(t *testing.T) {
 	t.Parallel()
-	u := &tour{scenario: newScenario(t, harness.New(t, harness.Options{Nodes: 1, Standalone: true})), wanted: map[string]state.Role{}}
-	u.rand = rand.New(rand.NewPCG(*killedSeed, 1))
+	ct := &crashTest{
+		scenario: newScenario(t, harness.New(t, harness.Options{Nodes: 1, Standalone: true})),
+		wanted:   map[string]state.Role{},
+	}
+	ct.rand = rand.New(rand.NewPCG(*killedSeed, 1))
 	rounds := *killedRounds
 	if rounds == 0 {
 		rounds = 1
 	}
 	for range rounds {
-		for _, c := range alone {
-			u.round(c)
+		for _, c := range singleNodeChanges {
+			ct.round(c)
 		}
 	}
 }
 
 // A cluster grows from one node to three, and shrinks again. A failure may cost the majority until the next start.
-func TestKilledWhileFew(t *testing.T) {
+func TestKilledInSmallCluster(t *testing.T) {
 	t.Parallel()
 	if *killedRounds == 0 {
-		t.Skip("-killed.rounds says how many")
+		t.Skip("set -killed.rounds to run this test")
 	}
-	u := &tour{scenario: newScenario(t, harness.New(t, harness.Options{Nodes: 3, Standalone: true})), wanted: map[string]state.Role{}, keeps: 2}
-	u.rand = rand.New(rand.NewPCG(*killedSeed, 2))
-	_, err := api.Call(u.Wait(), u.Nodes[0].Client, api.InitRequest{})
-	u.Must(err)
-	u.apply(web)
-	u.wanted["node1"] = state.Auto
+	ct := &crashTest{
+		scenario: newScenario(t, harness.New(t, harness.Options{Nodes: 3, Standalone: true})),
+		wanted:   map[string]state.Role{}, minMembers: 2,
+	}
+	ct.rand = rand.New(rand.NewPCG(*killedSeed, 2))
+	_, err := api.Call(ct.Wait(), ct.Nodes[0].Client, api.InitRequest{})
+	ct.Must(err)
+	ct.apply(web)
+	ct.wanted["node1"] = state.Auto
 	for range *killedRounds {
-		u.round(changeNamed("join"))
-		u.round(changeNamed("join"))
-		u.round(changeNamed([]string{"leave", "remove", "secret rotate", "restore", "recover", "rejoin of one that was wiped"}[u.rand.IntN(6)]))
-		for len(u.wanted) > 1 {
-			u.round(changeNamed("leave"))
+		ct.round(changeNamed("join"))
+		ct.round(changeNamed("join"))
+		names := []string{"leave", "remove", "secret rotate", "restore", "recover", "rejoin after a wipe"}
+		ct.round(changeNamed(names[ct.rand.IntN(len(names))]))
+		for len(ct.wanted) > 1 {
+			ct.round(changeNamed("leave"))
 		}
 	}
 }
 
 func changeNamed(name string) change {
-	return together[slices.IndexFunc(together, func(c change) bool { return c.name == name })]
+	return clusterChanges[slices.IndexFunc(clusterChanges, func(c change) bool { return c.name == name })]
 }
 
 // Members join, leave and change their role. A daemon is killed during each change.
@@ -231,28 +252,30 @@ func TestKilledWhileMembersChange(t *testing.T) {
 	t.Parallel()
 	rounds := *killedRounds
 	if rounds == 0 {
-		t.Skip("-killed.rounds says how many")
+		t.Skip("set -killed.rounds to run this test")
 	}
-	u := &tour{scenario: newScenario(t, harness.New(t, harness.Options{Nodes: 5})), wanted: map[string]state.Role{}, moved: map[string]bool{}, keeps: 4}
-	u.rand = rand.New(rand.NewPCG(*killedSeed, 0))
-	for _, n := range u.Nodes {
-		u.wanted[n.Name] = state.Auto
-		u.ip(n, "addr", "add", second(n)+"/24", "dev", "eth0")
+	ct := &crashTest{
+		scenario: newScenario(t, harness.New(t, harness.Options{Nodes: 5})), wanted: map[string]state.Role{},
+		moved: map[string]bool{}, minMembers: 4,
 	}
-	u.apply(web, harness.Group("db", "10.9.0.60"))
-	u.watch = u.scenario.watch(web4)
-	u.settled()
+	ct.rand = rand.New(rand.NewPCG(*killedSeed, 0))
+	for _, n := range ct.Nodes {
+		ct.wanted[n.Name] = state.Auto
+		ct.ip(n, "addr", "add", secondAddress(n)+"/24", "dev", "eth0")
+	}
+	ct.apply(web, harness.Group("db", "10.9.0.60"))
+	ct.watch = ct.scenario.watch(web4)
+	ct.awaitSettled()
 	for range rounds {
-		u.round(u.draw(together))
+		ct.round(ct.draw(clusterChanges))
 	}
-	t.Logf("at the end: %v", slices.Sorted(maps.Keys(u.wanted)))
+	t.Logf("at the end: %v", slices.Sorted(maps.Keys(ct.wanted)))
 }
 
-// settled waits until the status of every node is correct, and the members are as expected.
-func (u *tour) settled() {
-	u.Helper()
-	ctx := u.Within(againLimit)
-	u.Must(harness.Await(ctx, fmt.Sprintf("status tells what is wanted, %v (limit %d)", u.wanted, u.limit), func(ctx context.Context) error {
-		return u.truth(ctx)
-	}))
+// awaitSettled waits until the status of every node is correct, and the members are as expected.
+func (ct *crashTest) awaitSettled() {
+	ct.Helper()
+	ctx := ct.Within(retryTimeout)
+	what := fmt.Sprintf("the status shows the members %v (voter limit %d)", ct.wanted, ct.limit)
+	ct.Must(harness.Await(ctx, what, ct.checkInvariants))
 }

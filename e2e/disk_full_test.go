@@ -29,7 +29,8 @@ func TestDiskFull(t *testing.T) {
 			return ""
 		}
 		dir := filepath.Join(h.Dir, "disk")
-		if err := errors.Join(os.MkdirAll(dir, 0o755), unix.Mount("small", dir, "tmpfs", 0, fmt.Sprintf("size=%d", size))); err != nil {
+		if err := errors.Join(os.MkdirAll(dir, 0o755),
+			unix.Mount("small", dir, "tmpfs", 0, fmt.Sprintf("size=%d", size))); err != nil {
 			t.Fatal(err)
 		}
 		return dir
@@ -39,16 +40,16 @@ func TestDiskFull(t *testing.T) {
 	s.move("web", n)
 	for _, other := range s.Nodes {
 		if warnings := s.status(other).Conditions; !warnings.Has(condition.DiskNearlyFull, n.Name) {
-			t.Errorf("%s warns of %q", other, warnings)
+			t.Errorf("conditions on %s = %q, want a warning about the disk", other, warnings)
 		}
 	}
 	w := s.watch(web4, web6)
-	w.held("web", n, web4, web6)
+	w.awaitHeld("web", n, web4, web6)
 	at := time.Now()
 	w.step("the disk of %s, which holds web, fills up", n)
 	ballast := filepath.Join(disks.at(n), "ballast")
 	fill(t, ballast)
-	w.step("the cluster goes on taking commands")
+	w.step("the cluster keeps accepting commands")
 	for i := range 50 {
 		g := harness.Group("more", fmt.Sprintf("10.9.0.%d", 110+i))
 		// A command that was sent to a leader with a full disk fails with that error.
@@ -57,19 +58,19 @@ func TestDiskFull(t *testing.T) {
 			return err
 		})
 	}
-	w.answered("", web4, web6)
-	w.shorter(web4, at, failoverLimit)
+	w.awaitServed("", web4, web6)
+	w.checkDowntime(web4, at, failoverLimit)
 	if !n.Running() && !strings.Contains(n.Log(64<<10), "no space left on device") {
-		t.Errorf("%s ended and does not say that its disk is full", n)
+		t.Errorf("%s exited without logging that its disk is full", n)
 	}
-	w.step("there is room again")
+	w.step("disk space is freed")
 	s.Must(os.Remove(ballast))
 	if !n.Running() {
 		s.Must(n.Restart(s.Wait()))
 	}
 	s.awaitHealthy()
 	s.Must(s.Except(n)[1].Kill())
-	w.answered("", web4, web6)
+	w.awaitServed("", web4, web6)
 	s.Must(s.AwaitGroup(s.Wait(), "more", "is held", func(g api.GroupStatus) bool { return g.Holder != "" }))
 }
 

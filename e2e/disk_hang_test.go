@@ -27,108 +27,108 @@ func TestDiskHangs(t *testing.T) {
 	t.Parallel()
 	s, disks := formOnDisks(t, 4, func(h *lab.Host) string { return blockDisk(t, h) })
 	s.apply(web)
-	learner := s.only("learner")
-	s.step("of the leader; then a move, then the holder dies", func(s *scenario) {
+	learner := s.nodeWithRole("learner")
+	s.step("leader, followed by a move and a failover", func(s *scenario) {
 		n := s.leader()
 		s.move("web", learner)
 		w := s.watch(web4, web6)
-		w.held("web", learner, web4, web6)
+		w.awaitHeld("web", learner, web4, web6)
 		at := time.Now()
-		w.step("the disk of %s, which leads, hangs", n)
-		mend := hang(s, disks.at(n))
+		w.step("the disk of the leader %s hangs", n)
+		thaw := hang(s, disks.at(n))
 		to := s.Except(n, learner)[0]
-		w.step("%s is asked to have web moved to it", to)
+		w.step("web is moved to %s", to)
 		s.Await("the move is done", func(context.Context) error {
 			_, err := api.Call(s.Wait(), to.Client, api.MoveRequest{Group: "web", Node: to.Name})
 			return err
 		})
-		w.held("web", to, web4, web6)
-		t.Logf("that took %v", time.Since(at).Round(time.Millisecond))
-		w.shorter(web4, at, plannedLimit)
-		s.Await(n.Name+" neither leads nor hides why", func(ctx context.Context) error {
+		w.awaitHeld("web", to, web4, web6)
+		t.Logf("the move took %v", time.Since(at).Round(time.Millisecond))
+		w.checkDowntime(web4, at, plannedLimit)
+		s.Await(n.Name+" steps down and reports the disk", func(ctx context.Context) error {
 			status, err := n.Status(ctx)
 			if err == nil && (status.Leader == n.Name || !status.Conditions.Has(condition.DiskHung, n.Name)) {
-				err = fmt.Errorf("it takes %q for the leader and warns of %q", status.Leader, status.Conditions)
+				err = fmt.Errorf("leader = %q, conditions = %q", status.Leader, status.Conditions)
 			}
 			return err
 		})
 		if !strings.Contains(n.Log(64<<10), "the disk hangs") {
-			s.Errorf("%s does not log why it leads no more", n)
+			s.Errorf("%s did not log why it stepped down", n)
 		}
-		w.step("it is moved back to %s, which is killed", learner)
+		w.step("web is moved back to %s, which is then killed", learner)
 		s.move("web", learner)
-		w.held("web", learner, web4, web6)
+		w.awaitHeld("web", learner, web4, web6)
 		at = time.Now()
 		s.Must(learner.Kill())
-		w.taken("web", learner, web4, web6)
-		w.shorter(web4, at, failoverLimit)
-		w.step("the disk of %s writes again", n)
-		mend()
+		w.awaitTakeover("web", learner, web4, web6)
+		w.checkDowntime(web4, at, failoverLimit)
+		w.step("the disk of %s recovers", n)
+		thaw()
 		s.Must(learner.Restart(s.Wait()))
 		s.awaitHealthy()
 	})
-	s.step("of the leader, at the moment when the holder dies", func(s *scenario) {
+	s.step("leader, during a failover", func(s *scenario) {
 		n := s.leader()
 		s.move("web", learner)
 		w := s.watch(web4, web6)
-		w.held("web", learner, web4, web6)
+		w.awaitHeld("web", learner, web4, web6)
 		at := time.Now()
-		w.step("the disk of %s, which leads, hangs, and %s is killed", n, learner)
-		mend := hang(s, disks.at(n))
+		w.step("the disk of the leader %s hangs, and %s is killed", n, learner)
+		thaw := hang(s, disks.at(n))
 		s.Must(learner.Kill())
-		w.taken("web", learner, web4, web6)
-		w.shorter(web4, at, hangLimit)
-		w.step("the disk writes again")
-		mend()
+		w.awaitTakeover("web", learner, web4, web6)
+		w.checkDowntime(web4, at, hangLimit)
+		w.step("the disk recovers")
+		thaw()
 		s.Must(learner.Restart(s.Wait()))
 		s.awaitHealthy()
 	})
-	s.step("of a leader that holds, and is drained", func(s *scenario) {
+	s.step("leader that holds the group and is drained", func(s *scenario) {
 		n := s.leader()
 		s.move("web", n)
 		w := s.watch(web4, web6)
-		w.held("web", n, web4, web6)
+		w.awaitHeld("web", n, web4, web6)
 		at := time.Now()
-		w.step("the disk of %s, which leads and holds, hangs", n)
-		mend := hang(s, disks.at(n))
-		w.step("it is drained")
+		w.step("the disk of %s, the leader and holder, hangs", n)
+		thaw := hang(s, disks.at(n))
+		w.step("the node is drained")
 		// A command that was sent to the leader fails when the leader steps down.
 		s.Await("the drain is done", func(context.Context) error {
 			return api.Do(s.Wait(), s.Except(n)[0].Client, api.DrainRequest{Node: n.Name, On: true})
 		})
-		w.taken("web", n, web4, web6)
-		w.shorter(web4, at, plannedLimit)
+		w.awaitTakeover("web", n, web4, web6)
+		w.checkDowntime(web4, at, plannedLimit)
 		if s.hasAddress(n, web4) || s.hasAddress(n, web6) {
 			s.Errorf("%s has addresses after it was drained", n)
 		}
-		w.step("the disk writes again")
-		mend()
+		w.step("the disk recovers")
+		thaw()
 		s.drain(n, false)
 		s.awaitHealthy()
 	})
-	s.step("of the holder", func(s *scenario) {
+	s.step("holder", func(s *scenario) {
 		n := s.Except(s.leader(), learner)[0]
 		s.move("web", n)
 		w := s.watch(web4, web6)
-		w.held("web", n, web4, web6)
+		w.awaitHeld("web", n, web4, web6)
 		at := time.Now()
-		w.step("the disk of %s, which holds, hangs", n)
-		mend := hang(s, disks.at(n))
-		w.dwell(3 * time.Second)
-		w.held("web", n, web4, web6)
-		w.shorter(web4, at, undisturbedLimit)
+		w.step("the disk of the holder %s hangs", n)
+		thaw := hang(s, disks.at(n))
+		w.observe(3 * time.Second)
+		w.awaitHeld("web", n, web4, web6)
+		w.checkDowntime(web4, at, undisturbedLimit)
 		w.step("web is moved away")
 		s.move("web", learner)
-		w.held("web", learner, web4, web6)
-		w.shorter(web4, at, plannedLimit)
-		w.step("the disk writes again")
-		mend()
+		w.awaitHeld("web", learner, web4, web6)
+		w.checkDowntime(web4, at, plannedLimit)
+		w.step("the disk recovers")
+		thaw()
 		s.awaitHealthy()
 	})
 }
 
-// only returns the only node with a role.
-func (s *scenario) only(role string) *harness.Node {
+// nodeWithRole returns the only node with a role.
+func (s *scenario) nodeWithRole(role string) *harness.Node {
 	s.Helper()
 	var found []*harness.Node
 	for name, r := range s.roles(s.leader()) {
@@ -148,23 +148,22 @@ const (
 	fiThaw   = 0xc0045878
 )
 
-// hang blocks all writes to a file system until mend is called, at the latest at the end of the scenario. Not even kill
-// -9 ends a blocked write.
-func hang(s *scenario, dir string) (mend func()) {
+// hang freezes a file system until thaw is called or the scenario ends. Not even SIGKILL interrupts a blocked write.
+func hang(s *scenario, dir string) (thaw func()) {
 	s.Helper()
 	f, err := os.Open(dir)
 	s.Must(err)
 	s.Must(unix.IoctlSetInt(int(f.Fd()), fiFreeze, 0))
-	hangs := true
-	mend = func() {
-		if !hangs {
+	frozen := true
+	thaw = func() {
+		if !frozen {
 			return
 		}
-		hangs = false
+		frozen = false
 		if err := errors.Join(unix.IoctlSetInt(int(f.Fd()), fiThaw, 0), f.Close()); err != nil {
 			s.Errorf("thaw %s: %v", dir, err)
 		}
 	}
-	s.Cleanup(mend)
-	return mend
+	s.Cleanup(thaw)
+	return thaw
 }

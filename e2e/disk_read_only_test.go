@@ -31,19 +31,20 @@ func TestDiskReadOnly(t *testing.T) {
 	n := s.Nodes[0]
 	s.move("web", n)
 	w := s.watch(web4, web6)
-	w.held("web", n, web4, web6)
+	w.awaitHeld("web", n, web4, web6)
 	at := time.Now()
 	w.step("the file system of %s, which holds web, becomes read-only", n)
 	device := s.shell("findmnt", "-no", "SOURCE", disks.at(n))
 	s.shell("mount", "-o", "remount,errors=remount-ro", disks.at(n))
 	s.Must(os.WriteFile("/sys/fs/ext4/"+filepath.Base(device)+"/trigger_fs_error", []byte("1"), 0o200))
-	w.step("the cluster goes on taking commands")
+	w.step("the cluster keeps accepting commands")
 	s.Await("apply is done", func(ctx context.Context) error {
-		_, err := api.Call(ctx, s.Except(n)[0].Client, api.ApplyRequest{Groups: []state.Group{web, harness.Group("more", "10.9.0.110")}})
+		_, err := api.Call(ctx, s.Except(n)[0].Client,
+			api.ApplyRequest{Groups: []state.Group{web, harness.Group("more", "10.9.0.110")}})
 		return err
 	})
-	w.held("web", n, web4, web6)
-	w.shorter(web4, at, failoverLimit)
+	w.awaitHeld("web", n, web4, web6)
+	w.checkDowntime(web4, at, failoverLimit)
 	s.Await(n.Name+" keeps its lease and reports the failed disk", func(ctx context.Context) error {
 		status, err := n.Status(ctx)
 		if err == nil && (!status.Quorum || !harness.HasCondition(status, condition.DiskFailed, "is read-only")) {
@@ -53,7 +54,7 @@ func TestDiskReadOnly(t *testing.T) {
 	})
 	s.Must(n.Kill())
 	w.step("a repaired copy of the file system is mounted")
-	image := filepath.Join(n.Host.Dir, "mended.img")
+	image := filepath.Join(n.Host.Dir, "repaired.img")
 	s.shell("cp", "--sparse=always", filepath.Join(n.Host.Dir, "disk.img"), image)
 	s.shell("e2fsck", "-fp", image)
 	s.shell("mount", "-o", "loop", image, disks.at(n))

@@ -13,7 +13,7 @@ import (
 	"vipd/e2e/lab"
 )
 
-// disks are separate file systems for the nodes' data, by host, so that a test can simulate failures of disks.
+// disks maps each host to a separate file system for its data, so that a test can inject disk failures.
 type disks map[string]string
 
 // at returns the mount point of a node's disk.
@@ -23,17 +23,17 @@ func (d disks) at(n *harness.Node) string { return d[n.Host.Name] }
 // has no separate disk.
 func formOnDisks(t *testing.T, nodes int, mount func(*lab.Host) string) (*scenario, disks) {
 	t.Helper()
-	made := disks{}
+	mounts := disks{}
 	c := harness.New(t, harness.Options{Nodes: nodes, DataDir: func(h *lab.Host) string {
-		made[h.Name] = mount(h)
-		if made[h.Name] == "" {
+		mounts[h.Name] = mount(h)
+		if mounts[h.Name] == "" {
 			return ""
 		}
-		return filepath.Join(made[h.Name], "data")
+		return filepath.Join(mounts[h.Name], "data")
 	}})
-	// The cluster is stopped after this: the daemons are killed and the directories removed.
+	// Cleanups run in reverse order, so this one runs before the cluster's directories are removed.
 	t.Cleanup(func() {
-		for _, dir := range made {
+		for _, dir := range mounts {
 			if dir == "" {
 				continue
 			}
@@ -44,13 +44,14 @@ func formOnDisks(t *testing.T, nodes int, mount func(*lab.Host) string) (*scenar
 	})
 	s := newScenario(t, c)
 	s.awaitHealthy()
-	return s, made
+	return s, mounts
 }
 
-// blockDisk creates a disk with ext4 for a host. ext4 can be frozen.
+// blockDisk mounts an ext4 image for a host. Unlike tmpfs, ext4 can be frozen.
 func blockDisk(t *testing.T, h *lab.Host) string {
 	t.Helper()
-	dir, image := filepath.Join(h.Dir, "disk"), filepath.Join(h.Dir, "disk.img")
+	dir := filepath.Join(h.Dir, "disk")
+	image := filepath.Join(h.Dir, "disk.img")
 	for _, command := range [][]string{
 		{"mkdir", dir}, {"truncate", "-s", "64M", image}, {"mkfs.ext4", "-q", image}, {"mount", "-o", "loop", image, dir},
 	} {

@@ -27,26 +27,28 @@ func TestDrainOneByOne(t *testing.T) {
 		addr := netip.MustParseAddr(fmt.Sprintf("10.9.0.%d", 60+i))
 		g := harness.Group(fmt.Sprintf("g%d", i), addr.String())
 		g.Selector = map[string]string{"rack": "a"}
-		groups, addrs = append(groups, g), append(addrs, addr)
+		groups = append(groups, g)
+		addrs = append(addrs, addr)
 	}
 	s.apply(groups...)
 	w := s.watch(addrs...)
 	for i, n := range s.Nodes {
-		foretold := s.simulate(api.SimulateRequest{Drain: []string{n.Name}})
+		predicted := s.simulate(api.SimulateRequest{Drain: []string{n.Name}})
 		at := time.Now()
 		w.step("%s is drained", n)
 		s.drain(n, true)
 		holders := s.holdersBy(s.leader())
-		for _, move := range foretold.Groups {
+		for _, move := range predicted.Groups {
 			if move.From != n.Name || holders[move.Group] != move.To {
-				s.Errorf("%s was to go from %s to %s; %s has it", move.Group, move.From, move.To, holders[move.Group])
+				s.Errorf("simulate predicted that %s moves from %s to %s, but its holder is %s",
+					move.Group, move.From, move.To, holders[move.Group])
 			}
 		}
-		w.answered("", addrs...)
+		w.awaitServed("", addrs...)
 		for _, addr := range addrs {
-			w.shorter(addr, at, plannedLimit)
+			w.checkDowntime(addr, at, plannedLimit)
 		}
-		if i > 0 && len(foretold.Groups) == 0 {
+		if i > 0 && len(predicted.Groups) == 0 {
 			s.Errorf("%s held nothing before it was drained", n)
 		}
 		s.drain(n, false)
@@ -65,18 +67,19 @@ func (s *scenario) pausedRestart(w *watch) {
 	w.step("%s is stopped while moves are paused", holder)
 	s.Must(holder.Terminate(s.Wait()))
 	s.Must(s.AwaitGroup(s.Wait(), "g0", "has no holder", func(g api.GroupStatus) bool { return g.State == api.GroupDown }))
-	if foretold := s.simulate(api.SimulateRequest{NodesDown: []string{others[1].Name}}, others[0]); !slices.Contains(foretold.Assumed, "automatic moves are paused") {
-		s.Errorf("simulate says %+v", foretold)
+	if predicted := s.simulate(api.SimulateRequest{NodesDown: []string{others[1].Name}},
+		others[0]); !slices.Contains(predicted.Assumed, "automatic moves are paused") {
+		s.Errorf("simulate = %+v, want it to mention the pause", predicted)
 	}
 	s.Must(holder.Start(s.Wait()))
 	s.Must(s.AwaitHolder(s.Wait(), "g0", holder))
-	s.Await("all is as before", func(context.Context) error {
+	s.Await("all groups have their previous holders", func(context.Context) error {
 		if diff := cmp.Diff(before, s.holdersBy(others[0])); diff != "" {
 			return fmt.Errorf("(-before +after)\n%s", diff)
 		}
 		return nil
 	})
-	w.answered("", w.addrs...)
+	w.awaitServed("", w.addrs...)
 	result, err := api.Call(s.Wait(), holder.Client, api.PauseRequest{})
 	if err != nil || result.Paused != nil {
 		s.Errorf("resume: %+v, %v", result, err)

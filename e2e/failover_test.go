@@ -29,14 +29,14 @@ var faults = []fault{
 	{"kill -9",
 		func(s *scenario, n *harness.Node) { s.Must(n.Kill()) },
 		func(s *scenario, n *harness.Node) { s.Must(n.Restart(s.Wait())) }},
-	{"cable cut far away",
-		func(s *scenario, n *harness.Node) { s.Must(n.Host.Cut()) }, mend},
+	{"upstream failure",
+		func(s *scenario, n *harness.Node) { s.Must(n.Host.Cut()) }, repairCable},
 	{"cable pulled",
-		func(s *scenario, n *harness.Node) { s.Must(n.Host.CutCarrier()) }, mend},
-	{"nothing arrives at it",
-		func(s *scenario, n *harness.Node) { s.Must(n.Host.CutInbound()) }, mend},
-	{"nothing arrives from it",
-		func(s *scenario, n *harness.Node) { s.Must(n.Host.CutOutbound()) }, mend},
+		func(s *scenario, n *harness.Node) { s.Must(n.Host.CutCarrier()) }, repairCable},
+	{"inbound traffic lost",
+		func(s *scenario, n *harness.Node) { s.Must(n.Host.CutInbound()) }, repairCable},
+	{"outbound traffic lost",
+		func(s *scenario, n *harness.Node) { s.Must(n.Host.CutOutbound()) }, repairCable},
 	{"suspended",
 		func(s *scenario, n *harness.Node) { s.Must(n.Stop()) },
 		func(s *scenario, n *harness.Node) { s.Must(n.Cont()) }},
@@ -56,23 +56,23 @@ func TestHolderLost(t *testing.T) {
 			}
 			s.move("web", n)
 			w := s.watch(web4, web6)
-			w.held("web", n, web4, web6)
+			w.awaitHeld("web", n, web4, web6)
 			at := time.Now()
-			w.step("%s fails: %s; %s leads", n, fault.name, s.leader())
+			w.step("%s fails: %s; the leader is %s", n, fault.name, s.leader())
 			fault.fail(s, n)
-			next := w.taken("web", n, web4, web6)
-			w.step("%s answers", next)
-			w.shorter(web4, at, failoverLimit)
-			w.shorter(web6, at, failoverLimit)
+			next := w.awaitTakeover("web", n, web4, web6)
+			w.step("%s serves the VIPs", next)
+			w.checkDowntime(web4, at, failoverLimit)
+			w.checkDowntime(web6, at, failoverLimit)
 			w.step("%s comes back", n)
 			fault.undo(s, n)
 			s.awaitHealthy()
-			w.held("web", next, web4, web6)
+			w.awaitHeld("web", next, web4, web6)
 		})
 	}
 }
 
-func mend(s *scenario, n *harness.Node) { s.Must(n.Host.Repair()) }
+func repairCable(s *scenario, n *harness.Node) { s.Must(n.Host.Repair()) }
 
 // Moves, drains and a clean stop cause almost no downtime.
 func TestPlanned(t *testing.T) {
@@ -85,9 +85,9 @@ func TestPlanned(t *testing.T) {
 			at := time.Now()
 			w.step("web moves to %s", n)
 			s.move("web", n)
-			w.held("web", n, web4, web6)
-			w.shorter(web4, at, plannedLimit)
-			w.shorter(web6, at, plannedLimit)
+			w.awaitHeld("web", n, web4, web6)
+			w.checkDowntime(web4, at, plannedLimit)
+			w.checkDowntime(web6, at, plannedLimit)
 			w.settle()
 		}
 	})
@@ -99,49 +99,49 @@ func TestPlanned(t *testing.T) {
 		if s.hasAddress(n, web4) {
 			s.Errorf("%s has %s after drain returned", n, web4)
 		}
-		w.taken("web", n, web4, web6)
-		w.shorter(web4, at, plannedLimit)
+		w.awaitTakeover("web", n, web4, web6)
+		w.checkDowntime(web4, at, plannedLimit)
 		if err := s.tryMove("web", n); err == nil {
 			s.Errorf("web could be moved to %s, which is drained", n)
 		}
 		w.settle()
-		w.step("%s may hold again", n)
+		w.step("%s is undrained", n)
 		s.drain(n, false)
 		s.move("web", n)
-		w.held("web", n, web4, web6)
+		w.awaitHeld("web", n, web4, web6)
 	})
-	for _, leads := range []bool{false, true} {
+	for _, isLeader := range []bool{false, true} {
 		name := "clean restart of a follower"
-		if leads {
+		if isLeader {
 			name = "clean restart of the leader"
 		}
 		s.step(name, func(s *scenario) {
 			n := s.follower()
-			if leads {
+			if isLeader {
 				n = s.leader()
 			}
 			s.move("web", n)
 			w := s.watch(web4, web6)
-			w.held("web", n, web4, web6)
+			w.awaitHeld("web", n, web4, web6)
 			at := time.Now()
 			w.step("%s is stopped with SIGTERM", n)
 			s.Must(n.Terminate(s.Wait()))
 			if s.hasAddress(n, web4) || s.hasAddress(n, web6) {
 				s.Errorf("%s has addresses after a clean stop", n)
 			}
-			next := w.taken("web", n, web4, web6)
-			s.Await("the leader knows that it is off", func(context.Context) error {
+			next := w.awaitTakeover("web", n, web4, web6)
+			s.Await("the leader knows that the node stopped", func(context.Context) error {
 				if state := s.stateOf(n); state != string(api.Stopped) {
-					return fmt.Errorf("it says %q", state)
+					return fmt.Errorf("state = %q", state)
 				}
 				return nil
 			})
 			w.step("%s starts again", n)
 			s.Must(n.Restart(s.Wait()))
 			s.awaitHealthy()
-			w.held("web", next, web4, web6)
-			w.shorter(web4, at, plannedLimit)
-			w.shorter(web6, at, plannedLimit)
+			w.awaitHeld("web", next, web4, web6)
+			w.checkDowntime(web4, at, plannedLimit)
+			w.checkDowntime(web6, at, plannedLimit)
 		})
 	}
 }

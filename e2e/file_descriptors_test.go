@@ -12,9 +12,9 @@ import (
 	"vipd/e2e/harness"
 )
 
-// warns returns an error unless a warning exists, or does not exist, as expected.
-func warns(s api.Status, code condition.Code, text string, is bool) error {
-	if harness.HasCondition(s, code, text) != is {
+// checkCondition returns an error unless the presence of a condition with the given code and text is as wanted.
+func checkCondition(s api.Status, code condition.Code, text string, want bool) error {
+	if harness.HasCondition(s, code, text) != want {
 		return fmt.Errorf("the warnings are %q", s.Conditions)
 	}
 	return nil
@@ -28,22 +28,22 @@ func TestNoFileDescriptors(t *testing.T) {
 	n := s.leader()
 	s.move("web", n)
 	w := s.watch(web4, web6)
-	w.held("web", n, web4, web6)
+	w.awaitHeld("web", n, web4, web6)
 	at := time.Now()
-	w.step("%s, which leads and holds, may open no more files", n)
+	w.step("%s, the leader and holder, runs out of file descriptors", n)
 	var before unix.Rlimit
 	s.Must(unix.Prlimit(n.Process().Pid, unix.RLIMIT_NOFILE, nil, &before))
 	s.Must(unix.Prlimit(n.Process().Pid, unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: 3, Max: before.Max}, nil))
-	w.dwell(2 * time.Second)
-	w.answered("", web4, web6)
-	w.shorter(web4, at, failoverLimit)
+	w.observe(2 * time.Second)
+	w.awaitServed("", web4, web6)
+	w.checkDowntime(web4, at, failoverLimit)
 	w.step("another node is killed meanwhile and starts again")
 	other := s.Except(n)[0]
 	s.Must(other.Kill())
-	w.dwell(time.Second)
+	w.observe(time.Second)
 	s.Must(other.Start(s.Wait()))
-	w.step("%s may again", n)
+	w.step("the file limit of %s is restored", n)
 	s.Must(unix.Prlimit(n.Process().Pid, unix.RLIMIT_NOFILE, &before, nil))
 	s.awaitHealthy()
-	w.held("web", s.holder("web"), web4, web6)
+	w.awaitHeld("web", s.holder("web"), web4, web6)
 }

@@ -27,7 +27,9 @@ func TestPrepareAndRelease(t *testing.T) {
 	config := "script_dirs: [" + dir + "]\nscript_user: root\n"
 	s := newScenario(t, harness.New(t, harness.Options{Nodes: 3, Config: config}))
 	s.awaitHealthy()
-	first, second, third := s.Nodes[0], s.Nodes[1], s.Nodes[2]
+	first := s.Nodes[0]
+	second := s.Nodes[1]
+	third := s.Nodes[2]
 	log := filepath.Join(dir, "log")
 	script(t, dir, "hook", `cd `+dir+`
 [ ! -e "broken-$VIPD_NODE" ] || { echo "no database" >&2; exit 3; }
@@ -54,18 +56,18 @@ echo "$VIPD_NODE ${VIPD_HOOK:-$VIPD_STATE} $served" >>log`)
 	g.Notify = &state.Notify{Master: g.Prepare.Script(), Timeout: 20 * time.Second}
 	s.apply(g)
 	w := s.watch(web4)
-	w.held("web", first, web4)
+	w.awaitHeld("web", first, web4)
 	expectLog(first.Name+" prepare unserved", first.Name+" MASTER served")
 
 	w.step("web is moved to %s", third)
 	s.move("web", third)
-	w.held("web", third, web4)
+	w.awaitHeld("web", third, web4)
 	expectLog(first.Name+" release unserved", third.Name+" prepare unserved", third.Name+" MASTER served")
 
 	w.step("%s is stopped, and prepare fails on %s", third, first)
 	s.Must(os.WriteFile(filepath.Join(dir, "broken-"+first.Name), nil, 0o644))
 	s.Must(third.Terminate(s.Wait()))
-	w.held("web", second, web4)
+	w.awaitHeld("web", second, web4)
 	expectLog(third.Name+" release unserved", second.Name+" prepare unserved", second.Name+" MASTER served")
 	s.Await("the status names the failure", func(context.Context) error {
 		if status := s.status(second); !harness.HasCondition(status, condition.PrepareFailed, "no database") {
@@ -108,7 +110,7 @@ func TestPlannedMoveResetsConnections(t *testing.T) {
 	g.Priorities = map[string]int{first.Name: 150}
 	s.apply(g)
 	w := s.watch(web4)
-	w.held("web", first, web4)
+	w.awaitHeld("web", first, web4)
 	remote := connect(s.Lab.Client)
 	local := connect(first.Host)
 	s.move("web", second)
@@ -121,10 +123,10 @@ func TestPlannedMoveResetsConnections(t *testing.T) {
 
 	g.KeepConnections = true
 	s.apply(g)
-	w.held("web", second, web4)
+	w.awaitHeld("web", second, web4)
 	remote = connect(s.Lab.Client)
 	s.move("web", first)
-	w.held("web", first, web4)
+	w.awaitHeld("web", first, web4)
 	if err := read(remote, 100*time.Millisecond); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("with keep_connections the client got %v", err)
 	}

@@ -27,39 +27,43 @@ func (s *scenario) history(n *harness.Node) []state.Event {
 	return list
 }
 
-// find returns the index of an event of a kind, for a group or for a node, or -1 if there is none.
-func find(list []state.Event, kind state.Kind, group string, n *harness.Node) int {
+// findEvent returns the index of an event of a kind, for a group or for a node, or -1 if there is none.
+func findEvent(list []state.Event, kind state.Kind, group string, n *harness.Node) int {
 	return slices.IndexFunc(list, func(e state.Event) bool { return e.Kind == kind && e.Group == group && e.Node == n.Name })
 }
 
 var errSeen = errors.New("seen")
 
-// carriedAfter waits until a node other than last has a group's addresses, according to a node's events.
-func carriedAfter(ctx context.Context, n *harness.Node, group string, last *harness.Node) (carried state.Event, err error) {
+// awaitServedEvent follows n's events until one shows that another node serves the group in place of last.
+func awaitServedEvent(
+	ctx context.Context, n *harness.Node, group string, last *harness.Node,
+) (served state.Event, err error) {
 	_, err = api.Call(ctx, n.Client, api.EventsRequest{Follow: true, Group: group, Each: func(e *state.Event, _ bool) error {
 		if !e.ServedAt.IsZero() && e.From == last.Name {
-			carried = *e
+			served = *e
 			return errSeen
 		}
 		return nil
 	}})
 	if errors.Is(err, errSeen) {
-		return carried, nil
+		return served, nil
 	}
-	return carried, fmt.Errorf("no node is told to carry %s: %w", group, err)
+	return served, fmt.Errorf("no event shows a new node serving %s: %w", group, err)
 }
 
-// withoutSilence leaves out why nodes fell silent. Only they know that, and they say so when they are back.
-func withoutSilence(list []state.Event) []state.Event {
+// withoutFailureCauses clears the causes of node failures. Only the failed node knows the cause, and adds it when it returns.
+func withoutFailureCauses(list []state.Event) []state.Event {
 	for i, e := range list {
 		if e.Why.Cause.IsNodeFailure() {
-			list[i].Reason, list[i].Why = "", state.Reason{}
+			list[i].Reason = ""
+			list[i].Why = state.Reason{}
 		}
 	}
 	return list
 }
 
-// Every node has the same history, even after all nodes were killed. Then the one that was killed first says so.
+// Every node has the same history, even after all nodes were killed. After its restart, the failed holder adds the
+// cause of the failover.
 func TestHistory(t *testing.T) {
 	t.Parallel()
 	s := formCluster(t, 3)
@@ -68,31 +72,34 @@ func TestHistory(t *testing.T) {
 	s.drain(s.Except(n)[0], true)
 	s.drain(s.Except(n)[0], false)
 	w := s.watch(web4)
-	w.held("web", n, web4)
+	w.awaitHeld("web", n, web4)
 	at := time.Now()
 	s.Must(n.Kill())
-	next := w.taken("web", n, web4)
-	silent := w.shorter(web4, at, failoverLimit)
+	next := w.awaitTakeover("web", n, web4)
+	downtime := w.checkDowntime(web4, at, failoverLimit)
 	survivors := s.Except(n)
-	carried, err := carriedAfter(s.Wait(), survivors[0], "web", n)
+	served, err := awaitServedEvent(s.Wait(), survivors[0], "web", n)
 	s.Must(err)
-	if carried.Node != next.Name || carried.Generation != s.serial("web") {
-		t.Errorf("carried by %+v; it is %s with serial %d", carried, next, s.serial("web"))
+	if served.Node != next.Name || served.Generation != s.generation("web") {
+		t.Errorf("event = %+v, want node %s and generation %d", served, next, s.generation("web"))
 	}
 	// The event contains the longest possible interruption, measured from the last message of the old holder.
-	if carried.Duration < silent-20*time.Millisecond || carried.Duration > silent+failoverLimit {
-		t.Errorf("it is said to have been silent for %v; it was for %v", carried.Duration, silent)
+	if served.Duration < downtime-20*time.Millisecond || served.Duration > downtime+failoverLimit {
+		t.Errorf("the event reports a downtime of %v, but the client saw %v", served.Duration, downtime)
 	}
-	told := s.history(survivors[0])
-	t.Logf("told as silent for %v", carried.Duration)
-	lost, given := find(told, state.EventLost, "", n), find(told, state.EventHolder, "web", next)
-	if lost < 0 || given < 0 || told[given].ServedAt.IsZero() || told[given].From != n.Name { // who takes over may say so before anybody misses the other one
-		t.Errorf("the failover is told as %+v", told)
+	events := s.history(survivors[0])
+	t.Logf("reported downtime: %v", served.Duration)
+	lost := findEvent(events, state.EventLost, "", n)
+	assigned := findEvent(events, state.EventHolder, "web", next)
+	// The two events may be in either order, because a takeover can precede the detection of the failure.
+	if lost < 0 || assigned < 0 || events[assigned].ServedAt.IsZero() || events[assigned].From != n.Name {
+		t.Errorf("the history lacks the failover: %+v", events)
 	}
-	if i := find(told, state.EventDrained, "", survivors[0]); i < 0 || told[i].By == nil || told[i].By.User != "root" || told[i].By.UID != 0 {
-		t.Errorf("the drain is told as %+v", told)
+	i := findEvent(events, state.EventDrained, "", survivors[0])
+	if i < 0 || events[i].By == nil || events[i].By.User != "root" || events[i].By.UID != 0 {
+		t.Errorf("the history lacks a drain by root: %+v", events)
 	}
-	s.Await("both survivors tell the same", func(context.Context) error {
+	s.Await("both survivors have the same history", func(context.Context) error {
 		if diff := cmp.Diff(s.history(survivors[0]), s.history(survivors[1])); diff != "" {
 			return errors.New(diff)
 		}
@@ -101,17 +108,18 @@ func TestHistory(t *testing.T) {
 	for _, other := range survivors {
 		s.Must(other.Kill())
 	}
-	for _, each := range s.Nodes {
-		s.Must(each.Start(s.Wait()))
+	for _, node := range s.Nodes {
+		s.Must(node.Start(s.Wait()))
 	}
 	s.awaitHealthy()
-	for _, each := range s.Nodes {
-		s.Await(each.Name+" tells what was before", func(context.Context) error {
-			now := s.history(each)
-			if i := find(now, state.EventHolder, "web", next); now[i].Why.Cause != state.DaemonKilled {
+	for _, node := range s.Nodes {
+		s.Await(node.Name+" has kept the history", func(context.Context) error {
+			now := s.history(node)
+			if i := findEvent(now, state.EventHolder, "web", next); now[i].Why.Cause != state.DaemonKilled {
 				return fmt.Errorf("%s got the group because of %q", next.Name, now[i].Reason)
 			}
-			if diff := cmp.Diff(withoutSilence(told), withoutSilence(now[:min(len(told), len(now))])); diff != "" {
+			if diff := cmp.Diff(withoutFailureCauses(events),
+				withoutFailureCauses(now[:min(len(events), len(now))])); diff != "" {
 				return errors.New(diff)
 			}
 			return nil

@@ -15,7 +15,7 @@ import (
 )
 
 // Other programs change a host's addresses. vipd restores its own and does not touch the others.
-func TestOtherHands(t *testing.T) {
+func TestAddressesChangedByOthers(t *testing.T) {
 	t.Parallel()
 	s := formCluster(t, 3)
 	s.apply(web)
@@ -25,38 +25,39 @@ func TestOtherHands(t *testing.T) {
 	s.ip(n, "addr", "add", foreign.String()+"/24", "dev", "eth0")
 
 	for _, prefix := range []string{web4.String() + "/24", web6.String() + "/64"} {
-		w.step("somebody removes %s from %s", prefix, n)
+		w.step("another program removes %s from %s", prefix, n)
 		at := time.Now()
 		s.ip(n, "addr", "del", prefix, "dev", "eth0")
-		w.held("web", n, web4, web6)
-		w.shorter(web4, at, failoverLimit)
-		w.shorter(web6, at, failoverLimit)
+		w.awaitHeld("web", n, web4, web6)
+		w.checkDowntime(web4, at, failoverLimit)
+		w.checkDowntime(web6, at, failoverLimit)
 	}
 
-	w.step("%s is killed and starts again: its leftovers go, others stay", n)
+	w.step("%s is killed and restarted; it must remove only its own stale addresses", n)
 	s.Must(n.Kill())
-	next := w.taken("web", n, web4, web6)
+	next := w.awaitTakeover("web", n, web4, web6)
 	if !s.hasAddress(n, web4) {
-		t.Logf("the kernel has removed the leftovers already")
+		t.Logf("the stale addresses have already expired")
 	}
 	s.Must(n.Start(s.Wait()))
-	s.Await("the leftovers are gone", func(context.Context) error {
+	s.Await("the stale addresses are gone", func(context.Context) error {
 		if out := s.ip(n, "-o", "addr"); strings.Contains(out, web4.String()) || strings.Contains(out, web6.String()) {
 			return fmt.Errorf("%s has\n%s", n, out)
 		}
 		return nil
 	})
 	s.awaitHealthy()
-	w.held("web", next, web4, web6)
+	w.awaitHeld("web", next, web4, web6)
 
-	w.step("the group goes back to %s and is taken away", n)
+	w.step("the group moves back to %s and is deleted", n)
 	s.move("web", n)
-	w.held("web", n, web4, web6)
+	w.awaitHeld("web", n, web4, web6)
 	s.apply()
-	w.silent(web4, quietFor)
-	w.silent(web6, quietFor)
-	if out := s.ip(n, "-o", "addr"); !strings.Contains(out, foreign.String()+"/24") || !strings.Contains(out, n.Host.IPv4.String()) {
-		t.Errorf("what was not vipd's is gone from %s:\n%s", n, out)
+	w.awaitUnserved(web4, downAfter)
+	w.awaitUnserved(web6, downAfter)
+	if out := s.ip(n, "-o", "addr"); !strings.Contains(out, foreign.String()+"/24") ||
+		!strings.Contains(out, n.Host.IPv4.String()) {
+		t.Errorf("vipd removed addresses of %s that it does not own:\n%s", n, out)
 	}
 }
 
@@ -69,36 +70,39 @@ func TestOwnAddressReturns(t *testing.T) {
 	n := s.holder("web")
 	next := s.Except(n)[0]
 	w := s.watch(web4, web6)
-	own, own6, peer := n.Host.IPv4, n.Host.IPv6, next.Host.IPv4.Addr()
-	w.step("the addresses of %s are flushed, and its own come back", n)
+	own := n.Host.IPv4
+	own6 := n.Host.IPv6
+	peer := next.Host.IPv4.Addr()
+	w.step("the addresses of %s are flushed, and its own are restored", n)
 	s.ip(n, "addr", "flush", "dev", "eth0", "scope", "global")
-	w.dwell(20 * time.Millisecond) // vipd is faster
+	w.observe(20 * time.Millisecond) // Let vipd restore the VIPs first.
 	s.ip(n, "addr", "add", own.String(), "dev", "eth0")
 	s.ip(n, "addr", "add", own6.String(), "dev", "eth0", "nodad")
-	from := func(context.Context) error {
+	checkSource := func(context.Context) error {
 		if out := s.ip(n, "route", "get", peer.String()); !strings.Contains(out, " src "+own.Addr().String()+" ") {
-			return fmt.Errorf("it says %s\n%s", out, s.ip(n, "addr", "show", "dev", "eth0"))
+			return fmt.Errorf("route = %s\n%s", out, s.ip(n, "addr", "show", "dev", "eth0"))
 		}
 		return nil
 	}
-	s.Await("connections of the host leave from its own address", from)
-	w.held("web", n, web4, web6)
+	s.Await("outgoing connections use the host's own address", checkSource)
+	w.awaitHeld("web", n, web4, web6)
 
 	w.step("web moves to %s", next)
 	for _, conf := range []string{"all", "eth0"} {
-		out, err := n.Host.Command(s.Context(), "sysctl", "-qw", "net.ipv4.conf."+conf+".promote_secondaries=0").CombinedOutput()
+		out, err := n.Host.Command(s.Context(), "sysctl", "-qw",
+			"net.ipv4.conf."+conf+".promote_secondaries=0").CombinedOutput()
 		if err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
 	}
 	s.move("web", next)
-	w.held("web", next, web4, web6)
-	s.Must(from(s.Wait()))
+	w.awaitHeld("web", next, web4, web6)
+	s.Must(checkSource(s.Wait()))
 }
 
 // A machine outside the cluster also uses a VIP. The holder defends the address within the rate limit, so neighbours find
 // the holder again, and every node's status reports the conflict.
-func TestSomebodyElseClaimsTheAddress(t *testing.T) {
+func TestAddressConflict(t *testing.T) {
 	s := formCluster(t, 3)
 	s.apply(web)
 	n, other := s.holder("web"), s.Lab.Client
@@ -118,7 +122,7 @@ func TestSomebodyElseClaimsTheAddress(t *testing.T) {
 	// An ARP request also updates the neighbours that already know the address.
 	_ = other.Command(s.Wait(), "ping", "-c", "1", "-W", "1", "-I", web4.String(), "10.9.0.200").Run()
 	for _, by := range s.Nodes {
-		s.Await(by.Name+" says who claims it", func(context.Context) error {
+		s.Await(by.Name+" reports the conflict", func(context.Context) error {
 			want := fmt.Sprintf("which %s holds: %s also claims %s on eth0", n, other.MAC, web4)
 			if status := s.status(by); !harness.HasCondition(status, condition.AddressConflict, want) {
 				return fmt.Errorf("no %q in %v", want, status.Conditions)
@@ -126,9 +130,9 @@ func TestSomebodyElseClaimsTheAddress(t *testing.T) {
 			return nil
 		})
 	}
-	s.Await(neighbour.Name+" finds it at its holder again", func(context.Context) error {
+	s.Await(neighbour.Name+" resolves the VIP to the holder again", func(context.Context) error {
 		if found := mac(); found != n.Host.MAC.String() {
-			return fmt.Errorf("it finds %s at %s, and %s has %s", web4, found, n, n.Host.MAC)
+			return fmt.Errorf("%s resolves to %s, but %s has %s", web4, found, n, n.Host.MAC)
 		}
 		return nil
 	})
@@ -142,13 +146,13 @@ func TestAddressIsForeign(t *testing.T) {
 	n := s.Nodes[0]
 	foreign := web4.String() + "/24"
 	s.ip(n, "addr", "add", foreign, "dev", "eth0")
-	t.Logf("somebody gave %s to %s already; web is to go there", foreign, n)
+	t.Logf("%s is already configured on %s, the preferred node of web", foreign, n)
 	preferred := web
 	preferred.Priorities = map[string]int{n.Name: 200}
 	s.apply(preferred)
 	w := s.watch(web4, web6)
-	w.held("web", n, web4, web6)
-	s.Await("status says where the address is", func(context.Context) error {
+	w.awaitHeld("web", n, web4, web6)
+	s.Await("the status reports the foreign address", func(context.Context) error {
 		warnings := s.status(s.leader()).Conditions
 		if c, _ := warnings.Find(condition.ForeignAddress, n.Name); !strings.Contains(c.Detail, web4.String()+" on eth0") {
 			return fmt.Errorf("the warnings are %q", warnings)
@@ -156,13 +160,14 @@ func TestAddressIsForeign(t *testing.T) {
 		return nil
 	})
 	s.drain(n, true)
-	w.taken("web", n, web4, web6)
+	w.awaitTakeover("web", n, web4, web6)
 	if out := s.ip(n, "-o", "addr", "show", "dev", "eth0"); !strings.Contains(out, foreign) {
 		t.Errorf("the foreign address is gone from %s: %s", n, out)
 	}
-	w.step("%s is to leave, and nothing would keep its host silent", n)
-	if err := api.Do(s.Wait(), n.Client, api.LeaveRequest{}); err == nil || !strings.Contains(err.Error(), "ip address delete "+foreign) {
-		t.Errorf("leave says %v", err)
+	w.step("%s must not leave, because that would unblock the foreign address", n)
+	if err := api.Do(s.Wait(), n.Client, api.LeaveRequest{}); err == nil ||
+		!strings.Contains(err.Error(), "ip address delete "+foreign) {
+		t.Errorf("leave = %v, want an error with the remedy", err)
 	}
 	s.ip(n, "addr", "del", foreign, "dev", "eth0")
 	s.Must(api.Do(s.Wait(), n.Client, api.LeaveRequest{}))

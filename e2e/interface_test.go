@@ -27,17 +27,17 @@ func TestInterfaceLost(t *testing.T) {
 		fail, undo func(*scenario, *harness.Node)
 	}{
 		{"cable pulled", "no carrier",
-			func(s *scenario, n *harness.Node) { s.Must(n.Host.CutCarrier()) }, mend},
+			func(s *scenario, n *harness.Node) { s.Must(n.Host.CutCarrier()) }, repairCable},
 		{"set down", "is down",
 			func(s *scenario, n *harness.Node) { s.ip(n, "link", "set", "eth0", "down") },
 			func(s *scenario, n *harness.Node) {
 				s.ip(n, "link", "set", "eth0", "up")
 				s.ip(n, "addr", "replace", n.Host.IPv6.String(), "dev", "eth0", "nodad")
 			}},
-		{"another name", "no interface eth0",
+		{"renamed", "no interface eth0",
 			func(s *scenario, n *harness.Node) { s.ip(n, "link", "set", "eth0", "name", "lan0") },
 			func(s *scenario, n *harness.Node) { s.ip(n, "link", "set", "lan0", "name", "eth0") }},
-		{"another name, and all addresses flushed", "no interface eth0",
+		{"renamed and flushed", "no interface eth0",
 			func(s *scenario, n *harness.Node) {
 				s.ip(n, "link", "set", "eth0", "name", "lan0")
 				s.ip(n, "addr", "flush", "dev", "lan0")
@@ -47,7 +47,7 @@ func TestInterfaceLost(t *testing.T) {
 				s.ip(n, "addr", "replace", n.Host.IPv4.String(), "dev", "eth0")
 				s.ip(n, "addr", "replace", n.Host.IPv6.String(), "dev", "eth0", "nodad")
 			}},
-		{"made a port of a bridge, which gets the host's address", "is a port of br9",
+		{"added to a bridge", "is a port of br9",
 			func(s *scenario, n *harness.Node) {
 				s.ip(n, "link", "add", "br9", "type", "bridge")
 				s.ip(n, "link", "set", "br9", "up")
@@ -63,48 +63,48 @@ func TestInterfaceLost(t *testing.T) {
 		s.step(fault.name, func(s *scenario) {
 			n := s.holder("web")
 			w := s.watch(web4, web6)
-			w.held("web", n, web4, web6)
+			w.awaitHeld("web", n, web4, web6)
 			at := time.Now()
 			w.step("the interface of %s: %s", n, fault.name)
 			fault.fail(s, n)
-			next := w.taken("web", n, web4, web6)
-			w.shorter(web4, at, failoverLimit)
-			w.shorter(web6, at, failoverLimit)
+			next := w.awaitTakeover("web", n, web4, web6)
+			w.checkDowntime(web4, at, failoverLimit)
+			w.checkDowntime(web6, at, failoverLimit)
 			if s.hasAddress(n, web4) || s.hasAddress(n, web6) {
 				s.Errorf("%s still has addresses:\n%s", n, s.ip(n, "-o", "addr"))
 			}
-			s.Await("the status says why", func(context.Context) error {
+			s.Await("the status gives the reason", func(context.Context) error {
 				if c := s.candidate("web", n); !strings.Contains(c.Why+c.Damped, fault.why) {
-					return fmt.Errorf("it says %q and %q", c.Why, c.Damped)
+					return fmt.Errorf("why = %q, damped = %q", c.Why, c.Damped)
 				}
 				return nil
 			})
-			w.step("it is as before")
+			w.step("the interface is restored")
 			fault.undo(s, n)
 			s.move("web", n)
-			w.held("web", n, web4, web6)
-			w.step("and web goes to %s", next)
+			w.awaitHeld("web", n, web4, web6)
+			w.step("web moves to %s", next)
 			s.move("web", next)
-			w.held("web", next, web4, web6)
+			w.awaitHeld("web", next, web4, web6)
 		})
 	}
 }
 
 // The holder's switch port on the service network stops forwarding but keeps its carrier, and the cluster has a separate
 // network. The failover is faster than that of keepalived with its default interval.
-func TestPortPassesNothing(t *testing.T) {
+func TestSwitchPortStopsForwarding(t *testing.T) {
 	t.Parallel()
 	s := newScenario(t, harness.New(t, harness.Options{Nodes: 3, Backbone: true}))
 	s.awaitHealthy()
 	s.apply(probed(web))
 	n := s.holder("web")
 	w := s.watch(web4, web6)
-	w.held("web", n, web4, web6)
+	w.awaitHeld("web", n, web4, web6)
 	at := time.Now()
-	w.step("the port of %s passes nothing", n)
+	w.step("the switch port of %s stops forwarding", n)
 	s.Must(n.Host.Cut())
-	w.taken("web", n, web4, web6)
-	w.shorter(web4, at, 3400*time.Millisecond)
+	w.awaitTakeover("web", n, web4, web6)
+	w.checkDowntime(web4, at, 3400*time.Millisecond)
 	warned := func(want bool) func(context.Context) error {
 		return func(ctx context.Context) error {
 			status, err := api.Call(ctx, s.Nodes[0].Client, api.StatusRequest{})
@@ -113,21 +113,21 @@ func TestPortPassesNothing(t *testing.T) {
 			}
 			text := status.Conditions.String()
 			if status.Conditions.Has(condition.SegmentIsolated, n.Name) != want {
-				return fmt.Errorf("it warns of %q", text)
+				return fmt.Errorf("conditions = %q", text)
 			}
 			return nil
 		}
 	}
-	s.Await("the status says what to look at", warned(true))
-	mend(s, n)
-	s.Await("the status says it no longer", warned(false))
+	s.Await("the status reports the isolated node", warned(true))
+	repairCable(s, n)
+	s.Await("the warning clears", warned(false))
 	s.move("web", n)
-	w.held("web", n, web4, web6)
+	w.awaitHeld("web", n, web4, web6)
 }
 
 // The switch uses the spanning tree protocol, so a port does not forward for seconds after its cable was reconnected.
 // The group returns to its preferred node when frames pass, not earlier.
-func TestPortThatForwardsLater(t *testing.T) {
+func TestSwitchPortForwardingDelay(t *testing.T) {
 	t.Parallel()
 	s := newScenario(t, harness.New(t, harness.Options{Nodes: 3, Backbone: true}))
 	s.awaitHealthy()
@@ -142,7 +142,8 @@ func TestPortThatForwardsLater(t *testing.T) {
 	}
 	s.Await("all ports forward", func(context.Context) error {
 		onSwitch("link", "set", "br0", "type", "bridge", "stp_state", "1", "forward_delay", "400")
-		if out := onSwitch("-d", "-o", "link", "show", "master", "br0"); strings.Count(out, "state forwarding") != len(s.Nodes)+1 {
+		if out := onSwitch("-d", "-o", "link", "show", "master",
+			"br0"); strings.Count(out, "state forwarding") != len(s.Nodes)+1 {
 			return errors.New(out)
 		}
 		return nil
@@ -153,31 +154,31 @@ func TestPortThatForwardsLater(t *testing.T) {
 	s.apply(preferred)
 	s.Must(s.AwaitHolder(s.Wait(), "web", n))
 	w := s.watch(web4, web6)
-	w.step("the cable of %s is out", n)
+	w.step("the cable of %s is unplugged", n)
 	s.Must(n.Host.CutCarrier())
-	next := w.taken("web", n, web4, web6)
+	next := w.awaitTakeover("web", n, web4, web6)
 
 	at := time.Now()
-	w.step("and in again")
-	mend(s, n)
-	s.Must(s.AwaitGroup(s.Wait(), "web", "says why it stays", func(g api.GroupStatus) bool {
+	w.step("the cable is plugged in again")
+	repairCable(s, n)
+	s.Must(s.AwaitGroup(s.Wait(), "web", "stays and reports why", func(g api.GroupStatus) bool {
 		return g.Holder == next.Name && slices.ContainsFunc(g.Nodes, func(c api.Candidate) bool {
 			return c.Node == n.Name && strings.Contains(c.Damped, "its interface eth0 has had its carrier for ")
 		})
 	}))
 	s.Must(s.AwaitHolder(s.Wait(), "web", n))
-	w.held("web", n, web4, web6)
-	w.shorter(web4, at, failoverLimit)
-	w.shorter(web6, at, failoverLimit)
+	w.awaitHeld("web", n, web4, web6)
+	w.checkDowntime(web4, at, failoverLimit)
+	w.checkDowntime(web6, at, failoverLimit)
 }
 
 // IPv6 is disabled for a moment, first on the holder and then on all nodes, as by a VPN client. A node that can have
 // all addresses of a group is preferred. If there is none, half of the group is better than nothing.
-func TestIPv6IsOffForAMoment(t *testing.T) {
+func TestIPv6Disabled(t *testing.T) {
 	t.Parallel()
 	s := formCluster(t, 3)
 	s.apply(web)
-	off := func(n *harness.Node, value string) {
+	setDisableIPv6 := func(n *harness.Node, value string) {
 		t.Helper()
 		out, err := n.Host.Command(s.Wait(), "sysctl", "-qw", "net.ipv6.conf.eth0.disable_ipv6="+value).CombinedOutput()
 		if err != nil {
@@ -186,35 +187,37 @@ func TestIPv6IsOffForAMoment(t *testing.T) {
 	}
 	n := s.holder("web")
 	w := s.watch(web4, web6)
-	w.step("IPv6 is off on %s", n)
-	off(n, "1")
-	next := w.taken("web", n, web4, web6)
+	w.step("IPv6 is disabled on %s", n)
+	setDisableIPv6(n, "1")
+	next := w.awaitTakeover("web", n, web4, web6)
 
 	at := time.Now()
-	w.step("on all nodes")
+	w.step("IPv6 is disabled on all nodes")
 	for _, n := range s.Except(n) {
-		off(n, "1")
+		setDisableIPv6(n, "1")
 	}
-	s.Must(s.AwaitGroup(s.Wait(), "web", "says why half of it is missing", func(g api.GroupStatus) bool {
-		return !slices.ContainsFunc(g.Nodes, func(c api.Candidate) bool { return !strings.Contains(c.Damped, "IPv6 is off on its interface eth0") })
+	s.Must(s.AwaitGroup(s.Wait(), "web", "reports why its IPv6 address is missing", func(g api.GroupStatus) bool {
+		return !slices.ContainsFunc(g.Nodes, func(c api.Candidate) bool {
+			return !strings.Contains(c.Damped, "IPv6 is off on its interface eth0")
+		})
 	}))
-	w.held("web", next, web4)
-	w.step("and on again")
+	w.awaitHeld("web", next, web4)
+	w.step("IPv6 is enabled again")
 	for _, n := range s.Nodes {
-		off(n, "0")
+		setDisableIPv6(n, "0")
 		s.ip(n, "addr", "replace", n.Host.IPv6.String(), "dev", "eth0", "nodad")
 	}
-	s.Await("the holder has all of web again", func(context.Context) error {
+	s.Await("the holder has both addresses again", func(context.Context) error {
 		if holder := s.holder("web"); !s.hasAddress(holder, web6) {
 			return fmt.Errorf("%s has\n%s", holder, s.ip(holder, "-o", "addr"))
 		}
 		return nil
 	})
-	w.held("web", s.holder("web"), web4, web6)
-	w.shorter(web4, at, plannedLimit)
+	w.awaitHeld("web", s.holder("web"), web4, web6)
+	w.checkDowntime(web4, at, plannedLimit)
 }
 
-// candidate returns the leader's opinion of a node as a holder of a group.
+// candidate returns the leader's assessment of a node as a candidate for a group.
 func (s *scenario) candidate(group string, n *harness.Node) (found api.Candidate) {
 	s.Helper()
 	s.Must(s.AwaitGroup(s.Wait(), group, "is known", func(g api.GroupStatus) bool {

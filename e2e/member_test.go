@@ -26,26 +26,30 @@ func (s *scenario) roles(by *harness.Node) map[string]string {
 }
 
 // Three daemons form a cluster in which all nodes vote and have the same state.
-func TestForm(t *testing.T) {
+func TestFormCluster(t *testing.T) {
 	t.Parallel()
 	s := newScenario(t, harness.New(t, harness.Options{Nodes: 3, Standalone: true}))
-	one, two, three := s.Nodes[0], s.Nodes[1], s.Nodes[2]
-	t.Log("a daemon that belongs to no cluster says what to do")
-	if _, err := api.Call(s.Wait(), two.Client, api.TokenRequest{}); err == nil || !strings.Contains(err.Error(), "vipctl init") {
+	one := s.Nodes[0]
+	two := s.Nodes[1]
+	three := s.Nodes[2]
+	t.Log("a daemon without a cluster explains what to do")
+	_, err := api.Call(s.Wait(), two.Client, api.TokenRequest{})
+	if err == nil || !strings.Contains(err.Error(), "vipctl init") {
 		t.Errorf("token on a node without a cluster: %v", err)
 	}
-	if _, err := api.Call(s.Wait(), two.Client, api.JoinRequest{Token: "nonsense"}); err == nil || !strings.Contains(err.Error(), "vipctl token") {
-		t.Errorf("join with nonsense: %v", err)
+	_, err = api.Call(s.Wait(), two.Client, api.JoinRequest{Token: "nonsense"})
+	if err == nil || !strings.Contains(err.Error(), "vipctl token") {
+		t.Errorf("join with an invalid token: %v", err)
 	}
-	t.Log("node1 founds a cluster, twice")
+	t.Log("init on node1 is idempotent")
 	first, err := api.Call(s.Wait(), one.Client, api.InitRequest{})
 	s.Must(err)
 	again, err := api.Call(s.Wait(), one.Client, api.InitRequest{})
 	s.Must(err)
 	if !again.Already || again.Cluster != first.Cluster {
-		t.Errorf("the second init says %+v, the first %+v", again, first)
+		t.Errorf("second init = %+v, want the cluster of the first: %+v", again, first)
 	}
-	t.Log("the others join; one of them by way of the other")
+	t.Log("node2 joins through node1, and node3 through node2")
 	for _, join := range [][2]*harness.Node{{two, one}, {three, two}} {
 		token, err := api.Call(s.Wait(), join[1].Client, api.TokenRequest{WithSecret: join[0] == two})
 		s.Must(err)
@@ -66,7 +70,8 @@ func TestForm(t *testing.T) {
 			return nil
 		})
 	}
-	if result, err := api.Call(s.Wait(), two.Client, api.InitRequest{}); err != nil || !result.Already || result.Cluster != first.Cluster {
+	if result, err := api.Call(s.Wait(), two.Client, api.InitRequest{}); err != nil || !result.Already ||
+		result.Cluster != first.Cluster {
 		t.Errorf("init on a member must change nothing: %+v, %v", result, err)
 	}
 }
@@ -86,7 +91,7 @@ func TestJoinAndLeave(t *testing.T) {
 		added = append(added, n)
 	}
 	s.awaitHealthy()
-	s.Await("five vote", func(context.Context) error {
+	s.Await("there are five voters", func(context.Context) error {
 		voters := 0
 		for _, role := range s.roles(s.leader()) {
 			if role == "voter" {
@@ -94,12 +99,12 @@ func TestJoinAndLeave(t *testing.T) {
 			}
 		}
 		if voters != 5 {
-			return fmt.Errorf("%d do", voters)
+			return fmt.Errorf("%d voters", voters)
 		}
 		return nil
 	})
-	w.held("web", holder, web4, web6)
-	w.shorter(web4, at, undisturbedLimit)
+	w.awaitHeld("web", holder, web4, web6)
+	w.checkDowntime(web4, at, undisturbedLimit)
 
 	w.step("the holder %s leaves", holder)
 	at = time.Now()
@@ -107,12 +112,12 @@ func TestJoinAndLeave(t *testing.T) {
 	if s.hasAddress(holder, web4) || s.hasAddress(holder, web6) {
 		t.Errorf("%s has addresses after it left", holder)
 	}
-	w.taken("web", holder, web4, web6)
-	w.shorter(web4, at, plannedLimit)
+	w.awaitTakeover("web", holder, web4, web6)
+	w.checkDowntime(web4, at, plannedLimit)
 	if status := s.status(holder); status.Cluster != "" {
-		t.Errorf("%s believes to be in cluster %s after it left", holder, status.Cluster)
+		t.Errorf("%s still reports cluster %s after leaving", holder, status.Cluster)
 	}
-	if _, there := s.roles(s.leader())[holder.Name]; there {
+	if _, ok := s.roles(s.leader())[holder.Name]; ok {
 		t.Errorf("%s is still a member", holder)
 	}
 
@@ -121,14 +126,14 @@ func TestJoinAndLeave(t *testing.T) {
 	s.move("web", s.Except(holder, leader)[0])
 	at = time.Now()
 	s.Must(api.Do(s.Wait(), leader.Client, api.LeaveRequest{}))
-	w.taken("web", leader, web4, web6)
-	w.shorter(web4, at, undisturbedLimit)
+	w.awaitTakeover("web", leader, web4, web6)
+	w.checkDowntime(web4, at, undisturbedLimit)
 
 	w.step("%s comes back", holder)
 	_, err := s.Join(s.Wait(), holder, added[0])
 	s.Must(err)
 	s.move("web", holder)
-	w.held("web", holder, web4, web6)
+	w.awaitHeld("web", holder, web4, web6)
 }
 
 // Neither a copy of a data directory nor a new host with the name of a member gets an address.
@@ -139,20 +144,20 @@ func TestImpostors(t *testing.T) {
 	n := s.Nodes[1]
 	s.move("web", n)
 	w := s.watch(web4, web6)
-	w.held("web", n, web4, web6)
+	w.awaitHeld("web", n, web4, web6)
 	at := time.Now()
 
-	w.step("a second host by the name of %s asks to join", n)
-	double, err := s.AddHost(s.Wait(), "double", harness.NodeOptions{Name: n.Name})
+	w.step("a second host named %s tries to join", n)
+	duplicate, err := s.AddHost(s.Wait(), "double", harness.NodeOptions{Name: n.Name})
 	s.Must(err)
 	token, err := api.Call(s.Wait(), s.Nodes[0].Client, api.TokenRequest{})
 	s.Must(err)
-	if _, err := api.Call(s.Wait(), double.Client, api.JoinRequest{Token: token.Token}); err == nil {
-		t.Error("it was let in")
+	if _, err := api.Call(s.Wait(), duplicate.Client, api.JoinRequest{Token: token.Token}); err == nil {
+		t.Error("the duplicate was admitted")
 	} else if !strings.Contains(err.Error(), n.Name) || !strings.Contains(err.Error(), "`node: NAME`") {
-		t.Errorf("the refusal does not name it, or no way out: %v", err)
+		t.Errorf("join = %v, want an error with the node's name and a remedy", err)
 	}
-	s.Must(double.Kill())
+	s.Must(duplicate.Kill())
 
 	w.step("a copy of %s's data directory starts on a third host", n)
 	clone, err := s.AddHost(s.Wait(), "clone", harness.NodeOptions{Name: n.Name})
@@ -163,13 +168,13 @@ func TestImpostors(t *testing.T) {
 		t.Fatalf("copy: %v: %s", err, out)
 	}
 	if err := clone.Start(s.Wait()); err != nil {
-		t.Logf("it does not start: %v", err)
+		t.Logf("the copy does not start: %v", err)
 	}
 	// This is long enough for several leases and elections.
-	w.dwell(3 * time.Second)
-	for _, fake := range []*harness.Node{double, clone} {
-		if s.hasAddress(fake, web4) || s.hasAddress(fake, web6) {
-			t.Errorf("%s on %s has addresses", fake, fake.Host)
+	w.observe(3 * time.Second)
+	for _, impostor := range []*harness.Node{duplicate, clone} {
+		if s.hasAddress(impostor, web4) || s.hasAddress(impostor, web6) {
+			t.Errorf("%s on %s has addresses", impostor, impostor.Host)
 		}
 	}
 	if clone.Running() {
@@ -179,11 +184,11 @@ func TestImpostors(t *testing.T) {
 		s.Must(clone.Kill())
 	}
 	w.step("the copy is gone")
-	w.answered("node2", web4, web6)
-	w.shorter(web4, at, failoverLimit)
+	w.awaitServed("node2", web4, web6)
+	w.checkDowntime(web4, at, failoverLimit)
 }
 
-// If all daemons end at once, no confirmed change is lost, and the addresses return automatically.
+// If all daemons stop at once, no acknowledged change is lost, and the addresses return automatically.
 func TestWholeClusterRestarts(t *testing.T) {
 	t.Parallel()
 	s := formCluster(t, 3)
@@ -200,8 +205,9 @@ func TestWholeClusterRestarts(t *testing.T) {
 			if i > 0 {
 				continue
 			}
-			if err := api.Do(s.Wait(), n.Client, api.LeaveRequest{}); err == nil || !strings.Contains(err.Error(), "has not heard yet who is in the cluster") {
-				s.Errorf("%s alone, asked to leave, says %v", n, err)
+			if err := api.Do(s.Wait(), n.Client, api.LeaveRequest{}); err == nil ||
+				!strings.Contains(err.Error(), "has not heard yet who is in the cluster") {
+				s.Errorf("leave on %s without quorum = %v, want a refusal", n, err)
 			}
 		}
 		s.awaitHealthy()
@@ -218,7 +224,7 @@ func TestWholeClusterRestarts(t *testing.T) {
 		w := s.watch(addrs...)
 		for _, g := range groups {
 			holder := s.holder(g.Name)
-			w.held(g.Name, holder, g.IPs()...)
+			w.awaitHeld(g.Name, holder, g.IPs()...)
 			if holder == s.Nodes[2] {
 				s.Errorf("%s holds %s although it is drained", holder, g.Name)
 			}
@@ -248,23 +254,23 @@ func TestWholeClusterRestarts(t *testing.T) {
 
 // One of two voters returns with a new address and an old log. The other voter must find it there, because only the other
 // can become the leader, and no quorum has ever recorded the new address.
-func TestOneOfTwoMoves(t *testing.T) {
+func TestOneOfTwoVotersChangesAddress(t *testing.T) {
 	t.Parallel()
 	s := formCluster(t, 2)
 	s.apply(web)
-	leads, moves := s.leader(), s.follower()
-	s.Must(moves.Kill())
-	if _, err := api.Call(s.Within(500*time.Millisecond), leads.Client, api.ApplyRequest{}); err == nil {
-		t.Fatal("one of two voters committed something")
+	leader, moved := s.leader(), s.follower()
+	s.Must(moved.Kill())
+	if _, err := api.Call(s.Within(500*time.Millisecond), leader.Client, api.ApplyRequest{}); err == nil {
+		t.Fatal("a command was committed without quorum")
 	}
-	s.Must(leads.Kill()) // so that neither has a state, or has heard of the other, when it starts
-	s.readdress(moves, "10.9.0.77")
-	s.Must(moves.Start(s.Wait()))
-	s.Must(leads.Start(s.Wait()))
+	s.Must(leader.Kill()) // Both nodes must start without knowing where the other one is.
+	s.readdress(moved, "10.9.0.77")
+	s.Must(moved.Start(s.Wait()))
+	s.Must(leader.Start(s.Wait()))
 	s.awaitHealthy()
-	for _, n := range s.status(leads).Nodes {
-		if n.Name == moves.Name && !strings.HasPrefix(n.Address, "10.9.0.77:") {
-			t.Errorf("it is at %s", n.Address)
+	for _, n := range s.status(leader).Nodes {
+		if n.Name == moved.Name && !strings.HasPrefix(n.Address, "10.9.0.77:") {
+			t.Errorf("address = %s, want 10.9.0.77", n.Address)
 		}
 	}
 }
@@ -288,7 +294,7 @@ func TestJoinBehindAFirewall(t *testing.T) {
 	s.Must(err)
 	steps := make(chan string, 100)
 	client := api.NewClient(n.Socket, func(step string) { steps <- step })
-	ctx, giveUp := context.WithCancel(s.Wait())
+	ctx, cancel := context.WithCancel(s.Wait())
 	done := make(chan error, 1)
 	go func() {
 		_, err := api.Call(ctx, client, api.JoinRequest{Token: token.Token})
@@ -302,9 +308,9 @@ func TestJoinBehindAFirewall(t *testing.T) {
 			t.Fatalf("join ended: %v", err)
 		}
 	}
-	giveUp()
+	cancel()
 	if <-done == nil {
-		t.Fatal("it joined through a closed firewall")
+		t.Fatal("join succeeded despite the firewall")
 	}
 	nft("delete table ip t")
 	_, err = api.Call(s.Wait(), n.Client, api.JoinRequest{Token: token.Token})

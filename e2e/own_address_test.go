@@ -18,43 +18,43 @@ import (
 // networkLimit bounds the time from the return of the hosts' network until the VIP is served.
 const networkLimit = 10 * time.Second
 
-// loseAddresses removes the host's own addresses, as if it had started before its network.
-func (s *scenario) loseAddresses(n *harness.Node) {
+// removeOwnAddresses removes the host's own addresses, as if it had started before its network.
+func (s *scenario) removeOwnAddresses(n *harness.Node) {
 	s.Helper()
 	for _, own := range []netip.Prefix{n.Host.IPv4, n.Host.IPv6} {
 		s.ip(n, "addr", "del", own.String(), "dev", "eth0")
 	}
 }
 
-// address adds an address with this number in the lab's network to a host.
-func (s *scenario) address(n *harness.Node, number int) netip.Addr {
+// addAddress adds the address with the given host number in the lab's subnet to a node's host.
+func (s *scenario) addAddress(n *harness.Node, number int) netip.Addr {
 	s.Helper()
 	ip := netip.AddrFrom4([4]byte{10, 9, 0, byte(number)})
 	s.ip(n, "addr", "add", ip.String()+"/24", "dev", "eth0")
 	return ip
 }
 
-// byRoute makes a node use the address of the default route from its next start on.
-func (s *scenario) byRoute(n *harness.Node) {
+// useDefaultRouteAddress makes a node use the address of the default route from its next start on.
+func (s *scenario) useDefaultRouteAddress(n *harness.Node) {
 	s.Helper()
 	text, err := os.ReadFile(n.NodeFile)
 	s.Must(err)
 	s.Must(os.WriteFile(n.NodeFile, regexp.MustCompile(`(?m)^listen:.*$`).ReplaceAll(text, nil), 0o644))
 }
 
-func (s *scenario) route(n *harness.Node) {
+func (s *scenario) addDefaultRoute(n *harness.Node) {
 	s.Helper()
 	s.ip(n, "route", "replace", "default", "via", s.Lab.Client.IPv4.Addr().String())
 }
 
-// says waits until a node's status shows that it is waiting for something with this text, or for nothing if the text is
-// empty.
+// awaitStartupBlocked waits until a node reports that its startup is blocked for a reason that contains text. If text
+// is empty, it waits until startup is not blocked.
 func (s *scenario) awaitStartupBlocked(n *harness.Node, text string) {
 	s.Helper()
 	s.Await(fmt.Sprintf("%s waits for %q", n, text), func(ctx context.Context) error {
 		status, err := n.Status(ctx)
 		if err == nil && harness.HasCondition(status, condition.StartupBlocked, text) != (text != "") {
-			err = fmt.Errorf("it waits for %v", status.Conditions)
+			err = fmt.Errorf("conditions = %v", status.Conditions)
 		}
 		return err
 	})
@@ -62,7 +62,7 @@ func (s *scenario) awaitStartupBlocked(n *harness.Node, text string) {
 
 // After a power failure, the switch or the DHCP server may start later than the hosts. The daemons wait, report that,
 // and continue when the network is available.
-func TestNetworkComesLater(t *testing.T) {
+func TestNetworkStartsLate(t *testing.T) {
 	t.Parallel()
 	s := formCluster(t, 3)
 	s.apply(web)
@@ -70,7 +70,7 @@ func TestNetworkComesLater(t *testing.T) {
 		s.Must(n.Kill())
 	}
 	for _, n := range s.Nodes {
-		s.loseAddresses(n)
+		s.removeOwnAddresses(n)
 		s.Must(n.Host.Cut())
 	}
 	for _, n := range s.Nodes {
@@ -80,13 +80,13 @@ func TestNetworkComesLater(t *testing.T) {
 	at := time.Now()
 	for i, n := range s.Nodes {
 		s.Must(n.Host.Repair())
-		s.address(n, i+1)
+		s.addAddress(n, i+1)
 	}
-	s.watch(web4) // returns when it answers
+	s.watch(web4) // watch returns once the VIP is served.
 	if took := time.Since(at); took > networkLimit {
-		t.Errorf("web answers %v after the network is there", took)
+		t.Errorf("web was served %v after the network came up", took)
 	} else {
-		t.Logf("web answers %v after the network is there", took)
+		t.Logf("web was served %v after the network came up", took)
 	}
 	s.awaitHealthy()
 	for _, n := range s.Nodes {
@@ -100,52 +100,52 @@ func TestOwnAddressChanges(t *testing.T) {
 	s := formCluster(t, 3)
 	s.apply(web)
 	n := s.follower()
-	s.byRoute(n)
-	s.route(n)
+	s.useDefaultRouteAddress(n)
+	s.addDefaultRoute(n)
 	s.Must(n.Terminate(s.Wait()))
 	s.Must(n.Restart(s.Wait()))
 	s.move("web", n)
 
-	t.Log("the address goes, and comes back")
-	was := n.Host.IPv4.Addr()
-	s.loseAddresses(n)
-	s.awaitStartupBlocked(n, was.String())
-	s.address(n, int(was.As4()[3]))
+	t.Log("the address is removed and restored")
+	previous := n.Host.IPv4.Addr()
+	s.removeOwnAddresses(n)
+	s.awaitStartupBlocked(n, previous.String())
+	s.addAddress(n, int(previous.As4()[3]))
 	s.ip(n, "addr", "add", n.Host.IPv6.String(), "dev", "eth0", "nodad")
-	s.route(n)
+	s.addDefaultRoute(n)
 	s.awaitStartupBlocked(n, "")
 	s.awaitHealthy()
 
-	t.Log("another one comes in its place")
+	t.Log("the address is replaced")
 	at := time.Now()
-	s.loseAddresses(n)
-	now := s.address(n, 77)
-	s.route(n)
-	s.Await("all know "+n.Name+" at its new address", func(ctx context.Context) error {
-		for _, of := range s.Nodes {
-			status, err := of.Status(ctx)
+	s.removeOwnAddresses(n)
+	current := s.addAddress(n, 77)
+	s.addDefaultRoute(n)
+	s.Await("all nodes know the new address of "+n.Name, func(ctx context.Context) error {
+		for _, observer := range s.Nodes {
+			status, err := observer.Status(ctx)
 			if err != nil {
 				return err
 			}
 			for _, seen := range status.Nodes {
-				if seen.Name == n.Name && (seen.State != "alive" || !strings.HasPrefix(seen.Address, now.String()+":")) {
-					return fmt.Errorf("%s knows it at %s, %s", of, seen.Address, seen.State)
+				if seen.Name == n.Name && (seen.State != "alive" || !strings.HasPrefix(seen.Address, current.String()+":")) {
+					return fmt.Errorf("%s reports address %s and state %s", observer, seen.Address, seen.State)
 				}
 			}
 		}
 		return nil
 	})
-	t.Logf("known after %v", time.Since(at))
+	t.Logf("the new address was known after %v", time.Since(at))
 	s.move("web", n)
 }
 
-// byRoutes creates a cluster whose nodes use the address of the default route.
-func byRoutes(t *testing.T) *scenario {
+// formDHCPCluster creates a cluster whose nodes use the address of the default route.
+func formDHCPCluster(t *testing.T) *scenario {
 	t.Helper()
 	s := formCluster(t, 3)
 	for _, n := range s.Nodes {
-		s.byRoute(n)
-		s.route(n)
+		s.useDefaultRouteAddress(n)
+		s.addDefaultRoute(n)
 		s.Must(n.Terminate(s.Wait()))
 	}
 	for _, n := range s.Nodes {
@@ -162,23 +162,23 @@ func (s *scenario) renumber(from int) {
 		s.ip(n, "addr", "flush", "dev", "eth0", "scope", "global")
 	}
 	for i, n := range s.Nodes {
-		s.address(n, from+i)
-		s.route(n)
+		s.addAddress(n, from+i)
+		s.addDefaultRoute(n)
 	}
 }
 
 // A new DHCP server may change the addresses of all hosts at once. The members find each other in their common network.
 func TestAllHostsRenumbered(t *testing.T) {
 	t.Parallel()
-	s := byRoutes(t)
+	s := formDHCPCluster(t)
 	s.apply(web)
 	at := time.Now()
 	s.renumber(31)
 	s.awaitHealthy()
-	t.Logf("together again after %v", time.Since(at))
+	t.Logf("the cluster recovered after %v", time.Since(at))
 	s.watch(web4)
 
-	t.Log("and once more, by a power failure")
+	t.Log("the addresses change again during a power failure")
 	for _, n := range s.Nodes {
 		s.Must(n.Kill())
 	}
@@ -188,15 +188,18 @@ func TestAllHostsRenumbered(t *testing.T) {
 		s.Must(n.Start(s.Wait()))
 	}
 	s.awaitHealthy()
-	t.Logf("together again after %v", time.Since(at))
+	t.Logf("the cluster recovered after %v", time.Since(at))
 	s.watch(web4)
 }
 
 // If broadcasts are blocked, status shows the remedy: joining with a token.
 func TestLongRenumberedAcrossNetworks(t *testing.T) {
-	s := byRoutes(t)
+	s := formDHCPCluster(t)
 	for _, n := range s.Nodes {
-		for _, command := range []string{"add table ip t", "add chain ip t out { type filter hook output priority 0; }", "add rule ip t out ip daddr 255.255.255.255 drop"} {
+		for _, command := range []string{
+			"add table ip t", "add chain ip t out { type filter hook output priority 0; }",
+			"add rule ip t out ip daddr 255.255.255.255 drop",
+		} {
 			if out, err := n.Host.Command(t.Context(), "nft", command).CombinedOutput(); err != nil {
 				t.Fatalf("nft %s: %v: %s", command, err, out)
 			}
@@ -204,10 +207,10 @@ func TestLongRenumberedAcrossNetworks(t *testing.T) {
 	}
 	s.renumber(31)
 	for _, n := range s.Nodes {
-		s.Await(n.Name+" says what to do", func(ctx context.Context) error {
+		s.Await(n.Name+" shows the remedy", func(ctx context.Context) error {
 			status, err := n.Status(ctx)
 			if err == nil && !harness.HasCondition(status, condition.NoQuorum, "vipctl token") {
-				err = fmt.Errorf("it warns of %q", status.Conditions)
+				err = fmt.Errorf("conditions = %q", status.Conditions)
 			}
 			return err
 		})
@@ -216,7 +219,8 @@ func TestLongRenumberedAcrossNetworks(t *testing.T) {
 	s.Must(err)
 	for _, n := range s.Nodes[1:] {
 		_, err := api.Call(s.Wait(), n.Client, api.JoinRequest{Token: token.Token})
-		if err != nil && !strings.Contains(err.Error(), "continues by itself") { // until a majority is together, nobody is let in
+		if err != nil && !strings.Contains(err.Error(), "continues by itself") {
+			// Joins cannot complete until there is a quorum, so that error is expected.
 			t.Error(err)
 		}
 	}

@@ -14,20 +14,20 @@ import (
 	"vipd/e2e/lab"
 )
 
-// homes returns one group for each node, which returns to it whenever possible, and the groups' addresses.
-func homes(nodes []*harness.Node) (groups []state.Group, addrs []netip.Addr) {
+// groupPerNode returns one group per node, which prefers that node, and the groups' addresses.
+func groupPerNode(nodes []*harness.Node) (groups []state.Group, addrs []netip.Addr) {
 	for i, n := range nodes {
 		g := harness.Group("home-"+n.Name, fmt.Sprintf("10.9.0.%d", 50+i))
 		g.Priorities = map[string]int{n.Name: 200}
-		g.Damping = new(time.Duration) // none: it is to come back each time
+		g.Damping = new(time.Duration) // No damping, so that the group moves back every time.
 		groups = append(groups, g)
 		addrs = append(addrs, g.IPs()...)
 	}
 	return groups, addrs
 }
 
-// splits returns all ways to divide nodes into a minority and a majority.
-func splits(nodes []*harness.Node) (minorities [][]*harness.Node) {
+// minoritiesOf returns all ways to divide nodes into a minority and a majority.
+func minoritiesOf(nodes []*harness.Node) (minorities [][]*harness.Node) {
 	for mask := 1; mask < 1<<len(nodes); mask++ {
 		var side []*harness.Node
 		for i, n := range nodes {
@@ -42,12 +42,12 @@ func splits(nodes []*harness.Node) (minorities [][]*harness.Node) {
 	return minorities
 }
 
-// home waits until every group is served by its preferred node again.
-func (w *watch) home(groups []state.Group) {
+// awaitPreferredHolders waits until every group is served by its preferred node again.
+func (w *watch) awaitPreferredHolders(groups []state.Group) {
 	w.Helper()
 	w.awaitHealthy()
 	for i, g := range groups {
-		w.held(g.Name, w.Nodes[i], g.IPs()...)
+		w.awaitHeld(g.Name, w.Nodes[i], g.IPs()...)
 	}
 	w.settle()
 }
@@ -58,14 +58,14 @@ func (w *watch) home(groups []state.Group) {
 func TestLongPartitions(t *testing.T) {
 	t.Parallel()
 	s := formCluster(t, 5)
-	groups, addrs := homes(s.Nodes)
+	groups, addrs := groupPerNode(s.Nodes)
 	s.apply(groups...)
 	w := s.watch(addrs...)
-	w.home(groups)
-	for _, minority := range splits(s.Nodes) {
+	w.awaitPreferredHolders(groups)
+	for _, minority := range minoritiesOf(s.Nodes) {
 		for _, client := range []string{"everywhere", "with the majority", "with the minority"} {
 			s.step(fmt.Sprintf("%s, client %s", names(minority), client), func(s *scenario) {
-				(&watch{s, w.probe, w.addrs}).divide(groups, minority, client)
+				(&watch{s, w.probe, w.addrs}).runPartition(groups, minority, client)
 			})
 		}
 	}
@@ -79,22 +79,22 @@ func names(nodes []*harness.Node) string {
 	return strings.Join(all, " and ")
 }
 
-// mayBeOld reads the state from a partitioned node, whose local copy may be stale.
-func (w *watch) mayBeOld(n *harness.Node, groups []state.Group) {
+// checkStaleReads reads the state from a partitioned node, whose local copy may be stale.
+func (w *watch) checkStaleReads(n *harness.Node, groups []state.Group) {
 	w.Helper()
 	if _, err := api.Call(w.Wait(), n.Client, api.SpecRequest{}); err != nil {
-		w.Errorf("%s does not say what it knows: %v", n, err)
+		w.Errorf("local read on %s: %v", n, err)
 	}
 	if _, err := api.Call(w.Within(500*time.Millisecond), n.Client, api.SpecRequest{Consistent: true}); err == nil {
-		w.Errorf("%s, cut off, claims that nothing newer is in force", n)
+		w.Errorf("a consistent read succeeded on %s without quorum", n)
 	}
 	if _, err := api.Call(w.Within(500*time.Millisecond), n.Client, api.ApplyRequest{Groups: groups}); err == nil {
-		w.Errorf("%s, cut off, claims that the specification is in force", n)
+		w.Errorf("apply succeeded on %s without quorum", n)
 	}
 }
 
-// divide executes one partition.
-func (w *watch) divide(groups []state.Group, minority []*harness.Node, client string) {
+// runPartition executes one partition.
+func (w *watch) runPartition(groups []state.Group, minority []*harness.Node, client string) {
 	majority := w.Except(minority...)
 	sides := [][]*lab.Host{harness.HostsOf(minority...), harness.HostsOf(majority...)}
 	switch client {
@@ -105,7 +105,7 @@ func (w *watch) divide(groups []state.Group, minority []*harness.Node, client st
 	}
 	leader := w.leader()
 	at := time.Now()
-	w.step("%s apart from the rest; %s leads; client %s", names(minority), leader, client)
+	w.step("partition %s from the rest; the leader is %s; client %s", names(minority), leader, client)
 	w.Must(w.Lab.Partition(sides...))
 	for i, g := range groups {
 		addr := g.IPs()[0]
@@ -113,38 +113,38 @@ func (w *watch) divide(groups []state.Group, minority []*harness.Node, client st
 		switch {
 		case client == "with the minority":
 			// The client reaches the minority until the leases expire, and then no holder at all.
-			w.silent(addr, quietFor)
+			w.awaitUnserved(addr, downAfter)
 		case lost:
 			w.Must(w.AwaitGroup(w.Wait(), g.Name, "is held by the majority", func(g api.GroupStatus) bool {
 				return slices.ContainsFunc(majority, func(n *harness.Node) bool { return n.Name == g.Holder })
 			}))
-			w.answered("", addr)
-			w.shorter(addr, at, failoverLimit)
+			w.awaitServed("", addr)
+			w.checkDowntime(addr, at, failoverLimit)
 		}
 	}
 	if client == "with the minority" {
 		for i, g := range groups {
 			if slices.Contains(minority, w.Nodes[i]) {
-				w.taken(g.Name, w.Nodes[i])
+				w.awaitTakeover(g.Name, w.Nodes[i])
 			}
 		}
 	}
 	if client == "everywhere" && len(minority) == 1 && minority[0] == w.Nodes[0] {
-		w.mayBeOld(minority[0], groups)
+		w.checkStaleReads(minority[0], groups)
 	}
 	// Losing the leader may briefly affect its followers, but no other node may notice anything.
-	untouched := func(limit time.Duration) {
+	checkUnaffected := func(limit time.Duration) {
 		w.Helper()
 		for i, g := range groups {
 			if !slices.Contains(minority, w.Nodes[i]) && client != "with the minority" && !slices.Contains(minority, leader) {
-				w.shorter(g.IPs()[0], at, limit)
+				w.checkDowntime(g.IPs()[0], at, limit)
 			}
 		}
 	}
-	untouched(undisturbedLimit)
+	checkUnaffected(undisturbedLimit)
 	w.step("the network heals")
 	w.Must(w.Lab.Heal())
-	w.home(groups)
-	// Those whose leases the minority withdrew meanwhile replace them.
-	untouched(plannedLimit)
+	w.awaitPreferredHolders(groups)
+	// Groups whose leases the minority gave up are reacquired, which may take as long as a planned move.
+	checkUnaffected(plannedLimit)
 }

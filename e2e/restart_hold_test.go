@@ -12,27 +12,27 @@ import (
 )
 
 const (
-	// hold is the maximum duration of the restart.
-	hold = 6 * time.Second
-	// unnoticed limits the interruption by a restart during a restart-hold. The path of the packets does not change.
-	unnoticed = 20 * time.Millisecond
+	// holdDuration is the maximum duration of the restart.
+	holdDuration = 6 * time.Second
+	// holdLimit limits the interruption by a restart during a restart-hold. The path of the packets does not change.
+	holdLimit = 20 * time.Millisecond
 )
 
 // restartHold extends a node's lease for a restart.
 func (s *scenario) restartHold(n *harness.Node) {
 	s.Helper()
-	result, err := api.Call(s.Wait(), n.Client, api.RestartHoldRequest{Duration: hold})
+	result, err := api.Call(s.Wait(), n.Client, api.RestartHoldRequest{Duration: holdDuration})
 	s.Must(err)
-	if !s.warned(n) {
+	if !s.reportsHold(n) {
 		s.Errorf("%s does not warn of the hold: %q", n, s.status(n).Conditions)
 	}
-	if result.Left <= hold/2 || result.Left > hold {
-		s.Errorf("%s has %v left of a hold of %v", n, result.Left, hold)
+	if result.Left <= holdDuration/2 || result.Left > holdDuration {
+		s.Errorf("%s has %v left of a hold of %v", n, result.Left, holdDuration)
 	}
 }
 
-// warned reports whether a node's status mentions a restart-hold.
-func (s *scenario) warned(n *harness.Node) bool {
+// reportsHold reports whether a node's status mentions a restart-hold.
+func (s *scenario) reportsHold(n *harness.Node) bool {
 	s.Helper()
 	return harness.HasCondition(s.status(n), condition.RestartHold, "")
 }
@@ -45,10 +45,10 @@ func TestRestartHold(t *testing.T) {
 	n := s.leader()
 	s.move("web", n)
 	w := s.watch(web4, web6)
-	w.held("web", n, web4, web6)
-	serial := s.serial("web")
+	w.awaitHeld("web", n, web4, web6)
+	generation := s.generation("web")
 	at := time.Now()
-	w.step("%s is told to hold for %v", n, hold)
+	w.step("%s gets a restart-hold of %v", n, holdDuration)
 	s.restartHold(n)
 	w.step("%s is stopped", n)
 	s.Must(n.Terminate(s.Wait()))
@@ -59,45 +59,45 @@ func TestRestartHold(t *testing.T) {
 	w.step("%s starts again", n)
 	s.Must(n.Restart(s.Wait()))
 	s.awaitHealthy()
-	w.held("web", n, web4, web6)
+	w.awaitHeld("web", n, web4, web6)
 	w.step("the hold ends")
-	<-time.After(time.Until(at.Add(hold + time.Second)))
+	<-time.After(time.Until(at.Add(holdDuration + time.Second)))
 	s.awaitHealthy()
-	w.held("web", n, web4, web6)
-	s.Await("the hold is forgotten", func(context.Context) error {
-		if s.warned(n) {
-			return errors.New("the status speaks of it")
+	w.awaitHeld("web", n, web4, web6)
+	s.Await("the hold's warning clears", func(context.Context) error {
+		if s.reportsHold(n) {
+			return errors.New("the status still reports the hold")
 		}
 		return nil
 	})
-	w.shorter(web4, at, unnoticed)
-	w.shorter(web6, at, unnoticed)
-	if now := s.serial("web"); now != serial {
-		s.Errorf("web changed hands: serial %d, then %d", serial, now)
+	w.checkDowntime(web4, at, holdLimit)
+	w.checkDowntime(web6, at, holdLimit)
+	if now := s.generation("web"); now != generation {
+		s.Errorf("web moved: generation changed from %d to %d", generation, now)
 	}
 	other := s.Except(n)[0]
-	w.step("%s can fail over as before, even if %s, which granted so long a lease, has just started", n, other)
+	w.step("failover from %s is as fast as before, although %s, which granted the long lease, just restarted", n, other)
 	s.Must(other.Kill())
 	s.Must(other.Restart(s.Wait()))
 	s.awaitHealthy()
 	s.Must(n.Kill())
 	failed := time.Now()
-	w.taken("web", n, web4, web6)
-	w.shorter(web4, failed, failoverLimit)
+	w.awaitTakeover("web", n, web4, web6)
+	w.checkDowntime(web4, failed, failoverLimit)
 }
 
-// serial returns the serial of a group's assignment.
-func (s *scenario) serial(group string) (serial uint64) {
+// generation returns the generation of a group's assignment.
+func (s *scenario) generation(group string) (generation uint64) {
 	s.Helper()
 	s.Must(s.AwaitGroup(s.Wait(), group, "is known", func(g api.GroupStatus) bool {
-		serial = g.Generation
+		generation = g.Generation
 		return true
 	}))
-	return serial
+	return generation
 }
 
 // If the restarted daemon cannot resume the held lease, it releases the lease, and other nodes take over at once.
-func TestRestartHoldGivenUp(t *testing.T) {
+func TestRestartHoldAbandoned(t *testing.T) {
 	t.Parallel()
 	s := formCluster(t, 3)
 	s.apply(web)
@@ -106,7 +106,7 @@ func TestRestartHoldGivenUp(t *testing.T) {
 	at := time.Now()
 	s.restartHold(n)
 	s.Must(n.Terminate(s.Wait()))
-	w.step("somebody removes the fence of %s", n)
+	w.step("another program removes the fence of %s", n)
 	for _, family := range []string{"arp", "inet"} {
 		if out, err := n.Host.Command(s.Context(), "nft", "delete", "table", family, "vipd").CombinedOutput(); err != nil {
 			s.Fatalf("nft: %v: %s", err, out)
@@ -115,12 +115,12 @@ func TestRestartHoldGivenUp(t *testing.T) {
 	w.step("%s starts", n)
 	s.Must(n.Restart(s.Wait()))
 	s.awaitHealthy()
-	w.answered("", web4, web6)
-	if took := time.Since(at); took > hold {
-		s.Errorf("web came back %v after a hold of %v began", took, hold)
+	w.awaitServed("", web4, web6)
+	if took := time.Since(at); took > holdDuration {
+		s.Errorf("web came back %v after a hold of %v began", took, holdDuration)
 	}
 	next := s.holder("web")
-	w.held("web", next, web4, web6)
+	w.awaitHeld("web", next, web4, web6)
 	if s.hasAddress(n, web4) != (next == n) {
 		s.Errorf("%s holds web; %s has its address: %v", next, n, s.hasAddress(n, web4))
 	}

@@ -14,13 +14,13 @@ import (
 
 // The downtime limits allow for a busy machine. An idle machine needs at most a fifth of them.
 const (
-	// waitLimit is the limit for other conditions.
+	// waitTimeout bounds waits for everything else.
 	waitTimeout = time.Minute
 	// failoverLimit bounds the downtime when a holder fails, with the profile fast or lan.
 	failoverLimit = 2 * time.Second
 	// plannedLimit bounds the downtime of a planned move.
 	plannedLimit = 200 * time.Millisecond
-	// undisturbed bounds the downtime of a holder that a failure should not affect. Losing a lease would take longer.
+	// undisturbedLimit bounds the downtime of a holder that a failure should not affect. Losing a lease takes longer.
 	undisturbedLimit = 100 * time.Millisecond
 )
 
@@ -32,7 +32,7 @@ func newScenario(t *testing.T, c *harness.Cluster) *scenario {
 	return &scenario{&harness.Scenario{T: t, Cluster: c, Timeout: waitTimeout}}
 }
 
-// form creates a cluster of n nodes.
+// formCluster creates a cluster of n nodes and waits until it is healthy.
 func formCluster(t *testing.T, n int) *scenario {
 	t.Helper()
 	s := newScenario(t, harness.New(t, harness.Options{Nodes: n}))
@@ -40,7 +40,7 @@ func formCluster(t *testing.T, n int) *scenario {
 	return s
 }
 
-// formLAN is like form, but uses the profile lan. Its lease outlasts a slow link or a brief interruption.
+// formLANCluster is like formCluster, but uses the lan profile, whose lease outlasts a slow link or a brief outage.
 func formLANCluster(t *testing.T, n int) *scenario {
 	t.Helper()
 	s := newScenario(t, harness.New(t, harness.Options{Nodes: n, Profile: "lan"}))
@@ -54,8 +54,8 @@ func probed(g state.Group) state.Group {
 	return g
 }
 
-// part runs a part of the scenario as a subtest. The parts run one after another on the same cluster. If one fails, the
-// following ones are skipped.
+// step runs a part of the scenario as a subtest. Steps run in sequence on the same cluster, so a failed step ends the
+// test.
 func (s *scenario) step(name string, play func(*scenario)) {
 	s.Helper()
 	s.Run(name, func(t *testing.T) { play(newScenario(t, s.Cluster)) })
@@ -117,7 +117,7 @@ func (s *scenario) holder(group string) *harness.Node {
 	return n
 }
 
-// move moves a group to a node, after the leader knows that the node can hold it.
+// move moves a group to a node, once the leader considers that node eligible.
 func (s *scenario) move(group string, to *harness.Node) {
 	s.Helper()
 	s.Must(s.AwaitGroup(s.Wait(), group, "can be held by "+to.Name, func(g api.GroupStatus) bool {
@@ -131,7 +131,7 @@ func (s *scenario) tryMove(group string, to *harness.Node) error {
 	return err
 }
 
-// drain drains a node, or ends that.
+// drain drains or undrains a node.
 func (s *scenario) drain(n *harness.Node, on bool) {
 	s.Helper()
 	s.Must(api.Do(s.Wait(), s.leader().Client, api.DrainRequest{Node: n.Name, On: on}))
@@ -147,7 +147,7 @@ func (s *scenario) ip(n *harness.Node, args ...string) string {
 	return string(bytes.TrimSpace(out))
 }
 
-// carries reports whether a node's host has an address, whether its fence is open or not.
+// hasAddress reports whether an address is configured on a node's host, even if the fence blocks it.
 func (s *scenario) hasAddress(n *harness.Node, addr netip.Addr) bool {
 	s.Helper()
 	return s.ip(n, "-o", "addr", "show", "to", addr.String()) != ""

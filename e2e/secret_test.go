@@ -19,7 +19,7 @@ func (s *scenario) awaitRotation(by, waitsFor *harness.Node) {
 	s.Await("the rotation waits for "+waitsFor.Name, func(ctx context.Context) error {
 		status, err := api.Call(ctx, by.Client, api.SecretStatusRequest{})
 		if err == nil && (status.Rotation == nil || fmt.Sprint(status.Rotation.Waiting) != "["+waitsFor.Name+"]") {
-			err = fmt.Errorf("it says %+v", status.Rotation)
+			err = fmt.Errorf("rotation = %+v", status.Rotation)
 		}
 		return err
 	})
@@ -43,12 +43,14 @@ func TestRotateTheSecret(t *testing.T) {
 	n := s.Except(missed)[0]
 	s.move("web", n)
 	w := s.watch(web4)
-	w.held("web", n, web4)
-	former, err := api.Call(s.Wait(), n.Client, api.TokenRequest{WithSecret: true})
+	w.awaitHeld("web", n, web4)
+	oldToken, err := api.Call(s.Wait(), n.Client, api.TokenRequest{WithSecret: true})
 	s.Must(err)
-	formerOnce, err := api.Call(s.Wait(), n.Client, api.TokenRequest{})
+	oldSingleUse, err := api.Call(s.Wait(), n.Client, api.TokenRequest{})
 	s.Must(err)
-	first, lost, at := s.fingerprint(n), s.losses(), time.Now()
+	first := s.fingerprint(n)
+	lost := s.nodeFailures()
+	at := time.Now()
 
 	w.step("the secret is rotated")
 	_, err = api.Call(s.Wait(), missed.Client, api.SecretRotateRequest{})
@@ -58,11 +60,11 @@ func TestRotateTheSecret(t *testing.T) {
 			t.Errorf("%s uses the secret %s, %s the secret %s; before it was %s", other, got, n, s.fingerprint(n), first)
 		}
 	}
-	if got := s.losses(); got != lost {
-		t.Errorf("%d nodes fell silent", got-lost)
+	if got := s.nodeFailures(); got != lost {
+		t.Errorf("%d nodes were declared failed", got-lost)
 	}
 
-	w.step("it is rotated without %s, which is off", missed)
+	w.step("the secret is rotated while %s is down", missed)
 	s.Must(missed.Kill())
 	rotated := make(chan error, 1)
 	go func() {
@@ -74,69 +76,73 @@ func TestRotateTheSecret(t *testing.T) {
 	s.Must(err)
 	s.Must(<-rotated)
 	s.Must(missed.Start(s.Wait()))
-	s.Await("it says that it missed the rotation, and so do the others", func(context.Context) error {
-		theirs := s.status(n).Conditions
-		if own := s.status(missed).Conditions; !own.Has(condition.SecretOutdated, missed.Name) || !theirs.Has(condition.SecretOutdated, missed.Name) {
-			return fmt.Errorf("it says %q, and %s %q", own, n, theirs)
+	s.Await("all nodes report the outdated secret", func(context.Context) error {
+		others := s.status(n).Conditions
+		if own := s.status(missed).Conditions; !own.Has(condition.SecretOutdated, missed.Name) ||
+			!others.Has(condition.SecretOutdated, missed.Name) {
+			return fmt.Errorf("its own conditions = %q; those of %s = %q", own, n, others)
 		}
 		return nil
 	})
-	stranger, err := s.AddHost(s.Wait(), "stranger", harness.NodeOptions{Name: missed.Name})
+	newcomer, err := s.AddHost(s.Wait(), "newcomer", harness.NodeOptions{Name: missed.Name})
 	s.Must(err)
-	for what, token := range map[string]api.TokenText{"a former token": former, "one for a node that was not used": formerOnce} {
-		if _, err := api.Call(s.Wait(), stranger.Client, api.JoinRequest{Token: token.Token}); err == nil || !strings.Contains(err.Error(), "rotated") {
+	for what, token := range map[string]api.TokenText{"an old token": oldToken, "an old single-use token": oldSingleUse} {
+		if _, err := api.Call(s.Wait(), newcomer.Client, api.JoinRequest{Token: token.Token}); err == nil ||
+			!strings.Contains(err.Error(), "rotated") {
 			t.Errorf("join with %s: %v", what, err)
 		}
 	}
 	token, err := api.Call(s.Wait(), n.Client, api.TokenRequest{})
 	s.Must(err)
-	if _, err := api.Call(s.Wait(), stranger.Client, api.JoinRequest{Token: token.Token}); err == nil || !strings.Contains(err.Error(), "is already a member") {
+	_, err = api.Call(s.Wait(), newcomer.Client, api.JoinRequest{Token: token.Token})
+	if err == nil || !strings.Contains(err.Error(), "is already a member") {
 		t.Errorf("join under a member's name: %v", err)
 	}
 	// This does not use up the token.
 	result, err := api.Call(s.Wait(), missed.Client, api.JoinRequest{Token: token.Token})
 	s.Must(err)
 	if !result.Already {
-		t.Errorf("%s is another node than before: %+v", missed, result)
+		t.Errorf("%s joined as a new node: %+v", missed, result)
 	}
-	if _, err := api.Call(s.Wait(), stranger.Client, api.JoinRequest{Token: token.Token}); err == nil || !strings.Contains(err.Error(), "used already") {
+	_, err = api.Call(s.Wait(), newcomer.Client, api.JoinRequest{Token: token.Token})
+	if err == nil || !strings.Contains(err.Error(), "used already") {
 		t.Errorf("join with a token that was used: %v", err)
 	}
-	s.Must(stranger.Kill())
-	w.held("web", n, web4)
-	w.shorter(web4, at, undisturbedLimit)
+	s.Must(newcomer.Kill())
+	w.awaitHeld("web", n, web4)
+	w.checkDowntime(web4, at, undisturbedLimit)
 
-	w.step("the leader is killed while a rotation waits, and goes on after its start")
+	w.step("the leader is killed while a rotation waits, and resumes it after its restart")
 	leader := s.leader()
-	off := s.Except(leader, stranger)[0]
-	s.Must(off.Kill())
+	stopped := s.Except(leader, newcomer)[0]
+	s.Must(stopped.Kill())
 	before := s.fingerprint(leader)
 	waiting := make(chan error, 1)
 	go func() {
 		_, err := api.Call(s.Wait(), leader.Client, api.SecretRotateRequest{})
 		waiting <- err
 	}()
-	asked := s.Except(leader, stranger, off)[0]
-	s.awaitRotation(asked, off)
+	follower := s.Except(leader, newcomer, stopped)[0]
+	s.awaitRotation(follower, stopped)
 	for _, aborted := range []bool{true, false} {
-		result, err := api.Call(s.Wait(), asked.Client, api.SecretRotateRequest{Abort: true})
+		result, err := api.Call(s.Wait(), follower.Client, api.SecretRotateRequest{Abort: true})
 		s.Must(err)
 		if result.Aborted != aborted || result.Fingerprint != before {
-			t.Errorf("given up: %+v; the secret was %s", result, before)
+			t.Errorf("abort = %+v; want the previous secret %s", result, before)
 		}
 	}
 	if err := <-waiting; err == nil || !strings.Contains(err.Error(), "aborted") {
-		t.Errorf("who waits for a rotation that is given up is told %v", err)
+		t.Errorf("the aborted rotation returned %v, want an error that says so", err)
 	}
 	if _, err := api.Call(s.Within(2*time.Second), leader.Client, api.SecretRotateRequest{}); err == nil {
-		t.Error("it was rotated without a node that is off")
+		t.Error("the rotation finished although a node is down")
 	}
 	s.Must(leader.Kill())
-	for _, again := range []*harness.Node{off, leader} {
-		s.Must(again.Start(s.Wait()))
+	for _, node := range []*harness.Node{stopped, leader} {
+		s.Must(node.Start(s.Wait()))
 	}
-	s.Await("all have another secret", func(context.Context) error {
-		for _, other := range []*harness.Node{off, leader, missed} {
+	s.Await("all nodes have the new secret", func(context.Context) error {
+		for _, other := range []*harness.Node{stopped, leader, missed} {
 			status, err := api.Call(s.Wait(), other.Client, api.SecretStatusRequest{})
 			if err != nil || status.Rotation != nil || status.Fingerprint == before {
 				return errors.Join(err, fmt.Errorf("%s: %+v", other, status))

@@ -22,8 +22,8 @@ import (
 // daemonUser is a user ID that exists on no host, so it gives the daemon no privileges.
 const daemonUser = 64321
 
-// granted returns the capabilities in the unit, in the format of setpriv(1).
-func granted(t *testing.T) string {
+// unitCapabilities returns the capabilities in the unit, in the format of setpriv(1).
+func unitCapabilities(t *testing.T) string {
 	t.Helper()
 	unit, err := os.ReadFile("../packaging/vipd.service")
 	if err != nil {
@@ -38,28 +38,28 @@ func granted(t *testing.T) string {
 
 // unprivileged returns a command that runs a daemon like the unit: as a user with only the unit's capabilities.
 func unprivileged(t *testing.T, environment ...string) []string {
-	caps := granted(t)
+	caps := unitCapabilities(t)
 	user := fmt.Sprint(daemonUser)
 	return append(append([]string{"env"}, environment...),
 		"setpriv", "--reuid", user, "--regid", user, "--clear-groups", "--no-new-privs",
 		"--bounding-set", "-all,"+caps, "--inh-caps", "-all,"+caps, "--ambient-caps", "-all,"+caps)
 }
 
-// give makes the daemon's user the owner of a host's directory.
-func give(h *lab.Host) (string, error) {
+// chownHostDir makes the daemon's user the owner of a host's directory.
+func chownHostDir(h *lab.Host) (string, error) {
 	if err := os.Chmod(filepath.Dir(h.Dir), 0o711); err != nil {
 		return "", err
 	}
 	return "", os.Chown(h.Dir, daemonUser, daemonUser)
 }
 
-// manager receives the messages of sd_notify(3).
-type manager struct {
-	mu   sync.Mutex
-	said []string
+// notifyListener receives the messages of sd_notify(3).
+type notifyListener struct {
+	mu       sync.Mutex
+	messages []string
 }
 
-func listen(t *testing.T) (*manager, string) {
+func listenForNotify(t *testing.T) (*notifyListener, string) {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "vipd-notify")
 	if err != nil {
@@ -77,7 +77,7 @@ func listen(t *testing.T) (*manager, string) {
 	if err := os.Chmod(path, 0o666); err != nil {
 		t.Fatal(err)
 	}
-	m := &manager{}
+	m := &notifyListener{}
 	go func() {
 		buffer := make([]byte, 4096)
 		for {
@@ -86,30 +86,30 @@ func listen(t *testing.T) (*manager, string) {
 				return
 			}
 			m.mu.Lock()
-			m.said = append(m.said, string(buffer[:n]))
+			m.messages = append(m.messages, string(buffer[:n]))
 			m.mu.Unlock()
 		}
 	}()
 	return m, path
 }
 
-// hears waits for a message that contains all of some texts, and discards the earlier ones.
-func (m *manager) hears(s *scenario, texts ...string) {
+// awaitMessage waits for a message that contains all of some texts, and discards the earlier ones.
+func (m *notifyListener) awaitMessage(s *scenario, texts ...string) {
 	s.Helper()
-	s.Await(fmt.Sprintf("the service manager is told %q", texts), func(context.Context) error {
+	s.Await(fmt.Sprintf("the service manager receives %q", texts), func(context.Context) error {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		for i, said := range m.said {
+		for i, message := range m.messages {
 			all := true
 			for _, text := range texts {
-				all = all && strings.Contains(said, text)
+				all = all && strings.Contains(message, text)
 			}
 			if all {
-				m.said = m.said[i+1:]
+				m.messages = m.messages[i+1:]
 				return nil
 			}
 		}
-		return fmt.Errorf("it was told %q", m.said)
+		return fmt.Errorf("received %q", m.messages)
 	})
 }
 
@@ -119,57 +119,64 @@ func (m *manager) hears(s *scenario, texts ...string) {
 func TestUnprivileged(t *testing.T) {
 	t.Parallel()
 	dir := scriptDir(t)
-	script(t, dir, "rights", `[ "$(id -u)" != "$(stat -c %u /proc/$PPID)" ] && [ "$(id -u)" != 0 ] && grep -q '^CapEff:.0000000000000000$' /proc/self/status || { id; grep Cap /proc/self/status | tr '\n' ' '; exit 1; }`)
+	script(t, dir, "privileges", `[ "$(id -u)" != "$(stat -c %u /proc/$PPID)" ] && [ "$(id -u)" != 0 ] &&
+grep -q '^CapEff:.0000000000000000$' /proc/self/status || { id; grep Cap /proc/self/status | tr '\n' ' '; exit 1; }`)
 	script(t, dir, "hangs", "sleep 600")
 	s := newScenario(t, harness.New(t, harness.Options{
-		Nodes: 1, Wrapper: unprivileged(t), Prepare: give, Config: "script_dirs: [" + dir + "]\n",
+		Nodes: 1, Wrapper: unprivileged(t), Prepare: chownHostDir, Config: "script_dirs: [" + dir + "]\n",
 	}))
 	n := s.Nodes[0]
 	g := harness.Group("web", web4.String()+"/24")
 	g.VRRP = &state.VRRP{RouterID: 51, Version: 2, AdvertInt: time.Second, VirtualMAC: true}
-	g.Checks = []state.CheckUse{{Name: "rights"}, {Name: "init"}, {Name: "hangs", Weight: -1}, {Name: "gateway"}, {Name: "neighbour4"}, {Name: "neighbour6"}}
+	g.Checks = []state.CheckUse{
+		{Name: "privileges"}, {Name: "init"}, {Name: "hangs", Weight: -1}, {Name: "gateway"},
+		{Name: "neighbour4"}, {Name: "neighbour6"},
+	}
 	gateway := s.Lab.Client
-	hangs := every("hangs", state.Check{Script: &state.ScriptCheck{Path: dir + "/hangs"}})
+	hangs := fastCheck("hangs", state.Check{Script: &state.ScriptCheck{Path: dir + "/hangs"}})
 	hangs.Timeout = 200 * time.Millisecond
 	_, err := api.Call(s.Wait(), n.Client, api.ApplyRequest{Groups: []state.Group{g}, Checks: []state.Check{
-		every("rights", state.Check{Script: &state.ScriptCheck{Path: dir + "/rights"}}),
-		every("init", state.Check{Process: &state.ProcessCheck{Name: "vipd", Quorum: 1}}),
-		every("gateway", state.Check{Ping: &state.PingCheck{Address: gateway.IPv4.Addr().String(), Count: 3, Answers: 2}}),
-		every("neighbour4", state.Check{ARP: &state.ARPCheck{Address: gateway.IPv4.Addr().String(), Interface: "eth0"}}),
-		every("neighbour6", state.Check{ARP: &state.ARPCheck{Address: gateway.IPv6.Addr().String(), Interface: "eth0"}}),
+		fastCheck("privileges", state.Check{Script: &state.ScriptCheck{Path: dir + "/privileges"}}),
+		fastCheck("init", state.Check{Process: &state.ProcessCheck{Name: "vipd", Quorum: 1}}),
+		fastCheck("gateway",
+			state.Check{Ping: &state.PingCheck{Address: gateway.IPv4.Addr().String(), Count: 3, Answers: 2}}),
+		fastCheck("neighbour4", state.Check{ARP: &state.ARPCheck{Address: gateway.IPv4.Addr().String(), Interface: "eth0"}}),
+		fastCheck("neighbour6", state.Check{ARP: &state.ARPCheck{Address: gateway.IPv6.Addr().String(), Interface: "eth0"}}),
 		hangs,
 	}})
 	s.Must(err)
-	s.Must(s.AwaitGroup(s.Wait(), "web", "is carried by the master", func(g api.GroupStatus) bool { return g.VRRP != nil && g.VRRP.State == "MASTER" }))
+	s.Must(s.AwaitGroup(s.Wait(), "web", "is in state MASTER", func(g api.GroupStatus) bool {
+		return g.VRRP != nil && g.VRRP.State == "MASTER"
+	}))
 	s.Await("the address is on the virtual MAC", func(context.Context) error {
 		if out := s.ip(n, "-o", "addr", "show", "vrrp.51"); !strings.Contains(out, web4.String()) {
-			return fmt.Errorf("there is %s", out)
+			return fmt.Errorf("addresses: %s", out)
 		}
 		return nil
 	})
-	s.Await("the checks say what they should", func(ctx context.Context) error {
+	s.Await("the checks have the expected results", func(ctx context.Context) error {
 		list, err := api.Call(ctx, n.Client, api.ChecksRequest{})
 		if err != nil {
 			return err
 		}
 		for _, c := range list.Checks {
 			if len(c.Nodes) != 1 || (c.Nodes[0].State == "ok") != (c.Name != "hangs") || c.Nodes[0].State == "waiting" {
-				return fmt.Errorf("%s says %+v", c.Name, c.Nodes)
+				return fmt.Errorf("results of %s = %+v", c.Name, c.Nodes)
 			}
 		}
 		return nil
 	})
-	s.Await("scripts that hung are gone", func(context.Context) error { return atMost(dir+"/hangs", 2) })
-	for _, complaint := range []string{"operation not permitted", "permission denied", "may cost this node its lease"} {
-		if strings.Contains(n.Log(1<<20), complaint) {
-			t.Errorf("the daemon says %q", complaint)
+	s.Await("scripts that hung are gone", func(context.Context) error { return checkProcessCount(dir+"/hangs", 2) })
+	for _, message := range []string{"operation not permitted", "permission denied", "may cost this node its lease"} {
+		if strings.Contains(n.Log(1<<20), message) {
+			t.Errorf("the daemon logged %q", message)
 		}
 	}
 	s.Must(n.Terminate(s.Wait()))
 }
 
-// atMost returns an error if more processes than that have a word in their command line.
-func atMost(word string, limit int) error {
+// checkProcessCount returns an error if more than limit processes have word in their command line.
+func checkProcessCount(word string, limit int) error {
 	lines, err := filepath.Glob("/proc/[0-9]*/cmdline")
 	if err != nil {
 		return err
@@ -186,64 +193,66 @@ func atMost(word string, limit int) error {
 	return nil
 }
 
-// Tests the messages to systemd and the effects of a reload: some changes take effect at once, others are listed, and
-// an invalid file changes nothing.
+// The daemon notifies systemd of its state. A reload applies some changes immediately and lists those that need a
+// restart; an invalid file changes nothing.
 func TestService(t *testing.T) {
 	t.Parallel()
-	m, socket := listen(t)
+	m, socket := listenForNotify(t)
 	s := newScenario(t, harness.New(t, harness.Options{
-		Nodes: 1, Prepare: give,
+		Nodes: 1, Prepare: chownHostDir,
 		Wrapper: unprivileged(t, "NOTIFY_SOCKET="+socket, "WATCHDOG_USEC=400000"),
 	}))
 	n := s.Nodes[0]
-	m.hears(s, "READY=1", "STATUS=")
-	m.hears(s, "STATUS=member of cluster")
-	m.hears(s, "WATCHDOG=1")
+	m.awaitMessage(s, "READY=1", "STATUS=")
+	m.awaitMessage(s, "STATUS=member of cluster")
+	m.awaitMessage(s, "WATCHDOG=1")
 
-	t.Log("a file with changes, one of which takes a restart")
+	t.Log("reload changes, one of which needs a restart")
 	original, err := os.ReadFile(n.NodeFile)
 	s.Must(err)
-	s.Must(os.WriteFile(n.NodeFile, append(original, "log: {level: debug}\nscript_dirs: []\nrealtime: false\nlabels: {rack: b}\n"...), 0o644))
+	s.Must(os.WriteFile(n.NodeFile,
+		append(original, "log: {level: debug}\nscript_dirs: []\nrealtime: false\nlabels: {rack: b}\n"...), 0o644))
 	s.Must(syscall.Kill(n.Process().Pid, syscall.SIGHUP))
-	m.hears(s, "RELOADING=1", "MONOTONIC_USEC=")
-	m.hears(s, "READY=1", "STATUS=member of cluster", "restart required: realtime")
+	m.awaitMessage(s, "RELOADING=1", "MONOTONIC_USEC=")
+	m.awaitMessage(s, "READY=1", "STATUS=member of cluster", "restart required: realtime")
 	result, err := api.Call(s.Wait(), n.Client, api.ReloadRequest{})
 	s.Must(err)
 	if len(result.Changes) != 1 || result.Changes[0].Key != "realtime" || result.Changes[0].Live {
-		t.Errorf("a second reload finds %+v", result.Changes)
+		t.Errorf("second reload = %+v, want only the pending restart", result.Changes)
 	}
 	if log := n.Log(1 << 20); !strings.Contains(log, "level=DEBUG") || !strings.Contains(log, "key=script_dirs") {
-		t.Errorf("the level, or what was applied, is not in the log")
+		t.Errorf("the log lacks debug messages or the applied keys")
 	}
 	s.Await("the cluster knows the label", func(ctx context.Context) error {
 		status, err := n.Status(ctx)
 		if err == nil && (len(status.Nodes) != 1 || status.Nodes[0].Labels["rack"] != "b") {
-			err = fmt.Errorf("it says %+v", status.Nodes)
+			err = fmt.Errorf("nodes = %+v", status.Nodes)
 		}
 		return err
 	})
 
-	t.Log("a file with a mistake")
+	t.Log("reload an invalid file")
 	s.Must(os.WriteFile(n.NodeFile, append(original, "fence: of\n"...), 0o644))
 	s.Must(syscall.Kill(n.Process().Pid, syscall.SIGHUP))
-	m.hears(s, "READY=1", "the node file did not take effect: "+n.NodeFile, "fence")
-	if _, err := api.Call(s.Wait(), n.Client, api.ReloadRequest{}); err == nil || !strings.Contains(err.Error(), "of is not a valid choice") {
-		t.Errorf("reload says %v", err)
+	m.awaitMessage(s, "READY=1", "the node file did not take effect: "+n.NodeFile, "fence")
+	_, err = api.Call(s.Wait(), n.Client, api.ReloadRequest{})
+	if err == nil || !strings.Contains(err.Error(), "of is not a valid choice") {
+		t.Errorf("reload = %v, want a validation error", err)
 	}
 	if status, err := n.Status(s.Wait()); err != nil || !status.Quorum {
-		t.Errorf("after a wrong file: %+v, %v", status, err)
+		t.Errorf("status after an invalid file: %+v, %v", status, err)
 	}
-	m.hears(s, "WATCHDOG=1")
+	m.awaitMessage(s, "WATCHDOG=1")
 
-	t.Log("the file as it was")
+	t.Log("reload the original file")
 	s.Must(os.WriteFile(n.NodeFile, original, 0o644))
 	result, err = api.Call(s.Wait(), n.Client, api.ReloadRequest{})
 	s.Must(err)
 	for _, c := range result.Changes {
 		if !c.Live {
-			t.Errorf("%+v takes a restart, although the daemon runs with it", c)
+			t.Errorf("%+v needs a restart, although it restores the running value", c)
 		}
 	}
 	s.Must(n.Terminate(s.Wait()))
-	m.hears(s, "STOPPING=1")
+	m.awaitMessage(s, "STOPPING=1")
 }

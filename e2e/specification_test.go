@@ -56,49 +56,51 @@ func TestTenGroups(t *testing.T) {
 	load := map[string]int{}
 	for _, g := range groups {
 		load[held[g.Name]]++
-		w.answered(held[g.Name], g.IPs()...)
+		w.awaitServed(held[g.Name], g.IPs()...)
 	}
 	for _, n := range s.Nodes {
 		if load[n.Name] < 3 || load[n.Name] > 4 {
 			t.Errorf("%s holds %d groups, want 3 or 4 of 10: %v", n, load[n.Name], held)
 		}
 	}
-	w.step("a second apply of the same changes nothing")
+	w.step("applying the same groups again changes nothing")
 	result, err := s.Apply(s.Wait(), groups...)
 	s.Must(err)
 	if result.Diff.Changed {
-		t.Errorf("it made the difference %+v", result.Diff)
+		t.Errorf("diff = %+v, want none", result.Diff)
 	}
 	if diff := cmp.Diff(held, s.holders()); diff != "" {
 		t.Errorf("holders (-before +after)\n%s", diff)
 	}
-	w.step("two operators change it at once: the second is refused")
+	w.step("of two concurrent edits, the second is refused")
 	client := s.Nodes[1].Client
 	got, err := api.Call(s.Wait(), client, api.SpecRequest{Consistent: true})
 	s.Must(err)
 	s.apply(groups[1:]...)
-	if _, err = api.Call(s.Wait(), client, api.ApplyRequest{Groups: groups[:5], Revision: &got.Revision}); err == nil || !strings.Contains(err.Error(), "--force") {
-		t.Errorf("a change that is based on the former revision: %v", err)
+	_, err = api.Call(s.Wait(), client, api.ApplyRequest{Groups: groups[:5], Revision: &got.Revision})
+	if err == nil || !strings.Contains(err.Error(), "--force") {
+		t.Errorf("apply with a stale revision = %v, want a refusal", err)
 	}
-	w.step("one group is set, and one deleted, beside the others")
+	w.step("a partial apply adds one group and deletes another")
 	_, err = api.Call(s.Wait(), client, api.ApplyRequest{Partial: true, Groups: groups[:1], Delete: []string{"g9"}})
 	s.Must(err)
-	if diff := cmp.Diff([]string{"g0", "g1", "g2", "g3", "g4", "g5", "g6", "g7", "g8"}, slices.Sorted(maps.Keys(s.holders()))); diff != "" {
+	want := []string{"g0", "g1", "g2", "g3", "g4", "g5", "g6", "g7", "g8"}
+	if diff := cmp.Diff(want, slices.Sorted(maps.Keys(s.holders()))); diff != "" {
 		t.Errorf("groups (-want +got)\n%s", diff)
 	}
-	w.step("nothing is served any more")
+	w.step("all groups are deleted")
 	s.apply()
 	for _, addr := range addrs {
 		for _, n := range s.Nodes {
 			if s.hasAddress(n, addr) {
-				t.Errorf("%s has %s although no group has", n, addr)
+				t.Errorf("%s still has %s", n, addr)
 			}
 		}
 	}
 }
 
 // An invalid specification is rejected with the reason, and nothing changes.
-func TestWrongSpecification(t *testing.T) {
+func TestInvalidSpecification(t *testing.T) {
 	t.Parallel()
 	s := formCluster(t, 1)
 	s.apply(web)
@@ -112,14 +114,17 @@ func TestWrongSpecification(t *testing.T) {
 		groups []state.Group
 		reason string
 	}{
-		"an address twice":    {[]state.Group{web, duplicate}, web4.String()},
-		"a group twice":       {[]state.Group{web, web}, "web"},
-		"no name":             {[]state.Group{web, unnamed}, "name"},
-		"loopback address":    {[]state.Group{web, harness.Group("lo", "127.0.0.9/8")}, "not a host address"},
-		"multicast address":   {[]state.Group{web, harness.Group("mc", "224.0.0.18/32")}, "not a host address"},
-		"network's address":   {[]state.Group{web, harness.Group("net", "10.9.0.0/24")}, "not a host address"},
-		"priority of 255":     {[]state.Group{priority}, "255"},
-		"a member's address":  {[]state.Group{web, harness.Group("own", s.Nodes[0].Host.IPv4.Addr().String())}, "groups[own].addresses[0]: " + s.Nodes[0].Host.IPv4.Addr().String() + " is the cluster address of node1"},
+		"duplicate address": {[]state.Group{web, duplicate}, web4.String()},
+		"duplicate group":   {[]state.Group{web, web}, "web"},
+		"no name":           {[]state.Group{web, unnamed}, "name"},
+		"loopback address":  {[]state.Group{web, harness.Group("lo", "127.0.0.9/8")}, "not a host address"},
+		"multicast address": {[]state.Group{web, harness.Group("mc", "224.0.0.18/32")}, "not a host address"},
+		"network's address": {[]state.Group{web, harness.Group("net", "10.9.0.0/24")}, "not a host address"},
+		"priority of 255":   {[]state.Group{priority}, "255"},
+		"a member's address": {
+			[]state.Group{web, harness.Group("own", s.Nodes[0].Host.IPv4.Addr().String())},
+			"groups[own].addresses[0]: " + s.Nodes[0].Host.IPv4.Addr().String() + " is the cluster address of node1",
+		},
 		"group without addrs": {[]state.Group{web, harness.Group("empty")}, "empty"},
 	} {
 		_, err := api.Call(s.Wait(), s.Nodes[0].Client, api.ApplyRequest{Groups: tt.groups})
@@ -129,9 +134,10 @@ func TestWrongSpecification(t *testing.T) {
 	}
 	s.ip(s.Nodes[0], "route", "add", "default", "via", "10.9.0.99")
 	s.Await("the gateway's address is refused", func(ctx context.Context) error {
-		_, err := api.Call(ctx, s.Nodes[0].Client, api.ApplyRequest{Groups: []state.Group{web, harness.Group("gw", "10.9.0.99")}, DryRun: true})
+		_, err := api.Call(ctx, s.Nodes[0].Client,
+			api.ApplyRequest{Groups: []state.Group{web, harness.Group("gw", "10.9.0.99")}, DryRun: true})
 		if err == nil || !strings.Contains(err.Error(), "groups[gw].addresses[0]: 10.9.0.99 is the gateway of node1") {
-			return errors.Join(errors.New("it is not"), err)
+			return errors.Join(errors.New("not refused as a gateway"), err)
 		}
 		return nil
 	})
@@ -141,7 +147,7 @@ func TestWrongSpecification(t *testing.T) {
 		t.Errorf("specification (-before +after)\n%s", diff)
 	}
 	w := s.watch(web4, web6)
-	w.answered("node1", web4, web6)
+	w.awaitServed("node1", web4, web6)
 }
 
 // Groups change while they are held: addresses are added, removed, and moved to another group, on the same node or not.
@@ -155,21 +161,21 @@ func TestChangedGroups(t *testing.T) {
 	w := s.watch(web4, web6, extra)
 	w.step("an address moves from web on node1 to db on node2")
 	s.apply(harness.Group("web", web6.String()), harness.Group("db", extra.String(), web4.String()))
-	w.held("db", s.Nodes[1], web4, extra)
-	w.held("web", s.Nodes[0], web6)
+	w.awaitHeld("db", s.Nodes[1], web4, extra)
+	w.awaitHeld("web", s.Nodes[0], web6)
 	if s.hasAddress(s.Nodes[0], web4) {
 		t.Errorf("node1 still has %s", web4)
 	}
 	w.settle()
-	w.step("and back, while db takes another")
+	w.step("the address moves back, and db gets a new one")
 	other := netip.MustParseAddr("10.9.0.61")
 	s.apply(web, harness.Group("db", other.String()))
-	w.held("web", s.Nodes[0], web4, web6)
-	w.silent(extra, quietFor)
+	w.awaitHeld("web", s.Nodes[0], web4, web6)
+	w.awaitUnserved(extra, downAfter)
 	if !s.hasAddress(s.Nodes[1], other) || s.hasAddress(s.Nodes[1], extra) || s.hasAddress(s.Nodes[1], web4) {
 		t.Errorf("node2 has %s", s.ip(s.Nodes[1], "-o", "addr"))
 	}
-	w.step("a group of IPv6 alone")
+	w.step("an IPv6-only group fails over")
 	six := netip.MustParseAddr("fd09::50:6")
 	s.apply(harness.Group("six", six.String()))
 	w6 := s.watch(six)
@@ -177,8 +183,8 @@ func TestChangedGroups(t *testing.T) {
 	n := s.holder("six")
 	w6.step("%s is killed", n)
 	s.Must(n.Kill())
-	w6.taken("six", n, six)
-	w6.shorter(six, at, failoverLimit)
+	w6.awaitTakeover("six", n, six)
+	w6.checkDowntime(six, at, failoverLimit)
 }
 
 // A node without the interface of a group cannot hold it. If no node has it, apply refuses that, or reports it if it is forced.
@@ -188,15 +194,18 @@ func TestUnknownInterface(t *testing.T) {
 	s.ip(s.Nodes[2], "link", "add", "lan7", "type", "veth", "peer", "name", "lan7b")
 	s.ip(s.Nodes[2], "link", "set", "lan7", "up")
 	s.ip(s.Nodes[2], "link", "set", "lan7b", "up")
-	on := func(name, ifi, addr string) state.Group {
+	groupOn := func(name, ifi, addr string) state.Group {
 		g := harness.Group(name, addr)
-		g.Interface, g.Addresses[0].Interface = ifi, ifi
+		g.Interface = ifi
+		g.Addresses[0].Interface = ifi
 		return g
 	}
-	t.Log("only node3 has lan7, nobody has lan8")
-	groups := []state.Group{on("seven", "lan7", "10.77.0.1"), on("eight", "lan8", "10.88.0.1")}
-	if _, err := s.Apply(s.Wait(), groups...); err == nil || !strings.Contains(err.Error(), "groups[eight].interface: no node could hold eight") || strings.Contains(err.Error(), "seven") {
-		t.Errorf("apply says %v", err)
+	t.Log("only node3 has lan7, and no node has lan8")
+	groups := []state.Group{groupOn("seven", "lan7", "10.77.0.1"), groupOn("eight", "lan8", "10.88.0.1")}
+	_, err := s.Apply(s.Wait(), groups...)
+	if err == nil || !strings.Contains(err.Error(), "groups[eight].interface: no node could hold eight") ||
+		strings.Contains(err.Error(), "seven") {
+		t.Errorf("apply = %v, want a refusal of group eight only", err)
 	}
 	force := func() api.ApplyResult {
 		result, err := api.Call(s.Wait(), s.leader().Client, api.ApplyRequest{Groups: groups, Force: true})
@@ -218,14 +227,15 @@ func TestUnknownInterface(t *testing.T) {
 		}
 	}
 	s.Must(s.AwaitHolder(s.Wait(), "seven", s.Nodes[2]))
-	s.Must(s.AwaitGroup(s.Wait(), "seven", "has its reasons", lacks("lan7", "node1", "node2")))
-	s.Must(s.AwaitGroup(s.Wait(), "eight", "has its reasons", lacks("lan8", "node1", "node2", "node3")))
-	s.Must(s.AwaitGroup(s.Wait(), "eight", "is held by nobody", func(g api.GroupStatus) bool { return g.Holder == "" }))
+	s.Must(s.AwaitGroup(s.Wait(), "seven", "reports the missing interface", lacks("lan7", "node1", "node2")))
+	s.Must(s.AwaitGroup(s.Wait(), "eight", "reports the missing interface", lacks("lan8", "node1", "node2", "node3")))
+	s.Must(s.AwaitGroup(s.Wait(), "eight", "has no holder", func(g api.GroupStatus) bool { return g.Holder == "" }))
 	result := force()
-	if len(result.Unheld) != 1 || !strings.HasPrefix(result.Unheld[0], "eight:") || !strings.Contains(result.Unheld[0], "lan8") {
-		t.Errorf("apply says that these are not held: %q", result.Unheld)
+	if len(result.Unheld) != 1 || !strings.HasPrefix(result.Unheld[0], "eight:") ||
+		!strings.Contains(result.Unheld[0], "lan8") {
+		t.Errorf("unheld groups = %q, want only eight", result.Unheld)
 	}
-	t.Log("node3 loses it")
+	t.Log("node3 loses lan7")
 	s.ip(s.Nodes[2], "link", "del", "lan7")
-	s.Must(s.AwaitGroup(s.Wait(), "seven", "is held by nobody", func(g api.GroupStatus) bool { return g.Holder == "" }))
+	s.Must(s.AwaitGroup(s.Wait(), "seven", "has no holder", func(g api.GroupStatus) bool { return g.Holder == "" }))
 }

@@ -22,7 +22,7 @@ import (
 	"vipd/e2e/lab"
 )
 
-// serve starts nginx on a node as a single process. It returns the node's name.
+// serve starts nginx on a node as a single process. Its page contains the node's name.
 func (s *scenario) serve(n *harness.Node) *lab.Process {
 	s.Helper()
 	program, err := exec.LookPath("nginx")
@@ -54,17 +54,17 @@ http {
 	return p
 }
 
-// asked is one request of a visitor.
-type asked struct {
-	at     time.Time
-	answer string // the node that answered
-	err    error
+// visitResult is the outcome of one HTTP request.
+type visitResult struct {
+	at   time.Time
+	body string // the name of the node that responded
+	err  error
 }
 
 // visitor requests a page again and again, each time with a new connection, and keeps a log.
 type visitor struct {
 	mu  sync.Mutex
-	log []asked
+	log []visitResult
 }
 
 // visit sends requests to an address from the client's host until the test ends.
@@ -80,28 +80,28 @@ func (s *scenario) visit(addr netip.Addr) *visitor {
 	}
 	client := &http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}, Timeout: 3 * time.Second}
 	ctx, stop := context.WithCancel(context.Background())
-	var visiting sync.WaitGroup
-	visiting.Go(func() {
-		each := time.NewTicker(20 * time.Millisecond)
-		defer each.Stop()
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		ticker := time.NewTicker(20 * time.Millisecond)
+		defer ticker.Stop()
 		for ctx.Err() == nil {
-			v.ask(ctx, client, "http://"+netip.AddrPortFrom(addr, 80).String())
+			v.fetch(ctx, client, "http://"+netip.AddrPortFrom(addr, 80).String())
 			select {
 			case <-ctx.Done():
-			case <-each.C:
+			case <-ticker.C:
 			}
 		}
 	})
 	s.Cleanup(func() {
 		stop()
-		visiting.Wait()
+		wg.Wait()
 	})
 	return v
 }
 
-func (v *visitor) ask(ctx context.Context, client *http.Client, url string) {
-	a := asked{at: time.Now()}
-	a.answer, a.err = page(ctx, client, url)
+func (v *visitor) fetch(ctx context.Context, client *http.Client, url string) {
+	a := visitResult{at: time.Now()}
+	a.body, a.err = getPage(ctx, client, url)
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if ctx.Err() == nil {
@@ -109,7 +109,7 @@ func (v *visitor) ask(ctx context.Context, client *http.Client, url string) {
 	}
 }
 
-func page(ctx context.Context, client *http.Client, url string) (string, error) {
+func getPage(ctx context.Context, client *http.Client, url string) (string, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return "", err
@@ -127,30 +127,31 @@ func page(ctx context.Context, client *http.Client, url string) (string, error) 
 }
 
 // since returns the requests since a time.
-func (v *visitor) since(at time.Time) []asked {
+func (v *visitor) since(at time.Time) []visitResult {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for i, a := range v.log {
 		if !a.at.Before(at) {
-			return append([]asked{}, v.log[i:]...)
+			return append([]visitResult{}, v.log[i:]...)
 		}
 	}
 	return nil
 }
 
-// sees waits until n serves the visitor. It returns the number of failed requests after since, and when the last of them
+// awaitPageFrom waits until n serves the visitor. It returns the number of failed requests after since, and when the last of them
 // was sent.
-func (s *scenario) sees(v *visitor, n *harness.Node, since time.Time) (failed int, last time.Time) {
+func (s *scenario) awaitPageFrom(v *visitor, n *harness.Node, since time.Time) (failed int, last time.Time) {
 	s.Helper()
-	s.Await("the visitor reads "+n.Name, func(context.Context) error {
+	s.Await("the visitor gets the page of "+n.Name, func(context.Context) error {
 		log := v.since(since)
-		if len(log) == 0 || log[len(log)-1].err != nil || log[len(log)-1].answer != n.Name {
+		if len(log) == 0 || log[len(log)-1].err != nil || log[len(log)-1].body != n.Name {
 			return fmt.Errorf("not yet, after %d requests", len(log))
 		}
 		failed = 0
 		for _, a := range log {
 			if a.err != nil {
-				failed, last = failed+1, a.at
+				failed = failed + 1
+				last = a.at
 			}
 		}
 		return nil
@@ -185,30 +186,31 @@ func TestTutorial(t *testing.T) {
 	_, err := api.Call(s.Wait(), first.Client, api.ApplyRequest{Groups: []state.Group{g}, Checks: []state.Check{check}})
 	s.Must(err)
 	for _, n := range s.Nodes {
-		s.checksSay("nginx", n, "ok")
+		s.awaitCheck("nginx", n, "ok")
 	}
 	v := s.visit(web4)
-	s.sees(v, first, time.Time{})
+	s.awaitPageFrom(v, first, time.Time{})
 
 	killed := time.Now()
 	s.Must(web.Kill())
-	failed, last := s.sees(v, second, killed)
+	failed, last := s.awaitPageFrom(v, second, killed)
 	after := last.Sub(killed)
 	t.Logf("nginx of %s killed: %d requests failed, the last %v later", first, failed, after.Round(time.Millisecond))
 	// All requests fail until the second failure of the script. On a loaded machine, the script itself takes some time.
 	if failed < 10 || after > fall*interval+failoverLimit {
-		t.Errorf("%d requests failed, the last %v after nginx was killed, which a script finds within %v", failed, after, fall*interval)
+		t.Errorf("%d requests failed, the last %v after nginx was killed, although the check should fail within %v",
+			failed, after, fall*interval)
 	}
-	s.Must(s.AwaitGroup(s.Wait(), "web", "tells why", func(g api.GroupStatus) bool {
+	s.Must(s.AwaitGroup(s.Wait(), "web", "reports the reason", func(g api.GroupStatus) bool {
 		return g.Holder == second.Name && strings.Contains(g.Reason, "check nginx fails: -20")
 	}))
 
 	back := time.Now()
 	s.serve(first)
-	failed, _ = s.sees(v, first, back)
+	failed, _ = s.awaitPageFrom(v, first, back)
 	t.Logf("nginx of %s is back: %d of %d requests failed", first, failed, len(v.since(back)))
-	// A request that is being answered while the address moves is interrupted.
+	// A request that is in flight while the address moves is interrupted.
 	if failed > 1 {
-		t.Errorf("%d requests failed while the address went back", failed)
+		t.Errorf("%d requests failed while the address moved back", failed)
 	}
 }

@@ -28,23 +28,25 @@ func TestSecondCluster(t *testing.T) {
 	result, err := apply(one, false)
 	s.Must(err)
 	if len(result.Unheld) > 0 {
-		t.Errorf("the first cluster says %q", result.Unheld)
+		t.Errorf("first cluster: unheld groups = %q, want none", result.Unheld)
 	}
 	w := s.watch(web4, web6)
-	w.held("web", one, web4, web6)
-	if _, err := apply(two, false); err == nil || !strings.Contains(err.Error(), "in use by the host "+one.Host.MAC.String()) {
-		t.Errorf("the second cluster says %v", err)
+	w.awaitHeld("web", one, web4, web6)
+	_, err = apply(two, false)
+	if err == nil || !strings.Contains(err.Error(), "in use by the host "+one.Host.MAC.String()) {
+		t.Errorf("second cluster: apply = %v, want an error that names the other host", err)
 	}
 	result, err = apply(two, true)
 	s.Must(err)
 	if len(result.Unheld) != 1 || !strings.Contains(result.Unheld[0], "in use by "+one.Host.MAC.String()) {
-		t.Errorf("the second cluster says %q", result.Unheld)
+		t.Errorf("second cluster: unheld groups = %q, want web", result.Unheld)
 	}
-	if warnings := s.status(two).Conditions.WithCode(condition.AddressInUse); !strings.Contains(warnings.String(), one.Host.MAC.String()) {
-		t.Errorf("its status warns of %q", warnings)
+	if warnings := s.status(two).Conditions.WithCode(condition.AddressInUse); !strings.Contains(warnings.String(),
+		one.Host.MAC.String()) {
+		t.Errorf("second cluster: conditions = %q, want the other host's MAC address", warnings)
 	}
-	w.held("web", one, web4, web6)
+	w.awaitHeld("web", one, web4, web6)
 	w.step("the first cluster is dissolved")
 	s.Must(api.Do(s.Wait(), one.Client, api.LeaveRequest{Force: true}))
-	w.taken("web", one, web4, web6)
+	w.awaitTakeover("web", one, web4, web6)
 }

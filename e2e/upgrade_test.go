@@ -13,15 +13,15 @@ import (
 	"vipd/e2e/harness"
 )
 
-// buildLimit is the time for building a vipd of a future version.
-const buildLimit = 5 * time.Minute
+// buildTimeout is the time for building a vipd of a future version.
+const buildTimeout = 5 * time.Minute
 
 // A cluster is upgraded node by node, as described in docs/operations.md, without interruption. New commands are
 // rejected until all nodes can read them.
 func TestRollingUpgrade(t *testing.T) {
 	t.Parallel()
-	ctx, end := context.WithTimeout(t.Context(), buildLimit)
-	defer end()
+	ctx, cancel := context.WithTimeout(t.Context(), buildTimeout)
+	defer cancel()
 	if _, err := harness.NextBinaries(ctx); err != nil {
 		t.Fatal(err)
 	}
@@ -37,7 +37,7 @@ func TestRollingUpgrade(t *testing.T) {
 		switch {
 		case i == 0:
 			s.move("web", n)
-			w.step("%s is restarted within a hold", n)
+			w.step("%s is restarted under a restart-hold", n)
 			_, err := api.Call(s.Wait(), n.Client, api.RestartHoldRequest{Duration: 5 * time.Second})
 			s.Must(err)
 		case i == 1:
@@ -54,38 +54,38 @@ func TestRollingUpgrade(t *testing.T) {
 			s.drain(n, false)
 		}
 		s.awaitHealthy()
-		w.answered("", web4, web6)
-		if left := s.Nodes[i+1:]; len(left) > 0 {
-			w.refusedFor(newer, s.Nodes[0], left)
+		w.awaitServed("", web4, web6)
+		if remaining := s.Nodes[i+1:]; len(remaining) > 0 {
+			w.checkRefused(newer, s.Nodes[0], remaining)
 		}
 	}
 
-	w.step("all are upgraded")
-	s.Await("all may be used", func(ctx context.Context) error {
+	w.step("all nodes are upgraded")
+	s.Await("all nodes accept the new commands", func(ctx context.Context) error {
 		for _, n := range s.Nodes {
 			if got := s.status(n).Commands; got == nil || got.Version != harness.NextCommands || len(got.Behind) > 0 {
-				return fmt.Errorf("%s says %+v", n, got)
+				return fmt.Errorf("command versions on %s = %+v", n, got)
 			}
 		}
 		return nil
 	})
 	s.apply(newer)
-	w.answered("", web4, web6)
-	w.shorter(web4, at, failoverLimit)
-	w.shorter(web6, at, failoverLimit)
+	w.awaitServed("", web4, web6)
+	w.checkDowntime(web4, at, failoverLimit)
+	w.checkDowntime(web6, at, failoverLimit)
 }
 
-// refusedFor checks that a node with the new version rejects a new command and names the nodes to upgrade.
-func (w *watch) refusedFor(newer state.Group, by *harness.Node, left []*harness.Node) {
+// checkRefused checks that a node with the new version rejects a new command and names the nodes to upgrade.
+func (w *watch) checkRefused(newer state.Group, by *harness.Node, remaining []*harness.Node) {
 	w.Helper()
 	_, err := api.Call(w.Wait(), by.Client, api.ApplyRequest{Groups: []state.Group{newer}})
 	if err == nil {
-		w.Fatalf("%s took what %v cannot read", by, left)
+		w.Fatalf("%s accepted a command that %v cannot read", by, remaining)
 	}
 	behind := w.status(by).Commands.Behind
-	for _, n := range left {
+	for _, n := range remaining {
 		if !strings.Contains(err.Error(), n.Name) || !slices.Contains(behind, n.Name) {
-			w.Errorf("the refusal does not name %s: %v; the status says %q", n, err, behind)
+			w.Errorf("the refusal does not name %s: %v; the status lists %q", n, err, behind)
 		}
 	}
 }

@@ -13,8 +13,8 @@ import (
 	"vipd/e2e/probe"
 )
 
-// quietFor is how long an address must go without replies to count as down.
-const quietFor = 300 * time.Millisecond
+// downAfter is how long an address must go without replies to count as down.
+const downAfter = 300 * time.Millisecond
 
 // watch is a client that monitors addresses during a scenario.
 type watch struct {
@@ -28,7 +28,7 @@ type watch struct {
 func (s *scenario) watch(addrs ...netip.Addr) *watch {
 	s.Helper()
 	o := s.ProbeOptions(addrs...)
-	o.MaxRate = 8000 // the hosts that answer share the machine's processors
+	o.MaxRate = 8000 // The probe and the hosts share this machine's CPUs.
 	// A preferred node that lost its lease can regain its groups about 20 ms later, which must not count as split brain. The
 	// probe repeats its request at once when the holder changes, so it still detects an overlap of a millisecond or two.
 	o.Window = time.Duration(10+len(addrs)/2) * time.Millisecond
@@ -36,7 +36,7 @@ func (s *scenario) watch(addrs ...netip.Addr) *watch {
 	s.Must(err)
 	w := &watch{s, p, addrs}
 	s.Cleanup(func() { w.end() })
-	w.answered("", addrs...)
+	w.awaitServed("", addrs...)
 	return w
 }
 
@@ -46,7 +46,8 @@ func (w *watch) end() {
 		w.Errorf("probe: %v", err)
 	}
 	for _, d := range r.SplitBrains() {
-		w.Errorf("%s and %s both answered for %s, for %v (%d proofs)", d.Hosts[0], d.Hosts[1], d.Addr, d.Until.Sub(d.At), d.Proofs)
+		w.Errorf("split brain: %s and %s both served %s for %v (%d proofs)",
+			d.Hosts[0], d.Hosts[1], d.Addr, d.Until.Sub(d.At), d.Proofs)
 	}
 	if !w.Failed() {
 		return
@@ -67,8 +68,8 @@ func (w *watch) step(format string, args ...any) {
 	w.probe.Mark(format, args...)
 }
 
-// answered waits until a host serves all the addresses. If host is empty, any host will do.
-func (w *watch) answered(host string, addrs ...netip.Addr) {
+// awaitServed waits until a host serves all the addresses. If host is empty, any host will do.
+func (w *watch) awaitServed(host string, addrs ...netip.Addr) {
 	w.Helper()
 	ctx := w.Wait()
 	for _, addr := range addrs {
@@ -76,23 +77,23 @@ func (w *watch) answered(host string, addrs ...netip.Addr) {
 	}
 }
 
-// held waits until a node holds a group, according to the leader and the client.
-func (w *watch) held(group string, n *harness.Node, addrs ...netip.Addr) {
+// awaitHeld waits until a node holds a group, according to the leader and the client.
+func (w *watch) awaitHeld(group string, n *harness.Node, addrs ...netip.Addr) {
 	w.Helper()
 	w.Must(w.AwaitHolder(w.Wait(), group, n))
-	w.answered(n.Host.Name, addrs...)
+	w.awaitServed(n.Host.Name, addrs...)
 }
 
-// taken waits until a node other than n holds a group, according to the leader and the client, and returns that node.
+// awaitTakeover waits until a node other than n holds a group, according to the leader and the client, and returns that node.
 // While a cluster recovers, the holder may change several times.
-func (w *watch) taken(group string, n *harness.Node, addrs ...netip.Addr) (holder *harness.Node) {
+func (w *watch) awaitTakeover(group string, n *harness.Node, addrs ...netip.Addr) (holder *harness.Node) {
 	w.Helper()
-	w.Await(fmt.Sprintf("another node than %s holds and answers for %s", n, group), func(ctx context.Context) (err error) {
+	w.Await(fmt.Sprintf("a node other than %s holds and serves %s", n, group), func(ctx context.Context) (err error) {
 		if holder, err = w.Holder(ctx, group); err != nil {
 			return err
 		}
 		if holder == n {
-			return errors.New("it still does")
+			return errors.New("the holder has not changed")
 		}
 		for _, addr := range addrs {
 			err = errors.Join(err, w.probe.Await(ctx, addr, holder.Host.Name))
@@ -104,31 +105,31 @@ func (w *watch) taken(group string, n *harness.Node, addrs ...netip.Addr) (holde
 
 // settle lets the probe's window pass. Otherwise an address that returns to its previous host at once would look like
 // split brain.
-func (w *watch) settle() { w.dwell(100 * time.Millisecond) }
+func (w *watch) settle() { w.observe(100 * time.Millisecond) }
 
-// dwell watches for a while, because the test needs time to pass.
-func (w *watch) dwell(d time.Duration) { <-time.After(d) }
+// observe keeps watching for d. Use it only to show that something does not happen.
+func (w *watch) observe(d time.Duration) { <-time.After(d) }
 
-// shorter checks that no outage that ended after since exceeded limit, and returns the longest. Stalls of the probe
+// checkDowntime checks that no outage that ended after since exceeded limit, and returns the longest. Stalls of the probe
 // itself do not count.
-func (w *watch) shorter(addr netip.Addr, since time.Time, limit time.Duration) time.Duration {
+func (w *watch) checkDowntime(addr netip.Addr, since time.Time, limit time.Duration) time.Duration {
 	w.Helper()
 	var longest time.Duration
-	for _, silence := range w.probe.Outages(addr, since) {
-		longest = max(longest, silence.Duration-silence.Stalled)
+	for _, outage := range w.probe.Outages(addr, since) {
+		longest = max(longest, outage.Duration-outage.Stalled)
 	}
 	if longest > limit {
-		w.Errorf("%s was silent for %v, want at most %v", addr, longest, limit)
+		w.Errorf("downtime of %s = %v, want at most %v", addr, longest, limit)
 	} else {
-		w.Logf("%s: longest silence %v", addr, longest.Round(100*time.Microsecond))
+		w.Logf("%s: longest outage %v", addr, longest.Round(100*time.Microsecond))
 	}
 	return longest
 }
 
-// silent waits until no host has replied for an address for d, on any stream.
-func (w *watch) silent(addr netip.Addr, d time.Duration) {
+// awaitUnserved waits until no host has replied for an address for d, on any stream.
+func (w *watch) awaitUnserved(addr netip.Addr, d time.Duration) {
 	w.Helper()
-	w.Await("nobody answers for "+addr.String(), func(context.Context) error {
+	w.Await("no host serves "+addr.String(), func(context.Context) error {
 		rec := w.probe.Since(time.Now().Add(-2 * d))
 		if late := time.Since(rec.End); late > d {
 			return fmt.Errorf("the probe is %v late", late)
@@ -136,11 +137,11 @@ func (w *watch) silent(addr netip.Addr, d time.Duration) {
 		for _, e := range slices.Backward(rec.Events) {
 			at := time.Unix(0, e.Received)
 			if rec.End.Sub(at) <= d && rec.Addrs[e.Addr] == addr && !e.Announcement {
-				return fmt.Errorf("%s did %v ago", rec.Hosts[e.Host].Name, rec.End.Sub(at))
+				return fmt.Errorf("%s replied %v ago", rec.Hosts[e.Host].Name, rec.End.Sub(at))
 			}
 		}
 		if rec.End.Sub(rec.Start) < d {
-			return errors.New("not watched for long enough")
+			return errors.New("the probe has not run for long enough")
 		}
 		return nil
 	})

@@ -25,7 +25,7 @@ import (
 type nas struct {
 	*scenario
 	host    *lab.Host
-	dir     string // what the container keeps
+	dir     string // the container's volume
 	command []string
 	token   string
 	process *lab.Process
@@ -67,7 +67,7 @@ func newNAS(s *scenario, member *harness.Node) *nas {
 	s.Must(err)
 	s.Cleanup(func() { os.RemoveAll(dir) })
 	s.Must(os.Chmod(dir, 0o777))
-	s.Must(exec.Command("install", filepath.Join(bin, "vipd"), dir).Run()) // that user cannot read the other directory
+	s.Must(exec.Command("install", filepath.Join(bin, "vipd"), dir).Run()) // The container's user cannot read bin.
 	n := &nas{scenario: s, host: host, dir: dir}
 	n.invite(member)
 	n.start()
@@ -82,9 +82,11 @@ func (n *nas) invite(member *harness.Node) {
 	at := n.host.IPv4.Addr().String() + ":17946"
 	out, err := exec.Command(filepath.Join(bin, "vipctl"), "--socket", member.Socket, "witness", at).Output()
 	n.Must(err)
-	found := regexp.MustCompile(`(?s)-p 17946:7946/udp -p 17946-17947:7946-7947 -e VIPD_TOKEN=(\S+) .* vipd (--witness [^\n]*)\n`).FindStringSubmatch(string(out))
+	pattern := regexp.MustCompile(
+		`(?s)-p 17946:7946/udp -p 17946-17947:7946-7947 -e VIPD_TOKEN=(\S+) .* vipd (--witness [^\n]*)\n`)
+	found := pattern.FindStringSubmatch(string(out))
 	if found == nil {
-		n.Fatalf("vipctl witness says\n%s", out)
+		n.Fatalf("unexpected output of vipctl witness:\n%s", out)
 	}
 	n.token = found[1]
 	n.command = append([]string{filepath.Join(n.dir, "vipd"), "--data", n.data()}, strings.Fields(found[2])...)
@@ -94,19 +96,22 @@ func (n *nas) start() {
 	n.Helper()
 	var err error
 	n.process, err = n.host.Start(lab.Spec{
-		Name: "vipd", Path: "unshare", Args: append([]string{"--net", "--uts", "sh", "-ec", "hostname witness;" + contained, "-"}, n.command...),
-		Env: []string{"VIPD_TOKEN=" + n.token},
+		Name: "vipd", Path: "unshare",
+		Args: append([]string{"--net", "--uts", "sh", "-ec", "hostname witness;" + contained, "-"}, n.command...),
+		Env:  []string{"VIPD_TOKEN=" + n.token},
 	})
 	n.Must(err)
 	n.Await("the container has a network", func(ctx context.Context) error {
 		own, err := os.Readlink("/proc/self/ns/net")
 		theirs, err2 := os.Readlink(fmt.Sprintf("/proc/%d/ns/net", n.process.Pid))
-		if name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", n.process.Pid)); strings.TrimSpace(string(name)) != "sh" || own == theirs {
-			return errors.New("it has not started")
+		name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", n.process.Pid))
+		if strings.TrimSpace(string(name)) != "sh" || own == theirs {
+			return errors.New("the container has not started")
 		}
 		return errors.Join(err, err2)
 	})
-	out, err := n.host.Command(n.Wait(), "sh", "-ec", "ip link del docker0 2>/dev/null || true; nft delete table ip nat 2>/dev/null || true;"+publish, "-", strconv.Itoa(n.process.Pid)).CombinedOutput()
+	const cleanUp = "ip link del docker0 2>/dev/null || true; nft delete table ip nat 2>/dev/null || true;"
+	out, err := n.host.Command(n.Wait(), "sh", "-ec", cleanUp+publish, "-", strconv.Itoa(n.process.Pid)).CombinedOutput()
 	if err != nil {
 		n.Fatalf("publish the container's ports: %v: %s", err, out)
 	}
@@ -156,12 +161,12 @@ func (n *nas) awaitVote() {
 			if err != nil {
 				return err
 			}
-			for _, is := range s.Nodes {
-				if is.Name == "witness" && is.Role == "witness" && is.State == "alive" && s.Quorum {
+			for _, member := range s.Nodes {
+				if member.Name == "witness" && member.Role == "witness" && member.State == "alive" && s.Quorum {
 					return nil
 				}
 			}
-			return fmt.Errorf("%s says %+v", node, s.Nodes)
+			return fmt.Errorf("nodes according to %s = %+v", node, s.Nodes)
 		})
 	}
 }
@@ -179,11 +184,12 @@ func TestWitness(t *testing.T) {
 	})
 	n.awaitVote()
 	witness := n.client()
-	s.Await("nobody warns of anything, and the witness does not lead", func(ctx context.Context) error {
+	s.Await("there are no warnings, and the witness is not the leader", func(ctx context.Context) error {
 		for _, client := range []*api.Client{witness, s.Nodes[0].Client, s.Nodes[1].Client} {
 			status, err := api.Call(ctx, client, api.StatusRequest{})
 			if err != nil || len(status.Conditions.AtLeast(condition.Warning)) > 0 || status.Leader == "witness" {
-				return fmt.Errorf("%s says that %s leads, and warns of %q: %w", status.Node, status.Leader, status.Conditions, err)
+				return fmt.Errorf("%s reports leader %s and conditions %q: %w",
+					status.Node, status.Leader, status.Conditions, err)
 			}
 		}
 		return nil
@@ -195,10 +201,10 @@ func TestWitness(t *testing.T) {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		each := (n.traffic() - before) / 5
-		t.Logf("the witness's traffic is %d bytes a second", each)
-		if each > 30_000 { // renewals, reports and Raft's heartbeats take about 17 kB a second
-			return fmt.Errorf("%d bytes a second", each)
+		rate := (n.traffic() - before) / 5
+		t.Logf("the witness's traffic is %d bytes a second", rate)
+		if rate > 30_000 { // renewals, reports and Raft's heartbeats take about 17 kB a second
+			return fmt.Errorf("%d bytes a second", rate)
 		}
 		return nil
 	})
@@ -208,63 +214,64 @@ func TestWitness(t *testing.T) {
 		at := time.Now()
 		n.kill()
 		n.Must(exec.Command("cp", "-a", n.data(), n.backup()).Run())
-		w.dwell(2 * time.Second)
-		w.shorter(web4, at, undisturbedLimit)
+		w.observe(2 * time.Second)
+		w.checkDowntime(web4, at, undisturbedLimit)
 		n.start()
 		n.awaitVote()
 	})
 	for _, holds := range []bool{true, false} {
-		s.step(fmt.Sprintf("a host dies that holds the address: %v", holds), func(s *scenario) {
+		s.step(fmt.Sprintf("a host dies (holder: %v)", holds), func(s *scenario) {
 			n.scenario = s
 			w := s.watch(web4, web6)
 			holder := s.holder("web")
-			dies, limit := holder, failoverLimit
+			victim, limit := holder, failoverLimit
 			if !holds {
-				dies, limit = s.Except(holder)[0], undisturbedLimit
+				victim = s.Except(holder)[0]
+				limit = undisturbedLimit
 			}
 			at := time.Now()
-			w.step("%s loses its cable; %s holds web", dies, holder)
-			s.Must(dies.Host.Cut())
+			w.step("%s loses its cable; %s holds web", victim, holder)
+			s.Must(victim.Host.Cut())
 			if holds {
-				w.answered(s.Except(holder)[0].Host.Name, web4, web6)
+				w.awaitServed(s.Except(holder)[0].Host.Name, web4, web6)
 			}
-			w.dwell(2 * time.Second)
-			w.shorter(web4, at, limit)
-			w.step("it is back")
-			s.Must(dies.Host.Repair())
+			w.observe(2 * time.Second)
+			w.checkDowntime(web4, at, limit)
+			w.step("the cable is repaired")
+			s.Must(victim.Host.Repair())
 			s.awaitHealthy()
 		})
 	}
-	s.step("the hosts do not hear each other", func(s *scenario) {
+	s.step("partition between the hosts", func(s *scenario) {
 		w := s.watch(web4, web6)
 		at := time.Now()
 		s.Must(s.Lab.Partition(harness.HostsOf(s.Nodes[0]), harness.HostsOf(s.Nodes[1])))
-		w.dwell(5 * time.Second)
-		w.answered("", web4, web6)
-		w.shorter(web4, at, failoverLimit)
+		w.observe(5 * time.Second)
+		w.awaitServed("", web4, web6)
+		w.checkDowntime(web4, at, failoverLimit)
 		s.Must(s.Lab.Heal())
 		s.awaitHealthy()
 	})
-	s.step("the line to the witness flaps, and is long", func(s *scenario) {
+	s.step("the link to the witness flaps, and has high latency", func(s *scenario) {
 		n.scenario = s
 		w := s.watch(web4, web6)
 		at := time.Now()
 		for range 4 {
 			s.Must(n.host.Cut())
-			w.dwell(500 * time.Millisecond)
+			w.observe(500 * time.Millisecond)
 			s.Must(n.host.Repair())
-			w.dwell(500 * time.Millisecond)
+			w.observe(500 * time.Millisecond)
 		}
 		s.Must(n.host.Impair(lab.Impairment{Delay: 50 * time.Millisecond, Jitter: 5 * time.Millisecond}))
-		w.dwell(2 * time.Second)
-		w.shorter(web4, at, undisturbedLimit)
+		w.observe(2 * time.Second)
+		w.checkDowntime(web4, at, undisturbedLimit)
 		n.awaitVote()
 		holder, at := s.holder("web"), time.Now()
 		w.step("%s dies", holder)
 		s.Must(holder.Host.Cut())
-		w.answered(s.Except(holder)[0].Host.Name, web4, web6)
-		w.dwell(5 * time.Second)
-		w.shorter(web4, at, failoverLimit)
+		w.awaitServed(s.Except(holder)[0].Host.Name, web4, web6)
+		w.observe(5 * time.Second)
+		w.checkDowntime(web4, at, failoverLimit)
 		s.Must(holder.Host.Repair())
 		s.awaitHealthy()
 		s.Must(n.host.Repair())
@@ -279,13 +286,14 @@ func TestWitness(t *testing.T) {
 		s.Must(exec.Command("cp", "-a", n.backup(), n.data()).Run())
 		n.start()
 		n.awaitVote()
-		w.dwell(3 * time.Second) // a voter promises nothing before it has caught up and former promises have ended
-		w.shorter(web4, at, undisturbedLimit)
+		// A voter grants nothing until it has caught up and its earlier promises have expired.
+		w.observe(3 * time.Second)
+		w.checkDowntime(web4, at, undisturbedLimit)
 		holder, at := s.holder("web"), time.Now()
 		w.step("%s dies", holder)
 		s.Must(holder.Host.Cut())
-		w.answered(s.Except(holder)[0].Host.Name, web4, web6)
-		w.shorter(web4, at, failoverLimit)
+		w.awaitServed(s.Except(holder)[0].Host.Name, web4, web6)
+		w.checkDowntime(web4, at, failoverLimit)
 	})
 	s.step("the witness loses its disk", func(s *scenario) {
 		n.scenario = s
@@ -296,13 +304,13 @@ func TestWitness(t *testing.T) {
 		at := time.Now()
 		n.kill()
 		s.Must(os.RemoveAll(n.data()))
-		s.Await("it is removed", func(ctx context.Context) error {
+		s.Await("the witness is removed", func(ctx context.Context) error {
 			_, err := api.Call(ctx, s.Nodes[0].Client, api.RemoveRequest{Node: "witness"})
 			return err
 		})
 		n.invite(s.Nodes[1])
 		n.start()
 		n.awaitVote()
-		w.shorter(web4, at, undisturbedLimit)
+		w.checkDowntime(web4, at, undisturbedLimit)
 	})
 }

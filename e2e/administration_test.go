@@ -29,8 +29,8 @@ func (s *scenario) nft(n *harness.Node, rules string) string {
 	return string(out)
 }
 
-// reaches waits until a node's host can ping an address, like any client.
-func (s *scenario) reaches(n *harness.Node, addr netip.Addr) {
+// awaitReachable waits until a node's host gets a response from an address, like any client.
+func (s *scenario) awaitReachable(n *harness.Node, addr netip.Addr) {
 	s.Helper()
 	s.Await(fmt.Sprintf("%s reaches %s", n, addr), func(context.Context) error {
 		return n.Host.Do(func() error {
@@ -44,7 +44,7 @@ func (s *scenario) reaches(n *harness.Node, addr netip.Addr) {
 				_, err = c.Read(make([]byte, 1))
 			}
 			if errors.Is(err, unix.ECONNREFUSED) {
-				return nil // nothing listens there, and the holder says so
+				return nil // The holder sent an ICMP port unreachable.
 			}
 			return err
 		})
@@ -52,56 +52,58 @@ func (s *scenario) reaches(n *harness.Node, addr netip.Addr) {
 }
 
 // Routine administration on the hosts never interrupts the holder, and never lets another host serve the VIP.
-func TestEverydayActions(t *testing.T) {
+func TestRoutineAdministration(t *testing.T) {
 	t.Parallel()
 	s := formCluster(t, 3)
-	n, next, third := s.Nodes[0], s.Nodes[1], s.Nodes[2]
-	copies := func(n *harness.Node) {
+	n := s.Nodes[0]
+	next := s.Nodes[1]
+	third := s.Nodes[2]
+	addToLoopback := func(n *harness.Node) {
 		s.ip(n, "addr", "add", web4.String()+"/32", "dev", "lo")
 		s.ip(n, "addr", "add", web6.String()+"/128", "dev", "lo")
 	}
 	s.ip(next, "addr", "add", web4.String()+"/24", "dev", "eth0")
 	s.ip(next, "addr", "add", web6.String()+"/64", "dev", "eth0", "nodad")
 	w := s.watch(web4, web6)
-	w.step("%s has had the addresses all along, and now the cluster gets them", next)
+	w.step("apply a group whose addresses are already configured on %s", next)
 	preferred := web
 	preferred.Priorities = map[string]int{n.Name: 200}
 	preferred.Preempt = false
 	s.apply(preferred)
-	w.held("web", n, web4, web6)
+	w.awaitHeld("web", n, web4, web6)
 
 	undisturbedBy := func(what string, do func()) {
 		t.Helper()
 		w.step("%s", what)
 		at := time.Now()
 		do()
-		w.dwell(50 * time.Millisecond)
-		w.held("web", s.holder("web"), web4, web6)
-		w.shorter(web4, at, undisturbedLimit)
-		w.shorter(web6, at, undisturbedLimit)
+		w.observe(50 * time.Millisecond)
+		w.awaitHeld("web", s.holder("web"), web4, web6)
+		w.checkDowntime(web4, at, undisturbedLimit)
+		w.checkDowntime(web6, at, undisturbedLimit)
 	}
-	undisturbedBy("somebody replaces the holder's addresses", func() {
+	undisturbedBy("another program replaces the holder's addresses", func() {
 		s.ip(n, "addr", "replace", web4.String()+"/24", "dev", "eth0")
 		s.ip(n, "addr", "replace", web6.String()+"/64", "dev", "eth0")
 	})
-	undisturbedBy("another host gets one by a route", func() {
+	undisturbedBy("another host adds a local route for the VIP", func() {
 		s.ip(third, "route", "add", "local", web4.String(), "dev", "lo")
 	})
 	s.ip(third, "route", "delete", "local", web4.String(), "dev", "lo")
 	undisturbedBy("all hosts get the addresses on loopback", func() {
 		for _, n := range s.Nodes {
-			copies(n)
+			addToLoopback(n)
 		}
 	})
-	undisturbedBy("the holder gets them with another prefix length", func() {
+	undisturbedBy("the holder gets the VIP with another prefix length", func() {
 		s.ip(n, "addr", "add", web4.String()+"/32", "dev", "eth0")
 	})
 	for _, to := range []*harness.Node{next, third, n} {
 		w.step("the group moves to %s", to)
 		at := time.Now()
 		s.move("web", to)
-		w.held("web", to, web4, web6)
-		w.shorter(web4, at, failoverLimit)
+		w.awaitHeld("web", to, web4, web6)
+		w.checkDowntime(web4, at, failoverLimit)
 		w.settle()
 	}
 	for _, n := range s.Nodes {
@@ -120,7 +122,7 @@ func TestEverydayActions(t *testing.T) {
 		s.Must(err)
 		s.nft(n, "flush ruleset\n"+string(saved))
 	})
-	s.Await("the history has one entry for that on each host", func(context.Context) error {
+	s.Await("the history has one fence event for each host", func(context.Context) error {
 		removed := map[string]int{}
 		for _, e := range s.history(third) {
 			if e.Kind == state.EventFailing && e.Subject == "fence" {
@@ -128,18 +130,18 @@ func TestEverydayActions(t *testing.T) {
 			}
 		}
 		if want := map[string]int{n.Name: 1, next.Name: 1, third.Name: 1}; !maps.Equal(removed, want) {
-			return fmt.Errorf("it has %v", removed)
+			return fmt.Errorf("events per host = %v", removed)
 		}
 		return nil
 	})
-	w.step("%s is a client of the addresses, wherever they are", third)
+	w.step("%s reaches the VIPs on any holder", third)
 	for _, to := range []*harness.Node{next, n} {
-		s.reaches(third, web4)
-		s.reaches(third, web6)
+		s.awaitReachable(third, web4)
+		s.awaitReachable(third, web6)
 		s.move("web", to)
-		w.held("web", to, web4, web6)
-		s.reaches(third, web4)
-		s.reaches(third, web6)
+		w.awaitHeld("web", to, web4, web6)
+		s.awaitReachable(third, web4)
+		s.awaitReachable(third, web6)
 		w.settle()
 	}
 
@@ -149,42 +151,42 @@ func TestEverydayActions(t *testing.T) {
 			chain input { type filter hook input priority 0; policy drop; iif lo accept; icmp type echo-request accept; meta l4proto icmpv6 accept; }
 			chain output { type filter hook output priority 0; policy accept; meta l4proto { tcp, udp } drop; }
 		}`)
-	next = w.taken("web", n, web4, web6)
+	next = w.awaitTakeover("web", n, web4, web6)
 	w.settle()
 	s.nft(n, "delete table inet filter")
 	s.awaitHealthy()
-	w.held("web", next, web4, web6)
+	w.awaitHeld("web", next, web4, web6)
 }
 
 // A killed daemon leaves its addresses behind, and a firewall reload then removes the fence. After the next boot, the
 // host blocks these addresses, and the daemon removes them when it starts.
-func TestStartRemovesWhatNothingGuards(t *testing.T) {
+func TestStartRemovesUnfencedAddresses(t *testing.T) {
 	t.Parallel()
 	s := formCluster(t, 3)
 	s.apply(web)
 	n := s.holder("web")
 	w := s.watch(web4, web6)
-	w.step("%s is killed, and loses its firewall while nobody hears it", n)
+	w.step("%s is killed, and its firewall is flushed while it is disconnected", n)
 	s.Must(n.Host.Cut())
 	s.Must(n.Kill())
-	next := w.taken("web", n, web4, web6)
+	next := w.awaitTakeover("web", n, web4, web6)
 	s.nft(n, "flush ruleset")
-	w.step("the host boots, and has its network before its daemon runs")
+	w.step("the host boots, and its network comes up before the daemon")
 	s.Must(n.Guard(s.Wait()))
 	s.Must(n.Host.Repair())
-	w.dwell(100 * time.Millisecond)
-	w.held("web", next, web4, web6)
+	w.observe(100 * time.Millisecond)
+	w.awaitHeld("web", next, web4, web6)
 	if !s.hasAddress(n, web4) {
-		t.Fatal("there is nothing left to remove")
+		t.Fatal("the stale address expired before the daemon started")
 	}
 	w.step("the daemon starts")
 	s.Must(n.Start(s.Wait()))
-	s.Await("the leftovers are gone", func(context.Context) error {
+	s.Await("the stale addresses are gone", func(context.Context) error {
 		if s.hasAddress(n, web4) || s.hasAddress(n, web6) {
-			return errors.New("they are there")
+			return errors.New("the addresses are still configured")
 		}
 		return nil
 	})
 	s.awaitHealthy()
-	w.held("web", next, web4, web6)
+	w.awaitHeld("web", next, web4, web6)
 }
