@@ -25,10 +25,11 @@ func TestMain(m *testing.M) { harness.Main(m) }
 // region fakes Hetzner Cloud with one floating IP, and identifies servers by their addresses. It delays the first server's
 // request until another server has the address.
 type region struct {
-	mu          sync.Mutex
-	at, first   string
-	formerFirst bool // the first server's call came into effect last
-	down        bool
+	mu        sync.Mutex
+	at        string // the server that the address is routed to
+	first     string // the first server that requested the address
+	reordered bool   // the first server's call took effect last
+	down      bool   // the API returns errors
 }
 
 func (r *region) ServeHTTP(w http.ResponseWriter, request *http.Request) {
@@ -48,14 +49,16 @@ func (r *region) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 		if r.first == "" {
 			r.first = server
 		}
-		if r.at = server; server != r.first && !r.formerFirst {
-			r.at, r.formerFirst = r.first, true
+		r.at = server
+		if server != r.first && !r.reordered {
+			r.at = r.first
+			r.reordered = true
 		}
 	}
 }
 
-// ask returns where the address is sent.
-func (r *region) ask() string {
+// target returns the server that the address is routed to.
+func (r *region) target() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.at
@@ -67,7 +70,7 @@ func TestLateCallOfFormerHolder(t *testing.T) {
 	t.Parallel()
 	lab.Require(t)
 	need.Tools(t, "curl")
-	dir, err := os.MkdirTemp("/var/lib", "vipd-e2e-clouds") // scripts do not run from where others may write
+	dir, err := os.MkdirTemp("/var/lib", "vipd-e2e-clouds") // vipd refuses scripts below a world-writable directory.
 	need.OK(t, err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	need.OK(t, os.Chmod(dir, 0o755))
@@ -87,45 +90,46 @@ func TestLateCallOfFormerHolder(t *testing.T) {
 	url := "http://" + host.IPv4.Addr().String()
 	s.Must(os.MkdirAll(filepath.Join(dir, "secret"), 0o700))
 	s.Must(os.WriteFile(filepath.Join(dir, "secret", "hetzner"), []byte("token=t api="+url+" metadata="+url), 0o600))
-	s.Must(os.WriteFile(filepath.Join(dir, "attach"), []byte("#!/bin/sh\nexport VIPD_ATTACH_SETTINGS="+dir+"/secret\nexec "+dir+"/hetzner \"$@\"\n"), 0o755))
+	s.Must(os.WriteFile(filepath.Join(dir, "attach"),
+		[]byte("#!/bin/sh\nexport VIPD_ATTACH_SETTINGS="+dir+"/secret\nexec "+dir+"/hetzner \"$@\"\n"), 0o755))
 
 	g := harness.Group("web", "10.9.0.100/24")
 	g.Attach = &state.ScriptCheck{Path: filepath.Join(dir, "attach")}
 	g.Probe = false
 	_, err = s.Apply(s.Wait(), g)
 	s.Must(err)
-	sentToHolder := func() *harness.Node {
+	awaitRoutedToHolder := func() *harness.Node {
 		t.Helper()
 		var holder *harness.Node
-		s.Await("the cloud sends the address to its holder", func(ctx context.Context) (err error) {
+		s.Await("the cloud routes the address to its holder", func(ctx context.Context) (err error) {
 			if holder, err = s.Holder(ctx, "web"); err != nil {
 				return err
 			}
-			if ip, at := holder.Host.IPv4.Addr().String(), fake.ask(); !strings.HasSuffix(ip, "."+at) {
-				return fmt.Errorf("%s has it, and the cloud sends it to %s", holder, at)
+			if ip, at := holder.Host.IPv4.Addr().String(), fake.target(); !strings.HasSuffix(ip, "."+at) {
+				return fmt.Errorf("the holder is %s, but the cloud routes to server %s", holder, at)
 			}
 			return nil
 		})
 		return holder
 	}
-	former := sentToHolder()
+	former := awaitRoutedToHolder()
 	s.Must(former.Kill())
-	s.Await("another one holds the group", func(ctx context.Context) error {
+	s.Await("another node holds the group", func(ctx context.Context) error {
 		if holder, err := s.Holder(ctx, "web"); err != nil || holder == former {
-			return fmt.Errorf("%v does: %w", holder, err)
+			return fmt.Errorf("holder = %v: %w", holder, err)
 		}
 		return nil
 	})
-	sentToHolder()
-	if !fake.formerFirst {
+	awaitRoutedToHolder()
+	if !fake.reordered {
 		t.Error("the former holder's call did not come last")
 	}
 
-	// A cloud that does not answer is no outage, but nobody can tell.
+	// An unavailable cloud API causes no outage, but the routing can no longer be verified.
 	fake.mu.Lock()
 	fake.down = true
 	fake.mu.Unlock()
-	s.Must(s.AwaitGroup(s.Within(2*time.Minute), "web", "nobody can tell where the cloud sends it", func(g api.GroupStatus) bool {
+	s.Must(s.AwaitGroup(s.Within(2*time.Minute), "web", "is unverified", func(g api.GroupStatus) bool {
 		return g.State == api.GroupUnverified
 	}))
 }

@@ -53,7 +53,8 @@ func (c *cloud) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprintln(w, `{"error": {"code": "rate_limit_exceeded"}}`)
 		return
 	}
-	if c.after--; c.after == 0 {
+	c.after--
+	if c.after == 0 {
 		c.at = c.pending
 	}
 	c.ServeMux.ServeHTTP(w, r)
@@ -83,22 +84,26 @@ func (c *cloud) body(r *http.Request, keys ...string) string {
 	return fmt.Sprint(all)
 }
 
-// wants fails the test unless the request has the given header.
-func (c *cloud) wants(r *http.Request, header, value string) {
+// checkHeader fails the test unless the request has the given header.
+func (c *cloud) checkHeader(r *http.Request, header, value string) {
 	if got := r.Header.Get(header); got != value {
 		c.t.Errorf("%s %s has %s %q, want %q", r.Method, r.URL, header, got, value)
 	}
 }
 
 // script runs an attach script with the environment that vipd provides.
-func (c *cloud) script(url, settings, name string, args ...string) (exit int, said string) {
+func (c *cloud) script(url, settings, name string, args ...string) (exit int, output string) {
 	c.t.Helper()
 	dir := c.t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, name), []byte("metadata="+url+"\n"+strings.ReplaceAll(settings, "{URL}", url)), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, name),
+		[]byte("metadata="+url+"\n"+strings.ReplaceAll(settings, "{URL}", url)), 0o600); err != nil {
 		c.t.Fatal(err)
 	}
 	cmd := exec.Command(scripts+name, args...)
-	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "VIPD_ATTACH_SETTINGS=" + dir, "VIPD_GROUP=web", "VIPD_NODE=n1", "VIPD_INTERFACE=lo", "VIPD_ADDRESSES=" + ip + "/24"}
+	cmd.Env = []string{
+		"PATH=" + os.Getenv("PATH"), "VIPD_ATTACH_SETTINGS=" + dir, "VIPD_GROUP=web", "VIPD_NODE=n1",
+		"VIPD_INTERFACE=lo", "VIPD_ADDRESSES=" + ip + "/24",
+	}
 	out, err := cmd.CombinedOutput()
 	if failed := (*exec.ExitError)(nil); err != nil && !errors.As(err, &failed) {
 		c.t.Fatal(err)
@@ -118,7 +123,11 @@ func TestScripts(t *testing.T) {
 	}{
 		{"hetzner", nil, `api={URL}/v1 token='a"b'`, hetzner},
 		{"ovh", nil, "api={URL}/1.0 application_key=ak application_secret='as s' consumer_key=ck service=" + here, ovh},
-		{"openstack", nil, "export OS_AUTH_URL={URL}/identity OS_REGION_NAME=two OS_APPLICATION_CREDENTIAL_ID=id OS_APPLICATION_CREDENTIAL_SECRET=secret", openstack},
+		{
+			"openstack", nil,
+			"export OS_AUTH_URL={URL}/identity OS_REGION_NAME=two OS_APPLICATION_CREDENTIAL_ID=id " +
+				"OS_APPLICATION_CREDENTIAL_SECRET=secret", openstack,
+		},
 		{"google", nil, "api={URL}/compute/v1", google},
 		{"aws", nil, "api={URL}/", aws},
 		{"aws", []string{"rtb-1"}, "api={URL}/", aws},
@@ -129,14 +138,14 @@ func TestScripts(t *testing.T) {
 			c.fake(fake)
 			server := httptest.NewServer(fake)
 			defer server.Close()
-			run := func(verb string, want int, says string) {
+			run := func(verb string, want int, wantOutput string) {
 				t.Helper()
-				exit, said := fake.script(server.URL, c.settings, c.name, append(c.args, verb)...)
-				if exit != want || !strings.Contains(said, says) {
-					t.Fatalf("%s: exit status %d, want %d:\n%s", verb, exit, want, said)
+				exit, output := fake.script(server.URL, c.settings, c.name, append(c.args, verb)...)
+				if exit != want || !strings.Contains(output, wantOutput) {
+					t.Fatalf("%s: exit status %d, want %d:\n%s", verb, exit, want, output)
 				}
 			}
-			comes := func() {
+			awaitAttached := func() {
 				t.Helper()
 				for range 4 {
 					if exit, _ := fake.script(server.URL, c.settings, c.name, append(c.args, "check")...); exit == 0 {
@@ -147,15 +156,15 @@ func TestScripts(t *testing.T) {
 			}
 			run("check", 1, "")
 			run("attach", 0, "")
-			comes()
+			awaitAttached()
 			run("attach", 0, "") // as a restarted daemon does
-			comes()
+			awaitAttached()
 			fake.at = there // A delayed call from the previous holder takes effect.
 			run("check", 1, "")
 			fake.refuse = 1
 			run("attach", 2, "HTTP 429: {\"error\": {\"code\": \"rate_limit_exceeded\"}}")
 			run("attach", 0, "")
-			comes()
+			awaitAttached()
 			server.Close()
 			run("check", 2, "onnect")
 		})
@@ -198,7 +207,7 @@ func hetzner(c *cloud) {
 	ids := map[string]string{here: "42", there: "43"}
 	c.serve("GET /hetzner/v1/metadata/instance-id", ids[here])
 	c.HandleFunc("GET /v1/floating_ips", func(w http.ResponseWriter, r *http.Request) {
-		c.wants(r, "Authorization", `Bearer a"b`)
+		c.checkHeader(r, "Authorization", `Bearer a"b`)
 		if r.URL.Query().Get("page") == "1" {
 			fmt.Fprint(w, `{"floating_ips": [{"id": 1, "ip": "192.0.2.10", "server": 42}], "meta": {"pagination": {"page": 1, "next_page": 2}}}`)
 			return
@@ -219,9 +228,11 @@ func ovh(c *cloud) {
 	signed := func(r *http.Request) *http.Request {
 		body, _ := io.ReadAll(r.Body)
 		r.Body = io.NopCloser(bytes.NewReader(body))
-		sum := sha1.Sum([]byte(strings.Join([]string{"as s", "ck", r.Method, "http://" + r.Host + r.URL.EscapedPath(), string(body), "1700000000"}, "+")))
-		c.wants(r, "X-Ovh-Signature", "$1$"+hex.EncodeToString(sum[:]))
-		c.wants(r, "X-Ovh-Application", "ak")
+		sum := sha1.Sum([]byte(strings.Join([]string{
+			"as s", "ck", r.Method, "http://" + r.Host + r.URL.EscapedPath(), string(body), "1700000000",
+		}, "+")))
+		c.checkHeader(r, "X-Ovh-Signature", "$1$"+hex.EncodeToString(sum[:]))
+		c.checkHeader(r, "X-Ovh-Application", "ak")
 		return r
 	}
 	c.HandleFunc("GET /1.0/ip/{block}", func(w http.ResponseWriter, r *http.Request) {
@@ -248,7 +259,7 @@ func openstack(c *cloud) {
 			{"interface": "public", "region": "two", "url": "http://%[1]s/network/"}]}]}}`, r.Host)
 	})
 	c.HandleFunc("GET /network/v2.0/ports", func(w http.ResponseWriter, r *http.Request) {
-		c.wants(r, "X-Auth-Token", "gAAA")
+		c.checkHeader(r, "X-Auth-Token", "gAAA")
 		if r.URL.Query().Get("mac_address") != mac {
 			http.NotFound(w, r)
 		}
@@ -286,7 +297,7 @@ func google(c *cloud) {
 		}
 	}
 	c.HandleFunc("GET "+global+"/routes", func(w http.ResponseWriter, r *http.Request) {
-		c.wants(r, "Authorization", "Bearer ya29.c")
+		c.checkHeader(r, "Authorization", "Bearer ya29.c")
 		if want := `destRange="` + ip + `/32"`; r.URL.Query().Get("filter") != want {
 			c.t.Errorf("filter %s", r.URL.Query().Get("filter"))
 		}
@@ -312,10 +323,27 @@ func google(c *cloud) {
 	})
 }
 
+const routeTablesResponse = `<DescribeRouteTablesResponse>
+ <routeTableSet>
+  <item>
+   <routeSet>
+    <item>
+     <destinationCidrBlock>192.0.0.0/16</destinationCidrBlock>
+     <gatewayId>local</gatewayId>
+    </item>
+    <item>
+     <destinationCidrBlock>%s/32</destinationCidrBlock>
+     <networkInterfaceId>eni-%s</networkInterfaceId>
+    </item>
+   </routeSet>
+  </item>
+ </routeTableSet>
+</DescribeRouteTablesResponse>`
+
 func aws(c *cloud) {
 	const meta = "/latest/meta-data/"
 	c.HandleFunc("PUT /latest/api/token", func(w http.ResponseWriter, r *http.Request) {
-		c.wants(r, "X-Aws-Ec2-Metadata-Token-Ttl-Seconds", "60")
+		c.checkHeader(r, "X-Aws-Ec2-Metadata-Token-Ttl-Seconds", "60")
 		fmt.Fprint(w, "t0ken==")
 	})
 	for path, text := range map[string]string{
@@ -326,7 +354,7 @@ func aws(c *cloud) {
 		"iam/security-credentials/vipd": "{\n  \"Code\" : \"Success\",\n  \"AccessKeyId\" : \"ASIA1\",\n  \"SecretAccessKey\" : \"s/e+c\",\n  \"Token\" : \"IQoJ//+=\"\n}",
 	} {
 		c.HandleFunc("GET "+meta+path, func(w http.ResponseWriter, r *http.Request) {
-			c.wants(r, "X-Aws-Ec2-Metadata-Token", "t0ken==")
+			c.checkHeader(r, "X-Aws-Ec2-Metadata-Token", "t0ken==")
 			io.WriteString(w, text)
 		})
 	}
@@ -338,7 +366,9 @@ func aws(c *cloud) {
 	})
 	c.HandleFunc("POST /{$}", func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
-		if want, got := signature(r, body, "s/e+c"), r.Header.Get("Authorization"); !strings.HasSuffix(got, "Signature="+want) || !strings.Contains(got, "x-amz-security-token") {
+		want := signature(r, body, "s/e+c")
+		got := r.Header.Get("Authorization")
+		if !strings.HasSuffix(got, "Signature="+want) || !strings.Contains(got, "x-amz-security-token") {
 			c.t.Errorf("signed by %s, want %s", got, want)
 			w.WriteHeader(http.StatusForbidden)
 			return
@@ -346,12 +376,14 @@ func aws(c *cloud) {
 		r.Body = io.NopCloser(bytes.NewReader(body))
 		switch action := r.FormValue("Action"); action {
 		case "DescribeRouteTables":
-			fmt.Fprintf(w, "<DescribeRouteTablesResponse>\n <routeTableSet>\n  <item>\n   <routeSet>\n    <item>\n     <destinationCidrBlock>192.0.0.0/16</destinationCidrBlock>\n     <gatewayId>local</gatewayId>\n    </item>\n"+
-				"    <item>\n     <destinationCidrBlock>%s/32</destinationCidrBlock>\n     <networkInterfaceId>eni-%s</networkInterfaceId>\n    </item>\n   </routeSet>\n  </item>\n </routeTableSet>\n</DescribeRouteTablesResponse>", ip, c.at)
+			fmt.Fprintf(w, routeTablesResponse, ip, c.at)
 		case "ReplaceRoute", "AssignPrivateIpAddresses":
-			if r.FormValue("NetworkInterfaceId") != "eni-here" || action == "ReplaceRoute" && r.FormValue("DestinationCidrBlock") != ip+"/32" ||
-				action != "ReplaceRoute" && (r.FormValue("PrivateIpAddress.1") != ip || r.FormValue("AllowReassignment") != "true") {
-				c.t.Errorf("%v", r.Form)
+			rightAddress := r.FormValue("PrivateIpAddress.1") == ip && r.FormValue("AllowReassignment") == "true"
+			if action == "ReplaceRoute" {
+				rightAddress = r.FormValue("DestinationCidrBlock") == ip+"/32"
+			}
+			if r.FormValue("NetworkInterfaceId") != "eni-here" || !rightAddress {
+				c.t.Errorf("unexpected parameters: %v", r.Form)
 			}
 			c.move(here)
 		default:
@@ -362,7 +394,8 @@ func aws(c *cloud) {
 
 // signature computes the AWS Signature Version 4 of a request.
 func signature(r *http.Request, body []byte, secret string) string {
-	part := regexp.MustCompile(`Credential=[^/]+/(.*), ?SignedHeaders=(.*), ?Signature=`).FindStringSubmatch(r.Header.Get("Authorization"))
+	part := regexp.MustCompile(`Credential=[^/]+/(.*), ?SignedHeaders=(.*), ?Signature=`).FindStringSubmatch(
+		r.Header.Get("Authorization"))
 	if part == nil {
 		return "none"
 	}

@@ -15,22 +15,22 @@ const (
 	maxAttemptTimeout   = 16 * time.Second
 )
 
-// final wraps an error that waiting longer cannot resolve.
-type final struct{ error }
+// permanentError wraps an error that waiting longer cannot resolve.
+type permanentError struct{ error }
 
 // Await polls condition until it returns nil. If ctx is done first, the error includes what, which describes the
 // condition, and the last error that condition returned.
 func Await(ctx context.Context, what string, condition func(context.Context) error) error {
 	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
-	last := errors.New("nothing")
+	last := errors.New("no result")
 	timeout := firstAttemptTimeout
 	for {
 		err := attempt(ctx, timeout, condition)
 		if err == nil {
 			return nil
 		}
-		if errors.As(err, new(final)) {
+		if errors.As(err, new(permanentError)) {
 			return fmt.Errorf("wait until %s: %w", what, err)
 		}
 		// Once ctx is done, err only repeats that fact, and the previous error is more useful.

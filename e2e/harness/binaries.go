@@ -29,7 +29,7 @@ func Binaries(ctx context.Context) (string, error) {
 		}
 		return filepath.Abs(dir)
 	}
-	binaries.once.Do(func() { binaries.dir, binaries.err = buildPresent(ctx) })
+	binaries.once.Do(func() { binaries.dir, binaries.err = buildCurrent(ctx) })
 	return binaries.dir, binaries.err
 }
 
@@ -44,7 +44,7 @@ func RemoveBinaries() error {
 	return errors.Join(errs...)
 }
 
-func buildPresent(ctx context.Context) (string, error) {
+func buildCurrent(ctx context.Context) (string, error) {
 	dir, err := os.MkdirTemp("", "vipd-bin-")
 	if err != nil {
 		return "", err

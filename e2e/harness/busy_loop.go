@@ -12,15 +12,15 @@ import (
 const minSpinAge = 10 * time.Second
 
 // Spinning returns a message for each running daemon whose CPU usage indicates a busy loop.
-func (c *Cluster) Spinning() (sentences []string) {
+func (c *Cluster) Spinning() (messages []string) {
 	for _, n := range c.Nodes {
 		if !n.Running() {
 			continue
 		}
 		used, err := lab.UsageOf(n.Process().Pid)
 		if err == nil && used.Age > minSpinAge && used.CPU > used.Age/2 {
-			sentences = append(sentences, fmt.Sprintf("the daemon on %s used %v of CPU time in %v", n, used.CPU, used.Age))
+			messages = append(messages, fmt.Sprintf("the daemon on %s used %v of CPU time in %v", n, used.CPU, used.Age))
 		}
 	}
-	return sentences
+	return messages
 }

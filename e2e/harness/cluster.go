@@ -60,13 +60,13 @@ func Create(ctx context.Context, o Options) (*Cluster, error) {
 		return nil, err
 	}
 	c := &Cluster{Lab: l, options: o, bin: bin}
-	if err := c.begin(ctx); err != nil {
-		return nil, errors.Join(fmt.Errorf("create cluster: %w\n%s", err, c.Logs(startupLog)), c.Close())
+	if err := c.start(ctx); err != nil {
+		return nil, errors.Join(fmt.Errorf("create cluster: %w\n%s", err, c.Logs(startupLogSize)), c.Close())
 	}
 	return c, nil
 }
 
-func (c *Cluster) begin(ctx context.Context) error {
+func (c *Cluster) start(ctx context.Context) error {
 	for _, h := range c.Lab.Hosts {
 		o := NodeOptions{Config: c.options.Config, Backbone: c.options.Backbone}
 		if c.options.Prepare != nil {

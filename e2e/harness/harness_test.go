@@ -12,16 +12,16 @@ import (
 
 func TestMain(m *testing.M) { Main(m) }
 
-func limited(t *testing.T) context.Context {
+func testContext(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	t.Cleanup(cancel)
 	return ctx
 }
 
 // The harness can form a cluster, kill and restart a node, add a node, and observe a partition.
-func TestLife(t *testing.T) {
+func TestClusterLifeCycle(t *testing.T) {
 	c := New(t, Options{Nodes: 3})
-	ctx := limited(t)
+	ctx := testContext(t)
 	check := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -46,7 +46,7 @@ func TestLife(t *testing.T) {
 	check(err)
 	check(c.AwaitHealthy(ctx))
 	if n := len(c.Nodes); n != 4 {
-		t.Errorf("%d nodes", n)
+		t.Errorf("the cluster has %d nodes, want 4", n)
 	}
 
 	leader, err := c.Leader(ctx)
@@ -74,19 +74,20 @@ func TestLife(t *testing.T) {
 // If a daemon cannot start, the error includes the daemon's own message.
 func TestStartFails(t *testing.T) {
 	c := New(t, Options{Nodes: 1, Standalone: true})
-	ctx := limited(t)
+	ctx := testContext(t)
 	_, err := c.AddHost(ctx, "node2", NodeOptions{Config: "fence: wall\n"})
 	if err == nil || !strings.Contains(err.Error(), "wall is not a valid choice") {
-		t.Errorf("got %v", err)
+		t.Errorf("AddHost = %v, want the daemon's error", err)
 	}
 }
 
 // When Await times out, the error names the condition and its last result.
-func TestAwaitEnds(t *testing.T) {
+func TestAwaitTimeout(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*pollInterval)
 	defer cancel()
-	err := Await(ctx, "pigs fly", func(context.Context) error { return errors.New("they walk") })
-	if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "pigs fly") || !strings.Contains(err.Error(), "they walk") {
-		t.Errorf("got %v", err)
+	err := Await(ctx, "the port is open", func(context.Context) error { return errors.New("connection refused") })
+	if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "the port is open") ||
+		!strings.Contains(err.Error(), "connection refused") {
+		t.Errorf("Await = %v, want a timeout with the condition and its last error", err)
 	}
 }

@@ -41,7 +41,10 @@ func nextSource(path string) (string, error) {
 	}
 	text := string(source)
 	for _, change := range [][2]string{
-		{fmt.Sprintf("const CommandVersion = %d\n", state.CommandVersion), fmt.Sprintf("const CommandVersion = %d\n", NextCommands)},
+		{
+			fmt.Sprintf("const CommandVersion = %d\n", state.CommandVersion),
+			fmt.Sprintf("const CommandVersion = %d\n", NextCommands),
+		},
 		{"func (c Command) MinVersion() int {", fmt.Sprintf(`func (c Command) MinVersion() int {
 	if c.SetGroups != nil {
 		for _, g := range c.SetGroups.Groups {
@@ -56,7 +59,7 @@ func nextSource(path string) (string, error) {
 func (c Command) minVersionBefore() int {`, NextCommands)},
 	} {
 		if !strings.Contains(text, change[0]) {
-			return "", fmt.Errorf("make the next release of %s: it has no %q", path, change[0])
+			return "", fmt.Errorf("patch %s for the next release: %q not found", path, change[0])
 		}
 		text = strings.Replace(text, change[0], change[1], 1)
 	}
@@ -90,7 +93,8 @@ func NextOverlay(sources, dir string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	changed, overlay := filepath.Join(dir, "version.go"), filepath.Join(dir, "overlay.json")
+	changed := filepath.Join(dir, "version.go")
+	overlay := filepath.Join(dir, "overlay.json")
 	text, err := json.Marshal(map[string]any{"Replace": map[string]string{path: changed}})
 	return overlay, errors.Join(err, os.WriteFile(changed, []byte(source), 0o600), os.WriteFile(overlay, text, 0o600))
 }

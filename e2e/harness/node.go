@@ -15,8 +15,8 @@ import (
 	"vipd/e2e/lab"
 )
 
-// startupLog is the number of log bytes that are shown when a daemon fails to start.
-const startupLog = 2 << 10
+// startupLogSize is the number of log bytes that are shown when a daemon fails to start.
+const startupLogSize = 2 << 10
 
 // NodeOptions configures one daemon.
 type NodeOptions struct {
@@ -87,7 +87,7 @@ func (n *Node) Start(ctx context.Context) error {
 	return Await(ctx, "vipd on "+n.Name+" responds", func(ctx context.Context) error {
 		select {
 		case <-p.Done():
-			return final{fmt.Errorf("vipd on %s exited: %w\n%s", n.Name, p.Wait(ctx), p.Log(startupLog))}
+			return permanentError{fmt.Errorf("vipd on %s exited: %w\n%s", n.Name, p.Wait(ctx), p.Log(startupLogSize))}
 		default:
 		}
 		_, err := api.Call(ctx, n.Client, api.StatusRequest{})
@@ -189,7 +189,7 @@ func (n *Node) AwaitLease(ctx context.Context) error {
 	return Await(ctx, n.Name+" has a lease", func(ctx context.Context) error {
 		s, err := api.Call(ctx, n.Client, api.StatusRequest{})
 		if err == nil && !s.Quorum {
-			err = fmt.Errorf("it says %q", s.Conditions)
+			err = fmt.Errorf("conditions = %q", s.Conditions)
 		}
 		return err
 	})

@@ -96,7 +96,7 @@ func (c *Cluster) AwaitGroup(ctx context.Context, group, what string, condition 
 			return fmt.Errorf("%s knows no group %s", n, group)
 		}
 		if !condition(s.Groups[i]) {
-			return fmt.Errorf("%s says %+v", n, s.Groups[i])
+			return fmt.Errorf("status on %s = %+v", n, s.Groups[i])
 		}
 		return nil
 	})
@@ -120,7 +120,7 @@ func (c *Cluster) AwaitHealthy(ctx context.Context) error {
 				return fmt.Errorf("%s reports leader %q, but other nodes report %q", n, s.Leader, leader)
 			}
 			leader = s.Leader
-			if err := c.seesAll(n, s); err != nil {
+			if err := c.checkAllAlive(n, s); err != nil {
 				return err
 			}
 		}
@@ -128,7 +128,7 @@ func (c *Cluster) AwaitHealthy(ctx context.Context) error {
 	})
 }
 
-func (c *Cluster) seesAll(by *Node, s api.Status) error {
+func (c *Cluster) checkAllAlive(by *Node, s api.Status) error {
 	for _, n := range c.Nodes {
 		i := slices.IndexFunc(s.Nodes, func(ns api.NodeStatus) bool { return ns.Name == n.Name })
 		if n.Running() && (i < 0 || s.Nodes[i].State != "alive") {

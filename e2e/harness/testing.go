@@ -15,8 +15,8 @@ import (
 // formTimeout is how long a test's cluster may take to form on a busy machine.
 const formTimeout = time.Minute
 
-// shownLog is the number of bytes of each log that a failed test prints.
-const shownLog = 8 << 10
+// failureLogSize is the number of bytes of each log that a failed test prints.
+const failureLogSize = 8 << 10
 
 // New is [Create] for tests. Without root, it skips the test, or fails it if CI=true. When the test ends, New fails it
 // if a daemon is [Cluster.Spinning], prints the tail of each log if the test has failed, and closes the cluster.
@@ -34,7 +34,7 @@ func New(t lab.TB, o Options) *Cluster {
 			t.Errorf("%s", strings.Join(busy, "\n"))
 		}
 		if t.Failed() {
-			t.Logf("%s", c.Logs(shownLog))
+			t.Logf("%s", c.Logs(failureLogSize))
 		}
 		if err := c.Close(); err != nil {
 			t.Logf("close cluster: %v", err)

@@ -29,5 +29,7 @@ func TestFence(t *testing.T) {
 }
 
 func TestLongWholeFence(t *testing.T) {
-	vm.Run(t, vm.Options{Package: "vipd/vip/fence", Pattern: "^Test", Args: []string{"-test.skip=^TestLong"}, Programs: []string{"ip", "nft"}})
+	vm.Run(t, vm.Options{
+		Package: "vipd/vip/fence", Pattern: "^Test", Args: []string{"-test.skip=^TestLong"}, Programs: []string{"ip", "nft"},
+	})
 }

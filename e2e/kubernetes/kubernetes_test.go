@@ -30,16 +30,16 @@ const (
 	programs = "../../.cache/kubernetes/bin/" // see .ci/setup
 )
 
-// plane is a control plane of three servers.
-type plane struct {
+// controlPlane is a control plane of three servers.
+type controlPlane struct {
 	*harness.Scenario
-	dir        string // has the certificates
+	dir        string // contains the certificates
 	apiservers map[*harness.Node]*lab.Process
 	client     *http.Client
 }
 
 // block returns the guide's code block that contains part, unindented and adapted to this lab.
-func (p *plane) block(part string) string {
+func (p *controlPlane) block(part string) string {
 	p.Helper()
 	guide, err := os.ReadFile("../../docs/guides/kubernetes.md")
 	p.Must(err)
@@ -54,23 +54,24 @@ func (p *plane) block(part string) string {
 }
 
 // apply gives the cluster a specification.
-func (p *plane) apply(text string) {
+func (p *controlPlane) apply(text string) {
 	p.Helper()
 	cmd := exec.CommandContext(p.Wait(), filepath.Join(p.bin(), "vipctl"), "apply", "-f", "-")
-	cmd.Stdin, cmd.Env = strings.NewReader(text), append(os.Environ(), "VIPD_SOCKET="+p.Nodes[0].Socket)
+	cmd.Stdin = strings.NewReader(text)
+	cmd.Env = append(os.Environ(), "VIPD_SOCKET="+p.Nodes[0].Socket)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		p.Fatalf("%v: %s\n%s", err, out, text)
 	}
 }
 
-func (p *plane) bin() string {
+func (p *controlPlane) bin() string {
 	p.Helper()
 	bin, err := harness.Binaries(p.Wait())
 	p.Must(err)
 	return bin
 }
 
-func (p *plane) start(n *harness.Node, name string, args ...string) *lab.Process {
+func (p *controlPlane) start(n *harness.Node, name string, args ...string) *lab.Process {
 	p.Helper()
 	path, err := filepath.Abs(programs + name)
 	p.Must(err)
@@ -80,54 +81,64 @@ func (p *plane) start(n *harness.Node, name string, args ...string) *lab.Process
 }
 
 // serve starts a node's API server. Like those of k3s and RKE2, it rejects anonymous requests.
-func (p *plane) serve(n *harness.Node) {
+func (p *controlPlane) serve(n *harness.Node) {
 	p.Helper()
 	pki := filepath.Join(p.dir, "pki")
-	p.apiservers[n] = p.start(n, "kube-apiserver", "--etcd-servers=http://127.0.0.1:2379", "--secure-port=6443", "--advertise-address="+n.Host.IPv4.Addr().String(),
-		"--client-ca-file="+pki+"/ca.crt", "--tls-cert-file="+pki+"/apiserver.crt", "--tls-private-key-file="+pki+"/apiserver.key",
-		"--service-account-issuer=https://kubernetes.default.svc.cluster.local", "--service-account-key-file="+pki+"/sa.pub", "--service-account-signing-key-file="+pki+"/sa.key",
-		"--service-cluster-ip-range=10.96.0.0/16", "--authorization-mode=Node,RBAC", "--anonymous-auth=false", "--disable-admission-plugins=ServiceAccount")
+	p.apiservers[n] = p.start(n, "kube-apiserver", "--etcd-servers=http://127.0.0.1:2379", "--secure-port=6443",
+		"--advertise-address="+n.Host.IPv4.Addr().String(),
+		"--client-ca-file="+pki+"/ca.crt", "--tls-cert-file="+pki+"/apiserver.crt",
+		"--tls-private-key-file="+pki+"/apiserver.key",
+		"--service-account-issuer=https://kubernetes.default.svc.cluster.local", "--service-account-key-file="+pki+
+			"/sa.pub", "--service-account-signing-key-file="+pki+"/sa.key",
+		"--service-cluster-ip-range=10.96.0.0/16", "--authorization-mode=Node,RBAC", "--anonymous-auth=false",
+		"--disable-admission-plugins=ServiceAccount")
 }
 
-// as makes the client authenticate with a certificate.
-func (p *plane) as(file string) {
+// authenticateAs makes the client authenticate with a certificate.
+func (p *controlPlane) authenticateAs(file string) {
 	p.Helper()
 	own, err := tls.LoadX509KeyPair(filepath.Join(p.dir, file), filepath.Join(p.dir, file))
 	p.Must(err)
-	p.client.Transport.(*http.Transport).TLSClientConfig = &tls.Config{InsecureSkipVerify: true, Certificates: []tls.Certificate{own}}
+	p.client.Transport.(*http.Transport).TLSClientConfig = &tls.Config{
+		InsecureSkipVerify: true, Certificates: []tls.Certificate{own},
+	}
 }
 
-// ask sends a request to the API server behind the VIP and returns the response body.
-func (p *plane) ask(method, path string, body io.Reader) (string, error) {
+// call sends a request to the API server behind the VIP and returns the response body.
+func (p *controlPlane) call(method, path string, body io.Reader) (string, error) {
 	request, err := http.NewRequest(method, "https://"+address+":6443"+path, body)
 	if err != nil {
 		return "", err
 	}
 	request.Header.Set("Content-Type", "application/yaml")
-	answer, err := p.client.Do(request)
+	response, err := p.client.Do(request)
 	if err != nil {
 		return "", err
 	}
-	defer answer.Body.Close()
-	text, err := io.ReadAll(answer.Body)
-	if answer.StatusCode > 299 {
-		err = errors.Join(err, fmt.Errorf("%s: %s", answer.Status, text))
+	defer response.Body.Close()
+	text, err := io.ReadAll(response.Body)
+	if response.StatusCode > 299 {
+		err = errors.Join(err, fmt.Errorf("%s: %s", response.Status, text))
 	}
 	return string(text), err
 }
 
-func (p *plane) ready() {
+func (p *controlPlane) awaitReady() {
 	p.Helper()
-	p.Await("an apiserver is ready at the address", func(context.Context) error { _, err := p.ask(http.MethodGet, "/readyz", nil); return err })
+	p.Await("an apiserver is ready at the address", func(context.Context) error {
+		_, err := p.call(http.MethodGet, "/readyz", nil)
+		return err
+	})
 }
 
 // tryPod submits a pod as a dry run and returns the API server's objection, if any. It retries until a server responds,
 // which takes a while after etcd has lost a member.
-func (p *plane) tryPod(pod []byte) (refusal error) {
+func (p *controlPlane) tryPod(pod []byte) (refusal error) {
 	p.Helper()
-	p.Await("an apiserver judges the pod", func(context.Context) error {
-		_, refusal = p.ask(http.MethodPost, "/api/v1/namespaces/kube-system/pods?dryRun=All&fieldValidation=Strict", bytes.NewReader(pod))
-		if unanswered := (*url.Error)(nil); errors.As(refusal, &unanswered) {
+	p.Await("an apiserver validates the pod", func(context.Context) error {
+		_, refusal = p.call(http.MethodPost,
+			"/api/v1/namespaces/kube-system/pods?dryRun=All&fieldValidation=Strict", bytes.NewReader(pod))
+		if transportErr := (*url.Error)(nil); errors.As(refusal, &transportErr) {
 			return refusal
 		}
 		return nil
@@ -135,21 +146,22 @@ func (p *plane) tryPod(pod []byte) (refusal error) {
 	return refusal
 }
 
-// silence applies a fault to the holder, waits for another node to take over, and returns the downtime.
-func (p *plane) silence(do func(holder *harness.Node) error) (former *harness.Node, took time.Duration) {
+// measureFailover applies a fault to the holder, waits for another node to take over, and returns the downtime.
+func (p *controlPlane) measureFailover(do func(holder *harness.Node) error) (former *harness.Node, took time.Duration) {
 	p.Helper()
-	p.ready()
+	p.awaitReady()
 	former, err := p.Holder(p.Wait(), "apiserver")
 	p.Must(err)
 	last := time.Now()
 	p.Must(do(former))
-	p.Await("another node has the address, and its apiserver answers", func(ctx context.Context) error {
-		if _, err := p.ask(http.MethodGet, "/livez", nil); err != nil {
+	p.Await("another node has the address, and its apiserver responds", func(ctx context.Context) error {
+		if _, err := p.call(http.MethodGet, "/livez", nil); err != nil {
 			return err
 		}
-		took, last = max(took, time.Since(last)), time.Now()
+		took = max(took, time.Since(last))
+		last = time.Now()
 		if holder, err := p.Holder(ctx, "apiserver"); err != nil || holder == former {
-			return fmt.Errorf("%v has it: %w", holder, err)
+			return fmt.Errorf("holder = %v: %w", holder, err)
 		}
 		return nil
 	})
@@ -159,7 +171,7 @@ func (p *plane) silence(do func(holder *harness.Node) error) (former *harness.No
 func TestLongControlPlane(t *testing.T) {
 	lab.Require(t)
 	need.Tools(t, programs+"kube-apiserver", programs+"etcd", "openssl")
-	p := &plane{dir: t.TempDir(), apiservers: map[*harness.Node]*lab.Process{},
+	p := &controlPlane{dir: t.TempDir(), apiservers: map[*harness.Node]*lab.Process{},
 		Scenario: &harness.Scenario{T: t, Timeout: 2 * time.Minute, Cluster: harness.New(t, harness.Options{Nodes: 3})}}
 	visitor, err := p.Lab.AddHost("visitor")
 	p.Must(err)
@@ -170,19 +182,22 @@ func TestLongControlPlane(t *testing.T) {
 			t.Fatalf("%s: %v\n%s", name, err, out)
 		}
 	}
-	run(programs+"kubeadm", "init", "phase", "certs", "all", "--cert-dir", p.dir+"/pki", "--control-plane-endpoint", address+":6443",
+	run(programs+"kubeadm", "init", "phase", "certs", "all", "--cert-dir", p.dir+"/pki",
+		"--control-plane-endpoint", address+":6443",
 		"--apiserver-advertise-address", "10.9.0.1", "--kubernetes-version", "v1.34.3")
 	run("bash", "-euc", p.block("openssl"))
-	run("bash", "-euc", strings.NewReplacer("/CN=vipd", "/O=system:masters/CN=admin", "apiserver.pem", "admin.pem").Replace(p.block("openssl")))
+	run("bash", "-euc", strings.NewReplacer("/CN=vipd", "/O=system:masters/CN=admin", "apiserver.pem",
+		"admin.pem").Replace(p.block("openssl")))
 	p.client = visitor.HTTPClient(address+":6443", time.Second)
 	p.client.Transport.(*http.Transport).DisableKeepAlives = true
-	p.as("apiserver.pem")
+	p.authenticateAs("apiserver.pem")
 
-	run("ip", "-n", filepath.Base(p.Nodes[1].Host.Namespace.Name), "address", "add", address+"/24", "dev", "eth0") // as kube-vip may leave it
+	// kube-vip may leave a stale address behind.
+	run("ip", "-n", filepath.Base(p.Nodes[1].Host.Namespace.Name), "address", "add", address+"/24", "dev", "eth0")
 	specification := p.block("groups:")
 	p.apply(specification)
 	if _, err := p.Holder(p.Wait(), "apiserver"); err != nil {
-		t.Errorf("nobody has the address before the first apiserver runs, and its installation needs it: %v", err)
+		t.Errorf("the group has no holder before the first apiserver runs, but kubeadm needs the VIP: %v", err)
 	}
 	p.apply(regexp.MustCompile(`(?m)^ *http: .*\n`).ReplaceAllLiteralString(specification, p.block("certificate: ")[1:]))
 	var peers []string
@@ -191,15 +206,16 @@ func TestLongControlPlane(t *testing.T) {
 	}
 	for _, n := range p.Nodes {
 		ip := n.Host.IPv4.Addr().String()
-		p.start(n, "etcd", "--name", n.Name, "--data-dir", filepath.Join(n.Host.Dir, "etcd"), "--initial-cluster", strings.Join(peers, ","),
+		p.start(n, "etcd", "--name", n.Name, "--data-dir", filepath.Join(n.Host.Dir, "etcd"), "--initial-cluster",
+			strings.Join(peers, ","),
 			"--listen-peer-urls", "http://"+ip+":2380", "--initial-advertise-peer-urls", "http://"+ip+":2380",
 			"--listen-client-urls", "http://127.0.0.1:2379", "--advertise-client-urls", "http://127.0.0.1:2379")
 	}
 	p.serve(p.Nodes[2])
-	p.ready()
+	p.awaitReady()
 	p.serve(p.Nodes[0])
 	p.serve(p.Nodes[1])
-	p.Await("every apiserver is well", func(ctx context.Context) error {
+	p.Await("every apiserver is healthy", func(ctx context.Context) error {
 		checks, err := p.checks(ctx)
 		if err == nil && strings.Count(checks, `"state": "ok"`) != 3 {
 			err = errors.New(checks)
@@ -207,27 +223,27 @@ func TestLongControlPlane(t *testing.T) {
 		return err
 	})
 
-	killed, took := p.silence(func(n *harness.Node) error { return p.apiservers[n].Kill() })
-	t.Logf("an apiserver is killed: %v without an answer", took)
+	killed, took := p.measureFailover(func(n *harness.Node) error { return p.apiservers[n].Kill() })
+	t.Logf("an apiserver is killed: downtime %v", took)
 	if took > 5*time.Second {
-		t.Errorf("nobody answered for %v", took)
+		t.Errorf("downtime = %v, want at most 5s", took)
 	}
 	p.serve(killed)
-	cut, took := p.silence(func(n *harness.Node) error { return n.Host.Cut() })
-	t.Logf("a cable is cut: %v without an answer", took)
+	cut, took := p.measureFailover(func(n *harness.Node) error { return n.Host.Cut() })
+	t.Logf("a cable is cut: downtime %v", took)
 	if took > 5*time.Second {
-		t.Errorf("nobody answered for %v", took)
+		t.Errorf("downtime = %v, want at most 5s", took)
 	}
 	p.Must(cut.Host.Repair())
 	p.Must(p.AwaitHealthy(p.Wait()))
 
 	pod, err := os.ReadFile("../../packaging/examples/vipd-pod.yaml")
 	p.Must(err)
-	p.ready()
+	p.awaitReady()
 	if err := p.tryPod(pod); err == nil || !strings.Contains(err.Error(), "403") {
-		t.Errorf("vipd's certificate permits more than to ask: %v", err)
+		t.Errorf("creating a pod with vipd's certificate = %v, want 403", err)
 	}
-	p.as("admin.pem")
+	p.authenticateAs("admin.pem")
 	if err := p.tryPod(pod); err != nil {
 		t.Errorf("the static pod is not valid: %v", err)
 	}
@@ -235,14 +251,14 @@ func TestLongControlPlane(t *testing.T) {
 		p.Must(process.Kill())
 	}
 	if _, err := p.Holder(p.Wait(), "apiserver"); err != nil {
-		t.Errorf("when all apiservers are dead, nobody has the address: %v", err)
+		t.Errorf("the group has no holder while all apiservers are down: %v", err)
 	}
 	p.serve(p.Nodes[1])
-	p.ready()
+	p.awaitReady()
 }
 
 // checks returns the output of `vipctl checks -o json`.
-func (p *plane) checks(ctx context.Context) (string, error) {
+func (p *controlPlane) checks(ctx context.Context) (string, error) {
 	cmd := exec.CommandContext(ctx, filepath.Join(p.bin(), "vipctl"), "checks", "-o", "json")
 	cmd.Env = append(os.Environ(), "VIPD_SOCKET="+p.Nodes[0].Socket)
 	out, err := cmd.CombinedOutput()

@@ -8,9 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// direction describes the damage to a cable: which direction is cut, seen from the host, and the random frame loss
+// damageState describes the damage to a cable: which direction is cut, seen from the host, and the random frame loss
 // in both directions, in parts per thousand.
-type direction struct {
+type damageState struct {
 	in, out bool
 	lost    uint32
 }
@@ -33,22 +33,22 @@ func (p *Port) CutCarrier() error {
 
 // CutInbound drops every frame to the host. Frames from the host still arrive.
 func (p *Port) CutInbound() error {
-	return p.setOneWay(func(d *direction) { d.in = true })
+	return p.setDamage(func(d *damageState) { d.in = true })
 }
 
 // CutOutbound drops every frame from the host. Frames to the host still arrive.
 func (p *Port) CutOutbound() error {
-	return p.setOneWay(func(d *direction) { d.out = true })
+	return p.setDamage(func(d *damageState) { d.out = true })
 }
 
 // DropFrames drops random frames in both directions, at a rate given in parts per thousand.
 func (p *Port) DropFrames(perMille uint32) error {
-	return p.setOneWay(func(d *direction) { d.lost = perMille })
+	return p.setDamage(func(d *damageState) { d.lost = perMille })
 }
 
 // Throttle limits the bandwidth towards the host. Excess frames are queued for up to 200 ms and then dropped.
 func (p *Port) Throttle(bytesPerSecond uint64) error {
-	return p.shape("narrow", &netlink.Tbf{
+	return p.shape("throttle", &netlink.Tbf{
 		QdiscAttrs: p.qdisc(),
 		Rate:       bytesPerSecond,
 		Limit:      uint32(bytesPerSecond / 5),
@@ -97,20 +97,20 @@ func (p *Port) Repair() error {
 	if err := p.unshape(); err != nil {
 		return err
 	}
-	return p.setOneWay(func(d *direction) { *d = direction{} })
+	return p.setDamage(func(d *damageState) { *d = damageState{} })
 }
 
-func (p *Port) setOneWay(change func(*direction)) error {
+func (p *Port) setDamage(change func(*damageState)) error {
 	l := p.lab
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	before := l.oneWay[p]
+	before := l.damage[p]
 	after := before
 	change(&after)
 	if after == before {
 		return nil
 	}
-	l.oneWay[p] = after
+	l.damage[p] = after
 	return l.applyFilter()
 }
 

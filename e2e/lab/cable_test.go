@@ -10,25 +10,33 @@ import (
 // Each kind of damage separates exactly the expected pairs of hosts. A ping needs both directions to succeed.
 func TestDamage(t *testing.T) {
 	l := New(t, Options{Hosts: 3})
-	a, b, c := l.Hosts[0], l.Hosts[1], l.Hosts[2]
+	a := l.Hosts[0]
+	b := l.Hosts[1]
+	c := l.Hosts[2]
 	all := []*Host{a, b, c, l.Client}
 	type pair = [2]*Host
 	tests := []struct {
 		name   string
 		damage func() error
-		mend   func() error
+		repair func() error
 		broken []pair // either order
 	}{
 		{"cut", a.Cut, a.Repair, []pair{{a, b}, {a, c}, {a, l.Client}}},
 		{"carrier", a.CutCarrier, a.Repair, []pair{{a, b}, {a, c}, {a, l.Client}}},
 		{"inbound", a.CutInbound, a.Repair, []pair{{a, b}, {a, c}, {a, l.Client}}},
 		{"outbound", a.CutOutbound, a.Repair, []pair{{a, b}, {a, c}, {a, l.Client}}},
-		{"loss of all", func() error { return a.DropFrames(1000) }, a.Repair, []pair{{a, b}, {a, c}, {a, l.Client}}},
-		{"loss of none", func() error { return a.DropFrames(0) }, a.Repair, nil},
-		{"narrow", func() error { return a.Throttle(20_000) }, a.Repair, nil},
+		{"total loss", func() error { return a.DropFrames(1000) }, a.Repair, []pair{{a, b}, {a, c}, {a, l.Client}}},
+		{"no loss", func() error { return a.DropFrames(0) }, a.Repair, nil},
+		{"throttle", func() error { return a.Throttle(20_000) }, a.Repair, nil},
 		{"partition", func() error { return l.Partition([]*Host{a}, []*Host{b, c}) }, l.Heal, []pair{{a, b}, {a, c}}},
-		{"three sides", func() error { return l.Partition([]*Host{a}, []*Host{b}, []*Host{c}) }, l.Heal, []pair{{a, b}, {a, c}, {b, c}}},
-		{"client with a", func() error { return l.Partition([]*Host{a, l.Client}, []*Host{b}) }, l.Heal, []pair{{a, b}, {l.Client, b}}},
+		{
+			"three sides", func() error { return l.Partition([]*Host{a}, []*Host{b}, []*Host{c}) },
+			l.Heal, []pair{{a, b}, {a, c}, {b, c}},
+		},
+		{
+			"client with a", func() error { return l.Partition([]*Host{a, l.Client}, []*Host{b}) },
+			l.Heal, []pair{{a, b}, {l.Client, b}},
+		},
 		{"block", func() error { return l.Block(a, b) }, func() error { return l.Unblock(a, b) }, []pair{{a, b}}},
 	}
 	for _, tt := range tests {
@@ -49,13 +57,13 @@ func TestDamage(t *testing.T) {
 					}
 				}
 			}
-			if err := tt.mend(); err != nil {
+			if err := tt.repair(); err != nil {
 				t.Fatal(err)
 			}
 			// The kernel retries failed neighbour entries once per second.
 			for i, from := range all {
 				for _, to := range all[i+1:] {
-					eventually(t, "the network is whole again", func() bool { return reaches(t, from, to) })
+					eventually(t, "the network is repaired", func() bool { return reaches(t, from, to) })
 				}
 			}
 		})
@@ -78,7 +86,7 @@ func TestCarrier(t *testing.T) {
 		t.Fatal(err)
 	}
 	if bytes.Contains(carrier(), []byte("NO-CARRIER")) {
-		t.Errorf("Cut took the carrier: %s", carrier())
+		t.Errorf("Cut removed the carrier: %s", carrier())
 	}
 	if err := h.CutCarrier(); err != nil {
 		t.Fatal(err)
@@ -98,9 +106,9 @@ func TestOneWay(t *testing.T) {
 	// The first ping fills both neighbour caches.
 	eventually(t, "connected at the start", func() bool { return reaches(t, a, b) })
 	tests := []struct {
-		name         string
-		damage, mend func() error
-		aToB, bToA   bool
+		name           string
+		damage, repair func() error
+		aToB, bToA     bool
 	}{
 		{"inbound of a", a.CutInbound, a.Repair, true, false},
 		{"outbound of a", a.CutOutbound, a.Repair, false, true},
@@ -117,7 +125,7 @@ func TestOneWay(t *testing.T) {
 			if got := arrives(t, b, a); got != tt.bToA {
 				t.Errorf("%s to %s arrives: %v, want %v", b, a, got, tt.bToA)
 			}
-			if err := tt.mend(); err != nil {
+			if err := tt.repair(); err != nil {
 				t.Fatal(err)
 			}
 			eventually(t, "repaired", func() bool { return reaches(t, a, b) && reaches(t, b, a) })

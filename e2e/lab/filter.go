@@ -34,7 +34,7 @@ func (l *Lab) applyFilter() error {
 		exprs = append(exprs, &expr.Verdict{Kind: expr.VerdictDrop})
 		c.AddRule(&nftables.Rule{Table: table, Chain: chain, Exprs: exprs})
 	}
-	for p, d := range l.oneWay {
+	for p, d := range l.damage {
 		for _, link := range p.links() {
 			if d.out {
 				add(lost, matchLink(expr.MetaKeyIIF, link)...)
@@ -43,8 +43,8 @@ func (l *Lab) applyFilter() error {
 				add(forward, matchLink(expr.MetaKeyOIF, link)...)
 			}
 			if d.lost > 0 {
-				add(lost, append(matchLink(expr.MetaKeyIIF, link), sometimes(d.lost)...)...)
-				add(forward, append(matchLink(expr.MetaKeyOIF, link), sometimes(d.lost)...)...)
+				add(lost, append(matchLink(expr.MetaKeyIIF, link), matchRandom(d.lost)...)...)
+				add(forward, append(matchLink(expr.MetaKeyOIF, link), matchRandom(d.lost)...)...)
 			}
 		}
 	}
@@ -68,8 +68,8 @@ func matchLink(key expr.MetaKey, link netlink.Link) []expr.Any {
 	}
 }
 
-// sometimes matches a random share of the frames, given in parts per thousand.
-func sometimes(perMille uint32) []expr.Any {
+// matchRandom matches a random share of the frames, given in parts per thousand.
+func matchRandom(perMille uint32) []expr.Any {
 	return []expr.Any{
 		&expr.Numgen{Register: 1, Modulus: 1000, Type: unix.NFT_NG_RANDOM},
 		// The random number is in host byte order, but nftables compares in network byte order.

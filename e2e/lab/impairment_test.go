@@ -21,9 +21,15 @@ func TestLane(t *testing.T) {
 		want    string
 	}{
 		{"delay", Impairment{Delay: 10 * ms}, []int64{0, 0, 0, 0, 0, 0, 0, 0, 0}, "a10 b11 c12"},
-		{"jitter keeps the order", Impairment{Delay: 10 * ms, Jitter: 5 * ms}, []int64{0, int64(5 * ms), 0, 0, 0, 0, 0, 0, 0}, "a15 b15 c15"},
+		{
+			"jitter keeps the order", Impairment{Delay: 10 * ms, Jitter: 5 * ms},
+			[]int64{0, int64(5 * ms), 0, 0, 0, 0, 0, 0, 0}, "a15 b15 c15",
+		},
 		{"overtaking", Impairment{Delay: 10 * ms, Reorder: 100}, []int64{100, 0, 0, 99, 0, 100, 0, 0}, "b1 a10 c12"},
-		{"twice", Impairment{Delay: 10 * ms, Duplicate: 100}, []int64{0, 0, 99, int64(3 * ms), 0, 0, 100, 0, 0, 100}, "a10 b11 c12 a13"},
+		{
+			"twice", Impairment{Delay: 10 * ms, Duplicate: 100},
+			[]int64{0, 0, 99, int64(3 * ms), 0, 0, 100, 0, 0, 100}, "a10 b11 c12 a13",
+		},
 	} {
 		start := time.Unix(1000, 0)
 		l := lane{transit: tt.transit, below: func(int64) int64 {
@@ -67,7 +73,7 @@ func TestImpair(t *testing.T) {
 	}
 	sent := bytes.Repeat([]byte("frames "), 1<<17)
 	var received []byte
-	took, err := carry(a, b, sent, &received)
+	took, err := forward(a, b, sent, &received)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -102,8 +108,8 @@ func TestImpair(t *testing.T) {
 	}
 }
 
-// carry sends data from one host to the other, and returns how long it took to connect.
-func carry(from, to *Host, data []byte, received *[]byte) (took time.Duration, err error) {
+// forward sends data from one host to the other, and returns how long it took to connect.
+func forward(from, to *Host, data []byte, received *[]byte) (took time.Duration, err error) {
 	var listener net.Listener
 	if err := to.Do(func() (err error) {
 		listener, err = net.Listen("tcp", net.JoinHostPort(to.IPv4.Addr().String(), "4000"))

@@ -47,7 +47,7 @@ type Lab struct {
 	mu        sync.Mutex // guards the fields below, and Hosts while a host is added
 	blocked   map[hostPair]bool
 	split     map[hostPair]bool
-	oneWay    map[*Port]direction
+	damage    map[*Port]damageState
 	processes []*Process
 	closed    bool
 }
@@ -74,7 +74,7 @@ func Create(ctx context.Context, options Options) (*Lab, error) {
 		options: options,
 		blocked: map[hostPair]bool{},
 		split:   map[hostPair]bool{},
-		oneWay:  map[*Port]direction{},
+		damage:  map[*Port]damageState{},
 	}
 	if err := l.build(ctx); err != nil {
 		l.options.Keep = false
@@ -119,7 +119,8 @@ func (l *Lab) makeDir() error {
 		return os.MkdirAll(dir, 0o755)
 	}
 	dir, err := os.MkdirTemp("", "vipd-lab-")
-	l.Dir, l.removeDir = dir, true
+	l.Dir = dir
+	l.removeDir = true
 	return err
 }
 
@@ -175,7 +176,7 @@ func (l *Lab) Close() error {
 	for _, p := range processes {
 		<-p.done
 	}
-	relays := endRelays(hosts)
+	relays := stopRelays(hosts)
 	if l.options.Keep {
 		return relays
 	}

@@ -84,15 +84,15 @@ func pings(t *testing.T, from *Host, addr string) bool {
 
 func eventually(t *testing.T, what string, cond func() bool) {
 	t.Helper()
-	const patience = 30 * time.Second // long enough for a busy machine
-	deadline := time.After(patience)
+	const waitTimeout = 30 * time.Second // long enough for a busy machine
+	deadline := time.After(waitTimeout)
 	look := time.NewTicker(2 * time.Millisecond)
 	defer look.Stop()
 	for !cond() {
 		select {
 		case <-look.C:
 		case <-deadline:
-			t.Fatalf("not within %v: %s", patience, what)
+			t.Fatalf("not within %v: %s", waitTimeout, what)
 		}
 	}
 }
@@ -112,7 +112,7 @@ func TestCreate(t *testing.T) {
 		}
 	}
 	if pairs != 12 {
-		t.Fatalf("looked at %d pairs, want 12", pairs)
+		t.Fatalf("checked %d pairs, want 12", pairs)
 	}
 }
 
@@ -123,14 +123,14 @@ func TestSecondNetwork(t *testing.T) {
 		t.Fatal(err)
 	}
 	if reaches(t, a, b) {
-		t.Error("eth0 is cut and works")
+		t.Error("eth0 works although it is cut")
 	}
 	eventually(t, "eth1 works after a cut of eth0", func() bool { return pings(t, a, b.Second.IPv4.Addr().String()) })
 	if err := l.Partition([]*Host{a}, []*Host{b}); err != nil {
 		t.Fatal(err)
 	}
 	if pings(t, a, b.Second.IPv4.Addr().String()) {
-		t.Error("the partition does not concern eth1")
+		t.Error("the partition does not affect eth1")
 	}
 }
 
@@ -148,10 +148,11 @@ func TestAddHost(t *testing.T) {
 	})
 }
 
-func TestLabsTogether(t *testing.T) {
-	a, b := New(t, Options{Hosts: 1}), New(t, Options{Hosts: 2})
+func TestLabsAreIsolated(t *testing.T) {
+	a := New(t, Options{Hosts: 1})
+	b := New(t, Options{Hosts: 2})
 	if reaches(t, a.Client, b.Hosts[1]) {
-		t.Error("one lab reaches into the other")
+		t.Error("a host of one lab reaches the other lab")
 	}
 	if err := a.Close(); err != nil {
 		t.Fatal(err)
@@ -214,7 +215,7 @@ func TestSweepAfterKill(t *testing.T) {
 	var prefix, dir string
 	var pid int
 	if _, err := fmt.Fscan(out, &prefix, &pid, &dir); err != nil {
-		t.Fatalf("read what the program made: %v", err)
+		t.Fatalf("read the child's output: %v", err)
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	cmd.Process.Kill()

@@ -82,7 +82,8 @@ func (p *Process) run(started chan<- error) {
 	p.cmd = exec.Command(p.Spec.Path, p.Spec.Args...)
 	p.cmd.Env = append(os.Environ(), p.Spec.Env...)
 	p.cmd.Dir = p.Host.Dir
-	p.cmd.Stdout, p.cmd.Stderr = log, log
+	p.cmd.Stdout = log
+	p.cmd.Stderr = log
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 	if p.Spec.Init {
 		p.cmd.SysProcAttr.Cloneflags = unix.CLONE_NEWPID
@@ -106,7 +107,7 @@ func enterHost(ns *Namespace) error {
 		return fmt.Errorf("enter namespace %s: %w", ns.Name, err)
 	}
 	if err := unix.Mount("", "/", "", unix.MS_SLAVE|unix.MS_REC, ""); err != nil {
-		return fmt.Errorf("keep mounts to ourselves: %w", err)
+		return fmt.Errorf("make mounts slaves: %w", err)
 	}
 	if err := unix.Mount(ns.Name, "/sys", "sysfs", 0, ""); err != nil {
 		return fmt.Errorf("mount sysfs: %w", err)

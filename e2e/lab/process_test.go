@@ -77,7 +77,7 @@ func TestProcessSignals(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "its log says its own pid", func() bool {
+	eventually(t, "the process logs its PID", func() bool {
 		return strings.Contains(p.Log(1000), fmt.Sprintf("sleeping in %d\n", p.Pid))
 	})
 	if err := p.Stop(); err != nil {
@@ -102,7 +102,7 @@ func TestProcessSignals(t *testing.T) {
 		t.Errorf("Wait = %v, want killed", err)
 	}
 	if err := p.Kill(); err != nil {
-		t.Errorf("killing the dead: %v", err)
+		t.Errorf("second Kill = %v, want nil", err)
 	}
 }
 
@@ -119,12 +119,12 @@ func TestProcessTerminate(t *testing.T) {
 		t.Errorf("Terminate = %v", err)
 	}
 	if got := p.Log(4); got != "bye\n" {
-		t.Errorf("last words %q", got)
+		t.Errorf("end of the log = %q, want %q", got, "bye\n")
 	}
 }
 
 // The process sees its own host's interfaces in /sys, and survives when other threads of the lab's process exit.
-func TestProcessSurroundings(t *testing.T) {
+func TestProcessEnvironment(t *testing.T) {
 	l := New(t, Options{Hosts: 1})
 	h := l.Hosts[0]
 	p, err := h.Start(Spec{Name: "ls", Path: "/bin/ls", Args: []string{"/sys/class/net"}})
@@ -147,7 +147,7 @@ func TestProcessSurroundings(t *testing.T) {
 		}
 	}
 	if !running(p.Pid) {
-		t.Error("the process died with some thread")
+		t.Error("the process died when an unrelated thread exited")
 	}
 }
 

@@ -50,8 +50,8 @@ func (p *Port) Impair(t Impairment) error {
 	if err != nil {
 		return fmt.Errorf("relay %s: %w", p, errors.Join(err, p.removeRelay()))
 	}
-	r.carry(0, 1, t)
-	r.carry(1, 0, t)
+	r.forward(0, 1, t)
+	r.forward(1, 0, t)
 	return nil
 }
 
@@ -81,7 +81,7 @@ func (p *Port) removeRelay() error {
 	}
 	p.relay = nil
 	if err := errors.Join(r.close(), p.lab.applyFilter()); err != nil {
-		return fmt.Errorf("end the relay of %s: %w", p, err)
+		return fmt.Errorf("stop the relay of %s: %w", p, err)
 	}
 	return nil
 }
@@ -93,8 +93,8 @@ func (r *relay) close() error {
 	return err
 }
 
-// endRelays stops the relays of hosts that are about to be removed. In a lab that is kept, those cables stay cut.
-func endRelays(hosts []*Host) error {
+// stopRelays stops the relays of hosts that are about to be removed. In a lab that is kept, those cables stay cut.
+func stopRelays(hosts []*Host) error {
 	var errs []error
 	for _, h := range hosts {
 		if h == nil {
@@ -113,7 +113,7 @@ func (p *Port) openRelay() (*relay, error) {
 	r, name := &relay{}, "via-"+p.link.Name
 	err := p.lab.Switch.Do(func() (err error) {
 		if r.ends[0], err = openTap(name); err != nil {
-			return fmt.Errorf("make tap %s: %w", name, err)
+			return fmt.Errorf("create tap %s: %w", name, err)
 		}
 		if r.ends[1], err = openCable(p.link.Index); err != nil {
 			return errors.Join(fmt.Errorf("open %s: %w", p, err), r.ends[0].Close())
@@ -163,8 +163,8 @@ func openCable(index int) (*os.File, error) {
 	return os.NewFile(uintptr(fd), "cable"), nil
 }
 
-// carry forwards frames from one end to the other until both ends are closed.
-func (r *relay) carry(from, to int, t Impairment) {
+// forward forwards frames from one end to the other until both ends are closed.
+func (r *relay) forward(from, to int, t Impairment) {
 	read := make(chan frame, 64)
 	r.tasks.Go(func() {
 		defer close(read)

@@ -30,22 +30,24 @@ func TestResetNetwork(t *testing.T) {
 		return string(out)
 	}
 	if out := ip("-o address show dev eth0"); out != "" {
-		t.Errorf("it has an address: %s", out)
+		t.Errorf("the host still has an address: %s", out)
 	}
 	ip("address add " + b.IPv4.String() + " dev eth0")
 	ip("link set eth0 up")
-	eventually(t, "its cable works", func() bool { return reaches(t, a, b) })
+	eventually(t, "the host is reachable", func() bool { return reaches(t, a, b) })
 }
 
 // Killing a process that runs as PID 1 also kills its descendants.
 func TestInit(t *testing.T) {
 	l := New(t, Options{Hosts: 1})
-	p, err := l.Hosts[0].Start(Spec{Name: "init", Path: "sh", Args: []string{"-c", "setsid sleep 600 & echo $$; wait"}, Init: true})
+	p, err := l.Hosts[0].Start(Spec{
+		Name: "init", Path: "sh", Args: []string{"-c", "setsid sleep 600 & echo $$; wait"}, Init: true,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	var child int
-	eventually(t, "it is process 1, and has started another", func() bool {
+	eventually(t, "the process is PID 1 and has a child", func() bool {
 		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%d/children", p.Pid, p.Pid))
 		if err == nil {
 			_, err = fmt.Sscan(string(text), &child)
@@ -56,6 +58,6 @@ func TestInit(t *testing.T) {
 		t.Fatal(err)
 	}
 	if running(child) {
-		t.Error("what it started is left")
+		t.Error("the child survived")
 	}
 }

@@ -59,7 +59,7 @@ func Sweep() ([]string, error) {
 
 func removeNamed(name string) error {
 	path := filepath.Join(netnsDir, name)
-	endProcesses(path)
+	killProcesses(path)
 	// EINVAL means that nothing has been mounted on the name yet.
 	err := unix.Unmount(path, unix.MNT_DETACH)
 	if err != nil && !errors.Is(err, unix.ENOENT) && !errors.Is(err, unix.EINVAL) {
@@ -71,8 +71,8 @@ func removeNamed(name string) error {
 	return nil
 }
 
-// endProcesses kills every process in the namespace at path, except the current one.
-func endProcesses(path string) {
+// killProcesses kills every process in the namespace at path, except the current one.
+func killProcesses(path string) {
 	var ns unix.Stat_t
 	if unix.Stat(path, &ns) != nil {
 		return

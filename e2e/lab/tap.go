@@ -16,7 +16,7 @@ func (p *Port) Tap() (*os.File, error) {
 		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("make tap %s: %w", name, err)
+		return nil, fmt.Errorf("create tap %s: %w", name, err)
 	}
 	nl := p.lab.Switch.nl
 	tap, err := nl.LinkByName(name)

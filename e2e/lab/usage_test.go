@@ -16,6 +16,6 @@ func TestUsageOf(t *testing.T) {
 		}
 	}
 	if _, err := UsageOf(1 << 30); err == nil {
-		t.Error("a process that cannot be was measured")
+		t.Error("UsageOf succeeded for a process that does not exist")
 	}
 }

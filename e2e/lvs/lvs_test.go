@@ -21,14 +21,14 @@ func TestMain(m *testing.M) { harness.Main(m) }
 
 func TestLongInMachine(t *testing.T) {
 	if vm.Inside() {
-		t.Skip("inside already")
+		t.Skip("already in the virtual machine")
 	}
 	need.Tools(t, "keepalived")
 	bin, err := harness.Binaries(t.Context())
 	need.OK(t, err)
 	vm.Run(t, vm.Options{
 		Package:   "vipd/e2e/lvs",
-		Pattern:   "^TestBalancingGoesOn$",
+		Pattern:   "^TestBalancingContinues$",
 		Modules:   append([]string{"ip_vs", "ip_vs_rr"}, vm.DefaultModules...),
 		Programs:  []string{"ip", "keepalived", filepath.Join(bin, "vipd"), filepath.Join(bin, "vipctl")},
 		Env:       []string{"VIPD_BIN=" + bin},
@@ -64,24 +64,26 @@ virtual_server ` + virtual + ` 80 {
 
 // After the import of a load-balancing pair, vipd holds the VIP and keepalived keeps balancing. A client is still served
 // when the VIP moves to the other host.
-func TestBalancingGoesOn(t *testing.T) {
+func TestBalancingContinues(t *testing.T) {
 	if !vm.Inside() {
-		t.Skip("the virtual machine runs it")
+		t.Skip("runs in the virtual machine")
 	}
-	const patience = 90 * time.Second // every instruction in the machine is emulated
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+	const waitTimeout = 90 * time.Second // every instruction in the machine is emulated
+	ctx, cancel := context.WithTimeout(t.Context(), 2*waitTimeout)
 	defer cancel()
 	c, err := harness.Create(ctx, harness.Options{Nodes: 3, Profile: "wan"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	s := &harness.Scenario{T: t, Cluster: c, Timeout: patience}
-	directors, server := s.Nodes[:2], s.Nodes[2].Host
-	answers(s, server)
+	s := &harness.Scenario{T: t, Cluster: c, Timeout: waitTimeout}
+	directors := s.Nodes[:2]
+	server := s.Nodes[2].Host
+	startRealServer(s, server)
 
 	dir := t.TempDir()
-	specification, rest := filepath.Join(dir, "vips.yaml"), filepath.Join(dir, "lvs.conf")
+	specification := filepath.Join(dir, "vips.yaml")
+	rest := filepath.Join(dir, "lvs.conf")
 	args := []string{"import", "--out", specification, "--rest", rest}
 	for i, n := range directors {
 		file := filepath.Join(dir, n.Name)
@@ -98,28 +100,30 @@ func TestBalancingGoesOn(t *testing.T) {
 		s.Must(err)
 		t.Cleanup(func() {
 			if t.Failed() {
-				t.Logf("keepalived on %s said:\n%s", n, p.Log(8<<10))
+				t.Logf("log of keepalived on %s:\n%s", n, p.Log(8<<10))
 			}
 		})
 	}
 
-	s.Await("the client is served", func(ctx context.Context) error { return ask(ctx, s) })
+	s.Await("the client is served", func(ctx context.Context) error { return request(ctx, s) })
 	vipctl(s, "move", "web", directors[1].Name)
 	s.Must(s.AwaitHolder(s.Wait(), "web", directors[1]))
-	last, longest := time.Now(), time.Duration(0)
+	last := time.Now()
+	longest := time.Duration(0)
 	for end := last.Add(5 * time.Second); time.Now().Before(end); {
-		if ask(t.Context(), s) == nil {
-			longest, last = max(longest, time.Since(last)), time.Now()
+		if request(t.Context(), s) == nil {
+			longest = max(longest, time.Since(last))
+			last = time.Now()
 		}
 	}
-	t.Logf("the longest time without an answer after the address had moved: %v", max(longest, time.Since(last)))
+	t.Logf("longest outage after the move: %v", max(longest, time.Since(last)))
 	if time.Since(last) > time.Second {
-		t.Error("the client is not served any more")
+		t.Error("the client is no longer served")
 	}
 }
 
-// answers makes a host the real server: it gets the VIP without ARP, and runs a service.
-func answers(s *harness.Scenario, h *lab.Host) {
+// startRealServer makes a host the real server: it gets the VIP without ARP, and runs a service.
+func startRealServer(s *harness.Scenario, h *lab.Host) {
 	s.Must(h.Do(func() error {
 		if out, err := exec.Command("ip", "address", "add", virtual+"/32", "dev", "lo").CombinedOutput(); err != nil {
 			return fmt.Errorf("%w: %s", err, out)
@@ -143,8 +147,8 @@ func answers(s *harness.Scenario, h *lab.Host) {
 	}))
 }
 
-// ask returns nil if the service answers the client.
-func ask(ctx context.Context, s *harness.Scenario) error {
+// request returns nil if the client gets a response from the service.
+func request(ctx context.Context, s *harness.Scenario) error {
 	return s.Lab.Client.Do(func() error {
 		d := net.Dialer{Timeout: time.Second}
 		c, err := d.DialContext(ctx, "tcp", virtual+":80")
@@ -160,7 +164,8 @@ func ask(ctx context.Context, s *harness.Scenario) error {
 func vipctl(s *harness.Scenario, args ...string) {
 	bin, err := harness.Binaries(s.Context())
 	s.Must(err)
-	if out, err := exec.CommandContext(s.Wait(), bin+"/vipctl", append([]string{"--socket", s.Nodes[0].Socket}, args...)...).CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(s.Wait(), bin+"/vipctl",
+		append([]string{"--socket", s.Nodes[0].Socket}, args...)...).CombinedOutput(); err != nil {
 		s.Fatalf("vipctl %q: %v\n%s", args, err, out)
 	}
 }

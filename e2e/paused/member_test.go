@@ -16,13 +16,13 @@ import (
 	"vipd/e2e/vm"
 )
 
-// What the machine is told by its environment.
+// Environment variables that configure the virtual machine.
 const (
 	addressEnv = "MEMBER_ADDRESS"
 	tokenEnv   = "MEMBER_TOKEN"
 )
 
-// start boots a machine in a host's place that becomes a member of the cluster.
+// start boots a virtual machine in place of a host. The machine joins the cluster.
 func start(t *testing.T, c *harness.Cluster, host *lab.Host) *vm.Machine {
 	t.Helper()
 	bin, err := harness.Binaries(t.Context())
@@ -46,10 +46,10 @@ func start(t *testing.T, c *harness.Cluster, host *lab.Host) *vm.Machine {
 	})
 }
 
-// TestMember is what runs in the machine. It does not end by itself.
+// TestMember runs inside the virtual machine, until the machine is killed.
 func TestMember(t *testing.T) {
 	if !vm.Inside() {
-		t.Skip("the virtual machine runs it")
+		t.Skip("runs in the virtual machine")
 	}
 	address := os.Getenv(addressEnv)
 	for _, args := range []string{"link set lo up", "link set eth0 up", "address add " + address + " dev eth0"} {
@@ -59,20 +59,22 @@ func TestMember(t *testing.T) {
 	}
 	ip, _, _ := strings.Cut(address, "/")
 	dir := t.TempDir()
-	config, socket := filepath.Join(dir, "vipd.yaml"), filepath.Join(dir, "vipd.sock")
+	config := filepath.Join(dir, "vipd.yaml")
+	socket := filepath.Join(dir, "vipd.sock")
 	text := fmt.Sprintf("node: machine\nlisten: %s\ndata_dir: %s\nsocket: %s\n", ip, filepath.Join(dir, "data"), socket)
 	if err := os.WriteFile(config, []byte(text), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	daemon := exec.Command(filepath.Join(os.Getenv("VIPD_BIN"), "vipd"), "--config", config)
-	daemon.Stdout, daemon.Stderr = os.Stdout, os.Stderr
+	daemon.Stdout = os.Stdout
+	daemon.Stderr = os.Stderr
 	if err := daemon.Start(); err != nil {
 		t.Fatal(err)
 	}
 	client := api.NewClient(socket, func(string) {})
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
-	err := harness.Await(ctx, "vipd answers", func(ctx context.Context) error {
+	err := harness.Await(ctx, "vipd responds", func(ctx context.Context) error {
 		_, err := api.Call(ctx, client, api.StatusRequest{})
 		return err
 	})
@@ -82,5 +84,5 @@ func TestMember(t *testing.T) {
 	if err != nil {
 		t.Error(err)
 	}
-	t.Errorf("vipd ended: %v", daemon.Wait())
+	t.Errorf("vipd exited: %v", daemon.Wait())
 }

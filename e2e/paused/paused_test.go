@@ -16,17 +16,19 @@ import (
 	"vipd/e2e/vm"
 )
 
-// patience is the timeout for conditions. It is long because every instruction in the machine is emulated.
-const patience = 90 * time.Second
+// waitTimeout is the timeout for conditions. It is long because every instruction in the machine is emulated.
+const waitTimeout = 90 * time.Second
 
 func TestMain(m *testing.M) { harness.Main(m) }
 
 // A paused machine's clocks stop, so on resume it considers its lease valid until the voters refuse its next renewal.
 func TestPausedHolder(t *testing.T) {
 	if vm.Inside() {
-		t.Skip("inside already")
+		t.Skip("already in the virtual machine")
 	}
-	s := &scenario{&harness.Scenario{T: t, Cluster: harness.New(t, harness.Options{Nodes: 2, Profile: "wan"}), Timeout: patience}}
+	s := &scenario{
+		&harness.Scenario{T: t, Cluster: harness.New(t, harness.Options{Nodes: 2, Profile: "wan"}), Timeout: waitTimeout},
+	}
 	host, err := s.Lab.AddHost("machine")
 	s.Must(err)
 	m := start(t, s.Cluster, host)
@@ -38,7 +40,7 @@ func TestPausedHolder(t *testing.T) {
 	_, err = api.Call(s.Wait(), leader.Client, api.MoveRequest{Group: "web", Node: host.Name})
 	s.Must(err)
 	options := s.ProbeOptions(addr)
-	options.Interval = 10 * time.Millisecond // or requests alone would fill what waits for the machine
+	options.Interval = 10 * time.Millisecond // A higher rate would fill the paused machine's receive queue.
 	p, err := probe.Start(options)
 	s.Must(err)
 	s.Must(p.Await(s.Wait(), addr, host.Name))
@@ -49,15 +51,17 @@ func TestPausedHolder(t *testing.T) {
 	s.Must(p.Await(s.Wait(), addr, next.Name))
 	resumed := time.Now()
 	s.Must(m.Resume())
-	s.awaitMachine("the machine has let go and a new lease", func(n api.NodeStatus) bool { return n.State == "alive" })
+	s.awaitMachine("the machine has released the group and has a new lease",
+		func(n api.NodeStatus) bool { return n.State == "alive" })
 	report, err := p.Stop()
 	s.Must(err)
-	most := state.WAN.Lease / 2 // two thirds of it are left at least; the next renewal is due after a sixth
+	// At least two thirds of the lease remain, but the next renewal is due after a sixth of it.
+	limit := state.WAN.Lease / 2
 	for _, d := range report.SplitBrains() {
-		both := d.Until.Sub(resumed)
-		t.Logf("%v both answered until %v after the machine had resumed", d.Hosts, both)
-		if both > most {
-			t.Errorf("that is more than %v", most)
+		overlap := d.Until.Sub(resumed)
+		t.Logf("%v both served the VIP until %v after the resume", d.Hosts, overlap)
+		if overlap > limit {
+			t.Errorf("split brain lasted %v after the resume, want at most %v", overlap, limit)
 		}
 	}
 }
@@ -66,13 +70,13 @@ var addr = netip.MustParseAddr("10.9.0.50")
 
 type scenario struct{ *harness.Scenario }
 
-// awaitMachine waits until the other nodes' status of the machine satisfies so.
-func (s *scenario) awaitMachine(what string, so func(api.NodeStatus) bool) {
+// awaitMachine waits until the other nodes' status of the machine satisfies cond.
+func (s *scenario) awaitMachine(what string, cond func(api.NodeStatus) bool) {
 	s.Helper()
 	s.Await(what, func(ctx context.Context) error {
 		status, err := s.Nodes[0].Status(ctx)
 		for _, n := range status.Nodes {
-			if n.Name == "machine" && so(n) {
+			if n.Name == "machine" && cond(n) {
 				return nil
 			}
 		}

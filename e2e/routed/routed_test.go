@@ -33,8 +33,8 @@ type fabric struct {
 	*harness.Scenario
 	routers []*lab.Host
 	visitor *lab.Host
-	daemons map[string][]*lab.Process // by host: its routing daemon
-	scripts string                    // a directory
+	daemons map[string][]*lab.Process // the routing processes, by host name
+	scripts string                    // the script directory
 }
 
 // run runs a command on a host.
@@ -71,13 +71,18 @@ func (f *fabric) bird(h *lab.Host, config string) {
 func (f *fabric) frr(h *lab.Host, config string) {
 	f.Helper()
 	dir := filepath.Join(h.Dir, "frr")
-	f.Must(errors.Join(os.Mkdir(dir, 0o755), os.Chmod(dir, 0o777), os.Chmod(filepath.Dir(h.Dir), 0o711))) // it runs as a user of its own
-	file, none := filepath.Join(dir, "frr.conf"), filepath.Join(dir, "none.conf")
+	// FRR drops its privileges, so its own user needs access to the directory.
+	f.Must(errors.Join(os.Mkdir(dir, 0o755), os.Chmod(dir, 0o777), os.Chmod(filepath.Dir(h.Dir), 0o711)))
+	file := filepath.Join(dir, "frr.conf")
+	none := filepath.Join(dir, "none.conf")
 	f.Must(errors.Join(os.WriteFile(file, []byte(config), 0o644), os.WriteFile(none, nil, 0o644)))
 	for _, name := range []string{"zebra", "bfdd", "bgpd"} {
 		f.start(h, name, frrPrograms+name, "--log", "stdout", "-f", none, "-i", filepath.Join(dir, name+".pid"),
 			"-z", filepath.Join(dir, "zserv"), "--vty_socket", dir, "-P", "0")
-		f.Await(name+" serves", func(context.Context) error { _, err := os.Stat(filepath.Join(dir, name+".vty")); return err })
+		f.Await(name+" listens", func(context.Context) error {
+			_, err := os.Stat(filepath.Join(dir, name+".vty"))
+			return err
+		})
 	}
 	f.run(h, "vtysh --vty_socket "+dir+" -f "+file)
 }
@@ -90,16 +95,18 @@ func (f *fabric) example(name string, subnet int) string {
 	return strings.ReplaceAll(string(text), "10.1.1.", fmt.Sprintf("10.1.%d.", subnet))
 }
 
-// weave builds a fabric. notices configures how the first router detects a dead host: by BFD or by the hold time.
-func weave(t *testing.T, notices string) *fabric {
+// newFabric builds a fabric. detection configures how the first router detects a dead host: by BFD or by the hold time.
+func newFabric(t *testing.T, detection string) *fabric {
 	lab.Require(t)
 	need.Tools(t, "bird", frrPrograms+"bgpd")
-	dir, err := os.MkdirTemp("/var/lib", "vipd-e2e-routed") // scripts do not run from where others may write
+	dir, err := os.MkdirTemp("/var/lib", "vipd-e2e-routed") // vipd refuses scripts below a world-writable directory.
 	need.OK(t, err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	need.OK(t, errors.Join(os.Chmod(dir, 0o755), exec.Command("install", "-m", "755", "../../packaging/examples/bgp-sessions", dir).Run()))
-	f := &fabric{scripts: dir, daemons: map[string][]*lab.Process{}, Scenario: &harness.Scenario{T: t, Timeout: 40 * time.Second,
-		Cluster: harness.New(t, harness.Options{Nodes: 3, Config: "script_dirs: [" + dir + "]\n"})}}
+	need.OK(t, errors.Join(os.Chmod(dir, 0o755),
+		exec.Command("install", "-m", "755", "../../packaging/examples/bgp-sessions", dir).Run()))
+	f := &fabric{scripts: dir, daemons: map[string][]*lab.Process{},
+		Scenario: &harness.Scenario{T: t, Timeout: 40 * time.Second,
+			Cluster: harness.New(t, harness.Options{Nodes: 3, Config: "script_dirs: [" + dir + "]\n"})}}
 	for _, name := range []string{"router1", "router2", "visitor"} {
 		h, err := f.Lab.AddHost(name)
 		f.Must(err)
@@ -126,7 +133,8 @@ func weave(t *testing.T, notices string) *fabric {
 protocol device { }
 protocol kernel { ipv4 { import none; export all; }; }
 protocol bfd { interface "*" { interval 50 ms; multiplier 3; }; }
-template bgp host { local as 65000; `+notices+`; graceful restart off; connect delay time 1; error wait time 1, 2; ipv4 { import all; export none; }; }
+template bgp host { local as 65000; `+detection+
+		`; graceful restart off; connect delay time 1; error wait time 1, 2; ipv4 { import all; export none; }; }
 `+birds)
 	f.frr(f.routers[1], `bfd
  profile hosts
@@ -154,16 +162,17 @@ router bgp 65000
 	return f
 }
 
-// settled waits until a node that is not other holds the VIP, and both routers route it to that node only.
-func (f *fabric) settled(other *harness.Node) (holder *harness.Node) {
+// awaitRoutes waits until a node that is not other holds the VIP, and both routers route it to that node only.
+func (f *fabric) awaitRoutes(other *harness.Node) (holder *harness.Node) {
 	f.Helper()
-	f.Await("both routers send the address to its holder", func(ctx context.Context) (err error) {
+	f.Await("both routers route the address to its holder", func(ctx context.Context) (err error) {
 		if holder, err = f.Holder(ctx, "web"); err != nil || holder == other {
-			return fmt.Errorf("%v has it: %w", holder, err)
+			return fmt.Errorf("holder = %v: %w", holder, err)
 		}
 		for _, r := range f.routers {
-			if got := f.run(r, "ip route show "+web.String()); !strings.Contains(got, fmt.Sprintf("via 10.1.%d.11 ", slices.Index(f.Nodes, holder)+1)) || strings.Count(got, "via") != 1 {
-				return fmt.Errorf("%s has it, and %s has %q", holder, r, got)
+			via := fmt.Sprintf("via 10.1.%d.11 ", slices.Index(f.Nodes, holder)+1)
+			if got := f.run(r, "ip route show "+web.String()); !strings.Contains(got, via) || strings.Count(got, "via") != 1 {
+				return fmt.Errorf("the holder is %s, but %s has the route %q", holder, r, got)
 			}
 		}
 		return nil
@@ -174,8 +183,10 @@ func (f *fabric) settled(other *harness.Node) (holder *harness.Node) {
 // move moves the group to a node as soon as that node's checks pass.
 func (f *fabric) move(to *harness.Node) {
 	f.Helper()
-	f.Must(f.AwaitGroup(f.Wait(), "web", "can as well be held by "+to.Name, func(g api.GroupStatus) bool {
-		return slices.ContainsFunc(g.Nodes, func(c api.Candidate) bool { return c.Node == to.Name && c.Eligible && c.Adjusted == "" })
+	f.Must(f.AwaitGroup(f.Wait(), "web", "can be held by "+to.Name, func(g api.GroupStatus) bool {
+		return slices.ContainsFunc(g.Nodes, func(c api.Candidate) bool {
+			return c.Node == to.Name && c.Eligible && c.Adjusted == ""
+		})
 	}))
 	leader, err := f.Leader(f.Wait())
 	f.Must(err)
@@ -183,23 +194,25 @@ func (f *fabric) move(to *harness.Node) {
 	f.Must(err)
 }
 
-// silence runs do, waits for the VIP to reach another host, and returns the client's downtime.
-func (f *fabric) silence(do func()) time.Duration {
+// measureDowntime runs do, waits for the VIP to reach another host, and returns the client's downtime.
+func (f *fabric) measureDowntime(do func()) time.Duration {
 	f.Helper()
-	var asks *machine.Echoes
-	f.Must(f.visitor.Do(func() (err error) { asks, err = machine.NewEchoes(f.Context(), web, "", 0); return err }))
-	defer asks.Close()
-	stop, longest := make(chan struct{}), make(chan time.Duration)
+	var pinger *machine.Echoes
+	f.Must(f.visitor.Do(func() (err error) { pinger, err = machine.NewEchoes(f.Context(), web, "", 0); return err }))
+	defer pinger.Close()
+	stop := make(chan struct{})
+	longest := make(chan time.Duration)
 	go func() {
-		last, most := time.Now(), time.Duration(0)
+		last, worst := time.Now(), time.Duration(0)
 		for seq := 0; ; seq++ {
-			if asks.Ask(seq, 20*time.Millisecond) == nil {
-				most, last = max(most, time.Since(last)), time.Now()
+			if pinger.Ask(seq, 20*time.Millisecond) == nil {
+				worst = max(worst, time.Since(last))
+				last = time.Now()
 				time.Sleep(5 * time.Millisecond)
 			}
 			select {
 			case <-stop:
-				longest <- max(most, time.Since(last))
+				longest <- max(worst, time.Since(last))
 				return
 			default:
 			}
@@ -219,29 +232,33 @@ type fault struct {
 // A VIP fails over between subnets. The routers withdraw the route of a host without a lease within the BFD detection
 // time, even if only vipd hangs and the routing daemon is healthy.
 func TestRoutedGroup(t *testing.T) {
-	play(t, hangs)
+	runFaults(t, daemonHangs)
 }
 
-var hangs = fault{"vipd hangs",
+var daemonHangs = fault{"vipd hangs",
 	func(_ *fabric, n *harness.Node) error { return n.Stop() },
 	func(_ *fabric, n *harness.Node) error { return n.Cont() }}
 
 func TestLongRoutedGroup(t *testing.T) {
-	play(t,
+	runFaults(t,
 		fault{"vipd is killed",
 			func(_ *fabric, n *harness.Node) error { return n.Kill() },
 			func(f *fabric, n *harness.Node) error { return n.Start(f.Wait()) }},
 		fault{"every process hangs",
-			func(f *fabric, n *harness.Node) error { return errors.Join(n.Stop(), f.each(n, (*lab.Process).Stop)) },
-			func(f *fabric, n *harness.Node) error { return errors.Join(n.Cont(), f.each(n, (*lab.Process).Cont)) }},
+			func(f *fabric, n *harness.Node) error {
+				return errors.Join(n.Stop(), f.eachRoutingProcess(n, (*lab.Process).Stop))
+			},
+			func(f *fabric, n *harness.Node) error {
+				return errors.Join(n.Cont(), f.eachRoutingProcess(n, (*lab.Process).Cont))
+			}},
 		fault{"the cable is cut",
 			func(_ *fabric, n *harness.Node) error { return n.Host.Cut() },
 			func(_ *fabric, n *harness.Node) error { return n.Host.Repair() }},
 	)
 }
 
-// each calls do for every process of a node's routing daemon.
-func (f *fabric) each(n *harness.Node, do func(*lab.Process) error) (err error) {
+// eachRoutingProcess calls do for every process of a node's routing daemon.
+func (f *fabric) eachRoutingProcess(n *harness.Node, do func(*lab.Process) error) (err error) {
 	for _, p := range f.daemons[n.Name] {
 		err = errors.Join(err, do(p))
 	}
@@ -250,60 +267,65 @@ func (f *fabric) each(n *harness.Node, do func(*lab.Process) error) (err error) 
 
 // A router without BFD withdraws the route after the hold time, because the fence also blocks BGP.
 func TestLongRouterWithoutBFD(t *testing.T) {
-	playOn(t, "hold time 3", 10*time.Second, hangs)
+	runFaultsWith(t, "hold time 3", 10*time.Second, daemonHangs)
 }
 
-func play(t *testing.T, faults ...fault) { playOn(t, "bfd yes", 2*time.Second, faults...) }
+func runFaults(t *testing.T, faults ...fault) { runFaultsWith(t, "bfd yes", 2*time.Second, faults...) }
 
-func playOn(t *testing.T, notices string, limit time.Duration, faults ...fault) {
+func runFaultsWith(t *testing.T, detection string, limit time.Duration, faults ...fault) {
 	t.Parallel()
-	f := weave(t, notices)
+	f := newFabric(t, detection)
 	g := harness.Group("web", web.String()+"/32")
-	g.Interface, g.Addresses[0].Interface, g.Routed, g.Probe, g.Preempt = "lo", "lo", true, false, false
-	session := state.Check{Name: "session", Script: &state.ScriptCheck{Path: filepath.Join(f.scripts, "bgp-sessions"), Args: []string{"2"}},
+	g.Interface = "lo"
+	g.Addresses[0].Interface = "lo"
+	g.Routed = true
+	g.Probe = false
+	g.Preempt = false
+	session := state.Check{Name: "session",
+		Script:   &state.ScriptCheck{Path: filepath.Join(f.scripts, "bgp-sessions"), Args: []string{"2"}},
 		Interval: 200 * time.Millisecond, Timeout: 5 * time.Second, Rise: 10, Fall: 1, InitFail: true}
 	g.Checks = []state.CheckUse{{Name: session.Name, Weight: -20}}
 	leader, err := f.Leader(f.Wait())
 	f.Must(err)
 	_, err = api.Call(f.Wait(), leader.Client, api.ApplyRequest{Groups: []state.Group{g}, Checks: []state.Check{session}})
 	f.Must(err)
-	f.Must(f.AwaitGroup(f.Wait(), "web", "has only nodes with their sessions", func(g api.GroupStatus) bool {
+	f.Must(f.AwaitGroup(f.Wait(), "web", "has BGP sessions on all nodes", func(g api.GroupStatus) bool {
 		return !slices.ContainsFunc(g.Nodes, func(c api.Candidate) bool { return !c.Eligible || c.Adjusted != "" })
 	}))
-	holder := f.settled(nil)
+	holder := f.awaitRoutes(nil)
 	for _, fault := range faults {
 		for _, n := range f.Nodes[:2] { // one with BIRD, one with FRR
 			if holder != n {
-				took := f.silence(func() {
+				took := f.measureDowntime(func() {
 					f.move(n)
-					f.settled(holder)
+					f.awaitRoutes(holder)
 				})
-				t.Logf("moved from %s to %s: %v without an answer", holder, n, took)
+				t.Logf("moved from %s to %s: downtime %v", holder, n, took)
 				if took > 2*time.Second {
-					t.Errorf("the visitor got no answer for %v", took)
+					t.Errorf("downtime = %v", took)
 				}
 			}
-			took := f.silence(func() {
+			took := f.measureDowntime(func() {
 				f.Must(fault.do(f, n))
-				holder = f.settled(n)
+				holder = f.awaitRoutes(n)
 			})
-			t.Logf("%s on %s: %v without an answer", fault.name, n, took)
+			t.Logf("%s on %s: downtime %v", fault.name, n, took)
 			if took > limit {
-				t.Errorf("%s: the visitor got no answer for %v", fault.name, took)
+				t.Errorf("%s: downtime = %v", fault.name, took)
 			}
 			f.Must(fault.undo(f, n))
 			f.Must(f.AwaitHealthy(f.Wait()))
 		}
 	}
-	took := f.silence(func() {
+	took := f.measureDowntime(func() {
 		_, err := api.Call(f.Wait(), holder.Client, api.RestartHoldRequest{Duration: 20 * time.Second})
 		f.Must(errors.Join(err, holder.Terminate(f.Wait()), holder.Restart(f.Wait())))
 	})
-	t.Logf("vipd is restarted under a hold: %v without an answer", took)
-	if now := f.settled(nil); now != holder || took > time.Second {
-		t.Errorf("a restart under a hold took the group from %s to %s, and the answers for %v", holder, now, took)
+	t.Logf("vipd is restarted under a hold: downtime %v", took)
+	if now := f.awaitRoutes(nil); now != holder || took > time.Second {
+		t.Errorf("restart under a hold: holder %s, then %s; downtime %v", holder, now, took)
 	}
-	f.Await("nothing is wrong", func(ctx context.Context) error {
+	f.Await("the cluster is healthy", func(ctx context.Context) error {
 		s, err := holder.Status(ctx)
 		if s.Health != api.OK {
 			return fmt.Errorf("%w, %s %v", err, s.Summary, s.Conditions)

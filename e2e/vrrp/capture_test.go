@@ -25,7 +25,7 @@ func (s *scenario) captureOn(h *lab.Host) *capture {
 	if err != nil && os.Getenv("CI") == "true" {
 		s.Fatalf("needs tshark: %v", err)
 	} else if err != nil {
-		s.Logf("without tshark nothing judges the packets: %v", err)
+		s.Logf("not validating packets without tshark: %v", err)
 		return nil
 	}
 	c := &capture{scenario: s, file: filepath.Join(h.Dir, "adverts.pcapng")}
@@ -41,9 +41,9 @@ func (s *scenario) captureOn(h *lab.Host) *capture {
 	return c
 }
 
-// judge decodes the capture with tshark. It requires adverts from the cluster, and no malformed packets, bad checksums
+// validate decodes the capture with tshark. It requires adverts from the cluster, and no malformed packets, bad checksums
 // or expert warnings.
-func (c *capture) judge() {
+func (c *capture) validate() {
 	if c == nil {
 		return
 	}
@@ -51,7 +51,8 @@ func (c *capture) judge() {
 	if err := c.process.Terminate(c.Wait()); err != nil {
 		c.Logf("tshark: %v", err)
 	}
-	out, err := exec.Command(c.process.Spec.Path, "-n", "-r", c.file, "-o", "ip.check_checksum:TRUE", "-T", "fields", "-E", "separator=|",
+	out, err := exec.Command(c.process.Spec.Path, "-n", "-r", c.file, "-o", "ip.check_checksum:TRUE",
+		"-T", "fields", "-E", "separator=|",
 		"-e", "vrrp.checksum.status", "-e", "_ws.expert.message", "-e", "vrrp.prio").Output()
 	c.Must(err)
 	packets, cluster := 0, 0
@@ -60,14 +61,14 @@ func (c *capture) judge() {
 		// Newer versions of tshark print the name of status 1.
 		line = strings.Replace(strings.TrimSpace(line), "Good|", "1|", 1)
 		if !strings.HasPrefix(line, "1||") {
-			c.Errorf("advert %d: checksum|complaint|priority are %s", packets, line)
+			c.Errorf("advert %d: checksum|warning|priority = %s", packets, line)
 		}
 		if strings.HasSuffix(line, "|100") {
 			cluster++
 		}
 	}
-	c.Logf("tshark has nothing to say against %d adverts, %d of them the cluster's", packets, cluster)
+	c.Logf("tshark decoded %d adverts, %d of them from the cluster", packets, cluster)
 	if cluster == 0 {
-		c.Errorf("none of %d adverts is the cluster's", packets)
+		c.Errorf("none of the %d adverts came from the cluster", packets)
 	}
 }

@@ -10,33 +10,37 @@ import (
 
 // While an external router is master, the cluster refuses to drop its VRRP section without --force, because it would
 // then serve the addresses too.
-func TestMasterOutsideKeepsVRRP(t *testing.T) {
+func TestVRRPCannotBeRemovedUnderExternalMaster(t *testing.T) {
 	t.Parallel()
 	f := flavours[1]
-	s := form(t, 1)
+	s := formCluster(t, 1)
 	s.apply(group(f.section, f.address))
-	s.becomes("MASTER")
+	s.awaitState("MASTER")
 	s.peer.start(instance("  priority 200\n"+f.lines, f.address))
-	s.becomes("BACKUP")
+	s.awaitState("BACKUP")
 	w := s.watch(f.addr())
-	w.answered(s.peer.host.Name)
-	without, renumbered := group(f.section, f.address), group(f.section, f.address)
-	without.VRRP, renumbered.VRRP.RouterID = nil, 52
+	w.awaitServed(s.peer.host.Name)
+	without := group(f.section, f.address)
+	renumbered := group(f.section, f.address)
+	without.VRRP = nil
+	renumbered.VRRP.RouterID = 52
 	for _, r := range []api.ApplyRequest{
-		{Groups: []state.Group{without}}, {Partial: true, Groups: []state.Group{renumbered}}, {Partial: true, Delete: []string{"web"}},
+		{Groups: []state.Group{without}}, {Partial: true, Groups: []state.Group{renumbered}},
+		{Partial: true, Delete: []string{"web"}},
 	} {
 		_, err := api.Call(s.Wait(), s.Nodes[0].Client, r)
-		if err == nil || !strings.Contains(err.Error(), "group web: "+s.peer.host.IPv4.Addr().String()+" is master of virtual router 51") {
-			t.Errorf("%+v: %v", r, err)
+		if err == nil || !strings.Contains(err.Error(),
+			"group web: "+s.peer.host.IPv4.Addr().String()+" is master of virtual router 51") {
+			t.Errorf("apply %+v = %v, want a refusal that names the master", r, err)
 		}
 	}
 	_, err := api.Call(s.Wait(), s.Nodes[0].Client, api.ApplyRequest{Partial: true, Delete: []string{"web"}, Force: true})
 	s.Must(err)
 
 	s.apply(group(f.section, f.address))
-	s.becomes("BACKUP")
+	s.awaitState("BACKUP")
 	s.peer.stop()
-	s.becomes("MASTER")
+	s.awaitState("MASTER")
 	s.apply(without)
-	w.answered(s.Nodes[0].Name)
+	w.awaitServed(s.Nodes[0].Name)
 }

@@ -16,8 +16,8 @@ import (
 	"vipd/e2e/probe"
 )
 
-// fallingBack is the flavour of these tests.
-var fallingBack = flavour{
+// fallbackFlavour is the VRRP configuration of the fallback tests.
+var fallbackFlavour = flavour{
 	section: state.VRRP{Version: 3, AdvertInt: 100 * time.Millisecond}, address: "10.9.0.50/24",
 	lines: "  version 3\n  advert_int 0.1\n",
 }
@@ -28,9 +28,9 @@ func fallbackGroup(f flavour) state.Group {
 	return g
 }
 
-// alone is the state of VRRP in which a node says that it speaks for the group without a lease; empty if it does
-// not.
-func alone(ctx context.Context, n *harness.Node) (state string, warnings condition.List, err error) {
+// fallbackState returns the VRRP state in which a node runs a group without a lease. The state is empty if the node is not in
+// fallback mode.
+func fallbackState(ctx context.Context, n *harness.Node) (state string, warnings condition.List, err error) {
 	status, err := n.Status(ctx)
 	for _, g := range status.Groups {
 		if g.VRRP != nil && g.VRRP.Fallback {
@@ -40,32 +40,33 @@ func alone(ctx context.Context, n *harness.Node) (state string, warnings conditi
 	return state, status.Conditions, err
 }
 
-// says waits until a node is alone in a state.
-func (s *scenario) says(n *harness.Node, want string) {
+// awaitFallback waits until a node's fallback state is want. An empty want means that the node is not in fallback mode.
+func (s *scenario) awaitFallback(n *harness.Node, want string) {
 	s.Helper()
-	s.Await(fmt.Sprintf("%s alone is %q", n, want), func(ctx context.Context) error {
-		got, warnings, err := alone(ctx, n)
+	s.Await(fmt.Sprintf("the fallback state of %s is %q", n, want), func(ctx context.Context) error {
+		got, warnings, err := fallbackState(ctx, n)
 		if err == nil && got != want {
-			err = fmt.Errorf("it is %q; warnings %q", got, warnings)
+			err = fmt.Errorf("state = %q, conditions = %q", got, warnings)
 		}
 		return err
 	})
 }
 
-// loneMaster waits until all nodes are alone and agree on a master, and returns it. Before, two may have become master at once.
-func (s *scenario) loneMaster() (master *harness.Node) {
+// awaitFallbackMaster waits until all nodes are in fallback mode with exactly one master, and returns that master. At first,
+// two nodes may become master at once.
+func (s *scenario) awaitFallbackMaster() (master *harness.Node) {
 	s.Helper()
-	s.Await("one node alone is MASTER, and the others are BACKUP", func(ctx context.Context) error {
+	s.Await("one node is fallback MASTER, and the others are BACKUP", func(ctx context.Context) error {
 		nodes := map[string][]*harness.Node{}
 		for _, n := range s.Nodes {
-			state, _, err := alone(ctx, n)
+			state, _, err := fallbackState(ctx, n)
 			if err != nil {
 				return err
 			}
 			nodes[state] = append(nodes[state], n)
 		}
 		if len(nodes["MASTER"]) != 1 || len(nodes["BACKUP"]) != len(s.Nodes)-1 {
-			return fmt.Errorf("they are %v", nodes)
+			return fmt.Errorf("nodes by state = %v", nodes)
 		}
 		master = nodes["MASTER"][0]
 		return nil
@@ -73,251 +74,255 @@ func (s *scenario) loneMaster() (master *harness.Node) {
 	return master
 }
 
-// The last of three nodes goes on by VRRP alone when the other two are killed. When one comes back the consensus
-// decides again, and nobody has seen two holders.
-func TestFallBack(t *testing.T) {
+// The last of three nodes falls back to VRRP when the other two are killed. When one of them returns, the cluster has
+// quorum again. There is never a split brain.
+func TestFallback(t *testing.T) {
 	t.Parallel()
-	f := fallingBack
-	s := form(t, 3)
+	f := fallbackFlavour
+	s := formCluster(t, 3)
 	s.apply(fallbackGroup(f))
-	s.becomes("MASTER")
+	s.awaitState("MASTER")
 	w := s.watch(f.addr())
-	w.answered("")
+	w.awaitServed("")
 
 	last := s.Except(s.holder())[0]
 	for _, n := range s.Except(last) {
 		s.Must(n.Kill())
 	}
 	at := time.Now()
-	w.answeredByCluster(at.Add(time.Second), nil)
-	t.Logf("%s answered %v after the others were killed", last, time.Since(at).Round(time.Millisecond))
-	s.says(last, "MASTER")
-	w.answered(last.Host.Name)
+	w.awaitServedByCluster(at.Add(time.Second), nil)
+	t.Logf("%s served the VIP %v after the others were killed", last, time.Since(at).Round(time.Millisecond))
+	s.awaitFallback(last, "MASTER")
+	w.awaitServed(last.Host.Name)
 
-	t.Log("held up for a moment, it is silent, and goes on at once")
+	t.Log("after a short suspension, the node resumes serving at once")
 	at = time.Now()
 	s.Must(last.Stop())
-	s.Await("nobody answers", func(context.Context) error { return w.silentFor(100 * time.Millisecond) })
+	s.Await("the VIP is down", func(context.Context) error { return w.checkUnserved(100 * time.Millisecond) })
 	s.Must(last.Cont())
-	w.answered(last.Host.Name)
-	if silence := w.longestSilence(at); silence > time.Second+loaded {
-		t.Errorf("nobody answered for %v", silence)
+	w.awaitServed(last.Host.Name)
+	if outage := w.longestOutage(at); outage > time.Second+slack {
+		t.Errorf("downtime = %v", outage)
 	}
 
-	t.Log("suspended, it is silent; resumed, it listens first and goes on")
+	t.Log("after a long suspension, the node listens for a master before it serves again")
 	s.Must(last.Stop())
-	s.Await("nobody answers", func(context.Context) error { return w.silentFor(1500 * time.Millisecond) })
+	s.Await("the VIP is down", func(context.Context) error { return w.checkUnserved(1500 * time.Millisecond) })
 	s.Must(last.Cont())
-	s.says(last, "")
-	w.answered(last.Host.Name)
+	s.awaitFallback(last, "")
+	w.awaitServed(last.Host.Name)
 
 	other := s.Except(last)[0]
 	t.Logf("%s comes back", other)
 	at = time.Now()
 	s.Must(other.Restart(s.Wait()))
-	s.says(last, "")
+	s.awaitFallback(last, "")
 	s.Must(last.AwaitLease(s.Wait()))
-	s.becomes("MASTER")
-	w.answered("")
-	t.Logf("the consensus had decided after %v; the longest silence since was %v", time.Since(at).Round(time.Millisecond), w.longestSilence(at).Round(time.Millisecond))
+	s.awaitState("MASTER")
+	w.awaitServed("")
+	t.Logf("quorum was restored after %v; longest outage %v",
+		time.Since(at).Round(time.Millisecond), w.longestOutage(at).Round(time.Millisecond))
 }
 
 // The holder keeps serving without an interruption when both other voters are killed.
-func TestHolderOfThreeGoesOn(t *testing.T) {
+func TestHolderSurvivesQuorumLoss(t *testing.T) {
 	t.Parallel()
-	f := fallingBack
-	s := form(t, 3)
+	f := fallbackFlavour
+	s := formCluster(t, 3)
 	s.apply(fallbackGroup(f))
-	s.becomes("MASTER")
+	s.awaitState("MASTER")
 	w := s.watch(f.addr())
 	holder := s.holder()
-	w.answered(holder.Host.Name)
+	w.awaitServed(holder.Host.Name)
 
 	at := time.Now()
 	for _, n := range s.Except(holder) {
 		s.Must(n.Kill())
 	}
-	s.says(holder, "MASTER")
-	w.answered(holder.Host.Name)
-	downtime := w.longestSilence(at)
+	s.awaitFallback(holder, "MASTER")
+	w.awaitServed(holder.Host.Name)
+	downtime := w.longestOutage(at)
 	t.Logf("longest downtime: %v", downtime)
-	if downtime > 100*time.Millisecond+loaded {
+	if downtime > 100*time.Millisecond+slack {
 		t.Errorf("the address was down for %v", downtime)
 	}
 }
 
-// Of two hosts and nothing else either goes on alone, as with keepalived: the holder without a pause, and the other one when it has
-// missed three adverts.
-func TestPairGoesOn(t *testing.T) {
+// Either host of a pair without a witness can run alone, as with keepalived. The holder continues without downtime, and
+// the standby takes over after three missed adverts.
+func TestPairFallback(t *testing.T) {
 	t.Parallel()
-	f := fallingBack
-	s := form(t, 2)
+	f := fallbackFlavour
+	s := formCluster(t, 2)
 	s.apply(fallbackGroup(f))
-	s.becomes("MASTER")
+	s.awaitState("MASTER")
 	w := s.watch(f.addr())
 	holder := s.holder()
-	w.answered(holder.Host.Name)
+	w.awaitServed(holder.Host.Name)
 	other := s.Except(holder)[0]
-	silent := func(what string, since time.Time, most time.Duration) {
+	checkDowntime := func(what string, since time.Time, limit time.Duration) {
 		t.Helper()
-		silence := w.longestSilence(since)
-		t.Logf("%s: nobody answered for %v", what, silence)
-		if silence > most {
-			t.Errorf("%s: nobody answered for %v, want at most %v", what, silence, most)
+		outage := w.longestOutage(since)
+		t.Logf("%s: downtime %v", what, outage)
+		if outage > limit {
+			t.Errorf("%s: downtime = %v, want at most %v", what, outage, limit)
 		}
 	}
 
 	at := time.Now()
 	s.Must(other.Kill())
-	s.says(holder, "MASTER")
-	w.answered(holder.Host.Name)
-	silent("the standby is killed", at, 100*time.Millisecond)
+	s.awaitFallback(holder, "MASTER")
+	w.awaitServed(holder.Host.Name)
+	checkDowntime("the standby is killed", at, 100*time.Millisecond)
 
 	at = time.Now()
 	s.Must(other.Restart(s.Wait()))
-	s.says(holder, "")
+	s.awaitFallback(holder, "")
 	s.Must(holder.AwaitLease(s.Wait()))
-	s.becomes("MASTER")
-	w.answered("")
-	silent("the standby is back", at, 100*time.Millisecond)
+	s.awaitState("MASTER")
+	w.awaitServed("")
+	checkDowntime("the standby is back", at, 100*time.Millisecond)
 
 	at = time.Now()
-	w.merges = 500 * time.Millisecond // until VRRP has decided between them
+	w.healOverlap = 500 * time.Millisecond // VRRP needs time to elect one of the two masters.
 	s.Must(other.Host.Port.Cut())
-	s.says(holder, "MASTER")
-	s.says(other, "MASTER")
+	s.awaitFallback(holder, "MASTER")
+	s.awaitFallback(other, "MASTER")
 	s.Must(other.Host.Port.Repair())
 	s.Must(s.AwaitHealthy(s.Wait()))
-	s.says(holder, "")
-	s.says(other, "")
-	w.answered("")
-	silent("the standby was cut off", at, 100*time.Millisecond)
+	s.awaitFallback(holder, "")
+	s.awaitFallback(other, "")
+	w.awaitServed("")
+	checkDowntime("the standby was cut off", at, 100*time.Millisecond)
 
 	holder = s.holder()
 	other = s.Except(holder)[0]
 	at = time.Now()
 	s.Must(holder.Kill())
-	w.answered(other.Host.Name)
-	silent("the holder is killed", at, time.Second)
+	w.awaitServed(other.Host.Name)
+	checkDowntime("the holder is killed", at, time.Second)
 }
 
-// Each of two hosts is preferred for a group. They were cut off from each other. When they meet again, each has what VRRP left it, and
+// Each host of a pair is preferred for one group. After a partition heals, each keeps the group that VRRP gave it, and
 // the voters confirm that.
 func TestPairSharesGroups(t *testing.T) {
 	t.Parallel()
-	s := form(t, 2)
-	web, mail := fallbackGroup(fallingBack), fallbackGroup(fallingBack)
+	s := formCluster(t, 2)
+	web := fallbackGroup(fallbackFlavour)
+	mail := fallbackGroup(fallbackFlavour)
 	web.Priorities = map[string]int{"node1": 150, "node2": 50}
-	mail.Name, mail.Addresses[0].Prefix = "mail", netip.MustParsePrefix("10.9.0.51/24")
+	mail.Name = "mail"
+	mail.Addresses[0].Prefix = netip.MustParsePrefix("10.9.0.51/24")
 	mail.VRRP.RouterID++
 	mail.Priorities = map[string]int{"node1": 50, "node2": 150}
 	s.apply(web, mail)
-	holds := func() {
+	awaitPreferredHolders := func() {
 		t.Helper()
 		s.Must(s.AwaitHolder(s.Wait(), "web", s.Node("node1")))
 		s.Must(s.AwaitHolder(s.Wait(), "mail", s.Node("node2")))
 	}
-	holds()
+	awaitPreferredHolders()
 	s.Must(s.Nodes[0].Host.Port.Cut())
 	for _, n := range s.Nodes {
-		s.says(n, "MASTER")
+		s.awaitFallback(n, "MASTER")
 	}
 	s.Must(s.Nodes[0].Host.Port.Repair())
 	for _, n := range s.Nodes {
-		s.says(n, "")
+		s.awaitFallback(n, "")
 		s.Must(n.AwaitLease(s.Wait()))
 	}
-	holds()
+	awaitPreferredHolders()
 }
 
-// Two and one with a keepalived: the one goes on beside the keepalived, by priority, and neither part notices the
-// other before they meet.
-func TestFallBackBesideKeepalived(t *testing.T) {
+// A node that is partitioned from the other two together with a keepalived falls back to VRRP, and wins by priority.
+// Neither side is disturbed until the partition heals.
+func TestFallbackWithKeepalived(t *testing.T) {
 	t.Parallel()
-	f := fallingBack
-	s := form(t, 3)
+	f := fallbackFlavour
+	s := formCluster(t, 3)
 	s.apply(fallbackGroup(f))
-	s.becomes("MASTER")
+	s.awaitState("MASTER")
 	s.peer.start(instance("  priority 60\n"+f.lines, f.address))
 	w := s.watch(f.addr())
 	holder := s.holder()
-	w.answered(holder.Host.Name)
-	w.merges = 500 * time.Millisecond // when the parts meet, each has a holder
+	w.awaitServed(holder.Host.Name)
+	w.healOverlap = 500 * time.Millisecond // Each side has a master when the partition heals.
 
-	lone := s.Except(holder)[0]
-	majority := append(harness.HostsOf(s.Except(lone)...), s.Lab.Client)
-	s.Must(s.Lab.Partition(majority, []*lab.Host{lone.Host, s.peer.host}))
-	s.says(lone, "MASTER")
+	isolated := s.Except(holder)[0]
+	majority := append(harness.HostsOf(s.Except(isolated)...), s.Lab.Client)
+	s.Must(s.Lab.Partition(majority, []*lab.Host{isolated.Host, s.peer.host}))
+	s.awaitFallback(isolated, "MASTER")
 	// keepalived may have been master for a moment, if its timer expired before the node's first advert.
-	s.peer.said("Entering BACKUP STATE", 1+s.peer.masters())
-	if holder = s.holder(); holder == lone {
-		t.Errorf("%s holds the group by consensus", lone)
+	s.peer.awaitLog("Entering BACKUP STATE", 1+s.peer.masters())
+	if holder = s.holder(); holder == isolated {
+		t.Errorf("the isolated node %s holds the group by a lease", isolated)
 	}
-	w.answered(holder.Host.Name)
+	w.awaitServed(holder.Host.Name)
 
-	t.Log("the parts meet")
+	t.Log("the partition heals")
 	at := time.Now()
 	s.Must(s.Lab.Heal())
-	s.says(lone, "")
+	s.awaitFallback(isolated, "")
 	s.Must(s.AwaitHealthy(s.Wait()))
-	w.answered(s.holder().Host.Name)
-	t.Logf("the cluster was whole after %v", time.Since(at).Round(time.Millisecond))
+	w.awaitServed(s.holder().Host.Name)
+	t.Logf("the cluster was healthy after %v", time.Since(at).Round(time.Millisecond))
 	s.peer.stop()
 }
 
-// Nodes that lost each other and still meet on the network of the addresses have one holder there: the first of
-// those without a lease, until two of them are a majority again and overrule it, whatever the priorities.
-func TestLongFallBackOnAnotherNetwork(t *testing.T) {
+// Nodes that lose the cluster network but share the service network agree on one holder. Without a quorum, VRRP
+// priorities decide. Once two nodes have quorum again, they override the third, whatever its priority.
+func TestLongFallbackOnAnotherNetwork(t *testing.T) {
 	t.Parallel()
 	lab.Require(t)
 	need.Tools(t, program)
-	f := flavour{section: fallingBack.section, address: "10.10.0.50/24"}
-	s := on(t, harness.New(t, harness.Options{Nodes: 3, Lab: lab.Options{SecondNetwork: true}}))
+	f := flavour{section: fallbackFlavour.section, address: "10.10.0.50/24"}
+	s := newScenario(t, harness.New(t, harness.Options{Nodes: 3, Lab: lab.Options{SecondNetwork: true}}))
 	s.Must(s.AwaitHealthy(s.Wait()))
 	g := fallbackGroup(f)
-	g.Interface, g.Addresses[0].Interface = "eth1", "eth1"
+	g.Interface = "eth1"
+	g.Addresses[0].Interface = "eth1"
 	g.Priorities = map[string]int{"node1": 150, "node2": 80, "node3": 90}
-	g.VRRP.Priority = 70           // less than what each advertises alone
-	g.Damping = new(time.Duration) // none: it is to come back, also after the machine was held up
+	g.VRRP.Priority = 70           // lower than any node's fallback priority
+	g.Damping = new(time.Duration) // No damping, so that the group moves back even after the machine stalls.
 	s.apply(g)
-	s.becomes("MASTER")
+	s.awaitState("MASTER")
 	w := s.watchSecond(f.addr())
 	best := s.Node("node1")
-	w.answered(best.Host.Name)
+	w.awaitServed(best.Host.Name)
 
-	t.Log("the holder is cut off from the others: they serve, and it does not take what they advertise")
+	t.Log("the holder is isolated: the majority takes over, and the old holder stays BACKUP")
 	s.Must(best.Host.Port.Cut())
-	s.says(best, "BACKUP")
+	s.awaitFallback(best, "BACKUP")
 	holder := s.holder()
-	w.answered(holder.Host.Name)
+	w.awaitServed(holder.Host.Name)
 	s.Must(best.Host.Port.Repair())
 	s.Must(s.AwaitHealthy(s.Wait()))
 	s.Must(s.AwaitHolder(s.Wait(), "web", best))
-	w.answered(best.Host.Name)
+	w.awaitServed(best.Host.Name)
 
-	t.Log("all are cut off from each other: one of them, and it is left alone")
+	t.Log("all nodes are isolated: VRRP elects one master")
 	for _, n := range s.Nodes {
 		s.Must(n.Host.Port.Cut())
 	}
-	w.merges = 500 * time.Millisecond // two may become master at once
-	lone := s.loneMaster()
+	w.healOverlap = 500 * time.Millisecond // Two nodes may become master at once.
+	isolated := s.awaitFallbackMaster()
 	w = s.watchSecond(f.addr())
 	w.leaseless = true
-	w.answered(lone.Host.Name)
+	w.awaitServed(isolated.Host.Name)
 
-	t.Log("the other two are a majority again")
+	t.Log("the other two nodes regain quorum")
 	at := time.Now()
-	for _, n := range s.Except(lone) {
+	for _, n := range s.Except(isolated) {
 		s.Must(n.Host.Port.Repair())
 	}
-	s.says(lone, "BACKUP")
-	w.answeredByCluster(at, lone)
+	s.awaitFallback(isolated, "BACKUP")
+	w.awaitServedByCluster(at, isolated)
 	t.Logf("the majority had the address after %v", time.Since(at).Round(time.Millisecond))
-	s.Must(s.AwaitGroup(s.Wait(), "web", "is that of the majority", func(g api.GroupStatus) bool {
-		return g.Holder != lone.Name && g.VRRP.State == "MASTER" && !g.VRRP.Fallback
+	s.Must(s.AwaitGroup(s.Wait(), "web", "is held by the majority", func(g api.GroupStatus) bool {
+		return g.Holder != isolated.Name && g.VRRP.State == "MASTER" && !g.VRRP.Fallback
 	}))
-	w.answered(s.holder().Host.Name)
-	s.says(lone, "BACKUP")
+	w.awaitServed(s.holder().Host.Name)
+	s.awaitFallback(isolated, "BACKUP")
 }
 
 // watchSecond watches addresses on the second network.
@@ -325,7 +330,9 @@ func (s *scenario) watchSecond(addrs ...netip.Addr) *watch {
 	s.Helper()
 	o := s.ProbeOptions(addrs...)
 	second := s.Lab.Client.Second
-	o.Interface, o.Source4, o.Source6 = second.Interface, second.IPv4.Addr(), second.IPv6.Addr()
+	o.Interface = second.Interface
+	o.Source4 = second.IPv4.Addr()
+	o.Source6 = second.IPv6.Addr()
 	o.Hosts = nil
 	for _, h := range s.Lab.Hosts {
 		o.Hosts = append(o.Hosts, probe.Station{Name: h.Name, MAC: h.Second.MAC})
@@ -333,21 +340,21 @@ func (s *scenario) watchSecond(addrs ...netip.Addr) *watch {
 	return s.watchWith(o)
 }
 
-// silentFor reports whether nobody has answered an echo for a time.
-func (w *watch) silentFor(d time.Duration) error {
+// checkUnserved returns an error if any host has replied within the last d.
+func (w *watch) checkUnserved(d time.Duration) error {
 	rec := w.probe.Since(time.Now().Add(-d))
 	for _, e := range rec.Events {
 		if !e.Announcement {
-			return fmt.Errorf("%s answered %v ago", rec.Hosts[e.Host].Name, time.Since(time.Unix(0, e.Received)))
+			return fmt.Errorf("%s replied %v ago", rec.Hosts[e.Host].Name, time.Since(time.Unix(0, e.Received)))
 		}
 	}
 	return nil
 }
 
-// longestSilence returns the longest time without an answer that ended after a time.
-func (w *watch) longestSilence(from time.Time) (longest time.Duration) {
-	for _, silence := range w.probe.Outages(w.addrs[0], from) {
-		longest = max(longest, silence.Duration-silence.Stalled)
+// longestOutage returns the longest outage that ended after from.
+func (w *watch) longestOutage(from time.Time) (longest time.Duration) {
+	for _, outage := range w.probe.Outages(w.addrs[0], from) {
+		longest = max(longest, outage.Duration-outage.Stalled)
 	}
 	return longest
 }

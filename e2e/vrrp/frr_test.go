@@ -36,7 +36,8 @@ func (r *frr) prepare(f flavour) {
 		family = 2
 	}
 	r.Must(r.host.Command(r.Context(), "sysctl", "-q", "net.ipv4.conf.all.arp_ignore=1").Run())
-	r.ipOn(r.host, "link", "add", "vrrp", "link", "eth0", "address", fmt.Sprintf("00:00:5e:00:%02x:33", family), "type", "macvlan", "mode", "bridge")
+	r.ipOn(r.host, "link", "add", "vrrp", "link", "eth0", "address", fmt.Sprintf("00:00:5e:00:%02x:33", family),
+		"type", "macvlan", "mode", "bridge")
 	r.ipOn(r.host, "link", "set", "vrrp", "addrgenmode", "random")
 	r.ipOn(r.host, "link", "set", "vrrp", "up")
 	r.ipOn(r.host, "link", "set", "vrrp", "protodown", "on")
@@ -48,17 +49,19 @@ func (r *frr) start(f flavour, priority int) {
 	r.Helper()
 	r.starts++
 	r.dir = filepath.Join(r.host.Dir, fmt.Sprintf("frr-%d", r.starts))
-	r.Must(errors.Join(os.Mkdir(r.dir, 0o755), os.Chmod(r.dir, 0o777), os.Chmod(filepath.Dir(r.host.Dir), 0o711))) // it runs as a user of its own
+	// FRR drops its privileges, so its own user needs access to the directory.
+	r.Must(errors.Join(os.Mkdir(r.dir, 0o755), os.Chmod(r.dir, 0o777), os.Chmod(filepath.Dir(r.host.Dir), 0o711)))
 	family := "ip"
 	if f.addr().Is6() {
 		family = "ipv6"
 	}
-	config := fmt.Sprintf("interface eth0\n vrrp 51 version %d\n vrrp 51 priority %d\n vrrp 51 advertisement-interval %d\n vrrp 51 %s %s\n",
+	config := fmt.Sprintf("interface eth0\n vrrp 51 version %d\n vrrp 51 priority %d\n vrrp 51 "+
+		"advertisement-interval %d\n vrrp 51 %s %s\n",
 		f.section.Version, priority, f.section.AdvertInt.Milliseconds(), family, f.addr())
 	r.zebra = r.run("zebra", "")
-	r.Await("zebra serves", func(context.Context) error { _, err := os.Stat(filepath.Join(r.dir, "zserv")); return err })
+	r.Await("zebra listens", func(context.Context) error { _, err := os.Stat(filepath.Join(r.dir, "zserv")); return err })
 	r.vrrpd = r.run("vrrpd", config)
-	r.enters("Backup", 1)
+	r.awaitEntered("Backup", 1)
 }
 
 func (r *frr) run(name, config string) *lab.Process {
@@ -66,18 +69,19 @@ func (r *frr) run(name, config string) *lab.Process {
 	file := filepath.Join(r.dir, name)
 	r.Must(os.WriteFile(file+".conf", []byte(config), 0o644))
 	p, err := r.host.Start(lab.Spec{Name: fmt.Sprintf("%s-%d", name, r.starts), Path: frrPrograms + name, Args: []string{
-		"--log", "stdout", "-f", file + ".conf", "-i", file + ".pid", "-z", filepath.Join(r.dir, "zserv"), "--vty_socket", r.dir, "-P", "0"}})
+		"--log", "stdout", "-f", file + ".conf", "-i", file + ".pid", "-z", filepath.Join(r.dir,
+			"zserv"), "--vty_socket", r.dir, "-P", "0"}})
 	r.Must(err)
 	return p
 }
 
-// changes counts vrrpd's transitions to a state.
-func (r *frr) changes(to string) int { return strings.Count(r.vrrpd.Log(1<<20), "-> "+to) }
+// transitions counts vrrpd's transitions to a state.
+func (r *frr) transitions(to string) int { return strings.Count(r.vrrpd.Log(1<<20), "-> "+to) }
 
-func (r *frr) enters(state string, times int) {
+func (r *frr) awaitEntered(state string, times int) {
 	r.Helper()
 	r.Await("FRR is "+state, func(context.Context) error {
-		if r.changes(state) < times {
+		if r.transitions(state) < times {
 			return errors.New(r.vrrpd.Log(4 << 10))
 		}
 		return nil
@@ -90,46 +94,51 @@ func TestLongSharesWithFRR(t *testing.T) {
 	need.Tools(t, frrPrograms+"vrrpd")
 	for _, f := range []flavour{
 		{name: "version 2", section: state.VRRP{Version: 2, AdvertInt: time.Second}, address: "10.9.0.50/24"},
-		{name: "version 3", section: state.VRRP{Version: 3, AdvertInt: 500 * time.Millisecond, VirtualMAC: true}, address: "10.9.0.50/24"},
+		{
+			name: "version 3", section: state.VRRP{Version: 3, AdvertInt: 500 * time.Millisecond, VirtualMAC: true},
+			address: "10.9.0.50/24",
+		},
 		{name: "IPv6", section: state.VRRP{Version: 3, AdvertInt: 500 * time.Millisecond}, address: "fd09::50:1/64"},
 	} {
 		t.Run(f.name, func(t *testing.T) {
 			t.Parallel()
-			s := form(t, 3)
+			s := formCluster(t, 3)
 			r := &frr{scenario: s, host: s.peer.host}
 			r.prepare(f)
 			r.start(f, 200)
-			r.enters("Master", 1)
+			r.awaitEntered("Master", 1)
 			s.apply(group(f.section, f.address))
-			s.router("hears it", func(v api.VRRPStatus) bool { return v.State == "BACKUP" && v.Received > 0 })
+			s.awaitRouter("receives FRR's adverts", func(v api.VRRPStatus) bool {
+				return v.State == "BACKUP" && v.Received > 0
+			})
 
-			t.Log("it is killed")
+			t.Log("FRR is killed")
 			at := time.Now()
 			s.Must(errors.Join(r.host.Cut(), r.vrrpd.Kill(), r.zebra.Kill()))
-			s.becomes("MASTER")
-			if took := time.Since(at); took > f.down(100)+loaded {
+			s.awaitState("MASTER")
+			if took := time.Since(at); took > f.masterDownInterval(100)+slack {
 				t.Errorf("the cluster took over after %v", took)
 			}
 			s.ipOn(r.host, "link", "set", "vrrp", "protodown", "on")
 			s.Must(r.host.Repair())
 
-			t.Log("a weaker one sees a failover in the cluster")
+			t.Log("FRR with a lower priority does not notice a failover in the cluster")
 			r.start(f, 50)
 			n := s.holder()
 			s.Must(n.Kill())
-			time.Sleep(f.down(50))
-			if r.changes("Master") > 0 {
+			time.Sleep(f.masterDownInterval(50))
+			if r.transitions("Master") > 0 {
 				t.Error("FRR became master")
 			}
 
-			t.Log("the majority is lost")
+			t.Log("quorum is lost")
 			at = time.Now()
 			last := s.holder()
 			for _, other := range s.Except(last) {
 				s.Must(other.Kill())
 			}
-			r.enters("Master", 1)
-			if took := time.Since(at); took > state.Fast.Lease+f.section.AdvertInt+loaded {
+			r.awaitEntered("Master", 1)
+			if took := time.Since(at); took > state.Fast.Lease+f.section.AdvertInt+slack {
 				t.Errorf("FRR took over after %v", took)
 			}
 		})

@@ -19,7 +19,7 @@ import (
 	"vipd/e2e/lab"
 )
 
-// tutorialFile is a file of the usual tutorial, on the lab's interface and network.
+// tutorialFile copies a file of the usual keepalived tutorial to dir, adapted to the lab's interface and subnet.
 func tutorialFile(t *testing.T, dir, name string) string {
 	t.Helper()
 	text, err := os.ReadFile("../../cmd/vipctl/importer/testdata/tutorial/" + name)
@@ -36,14 +36,14 @@ func tutorialFile(t *testing.T, dir, name string) string {
 
 // service stands in for nginx in a node's PID namespace.
 type service struct {
-	*mover
+	*migrator
 	node    *harness.Node
 	program string
 	process *lab.Process
 }
 
 // services starts a service on each node.
-func (m *mover) services() (list []*service) {
+func (m *migrator) services() (list []*service) {
 	m.Helper()
 	path, err := exec.LookPath("sleep")
 	m.Must(err)
@@ -52,7 +52,7 @@ func (m *mover) services() (list []*service) {
 	file := filepath.Join(m.TempDir(), "nginx")
 	m.Must(os.WriteFile(file, program, 0o755))
 	for _, n := range m.Nodes {
-		s := &service{mover: m, node: n, program: file}
+		s := &service{migrator: m, node: n, program: file}
 		s.start()
 		list = append(list, s)
 	}
@@ -64,7 +64,9 @@ func (s *service) start() {
 	nsenter, err := exec.LookPath("nsenter")
 	s.Must(err)
 	daemon := s.childOf(s.node.Process().Pid)
-	s.process, err = s.node.Host.Start(lab.Spec{Name: "nginx", Path: nsenter, Args: []string{"--target", fmt.Sprint(daemon), "--pid", s.program, "1000"}})
+	s.process, err = s.node.Host.Start(lab.Spec{
+		Name: "nginx", Path: nsenter, Args: []string{"--target", fmt.Sprint(daemon), "--pid", s.program, "1000"},
+	})
 	s.Must(err)
 }
 
@@ -92,47 +94,54 @@ func TestImportedTutorial(t *testing.T) {
 	t.Parallel()
 	lab.Require(t)
 	// Each daemon gets its own PID namespace, so that a process check sees only its own host.
-	m := &mover{scenario: on(t, harness.New(t, harness.Options{Nodes: 3, Wrapper: []string{"/usr/bin/unshare", "--pid", "--fork", "--mount-proc", "--kill-child"}}))}
+	m := &migrator{
+		scenario: newScenario(t, harness.New(t, harness.Options{
+			Nodes: 3, Wrapper: []string{"/usr/bin/unshare", "--pid", "--fork", "--mount-proc", "--kill-child"},
+		})),
+	}
 	bin, err := harness.Binaries(m.Wait())
 	m.Must(err)
 	m.bin = bin
 	m.Must(m.AwaitHealthy(m.Wait()))
 	first := m.Nodes[0]
 	dir := t.TempDir()
-	specification, report := filepath.Join(dir, "vips.yaml"), filepath.Join(dir, "report.txt")
-	m.vipctl(first, "", "import", "--node", "node1="+tutorialFile(t, dir, "web1.conf"), "--node", "node2="+tutorialFile(t, dir, "web2.conf"), "--out", specification, "--report", report)
+	specification := filepath.Join(dir, "vips.yaml")
+	report := filepath.Join(dir, "report.txt")
+	m.vipctl(first, "", "import", "--node", "node1="+tutorialFile(t, dir, "web1.conf"), "--node",
+		"node2="+tutorialFile(t, dir, "web2.conf"), "--out", specification, "--report", report)
 	text, err := os.ReadFile(report)
 	m.Must(err)
 	if strings.Contains(string(text), "unsupported:") {
-		t.Errorf("something is not taken over:\n%s", text)
+		t.Errorf("the import reports unsupported directives:\n%s", text)
 	}
 	services := m.services()
 	m.vipctl(first, "", "apply", "-f", specification)
 
 	m.watchClient()
-	m.holds(first)
-	m.step("nginx is killed on node1", nothing, func() {
+	m.awaitServedBy(first)
+	m.step("nginx is killed on node1", noDowntimeLimit, func() {
 		at := time.Now()
 		services[0].kill()
-		m.Must(m.AwaitGroup(m.Wait(), "VI_1", "is left by node1", func(g api.GroupStatus) bool {
+		m.Must(m.AwaitGroup(m.Wait(), "VI_1", "moves away from node1", func(g api.GroupStatus) bool {
 			return g.Holder != first.Name && strings.Contains(g.Reason, "check chk_nginx fails: -20")
 		}))
 		holder, err := m.Holder(m.Wait(), "VI_1")
 		m.Must(err)
-		m.holds(holder)
+		m.awaitServedBy(holder)
 		t.Logf("%s has the address %v after nginx was killed", holder, time.Since(at).Round(time.Millisecond))
 	})
 	for _, want := range []string{"chk_nginx  node1  failing", "no such process"} {
 		if text := m.vipctl(m.Nodes[1], "", "checks"); !strings.Contains(text, want) {
-			t.Errorf("checks do not say %q:\n%s", want, text)
+			t.Errorf("vipctl checks lacks %q:\n%s", want, text)
 		}
 	}
-	if text := m.vipctl(m.Nodes[2], "", "why", "VI_1"); !strings.Contains(text, "node1  80        eligible  check chk_nginx fails: -20") {
-		t.Errorf("why does not tell:\n%s", text)
+	if text := m.vipctl(m.Nodes[2], "", "why", "VI_1"); !strings.Contains(text,
+		"node1  80        eligible  check chk_nginx fails: -20") {
+		t.Errorf("vipctl why lacks the failed check:\n%s", text)
 	}
-	m.step("nginx is started on node1", nothing, func() {
+	m.step("nginx is started on node1", noDowntimeLimit, func() {
 		services[0].start()
-		m.holds(first)
+		m.awaitServedBy(first)
 	})
 }
 
@@ -141,48 +150,48 @@ var draft = regexp.MustCompile(`(?m)^groups: \[\]$|^#(groups:|- |  )`)
 
 // An imported group shares its addresses with keepalived, and the higher priority wins. Where the importer asks for a
 // change on the peers, that change is sufficient.
-func TestImportedShares(t *testing.T) {
+func TestImportedGroupInteroperates(t *testing.T) {
 	t.Parallel()
 	const password = "  advert_int 1\n  authentication {\n    auth_type PASS\n    auth_pass 1111\n  }\n"
-	for _, tt := range []struct{ name, text, address, wrong string }{
+	for _, tt := range []struct{ name, text, address, incompatible string }{
 		// keepalived's own default file has strict mode, in which it sends no password and accepts none.
 		{"strict mode", "  strict_mode\n" + password, "10.9.0.50/24", ""},
-		{"an address twice", password, "10.9.0.50/24", "    10.9.0.50/24 label eth0:1\n"},
+		{"duplicate address", password, "10.9.0.50/24", "    10.9.0.50/24 label eth0:1\n"},
 		{"AH", "  advert_int 1\n", "10.9.0.50/24", "  authentication {\n    auth_type AH\n    auth_pass 1111\n  }\n"},
 		{"IPv6 by unicast", "  unicast_src_ip fd09::OWN\n  unicast_peer {\n    fd09::OTHER\n  }\n", "fd09::50:1/64", ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			m := &mover{scenario: form(t, 1)}
+			m := &migrator{scenario: formCluster(t, 1)}
 			bin, err := harness.Binaries(m.Wait())
 			m.Must(err)
 			m.bin = bin
-			config := func(priority int, own, other, wrong string) string {
+			config := func(priority int, own, other, incompatible string) string {
 				text := instance(fmt.Sprintf("  priority %d\n%s", priority, tt.text), tt.address)
 				before := "  virtual_ipaddress {\n"
-				if strings.HasPrefix(wrong, "    ") {
+				if strings.HasPrefix(incompatible, "    ") {
 					before = "  }\n}\n"
 				}
-				return strings.NewReplacer(before, wrong+before, "OWN", own, "OTHER", other).Replace(text)
+				return strings.NewReplacer(before, incompatible+before, "OWN", own, "OTHER", other).Replace(text)
 			}
 			m.peer.start(config(100, "2", "1", ""))
-			m.peer.said("Entering MASTER STATE", 1)
+			m.peer.awaitLog("Entering MASTER STATE", 1)
 			for _, side := range []struct {
 				priority int
 				state    string
 			}{{90, "BACKUP"}, {110, "MASTER"}} {
 				file := filepath.Join(t.TempDir(), "keepalived.conf")
-				m.Must(os.WriteFile(file, []byte(config(side.priority, "1", "2", tt.wrong)), 0o600))
+				m.Must(os.WriteFile(file, []byte(config(side.priority, "1", "2", tt.incompatible)), 0o600))
 				text := m.vipctl(m.Nodes[0], "", "import", file)
-				if strings.Contains(text, "#groups:") != (tt.wrong != "") {
-					t.Errorf("what has to be done first:\n%s", text)
+				if strings.Contains(text, "#groups:") != (tt.incompatible != "") {
+					t.Errorf("want a draft = %t, got:\n%s", tt.incompatible != "", text)
 				}
 				m.vipctl(m.Nodes[0], draft.ReplaceAllString(text, "$1"), "apply", "-f", "-")
-				m.router("is "+side.state, func(v api.VRRPStatus) bool {
+				m.awaitRouter("is "+side.state, func(v api.VRRPStatus) bool {
 					return v.State == side.state && v.Received > 3 && len(v.Dropped) == 0
 				})
 			}
-			m.peer.said("Entering BACKUP STATE", 2)
+			m.peer.awaitLog("Entering BACKUP STATE", 2)
 		})
 	}
 }

@@ -27,7 +27,8 @@ type keepalived struct {
 // instance is the text of a vrrp_instance on eth0.
 func instance(lines string, addresses ...string) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "vrrp_instance web {\n  state BACKUP\n  interface eth0\n  virtual_router_id 51\n%s\n  virtual_ipaddress {\n", lines)
+	fmt.Fprintf(&b, "vrrp_instance web {\n  state BACKUP\n  interface eth0\n  virtual_router_id "+
+		"51\n%s\n  virtual_ipaddress {\n", lines)
 	for _, a := range addresses {
 		fmt.Fprintf(&b, "    %s\n", a)
 	}
@@ -49,10 +50,10 @@ func (k *keepalived) start(config string) {
 	k.parent = p
 	k.Cleanup(func() {
 		if k.Failed() {
-			k.Logf("keepalived on %s said:\n%s", k.host, p.Log(8<<10))
+			k.Logf("log of keepalived on %s:\n%s", k.host, p.Log(8<<10))
 		}
 	})
-	k.said("Entering ", 1)
+	k.awaitLog("Entering ", 1)
 }
 
 func (k *keepalived) path(name string) string { return filepath.Join(k.dir, name) }
@@ -62,12 +63,12 @@ func (k *keepalived) masters() int {
 	return strings.Count(k.parent.Log(16<<20), "Entering MASTER STATE")
 }
 
-// said waits until the log contains text the given number of times.
-func (k *keepalived) said(text string, times int) {
+// awaitLog waits until the log contains text the given number of times.
+func (k *keepalived) awaitLog(text string, times int) {
 	k.Helper()
-	k.Await("keepalived on "+k.host.Name+" says "+text, func(context.Context) error {
+	k.Await("keepalived on "+k.host.Name+" logs "+text, func(context.Context) error {
 		if n := strings.Count(k.parent.Log(16<<20), text); n < times {
-			return fmt.Errorf("it did %d times", n)
+			return fmt.Errorf("logged %d times", n)
 		}
 		return nil
 	})

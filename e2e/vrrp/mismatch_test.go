@@ -12,22 +12,33 @@ import (
 )
 
 // A keepalived with mismatched settings becomes a second master. The status names the setting until it is corrected.
-func TestOtherSettings(t *testing.T) {
+func TestMismatchedSettings(t *testing.T) {
 	t.Parallel()
 	const password = "  authentication {\n    auth_type PASS\n    auth_pass secret\n  }\n"
 	differing := []struct{ lines, warning string }{
-		{"  advert_int 1\n" + strings.Replace(password, "secret", "other", 1), "(auth mismatch), so both may have the addresses: set the same `auth_pass`"},
-		{"  advert_int 2\n" + password, "(interval mismatch: 2s, configured is 1s), so both may have the addresses: set the same `advert_int`"},
+		{
+			"  advert_int 1\n" + strings.Replace(password, "secret", "other", 1),
+			"(auth mismatch), so both may have the addresses: set the same `auth_pass`",
+		},
+		{
+			"  advert_int 2\n" + password,
+			"(interval mismatch: 2s, configured is 1s), so both may have the addresses: set the same `advert_int`",
+		},
 		{"  version 3\n", "(bad version: 3, configured is 2), so both may have the addresses: set the same `version`"},
-		{"  advert_int 1\n" + password, "(address list mismatch: it lacks 10.9.0.60), so both may have the addresses: set the same `addresses`"},
+		{
+			"  advert_int 1\n" + password,
+			"(address list mismatch: it lacks 10.9.0.60), so both may have the addresses: set the same `addresses`",
+		},
 	}
-	s := form(t, 1)
+	s := formCluster(t, 1)
 	var groups []state.Group
 	var wrong, right string
 	for i, d := range differing {
-		name, address := fmt.Sprintf("g%d", i+1), fmt.Sprintf("10.9.0.%d/24", 51+i)
+		name := fmt.Sprintf("g%d", i+1)
+		address := fmt.Sprintf("10.9.0.%d/24", 51+i)
 		g := group(state.VRRP{Version: 2, AuthPass: "secret"}, address)
-		g.Name, g.VRRP.RouterID = name, uint8(51+i)
+		g.Name = name
+		g.VRRP.RouterID = uint8(51 + i)
 		groups = append(groups, g)
 		rename := strings.NewReplacer("instance web", "instance "+name, "router_id 51", fmt.Sprint("router_id ", 51+i))
 		wrong += rename.Replace(instance("  priority 90\n"+d.lines, address))
@@ -39,14 +50,16 @@ func TestOtherSettings(t *testing.T) {
 	groups[3].Addresses = harness.Group("", "10.9.0.54", "10.9.0.60").Addresses
 	result, err := s.Apply(s.Wait(), groups...)
 	s.Must(err)
-	if text := strings.Join(result.Warnings, "\n"); !strings.HasPrefix(text, "group g4: ") || !strings.Contains(text, "change `addresses` there") {
-		t.Errorf("apply warns %q", text)
+	if text := strings.Join(result.Warnings, "\n"); !strings.HasPrefix(text, "group g4: ") ||
+		!strings.Contains(text, "change `addresses` there") {
+		t.Errorf("warnings = %q, want one about the addresses of g4", text)
 	}
-	s.Await("status names all", func(ctx context.Context) error {
+	s.Await("the status reports every mismatch", func(ctx context.Context) error {
 		status, err := s.Nodes[0].Status(ctx)
 		text := status.Conditions.String()
 		for i, d := range differing {
-			want := fmt.Sprintf("g%d: %s runs virtual router %d with other settings %s", i+1, s.peer.host.IPv4.Addr(), 51+i, d.warning)
+			want := fmt.Sprintf("g%d: %s runs virtual router %d with other settings %s",
+				i+1, s.peer.host.IPv4.Addr(), 51+i, d.warning)
 			if err == nil && !strings.Contains(text, want) {
 				err = fmt.Errorf("no %q in\n%s", want, text)
 			}
@@ -57,7 +70,7 @@ func TestOtherSettings(t *testing.T) {
 	// A reload could make it a backup that never sends an advert with the new settings.
 	s.peer.stop()
 	s.peer.start(strings.Replace(right, "    10.9.0.54/24\n", "    10.9.0.54/24\n    10.9.0.60/24\n", 1))
-	s.Await("status names none", func(ctx context.Context) error {
+	s.Await("the status reports no mismatch", func(ctx context.Context) error {
 		status, err := s.Nodes[0].Status(ctx)
 		if err == nil && harness.HasCondition(status, condition.VRRPMismatch, "") {
 			err = fmt.Errorf("%q", status.Conditions)

@@ -16,11 +16,11 @@ import (
 	"vipd/e2e/probe"
 )
 
-// waitLimit is the timeout for conditions that need not become true quickly.
-const waitLimit = 40 * time.Second
+// waitTimeout is the timeout for conditions that need not become true quickly.
+const waitTimeout = 40 * time.Second
 
-// loaded is what a busy test machine may add to a time that is measured.
-const loaded = time.Second
+// slack is the allowance that measured times get for a busy test machine.
+const slack = time.Second
 
 func TestMain(m *testing.M) { harness.Main(m) }
 
@@ -30,16 +30,16 @@ type scenario struct {
 	peer *keepalived
 }
 
-func on(t *testing.T, c *harness.Cluster) *scenario {
-	return &scenario{Scenario: &harness.Scenario{T: t, Cluster: c, Timeout: waitLimit}}
+func newScenario(t *testing.T, c *harness.Cluster) *scenario {
+	return &scenario{Scenario: &harness.Scenario{T: t, Cluster: c, Timeout: waitTimeout}}
 }
 
-// form creates a cluster of n nodes, and an extra host on which keepalived has not been started.
-func form(t *testing.T, n int) *scenario {
+// formCluster creates a cluster of n nodes, and an extra host on which keepalived has not been started.
+func formCluster(t *testing.T, n int) *scenario {
 	t.Helper()
 	lab.Require(t)
 	need.Tools(t, program)
-	s := on(t, harness.New(t, harness.Options{Nodes: n}))
+	s := newScenario(t, harness.New(t, harness.Options{Nodes: n}))
 	h, err := s.Lab.AddHost("legacy")
 	s.Must(err)
 	s.peer = &keepalived{scenario: s, host: h}
@@ -55,7 +55,7 @@ func (s *scenario) apply(groups ...state.Group) {
 	s.Must(err)
 }
 
-// holder is the node that Raft picked.
+// holder waits until the group has a holder, and returns it.
 func (s *scenario) holder() *harness.Node {
 	s.Helper()
 	n, err := s.Holder(s.Wait(), "web")
@@ -63,8 +63,8 @@ func (s *scenario) holder() *harness.Node {
 	return n
 }
 
-// router waits until the status of the group's virtual router satisfies a condition.
-func (s *scenario) router(what string, condition func(api.VRRPStatus) bool) (last api.VRRPStatus) {
+// awaitRouter waits until the status of the group's virtual router satisfies a condition.
+func (s *scenario) awaitRouter(what string, condition func(api.VRRPStatus) bool) (last api.VRRPStatus) {
 	s.Helper()
 	s.Must(s.AwaitGroup(s.Wait(), "web", what, func(g api.GroupStatus) bool {
 		if g.VRRP == nil || !condition(*g.VRRP) {
@@ -76,9 +76,9 @@ func (s *scenario) router(what string, condition func(api.VRRPStatus) bool) (las
 	return last
 }
 
-func (s *scenario) becomes(vrrpState string) api.VRRPStatus {
+func (s *scenario) awaitState(vrrpState string) api.VRRPStatus {
 	s.Helper()
-	return s.router("is "+vrrpState, func(v api.VRRPStatus) bool { return v.State == vrrpState })
+	return s.awaitRouter("is "+vrrpState, func(v api.VRRPStatus) bool { return v.State == vrrpState })
 }
 
 // watch is a client that probes the group's addresses. It fails the test if two vipd nodes ever serve one address.
@@ -86,8 +86,8 @@ type watch struct {
 	*scenario
 	probe *probe.Probe
 	addrs []netip.Addr
-	// merges is how long two masters from different sides of a partition may overlap after it heals.
-	merges time.Duration
+	// healOverlap is how long two masters from different sides of a partition may overlap after it heals.
+	healOverlap time.Duration
 	// leaseless allows masters without a lease. If the test machine stalls, several nodes can become master at once.
 	leaseless bool
 	// left has the time at which a node began to leave the cluster. From then on it counts as an external router.
@@ -121,24 +121,25 @@ func (w *watch) end() {
 		w.Errorf("probe: %v", err)
 	}
 	if w.leaseless && r.Prober.Gap > 200*time.Millisecond {
-		w.merges = 500 * time.Millisecond
+		w.healOverlap = 500 * time.Millisecond
 	}
 	for _, d := range r.SplitBrains() {
 		if !w.isMember(d.Hosts[0], d.At) || !w.isMember(d.Hosts[1], d.At) {
-			w.Logf("%s and %s both answered for %s, for %v", d.Hosts[0], d.Hosts[1], d.Addr, d.Until.Sub(d.At))
-			continue // VRRP's own hand-over, in which the new master does not wait for the old one
+			w.Logf("%s and %s both served %s for %v", d.Hosts[0], d.Hosts[1], d.Addr, d.Until.Sub(d.At))
+			continue // In a VRRP handover, the new master does not wait for the old one.
 		}
-		if d.Until.Sub(d.At) <= w.merges {
-			w.Logf("%s and %s both answered for %s when they met, for %v", d.Hosts[0], d.Hosts[1], d.Addr, d.Until.Sub(d.At))
+		if d.Until.Sub(d.At) <= w.healOverlap {
+			w.Logf("%s and %s both served %s for %v after the partition healed",
+				d.Hosts[0], d.Hosts[1], d.Addr, d.Until.Sub(d.At))
 			continue
 		}
-		w.Errorf("%s and %s both answered for %s, for %v from %s",
+		w.Errorf("split brain: %s and %s both served %s for %v from %s",
 			d.Hosts[0], d.Hosts[1], d.Addr, d.Until.Sub(d.At), d.At.Format(time.StampMilli))
 	}
 }
 
-// answered waits until a host serves all addresses. If host is empty, any host will do.
-func (w *watch) answered(host string) {
+// awaitServed waits until a host serves all addresses. If host is empty, any host will do.
+func (w *watch) awaitServed(host string) {
 	w.Helper()
 	ctx := w.Wait()
 	for _, addr := range w.addrs {
@@ -146,12 +147,12 @@ func (w *watch) answered(host string) {
 	}
 }
 
-// answeredByCluster waits until a vipd node that is not other replies for the first address, and returns the time of
+// awaitServedByCluster waits until a vipd node that is not other replies for the first address, and returns the time of
 // its first reply after from.
-func (w *watch) answeredByCluster(from time.Time, other *harness.Node) time.Time {
+func (w *watch) awaitServedByCluster(from time.Time, other *harness.Node) time.Time {
 	w.Helper()
 	var at time.Time
-	w.Await("a node of the cluster answers", func(context.Context) error {
+	w.Await("a cluster node serves the VIP", func(context.Context) error {
 		rec := w.probe.Since(from)
 		for _, e := range rec.Events {
 			when := time.Unix(0, e.Received)
@@ -163,12 +164,12 @@ func (w *watch) answeredByCluster(from time.Time, other *harness.Node) time.Time
 				return nil
 			}
 		}
-		return errors.New("none does")
+		return errors.New("no reply from a cluster node")
 	})
 	return at
 }
 
-// group is a group with a vrrp section.
+// group returns the group web with a vrrp section for router ID 51.
 func group(v state.VRRP, addresses ...string) state.Group {
 	g := harness.Group("web", addresses...)
 	if v.AdvertInt == 0 {

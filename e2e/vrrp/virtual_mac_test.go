@@ -14,27 +14,27 @@ import (
 	"vipd/e2e/probe"
 )
 
-// oneMAC asserts that every ARP reply, neighbour advertisement and announcement carried the same MAC address.
-func (w *watch) oneMAC(want net.HardwareAddr) {
+// checkSingleMAC asserts that every ARP reply, neighbour advertisement and announcement carried the same MAC address.
+func (w *watch) checkSingleMAC(want net.HardwareAddr) {
 	w.Helper()
 	rec := w.probe.Recording()
-	asked := 0
+	replies := 0
 	for _, e := range rec.Events {
 		if e.Stream != probe.Resolve && !e.Announcement {
-			continue // an answer to an echo may come from the host's own MAC address, as keepalived's do
+			continue // An echo reply may come from the host's own MAC address, as with keepalived.
 		}
-		asked++
+		replies++
 		if got := rec.Hosts[e.Host].MAC; !bytes.Equal(got, want) {
-			w.Fatalf("%s is said to be at %s, want %s", rec.Addrs[e.Addr], got, want)
+			w.Fatalf("%s resolved to %s, want %s", rec.Addrs[e.Addr], got, want)
 		}
 	}
-	if asked == 0 {
-		w.Error("nobody said where the address is")
+	if replies == 0 {
+		w.Error("no ARP reply or announcement was recorded")
 	}
 }
 
-// left reports whether a host has the interface of a virtual MAC.
-func (s *scenario) left(n *harness.Node, name string) bool {
+// hasLink reports whether a host has the interface of a virtual MAC.
+func (s *scenario) hasLink(n *harness.Node, name string) bool {
 	return strings.Contains(s.ipOn(n.Host, "-o", "link", "show"), " "+name+"@")
 }
 
@@ -47,72 +47,81 @@ func TestVirtualMAC(t *testing.T) {
 		link string
 		mac  net.HardwareAddr
 	}{
-		{flavour{"IPv4", state.VRRP{Version: 3, AdvertInt: 100 * time.Millisecond, VirtualMAC: true}, "10.9.0.50/24", "  version 3\n  advert_int 0.1\n  use_vmac\n"},
+		{flavour{
+			"IPv4", state.VRRP{
+				Version: 3, AdvertInt: 100 * time.Millisecond, VirtualMAC: true,
+			}, "10.9.0.50/24", "  version 3\n  advert_int 0.1\n  use_vmac\n",
+		},
 			"vrrp.51", net.HardwareAddr{0, 0, 0x5e, 0, 1, 51}},
-		{flavour{"IPv6", state.VRRP{Version: 3, AdvertInt: 200 * time.Millisecond, VirtualMAC: true}, "fd09::50:1/64", "  version 3\n  advert_int 0.2\n  use_vmac vrrp6.51\n"},
+		{flavour{
+			"IPv6", state.VRRP{
+				Version: 3, AdvertInt: 200 * time.Millisecond, VirtualMAC: true,
+			}, "fd09::50:1/64", "  version 3\n  advert_int 0.2\n  use_vmac vrrp6.51\n",
+		},
 			"vrrp6.51", net.HardwareAddr{0, 0, 0x5e, 0, 2, 51}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			s := form(t, 3)
+			s := formCluster(t, 3)
 			s.apply(group(tt.section, tt.address))
-			s.becomes("MASTER")
+			s.awaitState("MASTER")
 			w := s.watch(tt.addr())
-			w.answered("")
+			w.awaitServed("")
 
 			n := s.holder()
 			t.Logf("%s is killed", n)
 			at := time.Now()
 			s.Must(n.Kill())
-			took := w.answeredByCluster(at, n).Sub(at)
-			t.Logf("the next node answered after %v", took.Round(time.Millisecond))
-			if took > time.Second+loaded {
-				t.Errorf("the next node answered after %v", took)
+			took := w.awaitServedByCluster(at, n).Sub(at)
+			t.Logf("the next node took over after %v", took.Round(time.Millisecond))
+			if took > time.Second+slack {
+				t.Errorf("the next node took over after %v", took)
 			}
-			if !s.left(n, tt.link) {
-				t.Errorf("%s: a killed daemon left nothing", n)
+			if !s.hasLink(n, tt.link) {
+				t.Errorf("%s: the killed daemon left no interface behind, so its cleanup is not tested", n)
 			}
 			s.Must(n.Restart(s.Wait()))
-			if s.left(n, tt.link) && s.holder() != n {
-				t.Errorf("%s: what the killed daemon left is still there", n)
+			if s.hasLink(n, tt.link) && s.holder() != n {
+				t.Errorf("%s: the stale interface survived the restart", n)
 			}
 			if got := s.ipOn(n.Host, "-o", "link", "show"); s.holder() != n && strings.Contains(got, "vipd:") {
 				t.Errorf("%s: %s", n, got)
 			}
-			s.becomes("MASTER")
+			s.awaitState("MASTER")
 
-			t.Log("a keepalived of higher priority comes")
+			t.Log("a keepalived of higher priority starts")
 			s.peer.start(instance("  priority 200\n"+tt.lines, tt.address))
-			s.peer.said("Entering MASTER STATE", 1)
-			s.becomes("BACKUP")
-			w.answered(s.peer.host.Name)
+			s.peer.awaitLog("Entering MASTER STATE", 1)
+			s.awaitState("BACKUP")
+			w.awaitServed(s.peer.host.Name)
 			holder := s.holder()
 			s.Await("the cluster's interface is gone", func(context.Context) error {
-				if s.left(holder, tt.link) {
-					return errors.New("it is still there")
+				if s.hasLink(holder, tt.link) {
+					return errors.New("the interface still exists")
 				}
 				return nil
 			})
 
-			t.Log("it is killed")
+			t.Log("keepalived is killed")
 			at = time.Now()
 			s.peer.killThen(func() { s.peer.ip("link", "del", tt.link) })
-			took = w.answeredByCluster(at, nil).Sub(at)
-			t.Logf("the cluster took over in %v; a backup waits at most %v", took.Round(time.Millisecond), tt.down(100))
-			if took > tt.down(100)+20*time.Millisecond+loaded {
+			took = w.awaitServedByCluster(at, nil).Sub(at)
+			t.Logf("the cluster took over in %v; a backup waits at most %v",
+				took.Round(time.Millisecond), tt.masterDownInterval(100))
+			if took > tt.masterDownInterval(100)+20*time.Millisecond+slack {
 				t.Errorf("the cluster took over in %v", took)
 			}
-			s.becomes("MASTER")
+			s.awaitState("MASTER")
 
-			t.Log("one of lower priority comes, and has the addresses when the cluster serves them no more")
+			t.Log("a keepalived of lower priority starts, and takes over when the group is deleted")
 			s.peer.start(instance("  priority 50\n"+tt.lines, tt.address))
 			holder = s.holder()
 			s.apply()
-			w.answered(s.peer.host.Name)
-			if s.left(holder, tt.link) {
+			w.awaitServed(s.peer.host.Name)
+			if s.hasLink(holder, tt.link) {
 				t.Errorf("%s still has the interface", holder)
 			}
-			w.oneMAC(tt.mac)
+			w.checkSingleMAC(tt.mac)
 			s.peer.stop()
 		})
 	}
@@ -120,49 +129,49 @@ func TestVirtualMAC(t *testing.T) {
 
 // The fence blocks a virtual MAC interface that a killed keepalived left on a member. Once the interface is removed, the
 // member can hold the group.
-func TestLeftVirtualMAC(t *testing.T) {
+func TestStaleVirtualMAC(t *testing.T) {
 	t.Parallel()
 	const address = "10.9.0.50/24"
-	s := form(t, 2)
+	s := formCluster(t, 2)
 	first, second := s.Nodes[0], s.Nodes[1]
 	s.leaveVirtualMAC(first, address)
 	g := group(state.VRRP{Version: 3, AdvertInt: 100 * time.Millisecond, VirtualMAC: true}, address)
 	g.Priorities = map[string]int{first.Name: 150}
 	s.apply(g)
-	s.becomes("MASTER")
+	s.awaitState("MASTER")
 	w := s.watch(g.IPs()...)
-	w.answered(second.Name)
+	w.awaitServed(second.Name)
 	status, err := second.Status(s.Wait())
 	s.Must(err)
 	const remedy = "ip link delete vrrp.51"
 	if text := status.Conditions.String(); strings.Count(text, remedy) != 2 {
-		t.Errorf("status names no remedy:\n%s", text)
+		t.Errorf("the status lacks the remedy:\n%s", text)
 	}
 	s.ipOn(first.Host, strings.Fields(remedy)[1:]...)
-	w.answered(first.Name)
+	w.awaitServed(first.Name)
 }
 
 // A group without a virtual MAC works beside such a leftover interface, which is blocked as soon as vipd starts.
-func TestServesBesideLeftVirtualMAC(t *testing.T) {
+func TestServesDespiteStaleVirtualMAC(t *testing.T) {
 	t.Parallel()
 	const address = "10.9.0.50/24"
-	s := form(t, 3)
+	s := formCluster(t, 3)
 	first := s.Nodes[0]
 	g := group(state.VRRP{Version: 3, AdvertInt: 100 * time.Millisecond}, address)
 	g.Priorities = map[string]int{first.Name: 150}
 	s.apply(g)
-	s.becomes("MASTER")
+	s.awaitState("MASTER")
 	s.Must(first.Terminate(s.Wait()))
 	s.leaveVirtualMAC(first, address)
 	s.Must(first.Restart(s.Wait()))
 	s.Must(s.AwaitHealthy(s.Wait()))
 	w := s.watch(g.IPs()...)
-	w.answered(first.Name)
+	w.awaitServed(first.Name)
 	s.move()
-	w.answered(s.holder().Name)
+	w.awaitServed(s.holder().Name)
 	r := w.probe.Report()
 	for _, d := range r.SplitBrains() {
-		t.Errorf("%s and %s both answered, for %v", d.Hosts[0], d.Hosts[1], d.Until.Sub(d.At))
+		t.Errorf("split brain between %s and %s for %v", d.Hosts[0], d.Hosts[1], d.Until.Sub(d.At))
 	}
 }
 
@@ -171,6 +180,6 @@ func (s *scenario) leaveVirtualMAC(n *harness.Node, address string) {
 	s.Helper()
 	killed := &keepalived{scenario: s, host: n.Host}
 	killed.start(instance("  version 3\n  advert_int 0.1\n  priority 200\n  use_vmac\n", address))
-	killed.said("Sending gratuitous ARP", 1) // the address is there
+	killed.awaitLog("Sending gratuitous ARP", 1) // keepalived has added the address.
 	killed.killThen(func() {})
 }

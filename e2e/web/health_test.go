@@ -13,25 +13,25 @@ import (
 	"vipd/e2e/harness"
 )
 
-// visitor returns a client whose connections begin on a node's host.
+// visitor returns an HTTP client that connects to the listener from the node's own host.
 func visitor(n *harness.Node) *http.Client {
 	return n.Host.HTTPClient(fmt.Sprintf("127.0.0.1:%d", port), 5*time.Second)
 }
 
-// claims are the times at which hosts said that they hold a group.
+// claims records when each host reported that it holds a group.
 type claims struct {
-	mu   sync.Mutex
-	said map[*harness.Node][]claim
+	mu     sync.Mutex
+	byNode map[*harness.Node][]claim
 }
 
-type claim struct{ asked, answered time.Time }
+type claim struct{ sent, received time.Time }
 
-// ask asks a node until ctx ends.
-func (c *claims) ask(ctx context.Context, n *harness.Node, group string) {
+// poll polls /holds/GROUP on a node until ctx is done.
+func (c *claims) poll(ctx context.Context, n *harness.Node, group string) {
 	client := visitor(n)
 	defer client.CloseIdleConnections()
 	for ctx.Err() == nil {
-		asked := time.Now()
+		sent := time.Now()
 		response, err := client.Get("http://vipd/holds/" + group)
 		if err != nil {
 			continue
@@ -40,80 +40,85 @@ func (c *claims) ask(ctx context.Context, n *harness.Node, group string) {
 		response.Body.Close()
 		if response.StatusCode == http.StatusOK {
 			c.mu.Lock()
-			c.said[n] = append(c.said[n], claim{asked, time.Now()})
+			c.byNode[n] = append(c.byNode[n], claim{sent, time.Now()})
 			c.mu.Unlock()
 		}
 	}
 }
 
-// last returns the newest claim of a node.
+// last returns the most recent claim of a node.
 func (c *claims) last(n *harness.Node) (newest claim) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if said := c.said[n]; len(said) > 0 {
-		newest = said[len(said)-1]
+	if byNode := c.byNode[n]; len(byNode) > 0 {
+		newest = byNode[len(byNode)-1]
 	}
 	return newest
 }
 
-// Whatever happens to the holder, a load balancer that asks all hosts finds at most one. Its daemon is stopped, its cable is cut, and the
-// group is moved.
+// A load balancer that polls /holds on all hosts never finds two holders, whether the holder's daemon is suspended, its
+// cable is cut, or the group is moved.
 func TestOneHostHolds(t *testing.T) {
 	t.Parallel()
 	s := scenario(t, "")
 	_, err := s.Apply(s.Wait(), harness.Group("web", virtual.String()))
 	s.Must(err)
-	seen := &claims{said: map[*harness.Node][]claim{}}
-	ctx, end := context.WithCancel(t.Context())
-	var asking sync.WaitGroup
-	defer asking.Wait()
-	defer end()
+	seen := &claims{byNode: map[*harness.Node][]claim{}}
+	ctx, cancel := context.WithCancel(t.Context())
+	var pollers sync.WaitGroup
+	defer pollers.Wait()
+	defer cancel()
 	for _, n := range s.Nodes {
-		asking.Go(func() { seen.ask(ctx, n, "web") })
+		pollers.Go(func() { seen.poll(ctx, n, "web") })
 	}
 	for _, fault := range []struct {
 		name         string
-		strike, mend func(*harness.Node) error
+		inject, undo func(*harness.Node) error
 	}{
 		{"its daemon is stopped", (*harness.Node).Stop, (*harness.Node).Cont},
-		{"its cable is cut", func(n *harness.Node) error { return n.Host.Cut() }, func(n *harness.Node) error { return n.Host.Repair() }},
+		{
+			"its cable is cut", func(n *harness.Node) error { return n.Host.Cut() },
+			func(n *harness.Node) error { return n.Host.Repair() },
+		},
 		{"the group is moved", func(n *harness.Node) error {
 			_, err := api.Call(s.Wait(), n.Client, api.MoveRequest{Group: "web", Node: s.Except(n)[0].Name})
 			return err
 		}, func(*harness.Node) error { return nil }},
 	} {
-		former, err := s.Holder(s.Wait(), "web")
+		previous, err := s.Holder(s.Wait(), "web")
 		s.Must(err)
 		known := time.Now()
-		s.Await("the holder says so", func(context.Context) error {
-			if seen.last(former).asked.Before(known) {
-				return fmt.Errorf("it does not")
+		s.Await("the holder claims web", func(context.Context) error {
+			if seen.last(previous).sent.Before(known) {
+				return fmt.Errorf("no new claim from %s", previous)
 			}
 			return nil
 		})
-		struck := time.Now()
-		s.Must(fault.strike(former))
+		injected := time.Now()
+		s.Must(fault.inject(previous))
 		var next claim
-		s.Await("another host says that it holds web", func(context.Context) error {
-			for _, n := range s.Except(former) {
-				if next = seen.last(n); next.answered.After(struck) {
+		s.Await("another host claims web", func(context.Context) error {
+			for _, n := range s.Except(previous) {
+				if next = seen.last(n); next.received.After(injected) {
 					return nil
 				}
 			}
-			return fmt.Errorf("none does")
+			return fmt.Errorf("no claim from a host other than %s", previous)
 		})
-		time.Sleep(300 * time.Millisecond) // more than a lease: the former one is still asked
-		late := seen.last(former)
-		if late.asked.After(next.answered) {
-			t.Errorf("%s: %s holds web %v after another said that it does", fault.name, former, late.asked.Sub(next.answered))
+		time.Sleep(300 * time.Millisecond) // Keep polling the previous holder for longer than a lease.
+		late := seen.last(previous)
+		if late.sent.After(next.received) {
+			t.Errorf("%s: %s still claimed web %v after its successor did",
+				fault.name, previous, late.sent.Sub(next.received))
 		}
-		t.Logf("%s: the first says so until %v, the next from %v on", fault.name, late.answered.Sub(struck).Round(time.Millisecond), next.answered.Sub(struck).Round(time.Millisecond))
-		s.Must(fault.mend(former))
+		t.Logf("%s: last claim of the old holder after %v, claim of the new one after %v", fault.name,
+			late.received.Sub(injected).Round(time.Millisecond), next.received.Sub(injected).Round(time.Millisecond))
+		s.Must(fault.undo(previous))
 		s.Must(s.AwaitHealthy(s.Wait()))
 	}
 }
 
-// However many ask the holder, and however badly, clients of its address notice nothing.
+// A flood of HTTP requests to the holder causes no downtime for the clients of its address.
 func TestFlood(t *testing.T) {
 	s := scenario(t, "")
 	_, err := s.Apply(s.Wait(), harness.Group("web", virtual.String()))
@@ -121,35 +126,36 @@ func TestFlood(t *testing.T) {
 	holder, err := s.Holder(s.Wait(), "web")
 	s.Must(err)
 	p := watch(s)
-	ctx, end := context.WithTimeout(t.Context(), 5*time.Second)
-	defer end()
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+	defer cancel()
 	var flood sync.WaitGroup
-	answered := make(chan int, 200)
+	counts := make(chan int, 200)
 	for i := range 200 {
 		flood.Go(func() {
 			client, count := visitor(holder), 0
 			defer client.CloseIdleConnections()
 			for ctx.Err() == nil {
-				request, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://localhost"+[]string{"/", "/metrics", "/healthz", "/holds/web", "/content"}[i%5], nil)
+				path := []string{"/", "/metrics", "/healthz", "/holds/web", "/content"}[i%5]
+				request, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://localhost"+path, nil)
 				if response, err := client.Do(request); err == nil {
 					_, _ = io.Copy(io.Discard, response.Body)
 					response.Body.Close()
 					count++
 				}
 			}
-			answered <- count
+			counts <- count
 		})
 	}
 	flood.Wait()
-	close(answered)
+	close(counts)
 	total := 0
-	for n := range answered {
+	for n := range counts {
 		total += n
 	}
-	silence := longest(s, p)
-	t.Logf("%d answers in 5 s; the longest silence of the address was %v", total, silence.Duration)
-	if silence.Duration-silence.Stalled > 100*time.Millisecond {
-		t.Errorf("clients of the address had no answer for %v", silence.Duration)
+	outage := longest(s, p)
+	t.Logf("%d responses in 5 s; longest outage %v", total, outage.Duration)
+	if outage.Duration-outage.Stalled > 100*time.Millisecond {
+		t.Errorf("downtime = %v, want at most 100ms", outage.Duration)
 	}
 	if now, err := s.Holder(s.Wait(), "web"); err != nil || now != holder {
 		t.Errorf("the group moved to %v: %v", now, err)

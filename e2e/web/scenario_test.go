@@ -19,12 +19,12 @@ import (
 	"vipd/e2e/probe"
 )
 
-// port is where the daemons' HTTP listeners are, each on its host's loopback interface.
+// port is the port of the daemons' HTTP listeners, which bind to loopback.
 const port = 7948
 
 func TestMain(m *testing.M) { harness.Main(m) }
 
-// scenario makes a cluster of three nodes with HTTP listeners.
+// scenario creates a cluster of three nodes with HTTP listeners.
 func scenario(t *testing.T, config string) *harness.Scenario {
 	t.Helper()
 	c := harness.New(t, harness.Options{Nodes: 3, Config: fmt.Sprintf("http: {listen: '127.0.0.1:%d'}\n", port) + config})
@@ -33,10 +33,10 @@ func scenario(t *testing.T, config string) *harness.Scenario {
 	return s
 }
 
-// virtual is an address of no host in the lab.
+// virtual is the VIP that the tests use.
 var virtual = netip.MustParseAddr("10.9.0.50")
 
-// watch starts a client that asks for the virtual address all the time, and waits until it has an answer.
+// watch starts a client that probes the VIP continuously, and waits for the first reply.
 func watch(s *harness.Scenario) *probe.Probe {
 	s.Helper()
 	o := s.ProbeOptions(virtual)
@@ -47,19 +47,19 @@ func watch(s *harness.Scenario) *probe.Probe {
 	return p
 }
 
-// longest stops the client, and returns the longest time that it had no answer.
+// longest stops the probe, and returns its longest outage.
 func longest(s *harness.Scenario, p *probe.Probe) probe.Outage {
 	s.Helper()
 	report, err := p.Stop()
 	s.Must(err)
 	seen := report.Address(virtual).Echo
 	if seen.Answered < 100 {
-		s.Fatalf("a client had only %d answers", seen.Answered)
+		s.Fatalf("the probe got only %d replies", seen.Answered)
 	}
 	return seen.Longest
 }
 
-// reach makes a host's HTTP listener reachable for the test, and returns its address.
+// reach forwards a local port to a node's HTTP listener, and returns the URL.
 func reach(t *testing.T, n *harness.Node) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -69,45 +69,47 @@ func reach(t *testing.T, n *harness.Node) string {
 	t.Cleanup(func() { l.Close() })
 	go func() {
 		for {
-			near, err := l.Accept()
+			client, err := l.Accept()
 			if err != nil {
 				return
 			}
-			go forward(n, near)
+			go forward(n, client)
 		}
 	}()
 	return "http://" + l.Addr().String()
 }
 
-// forward connects a visitor with the listener on a host.
-func forward(n *harness.Node, near net.Conn) {
-	defer near.Close()
-	var far net.Conn
+// forward relays a connection to a node's HTTP listener.
+func forward(n *harness.Node, client net.Conn) {
+	defer client.Close()
+	var server net.Conn
 	if err := n.Host.Do(func() (err error) {
-		far, err = net.Dial("tcp", fmt.Sprintf("127.0.0.1:%d", port))
+		server, err = net.Dial("tcp", fmt.Sprintf("127.0.0.1:%d", port))
 		return err
 	}); err != nil {
 		return
 	}
-	defer far.Close()
+	defer server.Close()
 	go func() {
-		_, _ = io.Copy(far, near)
-		far.Close()
+		_, _ = io.Copy(server, client)
+		server.Close()
 	}()
-	_, _ = io.Copy(near, far)
+	_, _ = io.Copy(client, server)
 }
 
-// browser starts a browser without a window.
+// browser starts a headless Chromium.
 func browser(t *testing.T) context.Context {
 	t.Helper()
 	need.Tools(t, "chromium")
 	options := []chromedp.ExecAllocatorOption{
-		chromedp.ExecPath("chromium"), chromedp.NoFirstRun, chromedp.NoDefaultBrowserCheck, chromedp.Headless, chromedp.DisableGPU,
-		chromedp.Flag("disable-quic", true), chromedp.Flag("disable-background-networking", true), chromedp.Flag("disable-component-update", true),
+		chromedp.ExecPath("chromium"), chromedp.NoFirstRun, chromedp.NoDefaultBrowserCheck,
+		chromedp.Headless, chromedp.DisableGPU,
+		chromedp.Flag("disable-quic", true), chromedp.Flag("disable-background-networking", true),
+		chromedp.Flag("disable-component-update", true),
 		chromedp.Flag("disable-sync", true),
 	}
 	if os.Geteuid() == 0 {
-		options = append(options, chromedp.NoSandbox) // it does not start else
+		options = append(options, chromedp.NoSandbox) // Chromium's sandbox does not run as root.
 	}
 	allocated, end := chromedp.NewExecAllocator(context.WithoutCancel(t.Context()), options...)
 	t.Cleanup(end)
@@ -115,7 +117,8 @@ func browser(t *testing.T) context.Context {
 	t.Cleanup(func() { _ = chromedp.Cancel(ctx) }) // waits until the browser has closed
 	started := make(chan error)
 	go func() {
-		// The kernel kills the browser with the thread that started it. Other threads end when they have been in a host's namespace.
+		// The kernel kills the browser when the thread that started it exits. Lock this one, because the lab discards
+		// threads that have entered a namespace.
 		runtime.LockOSThread()
 		started <- chromedp.Run(ctx)
 		<-allocated.Done()
@@ -128,20 +131,21 @@ func browser(t *testing.T) context.Context {
 	return ctx
 }
 
-// shots is where screenshots go; empty: there are none.
-var shots = os.Getenv("VIPD_SCREENSHOTS")
+// screenshotDir is the directory for screenshots. If it is empty, none are taken.
+var screenshotDir = os.Getenv("VIPD_SCREENSHOTS")
 
-// shoot takes a picture of the whole page for people to look at.
+// shoot saves a screenshot of the whole page, for manual review.
 func shoot(t *testing.T, ctx context.Context, name string, width int64, dark bool) {
 	t.Helper()
-	if shots == "" {
+	if screenshotDir == "" {
 		return
 	}
 	var png []byte
-	if err := chromedp.Run(ctx, look(width, dark), chromedp.Sleep(200*time.Millisecond), chromedp.FullScreenshot(&png, 100)); err != nil {
+	if err := chromedp.Run(ctx, look(width, dark), chromedp.Sleep(200*time.Millisecond),
+		chromedp.FullScreenshot(&png, 100)); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(filepath.Join(shots, name+".png"), png, 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(screenshotDir, name+".png"), png, 0o644); err != nil {
 		t.Fatal(err)
 	}
 }
