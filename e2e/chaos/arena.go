@@ -33,12 +33,12 @@ const (
 // arena holds the cluster, the keepalived peers and the observers of one run.
 type arena struct {
 	*harness.Cluster
-	began  time.Time
-	peers  []*peer
-	disks  map[string]string // mount point of each node's file system, by node name
-	keeper *supervisor
-	watch  *watcher
-	out    io.Writer
+	began      time.Time
+	peers      []*peer
+	disks      map[string]string // mount point of each node's file system, by node name
+	supervisor *supervisor
+	watch      *watcher
+	out        io.Writer
 
 	memberships memberships
 	releases    releases
@@ -61,7 +61,8 @@ var (
 // build creates the cluster, the peers and the probe. The caller must close the arena, even after an error.
 func build(ctx context.Context, upgrade bool, out io.Writer) (*arena, error) {
 	a := &arena{disks: map[string]string{}, out: out, began: time.Now()}
-	if a.releases.upgrade = upgrade; upgrade {
+	a.releases.upgrade = upgrade
+	if upgrade {
 		if _, err := harness.NextBinaries(ctx); err != nil {
 			return a, err
 		}
@@ -90,7 +91,7 @@ func build(ctx context.Context, upgrade bool, out io.Writer) (*arena, error) {
 		}
 	}
 	a.began = time.Now()
-	a.keeper = supervise(a)
+	a.supervisor = supervise(a)
 	a.watch, err = startWatcher(a)
 	return a, err
 }
@@ -100,18 +101,18 @@ func (a *arena) mountDisk(h *lab.Host) string {
 	dir := filepath.Join(h.Dir, "disk")
 	size := fmt.Sprintf("size=%d", diskSize)
 	if err := errors.Join(os.MkdirAll(dir, 0o755), unix.Mount("chaos", dir, "tmpfs", 0, size)); err != nil {
-		a.note("%s keeps its data without a disk of its own: %v", h, err)
+		a.note("%s has no separate disk: %v", h, err)
 		return ""
 	}
 	a.disks[h.Name] = dir
 	return filepath.Join(dir, "data")
 }
 
-// close removes everything.
+// close stops the observers and removes the lab.
 func (a *arena) close() error {
 	var errs []error
-	if a.keeper != nil {
-		a.keeper.end()
+	if a.supervisor != nil {
+		a.supervisor.end()
 	}
 	if a.watch != nil {
 		errs = append(errs, a.watch.end())
@@ -128,8 +129,8 @@ func (a *arena) close() error {
 // since returns the time since the run began.
 func (a *arena) since() time.Duration { return time.Since(a.began) }
 
-// say prints a progress message.
-func (a *arena) say(format string, args ...any) {
+// printf prints a progress message.
+func (a *arena) printf(format string, args ...any) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	fmt.Fprintf(a.out, "%8.1f s  %s\n", a.since().Seconds(), fmt.Sprintf(format, args...))

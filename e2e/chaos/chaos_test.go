@@ -18,16 +18,16 @@ import (
 
 // These flags configure the short run that is part of `make test`. `make chaos` runs longer, with other seeds.
 var (
-	forFlag  = flag.Duration("chaos.for", 15*time.Second, "play faults for so long")
+	forFlag  = flag.Duration("chaos.for", 15*time.Second, "how long to inject faults")
 	seedFlag = flag.Uint64("chaos.seed", 1, "the schedule's seed")
 	// Upgrades are off by default because they need a second build. TestRollingUpgrade covers them.
-	upgradeFlag = flag.Bool("chaos.upgrade", false, "upgrade the nodes to a release to come, and some back")
+	upgradeFlag = flag.Bool("chaos.upgrade", false, "upgrade the nodes to a simulated future release, and downgrade some")
 )
 
 func TestMain(m *testing.M) { harness.Main(m) }
 
 // A short run finds no violation and writes a readable report.
-func TestSlice(t *testing.T) {
+func TestShortRun(t *testing.T) {
 	lab.Require(t)
 	_, err := os.Stat(keepalivedProgram)
 	need.OK(t, err)
@@ -59,7 +59,7 @@ func (w testWriter) Write(p []byte) (int, error) {
 }
 
 // The chart is well-formed and shows faults, holders, outages and split brains.
-func TestDrawing(t *testing.T) {
+func TestChart(t *testing.T) {
 	r := &Report{
 		Took:  time.Minute,
 		Nodes: []Lane{{Node: "node1", Up: []Span{{To: time.Minute}}, Led: []Span{{To: time.Second}}}},
@@ -78,7 +78,7 @@ func TestDrawing(t *testing.T) {
 			Holders: []Span{{To: time.Second, Who: "node1"}},
 			Outages: []Span{{From: time.Second, To: 2 * time.Second}},
 		}},
-		Doubles:  []Double{{Address: web4, Hosts: [2]string{"node1", "node2"}, Violation: true}},
+		Overlaps: []Overlap{{Address: web4, Hosts: [2]string{"node1", "node2"}, Violation: true}},
 		Commands: []Op{{Kind: Write, Value: 1, Node: "node1", Error: "<timeout>"}},
 	}
 	names, svg := r.chart().Parts()
@@ -92,10 +92,10 @@ func TestDrawing(t *testing.T) {
 		}
 	}
 	if page, err := r.html(); err != nil || !strings.Contains(string(page), svg) {
-		t.Errorf("the page: %v, or without the drawing", err)
+		t.Errorf("html: error %v, or the page lacks the chart", err)
 	}
 	for _, want := range []string{
-		"kill -9 &lt;&amp;&gt;", `class="violation"`, `class="outage"`, `class="leads"`, `class="fault vain"`,
+		"kill -9 &lt;&amp;&gt;", `class="violation"`, `class="outage"`, `class="leads"`, `class="fault failed"`,
 		"&lt;timeout&gt;", "split brain between node1 and node2",
 	} {
 		if !strings.Contains(svg, want) {
@@ -123,16 +123,16 @@ func TestWhileLed(t *testing.T) {
 func TestBusiest(t *testing.T) {
 	l := &Lane{Held: []Span{{From: 0}}}
 	for _, m := range []mark{{0, 100}, {5 * second, 150}, {11 * second, 210}, {21 * second, 3210}} {
-		l.learnt(m.index, m.at)
+		l.recordIndex(m.index, m.at)
 	}
 	if l.Busiest != 300 || l.BusiestAt != 21*second {
 		t.Errorf("%.0f a second until %v, want 300 until 21s", l.Busiest, l.BusiestAt)
 	}
 	l = &Lane{Held: []Span{{From: 0}}}
-	l.learnt(100, 0)
+	l.recordIndex(100, 0)
 	l.Held = append(l.Held, Span{From: 30 * second})
-	l.learnt(9000, 31*second)
+	l.recordIndex(9000, 31*second)
 	if l.Busiest != 0 {
-		t.Errorf("one that caught up was busy: %.0f", l.Busiest)
+		t.Errorf("catching up counted as %.0f commands per second, want 0", l.Busiest)
 	}
 }

@@ -55,7 +55,7 @@ func (c *clients) act(client int, r *rand.Rand) {
 	case at < 75:
 		c.read(client, n, Read)
 	default:
-		c.read(client, n, Glance)
+		c.read(client, n, LocalRead)
 	}
 }
 
@@ -79,11 +79,11 @@ func (c *clients) read(client int, n *harness.Node, kind OpKind) {
 	if err == nil {
 		value, ok := valueOf(s.Groups)
 		op.Value = value
-		if kind == Glance && (!ok || op.Membership != c.arena.memberships.of(n)) {
+		if kind == LocalRead && (!ok || op.Membership != c.arena.memberships.of(n)) {
 			return // The node has just joined and has no state, or its membership changed during the call.
 		}
 		if !ok {
-			err = errors.New("the specification is none of ours")
+			err = errors.New("no client wrote this specification")
 			op.Value = unknownValue
 		}
 	}
@@ -99,7 +99,8 @@ func (c *clients) begin(client int, n *harness.Node, kind OpKind) Op {
 }
 
 func (c *clients) end(op Op, err error) {
-	op.Return, op.Error = c.arena.since(), text(err)
+	op.Return = c.arena.since()
+	op.Error = text(err)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.ops = append(c.ops, op)

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// always lists the addresses that should be served at all times. The others are shared with the peers or come and go.
-var always = []netip.Addr{web4, web6, db4}
+// alwaysServed lists the addresses that should be served at all times. The others are shared with the peers or come and go.
+var alwaysServed = []netip.Addr{web4, web6, db4}
 
 // Cost summarises the downtime during one kind of fault. Faults overlap, so another fault may have been the cause.
 type Cost struct {
@@ -19,14 +19,14 @@ type Cost struct {
 	Worst              Injection // the injection with the longest outage
 }
 
-// Downtime returns the longest outage of an address in always that began during a fault or just after it.
+// Downtime returns the longest outage of an address in alwaysServed that began during a fault or just after it.
 func (r *Report) Downtime(d Injection) (longest time.Duration) {
 	for _, a := range r.Addresses {
-		if !slices.Contains(always, a.Address) {
+		if !slices.Contains(alwaysServed, a.Address) {
 			continue
 		}
 		for _, s := range a.Outages {
-			if d.Injected <= s.From && s.From < d.Repaired+afterwards {
+			if d.Injected <= s.From && s.From < d.Repaired+gracePeriod {
 				longest = max(longest, s.To-s.From)
 			}
 		}
@@ -47,11 +47,13 @@ func (r *Report) Costs() (costs []Cost) {
 			if s := r.Downtime(d); s > 0 {
 				outages = append(outages, s)
 				if s > c.Longest {
-					c.Longest, c.Worst = s, d
+					c.Longest = s
+					c.Worst = d
 				}
 			}
 		}
-		if c.WithOutage = len(outages); c.WithOutage > 0 {
+		c.WithOutage = len(outages)
+		if c.WithOutage > 0 {
 			slices.Sort(outages)
 			c.Median = outages[len(outages)/2]
 		}
@@ -69,18 +71,18 @@ type addressOutage struct {
 	Span
 }
 
-// Long returns the duration of the outage.
-func (q addressOutage) Long() time.Duration { return q.To - q.From }
+// Duration returns the duration of the outage.
+func (q addressOutage) Duration() time.Duration { return q.To - q.From }
 
-// Longest returns the longest outages of the addresses in always.
+// Longest returns the longest outages of the addresses in alwaysServed.
 func (r *Report) Longest() (all []addressOutage) {
 	for _, a := range r.Addresses {
-		if slices.Contains(always, a.Address) {
+		if slices.Contains(alwaysServed, a.Address) {
 			for _, s := range a.Outages {
 				all = append(all, addressOutage{a.Address, s})
 			}
 		}
 	}
-	slices.SortStableFunc(all, func(a, b addressOutage) int { return cmp.Compare(b.Long(), a.Long()) })
+	slices.SortStableFunc(all, func(a, b addressOutage) int { return cmp.Compare(b.Duration(), a.Duration()) })
 	return all[:min(len(all), 12)]
 }

@@ -25,20 +25,20 @@ var executors = map[string]executor{
 	"SIGSTOP":               {onNode((*arena).suspend), onNode((*arena).resume)},
 	"planned restart":       {onNode((*arena).terminate), onNode((*arena).revive)},
 	"restart under a hold":  {onNode((*arena).terminateUnderHold), onNode((*arena).revive)},
-	"leave and join":        {onNode((*arena).leave), onNode((*arena).joinAgain)},
+	"leave and join":        {onNode((*arena).leave), onNode((*arena).rejoin)},
 	"cable cut":             onCable((*lab.Port).Cut),
 	"cable pulled":          onCable((*lab.Port).CutCarrier),
 	"inbound cut":           onCable((*lab.Port).CutInbound),
 	"outbound cut":          onCable((*lab.Port).CutOutbound),
-	"narrow cable":          onCable(func(p *lab.Port) error { return p.Throttle(60_000) }),
-	"loses frames":          {loseFrames, repairCable},
-	"delay":                 impairs(delayed),
-	"frames overtake":       impairs(overtaking),
-	"frames come twice":     impairs(twice),
+	"throttled link":        onCable(func(p *lab.Port) error { return p.Throttle(60_000) }),
+	"frame loss":            {loseFrames, repairCable},
+	"delay":                 onImpairment(delayed),
+	"reordering":            onImpairment(reordered),
+	"duplication":           onImpairment(duplicated),
 	"partition":             {partition, heal},
 	"full disk":             {onNode((*arena).fillDisk), onNode((*arena).emptyDisk)},
 	"drain":                 {drain(true), drain(false)},
-	"move":                  {move, nothing},
+	"move":                  {move, noRepair},
 	"learner":               {role("learner"), role("auto")},
 	"three voters":          {voters(3), voters(0)},
 	"pause":                 {pause(true), pause(false)},
@@ -51,7 +51,7 @@ var executors = map[string]executor{
 	"peer's cable cut":      onCable((*lab.Port).Cut),
 }
 
-func nothing(context.Context, *arena, Fault) error { return nil }
+func noRepair(context.Context, *arena, Fault) error { return nil }
 
 // onNode adapts an action on a node to one half of an executor.
 func onNode(do func(a *arena, ctx context.Context, n *harness.Node) error) func(context.Context, *arena, Fault) error {
@@ -73,8 +73,8 @@ func loseFrames(_ context.Context, a *arena, f Fault) error {
 	return a.Lab.Host(f.Target).DropFrames(uint32(f.Value))
 }
 
-// impairs returns the executor for a fault that delays, reorders or duplicates the frames on a host's cable.
-func impairs(how func(value int) lab.Impairment) executor {
+// onImpairment returns the executor for a fault that delays, reorders or duplicates the frames on a host's cable.
+func onImpairment(how func(value int) lab.Impairment) executor {
 	inject := func(_ context.Context, a *arena, f Fault) error { return a.Lab.Host(f.Target).Impair(how(f.Value)) }
 	return executor{inject, repairCable}
 }
@@ -84,12 +84,14 @@ func delayed(value int) lab.Impairment {
 	return lab.Impairment{Delay: d, Jitter: d / 3}
 }
 
-func overtaking(value int) lab.Impairment {
+func reordered(value int) lab.Impairment {
 	return lab.Impairment{Delay: 20 * ms, Jitter: 20 * ms, Reorder: uint32(value)}
 }
 
-// The delay makes a duplicate arrive after the original command has been completed.
-func twice(value int) lab.Impairment { return lab.Impairment{Delay: 10 * ms, Duplicate: uint32(value)} }
+// duplicated duplicates frames. The delay makes a duplicate arrive after the original command has completed.
+func duplicated(value int) lab.Impairment {
+	return lab.Impairment{Delay: 10 * ms, Duplicate: uint32(value)}
+}
 
 func partition(_ context.Context, a *arena, f Fault) error {
 	var sides [][]*lab.Host
@@ -186,9 +188,9 @@ func (a *arena) leave(ctx context.Context, n *harness.Node) error {
 	return api.Do(ctx, n.Client, api.LeaveRequest{})
 }
 
-// joinAgain rejoins a node that has left the cluster or was removed.
-func (a *arena) joinAgain(ctx context.Context, n *harness.Node) error {
-	via, err := a.quorateBut(ctx, n)
+// rejoin rejoins a node that has left the cluster or was removed.
+func (a *arena) rejoin(ctx context.Context, n *harness.Node) error {
+	via, err := a.quorateExcept(ctx, n)
 	if err != nil {
 		return err
 	}
@@ -197,12 +199,12 @@ func (a *arena) joinAgain(ctx context.Context, n *harness.Node) error {
 	return err
 }
 
-// quorateBut returns a node other than n that has a lease.
-func (a *arena) quorateBut(ctx context.Context, n *harness.Node) (*harness.Node, error) {
+// quorateExcept returns a node other than n that has a lease.
+func (a *arena) quorateExcept(ctx context.Context, n *harness.Node) (*harness.Node, error) {
 	errs := []error{errors.New("no other node has a lease")}
 	for _, other := range a.Except(n) {
-		limited, cancel := context.WithTimeout(ctx, time.Second)
-		s, err := other.Status(limited)
+		callCtx, cancel := context.WithTimeout(ctx, time.Second)
+		s, err := other.Status(callCtx)
 		cancel()
 		if err == nil && s.Quorum {
 			return other, nil

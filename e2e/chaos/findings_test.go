@@ -9,7 +9,7 @@ import (
 )
 
 // For a history that is not linearizable, the report shows the moment and the commands around it, but no earlier ones.
-func TestBrokenIsFound(t *testing.T) {
+func TestViolationIsLocated(t *testing.T) {
 	at := func(seconds int) time.Duration { return time.Duration(seconds) * second }
 	h := history{
 		{Kind: Write, Value: 1, Node: "node1", Call: at(1), Return: at(2)},
@@ -22,13 +22,15 @@ func TestBrokenIsFound(t *testing.T) {
 	if len(found) != 1 || found[0].At != at(53) {
 		t.Fatalf("found %+v", found)
 	}
-	for _, want := range []string{"write of 2 at node1 from 50.000 to 51.000 s", "read of 1 at node3 from 52.000 to 53.000 s"} {
+	for _, want := range []string{
+		"write of 2 at node1 from 50.000 to 51.000 s", "read of 1 at node3 from 52.000 to 53.000 s",
+	} {
 		if !strings.Contains(found[0].Text, want) {
 			t.Errorf("%q is missing in %q", want, found[0].Text)
 		}
 	}
 	if strings.Contains(found[0].Text, "node2") || strings.Contains(found[0].Text, "of 3") {
-		t.Errorf("more than is needed: %q", found[0].Text)
+		t.Errorf("the finding includes unrelated commands: %q", found[0].Text)
 	}
 }
 
@@ -38,7 +40,7 @@ func TestFindingsAreExplained(t *testing.T) {
 		Began: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC),
 		Faults: []Injection{
 			{
-				Fault: Fault{Kind: "kill -9 of the leader", Target: leading},
+				Fault: Fault{Kind: "kill -9 of the leader", Target: leaderTarget},
 				Text:  "leader: kill -9 of the leader", On: "node3", Injected: second, Repaired: 4 * second,
 			},
 			{
@@ -60,15 +62,15 @@ func TestFindingsAreExplained(t *testing.T) {
 		t.Errorf("findings %+v", found)
 	}
 	for at, want := range map[time.Duration]string{
-		4500 * ms:   "node3: kill -9 of the leader (1.0 to 4.0 s); node1: drain, in vain (3.0 to 9.0 s)",
+		4500 * ms:   "node3: kill -9 of the leader (1.0 to 4.0 s); node1: drain, not injected (3.0 to 9.0 s)",
 		15 * second: "no fault",
 	} {
 		if diff := cmp.Diff(want, r.During(at)); diff != "" {
-			t.Errorf("in force at %v (-want +got)\n%s", at, diff)
+			t.Errorf("active faults at %v (-want +got)\n%s", at, diff)
 		}
 	}
 	if got := r.Clock(1500 * ms); got != "03:04:06.500" {
-		t.Errorf("in the logs it is %s", got)
+		t.Errorf("Clock = %s, want 03:04:06.500", got)
 	}
 	costs := r.Costs()
 	for i := range costs {
@@ -81,14 +83,14 @@ func TestFindingsAreExplained(t *testing.T) {
 	if diff := cmp.Diff(want, costs); diff != "" {
 		t.Errorf("costs (-want +got)\n%s", diff)
 	}
-	if long := r.Longest(); len(long) != 2 || long[0].Long() != 9*second {
+	if long := r.Longest(); len(long) != 2 || long[0].Duration() != 9*second {
 		t.Errorf("longest %+v", long)
 	}
 }
 
 // A daemon that exits repeatedly with the same message produces one finding.
-func TestEndsAreMerged(t *testing.T) {
-	got := merged([]unexpectedExit{
+func TestExitsAreMerged(t *testing.T) {
+	got := mergeExits([]unexpectedExit{
 		{"node1", second, "full"}, {"node2", second, "full"}, {"node1", 2 * second, "full"}, {"node1", 3 * second, "panic"},
 	})
 	want := []unexpectedExit{{"node1", second, "full (2 times)"}, {"node2", second, "full"}, {"node1", 3 * second, "panic"}}

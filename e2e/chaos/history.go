@@ -13,11 +13,11 @@ import (
 // OpKind is the type of a client's command.
 type OpKind string
 
-// A Read consults a quorum first (`vipctl get --consistent`). A Glance reads the node's local state.
+// A Read consults a quorum first (`vipctl get --consistent`). A LocalRead reads the node's local state.
 const (
-	Write  OpKind = "write"
-	Read   OpKind = "read"
-	Glance OpKind = "glance"
+	Write     OpKind = "write"
+	Read      OpKind = "read"
+	LocalRead OpKind = "local read"
 )
 
 // unknownValue stands for a value that no client wrote.
@@ -43,39 +43,40 @@ type Op struct {
 //     between its call and its return, so an acknowledged write survives any failure.
 //   - A write that timed out may take effect at any later time, or never.
 //   - Nodes retry commands that were lost between them, so a write may take effect twice while its caller waits.
-//   - A Glance may be stale. However, one daemon process never returns older values than before, unless it has rejoined.
+//   - A LocalRead may be stale. However, one daemon process never returns older values than before, unless it has rejoined.
 type history []Op
 
 // Verdict is the result of one check.
 type Verdict struct {
-	Question string `json:"question"`
-	OK       bool   `json:"ok"`
-	Text     string `json:"text"`
+	Guarantee string `json:"guarantee"`
+	OK        bool   `json:"ok"`
+	Text      string `json:"text"`
 	// Findings lists the violations whose time is known.
 	Findings []Finding `json:"findings,omitempty"`
 }
 
 // check verifies the history's guarantees. limit bounds the search for a linearization.
 func (h history) check(limit time.Duration) []Verdict {
-	return []Verdict{h.linearizable(limit), h.forward()}
+	return []Verdict{h.linearizable(limit), h.monotonic()}
 }
 
 func (h history) linearizable(limit time.Duration) Verdict {
-	v := Verdict{Question: "acknowledged commands are in one order, and none is lost"}
+	v := Verdict{Guarantee: "acknowledged commands are linearizable"}
 	writes, reads, lost := h.count()
-	told := fmt.Sprintf("%d writes and %d reads completed, %d writes with unknown outcome", writes, reads, lost)
+	summary := fmt.Sprintf("%d writes and %d reads completed, %d writes with unknown outcome", writes, reads, lost)
 	once := porcupine.CheckOperationsTimeout(register, h.operations(false), limit)
 	if once == porcupine.Illegal {
 		// The search that allows repeated writes is much slower, so it runs only if the first search has failed.
 		if twice := porcupine.CheckOperationsTimeout(register, h.operations(true), limit); twice != porcupine.Illegal {
-			v.OK, v.Text = true, told+"; some happened twice while their callers waited ("+string(twice)+")"
+			v.OK = true
+			v.Text = summary + "; some retried writes took effect twice (" + string(twice) + ")"
 			return v
 		}
 	}
 	v.OK = once != porcupine.Illegal
-	v.Text = fmt.Sprintf("%s; porcupine says %s", told, once)
+	v.Text = fmt.Sprintf("%s; porcupine: %s", summary, once)
 	if !v.OK {
-		v.Findings = h.broken(limit)
+		v.Findings = h.findViolation(limit)
 	}
 	return v
 }
@@ -126,7 +127,7 @@ type step struct {
 // operations converts the history for porcupine. A write with unknown outcome is omitted if no client saw its value.
 // Otherwise it must have taken effect before the first Read of that value returned.
 func (h history) operations(twice bool) []porcupine.Operation {
-	first, last := h.sights()
+	first, last := h.readTimes()
 	var ops []porcupine.Operation
 	add := func(op Op, until time.Duration, echo bool) {
 		ops = append(ops, porcupine.Operation{
@@ -135,17 +136,18 @@ func (h history) operations(twice bool) []porcupine.Operation {
 	}
 	for _, op := range h {
 		_, seen := first[op.Value]
+		failed := op.Error != ""
 		switch {
-		case op.Kind == Glance, op.Kind == Read && op.Error != "", op.Kind == Write && op.Error != "" && !seen:
+		case op.Kind == LocalRead, op.Kind == Read && failed, op.Kind == Write && failed && !seen:
 			continue
-		case op.Kind == Write && op.Error != "":
+		case op.Kind == Write && failed:
 			add(op, first[op.Value], false)
 		default:
 			add(op, op.Return, false)
 		}
 		if twice && op.Kind == Write && seen {
 			until := op.Return
-			if op.Error != "" {
+			if failed {
 				until = last[op.Value]
 			}
 			add(op, until, true)
@@ -154,9 +156,10 @@ func (h history) operations(twice bool) []porcupine.Operation {
 	return ops
 }
 
-// sights returns when the first and the last Read of each value returned.
-func (h history) sights() (first, last map[int]time.Duration) {
-	first, last = map[int]time.Duration{}, map[int]time.Duration{}
+// readTimes returns when the first and the last Read of each value returned.
+func (h history) readTimes() (first, last map[int]time.Duration) {
+	first = map[int]time.Duration{}
+	last = map[int]time.Duration{}
 	for _, op := range h {
 		if op.Kind != Read || op.Error != "" {
 			continue
@@ -169,9 +172,9 @@ func (h history) sights() (first, last map[int]time.Duration) {
 	return first, last
 }
 
-// forward checks that no daemon process ever went back to an older value.
-func (h history) forward() Verdict {
-	v := Verdict{Question: "what a member tells does not go back", OK: true}
+// monotonic checks that no daemon process ever went back to an older value.
+func (h history) monotonic() Verdict {
+	v := Verdict{Guarantee: "reads from one daemon are monotonic", OK: true}
 	pending := map[int]time.Duration{0: 0} // the last time at which each value could be written again
 	for _, op := range h {
 		if op.Kind == Write {
@@ -182,32 +185,33 @@ func (h history) forward() Verdict {
 		}
 	}
 	byProcess := map[[2]int][]Op{}
-	answered := 0
+	responses := 0
 	for _, op := range h {
 		if op.Kind != Write && op.Error == "" {
 			key := [2]int{op.Process, op.Membership}
 			byProcess[key] = append(byProcess[key], op)
-			answered++
+			responses++
 		}
 	}
-	v.Text = fmt.Sprintf("%d responses from %d daemon processes", answered, len(byProcess))
+	v.Text = fmt.Sprintf("%d responses from %d daemon processes", responses, len(byProcess))
 	for _, ops := range byProcess {
-		if a, b, back := goesBack(ops, pending); back {
+		if a, b, back := findRegression(ops, pending); back {
 			v.OK = false
 			v.Findings = append(v.Findings, Finding{b.Call, fmt.Sprintf("%s; %s", a, b)})
-			v.Text = fmt.Sprintf("%s told %d until %v, %d, and %d again at %v", b.Node, b.Value, a.Return, a.Value, b.Value, b.Call)
+			v.Text = fmt.Sprintf("%s returned %d until %v, then %d, and %d again at %v",
+				b.Node, b.Value, a.Return, a.Value, b.Value, b.Call)
 		}
 	}
 	return v
 }
 
-// goesBack searches for reads that return value A, then B, then A again, although A could no longer be written when B
+// findRegression searches for reads that return value A, then B, then A again, although A could no longer be written when B
 // was read. It considers only reads that do not overlap.
-func goesBack(ops []Op, pending map[int]time.Duration) (between, again Op, found bool) {
+func findRegression(ops []Op, pending map[int]time.Duration) (between, again Op, found bool) {
 	slices.SortFunc(ops, func(a, b Op) int { return cmp.Compare(a.Return, b.Return) })
-	toldFirst := map[int]Op{}
+	firstRead := map[int]Op{}
 	for i, op := range ops {
-		if earlier, told := toldFirst[op.Value]; told {
+		if earlier, ok := firstRead[op.Value]; ok {
 			for _, other := range ops[:i] {
 				inBetween := other.Call > earlier.Return && other.Return < op.Call
 				if other.Value != op.Value && inBetween && pending[op.Value] < other.Call {
@@ -216,7 +220,7 @@ func goesBack(ops []Op, pending map[int]time.Duration) (between, again Op, found
 			}
 			continue
 		}
-		toldFirst[op.Value] = op
+		firstRead[op.Value] = op
 	}
 	return Op{}, Op{}, false
 }

@@ -22,15 +22,15 @@ import (
 // errFound reports that the run found a violation.
 var errFound = errors.New("a guarantee was violated")
 
-const usage = `chaos plays random faults against five real daemons and two keepalived peers, in network namespaces of this machine,
-and checks that never two nodes answer for one address, that no acknowledged command is lost or out of order, and that
-all is well again when the faults end. It needs root and keepalived, and removes everything when it ends.
+const usage = `chaos injects random faults into five real daemons and two keepalived peers, in network namespaces.
+It checks that two nodes never serve the same address, that no acknowledged command is lost or reordered, and that the
+cluster recovers when the faults end. It needs root and keepalived, and removes its namespaces when it exits.
 
-The report is left in a directory of its own: report.html has the time line, report.json all of it, logs/ what the
-daemons said. Ctrl-C ends the faults early; what was seen is judged and reported all the same.
+Each run writes a directory: report.html shows a timeline, report.json has the raw data, and logs/ has the daemons'
+logs. Ctrl-C ends the faults early; the observations so far are still checked and reported.
 
-The seed makes the schedule: the same chaos plays the same one with the same seed and length. VIPD_BIN names the directory
-that has vipd; else it is built. Exit status: 0 nothing found, 1 a promise was broken, 2 it could not be run.
+The same seed and duration yield the same schedule. VIPD_BIN names a directory with vipd; without it, vipd is built.
+Exit status: 0 no violation, 1 a guarantee was violated, 2 the run could not be completed.
 
 `
 
@@ -69,16 +69,16 @@ func parse(args []string) (o options, err error) {
 		fmt.Fprint(flags.Output(), usage)
 		flags.PrintDefaults()
 	}
-	flags.DurationVar(&o.length, "for", 10*time.Minute, "how long faults are played")
-	flags.Uint64Var(&o.seed, "seed", 0, "the schedule's seed; 0: a random one")
+	flags.DurationVar(&o.length, "for", 10*time.Minute, "how long to inject faults")
+	flags.Uint64Var(&o.seed, "seed", 0, "seed of the schedule; 0 picks a random one")
 	flags.StringVar(&o.dir, "report", "", "the report's directory (default chaos-TIME-seed-SEED below the current one)")
-	flags.BoolVar(&o.upgrade, "upgrade", true, "upgrade the nodes to a release to come, and some back")
+	flags.BoolVar(&o.upgrade, "upgrade", true, "upgrade the nodes to a simulated future release, and downgrade some")
 	if err := flags.Parse(args); err != nil {
 		return o, err
 	}
 	if flags.NArg() > 0 || o.length <= 0 {
 		flags.Usage()
-		return o, fmt.Errorf("no arguments, and -for above 0: %q", args)
+		return o, fmt.Errorf("expected no arguments and a positive -for, got %q", args)
 	}
 	for o.seed == 0 {
 		o.seed = rand.Uint64N(1 << 32)
@@ -109,9 +109,9 @@ func run(ctx context.Context, o options, out io.Writer) (r *Report, err error) {
 	if s, err := a.Nodes[0].Status(ctx); err == nil {
 		r.Version = s.Version
 	}
-	fmt.Fprintf(out, "seed %d, faults for %v; again: %s\n", o.seed, o.length, r.Replay)
+	fmt.Fprintf(out, "seed %d, faults for %v; to replay: %s\n", o.seed, o.length, r.Replay)
 	c := play(ctx, a, r)
-	if err := judge(a, r, c, filepath.Join(o.dir, "logs")); err != nil {
+	if err := addVerdicts(a, r, c, filepath.Join(o.dir, "logs")); err != nil {
 		return r, err
 	}
 	if err := r.write(o.dir); err != nil {
@@ -126,20 +126,21 @@ func run(ctx context.Context, o options, out io.Writer) (r *Report, err error) {
 
 // play runs the faults and the clients, and then waits for the cluster to recover.
 func play(ctx context.Context, a *arena, r *Report) *clients {
-	acting, stop := context.WithCancel(context.Background())
+	clientCtx, stop := context.WithCancel(context.Background())
 	if a.releases.upgrade {
-		go a.followRaise(acting)
+		go a.followRaise(clientCtx)
 	}
-	c, done := &clients{arena: a}, make(chan struct{})
+	c := &clients{arena: a}
+	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		c.run(acting, r.Seed)
+		c.run(clientCtx, r.Seed)
 	}()
 	r.Faults = (&nemesis{arena: a}).play(ctx, Plan(r.Seed, a.cast(), r.For))
 	slices.SortFunc(r.Faults, func(a, b Injection) int { return cmp.Compare(a.Injected, b.Injected) })
 	stop()
 	<-done
-	a.say("the faults are over")
+	a.printf("the faults are over")
 	r.Verdicts = a.settle(context.WithoutCancel(ctx))
 	// Acknowledged writes must still be visible at the very end.
 	for _, n := range a.Nodes {
@@ -148,9 +149,9 @@ func play(ctx context.Context, a *arena, r *Report) *clients {
 	return c
 }
 
-// judge adds the verdicts to the report.
-func judge(a *arena, r *Report, c *clients, logDir string) error {
-	a.keeper.end()
+// addVerdicts adds the verdicts to the report.
+func addVerdicts(a *arena, r *Report, c *clients, logDir string) error {
+	a.supervisor.end()
 	err := a.watch.end()
 	r.Took = a.since()
 	logs, logErr := a.keepLogs(logDir)
@@ -160,51 +161,53 @@ func judge(a *arena, r *Report, c *clients, logDir string) error {
 	for _, lane := range a.watch.lanes {
 		r.Nodes = append(r.Nodes, *lane)
 	}
-	r.Endings, r.Commands = a.keeper.endings(), c.ops
-	r.look(a.watch.reports)
-	verdicts := []Verdict{r.oneHolder()}
+	r.Exits = a.supervisor.unexpectedExits()
+	r.Commands = c.ops
+	r.addProbeReports(a.watch.reports)
+	verdicts := []Verdict{r.checkSingleHolder()}
 	verdicts = append(verdicts, history(c.ops).check(2*time.Minute)...)
 	verdicts = append(verdicts, r.Verdicts...)
-	r.Verdicts = append(verdicts, r.wellBehaved(logs), r.calm())
+	r.Verdicts = append(verdicts, r.checkExits(logs), r.checkCommandRate())
 	for _, n := range a.Nodes {
 		r.Data = append(r.Data, sizeOf(n.DataDir))
 	}
-	for _, sentence := range a.Spinning() {
-		a.note("%s", sentence)
+	for _, message := range a.Spinning() {
+		a.note("%s", message)
 	}
-	r.Notes = append(a.notes, "the clock was not changed: it is the whole machine's; a test in a virtual machine does it")
+	r.Notes = append(a.notes, "clock jumps were not injected; e2e/bonds tests them in a virtual machine")
 	return nil
 }
 
 // summary prints the main results.
 func (r *Report) summary(out io.Writer, dir string) {
 	fmt.Fprintf(out, "\n%d faults in %v, %d commands, %d overlaps with keepalived\n",
-		len(r.Faults), r.Took.Round(time.Second), len(r.Commands), len(r.Doubles))
+		len(r.Faults), r.Took.Round(time.Second), len(r.Commands), len(r.Overlaps))
 	for _, v := range r.Verdicts {
-		sign := "yes"
+		mark := "yes"
 		if !v.OK {
-			sign = "NO "
+			mark = "NO "
 		}
-		fmt.Fprintf(out, "%s  %s\n       %s\n", sign, v.Question, v.Text)
+		fmt.Fprintf(out, "%s  %s\n       %s\n", mark, v.Guarantee, v.Text)
 	}
 	for _, a := range r.Addresses {
 		fmt.Fprintf(out, "     %-12s %d outages above 100 ms, longest %v, and %v while there was a leader\n",
 			a.Address, len(a.Outages), a.Longest().Round(time.Millisecond), a.WhileLed.Round(time.Millisecond))
 	}
-	fmt.Fprintf(out, "     the data directories have %d KiB at most\n", slices.Max(append(r.Data, 0))>>10)
+	fmt.Fprintf(out, "     the largest data directory has %d KiB\n", slices.Max(append(r.Data, 0))>>10)
 	fmt.Fprintf(out, "report: %s\n", filepath.Join(dir, "report.html"))
 	if !r.OK() {
 		for _, f := range r.Findings() {
-			fmt.Fprintf(out, "     at %.3f s, %s in the logs; in force: %s\n", f.At.Seconds(), r.Clock(f.At), r.During(f.At))
+			fmt.Fprintf(out, "     at %.3f s, %s in the logs; active faults: %s\n",
+				f.At.Seconds(), r.Clock(f.At), r.During(f.At))
 		}
-		fmt.Fprintf(out, "VIOLATED; the same schedule again: %s\n", r.Replay)
+		fmt.Fprintf(out, "VIOLATED; to replay the schedule: %s\n", r.Replay)
 	}
 }
 
 func kernel() string {
 	text, err := os.ReadFile("/proc/sys/kernel/osrelease")
 	if err != nil {
-		return "of unknown release"
+		return "unknown"
 	}
 	return string(text[:len(text)-1])
 }

@@ -30,10 +30,10 @@ type Injection struct {
 
 // nemesis plays a schedule.
 type nemesis struct {
-	arena *arena
-	locks locks
-	mu    sync.Mutex
-	deeds []Injection
+	arena      *arena
+	locks      locks
+	mu         sync.Mutex
+	injections []Injection
 }
 
 // play injects each fault at its scheduled time and returns when all are repaired. When ctx is done, play skips the
@@ -44,7 +44,7 @@ func (n *nemesis) play(ctx context.Context, faults []Fault) []Injection {
 		all.Go(func() { n.do(ctx, f) })
 	}
 	all.Wait()
-	return n.deeds
+	return n.injections
 }
 
 func (n *nemesis) do(ctx context.Context, f Fault) {
@@ -55,23 +55,25 @@ func (n *nemesis) do(ctx context.Context, f Fault) {
 	if n.arena.since() > f.Until { // The previous fault on this part overran.
 		return
 	}
-	e, d := executors[f.Kind], Injection{Fault: f, Text: f.String(), Injected: n.arena.since()}
-	n.arena.say("%s", f)
-	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), injectTimeout)
-	d.Error = text(e.inject(limited, n.arena, f))
+	e := executors[f.Kind]
+	d := Injection{Fault: f, Text: f.String(), Injected: n.arena.since()}
+	n.arena.printf("%s", f)
+	callCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), injectTimeout)
+	d.Error = text(e.inject(callCtx, n.arena, f))
 	cancel()
-	d.Done, d.On = n.arena.since(), n.arena.affectedHost(f)
+	d.Done = n.arena.since()
+	d.On = n.arena.affectedHost(f)
 	n.pause(ctx, f.Until)
 	d.RepairError = text(n.repair(e, f))
 	d.Repaired = n.arena.since()
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.deeds = append(n.deeds, d)
+	n.injections = append(n.injections, d)
 }
 
 // affectedHost returns the name of the host that a fault has hit.
 func (a *arena) affectedHost(f Fault) string {
-	if f.Target != leading {
+	if f.Target != leaderTarget {
 		return f.Target
 	}
 	a.mu.Lock()
@@ -88,8 +90,8 @@ func (n *nemesis) repair(e executor, f Fault) error {
 	defer cancel()
 	var last error
 	for {
-		limited, cancel := context.WithTimeout(all, injectTimeout)
-		err := e.repair(limited, n.arena, f)
+		callCtx, cancel := context.WithTimeout(all, injectTimeout)
+		err := e.repair(callCtx, n.arena, f)
 		cancel()
 		switch {
 		case err == nil:
@@ -126,20 +128,20 @@ func text(err error) string {
 
 // locks makes a fault wait for an earlier one on the same part of a host, if that one overruns.
 type locks struct {
-	everybody sync.RWMutex // write-locked by a fault against a process that is not chosen yet
-	mu        sync.Mutex
-	parts     map[string]*sync.Mutex
+	anyProcess sync.RWMutex // write-locked by a fault against a process that is not chosen yet
+	mu         sync.Mutex
+	parts      map[string]*sync.Mutex
 }
 
 // lock locks the fault's part and returns the function that unlocks it.
 func (l *locks) lock(f Fault) func() {
 	part := kindNamed(f.Kind).part
-	if f.Target == leading {
-		l.everybody.Lock()
-		return l.everybody.Unlock
+	if f.Target == leaderTarget {
+		l.anyProcess.Lock()
+		return l.anyProcess.Unlock
 	}
 	if part == "process" {
-		l.everybody.RLock()
+		l.anyProcess.RLock()
 	}
 	l.mu.Lock()
 	if l.parts == nil {
@@ -155,7 +157,7 @@ func (l *locks) lock(f Fault) func() {
 	return func() {
 		m.Unlock()
 		if part == "process" {
-			l.everybody.RUnlock()
+			l.anyProcess.RUnlock()
 		}
 	}
 }

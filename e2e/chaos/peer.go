@@ -28,7 +28,8 @@ type peer struct {
 func (p *peer) start() error {
 	p.starts++
 	p.dir = filepath.Join(p.host.Dir, fmt.Sprintf("keepalived-%d", p.starts))
-	config := fmt.Sprintf("vrrp_instance shared {\n  state BACKUP\n  interface eth0\n  virtual_router_id %d\n  version 3\n  advert_int 0.2\n"+
+	config := fmt.Sprintf("vrrp_instance shared {\n  state BACKUP\n  interface eth0\n  virtual_router_id %d\n  "+
+		"version 3\n  advert_int 0.2\n"+
 		"  priority %d\n  virtual_ipaddress {\n    %s/24\n  }\n}\n", sharedID, p.priority, shared4)
 	if err := errors.Join(os.MkdirAll(p.dir, 0o755), os.WriteFile(p.path("conf"), []byte(config), 0o600)); err != nil {
 		return err

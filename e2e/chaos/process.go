@@ -22,16 +22,16 @@ const (
 )
 
 func (a *arena) kill(_ context.Context, n *harness.Node) error {
-	a.keeper.expectExit(n)
+	a.supervisor.expectExit(n)
 	return n.Kill()
 }
 
 // revive makes the supervisor start a daemon that is not running, and waits until it runs.
 func (a *arena) revive(ctx context.Context, n *harness.Node) error {
-	a.keeper.want(n)
+	a.supervisor.want(n)
 	return harness.Await(ctx, n.Name+" runs", func(context.Context) error {
 		if !n.Running() {
-			return errors.New("it does not")
+			return errors.New("not running")
 		}
 		return nil
 	})
@@ -42,16 +42,16 @@ func (a *arena) suspend(_ context.Context, n *harness.Node) error { return n.Sto
 func (a *arena) resume(_ context.Context, n *harness.Node) error { return n.Cont() }
 
 func killLeader(ctx context.Context, a *arena, _ Fault) error {
-	limited, cancel := context.WithTimeout(ctx, 2*time.Second)
+	callCtx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	n, err := a.Leader(limited)
+	n, err := a.Leader(callCtx)
 	a.mu.Lock()
 	a.leader = n // n is nil if there is no leader.
 	a.mu.Unlock()
 	if err != nil {
 		return err
 	}
-	a.say("the leader is %s", n)
+	a.printf("the leader is %s", n)
 	return a.kill(ctx, n)
 }
 
@@ -66,30 +66,30 @@ func reviveLeader(ctx context.Context, a *arena, _ Fault) error {
 }
 
 func (a *arena) terminate(_ context.Context, n *harness.Node) error {
-	a.keeper.expectExit(n)
+	a.supervisor.expectExit(n)
 	if !n.Running() {
 		return nil
 	}
-	limited, cancel := context.WithTimeout(context.Background(), stopTimeout)
+	callCtx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
-	err := n.Terminate(limited)
-	if limited.Err() != nil {
-		a.note("%s did not end within %v of SIGTERM; its log has its stacks", n, stopTimeout)
+	err := n.Terminate(callCtx)
+	if callCtx.Err() != nil {
+		a.note("%s did not exit within %v of SIGTERM; its log has a goroutine dump", n, stopTimeout)
 	}
 	return err
 }
 
 func (a *arena) terminateUnderHold(ctx context.Context, n *harness.Node) error {
-	limited, cancel := context.WithTimeout(ctx, 3*time.Second)
+	callCtx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
-	_, err := api.Call(limited, n.Client, api.RestartHoldRequest{Duration: holdFor})
+	_, err := api.Call(callCtx, n.Client, api.RestartHoldRequest{Duration: holdFor})
 	return errors.Join(err, a.terminate(ctx, n))
 }
 
 // fillDisk fills a node's file system.
 func (a *arena) fillDisk(_ context.Context, n *harness.Node) error {
 	if a.disks[n.Name] == "" {
-		return fmt.Errorf("%s has no disk of its own", n)
+		return fmt.Errorf("%s has no separate disk", n)
 	}
 	f, err := os.Create(a.ballast(n))
 	if err != nil {

@@ -29,8 +29,8 @@ type Report struct {
 	Faults    []Injection      `json:"faults"`
 	Nodes     []Lane           `json:"nodes"`
 	Addresses []Address        `json:"addresses"`
-	Doubles   []Double         `json:"double_answers"`
-	Endings   []unexpectedExit `json:"ended_by_themselves"`
+	Overlaps  []Overlap        `json:"overlaps"`
+	Exits     []unexpectedExit `json:"unexpected_exits"`
 	Commands  []Op             `json:"commands"`
 	// Data are the sizes of the nodes' data directories at the end, in bytes.
 	Data   []int64        `json:"data_bytes"`
@@ -48,8 +48,8 @@ type Address struct {
 	WhileLed time.Duration `json:"longest_while_led_ns"`
 }
 
-// Double is a period in which two hosts served the same address.
-type Double struct {
+// Overlap is a period in which two hosts served the same address.
+type Overlap struct {
 	Address netip.Addr `json:"address"`
 	Span
 	Hosts  [2]string `json:"hosts"`
@@ -64,10 +64,12 @@ func (r *Report) OK() bool {
 }
 
 // groupOf maps each address to a description of its group.
-var groupOf = map[netip.Addr]string{web4: "web", web6: "web", db4: "db", shared4: "shared by VRRP", roaming4: "one, other, none"}
+var groupOf = map[netip.Addr]string{
+	web4: "web", web6: "web", db4: "db", shared4: "shared by VRRP", roaming4: "one, other, none",
+}
 
-// look merges the probes' reports into r.
-func (r *Report) look(reports []probe.Report) {
+// addProbeReports merges the probes' reports into r.
+func (r *Report) addProbeReports(reports []probe.Report) {
 	for _, addr := range watched {
 		a := Address{Address: addr, Group: groupOf[addr]}
 		for _, p := range reports {
@@ -77,8 +79,10 @@ func (r *Report) look(reports []probe.Report) {
 				a.Outages = append(a.Outages, Span{From: s.Start.Sub(r.Began), To: s.End.Sub(r.Began)})
 			}
 			for _, d := range seen.SplitBrains {
-				r.Doubles = append(r.Doubles, Double{
-					Address: addr, Span: Span{From: d.At.Sub(r.Began), To: d.Until.Sub(r.Began)}, Hosts: d.Hosts, Proofs: d.Proofs,
+				r.Overlaps = append(r.Overlaps, Overlap{
+					Address: addr, Span: Span{
+						From: d.At.Sub(r.Began), To: d.Until.Sub(r.Began),
+					}, Hosts: d.Hosts, Proofs: d.Proofs,
 					Violation: isNode(d.Hosts[0]) && isNode(d.Hosts[1]),
 				})
 			}
@@ -109,14 +113,14 @@ func (r *Report) holders(p probe.Report, seen *probe.AddressReport) []Span {
 	return spans
 }
 
-// oneHolder checks the guarantee of at most one holder.
-func (r *Report) oneHolder() Verdict {
-	v := Verdict{Question: "no two vipd nodes ever serve the same address", OK: true}
+// checkSingleHolder checks the guarantee of at most one holder.
+func (r *Report) checkSingleHolder() Verdict {
+	v := Verdict{Guarantee: "no two vipd nodes ever serve the same address", OK: true}
 	requests, handovers := 0, 0
 	for _, p := range r.Prober {
 		requests += p.Sent
 	}
-	for _, d := range r.Doubles {
+	for _, d := range r.Overlaps {
 		if !d.Violation {
 			handovers++
 			continue
@@ -124,12 +128,12 @@ func (r *Report) oneHolder() Verdict {
 		v.Findings = append(v.Findings, Finding{d.From, fmt.Sprintf("%s and %s for %s, from %.3f s for %v, %d proofs",
 			d.Hosts[0], d.Hosts[1], d.Address, d.From.Seconds(), (d.To - d.From).Round(10*time.Microsecond), d.Proofs)})
 	}
-	return v.orElse("%d requests; %d handovers between vipd and keepalived overlapped", requests, handovers)
+	return v.withSummary("%d requests; %d handovers between vipd and keepalived overlapped", requests, handovers)
 }
 
-// wellBehaved checks that no daemon exited unexpectedly, except with a clear message about a full disk.
-func (r *Report) wellBehaved(logs map[string]string) Verdict {
-	v := Verdict{Question: "no daemon crashes, or ends without a reason", OK: true}
+// checkExits checks that no daemon exited unexpectedly, except with a clear message about a full disk.
+func (r *Report) checkExits(logs map[string]string) Verdict {
+	v := Verdict{Guarantee: "no daemon crashes or exits without a reason", OK: true}
 	for _, name := range sortedKeys(logs) {
 		for _, word := range []string{"panic:", "fatal error:", "DATA RACE"} {
 			if at := strings.Index(logs[name], word); at >= 0 {
@@ -137,16 +141,18 @@ func (r *Report) wellBehaved(logs map[string]string) Verdict {
 			}
 		}
 	}
-	unexcused := slices.DeleteFunc(slices.Clone(r.Endings), r.excused)
-	for _, e := range merged(unexcused) {
-		v.Findings = append(v.Findings, Finding{e.At, fmt.Sprintf("%s ended at %.1f s: %s", e.Node, e.At.Seconds(), e.Said)})
+	unexcused := slices.DeleteFunc(slices.Clone(r.Exits), r.excused)
+	for _, e := range mergeExits(unexcused) {
+		v.Findings = append(v.Findings,
+			Finding{e.At, fmt.Sprintf("%s exited at %.1f s: %s", e.Node, e.At.Seconds(), e.LastLine)})
 	}
-	return v.orElse("%d ends, on full disks or as too old for the cluster", len(r.Endings))
+	return v.withSummary("%d exits, all because of a full disk or a downgrade", len(r.Exits))
 }
 
-// orElse sets the verdict's text to its findings or, if there are none, to the given text.
-func (v Verdict) orElse(format string, args ...any) Verdict {
-	v.OK, v.Text = len(v.Findings) == 0, fmt.Sprintf(format, args...)
+// withSummary sets the verdict's text to its findings or, if there are none, to the given text.
+func (v Verdict) withSummary(format string, args ...any) Verdict {
+	v.OK = len(v.Findings) == 0
+	v.Text = fmt.Sprintf(format, args...)
 	var found []string
 	for _, f := range v.Findings {
 		found = append(found, f.Text)
@@ -160,18 +166,18 @@ func (v Verdict) orElse(format string, args ...any) Verdict {
 // maxCommandRate is the rate in commands per second above which the daemons must be generating commands in a loop.
 const maxCommandRate = 100
 
-// calm checks that the daemons do not flood the Raft log with commands of their own.
-func (r *Report) calm() Verdict {
-	v := Verdict{Question: "the daemons write down no more than there is to", OK: true}
-	var most Lane
+// checkCommandRate checks that the daemons do not flood the Raft log with commands of their own.
+func (r *Report) checkCommandRate() Verdict {
+	v := Verdict{Guarantee: "the daemons do not flood the Raft log", OK: true}
+	var busiest Lane
 	for _, lane := range r.Nodes {
-		if lane.Busiest >= most.Busiest {
-			most = lane
+		if lane.Busiest >= busiest.Busiest {
+			busiest = lane
 		}
 	}
-	v.OK = most.Busiest <= maxCommandRate
+	v.OK = busiest.Busiest <= maxCommandRate
 	v.Text = fmt.Sprintf("at most %.0f commands per second for %v, until %.0f s on %s",
-		most.Busiest, busyFor, most.BusiestAt.Seconds(), most.Node)
+		busiest.Busiest, busyFor, busiest.BusiestAt.Seconds(), busiest.Node)
 	return v
 }
 
@@ -183,9 +189,10 @@ func (r *Report) excused(e unexpectedExit) bool {
 		case d.On != e.Node || e.At < d.Injected:
 			return false
 		case d.Kind == "downgrade" && e.At <= d.Repaired:
-			return strings.Contains(e.Said, refused)
+			return strings.Contains(e.LastLine, tooOldMessage)
 		default:
-			return d.Kind == "full disk" && e.At < d.Repaired+stopTimeout && strings.Contains(e.Said, "no space left on device")
+			return d.Kind == "full disk" && e.At < d.Repaired+stopTimeout &&
+				strings.Contains(e.LastLine, "no space left on device")
 		}
 	})
 }

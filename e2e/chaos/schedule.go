@@ -22,8 +22,8 @@ type Fault struct {
 	Until time.Duration `json:"until_ns"`
 }
 
-// leading is the target that stands for whichever node is the leader at the time of injection.
-const leading = "leader"
+// leaderTarget is the target that stands for whichever node is the leader at the time of injection.
+const leaderTarget = "leader"
 
 // String describes the fault.
 func (f Fault) String() string {
@@ -54,8 +54,8 @@ const (
 	minGap = 400 * time.Millisecond
 	// quorumRiskPercent is the percentage of faults that may cause a loss of quorum.
 	quorumRiskPercent = 35
-	// voteAgain is how long learners take to become voters again. Each must first be stable for ten seconds.
-	voteAgain = 20 * time.Second
+	// promotionDelay is how long learners take to become voters again. Each must first be stable for ten seconds.
+	promotionDelay = 20 * time.Second
 )
 
 // Plan returns the schedule for a seed, in order of injection. Every fault is repaired within length, and the cluster
@@ -93,14 +93,15 @@ func (p *planner) next(at, length time.Duration) (Fault, bool) {
 	if at+minGap >= length {
 		return Fault{}, false
 	}
-	daring := p.rand.IntN(100) < quorumRiskPercent
+	mayLoseQuorum := p.rand.IntN(100) < quorumRiskPercent
 	for range 10 {
 		k := p.kind()
 		f := Fault{Kind: k.name, At: at.Round(time.Millisecond)}
-		lasts := k.least + time.Duration(p.rand.Int64N(int64(k.most-k.least)+1))
+		lasts := k.minDuration + time.Duration(p.rand.Int64N(int64(k.maxDuration-k.minDuration)+1))
 		f.Until = min(f.At+lasts.Round(time.Millisecond), length)
 		p.aim(k, &f)
-		if f.Until-f.At < k.least || p.collides(k, f) || !daring && !p.keepsMajority(f) {
+		risksQuorum := !mayLoseQuorum && !p.keepsQuorum(f)
+		if f.Until-f.At < k.minDuration || p.collides(k, f) || risksQuorum {
 			continue
 		}
 		return f, true
@@ -116,7 +117,8 @@ func (p *planner) kind() kind {
 	}
 	at := p.rand.IntN(total)
 	for _, k := range kinds {
-		if at -= k.weight; at < 0 {
+		at -= k.weight
+		if at < 0 {
 			return k
 		}
 	}
@@ -125,14 +127,14 @@ func (p *planner) kind() kind {
 
 // aim chooses the fault's target.
 func (p *planner) aim(k kind, f *Fault) {
-	any := func(names []string) string { return names[p.rand.IntN(len(names))] }
+	pick := func(names []string) string { return names[p.rand.IntN(len(names))] }
 	switch k.aims {
 	case atNode:
-		f.Target = any(p.cast.Nodes)
+		f.Target = pick(p.cast.Nodes)
 	case atLeader:
-		f.Target = leading
+		f.Target = leaderTarget
 	case atPeer:
-		f.Target = any(p.cast.Peers)
+		f.Target = pick(p.cast.Peers)
 	case atSides:
 		f.Sides = p.sides()
 	case atCluster, atNext:
@@ -172,30 +174,31 @@ func (p *planner) sides() [][]string {
 func (p *planner) collides(k kind, f Fault) bool {
 	return slices.ContainsFunc(p.faults, func(other Fault) bool {
 		return f.At < other.Until+minGap && other.At < f.Until+minGap && kindNamed(other.Kind).part == k.part &&
-			(f.Target == other.Target || f.Target == leading || other.Target == leading)
+			(f.Target == other.Target || f.Target == leaderTarget || other.Target == leaderTarget)
 	})
 }
 
-// keepsMajority reports whether a majority of the nodes stays healthy and connected for the duration of a fault, given
+// keepsQuorum reports whether a majority of the nodes stays healthy and connected for the duration of a fault, given
 // the schedule so far.
-func (p *planner) keepsMajority(f Fault) bool {
+func (p *planner) keepsQuorum(f Fault) bool {
 	during := []Fault{f}
 	for _, other := range p.faults {
 		if other.At < f.Until && f.At < other.Until {
 			during = append(during, other)
 		}
 	}
-	left := p.cast.together(during)
-	if slices.ContainsFunc(p.faults, func(other Fault) bool {
-		return kindNamed(other.Kind).fewer && other.At < f.Until && f.At < other.Until+voteAgain
-	}) {
+	left := p.cast.largestHealthySet(during)
+	reducesVoters := func(other Fault) bool {
+		return kindNamed(other.Kind).reducesVoters && other.At < f.Until && f.At < other.Until+promotionDelay
+	}
+	if slices.ContainsFunc(p.faults, reducesVoters) {
 		left-- // The remaining nodes are not necessarily voters.
 	}
 	return left > len(p.cast.Nodes)/2
 }
 
-// together returns the size of the largest set of healthy, connected nodes under the given faults.
-func (c Cast) together(faults []Fault) int {
+// largestHealthySet returns the size of the largest set of healthy, connected nodes under the given faults.
+func (c Cast) largestHealthySet(faults []Fault) int {
 	out := map[string]bool{}
 	sides := [][]string{c.Nodes}
 	for _, f := range faults {
@@ -206,7 +209,7 @@ func (c Cast) together(faults []Fault) int {
 			out[f.Target] = true
 		}
 	}
-	most := 0
+	largest := 0
 	for _, side := range sides {
 		n := 0
 		for _, name := range side {
@@ -214,12 +217,12 @@ func (c Cast) together(faults []Fault) int {
 				n++
 			}
 		}
-		most = max(most, n)
+		largest = max(largest, n)
 	}
-	if out[leading] {
-		most--
+	if out[leaderTarget] {
+		largest--
 	}
-	return most
+	return largest
 }
 
 // kindNamed returns the kind with the given name, and panics if there is none.
@@ -229,5 +232,5 @@ func kindNamed(name string) kind {
 			return k
 		}
 	}
-	panic(fmt.Sprintf("no fault is called %q", name))
+	panic(fmt.Sprintf("unknown kind of fault %q", name))
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-var someCast = Cast{
+var testCast = Cast{
 	Nodes:   []string{"node1", "node2", "node3", "node4", "node5"},
 	Peers:   []string{"legacy1", "legacy2"},
 	Groups:  []string{"web", "db"},
@@ -15,12 +15,12 @@ var someCast = Cast{
 }
 
 // The schedule depends on the seed and on nothing else.
-func TestPlanIsItsSeed(t *testing.T) {
-	if diff := cmp.Diff(Plan(7, someCast, time.Minute), Plan(7, someCast, time.Minute)); diff != "" {
-		t.Errorf("two schedules of one seed:\n%s", diff)
+func TestPlanIsDeterministic(t *testing.T) {
+	if diff := cmp.Diff(Plan(7, testCast, time.Minute), Plan(7, testCast, time.Minute)); diff != "" {
+		t.Errorf("one seed yields different schedules:\n%s", diff)
 	}
-	if cmp.Equal(Plan(7, someCast, time.Minute), Plan(8, someCast, time.Minute)) {
-		t.Error("seeds 7 and 8 have one schedule")
+	if cmp.Equal(Plan(7, testCast, time.Minute), Plan(8, testCast, time.Minute)) {
+		t.Error("seeds 7 and 8 yield the same schedule")
 	}
 }
 
@@ -28,13 +28,13 @@ func TestPlanIsItsSeed(t *testing.T) {
 func TestPlanIsSound(t *testing.T) {
 	const length = 2 * time.Minute
 	for seed := range uint64(50) {
-		faults := Plan(seed, someCast, length)
+		faults := Plan(seed, testCast, length)
 		if len(faults) < 30 {
 			t.Errorf("seed %d: only %d faults", seed, len(faults))
 		}
 		for i, f := range faults {
 			k := kindNamed(f.Kind)
-			if f.At <= 0 || f.Until > length || f.Until-f.At < k.least {
+			if f.At <= 0 || f.Until > length || f.Until-f.At < k.minDuration {
 				t.Errorf("seed %d: %s from %v to %v", seed, f, f.At, f.Until)
 			}
 			hasTarget := k.aims == atNode || k.aims == atPeer || k.aims == atLeader || k.aims == atNext
@@ -42,7 +42,7 @@ func TestPlanIsSound(t *testing.T) {
 				t.Errorf("seed %d: %s is for %q and %q", seed, f, f.Target, f.Sides)
 			}
 			for _, other := range faults[:i] {
-				same := f.Target == other.Target || f.Target == leading || other.Target == leading
+				same := f.Target == other.Target || f.Target == leaderTarget || other.Target == leaderTarget
 				if same && kindNamed(other.Kind).part == k.part && f.At < other.Until {
 					t.Errorf("seed %d: %s at %v while %s lasts until %v", seed, f, f.At, other, other.Until)
 				}
@@ -52,11 +52,11 @@ func TestPlanIsSound(t *testing.T) {
 }
 
 // The schedule keeps quorum most of the time, but not always, and it uses every kind of fault.
-func TestPlanMostlyKeepsMajority(t *testing.T) {
+func TestPlanMostlyKeepsQuorum(t *testing.T) {
 	seen := map[string]bool{}
 	var with, without int
 	for seed := range uint64(20) {
-		faults := Plan(seed, someCast, 5*time.Minute)
+		faults := Plan(seed, testCast, 5*time.Minute)
 		for at := time.Duration(0); at < 5*time.Minute; at += 100 * ms {
 			var now []Fault
 			for _, f := range faults {
@@ -65,7 +65,7 @@ func TestPlanMostlyKeepsMajority(t *testing.T) {
 					now = append(now, f)
 				}
 			}
-			if someCast.together(now) > len(someCast.Nodes)/2 {
+			if testCast.largestHealthySet(now) > len(testCast.Nodes)/2 {
 				with++
 			} else {
 				without++
@@ -78,7 +78,7 @@ func TestPlanMostlyKeepsMajority(t *testing.T) {
 	t.Logf("no quorum in %d of %d samples", without, with+without)
 	for _, k := range kinds {
 		if !seen[k.name] {
-			t.Errorf("%s never comes", k.name)
+			t.Errorf("%s is never scheduled", k.name)
 		}
 	}
 }

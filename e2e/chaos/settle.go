@@ -29,7 +29,7 @@ func (a *arena) repairAll() error {
 	}
 	for _, n := range a.Nodes {
 		errs = append(errs, a.emptyDisk(context.Background(), n))
-		a.keeper.want(n)
+		a.supervisor.want(n)
 		if n.Running() {
 			errs = append(errs, n.Cont())
 		}
@@ -46,34 +46,38 @@ func (a *arena) settle(ctx context.Context) []Verdict {
 	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
 	from := a.since()
-	err := errors.Join(a.repairAll(), harness.Await(ctx, "all nodes are in the cluster and all groups held", a.whole))
+	err := errors.Join(a.repairAll(), harness.Await(ctx, "all nodes are in the cluster and all groups held", a.checkMembers))
 	if err == nil {
 		err = a.restore(ctx)
 	}
 	if err == nil {
-		err = harness.Await(ctx, "all nodes say the same", a.agree)
+		err = harness.Await(ctx, "all nodes agree", a.checkAgreement)
 	}
-	verdict := Verdict{Question: "after the faults every group has a holder, and all nodes say the same", OK: err == nil}
+	verdict := Verdict{Guarantee: "after the faults every group has a holder, and all nodes agree", OK: err == nil}
 	verdict.Text = fmt.Sprintf("%.1f s after the last fault", (a.since() - from).Seconds())
-	truth := Verdict{Question: "the status is correct", Text: "it agrees with the probe and with the hosts' addresses"}
-	verdicts := []Verdict{verdict, truth}
+	statusVerdict := Verdict{
+		Guarantee: "the status is correct", Text: "it agrees with the probe and with the hosts' addresses",
+	}
+	verdicts := []Verdict{verdict, statusVerdict}
 	if err != nil {
 		verdicts[0].Text = err.Error()
 		verdicts[1].Text = "not checked, because the nodes do not agree"
 		return verdicts
 	}
-	err = until(ctx, a.truthful)
-	if verdicts[1].OK = err == nil; err != nil {
+	err = retry(ctx, a.checkStatus)
+	verdicts[1].OK = err == nil
+	if err != nil {
 		verdicts[1].Text = err.Error()
 	}
 	if a.releases.upgrade {
-		verdicts = append(verdicts, a.releases.verdict(harness.Await(ctx, "all nodes are upgraded", a.allUpgraded), a.since()))
+		verdicts = append(verdicts,
+			a.releases.verdict(harness.Await(ctx, "all nodes are upgraded", a.allUpgraded), a.since()))
 	}
 	return verdicts
 }
 
-// whole returns nil if every node is running, is a member and has a lease. It rejoins nodes that are not members.
-func (a *arena) whole(ctx context.Context) error {
+// checkMembers returns nil if every node is running, is a member and has a lease. It rejoins nodes that are not members.
+func (a *arena) checkMembers(ctx context.Context) error {
 	var errs []error
 	for _, n := range a.Nodes {
 		s, err := n.Status(ctx)
@@ -81,9 +85,9 @@ func (a *arena) whole(ctx context.Context) error {
 		case err != nil:
 			errs = append(errs, fmt.Errorf("%s: %w", n, err))
 		case s.Cluster == "" || s.Conditions.Has(condition.NodeRemoved, n.Name):
-			errs = append(errs, fmt.Errorf("%s is not a member", n), a.joinAgain(ctx, n))
+			errs = append(errs, fmt.Errorf("%s is not a member", n), a.rejoin(ctx, n))
 		case a.outdated(ctx, n):
-			errs = append(errs, fmt.Errorf("%s has a former secret", n), a.joinAgain(ctx, n))
+			errs = append(errs, fmt.Errorf("%s has an outdated secret", n), a.rejoin(ctx, n))
 		case !s.Quorum:
 			errs = append(errs, fmt.Errorf("%s has no lease: %q", n, s.Conditions))
 		}
@@ -110,8 +114,8 @@ func (a *arena) restore(ctx context.Context) error {
 		command(awaitRotation)(ctx, a, Fault{}))
 }
 
-// told is the part of the status on which all nodes must agree.
-type told struct {
+// clusterView is the part of the status on which all nodes must agree.
+type clusterView struct {
 	Leader string
 	Voters []string
 	States map[string]string
@@ -119,9 +123,9 @@ type told struct {
 	Value  int
 }
 
-// agree returns nil if all nodes report the same, healthy state.
-func (a *arena) agree(ctx context.Context) error {
-	var first told
+// checkAgreement returns nil if all nodes report the same, healthy state.
+func (a *arena) checkAgreement(ctx context.Context) error {
+	var first clusterView
 	for i, n := range a.Nodes {
 		s, err := n.Status(ctx)
 		if err != nil {
@@ -131,49 +135,50 @@ func (a *arena) agree(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		says := told{Leader: s.Leader, States: map[string]string{}, Groups: map[string]string{}}
-		says.Value, _ = valueOf(served.Groups)
+		view := clusterView{Leader: s.Leader, States: map[string]string{}, Groups: map[string]string{}}
+		view.Value, _ = valueOf(served.Groups)
 		for _, ns := range s.Nodes {
-			says.States[ns.Name] = string(ns.State)
+			view.States[ns.Name] = string(ns.State)
 			if ns.Role == "voter" {
-				says.Voters = append(says.Voters, ns.Name)
+				view.Voters = append(view.Voters, ns.Name)
 			}
 		}
 		for _, g := range s.Groups {
-			says.Groups[g.Name] = g.Holder
+			view.Groups[g.Name] = g.Holder
 			if !g.Settled() {
-				return fmt.Errorf("%s says of %s: held by %q, assigned to %q, %s", n, g.Name, g.Holder, g.Assigned, g.Reason)
+				return fmt.Errorf("status on %s: %s is held by %q, assigned to %q, %s",
+					n, g.Name, g.Holder, g.Assigned, g.Reason)
 			}
 		}
-		if err := says.well(); err != nil {
-			return fmt.Errorf("%s says %w", n, err)
+		if err := view.checkHealthy(); err != nil {
+			return fmt.Errorf("status on %s: %w", n, err)
 		}
 		if i == 0 {
-			first = says
-		} else if diff := cmp.Diff(first, says); diff != "" {
+			first = view
+		} else if diff := cmp.Diff(first, view); diff != "" {
 			return fmt.Errorf("%s and %s differ (-, +)\n%s", a.Nodes[0], n, diff)
 		}
 	}
 	return nil
 }
 
-func (t told) well() error {
+func (t clusterView) checkHealthy() error {
 	if t.Leader == "" || len(t.Voters) != nodeCount || len(t.States) != nodeCount {
 		return fmt.Errorf("leader %q, voters %q, nodes %v", t.Leader, t.Voters, t.States)
 	}
 	for name, s := range t.States {
 		if s != "alive" {
-			return fmt.Errorf("that %s is %s", name, s)
+			return fmt.Errorf("%s is %s", name, s)
 		}
 	}
 	return nil
 }
 
-// until retries an operation that may take several seconds per attempt.
-func until(ctx context.Context, try func(context.Context) error) error {
+// retry retries an operation that may take several seconds per attempt.
+func retry(ctx context.Context, try func(context.Context) error) error {
 	for {
-		limited, cancel := context.WithTimeout(ctx, 20*time.Second)
-		err := try(limited)
+		callCtx, cancel := context.WithTimeout(ctx, 20*time.Second)
+		err := try(callCtx)
 		cancel()
 		if err == nil || ctx.Err() != nil {
 			return err
@@ -185,8 +190,8 @@ func until(ctx context.Context, try func(context.Context) error) error {
 	}
 }
 
-// truthful returns nil if each address is served by the holder in the status, and configured on no other node.
-func (a *arena) truthful(ctx context.Context) error {
+// checkStatus returns nil if each address is served by the holder in the status, and configured on no other node.
+func (a *arena) checkStatus(ctx context.Context) error {
 	n, err := a.Leader(ctx)
 	if err != nil {
 		return err
@@ -195,7 +200,7 @@ func (a *arena) truthful(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	carried, err := a.carried(ctx)
+	configuredOn, err := a.configuredOn(ctx)
 	if err != nil {
 		return err
 	}
@@ -206,8 +211,8 @@ func (a *arena) truthful(ctx context.Context) error {
 		}
 		for _, text := range g.Addresses {
 			addr := netip.MustParsePrefix(text).Addr()
-			if on := strings.Join(carried[addr], " and "); on != holder {
-				err = errors.Join(err, fmt.Errorf("%s is on %q, by status on %q", addr, on, holder))
+			if on := strings.Join(configuredOn[addr], " and "); on != holder {
+				err = errors.Join(err, fmt.Errorf("%s is configured on %q, but the status shows %q", addr, on, holder))
 			}
 			if slices.Contains(watched, addr) {
 				err = errors.Join(err, a.watch.await(ctx, addr, holder))
@@ -217,8 +222,8 @@ func (a *arena) truthful(ctx context.Context) error {
 	return err
 }
 
-// carried returns the nodes on which each address is configured.
-func (a *arena) carried(ctx context.Context) (map[netip.Addr][]string, error) {
+// configuredOn returns the nodes on which each address is configured.
+func (a *arena) configuredOn(ctx context.Context) (map[netip.Addr][]string, error) {
 	on := map[netip.Addr][]string{}
 	for _, n := range a.Nodes {
 		out, err := n.Host.Command(ctx, "ip", "-o", "addr", "show", "dev", "eth0").Output()

@@ -24,15 +24,15 @@ type supervisor struct {
 	down map[string]bool
 	// killed marks the processes that a fault has ended on purpose.
 	killed map[int]bool
-	// ends lists the unexpected exits.
-	ends []unexpectedExit
+	// exits lists the unexpected exits.
+	exits []unexpectedExit
 }
 
 // unexpectedExit is a daemon's exit that no fault requested.
 type unexpectedExit struct {
-	Node string        `json:"node"`
-	At   time.Duration `json:"at_ns"`
-	Said string        `json:"said"` // the last line of the log
+	Node     string        `json:"node"`
+	At       time.Duration `json:"at_ns"`
+	LastLine string        `json:"last_log_line"` // the last line of the log
 }
 
 func supervise(a *arena) *supervisor {
@@ -83,7 +83,7 @@ func (s *supervisor) run(ctx context.Context, n *harness.Node) {
 		if n.Running() {
 			continue
 		}
-		if s.ended(n) {
+		if s.recordExit(n) {
 			select {
 			case <-ctx.Done():
 				return
@@ -97,33 +97,33 @@ func (s *supervisor) run(ctx context.Context, n *harness.Node) {
 }
 
 func (s *supervisor) start(ctx context.Context, n *harness.Node) {
-	limited, cancel := context.WithTimeout(ctx, 10*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	// A failure to start shows up as the next exit, or when the cluster does not recover.
-	_ = n.Start(limited)
+	_ = n.Start(ctx)
 }
 
-// ended records a daemon's exit once, and reports whether the exit was unexpected.
-func (s *supervisor) ended(n *harness.Node) bool {
-	e := unexpectedExit{Node: n.Name, At: s.arena.since(), Said: lastLine(n.Log(4 << 10))}
+// recordExit records a daemon's exit once, and reports whether the exit was unexpected.
+func (s *supervisor) recordExit(n *harness.Node) bool {
+	e := unexpectedExit{Node: n.Name, At: s.arena.since(), LastLine: lastLine(n.Log(4 << 10))}
 	pid := n.Process().Pid
 	s.mu.Lock()
-	felled := s.killed[pid]
-	if !felled {
+	expected := s.killed[pid]
+	if !expected {
 		s.killed[pid] = true
-		s.ends = append(s.ends, e)
+		s.exits = append(s.exits, e)
 	}
 	s.mu.Unlock()
-	if !felled {
-		s.arena.say("%s ended by itself: %s", e.Node, e.Said)
+	if !expected {
+		s.arena.printf("%s exited unexpectedly: %s", e.Node, e.LastLine)
 	}
-	return !felled
+	return !expected
 }
 
-func (s *supervisor) endings() []unexpectedExit {
+func (s *supervisor) unexpectedExits() []unexpectedExit {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return append([]unexpectedExit(nil), s.ends...)
+	return append([]unexpectedExit(nil), s.exits...)
 }
 
 // lastLine returns the last non-empty line of a log.

@@ -29,7 +29,7 @@ func (p *planner) upgrades(length time.Duration) {
 func (p *planner) turn(name, node string, at, length time.Duration) {
 	k := kindNamed(name)
 	f := Fault{Kind: name, Target: node, At: at.Round(time.Millisecond)}
-	lasts := k.least + time.Duration(p.rand.Int64N(int64(k.most-k.least)+1))
+	lasts := k.minDuration + time.Duration(p.rand.Int64N(int64(k.maxDuration-k.minDuration)+1))
 	f.Until = f.At + lasts.Round(time.Millisecond)
 	f.Value = 1 + p.rand.IntN(k.values)
 	if f.Until <= length && !p.collides(k, f) {

@@ -35,8 +35,8 @@ const (
 	downgradeWays = afterKill
 )
 
-// refused is the last message of an older vipd that cannot run with the cluster's data.
-const refused = "this vipd is too old for its cluster"
+// tooOldMessage is the last message of an older vipd that cannot run with the cluster's data.
+const tooOldMessage = "this vipd is too old for its cluster"
 
 // releases tracks which version of vipd the nodes run.
 type releases struct {
@@ -56,7 +56,7 @@ type attempt struct {
 	Wrong   bool          `json:"wrong,omitempty"` // whether the result is a violation
 }
 
-// upgrade replaces a node's vipd by the next.
+// upgrade replaces a node's vipd with the next release.
 func upgrade(ctx context.Context, a *arena, f Fault) error {
 	n := a.Node(f.Target)
 	if err := n.Upgrade(ctx); err != nil {
@@ -76,12 +76,12 @@ func upgrade(ctx context.Context, a *arena, f Fault) error {
 }
 
 // killStarting starts a daemon and kills it after a delay.
-func (a *arena) killStarting(ctx context.Context, n *harness.Node, later time.Duration) error {
+func (a *arena) killStarting(ctx context.Context, n *harness.Node, delay time.Duration) error {
 	if err := a.revive(ctx, n); err != nil {
 		return err
 	}
 	select {
-	case <-time.After(later):
+	case <-time.After(delay):
 	case <-ctx.Done():
 	}
 	return a.kill(ctx, n)
@@ -105,7 +105,7 @@ func upgraded(ctx context.Context, a *arena, f Fault) error {
 // Otherwise it must say so and exit.
 func downgrade(ctx context.Context, a *arena, f Fault) error {
 	n := a.Node(f.Target)
-	made := attempt{Node: n.Name, At: a.since()}
+	result := attempt{Node: n.Name, At: a.since()}
 	raised := a.releases.isRaised()
 	stop := a.terminate
 	if downgradeWay(f.Value) == afterKill {
@@ -114,9 +114,9 @@ func downgrade(ctx context.Context, a *arena, f Fault) error {
 	if err := errors.Join(stop(ctx, n), n.Downgrade(ctx)); err != nil {
 		return err
 	}
-	made.Outcome, made.Wrong = outcome(a.startEarlier(ctx, n), !n.Running(), raised, n.Log(4<<10))
-	a.releases.add(made)
-	a.say("the earlier vipd on %s: %s", n, made.Outcome)
+	result.Outcome, result.Wrong = outcome(a.startEarlier(ctx, n), !n.Running(), raised, n.Log(4<<10))
+	a.releases.add(result)
+	a.printf("the older vipd on %s: %s", n, result.Outcome)
 	return nil
 }
 
@@ -126,44 +126,45 @@ func (a *arena) startEarlier(ctx context.Context, n *harness.Node) error {
 		return err
 	}
 	ended := false
-	err := harness.Await(ctx, n.Name+" has a lease, or ends", func(ctx context.Context) error {
-		if ended = !n.Running(); ended {
+	err := harness.Await(ctx, n.Name+" has a lease or exits", func(ctx context.Context) error {
+		ended = !n.Running()
+		if ended {
 			return nil
 		}
 		s, err := n.Status(ctx)
 		if err == nil && !s.Quorum {
-			err = errors.New("it has no lease")
+			err = errors.New("no lease")
 		}
 		return err
 	})
 	if ended {
-		return errors.New("it ended")
+		return errors.New("the daemon exited")
 	}
 	return err
 }
 
 // outcome describes the result of starting the older vipd, and reports whether that result is a violation.
 func outcome(err error, ended, raised bool, log string) (text string, wrong bool) {
-	said := lastLine(log)
+	message := lastLine(log)
 	switch {
 	case ended:
-		if strings.Contains(said, refused) {
+		if strings.Contains(message, tooOldMessage) {
 			return "refused: too old for its cluster", false
 		}
-		return "ended: " + said, true
+		return "exited: " + message, true
 	case err != nil:
-		return fmt.Sprintf("undecided when its time was over: %.200s", err), false
+		return fmt.Sprintf("undecided when the fault ended: %.200s", err), false
 	case raised:
-		return "served, although the cluster uses what it cannot read", true
+		return "served, although it cannot read the cluster's commands", true
 	default:
 		return "served", false
 	}
 }
 
-func (r *releases) add(made attempt) {
+func (r *releases) add(result attempt) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.attempts = append(r.attempts, made)
+	r.attempts = append(r.attempts, result)
 }
 
 func (r *releases) isRaised() bool {
@@ -188,22 +189,23 @@ func (a *arena) followRaise(ctx context.Context) {
 }
 
 func (a *arena) lookForRaise(ctx context.Context) error {
-	limited, cancel := context.WithTimeout(ctx, 2*time.Second)
+	callCtx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	c, err := a.anyMember(limited)
+	c, err := a.anyMember(callCtx)
 	if err != nil {
 		return err
 	}
-	words := fmt.Sprintf("version %d,", harness.NextCommands)
-	_, err = api.Call(limited, c, api.EventsRequest{Since: time.Now().Add(-time.Minute), Each: func(e *state.Event, _ bool) error {
-		if e.Kind == state.EventVersion && strings.Contains(e.Reason, words) && !a.releases.isRaised() {
+	version := fmt.Sprintf("version %d,", harness.NextCommands)
+	onEvent := func(e *state.Event, _ bool) error {
+		if e.Kind == state.EventVersion && strings.Contains(e.Reason, version) && !a.releases.isRaised() {
 			a.releases.mu.Lock()
 			a.releases.raised = a.since()
 			a.releases.mu.Unlock()
-			a.say("the cluster uses %s", e.Reason)
+			a.printf("the cluster uses %s", e.Reason)
 		}
 		return nil
-	}})
+	}
+	_, err = api.Call(callCtx, c, api.EventsRequest{Since: time.Now().Add(-time.Minute), Each: onEvent})
 	return err
 }
 
@@ -215,13 +217,13 @@ func (a *arena) allUpgraded(ctx context.Context) error {
 		case err != nil:
 			return err
 		case s.Version != harness.NextVersion:
-			return fmt.Errorf("%s runs the earlier vipd", n)
+			return fmt.Errorf("%s runs the older vipd", n)
 		case s.Commands == nil || s.Commands.Version != harness.NextCommands || len(s.Commands.Behind) > 0:
-			return fmt.Errorf("%s says %+v of the cluster's commands", n, s.Commands)
+			return fmt.Errorf("command versions on %s = %+v", n, s.Commands)
 		}
 	}
 	if !a.releases.isRaised() {
-		return errors.Join(errors.New("no node's history tells of it"), a.lookForRaise(ctx))
+		return errors.Join(errors.New("the history has no event for the new command version"), a.lookForRaise(ctx))
 	}
 	return nil
 }
@@ -240,23 +242,23 @@ func (a *arena) upgradeRest(ctx context.Context) error {
 
 // verdict checks the upgrades and downgrades. err is the final result of allUpgraded.
 func (r *releases) verdict(err error, now time.Duration) Verdict {
-	v := Verdict{Question: "nodes are upgraded one by one, and there is a way back only until all are"}
+	v := Verdict{Guarantee: "a rolling upgrade succeeds, and downgrades work only until it is complete"}
 	count := map[string]int{}
-	for _, made := range r.attempts {
-		if made.Wrong {
-			text := fmt.Sprintf("the earlier vipd on %s at %.1f s: %s", made.Node, made.At.Seconds(), made.Outcome)
-			v.Findings = append(v.Findings, Finding{made.At, text})
+	for _, result := range r.attempts {
+		if result.Wrong {
+			text := fmt.Sprintf("the older vipd on %s at %.1f s: %s", result.Node, result.At.Seconds(), result.Outcome)
+			v.Findings = append(v.Findings, Finding{result.At, text})
 			continue
 		}
-		kind, _, _ := strings.Cut(made.Outcome, " when")
+		kind, _, _ := strings.Cut(result.Outcome, " when")
 		count[kind]++
 	}
 	if err != nil {
 		v.Findings = append(v.Findings, Finding{now, err.Error()})
 	}
-	text := fmt.Sprintf("all may be used since %.1f s", r.raised.Seconds())
+	text := fmt.Sprintf("new commands allowed since %.1f s", r.raised.Seconds())
 	for _, kind := range slices.Sorted(maps.Keys(count)) {
-		text += fmt.Sprintf("; of those that went back %d %s", count[kind], kind)
+		text += fmt.Sprintf("; downgrades: %d %s", count[kind], kind)
 	}
-	return v.orElse("%s", text)
+	return v.withSummary("%s", text)
 }

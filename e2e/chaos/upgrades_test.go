@@ -12,14 +12,15 @@ import (
 func TestPlanUpgradesEachNodeOnce(t *testing.T) {
 	for seed := range uint64(50) {
 		var upgraded, back []string
-		for _, f := range Plan(seed, someCast, 5*time.Minute) {
+		for _, f := range Plan(seed, testCast, 5*time.Minute) {
 			switch f.Kind {
 			case "upgrade":
 				upgraded = append(upgraded, f.Target)
 			case "downgrade":
 				back = append(back, f.Target)
 				if !slices.Contains(upgraded, f.Target) {
-					t.Errorf("seed %d: %s goes back at %v, upgraded are %q", seed, f.Target, f.At, upgraded)
+					t.Errorf("seed %d: %s is downgraded at %v, before its upgrade; upgraded: %q",
+						seed, f.Target, f.At, upgraded)
 				}
 			default:
 				continue
@@ -27,20 +28,20 @@ func TestPlanUpgradesEachNodeOnce(t *testing.T) {
 			if f.Until > 150*time.Second {
 				t.Errorf("seed %d: %s lasts until %v", seed, f, f.Until)
 			}
-			if len(back) == 2 && len(upgraded) != len(someCast.Nodes) {
-				t.Errorf("seed %d: the second goes back when %q are upgraded", seed, upgraded)
+			if len(back) == 2 && len(upgraded) != len(testCast.Nodes) {
+				t.Errorf("seed %d: the second downgrade happens when only %q are upgraded", seed, upgraded)
 			}
 		}
 		slices.Sort(upgraded)
-		if !slices.Equal(upgraded, someCast.Nodes) || len(back) != 2 {
-			t.Errorf("seed %d: upgraded are %q, back go %q", seed, upgraded, back)
+		if !slices.Equal(upgraded, testCast.Nodes) || len(back) != 2 {
+			t.Errorf("seed %d: upgraded %q and downgraded %q; want all and two", seed, upgraded, back)
 		}
 	}
-	cast := someCast
+	cast := testCast
 	cast.Upgrade = false
 	for _, f := range Plan(1, cast, time.Minute) {
 		if kindNamed(f.Kind).aims == atNext {
-			t.Errorf("without an earlier vipd: %s", f)
+			t.Errorf("a run without upgrades has the fault %s", f)
 		}
 	}
 }
@@ -57,13 +58,19 @@ func TestOutcome(t *testing.T) {
 		wrong         bool
 	}{
 		{name: "serves", want: "served"},
-		{name: "serves in vain", raised: true, want: "served, although the cluster uses what it cannot read", wrong: true},
-		{name: "too old", err: errors.New("it ended"), ended: true, log: tooOld, want: "refused: too old for its cluster"},
 		{
-			name: "crash", err: errors.New("it ended"), ended: true, log: tooOld + "panic: nil map\n",
-			want: "ended: panic: nil map", wrong: true,
+			name: "serves with an unreadable log", raised: true,
+			want: "served, although it cannot read the cluster's commands", wrong: true,
 		},
-		{name: "cut off", err: errors.New("no lease"), raised: true, want: "undecided when its time was over: no lease"},
+		{
+			name: "too old", err: errors.New("the daemon exited"), ended: true, log: tooOld,
+			want: "refused: too old for its cluster",
+		},
+		{
+			name: "crash", err: errors.New("the daemon exited"), ended: true, log: tooOld + "panic: nil map\n",
+			want: "exited: panic: nil map", wrong: true,
+		},
+		{name: "cut off", err: errors.New("no lease"), raised: true, want: "undecided when the fault ended: no lease"},
 	} {
 		if text, wrong := outcome(tt.err, tt.ended, tt.raised, tt.log); text != tt.want || wrong != tt.wrong {
 			t.Errorf("%s: %q, wrong %t; want %q, %t", tt.name, text, wrong, tt.want, tt.wrong)
@@ -72,7 +79,7 @@ func TestOutcome(t *testing.T) {
 }
 
 // An exit is excused only if the daemon's last message names an old version or a full disk.
-func TestEndsAreExcused(t *testing.T) {
+func TestExitsAreExcused(t *testing.T) {
 	r := &Report{Faults: []Injection{
 		{Fault: Fault{Kind: "downgrade"}, On: "node1", Injected: second, Repaired: 5 * second},
 		{Fault: Fault{Kind: "full disk"}, On: "node3", Injected: second, Repaired: 5 * second},
@@ -82,13 +89,13 @@ func TestEndsAreExcused(t *testing.T) {
 		e    unexpectedExit
 		want bool
 	}{
-		{unexpectedExit{Node: "node1", At: 2 * second, Said: "this vipd is too old for its cluster: ..."}, true},
-		{unexpectedExit{Node: "node1", At: 2 * second, Said: "panic"}, false},
-		{unexpectedExit{Node: "node2", At: 2 * second, Said: "this vipd is too old for its cluster: ..."}, false},
-		{unexpectedExit{Node: "node3", At: 13 * second, Said: full}, true}, // The handover took some time.
-		{unexpectedExit{Node: "node3", At: 2 * second, Said: "panic"}, false},
-		{unexpectedExit{Node: "node3", At: 60 * second, Said: full}, false},
-		{unexpectedExit{Node: "node1", At: 9 * second, Said: "this vipd is too old for its cluster: ..."}, false},
+		{unexpectedExit{Node: "node1", At: 2 * second, LastLine: "this vipd is too old for its cluster: ..."}, true},
+		{unexpectedExit{Node: "node1", At: 2 * second, LastLine: "panic"}, false},
+		{unexpectedExit{Node: "node2", At: 2 * second, LastLine: "this vipd is too old for its cluster: ..."}, false},
+		{unexpectedExit{Node: "node3", At: 13 * second, LastLine: full}, true}, // The handover took some time.
+		{unexpectedExit{Node: "node3", At: 2 * second, LastLine: "panic"}, false},
+		{unexpectedExit{Node: "node3", At: 60 * second, LastLine: full}, false},
+		{unexpectedExit{Node: "node1", At: 9 * second, LastLine: "this vipd is too old for its cluster: ..."}, false},
 	} {
 		if got := r.excused(tt.e); got != tt.want {
 			t.Errorf("%+v: excused %t, want %t", tt.e, got, tt.want)
@@ -100,17 +107,17 @@ func TestEndsAreExcused(t *testing.T) {
 func TestReleasesVerdict(t *testing.T) {
 	r := &releases{raised: 8 * second, attempts: []attempt{
 		{Node: "node1", Outcome: "served"}, {Node: "node2", Outcome: "served"},
-		{Node: "node3", Outcome: "undecided when its time was over: it was cut off"},
+		{Node: "node3", Outcome: "undecided when the fault ended: it was cut off"},
 	}}
-	want := "all may be used since 8.0 s; of those that went back 2 served; of those that went back 1 undecided"
+	want := "new commands allowed since 8.0 s; downgrades: 2 served; downgrades: 1 undecided"
 	if v := r.verdict(nil, time.Minute); !v.OK || v.Text != want {
 		t.Errorf("%+v, want %q", v, want)
 	}
-	if v := r.verdict(errors.New("node1 runs the earlier vipd"), time.Minute); v.OK {
-		t.Errorf("passes: %+v", v)
+	if v := r.verdict(errors.New("node1 runs the older vipd"), time.Minute); v.OK {
+		t.Errorf("verdict = %+v, want a violation", v)
 	}
 	r.attempts[0].Wrong = true
 	if v := r.verdict(nil, time.Minute); v.OK {
-		t.Errorf("passes: %+v", v)
+		t.Errorf("verdict = %+v, want a violation", v)
 	}
 }

@@ -50,14 +50,17 @@ type mark struct {
 	index uint64
 }
 
-// learnt records a node's latest log index. Progress while a node catches up does not count towards its command rate.
-func (l *Lane) learnt(index uint64, now time.Duration) {
-	switch span := now - l.from.at; {
-	case index < l.from.index || l.from.index == 0 || len(l.Held) == 0 || now-l.Held[len(l.Held)-1].From < span:
+// recordIndex records a node's latest log index. Progress while a node catches up does not count towards its command rate.
+func (l *Lane) recordIndex(index uint64, now time.Duration) {
+	span := now - l.from.at
+	leaseIsNew := len(l.Held) == 0 || now-l.Held[len(l.Held)-1].From < span
+	switch {
+	case index < l.from.index || l.from.index == 0 || leaseIsNew:
 		l.from = mark{now, index}
 	case span >= busyFor:
 		if rate := float64(index-l.from.index) / span.Seconds(); rate > l.Busiest {
-			l.Busiest, l.BusiestAt = rate, now
+			l.Busiest = rate
+			l.BusiestAt = now
 		}
 		l.from = mark{now, index}
 	}
@@ -86,9 +89,9 @@ func startWatcher(a *arena) (*watcher, error) {
 	for _, n := range a.Nodes {
 		lane := &Lane{Node: n.Name}
 		w.lanes = append(w.lanes, lane)
-		w.tasks.Go(func() { w.look(ctx, n, lane) })
+		w.tasks.Go(func() { w.pollStatus(ctx, n, lane) })
 	}
-	w.tasks.Go(func() { w.turn(ctx) })
+	w.tasks.Go(func() { w.rotateRecordings(ctx) })
 	return w, nil
 }
 
@@ -102,13 +105,14 @@ func (w *watcher) end() error {
 		return w.err
 	}
 	report, err := w.current.Stop()
-	w.current, w.err = nil, errors.Join(w.err, err)
+	w.current = nil
+	w.err = errors.Join(w.err, err)
 	w.reports = append(w.reports, report)
 	return w.err
 }
 
-// turn starts a new recording periodically.
-func (w *watcher) turn(ctx context.Context) {
+// rotateRecordings starts a new recording periodically.
+func (w *watcher) rotateRecordings(ctx context.Context) {
 	tick := time.NewTicker(recordFor)
 	defer tick.Stop()
 	for {
@@ -125,15 +129,16 @@ func (w *watcher) turn(ctx context.Context) {
 func (w *watcher) next() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	former, at := w.current, len(w.reports)
+	previous, at := w.current, len(w.reports)
 	w.reports = append(w.reports, probe.Report{})
 	w.tasks.Go(func() {
-		report, err := former.Stop()
+		report, err := previous.Stop()
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		w.reports[at], w.err = report, errors.Join(w.err, err)
+		w.reports[at] = report
+		w.err = errors.Join(w.err, err)
 	})
-	<-former.Done()
+	<-previous.Done()
 	next, err := probe.Start(w.arena.probeOptions())
 	if err == nil {
 		w.current = next
@@ -149,13 +154,13 @@ func (w *watcher) await(ctx context.Context, addr netip.Addr, host string) error
 	return p.Await(ctx, addr, host)
 }
 
-// look polls a node's status.
-func (w *watcher) look(ctx context.Context, n *harness.Node, lane *Lane) {
+// pollStatus polls a node's status.
+func (w *watcher) pollStatus(ctx context.Context, n *harness.Node, lane *Lane) {
 	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 	for {
-		limited, cancel := context.WithTimeout(ctx, pollInterval)
-		s, err := n.Status(limited)
+		callCtx, cancel := context.WithTimeout(ctx, pollInterval)
+		s, err := n.Status(callCtx)
 		cancel()
 		now := w.arena.since()
 		up := err == nil
@@ -163,7 +168,7 @@ func (w *watcher) look(ctx context.Context, n *harness.Node, lane *Lane) {
 		extend(&lane.Held, up && s.Quorum, now)
 		extend(&lane.Earlier, w.arena.releases.upgrade && up && s.Version != harness.NextVersion, now)
 		if up && s.Quorum {
-			lane.learnt(s.Index, now)
+			lane.recordIndex(s.Index, now)
 		}
 		extend(&lane.Led, up && s.Quorum && s.Leader == n.Name, now)
 		select {
@@ -175,8 +180,8 @@ func (w *watcher) look(ctx context.Context, n *harness.Node, lane *Lane) {
 }
 
 // extend lengthens the last span if the condition still holds, or starts a new span if it has just become true.
-func extend(spans *[]Span, so bool, now time.Duration) {
-	if !so {
+func extend(spans *[]Span, holds bool, now time.Duration) {
+	if !holds {
 		return
 	}
 	if last := len(*spans) - 1; last >= 0 && now-(*spans)[last].To < 2*pollInterval+pollInterval/2 {

@@ -18,7 +18,7 @@ import (
 func (d *demo) vipctl(ctx context.Context, n *harness.Node, stdin string, args ...string) error {
 	shown := "vipctl " + strings.Join(args, " ")
 	fmt.Fprintln(d.out, d.paint.faint(n.Name+"$ ")+shown)
-	out, err := d.quiet(ctx, n, stdin, args...)
+	out, err := d.runQuietly(ctx, n, stdin, args...)
 	for line := range strings.Lines(out) {
 		_, _ = io.WriteString(d.out, "  "+line)
 	}
@@ -38,15 +38,16 @@ func (d *demo) status(ctx context.Context, n *harness.Node) error {
 	return err
 }
 
-// quiet runs vipctl on a node and returns its standard output.
-func (d *demo) quiet(ctx context.Context, n *harness.Node, stdin string, args ...string) (string, error) {
+// runQuietly runs vipctl on a node and returns its standard output.
+func (d *demo) runQuietly(ctx context.Context, n *harness.Node, stdin string, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, filepath.Join(d.bin, "vipctl"), args...)
 	cmd.Env = append(os.Environ(), "VIPD_SOCKET="+n.Socket)
 	cmd.Stdin = strings.NewReader(stdin)
-	var out, problems bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &problems
+	var out, stderr bytes.Buffer
+	cmd.Stdout = &out
+	cmd.Stderr = &stderr
 	if err := cmd.Run(); err != nil {
-		return out.String(), fmt.Errorf("%w\n%s", err, problems.Bytes())
+		return out.String(), fmt.Errorf("%w\n%s", err, stderr.Bytes())
 	}
 	return out.String(), nil
 }
@@ -54,7 +55,8 @@ func (d *demo) quiet(ctx context.Context, n *harness.Node, stdin string, args ..
 // explain prints commands for experimenting with the cluster that KEEP=1 leaves running.
 func (d *demo) explain() {
 	c := d.cluster
-	n, last := c.Nodes[0], c.Nodes[len(c.Nodes)-1]
+	n := c.Nodes[0]
+	last := c.Nodes[len(c.Nodes)-1]
 	d.chapter("The cluster keeps running until you press Ctrl-C")
 	d.say("In another terminal, as root, connect vipctl to %s:", n)
 	d.say("  export VIPD_SOCKET=%s PATH=%s:$PATH", n.Socket, d.bin)

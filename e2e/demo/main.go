@@ -44,7 +44,7 @@ func run(ctx context.Context, out io.Writer, keep bool) (err error) {
 		if err := chapter(ctx); err != nil {
 			return interrupted(ctx, err)
 		}
-		d.breathe(ctx)
+		d.pauseForReading(ctx)
 	}
 	d.summary()
 	if keep {

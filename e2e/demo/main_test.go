@@ -22,8 +22,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// remains returns the namespaces of this process's labs.
-func remains(t *testing.T) []string {
+// leftoverNamespaces returns the namespaces of this process's labs.
+func leftoverNamespaces(t *testing.T) []string {
 	t.Helper()
 	found, err := filepath.Glob(fmt.Sprintf("/run/netns/vipd-%d-*", os.Getpid()))
 	if err != nil {
@@ -33,7 +33,7 @@ func remains(t *testing.T) []string {
 }
 
 // The demo runs to the end, prints its measurements without colours, and leaves nothing behind.
-func TestStory(t *testing.T) {
+func TestDemo(t *testing.T) {
 	lab.Require(t)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -53,13 +53,13 @@ func TestStory(t *testing.T) {
 		`planned move +\d+\.\d ms \(IPv4\) +\d+\.\d ms \(IPv6\)\n$`,
 	} {
 		if !regexp.MustCompile(want).Match(out.Bytes()) {
-			t.Errorf("nothing like %s", want)
+			t.Errorf("the output does not match %s", want)
 		}
 	}
 	if strings.ContainsRune(out.String(), '\x1b') {
 		t.Error("the output has colours, although it is not a terminal")
 	}
-	if left := remains(t); len(left) > 0 {
+	if left := leftoverNamespaces(t); len(left) > 0 {
 		t.Errorf("left behind: %q", left)
 	}
 	if t.Failed() {
@@ -91,7 +91,7 @@ func TestInterrupted(t *testing.T) {
 		if !errors.Is(err, context.Canceled) {
 			t.Errorf("interrupted at %q: %v", at, err)
 		}
-		if left := remains(t); len(left) > 0 {
+		if left := leftoverNamespaces(t); len(left) > 0 {
 			t.Errorf("interrupted at %q it left behind %q", at, left)
 		}
 	}

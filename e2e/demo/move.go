@@ -8,8 +8,8 @@ import (
 	"vipd/e2e/harness"
 )
 
-// movable waits until the leader considers a node eligible for the group.
-func (d *demo) movable(ctx context.Context, to *harness.Node) error {
+// awaitEligible waits until the leader considers a node eligible for the group.
+func (d *demo) awaitEligible(ctx context.Context, to *harness.Node) error {
 	return d.cluster.AwaitGroup(ctx, "web", "can be held by "+to.Name, func(g api.GroupStatus) bool {
 		return slices.ContainsFunc(g.Nodes, func(c api.Candidate) bool { return c.Node == to.Name && c.Eligible })
 	})
@@ -17,11 +17,11 @@ func (d *demo) movable(ctx context.Context, to *harness.Node) error {
 
 // moveTo moves the group to a node without printing anything.
 func (d *demo) moveTo(ctx context.Context, to *harness.Node) error {
-	if err := d.movable(ctx, to); err != nil {
+	if err := d.awaitEligible(ctx, to); err != nil {
 		return err
 	}
 	if _, err := api.Call(ctx, to.Client, api.MoveRequest{Group: "web", Node: to.Name}); err != nil {
 		return err
 	}
-	return d.answers(ctx, to.Host.Name)
+	return d.awaitReplies(ctx, to.Host.Name)
 }

@@ -39,17 +39,17 @@ func (p paint) with(code, s string) string {
 	return "\x1b[" + code + "m" + s + "\x1b[0m"
 }
 
-// reading is how long a chapter stays on the screen before the next one begins.
-const reading = 3 * time.Second
+// readingTime is how long a chapter stays on the screen before the next one begins.
+const readingTime = 3 * time.Second
 
-// breathe gives the viewer time to read. It returns at once if the output is not a terminal.
-func (d *demo) breathe(ctx context.Context) {
+// pauseForReading gives the viewer time to read. It returns at once if the output is not a terminal.
+func (d *demo) pauseForReading(ctx context.Context) {
 	if !isTerminal(d.out) {
 		return
 	}
 	select {
 	case <-ctx.Done():
-	case <-time.After(reading):
+	case <-time.After(readingTime):
 	}
 }
 

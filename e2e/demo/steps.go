@@ -58,7 +58,7 @@ func (d *demo) form(ctx context.Context) error {
 		return err
 	}
 	for _, n := range nodes[1:] {
-		token, err := d.quiet(ctx, nodes[0], "", "token")
+		token, err := d.runQuietly(ctx, nodes[0], "", "token")
 		if err != nil {
 			return fmt.Errorf("vipctl token on %s: %w", nodes[0], err)
 		}
@@ -88,7 +88,7 @@ func (d *demo) serve(ctx context.Context) error {
 	if d.probe, err = probe.Start(d.cluster.ProbeOptions(vip4, vip6)); err != nil {
 		return err
 	}
-	return d.answers(ctx, "")
+	return d.awaitReplies(ctx, "")
 }
 
 // cutCable disconnects the holder and reconnects it after the failover.
@@ -104,11 +104,11 @@ func (d *demo) cutCable(ctx context.Context) error {
 	if err := holder.Host.Cut(); err != nil {
 		return err
 	}
-	next, err := d.taken(ctx, holder)
+	next, err := d.awaitTakeover(ctx, holder)
 	if err != nil {
 		return err
 	}
-	d.tell(at, "cable cut", fmt.Sprintf("the cable of %s is cut", holder))
+	d.printTimeline(at, "cable cut", fmt.Sprintf("the cable of %s is cut", holder))
 	if err := d.status(ctx, next); err != nil {
 		return err
 	}
@@ -135,11 +135,12 @@ func (d *demo) killLeader(ctx context.Context) error {
 	if err := leader.Kill(); err != nil {
 		return err
 	}
-	next, err := d.taken(ctx, leader)
+	next, err := d.awaitTakeover(ctx, leader)
 	if err != nil {
 		return err
 	}
-	d.tell(at, "leader killed", fmt.Sprintf("the daemon of %s is dead; its kernel serves the VIPs until the lease expires", leader))
+	d.printTimeline(at, "leader killed",
+		fmt.Sprintf("the daemon of %s is dead; its kernel serves the VIPs until the lease expires", leader))
 	if err := d.status(ctx, next); err != nil {
 		return err
 	}
@@ -159,7 +160,7 @@ func (d *demo) move(ctx context.Context) error {
 		return err
 	}
 	to := d.cluster.Except(holder)[0]
-	if err := d.movable(ctx, to); err != nil {
+	if err := d.awaitEligible(ctx, to); err != nil {
 		return err
 	}
 	d.chapter("Move the VIPs from %s to %s for maintenance", holder, to)
@@ -167,15 +168,15 @@ func (d *demo) move(ctx context.Context) error {
 	if err := d.vipctl(ctx, to, "", "move", "web", to.Name); err != nil {
 		return err
 	}
-	if err := d.answers(ctx, to.Host.Name); err != nil {
+	if err := d.awaitReplies(ctx, to.Host.Name); err != nil {
 		return err
 	}
-	d.tell(at, "planned move", fmt.Sprintf("the operator requests the move from %s to %s", holder, to))
+	d.printTimeline(at, "planned move", fmt.Sprintf("the operator requests the move from %s to %s", holder, to))
 	return nil
 }
 
-// taken waits until a node other than from holds the group and replies to the client.
-func (d *demo) taken(ctx context.Context, from *harness.Node) (holder *harness.Node, err error) {
+// awaitTakeover waits until a node other than from holds the group and replies to the client.
+func (d *demo) awaitTakeover(ctx context.Context, from *harness.Node) (holder *harness.Node, err error) {
 	err = harness.Await(ctx, "another node serves the VIPs", func(ctx context.Context) error {
 		if holder, err = d.cluster.Holder(ctx, "web"); err != nil {
 			return err
@@ -183,11 +184,11 @@ func (d *demo) taken(ctx context.Context, from *harness.Node) (holder *harness.N
 		if holder == from {
 			return errors.New(from.Name + " still holds them")
 		}
-		return d.answers(ctx, holder.Host.Name)
+		return d.awaitReplies(ctx, holder.Host.Name)
 	})
 	return holder, err
 }
 
-func (d *demo) answers(ctx context.Context, host string) error {
+func (d *demo) awaitReplies(ctx context.Context, host string) error {
 	return errors.Join(d.probe.Await(ctx, vip4, host), d.probe.Await(ctx, vip6, host))
 }

@@ -21,8 +21,8 @@ type moment struct {
 	text string
 }
 
-// tell prints the client's timeline since an event, and saves the downtime for the summary.
-func (d *demo) tell(since time.Time, event, cause string) {
+// printTimeline prints the client's timeline since an event, and saves the downtime for the summary.
+func (d *demo) printTimeline(since time.Time, event, cause string) {
 	report := d.probe.Report()
 	moments := []moment{{since, cause}}
 	f := figure{event: event}
@@ -35,7 +35,7 @@ func (d *demo) tell(since time.Time, event, cause string) {
 	for _, m := range moments {
 		d.say("  %s  %s", d.paint.faint(fmt.Sprintf("%8.1f ms", float64(m.at.Sub(since).Microseconds())/1000)), m.text)
 	}
-	downtime := fmt.Sprintf("downtime: %s (IPv4), %s (IPv6)", short(f.downtime[0]), short(f.downtime[1]))
+	downtime := fmt.Sprintf("downtime: %s (IPv4), %s (IPv6)", formatMillis(f.downtime[0]), formatMillis(f.downtime[1]))
 	d.say("  %s", d.paint.yellow(downtime))
 	d.figures = append(d.figures, f)
 }
@@ -77,16 +77,17 @@ func downtime(a *probe.AddressReport, since time.Time) time.Duration {
 func (d *demo) summary() {
 	report := d.probe.Report()
 	d.chapter("What the client saw in %d requests", report.Prober.Sent)
-	if twice := report.SplitBrains(); len(twice) > 0 {
-		d.say("%s", d.paint.red(fmt.Sprintf("Split brain occurred %d times. That is a bug; please report it.", len(twice))))
+	if splitBrains := report.SplitBrains(); len(splitBrains) > 0 {
+		d.say("%s", d.paint.red(fmt.Sprintf("Split brain occurred %d times. That is a bug; please report it.",
+			len(splitBrains))))
 	} else {
 		d.say("%s", d.paint.green("No split brain. Downtime:"))
 	}
 	for _, f := range d.figures {
-		d.say("  %-14s %8s (IPv4)  %8s (IPv6)", f.event, short(f.downtime[0]), short(f.downtime[1]))
+		d.say("  %-14s %8s (IPv4)  %8s (IPv6)", f.event, formatMillis(f.downtime[0]), formatMillis(f.downtime[1]))
 	}
 }
 
-func short(d time.Duration) string {
+func formatMillis(d time.Duration) string {
 	return fmt.Sprintf("%.1f ms", float64(d.Microseconds())/1000)
 }

@@ -73,7 +73,8 @@ func (r *Report) chart() *overview.Chart {
 	}
 	c.Rows = append(c.Rows, r.commands())
 	for i, f := range r.Findings() {
-		c.Marks = append(c.Marks, overview.Bar{ID: fmt.Sprintf("finding%d", i), From: r.at(f.At), To: r.at(f.At), Class: "finding",
+		c.Marks = append(c.Marks, overview.Bar{ID: fmt.Sprintf("finding%d", i), From: r.at(f.At),
+			To: r.at(f.At), Class: "finding",
 			Title: fmt.Sprintf("%.3f s: %s", f.At.Seconds(), f.Text)})
 	}
 	return c
@@ -107,11 +108,11 @@ func (r *Report) node(lane *Lane) overview.Row {
 	add(lane.Up, nodeHeight-10, 8, "up", colour(lane.Node), "is running")
 	add(lane.Held, nodeHeight-10, 8, "", colour(lane.Node), "has a lease")
 	add(lane.Led, nodeHeight-15, 4, "leads", "", "leads")
-	add(lane.Earlier, nodeHeight-2, 2, "earlier", "", "runs the earlier vipd")
+	add(lane.Earlier, nodeHeight-2, 2, "earlier", "", "runs the older vipd")
 	row.Bars = append(row.Bars, r.faultsOf(lane.Node, nodeHeight-16)...)
-	for _, e := range r.Endings {
+	for _, e := range r.Exits {
 		if e.Node == lane.Node {
-			title := fmt.Sprintf("%.1f s: exited unexpectedly: %s", e.At.Seconds(), e.Said)
+			title := fmt.Sprintf("%.1f s: exited unexpectedly: %s", e.At.Seconds(), e.LastLine)
 			row.Bars = append(row.Bars, overview.Bar{From: r.at(e.At), To: r.at(e.At), Class: "ended", Title: title})
 		}
 	}
@@ -124,16 +125,19 @@ func (r *Report) faultsOf(host string, height int) (bars []overview.Bar) {
 		if f.On != host {
 			continue
 		}
-		bar := overview.Bar{From: r.at(f.Injected), To: r.at(f.Repaired), Class: "fault", Text: f.Kind, Top: 3, Height: height - 6,
+		bar := overview.Bar{From: r.at(f.Injected), To: r.at(f.Repaired), Class: "fault", Text: f.Kind,
+			Top: 3, Height: height - 6,
 			Title: fmt.Sprintf("%s, from %.1f s to %.1f s", f.describe(), f.Injected.Seconds(), f.Repaired.Seconds())}
 		if host != "" {
-			bar.Top, bar.Height = 2, (height-3)/2
+			bar.Top = 2
+			bar.Height = (height - 3) / 2
 			if kindNamed(f.Kind).part != "process" {
 				bar.Top += bar.Height + 1
 			}
 		}
 		if f.Error != "" {
-			bar.Class, bar.Title = "fault vain", bar.Title+": "+f.Error
+			bar.Class = "fault failed"
+			bar.Title = bar.Title + ": " + f.Error
 		}
 		bars = append(bars, bar)
 	}
@@ -152,7 +156,7 @@ func (r *Report) address(a Address) overview.Row {
 		title := fmt.Sprintf("%s: down for %v from %.2f s", a.Address, downtime, s.From.Seconds())
 		row.Bars = append(row.Bars, overview.Bar{From: r.at(s.From), To: r.at(s.To), Class: "outage", Title: title})
 	}
-	for _, two := range r.Doubles {
+	for _, two := range r.Overlaps {
 		if two.Address != a.Address {
 			continue
 		}
@@ -173,7 +177,8 @@ func (r *Report) commands() overview.Row {
 	for _, op := range r.Commands {
 		class, top := "answered", rowHeight/2
 		if op.Error != "" {
-			class, top = "unanswered", 2
+			class = "unanswered"
+			top = 2
 		}
 		title := fmt.Sprintf("%s of %d at %s, from %.2f s to %.2f s %s",
 			op.Kind, op.Value, op.Node, op.Call.Seconds(), op.Return.Seconds(), op.Error)
