@@ -24,6 +24,16 @@ import (
 // receiveRetryInterval is the pause after a receive error, which occurs for example while the interface is down.
 const receiveRetryInterval = 100 * time.Millisecond
 
+// Anyone on the link can send adverts. These limits keep a flood from delaying lease renewals.
+const (
+	// advertRate is how many packets per second all routers together read; the kernel drops the rest. It suffices for
+	// 100 routers with the shortest advert interval.
+	advertRate = 10_000
+	// announceInterval is the least time between two announcements that another master's adverts cause. The
+	// announcer's own repeats make up for the skipped ones.
+	announceInterval = 100 * time.Millisecond
+)
+
 // Lease is the part of the lease manager that this package reads.
 type Lease interface {
 	// SinceLeaseExpiry returns how long ago the lease expired. The result is negative while the lease is valid.
@@ -56,6 +66,7 @@ type Manager struct {
 	opts        Options
 	wake        chan struct{} // receives when a deadline may have moved
 	readers     sync.WaitGroup
+	readLimit   *rate.Limiter  // shared by the readers, which take turns during a flood
 	mismatchLog rate.Sometimes // anyone can send adverts, so warnings about them are rate limited
 
 	mu           sync.Mutex
@@ -76,6 +87,7 @@ func NewManager(opts Options) *Manager {
 	return &Manager{
 		opts:        opts,
 		wake:        make(chan struct{}, 1),
+		readLimit:   rate.NewLimiter(advertRate, advertRate/10),
 		mismatchLog: rate.Sometimes{Interval: 10 * time.Second},
 		routers:     map[string]*router{},
 		vmacs:       map[string]vrrp.VirtualMAC{},
@@ -219,6 +231,7 @@ func (m *Manager) listen(r *router, cfg vrrp.ConnConfig) (*vrrp.Conn, error) {
 			switch {
 			case err == nil:
 				m.deliver(r, conn, packet)
+				time.Sleep(m.readLimit.Reserve().Delay())
 			case errors.Is(err, net.ErrClosed):
 				return
 			default:
@@ -293,8 +306,11 @@ func (m *Manager) execute(r *router, action vrrp.Action) {
 		m.opts.Log.Info("virtual router changed state",
 			"group", r.group, "state", a.State.String(), "reason", a.Why, "master", a.From, "priority", a.Priority)
 	case vrrp.AnnounceAgain:
-		r.needsAnnouncement = true
-		m.Changed.Notify()
+		if time.Since(r.announcedAt) >= announceInterval {
+			r.announcedAt = time.Now()
+			r.needsAnnouncement = true
+			m.Changed.Notify()
+		}
 	case vrrp.BadAdvert:
 		m.opts.Log.Debug("received an invalid VRRP advert",
 			"group", r.group, "from", a.From, "reason", a.Details, "dropped", a.Dropped)

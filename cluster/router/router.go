@@ -31,7 +31,8 @@ type router struct {
 	serveAt           time.Time // when a new MASTER may serve its addresses; zero means now
 	advertMissing     bool      // see [vrrp.Wait]
 	needsAnnouncement bool
-	mustResign        bool // the router was stopped as MASTER
+	announcedAt       time.Time // when needsAnnouncement was last set
+	mustResign        bool      // the router was stopped as MASTER
 	challenger        challenger
 	mismatch          mismatch
 

@@ -17,6 +17,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"golang.org/x/time/rate"
 )
 
 // Target is an address and the interface on which to announce it.
@@ -50,6 +52,7 @@ type Announcer struct {
 	sender         *sender
 	states         map[string]string // last logged state of each interface
 	conflicts      conflictTable
+	conflictChecks *rate.Limiter
 	listenersStale bool // the listeners do not match the schedule
 }
 
@@ -61,6 +64,7 @@ func New(opts Options) *Announcer {
 	return &Announcer{
 		Options: opts, wakeup: make(chan struct{}, 1),
 		schedule: newSchedule(opts.repeats), sender: newSender(), states: map[string]string{}, conflicts: conflictTable{},
+		conflictChecks: rate.NewLimiter(checkRate, packetBurst),
 	}
 }
 

@@ -31,15 +31,21 @@ type conflictTable map[netip.Addr]conflictEntry
 type conflictEntry struct {
 	Conflict
 	defendedAt time.Time
+	logged     net.HardwareAddr // the last MAC address that add reported as new
 }
 
-// add records a conflict. It reports whether to announce the address now, and whether the conflict is new.
+// add records a conflict. It reports whether to announce the address now, and whether to log the conflict as new.
+// Neither is true more than once per defendInterval, even if each packet has another forged MAC address.
 func (c conflictTable) add(conflict Conflict) (defend, isNew bool) {
 	d := c[conflict.Addr]
-	isNew = !slices.Equal(d.MAC, conflict.MAC) || conflict.LastSeen.Sub(d.LastSeen) >= conflictLifetime
+	if conflict.LastSeen.Sub(d.LastSeen) >= conflictLifetime {
+		d.logged = nil
+	}
 	defend = conflict.LastSeen.Sub(d.defendedAt) >= defendInterval
 	if defend {
+		isNew = !slices.Equal(d.logged, conflict.MAC)
 		d.defendedAt = conflict.LastSeen
+		d.logged = conflict.MAC
 	}
 	d.Conflict = conflict
 	c[conflict.Addr] = d
@@ -76,6 +82,9 @@ func (a *Announcer) handleConflict(r received) {
 	announced := len(a.schedule.entries[r.ip]) > 0
 	a.mu.Unlock()
 	if !announced { // with many addresses, the listeners do not filter
+		return
+	}
+	if !a.conflictChecks.Allow() {
 		return
 	}
 	interfaces, err := net.Interfaces()

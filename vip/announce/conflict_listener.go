@@ -18,6 +18,7 @@ import (
 	"golang.org/x/net/bpf"
 	"golang.org/x/net/ipv6"
 	"golang.org/x/sys/unix"
+	"golang.org/x/time/rate"
 
 	"vipd/vip"
 )
@@ -74,33 +75,60 @@ type received struct {
 	at    time.Time
 }
 
-// next waits for a packet. After an error the listener is unusable.
+// Anyone on the link can send ARP packets and neighbour advertisements, so their cost is limited. Both rates are per
+// second, and allow bursts of packetBurst.
+const (
+	// packetRate limits what a listener reads. The kernel drops the rest.
+	packetRate = 10_000
+	// checkRate limits the packets that are checked for a conflict, which takes several netlink requests.
+	checkRate   = 100
+	packetBurst = 1024
+)
+
+// forward passes the received packets to conflicts until ctx is done or the listener is closed.
+func (l *listener) forward(ctx context.Context, conflicts chan<- received) {
+	limiter := rate.NewLimiter(packetRate, packetBurst)
+	for limiter.Wait(ctx) == nil {
+		c, err := l.next()
+		if err != nil {
+			return
+		}
+		if c.mac == nil {
+			continue
+		}
+		select {
+		case conflicts <- c:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// next waits for a packet. The result has no MAC address if the packet is malformed. After an error the listener is
+// unusable.
 func (l *listener) next() (c received, err error) {
 	b := make([]byte, 256)
 	control := make([]byte, 64)
-	for c.mac == nil {
-		var n, size int
-		var from unix.Sockaddr
-		waitErr := l.raw.Read(func(fd uintptr) bool {
-			n, size, _, from, err = unix.Recvmsg(int(fd), b, control, 0)
-			return !errors.Is(err, unix.EAGAIN)
-		})
-		if err = errors.Join(waitErr, err); err != nil {
-			return c, err
-		}
-		if link, ok := from.(*unix.SockaddrLinklayer); ok {
-			c.index = link.Ifindex
-			c.ip, c.mac = parseARP(b[:n])
-			continue
-		}
-		var m ipv6.ControlMessage
-		if err := m.Parse(control[:size]); err != nil {
-			return c, err
-		}
-		c.index = m.IfIndex
-		c.ip, c.mac = parseAdvertisement(b[:n])
+	var n, size int
+	var from unix.Sockaddr
+	waitErr := l.raw.Read(func(fd uintptr) bool {
+		n, size, _, from, err = unix.Recvmsg(int(fd), b, control, 0)
+		return !errors.Is(err, unix.EAGAIN)
+	})
+	if err = errors.Join(waitErr, err); err != nil {
+		return c, err
 	}
 	c.at = time.Now()
+	if link, ok := from.(*unix.SockaddrLinklayer); ok {
+		c.index = link.Ifindex
+		c.ip, c.mac = parseARP(b[:n])
+		return c, nil
+	}
+	var m ipv6.ControlMessage
+	if err := m.Parse(control[:size]); err != nil {
+		return c, err
+	}
+	c.index = m.IfIndex
+	c.ip, c.mac = parseAdvertisement(b[:n])
 	return c, nil
 }
 
@@ -186,14 +214,7 @@ func (a *Announcer) listen(ctx context.Context, conflicts chan<- received) (list
 			continue
 		}
 		listeners = append(listeners, l)
-		readers.Go(func() {
-			for c, err := l.next(); err == nil && ctx.Err() == nil; c, err = l.next() {
-				select {
-				case conflicts <- c:
-				case <-ctx.Done():
-				}
-			}
-		})
+		readers.Go(func() { l.forward(ctx, conflicts) })
 	}
 	return listeners, func() {
 		for _, l := range listeners {

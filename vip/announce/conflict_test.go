@@ -30,8 +30,8 @@ func TestDefenceIsImmediateAndThenRateLimited(t *testing.T) {
 	}{
 		{0, stranger.mac, true, true},
 		{time.Millisecond, stranger.mac, false, false},
-		{9 * time.Second, other, false, true},
-		{10 * time.Second, other, true, false},
+		{9 * time.Second, other, false, false},
+		{10 * time.Second, other, true, true},
 		{19 * time.Second, other, false, false},
 		{2 * time.Minute, other, true, true},
 	} {

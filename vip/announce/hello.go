@@ -40,8 +40,7 @@ func (p HelloSocket) Send(message []byte) error {
 // Receive returns the messages that have arrived since the last call. It does not wait.
 func (p HelloSocket) Receive() (messages [][]byte) {
 	const header = 14
-	b := make([]byte, 256)
-	for frame := p.receive(b); frame != nil; frame = p.receive(b) {
+	for frame := range p.queued() {
 		if message, ours := bytes.CutPrefix(frame[min(len(frame), header):], helloMagic); ours {
 			messages = append(messages, bytes.Clone(bytes.TrimRight(message, "\x00"))) // short frames are padded
 		}

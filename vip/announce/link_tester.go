@@ -37,7 +37,7 @@ var forwarded = []bpf.Instruction{
 // Received reports whether a frame from another host has arrived since the last call. It does not block.
 func (t LinkTest) Received() bool {
 	received := false
-	for b := make([]byte, 1); t.receive(b) != nil; {
+	for range t.queued() {
 		received = true
 	}
 	return received

@@ -72,7 +72,6 @@ func (s packetSocket) probe(ctx context.Context, ips []netip.Addr, friends []net
 	next := time.NewTicker(readInterval)
 	defer next.Stop()
 	parts := slices.Collect(slices.Chunk(ips, max(probeBatch, len(ips)/readsPerRound+1)))
-	b := make([]byte, 256)
 	for i := range probeRounds * readsPerRound {
 		if part := i % readsPerRound; part < len(parts) {
 			if err := s.SendProbes(parts[part]); err != nil {
@@ -84,7 +83,7 @@ func (s packetSocket) probe(ctx context.Context, ips []netip.Addr, friends []net
 		case <-ctx.Done():
 			return rivals, ctx.Err()
 		}
-		for frame := s.receive(b); frame != nil; frame = s.receive(b) {
+		for frame := range s.queued() {
 			switch ip, by, isProbe := parseAddressUse(frame); {
 			case !slices.Contains(ips, ip) || slices.Equal(by, s.source.mac):
 			case !isProbe:

@@ -50,20 +50,28 @@ func Resolve(ctx context.Context, name string, ips []netip.Addr, virtual map[net
 	}
 	defer context.AfterFunc(ctx, func() { _ = socket.SetReadDeadline(time.Now()) })()
 	found := map[netip.Addr]net.HardwareAddr{}
-	for b := make([]byte, 256); len(found) < len(ips); {
-		n, err := socket.Read(b)
-		frame := b[:n]
-		switch {
-		case errors.Is(err, os.ErrDeadlineExceeded): // on a busy host, replies may have arrived while this process was waiting for a CPU
-			if frame = s.receive(b); frame == nil {
-				return found, ctx.Err()
-			}
-		case err != nil:
-			return nil, err
-		}
+	record := func(frame []byte) {
 		if ip, by, isProbe := parseAddressUse(frame); slices.Contains(ips, ip) && !isProbe {
 			found[ip] = by
 		}
+	}
+	buffer := make([]byte, 256)
+	for len(found) < len(ips) {
+		n, err := socket.Read(buffer)
+		if errors.Is(err, os.ErrDeadlineExceeded) {
+			// On a busy host, replies may have arrived while this process was waiting for a CPU.
+			for frame := range s.queued() {
+				record(frame)
+			}
+			if len(found) < len(ips) {
+				return found, ctx.Err()
+			}
+			break
+		}
+		if err != nil {
+			return nil, err
+		}
+		record(buffer[:n])
 	}
 	return found, nil
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"iter"
 	"net/netip"
 	"unsafe"
 
@@ -63,13 +64,22 @@ func (s packetSocket) SendProbes(ips []netip.Addr) error {
 	return nil
 }
 
-// receive reads the beginning of the next frame into b and returns it. It returns nil if no frame is waiting.
-func (s packetSocket) receive(b []byte) []byte {
-	n, err := s.transfer(unix.SYS_RECVFROM, b)
-	if err != nil {
-		return nil
+// maxQueuedFrames is how many frames queued returns at most. It is more than a socket buffer of the default size
+// holds. During a flood the buffer never becomes empty, so a reader without a limit would never finish.
+const maxQueuedFrames = 1024
+
+// queued returns the frames that have arrived, truncated to 256 bytes. It does not wait. Each frame is valid only until
+// the next one is read.
+func (s packetSocket) queued() iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		buffer := make([]byte, 256)
+		for range maxQueuedFrames {
+			n, err := s.transfer(unix.SYS_RECVFROM, buffer)
+			if err != nil || !yield(buffer[:n]) {
+				return
+			}
+		}
 	}
-	return b[:n]
 }
 
 // transfer sends or receives a frame. The system call never blocks, so it bypasses Go's scheduler, which would wake
