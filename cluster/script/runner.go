@@ -138,6 +138,8 @@ type spawn struct {
 func (r *Runner) Run(ctx context.Context) {
 	runtime.LockOSThread() // never unlocked, so the thread ends with this goroutine
 	setupErr := dropPrivileges()
+	protection := openOOMProtection("/proc/self/oom_score_adj")
+	defer protection.close()
 	for {
 		select {
 		case <-ctx.Done():
@@ -147,7 +149,7 @@ func (r *Runner) Run(ctx context.Context) {
 				request.result <- setupErr
 				continue
 			}
-			request.result <- request.cmd.Start()
+			request.result <- protection.without(request.cmd.Start)
 		}
 	}
 }
