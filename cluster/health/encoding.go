@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"compress/gzip"
 	"encoding/json"
-	"io"
 
 	"vipd/cluster/promise"
+	"vipd/cluster/spec"
 )
 
 // Limits on the size of a report's JSON, in bytes.
@@ -52,6 +52,13 @@ func decodeReport(body []byte) (r Report, err error) {
 	if err != nil {
 		return r, err
 	}
-	err = json.NewDecoder(io.LimitReader(plain, maxUnpacked)).Decode(&r)
+	// A few kilobytes can unpack to millions of elements, and a removed witness still has the key to send them.
+	if body, err = spec.ReadAll(plain, maxUnpacked); err != nil {
+		return r, err
+	}
+	if err := spec.CheckJSONSize(body); err != nil {
+		return r, err
+	}
+	err = json.Unmarshal(body, &r)
 	return r, err
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 )
@@ -77,7 +76,7 @@ func (c *CallClient) Call(ctx context.Context, address, method string, in, out a
 	defer httpResponse.Body.Close()
 
 	var response callResponse
-	if err := json.NewDecoder(io.LimitReader(httpResponse.Body, maxBodyBytes)).Decode(&response); err != nil {
+	if err := decodeBody(httpResponse.Body, maxBodyBytes, &response); err != nil {
 		return fmt.Errorf("read response of %s to %s: %w", address, method, err)
 	}
 	if response.Error != nil {

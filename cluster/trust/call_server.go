@@ -5,11 +5,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
 	"time"
 
+	"vipd/cluster/spec"
 	"vipd/cluster/state"
 )
 
@@ -21,6 +23,7 @@ const (
 	maxHeaderBytes      = 16 << 10
 
 	headerTimeout = 5 * time.Second
+	bodyTimeout   = 2 * time.Minute // to receive a request; handling it may take longer
 	idleTimeout   = 2 * time.Minute
 )
 
@@ -39,6 +42,7 @@ func ServeCalls(ctx context.Context, l net.Listener, handler http.Handler, log *
 	server := &http.Server{
 		Handler:           handler,
 		ReadHeaderTimeout: headerTimeout,
+		ReadTimeout:       bodyTimeout,
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeaderBytes,
 		ConnContext:       WithPeer,
@@ -55,12 +59,12 @@ func ServeCalls(ctx context.Context, l net.Listener, handler http.Handler, log *
 // HandleCall adapts a function to an RPC handler. In and Out are encoded as JSON.
 func HandleCall[In, Out any](method func(context.Context, In) (Out, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		limit := int64(maxBodyBytes)
+		limit := maxBodyBytes
 		if CallingWitness(r.Context()) != "" {
 			limit = maxWitnessBodyBytes
 		}
 		var in In
-		if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, limit)).Decode(&in); err != nil {
+		if err := decodeBody(r.Body, limit, &in); err != nil {
 			respondError(w, fmt.Errorf("read request: %w", err))
 			return
 		}
@@ -76,6 +80,19 @@ func HandleCall[In, Out any](method func(context.Context, In) (Out, error)) http
 		}
 		respond(w, callResponse{Result: result})
 	}
+}
+
+// decodeBody decodes the JSON of a request or response. It first checks the number of bytes and of elements, because
+// a few bytes can decode to a large structure.
+func decodeBody(body io.Reader, maxBytes int, into any) error {
+	data, err := spec.ReadAll(body, maxBytes)
+	if err != nil {
+		return err
+	}
+	if err := spec.CheckJSONSize(data); err != nil {
+		return err
+	}
+	return json.Unmarshal(data, into)
 }
 
 func respondError(w http.ResponseWriter, err error) {

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"vipd/cluster/internal/clustertest"
+	"vipd/cluster/spec"
 	"vipd/cluster/state"
 	"vipd/cluster/trust"
 )
@@ -89,5 +90,22 @@ func TestCallWithoutResponse(t *testing.T) {
 		if err == nil || errors.As(err, &answered) {
 			t.Errorf("%s: %v", what, err)
 		}
+	}
+}
+
+// Three bytes of JSON can decode to hundreds of bytes, so both sides count the elements first.
+func TestCallsWithTooManyElementsAreRejected(t *testing.T) {
+	secret := trust.NewSecret()
+	many := make([]struct{}, 50_000)
+	address := clustertest.Callee(t, secret, trust.HandleCall(func(context.Context, []question) ([]struct{}, error) {
+		return many, nil
+	}))
+	calls := clustertest.CallerOf(t, secret)
+	err := calls.Call(t.Context(), address, "ask", many, nil)
+	if err == nil || !strings.Contains(err.Error(), "read request: too large") {
+		t.Errorf("large request: got %v", err)
+	}
+	if err := calls.Call(t.Context(), address, "ask", nil, nil); !errors.Is(err, spec.ErrTooLarge) {
+		t.Errorf("large response: got %v, want %v", err, spec.ErrTooLarge)
 	}
 }

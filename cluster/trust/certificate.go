@@ -11,6 +11,8 @@ import (
 	"math/big"
 	"slices"
 	"time"
+
+	"vipd/cluster/spec"
 )
 
 // Certificates never expire, because every host has the CA's key and could issue itself a new one. They are verified
@@ -37,7 +39,8 @@ type peerID struct {
 // certifiedID returns the identity in a node's certificate. It does not verify the certificate.
 func certifiedID(leaf *x509.Certificate) (peerID, error) {
 	name := leaf.Subject
-	if leaf.IsCA || len(name.Organization) != 1 || name.CommonName == "" {
+	// The name of a peer with a former secret appears in the status, so it must not contain escape sequences.
+	if leaf.IsCA || len(name.Organization) != 1 || spec.NodeName.Check(name.CommonName) != nil {
 		return peerID{}, errors.New("certificate does not name a vipd node")
 	}
 	id := peerID{cluster: name.Organization[0], node: name.CommonName}

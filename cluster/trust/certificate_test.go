@@ -169,3 +169,12 @@ func TestFingerprint(t *testing.T) {
 		t.Error("two secrets have one fingerprint")
 	}
 }
+
+// An evicted host can still issue certificates with the former secret, and the status lists their names.
+func TestCertificateWithInvalidNameIsRejected(t *testing.T) {
+	cert, err := issue(NewSecret().authorityKey(), peerID{cluster: "c1", node: "\x1b[2J"})
+	check(t, err)
+	if id, err := certifiedID(cert.Leaf); err == nil {
+		t.Errorf("accepted the name %q", id.node)
+	}
+}

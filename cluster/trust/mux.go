@@ -34,7 +34,10 @@ const (
 	acceptRetryDelay = 50 * time.Millisecond
 )
 
-var errTooManyFailures = errors.New("too many failed handshakes from this address")
+var (
+	errTooManyFailures = errors.New("too many failed handshakes from this address")
+	errRemovedWitness  = errors.New("the certificate belongs to a removed witness")
+)
 
 // Mux shares one TCP port between application protocols. It runs the TLS handshakes and passes each connection to the
 // listener of its protocol.
@@ -130,6 +133,13 @@ func (m *Mux) admit(ctx context.Context, raw net.Conn) {
 		conn, err := m.authenticate(ctx, raw)
 		release()
 		if conn != nil {
+			if conn.revoked() {
+				// A removed witness may connect, because it has to learn of its removal. It is throttled like any
+				// other peer that is not a member, and it cannot accumulate connections.
+				m.failures.Take(source, time.Now())
+				m.rejections.Add(source, errRemovedWitness)
+				time.AfterFunc(handshakeTimeout, conn.abort)
+			}
 			m.listeners[conn.proto].deliver(conn)
 			return
 		}

@@ -106,6 +106,30 @@ func TestFailingSourceIsThrottledAndLogged(t *testing.T) {
 	diff(t, "log lines with the source", 1, strings.Count(log.String(), "from=127.0.0.1"))
 }
 
+// A removed witness still passes the handshake, but it cannot do so at will.
+func TestRemovedWitnessIsThrottled(t *testing.T) {
+	secret := NewSecret()
+	host := credentials(t, "c1", "a", secret)
+	host.SetRevocationCheck(func(string, uint64) bool { return true })
+	inner, err := net.Listen("tcp", "127.0.0.1:0")
+	check(t, err)
+	m := NewMux(inner, host, slog.New(slog.DiscardHandler), rpcProto)
+	m.failures = machine.NewRateLimiter(0.5) // a burst of one
+	check(t, m.Listener(rpcProto).Close())   // so that the Mux closes each connection after its handshake
+	runMux(t, m)
+
+	witness := witnessCredentials(t, "c1", "w", secret, 1)
+	for range 100 {
+		conn, err := witness.Dial(deadline(t), inner.Addr().String(), "a", rpcProto)
+		if err != nil {
+			return
+		}
+		requireCloses(t, conn)
+		conn.Close()
+	}
+	t.Fatal("the server still responds after 100 handshakes")
+}
+
 func TestSlowHandshakeTimesOut(t *testing.T) {
 	t.Parallel()
 	c := credentials(t, "c1", "a", NewSecret())
