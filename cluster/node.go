@@ -93,7 +93,7 @@ func (n *Node) Run(ctx context.Context) error {
 		stopServing()
 		return errors.Join(n.adviseIfUnreadable(err), listener.Close())
 	}
-	go func() { served <- api.Serve(serving, listener, n.Handlers, n.options.Access) }()
+	go func() { served <- api.Serve(serving, listener, n.Handlers, n.options.Access, n.options.Logger) }()
 	var watching sync.WaitGroup
 	watching.Go(func() {
 		if err := n.options.Links.Run(serving); serving.Err() == nil {

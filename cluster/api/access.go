@@ -32,6 +32,9 @@ func (c Caller) Name() string {
 	return id
 }
 
+// source identifies the user in connection limits and in the log.
+func (c Caller) source() string { return "user " + strconv.FormatUint(uint64(c.UID), 10) }
+
 type callerKey struct{}
 
 // CallerOf returns the caller whose request led to ctx. ok is false if there was no request.
@@ -48,13 +51,12 @@ func PeerOf(conn *net.UnixConn) (Caller, error) {
 	}
 	var cred *unix.Ucred
 	var groups []uint32
-	var failed error
+	var credErr, groupsErr error
 	err = raw.Control(func(fd uintptr) {
-		if cred, failed = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED); failed == nil {
-			groups, failed = peerGroups(fd)
-		}
+		cred, credErr = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED)
+		groups, groupsErr = peerGroups(fd)
 	})
-	if err = errors.Join(err, failed); err != nil {
+	if err = errors.Join(err, credErr, groupsErr); err != nil {
 		return Caller{}, fmt.Errorf("identify the process at the other end of the socket: %w", err)
 	}
 	return Caller{PID: int(cred.Pid), UID: cred.Uid, groups: append(groups, cred.Gid)}, nil
@@ -78,34 +80,34 @@ func peerGroups(fd uintptr) ([]uint32, error) {
 	}
 }
 
-// Access determines who may use the socket. Owner, group and mode determine who may open it, and Command who may send
-// commands. The zero value is a socket with the daemon's user and group and mode 0660.
+// Access determines who may open the socket, and who may also send commands. The zero value is a socket with mode 0660
+// that belongs to the daemon's user and group, and accepts commands only from root and that user.
 type Access struct {
-	Mode  os.FileMode // 0: 0660
-	Owner *uint32     // user of the socket; nil: the daemon's
-	Group *uint32     // nil: the daemon's
-	// Command is a group whose members may send commands, in addition to root and the daemon's own user. It may be nil.
+	Mode  os.FileMode // 0 means 0660
+	Owner *uint32     // nil means the daemon's user
+	Group *uint32     // nil means the daemon's group
+	// CommandGroup, if set, is a group whose members may also send commands. CommandGroupName is its name.
 	CommandGroup     *uint32
-	CommandGroupName string // the name of that group
-	// Only, if set, is the only user who may connect. That user has read-only access.
+	CommandGroupName string
+	// OnlyUser, if set, is the only user who may connect. That user has read-only access.
 	OnlyUser *uint32
 }
 
-func (a Access) trusts(c Caller) bool {
-	return a.OnlyUser == nil && (c.UID == 0 || int(c.UID) == os.Geteuid() || a.CommandGroup != nil && slices.Contains(c.groups, *a.CommandGroup))
+func (a Access) mayCommand(c Caller) bool {
+	if a.OnlyUser != nil {
+		return false
+	}
+	inCommandGroup := a.CommandGroup != nil && slices.Contains(c.groups, *a.CommandGroup)
+	return c.UID == 0 || int(c.UID) == os.Geteuid() || inCommandGroup
 }
 
-// refusal returns an error message for a caller who may not send commands, with the remedy.
-func (a Access) refusal(c Caller) string {
-	who := "root"
+// permissionError tells a caller who may not send commands how to get the permission.
+func (a Access) permissionError(c Caller) error {
+	remedy := "run vipctl as root, or set `command_group` in the node file to a group of users who may"
 	if a.CommandGroup != nil {
-		who += " or a member of the group " + a.CommandGroupName
+		remedy = "run vipctl as root or a member of the group " + a.CommandGroupName
 	}
-	text := fmt.Sprintf("%s may read the status but not send commands: run vipctl as %s", c.Name(), who)
-	if a.CommandGroup == nil {
-		text += ", or set `command_group` in the node file to a group of users who may"
-	}
-	return text
+	return fmt.Errorf("%s may read the status but not send commands: %s", c.Name(), remedy)
 }
 
 func (a Access) setOwnerAndMode(path string) error {
@@ -117,16 +119,17 @@ func (a Access) setOwnerAndMode(path string) error {
 		group = int(*a.Group)
 	}
 	if err := os.Lchown(path, owner, group); err != nil {
-		return fmt.Errorf("set the owner of the socket: %w; that requires root, CAP_CHOWN, or a group that the daemon's user belongs to", err)
+		return fmt.Errorf("set the owner of the socket: %w; "+
+			"that requires root, CAP_CHOWN, or a group that the daemon's user belongs to", err)
 	}
 	if err := os.Chmod(path, cmp.Or(a.Mode, 0o660)); err != nil {
-		return fmt.Errorf("restrict %s: %w", path, err)
+		return fmt.Errorf("set the mode of %s: %w", path, err)
 	}
 	return nil
 }
 
-// IsCommand reports whether a request requires the right to send commands: it changes something, reveals a secret, or writes an
-// entry to the log.
+// IsCommand reports whether a request requires the permission to send commands, because it changes something, reveals
+// a secret, or writes to the Raft log. A request type that is not listed here is a command.
 func IsCommand(request any) bool {
 	switch r := request.(type) {
 	case StatusRequest, HealthRequest, MetricsRequest, WhyRequest, SimulateRequest, EventsRequest, ChecksRequest,

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
@@ -62,7 +63,7 @@ func serveAt(t testing.TB, l net.Listener, h Handlers, access Access) (end, stop
 	t.Helper()
 	ctx, end := context.WithCancel(context.Background())
 	served := make(chan error, 1)
-	go func() { served <- Serve(ctx, l, h, access) }()
+	go func() { served <- Serve(ctx, l, h, access, slog.New(slog.DiscardHandler)) }()
 	stop = sync.OnceFunc(func() {
 		end()
 		check(t, <-served)

@@ -3,10 +3,10 @@ package api
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"sync"
@@ -17,184 +17,203 @@ import (
 	"vipd/cluster/state"
 )
 
-// line is one line of a response. A response ends with the line that has a Result or an Error.
-type line struct {
-	Progress string       `json:"progress,omitempty"`
-	Error    string       `json:"error,omitempty"`
-	Problems spec.Errors  `json:"problems,omitempty"` // of a specification, if they are the error
-	Event    *state.Event `json:"event,omitempty"`
-	Missed   bool         `json:"missed,omitempty"` // older events were deleted before they could be sent
-	Result   any          `json:"result,omitempty"`
-}
+// shutdownTimeout is how long Serve lets active requests run after its context is done.
+const shutdownTimeout = time.Second
 
-// Serve handles requests until ctx is done, and then gives active requests a second to finish.
-func Serve(ctx context.Context, l net.Listener, h Handlers, access Access) error {
-	web := &http.Server{
-		Handler: newServer(ctx, h, access).routes(), ReadHeaderTimeout: 5 * time.Second, IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeaderBytes,
+// Serve handles requests on a unix socket until ctx is done. It logs the users whose connections or requests it
+// rejects, at a limited rate.
+func Serve(ctx context.Context, l net.Listener, h Handlers, access Access, log *slog.Logger) error {
+	rejections := machine.NewRejectionLog(log, "socket")
+	httpServer := &http.Server{
+		Handler:           newServer(ctx, h, access, rejections).routes(),
+		ReadHeaderTimeout: requestTimeout,
+		IdleTimeout:       idleTimeout,
+		MaxHeaderBytes:    maxHeaderBytes,
 		ConnContext: func(ctx context.Context, conn net.Conn) context.Context {
 			return context.WithValue(ctx, callerKey{}, conn.(limitedConn).caller)
 		},
 	}
-	var stopping sync.WaitGroup
-	stopping.Go(func() {
+	var shutdown sync.WaitGroup
+	shutdown.Go(func() {
 		<-ctx.Done()
-		limited, cancel := context.WithTimeout(context.Background(), time.Second)
+		shutdownCtx, cancel := context.WithTimeout(context.Background(), shutdownTimeout)
 		defer cancel()
-		if web.Shutdown(limited) != nil {
-			web.Close()
+		if httpServer.Shutdown(shutdownCtx) != nil {
+			httpServer.Close()
 		}
 	})
-	err := web.Serve(userListener{l, access.OnlyUser, machine.NewConnectionLimiter(maxConnections, nil)})
+	err := httpServer.Serve(newUserListener(l, access, rejections))
 	if errors.Is(err, http.ErrServerClosed) {
 		err = nil
 	}
-	stopping.Wait()
+	shutdown.Wait()
 	return err
 }
 
+// server authorizes requests and passes them to their handlers.
 type server struct {
-	handlers Handlers
-	ending   context.Context //nolint:containedctx // When it is done, event streams end.
-	access   Access
-	// These semaphores limit concurrent requests, so that no user can delay lease renewals. Health requests have their
-	// own, because a load balancer must not wait for other readers. Simulations can take seconds.
-	reading, probing, simulating chan struct{}
+	handlers   Handlers
+	stopping   context.Context //nolint:containedctx // Event streams end when it is done.
+	access     Access
+	rejections *machine.RejectionLog
+
+	// The semaphores limit concurrent requests, so that no user can delay lease renewals or exhaust memory.
+	queries       semaphore // of read-only callers
+	healthQueries semaphore // separate, because a load balancer must not wait for other queries
+	largeRequests semaphore // of read-only callers; acquired before the body is read
+	simulations   semaphore // of all callers, because a simulation can take seconds
 }
 
-func newServer(ending context.Context, h Handlers, access Access) *server {
+// maxQueries is how many requests of read-only callers are handled concurrently. Most take less than a millisecond.
+const maxQueries = 2
+
+func newServer(stopping context.Context, h Handlers, access Access, rejections *machine.RejectionLog) *server {
 	return &server{
-		handlers: h, ending: ending, access: access,
-		reading: make(chan struct{}, maxReading), probing: make(chan struct{}, 1), simulating: make(chan struct{}, 1),
+		handlers:      h,
+		stopping:      stopping,
+		access:        access,
+		rejections:    rejections,
+		queries:       make(semaphore, maxQueries),
+		healthQueries: make(semaphore, 1),
+		largeRequests: make(semaphore, 1),
+		simulations:   make(semaphore, 1),
 	}
-}
-
-// maxReading is how many requests from read-only callers are handled concurrently. Most take less than a millisecond.
-const maxReading = 2
-
-// semaphore returns the semaphore that a request has to acquire, or nil if it is not limited.
-func (s *server) semaphore(verb string, trusted bool) chan struct{} {
-	switch {
-	case verb == "simulate":
-		return s.simulating
-	case trusted, verb == "events":
-		return nil
-	case verb == "health":
-		return s.probing
-	}
-	return s.reading
 }
 
 func (s *server) routes() http.Handler {
 	mux := http.NewServeMux()
-	mux.HandleFunc("POST /v1/{verb}", s.answer)
+	mux.HandleFunc("POST /v1/{verb}", s.serveRequest)
 	return mux
 }
 
-func (s *server) answer(w http.ResponseWriter, r *http.Request) {
+func (s *server) serveRequest(w http.ResponseWriter, r *http.Request) {
 	verb := r.PathValue("verb")
 	if _, known := s.handlers[verb]; !known {
 		http.NotFound(w, r)
 		return
 	}
 	w.Header().Set("Content-Type", "application/x-ndjson")
-	a := &response{w: w}
-	out, err := s.handle(a, r, verb)
+	resp := &response{w: w}
+	result, err := s.handle(resp, r, verb)
 	if err == nil {
-		err = a.put(line{Result: out})
+		err = resp.writeLine(line{Result: result})
 	}
+	// A write error below means that the client has disconnected.
 	if err != nil {
-		l := line{Error: err.Error()}
-		errors.As(err, &l.Problems)
-		_ = a.put(l) // An error means that the client has gone.
-	} else if m, is := out.(Metrics); is {
-		_ = a.send(m.Text)
+		last := line{Error: err.Error()}
+		errors.As(err, &last.Problems)
+		_ = resp.writeLine(last)
+		return
+	}
+	if metrics, ok := result.(Metrics); ok {
+		_ = resp.write(metrics.Text)
 	}
 }
 
-// handle reads a request, waits for its turn, and carries it out.
-func (s *server) handle(a *response, r *http.Request, verb string) (any, error) {
-	caller, _ := CallerOf(r.Context())
-	trusted := s.access.trusts(caller)
-	text, err := readRequest(a.w, r, trusted)
-	if err != nil {
-		return nil, fmt.Errorf("read request: %w", err)
-	}
-	if semaphore := s.semaphore(verb, trusted); semaphore != nil {
-		select {
-		case semaphore <- struct{}{}:
-			defer func() { <-semaphore }()
-		case <-r.Context().Done():
-			return nil, r.Context().Err()
-		}
-	}
-	in, err := s.handlers[verb].decode(text)
-	if err != nil {
-		return nil, fmt.Errorf("read request: %w", err)
-	}
-	if IsCommand(in) && !trusted {
-		return nil, errors.New(s.access.refusal(caller))
-	}
-	if apply, is := in.(ApplyRequest); is && !trusted {
-		apply.ReadOnly = true
-		in = apply
-	}
+// handle reads a request within the caller's limits, authorizes it, and executes it.
+func (s *server) handle(resp *response, r *http.Request, verb string) (any, error) {
 	ctx := r.Context()
-	if events, ok := in.(EventsRequest); ok { // Events are streamed until the server stops.
-		following, end := context.WithCancel(ctx)
-		defer end()
-		defer context.AfterFunc(s.ending, end)()
-		events.Each = func(e *state.Event, missed bool) error { return a.put(line{Event: e, Missed: missed}) }
-		ctx, in = following, events
-		_ = http.NewResponseController(a.w).Flush() // tells the client that there is no event yet
-	}
-	out, err := s.handlers[verb].do(ctx, in, func(text string) { _ = a.put(line{Progress: text}) })
-	if served, ok := out.(spec.Spec); ok && !trusted {
-		out, _ = served.WithoutSecrets()
-	}
-	return out, err
-}
-
-// readRequest limits the size of a request and the time for receiving each MiB of it, but not the time for handling it.
-func readRequest(w http.ResponseWriter, r *http.Request, trusted bool) ([]byte, error) {
-	controller := http.NewResponseController(w)
-	limit := int64(maxReadOnlyRequest)
-	if trusted {
-		limit = maxRequest
-	}
-	var text bytes.Buffer
-	var err error
-	for body := http.MaxBytesReader(w, r.Body, limit); err == nil; _, err = io.CopyN(&text, body, 1<<20) {
-		_ = controller.SetReadDeadline(time.Now().Add(requestTimeout))
-	}
-	if !errors.Is(err, io.EOF) { // net/http reads the rest of the request before it answers
+	caller, _ := CallerOf(ctx)
+	readOnly := !s.access.mayCommand(caller)
+	reject := func(err error) (any, error) {
+		s.rejections.Add(caller.source(), err)
 		return nil, err
 	}
-	_ = controller.SetReadDeadline(time.Time{})
-	return text.Bytes(), nil
-}
 
-type response struct {
-	w  http.ResponseWriter
-	mu sync.Mutex // progress may be reported concurrently
-}
-
-// put sends one line. It returns an error if the client is gone or does not read.
-func (a *response) put(l line) error {
-	text, err := json.Marshal(l)
+	mayBeLarge := r.ContentLength < 0 || r.ContentLength > maxSmallRequest
+	if readOnly && mayBeLarge {
+		if err := s.largeRequests.acquire(ctx); err != nil {
+			return nil, err
+		}
+		defer s.largeRequests.release()
+	}
+	body, err := readBody(resp.w, r, readOnly)
 	if err != nil {
-		return err
+		return reject(fmt.Errorf("read request: %w", err))
 	}
-	return a.send(append(text, '\n'))
+	if slots := s.semaphoreFor(verb, readOnly); slots != nil {
+		if err := slots.acquire(ctx); err != nil {
+			return nil, err
+		}
+		defer slots.release()
+	}
+	request, err := s.handlers[verb].decode(body)
+	if err != nil {
+		return reject(fmt.Errorf("read request: %w", err))
+	}
+	if readOnly && IsCommand(request) {
+		return reject(s.access.permissionError(caller))
+	}
+	return s.execute(ctx, resp, verb, request, readOnly)
 }
 
-func (a *response) send(text []byte) error {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	controller := http.NewResponseController(a.w)
-	_ = controller.SetWriteDeadline(time.Now().Add(writeTimeout))
-	defer func() { _ = controller.SetWriteDeadline(time.Time{}) }()
-	if _, err := a.w.Write(text); err != nil {
-		return err
+// semaphoreFor returns the semaphore that a request has to acquire, or nil if the request is not limited.
+func (s *server) semaphoreFor(verb string, readOnly bool) semaphore {
+	switch {
+	case verb == "simulate":
+		return s.simulations
+	case !readOnly, verb == "events":
+		return nil
+	case verb == "health":
+		return s.healthQueries
 	}
-	return controller.Flush()
+	return s.queries
 }
+
+// execute calls the handler of an authorized request. It hides passwords from read-only callers.
+func (s *server) execute(ctx context.Context, resp *response, verb string, request any, readOnly bool) (any, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	switch r := request.(type) {
+	case ApplyRequest:
+		r.ReadOnly = readOnly
+		request = r
+	case EventsRequest:
+		defer context.AfterFunc(s.stopping, cancel)()
+		r.Each = func(e *state.Event, missed bool) error { return resp.writeLine(line{Event: e, Missed: missed}) }
+		request = r
+		_ = http.NewResponseController(resp.w).Flush() // The client gets the header even if no event follows.
+	}
+	progress := func(text string) { _ = resp.writeLine(line{Progress: text}) }
+	result, err := s.handlers[verb].do(ctx, request, progress)
+	if specification, ok := result.(spec.Spec); ok && readOnly {
+		result, _ = specification.WithoutSecrets()
+	}
+	return result, err
+}
+
+// readBody limits the size of a request and the time for receiving each MiB of it, but not the time for handling it.
+func readBody(w http.ResponseWriter, r *http.Request, readOnly bool) ([]byte, error) {
+	limit := int64(maxRequest)
+	if readOnly {
+		limit = maxReadOnlyRequest
+	}
+	body := http.MaxBytesReader(w, r.Body, limit)
+	controller := http.NewResponseController(w)
+	var data bytes.Buffer
+	for {
+		_ = controller.SetReadDeadline(time.Now().Add(requestTimeout))
+		_, err := io.CopyN(&data, body, 1<<20)
+		if errors.Is(err, io.EOF) {
+			_ = controller.SetReadDeadline(time.Time{})
+			return data.Bytes(), nil
+		}
+		if err != nil {
+			return nil, err // The deadline stays set, because net/http reads the rest of the body before it responds.
+		}
+	}
+}
+
+// semaphore admits as many holders as its capacity.
+type semaphore chan struct{}
+
+func (s semaphore) acquire(ctx context.Context) error {
+	select {
+	case s <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (s semaphore) release() { <-s }

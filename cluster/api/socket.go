@@ -6,47 +6,49 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"strconv"
 	"time"
 
 	"vipd/cluster/machine"
 	"vipd/cluster/spec"
 )
 
-// Limits that keep one user of the socket from blocking the others.
+// Limits that keep one user of the socket from blocking the others. When a connection limit is reached, the user with
+// the most connections loses the oldest one.
 const (
-	maxConnections = 256 // Beyond this, the user with the most connections loses the oldest.
-	maxHeaderBytes = 16 << 10
+	maxConnections         = 256 // of callers that may send commands
+	maxReadOnlyConnections = 64  // of all other callers together
+	maxHeaderBytes         = 16 << 10
 
 	requestTimeout = 5 * time.Second // to receive a request, or each MiB of a large one
 	writeTimeout   = 5 * time.Second // to send one line of a response
 	idleTimeout    = 30 * time.Second
 )
 
-// The maximum size of a request body in bytes, for callers that may send commands and for read-only callers.
+// Limits on the size of a request body, in bytes.
 const (
-	maxRequest         = spec.MaxBackupSize + 1<<10 // the largest backup fits
+	maxRequest         = spec.MaxBackupSize + 1<<10 // enough for the largest backup
 	maxReadOnlyRequest = 1 << 20
+	maxSmallRequest    = 4 << 10 // Larger requests of read-only callers are read one at a time.
 )
 
 // Listen opens the daemon's socket. It replaces a stale socket, but fails if another daemon is listening on it.
 func Listen(path string, access Access) (net.Listener, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return nil, fmt.Errorf("make the socket's directory: %w", err)
+		return nil, fmt.Errorf("create the socket's directory: %w", err)
 	}
 	if conn, err := net.Dial("unix", path); err == nil {
 		conn.Close()
-		return nil, fmt.Errorf("listen at %s: another daemon answers there; give this one another `socket`", path)
+		return nil, fmt.Errorf("listen on %s: another daemon is using it; set a different `socket` in the node file", path)
 	}
 	if info, err := os.Lstat(path); err == nil && info.Mode().Type() != os.ModeSocket {
-		return nil, fmt.Errorf("listen at %s: a file that is not a socket is there; choose another `socket`, or remove the file", path)
+		return nil, fmt.Errorf("listen on %s: the file is not a socket; remove it, or set a different `socket`", path)
 	}
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("remove the old socket: %w", err)
+		return nil, fmt.Errorf("remove the stale socket: %w", err)
 	}
 	l, err := net.Listen("unix", path)
 	if err != nil {
-		return nil, fmt.Errorf("listen at %s: %w", path, err)
+		return nil, fmt.Errorf("listen on %s: %w", path, err)
 	}
 	if err := access.setOwnerAndMode(path); err != nil {
 		return nil, errors.Join(err, l.Close())
@@ -54,14 +56,56 @@ func Listen(path string, access Access) (net.Listener, error) {
 	return l, nil
 }
 
-// userListener accepts connections to a unix socket, identifies their users, and limits their number.
+var errWrongUser = errors.New("this socket is reserved for another user")
+
+// userListener identifies the user of each connection to a unix socket, and limits the number of connections. Callers
+// that may send commands have their own limit, so read-only callers cannot displace them.
 type userListener struct {
 	net.Listener
-	only  *uint32 // if set, the only user who may connect
-	limit *machine.ConnectionLimiter
+	access     Access
+	rejections *machine.RejectionLog
+	privileged *machine.ConnectionLimiter
+	readOnly   *machine.ConnectionLimiter
 }
 
-// userConn is a connection whose remote address is its user.
+func newUserListener(l net.Listener, access Access, rejections *machine.RejectionLog) userListener {
+	return userListener{
+		Listener:   l,
+		access:     access,
+		rejections: rejections,
+		privileged: machine.NewConnectionLimiter(maxConnections, rejections),
+		readOnly:   machine.NewConnectionLimiter(maxReadOnlyConnections, rejections),
+	}
+}
+
+// Accept implements net.Listener. Its connections have the type limitedConn.
+func (l userListener) Accept() (net.Conn, error) {
+	for {
+		conn, err := l.Listener.Accept()
+		if err != nil {
+			return nil, err
+		}
+		unixConn := conn.(*net.UnixConn)
+		caller, err := PeerOf(unixConn)
+		if err != nil { // The client has already disconnected.
+			conn.Close()
+			continue
+		}
+		if only := l.access.OnlyUser; only != nil && caller.UID != *only {
+			conn.Close()
+			l.rejections.Add(caller.source(), errWrongUser)
+			continue
+		}
+		limiter := l.readOnly
+		if l.access.mayCommand(caller) {
+			limiter = l.privileged
+		}
+		user := userConn{UnixConn: unixConn, caller: caller}
+		return limitedConn{userConn: user, release: limiter.Add(user)}, nil
+	}
+}
+
+// userConn is a connection whose remote address names its user, so that a ConnectionLimiter counts by user.
 type userConn struct {
 	*net.UnixConn
 	caller Caller
@@ -69,34 +113,17 @@ type userConn struct {
 
 // RemoteAddr implements net.Conn.
 func (c userConn) RemoteAddr() net.Addr {
-	return &net.UnixAddr{Name: "user " + strconv.FormatUint(uint64(c.caller.UID), 10), Net: "unix"}
+	return &net.UnixAddr{Name: c.caller.source(), Net: "unix"}
 }
 
+// limitedConn is a connection that counts against a limit until it is closed.
 type limitedConn struct {
 	userConn
-	leave func()
+	release func()
 }
 
 // Close implements net.Conn.
 func (c limitedConn) Close() error {
-	c.leave()
+	c.release()
 	return c.userConn.Close()
-}
-
-// Accept implements net.Listener.
-func (l userListener) Accept() (net.Conn, error) {
-	for {
-		conn, err := l.Listener.Accept()
-		if err != nil {
-			return nil, err
-		}
-		unixConn := conn.(*net.UnixConn) // Listen creates only unix sockets
-		caller, err := PeerOf(unixConn)
-		if err != nil || l.only != nil && caller.UID != *l.only { // After an error, the client is already gone.
-			conn.Close()
-			continue
-		}
-		user := userConn{unixConn, caller}
-		return limitedConn{user, l.limit.Add(user)}, nil
-	}
 }

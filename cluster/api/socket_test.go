@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -121,17 +122,54 @@ func TestHealthDoesNotWaitForOtherReaders(t *testing.T) {
 			return Metrics{}, ctx.Err()
 		})
 		Handle(h, func(context.Context, HealthRequest, Progress) (Health, error) { return Health{}, nil })
-		s := newServer(t.Context(), h, Access{})
+		s := newServer(t.Context(), h, Access{}, nil)
 		ask := func(verb string, limit time.Duration) error {
 			ctx, cancel := context.WithTimeout(context.WithValue(t.Context(), callerKey{}, Caller{UID: stranger}), limit)
 			defer cancel()
 			_, err := s.handle(&response{w: httptest.NewRecorder()}, httptest.NewRequestWithContext(ctx, "POST", "/", strings.NewReader("{}")), verb)
 			return err
 		}
-		for range maxReading {
+		for range maxQueries {
 			go func() { _ = ask("metrics", time.Minute) }()
 		}
 		synctest.Wait()
 		check(t, ask("health", time.Second))
+	})
+}
+
+// countingReader counts how many request bodies the server has started to read.
+type countingReader struct {
+	io.Reader
+	start func()
+}
+
+func (r countingReader) Read(b []byte) (int, error) {
+	r.start()
+	return r.Reader.Read(b)
+}
+
+// A read-only user cannot make the daemon buffer a large request on each connection. Small requests do not wait.
+func TestLargeReadOnlyRequestsAreReadOneAtATime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := by(func(ctx context.Context, _ ApplyRequest, _ Progress) (ApplyResult, error) {
+			<-ctx.Done()
+			return ApplyResult{}, ctx.Err()
+		})
+		Handle(h, func(context.Context, StatusRequest, Progress) (Status, error) { return Status{}, nil })
+		s := newServer(t.Context(), h, Access{}, nil)
+		ctx := context.WithValue(t.Context(), callerKey{}, Caller{UID: stranger})
+		send := func(verb string, body io.Reader) error {
+			request := httptest.NewRequestWithContext(ctx, "POST", "/", body)
+			_, err := s.handle(&response{w: httptest.NewRecorder()}, request, verb)
+			return err
+		}
+		var buffered atomic.Int32
+		for range 10 {
+			body := countingReader{strings.NewReader(`{"dry_run":true}`), sync.OnceFunc(func() { buffered.Add(1) })}
+			go func() { _ = send("apply", body) }() // The length of the body is unknown, so it counts as large.
+		}
+		synctest.Wait()
+		diff(t, "buffered requests", int32(1), buffered.Load())
+		check(t, send("status", strings.NewReader("{}")))
 	})
 }

@@ -74,7 +74,7 @@ func (w *webProcess) runOnce(ctx context.Context) error {
 		return err
 	}
 	served := make(chan error, 1)
-	go func() { served <- api.Serve(ctx, socket, w.daemon, api.Access{OnlyUser: &w.user.Uid}) }()
+	go func() { served <- api.Serve(ctx, socket, w.daemon, api.Access{OnlyUser: &w.user.Uid}, w.log) }()
 	err = w.process(ctx, passed, name)
 	end()
 	return errors.Join(err, <-served)

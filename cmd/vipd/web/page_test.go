@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"html"
 	"io"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
@@ -47,14 +48,14 @@ func (d daemon) serve(t *testing.T) (url string, stop func()) {
 	})
 	ctx, end := context.WithCancel(t.Context())
 	served := make(chan error, 1)
-	go func() { served <- api.Serve(ctx, l, h, api.Access{}) }()
+	go func() { served <- api.Serve(ctx, l, h, api.Access{}, slog.New(slog.DiscardHandler)) }()
 	stop = sync.OnceFunc(func() {
 		end()
 		if err := <-served; err != nil {
 			t.Error(err)
 		}
 	})
-	web := httptest.NewServer(routes(api.NewClient(socket, func(string) {}), Options{Open: true}))
+	web := httptest.NewServer(routes(api.NewClient(socket, func(string) {}), newGuard(Options{Open: true}, nil)))
 	t.Cleanup(func() {
 		web.Close()
 		stop()

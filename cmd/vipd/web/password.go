@@ -2,13 +2,16 @@ package web
 
 import (
 	"crypto/sha256"
+	"errors"
+	"net"
 	"net/http"
 	"net/netip"
 	"net/url"
-	"sync"
 	"sync/atomic"
 
 	"golang.org/x/crypto/bcrypt"
+
+	"vipd/cluster/machine"
 )
 
 // guard protects the page and the metrics with HTTP basic authentication. It accepts any user name.
@@ -19,20 +22,25 @@ type guard struct {
 	// verified is the SHA-256 of the correct password, once it has been presented. Clients that know the password
 	// then neither pay for bcrypt nor queue behind wrong guesses.
 	verified atomic.Pointer[[sha256.Size]byte]
-	bcryptMu sync.Mutex // limits guessing to one CPU
+	// hashing is a semaphore that limits guessing to one CPU.
+	hashing    chan struct{}
+	rejections *machine.RejectionLog
 }
 
-func newGuard(o Options) *guard { return &guard{open: o.Open, hash: []byte(o.Password)} }
+var errWrongPassword = errors.New("wrong password")
+
+func newGuard(o Options, rejections *machine.RejectionLog) *guard {
+	return &guard{open: o.Open, hash: []byte(o.Password), hashing: make(chan struct{}, 1), rejections: rejections}
+}
 
 // protect returns a handler that calls next only for authorized clients.
 func (g *guard) protect(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		_, password, _ := r.BasicAuth()
 		switch {
 		case g.open && !isLocalName(r.Host):
 			http.Error(w, "Without a password, this page is served only under an IP address or localhost. "+
 				"Set `password` in the `http` section of the node file.", http.StatusForbidden)
-		case g.open || g.matches(password):
+		case g.open || g.hasPassword(r):
 			next(w, r)
 		case len(g.hash) == 0:
 			http.Error(w, "Without a password, other hosts can see only /healthz and /holds/GROUP. "+
@@ -44,7 +52,9 @@ func (g *guard) protect(next http.HandlerFunc) http.HandlerFunc {
 	}
 }
 
-func (g *guard) matches(password string) bool {
+// hasPassword reports whether a request carries the correct password.
+func (g *guard) hasPassword(r *http.Request) bool {
+	_, password, _ := r.BasicAuth()
 	if password == "" || len(g.hash) == 0 {
 		return false
 	}
@@ -52,9 +62,15 @@ func (g *guard) matches(password string) bool {
 	if verified := g.verified.Load(); verified != nil && *verified == sum {
 		return true
 	}
-	g.bcryptMu.Lock()
-	defer g.bcryptMu.Unlock()
+	select {
+	case g.hashing <- struct{}{}:
+		defer func() { <-g.hashing }()
+	case <-r.Context().Done():
+		return false // Otherwise the guesses of closed connections would pile up without limit.
+	}
 	if bcrypt.CompareHashAndPassword(g.hash, []byte(password)) != nil {
+		source, _, _ := net.SplitHostPort(r.RemoteAddr)
+		g.rejections.Add(source, errWrongPassword)
 		return false
 	}
 	g.verified.Store(&sum)

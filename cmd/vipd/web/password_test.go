@@ -1,6 +1,7 @@
 package web
 
 import (
+	"context"
 	"net/http"
 	"net/http/httptest"
 	"testing"
@@ -9,7 +10,7 @@ import (
 )
 
 func TestOpenPageResistsDNSRebinding(t *testing.T) {
-	handler := newGuard(Options{Open: true}).protect(func(http.ResponseWriter, *http.Request) {})
+	handler := newGuard(Options{Open: true}, nil).protect(func(http.ResponseWriter, *http.Request) {})
 	for host, want := range map[string]int{"127.0.0.1:7948": 200, "[::1]:7948": 200, "rebound.example:7948": 403} {
 		w := httptest.NewRecorder()
 		handler(w, httptest.NewRequest(http.MethodGet, "http://"+host+"/", nil))
@@ -38,7 +39,7 @@ func TestPassword(t *testing.T) {
 		{"right", Options{Password: string(hash)}, "sesame", 200},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			h := newGuard(c.o).protect(func(http.ResponseWriter, *http.Request) {})
+			h := newGuard(c.o, nil).protect(func(http.ResponseWriter, *http.Request) {})
 			for range 2 { // the second time it is remembered
 				w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "http://localhost:7948/", nil)
 				if c.password != "" {
@@ -49,5 +50,18 @@ func TestPassword(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// A client that sends a guess and disconnects leaves nothing behind in the queue for bcrypt.
+func TestGuessOfClosedConnectionIsDropped(t *testing.T) {
+	g := newGuard(Options{Password: "a hash"}, nil)
+	g.hashing <- struct{}{} // Another guess is being checked.
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	r := httptest.NewRequestWithContext(ctx, http.MethodGet, "/", nil)
+	r.SetBasicAuth("", "guess")
+	if g.hasPassword(r) {
+		t.Error("the guess was accepted")
 	}
 }
