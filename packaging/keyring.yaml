@@ -1,4 +1,5 @@
-# The package that brings the repository's keys and address, so that new ones arrive as any upgrade does. See packaging/repository.
+# The package with the repository's keys and URL, so that hosts get new ones as an ordinary upgrade. packaging/repository
+# builds it.
 name: vipd-archive-keyring
 arch: all
 platform: linux
@@ -6,11 +7,12 @@ version: ${VERSION}
 version_schema: none
 section: misc
 priority: optional
-maintainer: The vipd authors
+maintainer: ${MAINTAINER}
 license: Apache-2.0
 description: |
-  keys and address of vipd's packages
-  With this package, apt and dnf find new versions of vipd, and accept only what its authors have signed.
+  signing keys and URL of the vipd repository
+  With this package, apt and dnf find new versions of vipd and verify their
+  signatures.
 rpm:
   buildhost: localhost
 contents:

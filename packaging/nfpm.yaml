@@ -1,4 +1,4 @@
-# The .deb and the .rpm, of what `make install` puts into bin/root. See `make package`.
+# The configuration of nfpm for the .deb and the .rpm. packaging/build puts their files into bin/root.
 name: vipd
 arch: ${ARCH}
 platform: linux
@@ -6,14 +6,16 @@ version: ${VERSION}
 version_schema: none
 section: net
 priority: optional
-maintainer: The vipd authors
+maintainer: ${MAINTAINER}
 license: Apache-2.0
 description: |
-  keeps virtual IP addresses alive on a group of hosts
-  The hosts agree by Raft who holds each group of addresses; a lease that the
-  kernel enforces makes sure that no two of them ever answer for one address.
+  virtual IP failover without split brain
+  vipd keeps virtual IP addresses available on a cluster of Linux hosts, and is
+  an alternative to keepalived. The hosts use Raft to choose the holder of each
+  address. A quorum lease, enforced by the kernel, ensures that two hosts never
+  serve the same address.
 rpm:
-  buildhost: localhost # else that of the machine, and no two machines would build the same package
+  buildhost: localhost # The default is the real host name, which would make the build irreproducible.
 overrides:
   deb:
     depends: [passwd]
@@ -30,6 +32,9 @@ overrides:
       postremove: packaging/rpm/postun
 contents:
 - {src: bin/root/usr, dst: /usr, type: tree}
-# No node file: where there is another one, dpkg would ask which to keep, and fail if nobody answers.
+- {src: bin/root/changelog.gz, dst: /usr/share/doc/vipd/changelog.gz, packager: deb}
+- {src: bin/root/copyright, dst: /usr/share/doc/vipd/copyright, packager: deb}
+- {src: bin/root/lintian-overrides, dst: /usr/share/lintian/overrides/vipd, packager: deb}
+# The package has no node file. If the host already had one, dpkg would prompt, and unattended installations would fail.
 - {dst: /etc/vipd, type: dir, file_info: {mode: 0755}}
 - {dst: /etc/vipd/scripts, type: dir, file_info: {mode: 0755}}

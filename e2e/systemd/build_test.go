@@ -129,7 +129,7 @@ func (c checkout) refusesOtherBytes() {
 		c.Fatal(err)
 	}
 	out, err := c.try("make", "-C", c.dir, "repository", "REPOSITORY="+c.repository, "URL="+repositoryURL, "KEY=vipd-old")
-	if err == nil || !strings.Contains(out, "was published with other bytes") {
+	if err == nil || !strings.Contains(out, "was already published with different contents") {
 		c.Errorf("other bytes under an old name: %v\n%s", err, out)
 	}
 }

@@ -1,5 +1,5 @@
-# vipd as a static pod, where no packages can be installed: /etc/kubernetes/manifests/vipd.yaml on each host of the control plane.
-# The host's /etc/vipd has the node file, vipd.yaml.
+# A static pod for hosts on which you cannot install packages. Save it as /etc/kubernetes/manifests/vipd.yaml on each
+# control plane node. The pod reads the host's /etc/vipd/vipd.yaml.
 apiVersion: v1
 kind: Pod
 metadata: {name: vipd, namespace: kube-system}

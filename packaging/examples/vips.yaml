@@ -1,4 +1,4 @@
-# What a cluster serves: `vipctl apply -f FILE` on any of its nodes. All keys: `vipctl apply --help`.
+# An example specification. Apply it on any host with `vipctl apply -f FILE`; `vipctl apply --help` lists all keys.
 groups:
 - name: web
   interface: eth0

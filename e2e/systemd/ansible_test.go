@@ -1,0 +1,67 @@
+package systemd
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+)
+
+// playbook runs the guide's playbook on host3.
+const playbook = "cd ~/cluster && ansible-playbook -i inventory vipd.yml "
+
+// The guide forms a cluster from bare hosts. The later steps check what its section "Change the cluster" promises.
+func TestLongAnsibleGuide(t *testing.T) {
+	s := newScenario(t, debianForGuides, builtPackage(t))
+	s.Timeout = 10 * time.Minute // Ansible is slow on a busy machine.
+	s.each((*host).boot)
+	s.prepareForAnsible()
+	s.part("guide", s.page("docs/guides/ansible.md").follow)
+	s.part("restart", s.restartWithAnsible)
+	s.part("limit", s.joinWithAnsible)
+}
+
+// prepareForAnsible provides what the guide assumes: open ports, python3-apt, and SSH access from host3.
+func (s *scenario) prepareForAnsible() {
+	publicKey := s.hosts[2].run(`set -e
+		ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519
+		echo 'StrictHostKeyChecking accept-new' >~/.ssh/config
+		cat ~/.ssh/id_ed25519.pub`)
+	s.each(func(h *host) {
+		h.run(interactiveShell + "nft flush ruleset; apt install -y python3-apt")
+		h.input("mkdir -p ~/.ssh && cat >~/.ssh/authorized_keys", publicKey)
+	})
+}
+
+// A key of the node file that needs a restart takes effect on all nodes, and the VIP stays where it is.
+func (s *scenario) restartWithAnsible() {
+	control := s.hosts[2]
+	control.run(`echo '    vipd_node_file: {log: {format: json}}' >>~/cluster/vipd.yml`)
+	if report := control.run(playbook + "--check"); !strings.Contains(report, "changed=1") {
+		s.Errorf("--check does not report the change:\n%s", report)
+	}
+	s.each(func(h *host) { h.run("! grep json /etc/vipd/vipd.yaml") })
+
+	w := s.watch()
+	control.run(playbook)
+	s.each(func(h *host) { h.run(`journalctl -u vipd | grep '"msg":"ready"'`) })
+	seen := w.Report()
+	if changes := seen.Address(virtual).Changes; len(changes) > 0 {
+		s.Errorf("the VIP moved: %+v", changes)
+	}
+}
+
+// A run that is limited to a new host never creates a second cluster, even if the members are unreachable.
+func (s *scenario) joinWithAnsible() {
+	member, newcomer, control := s.hosts[0], s.hosts[1], s.hosts[2]
+	newcomer.run("vipctl leave")
+
+	member.run("systemctl stop ssh")
+	control.run("rm -rf ~/.ansible/cp") // Ansible's open SSH connections
+	control.run(playbook + "--limit host2 | grep 'No response from: host1'")
+	newcomer.run("vipctl status | grep not_in_cluster")
+
+	member.run("systemctl start ssh")
+	control.run(playbook + "--limit host2")
+	member.expect("vipctl status", regexp.MustCompile("One node can fail without an outage"))
+}

@@ -1,0 +1,29 @@
+argument_specs:
+  main:
+    short_description: Install vipd, form a cluster and apply its specification
+    options:
+      vipd_group:
+        description: The inventory group that lists all nodes of the cluster, including witnesses.
+        type: str
+        default: vipd
+      vipd_package:
+        description: The path of a .deb or .rpm on the control machine. If it is empty, vipd comes from the node's repositories.
+        type: str
+        default: ""
+      vipd_witness:
+        description: Whether the node only votes. Set it in the inventory, because other nodes read it too.
+        type: bool
+        default: false
+      vipd_node_file:
+        description: The contents of /etc/vipd/vipd.yaml; see vipd.yaml(5).
+        type: dict
+        default: {}
+      vipd_profile:
+        description: The lease profile of a new cluster. Use `vipctl profile` to change it later.
+        type: str
+        choices: [lan, fast, wan]
+        default: lan
+      vipd_specification:
+        description: The cluster's groups and checks, as for `vipctl apply`. If it is empty, the role leaves them alone.
+        type: dict
+        default: {}

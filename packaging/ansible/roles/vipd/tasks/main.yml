@@ -1,0 +1,25 @@
+- name: Check the inventory
+  ansible.builtin.assert:
+    that: inventory_hostname in groups.get(vipd_group, [])
+    fail_msg: "{{ inventory_hostname }} is not in the inventory group {{ vipd_group }}; add it, or set vipd_group"
+    quiet: true
+
+- name: Install vipd
+  ansible.builtin.import_tasks: install.yml
+
+- name: Configure and start the daemon
+  ansible.builtin.import_tasks: service.yml
+
+- name: Form the cluster
+  ansible.builtin.import_tasks: cluster.yml
+
+- name: Apply the specification
+  ansible.builtin.command:
+    cmd: vipctl apply -f - -o json {{ '--dry-run' if ansible_check_mode else '' }}
+    stdin: "{{ vipd_specification | to_nice_yaml }}"
+  when: vipd_specification | length > 0
+  run_once: true
+  delegate_to: "{{ vipd_member }}"
+  check_mode: false
+  register: vipd_applied
+  changed_when: vipd_applied.rc == 0 and (vipd_applied.stdout | from_json).diff.changed
