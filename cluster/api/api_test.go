@@ -226,7 +226,7 @@ func TestSecondDaemonAtOneSocket(t *testing.T) {
 	if l, err := Listen(socket, Access{}); err == nil {
 		l.Close()
 		t.Fatal("two daemons at one socket")
-	} else if !strings.Contains(err.Error(), "another daemon answers there") {
+	} else if !strings.Contains(err.Error(), "another daemon is using it") {
 		t.Fatalf("refused with %v", err)
 	}
 	got, err := Call(bounded(t), NewClient(socket, func(string) {}), MoveRequest{})
