@@ -10,9 +10,9 @@ import (
 	"fmt"
 	"math/big"
 	"slices"
+	"strings"
 	"time"
-
-	"vipd/cluster/spec"
+	"unicode"
 )
 
 // Certificates never expire, because every host has the CA's key and could issue itself a new one. They are verified
@@ -40,7 +40,8 @@ type peerID struct {
 func certifiedID(leaf *x509.Certificate) (peerID, error) {
 	name := leaf.Subject
 	// The name of a peer with a former secret appears in the status, so it must not contain escape sequences.
-	if leaf.IsCA || len(name.Organization) != 1 || spec.NodeName.Check(name.CommonName) != nil {
+	validName := name.CommonName != "" && !strings.ContainsFunc(name.CommonName, unicode.IsControl)
+	if leaf.IsCA || len(name.Organization) != 1 || !validName {
 		return peerID{}, errors.New("certificate does not name a vipd node")
 	}
 	id := peerID{cluster: name.Organization[0], node: name.CommonName}
