@@ -17,13 +17,13 @@ import (
 // The host in `advertise` may be a name. This node resolves it, so that its peers need no DNS. They learn of a new
 // address as they would if the host itself had moved.
 const (
-	lookUpInterval = time.Minute
-	lookUpTimeout  = 5 * time.Second
+	resolveInterval = time.Minute
+	resolveTimeout  = 5 * time.Second
 )
 
 // followAdvertised moves the member whenever the name in `advertise` resolves to a new address, until ctx ends.
 func (n *Node) followAdvertised(ctx context.Context) {
-	for n.options.Advertise != "" && loop.Sleep(ctx, lookUpInterval) {
+	for n.options.Advertise != "" && loop.Sleep(ctx, resolveInterval) {
 		n.checkAdvertised(ctx)
 	}
 }
@@ -51,7 +51,7 @@ func (n *Node) awaitAdvertised(ctx context.Context, progress api.Progress) error
 
 // lookUp resolves `advertise`, and moves the member if the address has changed.
 func (n *Node) lookUp(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, lookUpTimeout)
+	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
 	host, text, err := net.SplitHostPort(n.options.Advertise)
 	if err != nil {
@@ -67,7 +67,8 @@ func (n *Node) lookUp(ctx context.Context) error {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if now := n.options.Advertised; int(now.Port()) != int(port) || !slices.Contains(ips, now.Addr()) {
+	current := n.options.Advertised
+	if current.Port() != uint16(port) || !slices.Contains(ips, current.Addr()) {
 		n.advertiseAt(netip.AddrPortFrom(ips[0], uint16(port)))
 	}
 	return nil

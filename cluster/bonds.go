@@ -37,8 +37,13 @@ func (n *Node) Bonds(_ context.Context, r api.BondsRequest, _ api.Progress) (api
 
 func bondStatus(v bond.MonitoredLink, groups []string, history bool) api.BondStatus {
 	s := api.BondStatus{
-		Status: v.Status, InFile: v.InFile, Usable: v.Usable(), Problem: v.Problem,
-		Groups: append([]string{}, groups...), Findings: append([]bond.Finding{}, bond.Diagnose(v.Status)...), // not nil, for JSON
+		Status:  v.Status,
+		InFile:  v.InFile,
+		Usable:  v.Usable(),
+		Problem: v.Problem,
+		// Empty lists must be [] in JSON, not null.
+		Groups:   append([]string{}, groups...),
+		Findings: append([]bond.Finding{}, bond.Diagnose(v.Status)...),
 	}
 	if v.Health.Unfit {
 		s.Ineligible = v.Health.Reason
@@ -50,7 +55,7 @@ func bondStatus(v bond.MonitoredLink, groups []string, history bool) api.BondSta
 	return s
 }
 
-// groupsOn returns which groups have addresses on each link, or on an interface above it.
+// groupsOn returns, for each link, the groups that have addresses on it or on an interface above it, such as a VLAN.
 func (n *Node) groupsOn(views []bond.MonitoredLink) map[string][]string {
 	on := map[string][]string{}
 	m := n.current()
@@ -80,14 +85,14 @@ func (n *Node) BondPlan(context.Context, api.BondPlanRequest, api.Progress) (api
 	return api.BondPlan{Bonds: bond.PlanAll(configs)}, err
 }
 
-// BondApply changes the bonds to match the node file. If the node had a lease before and cannot renew it afterwards, the
-// change is rolled back.
+// BondApply changes the bonds to match the node file. If the node had a lease before and cannot renew it afterwards,
+// the change is rolled back.
 func (n *Node) BondApply(ctx context.Context, r api.BondApplyRequest, progress api.Progress) (api.BondPlan, error) {
 	configs, err := n.options.Bonds()
 	if err != nil {
 		return api.BondPlan{}, err
 	}
-	// The change may disconnect the caller. It is completed or undone in any case.
+	// The change may disconnect the caller, but must still be completed or rolled back.
 	ctx = context.WithoutCancel(ctx)
 	m := n.current()
 	hadLease := m.HasLease()
@@ -104,16 +109,17 @@ func (n *Node) BondApply(ctx context.Context, r api.BondApplyRequest, progress a
 	return api.BondPlan{Bonds: steps}, err
 }
 
-// awaitRenewal waits until this node has renewed its lease. The old lease proves nothing, because it outlasts a cut cable.
-func awaitRenewal(ctx context.Context, m *member.Member, limit time.Duration) error {
+// awaitRenewal waits for a lease renewal that was sent after the call. The current lease proves nothing, because it
+// remains valid for a while after connectivity is lost.
+func awaitRenewal(ctx context.Context, m *member.Member, timeout time.Duration) error {
 	renewed := m.Clock.Now().Add(m.View().Profile.Lease)
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for m.Keeper.Status().Expiry.Before(renewed) {
 		if !loop.Sleep(ctx, renewalPollInterval) {
 			return fmt.Errorf("this node lost quorum for %v after the change, so the change was undone; "+
 				"the node file still contains it, but a restart of vipd will not apply it; "+
-				"check the cables and the switch, or use --confirm-within 0 to keep the change anyway", limit)
+				"check the cables and the switch, or use --confirm-within 0 to keep the change anyway", timeout)
 		}
 	}
 	return nil
@@ -130,7 +136,7 @@ func (n *Node) BondFailover(ctx context.Context, r api.BondFailoverRequest, _ ap
 	return api.None{}, err
 }
 
-// Reload has the daemon read its node file again.
+// Reload makes the daemon read its node file again.
 func (n *Node) Reload(ctx context.Context, _ api.ReloadRequest, progress api.Progress) (api.Reloaded, error) {
 	if n.options.Reload == nil {
 		return api.Reloaded{}, errors.New("this daemon has no node file")

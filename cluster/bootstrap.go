@@ -21,8 +21,8 @@ import (
 // bootstrapTimeout limits one attempt to create or join a cluster.
 const bootstrapTimeout = 30 * time.Second
 
-// bootstrap creates or joins a cluster as the node file or the start token says, whenever this host has none, until
-// ctx ends.
+// bootstrap creates or joins a cluster according to the node file or the start token, whenever this host belongs to
+// none. It returns when ctx is done.
 func (n *Node) bootstrap(ctx context.Context) {
 	if n.options.Bootstrap == nil {
 		return
@@ -74,7 +74,8 @@ func (n *Node) bootstrapStep(ctx context.Context) (waits string, err error) {
 	}
 	n.mu.Lock()
 	inactive := n.inactive != nil && !isOfLaterGeneration(c.Token, n.inactive.ClusterID)
-	if n.member.Load() != nil || inactive || n.blocked.Load() != nil {
+	hasCluster := n.member.Load() != nil || inactive || n.blocked.Load() != nil
+	if hasCluster {
 		n.mu.Unlock()
 		return "", nil
 	}
@@ -87,8 +88,8 @@ func (n *Node) bootstrapStep(ctx context.Context) (waits string, err error) {
 	if err != nil {
 		return "", err
 	}
-	answers := port.Ask(ctx)
-	d := membership.DecideBootstrap(port.At.Addr(), c.Hosts, answers)
+	responses := port.Ask(ctx)
+	d := membership.DecideBootstrap(port.At.Addr(), c.Hosts, responses)
 	ctx, cancel := context.WithTimeout(ctx, bootstrapTimeout)
 	defer cancel()
 	progress := func(text string) { n.options.Logger.Info("bootstrap: " + text) }
@@ -96,7 +97,7 @@ func (n *Node) bootstrapStep(ctx context.Context) (waits string, err error) {
 	case d.Join != "":
 		waits = "cluster " + d.Join + " to admit this node"
 		n.noteBootstrapping(slog.LevelInfo, waits)
-		err = n.joinListed(ctx, c, d.Join, answers, progress)
+		err = n.joinListed(ctx, c, d.Join, responses, progress)
 	case d.Found:
 		waits = "the new cluster's first lease"
 		n.noteBootstrapping(slog.LevelInfo, waits)
@@ -132,7 +133,9 @@ func (n *Node) startDiscovery(c membership.BootstrapConfig) (*membership.Discove
 	}
 	n.stopDiscovery()
 	var err error
-	n.discovery, err = membership.StartDiscovery(membership.DiscoveryOptions{BootstrapConfig: c, Name: n.options.Name, At: at, Network: n.options.Network, Log: n.options.Logger})
+	n.discovery, err = membership.StartDiscovery(membership.DiscoveryOptions{
+		BootstrapConfig: c, Name: n.options.Name, At: at, Network: n.options.Network, Log: n.options.Logger,
+	})
 	return n.discovery, err
 }
 
@@ -146,25 +149,28 @@ func (n *Node) stopDiscovery() {
 
 // joinListed joins the cluster that the listed hosts belong to. If this host was a member before it lost its disk, it
 // replaces its former self.
-func (n *Node) joinListed(ctx context.Context, c membership.BootstrapConfig, cluster string, answers map[netip.Addr]membership.DiscoveryResult, progress api.Progress) error {
+func (n *Node) joinListed(
+	ctx context.Context, c membership.BootstrapConfig, cluster string,
+	responses map[netip.Addr]membership.DiscoveryResult, progress api.Progress,
+) error {
 	n.mu.Lock()
-	here := n.options
+	local := n.options
 	n.mu.Unlock()
-	id := storage.Identity{Node: here.Name, ClusterID: cluster, Secret: c.Secret.Bytes()}
-	credentials, err := trust.NewCredentials(here.Dial, cluster, id.Node, c.Secret)
+	id := storage.Identity{Node: local.Name, ClusterID: cluster, Secret: c.Secret.Bytes()}
+	credentials, err := trust.NewCredentials(local.Dial, cluster, id.Node, c.Secret)
 	if err != nil {
 		return err
 	}
 	calls := trust.NewCallClient(credentials, "")
 	defer calls.Close()
-	for host, a := range answers {
-		if a.Cluster != cluster {
+	for host, response := range responses {
+		if response.Cluster != cluster {
 			continue
 		}
-		there := here
-		there.Listen = host
-		id.Peers = append(id.Peers, storage.Peer{Gossip: there.GossipAddress(), Address: there.ClusterAddress()})
-		former, err := membership.FormerDataDirID(ctx, calls, there.ClusterAddress(), here.Name, here.ClusterAddress())
+		peer := local // All listed hosts use the same ports.
+		peer.Listen = host
+		id.Peers = append(id.Peers, storage.Peer{Gossip: peer.GossipAddress(), Address: peer.ClusterAddress()})
+		former, err := membership.FormerDataDirID(ctx, calls, peer.ClusterAddress(), local.Name, local.ClusterAddress())
 		if err != nil {
 			progress("cannot ask " + host.String() + " for this host's previous data directory: " + err.Error())
 		}
@@ -203,7 +209,7 @@ func (n *Node) serveFirst(ctx context.Context, m *member.Member) (waits string, 
 	// later.
 	_, err = api.Call(ctx, n, api.ApplyRequest{Groups: s.Groups, Checks: s.Checks, Revision: new(uint64), Force: true})
 	if errors.Is(err, state.ErrSpecChanged) {
-		err = nil // another member was first
+		err = nil // Another member has applied it already.
 	}
 	return "", err
 }

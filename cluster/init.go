@@ -24,7 +24,7 @@ func (n *Node) Init(ctx context.Context, r api.InitRequest, progress api.Progres
 		}
 	}
 	if m := n.current(); m != nil {
-		return foundedAlready(ctx, m)
+		return initAgain(ctx, m)
 	}
 	if n.bootstrapping.Load() != nil {
 		return api.MemberResult{}, errors.New("this host gets its cluster from the `cluster` section of its node file; " +
@@ -37,9 +37,12 @@ func (n *Node) Init(ctx context.Context, r api.InitRequest, progress api.Progres
 }
 
 // create makes this node the first member of a new cluster.
-func (n *Node) create(ctx context.Context, secret trust.Secret, profile state.Profile, progress api.Progress) (api.MemberResult, error) {
+func (n *Node) create(
+	ctx context.Context, secret trust.Secret, profile state.Profile, progress api.Progress,
+) (api.MemberResult, error) {
 	id := storage.Identity{
-		Node: n.options.Name, ClusterID: fmt.Sprintf("%016x", rand.Uint64()), Secret: secret.Bytes(), RequestedBy: leader.CommandBy(ctx, n.options.Name),
+		Node: n.options.Name, ClusterID: fmt.Sprintf("%016x", rand.Uint64()), Secret: secret.Bytes(),
+		RequestedBy: leader.CommandBy(ctx, n.options.Name),
 	}
 	m, err := n.begin(id, &profile)
 	if err != nil {
@@ -52,9 +55,9 @@ func (n *Node) create(ctx context.Context, secret trust.Secret, profile state.Pr
 	return api.MemberResult{Cluster: id.ClusterID, Node: m.Self.Node}, nil
 }
 
-// foundedAlready handles `vipctl init` on a member. It changes nothing and succeeds, so that automation can run the
-// command again. A node that is still alone first waits for its lease, in case an earlier init was interrupted.
-func foundedAlready(ctx context.Context, m *member.Member) (api.MemberResult, error) {
+// initAgain handles `vipctl init` on a member. It changes nothing and succeeds, so that the command is idempotent. A
+// node that is still alone first waits for its lease, in case an earlier init was interrupted.
+func initAgain(ctx context.Context, m *member.Member) (api.MemberResult, error) {
 	if len(m.Peers.List()) == 0 {
 		if err := m.WaitLease(ctx); err != nil {
 			return api.MemberResult{}, fmt.Errorf("this node is already a member of cluster %s, but has no lease yet: %w",

@@ -66,7 +66,7 @@ func (n *Node) Join(ctx context.Context, r api.JoinRequest, progress api.Progres
 		return api.MemberResult{}, err
 	}
 	if m != nil {
-		progress("this node was removed, or the cluster was recovered without it; joining anew")
+		progress("this node was removed, or the cluster was recovered without it; joining as a new member")
 		if err := n.abandon(); err != nil {
 			return api.MemberResult{}, err
 		}
@@ -174,7 +174,9 @@ func checkNoOtherVRRP(force bool) error {
 //
 // With retry, it keeps trying after a refusal until ctx is done. The cluster may first have to declare this host's
 // previous data directory failed.
-func (n *Node) enter(ctx context.Context, id storage.Identity, retry bool, progress api.Progress) (api.MemberResult, error) {
+func (n *Node) enter(
+	ctx context.Context, id storage.Identity, retry bool, progress api.Progress,
+) (api.MemberResult, error) {
 	m, err := n.begin(id, nil)
 	if err != nil {
 		return api.MemberResult{}, err

@@ -6,10 +6,11 @@ import (
 	"fmt"
 
 	"vipd/cluster/api"
+	"vipd/cluster/member"
 	"vipd/cluster/placement"
 )
 
-// Leave makes this node leave its cluster.
+// Leave removes this node from its cluster, deletes the cluster's data and removes the fence. The daemon keeps running.
 func (n *Node) Leave(ctx context.Context, r api.LeaveRequest, progress api.Progress) (api.None, error) {
 	m := n.current()
 	if w := n.blocked.Load(); w != nil {
@@ -18,37 +19,60 @@ func (n *Node) Leave(ctx context.Context, r api.LeaveRequest, progress api.Progr
 	if m == nil {
 		return api.None{}, errors.Join(n.abandon(), n.removeFence())
 	}
-	if copies := m.ForeignAddresses(); len(copies) > 0 && len(m.View().Nodes) > 1 && !r.Force {
-		c := copies[0]
-		return api.None{}, fmt.Errorf("%s is on %s of this host, and vipd did not put it there: once the node has left, the host would answer for it in addition to "+
-			"the holder; remove it from the host's configuration, and from the interface with `%s`; or use --force",
-			c.First.Addr(), c.Interface, c.Removal())
+	if !r.Force {
+		if err := checkNoForeignAddresses(m); err != nil {
+			return api.None{}, err
+		}
 	}
-	switch {
-	case m.Keyring.Outdated() && r.Force:
-	case m.Keyring.Outdated():
-		return api.None{}, errors.New("the cluster's secret was rotated while this node was off, so it cannot ask the others to remove it; use --force " +
-			"to forget the cluster here, and `vipctl remove " + m.Self.Node + "` on a member; or let it join again: `vipctl token` on a member, `vipctl join -` here")
-	case m.RemovedByOthers(ctx):
-	case len(m.View().Nodes) > 1:
-		if err := placement.CheckRemovable(m.View(), m.Self.Node); err != nil {
-			return api.None{}, err
-		}
-		if !r.Force {
-			if err := n.admin.CheckLeave(m); err != nil {
-				return api.None{}, err
-			}
-		}
-		if err := m.Leave(ctx, progress); err != nil {
-			return api.None{}, err
-		}
-	case !r.Force && len(m.View().Nodes) == 0:
-		return api.None{}, errors.New("this node has not heard yet who is in the cluster, as after a start without a leader; try again, or use --force to " +
-			"forget the cluster here, and `vipctl remove " + m.Self.Node + "` on a member")
-	case !r.Force:
-		return api.None{}, fmt.Errorf("this is the last node of cluster %s: its groups would be gone with it; use --force to dissolve the cluster", m.Identity.ClusterID)
+	if err := n.deregister(ctx, m, r.Force, progress); err != nil {
+		return api.None{}, err
 	}
 	return api.None{}, errors.Join(n.options.Dir.SetLeft(true), n.abandon(), n.removeFence())
+}
+
+// checkNoForeignAddresses fails if another program has added a virtual IP to this host. Only the fence keeps the host
+// from serving that address beside its holder.
+func checkNoForeignAddresses(m *member.Member) error {
+	foreign := m.ForeignAddresses()
+	if len(foreign) == 0 || len(m.View().Nodes) <= 1 {
+		return nil
+	}
+	first := foreign[0]
+	return fmt.Errorf("%s is on %s of this host, but vipd did not add it, so leaving would cause split brain; "+
+		"remove it from the host's configuration and run `%s`, or use --force",
+		first.First.Addr(), first.Interface, first.Removal())
+}
+
+// deregister has the other members remove this node. If they cannot be asked, or there are none, it succeeds only with
+// force.
+func (n *Node) deregister(ctx context.Context, m *member.Member, force bool, progress api.Progress) error {
+	switch {
+	case m.Keyring.Outdated() && force:
+		return nil
+	case m.Keyring.Outdated():
+		return fmt.Errorf("this node missed a rotation of the cluster secret, so it cannot ask the other members "+
+			"to remove it; use --force here and run `vipctl remove %s` on a member, "+
+			"or join again (`vipctl token` on a member, `vipctl join -` here)", m.Self.Node)
+	case m.RemovedByOthers(ctx):
+		return nil
+	case len(m.View().Nodes) > 1:
+		if err := placement.CheckRemovable(m.View(), m.Self.Node); err != nil {
+			return err
+		}
+		if !force {
+			if err := n.admin.CheckLeave(m); err != nil {
+				return err
+			}
+		}
+		return m.Leave(ctx, progress)
+	case force:
+		return nil
+	case len(m.View().Nodes) == 0:
+		return fmt.Errorf("this node does not know the cluster's members yet, probably because there is no leader; "+
+			"try again, or use --force here and run `vipctl remove %s` on a member", m.Self.Node)
+	}
+	return fmt.Errorf("this is the last node of cluster %s, so its groups would be lost; "+
+		"use --force to dissolve the cluster", m.Identity.ClusterID)
 }
 
 // removeFence removes the fence of a node that is no longer a member.

@@ -12,7 +12,8 @@ import (
 // because a voter that has forgotten something must not continue. The caller holds mu, and no member is running.
 func (n *Node) replaceDataDir(id storage.Identity) error {
 	next := storage.Identity{
-		Node: id.Node, ClusterID: id.ClusterID, Secret: id.Secret, Accepted: id.Accepted, Listen: id.Listen, Peers: id.Peers, Replaces: id.Replaces,
+		Node: id.Node, ClusterID: id.ClusterID, Secret: id.Secret, Accepted: id.Accepted, Listen: id.Listen,
+		Peers: id.Peers, Replaces: id.Replaces,
 	}
 	if next.Replaces == "" { // otherwise the cluster never admitted the current directory
 		next.Replaces = n.options.Dir.DataDirID()

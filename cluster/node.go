@@ -27,7 +27,7 @@ import (
 // Options configure a Node.
 type Options = member.Options
 
-// Node is one host's daemon. It may belong to a cluster or not.
+// Node is one host's daemon, whether or not it belongs to a cluster.
 type Node struct {
 	api.Handlers // serve vipctl's requests
 	options      Options
@@ -132,7 +132,8 @@ func (n *Node) start() error {
 		return err
 	}
 	former, _ := netip.ParseAddr(id.Listen) // the zero Addr if there was none
-	if n.options.Listen, err = n.address.Find(n.options.Listen, former); err != nil {
+	n.options.Listen, err = n.address.Find(n.options.Listen, former)
+	if err != nil {
 		return err
 	}
 	if n.options.Advertise != "" {
@@ -152,11 +153,11 @@ func (n *Node) fail(err error) {
 	}
 }
 
-// adviseIfUnreadable adds the way out to an error about a log entry that this version cannot read.
+// adviseIfUnreadable adds recovery instructions to an error about a log entry that this version cannot read.
 func (n *Node) adviseIfUnreadable(err error) error {
 	if !errors.Is(err, consensus.ErrUnreadable) {
 		return err
 	}
-	return fmt.Errorf("%w; if no release can read it, create the file %s on every node, start vipd, and run `vipctl recover` on one host",
-		err, n.options.Dir.RecoveryModeFile())
+	return fmt.Errorf("%w; if no release can read it, create the file %s on every node, start vipd, "+
+		"and run `vipctl recover` on one host", err, n.options.Dir.RecoveryModeFile())
 }

@@ -20,7 +20,9 @@ const (
 	recheckInterval = 10 * time.Second // in case a notification was lost
 )
 
-const remedy = "the node continues when the address is back; if the host has another address now, correct `listen` in the node file and restart vipd"
+// remedy is logged when the host lacks this node's address.
+const remedy = "the node resumes when the address is back; " +
+	"if the host's address has changed, correct `listen` in the node file and restart vipd"
 
 // addressFollower tracks the address on which this node listens.
 type addressFollower struct {
@@ -49,7 +51,7 @@ func (f *addressFollower) Find(named, former netip.Addr) (netip.Addr, error) {
 	return f.now.at, nil
 }
 
-// Waiting says what the host is missing, or returns nil if it has the address.
+// Waiting describes the address that the host lacks. It returns nil if the host has it.
 func (f *addressFollower) Waiting() *api.Waiting {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -78,9 +80,9 @@ func (f *addressFollower) look() (moveTo netip.Addr, err error) {
 // Run watches the address until ctx ends.
 func (f *addressFollower) Run(ctx context.Context) {
 	searches := func() bool { return !f.now.missing.IsZero() && !f.now.named }
-	concerns := func(ip netip.Addr, added bool) bool { return ip == f.now.at || (added && searches()) }
+	isRelevant := func(ip netip.Addr, added bool) bool { return ip == f.now.at || (added && searches()) }
 	for {
-		err := f.Network.WatchAddresses(ctx, concerns, func() time.Duration {
+		err := f.Network.WatchAddresses(ctx, isRelevant, func() time.Duration {
 			f.check()
 			if searches() {
 				return searchInterval
@@ -107,20 +109,22 @@ func (f *addressFollower) check() {
 		f.Log.Warn("the host's address has changed; moving this node to it", "address", moveTo, "before", before.at)
 		f.MoveTo(moveTo)
 	case before.missing.IsZero() && !f.now.missing.IsZero():
-		f.Log.Error("this host lost the address at which the other nodes reach it", "address", before.at, "remedy", remedy)
+		f.Log.Error("this host lost the address at which the other nodes reach it",
+			"address", before.at, "remedy", remedy)
 	case !before.missing.IsZero() && f.now.missing.IsZero():
-		f.Log.Info("this host has its address", "address", f.now.at, "after", time.Since(before.missing).Round(time.Millisecond))
+		f.Log.Info("this host has its address",
+			"address", f.now.at, "after", time.Since(before.missing).Round(time.Millisecond))
 	}
 }
 
-// Await waits until this node has an address that it can give to others.
+// Await waits until this node has an address that it can advertise to its peers.
 func (f *addressFollower) Await(ctx context.Context, progress api.Progress) error {
-	for told := false; ; told = true {
+	for first := true; ; first = false {
 		w := f.Waiting()
 		if w == nil {
 			return nil
 		}
-		if !told {
+		if first {
 			progress("waiting for " + w.For)
 		}
 		if !loop.Sleep(ctx, searchInterval) {
@@ -129,13 +133,13 @@ func (f *addressFollower) Await(ctx context.Context, progress api.Progress) erro
 	}
 }
 
-// address is where this node listens: at the address in the node file, or else at that of the default route. The node
-// keeps its address as long as the host has it. If the address disappears, the node continues to listen, because the
-// address usually comes back.
+// address is the state of this node's listen address, which comes from the node file or else from the default route.
+// The node keeps its address as long as the host has it. If the address disappears, the sockets stay open, because it
+// usually comes back.
 type address struct {
-	named   bool       // by `listen` in the node file
+	named   bool       // set by `listen` in the node file
 	at      netip.Addr // zero until one is found
-	missing time.Time  // since when the host has lacked the address, or zero
+	missing time.Time  // when the host lost the address; zero while it has it
 }
 
 // observe records whether the host has the address, and the source address of its default route. It returns the

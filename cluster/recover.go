@@ -57,7 +57,8 @@ func (n *Node) Recover(ctx context.Context, r api.RecoverRequest, progress api.P
 	if newest := situation.NewestLog(); newest.Name != self.id.Node && newest.Role == string(state.Witness) {
 		progress("using the newer log of the witness " + newest.Name)
 		if replacement, err = membership.FetchLogState(ctx, calls, view.Nodes[newest.Name]); err != nil {
-			return api.RecoverResult{}, fmt.Errorf("%w; to continue without it, stop its vipd and name it with --lost", err)
+			return api.RecoverResult{}, fmt.Errorf("%w; to continue without it, stop its vipd and name it with --lost",
+				err)
 		}
 		view = replacement.State
 		if view.Member(self.id.Node, n.options.Dir.DataDirID()) == nil {
@@ -73,7 +74,8 @@ func (n *Node) Recover(ctx context.Context, r api.RecoverRequest, progress api.P
 	}
 
 	result := api.RecoverResult{Cluster: self.id.ClusterID, Node: self.id.Node}
-	if result.Members, result.Unconfirmed, err = membership.DecideRecovery(situation); err != nil {
+	result.Members, result.Unconfirmed, err = membership.DecideRecovery(situation)
+	if err != nil {
 		return api.RecoverResult{}, err
 	}
 	result.Wait = max(state.MaxLease-r.DownFor, self.maxLease, view.MaxLeaseInUse())
@@ -107,13 +109,15 @@ func (n *Node) survivor() (s survivor, err error) {
 	if isInactive {
 		return s, err
 	}
-	if s.member, err = n.joined(); err != nil {
+	s.member, err = n.joined()
+	if err != nil {
 		return s, err
 	}
 	if err := s.member.Raft.DiskErr(); err != nil {
 		return s, fmt.Errorf("repair this node's disk first, or run the recovery on another host: %w", err)
 	}
-	if s.id, _, err = n.options.Dir.Identity(); err != nil {
+	s.id, _, err = n.options.Dir.Identity()
+	if err != nil {
 		return s, err
 	}
 	s.base.State, s.base.Position, err = s.member.Raft.StateAtLogEnd()
@@ -149,7 +153,9 @@ func (n *Node) recoveryClient(id storage.Identity) (*trust.CallClient, error) {
 }
 
 // continueAlone restarts this node as the only voter of the cluster's next generation.
-func (n *Node) continueAlone(self survivor, replacement *membership.RecoveryBase, plan api.RecoverResult, by string) error {
+func (n *Node) continueAlone(
+	self survivor, replacement *membership.RecoveryBase, plan api.RecoverResult, by string,
+) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	var current *member.Member
@@ -172,7 +178,9 @@ func (n *Node) continueAlone(self survivor, replacement *membership.RecoveryBase
 }
 
 // writeRecovery writes the next generation to the data directory. The caller holds mu, and no member is running.
-func (n *Node) writeRecovery(self survivor, replacement *membership.RecoveryBase, plan api.RecoverResult, by string) error {
+func (n *Node) writeRecovery(
+	self survivor, replacement *membership.RecoveryBase, plan api.RecoverResult, by string,
+) error {
 	// The lost voters may have granted more than this one remembers. Without its saved state, it waits after the start.
 	if err := n.options.Memory.Save(nil); err != nil {
 		return err

@@ -11,12 +11,12 @@ import (
 	"vipd/storage"
 )
 
-// running is a member together with the means to stop it.
+// running is a member that has been started.
 type running struct {
 	*member.Member
 	end  context.CancelFunc
 	done chan struct{} // closed when Run and Close have returned
-	err  error         // of both; valid once done is closed
+	err  error         // the errors of Run and Close; valid once done is closed
 }
 
 // resume starts the member that the data directory belongs to, if any. The caller holds mu.
@@ -27,7 +27,8 @@ func (n *Node) resume() error {
 	}
 	if id.Node != n.options.Name {
 		return fmt.Errorf("this data directory belongs to node %s, but the node file says %s: a node cannot be renamed; "+
-			"set `node: %s` again; for another name, run `vipctl leave` then, and join with that name", id.Node, n.options.Name, id.Node)
+			"restore `node: %s`, and to change the name, run `vipctl leave` and join again",
+			id.Node, n.options.Name, id.Node)
 	}
 	if id.Superseded != "" {
 		n.options.Logger.Error("waiting", "error", (&member.SupersededError{By: id.Superseded}).Error())
@@ -47,7 +48,8 @@ func (n *Node) resume() error {
 	}
 	m, err := member.Open(n.options, id, nil)
 	if errors.Is(err, storage.ErrDamaged) && hasOtherMembers(id) {
-		n.options.Logger.Error("this node's data is damaged; rejoining the cluster with a new data directory", "error", err)
+		n.options.Logger.Error("this node's data is damaged; rejoining the cluster with a new data directory",
+			"error", err)
 		if err = n.replaceDataDir(id); err == nil {
 			return n.resume()
 		}
@@ -149,13 +151,14 @@ func (n *Node) joined() (*member.Member, error) {
 	return nil, errNotMember
 }
 
-// begin resets the data directory for a new member and runs that member. founding is the profile of a cluster to
-// create, or nil to join one.
-func (n *Node) begin(id storage.Identity, founding *state.Profile) (*member.Member, error) {
+// begin resets the data directory for a new member and runs that member. With a profile, the member creates a new
+// cluster; with nil, it joins an existing one.
+func (n *Node) begin(id storage.Identity, profile *state.Profile) (*member.Member, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if m := n.member.Load(); m != nil {
-		return nil, fmt.Errorf("this node is a member of cluster %s already; leave it first with `vipctl leave`", m.Identity.ClusterID)
+		return nil, fmt.Errorf("this node is a member of cluster %s already; leave it first with `vipctl leave`",
+			m.Identity.ClusterID)
 	}
 	if w := n.blocked.Load(); w != nil {
 		return nil, fmt.Errorf("this node is a member of a cluster already, and waits for %s", w.For)
@@ -165,8 +168,8 @@ func (n *Node) begin(id storage.Identity, founding *state.Profile) (*member.Memb
 	if err := errors.Join(n.options.Dir.ForgetCluster(), n.options.Dir.SetLeft(false)); err != nil {
 		return nil, err
 	}
-	id.Listen = n.options.Listen.String() // after a power failure, the daemon may start before the network is up
-	m, err := member.Open(n.options, id, founding)
+	id.Listen = n.options.Listen.String() // After a power failure, the daemon may start before the network is up.
+	m, err := member.Open(n.options, id, profile)
 	if err != nil {
 		return nil, err
 	}
@@ -196,7 +199,7 @@ func (n *Node) stopMember() error {
 	return r.stop()
 }
 
-// SetLabels changes this node's labels. The cluster knows them within a second, or as soon as it can be reached.
+// SetLabels changes this node's labels. They are replicated within a second, or as soon as the leader is reachable.
 func (n *Node) SetLabels(labels map[string]string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -209,6 +212,6 @@ func (n *Node) SetLabels(labels map[string]string) {
 // NoteSignal records a command that arrived as a signal, whose sender is unknown.
 func (n *Node) NoteSignal(what string) {
 	if m := n.current(); m != nil {
-		m.Recorder.RecordCommand(what+", told by SIGHUP", m.Self.Node)
+		m.Recorder.RecordCommand(what+" (SIGHUP)", m.Self.Node)
 	}
 }

@@ -38,8 +38,8 @@ func (n *Node) Startup() (cluster string, conditions []condition.Condition, err 
 	return "", conditions, nil
 }
 
-// Idle returns how long ago the lease keeper's timer last fired, which it does at least once a second; 0 if this node is not
-// a member. It does not block, so a watchdog can call it.
+// Idle returns how long ago the lease manager's timer last fired, which it does at least once a second. It returns 0
+// if this node is not a member. It does not block, so a watchdog can call it.
 func (n *Node) Idle() time.Duration {
 	m := n.member.Load()
 	if m == nil {
@@ -59,11 +59,12 @@ func (n *Node) waiting() []api.Waiting {
 	return all
 }
 
-// Describe returns a short text about what this node does. It does not block.
+// Describe returns a one-line summary of this node's state, for the service manager. It does not block.
 func (n *Node) Describe() (what string) {
 	switch m := n.member.Load(); {
 	case m != nil && m.HasLease():
-		what = fmt.Sprintf("member of cluster %s, groups here: %d", m.Identity.ClusterID, len(m.View().AssignedTo(m.Self.Node)))
+		what = fmt.Sprintf("member of cluster %s, groups here: %d",
+			m.Identity.ClusterID, len(m.View().AssignedTo(m.Self.Node)))
 	case m != nil:
 		what = fmt.Sprintf("member of cluster %s, without a lease", m.Identity.ClusterID)
 	case n.blocked.Load() != nil:

@@ -63,6 +63,7 @@ func synopsis(b *strings.Builder, c *cobra.Command) {
 	fmt.Fprintf(b, ".B %s\n", escape(c.UseLine()))
 }
 
+// flags writes the visible flags of a set. It writes head before the first one, and nothing if there are none.
 func flags(b *strings.Builder, head string, set *pflag.FlagSet) {
 	set.VisitAll(func(f *pflag.Flag) {
 		if f.Hidden || f.Name == "help" {
@@ -78,7 +79,8 @@ func flags(b *strings.Builder, head string, set *pflag.FlagSet) {
 		if kind != "" {
 			name += " " + strings.ToUpper(kind)
 		}
-		if f.DefValue != "" && f.DefValue != "false" && f.DefValue != "0" && !strings.Contains(usage, "default") {
+		hasDefault := f.DefValue != "" && f.DefValue != "false" && f.DefValue != "0"
+		if hasDefault && !strings.Contains(usage, "default") {
 			usage += " (default " + f.DefValue + ")"
 		}
 		fmt.Fprintf(b, ".TP\n.B %s\n%s\n", escape(name), escape(usage))
@@ -88,7 +90,7 @@ func flags(b *strings.Builder, head string, set *pflag.FlagSet) {
 // text writes a help text as paragraphs. Indented lines are reproduced verbatim.
 func text(b *strings.Builder, long string) {
 	verbatim := false
-	for line := range strings.SplitSeq(strings.TrimSpace("x" + long)[1:], "\n") {
+	for line := range strings.SplitSeq(strings.TrimRight(long, " \t\n"), "\n") {
 		indented := strings.HasPrefix(line, " ")
 		switch {
 		case indented && !verbatim:
@@ -99,10 +101,9 @@ func text(b *strings.Builder, long string) {
 		if indented || line != "" {
 			verbatim = indented
 		}
-		switch {
-		case line == "" && !verbatim:
+		if line == "" && !verbatim {
 			b.WriteString(".PP\n")
-		default:
+		} else {
 			b.WriteString(escape(line) + "\n")
 		}
 	}

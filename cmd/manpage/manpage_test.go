@@ -8,10 +8,15 @@ import (
 )
 
 func TestPage(t *testing.T) {
-	root := &cobra.Command{Use: "tool", Short: "Do - things", Long: "tool does.\n\n  a: 1\n\n  b: \\n\n\n.It is\nplain.", Run: func(*cobra.Command, []string) {}}
+	root := &cobra.Command{
+		Use: "tool", Short: "Do - things", Long: "tool does.\n\n  a: 1\n\n  b: \\n\n\n.It is\nplain.",
+		Run: func(*cobra.Command, []string) {},
+	}
 	root.PersistentFlags().StringP("output", "o", "table", "the `form`")
-	child := &cobra.Command{Use: "go NAME", Short: "Go", Example: "  tool go there", Run: func(*cobra.Command, []string) {}}
-	child.Flags().Bool("fast", false, "in haste")
+	child := &cobra.Command{
+		Use: "go NAME", Short: "Go", Example: "  tool go there", Run: func(*cobra.Command, []string) {},
+	}
+	child.Flags().Bool("fast", false, "go faster")
 	root.AddCommand(child, &cobra.Command{Use: "secret", Hidden: true, Run: func(*cobra.Command, []string) {}})
 	want := `.TH TOOL 8 "" "vipd 1.0" "vipd"
 .SH NAME
@@ -43,7 +48,7 @@ Go.
 .PP
 .TP
 .B \-\-fast
-in haste
+go faster
 .PP
 .PP
 .nf

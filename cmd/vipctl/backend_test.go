@@ -31,19 +31,19 @@ type daemon struct {
 	plan      api.BondPlan
 	backup    spec.Backup
 	events    []state.Event
-	happens   chan state.Event // events for requests that follow the history
+	live      chan state.Event // events for requests that follow the history
 	already   bool
 	refuse    string      // if set, every request fails with this message
 	problems  spec.Errors // if set, every request fails with these problems
-	says      []string    // progress messages
+	progress  []string    // sent before every response
 	hang      bool        // block after the progress messages until the caller gives up
 
 	mu    sync.Mutex
 	calls []string
 }
 
-// answer records a request. Its text is the JSON that was sent over the socket.
-func (d *daemon) answer(ctx context.Context, verb string, in any, progress api.Progress) error {
+// record logs a request as the JSON that was sent over the socket, and returns the configured error, if any.
+func (d *daemon) record(ctx context.Context, verb string, in any, progress api.Progress) error {
 	request, err := json.Marshal(in)
 	if err != nil {
 		return err
@@ -51,7 +51,7 @@ func (d *daemon) answer(ctx context.Context, verb string, in any, progress api.P
 	d.mu.Lock()
 	d.calls = append(d.calls, fmt.Sprintf("%s %s", verb, request))
 	d.mu.Unlock()
-	for _, text := range d.says {
+	for _, text := range d.progress {
 		progress(text)
 	}
 	if d.hang {
@@ -70,7 +70,7 @@ func (d *daemon) answer(ctx context.Context, verb string, in any, progress api.P
 // on registers a handler that records a request and returns its result.
 func on[In api.Request[Out], Out any](h api.Handlers, d *daemon, verb string, result func(In) Out) {
 	api.Handle(h, func(ctx context.Context, in In, p api.Progress) (Out, error) {
-		return result(in), d.answer(ctx, verb, in, p)
+		return result(in), d.record(ctx, verb, in, p)
 	})
 }
 
@@ -140,10 +140,11 @@ func (d *daemon) handlers() api.Handlers {
 func (d *daemon) why(ctx context.Context, in api.WhyRequest, p api.Progress) (api.GroupStatus, error) {
 	for _, g := range d.status.Groups {
 		if g.Name == in.Group {
-			return g, d.answer(ctx, "why", in, p)
+			return g, d.record(ctx, "why", in, p)
 		}
 	}
-	return api.GroupStatus{}, cmp.Or(d.answer(ctx, "why", in, p), errors.New(in.Group+": no such group; `vipctl status` lists them"))
+	return api.GroupStatus{}, cmp.Or(d.record(ctx, "why", in, p),
+		errors.New(in.Group+": no such group; `vipctl status` lists them"))
 }
 
 func (d *daemon) followEvents(ctx context.Context, in api.EventsRequest, p api.Progress) (api.EventsResult, error) {
@@ -151,17 +152,18 @@ func (d *daemon) followEvents(ctx context.Context, in api.EventsRequest, p api.P
 	for i, e := range d.events {
 		result.Last = e.Seq
 		if in.Wants(&e) {
-			if err := in.Each(&e, in.After > 0 && i == 0 && e.Seq > in.After+1); err != nil {
+			missed := in.After > 0 && i == 0 && e.Seq > in.After+1
+			if err := in.Each(&e, missed); err != nil {
 				return result, err
 			}
 		}
 	}
-	if err := d.answer(ctx, "events", in, p); err != nil || !in.Follow {
+	if err := d.record(ctx, "events", in, p); err != nil || !in.Follow {
 		return result, err
 	}
 	for {
 		select {
-		case e := <-d.happens:
+		case e := <-d.live:
 			if err := in.Each(&e, false); err != nil {
 				return result, err
 			}
@@ -172,15 +174,20 @@ func (d *daemon) followEvents(ctx context.Context, in api.EventsRequest, p api.P
 }
 
 func recovered(in api.RecoverRequest) api.RecoverResult {
-	r := api.RecoverResult{Cluster: "ab12", Node: "n3", Wait: time.Minute - in.DownFor, Unconfirmed: []string{"n1", "n2"}, Members: []api.RecoverMember{
-		{Name: "n1", Role: "voter", Becomes: "?"}, {Name: "n2", Role: "voter", Becomes: "?"},
-		{Name: "n3", Role: "voter", Answers: true, Term: 4, Index: 1207, Becomes: "the only voter"},
-	}}
+	r := api.RecoverResult{
+		Cluster: "ab12", Node: "n3", Wait: time.Minute - in.DownFor, Unconfirmed: []string{"n1", "n2"},
+		Members: []api.RecoverMember{
+			{Name: "n1", Role: "voter", Becomes: "?"}, {Name: "n2", Role: "voter", Becomes: "?"},
+			{Name: "n3", Role: "voter", Answers: true, Term: 4, Index: 1207, Becomes: "the only voter"},
+		},
+	}
 	for i := range in.Lost {
-		r.Members[i].Becomes, r.Unconfirmed = "dropped", r.Unconfirmed[1:]
+		r.Members[i].Becomes = "dropped"
+		r.Unconfirmed = r.Unconfirmed[1:]
 	}
 	if in.Yes {
-		r.Next, r.Done = "ab12-g2-77aa", true
+		r.Next = "ab12-g2-77aa"
+		r.Done = true
 	}
 	return r
 }

@@ -30,17 +30,19 @@ func (c *ctl) backupCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backup FILE",
 		Short: "Write the cluster's configuration to a file",
-		Long: `backup writes the groups, checks and profile of the cluster to a file with a checksum, for vipctl restore. The
-file also lists the members, for information only. - writes to standard output.
+		Long: `backup writes the groups, checks and profile of the cluster to a file with a checksum, for vipctl
+restore. The file also lists the members, for information only. - writes to standard output.
 
-The backup never contains the cluster's secret: nodes that join again get it with a token. Values that may be
-passwords are omitted: VRRP passwords, script arguments and URL queries. restore then keeps the cluster's
-current values. A new cluster has none, so use --secrets to include them. Only the file's owner can read it.
+The backup never contains the cluster's secret: nodes that join again get it with a token. Values
+that may be passwords are omitted: VRRP passwords, script arguments and URL queries. restore then
+keeps the cluster's current values. A new cluster has none, so use --secrets to include them. Only
+the file's owner can read it.
 
-When backup returns, the file is complete, on the disk, and verified. After an error there is no new file. An
-existing file is only replaced with --force.`,
-		Example: "  vipctl backup vipd-$(date +%F).backup\n  vipctl backup --secrets - | age -r KEY > vipd.backup.age",
-		Args:    cobra.ExactArgs(1),
+When backup returns, the file has been synced to disk and verified. A failed backup leaves no file
+behind. An existing file is replaced only with --force.`,
+		Example: `  vipctl backup vipd-$(date +%F).backup
+  vipctl backup --secrets - | age -r KEY > vipd.backup.age`,
+		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			b, err := ask(cmd.Context(), c, r)
 			if err != nil {
@@ -57,8 +59,11 @@ existing file is only replaced with --force.`,
 			if err := writeBackup(args[0], text, force); err != nil {
 				return err
 			}
-			k := backupResult{args[0], len(text), b.Cluster, b.Index, len(b.Groups), len(b.Checks), b.Withheld}
-			return c.print(k, func() string { return backupText(k) })
+			result := backupResult{
+				File: args[0], Bytes: len(text), Cluster: b.Cluster, Index: b.Index,
+				Groups: len(b.Groups), Checks: len(b.Checks), Secrets: b.Withheld,
+			}
+			return c.print(result, func() string { return backupText(result) })
 		},
 	}
 	cmd.Flags().BoolVar(&force, "force", false, "replace an existing file")
@@ -66,10 +71,12 @@ existing file is only replaced with --force.`,
 	return cmd
 }
 
-func backupText(k backupResult) string {
-	text := fmt.Sprintf("%s: cluster %s at index %d, groups: %d, checks: %d\n", k.File, k.Cluster, k.Index, k.Groups, k.Checks)
-	if len(k.Secrets) > 0 {
-		text += "without " + strings.Join(k.Secrets, ", ") + "; a restore to a new cluster needs them: create the backup with --secrets\n"
+func backupText(r backupResult) string {
+	text := fmt.Sprintf("%s: cluster %s at index %d, groups: %d, checks: %d\n",
+		r.File, r.Cluster, r.Index, r.Groups, r.Checks)
+	if len(r.Secrets) > 0 {
+		text += fmt.Sprintf("omitted %s; to restore them to a new cluster, create the backup with --secrets\n",
+			strings.Join(r.Secrets, ", "))
 	}
 	return text
 }
@@ -111,26 +118,32 @@ func (c *ctl) restoreCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore FILE",
 		Short: "Restore the cluster's configuration from a backup",
-		Long: `restore replaces the cluster's groups, checks and profile with those in a file from vipctl backup. - reads standard
-input. All changes take effect together, or none. restore checks the file first, and rejects one that is damaged,
-incomplete, or from a newer version. --dry-run prints what would change.
+		Long: `restore replaces the cluster's groups, checks and profile with those in a file from vipctl backup. -
+reads standard input. All changes take effect together, or none. restore checks the file first, and
+rejects one that is damaged, incomplete, or from a newer version. --dry-run prints what would
+change.
 
-The cluster may be the original one or a new one, created with vipctl init. Its members, and which of them are
-drained, do not change. Generations continue above those of both the backup and the cluster, so the fencing token never
-decreases. Groups that exist in both stay on their nodes.
+The cluster may be the original one or a new one, created with vipctl init. Its members, and which
+of them are drained, do not change. Generations continue above those of both the backup and the
+cluster, so the fencing token never decreases. Groups that exist in both stay on their nodes.
 
 All nodes must run a version of vipd that supports restore.`,
-		Example: "  vipctl restore vipd.backup --dry-run\n  vipctl restore vipd.backup\n  age -d vipd.backup.age | vipctl restore -",
-		Args:    cobra.ExactArgs(1),
+		Example: `  vipctl restore vipd.backup --dry-run
+  vipctl restore vipd.backup
+  age -d vipd.backup.age | vipctl restore -`,
+		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			name, text, err := c.read(args[0])
 			if err != nil {
 				return err
 			}
-			if r.Backup, err = spec.ParseBackup(name, text); err != nil {
+			r.Backup, err = spec.ParseBackup(name, text)
+			if err != nil {
 				return err
 			}
-			return reply(cmd.Context(), c, r, func(result api.RestoreResult, p paint) string { return restoreText(r.Backup, result, p) })
+			return reply(cmd.Context(), c, r, func(result api.RestoreResult, p paint) string {
+				return restoreText(r.Backup, result, p)
+			})
 		},
 	}
 	cmd.Flags().BoolVar(&r.DryRun, "dry-run", false, "only print what would change")

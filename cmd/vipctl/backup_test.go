@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"vipd/cluster/api"
 	"vipd/cluster/spec"
@@ -54,8 +55,11 @@ func TestBackupAndRestore(t *testing.T) {
 	}
 	do("", "backup", "--force", file, "-o", "json")
 	got, err := spec.ParseBackup(file, must(os.ReadFile(file)))
-	if d := cmp.Diff(d.backup, got, cmp.Comparer(func(a, b netip.Prefix) bool { return a == b }), cmp.Comparer(func(a, b netip.Addr) bool { return a == b })); err != nil || d != "" {
-		t.Errorf("%v (-made +kept)\n%s", err, d)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if diff := cmp.Diff(d.backup, got, cmpopts.EquateComparable(netip.Prefix{}, netip.Addr{})); diff != "" {
+		t.Errorf("the file differs from the daemon's backup (-want +got):\n%s", diff)
 	}
 	do("", "backup", filepath.Join(file, "no", "such", "directory"))
 	do("", "restore", file, "--dry-run")

@@ -15,11 +15,12 @@ func (c *ctl) bondCommand() *cobra.Command {
 	cmd := command(c, &cobra.Command{
 		Use:   "bond",
 		Short: "Show and change this host's bonds, and diagnose problems",
-		Long: `bond lists the bonds and team devices of this host, and the other interfaces that groups use. It shows the active
-member, the number of usable links, and any problem with its remedy.
+		Long: `bond lists the bonds and team devices of this host, and the other interfaces that groups use. It
+shows the active member, the number of usable links, and any problem with its remedy.
 
-Bonds are configured in the node file, under bonds; vipd --print-reference explains every key. When vipd starts, it
-creates the missing ones. It changes a bond that another program created only if the file says manage: true.`,
+Bonds are configured in the node file, under bonds; vipd --print-reference explains every key. When
+vipd starts, it creates the missing ones. vipd changes a bond that another program created only if
+its entry has manage: true.`,
 		Example: "  vipctl bond\n  vipctl bond show bond0\n  vipctl bond plan",
 	}, &api.BondsRequest{}, bondsText)
 	cmd.AddCommand(c.bondShowCommand(), c.bondPlanCommand(), c.bondApplyCommand(), c.bondFailoverCommand())
@@ -31,8 +32,8 @@ func (c *ctl) bondShowCommand() *cobra.Command {
 	return command(c, &cobra.Command{
 		Use:   "show NAME",
 		Short: "Show the details and the history of one bond",
-		Long: `show prints more about one bond, team or interface than vipctl bond: the speed and LACP state of each member, the
-groups on it, its problems, and its history since vipd started.`,
+		Long: `show prints the details of one bond, team or interface: the speed and LACP state of each member, the
+groups that use it, its problems, and its history since vipd started.`,
 		Example: "  vipctl bond show bond0\n  vipctl bond show bond0 -o json | jq .bonds[0].members",
 	}, &r, func(list api.Bonds, p paint) string { return bondText(list.Bonds[0], p) }, &r.Name)
 }
@@ -41,8 +42,8 @@ func (c *ctl) bondPlanCommand() *cobra.Command {
 	return command(c, &cobra.Command{
 		Use:   "plan",
 		Short: "Show what vipctl bond apply would change",
-		Long: `plan reads the current node file, compares its bonds with those of the host, and prints the necessary changes in
-order. It changes nothing. An error in the file is reported with its line.`,
+		Long: `plan reads the current node file, compares its bonds with those of the host, and prints the
+necessary changes in order. It changes nothing. An error in the file is reported with its line.`,
 		Example: "  vipctl bond plan",
 	}, &api.BondPlanRequest{}, planText("would change"))
 }
@@ -52,20 +53,22 @@ func (c *ctl) bondApplyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "apply",
 		Short: "Change the bonds according to the current node file",
-		Long: `apply reads the current node file and changes the host's bonds accordingly. It changes only what differs, and keeps
-the bond in place if the driver allows that. Addresses and routes of new members move to the bond. If a step fails,
-the previous ones are undone.
+		Long: `apply reads the current node file and changes the host's bonds to match it. It changes only what
+differs, and avoids recreating a bond if the driver allows that. The addresses and routes of new
+members move to the bond. If a step fails, the previous steps are rolled back.
 
-A change may disconnect this host. If the node had a quorum before, and does not regain it within --confirm-within,
-all changes are rolled back, and a restart of vipd does not apply them either. vipd only checks the connection to the
-cluster, not whether you can still log in. --confirm-within 0 never rolls back.`,
+A change may disconnect this host. If the node had quorum before the change and does not regain it
+within --confirm-within, all changes are rolled back, and restarting vipd does not reapply them.
+vipd tests only its connection to the cluster, not whether you can still log in. --confirm-within 0
+disables the rollback.`,
 		Example: "  vipctl bond plan && vipctl bond apply\n  vipctl bond apply --confirm-within 1m",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			c.timeout += r.ConfirmWithin
 			return reply(cmd.Context(), c, r, planText("changed"))
 		},
 	}
-	cmd.Flags().DurationVar(&r.ConfirmWithin, "confirm-within", 30*time.Second, "undo the change if the node does not reach the cluster again within this time")
+	cmd.Flags().DurationVar(&r.ConfirmWithin, "confirm-within", 30*time.Second,
+		"roll the change back if the node does not regain quorum within this time")
 	return cmd
 }
 
@@ -74,11 +77,13 @@ func (c *ctl) bondFailoverCommand() *cobra.Command {
 	return command(c, &cobra.Command{
 		Use:   "failover BOND MEMBER",
 		Short: "Make another member of a bond the active one",
-		Long: `failover makes a member with a working link the active one, for example before work on a cable or switch. This
-works in the modes that have an active member (active-backup, balance-tlb, balance-alb). vipd then announces the
-addresses on the bond again. The primary may become active again later, depending on primary_reselect.`,
+		Long: `failover makes MEMBER the active member of BOND, for example before work on a cable or switch. Its
+link must be up, and the bond's mode must be active-backup, balance-tlb or balance-alb. vipd then
+sends gratuitous ARP for the bond's addresses. The primary may become active again later, depending
+on primary_reselect.`,
 		Example: "  vipctl bond failover bond0 eth1",
-	}, &r, func(api.None, paint) string { return r.Member + " is the active member of " + r.Bond + "\n" }, &r.Bond, &r.Member)
+	}, &r, func(api.None, paint) string { return r.Member + " is the active member of " + r.Bond + "\n" }, &r.Bond,
+		&r.Member)
 }
 
 func bondsText(bonds api.Bonds, p paint) string {
@@ -134,77 +139,97 @@ func bondNotes(b api.BondStatus, p paint) []string {
 		notes = append(notes, p.bad("differs from the node file: "+strings.ReplaceAll(b.Problem, "\n", "; ")))
 	}
 	if b.Ineligible != "" && len(b.Groups) > 0 {
-		notes = append(notes, p.bad("this node holds no address on it: "+b.Ineligible))
+		notes = append(notes, p.bad("this node cannot hold addresses on it: "+b.Ineligible))
 	}
 	for _, f := range b.Findings {
-		line := p.warn
+		colour := p.warn
 		if f.Severity == bond.SeverityError {
-			line = p.bad
+			colour = p.bad
 		}
-		notes = append(notes, line(f.String()))
+		notes = append(notes, colour(f.String()))
 	}
 	return notes
 }
 
+// bondText formats the output of `vipctl bond show`.
 func bondText(b api.BondStatus, p paint) string {
 	var s strings.Builder
-	fact := func(name, format string, args ...any) {
-		fmt.Fprintf(&s, "%-12s %s\n", name, fmt.Sprintf(format, args...))
-	}
-	fact("name", "%s (%s)", b.Name, kindText(b))
-	fact("link", "%s", linkText(b))
+	field := func(name, value string) { fmt.Fprintf(&s, "%-12s %s\n", name, value) }
+	field("name", fmt.Sprintf("%s (%s)", b.Name, kindText(b)))
+	field("link", linkText(b))
 	if b.Kind == "bond" {
-		fact("made by", "%s%s", map[bool]string{true: "vipd", false: "others"}[b.Ours], map[bool]string{true: ", in the node file", false: ""}[b.InFile])
-		fact("monitor", "%s", bond.MonitorText(b.Status))
+		field("created by", creatorText(b))
+		field("monitor", bond.MonitorText(b.Status))
 	}
 	if len(b.Members) > 0 {
-		fact("usable", "%s%s", usableText(b), map[bool]string{true: fmt.Sprintf(", min_links %d", b.MinLinks), false: ""}[b.MinLinks > 0])
+		usable := usableText(b)
+		if b.MinLinks > 0 {
+			usable += fmt.Sprintf(", min_links %d", b.MinLinks)
+		}
+		field("usable", usable)
 	}
 	if b.Active != "" {
-		fact("active", "%s", b.Active)
+		field("active", b.Active)
 	}
 	if b.Primary != "" {
-		fact("primary", "%s", b.Primary)
+		field("primary", b.Primary)
 	}
 	if b.MAC != "" {
-		fact("address", "%s, mtu %d", b.MAC, b.MTU)
+		field("address", fmt.Sprintf("%s, mtu %d", b.MAC, b.MTU))
 	}
 	if l := b.LACP; l != nil {
-		fact("lacp", "aggregator %d with %d ports, keys %d and %d, partner %s", l.Aggregator, l.Ports, l.ActorKey, l.PartnerKey, l.PartnerMAC)
+		field("lacp",
+			fmt.Sprintf("aggregator %d with %d ports, keys %d and %d, partner %s",
+				l.Aggregator, l.Ports, l.ActorKey, l.PartnerKey, l.PartnerMAC))
 	}
 	if len(b.Groups) > 0 {
-		fact("groups", "%s", strings.Join(b.Groups, ", "))
+		field("groups", strings.Join(b.Groups, ", "))
 	}
 	for _, note := range bondNotes(b, p) {
 		fmt.Fprintln(&s, note)
 	}
 	if len(b.Members) > 0 {
-		s.WriteString("\n" + table(p, []string{"MEMBER", "LINK", "ACTIVE", "FAILURES", "SPEED", "ADDRESS"}, memberRows(b)))
+		s.WriteString("\n" + table(p, []string{"MEMBER", "LINK", "ACTIVE", "FAILURES", "SPEED", "ADDRESS"},
+			memberRows(b)))
 	}
-	for i, e := range b.Events {
-		if i == 0 {
-			s.WriteString("\n" + p.head("HISTORY") + "\n")
-		}
+	if len(b.Events) > 0 {
+		s.WriteString("\n" + p.head("HISTORY") + "\n")
+	}
+	for _, e := range b.Events {
 		fmt.Fprintf(&s, "%s  %s\n", e.At.Local().Format("2006-01-02 15:04:05.000"), e.Text)
 	}
 	return s.String()
 }
 
+func creatorText(b api.BondStatus) string {
+	creator := "another program"
+	if b.Ours {
+		creator = "vipd"
+	}
+	if b.InFile {
+		return creator + ", in the node file"
+	}
+	return creator
+}
+
 func memberRows(b api.BondStatus) []row {
 	var rows []row
 	for _, m := range b.Members {
-		link := m.Link
-		if link == "" {
-			link = map[bool]string{true: "up", false: "down"}[m.Carrier]
+		active := "no"
+		if m.Active {
+			active = "yes"
 		}
 		r := row{cells: []string{
-			m.Name, link, map[bool]string{true: "yes", false: "no"}[m.Active], fmt.Sprint(m.Failures), bond.SpeedText(m), orDash(m.PermMAC),
+			m.Name, memberLinkText(m), active, fmt.Sprint(m.Failures), bond.SpeedText(m), orDash(m.PermMAC),
 		}}
 		if l := m.LACP; l != nil {
-			r.notes = append(r.notes, fmt.Sprintf("lacp: aggregator %d, partner %s", l.Aggregator, orDash(l.PartnerMAC)),
-				"here: "+orDash(l.Actor), "there: "+orDash(l.Partner))
+			r.notes = []string{
+				fmt.Sprintf("lacp: aggregator %d, partner %s", l.Aggregator, orDash(l.PartnerMAC)),
+				"actor state: " + orDash(l.Actor),
+				"partner state: " + orDash(l.Partner),
+			}
 			if l.ActorChurn != "" {
-				r.notes = append(r.notes, fmt.Sprintf("churn: here %s, there %s", l.ActorChurn, l.PartnerChurn))
+				r.notes = append(r.notes, fmt.Sprintf("churn: actor %s, partner %s", l.ActorChurn, l.PartnerChurn))
 			}
 		}
 		rows = append(rows, r)
@@ -212,7 +237,18 @@ func memberRows(b api.BondStatus) []row {
 	return rows
 }
 
-// planText formats a plan, or the executed changes.
+// memberLinkText returns the link state that the bonding driver reports for a member, or else its carrier state.
+func memberLinkText(m bond.MemberStatus) string {
+	switch {
+	case m.Link != "":
+		return m.Link
+	case m.Carrier:
+		return "up"
+	}
+	return "down"
+}
+
+// planText returns a formatter for a plan. verb says whether the changes were made or only planned.
 func planText(verb string) func(api.BondPlan, paint) string {
 	return func(plan api.BondPlan, _ paint) string {
 		if len(plan.Bonds) == 0 {
@@ -222,7 +258,8 @@ func planText(verb string) func(api.BondPlan, paint) string {
 		for _, s := range plan.Bonds {
 			switch {
 			case s.Problem != "":
-				fmt.Fprintf(&b, "%s cannot be created or changed: %s\n", s.Bond, strings.ReplaceAll(s.Problem, "\n", "; "))
+				fmt.Fprintf(&b, "%s cannot be created or changed: %s\n",
+					s.Bond, strings.ReplaceAll(s.Problem, "\n", "; "))
 			case s.Skipped != "":
 				fmt.Fprintln(&b, s.Skipped)
 			case len(s.Changes) == 0:

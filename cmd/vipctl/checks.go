@@ -15,16 +15,18 @@ func (c *ctl) checksCommand() *cobra.Command {
 	return command(c, &cobra.Command{
 		Use:   "checks",
 		Short: "Show the results of all checks on each node",
-		Long: `checks shows the result of each health check on every node that may hold a group that uses it. STATE is one of:
+		Long: `checks shows the result of each health check on every node that may hold a group that uses it. STATE
+is one of:
   ok, failing   the result of the check
   waiting       there is no result yet; the node keeps its groups, but gets no new ones
   other role    the node is healthy, but lacks the role that a check with "about: role" looks for
   unknown       the node is not reporting
 
-GROUPS lists the groups that use the check, each with its weight. A negative weight is subtracted from the node's
-priority while the check fails, and a positive one is added while it passes. With weight 0, a node on which the check
-fails cannot hold the group. "reversed" inverts the sign of the weight; with 0, it excludes the nodes on which the check
-passes. RESULT is the first line of the last run's output.`,
+GROUPS lists the groups that use the check, each with its weight. A negative weight is subtracted
+from the node's priority while the check fails, and a positive one is added while it passes. With
+weight 0, a node on which the check fails cannot hold the group. "reversed" inverts the sign of the
+weight; with 0, it excludes the nodes on which the check passes. RESULT is the first line of the
+last run's output.`,
 		Example: `  vipctl checks
   vipctl checks -o json | jq -r '.checks[] | .name as $c | .nodes[] | select(.state == "failing") | "\($c) \(.node)"'`,
 	}, &api.ChecksRequest{}, checksText)
@@ -38,7 +40,9 @@ func checksText(list api.CheckList, p paint) string {
 	for _, c := range list.Checks {
 		groups := groupsText(c.Groups)
 		if len(c.Nodes) == 0 {
-			rows = append(rows, row{cells: []string{c.Name, "-", "-", "-", groups, "no node runs it, because no group uses it"}})
+			rows = append(rows, row{
+				cells: []string{c.Name, "-", "-", "-", groups, "no node runs it, because no group uses it"},
+			})
 		}
 		for _, n := range c.Nodes {
 			if c.About == state.AboutRole && n.State == "failing" {

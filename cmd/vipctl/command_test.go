@@ -14,10 +14,11 @@ const timeout = "1s"
 
 func TestTimeout(t *testing.T) {
 	t.Parallel()
-	d := daemon{says: []string{"moving web to n2"}, hang: true}
+	d := daemon{progress: []string{"moving web to n2"}, hang: true}
 	got := vipctl(t.Context(), "", "move", "web", "n2", "--timeout", timeout, "--socket", serve(t, &d))
 	want := "moving web to n2\n" +
-		"vipctl: timed out after " + timeout + " (--timeout) while moving web to n2; vipd may still complete it: check with `vipctl status`\n"
+		"vipctl: timed out after " + timeout +
+		" (--timeout) while moving web to n2; vipd may still complete it: check with `vipctl status`\n"
 	if got.stderr.String() != want || got.code != exitRefused {
 		t.Errorf("exit %d, stderr:\n%swant exit %d:\n%s", got.code, &got.stderr, exitRefused, want)
 	}
@@ -35,11 +36,12 @@ func TestTimeoutOfReadOnlyRequest(t *testing.T) {
 func TestInterrupt(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	socket := serve(t, &daemon{says: []string{"n1 still holds 3 groups"}, hang: true})
+	socket := serve(t, &daemon{progress: []string{"n1 still holds 3 groups"}, hang: true})
 	var stdout bytes.Buffer
 	stderr := trigger{on: "3 groups", do: cancel}
 	code := run(ctx, []string{"drain", "n1", "--socket", socket}, strings.NewReader(""), &stdout, &stderr)
-	if want := "vipctl: interrupted while n1 still holds 3 groups; vipd may still complete it"; code != exitRefused || !strings.Contains(stderr.text.String(), want) {
+	want := "vipctl: interrupted while n1 still holds 3 groups; vipd may still complete it"
+	if code != exitRefused || !strings.Contains(stderr.text.String(), want) {
 		t.Errorf("exit %d, stderr:\n%swant exit %d and %q", code, &stderr.text, exitRefused, want)
 	}
 }
@@ -64,7 +66,8 @@ func TestUnreachable(t *testing.T) {
 	socket := filepath.Join(t.TempDir(), "vipd.sock")
 	for _, command := range []string{"status", "token", "get", "profile", "leave", "drain n1", "version"} {
 		got := vipctl(t.Context(), "", append(strings.Fields(command), "--socket", socket)...)
-		want := "vipctl: cannot connect to vipd at " + socket + ": start it (systemctl start vipd), or specify its socket with --socket\n"
+		want := "vipctl: cannot connect to vipd at " + socket +
+			": start it (systemctl start vipd), or specify its socket with --socket\n"
 		if got.stderr.String() != want || got.code != exitUnreachable {
 			t.Errorf("%s: exit %d, stderr:\n%swant exit %d:\n%s", command, got.code, &got.stderr, exitUnreachable, want)
 		}
@@ -92,7 +95,8 @@ func TestCompletion(t *testing.T) {
 			t.Errorf("completion after %q:\n%swant:\n%s", args, &got.stdout, want)
 		}
 	}
-	if got := vipctl(t.Context(), "", "completion", "bash"); got.code != exitDone || !strings.Contains(got.stdout.String(), "__start_vipctl") {
+	got := vipctl(t.Context(), "", "completion", "bash")
+	if got.code != exitDone || !strings.Contains(got.stdout.String(), "__start_vipctl") {
 		t.Errorf("completion bash: exit %d, %d bytes", got.code, got.stdout.Len())
 	}
 }

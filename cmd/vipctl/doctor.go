@@ -28,32 +28,33 @@ func (c *ctl) doctorCommand() *cobra.Command {
 
   sysctls           arp_ignore, arp_announce, rp_filter, ip_nonlocal_bind, disable_ipv6
   other programs    whether NetworkManager or systemd-networkd removes vipd's addresses or links, or delays services
-  kernel, rights    nftables, bonding, macvlan; the capabilities of the daemon
-  clock             whether its speed is adjusted too much
-  disk              free space, and the duration of a sync, in the data directory
-  scripts           which users can change the directories of scripts
-  peers             whether their ports can be reached, and whether full-size packets arrive
-  firewall          whether nftables drops packets from other nodes and VRRP routers
-  addresses         whether another host answers for an address that no node holds, whether the host's own connections
-                    use a virtual address, and whether addresses of groups are in the networks of their interfaces
+  kernel            support for nftables, bonding and macvlan; the daemon's capabilities
+  clock             whether the clock's rate is being adjusted too much
+  disk              free space and fsync latency in the data directory
+  scripts           which users can write to the script directories
+  peers             whether their ports are reachable, and whether full-size packets arrive
+  firewall          whether nftables drops packets from other nodes or from VRRP routers
+  addresses         whether a host outside the cluster uses a virtual IP, whether this host's own connections use
+                    one, and whether the groups' addresses are in the subnets of their interfaces
 
-Run it as root. Otherwise, notes list what could not be checked. If the daemon is not running, doctor uses only the
-node file, and does not check peers and groups.
+Run doctor as root; otherwise it lists the checks that it had to skip. If the daemon is not running,
+doctor uses only the node file, and does not check peers or groups.
 
-A problem prevents vipd from working. A warning may become a problem. The exit code is 1 if there is a problem.`,
+A problem prevents vipd from working. A warning may become a problem. The exit code is 1 if there is
+a problem.`,
 		Example: "  sudo vipctl doctor\n  sudo vipctl doctor -o json | jq -r '.findings[].remedy'",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), c.timeout)
 			defer cancel()
 			host := c.host(ctx, config)
-			found := diagnosis{doctor.Examine(ctx, host)}
-			if found.Findings == nil {
-				found.Findings = []doctor.Finding{}
+			result := diagnosis{doctor.Examine(ctx, host)}
+			if result.Findings == nil {
+				result.Findings = []doctor.Finding{} // [] rather than null in JSON
 			}
-			if err := c.print(found, func() string { return found.text(paintFor(c.stdout)) }); err != nil {
+			if err := c.print(result, func() string { return result.text(paintFor(c.stdout)) }); err != nil {
 				return err
 			}
-			if n := found.count(doctor.Problem); n > 0 {
+			if n := result.count(doctor.Problem); n > 0 {
 				return fmt.Errorf("problems: %d", n)
 			}
 			return nil
@@ -63,13 +64,16 @@ A problem prevents vipd from working. A warning may become a problem. The exit c
 	return cmd
 }
 
+// host collects what doctor needs from the node file and the daemon. Errors are stored in the result, because doctor
+// reports them as findings.
 func (c *ctl) host(ctx context.Context, config string) doctor.Host {
 	h := doctor.Host{Root: "/"}
 	file, err := nodefile.Load(config)
 	if err != nil {
 		file = nodefile.Defaults()
 	}
-	h.File, h.FileErr = file, err
+	h.File = file
+	h.FileErr = err
 	if resolved, resolveErr := nodefile.Resolve(file); resolveErr == nil {
 		h.File = resolved
 	} else {
@@ -84,15 +88,18 @@ func (c *ctl) host(ctx context.Context, config string) doctor.Host {
 		h.DaemonErr = err
 		return h
 	}
-	h.Status, h.Daemon = &status, daemonAt(c.path())
-	h.File.Witness = slices.ContainsFunc(status.Nodes, func(n api.NodeStatus) bool { return n.Name == status.Node && n.Role == "witness" })
+	h.Status = &status
+	h.Daemon = daemonAt(c.path())
+	h.File.Witness = slices.ContainsFunc(status.Nodes, func(n api.NodeStatus) bool {
+		return n.Name == status.Node && n.Role == "witness"
+	})
 	if spec, err := api.Call(ctx, client, api.SpecRequest{}); err == nil {
 		h.Spec = &spec
 	}
 	return h
 }
 
-// daemonAt returns the process that listens at a socket, or 0 if it is unknown.
+// daemonAt returns the PID of the process that listens on a socket, or 0 if it is unknown.
 func daemonAt(socket string) int {
 	conn, err := net.DialUnix("unix", nil, &net.UnixAddr{Name: socket, Net: "unix"})
 	if err != nil {

@@ -8,15 +8,17 @@ import (
 )
 
 // The last line must mention warnings, because some users read only that line.
-func TestDoctorEndsWithWhatItFound(t *testing.T) {
+func TestDoctorSummaryLine(t *testing.T) {
 	for severity, end := range map[doctor.Severity]string{
 		doctor.Note:    "No problems found.\n",
 		doctor.Warning: "but there are warnings.\n",
-		doctor.Problem: "  mend it\n",
+		doctor.Problem: "  fix it\n",
 	} {
-		d := diagnosis{Findings: []doctor.Finding{{Severity: severity, About: "sysctl", Text: "a setting", Remedy: "mend it"}}}
+		d := diagnosis{
+			Findings: []doctor.Finding{{Severity: severity, About: "sysctl", Text: "a setting", Remedy: "fix it"}},
+		}
 		if text := d.text(paint(false)); !strings.HasSuffix(text, end) {
-			t.Errorf("%s: it says\n%s", severity, text)
+			t.Errorf("%s: the output does not end with %q:\n%s", severity, end, text)
 		}
 	}
 }

@@ -18,73 +18,80 @@ import (
 	"vipd/cluster/state"
 )
 
-// followedBefore is the default number of earlier events that --follow shows.
-const followedBefore = 10
+// recentEvents is the number of past events that --follow and watch show by default.
+const recentEvents = 10
 
-// reconnectDelay is the delay before contacting a daemon again that does not answer.
+// reconnectDelay is the interval between attempts to reach a daemon that is not responding.
 const reconnectDelay = time.Second
 
 func (c *ctl) eventsCommand() *cobra.Command {
 	var r api.EventsRequest
-	var since, picture string
+	var since, svgFile string
 	last := -1
 	cmd := &cobra.Command{
 		Use:   "events",
 		Short: "Show the history of the cluster, and follow new events",
-		Long: `events shows the history of the cluster, oldest first. The history is replicated: every node has the same one,
-including events from the time when it was off. About the last thousand events are kept.
+		Long: `events shows the history of the cluster, oldest first. The history is replicated, so every node has
+the same events, including those from its own downtime. About the last thousand events are kept. The
+kinds are:
 
-  holder               a group got a new holder, with the reason and the operator, if any
-  active               a node has added the addresses. The time is the longest possible interruption before: since
-                       the last message from the old holder, or since there was no majority any more
-  lost, stopped, started   a majority of the voters does not hear a node any more; its daemon stopped; it started
-  returned             a majority hears a node again that had not stopped. It says what had kept it away
-  failing, recovered   a check, interface, link or group on a node. Frequent changes are reported less often, with
-                       their number
-  leads, promoted, demoted, joined, leaving, removed, founded    changes of members and of their roles
-  applied, profile, drained, undrained, paused, resumed, role, voters, hold, secret, token, done    commands: for the
-                       specification, the lease's timing, a drain, a pause, a role, the number of voters, a
-                       restart-hold, a rotation of the secret, a join token, and those for a single node
+  holder               a group moved to another node; the event gives the reason
+  active               a group is served again. The duration is an upper bound of the downtime, measured from the old
+                       holder's last renewal or from the loss of quorum
+  lost, returned       a node was declared failed; it came back without a restart of its daemon
+  stopped, started     a node's daemon stopped or started
+  failing, recovered   a check, interface, link or group on a node changed its state. Frequent changes are combined
+                       into one event with a count
+  leads                a node became the leader
+  founded, joined, promoted, demoted, leaving, removed
+                       the membership changed
+  applied, profile, drained, undrained, paused, resumed, role, voters, hold, secret, token, done
+                       an operator ran a command; the user and the node follow in brackets. hold is a restart-hold,
+                       and done is a command that affected only one host
 
-For a command, the user and the node are in brackets.
+The cause of a node's failure is unknown at first. When the node returns, it reports the cause, such
+as a reboot, a stalled daemon or a partition, which then becomes the reason for its groups'
+failovers, here and in vipctl why. In JSON, the field "why" has the same information: {"cause":
+"stalled", "node": "n1", "for": 500000000}, in nanoseconds.
 
-When a node falls silent, only that is known at first. When it is back, it says why: its host or its vipd was down, its
-vipd was held up, it was cut off. From then on that is the reason of its groups' moves, here and in vipctl why. With
--o json, "why" has the same for programs: {"cause": "stalled", "node": "n1", "for": 500000000}, in nanoseconds.
+--follow prints new events until you press Ctrl-C, even across a restart of vipd. With -o json it
+prints one event per line. The field "seq" increases with each event, though not always by one, and
+is the same on all nodes. To resume, pass the last seq that you saw to --after. The field "missed"
+then says whether events were discarded in between.
 
---follow continues with new events until Ctrl-C, even if vipd restarts. With -o json it prints one event per line. SEQ
-is the field "seq" in JSON. It increases with each event, not always by one, and is the same on all nodes. A program
-can continue with --after and the last seq that it has seen. "missed" then tells whether older events were deleted
-in between.
+--svg draws a timeline with one row per group, coloured by holder and red during downtime. A thin
+mark is a move that took less than 50 ms.
 
---svg draws a row for each group, coloured by holder, and red for as long as nobody answered. A thin mark is a move
-that took less than 50 ms. Every browser shows the file.
-
-Programs can also use the socket directly: POST /v1/events with {"follow": true, "after": SEQ}. Each line of the
-response is {"event": {...}}, with "missed": true if older events were deleted.`,
-		Example: "  vipctl events --since 10m\n  vipctl events --since 2h --svg outage.svg\n  vipctl events --group web --last 5\n  vipctl events --follow -o json | jq -c 'select(.kind == \"holder\")'\n" +
-			"  curl -sN --unix-socket /run/vipd/vipd.sock -d '{\"follow\":true}' http://vipd/v1/events",
+Programs can also use the socket directly: POST /v1/events with {"follow": true, "after": SEQ}. Each
+line of the response is {"event": {...}}, with "missed": true if earlier events were discarded.`,
+		Example: `  vipctl events --since 10m
+  vipctl events --since 2h --svg outage.svg
+  vipctl events --group web --last 5
+  vipctl events --follow -o json | jq -c 'select(.kind == "holder")'
+  curl -sN --unix-socket /run/vipd/vipd.sock -d '{"follow":true}' http://vipd/v1/events`,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
-			if r.Since, err = parseSince(since, time.Now()); err != nil {
+			r.Since, err = parseSince(since, time.Now())
+			if err != nil {
 				return err
 			}
-			if picture != "" {
-				return c.drawEvents(cmd.Context(), r, picture)
+			if svgFile != "" {
+				return c.drawEvents(cmd.Context(), r, svgFile)
 			}
-			if last < 0 && r.Follow && since == "" && r.After == 0 {
-				last = followedBefore
+			unbounded := last < 0 && since == "" && r.After == 0
+			if r.Follow && unbounded {
+				last = recentEvents
 			}
 			return c.events(cmd.Context(), r, last)
 		},
 	}
 	flags := cmd.Flags()
-	flags.BoolVarP(&r.Follow, "follow", "f", false, "continue with new events")
+	flags.BoolVarP(&r.Follow, "follow", "f", false, "keep printing new events")
 	flags.StringVar(&since, "since", "", "only events since this time: 10m (ago) or 2006-01-02T15:04:05Z")
-	flags.Uint64Var(&r.After, "after", 0, "only events after the one with this SEQ")
+	flags.Uint64Var(&r.After, "after", 0, "only events after the one with this `seq`")
 	flags.IntVar(&last, "last", -1, "only this many of the newest events; -1: all, or the last 10 with --follow")
 	flags.StringVar(&r.Group, "group", "", "only events of this group")
 	flags.StringVar(&r.Node, "node", "", "only events of this node")
-	flags.StringVar(&picture, "svg", "", "write a picture of who held what to this file instead; -: to the standard output")
+	flags.StringVar(&svgFile, "svg", "", "write a timeline of the holders to this `file` instead; - is standard output")
 	return cmd
 }
 
@@ -112,10 +119,10 @@ type shownEvent struct {
 // eventList is the output of events without --follow.
 type eventList struct {
 	Events []shownEvent `json:"events"`
-	Last   uint64       `json:"last"` // the newest event of all, for --after
+	Last   uint64       `json:"last"` // the seq of the newest event, ignoring filters; pass it to --after
 }
 
-// events prints past events, and then new ones if requested.
+// events prints the last matching events, or all if last is negative. With r.Follow it then prints new ones.
 func (c *ctl) events(ctx context.Context, r api.EventsRequest, last int) error {
 	if r.Follow && c.format == "yaml" {
 		return usagef("--follow supports the formats table and json, not yaml")
@@ -166,14 +173,16 @@ func (c *ctl) pastEvents(ctx context.Context, r api.EventsRequest, last int) (ev
 
 // follow calls show for the events after r.After until ctx ends. It continues when the daemon restarts.
 func (c *ctl) follow(ctx context.Context, r api.EventsRequest, show func(shownEvent) error) error {
-	away := false
-	r.Follow, r.Since = true, time.Time{}
+	warned := false // about the current outage of the daemon
+	r.Follow = true
+	r.Since = time.Time{}
 	r.Each = func(e *state.Event, missed bool) error {
-		r.After, away = e.Seq, false
+		r.After = e.Seq
+		warned = false
 		return show(shownEvent{e, missed})
 	}
 	client := c.client(func(string) {})
-	for ; ; away = true {
+	for {
 		_, err := api.Call(ctx, client, r)
 		if ctx.Err() != nil {
 			return nil
@@ -181,8 +190,9 @@ func (c *ctl) follow(ctx context.Context, r api.EventsRequest, show func(shownEv
 		if err != nil && !errors.Is(err, api.ErrUnreachable) {
 			return err
 		}
-		if !away {
-			fmt.Fprintln(c.stderr, "vipctl: vipd does not answer; waiting until it returns")
+		if !warned {
+			fmt.Fprintln(c.stderr, "vipctl: vipd is not responding; waiting for it to return")
+			warned = true
 		}
 		if !loop.Sleep(ctx, reconnectDelay) {
 			return nil
@@ -192,7 +202,7 @@ func (c *ctl) follow(ctx context.Context, r api.EventsRequest, show func(shownEv
 
 func historyText(list eventList, p paint) string {
 	if len(list.Events) == 0 {
-		return "No such events.\n"
+		return "No matching events.\n"
 	}
 	var b strings.Builder
 	for _, e := range list.Events {
@@ -202,7 +212,8 @@ func historyText(list eventList, p paint) string {
 }
 
 func eventLine(e shownEvent, p paint) string {
-	line := fmt.Sprintf("%s  %-9s  %s", e.At.Local().Format("2006-01-02 15:04:05.000"), e.Kind, overview.EventText(e.Event))
+	line := fmt.Sprintf("%s  %-9s  %s",
+		e.At.Local().Format("2006-01-02 15:04:05.000"), e.Kind, overview.EventText(e.Event))
 	switch {
 	case e.Kind == state.EventLost, e.Kind == state.EventFailing, e.Kind == state.EventHolder && e.Node == "":
 		line = p.bad(line)
@@ -215,16 +226,17 @@ func eventLine(e shownEvent, p paint) string {
 	return line + "\n"
 }
 
-// pictureWidth is the width of the time axis in pixels.
-const pictureWidth = 1200
+// timelineWidth is the width of the time axis in pixels.
+const timelineWidth = 1200
 
-// drawEvents writes a picture of who held which group when, as SVG.
+// drawEvents writes a timeline of each group's holders as SVG. The path - means standard output.
 func (c *ctl) drawEvents(ctx context.Context, r api.EventsRequest, path string) error {
 	status, err := ask(ctx, c, api.StatusRequest{})
 	if err != nil {
 		return err
 	}
-	list, err := c.pastEvents(ctx, api.EventsRequest{}, -1) // also the older ones: they say who held a group before
+	// Fetch all events, because those before r.Since determine the first holder of each group.
+	list, err := c.pastEvents(ctx, api.EventsRequest{}, -1)
 	if err != nil {
 		return err
 	}
@@ -239,11 +251,12 @@ func (c *ctl) drawEvents(ctx context.Context, r api.EventsRequest, path string) 
 	}
 	groups := slices.DeleteFunc(status.Groups, func(g api.GroupStatus) bool { return r.Group != "" && r.Group != g.Name })
 	if len(groups) == 0 {
-		return fmt.Errorf("there is no group to draw; `vipctl status` lists them")
+		return errors.New("there is no group to draw; `vipctl status` lists the groups")
 	}
 	keys := overview.NodeKeys(status.Nodes)
-	chart := overview.Chart{From: from, To: now, Width: pictureWidth,
-		Caption: fmt.Sprintf("Who held which group from %s to %s. Red: nobody answered, for that long at most.", from.Local().Format(time.DateTime), now.Local().Format(time.DateTime))}
+	caption := fmt.Sprintf("Holders from %s to %s. Red marks downtime (an upper bound).",
+		from.Local().Format(time.DateTime), now.Local().Format(time.DateTime))
+	chart := overview.Chart{From: from, To: now, Width: timelineWidth, Caption: caption}
 	for _, g := range overview.GroupHistories(groups, events, from, now) {
 		chart.Rows = append(chart.Rows, g.Row(keys, nil))
 	}

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -26,11 +27,17 @@ func someEvents() []state.Event {
 		{Seq: 300000, Kind: state.EventFounded, Node: "n1", Reason: "cluster c1", By: eve},
 		{Seq: 400000, Kind: state.EventApplied, Reason: "group web added", By: eve},
 		{Seq: 500000, Kind: state.EventHolder, Group: "web", Node: "n1", Generation: 1, Reason: "new group"},
-		{Seq: 600000, Kind: state.EventLost, Node: "n1", Reason: "no longer heard by a quorum of voters"},
-		{Seq: 600001, Kind: state.EventHolder, Group: "web", From: "n1", Node: "n2", Generation: 2, Reason: "n1 stopped responding"},
-		{Seq: 700000, Kind: state.EventActive, Group: "web", From: "n1", Node: "n2", Generation: 2, Duration: 412_345_678},
+		{Seq: 600000, Kind: state.EventLost, Node: "n1", Reason: "missed its lease renewals"},
+		{
+			Seq: 600001, Kind: state.EventHolder, Group: "web", From: "n1", Node: "n2", Generation: 2,
+			Reason: "n1 stopped responding",
+		},
+		{
+			Seq: 700000, Kind: state.EventActive, Group: "web", From: "n1", Node: "n2", Generation: 2,
+			Duration: 412_345_678,
+		},
 		{Seq: 800000, Kind: state.EventFailing, Node: "n2", Subject: "check nginx", Reason: "no such process"},
-		{Seq: 900000, Kind: state.EventHolder, Group: "web", From: "n2", Generation: 3, Reason: "nobody can hold it"},
+		{Seq: 900000, Kind: state.EventHolder, Group: "web", From: "n2", Generation: 3, Reason: "no node is eligible"},
 		{Seq: 1000000, Kind: state.EventRecovered, Node: "n2", Subject: "check nginx"},
 		{Seq: 1100000, Kind: state.EventRestartHold, Node: "n2", Duration: 20 * time.Second, By: eve},
 		{Seq: 1200000, Kind: state.EventDrained, Node: "n2", By: eve},
@@ -41,22 +48,26 @@ func someEvents() []state.Event {
 	return list
 }
 
-// The picture names who held the group, and for how long nobody did.
-func TestEventsAsPicture(t *testing.T) {
+// The timeline shows the holders of the group and its downtime.
+func TestEventsAsSVG(t *testing.T) {
 	d := daemon{events: someEvents(), status: healthyPair(longAgo)}
-	socket, file := serve(t, &d), filepath.Join(t.TempDir(), "outage.svg")
+	socket := serve(t, &d)
+	file := filepath.Join(t.TempDir(), "outage.svg")
 	i := vipctl(t.Context(), "", "events", "--socket", socket, "--group", "web", "--svg", file)
 	drawn, err := os.ReadFile(file)
 	if err != nil || i.code != exitDone {
 		t.Fatalf("exit %d: %s%v", i.code, i.stderr.String(), err)
 	}
-	for _, want := range []string{"Who held which group from 2026-01-02 12:00:00", ">web<", "nobody answered for at most 412 ms", "web: n2 since 2 Jan 12:00:50: n1 stopped responding"} {
+	for _, want := range []string{
+		"Holders from 2026-01-02 12:00:00", ">web<", "nobody answered for at most 412 ms",
+		"web: n2 since 2 Jan 12:00:50: n1 stopped responding",
+	} {
 		if !strings.Contains(string(drawn), want) {
-			t.Errorf("the picture lacks %q:\n%s", want, drawn)
+			t.Errorf("the SVG lacks %q:\n%s", want, drawn)
 		}
 	}
 	i = vipctl(t.Context(), "", "events", "--socket", socket, "--group", "nothing", "--svg", "-")
-	golden(t, "picture of nothing", transcript([]string{"events --group nothing --svg -"}, i, &daemon{}))
+	golden(t, "events as SVG of an unknown group", transcript([]string{"events --group nothing --svg -"}, i, &daemon{}))
 }
 
 func TestSince(t *testing.T) {
@@ -69,35 +80,36 @@ func TestSince(t *testing.T) {
 	} {
 		got, err := parseSince(text, now)
 		if err != nil || !got.Equal(want) {
-			t.Errorf("%q is %v, %v; want %v", text, got, err, want)
+			t.Errorf("parseSince(%q) = %v, %v; want %v", text, got, err, want)
 		}
 	}
 	if _, err := parseSince("-10m", now); err == nil {
-		t.Error("the future is taken")
+		t.Error("parseSince accepted a negative duration")
 	}
 }
 
 // --follow shows each event once and in order, even if the daemon restarts meanwhile.
-func TestFollowOverARestart(t *testing.T) {
+func TestFollowAcrossRestart(t *testing.T) {
 	socket := filepath.Join(t.TempDir(), "vipd.sock")
 	events := someEvents()
-	d := &daemon{events: events[:2], happens: make(chan state.Event, 1)}
+	d := &daemon{events: events[:2], live: make(chan state.Event, 1)}
 	stop := serveAt(t, socket, d)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	d.happens <- events[2]
+	d.live <- events[2]
 	out := trigger{on: `"seq":500000`, do: func() {
 		go func() {
 			stop()
 			d.events = events[:5]
 			serveAt(t, socket, d)
-			d.happens <- events[5]
+			d.live <- events[5]
 		}()
 	}}
 	seen := trigger{on: `"seq":700000`, do: cancel}
 	var stderr strings.Builder
-	code := run(ctx, []string{"events", "-f", "-o", "json", "--socket", socket}, strings.NewReader(""), both{&out, &seen}, &stderr)
-	if code != exitDone || stderr.String() != "vipctl: vipd does not answer; waiting until it returns\n" {
+	code := run(ctx, []string{"events", "-f", "-o", "json", "--socket", socket}, strings.NewReader(""),
+		io.MultiWriter(&out, &seen), &stderr)
+	if code != exitDone || stderr.String() != "vipctl: vipd is not responding; waiting for it to return\n" {
 		t.Errorf("exit %d, stderr:\n%s", code, &stderr)
 	}
 	var got []state.Event
@@ -113,44 +125,37 @@ func TestFollowOverARestart(t *testing.T) {
 	}
 }
 
-// both writes to two triggers.
-type both [2]*trigger
-
-func (b both) Write(p []byte) (int, error) {
-	if n, err := b[0].Write(p); err != nil {
-		return n, err
-	}
-	return b[1].Write(p)
-}
-
 func TestWatchWithoutATerminal(t *testing.T) {
-	d := &daemon{status: healthyPair(longAgo), events: someEvents(), happens: make(chan state.Event, 1)}
+	d := &daemon{status: healthyPair(longAgo), events: someEvents(), live: make(chan state.Event, 1)}
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	next := someEvents()[4]
-	next.Seq, next.Node = 9900000, "n3"
-	d.happens <- next
+	next.Seq = 9900000
+	next.Node = "n3"
+	d.live <- next
 	out := trigger{on: "n1 → n3", do: cancel}
 	code := run(ctx, []string{"watch", "--socket", serve(t, d)}, strings.NewReader(""), &out, &strings.Builder{})
 	text := out.text.String()
 	if code != exitDone || !strings.HasPrefix(text, "OK: web is served by n1.") || strings.Contains(text, "\x1b") {
 		t.Errorf("exit %d, output:\n%s", code, text)
 	}
-	if n := strings.Count(text, "2026-01-02"); n != followedBefore+1 {
-		t.Errorf("%d events:\n%s", n, text)
+	if n := strings.Count(text, "2026-01-02"); n != recentEvents+1 {
+		t.Errorf("got %d events, want %d:\n%s", n, recentEvents+1, text)
 	}
 }
 
-// A node that is back says why it was silent. Then that is the reason of its groups' moves, also of those on the screen.
+// A node that returns reports why it failed. That changes the reason of events that are already on the screen.
 func TestWatchedEventsAreExplained(t *testing.T) {
 	d := &daemon{status: healthyPair(longAgo), events: someEvents()}
-	c, view, history := &ctl{socket: serve(t, d), stderr: &strings.Builder{}, timeout: time.Minute}, statusView{}, eventList{}
+	c := &ctl{socket: serve(t, d), stderr: io.Discard, timeout: time.Minute}
+	var view statusView
+	var history eventList
 	for _, reason := range []string{"n1 stopped responding", "vipd on n1 was killed or crashed"} {
 		d.events[4].Reason = reason
 		if err := c.refresh(t.Context(), &view, &history); err != nil {
 			t.Fatal(err)
 		}
-		if text := historyText(history, false); len(history.Events) != followedBefore || !strings.Contains(text, reason) {
+		if text := historyText(history, false); len(history.Events) != recentEvents || !strings.Contains(text, reason) {
 			t.Errorf("%d events without %q:\n%s", len(history.Events), reason, text)
 		}
 	}
@@ -162,8 +167,18 @@ func TestFrameKeepsTheNewestEvents(t *testing.T) {
 		text.WriteString(strings.Repeat("x", i) + "\n")
 	}
 	got := strings.Split(frame(text.String(), 24), "\r\n")
-	if len(got) != 24 || got[23] != strings.Repeat("x", 39)+"\x1b[K\x1b[J" || got[0] != "\x1b[H\x1b[K" || got[13] != strings.Repeat("x", 13)+"\x1b[K" {
-		t.Errorf("%d lines: %q", len(got), got)
+	want := map[int]string{
+		0:  "\x1b[H\x1b[K",
+		13: strings.Repeat("x", 13) + "\x1b[K",
+		23: strings.Repeat("x", 39) + "\x1b[K\x1b[J",
+	}
+	if len(got) != 24 {
+		t.Fatalf("got %d lines on a screen of 24: %q", len(got), got)
+	}
+	for i, line := range want {
+		if got[i] != line {
+			t.Errorf("line %d = %q, want %q", i, got[i], line)
+		}
 	}
 	if got := strings.Split(frame(text.String(), 3), "\r\n"); len(got) != 3 {
 		t.Errorf("%d lines on a screen of 3", len(got))

@@ -18,7 +18,7 @@ import (
 	"vipd/cluster/api"
 )
 
-var update = flag.Bool("update", false, "rewrite testdata with what vipctl prints now")
+var update = flag.Bool("update", false, "rewrite the golden files in testdata")
 
 // serve runs an API server for the daemon and returns its socket.
 func serve(t *testing.T, d *daemon) string {
@@ -28,7 +28,7 @@ func serve(t *testing.T, d *daemon) string {
 	return socket
 }
 
-// serveAt does the same with a given socket, until stop is called or the test ends.
+// serveAt runs an API server for the daemon on the given socket, until stop is called or the test ends.
 func serveAt(t *testing.T, socket string, d *daemon) (stop func()) {
 	t.Helper()
 	listener, err := api.Listen(socket, api.Access{})
@@ -72,12 +72,12 @@ func transcript(args []string, i *invocation, d *daemon) string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, call := range d.calls {
-		fmt.Fprintln(&b, "asked:", call)
+		fmt.Fprintln(&b, "request:", call)
 	}
 	return b.String()
 }
 
-// clock is a time in a sentence, which differs from run to run.
+// clock matches a time of day in the output, which differs from run to run.
 var clock = regexp.MustCompile(`since (\d+ \w+ )?\d\d:\d\d(:\d\d)?`)
 
 // golden compares text with a file in testdata.

@@ -19,28 +19,30 @@ func (c *ctl) importCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "import FILE | import --node NAME=FILE ...",
 		Short: "Convert keepalived's configuration to a specification",
-		Long: `import reads a keepalived.conf like keepalived 2.2, including its include files, and prints a specification for vipctl
-apply. It does not need a daemon and changes nothing.
+		Long: `import reads a keepalived.conf and its include files the way keepalived 2.2 does, and prints a
+specification for vipctl apply. It needs no daemon and changes nothing.
 
-To combine the files of several nodes in one specification, use --node for each of them. Each node then gets its own
-priority. A single file without --node applies to all nodes.
+To combine the files of several nodes in one specification, use --node for each of them. Each node
+then gets its own priority. A single file without --node applies to all nodes.
 
-import prints a report to standard error, or to the file of --report. The report starts with warnings; read them
-before you apply the specification. Then it has one line for each directive: kept, translated, not needed (with the
-reason), or unsupported (with what to do). No directive is silently omitted. The specification may contain
-keepalived's password, so only its owner can read the file.
+import prints a report to standard error, or to the file of --report. The report starts with
+warnings; read them before you apply the specification. Then it has one line for each directive:
+kept, translated, not needed (with the reason), or unsupported (with what to do). No directive is
+silently omitted. The specification may contain keepalived's password, so only its owner can read
+the file.
 
-System commands such as ` + "`pgrep mysql`" + `, and commands that differ between nodes, get wrapper scripts. --scripts DIR writes
+System commands such as ` + "`pgrep mysql`" +
+			`, and commands that differ between nodes, get wrapper scripts. --scripts DIR writes
 them; copy them to /etc/vipd/scripts on each node.
 
-If keepalived also balances load (virtual_server), it keeps doing so, without VRRP. --rest FILE writes that part of its
-configuration. If that part differs between nodes, each gets its own FILE.NODE.
+If keepalived also does load balancing (virtual_server), keep running it for that, without VRRP.
+--rest FILE writes the configuration that it needs. If that differs between nodes, each node gets
+its own FILE.NODE.
 
-Some groups must not be applied yet, because keepalived and vipd would reject each other's adverts, which would
-cause split brain. Such groups are commented out, with instructions above them.
+Some groups must not be applied while keepalived is running, because the two would reject each
+other's adverts and cause split brain. Such groups are commented out, with instructions above them.
 
-import rejects a file that keepalived cannot read, or with which it would not start. It then
-prints the line, and the exit code is 1.`,
+If keepalived itself would reject the file, import prints the offending line and exits with 1.`,
 		Example: "  vipctl import /etc/keepalived/keepalived.conf > vips.yaml\n" +
 			"  vipctl import --node web1=web1.conf --node web2=web2.conf --out vips.yaml --report report.txt",
 		Args: cobra.MaximumNArgs(1),
@@ -67,15 +69,17 @@ prints the line, and the exit code is 1.`,
 		},
 	}
 	cmd.Flags().StringArrayVar(&nodes, "node", nil, "a node and its file, as NAME=FILE; can be repeated")
-	cmd.Flags().StringVar(&id, "config-id", "", "the name for selecting lines that start with @, like keepalived's -i (default: the node's or this host's name)")
+	cmd.Flags().StringVar(&id, "config-id", "",
+		"the name that selects @ lines, like keepalived -i (default: the node's or this host's name)")
 	cmd.Flags().StringVar(&out, "out", "", "write the specification to this file")
 	cmd.Flags().StringVar(&report, "report", "", "write the report to this file")
-	cmd.Flags().StringVar(&rest, "rest", "", "write the load balancing, with which keepalived goes on, to this file")
-	cmd.Flags().StringVar(&scripts, "scripts", "", "write the scripts that nodes need in /etc/vipd/scripts to this directory")
+	cmd.Flags().StringVar(&rest, "rest", "", "write keepalived's remaining load balancer configuration to this file")
+	cmd.Flags().StringVar(&scripts, "scripts", "",
+		"write the scripts that nodes need in /etc/vipd/scripts to this directory")
 	return cmd
 }
 
-// writeScripts writes scripts that all nodes need to a directory, and others to one for each node in it.
+// writeScripts writes the scripts that all nodes share to dir, and node-specific ones to dir/NODE.
 func writeScripts(scripts []importer.File, dir string) error {
 	for _, s := range scripts {
 		to := filepath.Join(dir, s.Node)
@@ -89,10 +93,10 @@ func writeScripts(scripts []importer.File, dir string) error {
 	return nil
 }
 
-// writeRest writes the part with which keepalived goes on to a file, or to one for each node, with the node's name behind it.
+// writeRest writes keepalived's remaining configuration to file, or to file.NODE if it differs between nodes.
 func writeRest(rest []importer.File, file string) error {
 	if len(rest) == 0 {
-		return usagef("--rest: there is no virtual_server in the configuration, so keepalived has nothing left to do")
+		return usagef("--rest: the configuration has no virtual_server, so keepalived is no longer needed")
 	}
 	for _, f := range rest {
 		name := file
@@ -118,7 +122,7 @@ func importSources(args, nodes []string, id string) ([]importer.Source, error) {
 	for _, n := range nodes {
 		name, file, ok := strings.Cut(n, "=")
 		if !ok || file == "" {
-			return nil, usagef("--node %s: write it as NAME=FILE", n)
+			return nil, usagef("--node %s: expected NAME=FILE", n)
 		}
 		if err := spec.NodeName.Check(name); err != nil {
 			return nil, usagef("--node %s: %w", n, err)
@@ -128,7 +132,7 @@ func importSources(args, nodes []string, id string) ([]importer.Source, error) {
 	return sources, nil
 }
 
-// shortName returns the name that keepalived compares with lines that start with @.
+// shortName returns a host name without its domain, which is what keepalived matches against @ lines.
 func shortName(host string) string {
 	name, _, _ := strings.Cut(host, ".")
 	return name
@@ -141,7 +145,7 @@ func (c *ctl) printImport(r importer.Result, out, report string) error {
 	}
 	if report != "" {
 		if err := os.WriteFile(report, []byte(r.Text()), 0o644); err != nil {
-			return err // it names what was done, and to which file
+			return err
 		}
 	} else if c.format == "table" {
 		fmt.Fprint(c.stderr, r.Text())
@@ -152,5 +156,5 @@ func (c *ctl) printImport(r importer.Result, out, report string) error {
 	if err := os.WriteFile(out, []byte(text), 0o600); err != nil {
 		return err
 	}
-	return os.Chmod(out, 0o600) // also if the file was there: it may contain passwords
+	return os.Chmod(out, 0o600) // WriteFile keeps the mode of an existing file, and the text may contain passwords.
 }

@@ -16,13 +16,15 @@ func (c *ctl) initCommand() *cobra.Command {
 	cmd := command(c, &cobra.Command{
 		Use:   "init",
 		Short: "Create a cluster with this node as its first member",
-		Long: `init creates a new cluster with this host's node as its first member. Add others with vipctl token and vipctl join. A
-single node can already hold addresses. A cluster of three survives the loss of any one.
+		Long: `init creates a new cluster with this host's node as its first member. Add more nodes with vipctl
+token and vipctl join. A single node can already hold addresses. A cluster of three survives the
+failure of any one node.
 
-The profile determines how quickly failures are detected; see vipctl profile --help. You can change it later.`,
+The profile determines how quickly failures are detected; see vipctl profile --help. You can change
+it later.`,
 		Example: "  vipctl init\n  vipctl init --profile wan",
 	}, &r, initText)
-	cmd.Flags().StringVar(&r.Profile, "profile", state.LAN.Name, "the lease's timing: lan, fast or wan")
+	cmd.Flags().StringVar(&r.Profile, "profile", state.LAN.Name, "the timing of the lease: lan, fast or wan")
 	return cmd
 }
 
@@ -30,7 +32,9 @@ func initText(r api.MemberResult, _ paint) string {
 	if r.Already {
 		return fmt.Sprintf("%s is already in cluster %s\n", r.Node, r.Cluster)
 	}
-	return fmt.Sprintf("created cluster %s with node %s\nTo add a node, run `vipctl token` here and `vipctl join -` there. Of two nodes, each stops answering\nwhen the other one dies; any third machine cures that: `vipctl witness` prints the command for it.\n", r.Cluster, r.Node)
+	return fmt.Sprintf("created cluster %s with node %s\n", r.Cluster, r.Node) +
+		"To add a node, run `vipctl token` here and `vipctl join -` there.\n" +
+		"Two nodes need a witness to survive a failure; `vipctl witness` prints the command for a third machine.\n"
 }
 
 func (c *ctl) joinCommand() *cobra.Command {
@@ -39,19 +43,22 @@ func (c *ctl) joinCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "join - | --file FILE",
 		Short: "Add this node to a cluster",
-		Long: `join adds this host's node to the cluster that the token is from. It returns when the node has caught up. If the
-cluster needs another voter, join also waits until the node votes.
+		Long: `join adds this host's node to the cluster that issued the token. It returns when the node has caught
+up with the Raft log and, if the cluster needs another voter, has been promoted.
 
-The token is a secret. join reads it from standard input or from a file. It does not accept a token on the command
-line, where every user of this host could see it in the list of processes.
+The token is a secret, so join reads it from standard input or from a file. It does not accept a
+token on the command line, where every user of this host could see it in the process list.
 
 --role sets the role of the node; see vipctl role. If you have only two hosts, see vipctl witness.
 
 A node that was removed with vipctl remove can join again in the same way.`,
-		Example: "  ssh n1 vipctl token | vipctl join -\n  vipctl join --file /root/token\n  vipctl join - --role witness",
-		Args:    cobra.MaximumNArgs(1),
+		Example: `  ssh n1 vipctl token | vipctl join -
+  vipctl join --file /root/token
+  vipctl join - --role witness`,
+		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			if r.Token, err = c.readToken(args, file); err != nil {
+			r.Token, err = c.readToken(args, file)
+			if err != nil {
 				return err
 			}
 			return reply(cmd.Context(), c, r, joinText)
@@ -59,7 +66,7 @@ A node that was removed with vipctl remove can join again in the same way.`,
 	}
 	cmd.Flags().StringVar(&file, "file", "", "read the token from this file")
 	cmd.Flags().StringVar(&r.Role, "role", "auto", "the role of the node: voter, learner, witness or auto")
-	cmd.Flags().BoolVar(&r.Force, "force", false, "even if another program, such as keepalived, speaks VRRP on this host")
+	cmd.Flags().BoolVar(&r.Force, "force", false, "join even if another VRRP daemon, such as keepalived, is running")
 	return cmd
 }
 
@@ -68,8 +75,8 @@ func (c *ctl) readToken(args []string, file string) (string, error) {
 	case (len(args) == 1) == (file != ""):
 		return "", usagef("join needs either - for standard input, or --file FILE")
 	case len(args) == 1 && args[0] != "-":
-		return "", usagef("a token on the command line is visible to every user of this host in the list of processes: " +
-			"create a new one with `vipctl token`, and pass it to `vipctl join -` on standard input or to `vipctl join --file FILE` in a file")
+		return "", usagef("a token on the command line is visible to every user of this host; create a new one " +
+			"with `vipctl token`, and pass it on standard input (`vipctl join -`) or in a file (--file)")
 	}
 	_, text, err := c.read(cmp.Or(file, "-"))
 	if err != nil {
@@ -77,7 +84,7 @@ func (c *ctl) readToken(args []string, file string) (string, error) {
 	}
 	token := strings.TrimSpace(string(text))
 	if token == "" {
-		return "", fmt.Errorf("the token is empty; `vipctl token` on a member prints one")
+		return "", fmt.Errorf("the token is empty; run `vipctl token` on a member to create one")
 	}
 	return token, nil
 }
@@ -98,13 +105,16 @@ func (c *ctl) leaveCommand() *cobra.Command {
 	cmd := command(c, &cobra.Command{
 		Use:   "leave",
 		Short: "Remove this node from its cluster",
-		Long: `leave removes this host's node from its cluster permanently. First it moves the node's groups to other nodes, and
-transfers the leadership if the node leads. The vipd keeps running, and can join again with a new token.
+		Long: `leave permanently removes this host's node from its cluster. It first moves the node's groups to
+other nodes, and transfers leadership if the node is the leader. The daemon keeps running, and can
+join again with a new token.
 
-In two cases leave requires --force. If the node is the last member, all data of the cluster would be lost. If the
-host has a virtual address that vipd did not add, it would answer for the address in addition to the holder.`,
+leave requires --force in two cases: if the node is the last member, because the cluster's data
+would be lost; and if the host has a virtual IP that vipd did not add, because removing the fence
+would cause split brain.`,
 		Example: "  vipctl leave",
 	}, &r, func(api.None, paint) string { return "this node has left its cluster\n" })
-	cmd.Flags().BoolVar(&r.Force, "force", false, "even if it is the last member, or if its host has virtual addresses that vipd did not add")
+	cmd.Flags().BoolVar(&r.Force, "force", false,
+		"leave even as the last member, or if the host has virtual IPs that vipd did not add")
 	return cmd
 }

@@ -28,7 +28,7 @@ const defaultSocket = "/run/vipd/vipd.sock"
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
-	context.AfterFunc(ctx, stop) // a second Ctrl-C ends vipctl at once
+	context.AfterFunc(ctx, stop) // Restore the default handler, so that a second Ctrl-C kills vipctl.
 	code := run(ctx, os.Args[1:], os.Stdin, os.Stdout, os.Stderr)
 	stop()
 	os.Exit(code)
@@ -42,7 +42,7 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	return c.report(cmd, err)
 }
 
-// ctl is one execution of vipctl: its streams and the common flags.
+// ctl holds the streams and global flags of one vipctl invocation.
 type ctl struct {
 	stdin          io.Reader
 	stdout, stderr io.Writer
@@ -69,8 +69,8 @@ To create a cluster:
 
 Results are printed to standard output; progress messages and errors to standard error.
 
-Exit codes: 0 done; 1 refused, failed, or timed out; 2 wrong usage; 3 vipd is not responding. status has its own exit
-codes, which describe the health of the cluster.`,
+Exit codes: 0 done; 1 refused, failed, or timed out; 2 wrong usage; 3 vipd is not responding. status
+has its own exit codes, which describe the health of the cluster.`,
 		Version:       version,
 		SilenceUsage:  true,
 		SilenceErrors: true,
@@ -158,10 +158,10 @@ func (c *ctl) report(cmd *cobra.Command, err error) int {
 	if err == nil {
 		return exitDone
 	}
-	var own exitError
-	if errors.As(err, &own) {
-		c.report(cmd, own.error)
-		return own.code
+	var exit exitError
+	if errors.As(err, &exit) {
+		c.report(cmd, exit.error)
+		return exit.code
 	}
 	var problems spec.Errors
 	switch {
@@ -186,7 +186,8 @@ func (c *ctl) unreachable(err error) string {
 	case errors.Is(err, fs.ErrPermission):
 		return "no permission to use " + socket + ": run vipctl as root or as a member of the socket's group"
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ECONNREFUSED):
-		return "cannot connect to vipd at " + socket + ": start it (systemctl start vipd), or specify its socket with --socket"
+		return "cannot connect to vipd at " + socket +
+			": start it (systemctl start vipd), or specify its socket with --socket"
 	}
 	return err.Error()
 }
@@ -200,8 +201,8 @@ func (c *ctl) versionCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "version",
 		Short: "Show the versions of vipctl and of this host's vipd",
-		Long: `version shows the versions of vipctl and of the vipd on this host. If vipd is not responding, it shows only its own, and
-the exit code is 3. For the versions of other nodes, see vipctl status.`,
+		Long: `version shows the versions of vipctl and of the vipd on this host. If vipd is not responding, it
+shows only its own, and the exit code is 3. For the versions of other nodes, see vipctl status.`,
 		Example: "  vipctl version",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			status, err := ask(cmd.Context(), c, api.StatusRequest{})
@@ -219,13 +220,13 @@ func (v versions) table() string {
 	return text
 }
 
-// manCommand is hidden, because only packages use it.
+// manCommand is hidden, because only package builds use it.
 func (c *ctl) manCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "man",
 		Short: "Print the manual page",
-		Long: `man prints vipctl's manual page in the format of groff. It contains the same text as --help. Packages install it
-automatically.`,
+		Long: `man prints vipctl's manual page in groff format. It contains the same text as --help. The
+distribution packages install it.`,
 		Example: "  vipctl man | man -l -",
 		Hidden:  true,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -17,16 +17,17 @@ func (c *ctl) removeCommand() *cobra.Command {
 	cmd := command(c, &cobra.Command{
 		Use:   "remove NODE",
 		Short: "Remove a failed node from the cluster",
-		Long: `remove removes a failed member from the cluster, so that it no longer counts as a voter. Run it on any other member. If
-the node is alive, run vipctl leave on it instead.
+		Long: `remove removes a failed member from the cluster, so that it no longer counts as a voter. Run it on
+any other member. If the node is alive, run vipctl leave on it instead.
 
-remove refuses if the node is alive, or if a group would not be served afterwards; --force overrides both. It always
-refuses if the remaining voters would have no quorum.
+remove refuses if the node is alive, or if a group would not be served afterwards; --force overrides
+both. It always refuses if the remaining voters would have no quorum.
 
-The host can join again with a token. If a host was reinstalled, remove its old node before it joins under the same name.
+The host can join again with a token. If a host was reinstalled, remove its old node before it joins
+under the same name.
 
-remove does not lock the host out: it keeps the cluster secret, or a witness's gossip key. If the host is lost or
-may be compromised, use vipctl evict.`,
+remove does not lock the host out: it keeps the cluster secret, or a witness's gossip key. If the
+host is lost or may be compromised, use vipctl evict.`,
 		Example: "  vipctl remove n3\n  vipctl remove n3 --force",
 	}, &r, removeText, &r.Node)
 	cmd.Flags().BoolVar(&r.Force, "force", false, "remove the node even if it is alive or a group would be down")
@@ -72,7 +73,8 @@ func (c *ctl) roleCommand() *cobra.Command {
   witness   it votes, but never holds addresses; use it as the third voter beside two nodes
   auto      the cluster decides; see vipctl voters
 
-role returns when the change is complete. Only one voter changes at a time, and groups stay on their nodes.`,
+role returns when the change is complete. Only one voter changes at a time, and groups stay on their
+nodes.`,
 		Example: "  vipctl role n3 witness\n  vipctl role n4 auto",
 	}, &r, roleText, &r.Node, &r.Role)
 }
@@ -86,12 +88,13 @@ func (c *ctl) votersCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "voters [1|3|5|auto]",
 		Short: "Show the voters, or change their number",
-		Long: `voters shows which members vote, and can change their number. The default, auto, is the largest odd number up to five,
-or two in a cluster of two.
+		Long: `voters shows which members vote, and can change their number. The default, auto, is the largest odd
+number up to five, or two in a cluster of two.
 
-The cluster maintains this number by promoting learners that are alive and have caught up, and by demoting surplus
-voters. If a voter has been down for the time set with --replace-after, a learner replaces it, and it is a learner when
-it returns. Without a replacement, a failed voter keeps its vote, so that failures never shrink the quorum.`,
+The cluster maintains this number by promoting learners that are alive and have caught up, and by
+demoting surplus voters. If a voter has been down for the time set with --replace-after, a learner
+replaces it, and it is a learner when it returns. Without a replacement, a failed voter keeps its
+vote, so that failures never shrink the quorum.`,
 		Example: "  vipctl voters\n  vipctl voters 3\n  vipctl voters --replace-after 30s",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -106,9 +109,12 @@ it returns. Without a replacement, a failed voter keeps its vote, so that failur
 				}
 				r.Limit = &limit // auto: 0
 			}
-			return reply(cmd.Context(), c, r, func(r api.VotersResult, _ paint) string { return votersText(r.Voters) + "\n" })
+			return reply(cmd.Context(), c, r, func(r api.VotersResult, _ paint) string {
+				return votersText(r.Voters) + "\n"
+			})
 		},
 	}
-	cmd.Flags().DurationVar(&after, "replace-after", state.DefaultReplaceAfter, "how long a voter must be down before a learner replaces it")
+	cmd.Flags().DurationVar(&after, "replace-after", state.DefaultReplaceAfter,
+		"how long a voter must be down before a learner replaces it")
 	return cmd
 }

@@ -17,12 +17,12 @@ func (c *ctl) moveCommand() *cobra.Command {
 	cmd := command(c, &cobra.Command{
 		Use:   "move GROUP NODE",
 		Short: "Move a group to a node",
-		Long: `move moves a group to a node, and returns when that node is serving it. The old holder releases the addresses first,
-which usually interrupts the service for a few milliseconds.
+		Long: `move moves a group to a node, and returns when that node is serving it. The old holder releases the
+addresses first, which usually interrupts the service for a few milliseconds.
 
-The group is then pinned to that node, even if other nodes have a higher priority. The pin ends when the node can no
-longer hold the group, or when a new fault appears there and another node is better. To remove the pin yourself, pass
---auto instead of a node.`,
+The group is then pinned to that node, even if other nodes have a higher priority. The pin ends when
+the node can no longer hold the group, or when a new fault appears there and another node is better.
+To remove the pin yourself, pass --auto instead of a node.`,
 		Example: "  vipctl move web n2\n  vipctl move web --auto",
 	}, &r, func(g api.GroupStatus, p paint) string {
 		if r.Auto {
@@ -57,11 +57,11 @@ func (c *ctl) drainCommand() *cobra.Command {
 	cmd := command(c, &cobra.Command{
 		Use:   "drain NODE",
 		Short: "Move all groups away from a node, for maintenance",
-		Long: `drain moves all groups off a node, and returns when the node holds nothing. The node gets no groups until vipctl
-undrain. It remains a member and keeps voting.
+		Long: `drain moves all groups off a node, and returns when the node holds nothing. The node gets no groups
+until vipctl undrain. It remains a member and keeps voting.
 
-drain refuses if a group would not be served afterwards, because no other node is eligible, reachable and passing its
-checks. --force drains the node anyway.`,
+drain refuses if a group would not be served afterwards, because no other node is eligible,
+reachable and passing its checks. --force drains the node anyway.`,
 		Example: "  vipctl drain n1 && ssh n1 apt-get upgrade\n  vipctl undrain n1",
 	}, &r, func(api.None, paint) string {
 		return r.Node + " holds no groups, and gets none until `vipctl undrain " + r.Node + "`\n"
@@ -75,8 +75,8 @@ func (c *ctl) undrainCommand() *cobra.Command {
 	return command(c, &cobra.Command{
 		Use:   "undrain NODE",
 		Short: "Allow groups on a node again",
-		Long: `undrain allows groups on a node again after vipctl drain. Groups that prefer this node return to it after their
-preempt_delay, if they preempt.`,
+		Long: `undrain allows groups on a node again after vipctl drain. Groups that prefer this node return to it
+after their preempt_delay, if they preempt.`,
 		Example: "  vipctl undrain n1",
 	}, &r, func(api.None, paint) string { return r.Node + " may hold groups again\n" }, &r.Node)
 }
@@ -86,14 +86,15 @@ func (c *ctl) pauseCommand() *cobra.Command {
 	cmd := command(c, &cobra.Command{
 		Use:   "pause [--reason TEXT] [--for DURATION]",
 		Short: "Pause automatic moves, for maintenance",
-		Long: `pause stops all automatic moves, including failover, until vipctl resume or until DURATION has passed. It returns when
-the running nodes know about the pause, and waits at most two seconds for a node that hangs.
+		Long: `pause stops all automatic moves, including failover, until vipctl resume or until DURATION has
+passed. It returns when the running nodes know about the pause, and waits at most two seconds for a
+node that hangs.
 
-WHILE THE CLUSTER IS PAUSED, NO NODE TAKES OVER FROM A HOLDER THAT FAILS OR STOPS. Its groups stay down until it returns
-or you move them. Leases still prevent split brain.
+WHILE THE CLUSTER IS PAUSED, NO NODE TAKES OVER FROM A HOLDER THAT FAILS OR STOPS. Its groups stay
+down until it returns or you move them. Leases still prevent split brain.
 
-vipctl move and vipctl drain keep working, also for the groups of a failed holder, and new groups still get a holder.
-To change the reason or the duration, run pause again.`,
+vipctl move and vipctl drain keep working, also for the groups of a failed holder, and new groups
+still get a holder. To change the reason or the duration, run pause again.`,
 		Example: "  vipctl pause --reason 'switch replaced' --for 2h\n  vipctl resume",
 	}, &r, pauseResultText)
 	cmd.Flags().StringVar(&r.Reason, "reason", "", "the reason, shown by status")
@@ -105,8 +106,8 @@ func (c *ctl) resumeCommand() *cobra.Command {
 	return command(c, &cobra.Command{
 		Use:   "resume",
 		Short: "Resume automatic moves",
-		Long: `resume enables automatic moves again after vipctl pause. Groups without a holder get one, and groups that should be on
-another node move there. If moves are not paused, resume does nothing.`,
+		Long: `resume enables automatic moves again after vipctl pause. Groups without a holder get one, and groups
+that should be on another node move there. If moves are not paused, resume does nothing.`,
 		Example: "  vipctl resume",
 	}, &api.PauseRequest{}, pauseResultText)
 }

@@ -12,24 +12,26 @@ import (
 )
 
 func (c *ctl) profileCommand() *cobra.Command {
-	var given state.Profile // by the flags
+	var given state.Profile // the values of the flags; zero if unset
 	cmd := &cobra.Command{
 		Use:   "profile [NAME]",
 		Short: "Show or change the timing of the lease",
-		Long: `profile shows the timing of the lease, which determines how quickly the cluster detects a failed node. It can also
-change the timing for all nodes at once.
+		Long: `profile shows the timing of the lease, which determines how quickly the cluster detects a failed
+node. It can also change the timing for all nodes at once.
 
   NAME  RENEW   LEASE   MARGIN  for
   lan   200ms   1s      10ms    hosts at one site (the default); survives the pause of a live migration
   fast  100ms   260ms   10ms    hosts that are never paused or overloaded
   wan   500ms   3s      50ms    several sites
 
-Each node renews its lease with a quorum of the voters every RENEW. If it fails to do so for LEASE, it stops serving
-its addresses. Other nodes take over after an additional MARGIN, because a kernel may enforce the end of the lease a
-little late. A shorter lease makes failover faster, but is lost more easily on a busy host or network.
+Each node renews its lease with a quorum of the voters every RENEW. If it fails to do so for LEASE,
+it stops serving its addresses. Other nodes take over after an additional MARGIN, because a kernel
+may enforce the end of the lease a little late. A shorter lease makes failover faster, but is lost
+more easily on a busy host or network.
 
-The flags change single values of the named profile or of the current one; the result is called custom. Do not use a
-lease below 260ms in a virtual machine, where a late timer tick can then cause split brain.`,
+The flags change single values of the named profile or of the current one; the result is called
+custom. Do not use a lease below 260ms in a virtual machine, where a late timer tick can then cause
+split brain.`,
 		Example:   "  vipctl profile\n  vipctl profile wan\n  vipctl profile --lease 500ms --renew 100ms",
 		ValidArgs: []string{"lan", "fast", "wan"},
 		Args:      cobra.MaximumNArgs(1),
@@ -41,7 +43,9 @@ lease below 260ms in a virtual machine, where a late timer tick can then cause s
 			if r.Set != nil && r.Set.Validate() == nil && r.Set.Warning() != "" {
 				cmd.PrintErrln("warning: " + r.Set.Warning())
 			}
-			return reply(cmd.Context(), c, r, func(p state.Profile, _ paint) string { return "profile " + profileText(p) + "\n" })
+			return reply(cmd.Context(), c, r, func(p state.Profile, _ paint) string {
+				return "profile " + profileText(p) + "\n"
+			})
 		},
 	}
 	cmd.Flags().DurationVar(&given.Renew, "renew", 0, "how often a node renews its lease")
@@ -61,8 +65,11 @@ func (c *ctl) profileRequest(ctx context.Context, args []string, given state.Pro
 	default:
 		p, err = ask(ctx, c, r)
 	}
-	if (given != state.Profile{}) {
-		p = state.Profile{Name: "custom", Renew: cmp.Or(given.Renew, p.Renew), Lease: cmp.Or(given.Lease, p.Lease), Margin: cmp.Or(given.Margin, p.Margin)}
+	if given != (state.Profile{}) {
+		p = state.Profile{
+			Name: "custom", Renew: cmp.Or(given.Renew, p.Renew), Lease: cmp.Or(given.Lease, p.Lease),
+			Margin: cmp.Or(given.Margin, p.Margin),
+		}
 	}
 	return api.ProfileRequest{Set: &p}, err
 }

@@ -15,28 +15,38 @@ func (c *ctl) recoverCommand() *cobra.Command {
 	cmd := command(c, &cobra.Command{
 		Use:   "recover",
 		Short: "Continue from this node after the permanent loss of a majority",
-		Long: `recover rebuilds the cluster from the local node after a majority of the voters has been lost for good. If you can bring
-the lost nodes back with their data, do that instead: no recovery is needed then, and nothing is lost.
+		Long: `recover rebuilds the cluster from the local node after a majority of the voters has been lost for
+good. If you can bring the lost nodes back with their data, do that instead: no recovery is needed
+then, and nothing is lost.
 
-Without --yes, recover changes nothing. It prints which members respond, where their Raft logs end, and which members
-would be dropped. Run it on the node with the newest log; on any other node it refuses and names that one. It also
-refuses if a majority responds with all its data.
+Without --yes, recover changes nothing. It prints which members respond, where their Raft logs end,
+and which members would be dropped. Run it on the host with the newest log; on any other host it
+refuses and names that one. It also refuses if a majority responds with all its data.
 
-With --yes, the local node becomes the only voter of a new generation of the cluster. All other members must join again
-(vipctl token here, vipctl join - there). That includes lost nodes that return, which stop as soon as they reach the new
-generation.
+A cluster of two hosts and a witness needs no recovery after losing one of the three. If it loses
+one host and the witness, run recover on the other host and name both with --lost. recover cannot
+run on a witness, which lacks the cluster secret. If both hosts are lost, restore one from a backup
+of its disk and run recover there; it copies the witness's newer log. Without such a backup, create
+a new cluster and use vipctl restore.
 
-Name each member that does not respond with --lost, to confirm that it is down and will never run with its old data
-again. vipd cannot verify this. If the majority is alive and merely partitioned from this node, recovery causes split
-brain until the partition ends.
+With --yes, the local node becomes the only voter of a new generation of the cluster. All other
+members must join again (vipctl token here, vipctl join - there). That includes lost nodes that
+return, which stop as soon as they reach the new generation.
 
-The groups of lost nodes are taken over after the longest possible lease, which is one minute. If the nodes have already
-been down for some time, pass it with --down-for to shorten the wait.
+Name each member that does not respond with --lost, to confirm that it is down and will never run
+with its old data again. vipd cannot verify this. If the majority is alive and merely partitioned
+from this node, recovery causes split brain until the partition ends.
+
+The groups of lost nodes are taken over after the longest possible lease, which is one minute. If
+the nodes have already been down for some time, pass it with --down-for to shorten the wait.
 
 Changes that the lost majority had committed but not replicated to this node are lost.`,
-		Example: "  vipctl recover\n  vipctl recover --lost n1 --lost n2\n  vipctl recover --lost n1 --lost n2 --down-for 10m --yes",
+		Example: `  vipctl recover
+  vipctl recover --lost n1 --lost n2
+  vipctl recover --lost n1 --lost n2 --down-for 10m --yes`,
 	}, &r, recoverText)
-	cmd.Flags().StringSliceVar(&r.Lost, "lost", nil, "a `NODE` that is down and will never run again with its data; can be repeated")
+	cmd.Flags().StringSliceVar(&r.Lost, "lost", nil,
+		"a `NODE` that is down and will never run with its data again; can be repeated")
 	cmd.Flags().DurationVar(&r.DownFor, "down-for", 0, "the minimum time for which all lost nodes have been down")
 	cmd.Flags().BoolVar(&r.Yes, "yes", false, "execute the recovery")
 	return cmd
@@ -55,11 +65,14 @@ func recoverText(r api.RecoverResult, p paint) string {
 	}
 	text := table(p, []string{"NAME", "ROLE", "RESPONDS", "LOG ENDS", "BECOMES"}, rows)
 	if r.Done {
-		return text + fmt.Sprintf("\n%s continues alone, as cluster %s. It takes over the groups of other nodes within %v.\n"+
-			"To add nodes, run `vipctl token` here and `vipctl join -` there.\n", r.Node, r.Next, r.Wait.Round(time.Second))
+		return text + fmt.Sprintf(
+			"\n%s continues alone, as cluster %s. It takes over the groups of other nodes within %v.\n"+
+				"To add nodes, run `vipctl token` here and `vipctl join -` there.\n",
+			r.Node, r.Next, r.Wait.Round(time.Second))
 	}
 	text = fmt.Sprintf("cluster %s would continue from %s alone. Nothing has been changed.\n\n", r.Cluster, r.Node) + text
-	text += fmt.Sprintf("\nIt would take over the groups of other nodes after %v (--down-for can reduce that).\n", r.Wait.Round(time.Second))
+	text += fmt.Sprintf("\nIt would take over the groups of other nodes after %v (--down-for can reduce that).\n",
+		r.Wait.Round(time.Second))
 	if len(r.Unconfirmed) > 0 {
 		return text + p.warn("These members do not respond. Start them, or confirm that they are lost for good: --lost "+
 			strings.Join(r.Unconfirmed, " --lost ")) + "\n"

@@ -43,11 +43,18 @@ func TestHelpExplainsEveryKey(t *testing.T) {
 
 func referenceText() string {
 	var b strings.Builder
-	b.WriteString("# Configuration reference\n\nThis page is generated from the code. `vipctl schema node` and `vipctl schema spec` print JSON Schemas for editors.\n\n" +
-		"## The node file\n\nEach host has its own `/etc/vipd/vipd.yaml`. Validate it with `vipd --check`, and apply changes with `vipctl reload`.\n\n")
+	b.WriteString("# Configuration reference\n\n" +
+		"This page is generated from the code. " +
+		"`vipctl schema node` and `vipctl schema spec` print JSON Schemas for editors.\n\n")
+	b.WriteString("## The node file\n\n" +
+		"Each host has its own `/etc/vipd/vipd.yaml`. " +
+		"Validate it with `vipd --check`, and apply changes with `vipctl reload`.\n\n")
 	keyTable(&b, nodefile.Schema())
-	b.WriteString("\n`vipd --print-reference` prints this annotated example:\n\n```yaml\n" + nodefile.Reference() + "```\n\n" +
-		"## The specification\n\nThe cluster has a single specification. Check it with `vipctl validate`, set it with `vipctl apply`, and print it with `vipctl get`.\n\n")
+	b.WriteString("\n`vipd --print-reference` prints this annotated example:\n\n")
+	b.WriteString("```yaml\n" + nodefile.Reference() + "```\n\n")
+	b.WriteString("## The specification\n\n" +
+		"The cluster has a single specification. " +
+		"Check it with `vipctl validate`, set it with `vipctl apply`, and print it with `vipctl get`.\n\n")
 	keyTable(&b, spec.Schema())
 	b.WriteString("\n`vipctl apply --help` explains each key:\n\n```text\n" + new(ctl).applyCommand().Long + "\n```\n")
 	return b.String()
@@ -60,13 +67,15 @@ func keyTable(b *strings.Builder, s *spec.JSONSchema) {
 		if s.Default != nil {
 			value = strings.ReplaceAll(fmt.Sprintf("`%v`", s.Default), " ", ", ")
 		}
-		fmt.Fprintf(b, "| `%s` | %s | %s |\n", path, takes(s), value)
+		fmt.Fprintf(b, "| `%s` | %s | %s |\n", path, typeText(s), value)
 	})
 }
 
-// takes describes the type of a value in one or two words.
-func takes(s *spec.JSONSchema) string {
-	names := map[string]string{"string": "text", "integer": "whole number", "boolean": "true, false", "array": "list", "object": "mapping"}
+// typeText describes the type of a value in a few words.
+func typeText(s *spec.JSONSchema) string {
+	names := map[string]string{
+		"string": "string", "integer": "integer", "boolean": "true, false", "array": "list", "object": "mapping",
+	}
 	switch kind := s.Type.(type) {
 	case []string:
 		if s.Description != "" {
@@ -81,13 +90,13 @@ func takes(s *spec.JSONSchema) string {
 			return fmt.Sprintf("%s, %d to %d", names[kind], s.Minimum, s.Maximum)
 		}
 		if each, ok := s.Additional.(*spec.JSONSchema); ok {
-			return "mapping to " + takes(each)
+			return "mapping to " + typeText(each)
 		}
 		if s.Items != nil {
-			return "list of " + takes(s.Items)
+			return "list of " + typeText(s.Items)
 		}
 		return names[kind]
 	default:
-		return "text or mapping"
+		return "string or mapping"
 	}
 }

@@ -25,13 +25,14 @@ func (c *ctl) reportCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "report [FILE]",
 		Short: "Write an archive for a bug report",
-		Long: `report writes a .tar.gz archive with the status, the checks, the history, the specification, the metrics, the findings
-of doctor, the node file, the last 2000 lines of the daemon's journal, and the host's addresses and routes. Anything
-that is unavailable is replaced by the error message, so report also works when vipd is not running.
+		Long: `report writes a .tar.gz archive with the status, the checks, the history, the specification, the
+metrics, the findings of doctor, the node file, the last 2000 lines of the daemon's journal, and the
+host's addresses and routes. Anything that is unavailable is replaced by the error message, so
+report also works when vipd is not running.
 
-The archive never contains the cluster's secret. Join tokens, passwords, script arguments and URL queries are removed
-from the specification and the node file. The archive does contain host names, IP addresses and the output of your
-scripts, so look through it before you publish it.`,
+The archive never contains the cluster's secret. Join tokens, passwords, script arguments and URL
+queries are removed from the specification and the node file. The archive does contain host names,
+IP addresses and the output of your scripts, so look through it before you publish it.`,
 		Example: "  sudo vipctl report\n  sudo vipctl report /tmp/host1.tar.gz",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -131,7 +132,9 @@ func writeReport(ctx context.Context, w io.Writer, entries []reportEntry) error 
 			content = fmt.Appendf(content, "unavailable: %s\n", strings.TrimSpace(err.Error()))
 		}
 		content = redact(content)
-		header := &tar.Header{Name: "vipd-report/" + entry.name, Mode: 0o600, Size: int64(len(content)), ModTime: time.Now()}
+		header := &tar.Header{
+			Name: "vipd-report/" + entry.name, Mode: 0o600, Size: int64(len(content)), ModTime: time.Now(),
+		}
 		if err := archive.WriteHeader(header); err != nil {
 			return err
 		}

@@ -15,7 +15,8 @@ import (
 func TestReportHasTheStatusButNoSecrets(t *testing.T) {
 	dir := t.TempDir()
 	config := filepath.Join(dir, "vipd.yaml")
-	if err := os.WriteFile(config, []byte("# vipd1-hunter2hunter2hunter2\nhttp: {password: $2a$10$hunter2}\n"), 0o600); err != nil {
+	err := os.WriteFile(config, []byte("# vipd1-hunter2hunter2hunter2\nhttp: {password: $2a$10$hunter2}\n"), 0o600)
+	if err != nil {
 		t.Fatal(err)
 	}
 	d := &daemon{

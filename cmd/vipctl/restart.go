@@ -14,12 +14,14 @@ func (c *ctl) reloadCommand() *cobra.Command {
 	return command(c, &cobra.Command{
 		Use:   "reload",
 		Short: "Make this host's vipd read its node file again",
-		Long: `reload makes the daemon read its node file again, like systemctl reload vipd and SIGHUP, and prints the changes.
-Changes of bonds, labels, log.level, script_dirs and script_user take effect at once. Other keys require a restart of
-the daemon; to avoid a failover, use: vipctl restart-hold 20s && systemctl restart vipd
+		Long: `reload makes the daemon read its node file again, like systemctl reload vipd and SIGHUP, and prints
+the changes. Changes of bonds, labels, log.level, script_dirs and script_user take effect at once.
+Other keys require a restart of the daemon; to avoid a failover, use: vipctl restart-hold 20s &&
+systemctl restart vipd
 
-If the file contains an error, nothing changes, and the exit code is 1. If a change of the bonds disconnects this node
-from its cluster, it is undone after 30s, as with vipctl bond apply. Then the other changes do not take effect either.`,
+If the file contains an error, nothing changes, and the exit code is 1. If a change of the bonds
+disconnects this node from its cluster, it is undone after 30s, as with vipctl bond apply. Then the
+other changes do not take effect either.`,
 		Example: "  vipctl reload",
 	}, &api.ReloadRequest{}, reloadText)
 }
@@ -51,13 +53,14 @@ func (c *ctl) restartHoldCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "restart-hold DURATION",
 		Short: "Allow a restart of this host's vipd without a failover",
-		Long: `restart-hold extends the local node's lease to DURATION, once, so that you can restart vipd without a failover. The
-kernel keeps serving the node's addresses in the meantime, and the restarted daemon takes them over. The command returns
-when a quorum has granted the extension, and prints how long the restart may take. That is slightly less than DURATION,
-because the kernel's clock may run slow.
+		Long: `restart-hold extends the local node's lease to DURATION, once, so that you can restart vipd without
+a failover. The kernel keeps serving the node's addresses in the meantime, and the restarted daemon
+takes them over. The command returns when a quorum has granted the extension, and prints how long
+the restart may take. That is slightly less than DURATION, because the kernel's clock may run slow.
 
-Until DURATION has passed, no other node takes over, even if this host crashes. So choose little more than a restart
-needs: 10s to 20s. The maximum is 1m. If you do not restart the daemon, the normal lease applies again afterwards.
+Until DURATION has passed, no other node takes over, even if this host crashes. So choose little
+more than a restart needs: 10s to 20s. The maximum is 1m. If you do not restart the daemon, the
+normal lease applies again afterwards.
 
 If the daemon returns too late, or the host reboots, it starts normally.`,
 		Example: "  vipctl restart-hold 20s && systemctl restart vipd",

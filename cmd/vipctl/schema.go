@@ -16,9 +16,9 @@ func (c *ctl) schemaCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "schema node|spec",
 		Short: "Print the JSON Schema of the node file or of the specification, for editors",
-		Long: `schema prints a JSON Schema of the node file or of the specification. Editors use it to complete keys and mark errors.
-It describes keys, types and values. Rules that involve several values are only checked by vipd --check and vipctl
-apply --dry-run.
+		Long: `schema prints a JSON Schema of the node file or of the specification. Editors use it to complete
+keys and mark errors. It describes keys, types and values. Rules that involve several values are
+only checked by vipd --check and vipctl apply --dry-run.
 
 With the YAML language server, save the schema and name it in the first line of the file:
 
@@ -44,8 +44,8 @@ func (c *ctl) hashPasswordCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "hash-password",
 		Short: "Print the hash of a password, for the HTTP listener",
-		Long: `hash-password reads a password from the first line of standard input, and prints its bcrypt hash for the key
-http.password in the node file. The password itself is not stored anywhere.`,
+		Long: `hash-password reads a password from the first line of standard input, and prints its bcrypt hash for
+the key http.password in the node file. The password itself is not stored anywhere.`,
 		Example: `  systemd-ask-password | vipctl hash-password      # does not echo the password
   pwgen 20 1 | tee /dev/tty | vipctl hash-password`,
 		RunE: func(*cobra.Command, []string) error {

@@ -16,11 +16,12 @@ func (c *ctl) secretCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "secret",
 		Short: "Rotate the cluster secret, or show its status",
-		Long: `secret manages the cluster secret, from which all encryption keys and certificates are derived. Every host
-stores it in its data directory; a witness does not. Only vipctl token --with-secret prints it.
+		Long: `secret manages the cluster secret, from which all encryption keys and certificates are derived.
+Every host stores it in its data directory; a witness does not. Only vipctl token --with-secret
+prints it.
 
-Rotate the secret if it may have leaked, for example with a copy of a data directory. If a host may be
-compromised, use vipctl evict instead: a plain rotation sends the new secret to every member.`,
+Rotate the secret if it may have leaked, for example with a copy of a data directory. If a host may
+be compromised, use vipctl evict instead: a plain rotation sends the new secret to every member.`,
 		Example: "  vipctl secret status\n  vipctl secret rotate",
 	}
 	cmd.AddCommand(c.secretRotateCommand(), c.secretStatusCommand(), c.secretNewCommand())
@@ -32,18 +33,20 @@ func (c *ctl) secretRotateCommand() *cobra.Command {
 	cmd := command(c, &cobra.Command{
 		Use:   "rotate [--without NODE]... | rotate --abort",
 		Short: "Replace the cluster secret without downtime",
-		Long: `rotate replaces the cluster secret on all members. No address moves, and no lease is lost. Every member
-receives the new secret; to shut out a lost or compromised host, use vipctl evict.
+		Long: `rotate replaces the cluster secret on all members. No address moves, and no lease is lost. Every
+member receives the new secret; to shut out a lost or compromised host, use vipctl evict.
 
-First all nodes save the new secret and accept both. Then all switch to the new one. Finally the old one
-becomes invalid, with all join tokens. The leader drives these steps, so the rotation continues if you
-interrupt the command. vipctl secret status shows its progress, and running rotate again waits for it.
+First all nodes save the new secret and accept both. Then all switch to the new one. Finally the old
+one becomes invalid, with all join tokens. The leader drives these steps, so the rotation continues
+if you interrupt the command. vipctl secret status shows its progress, and running rotate again
+waits for it.
 
-The rotation waits for nodes that are down. --without NODE skips such a node, also in a rotation that is
-already waiting. When the node returns, the others reject it until it joins again (vipctl token on a member,
-vipctl join - there). It keeps its data and its groups.
+The rotation waits for nodes that are down. --without NODE skips such a node, also in a rotation
+that is already waiting. When the node returns, the others reject it until it joins again (vipctl
+token on a member, vipctl join - there). It keeps its data and its groups.
 
---abort cancels the rotation, and an eviction that waits for it, as long as no node uses the new secret.`,
+--abort cancels the rotation, and an eviction that waits for it, as long as no node uses the new
+secret.`,
 		Example: "  vipctl secret rotate\n  vipctl secret rotate --without n3\n  vipctl secret rotate --abort",
 	}, &r, func(result api.SecretResult, _ paint) string {
 		if r.Abort {
@@ -52,7 +55,8 @@ vipctl join - there). It keeps its data and its groups.
 		return rotatedText(result)
 	})
 	cmd.Flags().BoolVar(&r.Abort, "abort", false, "abort the current rotation, if no node uses the new secret yet")
-	cmd.Flags().StringArrayVar(&r.Without, "without", nil, "do not wait for this `NODE` while it is down; can be repeated")
+	cmd.Flags().StringArrayVar(&r.Without, "without", nil,
+		"do not wait for this `NODE` while it is down; can be repeated")
 	cmd.MarkFlagsMutuallyExclusive("abort", "without")
 	return cmd
 }
@@ -79,14 +83,14 @@ func (c *ctl) evictCommand() *cobra.Command {
 	return command(c, &cobra.Command{
 		Use:   "evict NODE",
 		Short: "Shut out a lost or compromised node: remove it and rotate the secret",
-		Long: `evict removes a node, dead or alive, and then rotates the cluster secret, so that the node's keys become
-useless. In between, the cluster refuses all joins and revokes all tokens, so the host cannot return under
-another name. The leader completes the eviction even if you interrupt the command. evict also accepts a node
-that was removed earlier.
+		Long: `evict removes a node, dead or alive, and then rotates the cluster secret, so that the node's keys
+become useless. In between, the cluster refuses all joins and revokes all tokens, so the host cannot
+return under another name. The leader completes the eviction even if you interrupt the command.
+evict also accepts a node that was removed earlier.
 
-If an attacker controls the host, disconnect it or block its address first. Until the rotation has ended it
-has valid keys, and can pose as another member. Afterwards, check that you know every remaining member, review
-the specification (vipctl get), and change the passwords in it.
+If an attacker controls the host, disconnect it or block its address first. Until the rotation has
+ended it has valid keys, and can pose as another member. Afterwards, check that you know every
+remaining member, review the specification (vipctl get), and change the passwords in it.
 
 The rotation waits for members that are down; vipctl secret rotate --without NODE skips one.`,
 		Example: "  vipctl evict n3",
@@ -104,8 +108,9 @@ func (c *ctl) secretNewCommand() *cobra.Command {
 		Short: "Print a new secret, for bootstrapping a cluster from node files",
 		Long: `new prints a random secret. It changes nothing and needs no daemon.
 
-Hosts whose node files have the same cluster section and the same secret bootstrap a cluster by themselves.
-On each of them, write the secret to the file that secret_file names. Whoever has it controls the cluster.`,
+Hosts whose node files have the same cluster section and the same secret bootstrap a cluster by
+themselves. On each of them, write the secret to the file that secret_file names. Whoever has it
+controls the cluster.`,
 		Example: "  vipctl secret new > secret\n  install -o vipd -m 400 secret /etc/vipd/secret",
 		RunE: func(*cobra.Command, []string) error {
 			secret := base64.StdEncoding.EncodeToString(trust.NewSecret().Bytes())
@@ -118,8 +123,8 @@ func (c *ctl) secretStatusCommand() *cobra.Command {
 	return command(c, &cobra.Command{
 		Use:   "status",
 		Short: "Show the secret's fingerprint, and the progress of a rotation",
-		Long: `status shows the fingerprint of this node's secret, the time of the last rotation, and the progress of a
-rotation or eviction. The fingerprint does not reveal the secret.`,
+		Long: `status shows the fingerprint of this node's secret, the time of the last rotation, and the progress
+of a rotation or eviction. The fingerprint does not reveal the secret.`,
 		Example: "  vipctl secret status\n  vipctl secret status -o json | jq -r '.rotation.waiting[]?'",
 	}, &api.SecretStatusRequest{}, secretText)
 }
@@ -132,10 +137,12 @@ func secretText(s api.SecretStatus, _ paint) string {
 		fmt.Fprintf(&b, "secret %s, since %s\n", s.Fingerprint, s.Rotated.Format(time.RFC3339))
 	}
 	if s.Outdated {
-		b.WriteString("This node missed a rotation. Let it join again: `vipctl token` on a member, `vipctl join -` here.\n")
+		b.WriteString(
+			"This node missed a rotation. Let it join again: `vipctl token` on a member, `vipctl join -` here.\n")
 	}
 	if len(s.Evicting) > 0 {
-		fmt.Fprintf(&b, "evicting %s; joins are refused until the secret has been rotated\n", strings.Join(s.Evicting, ", "))
+		fmt.Fprintf(&b, "evicting %s; joins are refused until the secret has been rotated\n",
+			strings.Join(s.Evicting, ", "))
 	}
 	if s.Rotation != nil {
 		b.WriteString(rotationText(*s.Rotation) + "\n")

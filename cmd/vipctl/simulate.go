@@ -16,15 +16,18 @@ func (c *ctl) simulateCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "simulate [--node-down NODE] [--drain NODE] [--check-fail CHECK@NODE] [-f FILE]",
 		Short: "Predict which groups would move after a failure or a change",
-		Long: `simulate shows which groups would move, and why, if nodes failed or were drained, if checks failed, or if another
-specification were applied. All assumptions apply together; you can repeat the flags. The simulation uses the
-cluster's own rules, with the state and health that this host knows. It continues until no more groups would move,
-including after a preempt_delay. Nothing is changed.
+		Long: `simulate shows which groups would move, and why, if nodes failed or were drained, if checks failed,
+or if another specification were applied. All assumptions apply together; you can repeat the flags.
+The simulation uses the cluster's own rules, with the state and health that this host knows. It
+continues until no more groups would move, including after a preempt_delay. Nothing is changed.
 
-The simulation does not model the side effects of a failure, such as checks that would then fail on other nodes.
+The simulation does not model the side effects of a failure, such as checks that would then fail on
+other nodes.
 
 Without flags it shows the moves that are already pending.`,
-		Example: "  vipctl simulate --node-down n1\n  vipctl simulate --node-down n1 --check-fail nginx@n2\n  vipctl simulate -f new.yaml --drain n3 -o json",
+		Example: `  vipctl simulate --node-down n1
+  vipctl simulate --node-down n1 --check-fail nginx@n2
+  vipctl simulate -f new.yaml --drain n3 -o json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			for _, text := range fail {
 				check, node, ok := strings.Cut(text, "@")
@@ -58,7 +61,8 @@ func simulateText(r api.SimulateResult, p paint) string {
 	}
 	rows := make([]row, len(r.Groups))
 	for i, g := range r.Groups {
-		to, after := g.To, "-"
+		to := g.To
+		after := "-"
 		if to == "" {
 			to = "NOBODY"
 			rows[i].bad = true

@@ -15,16 +15,17 @@ func (c *ctl) applyCommand() *cobra.Command {
 	return c.applyFile(&cobra.Command{
 		Use:   "apply -f FILE",
 		Short: "Set the cluster's specification",
-		Long: `apply replaces the cluster's specification with the contents of a file. Groups and checks that are not in the file are
-removed. It prints the differences, and returns when the groups are on their holders and all running nodes have applied
-the change. It waits at most two seconds for a node that hangs. To change only some groups, see vipctl group.
+		Long: `apply replaces the cluster's specification with the contents of a file. Groups and checks that are
+not in the file are removed. apply prints the differences, and returns when every group has a holder
+and all running nodes have applied the change. It waits at most two seconds for a node that hangs.
+To change only some groups, see vipctl group.
 
-vipctl get prints the specification with its revision. If the file has that line and the specification has changed
-since, apply refuses the file, so that two people do not overwrite each other's changes. A file without the line, for
-example from version control, is always applied.
+vipctl get prints the specification with a revision line. If the file has that line and the
+specification has changed since, apply rejects the file, so that two people do not overwrite each
+other's changes. A file without the line, for example from version control, is always applied.
 
-Before it changes anything, and also with --dry-run, apply checks the new and changed groups against the hosts. It
-refuses:
+Before it changes anything, and also with --dry-run, apply checks the new and changed groups against
+the hosts. It refuses:
   - a group that no node could hold, for example because of a mistyped interface or a failing new check
   - a new IPv4 address outside the subnets of its interface, or an address with a shorter prefix than its subnet
   - a new address that is a node's gateway, or that a host outside the cluster is using
@@ -35,31 +36,37 @@ refuses:
 The file is YAML, in the format that vipctl get prints:
 
 ` + indented(spec.Reference) + `
-Routes and rules are added after the addresses, and also removed after them. vipd marks its own with protocol number
-118 and never changes those of other programs. If a route cannot be added, status reports it, and the group is held anyway.
+Routes and rules are added after the addresses, and also removed after them. vipd tags its own with
+protocol number 118 and never changes those of other programs. If a route cannot be added, status
+reports it, and the node keeps the group.
 
-Notify scripts are subject to script_dirs and script_user in the node file, like the scripts of checks. A group's
-scripts run one at a time, and vipd does not wait for them. If the role changes several times while a script is running,
-only the script for the latest role runs next. The environment contains VIPD_GROUP, VIPD_NODE, VIPD_STATE,
-VIPD_PREVIOUS, VIPD_PRIORITY, VIPD_ADDRESSES, VIPD_REASON, VIPD_SKIPPED (the skipped roles) and VIPD_SERIAL.
-VIPD_SERIAL is a fencing token: it increases with every move, so a service that remembers the highest value can reject
-a former holder. It is 0 if the group is held without a quorum, and in a failover that the cluster has not recorded yet,
-because scripts never wait for that. A script that needs the token repeats vipctl status -o json until the group's
-"assigned" is its own node, and then uses the group's "generation".
+Notify scripts are subject to script_dirs and script_user in the node file, like check scripts. A
+group's scripts run one at a time, and vipd does not wait for them. If the role changes several
+times while a script is running, only the script for the latest role runs next. The environment
+contains VIPD_GROUP, VIPD_NODE, VIPD_STATE, VIPD_PREVIOUS, VIPD_PRIORITY, VIPD_ADDRESSES,
+VIPD_REASON, VIPD_SKIPPED (the number of skipped roles) and VIPD_SERIAL.
 
-In a planned move, the old holder resets the TCP connections that terminate on the addresses, removes the addresses and
-runs release. The new holder then runs prepare, and adds the addresses if that succeeds. Both scripts add to the
-downtime. If prepare fails, the next node in line gets the group. If release fails, the move continues. A node that loses
-its lease waits for no script and does not run release. The lease fences only the addresses, so shared storage needs its
-own fencing. The environment contains VIPD_HOOK, VIPD_GROUP, VIPD_NODE, VIPD_INTERFACE and VIPD_ADDRESSES, and for
-prepare also VIPD_SERIAL.
+VIPD_SERIAL is a fencing token: it increases with every move, so a service that remembers the
+highest value can reject a former holder. It is 0 while the group is held without quorum, and during
+a failover that is not in the Raft log yet. A script that needs the token can poll vipctl status -o
+json until the group's "assigned" is its own node, and then use the group's "generation".
 
-The holder of a group with attach runs that script with the argument check, and then with the argument attach if the
-exit status is not 0. It repeats this at intervals of 1s to 1m, because a late call from the former holder could undo
-it. Exit status 1 from check means that clients cannot reach the group; any other failure means that this is unknown. The
-environment contains VIPD_GROUP, VIPD_NODE, VIPD_INTERFACE and VIPD_ADDRESSES. The script is killed after 30s, or when
-the node releases the group. After four failures of attach in a row, another node takes over, unless the last conclusive
-check found the group attached.
+In a planned move, the old holder resets the TCP connections that terminate on the addresses,
+removes the addresses and runs release. The new holder then runs prepare, and adds the addresses if
+that succeeds. Both scripts add to the downtime. If prepare fails, the next node in line gets the
+group. If release fails, the move continues. A node that loses its lease waits for no script and
+does not run release. The lease fences only the addresses, so shared storage needs its own fencing.
+The environment contains VIPD_HOOK, VIPD_GROUP, VIPD_NODE, VIPD_INTERFACE and VIPD_ADDRESSES, and
+for prepare also VIPD_SERIAL.
+
+The attach script routes a group's addresses to its holder, for example through a cloud API. The
+holder runs the script with the argument check and, if that fails, with the argument attach. It
+repeats this every 1s to 1m, because a delayed call from the former holder could undo the
+attachment. Exit status 1 from check means that the group is not attached; any other failure means
+that its state is unknown. The environment contains VIPD_GROUP, VIPD_NODE, VIPD_INTERFACE and
+VIPD_ADDRESSES. The script is killed after 30s, or when the node releases the group. After four
+consecutive failures of attach, another node takes over, unless the last conclusive check found the
+group attached.
 
 If the file has an error, apply prints its line, changes nothing, and exits with 1.`,
 		Example: `  vipctl apply -f vips.yaml
@@ -86,7 +93,8 @@ func (c *ctl) applyFile(cmd *cobra.Command, r api.ApplyRequest, force string) *c
 		if err != nil {
 			return err
 		}
-		r.Groups, r.Checks = wanted.Groups, wanted.Checks
+		r.Groups = wanted.Groups
+		r.Checks = wanted.Checks
 		if wanted.Revision != 0 && !r.Force && !r.Partial {
 			r.Revision = &wanted.Revision
 		}
@@ -105,7 +113,8 @@ func (c *ctl) applyFile(cmd *cobra.Command, r api.ApplyRequest, force string) *c
 	}
 	cmd.Flags().StringVarP(&file, "file", "f", "", "the file; - is standard input")
 	_ = cmd.MarkFlagRequired("file") // It fails only if the flag is not defined.
-	cmd.Flags().BoolVar(&exitCode, "exit-code", false, "exit with 4 if the specification changes, or would with --dry-run")
+	cmd.Flags().BoolVar(&exitCode, "exit-code", false,
+		"exit with 4 if the specification changes, or would with --dry-run")
 	applyFlags(cmd, &r, force)
 	return cmd
 }
@@ -157,13 +166,15 @@ func applySummary(r api.ApplyResult) string {
 	for _, g := range r.Diff.Groups {
 		count[g.Action]++
 	}
-	text := fmt.Sprintf("groups: %d added, %d changed, %d removed", count[spec.Add], count[spec.Change], count[spec.Remove])
+	text := fmt.Sprintf("groups: %d added, %d changed, %d removed",
+		count[spec.Add], count[spec.Change], count[spec.Remove])
 	if len(r.Diff.Checks) > 0 {
 		clear(count)
 		for _, c := range r.Diff.Checks {
 			count[c.Action]++
 		}
-		text += fmt.Sprintf("; checks: %d added, %d changed, %d removed", count[spec.Add], count[spec.Change], count[spec.Remove])
+		text += fmt.Sprintf("; checks: %d added, %d changed, %d removed",
+			count[spec.Add], count[spec.Change], count[spec.Remove])
 	}
 	if r.DryRun {
 		return text + " if it were applied; nothing was changed"
@@ -176,13 +187,17 @@ func (c *ctl) getCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "get",
 		Short: "Print the cluster's specification, in the format of apply",
-		Long: `get prints the current specification as YAML, which you can edit and pass to vipctl apply. Default values are omitted.
-With -o json it prints the format of the API, which includes default values and has durations in nanoseconds.
+		Long: `get prints the current specification as YAML, which you can edit and pass to vipctl apply. Default
+values are omitted. With -o json it prints the format of the API, which includes default values and
+has durations in nanoseconds.
 
-get reads the local node's state, so it works without a quorum, but may be out of date on a node that is partitioned or
-catching up. With --consistent, the result includes every apply that has completed. That needs a quorum and the
-permission to send commands, because it writes an entry to the Raft log.`,
-		Example: "  vipctl get > vips.yaml\n  vipctl get -o json | jq '.groups | length'\n  vipctl get --consistent --timeout 5s",
+get reads the local node's state, so it works without a quorum, but may be out of date on a node
+that is partitioned or catching up. With --consistent, the result includes every apply that has
+completed. That needs a quorum and the permission to send commands, because it writes an entry to
+the Raft log.`,
+		Example: `  vipctl get > vips.yaml
+  vipctl get -o json | jq '.groups | length'
+  vipctl get --consistent --timeout 5s`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			served, err := ask(cmd.Context(), c, r)
 			if err != nil {
@@ -206,8 +221,8 @@ func (c *ctl) groupCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "group",
 		Short: "Set or delete individual groups",
-		Long: `group changes some groups and leaves the rest of the specification as it is, even if someone else changes it at the
-same time. vipctl apply --help describes the file format.`,
+		Long: `group changes some groups and leaves the rest of the specification as it is, even if someone else
+changes it at the same time. vipctl apply --help describes the file format.`,
 		Example: "  vipctl group set -f web.yaml\n  vipctl group delete web",
 	}
 	cmd.AddCommand(c.groupSetCommand(), c.groupDeleteCommand())
@@ -221,8 +236,8 @@ func (c *ctl) groupSetCommand() *cobra.Command {
 	return c.applyFile(&cobra.Command{
 		Use:   "set -f FILE",
 		Short: "Add or replace the groups in a file",
-		Long: `set adds the groups and checks in a file to the specification, in place of those with the same names. It prints the
-differences, and returns when the groups have been assigned to nodes.`,
+		Long: `set adds the groups and checks in a file to the specification, in place of those with the same
+names. It prints the differences, and returns when the groups have been assigned to nodes.`,
 		Example: "  vipctl group set -f web.yaml --dry-run\n  vipctl group set -f web.yaml",
 	}, api.ApplyRequest{Partial: true}, forceGroupsUsage)
 }
@@ -232,8 +247,8 @@ func (c *ctl) groupDeleteCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "delete GROUP...",
 		Short: "Delete groups",
-		Long: `delete removes groups from the specification, together with the checks that only they used. Their addresses are removed
-from the hosts. It is not an error if a group does not exist.`,
+		Long: `delete removes groups from the specification, together with the checks that only they used. Their
+addresses are removed from the hosts. It is not an error if a group does not exist.`,
 		Example:           "  vipctl group delete web --dry-run\n  vipctl group delete web",
 		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: c.complete("GROUP"),

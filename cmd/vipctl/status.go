@@ -19,9 +19,10 @@ func (c *ctl) statusCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show the health of the cluster, its nodes and its groups",
-		Long: `status shows the cluster as the local node sees it. The first line says whether clients are served, and whether
-they still would be after a failure. It is followed by the current problems, each with its code and a remedy, and
-then by the nodes and the groups. A change can take up to 20 seconds to show; most show within a second.
+		Long: `status shows the cluster as the local node sees it. The first line says whether clients are served,
+and whether they still would be after a failure. It is followed by the current problems, each with
+its code and a remedy, and then by the nodes and the groups. A change can take up to 20 seconds to
+show; most show within a second.
 
 STATE of a node:
   alive         it has a lease and can hold groups
@@ -41,19 +42,21 @@ STATE of a group:
   down          no node has the addresses
   unknown       the local node cannot tell, for example because it has no quorum
 
-NEXT is the node that takes over if the holder fails. SINCE and REASON describe the last assignment of the group.
+NEXT is the node that takes over if the holder fails. SINCE and REASON describe the last assignment
+of the group.
 
-The exit code follows the convention of monitoring plugins, so Nagios and Icinga can run status as a check:
+The exit code follows the convention of monitoring plugins, so Nagios and Icinga can run status as a
+check:
   0  OK        all groups are served, and would be after the failure of any one node
   1  WARNING   no outage is known, but something needs attention
   2  CRITICAL  a group is down, unreachable or degraded, or the local node has no quorum
   3  UNKNOWN   vipd is not running, has just started, is not in a cluster, or cannot tell whether a group is served
 
---wait is for scripts that restart one host after another. It waits until all nodes are alive and all groups are up,
-and then exits with 0. It exits with 1 after --timeout.
+--wait is for scripts that restart one host after another. It waits until all nodes are alive and
+all groups are up, and then exits with 0. It exits with 1 after --timeout.
 
---wide also shows the counters of the fence, the packet filter that drops traffic for virtual IPs that this host does
-not hold. A few dropped packets are normal when a group moves.`,
+--wide also shows the counters of the fence, the packet filter that drops traffic for virtual IPs
+that this host does not hold. A few dropped packets are normal when a group moves.`,
 		Example: `  vipctl status
   vipctl status --wait --timeout 2m
   vipctl status -o json | jq -r '.groups[] | select(.state != "serving").name'

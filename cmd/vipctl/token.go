@@ -15,14 +15,16 @@ func (c *ctl) tokenCommand() *cobra.Command {
 	cmd := command(c, &cobra.Command{
 		Use:   "token [--ttl DURATION] [--reusable]",
 		Short: "Print a single-use token with which another node can join",
-		Long: `token prints a join token for vipctl join on another host. By default the token admits one node, within
-an hour. It contains the addresses of members and a random key, which the new node exchanges for the cluster
-secret after it has verified the member. A rotation of the secret invalidates all tokens.
+		Long: `token prints a join token for vipctl join on another host. By default the token admits one node,
+within an hour. It contains the addresses of members and a random key, which the new node exchanges
+for the cluster secret after it has verified the member. A rotation of the secret invalidates all
+tokens.
 
 Whoever uses the token first gains full control of the cluster, so treat it like a password.
 
-With --with-secret, the token contains the cluster secret itself. Such a token never expires, is not listed,
-and cannot be revoked except by vipctl secret rotate. It is the only kind that can be made without a quorum.`,
+With --with-secret, the token contains the cluster secret itself. Such a token never expires, is not
+listed, and cannot be revoked except by vipctl secret rotate. It is the only kind that can be made
+without a quorum.`,
 		Example: `  vipctl token
   vipctl token | ssh n2 vipctl join -
   vipctl token --reusable --ttl 10m`,
@@ -44,8 +46,8 @@ func (c *ctl) tokenListCommand() *cobra.Command {
 	return command(c, &cobra.Command{
 		Use:   "list",
 		Short: "List the join tokens",
-		Long: `list shows the join tokens without revealing them. A token is forgotten a day after it expires. Tokens made
-with --with-secret are not listed.`,
+		Long: `list shows the join tokens without revealing them. A token is forgotten a day after it expires.
+Tokens made with --with-secret are not listed.`,
 		Example: "  vipctl token list",
 	}, &api.TokenListRequest{}, tokensText)
 }
@@ -71,8 +73,8 @@ func (c *ctl) tokenRevokeCommand() *cobra.Command {
 	return command(c, &cobra.Command{
 		Use:   "revoke ID",
 		Short: "Revoke a join token",
-		Long: `revoke invalidates a token that vipctl token list shows. Nodes that have joined with it remain members; to
-shut one out, use vipctl evict.`,
+		Long: `revoke invalidates a token that vipctl token list shows. Nodes that have joined with it remain
+members; to shut one out, use vipctl evict.`,
 		Example: "  vipctl token revoke 1f0a9b3c",
 	}, &r, func(api.None, paint) string { return "token " + r.ID + " is revoked\n" }, &r.ID)
 }

@@ -17,11 +17,12 @@ func (c *ctl) validateCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "validate -f FILE",
 		Short: "Check a specification without contacting a daemon",
-		Long: `validate checks the syntax and consistency of a specification. It needs no daemon and no privileges, so it suits Git hooks
-and CI. It prints every problem with its line and a remedy, and exits with status 1 if there is any.
+		Long: `validate checks the syntax and consistency of a specification. It needs no daemon and no privileges,
+so it suits Git hooks and CI. It prints every problem with its line and a remedy, and exits with
+status 1 if there is any.
 
-validate cannot tell whether the hosts have the interfaces and scripts that the file names. vipctl apply --dry-run checks
-that as well.`,
+validate cannot tell whether the hosts have the interfaces and scripts that the file names. vipctl
+apply --dry-run checks that as well.`,
 		Example: "  vipctl validate -f vips.yaml\n  git show HEAD:vips.yaml | vipctl validate -f -",
 		Args:    cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {

@@ -17,7 +17,7 @@ import (
 
 const watchInterval = time.Second
 
-// Control sequences (ECMA-48, and xterm's private modes): a separate screen without cursor and line wrapping.
+// Control sequences (ECMA-48 and xterm's private modes) for the alternate screen, without cursor and line wrapping.
 const (
 	screenBegin = "\x1b[?1049h\x1b[?25l\x1b[?7l"
 	screenEnd   = "\x1b[?7h\x1b[?25h\x1b[?1049l"
@@ -27,10 +27,11 @@ func (c *ctl) watchCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "watch",
 		Short: "Show the status, and keep it up to date",
-		Long: `watch shows the output of vipctl status and the newest events, and updates it every second. Press Ctrl-C to quit.
-While vipd restarts, the last known state stays visible, with a note.
+		Long: `watch shows the output of vipctl status and the newest events, and updates it every second. Press
+Ctrl-C to quit. While vipd restarts, the last known state stays visible, with a note.
 
-If standard output is not a terminal, or if TERM is dumb, watch prints the status once and then one event per line.`,
+If standard output is not a terminal, or if TERM is dumb, watch prints the status once and then one
+event per line.`,
 		Example: "  vipctl watch\n  vipctl watch >> /var/log/vipd-events",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if c.format != "table" {
@@ -53,23 +54,24 @@ func (c *ctl) watchLines(ctx context.Context) error {
 	if _, err := fmt.Fprintln(c.stdout, statusView{Status: status, paint: p, now: time.Now()}.String()); err != nil {
 		return err
 	}
-	return c.events(ctx, api.EventsRequest{Follow: true}, followedBefore)
+	return c.events(ctx, api.EventsRequest{Follow: true}, recentEvents)
 }
 
 // watchScreen updates the screen until ctx ends.
 func (c *ctl) watchScreen(ctx context.Context) error {
-	quiet := *c // other output would damage the screen
+	quiet := *c // Progress messages would garble the screen.
 	quiet.stderr = io.Discard
 	view := statusView{paint: paintFor(c.stdout)}
 	var history eventList
-	for begun := false; ; begun = true {
+	for first := true; ; first = false {
 		err := quiet.refresh(ctx, &view, &history)
+		restarting := !first && errors.Is(err, api.ErrUnreachable)
 		switch {
 		case ctx.Err() != nil:
 			return nil
-		case err != nil && !(begun && errors.Is(err, api.ErrUnreachable)):
+		case err != nil && !restarting:
 			return err
-		case !begun:
+		case first:
 			fmt.Fprint(c.stdout, screenBegin)
 			defer fmt.Fprint(c.stdout, screenEnd)
 		}
@@ -103,7 +105,7 @@ func (c *ctl) refresh(ctx context.Context, view *statusView, history *eventList)
 		// Fetch the visible events again, because a node that returns adds the cause of its failure to them.
 		after = history.Events[0].Seq - 1
 	}
-	events, err := c.pastEvents(ctx, api.EventsRequest{After: after}, followedBefore)
+	events, err := c.pastEvents(ctx, api.EventsRequest{After: after}, recentEvents)
 	if err == nil {
 		*history = events
 	}
@@ -115,7 +117,7 @@ func (c *ctl) refresh(ctx context.Context, view *statusView, history *eventList)
 func frame(text string, rows int) string {
 	lines := strings.Split(strings.TrimSuffix(text, "\n"), "\n")
 	if over := len(lines) - rows; over > 0 {
-		head := max(rows-followedBefore, 0)
+		head := max(rows-recentEvents, 0)
 		lines = append(lines[:head:head], lines[head+over:]...)
 	}
 	return "\x1b[H" + strings.Join(lines, "\x1b[K\r\n") + "\x1b[K\x1b[J"

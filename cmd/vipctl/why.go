@@ -17,12 +17,12 @@ func (c *ctl) whyCommand() *cobra.Command {
 	return command(c, &cobra.Command{
 		Use:   "why GROUP",
 		Short: "Explain the state of a group, and rank the nodes for it",
-		Long: `why shows the state of a group and its problems, why the group is where it is, its last outage, and which nodes
-take over if the holder fails.
+		Long: `why shows the state of a group and its problems, why the group is where it is, its last outage, and
+which nodes take over if the holder fails.
 
-It then ranks the nodes, the best first. PRIORITY is the configured priority, adjusted by the weights of health
-checks and of missing bond links; the line below each node shows the sum. If the group preempts, the first eligible
-node takes it from a holder with a lower priority.
+It then ranks the nodes, the best first. PRIORITY is the configured priority, adjusted by the
+weights of health checks and of missing bond links; the line below each node shows the sum. If the
+group preempts, the first eligible node takes it from a holder with a lower priority.
 
 Some nodes rank last, whatever their priority:
   - a node that has lost the group twice within a minute, until it has been stable for the group's damping time

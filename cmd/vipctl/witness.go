@@ -15,7 +15,7 @@ import (
 	"vipd/cluster/spec"
 )
 
-// invitation has the commands that make another machine the cluster's witness.
+// invitation is the command that makes another machine the cluster's witness.
 type invitation struct {
 	Command string    `json:"command"`
 	Expires time.Time `json:"expires"` // according to the leader's clock
@@ -26,23 +26,29 @@ func (c *ctl) witnessCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "witness [HOST[:PORT]]",
 		Short: "Print the command that makes a third machine this cluster's witness",
-		Long: `witness prints a command to run on a third machine, after which a cluster of two hosts survives the loss of
-either. Any Linux machine that is always on will do: a NAS, a router, a Raspberry Pi or a small virtual server.
-A witness votes but never holds an address. It needs no privileges and no access to the service network.
+		Long: `witness prints a command to run on a third machine, after which a cluster of two hosts survives the
+loss of either. Any Linux machine that is always on will do: a NAS, a router, a Raspberry Pi or a
+small virtual server. A witness votes but never holds an address. It needs no privileges and no
+access to the service network.
 
-Trust the witness as you trust the hosts, and run it yourself. Like every voter, it receives the specification
-with its passwords, and if it is compromised it can rewrite the specification or take the addresses down. It
-does not receive the cluster secret. Allow only the members' addresses to reach its ports.
+Trust the witness as you trust the hosts, and run it yourself. Like every voter, it receives the
+specification with its passwords, and if it is compromised it can rewrite the specification or take
+the addresses down. It does not receive the cluster secret. Allow only the members' addresses to
+reach its ports.
 
-A witness serves one cluster. For several, run one witness for each, with its own data directory and ports.
+A witness serves one cluster. For several, run one witness for each, with its own data directory and
+ports.
 
-With HOST, the command starts a container with published ports. HOST is the name or address at which the members
-reach the machine, and PORT is the first of two consecutive ports, TCP and UDP (default 7946). Without HOST, the
-command runs vipd directly, as any user. The witness must also be able to reach the members.
+With HOST, the command starts a container with published ports. HOST is the name or address at which
+the members reach the machine, and PORT is the first of two consecutive ports, TCP and UDP (default
+7946). Without HOST, the command runs vipd directly, as any user. The witness must also be able to
+reach the members.
 
 The command contains a single-use token that expires and admits only a witness.`,
-		Example: "  vipctl witness\n  vipctl witness nas.example.net\n  vipctl witness nas.example.net | ssh nas.example.net sh",
-		Args:    cobra.MaximumNArgs(1),
+		Example: `  vipctl witness
+  vipctl witness nas.example.net
+  vipctl witness nas.example.net | ssh nas.example.net sh`,
+		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			at := ""
 			if len(args) > 0 {
@@ -58,7 +64,8 @@ The command contains a single-use token that expires and admits only a witness.`
 			}
 			i := invitation{Command: fmt.Sprintf(start, token.Token), Expires: token.Expires}
 			return c.print(i, func() string {
-				return fmt.Sprintf("# Run this on the third machine within %v. It works once.\n%s\n", spec.Duration(ttl), i.Command)
+				return fmt.Sprintf("# Run this on the third machine within %v. It works once.\n%s\n",
+					spec.Duration(ttl), i.Command)
 			})
 		},
 	}
@@ -66,21 +73,35 @@ The command contains a single-use token that expires and admits only a witness.`
 	return cmd
 }
 
-// witnessStart returns the command that starts a witness which others reach at HOST[:PORT], with %s for the token.
-func witnessStart(at string) (start string, err error) {
-	if at == "" {
+// witnessStart returns the command that starts a witness, with %s in place of the token. address is the HOST[:PORT]
+// at which the members reach a container; if it is empty, the command runs vipd directly.
+func witnessStart(address string) (string, error) {
+	if address == "" {
 		return "VIPD_TOKEN=%s vipd --witness --data ~/.vipd", nil
 	}
-	host, text := at, ""
-	if _, err := netip.ParseAddr(at); err != nil && strings.Contains(at, ":") {
-		if host, text, err = net.SplitHostPort(at); err != nil {
-			return "", usagef("%q is no HOST[:PORT]: write it as nas.example.net or 192.0.2.7:17946", spec.Short(at))
+	port, ok := witnessPort(address)
+	if !ok {
+		return "", usagef("%q is not a valid HOST[:PORT], such as nas.example.net or 192.0.2.7:17946",
+			spec.Short(address))
+	}
+	const docker = "docker run -d --name vipd-witness --hostname witness --restart unless-stopped " +
+		"-v vipd:/var/lib/vipd \\\n" +
+		"  -p %[1]d:7946/udp -p %[1]d-%[2]d:7946-7947 -e VIPD_TOKEN=%%s \\\n" +
+		"  vipd --witness --advertise %[3]s"
+	return fmt.Sprintf(docker, port, port+1, address), nil
+}
+
+// witnessPort validates HOST[:PORT] and returns the first of the witness's two ports.
+func witnessPort(address string) (port uint64, ok bool) {
+	host, portText := address, ""
+	if _, err := netip.ParseAddr(address); err != nil && strings.Contains(address, ":") {
+		host, portText, err = net.SplitHostPort(address)
+		if err != nil {
+			return 0, false
 		}
 	}
-	port, err := strconv.ParseUint(cmp.Or(text, "7946"), 10, 16)
-	if err != nil || port == 0 || port == 65535 || host == "" || strings.ContainsAny(host, " '\"$`;&|<>()%") {
-		return "", usagef("%q is no HOST[:PORT]: write it as nas.example.net or 192.0.2.7:17946", spec.Short(at))
-	}
-	return fmt.Sprintf("docker run -d --name vipd-witness --hostname witness --restart unless-stopped -v vipd:/var/lib/vipd \\\n"+
-		"  -p %[1]d:7946/udp -p %[1]d-%[2]d:7946-7947 -e VIPD_TOKEN=%%s \\\n  vipd --witness --advertise %[3]s", port, port+1, at), nil
+	port, err := strconv.ParseUint(cmp.Or(portText, "7946"), 10, 16)
+	validPort := err == nil && port > 0 && port < 65535
+	safeForShell := !strings.ContainsAny(host, " '\"$`;&|<>()%")
+	return port, validPort && host != "" && safeForShell
 }
