@@ -206,7 +206,7 @@ func TestWholeClusterRestarts(t *testing.T) {
 				continue
 			}
 			if err := api.Do(s.Wait(), n.Client, api.LeaveRequest{}); err == nil ||
-				!strings.Contains(err.Error(), "has not heard yet who is in the cluster") {
+				!strings.Contains(err.Error(), "does not know the cluster's members yet") {
 				s.Errorf("leave on %s without quorum = %v, want a refusal", n, err)
 			}
 		}

@@ -59,7 +59,7 @@ func exists(path string) bool {
 	return !errors.Is(err, os.ErrNotExist)
 }
 
-// seal prepends a checksum line to a text, which stays readable for people.
+// seal prepends a checksum line to text. The result is still human-readable.
 func seal(text []byte) []byte {
 	return append(sealLine(text), text...)
 }
@@ -90,7 +90,7 @@ func readSealed(path string) ([]byte, error) {
 	return text, nil
 }
 
-// save durably and atomically replaces a file with a record, as sealed JSON.
+// save atomically and durably replaces a file with the sealed JSON encoding of record.
 func (d *Dir) save(name string, record any) error {
 	text, err := json.MarshalIndent(record, "", "  ")
 	if err == nil {

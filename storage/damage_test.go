@@ -12,11 +12,11 @@ import (
 	"testing"
 )
 
-// Each file is cut at each block, and at bytes in between: nothing is forgotten silently.
-func TestCutFiles(t *testing.T) {
+// Each file is truncated at many offsets, and removed. No data may be lost silently.
+func TestTruncatedFiles(t *testing.T) {
 	t.Parallel()
-	good := voter(t)
-	want, err := remember(copyDir(t, good))
+	good := voterDir(t)
+	want, err := readDir(copyDir(t, good))
 	check(t, err)
 	for _, file := range files(t, good) {
 		data, err := os.ReadFile(filepath.Join(good, file))
@@ -28,46 +28,46 @@ func TestCutFiles(t *testing.T) {
 		for _, n := range cuts {
 			path := copyDir(t, good)
 			overwrite(t, filepath.Join(path, file), data[:n])
-			judge(t, fmt.Sprintf("%s cut at %d of %d", file, n, len(data)), path, file, want)
+			checkDamagedStart(t, fmt.Sprintf("%s truncated at %d of %d", file, n, len(data)), path, file, want)
 		}
 		if file == "identity" {
-			continue // a node without one belongs to no cluster, and votes in none
+			continue // Without an identity, a node belongs to no cluster and does not vote.
 		}
 		path := copyDir(t, good)
 		check(t, os.Remove(filepath.Join(path, file)))
-		judge(t, file+" removed", path, file, want)
+		checkDamagedStart(t, file+" removed", path, file, want)
 	}
 }
 
-// flips is how many bytes of a file are flipped, more or less; set it higher to look closer.
+// flips is roughly how many bits are flipped in each file. Raise it for a more thorough run.
 const flips = 30
 
-// Bytes of each file are flipped, one at a time.
-func TestFlippedFiles(t *testing.T) {
+// Single bits of each file are flipped. No data may be lost silently.
+func TestBitFlips(t *testing.T) {
 	t.Parallel()
-	good := voter(t)
-	want, err := remember(copyDir(t, good))
+	good := voterDir(t)
+	want, err := readDir(copyDir(t, good))
 	check(t, err)
 	random := rand.New(rand.NewPCG(1, 2))
 	path := copyDir(t, good)
 	for _, file := range files(t, good) {
 		positions, refused := flip(t, random, good, path, file, want)
 		t.Logf("%s: %d bytes, refused %d times", file, len(positions), len(refused))
-		if file == "voter" { // each page has a copy
-			diff(t, "bytes for which a start is refused", 0, len(refused))
+		if file == "voter" { // Each page has a second copy.
+			diff(t, "flips that prevent a start", 0, len(refused))
 		} else if len(refused) == 0 && !strings.Contains(file, "snapshots") {
-			t.Errorf("damage to %s is never noticed", file)
+			t.Errorf("damage to %s was never detected", file)
 		}
 	}
 }
 
-// flip flips bytes of a file in a copy of a directory, one at a time, and judges each start. It returns the positions of
-// which it drew, and of those bytes for which a start was refused.
-func flip(t *testing.T, random *rand.Rand, good, copied, file string, want memories) (positions, refused []int) {
+// flip flips random bits of a file in a copy of a directory, one at a time, and checks each start. It returns the
+// offsets that it chose from, and those at which a flip prevented the start.
+func flip(t *testing.T, random *rand.Rand, good, copied, file string, want persisted) (positions, refused []int) {
 	t.Helper()
 	data, err := os.ReadFile(filepath.Join(good, file))
 	check(t, err)
-	positions = used(data)
+	positions = usedOffsets(data)
 	for _, at := range positions {
 		if random.IntN(len(positions)) >= flips {
 			continue
@@ -75,7 +75,7 @@ func flip(t *testing.T, random *rand.Rand, good, copied, file string, want memor
 		bad := slices.Clone(data)
 		bad[at] ^= 1 << random.IntN(8)
 		overwrite(t, filepath.Join(copied, file), bad)
-		if judge(t, fmt.Sprintf("%s, byte %d", file, at), copied, file, want) {
+		if checkDamagedStart(t, fmt.Sprintf("%s, byte %d", file, at), copied, file, want) {
 			refused = append(refused, at)
 		}
 		restore(t, good, copied)
@@ -83,8 +83,8 @@ func flip(t *testing.T, random *rand.Rand, good, copied, file string, want memor
 	return positions, refused
 }
 
-// used returns the positions of bytes that are not in long runs of zeros.
-func used(data []byte) (positions []int) {
+// usedOffsets returns the offsets of the bytes that are not in long runs of zeros.
+func usedOffsets(data []byte) (positions []int) {
 	for i := range data {
 		if !allZeros(data[max(0, i-16):min(len(data), i+16)]) {
 			positions = append(positions, i)
@@ -95,7 +95,7 @@ func used(data []byte) (positions []int) {
 
 func allZeros(b []byte) bool { return len(bytes.Trim(b, "\x00")) == 0 }
 
-// restore makes a directory what it was, where a start may have written.
+// restore undoes whatever a start has written to path, by copying the good directory again.
 func restore(t *testing.T, good, path string) {
 	t.Helper()
 	check(t, os.RemoveAll(path))
@@ -103,24 +103,24 @@ func restore(t *testing.T, good, path string) {
 	check(t, os.CopyFS(path, os.DirFS(good)))
 }
 
-// A snapshot that is damaged is made up for by the one before it and the log; where the log does not reach back, the
-// start is refused.
+// The previous snapshot and the log replace a damaged snapshot. If the log does not reach back that far, the start
+// fails.
 func TestDamagedSnapshot(t *testing.T) {
-	path := voter(t)
+	path := voterDir(t)
 	names, err := filepath.Glob(filepath.Join(path, "raft", "snapshots", "*90-*"))
 	check(t, err)
 	diff(t, "snapshots", 1, len(names))
 	check(t, os.Truncate(names[0], 3))
-	got, err := remember(path)
+	got, err := readDir(path)
 	check(t, err)
 	if !strings.Contains(got.Snapshot, `{"state":50}`) {
-		t.Errorf("it goes on from %s", got.Snapshot)
+		t.Errorf("started from snapshot %s, want the older one", got.Snapshot)
 	}
 	if _, err := os.Stat(names[0]); err == nil {
-		t.Error("the damaged snapshot is there still, and would be sent to peers")
+		t.Error("the damaged snapshot was not removed, so it could be sent to peers")
 	}
 
-	path = voter(t)
+	path = voterDir(t)
 	d := open(t, path)
 	r := openStores(t, d)
 	check(t, r.Logs.DeleteRange(21, 80))
@@ -128,7 +128,7 @@ func TestDamagedSnapshot(t *testing.T) {
 	names, err = filepath.Glob(filepath.Join(path, "raft", "snapshots", "*90-*"))
 	check(t, err)
 	overwrite(t, names[0], nil)
-	if _, err := remember(path); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), names[0]) {
-		t.Errorf("a snapshot that is needed is damaged: %v", err)
+	if _, err := readDir(path); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), names[0]) {
+		t.Errorf("with a required snapshot damaged: got %v, want ErrDamaged with the file name", err)
 	}
 }

@@ -1,21 +1,21 @@
-// Package storage is a node's data directory: what has to survive a restart.
+// Package storage manages a node's data directory, which holds everything that must survive a restart:
 //
-//	lock       held (flock) by the daemon that uses the directory; contains its process id
-//	version    the directory's format
-//	instance   a random id of this directory, new after each ForgetCluster
-//	voter      Raft's term, this node's vote, and the longest lease that it grants
-//	identity   which cluster this node joined, under which name, with which secret
-//	guard      the addresses that the fence guards, so that the next start guards them before it knows the cluster's state
-//	hold       the lease and the addresses that a daemon kept for a planned restart; the next start removes this file
-//	raft/      Raft's log (raft.db) and its snapshots
-//	forgetting present while ForgetCluster is under way
-//	left       present if this host left its cluster on command
-//	recovery-mode   created by an operator, to start the daemon without running Raft
-//	raft.discarded/ the previous raft/, if it was damaged or had diverged
+//	lock             locked (flock) by the daemon that uses the directory; contains its PID
+//	version          the directory's format
+//	instance         the directory's random ID; ForgetCluster generates a new one
+//	voter            Raft's term, this node's vote, and the longest lease that it grants
+//	identity         the cluster that this node joined, its name there, and the cluster secret
+//	guard            the fenced addresses, so that the next start can fence them before it knows the cluster's state
+//	hold             the lease and the addresses of a restart-hold; removed by the next start
+//	raft/            Raft's log (raft.db) and snapshots
+//	raft.discarded/  the previous raft/, if it was damaged or had diverged
+//	forgetting       present while ForgetCluster is in progress
+//	left             present after `vipctl leave`
+//	recovery-mode    created by an operator to start the daemon without running Raft
 //
-// A write returns when its data is on the disk. Small files are replaced as a whole (write, fsync, rename,
-// fsync of the directory), so a crash or a full disk leaves the old file or the new one. Damage is
-// reported with the file's name. It is never repaired by dropping data.
+// A write returns when its data is durable. Small files are replaced atomically (write, fsync, rename, fsync of the
+// directory), so a crash or a full disk leaves either the old file or the new one. Damage is reported with the file's
+// name, and is never repaired by dropping data.
 package storage
 
 import (
@@ -38,16 +38,16 @@ const (
 	versionPrefix = "vipd data directory "
 )
 
-// Dir is an open data directory. Its methods may be called from several goroutines.
+// Dir is an open data directory. It is safe for concurrent use.
 type Dir struct {
 	disk *timedDisk
 	path string
 	lock *os.File
 
-	changing diskLock // held while the identity is changed
+	changing diskLock // serializes ChangeIdentity
 
-	mu       sync.Mutex
-	instance string
+	mu sync.Mutex
+	id string // see DataDirID
 }
 
 // Open locks the data directory at path for this process. It creates the directory with mode 0700 if necessary, and
@@ -69,7 +69,8 @@ func (d *Dir) open() (err error) {
 			return err
 		}
 	}
-	if d.lock, err = lock(d.path); err != nil {
+	d.lock, err = lock(d.path)
+	if err != nil {
 		return err
 	}
 	if err := d.prepare(); err != nil {
@@ -93,13 +94,13 @@ func (d *Dir) OnSync(synced func(time.Duration)) {
 func (d *Dir) DataDirID() string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.instance
+	return d.id
 }
 
 func (d *Dir) file(name string) string { return filepath.Join(d.path, name) }
 
-// prepare creates missing files and reads the ID. The ID is created last, so any other file that is missing beside it
-// is damage.
+// prepare creates missing files and reads the ID. The ID is created last, so if it exists, any other missing file
+// indicates damage.
 func (d *Dir) prepare() error {
 	if err := d.checkVersion(); err != nil {
 		return err
@@ -109,16 +110,16 @@ func (d *Dir) prepare() error {
 	}
 	text, err := readSealed(d.file("instance"))
 	if errors.Is(err, os.ErrNotExist) {
-		text, err = d.createInstance()
+		text, err = d.createID()
 	}
 	if err != nil {
 		return err
 	}
 	d.mu.Lock()
-	d.instance = string(bytes.TrimSpace(text))
+	d.id = string(bytes.TrimSpace(text))
 	d.mu.Unlock()
-	// The previous process may have renamed a file without syncing the directory. Then the new name is visible, but may not
-	// be on the disk yet.
+	// The previous process may have renamed a file without syncing the directory. Then the new name is visible, but may
+	// not be on the disk yet.
 	return syncDir(d.disk, d.path)
 }
 
@@ -136,17 +137,20 @@ func (d *Dir) checkVersion() error {
 	case err != nil || version < 1:
 		return damaged(path, fmt.Errorf("contains %q", data))
 	case version > formatVersion:
-		return fmt.Errorf("%w: %s has format %d, this vipd knows %d; install the newer vipd again",
+		return fmt.Errorf("%w: %s has format %d, but this vipd supports %d; reinstall the newer vipd",
 			ErrNewerVersion, d.path, version, formatVersion)
 	case version < formatVersion:
-		return fmt.Errorf("%w: %s has format %d, this vipd knows %d; install the earlier vipd again and save the specification (`vipctl get > FILE`), "+
-			"then stop vipd on all hosts, empty their data directories, create the cluster with this one, and run `vipctl apply --force -f FILE`",
+		return fmt.Errorf("%w: %s has format %d, but this vipd supports %d; "+
+			"reinstall the earlier vipd and save the specification (`vipctl get > FILE`), "+
+			"then stop vipd on all hosts, empty their data directories, "+
+			"create a cluster with this version, and run `vipctl apply --force -f FILE`",
 			ErrOlderVersion, d.path, version, formatVersion)
 	}
 	return nil
 }
 
-func (d *Dir) createInstance() ([]byte, error) {
+// createID initializes a new directory and returns its ID.
+func (d *Dir) createID() ([]byte, error) {
 	if exists(d.file("identity")) || exists(d.file("raft")) {
 		return nil, damaged(d.file("instance"), os.ErrNotExist)
 	}
@@ -174,7 +178,7 @@ func lock(dir string) (*os.File, error) {
 	case err != nil:
 		return nil, errors.Join(fmt.Errorf("lock %s: %w", f.Name(), err), f.Close())
 	}
-	// The text has a fixed width, so that a shorter id replaces a longer one without truncating the file first.
+	// The fixed width lets a shorter PID overwrite a longer one without truncating the file first.
 	if _, err := f.WriteAt(fmt.Appendf(nil, "%-10d\n", os.Getpid()), 0); err != nil {
 		return nil, errors.Join(fmt.Errorf("write process id: %w", err), f.Close())
 	}

@@ -10,17 +10,17 @@ import (
 	"testing"
 )
 
-func TestInstanceSurvivesReopening(t *testing.T) {
+func TestDataDirIDSurvivesReopening(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "vipd")
 	d := open(t, path)
 	first := d.DataDirID()
 	if len(first) != 32 {
-		t.Fatalf("instance %q, want 32 hexadecimal digits", first)
+		t.Fatalf("DataDirID() = %q, want 32 hexadecimal digits", first)
 	}
 	check(t, d.Close())
-	diff(t, "instance after reopening", first, open(t, path).DataDirID())
+	diff(t, "ID after reopening", first, open(t, path).DataDirID())
 	if other := open(t, t.TempDir()).DataDirID(); other == first {
-		t.Fatal("two directories have the same instance")
+		t.Fatal("two directories have the same ID")
 	}
 }
 
@@ -49,7 +49,7 @@ func TestSecondOpenNamesTheProcessAndTheRemedy(t *testing.T) {
 	}
 	for _, want := range []string{path, "process " + strconv.Itoa(os.Getpid()), "stop that vipd"} {
 		if !strings.Contains(err.Error(), want) {
-			t.Errorf("error %q does not say %q", err, want)
+			t.Errorf("error %q does not contain %q", err, want)
 		}
 	}
 	check(t, d.Close())
@@ -81,7 +81,7 @@ func TestVersion(t *testing.T) {
 	}
 }
 
-// A file that somebody deleted must not be made again as if the directory were new.
+// A deleted file must not be recreated as if the directory were new.
 func TestMissingFileIsDamage(t *testing.T) {
 	for _, name := range []string{"version", "instance"} {
 		path := t.TempDir()
@@ -93,25 +93,25 @@ func TestMissingFileIsDamage(t *testing.T) {
 		if !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), filepath.Join(path, name)) {
 			t.Errorf("without %s: got %v", name, err)
 		}
-		// Still so at the next attempt: the failed one created nothing.
+		// The failed attempt must not have created the file.
 		if _, err := Open(path); !errors.Is(err, ErrDamaged) {
 			t.Errorf("without %s, second attempt: got %v", name, err)
 		}
 	}
 }
 
-// A node has Raft's stores before it has an identity, and may have voted by then.
-func TestMissingInstanceOfANodeThatIsJoining(t *testing.T) {
+// A joining node creates Raft's stores before its identity, and may already have voted.
+func TestMissingIDWhileJoining(t *testing.T) {
 	path := t.TempDir()
 	d := open(t, path)
 	check(t, errors.Join(openStores(t, d).Close(), d.Close(), os.Remove(d.file("instance"))))
 	if _, err := Open(path); !errors.Is(err, ErrDamaged) {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want ErrDamaged", err)
 	}
 }
 
-// The first Open may be cut short after any of its files.
-func TestFirstOpenCutShort(t *testing.T) {
+// A crash may interrupt the first Open after any of the files that it creates.
+func TestInterruptedFirstOpen(t *testing.T) {
 	for _, left := range [][]string{{"lock"}, {"lock", "version"}, {"lock", "version", "voter"}} {
 		full, path := t.TempDir(), t.TempDir()
 		check(t, open(t, full).Close())
@@ -137,7 +137,7 @@ func TestOpenReadOnlyDisk(t *testing.T) {
 	}
 }
 
-// An error says what failed, and not also that there was nothing to remove afterwards.
+// The error of a failed write does not also report that the cleanup found nothing to remove.
 func TestFailedWriteIsOneError(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "missing", "file")
 	if err := replaceFile(newTimedDisk(hostDisk{}), path, nil); err == nil || strings.Contains(err.Error(), "\n") {

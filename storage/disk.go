@@ -71,9 +71,11 @@ func (d *timedDisk) commit(write func() error) error {
 	return d.measure(syncsPerCommit, func() error { return d.disk.Commit(write) })
 }
 
-func (d *timedDisk) measure(syncs time.Duration, do func() error) error {
+// measure runs do, which performs the given number of syncs, and records their duration.
+func (d *timedDisk) measure(syncs int, do func() error) error {
 	d.mu.Lock()
-	timer, began := time.AfterFunc(d.hangsAfter(), d.reportHang), time.Now()
+	timer := time.AfterFunc(d.hangsAfter(), d.reportHang)
+	began := time.Now()
 	d.began[timer] = began
 	d.mu.Unlock()
 	err := do()
@@ -82,7 +84,7 @@ func (d *timedDisk) measure(syncs time.Duration, do func() error) error {
 	timer.Stop()
 	delete(d.began, timer)
 	d.ended = time.Now()
-	took := d.ended.Sub(began) / syncs
+	took := d.ended.Sub(began) / time.Duration(syncs)
 	if d.synced != nil {
 		d.synced(took)
 	}
@@ -142,7 +144,7 @@ func (d *timedDisk) WriteTime() time.Duration {
 	return d.typical()
 }
 
-// LeastFree is the free space, in bytes, that a data directory needs for Raft's log, its snapshots and a reserve.
+// MinFreeSpace is the free space, in bytes, that a data directory needs for Raft's log, its snapshots and a reserve.
 const LeastFree = 200 << 20
 
 // FreeSpace returns the bytes available on a directory's file system.

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Nothing but a loss of power shows whether data was synced. The kernel refuses to sync a pipe, so it was asked to.
+// Only a power loss shows whether data was synced. But syncing a pipe fails, so EINVAL proves that the call was made.
 func TestHostDiskSyncs(t *testing.T) {
 	r, w, err := os.Pipe()
 	check(t, err)
@@ -25,7 +25,8 @@ func TestHostDiskSyncs(t *testing.T) {
 	}
 }
 
-// bbolt syncs Raft's log by itself, where no Disk sees it. /dev/null takes all writes and cannot be synced.
+// bbolt syncs Raft's log itself, bypassing Disk. /dev/null accepts every write but cannot be synced, so replacing the
+// log's descriptor with it reveals the sync.
 func TestRaftLogIsSynced(t *testing.T) {
 	for name, write := range map[string]func(*Raft) error{
 		"a new entry":     func(r *Raft) error { return r.Logs.StoreLog(entry(3, "")) },
@@ -36,12 +37,12 @@ func TestRaftLogIsSynced(t *testing.T) {
 		check(t, err)
 		check(t, errors.Join(unix.Dup3(int(null.Fd()), descriptorOf(t, r.log.path), unix.O_CLOEXEC), null.Close()))
 		if err := write(r); !errors.Is(err, unix.EINVAL) || strings.Contains(err.Error(), "truncate") {
-			t.Errorf("%s is acknowledged without a sync: %v", name, err)
+			t.Errorf("%s was acknowledged without a sync: %v", name, err)
 		}
 	}
 }
 
-// descriptorOf returns this process's descriptor of a file.
+// descriptorOf returns the descriptor under which this process has a file open.
 func descriptorOf(t *testing.T, path string) int {
 	t.Helper()
 	open, err := os.ReadDir("/proc/self/fd")
@@ -57,23 +58,35 @@ func descriptorOf(t *testing.T, path string) int {
 	return 0
 }
 
-func TestUsualTimeOfASync(t *testing.T) {
-	const usual, slow = 10 * time.Millisecond, 9 * time.Second
-	for want, took := range map[time.Duration][]time.Duration{0: {slow}, usual: {usual, slow, usual}, slow: {usual, slow, slow}} {
-		diff(t, "usual time", want, (&timedDisk{took: took}).WriteTime())
+func TestTypicalSyncDuration(t *testing.T) {
+	const fast, slow = 10 * time.Millisecond, 9 * time.Second
+	for _, tt := range []struct {
+		name string
+		took []time.Duration
+		want time.Duration
+	}{
+		{"a single sync", []time.Duration{slow}, 0},
+		{"one outlier", []time.Duration{fast, slow, fast}, fast},
+		{"repeatedly slow", []time.Duration{fast, slow, slow}, slow},
+	} {
+		diff(t, tt.name, tt.want, (&timedDisk{took: tt.took}).WriteTime())
 	}
 }
 
-// On a disk that is always slow, a write hangs later.
-func TestWhenAWriteHangs(t *testing.T) {
-	for usual, want := range map[time.Duration]time.Duration{0: time.Second, time.Second: 5 * time.Second, time.Minute: 8 * time.Second} {
-		d := timedDisk{took: []time.Duration{usual, usual}}
-		diff(t, "hangs after", want, d.hangsAfter())
+// A disk that is always slow gets more time before a write counts as hanging.
+func TestHangThreshold(t *testing.T) {
+	for typical, want := range map[time.Duration]time.Duration{
+		0:           time.Second,
+		time.Second: 5 * time.Second,
+		time.Minute: 8 * time.Second,
+	} {
+		d := timedDisk{took: []time.Duration{typical, typical}}
+		diff(t, "threshold", want, d.hangsAfter())
 	}
 }
 
-// The first error is the cause of those that follow.
-func TestWritesFailOnce(t *testing.T) {
+// Err keeps returning the first error, and nothing is written after it.
+func TestFirstWriteErrorIsKept(t *testing.T) {
 	d := open(t, t.TempDir())
 	r := openStores(t, d)
 	before, err := os.ReadFile(d.file("voter"))
@@ -81,19 +94,19 @@ func TestWritesFailOnce(t *testing.T) {
 	first := errors.New("first")
 	for _, err := range []error{first, errors.New("second")} {
 		if got := r.writes.fail(err); !errors.Is(got, err) {
-			t.Errorf("got %v", got)
+			t.Errorf("fail(%v) = %v", err, got)
 		}
 	}
 	if !errors.Is(r.Err(), first) {
-		t.Errorf("the cause is %v", r.Err())
+		t.Errorf("Err() = %v, want %v", r.Err(), first)
 	}
 	check(t, r.Close())
 	after, err := os.ReadFile(d.file("voter"))
 	check(t, err)
-	diff(t, "written since", before, after)
+	diff(t, "voter file", before, after)
 }
 
-func TestChangesOfTheIdentityAtOnce(t *testing.T) {
+func TestConcurrentChangeIdentity(t *testing.T) {
 	d := open(t, t.TempDir())
 	check(t, d.SaveIdentity(exampleIdentity()))
 	var changes errgroup.Group

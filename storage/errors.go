@@ -29,8 +29,8 @@ func damaged(path string, why error) error {
 
 // diverged returns the error for a log that differs from the one that a majority has committed.
 func diverged(path string, why error) error {
-	return fmt.Errorf("%s is %w: %w, as after a host was restored from a backup; this node joins its cluster anew, "+
-		"as after `vipctl remove` and `vipctl join`", path, ErrDamaged, why)
+	return fmt.Errorf("%s is %w: %w, perhaps because the host was restored from a backup; "+
+		"this node rejoins its cluster with a new data directory", path, ErrDamaged, why)
 }
 
 // advise adds a remedy to a disk error if it knows one. These errors lose nothing that was acknowledged.
@@ -39,12 +39,12 @@ func advise(err error, path string) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, unix.ENOSPC), errors.Is(err, unix.EDQUOT):
-		return fmt.Errorf("%w; make room on the file system of %s", err, path)
+		return fmt.Errorf("%w; free some space on the file system of %s", err, path)
 	case errors.Is(err, unix.EROFS):
-		return fmt.Errorf("%w; the file system of %s is read-only, as after errors of its disk: look at `dmesg`, mount it "+
-			"read-write after fsck, and restart vipd if it does not resume", err, path)
+		return fmt.Errorf("%w; the file system of %s is read-only, perhaps after disk errors: check `dmesg`, "+
+			"run fsck, remount it read-write, and restart vipd if it does not resume", err, path)
 	case errors.Is(err, unix.EIO):
-		return fmt.Errorf("%w; the disk of %s fails: look at `dmesg`. %s", err, path, remedy)
+		return fmt.Errorf("%w; the disk of %s is failing: check `dmesg`, then %s", err, path, remedy)
 	}
 	return err
 }

@@ -39,13 +39,13 @@ type Peer struct {
 	Address string `json:"address"` // host:port of Raft and node-to-node calls
 }
 
-// String leaves the secrets out.
+// String omits the secrets.
 func (i Identity) String() string { return fmt.Sprintf("node %s of cluster %s", i.Node, i.ClusterID) }
 
-// GoString leaves the secrets out.
+// GoString omits the secrets.
 func (i Identity) GoString() string { return i.String() }
 
-// LogValue leaves the secrets out.
+// LogValue omits the secrets.
 func (i Identity) LogValue() slog.Value { return slog.StringValue(i.String()) }
 
 // Identity returns the saved identity, and whether this node has joined a cluster. It fails with ErrDamaged if the

@@ -21,7 +21,7 @@ func remountReadOnly(t *testing.T, dir string) {
 func exampleIdentity() Identity {
 	return Identity{
 		Node: "a", ClusterID: "c1", Secret: []byte("very secret indeed"), Accepted: [][]byte{[]byte("old secret")},
-		Role: "witness", Recovers: "somebody",
+		Role: "witness", Recovers: "eve@a",
 		Peers: []Peer{{Name: "b", Gossip: "10.0.0.2:7946", Address: "10.0.0.2:7947"}},
 	}
 }
@@ -66,7 +66,7 @@ func TestIdentityDamage(t *testing.T) {
 		}
 	}
 	for i := range good {
-		try(fmt.Sprintf("cut at %d", i), good[:i])
+		try(fmt.Sprintf("truncated at %d", i), good[:i])
 		bad := bytes.Clone(good)
 		bad[i] ^= 1
 		try(fmt.Sprintf("byte %d flipped", i), bad)

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// member makes the directory of a node that has joined, voted and replicated.
-func member(t *testing.T) string {
+// memberDir creates the data directory of a node that has joined a cluster and taken part in Raft.
+func memberDir(t *testing.T) string {
 	t.Helper()
 	path := t.TempDir()
 	d := open(t, path)
@@ -30,24 +30,24 @@ func requireForgotten(t *testing.T, d *Dir, old string) {
 	if r.HasState() {
 		t.Error("Raft has state")
 	}
-	diff(t, "lease ceiling", time.Duration(0), r.Ceiling.Lease())
+	diff(t, "MaxLease", time.Duration(0), r.Ceiling.Lease())
 	if d.DataDirID() == old {
-		t.Error("the instance is still the old one")
+		t.Error("DataDirID has not changed")
 	}
 }
 
 func TestForgetCluster(t *testing.T) {
-	d := open(t, member(t))
+	d := open(t, memberDir(t))
 	old := d.DataDirID()
 	check(t, d.ForgetCluster())
 	requireForgotten(t, d, old)
 }
 
-// ForgetCluster is cut short after any number of its removals, in any order.
-func TestForgetClusterCutShort(t *testing.T) {
+// A crash may interrupt ForgetCluster after it has removed any subset of the files.
+func TestInterruptedForgetCluster(t *testing.T) {
 	victims := []string{"identity", "raft", "voter", "instance"}
 	for removed := range 1 << len(victims) {
-		path := member(t)
+		path := memberDir(t)
 		d := open(t, path)
 		old := d.DataDirID()
 		check(t, d.Close())
@@ -62,7 +62,7 @@ func TestForgetClusterCutShort(t *testing.T) {
 	}
 }
 
-// Leaving needs no space.
+// Leaving a cluster needs no free space.
 func TestForgetClusterOnFullDisk(t *testing.T) {
 	disk := smallDisk(t, "2m")
 	d := open(t, disk)

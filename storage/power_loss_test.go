@@ -13,16 +13,16 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// cachingDisk is a disk that keeps what was synced, and nothing else: names as of the last sync of their directory, the
-// content of files as of theirs.
+// cachingDisk tracks what would survive a power loss: each directory's entries as of its last sync, and each file's
+// content as of its last sync.
 type cachingDisk struct {
-	t     *testing.T
-	root  string
-	mu    sync.Mutex                   // several goroutines sync
-	dirs  map[string]map[string]uint64 // names and inodes, by path
-	files map[uint64][]byte            // by inode
-	dead  bool                         // syncs come to nothing: the process was killed before them
-	each  func()                       // called after each sync; nil: nothing is
+	t            *testing.T
+	root         string
+	mu           sync.Mutex
+	dirs         map[string]map[string]uint64 // inodes by directory and name
+	files        map[uint64][]byte            // content by inode
+	dead         bool                         // ignore syncs, as if the process had been killed before them
+	afterDirSync func()                       // if not nil, called with mu held
 }
 
 func newCachingDisk(t *testing.T) *cachingDisk {
@@ -33,7 +33,7 @@ func inodeOf(info os.FileInfo) uint64 { return info.Sys().(*syscall.Stat_t).Ino 
 
 func (c *cachingDisk) SyncData(f *os.File) error { return c.Sync(f) }
 
-// Commit keeps Raft's log as it is after a transaction. TestRaftLogIsSynced shows that bbolt syncs it.
+// Commit treats Raft's log as durable after a transaction. TestRaftLogIsSynced shows that bbolt syncs it.
 func (c *cachingDisk) Commit(write func() error) error {
 	err := write()
 	for _, name := range []string{"raft.db", "raft.db.new"} {
@@ -67,16 +67,16 @@ func (c *cachingDisk) Sync(f *os.File) error {
 		}
 	}
 	c.dirs[f.Name()] = names
-	if c.each != nil {
-		c.each()
+	if c.afterDirSync != nil {
+		c.afterDirSync()
 	}
 	return err
 }
 
-// afterPowerLoss returns a copy of the data directory as it is when the power is back.
+// afterPowerLoss returns a copy of the data directory that contains only what was synced.
 func (c *cachingDisk) afterPowerLoss() string {
 	to := c.t.TempDir()
-	if c.each == nil { // else Sync asks
+	if c.afterDirSync == nil { // Otherwise the caller is afterDirSync, which holds mu.
 		c.mu.Lock()
 		defer c.mu.Unlock()
 	}
@@ -86,27 +86,28 @@ func (c *cachingDisk) afterPowerLoss() string {
 
 func (c *cachingDisk) restore(from, to string) {
 	for name, inode := range c.dirs[from] {
-		there, here := filepath.Join(from, name), filepath.Join(to, name)
-		if info, err := os.Stat(there); err == nil && info.IsDir() {
-			check(c.t, os.Mkdir(here, 0o700))
-			c.restore(there, here)
+		source := filepath.Join(from, name)
+		target := filepath.Join(to, name)
+		if info, err := os.Stat(source); err == nil && info.IsDir() {
+			check(c.t, os.Mkdir(target, 0o700))
+			c.restore(source, target)
 			continue
 		}
-		check(c.t, os.WriteFile(here, c.files[inode], 0o600))
+		check(c.t, os.WriteFile(target, c.files[inode], 0o600))
 	}
 }
 
-// remembered is what a data directory says.
-type remembered struct {
-	Instance, Cluster string
-	Ceiling           time.Duration
-	Term, Last        uint64
-	Vote              string
-	Guard             uint64
-	Hold              bool
+// summary has one value for each kind of write to a data directory.
+type summary struct {
+	DataDirID, Cluster string
+	MaxLease           time.Duration
+	Term, Last         uint64
+	Vote               string
+	Guard              uint64
+	Hold               bool
 }
 
-func recall(t *testing.T, path string) (r remembered) {
+func summarize(t *testing.T, path string) (r summary) {
 	t.Helper()
 	d := open(t, path)
 	id, _, err := d.Identity()
@@ -116,7 +117,9 @@ func recall(t *testing.T, path string) (r remembered) {
 	_, hold, err := d.TakeHold()
 	check(t, err)
 	stores := openStores(t, d)
-	r = remembered{Instance: d.DataDirID(), Cluster: id.ClusterID, Ceiling: stores.Ceiling.Lease(), Guard: guard.Index, Hold: hold}
+	r = summary{
+		DataDirID: d.DataDirID(), Cluster: id.ClusterID, MaxLease: stores.Ceiling.Lease(), Guard: guard.Index, Hold: hold,
+	}
 	r.Term, _ = stores.Stable.GetUint64([]byte(keyTerm))
 	candidate, _ := stores.Stable.Get([]byte(keyCandidate))
 	r.Vote = string(candidate)
@@ -126,17 +129,17 @@ func recall(t *testing.T, path string) (r remembered) {
 	return r
 }
 
-// Whatever was acknowledged is there after the power was lost the moment after.
+// Every acknowledged write survives a power loss immediately after it.
 func TestPowerLoss(t *testing.T) {
 	disk := newCachingDisk(t)
 	path := filepath.Join(disk.root, "data")
 	d, err := OpenOn(disk, path)
 	check(t, err)
-	want := remembered{Instance: d.DataDirID()}
+	want := summary{DataDirID: d.DataDirID()}
 	survives := func(what string, err error) {
 		t.Helper()
 		check(t, err)
-		diff(t, what, want, recall(t, disk.afterPowerLoss()))
+		diff(t, what, want, summarize(t, disk.afterPowerLoss()))
 	}
 	survives("a new directory", nil)
 
@@ -153,9 +156,9 @@ func TestPowerLoss(t *testing.T) {
 	survives("an identity", d.SaveIdentity(Identity{Node: "a", ClusterID: "c", Secret: []byte("s")}))
 	want.Guard = 7
 	survives("a guard", d.SaveGuard(Guard{Index: 7}))
-	want.Ceiling = time.Second
-	survives("a ceiling", stores.Ceiling.Set(time.Second))
-	for range 30 { // the file grows
+	want.MaxLease = time.Second
+	survives("a maximum lease", stores.Ceiling.Set(time.Second))
+	for range 30 { // enough to grow the file
 		want.Last++
 		check(t, stores.Logs.StoreLog(&raft.Log{Index: want.Last, Term: 3, Data: make([]byte, 100_000)}))
 	}
@@ -170,18 +173,18 @@ func TestPowerLoss(t *testing.T) {
 	survives("a hold that was taken", err)
 	survives("closed", stores.Close())
 
-	disk.each = func() {
-		if now := recall(t, disk.afterPowerLoss()); now.Instance == want.Instance && now.Cluster == "" {
-			t.Errorf("half of the cluster is forgotten: %+v", now)
+	disk.afterDirSync = func() {
+		if now := summarize(t, disk.afterPowerLoss()); now.DataDirID == want.DataDirID && now.Cluster == "" {
+			t.Errorf("ForgetCluster is not atomic: %+v", now)
 		}
 	}
 	check(t, d.ForgetCluster())
-	disk.each = nil
-	want = remembered{Instance: d.DataDirID()}
+	disk.afterDirSync = nil
+	want = summary{DataDirID: d.DataDirID()}
 	survives("forgotten", nil)
 }
 
-// A process reads what the one before it had written when it was killed, and acts on that.
+// A process may read what its killed predecessor wrote but never synced. It must make that durable before acting on it.
 func TestPowerLossAfterKill(t *testing.T) {
 	disk := newCachingDisk(t)
 	path := filepath.Join(disk.root, "data")
@@ -195,13 +198,13 @@ func TestPowerLossAfterKill(t *testing.T) {
 	check(t, errors.Join(d.SaveIdentity(id), stores.Ceiling.Set(time.Second), stores.Close(), d.Close()))
 
 	disk.dead = false
-	f, err := os.Open(filepath.Join(path, "identity")) // its content was synced, and its new name was not
+	f, err := os.Open(filepath.Join(path, "identity")) // The content was synced, but the rename was not.
 	check(t, err)
 	check(t, errors.Join(disk.Sync(f), f.Close()))
 	d, err = OpenOn(disk, path)
 	check(t, err)
 	read, _, err := d.Identity()
 	check(t, err)
-	diff(t, "the cluster that it read", read.ClusterID, recall(t, disk.afterPowerLoss()).Cluster)
-	diff(t, "the ceiling that it read", openStores(t, d).Ceiling.Lease(), recall(t, disk.afterPowerLoss()).Ceiling)
+	diff(t, "cluster ID", read.ClusterID, summarize(t, disk.afterPowerLoss()).Cluster)
+	diff(t, "maximum lease", openStores(t, d).Ceiling.Lease(), summarize(t, disk.afterPowerLoss()).MaxLease)
 }

@@ -16,7 +16,7 @@ type Raft struct {
 	Logs      raft.LogStore
 	Stable    raft.StableStore
 	Snapshots raft.SnapshotStore
-	Ceiling   *voterFile // the longest lease that this voter grants
+	Ceiling   *voterFile // holds the longest lease that this voter grants
 	*writes
 	*timedDisk
 
@@ -38,10 +38,12 @@ func (r *Raft) open(d *Dir, logger hclog.Logger) (err error) {
 	if err := os.MkdirAll(d.file("raft"), 0o700); err != nil {
 		return err
 	}
-	if r.Ceiling, err = openVoterFile(d.disk, d.file("voter")); err != nil {
+	r.Ceiling, err = openVoterFile(d.disk, d.file("voter"))
+	if err != nil {
 		return err
 	}
-	if r.log, err = d.openLog(r.Ceiling, r.writes); err != nil {
+	r.log, err = d.openLog(r.Ceiling, r.writes)
+	if err != nil {
 		return err
 	}
 	snapshots, err := openSnapshots(d.disk, d.file("raft/snapshots"), logger)
@@ -60,7 +62,7 @@ func (r *Raft) open(d *Dir, logger hclog.Logger) (err error) {
 // HasState reports whether Raft has run on these stores before. It writes a term before anything else.
 func (r *Raft) HasState() bool { return r.Ceiling.state.Load().Term > 0 }
 
-// NearlyFull reports whether the data directory has less than LeastFree left.
+// NearlyFull reports whether the data directory has less than MinFreeSpace left.
 func (r *Raft) NearlyFull() bool {
 	free, err := FreeSpace(r.writes.dir)
 	return err == nil && free < LeastFree
@@ -73,7 +75,7 @@ func (r *Raft) MarkDiverged(why error) error { return r.writes.fail(diverged(r.l
 // CheckDisk starts a small write in the background, so that a hanging or failed disk is noticed.
 func (r *Raft) CheckDisk() {
 	r.checks.Go(func() {
-		_ = r.writes.do("check the disk", func() error { return r.Ceiling.change(nil) }) // see Failed
+		_ = r.writes.do("check the disk", func() error { return r.Ceiling.change(nil) }) // Failed reports the error.
 	})
 }
 

@@ -13,11 +13,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// What the stores say does not fit together: some of it was lost, or belongs to another start.
-func TestStoresThatDoNotFit(t *testing.T) {
+// The stores contradict each other, because one of them lost data or was restored from an earlier copy.
+func TestInconsistentStores(t *testing.T) {
 	for name, damage := range map[string]func(*Raft) error{
-		"an entry of a term that was never written": func(r *Raft) error { return r.Logs.StoreLog(&raft.Log{Index: 1, Term: 5}) },
-		"a log that begins later, and no snapshot":  func(r *Raft) error { return r.Logs.StoreLog(&raft.Log{Index: 9, Term: 3}) },
+		"entry of a future term": func(r *Raft) error { return r.Logs.StoreLog(&raft.Log{Index: 1, Term: 5}) },
+		"gap without a snapshot": func(r *Raft) error { return r.Logs.StoreLog(&raft.Log{Index: 9, Term: 3}) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := t.TempDir()
@@ -25,16 +25,16 @@ func TestStoresThatDoNotFit(t *testing.T) {
 			r := openStores(t, d)
 			check(t, errors.Join(r.Stable.SetUint64([]byte(keyTerm), 3), damage(r), r.Close(), d.Close()))
 			if _, err := open(t, path).OpenRaft(nil); !errors.Is(err, ErrDamaged) {
-				t.Errorf("opened: %v", err)
+				t.Errorf("OpenRaft() = %v, want ErrDamaged", err)
 			}
 		})
 	}
 }
 
-// Pages of raft.db are lost: they have what was there before, zeros, or what belongs elsewhere.
+// Each page of raft.db is overwritten in turn, or has its header corrupted.
 func TestLostPagesOfRaftLog(t *testing.T) {
-	good := voter(t)
-	want, err := remember(copyDir(t, good))
+	good := voterDir(t)
+	want, err := readDir(copyDir(t, good))
 	check(t, err)
 	const file = "raft/raft.db"
 	data, err := os.ReadFile(filepath.Join(good, file))
@@ -43,28 +43,32 @@ func TestLostPagesOfRaftLog(t *testing.T) {
 	const page = 4096
 	for at := 0; at+page <= len(data); at += page {
 		if allZeros(data[at : at+page]) {
-			continue // it was never used
+			continue // unused page
 		}
-		otherwise := func(at int) []byte { // with a bit flipped that says how much is on the page
+		flipHeader := func(at int) []byte { // returns the page up to this byte, with the byte's lowest bit flipped
 			return append(slices.Clone(data[at-at%page:at]), data[at]^1)
 		}
 		for name, filling := range map[string][]byte{
-			"zeros": make([]byte, page), "ones": bytes.Repeat([]byte{0xff}, page), "its neighbour": data[(at+page)%len(data):][:page],
-			"another kind": otherwise(at + 8), "another count": otherwise(at + 10), "another length": otherwise(at + 12),
+			"zeros":                   make([]byte, page),
+			"ones":                    bytes.Repeat([]byte{0xff}, page),
+			"the next page's content": data[(at+page)%len(data):][:page],
+			"a wrong type":            flipHeader(at + 8),
+			"a wrong count":           flipHeader(at + 10),
+			"a wrong length":          flipHeader(at + 12),
 		} {
 			bad := slices.Clone(data)
 			copy(bad[at:], filling)
 			overwrite(t, filepath.Join(path, file), bad)
-			judge(t, fmt.Sprintf("page %d has %s", at/page, name), path, file, want)
+			checkDamagedStart(t, fmt.Sprintf("page %d has %s", at/page, name), path, file, want)
 			restore(t, good, path)
 		}
 	}
 }
 
-// The machine stops in the middle of writing raft.db: pages of a transaction are there, its root is not. It starts,
-// with all that was acknowledged.
+// Power fails during a transaction on raft.db, after some data pages were written but before the meta page. The next
+// start finds everything that was acknowledged.
 func TestTornWriteOfRaftLog(t *testing.T) {
-	path := voter(t)
+	path := voterDir(t)
 	want := reopened(t, copyDir(t, path))
 	d := open(t, path)
 	r := openStores(t, d)
@@ -93,13 +97,13 @@ func TestTornWriteOfRaftLog(t *testing.T) {
 	}
 }
 
-// Bytes of the log change while the daemon runs. Who reads that gets an error that names the file, and nothing is written any more:
-// neither a vote nor a term.
+// The log is corrupted while the daemon runs. Reading the entry returns an error that names the file, and the stores
+// then refuse to write even a vote or a term.
 func TestDamageWhileRunning(t *testing.T) {
 	path := t.TempDir()
 	r := openStores(t, open(t, path))
 	check(t, r.Stable.SetUint64([]byte(keyTerm), 1))
-	mark := []byte("what the entry says")
+	mark := []byte("payload to corrupt")
 	check(t, r.Logs.StoreLogs([]*raft.Log{{Index: 1, Term: 1}, {Index: 2, Term: 1, Data: mark}}))
 	name := filepath.Join(path, "raft", "raft.db")
 	data, err := os.ReadFile(name)
@@ -124,18 +128,18 @@ func TestDamageWhileRunning(t *testing.T) {
 	select {
 	case <-r.Failed():
 	default:
-		t.Error("nobody is told")
+		t.Error("Failed is not closed")
 	}
 	if err := r.Stable.Set([]byte(keyCandidate), []byte("b")); err == nil {
-		t.Error("it votes")
+		t.Error("a vote was written after the damage")
 	}
 	if err := r.Stable.SetUint64([]byte(keyTerm), 2); err == nil {
-		t.Error("it writes a term")
+		t.Error("a term was written after the damage")
 	}
 }
 
-// Raft asks for entries that the log does not have. That is no damage.
-func TestMissingEntryIsNoDamage(t *testing.T) {
+// Raft routinely requests entries that were compacted or do not exist yet.
+func TestMissingEntryIsNotDamage(t *testing.T) {
 	r := openStores(t, open(t, t.TempDir()))
 	check(t, r.Stable.SetUint64([]byte(keyTerm), 1))
 	check(t, r.Logs.StoreLogs([]*raft.Log{{Index: 1, Term: 1}, {Index: 2, Term: 1}}))
@@ -151,8 +155,8 @@ func TestMissingEntryIsNoDamage(t *testing.T) {
 	diff(t, "ends of an empty log", [2]uint64{}, [2]uint64{first, last})
 }
 
-// The voter file says how far the log reaches. The log is not shortened before that says less, or the next start would take
-// it for damaged.
+// The voter file records the end of the log. It must be updated before the log is truncated, or the next start would
+// consider the log damaged.
 func TestLogStaysIfVoterFileCannotBeWritten(t *testing.T) {
 	disk := &brokenDisk{Disk: hostDisk{}}
 	path := t.TempDir()
@@ -163,20 +167,24 @@ func TestLogStaysIfVoterFileCannotBeWritten(t *testing.T) {
 	check(t, r.Logs.StoreLogs([]*raft.Log{{Index: 1, Term: 1}, {Index: 2, Term: 1}}))
 	disk.err = errors.New("no space left")
 	if err := r.Logs.DeleteRange(2, 2); !errors.Is(err, disk.err) {
-		t.Errorf("shortened the log: %v", err)
+		t.Errorf("DeleteRange() = %v, want %v", err, disk.err)
 	}
 }
 
-// An entry that was replaced by the leader does not come back with the next start.
-func TestDroppedEntryStaysAway(t *testing.T) {
+// An entry that conflicted with the leader's log does not reappear after a restart.
+func TestTruncationSurvivesReopening(t *testing.T) {
 	path := t.TempDir()
 	var last uint64
 	for _, change := range []func(*Raft) error{
 		func(r *Raft) error {
-			return errors.Join(r.Stable.SetUint64([]byte(keyTerm), 1), r.Logs.StoreLogs([]*raft.Log{{Index: 1, Term: 1}, {Index: 2, Term: 1}}))
+			return errors.Join(r.Stable.SetUint64([]byte(keyTerm), 1),
+				r.Logs.StoreLogs([]*raft.Log{{Index: 1, Term: 1}, {Index: 2, Term: 1}}))
 		},
 		func(r *Raft) error { return r.Logs.DeleteRange(2, 2) },
-		func(r *Raft) (err error) { last, err = r.Logs.LastIndex(); return err },
+		func(r *Raft) (err error) {
+			last, err = r.Logs.LastIndex()
+			return err
+		},
 	} {
 		d := open(t, path)
 		r := openStores(t, d)

@@ -25,7 +25,7 @@ type logStore struct {
 	disk   *timedDisk
 	voter  *voterFile
 	writes *writes
-	write  diskLock // serialises writers
+	write  diskLock // serializes writers
 	span   atomic.Pointer[span]
 }
 
@@ -35,7 +35,11 @@ type span struct {
 	checksum    uint32 // of the last entry, or zero if unknown
 }
 
-func (s *logStore) ends() (first, last uint64) { e := s.span.Load(); return e.first, e.last }
+// ends returns the indexes of the first and last entries, or zeros if the log is empty.
+func (s *logStore) ends() (first, last uint64) {
+	e := s.span.Load()
+	return e.first, e.last
+}
 
 func (s *logStore) setEnds(e span) {
 	if e.first > e.last {
@@ -50,9 +54,11 @@ func (s *logStore) has(index uint64) bool {
 	return last != 0 && first <= index && index <= last
 }
 
-func (s *logStore) FirstIndex() (uint64, error) { first, _ := s.ends(); return first, nil }
+// FirstIndex implements raft.LogStore.
+func (s *logStore) FirstIndex() (uint64, error) { return s.span.Load().first, nil }
 
-func (s *logStore) LastIndex() (uint64, error) { _, last := s.ends(); return last, nil }
+// LastIndex implements raft.LogStore.
+func (s *logStore) LastIndex() (uint64, error) { return s.span.Load().last, nil }
 
 // GetLog implements raft.LogStore. If it detects damage, it returns ErrDamaged and the stores refuse all further
 // writes.
@@ -71,6 +77,7 @@ func (s *logStore) GetLog(index uint64, l *raft.Log) error {
 	return nil
 }
 
+// StoreLog implements raft.LogStore.
 func (s *logStore) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
 // StoreLogs implements raft.LogStore. A gap before the new entries means that they follow a snapshot from the leader,
@@ -114,7 +121,9 @@ func (e *span) add(l *raft.Log) error {
 	if !isIntact(l) {
 		return fmt.Errorf("the checksum of entry %d does not match", l.Index)
 	}
-	if before := binary.BigEndian.Uint32(l.Extensions); before != 0 && e.checksum != 0 && before != e.checksum {
+	previous := binary.BigEndian.Uint32(l.Extensions)
+	bothKnown := previous != 0 && e.checksum != 0
+	if bothKnown && previous != e.checksum {
 		return fmt.Errorf("entry %d does not continue the checksum chain of this log", l.Index)
 	}
 	*e = span{cmp.Or(e.first, l.Index), l.Index, checksumOf(l)}
@@ -128,6 +137,7 @@ func isIntact(l *raft.Log) bool {
 	return len(l.Extensions) == 8 && bytes.Equal(l.Extensions, extensions(l, binary.BigEndian.Uint32(l.Extensions)))
 }
 
+// DeleteRange implements raft.LogStore.
 func (s *logStore) DeleteRange(first, last uint64) error {
 	return s.commit("delete entries of Raft's log", func() error { return s.delete(first, last) })
 }
@@ -167,15 +177,17 @@ func (s *logStore) commit(what string, write func() error) error {
 	})
 }
 
-// extensions returns an entry's Extensions. The checksum covers all fields of the entry that Raft uses.
+// extensions returns an entry's Extensions, given the checksum of the previous entry. The layout, big-endian, is:
 //
-//	0 checksum of the entry before; 0: the log did not have it  4 CRC-32C of those bytes and the entry
-func extensions(l *raft.Log, before uint32) []byte {
-	head := binary.BigEndian.AppendUint32(nil, before)
+//	bytes 0-3  the previous entry's checksum, or 0 if the log did not have that entry
+//	bytes 4-7  CRC-32C of bytes 0-3 and of the entry's index, term, type and data
+func extensions(l *raft.Log, previous uint32) []byte {
+	head := binary.BigEndian.AppendUint32(nil, previous)
 	head = binary.BigEndian.AppendUint64(head, l.Index)
 	head = binary.BigEndian.AppendUint64(head, l.Term)
 	head = append(head, byte(l.Type))
-	return binary.BigEndian.AppendUint32(head[:4:4], crc32.Update(crc32.Checksum(head, castagnoli), castagnoli, l.Data))
+	checksum := crc32.Update(crc32.Checksum(head, castagnoli), castagnoli, l.Data)
+	return binary.BigEndian.AppendUint32(head[:4:4], checksum)
 }
 
 // readEntry reads an entry that the log must have, and verifies it. Any failure wraps ErrDamaged.

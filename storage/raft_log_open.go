@@ -32,7 +32,7 @@ func (d *Dir) openLog(voter *voterFile, writes *writes) (*logStore, error) {
 			return nil, err
 		}
 	}
-	if err := voter.checkLog(path, logs); err != nil {
+	if err := checkLog(voter, path, logs); err != nil {
 		return nil, err
 	}
 	s := &logStore{write: newDiskLock(), path: path, disk: d.disk, voter: voter, writes: writes}
@@ -44,27 +44,31 @@ func (d *Dir) openLog(voter *voterFile, writes *writes) (*logStore, error) {
 }
 
 // checkLog checks that the log and the voter file are consistent. Raft writes a term before any entry of that term.
-func (v *voterFile) checkLog(path string, logs []*raft.Log) error {
-	s, last := v.state.Load(), new(raft.Log)
+func checkLog(v *voterFile, path string, logs []*raft.Log) error {
+	s := v.state.Load()
+	last := new(raft.Log)
 	if len(logs) > 0 {
 		last = logs[len(logs)-1]
 	}
 	switch {
 	case last.Index < s.LogEnd:
-		return damaged(path, fmt.Errorf("it ends with entry %d, and had entry %d", last.Index, s.LogEnd))
+		return damaged(path, fmt.Errorf("it ends with entry %d, but once had entry %d", last.Index, s.LogEnd))
 	case last.Term > s.Term:
-		return damaged(v.file.Name(), fmt.Errorf("Raft's log has an entry of term %d, and the newest term here is %d", last.Term, s.Term))
+		return damaged(v.file.Name(),
+			fmt.Errorf("its term is %d, but Raft's log has an entry of term %d", s.Term, last.Term))
 	}
 	return nil
 }
 
 // readLog returns all entries of a log, or an error that wraps ErrDamaged.
 func readLog(path string) (logs []*raft.Log, err error) {
-	if err := checkRoots(path); err != nil {
+	if err := checkMetaPages(path); err != nil {
 		return nil, damaged(path, err)
 	}
 	err = catchDamage(path, func() error {
-		bolt, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: &bbolt.Options{ReadOnly: true, Timeout: boltLockTimeout}})
+		bolt, err := raftboltdb.New(raftboltdb.Options{
+			Path: path, BoltOptions: &bbolt.Options{ReadOnly: true, Timeout: boltLockTimeout},
+		})
 		if err != nil {
 			return fmt.Errorf("open %s: %w", path, err)
 		}
@@ -119,35 +123,44 @@ func (s *logStore) rewrite(logs []*raft.Log) (err error) {
 	return nil
 }
 
-// checkRoots verifies bbolt's two meta pages, its roots. If one is damaged, bbolt silently uses the other one,
-// which may be from the previous transaction. A crash does not damage a root, because bbolt writes it within one sector.
-//
-//	root: 0 header of the page  16 magic, version  24 page size  56 pages in use  64 transaction  72 FNV-1a of all since 16
-func checkRoots(path string) error {
+// Offsets in a bbolt meta page. The checksum is the FNV-1a hash of the bytes from metaStart up to it.
+const (
+	metaStart       = 16 // follows the page header
+	metaPageSize    = 24
+	metaPagesInUse  = 56
+	metaTransaction = 64
+	metaChecksum    = 72
+	metaEnd         = 80
+)
+
+// checkMetaPages verifies bbolt's two meta pages. If one is damaged, bbolt silently uses the other, which may be from
+// the previous transaction. A crash does not damage a meta page, because its fields fit into one sector.
+func checkMetaPages(path string) error {
 	file, err := os.ReadFile(path)
 	if err != nil {
 		return err
 	}
-	page := 0
+	offset := 0
 	var transactions [2]uint64
 	for i := range transactions {
-		if len(file) < page+80 {
+		if len(file) < offset+metaEnd {
 			return errors.New("it is truncated")
 		}
-		root := file[page:]
+		meta := file[offset:]
 		sum := fnv.New64a()
-		sum.Write(root[16:72])
-		if binary.NativeEndian.Uint64(root[72:]) != sum.Sum64() {
-			return fmt.Errorf("the checksum of root %d does not match", i)
+		sum.Write(meta[metaStart:metaChecksum])
+		if binary.NativeEndian.Uint64(meta[metaChecksum:]) != sum.Sum64() {
+			return fmt.Errorf("the checksum of meta page %d does not match", i)
 		}
-		page = int(binary.NativeEndian.Uint32(root[24:])) // the second root is on the second page
-		if used := binary.NativeEndian.Uint64(root[56:]) * uint64(page); used > uint64(len(file)) {
-			return fmt.Errorf("it has %d bytes of %d", len(file), used)
+		pageSize := int(binary.NativeEndian.Uint32(meta[metaPageSize:]))
+		if used := binary.NativeEndian.Uint64(meta[metaPagesInUse:]) * uint64(pageSize); used > uint64(len(file)) {
+			return fmt.Errorf("it has only %d of %d bytes", len(file), used)
 		}
-		transactions[i] = binary.NativeEndian.Uint64(root[64:])
+		transactions[i] = binary.NativeEndian.Uint64(meta[metaTransaction:])
+		offset = pageSize
 	}
 	if a, b := transactions[0], transactions[1]; a+1 != b && b+1 != a {
-		return fmt.Errorf("its roots are of transactions %d and %d", a, b)
+		return fmt.Errorf("its meta pages are from transactions %d and %d, which are not consecutive", a, b)
 	}
 	return nil
 }

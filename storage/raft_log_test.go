@@ -30,40 +30,43 @@ func read(t *testing.T, r *Raft, index uint64) *raft.Log {
 	return l
 }
 
-// Two leaders wrote different entries in one term. What follows one of them does not follow the other, although Raft compares
-// only terms.
+// Two leaders wrote different entries in the same term. Raft compares only terms, so it is the checksum chain that
+// keeps one log from being continued with the other's entries.
 func TestEntriesOfAnotherLogAreRefused(t *testing.T) {
-	one, other := logOf(t, entry(1, "same"), entry(2, "one"), entry(3, "next")), logOf(t, entry(1, "same"), entry(2, "other"))
-	if err := other.Logs.StoreLog(read(t, one, 3)); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "entry 3") {
+	one := logOf(t, entry(1, "same"), entry(2, "one"), entry(3, "next"))
+	other := logOf(t, entry(1, "same"), entry(2, "other"))
+	err := other.Logs.StoreLog(read(t, one, 3))
+	if !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "entry 3") {
 		t.Errorf("stored entry 3 of another log: %v", err)
 	}
 	if other.Err() == nil {
-		t.Error("this voter goes on")
+		t.Error("the stores still accept writes")
 	}
 }
 
-// A follower has the leader's checksums, whatever its log began with: entries, a snapshot, or entries that were replaced.
-func TestChecksumsTravel(t *testing.T) {
+// A follower ends up with the leader's checksums, regardless of what its log contained before.
+func TestChecksumsAreReplicated(t *testing.T) {
 	leader := logOf(t, entry(1, "a"), entry(2, "b"), entry(3, "c"), entry(4, "d"))
 	for name, follower := range map[string]*Raft{
-		"it has all before":         logOf(t, read(t, leader, 1), read(t, leader, 2)),
-		"it got a snapshot":         logOf(t),
-		"a snapshot leaves a gap":   logOf(t, entry(1, "old")),
-		"the end was replaced":      shortened(t, logOf(t, read(t, leader, 1), read(t, leader, 2), entry(3, "x")), 3, 3),
-		"a snapshot has the others": shortened(t, logOf(t, read(t, leader, 1), read(t, leader, 2)), 1, 1),
-		"all was replaced":          shortened(t, logOf(t, entry(1, "x"), entry(2, "y")), 1, 2),
+		"up to date":           logOf(t, read(t, leader, 1), read(t, leader, 2)),
+		"only a snapshot":      logOf(t),
+		"gap after a snapshot": logOf(t, entry(1, "old")),
+		"tail truncated":       shortened(t, logOf(t, read(t, leader, 1), read(t, leader, 2), entry(3, "x")), 3, 3),
+		"head compacted":       shortened(t, logOf(t, read(t, leader, 1), read(t, leader, 2)), 1, 1),
+		"everything truncated": shortened(t, logOf(t, entry(1, "x"), entry(2, "y")), 1, 2),
 	} {
 		check(t, follower.Logs.StoreLogs([]*raft.Log{read(t, leader, 3), read(t, leader, 4)}))
 		diff(t, name, read(t, leader, 4).Extensions, read(t, follower, 4).Extensions)
-		check(t, follower.Logs.StoreLog(entry(5, "it leads")))
+		check(t, follower.Logs.StoreLog(entry(5, "written as the new leader")))
 		check(t, leader.Logs.StoreLog(read(t, follower, 5)))
 		check(t, leader.Logs.DeleteRange(5, 5))
 	}
 }
 
-// A follower that has only a snapshot may become the leader. It does not know the checksum of the entry before its first one.
-func TestFirstEntryAfterASnapshotFits(t *testing.T) {
-	leader, follower := logOf(t), logOf(t, entry(1, "a"), entry(2, "b"))
+// A follower that has only a snapshot may become the leader without knowing the checksum of the previous entry.
+func TestFirstEntryAfterSnapshotIsAccepted(t *testing.T) {
+	leader := logOf(t)
+	follower := logOf(t, entry(1, "a"), entry(2, "b"))
 	check(t, leader.Logs.StoreLog(entry(3, "c")))
 	check(t, follower.Logs.StoreLog(read(t, leader, 3)))
 }

@@ -51,7 +51,7 @@ func TestRaftStoresSurviveReopening(t *testing.T) {
 
 	r = openStores(t, open(t, path))
 	if !r.HasState() {
-		t.Fatal("no state")
+		t.Fatal("the reopened stores have no state")
 	}
 	term, err := r.Stable.GetUint64([]byte("CurrentTerm"))
 	check(t, err)
@@ -72,24 +72,24 @@ func TestRaftStoresSurviveReopening(t *testing.T) {
 
 func TestCheckDisk(t *testing.T) {
 	r := openStores(t, open(t, t.TempDir()))
-	diff(t, "writes now", false, r.Wrote(0))
+	diff(t, "write in progress", false, r.Wrote(0))
 	before := r.ended
 	r.CheckDisk()
 	r.checks.Wait()
 	if !r.ended.After(before) || !r.Wrote(time.Hour) {
-		t.Error("it did not write")
+		t.Error("CheckDisk wrote nothing")
 	}
 }
 
-// hangingDisk does not answer until goOn is closed; while that is nil it works.
+// hangingDisk blocks in SyncData until release is closed. It works normally while release is nil.
 type hangingDisk struct {
 	hostDisk
-	goOn chan struct{}
+	release chan struct{}
 }
 
 func (h *hangingDisk) SyncData(f *os.File) error {
-	if h.goOn != nil {
-		<-h.goOn
+	if h.release != nil {
+		<-h.release
 	}
 	return h.hostDisk.SyncData(f)
 }
@@ -99,21 +99,21 @@ func TestHungDisk(t *testing.T) {
 	d, err := OpenOn(disk, t.TempDir())
 	check(t, err)
 	r := openStores(t, d)
-	disk.goOn = make(chan struct{})
+	disk.release = make(chan struct{})
 	r.CheckDisk()
 	select {
 	case <-r.Hangs():
 	case <-time.After(time.Minute):
-		t.Fatal("nobody is told that a write hangs")
+		t.Fatal("Hangs was not signaled")
 	}
-	diff(t, "writes now", true, r.Wrote(0))
+	diff(t, "write in progress", true, r.Wrote(0))
 	if d := r.Hanging(); d < HangsAfter {
-		t.Errorf("it has hung for %v when that is told", d)
+		t.Errorf("Hanging() = %v after the signal, want at least %v", d, HangsAfter)
 	}
-	close(disk.goOn)
+	close(disk.release)
 	r.checks.Wait()
 	if d := r.Hanging(); d != 0 {
-		t.Errorf("a write is said to hang for %v after it is done", d)
+		t.Errorf("Hanging() = %v after the write, want 0", d)
 	}
 }
 
@@ -130,7 +130,8 @@ func TestRaftStoreOnFullDisk(t *testing.T) {
 			stored++
 		}
 	}
-	if !strings.Contains(err.Error(), "no space left") || !strings.Contains(err.Error(), "make room on the file system of "+disk) {
+	if !strings.Contains(err.Error(), "no space left") ||
+		!strings.Contains(err.Error(), "free some space on the file system of "+disk) {
 		t.Fatalf("got %v", err)
 	}
 	select {
@@ -168,7 +169,7 @@ func TestDamagedRaftStoreNamesFileAndRemedy(t *testing.T) {
 	}
 }
 
-// A file system that became read-only, as after an error of its disk, is said to be, with what to do.
+// The error names a file system that has become read-only, and the directory works again after a remount.
 func TestReadOnlyDisk(t *testing.T) {
 	disk := smallDisk(t, "4m")
 	d := open(t, disk)

@@ -21,7 +21,7 @@ func exampleHold() Hold {
 	}
 }
 
-func takeNothing(t *testing.T, d *Dir) {
+func requireNoHold(t *testing.T, d *Dir) {
 	t.Helper()
 	if h, ok, err := d.TakeHold(); ok || err != nil {
 		t.Fatalf("took %+v, %v; want nothing", h, err)
@@ -31,7 +31,7 @@ func takeNothing(t *testing.T, d *Dir) {
 func TestHoldIsTakenOnce(t *testing.T) {
 	path := t.TempDir()
 	d := open(t, path)
-	takeNothing(t, d)
+	requireNoHold(t, d)
 	check(t, d.SaveHold(exampleHold()))
 	check(t, d.Close())
 
@@ -43,12 +43,12 @@ func TestHoldIsTakenOnce(t *testing.T) {
 	if diff := cmp.Diff(exampleHold(), got, cmpopts.EquateComparable(netip.Addr{})); diff != "" {
 		t.Fatalf("hold (-want +got):\n%s", diff)
 	}
-	takeNothing(t, d)
+	requireNoHold(t, d)
 	check(t, d.Close())
-	takeNothing(t, open(t, path))
+	requireNoHold(t, open(t, path))
 }
 
-func TestDamagedHoldIsGone(t *testing.T) {
+func TestDamagedHoldIsRemoved(t *testing.T) {
 	path := t.TempDir()
 	d := open(t, path)
 	check(t, d.SaveHold(exampleHold()))
@@ -61,10 +61,10 @@ func TestDamagedHoldIsGone(t *testing.T) {
 		if _, ok, err := d.TakeHold(); ok || !errors.Is(err, ErrDamaged) {
 			t.Fatalf("%s: %v, %v", what, ok, err)
 		}
-		takeNothing(t, d)
+		requireNoHold(t, d)
 	}
 	for i := range good {
-		try(fmt.Sprintf("cut at %d", i), good[:i])
+		try(fmt.Sprintf("truncated at %d", i), good[:i])
 		bad := bytes.Clone(good)
 		bad[i] ^= 1
 		try(fmt.Sprintf("byte %d flipped", i), bad)
@@ -72,8 +72,8 @@ func TestDamagedHoldIsGone(t *testing.T) {
 	try("text after the end", seal([]byte(`{"promises":7,"until":1,"boot":"b"} {}`)))
 }
 
-// A hold that cannot be removed is not handed out: it would be there at the next start too.
-func TestHoldThatStaysIsNotTaken(t *testing.T) {
+// TakeHold does not return a hold that it cannot remove, because the next start would adopt it again.
+func TestHoldOnReadOnlyDisk(t *testing.T) {
 	disk := smallDisk(t, "1m")
 	d := open(t, disk)
 	check(t, d.SaveHold(exampleHold()))
@@ -84,9 +84,9 @@ func TestHoldThatStaysIsNotTaken(t *testing.T) {
 	}
 }
 
-func TestHoldDoesNotOutliveTheMembership(t *testing.T) {
+func TestForgetClusterRemovesHold(t *testing.T) {
 	d := open(t, t.TempDir())
 	check(t, d.SaveHold(exampleHold()))
 	check(t, d.ForgetCluster())
-	takeNothing(t, d)
+	requireNoHold(t, d)
 }

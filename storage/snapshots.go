@@ -34,41 +34,18 @@ func openSnapshots(disk *timedDisk, dir string, logger hclog.Logger) (*snapshots
 	return &snapshots{disk, dir, logger}, errors.Join(err, os.MkdirAll(dir, 0o700))
 }
 
-// snapshotSink collects the content of a new snapshot.
-type snapshotSink struct {
-	bytes.Buffer
-	meta  raft.SnapshotMeta
-	store *snapshots // nil once the snapshot is closed or canceled
-}
-
-func (s *snapshots) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, configIndex uint64, _ raft.Transport) (raft.SnapshotSink, error) {
-	id := fmt.Sprintf("%020d-%d", index, term) // sorted by age
-	return &snapshotSink{store: s, meta: raft.SnapshotMeta{Version: v, ID: id, Index: index, Term: term, Configuration: c, ConfigurationIndex: configIndex}}, nil
-}
-
-func (s *snapshotSink) ID() string    { return s.meta.ID }
-func (s *snapshotSink) Cancel() error { s.store = nil; return nil }
-
-// Close writes the snapshot, and removes the oldest one. Raft calls it twice.
-func (s *snapshotSink) Close() error {
-	store := s.store
-	if store == nil {
-		return nil
-	}
-	s.store = nil
-	s.meta.Size = int64(s.Len())
-	meta, err := json.Marshal(s.meta)
-	if err != nil {
-		return fmt.Errorf("write a snapshot: %w", err)
-	}
-	if err := replaceFile(store.disk, store.file(s.meta.ID), seal(slices.Concat(meta, []byte("\n"), s.Bytes()))); err != nil {
-		return err
-	}
-	ids, err := store.ids()
-	for _, old := range ids[min(len(ids), keptSnapshots):] {
-		err = errors.Join(err, os.Remove(store.file(old)))
-	}
-	return err
+// Create implements raft.SnapshotStore.
+func (s *snapshots) Create(
+	version raft.SnapshotVersion, index, term uint64, config raft.Configuration, configIndex uint64, _ raft.Transport,
+) (raft.SnapshotSink, error) {
+	return &snapshotSink{store: s, meta: raft.SnapshotMeta{
+		Version:            version,
+		ID:                 fmt.Sprintf("%020d-%d", index, term), // sorts by age
+		Index:              index,
+		Term:               term,
+		Configuration:      config,
+		ConfigurationIndex: configIndex,
+	}}, nil
 }
 
 func (s *snapshots) file(id string) string { return filepath.Join(s.dir, id) }
@@ -116,28 +93,71 @@ func (s *snapshots) checkCoverage(first, last uint64) error {
 	if err != nil {
 		return err
 	}
-	newest, why := uint64(0), error(nil)
+	var newest uint64 // the last index that an intact snapshot covers
+	var damage error
 	var bad []string
 	for _, id := range ids {
 		meta, _, err := s.Open(id)
 		if err != nil {
 			bad = append(bad, s.file(id))
-			why = errors.Join(why, err)
+			damage = errors.Join(damage, err)
 			continue
 		}
 		newest = max(newest, meta.Index)
 	}
+	hasGap := first > newest+1
 	switch {
-	case last > 0 && first > newest+1 && why == nil:
-		return damaged(s.dir, fmt.Errorf("the log begins with entry %d, and no snapshot covers the entries before it", first))
-	case why != nil && (last == 0 || first > newest+1):
-		return why
+	case last > 0 && hasGap && damage == nil:
+		return damaged(s.dir,
+			fmt.Errorf("the log begins with entry %d, and no snapshot covers the entries before it", first))
+	case damage != nil && (last == 0 || hasGap):
+		return damage
 	}
 	for _, name := range bad {
-		s.logger.Warn("removing a damaged snapshot; an older one and the log contain its data", "file", name, "error", why)
+		s.logger.Warn("removing a damaged snapshot; an older one and the log contain its data",
+			"file", name, "error", damage)
 		if err := os.RemoveAll(name); err != nil {
 			return fmt.Errorf("remove a damaged snapshot: %w", err)
 		}
 	}
 	return nil
+}
+
+// snapshotSink buffers the content of a new snapshot.
+type snapshotSink struct {
+	bytes.Buffer
+	meta  raft.SnapshotMeta
+	store *snapshots // nil once the snapshot is closed or canceled
+}
+
+// ID implements raft.SnapshotSink.
+func (s *snapshotSink) ID() string { return s.meta.ID }
+
+// Cancel implements raft.SnapshotSink.
+func (s *snapshotSink) Cancel() error {
+	s.store = nil
+	return nil
+}
+
+// Close writes the snapshot and removes the oldest one. It is idempotent, because Raft calls it twice.
+func (s *snapshotSink) Close() error {
+	store := s.store
+	if store == nil {
+		return nil
+	}
+	s.store = nil
+	s.meta.Size = int64(s.Len())
+	meta, err := json.Marshal(s.meta)
+	if err != nil {
+		return fmt.Errorf("write a snapshot: %w", err)
+	}
+	data := seal(slices.Concat(meta, []byte("\n"), s.Bytes()))
+	if err := replaceFile(store.disk, store.file(s.meta.ID), data); err != nil {
+		return err
+	}
+	ids, err := store.ids()
+	for _, old := range ids[min(len(ids), keptSnapshots):] {
+		err = errors.Join(err, os.Remove(store.file(old)))
+	}
+	return err
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// The log goes on from the newest snapshot. What a crash left unfinished is removed.
-func TestNewestSnapshotCounts(t *testing.T) {
+// The log continues from the newest snapshot, and a snapshot that a crash left unfinished is removed.
+func TestOpenUsesNewestSnapshot(t *testing.T) {
 	path := t.TempDir()
 	d := open(t, path)
 	r := openStores(t, d)
@@ -26,7 +26,7 @@ func TestNewestSnapshotCounts(t *testing.T) {
 	}
 }
 
-// Without a log nothing makes up for it.
+// Without a log, nothing can replace a damaged snapshot.
 func TestDamagedSnapshotWithoutALog(t *testing.T) {
 	path := t.TempDir()
 	d := open(t, path)
@@ -38,6 +38,6 @@ func TestDamagedSnapshotWithoutALog(t *testing.T) {
 	diff(t, "snapshots", 1, len(names))
 	check(t, os.Truncate(names[0], 3))
 	if _, err := d.OpenRaft(nil); !errors.Is(err, ErrDamaged) {
-		t.Errorf("opened: %v", err)
+		t.Errorf("OpenRaft() = %v, want ErrDamaged", err)
 	}
 }

@@ -25,15 +25,15 @@ type voterState struct {
 	Sequence  uint64        `json:"sequence"`            // increases with each write; the highest one is current
 	Term      uint64        `json:"term"`                // Raft's current term
 	VoteTerm  uint64        `json:"vote_term"`           // the term of the last vote
-	Candidate []byte        `json:"candidate,omitempty"` // who got that vote
-	Lease     time.Duration `json:"lease"`               // see voterFile.Lease
+	Candidate []byte        `json:"candidate,omitempty"` // the node that got that vote
+	Lease     time.Duration `json:"lease"`               // see voterFile.MaxLease
 	LogEnd    uint64        `json:"log_end"`             // Raft's log reaches at least to this entry
 	Opened    uint64        `json:"opened,omitempty"`    // how often the file was opened
-	Answered  Answered      `json:"answered,omitzero"`
+	Answered  Answered      `json:"last_quorum,omitzero"`
 }
 
-// Answered records when this node last had a quorum, by its wall clock, and in which boot. It is only saved along with
-// other writes, so it may be a few seconds early after a power loss. Only the history uses it.
+// LastQuorum records when this node last had a quorum, by its wall clock, and in which boot. It is saved only along
+// with other writes, so it may be a few seconds early after a power loss. Only the history uses it.
 type Answered struct {
 	At   time.Time `json:"at"`
 	Boot string    `json:"boot"`
@@ -44,11 +44,12 @@ func (s voterState) marshal() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	room := voterSlot - len(sealLine(nil)) - len(text)
-	if room < 1 {
+	padding := voterSlot - len(sealLine(nil)) - len(text) - len("\n")
+	if padding < 0 {
 		return nil, fmt.Errorf("a state of %d bytes is too long", len(text))
 	}
-	return seal(append(append(text, bytes.Repeat([]byte(" "), room-1)...), '\n')), nil
+	text = append(text, bytes.Repeat([]byte(" "), padding)...)
+	return seal(append(text, '\n')), nil
 }
 
 // parseVoterFile returns the newest state that has an undamaged copy.
@@ -79,7 +80,7 @@ type voterFile struct {
 	disk   *timedDisk
 	file   *os.File
 	logEnd atomic.Uint64 // the end of Raft's log
-	write  diskLock      // serialises writers
+	write  diskLock      // serializes writers
 
 	answered atomic.Pointer[Answered]
 	state    atomic.Pointer[voterState]
@@ -154,7 +155,7 @@ func (v *voterFile) change(change func(*voterState)) error {
 	return nil
 }
 
-// Lease returns the longest lease that this voter grants, which also covers every earlier grant that may not have
+// MaxLease returns the longest lease that this voter grants. It also covers every earlier grant that may not have
 // expired.
 func (v *voterFile) Lease() time.Duration { return v.state.Load().Lease }
 
@@ -162,19 +163,19 @@ func (v *voterFile) Lease() time.Duration { return v.state.Load().Lease }
 // predecessor.
 func (v *voterFile) Opened() uint64 { return v.state.Load().Opened }
 
-// Set durably records the longest lease that this voter grants from now on. After an error, the disk may have either
-// value.
+// SetMaxLease durably records the longest lease that this voter grants from now on. After an error, the disk may have
+// either value.
 func (v *voterFile) Set(lease time.Duration) error {
 	return v.change(func(s *voterState) { s.Lease = lease })
 }
 
-// Answered returns the last value passed to SetAnswered, or the one on disk at startup.
+// LastQuorum returns the last value passed to SetLastQuorum, or the one on disk at startup.
 func (v *voterFile) Answered() Answered { return *v.answered.Load() }
 
-// SetAnswered records that this node has a quorum now. The value is saved with the next write.
+// SetLastQuorum records that this node has a quorum now. The value is saved with the next write.
 func (v *voterFile) SetAnswered(now Answered) { v.answered.Store(&now) }
 
-// IsBehind reports whether the saved Answered is at least the given time older than the current one.
+// IsBehind reports whether the LastQuorum on disk is at least the given time older than the current one.
 func (v *voterFile) IsBehind(by time.Duration) bool {
 	return v.Answered().At.Sub(v.state.Load().Answered.At) >= by
 }
@@ -192,7 +193,7 @@ const (
 	keyCandidate = "LastVoteCand"
 )
 
-// termAndVote is Raft's term and vote in the voter file.
+// termAndVote implements raft.StableStore with the voter file.
 type termAndVote struct {
 	voter  *voterFile
 	writes *writes
@@ -202,6 +203,7 @@ type termAndVote struct {
 
 var _ raft.StableStore = (*termAndVote)(nil)
 
+// SetUint64 implements raft.StableStore.
 func (s *termAndVote) SetUint64(key []byte, value uint64) error {
 	switch string(key) {
 	case keyTerm:
@@ -212,15 +214,19 @@ func (s *termAndVote) SetUint64(key []byte, value uint64) error {
 		s.voteTerm.Store(value)
 		return nil
 	}
-	return fmt.Errorf("Raft's state has no number %q", key)
+	return fmt.Errorf("unknown key %q for a number in Raft's stable store", key)
 }
 
+// Set implements raft.StableStore.
 func (s *termAndVote) Set(key, value []byte) error {
 	if string(key) != keyCandidate {
-		return fmt.Errorf("Raft's state has no text %q", key)
+		return fmt.Errorf("unknown key %q in Raft's stable store", key)
 	}
 	return s.writes.do("write Raft's vote", func() error {
-		return s.voter.change(func(v *voterState) { v.VoteTerm, v.Candidate = s.voteTerm.Load(), bytes.Clone(value) })
+		return s.voter.change(func(v *voterState) {
+			v.VoteTerm = s.voteTerm.Load()
+			v.Candidate = bytes.Clone(value)
+		})
 	})
 }
 

@@ -10,36 +10,39 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-func TestCeilingSurvivesReopening(t *testing.T) {
+func TestMaxLeaseSurvivesReopening(t *testing.T) {
 	path := t.TempDir()
 	d := open(t, path)
 	r := openStores(t, d)
 	c := r.Ceiling
-	diff(t, "new ceiling", time.Duration(0), c.Lease())
+	diff(t, "initial MaxLease", time.Duration(0), c.Lease())
 	for _, lease := range []time.Duration{time.Second, 3*time.Second + 1, 280 * time.Millisecond} {
 		check(t, c.Set(lease))
-		diff(t, "ceiling", lease, c.Lease())
-		diff(t, "ceiling after a kill", lease, openStores(t, open(t, copyDir(t, path))).Ceiling.Lease())
+		diff(t, "MaxLease", lease, c.Lease())
+		diff(t, "MaxLease after a kill", lease, openStores(t, open(t, copyDir(t, path))).Ceiling.Lease())
 	}
 	check(t, errors.Join(r.Close(), d.Close()))
 	next := openStores(t, open(t, path)).Ceiling
-	diff(t, "ceiling of the next process", 280*time.Millisecond, next.Lease())
-	diff(t, "times that it was opened", uint64(2), next.Opened())
+	diff(t, "MaxLease of the next process", 280*time.Millisecond, next.Lease())
+	diff(t, "Opened", uint64(2), next.Opened())
 }
 
 func TestDamagedVoterFileNamesFileAndRemedy(t *testing.T) {
 	d := open(t, t.TempDir())
-	for name, content := range map[string][]byte{"empty": nil, "text": []byte("280ms\n"), "zeros": make([]byte, voterFileSize)} {
+	for name, content := range map[string][]byte{
+		"empty": nil, "text": []byte("280ms\n"), "zeros": make([]byte, voterFileSize),
+	} {
 		check(t, os.WriteFile(d.file("voter"), content, 0o600))
 		_, err := d.OpenRaft(hclog.NewNullLogger())
-		if !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), d.file("voter")) || !strings.Contains(err.Error(), "vipctl remove") {
+		if !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), d.file("voter")) ||
+			!strings.Contains(err.Error(), "vipctl remove") {
 			t.Errorf("%s: got %v", name, err)
 		}
 	}
 }
 
-// After a write that failed the old ceiling counts, and the next write may succeed.
-func TestCeilingOnBrokenDisk(t *testing.T) {
+// After a failed write the old value remains in effect, and the next write may succeed.
+func TestMaxLeaseOnBrokenDisk(t *testing.T) {
 	disk := &brokenDisk{Disk: hostDisk{}}
 	path := t.TempDir()
 	d, err := OpenOn(disk, path)
@@ -50,13 +53,13 @@ func TestCeilingOnBrokenDisk(t *testing.T) {
 	if err := c.Set(time.Minute); !errors.Is(err, disk.err) {
 		t.Errorf("on a full disk: %v", err)
 	}
-	diff(t, "ceiling", time.Second, c.Lease())
+	diff(t, "MaxLease", time.Second, c.Lease())
 	disk.err = nil
 	check(t, c.Set(time.Minute))
-	diff(t, "ceiling after a kill", time.Minute, openStores(t, open(t, copyDir(t, path))).Ceiling.Lease())
+	diff(t, "MaxLease after a kill", time.Minute, openStores(t, open(t, copyDir(t, path))).Ceiling.Lease())
 }
 
-// brokenDisk fails to sync while it has an error.
+// brokenDisk fails every SyncData while err is set.
 type brokenDisk struct {
 	Disk
 	err error

@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// writes guards the writes to Raft's stores, and refuses all of them after the first failure or detected damage. Raft
-// would retry, and a second sync can succeed although the data of the failed one never reached the disk.
+// writeGuard wraps the writes to Raft's stores, and refuses all of them after the first failure or detected damage.
+// Raft would retry, and a second sync can succeed although the data of the failed one never reached the disk.
 type writes struct {
 	dir    string
 	failed context.Context // canceled with the first error
@@ -37,7 +37,7 @@ func (w *writes) fail(err error) error {
 }
 
 // Failed is closed after the first failed write or detected damage. Raft must then stop, and may resume only with
-// stores that are opened anew.
+// reopened stores.
 func (w *writes) Failed() <-chan struct{} { return w.failed.Done() }
 
 // Err returns why Failed is closed, or nil.

@@ -14,7 +14,7 @@ import (
 // Clock is the monotonic clock by which leases are measured.
 type Clock interface {
 	Now() promise.Instant
-	// NewTimer returns a timer that is not set. The caller closes it.
+	// NewTimer returns a stopped timer. The caller closes it.
 	NewTimer() (Timer, error)
 	// NewResumeTimer returns a timer that fires when the machine resumes after a suspension. It may also fire at other
 	// times. The caller closes it.
@@ -27,7 +27,8 @@ type Clock interface {
 // Timer fires once for each Set. It may be early or late by up to a ninth of the delay, so the caller must read the
 // clock and set the timer again if it was early.
 type Timer interface {
-	// Set replaces the time, a [promise.Instant]. If it has passed, the timer fires at once. Set returns os.ErrClosed after Close.
+	// Set schedules the timer for a [promise.Instant], replacing any earlier one. If that time has passed, the timer
+	// fires at once. Set returns os.ErrClosed after Close.
 	Set(at int64) error
 	// Wait calls fired each time the timer fires, until the timer is closed.
 	Wait(fired func())
@@ -47,7 +48,7 @@ func (hostClock) Suspended() time.Duration       { return clock.Suspended() }
 // Suspensions detects when the host has been suspended.
 type Suspensions struct {
 	clock Clock
-	told  time.Duration
+	total time.Duration // the value of clock.Suspended at the previous call
 }
 
 // SuspensionsOf starts detecting suspends with the given clock.
@@ -55,7 +56,7 @@ func SuspensionsOf(c Clock) *Suspensions { return &Suspensions{c, c.Suspended()}
 
 // Since returns how long the host was suspended since the previous call, or zero.
 func (s *Suspensions) Since() time.Duration {
-	before := s.told
-	s.told = s.clock.Suspended()
-	return s.told - before
+	before := s.total
+	s.total = s.clock.Suspended()
+	return s.total - before
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/vishvananda/netlink"
 )
 
-// Neighbors implements Kernel.
-func (hostKernel) Neighbors(name string) ([]netip.Addr, error) {
+// neighbors returns the resolved entries of an interface's neighbour tables, the most recently updated first.
+func neighbors(name string) ([]netip.Addr, error) {
 	link, err := netlink.LinkByName(name)
 	if err != nil {
 		return nil, fmt.Errorf("find interface %s: %w", name, err)
@@ -19,10 +19,12 @@ func (hostKernel) Neighbors(name string) ([]netip.Addr, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list the neighbours on %s: %w", name, err)
 	}
-	// Updated is the age of the entry's last change (struct nda_cacheinfo). Traffic changes an entry about once a minute.
+	// Updated is the age of the entry's last change (struct nda_cacheinfo). Traffic changes an entry about once a
+	// minute.
 	slices.SortStableFunc(entries, func(a, b netlink.Neigh) int { return cmp.Compare(a.Updated, b.Updated) })
 
-	const resolved = netlink.NUD_REACHABLE | netlink.NUD_STALE | netlink.NUD_DELAY | netlink.NUD_PROBE | netlink.NUD_PERMANENT
+	const resolved = netlink.NUD_REACHABLE | netlink.NUD_STALE | netlink.NUD_DELAY | netlink.NUD_PROBE |
+		netlink.NUD_PERMANENT
 	var ips []netip.Addr
 	for _, entry := range entries {
 		if ip, ok := netip.AddrFromSlice(entry.IP); ok && entry.State&resolved != 0 {

@@ -49,7 +49,8 @@ type Packets interface {
 }
 
 // SendTimeout is how long data on a dialed connection may stay unacknowledged before the connection fails
-// (TCP_USER_TIMEOUT). TCP would otherwise back off exponentially, and a peer that returns would get nothing for seconds.
+// (TCP_USER_TIMEOUT). TCP would otherwise back off exponentially, and a peer that returns would get nothing for
+// seconds.
 const SendTimeout = 2 * time.Second
 
 // HostNetwork returns the real network of this host.

@@ -13,12 +13,12 @@ import (
 type RuntimeStore interface {
 	// Load returns the last saved data, or nil. Call it before the first Save.
 	Load() ([]byte, error)
-	// Save atomically replaces the data. After an error the store is empty, unless the error is ErrFormerStays.
+	// Save atomically replaces the data. After an error the store is empty, unless the error is ErrStaleData.
 	Save([]byte) error
 }
 
-// ErrFormerStays means that the previous data could be neither replaced nor removed.
-var ErrFormerStays = errors.New("the former content stays")
+// ErrStaleData means that the previous data could be neither replaced nor removed.
+var ErrFormerStays = errors.New("the outdated content could not be removed")
 
 // FileStore returns a RuntimeStore in the files path and path.1, which should be on a tmpfs because they are never
 // synced. They are overwritten alternately and in place: a failover waits for the voters to save, and creating and
@@ -38,11 +38,12 @@ type fileStore struct {
 	written uint64 // sequence number of the newest data, which is in paths[written%2]
 }
 
-// Each file starts with a checksum, followed by the sequence number, the length and the data that it covers. Any
-// further bytes are left over from longer data.
+// Offsets in a file. The checksum at offset 0 covers the sequence number, the length and the data. Any bytes after the
+// data are left over from a longer write.
 const (
-	checksumSize = 4
-	headerSize   = checksumSize + 8 + 4
+	sequenceOffset = 4
+	lengthOffset   = sequenceOffset + 8
+	headerSize     = lengthOffset + 4
 )
 
 func (f *fileStore) Load() (newest []byte, err error) {
@@ -54,12 +55,13 @@ func (f *fileStore) Load() (newest []byte, err error) {
 		if len(data) < headerSize {
 			continue
 		}
-		number, end := binary.NativeEndian.Uint64(data[checksumSize:]), headerSize+uint64(binary.NativeEndian.Uint32(data[checksumSize+8:]))
-		if uint64(len(data)) < end || crc32.ChecksumIEEE(data[checksumSize:end]) != binary.NativeEndian.Uint32(data) {
-			continue // the process was killed while it wrote this, and has not acted on it
+		sequence := binary.NativeEndian.Uint64(data[sequenceOffset:])
+		end := headerSize + uint64(binary.NativeEndian.Uint32(data[lengthOffset:]))
+		if uint64(len(data)) < end || crc32.ChecksumIEEE(data[sequenceOffset:end]) != binary.NativeEndian.Uint32(data) {
+			continue // The process was killed during this write, so it never acted on it.
 		}
-		if number >= f.written {
-			f.written = number
+		if sequence >= f.written {
+			f.written = sequence
 			newest = data[headerSize:end]
 		}
 	}
@@ -67,9 +69,11 @@ func (f *fileStore) Load() (newest []byte, err error) {
 }
 
 func (f *fileStore) Save(content []byte) error {
-	data := binary.NativeEndian.AppendUint64(make([]byte, checksumSize, headerSize+len(content)), f.written+1)
-	data = append(binary.NativeEndian.AppendUint32(data, uint32(len(content))), content...)
-	binary.NativeEndian.PutUint32(data, crc32.ChecksumIEEE(data[checksumSize:]))
+	data := make([]byte, headerSize, headerSize+len(content))
+	binary.NativeEndian.PutUint64(data[sequenceOffset:], f.written+1)
+	binary.NativeEndian.PutUint32(data[lengthOffset:], uint32(len(content)))
+	data = append(data, content...)
+	binary.NativeEndian.PutUint32(data, crc32.ChecksumIEEE(data[sequenceOffset:]))
 	err := writeInPlace(f.paths[(f.written+1)%2], data)
 	if err == nil {
 		f.written++
@@ -81,8 +85,8 @@ func (f *fileStore) Save(content []byte) error {
 // forget removes both files after an error, and returns that error.
 func (f *fileStore) forget(err error) error {
 	for _, path := range f.paths {
-		if gone := os.Remove(path); gone != nil && !errors.Is(gone, fs.ErrNotExist) {
-			return fmt.Errorf("%w; %w: %w", err, ErrFormerStays, gone)
+		if removeErr := os.Remove(path); removeErr != nil && !errors.Is(removeErr, fs.ErrNotExist) {
+			return fmt.Errorf("%w; %w: %w", err, ErrFormerStays, removeErr)
 		}
 	}
 	return err

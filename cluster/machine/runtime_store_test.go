@@ -8,9 +8,9 @@ import (
 	"testing"
 )
 
-// The next process finds what was saved last, completely, also if its predecessor was killed while it wrote.
-func TestMemoryOutlivesItsProcess(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "memory")
+// The next process loads the last complete write, even if its predecessor was killed during a later one.
+func TestFileStoreSurvivesRestart(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "store")
 	found := func() string {
 		t.Helper()
 		data, err := FileStore(path).Load()
@@ -20,10 +20,10 @@ func TestMemoryOutlivesItsProcess(t *testing.T) {
 		return string(data)
 	}
 	if got := found(); got != "" {
-		t.Errorf("at first there is %q", got)
+		t.Errorf("a new store contains %q", got)
 	}
 	for _, content := range []string{strings.Repeat("long ", 2000), "short", "", "last but one", "last"} {
-		m := FileStore(path) // each process begins anew
+		m := FileStore(path) // as a new process would
 		if _, err := m.Load(); err != nil {
 			t.Fatal(err)
 		}
@@ -33,10 +33,11 @@ func TestMemoryOutlivesItsProcess(t *testing.T) {
 			}
 		}
 		if got := found(); got != content {
-			t.Errorf("found %.20q instead of %.20q", got, content)
+			t.Errorf("a new process loaded %.20q, want %.20q", got, content)
 		}
-		if data, err := m.Load(); err != nil || string(data) != content { // a node that moves begins anew in the same process
-			t.Errorf("the same process finds %.20q instead of %.20q, %v", data, content, err)
+		// A member that moves to another address restarts within the same process.
+		if data, err := m.Load(); err != nil || string(data) != content {
+			t.Errorf("the same process loaded %.20q, %v; want %.20q", data, err, content)
 		}
 	}
 	var torn int
@@ -51,35 +52,35 @@ func TestMemoryOutlivesItsProcess(t *testing.T) {
 		if got := found(); got == "last but one" || got == "before" {
 			torn++
 		} else if got != "last" {
-			t.Errorf("with a half written file there is %q", got)
+			t.Errorf("after a torn write, loaded %q", got)
 		}
 		if err := os.WriteFile(name, whole, 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if torn != 1 {
-		t.Errorf("the content before the last was found %d times, want 1", torn)
+		t.Errorf("fell back to the previous content %d times, want 1", torn)
 	}
 }
 
-// After an error nobody finds what is not true any more.
-func TestMemoryIsRemovedIfItCannotBeReplaced(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "memory")
+// After a failed Save, Load must not return the outdated data.
+func TestFileStoreIsEmptyAfterFailedSave(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "store")
 	m := FileStore(path)
 	for range 2 {
 		if err := m.Save([]byte("former")); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for _, name := range []string{path, path + ".1"} { // which cannot be written
+	for _, name := range []string{path, path + ".1"} { // A directory cannot be written.
 		if err := errors.Join(os.Remove(name), os.Mkdir(name, 0o700)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if err := m.Save([]byte("new")); err == nil || errors.Is(err, ErrFormerStays) {
-		t.Errorf("saving returns %v", err)
+		t.Errorf("Save() = %v, want an error other than ErrStaleData", err)
 	}
 	if data, err := m.Load(); err != nil || data != nil {
-		t.Errorf("there is %q, %v", data, err)
+		t.Errorf("Load() = %q, %v; want nil, nil", data, err)
 	}
 }

@@ -57,5 +57,9 @@ func (noAnnouncer) Announce([]announce.Target)     {}
 func (noAnnouncer) Stop([]netip.Addr)              {}
 func (noAnnouncer) SetGroups(int)                  {}
 func (noAnnouncer) Conflicts() []announce.Conflict { return nil }
-func (noAnnouncer) Run(ctx context.Context) error  { <-ctx.Done(); return nil }
 func (noAnnouncer) Close() error                   { return nil }
+
+func (noAnnouncer) Run(ctx context.Context) error {
+	<-ctx.Done()
+	return nil
+}

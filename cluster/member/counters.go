@@ -32,20 +32,20 @@ func NewCounters() *Counters {
 		registry: registry,
 		moves: with.NewCounterVec(prometheus.CounterOpts{
 			Name: "vipd_group_moves_total",
-			Help: "Changes of a group's holder that this node heard of. Cause is failure, check, preempt, command or stop.",
+			Help: "Changes of a group's holder, as seen by this node. The cause is failure, check, preempt, command or stop.",
 		}, []string{"group", "cause"}),
 		downtime: with.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    "vipd_group_interruption_seconds",
-			Help:    "How long at most nobody answered for a group, whether it moved or not.",
+			Help:    "Upper bound of the downtime of a group, whether it moved or not.",
 			Buckets: []float64{.005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10},
 		}, []string{"cause"}),
 		leaders: with.NewCounter(prometheus.CounterOpts{
 			Name: "vipd_leader_changes_total",
-			Help: "New leaders that this node heard of.",
+			Help: "Leader changes, as seen by this node.",
 		}),
 		diskSync: with.NewHistogram(prometheus.HistogramOpts{
 			Name:    "vipd_disk_sync_seconds",
-			Help:    "How long a sync of the data directory took.",
+			Help:    "Duration of a sync in the data directory.",
 			Buckets: prometheus.ExponentialBuckets(.0005, 2, 12),
 		}),
 	}
@@ -81,8 +81,9 @@ func (c *Counters) countHistory(view *state.State) {
 		}
 
 		endsOutage := e.Kind == state.EventHolder || e.Kind == state.EventActive
+		uncounted := isNew || c.incomplete[e.Seq]
 		switch {
-		case !endsOutage || !isNew && !c.incomplete[e.Seq]:
+		case !endsOutage || !uncounted:
 		case e.Duration > 0:
 			c.downtime.WithLabelValues(cause(e)).Observe(e.Duration.Seconds())
 		case e.ServedAt.IsZero():
@@ -92,7 +93,7 @@ func (c *Counters) countHistory(view *state.State) {
 	c.incomplete = incomplete
 }
 
-// cause is the label of a new holder's reason.
+// cause returns the metric label for the reason of a move.
 func cause(e *state.Event) string {
 	switch {
 	case e.Why.Cause.IsNodeFailure():

@@ -158,7 +158,9 @@ func (m *Member) reportHolding(report *health.Report) {
 
 	// One cause often affects every group, so each list is cut to keep the report within a datagram.
 	const maxConditions = 8
-	for _, conditions := range [][]condition.Condition{routers.Conditions, held.Conditions, m.routes.Status(), m.Notify.Status()} {
+	for _, conditions := range [][]condition.Condition{
+		routers.Conditions, held.Conditions, m.routes.Status(), m.Notify.Status(),
+	} {
 		report.Conditions = append(report.Conditions, conditions[:min(len(conditions), maxConditions)]...)
 	}
 }

@@ -30,7 +30,7 @@ import (
 	"vipd/storage"
 )
 
-// Member is a node while it belongs to a cluster.
+// Member is a node while it belongs to a cluster. It owns all components and their goroutines.
 type Member struct {
 	Options    Options
 	conditions condition.Tracker
@@ -51,7 +51,7 @@ type Member struct {
 	Peers    *mesh.Peers
 	Raft     *consensus.Node
 	host     *lease.Host
-	Fence    *lease.Gate // of host
+	Fence    *lease.Gate // the same as host.Gate
 
 	hadState   bool // the stores were not empty when they were opened
 	Membership *membership.Verifier
@@ -88,30 +88,37 @@ type Member struct {
 
 	changes  []*loop.Topic  // everything that a command may wait for
 	opened   []func() error // closers, called in reverse order
-	founding *state.Profile // of the cluster to create, or nil if it exists
+	founding *state.Profile // the profile of the cluster to create, or nil if it exists
 	fatal    loop.Fatal
 }
 
 // Open opens everything that a member needs, but runs no component and changes no address. After an error nothing
-// stays open. founding is the profile of a cluster to create, or nil to join or rejoin one.
-func Open(o Options, id storage.Identity, founding *state.Profile) (*Member, error) {
+// stays open. With a profile, the member creates a new cluster; with nil, it joins or rejoins one.
+func Open(o Options, id storage.Identity, profile *state.Profile) (*Member, error) {
 	m := &Member{
-		founding: founding,
+		founding: profile,
 		Options:  o,
 		Clock:    o.Clock,
 		OpenedAt: o.Clock.Now(),
-		Self:     state.Identity{Node: o.Name, DataDirID: o.Dir.DataDirID(), Incarnation: rand.Text(), Gossip: o.GossipAddress(), Address: o.ClusterAddress()},
+		Self: state.Identity{
+			Node: o.Name, DataDirID: o.Dir.DataDirID(), Incarnation: rand.Text(), Gossip: o.GossipAddress(),
+			Address: o.ClusterAddress(),
+		},
 		Identity: id,
 		Log:      o.Logger,
 		fatal:    loop.NewFatal(),
 	}
 	var err error
-	m.host, err = lease.OpenHost(lease.HostOptions{Clock: m.Clock, Log: m.Log, Kernel: o.Kernel, Dir: o.Dir, Enforced: o.Fence})
+	m.host, err = lease.OpenHost(lease.HostOptions{
+		Clock: m.Clock, Log: m.Log, Kernel: o.Kernel, Dir: o.Dir, Enforced: o.Fence,
+	})
 	if err != nil {
 		return nil, err
 	}
 	m.Fence = m.host.Gate
-	for _, open := range []func() error{m.openStores, m.openGossip, m.openKeyring, m.openPort, m.openRaft, m.openParts, m.startNetwork} {
+	for _, open := range []func() error{
+		m.openStores, m.openGossip, m.openKeyring, m.openPort, m.openRaft, m.openParts, m.startNetwork,
+	} {
 		if err := open(); err != nil {
 			return nil, errors.Join(err, m.close(true)) // the caller may try again
 		}
@@ -122,16 +129,13 @@ func Open(o Options, id storage.Identity, founding *state.Profile) (*Member, err
 // Run runs the components until ctx ends or one of them fails. It then hands over this node's groups and stops.
 func (m *Member) Run(ctx context.Context) error {
 	defer m.Raft.Commits().End(ErrEnded)
-	life, end := context.WithCancel(context.WithoutCancel(ctx))
-	defer end()
-	parts, life := errgroup.WithContext(life)
-	endRoles := m.Notify.Start() // outlives the parts, because it reports last, after everything was released
-	for _, run := range []func(context.Context) error{
-		m.mux.Run, m.serveCalls, m.Membership.AskBeforeVoting, m.maintainMembership, m.Peers.Run, m.watchSuccessors, m.addresses.WatchHost, m.watchFence, m.host.StoreGuard, m.watchDisk,
-		m.Keeper.Run, m.addresses.Run, m.routes.Run, m.attacher.Run, m.routed.Run, m.Routers.Run, m.Fallback.Run, m.announcer.Run, m.syncer.Run, m.Reporter.Run, m.Recorder.Run, m.Monitor.Run,
-		m.leadership.Run, m.Rotator.Run, m.tcpProbe.Run, m.segmentProbe.Run, m.vipProbe.Run, m.conflicts.Run,
-	} {
-		parts.Go(func() error { return run(life) })
+	// The components outlive ctx, because the handover needs them.
+	runCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	components, runCtx := errgroup.WithContext(runCtx)
+	stopNotifier := m.Notify.Start() // It stops last, so that it reports the release of every group.
+	for _, run := range m.components() {
+		components.Go(func() error { return run(runCtx) })
 	}
 	var cause error
 	stop := m.stop
@@ -140,29 +144,48 @@ func (m *Member) Run(ctx context.Context) error {
 		if m.addressesMayStay() {
 			stop = m.stopForRestart
 		}
-	case <-life.Done():
+	case <-runCtx.Done():
 	case cause = <-m.fatal:
 		m.Log.Error("stopping", "error", cause)
 		if errors.As(cause, new(*SupersededError)) {
 			stop = m.stopDropped
 		}
 	}
-	stop(life)
-	end()
-	if err := parts.Wait(); !errors.Is(err, context.Canceled) {
+	stop(runCtx)
+	cancel()
+	if err := components.Wait(); !errors.Is(err, context.Canceled) {
 		cause = errors.Join(cause, err)
 	}
 	if m.Fence.Kept() {
 		cause = m.leaveAddresses(cause)
 	}
-	endRoles(m.Fence.Kept())
+	stopNotifier(m.Fence.Kept())
 	return cause
+}
+
+// components returns the functions that Run runs concurrently.
+func (m *Member) components() []func(context.Context) error {
+	return []func(context.Context) error{
+		// Networking and membership.
+		m.mux.Run, m.serveCalls, m.Membership.AskBeforeVoting, m.maintainMembership, m.Peers.Run, m.watchSuccessors,
+		// The host.
+		m.addresses.WatchHost, m.watchFence, m.host.StoreGuard, m.watchDisk,
+		// The lease, and everything that follows it.
+		m.Keeper.Run, m.addresses.Run, m.routes.Run, m.attacher.Run, m.routed.Run,
+		m.Routers.Run, m.Fallback.Run, m.announcer.Run,
+		// Health and history.
+		m.syncer.Run, m.Reporter.Run, m.Recorder.Run, m.Monitor.Run,
+		// The leader's duties.
+		m.leadership.Run, m.Rotator.Run,
+		// Probes.
+		m.tcpProbe.Run, m.segmentProbe.Run, m.vipProbe.Run, m.conflicts.Run,
+	}
 }
 
 // Close closes what Open opened. Call it after Run has returned.
 func (m *Member) Close() error { return m.close(false) }
 
-// close also removes the fence, unless keepFence is set.
+// close closes everything in reverse order. It removes the fence unless keepFence is set.
 func (m *Member) close(keepFence bool) error {
 	var errs []error
 	for _, closer := range slices.Backward(m.opened) {

@@ -65,11 +65,11 @@ const joinRetry = 500 * time.Millisecond
 func (m *Member) watchSuccessors(ctx context.Context) error {
 	credentials := m.Keyring.Credentials
 	loop.Run(ctx, loop.Subscribe(&credentials.Strangers), func() time.Duration {
-		if who := credentials.Stranger(); who != nil && membership.Supersedes(who.Peer, m.Identity.ClusterID) {
+		if peer := credentials.Stranger(); peer != nil && membership.Supersedes(peer.Peer, m.Identity.ClusterID) {
 			m.Raft.DisableCampaign(true)
-			m.fatal.Report(&SupersededError{By: who.Peer})
+			m.fatal.Report(&SupersededError{By: peer.Peer})
 		}
-		return time.Hour // the next one wakes it
+		return time.Hour // The next such node wakes the loop.
 	})
 	return nil
 }
@@ -78,7 +78,8 @@ func (m *Member) watchSuccessors(ctx context.Context) error {
 type SupersededError struct{ By string }
 
 func (e *SupersededError) Error() string {
-	return "the cluster was recovered without this node, and continues as " + e.By + ": this node's data is no longer valid; " +
-		"let it join again: `vipctl token` on a member, `vipctl join -` here, which removes its former data; " +
+	return "the cluster was recovered without this node, and continues as " + e.By + ": " +
+		"this node's data is no longer valid; " +
+		"to discard it and rejoin, run `vipctl token` on a member and `vipctl join -` here; " +
 		"if that cluster does not exist, run `vipctl recover` here"
 }

@@ -21,41 +21,59 @@ import (
 	"vipd/cluster/state"
 )
 
-var keepRelease = flag.String("keep", "", "a version: keep the form of its messages, in testdata")
+var keepRelease = flag.String("keep", "", "save the current message schemas in testdata under this `version`")
 
-// messages are what nodes of several versions, and programs that read `vipctl -o json`, have to understand. A method stands for its
-// parameter and its result.
+// messages are the types that must stay compatible between versions: those that nodes exchange, and the JSON output of
+// vipctl. A method stands for its request and its response.
 var messages = map[string]any{
-	"datagram/ask": promise.RenewMessage{}, "datagram/answer": promise.RenewResponse{}, "datagram/voters": promise.SendVoters{},
-	"datagram/report": promise.ReportMessage{}, "report": health.Report{}, "gossip": mesh.MemberMeta{},
+	"datagram/renew":          promise.RenewMessage{},
+	"datagram/renew/response": promise.RenewResponse{},
+	"datagram/voters":         promise.SendVoters{},
+	"datagram/report":         promise.ReportMessage{},
+	"report":                  health.Report{},
+	"gossip":                  mesh.MemberMeta{},
 
-	"join": (*membership.Admitter).Admit, "presence": (*membership.Verifier).Answer, "secret": (*leader.Rotator).Receive,
-	"standing": membership.RecoveryStatus{}, "token": membership.TokenRequest{}, "token/answer": membership.TokenResponse{}, "snapshot": state.State{},
+	"join":            (*membership.Admitter).Admit,
+	"membership":      (*membership.Verifier).Answer,
+	"secret":          (*leader.Rotator).Receive,
+	"recovery-status": membership.RecoveryStatus{},
+	"token":           membership.TokenRequest{},
+	"token/response":  membership.TokenResponse{},
+	"snapshot":        state.State{},
 
-	"vipctl/status": api.Status{}, "vipctl/why": api.GroupStatus{}, "vipctl/health": api.Health{}, "vipctl/events": api.EventsResult{},
-	"vipctl/checks": api.CheckList{}, "vipctl/simulate": api.SimulateResult{}, "vipctl/bond": api.Bonds{}, "vipctl/get": spec.Spec{},
-	"vipctl/backup": spec.Backup{}, "vipctl/voters": api.VotersResult{}, "vipctl/token list": api.TokenList{},
+	"vipctl/status":     api.Status{},
+	"vipctl/why":        api.GroupStatus{},
+	"vipctl/health":     api.Health{},
+	"vipctl/events":     api.EventsResult{},
+	"vipctl/checks":     api.CheckList{},
+	"vipctl/simulate":   api.SimulateResult{},
+	"vipctl/bond":       api.Bonds{},
+	"vipctl/get":        spec.Spec{},
+	"vipctl/backup":     spec.Backup{},
+	"vipctl/voters":     api.VotersResult{},
+	"vipctl/token list": api.TokenList{},
 }
 
-// Messages may get new fields. Those that a release has stay as they are: receivers ignore what they do not know, and would take what
-// is missing for zero.
+// Messages may gain fields, but must keep those of every release: a receiver ignores unknown fields, and would read a
+// missing one as zero.
 func TestMessagesOfFormerReleases(t *testing.T) {
 	var now []string
 	for name, message := range messages {
-		// Datagrams have their fields in order, without names.
-		f := form{ordered: strings.HasPrefix(name, "datagram/")}
+		// Datagrams encode their fields by position, not by name.
+		f := schema{ordered: strings.HasPrefix(name, "datagram/")}
 		f.add(reflect.TypeOf(message), name, nil)
 		now = append(now, f.lines...)
 	}
 	slices.Sort(now)
 	if *keepRelease != "" {
-		if err := os.WriteFile("testdata/messages-"+*keepRelease+".txt", []byte(strings.Join(now, "\n")), 0o644); err != nil {
+		err := os.WriteFile("testdata/messages-"+*keepRelease+".txt", []byte(strings.Join(now, "\n")), 0o644)
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
 	files, err := filepath.Glob("testdata/messages-*.txt")
 	if err != nil || len(files) == 0 {
-		t.Fatalf("no release: %v", err)
+		t.Fatalf("found no saved schemas: %v", err)
 	}
 	for _, file := range files {
 		text, err := os.ReadFile(file)
@@ -64,23 +82,25 @@ func TestMessagesOfFormerReleases(t *testing.T) {
 		}
 		for line := range strings.SplitSeq(string(text), "\n") {
 			if _, found := slices.BinarySearch(now, line); !found {
-				t.Errorf("%s has %q, and messages do not any more. Keep it; or, if that version is not released yet, run `make keep VERSION=...`", file, line)
+				t.Errorf("the field %q of %s is gone; restore it or, if that version is unreleased, "+
+					"run `make keep VERSION=...`", line, file)
 			}
 		}
 	}
 }
 
-// form has a line for each field at any depth, with its kind.
-type form struct {
+// schema describes a type with one line for each field at any depth, giving its path and its kind.
+type schema struct {
 	ordered bool
 	lines   []string
 }
 
-func (f *form) add(t reflect.Type, name string, within []reflect.Type) {
+// add describes t under the given path. within lists the enclosing structs, to stop at recursive types.
+func (f *schema) add(t reflect.Type, name string, within []reflect.Type) {
 	switch {
-	case t.Kind() == reflect.Func: // of receiver, context and message
+	case t.Kind() == reflect.Func: // The parameters are the receiver, the context and the request.
 		f.add(t.In(2), name, within)
-		f.add(t.Out(0), name+"/answer", within)
+		f.add(t.Out(0), name+"/response", within)
 	case t.Implements(reflect.TypeFor[encoding.TextMarshaler]()):
 		f.lines = append(f.lines, name+" text")
 	case t.Kind() == reflect.Pointer:
@@ -100,7 +120,7 @@ func (f *form) add(t reflect.Type, name string, within []reflect.Type) {
 	}
 }
 
-func (f *form) field(field reflect.StructField, i int, name string, within []reflect.Type) {
+func (f *schema) field(field reflect.StructField, i int, name string, within []reflect.Type) {
 	tag, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 	switch {
 	case !field.IsExported() || tag == "-":

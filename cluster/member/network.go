@@ -16,7 +16,7 @@ import (
 	"vipd/cluster/trust"
 )
 
-// openGossip opens the port for datagrams.
+// openGossip binds the port for gossip and datagrams.
 func (m *Member) openGossip() error {
 	key, also, err := trust.GossipKeys(m.Identity)
 	if err != nil {
@@ -30,9 +30,11 @@ func (m *Member) openGossip() error {
 		Key:       key,
 		Also:      also,
 		Cluster:   m.Identity.ClusterID,
-		Meta:      mesh.MemberMeta{Address: m.Self.Address, DataDirID: m.Self.DataDirID, Version: m.Options.Version, Known: m.hadState},
-		Logger:    m.Log,
-		Network:   m.Options.Network,
+		Meta: mesh.MemberMeta{
+			Address: m.Self.Address, DataDirID: m.Self.DataDirID, Version: m.Options.Version, Known: m.hadState,
+		},
+		Logger:  m.Log,
+		Network: m.Options.Network,
 	})
 	if err != nil {
 		return err
@@ -54,7 +56,7 @@ func (m *Member) openKeyring() (err error) {
 	return err
 }
 
-// openPort opens the port for connections of other nodes.
+// openPort binds the cluster port, which carries Raft and the calls between nodes.
 func (m *Member) openPort() error {
 	m.Calls = trust.NewCallClient(m.Keyring.Credentials, "")
 	listener, err := m.Options.Network.Listen(netip.AddrPortFrom(m.Options.Listen, uint16(m.Options.ClusterPort)))
@@ -63,7 +65,7 @@ func (m *Member) openPort() error {
 	}
 	m.opened = append(m.opened, func() error {
 		m.Calls.Close()
-		if err := listener.Close(); !errors.Is(err, net.ErrClosed) { // which the mux does
+		if err := listener.Close(); !errors.Is(err, net.ErrClosed) { // The mux may have closed it already.
 			return err
 		}
 		return nil
@@ -74,7 +76,8 @@ func (m *Member) openPort() error {
 
 // openStores opens Raft's log and snapshots.
 func (m *Member) openStores() (err error) {
-	if m.Stores, err = m.Options.Dir.OpenRaft(consensus.Logger(m.Log)); err != nil {
+	m.Stores, err = m.Options.Dir.OpenRaft(consensus.Logger(m.Log))
+	if err != nil {
 		return err
 	}
 	m.opened = append(m.opened, m.Stores.Close)
@@ -89,8 +92,8 @@ type raftStream struct {
 }
 
 // AddressOf implements consensus.Stream.
-func (s raftStream) AddressOf(node string, is *state.Node) string {
-	return s.gossip.AddressOf(node, is)
+func (s raftStream) AddressOf(node string, member *state.Node) string {
+	return s.gossip.AddressOf(node, member)
 }
 
 // openRaft creates the Raft node, which uses the connections of the mux.
@@ -114,10 +117,10 @@ func (m *Member) openRaft() (err error) {
 		LogBytes:  m.Options.LogBytes,
 	}
 	if !m.hadState && m.founding != nil {
-		founded := state.Command{At: time.Now(), By: m.Identity.RequestedBy, Init: &state.Init{
+		first := state.Command{At: time.Now(), By: m.Identity.RequestedBy, Init: &state.Init{
 			Cluster: m.Identity.ClusterID, Profile: *m.founding, Node: m.Options.Node(m.Self.DataDirID),
 		}}
-		if err := consensus.Bootstrap(o, founded); err != nil {
+		if err := consensus.Bootstrap(o, first); err != nil {
 			return err
 		}
 	}
@@ -147,19 +150,18 @@ func (m *Member) startNetwork() error {
 // serveCalls serves the calls of other nodes until ctx ends.
 func (m *Member) serveCalls(ctx context.Context) error {
 	mux := http.NewServeMux()
-	handle := func(verb string, answer http.HandlerFunc) { mux.HandleFunc("POST /"+verb, answer) }
+	handle := func(verb string, handler http.HandlerFunc) { mux.HandleFunc("POST /"+verb, handler) }
 	handle("join", trust.NotRevoked(trust.HandleCall(m.admitter.Admit)))
 	// Open to a revoked witness, which learns from the response that it was removed.
-	handle("presence", trust.HandleCall(m.Membership.Answer))
+	handle("membership", trust.HandleCall(m.Membership.Answer))
 	// Open to non-members, because a restarted node without a leader may not know the members.
-	handle("standing", trust.HandleCall(func(context.Context, struct{}) (membership.RecoveryStatus, error) {
+	handle("recovery-status", trust.HandleCall(func(context.Context, struct{}) (membership.RecoveryStatus, error) {
 		return membership.RecoveryStatusOf(m.Raft), nil
 	}))
-	handle("log-state", trust.HostsOnly(m.isMember, trust.HandleCall(func(context.Context, struct{}) (membership.LogState, error) {
-		return membership.LogStateOf(m.Raft)
-	})))
+	logState := func(context.Context, struct{}) (membership.LogState, error) { return membership.LogStateOf(m.Raft) }
+	handle("log-state", trust.HostsOnly(m.isMember, trust.HandleCall(logState)))
 	handle("propose", trust.MembersOnly(m.isMember, trust.HandleCall(m.Proposer.Receive)))
-	handle("examine", trust.HostsOnly(m.isMember, trust.HandleCall(m.Preflight)))
+	handle("preflight", trust.HostsOnly(m.isMember, trust.HandleCall(m.Preflight)))
 	handle("rotate", trust.HostsOnly(m.isMember, trust.HandleCall(m.Rotator.Begin)))
 	handle("abort-rotation", trust.HostsOnly(m.isMember, trust.HandleCall(m.Rotator.Abort)))
 	handle("secret", trust.HostsOnly(m.isMember, trust.HandleCall(m.Rotator.Receive)))

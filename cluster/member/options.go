@@ -20,7 +20,7 @@ import (
 
 // Options configure a Member and the Node around it.
 type Options struct {
-	Name string // of this node
+	Name string // this node's name
 	// Listen is the address on which this node listens for its peers. The zero Addr means that of the default route.
 	Listen netip.Addr
 	// Advertise is the HOST:PORT at which peers reach GossipPort, if that differs from Listen, for example behind port
@@ -38,19 +38,19 @@ type Options struct {
 	Dir         *storage.Dir
 	Programs    *script.Runner // runs the scripts of checks and notifications; the caller runs it
 	Logger      *slog.Logger
-	Version     string // of this build
+	Version     string // the version of this build
 	Clock       machine.Clock
 	Network     machine.Network
 	Kernel      machine.Kernel
-	Memory      machine.RuntimeStore // of this boot
-	Links       *bond.Monitor        // of this host; nil: a monitor that builds no bonds
+	Memory      machine.RuntimeStore // keeps the voter's grants until the next reboot
+	Links       *bond.Monitor        // watches this host's links; if nil, cluster.New creates one
 	// Bonds reads the bonds from the current node file. It may be nil.
 	Bonds func() ([]bond.Config, error)
 	// Reload rereads the node file and applies what needs no restart. It may be nil.
 	Reload func(context.Context, api.Progress) (api.Reloaded, error)
 	// Bootstrap reads how this host creates or joins a cluster without a command. It may be nil.
 	Bootstrap func(context.Context) (membership.BootstrapConfig, error)
-	Counters  *Counters // of what this node does, for Prometheus
+	Counters  *Counters // the daemon's Prometheus metrics
 	LogBytes  int       // see consensus.Options
 	// Ready is called once the socket is served.
 	Ready func()
@@ -75,7 +75,9 @@ func (o Options) ClusterAddress() string {
 
 // Node returns this host's entry for the state, with the given data directory ID.
 func (o Options) Node(dataDirID string) state.Node {
-	return state.Node{Name: o.Name, DataDirID: dataDirID, Gossip: o.GossipAddress(), Address: o.ClusterAddress(), Labels: o.Labels}
+	return state.Node{
+		Name: o.Name, DataDirID: dataDirID, Gossip: o.GossipAddress(), Address: o.ClusterAddress(), Labels: o.Labels,
+	}
 }
 
 // Dial connects to a peer from this node's own address. The kernel might otherwise choose a virtual IP, which can

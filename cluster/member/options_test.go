@@ -9,7 +9,7 @@ import (
 	"vipd/cluster/machine"
 )
 
-// The host may prefer an address that moves, and the connection would break with it.
+// The kernel might otherwise choose a virtual IP as the source, and the connection would break when that moves.
 func TestNodesConnectFromTheirOwnAddress(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	clustertest.Check(t, err)
@@ -19,6 +19,6 @@ func TestNodesConnectFromTheirOwnAddress(t *testing.T) {
 	clustertest.Check(t, err)
 	defer conn.Close()
 	if from := conn.LocalAddr().(*net.TCPAddr).IP.String(); from != "127.0.0.9" {
-		t.Errorf("connected from %s", from)
+		t.Errorf("connected from %s, want 127.0.0.9", from)
 	}
 }

@@ -17,7 +17,7 @@ import (
 	"vipd/cluster/state"
 )
 
-// openParts creates the parts that run. Each gets those before it that it uses, and subscribes to what it depends on.
+// openParts creates the components in the order of their dependencies. It starts none of them.
 func (m *Member) openParts() error {
 	kernel := m.Options.Kernel
 	links := m.Options.Links
@@ -30,7 +30,7 @@ func (m *Member) openParts() error {
 	m.metrics = &scopedRegisterer{Registerer: m.Options.Counters.registry}
 	m.opened = append(m.opened, m.metrics.Close)
 
-	// What this node knows of the others, and the way into the log.
+	// The peers, their reports, and access to the Raft log.
 	m.Peers = mesh.NewPeers(mesh.PeersOptions{
 		Self:   m.Options.Node(m.Self.DataDirID),
 		Log:    m.Log,
@@ -39,9 +39,11 @@ func (m *Member) openParts() error {
 		Listen: m.Options.Listen,
 		Dir:    m.Options.Dir,
 	}, m.Identity.Peers)
-	m.Raft.DisableCampaign(m.founding == nil && len(m.Peers.List()) > 0) // see AskBeforeVoting
+	m.Raft.DisableCampaign(m.founding == nil && len(m.Peers.List()) > 0) // see VerifyAtStartup
 	m.Reports = health.NewReports(m.Self, m.Clock, m.Raft)
-	m.Proposer = &leader.Proposer{Node: m.Self.Node, Version: m.Options.Version, Raft: m.Raft, Calls: m.Calls, Reports: m.Reports}
+	m.Proposer = &leader.Proposer{
+		Node: m.Self.Node, Version: m.Options.Version, Raft: m.Raft, Calls: m.Calls, Reports: m.Reports,
+	}
 	m.outages = history.NewObserver(history.ObserverOptions{
 		Node:     m.Self.Node,
 		Clock:    m.Clock,
@@ -59,7 +61,7 @@ func (m *Member) openParts() error {
 		Observer: m.outages,
 	})
 
-	// Which addresses this host may answer for.
+	// The lease, which decides what this host may serve.
 	m.Keeper = lease.NewManager(lease.Options{
 		Self:          m.Self,
 		Clock:         m.Clock,
@@ -81,7 +83,7 @@ func (m *Member) openParts() error {
 		},
 	})
 
-	// What puts addresses, routes and virtual routers on this host.
+	// Virtual routers, addresses and hooks.
 	m.openRouters()
 	m.openHolder()
 	m.openHooks()
@@ -96,7 +98,7 @@ func (m *Member) openParts() error {
 		Holdings: m.addresses,
 	})
 
-	// What only the leader does, and who should lead.
+	// The leader's duties.
 	m.Nodes = leader.Nodes{Self: m.Self, Clock: m.Clock, Reports: m.Reports, Lease: m.Keeper}
 	m.transfer = leader.NewTransfer(leader.TransferOptions{
 		Self:             m.Self.Node,
@@ -106,7 +108,9 @@ func (m *Member) openParts() error {
 		Reports:          m.Reports,
 		SinceLastRenewal: m.Keeper.SinceLastRenewal,
 	})
-	m.scheduler = leader.NewScheduler(leader.SchedulerOptions{Clock: m.Clock, Log: m.Log, Proposer: m.Proposer, Nodes: m.Nodes})
+	m.scheduler = leader.NewScheduler(leader.SchedulerOptions{
+		Clock: m.Clock, Log: m.Log, Proposer: m.Proposer, Nodes: m.Nodes,
+	})
 	m.voters = leader.NewVoterSelection(leader.VoterSelectionOptions{
 		Self:     m.Self.Node,
 		Clock:    m.Clock,
@@ -124,9 +128,10 @@ func (m *Member) openParts() error {
 		Reports:  m.Reports,
 		OnChange: m.Reports.Outdated.Notify,
 	})
-	m.leadership = leader.NewLeadership(m.Raft, m.scheduler.Run, m.voters.Run, m.Rotator.Lead, m.transfer.TransferToBestConnected)
+	m.leadership = leader.NewLeadership(m.Raft, m.scheduler.Run, m.voters.Run, m.Rotator.Lead,
+		m.transfer.TransferToBestConnected)
 
-	// What examines this node, and tells the others.
+	// Checks, probes, and the health report.
 	m.Monitor = check.NewMonitor(check.Options{
 		Node:     m.Self.Node,
 		Log:      m.Log,
@@ -150,7 +155,7 @@ func (m *Member) openParts() error {
 		Compose: m.composeReport,
 	})
 
-	// Who is a member.
+	// Membership.
 	m.Membership = &membership.Verifier{
 		Self:     m.Self,
 		Log:      m.Log,
@@ -165,7 +170,10 @@ func (m *Member) openParts() error {
 	self := m.Options.Node(m.Self.DataDirID)
 	self.Wanted = state.Role(m.Identity.Role)
 	m.Joiner = membership.NewJoiner(membership.JoinerOptions{
-		Request:  membership.AdmissionRequest{Node: self, By: m.Identity.RequestedBy, MaxCommandVersion: state.CommandVersion, Replaces: m.Identity.Replaces, Incarnation: m.Self.Incarnation},
+		Request: membership.AdmissionRequest{
+			Node: self, By: m.Identity.RequestedBy, MaxCommandVersion: state.CommandVersion,
+			Replaces: m.Identity.Replaces, Incarnation: m.Self.Incarnation,
+		},
 		Log:      m.Log,
 		Raft:     m.Raft,
 		Peers:    m.Peers,
@@ -175,13 +183,14 @@ func (m *Member) openParts() error {
 	}, m.founding == nil && !m.hadState)
 
 	m.changes = []*loop.Topic{
-		m.Raft.Commits().Later(), m.Raft.Elections(), &m.Reports.Changed, m.Keeper.Changes(), &m.Fallback.Changed, m.addresses.ActiveChanged().Later(),
+		m.Raft.Commits().Later(), m.Raft.Elections(), &m.Reports.Changed, m.Keeper.Changes(), &m.Fallback.Changed,
+		m.addresses.ActiveChanged().Later(),
 		m.Gossip.Changed, &m.Keyring.Changed, &m.Joiner.Changed,
 	}
 	return nil
 }
 
-// openProbes creates the probes of the network.
+// openProbes creates the network probes.
 func (m *Member) openProbes() {
 	outdated := m.Reports.Outdated.Notify
 	m.udpProbe = probe.NewUDP(probe.UDPOptions{Node: m.Self.Node, Clock: m.Clock, Replica: m.Raft, OnChange: outdated})

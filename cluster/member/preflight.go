@@ -33,60 +33,72 @@ type PreflightResult struct {
 }
 
 // InterfaceProblem returns why the host could not hold an address on an interface, or "" if it could.
-func (f PreflightResult) InterfaceProblem(name string) string {
-	if problem, exists := f.Interfaces[name]; exists {
+func (r PreflightResult) InterfaceProblem(name string) string {
+	if problem, exists := r.Interfaces[name]; exists {
 		return problem
 	}
 	return check.InterfaceProblem(nil, name)
 }
 
 // Preflight serves a PreflightRequest about this host.
-func (m *Member) Preflight(ctx context.Context, q PreflightRequest) (PreflightResult, error) {
-	f := PreflightResult{Interfaces: map[string]string{}, Scripts: map[string]string{}, Outside: map[netip.Addr]string{}}
+func (m *Member) Preflight(ctx context.Context, request PreflightRequest) (PreflightResult, error) {
+	result := PreflightResult{Interfaces: map[string]string{}, Scripts: map[string]string{}}
 	links, err := m.host.Interfaces()
 	if err != nil {
-		return f, err
+		return result, err
 	}
 	for name := range links {
-		f.Interfaces[name] = check.InterfaceProblem(links, name)
+		result.Interfaces[name] = check.InterfaceProblem(links, name)
 	}
-	if f.Subnets, err = m.ownSubnets(); err != nil {
-		return f, err
+	result.Subnets, err = m.ownSubnets()
+	if err != nil {
+		return result, err
 	}
-	for _, path := range q.Scripts {
+	for _, path := range request.Scripts {
 		if err := m.Options.Programs.MayRun(path); err != nil {
-			f.Scripts[path] = err.Error()
+			result.Scripts[path] = err.Error()
 		}
 	}
-	f.Checks = m.Monitor.Once(ctx, q.Checks)
-	type answer struct {
+	result.Checks = m.Monitor.Once(ctx, request.Checks)
+	result.Outside, err = m.probeOutside(ctx, request.Outside)
+	return result, err
+}
+
+// probeOutside returns the MAC addresses of the hosts outside the cluster that use any of the given addresses. It
+// probes all interfaces concurrently, because each takes half a second.
+func (m *Member) probeOutside(ctx context.Context, byInterface map[string][]netip.Addr) (map[netip.Addr]string, error) {
+	type outcome struct {
 		used map[netip.Addr]net.HardwareAddr
 		err  error
 	}
-	for _, a := range loop.Parallel(slices.Collect(maps.Keys(q.Outside)), func(name string) (a answer) { // each takes half a second
+	probe := func(name string) outcome {
 		if m.Reports.SharesMAC(name) != "" {
-			return // a frame from a standby would divert the holder's traffic
+			return outcome{} // A frame from a standby would divert the holder's traffic.
 		}
-		a.used, a.err = m.Options.Kernel.Probe(ctx, name, q.Outside[name], m.Reports.MACs())
-		return a
-	}) {
-		err = errors.Join(err, a.err)
-		for ip, by := range a.used {
-			if mac := by.String(); m.Reports.HostOf(by) == mac { // a member's copy of the address is fenced
-				f.Outside[ip] = mac
+		used, err := m.Options.Kernel.Probe(ctx, name, byInterface[name], m.Reports.MACs())
+		return outcome{used, err}
+	}
+	outside := map[netip.Addr]string{}
+	var err error
+	for _, o := range loop.Parallel(slices.Collect(maps.Keys(byInterface)), probe) {
+		err = errors.Join(err, o.err)
+		for ip, mac := range o.used {
+			if isMember := m.Reports.HostOf(mac) != mac.String(); !isMember { // A member's copy is fenced.
+				outside[ip] = mac.String()
 			}
 		}
 	}
-	return f, err
+	return outside, err
 }
 
 // PreflightOn sends a PreflightRequest to a node, which may be this one.
-func (m *Member) PreflightOn(ctx context.Context, n *state.Node, q PreflightRequest) (f PreflightResult, err error) {
+func (m *Member) PreflightOn(ctx context.Context, n *state.Node, request PreflightRequest) (PreflightResult, error) {
 	if n.Name == m.Self.Node {
-		return m.Preflight(ctx, q)
+		return m.Preflight(ctx, request)
 	}
-	err = m.Calls.Call(ctx, n.Address, "examine", q, &f)
-	return f, err
+	var result PreflightResult
+	err := m.Calls.Call(ctx, n.Address, "preflight", request, &result)
+	return result, err
 }
 
 // ownSubnets returns the subnets of the host's own addresses, by interface. Link-local addresses and host prefixes do

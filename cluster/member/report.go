@@ -35,7 +35,8 @@ func (m *Member) composeReport() health.Report {
 	report.Disk.NearlyFull = disk.nearlyFull
 	report.Disk.Hangs = disk.stuck
 	if disk.err != nil {
-		report.Conditions = append(report.Conditions, condition.OfNode(condition.DiskFailed, m.Self.Node, disk.err.Error()))
+		report.Conditions = append(report.Conditions,
+			condition.OfNode(condition.DiskFailed, m.Self.Node, disk.err.Error()))
 	}
 
 	// Secret rotation.

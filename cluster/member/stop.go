@@ -18,14 +18,14 @@ import (
 )
 
 // stop releases all addresses, which their successors acquire within milliseconds, and transfers leadership.
-func (m *Member) stop(life context.Context) {
+func (m *Member) stop(ctx context.Context) {
 	timeout := stopTimeout
 	for name := range m.ActiveGroups() {
 		if g := m.View().Groups[name]; g != nil && g.Release != nil {
 			timeout = stopTimeout + releaseTimeout
 		}
 	}
-	ctx, cancel := context.WithTimeout(life, timeout)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if err := m.handOver(ctx, func(string) {}); err != nil {
 		m.Log.Warn("stopped before everything was handed over", "error", err)
@@ -70,11 +70,11 @@ func (m *Member) announceStop(ctx context.Context, progress api.Progress) error 
 		defer cancel()
 		_ = loop.Await(ctx, func() (bool, error) { return !m.HasLease(), nil }, m.Keeper.Changes())
 	}()
-	me := state.Process{Node: m.Self.Node, Incarnation: m.Self.Incarnation}
-	result, err := m.Proposer.Propose(ctx, state.Command{At: time.Now(), By: m.Self.Node, Ended: &state.Ended{Processes: []state.Process{me}}})
+	ended := &state.Ended{Processes: []state.Process{{Node: m.Self.Node, Incarnation: m.Self.Incarnation}}}
+	result, err := m.Proposer.Propose(ctx, state.Command{At: time.Now(), By: m.Self.Node, Ended: ended})
 	switch {
 	case errors.Is(err, state.ErrUnknownNode):
-		return nil // it has left the cluster
+		return nil // This node has left the cluster.
 	case errors.Is(result.Err, state.ErrNotRunning):
 		result.Err = nil // the leader has already declared this process ended
 	}
@@ -95,8 +95,8 @@ const releaseTimeout = 10 * time.Second
 func (m *Member) addressesMayStay() bool { return m.Keeper.ExtendedUntil() != 0 && m.Fence.IsOpen() }
 
 // stopForRestart stops a process whose addresses stay on the host. It only transfers leadership.
-func (m *Member) stopForRestart(life context.Context) {
-	ctx, cancel := context.WithTimeout(life, stopTimeout)
+func (m *Member) stopForRestart(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
 	defer cancel()
 	if err := m.transfer.StepDown(ctx, func(string) {}); err != nil {
 		m.Log.Warn("stopping without a new leader", "error", err)
@@ -129,7 +129,9 @@ func (m *Member) saveRestartHold() error {
 	if err != nil {
 		return fmt.Errorf("keep the addresses for a restart: %w", err)
 	}
-	return m.host.SaveHold(storage.Hold{Promises: promises, Index: m.View().Index, Asleep: asleep, Addresses: hold.IPs(m.addresses.OnHost())})
+	return m.host.SaveHold(storage.Hold{
+		Promises: promises, Index: m.View().Index, Asleep: asleep, Addresses: hold.IPs(m.addresses.OnHost()),
+	})
 }
 
 // Leave hands everything over and removes this node from the state and from Raft's configuration. If the cluster
@@ -160,7 +162,7 @@ func (m *Member) proposeLeave(ctx context.Context, progress api.Progress) error 
 	m.Joiner.Stop()
 	progress("leaving the cluster")
 	m.ReportRestartHolds(m.Self.Node, progress)
-	m.Membership.Removed.Store(true) // otherwise it would be logged as an error
+	m.Membership.Removed.Store(true) // Keep the verifier from logging the removal as an error.
 	if err := m.Proposer.Commit(ctx, state.Command{Leave: &state.Leave{Node: m.Self.Node}}); err != nil {
 		m.Membership.Removed.Store(false)
 		return fmt.Errorf("leave the cluster: %w", err)
@@ -176,7 +178,8 @@ func (m *Member) ReportRestartHolds(voter string, progress api.Progress) {
 	}
 	for name, n := range view.Nodes {
 		if n.ExtendedLease != 0 {
-			progress(fmt.Sprintf("waiting up to %v for the end of the restart-hold of %s, because the voters cannot change before", n.ExtendedLease, name))
+			progress(fmt.Sprintf("waiting up to %v for the end of the restart-hold of %s, which blocks voter changes",
+				n.ExtendedLease, name))
 		}
 	}
 }

@@ -54,7 +54,7 @@ func (m *Member) CatchUpAfterStart(ctx context.Context) error {
 // map.
 func (m *Member) ActiveGroups() map[string]uint64 { return m.addresses.Active().Groups }
 
-// ForeignAddresses returns virtual addresses on this host that vipd did not put there.
+// ForeignAddresses returns the virtual IPs on this host that vipd did not add.
 func (m *Member) ForeignAddresses() []health.ForeignAddress {
 	virtual, _ := m.addresses.ForeignAddresses()
 	return virtual

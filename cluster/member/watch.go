@@ -21,13 +21,16 @@ func (m *Member) watchFence(ctx context.Context) error {
 	if !m.Options.Fence {
 		return nil
 	}
-	ctx, end := context.WithCancel(ctx)
-	changed := make(chan struct{}, 1) // one value stands for several changes at once
+	ctx, cancel := context.WithCancel(ctx)
+	changed := make(chan struct{}, 1) // Notifications are coalesced.
 	var verifying sync.WaitGroup
 	defer verifying.Wait()
-	defer end()
+	defer cancel()
 	verifying.Go(func() {
-		loop.Run(ctx, changed, func() time.Duration { m.Fence.Verify(); return time.Hour })
+		loop.Run(ctx, changed, func() time.Duration {
+			m.Fence.Verify()
+			return time.Hour
+		})
 	})
 	return m.Options.Kernel.WatchFence(ctx, func() { loop.Wake(changed) })
 }

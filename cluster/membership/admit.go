@@ -104,7 +104,7 @@ func (a *Admitter) checkIdentity(r AdmissionRequest) error {
 	case !sameDataDir && r.Replaces == "":
 		return nameInUseError(member)
 	}
-	return fmt.Errorf("%s was heard of a moment ago, at %s: %w", member.Name, member.Address, state.ErrRunning)
+	return fmt.Errorf("%s was running at %s a moment ago: %w", member.Name, member.Address, state.ErrRunning)
 }
 
 // recentlyReported reports whether a process other than the requester has recently sent reports as the member.
@@ -120,7 +120,7 @@ func (a *Admitter) removeReplaced(ctx context.Context, r AdmissionRequest) error
 		return nil
 	}
 	if a.recentlyReported(member, r) {
-		return fmt.Errorf("%w: %s was heard of a moment ago, at %s; this host is admitted once that one is down. "+
+		return fmt.Errorf("%w: %s was running at %s a moment ago; this host is admitted once that one is down. "+
 			"If two hosts have copies of one data directory, rename one of them: "+
 			"run `vipctl leave --force` there, and set `node` in its node file",
 			state.ErrRunning, member.Name, member.Address)

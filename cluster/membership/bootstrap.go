@@ -19,7 +19,7 @@ type BootstrapConfig struct {
 	Specification func() (spec.Spec, error)
 }
 
-// DiscoveryResult is what a listed host responded.
+// DiscoveryResult is the response of a listed host.
 type DiscoveryResult struct {
 	Cluster string       // the ID of the host's cluster, or empty if it has none
 	Hosts   []netip.Addr // the host's own list, if it has no cluster
@@ -31,7 +31,7 @@ type DiscoveryResult struct {
 // what is missing.
 type BootstrapDecision struct {
 	Join  string // the ID of the cluster to join
-	Found bool
+	Found bool   // create a new cluster
 	Waits []string
 }
 
@@ -40,46 +40,51 @@ type BootstrapDecision struct {
 // Only the first listed host ever creates a cluster, and only after all others have confirmed that they are new and
 // have the same list. Once any host is a member, nobody creates another. So there is exactly one cluster, in whatever
 // order hosts start, fail or lose their disks.
-func DecideBootstrap(self netip.Addr, hosts []netip.Addr, answers map[netip.Addr]DiscoveryResult) BootstrapDecision {
-	if cluster, other := clusterOf(hosts, answers); cluster != "" {
-		if other != "" {
-			return BootstrapDecision{Waits: []string{fmt.Sprintf("one cluster instead of two: the listed hosts belong to %s and %s; "+
-				"run `vipctl leave` on the hosts of one of them", cluster, other)}}
-		}
-		if slices.ContainsFunc(hosts, func(host netip.Addr) bool { return answers[host].Cluster == cluster && answers[host].Rotated }) {
-			return BootstrapDecision{Waits: []string{"the cluster's current secret: the one in the node file was rotated; join with a token instead: " +
-				"`vipctl token` on a member, `vipctl join -` here"}}
-		}
+func DecideBootstrap(self netip.Addr, hosts []netip.Addr, responses map[netip.Addr]DiscoveryResult) BootstrapDecision {
+	cluster, other := clusterOf(hosts, responses)
+	hasNewerSecret := func(host netip.Addr) bool { return responses[host].Cluster == cluster && responses[host].Rotated }
+	switch {
+	case other != "":
+		return waitFor("one cluster instead of two: the listed hosts belong to %s and %s; "+
+			"run `vipctl leave` on the hosts of one of them", cluster, other)
+	case cluster != "" && slices.ContainsFunc(hosts, hasNewerSecret):
+		return waitFor("the cluster's current secret: the one in the node file was rotated; " +
+			"join with a token instead: `vipctl token` on a member, `vipctl join -` here")
+	case cluster != "":
 		return BootstrapDecision{Join: cluster}
 	}
-	var d BootstrapDecision
+
+	var missing []string
 	for _, host := range hosts {
-		a := answers[host]
+		response := responses[host]
 		switch {
 		case host == self:
-		case a.Problem != "":
-			d.Waits = append(d.Waits, fmt.Sprintf("%s (%s)", host, a.Problem))
-		case !slices.Equal(a.Hosts, hosts):
-			d.Waits = append(d.Waits, fmt.Sprintf("%s (its node file lists other members: %v)", host, a.Hosts))
+		case response.Problem != "":
+			missing = append(missing, fmt.Sprintf("%s (%s)", host, response.Problem))
+		case !slices.Equal(response.Hosts, hosts):
+			missing = append(missing, fmt.Sprintf("%s (its node file lists other members: %v)", host, response.Hosts))
 		}
 	}
 	switch {
-	case len(d.Waits) > 0:
+	case len(missing) > 0:
+		return BootstrapDecision{Waits: missing}
 	case !slices.Contains(hosts, self):
-		d.Waits = []string{fmt.Sprintf("%s to create the cluster, since this host's address %s is not listed", hosts[0], self)}
-	case self == hosts[0]:
-		d.Found = true
-	default:
-		d.Waits = []string{fmt.Sprintf("%s to create the cluster", hosts[0])}
+		return waitFor("%s to create the cluster, since this host's address %s is not listed", hosts[0], self)
+	case self != hosts[0]:
+		return waitFor("%s to create the cluster", hosts[0])
 	}
-	return d
+	return BootstrapDecision{Found: true}
+}
+
+func waitFor(format string, args ...any) BootstrapDecision {
+	return BootstrapDecision{Waits: []string{fmt.Sprintf(format, args...)}}
 }
 
 // clusterOf returns the cluster that the hosts belong to, and a second one if they disagree. Of several generations of
 // one cluster, only the newest counts.
-func clusterOf(hosts []netip.Addr, answers map[netip.Addr]DiscoveryResult) (cluster, other string) {
+func clusterOf(hosts []netip.Addr, responses map[netip.Addr]DiscoveryResult) (cluster, other string) {
 	for _, host := range hosts {
-		id := answers[host].Cluster
+		id := responses[host].Cluster
 		switch {
 		case id == "" || id == cluster || Supersedes(cluster, id):
 		case cluster == "" || Supersedes(id, cluster):

@@ -32,7 +32,7 @@ func clusterGeneration(cluster string) (base string, generation int) {
 
 // Supersedes reports whether later is a later generation of the same cluster as earlier.
 func Supersedes(later, earlier string) bool {
-	base, n := clusterGeneration(later)
-	founded, old := clusterGeneration(earlier)
-	return base == founded && n > old
+	laterBase, laterGeneration := clusterGeneration(later)
+	earlierBase, earlierGeneration := clusterGeneration(earlier)
+	return laterBase == earlierBase && laterGeneration > earlierGeneration
 }

@@ -58,43 +58,47 @@ func StartDiscovery(o DiscoveryOptions) (*Discovery, error) {
 		return nil, err
 	}
 	mux := trust.NewMux(listener, credentials, o.Log, trust.CallProtocol)
-	answers := http.NewServeMux()
-	answers.HandleFunc("POST /new", trust.HandleCall(func(context.Context, struct{}) (discoveryResponse, error) { return discoveryResponse{o.Hosts}, nil }))
+	handlers := http.NewServeMux()
+	handlers.HandleFunc("POST /new",
+		trust.HandleCall(func(context.Context, struct{}) (discoveryResponse, error) {
+			return discoveryResponse{o.Hosts}, nil
+		}))
 	ctx, cancel := context.WithCancel(context.Background())
-	p := &Discovery{DiscoveryOptions: o, calls: trust.NewCallClient(credentials, ""), cancel: cancel}
+	d := &Discovery{DiscoveryOptions: o, calls: trust.NewCallClient(credentials, ""), cancel: cancel}
 	for _, serve := range []func() error{
 		func() error { return mux.Run(ctx) },
-		func() error { return trust.ServeCalls(ctx, mux.Listener(trust.CallProtocol), answers, o.Log) },
+		func() error { return trust.ServeCalls(ctx, mux.Listener(trust.CallProtocol), handlers, o.Log) },
 	} {
-		p.serving.Go(func() {
+		d.serving.Go(func() {
 			if err := serve(); err != nil {
 				o.Log.Warn("cannot serve discovery requests", "error", err)
 			}
 		})
 	}
-	return p, nil
+	return d, nil
 }
 
 // Close stops responding and frees the port.
-func (p *Discovery) Close() {
-	p.calls.Close()
-	p.cancel()
-	p.serving.Wait()
+func (d *Discovery) Close() {
+	d.calls.Close()
+	d.cancel()
+	d.serving.Wait()
 }
 
-// Ask queries all other listed hosts for their cluster, or for their own list if they have none.
-func (p *Discovery) Ask(ctx context.Context) map[netip.Addr]DiscoveryResult {
+// Query asks all other listed hosts for their cluster, or for their own list if they have none.
+func (d *Discovery) Ask(ctx context.Context) map[netip.Addr]DiscoveryResult {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	others := slices.DeleteFunc(slices.Clone(p.Hosts), func(host netip.Addr) bool { return host == p.At.Addr() })
+	others := slices.DeleteFunc(slices.Clone(d.Hosts), func(host netip.Addr) bool { return host == d.At.Addr() })
 	return maps.Collect(loop.Parallel(others, func(host netip.Addr) DiscoveryResult {
-		var a discoveryResponse
-		err := p.calls.Call(ctx, netip.AddrPortFrom(host, p.At.Port()).String(), "new", struct{}{}, &a)
-		return resultOf(a, err, p.At.Port())
+		var response discoveryResponse
+		err := d.calls.Call(ctx, netip.AddrPortFrom(host, d.At.Port()).String(), "new", struct{}{}, &response)
+		return resultOf(response, err, d.At.Port())
 	}))
 }
 
-func resultOf(a discoveryResponse, err error, port uint16) DiscoveryResult {
+// resultOf interprets the outcome of a discovery call.
+func resultOf(response discoveryResponse, err error, port uint16) DiscoveryResult {
 	var member *trust.WrongClusterError
 	switch {
 	case errors.As(err, &member):
@@ -104,5 +108,5 @@ func resultOf(a discoveryResponse, err error, port uint16) DiscoveryResult {
 	case err != nil:
 		return DiscoveryResult{Problem: fmt.Sprintf("no response on TCP port %d", port)}
 	}
-	return DiscoveryResult{Hosts: a.Hosts}
+	return DiscoveryResult{Hosts: response.Hosts}
 }

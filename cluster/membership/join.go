@@ -78,11 +78,13 @@ func (j *Joiner) Stop() {
 // RequestJoin asks a member to record this node, its new address or its new labels, unless the state already has them.
 // It is idempotent.
 func (j *Joiner) RequestJoin(ctx context.Context) {
-	r, self := j.Request, j.entry()
+	r := j.Request
+	self := j.entry()
 	j.mu.Lock()
 	r.Node.Labels = j.labels
 	j.status.Joining = j.status.Joining && self == nil
-	joining, accepted := j.status.Joining, j.status.Accepted
+	joining := j.status.Joining
+	accepted := j.status.Accepted
 	j.mu.Unlock()
 	r.Member = !joining
 	switch {
@@ -109,13 +111,16 @@ func (j *Joiner) entry() *state.Node {
 // askAny sends the request to one member after another until one responds. The order is random, because a hung or
 // partitioned member may use up the whole timeout.
 func (j *Joiner) askAny(ctx context.Context, r AdmissionRequest) error {
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { j.setAsked(true) }})
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GotConn: func(httptrace.GotConnInfo) { j.setAsked(true) },
+	})
 	err := errors.New("no other member is known")
 	members := j.Peers.List()
 	rand.Shuffle(len(members), func(i, k int) { members[i], members[k] = members[k], members[i] })
 	for _, p := range members {
 		err = j.Calls.Call(ctx, p.Address, "join", r, nil)
-		if refused := (*trust.CallError)(nil); err == nil || errors.As(err, &refused) {
+		var refused *trust.CallError
+		if err == nil || errors.As(err, &refused) {
 			j.setAsked(err == nil)
 			return err
 		}
@@ -186,4 +191,5 @@ func (j *Joiner) Await(ctx context.Context, progress api.Progress) error {
 }
 
 // ErrFormerToken is returned for a join token that predates a rotation of the cluster secret.
-var ErrFormerToken = errors.New("the token is from before the cluster's secret was rotated; make a new one with `vipctl token` on a member")
+var ErrFormerToken = errors.New("the token is from before the cluster's secret was rotated; " +
+	"make a new one with `vipctl token` on a member")

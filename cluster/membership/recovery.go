@@ -83,8 +83,9 @@ func (s RecoverySituation) checkQuorumLost() error {
 		case m.Leader != "":
 			return fmt.Errorf("%w: %s leads, according to %s", ErrRecoveryNotNeeded, m.Leader, m.Name)
 		case m.Successor != "":
-			return fmt.Errorf("%w: %s has already continued as cluster %s; run `vipctl token` there and `vipctl join -` here, "+
-				"or stop its vipd if nobody ran a recovery", ErrRecoveryNotNeeded, m.Name, m.Successor)
+			return fmt.Errorf(
+				"%w: %s has already continued as cluster %s; run `vipctl token` there and `vipctl join -` here, "+
+					"or stop its vipd if nobody ran a recovery", ErrRecoveryNotNeeded, m.Name, m.Successor)
 		case m.Problem != "":
 			return fmt.Errorf("%s is reachable but does not report its log position: %s; stop or upgrade its vipd first",
 				m.Name, m.Problem)
@@ -99,7 +100,8 @@ func (s RecoverySituation) checkQuorumLost() error {
 			}
 		}
 		if slices.Contains(votes, candidate.Name) && len(votes) > len(candidate.Voters)/2 {
-			return fmt.Errorf("%w: %s are reachable and can elect a leader; `vipctl status` says what they are waiting for",
+			return fmt.Errorf(
+				"%w: %s are reachable and can elect a leader; `vipctl status` says what they are waiting for",
 				ErrRecoveryNotNeeded, strings.Join(votes, ", "))
 		}
 	}
@@ -115,7 +117,8 @@ func (s RecoverySituation) checkLost() error {
 		case !found:
 			return fmt.Errorf("%s is not a member", name)
 		case m.Answers:
-			return fmt.Errorf("%s is reachable, so it is not lost; leave it out of --lost and let it join again afterwards", name)
+			return fmt.Errorf(
+				"%s is reachable, so it is not lost; leave it out of --lost and let it join again afterwards", name)
 		}
 	}
 	return nil
@@ -129,7 +132,8 @@ func (s RecoverySituation) checkLost() error {
 func DecideRecovery(s RecoverySituation) (members []api.RecoverMember, unconfirmed []string, err error) {
 	self, found := s.member(s.Self)
 	if !found {
-		return nil, nil, errors.New("this node is not a member according to its own log, so the cluster cannot continue from it")
+		return nil, nil, errors.New("this node is not a member according to its own log, " +
+			"so the cluster cannot continue from it")
 	}
 	if err := s.checkQuorumLost(); err != nil {
 		return nil, nil, err

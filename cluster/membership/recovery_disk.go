@@ -39,8 +39,11 @@ func (d RecoveryDisk) Read() (base RecoveryBase, err error) {
 // is this node's log position when the recovery was decided, and wait is how long the lost voters' leases may still
 // last. If base is not nil, it replaces this node's log.
 //
-// The identity is saved before the log records the recovery. If the daemon is killed in between, Resume finishes the job.
-func (d RecoveryDisk) Begin(id storage.Identity, decidedAt consensus.LogPosition, base *RecoveryBase, wait time.Duration) error {
+// The identity is saved before the log records the recovery. If the daemon is killed in between, Resume finishes the
+// job.
+func (d RecoveryDisk) Begin(
+	id storage.Identity, decidedAt consensus.LogPosition, base *RecoveryBase, wait time.Duration,
+) error {
 	return d.withStores(id.Node, func(stores *storage.Raft, o consensus.Options, last consensus.LogPosition) error {
 		if last.Term != decidedAt.Term || last.Index != decidedAt.Index {
 			return fmt.Errorf("the log has grown from entry %d to %d meanwhile: the cluster has a quorum again",
@@ -82,7 +85,9 @@ func (d RecoveryDisk) finish(id storage.Identity, o consensus.Options) error {
 }
 
 // withStores opens Raft's stores for the duration of do. It fails if the log is empty.
-func (d RecoveryDisk) withStores(node string, do func(*storage.Raft, consensus.Options, consensus.LogPosition) error) (err error) {
+func (d RecoveryDisk) withStores(
+	node string, do func(*storage.Raft, consensus.Options, consensus.LogPosition) error,
+) (err error) {
 	stores, err := d.OpenRaft(consensus.Logger(d.Log))
 	if err != nil {
 		return err

@@ -19,7 +19,7 @@ import (
 // recoveryQueryTimeout is how long a member may take to respond before it counts as unreachable.
 const recoveryQueryTimeout = 2 * time.Second
 
-// RecoveryStatus is a member's response to the "standing" call.
+// RecoveryStatus is a member's response to the "recovery-status" call.
 type RecoveryStatus struct {
 	Term   uint64 `json:"term"` // of the last log entry
 	Index  uint64 `json:"index"`
@@ -63,7 +63,7 @@ func QueryMembers(
 		}
 		queries.Go(func() {
 			var status RecoveryStatus
-			err := calls.Call(ctx, view.Nodes[name].Address, "standing", struct{}{}, &status)
+			err := calls.Call(ctx, view.Nodes[name].Address, "recovery-status", struct{}{}, &status)
 			var other *trust.WrongClusterError
 			switch {
 			case err == nil:

@@ -40,7 +40,7 @@ const (
 const RemovedRemedy = "to rejoin, run `vipctl token` on a member and `vipctl join -` here; " +
 	"to forget the cluster, run `vipctl leave`"
 
-// Query asks a member what it knows about a node. It is the request of the "presence" call.
+// Query asks a member what it knows about a node. It is the request of the "membership" call.
 type Query struct {
 	Node        string `json:"node"`
 	Incarnation string `json:"incarnation,omitempty"` // set if a process asks about its own node
@@ -79,7 +79,7 @@ type Verifier struct {
 	lastConfirmed time.Time // when NoticeRemoval last saw a leader or queried the peers
 }
 
-// Answer serves another node's Query.
+// HandleQuery serves another node's Query.
 func (v *Verifier) Answer(_ context.Context, q Query) (QueryResponse, error) {
 	servers := v.Raft.Servers()
 	if len(servers) == 0 {
@@ -107,8 +107,8 @@ func (v *Verifier) Answer(_ context.Context, q Query) (QueryResponse, error) {
 	return response, nil
 }
 
-// AskBeforeVoting queries the voters and a few other members after a start, until all have responded or ctx ends. This
-// node neither votes nor campaigns until enough have responded or verifyTimeout has passed.
+// VerifyAtStartup queries the voters and a few other members, until all have responded or ctx ends. This node neither
+// votes nor campaigns until enough have responded or verifyTimeout has passed.
 func (v *Verifier) AskBeforeVoting(ctx context.Context) error {
 	deadline := time.Now().Add(verifyTimeout)
 	voters := v.findMembersInLog()
@@ -178,7 +178,7 @@ func (v *Verifier) IsOut(ctx context.Context) (bool, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, removalQueryTimeout)
 	defer cancel()
-	response, err := leader.CallLeader(ctx, v.Proposer, "presence", Query{Node: v.Self.Node}, v.Answer)
+	response, err := leader.CallLeader(ctx, v.Proposer, "membership", Query{Node: v.Self.Node}, v.Answer)
 	return err == nil && !response.Present, err
 }
 
@@ -199,7 +199,7 @@ func (v *Verifier) query(
 	call := func(p storage.Peer) *QueryResponse {
 		var response QueryResponse
 		q := Query{Node: v.Self.Node, Incarnation: v.Self.Incarnation}
-		if v.Calls.Call(ctx, p.Address, "presence", q, &response) != nil {
+		if v.Calls.Call(ctx, p.Address, "membership", q, &response) != nil {
 			return nil
 		}
 		return &response
@@ -269,7 +269,7 @@ func enoughResponded(voters []string, self string, pending []storage.Peer) bool 
 // member has this node's name and address.
 func FormerDataDirID(ctx context.Context, calls *trust.CallClient, member, node, address string) (string, error) {
 	var response QueryResponse
-	err := calls.Call(ctx, member, "presence", Query{Node: node}, &response)
+	err := calls.Call(ctx, member, "membership", Query{Node: node}, &response)
 	if err != nil || response.Address != address {
 		return "", err
 	}

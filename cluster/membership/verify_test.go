@@ -22,31 +22,55 @@ func TestMembersInLogAreKnown(t *testing.T) {
 	clustertest.Eventually(t, "a leads", raft.Leads)
 	_, err := raft.Propose(t.Context(), clustertest.Founding("a"))
 	clustertest.Check(t, err)
-	_, err = raft.Propose(t.Context(), state.Command{At: clustertest.At, Join: &state.Join{Node: clustertest.NodeNamed("b")}})
+	_, err = raft.Propose(t.Context(), state.Command{
+		At: clustertest.At, Join: &state.Join{Node: clustertest.NodeNamed("b")},
+	})
 	clustertest.Check(t, err)
 	log := clustertest.Quiet()
-	g, err := mesh.NewGossip(mesh.GossipOptions{Node: "a", Listen: netip.MustParseAddr("127.0.0.1"), Key: make([]byte, 32), Logger: log, Network: machine.HostNetwork(log)})
+	g, err := mesh.NewGossip(mesh.GossipOptions{
+		Node: "a", Listen: netip.MustParseAddr("127.0.0.1"), Key: make([]byte, 32), Logger: log,
+		Network: machine.HostNetwork(log),
+	})
 	clustertest.Check(t, err)
 	t.Cleanup(func() { clustertest.Check(t, g.Close()) })
-	m := &Verifier{Self: state.Identity{Node: "a"}, Log: log, Raft: raft, Peers: mesh.NewPeers(mesh.PeersOptions{Self: state.Node{Name: "a"}, Log: log, Gossip: g}, nil)}
+	m := &Verifier{
+		Self: state.Identity{Node: "a"}, Log: log, Raft: raft,
+		Peers: mesh.NewPeers(mesh.PeersOptions{Self: state.Node{Name: "a"}, Log: log, Gossip: g}, nil),
+	}
 	for range 2 {
 		m.findMembersInLog()
-		clustertest.Diff(t, "known", []storage.Peer{{Name: "b", Gossip: clustertest.NodeNamed("b").Gossip, Address: clustertest.NodeNamed("b").Address}}, m.Peers.List())
+		clustertest.Diff(t, "known",
+			[]storage.Peer{{
+				Name: "b", Gossip: clustertest.NodeNamed("b").Gossip, Address: clustertest.NodeNamed("b").Address,
+			}}, m.Peers.List())
 	}
-	clustertest.Diff(t, "it may promise though another data directory has its name in the log", false, raft.MayPromise())
+	clustertest.Diff(t, "MayPromise, with another data directory in the log", false, raft.MayPromise())
 }
 
 func TestEnoughResponded(t *testing.T) {
-	for _, tt := range []struct{ voters, pending, enough string }{
-		{"a", "", "yes"}, {"a", "x", "yes"}, {"ab", "", "yes"}, {"ab", "b", "no"}, {"abc", "", "yes"}, {"abc", "c", "no"},
-		{"abcd", "d", "yes"}, {"abcd", "cd", "no"}, {"abcde", "e", "yes"}, {"abcde", "ex", "yes"}, {"abcde", "de", "no"},
+	// Each letter is a node, and this node is a.
+	for _, tt := range []struct {
+		voters, pending string
+		want            bool
+	}{
+		{"a", "", true},
+		{"a", "x", true},
+		{"ab", "", true},
+		{"ab", "b", false},
+		{"abc", "", true},
+		{"abc", "c", false},
+		{"abcd", "d", true},
+		{"abcd", "cd", false},
+		{"abcde", "e", true},
+		{"abcde", "ex", true},
+		{"abcde", "de", false},
 	} {
 		var pending []storage.Peer
 		for _, name := range strings.Split(tt.pending, "") {
 			pending = append(pending, storage.Peer{Name: name})
 		}
-		if got := enoughResponded(strings.Split(tt.voters, ""), "a", pending); got != (tt.enough == "yes") {
-			t.Errorf("%s of the voters %s are pending: %t", tt.pending, tt.voters, got)
+		if got := enoughResponded(strings.Split(tt.voters, ""), "a", pending); got != tt.want {
+			t.Errorf("voters %q, pending %q: got %t, want %t", tt.voters, tt.pending, got, tt.want)
 		}
 	}
 }
@@ -54,9 +78,17 @@ func TestEnoughResponded(t *testing.T) {
 // A member that responds at its new address is not pending, although its old address is dead.
 func TestMovedMemberResponds(t *testing.T) {
 	secret := trust.NewSecret()
-	here := clustertest.Callee(t, secret, trust.HandleCall(func(context.Context, Query) (QueryResponse, error) { return QueryResponse{Present: true}, nil }))
-	m := &Verifier{Log: clustertest.Quiet(), Reports: parttest.Reports(state.New()), Raft: clustertest.IdleRaft(t), Calls: clustertest.CallerOf(t, secret)}
+	here := clustertest.Callee(t, secret,
+		trust.HandleCall(func(context.Context, Query) (QueryResponse, error) {
+			return QueryResponse{Present: true}, nil
+		}))
+	m := &Verifier{
+		Log: clustertest.Quiet(), Reports: parttest.Reports(state.New()), Raft: clustertest.IdleRaft(t),
+		Calls: clustertest.CallerOf(t, secret),
+	}
 	const nowhere = "127.0.0.1:1"
-	_, pending := m.query(t.Context(), clustertest.Limit, []storage.Peer{{Name: "b", Address: nowhere}, {Name: "b", Address: here}, {Name: "c", Address: nowhere}})
+	_, pending := m.query(t.Context(), clustertest.Limit, []storage.Peer{
+		{Name: "b", Address: nowhere}, {Name: "b", Address: here}, {Name: "c", Address: nowhere},
+	})
 	clustertest.Diff(t, "pending", []storage.Peer{{Name: "c", Address: nowhere}}, pending)
 }

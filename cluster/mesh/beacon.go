@@ -2,7 +2,7 @@ package mesh
 
 import "net/netip"
 
-// broadcast reaches all hosts in the network of the sender's address. IPv6 has no broadcasts.
+// broadcast is the IPv4 limited broadcast address. IPv6 has no equivalent.
 var broadcast = netip.AddrFrom4([4]byte{255, 255, 255, 255})
 
 // BroadcastAddress announces this node's address to the members on the local network, which receive it in Hints.
@@ -15,13 +15,14 @@ func (g *Gossip) BroadcastAddress() error {
 	if t.broadcasts == nil {
 		return nil
 	}
-	return t.packets.Send(t.sealer.seal([]byte(t.reached.String())), netip.AddrPortFrom(broadcast, uint16(t.packets.Port())))
+	to := netip.AddrPortFrom(broadcast, uint16(t.packets.Port()))
+	return t.packets.Send(t.sealer.seal([]byte(t.advertised.String())), to)
 }
 
-// hearBroadcasts turns received broadcasts into hints.
-func (g *Gossip) hearBroadcasts(datagrams [][]byte) {
-	for _, said := range datagrams {
-		if at, err := netip.ParseAddrPort(string(said)); err == nil && at != g.transport.reached {
+// receiveBroadcasts turns received broadcasts into hints.
+func (g *Gossip) receiveBroadcasts(datagrams [][]byte) {
+	for _, data := range datagrams {
+		if at, err := netip.ParseAddrPort(string(data)); err == nil && at != g.transport.advertised {
 			g.Hint(at.String())
 		}
 	}

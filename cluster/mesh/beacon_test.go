@@ -15,10 +15,10 @@ import (
 	"vipd/e2e/need"
 )
 
-// Members that know no current address of each other receive each other's broadcasts.
-func TestMembersHearEachOtherCall(t *testing.T) {
+// Members that do not know each other's current addresses find each other by broadcast.
+func TestBroadcastAddress(t *testing.T) {
 	need.Root(t)
-	runtime.LockOSThread() // and never unlocked: the thread ends with the test
+	runtime.LockOSThread() // Never unlocked, so the thread ends with the test.
 	a, err := netns.New()
 	check(t, err)
 	defer a.Close()
@@ -42,29 +42,32 @@ func TestMembersHearEachOtherCall(t *testing.T) {
 		ip("addr", "add", own+"/24", "dev", link)
 		ip("link", "set", link, "up")
 		g, err := NewGossip(GossipOptions{
-			Node: own, Listen: netip.MustParseAddr(own), Port: 7946, Key: key, Cluster: "test", Logger: log, Network: machine.HostNetwork(log),
+			Node: own, Listen: netip.MustParseAddr(own), Port: 7946, Key: key, Cluster: "test", Logger: log,
+			Network: machine.HostNetwork(log),
 		})
 		check(t, err)
 		check(t, g.Start(func([][]byte) {}))
 		t.Cleanup(func() { check(t, g.Close()) })
 		return g
 	}
-	one, other := open(b, "v0", "10.1.0.1"), open(a, "v1", "10.1.0.2")
+	one := open(b, "v0", "10.1.0.1")
+	other := open(a, "v1", "10.1.0.2")
 	for name, c := range map[string]struct {
-		calls, hears *Gossip
-		want         string
+		sender, receiver *Gossip
+		want             string
 	}{"one": {one, other, "10.1.0.1:7946"}, "other": {other, one, "10.1.0.2:7946"}} {
-		again, late := time.NewTicker(10*time.Millisecond), time.After(10*time.Second)
+		again := time.NewTicker(10 * time.Millisecond)
+		late := time.After(10 * time.Second)
 		for at := ""; at == ""; {
-			check(t, c.calls.BroadcastAddress()) // a link that has just come up may lose the first
+			check(t, c.sender.BroadcastAddress()) // A link that has just come up may drop the first packets.
 			select {
-			case at = <-c.hears.Hints:
+			case at = <-c.receiver.Hints:
 				if at != c.want {
-					t.Errorf("%s calls from %s, want %s", name, at, c.want)
+					t.Errorf("%s broadcast %s, want %s", name, at, c.want)
 				}
 			case <-again.C:
 			case <-late:
-				t.Fatalf("nobody hears %s", name)
+				t.Fatalf("the broadcast of %s was not received", name)
 			}
 		}
 		again.Stop()

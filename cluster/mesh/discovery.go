@@ -11,16 +11,16 @@ import (
 // rejoinInterval is how often a node that has moved rejoins gossip.
 const rejoinInterval = 2 * time.Second
 
-// Join joins gossip while it has no other member. It also rejoins while peers know this node by its previous address,
-// which they keep until that address has been dead for a while.
+// Join contacts the known peers if gossip knows no other live member. It also rejoins while peers know this node by
+// its previous address, which they keep until that address has been dead for a while.
 func (p *Peers) Join(ctx context.Context) {
 	var addresses []string
 	if p.Gossip.d.hasOther() {
 		p.Isolated.Store(false)
-		if time.Since(p.informed) < rejoinInterval || !p.SelfMoved() {
+		if time.Since(p.lastRejoin) < rejoinInterval || !p.SelfMoved() {
 			return
 		}
-		p.informed = time.Now()
+		p.lastRejoin = time.Now()
 		addresses = p.alive()
 	} else {
 		for _, at := range p.List() {
@@ -49,14 +49,14 @@ func (p *Peers) alive() (addresses []string) {
 // Run finds members at unknown addresses until ctx ends. It broadcasts this node's address while no member is
 // reachable, and contacts members that do the same.
 func (p *Peers) Run(ctx context.Context) error {
-	beat := time.NewTimer(loop.UntilTick())
-	defer beat.Stop()
+	tick := time.NewTimer(loop.UntilTick())
+	defer tick.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-beat.C:
-			loop.ResetTimer(beat, loop.UntilTick())
+		case <-tick.C:
+			loop.ResetTimer(tick, loop.UntilTick())
 			if p.Gossip.d.hasOther() || len(p.List()) == 0 {
 				continue
 			}

@@ -81,7 +81,8 @@ func (s *sealer) set(keys [][]byte) error {
 // seal encrypts data.
 func (s *sealer) seal(data []byte) []byte {
 	packet := make([]byte, 0, headerSize+len(data)+chacha20poly1305.Overhead)
-	packet = append(append(packet, datagramMark), s.salt[:]...)
+	packet = append(packet, datagramMark)
+	packet = append(packet, s.salt[:]...)
 	packet = binary.BigEndian.AppendUint64(packet, s.sent.Add(1))
 	return (*s.ciphers.Load())[0].Seal(packet, packet[1:], data, nil)
 }
@@ -107,7 +108,7 @@ func (s *sealer) open(packet []byte) ([]byte, error) {
 
 // accept records the counter of an authentic datagram. It returns false if the datagram may be a replay.
 //
-// When the table is full, the least recently heard sender is evicted, so replaying datagrams of old processes cannot
+// When the table is full, the least recently active sender is evicted, so replaying datagrams of old processes cannot
 // evict active members.
 func (s *sealer) accept(salt [saltSize]byte, counter uint64) bool {
 	s.mu.Lock()
@@ -115,9 +116,7 @@ func (s *sealer) accept(salt [saltSize]byte, counter uint64) bool {
 	from := s.known[salt]
 	if from == nil {
 		if len(s.known) >= maxSenders {
-			delete(s.known, slices.MinFunc(slices.Collect(maps.Keys(s.known)), func(a, b [saltSize]byte) int {
-				return cmp.Compare(s.known[a].lastReceived, s.known[b].lastReceived)
-			}))
+			s.evictOldest()
 		}
 		from = &sender{}
 		s.known[salt] = from
@@ -127,13 +126,24 @@ func (s *sealer) accept(salt [saltSize]byte, counter uint64) bool {
 	return from.window.accept(counter)
 }
 
+// evictOldest forgets the least recently active sender. The caller holds mu.
+func (s *sealer) evictOldest() {
+	oldest := slices.MinFunc(slices.Collect(maps.Keys(s.known)), func(a, b [saltSize]byte) int {
+		return cmp.Compare(s.known[a].lastReceived, s.known[b].lastReceived)
+	})
+	delete(s.known, oldest)
+}
+
 // window is a sliding anti-replay window as in RFC 6479. Counters older than the window count as used.
 type window struct {
 	newest uint64
-	seen   [windowBits/64 + 1]uint64 // a ring; one additional word, because the newest one is not full
+	seen   [windowWords]uint64 // a ring of bits, indexed by counter
 }
 
-const windowBits = 1024
+const (
+	windowBits  = 1024
+	windowWords = windowBits/64 + 1 // one more, because the newest word is only partly used
+)
 
 // accept records a counter. It returns false if the counter was or may have been used.
 func (w *window) accept(counter uint64) bool {
@@ -141,12 +151,15 @@ func (w *window) accept(counter uint64) bool {
 		return false
 	}
 	if counter > w.newest {
-		for word := w.newest/64 + 1; word <= counter/64 && word <= w.newest/64+uint64(len(w.seen)); word++ {
-			w.seen[word%uint64(len(w.seen))] = 0
+		// Clear the words that the window slides over, but each at most once.
+		last := min(counter/64, w.newest/64+windowWords)
+		for word := w.newest/64 + 1; word <= last; word++ {
+			w.seen[word%windowWords] = 0
 		}
 		w.newest = counter
 	}
-	word, bit := &w.seen[counter/64%uint64(len(w.seen))], uint64(1)<<(counter%64)
+	word := &w.seen[counter/64%windowWords]
+	bit := uint64(1) << (counter % 64)
 	if *word&bit != 0 {
 		return false
 	}

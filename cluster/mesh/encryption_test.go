@@ -13,8 +13,9 @@ func sealerOf(t testing.TB, key byte, cluster string) *sealer {
 	return s
 }
 
-func TestSealedIsOpened(t *testing.T) {
-	from, to := sealerOf(t, 7, "one"), sealerOf(t, 7, "one")
+func TestSealRoundTrip(t *testing.T) {
+	from := sealerOf(t, 7, "one")
+	to := sealerOf(t, 7, "one")
 	for _, text := range []string{"", "renewal", "grant"} {
 		data, err := to.open(from.seal([]byte(text)))
 		check(t, err)
@@ -23,36 +24,39 @@ func TestSealedIsOpened(t *testing.T) {
 		}
 	}
 	if len(to.known) != 1 {
-		t.Errorf("%d senders are remembered instead of one", len(to.known))
+		t.Errorf("got %d known senders, want 1", len(to.known))
 	}
 }
 
 // Encrypting the same data twice gives different results, and no counter is used twice.
-func TestSealedDiffers(t *testing.T) {
+func TestNoncesDiffer(t *testing.T) {
 	s := sealerOf(t, 7, "one")
-	if a, b := s.seal([]byte("x")), s.seal([]byte("x")); bytes.Equal(a[:headerSize], b[:headerSize]) || bytes.Equal(a[headerSize:], b[headerSize:]) {
-		t.Error("two datagrams are alike")
+	a, b := s.seal([]byte("x")), s.seal([]byte("x"))
+	if bytes.Equal(a[:headerSize], b[:headerSize]) || bytes.Equal(a[headerSize:], b[headerSize:]) {
+		t.Error("two datagrams have the same nonce or ciphertext")
 	}
 	if again := sealerOf(t, 7, "one"); again.salt == s.salt {
-		t.Error("two starts have one salt")
+		t.Error("two processes have the same salt")
 	}
 }
 
-func TestForeignIsRefused(t *testing.T) {
+func TestForgedDatagramIsRejected(t *testing.T) {
 	ours := sealerOf(t, 7, "one")
 	packet := ours.seal([]byte("renewal"))
-	for name, by := range map[string]*sealer{"another key": sealerOf(t, 8, "one"), "another cluster": sealerOf(t, 7, "two")} {
+	for name, by := range map[string]*sealer{
+		"another key": sealerOf(t, 8, "one"), "another cluster": sealerOf(t, 7, "two"),
+	} {
 		if _, err := by.open(packet); err == nil {
 			t.Errorf("opened with %s", name)
 		}
 		if len(by.known) > 0 {
-			t.Errorf("with %s, a stranger is remembered", name)
+			t.Errorf("with %s, state was kept for the sender", name)
 		}
 	}
 	for i := range packet {
-		bent := bytes.Clone(packet)
-		bent[i] ^= 1
-		if got, err := ours.open(bent); err == nil || got != nil {
+		corrupt := bytes.Clone(packet)
+		corrupt[i] ^= 1
+		if got, err := ours.open(corrupt); err == nil || got != nil {
 			t.Fatalf("with byte %d changed: %q, %v", i, got, err)
 		}
 		if _, err := ours.open(packet[:i]); err == nil {
@@ -61,20 +65,21 @@ func TestForeignIsRefused(t *testing.T) {
 	}
 }
 
-func TestFewSendersAreRemembered(t *testing.T) {
+func TestSenderTableIsBounded(t *testing.T) {
 	to := sealerOf(t, 7, "one")
 	for range 3 * maxSenders {
 		_, err := to.open(sealerOf(t, 7, "one").seal([]byte("x")))
 		check(t, err)
 	}
 	if len(to.known) > maxSenders {
-		t.Errorf("%d senders are remembered", len(to.known))
+		t.Errorf("got %d known senders, want at most %d", len(to.known), maxSenders)
 	}
 }
 
-// An attacker replays recordings of many former starts in between. A repeated current datagram is still rejected.
-func TestManyRecordingsMakeNothingForgotten(t *testing.T) {
-	to, from := sealerOf(t, 7, "one"), sealerOf(t, 7, "one")
+// An attacker replays datagrams of many old processes. That must not evict the replay window of an active sender.
+func TestReplaysDoNotEvictActiveSender(t *testing.T) {
+	to := sealerOf(t, 7, "one")
+	from := sealerOf(t, 7, "one")
 	first := from.seal([]byte("x"))
 	_, err := to.open(first)
 	check(t, err)
@@ -84,13 +89,14 @@ func TestManyRecordingsMakeNothingForgotten(t *testing.T) {
 		_, err = to.open(from.seal([]byte("x")))
 		check(t, err)
 		if _, err := to.open(first); !errors.Is(err, errReplayed) {
-			t.Fatalf("after %d others, what was heard before is heard again: %v", i+1, err)
+			t.Fatalf("after %d other senders: got %v, want errReplayed", i+1, err)
 		}
 	}
 }
 
 func BenchmarkDatagram(b *testing.B) {
-	from, to := sealerOf(b, 7, "one"), sealerOf(b, 7, "one")
+	from := sealerOf(b, 7, "one")
+	to := sealerOf(b, 7, "one")
 	data := make([]byte, 60)
 	for b.Loop() {
 		_, err := to.open(from.seal(data))
@@ -98,13 +104,15 @@ func BenchmarkDatagram(b *testing.B) {
 	}
 }
 
-// BenchmarkForeign measures the cost of a forged datagram, which limits the flood that a node can handle, and that of
-// one with a recorded salt of a former start.
+// BenchmarkForeign measures the cost of rejecting a forged datagram, which limits the flood that a node can handle.
+// One forgery has a random salt, the other a recorded one.
 func BenchmarkForeign(b *testing.B) {
 	to := sealerOf(b, 7, "one")
 	recorded := sealerOf(b, 7, "one").seal(make([]byte, 60))
 	recorded[headerSize] ^= 1
-	for name, packet := range map[string][]byte{"made up": sealerOf(b, 8, "one").seal(make([]byte, 60)), "recorded": recorded} {
+	for name, packet := range map[string][]byte{
+		"random": sealerOf(b, 8, "one").seal(make([]byte, 60)), "recorded": recorded,
+	} {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
 				if _, err := to.open(packet); err == nil {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// FuzzOpen: only datagrams that were sealed with the cluster's key are opened, and nothing is stored about others.
+// FuzzOpen checks that only datagrams sealed with the cluster's key are opened, and that others leave no state behind.
 func FuzzOpen(f *testing.F) {
 	f.Add([]byte{}, false)
 	f.Add([]byte("v"), false)
@@ -15,7 +15,7 @@ func FuzzOpen(f *testing.F) {
 		to := sealerOf(t, 8, "one")
 		if !seal {
 			if _, err := to.open(data); err == nil || len(to.known) > 0 {
-				t.Fatalf("%v, something is kept of a stranger who sent %x", err, data)
+				t.Fatalf("open(%x) = %v with %d known senders, want an error and none", data, err, len(to.known))
 			}
 			return
 		}

@@ -59,7 +59,7 @@ const (
 	Gone  MemberState = "gone"
 )
 
-// Gossip is memberlist with the transport of datagrams.
+// Gossip runs memberlist, and sends and receives datagrams on the same port.
 type Gossip struct {
 	// Hints delivers host:port addresses at which a member may be listening. See [Gossip.BroadcastAddress] and
 	// [Gossip.Hint].
@@ -73,7 +73,7 @@ type Gossip struct {
 	transport *transport
 }
 
-// NewGossip binds the ports. It starts nothing, but datagrams can be sent. Close closes the ports.
+// NewGossip binds the ports, which Close releases. It starts no goroutines, but Send already works.
 func NewGossip(o GossipOptions) (*Gossip, error) {
 	keyring, err := memberlist.NewKeyring(o.Also, o.Key)
 	if err != nil {
@@ -84,18 +84,21 @@ func NewGossip(o GossipOptions) (*Gossip, error) {
 		return nil, err
 	}
 	d := &delegate{options: o, members: map[string]Peer{}}
-	return &Gossip{Hints: make(chan string, maxHints), Changed: &d.changed, keyring: keyring, d: d, transport: transport}, nil
+	return &Gossip{
+		Hints: make(chan string, maxHints), Changed: &d.changed, keyring: keyring, d: d, transport: transport,
+	}, nil
 }
 
 // Start starts gossip and the reception of datagrams. receive gets the datagrams in order, in batches of all that are
 // queued. It must not block.
 func (g *Gossip) Start(receive func(datagrams [][]byte)) error {
-	g.transport.start(receive, g.hearBroadcasts)
+	g.transport.start(receive, g.receiveBroadcasts)
 	c := config(g.d.options, g.d)
 	c.Transport = g.transport
 	c.Keyring = g.keyring
 	var err error
-	if g.list, err = memberlist.Create(c); err != nil {
+	g.list, err = memberlist.Create(c)
+	if err != nil {
 		return fmt.Errorf("start gossip: %w", err)
 	}
 	return nil
@@ -136,7 +139,10 @@ func (g *Gossip) Join(ctx context.Context, addresses []string) error {
 	reached := 0
 	for _, i := range rand.Perm(len(addresses)) {
 		n, err := g.list.Join(addresses[i : i+1])
-		if errs, reached = append(errs, err), reached+n; reached >= enoughContacts || n == 0 && (reached > 0 || ctx.Err() != nil) {
+		errs = append(errs, err)
+		reached += n
+		giveUp := n == 0 && (reached > 0 || ctx.Err() != nil)
+		if reached >= enoughContacts || giveUp {
 			break
 		}
 	}
@@ -180,28 +186,32 @@ func (g *Gossip) Members() []Peer { return g.d.all() }
 // Find returns a member that is alive.
 func (g *Gossip) Find(name string) (Peer, bool) { return g.d.find(name) }
 
-// AddressOf returns the Raft address that a live node advertises, or "". The second argument is the node's entry in
-// the state, or nil.
-func (g *Gossip) AddressOf(node string, is *state.Node) string {
+// AddressOf returns the Raft address that a live node advertises, or "". member is the node's entry in the replicated
+// state, or nil.
+func (g *Gossip) AddressOf(node string, member *state.Node) string {
 	found, alive := g.Find(node)
 	if !alive {
 		return ""
 	}
-	return addressNow(found, is)
+	return addressNow(found, member)
 }
 
 // addressNow returns the address that a live node advertises. It returns "" for a node that has a member's name but
 // another data directory, and thus lacks the member's votes. If the state does not have the member yet, as after a
 // restart, the node's own claim to be admitted counts.
-func addressNow(found Peer, is *state.Node) string {
-	if is != nil && found.Meta.DataDirID != is.DataDirID || is == nil && !found.Meta.Known {
+func addressNow(found Peer, member *state.Node) string {
+	isMember := found.Meta.Known
+	if member != nil {
+		isMember = found.Meta.DataDirID == member.DataDirID
+	}
+	if !isMember {
 		return ""
 	}
 	return found.Meta.Address
 }
 
 // Leave announces that this node is leaving on purpose, and waits at most the given time.
-func (g *Gossip) Leave(limit time.Duration) error { return g.list.Leave(limit) }
+func (g *Gossip) Leave(timeout time.Duration) error { return g.list.Leave(timeout) }
 
 // Close stops gossip. Unless Leave was called before, the others consider this node failed.
 func (g *Gossip) Close() error {

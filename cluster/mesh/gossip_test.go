@@ -3,6 +3,7 @@ package mesh
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"math/rand/v2"
@@ -20,11 +21,11 @@ import (
 	"vipd/cluster/machine"
 )
 
-// limit is the time that a loaded machine may need for something that usually takes milliseconds.
-const limit = 30 * time.Second
+// timeout is generous enough for a loaded machine to do what usually takes milliseconds.
+const timeout = 30 * time.Second
 
 func TestMain(m *testing.M) {
-	// memberlist does not end a probe when it shuts down. One that has no answer ends by itself, within seconds.
+	// memberlist does not cancel a probe when it shuts down. An unanswered probe times out within seconds.
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/hashicorp/memberlist.(*Memberlist).probeNode"))
 }
 
@@ -33,14 +34,14 @@ var key = bytes.Repeat([]byte{7}, 32)
 // node is a member on loopback.
 type node struct {
 	*Gossip
-	t        testing.TB
-	name     string
-	address  string
-	received chan []byte
-	said     []byte // what it sent with talks, and may have sent more than once
+	t             testing.TB
+	name          string
+	address       string
+	received      chan []byte
+	lastDelivered []byte // the last payload of deliver, of which duplicates may still arrive
 }
 
-// start starts a node at 127.0.0.ADDRESS on a free port, and stops it at the end of the test.
+// start starts a node on a free port of 127.0.0.last, and stops it at the end of the test.
 func start(t testing.TB, name string, last byte, change func(*GossipOptions)) *node {
 	t.Helper()
 	n := &node{t: t, name: name, received: make(chan []byte, 1000)}
@@ -60,7 +61,8 @@ func start(t testing.TB, name string, last byte, change func(*GossipOptions)) *n
 			n.received <- slices.Clone(data)
 		}
 	}))
-	n.Gossip, n.address = g, net.JoinHostPort(o.Listen.String(), strconv.Itoa(o.Port))
+	n.Gossip = g
+	n.address = net.JoinHostPort(o.Listen.String(), strconv.Itoa(o.Port))
 	t.Cleanup(func() {
 		if err := g.Close(); err != nil {
 			t.Errorf("close %s: %v", name, err)
@@ -85,10 +87,12 @@ func check(t testing.TB, err error) {
 	}
 }
 
-// sees waits until a node considers another one to be in a state.
-func (n *node) sees(other string, want MemberState) {
+// awaitState waits until this node considers another one to be in a state.
+func (n *node) awaitState(other string, want MemberState) {
 	n.t.Helper()
-	n.comesTo(other, func(s MemberState) bool { return s == want })
+	eventually(n.t, fmt.Sprintf("%s considers %s %s", n.name, other, want), func() bool {
+		return n.stateOf(other) == want
+	})
 }
 
 // eventually waits until a condition is true.
@@ -96,27 +100,16 @@ func eventually(t testing.TB, what string, holds func() bool) {
 	t.Helper()
 	tick := time.NewTicker(2 * time.Millisecond)
 	defer tick.Stop()
-	for late := time.After(limit); !holds(); {
+	for late := time.After(timeout); !holds(); {
 		select {
 		case <-tick.C:
 		case <-late:
-			t.Fatalf("waited %v until %s", limit, what)
+			t.Fatalf("waited %v until %s", timeout, what)
 		}
 	}
 }
 
-// misses waits until a node considers another one gone.
-func (n *node) misses(other string) {
-	n.t.Helper()
-	n.comesTo(other, func(s MemberState) bool { return s == Gone })
-}
-
-func (n *node) comesTo(other string, is func(MemberState) bool) {
-	n.t.Helper()
-	eventually(n.t, n.name+" thinks otherwise of "+other, func() bool { return is(n.opinion(other)) })
-}
-
-func (n *node) opinion(other string) MemberState {
+func (n *node) stateOf(other string) MemberState {
 	for _, m := range n.Members() {
 		if m.Name == other {
 			return m.State
@@ -125,51 +118,55 @@ func (n *node) opinion(other string) MemberState {
 	return ""
 }
 
-// talks makes a node send until the other one has received a datagram, because datagrams may be lost.
-func (n *node) talks(to *node, data []byte) {
+// deliver sends a datagram repeatedly until the other node has received it, because UDP may drop it.
+func (n *node) deliver(to *node, data []byte) {
 	n.t.Helper()
 	again := time.NewTicker(200 * time.Millisecond)
 	defer again.Stop()
-	for late := time.After(limit); ; {
+	for late := time.After(timeout); ; {
 		check(n.t, n.Send(to.address, data))
 		select {
 		case got := <-to.received:
 			if bytes.Equal(got, data) {
-				n.said = data
+				n.lastDelivered = data
 				return
 			}
-			if !bytes.Equal(got, n.said) {
-				n.t.Fatalf("%s heard %d bytes, not the %d sent", to.name, len(got), len(data))
+			if !bytes.Equal(got, n.lastDelivered) {
+				n.t.Fatalf("%s received a different datagram of %d bytes, want the %d sent", to.name, len(got), len(data))
 			}
 		case <-again.C:
 		case <-late:
-			n.t.Fatalf("%s does not hear %s", to.name, n.name)
+			n.t.Fatalf("%s received nothing from %s", to.name, n.name)
 		}
 	}
 }
 
-func TestThreeMeet(t *testing.T) {
-	a, b, c := start(t, "a", 1, nil), start(t, "b", 2, nil), start(t, "c", 3, nil)
+func TestThreeNodesJoin(t *testing.T) {
+	a := start(t, "a", 1, nil)
+	b := start(t, "b", 2, nil)
+	c := start(t, "c", 3, nil)
 	check(t, b.Join(t.Context(), []string{a.address}))
 	check(t, c.Join(t.Context(), []string{a.address}))
 	for _, n := range []*node{a, b, c} {
 		for _, other := range []string{"a", "b", "c"} {
-			n.sees(other, Alive)
+			n.awaitState(other, Alive)
 		}
 	}
 	members := b.Members()
 	i := slices.IndexFunc(members, func(m Peer) bool { return m.Name == "a" })
-	want := Peer{Name: "a", Addr: a.address, State: Alive, Meta: MemberMeta{Address: "a:1", DataDirID: "i-a", Version: "v"}}
+	want := Peer{
+		Name: "a", Addr: a.address, State: Alive, Meta: MemberMeta{Address: "a:1", DataDirID: "i-a", Version: "v"},
+	}
 	if d := cmp.Diff(want, members[i]); d != "" {
 		t.Fatalf("what b knows of a (-want +got):\n%s", d)
 	}
 }
 
-func TestJoinWithNobodyThere(t *testing.T) {
+func TestJoinUnreachableAddress(t *testing.T) {
 	a := start(t, "a", 1, nil)
-	nobody := net.JoinHostPort("127.0.0.9", strconv.Itoa(freePort(t, netip.MustParseAddr("127.0.0.9"))))
-	if err := a.Join(t.Context(), []string{nobody}); err == nil {
-		t.Fatal("joined nobody")
+	unused := net.JoinHostPort("127.0.0.9", strconv.Itoa(freePort(t, netip.MustParseAddr("127.0.0.9"))))
+	if err := a.Join(t.Context(), []string{unused}); err == nil {
+		t.Fatal("Join succeeded although no member listens there")
 	}
 }
 
@@ -180,71 +177,71 @@ func TestDatagramsOfAnySize(t *testing.T) {
 	for _, size := range []int{1, 100, 1399, 1400, 1401, 1500, 9000, 60_000} {
 		data := make([]byte, size)
 		random.Read(data)
-		a.talks(b, data)
+		a.deliver(b, data)
 	}
 }
 
-func TestTooLongOrToNowhere(t *testing.T) {
+func TestSendErrors(t *testing.T) {
 	a := start(t, "a", 1, nil)
 	if err := a.Send("127.0.0.2:7", make([]byte, 70_000)); err == nil {
 		t.Error("sent 70 kB in one datagram")
 	}
 	if err := a.Send("nonsense", []byte("x")); err == nil {
-		t.Error("sent to an address that is none")
+		t.Error("sent to an invalid address")
 	}
 }
 
-func TestDatagramBelongsToItsReceiver(t *testing.T) {
+func TestDatagramIsNotOverwritten(t *testing.T) {
 	a, b := start(t, "a", 1, nil), start(t, "b", 2, nil)
 	check(t, a.Send(b.address, []byte("first")))
 	var first []byte
 	select {
 	case first = <-b.received:
-	case <-time.After(limit):
-		t.Fatal("heard nothing")
+	case <-time.After(timeout):
+		t.Fatal("received nothing")
 	}
 	for range 50 {
-		a.talks(b, []byte("other"))
+		a.deliver(b, []byte("other"))
 	}
 	if string(first) != "first" {
 		t.Fatalf("the first datagram became %q", first)
 	}
 }
 
-func TestWhoLeftMayComeBackElsewhere(t *testing.T) {
+func TestRejoinAtAnotherAddress(t *testing.T) {
 	a, b := start(t, "a", 1, nil), start(t, "b", 2, nil)
 	check(t, b.Join(t.Context(), []string{a.address}))
-	a.sees("b", Alive)
-	check(t, b.Leave(limit))
-	a.misses("b")
+	a.awaitState("b", Alive)
+	check(t, b.Leave(timeout))
+	a.awaitState("b", Gone)
 
 	again := start(t, "b", 3, nil)
 	check(t, again.Join(t.Context(), []string{a.address}))
-	a.sees("b", Alive)
-	again.talks(a, []byte("back"))
+	a.awaitState("b", Alive)
+	again.deliver(a, []byte("back"))
 }
 
-func TestStrangersAreNotHeard(t *testing.T) {
+func TestOutsidersAreIgnored(t *testing.T) {
 	for name, change := range map[string]func(*GossipOptions){
 		"another key":     func(o *GossipOptions) { o.Key = bytes.Repeat([]byte{8}, 32) },
 		"another cluster": func(o *GossipOptions) { o.Cluster = "other" },
 	} {
 		t.Run(name, func(t *testing.T) {
 			a, b := start(t, "a", 1, nil), start(t, "b", 2, nil)
-			stranger := start(t, "s", 3, change)
-			if err := stranger.Join(t.Context(), []string{a.address}); err == nil {
-				t.Error("a stranger joined")
+			outsider := start(t, "s", 3, change)
+			if err := outsider.Join(t.Context(), []string{a.address}); err == nil {
+				t.Error("an outsider joined")
 			}
-			check(t, stranger.Send(a.address, []byte("from a stranger")))
-			b.talks(a, []byte("from b")) // the first that a hears
-			if seen := a.opinion("s"); seen != "" {
-				t.Errorf("a thinks %q of the stranger", seen)
+			check(t, outsider.Send(a.address, []byte("from an outsider")))
+			b.deliver(a, []byte("from b")) // fails if a receives any other datagram first
+			if seen := a.stateOf("s"); seen != "" {
+				t.Errorf("a considers the outsider %q, want it unknown", seen)
 			}
 		})
 	}
 }
 
-func TestJunkDoesNoHarm(t *testing.T) {
+func TestRandomInputIsHarmless(t *testing.T) {
 	a, b := start(t, "a", 1, nil), start(t, "b", 2, nil)
 	check(t, b.Join(t.Context(), []string{a.address}))
 	packets, err := net.Dial("udp", a.address)
@@ -262,16 +259,16 @@ func TestJunkDoesNoHarm(t *testing.T) {
 		check(t, err)
 		junk := make([]byte, i*100)
 		random.Read(junk)
-		_, _ = stream.Write(junk)              // it may have been refused already
+		_, _ = stream.Write(junk)              // The server may have closed the connection already.
 		_ = stream.(*net.TCPConn).CloseWrite() // This fails if the server has reset the connection.
-		check(t, stream.SetReadDeadline(time.Now().Add(limit)))
+		check(t, stream.SetReadDeadline(time.Now().Add(timeout)))
 		if _, err := io.Copy(io.Discard, stream); err != nil && isTimeout(err) {
-			t.Fatal("a stream of junk stays open")
+			t.Fatal("the server did not close a stream of random bytes")
 		}
 		check(t, stream.Close())
 	}
-	b.talks(a, []byte("still here"))
-	a.sees("b", Alive)
+	b.deliver(a, []byte("still here"))
+	a.awaitState("b", Alive)
 }
 
 func isTimeout(err error) bool {
@@ -279,19 +276,24 @@ func isTimeout(err error) bool {
 	return errors.As(err, &e) && e.Timeout()
 }
 
+// transportAt returns a transport without keys on the host's network.
+func transportAt(at netip.AddrPort) (*transport, error) {
+	log := slog.New(slog.DiscardHandler)
+	o := GossipOptions{Listen: at.Addr(), Port: int(at.Port()), Logger: log, Network: machine.HostNetwork(log)}
+	return newTransport(o, nil)
+}
+
 func TestPortInUse(t *testing.T) {
 	a := start(t, "a", 1, nil)
-	at := netip.MustParseAddrPort(a.address)
-	if _, err := newTransport(GossipOptions{Listen: at.Addr(), Port: int(at.Port()), Logger: slog.New(slog.DiscardHandler), Network: machine.HostNetwork(slog.New(slog.DiscardHandler))}, nil); err == nil {
-		t.Fatal("two nodes at one port")
+	if _, err := transportAt(netip.MustParseAddrPort(a.address)); err == nil {
+		t.Fatal("a second transport bound the same port")
 	}
 }
 
 func TestShutdownTwice(t *testing.T) {
-	listen := netip.MustParseAddr("127.0.0.1")
-	tr, err := newTransport(GossipOptions{Listen: listen, Port: 0, Logger: slog.New(slog.DiscardHandler), Network: machine.HostNetwork(slog.New(slog.DiscardHandler))}, nil)
+	tr, err := transportAt(netip.MustParseAddrPort("127.0.0.1:0"))
 	check(t, err)
-	conn, err := net.Dial("tcp", tr.streams.Addr().String()) // nobody takes it
+	conn, err := net.Dial("tcp", tr.streams.Addr().String()) // never accepted
 	check(t, err)
 	defer conn.Close()
 	check(t, tr.Shutdown())
@@ -301,8 +303,8 @@ func TestShutdownTwice(t *testing.T) {
 	}
 }
 
-// Members are read while they restart, because memberlist changes its data at that time.
-func TestMembersWhileTheyChange(t *testing.T) {
+// memberlist modifies its nodes when a member restarts, which must not race with Members and Find.
+func TestConcurrentReadsDuringRestarts(t *testing.T) {
 	a := start(t, "a", 1, nil)
 	done := make(chan struct{})
 	var reader sync.WaitGroup
@@ -317,17 +319,20 @@ func TestMembersWhileTheyChange(t *testing.T) {
 			}
 		}
 	})
-	t.Cleanup(func() { close(done); reader.Wait() })
-	for version := range 3 {
-		life := strconv.Itoa(version)
-		b := start(t, "b", 2, func(o *GossipOptions) { o.Meta.Version = life })
+	t.Cleanup(func() {
+		close(done)
+		reader.Wait()
+	})
+	for i := range 3 {
+		version := strconv.Itoa(i)
+		b := start(t, "b", 2, func(o *GossipOptions) { o.Meta.Version = version })
 		check(t, b.Join(t.Context(), []string{a.address}))
-		eventually(t, "a sees b's new life", func() bool {
+		eventually(t, "a sees b's new process", func() bool {
 			m, ok := a.Find("b")
-			return ok && m.Meta.Version == life && m.Addr == b.address
+			return ok && m.Meta.Version == version && m.Addr == b.address
 		})
-		check(t, b.Leave(limit))
-		a.misses("b")
+		check(t, b.Leave(timeout))
+		a.awaitState("b", Gone)
 		check(t, b.Close())
 	}
 }

@@ -14,14 +14,14 @@ import (
 )
 
 const (
-	maxPacket      = 65536 // UDP's limit, rounded up
-	packetsWaiting = 256   // length of memberlist's queue
+	maxPacket         = 65536 // UDP's limit, rounded up
+	packetQueueLength = 256   // packets waiting for memberlist
 	// batchPackets limits a batch to somewhat more than the socket buffer holds. During a flood the socket is never
 	// empty, so reading has to pause to handle the valid packets.
 	batchPackets = 4096
-	// packetRate is how many packets per second memberlist gets from each host, and a tenth of what it gets from all
-	// together. It creates a cipher for each packet, so a flood of forged ones would delay the lease. Then gossip may report a
-	// member as gone, which decides nothing.
+	// packetRate is how many packets per second memberlist accepts from each host; the total is ten times that.
+	// memberlist creates a cipher for each packet, so a flood of forged ones would delay lease renewals. If the limit
+	// drops real gossip, a member may be reported as gone, which affects no decision.
 	packetRate = 50
 )
 
@@ -30,10 +30,13 @@ const (
 func (t *transport) read(socket machine.Packets, receive func(datagrams [][]byte)) {
 	buffer := make([]byte, maxPacket)
 	socket.Wait(func() {
-		for more := true; more; {
-			var datagrams [][]byte
-			if datagrams, more = t.readBatch(socket, buffer); len(datagrams) > 0 {
+		for {
+			datagrams, more := t.readBatch(socket, buffer)
+			if len(datagrams) > 0 {
 				receive(datagrams)
+			}
+			if !more {
+				return
 			}
 		}
 	})
@@ -60,8 +63,8 @@ func (t *transport) readBatch(socket machine.Packets, buffer []byte) (datagrams 
 	return datagrams, true
 }
 
-// passToMemberlist passes a copy of a packet to memberlist. It drops the packet if memberlist's queue is full or the rate is too
-// high.
+// passToMemberlist passes a copy of a packet to memberlist. It drops the packet if memberlist's queue is full or the
+// rate is too high.
 func (t *transport) passToMemberlist(packet []byte, source netip.AddrPort) {
 	if !source.IsValid() || !t.rate.Take(source.Addr().Unmap().String(), time.Now()) {
 		return
@@ -70,8 +73,9 @@ func (t *transport) passToMemberlist(packet []byte, source netip.AddrPort) {
 		t.rejections.Add(source.Addr().Unmap().String(), err)
 		return
 	}
+	queued := &memberlist.Packet{Buf: slices.Clone(packet), From: net.UDPAddrFromAddrPort(source), Timestamp: time.Now()}
 	select {
-	case t.packetCh <- &memberlist.Packet{Buf: slices.Clone(packet), From: net.UDPAddrFromAddrPort(source), Timestamp: time.Now()}:
+	case t.packetCh <- queued:
 	default:
 	}
 }

@@ -22,7 +22,7 @@ type PeersOptions struct {
 	Log    *slog.Logger
 	Gossip *Gossip
 	Raft   consensus.Replica
-	Listen netip.Addr   // of this node
+	Listen netip.Addr   // the address that this node binds
 	Dir    *storage.Dir // stores the members' addresses for the next start
 }
 
@@ -30,8 +30,8 @@ type PeersOptions struct {
 // one that gossip knows.
 type Peers struct {
 	PeersOptions
-	Isolated atomic.Bool // no member is reachable at any known address
-	informed time.Time   // when Join last rejoined gossip after a move
+	Isolated   atomic.Bool // no member is reachable at any known address
+	lastRejoin time.Time   // when Join last rejoined gossip after a move
 
 	mu    sync.Mutex
 	saved []storage.Peer // the saved members, including this node, and those from Add
@@ -100,7 +100,10 @@ func (p *Peers) Remember(view *state.State) {
 	err := p.Dir.ChangeIdentity(func(id *storage.Identity) {
 		id.Peers = peers
 		id.Listen = p.Listen.String()
-		id.Role, id.Replaces, id.RequestedBy = "", "", "" // the cluster has admitted this node
+		// The cluster has admitted this node, so the join request is no longer needed.
+		id.Role = ""
+		id.Replaces = ""
+		id.RequestedBy = ""
 	})
 	if err != nil {
 		p.Log.Warn("cannot save the members' addresses", "error", err)

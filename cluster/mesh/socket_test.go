@@ -2,7 +2,6 @@ package mesh
 
 import (
 	"errors"
-	"log/slog"
 	"net"
 	"net/netip"
 	"os"
@@ -12,8 +11,6 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netns"
-
-	"vipd/cluster/machine"
 )
 
 // inSegment runs fn in a network namespace with 10.1.0.1/24, in a segment without other hosts. Without root it skips
@@ -42,7 +39,8 @@ func inSegment(t *testing.T, fn func()) {
 
 func makeSegment() error {
 	veth := netlink.NewVeth(netlink.NewLinkAttrs())
-	veth.Name, veth.PeerName = "here", "nobody"
+	veth.Name = "here"
+	veth.PeerName = "peer"
 	if err := netlink.LinkAdd(veth); err != nil {
 		return err
 	}
@@ -53,7 +51,7 @@ func makeSegment() error {
 	if err := netlink.AddrAdd(veth, address); err != nil {
 		return err
 	}
-	for _, name := range []string{"lo", "here", "nobody"} {
+	for _, name := range []string{"lo", "here", "peer"} {
 		link, err := netlink.LinkByName(name)
 		if err != nil {
 			return err
@@ -67,9 +65,9 @@ func makeSegment() error {
 
 // While the kernel resolves the addresses of dead hosts, it queues the packets to them. Sending must not wait for that,
 // and packets to other hosts must not be lost.
-func TestDeadHostsHoldUpNobody(t *testing.T) {
+func TestDeadHostsDoNotBlockSending(t *testing.T) {
 	inSegment(t, func() {
-		tr, err := newTransport(GossipOptions{Listen: netip.MustParseAddr("10.1.0.1"), Port: 7946, Logger: slog.New(slog.DiscardHandler), Network: machine.HostNetwork(slog.New(slog.DiscardHandler))}, nil)
+		tr, err := transportAt(netip.MustParseAddrPort("10.1.0.1:7946"))
 		if err != nil {
 			t.Error(err)
 			return
@@ -84,14 +82,15 @@ func TestDeadHostsHoldUpNobody(t *testing.T) {
 		packet := make([]byte, 1300)
 		send := func() time.Duration {
 			begin := time.Now()
-			for i := range 1000 { // some seconds' worth of a fast profile
+			for i := range 1000 { // several seconds of traffic with a short lease
 				for _, dead := range []string{"10.1.0.2:7946", "10.1.0.3:7946"} {
 					_, _ = tr.WriteTo(packet[:100+i%4*400], dead) // lost either way
 				}
 			}
 			return time.Since(begin)
 		}
-		// The kernel gives up after three seconds. A busy machine may take longer than usual, but not each time.
+		// A blocked send would take the three seconds until ARP gives up. Use the fastest of ten rounds, because a busy
+		// machine may delay any one of them.
 		took := send()
 		for range 9 {
 			took = min(took, send())
@@ -100,13 +99,13 @@ func TestDeadHostsHoldUpNobody(t *testing.T) {
 			t.Errorf("sending to dead hosts took %v", took)
 		}
 		if _, err := tr.WriteTo([]byte("alive"), living.LocalAddr().String()); err != nil {
-			t.Errorf("nothing goes to the living: %v", err)
+			t.Errorf("send to the live host: %v", err)
 			return
 		}
-		_ = living.SetReadDeadline(time.Now().Add(limit))
+		_ = living.SetReadDeadline(time.Now().Add(timeout))
 		n, err := living.Read(packet)
 		if err != nil || string(packet[:n]) != "alive" {
-			t.Errorf("the living got %q, %v", packet[:n], err)
+			t.Errorf("the live host received %q, %v", packet[:n], err)
 		}
 	})
 }

@@ -15,7 +15,8 @@ import (
 	"vipd/cluster/machine"
 )
 
-const acceptPause = 50 * time.Millisecond
+// acceptRetryDelay is the pause after a failed Accept, for example when the process is out of file descriptors.
+const acceptRetryDelay = 50 * time.Millisecond
 
 // Limits for streams from unauthenticated peers: memberlist reads everything before it verifies the sender. Members
 // exchange only a few hundred bytes for each member.
@@ -26,15 +27,16 @@ const (
 
 // transport carries memberlist's packets and streams, and this node's datagrams.
 type transport struct {
-	log     *slog.Logger
-	listen  netip.Addr
-	reached netip.AddrPort // where others reach this node
-	network machine.Network
-	packets machine.Packets
-	streams net.Listener
-	sealer  *sealer
-	rate    *machine.RateLimiter // limits memberlist's packets
-	// broadcasts receives those of members that look for others; nil if there is no such socket.
+	log        *slog.Logger
+	listen     netip.Addr
+	advertised netip.AddrPort // where peers reach this node
+	network    machine.Network
+	packets    machine.Packets
+	streams    net.Listener
+	sealer     *sealer
+	rate       *machine.RateLimiter // limits memberlist's packets
+	// broadcasts receives the broadcasts of members that are looking for peers. It is nil if that socket is
+	// unavailable.
 	broadcasts machine.Packets
 
 	packetCh   chan *memberlist.Packet
@@ -64,30 +66,36 @@ func newTransport(o GossipOptions, keyring *memberlist.Keyring) (*transport, err
 	t := &transport{
 		filter:     memberlistFilter{keyring: keyring, label: labelOf(o.Cluster)},
 		rejections: rejections,
-		log:        o.Logger, listen: o.Listen, network: o.Network, packets: packets, streams: machine.NewConnectionLimiter(maxStreams, rejections).Wrap(streams),
-		sealer:   sealer,
-		packetCh: make(chan *memberlist.Packet, packetsWaiting),
-		streamCh: make(chan net.Conn),
-		closed:   make(chan struct{}),
-		rate:     machine.NewRateLimiter(packetRate),
+		log:        o.Logger,
+		listen:     o.Listen,
+		advertised: o.ReachedAt,
+		network:    o.Network,
+		packets:    packets,
+		streams:    machine.NewConnectionLimiter(maxStreams, rejections).Wrap(streams),
+		sealer:     sealer,
+		packetCh:   make(chan *memberlist.Packet, packetQueueLength),
+		streamCh:   make(chan net.Conn),
+		closed:     make(chan struct{}),
+		rate:       machine.NewRateLimiter(packetRate),
 	}
-	if t.reached = o.ReachedAt; !t.reached.IsValid() {
-		t.reached = netip.AddrPortFrom(o.Listen, uint16(packets.Port()))
+	if !t.advertised.IsValid() {
+		t.advertised = netip.AddrPortFrom(o.Listen, uint16(packets.Port()))
 	}
 	if o.Listen.Is4() {
-		if t.broadcasts, err = o.Network.ListenPackets(netip.AddrPortFrom(broadcast, uint16(o.Port))); err != nil {
-			o.Logger.Debug("members in this network cannot find each other by broadcast if their addresses change", "error", err)
+		t.broadcasts, err = o.Network.ListenPackets(netip.AddrPortFrom(broadcast, uint16(o.Port)))
+		if err != nil {
+			o.Logger.Debug("cannot receive broadcasts; members may lose each other if all addresses change", "error", err)
 		}
 	}
 	return t, nil
 }
 
-// start begins to receive.
-func (t *transport) start(receive, hearBroadcasts func(datagrams [][]byte)) {
+// start starts the goroutines that read the sockets. Shutdown waits for them.
+func (t *transport) start(receive, receiveBroadcasts func(datagrams [][]byte)) {
 	t.readers.Go(func() { t.read(t.packets, receive) })
 	t.readers.Go(t.acceptStreams)
 	if t.broadcasts != nil {
-		t.readers.Go(func() { t.read(t.broadcasts, hearBroadcasts) })
+		t.readers.Go(func() { t.read(t.broadcasts, receiveBroadcasts) })
 	}
 }
 
@@ -98,8 +106,8 @@ func (t *transport) acceptStreams() {
 		case errors.Is(err, net.ErrClosed):
 			return
 		case err != nil:
-			t.log.Warn("cannot accept a gossip connection", "error", err) // for example if there are no free file descriptors
-			time.Sleep(acceptPause)
+			t.log.Warn("cannot accept a gossip connection", "error", err)
+			time.Sleep(acceptRetryDelay)
 			continue
 		}
 		bounded := t.filtered(conn)
@@ -118,10 +126,10 @@ func (t *transport) filtered(conn net.Conn) net.Conn {
 
 // FinalAdvertiseAddr implements memberlist.Transport.
 func (t *transport) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
-	return t.reached.Addr().AsSlice(), int(t.reached.Port()), nil
+	return t.advertised.Addr().AsSlice(), int(t.advertised.Port()), nil
 }
 
-// WriteTo implements memberlist.Transport. It never waits.
+// WriteTo implements memberlist.Transport. It never blocks.
 func (t *transport) WriteTo(b []byte, address string) (time.Time, error) {
 	to, err := netip.ParseAddrPort(address)
 	if err != nil {
@@ -137,8 +145,8 @@ func (t *transport) WriteTo(b []byte, address string) (time.Time, error) {
 func (t *transport) PacketCh() <-chan *memberlist.Packet { return t.packetCh }
 
 // DialTimeout implements memberlist.Transport. Streams have the same source address as packets.
-func (t *transport) DialTimeout(address string, limit time.Duration) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
+func (t *transport) DialTimeout(address string, timeout time.Duration) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	conn, err := t.network.Dial(ctx, t.listen, address)
 	if err != nil {

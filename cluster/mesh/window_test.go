@@ -10,26 +10,30 @@ import (
 func TestWindow(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var w window
-		taken := map[uint64]bool{}
-		at, newest := rapid.Uint64Range(1, 1<<40).Draw(t, "begin"), uint64(0)
+		seen := map[uint64]bool{}
+		at := rapid.Uint64Range(1, 1<<40).Draw(t, "start")
+		var newest uint64
 		for range rapid.IntRange(1, 200).Draw(t, "datagrams") {
 			at += rapid.SampledFrom([]uint64{1, 1, 2, 63, 64, 65, 900, windowBits, 1 << 20}).Draw(t, "step")
-			counter := at - min(at-1, rapid.SampledFrom([]uint64{0, 0, 1, 64, 500, windowBits, 3 * windowBits}).Draw(t, "late"))
-			took := w.accept(counter)
+			delay := rapid.SampledFrom([]uint64{0, 0, 1, 64, 500, windowBits, 3 * windowBits}).Draw(t, "delay")
+			counter := at - min(at-1, delay)
+			inWindow := counter+windowBits-64 > newest
+			accepted := w.accept(counter)
 			switch {
-			case took && taken[counter]:
-				t.Fatalf("%d was taken twice", counter)
-			case !took && !taken[counter] && counter+windowBits-64 > newest:
-				t.Fatalf("%d was not taken, %d being the newest", counter, newest)
+			case accepted && seen[counter]:
+				t.Fatalf("%d was accepted twice", counter)
+			case !accepted && !seen[counter] && inWindow:
+				t.Fatalf("%d was rejected, although the newest counter is %d", counter, newest)
 			}
-			taken[counter] = taken[counter] || took
+			seen[counter] = seen[counter] || accepted
 			newest = max(newest, counter)
 		}
 	})
 }
 
-func TestReplayedDatagramIsRefused(t *testing.T) {
-	from, to := sealerOf(t, 7, "one"), sealerOf(t, 7, "one")
+func TestReplayedDatagramIsRejected(t *testing.T) {
+	from := sealerOf(t, 7, "one")
+	to := sealerOf(t, 7, "one")
 	first := from.seal([]byte("first"))
 	second := from.seal([]byte("second"))
 	for i, packet := range [][]byte{second, first} {
@@ -39,7 +43,7 @@ func TestReplayedDatagramIsRefused(t *testing.T) {
 	}
 	for i, packet := range [][]byte{first, second} {
 		if got, err := to.open(packet); err == nil || got != nil {
-			t.Errorf("datagram %d, once more: %q, %v", i, got, err)
+			t.Errorf("datagram %d, replayed: %q, %v", i, got, err)
 		}
 	}
 	for range 2 * windowBits {
@@ -48,6 +52,6 @@ func TestReplayedDatagramIsRefused(t *testing.T) {
 		}
 	}
 	if _, err := to.open(first); err == nil {
-		t.Error("an old datagram is taken again")
+		t.Error("a replay from before the window was accepted")
 	}
 }

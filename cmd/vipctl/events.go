@@ -35,9 +35,9 @@ func (c *ctl) eventsCommand() *cobra.Command {
 the same events, including those from its own downtime. About the last thousand events are kept. The
 kinds are:
 
-  holder               a group moved to another node; the event gives the reason
-  active               a group is served again. The duration is an upper bound of the downtime, measured from the old
-                       holder's last renewal or from the loss of quorum
+  holder               a group moved to another node, with the reason and an upper bound of the downtime
+  active               a group is served again after an outage that ended without a move
+  drill                vipctl drill simulated a failure
   lost, returned       a node was declared failed; it came back without a restart of its daemon
   stopped, started     a node's daemon stopped or started
   failing, recovered   a check, interface, link or group on a node changed its state. Frequent changes are combined

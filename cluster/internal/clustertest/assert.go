@@ -11,7 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 )
 
-// Limit is how long something may take on a loaded machine that normally takes milliseconds.
+// Limit is a generous timeout for anything that normally takes milliseconds, so that tests pass on a loaded machine.
 const Limit = 20 * time.Second
 
 // Check fails the test if err is not nil.
@@ -25,17 +25,16 @@ func Check(t testing.TB, err error) {
 // Diff fails the test if got differs from want. what names the value.
 func Diff[T any](t testing.TB, what string, want, got T) {
 	t.Helper()
-	options := cmp.Options{cmpopts.EquateEmpty(), cmp.Comparer(func(a, b netip.Addr) bool { return a == b }),
-		cmp.Comparer(func(a, b netip.Prefix) bool { return a == b })}
+	options := cmp.Options{cmpopts.EquateEmpty(), cmpopts.EquateComparable(netip.Addr{}, netip.Prefix{})}
 	if d := cmp.Diff(want, got, options); d != "" {
 		t.Fatalf("%s (-want +got):\n%s", what, d)
 	}
 }
 
-// Quiet returns a logger that drops everything.
+// Quiet returns a logger that discards everything.
 func Quiet() *slog.Logger { return slog.New(slog.DiscardHandler) }
 
-// Await receives from a channel, and fails the test if nothing comes.
+// Await receives a value from a channel, and fails the test after Limit.
 func Await[T any](t testing.TB, what string, from <-chan T) T {
 	t.Helper()
 	select {
@@ -47,7 +46,7 @@ func Await[T any](t testing.TB, what string, from <-chan T) T {
 	}
 }
 
-// Eventually waits until a condition holds.
+// Eventually polls until a condition holds, and fails the test after Limit.
 func Eventually(t testing.TB, what string, holds func() bool) {
 	t.Helper()
 	tick := time.NewTicker(time.Millisecond)
@@ -61,15 +60,15 @@ func Eventually(t testing.TB, what string, holds func() bool) {
 	}
 }
 
-// Runs runs a part until the test ends.
+// Runs runs a component in a goroutine until the test ends, and reports its error.
 func Runs(t testing.TB, run func(context.Context) error) {
 	t.Helper()
-	ctx, end := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- run(ctx) }()
 	t.Cleanup(func() {
-		end()
-		if err := Await(t, "the end of a part", done); err != nil {
+		cancel()
+		if err := Await(t, "the component to stop", done); err != nil {
 			t.Errorf("run: %v", err)
 		}
 	})

@@ -1,2 +1,3 @@
-// Package clustertest makes states, Raft nodes and fences for tests of the parts of a node.
+// Package clustertest provides assertions, replicated states, Raft nodes and fakes for the tests of a node's
+// components.
 package clustertest

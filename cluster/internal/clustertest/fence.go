@@ -7,29 +7,41 @@ import (
 	"vipd/vip/fence"
 )
 
-// KernelFence is a fence that records its state.
+// KernelFence is a fake machine.Fence that records whether it is open.
 type KernelFence struct {
-	machine.Fence // for methods that no test calls
+	machine.Fence // nil, so the remaining methods panic
 	IsOpen        bool
-	Shuts         int
-	OpenErr       error
-	ExtendErr     error
+	Shuts         int   // the number of calls of Shut
+	OpenErr       error // returned by Open
+	ExtendErr     error // returned by Extend; any error but fence.ErrStalled also closes the fence
 }
 
 // Open implements machine.Fence.
-func (f *KernelFence) Open(int64) error { f.IsOpen = f.OpenErr == nil; return f.OpenErr }
+func (f *KernelFence) Open(int64) error {
+	f.IsOpen = f.OpenErr == nil
+	return f.OpenErr
+}
 
 // Detach implements machine.Fence.
 func (f *KernelFence) Detach() {}
 
 // Restore implements machine.Fence.
-func (f *KernelFence) Restore() error { f.IsOpen = false; return nil }
+func (f *KernelFence) Restore() error {
+	f.IsOpen = false
+	return nil
+}
 
 // Shut implements machine.Fence.
-func (f *KernelFence) Shut() error { f.IsOpen = false; f.Shuts++; return nil }
+func (f *KernelFence) Shut() error {
+	f.IsOpen = false
+	f.Shuts++
+	return nil
+}
 
 // Extend implements machine.Fence.
 func (f *KernelFence) Extend(int64) error {
-	f.IsOpen = f.IsOpen && (f.ExtendErr == nil || errors.Is(f.ExtendErr, fence.ErrStalled))
+	if f.ExtendErr != nil && !errors.Is(f.ExtendErr, fence.ErrStalled) {
+		f.IsOpen = false
+	}
 	return f.ExtendErr
 }

@@ -13,18 +13,19 @@ import (
 	"vipd/cluster/state"
 )
 
-// plain makes Raft's connections by plain TCP.
-type plain struct{ net.Listener }
+// tcpStream is a consensus.Stream over TCP without TLS.
+type tcpStream struct{ net.Listener }
 
-func (plain) Dial(ctx context.Context, _, address string) (net.Conn, error) {
+// Dial implements consensus.Stream.
+func (tcpStream) Dial(ctx context.Context, _, address string) (net.Conn, error) {
 	var d net.Dialer
 	return d.DialContext(ctx, "tcp", address)
 }
 
 // AddressOf implements consensus.Stream.
-func (plain) AddressOf(string, *state.Node) string { return "" }
+func (tcpStream) AddressOf(string, *state.Node) string { return "" }
 
-// GoodDisk is a consensus.Disk that nothing is wrong with.
+// GoodDisk is a consensus.Disk that never fails or hangs.
 type GoodDisk struct{}
 
 // Failed implements consensus.Disk.
@@ -40,14 +41,17 @@ func (GoodDisk) Hanging() time.Duration { return 0 }
 func (GoodDisk) MarkDiverged(err error) error { return err }
 
 // RaftNode starts a Raft node without peers, in memory, for the duration of the test.
-func RaftNode(t testing.TB, name string, bootstrap bool, options ...func(*consensus.Options)) (n *consensus.Node, address string) {
+func RaftNode(
+	t testing.TB, name string, bootstrap bool, options ...func(*consensus.Options),
+) (n *consensus.Node, address string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	Check(t, err)
 	store := raft.NewInmemStore()
 	o := consensus.Options{
-		Name: name, DataDirID: "i-" + name, Address: l.Addr().String(), Logs: store, Stable: store, Snapshots: raft.NewInmemSnapshotStore(),
-		Disk: GoodDisk{}, Stream: plain{l}, Logger: Quiet(), Fatal: loop.NewFatal(),
+		Name: name, DataDirID: "i-" + name, Address: l.Addr().String(), Logs: store, Stable: store,
+		Snapshots: raft.NewInmemSnapshotStore(),
+		Disk:      GoodDisk{}, Stream: tcpStream{l}, Logger: Quiet(), Fatal: loop.NewFatal(),
 	}
 	for _, set := range options {
 		set(&o)
@@ -96,11 +100,13 @@ func RaftOfTwo(t testing.TB) (a, b *consensus.Node) {
 	return a, b
 }
 
-// IdleRaft returns a Raft node that does not run: its state is empty, and it knows no leader.
+// IdleRaft returns a Raft node that has not been started. Its state is empty, and it knows no leader.
 func IdleRaft(t testing.TB) *consensus.Node {
 	t.Helper()
 	store := raft.NewInmemStore()
-	n, err := consensus.New(consensus.Options{Name: "a", Logs: store, Stable: store, Snapshots: raft.NewInmemSnapshotStore(), Disk: GoodDisk{}, Logger: Quiet()})
+	n, err := consensus.New(consensus.Options{
+		Name: "a", Logs: store, Stable: store, Snapshots: raft.NewInmemSnapshotStore(), Disk: GoodDisk{}, Logger: Quiet(),
+	})
 	Check(t, err)
 	return n
 }

@@ -9,14 +9,14 @@ import (
 	"vipd/cluster/state"
 )
 
-// Replica is a consensus.Replica whose contents a test says. Proposed commands are applied at once.
+// Replica is a fake consensus.Replica whose state the test sets. It applies proposed commands immediately.
 type Replica struct {
 	view               atomic.Pointer[state.State]
 	leads, leader      atomic.Bool
 	commits, elections loop.Topic
 }
 
-// ReplicaOf returns the Replica of a node that hears no leader.
+// ReplicaOf returns a Replica with the given state and no leader.
 func ReplicaOf(view *state.State) *Replica {
 	r := &Replica{}
 	r.view.Store(view)
@@ -29,7 +29,7 @@ func (r *Replica) Set(view *state.State) {
 	r.commits.Notify()
 }
 
-// Elect says whether there is a leader, and whether it is this node.
+// Elect sets whether there is a leader, and whether this node is the leader.
 func (r *Replica) Elect(leader, self bool) {
 	r.leader.Store(leader)
 	r.leads.Store(self)

@@ -10,7 +10,7 @@ import (
 	"vipd/cluster/trust"
 )
 
-// Callee answers calls at an address over TLS until the test ends.
+// Callee serves calls over TLS as node b until the test ends, and returns its address.
 func Callee(t testing.TB, secret trust.Secret, handler http.Handler) (address string) {
 	t.Helper()
 	credentials, err := trust.NewCredentials(dial, "test", "b", secret)
@@ -31,7 +31,7 @@ func Callee(t testing.TB, secret trust.Secret, handler http.Handler) (address st
 	return l.Addr().String()
 }
 
-// CallerOf returns a client with a cluster secret.
+// CallerOf returns a client that makes calls as node a.
 func CallerOf(t testing.TB, secret trust.Secret) *trust.CallClient {
 	t.Helper()
 	credentials, err := trust.NewCredentials(dial, "test", "a", secret)

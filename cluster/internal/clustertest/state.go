@@ -13,7 +13,7 @@ import (
 // At is the time of every command in tests.
 var At = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 
-// Grow applies commands at successive indices. None may be refused.
+// Grow applies commands at successive indexes, and fails the test if one is rejected.
 func Grow(t testing.TB, s *state.State, commands ...state.Command) *state.State {
 	t.Helper()
 	for _, cmd := range commands {
@@ -27,7 +27,7 @@ func Grow(t testing.TB, s *state.State, commands ...state.Command) *state.State 
 	return s
 }
 
-// ClusterOf returns the state of a cluster of running nodes, which all vote.
+// ClusterOf returns the state of a cluster in which the named nodes are running voters.
 func ClusterOf(t testing.TB, names ...string) *state.State {
 	t.Helper()
 	s := Grow(t, state.New(), Founding(names[0]))
@@ -40,20 +40,20 @@ func ClusterOf(t testing.TB, names ...string) *state.State {
 	return s.WithVoters(s.Index+1, names)
 }
 
-// Founding returns the command that founds a cluster with a node.
+// InitCommand returns the command that creates a cluster with one node.
 func Founding(name string) state.Command {
 	return state.Command{Init: &state.Init{Cluster: "test", Profile: state.LAN, Node: NodeNamed(name)}}
 }
 
-// Registering returns the command that says that a node runs.
+// StartedCommand returns the command that registers a node's process.
 func Registering(name string) state.Command {
 	return state.Command{Started: &state.Started{Process: RunOf(name), DataDirID: "i-" + name}}
 }
 
-// RunOf returns the process that runs as a node.
+// ProcessOf returns the process that StartedCommand registers for a node.
 func RunOf(name string) state.Process { return state.Process{Node: name, Incarnation: "r-" + name} }
 
-// NodeNamed returns a node with ids that follow from its name.
+// NodeNamed returns a node whose data directory ID and addresses are derived from its name.
 func NodeNamed(name string) state.Node {
 	return state.Node{Name: name, DataDirID: "i-" + name, Gossip: name + ":1", Address: name + ":2"}
 }
@@ -72,7 +72,7 @@ func Group(name string, addresses ...string) state.Group {
 	return g
 }
 
-// Give returns a command that moves groups to a node; "" takes them from their holders.
+// Give returns a command that assigns groups to a node. If to is empty, it unassigns them.
 func Give(s *state.State, to string, names ...string) state.Command {
 	m := state.Move{To: to, Reason: state.Reason{Detail: "test"}}
 	for _, name := range names {
@@ -81,15 +81,18 @@ func Give(s *state.State, to string, names ...string) state.Command {
 	return state.Command{Assign: &state.Assign{Moves: []state.Move{m}}}
 }
 
-// BootNow returns the time of the lease's clock.
+// BootNow returns the current time of the host's lease clock.
 func BootNow() promise.Instant { return machine.HostClock().Now() }
 
-// CheckNamed returns a check with a name.
+// CheckNamed returns a check for a process of the same name.
 func CheckNamed(name string) state.Check {
-	return state.Check{Name: name, Process: &state.ProcessCheck{Name: name, Quorum: 1}, Interval: time.Second, Timeout: time.Second, Rise: 1, Fall: 1}
+	return state.Check{
+		Name: name, Process: &state.ProcessCheck{Name: name, Quorum: 1}, Interval: time.Second, Timeout: time.Second,
+		Rise: 1, Fall: 1,
+	}
 }
 
-// Uses returns a group that depends on checks.
+// Uses returns a group with one address that uses the given checks.
 func Uses(name, address string, list ...state.CheckUse) state.Group {
 	g := Group(name, address)
 	g.Checks = list
@@ -101,5 +104,5 @@ func Specification(checks []state.Check, list ...state.Group) state.Command {
 	return state.Command{SetGroups: &state.SetGroups{Groups: list, Checks: checks}}
 }
 
-// Last returns the newest event of the history, or the one so many before it.
+// Last returns an event counted from the end of the history. 0 is the newest.
 func Last(s *state.State, before int) *state.Event { return s.History[len(s.History)-1-before] }

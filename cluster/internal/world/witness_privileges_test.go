@@ -42,7 +42,7 @@ func TestWitnessCannotCommand(t *testing.T) {
 		w.Within(settleTimeout, "a host leads", func() bool { l := w.Leader(); return l == holder || l == other })
 		drain := map[string]any{"command": state.Command{Drain: &state.Drain{Node: holder.Name, On: true}}, "term": 1}
 		for method, in := range map[string]any{
-			"propose": drain, "examine": struct{}{}, "rotate": struct{}{}, "abort-rotation": struct{}{}, "secret": struct{}{},
+			"propose": drain, "preflight": struct{}{}, "rotate": struct{}{}, "abort-rotation": struct{}{}, "secret": struct{}{},
 			"join": map[string]any{"node": state.Node{Name: "z", DataDirID: "z"}},
 		} {
 			var refused *trust.CallError
@@ -80,10 +80,10 @@ func TestWitnessGetsNewKeys(t *testing.T) {
 		ctx, end := context.WithTimeout(context.Background(), time.Minute)
 		defer end()
 		at := holder.ip.String() + ":7947"
-		if err := calls.Call(ctx, at, "standing", struct{}{}, nil); err != nil || !secret.IsForWitness() {
+		if err := calls.Call(ctx, at, "recovery-status", struct{}{}, nil); err != nil || !secret.IsForWitness() {
 			w.Fail("the new keys are not good, or the secret: %v", err)
 		}
-		if err := former.Call(ctx, at, "standing", struct{}{}, nil); err == nil {
+		if err := former.Call(ctx, at, "recovery-status", struct{}{}, nil); err == nil {
 			w.Fail("the former keys are still good")
 		}
 		other.PowerOff()

@@ -13,8 +13,8 @@ import (
 	"vipd/cluster/loop"
 )
 
-// delegate receives memberlist's events. It keeps its own list of members for two reasons: memberlist forgets members
-// that are gone, and it later changes the nodes that it passes, which may only be read during the call.
+// delegate receives memberlist's events. It keeps its own list of members, because memberlist forgets those that are
+// gone, and because the nodes that it passes may be read only during the callback.
 type delegate struct {
 	options GossipOptions
 	changed loop.Topic

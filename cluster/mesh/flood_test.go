@@ -11,8 +11,9 @@ import (
 
 // A flood from any source address does not cause the loss of a member's datagrams, even if the member restarts during
 // the flood.
-func TestFloodOfStrangers(t *testing.T) {
-	to, foreign := sealerOf(t, 7, "one"), sealerOf(t, 8, "one")
+func TestForgedFloodDoesNotBlockMembers(t *testing.T) {
+	to := sealerOf(t, 7, "one")
+	foreign := sealerOf(t, 8, "one")
 	for range 20 {
 		member := sealerOf(t, 7, "one")
 		for range 10 {
@@ -22,19 +23,20 @@ func TestFloodOfStrangers(t *testing.T) {
 				}
 			}
 			if _, err := to.open(member.seal(nil)); err != nil {
-				t.Fatalf("a member is not heard: %v", err)
+				t.Fatalf("a member's datagram was rejected: %v", err)
 			}
 		}
 	}
 }
 
-// A member that restarts is heard even if an attacker floods the node from the member's address.
+// A restarted member's datagrams arrive even while an attacker floods the node from that member's address.
 func TestRestartUnderForgedFlood(t *testing.T) {
 	a, b := start(t, "a", 1, nil), start(t, "b", 2, nil)
-	b.talks(a, []byte("before"))
+	b.deliver(a, []byte("before"))
 	check(t, b.Close())
 
-	forged, err := net.DialUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 2)}, net.UDPAddrFromAddrPort(netip.MustParseAddrPort(a.address)))
+	forged, err := net.DialUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 2)},
+		net.UDPAddrFromAddrPort(netip.MustParseAddrPort(a.address)))
 	check(t, err)
 	defer forged.Close()
 	foreign := sealerOf(t, 8, "test")
@@ -44,21 +46,21 @@ func TestRestartUnderForgedFlood(t *testing.T) {
 			check(t, err)
 		}
 	}
-	flood(2000) // more than any limit lets through in a second
+	flood(2000) // more than any rate limit allows per second
 	again := start(t, "b", 2, nil)
 	for i := range 60 {
 		flood(50)
 		check(t, again.Send(a.address, []byte{byte(i)}))
-		got := b.said
-		for bytes.Equal(got, b.said) { // which may have come twice
+		got := b.lastDelivered
+		for bytes.Equal(got, b.lastDelivered) { // Skip duplicates of the earlier datagram.
 			select {
 			case got = <-a.received:
-			case <-time.After(limit):
-				t.Fatalf("datagram %d of 60 is not heard", i+1)
+			case <-time.After(timeout):
+				t.Fatalf("datagram %d of 60 was not received", i+1)
 			}
 		}
 		if !bytes.Equal(got, []byte{byte(i)}) {
-			t.Fatalf("heard %v after %d datagrams", got, i)
+			t.Fatalf("received %v after %d datagrams", got, i)
 		}
 	}
 }

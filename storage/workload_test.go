@@ -21,13 +21,13 @@ type raftStores interface {
 	raft.StableStore
 }
 
-// written is Raft's two stores as one.
-type written struct {
+// storePair combines Raft's two stores.
+type storePair struct {
 	raft.LogStore
 	raft.StableStore
 }
 
-// contents returns all that Raft reads from its stores.
+// contents returns everything that Raft reads from its stores, as text.
 func contents(t *testing.T, s raftStores) (all []string) {
 	t.Helper()
 	term, _ := s.GetUint64([]byte(keyTerm))
@@ -45,104 +45,111 @@ func contents(t *testing.T, s raftStores) (all []string) {
 	return all
 }
 
-// reopened returns what a start finds in a directory.
+// reopened opens a directory as a new process would, and returns its contents.
 func reopened(t *testing.T, path string) []string {
 	t.Helper()
 	d := open(t, path)
 	r := openStores(t, d)
-	all := contents(t, written{r.Logs, r.Stable})
+	all := contents(t, storePair{r.Logs, r.Stable})
 	check(t, errors.Join(r.Close(), d.Close()))
 	return all
 }
 
-// history makes Raft's writes as an unlucky node would see them: entries of all sizes, conflicts, elections, and a log
-// that is cut behind snapshots.
-type history struct {
+// workload generates random writes like those of Raft on a busy follower: entries of all sizes, conflicts, elections
+// and compaction.
+type workload struct {
 	random      *rand.Rand
 	term        uint64
 	first, last uint64
 }
 
 // next returns the next write.
-func (h *history) next() func(raftStores) error {
-	switch h.random.IntN(12) {
+func (w *workload) next() func(raftStores) error {
+	switch w.random.IntN(12) {
 	case 0:
-		h.term++
-		term := h.term
+		w.term++
+		term := w.term
 		return func(s raftStores) error { return s.SetUint64([]byte(keyTerm), term) }
 	case 1, 2:
-		term, candidate := h.term, fmt.Appendf(nil, "node-%d", h.random.IntN(5))
+		term := w.term
+		candidate := fmt.Appendf(nil, "node-%d", w.random.IntN(5))
 		return func(s raftStores) error {
 			return errors.Join(s.SetUint64([]byte(keyVoteTerm), term), s.Set([]byte(keyCandidate), candidate))
 		}
 	case 3:
-		if h.last > h.first { // its end conflicts with a leader's
-			from, to := h.first+1+h.random.Uint64N(h.last-h.first), h.last
-			h.last = from - 1
+		if w.last > w.first { // The tail conflicts with the leader's log.
+			from := w.first + 1 + w.random.Uint64N(w.last-w.first)
+			to := w.last
+			w.last = from - 1
 			return func(s raftStores) error { return s.DeleteRange(from, to) }
 		}
 	case 4:
-		if h.last > h.first { // a snapshot has its beginning
-			from, to := h.first, h.first+h.random.Uint64N(h.last-h.first)
-			h.first = to + 1
+		if w.last > w.first { // The head is compacted.
+			from := w.first
+			to := w.first + w.random.Uint64N(w.last-w.first)
+			w.first = to + 1
 			return func(s raftStores) error { return s.DeleteRange(from, to) }
 		}
 	}
 	var logs []*raft.Log
-	for range 1 + h.random.IntN(3) {
-		h.last++
-		size := h.random.IntN(200)
-		if h.random.IntN(4) == 0 {
-			size = h.random.IntN(20_000)
+	for range 1 + w.random.IntN(3) {
+		w.last++
+		size := w.random.IntN(200)
+		if w.random.IntN(4) == 0 {
+			size = w.random.IntN(20_000)
 		}
-		logs = append(logs, &raft.Log{Index: h.last, Term: h.term, Data: bytes.Repeat([]byte{byte(h.last)}, size)})
+		logs = append(logs, &raft.Log{Index: w.last, Term: w.term, Data: bytes.Repeat([]byte{byte(w.last)}, size)})
 	}
 	return func(s raftStores) error { return s.StoreLogs(logs) }
 }
 
-// A daemon is killed again and again: whatever it had acknowledged is there.
-func TestAllIsThereAfterKill(t *testing.T) {
+// After a kill at any point, the stores contain every write that was acknowledged. An in-memory store is the model.
+func TestAcknowledgedWritesSurviveKill(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(3) {
-		path, h := t.TempDir(), history{random: rand.New(rand.NewPCG(seed, 1)), term: 1, first: 1}
+		path := t.TempDir()
+		w := workload{random: rand.New(rand.NewPCG(seed, 1)), term: 1, first: 1}
 		d := open(t, path)
 		r := openStores(t, d)
 		want := raft.NewInmemStore()
-		writeSnapshot(t, r, 100_000, "{}\n") // which a log that is cut needs
+		writeSnapshot(t, r, 100_000, "{}\n") // A compacted log needs a snapshot.
 		both := func(write func(raftStores) error) {
-			check(t, write(written{r.Logs, r.Stable}))
+			check(t, write(storePair{r.Logs, r.Stable}))
 			check(t, write(want))
 		}
 		both(func(s raftStores) error { return s.SetUint64([]byte(keyTerm), 1) })
 		for i := range 300 {
-			both(h.next())
+			both(w.next())
 			if i%20 != 0 {
 				continue
 			}
-			diff(t, fmt.Sprintf("seed %d, running after write %d", seed, i), contents(t, want), contents(t, written{r.Logs, r.Stable}))
+			diff(t, fmt.Sprintf("seed %d, running after write %d", seed, i), contents(t, want),
+				contents(t, storePair{r.Logs, r.Stable}))
 			killed := copyDir(t, path)
 			diff(t, fmt.Sprintf("seed %d, killed after write %d", seed, i), contents(t, want), reopened(t, killed))
-			diff(t, fmt.Sprintf("seed %d, started once more after write %d", seed, i), contents(t, want), reopened(t, killed))
+			diff(t, fmt.Sprintf("seed %d, started once more after write %d", seed, i), contents(t, want),
+				reopened(t, killed))
 		}
 		check(t, errors.Join(r.Close(), d.Close()))
 		diff(t, fmt.Sprintf("seed %d, closed", seed), contents(t, want), reopened(t, path))
 	}
 }
 
-// The machine stops while sectors of a vote are on their way to the disk: any of them may have come there.
+// If power fails while a vote is being written, any subset of its sectors may have reached the disk.
 func TestTornVote(t *testing.T) {
 	t.Parallel()
-	path, random := t.TempDir(), rand.New(rand.NewPCG(3, 4))
+	path := t.TempDir()
+	random := rand.New(rand.NewPCG(3, 4))
 	d := open(t, path)
 	r := openStores(t, d)
 	name := d.file("voter")
 	for i := range uint64(12) {
 		old, err := os.ReadFile(name)
 		check(t, err)
-		before := contents(t, written{r.Logs, r.Stable})
+		before := contents(t, storePair{r.Logs, r.Stable})
 		check(t, r.Stable.SetUint64([]byte(keyVoteTerm), i))
 		check(t, r.Stable.Set([]byte(keyCandidate), bytes.Repeat([]byte("x"), int(i)*150)))
-		after := contents(t, written{r.Logs, r.Stable})
+		after := contents(t, storePair{r.Logs, r.Stable})
 		now, err := os.ReadFile(name)
 		check(t, err)
 		for range 8 {
@@ -156,14 +163,14 @@ func TestTornVote(t *testing.T) {
 			killed := copyDir(t, path)
 			overwrite(t, filepath.Join(killed, "voter"), torn)
 			if got := reopened(t, killed); !cmp.Equal(got, before) && !cmp.Equal(got, after) {
-				t.Fatalf("torn in vote %d: neither what was before nor after it:\n%v", i, cmp.Diff(before, got))
+				t.Fatalf("torn vote %d is neither the old nor the new state:\n%v", i, cmp.Diff(before, got))
 			}
 		}
 	}
 }
 
-// A snapshot from another node stands in for entries that this one never had. What is before them does not come back.
-func TestLogGoesOnAfterSnapshot(t *testing.T) {
+// A snapshot from the leader covers entries that this node never had. The entries before the gap are dropped for good.
+func TestLogContinuesAfterSnapshot(t *testing.T) {
 	path := t.TempDir()
 	d := open(t, path)
 	r := openStores(t, d)
@@ -171,8 +178,8 @@ func TestLogGoesOnAfterSnapshot(t *testing.T) {
 	check(t, r.Logs.StoreLogs([]*raft.Log{{Index: 1, Term: 1}, {Index: 2, Term: 1}}))
 	writeSnapshot(t, r, 8, "{}\n")
 	check(t, r.Logs.StoreLog(&raft.Log{Index: 9, Term: 1}))
-	want := contents(t, written{r.Logs, r.Stable})
-	diff(t, "ends and entries", 2, len(want))
+	want := contents(t, storePair{r.Logs, r.Stable})
+	diff(t, "lines (the summary and one entry)", 2, len(want))
 	diff(t, "after a kill", want, reopened(t, copyDir(t, path)))
 	check(t, errors.Join(r.Close(), d.Close()))
 	diff(t, "closed", want, reopened(t, path))

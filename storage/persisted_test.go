@@ -17,20 +17,20 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// memories is all that a directory has to remember, as the next start reads it.
-type memories struct {
-	Ceiling  time.Duration
+// persisted is the content of a data directory, as the next start reads it.
+type persisted struct {
+	MaxLease time.Duration
 	Identity Identity
 	Term     uint64
 	VoteTerm uint64
 	Vote     string
 	Log      []string
-	Snapshot string // content of the newest that can be read, and what it says of itself
+	Snapshot string // the metadata and content of the newest readable snapshot
 }
 
-// voter makes the directory of a voter that has lived for a while: with a log of several pages, deleted
-// entries, snapshots, a lease ceiling and a vote.
-func voter(t *testing.T) string {
+// voterDir creates the data directory of a voter with some history: a log of several pages, deleted entries, two
+// snapshots, a maximum lease and a vote.
+func voterDir(t *testing.T) string {
 	t.Helper()
 	path := t.TempDir()
 	d := open(t, path)
@@ -52,38 +52,37 @@ func voter(t *testing.T) string {
 	return path
 }
 
-// remember starts from a directory as the daemon does. The error is that of the start.
-func remember(path string) (m memories, err error) {
+// readDir opens a directory as the daemon does at startup, and reads all of it.
+func readDir(path string) (m persisted, err error) {
 	d, err := Open(path)
 	if err != nil {
 		return m, err
 	}
 	defer d.lock.Close()
 	var joined bool
-	if m.Identity, joined, err = d.Identity(); err != nil || !joined {
-		return m, errors.Join(err, failUnless(joined, "it has joined nothing"))
+	m.Identity, joined, err = d.Identity()
+	if err != nil {
+		return m, err
+	}
+	if !joined {
+		return m, errors.New("no identity")
 	}
 	r, err := d.OpenRaft(hclog.NewNullLogger())
 	if err != nil {
 		return m, err
 	}
 	defer r.Close()
-	m.Ceiling = r.Ceiling.Lease()
+	m.MaxLease = r.Ceiling.Lease()
 	return m, m.readRaft(r)
 }
 
-func failUnless(ok bool, text string) error {
-	if ok {
-		return nil
-	}
-	return errors.New(text)
-}
-
-func (m *memories) readRaft(r *Raft) (err error) {
-	if m.Term, err = r.Stable.GetUint64([]byte(keyTerm)); err != nil {
+func (m *persisted) readRaft(r *Raft) (err error) {
+	m.Term, err = r.Stable.GetUint64([]byte(keyTerm))
+	if err != nil {
 		return err
 	}
-	if m.VoteTerm, err = r.Stable.GetUint64([]byte(keyVoteTerm)); err != nil {
+	m.VoteTerm, err = r.Stable.GetUint64([]byte(keyVoteTerm))
+	if err != nil {
 		return err
 	}
 	vote, err := r.Stable.Get([]byte(keyCandidate))
@@ -106,10 +105,13 @@ func (m *memories) readRaft(r *Raft) (err error) {
 	return m.readSnapshot(r)
 }
 
-func (m *memories) readSnapshot(r *Raft) error {
+func (m *persisted) readSnapshot(r *Raft) error {
 	list, err := r.Snapshots.List()
-	if err != nil || len(list) == 0 {
-		return errors.Join(err, failUnless(len(list) > 0, "no snapshot"))
+	if err != nil {
+		return err
+	}
+	if len(list) == 0 {
+		return errors.New("no snapshot")
 	}
 	meta, content, err := r.Snapshots.Open(list[0].ID)
 	if err != nil {
@@ -120,7 +122,7 @@ func (m *memories) readSnapshot(r *Raft) error {
 	return err
 }
 
-// copyDir makes a copy to damage.
+// copyDir returns a copy of a directory. The copy of an open directory is what a kill would leave behind.
 func copyDir(t *testing.T, from string) string {
 	t.Helper()
 	to := t.TempDir()
@@ -140,23 +142,26 @@ func files(t *testing.T, path string) (names []string) {
 	return names
 }
 
-// judge starts from a damaged directory. It may remember everything, the older of two snapshots instead of the newer
-// one included, since the log has the rest; or refuse, and then say which file and what to do.
-func judge(t *testing.T, what, path, file string, want memories) (refused bool) {
+// checkDamagedStart opens a directory in which file is damaged, and reports whether that failed. A failure must name
+// the file and the remedy. A success must yield all data, though possibly with the older snapshot, since the log has
+// the rest.
+func checkDamagedStart(t *testing.T, what, path, file string, want persisted) (refused bool) {
 	t.Helper()
-	got, err := remember(path)
+	got, err := readDir(path)
 	if err == nil {
 		older := want
 		older.Snapshot = strings.ReplaceAll(want.Snapshot, "90", "50")
 		if d := cmp.Diff(want, got); d != "" && !cmp.Equal(older, got) {
-			t.Errorf("%s: silently (-want +got):\n%s", what, d)
+			t.Errorf("%s: data was lost silently (-want +got):\n%s", what, d)
 		}
 		return false
 	}
-	named := strings.Contains(err.Error(), filepath.Join(path, file)) || strings.Contains(err.Error(), filepath.Join(path, filepath.Dir(file)))
-	remedied := strings.Contains(err.Error(), "vipctl remove") || errors.Is(err, ErrNewerVersion)
-	if !named && !errors.Is(err, ErrNewerVersion) || !remedied {
-		t.Errorf("%s: the error does not name the file or what to do: %v", what, err)
+	text := err.Error()
+	namesFile := strings.Contains(text, filepath.Join(path, file)) ||
+		strings.Contains(text, filepath.Join(path, filepath.Dir(file)))
+	namesRemedy := strings.Contains(text, "vipctl remove")
+	if !errors.Is(err, ErrNewerVersion) && (!namesFile || !namesRemedy) {
+		t.Errorf("%s: the error does not name the file and the remedy: %v", what, err)
 	}
 	return true
 }

@@ -35,11 +35,11 @@ func diff(t testing.TB, what string, want, got any) {
 	}
 }
 
-// smallDisk mounts a file system of the given size.
-func smallDisk(t *testing.T, bytes string) string {
+// smallDisk mounts a tmpfs of the given size, such as "4m", and returns its path.
+func smallDisk(t *testing.T, size string) string {
 	t.Helper()
 	dir := t.TempDir()
-	need.OK(t, unix.Mount("vipd-test", dir, "tmpfs", 0, "mode=0700,size="+bytes))
+	need.OK(t, unix.Mount("vipd-test", dir, "tmpfs", 0, "mode=0700,size="+size))
 	t.Cleanup(func() {
 		if err := unix.Unmount(dir, unix.MNT_DETACH); err != nil {
 			t.Errorf("unmount %s: %v", dir, err)
@@ -48,7 +48,7 @@ func smallDisk(t *testing.T, bytes string) string {
 	return dir
 }
 
-// fill leaves no space in the file system that dir is on, and returns what undoes it.
+// fill uses up the free space of dir's file system, and returns a function that frees it again.
 func fill(t *testing.T, dir string) (undo func()) {
 	t.Helper()
 	name := filepath.Join(dir, "ballast")

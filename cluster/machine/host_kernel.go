@@ -61,16 +61,20 @@ func (k hostKernel) OpenAnnouncer(permit, shared func(netip.Addr) bool) Announce
 	return announce.New(announce.Options{Logger: k.log, Permit: permit, Shared: shared})
 }
 
-func (hostKernel) Probe(ctx context.Context, name string, ips []netip.Addr, members []net.HardwareAddr) (map[netip.Addr]net.HardwareAddr, error) {
+func (hostKernel) Probe(
+	ctx context.Context, name string, ips []netip.Addr, members []net.HardwareAddr,
+) (map[netip.Addr]net.HardwareAddr, error) {
 	return announce.Probe(ctx, name, ips, members)
 }
 
-func (hostKernel) Resolve(ctx context.Context, name string, ips []netip.Addr, virtual map[netip.Addr]bool, wait time.Duration) (map[netip.Addr]net.HardwareAddr, error) {
+func (hostKernel) Resolve(
+	ctx context.Context, name string, ips []netip.Addr, virtual map[netip.Addr]bool, wait time.Duration,
+) (map[netip.Addr]net.HardwareAddr, error) {
 	return announce.Resolve(ctx, name, ips, virtual, wait)
 }
 
 func (hostKernel) Ping(ctx context.Context, name string, ip netip.Addr, wait time.Duration) error {
-	if here, err := vip.HasAddress(ip); here || err != nil {
+	if isLocal, err := vip.HasAddress(ip); isLocal || err != nil {
 		return errors.Join(err, errors.New("this host has the address itself"))
 	}
 	e, err := NewEchoes(ctx, ip, name, 0)
@@ -92,5 +96,8 @@ func (hostKernel) SetRoutes(routes []iproute.Route, rules []iproute.Rule) (vip.R
 func (hostKernel) ResetConnections(addresses []vip.Address) (int, error) {
 	return vip.ResetConnections(addresses)
 }
+
+// Neighbors implements Kernel.
+func (hostKernel) Neighbors(name string) ([]netip.Addr, error) { return neighbors(name) }
 
 func (hostKernel) RemoveVirtualMACs() ([]string, error) { return vrrp.RemoveVMACs() }
