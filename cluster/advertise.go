@@ -29,7 +29,7 @@ func (n *Node) followAdvertised(ctx context.Context) {
 }
 
 func (n *Node) checkAdvertised(ctx context.Context) {
-	if err := n.lookUp(ctx); err != nil && ctx.Err() == nil {
+	if err := n.resolveAdvertised(ctx); err != nil && ctx.Err() == nil {
 		n.options.Logger.Warn("cannot resolve the advertised address; keeping the previous one", "error", err)
 	}
 }
@@ -37,7 +37,7 @@ func (n *Node) checkAdvertised(ctx context.Context) {
 // awaitAdvertised waits until the name in `advertise` resolves.
 func (n *Node) awaitAdvertised(ctx context.Context, progress api.Progress) error {
 	for n.options.Advertise != "" {
-		err := n.lookUp(ctx)
+		err := n.resolveAdvertised(ctx)
 		if err == nil {
 			return nil
 		}
@@ -49,8 +49,8 @@ func (n *Node) awaitAdvertised(ctx context.Context, progress api.Progress) error
 	return nil
 }
 
-// lookUp resolves `advertise`, and moves the member if the address has changed.
-func (n *Node) lookUp(ctx context.Context) error {
+// resolveAdvertised resolves `advertise`, and moves the member if the address has changed.
+func (n *Node) resolveAdvertised(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
 	host, text, err := net.SplitHostPort(n.options.Advertise)

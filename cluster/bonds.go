@@ -115,7 +115,7 @@ func awaitRenewal(ctx context.Context, m *member.Member, timeout time.Duration) 
 	renewed := m.Clock.Now().Add(m.View().Profile.Lease)
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	for m.Keeper.Status().Expiry.Before(renewed) {
+	for m.Lease.Status().Expiry.Before(renewed) {
 		if !loop.Sleep(ctx, renewalPollInterval) {
 			return fmt.Errorf("this node lost quorum for %v after the change, so the change was undone; "+
 				"the node file still contains it, but a restart of vipd will not apply it; "+

@@ -88,7 +88,7 @@ func (n *Node) bootstrapStep(ctx context.Context) (waits string, err error) {
 	if err != nil {
 		return "", err
 	}
-	responses := port.Ask(ctx)
+	responses := port.Query(ctx)
 	d := membership.DecideBootstrap(port.At.Addr(), c.Hosts, responses)
 	ctx, cancel := context.WithTimeout(ctx, bootstrapTimeout)
 	defer cancel()
@@ -98,7 +98,7 @@ func (n *Node) bootstrapStep(ctx context.Context) (waits string, err error) {
 		waits = "cluster " + d.Join + " to admit this node"
 		n.noteBootstrapping(slog.LevelInfo, waits)
 		err = n.joinListed(ctx, c, d.Join, responses, progress)
-	case d.Found:
+	case d.Create:
 		waits = "the new cluster's first lease"
 		n.noteBootstrapping(slog.LevelInfo, waits)
 		_, err = n.create(ctx, c.Secret, state.LAN, progress)

@@ -33,10 +33,10 @@ type Node struct {
 	options      Options
 	admin        *admin.Server
 
-	mu       loop.Mutex
-	life     context.Context   // the members' parent context, which outlasts the context of Run
-	err      chan error        // receives the error that ends Run
-	inactive *storage.Identity // the identity of an inactive node: superseded, or in recovery mode
+	mu        loop.Mutex
+	memberCtx context.Context   // the members' parent context, which outlasts the context of Run
+	err       chan error        // receives the error that ends Run
+	inactive  *storage.Identity // the identity of an inactive node: superseded, or in recovery mode
 	// joinAttempt is a random ID that accompanies a join token, so that only this host can retry a failed join with
 	// it.
 	joinAttempt string
@@ -88,7 +88,7 @@ func (n *Node) Run(ctx context.Context) error {
 	}
 	serving, stopServing := context.WithCancel(context.WithoutCancel(ctx))
 	served := make(chan error, 1)
-	n.life = context.WithoutCancel(ctx)
+	n.memberCtx = context.WithoutCancel(ctx)
 	if err := n.start(); err != nil {
 		stopServing()
 		return errors.Join(n.adviseIfUnreadable(err), listener.Close())

@@ -31,56 +31,56 @@ type addressFollower struct {
 	IsVirtual func(netip.Addr) bool // whether an address belongs to a group, as far as is known
 	MoveTo    func(netip.Addr)      // called when the node has to move to another address
 
-	mu  sync.Mutex
-	now address
+	mu      sync.Mutex
+	current address
 }
 
 // Find determines the address at startup: the one in the node file, or else the previous one if the host still has it.
 // Any other address might be a virtual IP that the previous process left behind.
 func (f *addressFollower) Find(named, former netip.Addr) (netip.Addr, error) {
-	f.now = address{named: named.IsValid(), at: named} // nothing else uses f yet
-	if !f.now.named {
-		f.now.at = former
+	f.current = address{named: named.IsValid(), at: named} // nothing else uses f yet
+	if !f.current.named {
+		f.current.at = former
 	}
-	if _, err := f.look(); err != nil {
+	if _, err := f.poll(); err != nil {
 		return netip.Addr{}, err
 	}
 	if w := f.Waiting(); w != nil {
 		f.Log.Warn("waiting for "+w.For, "remedy", remedy)
 	}
-	return f.now.at, nil
+	return f.current.at, nil
 }
 
 // Waiting describes the address that the host lacks. It returns nil if the host has it.
 func (f *addressFollower) Waiting() *api.Waiting {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.now.waiting()
+	return f.current.waiting()
 }
 
-// look checks the host's addresses, and returns the one to move to, if any.
-func (f *addressFollower) look() (moveTo netip.Addr, err error) {
+// poll checks the host's addresses, and returns the one to move to, if any.
+func (f *addressFollower) poll() (moveTo netip.Addr, err error) {
 	has := false
-	if f.now.at.IsValid() {
-		if has, err = f.Network.HasAddress(f.now.at); err != nil {
+	if f.current.at.IsValid() {
+		if has, err = f.Network.HasAddress(f.current.at); err != nil {
 			return moveTo, err
 		}
 	}
 	var byRoute netip.Addr
-	if !has && !f.now.named {
+	if !has && !f.current.named {
 		if byRoute, err = f.Network.DefaultAddress(f.IsVirtual); err != nil {
 			return moveTo, err
 		}
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.now.observe(time.Now(), has, byRoute), nil
+	return f.current.observe(time.Now(), has, byRoute), nil
 }
 
 // Run watches the address until ctx ends.
 func (f *addressFollower) Run(ctx context.Context) {
-	searches := func() bool { return !f.now.missing.IsZero() && !f.now.named }
-	isRelevant := func(ip netip.Addr, added bool) bool { return ip == f.now.at || (added && searches()) }
+	searches := func() bool { return !f.current.missing.IsZero() && !f.current.named }
+	isRelevant := func(ip netip.Addr, added bool) bool { return ip == f.current.at || (added && searches()) }
 	for {
 		err := f.Network.WatchAddresses(ctx, isRelevant, func() time.Duration {
 			f.check()
@@ -100,20 +100,20 @@ func (f *addressFollower) Run(ctx context.Context) {
 }
 
 func (f *addressFollower) check() {
-	before := f.now
-	moveTo, err := f.look()
+	before := f.current
+	moveTo, err := f.poll()
 	switch {
 	case err != nil:
 		f.Log.Warn("cannot determine this host's address", "error", err)
 	case moveTo.IsValid():
 		f.Log.Warn("the host's address has changed; moving this node to it", "address", moveTo, "before", before.at)
 		f.MoveTo(moveTo)
-	case before.missing.IsZero() && !f.now.missing.IsZero():
+	case before.missing.IsZero() && !f.current.missing.IsZero():
 		f.Log.Error("this host lost the address at which the other nodes reach it",
 			"address", before.at, "remedy", remedy)
-	case !before.missing.IsZero() && f.now.missing.IsZero():
+	case !before.missing.IsZero() && f.current.missing.IsZero():
 		f.Log.Info("this host has its address",
-			"address", f.now.at, "after", time.Since(before.missing).Round(time.Millisecond))
+			"address", f.current.at, "after", time.Since(before.missing).Round(time.Millisecond))
 	}
 }
 

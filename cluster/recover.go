@@ -122,7 +122,7 @@ func (n *Node) survivor() (s survivor, err error) {
 	}
 	s.base.State, s.base.Position, err = s.member.Raft.StateAtLogEnd()
 	s.status = membership.RecoveryStatusOf(s.member.Raft)
-	s.maxLease = s.member.Stores.Ceiling.Lease()
+	s.maxLease = s.member.Stores.Voter.MaxLease()
 	return s, err
 }
 
@@ -182,7 +182,7 @@ func (n *Node) writeRecovery(
 	self survivor, replacement *membership.RecoveryBase, plan api.RecoverResult, by string,
 ) error {
 	// The lost voters may have granted more than this one remembers. Without its saved state, it waits after the start.
-	if err := n.options.Memory.Save(nil); err != nil {
+	if err := n.options.RuntimeStore.Save(nil); err != nil {
 		return err
 	}
 	id, _, err := n.options.Dir.Identity()

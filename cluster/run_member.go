@@ -14,9 +14,9 @@ import (
 // running is a member that has been started.
 type running struct {
 	*member.Member
-	end  context.CancelFunc
-	done chan struct{} // closed when Run and Close have returned
-	err  error         // the errors of Run and Close; valid once done is closed
+	cancel context.CancelFunc
+	done   chan struct{} // closed when Run and Close have returned
+	err    error         // the errors of Run and Close; valid once done is closed
 }
 
 // resume starts the member that the data directory belongs to, if any. The caller holds mu.
@@ -100,8 +100,8 @@ func (n *Node) isVirtual(ip netip.Addr) bool {
 
 // launch runs a member. The caller holds mu.
 func (n *Node) launch(m *member.Member) {
-	ctx, end := context.WithCancel(n.life)
-	r := &running{Member: m, end: end, done: make(chan struct{})}
+	ctx, cancel := context.WithCancel(n.memberCtx)
+	r := &running{Member: m, cancel: cancel, done: make(chan struct{})}
 	n.member.Store(r)
 	go func() {
 		err := m.Run(ctx)
@@ -118,7 +118,7 @@ func (r *running) stop() error {
 	if r == nil {
 		return nil
 	}
-	r.end()
+	r.cancel()
 	<-r.done
 	return r.err
 }
@@ -194,7 +194,7 @@ func (n *Node) abandon() error {
 func (n *Node) stopMember() error {
 	r := n.member.Swap(nil)
 	if r != nil {
-		r.Keeper.ExtendUntil(0)
+		r.Lease.ExtendUntil(0)
 	}
 	return r.stop()
 }

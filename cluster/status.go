@@ -45,7 +45,7 @@ func (n *Node) Idle() time.Duration {
 	if m == nil {
 		return 0
 	}
-	return m.Clock.Now().Sub(m.Keeper.LastTick())
+	return m.Clock.Now().Sub(m.Lease.LastTick())
 }
 
 // waiting returns what this node lacks before it can take part.

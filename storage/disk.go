@@ -145,7 +145,7 @@ func (d *timedDisk) WriteTime() time.Duration {
 }
 
 // MinFreeSpace is the free space, in bytes, that a data directory needs for Raft's log, its snapshots and a reserve.
-const LeastFree = 200 << 20
+const MinFreeSpace = 200 << 20
 
 // FreeSpace returns the bytes available on a directory's file system.
 func FreeSpace(dir string) (uint64, error) {

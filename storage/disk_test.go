@@ -93,7 +93,7 @@ func TestFirstWriteErrorIsKept(t *testing.T) {
 	check(t, err)
 	first := errors.New("first")
 	for _, err := range []error{first, errors.New("second")} {
-		if got := r.writes.fail(err); !errors.Is(got, err) {
+		if got := r.writeGuard.fail(err); !errors.Is(got, err) {
 			t.Errorf("fail(%v) = %v", err, got)
 		}
 	}

@@ -14,7 +14,7 @@ func memberDir(t *testing.T) string {
 	d := open(t, path)
 	r := openStores(t, d)
 	check(t, d.SaveIdentity(exampleIdentity()))
-	check(t, r.Ceiling.Set(time.Second))
+	check(t, r.Voter.SetMaxLease(time.Second))
 	check(t, r.Stable.SetUint64([]byte("CurrentTerm"), 3))
 	check(t, r.Close())
 	check(t, d.Close())
@@ -30,7 +30,7 @@ func requireForgotten(t *testing.T, d *Dir, old string) {
 	if r.HasState() {
 		t.Error("Raft has state")
 	}
-	diff(t, "MaxLease", time.Duration(0), r.Ceiling.Lease())
+	diff(t, "MaxLease", time.Duration(0), r.Voter.MaxLease())
 	if d.DataDirID() == old {
 		t.Error("DataDirID has not changed")
 	}

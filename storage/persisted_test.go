@@ -36,7 +36,7 @@ func voterDir(t *testing.T) string {
 	d := open(t, path)
 	r := openStores(t, d)
 	check(t, d.SaveIdentity(exampleIdentity()))
-	check(t, r.Ceiling.Set(3*time.Second))
+	check(t, r.Voter.SetMaxLease(3*time.Second))
 	check(t, r.Stable.SetUint64([]byte(keyTerm), 3))
 	for i := uint64(1); i <= 120; i++ {
 		check(t, r.Logs.StoreLog(&raft.Log{Index: i, Term: 3, Data: bytes.Repeat([]byte{byte(i)}, 100)}))
@@ -72,7 +72,7 @@ func readDir(path string) (m persisted, err error) {
 		return m, err
 	}
 	defer r.Close()
-	m.MaxLease = r.Ceiling.Lease()
+	m.MaxLease = r.Voter.MaxLease()
 	return m, m.readRaft(r)
 }
 

@@ -118,7 +118,7 @@ func summarize(t *testing.T, path string) (r summary) {
 	check(t, err)
 	stores := openStores(t, d)
 	r = summary{
-		DataDirID: d.DataDirID(), Cluster: id.ClusterID, MaxLease: stores.Ceiling.Lease(), Guard: guard.Index, Hold: hold,
+		DataDirID: d.DataDirID(), Cluster: id.ClusterID, MaxLease: stores.Voter.MaxLease(), Guard: guard.Index, Hold: hold,
 	}
 	r.Term, _ = stores.Stable.GetUint64([]byte(keyTerm))
 	candidate, _ := stores.Stable.Get([]byte(keyCandidate))
@@ -157,7 +157,7 @@ func TestPowerLoss(t *testing.T) {
 	want.Guard = 7
 	survives("a guard", d.SaveGuard(Guard{Index: 7}))
 	want.MaxLease = time.Second
-	survives("a maximum lease", stores.Ceiling.Set(time.Second))
+	survives("a maximum lease", stores.Voter.SetMaxLease(time.Second))
 	for range 30 { // enough to grow the file
 		want.Last++
 		check(t, stores.Logs.StoreLog(&raft.Log{Index: want.Last, Term: 3, Data: make([]byte, 100_000)}))
@@ -195,7 +195,7 @@ func TestPowerLossAfterKill(t *testing.T) {
 	disk.dead = true
 	id := exampleIdentity()
 	id.ClusterID = "another"
-	check(t, errors.Join(d.SaveIdentity(id), stores.Ceiling.Set(time.Second), stores.Close(), d.Close()))
+	check(t, errors.Join(d.SaveIdentity(id), stores.Voter.SetMaxLease(time.Second), stores.Close(), d.Close()))
 
 	disk.dead = false
 	f, err := os.Open(filepath.Join(path, "identity")) // The content was synced, but the rename was not.
@@ -206,5 +206,5 @@ func TestPowerLossAfterKill(t *testing.T) {
 	read, _, err := d.Identity()
 	check(t, err)
 	diff(t, "cluster ID", read.ClusterID, summarize(t, disk.afterPowerLoss()).Cluster)
-	diff(t, "maximum lease", openStores(t, d).Ceiling.Lease(), summarize(t, disk.afterPowerLoss()).MaxLease)
+	diff(t, "maximum lease", openStores(t, d).Voter.MaxLease(), summarize(t, disk.afterPowerLoss()).MaxLease)
 }

@@ -16,8 +16,8 @@ type Raft struct {
 	Logs      raft.LogStore
 	Stable    raft.StableStore
 	Snapshots raft.SnapshotStore
-	Ceiling   *voterFile // holds the longest lease that this voter grants
-	*writes
+	Voter     *voterFile // holds the longest lease that this voter grants
+	*writeGuard
 	*timedDisk
 
 	log    *logStore
@@ -27,7 +27,7 @@ type Raft struct {
 // OpenRaft opens Raft's stores, and creates the log if the node has not joined a cluster. It fails with ErrDamaged,
 // naming the file, if data was lost. A damaged snapshot is merely removed if an older one and the log cover it.
 func (d *Dir) OpenRaft(logger hclog.Logger) (*Raft, error) {
-	r := &Raft{timedDisk: d.disk, writes: newWrites(d.path)}
+	r := &Raft{timedDisk: d.disk, writeGuard: newWriteGuard(d.path)}
 	if err := r.open(d, logger); err != nil {
 		return nil, advise(fmt.Errorf("open Raft's stores: %w", errors.Join(err, r.closeFiles())), d.path)
 	}
@@ -38,11 +38,11 @@ func (r *Raft) open(d *Dir, logger hclog.Logger) (err error) {
 	if err := os.MkdirAll(d.file("raft"), 0o700); err != nil {
 		return err
 	}
-	r.Ceiling, err = openVoterFile(d.disk, d.file("voter"))
+	r.Voter, err = openVoterFile(d.disk, d.file("voter"))
 	if err != nil {
 		return err
 	}
-	r.log, err = d.openLog(r.Ceiling, r.writes)
+	r.log, err = d.openLog(r.Voter, r.writeGuard)
 	if err != nil {
 		return err
 	}
@@ -54,28 +54,28 @@ func (r *Raft) open(d *Dir, logger hclog.Logger) (err error) {
 		return err
 	}
 	r.Logs = r.log
-	r.Stable = &termAndVote{voter: r.Ceiling, writes: r.writes}
+	r.Stable = &termAndVote{voter: r.Voter, writes: r.writeGuard}
 	r.Snapshots = snapshots
 	return errors.Join(syncDir(d.disk, d.file("raft")), syncDir(d.disk, d.path))
 }
 
 // HasState reports whether Raft has run on these stores before. It writes a term before anything else.
-func (r *Raft) HasState() bool { return r.Ceiling.state.Load().Term > 0 }
+func (r *Raft) HasState() bool { return r.Voter.state.Load().Term > 0 }
 
 // NearlyFull reports whether the data directory has less than MinFreeSpace left.
 func (r *Raft) NearlyFull() bool {
-	free, err := FreeSpace(r.writes.dir)
-	return err == nil && free < LeastFree
+	free, err := FreeSpace(r.writeGuard.dir)
+	return err == nil && free < MinFreeSpace
 }
 
 // MarkDiverged records that the cluster has committed other entries than this log contains. All later writes fail with
 // the returned error, which wraps ErrDamaged.
-func (r *Raft) MarkDiverged(why error) error { return r.writes.fail(diverged(r.log.path, why)) }
+func (r *Raft) MarkDiverged(why error) error { return r.writeGuard.fail(diverged(r.log.path, why)) }
 
 // CheckDisk starts a small write in the background, so that a hanging or failed disk is noticed.
 func (r *Raft) CheckDisk() {
 	r.checks.Go(func() {
-		_ = r.writes.do("check the disk", func() error { return r.Ceiling.change(nil) }) // Failed reports the error.
+		_ = r.writeGuard.do("check the disk", func() error { return r.Voter.change(nil) }) // Failed reports the error.
 	})
 }
 
@@ -90,7 +90,7 @@ func (r *Raft) TestWrite() error {
 	if err := errors.Join(err, log.Close()); err != nil {
 		return err
 	}
-	if err := r.Ceiling.change(nil); err != nil {
+	if err := r.Voter.change(nil); err != nil {
 		return err
 	}
 	scratch := temporary(r.log.path) + ".test"
@@ -103,7 +103,7 @@ func (r *Raft) Close() error {
 	r.checks.Wait()
 	var err error
 	if r.Err() == nil {
-		err = r.Ceiling.change(nil) // records the log's end
+		err = r.Voter.change(nil) // records the log's end
 	}
 	if err := errors.Join(err, r.closeFiles()); err != nil {
 		return fmt.Errorf("close Raft's stores: %w", err)
@@ -116,8 +116,8 @@ func (r *Raft) closeFiles() (err error) {
 	if r.log != nil {
 		err = r.log.bolt.Close()
 	}
-	if r.Ceiling != nil {
-		err = errors.Join(err, r.Ceiling.close())
+	if r.Voter != nil {
+		err = errors.Join(err, r.Voter.close())
 	}
 	return err
 }

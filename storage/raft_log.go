@@ -24,7 +24,7 @@ type logStore struct {
 	path   string
 	disk   *timedDisk
 	voter  *voterFile
-	writes *writes
+	writes *writeGuard
 	write  diskLock // serializes writers
 	span   atomic.Pointer[span]
 }

@@ -23,7 +23,7 @@ const (
 // goroutine of its own, where the panic cannot be recovered. Reading and rewriting the entries avoids that.
 //
 // The log is created before the identity, so a missing log is damage if the node has an identity.
-func (d *Dir) openLog(voter *voterFile, writes *writes) (*logStore, error) {
+func (d *Dir) openLog(voter *voterFile, writes *writeGuard) (*logStore, error) {
 	path := filepath.Join(d.file("raft"), "raft.db")
 	var logs []*raft.Log
 	if exists(path) || exists(d.file("identity")) {

@@ -22,19 +22,19 @@ const (
 
 // voterState is what a voter must never forget. Otherwise it could help to elect two leaders, or cause split brain.
 type voterState struct {
-	Sequence  uint64        `json:"sequence"`            // increases with each write; the highest one is current
-	Term      uint64        `json:"term"`                // Raft's current term
-	VoteTerm  uint64        `json:"vote_term"`           // the term of the last vote
-	Candidate []byte        `json:"candidate,omitempty"` // the node that got that vote
-	Lease     time.Duration `json:"lease"`               // see voterFile.MaxLease
-	LogEnd    uint64        `json:"log_end"`             // Raft's log reaches at least to this entry
-	Opened    uint64        `json:"opened,omitempty"`    // how often the file was opened
-	Answered  Answered      `json:"last_quorum,omitzero"`
+	Sequence   uint64        `json:"sequence"`            // increases with each write; the highest one is current
+	Term       uint64        `json:"term"`                // Raft's current term
+	VoteTerm   uint64        `json:"vote_term"`           // the term of the last vote
+	Candidate  []byte        `json:"candidate,omitempty"` // the node that got that vote
+	MaxLease   time.Duration `json:"lease"`               // see voterFile.MaxLease
+	LogEnd     uint64        `json:"log_end"`             // Raft's log reaches at least to this entry
+	Opened     uint64        `json:"opened,omitempty"`    // how often the file was opened
+	LastQuorum LastQuorum    `json:"last_quorum,omitzero"`
 }
 
 // LastQuorum records when this node last had a quorum, by its wall clock, and in which boot. It is saved only along
 // with other writes, so it may be a few seconds early after a power loss. Only the history uses it.
-type Answered struct {
+type LastQuorum struct {
 	At   time.Time `json:"at"`
 	Boot string    `json:"boot"`
 }
@@ -82,8 +82,8 @@ type voterFile struct {
 	logEnd atomic.Uint64 // the end of Raft's log
 	write  diskLock      // serializes writers
 
-	answered atomic.Pointer[Answered]
-	state    atomic.Pointer[voterState]
+	lastQuorum atomic.Pointer[LastQuorum]
+	state      atomic.Pointer[voterState]
 }
 
 // createVoterFile writes the state of a new voter, unless the file exists.
@@ -118,7 +118,7 @@ func openVoterFile(disk *timedDisk, path string) (*voterFile, error) {
 	}
 	v := &voterFile{disk: disk, write: newDiskLock(), file: f}
 	v.logEnd.Store(s.LogEnd)
-	v.answered.Store(&s.Answered)
+	v.lastQuorum.Store(&s.LastQuorum)
 	v.state.Store(&s)
 	if err := v.change(func(s *voterState) { s.Opened++ }); err != nil {
 		return nil, errors.Join(err, f.Close())
@@ -137,7 +137,7 @@ func (v *voterFile) change(change func(*voterState)) error {
 	}
 	next.Sequence++
 	next.LogEnd = v.logEnd.Load()
-	next.Answered = *v.answered.Load()
+	next.LastQuorum = *v.lastQuorum.Load()
 	slot, err := next.marshal()
 	if err != nil {
 		return fmt.Errorf("write %s: %w", v.file.Name(), err)
@@ -157,7 +157,7 @@ func (v *voterFile) change(change func(*voterState)) error {
 
 // MaxLease returns the longest lease that this voter grants. It also covers every earlier grant that may not have
 // expired.
-func (v *voterFile) Lease() time.Duration { return v.state.Load().Lease }
+func (v *voterFile) MaxLease() time.Duration { return v.state.Load().MaxLease }
 
 // Opened returns how often the stores have been opened, so that a process can tell whether another ran since its
 // predecessor.
@@ -165,19 +165,19 @@ func (v *voterFile) Opened() uint64 { return v.state.Load().Opened }
 
 // SetMaxLease durably records the longest lease that this voter grants from now on. After an error, the disk may have
 // either value.
-func (v *voterFile) Set(lease time.Duration) error {
-	return v.change(func(s *voterState) { s.Lease = lease })
+func (v *voterFile) SetMaxLease(lease time.Duration) error {
+	return v.change(func(s *voterState) { s.MaxLease = lease })
 }
 
 // LastQuorum returns the last value passed to SetLastQuorum, or the one on disk at startup.
-func (v *voterFile) Answered() Answered { return *v.answered.Load() }
+func (v *voterFile) LastQuorum() LastQuorum { return *v.lastQuorum.Load() }
 
 // SetLastQuorum records that this node has a quorum now. The value is saved with the next write.
-func (v *voterFile) SetAnswered(now Answered) { v.answered.Store(&now) }
+func (v *voterFile) SetLastQuorum(now LastQuorum) { v.lastQuorum.Store(&now) }
 
 // IsBehind reports whether the LastQuorum on disk is at least the given time older than the current one.
 func (v *voterFile) IsBehind(by time.Duration) bool {
-	return v.Answered().At.Sub(v.state.Load().Answered.At) >= by
+	return v.LastQuorum().At.Sub(v.state.Load().LastQuorum.At) >= by
 }
 
 func (v *voterFile) close() error {
@@ -196,7 +196,7 @@ const (
 // termAndVote implements raft.StableStore with the voter file.
 type termAndVote struct {
 	voter  *voterFile
-	writes *writes
+	writes *writeGuard
 	// voteTerm is buffered until Raft sets the candidate, which it always does next, so that a vote takes one sync.
 	voteTerm atomic.Uint64
 }

@@ -14,16 +14,16 @@ func TestMaxLeaseSurvivesReopening(t *testing.T) {
 	path := t.TempDir()
 	d := open(t, path)
 	r := openStores(t, d)
-	c := r.Ceiling
-	diff(t, "initial MaxLease", time.Duration(0), c.Lease())
+	c := r.Voter
+	diff(t, "initial MaxLease", time.Duration(0), c.MaxLease())
 	for _, lease := range []time.Duration{time.Second, 3*time.Second + 1, 280 * time.Millisecond} {
-		check(t, c.Set(lease))
-		diff(t, "MaxLease", lease, c.Lease())
-		diff(t, "MaxLease after a kill", lease, openStores(t, open(t, copyDir(t, path))).Ceiling.Lease())
+		check(t, c.SetMaxLease(lease))
+		diff(t, "MaxLease", lease, c.MaxLease())
+		diff(t, "MaxLease after a kill", lease, openStores(t, open(t, copyDir(t, path))).Voter.MaxLease())
 	}
 	check(t, errors.Join(r.Close(), d.Close()))
-	next := openStores(t, open(t, path)).Ceiling
-	diff(t, "MaxLease of the next process", 280*time.Millisecond, next.Lease())
+	next := openStores(t, open(t, path)).Voter
+	diff(t, "MaxLease of the next process", 280*time.Millisecond, next.MaxLease())
 	diff(t, "Opened", uint64(2), next.Opened())
 }
 
@@ -47,16 +47,16 @@ func TestMaxLeaseOnBrokenDisk(t *testing.T) {
 	path := t.TempDir()
 	d, err := OpenOn(disk, path)
 	check(t, err)
-	c := openStores(t, d).Ceiling
-	check(t, c.Set(time.Second))
+	c := openStores(t, d).Voter
+	check(t, c.SetMaxLease(time.Second))
 	disk.err = errors.New("no space left")
-	if err := c.Set(time.Minute); !errors.Is(err, disk.err) {
+	if err := c.SetMaxLease(time.Minute); !errors.Is(err, disk.err) {
 		t.Errorf("on a full disk: %v", err)
 	}
-	diff(t, "MaxLease", time.Second, c.Lease())
+	diff(t, "MaxLease", time.Second, c.MaxLease())
 	disk.err = nil
-	check(t, c.Set(time.Minute))
-	diff(t, "MaxLease after a kill", time.Minute, openStores(t, open(t, copyDir(t, path))).Ceiling.Lease())
+	check(t, c.SetMaxLease(time.Minute))
+	diff(t, "MaxLease after a kill", time.Minute, openStores(t, open(t, copyDir(t, path))).Voter.MaxLease())
 }
 
 // brokenDisk fails every SyncData while err is set.

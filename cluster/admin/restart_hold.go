@@ -31,7 +31,7 @@ func (m handler) RestartHold(
 		profile:    m.View().Profile,
 		fenced:     m.Options.Fence,
 		hasLease:   m.HasLease(),
-		catchingUp: m.Keeper.AdoptionPending(),
+		catchingUp: m.Lease.AdoptionPending(),
 	}
 	for group := range m.Routers.Routers() {
 		request.vrrpGroup = group
@@ -40,10 +40,10 @@ func (m handler) RestartHold(
 		return api.RestartHoldResult{}, err
 	}
 	until := m.Clock.Now().Add(r.Duration)
-	m.Keeper.ExtendUntil(until)
+	m.Lease.ExtendUntil(until)
 	progress(fmt.Sprintf("asking the voters for a lease of %v", r.Duration))
 	if err := m.awaitExtendedLease(ctx, r.Duration, until); err != nil {
-		m.Keeper.ExtendUntil(0)
+		m.Lease.ExtendUntil(0)
 		return api.RestartHoldResult{}, err
 	}
 	return api.RestartHoldResult{
@@ -93,7 +93,7 @@ func (m handler) awaitExtendedLease(ctx context.Context, duration time.Duration,
 	if err := m.Proposer.Commit(ctx, state.Command{ExtendLease: extend}); err != nil {
 		return fmt.Errorf("record the restart-hold: %w", err)
 	}
-	for m.Keeper.Status().Expiry.Before(until.Add(-holdSlack)) {
+	for m.Lease.Status().Expiry.Before(until.Add(-holdSlack)) {
 		if !m.HasLease() {
 			return errors.New("this node lost its quorum while extending the lease")
 		}

@@ -77,9 +77,9 @@ func (m handler) localFacts(view *state.State) snapshot.Local {
 		Name:             m.Self.Node,
 		Version:          m.Options.Version,
 		Cluster:          m.Identity.ClusterID,
-		Lease:            max(m.Keeper.Status().Expiry.Sub(now), 0),
+		Lease:            max(m.Lease.Status().Expiry.Sub(now), 0),
 		CatchingUp:       m.isCatchingUp(view),
-		ReceivesRenewals: m.Keeper.VoterLongerThan(view.Profile.Lease),
+		ReceivesRenewals: m.Lease.VoterLongerThan(view.Profile.Lease),
 		Fence:            &api.FenceCounters{Enforced: m.Options.Fence, Open: m.Fence.IsOpen()},
 		Commands:         &api.Commands{Version: version, MaxCommandVersion: state.CommandVersion, Behind: behind},
 		Secret:           m.secretStatus(view),
@@ -89,14 +89,14 @@ func (m handler) localFacts(view *state.State) snapshot.Local {
 	}
 	if local.Lease == 0 {
 		local.NoQuorumReason = m.noQuorumReason(view)
-		if lostAt := m.Keeper.Status().LastLoss.Since; lostAt != 0 {
+		if lostAt := m.Lease.Status().LastLoss.Since; lostAt != 0 {
 			local.QuorumLostAt = time.Now().Add(-now.Sub(lostAt))
 		}
 	}
 	if m.Membership.Removed.Load() {
 		local.Conditions = append(local.Conditions, condition.OfNode(condition.NodeRemoved, m.Self.Node, ""))
 	}
-	if m.Keeper.Status().Replaced {
+	if m.Lease.Status().Replaced {
 		local.Conditions = append(local.Conditions, condition.OfNode(condition.DuplicateNode, m.Self.Node, ""))
 	}
 	return local
@@ -106,7 +106,7 @@ func (m handler) localFacts(view *state.State) snapshot.Local {
 // live node. A node whose report is merely outstanding must not be taken for one that has failed.
 func (m handler) isCatchingUp(view *state.State) bool {
 	if !m.IsCurrent(view) {
-		return !m.Keeper.Status().Replaced
+		return !m.Lease.Status().Replaced
 	}
 	if m.Clock.Now().Sub(m.OpenedAt) > health.MaxReportAge {
 		return false
@@ -128,8 +128,8 @@ func (m handler) peers(view *state.State) map[string]snapshot.Peer {
 	for name := range view.Nodes {
 		peer := snapshot.Peer{
 			ReportIsCurrent: m.Reports.HeardWithin(name, health.MaxReportAge),
-			SinceRenewal:    m.Keeper.SinceLastRenewal(name),
-			RoundTrip:       m.Keeper.RoundTrip(name).Round(100 * time.Microsecond),
+			SinceRenewal:    m.Lease.SinceLastRenewal(name),
+			RoundTrip:       m.Lease.RoundTrip(name).Round(100 * time.Microsecond),
 			Version:         versions[name],
 		}
 		report, received := m.Reports.Of(name)

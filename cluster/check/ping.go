@@ -18,14 +18,14 @@ func pingRunner(p *state.PingCheck, timeout time.Duration) runFunc {
 		if err != nil {
 			return failed(err)
 		}
-		e, err := machine.NewEchoes(ctx, to, p.Interface, 0)
+		e, err := machine.NewPinger(ctx, to, p.Interface, 0)
 		if err != nil {
 			return failed(err)
 		}
 		defer e.Close()
 		defer context.AfterFunc(ctx, func() { e.Close() })()
 		wait := requestTimeout(timeout, p.Count)
-		return countReplies(p.Count, p.Answers, func(seq int) error { return requestError(e.Ask(seq, wait), wait) })
+		return countReplies(p.Count, p.Answers, func(seq int) error { return requestError(e.Ping(seq, wait), wait) })
 	}
 }
 

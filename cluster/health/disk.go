@@ -13,7 +13,7 @@ type Disk struct {
 	End         consensus.LogPosition `json:"end,omitzero"`
 	// Write is roughly how long a durable write takes.
 	Write time.Duration `json:"write,omitempty"`
-	// NearlyFull is set if less than storage.LeastFree is available.
+	// NearlyFull is set if less than storage.MinFreeSpace is available.
 	NearlyFull bool `json:"nearly_full,omitempty"`
 	// Hangs is set if a write has not returned for some seconds. The node applies no commands in the meantime.
 	Hangs bool `json:"hangs,omitempty"`

@@ -30,7 +30,7 @@ func TestUDPUnreachable(t *testing.T) {
 	}
 	clustertest.Diff(t, "gaps", []string{"b to a", "c to b"}, gaps)
 
-	lapsed, _ := view.Apply(view.Index+1, state.Command{Ended: &state.Ended{Processes: []state.Process{clustertest.RunOf("b")}}})
+	lapsed, _ := view.Apply(view.Index+1, state.Command{Ended: &state.Ended{Processes: []state.Process{clustertest.ProcessOf("b")}}})
 	clustertest.Diff(t, "b does not run by the log", "[c to b]", fmt.Sprint(r.UDPUnreachable(lapsed).List()))
 }
 

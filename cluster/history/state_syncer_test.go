@@ -49,7 +49,7 @@ func syncerOf(view *state.State, node *fakeNode) *StateSyncer {
 func TestDueCommand(t *testing.T) {
 	running := clustertest.Grow(t, clustertest.ClusterOf(t, "a", "b"), clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")))
 	extended := clustertest.Grow(t, running, state.Command{ExtendLease: &state.ExtendLease{Node: "a", Lease: time.Minute}})
-	stopped := clustertest.Grow(t, running, state.Command{Ended: &state.Ended{Processes: []state.Process{clustertest.RunOf("a")}}})
+	stopped := clustertest.Grow(t, running, state.Command{Ended: &state.Ended{Processes: []state.Process{clustertest.ProcessOf("a")}}})
 	nothing := func(*StateSyncer, *fakeNode) {}
 	tookOver := func(_ *StateSyncer, n *fakeNode) { n.unrecorded = clustertest.Give(running, "a", "web").Assign.Moves }
 	for _, tt := range []struct {

@@ -84,7 +84,7 @@ func TestDedupForgetsByTermAndAge(t *testing.T) {
 func TestOutdatedCommandIsNotAppended(t *testing.T) {
 	proposer := proposerOf("a", clustertest.RaftOfOne(t))
 	mustCommit(t, proposer.Raft, state.Command{Join: &state.Join{Node: clustertest.NodeNamed("b")}})
-	for _, cmd := range []state.Command{clustertest.Registering("b"), {RecordEvents: &state.RecordEvents{Node: "b", Seq: 1}}} {
+	for _, cmd := range []state.Command{clustertest.StartedCommand("b"), {RecordEvents: &state.RecordEvents{Node: "b", Seq: 1}}} {
 		want := outcome{Index: proposer.Raft.View().Index + 1}
 		for _, id := range []string{"1", "2"} {
 			got, err := proposer.Receive(t.Context(), proposal{Command: cmd, Term: proposer.Raft.Term(), ID: cmd.Name() + id})
@@ -92,7 +92,7 @@ func TestOutdatedCommandIsNotAppended(t *testing.T) {
 			clustertest.Diff(t, cmd.Name(), want, got)
 		}
 	}
-	before, behind := proposer.Raft.View().Index, clustertest.Registering("b")
+	before, behind := proposer.Raft.View().Index, clustertest.StartedCommand("b")
 	behind.Started.Incarnation = "another"
 	got, err := proposer.Receive(t.Context(), proposal{Command: behind, Term: proposer.Raft.Term(), ID: "3"})
 	if err != nil || got.Error == nil || !errors.Is(got.Error, state.ErrRunning) || proposer.Raft.View().Index != before {
@@ -108,7 +108,7 @@ func TestConcurrentRetriesAreAppendedOnce(t *testing.T) {
 	takeover := clustertest.Give(proposer.Raft.View(), "b", "web")
 	takeover.By, takeover.Assign.Moves[0].Reason = "b", state.Reason{Cause: state.NodeFailed, Node: "a"}
 	explanation := state.Command{Explain: &state.Explain{Why: state.Reason{Cause: state.NodePartitioned, Node: "a"}}}
-	for _, cmd := range []state.Command{clustertest.Registering("b"), {RecordEvents: &state.RecordEvents{Node: "b", Seq: 1}}, takeover, explanation} {
+	for _, cmd := range []state.Command{clustertest.StartedCommand("b"), {RecordEvents: &state.RecordEvents{Node: "b", Seq: 1}}, takeover, explanation} {
 		before := proposer.Raft.View().Index
 		var copies sync.WaitGroup
 		for i := range 20 {

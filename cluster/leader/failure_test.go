@@ -36,9 +36,9 @@ func TestFailedProcesses(t *testing.T) {
 		}
 		var want []state.Process
 		for _, name := range tt.want {
-			want = append(want, clustertest.RunOf(name))
+			want = append(want, clustertest.ProcessOf(name))
 		}
-		clustertest.Diff(t, tt.name, want, failedProcesses(view, clustertest.RunOf("a"), func(node string) time.Duration {
+		clustertest.Diff(t, tt.name, want, failedProcesses(view, clustertest.ProcessOf("a"), func(node string) time.Duration {
 			if node == "d" {
 				return tt.sinceRenewal
 			}

@@ -55,7 +55,7 @@ func TestGroupsOfFailedNode(t *testing.T) {
 		waits bool
 	}{"no successor": {alone, false}, "with a successor": {withSuccessor, true}} {
 		t.Run(name, func(t *testing.T) {
-			all := &healthyNodes{failed: []state.Process{clustertest.RunOf("b")}}
+			all := &healthyNodes{failed: []state.Process{clustertest.ProcessOf("b")}}
 			s, clock := newTestScheduler(clustertest.IdleRaft(t), all)
 			cmd, _ := s.decide(c.view)
 			if cmd == nil || cmd.Ended == nil {
@@ -86,7 +86,7 @@ func TestLeaderAssignsBeforeSuccessorsAfterRestart(t *testing.T) {
 	view := clustertest.ClusterOf(t, strings.Split("abcdefghijklmnopq", "")...)
 	view = clustertest.Grow(t, view, clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")))
 	view = clustertest.Grow(t, view, clustertest.Give(view, "b", "web"), state.Command{SetSuccessors: &state.SetSuccessors{Next: map[string][]string{"web": {"a"}}}},
-		state.Command{Ended: &state.Ended{Processes: []state.Process{clustertest.RunOf("b")}}})
+		state.Command{Ended: &state.Ended{Processes: []state.Process{clustertest.ProcessOf("b")}}})
 	s, clock := newTestScheduler(clustertest.IdleRaft(t), &healthyNodes{})
 	for began := clock.now; ; clock.now = clock.now.Add(10 * time.Millisecond) {
 		cmd, wait := s.decide(view)
@@ -103,7 +103,7 @@ func TestSuccessorsFollowChanges(t *testing.T) {
 	t.Parallel()
 	a := clustertest.RaftOfOne(t)
 	for _, name := range []string{"b", "c"} {
-		mustCommit(t, a, state.Command{Join: &state.Join{Node: clustertest.NodeNamed(name)}}, clustertest.Registering(name))
+		mustCommit(t, a, state.Command{Join: &state.Join{Node: clustertest.NodeNamed(name)}}, clustertest.StartedCommand(name))
 	}
 	g := clustertest.Group("web", "10.0.0.1/24")
 	g.Priorities = map[string]int{"a": 90, "b": 200}
@@ -137,7 +137,7 @@ func mustCommit(t testing.TB, raft *consensus.Node, commands ...state.Command) {
 func TestABurstIsOneDecision(t *testing.T) {
 	t.Parallel()
 	a := clustertest.RaftOfOne(t)
-	mustCommit(t, a, state.Command{Join: &state.Join{Node: clustertest.NodeNamed("b")}}, clustertest.Registering("b"))
+	mustCommit(t, a, state.Command{Join: &state.Join{Node: clustertest.NodeNamed("b")}}, clustertest.StartedCommand("b"))
 	var list []state.Group
 	for i := range 50 {
 		list = append(list, clustertest.Group(fmt.Sprintf("g%d", i), fmt.Sprintf("10.0.0.%d/24", i+1)))
@@ -199,16 +199,16 @@ func TestMembersThatFallSilentFlap(t *testing.T) {
 	s, clock := newTestScheduler(a, all)
 	holder := func() string { return a.View().Assignments["web"].Holder }
 	for range 2 {
-		mustCommit(t, a, clustertest.Registering("b"))
+		mustCommit(t, a, clustertest.StartedCommand("b"))
 		settle(t, s)
 		clustertest.Diff(t, "holder when b is there", "b", holder())
-		mustCommit(t, a, state.Command{Ended: &state.Ended{Processes: []state.Process{clustertest.RunOf("b")}, Failed: true}})
+		mustCommit(t, a, state.Command{Ended: &state.Ended{Processes: []state.Process{clustertest.ProcessOf("b")}, Failed: true}})
 		settle(t, s)
 		clock.now = clock.now.Add(orphanGrace)
 		settle(t, s)
 		clustertest.Diff(t, "holder when b is silent", "a", holder())
 	}
-	mustCommit(t, a, clustertest.Registering("b"))
+	mustCommit(t, a, clustertest.StartedCommand("b"))
 	settle(t, s)
 	clustertest.Diff(t, "holder when b is there again", "a", holder())
 	clustertest.Diff(t, "flaps", []string{"web"}, all.flaps)

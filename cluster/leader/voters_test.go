@@ -23,7 +23,7 @@ func TestVoterSelectionSetsTheVersion(t *testing.T) {
 	fatal := loop.NewFatal()
 	a, _ := clustertest.RaftNode(t, "a", true, func(o *consensus.Options) { o.Fatal = fatal })
 	clustertest.Eventually(t, "a leads", a.Leads)
-	result, err := a.Propose(t.Context(), clustertest.Founding("a"))
+	result, err := a.Propose(t.Context(), clustertest.InitCommand("a"))
 	clustertest.Check(t, errors.Join(err, result.Err))
 	before := a.View().Index
 	s := newTestSelection(a)
@@ -189,7 +189,7 @@ func TestVoterSelectionNoticesAbsentMembers(t *testing.T) {
 	s.observeMembers(gone, 1)
 	s.observeMembers(gone, 2)
 	clustertest.Diff(t, "absent", map[string]promise.Instant{"b": 1}, s.absentSince)
-	s.observeMembers(clustertest.Grow(t, gone, clustertest.Registering("b")), 3)
+	s.observeMembers(clustertest.Grow(t, gone, clustertest.StartedCommand("b")), 3)
 	clustertest.Diff(t, "members that are absent", 0, len(s.absentSince))
 }
 
@@ -205,7 +205,7 @@ func TestVoterIsReplacedAfterAWhile(t *testing.T) {
 
 // stopped returns the command that a node commits when its daemon stops.
 func stopped(name string) state.Command {
-	return state.Command{Ended: &state.Ended{Processes: []state.Process{clustertest.RunOf(name)}}}
+	return state.Command{Ended: &state.Ended{Processes: []state.Process{clustertest.ProcessOf(name)}}}
 }
 
 // newTestSelection returns the VoterSelection of node a.

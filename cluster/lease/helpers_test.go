@@ -161,16 +161,16 @@ func (f *fakeFence) Detach()               {}
 type fakeDisk struct {
 	maxLease  time.Duration
 	opened    uint64
-	lastLease storage.Answered
+	lastLease storage.LastQuorum
 	beforeSet func() error // if set, it runs first and may fail the write
 }
 
-func (d *fakeDisk) Lease() time.Duration           { return d.maxLease }
-func (d *fakeDisk) Opened() uint64                 { return d.opened }
-func (d *fakeDisk) Answered() storage.Answered     { return d.lastLease }
-func (d *fakeDisk) SetAnswered(a storage.Answered) { d.lastLease = a }
+func (d *fakeDisk) MaxLease() time.Duration            { return d.maxLease }
+func (d *fakeDisk) Opened() uint64                     { return d.opened }
+func (d *fakeDisk) LastQuorum() storage.LastQuorum     { return d.lastLease }
+func (d *fakeDisk) SetLastQuorum(a storage.LastQuorum) { d.lastLease = a }
 
-func (d *fakeDisk) Set(lease time.Duration) error {
+func (d *fakeDisk) SetMaxLease(lease time.Duration) error {
 	if d.beforeSet != nil {
 		if err := d.beforeSet(); err != nil {
 			return err

@@ -58,16 +58,16 @@ type Sender interface {
 
 // Disk is what a voter remembers across reboots.
 type Disk interface {
-	// Lease returns the longest lease that this voter may have granted.
-	Lease() time.Duration
-	// Set replaces that value and returns when it is durable.
-	Set(time.Duration) error
+	// MaxLease returns the longest lease that this voter may have granted.
+	MaxLease() time.Duration
+	// SetMaxLease replaces that value and returns when it is durable.
+	SetMaxLease(time.Duration) error
 	// Opened counts the processes that have used the data directory, this one included.
 	Opened() uint64
-	// Answered returns when this node last had a lease. It is used only to explain outages.
-	Answered() storage.Answered
-	// SetAnswered replaces that value without waiting for the disk.
-	SetAnswered(storage.Answered)
+	// LastQuorum returns when this node last had a lease. It is used only to explain outages.
+	LastQuorum() storage.LastQuorum
+	// SetLastQuorum replaces that value without waiting for the disk.
+	SetLastQuorum(storage.LastQuorum)
 }
 
 // Options configure a [Manager].
@@ -565,7 +565,7 @@ func (m *Manager) publishLease() {
 	m.mu.Unlock()
 
 	if hasLease {
-		m.options.Disk.SetAnswered(storage.Answered{At: time.Now(), Boot: m.options.BootID})
+		m.options.Disk.SetLastQuorum(storage.LastQuorum{At: time.Now(), Boot: m.options.BootID})
 	}
 	if left := previous.Expiry.Sub(m.now); left > 0 && expiry.After(previous.Expiry) {
 		m.metrics.leftAtRenewal.Observe(left.Seconds() / lease.Seconds())
@@ -609,7 +609,7 @@ func (m *Manager) startVoter(view *state.State) {
 	if m.voter != nil || !m.registered {
 		return
 	}
-	maxLease := max(m.options.Disk.Lease(), view.MaxLeaseInUse())
+	maxLease := max(m.options.Disk.MaxLease(), view.MaxLeaseInUse())
 	m.voter = promise.NewVoter(m.options.Self.Node, m.amnesiaAt, rand.Uint64()>>1, timingOf(view), maxLease)
 }
 
@@ -685,7 +685,7 @@ func (m *Manager) stepVoter(event promise.VoterEvent) {
 // storeMaxLease writes the longest lease that the voter may grant to the disk. If that fails, the voter is never told
 // and keeps granting leases up to the old limit, which is safe.
 func (m *Manager) storeMaxLease(lease time.Duration) {
-	if err := m.options.Disk.Set(lease); err != nil {
+	if err := m.options.Disk.SetMaxLease(lease); err != nil {
 		m.options.Log.Warn("cannot store the maximum lease; this voter will not grant longer leases", "error", err)
 		return
 	}

@@ -210,7 +210,7 @@ func started(c *testCluster, node, incarnation string) state.Command {
 func TestVoterStopsIfStaleStateCannotBeReplaced(t *testing.T) {
 	c := newServingCluster(t, "a", "b", "c")
 	b := c.node("b")
-	b.store.err = machine.ErrFormerStays
+	b.store.err = machine.ErrStaleData
 	c.node("c").want(2, promise.Chosen, "1")
 	c.expect("after a move", lease, "a: 2, c: 1")
 	clustertest.Diff(t, "grantee of 1", "", b.grantee("1"))

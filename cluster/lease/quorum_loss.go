@@ -44,7 +44,7 @@ type lossTracker struct {
 // process is known to have run since the host booted.
 func newLossTracker(o Options, now promise.Instant, sameBoot bool) lossTracker {
 	t := lossTracker{node: o.Self.Node, steppedAt: now}
-	switch lastLease := o.Disk.Answered(); {
+	switch lastLease := o.Disk.LastQuorum(); {
 	case o.Adopted != nil: // the lease was not interrupted
 	case !lastLease.At.IsZero():
 		down := max(time.Since(lastLease.At), 1)

@@ -81,7 +81,7 @@ func (f stateFile) save(voter promise.VoterState) error {
 		LeaseID:   f.leaseID,
 		Voter:     voter,
 	}))
-	if errors.Is(err, machine.ErrFormerStays) {
+	if errors.Is(err, machine.ErrStaleData) {
 		return err
 	}
 	if err != nil {

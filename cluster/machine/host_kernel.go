@@ -77,15 +77,15 @@ func (hostKernel) Ping(ctx context.Context, name string, ip netip.Addr, wait tim
 	if isLocal, err := vip.HasAddress(ip); isLocal || err != nil {
 		return errors.Join(err, errors.New("this host has the address itself"))
 	}
-	e, err := NewEchoes(ctx, ip, name, 0)
+	e, err := NewPinger(ctx, ip, name, 0)
 	if err != nil {
 		return err
 	}
 	defer e.Close()
-	return e.Ask(0, wait)
+	return e.Ping(0, wait)
 }
 
-func (hostKernel) OpenPresence(name string) (Presence, error) {
+func (hostKernel) OpenHelloSocket(name string) (HelloSocket, error) {
 	return announce.OpenHelloSocket(name)
 }
 

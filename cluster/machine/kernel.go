@@ -49,7 +49,7 @@ type Kernel interface {
 	// Neighbors returns the hosts in an interface's ARP and IPv6 neighbour tables, the most recently active first.
 	Neighbors(name string) ([]netip.Addr, error)
 	// OpenHelloSocket opens a socket for exchanging hellos with the other members on an interface's network.
-	OpenPresence(name string) (Presence, error)
+	OpenHelloSocket(name string) (HelloSocket, error)
 	// SetRoutes replaces all of vipd's routes and rules on the host, like [vip.SetRoutes].
 	SetRoutes([]iproute.Route, []iproute.Rule) (vip.RouteOutcome, error)
 	// ResetConnections aborts the TCP connections of addresses that are about to be removed, like
@@ -107,7 +107,7 @@ type Announcer interface {
 }
 
 // HelloSocket broadcasts and receives hellos on an interface's network; see [announce.OpenHelloSocket].
-type Presence interface {
+type HelloSocket interface {
 	Send(message []byte) error
 	// Receive returns the messages that have arrived since the last call. It does not wait.
 	Receive() [][]byte

@@ -21,7 +21,7 @@ import (
 
 // Pinger sends ICMP echo requests to one address (RFC 792, RFC 4443 section 4). Raw sockets receive each other's
 // replies, so a random payload identifies those of this Pinger.
-type Echoes struct {
+type Pinger struct {
 	conn  *net.IPConn
 	v6    bool
 	id    int
@@ -30,7 +30,7 @@ type Echoes struct {
 
 // NewPinger opens a raw socket for pinging one address. If link is not empty, the socket is bound to that interface.
 // size is the payload size, which routers must not fragment; zero means the minimum.
-func NewEchoes(ctx context.Context, to netip.Addr, link string, size int) (*Echoes, error) {
+func NewPinger(ctx context.Context, to netip.Addr, link string, size int) (*Pinger, error) {
 	network := "ip4:icmp"
 	if to.Is6() {
 		network = "ip6:ipv6-icmp"
@@ -58,15 +58,15 @@ func NewEchoes(ctx context.Context, to netip.Addr, link string, size int) (*Echo
 	}
 	token := make([]byte, max(size, 8))
 	rand.Read(token)
-	return &Echoes{conn: conn.(*net.IPConn), v6: to.Is6(), token: token, id: int(binary.BigEndian.Uint16(token))}, nil
+	return &Pinger{conn: conn.(*net.IPConn), v6: to.Is6(), token: token, id: int(binary.BigEndian.Uint16(token))}, nil
 }
 
 // Close closes the socket and aborts a pending request.
-func (p *Echoes) Close() { _ = p.conn.Close() }
+func (p *Pinger) Close() { _ = p.conn.Close() }
 
 // Ping sends an echo request with the given sequence number, and waits for the reply. It returns
 // os.ErrDeadlineExceeded on a timeout.
-func (p *Echoes) Ask(seq int, timeout time.Duration) error {
+func (p *Pinger) Ping(seq int, timeout time.Duration) error {
 	m := icmp.Message{Type: ipv4.ICMPTypeEcho, Body: &icmp.Echo{ID: p.id, Seq: seq, Data: p.token}}
 	if p.v6 {
 		m.Type = ipv6.ICMPTypeEchoRequest // the kernel computes the checksum
@@ -100,7 +100,7 @@ func (p *Echoes) Ask(seq int, timeout time.Duration) error {
 }
 
 // isReply reports whether a message is a reply to this Pinger. A late reply to an earlier request also counts.
-func (p *Echoes) isReply(message []byte, seq int) bool {
+func (p *Pinger) isReply(message []byte, seq int) bool {
 	protocol := ipv4.ICMPTypeEchoReply.Protocol()
 	reply := icmp.Type(ipv4.ICMPTypeEchoReply)
 	if p.v6 {
@@ -117,12 +117,12 @@ func (p *Echoes) isReply(message []byte, seq int) bool {
 
 // PingUnfragmented returns an error unless an IPv4 address replies to an unfragmented echo request of the given total
 // size.
-func EchoesWhole(ctx context.Context, to netip.Addr, size int, timeout time.Duration) error {
+func PingUnfragmented(ctx context.Context, to netip.Addr, size int, timeout time.Duration) error {
 	const icmpHeader = 8
-	p, err := NewEchoes(ctx, to, "", size-ipv4.HeaderLen-icmpHeader)
+	p, err := NewPinger(ctx, to, "", size-ipv4.HeaderLen-icmpHeader)
 	if err != nil {
 		return err
 	}
 	defer p.Close()
-	return p.Ask(0, timeout)
+	return p.Ping(0, timeout)
 }

@@ -18,7 +18,7 @@ type RuntimeStore interface {
 }
 
 // ErrStaleData means that the previous data could be neither replaced nor removed.
-var ErrFormerStays = errors.New("the outdated content could not be removed")
+var ErrStaleData = errors.New("the outdated content could not be removed")
 
 // FileStore returns a RuntimeStore in the files path and path.1, which should be on a tmpfs because they are never
 // synced. They are overwritten alternately and in place: a failover waits for the voters to save, and creating and
@@ -86,7 +86,7 @@ func (f *fileStore) Save(content []byte) error {
 func (f *fileStore) forget(err error) error {
 	for _, path := range f.paths {
 		if removeErr := os.Remove(path); removeErr != nil && !errors.Is(removeErr, fs.ErrNotExist) {
-			return fmt.Errorf("%w; %w: %w", err, ErrFormerStays, removeErr)
+			return fmt.Errorf("%w; %w: %w", err, ErrStaleData, removeErr)
 		}
 	}
 	return err

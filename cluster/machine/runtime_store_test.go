@@ -77,7 +77,7 @@ func TestFileStoreIsEmptyAfterFailedSave(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := m.Save([]byte("new")); err == nil || errors.Is(err, ErrFormerStays) {
+	if err := m.Save([]byte("new")); err == nil || errors.Is(err, ErrStaleData) {
 		t.Errorf("Save() = %v, want an error other than ErrStaleData", err)
 	}
 	if data, err := m.Load(); err != nil || data != nil {

@@ -25,8 +25,8 @@ func (m *Member) openRouters() {
 		Replica:      m.Raft,
 		Reports:      m.Reports,
 		Gate:         m.Fence,
-		Lease:        m.Keeper,
-		LeaseChanged: m.Keeper.Changes(),
+		Lease:        m.Lease,
+		LeaseChanged: m.Lease.Changes(),
 	})
 	m.Routers = router.NewManager(router.Options{
 		Node:          m.Self.Node,
@@ -34,7 +34,7 @@ func (m *Member) openRouters() {
 		Log:           m.Log,
 		Replica:       m.Raft,
 		Reports:       m.Reports,
-		Lease:         m.Keeper,
+		Lease:         m.Lease,
 		Permits:       m.Fence.Permits,
 		HasAddress:    m.Options.Network.HasAddress,
 		StatusChanged: &m.Reports.Outdated,
@@ -55,7 +55,7 @@ func (m *Member) openHolder() {
 		Replica:          m.Raft,
 		Reports:          m.Reports,
 		Host:             m.host,
-		Lease:            m.Keeper,
+		Lease:            m.Lease,
 		Fallback:         m.Fallback,
 		Routers:          m.Routers,
 		Announcer:        m.announcer,
@@ -63,7 +63,7 @@ func (m *Member) openHolder() {
 		LinkHealth:       links.Health,
 		ResetConnections: kernel.ResetConnections,
 		RecordTakeovers:  m.Recorder.RecordTakeovers,
-		Triggers:         []*loop.Topic{m.Keeper.Changes(), &m.Fallback.Changed},
+		Triggers:         []*loop.Topic{m.Lease.Changes(), &m.Fallback.Changed},
 		StatusChanged:    &m.Reports.Outdated,
 	})
 	links.OnChange(m.addresses.LinksChanged)
@@ -77,7 +77,7 @@ func (m *Member) openHolder() {
 		Gate:          m.Fence,
 		Probe:         kernel.Probe,
 		MemberMACs:    m.Reports.MACs,
-		MarkUsed:      m.Keeper.MarkUsed,
+		MarkUsed:      m.Lease.MarkUsed,
 		StatusChanged: &m.Reports.Outdated,
 	})
 }
@@ -101,9 +101,9 @@ func (m *Member) openHooks() {
 		Holder:        m.addresses,
 		Scripts:       m.Options.Programs,
 		Registry:      m.metrics,
-		HasLease:      m.Keeper.HasLease,
+		HasLease:      m.Lease.HasLease,
 		Fitness:       m.Reports.OwnHealth,
-		Triggers:      []*loop.Topic{m.Keeper.Changes(), &m.Reports.HealthChanged},
+		Triggers:      []*loop.Topic{m.Lease.Changes(), &m.Reports.HealthChanged},
 		StatusChanged: &m.Reports.Outdated,
 	})
 	m.attacher = hook.NewAttacher(hook.AttacherOptions{

@@ -59,7 +59,7 @@ type Member struct {
 	Joiner     *membership.Joiner
 
 	Reports      *health.Reports
-	Keeper       *lease.Manager
+	Lease        *lease.Manager
 	addresses    *hold.Reconciler
 	syncer       *history.StateSyncer
 	Reporter     *health.Reporter
@@ -86,20 +86,20 @@ type Member struct {
 	conflicts    *hold.ConflictProbe
 	announcer    machine.Announcer
 
-	changes  []*loop.Topic  // everything that a command may wait for
-	opened   []func() error // closers, called in reverse order
-	founding *state.Profile // the profile of the cluster to create, or nil if it exists
-	fatal    loop.Fatal
+	changes     []*loop.Topic  // everything that a command may wait for
+	opened      []func() error // closers, called in reverse order
+	initProfile *state.Profile // the profile of the cluster to create, or nil if it exists
+	fatal       loop.Fatal
 }
 
 // Open opens everything that a member needs, but runs no component and changes no address. After an error nothing
 // stays open. With a profile, the member creates a new cluster; with nil, it joins or rejoins one.
 func Open(o Options, id storage.Identity, profile *state.Profile) (*Member, error) {
 	m := &Member{
-		founding: profile,
-		Options:  o,
-		Clock:    o.Clock,
-		OpenedAt: o.Clock.Now(),
+		initProfile: profile,
+		Options:     o,
+		Clock:       o.Clock,
+		OpenedAt:    o.Clock.Now(),
 		Self: state.Identity{
 			Node: o.Name, DataDirID: o.Dir.DataDirID(), Incarnation: rand.Text(), Gossip: o.GossipAddress(),
 			Address: o.ClusterAddress(),
@@ -167,11 +167,11 @@ func (m *Member) Run(ctx context.Context) error {
 func (m *Member) components() []func(context.Context) error {
 	return []func(context.Context) error{
 		// Networking and membership.
-		m.mux.Run, m.serveCalls, m.Membership.AskBeforeVoting, m.maintainMembership, m.Peers.Run, m.watchSuccessors,
+		m.mux.Run, m.serveCalls, m.Membership.VerifyAtStartup, m.maintainMembership, m.Peers.Run, m.watchSuccessors,
 		// The host.
 		m.addresses.WatchHost, m.watchFence, m.host.StoreGuard, m.watchDisk,
 		// The lease, and everything that follows it.
-		m.Keeper.Run, m.addresses.Run, m.routes.Run, m.attacher.Run, m.routed.Run,
+		m.Lease.Run, m.addresses.Run, m.routes.Run, m.attacher.Run, m.routed.Run,
 		m.Routers.Run, m.Fallback.Run, m.announcer.Run,
 		// Health and history.
 		m.syncer.Run, m.Reporter.Run, m.Recorder.Run, m.Monitor.Run,

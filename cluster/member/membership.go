@@ -13,7 +13,7 @@ func (m *Member) HasLease() bool {
 	if m == nil {
 		return false
 	}
-	return m.Keeper.HasLease()
+	return m.Lease.HasLease()
 }
 
 // WaitLease waits until this node has a lease and the cluster has registered its process.

@@ -34,7 +34,7 @@ var messages = map[string]any{
 	"gossip":                  mesh.MemberMeta{},
 
 	"join":            (*membership.Admitter).Admit,
-	"membership":      (*membership.Verifier).Answer,
+	"membership":      (*membership.Verifier).HandleQuery,
 	"secret":          (*leader.Rotator).Receive,
 	"recovery-status": membership.RecoveryStatus{},
 	"token":           membership.TokenRequest{},

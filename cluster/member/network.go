@@ -28,7 +28,7 @@ func (m *Member) openGossip() error {
 		Port:      m.Options.GossipPort,
 		ReachedAt: m.Options.ReachedAt(),
 		Key:       key,
-		Also:      also,
+		OtherKeys: also,
 		Cluster:   m.Identity.ClusterID,
 		Meta: mesh.MemberMeta{
 			Address: m.Self.Address, DataDirID: m.Self.DataDirID, Version: m.Options.Version, Known: m.hadState,
@@ -116,9 +116,9 @@ func (m *Member) openRaft() (err error) {
 		Fatal:     m.fatal,
 		LogBytes:  m.Options.LogBytes,
 	}
-	if !m.hadState && m.founding != nil {
+	if !m.hadState && m.initProfile != nil {
 		first := state.Command{At: time.Now(), By: m.Identity.RequestedBy, Init: &state.Init{
-			Cluster: m.Identity.ClusterID, Profile: *m.founding, Node: m.Options.Node(m.Self.DataDirID),
+			Cluster: m.Identity.ClusterID, Profile: *m.initProfile, Node: m.Options.Node(m.Self.DataDirID),
 		}}
 		if err := consensus.Bootstrap(o, first); err != nil {
 			return err
@@ -153,7 +153,7 @@ func (m *Member) serveCalls(ctx context.Context) error {
 	handle := func(verb string, handler http.HandlerFunc) { mux.HandleFunc("POST /"+verb, handler) }
 	handle("join", trust.NotRevoked(trust.HandleCall(m.admitter.Admit)))
 	// Open to a revoked witness, which learns from the response that it was removed.
-	handle("membership", trust.HandleCall(m.Membership.Answer))
+	handle("membership", trust.HandleCall(m.Membership.HandleQuery))
 	// Open to non-members, because a restarted node without a leader may not know the members.
 	handle("recovery-status", trust.HandleCall(func(context.Context, struct{}) (membership.RecoveryStatus, error) {
 		return membership.RecoveryStatusOf(m.Raft), nil

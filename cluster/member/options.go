@@ -27,23 +27,23 @@ type Options struct {
 	// forwarding. The advertised cluster port has the same offset from it as ClusterPort has from GossipPort.
 	Advertise string
 	// Advertised is the address that Advertise currently resolves to. cluster.Node maintains it.
-	Advertised  netip.AddrPort
-	GossipPort  int
-	ClusterPort int
-	Socket      func() (net.Listener, error) // opens the socket for vipctl
-	Access      api.Access                   // who may use that socket
-	Labels      map[string]string            // matched by the groups' selectors
-	Witness     bool                         // this node votes but holds no addresses, so it needs no privileges
-	Fence       bool                         // whether the kernel enforces the lease
-	Dir         *storage.Dir
-	Programs    *script.Runner // runs the scripts of checks and notifications; the caller runs it
-	Logger      *slog.Logger
-	Version     string // the version of this build
-	Clock       machine.Clock
-	Network     machine.Network
-	Kernel      machine.Kernel
-	Memory      machine.RuntimeStore // keeps the voter's grants until the next reboot
-	Links       *bond.Monitor        // watches this host's links; if nil, cluster.New creates one
+	Advertised   netip.AddrPort
+	GossipPort   int
+	ClusterPort  int
+	Socket       func() (net.Listener, error) // opens the socket for vipctl
+	Access       api.Access                   // who may use that socket
+	Labels       map[string]string            // matched by the groups' selectors
+	Witness      bool                         // this node votes but holds no addresses, so it needs no privileges
+	Fence        bool                         // whether the kernel enforces the lease
+	Dir          *storage.Dir
+	Programs     *script.Runner // runs the scripts of checks and notifications; the caller runs it
+	Logger       *slog.Logger
+	Version      string // the version of this build
+	Clock        machine.Clock
+	Network      machine.Network
+	Kernel       machine.Kernel
+	RuntimeStore machine.RuntimeStore // keeps the voter's grants until the next reboot
+	Links        *bond.Monitor        // watches this host's links; if nil, cluster.New creates one
 	// Bonds reads the bonds from the current node file. It may be nil.
 	Bonds func() ([]bond.Config, error)
 	// Reload rereads the node file and applies what needs no restart. It may be nil.

@@ -39,7 +39,7 @@ func (m *Member) openParts() error {
 		Listen: m.Options.Listen,
 		Dir:    m.Options.Dir,
 	}, m.Identity.Peers)
-	m.Raft.DisableCampaign(m.founding == nil && len(m.Peers.List()) > 0) // see VerifyAtStartup
+	m.Raft.DisableCampaign(m.initProfile == nil && len(m.Peers.List()) > 0) // see VerifyAtStartup
 	m.Reports = health.NewReports(m.Self, m.Clock, m.Raft)
 	m.Proposer = &leader.Proposer{
 		Node: m.Self.Node, Version: m.Options.Version, Raft: m.Raft, Calls: m.Calls, Reports: m.Reports,
@@ -62,15 +62,15 @@ func (m *Member) openParts() error {
 	})
 
 	// The lease, which decides what this host may serve.
-	m.Keeper = lease.NewManager(lease.Options{
+	m.Lease = lease.NewManager(lease.Options{
 		Self:          m.Self,
 		Clock:         m.Clock,
 		Log:           m.Log,
 		Replica:       m.Raft,
 		Peers:         m.Peers,
 		Gate:          m.Fence,
-		Disk:          m.Stores.Ceiling,
-		RuntimeStore:  m.Options.Memory,
+		Disk:          m.Stores.Voter,
+		RuntimeStore:  m.Options.RuntimeStore,
 		BootID:        boot,
 		Adopted:       m.host.Adopted,
 		Fatal:         m.fatal,
@@ -94,19 +94,19 @@ func (m *Member) openParts() error {
 		Replica:  m.Raft,
 		Proposer: m.Proposer,
 		Reports:  m.Reports,
-		Lease:    m.Keeper,
+		Lease:    m.Lease,
 		Holdings: m.addresses,
 	})
 
 	// The leader's duties.
-	m.Nodes = leader.Nodes{Self: m.Self, Clock: m.Clock, Reports: m.Reports, Lease: m.Keeper}
+	m.Nodes = leader.Nodes{Self: m.Self, Clock: m.Clock, Reports: m.Reports, Lease: m.Lease}
 	m.transfer = leader.NewTransfer(leader.TransferOptions{
 		Self:             m.Self.Node,
 		Clock:            m.Clock,
 		Log:              m.Log,
 		Raft:             m.Raft,
 		Reports:          m.Reports,
-		SinceLastRenewal: m.Keeper.SinceLastRenewal,
+		SinceLastRenewal: m.Lease.SinceLastRenewal,
 	})
 	m.scheduler = leader.NewScheduler(leader.SchedulerOptions{
 		Clock: m.Clock, Log: m.Log, Proposer: m.Proposer, Nodes: m.Nodes,
@@ -119,7 +119,7 @@ func (m *Member) openParts() error {
 		Reports:  m.Reports,
 		Proposer: m.Proposer,
 		Transfer: m.transfer,
-		MaxLease: m.Stores.Ceiling.Lease,
+		MaxLease: m.Stores.Voter.MaxLease,
 	})
 	m.Rotator = leader.NewRotator(leader.RotatorOptions{
 		Log:      m.Log,
@@ -180,10 +180,10 @@ func (m *Member) openParts() error {
 		Calls:    m.Calls,
 		Keyring:  m.Keyring,
 		Admitter: m.admitter,
-	}, m.founding == nil && !m.hadState)
+	}, m.initProfile == nil && !m.hadState)
 
 	m.changes = []*loop.Topic{
-		m.Raft.Commits().Later(), m.Raft.Elections(), &m.Reports.Changed, m.Keeper.Changes(), &m.Fallback.Changed,
+		m.Raft.Commits().Later(), m.Raft.Elections(), &m.Reports.Changed, m.Lease.Changes(), &m.Fallback.Changed,
 		m.addresses.ActiveChanged().Later(),
 		m.Gossip.Changed, &m.Keyring.Changed, &m.Joiner.Changed,
 	}

@@ -16,7 +16,7 @@ func (m *Member) receive(datagrams [][]byte) {
 	if len(messages) == 0 {
 		return
 	}
-	m.Keeper.Receive(messages...) // This comes first, so that no renewal waits for a report to be decoded.
+	m.Lease.Receive(messages...) // This comes first, so that no renewal waits for a report to be decoded.
 	for _, message := range messages {
 		switch message := message.(type) {
 		case promise.ReportMessage:

@@ -17,7 +17,7 @@ func (m *Member) composeReport() health.Report {
 
 	// The lease.
 	report.NoLease = !m.HasLease()
-	if loss := m.Keeper.Status().LastLoss; loss.EndedWithin(m.Clock.Now(), quorumLossReportedFor) {
+	if loss := m.Lease.Status().LastLoss; loss.EndedWithin(m.Clock.Now(), quorumLossReportedFor) {
 		report.QuorumLostFor = loss.Duration()
 	}
 

@@ -47,7 +47,7 @@ func (m *Member) handOver(ctx context.Context, progress api.Progress) error {
 	m.addresses.SetStopping(true)
 	m.Reporter.SetStopping(true)
 	// Without a quorum no release is acknowledged, and the leases simply expire.
-	for !m.addresses.IsIdle() || (m.HasLease() && !m.Keeper.Status().Settled) {
+	for !m.addresses.IsIdle() || (m.HasLease() && !m.Lease.Status().Settled) {
 		if !loop.Sleep(ctx, time.Millisecond) {
 			return fmt.Errorf("release the addresses: %w", ctx.Err())
 		}
@@ -68,7 +68,7 @@ func (m *Member) announceStop(ctx context.Context, progress api.Progress) error 
 	defer cancel()
 	go func() {
 		defer cancel()
-		_ = loop.Await(ctx, func() (bool, error) { return !m.HasLease(), nil }, m.Keeper.Changes())
+		_ = loop.Await(ctx, func() (bool, error) { return !m.HasLease(), nil }, m.Lease.Changes())
 	}()
 	ended := &state.Ended{Processes: []state.Process{{Node: m.Self.Node, Incarnation: m.Self.Incarnation}}}
 	result, err := m.Proposer.Propose(ctx, state.Command{At: time.Now(), By: m.Self.Node, Ended: ended})
@@ -92,7 +92,7 @@ const stopTimeout = 5 * time.Second
 const releaseTimeout = 10 * time.Second
 
 // addressesMayStay reports whether the addresses may stay on the host when this process ends.
-func (m *Member) addressesMayStay() bool { return m.Keeper.ExtendedUntil() != 0 && m.Fence.IsOpen() }
+func (m *Member) addressesMayStay() bool { return m.Lease.ExtendedUntil() != 0 && m.Fence.IsOpen() }
 
 // stopForRestart stops a process whose addresses stay on the host. It only transfers leadership.
 func (m *Member) stopForRestart(ctx context.Context) {
@@ -122,10 +122,10 @@ func (m *Member) leaveAddresses(failed error) error {
 // saveRestartHold saves the lease and the addresses for the next process.
 func (m *Member) saveRestartHold() error {
 	asleep := m.Clock.Suspended()
-	if m.Keeper.WasSuspended() {
+	if m.Lease.WasSuspended() {
 		return errors.New("keep the addresses for a restart: the machine was suspended")
 	}
-	promises, err := json.Marshal(m.Keeper.ClientState())
+	promises, err := json.Marshal(m.Lease.ClientState())
 	if err != nil {
 		return fmt.Errorf("keep the addresses for a restart: %w", err)
 	}

@@ -48,7 +48,7 @@ func TestAddressChange(t *testing.T) {
 	}
 	clustertest.Diff(t, "address", me.Address, raft.View().Nodes["a"].Address)
 	result, err := raft.Propose(t.Context(), state.Command{
-		Ended: &state.Ended{Processes: []state.Process{clustertest.RunOf("a")}},
+		Ended: &state.Ended{Processes: []state.Process{clustertest.ProcessOf("a")}},
 	})
 	clustertest.Check(t, errors.Join(err, result.Err))
 	clustertest.Check(t, move("a", me.DataDirID, true))

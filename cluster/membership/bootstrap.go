@@ -30,9 +30,9 @@ type DiscoveryResult struct {
 // BootstrapDecision is the next step for a host without a cluster. If it neither joins nor creates one, Waits says
 // what is missing.
 type BootstrapDecision struct {
-	Join  string // the ID of the cluster to join
-	Found bool   // create a new cluster
-	Waits []string
+	Join   string // the ID of the cluster to join
+	Create bool   // create a new cluster
+	Waits  []string
 }
 
 // DecideBootstrap returns the next step for the host self, given the responses of the other listed hosts.
@@ -73,7 +73,7 @@ func DecideBootstrap(self netip.Addr, hosts []netip.Addr, responses map[netip.Ad
 	case self != hosts[0]:
 		return waitFor("%s to create the cluster", hosts[0])
 	}
-	return BootstrapDecision{Found: true}
+	return BootstrapDecision{Create: true}
 }
 
 func waitFor(format string, args ...any) BootstrapDecision {

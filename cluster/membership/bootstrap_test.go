@@ -25,7 +25,7 @@ func TestDecideBootstrap(t *testing.T) {
 		responses results
 		want      BootstrapDecision // Waits has only the beginning of each text
 	}{
-		"all are new, on the first host": {a, results{b: isNew, c: isNew}, BootstrapDecision{Found: true}},
+		"all are new, on the first host": {a, results{b: isNew, c: isNew}, BootstrapDecision{Create: true}},
 		"all are new, on another host":   {b, results{a: isNew, c: isNew}, waitFor("10.0.0.1 to create")},
 		"one is down":                    {a, results{b: isNew, c: down}, waitFor("10.0.0.3 (no response)")},
 		"one is a member":                {a, results{b: member, c: down}, join("x")},
@@ -57,7 +57,7 @@ func TestDecideBootstrap(t *testing.T) {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}
 	}
-	if d := DecideBootstrap(a, hosts[:1], nil); !d.Found {
+	if d := DecideBootstrap(a, hosts[:1], nil); !d.Create {
 		t.Errorf("a single host: got %+v, want it to create the cluster", d)
 	}
 }

@@ -86,7 +86,7 @@ func (d *Discovery) Close() {
 }
 
 // Query asks all other listed hosts for their cluster, or for their own list if they have none.
-func (d *Discovery) Ask(ctx context.Context) map[netip.Addr]DiscoveryResult {
+func (d *Discovery) Query(ctx context.Context) map[netip.Addr]DiscoveryResult {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	others := slices.DeleteFunc(slices.Clone(d.Hosts), func(host netip.Addr) bool { return host == d.At.Addr() })

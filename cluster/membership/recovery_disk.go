@@ -50,7 +50,7 @@ func (d RecoveryDisk) Begin(
 				decidedAt.Index, last.Index)
 		}
 		// A voter grants nothing for its longest lease after a start, which lets the lost voters' leases expire.
-		if err := stores.Ceiling.Set(max(wait, stores.Ceiling.Lease())); err != nil {
+		if err := stores.Voter.SetMaxLease(max(wait, stores.Voter.MaxLease())); err != nil {
 			return err
 		}
 		if base != nil {

@@ -34,7 +34,7 @@ func TestInterruptedRecoveryResumes(t *testing.T) {
 	if err := d.Resume(begun); err == nil {
 		t.Error("Resume succeeded with an empty log")
 	}
-	withStores(func(o consensus.Options) { clustertest.Check(t, consensus.Bootstrap(o, clustertest.Founding("a"))) })
+	withStores(func(o consensus.Options) { clustertest.Check(t, consensus.Bootstrap(o, clustertest.InitCommand("a"))) })
 	for i := range uint64(2) {
 		clustertest.Check(t, dir.SaveIdentity(begun))
 		clustertest.Check(t, d.Resume(begun))
@@ -45,7 +45,7 @@ func TestInterruptedRecoveryResumes(t *testing.T) {
 		got := withStores(func(consensus.Options) {})
 		clustertest.Diff(t, "end of the log", consensus.LogPosition{Term: 2 + i, Index: 4 + 2*i, CurrentTerm: 2 + i}, got)
 	}
-	s := clustertest.Grow(t, state.New(), clustertest.Founding("a"), state.Command{
+	s := clustertest.Grow(t, state.New(), clustertest.InitCommand("a"), state.Command{
 		Join: &state.Join{Node: clustertest.NodeNamed("b")},
 	})
 	recovery := state.Command{Recover: &state.Recover{Cluster: "test-g2-00", Node: "a"}}

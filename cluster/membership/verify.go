@@ -80,7 +80,7 @@ type Verifier struct {
 }
 
 // HandleQuery serves another node's Query.
-func (v *Verifier) Answer(_ context.Context, q Query) (QueryResponse, error) {
+func (v *Verifier) HandleQuery(_ context.Context, q Query) (QueryResponse, error) {
 	servers := v.Raft.Servers()
 	if len(servers) == 0 {
 		return QueryResponse{}, errors.New("this node has no configuration yet")
@@ -109,7 +109,7 @@ func (v *Verifier) Answer(_ context.Context, q Query) (QueryResponse, error) {
 
 // VerifyAtStartup queries the voters and a few other members, until all have responded or ctx ends. This node neither
 // votes nor campaigns until enough have responded or verifyTimeout has passed.
-func (v *Verifier) AskBeforeVoting(ctx context.Context) error {
+func (v *Verifier) VerifyAtStartup(ctx context.Context) error {
 	deadline := time.Now().Add(verifyTimeout)
 	voters := v.findMembersInLog()
 	removed, pending := v.query(ctx, startupQueryTimeout, samplePeers(v.Peers.List(), voters))
@@ -178,7 +178,7 @@ func (v *Verifier) IsOut(ctx context.Context) (bool, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, removalQueryTimeout)
 	defer cancel()
-	response, err := leader.CallLeader(ctx, v.Proposer, "membership", Query{Node: v.Self.Node}, v.Answer)
+	response, err := leader.CallLeader(ctx, v.Proposer, "membership", Query{Node: v.Self.Node}, v.HandleQuery)
 	return err == nil && !response.Present, err
 }
 

@@ -20,7 +20,7 @@ import (
 func TestMembersInLogAreKnown(t *testing.T) {
 	raft, _ := clustertest.RaftNode(t, "a", true, func(o *consensus.Options) { o.DataDirID = "other" })
 	clustertest.Eventually(t, "a leads", raft.Leads)
-	_, err := raft.Propose(t.Context(), clustertest.Founding("a"))
+	_, err := raft.Propose(t.Context(), clustertest.InitCommand("a"))
 	clustertest.Check(t, err)
 	_, err = raft.Propose(t.Context(), state.Command{
 		At: clustertest.At, Join: &state.Join{Node: clustertest.NodeNamed("b")},

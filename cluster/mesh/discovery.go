@@ -15,7 +15,7 @@ const rejoinInterval = 2 * time.Second
 // its previous address, which they keep until that address has been dead for a while.
 func (p *Peers) Join(ctx context.Context) {
 	var addresses []string
-	if p.Gossip.d.hasOther() {
+	if p.Gossip.delegate.hasOther() {
 		p.Isolated.Store(false)
 		if time.Since(p.lastRejoin) < rejoinInterval || !p.SelfMoved() {
 			return
@@ -32,7 +32,7 @@ func (p *Peers) Join(ctx context.Context) {
 	}
 	if err := p.Gossip.Join(ctx, addresses); err != nil {
 		p.Log.Debug("no other member is reachable", "error", err)
-		p.Isolated.Store(!p.Gossip.d.hasOther())
+		p.Isolated.Store(!p.Gossip.delegate.hasOther())
 	}
 }
 
@@ -57,7 +57,7 @@ func (p *Peers) Run(ctx context.Context) error {
 			return nil
 		case <-tick.C:
 			loop.ResetTimer(tick, loop.UntilTick())
-			if p.Gossip.d.hasOther() || len(p.List()) == 0 {
+			if p.Gossip.delegate.hasOther() || len(p.List()) == 0 {
 				continue
 			}
 			if err := p.Gossip.BroadcastAddress(); err != nil {

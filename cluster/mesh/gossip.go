@@ -26,7 +26,7 @@ type GossipOptions struct {
 	// ReachedAt is the address to advertise if it differs from the bound one.
 	ReachedAt netip.AddrPort
 	Key       []byte   // AES key of 32 bytes, shared by the cluster
-	Also      [][]byte // other accepted keys; see SetKeys
+	OtherKeys [][]byte // other accepted keys; see SetKeys
 	Cluster   string   // the cluster's id; datagrams from other clusters are ignored
 	Meta      MemberMeta
 	Logger    *slog.Logger
@@ -69,13 +69,13 @@ type Gossip struct {
 
 	list      *memberlist.Memberlist // nil before Start
 	keyring   *memberlist.Keyring
-	d         *delegate
+	delegate  *delegate
 	transport *transport
 }
 
 // NewGossip binds the ports, which Close releases. It starts no goroutines, but Send already works.
 func NewGossip(o GossipOptions) (*Gossip, error) {
-	keyring, err := memberlist.NewKeyring(o.Also, o.Key)
+	keyring, err := memberlist.NewKeyring(o.OtherKeys, o.Key)
 	if err != nil {
 		return nil, fmt.Errorf("create the gossip keyring: %w", err)
 	}
@@ -85,7 +85,7 @@ func NewGossip(o GossipOptions) (*Gossip, error) {
 	}
 	d := &delegate{options: o, members: map[string]Peer{}}
 	return &Gossip{
-		Hints: make(chan string, maxHints), Changed: &d.changed, keyring: keyring, d: d, transport: transport,
+		Hints: make(chan string, maxHints), Changed: &d.changed, keyring: keyring, delegate: d, transport: transport,
 	}, nil
 }
 
@@ -93,7 +93,7 @@ func NewGossip(o GossipOptions) (*Gossip, error) {
 // queued. It must not block.
 func (g *Gossip) Start(receive func(datagrams [][]byte)) error {
 	g.transport.start(receive, g.receiveBroadcasts)
-	c := config(g.d.options, g.d)
+	c := config(g.delegate.options, g.delegate)
 	c.Transport = g.transport
 	c.Keyring = g.keyring
 	var err error
@@ -181,10 +181,10 @@ func (g *Gossip) SetKeys(key []byte, also ...[]byte) error {
 }
 
 // Members returns all known members, this node included.
-func (g *Gossip) Members() []Peer { return g.d.all() }
+func (g *Gossip) Members() []Peer { return g.delegate.all() }
 
 // Find returns a member that is alive.
-func (g *Gossip) Find(name string) (Peer, bool) { return g.d.find(name) }
+func (g *Gossip) Find(name string) (Peer, bool) { return g.delegate.find(name) }
 
 // AddressOf returns the Raft address that a live node advertises, or "". member is the node's entry in the replicated
 // state, or nil.

@@ -73,7 +73,7 @@ func TestGossipKeyRotation(t *testing.T) {
 	}
 	late := start(t, "late", 4, func(o *GossipOptions) {
 		o.Key = old
-		o.Also = [][]byte{next}
+		o.OtherKeys = [][]byte{next}
 	})
 	check(t, late.SetKeys(next))
 	check(t, late.Join(t.Context(), []string{a.address}))

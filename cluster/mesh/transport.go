@@ -49,7 +49,7 @@ type transport struct {
 }
 
 func newTransport(o GossipOptions, keyring *memberlist.Keyring) (*transport, error) {
-	sealer, err := newSealer(append([][]byte{o.Key}, o.Also...), o.Cluster)
+	sealer, err := newSealer(append([][]byte{o.Key}, o.OtherKeys...), o.Cluster)
 	if err != nil {
 		return nil, err
 	}

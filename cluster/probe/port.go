@@ -15,7 +15,7 @@ const isolationThreshold = 3
 // port is the state of an interface on which this node exchanges hellos.
 type port struct {
 	iface  string
-	socket machine.Presence
+	socket machine.HelloSocket
 
 	lastHello map[string]time.Time // by peer; initially the time at which its hellos were first expected
 	missing   []string             // the peers whose hellos have timed out, sorted
@@ -26,7 +26,7 @@ type port struct {
 	isolated bool      // stays set until there is evidence that the port works
 }
 
-func newPort(iface string, socket machine.Presence, now time.Time) *port {
+func newPort(iface string, socket machine.HelloSocket, now time.Time) *port {
 	return &port{iface: iface, socket: socket, lastHello: map[string]time.Time{}, workedAt: now}
 }
 

@@ -28,7 +28,7 @@ const (
 // SegmentKernel is the part of [machine.Kernel] that a Segment probe uses.
 type SegmentKernel interface {
 	Resolver
-	OpenPresence(iface string) (machine.Presence, error)
+	OpenHelloSocket(iface string) (machine.HelloSocket, error)
 	Neighbors(iface string) ([]netip.Addr, error)
 }
 
@@ -140,7 +140,7 @@ func (s *Segment) updatePorts(now time.Time, view *state.State) {
 		if s.ports[iface] != nil || !wanted(iface) || !s.opts.Reports.AllReportOn(view, iface) {
 			continue
 		}
-		socket, err := s.opts.Kernel.OpenPresence(iface)
+		socket, err := s.opts.Kernel.OpenHelloSocket(iface)
 		if err != nil {
 			s.opts.Log.Debug("cannot exchange hellos", "interface", iface, "error", err)
 			continue

@@ -47,7 +47,7 @@ func TestTCP(t *testing.T) {
 	clustertest.Diff(t, "unreachable when the other one does not", []string{"d"}, r.Unreachable())
 
 	// Nobody connects to the dead.
-	view = clustertest.Grow(t, view, state.Command{Ended: &state.Ended{Processes: []state.Process{clustertest.RunOf("d")}}})
+	view = clustertest.Grow(t, view, state.Command{Ended: &state.Ended{Processes: []state.Process{clustertest.ProcessOf("d")}}})
 	try("c", nil)
 	clustertest.Diff(t, "unreachable of the dead", nil, r.Unreachable())
 }

@@ -55,7 +55,7 @@ func TestUDP(t *testing.T) {
 	clustertest.Diff(t, "unreachable after a minute without a processor", nil, l.Unreachable())
 
 	// Dead peers are not reported, and neither are those with a restart-hold.
-	l.view = clustertest.Grow(t, view, state.Command{Ended: &state.Ended{Processes: []state.Process{clustertest.RunOf("c")}}})
+	l.view = clustertest.Grow(t, view, state.Command{Ended: &state.Ended{Processes: []state.Process{clustertest.ProcessOf("c")}}})
 	for range 6 {
 		l.receives("b")
 	}

@@ -149,7 +149,7 @@ func (c *cluster) nodeConditions(name string) (list []condition.Condition) {
 		add(condition.RestartHold, fmt.Sprintf("for up to %v", node.ExtendedLease))
 	}
 	if c.report(name).Disk.NearlyFull { // This may be why the node has stopped, so an old report counts as well.
-		add(condition.DiskNearlyFull, fmt.Sprintf("less than %d MiB are free", storage.LeastFree>>20))
+		add(condition.DiskNearlyFull, fmt.Sprintf("less than %d MiB are free", storage.MinFreeSpace>>20))
 	}
 	if !c.isReporting(name) {
 		return list

@@ -197,15 +197,15 @@ func (f *fabric) move(to *harness.Node) {
 // measureDowntime runs do, waits for the VIP to reach another host, and returns the client's downtime.
 func (f *fabric) measureDowntime(do func()) time.Duration {
 	f.Helper()
-	var pinger *machine.Echoes
-	f.Must(f.visitor.Do(func() (err error) { pinger, err = machine.NewEchoes(f.Context(), web, "", 0); return err }))
+	var pinger *machine.Pinger
+	f.Must(f.visitor.Do(func() (err error) { pinger, err = machine.NewPinger(f.Context(), web, "", 0); return err }))
 	defer pinger.Close()
 	stop := make(chan struct{})
 	longest := make(chan time.Duration)
 	go func() {
 		last, worst := time.Now(), time.Duration(0)
 		for seq := 0; ; seq++ {
-			if pinger.Ask(seq, 20*time.Millisecond) == nil {
+			if pinger.Ping(seq, 20*time.Millisecond) == nil {
 				worst = max(worst, time.Since(last))
 				last = time.Now()
 				time.Sleep(5 * time.Millisecond)

@@ -79,7 +79,7 @@ func RaftOfOne(t testing.TB) *consensus.Node {
 	t.Helper()
 	a, _ := RaftNode(t, "a", true)
 	Eventually(t, "a leads", a.Leads)
-	for _, cmd := range []state.Command{Founding("a"), Registering("a")} {
+	for _, cmd := range []state.Command{InitCommand("a"), StartedCommand("a")} {
 		result, err := a.Propose(t.Context(), cmd)
 		Check(t, err)
 		Check(t, result.Err)

@@ -30,28 +30,28 @@ func Grow(t testing.TB, s *state.State, commands ...state.Command) *state.State 
 // ClusterOf returns the state of a cluster in which the named nodes are running voters.
 func ClusterOf(t testing.TB, names ...string) *state.State {
 	t.Helper()
-	s := Grow(t, state.New(), Founding(names[0]))
+	s := Grow(t, state.New(), InitCommand(names[0]))
 	for _, name := range names[1:] {
 		s = Grow(t, s, state.Command{Join: &state.Join{Node: NodeNamed(name)}})
 	}
 	for _, name := range names {
-		s = Grow(t, s, Registering(name))
+		s = Grow(t, s, StartedCommand(name))
 	}
 	return s.WithVoters(s.Index+1, names)
 }
 
 // InitCommand returns the command that creates a cluster with one node.
-func Founding(name string) state.Command {
+func InitCommand(name string) state.Command {
 	return state.Command{Init: &state.Init{Cluster: "test", Profile: state.LAN, Node: NodeNamed(name)}}
 }
 
 // StartedCommand returns the command that registers a node's process.
-func Registering(name string) state.Command {
-	return state.Command{Started: &state.Started{Process: RunOf(name), DataDirID: "i-" + name}}
+func StartedCommand(name string) state.Command {
+	return state.Command{Started: &state.Started{Process: ProcessOf(name), DataDirID: "i-" + name}}
 }
 
 // ProcessOf returns the process that StartedCommand registers for a node.
-func RunOf(name string) state.Process { return state.Process{Node: name, Incarnation: "r-" + name} }
+func ProcessOf(name string) state.Process { return state.Process{Node: name, Incarnation: "r-" + name} }
 
 // NodeNamed returns a node whose data directory ID and addresses are derived from its name.
 func NodeNamed(name string) state.Node {

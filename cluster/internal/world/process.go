@@ -42,7 +42,7 @@ func (h *Host) start() (*process, error) {
 	ready := make(chan struct{})
 	o := cluster.Options{
 		Name: h.Name, Listen: h.ip, GossipPort: 7946, ClusterPort: 7947, Fence: true, Dir: p.dir, Logger: log, Version: "world",
-		Clock: processClock{p}, Network: p, Kernel: processKernel{p}, Memory: processRuntimeStore{process: p}, Links: bond.NewMonitor(log, bond.NoLinks),
+		Clock: processClock{p}, Network: p, Kernel: processKernel{p}, RuntimeStore: processRuntimeStore{process: p}, Links: bond.NewMonitor(log, bond.NoLinks),
 		Socket: func() (net.Listener, error) { return machine.IdleListener(), nil },
 		Ready:  func() { close(ready) }, Bootstrap: h.world.bootstrap, Counters: member.NewCounters(),
 		LogBytes: h.world.setup.LogBytes,

@@ -19,8 +19,8 @@ type presence struct {
 	waiting [][]byte
 }
 
-// OpenPresence implements machine.Kernel.
-func (k processKernel) OpenPresence(string) (machine.Presence, error) {
+// OpenHelloSocket implements machine.Kernel.
+func (k processKernel) OpenHelloSocket(string) (machine.HelloSocket, error) {
 	w := k.host.world
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -29,7 +29,7 @@ func (k processKernel) OpenPresence(string) (machine.Presence, error) {
 	return p, nil
 }
 
-// Send implements machine.Presence.
+// Send implements machine.HelloSocket.
 func (p *presence) Send(message []byte) error {
 	w := p.owner.host.world
 	w.mu.Lock()
@@ -48,7 +48,7 @@ func (p *presence) Send(message []byte) error {
 	return nil
 }
 
-// Receive implements machine.Presence.
+// Receive implements machine.HelloSocket.
 func (p *presence) Receive() (messages [][]byte) {
 	w := p.owner.host.world
 	w.mu.Lock()
@@ -57,7 +57,7 @@ func (p *presence) Receive() (messages [][]byte) {
 	return messages
 }
 
-// Close implements machine.Presence.
+// Close implements machine.HelloSocket.
 func (p *presence) Close() error {
 	w := p.owner.host.world
 	w.mu.Lock()

@@ -93,10 +93,10 @@ func (h Host) dial(ctx context.Context, n peer, addr netip.AddrPort) []Finding {
 // mtu sends a peer an unfragmented echo request of the largest size that this host can send. If only a small request
 // gets a reply, a device between the hosts drops full-size packets, and Raft snapshots would not arrive.
 func mtu(ctx context.Context, n peer, link *net.Interface) []Finding {
-	if machine.EchoesWhole(ctx, n.addr.Addr(), smallEcho, echoTimeout) != nil {
+	if machine.PingUnfragmented(ctx, n.addr.Addr(), smallEcho, echoTimeout) != nil {
 		return nil // This process lacks root, or the peer is down or ignores pings.
 	}
-	if machine.EchoesWhole(ctx, n.addr.Addr(), link.MTU, echoTimeout) == nil || ctx.Err() != nil {
+	if machine.PingUnfragmented(ctx, n.addr.Addr(), link.MTU, echoTimeout) == nil || ctx.Err() != nil {
 		return nil
 	}
 	return []Finding{{Problem, "peer",

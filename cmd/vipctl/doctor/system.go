@@ -63,7 +63,7 @@ const (
 // disk checks the free space and fsync latency of the data directory.
 func (h Host) disk(context.Context) (found []Finding) {
 	dir := h.File.DataDir
-	if free, err := storage.FreeSpace(dir); err == nil && free < storage.LeastFree {
+	if free, err := storage.FreeSpace(dir); err == nil && free < storage.MinFreeSpace {
 		found = append(found, Finding{Problem, "disk",
 			fmt.Sprintf("%s has only %d MiB left; a node with a full disk cannot vote", dir, free>>20),
 			"free some space: du -xh " + dir + " | sort -h | tail"})
