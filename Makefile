@@ -11,8 +11,8 @@ export GOTOOLCHAIN := local
 export CGO_ENABLED := 0
 export GOFLAGS := -trimpath -buildvcs=false
 BUILD := go build -ldflags "-s -w -X main.version=$(VERSION)"
-# The timeout only catches tests that hang. It is long enough for a slow or busy machine.
-TEST := go test -timeout 1h
+# The timeout only catches tests that hang. `make lint` runs go vet, and linking is faster without symbols.
+TEST := go test -timeout 1h -vet=off -ldflags=-s
 
 .DEFAULT_GOAL := help
 .PHONY: help build install package release keep repository test test-unit test-packages test-world test-e2e test-long test-release lint demo chaos fuzz bench setup clean
@@ -57,46 +57,42 @@ repository: ## add bin/release to the apt and dnf repositories in REPOSITORY (bi
 
 test: test-unit test-e2e ## run all tests; those that need root are skipped without it, unless CI=true
 
-# The two run in parallel, because the unit tests mostly wait while the simulator is CPU-bound.
+# The two run in parallel, because the tests with the race detector mostly wait while the others are CPU-bound.
 test-unit: ## test the packages, with the race detector, and clusters in virtual time
 	@.ci/setup test
-	@$(MAKE) --no-print-directory -j2 --output-sync=target test-packages test-world
+	@$(MAKE) --no-print-directory -j2 --output-sync=target test-race test-pure
 
-# The race detector needs cgo, and by default makes every test binary sleep for a second at exit. The slowest packages
-# start first. All of them run at a lower priority than test-world, which takes longer.
-test-packages:
-	CGO_ENABLED=1 GORACE=atexit_sleep_ms=100 nice -n 3 $(TEST) -race -p 4 -parallel 8 -skip '^TestLong' \
-		$$(go list ./storage ./vrrp ./cluster/consensus ./cluster/api ./... | grep -v '^vipd/e2e\b\|/internal/world$$\|/cluster/promise$$')
+# These packages are pure functions and searches, or run on one thread in virtual time. The race detector makes them
+# ten times slower, so only test-long uses it on them.
+PURE := cluster/internal/world cluster/promise cluster/placement cluster/state cluster/spec cmd/vipctl/importer
+UNIT = $(filter-out vipd/e2e vipd/e2e/%,$(shell PATH="$(PATH)" go list ./...))
 
-# How long random faults are played on clusters in virtual time, as part of the tests. Package promise has no goroutines, so the
-# race detector would only make it slow.
-WORLD ?= 30s
-test-world:
-	$(TEST) ./cluster/promise
-	$(TEST) ./cluster/spec -run BoundsAllocation
-	$(TEST) -skip '^TestLong' ./cluster/internal/world -world.for=$(WORLD)
+# The race detector needs cgo, and by default makes every test binary sleep for a second at exit.
+RACE := CGO_ENABLED=1 GORACE=atexit_sleep_ms=100 $(TEST) -race
+
+test-race:
+	$(RACE) -p 3 -parallel 8 -skip '^TestLong' $(filter-out $(PURE:%=vipd/%),$(UNIT))
+
+test-pure:
+	$(TEST) -p 2 -parallel 8 -skip '^TestLong' $(PURE:%=./%)
 
 # Scenarios mostly wait, so several run in parallel. Real-time priority keeps the daemons and probes on schedule.
 E2E := VIPD_BIN=$(CURDIR)/bin $(TEST) -count=1
 
-# A cluster in an emulated machine needs both CPUs. The other packages mostly wait, so two run at a time, the longest first.
+# The packages that take longest start first.
 test-e2e: package ## test whole clusters in network namespaces and virtual machines
 	@.ci/setup test
-	@failed=0; set -x; \
-	$(E2E) ./e2e/bonds || failed=1; \
-	$(E2E) -skip '^TestLong' -p 2 -parallel 3 $$(go list ./e2e ./e2e/vrrp ./e2e/kernel ./e2e/... | grep -v '/bonds$$\|/lvs$$') || failed=1; \
-	exit $$failed
+	$(E2E) -skip '^TestLong' -p 2 -parallel 3 ./e2e ./e2e/systemd ./e2e/vrrp ./e2e/kernel ./e2e/...
 
 test-release: ## test what users do with releases: install, upgrade, downgrade, remove, on whole systems (needs root; part of test-long)
 	@.ci/setup long
 	$(E2E) -run TestLongRelease -v ./e2e/systemd
 
-# Tests named TestLong... take over a minute each. The last command follows the README on a bare Debian.
+# Tests named TestLong... are too slow for `make test`. The last command follows the README on a bare Debian.
 test-long: package ## test what takes longer: every partition, every order of events, the README on a bare Debian (needs root; hours)
 	@.ci/setup long
-	$(E2E) -run '^TestLong' -p 1 ./e2e/... ./vip/fence
-	$(TEST) -run '^TestLong' -timeout 60m ./cluster/internal/world
-	CGO_ENABLED=1 $(TEST) -race -skip '^TestLong' ./cluster/internal/world -world.for=2m
+	$(E2E) -run '^TestLong' -p 1 -timeout 3h ./...
+	$(RACE) -skip '^TestLong' $(PURE:%=./%)
 	GOARCH=arm GOARM=6 $(TEST) -exec qemu-arm-static ./cluster/internal/world -run 'CutOffHolder|FormerReleases'
 	$(TEST) ./cmd/vipctl/importer -run Grammar -grammar.for=5m
 	$(TEST) -timeout 3h ./cluster/promise -long -clusters 2000

@@ -168,7 +168,7 @@ func (s *scenario) renumber(from int) {
 }
 
 // A new DHCP server may change the addresses of all hosts at once. The members find each other in their common network.
-func TestAllHostsRenumbered(t *testing.T) {
+func TestLongAllHostsRenumbered(t *testing.T) {
 	t.Parallel()
 	s := formDHCPCluster(t)
 	s.apply(web)

@@ -19,6 +19,7 @@ const packageLifeCycle = `
 set -eu
 fail() { echo "FAIL: $*" >&2; exit 1; }
 mode() { [ "$(stat -c '%U:%G %a' "$1")" = "$2" ] || fail "$1 is $(stat -c '%U:%G %a' "$1")"; }
+rm -f /var/lib/man-db/auto-update # otherwise each dpkg call indexes all manual pages
 dpkg -i --path-include='*' /vipd.deb >/dev/null # images of Debian may leave out manual pages
 mode /usr/sbin/vipd 'root:root 755'
 mode /usr/sbin/vipctl 'root:root 755'

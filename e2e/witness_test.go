@@ -171,9 +171,9 @@ func (n *nas) awaitVote() {
 	}
 }
 
-// With two hosts and an unprivileged witness behind published ports, the VIP survives the death of any one of the three.
-func TestWitness(t *testing.T) {
-	t.Parallel()
+// formWithWitness creates a cluster of two hosts and an unprivileged witness behind published ports.
+func formWithWitness(t *testing.T) (*scenario, *nas) {
+	t.Helper()
 	s := formLANCluster(t, 2)
 	s.apply(web)
 	n := newNAS(s, s.Nodes[0])
@@ -183,6 +183,13 @@ func TestWitness(t *testing.T) {
 		}
 	})
 	n.awaitVote()
+	return s, n
+}
+
+// With two hosts and a witness, the VIP survives the death of any one of the three.
+func TestWitness(t *testing.T) {
+	t.Parallel()
+	s, n := formWithWitness(t)
 	witness := n.client()
 	s.Await("there are no warnings, and the witness is not the leader", func(ctx context.Context) error {
 		for _, client := range []*api.Client{witness, s.Nodes[0].Client, s.Nodes[1].Client} {
@@ -194,26 +201,11 @@ func TestWitness(t *testing.T) {
 		}
 		return nil
 	})
-	s.Await("the traffic of the idle witness is bounded", func(ctx context.Context) error {
-		before := n.traffic()
-		select {
-		case <-time.After(5 * time.Second):
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-		rate := (n.traffic() - before) / 5
-		t.Logf("the witness's traffic is %d bytes a second", rate)
-		if rate > 30_000 { // renewals, reports and Raft's heartbeats take about 17 kB a second
-			return fmt.Errorf("%d bytes a second", rate)
-		}
-		return nil
-	})
 	s.step("the witness dies", func(s *scenario) {
 		n.scenario = s
 		w := s.watch(web4, web6)
 		at := time.Now()
 		n.kill()
-		n.Must(exec.Command("cp", "-a", n.data(), n.backup()).Run())
 		w.observe(2 * time.Second)
 		w.checkDowntime(web4, at, undisturbedLimit)
 		n.start()
@@ -242,6 +234,33 @@ func TestWitness(t *testing.T) {
 			s.awaitHealthy()
 		})
 	}
+}
+
+func TestLongWitness(t *testing.T) {
+	t.Parallel()
+	s, n := formWithWitness(t)
+	s.Await("the traffic of the idle witness is bounded", func(ctx context.Context) error {
+		before := n.traffic()
+		select {
+		case <-time.After(5 * time.Second):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		rate := (n.traffic() - before) / 5
+		t.Logf("the witness's traffic is %d bytes a second", rate)
+		if rate > 30_000 { // renewals, reports and Raft's heartbeats take about 17 kB a second
+			return fmt.Errorf("%d bytes a second", rate)
+		}
+		return nil
+	})
+	s.step("the witness is backed up", func(s *scenario) {
+		n.scenario = s
+		n.kill()
+		n.Must(exec.Command("cp", "-a", n.data(), n.backup()).Run())
+		n.start()
+		n.awaitVote()
+		s.awaitHealthy()
+	})
 	s.step("partition between the hosts", func(s *scenario) {
 		w := s.watch(web4, web6)
 		at := time.Now()

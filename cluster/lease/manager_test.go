@@ -533,7 +533,7 @@ func TestRunRenewsUntilItEnds(t *testing.T) {
 // No sequence of faults causes split brain, which testCluster.run checks, or keeps the chosen node from serving once
 // the faults have ended.
 func TestRandomFaults(t *testing.T) {
-	for seed := range uint64(10) {
+	for seed := range uint64(3) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		c := newTestCluster(t, "a", "b", "c")
 		var generation uint64

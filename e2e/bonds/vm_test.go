@@ -13,7 +13,7 @@ import (
 
 func TestMain(m *testing.M) { harness.Main(m) }
 
-func TestInMachine(t *testing.T) {
+func TestLongInMachine(t *testing.T) {
 	if vm.Inside() {
 		t.Skip("already in the virtual machine")
 	}

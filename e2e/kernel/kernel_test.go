@@ -19,7 +19,7 @@ func TestBondingDriver(t *testing.T) {
 }
 
 // The fence depends on details of nftables, so its renewals are tested on Debian's older kernel too.
-func TestFence(t *testing.T) {
+func TestLongFence(t *testing.T) {
 	t.Parallel()
 	vm.Run(t, vm.Options{
 		Package:  "vipd/vip/fence",

@@ -1,5 +1,6 @@
 // Package need handles tests that the machine cannot run, for lack of privileges or tools. Such a test is skipped,
-// or fails if the environment has CI=true.
+// or fails if the environment has CI=true. `go test -short` skips every test that has a prerequisite, so that it
+// behaves the same on all machines.
 package need
 
 import (
@@ -7,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"testing"
 )
 
 // TB is the subset of testing.TB that this package uses.
@@ -20,6 +22,8 @@ type TB interface {
 func OK(t TB, err error) {
 	t.Helper()
 	switch {
+	case testing.Short():
+		t.Skipf("needs privileges or tools; skipped with -short")
 	case err == nil:
 	case os.Getenv("CI") == "true":
 		t.Fatalf("cannot run here: %v", err)
@@ -31,8 +35,18 @@ func OK(t TB, err error) {
 // Root skips or fails the test unless it runs as root.
 func Root(t TB) {
 	t.Helper()
+	var err error
 	if os.Geteuid() != 0 {
-		OK(t, errors.New("needs root"))
+		err = errors.New("needs root")
+	}
+	OK(t, err)
+}
+
+// Time skips a test that takes more than a few seconds if the -short flag is set.
+func Time(t TB) {
+	t.Helper()
+	if testing.Short() {
+		t.Skipf("slow; skipped with -short")
 	}
 }
 
@@ -40,8 +54,10 @@ func Root(t TB) {
 func Tools(t TB, names ...string) {
 	t.Helper()
 	for _, name := range names {
-		if _, err := exec.LookPath(name); err != nil {
-			OK(t, fmt.Errorf("needs %s: %w", name, err))
+		_, err := exec.LookPath(name)
+		if err != nil {
+			err = fmt.Errorf("needs %s: %w", name, err)
 		}
+		OK(t, err)
 	}
 }

@@ -22,7 +22,7 @@ const waitTimeout = 90 * time.Second
 func TestMain(m *testing.M) { harness.Main(m) }
 
 // A paused machine's clocks stop, so on resume it considers its lease valid until the voters refuse its next renewal.
-func TestPausedHolder(t *testing.T) {
+func TestLongPausedHolder(t *testing.T) {
 	if vm.Inside() {
 		t.Skip("already in the virtual machine")
 	}

@@ -77,9 +77,7 @@ func Run(t *testing.T, o Options) {
 // prepare returns a machine that is ready to start. It skips or fails the test as described for [Run].
 func prepare(t *testing.T, o Options) machine {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("starts a virtual machine")
-	}
+	need.Time(t)
 	o = withDefaults(o)
 	kernel, err := findKernel()
 	if err != nil {

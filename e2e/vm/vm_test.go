@@ -8,7 +8,7 @@ import (
 	"vipd/e2e/need"
 )
 
-func TestRun(t *testing.T) {
+func TestLongRun(t *testing.T) {
 	Run(t, Options{
 		Package:  "vipd/e2e/vm/selftest",
 		Pattern:  "^TestInside(Drivers|Program|Testdata|Skips)$",
@@ -17,10 +17,8 @@ func TestRun(t *testing.T) {
 }
 
 // A test that fails inside the machine, or a machine that does not boot, must fail the test outside.
-func TestFailureIsSeen(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts a virtual machine")
-	}
+func TestLongFailureIsSeen(t *testing.T) {
+	need.Time(t)
 	k, err := findKernel()
 	if err != nil {
 		need.OK(t, err)

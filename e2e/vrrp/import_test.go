@@ -150,7 +150,7 @@ var draft = regexp.MustCompile(`(?m)^groups: \[\]$|^#(groups:|- |  )`)
 
 // An imported group shares its addresses with keepalived, and the higher priority wins. Where the importer asks for a
 // change on the peers, that change is sufficient.
-func TestImportedGroupInteroperates(t *testing.T) {
+func TestLongImportedGroupInteroperates(t *testing.T) {
 	t.Parallel()
 	const password = "  advert_int 1\n  authentication {\n    auth_type PASS\n    auth_pass 1111\n  }\n"
 	for _, tt := range []struct{ name, text, address, incompatible string }{

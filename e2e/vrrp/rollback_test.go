@@ -15,7 +15,7 @@ func (m *migrator) leave(i int, how ...string) {
 }
 
 // The migration guide works step by step, and every step can be undone.
-func TestMigrationAndRollback(t *testing.T) {
+func TestLongMigrationAndRollback(t *testing.T) {
 	t.Parallel()
 	for name, peers := range map[string]func(own, other int) string{
 		"multicast": func(int, int) string { return "" },

@@ -38,7 +38,7 @@ func (w *World) statusAt(h *Host) api.Status {
 }
 
 // A takeover in a large cluster is as fast as in a small one, whatever the holder is besides.
-func TestLargeClusterFailsOver(t *testing.T) {
+func TestLongLargeClusterFailsOver(t *testing.T) {
 	Play(t, twenty, func(w *World) {
 		for _, role := range []string{"learner", "voter", "leader"} {
 			w.Sleep(calm)
@@ -72,7 +72,7 @@ func TestLearnerKnowsTheLeader(t *testing.T) {
 }
 
 // When all hosts start at once, the first ones do not get all groups.
-func TestLargeClusterRestarts(t *testing.T) {
+func TestLongLargeClusterRestarts(t *testing.T) {
 	Play(t, twenty, func(w *World) {
 		var stops sync.WaitGroup
 		for _, end := range []func(*Host){(*Host).PowerOff, func(h *Host) { stops.Go(h.Stop) }} {
@@ -102,7 +102,7 @@ func (w *World) apply(at *Host, groups ...state.Group) {
 }
 
 // The status of a large cluster does not list each node for each group, and still counts them.
-func TestStatusOfALargeCluster(t *testing.T) {
+func TestLongStatusOfALargeCluster(t *testing.T) {
 	Play(t, twenty, func(w *World) {
 		w.Sleep(calm)
 		for _, g := range w.statusAt(w.Leader()).Groups {
