@@ -24,7 +24,7 @@ build: ## build bin/vipd and bin/vipctl, static
 	@.ci/setup build
 	$(BUILD) -o bin/ ./cmd/vipd ./cmd/vipctl
 
-# What packages want: PREFIX=/usr. The unit's and the user's files go where systemd looks, whatever PREFIX is.
+# Packages use PREFIX=/usr. The unit and sysusers files go to systemd's directories regardless of PREFIX.
 PREFIX ?= /usr/local
 install: build ## install programs, unit, manual pages and completions below DESTDIR, in PREFIX (/usr/local)
 	packaging/install "$(DESTDIR)" "$(PREFIX)"
@@ -48,7 +48,7 @@ keep: ## save the disk and wire formats of VERSION (1.0.0) as fixtures for later
 	go test ./cluster/internal/world -run TestDisksOfFormerReleases -keep "$(VERSION)"
 	go test ./cluster/member -run TestMessagesOfFormerReleases -keep "$(VERSION)"
 
-# Where the repository is served. Hosts get it from here, and nothing else names it. vipd has no public home yet.
+# The URL at which the package repository is served. vipd has no public repository yet.
 URL := http://localhost:8000
 REPOSITORY := bin/repository
 repository: ## add bin/release to the apt and dnf repositories in REPOSITORY (bin/repository), signed with KEY
@@ -84,12 +84,12 @@ test-e2e: package ## test whole clusters in network namespaces and virtual machi
 	@.ci/setup test
 	$(E2E) -skip '^TestLong' -p 2 -parallel 3 ./e2e ./e2e/systemd ./e2e/vrrp ./e2e/kernel ./e2e/...
 
-test-release: ## test what users do with releases: install, upgrade, downgrade, remove, on whole systems (needs root; part of test-long)
+test-release: ## test installation, upgrade, downgrade and removal on systemd hosts (needs root; part of test-long)
 	@.ci/setup long
 	$(E2E) -run TestLongRelease -v ./e2e/systemd
 
 # Tests named TestLong... are too slow for `make test`. The last command follows the README on a bare Debian.
-test-long: package ## test what takes longer: every partition, every order of events, the README on a bare Debian (needs root; hours)
+test-long: package ## run the slow tests: large clusters, exhaustive searches, the guides, a bare Debian (needs root; hours)
 	@.ci/setup long
 	$(E2E) -run '^TestLong' -p 1 -timeout 3h ./...
 	$(RACE) -skip '^TestLong' $(PURE:%=./%)
@@ -103,7 +103,7 @@ lint: ## check format, layout and common mistakes
 	.ci/lint
 
 demo: ## show a failover on a cluster in network namespaces; KEEP=1 leaves it running (needs root)
-	@[ "$$(id -u)" = 0 ] || { echo "make demo makes network namespaces: run it as root" >&2; exit 1; }
+	@[ "$$(id -u)" = 0 ] || { echo "make demo creates network namespaces; run it as root" >&2; exit 1; }
 	@.ci/setup demo
 	@$(MAKE) --no-print-directory build
 	$(BUILD) -o bin/demo ./e2e/demo
@@ -116,8 +116,8 @@ SEED ?= 0
 FUZZTIME ?= 30s
 
 # The simulator runs first and real daemons second, because each needs all CPUs. SIM=0 skips the simulator.
-chaos: ## play faults in virtual time for SIM (2m), then on real daemons for FOR (10m), by SEED (random); needs root
-	@[ "$$(id -u)" = 0 ] || { echo "make chaos makes network namespaces: run it as root" >&2; exit 1; }
+chaos: ## inject random faults in the simulator for SIM (2m), then into real daemons for FOR (10m); SEED repeats a run; needs root
+	@[ "$$(id -u)" = 0 ] || { echo "make chaos creates network namespaces; run it as root" >&2; exit 1; }
 	@.ci/setup test
 	@[ "$(SIM)" = 0 ] || $(TEST) -timeout 0 -count=1 ./cluster/internal/world -run Chance -world.for=$(SIM) -world.seed=$(SEED) -v
 	@$(MAKE) --no-print-directory build
