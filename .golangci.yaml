@@ -1,12 +1,12 @@
-# A short list on purpose: each of these finds real mistakes and rarely asks for noise.
+# A short list on purpose: each linter finds real bugs and has few false positives.
 version: "2"
 
 linters:
   default: none
   enable:
-    - bodyclose    # HTTP answers that are never closed
-    - copyloopvar  # copies that Go 1.22 made needless
-    - errcheck     # errors that nobody looks at
+    - bodyclose    # unclosed HTTP response bodies
+    - copyloopvar  # loop variable copies, unnecessary since Go 1.22
+    - errcheck     # unchecked errors
     - errorlint    # comparing errors that may be wrapped
     - govet
     - ineffassign  # assignments that nothing reads
@@ -19,7 +19,7 @@ linters:
 
   settings:
     misspell:
-      ignore-rules: [prefered] # PreferedLft is the kernel's, and netlink's
+      ignore-rules: [prefered] # the kernel and netlink spell PreferedLft this way
     nolintlint:
       require-explanation: true
       require-specific: true
@@ -37,14 +37,14 @@ linters:
         - all
         - -ST1005 # errors may end in a remedy, which is a sentence
         - -S1016 # converting a struct to another of the same fields hides that they mean different things
-        - -QF* # offers to write the same otherwise, not mistakes
+        - -QF* # refactoring suggestions, not bugs
 
   exclusions:
-    # Closing, flushing and printing where the error would change nothing. Where it would, as in storage,
-    # the tests cut the writes.
+    # Errors from Close, Flush and printing may be ignored. Where they matter, as in storage, the tests inject
+    # write failures.
     presets: [std-error-handling]
     rules:
-      # Tests: an error that matters shows in what is asserted, and their packages need no comment.
+      # In tests, an error that matters fails an assertion, and packages need no doc comment.
       - path: _test\.go
         linters: [errcheck, revive]
       # Methods like String or Unwrap do what their interface says.
