@@ -250,3 +250,12 @@ func Watch(ctx context.Context, concerns LinkFilter, read ReadFunc) error {
 		return err != nil || slices.ContainsFunc(l.Names(), func(name string) bool { return concerns(name, bundled) })
 	}, read)
 }
+
+func (s *Status) find(member string) *MemberStatus {
+	for i := range s.Members {
+		if s.Members[i].Name == member {
+			return &s.Members[i]
+		}
+	}
+	return nil
+}

@@ -66,12 +66,3 @@ func (l *LACPMember) addProc(key, value string, partner bool) {
 		l.PartnerMAC = value
 	}
 }
-
-func (s *Status) find(member string) *MemberStatus {
-	for i := range s.Members {
-		if s.Members[i].Name == member {
-			return &s.Members[i]
-		}
-	}
-	return nil
-}

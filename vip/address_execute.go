@@ -11,8 +11,8 @@ import (
 )
 
 var (
-	errStillThere = errors.New("still there after removing it")
-	errNotThere   = errors.New("not there after adding it")
+	errStillPresent = errors.New("still present after it was removed")
+	errMissing      = errors.New("missing after it was added")
 )
 
 // converge executes a plan, reads back the addresses, and plans again: whatever is still to be done has failed. It also
@@ -22,17 +22,17 @@ func (h *Host) converge(w snapshot, makePlan func(snapshot) plan) (Outcome, snap
 	if p.empty() {
 		return h.outcome(p, p, nil), w, nil
 	}
-	refused := h.execute(w, p)
+	rejected := h.execute(w, p)
 	have, err := h.addresses()
 	if err != nil {
 		return Outcome{}, w, fmt.Errorf("read back: %w", err)
 	}
 	w.have = have
-	return h.outcome(p, makePlan(w), refused), w, nil
+	return h.outcome(p, makePlan(w), rejected), w, nil
 }
 
 // outcome compares a plan with what is left to do after executing it. refused contains the kernel's errors.
-func (h *Host) outcome(p, left plan, refused map[key]error) Outcome {
+func (h *Host) outcome(p, left plan, rejected map[key]error) Outcome {
 	out := Outcome{Failed: left.failed}
 	missing := keysOf(left.add)
 	stuck := keysOf(left.remove)
@@ -47,10 +47,10 @@ func (h *Host) outcome(p, left plan, refused map[key]error) Outcome {
 		}
 	}
 	for _, c := range left.add {
-		out.Failed = append(out.Failed, Failure{c.address, cmp.Or(refused[c.key], errNotThere)})
+		out.Failed = append(out.Failed, Failure{c.address, cmp.Or(rejected[c.key], errMissing)})
 	}
 	for _, c := range left.remove {
-		out.Failed = append(out.Failed, Failure{c.address, cmp.Or(refused[c.key], errStillThere)})
+		out.Failed = append(out.Failed, Failure{c.address, cmp.Or(rejected[c.key], errStillPresent)})
 	}
 	for _, c := range left.wanted {
 		if missing[c.key] {
@@ -76,7 +76,7 @@ func keysOf(changes []change) map[key]bool {
 func (h *Host) execute(w snapshot, p plan) map[key]error {
 	h.promote(w, p.remove, p.add)
 	// When the kernel removes the primary address of a subnet, it promotes another and updates the routes of all others. For
-	// thousands of addresses in sequence that takes a minute, during which nobody can change the host's network. So the
+	// thousands of addresses in sequence that takes a minute, during which the kernel blocks all network changes. So the
 	// primary ones come last.
 	slices.SortStableFunc(p.remove, func(a, b change) int {
 		return int(b.flags&unix.IFA_F_SECONDARY) - int(a.flags&unix.IFA_F_SECONDARY)
@@ -86,15 +86,15 @@ func (h *Host) execute(w snapshot, p plan) map[key]error {
 	h.change(withRoute, func(c change) *nl.NetlinkRequest {
 		return putAddress(unix.NLM_F_REPLACE, c, forever)
 	})
-	refused := map[key]error{}
+	rejected := map[key]error{}
 	for i, err := range h.change(p.remove, deleteAddress) {
-		refused[p.remove[i].key] = err
+		rejected[p.remove[i].key] = err
 	}
 	for i, err := range h.add(p.add) {
 		k := p.add[i].key
-		refused[k] = cmp.Or(refused[k], err)
+		rejected[k] = cmp.Or(rejected[k], err)
 	}
-	return refused
+	return rejected
 }
 
 // add adds addresses. It records them first, because an address may exist even if the kernel's reply is lost.
@@ -117,13 +117,13 @@ func (h *Host) change(changes []change, request func(change) *nl.NetlinkRequest)
 // of a subnet removes all others, the host's own included. Another program may have disabled it since an address was
 // added, as `sysctl --system` does. promote reports whether it is enabled on all.
 func (h *Host) promote(w snapshot, changes ...[]change) bool {
-	concerned := map[uint32]bool{}
+	affected := map[uint32]bool{}
 	for _, c := range slices.Concat(changes...) {
-		concerned[c.key.index] = concerned[c.key.index] || c.key.prefix.Addr().Is4()
+		affected[c.key.index] = affected[c.key.index] || c.key.prefix.Addr().Is4()
 	}
 	done := true
 	for name, l := range w.links {
-		if l.promotes || !concerned[uint32(l.Index)] {
+		if l.promotes || !affected[uint32(l.Index)] {
 			continue
 		}
 		if err := errors.Join(h.socket.Change([]*nl.NetlinkRequest{promoteSecondaries(uint32(l.Index))})...); err != nil {

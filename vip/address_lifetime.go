@@ -31,7 +31,8 @@ func (h *Host) renew(w snapshot, chosen func(now observed, then change) bool) er
 	others := w.routedByOthers()
 	var changes []change
 	for _, a := range w.have {
-		if c := w.withFlags(change{address: h.added[a.key], key: a.key}, others); w.isOurs(a) && chosen(a, c) {
+		c := w.withFlags(change{address: h.added[a.key], key: a.key}, others)
+		if w.isOurs(a) && chosen(a, c) {
 			changes = append(changes, c)
 		}
 	}

@@ -52,7 +52,8 @@ func makePlan(want []Address, w snapshot) plan {
 	staying := map[netip.Addr][]observed{}
 	for _, a := range w.have {
 		target, ok := wanted[a.key]
-		if w.isOurs(a) && !(ok && a.matches(target, names[a.index])) {
+		upToDate := ok && a.matches(target, names[a.index])
+		if w.isOurs(a) && !upToDate {
 			p.remove = append(p.remove, change{address: w.added[a.key], key: a.key, flags: a.flags})
 		} else {
 			staying[a.prefix.Addr()] = append(staying[a.prefix.Addr()], a)

@@ -20,7 +20,8 @@ func DefaultAddress(virtual func(netip.Addr) bool) (netip.Addr, error) {
 			return netip.Addr{}, err
 		}
 		addresses = slices.DeleteFunc(addresses, func(a observed) bool { return virtual(a.prefix.Addr()) || !a.reachable() })
-		routes, err := netlink.RouteListFiltered(family, &netlink.Route{Table: unix.RT_TABLE_MAIN}, netlink.RT_FILTER_DST|netlink.RT_FILTER_TABLE)
+		filter := &netlink.Route{Table: unix.RT_TABLE_MAIN}
+		routes, err := netlink.RouteListFiltered(family, filter, netlink.RT_FILTER_DST|netlink.RT_FILTER_TABLE)
 		if err != nil {
 			return netip.Addr{}, fmt.Errorf("list the default routes: %w", err)
 		}
@@ -42,15 +43,16 @@ func DefaultAddress(virtual func(netip.Addr) bool) (netip.Addr, error) {
 func pickSource(source net.IP, hop netlink.NexthopInfo, addresses []observed) netip.Addr {
 	router, _ := netip.AddrFromSlice(hop.Gw)
 	var best netip.Addr
-	near := false
+	inRouterSubnet := false
 	for _, a := range addresses {
 		ip := a.prefix.Addr()
 		switch {
 		case source.Equal(ip.AsSlice()):
 			return ip
 		case int(a.index) != hop.LinkIndex:
-		case !best.IsValid(), !near && a.prefix.Contains(router.Unmap()):
-			best, near = ip, a.prefix.Contains(router.Unmap())
+		case !best.IsValid(), !inRouterSubnet && a.prefix.Contains(router.Unmap()):
+			best = ip
+			inRouterSubnet = a.prefix.Contains(router.Unmap())
 		}
 	}
 	return best
@@ -60,11 +62,11 @@ func pickSource(source net.IP, hop netlink.NexthopInfo, addresses []observed) ne
 // hosts. It ignores IFA_F_SECONDARY: an IPv4 address has that flag if it was added after another one of its network,
 // which may be a virtual address.
 func (a observed) reachable() bool {
-	unfit := uint32(unix.IFA_F_TENTATIVE | unix.IFA_F_DADFAILED | unix.IFA_F_DEPRECATED)
+	unusable := uint32(unix.IFA_F_TENTATIVE | unix.IFA_F_DADFAILED | unix.IFA_F_DEPRECATED)
 	if a.prefix.Addr().Is6() {
-		unfit |= unix.IFA_F_TEMPORARY
+		unusable |= unix.IFA_F_TEMPORARY
 	}
-	return a.proto != mark && a.flags&unfit == 0 && a.scope == unix.RT_SCOPE_UNIVERSE
+	return a.proto != mark && a.flags&unusable == 0 && a.scope == unix.RT_SCOPE_UNIVERSE
 }
 
 // HasAddress reports whether this host has an address and can use it. An IPv6 address cannot be used until duplicate

@@ -18,16 +18,16 @@ var unrouted = []string{"192.0.2.1", "2001:db8::1"}
 // one address instead of listing all routes, of which a router may have a million.
 func (*Host) Gateways() (gateways []netip.Addr, err error) {
 	for _, to := range unrouted {
-		routes, failed := netlink.RouteGet(net.ParseIP(to))
+		routes, lookupErr := netlink.RouteGet(net.ParseIP(to))
 		switch {
-		case hasNoRoute(failed):
+		case hasNoRoute(lookupErr):
 			continue
-		case failed != nil:
-			err = errors.Join(err, fmt.Errorf("look up the default route: %w", failed))
+		case lookupErr != nil:
+			err = errors.Join(err, fmt.Errorf("look up the default route: %w", lookupErr))
 		}
 		for _, r := range routes {
 			gw := r.Gw
-			if via, is := r.Via.(*netlink.Via); is {
+			if via, ok := r.Via.(*netlink.Via); ok {
 				gw = via.Addr
 			}
 			if ip, ok := netip.AddrFromSlice(gw); ok {

@@ -67,7 +67,7 @@ func (h *Host) Set(want []Address) (Outcome, error) {
 		return Outcome{}, err
 	}
 	for _, f := range outcome.Failed {
-		h.log.Debug("address not as wanted", "address", f.Address, "err", f.Err)
+		h.log.Debug("cannot add or remove an address", "address", f.Address, "err", f.Err)
 	}
 	// The host's own address, which provides the connected route, may have been removed or added.
 	otherRoute := func(now observed, c change) bool { return (now.flags^c.flags)&unix.IFA_F_NOPREFIXROUTE != 0 }

@@ -18,7 +18,7 @@ type Interface struct {
 	Parent  int  // of a macvlan: the index of its parent interface; 0: not a macvlan
 	Master  int  // the index of the bridge or bond that this interface is a port of; 0: none
 	IPv6    bool // IPv6 is enabled
-	// promotes: if a subnet's first address is removed, the kernel keeps the others (promote_secondaries).
+	// promotes is the promote_secondaries setting: the kernel keeps a subnet's other addresses when the first is removed.
 	promotes bool
 }
 
@@ -44,16 +44,16 @@ func newInterface(l Link) (Interface, error) {
 
 // setting returns one of an interface's settings for an address family; -1 if the kernel does not report it. It reports
 // none for IPv6 if the interface cannot have that, for example because its MTU is too small.
-func setting(family []byte, array uint16, at int) int {
+func setting(family []byte, array uint16, index int) int {
 	settings, err := ParseAttributes(family)
 	values := settings[array] // 32 bits each
-	if err != nil || len(values) < 4*at+4 {
+	if err != nil || len(values) < 4*index+4 {
 		return -1
 	}
-	return int(nl.NativeEndian().Uint32(values[4*at:]))
+	return int(nl.NativeEndian().Uint32(values[4*index:]))
 }
 
-// interfaces returns the interfaces by name, and by each alternative name, as `ip address add dev NAME` takes them.
+// interfaces returns the interfaces by name, and by each alternative name, all of which `ip address add dev NAME` accepts.
 func interfaces(s *Netlink) (map[string]Interface, error) {
 	links, err := s.Links()
 	if err != nil {

@@ -113,8 +113,8 @@ func parseAck(m syscall.NetlinkMessage) error {
 	if m.Header.Flags&unix.NLM_F_ACK_TLVS == 0 || len(m.Data) < 4+request {
 		return errno
 	}
-	words, err := ParseAttributes(m.Data[4+request:])
-	if text := words.Text(unix.NLMSGERR_ATTR_MSG); err == nil && text != "" {
+	extendedAck, err := ParseAttributes(m.Data[4+request:])
+	if text := extendedAck.Text(unix.NLMSGERR_ATTR_MSG); err == nil && text != "" {
 		return fmt.Errorf("%w (%s)", errno, text)
 	}
 	return errno
@@ -130,4 +130,22 @@ func ConsistentList[T any](list func() (T, error)) (found T, err error) {
 		}
 	}
 	return found, err
+}
+
+// Links lists the network interfaces.
+func (s *Netlink) Links() ([]Link, error) {
+	const skipStats = 1 << 3 // RTEXT_FILTER_SKIP_STATS of linux/rtnetlink.h
+	r := NewNetlinkRequest(unix.RTM_GETLINK, 0, nl.NewIfInfomsg(unix.AF_UNSPEC))
+	r.AddData(nl.NewRtAttr(unix.IFLA_EXT_MASK, nl.Uint32Attr(skipStats)))
+	messages, err := s.List(r, unix.RTM_NEWLINK)
+	links := make([]Link, len(messages))
+	for i, m := range messages {
+		if err == nil {
+			links[i], err = ParseLink(m)
+		}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("list the network interfaces: %w", err)
+	}
+	return links, nil
 }

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Attributes are the values of netlink attributes by type. Absent ones are nil, and have the zero value in any form.
+// Attributes maps the types of netlink attributes to their values. All accessors return the zero value for an absent one.
 type Attributes map[uint16][]byte
 
 // typeMask is NLA_TYPE_MASK of linux/netlink.h.

@@ -13,9 +13,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// WatchNetlink subscribes to rtnetlink multicast groups. It calls look at the start, after each notification for which
-// concerns returns true, and when the duration that look returned has elapsed. It returns ctx's error when ctx is done.
-func WatchNetlink(ctx context.Context, groups []uint, concerns func(syscall.NetlinkMessage) bool, look func() (again time.Duration, err error)) error {
+// WatchNetlink subscribes to rtnetlink multicast groups. It calls poll at the start, after each notification for which
+// concerns returns true, and when the duration that poll returned has elapsed. It returns ctx's error when ctx is done.
+func WatchNetlink(
+	ctx context.Context, groups []uint, concerns func(syscall.NetlinkMessage) bool, poll func() (again time.Duration, err error),
+) error {
 	socket, err := nl.Subscribe(unix.NETLINK_ROUTE, groups...)
 	if err != nil {
 		return fmt.Errorf("watch the host's network: %w", err)
@@ -23,13 +25,13 @@ func WatchNetlink(ctx context.Context, groups []uint, concerns func(syscall.Netl
 	defer socket.Close()
 	defer context.AfterFunc(ctx, socket.Close)() // ends Receive
 	for {
-		again, err := look()
+		again, err := poll()
 		if err != nil {
 			return err
 		}
 		next := time.Now().Add(again)
-		for concerned := false; err == nil && !concerned && time.Now().Before(next); {
-			concerned, err = receive(socket, time.Until(next), concerns)
+		for relevant := false; err == nil && !relevant && time.Now().Before(next); {
+			relevant, err = receive(socket, time.Until(next), concerns)
 		}
 		switch {
 		case ctx.Err() != nil:
@@ -41,8 +43,10 @@ func WatchNetlink(ctx context.Context, groups []uint, concerns func(syscall.Netl
 }
 
 // receive waits for notifications, and reports whether one of them concerns the caller, or some were lost.
-func receive(socket *nl.NetlinkSocket, atMost time.Duration, concerns func(syscall.NetlinkMessage) bool) (concerned bool, err error) {
-	timeout := unix.NsecToTimeval(max(atMost, time.Millisecond).Nanoseconds()) // 0 would mean forever
+func receive(
+	socket *nl.NetlinkSocket, maxWait time.Duration, concerns func(syscall.NetlinkMessage) bool,
+) (relevant bool, err error) {
+	timeout := unix.NsecToTimeval(max(maxWait, time.Millisecond).Nanoseconds()) // 0 would mean forever
 	if err := socket.SetReceiveTimeout(&timeout); err != nil {
 		return false, err
 	}

@@ -75,7 +75,7 @@ func addMissing[T any](failed map[int]error, have, want []T, same func(want, hav
 			failed[i] = err
 		default:
 			added++
-			have = append(have, w) // several groups may want it
+			have = append(have, w) // Several groups may want the same one.
 		}
 	}
 	return added
@@ -92,13 +92,14 @@ func markedRoutes() (routes []netlink.Route, rules []netlink.Rule, err error) {
 		return nil, nil, err
 	}
 	for _, family := range []int{netlink.FAMILY_V4, netlink.FAMILY_V6} {
-		some, err := ConsistentList(func() ([]netlink.Route, error) {
-			return h.RouteListFiltered(family, &netlink.Route{Protocol: mark}, netlink.RT_FILTER_PROTOCOL|netlink.RT_FILTER_TABLE)
+		marked, err := ConsistentList(func() ([]netlink.Route, error) {
+			return h.RouteListFiltered(family, &netlink.Route{Protocol: mark},
+				netlink.RT_FILTER_PROTOCOL|netlink.RT_FILTER_TABLE)
 		})
 		if err != nil {
 			return nil, nil, err
 		}
-		routes = append(routes, some...)
+		routes = append(routes, marked...)
 	}
 	rules, err = ConsistentList(func() ([]netlink.Rule, error) { return netlink.RuleList(netlink.FAMILY_ALL) })
 	return routes, slices.DeleteFunc(rules, func(r netlink.Rule) bool { return r.Protocol != mark }), err
@@ -144,9 +145,9 @@ func kernelRoute(r iproute.Route) (netlink.Route, error) {
 // sameRoute reports whether an existing route matches a wanted one, which may leave the choice of the interface to the
 // kernel.
 func sameRoute(want, have netlink.Route) bool {
-	there := nextHops(have)
+	unmatched := nextHops(have)
 	for _, w := range nextHops(want) {
-		i := slices.IndexFunc(there, func(h netlink.NexthopInfo) bool {
+		i := slices.IndexFunc(unmatched, func(h netlink.NexthopInfo) bool {
 			sameOnLink := (h.Flags^w.Flags)&unix.RTNH_F_ONLINK == 0
 			sameLink := w.LinkIndex == 0 || h.LinkIndex == w.LinkIndex
 			return h.Gw.Equal(w.Gw) && h.Hops == w.Hops && sameOnLink && sameLink
@@ -154,9 +155,10 @@ func sameRoute(want, have netlink.Route) bool {
 		if i < 0 {
 			return false
 		}
-		there = slices.Delete(there, i, i+1)
+		unmatched = slices.Delete(unmatched, i, i+1)
 	}
-	return len(there) == 0 && want.Dst.String() == have.Dst.String() && want.Src.Equal(have.Src) && want.Type == have.Type &&
+	return len(unmatched) == 0 && want.Dst.String() == have.Dst.String() &&
+		want.Src.Equal(have.Src) && want.Type == have.Type &&
 		want.Table == have.Table && want.Priority == have.Priority && want.Scope == have.Scope
 }
 
@@ -187,7 +189,8 @@ func kernelRule(r iproute.Rule) netlink.Rule {
 }
 
 func sameRule(want, have netlink.Rule) bool {
-	return want.Priority == have.Priority && want.Family == have.Family && want.Table == have.Table && want.Mark == have.Mark &&
+	return want.Priority == have.Priority && want.Family == have.Family &&
+		want.Table == have.Table && want.Mark == have.Mark &&
 		want.IifName == have.IifName && want.Src.String() == have.Src.String() && want.Dst.String() == have.Dst.String()
 }
 

@@ -18,14 +18,15 @@ import (
 func (w snapshot) ahead() []change {
 	virtual := map[key]bool{} // subnets whose primary address is ours -> whether an address of the host's own follows
 	for _, a := range w.have {
-		switch _, ofOurs := virtual[a.subnet()]; {
+		_, primaryIsOurs := virtual[a.subnet()]
+		switch {
 		case !a.prefix.Addr().Is4() || a.scope != unix.RT_SCOPE_UNIVERSE:
 		case w.isOurs(a):
 			if a.primary() {
 				virtual[a.subnet()] = false
 			}
 		case a.marked(): // added by another vipd
-		case ofOurs:
+		case primaryIsOurs:
 			virtual[a.subnet()] = true
 		case a.primary():
 			for subnet := range virtual {
@@ -68,7 +69,7 @@ func (h *Host) moveBehind(w snapshot, ahead []change) {
 	}
 	for i, err := range h.add(placeholders) {
 		if err != nil { // another program may have added the address with that prefix length
-			h.log.Warn("the host's own connections may leave from a virtual address", "address", ahead[i].address, "err", err)
+			h.log.Warn("outgoing connections may use a virtual IP as their source", "address", ahead[i].address, "err", err)
 			continue
 		}
 		moving = append(moving, ahead[i])
@@ -78,7 +79,7 @@ func (h *Host) moveBehind(w snapshot, ahead []change) {
 	slices.Reverse(moving)
 	h.add(moving)
 	h.change(added, deleteAddress)
-	h.log.Info("moved virtual addresses behind the host's own address, which had returned after them", "addresses", len(moving))
+	h.log.Info("reordered virtual IPs so that the host's own address is primary again", "addresses", len(moving))
 }
 
 // placeholder returns the same address with a prefix length that can exist beside the original, and without a route.

@@ -38,12 +38,14 @@ func (h *Host) isExternal(m syscall.NetlinkMessage) bool {
 	return err != nil || !a.marked()
 }
 
-// WatchAddresses calls look at once, again after the duration that look returned, and whenever an address is added or
-// removed for which concerns returns true. It returns ctx's error when ctx ends, or an error if it cannot receive
+// WatchAddresses calls poll at the start, whenever an address that concerns accepts is added or removed, and when the
+// duration that poll returned has elapsed. It returns ctx's error when ctx is done, or an error if it cannot receive
 // notifications.
-func WatchAddresses(ctx context.Context, concerns func(ip netip.Addr, came bool) bool, look func() (again time.Duration)) error {
+func WatchAddresses(
+	ctx context.Context, concerns func(ip netip.Addr, added bool) bool, poll func() (again time.Duration),
+) error {
 	return WatchNetlink(ctx, []uint{unix.RTNLGRP_IPV4_IFADDR, unix.RTNLGRP_IPV6_IFADDR}, func(m syscall.NetlinkMessage) bool {
 		a, err := parseAddress(m.Data)
 		return err != nil || concerns(a.prefix.Addr(), m.Header.Type == unix.RTM_NEWADDR)
-	}, func() (time.Duration, error) { return look(), nil })
+	}, func() (time.Duration, error) { return poll(), nil })
 }

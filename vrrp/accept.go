@@ -48,7 +48,7 @@ func (c *Config) acceptHeader(p Packet, known bool) error {
 	case !unicast && p.TTL != TTL: // RFC 9568 section 5.1.1.3
 		return fmt.Errorf("%w: %d", BadTTL, p.TTL)
 	case p.TTL < c.MinTTL:
-		return fmt.Errorf("%w: %d, the least is %d", BadTTL, p.TTL, c.MinTTL)
+		return fmt.Errorf("%w: %d, the minimum is %d", BadTTL, p.TTL, c.MinTTL)
 	case unicast && !known && !c.isPeer(p.Src):
 		return fmt.Errorf("%w: %v", UnknownPeer, p.Src)
 	}
@@ -95,7 +95,7 @@ func (c *Config) compareAddresses(got []netip.Addr) error {
 		}
 	}
 	if len(got) != len(c.Addresses) {
-		return fmt.Errorf("%w: it has %d addresses, configured are %d", AddressMismatch, len(got), len(c.Addresses))
+		return fmt.Errorf("%w: it has %d addresses instead of %d", AddressMismatch, len(got), len(c.Addresses))
 	}
 	return nil
 }

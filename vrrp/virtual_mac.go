@@ -195,8 +195,8 @@ func RemoveVMACs() ([]string, error) {
 	links, err := virtualMACs()
 	var removed []string
 	for _, link := range links {
-		if failed := remove(link); failed != nil {
-			err = errors.Join(err, failed)
+		if removeErr := remove(link); removeErr != nil {
+			err = errors.Join(err, removeErr)
 			continue
 		}
 		removed = append(removed, link.Attrs().Name)

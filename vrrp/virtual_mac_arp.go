@@ -14,8 +14,8 @@ import (
 // ip-sysctl.rst). The parent of a virtual MAC interface must neither reply for the virtual addresses nor use them as
 // the sender of its own requests. Otherwise the neighbours would learn the parent's MAC address.
 var arpSettings = [2]struct {
-	name  string
-	least int // the most permissive value that suffices
+	name    string
+	minimum int // the most permissive value that suffices
 }{{"arp_ignore", 1}, {"arp_announce", 2}}
 
 // aliasFormat is the alias of a virtual MAC. It contains the parent's previous settings, so that any process that removes
@@ -40,7 +40,7 @@ func restrictARP(link, parent netlink.Link) error {
 		return fmt.Errorf("record the settings of %s: %w", parent.Attrs().Name, err)
 	}
 	for i, s := range arpSettings {
-		if err := writeARP(parent, s.name, max(before[i], s.least)); err != nil {
+		if err := writeARP(parent, s.name, max(before[i], s.minimum)); err != nil {
 			return err
 		}
 	}
@@ -61,7 +61,7 @@ func restoreARP(removed netlink.Link) error {
 	}
 	for i, s := range arpSettings {
 		now, err := readARP(parent, s.name)
-		if err == nil && now == max(before[i], s.least) {
+		if err == nil && now == max(before[i], s.minimum) {
 			err = writeARP(parent, s.name, before[i])
 		}
 		if err != nil {

@@ -75,8 +75,10 @@ func (r *reader) dumpRules(table *nftables.Table) ([]encodedRule, error) {
 	var replies []netlink.Message
 	err = r.read(func(*nftables.Conn) error {
 		replies, err = r.raw.Execute(netlink.Message{
-			Header: netlink.Header{Type: unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_GETRULE, Flags: netlink.Request | netlink.Dump},
-			Data:   append(nfgenmsg(byte(table.Family), 0), filter...),
+			Header: netlink.Header{
+				Type: unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_GETRULE, Flags: netlink.Request | netlink.Dump,
+			},
+			Data: append(nfgenmsg(byte(table.Family), 0), filter...),
 		})
 		return err
 	})
@@ -89,7 +91,9 @@ func (r *reader) dumpRules(table *nftables.Table) ([]encodedRule, error) {
 		if err != nil {
 			return nil, err
 		}
-		rules[i] = encodedRule{chain: attributes.Text(unix.NFTA_RULE_CHAIN), expressions: attributes[unix.NFTA_RULE_EXPRESSIONS]}
+		rules[i] = encodedRule{
+			chain: attributes.Text(unix.NFTA_RULE_CHAIN), expressions: attributes[unix.NFTA_RULE_EXPRESSIONS],
+		}
 	}
 	return rules, nil
 }

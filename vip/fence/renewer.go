@@ -188,7 +188,8 @@ func (r *renewer) fallBack(reason error) {
 	r.fallbackUntil = time.Now().Add(fallbackPeriod)
 	if !r.degraded {
 		r.degraded = true
-		r.log.Warn("cannot renew the fence with loopback packets; using nftables transactions, which a firewall reload can delay",
+		r.log.Warn("cannot renew the fence with loopback packets; using nftables transactions, which a "+
+			"firewall reload can delay",
 			"error", reason)
 	}
 }

@@ -26,7 +26,7 @@ func Enter(t testing.TB) netns.NsHandle {
 	}
 	ns, err := netns.New()
 	if err != nil {
-		t.Fatalf("make a network namespace: %v", err)
+		t.Fatalf("create a network namespace: %v", err)
 	}
 	t.Cleanup(func() {
 		defer ns.Close()
@@ -38,15 +38,16 @@ func Enter(t testing.TB) netns.NsHandle {
 		}
 		runtime.UnlockOSThread()
 	})
-	if err := netlink.LinkSetUp(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: 1}}); err != nil { // without ip(8), which small machines lack
-		t.Fatalf("switch lo on: %v", err)
+	// Use netlink, because the virtual machines may lack ip(8).
+	if err := netlink.LinkSetUp(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: 1}}); err != nil {
+		t.Fatalf("bring lo up: %v", err)
 	}
 	return ns
 }
 
 // Join moves the calling goroutine into a namespace for the rest of its life.
 func Join(ns netns.NsHandle) error {
-	runtime.LockOSThread() // and never unlocked: the thread ends with the goroutine
+	runtime.LockOSThread() // Never unlocked, so the thread ends with the goroutine.
 	return netns.Set(ns)
 }
 
