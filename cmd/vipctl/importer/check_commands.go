@@ -14,28 +14,38 @@ var wrapping = regexp.MustCompile(`^\S*sh -c |(?: [12&]?> ?/dev/null| 2>&1)+$`)
 // qualifies only with -x, since it otherwise matches substrings. curl does not, since it accepts any HTTP status by
 // default.
 var builtIns = []struct {
-	command *regexp.Regexp
-	set     func(c *state.Check, args []string)
-	how     string
+	command     *regexp.Regexp
+	set         func(c *state.Check, args []string)
+	description string
 }{
-	{regexp.MustCompile(`^(?:/\S*/)?(?:killall(?: -q)* (?:-0|-s ?0)(?: -q)*|pidof(?: -[qs])*|pkill -0 -x|pkill -x -0|pgrep -x) (\w[\w-]*)$`),
-		func(c *state.Check, args []string) { c.Process = &state.ProcessCheck{Name: args[0], Quorum: 1} },
-		"looks for the process of exactly this name itself, and runs nothing"},
-	// The first is from keepalived's own samples.
-	{regexp.MustCompile(`^<\s*/dev/tcp/([^/\s]+)/(\d+)$`), connect, "connects itself, and runs nothing"},
-	{regexp.MustCompile(`^(?:/\S*/)?(?:nc|ncat|netcat)(?: -v| -w ?\d+)* -v?zv?(?: -v| -w ?\d+)* (\S+) (\d+)$`), connect,
-		"connects itself, and runs nothing"},
+	{
+		command: regexp.MustCompile(`^(?:/\S*/)?(?:killall(?: -q)* (?:-0|-s ?0)(?: -q)*|pidof(?: -[qs])*|` +
+			`pkill -0 -x|pkill -x -0|pgrep -x) (\w[\w-]*)$`),
+		set:         func(c *state.Check, args []string) { c.Process = &state.ProcessCheck{Name: args[0], Quorum: 1} },
+		description: "becomes a built-in check for a process with exactly this name",
+	},
+	{
+		command:     regexp.MustCompile(`^<\s*/dev/tcp/([^/\s]+)/(\d+)$`), // used in keepalived's own samples
+		set:         setTCPCheck,
+		description: "becomes a built-in TCP check",
+	},
+	{
+		command: regexp.MustCompile(
+			`^(?:/\S*/)?(?:nc|ncat|netcat)(?: -v| -w ?\d+)* -v?zv?(?: -v| -w ?\d+)* (\S+) (\d+)$`),
+		set:         setTCPCheck,
+		description: "becomes a built-in TCP check",
+	},
 }
 
-func connect(c *state.Check, args []string) { c.TCP = net.JoinHostPort(args[0], args[1]) }
+func setTCPCheck(c *state.Check, args []string) { c.TCP = net.JoinHostPort(args[0], args[1]) }
 
 // builtIn sets c to the built-in equivalent of command and returns a description. It returns "" if there is none.
-func builtIn(command string, c *state.Check) (how string) {
+func builtIn(command string, c *state.Check) (description string) {
 	command = wrapping.ReplaceAllString(command, "")
 	for _, b := range builtIns {
 		if m := b.command.FindStringSubmatch(command); m != nil {
 			b.set(c, m[1:])
-			return b.how
+			return b.description
 		}
 	}
 	return ""

@@ -13,29 +13,29 @@ import (
 // directive is a parsed line together with its entry in the report.
 type directive struct {
 	*Entry
-	line  line
-	words []string
-	parts Report                // the directives in its block
-	said  map[string]*directive // for a top-level block, the last occurrence of each keyword in it
+	line      line
+	words     []string
+	parts     Report                // the directives in its block
+	byKeyword map[string]*directive // for a top-level block, the last occurrence of each keyword in it
 }
 
 // keyword describes how to handle a directive. read may override the verdict.
 type keyword struct {
-	verdict Verdict
-	text    string
-	usual   string // space-separated values that match vipd's behaviour
-	read    func(*reader, *directive)
-	block   table                     // the directives allowed in its block
-	values  func(*reader, *directive) // reads each line of a block of values
-	end     func(*reader, *directive) // called after the closing brace
+	verdict  Verdict
+	text     string
+	defaults string // space-separated values that match vipd's behaviour
+	read     func(*reader, *directive)
+	block    table                     // the directives allowed in its block
+	values   func(*reader, *directive) // reads each line of a block of values
+	end      func(*reader, *directive) // called after the closing brace
 }
 
 // table lists the directives that a block may contain. Verdicts that depend on the rest of the file are decided by the
 // finish methods, and those that depend on other nodes by the merger.
 type table map[string]keyword
 
-// all adds keywords that share a verdict and a reason.
-func (t table) all(v Verdict, text string, names ...string) {
+// addAll adds keywords that share a verdict and a reason.
+func (t table) addAll(v Verdict, text string, names ...string) {
 	for _, name := range names {
 		t[name] = keyword{verdict: v, text: text}
 	}
@@ -57,11 +57,11 @@ type reader struct {
 	rest      string // the configuration that remains with keepalived
 
 	// The blocks that are currently open.
-	instance *instance
-	group    *syncGroup
-	said     map[string]*directive // of the outermost block
-	tracker  *tracker
-	check    *check
+	instance  *instance
+	group     *syncGroup
+	byKeyword map[string]*directive // of the outermost block
+	tracker   *tracker
+	check     *check
 }
 
 // read reads a configuration with its includes. The error is of type spec.Errors if keepalived would reject the
@@ -74,10 +74,10 @@ func read(s Source) (*reader, error) {
 	e.checkID()
 	r := &reader{problems: e.problems, node: s.Node, lines: e.lines,
 		globals: globals{version: vrrp.V2, strict: new(false), checksumV2: new(false)}}
-	if len(r.refused) == 0 {
+	if len(r.rejected) == 0 {
 		r.block(keyword{block: top()}, nil)
 	}
-	if len(r.refused) == 0 {
+	if len(r.rejected) == 0 {
 		r.finish()
 		all, _ := blocks(e.lines)
 		r.rest = loadBalancing(all)
@@ -85,8 +85,8 @@ func read(s Source) (*reader, error) {
 			in.guardDirect(direct(all))
 		}
 	}
-	if len(r.refused) > 0 {
-		return nil, append(r.hints, r.refused...)
+	if len(r.rejected) > 0 {
+		return nil, append(r.hints, r.rejected...)
 	}
 	return r, nil
 }
@@ -99,7 +99,7 @@ func (r *reader) block(k keyword, within *directive) {
 		r.lines = r.lines[1:]
 		switch {
 		case l.only != "":
-			r.record(l).is(NotNeeded, onlyOn+"%s", l.only)
+			r.record(l).setVerdict(NotNeeded, onlyOnPrefix+"%s", l.only)
 		case l.text == "}" && within != nil:
 			return
 		case l.text == "}":
@@ -128,12 +128,13 @@ var essential = []string{"vrrp_instance", "virtual_ipaddress", "virtual_ipaddres
 // directive reads one line, and the block that it opens.
 func (r *reader) directive(l line, within keyword) {
 	d := &directive{Entry: r.record(l), line: l}
-	if d.words = words(l.text); len(d.words) == 0 {
-		r.useless(d, "its quote is not closed, and keepalived ignores it")
+	d.words = words(l.text)
+	if len(d.words) == 0 {
+		r.warnIgnored(d, "keepalived ignores this line because of an unclosed quote")
 		return
 	}
 	if within.values != nil {
-		d.is(within.verdict, "%s", within.text)
+		d.setVerdict(within.verdict, "%s", within.text)
 		within.values(r, d)
 		return
 	}
@@ -143,34 +144,35 @@ func (r *reader) directive(l line, within keyword) {
 	case !known && slices.Contains(essential, name):
 		where := "outside all blocks"
 		if len(r.blocks) > 0 {
-			where = "in the block of " + r.blocks[len(r.blocks)-1]
+			where = "inside the block " + r.blocks[len(r.blocks)-1]
 		}
-		r.refuse(l, "%s is %s, where keepalived ignores it: above it a brace is missing, or there is one too many", name, where)
+		r.reject(l, "%s is %s, where keepalived ignores it: check for a missing or extra brace above", name, where)
 		return
 	case !known:
 		r.unknown(d, within.block)
 		return
-	case len(d.words) > 1 && slices.Contains(strings.Fields(k.usual), d.words[1]):
-		d.is(NotNeeded, "the default")
+	case len(d.words) > 1 && slices.Contains(strings.Fields(k.defaults), d.words[1]):
+		d.setVerdict(NotNeeded, "the default")
 		return
 	}
-	d.is(k.verdict, "%s", k.text)
+	d.setVerdict(k.verdict, "%s", k.text)
 	if len(r.blocks) == 0 {
-		d.said = map[string]*directive{}
-		r.said = d.said
+		d.byKeyword = map[string]*directive{}
+		r.byKeyword = d.byKeyword
 	} else {
-		r.said[name] = d
+		r.byKeyword[name] = d
 	}
 	if k.read != nil {
 		k.read(r, d)
 	}
-	ignored := k.block == nil && k.values == nil // what is in its block, if it has one
-	if len(r.lines) > 0 && r.lines[0].text == "{" {
+	ignored := k.block == nil && k.values == nil // The contents of the block, if there is one, do not matter.
+	switch {
+	case len(r.lines) > 0 && r.lines[0].text == "{":
 		r.lines = r.lines[1:]
-	} else if ignored {
+	case ignored:
 		return
-	} else {
-		r.warn(l, "%s lacks its {", redact(l.text))
+	default:
+		r.warn(l, "%s is not followed by a {", redact(l.text))
 	}
 	r.blocks = append(r.blocks, strings.Join(d.words[:min(len(d.words), 2)], " "))
 	from := len(r.report)
@@ -179,7 +181,8 @@ func (r *reader) directive(l line, within keyword) {
 	} else {
 		r.block(k, d)
 	}
-	r.blocks, d.parts = r.blocks[:len(r.blocks)-1], r.report[from:]
+	r.blocks = r.blocks[:len(r.blocks)-1]
+	d.parts = r.report[from:]
 	if k.end != nil {
 		k.end(r, d)
 	}
@@ -187,17 +190,17 @@ func (r *reader) directive(l line, within keyword) {
 
 // unknown reports a word that keepalived does not recognize in this place, usually a typo.
 func (r *reader) unknown(d *directive, t table) {
-	d.is(NotNeeded, "keepalived does not know it here, and ignores it")
-	const text = "keepalived does not know %s here, and ignores it%s"
-	if meant := meant(d.words[0], slices.Sorted(maps.Keys(t))); meant != "" {
-		r.hint(d.line, text, d.words[0], meant)
+	d.setVerdict(NotNeeded, "keepalived ignores this unknown keyword")
+	const text = "keepalived ignores the unknown keyword %s%s"
+	if suggestion := didYouMean(d.words[0], slices.Sorted(maps.Keys(t))); suggestion != "" {
+		r.hint(d.line, text, d.words[0], suggestion)
 	} else {
 		r.warn(d.line, text, d.words[0], "")
 	}
 }
 
-// meant returns a "did you mean" suffix if word resembles a known one, and otherwise "".
-func meant(word string, known []string) string {
+// didYouMean returns a "did you mean" suffix if word resembles a known one, and otherwise "".
+func didYouMean(word string, known []string) string {
 	if name := spec.Nearest(word, known); name != "" {
 		return fmt.Sprintf("; did you mean `%s`?", name)
 	}
@@ -218,26 +221,27 @@ func (r *reader) skipBlock() {
 // value returns the keyword's argument. A missing argument is fatal, as in keepalived.
 func (r *reader) value(d *directive) string {
 	if len(d.words) < 2 {
-		r.refuse(d.line, "%s lacks a value, or its quote is not closed", d.words[0])
+		r.reject(d.line, "%s needs a value, or its quote is not closed", d.words[0])
 		return ""
 	}
 	return d.words[1]
 }
 
-// problems collects what is wrong with files.
+// problems collects the errors and warnings for a set of files.
 type problems struct {
-	refused  spec.Errors // keepalived exits, or leaves out an instance
-	warnings spec.Errors // to be read before the result is used
+	rejected spec.Errors // fatal: keepalived would exit or drop an instance
+	warnings spec.Errors // to be read before the specification is applied
 	hints    spec.Errors // possible causes of a later refusal
 }
 
+// hint adds a warning that is also shown if the file is rejected, because it may be the cause.
 func (p *problems) hint(l line, format string, args ...any) {
 	p.warn(l, format, args...)
 	p.hints = append(p.hints, p.warnings[len(p.warnings)-1])
 }
 
-func (p *problems) refuse(l line, format string, args ...any) {
-	p.refused = append(p.refused, problemAt(l, format, args...))
+func (p *problems) reject(l line, format string, args ...any) {
+	p.rejected = append(p.rejected, problemAt(l, format, args...))
 }
 
 func (p *problems) warn(l line, format string, args ...any) {

@@ -64,18 +64,18 @@ func (e *expander) file(name string, depth int) error {
 	// Charge for the whole file now, so that nested includes cannot hold many large files in memory.
 	e.work += len(text) + lineCost*bytes.Count(text, []byte("\n"))
 	if e.work > maxWork {
-		return fmt.Errorf("read %s: %w: the variables or includes expand without end", name, spec.ErrTooLarge)
+		return fmt.Errorf("read %s: %w: the variables or includes expand endlessly", name, spec.ErrTooLarge)
 	}
 	outer := e.variables["_PWD"]
 	e.variables["_PWD"] = filepath.Dir(name)
 	lines := strings.Split(string(text), "\n")
-	for i := 0; i < len(lines) && len(e.refused) == 0; i++ {
+	for i := 0; i < len(lines) && len(e.rejected) == 0; i++ {
 		l := line{file: name, number: i + 1, text: uncomment(lines[i])}
 		for i+1 < len(lines) && continued.MatchString(l.text) {
 			i++
 			more := uncomment(lines[i])
 			if more == "" && strings.TrimRight(lines[i], "\r") != "" {
-				continue // an empty line ends the definition, one with a comment does not
+				continue // An empty line ends the definition, but a comment line does not.
 			}
 			l.text = strings.TrimSuffix(l.text, `\`) + "\n" + more
 		}
@@ -111,21 +111,23 @@ func uncomment(s string) string {
 func (e *expander) line(l line, depth int) {
 	e.work += len(l.text) + lineCost
 	if depth > maxDepth || e.work > maxWork {
-		e.refuse(l, "the variables or includes expand without end")
+		e.reject(l, "the variables or includes expand endlessly")
 	}
-	if l.text == "" || len(e.refused) > 0 {
+	if l.text == "" || len(e.rejected) > 0 {
 		return
 	}
-	if !utf8.ValidString(l.text) || strings.ContainsFunc(l.text, func(c rune) bool { return unicode.IsControl(c) && c != '\t' && c != '\n' }) {
-		e.refuse(l, "the line is not valid UTF-8 text")
+	isControl := func(c rune) bool { return unicode.IsControl(c) && c != '\t' && c != '\n' }
+	if !utf8.ValidString(l.text) || strings.ContainsFunc(l.text, isControl) {
+		e.reject(l, "the line is not valid UTF-8 text")
 		return
 	}
 	if template.MatchString(l.text) {
-		e.refuse(l, "%s: this is a template; fill it in first, or import the file that a host has", redact(l.text))
+		e.reject(l, "%s: this is a template; render it first, or import the file from a host", redact(l.text))
 		return
 	}
 	if m := condition.FindStringSubmatch(l.text); m != nil {
-		if others := m[1] != ""; (m[2] == e.id) == others {
+		negated := m[1] != ""
+		if appliesHere := (m[2] == e.id) != negated; !appliesHere {
 			l.only = strings.Repeat("hosts other than ", len(m[1])) + m[2]
 			if !slices.ContainsFunc(e.elsewhere, func(o line) bool { return o.only == l.only }) {
 				e.elsewhere = append(e.elsewhere, l)
@@ -135,10 +137,11 @@ func (e *expander) line(l line, depth int) {
 			}
 			return
 		}
-		e.here, l.text = true, m[3]
+		e.here = true
+		l.text = m[3]
 	}
 	if strings.HasPrefix(l.text, "~") {
-		e.refuse(l, "%s: ~SEQ and ~LST are not expanded; write their lines out", redact(l.text))
+		e.reject(l, "%s: ~SEQ and ~LST are not supported; expand them by hand", redact(l.text))
 		return
 	}
 	if m := definition.FindStringSubmatch(l.text); m != nil {
@@ -169,13 +172,15 @@ func (e *expander) checkID() {
 	for _, l := range e.elsewhere {
 		hosts = append(hosts, l.only)
 	}
-	e.warn(e.elsewhere[0], "there are lines for %s, and none for %s; if this is the file of one of them, name it with --config-id, or write %s in its place", strings.Join(hosts, " and "), e.id, e.id)
+	e.warn(e.elsewhere[0], "the file has @ lines for %s, but none for %s; pass the right name with --config-id, or "+
+		"change it to %s in the file", strings.Join(hosts, " and "), e.id, e.id)
 }
 
 // substitute replaces the first variable that is defined.
 func (e *expander) substitute(text string) (string, bool) {
 	for _, m := range reference.FindAllStringSubmatchIndex(text, -1) {
-		name, end := text[max(m[2], m[4]):max(m[3], m[5])], m[1]
+		name := text[max(m[2], m[4]):max(m[3], m[5])]
+		end := m[1]
 		if m[6] >= 0 {
 			end = m[6]
 		}
@@ -194,38 +199,46 @@ func (e *expander) include(l line, pattern string, depth int) {
 	names, err := filepath.Glob(pattern)
 	switch {
 	case err != nil:
-		e.refuse(l, "include %s: %v", pattern, err)
+		e.reject(l, "include %s: %v", pattern, err)
 	case len(names) == 0 && strings.ContainsRune(pattern, '{'):
-		e.refuse(l, "include %s: write a line for each of the names in braces", pattern)
+		e.reject(l, "include %s: braces are not supported; write a line for each name", pattern)
 	case len(names) == 0:
-		e.warn(l, "include %s matches no file; if the host has some, copy them from there to the same place", pattern)
+		e.warn(l, "include %s matches no file; if the host has such files, copy them to the same path here", pattern)
 	}
 	for _, name := range names {
-		if len(e.refused) > 0 {
+		if len(e.rejected) > 0 {
 			return
 		}
 		if err := e.file(name, depth); err != nil {
-			e.refuse(l, "include: %v", err)
+			e.reject(l, "include: %v", err)
 		}
 	}
 }
 
+// isInvisible reports whether c is a non-ASCII space or a formatting character.
+func isInvisible(c rune) bool {
+	return c > unicode.MaxASCII && (unicode.IsSpace(c) || unicode.Is(unicode.Cf, c))
+}
+
 // split adds a line, with each brace outside double quotes as a line of its own.
 func (e *expander) split(l line) {
-	quoted, from, text := false, 0, l.text
+	quoted := false
+	from := 0
+	text := l.text
 	if strings.ContainsAny(text, "“”") {
 		e.warn(l, "%s: “ and ” are ordinary characters to keepalived; write \" for a quote", redact(text))
 	}
-	if strings.ContainsFunc(text, func(c rune) bool { return c > unicode.MaxASCII && (unicode.IsSpace(c) || unicode.Is(unicode.Cf, c)) }) {
+	if strings.ContainsFunc(text, isInvisible) {
 		e.hint(l, "the line contains a non-ASCII space or an invisible character, probably pasted from a web page; retype it")
 	}
 	for _, m := range unexpanded.FindAllStringSubmatch(text, -1) {
 		if _, defined := e.variables[m[1]]; defined {
-			e.warn(l, "%s: keepalived replaces $%s only in front of a space; write ${%s}", redact(text), m[1], m[1])
+			e.warn(l, "%s: keepalived expands $%s only before a space; write ${%s}", redact(text), m[1], m[1])
 		}
 	}
 	add := func(to int) {
-		if l.text = strings.Trim(text[from:to], blanks); l.text != "" {
+		l.text = strings.Trim(text[from:to], blanks)
+		if l.text != "" {
 			e.lines = append(e.lines, l)
 		}
 		from = to
@@ -236,7 +249,7 @@ func (e *expander) split(l line) {
 			quoted = !quoted
 		case quoted || c != '{' && c != '}':
 		case c == '{' && i > 0 && text[i-1] == '$':
-			e.refuse(l, "%s: a variable is not defined; if this is a template, fill it in first", redact(text))
+			e.reject(l, "%s: a variable is not defined; if this is a template, render it first", redact(text))
 			return
 		default:
 			add(i)

@@ -9,8 +9,8 @@ type File struct {
 	Text string `json:"text"`
 }
 
-// alike collapses identical per-node files into one file for all nodes.
-func alike(files []File) []File {
+// collapseIdentical collapses identical per-node files into one file for all nodes.
+func collapseIdentical(files []File) []File {
 	if len(files) == 0 || slices.ContainsFunc(files, func(f File) bool { return f.Text != files[0].Text }) {
 		return files
 	}

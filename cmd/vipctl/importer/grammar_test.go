@@ -17,16 +17,18 @@ import (
 
 var (
 	grammarFor = flag.Duration("grammar.for", 0,
-		"for how long keepalived and the importer read instances made from keepalived's grammar; 0: the same 250 each time")
-	grammarSeed = flag.Uint64("grammar.seed", 0, "which instances; 0: others each time, if there is time for more than 250")
+		"how long to compare the importer with keepalived on random instances; 0 runs a fixed set of 250")
+	grammarSeed = flag.Uint64("grammar.seed", 0, "random seed; 0 picks a new one if -grammar.for is set")
 )
 
 // grammar lists the ways to write each part of a configuration, including common mistakes. <x> expands to one of the
 // alternatives for x, and # to the number of the instance.
 var grammar = map[string][]string{
-	"instance": {"vrrp_instance VI_# {\ninterface <link>\nvirtual_router_id <id>\n<line><line><line><held><line><line>}\n<sync>"},
-	"id":       {"#", "#", "#", "#", "#", "#", "#", "#", "#", "#", "#", "#", "#", "#", "#", `"#"`},
-	"link":     {"eth0", "eth0", "eth1"},
+	"instance": {
+		"vrrp_instance VI_# {\ninterface <link>\nvirtual_router_id <id>\n<line><line><line><held><line><line>}\n<sync>",
+	},
+	"id":   {"#", "#", "#", "#", "#", "#", "#", "#", "#", "#", "#", "#", "#", "#", "#", `"#"`},
+	"link": {"eth0", "eth0", "eth1"},
 	"line": {
 		"", "", "state <state>\n", "priority <priority>\n", "advert_int <seconds>\n", "<authentication>",
 		"<authentication>", "<peers>",
@@ -49,7 +51,9 @@ var grammar = map[string][]string{
 	"password": {"1111", "1111", "secret99", "ninechars", `"with space"`, `"p\"w"`, `p"w`, `"a" "b"`, `a\b`, `a\\b`,
 		`'1111'`, `"#1!"`, `a#b`, `a;`, `"a'b"`, `$x`, `""`, `a\"b`, `"a"b`, `ä`, `%s`},
 
-	"peers": {"unicast_src_ip 192.0.2.1\nunicast_peer {\n<peer>}\n", "unicast_src_ip 192.0.2.1/24\nunicast_peer {\n<peer><peer>}\n"},
+	"peers": {
+		"unicast_src_ip 192.0.2.1\nunicast_peer {\n<peer>}\n", "unicast_src_ip 192.0.2.1/24\nunicast_peer {\n<peer><peer>}\n",
+	},
 	"peer": {"192.0.2.2\n", "192.0.2.2\n", "192.0.2.3\n", "192.0.2.4/24\n", "192.0.2.5 min_ttl 255\n", "192.0.2.2,\n",
 		"192.0.2.6 192.0.2.7\n", "2001:db8::2\n", "peer\n"},
 
@@ -107,7 +111,7 @@ var grammar = map[string][]string{
 		"track_process {\n<process>}\n", "track_file {\n<file>}\n", "track_interface {\n<interface>}\n"},
 }
 
-// tracked is what the instances track.
+// trackedByGrammar defines the checks that the generated instances track.
 const trackedByGrammar = `vrrp_script chk {
 script /usr/bin/true
 }
@@ -153,10 +157,11 @@ weight 300
 
 var symbol = regexp.MustCompile(`<\w+>`)
 
-// written returns a random expansion of a part of the grammar.
-func written(r *rand.Rand, part string) string {
-	ways := grammar[part]
-	return symbol.ReplaceAllStringFunc(ways[r.IntN(len(ways))], func(s string) string { return written(r, strings.Trim(s, "<>")) })
+// generate returns a random expansion of a part of the grammar.
+func generate(r *rand.Rand, part string) string {
+	alternatives := grammar[part]
+	return symbol.ReplaceAllStringFunc(alternatives[r.IntN(len(alternatives))],
+		func(s string) string { return generate(r, strings.Trim(s, "<>")) })
 }
 
 // For any instance generated from the grammar, the specification matches keepalived's own interpretation, or the group
@@ -169,51 +174,51 @@ func TestGrammar(t *testing.T) {
 		seed = uint64(time.Now().UnixNano())
 	}
 	r := rand.New(rand.NewPCG(seed, 0))
-	ended := map[string]int{}
-	for end := time.Now().Add(*grammarFor); !t.Failed() && (len(ended) == 0 || time.Now().Before(end)); {
+	outcomes := map[string]int{}
+	for end := time.Now().Add(*grammarFor); !t.Failed() && (len(outcomes) == 0 || time.Now().Before(end)); {
 		global := []string{"", "", "", "global_defs {\nvrrp_strict\n}\n", "global_defs {\nvrrp_version 3\n}\n"}[r.IntN(5)]
 		var instances []string
 		for i := range 250 {
-			instances = append(instances, strings.ReplaceAll(written(r, "instance"), "#", fmt.Sprint(i+1)))
+			instances = append(instances, strings.ReplaceAll(generate(r, "instance"), "#", fmt.Sprint(i+1)))
 		}
-		compare(t, global+trackedByGrammar, instances, ended)
+		compare(t, global+trackedByGrammar, instances, outcomes)
 	}
-	t.Logf("-grammar.seed=%d: %v", seed, ended)
+	t.Logf("-grammar.seed=%d: %v", seed, outcomes)
 }
 
 // compare compares the importer's reading of instances with keepalived's, and counts the outcomes.
-func compare(t *testing.T, around string, instances []string, ended map[string]int) {
+func compare(t *testing.T, preamble string, instances []string, outcomes map[string]int) {
 	specifications := map[string]string{}
-	var accepted, refused []string
+	var accepted, rejected []string
 	for _, text := range instances {
-		r, err := Import(Source{File: write(t, map[string]string{"k.conf": around + text}) + "/k.conf"})
+		r, err := Import(Source{File: write(t, map[string]string{"k.conf": preamble + text}) + "/k.conf"})
 		switch {
 		case err != nil:
-			refused = append(refused, text+err.Error())
+			rejected = append(rejected, text+err.Error())
 		case len(r.Drafts) > 0:
-			ended["draft"]++
+			outcomes["draft"]++
 		default:
 			accepted = append(accepted, text)
-			maps.Copy(specifications, specified(r))
+			maps.Copy(specifications, describeResult(r))
 		}
 	}
-	understood, log := keepalivedReads(t, around+strings.Join(accepted, ""))
-	if understood == nil {
-		t.Fatalf("keepalived refuses what is imported:\n%s", log[max(0, len(log)-500):])
+	dumped, log := runKeepalived(t, preamble+strings.Join(accepted, ""))
+	if dumped == nil {
+		t.Fatalf("keepalived rejects instances that the importer accepts:\n%s", log[max(0, len(log)-500):])
 	}
 	for _, text := range accepted {
 		name := strings.Fields(text)[1]
-		if diff := gocmp.Diff(understood[name], specifications[name]); diff != "" {
+		if diff := gocmp.Diff(dumped[name], specifications[name]); diff != "" {
 			t.Errorf("%s\n-keepalived +specification:\n%s", text, diff)
 		}
-		ended["equal"]++
+		outcomes["equal"]++
 	}
 	// One bad instance makes keepalived reject the whole file, so each needs a run of its own. A sample is enough.
-	for _, text := range refused[:min(len(refused), 5)] {
-		understood, _ := keepalivedReads(t, around+text)
-		if held := understood[strings.Fields(text)[1]]; held != "" {
+	for _, text := range rejected[:min(len(rejected), 5)] {
+		dumped, _ := runKeepalived(t, preamble+text)
+		if held := dumped[strings.Fields(text)[1]]; held != "" {
 			t.Errorf("refused: %s\nkeepalived: %s", text, held)
 		}
-		ended["refused"]++
+		outcomes["refused"]++
 	}
 }

@@ -65,42 +65,44 @@ func Import(sources ...Source) (Result, error) {
 		}
 		m.add(r)
 	}
-	if len(m.refused) > 0 {
-		return Result{}, m.refused
+	if len(m.rejected) > 0 {
+		return Result{}, m.rejected
 	}
 	m.complete()
 	out := Result{}
 	for valid := false; !valid; {
 		out.Spec, out.Drafts = m.result()
 		var err error
-		if valid, err = m.validate(out.Spec); err != nil {
+		valid, err = m.validate(out.Spec)
+		if err != nil {
 			return Result{}, err
 		}
 	}
 	out.Report = m.report.joined()
 	out.Scripts = m.scripts()
-	out.Rest = alike(m.rest)
+	out.Rest = collapseIdentical(m.rest)
 	m.warnOfShorterTimeout()
 	if len(out.Rest) > 0 {
 		m.warn(line{file: sources[0].File},
-			"keepalived must keep running for load balancing, without VRRP: `vipctl import --rest FILE` writes that part of the configuration, and how to start it")
+			"keepalived must keep running for load balancing, without VRRP: `vipctl import --rest FILE` writes that "+
+				"part of the configuration, with instructions")
 	}
 	if len(m.groups) == 0 {
 		m.warn(line{file: sources[0].File},
-			"there is nothing to hold, and `groups: []` removes all groups from a cluster that it is applied to")
+			"no virtual IPs were found; applying `groups: []` removes all groups from a cluster")
 	}
 	seen := map[spec.Problem]bool{}
 	out.Warnings = slices.DeleteFunc(m.warnings, func(w spec.Problem) bool {
 		w.Line = 0 // Repeat a warning only once per file.
-		again := seen[w]
+		duplicate := seen[w]
 		seen[w] = true
-		return again
+		return duplicate
 	})
 	return out, nil
 }
 
-// ofGroup extracts the group name and address index from a specification key.
-var ofGroup = regexp.MustCompile(`^groups\[(.*?)\](?:\.addresses\[(\d+)\])?`)
+// groupKey extracts the group name and address index from a specification key.
+var groupKey = regexp.MustCompile(`^groups\[(.*?)\](?:\.addresses\[(\d+)\])?`)
 
 // validate applies vipd's rules. A group that keepalived accepts but vipd does not becomes a draft, after which the
 // remainder must be validated again.
@@ -110,15 +112,16 @@ func (m *merger) validate(s spec.Spec) (valid bool, err error) {
 		return true, err
 	}
 	for _, p := range found {
-		key := ofGroup.FindStringSubmatch(p.Key)
+		key := groupKey.FindStringSubmatch(p.Key)
 		if key == nil {
-			others = append(others, m.located(p))
+			others = append(others, m.locate(p))
 			continue
 		}
 		g := m.groups[slices.IndexFunc(m.groups, func(g *group) bool { return g.Name == key[1] })]
 		at := g.first.directive
 		if n, err := strconv.Atoi(key[2]); err == nil {
-			ip := s.Groups[slices.IndexFunc(s.Groups, func(o state.Group) bool { return o.Name == g.Name })].Addresses[n].Prefix.Addr()
+			i := slices.IndexFunc(s.Groups, func(o state.Group) bool { return o.Name == g.Name })
+			ip := s.Groups[i].Addresses[n].Prefix.Addr()
 			at = g.first.lineOf(ip)
 		}
 		g.first.requires(at, "%s: %s", p.Text, p.Remedy)
@@ -129,11 +132,12 @@ func (m *merger) validate(s spec.Spec) (valid bool, err error) {
 	return false, nil
 }
 
-// located attributes a check's problem to the file that defines the check.
-func (m *merger) located(p spec.Problem) spec.Problem {
+// locate attributes a check's problem to the file that defines the check.
+func (m *merger) locate(p spec.Problem) spec.Problem {
 	for _, c := range m.checks {
 		if strings.HasPrefix(p.Key, "checks["+c.state.Name+"]") {
-			p.File, p.Line = c.File, c.Line
+			p.File = c.File
+			p.Line = c.Line
 		}
 	}
 	return p
@@ -161,10 +165,10 @@ func (r Result) YAML() (string, error) {
 	}
 	_, groups, _ := strings.Cut("\n"+string(text), "\ngroups:\n")
 	if len(r.Spec.Groups) == 0 {
-		b.WriteString("# Then remove the line `groups: []`, and the # in front of these:\n")
+		b.WriteString("# Then remove the line `groups: []`, and uncomment these lines:\n")
 		groups = "groups:\n" + groups
 	} else {
-		b.WriteString("# Then remove the # in front of these lines:\n")
+		b.WriteString("# Then uncomment these lines:\n")
 	}
 	for line := range strings.Lines(groups) {
 		b.WriteString("#" + line)

@@ -13,7 +13,7 @@ import (
 	"vipd/cluster/spec"
 )
 
-var update = flag.Bool("update", false, "rewrite testdata with what the importer says now")
+var update = flag.Bool("update", false, "rewrite the golden files in testdata")
 
 // samples is the directory of the sample configurations.
 const samples = "testdata/"
@@ -36,20 +36,24 @@ func TestImport(t *testing.T) {
 		{"vyos", []Source{{ID: "vyos", File: "testdata/vyos.conf"}}},
 		{"site", []Source{{Node: "web1", ID: "web1", File: "testdata/site/keepalived.conf"},
 			{Node: "web2", ID: "web2", File: "testdata/site/keepalived.conf"}}},
-		{"odd", []Source{{Node: "a", ID: "a", File: "testdata/odd-a.conf"}, {Node: "b", ID: "b", File: "testdata/odd-b.conf"}}},
+		{
+			"odd", []Source{
+				{Node: "a", ID: "a", File: "testdata/odd-a.conf"}, {Node: "b", ID: "b", File: "testdata/odd-b.conf"},
+			},
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			r, err := Import(tt.sources...)
 			if err != nil {
 				t.Fatal(err)
 			}
-			golden(t, tt.name, shown(t, r))
+			golden(t, tt.name, render(t, r))
 		})
 	}
 }
 
-// shown returns the output that a user sees, after verifying that the specification is valid.
-func shown(t *testing.T, r Result) string {
+// render returns the output that a user sees, after verifying that the specification is valid.
+func render(t *testing.T, r Result) string {
 	t.Helper()
 	text, err := r.YAML()
 	if err != nil {
@@ -79,7 +83,7 @@ func golden(t *testing.T, name, text string) {
 }
 
 // The usual tutorial configuration is converted without loss.
-func TestTutorialIsTakenOverInFull(t *testing.T) {
+func TestTutorialIsImportedWithoutLoss(t *testing.T) {
 	r, err := Import(Source{Node: "web1", ID: "web1", File: samples + "tutorial/web1.conf"},
 		Source{Node: "web2", ID: "web2", File: samples + "tutorial/web2.conf"})
 	if err != nil || strings.Contains(r.Text(), "unsupported") {
@@ -88,21 +92,24 @@ func TestTutorialIsTakenOverInFull(t *testing.T) {
 }
 
 // Every unsupported directive comes with a remedy or an explanation.
-func TestUnsupportedSaysMore(t *testing.T) {
-	for _, file := range []string{samples + "big/keepalived.conf", "testdata/odd-a.conf", "testdata/haproxy-a.conf", "testdata/router.conf", "testdata/dual.conf", "testdata/vyos.conf", "testdata/site/keepalived.conf"} {
+func TestUnsupportedIsExplained(t *testing.T) {
+	for _, file := range []string{
+		samples + "big/keepalived.conf", "testdata/odd-a.conf", "testdata/haproxy-a.conf", "testdata/router.conf",
+		"testdata/dual.conf", "testdata/vyos.conf", "testdata/site/keepalived.conf",
+	} {
 		r, err := Import(Source{Node: "lb1", ID: "lb1", File: file})
 		if err != nil {
 			t.Fatal(err)
 		}
 		for _, e := range r.Report {
 			if e.Verdict == Unsupported && e.Text == "" {
-				t.Errorf("%v: without a reason", e)
+				t.Errorf("%v: no explanation", e)
 			}
 		}
 	}
 }
 
-// write writes files into a directory of the test, and returns it.
+// write creates files in a temporary directory, and returns its path.
 func write(t *testing.T, files map[string]string) string {
 	t.Helper()
 	dir := t.TempDir()

@@ -28,7 +28,7 @@ var existing = regexp.MustCompile(`/etc/vipd/scripts/\w+`)
 func TestKeepalivedAgrees(t *testing.T) {
 	need.Root(t)
 	need.Tools(t, "keepalived", "unshare", "ip")
-	for _, tt := range readings {
+	for _, tt := range keepalivedCases {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			text := existing.ReplaceAllString(tt.text, "/usr/bin/true")
@@ -36,20 +36,20 @@ func TestKeepalivedAgrees(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			read, log := keepalivedReads(t, text)
+			read, log := runKeepalived(t, text)
 			if read == nil {
-				t.Fatalf("keepalived did not say what it understood:\n%s", log)
+				t.Fatalf("keepalived did not dump its configuration:\n%s", log)
 			}
-			if diff := gocmp.Diff(read, specified(r)); diff != "" {
+			if diff := gocmp.Diff(read, describeResult(r)); diff != "" {
 				t.Errorf("-keepalived +specification:\n%s", diff)
 			}
 		})
 	}
 }
 
-// keepalivedReads runs keepalived in temporary namespaces with eth0 to eth3, and returns the instances from its
+// runKeepalived runs keepalived in temporary namespaces with eth0 to eth3, and returns the instances from its
 // configuration dump. If keepalived rejects the text, the result is empty and the log gives the reason.
-func keepalivedReads(t *testing.T, text string) (read map[string]string, log string) {
+func runKeepalived(t *testing.T, text string) (read map[string]string, log string) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "keepalived.conf")
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
@@ -57,7 +57,8 @@ func keepalivedReads(t *testing.T, text string) (read map[string]string, log str
 	}
 	sandbox := "mount -t tmpfs none /run && ip link set lo up && "
 	for i := range 4 {
-		sandbox += fmt.Sprintf("ip link add eth%d type veth peer name peer%d && ip link set eth%d up && ip link set peer%d up && ", i, i, i, i)
+		sandbox += fmt.Sprintf(
+			"ip link add eth%d type veth peer name peer%d && ip link set eth%d up && ip link set peer%d up && ", i, i, i, i)
 	}
 	sandbox += "ip link add last type veth peer name peer && "
 	ctx, cancel := context.WithCancel(t.Context())
@@ -80,25 +81,26 @@ func keepalivedReads(t *testing.T, text string) (read map[string]string, log str
 		complete = strings.Contains(line, "Name = last")
 	}
 	cancel()
-	_ = c.Wait() // it was killed
+	_ = c.Wait() // The error only says that the process was killed.
 	if log = strings.Join(lines, "\n"); !complete {
 		return nil, log
 	}
-	return understood(lines), log
+	return parseDump(lines), log
 }
 
-// reading holds the properties of an instance that are compared.
-type reading struct {
+// instanceSummary holds the properties of an instance that are compared.
+type instanceSummary struct {
 	id, version, priority, interval, password string
 	addresses, excluded, peers, tracks, runs  []string
 	links                                     []string // those of the instance and its routes, which it always tracks
 }
 
-func (r reading) String() string {
+func (r instanceSummary) String() string {
 	for _, unordered := range [][]string{r.peers, r.tracks, r.runs} {
 		slices.Sort(unordered)
 	}
-	return fmt.Sprintf("id %s, version %s, priority %s, every %s, password %q\naddresses %q\nexcluded %q\npeers %q\ntracks %q\nruns %q",
+	return fmt.Sprintf("id %s, version %s, priority %s, every %s, password %q\naddresses %q\nexcluded "+
+		"%q\npeers %q\ntracks %q\nruns %q",
 		r.id, r.version, r.priority, r.interval, r.password, r.addresses, r.excluded, r.peers, r.tracks, r.runs)
 }
 
@@ -107,11 +109,11 @@ func address(prefix, link string) string {
 	return strings.TrimSuffix(strings.TrimSuffix(prefix, "/32"), "/128") + " dev " + link
 }
 
-// understood parses keepalived's configuration dump. It skips instances without addresses.
-func understood(lines []string) map[string]string {
-	instances := map[string]*reading{}
-	in := &reading{}
-	var section, list, item string // what the line belongs to
+// parseDump parses keepalived's configuration dump. It skips instances without addresses.
+func parseDump(lines []string) map[string]string {
+	instances := map[string]*instanceSummary{}
+	in := &instanceSummary{}
+	var section, list, item string // the position within the dump
 	for _, line := range lines {
 		if name, begins := strings.CutPrefix(line, "------< "); begins {
 			section = strings.TrimSuffix(name, " >------")
@@ -125,7 +127,7 @@ func understood(lines []string) map[string]string {
 		}
 		if !strings.HasPrefix(line, "  ") {
 			if item = value; section == "VRRP Topology" {
-				in = &reading{}
+				in = &instanceSummary{}
 				instances[item] = in
 			}
 		}
@@ -140,14 +142,14 @@ func understood(lines []string) map[string]string {
 		case key == "VRRP Version":
 			in.version = value
 		case key == "Priority":
-			in.priority = strings.Replace(value, "255", "254", 1) // an owner's stays with keepalived
+			in.priority = strings.Replace(value, "255", "254", 1) // The importer maps 255 to 254.
 		case key == "Advert interval":
 			in.interval = value
 		case key == "Password":
 			in.password = value
 		case strings.HasSuffix(key, " script"):
 			in.run(strings.ToLower(state), value)
-		case key == list: // it begins here
+		case key == list: // the heading of a list
 		case strings.HasPrefix(list, "Virtual IP"):
 			words := strings.Fields(key)
 			link := words[slices.Index(words, "dev")+1]
@@ -164,17 +166,18 @@ func understood(lines []string) map[string]string {
 			_, link, _ := strings.Cut(key, " dev ")
 			in.links = append(in.links, strings.Fields(link + " -")[0])
 		case list == "VRRP member instances :":
-			in = instances[key] // the scripts of the group are its scripts
-		case list == "Tracking instances :", list == "Tracking VRRP instances :": // an instance's own list has another weight than counts
+			in = instances[key] // The sync group's scripts count as its member's.
+		case list == "Tracking instances :", list == "Tracking VRRP instances :":
+			// These lists have the effective weight, unlike the instance's own.
 			name, weight, _ := strings.Cut(key, ", weight ")
-			instances[name].track(item, weight, true)
+			instances[name].track(item, weight)
 		}
 	}
 	out := map[string]string{}
 	for name, in := range instances {
 		in.peers = slices.Compact(slices.Sorted(slices.Values(in.peers)))
 		held := map[string]bool{}
-		again := func(a string) bool { // of an excluded address, nobody sees whether it is listed twice
+		again := func(a string) bool { // Duplicates among excluded addresses have no visible effect.
 			ip, _, _ := strings.Cut(strings.Fields(a)[0], "/")
 			was := held[ip]
 			held[ip] = true
@@ -192,7 +195,7 @@ func understood(lines []string) map[string]string {
 }
 
 // run adds a notify script unless the state already has one. An instance's scripts precede those of its sync group.
-func (r *reading) run(state, command string) {
+func (r *instanceSummary) run(state, command string) {
 	command, _, _ = strings.Cut(command, ", uid")
 	if !slices.ContainsFunc(r.runs, func(s string) bool { return strings.HasPrefix(s, state+":") }) {
 		r.runs = append(r.runs, state+": "+strings.ReplaceAll(command, "'", ""))
@@ -201,16 +204,17 @@ func (r *reading) run(state, command string) {
 
 // track adds a tracked item. The instance's own interfaces are always tracked, weights are clamped to 254, and an
 // owner's priority is fixed.
-func (r *reading) track(name, weight string, _ bool) {
-	carries := slices.ContainsFunc(slices.Concat(r.addresses, r.excluded), func(a string) bool { return strings.HasSuffix(a, " dev "+name) })
+func (r *instanceSummary) track(name, weight string) {
+	carries := slices.ContainsFunc(slices.Concat(r.addresses, r.excluded),
+		func(a string) bool { return strings.HasSuffix(a, " dev "+name) })
 	if carries || slices.Contains(r.links, name) || r.priority == "254" && !strings.HasPrefix(weight, "0") {
 		return
 	}
 	r.tracks = append(r.tracks, name+" weight "+strings.Replace(weight, "300", "254", 1))
 }
 
-// specified is the counterpart of understood for the importer's result.
-func specified(r Result) map[string]string {
+// describeResult is the counterpart of parseDump for the importer's result.
+func describeResult(r Result) map[string]string {
 	out := map[string]string{}
 	groups := slices.Clone(r.Spec.Groups)
 	for _, d := range r.Drafts {
@@ -218,7 +222,7 @@ func specified(r Result) map[string]string {
 	}
 	for _, g := range groups {
 		v := g.VRRP
-		is := reading{id: fmt.Sprint(v.RouterID), version: fmt.Sprint(v.Version), password: v.AuthPass,
+		is := instanceSummary{id: fmt.Sprint(v.RouterID), version: fmt.Sprint(v.Version), password: v.AuthPass,
 			priority: fmt.Sprint(g.Priority)}
 		is.interval = fmt.Sprintf("%v sec", v.AdvertInt.Seconds())
 		if v.Version == vrrp.V3 {
@@ -248,7 +252,9 @@ func specified(r Result) map[string]string {
 		}
 		if g.Notify != nil {
 			n := g.Notify
-			for state, s := range map[string]*state.ScriptCheck{"master": n.Master, "backup": n.Backup, "fault": n.Fault, "stop": n.Stop, "generic": n.Any} {
+			for state, s := range map[string]*state.ScriptCheck{
+				"master": n.Master, "backup": n.Backup, "fault": n.Fault, "stop": n.Stop, "generic": n.Any,
+			} {
 				if s != nil {
 					is.runs = append(is.runs, state+": "+r.command(s))
 				}

@@ -10,10 +10,10 @@ import (
 
 // block is a directive with its nested block, if any.
 type block struct {
-	text   string
-	words  []string
-	isOpen bool
-	within []block
+	text     string
+	words    []string
+	hasBody  bool
+	children []block
 }
 
 // blocks parses lines up to the end of the enclosing block, and returns the remaining lines.
@@ -27,8 +27,8 @@ func blocks(lines []line) (list []block, rest []line) {
 			return list, lines
 		case l.text == "{" && len(list) > 0:
 			last := &list[len(list)-1]
-			last.isOpen = true
-			last.within, lines = blocks(lines)
+			last.hasBody = true
+			last.children, lines = blocks(lines)
 		case l.text != "{":
 			list = append(list, block{text: l.text, words: append(words(l.text), "")})
 		}
@@ -38,9 +38,9 @@ func blocks(lines []line) (list []block, rest []line) {
 
 func (b block) write(to *strings.Builder, indent string) {
 	to.WriteString(indent + b.text)
-	if b.isOpen {
+	if b.hasBody {
 		to.WriteString(" {\n")
-		for _, w := range b.within {
+		for _, w := range b.children {
 			w.write(to, indent+"    ")
 		}
 		to.WriteString(indent + "}")
@@ -48,8 +48,9 @@ func (b block) write(to *strings.Builder, indent string) {
 	to.WriteString("\n")
 }
 
-const restHeader = `# The load balancing of keepalived, while vipd holds the addresses. keepalived does only this if it is started with --check:
-# DAEMON_ARGS="--check" in /etc/default/keepalived (Debian), KEEPALIVED_OPTIONS="--check" in /etc/sysconfig/keepalived (Red Hat).
+const restHeader = `# keepalived's load balancing configuration; vipd holds the addresses. Start keepalived with --check to disable VRRP:
+# set DAEMON_ARGS="--check" in /etc/default/keepalived (Debian),
+# or KEEPALIVED_OPTIONS="--check" in /etc/sysconfig/keepalived (Red Hat).
 `
 
 // loadBalancing returns the load balancing part of a configuration, which remains with keepalived, or "" if there is
@@ -63,7 +64,7 @@ func loadBalancing(all []block) string {
 	for _, b := range all {
 		switch b.words[0] {
 		case "global_defs":
-			b.within = slices.DeleteFunc(slices.Clone(b.within), func(d block) bool {
+			b.children = slices.DeleteFunc(slices.Clone(b.children), func(d block) bool {
 				return strings.Contains(d.words[0], "vrrp") || d.words[0] == "lvs_sync_daemon" || d.words[0] == "notify_fifo"
 			})
 		case "virtual_server", "virtual_server_group", "SSL", "track_file", "vrrp_track_file", "bfd_instance":
@@ -82,13 +83,14 @@ func direct(all []block) (ips []netip.Addr, marked bool) {
 	groups := map[string][]block{}
 	for _, b := range all {
 		if b.words[0] == "virtual_server_group" {
-			groups[b.words[1]] = b.within
+			groups[b.words[1]] = b.children
 		}
 	}
+	selectsDirect := func(d block) bool {
+		return (d.words[0] == "lb_kind" || d.words[0] == "lvs_method") && d.words[1] != "NAT"
+	}
 	for _, b := range all {
-		if b.words[0] != "virtual_server" || !slices.ContainsFunc(b.within, func(d block) bool {
-			return (d.words[0] == "lb_kind" || d.words[0] == "lvs_method") && d.words[1] != "NAT"
-		}) {
+		if b.words[0] != "virtual_server" || !slices.ContainsFunc(b.children, selectsDirect) {
 			continue
 		}
 		servers := []block{{words: b.words[1:]}}

@@ -39,13 +39,13 @@ virtual_server 192.0.2.10 $PORT {
 `
 
 // The load balancing part is written to a configuration that keepalived accepts by itself.
-func TestLoadBalancingGoesOn(t *testing.T) {
+func TestLoadBalancingStaysWithKeepalived(t *testing.T) {
 	file := write(t, map[string]string{"k.conf": balancer + withInstance("")}) + "/k.conf"
 	r, err := Import(Source{File: file, ID: "main"})
 	if err != nil || len(r.Rest) != 1 {
 		t.Fatalf("%v, %v", r.Rest, err)
 	}
-	expect(t, shown(t, r), "guard: arp", "warning: keepalived must keep running for load balancing",
+	expect(t, render(t, r), "guard: arp", "warning: keepalived must keep running for load balancing",
 		"virtual_server 192.0.2.10 80: translated", "!real_server")
 	expect(t, r.Rest[0].Text, "--check", "admin@example.com", "virtual_server 192.0.2.10 80 {\n    delay_loop 6\n",
 		`path "/a b"`, "!vrrp", "!lvs_sync_daemon", "!quorum", "!$")
@@ -56,7 +56,7 @@ func TestLoadBalancingGoesOn(t *testing.T) {
 		t.Fatal(err)
 	}
 	if out, err := exec.Command("keepalived", "--config-test", "--check", "--use-file", rest).CombinedOutput(); err != nil {
-		t.Errorf("keepalived does not read it: %v: %s\n%s", err, out, r.Rest[0].Text)
+		t.Errorf("keepalived rejects the configuration: %v: %s\n%s", err, out, r.Rest[0].Text)
 	}
 }
 
@@ -74,7 +74,7 @@ func TestGuardOfDirectRouting(t *testing.T) {
 		{"", false},
 	} {
 		if got := strings.Contains(importText(t, tt.text+withInstance("")), "guard: arp"); got != tt.arp {
-			t.Errorf("guard: arp is %v\n%s", got, tt.text)
+			t.Errorf("has `guard: arp` = %t, want %t:\n%s", got, tt.arp, tt.text)
 		}
 	}
 }

@@ -18,7 +18,7 @@ func (m *merger) uses(g *group, in *instance, node string) {
 			g.Checks[i] = t.CheckUse // Weight 0 in the sync group overrides the instance's weight.
 		case g.Checks[i] != t.CheckUse:
 			g.Checks[i] = strongest(g.Checks[i], t.CheckUse)
-			t.also("the strongest weight of all nodes counts, %d", g.Checks[i].Weight)
+			t.addNote("all nodes use the strongest weight, %d", g.Checks[i].Weight)
 			m.warn(t.line, "the nodes weigh %s differently; all of them now use weight %d and reverse: %t",
 				t.name(), g.Checks[i].Weight, g.Checks[i].Reverse)
 		}
@@ -35,7 +35,8 @@ func (m *merger) warnOfPartialChecks(g *group) {
 		for _, use := range g.Checks {
 			isUse := func(t tracked) bool { return validName(t.check.name) == use.Name }
 			if !slices.ContainsFunc(in.uses, isUse) {
-				m.warn(in.line, "node %s does not track %s in %s, but will from now on, because a group's checks run on all its nodes",
+				m.warn(in.line,
+					"node %s does not track %s in %s, but will from now on, because a group's checks run on all its nodes",
 					node, use.Name, in.name)
 			}
 		}
@@ -88,7 +89,7 @@ func (m *merger) mergeDefinition(c, other *check) {
 	sameTiming := a.Interval == b.Interval && a.Timeout == b.Timeout &&
 		a.Rise == b.Rise && a.Fall == b.Fall && a.InitFail == b.InitFail
 	if !sameTiming {
-		other.also("the timings of node %s count for all nodes", c.node)
+		other.addNote("all nodes use the timing of node %s", c.node)
 		m.warn(other.line, "the timing of %s differs between nodes; all of them now use that of node %s", c.name, c.node)
 	}
 	b.Interval = a.Interval
@@ -100,7 +101,8 @@ func (m *merger) mergeDefinition(c, other *check) {
 	if c.kind != "script" {
 		if !a.Same(&b) {
 			c.differs = other.target
-			other.target.is(Unsupported, "node %s has `%s`; a check is the same on all nodes", c.node, c.target.line.text)
+			other.target.setVerdict(Unsupported, "node %s has `%s`; a check must be the same on all nodes",
+				c.node, c.target.line.text)
 		}
 		return
 	}

@@ -49,18 +49,18 @@ func (m *merger) add(r *reader) {
 		case !m.compare(g, in):
 			continue
 		}
-		in.is(Translated, "becomes the group %s with a vrrp section", g.Name)
+		in.setVerdict(Translated, "becomes the group %s with a vrrp section", g.Name)
 		g.members[r.node] = in
 		m.uses(g, in, r.node)
 	}
 	for _, k := range r.checks {
 		switch {
-		case k.leftOut || m.checkOf(k) != nil:
+		case k.omitted || m.checkOf(k) != nil:
 		case k.isTracked:
-			k.leaveOut(NotNeeded, "what tracks it has no effect in keepalived")
+			k.omit(NotNeeded, "keepalived ignores every reference to it")
 		default:
-			k.leaveOut(NotNeeded, "nothing tracks it, so keepalived does not run it either")
-			m.warn(k.line, "%s: %s; if a group should depend on it, name it in a track_%s block first",
+			k.omit(NotNeeded, "nothing tracks it, so keepalived does not run it either")
+			m.warn(k.line, "%s: %s; if a group should depend on it, list it in a track_%s block first",
 				redact(k.line.text), k.Text, k.kind)
 		}
 	}
@@ -97,7 +97,8 @@ func (m *merger) freeName(in *instance) string {
 // are local to a host, so they may differ. Instances that share a name and match only in part are paired too, so that
 // compare can reject them.
 func (m *merger) match(instances []*instance) map[*instance]*group {
-	found, taken := map[*instance]*group{}, map[*group]bool{}
+	found := map[*instance]*group{}
+	taken := map[*group]bool{}
 	for _, same := range []func(a, b *instance) bool{
 		(*instance).sameRouter,
 		func(a, b *instance) bool { return a.id == b.id && a.sharesAddress(b) },
@@ -106,7 +107,8 @@ func (m *merger) match(instances []*instance) map[*instance]*group {
 		for _, in := range instances {
 			i := slices.IndexFunc(m.groups, func(g *group) bool { return found[in] == nil && !taken[g] && same(g.first, in) })
 			if i >= 0 {
-				found[in], taken[m.groups[i]] = m.groups[i], true
+				found[in] = m.groups[i]
+				taken[m.groups[i]] = true
 			}
 		}
 	}
@@ -116,32 +118,36 @@ func (m *merger) match(instances []*instance) map[*instance]*group {
 // compare merges another node's instance into g. It rejects the instance, and returns false, if external peers would
 // see a different virtual router.
 func (m *merger) compare(g *group, in *instance) (same bool) {
-	seen, rest := visible(in.group)
-	seenFirst, restFirst := visible(g.first.group)
+	public, rest := visible(in.group)
+	publicFirst, restFirst := visible(g.first.group)
 	where := fmt.Sprintf("%s:%d", g.first.File, g.first.Line)
-	if d := differences(seenFirst, seen); d != "" {
-		m.refuse(in.line, "vrrp_instance %s is not the one at %s: %s. Both describe one virtual router, so correct one of the files and its host", in.name, where, d)
-	} else if (len(in.unicast) > 0) != (len(g.first.unicast) > 0) {
-		m.refuse(in.line, "vrrp_instance %s is not the one at %s: only one of them uses unicast", in.name, where)
-	} else {
+	switch d := differences(publicFirst, public); {
+	case d != "":
+		m.reject(in.line, "vrrp_instance %s does not match the one at %s: %s. Both describe the same virtual router, "+
+			"so correct one of the files and its host", in.name, where, d)
+	case (len(in.unicast) > 0) != (len(g.first.unicast) > 0):
+		m.reject(in.line, "vrrp_instance %s does not match the one at %s: only one of them uses unicast", in.name, where)
+	default:
 		same = true
 	}
 	g.Preempt = g.Preempt && in.group.Preempt
 	g.PreemptDelay = max(g.PreemptDelay, in.group.PreemptDelay)
 	if one, other := g.first.group.Interface, in.group.Interface; one != other && one != "" && other != "" {
-		m.warn(in.line, "the interface is %s here, and %s at %s. Give it that name, too, on this host: `ip link property add dev %s altname %s`, and for the next boot `AlternativeName=%s` in its .link file (systemd.link)",
+		m.warn(in.line, "the interface is %s here, but %s at %s. Add that name on this host with "+
+			"`ip link property add dev %s altname %s`, and make it persistent with `AlternativeName=%s` "+
+			"in the interface's .link file (systemd.link)",
 			other, one, where, other, one, one)
 		rest = renamed(rest, other, one)
 	}
 	if d := differences(restFirst, rest); d != "" {
-		m.warn(in.line, "vrrp_instance %s differs from %s: %s. A group has the same settings on all nodes; check the ones in the specification", in.name, where, d)
+		m.warn(in.line, "vrrp_instance %s differs from %s: %s. A group has the same settings on all nodes; "+
+			"review them in the specification", in.name, where, d)
 	}
 	for keyword, b := range in.notify {
-		switch a := g.first.notify[keyword]; {
-		case a == nil:
-			g.first.notify[keyword] = b
-		default:
+		if a := g.first.notify[keyword]; a != nil {
 			maps.Copy(a.commands, b.commands)
+		} else {
+			g.first.notify[keyword] = b
 		}
 	}
 	g.first.prerequisites = append(g.first.prerequisites, in.prerequisites...)
@@ -161,19 +167,20 @@ func renamed(g state.Group, from, to string) state.Group {
 }
 
 // visible splits a group into the settings that VRRP peers can see and the rest.
-func visible(g state.Group) (seen, rest state.Group) {
+func visible(g state.Group) (public, rest state.Group) {
 	rest = g
-	seen.VRRP = new(*g.VRRP)
-	seen.VRRP.VirtualMAC = false
-	seen.VRRP.VirtualMACName = ""
-	rest.Addresses = slices.SortedFunc(slices.Values(g.Addresses), func(a, b state.Address) int { return a.Prefix.Addr().Compare(b.Prefix.Addr()) })
+	public.VRRP = new(*g.VRRP)
+	public.VRRP.VirtualMAC = false
+	public.VRRP.VirtualMACName = ""
+	rest.Addresses = slices.SortedFunc(slices.Values(g.Addresses),
+		func(a, b state.Address) int { return a.Prefix.Addr().Compare(b.Prefix.Addr()) })
 	for _, a := range rest.Addresses {
 		ip := a.Prefix.Addr() // adverts have no prefix length
-		seen.Addresses = append(seen.Addresses, state.Address{Prefix: netip.PrefixFrom(ip, ip.BitLen())})
+		public.Addresses = append(public.Addresses, state.Address{Prefix: netip.PrefixFrom(ip, ip.BitLen())})
 	}
 	rest.Name = ""
 	rest.VRRP = &state.VRRP{VirtualMAC: g.VRRP.VirtualMAC, VirtualMACName: g.VRRP.VirtualMACName}
-	return seen, rest
+	return public, rest
 }
 
 func differences(a, b state.Group) string {
@@ -199,25 +206,27 @@ func (m *merger) unicast(g *group) {
 	}
 	slices.SortFunc(peers, netip.Addr.Compare)
 	g.VRRP.UnicastPeers = slices.Compact(peers)
-	block := g.first.said["unicast_peer"]
+	block := g.first.byKeyword["unicast_peer"]
 	if len(g.members) == 1 && !g.first.source.IsValid() {
-		g.first.requires(block, "add `unicast_src_ip` with this host's address to the file and import it again, or import the files of all hosts: "+
-			"vipd sends adverts to `unicast_peers` only, and this host is missing there")
+		g.first.requires(block, "add `unicast_src_ip` with this host's address and import the file again, "+
+			"or import the files of all hosts: vipd sends adverts only to `unicast_peers`, which lacks this host")
 	}
-	m.warn(block.line, "keepalived sends adverts to %v only, so other nodes cannot hold the group until all of these run vipd; "+
-		"if one should, add its address to unicast_peer of every keepalived, and then to `unicast_peers`", g.VRRP.UnicastPeers)
+	m.warn(block.line, "keepalived sends adverts only to %v, so no other node can hold the group until all of them "+
+		"run vipd; to allow one, add its address to unicast_peer on every keepalived host, and then to `unicast_peers`",
+		g.VRRP.UnicastPeers)
 }
 
 // priorities sets the nodes' priorities. A node without a file gets the lowest one. A node whose file lacks the
 // instance never holds the group.
 func (m *merger) priorities(g *group) {
-	g.Priority, g.Priorities = vrrp.PriorityOwner-1, map[string]int{}
+	g.Priority = vrrp.PriorityOwner - 1
+	g.Priorities = map[string]int{}
 	ranks := g.ranks()
 	for _, node := range m.nodes {
 		in := g.members[node]
 		if in == nil {
 			g.Priorities[node] = 0
-			g.first.also("not on %s", node)
+			g.first.addNote("not on %s", node)
 			continue
 		}
 		priority := ranks[in.priority]
@@ -239,7 +248,8 @@ func (g *group) ranks() map[int]int {
 		all = append(all, in.priority)
 	}
 	slices.Sort(all)
-	ranks, highest := map[int]int{}, vrrp.PriorityOwner-1
+	ranks := map[int]int{}
+	highest := vrrp.PriorityOwner - 1
 	for _, p := range slices.Backward(slices.Compact(all)) {
 		ranks[p] = min(p, highest)
 		highest = ranks[p] - 1
@@ -264,7 +274,8 @@ func (m *merger) complete() {
 		g.skipMissingNotifyScripts()
 		g.Notify = g.first.notify.state()
 		for _, c := range m.checks {
-			if c.differs != nil && slices.ContainsFunc(g.Checks, func(u state.CheckUse) bool { return u.Name == c.state.Name }) {
+			if c.differs != nil &&
+				slices.ContainsFunc(g.Checks, func(u state.CheckUse) bool { return u.Name == c.state.Name }) {
 				g.first.requires(c.differs, "%s", c.differs.Text)
 			}
 		}

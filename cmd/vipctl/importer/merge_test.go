@@ -27,7 +27,8 @@ func (h hostConfig) String() string {
 	if h.notify != "" {
 		directives += fmt.Sprintf("notify_master %q\n", h.notify)
 	}
-	return script + "vrrp_instance VI {\ninterface eth0\nvirtual_router_id 1\nvirtual_ipaddress {\n10.0.0.9/24\n}\n" + directives + "}\n"
+	return script + "vrrp_instance VI {\ninterface eth0\nvirtual_router_id 1\nvirtual_ipaddress {\n10.0.0.9/24\n}\n" +
+		directives + "}\n"
 }
 
 // commandOn returns the command that a node ends up running for a script, looking inside generated wrappers.
@@ -47,7 +48,9 @@ func commandOn(r Result, node string, script *state.ScriptCheck) string {
 // After a merge, every node runs what its own file said, or a warning names the difference.
 func TestMergePreservesEachNode(t *testing.T) {
 	dir := t.TempDir()
-	command := rapid.SampledFrom([]string{"", "/usr/bin/curl http://10.0.0.1", "/usr/bin/curl http://10.0.0.2", "/opt/a", "/opt/a x"})
+	command := rapid.SampledFrom([]string{
+		"", "/usr/bin/curl http://10.0.0.1", "/usr/bin/curl http://10.0.0.2", "/opt/a", "/opt/a x",
+	})
 	rapid.Check(t, func(t *rapid.T) {
 		hosts := map[string]hostConfig{}
 		var sources []Source

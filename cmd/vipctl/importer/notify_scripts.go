@@ -18,16 +18,25 @@ type notifyScript struct {
 
 // addNotify adds the notify keywords, which instances and sync groups share.
 func addNotify(t table) {
-	for name, key := range map[string]string{"notify_master": "master", "notify_backup": "backup", "notify_fault": "fault", "notify_stop": "stop", "notify": "any"} {
-		t[name] = keyword{verdict: Translated, text: "becomes `notify: {" + key + ": ...}` of the group", read: (*reader).notifyScript}
+	keys := map[string]string{
+		"notify_master": "master",
+		"notify_backup": "backup",
+		"notify_fault":  "fault",
+		"notify_stop":   "stop",
+		"notify":        "any",
 	}
-	t.all(Unsupported, "no script runs for it; follow `vipctl events`", "notify_master_rx_lower_pri",
+	for name, key := range keys {
+		t[name] = keyword{
+			verdict: Translated, text: "becomes `notify: {" + key + ": ...}` of the group", read: (*reader).notifyScript,
+		}
+	}
+	t.addAll(Unsupported, "vipd has no hook for this event; follow `vipctl events`", "notify_master_rx_lower_pri",
 		"notify_priority_changes", "notify_deleted")
 }
 
 func (r *reader) notifyScript(d *directive) {
 	if r.tracker.notify[d.words[0]] != nil {
-		r.useless(d, "there is another %s above, and keepalived takes the first", d.words[0])
+		r.warnIgnored(d, "keepalived uses only the first %s", d.words[0])
 		return
 	}
 	command, who, ok := r.command(d)
@@ -35,7 +44,10 @@ func (r *reader) notifyScript(d *directive) {
 	case !ok:
 		return
 	case len(who) > 0 && !isUser(who[0]):
-		d.is(Unsupported, "keepalived takes %s for a user, and there is none here, so it runs no script; if it is one on the hosts, or an argument, add the script to the group's notify by hand", strings.Join(who, " "))
+		d.setVerdict(Unsupported,
+			"keepalived treats %s as a user name and runs no script, because there is no such user here; "+
+				"if the user exists on your hosts, or this is an argument, add the script to the group's notify by hand",
+			strings.Join(who, " "))
 		r.warn(d.line, "%s: %s", d.line.text, d.Text)
 		return
 	}

@@ -8,8 +8,7 @@ import (
 	"time"
 )
 
-// keepalived reads numbers by C's strtol, and mostly ignores what follows the digits.
-
+// digits matches what C's strtol consumes. keepalived parses numbers with it, and mostly ignores the remainder.
 var digits = regexp.MustCompile(`^[+-]?\d+`)
 
 // strtol returns the number at the start of word, or 0 if there is none, and whether it makes up the whole word.
@@ -38,7 +37,7 @@ func (r *reader) whole(d *directive, to *int, low, high int) {
 
 func (r *reader) within(d *directive, to *int, n, low, high int) bool {
 	if n < low || n > high {
-		r.useless(d, "it is not a whole number from %d to %d, and keepalived ignores it", low, high)
+		r.warnIgnored(d, "not an integer from %d to %d, so keepalived ignores it", low, high)
 		return false
 	}
 	*to = n
@@ -55,30 +54,30 @@ func (r *reader) seconds(d *directive, to *time.Duration, low, high time.Duratio
 	}
 	t := min(time.Duration(n), time.Hour) * time.Microsecond
 	if strings.HasPrefix(whole, "-") || t < low || t > high {
-		r.useless(d, "it is not a number of seconds from %v to %v, and keepalived ignores it", low.Seconds(), high.Seconds())
+		r.warnIgnored(d, "not a number of seconds from %v to %v, so keepalived ignores it", low.Seconds(), high.Seconds())
 		return false
 	}
 	*to = t
 	return true
 }
 
-// useless warns about a directive that has no effect, probably by mistake.
-func (r *reader) useless(d *directive, format string, args ...any) {
-	d.is(NotNeeded, format, args...)
+// warnIgnored warns about a directive that has no effect, probably by mistake.
+func (r *reader) warnIgnored(d *directive, format string, args ...any) {
+	d.setVerdict(NotNeeded, format, args...)
 	r.warn(d.line, "%s: %s", redact(d.line.text), d.Text)
 }
 
-// flag reads on or off, and takes a missing value for on. keepalived ignores any other word, so flag then returns was.
-func (r *reader) flag(d *directive, was *bool) *bool {
+// flag reads on or off. A missing value means on. keepalived ignores any other word, so flag then returns previous.
+func (r *reader) flag(d *directive, previous *bool) *bool {
 	switch {
 	case len(d.words) < 2 || slices.Contains([]string{"true", "on", "yes"}, d.words[1]):
 		return new(true)
 	case slices.Contains(strings.Fields(off), d.words[1]):
 		return new(false)
 	}
-	r.useless(d, "it is neither on nor off, and keepalived ignores it")
-	return was
+	r.warnIgnored(d, "neither on nor off, so keepalived ignores it")
+	return previous
 }
 
-// off are the values of a flag that is off.
+// off lists the spellings of a disabled flag.
 const off = "off false no"

@@ -62,7 +62,7 @@ func (p program) script() *state.ScriptCheck {
 // reported notes in the report if the directive's command needs a wrapper.
 func (p program) reported(d *directive) {
 	if p.direct() == nil {
-		d.is(Translated, "becomes the script %s, which runs it", p.script().Path)
+		d.setVerdict(Translated, "runs through the wrapper script %s", p.script().Path)
 	}
 }
 
@@ -76,9 +76,10 @@ func (p program) files(nodes []string) (files []File) {
 		if !ok {
 			command = p.any()
 		}
-		files = append(files, File{Node: node, Name: filepath.Base(p.script().Path), Text: "#!/bin/sh\n" + shellLine(command) + "\n"})
+		files = append(files,
+			File{Node: node, Name: filepath.Base(p.script().Path), Text: "#!/bin/sh\n" + shellLine(command) + "\n"})
 	}
-	return alike(files)
+	return collapseIdentical(files)
 }
 
 var harmless = regexp.MustCompile(`^[\w@%+=:,./-]+$`)

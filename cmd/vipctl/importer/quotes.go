@@ -24,7 +24,8 @@ func words(text string) (list []string) {
 			}
 		} else {
 			end := strings.IndexAny(text+`"`, blanks+`"`)
-			word, text = text[:end], text[end:]
+			word = text[:end]
+			text = text[end:]
 		}
 		list = append(list, word)
 	}
@@ -53,7 +54,8 @@ func shellWords(text string) (list []string, ok bool) {
 		case c == quote && quote != 0:
 			quote = 0
 		case quote == 0 && (c == '"' || c == '\''):
-			quote, open = c, true
+			quote = c
+			open = true
 		case quote == 0 && strings.IndexByte(blanks, c) >= 0:
 			end()
 		default:
@@ -73,18 +75,18 @@ func (r *reader) command(d *directive) (command, user []string, ok bool) {
 		command, ok = shellWords(line[1])
 	}
 	if !ok || len(command) == 0 {
-		r.refuse(d.line, "%s: it names no program, or a quote is not closed", d.line.text)
+		r.reject(d.line, "%s: the command is empty, or a quote is not closed", d.line.text)
 		return nil, nil, false
 	}
-	if i := slices.IndexFunc(command, forShell.MatchString); i > 0 {
-		r.warn(d.line, "keepalived starts no shell, so that %s is an argument of %s; write a script for the whole command",
+	if i := slices.IndexFunc(command, shellOperator.MatchString); i > 0 {
+		r.warn(d.line, "keepalived uses no shell, so it passes %s as an argument to %s; write a script for the whole command",
 			command[i], command[0])
 	}
 	return command, line[2:], true
 }
 
-// forShell matches a word that means something only to a shell.
-var forShell = regexp.MustCompile(`^(?:\|\|?|&&?|;|[12&]?>.*)$`)
+// shellOperator matches shell operators and redirections.
+var shellOperator = regexp.MustCompile(`^(?:\|\|?|&&?|;|[12&]?>.*)$`)
 
 // redact hides passwords and keys, which reports and errors must not repeat.
 func redact(text string) string {

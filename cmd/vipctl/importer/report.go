@@ -25,19 +25,19 @@ type Entry struct {
 	Text      string  `json:"text,omitempty"` // explanation or advice
 }
 
-// is sets the verdict and its explanation.
-func (e *Entry) is(v Verdict, format string, args ...any) {
+// setVerdict sets the verdict and its explanation.
+func (e *Entry) setVerdict(v Verdict, format string, args ...any) {
 	e.Verdict = v
 	e.Text = fmt.Sprintf(format, args...)
 }
 
-// also appends to the explanation.
-func (e *Entry) also(format string, args ...any) {
+// addNote appends to the explanation.
+func (e *Entry) addNote(format string, args ...any) {
 	e.Text = strings.Trim(e.Text+"; "+fmt.Sprintf(format, args...), "; ")
 }
 
-// onlyOn starts the explanation of a line whose @ condition selects other hosts.
-const onlyOn = "only on "
+// onlyOnPrefix starts the explanation of a line whose @ condition selects other hosts.
+const onlyOnPrefix = "only on "
 
 // String formats the entry as one line.
 func (e *Entry) String() string {
@@ -54,14 +54,15 @@ type Report []*Entry
 // joined removes duplicates from the reports of all nodes. A line that is conditional on other hosts is kept only if it
 // applies to none of the nodes.
 func (r Report) joined() (out Report) {
-	here, seen := map[Entry]bool{}, map[Entry]bool{}
+	here := map[Entry]bool{}
+	seen := map[Entry]bool{}
 	for _, e := range r {
-		if !strings.HasPrefix(e.Text, onlyOn) {
+		if !strings.HasPrefix(e.Text, onlyOnPrefix) {
 			here[Entry{File: e.File, Line: e.Line}] = true
 		}
 	}
 	for _, e := range r {
-		elsewhere := strings.HasPrefix(e.Text, onlyOn) && here[Entry{File: e.File, Line: e.Line}]
+		elsewhere := strings.HasPrefix(e.Text, onlyOnPrefix) && here[Entry{File: e.File, Line: e.Line}]
 		if !elsewhere && !seen[*e] {
 			seen[*e] = true
 			out = append(out, e)
@@ -70,10 +71,10 @@ func (r Report) joined() (out Report) {
 	return out
 }
 
-// leaveOut marks directives as parts of a block that is left out.
-func (r Report) leaveOut(of string) {
+// omit marks directives as parts of a block that is left out.
+func (r Report) omit(of string) {
 	for _, e := range r {
-		e.is(NotNeeded, "part of %s that is left out", of)
+		e.setVerdict(NotNeeded, "part of %s that is omitted", of)
 	}
 }
 

@@ -17,7 +17,7 @@ func (m *merger) scripts() (files []File) {
 	for _, c := range m.checks {
 		if c.state.Script != nil {
 			programs = append(programs, c.program)
-			m.stopsKeepalived(c.program)
+			m.warnIfStopsKeepalived(c.program)
 		}
 	}
 	for _, g := range m.groups {
@@ -33,7 +33,9 @@ func (m *merger) scripts() (files []File) {
 		files = append(files, p.files(m.nodes)...)
 		for _, word := range p.any() {
 			if insecure.MatchString(filepath.Dir(word)) {
-				m.warn(line{}, "users other than root may be able to change %s, which runs with the privileges of script_user; move it to %s", word, defaultScripts)
+				m.warn(line{},
+					"users other than root may be able to change %s, which runs with the privileges of "+
+						"script_user; move it to %s", word, defaultScripts)
 			}
 		}
 		dir := filepath.Dir(p.script().Path)
@@ -52,20 +54,21 @@ func (m *merger) scripts() (files []File) {
 	}
 	user := "`script_user: root` if the scripts need root privileges, as they usually have under keepalived"
 	if m.scriptUser != "" {
-		user = "`script_user: " + m.scriptUser + "`, as keepalived has"
+		user = "`script_user: " + m.scriptUser + "`, as in keepalived"
 	}
 	m.warn(line{}, "/etc/vipd/vipd.yaml on each node needs `script_dirs: [%s]`, and %s; "+
-		"scripts, and all directories above them, have to belong to root and be writable by nobody else",
+		"scripts and their parent directories must be owned by root and writable only by root",
 		strings.Join(dirs, ", "), user)
 	return files
 }
 
 // stopping matches a script line that stops keepalived, but not one that merely mentions its directory.
-var stopping = regexp.MustCompile(`\b(?:stop|kill|killall|pkill)\b.*\bkeepalived(?:[^/\w]|$)|\bkeepalived(?:\.service)?\b[^/].*\b(?:stop|kill)\b`)
+var stopping = regexp.MustCompile(`\b(?:stop|kill|killall|pkill)\b.*\bkeepalived(?:[^/\w]|$)` +
+	`|\bkeepalived(?:\.service)?\b[^/].*\b(?:stop|kill)\b`)
 
-// stopsKeepalived warns about a check script that stops keepalived instead of failing. That is a common pattern, and
+// warnIfStopsKeepalived warns about a check script that stops keepalived instead of failing. That is a common pattern, and
 // under vipd such a check always succeeds. Only scripts that exist on the local host can be examined.
-func (m *merger) stopsKeepalived(p program) {
+func (m *merger) warnIfStopsKeepalived(p program) {
 	for _, path := range slices.Concat(slices.Collect(maps.Values(p.commands))...) {
 		if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 			continue // Arguments such as /dev/stdout must not be opened.

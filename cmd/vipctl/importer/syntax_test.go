@@ -13,7 +13,7 @@ import (
 )
 
 // linesOf returns the logical lines of /etc/k.conf as read on the host "main".
-func linesOf(t *testing.T, files map[string]string) (lines []string, refused spec.Errors) {
+func linesOf(t *testing.T, files map[string]string) (lines []string, rejected spec.Errors) {
 	t.Helper()
 	dir := write(t, files)
 	e := expander{id: "main", variables: map[string]string{}}
@@ -25,7 +25,7 @@ func linesOf(t *testing.T, files map[string]string) (lines []string, refused spe
 			lines = append(lines, strings.ReplaceAll(l.text, dir, ""))
 		}
 	}
-	return lines, e.refused
+	return lines, e.rejected
 }
 
 func TestLines(t *testing.T) {
@@ -47,9 +47,9 @@ func TestLines(t *testing.T) {
 		{"predefined", "${_PWD}/x", []string{"/etc/x"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			got, refused := linesOf(t, map[string]string{"/etc/k.conf": tt.in})
-			if diff := cmp.Diff(tt.want, got); diff != "" || len(refused) > 0 {
-				t.Errorf("%v (-want +got):\n%s", refused, diff)
+			got, rejected := linesOf(t, map[string]string{"/etc/k.conf": tt.in})
+			if diff := cmp.Diff(tt.want, got); diff != "" || len(rejected) > 0 {
+				t.Errorf("%v (-want +got):\n%s", rejected, diff)
 			}
 		})
 	}
@@ -57,7 +57,8 @@ func TestLines(t *testing.T) {
 
 func TestIncludes(t *testing.T) {
 	files := map[string]string{
-		"/etc/k.conf":   "a\n$D=d\ninclude ${D}/*.conf\ninclude x.inc\ninclude y/?.inc\n@other include z.inc\nz ${_PWD}\ninclude absent*",
+		"/etc/k.conf": "a\n$D=d\ninclude ${D}/*.conf\ninclude x.inc\ninclude y/?.inc\n@other include z.inc\nz " +
+			"${_PWD}\ninclude absent*",
 		"/etc/d/1.conf": "one ${_PWD}\ninclude ../e.conf",
 		"/etc/d/2.conf": "two",
 		"/etc/d/no.txt": "never",
@@ -66,50 +67,57 @@ func TestIncludes(t *testing.T) {
 		"/etc/y/2.inc":  "y2",
 		"/etc/z.inc":    "never",
 	}
-	got, refused := linesOf(t, files)
-	if diff := cmp.Diff([]string{"a", "one /etc/d", "e", "two", "x", "y2", "z /etc"}, got); diff != "" || len(refused) > 0 {
-		t.Errorf("%v (-want +got):\n%s", refused, diff)
+	got, rejected := linesOf(t, files)
+	if diff := cmp.Diff([]string{"a", "one /etc/d", "e", "two", "x", "y2", "z /etc"}, got); diff != "" || len(rejected) > 0 {
+		t.Errorf("%v (-want +got):\n%s", rejected, diff)
 	}
 }
 
 // Unreadable input is rejected with an explanation that contains no secrets.
-func TestRefusals(t *testing.T) {
+func TestRejectedFiles(t *testing.T) {
 	for _, tt := range []struct{ text, want string }{
-		{"include k.conf", "expand without end"},
+		{"include k.conf", "expand endlessly"},
 		{"include {a,b}.conf", "write a line for each"},
-		{"$A=$A\n$A", "expand without end"},
-		{"$A=${A}${A}x\n${A}", "expand without end"},
-		{"~SEQ(N, 1, 3) 10.0.0.$N", "write their lines out"},
+		{"$A=$A\n$A", "expand endlessly"},
+		{"$A=${A}${A}x\n${A}", "expand endlessly"},
+		{"~SEQ(N, 1, 3) 10.0.0.$N", "expand them by hand"},
 		{"vrrp_instance ${NAME} {\n}",
-			"/k.conf:1: vrrp_instance ${NAME} {: a variable is not defined; if this is a template, fill it in first"},
+			"/k.conf:1: vrrp_instance ${NAME} {: a variable is not defined; if this is a template, render it first"},
 		{strings.Replace(withInstance(""), "51", "{{ vrid }}", 1),
-			"/k.conf:3: virtual_router_id {{ vrid }}: this is a template; fill it in first"},
+			"/k.conf:3: virtual_router_id {{ vrid }}: this is a template; render it first"},
 		{"{% if master %}\n" + withInstance(""), "/k.conf:1: {% if master %}: this is a template"},
 		{strings.Replace(withInstance(""), "vrrp_instance", "vrrp_instence", 1),
-			"/k.conf:1: keepalived does not know vrrp_instence here, and ignores it; did you mean `vrrp_instance`?"},
+			"/k.conf:1: keepalived ignores the unknown keyword vrrp_instence; did you mean `vrrp_instance`?"},
 		{"\ufeff" + withInstance(""), "/k.conf:1: the line contains a non-ASCII space"},
 		{strings.Replace(withInstance(""), "192.0.2.10/24", "@VIP@", 1), "/k.conf:5: @VIP@: this is a template"},
-		{strings.Replace(withInstance(""), "eth0", "{$INTERFACE}", 1), "/k.conf:2: interface {$INTERFACE}: this is a template"},
+		{
+			strings.Replace(withInstance(""), "eth0", "{$INTERFACE}", 1),
+			"/k.conf:2: interface {$INTERFACE}: this is a template",
+		},
 		{strings.Replace(withInstance(""), "eth0", "$INTERFACE", 1),
-			"/k.conf:2: interface $INTERFACE: no interface has such a name; if this is a template, fill it in first"},
+			"/k.conf:2: interface $INTERFACE: not a valid interface name; if this is a template, render it first"},
 		{strings.Replace(withInstance(""), "eth0", "eth0:1", 1),
 			"/k.conf:2: interface eth0:1: this is the label of an address, not an interface; write `interface eth0`"},
 		{strings.Replace(withInstance(""), "51", "VRID", 1),
-			"/k.conf:3: virtual_router_id VRID: it is not a whole number from 1 to 255, so that keepalived leaves vrrp_instance VI_1 out"},
+			"/k.conf:3: virtual_router_id VRID: not an integer from 1 to 255, so keepalived drops vrrp_instance VI_1"},
 		{withInstance("notify \"/bin/true a"), "a quote is not closed"},
-		{withInstance("authentication {\nauth_pass \"s3cret\n}"), "auth_pass lacks a value, or its quote is not closed"},
-		{withInstance("advert_int"), "advert_int lacks a value"},
+		{withInstance("authentication {\nauth_pass \"s3cret\n}"), "auth_pass needs a value, or its quote is not closed"},
+		{withInstance("advert_int"), "advert_int needs a value"},
 		{strings.Replace(withInstance(""), "192.0.2.10/24", "VIP", 1),
-			`:5: VIP: it is not an address, and keepalived ignores it: write the address there, as 192.168.1.100; if this is a template, fill it in first`},
+			`:5: VIP: not an IP address, so keepalived ignores it: write an address such as 192.168.1.100; if this is a template, render it first`},
 		{withInstance("foo {\n}\nvirtual_ipaddress {\n192.0.2.11\n}"),
-			":9: virtual_ipaddress is outside all blocks, where keepalived ignores it: above it a brace is missing, or there is one too many"},
+			":9: virtual_ipaddress is outside all blocks, where keepalived ignores it: check for a " +
+				"missing or extra brace above"},
 		{withInstance("authentication {\nauth_type PASS\nvirtual_ipaddress {\n192.0.2.11\n}\n"),
-			":9: virtual_ipaddress is in the block of authentication, where keepalived ignores it"},
-		{strings.Replace(withInstance(""), "virtual_router_id 51\n", "", 1), ":1: vrrp_instance VI_1 has no virtual_router_id"},
+			":9: virtual_ipaddress is inside the block authentication, where keepalived ignores it"},
+		{
+			strings.Replace(withInstance(""), "virtual_router_id 51\n", "", 1),
+			":1: vrrp_instance VI_1 has no virtual_router_id",
+		},
 		{strings.Replace(withInstance(""), "interface eth0\n", "", 1), ":1: vrrp_instance VI_1 has no interface"},
-		{strings.Replace(withInstance(""), "51", "256", 1), ":3: virtual_router_id 256: it is not"},
+		{strings.Replace(withInstance(""), "51", "256", 1), ":3: virtual_router_id 256: not an integer"},
 		{withInstance("") + strings.Replace(withInstance(""), "VI_1", "VI_2", 1),
-			":9: vrrp_instance VI_2 has the virtual_router_id 51 on eth0, and so has VI_1 at line 1"},
+			":9: vrrp_instance VI_2 uses virtual_router_id 51 on eth0, as does VI_1 at line 1"},
 	} {
 		_, err := Import(Source{File: write(t, map[string]string{"k.conf": tt.text}) + "/k.conf"})
 		if err == nil || !strings.Contains(err.Error(), tt.want) || strings.Contains(err.Error(), "s3cret") {
@@ -117,12 +125,13 @@ func TestRefusals(t *testing.T) {
 		}
 	}
 	if _, err := Import(Source{File: "testdata/none"}); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("an absent file: %v", err)
+		t.Errorf("importing a missing file: error = %v, want fs.ErrNotExist", err)
 	}
 }
 
 func TestSecretsStayHidden(t *testing.T) {
-	got := importText(t, withInstance("authentication {\nauth_type PASS\nauth_pass \"s3cret x\"\n}\nauth_hmac {\nkey 1 s3cret\n}\n@other auth_pass s3cret"))
+	got := importText(t, withInstance(
+		"authentication {\nauth_type PASS\nauth_pass \"s3cret x\"\n}\nauth_hmac {\nkey 1 s3cret\n}\n@other auth_pass s3cret"))
 	_, report, _ := strings.Cut(got, "---")
 	expect(t, report, "!s3", "auth_pass ***")
 }
@@ -140,15 +149,15 @@ func TestWords(t *testing.T) {
 		{`a "b`, []string{"a"}, nil},
 	} {
 		if got := words(tt.in); !cmp.Equal(tt.plain, got) {
-			t.Errorf("words of %s: %q", tt.in, got)
+			t.Errorf("words(%s) = %q, want %q", tt.in, got, tt.plain)
 		}
 		if got, ok := shellWords(tt.in); ok != (tt.shell != nil) || ok && !cmp.Equal(tt.shell, got) {
-			t.Errorf("words of a command, %s: %q, %v", tt.in, got, ok)
+			t.Errorf("shellWords(%s) = %q, %v; want %q", tt.in, got, ok, tt.shell)
 		}
 	}
 }
 
-// No input makes the importer panic or run away, and every result is a valid specification.
+// No input makes the importer panic or hang, and every result is a valid specification.
 func FuzzImport(f *testing.F) {
 	for _, name := range []string{"testdata/tutorial/web1.conf", "testdata/big/keepalived.conf", "testdata/odd-a.conf"} {
 		text, err := os.ReadFile(name)

@@ -21,25 +21,27 @@ func (u *use) name() string { return u.words[0] }
 // addTracking adds the track_* blocks, which instances and sync groups share.
 func addTracking(t table) {
 	for _, kind := range []string{"script", "process", "file", "interface"} {
-		t["track_"+kind] = keyword{verdict: Kept, values: func(r *reader, d *directive) { r.track(&use{directive: d, kind: kind}) }}
+		t["track_"+kind] = keyword{
+			verdict: Kept, values: func(r *reader, d *directive) { r.track(&use{directive: d, kind: kind}) },
+		}
 	}
-	t.all(Unsupported, bfdText, "track_bfd")
+	t.addAll(Unsupported, bfdText, "track_bfd")
 }
 
 // track reads "NAME [weight N [reverse|noreverse]]".
 func (r *reader) track(u *use) {
 	if slices.ContainsFunc(r.tracker.tracked, func(o *use) bool { return o.kind == u.kind && o.name() == u.name() }) {
-		u.is(NotNeeded, "it is tracked above already, and keepalived takes the first")
+		u.setVerdict(NotNeeded, "already tracked above; keepalived uses the first entry")
 		return
 	}
 	if len(u.words) > 1 {
 		if u.words[1] != "weight" || len(u.words) == 2 {
-			r.useless(u.directive,
-				"keepalived does not understand the text after the name, and ignores the line, so that %s is not tracked", u.name())
+			r.warnIgnored(u.directive,
+				"keepalived ignores this line because of the text after the name, so %s is not tracked", u.name())
 			return
 		}
 		if v, _ := strtol(u.words[2]); v < -state.MaxWeight || v > state.MaxWeight {
-			u.is(Translated, "without the weight, which is out of range, so that keepalived ignores it")
+			u.setVerdict(Translated, "without the weight, which keepalived ignores as out of range")
 		} else {
 			if u.kind == "script" || u.kind == "interface" {
 				v = min(max(v, -state.MaxWeight+1), state.MaxWeight-1)
@@ -48,8 +50,9 @@ func (r *reader) track(u *use) {
 		}
 	}
 	if len(u.words) > 3 {
-		if u.reverse = u.words[3]; u.kind == "file" && u.reverse != "reverse" && u.reverse != "noreverse" {
-			r.useless(u.directive, "keepalived does not understand %s, and ignores the line, so that %s is not tracked",
+		u.reverse = u.words[3]
+		if u.kind == "file" && u.reverse != "reverse" && u.reverse != "noreverse" {
+			r.warnIgnored(u.directive, "keepalived ignores this line because of %s, so %s is not tracked",
 				u.reverse, u.name())
 			return
 		}
@@ -66,7 +69,8 @@ type tracked struct {
 
 // finishTracking collects what an instance and its sync group track, without what keepalived ignores.
 func (r *reader) finishTracking(in *instance) {
-	owner, synced := in.priority == vrrp.PriorityOwner, in.sync != nil && !in.sync.weights
+	owner := in.priority == vrrp.PriorityOwner
+	synced := in.sync != nil && !in.sync.weights
 	for _, u := range in.tracked {
 		t, ok := r.resolve(in, u)
 		switch {
@@ -74,13 +78,14 @@ func (r *reader) finishTracking(in *instance) {
 			continue
 		case t.Weight == 0 || !owner && (!synced || u.kind == "process"):
 		case u.kind == "interface" && !owner:
-			u.also("keepalived counts the weight, although it logs that it ignores it in a sync group")
+			u.addNote("keepalived applies this weight in a sync group, although its log says otherwise")
 		case u.kind == "file" && t.Weight == 1:
-			u.also("a failure is a fault: keepalived ignores the weight in a sync group, and at priority 255")
+			u.addNote("a failure is a fault: keepalived ignores the weight in a sync group, and at priority 255")
 			t.Weight = 0
 		default:
-			r.useless(u.directive,
-				"keepalived ignores weights at priority 255, and in a sync group without sync_group_tracking_weight, so that nothing happens if %s fails", u.name())
+			r.warnIgnored(u.directive,
+				"keepalived ignores weights at priority 255, and in a sync group without "+
+					"sync_group_tracking_weight, so nothing happens if %s fails", u.name())
 			continue
 		}
 		in.uses = append(in.uses, t)
@@ -88,16 +93,16 @@ func (r *reader) finishTracking(in *instance) {
 	if in.sync == nil {
 		return
 	}
-	owned := slices.ContainsFunc(in.sync.members, func(m *instance) bool { return m.priority == vrrp.PriorityOwner })
+	hasOwner := slices.ContainsFunc(in.sync.members, func(m *instance) bool { return m.priority == vrrp.PriorityOwner })
 	for _, u := range in.sync.tracked {
 		t, ok := r.resolve(in, u)
 		if !ok {
 			continue
 		}
-		if owned {
+		if hasOwner {
 			t.Weight = 0
 		}
-		u.is(Translated, "for each of its groups")
+		u.setVerdict(Translated, "for each of its groups")
 		i := slices.IndexFunc(in.uses, func(o tracked) bool { return o.kind == u.kind && o.name() == u.name() })
 		switch {
 		case i < 0:
@@ -122,28 +127,31 @@ func (r *reader) resolve(in *instance, u *use) (t tracked, ok bool) {
 	case u.kind == "interface":
 		c = &check{directive: u.directive, kind: u.kind, name: u.name(),
 			state: state.Check{Interface: u.name(), Interval: time.Second, Timeout: time.Second, Rise: 1, Fall: 1}}
-		u.is(Translated, "becomes a check of the interface, which has to be up and running")
+		u.setVerdict(Translated, "becomes a check that the interface is up and running")
 	case c == nil:
-		u.is(NotNeeded, "it is not defined, and keepalived ignores it")
+		u.setVerdict(NotNeeded, "not defined, so keepalived ignores it")
 		var defined []string
 		for _, c := range r.checks {
 			defined = append(defined, c.name)
 		}
-		r.warn(u.line, "%s is tracked and not defined, so that nothing checks it%s", u.name(), meant(u.name(), defined))
+		r.warn(u.line, "%s is tracked but not defined, so it never runs%s", u.name(), didYouMean(u.name(), defined))
 		return t, false
-	case c.leftOut:
-		u.is(Unsupported, "its check is left out, see line %d", c.Line)
+	case c.omitted:
+		u.setVerdict(Unsupported, "the check is omitted; see line %d", c.Line)
 		return t, false
 	case c.File == u.File && c.Line > u.Line:
-		r.warn(u.line, "%s is defined below, at line %d: keepalived 2.2 does not track it then, vipd does", u.name(), c.Line)
+		r.warn(u.line, "%s is defined below, at line %d: keepalived 2.2 therefore does not track it, but vipd does",
+			u.name(), c.Line)
 	}
-	t = tracked{u, c, state.CheckUse{Weight: c.state.Weight,
-		Reverse: c.state.Reverse && u.reverse != "noreverse" || u.reverse == "reverse"}}
+	reverse := u.reverse == "reverse" || c.state.Reverse && u.reverse != "noreverse"
+	t = tracked{u, c, state.CheckUse{Weight: c.state.Weight, Reverse: reverse}}
 	if u.weight != nil {
 		t.Weight = *u.weight
 	}
-	if u.kind == "interface" && (u.name() == in.group.Interface || slices.ContainsFunc(in.group.Addresses, func(a state.Address) bool { return a.Interface == u.name() })) {
-		u.is(NotNeeded, "a group's interfaces are always watched, and a failure of one is a fault, in keepalived too")
+	isOwnInterface := u.name() == in.group.Interface ||
+		slices.ContainsFunc(in.group.Addresses, func(a state.Address) bool { return a.Interface == u.name() })
+	if u.kind == "interface" && isOwnInterface {
+		u.setVerdict(NotNeeded, "a group's own interfaces are always tracked, and their failure is a fault, as in keepalived")
 		return t, false
 	}
 	return t, true

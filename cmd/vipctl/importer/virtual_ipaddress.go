@@ -23,8 +23,9 @@ func (r *reader) advertised(d *directive) {
 	a, ok := r.virtualAddress(d)
 	switch in := r.instance; {
 	case !ok:
-	case !in.takes(a.Prefix.Addr()):
-		r.ignored(d, "keepalived ignores it, because an address above it is of the other family; add it to the group's addresses and to `excluded` if it is wanted")
+	case !in.acceptsFamily(a.Prefix.Addr()):
+		r.ignored(d, "keepalived ignores this address, because an earlier one has a different family; "+
+			"to keep it, add it to the group's addresses and to `excluded`")
 	default:
 		in.advertised = append(in.advertised, virtualAddress{a, d})
 	}
@@ -38,7 +39,7 @@ func (r *reader) excluded(d *directive) {
 
 // ignored notes an address that keepalived leaves out because of a mistake.
 func (r *reader) ignored(d *directive, why string) {
-	d.is(NotNeeded, "%s", why)
+	d.setVerdict(NotNeeded, "%s", why)
 	r.instance.ignored = append(r.instance.ignored, problemAt(d.line, "%s: %s", d.line.text, why))
 }
 
@@ -46,8 +47,8 @@ func (r *reader) ignored(d *directive, why string) {
 var addressFlags = map[string]bool{"home": false, "-nodad": true, "mngtmpaddr": false, "noprefixroute": true,
 	"autojoin": false, "no_track": true, "use_vmac": false}
 
-// addressOptions lists the address options with a value. A handler returns lost if vipd has no equivalent, and wrong if
-// the value makes keepalived ignore the address.
+// addressOptions lists the address options with a value. A handler returns optionLost if vipd has no equivalent, and
+// optionInvalid if the value makes keepalived ignore the address.
 var addressOptions = map[string]func(a *state.Address, value string) (result optionResult){
 	"dev": setLink, "label": setLabel, "scope": setScope, "brd": setBroadcast, "broadcast": setBroadcast, "peer": setPeer,
 	"preferred_lft": setPreferred,
@@ -56,9 +57,9 @@ var addressOptions = map[string]func(a *state.Address, value string) (result opt
 type optionResult int
 
 const (
-	set optionResult = iota
-	lost
-	wrong
+	optionKept optionResult = iota
+	optionLost
+	optionInvalid
 )
 
 // maxLabel is the kernel's limit (IFNAMSIZ - 1).
@@ -67,11 +68,12 @@ const maxLabel = 15
 // virtualAddress reads "ADDRESS[/LENGTH] [brd X] [dev X] [scope X] [label X] ...". keepalived skips unknown words but
 // keeps the address.
 func (r *reader) virtualAddress(d *directive) (a state.Address, ok bool) {
-	if a.Prefix, ok = prefix(d, d.words[0]); !ok {
-		r.ignored(d, "it is not an address, and keepalived ignores it")
+	a.Prefix, ok = prefix(d, d.words[0])
+	if !ok {
+		r.ignored(d, "not an IP address, so keepalived ignores it")
 		return a, false
 	}
-	var without []string
+	var dropped []string
 	for i := 1; i < len(d.words); i++ {
 		word := d.words[i]
 		harmless, flag := addressFlags[word]
@@ -80,114 +82,116 @@ func (r *reader) virtualAddress(d *directive) (a state.Address, ok bool) {
 		case flag:
 			a.NoPrefixRoute = a.NoPrefixRoute || word == "noprefixroute"
 			if !harmless {
-				without = append(without, word)
+				dropped = append(dropped, word)
 			}
 			continue
 		case option == nil:
-			without = append(without, word)
+			dropped = append(dropped, word)
 			if _, err := netip.ParseAddr(word); err == nil {
-				r.warn(d.line, "keepalived does not hold %s, because another address is before it; it has to be on a line of its own", word)
+				r.warn(d.line, "keepalived ignores %s, because it follows another address; put it on its own line", word)
 			}
 			continue
 		}
 		i++
 		if i == len(d.words) {
-			r.ignored(d, word+" lacks a value, and keepalived ignores the address")
+			r.ignored(d, word+" needs a value, so keepalived ignores the address")
 			return a, false
 		}
 		switch option(&a, d.words[i]) {
-		case wrong:
+		case optionInvalid:
 			r.ignored(d, fmt.Sprintf("keepalived ignores the address because of %s %s", word, d.words[i]))
 			return a, false
-		case lost:
-			without = append(without, word+" "+d.words[i])
+		case optionLost:
+			dropped = append(dropped, word+" "+d.words[i])
 		}
 	}
 	if a.Peer.IsValid() {
-		a.Broadcast = netip.Addr{} // keepalived ignores it then
+		a.Broadcast = netip.Addr{} // keepalived ignores the broadcast address of a point-to-point address.
 	}
 	// keepalived deprecates an IPv6 address only if it is a /128, whereas vipd does so by default. Router advertisement
 	// daemons ignore deprecated addresses.
 	if a.Prefix.Addr().Is6() && !a.Prefix.IsSingleIP() && a.PreferredLft == "" {
 		a.PreferredLft = "forever"
 		if !a.Prefix.Addr().IsLinkLocalUnicast() {
-			r.warn(d.line, "vipd gives IPv6 addresses a lifetime of one minute and renews it, whereas keepalived's are permanent; "+
-				"if a daemon advertises the interface's prefixes, as dnsmasq does with `constructor:`, configure the prefix there explicitly")
+			r.warn(d.line, "vipd gives IPv6 addresses a lifetime of one minute and renews it, whereas "+
+				"keepalived's are permanent; "+
+				"if a daemon advertises the interface's prefixes, as dnsmasq does with `constructor:`, configure "+
+				"the prefix there explicitly")
 		}
 	}
-	if len(without) > 0 {
-		d.is(Translated, "without %s", strings.Join(without, ", "))
+	if len(dropped) > 0 {
+		d.setVerdict(Translated, "without %s", strings.Join(dropped, ", "))
 	}
 	return a, true
 }
 
 func setLink(a *state.Address, value string) optionResult {
 	if a.Interface != "" {
-		return wrong // there are two
+		return optionInvalid // dev appears twice.
 	}
 	a.Interface = value
-	return set
+	return optionKept
 }
 
 func setLabel(a *state.Address, value string) optionResult {
 	switch {
 	case len(value) > maxLabel:
-		return wrong
+		return optionInvalid
 	case a.Prefix.Addr().Is6():
-		return lost
+		return optionLost
 	}
 	a.Label = value
-	return set
+	return optionKept
 }
 
 func setScope(a *state.Address, value string) optionResult {
 	number, err := strconv.ParseUint(value, 10, 8)
 	switch {
 	case value == "global" || value == "0":
-		return set
+		return optionKept
 	case a.Prefix.Addr().Is4() && (slices.Contains([]string{"link", "host", "site"}, value) || err == nil && number < 255):
 		a.Scope = value
-		return set
+		return optionKept
 	}
-	return lost
+	return optionLost
 }
 
 func setBroadcast(a *state.Address, value string) optionResult {
 	ip, err := netip.ParseAddr(value)
 	switch {
 	case a.Prefix.Addr().Is6():
-		return wrong
+		return optionInvalid
 	case value == "-":
-		return lost
+		return optionLost
 	case value == "+" && a.Prefix.Bits() < 31:
 		a.Broadcast = spec.BroadcastOf(a.Prefix)
 	case value == "+":
-		return lost
+		return optionLost
 	case err != nil || !ip.Is4():
-		return wrong
+		return optionInvalid
 	case ip.IsUnspecified() || ip == a.Prefix.Addr():
-		return lost
+		return optionLost
 	default:
 		a.Broadcast = ip
 	}
-	return set
+	return optionKept
 }
 
 func setPeer(a *state.Address, value string) optionResult {
 	ip, err := netip.ParseAddr(value)
 	if err != nil || a.Peer.IsValid() || ip.Is4() != a.Prefix.Addr().Is4() {
-		return lost
+		return optionLost
 	}
 	a.Peer, a.Prefix = ip, netip.PrefixFrom(a.Prefix.Addr(), ip.BitLen())
-	return set
+	return optionKept
 }
 
 func setPreferred(a *state.Address, value string) optionResult {
 	if value != "0" && value != "forever" {
-		return lost
+		return optionLost
 	}
 	a.PreferredLft = value
-	return set
+	return optionKept
 }
 
 // prefix parses an address with an optional prefix length. Like keepalived, it reads the leading digits of the length,
@@ -203,7 +207,7 @@ func prefix(d *directive, text string) (netip.Prefix, bool) {
 		bits = n
 	}
 	if found && length != strconv.Itoa(bits) {
-		d.is(Translated, "keepalived takes it for /%d", bits)
+		d.setVerdict(Translated, "keepalived reads the prefix length as /%d", bits)
 	}
 	return netip.PrefixFrom(ip, bits), true
 }
@@ -227,21 +231,28 @@ func (in *instance) finishAddresses() {
 		switch on := cmp.Or(a.Interface, g.Interface); {
 		case at < 0:
 		case excluded && on == g.Addresses[at].Interface:
-			a.line.is(NotNeeded, "the address is there already")
+			a.line.setVerdict(NotNeeded, "duplicate address")
 			continue
 		case excluded:
-			a.line.is(Unsupported, "the address is there already, on %s, and vipd has it on one interface", g.Addresses[at].Interface)
-			in.requires(a.line, "decide whether the address belongs on %s or on %s: keepalived has it on both, and vipd on one", g.Addresses[at].Interface, on)
+			a.line.setVerdict(Unsupported,
+				"the address is already on %s, and vipd supports only one interface per address", g.Addresses[at].Interface)
+			in.requires(a.line,
+				"decide whether the address belongs on %s or on %s: keepalived adds it to both, but vipd to only one",
+				g.Addresses[at].Interface, on)
 			continue
 		default:
-			a.line.is(Unsupported, "the address is there already; keepalived counts it twice in its adverts, and vipd once")
-			in.requires(a.line, "remove this line from the configuration of all keepalived peers: they count the address twice in their adverts, and do not accept those of vipd, which counts it once")
+			a.line.setVerdict(Unsupported, "duplicate address; keepalived lists it twice in its adverts, but vipd only once")
+			in.requires(a.line,
+				"remove this line on all keepalived peers: they expect the address twice in each advert, and "+
+					"would drop vipd's adverts")
 			continue
 		}
 		a.Interface = cmp.Or(a.Interface, g.Interface)
-		rest, fits := strings.CutPrefix(a.Label, a.Interface)
-		if a.Label != "" && (!fits || rest != "" && rest[0] != ':' || g.VRRP.VirtualMAC && a.Interface == g.Interface) {
-			a.line.is(Translated, "without its label, which does not fit the interface that has the address")
+		suffix, hasPrefix := strings.CutPrefix(a.Label, a.Interface)
+		labelFits := hasPrefix && (suffix == "" || suffix[0] == ':')
+		movesToVirtualMAC := g.VRRP.VirtualMAC && a.Interface == g.Interface
+		if a.Label != "" && (!labelFits || movesToVirtualMAC) {
+			a.line.setVerdict(Translated, "without its label, which does not match the interface's name")
 			a.Label = ""
 		}
 		g.Addresses = append(g.Addresses, a.Address)

@@ -16,7 +16,7 @@ const firstPriority = 16384
 func (r *reader) routesAndRules(in *instance) {
 	g := &in.group
 	for _, d := range in.routes {
-		words := untracked(d.words)
+		words := withoutNoOps(d.words)
 		if !contains(words, "via", "gw", "dev", "oif", "nexthop") {
 			words = append(words, "dev", g.Interface)
 		}
@@ -26,7 +26,7 @@ func (r *reader) routesAndRules(in *instance) {
 		}
 	}
 	for _, d := range in.rules {
-		words := untracked(d.words)
+		words := withoutNoOps(d.words)
 		if !contains(words, "priority", "preference", "pref", "order") {
 			words = append(words, "priority", strconv.Itoa(firstPriority-r.rules))
 			r.rules++
@@ -41,10 +41,10 @@ func (r *reader) routesAndRules(in *instance) {
 // becomes parses a route or rule into to, and records the translation in the report.
 func (d *directive) becomes(to encoding.TextUnmarshaler, words []string) bool {
 	if err := to.UnmarshalText([]byte(strings.Join(words, " "))); err != nil {
-		d.is(Unsupported, "%v", err)
+		d.setVerdict(Unsupported, "%v", err)
 		return false
 	}
-	d.is(Translated, "becomes `%v`", to)
+	d.setVerdict(Translated, "becomes `%v`", to)
 	return true
 }
 
@@ -53,9 +53,9 @@ func contains(words []string, any ...string) bool {
 	return slices.ContainsFunc(words, func(w string) bool { return slices.Contains(any, w) })
 }
 
-// untracked removes the words that have no effect in vipd: tracking options, and a scope that the kernel would choose
+// withoutNoOps removes the words that have no effect in vipd: tracking options, and a scope that the kernel would choose
 // anyway.
-func untracked(words []string) []string {
+func withoutNoOps(words []string) []string {
 	rest := slices.DeleteFunc(slices.Clone(words), func(w string) bool { return w == "no_track" })
 	scope := "link"
 	if contains(rest, "via", "gw", "nexthop") {

@@ -55,7 +55,7 @@ func (in *instance) requires(d *directive, format string, args ...any) {
 
 func instanceTable() table {
 	t := table{
-		"state":             {verdict: NotNeeded, text: "the priority decides, in keepalived too", read: (*reader).state},
+		"state":             {verdict: NotNeeded, text: "the priority decides, as in keepalived", read: (*reader).state},
 		"interface":         {verdict: Kept, read: (*reader).link},
 		"virtual_router_id": {verdict: Kept, read: func(r *reader, d *directive) { r.whole(d, &r.instance.id, 1, 255) }},
 		"priority":          {verdict: Kept, read: (*reader).priority},
@@ -70,39 +70,57 @@ func instanceTable() table {
 		"auth_hmac":                  {verdict: Unsupported, text: "vipd does not sign adverts", read: (*reader).authHMAC},
 		"virtual_ipaddress":          {verdict: Kept, values: (*reader).advertised},
 		"virtual_ipaddress_excluded": {verdict: Kept, text: "held, not advertised", values: (*reader).excluded},
-		"virtual_routes":             {verdict: Kept, values: func(r *reader, d *directive) { r.instance.routes = append(r.instance.routes, d) }},
-		"virtual_rules":              {verdict: Kept, values: func(r *reader, d *directive) { r.instance.rules = append(r.instance.rules, d) }},
-		"unicast_peer":               {verdict: Kept, values: (*reader).peer},
-		"unicast_src_ip":             {verdict: Translated, text: sourceIPText, read: (*reader).source},
-		"mcast_src_ip":               {verdict: Translated, text: sourceIPText, read: (*reader).source},
-		"native_ipv6":                {verdict: Kept, text: "as the addresses say, too", read: (*reader).nativeIPv6},
+		"virtual_routes": {
+			verdict: Kept, values: func(r *reader, d *directive) { r.instance.routes = append(r.instance.routes, d) },
+		},
+		"virtual_rules": {
+			verdict: Kept, values: func(r *reader, d *directive) { r.instance.rules = append(r.instance.rules, d) },
+		},
+		"unicast_peer":   {verdict: Kept, values: (*reader).peer},
+		"unicast_src_ip": {verdict: Translated, text: sourceIPText, read: (*reader).source},
+		"mcast_src_ip":   {verdict: Translated, text: sourceIPText, read: (*reader).source},
+		"native_ipv6":    {verdict: Kept, text: "implied by the addresses", read: (*reader).nativeIPv6},
 		"mcast_dst_ip": {verdict: Unsupported, text: multicastText,
-			usual: vrrp.Group4.String() + " " + vrrp.Group6.String()},
+			defaults: vrrp.Group4.String() + " " + vrrp.Group6.String()},
 		"unicast_ttl": {verdict: Unsupported,
-			text: "adverts have a TTL of 255; set the peers' min_ttl and max_ttl so", usual: "255"},
-		"nopreempt":         {verdict: Kept, read: func(r *reader, _ *directive) { r.instance.group.Preempt = false }},
-		"preempt":           {verdict: Kept, text: "the default", read: func(r *reader, _ *directive) { r.instance.group.Preempt = true }},
-		"preempt_delay":     {verdict: Kept, read: func(r *reader, d *directive) { r.seconds(d, &r.instance.group.PreemptDelay, 0, 1000*time.Second) }},
-		"use_vmac":          {read: (*reader).useVMAC},
-		"v3_checksum_as_v2": {verdict: Kept, read: func(r *reader, d *directive) { r.instance.checksum = r.flag(d, r.instance.checksum) }},
-		"strict_mode":       {verdict: Translated, text: strictText, read: func(r *reader, d *directive) { r.instance.strict = r.flag(d, r.instance.strict) }},
+			text: "vipd sends adverts with a TTL of 255; adjust the peers' min_ttl and max_ttl", defaults: "255"},
+		"nopreempt": {verdict: Kept, read: func(r *reader, _ *directive) { r.instance.group.Preempt = false }},
+		"preempt": {
+			verdict: Kept, text: "the default", read: func(r *reader, _ *directive) { r.instance.group.Preempt = true },
+		},
+		"preempt_delay": {
+			verdict: Kept, read: func(r *reader, d *directive) {
+				r.seconds(d, &r.instance.group.PreemptDelay, 0, 1000*time.Second)
+			},
+		},
+		"use_vmac": {read: (*reader).useVMAC},
+		"v3_checksum_as_v2": {
+			verdict: Kept, read: func(r *reader, d *directive) { r.instance.checksum = r.flag(d, r.instance.checksum) },
+		},
+		"strict_mode": {
+			verdict: Translated, text: strictText,
+			read: func(r *reader, d *directive) { r.instance.strict = r.flag(d, r.instance.strict) },
+		},
 		"old_unicast_checksum": {verdict: Unsupported,
-			text: "this form of checksum, of keepalived before 1.3.7, is not supported", usual: "never"},
+			text: "vipd does not support the checksum of keepalived before 1.3.7", defaults: "never"},
 	}
 	t.settings("")
 	addTracking(t)
 	addNotify(t)
-	t.all(Translated, "multicast adverts come from the virtual MAC address, which peers accept, unicast ones from the interface itself", "vmac_xmit_base")
-	t.all(Unsupported, "packets to the addresses are always accepted", "no_accept")
-	t.all(Unsupported, "a node whose interface is down never holds the group; use an interface that stays up, as a bridge",
+	t.addAll(Translated, "multicast adverts use the virtual MAC address, which peers accept; "+
+		"unicast adverts use the base interface", "vmac_xmit_base")
+	t.addAll(Unsupported, "packets to the addresses are always accepted", "no_accept")
+	t.addAll(Unsupported, "a node whose interface is down never holds the group; "+
+		"use an interface that stays up, such as a bridge",
 		"dont_track_primary")
-	t.all(Unsupported, "virtual interfaces are macvlans that all addresses of a group share", "use_vmac_addr", "use_ipvlan")
-	t.all(Unsupported, syncText, "lvs_sync_daemon_interface", "lvs_sync_daemon")
-	t.all(Unsupported, noneText, "vrf", "timer_expired_backup", "thread_timer_expired", "track_src_ip")
-	t.all(NotNeeded, tuningText, "unicast_fault_no_peer", "kernel_rx_buf_size", "linkbeat_use_polling")
-	t.all(NotNeeded, "vipd does so", "accept", "promote_secondaries")
-	t.all(NotNeeded, "the addresses say so", "no_virtual_ipaddress")
-	t.all(NotNeeded, ownText, "debug")
+	t.addAll(Unsupported, "vipd supports only one macvlan per group, shared by all its addresses",
+		"use_vmac_addr", "use_ipvlan")
+	t.addAll(Unsupported, syncText, "lvs_sync_daemon_interface", "lvs_sync_daemon")
+	t.addAll(Unsupported, noneText, "vrf", "timer_expired_backup", "thread_timer_expired", "track_src_ip")
+	t.addAll(NotNeeded, tuningText, "unicast_fault_no_peer", "kernel_rx_buf_size", "linkbeat_use_polling")
+	t.addAll(NotNeeded, "vipd always does this", "accept", "promote_secondaries")
+	t.addAll(NotNeeded, "implied by the addresses", "no_virtual_ipaddress")
+	t.addAll(NotNeeded, ownText, "debug")
 	return t
 }
 
@@ -127,10 +145,10 @@ func (r *reader) endInstance(d *directive) {
 // duplicate reports a block whose name was used above.
 func (r *reader) duplicate(d, first *directive) {
 	for _, e := range append(Report{d.Entry}, d.parts...) {
-		e.is(NotNeeded, "it is defined above, at %s:%d, and keepalived takes the first", first.File, first.Line)
+		e.setVerdict(NotNeeded, "already defined at %s:%d; keepalived uses the first definition", first.File, first.Line)
 	}
-	if d.File != first.File || d.Line != first.Line { // otherwise a file is included twice
-		r.warn(d.line, "%s is defined at %s:%d already, so keepalived ignores it here; give it another name if it is another one", redact(d.line.text), first.File, first.Line)
+	if d.File != first.File || d.Line != first.Line { // Otherwise the same file was included twice.
+		r.warn(d.line, "%s is already defined at %s:%d, so keepalived ignores this definition; rename it if you need both", redact(d.line.text), first.File, first.Line)
 	}
 }
 
@@ -144,7 +162,7 @@ func (r *reader) finish() {
 		r.finishInstance(in)
 		for _, other := range r.instances[:i] {
 			if in.id != 0 && in.sameRouter(other) && len(in.unicast)+len(other.unicast) == 0 {
-				r.refuse(in.line, "vrrp_instance %s has the virtual_router_id %d on %s, and so has %s at line %d", in.name,
+				r.reject(in.line, "vrrp_instance %s uses virtual_router_id %d on %s, as does %s at line %d", in.name,
 					in.id, in.group.Interface, other.name, other.Line)
 			}
 		}
@@ -157,8 +175,8 @@ func (r *reader) finish() {
 	})
 	if len(r.instances) == 0 {
 		for _, p := range lost { // No usable instance remains.
-			p.Remedy = "write the address there, as 192.168.1.100; if this is a template, fill it in first"
-			r.refused = append(r.refused, p)
+			p.Remedy = "write an address such as 192.168.1.100; if this is a template, render it first"
+			r.rejected = append(r.rejected, p)
 		}
 	}
 	for _, in := range r.instances {
@@ -177,8 +195,8 @@ func (in *instance) sharesAddress(other *instance) bool {
 
 func (in *instance) isIPv6() bool { return in.family == 6 }
 
-// takes reports whether ip is in the instance's address family. The first address in any directive sets the family.
-func (in *instance) takes(ip netip.Addr) bool {
+// acceptsFamily reports whether ip is in the instance's address family. The first address in any directive sets the family.
+func (in *instance) acceptsFamily(ip netip.Addr) bool {
 	family := 4
 	if ip.Is6() {
 		family = 6
@@ -190,8 +208,8 @@ func (in *instance) takes(ip netip.Addr) bool {
 // decide sets the verdict of those keywords that the instance contains.
 func (in *instance) decide(v Verdict, text string, keywords ...string) {
 	for _, k := range keywords {
-		if d := in.said[k]; d != nil {
-			d.is(v, "%s", text)
+		if d := in.byKeyword[k]; d != nil {
+			d.setVerdict(v, "%s", text)
 		}
 	}
 }
@@ -201,31 +219,33 @@ func (r *reader) finishInstance(in *instance) {
 	v.RouterID = uint8(in.id)
 	r.warnings = append(r.warnings, in.ignored...)
 	switch {
-	case in.id == 0 && in.said["virtual_router_id"] != nil:
-		r.refuse(in.said["virtual_router_id"].line,
-			"%s: it is not a whole number from 1 to 255, so that keepalived leaves vrrp_instance %s out",
-			in.said["virtual_router_id"].line.text, in.name)
+	case in.id == 0 && in.byKeyword["virtual_router_id"] != nil:
+		r.reject(in.byKeyword["virtual_router_id"].line,
+			"%s: not an integer from 1 to 255, so keepalived drops vrrp_instance %s",
+			in.byKeyword["virtual_router_id"].line.text, in.name)
 		return
 	case in.id == 0:
-		r.refuse(in.line, "vrrp_instance %s has no virtual_router_id, and keepalived leaves it out", in.name)
+		r.reject(in.line, "vrrp_instance %s has no virtual_router_id, so keepalived drops it", in.name)
 		return
 	case in.group.Interface == "" && !in.source.IsValid():
-		r.refuse(in.line, "vrrp_instance %s has no interface, and keepalived leaves it out", in.name)
+		r.reject(in.line, "vrrp_instance %s has no interface, so keepalived drops it", in.name)
 		return
 	case len(in.advertised)+len(in.excluded) == 0:
-		in.is(Unsupported, "it has no virtual_ipaddress, so there is nothing to hold; leave it to keepalived")
-		in.parts.leaveOut("an instance")
+		in.setVerdict(Unsupported, "a group needs at least one virtual_ipaddress; keep this instance in keepalived")
+		in.parts.omit("an instance")
 		return
 	case len(in.advertised) == 0:
-		in.advertised, in.excluded = in.excluded[:1], in.excluded[1:]
-		in.takes(in.advertised[0].Prefix.Addr())
+		in.advertised = in.excluded[:1]
+		in.excluded = in.excluded[1:]
+		in.acceptsFamily(in.advertised[0].Prefix.Addr())
 		in.requires(in.advertised[0].line,
-			"move this address to virtual_ipaddress in the configuration of all keepalived peers: their adverts list no address, and vipd's list at least one")
+			"move this address to virtual_ipaddress on all keepalived peers: their adverts list no address, and "+
+				"vipd's list at least one")
 	}
-	if peers := in.said["unicast_peer"]; len(in.unicast) == 0 && peers != nil { // keepalived silently falls back to multicast.
+	if peers := in.byKeyword["unicast_peer"]; len(in.unicast) == 0 && peers != nil { // keepalived silently falls back to multicast.
 		in.prerequisites = append(in.prerequisites, in.ignored...)
-		if slices.ContainsFunc(peers.parts, func(e *Entry) bool { return strings.HasPrefix(e.Text, onlyOn) }) {
-			in.requires(peers, "all lines with peers are for other hosts; import the file with --config-id and the name that its host has there")
+		if slices.ContainsFunc(peers.parts, func(e *Entry) bool { return strings.HasPrefix(e.Text, onlyOnPrefix) }) {
+			in.requires(peers, "all peers are restricted to other hosts; pass this host's name with --config-id")
 		}
 	}
 	in.strict = cmp.Or(in.strict, r.globals.strict)
@@ -240,8 +260,8 @@ func (r *reader) finishInstance(in *instance) {
 	if v.VirtualMACName == name {
 		v.VirtualMACName = ""
 	}
-	in.decide(Translated, "virtual_mac; the interface is called "+cmp.Or(v.VirtualMACName,
-		name)+" and is up while the address is here", "use_vmac")
+	name = cmp.Or(v.VirtualMACName, name)
+	in.decide(Translated, "becomes virtual_mac; the interface is named "+name+" and is up only on the holder", "use_vmac")
 }
 
 // useVMAC reads "use_vmac [NAME] [MAC]". The name is kept because firewall rules may refer to it.

@@ -19,7 +19,7 @@ type check struct {
 	target  *directive // names what is checked
 	command []string
 	program program // of a script
-	leftOut bool
+	omitted bool
 	// isTracked is set if an instance refers to the check, even without effect.
 	isTracked bool
 	// weighted is set when a weight was read.
@@ -32,13 +32,15 @@ type check struct {
 // Limits of vipd's checks.
 const (
 	maxInterval  = time.Hour
-	maxInARow    = 1000
+	maxRuns      = 1000
 	maxProcesses = 65535
 )
 
 func checkKeyword(t table) keyword {
 	t["weight"] = keyword{verdict: Kept, read: (*reader).weight}
-	return keyword{verdict: Translated, text: "becomes a check", read: (*reader).beginCheck, block: t, end: (*reader).endCheck}
+	return keyword{
+		verdict: Translated, text: "becomes a check", read: (*reader).beginCheck, block: t, end: (*reader).endCheck,
+	}
 }
 
 func scriptTable() table {
@@ -46,34 +48,42 @@ func scriptTable() table {
 		"script":    {verdict: Kept, read: (*reader).script},
 		"interval":  {verdict: Kept, read: func(r *reader, d *directive) { r.interval(d, &r.check.state.Interval) }},
 		"timeout":   {verdict: Kept, read: func(r *reader, d *directive) { r.interval(d, &r.check.state.Timeout) }},
-		"rise":      {verdict: Kept, read: func(r *reader, d *directive) { r.number(d, &r.check.state.Rise, 1, maxInARow) }},
-		"fall":      {verdict: Kept, read: func(r *reader, d *directive) { r.number(d, &r.check.state.Fall, 1, maxInARow) }},
+		"rise":      {verdict: Kept, read: func(r *reader, d *directive) { r.number(d, &r.check.state.Rise, 1, maxRuns) }},
+		"fall":      {verdict: Kept, read: func(r *reader, d *directive) { r.number(d, &r.check.state.Fall, 1, maxRuns) }},
 		"init_fail": {verdict: Kept, read: func(r *reader, _ *directive) { r.check.state.InitFail = true }},
 		"user":      {verdict: Translated, text: userText},
 	}
 }
 
 func processTable() table {
-	delay := keyword{verdict: Translated, text: "in whole seconds, as the number of consecutive runs to fail and to recover",
+	delay := keyword{verdict: Translated, text: "becomes `fall` and `rise`, rounded up to whole seconds",
 		read: (*reader).delay}
 	t := table{
-		"process":         {verdict: Kept, read: (*reader).target},
-		"quorum":          {verdict: Kept, read: func(r *reader, d *directive) { r.number(d, &r.check.state.Process.Quorum, 1, maxProcesses) }},
-		"quorum_max":      {verdict: Kept, read: func(r *reader, d *directive) { r.number(d, &r.check.state.Process.QuorumMax, 0, maxProcesses) }},
+		"process": {verdict: Kept, read: (*reader).target},
+		"quorum": {
+			verdict: Kept, read: func(r *reader, d *directive) {
+				r.number(d, &r.check.state.Process.Quorum, 1, maxProcesses)
+			},
+		},
+		"quorum_max": {
+			verdict: Kept, read: func(r *reader, d *directive) {
+				r.number(d, &r.check.state.Process.QuorumMax, 0, maxProcesses)
+			},
+		},
 		"delay":           delay,
 		"terminate_delay": delay,
 		"fork_delay":      delay,
 		"full_command":    {verdict: Kept, read: func(r *reader, _ *directive) { r.check.state.Process.FullCommand = true }},
 	}
-	t.all(Unsupported, noneText, "param_match")
+	t.addAll(Unsupported, noneText, "param_match")
 	return t
 }
 
 func fileTable() table {
 	return table{
-		"file": {verdict: Translated, text: "read every second; a file that is missing counts as 0", read: (*reader).target},
+		"file": {verdict: Translated, text: "read every second; a missing file counts as 0", read: (*reader).target},
 		"init_file": {verdict: Unsupported,
-			text: "vipd does not write the file; have a service do that at boot if it should begin with another number than 0", usual: "0"},
+			text: "vipd does not write the file; create it at boot if its initial value is not 0", defaults: "0"},
 	}
 }
 
@@ -91,12 +101,12 @@ func (r *reader) delay(d *directive) {
 	if !r.seconds(d, &t, time.Microsecond, time.Hour) {
 		return
 	}
-	inARow := min(int(math.Ceil(t.Seconds())), maxInARow)
+	runs := min(int(math.Ceil(t.Seconds())), maxRuns)
 	if d.words[0] != "fork_delay" {
-		r.check.state.Fall = inARow
+		r.check.state.Fall = runs
 	}
 	if d.words[0] != "terminate_delay" {
-		r.check.state.Rise = inARow
+		r.check.state.Rise = runs
 	}
 }
 
@@ -107,7 +117,7 @@ func (r *reader) weight(d *directive) {
 	if r.check.kind == "script" {
 		limit = math.MaxInt32
 	} else if r.check.weighted {
-		d.is(NotNeeded, "keepalived takes the first")
+		d.setVerdict(NotNeeded, "keepalived uses the first weight")
 		return
 	}
 	r.check.weighted = true
@@ -120,18 +130,20 @@ func (r *reader) weight(d *directive) {
 // target reads the name of a process or file.
 func (r *reader) target(d *directive) {
 	r.value(d)
-	r.check.target, r.check.command = d, d.words[1:]
+	r.check.target = d
+	r.check.command = d.words[1:]
 }
 
 func (r *reader) script(d *directive) {
-	command, more, ok := r.command(d)
+	command, extra, ok := r.command(d)
 	if !ok {
 		return
 	}
-	r.check.target, r.check.command = d, command
-	if len(more) > 0 {
-		r.warn(d.line, "keepalived runs %s without %s; put the whole command in quotes, if it should have them", command[0],
-			strings.Join(more, " "))
+	r.check.target = d
+	r.check.command = command
+	if len(extra) > 0 {
+		r.warn(d.line, "keepalived runs %s without %s; to pass arguments, put the whole command in quotes", command[0],
+			strings.Join(extra, " "))
 	}
 }
 
@@ -167,13 +179,13 @@ func (r *reader) endCheck(d *directive) {
 	}
 	switch {
 	case len(c.command) == 0:
-		c.leaveOut(Unsupported, "it names nothing to check, so keepalived ignores it too")
+		c.omit(Unsupported, "the block names nothing to check, so keepalived ignores it too")
 	case c.kind == "script":
 		c.finishScript()
 	case c.kind == "process":
 		c.finishProcess()
 	case !filepath.IsAbs(c.command[0]):
-		c.leaveOut(Unsupported, "its path is not absolute; add a check by hand")
+		c.omit(Unsupported, "the path is not absolute; add a check by hand")
 	default:
 		c.state.File = filepath.Clean(c.command[0])
 	}
@@ -182,7 +194,7 @@ func (r *reader) endCheck(d *directive) {
 func (c *check) finishScript() {
 	c.program = program{name: validName(c.name), commands: map[string][]string{c.node: c.command}}
 	if how := builtIn(strings.Join(c.command, " "), &c.state); how != "" {
-		c.target.is(Translated, "%s", how)
+		c.target.setVerdict(Translated, "%s", how)
 		return
 	}
 	c.state.Script = c.program.script()
@@ -192,24 +204,25 @@ func (c *check) finishScript() {
 func (c *check) finishProcess() {
 	p := c.state.Process
 	if p.QuorumMax == 0 {
-		c.leaveOut(Unsupported, "vipd cannot require a process to be absent; add a script check by hand")
+		c.omit(Unsupported, "vipd cannot require a process to be absent; add a script check by hand")
 		return
 	}
 	if p.QuorumMax < p.Quorum {
-		p.QuorumMax = 0 // there is none, or keepalived ignores it
+		p.QuorumMax = 0 // The maximum is unset, or keepalived ignores it.
 	}
 	p.Name = strings.Join(c.command, " ")
-	if p.FullCommand = p.FullCommand || strings.Contains(p.Name, " "); p.FullCommand {
-		c.target.is(Translated, "compared with the whole command line")
+	p.FullCommand = p.FullCommand || strings.Contains(p.Name, " ")
+	if p.FullCommand {
+		c.target.setVerdict(Translated, "compared with the whole command line")
 	} else if name := filepath.Base(p.Name); name != p.Name {
 		p.Name = name
-		c.target.is(Translated, "looked for by its name, %s", name)
+		c.target.setVerdict(Translated, "matched by its base name, %s", name)
 	}
 }
 
-// leaveOut drops the check and reports why.
-func (c *check) leaveOut(v Verdict, why string) {
-	c.leftOut = true
-	c.is(v, "%s", why)
-	c.parts.leaveOut("a check")
+// omit drops the check and reports why.
+func (c *check) omit(v Verdict, why string) {
+	c.omitted = true
+	c.setVerdict(v, "%s", why)
+	c.parts.omit("a check")
 }

@@ -14,9 +14,9 @@ func (r *reader) link(d *directive) {
 	name := r.value(d)
 	r.instance.group.Interface = name
 	if link, _, isLabel := strings.Cut(name, ":"); isLabel {
-		r.refuse(d.line, "%s: this is the label of an address, not an interface; write `interface %s`", d.line.text, link)
+		r.reject(d.line, "%s: this is the label of an address, not an interface; write `interface %s`", d.line.text, link)
 	} else if strings.ContainsAny(name, "$<%") {
-		r.refuse(d.line, "%s: no interface has such a name; if this is a template, fill it in first", d.line.text)
+		r.reject(d.line, "%s: not a valid interface name; if this is a template, render it first", d.line.text)
 	}
 }
 
@@ -26,7 +26,7 @@ func (r *reader) version(d *directive) {
 	switch ok := r.number(d, &v, vrrp.V2, vrrp.V3); {
 	case !ok:
 	case in.version != 0 && in.version != v, v == vrrp.V2 && in.isIPv6():
-		d.is(NotNeeded, "it contradicts what is said above, and keepalived ignores it")
+		d.setVerdict(NotNeeded, "contradicts an earlier directive, so keepalived ignores it")
 	default:
 		in.version = v
 	}
@@ -34,9 +34,10 @@ func (r *reader) version(d *directive) {
 
 func (r *reader) nativeIPv6(d *directive) {
 	if in := r.instance; in.family == 4 {
-		d.is(NotNeeded, "there is an IPv4 address above, so keepalived ignores it")
+		d.setVerdict(NotNeeded, "there is an IPv4 address above, so keepalived ignores it")
 	} else {
-		in.family, in.version = 6, vrrp.V3
+		in.family = 6
+		in.version = vrrp.V3
 	}
 }
 
@@ -46,8 +47,8 @@ func (in *instance) finishVersion(global int) {
 	case !in.isIPv6():
 		in.version = cmp.Or(in.version, global)
 	case in.version == vrrp.V2 && !*in.strict:
-		in.requires(in.said["version"],
-			"set `version 3` in the configuration of all keepalived peers: vipd does not speak version 2 over IPv6")
+		in.requires(in.byKeyword["version"],
+			"set `version 3` on all keepalived peers: vipd does not support version 2 over IPv6")
 		fallthrough
 	default:
 		in.version = vrrp.V3
@@ -57,13 +58,13 @@ func (in *instance) finishVersion(global int) {
 	unit, longest := vrrp.Intervals(v.Version)
 	if d := min(max(v.AdvertInt.Round(unit), unit), longest); d != v.AdvertInt {
 		v.AdvertInt = d
-		in.decide(Translated, d.String()+", as keepalived rounds it, too", "advert_int")
+		in.decide(Translated, d.String()+", rounded as in keepalived", "advert_int")
 	}
 }
 
 func (r *reader) authType(d *directive) {
 	if t := r.value(d); t != "PASS" && t != "AH" {
-		r.useless(d, "keepalived does not know this type, and ignores it; `PASS` and `AH` are written like that")
+		r.warnIgnored(d, "keepalived ignores this unknown type; write exactly `PASS` or `AH`")
 		return
 	}
 	r.instance.authType = d.words[1]
@@ -72,14 +73,14 @@ func (r *reader) authType(d *directive) {
 func (r *reader) authPass(d *directive) {
 	pass := r.value(d)
 	if len(pass) > vrrp.MaxPassword {
-		d.is(Kept, "only its first %d characters count, in keepalived too", vrrp.MaxPassword)
+		d.setVerdict(Kept, "truncated to %d characters, as in keepalived", vrrp.MaxPassword)
 		pass = pass[:vrrp.MaxPassword]
 	}
 	r.instance.group.VRRP.AuthPass = pass
 }
 
 func (r *reader) authHMAC(d *directive) {
-	r.instance.requires(d, "take auth_hmac out of the configuration of all keepalived peers: vipd does not sign adverts, and they drop those that are not signed")
+	r.instance.requires(d, "remove auth_hmac on all keepalived peers: vipd does not sign adverts, so they would drop them")
 }
 
 // finishAuthentication drops a password that keepalived would not send: peers would drop adverts that have it.
@@ -90,9 +91,11 @@ func (in *instance) finishAuthentication() {
 		in.decide(NotNeeded, "keepalived sends no password without an auth_type, in strict mode, and in version 3",
 			"authentication", "auth_type", "auth_pass")
 	case in.authType == "AH":
-		in.decide(Unsupported, "AH is not supported: a failover looks like a replay to it, and keepalived itself advises against it", "authentication", "auth_type", "auth_pass")
-		in.requires(in.said["auth_type"],
-			"remove `authentication` from the configuration of all keepalived peers: vipd does not speak AH")
+		in.decide(Unsupported,
+			"AH is not supported: it mistakes a failover for a replay, and keepalived itself advises against it",
+			"authentication", "auth_type", "auth_pass")
+		in.requires(in.byKeyword["auth_type"],
+			"remove `authentication` on all keepalived peers: vipd does not support AH")
 	default:
 		return
 	}
@@ -132,10 +135,12 @@ func (r *reader) finishPriority(in *instance) {
 	g := &in.group
 	if in.master || in.priority == vrrp.PriorityOwner {
 		if !g.Preempt {
-			r.warn(in.said["nopreempt"].line,
-				"keepalived ignores nopreempt with state MASTER, and at priority 255; if the addresses should stay where they are, set `preempt: false`")
+			r.warn(in.byKeyword["nopreempt"].line,
+				"keepalived ignores nopreempt with state MASTER, and at priority 255; "+
+					"to disable preemption, set `preempt: false`")
 		}
-		g.Preempt, g.PreemptDelay = true, 0
+		g.Preempt = true
+		g.PreemptDelay = 0
 		in.decide(NotNeeded, "keepalived ignores it with state MASTER, and at priority 255", "nopreempt", "preempt_delay")
 	}
 	if g.PreemptDelay > 0 && (*in.strict || !g.Preempt) {
@@ -144,7 +149,8 @@ func (r *reader) finishPriority(in *instance) {
 	}
 }
 
-const sourceIPText = "adverts come from the interface's first address, which has to be this one if peers look at it"
+const sourceIPText = "vipd sends adverts from the interface's primary address, which must be this one " +
+	"if peers check the source"
 
 // hostAddress parses a host address. Like keepalived, it ignores a trailing mask or range.
 func hostAddress(word string) (netip.Addr, bool) {
@@ -157,8 +163,8 @@ func hostAddress(word string) (netip.Addr, bool) {
 
 // source reads the address that adverts come from.
 func (r *reader) source(d *directive) {
-	if ip, ok := hostAddress(r.value(d)); !ok || !r.instance.takes(ip) {
-		r.useless(d, "it is not an address of the instance's family, and keepalived ignores it")
+	if ip, ok := hostAddress(r.value(d)); !ok || !r.instance.acceptsFamily(ip) {
+		r.warnIgnored(d, "not an address of the instance's family, so keepalived ignores it")
 	} else {
 		r.instance.source = ip
 	}
@@ -167,8 +173,8 @@ func (r *reader) source(d *directive) {
 // peer reads "ADDRESS [min_ttl N] [max_ttl N]".
 func (r *reader) peer(d *directive) {
 	ip, ok := hostAddress(d.words[0])
-	if !ok || !r.instance.takes(ip) {
-		r.ignored(d, "it is not an address of the instance's family, and keepalived ignores it")
+	if !ok || !r.instance.acceptsFamily(ip) {
+		r.ignored(d, "not an address of the instance's family, so keepalived ignores it")
 		return
 	}
 	if !slices.Contains(r.instance.unicast, ip) {
@@ -177,10 +183,11 @@ func (r *reader) peer(d *directive) {
 	switch {
 	case len(d.words) == 1:
 	case strings.HasSuffix(d.words[1], "_ttl"):
-		d.is(Translated, "without %s: `min_ttl` of the vrrp section holds for all peers; set it there if all send so",
+		d.setVerdict(Translated,
+			"without %s: `min_ttl` in the vrrp section applies to all peers; set it there if it suits them all",
 			strings.Join(d.words[1:], " "))
 	default:
-		r.warn(d.line, "keepalived does not read %s behind the first address; it has to be on a line of its own",
+		r.warn(d.line, "keepalived ignores %s after the first address; put it on its own line",
 			strings.Join(d.words[1:], " "))
 	}
 }
@@ -191,18 +198,19 @@ func (in *instance) finishPeers(c globals) {
 	if in.isIPv6() {
 		multicast = c.group6
 	}
-	multicast = cmp.Or(in.said["mcast_dst_ip"], multicast)
+	multicast = cmp.Or(in.byKeyword["mcast_dst_ip"], multicast)
 	switch {
 	case len(in.unicast) > 0 && *in.strict:
-		in.requires(in.said["unicast_peer"],
-			"take vrrp_strict out of the configuration of all keepalived peers: with it, keepalived does not start if there are unicast peers")
+		in.requires(in.byKeyword["unicast_peer"],
+			"remove vrrp_strict on all keepalived peers: in strict mode, keepalived does not start with unicast peers")
 	case len(in.unicast) == 0 && multicast != nil:
-		in.requires(multicast, "remove %s from the configuration of all keepalived peers: vipd sends adverts to the protocol's own group only", multicast.words[0])
+		in.requires(multicast, "remove %s on all keepalived peers: vipd sends adverts only to the standard VRRP group",
+			multicast.words[0])
 	case len(in.unicast) == 0:
-		in.decide(NotNeeded, "there are no peers, so that keepalived uses multicast", "unicast_peer", "unicast_src_ip")
+		in.decide(NotNeeded, "there are no peers, so keepalived uses multicast", "unicast_peer", "unicast_src_ip")
 		in.source = netip.Addr{}
-	case in.said["old_unicast_checksum"] != nil && in.version == vrrp.V3 && !in.isIPv6():
-		in.requires(in.said["old_unicast_checksum"],
-			"remove old_unicast_checksum from the configuration of all keepalived peers: vipd does not form that checksum")
+	case in.byKeyword["old_unicast_checksum"] != nil && in.version == vrrp.V3 && !in.isIPv6():
+		in.requires(in.byKeyword["old_unicast_checksum"],
+			"remove old_unicast_checksum on all keepalived peers: vipd does not support that checksum")
 	}
 }

@@ -13,10 +13,12 @@ type syncGroup struct {
 func syncGroupTable() table {
 	weights := keyword{verdict: Kept, read: func(r *reader, _ *directive) { r.group.weights = true }}
 	t := table{
-		"group":                      {verdict: Kept, values: func(r *reader, d *directive) { r.group.names = append(r.group.names, d) }},
+		"group": {
+			verdict: Kept, values: func(r *reader, d *directive) { r.group.names = append(r.group.names, d) },
+		},
 		"sync_group_tracking_weight": weights,
 		"global_tracking":            weights, // the old word for it
-		"smtp_alert":                 {verdict: Unsupported, text: mailText, usual: off},
+		"smtp_alert":                 {verdict: Unsupported, text: mailText, defaults: off},
 	}
 	addTracking(t)
 	addNotify(t)
@@ -36,7 +38,8 @@ func (r *reader) finishSyncGroup(g *syncGroup) {
 		for _, name := range d.words {
 			i := slices.IndexFunc(r.instances, func(in *instance) bool { return in.name == name && in.sync == nil })
 			if i < 0 {
-				r.useless(d, "there is no vrrp_instance %s, or it is in another sync group above, and keepalived ignores it", name)
+				r.warnIgnored(d,
+					"there is no vrrp_instance %s, or it is in an earlier sync group, so keepalived ignores it", name)
 				continue
 			}
 			r.instances[i].sync = g
@@ -45,13 +48,13 @@ func (r *reader) finishSyncGroup(g *syncGroup) {
 	}
 	switch len(g.members) {
 	case 0:
-		r.useless(g.directive, "it has no vrrp_instance, and keepalived ignores it; the names belong in `group { }`")
+		r.warnIgnored(g.directive, "keepalived ignores a sync group without members; list them in `group { }`")
 		return
 	case 1:
-		g.is(NotNeeded, "a sync group of one instance syncs nothing")
+		g.setVerdict(NotNeeded, "a sync group with one member has no effect")
 	default:
 		set := validName(g.name)
-		g.is(Translated, "its groups have `together: %s`: one node has all of them, or none", set)
+		g.setVerdict(Translated, "becomes `together: %s`, which keeps its groups on one node", set)
 		for _, in := range g.members {
 			in.group.Together = set
 		}
@@ -59,10 +62,10 @@ func (r *reader) finishSyncGroup(g *syncGroup) {
 	first := g.members[0]
 	for keyword, n := range g.notify {
 		if first.notify[keyword] != nil {
-			n.is(Unsupported, "%s has a script of its own for that; have that one do both", first.name)
+			n.setVerdict(Unsupported, "%s already has a script for this event; call both from there", first.name)
 			continue
 		}
 		first.notify[keyword] = n
-		n.also("it runs with %s, the first of the groups", first.name)
+		n.addNote("attached to %s, the sync group's first member", first.name)
 	}
 }
