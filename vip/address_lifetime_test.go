@@ -13,13 +13,13 @@ import (
 )
 
 // await polls until the condition holds.
-func await(t *testing.T, within time.Duration, what string, yes func() bool) {
+func await(t *testing.T, timeout time.Duration, what string, done func() bool) {
 	t.Helper()
 	ticker := time.NewTicker(10 * time.Millisecond)
 	defer ticker.Stop()
-	for deadline := time.Now().Add(within); !yes(); <-ticker.C {
+	for deadline := time.Now().Add(timeout); !done(); <-ticker.C {
 		if time.Now().After(deadline) {
-			t.Fatalf("not within %v: %s", within, what)
+			t.Fatalf("timed out after %v waiting until %s", timeout, what)
 		}
 	}
 }
@@ -27,7 +27,8 @@ func await(t *testing.T, within time.Duration, what string, yes func() bool) {
 // lifetimes returns the valid lifetimes of an interface's addresses in seconds, in the order of ip(8).
 func lifetimes(t *testing.T, name string) (seconds []int) {
 	t.Helper()
-	for _, m := range regexp.MustCompile(`valid_lft (\d+)sec`).FindAllStringSubmatch(nstest.IP(t, "-o address show dev "+name), -1) {
+	output := nstest.IP(t, "-o address show dev "+name)
+	for _, m := range regexp.MustCompile(`valid_lft (\d+)sec`).FindAllStringSubmatch(output, -1) {
 		n, err := strconv.Atoi(m[1])
 		if err != nil {
 			t.Fatal(err)
@@ -39,7 +40,8 @@ func lifetimes(t *testing.T, name string) (seconds []int) {
 
 func TestRefreshRenewsAndAbandonedAddressesExpire(t *testing.T) {
 	h := openHost(t)
-	four, six := on("10.0.0.5/24", "eth0"), on("fd00::5/64", "eth0")
+	four := addrOn("10.0.0.5/24", "eth0")
+	six := addrOn("fd00::5/64", "eth0")
 	h.valid = 20
 	set(t, h, four, six)
 	h.valid = 60
@@ -48,71 +50,74 @@ func TestRefreshRenewsAndAbandonedAddressesExpire(t *testing.T) {
 	}
 	for _, left := range lifetimes(t, "eth0") {
 		if left <= 20 {
-			t.Errorf("not renewed:\n%s", shown(t, "eth0"))
+			t.Errorf("lifetime was not renewed:\n%s", showAddresses(t, "eth0"))
 		}
 	}
-	expect(t, set(t, h, four, six), Outcome{Present: ips(four, six)})
+	wantOutcome(t, set(t, h, four, six), Outcome{Present: ips(four, six)})
 
 	h.valid = 1
 	if err := h.Refresh(); err != nil {
 		t.Fatal(err)
 	}
-	await(t, 20*time.Second, "abandoned addresses leave", func() bool { return shown(t, "eth0") == "" })
+	await(t, 20*time.Second, "abandoned addresses expire", func() bool { return showAddresses(t, "eth0") == "" })
 	if err := h.Refresh(); err != nil {
 		t.Error(err)
 	}
-	if back := shown(t, "eth0"); back != "" {
-		t.Errorf("Refresh put back what had gone:\n%s", back)
+	if got := showAddresses(t, "eth0"); got != "" {
+		t.Errorf("Refresh re-added expired addresses:\n%s", got)
 	}
 }
 
-func TestLeftoversOfAPredecessor(t *testing.T) {
+func TestRemoveLeftovers(t *testing.T) {
 	killed := openHost(t)
-	guarded, other := on("10.0.0.5/24", "eth0"), on("10.0.0.6/24", "eth0")
-	six := on("fd00::5/128", "eth1")
+	guarded := addrOn("10.0.0.5/24", "eth0")
+	other := addrOn("10.0.0.6/24", "eth0")
+	six := addrOn("fd00::5/128", "eth1")
 	set(t, killed, guarded, other, six)
 	left := []Address{guarded, other, six}
 	if noMarks { // without marks, nothing distinguishes the other address
 		left = []Address{guarded, six}
 	}
-	nstest.IP(t, "address add 10.0.0.7/24 dev eth0") // guarded, but not put there by a daemon
+	nstest.IP(t, "address add 10.0.0.7/24 dev eth0") // guarded, but not added by vipd
 
-	h := another(t)
-	removed, err := h.RemoveLeftovers(append(ips(guarded, six), on("10.0.0.7/24", "eth0").Prefix.Addr()))
+	h := openAnother(t)
+	removed, err := h.RemoveLeftovers(append(ips(guarded, six), addrOn("10.0.0.7/24", "eth0").Prefix.Addr()))
 	if err != nil {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(left, removed, sameAddresses...); diff != "" {
 		t.Errorf("removed (-want +got):\n%s", diff)
 	}
-	if now := shown(t, "eth0"); !strings.Contains(now, "10.0.0.7/24") {
-		t.Errorf("somebody else's went along:\n%s", now)
+	if now := showAddresses(t, "eth0"); !strings.Contains(now, "10.0.0.7/24") {
+		t.Errorf("a foreign address was removed:\n%s", now)
 	}
-	expect(t, set(t, h, guarded), Outcome{Added: []Address{guarded}, Present: ips(guarded)})
+	wantOutcome(t, set(t, h, guarded), Outcome{Added: []Address{guarded}, Present: ips(guarded)})
 	if removed, err = h.RemoveLeftovers(ips(guarded)); err != nil || removed != nil {
-		t.Errorf("took %v of its own for leftovers, %v", removed, err)
+		t.Errorf("RemoveLeftovers() = %v, %v; want it to keep the Host's own addresses", removed, err)
 	}
 }
 
 func TestSubnetRoutes(t *testing.T) {
 	h := openHost(t)
 	routes := func() string { return nstest.IP(t, "-6 route show dev eth0") }
-	single, first, second := on("fd01::5/128", "eth0"), on("fd00::5/64", "eth0"), on("fd00::6/64", "eth0")
+	single := addrOn("fd01::5/128", "eth0")
+	first := addrOn("fd00::5/64", "eth0")
+	second := addrOn("fd00::6/64", "eth0")
 	set(t, h, single)
 	if now := routes(); strings.Contains(now, "fd01::5") {
-		t.Errorf("a single address brought a route:\n%s", now)
+		t.Errorf("a /128 address created a prefix route:\n%s", now)
 	}
 	set(t, h, first, second)
 	if now := routes(); !strings.Contains(now, "fd00::/64") {
-		t.Errorf("a subnet came without its route:\n%s", now)
+		t.Errorf("the prefix route is missing:\n%s", now)
 	}
 	set(t, h, second)
 	if now := routes(); !strings.Contains(now, "fd00::/64") {
-		t.Errorf("the route went before the last address of the subnet:\n%s", now)
+		t.Errorf("the route was removed before the last address of the subnet:\n%s", now)
 	}
 	set(t, h)
 	if now := routes(); strings.Contains(now, "fd00::/64") {
-		t.Errorf("the route stayed behind:\n%s", now)
+		t.Errorf("the route outlived its addresses:\n%s", now)
 	}
 
 	// Without an address of the host's own, the virtual one has to provide the route to the neighbours.
@@ -121,7 +126,7 @@ func TestSubnetRoutes(t *testing.T) {
 	nstest.IP(t, "address del fd00::1/64 dev eth0")
 	set(t, h, first)
 	if now := routes(); !strings.Contains(now, "fd00::/64") {
-		t.Errorf("there is no way to the neighbours of %s:\n%s", first, now)
+		t.Errorf("no route to the neighbours of %s:\n%s", first, now)
 	}
 	set(t, h)
 
@@ -134,7 +139,7 @@ func TestSubnetRoutes(t *testing.T) {
 		}
 		m := regexp.MustCompile(`fd00::/64.* expires (\d+)sec`).FindStringSubmatch(routes())
 		if m == nil || len(m[1]) != 4 {
-			t.Errorf("with %v, the host's own route is not as it was:\n%s", want, routes())
+			t.Errorf("with %v, the host's own route changed:\n%s", want, routes())
 		}
 	}
 }

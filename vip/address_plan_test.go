@@ -3,6 +3,7 @@ package vip
 import (
 	"errors"
 	"net/netip"
+	"slices"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -11,7 +12,7 @@ import (
 
 var testLinks = map[string]Interface{"eth0": {Index: 2, Name: "eth0"}, "eth1": {Index: 3, Name: "eth1"}}
 
-func on(prefix, name string) Address {
+func addrOn(prefix, name string) Address {
 	return Address{Prefix: netip.MustParsePrefix(prefix), Interface: name}
 }
 
@@ -42,7 +43,8 @@ func foreign(a Address) observed {
 
 // unmarked returns an address of ours as Linux before 5.18 reports it.
 func unmarked(o observed) observed {
-	o.proto, o.valid = 0, 60
+	o.proto = 0
+	o.valid = 60
 	return o
 }
 
@@ -66,7 +68,7 @@ type summary struct {
 
 func summarise(p plan) summary {
 	var s summary
-	words := func(changes []change) (out []string) {
+	describe := func(changes []change) (out []string) {
 		for _, c := range changes {
 			text := c.address.String()
 			if c.address.Label != "" {
@@ -76,7 +78,8 @@ func summarise(p plan) summary {
 		}
 		return out
 	}
-	s.Add, s.Remove = words(p.add), words(p.remove)
+	s.Add = describe(p.add)
+	s.Remove = describe(p.remove)
 	for _, f := range p.failed {
 		s.Failed = append(s.Failed, f.Address.String())
 	}
@@ -84,7 +87,9 @@ func summarise(p plan) summary {
 }
 
 func TestPlan(t *testing.T) {
-	a, b, six := on("10.0.0.5/24", "eth0"), on("10.0.0.6/32", "eth0"), on("fd00::5/64", "eth0")
+	a := addrOn("10.0.0.5/24", "eth0")
+	b := addrOn("10.0.0.6/32", "eth0")
+	six := addrOn("fd00::5/64", "eth0")
 	cases := []struct {
 		name  string
 		want  []Address
@@ -93,47 +98,51 @@ func TestPlan(t *testing.T) {
 		plan  summary
 		err   error // of the failure, if one is expected
 	}{
-		{name: "nothing to do for nothing"},
+		{name: "empty"},
 		{name: "add in the order given", want: []Address{six, b, a},
 			plan: summary{Add: []string{"fd00::5/64 on eth0", "10.0.0.6/32 on eth0", "10.0.0.5/24 on eth0"}}},
 		{name: "a label on IPv6 is ignored", want: []Address{labelled(six, "eth0:v")},
 			plan: summary{Add: []string{"fd00::5/64 on eth0"}}},
-		{name: "there and ours: keep", want: []Address{a, six}, added: owning(a, six),
+		{name: "present and ours: keep", want: []Address{a, six}, added: owning(a, six),
 			have: []observed{held(a), held(six)}},
-		{name: "taken away by somebody: put back", want: []Address{a}, added: owning(a),
+		{name: "removed externally: add again", want: []Address{a}, added: owning(a),
 			plan: summary{Add: []string{"10.0.0.5/24 on eth0"}}},
-		{name: "not wanted any more: remove", added: owning(a), have: []observed{held(a)},
+		{name: "no longer wanted: remove", added: owning(a), have: []observed{held(a)},
 			plan: summary{Remove: []string{"10.0.0.5/24 on eth0"}}},
-		{name: "not wanted and gone already", added: owning(a)},
-		{name: "not wanted, and somebody has it now", added: owning(a), have: []observed{foreign(a)}},
-		{name: "another label", want: []Address{labelled(a, "eth0:v")}, added: owning(a), have: []observed{held(a)},
+		{name: "not wanted and already gone", added: owning(a)},
+		{name: "not wanted and now foreign: keep", added: owning(a), have: []observed{foreign(a)}},
+		{name: "label changed", want: []Address{labelled(a, "eth0:v")}, added: owning(a), have: []observed{held(a)},
 			plan: summary{Remove: []string{"10.0.0.5/24 on eth0"}, Add: []string{"10.0.0.5/24 on eth0 as eth0:v"}}},
-		{name: "another prefix length", want: []Address{on("fd00::5/128", "eth0")}, added: owning(six),
+		{name: "prefix length changed", want: []Address{addrOn("fd00::5/128", "eth0")}, added: owning(six),
 			have: []observed{held(six)},
 			plan: summary{Remove: []string{"fd00::5/64 on eth0"}, Add: []string{"fd00::5/128 on eth0"}}},
-		{name: "another interface", want: []Address{on("10.0.0.5/24", "eth1")}, added: owning(a),
+		{name: "interface changed", want: []Address{addrOn("10.0.0.5/24", "eth1")}, added: owning(a),
 			have: []observed{held(a)},
 			plan: summary{Remove: []string{"10.0.0.5/24 on eth0"}, Add: []string{"10.0.0.5/24 on eth1"}}},
-		{name: "somebody has it", want: []Address{a}, have: []observed{foreign(a)}},
-		{name: "somebody replaced ours", want: []Address{a}, added: owning(a), have: []observed{foreign(a)}},
-		{name: "somebody has it elsewhere", want: []Address{a, six}, have: []observed{foreign(on("10.0.0.5/32", "eth1")), foreign(on("fd00::5/64", "eth1"))},
+		{name: "foreign address exists", want: []Address{a}, have: []observed{foreign(a)}},
+		{name: "ours was replaced by a foreign address", want: []Address{a}, added: owning(a), have: []observed{foreign(a)}},
+		{name: "foreign address on another interface", want: []Address{a, six},
+			have: []observed{foreign(addrOn("10.0.0.5/32", "eth1")), foreign(addrOn("fd00::5/64", "eth1"))},
 			plan: summary{Add: []string{"10.0.0.5/24 on eth0", "fd00::5/64 on eth0"}}},
-		{name: "another daemon's", want: []Address{a}, have: []observed{held(a)}},
-		{name: "a kernel without marks", want: []Address{a}, added: owning(a, six), have: []observed{unmarked(held(a)), unmarked(held(six))},
+		{name: "added by another daemon", want: []Address{a}, have: []observed{held(a)}},
+		{name: "kernel without marks", want: []Address{a}, added: owning(a, six),
+			have: []observed{unmarked(held(a)), unmarked(held(six))},
 			plan: summary{Remove: []string{"fd00::5/64 on eth0"}}},
-		{name: "refused by the kernel, since another host has it", want: []Address{six}, have: []observed{unusable(foreign(six))},
+		{name: "failed duplicate address detection: replace", want: []Address{six},
+			have: []observed{unusable(foreign(six))},
 			plan: summary{Remove: []string{"fd00::5/64 on eth0"}, Add: []string{"fd00::5/64 on eth0"}}},
-		{name: "somebody's address with a peer", want: []Address{b}, added: owning(b),
+		{name: "foreign address with a peer", want: []Address{b}, added: owning(b),
 			have: []observed{{key: keyOf(b), valid: forever, peer: netip.MustParseAddr("10.0.0.9")}}},
-		{name: "IPv4 beside another prefix length", want: []Address{on("10.0.0.5/32", "eth0")},
+		{name: "IPv4 coexists with another prefix length", want: []Address{addrOn("10.0.0.5/32", "eth0")},
 			have: []observed{foreign(a)}, plan: summary{Add: []string{"10.0.0.5/32 on eth0"}}},
-		{name: "IPv6 not beside another prefix length", want: []Address{on("fd00::5/128", "eth0")},
+		{name: "IPv6 cannot coexist with another prefix length", want: []Address{addrOn("fd00::5/128", "eth0")},
 			have: []observed{foreign(six)}},
-		{name: "IPv6 on another interface is another address", want: []Address{on("fd00::5/64", "eth1")},
+		{name: "IPv6 on another interface is distinct", want: []Address{addrOn("fd00::5/64", "eth1")},
 			have: []observed{foreign(six)}, plan: summary{Add: []string{"fd00::5/64 on eth1"}}},
-		{name: "never touch what is not ours", have: []observed{foreign(a), held(b), foreign(six)}},
-		{name: "no such interface", want: []Address{on("10.0.0.5/24", "bond0"), b},
-			plan: summary{Add: []string{"10.0.0.6/32 on eth0"}, Failed: []string{"10.0.0.5/24 on bond0"}}, err: ErrNoInterface},
+		{name: "foreign addresses are never removed", have: []observed{foreign(a), held(b), foreign(six)}},
+		{name: "no such interface", want: []Address{addrOn("10.0.0.5/24", "bond0"), b},
+			plan: summary{Add: []string{"10.0.0.6/32 on eth0"}, Failed: []string{"10.0.0.5/24 on bond0"}},
+			err:  ErrNoInterface},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
@@ -143,7 +152,7 @@ func TestPlan(t *testing.T) {
 			}
 			for _, f := range p.failed {
 				if !errors.Is(f.Err, c.err) {
-					t.Errorf("%s failed for %v, want %v", f.Address, f.Err, c.err)
+					t.Errorf("%s failed with %v, want %v", f.Address, f.Err, c.err)
 				}
 			}
 		})
@@ -152,7 +161,7 @@ func TestPlan(t *testing.T) {
 
 func TestPlannedRoutes(t *testing.T) {
 	const bare, routed = unix.IFA_F_NODAD | unix.IFA_F_NOPREFIXROUTE, unix.IFA_F_NODAD
-	own := foreign(on("fd00::1/64", "eth0"))
+	own := foreign(addrOn("fd00::1/64", "eth0"))
 	unrouted := own
 	unrouted.flags = unix.IFA_F_NOPREFIXROUTE
 	cases := []struct {
@@ -161,32 +170,38 @@ func TestPlannedRoutes(t *testing.T) {
 		have []observed
 		flag uint32
 	}{
-		{"IPv4 has no such flags", on("10.0.0.5/24", "eth0"), nil, 0},
-		{"a single address brings no route", on("fd00::5/128", "eth0"), nil, bare},
-		{"a subnet nobody else brings", on("fd00::5/64", "eth0"), nil, routed},
-		{"the host's own subnet", on("fd00::5/64", "eth0"), []observed{own}, bare},
-		{"of another interface", on("fd00::5/64", "eth1"), []observed{own}, routed},
-		{"of another length", on("fd00::5/56", "eth0"), []observed{own}, routed},
-		{"brought by no route", on("fd00::5/64", "eth0"), []observed{unrouted}, routed},
-		{"brought by another daemon", on("fd00::5/64", "eth0"), []observed{held(on("fd00::6/64", "eth0"))}, routed},
+		{"IPv4 has no such flags", addrOn("10.0.0.5/24", "eth0"), nil, 0},
+		{"a /128 needs no route", addrOn("fd00::5/128", "eth0"), nil, bare},
+		{"first address of the subnet", addrOn("fd00::5/64", "eth0"), nil, routed},
+		{"the host's own subnet", addrOn("fd00::5/64", "eth0"), []observed{own}, bare},
+		{"same subnet on another interface", addrOn("fd00::5/64", "eth1"), []observed{own}, routed},
+		{"different prefix length", addrOn("fd00::5/56", "eth0"), []observed{own}, routed},
+		{"the host's address has noprefixroute", addrOn("fd00::5/64", "eth0"), []observed{unrouted}, routed},
+		{
+			"subnet of another daemon's address", addrOn("fd00::5/64", "eth0"),
+			[]observed{held(addrOn("fd00::6/64", "eth0"))}, routed,
+		},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			p := makePlan([]Address{c.want}, snapshot{links: testLinks, have: c.have})
 			if len(p.add) != 1 || p.add[0].flags != c.flag {
-				t.Errorf("plan to add %+v, want it with flags %#x", p.add, c.flag)
+				t.Errorf("plan adds %+v, want one address with flags %#x", p.add, c.flag)
 			}
 		})
 	}
 }
 
 // If the kernel keeps an address that was to be removed, Set reports a failure and does not count it as removed.
-func TestAddressThatStays(t *testing.T) {
-	gone, stays := on("10.0.0.1/24", "eth0"), on("10.0.0.2/24", "eth0")
+func TestFailedRemoval(t *testing.T) {
+	gone := addrOn("10.0.0.1/24", "eth0")
+	stays := addrOn("10.0.0.2/24", "eth0")
 	h := &Host{added: owning(gone, stays)}
 	removal := func(a Address) change { return change{address: a, key: keyOf(a)} }
-	out := h.outcome(plan{remove: []change{removal(gone), removal(stays)}}, plan{remove: []change{removal(stays)}}, map[key]error{keyOf(stays): unix.EBUSY})
-	if len(out.Removed) != 1 || out.Removed[0] != gone || len(out.Failed) != 1 || out.Failed[0] != (Failure{stays, unix.EBUSY}) {
-		t.Errorf("removed %v, failed %v", out.Removed, out.Failed)
+	planned := plan{remove: []change{removal(gone), removal(stays)}}
+	remaining := plan{remove: []change{removal(stays)}}
+	out := h.outcome(planned, remaining, map[key]error{keyOf(stays): unix.EBUSY})
+	if !slices.Equal(out.Removed, []Address{gone}) || !slices.Equal(out.Failed, []Failure{{stays, unix.EBUSY}}) {
+		t.Errorf("removed %v, failed %v; want %v removed and EBUSY for %v", out.Removed, out.Failed, gone, stays)
 	}
 }

@@ -21,13 +21,13 @@ func BenchmarkFailover(b *testing.B) {
 					b.Fatal(err)
 				}
 				defer h.Close()
-				benchmarkFailover(b, h, many(first, count))
+				benchmarkFailover(b, h, consecutiveAddresses(first, count))
 			})
 		}
 	}
 }
 
-func many(first string, count int) []Address {
+func consecutiveAddresses(first string, count int) []Address {
 	p := netip.MustParsePrefix(first)
 	var all []Address
 	for ip := p.Addr(); len(all) < count; ip = ip.Next() {

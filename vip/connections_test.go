@@ -26,7 +26,7 @@ type tcpLab struct {
 func newTCPLab(t *testing.T) *tcpLab {
 	l := &tcpLab{T: t, client: nstest.Enter(t)}
 	l.server = nstest.Enter(t)
-	l.host = another(t)
+	l.host = openAnother(t)
 	l.must(netlink.LinkAdd(&netlink.Veth{
 		LinkAttrs: netlink.LinkAttrs{Name: "eth0"}, PeerName: "eth0", PeerNamespace: netlink.NsFd(l.client),
 	}))
@@ -94,7 +94,7 @@ func TestResetConnections(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			l := newTCPLab(t)
-			virtual := on(tt.virtual, "eth0")
+			virtual := addrOn(tt.virtual, "eth0")
 			ip := virtual.Prefix.Addr()
 			set(t, l.host, virtual)
 			l.listen(tt.listen)
@@ -106,7 +106,7 @@ func TestResetConnections(t *testing.T) {
 			local, _ := l.connect(ip)
 
 			if count, err := ResetConnections([]Address{virtual}); err != nil || count < 2 {
-				t.Fatalf("reset %d connections: %v", count, err)
+				t.Fatalf("ResetConnections() = %d, %v; want at least 2", count, err)
 			}
 			if err := l.read(remote); !errors.Is(err, syscall.ECONNRESET) {
 				t.Errorf("the remote client got %v, want a reset", err)
@@ -121,14 +121,15 @@ func TestResetConnections(t *testing.T) {
 				t.Errorf("the connection to the host's own address failed: %v", err)
 			}
 			l.onClient(func() {
-				if conn, err := net.DialTimeout("tcp", netip.AddrPortFrom(ip, 80).String(), 100*time.Millisecond); err == nil {
+				if conn, err := net.DialTimeout("tcp", netip.AddrPortFrom(ip, 80).String(),
+					100*time.Millisecond); err == nil {
 					conn.Close()
 					t.Error("the client reconnected to the host that is releasing the address")
 				}
 			})
 
 			// The address works again when it returns, and the listener has survived.
-			expect(t, set(t, l.host), Outcome{Removed: []Address{virtual}})
+			wantOutcome(t, set(t, l.host), Outcome{Removed: []Address{virtual}})
 			set(t, l.host, virtual)
 			l.onClient(func() { l.connect(ip) })
 		})

@@ -23,12 +23,12 @@ var sameAddresses = []cmp.Option{cmp.Comparer(func(a, b netip.Prefix) bool { ret
 	cmp.Comparer(func(a, b netip.Addr) bool { return a == b }), cmpopts.EquateErrors(),
 	cmpopts.SortSlices(func(a, b Address) int { return a.Prefix.Compare(b.Prefix) })}
 
-// openHost returns a Host in a new namespace where eth0 and eth1 are the two ends of a cable.
+// openHost returns a Host in a new namespace where eth0 and eth1 are a veth pair.
 func openHost(t *testing.T) *Host {
 	t.Helper()
 	nstest.Enter(t)
 	nstest.Veth(t, "eth0", "eth1")
-	return another(t)
+	return openAnother(t)
 }
 
 // noMarks makes every Host that a test opens ignore address marks.
@@ -37,15 +37,16 @@ var noMarks bool
 // TestMain runs all tests twice: with the kernel as it is, and without marks, as on Linux before 5.18.
 func TestMain(m *testing.M) {
 	code := m.Run()
-	if noMarks = true; code == 0 {
-		fmt.Println("and without marks")
+	noMarks = true
+	if code == 0 {
+		fmt.Println("running again without address marks")
 		code = m.Run()
 	}
 	os.Exit(code)
 }
 
-// another returns a second Host in the same namespace.
-func another(t *testing.T) *Host {
+// openAnother opens a Host in the current namespace.
+func openAnother(t *testing.T) *Host {
 	t.Helper()
 	h, err := Open(slog.New(slog.DiscardHandler))
 	if err != nil {
@@ -69,7 +70,7 @@ func set(t *testing.T, h *Host, want ...Address) Outcome {
 	return outcome
 }
 
-func expect(t *testing.T, got, want Outcome) {
+func wantOutcome(t *testing.T, got, want Outcome) {
 	t.Helper()
 	if diff := cmp.Diff(want, got, sameAddresses...); diff != "" {
 		t.Errorf("outcome (-want +got):\n%s", diff)
@@ -84,109 +85,115 @@ func ips(addresses ...Address) []netip.Addr {
 	return out
 }
 
-// shown returns what ip(8) prints about the addresses of an interface, one per line, without lifetimes.
-func shown(t *testing.T, name string) string {
+// showAddresses returns what ip(8) prints about the addresses of an interface, one per line, without lifetimes.
+func showAddresses(t *testing.T, name string) string {
 	t.Helper()
 	return regexp.MustCompile(`\d+sec`).ReplaceAllString(nstest.IP(t, "-o address show dev "+name), "")
 }
 
 func TestSetAddsKeepsAndRemoves(t *testing.T) {
 	h := openHost(t)
-	four, six := labelled(on("10.0.0.5/24", "eth0"), "eth0:vip"), on("fd00::5/128", "eth0")
-	expect(t, set(t, h, four, six), Outcome{Added: []Address{four, six}, Present: ips(four, six)})
-	for _, words := range []string{"inet 10.0.0.5/24", "eth0:vip", "inet6 fd00::5/128", "deprecated"} {
-		if !strings.Contains(shown(t, "eth0"), words) {
-			t.Errorf("no %q in\n%s", words, shown(t, "eth0"))
+	four := labelled(addrOn("10.0.0.5/24", "eth0"), "eth0:vip")
+	six := addrOn("fd00::5/128", "eth0")
+	wantOutcome(t, set(t, h, four, six), Outcome{Added: []Address{four, six}, Present: ips(four, six)})
+	for _, want := range []string{"inet 10.0.0.5/24", "eth0:vip", "inet6 fd00::5/128", "deprecated"} {
+		if !strings.Contains(showAddresses(t, "eth0"), want) {
+			t.Errorf("%q is missing from\n%s", want, showAddresses(t, "eth0"))
 		}
 	}
 	if left := lifetimes(t, "eth0"); len(left) != 2 || slices.Max(left) > 60 {
-		t.Errorf("they stay without a daemon for %v s, want at most a minute", left)
+		t.Errorf("lifetimes = %v s, want at most a minute", left)
 	}
-	if strings.Contains(shown(t, "eth0"), "tentative") {
-		t.Errorf("not usable at once:\n%s", shown(t, "eth0"))
+	if strings.Contains(showAddresses(t, "eth0"), "tentative") {
+		t.Errorf("address is tentative:\n%s", showAddresses(t, "eth0"))
 	}
-	expect(t, set(t, h, four, six), Outcome{Present: ips(four, six)})
-	expect(t, set(t, h, six), Outcome{Removed: []Address{four}, Present: ips(six)})
-	expect(t, set(t, h), Outcome{Removed: []Address{six}})
-	if left := shown(t, "eth0"); left != "" {
-		t.Errorf("left over:\n%s", left)
+	wantOutcome(t, set(t, h, four, six), Outcome{Present: ips(four, six)})
+	wantOutcome(t, set(t, h, six), Outcome{Removed: []Address{four}, Present: ips(six)})
+	wantOutcome(t, set(t, h), Outcome{Removed: []Address{six}})
+	if left := showAddresses(t, "eth0"); left != "" {
+		t.Errorf("addresses remain:\n%s", left)
 	}
 }
 
-// An interface has several names, and `ip address add` takes each of them.
+// An interface has several names, and `ip address add` accepts each of them.
 func TestAlternativeName(t *testing.T) {
 	h := openHost(t)
 	nstest.IP(t, "link property add dev eth0 altname service")
-	a := on("10.0.0.5/24", "service")
-	expect(t, set(t, h, a), Outcome{Added: []Address{a}, Present: ips(a)})
-	expect(t, set(t, h, a), Outcome{Present: ips(a)})
+	a := addrOn("10.0.0.5/24", "service")
+	wantOutcome(t, set(t, h, a), Outcome{Added: []Address{a}, Present: ips(a)})
+	wantOutcome(t, set(t, h, a), Outcome{Present: ips(a)})
 	if i, err := InterfaceByName("service"); err != nil || i.Name != "eth0" {
-		t.Errorf("%v: %v", i, err)
+		t.Errorf("InterfaceByName(service) = %v, %v; want eth0", i, err)
 	}
-	expect(t, set(t, h), Outcome{Removed: []Address{a}})
+	wantOutcome(t, set(t, h), Outcome{Removed: []Address{a}})
 }
 
 func TestChangedAddressIsReplaced(t *testing.T) {
 	h := openHost(t)
-	old := on("10.0.0.5/24", "eth0")
+	old := addrOn("10.0.0.5/24", "eth0")
 	set(t, h, old)
 	for _, next := range []Address{
-		labelled(old, "eth0:vip"), on("10.0.0.5/32", "eth0"), on("10.0.0.5/32", "eth1"), on("10.0.0.5/24", "eth0"),
+		labelled(old, "eth0:vip"), addrOn("10.0.0.5/32", "eth0"), addrOn("10.0.0.5/32", "eth1"),
+		addrOn("10.0.0.5/24", "eth0"),
 	} {
-		expect(t, set(t, h, next), Outcome{Added: []Address{next}, Removed: []Address{old}, Present: ips(next)})
+		wantOutcome(t, set(t, h, next), Outcome{Added: []Address{next}, Removed: []Address{old}, Present: ips(next)})
 		old = next
 	}
 }
 
-func TestStolenAddressIsPutBack(t *testing.T) {
+func TestDeletedAddressIsRestored(t *testing.T) {
 	h := openHost(t)
-	four, six := on("10.0.0.5/24", "eth0"), on("fd00::5/64", "eth0")
+	four := addrOn("10.0.0.5/24", "eth0")
+	six := addrOn("fd00::5/64", "eth0")
 	set(t, h, four, six)
 	nstest.IP(t, "address flush dev eth0")
-	expect(t, set(t, h, four, six), Outcome{Added: []Address{four, six}, Present: ips(four, six)})
+	wantOutcome(t, set(t, h, four, six), Outcome{Added: []Address{four, six}, Present: ips(four, six)})
 
 	nstest.IP(t, "address flush dev eth0")
-	expect(t, set(t, h), Outcome{})
+	wantOutcome(t, set(t, h), Outcome{})
 }
 
 func TestForeignAddressesAreLeftAlone(t *testing.T) {
-	h, neighbour := openHost(t), another(t)
+	h, neighbour := openHost(t), openAnother(t)
 	nstest.IP(t, "address add 10.0.0.5/24 dev eth0")
 	nstest.IP(t, "address add fd00::5/64 dev eth0 nodad")
-	theirs := on("10.0.0.7/32", "eth0")
-	set(t, neighbour, theirs)
-	before := shown(t, "eth0")
+	neighbours := addrOn("10.0.0.7/32", "eth0")
+	set(t, neighbour, neighbours)
+	before := showAddresses(t, "eth0")
 
-	four, six, beside := on("10.0.0.5/24", "eth0"), on("fd00::5/128", "eth0"), on("10.0.0.5/32", "eth0")
-	expect(t, set(t, h, four, six, theirs, beside), Outcome{
-		Added: []Address{beside}, Present: ips(four, six, theirs, beside),
+	four := addrOn("10.0.0.5/24", "eth0")
+	six := addrOn("fd00::5/128", "eth0")
+	single := addrOn("10.0.0.5/32", "eth0")
+	wantOutcome(t, set(t, h, four, six, neighbours, single), Outcome{
+		Added: []Address{single}, Present: ips(four, six, neighbours, single),
 	})
-	expect(t, set(t, h), Outcome{Removed: []Address{beside}})
+	wantOutcome(t, set(t, h), Outcome{Removed: []Address{single}})
 	if err := h.Refresh(); err != nil {
 		t.Error(err)
 	}
-	if diff := cmp.Diff(before, shown(t, "eth0")); diff != "" {
-		t.Errorf("other people's addresses changed (-before +after):\n%s", diff)
+	if diff := cmp.Diff(before, showAddresses(t, "eth0")); diff != "" {
+		t.Errorf("foreign addresses changed (-before +after):\n%s", diff)
 	}
 }
 
-func TestRemovingThePrimaryKeepsTheSecondaries(t *testing.T) {
+func TestRemovingPrimaryKeepsSecondaries(t *testing.T) {
 	h := openHost(t)
-	first, second := on("10.0.0.5/24", "eth0"), on("10.0.0.6/24", "eth0")
+	first := addrOn("10.0.0.5/24", "eth0")
+	second := addrOn("10.0.0.6/24", "eth0")
 	set(t, h, first, second)
-	nstest.IP(t, "address add 10.0.0.1/24 dev eth0") // the host's own, later than ours
-	expect(t, set(t, h, second), Outcome{Removed: []Address{first}, Present: ips(second)})
-	if now := shown(t, "eth0"); !strings.Contains(now, "10.0.0.1/24") {
-		t.Errorf("the host's own address went along:\n%s", now)
+	nstest.IP(t, "address add 10.0.0.1/24 dev eth0") // the host's own address becomes a secondary
+	wantOutcome(t, set(t, h, second), Outcome{Removed: []Address{first}, Present: ips(second)})
+	if now := showAddresses(t, "eth0"); !strings.Contains(now, "10.0.0.1/24") {
+		t.Errorf("the host's own address was removed too:\n%s", now)
 	}
 }
 
 // An administrator may have disabled promote_secondaries since the addresses were added.
-func TestRemovalSparesTheHostsOwnAddress(t *testing.T) {
-	vips := []Address{on("10.0.0.5/24", "eth0"), on("10.0.0.6/24", "eth0")}
+func TestRemovalKeepsHostAddress(t *testing.T) {
+	vips := []Address{addrOn("10.0.0.5/24", "eth0"), addrOn("10.0.0.6/24", "eth0")}
 	remove := map[string]func(*testing.T, *Host){
-		"not wanted": func(t *testing.T, h *Host) { expect(t, set(t, h), Outcome{Removed: vips}) },
-		"in another shape": func(t *testing.T, h *Host) {
+		"not wanted": func(t *testing.T, h *Host) { wantOutcome(t, set(t, h), Outcome{Removed: vips}) },
+		"replaced": func(t *testing.T, h *Host) {
 			set(t, h, labelled(vips[0], "eth0:v"), labelled(vips[1], "eth0:v"))
 		},
 		"expired": func(t *testing.T, h *Host) {
@@ -194,7 +201,9 @@ func TestRemovalSparesTheHostsOwnAddress(t *testing.T) {
 			if err := h.Refresh(); err != nil {
 				t.Fatal(err)
 			}
-			await(t, 20*time.Second, "abandoned addresses leave", func() bool { return !strings.Contains(shown(t, "eth0"), "10.0.0.5") })
+			await(t, 20*time.Second, "abandoned addresses expire", func() bool {
+				return !strings.Contains(showAddresses(t, "eth0"), "10.0.0.5")
+			})
 		},
 	}
 	for name, remove := range remove {
@@ -209,8 +218,9 @@ func TestRemovalSparesTheHostsOwnAddress(t *testing.T) {
 				}
 			}
 			remove(t, h)
-			if now := shown(t, "eth0") + nstest.IP(t, "route"); !strings.Contains(now, "10.0.0.1/24") || !strings.Contains(now, "default via 10.0.0.254") {
-				t.Errorf("the host's own address or route went along:\n%s", now)
+			now := showAddresses(t, "eth0") + nstest.IP(t, "route")
+			if !strings.Contains(now, "10.0.0.1/24") || !strings.Contains(now, "default via 10.0.0.254") {
+				t.Errorf("the host's own address or route was removed too:\n%s", now)
 			}
 		})
 	}
@@ -218,28 +228,30 @@ func TestRemovalSparesTheHostsOwnAddress(t *testing.T) {
 
 func TestFailuresIncludeTheReason(t *testing.T) {
 	h := openHost(t)
-	nstest.IP(t, "link set eth0 mtu 1000") // too small for IPv6, which is then off there
-	six, four, nowhere := on("fd00::5/128", "eth0"), on("10.0.0.5/32", "eth0"), on("10.0.0.6/32", "bond0")
-	outcome := set(t, h, six, four, nowhere)
+	nstest.IP(t, "link set eth0 mtu 1000") // too small for IPv6, so the kernel disables it
+	six := addrOn("fd00::5/128", "eth0")
+	four := addrOn("10.0.0.5/32", "eth0")
+	noInterface := addrOn("10.0.0.6/32", "bond0")
+	outcome := set(t, h, six, four, noInterface)
 	if diff := cmp.Diff(ips(four), outcome.Present, sameAddresses...); diff != "" {
 		t.Errorf("present (-want +got):\n%s", diff)
 	}
 	if len(outcome.Failed) != 2 || !errors.Is(outcome.Failed[0].Err, ErrNoInterface) {
-		t.Fatalf("failed: %v", outcome.Failed)
+		t.Fatalf("Failed = %v, want two failures, the first with ErrNoInterface", outcome.Failed)
 	}
 	if text := outcome.Failed[1].String(); !strings.Contains(text, "fd00::5/128 on eth0: ") {
-		t.Errorf("refused with %q", text)
+		t.Errorf("failure %q does not name the address", text)
 	}
 }
 
-func TestInterfaceThatGoesAway(t *testing.T) {
+func TestInterfaceIsRecreated(t *testing.T) {
 	h := openHost(t)
-	four := on("10.0.0.5/24", "eth0")
+	four := addrOn("10.0.0.5/24", "eth0")
 	set(t, h, four)
 	nstest.IP(t, "link delete eth0")
-	expect(t, set(t, h, four), Outcome{Failed: []Failure{{four, ErrNoInterface}}})
+	wantOutcome(t, set(t, h, four), Outcome{Failed: []Failure{{four, ErrNoInterface}}})
 	nstest.Veth(t, "eth0", "eth1")
-	expect(t, set(t, h, four), Outcome{Added: []Address{four}, Present: ips(four)})
+	wantOutcome(t, set(t, h, four), Outcome{Added: []Address{four}, Present: ips(four)})
 }
 
 func TestInterfaces(t *testing.T) {
@@ -247,7 +259,7 @@ func TestInterfaces(t *testing.T) {
 	nstest.IP(t, "link set eth0 mtu 1400")
 	nstest.IP(t, "link set eth1 down")
 	var links map[string]Interface
-	await(t, 10*time.Second, "the kernel notices that eth0 has no carrier", func() (noticed bool) {
+	await(t, 10*time.Second, "the kernel notices that eth0 has no carrier", func() bool {
 		var err error
 		if links, err = h.Interfaces(); err != nil {
 			t.Fatal(err)
@@ -256,15 +268,15 @@ func TestInterfaces(t *testing.T) {
 	})
 	eth0, eth1 := links["eth0"], links["eth1"]
 	if !eth0.Up || eth0.Running || len(eth0.MAC) != 6 || eth0.Name != "eth0" || eth0.Index == 0 {
-		t.Errorf("eth0, whose other end is down, is %+v", eth0)
+		t.Errorf("eth0 = %+v, want it up without carrier", eth0)
 	}
 	if eth1.Up || eth1.Running {
-		t.Errorf("eth1, which is down, is %+v", eth1)
+		t.Errorf("eth1 = %+v, want it down", eth1)
 	}
 	if !eth0.IPv6 {
-		t.Errorf("eth0, which can have IPv6 addresses, is %+v", eth0)
+		t.Errorf("eth0 = %+v, want IPv6 enabled", eth0)
 	}
-	for _, off := range []func(){
+	for _, disableIPv6 := range []func(){
 		func() { nstest.IP(t, "link set eth0 mtu 1000") },
 		func() {
 			nstest.IP(t, "link set eth0 mtu 1400")
@@ -273,26 +285,28 @@ func TestInterfaces(t *testing.T) {
 			}
 		},
 	} {
-		off()
+		disableIPv6()
 		if now, err := h.Interfaces(); err != nil || now["eth0"].IPv6 {
-			t.Errorf("eth0, which can have no IPv6 address, is %+v, %v", now["eth0"], err)
+			t.Errorf("eth0 = %+v, %v; want IPv6 disabled", now["eth0"], err)
 		}
 	}
 	if lo := links["lo"]; !lo.Up || !lo.Running {
-		t.Errorf("lo is %+v", lo)
+		t.Errorf("lo = %+v, want it up and running", lo)
 	}
 }
 
-func TestManyAtOnce(t *testing.T) {
+func TestManyAddresses(t *testing.T) {
 	h := openHost(t)
 	var want []Address
-	four, six := netip.MustParseAddr("10.1.0.0"), netip.MustParseAddr("fd00::1:0")
+	four := netip.MustParseAddr("10.1.0.0")
+	six := netip.MustParseAddr("fd00::1:0")
 	for range 600 {
-		four, six = four.Next(), six.Next()
+		four = four.Next()
+		six = six.Next()
 		want = append(want, Address{Prefix: netip.PrefixFrom(four, 32), Interface: "eth0"},
 			Address{Prefix: netip.PrefixFrom(six, 64), Interface: "eth1"})
 	}
-	for ip := netip.MustParseAddr("10.2.0.0"); ip != netip.MustParseAddr("10.2.7.0"); ip = ip.Next() { // all of one subnet
+	for ip := netip.MustParseAddr("10.2.0.0"); ip != netip.MustParseAddr("10.2.7.0"); ip = ip.Next() { // one subnet
 		want = append(want, Address{Prefix: netip.PrefixFrom(ip, 16), Interface: "eth1"})
 	}
 	start := time.Now()
@@ -307,7 +321,7 @@ func TestManyAtOnce(t *testing.T) {
 	before := cpuTime(t)
 	outcome = set(t, h)
 	if took := cpuTime(t) - before; took > 5*time.Second {
-		t.Errorf("removed %d in %v of processor time", len(outcome.Removed), took)
+		t.Errorf("removed %d in %v of CPU time", len(outcome.Removed), took)
 	}
 	if len(outcome.Removed) != len(want) || len(outcome.Failed) != 0 {
 		t.Errorf("removed %d of %d, failed %v", len(outcome.Removed), len(want), outcome.Failed)
@@ -329,8 +343,9 @@ func TestLocal(t *testing.T) {
 	nstest.IP(t, "address add 10.0.0.5/24 dev eth0")
 	nstest.IP(t, "route add local 10.0.0.6 dev lo")
 	nstest.IP(t, "address add fd00::5/64 dev eth0 nodad")
-	here := ips(on("10.0.0.5/24", "eth0"), on("10.0.0.6/24", "eth0"), on("fd00::5/64", "eth0"))
-	await(t, 10*time.Second, "the host's own addresses are told from others", func() bool {
-		return cmp.Equal(here, h.Local(append(here, ips(on("10.0.0.7/24", "eth0"), on("fd00::7/64", "eth0"))...)), sameAddresses...)
+	local := ips(addrOn("10.0.0.5/24", "eth0"), addrOn("10.0.0.6/24", "eth0"), addrOn("fd00::5/64", "eth0"))
+	await(t, 10*time.Second, "Local returns only the host's addresses", func() bool {
+		foreign := ips(addrOn("10.0.0.7/24", "eth0"), addrOn("fd00::7/64", "eth0"))
+		return cmp.Equal(local, h.Local(append(local, foreign...)), sameAddresses...)
 	})
 }

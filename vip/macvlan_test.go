@@ -11,7 +11,7 @@ import (
 
 // The addresses on a macvlan belong to a network that the host also reaches through the parent interface. The host's
 // own connections keep using the parent, also after its own address was removed and added again.
-func TestVirtualMACKeepsTheParentsRoutes(t *testing.T) {
+func TestVirtualMACKeepsParentRoutes(t *testing.T) {
 	for _, c := range []struct{ family, own, virtual, neighbour string }{
 		{"-4", "10.0.0.1/24", "10.0.0.5/24", "10.0.0.9"},
 		{"-6", "fd00::1/64", "fd00::5/64", "fd00::9"},
@@ -27,22 +27,22 @@ func TestVirtualMACKeepsTheParentsRoutes(t *testing.T) {
 			}
 			nstest.IP(t, "address add dev eth0 "+own)
 			before := nstest.IP(t, c.family+" route show")
-			virtual := on(c.virtual, "vrrp.7")
+			virtual := addrOn(c.virtual, "vrrp.7")
 			set(t, h, virtual)
-			for _, when := range []string{"at first", "when the host's own address is back"} {
-				if way := nstest.IP(t, "route get "+c.neighbour); !strings.Contains(way, " dev eth0 ") {
-					t.Errorf("%s connections leave by the virtual MAC: %s", when, way)
+			for _, when := range []string{"initially", "after restoring the host's address"} {
+				if route := nstest.IP(t, "route get "+c.neighbour); !strings.Contains(route, " dev eth0 ") {
+					t.Errorf("%s, connections are routed through the virtual MAC: %s", when, route)
 				}
 				nstest.IP(t, "address del "+c.own+" dev eth0")
 				set(t, h, virtual)
-				if way := nstest.IP(t, "route get "+c.neighbour); !strings.Contains(way, " dev vrrp.7 ") {
-					t.Errorf("without an address of the host's own there is no way: %s", way)
+				if route := nstest.IP(t, "route get "+c.neighbour); !strings.Contains(route, " dev vrrp.7 ") {
+					t.Errorf("no route through the macvlan while the parent has no address: %s", route)
 				}
 				nstest.IP(t, "address add dev eth0 "+own)
 			}
 			set(t, h)
 			if diff := cmp.Diff(before, nstest.IP(t, c.family+" route show")); diff != "" {
-				t.Errorf("the host's own routes are not as they were (-before +after):\n%s", diff)
+				t.Errorf("the host's own routes changed (-before +after):\n%s", diff)
 			}
 		})
 	}

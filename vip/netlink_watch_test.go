@@ -24,19 +24,21 @@ func TestWatchRereadsAfterLostNotifications(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	looks := 0
-	err = WatchNetlink(ctx, []uint{unix.RTNLGRP_LINK}, func(syscall.NetlinkMessage) bool { return false }, func() (time.Duration, error) {
-		if looks++; looks > 1 {
+	reads := 0
+	ignoreAll := func(syscall.NetlinkMessage) bool { return false }
+	err = WatchNetlink(ctx, []uint{unix.RTNLGRP_LINK}, ignoreAll, func() (time.Duration, error) {
+		reads++
+		if reads > 1 {
 			cancel()
 		}
-		for i := 0; i < 2000 && looks == 1; i++ {
+		for i := 0; i < 2000 && reads == 1; i++ {
 			if err := netlink.LinkSetAlias(link, fmt.Sprint(i)); err != nil {
 				return 0, err
 			}
 		}
 		return time.Hour, nil
 	})
-	if looks != 2 || !errors.Is(err, context.Canceled) {
-		t.Errorf("looked %d times, and then: %v", looks, err)
+	if reads != 2 || !errors.Is(err, context.Canceled) {
+		t.Errorf("WatchNetlink read the state %d times and returned %v; want 2 and context.Canceled", reads, err)
 	}
 }

@@ -40,10 +40,11 @@ func subscribe(t *testing.T, groups ...uint) func() []syscall.NetlinkMessage {
 	}
 }
 
-// externalChanges returns a function that returns the notifications since its last call, and those among them that Watch reports.
-func externalChanges(t *testing.T, h *Host) func() (all, news []syscall.NetlinkMessage) {
+// externalChanges returns a function that returns the notifications since its last call, and those among them that
+// Watch reports.
+func externalChanges(t *testing.T, h *Host) func() (all, external []syscall.NetlinkMessage) {
 	notifications := subscribe(t, watched...)
-	return func() (all, news []syscall.NetlinkMessage) {
+	return func() (all, external []syscall.NetlinkMessage) {
 		all = notifications()
 		return all, slices.DeleteFunc(slices.Clone(all), func(m syscall.NetlinkMessage) bool { return !h.isExternal(m) })
 	}
@@ -51,15 +52,15 @@ func externalChanges(t *testing.T, h *Host) func() (all, news []syscall.NetlinkM
 
 func TestExternalChangesAreReported(t *testing.T) {
 	h := openHost(t)
-	set(t, h, on("10.0.0.5/24", "eth0"), on("fd00::5/64", "eth0"))
+	set(t, h, addrOn("10.0.0.5/24", "eth0"), addrOn("fd00::5/64", "eth0"))
 	notified := externalChanges(t, h)
 	for _, command := range []string{
 		"address delete 10.0.0.5/24 dev eth0", "address delete fd00::5/64 dev eth0", "address add 10.0.0.9/24 dev eth0",
 		"link set eth1 down", "link set eth0 mtu 1400", "link delete eth0",
 	} {
 		nstest.IP(t, command)
-		if _, news := notified(); len(news) == 0 {
-			t.Errorf("%s: is no news", command)
+		if _, external := notified(); len(external) == 0 {
+			t.Errorf("%s: not reported", command)
 		}
 	}
 }
@@ -67,18 +68,20 @@ func TestExternalChangesAreReported(t *testing.T) {
 func TestOwnChangesAreNotReported(t *testing.T) {
 	h := openHost(t)
 	notified := externalChanges(t, h)
-	five, six := on("fd00::5/64", "eth0"), on("fd00::6/64", "eth0")
-	set(t, h, on("10.0.0.5/24", "eth0"), five, six)
+	five := addrOn("fd00::5/64", "eth0")
+	six := addrOn("fd00::6/64", "eth0")
+	set(t, h, addrOn("10.0.0.5/24", "eth0"), five, six)
 	if err := h.Refresh(); err != nil {
 		t.Fatal(err)
 	}
 	// Each address is notified when it is added and when it is renewed.
-	if all, news := notified(); len(all) < 6 || len(news) > 1 {
-		t.Errorf("%d of %d notifications are news; only the change of promote_secondaries may be", len(news), len(all))
+	if all, external := notified(); len(all) < 6 || len(external) > 1 {
+		t.Errorf("%d of %d notifications were reported; only the change of promote_secondaries may be",
+			len(external), len(all))
 	}
 	set(t, h, five, six)
-	if all, news := notified(); len(all) == 0 || len(news) > 0 {
-		t.Errorf("%d of %d notifications of a removal are news", len(news), len(all))
+	if all, external := notified(); len(all) == 0 || len(external) > 0 {
+		t.Errorf("%d of %d notifications of a removal were reported, want none", len(external), len(all))
 	}
 }
 
@@ -86,28 +89,29 @@ func TestOwnChangesAreNotReported(t *testing.T) {
 func watch(t *testing.T, h *Host) <-chan struct{} {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
-	changed, ended := make(chan struct{}, 1), make(chan error, 1)
+	changed := make(chan struct{}, 1)
+	done := make(chan error, 1)
 	here, err := netns.Get()
 	if err != nil {
 		t.Fatal(err)
 	}
-	go func() { ended <- errors.Join(nstest.Join(here), h.Watch(ctx, changed), here.Close()) }()
-	noticed(t, changed, "the beginning")
+	go func() { done <- errors.Join(nstest.Join(here), h.Watch(ctx, changed), here.Close()) }()
+	awaitChange(t, changed, "the start of Watch")
 	t.Cleanup(func() {
 		cancel()
-		if err := <-ended; !errors.Is(err, context.Canceled) {
+		if err := <-done; !errors.Is(err, context.Canceled) {
 			t.Errorf("watch: %v", err)
 		}
 	})
 	return changed
 }
 
-func noticed(t *testing.T, changed <-chan struct{}, what string) {
+func awaitChange(t *testing.T, changed <-chan struct{}, what string) {
 	t.Helper()
 	select {
 	case <-changed:
 	case <-time.After(10 * time.Second):
-		t.Fatalf("not noticed: %s", what)
+		t.Fatalf("Watch did not report %s", what)
 	}
 }
 
@@ -115,8 +119,8 @@ func TestWatch(t *testing.T) {
 	changed := watch(t, openHost(t))
 	for range 3 {
 		nstest.IP(t, "address add 10.0.0.9/32 dev eth0")
-		noticed(t, changed, "an address came")
+		awaitChange(t, changed, "an added address")
 		nstest.IP(t, "address delete 10.0.0.9/32 dev eth0")
-		noticed(t, changed, "an address went")
+		awaitChange(t, changed, "a deleted address")
 	}
 }

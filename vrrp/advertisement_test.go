@@ -139,7 +139,7 @@ func TestGoldenPackets(t *testing.T) {
 	}
 }
 
-// TestEitherChecksum: a receiver accepts both forms of the checksum, whichever it sends.
+// A receiver accepts both forms of the checksum, whichever it sends.
 func TestEitherChecksum(t *testing.T) {
 	a := vrrp.Advertisement{Version: vrrp.V3, VRID: 1, Priority: 100, Interval: time.Second, Addresses: ips("10.0.0.1")}
 	for _, sent := range []vrrp.Wire{wire4, asV2} {
@@ -151,18 +151,20 @@ func TestEitherChecksum(t *testing.T) {
 	}
 }
 
-func TestParseRefuses(t *testing.T) {
+func TestParseErrors(t *testing.T) {
 	good := golden[0].bytes // v2, one address, 20 bytes
 	v3 := golden[3].bytes   // v3, one address, 12 bytes
-	// fix corrects the checksum of a changed version 2 packet.
-	fix := func(b []byte) []byte {
-		b[6], b[7] = 0, 0
+	// withChecksum corrects the checksum of a changed version 2 packet.
+	withChecksum := func(b []byte) []byte {
+		b[6] = 0
+		b[7] = 0
 		var sum uint32
 		for i := 0; i < len(b); i += 2 {
 			sum += uint32(b[i])<<8 | uint32(b[i+1])
 		}
 		sum = sum>>16 + sum&0xffff
-		b[6], b[7] = byte(^sum>>8), byte(^sum)
+		b[6] = byte(^sum >> 8)
+		b[7] = byte(^sum)
 		return b
 	}
 	set := func(b []byte, at int, v byte) []byte {
@@ -181,33 +183,33 @@ func TestParseRefuses(t *testing.T) {
 		{"version 4", set(good, 0, 0x41), vrrp.BadVersion},
 		{"type 2", set(good, 0, 0x22), vrrp.BadType},
 		{"an address missing", good[:16], vrrp.BadLength},
-		{"more addresses said than sent", set(good, 3, 2), vrrp.BadLength},
-		{"longer than padding explains", join(good, make([]byte, 7)), vrrp.BadLength},
+		{"count exceeds the addresses", set(good, 3, 2), vrrp.BadLength},
+		{"too long for padding", join(good, make([]byte, 7)), vrrp.BadLength},
 		{"a flipped bit", set(good, 10, 3), vrrp.BadChecksum},
-		{"interval 0", fix(set(good, 5, 0)), vrrp.BadInterval},
-		{"interval 0 in v3", fix(set(v3, 5, 0)), vrrp.BadInterval},
-		{"AH", fix(set(good, 4, 2)), vrrp.BadAuthType},
-		{"auth type 255", fix(set(good, 4, 255)), vrrp.BadAuthType},
+		{"interval 0", withChecksum(set(good, 5, 0)), vrrp.BadInterval},
+		{"interval 0 in v3", withChecksum(set(v3, 5, 0)), vrrp.BadInterval},
+		{"AH", withChecksum(set(good, 4, 2)), vrrp.BadAuthType},
+		{"auth type 255", withChecksum(set(good, 4, 255)), vrrp.BadAuthType},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			a, err := vrrp.Parse(tt.in, wire4)
 			if !errors.Is(err, tt.want) {
-				t.Errorf("error %v, want %v", err, tt.want)
+				t.Errorf("Parse() error = %v, want %v", err, tt.want)
 			}
 			if diff := cmp.Diff(vrrp.Advertisement{}, a, equalAddr); diff != "" {
-				t.Errorf("a refused packet left something behind (-want +got):\n%s", diff)
+				t.Errorf("Parse returned a non-zero advertisement with its error (-want +got):\n%s", diff)
 			}
 		})
 	}
 }
 
-// TestParseToleratesPadding: Parse accepts packets whose payload includes Ethernet's padding.
+// Parse accepts packets whose payload includes Ethernet's padding.
 func TestParseToleratesPadding(t *testing.T) {
 	for _, tt := range golden {
 		if tt.wire.Dst.Is6() {
 			if _, err := vrrp.Parse(join(tt.bytes, make([]byte, 2)), tt.wire); !errors.Is(err, vrrp.BadLength) {
-				t.Errorf("%s: error %v; IPv6's shortest advert needs no padding", tt.name, err)
+				t.Errorf("%s: Parse() error = %v, want BadLength: IPv6 adverts are never padded", tt.name, err)
 			}
 			continue
 		}

@@ -19,10 +19,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// pair returns two namespaces connected by a cable.
+// pair returns two namespaces connected by a veth pair.
 func pair(t *testing.T) (a, b *namespace) {
 	t.Helper()
-	a, b = newNamespace(t, "a"), newNamespace(t, "b")
+	a = newNamespace(t, "a")
+	b = newNamespace(t, "b")
 	cable(t, a, b)
 	return a, b
 }
@@ -30,7 +31,11 @@ func pair(t *testing.T) (a, b *namespace) {
 func listen(t *testing.T, ns *namespace, cfg vrrp.ConnConfig) *vrrp.Conn {
 	t.Helper()
 	var c *vrrp.Conn
-	ns.Do(t, func() (err error) { cfg.VRID = 51; c, err = vrrp.Listen(cfg); return err })
+	cfg.VRID = 51
+	ns.Do(t, func() (err error) {
+		c, err = vrrp.Listen(cfg)
+		return err
+	})
 	t.Cleanup(func() { c.Close() })
 	return c
 }
@@ -48,7 +53,7 @@ func receive(t *testing.T, c *vrrp.Conn) vrrp.Packet {
 	case p := <-got:
 		return p
 	case <-time.After(slack):
-		t.Fatal("nothing arrived")
+		t.Fatal("timed out waiting for a packet")
 		return vrrp.Packet{}
 	}
 }
@@ -89,7 +94,7 @@ func nextAdvert(t *testing.T, c *packet.Conn) []byte {
 	}
 }
 
-func message(t *testing.T, src, dst string) vrrp.Advert {
+func testAdvert(t *testing.T, src, dst string) vrrp.Advert {
 	t.Helper()
 	vip := "10.0.0.100"
 	if ip(dst).Is6() {
@@ -105,7 +110,7 @@ func TestOnTheWire(t *testing.T) {
 	wire := capture(t, b)
 
 	c4 := listen(t, a, vrrp.ConnConfig{Interface: "eth0", Source: ip("10.0.0.1")})
-	advert := message(t, "10.0.0.1", "224.0.0.18")
+	advert := testAdvert(t, "10.0.0.1", "224.0.0.18")
 	if err := c4.Send(advert); err != nil {
 		t.Fatal(err)
 	}
@@ -122,7 +127,7 @@ func TestOnTheWire(t *testing.T) {
 	}
 
 	c6 := listen(t, a, vrrp.ConnConfig{Interface: "eth0", Source: ip("fe80::1")})
-	advert = message(t, "fe80::1", "ff02::12")
+	advert = testAdvert(t, "fe80::1", "ff02::12")
 	if err := c6.Send(advert); err != nil {
 		t.Fatal(err)
 	}
@@ -133,20 +138,21 @@ func TestOnTheWire(t *testing.T) {
 		t.Errorf("traffic class %#x, hop limit %d, source %v", class, h[7], src)
 	}
 	if diff := cmp.Diff(advert.Payload, h[40:40+len(advert.Payload)]); diff != "" {
-		t.Errorf("payload, whose checksum nobody may touch (-want +got):\n%s", diff)
+		t.Errorf("payload, including its checksum (-want +got):\n%s", diff)
 	}
 }
 
-// sendPlainly sends an advert with the kernel's defaults, so with a TTL of 64.
-func sendPlainly(ctx context.Context, a vrrp.Advert) error {
+// sendWithDefaults sends an advert with the kernel's defaults, so with a TTL of 64.
+func sendWithDefaults(ctx context.Context, a vrrp.Advert) error {
 	network, host := "ip4:112", a.Dst.String()
 	if a.Dst.Is6() {
 		eth0, err := net.InterfaceByName("eth0")
 		if err != nil {
 			return err
 		}
-		// Package net remembers the index of a name for a minute, and another namespace's eth0 may have another.
-		network, host = "ip6:112", a.Dst.WithZone(strconv.Itoa(eth0.Index)).String()
+		// Package net caches interface indexes by name for a minute, and eth0's index differs between namespaces.
+		network = "ip6:112"
+		host = a.Dst.WithZone(strconv.Itoa(eth0.Index)).String()
 	}
 	var d net.Dialer
 	c, err := d.DialContext(ctx, network, host)
@@ -169,7 +175,7 @@ func TestReceive(t *testing.T) {
 			second := listen(t, a, vrrp.ConnConfig{Interface: "eth0", Source: ip(tt.ours)})
 			cb := listen(t, b, vrrp.ConnConfig{Interface: "eth0", Source: ip(tt.theirs)})
 
-			multicast := message(t, tt.ours, tt.group)
+			multicast := testAdvert(t, tt.ours, tt.group)
 			if err := ca.Send(multicast); err != nil {
 				t.Fatal(err)
 			}
@@ -177,10 +183,10 @@ func TestReceive(t *testing.T) {
 			if diff := cmp.Diff(want, receive(t, cb), equalAddr); diff != "" {
 				t.Errorf("multicast (-want +got):\n%s", diff)
 			}
-			// The first packet that we receive must be the peer's answer, not our own advert, nor one from another Conn on
+			// The first packet that we receive must be the peer's reply, not our own advert, nor one from another Conn on
 			// the same host.
-			unicast := message(t, tt.theirs, tt.ours)
-			b.Do(t, func() error { return sendPlainly(t.Context(), unicast) })
+			unicast := testAdvert(t, tt.theirs, tt.ours)
+			b.Do(t, func() error { return sendWithDefaults(t.Context(), unicast) })
 			want = vrrp.Packet{Src: ip(tt.theirs), Dst: ip(tt.ours), TTL: 64, Payload: unicast.Payload}
 			for _, c := range []*vrrp.Conn{ca, second} {
 				if diff := cmp.Diff(want, receive(t, c), equalAddr); diff != "" {
@@ -191,29 +197,32 @@ func TestReceive(t *testing.T) {
 	}
 }
 
-func TestCloseEndsReceive(t *testing.T) {
+func TestCloseUnblocksReceive(t *testing.T) {
 	a, _ := pair(t)
 	c := listen(t, a, vrrp.ConnConfig{Interface: "eth0", Source: ip("10.0.0.1")})
 	done := make(chan error, 1)
-	go func() { _, err := c.Receive(); done <- err }()
+	go func() {
+		_, err := c.Receive()
+		done <- err
+	}()
 	if err := c.Close(); err != nil {
 		t.Fatal(err)
 	}
 	select {
 	case err := <-done:
 		if !errors.Is(err, net.ErrClosed) {
-			t.Errorf("error %v", err)
+			t.Errorf("Receive() error = %v, want %v", err, net.ErrClosed)
 		}
 	case <-time.After(slack):
-		t.Error("Receive still waits")
+		t.Error("Receive is still blocked after Close")
 	}
 }
 
-func TestListenRefuses(t *testing.T) {
+func TestListenOnMissingInterface(t *testing.T) {
 	a, _ := pair(t)
 	a.Do(t, func() error {
 		if _, err := vrrp.Listen(vrrp.ConnConfig{Interface: "absent", Source: ip("10.0.0.1")}); err == nil {
-			t.Error("an absent interface was accepted")
+			t.Error("Listen succeeded on a missing interface")
 		}
 		return nil
 	})
@@ -238,7 +247,7 @@ func TestSourceAddress(t *testing.T) {
 	ns.IP(t, "addr", "add", "2001:db8::1/64", "dev", "eth0", "nodad")
 	for _, ipv6 := range []bool{false, true} {
 		if got, err := choose(ipv6); !errors.Is(err, vrrp.ErrNoSource) {
-			t.Errorf("IPv6 %v: %v, error %v; want none", ipv6, got, err)
+			t.Errorf("SourceAddress(ipv6=%t) = %v, %v; want ErrNoSource", ipv6, got, err)
 		}
 	}
 	ns.IP(t, "addr", "add", "10.0.0.5/24", "dev", "eth0")
@@ -246,13 +255,12 @@ func TestSourceAddress(t *testing.T) {
 	ns.IP(t, "addr", "add", "fe80::5/64", "dev", "eth0", "nodad")
 	for ipv6, want := range map[bool]string{false: "10.0.0.5", true: "fe80::5"} {
 		if got, err := choose(ipv6); got != ip(want) {
-			t.Errorf("IPv6 %v: %v, error %v; want %s", ipv6, got, err, want)
+			t.Errorf("SourceAddress(ipv6=%t) = %v, %v; want %s", ipv6, got, err, want)
 		}
 	}
 }
 
-// TestVirtualMACOnTheWire: adverts sent on the virtual interface carry the virtual MAC, and it receives the peers'
-// adverts.
+// Adverts sent on the virtual interface carry the virtual MAC, and the interface receives the peers' adverts.
 func TestVirtualMACOnTheWire(t *testing.T) {
 	a, b := pair(t)
 	v := vrrp.VirtualMAC{Parent: "eth0", VRID: 51}
@@ -261,7 +269,7 @@ func TestVirtualMACOnTheWire(t *testing.T) {
 	wire := capture(t, b)
 	ca := listen(t, a, vrrp.ConnConfig{Interface: v.LinkName(), Source: ip("10.0.0.1"), Borrowed: true})
 	cb := listen(t, b, vrrp.ConnConfig{Interface: "eth0", Source: ip("10.0.0.2")})
-	if err := ca.Send(message(t, "10.0.0.1", "224.0.0.18")); err != nil {
+	if err := ca.Send(testAdvert(t, "10.0.0.1", "224.0.0.18")); err != nil {
 		t.Fatal(err)
 	}
 	f := nextAdvert(t, wire)
@@ -269,13 +277,13 @@ func TestVirtualMACOnTheWire(t *testing.T) {
 		t.Errorf("source MAC (-want +got):\n%s", diff)
 	}
 	if got := receive(t, cb).Src; got != ip("10.0.0.1") {
-		t.Errorf("the peer heard %v", got)
+		t.Errorf("the peer received an advert from %v, want 10.0.0.1", got)
 	}
-	if err := cb.Send(message(t, "10.0.0.2", "224.0.0.18")); err != nil {
+	if err := cb.Send(testAdvert(t, "10.0.0.2", "224.0.0.18")); err != nil {
 		t.Fatal(err)
 	}
 	if got := receive(t, ca).Src; got != ip("10.0.0.2") {
-		t.Errorf("we heard %v", got)
+		t.Errorf("received an advert from %v, want 10.0.0.2", got)
 	}
 }
 
@@ -287,20 +295,23 @@ func TestUnknownPeerOnTheWire(t *testing.T) {
 		Addresses: ips("10.0.0.100"), Source: ip("10.0.0.1"), Peers: ips("10.0.0.2")})
 	r.events <- vrrp.Inherit{}
 	b.IP(t, "addr", "add", "10.0.0.66/24", "dev", "eth0")
-	for _, tt := range []struct{ from, says string }{
+	for _, tt := range []struct{ from, want string }{
 		{"10.0.0.66", "drop from 10.0.0.66: unknown peer: 10.0.0.66"},
 		{"10.0.0.2", "become BACKUP: a master of higher priority (10.0.0.2 prio 255)"},
 	} {
-		payload := vrrp.Advertisement{Version: 3, VRID: 51, Priority: 255, Interval: 40950 * time.Millisecond, Addresses: ips("10.0.0.100")}.
-			Marshal(vrrp.Wire{Src: ip(tt.from), Dst: ip("10.0.0.1")})
-		if err := listen(t, b, vrrp.ConnConfig{Interface: "eth0", Source: ip(tt.from)}).Send(vrrp.Advert{Dst: ip("10.0.0.1"), Payload: payload}); err != nil {
+		advert := vrrp.Advertisement{
+			Version: 3, VRID: 51, Priority: 255, Interval: 40950 * time.Millisecond, Addresses: ips("10.0.0.100"),
+		}
+		payload := advert.Marshal(vrrp.Wire{Src: ip(tt.from), Dst: ip("10.0.0.1")})
+		conn := listen(t, b, vrrp.ConnConfig{Interface: "eth0", Source: ip(tt.from)})
+		if err := conn.Send(vrrp.Advert{Dst: ip("10.0.0.1"), Payload: payload}); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, slack, tt.says, func() bool {
-			return slices.ContainsFunc(r.said(), func(line string) bool { return strings.HasSuffix(line, tt.says) })
+		eventually(t, slack, tt.want, func() bool {
+			return slices.ContainsFunc(r.actions(), func(line string) bool { return strings.HasSuffix(line, tt.want) })
 		})
 		if _, master := r.is(vrrp.Master); master != (tt.from == "10.0.0.66") {
-			t.Fatalf("after an advert from %s it is master: %t", tt.from, master)
+			t.Fatalf("after an advert from %s: master = %t", tt.from, master)
 		}
 	}
 }

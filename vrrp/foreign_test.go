@@ -7,10 +7,10 @@ import (
 	"vipd/vrrp"
 )
 
-// foreign are adverts of priority 200 as other implementations send them, written byte by byte according to RFC 3768,
+// foreignAdverts are adverts of priority 200 as other implementations send them, written byte by byte according to RFC 3768,
 // RFC 5798 and RFC 9568. Their two addresses are in a different order from ours, and their checksums were calculated
 // independently.
-var foreign = []struct {
+var foreignAdverts = []struct {
 	name     string
 	version  uint8
 	wire     vrrp.Wire
@@ -33,38 +33,40 @@ var foreign = []struct {
 // A router of lower priority accepts each advert as its master's, without complaint, and waits according to the
 // master's interval. A router of higher priority stays master.
 func TestForeignAdverts(t *testing.T) {
-	for _, tt := range foreign {
+	for _, tt := range foreignAdverts {
 		t.Run(tt.name, func(t *testing.T) {
 			cfg := vrrp.Config{Version: tt.version, VRID: 51, Priority: 100, Interval: time.Second,
 				Addresses: ips("192.168.1.100", "192.168.1.101"), Source: ip("192.168.1.1")}
 			if tt.wire.Dst.Is6() {
-				cfg.Addresses, cfg.Source = ips("fe80::100", "fe80::101"), ip("fe80::1")
+				cfg.Addresses = ips("fe80::100", "fe80::101")
+				cfg.Source = ip("fe80::1")
 			}
 			if tt.version == vrrp.V3 {
 				cfg.Interval = max(time.Second, tt.interval/3) // a far longer interval would be limited
 			}
-			heard := vrrp.Received{Packet: vrrp.Packet{Src: tt.wire.Src, Dst: tt.wire.Dst, TTL: vrrp.TTL, Payload: tt.bytes}}
+			packet := vrrp.Packet{Src: tt.wire.Src, Dst: tt.wire.Dst, TTL: vrrp.TTL, Payload: tt.bytes}
+			received := vrrp.Received{Packet: packet}
 			start := time.Unix(0, 0)
 			m := vrrp.NewMachine(cfg)
 			m.Step(start, vrrp.Start{})
 			now := start.Add(time.Second)
-			for _, a := range m.Step(now, heard) {
-				t.Errorf("%v", a)
+			for _, a := range m.Step(now, received) {
+				t.Errorf("unexpected action %v", a)
 			}
 			skew := 156 * time.Second / 256
 			if tt.version == vrrp.V3 {
 				skew = 156 * tt.interval / 256
 			}
 			if got, want := m.Deadline(), now.Add(3*tt.interval+skew); !got.Equal(want) {
-				t.Errorf("it waits %v, want %v", got.Sub(now), want.Sub(now))
+				t.Errorf("down interval = %v, want %v", got.Sub(now), want.Sub(now))
 			}
 
 			cfg.Priority = 201
 			m = vrrp.NewMachine(cfg)
 			m.Step(start, vrrp.Inherit{})
-			m.Step(now, heard)
+			m.Step(now, received)
 			if m.State() != vrrp.Master {
-				t.Errorf("of higher priority, it is %v", m.State())
+				t.Errorf("state with a higher priority = %v, want MASTER", m.State())
 			}
 		})
 	}
@@ -72,24 +74,27 @@ func TestForeignAdverts(t *testing.T) {
 
 // An unrelated router may use the same VRID and password, for example those of keepalived's samples. It advertises
 // other addresses, so it is not our master, whatever its priority. One address in common makes it the same router.
-func TestOtherAddressesAreNoMaster(t *testing.T) {
+func TestUnrelatedRouterIsIgnored(t *testing.T) {
 	cfg := vrrp.Config{
 		Version: vrrp.V2, VRID: 51, Priority: 100, Interval: time.Second,
 		Addresses: ips("192.168.1.100", "192.168.1.101"), Source: ip("192.168.1.1"),
 	}
 	for other, want := range map[string]vrrp.State{"192.168.1.200": vrrp.Master, "192.168.1.101": vrrp.Backup} {
-		stranger := cfg
-		stranger.Source, stranger.Addresses = ip("192.168.1.2"), ips(other)
-		advert := vrrp.NewMachine(stranger).Adverts(200)[0]
-		m, now := vrrp.NewMachine(cfg), time.Unix(0, 0)
+		peer := cfg
+		peer.Source = ip("192.168.1.2")
+		peer.Addresses = ips(other)
+		advert := vrrp.NewMachine(peer).Adverts(200)[0]
+		m := vrrp.NewMachine(cfg)
+		now := time.Unix(0, 0)
 		m.Step(now, vrrp.Start{})
 		for range 10 {
 			now = now.Add(time.Second)
-			m.Step(now, vrrp.Received{Packet: vrrp.Packet{Src: stranger.Source, Dst: advert.Dst, TTL: vrrp.TTL, Payload: advert.Payload}})
+			packet := vrrp.Packet{Src: peer.Source, Dst: advert.Dst, TTL: vrrp.TTL, Payload: advert.Payload}
+			m.Step(now, vrrp.Received{Packet: packet})
 			m.Step(now, vrrp.Tick{})
 		}
 		if got := m.State(); got != want {
-			t.Errorf("beside a master of %s: %v, want %v", other, got, want)
+			t.Errorf("with a peer that advertises %s: state = %v, want %v", other, got, want)
 		}
 	}
 }

@@ -23,7 +23,7 @@ type transport struct {
 
 var transports = []transport{
 	{name: "v2 with a password, multicast", version: 2, pass: "secret", interval: time.Second},
-	{name: "v2 without, unicast", version: 2, unicast: true, interval: time.Second},
+	{name: "v2 without a password, unicast", version: 2, unicast: true, interval: time.Second},
 	{name: "v3 over IPv4, multicast", version: 3, interval: 200 * time.Millisecond},
 	{name: "v3 over IPv4, unicast", version: 3, unicast: true, interval: 200 * time.Millisecond},
 	{name: "v3 over IPv6, multicast", version: 3, ipv6: true, interval: 200 * time.Millisecond},
@@ -34,9 +34,9 @@ var transports = []transport{
 
 // Priorities: keepalived's, and ours below and above it.
 const (
-	theirs = 150
-	below  = 100
-	above  = 200
+	keepalivedPriority = 150
+	lowPriority        = 100
+	highPriority       = 200
 )
 
 func (tr transport) addresses() (ours, keepalived, vip string) {
@@ -48,7 +48,9 @@ func (tr transport) addresses() (ours, keepalived, vip string) {
 
 func (tr transport) config() vrrp.Config {
 	ours, peer, vip := tr.addresses()
-	c := vrrp.Config{Version: tr.version, VRID: 51, Priority: below, Interval: tr.interval, Addresses: ips(vip), Source: ip(ours)}
+	c := vrrp.Config{
+		Version: tr.version, VRID: 51, Priority: lowPriority, Interval: tr.interval, Addresses: ips(vip), Source: ip(ours),
+	}
 	if tr.unicast {
 		c.Peers = ips(peer)
 	}
@@ -62,8 +64,8 @@ func (tr transport) config() vrrp.Config {
 func (tr transport) keepalived() string {
 	ours, self, vip := tr.addresses()
 	var b strings.Builder
-	fmt.Fprintf(&b, "vrrp_instance VI_1 {\n state BACKUP\n interface eth0\n virtual_router_id 51\n priority %d\n version %d\n advert_int %g\n",
-		theirs, tr.version, tr.interval.Seconds())
+	fmt.Fprint(&b, "vrrp_instance VI_1 {\n state BACKUP\n interface eth0\n virtual_router_id 51\n")
+	fmt.Fprintf(&b, " priority %d\n version %d\n advert_int %g\n", keepalivedPriority, tr.version, tr.interval.Seconds())
 	if tr.unicast {
 		fmt.Fprintf(&b, " unicast_src_ip %s\n unicast_peer {\n  %s\n }\n", self, ours)
 	}
@@ -83,7 +85,7 @@ func (tr transport) downInterval() time.Duration {
 	if tr.version == vrrp.V3 {
 		skew = tr.interval
 	}
-	return 3*tr.interval + skew*(256-below)/256
+	return 3*tr.interval + skew*(256-lowPriority)/256
 }
 
 // slack is the additional time that a busy machine may need.
@@ -97,112 +99,118 @@ func TestWithKeepalived(t *testing.T) {
 	for _, tr := range transports {
 		t.Run(tr.name, func(t *testing.T) {
 			t.Parallel()
-			newDialog(t, tr).run()
+			newInterop(t, tr).run()
 		})
 	}
 }
 
-// dialog is a test with two sides.
-type dialog struct {
+// interop is a test of vipd's machine against keepalived.
+type interop struct {
 	*testing.T
 	tr         transport
-	there      *namespace
+	remote     *namespace
 	keepalived *keepalived
 	ours       *runner
 }
 
-func newDialog(t *testing.T, tr transport) *dialog {
-	here, there := newNamespace(t, "vipd"), newNamespace(t, "keepalived")
-	cable(t, here, there)
-	d := &dialog{T: t, tr: tr, there: there}
-	d.keepalived = startKeepalived(t, there, tr.keepalived())
-	d.keepalivedIs("MASTER", 1)
+func newInterop(t *testing.T, tr transport) *interop {
+	local := newNamespace(t, "vipd")
+	remote := newNamespace(t, "keepalived")
+	cable(t, local, remote)
+	d := &interop{T: t, tr: tr, remote: remote}
+	d.keepalived = startKeepalived(t, remote, tr.keepalived())
+	d.awaitKeepalived("MASTER", 1)
 	iface := "eth0"
 	if tr.vmac {
 		v := vrrp.VirtualMAC{Parent: "eth0", VRID: 51, IPv6: tr.ipv6}
-		here.Do(t, v.Create)
+		local.Do(t, v.Create)
 		iface = v.LinkName()
 	}
-	d.ours = startRunner(t, here, iface, tr.config())
+	d.ours = startRunner(t, local, iface, tr.config())
 	return d
 }
 
-func (d *dialog) run() {
-	d.Log("keepalived is master; we are lower and start: we hear it and stay BACKUP")
+func (d *interop) run() {
+	d.Log("vipd starts with a lower priority than the master, keepalived, and stays BACKUP")
 	d.ours.events <- vrrp.Start{}
-	d.eventually("three adverts of keepalived counted", func() bool { return d.ours.heard() >= 3 })
-	d.weAre(vrrp.Backup)
+	d.eventually("three adverts of keepalived are accepted", func() bool { return d.ours.acceptedCount() >= 3 })
+	d.awaitState(vrrp.Backup)
 
-	d.Log("our priority rises above: we take over, keepalived yields")
-	d.ours.events <- vrrp.SetPriority{Priority: above}
-	d.weAre(vrrp.Master)
-	d.keepalivedIs("BACKUP", 2) // it entered the state once when it started
+	d.Log("vipd raises its priority above keepalived's and preempts it")
+	d.ours.events <- vrrp.SetPriority{Priority: highPriority}
+	d.awaitState(vrrp.Master)
+	d.awaitKeepalived("BACKUP", 2) // it entered the state once when it started
 
-	d.Log("we stop cleanly: keepalived takes over")
+	d.Log("vipd stops cleanly: keepalived takes over")
 	stopped := time.Now()
 	d.ours.events <- vrrp.Shutdown{}
 	if err := d.ours.send(vrrp.PriorityStop); err != nil {
 		d.Fatal(err)
 	}
-	d.keepalivedIs("MASTER", 2)
-	d.Logf("keepalived is master %v after our stop; its skew is %v", time.Since(stopped).Round(time.Millisecond), d.skew())
+	d.awaitKeepalived("MASTER", 2)
+	d.Logf("keepalived is master %v after vipd stopped; its skew is %v",
+		time.Since(stopped).Round(time.Millisecond), d.skew())
 
-	d.Log("we inherit: keepalived yields at once, to our first advert")
+	d.Log("vipd inherits: keepalived yields to its first advert")
 	d.ours.events <- vrrp.Inherit{}
-	d.keepalivedIs("BACKUP", 3)
-	d.weAre(vrrp.Master)
+	d.awaitKeepalived("BACKUP", 3)
+	d.awaitState(vrrp.Master)
 
-	d.Log("our priority falls below: keepalived takes over, we yield")
-	d.ours.events <- vrrp.SetPriority{Priority: below}
-	d.keepalivedIs("MASTER", 3)
-	d.weAre(vrrp.Backup)
+	d.Log("vipd lowers its priority again: keepalived preempts it")
+	d.ours.events <- vrrp.SetPriority{Priority: lowPriority}
+	d.awaitKeepalived("MASTER", 3)
+	d.awaitState(vrrp.Backup)
 
-	d.Log("keepalived is killed: we take over")
-	heard := d.ours.heard()
-	d.eventually("two more adverts", func() bool { return d.ours.heard() >= heard+2 })
+	d.Log("keepalived is killed: vipd takes over")
+	before := d.ours.acceptedCount()
+	d.eventually("two more adverts are accepted", func() bool { return d.ours.acceptedCount() >= before+2 })
 	d.keepalived.Kill(d)
-	silence := d.weAre(vrrp.Master)
-	d.Logf("we are master after a silence of %v; the protocol wants %v", silence.Round(time.Millisecond), d.tr.downInterval())
-	if silence < d.tr.downInterval() {
-		d.Error("took over before the timer can have run out")
+	sinceAdvert := d.awaitState(vrrp.Master)
+	d.Logf("vipd became master %v after the last advert; the down interval is %v",
+		sinceAdvert.Round(time.Millisecond), d.tr.downInterval())
+	if sinceAdvert < d.tr.downInterval() {
+		d.Error("vipd took over before the down interval had passed")
 	}
-	for _, line := range d.ours.said() {
+	for _, line := range d.ours.actions() {
 		if strings.Contains(line, "drop") || strings.Contains(line, "tolerate") {
-			d.Errorf("a packet of keepalived was not right: %s", line)
+			d.Errorf("an advert of keepalived was reported as invalid: %s", line)
 		}
 	}
 }
 
-func (d *dialog) skew() time.Duration {
+func (d *interop) skew() time.Duration {
 	unit := time.Second
 	if d.tr.version == vrrp.V3 {
 		unit = d.tr.interval
 	}
-	return unit * (256 - theirs) / 256
+	return unit * (256 - keepalivedPriority) / 256
 }
 
-func (d *dialog) eventually(what string, ok func() bool) {
+func (d *interop) eventually(what string, ok func() bool) {
 	d.Helper()
 	eventually(d, 4*d.tr.interval+slack, what, ok)
 }
 
-// weAre waits until our machine is in a state, and returns for how long it had heard nothing when it entered it.
-func (d *dialog) weAre(s vrrp.State) (silence time.Duration) {
+// awaitState waits until our machine is in a state. It returns the time from the last valid advert to the transition.
+func (d *interop) awaitState(s vrrp.State) (sinceAdvert time.Duration) {
 	d.Helper()
-	d.eventually("we are "+s.String(), func() (ok bool) { silence, ok = d.ours.is(s); return ok })
-	return silence
+	d.eventually("vipd is "+s.String(), func() (ok bool) {
+		sinceAdvert, ok = d.ours.is(s)
+		return ok
+	})
+	return sinceAdvert
 }
 
-// keepalivedIs waits until keepalived has entered a state the given number of times, and has the address only as
+// awaitKeepalived waits until keepalived has entered a state the given number of times, and has the address only as
 // MASTER.
-func (d *dialog) keepalivedIs(state string, times int) {
+func (d *interop) awaitKeepalived(state string, times int) {
 	d.Helper()
 	_, _, vip := d.tr.addresses()
-	d.eventually(fmt.Sprintf("keepalived is %s for time %d", state, times), func() bool {
-		return d.keepalived.Said("Entering "+state+" STATE") >= times
+	d.eventually(fmt.Sprintf("keepalived has entered %s %d times", state, times), func() bool {
+		return d.keepalived.Count("Entering "+state+" STATE") >= times
 	})
-	d.eventually("keepalived's address follows", func() bool {
-		has := strings.Contains(d.there.IP(d, "addr", "show"), vip+"/")
+	d.eventually("keepalived's address matches its state", func() bool {
+		has := strings.Contains(d.remote.IP(d, "addr", "show"), vip+"/")
 		return has == (state == "MASTER")
 	})
 }

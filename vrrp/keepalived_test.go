@@ -16,7 +16,7 @@ import (
 	"vipd/e2e/need"
 )
 
-// keepalived is a real keepalived in a namespace. It ends with the test.
+// keepalived is a real keepalived in a namespace. It is killed when the test ends.
 type keepalived struct {
 	cmd    *exec.Cmd
 	dir    string
@@ -53,7 +53,8 @@ func startKeepalived(t testing.TB, n *namespace, config string) *keepalived {
 		t.Fatal(err)
 	}
 	k.cmd = n.Command("keepalived", "-n", "-l", "-D", "-P", "-f", file, "-p", k.path("pid"), "-r", k.path("vrrp.pid"))
-	k.cmd.Stdout, k.cmd.Stderr = &k.log, &k.log
+	k.cmd.Stdout = &k.log
+	k.cmd.Stderr = &k.log
 	if err := k.cmd.Start(); err != nil {
 		t.Fatalf("start keepalived: %v", err)
 	}
@@ -61,7 +62,7 @@ func startKeepalived(t testing.TB, n *namespace, config string) *keepalived {
 	t.Cleanup(func() {
 		k.Kill(t)
 		if t.Failed() {
-			t.Logf("keepalived said:\n%s", k.Log())
+			t.Logf("keepalived's log:\n%s", k.Log())
 		}
 	})
 	return k
@@ -72,8 +73,8 @@ func (k *keepalived) path(name string) string { return filepath.Join(k.dir, name
 // Log returns keepalived's output so far.
 func (k *keepalived) Log() string { return k.log.String() }
 
-// Said counts how often a text is in the log.
-func (k *keepalived) Said(text string) int { return strings.Count(k.Log(), text) }
+// Count returns how often a text occurs in the log.
+func (k *keepalived) Count(text string) int { return strings.Count(k.Log(), text) }
 
 // Kill ends keepalived without a priority 0 advert. The parent is stopped first, so that it neither restarts its child
 // nor sends it SIGTERM.
@@ -93,9 +94,9 @@ func (k *keepalived) Kill(t testing.TB) {
 	}
 	select {
 	case err := <-k.done:
-		t.Log("keepalived ended:", err)
+		t.Log("keepalived exited:", err)
 	case <-time.After(10 * time.Second):
-		t.Error("keepalived did not end")
+		t.Error("keepalived did not exit")
 	}
 }
 

@@ -22,7 +22,7 @@ type namespace struct {
 
 var serial atomic.Int32
 
-// newNamespace makes a namespace with the loopback interface up. Its name says what it is for.
+// newNamespace creates a namespace with the loopback interface up. purpose becomes part of its name.
 func newNamespace(t testing.TB, purpose string) *namespace {
 	t.Helper()
 	need.Root(t)
@@ -34,18 +34,18 @@ func newNamespace(t testing.TB, purpose string) *namespace {
 	return n
 }
 
-// IP runs ip(8) inside.
+// IP runs ip(8) in the namespace.
 func (n *namespace) IP(t testing.TB, args ...string) string {
 	t.Helper()
 	return run(t, "ip", append([]string{"-n", n.Name}, args...)...)
 }
 
-// Command is a command to run inside.
+// Command returns a command that runs in the namespace.
 func (n *namespace) Command(name string, args ...string) *exec.Cmd {
 	return exec.Command("ip", append([]string{"netns", "exec", n.Name, name}, args...)...)
 }
 
-// run runs a command and returns what it printed. Its failure ends the test.
+// run runs a command and returns its output. It fails the test if the command fails.
 func run(t testing.TB, name string, args ...string) string {
 	t.Helper()
 	out, err := exec.Command(name, args...).CombinedOutput()
@@ -106,23 +106,23 @@ func cable(t testing.TB, a, b *namespace) {
 // awaitCarrier waits until an interface transmits. For a moment after it gets a carrier, it silently drops frames.
 func (n *namespace) awaitCarrier(t testing.TB, name string) {
 	t.Helper()
-	eventually(t, slack, name+" passes frames on", func() bool {
+	eventually(t, slack, name+" transmits", func() bool {
 		state := n.IP(t, "link", "show", "dev", name)
 		return strings.Contains(state, "state UP") && !strings.Contains(state, "qdisc noop ")
 	})
 }
 
-// eventually waits until ok, and fails the test after the limit.
-func eventually(t testing.TB, limit time.Duration, what string, ok func() bool) {
+// eventually polls until ok returns true, and fails the test after the timeout.
+func eventually(t testing.TB, timeout time.Duration, what string, ok func() bool) {
 	t.Helper()
-	deadline := time.After(limit)
+	deadline := time.After(timeout)
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
 	for !ok() {
 		select {
 		case <-tick.C:
 		case <-deadline:
-			t.Fatalf("not within %v: %s", limit, what)
+			t.Fatalf("timed out after %v waiting for: %s", timeout, what)
 		}
 	}
 }

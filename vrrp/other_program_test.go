@@ -12,18 +12,22 @@ func TestOtherProgram(t *testing.T) {
 	a, b := pair(t)
 	listen(t, a, vrrp.ConnConfig{Interface: "eth0", Source: ip("10.0.0.1")})
 	listen(t, a, vrrp.ConnConfig{Interface: "eth0", Source: ip("fe80::1")})
-	other := func(ns *namespace) (found bool) {
-		ns.Do(t, func() (err error) { found, err = vrrp.OtherProgram(); return err })
+	detected := func(ns *namespace) (found bool) {
+		ns.Do(t, func() (err error) {
+			found, err = vrrp.OtherProgram()
+			return err
+		})
 		return found
 	}
-	if other(a) || other(b) {
-		t.Error("found one before keepalived was started")
+	if detected(a) || detected(b) {
+		t.Error("OtherProgram() = true before keepalived was started")
 	}
-	k := startKeepalived(t, a, "vrrp_instance a {\n interface eth0\n virtual_router_id 51\n priority 50\n virtual_ipaddress {\n 10.0.0.100\n }\n}\n")
-	eventually(t, slack, "keepalived is noticed", func() bool { return other(a) })
-	if other(b) {
-		t.Error("found one on the other host")
+	k := startKeepalived(t, a, "vrrp_instance a {\n interface eth0\n virtual_router_id 51\n priority 50\n"+
+		" virtual_ipaddress {\n 10.0.0.100\n }\n}\n")
+	eventually(t, slack, "keepalived is detected", func() bool { return detected(a) })
+	if detected(b) {
+		t.Error("OtherProgram() = true on the other host")
 	}
 	k.Kill(t)
-	eventually(t, slack, "its end is noticed", func() bool { return !other(a) })
+	eventually(t, slack, "keepalived is no longer detected", func() bool { return !detected(a) })
 }

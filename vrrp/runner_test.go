@@ -19,13 +19,13 @@ type runner struct {
 	conn    *vrrp.Conn
 	events  chan vrrp.Event
 
-	mu       sync.Mutex
-	state    vrrp.State
-	silence  time.Duration // between the last packet that counted and the state
-	heardAt  time.Time     // when that packet was received
-	accepted int           // packets that counted
-	sent     int           // adverts
-	history  []string      // every action except adverts
+	mu          sync.Mutex
+	state       vrrp.State
+	sinceAdvert time.Duration // from the last accepted packet to the last state change
+	acceptedAt  time.Time     // when that packet was received
+	accepted    int           // number of accepted packets
+	sent        int           // number of adverts sent
+	history     []string      // every action except adverts
 }
 
 // startRunner runs a virtual router in a namespace until the test ends.
@@ -33,7 +33,9 @@ func startRunner(t *testing.T, ns *namespace, iface string, cfg vrrp.Config) *ru
 	t.Helper()
 	r := &runner{machine: vrrp.NewMachine(cfg), events: make(chan vrrp.Event)}
 	ns.Do(t, func() (err error) {
-		r.conn, err = vrrp.Listen(vrrp.ConnConfig{Interface: iface, VRID: cfg.VRID, Source: cfg.Source, Borrowed: iface != "eth0"})
+		r.conn, err = vrrp.Listen(vrrp.ConnConfig{
+			Interface: iface, VRID: cfg.VRID, Source: cfg.Source, Borrowed: iface != "eth0",
+		})
 		return err
 	})
 	ctx, cancel := context.WithCancel(context.Background())
@@ -45,7 +47,7 @@ func startRunner(t *testing.T, ns *namespace, iface string, cfg vrrp.Config) *ru
 			t.Errorf("runner: %v", err)
 		}
 		if t.Failed() {
-			t.Logf("vipd's machine:\n%s", strings.Join(r.said(), "\n"))
+			t.Logf("vipd's machine:\n%s", strings.Join(r.actions(), "\n"))
 		}
 	})
 	return r
@@ -115,15 +117,17 @@ func (r *runner) step(ev vrrp.Event) error {
 			r.mu.Unlock()
 			continue
 		}
-		r.note(fmt.Sprintf("%s %s", now.Format("05.000"), describe(a)))
+		r.record(fmt.Sprintf("%s %s", now.Format("05.000"), describe(a)))
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if _, ok := ev.(vrrp.Received); ok && !dropped {
-		r.accepted, r.heardAt = r.accepted+1, now
+		r.accepted++
+		r.acceptedAt = now
 	}
 	if s := r.machine.State(); s != r.state {
-		r.state, r.silence = s, now.Sub(r.heardAt)
+		r.state = s
+		r.sinceAdvert = now.Sub(r.acceptedAt)
 	}
 	return nil
 }
@@ -137,32 +141,32 @@ func (r *runner) send(priority uint8) error {
 	return nil
 }
 
-func (r *runner) note(s string) {
+func (r *runner) record(s string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.history = append(r.history, s)
 }
 
-func (r *runner) said() []string {
+func (r *runner) actions() []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return append([]string(nil), r.history...)
 }
 
-// is reports whether the machine is in a state, and for how long it had heard nothing when it entered it.
-func (r *runner) is(s vrrp.State) (silence time.Duration, ok bool) {
+// is reports whether the machine is in a state, and how long after the last accepted packet it entered that state.
+func (r *runner) is(s vrrp.State) (sinceAdvert time.Duration, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.silence, r.state == s
+	return r.sinceAdvert, r.state == s
 }
 
-func (r *runner) adverts() int {
+func (r *runner) sentCount() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.sent
 }
 
-func (r *runner) heard() int {
+func (r *runner) acceptedCount() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.accepted

@@ -21,9 +21,9 @@ var rewrite = flag.Bool("rewrite", false, "rewrite the expected output of testda
 // TestScenarios executes the files in testdata/scenarios. A file consists of blocks: commands, one per line, then
 // "----" and the machine's output. Lines that start with # are comments.
 //
-//	router KEY=VALUE ...       makes a machine
+//	router KEY=VALUE ...       creates a machine
 //	TIME start                 (and inherit, stop, tick, priority N)
-//	TIME start until=TIME      goes on with the wait of another router; "missing": no advert is expected
+//	TIME start until=TIME      continues the wait of another router; "missing": no advert is expected
 //	TIME advert KEY=VALUE ...  a packet arrives
 //
 // TIME is relative to the creation of the machine. "deadline" is the machine's deadline, "deadline-1ns" the moment
@@ -46,7 +46,7 @@ func TestScenarios(t *testing.T) {
 				}
 			}
 			if diff := cmp.Diff(string(text), got); diff != "" && !*rewrite {
-				t.Errorf("-rewrite takes the new output (-want +got):\n%s", diff)
+				t.Errorf("output differs; run with -rewrite to accept it (-want +got):\n%s", diff)
 			}
 		})
 	}
@@ -61,15 +61,15 @@ type player struct {
 var epoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
 func (p *player) play(t *testing.T, text string) string {
-	var out, said strings.Builder
+	var out, pending strings.Builder
 	expected := false
 	for line := range strings.Lines(text) {
 		line = strings.TrimRight(line, "\n")
 		switch {
 		case line == "----":
 			expected = true
-			out.WriteString("----\n" + said.String())
-			said.Reset()
+			out.WriteString("----\n" + pending.String())
+			pending.Reset()
 		case line == "":
 			expected = false
 			out.WriteString("\n")
@@ -77,7 +77,7 @@ func (p *player) play(t *testing.T, text string) string {
 		default:
 			out.WriteString(line + "\n")
 			if !strings.HasPrefix(line, "#") {
-				said.WriteString(p.command(t, line))
+				pending.WriteString(p.command(t, line))
 			}
 		}
 	}
@@ -88,7 +88,7 @@ func (p *player) play(t *testing.T, text string) string {
 func (p *player) command(t *testing.T, line string) string {
 	words := strings.Fields(line)
 	if words[0] == "router" {
-		p.cfg = configOf(t, keys(t, words[1:]))
+		p.cfg = parseConfig(t, parseKeys(t, words[1:]))
 		p.m = vrrp.NewMachine(p.cfg)
 		return ""
 	}
@@ -131,11 +131,11 @@ func (p *player) event(t *testing.T, words []string) vrrp.Event {
 	case "priority":
 		return vrrp.SetPriority{Priority: number(t, words[1])}
 	case "start":
-		kv := keys(t, words[1:])
+		kv := parseKeys(t, words[1:])
 		_, missing := kv["missing"]
 		return vrrp.Start{Wait: vrrp.Wait{Until: epoch.Add(duration(t, kv["until"])), Missing: missing}}
 	case "advert":
-		return vrrp.Received{Packet: p.packet(t, keys(t, words[1:]))}
+		return vrrp.Received{Packet: p.packet(t, parseKeys(t, words[1:]))}
 	}
 	t.Fatalf("unknown command %q", words)
 	return nil
@@ -144,7 +144,9 @@ func (p *player) event(t *testing.T, words []string) vrrp.Event {
 // packet returns an advert with our own configuration, except for the values in the command.
 func (p *player) packet(t *testing.T, kv map[string]string) vrrp.Packet {
 	c := p.cfg
-	a := vrrp.Advertisement{Version: c.Version, VRID: c.VRID, Priority: 100, Interval: c.Interval, Addresses: c.Addresses, Auth: c.Auth}
+	a := vrrp.Advertisement{
+		Version: c.Version, VRID: c.VRID, Priority: 100, Interval: c.Interval, Addresses: c.Addresses, Auth: c.Auth,
+	}
 	w := vrrp.Wire{Src: ip("192.168.1.2"), Dst: vrrp.Group4}
 	ttl := uint8(255)
 	for k, v := range kv {
@@ -178,7 +180,7 @@ func (p *player) packet(t *testing.T, kv map[string]string) vrrp.Packet {
 	return vrrp.Packet{Src: w.Src, Dst: w.Dst, TTL: ttl, Payload: a.Marshal(w)}
 }
 
-func configOf(t *testing.T, kv map[string]string) vrrp.Config {
+func parseConfig(t *testing.T, kv map[string]string) vrrp.Config {
 	c := vrrp.Config{Version: vrrp.V2, VRID: 51, Priority: 100, Interval: time.Second,
 		Addresses: ips("192.168.1.100"), Source: ip("192.168.1.1")}
 	for k, v := range kv {
@@ -210,7 +212,7 @@ func configOf(t *testing.T, kv map[string]string) vrrp.Config {
 	return c
 }
 
-func keys(t *testing.T, words []string) map[string]string {
+func parseKeys(t *testing.T, words []string) map[string]string {
 	kv := map[string]string{}
 	for _, w := range words {
 		k, v, _ := strings.Cut(w, "=")
@@ -223,7 +225,7 @@ func addresses(list string) (out []netip.Addr) {
 	return ips(strings.FieldsFunc(list, func(r rune) bool { return r == ',' })...)
 }
 
-// describe returns an action in words.
+// describe formats an action for the scenario files.
 func describe(action vrrp.Action) string {
 	switch a := action.(type) {
 	case vrrp.SendAdvert:

@@ -16,7 +16,7 @@ type segment struct {
 	t        *rapid.T
 	now      time.Time
 	machines []*vrrp.Machine
-	isolated map[int]bool // cut off in both directions
+	isolated map[int]bool // neither sends nor receives
 }
 
 func (s *segment) step(i int, ev vrrp.Event) {
@@ -73,15 +73,17 @@ func (s *segment) highest() int {
 	best := 0
 	for i, m := range s.machines {
 		b := s.machines[best]
-		if m.Priority() > b.Priority() || m.Priority() == b.Priority() && b.Config().Source.Less(m.Config().Source) {
+		wins := m.Priority() > b.Priority() ||
+			m.Priority() == b.Priority() && b.Config().Source.Less(m.Config().Source)
+		if wins {
 			best = i
 		}
 	}
 	return best
 }
 
-// TestOneMaster: for all priorities, versions and start times, exactly one router becomes master. If one router has the
-// highest priority, it is that one, also after it was cut off and reconnected.
+// For all priorities, versions and start times, exactly one router becomes master. It is one with the highest priority,
+// also after that router was isolated and reconnected.
 func TestOneMaster(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		version := rapid.SampledFrom([]uint8{vrrp.V2, vrrp.V3}).Draw(t, "version")
@@ -94,28 +96,29 @@ func TestOneMaster(t *testing.T) {
 			s.step(i, vrrp.Start{})
 			s.run(time.Duration(rapid.IntRange(0, 10_000).Draw(t, "pause")) * time.Millisecond)
 		}
-		settle := 10 * time.Second // two down timers and more
+		settle := 10 * time.Second // more than two down intervals
 		s.run(settle)
-		s.checkOne(t, "after the start")
+		s.checkOneMaster(t, "after the start")
 
 		best := s.masters()[0]
 		s.isolated[best] = true
 		s.run(settle)
 		if got := len(s.masters()); got != 2 {
-			t.Fatalf("%d masters while one is cut off, want it and one other", got)
+			t.Fatalf("%d masters while the master is isolated, want 2", got)
 		}
 		s.isolated[best] = false
 		s.run(settle)
-		s.checkOne(t, "after it came back")
+		s.checkOneMaster(t, "after reconnecting")
 	})
 }
 
-func (s *segment) checkOne(t *rapid.T, when string) {
+func (s *segment) checkOneMaster(t *rapid.T, when string) {
 	masters := s.masters()
 	if len(masters) != 1 {
-		t.Fatalf("%s: masters %v", when, masters)
+		t.Fatalf("%s: masters = %v, want exactly one", when, masters)
 	}
-	got, want := s.machines[masters[0]], s.machines[s.highest()]
+	got := s.machines[masters[0]]
+	want := s.machines[s.highest()]
 	if got.Priority() != want.Priority() {
 		t.Fatalf("%s: master has priority %d, the highest is %d", when, got.Priority(), want.Priority())
 	}

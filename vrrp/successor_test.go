@@ -8,46 +8,49 @@ import (
 	"vipd/vrrp"
 )
 
-// TestSuccessorIsNotNoticed: a node that speaks VRRP fails silently. Its successor, with another address, inherits
-// before keepalived's timer expires. keepalived never becomes master.
-func TestSuccessorIsNotNoticed(t *testing.T) {
+// A node that runs a virtual router fails without a priority 0 advert. Its successor, which has another source address,
+// inherits the router before keepalived's timer expires, so keepalived never becomes master.
+func TestSuccessionIsInvisibleToKeepalived(t *testing.T) {
 	need.Tools(t, "ip", "keepalived")
 	t.Parallel()
 	interval := 500 * time.Millisecond
-	for noticed(t, interval) {
-		if interval *= 2; interval > 4*time.Second { // on a busy machine, adverts may be late for keepalived
-			t.Fatal("keepalived became master, however long it waited")
+	for keepalivedTookOver(t, interval) {
+		interval *= 2 // on a busy machine, adverts may reach keepalived late
+		if interval > 4*time.Second {
+			t.Fatal("keepalived became master with every advert interval")
 		}
 	}
 }
 
-// noticed reports whether keepalived became master while a successor took over.
-func noticed(t *testing.T, interval time.Duration) bool {
+// keepalivedTookOver reports whether keepalived became master while a successor took over.
+func keepalivedTookOver(t *testing.T, interval time.Duration) bool {
 	t.Helper()
 	tr := transport{version: 3, interval: interval}
-	here, there := newNamespace(t, "vipd"), newNamespace(t, "keepalived")
-	cable(t, here, there)
-	here.IP(t, "addr", "add", "10.0.0.3/24", "dev", "eth0")
+	local := newNamespace(t, "vipd")
+	remote := newNamespace(t, "keepalived")
+	cable(t, local, remote)
+	local.IP(t, "addr", "add", "10.0.0.3/24", "dev", "eth0")
 
 	first := tr.config()
-	first.Priority = above
+	first.Priority = highPriority
 	second := first
 	second.Source = ip("10.0.0.3")
-	predecessor, successor := startRunner(t, here, "eth0", first), startRunner(t, here, "eth0", second)
-	limit := 10*tr.interval + slack
+	predecessor := startRunner(t, local, "eth0", first)
+	successor := startRunner(t, local, "eth0", second)
+	timeout := 10*tr.interval + slack
 
 	predecessor.events <- vrrp.Inherit{}
-	keepalived := startKeepalived(t, there, tr.keepalived())
-	eventually(t, limit, "keepalived is BACKUP", func() bool { return keepalived.Said("Entering BACKUP STATE") > 0 })
+	keepalived := startKeepalived(t, remote, tr.keepalived())
+	eventually(t, timeout, "keepalived is BACKUP", func() bool { return keepalived.Count("Entering BACKUP STATE") > 0 })
 
-	sent := predecessor.adverts()
-	eventually(t, limit, "an advert just went out", func() bool { return predecessor.adverts() > sent })
+	sent := predecessor.sentCount()
+	eventually(t, timeout, "the next advert", func() bool { return predecessor.sentCount() > sent })
 	predecessor.events <- vrrp.Shutdown{}
-	silence := time.After(2 * tr.interval) // keepalived waits for more than three intervals
-	<-silence
+	gap := time.After(2 * tr.interval) // keepalived waits for more than three intervals
+	<-gap
 	successor.events <- vrrp.Inherit{}
 
 	// Wait for enough adverts to cover several of keepalived's down intervals.
-	eventually(t, 10*limit, "ten adverts of the successor", func() bool { return successor.adverts() >= 10 })
-	return keepalived.Said("Entering MASTER STATE") > 0
+	eventually(t, 10*timeout, "ten adverts of the successor", func() bool { return successor.sentCount() >= 10 })
+	return keepalived.Count("Entering MASTER STATE") > 0
 }

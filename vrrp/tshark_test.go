@@ -29,7 +29,8 @@ func TestTsharkDecodesAdverts(t *testing.T) {
 			continue // for version 3, Wireshark only knows the checksum with a pseudo-header
 		}
 		writePcapPacket(&file, ipPacket(tt.wire, tt.advert.Marshal(tt.wire)))
-		want = append(want, fmt.Sprintf("%d|%d|%d|%d|1|", tt.advert.Version, tt.advert.VRID, tt.advert.Priority, len(tt.advert.Addresses)))
+		a := tt.advert
+		want = append(want, fmt.Sprintf("%d|%d|%d|%d|1|", a.Version, a.VRID, a.Priority, len(a.Addresses)))
 	}
 	name := filepath.Join(t.TempDir(), "ours.pcap")
 	if err := os.WriteFile(name, file.Bytes(), 0o600); err != nil {
@@ -78,4 +79,7 @@ func ipPacket(w vrrp.Wire, msg []byte) []byte {
 	return join(h, msg)
 }
 
-func as4(a netip.Addr) []byte { b := a.As4(); return b[:] }
+func as4(a netip.Addr) []byte {
+	b := a.As4()
+	return b[:]
+}

@@ -18,7 +18,7 @@ func TestVirtualMACAddress(t *testing.T) {
 		"00:00:5e:00:02:ff": {VRID: 255, IPv6: true},
 	} {
 		if got := v.MAC().String(); got != want {
-			t.Errorf("%+v: %s, want %s", v, got, want)
+			t.Errorf("%+v.MAC() = %s, want %s", v, got, want)
 		}
 	}
 }
@@ -37,8 +37,8 @@ func newHost(t *testing.T) host {
 	return h
 }
 
-// arp checks how eth0 handles ARP for addresses that it does not have.
-func (h host) arp(ignore, announce string) {
+// wantARP checks how eth0 handles ARP for addresses that it does not have.
+func (h host) wantARP(ignore, announce string) {
 	h.Helper()
 	for name, want := range map[string]string{"arp_ignore": ignore, "arp_announce": announce} {
 		h.ns.Do(h, func() error {
@@ -54,27 +54,31 @@ func (h host) arp(ignore, announce string) {
 // Create and Remove reach their goal from any state, and never touch another program's interface.
 func TestVirtualMACFromAnyState(t *testing.T) {
 	v := vrrp.VirtualMAC{Parent: "eth0", VRID: 1}
-	ours := "link add vrrp.1 group 1986621540 link %s address 00:00:5e:00:01:01 type macvlan mode private" // the group says vipd
+	// The link group marks the interface as vipd's.
+	ours := "link add vrrp.1 group 1986621540 link %s address 00:00:5e:00:01:01 type macvlan mode private"
 	for name, commands := range map[string][]string{
-		"nothing there":     nil,
+		"missing":           nil,
 		"down":              {fmt.Sprintf(ours, "eth0")},
 		"up":                {fmt.Sprintf(ours, "eth0"), "link set vrrp.1 up"},
 		"on another parent": {fmt.Sprintf(ours, "far"), "link set vrrp.1 up"},
-		"somebody else's":   {"link add vrrp.1 link eth0 type macvlan mode private", "link set vrrp.1 up"},
+		"foreign":           {"link add vrrp.1 link eth0 type macvlan mode private", "link set vrrp.1 up"},
 	} {
 		for wanted, ensure := range map[string]func() error{"none": v.Remove, "up": v.Create} {
-			t.Run(name+", wanted is "+wanted, func(t *testing.T) {
+			t.Run(name+", want "+wanted, func(t *testing.T) {
 				h := newHost(t)
 				for _, c := range commands {
 					h.ns.IP(t, strings.Fields(c)...)
 				}
 				before := h.ns.IP(t, "-o", "link", "show")
 				var err error
-				h.ns.Do(t, func() error { err = ensure(); return nil })
+				h.ns.Do(t, func() error {
+					err = ensure()
+					return nil
+				})
 				after := h.ns.IP(t, "-o", "link", "show")
-				if name == "somebody else's" {
+				if name == "foreign" {
 					if after != before || errors.Is(err, vrrp.ErrForeign) != (wanted == "up") {
-						t.Errorf("%v: %s", err, after)
+						t.Errorf("want the links unchanged, and ErrForeign from Create only; got %v:\n%s", err, after)
 					}
 					return
 				}
@@ -83,10 +87,13 @@ func TestVirtualMACFromAnyState(t *testing.T) {
 				}
 				if wanted == "none" {
 					if strings.Contains(after, "vrrp.1") {
-						t.Errorf("it is still there: %s", after)
+						t.Errorf("the interface was not removed: %s", after)
 					}
-				} else if link := h.ns.IP(t, "-o", "link", "show", "dev", "vrrp.1"); !strings.Contains(link, "vrrp.1@eth0") || !strings.Contains(link, ",UP,") {
-					t.Errorf("%s", link)
+					return
+				}
+				link := h.ns.IP(t, "-o", "link", "show", "dev", "vrrp.1")
+				if !strings.Contains(link, "vrrp.1@eth0") || !strings.Contains(link, ",UP,") {
+					t.Errorf("want vrrp.1 up on eth0, got %s", link)
 				}
 			})
 		}
@@ -106,16 +113,16 @@ func TestVirtualMACInTheKernel(t *testing.T) {
 		}
 	}
 	if addrs := h.ns.IP(t, "-o", "addr", "show", "dev", "vrrp6.51"); strings.TrimSpace(addrs) != "" {
-		t.Errorf("it made itself an address: %s", addrs)
+		t.Errorf("the interface has an autoconfigured address: %s", addrs)
 	}
 	h.ns.Do(t, v.Create)
 	if diff := cmp.Diff(before, show()); diff != "" {
-		t.Errorf("the second time changed something:\n%s", diff)
+		t.Errorf("a second Create changed the interface:\n%s", diff)
 	}
 	h.ns.Do(t, v.Remove)
 	h.ns.Do(t, v.Remove)
 	if links := h.ns.IP(t, "link", "show"); strings.Contains(links, "vrrp6.51") {
-		t.Errorf("it is still there: %s", links)
+		t.Errorf("the interface was not removed: %s", links)
 	}
 }
 
@@ -126,19 +133,19 @@ func TestVirtualMACRestrictsARPOnItsParent(t *testing.T) {
 	h.ns.Do(t, func() error { return os.WriteFile("/proc/sys/net/ipv4/conf/eth0/arp_announce", []byte("1"), 0) })
 	a := vrrp.VirtualMAC{Parent: "eth0", VRID: 1}
 	b := vrrp.VirtualMAC{Parent: "eth0", VRID: 2}
-	h.arp("0", "1")
+	h.wantARP("0", "1")
 	h.ns.Do(t, a.Create)
-	h.arp("1", "2")
+	h.wantARP("1", "2")
 	h.ns.Do(t, b.Create)
 	h.ns.Do(t, a.Remove)
-	h.arp("1", "2")
+	h.wantARP("1", "2")
 	h.ns.Do(t, b.Remove)
-	h.arp("0", "1")
+	h.wantARP("0", "1")
 
 	h.ns.Do(t, a.Create)
 	h.ns.Do(t, func() error { return os.WriteFile("/proc/sys/net/ipv4/conf/eth0/arp_ignore", []byte("2"), 0) })
 	h.ns.Do(t, a.Remove)
-	h.arp("2", "1") // an operator's change is kept
+	h.wantARP("2", "1") // an operator's change is kept
 	h.ns.Do(t, func() error { return os.WriteFile("/proc/sys/net/ipv4/conf/eth0/arp_ignore", []byte("0"), 0) })
 
 	h.ns.Do(t, a.Create)
@@ -150,6 +157,6 @@ func TestVirtualMACRestrictsARPOnItsParent(t *testing.T) {
 		}
 		return err
 	})
-	h.arp("0", "1")
+	h.wantARP("0", "1")
 	h.ns.IP(t, "link", "show", "dev", "vrrp.3") // fails the test if it is gone
 }
