@@ -129,7 +129,7 @@ func (h *Host) promote(w snapshot, changes ...[]change) bool {
 		if err := errors.Join(h.socket.Change([]*nl.NetlinkRequest{promoteSecondaries(uint32(l.Index))})...); err != nil {
 			done = false
 			h.log.Warn("removing one address may also remove others of its subnet",
-				"interface", name, "err", fmt.Errorf("set promote_secondaries: %w", err))
+				"interface", name, "error", fmt.Errorf("set promote_secondaries: %w", err))
 		}
 	}
 	return done

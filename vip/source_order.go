@@ -69,7 +69,7 @@ func (h *Host) moveBehind(w snapshot, ahead []change) {
 	}
 	for i, err := range h.add(placeholders) {
 		if err != nil { // another program may have added the address with that prefix length
-			h.log.Warn("outgoing connections may use a virtual IP as their source", "address", ahead[i].address, "err", err)
+			h.log.Warn("outgoing connections may use a virtual IP as their source", "address", ahead[i].address, "error", err)
 			continue
 		}
 		moving = append(moving, ahead[i])

@@ -15,8 +15,8 @@ type Impairment struct {
 	Duplicate uint32
 }
 
-// inTransit is the maximum number of frames in flight. Further frames are dropped.
-const inTransit = 4096
+// maxInFlight is the maximum number of frames in flight. Further frames are dropped.
+const maxInFlight = 4096
 
 // frame is an Ethernet frame in flight.
 type frame struct {
@@ -26,9 +26,9 @@ type frame struct {
 
 // lane holds the frames in flight in one direction, ordered by arrival time.
 type lane struct {
-	transit Impairment
-	// below returns a random number in [0, n).
-	below  func(n int64) int64
+	impairment Impairment
+	// random returns a random number in [0, n).
+	random func(n int64) int64
 	frames []frame
 	last   time.Time // arrival time of the last in-order frame
 }
@@ -36,23 +36,23 @@ type lane struct {
 // send schedules the arrival of a frame.
 func (l *lane) send(data []byte, now time.Time) {
 	due := now
-	if !l.happens(l.transit.Reorder) {
-		due = now.Add(l.transit.Delay + time.Duration(l.below(int64(l.transit.Jitter)+1)))
+	if !l.happens(l.impairment.Reorder) {
+		due = now.Add(l.impairment.Delay + time.Duration(l.random(int64(l.impairment.Jitter)+1)))
 		if due.Before(l.last) {
 			due = l.last
 		}
 		l.last = due
 	}
 	l.insert(frame{data, due})
-	if l.happens(l.transit.Duplicate) {
-		l.insert(frame{data, due.Add(time.Duration(l.below(int64(l.transit.Delay) + 1)))})
+	if l.happens(l.impairment.Duplicate) {
+		l.insert(frame{data, due.Add(time.Duration(l.random(int64(l.impairment.Delay) + 1)))})
 	}
 }
 
-func (l *lane) happens(perMille uint32) bool { return l.below(1000) < int64(perMille) }
+func (l *lane) happens(perMille uint32) bool { return l.random(1000) < int64(perMille) }
 
 func (l *lane) insert(f frame) {
-	if len(l.frames) >= inTransit {
+	if len(l.frames) >= maxInFlight {
 		return
 	}
 	at, _ := slices.BinarySearchFunc(l.frames, f.due, func(f frame, due time.Time) int {

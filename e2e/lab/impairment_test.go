@@ -32,7 +32,7 @@ func TestLane(t *testing.T) {
 		},
 	} {
 		start := time.Unix(1000, 0)
-		l := lane{transit: tt.transit, below: func(int64) int64 {
+		l := lane{impairment: tt.transit, random: func(int64) int64 {
 			n := tt.draws[0]
 			tt.draws = tt.draws[1:]
 			return n
@@ -54,12 +54,12 @@ func TestLane(t *testing.T) {
 
 // A lane drops frames beyond its capacity.
 func TestLaneIsBounded(t *testing.T) {
-	l := lane{transit: Impairment{Delay: time.Second}, below: func(int64) int64 { return 999 }}
-	for range inTransit + 10 {
+	l := lane{impairment: Impairment{Delay: time.Second}, random: func(int64) int64 { return 999 }}
+	for range maxInFlight + 10 {
 		l.send(nil, time.Unix(1000, 0))
 	}
-	if got := len(l.arrived(time.Unix(2000, 0))); got != inTransit {
-		t.Errorf("%d frames, want %d", got, inTransit)
+	if got := len(l.arrived(time.Unix(2000, 0))); got != maxInFlight {
+		t.Errorf("%d frames, want %d", got, maxInFlight)
 	}
 }
 

@@ -178,7 +178,7 @@ func (r *relay) forward(from, to int, t Impairment) {
 			}
 		}
 	})
-	r.tasks.Go(func() { r.deliver(read, to, lane{transit: t, below: rand.Int64N}) })
+	r.tasks.Go(func() { r.deliver(read, to, lane{impairment: t, random: rand.Int64N}) })
 }
 
 // deliver writes each frame when it is due. A frame that cannot be written, for example to a link that is down, is lost.

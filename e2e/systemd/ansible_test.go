@@ -53,7 +53,9 @@ func (s *scenario) restartWithAnsible() {
 
 // A run that is limited to a new host never creates a second cluster, even if the members are unreachable.
 func (s *scenario) joinWithAnsible() {
-	member, newcomer, control := s.hosts[0], s.hosts[1], s.hosts[2]
+	member := s.hosts[0]
+	newcomer := s.hosts[1]
+	control := s.hosts[2]
 	newcomer.run("vipctl leave")
 
 	member.run("systemctl stop ssh")

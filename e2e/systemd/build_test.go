@@ -20,63 +20,64 @@ const (
 	newerVersion = "1000.0.0"
 )
 
-// workshop builds and publishes releases as docs/releases.md describes, with throwaway keys.
-type workshop struct {
+// releaser builds and publishes releases as docs/releases.md describes, with throwaway keys.
+type releaser struct {
 	*testing.T
 	dir        string
 	repository string
 	gnupg      string
 }
 
-// checkout has the sources of a commit.
+// checkout is a working copy of one commit.
 type checkout struct {
-	*workshop
+	*releaser
 	dir string
 }
 
-func newWorkshop(t *testing.T) *workshop {
+func newReleaser(t *testing.T) *releaser {
 	t.Helper()
-	w := &workshop{T: t, dir: t.TempDir()}
-	w.repository = filepath.Join(w.dir, "repository")
+	r := &releaser{T: t, dir: t.TempDir()}
+	r.repository = filepath.Join(r.dir, "repository")
 	var err error
-	if w.gnupg, err = os.MkdirTemp("", "vipd-gpg-"); err != nil { // gpg's sockets are there, whose names may not be long
+	// The path must be short, because gpg creates Unix sockets there.
+	if r.gnupg, err = os.MkdirTemp("", "vipd-gpg-"); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		w.run("gpgconf", "--kill", "all")
-		if err := os.RemoveAll(w.gnupg); err != nil {
+		r.run("gpgconf", "--kill", "all")
+		if err := os.RemoveAll(r.gnupg); err != nil {
 			t.Error(err)
 		}
 	})
 	for _, key := range []string{"vipd-old", "vipd-new"} {
-		w.run("gpg", "--batch", "--passphrase", "", "--quick-generate-key", key, "ed25519", "sign", "1d")
+		r.run("gpg", "--batch", "--passphrase", "", "--quick-generate-key", key, "ed25519", "sign", "1d")
 	}
-	return w
+	return r
 }
 
-// run runs a command beside the sources, and returns what it prints.
-func (w *workshop) run(name string, args ...string) string {
-	w.Helper()
-	out, err := w.try(name, args...)
+// run runs a command in the root of the repository and returns its output.
+func (r *releaser) run(name string, args ...string) string {
+	r.Helper()
+	out, err := r.try(name, args...)
 	if err != nil {
-		w.Fatalf("%s %s: %v\n%s", name, strings.Join(args, " "), err, out)
+		r.Fatalf("%s %s: %v\n%s", name, strings.Join(args, " "), err, out)
 	}
 	return out
 }
 
-func (w *workshop) try(name string, args ...string) (string, error) {
+func (r *releaser) try(name string, args ...string) (string, error) {
 	cmd := exec.Command(name, args...)
 	cmd.Dir = "../.."
-	cmd.Env = append(os.Environ(), "GNUPGHOME="+w.gnupg, "MAKEFLAGS=", "SKIP_VULNCHECK=1")
+	cmd.Env = append(os.Environ(), "GNUPGHOME="+r.gnupg, "MAKEFLAGS=", "SKIP_VULNCHECK=1")
 	out, err := cmd.CombinedOutput()
 	return strings.TrimSpace(string(out)), err
 }
 
-func (w *workshop) checkout(commit string) checkout {
-	w.Helper()
-	c := checkout{w, filepath.Join(w.dir, strings.ReplaceAll(commit, "/", "-"))}
-	w.run("git", "clone", "--quiet", "--no-checkout", ".", c.dir)
-	w.run("git", "-C", c.dir, "checkout", "--quiet", "--detach", w.run("git", "rev-parse", commit+"^{commit}"))
+func (r *releaser) checkout(commit string) checkout {
+	r.Helper()
+	c := checkout{r, filepath.Join(r.dir, strings.ReplaceAll(commit, "/", "-"))}
+	r.run("git", "clone", "--quiet", "--no-checkout", ".", c.dir)
+	r.run("git", "-C", c.dir, "checkout", "--quiet", "--detach", r.run("git", "rev-parse", commit+"^{commit}"))
 	return c
 }
 
@@ -86,40 +87,41 @@ func (c checkout) make(args ...string) {
 	c.run("make", append([]string{"-C", c.dir}, args...)...)
 }
 
-// publish adds what was released to the repository, signed with some keys.
+// publish adds the built release to the repository and signs it with the given keys.
 func (c checkout) publish(keys string) {
 	c.Helper()
 	c.make("repository", "REPOSITORY="+c.repository, "URL="+repositoryURL, "KEY="+keys)
 }
 
-// sameElsewhere checks that the build is reproducible in another directory, with another host name and environment.
-func (c checkout) sameElsewhere() {
+// checkReproducible checks that the build is reproducible in another directory, with another host name and environment.
+func (c checkout) checkReproducible() {
 	c.Helper()
-	other := filepath.Join(c.workshop.dir, "some", "where else")
+	other := filepath.Join(c.releaser.dir, "some", "where else")
 	c.run("git", "clone", "--quiet", c.dir, other)
 	c.run("unshare", "--uts", "sh", "-euc", `hostname elsewhere
 		umask 077
 		TZ=Asia/Tokyo LANG=C.UTF-8 make -C "$1" release VERSION=`+firstVersion, "-", other)
 	sums := "bin/release/SHA256SUMS"
 	if out, err := c.try("diff", filepath.Join(c.dir, sums), filepath.Join(other, sums)); err != nil {
-		c.Errorf("the same commit gives other bytes:\n%s", out)
+		c.Errorf("the build is not reproducible:\n%s", out)
 	}
 }
 
-// former returns the latest release before this commit, and its version. If there is none yet, it uses this commit.
-func (w *workshop) former(present checkout) (former checkout, version string) {
-	w.Helper()
-	tag, err := w.try("git", "describe", "--tags", "--abbrev=0", "--match", "v*", "HEAD^")
+// previous returns the latest release before this commit, and its version. If there is none yet, it uses this commit.
+func (r *releaser) previous(current checkout) (previous checkout, version string) {
+	r.Helper()
+	tag, err := r.try("git", "describe", "--tags", "--abbrev=0", "--match", "v*", "HEAD^")
 	if err != nil {
-		return present, firstVersion
+		return current, firstVersion
 	}
-	former, version = w.checkout(tag), strings.TrimPrefix(tag, "v")
-	former.make("release", "VERSION="+version, "ARCHS="+runtime.GOARCH)
-	return former, version
+	previous = r.checkout(tag)
+	version = strings.TrimPrefix(tag, "v")
+	previous.make("release", "VERSION="+version, "ARCHS="+runtime.GOARCH)
+	return previous, version
 }
 
-// refusesOtherBytes checks that a published version cannot be replaced with different files.
-func (c checkout) refusesOtherBytes() {
+// checkImmutable checks that a published version cannot be replaced with different files.
+func (c checkout) checkImmutable() {
 	c.Helper()
 	files, err := filepath.Glob(filepath.Join(c.dir, "bin/release/*.deb"))
 	if err != nil || len(files) == 0 {
@@ -130,21 +132,21 @@ func (c checkout) refusesOtherBytes() {
 	}
 	out, err := c.try("make", "-C", c.dir, "repository", "REPOSITORY="+c.repository, "URL="+repositoryURL, "KEY=vipd-old")
 	if err == nil || !strings.Contains(out, "was already published with different contents") {
-		c.Errorf("other bytes under an old name: %v\n%s", err, out)
+		c.Errorf("publishing different files under an existing version = %v, want a refusal\n%s", err, out)
 	}
 }
 
 // releaseNext builds a release with a higher command version.
 func (c checkout) releaseNext() {
 	c.Helper()
-	overlay, err := harness.NextOverlay(c.dir, c.workshop.dir)
+	overlay, err := harness.NextOverlay(c.dir, c.releaser.dir)
 	if err != nil {
 		c.Fatal(err)
 	}
 	c.make("release", "VERSION="+newerVersion, "ARCHS="+runtime.GOARCH, "GOFLAGS=-trimpath -buildvcs=false -overlay="+overlay)
 }
 
-// unpackImage unpacks the image for this machine, as an engine does: from index to index, to the manifest, to its layer.
+// unpackImage unpacks the image for this machine, following the OCI indexes to its manifest and layer.
 func (c checkout) unpackImage(to string) {
 	c.Helper()
 	c.run("sh", "-euc", `
@@ -160,8 +162,9 @@ func (c checkout) unpackImage(to string) {
 // packSystem builds an RPM that provides the dependencies of vipd's package.
 func (c checkout) packSystem(to string) {
 	c.Helper()
-	const system = `{name: system, arch: all, version: "1", maintainer: nobody, description: the system, provides: [/bin/sh, /usr/sbin/useradd]}`
-	file := filepath.Join(c.workshop.dir, "system.yaml")
+	const system = `{name: system, arch: all, version: "1", maintainer: nobody, description: the system, ` +
+		`provides: [/bin/sh, /usr/sbin/useradd]}`
+	file := filepath.Join(c.releaser.dir, "system.yaml")
 	if err := os.WriteFile(file, []byte(system), 0o644); err != nil {
 		c.Fatal(err)
 	}

@@ -108,23 +108,23 @@ func outputPattern(output string) *regexp.Regexp {
 }
 
 // block returns the first code block that contains a text.
-func (d document) block(with string) string {
+func (d document) block(text string) string {
 	d.Helper()
 	for _, block := range codeBlock.FindAllStringSubmatch(d.text, -1) {
-		if strings.Contains(block[2], with) {
+		if strings.Contains(block[2], text) {
 			return block[2]
 		}
 	}
-	d.Fatalf("the section has no block with %q", with)
+	d.Fatalf("the section has no block with %q", text)
 	return ""
 }
 
 // command returns the inline command that begins with the given words.
-func (d document) command(words string) string {
+func (d document) command(prefix string) string {
 	d.Helper()
-	command := regexp.MustCompile("`(" + regexp.QuoteMeta(words) + "[^`]*)`").FindStringSubmatch(d.text)
+	command := regexp.MustCompile("`(" + regexp.QuoteMeta(prefix) + "[^`]*)`").FindStringSubmatch(d.text)
 	if command == nil {
-		d.Fatalf("the section has no command %q", words)
+		d.Fatalf("the section has no command %q", prefix)
 	}
 	return command[1]
 }

@@ -31,13 +31,13 @@ type host struct {
 	*scenario
 	own       string       // the host's own address
 	machine   *lab.Process // nil before the first boot
-	found     string       // the inventory before vipd was installed
+	inventory string       // the inventory before vipd was installed
 	unplugged bool         // whether the host boots without carrier
 }
 
-// power boots a host. It runs as PID 1 of a PID namespace, in the host's network namespace and directory. The arguments
+// bootScript boots a host. It runs as PID 1 of a PID namespace, in the host's network namespace and directory. The arguments
 // are the shared root file system, the host's name, and a name for its cgroup.
-const power = `
+const bootScript = `
 mount -t cgroup2 cgroup /sys/fs/cgroup
 until mkdir -p "/sys/fs/cgroup/$3" && echo 0 >"/sys/fs/cgroup/$3/cgroup.procs"; do :; done # see removeGroups
 mount -t proc proc /proc
@@ -59,15 +59,16 @@ done`
 // rebooted is the exit status of systemd-nspawn when the machine requests a reboot.
 const rebooted = 133
 
-// files writes the host-specific files to the host's disk, as an installer would.
-func (h *host) files() {
+// writeFiles writes the host-specific files to the host's disk, as an installer would.
+func (h *host) writeFiles() {
 	h.Helper()
 	for name, text := range map[string]string{
-		"etc/hostname":                     h.Name + "\n",
-		"etc/hosts":                        "127.0.0.1 localhost\n127.0.1.1 " + h.Name + "\n",
-		"etc/machine-id":                   "",
-		"etc/systemd/network/eth0.network": "[Match]\nName=eth0\n[Network]\nAddress=" + h.own + "/24\nGateway=" + gateway + "\n",
-		"etc/nftables.conf":                firewall,
+		"etc/hostname":   h.Name + "\n",
+		"etc/hosts":      "127.0.0.1 localhost\n127.0.1.1 " + h.Name + "\n",
+		"etc/machine-id": "",
+		"etc/systemd/network/eth0.network": "[Match]\nName=eth0\n[Network]\nAddress=" + h.own +
+			"/24\nGateway=" + gateway + "\n",
+		"etc/nftables.conf": firewall,
 	} {
 		path := filepath.Join(h.Dir, "disk", name)
 		h.Must(errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o644)))
@@ -80,12 +81,12 @@ func (h *host) files() {
 // boot powers the host on and waits until all its services have started.
 func (h *host) boot() {
 	h.Helper()
-	h.switchOn()
+	h.powerOn()
 	h.run(`until state=$(systemctl is-system-running --wait 2>&1); [[ $state = running || $state = degraded ]]; do sleep .1; done
 		[ $state = running ] || { journalctl -p warning; systemctl --failed; exit 1; }`)
 }
 
-func (h *host) switchOn() {
+func (h *host) powerOn() {
 	h.Helper()
 	h.Must(h.ResetNetwork())
 	if h.unplugged {
@@ -94,7 +95,7 @@ func (h *host) switchOn() {
 	base, err := filepath.Abs(h.base)
 	h.Must(err)
 	h.machine, err = h.Start(lab.Spec{
-		Name: "console", Path: "sh", Args: []string{"-euc", power, "-", base, h.Name, h.Namespace.Name}, Init: true,
+		Name: "console", Path: "sh", Args: []string{"-euc", bootScript, "-", base, h.Name, h.Namespace.Name}, Init: true,
 	})
 	h.Must(err)
 }
@@ -111,14 +112,15 @@ func (h *host) reboot() {
 	h.run("systemctl reboot")
 	var exit *exec.ExitError
 	if err := h.machine.Wait(h.Wait()); !errors.As(err, &exit) || exit.ExitCode() != rebooted {
-		h.Fatalf("%s went off instead of rebooting: %v", h, err)
+		h.Fatalf("%s powered off instead of rebooting: %v", h, err)
 	}
 	h.boot()
 }
 
 // journal returns the tail of vipd's log. It also works on a host that is off.
 func (h *host) journal() string {
-	out, err := exec.Command("journalctl", "-D", filepath.Join(h.Dir, "disk/var/log/journal"), "-u", "vipd", "-n", "100").CombinedOutput()
+	dir := filepath.Join(h.Dir, "disk/var/log/journal")
+	out, err := exec.Command("journalctl", "-D", dir, "-u", "vipd", "-n", "100").CombinedOutput()
 	if err != nil {
 		return err.Error()
 	}
@@ -153,7 +155,9 @@ func (h *host) try(ctx context.Context, text, input string) (string, error) {
 		"env", "-i", "HOME=/root", "TERM=dumb", "bash", "-lc", text)
 	cmd.WaitDelay = time.Second // After a timeout, the shell's children still hold the pipes open.
 	var stdout, stderr bytes.Buffer
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(input), &stdout, &stderr
+	cmd.Stdin = strings.NewReader(input)
+	cmd.Stdout = &stdout
+	cmd.Stderr = &stderr
 	if err := cmd.Run(); err != nil {
 		return "", fmt.Errorf("%w: %s%s", err, &stdout, &stderr)
 	}
@@ -167,7 +171,8 @@ func (h *host) init() (string, error) {
 		return "", err
 	}
 	for child := range strings.FieldsSeq(string(children)) {
-		if status, err := os.ReadFile("/proc/" + child + "/status"); err == nil && bytes.Contains(status, []byte("\t1\nNSpgid")) {
+		status, err := os.ReadFile("/proc/" + child + "/status")
+		if err == nil && bytes.Contains(status, []byte("\t1\nNSpgid")) {
 			return child, nil
 		}
 	}

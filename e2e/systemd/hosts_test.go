@@ -34,19 +34,19 @@ func (s *scenario) example() document {
 func (s *scenario) quickStart() {
 	s.each(func(h *host) {
 		h.openPorts()
-		h.found = h.run(inventory)
+		h.inventory = h.run(inventory)
 	})
 	example := s.example()
 	example.follow()
 	w := s.watch()
-	w.answered("host1")
+	w.awaitHolder("host1")
 	s.each(func(h *host) { h.run(example.command("vipctl doctor")) })
 
 	s.hosts[0].run(example.command("systemctl stop nginx"))
-	w.answered("host2")
+	w.awaitHolder("host2")
 	s.hosts[2].expect(example.command("curl http"), regexp.MustCompile("Welcome to nginx"))
 	s.hosts[0].run("systemctl start nginx")
-	w.answered("host1")
+	w.awaitHolder("host1")
 }
 
 // openPorts opens the cluster's ports in the firewall, now and after a reboot.
@@ -60,11 +60,11 @@ func (h *host) openPorts() {
 // A holder hands its VIPs over before it reboots. It gets them back afterwards, because it has the highest priority.
 func (s *scenario) rebootHolder() {
 	w := s.watch()
-	w.answered("host1")
+	w.awaitHolder("host1")
 	before := time.Now()
 	s.hosts[0].reboot()
-	w.answered("host1")
-	w.shorter(before, plannedLimit)
+	w.awaitHolder("host1")
+	w.checkDowntime(before, maxPlannedDowntime)
 }
 
 // inventory lists everything that the package, the daemon and its commands could leave behind on a host.
@@ -82,20 +82,20 @@ func (s *scenario) uninstall() {
 	d := s.document("docs/operations.md", "## Uninstall")
 	h := s.hosts[0]
 	h.run(d.command("vipctl leave"))
-	w.answered("host2")
+	w.awaitHolder("host2")
 	h.run(d.command("apt remove") + " -y")
-	w.answered("host2")
-	w.shorter(before, plannedLimit)
+	w.awaitHolder("host2")
+	w.checkDowntime(before, maxPlannedDowntime)
 	s.each(func(h *host) {
 		h.run(d.command("apt purge") + " -y")
-		if diff := cmp.Diff(strings.Split(h.found, "\n"), strings.Split(h.run(inventory), "\n")); diff != "" {
-			s.Errorf("%s is not as it was before the installation (-was +is):\n%s", h, diff)
+		if diff := cmp.Diff(strings.Split(h.inventory, "\n"), strings.Split(h.run(inventory), "\n")); diff != "" {
+			s.Errorf("%s differs from its state before the installation (-before +after):\n%s", h, diff)
 		}
 	})
 }
 
-// automatic returns the instructions for forming a cluster from the node file.
-func (s *scenario) automatic() document {
+// bootstrapSection returns the instructions for forming a cluster from the node file.
+func (s *scenario) bootstrapSection() document {
 	s.Helper()
 	return s.document("docs/operations.md", "## Form a cluster automatically")
 }
@@ -104,27 +104,27 @@ func (s *scenario) automatic() document {
 func (s *scenario) formByNodeFile() {
 	s.each(func(h *host) {
 		h.run("apt install ./vipd_*.deb")
-		h.describe()
+		h.writeConfig()
 	})
-	secret := s.hosts[0].run(s.automatic().command("vipctl secret new"))
+	secret := s.hosts[0].run(s.bootstrapSection().command("vipctl secret new"))
 	s.each(func(h *host) { h.join(secret) })
-	s.watch().answered("host1")
-	s.allVote()
+	s.watch().awaitHolder("host1")
+	s.awaitVoters()
 }
 
-// allVote waits until all three hosts are live voters.
-func (s *scenario) allVote() {
+// awaitVoters waits until all three hosts are live voters.
+func (s *scenario) awaitVoters() {
 	s.Helper()
 	s.hosts[1].run("until [ $(vipctl status | grep -c ' voter  *alive ') = 3 ]; do sleep .1; done")
 }
 
-// describe writes the node file and the specification from the documentation.
-func (h *host) describe() {
+// writeConfig writes the node file and the specification from the documentation.
+func (h *host) writeConfig() {
 	h.Helper()
 	_, specification, _ := strings.Cut(h.example().block("vipctl apply"), "<<'YAML'\n")
 	specification, _, _ = strings.Cut(specification, "YAML\n")
 	h.input("mkdir -p /etc/vipd && cat >/etc/vipd/vips.yaml", specification)
-	h.input("cat >/etc/vipd/vipd.yaml", h.automatic().block("secret_file"))
+	h.input("cat >/etc/vipd/vipd.yaml", h.bootstrapSection().block("secret_file"))
 }
 
 // join writes the secret and starts the daemon.
@@ -142,7 +142,7 @@ func (s *scenario) powerCut() {
 	s.each(func(h *host) {
 		h.unplugged = true
 		// The boot does not complete yet, because nginx waits for the network. vipd must start without it.
-		h.switchOn()
+		h.powerOn()
 		h.run("until systemctl is-active vipd; do sleep .1; done; ! ip -4 -o address show dev eth0 | grep .")
 	})
 	plugged := time.Now()
@@ -150,16 +150,16 @@ func (s *scenario) powerCut() {
 		h.unplugged = false
 		s.Must(h.Repair())
 	}
-	w.answered("")
+	w.awaitHolder("")
 	s.Logf("the VIP is served %v after the switch is back", time.Since(plugged).Round(time.Millisecond))
-	s.allVote()
+	s.awaitVoters()
 }
 
 // move moves the group to a host as soon as the host is eligible.
 func (w *watch) move(h *host) {
 	w.Helper()
 	h.run("until vipctl move web " + h.Name + "; do sleep .1; done")
-	w.answered(h.Name)
+	w.awaitHolder(h.Name)
 }
 
 // A host that is reinstalled with the same files rejoins under its old name. The files may exist before the package.
@@ -170,14 +170,14 @@ func (s *scenario) replaceDisk() {
 	before := time.Now()
 	h.powerOff()
 	s.Must(os.RemoveAll(filepath.Join(h.Dir, "disk")))
-	h.files()
+	h.writeFiles()
 	h.boot()
 	h.openPorts()
-	h.describe()
+	h.writeConfig()
 	h.run("DEBIAN_FRONTEND=noninteractive apt install ./vipd_*.deb")
 	h.join(s.hosts[1].run("cat /etc/vipd/secret"))
 	w.move(h)
-	w.shorter(before, failoverLimit)
+	w.checkDowntime(before, maxFailoverDowntime)
 }
 
 // Upgrading the holder's package asks no questions, although the node file was edited, and does not move the VIP.
@@ -199,14 +199,15 @@ func (s *scenario) upgradeHolder() {
 		dpkg-deb -Znone -b /tmp/new vipd_NEW.deb`)
 	w := s.watch()
 	before := time.Now()
-	h.run("export DEBIAN_FRONTEND=noninteractive; " + s.document("docs/operations.md", "## Upgrade or restart").block("apt install"))
+	steps := s.document("docs/operations.md", "## Upgrade or restart").block("apt install")
+	h.run("export DEBIAN_FRONTEND=noninteractive; " + steps)
 	h.run(`set -e
 		dpkg-query -W vipd | grep -q later
 		grep -q 'rack: a' /etc/vipd/vipd.yaml
 		[ /proc/$(systemctl show -P MainPID vipd)/exe -ef /usr/sbin/vipd ]`)
-	w.answered("host1")
-	w.shorter(before, plannedLimit)
+	w.awaitHolder("host1")
+	w.checkDowntime(before, maxPlannedDowntime)
 	if r := w.Report(); len(r.Address(virtual).Changes) > 0 {
-		s.Errorf("the address moved: %+v", r.Address(virtual).Changes)
+		s.Errorf("the VIP moved: %+v", r.Address(virtual).Changes)
 	}
 }

@@ -19,26 +19,26 @@ import (
 func TestLongRelease(t *testing.T) {
 	lab.Require(t)
 	need.Tools(t, "make", "git")
-	w := newWorkshop(t)
-	present := w.checkout("HEAD")
-	present.make("release", "VERSION="+firstVersion)
-	present.sameElsewhere()
-	former, version := w.former(present)
-	former.publish("vipd-old")
-	former.refusesOtherBytes()
+	r := newReleaser(t)
+	current := r.checkout("HEAD")
+	current.make("release", "VERSION="+firstVersion)
+	current.checkReproducible()
+	previous, version := r.previous(current)
+	previous.publish("vipd-old")
+	previous.checkImmutable()
 
 	s := newScenario(t, debianWithDNF, "")
-	s.serve(w.repository)
-	present.packSystem(filepath.Join(s.hosts[2].Dir, "disk/system.rpm"))
+	s.serve(r.repository)
+	current.packSystem(filepath.Join(s.hosts[2].Dir, "disk/system.rpm"))
 	s.each((*host).boot)
 	s.part("install", s.installRelease)
-	present.releaseNext()
-	present.publish("vipd-old vipd-new")
+	current.releaseNext()
+	current.publish("vipd-old vipd-new")
 	s.part("upgrade", s.upgradeRelease)
 	s.part("downgrade", func() { s.downgrade(version) })
-	present.publish("vipd-new")
+	current.publish("vipd-new")
 	s.part("new key", func() { s.each(func(h *host) { h.run(h.packages().refresh) }) })
-	s.part("image", func() { s.runImage(present) })
+	s.part("image", func() { s.runImage(current) })
 	s.part("purge", s.purge)
 }
 
@@ -59,17 +59,17 @@ func (s *scenario) serve(dir string) {
 	s.Cleanup(func() { server.Close() })
 }
 
-// packages are the commands of a host's package manager.
-type packages struct{ refresh, upgrade, downgrade, purge string }
+// packageManager holds the commands of a host's package manager.
+type packageManager struct{ refresh, upgrade, downgrade, purge string }
 
 var (
-	apt = packages{
+	apt = packageManager{
 		refresh:   "apt-get update --error-on=any",
 		upgrade:   "apt-get update --error-on=any && apt-get upgrade -y",
 		downgrade: "apt-get install -y --allow-downgrades vipd=",
 		purge:     "apt-get purge -y vipd vipd-archive-keyring",
 	}
-	dnf = packages{
+	dnf = packageManager{
 		refresh:   "dnf makecache -y --refresh",
 		upgrade:   "dnf upgrade -y --refresh",
 		downgrade: "dnf downgrade -y vipd-",
@@ -77,7 +77,7 @@ var (
 	}
 )
 
-func (h *host) packages() packages {
+func (h *host) packages() packageManager {
 	if h == h.hosts[2] {
 		return dnf
 	}
@@ -87,17 +87,17 @@ func (h *host) packages() packages {
 // The hosts run Debian and cannot reach its repositories. To imitate an RPM system, one host loses apt and gets a package
 // that provides vipd's dependencies.
 const (
-	alone   = `rm -rf /etc/apt/sources.list /etc/apt/sources.list.d/* /etc/apt/apt.conf.d/99mmdebstrap`
-	onlyDNF = `mv /usr/bin/apt-get /usr/bin/apt-get.away; dnf install -y /system.rpm`
+	removeSources = `rm -rf /etc/apt/sources.list /etc/apt/sources.list.d/* /etc/apt/apt.conf.d/99mmdebstrap`
+	replaceApt    = `mv /usr/bin/apt-get /usr/bin/apt-get.away; dnf install -y /system.rpm`
 )
 
 // installRelease installs vipd from the repository, as documented, and forms a cluster.
 func (s *scenario) installRelease() {
-	s.hosts[2].run(onlyDNF)
+	s.hosts[2].run(replaceApt)
 	s.each(func(h *host) {
-		h.run(alone)
+		h.run(removeSources)
 		h.openPorts()
-		h.found = h.run(inventory)
+		h.inventory = h.run(inventory)
 		h.run("export REPOSITORY=" + repositoryURL + "\n" + s.page("docs/releases.md").block("install.sh"))
 		h.run("systemctl enable --now vipd")
 	})
@@ -106,8 +106,8 @@ func (s *scenario) installRelease() {
 		h.input("vipctl join -", s.hosts[0].run("vipctl token"))
 	}
 	s.hosts[0].run(s.example().block("vipctl apply"))
-	s.watch().answered("host1")
-	s.allVote()
+	s.watch().awaitHolder("host1")
+	s.awaitVoters()
 }
 
 // upgradeRelease upgrades one host after another, as the documentation says. The address stays where it is.
@@ -119,10 +119,10 @@ func (s *scenario) upgradeRelease() {
 		h.run(strings.Replace(steps, "apt install ./vipd_NEW.deb", h.packages().upgrade, 1))
 		h.run("vipctl status | grep -E '^" + h.Name + " .* " + newerVersion + " '")
 	}
-	w.answered("host1")
-	w.shorter(before, plannedLimit)
+	w.awaitHolder("host1")
+	w.checkDowntime(before, maxPlannedDowntime)
 	if r := w.Report(); len(r.Address(virtual).Changes) > 0 {
-		s.Errorf("the address moved: %+v", r.Address(virtual).Changes)
+		s.Errorf("the VIP moved: %+v", r.Address(virtual).Changes)
 	}
 }
 
@@ -136,9 +136,9 @@ func (s *scenario) downgrade(version string) {
 		h.run(`systemctl restart vipd
 			until systemctl is-failed vipd; do sleep .1; done
 			journalctl -u vipd | grep 'this vipd is too old for its cluster'`)
-		w.answered("host1")
+		w.awaitHolder("host1")
 		h.run(h.packages().upgrade + " && systemctl start vipd")
-		s.allVote()
+		s.awaitVoters()
 	}
 }
 
@@ -154,7 +154,7 @@ mknod -m 666 dev/null c 1 3
 hostname "$3"
 exec setpriv --bounding-set "-all,+sys_chroot$2" --inh-caps -all chroot . /usr/sbin/vipd $4`
 
-// runImage unpacks the image and starts it on further hosts, where it joins the cluster as a member and as a witness.
+// runImage unpacks the image and starts it on additional hosts, where it joins the cluster as a member and as a witness.
 func (s *scenario) runImage(c checkout) {
 	for _, run := range []struct{ name, address, capabilities, args string }{
 		{"member", "192.168.1.14/24", ",+net_admin,+net_raw", ""},
@@ -169,7 +169,10 @@ func (s *scenario) runImage(c checkout) {
 		c.unpackImage(root)
 		token := strings.Fields(s.hosts[0].run("vipctl token"))
 		_, err = h.Start(lab.Spec{
-			Name: "vipd", Path: "unshare", Args: []string{"--uts", "--mount", "sh", "-euc", container, "-", root, run.capabilities, run.name, run.args},
+			Name: "vipd", Path: "unshare",
+			Args: []string{
+				"--uts", "--mount", "sh", "-euc", container, "-", root, run.capabilities, run.name, run.args,
+			},
 			Env: []string{"VIPD_TOKEN=" + token[len(token)-1]}, Init: true,
 		})
 		s.Must(err)
@@ -185,8 +188,8 @@ func (s *scenario) purge() {
 			h.run("! ls /usr/sbin/vipd /usr/lib/systemd/system/vipd.service /etc/yum.repos.d/vipd.repo")
 			return
 		}
-		if diff := cmp.Diff(strings.Split(h.found, "\n"), strings.Split(h.run(inventory), "\n")); diff != "" {
-			s.Errorf("%s is not as it was before the installation (-was +is):\n%s", h, diff)
+		if diff := cmp.Diff(strings.Split(h.inventory, "\n"), strings.Split(h.run(inventory), "\n")); diff != "" {
+			s.Errorf("%s differs from its state before the installation (-before +after):\n%s", h, diff)
 		}
 	})
 }

@@ -21,10 +21,10 @@ import (
 const (
 	// waitTimeout bounds conditions that need not become true quickly.
 	waitTimeout = 40 * time.Second
-	// plannedLimit is the longest acceptable downtime of a planned move. It allows for a busy machine.
-	plannedLimit = 200 * time.Millisecond
-	// failoverLimit is the longest acceptable downtime when a holder fails, with the default lease of one second.
-	failoverLimit = 3 * time.Second
+	// maxPlannedDowntime is the longest acceptable downtime of a planned move. It allows for a busy machine.
+	maxPlannedDowntime = 200 * time.Millisecond
+	// maxFailoverDowntime is the longest acceptable downtime when a holder fails, with the default lease of one second.
+	maxFailoverDowntime = 3 * time.Second
 )
 
 // The network is that of the README's example.
@@ -69,18 +69,18 @@ func builtPackage(t *testing.T) string {
 	t.Helper()
 	packages, err := filepath.Glob(filepath.Join(os.Getenv("VIPD_BIN"), "vipd_*.deb"))
 	if err != nil || len(packages) != 1 {
-		need.OK(t, errors.New("there is no package; `make package` builds it"))
+		need.OK(t, errors.New("no package found; `make package` builds it"))
 	}
 	return packages[0]
 }
 
-// newScene creates the hosts, powered off.
+// newScenario creates the hosts, powered off.
 func newScenario(t *testing.T, base, deb string) *scenario {
 	t.Helper()
 	lab.Require(t)
 	need.Tools(t, "systemd-nspawn", "nsenter", "unshare")
 	if _, err := os.Stat(base + ".packages"); err != nil {
-		need.OK(t, fmt.Errorf("there is no Debian for the hosts; `.ci/setup long` makes it: %w", err))
+		need.OK(t, fmt.Errorf("no root file system for the hosts; `.ci/setup long` creates it: %w", err))
 	}
 	t.Cleanup(func() {
 		if out, err := exec.Command("unshare", "--mount", "sh", "-euc", removeGroups).CombinedOutput(); err != nil {
@@ -100,7 +100,7 @@ func newScenario(t *testing.T, base, deb string) *scenario {
 		h, err := l.AddHost(fmt.Sprintf("host%d", i+1))
 		s.Must(err)
 		s.hosts = append(s.hosts, &host{Host: h, scenario: s, own: fmt.Sprintf("192.168.1.%d", 11+i)})
-		s.hosts[i].files()
+		s.hosts[i].writeFiles()
 	}
 	t.Cleanup(func() {
 		for _, h := range s.hosts {
@@ -113,14 +113,14 @@ func newScenario(t *testing.T, base, deb string) *scenario {
 }
 
 // part runs one step as a subtest, and ends the whole test if the step fails.
-func (s *scenario) part(name string, play func()) {
+func (s *scenario) part(name string, step func()) {
 	s.Helper()
-	whole := s.T
-	whole.Run(name, func(t *testing.T) {
+	parent := s.T
+	parent.Run(name, func(t *testing.T) {
 		s.T = t
-		play()
+		step()
 	})
-	s.T = whole
+	s.T = parent
 	if s.Failed() {
 		s.FailNow()
 	}
@@ -153,17 +153,18 @@ type watch struct {
 func (s *scenario) watch() *watch {
 	s.Helper()
 	o := s.ProbeOptions(virtual)
-	o.Source4, o.MaxRate = client, 2000
+	o.Source4 = client
+	o.MaxRate = 2000
 	p, err := probe.Start(o)
 	s.Must(err)
 	w := &watch{s, p}
-	s.Cleanup(w.end)
-	w.answered("")
+	s.Cleanup(w.stop)
+	w.awaitHolder("")
 	return w
 }
 
-// end fails the test if the probe saw a split brain.
-func (w *watch) end() {
+// stop ends the probe, and fails the test if the probe saw a split brain.
+func (w *watch) stop() {
 	r, err := w.Stop()
 	if err != nil {
 		w.Errorf("probe: %v", err)
@@ -174,18 +175,18 @@ func (w *watch) end() {
 	if w.Failed() {
 		var b bytes.Buffer
 		w.Must(r.Timeline(&b, virtual))
-		w.Logf("what the client saw:\n%s", &b)
+		w.Logf("timeline of the client:\n%s", &b)
 	}
 }
 
-// answered waits until the named host serves the VIP. If host is empty, any host will do.
-func (w *watch) answered(host string) {
+// awaitHolder waits until the named host serves the VIP. If host is empty, any host will do.
+func (w *watch) awaitHolder(host string) {
 	w.Helper()
 	w.Must(w.Await(w.Wait(), virtual, host))
 }
 
-// shorter checks that no outage that ended after since was longer than limit.
-func (w *watch) shorter(since time.Time, limit time.Duration) {
+// checkDowntime checks that no outage that ended after since was longer than limit.
+func (w *watch) checkDowntime(since time.Time, limit time.Duration) {
 	w.Helper()
 	var longest time.Duration
 	for _, outage := range w.Outages(virtual, since) {
@@ -193,6 +194,6 @@ func (w *watch) shorter(since time.Time, limit time.Duration) {
 	}
 	w.Logf("longest outage: %v", longest.Round(100*time.Microsecond))
 	if longest > limit {
-		w.Errorf("want at most %v", limit)
+		w.Errorf("longest outage = %v, want at most %v", longest, limit)
 	}
 }

@@ -11,14 +11,15 @@ systemctl start --no-block demo
 
 // Hooks that run as root have the same freedom as under keepalived, because they run outside the daemon's sandbox. The
 // status shows the output of a hook that fails.
-func TestScriptsOfRoot(t *testing.T) {
+func TestScriptsAsRoot(t *testing.T) {
 	s := newScenario(t, debian, builtPackage(t))
 	h := s.hosts[0]
 	s.hosts = s.hosts[:1]
 	h.boot()
 	h.run("mkdir -p /data /etc/vipd/scripts && apt install ./vipd_*.deb")
 	h.input("cat >/etc/vipd/vipd.yaml", "script_user: root\n")
-	h.input("cat >/etc/systemd/system/demo.service", "[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=test -e /data/mounted\n")
+	h.input("cat >/etc/systemd/system/demo.service",
+		"[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=test -e /data/mounted\n")
 	h.input("install /dev/stdin /etc/vipd/scripts/up", takeover)
 	h.run("systemctl daemon-reload && systemctl start vipd && vipctl init")
 	h.input("vipctl apply -f -", `groups:

@@ -21,7 +21,8 @@ func buildImage(ctx context.Context, k kernel, o Options, dir, image string) err
 	if err != nil {
 		return err
 	}
-	testFile, initFile := filepath.Join(dir, "test"), filepath.Join(dir, "init")
+	testFile := filepath.Join(dir, "test")
+	initFile := filepath.Join(dir, "init")
 	if _, err := goTool(ctx, "test", "-c", "-o", testFile, o.Package); err != nil {
 		return err
 	}

@@ -8,11 +8,10 @@ import (
 	"path/filepath"
 )
 
-// libraryDirs are where the dynamic loader of Debian and its relatives looks.
+// libraryDirs are the directories that the dynamic loader searches on Debian and its derivatives.
 var libraryDirs = []string{"/lib/x86_64-linux-gnu", "/usr/lib/x86_64-linux-gnu", "/lib64", "/usr/lib64", "/lib", "/usr/lib"}
 
-// withLibraries returns the path of a program of this host and of every shared
-// library and loader it needs, each at the path where it will be looked for.
+// withLibraries returns the path of a host program, followed by those of its loader and shared libraries.
 func withLibraries(program string) ([]string, error) {
 	file, err := exec.LookPath(program)
 	if err != nil {
@@ -35,7 +34,7 @@ func withLibraries(program string) ([]string, error) {
 	return files, nil
 }
 
-// linkedWith returns the paths of the loader and the libraries that one file names.
+// linkedWith returns the paths of the loader and the libraries that an ELF file requires.
 func linkedWith(file string) ([]string, error) {
 	f, err := elf.Open(file)
 	if err != nil {

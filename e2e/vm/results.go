@@ -8,7 +8,7 @@ import (
 	"vipd/e2e/vm/guest/task"
 )
 
-// outcome is how a test inside the machine ended.
+// outcome is the result of a test inside the machine.
 type outcome int
 
 const (
@@ -18,8 +18,7 @@ const (
 	skipped
 )
 
-// result is one top-level test with the lines printed while it ran, those of
-// its subtests included.
+// result is one top-level test with its output, including that of its subtests.
 type result struct {
 	name    string
 	outcome outcome
@@ -47,7 +46,8 @@ var (
 func (r *results) add(line string) {
 	if code, ok := strings.CutPrefix(line, task.ExitPrefix); ok {
 		n, err := strconv.Atoi(code)
-		r.exited, r.code = err == nil, n
+		r.exited = err == nil
+		r.code = n
 		return
 	}
 	if m := beginLine.FindStringSubmatch(line); m != nil {

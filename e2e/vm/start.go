@@ -18,19 +18,19 @@ func Start(t *testing.T, o Options) *Machine {
 	t.Helper()
 	m := prepare(t, o)
 	ctx, cancel := context.WithCancel(context.Background())
-	ended := make(chan struct{})
-	var said []string
+	done := make(chan struct{})
+	var output []string
 	go func() {
-		defer close(ended)
-		if err := m.run(ctx, func(line string) { said = append(said, line) }); ctx.Err() == nil {
-			said = append(said, fmt.Sprintf("the machine ended by itself: %v", err))
+		defer close(done)
+		if err := m.run(ctx, func(line string) { output = append(output, line) }); ctx.Err() == nil {
+			output = append(output, fmt.Sprintf("the machine stopped unexpectedly: %v", err))
 		}
 	}()
 	t.Cleanup(func() {
 		cancel()
-		<-ended
+		<-done
 		if t.Failed() {
-			for _, line := range said[max(0, len(said)-100):] {
+			for _, line := range output[max(0, len(output)-100):] {
 				t.Log(line)
 			}
 			t.Logf("last lines of the machine's console:\n%s", m.console())
@@ -52,29 +52,29 @@ func (m *Machine) command(name string) error {
 		return fmt.Errorf("%s the machine: %w", name, err)
 	}
 	defer conn.Close()
-	answers := json.NewDecoder(conn)
+	decoder := json.NewDecoder(conn)
 	for _, execute := range []string{"qmp_capabilities", name} {
 		if _, err := fmt.Fprintf(conn, "{\"execute\": %q}\n", execute); err != nil {
 			return fmt.Errorf("%s the machine: %w", name, err)
 		}
-		if err := answered(answers); err != nil {
+		if err := readResponse(decoder); err != nil {
 			return fmt.Errorf("%s the machine: %s: %w", name, execute, err)
 		}
 	}
 	return nil
 }
 
-// answered reads QMP messages until the response to a command arrives, skipping greetings and events.
-func answered(answers *json.Decoder) error {
+// readResponse reads QMP messages until the response to a command arrives, skipping greetings and events.
+func readResponse(decoder *json.Decoder) error {
 	for {
-		var a struct{ Return, Error json.RawMessage }
-		if err := answers.Decode(&a); err != nil {
+		var message struct{ Return, Error json.RawMessage }
+		if err := decoder.Decode(&message); err != nil {
 			return err
 		}
-		if a.Error != nil {
-			return errors.New(string(a.Error))
+		if message.Error != nil {
+			return errors.New(string(message.Error))
 		}
-		if a.Return != nil {
+		if message.Return != nil {
 			return nil
 		}
 	}

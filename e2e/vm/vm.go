@@ -27,12 +27,12 @@ type Options struct {
 	Package string
 	// Pattern is given to the test binary as -test.run.
 	Pattern string
-	// Args are further arguments of the test binary, such as "-test.short".
+	// Args are additional arguments of the test binary, such as "-test.short".
 	Args []string
-	// Env are further variables of the test binary, as NAME=value.
+	// Env lists additional environment variables of the test binary, as NAME=value.
 	Env []string
-	// Modules are the kernel modules to load, in this order and after what they
-	// depend on. A name may end in * ("nft_*"). Nil means DefaultModules.
+	// Modules are the kernel modules to load, in this order and after their
+	// dependencies. A name may end in * ("nft_*"). Nil means DefaultModules.
 	Modules []string
 	// Programs lists host programs, such as "ip", to copy into the machine at the same path, with their shared
 	// libraries.
@@ -62,12 +62,12 @@ func Run(t *testing.T, o Options) {
 	ctx, cancel := context.WithTimeout(t.Context(), runTimeout)
 	defer cancel()
 	var got results
-	began := time.Now()
+	start := time.Now()
 	err := m.run(ctx, func(line string) {
 		got.add(line)
 		t.Log(line)
 	})
-	t.Logf("machine ran for %s", time.Since(began).Round(10*time.Millisecond))
+	t.Logf("machine ran for %s", time.Since(start).Round(10*time.Millisecond))
 	report(t, got)
 	if err != nil {
 		t.Errorf("%v\nlast lines of the machine's console:\n%s", err, m.console())
@@ -111,9 +111,9 @@ func report(t *testing.T, got results) {
 		t.Error("no test ran inside the machine")
 	}
 	if !got.exited {
-		t.Error("the machine ended before its tests did")
+		t.Error("the machine stopped before its tests finished")
 	} else if got.code != 0 {
-		t.Errorf("the test binary ended with status %d", got.code)
+		t.Errorf("the test binary exited with status %d", got.code)
 	}
 }
 

@@ -43,7 +43,7 @@ func TestLongFailureIsSeen(t *testing.T) {
 	}
 	want := map[string]outcome{"TestInsideFails": failed, "TestInsideSkips": skipped}
 	for _, test := range got.tests {
-		if test.outcome != want[test.name] || !strings.Contains(test.output(), "as asked") {
+		if test.outcome != want[test.name] || !strings.Contains(test.output(), "on request") {
 			t.Errorf("%s: outcome %d, want %d; output:\n%s", test.name, test.outcome, want[test.name], test.output())
 		}
 	}
@@ -54,6 +54,6 @@ func TestLongFailureIsSeen(t *testing.T) {
 	empty := filepath.Join(dir, "empty")
 	dead := machine{k, empty, dir, o}
 	if err := dead.run(t.Context(), func(string) {}); err == nil {
-		t.Error("a machine without its files: no error")
+		t.Error("run() succeeded without an initramfs")
 	}
 }

@@ -191,11 +191,11 @@ func (a *Announcer) send(e *entry) {
 	if !errors.Is(err, errBusy) { // otherwise retry has already ended the round
 		a.schedule.done(e, now)
 	}
-	a.report(e.target.Interface, err)
+	a.logState(e.target.Interface, err)
 }
 
-// report logs the state of an interface if it has changed.
-func (a *Announcer) report(name string, err error) {
+// logState logs the state of an interface if it has changed.
+func (a *Announcer) logState(name string, err error) {
 	state := ""
 	if err != nil {
 		state = err.Error()
@@ -206,10 +206,10 @@ func (a *Announcer) report(name string, err error) {
 	a.states[name] = state
 	switch {
 	case err == nil:
-		a.Logger.Info("addresses are announced again", "interface", name)
+		a.Logger.Info("announcing addresses again", "interface", name)
 	case errors.Is(err, errNoNeighbours):
-		a.Logger.Debug("addresses are not announced", "interface", name, "err", err)
+		a.Logger.Debug("cannot announce addresses", "interface", name, "error", err)
 	default:
-		a.Logger.Warn("addresses are not announced", "interface", name, "err", err)
+		a.Logger.Warn("cannot announce addresses", "interface", name, "error", err)
 	}
 }

@@ -21,8 +21,8 @@ import (
 var sameIP = cmp.Options{cmp.Comparer(func(a, b netip.Addr) bool { return a == b }), cmp.AllowUnexported(announcement{})}
 
 const (
-	long  = 10 * time.Second
-	short = 50 * time.Millisecond // how long to wait for a frame that must not arrive
+	waitTimeout = 10 * time.Second
+	quietPeriod = 50 * time.Millisecond // how long to wait for a frame that must not arrive
 )
 
 func open(t testing.TB, opts Options) *Announcer {
@@ -48,21 +48,21 @@ func open(t testing.TB, opts Options) *Announcer {
 // run calls Run in the namespace until the test ends.
 func run(t *testing.T, a *Announcer, ns netns.NsHandle) {
 	ctx, cancel := context.WithCancel(context.Background())
-	ended := make(chan error, 1)
+	done := make(chan error, 1)
 	go func() {
 		if err := nstest.Join(ns); err != nil {
-			ended <- err
+			done <- err
 			return
 		}
 		if _, err := pin(); err != nil {
-			ended <- err
+			done <- err
 			return
 		}
-		ended <- a.Run(ctx)
+		done <- a.Run(ctx)
 	}()
 	t.Cleanup(func() {
 		cancel()
-		if err := <-ended; !errors.Is(err, context.Canceled) {
+		if err := <-done; !errors.Is(err, context.Canceled) {
 			t.Errorf("run: %v", err)
 		}
 	})
@@ -71,7 +71,7 @@ func run(t *testing.T, a *Announcer, ns netns.NsHandle) {
 func expectAnnouncements(t *testing.T, p tap, want ...announcement) {
 	t.Helper()
 	for i, w := range want {
-		got, ok := p.next(t, long)
+		got, ok := p.next(t, waitTimeout)
 		if !ok {
 			t.Fatalf("received %d of %d announcements; %v is missing", i, len(want), w)
 		}
@@ -83,23 +83,27 @@ func expectAnnouncements(t *testing.T, p tap, want ...announcement) {
 
 func expectNothing(t *testing.T, p tap) {
 	t.Helper()
-	if got, ok := p.next(t, short); ok {
+	if got, ok := p.next(t, quietPeriod); ok {
 		t.Errorf("unexpected announcement %v", got)
 	}
 }
 
 func TestFirstRoundIsSentAtOnceAndInOrder(t *testing.T) {
-	p, _ := cable(t)
+	p, _ := newTap(t)
 	a := open(t, Options{repeats: []time.Duration{}})
-	nine, six, one := target("10.0.0.9"), target("fd00::1"), target("10.0.0.1")
+	nine := target("10.0.0.9")
+	six := target("fd00::1")
+	one := target("10.0.0.1")
 	a.Announce([]Target{nine, six, one}) // without Run
-	expectAnnouncements(t, p, announcement{"request", nine.Addr}, announcement{"advertisement", six.Addr}, announcement{"request", one.Addr})
+	expectAnnouncements(t, p, announcement{"request", nine.Addr}, announcement{"advertisement", six.Addr},
+		announcement{"request", one.Addr})
 	expectNothing(t, p)
 }
 
 func TestOnce(t *testing.T) {
-	p, _ := cable(t)
-	one, six := target("10.0.0.1"), target("fd00::1")
+	p, _ := newTap(t)
+	one := target("10.0.0.1")
+	six := target("fd00::1")
 	if err := Once("eth0", []netip.Addr{one.Addr, six.Addr}); err != nil {
 		t.Fatal(err)
 	}
@@ -111,17 +115,18 @@ func TestOnce(t *testing.T) {
 }
 
 func TestRepeats(t *testing.T) {
-	p, ns := cable(t)
+	p, ns := newTap(t)
 	a := open(t, Options{repeats: []time.Duration{time.Millisecond, 2 * time.Millisecond}})
 	run(t, a, ns)
 	one := target("10.0.0.1")
 	a.Announce([]Target{one})
-	expectAnnouncements(t, p, announcement{"request", one.Addr}, announcement{"reply", one.Addr}, announcement{"request", one.Addr})
+	expectAnnouncements(t, p, announcement{"request", one.Addr}, announcement{"reply", one.Addr},
+		announcement{"request", one.Addr})
 	expectNothing(t, p)
 }
 
 func TestForwardingHostSetsTheRouterFlag(t *testing.T) {
-	p, _ := cable(t)
+	p, _ := newTap(t)
 	a := open(t, Options{})
 	if err := os.WriteFile("/proc/sys/net/ipv6/conf/eth0/forwarding", []byte("1"), 0); err != nil {
 		t.Fatal(err)
@@ -131,35 +136,38 @@ func TestForwardingHostSetsTheRouterFlag(t *testing.T) {
 	expectAnnouncements(t, p, announcement{"router's advertisement", six.Addr})
 }
 
-func TestNothingAfterStop(t *testing.T) {
-	p, ns := cable(t)
+func TestStop(t *testing.T) {
+	p, ns := newTap(t)
 	var repeats []time.Duration
 	for i := range 100 {
 		repeats = append(repeats, time.Duration(i)*time.Millisecond)
 	}
 	a := open(t, Options{repeats: repeats})
 	run(t, a, ns)
-	one, two, after := target("10.0.0.1"), target("10.0.0.2"), target("10.0.0.3")
+	one := target("10.0.0.1")
+	two := target("10.0.0.2")
+	after := target("10.0.0.3")
 	a.Announce([]Target{one, two})
 	a.Stop([]netip.Addr{one.Addr, two.Addr})
 	a.Announce([]Target{after})
 	for stopped := false; !stopped; {
-		got, ok := p.next(t, long)
+		got, ok := p.next(t, waitTimeout)
 		if !ok {
 			t.Fatal("the announcement after Stop did not arrive")
 		}
 		stopped = got.ip == after.Addr
 	}
-	for got, ok := p.next(t, short); ok; got, ok = p.next(t, short) {
+	for got, ok := p.next(t, quietPeriod); ok; got, ok = p.next(t, quietPeriod) {
 		if got.ip != after.Addr {
 			t.Fatalf("received %v after Stop", got)
 		}
 	}
 }
 
-func TestOnlyWhatIsPermitted(t *testing.T) {
-	p, ns := cable(t)
-	one, two := target("10.0.0.1"), target("10.0.0.2")
+func TestPermit(t *testing.T) {
+	p, ns := newTap(t)
+	one := target("10.0.0.1")
+	two := target("10.0.0.2")
 	a := open(t, Options{
 		repeats: []time.Duration{time.Millisecond},
 		Permit:  func(ip netip.Addr) bool { return ip != one.Addr },
@@ -171,7 +179,7 @@ func TestOnlyWhatIsPermitted(t *testing.T) {
 }
 
 func TestChangedMACIsAnnounced(t *testing.T) {
-	p, _ := cable(t)
+	p, _ := newTap(t)
 	a := open(t, Options{})
 	one := target("10.0.0.1")
 	a.Announce([]Target{one})
@@ -183,10 +191,11 @@ func TestChangedMACIsAnnounced(t *testing.T) {
 }
 
 func TestInterfaceDisappearsAndReturns(t *testing.T) {
-	p, _ := cable(t)
+	p, _ := newTap(t)
 	var log bytes.Buffer
 	a := open(t, Options{Logger: slog.New(slog.NewTextHandler(&log, nil)), repeats: []time.Duration{}})
-	one, two := target("10.0.0.1"), target("10.0.0.2")
+	one := target("10.0.0.1")
+	two := target("10.0.0.2")
 	a.Announce([]Target{one, two})
 	expectAnnouncements(t, p, announcement{"request", one.Addr}, announcement{"request", two.Addr})
 
@@ -199,12 +208,12 @@ func TestInterfaceDisappearsAndReturns(t *testing.T) {
 
 	nstest.IP(t, "link delete eth0")
 	a.Announce([]Target{one, two})
-	p = replug(t)
+	p = addTap(t)
 	a.Announce([]Target{one})
 	expectAnnouncements(t, p, announcement{"request", one.Addr})
 
-	nstest.IP(t, "link delete eth0") // and add it again before the Announcer looks
-	p = replug(t)
+	nstest.IP(t, "link delete eth0") // and add it again before the Announcer notices
+	p = addTap(t)
 	a.Announce([]Target{one})
 	expectAnnouncements(t, p, announcement{"request", one.Addr})
 	if lines := strings.Count(log.String(), "\n"); lines != 4 {
@@ -213,19 +222,19 @@ func TestInterfaceDisappearsAndReturns(t *testing.T) {
 }
 
 func TestInterfacesWithoutNeighboursAreSkipped(t *testing.T) {
-	p, _ := cable(t)
+	p, _ := newTap(t)
 	var log bytes.Buffer
 	a := open(t, Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	nstest.IP(t, "link set eth0 arp off")
 	a.Announce([]Target{target("10.0.0.1"), {Addr: netip.MustParseAddr("10.0.0.2"), Interface: "lo"}})
 	expectNothing(t, p)
 	if log.Len() > 0 {
-		t.Errorf("logged %s", log.String())
+		t.Errorf("unexpected log output: %s", log.String())
 	}
 }
 
-func TestThousandsInOneBurst(t *testing.T) {
-	p, ns := cable(t)
+func TestLargeBurst(t *testing.T) {
+	p, ns := newTap(t)
 	a := open(t, Options{repeats: []time.Duration{20 * time.Millisecond}})
 	run(t, a, ns)
 	var targets []Target
@@ -237,7 +246,7 @@ func TestThousandsInOneBurst(t *testing.T) {
 	t.Logf("announced %d in %v", len(targets), time.Since(start))
 	rounds := map[string][]netip.Addr{}
 	for range 2 * len(targets) {
-		got, ok := p.next(t, long)
+		got, ok := p.next(t, waitTimeout)
 		if !ok {
 			break
 		}

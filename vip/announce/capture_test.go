@@ -15,30 +15,30 @@ import (
 	"vipd/vip/internal/nstest"
 )
 
-// tap receives the frames that arrive at the far end of a cable.
+// tap receives the frames that arrive at the far end of a veth pair.
 type tap struct {
 	conn *packet.Conn
 	mac  net.HardwareAddr // of the near end
 }
 
-// cable creates eth0 in a new namespace and listens at its other end.
-func cable(t *testing.T) (tap, netns.NsHandle) {
+// newTap creates eth0 in a new namespace and listens at its other end.
+func newTap(t *testing.T) (tap, netns.NsHandle) {
 	t.Helper()
 	ns := nstest.Enter(t)
-	every, err := pin()
+	affinity, err := pin()
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if err := unix.SchedSetaffinity(0, &every); err != nil {
+		if err := unix.SchedSetaffinity(0, &affinity); err != nil {
 			t.Error(err)
 		}
 	})
-	return replug(t), ns
+	return addTap(t), ns
 }
 
-// replug creates the cable and listens at its far end.
-func replug(t *testing.T) tap {
+// addTap creates the veth pair and listens at its far end.
+func addTap(t *testing.T) tap {
 	t.Helper()
 	nstest.Veth(t, "eth0", "eth1")
 	near, err := net.InterfaceByName("eth0")
@@ -104,28 +104,28 @@ func (p tap) next(t *testing.T, within time.Duration) (announcement, bool) {
 		if err != nil {
 			return announcement{}, false
 		}
-		h, ours, err := p.check(b[:n])
+		got, ours, err := p.check(b[:n])
 		if err != nil {
 			t.Fatalf("%v in % x", err, b[:n])
 		}
 		if ours {
-			return h, true
+			return got, true
 		}
 	}
 }
 
 // check decodes a frame without a library. ours is false for other frames that the kernel may send.
-func (p tap) check(b []byte) (h announcement, ours bool, err error) {
+func (p tap) check(b []byte) (got announcement, ours bool, err error) {
 	if len(b) < 14 || string(b[6:12]) != string(p.mac) {
 		return announcement{}, false, nil
 	}
 	switch kind := binary.BigEndian.Uint16(b[12:]); {
 	case kind == 0x0806:
-		h, err = p.checkARP(b)
-		return h, true, err
+		got, err = p.checkARP(b)
+		return got, true, err
 	case kind == 0x86dd && len(b) > 54 && b[20] == 58 && b[54] == 136:
-		h, err = p.checkAdvertisement(b)
-		return h, true, err
+		got, err = p.checkAdvertisement(b)
+		return got, true, err
 	}
 	return announcement{}, false, nil
 }
@@ -138,9 +138,11 @@ func (p tap) checkARP(b []byte) (announcement, error) {
 	if string(a[:7]) != "\x00\x01\x08\x00\x06\x04\x00" || string(a[8:14]) != string(p.mac) {
 		return announcement{}, fmt.Errorf("wrong ARP header or sender")
 	}
-	form, target := "request", "\xff\xff\xff\xff\xff\xff"
+	form := "request"
+	target := "\xff\xff\xff\xff\xff\xff"
 	if a[7] == 2 {
-		form, target = "reply", string(p.mac)
+		form = "reply"
+		target = string(p.mac)
 	} else if a[7] != 1 {
 		return announcement{}, fmt.Errorf("operation %d", a[7])
 	}

@@ -37,27 +37,27 @@ type conflictEntry struct {
 // add records a conflict. It reports whether to announce the address now, and whether to log the conflict as new.
 // Neither is true more than once per defendInterval, even if each packet has another forged MAC address.
 func (c conflictTable) add(conflict Conflict) (defend, isNew bool) {
-	d := c[conflict.Addr]
-	if conflict.LastSeen.Sub(d.LastSeen) >= conflictLifetime {
-		d.logged = nil
+	record := c[conflict.Addr]
+	if conflict.LastSeen.Sub(record.LastSeen) >= conflictLifetime {
+		record.logged = nil
 	}
-	defend = conflict.LastSeen.Sub(d.defendedAt) >= defendInterval
+	defend = conflict.LastSeen.Sub(record.defendedAt) >= defendInterval
 	if defend {
-		isNew = !slices.Equal(d.logged, conflict.MAC)
-		d.defendedAt = conflict.LastSeen
-		d.logged = conflict.MAC
+		isNew = !slices.Equal(record.logged, conflict.MAC)
+		record.defendedAt = conflict.LastSeen
+		record.logged = conflict.MAC
 	}
-	d.Conflict = conflict
-	c[conflict.Addr] = d
+	record.Conflict = conflict
+	c[conflict.Addr] = record
 	return defend, isNew
 }
 
 // recent returns the current conflicts, sorted by address, and forgets the expired ones.
 func (c conflictTable) recent(now time.Time) []Conflict {
-	maps.DeleteFunc(c, func(_ netip.Addr, d conflictEntry) bool { return now.Sub(d.LastSeen) >= conflictLifetime })
+	maps.DeleteFunc(c, func(_ netip.Addr, record conflictEntry) bool { return now.Sub(record.LastSeen) >= conflictLifetime })
 	var list []Conflict
-	for _, d := range c {
-		list = append(list, d.Conflict)
+	for _, record := range c {
+		list = append(list, record.Conflict)
 	}
 	slices.SortFunc(list, func(a, b Conflict) int { return a.Addr.Compare(b.Addr) })
 	return list
@@ -94,7 +94,8 @@ func (a *Announcer) handleConflict(r received) {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	at := slices.IndexFunc(a.schedule.entries[r.ip], func(e *entry) bool { return isInterface(e.target.Interface, r.index) })
+	onInterface := func(e *entry) bool { return isInterface(e.target.Interface, r.index) }
+	at := slices.IndexFunc(a.schedule.entries[r.ip], onInterface)
 	if at < 0 || !a.Permit(r.ip) || a.Shared(r.ip) {
 		return
 	}
@@ -109,6 +110,6 @@ func (a *Announcer) handleConflict(r received) {
 	}
 	if defend {
 		a.sender.beginBurst()
-		a.report(e.target.Interface, a.sender.send(e.target, 0))
+		a.logState(e.target.Interface, a.sender.send(e.target, 0))
 	}
 }

@@ -53,7 +53,10 @@ func openICMPv6(_ int, _ uint16, program []bpf.Instruction) (int, error) {
 	if err != nil {
 		return 0, fmt.Errorf("open a socket: %w", err)
 	}
-	err = errors.Join(vip.SetFilter(socket, program), unix.SetsockoptInt(socket, unix.IPPROTO_IPV6, unix.IPV6_RECVPKTINFO, 1))
+	err = errors.Join(
+		vip.SetFilter(socket, program),
+		unix.SetsockoptInt(socket, unix.IPPROTO_IPV6, unix.IPV6_RECVPKTINFO, 1),
+	)
 	if err != nil {
 		return 0, errors.Join(err, unix.Close(socket))
 	}

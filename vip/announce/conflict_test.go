@@ -14,29 +14,31 @@ import (
 	"vipd/vip/internal/nstest"
 )
 
-var stranger = source{mac: net.HardwareAddr{2, 0, 0, 0, 0, 99}}
+var otherHost = source{mac: net.HardwareAddr{2, 0, 0, 0, 0, 99}}
 
 // Two hosts that both defend an address must not flood the link.
 func TestDefenceIsImmediateAndThenRateLimited(t *testing.T) {
-	c, start := conflictTable{}, time.Unix(1000, 0)
-	claim := func(after time.Duration, by net.HardwareAddr) Conflict {
-		return Conflict{target("10.0.0.1"), by, start.Add(after)}
+	c := conflictTable{}
+	start := time.Unix(1000, 0)
+	claim := func(after time.Duration, mac net.HardwareAddr) Conflict {
+		return Conflict{target("10.0.0.1"), mac, start.Add(after)}
 	}
 	other := net.HardwareAddr{2, 0, 0, 0, 0, 98}
 	for _, step := range []struct {
-		after        time.Duration
-		by           net.HardwareAddr
-		answer, news bool
+		after         time.Duration
+		mac           net.HardwareAddr
+		defend, isNew bool
 	}{
-		{0, stranger.mac, true, true},
-		{time.Millisecond, stranger.mac, false, false},
+		{0, otherHost.mac, true, true},
+		{time.Millisecond, otherHost.mac, false, false},
 		{9 * time.Second, other, false, false},
 		{10 * time.Second, other, true, true},
 		{19 * time.Second, other, false, false},
 		{2 * time.Minute, other, true, true},
 	} {
-		if answer, news := c.add(claim(step.after, step.by)); answer != step.answer || news != step.news {
-			t.Errorf("after %v: answer %v, news %v", step.after, answer, news)
+		defend, isNew := c.add(claim(step.after, step.mac))
+		if defend != step.defend || isNew != step.isNew {
+			t.Errorf("add() after %v = %t, %t; want %t, %t", step.after, defend, isNew, step.defend, step.isNew)
 		}
 	}
 	if got := c.recent(start.Add(2 * time.Minute)); len(got) != 1 || !slices.Equal(got[0].MAC, other) {
@@ -57,7 +59,7 @@ func TestConflictFilter(t *testing.T) {
 		}
 		program := conflictFilter(addrs, false)
 		if len(program) > 2*maxFiltered+3 {
-			t.Fatalf("%d instructions", len(program))
+			t.Fatalf("the filter is too long: %d instructions", len(program))
 		}
 		filter, err := bpf.NewVM(program)
 		if err != nil {
@@ -71,8 +73,10 @@ func TestConflictFilter(t *testing.T) {
 				t.Fatal(err)
 			}
 			claimed := slices.Contains(numbers, n)
-			if claimed && length == 0 || !claimed && length > 0 && len(numbers) <= maxFiltered {
-				t.Fatalf("10.0.%d.%d: accepts %d bytes, with %v", n>>8, byte(n), length, numbers)
+			missed := claimed && length == 0
+			spurious := !claimed && length > 0 && len(numbers) <= maxFiltered
+			if missed || spurious {
+				t.Fatalf("10.0.%d.%d: the filter accepts %d bytes; watched: %v", n>>8, byte(n), length, numbers)
 			}
 		}
 	})
@@ -81,18 +85,20 @@ func TestConflictFilter(t *testing.T) {
 // A host was stopped between calling Permit and sending. When it continues, it announces an address that another host
 // has taken over. The other host detects that and corrects it.
 func TestHolderDefendsItsAddress(t *testing.T) {
-	p, ns := cable(t)
+	p, ns := newTap(t)
 	shared := netip.MustParseAddr("10.0.0.7")
 	a := open(t, Options{repeats: []time.Duration{}, Shared: func(ip netip.Addr) bool { return ip == shared }})
 	run(t, a, ns)
-	four, six := target("10.0.0.1"), target("fd00::1")
+	four := target("10.0.0.1")
+	six := target("fd00::1")
 	nstest.IP(t, "address add fd00::1/64 dev eth0 nodad") // a raw socket receives only what the host itself accepts
 	a.Announce([]Target{four, six, {Addr: shared, Interface: "eth0"}})
-	expectAnnouncements(t, p, announcement{"request", four.Addr}, announcement{"advertisement", six.Addr}, announcement{"request", shared})
+	expectAnnouncements(t, p, announcement{"request", four.Addr}, announcement{"advertisement", six.Addr},
+		announcement{"request", shared})
 
 	claim := func(ip netip.Addr) {
 		t.Helper()
-		frame, err := stranger.frame(ip, 0)
+		frame, err := otherHost.frame(ip, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -101,27 +107,28 @@ func TestHolderDefendsItsAddress(t *testing.T) {
 		}
 	}
 	for _, c := range []struct {
-		of   Target
-		form string
+		target Target
+		form   string
 	}{{four, "request"}, {six, "advertisement"}} {
-		for deadline := time.Now().Add(long); ; { // until Run has opened its sockets
-			if claim(c.of.Addr); time.Now().After(deadline) {
-				t.Fatalf("%s is not defended", c.of.Addr)
+		for deadline := time.Now().Add(waitTimeout); ; { // until Run has opened its sockets
+			claim(c.target.Addr)
+			if time.Now().After(deadline) {
+				t.Fatalf("%s is not defended", c.target.Addr)
 			}
-			if got, ok := p.next(t, short); ok {
-				if got.ip != c.of.Addr || got.form != c.form {
+			if got, ok := p.next(t, quietPeriod); ok {
+				if got.ip != c.target.Addr || got.form != c.form {
 					t.Fatalf("unexpected announcement %v", got)
 				}
 				break
 			}
 		}
-		claim(c.of.Addr)
+		claim(c.target.Addr)
 	}
 	claim(shared)
 	claim(netip.MustParseAddr("10.0.0.2"))
 	expectNothing(t, p)
 	got := a.Conflicts()
-	if len(got) != 2 || got[0].Addr != four.Addr || got[1].Addr != six.Addr || !slices.Equal(got[0].MAC, stranger.mac) {
+	if len(got) != 2 || got[0].Addr != four.Addr || got[1].Addr != six.Addr || !slices.Equal(got[0].MAC, otherHost.mac) {
 		t.Errorf("Conflicts = %v, want one for each unshared address", got)
 	}
 
@@ -135,14 +142,14 @@ func TestHolderDefendsItsAddress(t *testing.T) {
 
 // An address moves away and back before this host has processed the other holder's announcement.
 func TestFormerHolderIsNoConflict(t *testing.T) {
-	cable(t)
+	newTap(t)
 	a := open(t, Options{Shared: func(netip.Addr) bool { return false }})
 	eth0, err := net.InterfaceByName("eth0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	four := target("10.0.0.1")
-	claim := received{ip: four.Addr, mac: stranger.mac, index: eth0.Index, at: time.Now()}
+	claim := received{ip: four.Addr, mac: otherHost.mac, index: eth0.Index, at: time.Now()}
 	a.Announce([]Target{four})
 	a.handleConflict(claim)
 	if got := a.Conflicts(); len(got) != 0 {

@@ -34,7 +34,7 @@ func TestReadingEndsDuringFlood(t *testing.T) {
 // No frame from the link makes a parser panic.
 func FuzzParseFrame(f *testing.F) {
 	for _, ip := range []string{"10.0.0.1", "2001:db8::1"} {
-		frame, err := stranger.frame(netip.MustParseAddr(ip), 0)
+		frame, err := otherHost.frame(netip.MustParseAddr(ip), 0)
 		if err != nil {
 			f.Fatal(err)
 		}

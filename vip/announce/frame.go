@@ -36,11 +36,11 @@ func (s source) frame(ip netip.Addr, round int) ([]byte, error) {
 func (s source) arp(operation arp.Operation, from netip.Addr, target net.HardwareAddr, ip netip.Addr) ([]byte, error) {
 	p, err := arp.NewPacket(operation, s.mac, from, target, ip)
 	if err != nil {
-		return nil, fmt.Errorf("make an ARP packet: %w", err)
+		return nil, fmt.Errorf("build an ARP packet: %w", err)
 	}
 	payload, err := p.MarshalBinary()
 	if err != nil {
-		return nil, fmt.Errorf("make an ARP packet: %w", err)
+		return nil, fmt.Errorf("build an ARP packet: %w", err)
 	}
 	return s.ethernet(ethernet.Broadcast, ethernet.EtherTypeARP, payload)
 }
@@ -64,7 +64,7 @@ func (s source) request(from, ip netip.Addr) ([]byte, error) {
 	}
 	group, err := ndp.SolicitedNodeMulticast(ip)
 	if err != nil {
-		return nil, fmt.Errorf("make a neighbour solicitation: %w", err)
+		return nil, fmt.Errorf("build a neighbour solicitation: %w", err)
 	}
 	m := &ndp.NeighborSolicitation{TargetAddress: ip}
 	if !from.IsUnspecified() {
@@ -86,7 +86,7 @@ func (s source) icmpv6(from, group netip.Addr, m ndp.Message) ([]byte, error) {
 	const icmpv6, hopLimit = 58, 255
 	message, err := ndp.MarshalMessageChecksum(m, from, group)
 	if err != nil {
-		return nil, fmt.Errorf("make a neighbour discovery message: %w", err)
+		return nil, fmt.Errorf("build a neighbour discovery message: %w", err)
 	}
 	packet := binary.BigEndian.AppendUint32(nil, 6<<28) // RFC 8200 section 3
 	packet = binary.BigEndian.AppendUint16(packet, uint16(len(message)))
@@ -100,7 +100,7 @@ func (s source) ethernet(to net.HardwareAddr, kind ethernet.EtherType, payload [
 	f := ethernet.Frame{Destination: to, Source: s.mac, EtherType: kind, Payload: payload}
 	b, err := f.MarshalBinary()
 	if err != nil {
-		return nil, fmt.Errorf("make an Ethernet frame: %w", err)
+		return nil, fmt.Errorf("build an Ethernet frame: %w", err)
 	}
 	return b, nil
 }

@@ -25,7 +25,7 @@ func TestHello(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := b.Receive()
-	for deadline := time.Now().Add(long); len(got) == 0 && time.Now().Before(deadline); {
+	for deadline := time.Now().Add(waitTimeout); len(got) == 0 && time.Now().Before(deadline); {
 		got = b.Receive()
 	}
 	if len(got) != 1 || !bytes.Equal(got[0], []byte("c1\na")) {

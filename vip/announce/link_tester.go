@@ -12,14 +12,14 @@ type LinkTest struct{ packetSocket }
 
 // OpenLinkTest starts to listen on an interface in this process's network namespace.
 func OpenLinkTest(name string) (LinkTest, error) {
-	s, err := listenOn(name, unix.ETH_P_ALL, forwarded)
+	s, err := listenOn(name, unix.ETH_P_ALL, forwardedFilter)
 	return LinkTest{s}, err
 }
 
-// forwarded accepts only frames that prove that the switch port forwards. It rejects what a switch sends itself:
+// forwardedFilter accepts only frames that prove that the switch port forwards. It rejects what a switch sends itself:
 // link-layer control frames (spanning tree, LLDP, LACP) and multicast, such as membership queries. Neighbour
 // advertisements count although they are multicast, because they may be replies to SendProbes.
-var forwarded = []bpf.Instruction{
+var forwardedFilter = []bpf.Instruction{
 	bpf.LoadExtension{Num: bpf.ExtType},
 	bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.PACKET_OUTGOING, SkipTrue: 9}, // drop
 	bpf.LoadExtension{Num: bpf.ExtProto},

@@ -18,7 +18,8 @@ func TestLinkTestWaitsForAForwardingPort(t *testing.T) {
 		nstest.Veth(t, "eth"+host, "port"+host)
 		nstest.IP(t, "link set port"+host+" master br0")
 	}
-	neighbour4, neighbour6 := netip.MustParseAddr("10.0.0.5"), netip.MustParseAddr("fd00::5")
+	neighbour4 := netip.MustParseAddr("10.0.0.5")
+	neighbour6 := netip.MustParseAddr("fd00::5")
 	nstest.IP(t, "address add 10.0.0.5/24 dev eth1")
 	nstest.IP(t, "address add fd00::5/64 dev eth1 nodad")
 

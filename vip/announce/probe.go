@@ -25,15 +25,18 @@ const (
 	maxTieBreaks = 3
 )
 
+// MACs maps IP addresses to the MAC addresses of the hosts that use them.
+type MACs = map[netip.Addr]net.HardwareAddr
+
 // Probe checks whether other hosts on an interface's link use the addresses (RFC 5227 section 2.1, RFC 4862 section
-// 5.4), compressed into half a second. It returns the MAC address of the user of each address that is taken.
+// 5.4), compressed into half a second. It returns the addresses that are taken.
 //
 // A host that probes for the same address at the same time also counts, because both would take it. To break the tie,
-// the host with the lower MAC address probes again and the other one gives up. Probes from the MAC addresses in friends
+// the host with the lower MAC address probes again and the other one gives up. Probes from the MAC addresses in members
 // are ignored: those are cluster members, which the lease keeps from taking the address.
-func Probe(ctx context.Context, name string, ips []netip.Addr, friends []net.HardwareAddr) (map[netip.Addr]net.HardwareAddr, error) {
-	used := map[netip.Addr]net.HardwareAddr{}
-	s, err := listenOn(name, unix.ETH_P_ALL, resolution)
+func Probe(ctx context.Context, name string, ips []netip.Addr, members []net.HardwareAddr) (MACs, error) {
+	used := MACs{}
+	s, err := listenOn(name, unix.ETH_P_ALL, resolutionFilter)
 	if errors.Is(err, errNoNeighbours) {
 		return used, nil
 	}
@@ -47,14 +50,14 @@ func Probe(ctx context.Context, name string, ips []netip.Addr, friends []net.Har
 			return nil, fmt.Errorf("probe for address conflicts on %s: %w", name, err)
 		}
 	}
-	for turn := 1; ; turn++ {
-		rivals, err := s.probe(ctx, ips, friends, used)
+	for attempt := 1; ; attempt++ {
+		contenders, err := s.probe(ctx, ips, members, used)
 		ips = nil // the next attempt probes only for the contested addresses
-		for ip, by := range rivals {
+		for ip, mac := range contenders {
 			switch {
 			case used[ip] != nil:
-			case turn == maxTieBreaks, bytes.Compare(by, s.source.mac) < 0:
-				used[ip] = by
+			case attempt == maxTieBreaks, bytes.Compare(mac, s.source.mac) < 0:
+				used[ip] = mac
 			default:
 				ips = append(ips, ip)
 			}
@@ -67,33 +70,33 @@ func Probe(ctx context.Context, name string, ips []netip.Addr, friends []net.Har
 
 // probe probes for half a second. It adds the hosts that use the addresses to used, and returns the hosts outside the
 // cluster that are probing for them too.
-func (s packetSocket) probe(ctx context.Context, ips []netip.Addr, friends []net.HardwareAddr, used map[netip.Addr]net.HardwareAddr) (rivals map[netip.Addr]net.HardwareAddr, err error) {
-	rivals = map[netip.Addr]net.HardwareAddr{}
+func (s packetSocket) probe(ctx context.Context, ips []netip.Addr, members []net.HardwareAddr, used MACs) (MACs, error) {
+	contenders := MACs{}
 	next := time.NewTicker(readInterval)
 	defer next.Stop()
-	parts := slices.Collect(slices.Chunk(ips, max(probeBatch, len(ips)/readsPerRound+1)))
+	batches := slices.Collect(slices.Chunk(ips, max(probeBatch, len(ips)/readsPerRound+1)))
 	for i := range probeRounds * readsPerRound {
-		if part := i % readsPerRound; part < len(parts) {
-			if err := s.SendProbes(parts[part]); err != nil {
-				return rivals, err
+		if batch := i % readsPerRound; batch < len(batches) {
+			if err := s.SendProbes(batches[batch]); err != nil {
+				return contenders, err
 			}
 		}
 		select {
 		case <-next.C:
 		case <-ctx.Done():
-			return rivals, ctx.Err()
+			return contenders, ctx.Err()
 		}
 		for frame := range s.queued() {
-			switch ip, by, isProbe := parseAddressUse(frame); {
-			case !slices.Contains(ips, ip) || slices.Equal(by, s.source.mac):
+			switch ip, mac, isProbe := parseAddressUse(frame); {
+			case !slices.Contains(ips, ip) || slices.Equal(mac, s.source.mac):
 			case !isProbe:
-				used[ip] = by
-			case !slices.ContainsFunc(friends, func(friend net.HardwareAddr) bool { return slices.Equal(friend, by) }):
-				rivals[ip] = by
+				used[ip] = mac
+			case !slices.ContainsFunc(members, func(member net.HardwareAddr) bool { return slices.Equal(member, mac) }):
+				contenders[ip] = mac
 			}
 		}
 	}
-	return rivals, nil
+	return contenders, nil
 }
 
 // Offsets in an Ethernet frame, and types of messages (RFC 4861 sections 4.3 and 4.4).
@@ -103,8 +106,8 @@ const (
 	neighbourAdvertisement = 136
 )
 
-// resolution accepts the ARP packets, neighbour solicitations and advertisements of other hosts.
-var resolution = []bpf.Instruction{
+// resolutionFilter accepts the ARP packets, neighbour solicitations and advertisements of other hosts.
+var resolutionFilter = []bpf.Instruction{
 	bpf.LoadExtension{Num: bpf.ExtType},
 	bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.PACKET_OUTGOING, SkipTrue: 9}, // drop
 	bpf.LoadExtension{Num: bpf.ExtProto},
@@ -121,13 +124,13 @@ var resolution = []bpf.Instruction{
 
 // parseAddressUse returns the address that the sender of a frame uses or is probing for, and the sender's MAC address.
 // The address is invalid if the frame shows neither.
-func parseAddressUse(b []byte) (ip netip.Addr, by net.HardwareAddr, isProbe bool) {
+func parseAddressUse(b []byte) (ip netip.Addr, mac net.HardwareAddr, isProbe bool) {
 	if len(b) >= 14 && [2]byte(b[12:14]) == [2]byte{0x08, 0x06} { // ARP
-		ip, by := parseARP(b)
+		ip, mac := parseARP(b)
 		if ip.IsUnspecified() { // a probe
-			return netip.AddrFrom4([4]byte(b[38:42])), by, true
+			return netip.AddrFrom4([4]byte(b[38:42])), mac, true
 		}
-		return ip, by, false
+		return ip, mac, false
 	}
 	if len(b) < icmpv6At+24 {
 		return netip.Addr{}, nil, false

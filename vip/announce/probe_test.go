@@ -13,8 +13,10 @@ import (
 func TestProbe(t *testing.T) {
 	ns := nstest.Enter(t)
 	nstest.Veth(t, "eth0", "eth1") // this host is at both ends, and replies on eth1
-	used4, used6 := netip.MustParseAddr("10.0.0.5"), netip.MustParseAddr("fd00::5")
-	free4, free6 := netip.MustParseAddr("10.0.0.6"), netip.MustParseAddr("fd00::6")
+	used4 := netip.MustParseAddr("10.0.0.5")
+	used6 := netip.MustParseAddr("fd00::5")
+	free4 := netip.MustParseAddr("10.0.0.6")
+	free6 := netip.MustParseAddr("fd00::6")
 	nstest.IP(t, "address add 10.0.0.5/24 dev eth1")
 	nstest.IP(t, "address add fd00::5/64 dev eth1 nodad")
 	used, err := Probe(t.Context(), "eth0", []netip.Addr{used4, free4, used6, free6}, nil)
@@ -22,43 +24,44 @@ func TestProbe(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(used) != 2 || used[used4] == nil || used[used6] == nil {
-		t.Errorf("in use: %v", used)
+		t.Errorf("Probe() = %v, want %v and %v", used, used4, used6)
 	}
 	if used, err := Probe(t.Context(), "lo", []netip.Addr{free4}, nil); err != nil || len(used) > 0 {
-		t.Errorf("on lo: %v, %v", used, err)
+		t.Errorf("Probe(lo) = %v, %v; want nothing", used, err)
 	}
-	bothAsk := func(friends []net.HardwareAddr) (a, b int) {
-		both := make(chan int)
+	probeFromBoth := func(members []net.HardwareAddr) (a, b int) {
+		counts := make(chan int)
 		for _, name := range []string{"eth0", "eth1"} {
 			go func() {
 				if err := nstest.Join(ns); err != nil {
 					t.Error(err)
 				}
-				used, err := Probe(t.Context(), name, []netip.Addr{free4, free6}, friends)
+				used, err := Probe(t.Context(), name, []netip.Addr{free4, free6}, members)
 				if err != nil {
 					t.Error(err)
 				}
-				both <- len(used)
+				counts <- len(used)
 			}()
 		}
-		return <-both, <-both
+		return <-counts, <-counts
 	}
-	a, b := bothAsk(nil)
-	for late := time.Now().Add(long); a+b == 0 && time.Now().Before(late); { // one was done before the other began
-		a, b = bothAsk(nil)
+	a, b := probeFromBoth(nil)
+	// Retry if one host finished before the other began.
+	for deadline := time.Now().Add(waitTimeout); a+b == 0 && time.Now().Before(deadline); {
+		a, b = probeFromBoth(nil)
 	}
 	if a+b != 2 || a == 1 {
 		t.Errorf("two hosts probe for two addresses and find %d and %d in use; want one host to get both", a, b)
 	}
-	var friends []net.HardwareAddr
+	var members []net.HardwareAddr
 	for _, name := range []string{"eth0", "eth1"} {
 		link, err := net.InterfaceByName(name)
 		if err != nil {
 			t.Fatal(err)
 		}
-		friends = append(friends, link.HardwareAddr)
+		members = append(members, link.HardwareAddr)
 	}
-	if a, b := bothAsk(friends); a+b != 0 {
+	if a, b := probeFromBoth(members); a+b != 0 {
 		t.Errorf("two members probe for two free addresses and find %d and %d in use", a, b)
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/netip"
 	"os"
 	"slices"
@@ -20,15 +19,17 @@ import (
 //
 // No request is sent from an address in virtual: a request updates the neighbours' caches with its sender, which only
 // the holder of a virtual IP may do.
-func Resolve(ctx context.Context, name string, ips []netip.Addr, virtual map[netip.Addr]bool, wait time.Duration) (map[netip.Addr]net.HardwareAddr, error) {
+func Resolve(
+	ctx context.Context, name string, ips []netip.Addr, virtual map[netip.Addr]bool, wait time.Duration,
+) (MACs, error) {
 	own, err := nonVirtualAddresses(name, virtual)
 	if err != nil {
 		return nil, err
 	}
 	if slices.ContainsFunc(ips, func(ip netip.Addr) bool { return len(sendersOf(own, ip)) == 0 }) {
-		return nil, fmt.Errorf("%s has no link-local address to ask from", name)
+		return nil, fmt.Errorf("%s has no link-local address to send from", name)
 	}
-	s, err := listenOn(name, unix.ETH_P_ALL, resolution)
+	s, err := listenOn(name, unix.ETH_P_ALL, resolutionFilter)
 	if err != nil {
 		return nil, err
 	}
@@ -49,10 +50,10 @@ func Resolve(ctx context.Context, name string, ips []netip.Addr, virtual map[net
 		return nil, fmt.Errorf("set the deadline for replies: %w", err)
 	}
 	defer context.AfterFunc(ctx, func() { _ = socket.SetReadDeadline(time.Now()) })()
-	found := map[netip.Addr]net.HardwareAddr{}
+	found := MACs{}
 	record := func(frame []byte) {
-		if ip, by, isProbe := parseAddressUse(frame); slices.Contains(ips, ip) && !isProbe {
-			found[ip] = by
+		if ip, mac, isProbe := parseAddressUse(frame); slices.Contains(ips, ip) && !isProbe {
+			found[ip] = mac
 		}
 	}
 	buffer := make([]byte, 256)

@@ -31,13 +31,13 @@ const (
 
 // A schedule decides when to send each gratuitous ARP or neighbour advertisement. It reads no clock and sends nothing.
 type schedule struct {
-	rounds  []time.Duration         // delays since Announce, ascending; the first is 0
-	entries map[netip.Addr][]*entry // several if a link-local address is on several links
-	queue   []*entry                // by due time
-	order   uint64
-	groups  int       // see Announcer.SetGroups
-	last    time.Time // when the last refresh is due
-	atLast  int       // how many are due then
+	rounds    []time.Duration         // delays since Announce, ascending; the first is 0
+	entries   map[netip.Addr][]*entry // several if a link-local address is on several links
+	queue     []*entry                // by due time
+	order     uint64
+	groups    int       // see Announcer.SetGroups
+	last      time.Time // when the last refresh is due
+	lastBatch int       // how many are due then
 }
 
 // entry is the state of one address.
@@ -79,9 +79,9 @@ func (s *schedule) add(now time.Time, targets []Target) []*entry {
 func (s *schedule) stop(addr netip.Addr) { s.remove(addr, func(*entry) bool { return true }) }
 
 // remove removes some entries of an address.
-func (s *schedule) remove(addr netip.Addr, which func(*entry) bool) {
+func (s *schedule) remove(addr netip.Addr, match func(*entry) bool) {
 	rest := slices.DeleteFunc(slices.Clone(s.entries[addr]), func(e *entry) bool {
-		if which(e) {
+		if match(e) {
 			s.dequeue(e)
 			return true
 		}
@@ -127,11 +127,11 @@ func (s *schedule) done(e *entry, now time.Time) {
 	interval := max(refreshInterval, time.Duration(s.groups/refreshBatch)*refreshSpacing)
 	// last may be far ahead, from when there were more addresses.
 	ahead := min(s.last.Sub(now), interval+time.Duration(len(s.entries)/refreshBatch)*refreshSpacing)
-	if ahead <= interval-refreshSpacing || s.atLast == refreshBatch {
+	if ahead <= interval-refreshSpacing || s.lastBatch == refreshBatch {
 		s.last = now.Add(max(interval, ahead+refreshSpacing))
-		s.atLast = 0
+		s.lastBatch = 0
 	}
-	s.atLast++
+	s.lastBatch++
 	s.enqueue(e, s.last)
 }
 

@@ -41,7 +41,7 @@ func TestRoundsComeWhenDueAndInOrder(t *testing.T) {
 	expectDue(t, s, 100*time.Millisecond, "10.0.0.9/1", "fd00::1/1", "10.0.0.1/1")
 	expectDue(t, s, time.Second-1)
 	if e, wait := s.next(noon); e != nil || wait != time.Second {
-		t.Errorf("the next is due in %v", wait)
+		t.Errorf("next() waits %v, want 1s", wait)
 	}
 	expectDue(t, s, time.Second, "10.0.0.9/2", "fd00::1/2", "10.0.0.1/2")
 }
@@ -50,7 +50,7 @@ func TestRoundsComeWhenDueAndInOrder(t *testing.T) {
 func TestRefresh(t *testing.T) {
 	for _, tt := range []struct {
 		addresses, groups int
-		each              time.Duration
+		interval          time.Duration
 	}{{1, 1, 5 * time.Second}, {20, 50, 5 * time.Second}, {500, 1, 50 * time.Second}, {10, 1000, 100 * time.Second}} {
 		t.Run(fmt.Sprint(tt.addresses), func(t *testing.T) {
 			s := newSchedule(nil)
@@ -62,21 +62,21 @@ func TestRefresh(t *testing.T) {
 			s.add(noon, targets)
 			drain(s, 0)
 			last := map[string]time.Duration{}
-			for at := time.Duration(0); at < 4*tt.each; at += refreshSpacing {
+			for at := time.Duration(0); at < 4*tt.interval; at += refreshSpacing {
 				list := drain(s, at)
 				if len(list) > refreshBatch {
-					t.Fatalf("%d at %v", len(list), at)
+					t.Fatalf("%d refreshes at %v, want at most %d", len(list), at, refreshBatch)
 				}
 				for _, text := range list {
 					ip, _, _ := strings.Cut(text, "/")
-					if each := at - last[ip]; last[ip] != 0 && each != tt.each {
-						t.Fatalf("%s is announced again after %v, want %v", ip, each, tt.each)
+					if interval := at - last[ip]; last[ip] != 0 && interval != tt.interval {
+						t.Fatalf("%s is announced again after %v, want %v", ip, interval, tt.interval)
 					}
 					last[ip] = at
 				}
 			}
 			if len(last) != tt.addresses {
-				t.Errorf("%d addresses were announced", len(last))
+				t.Errorf("%d addresses were refreshed, want %d", len(last), tt.addresses)
 			}
 		})
 	}
@@ -99,13 +99,13 @@ func TestAddingAgainRestartsTheRepeats(t *testing.T) {
 	expectDue(t, s, 1500*time.Millisecond, "10.0.0.1/1")
 }
 
-func TestBusyRoundIsRetriedAndGivenUp(t *testing.T) {
+func TestRetriesAreLimited(t *testing.T) {
 	s := newSchedule([]time.Duration{time.Hour})
 	e := s.add(noon, []Target{target("10.0.0.1")})[0]
 	now := noon
 	for range maxRetries {
 		if !s.retry(e, now) {
-			t.Fatalf("given up after %v", now.Sub(noon))
+			t.Fatalf("retry() = false after %v", now.Sub(noon))
 		}
 		if early, _ := s.next(now.Add(retryAfter - 1)); early != nil {
 			t.Fatal("retried too early")
@@ -116,7 +116,7 @@ func TestBusyRoundIsRetriedAndGivenUp(t *testing.T) {
 		}
 	}
 	if s.retry(e, now) {
-		t.Error("never given up")
+		t.Error("retry() = true after maxRetries")
 	}
 	expectDue(t, s, time.Hour-1)
 	expectDue(t, s, time.Hour, "10.0.0.1/1")
@@ -126,15 +126,15 @@ func TestBusyRoundIsRetriedAndGivenUp(t *testing.T) {
 func TestScheduleMatchesModel(t *testing.T) {
 	repeats := []time.Duration{3, 7}
 	rapid.Check(t, func(t *rapid.T) {
-		type coming struct {
+		type pending struct {
 			ip    netip.Addr
 			round int
 			due   time.Duration
 		}
 		s := newSchedule(repeats)
-		var list []coming
+		var list []pending
 		forget := func(ip netip.Addr) {
-			var rest []coming
+			var rest []pending
 			for _, c := range list {
 				if c.ip != ip {
 					rest = append(rest, c)
@@ -150,15 +150,16 @@ func TestScheduleMatchesModel(t *testing.T) {
 				forget(ip)
 				s.add(noon.Add(clock), []Target{{Addr: ip}})
 				for round, after := range append([]time.Duration{0}, repeats...) {
-					list = append(list, coming{ip, round, clock + after})
+					list = append(list, pending{ip, round, clock + after})
 				}
 			case 1:
 				forget(ip)
 				s.stop(ip)
 			case 2:
 				clock += time.Duration(rapid.IntRange(0, 5).Draw(t, "later"))
-				want, got := map[string]int{}, map[string]int{}
-				var rest []coming
+				want := map[string]int{}
+				got := map[string]int{}
+				var rest []pending
 				for _, c := range list {
 					if c.due <= clock {
 						want[fmt.Sprintf("%s/%d", c.ip, c.round)]++
@@ -181,13 +182,15 @@ func TestScheduleMatchesModel(t *testing.T) {
 // A link-local address is announced on every link that has it. Any other address is announced only on its latest link.
 func TestSeveralLinks(t *testing.T) {
 	for address, want := range map[string]int{"fe80::1": 2, "fd00::1": 1} {
-		ip, s := netip.MustParseAddr(address), newSchedule(nil)
+		ip := netip.MustParseAddr(address)
+		s := newSchedule(nil)
 		s.add(time.Time{}, []Target{{ip, "eth0"}, {ip, "eth1"}})
 		s.add(time.Time{}, []Target{{ip, "eth1"}})
 		if len(s.queue) != want {
 			t.Errorf("%s is announced %d times, want %d", address, len(s.queue), want)
 		}
-		if s.stop(ip); len(s.queue)+len(s.entries) > 0 {
+		s.stop(ip)
+		if len(s.queue)+len(s.entries) > 0 {
 			t.Errorf("%s is still announced", address)
 		}
 	}

@@ -32,21 +32,21 @@ type link struct {
 
 func newSender() *sender { return &sender{links: map[string]*link{}} }
 
-func (w *sender) close() {
-	for name := range w.links {
-		w.drop(name)
+func (s *sender) close() {
+	for name := range s.links {
+		s.drop(name)
 	}
 }
 
 // beginBurst starts a burst. Each interface's state is read again once per burst.
-func (w *sender) beginBurst() { w.burst++ }
+func (s *sender) beginBurst() { s.burst++ }
 
-// Once announces addresses of an interface once, without a repeat.
+// Once announces addresses on an interface once, without repeats.
 func Once(name string, ips []netip.Addr) error {
-	w := newSender()
-	defer w.close()
+	s := newSender()
+	defer s.close()
 	for _, ip := range ips {
-		if err := w.send(Target{Addr: ip, Interface: name}, 0); err != nil {
+		if err := s.send(Target{Addr: ip, Interface: name}, 0); err != nil {
 			return fmt.Errorf("announce %s on %s: %w", ip, name, err)
 		}
 	}
@@ -54,8 +54,8 @@ func Once(name string, ips []netip.Addr) error {
 }
 
 // send sends announcement number round of a target. It never waits.
-func (w *sender) send(t Target, round int) error {
-	l, err := w.link(t.Interface)
+func (s *sender) send(t Target, round int) error {
+	l, err := s.link(t.Interface)
 	if err != nil {
 		return err
 	}
@@ -73,14 +73,14 @@ func (w *sender) send(t Target, round int) error {
 }
 
 // link returns the state of an interface in this burst.
-func (w *sender) link(name string) (*link, error) {
-	l, ok := w.links[name]
-	if ok && l.burst == w.burst {
+func (s *sender) link(name string) (*link, error) {
+	l, ok := s.links[name]
+	if ok && l.burst == s.burst {
 		return l, nil
 	}
 	index, source, err := describe(name)
 	if err != nil || ok && l.index != index { // a new interface with the same name
-		w.drop(name)
+		s.drop(name)
 		ok = false
 	}
 	if err != nil {
@@ -92,10 +92,10 @@ func (w *sender) link(name string) (*link, error) {
 			return nil, err
 		}
 		l = &link{packetSocket: packetSocket{fd: fd, index: index}}
-		w.links[name] = l
+		s.links[name] = l
 	}
 	l.source = source
-	l.burst = w.burst
+	l.burst = s.burst
 	return l, nil
 }
 
@@ -105,9 +105,9 @@ func forwards(name string) bool {
 	return err == nil && strings.TrimSpace(string(forwarding)) != "0"
 }
 
-func (w *sender) drop(name string) {
-	if l, ok := w.links[name]; ok {
+func (s *sender) drop(name string) {
+	if l, ok := s.links[name]; ok {
 		_ = l.Close()
-		delete(w.links, name)
+		delete(s.links, name)
 	}
 }

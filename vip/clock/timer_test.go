@@ -12,9 +12,10 @@ func TestTimer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	fired, ended := make(chan int64), make(chan struct{})
+	fired := make(chan int64)
+	done := make(chan struct{})
 	go func() {
-		defer close(ended)
+		defer close(done)
 		timer.Wait(func() { fired <- Now() })
 	}()
 	set := func(at int64) {
@@ -23,39 +24,39 @@ func TestTimer(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	fires := func(name string, notBefore int64) {
+	wantFired := func(name string, notBefore int64) {
 		t.Helper()
 		select {
 		case at := <-fired:
 			if at < notBefore {
-				t.Fatalf("%s: %v early", name, time.Duration(notBefore-at))
+				t.Fatalf("%s: fired %v early", name, time.Duration(notBefore-at))
 			}
 		case <-time.After(10 * time.Second):
-			t.Fatalf("%s: does not fire", name)
+			t.Fatalf("%s: did not fire", name)
 		}
 	}
 	at := Now() + int64(3*time.Millisecond)
 	set(at)
-	fires("soon", at)
+	wantFired("soon", at)
 	set(Now() - int64(time.Hour))
-	fires("in the past", 0)
+	wantFired("in the past", 0)
 	set(0)
-	fires("at the beginning of time", 0)
+	wantFired("at time zero", 0)
 	set(Now() + int64(time.Hour))
 	at = Now() + int64(time.Millisecond)
 	set(at)
-	fires("set anew", at)
+	wantFired("reset", at)
 
 	set(Now() + int64(time.Hour))
 	if err := timer.Close(); err != nil {
 		t.Fatal(err)
 	}
 	select {
-	case <-ended:
+	case <-done:
 	case <-time.After(10 * time.Second):
-		t.Fatal("Wait does not end")
+		t.Fatal("Wait did not return after Close")
 	}
 	if err := timer.Set(1); !errors.Is(err, os.ErrClosed) {
-		t.Fatalf("set when it is closed: %v", err)
+		t.Fatalf("Set() after Close = %v, want os.ErrClosed", err)
 	}
 }

@@ -14,7 +14,7 @@ import (
 func leaveForAdoption(tb testing.TB, l *lab, end int64, extensions int) error {
 	tb.Helper()
 	f := l.create(tb, Options{})
-	check(tb, f.Open(after(patience)))
+	check(tb, f.Open(after(waitTimeout)))
 	check(tb, f.Hold(vips))
 	check(tb, f.Block(vips2))
 	for range extensions {
@@ -39,13 +39,13 @@ func TestAdoptedFenceStaysOpen(t *testing.T) {
 	for _, extensions := range []int{1, 2} { // each of the two timers is the limiter once
 		l := newLab(t)
 		p := l.prober(t)
-		check(t, leaveForAdoption(t, l, after(patience), extensions))
+		check(t, leaveForAdoption(t, l, after(waitTimeout), extensions))
 		wantReplies(t, p, "detached", all(vips...), append(vips, vips2...)...)
 		before := droppedBy(t)
 		f, err := l.adopt(t)
 		check(t, err)
 		wantReplies(t, p, "adopted", all(vips...), vips...)
-		check(t, f.Extend(after(patience)))
+		check(t, f.Extend(after(waitTimeout)))
 		check(t, f.Verify())
 		wantReplies(t, p, "extended", all(vips...), vips...)
 		if dropped := droppedBy(t); dropped != before {
@@ -73,9 +73,10 @@ func droppedBy(tb testing.TB) uint64 {
 func TestAdoptDropsNothing(t *testing.T) {
 	l := newLab(t)
 	f := l.create(t, Options{})
-	check(t, f.Open(after(patience)))
+	check(t, f.Open(after(waitTimeout)))
 	check(t, f.Hold(vips))
-	stop, sent := make(chan struct{}), make(chan error)
+	stop := make(chan struct{})
+	sent := make(chan error)
 	go func() {
 		for {
 			select {
@@ -95,7 +96,7 @@ func TestAdoptDropsNothing(t *testing.T) {
 		next, err := l.adopt(t)
 		check(t, err)
 		f = next
-		check(t, f.Extend(after(patience)))
+		check(t, f.Extend(after(waitTimeout)))
 	}
 	close(stop)
 	if err := <-sent; err != nil {
@@ -117,7 +118,7 @@ func TestAdoptionKeepsTheDeadline(t *testing.T) {
 		return err
 	})
 	eventually(t, "the fence shuts by itself", func() bool { return len(p.replies(vips...)) == 0 })
-	if err := f.Extend(after(patience)); !errors.Is(err, ErrShut) {
+	if err := f.Extend(after(waitTimeout)); !errors.Is(err, ErrShut) {
 		t.Errorf("Extend after the end: %v, want ErrShut", err)
 	}
 	wantReplies(t, p, "after the end", nil, vips...)
@@ -125,8 +126,8 @@ func TestAdoptionKeepsTheDeadline(t *testing.T) {
 
 func TestAdoptionIsRefused(t *testing.T) {
 	for name, tt := range map[string]struct {
-		spoil func(*testing.T, *lab)
-		want  error
+		tamper func(*testing.T, *lab)
+		want   error
 	}{
 		"shut": {func(t *testing.T, l *lab) {
 			f, err := l.adopt(t)
@@ -155,8 +156,8 @@ func TestAdoptionIsRefused(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := newLab(t)
-			check(t, leaveForAdoption(t, l, after(patience), 1))
-			tt.spoil(t, l)
+			check(t, leaveForAdoption(t, l, after(waitTimeout), 1))
+			tt.tamper(t, l)
 			if _, err := l.adopt(t); !errors.Is(err, tt.want) {
 				t.Fatalf("adopt: %v, want %v", err, tt.want)
 			}
@@ -170,7 +171,7 @@ func TestAdoptionIsRefused(t *testing.T) {
 
 func TestAdoptReadsTheAddresses(t *testing.T) {
 	l := newLab(t)
-	check(t, leaveForAdoption(t, l, after(patience), 1))
+	check(t, leaveForAdoption(t, l, after(waitTimeout), 1))
 	f, err := l.adopt(t)
 	check(t, err)
 	if diff := cmp.Diff([]string{"[192.0.2.10 192.0.2.11 2001:db8::10 2001:db8::11]", "[192.0.2.10 2001:db8::10]"},

@@ -40,7 +40,7 @@ func BenchmarkLateness(b *testing.B) {
 func benchmarkLateness(b *testing.B) {
 	l := newLab(b)
 	f := l.create(b, Options{})
-	g := newGun(b, l)
+	s := newSender(b, l)
 	late := make([]time.Duration, 0, b.N)
 	blind := 0
 	for i := range b.N {
@@ -52,7 +52,7 @@ func benchmarkLateness(b *testing.B) {
 		}
 		check(b, err)
 		check(b, f.Hold([]netip.Addr{vipV4}))
-		last, gap := g.fire(b)
+		last, gap := s.run(b)
 		if last == 0 {
 			check(b, f.Block([]netip.Addr{vipV4}))
 			continue // delayed until the fence had shut again
@@ -80,23 +80,23 @@ func report(b *testing.B, d []time.Duration) {
 	b.ReportMetric(at(1), "µs-late-worst")
 }
 
-// A gun sends packets from the first virtual IP. The result of each send shows whether the fence let the packet pass.
-type gun struct {
+// A sender sends packets from the first virtual IP. The result of each send shows whether the fence let the packet pass.
+type sender struct {
 	fd int
 	to *unix.SockaddrInet4
 }
 
-func newGun(b *testing.B, l *lab) *gun {
-	g := &gun{to: &unix.SockaddrInet4{Port: 9, Addr: peerV4.As4()}}
+func newSender(b *testing.B, l *lab) *sender {
+	s := &sender{to: &unix.SockaddrInet4{Port: 9, Addr: peerV4.As4()}}
 	in(b, l.host, func() (err error) {
-		if g.fd, err = unix.Socket(unix.AF_INET, unix.SOCK_DGRAM, 0); err != nil {
+		if s.fd, err = unix.Socket(unix.AF_INET, unix.SOCK_DGRAM, 0); err != nil {
 			return err
 		}
-		return unix.Bind(g.fd, &unix.SockaddrInet4{Addr: vipV4.As4()})
+		return unix.Bind(s.fd, &unix.SockaddrInet4{Addr: vipV4.As4()})
 	})
-	b.Cleanup(func() { unix.Close(g.fd) })
+	b.Cleanup(func() { unix.Close(s.fd) })
 	realtime(b)
-	return g
+	return s
 }
 
 // realtime keeps the load from distorting the measurement by giving the probe real-time priority. It also raises
@@ -117,13 +117,13 @@ func realtime(b testing.TB) {
 	})
 }
 
-// fire sends until packets are dropped. It returns when the last one passed, and how much later the first was dropped.
+// run sends until packets are dropped. It returns when the last one passed, and how much later the first was dropped.
 // It then continues for 40 ms, to check that the fence stays shut.
-func (g *gun) fire(b *testing.B) (last int64, gap time.Duration) {
+func (s *sender) run(b *testing.B) (last int64, gap time.Duration) {
 	pause := unix.NsecToTimespec(int64(probeEvery))
 	var dropped int64
 	for quiet := 0; quiet < int(40*time.Millisecond/probeEvery); quiet++ {
-		err := unix.Sendto(g.fd, []byte("x"), 0, g.to)
+		err := unix.Sendto(s.fd, []byte("x"), 0, s.to)
 		now := clock.Now()
 		switch {
 		case err == nil && dropped != 0:
@@ -162,10 +162,10 @@ func load(b *testing.B, n int) {
 
 func BenchmarkExtend(b *testing.B) {
 	f := newLab(b).create(b, Options{})
-	check(b, f.Open(after(patience)))
+	check(b, f.Open(after(waitTimeout)))
 	check(b, f.Hold(vips))
 	for b.Loop() {
-		check(b, f.Extend(after(patience)))
+		check(b, f.Extend(after(waitTimeout)))
 	}
 }
 

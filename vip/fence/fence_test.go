@@ -29,7 +29,7 @@ func TestOnlyHeldAddressesPassAnOpenFence(t *testing.T) {
 	wantReplies(t, p, "one pair guarded from the start", all(vips2...), both...)
 	check(t, f.Guard(both, nil))
 	wantReplies(t, p, "both guarded", nil, both...)
-	check(t, f.Open(after(patience)))
+	check(t, f.Open(after(waitTimeout)))
 	wantReplies(t, p, "open, and nothing held", nil, both...)
 	check(t, f.Hold(vips))
 	wantReplies(t, p, "one pair held", all(vips...), both...)
@@ -37,14 +37,14 @@ func TestOnlyHeldAddressesPassAnOpenFence(t *testing.T) {
 	wantReplies(t, p, "shut", nil, both...)
 
 	check(t, f.Block(both))
-	check(t, f.Open(after(patience)))
+	check(t, f.Open(after(waitTimeout)))
 	check(t, f.Hold(both))
 	wantReplies(t, p, "held again", all(both...), both...)
 	check(t, f.Block(vips))
 	wantReplies(t, p, "one pair blocked", all(vips2...), both...)
 	check(t, f.Block(vips))
-	check(t, f.Extend(after(patience)))
-	check(t, f.Extend(after(patience)))
+	check(t, f.Extend(after(waitTimeout)))
+	check(t, f.Extend(after(waitTimeout)))
 	wantReplies(t, p, "extended twice", all(vips2...), both...)
 	check(t, f.Guard(nil, nil))
 	wantReplies(t, p, "one pair not guarded any more, the other still held", all(both...), both...)
@@ -60,8 +60,8 @@ func TestFenceShutsByItself(t *testing.T) {
 	l := newLab(t)
 	p := l.prober(t)
 	f := l.create(t, Options{})
-	check(t, f.Open(after(patience)))
-	check(t, f.Extend(after(patience)))
+	check(t, f.Open(after(waitTimeout)))
+	check(t, f.Extend(after(waitTimeout)))
 	var middle, end int64 // the deadline of the earlier lease must not matter
 	inTime(t, 400*time.Millisecond, func(e int64) error {
 		end = e
@@ -80,16 +80,16 @@ func TestFenceShutsByItself(t *testing.T) {
 	if early := time.Duration(middle - clock.Now()); early > 0 {
 		t.Errorf("shut %v before half of the lease was over", early)
 	}
-	if err := f.Extend(after(patience)); !errors.Is(err, ErrShut) {
+	if err := f.Extend(after(waitTimeout)); !errors.Is(err, ErrShut) {
 		t.Errorf("Extend after the lease expired: %v, want ErrShut", err)
 	}
 	wantReplies(t, p, "after the refused extension", nil, vips...)
-	if err := f.Open(after(patience)); !errors.Is(err, ErrHeld) {
+	if err := f.Open(after(waitTimeout)); !errors.Is(err, ErrHeld) {
 		t.Errorf("Open while addresses are held: %v, want ErrHeld", err)
 	}
 	wantReplies(t, p, "after the refused Open", nil, vips...)
 	check(t, f.Block(vips))
-	check(t, f.Open(after(patience)))
+	check(t, f.Open(after(waitTimeout)))
 	check(t, f.Hold(vips))
 	wantReplies(t, p, "opened again", all(vips...), vips...)
 }

@@ -27,12 +27,12 @@ func TestSavedRulesetLoads(t *testing.T) {
 	p := l.prober(t)
 	f := l.create(t, Options{Guard: vips2})
 	check(t, f.Guard(vips2, vips2))
-	check(t, f.Open(after(patience/2)))
+	check(t, f.Open(after(waitTimeout/2)))
 	check(t, f.Hold(vips))
-	check(t, f.Extend(after(patience))) // longer than the first timeout
+	check(t, f.Extend(after(waitTimeout))) // longer than the first timeout
 	routing := NewRouting(slog.New(slog.DiscardHandler))
-	check(t, routing.Pass(patience/2, patience/2))
-	check(t, routing.Pass(patience, patience))
+	check(t, routing.Pass(waitTimeout/2, waitTimeout/2))
+	check(t, routing.Pass(waitTimeout, waitTimeout))
 	defer routing.renewer.close()
 	saved := nft(t, l.host, "list ruleset")
 	nft(t, l.host, "flush ruleset")
@@ -48,7 +48,7 @@ func TestSavedRulesetLoads(t *testing.T) {
 }
 
 // Guarding does not depend on the interface of an address, nor on the program that added it.
-func TestGuardedWhereverItIs(t *testing.T) {
+func TestGuardIsIndependentOfInterface(t *testing.T) {
 	addr := netip.MustParseAddr("192.0.2.30")
 	for name, put := range map[string]string{
 		"on loopback":          "address add 192.0.2.30/32 dev lo",
@@ -82,7 +82,7 @@ func TestSharedAddress(t *testing.T) {
 	f := l.create(t, Options{Guard: vips})
 	check(t, f.Guard(vips, vips))
 	wantReplies(t, p, "not held", []string{"echo 192.0.2.10", "echo 2001:db8::10"}, vips...)
-	check(t, f.Open(after(patience)))
+	check(t, f.Open(after(waitTimeout)))
 	check(t, f.Hold(vips))
 	wantReplies(t, p, "held", all(vips...), vips...)
 	check(t, f.Block(vips))
@@ -92,34 +92,34 @@ func TestSharedAddress(t *testing.T) {
 
 // The host forwards between the network behind it and a virtual IP that the peer holds.
 func TestForwardsToAndFromAddressesElsewhere(t *testing.T) {
-	elsewhere := netip.MustParseAddr("192.0.2.40")
+	peerVIP := netip.MustParseAddr("192.0.2.40")
 	l := newLab(t)
-	l.address(t, l.peer, "eth0", elsewhere.String()+"/24")
-	f := l.create(t, Options{Guard: []netip.Addr{elsewhere}})
-	atPeer := l.listen(t, l.peer, elsewhere)
+	l.address(t, l.peer, "eth0", peerVIP.String()+"/24")
+	f := l.create(t, Options{Guard: []netip.Addr{peerVIP}})
+	atPeer := l.listen(t, l.peer, peerVIP)
 	atFar := l.listen(t, l.far, farV4)
 	for _, when := range []string{"while the daemon runs", "when the daemon is dead"} {
-		in(t, l.far, func() error { return sendUDP(netip.Addr{}, elsewhere) })
-		if from := atPeer(patience); from != farV4 {
+		in(t, l.far, func() error { return sendUDP(netip.Addr{}, peerVIP) })
+		if from := atPeer(waitTimeout); from != farV4 {
 			t.Errorf("%s: the peer receives from %v, want %v", when, from, farV4)
 		}
-		in(t, l.peer, func() error { return sendUDP(elsewhere, farV4) })
-		if from := atFar(patience); from != elsewhere {
-			t.Errorf("%s: the far host receives from %v, want %v", when, from, elsewhere)
+		in(t, l.peer, func() error { return sendUDP(peerVIP, farV4) })
+		if from := atFar(waitTimeout); from != peerVIP {
+			t.Errorf("%s: the far host receives from %v, want %v", when, from, peerVIP)
 		}
 		f.Detach()
 	}
 }
 
 // The host is itself a client of a virtual IP, so it must receive the gratuitous ARP when the address moves.
-func TestGratuitousARPComesIn(t *testing.T) {
-	elsewhere := netip.MustParseAddr("192.0.2.40")
+func TestGratuitousARPIsReceived(t *testing.T) {
+	peerVIP := netip.MustParseAddr("192.0.2.40")
 	l := newLab(t)
-	l.create(t, Options{Guard: []netip.Addr{elsewhere}})
-	l.address(t, l.peer, "eth0", elsewhere.String()+"/24")
-	receive := l.listen(t, l.peer, elsewhere)
-	check(t, l.sendFrom(t, ownV4, elsewhere))
-	if from := receive(patience); from != ownV4 {
+	l.create(t, Options{Guard: []netip.Addr{peerVIP}})
+	l.address(t, l.peer, "eth0", peerVIP.String()+"/24")
+	receive := l.listen(t, l.peer, peerVIP)
+	check(t, l.sendFrom(t, ownV4, peerVIP))
+	if from := receive(waitTimeout); from != ownV4 {
 		t.Fatalf("the peer receives from %v, want %v", from, ownV4)
 	}
 	moved := net.HardwareAddr{2, 0, 0, 0, 0, 9}
@@ -137,7 +137,7 @@ func TestGratuitousARPComesIn(t *testing.T) {
 		in(t, l.host, func() error {
 			list, err := netlink.NeighList(0, unix.AF_INET)
 			knows = slices.ContainsFunc(list, func(n netlink.Neigh) bool {
-				return n.IP.String() == elsewhere.String() && n.HardwareAddr.String() == moved.String()
+				return n.IP.String() == peerVIP.String() && n.HardwareAddr.String() == moved.String()
 			})
 			return err
 		})
@@ -149,7 +149,7 @@ func TestGratuitousARPComesIn(t *testing.T) {
 func TestSendsNothingFromAnAddressThatWasRemoved(t *testing.T) {
 	l := newLab(t)
 	f := l.create(t, Options{Guard: vips})
-	check(t, f.Open(after(patience)))
+	check(t, f.Open(after(waitTimeout)))
 	check(t, f.Hold(vips))
 	receive := l.listen(t, l.peer, peerV6)
 	var c *net.UDPConn
@@ -160,7 +160,7 @@ func TestSendsNothingFromAnAddressThatWasRemoved(t *testing.T) {
 	defer c.Close()
 	_, err := c.Write([]byte("x"))
 	check(t, err)
-	if from := receive(patience); from != vipV6 {
+	if from := receive(waitTimeout); from != vipV6 {
 		t.Fatalf("the peer receives from %v, want %v", from, vipV6)
 	}
 	check(t, f.Block(vips))

@@ -36,7 +36,7 @@ var (
 	farV4  = netip.MustParseAddr("198.51.100.2")
 )
 
-const patience = 20 * time.Second // how long a condition may take on a loaded machine; also the usual lease
+const waitTimeout = 20 * time.Second // how long a condition may take on a loaded machine; also the usual lease
 
 // A lab is a host with its own addresses and virtual IPs, a peer on the same link, and a remote network behind the host.
 // The test runs on the host. Other goroutines that use a fence must call nstest.Join.
@@ -146,7 +146,7 @@ func (l *lab) address(tb testing.TB, ns netns.NsHandle, link string, addrs ...st
 func reachable(ip net.IP) error {
 	var routes []netlink.Route
 	var err error
-	for deadline := time.Now().Add(patience); len(routes) == 0 && err == nil && time.Now().Before(deadline); {
+	for deadline := time.Now().Add(waitTimeout); len(routes) == 0 && err == nil && time.Now().Before(deadline); {
 		filter := &netlink.Route{Table: unix.RT_TABLE_LOCAL, Dst: netlink.NewIPNet(ip)}
 		routes, err = netlink.RouteListFiltered(nl.GetIPFamily(ip), filter, netlink.RT_FILTER_TABLE|netlink.RT_FILTER_DST)
 	}
@@ -234,9 +234,9 @@ func check(tb testing.TB, err error) {
 // eventually repeats cond until it holds.
 func eventually(tb testing.TB, what string, cond func() bool) {
 	tb.Helper()
-	for deadline := time.Now().Add(patience); !cond(); {
+	for deadline := time.Now().Add(waitTimeout); !cond(); {
 		if time.Now().After(deadline) {
-			tb.Fatalf("%s: not within %v", what, patience)
+			tb.Fatalf("%s: not within %v", what, waitTimeout)
 		}
 	}
 }

@@ -118,7 +118,7 @@ func all(addrs ...netip.Addr) []string {
 func (p *prober) sendARP(a netip.Addr) error { return p.arp.Request(a) }
 
 func (p *prober) readARP() (netip.Addr, error) {
-	p.arp.SetReadDeadline(time.Now().Add(patience))
+	p.arp.SetReadDeadline(time.Now().Add(waitTimeout))
 	for {
 		pkt, _, err := p.arp.Read()
 		if err != nil {
@@ -142,7 +142,7 @@ func (p *prober) sendNS(a netip.Addr) error {
 }
 
 func (p *prober) readNA() (netip.Addr, error) {
-	p.nd.SetReadDeadline(time.Now().Add(patience))
+	p.nd.SetReadDeadline(time.Now().Add(waitTimeout))
 	for {
 		msg, _, _, err := p.nd.ReadFrom()
 		if err != nil {
@@ -176,7 +176,7 @@ func (p *prober) readEcho6() (netip.Addr, error) {
 }
 
 func (p *prober) readEcho(c *icmp.PacketConn, proto int, typ icmp.Type) (netip.Addr, error) {
-	c.SetReadDeadline(time.Now().Add(patience))
+	c.SetReadDeadline(time.Now().Add(waitTimeout))
 	for b := make([]byte, 1500); ; {
 		n, from, err := c.ReadFrom(b)
 		if err != nil {

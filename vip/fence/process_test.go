@@ -39,7 +39,7 @@ func runChild() error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(f.Open(after(patience)), f.Hold(vips)); err != nil {
+	if err := errors.Join(f.Open(after(waitTimeout)), f.Hold(vips)); err != nil {
 		return err
 	}
 	fmt.Println("open")
@@ -109,7 +109,7 @@ func TestKilledProcess(t *testing.T) {
 	if diff := cmp.Diff(fmt.Sprint(vips), fmt.Sprint(got)); diff != "" {
 		t.Errorf("addresses that the killed process guarded (-want +got):\n%s", diff)
 	}
-	check(t, f.Open(after(patience)))
+	check(t, f.Open(after(waitTimeout)))
 	wantReplies(t, p, "opened", nil, vips...)
 	f.Detach()
 	wantReplies(t, p, "detached", nil, vips...)

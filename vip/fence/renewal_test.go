@@ -40,7 +40,7 @@ func generation(tb testing.TB) uint32 {
 func (l *lab) openHolding(tb testing.TB, opts Options) *Fence {
 	tb.Helper()
 	f := l.create(tb, opts)
-	check(tb, f.Open(after(patience)))
+	check(tb, f.Open(after(waitTimeout)))
 	check(tb, f.Hold(vips))
 	return f
 }
@@ -55,7 +55,7 @@ func TestRenewalKeepsTheGeneration(t *testing.T) {
 		table arp strict { chain in { type filter hook input priority 0; iif lo drop; }; }`)
 	f := l.openHolding(t, Options{})
 	before := generation(t)
-	for _, lease := range []time.Duration{patience, maxTimeout, patience / 2, patience} {
+	for _, lease := range []time.Duration{waitTimeout, maxTimeout, waitTimeout / 2, waitTimeout} {
 		check(t, f.Extend(after(lease)))
 	}
 	wantReplies(t, p, "renewed", all(vips...), vips...)
@@ -71,7 +71,7 @@ func TestRenewalDoesNotWaitForAddressChanges(t *testing.T) {
 	f := newLab(t).openHolding(t, Options{})
 	f.writeMu.Lock()
 	defer f.writeMu.Unlock()
-	check(t, f.Extend(after(patience)))
+	check(t, f.Extend(after(waitTimeout)))
 	if got := f.Held(); len(got) != len(vips) {
 		t.Errorf("Held = %v, want %v", got, vips)
 	}
@@ -93,7 +93,7 @@ func TestRenewalFallsBackToTransactions(t *testing.T) {
 			f := l.openHolding(t, Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 			sabotage(t, l)
 			for range 3 {
-				check(t, f.Extend(after(patience)))
+				check(t, f.Extend(after(waitTimeout)))
 			}
 			wantReplies(t, p, "renewed", all(vips...), vips...)
 			if n := strings.Count(log.String(), "level=WARN"); n != 1 {
@@ -106,7 +106,7 @@ func TestRenewalFallsBackToTransactions(t *testing.T) {
 			}
 			until(end)()
 			wantReplies(t, p, "after the deadline", nil, vips...)
-			if err := f.Extend(after(patience)); !errors.Is(err, ErrShut) {
+			if err := f.Extend(after(waitTimeout)); !errors.Is(err, ErrShut) {
 				t.Errorf("Extend after the deadline: %v, want ErrShut", err)
 			}
 		})
@@ -221,7 +221,7 @@ func TestLongLeaseSurvivesALargeFirewall(t *testing.T) {
 		case <-ticker.C:
 		case err := <-administrator:
 			check(t, err)
-			check(t, f.Extend(after(patience)))
+			check(t, f.Extend(after(waitTimeout)))
 			wantReplies(t, p, "after the reload", all(vips...), vips...)
 			t.Logf("the slowest renewal took %v", slowest)
 			return

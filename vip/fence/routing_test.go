@@ -40,7 +40,7 @@ func TestRouting(t *testing.T) {
 			return false
 		}
 		check(t, err)
-		check(t, udp[port].SetReadDeadline(time.Now().Add(patience)))
+		check(t, udp[port].SetReadDeadline(time.Now().Add(waitTimeout)))
 		_, _, err = udp[port].ReadFrom(make([]byte, 9))
 		check(t, err)
 		return true
@@ -54,7 +54,7 @@ func TestRouting(t *testing.T) {
 		}
 		for port, at := range tcp {
 			pass := want || port == 5000
-			wait := patience
+			wait := waitTimeout
 			if !pass {
 				wait = 100 * time.Millisecond
 			}

@@ -55,7 +55,7 @@ func TestExtendAfterShortStall(t *testing.T) {
 	inTime(t, 600*time.Millisecond, func(e int64) error {
 		end = e
 		check(t, f.Block(vips))
-		check(t, f.Open(after(patience)))
+		check(t, f.Open(after(waitTimeout)))
 		check(t, f.Hold(vips))
 		clock.arm(1, until((after(0)+end)/2))
 		return f.Extend(end)
@@ -74,7 +74,7 @@ func TestExtendAfterLongStall(t *testing.T) {
 	check(t, f.Hold(vips))
 
 	clock.arm(1, until(first+int64(50*time.Millisecond)))
-	if err := f.Extend(after(patience)); !errors.Is(err, ErrShut) {
+	if err := f.Extend(after(waitTimeout)); !errors.Is(err, ErrShut) {
 		t.Errorf("Extend stalled beyond the lease: %v, want ErrShut", err)
 	}
 	wantReplies(t, p, "after the stale extension", nil, vips...)
@@ -89,11 +89,13 @@ func TestStaleWriteDoesNotCount(t *testing.T) {
 	first := f.openBriefly(t)
 	check(t, f.Hold(vips))
 
-	written, resume, extended := make(chan struct{}), make(chan struct{}), make(chan error)
+	written := make(chan struct{})
+	resume := make(chan struct{})
+	extended := make(chan error)
 	clock.arm(2, func() { close(written); <-resume })
 	go func() {
 		check(t, nstest.Join(l.host))
-		extended <- f.Extend(after(patience))
+		extended <- f.Extend(after(waitTimeout))
 	}()
 	<-written
 	until(first + int64(50*time.Millisecond))()
@@ -120,7 +122,7 @@ func TestLateWriteIsCappedByThePreviousDeadline(t *testing.T) {
 		var end int64
 		inTime(t, 300*time.Millisecond, func(e int64) error {
 			end = e
-			check(t, errors.Join(f.Block(vips), f.Open(after(patience)), f.Hold(vips)))
+			check(t, errors.Join(f.Block(vips), f.Open(after(waitTimeout)), f.Hold(vips)))
 			for range tt.extensions {
 				if err := f.Extend(end); err != nil {
 					return err
@@ -155,15 +157,15 @@ func TestExtendStallsOnEveryAttempt(t *testing.T) {
 		skew += stall
 		return after(skew)
 	}})
-	check(t, f.Open(after(patience)))
+	check(t, f.Open(after(waitTimeout)))
 	check(t, f.Hold(vips))
 	stall = 2 * time.Second
-	if err := f.Extend(after(2 * patience)); !errors.Is(err, ErrStalled) {
+	if err := f.Extend(after(2 * waitTimeout)); !errors.Is(err, ErrStalled) {
 		t.Errorf("Extend stalled on every attempt: %v, want ErrStalled", err)
 	}
 	wantReplies(t, p, "the previous lease is still valid", all(vips...), vips...)
 	stall = 0
-	check(t, f.Extend(after(skew+patience)))
+	check(t, f.Extend(after(skew+waitTimeout)))
 }
 
 // An acknowledgement that arrives very late neither extends nor shortens the current lease.
@@ -172,10 +174,10 @@ func TestExtendWithLittleLeft(t *testing.T) {
 	p := l.prober(t)
 	passed := time.Duration(0) // added to the real time
 	f := l.create(t, Options{Now: func() int64 { return after(passed) }})
-	end := after(patience)
+	end := after(waitTimeout)
 	check(t, f.Open(end))
 	check(t, f.Hold(vips))
-	passed = patience - minTimeout
+	passed = waitTimeout - minTimeout
 	if err := f.Extend(end + 1); !errors.Is(err, ErrStalled) {
 		t.Errorf("Extend with %v left: %v, want ErrStalled", minTimeout, err)
 	}
@@ -191,7 +193,7 @@ func TestShortLeaseDoesNotStayOpen(t *testing.T) {
 		if err := f.Open(after(left)); !errors.Is(err, ErrShut) {
 			t.Errorf("Open with %v left: %v, want ErrShut", left, err)
 		}
-		check(t, f.Open(after(patience)))
+		check(t, f.Open(after(waitTimeout)))
 		check(t, f.Hold(vips))
 		if err := f.Extend(after(left)); !errors.Is(err, ErrShut) {
 			t.Errorf("Extend with %v left: %v, want ErrShut", left, err)
@@ -220,7 +222,7 @@ func TestLateExtensionNeedsNoTransaction(t *testing.T) {
 	f := newLab(t).create(t, Options{})
 	until(f.openBriefly(t))()
 	f.lease.renewer.writer.close()
-	if err := f.Extend(after(patience)); !errors.Is(err, ErrShut) {
+	if err := f.Extend(after(waitTimeout)); !errors.Is(err, ErrShut) {
 		t.Errorf("Extend after the deadline: %v, want ErrShut", err)
 	}
 	if f.lease.renewer.session == 0 || f.lease.renewer.writer.conn != nil {

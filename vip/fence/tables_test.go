@@ -28,9 +28,9 @@ func TestOtherTablesUntouched(t *testing.T) {
 	nft(t, l.host, others)
 	before := nft(t, l.host, "list ruleset")
 	f := l.create(t, Options{})
-	check(t, f.Open(after(patience)))
+	check(t, f.Open(after(waitTimeout)))
 	check(t, f.Hold(vips))
-	check(t, f.Extend(after(patience)))
+	check(t, f.Extend(after(waitTimeout)))
 	check(t, f.Shut())
 	check(t, f.Verify())
 	check(t, f.Close())
@@ -42,7 +42,7 @@ func TestOtherTablesUntouched(t *testing.T) {
 func TestRulesetIsReadable(t *testing.T) {
 	l := newLab(t)
 	f := l.create(t, Options{})
-	check(t, f.Open(after(patience)))
+	check(t, f.Open(after(waitTimeout)))
 	check(t, f.Hold(vips))
 	got := nft(t, l.host, "list ruleset")
 	for _, want := range []string{
@@ -78,7 +78,7 @@ func TestTampering(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			l := newLab(t)
 			f := l.create(t, Options{})
-			check(t, f.Open(after(patience)))
+			check(t, f.Open(after(waitTimeout)))
 			check(t, f.Hold(vips))
 			check(t, f.Verify())
 			nft(t, l.host, input)
@@ -87,7 +87,7 @@ func TestTampering(t *testing.T) {
 			}
 			check(t, f.Restore())
 			check(t, f.Verify())
-			check(t, f.Open(after(patience)))
+			check(t, f.Open(after(waitTimeout)))
 			wantReplies(t, l.prober(t), "restored", nil, vips...)
 		})
 	}
@@ -97,13 +97,13 @@ func TestEveryChangeReportsARemovedFence(t *testing.T) {
 	l := newLab(t)
 	p := l.prober(t)
 	f := l.create(t, Options{})
-	check(t, f.Open(after(patience)))
+	check(t, f.Open(after(waitTimeout)))
 	check(t, f.Hold(vips))
 	nft(t, l.host, "flush ruleset")
 	calls := map[string]func() error{
-		"Extend": func() error { return f.Extend(after(patience)) },
+		"Extend": func() error { return f.Extend(after(waitTimeout)) },
 		"Shut":   f.Shut,
-		"Open":   func() error { return f.Open(after(patience)) },
+		"Open":   func() error { return f.Open(after(waitTimeout)) },
 		"Hold":   func() error { return f.Hold(vips2) },
 		"Block":  func() error { return f.Block(vips) },
 		"Guard":  func() error { return f.Guard(vips2, nil) },
@@ -121,7 +121,7 @@ func TestEveryChangeReportsARemovedFence(t *testing.T) {
 		t.Errorf("Hold of many addresses: %v, want ErrGone and the kernel's error", err)
 	}
 	f = l.create(t, Options{})
-	check(t, f.Open(after(patience)))
+	check(t, f.Open(after(waitTimeout)))
 	check(t, f.Hold(vips))
 	wantReplies(t, p, "created again", all(vips...), vips...)
 
@@ -155,7 +155,7 @@ func TestManyAddresses(t *testing.T) {
 	l := newLab(t)
 	p := l.prober(t)
 	f := l.create(t, Options{})
-	check(t, f.Open(after(patience)))
+	check(t, f.Open(after(waitTimeout)))
 	check(t, f.Hold(append(many, vips...)))
 	wantReplies(t, p, "2000 held", all(vips...), vips...)
 	check(t, f.Block(many))

@@ -43,7 +43,7 @@ func sendUDP(from, to netip.Addr) error {
 func TestNothingLeavesFromAShutAddress(t *testing.T) {
 	l := newLab(t)
 	f := l.create(t, Options{})
-	check(t, f.Open(after(patience)))
+	check(t, f.Open(after(waitTimeout)))
 	check(t, f.Hold(vips))
 	pairs := map[netip.Addr]netip.Addr{vipV4: peerV4, vipV6: peerV6}
 	for from, to := range pairs {
@@ -91,9 +91,10 @@ func TestKernelAnnouncementOfAShutAddress(t *testing.T) {
 func TestExtendDropsNothing(t *testing.T) {
 	l := newLab(t)
 	f := l.create(t, Options{})
-	check(t, f.Open(after(patience)))
+	check(t, f.Open(after(waitTimeout)))
 	check(t, f.Hold(vips))
-	stop, extended := make(chan struct{}), make(chan error)
+	stop := make(chan struct{})
+	extended := make(chan error)
 	go func() {
 		if err := nstest.Join(l.host); err != nil {
 			extended <- err
@@ -106,7 +107,7 @@ func TestExtendDropsNothing(t *testing.T) {
 				return
 			default:
 			}
-			if err := f.Extend(after(patience)); err != nil {
+			if err := f.Extend(after(waitTimeout)); err != nil {
 				extended <- err
 				return
 			}
@@ -197,14 +198,14 @@ func TestNATDoesNotBypassTheFence(t *testing.T) {
 		chain post { type nat hook postrouting priority 100; oifname "eth0" ip saddr 198.51.100.0/24 snat to 192.0.2.11; }
 	}`)
 	f := l.create(t, Options{})
-	check(t, f.Open(after(patience)))
+	check(t, f.Open(after(waitTimeout)))
 	check(t, f.Hold([]netip.Addr{vipV4, vip2V4}))
 	receive := l.listen(t, l.peer, peerV4)
 	send := func() {
 		in(t, l.far, func() error { return sendUDP(netip.Addr{}, peerV4) })
 	}
 	send()
-	if from := receive(patience); from != vip2V4 {
+	if from := receive(waitTimeout); from != vip2V4 {
 		t.Fatalf("open: the peer receives from %v, want %v", from, vip2V4)
 	}
 	check(t, f.Shut())

@@ -11,17 +11,18 @@ func TestWatcher(t *testing.T) {
 	l := newLab(t)
 	f := l.create(t, Options{})
 	ctx, cancel := context.WithCancel(context.Background())
-	changed, ended := make(chan struct{}, 100), make(chan error, 1)
+	changed := make(chan struct{}, 100)
+	ended := make(chan error, 1)
 	go func() {
 		check(t, nstest.Join(l.host))
 		ended <- Watch(ctx, func() { changed <- struct{}{} })
 	}()
 	<-changed // the initial call
 
-	check(t, f.Open(after(patience)))
+	check(t, f.Open(after(waitTimeout)))
 	check(t, f.Hold(vips))
 	for range 10 {
-		check(t, f.Extend(after(patience)))
+		check(t, f.Extend(after(waitTimeout)))
 		check(t, f.Block(vips))
 		check(t, f.Hold(vips))
 	}

@@ -227,7 +227,7 @@ var keepalivedCases = []struct {
 	{"CRLF line endings", strings.ReplaceAll(withInstance("authentication {\nauth_type PASS\nauth_pass 1111\n}"), "\n",
 		"\r\n"), []string{`auth_pass: "1111"}`}},
 	{"mail settings", "global_defs {\nsmtp_server 192.0.2.1\n}\n" + withInstance("smtp_alert"),
-		[]string{"smtp_alert: unsupported: there is no mail", "smtp_server 192.0.2.1: not needed"}},
+		[]string{"smtp_alert: unsupported: vipd sends no mail", "smtp_server 192.0.2.1: not needed"}},
 	{"single quotes belong to a password", withInstance("authentication {\nauth_type PASS\nauth_pass '1111'\n}"),
 		[]string{`auth_pass: '''1111'''`}},
 	{"unknown keyword", withInstance("lvs_sync_daemon_inteface eth0"), []string{"lvs_sync_daemon_inteface eth0: not needed: ",

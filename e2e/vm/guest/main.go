@@ -16,7 +16,7 @@ import (
 
 func main() {
 	if os.Getpid() != 1 {
-		fmt.Fprintln(os.Stderr, "guest: only for the first process of a test machine")
+		fmt.Fprintln(os.Stderr, "guest: must run as PID 1 of a test machine")
 		os.Exit(1)
 	}
 	if err := run(); err != nil {
@@ -61,8 +61,10 @@ func run() error {
 
 func runTests(work task.Task, out *os.File) (int, error) {
 	cmd := exec.Command(task.Binary, work.Args...)
-	cmd.Env, cmd.Dir = work.Env, task.Dir
-	cmd.Stdout, cmd.Stderr = out, out
+	cmd.Env = work.Env
+	cmd.Dir = task.Dir
+	cmd.Stdout = out
+	cmd.Stderr = out
 	err := cmd.Run()
 	var exit *exec.ExitError
 	if err != nil && !errors.As(err, &exit) {

@@ -49,19 +49,19 @@ func TestInsideTestdata(t *testing.T) {
 
 func TestInsideSkips(t *testing.T) {
 	needMachine(t)
-	t.Skip("as asked")
+	t.Skip("on request")
 }
 
 func TestInsideFails(t *testing.T) {
 	if os.Getenv("SELFTEST_FAIL") == "" {
-		t.Skip("fails only when asked to")
+		t.Skip("fails only with SELFTEST_FAIL set")
 	}
-	t.Error("as asked")
+	t.Error("on request")
 }
 
 func needMachine(t *testing.T) {
 	t.Helper()
 	if !vm.Inside() {
-		t.Skip("for the inside of a test machine")
+		t.Skip("runs only in the virtual machine")
 	}
 }

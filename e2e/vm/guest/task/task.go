@@ -11,11 +11,10 @@ const (
 // Device is the serial port that carries the test binary's output.
 const Device = "/dev/ttyS1"
 
-// ExitPrefix starts the last line on Device: the prefix and the test binary's
-// exit status.
+// ExitPrefix starts the last line on Device. The test binary's exit status follows it.
 const ExitPrefix = "machine: tests ended with status "
 
-// Task is the work of one machine.
+// Task tells a machine's init what to run.
 type Task struct {
 	Modules []string // files to load, in this order
 	Args    []string // arguments of the test binary
