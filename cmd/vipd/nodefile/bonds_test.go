@@ -60,7 +60,7 @@ bonds:
 func TestBondRefused(t *testing.T) {
 	const head = "bonds:\n- name: bond0\n  members: [eth0, eth1]\n  "
 	tests := []struct{ name, in, want string }{
-		{"no name", "bonds:\n- members: [eth0]", "f:2: bonds[0].name: it is missing: call it bond0, for example"},
+		{"no name", "bonds:\n- members: [eth0]", "f:2: bonds[0].name: the bond has no name: set a name such as bond0"},
 		{"name too long", "bonds:\n- name: bond0123456789012\n  members: [eth0]", "f:2: bonds[0].name: \"bond0123456789012\" is not an interface name: use 1 to 15 characters without space, `/` and `:`, as in eth0 or bond0.100"},
 		{"name of a member", "bonds:\n- name: bond0\n  members: [{name: eth/0}]", "f:3: bonds[0].members[0].name: \"eth/0\" is not an interface name: use 1 to 15 characters without space, `/` and `:`, as in eth0 or bond0.100"},
 		{"unknown key", head + "mimon: 100ms", "f:4: bonds[0].mimon: unknown key: did you mean `miimon`? known keys: name, mode, members, primary, primary_reselect, miimon, use_carrier, up_delay, down_delay, arp_interval, arp_ip_targets, " +
