@@ -27,12 +27,15 @@ func (c *checker) address(key string, a state.Address) {
 	}
 }
 
+var limitedBroadcast = netip.AddrFrom4([4]byte{255, 255, 255, 255})
+
 // isHostAddress reports whether p is a unicast address that a host can have in its subnet.
 func isHostAddress(p netip.Prefix) bool {
 	ip := p.Addr()
 	// Two-address subnets have no network address (RFC 3021, RFC 6164).
 	isNetwork := p.Bits() < ip.BitLen()-1 && ip == p.Masked().Addr()
-	isBroadcast := ip.Is4() && (p.Bits() < 31 && ip == BroadcastOf(p) || ip == netip.AddrFrom4([4]byte{255, 255, 255, 255}))
+	isSubnetBroadcast := ip.Is4() && p.Bits() < 31 && ip == BroadcastOf(p)
+	isBroadcast := isSubnetBroadcast || ip == limitedBroadcast
 	isSpecial := ip.Is4In6() || ip.IsUnspecified() || ip.IsLoopback() || ip.IsMulticast()
 	return p.Bits() > 0 && !isNetwork && !isBroadcast && !isSpecial
 }
@@ -83,7 +86,9 @@ func parseScope(text string) (any, error) {
 	case text == "site" || text == "link" || text == "host" || err == nil && number < 255:
 		return text, nil
 	}
-	return nil, Problem{Text: Quoted(text) + " is not a scope", Remedy: "use global, site, link, host or a number, 0 to 254"}
+	return nil, Problem{
+		Text: Quoted(text) + " is not a scope", Remedy: "use global, site, link, host or a number, 0 to 254",
+	}
 }
 
 // lastOfNetwork stands for `broadcast: +` until Parse knows the subnet.
@@ -111,7 +116,11 @@ func (c *checker) options(key string, a state.Address) {
 		c.doc.Add(key+".broadcast", fmt.Sprintf("%s cannot have this broadcast address", a.Prefix),
 			"remove it, or write `broadcast: +` for the last address of an IPv4 network")
 	}
-	if peer := a.Peer; peer.IsValid() && (peer.Is6() != ipv6 || peer == own || !isHostAddress(netip.PrefixFrom(peer, peer.BitLen()))) {
+	peer := a.Peer
+	if !peer.IsValid() {
+		return
+	}
+	if peer.Is6() != ipv6 || peer == own || !isHostAddress(netip.PrefixFrom(peer, peer.BitLen())) {
 		c.doc.Add(key+".peer", fmt.Sprintf("%s cannot be the peer of %s", peer, own),
 			"write the address of the other end of the link, of the same family")
 	}

@@ -84,7 +84,8 @@ func (b Backup) Served(now *state.State) (Spec, error) {
 	full, missing := Spec{Groups: b.Groups, Checks: b.Checks}.WithSecretsOf(Of(now))
 	if len(missing) > 0 {
 		return Spec{}, fmt.Errorf("the backup omits %s, and the cluster has no value to keep: "+
-			"restore a backup made with --secrets, or first apply a specification that contains them", strings.Join(missing, ", "))
+			"restore a backup made with --secrets, or first apply a specification that contains them",
+			strings.Join(missing, ", "))
 	}
 	return full.Normal(), nil
 }

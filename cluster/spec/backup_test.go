@@ -51,7 +51,9 @@ func cluster(t testing.TB, groups ...state.Group) *state.State {
 
 func exampleBackup(t testing.TB) Backup {
 	b := BackupOf(cluster(t, group("web", "192.0.2.10/24", "secret"), group("db", "192.0.2.11/24", "")), false)
-	b.Made, b.By, b.Vipd = noon, "a", "1.2.3"
+	b.Made = noon
+	b.By = "a"
+	b.Vipd = "1.2.3"
 	return b
 }
 
@@ -64,80 +66,83 @@ func marshal(t testing.TB, b Backup) []byte {
 	return text
 }
 
-var samePrefix = cmp.Options{
-	cmp.Comparer(func(a, b netip.Prefix) bool { return a == b }),
-	cmp.Comparer(func(a, b netip.Addr) bool { return a == b }),
-}
-
 func TestBackupRoundTrip(t *testing.T) {
 	b := exampleBackup(t)
 	got, err := ParseBackup("f", marshal(t, b))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if d := cmp.Diff(b, got, samePrefix); d != "" {
+	if d := cmp.Diff(b, got, equateAddresses); d != "" {
 		t.Errorf("(-written +read)\n%s", d)
 	}
 	if b.LastGeneration != 2 || b.Index != 9 || b.Profile != state.WAN {
-		t.Errorf("numbers: %+v", b)
+		t.Errorf("got %+v, want generation 2, index 9 and the wan profile", b)
 	}
-	if d := cmp.Diff([]BackupMember{{Name: "a", Address: "a:2", Role: state.Voter}, {Name: "b", Address: "b:2", Role: state.Learner}}, b.Members); d != "" {
+	d := cmp.Diff([]BackupMember{
+		{Name: "a", Address: "a:2", Role: state.Voter}, {Name: "b", Address: "b:2", Role: state.Learner},
+	}, b.Members)
+	if d != "" {
 		t.Errorf("members\n%s", d)
 	}
 }
 
 // A backup is rejected if any byte is changed or if it is truncated anywhere.
-func TestDamagedFileIsRefused(t *testing.T) {
+func TestDamagedFileIsRejected(t *testing.T) {
 	good := marshal(t, exampleBackup(t))
 	for i := range good {
 		bad := append([]byte(nil), good...)
 		bad[i] ^= 4
 		if _, err := ParseBackup("f", bad); err == nil {
-			t.Errorf("byte %d is %q instead of %q", i, bad[i], good[i])
+			t.Errorf("accepted a backup whose byte %d is %q instead of %q", i, bad[i], good[i])
 		}
-		if _, err := ParseBackup("f", good[:i]); !errors.Is(err, ErrInvalidBackup) || !strings.HasPrefix(err.Error(), "f: ") {
-			t.Errorf("cut at byte %d: %v", i, err)
+		_, err := ParseBackup("f", good[:i])
+		if !errors.Is(err, ErrInvalidBackup) || !strings.HasPrefix(err.Error(), "f: ") {
+			t.Errorf("truncated at byte %d: %v", i, err)
 		}
 	}
 	if _, err := ParseBackup("f", append(good, '\n')); !errors.Is(err, ErrInvalidBackup) {
-		t.Errorf("a byte more: %v", err)
+		t.Errorf("with a trailing byte: %v", err)
 	}
 }
 
-func TestUnknownBackupContentIsRefused(t *testing.T) {
+func TestUnknownBackupContentIsRejected(t *testing.T) {
 	b := exampleBackup(t)
 	newer := strings.Replace(string(marshal(t, b)), "backup 1", "backup 2", 1)
-	if _, err := ParseBackup("f", []byte(newer)); err == nil || !strings.Contains(err.Error(), "format 2, but this vipctl supports up to 1") {
+	_, err := ParseBackup("f", []byte(newer))
+	if err == nil || !strings.Contains(err.Error(), "format 2, but this vipctl supports up to 1") {
 		t.Errorf("a newer format: %v", err)
 	}
 	unknown := strings.Replace(string(marshal(t, b)), `"made"`, `"make"`, 1)
 	text := unknown[strings.Index(unknown, "\n")+1:]
-	if _, err := ParseBackup("f", fmt.Appendf(nil, head+"%s", BackupFormat, sha256.Sum256([]byte(text)), text)); !errors.Is(err, ErrInvalidBackup) {
+	_, err = ParseBackup("f", fmt.Appendf(nil, head+"%s", BackupFormat, sha256.Sum256([]byte(text)), text))
+	if !errors.Is(err, ErrInvalidBackup) {
 		t.Errorf("an unknown field: %v", err)
 	}
 }
 
 func TestPasswords(t *testing.T) {
 	web := group("web", "192.0.2.10/24", "secret")
-	without, with := BackupOf(cluster(t, web), false), BackupOf(cluster(t, web), true)
-	if text := string(marshal(t, without)); strings.Contains(text, "secret") {
+	redactedBackup := BackupOf(cluster(t, web), false)
+	fullBackup := BackupOf(cluster(t, web), true)
+	if text := string(marshal(t, redactedBackup)); strings.Contains(text, "secret") {
 		t.Errorf("the backup contains a password: %s", text)
 	}
-	if with.Groups[0].VRRP.AuthPass != "secret" || with.Withheld != nil {
-		t.Errorf("the backup lacks the requested password: %+v", with)
+	if fullBackup.Groups[0].VRRP.AuthPass != "secret" || fullBackup.Withheld != nil {
+		t.Errorf("the backup lacks the requested password: %+v", fullBackup)
 	}
 	other := cluster(t, group("web", "192.0.2.99/24", "changed"))
-	served, err := without.Served(other)
-	if err != nil || served.Groups[0].VRRP.AuthPass != "changed" || served.Groups[0].Addresses[0].Prefix.Addr().String() != "192.0.2.10" {
+	served, err := redactedBackup.Served(other)
+	if err != nil || served.Groups[0].VRRP.AuthPass != "changed" ||
+		served.Groups[0].Addresses[0].Prefix.Addr().String() != "192.0.2.10" {
 		t.Errorf("the cluster's password is not kept: %+v, %v", served, err)
 	}
-	if without.Groups[0].VRRP.AuthPass != NotShown {
+	if redactedBackup.Groups[0].VRRP.AuthPass != NotShown {
 		t.Error("the backup was changed")
 	}
-	if _, err := without.Served(cluster(t)); err == nil || !strings.Contains(err.Error(), "--secrets") {
+	if _, err := redactedBackup.Served(cluster(t)); err == nil || !strings.Contains(err.Error(), "--secrets") {
 		t.Errorf("a group without its password: %v", err)
 	}
-	if served, err := with.Served(cluster(t)); err != nil || served.Groups[0].VRRP.AuthPass != "secret" {
+	if served, err := fullBackup.Served(cluster(t)); err != nil || served.Groups[0].VRRP.AuthPass != "secret" {
 		t.Errorf("with its password: %+v, %v", served, err)
 	}
 }
@@ -168,7 +173,9 @@ func TestArgumentsAndQueries(t *testing.T) {
 		t.Errorf("(-backed up +restored)\n%s", d)
 	}
 	_, err = read.Served(state.New())
-	for _, want := range []string{"the arguments of check db (/etc/vipd/scripts/db)", "the query of check page (http://127.0.0.1/)", "--secrets"} {
+	for _, want := range []string{
+		"the arguments of check db (/etc/vipd/scripts/db)", "the query of check page (http://127.0.0.1/)", "--secrets",
+	} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("restore into an empty cluster: want %q in the error: %v", want, err)
 		}
@@ -182,7 +189,7 @@ func FuzzParseBackup(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if b, err := ParseBackup("f", data); err == nil {
 			again, err := ParseBackup("f", marshal(t, b))
-			if d := cmp.Diff(b, again, samePrefix); err != nil || d != "" {
+			if d := cmp.Diff(b, again, equateAddresses); err != nil || d != "" {
 				t.Fatalf("%v\n%s", err, d)
 			}
 		}

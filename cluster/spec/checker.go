@@ -57,7 +57,8 @@ func check(s *Spec, doc *Document) {
 		doc.Add("groups", fmt.Sprintf("there are %d addresses", c.addresses), fmt.Sprintf("use at most %d", maxAddresses))
 	}
 	if c.routes > maxRoutes {
-		doc.Add("groups", fmt.Sprintf("there are %d routes and rules", c.routes), fmt.Sprintf("use at most %d", maxRoutes))
+		doc.Add("groups", fmt.Sprintf("there are %d routes and rules", c.routes),
+			fmt.Sprintf("use at most %d", maxRoutes))
 	}
 }
 
@@ -120,7 +121,8 @@ func (c *checker) routed(path string, g *state.Group) {
 func (c *checker) placement(path string, g *state.Group) {
 	c.apart(path+".apart", g)
 	if g.Nodes != nil && len(g.Nodes) == 0 {
-		c.doc.Add(path+".nodes", "the list is empty, so no node could hold the group", "list at least one node, or remove the key")
+		c.doc.Add(path+".nodes", "the list is empty, so no node could hold the group",
+			"list at least one node, or remove the key")
 	}
 	for node, priority := range g.Priorities {
 		key := JoinKeys(path+".priorities", node)
@@ -144,12 +146,14 @@ func (c *checker) apart(key string, g *state.Group) {
 	set := g.Apart.Set
 	if set == "" {
 		if g.Apart.Strict {
-			c.doc.Add(key, "the set has no name", "write `{set: NAME, strict: true}`, with the same name in all of its groups")
+			c.doc.Add(key, "the set has no name",
+				"write `{set: NAME, strict: true}`, with the same name in all of its groups")
 		}
 		return
 	}
 	if strict, known := c.strict[set]; known && strict != g.Apart.Strict {
-		c.doc.Add(key, fmt.Sprintf("set %s is strict in one group and not in another", set), "write the same in all groups of the set")
+		c.doc.Add(key, fmt.Sprintf("set %s is strict in one group and not in another", set),
+			"write the same in all groups of the set")
 	}
 	c.strict[set] = g.Apart.Strict
 	if g.Together != "" {

@@ -30,15 +30,18 @@ func kindsOf(check *state.Check) []string {
 
 // kind verifies that the check has exactly one kind, and validates the settings of that kind.
 func (c *checker) kind(path string, check *state.Check) {
-	there := strings.Fields(strings.ToLower(strings.Join(kindsOf(check), " ")))
-	if len(there) == 0 {
-		c.doc.Add(path, "the check has no kind", fmt.Sprintf("add one of `%s`", strings.ToLower(strings.Join(kinds, "`, `"))))
+	present := strings.Fields(strings.ToLower(strings.Join(kindsOf(check), " ")))
+	if len(present) == 0 {
+		c.doc.Add(path, "the check has no kind",
+			fmt.Sprintf("add one of `%s`", strings.ToLower(strings.Join(kinds, "`, `"))))
 		return
 	}
-	if len(there) > 1 {
-		c.doc.Add(path+"."+there[1], fmt.Sprintf("the check has both `%s` and `%s`", there[0], there[1]), "split it into two checks")
+	if len(present) > 1 {
+		c.doc.Add(path+"."+present[1], fmt.Sprintf("the check has both `%s` and `%s`", present[0], present[1]),
+			"split it into two checks")
 	}
-	switch key := path + "." + there[0]; there[0] {
+	key := path + "." + present[0]
+	switch present[0] {
 	case "script":
 		c.script(key, check.Script)
 	case "tcp":
@@ -65,7 +68,8 @@ func (c *checker) kind(path string, check *state.Check) {
 }
 
 func (c *checker) script(key string, s *state.ScriptCheck) {
-	if path, rest, more := strings.Cut(s.Path, " "); more && c.doc.Has(key) && !c.doc.Has(key+".path") {
+	isShortForm := c.doc.Has(key) && !c.doc.Has(key+".path")
+	if path, rest, hasArgs := strings.Cut(s.Path, " "); hasArgs && isShortForm {
 		c.doc.Add(key, "scripts are not run by a shell, so arguments need their own key",
 			fmt.Sprintf("write `{path: %s, args: [%s]}`", Short(path), Short(strings.Join(strings.Fields(rest), ", "))))
 	}
@@ -83,8 +87,11 @@ func (c *checker) script(key string, s *state.ScriptCheck) {
 
 func (c *checker) tcp(key, at string) {
 	host, port, err := net.SplitHostPort(at)
-	if n, convErr := strconv.Atoi(port); err != nil || host == "" || convErr != nil || n < 1 || n > 65535 {
-		c.doc.Add(key, fmt.Sprintf("%q is not a host and a port", Short(at)), "write it as 127.0.0.1:443 or \"[::1]:443\"")
+	n, portErr := strconv.Atoi(port)
+	validPort := portErr == nil && n >= 1 && n <= 65535
+	if err != nil || host == "" || !validPort {
+		c.doc.Add(key, fmt.Sprintf("%q is not a host and a port", Short(at)),
+			"write it as 127.0.0.1:443 or \"[::1]:443\"")
 	}
 }
 
@@ -94,7 +101,8 @@ func (c *checker) http(key string, h *state.HTTPCheck) {
 	case err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https":
 		c.doc.Add(key, fmt.Sprintf("%q is not an HTTP URL", Short(h.URL)), "write it as http://127.0.0.1:8080/health")
 	case u.User != nil:
-		c.doc.Add(key, "the URL has a password, which every node and log would see", "use an endpoint that needs no password")
+		c.doc.Add(key, "the URL has a password, which every node and log would see",
+			"use an endpoint that needs no password")
 	case strings.HasSuffix(h.URL, "?"+NotShown):
 		c.doc.Add(key, "the query was redacted", "fill it in, or run `vipctl get` as a user with write access")
 	}
@@ -103,7 +111,8 @@ func (c *checker) http(key string, h *state.HTTPCheck) {
 	}
 	c.doc.AddError(key+".certificate", CheckPath(h.Certificate, "/etc/vipd/check.pem"))
 	if u != nil && u.Scheme != "https" {
-		c.doc.Add(key+".certificate", "a client certificate requires HTTPS", "write https:// in `url`, or remove `certificate`")
+		c.doc.Add(key+".certificate", "a client certificate requires HTTPS",
+			"write https:// in `url`, or remove `certificate`")
 	}
 }
 
@@ -128,7 +137,7 @@ func (c *checker) host(key, address, link string) {
 	case err != nil || ip.Zone() != "" || ip.Is4In6():
 		c.doc.Add(key, fmt.Sprintf("%q is not an address", Short(address)),
 			"write it as 192.0.2.1 or \"2001:db8::1\"; host names are not supported, because the check would depend on DNS")
-	case ip.IsUnspecified() || ip.IsMulticast() || ip == netip.AddrFrom4([4]byte{255, 255, 255, 255}):
+	case ip.IsUnspecified() || ip.IsMulticast() || ip == limitedBroadcast:
 		c.doc.Add(key, address+" is not a host address", "use the address of the gateway or of another host")
 	case ip.Is6() && ip.IsLinkLocalUnicast() && link == "":
 		c.doc.Add(key, address+" is link-local and needs an interface", "add `interface: eth0`")

@@ -99,9 +99,9 @@ func (d *decoder) decodeValue(n *yaml.Node, path string, line int, v reflect.Val
 			v.Set(reflect.ValueOf(value))
 		}
 		d.doc.AddError(path, err)
-	case single && standsAlone(v.Type()):
+	case single && hasShortForm(v.Type()):
 		d.decodeValue(n, path, line, v.Field(0))
-	case parse != nil && !keyed(v.Type()):
+	case parse != nil && !isMapping(v.Type()):
 		d.doc.Add(path, describe(n)+" is not allowed here", "write a single value")
 	case single && v.Kind() == reflect.String && bound.OneOf != nil:
 		v.SetString(n.Value) // The choice may look like a number, such as 0.
@@ -119,11 +119,13 @@ type kind struct {
 
 var (
 	mappingKind = kind{yaml.MappingNode, "", "a mapping", "write it as `key: value`"}
-	numberKind  = kind{yaml.ScalarNode, "!!int", "a whole number", "write decimal digits"}
+	numberKind  = kind{yaml.ScalarNode, "!!int", "an integer", "write decimal digits"}
 	yamlKinds   = map[reflect.Kind]kind{
 		reflect.Struct: mappingKind,
 		reflect.Map:    mappingKind,
-		reflect.Slice:  {yaml.SequenceNode, "", "a list", "begin each element with `- ` on a line of its own, or write [a, b]"},
+		reflect.Slice: {
+			yaml.SequenceNode, "", "a list", "begin each element with `- ` on a line of its own, or write [a, b]",
+		},
 		reflect.String: {yaml.ScalarNode, "!!str", "a string", "write a single value"},
 		reflect.Bool:   {yaml.ScalarNode, "!!bool", "true or false", "write true or false"},
 		reflect.Int:    numberKind,
@@ -155,7 +157,8 @@ func (d *decoder) decodeKind(n *yaml.Node, path string, v reflect.Value) {
 			v.SetMapIndex(reflect.ValueOf(key.Value).Convert(v.Type().Key()), elem)
 		})
 	case v.Kind() == reflect.Slice && len(n.Content) > maxListLength:
-		d.doc.Add(path, fmt.Sprintf("the list has %d elements", len(n.Content)), fmt.Sprintf("use at most %d", maxListLength))
+		d.doc.Add(path, fmt.Sprintf("the list has %d elements", len(n.Content)),
+			fmt.Sprintf("use at most %d", maxListLength))
 	case v.Kind() == reflect.Slice:
 		v.Set(reflect.MakeSlice(v.Type(), len(n.Content), len(n.Content)))
 		for i, item := range n.Content {

@@ -76,49 +76,65 @@ func TestDecodeEmpty(t *testing.T) {
 	}
 }
 
-func TestDecodeRefuses(t *testing.T) {
+func TestDecodeRejects(t *testing.T) {
 	tests := []struct{ name, in, want string }{
 		{"the document is a list", "- a\n",
-			"f:1: a list is not a mapping: write it as `key: value`; known keys: name, port, enabled, timeout, limit, tags, weights, links, log"},
-		{"the document is text", "hello\n",
-			"f:1: `hello` is not a mapping: write it as `key: value`; known keys: name, port, enabled, timeout, limit, tags, weights, links, log"},
+			"f:1: a list is not a mapping: write it as `key: value`; " +
+				"known keys: name, port, enabled, timeout, limit, tags, weights, links, log"},
+		{"the document is a string", "hello\n",
+			"f:1: `hello` is not a mapping: write it as `key: value`; " +
+				"known keys: name, port, enabled, timeout, limit, tags, weights, links, log"},
 		{"null", "~\n", "f:1: has no value: give it one or remove the line"},
 		{"unknown key", "nam: x\n",
-			"f:1: nam: unknown key: did you mean `name`? known keys: name, port, enabled, timeout, limit, tags, weights, links, log"},
+			"f:1: nam: unknown key: did you mean `name`? known keys: " +
+				"name, port, enabled, timeout, limit, tags, weights, links, log"},
 		{"unknown key in another case", "Name: x\n",
-			"f:1: Name: unknown key: did you mean `name`? known keys: name, port, enabled, timeout, limit, tags, weights, links, log"},
-		{"unknown key like no other", "log:\n  colour: x\n", "f:2: log.colour: unknown key: known keys: level"},
+			"f:1: Name: unknown key: did you mean `name`? known keys: " +
+				"name, port, enabled, timeout, limit, tags, weights, links, log"},
+		{"unknown key without a suggestion", "log:\n  colour: x\n", "f:2: log.colour: unknown key: known keys: level"},
 		{"unknown key that is not printable", "\"a\\nb\": x\n",
 			"f:1: a\ufffdb: unknown key: known keys: name, port, enabled, timeout, limit, tags, weights, links, log"},
 		{"key twice", "name: a\nport: 1\nname: b\n", "f:3: name: is also on line 1: keep one of them"},
 		{"key twice in a map", "weights:\n  a: 1\n  a: 1\n", "f:3: weights.a: is also on line 2: keep one of them"},
 		{"key is a list", "? [a]\n: b\n", "f:1: a key is not a string: write `key: value`"},
-		{"merge", "log: &l {level: a}\n<<: *l\n", "f:2: <<: unknown key: merge keys are not supported; write the keys out"},
+		{
+			"merge", "log: &l {level: a}\n<<: *l\n",
+			"f:2: <<: unknown key: merge keys are not supported; write the keys out",
+		},
 
-		{"text is a number", "name: 12\n", "f:1: name: `12` is not a string: put it in quotes: \"12\""},
-		{"text is a boolean", "name: true\n", "f:1: name: `true` is not a string: put it in quotes: \"true\""},
-		{"text is a date", "name: 2026-01-02\n", "f:1: name: `2026-01-02` is not a string: put it in quotes: \"2026-01-02\""},
-		{"text is a list", "name: [a]\n", "f:1: name: a list is not a string: write a single value"},
-		{"text is absent", "name:\n", "f:1: name: has no value: give it one or remove the line"},
-		{"number is text", "port: http\n", "f:1: port: `http` is not a whole number: write decimal digits"},
+		{"string is a number", "name: 12\n", "f:1: name: `12` is not a string: put it in quotes: \"12\""},
+		{"string is a boolean", "name: true\n", "f:1: name: `true` is not a string: put it in quotes: \"true\""},
+		{
+			"string is a date", "name: 2026-01-02\n",
+			"f:1: name: `2026-01-02` is not a string: put it in quotes: \"2026-01-02\"",
+		},
+		{"string is a list", "name: [a]\n", "f:1: name: a list is not a string: write a single value"},
+		{"string is absent", "name:\n", "f:1: name: has no value: give it one or remove the line"},
+		{"number is a string", "port: http\n", "f:1: port: `http` is not an integer: write decimal digits"},
 		{"number too large", "port: 99999999999999999999\n",
-			"f:1: port: `99999999999999999999` is not a whole number: write decimal digits"},
-		{"boolean is text", "enabled: on\n", "f:1: enabled: `on` is not true or false: write true or false"},
+			"f:1: port: `99999999999999999999` is not an integer: write decimal digits"},
+		{"boolean is a string", "enabled: on\n", "f:1: enabled: `on` is not true or false: write true or false"},
 		{"boolean in quotes", "enabled: \"true\"\n", "f:1: enabled: \"true\" is not true or false: write true or false"},
-		{"optional number", "limit: x\n", "f:1: limit: `x` is not a whole number: write decimal digits"},
-		{"list is text", "tags: a\n",
+		{"optional number", "limit: x\n", "f:1: limit: `x` is not an integer: write decimal digits"},
+		{"list is a string", "tags: a\n",
 			"f:1: tags: `a` is not a list: begin each element with `- ` on a line of its own, or write [a, b]"},
 		{"element is absent", "tags:\n- a\n-\n", "f:3: tags[1]: has no value: give it one or remove the line"},
 		{"map is a list", "weights:\n- a\n", "f:1: weights: a list is not a mapping: write it as `key: value`"},
-		{"struct is text", "log: info\n", "f:1: log: `info` is not a mapping: write it as `key: value`; known keys: level"},
-		{"value of its own kind", "links: {up: [nowhere]}\n", "f:1: links.up[0]: goes nowhere"},
+		{
+			"struct is a string", "log: info\n",
+			"f:1: log: `info` is not a mapping: write it as `key: value`; known keys: level",
+		},
+		{"error from UnmarshalText", "links: {up: [nowhere]}\n", "f:1: links.up[0]: goes nowhere"},
 		{"duration without a unit", "timeout: 1.5\n", "f:1: timeout: 1.5 has no unit: write 1.5s or 1.5ms"},
 		{"duration in days", "timeout: 1d\n", "f:1: timeout: \"1d\" is not a duration: write it as 50ms, 3s or 1m30s"},
-		{"duration too long", "timeout: 9999999h\n", "f:1: timeout: \"9999999h\" is not a duration: write it as 50ms, 3s or 1m30s"},
+		{
+			"duration too long", "timeout: 9999999h\n",
+			"f:1: timeout: \"9999999h\" is not a duration: write it as 50ms, 3s or 1m30s",
+		},
 		{"duration is a list", "timeout: [1s]\n", "f:1: timeout: a list is not allowed here: write a single value"},
 		{"tag", "name: !secret x\n", "f:1: name: has the tag !secret: remove the tag"},
-		{"long values are cut", "port: " + strings.Repeat("x", 200) + "\n",
-			"f:1: port: `" + strings.Repeat("x", 60) + "…` is not a whole number: write decimal digits"},
+		{"long values are truncated", "port: " + strings.Repeat("x", 200) + "\n",
+			"f:1: port: `" + strings.Repeat("x", 60) + "…` is not an integer: write decimal digits"},
 
 		{"tab", "log:\n\tlevel: info\n", "f:2: a tab indents this line: indent with spaces"},
 		{"two colons", "name: a: b\n", "f:1: invalid YAML: mapping values are not allowed in this context"},
@@ -127,7 +143,7 @@ func TestDecodeRefuses(t *testing.T) {
 			"f:2: a second document begins here: remove the `---` line, or put the rest into a file of its own"},
 		{"not UTF-8", "port: 1\nname: \xff\n", "f: this is not UTF-8 text: save the file as UTF-8"},
 		{"zero bytes", "port: 1\nname: \x00\n", "f:1: invalid YAML: control characters are not allowed"},
-		{"alias of itself", "tags: &t [*t]\n", "f:1: tags[0]: a list is not a string: write a single value"},
+		{"cyclic alias", "tags: &t [*t]\n", "f:1: tags[0]: a list is not a string: write a single value"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -151,7 +167,10 @@ func TestDecodeBounds(t *testing.T) {
 		fmt.Fprintf(&bomb, "  a%d: *a\n", i)
 	}
 	tests := []struct{ name, in, want string }{
-		{"aliases", bomb.String(), "f:1: the file is too large once its aliases are expanded: use fewer values or aliases"},
+		{
+			"aliases", bomb.String(),
+			"f:1: the file is too large once its aliases are expanded: use fewer values or aliases",
+		},
 		{"size", strings.Repeat("#", MaxFileSize+1), "f: the file has 4194305 bytes: keep it within 4194304"},
 		{"depth", "tags: " + strings.Repeat("[", 100_000), "f:1: invalid YAML: exceeded max depth of 10000"},
 	}

@@ -102,15 +102,15 @@ func changesOf(changes []KeyChange) (texts []string) {
 // withoutEqualSecrets replaces potential passwords with placeholders, which differ only where the passwords do.
 func withoutEqualSecrets(old, new Spec) (Spec, Spec) {
 	known := map[string][]string{}
-	old = old.withSecrets(func(what string, is []string) []string {
-		known[what] = is
-		return gap
+	old = old.withSecrets(func(what string, value []string) []string {
+		known[what] = value
+		return redacted
 	})
-	new = new.withSecrets(func(what string, is []string) []string {
-		if before, ok := known[what]; ok && !slices.Equal(before, is) {
+	new = new.withSecrets(func(what string, value []string) []string {
+		if before, ok := known[what]; ok && !slices.Equal(before, value) {
 			return []string{"(another)"}
 		}
-		return gap
+		return redacted
 	})
 	return old, new
 }

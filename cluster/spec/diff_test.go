@@ -23,24 +23,33 @@ func TestCompare(t *testing.T) {
 			groupWith("addresses:\n- {address: 10.0.0.1/24, interface: eth0}\npriority: 100"), ""},
 		{"added and removed",
 			"groups: [{name: b, interface: e, addresses: [10.0.0.1]}, {name: d, interface: e, addresses: [10.0.0.4]}]",
-			"groups: [{name: c, interface: e, addresses: [10.0.0.1, 10.0.0.2]}, {name: a, interface: e, addresses: [10.0.0.3]}, {name: d, interface: e, addresses: [10.0.0.4]}]",
+			"groups: [{name: c, interface: e, addresses: [10.0.0.1, 10.0.0.2]}, {name: a, interface: e, addresses: " +
+				"[10.0.0.3]}, {name: d, interface: e, addresses: [10.0.0.4]}]",
 			"+ group a (1 address)\n- group b (1 address)\n+ group c (2 addresses)\n"},
 		{"the first group", "groups: []", groupWith("addresses: [10.0.0.1/24]"), "+ group web (1 address)\n"},
-		{"addresses", groupWith("addresses: [10.0.0.1/24, 10.0.0.2/24]"), groupWith("addresses: [10.0.0.7/24, 10.0.0.2/24]"),
-			"~ group web: + 10.0.0.7/24, - 10.0.0.1/24\n"},
+		{
+			"addresses", groupWith("addresses: [10.0.0.1/24, 10.0.0.2/24]"),
+			groupWith("addresses: [10.0.0.7/24, 10.0.0.2/24]"),
+			"~ group web: + 10.0.0.7/24, - 10.0.0.1/24\n",
+		},
 		{"another prefix", groupWith("addresses: [10.0.0.1/24]"), groupWith("addresses: [10.0.0.1/25]"),
 			"~ group web: + 10.0.0.1/25, - 10.0.0.1/24\n"},
 		{"order", groupWith("addresses: [10.0.0.1, 10.0.0.2]"), groupWith("addresses: [10.0.0.2, 10.0.0.1]"),
 			"~ group web: addresses reordered\n"},
-		{"interface of all", groupWith("addresses: [10.0.0.1, 10.0.0.2]"),
-			"groups: [{name: web, interface: eth1, addresses: [10.0.0.1, 10.0.0.2]}]", "~ group web: interface eth0 → eth1\n"},
-		{"interface of one", groupWith("addresses: [10.0.0.1, 10.0.0.2]"),
+		{"interface of the group", groupWith("addresses: [10.0.0.1, 10.0.0.2]"),
+			"groups: [{name: web, interface: eth1, addresses: [10.0.0.1, 10.0.0.2]}]",
+			"~ group web: interface eth0 → eth1\n"},
+		{"interface of one address", groupWith("addresses: [10.0.0.1, 10.0.0.2]"),
 			groupWith("addresses: [10.0.0.1, {address: 10.0.0.2, interface: eth1}]"),
 			"~ group web: 10.0.0.2/32 → {address: 10.0.0.2/32, interface: eth1}\n"},
 		{"options", groupWith("addresses: [10.0.0.1/24]"),
-			groupWith("addresses: [{address: 10.0.0.1/24, broadcast: +, scope: 200, preferred_lft: 0, peer: 10.0.0.2, noprefixroute: true}]"), "~ group web: 10.0.0.1/24 → {address: 10.0.0.1/24, peer: 10.0.0.2, broadcast: 10.0.0.255, scope: \"200\", noprefixroute: true, preferred_lft: \"0\"}\n"},
+			groupWith("addresses: [{address: 10.0.0.1/24, broadcast: +, scope: 200, preferred_lft: 0, peer: " +
+				"10.0.0.2, noprefixroute: true}]"),
+			"~ group web: 10.0.0.1/24 → {address: 10.0.0.1/24, peer: 10.0.0.2, broadcast: 10.0.0.255, scope: " +
+				"\"200\", noprefixroute: true, preferred_lft: \"0\"}\n"},
 		{"options that are the defaults", groupWith("addresses: [10.0.0.1/24, 'fd00::1/64']"),
-			groupWith("addresses: [{address: 10.0.0.1/24, scope: global, preferred_lft: forever}, {address: 'fd00::1/64', preferred_lft: 0, noprefixroute: false}]"), ""},
+			groupWith("addresses: [{address: 10.0.0.1/24, scope: global, preferred_lft: forever}, {address: " +
+				"'fd00::1/64', preferred_lft: 0, noprefixroute: false}]"), ""},
 		{"label", groupWith("addresses: [10.0.0.1]"), groupWith("addresses: [{address: 10.0.0.1, label: 'eth0:1'}]"),
 			"~ group web: 10.0.0.1/32 → {address: 10.0.0.1/32, label: 'eth0:1'}\n"},
 		{"priorities", groupWith("addresses: [10.0.0.1]\npriorities: {n1: 5, n2: 6}"),
@@ -51,30 +60,47 @@ func TestCompare(t *testing.T) {
 		{"on_quorum_loss", groupWith("addresses: [10.0.0.1]\non_quorum_loss: release\nvrrp: {virtual_router_id: 51}"),
 			groupWith("addresses: [10.0.0.1]\non_quorum_loss: vrrp\nvrrp: {virtual_router_id: 51}"),
 			"~ group web: on_quorum_loss release → vrrp\n"},
-		{"vrrp begins", groupWith("addresses: [10.0.0.1]"), groupWith("addresses: [10.0.0.1]\nvrrp: {virtual_router_id: 51}"),
-			"~ group web: + vrrp {virtual_router_id: 51}\n"},
-		{"vrrp ends", groupWith("addresses: [10.0.0.1]\nvrrp: {virtual_router_id: 51}"), groupWith("addresses: [10.0.0.1]"),
-			"~ group web: - vrrp {virtual_router_id: 51}\n"},
+		{
+			"vrrp added", groupWith("addresses: [10.0.0.1]"),
+			groupWith("addresses: [10.0.0.1]\nvrrp: {virtual_router_id: 51}"),
+			"~ group web: + vrrp {virtual_router_id: 51}\n",
+		},
+		{
+			"vrrp removed", groupWith("addresses: [10.0.0.1]\nvrrp: {virtual_router_id: 51}"),
+			groupWith("addresses: [10.0.0.1]"),
+			"~ group web: - vrrp {virtual_router_id: 51}\n",
+		},
 		{"vrrp", groupWith("addresses: [10.0.0.1]\nvrrp: {virtual_router_id: 51, auth_pass: old, priority: 7}"),
-			groupWith("addresses: [10.0.0.1]\nvrrp: {virtual_router_id: 52, auth_pass: new, advert_int: 2s, unicast_peers: [10.0.0.7], virtual_mac: true}"),
-			"~ group web: vrrp.virtual_router_id 51 → 52, vrrp.advert_int 1s → 2s, vrrp.auth_pass (not shown) → (another), - vrrp.priority 7, + vrrp.unicast_peers [10.0.0.7], vrrp.virtual_mac false → true\n"},
-		{"weight of a link", groupWith("addresses: [10.0.0.1]"), groupWith("addresses: [10.0.0.1]\nlink_weight: 0"),
+			groupWith("addresses: [10.0.0.1]\nvrrp: {virtual_router_id: 52, auth_pass: new, advert_int: " +
+				"2s, unicast_peers: [10.0.0.7], virtual_mac: true}"),
+			"~ group web: vrrp.virtual_router_id 51 → 52, vrrp.advert_int 1s → 2s, " +
+				"vrrp.auth_pass (not shown) → (another), - vrrp.priority 7, + vrrp.unicast_peers [10.0.0.7], " +
+				"vrrp.virtual_mac false → true\n"},
+		{"link_weight 0", groupWith("addresses: [10.0.0.1]"), groupWith("addresses: [10.0.0.1]\nlink_weight: 0"),
 			"~ group web: + link_weight 0\n"},
-		{"weight of a link, stated", groupWith("addresses: [10.0.0.1]"), groupWith("addresses: [10.0.0.1]\nlink_weight: 10"),
-			"~ group web: + link_weight 10\n"},
+		{
+			"link_weight equal to the default", groupWith("addresses: [10.0.0.1]"),
+			groupWith("addresses: [10.0.0.1]\nlink_weight: 10"),
+			"~ group web: + link_weight 10\n",
+		},
 		{"together", groupWith("addresses: [10.0.0.1]"), groupWith("addresses: [10.0.0.1]\ntogether: front"),
 			"~ group web: + together front\n"},
-		{"where it may be", groupWith("addresses: [10.0.0.1]\napart: s\nselector: {rack: a}"),
-			groupWith("addresses: [10.0.0.1]\napart: {set: s, strict: true}\nnodes: [n2, n1]\nbalance: true\ndamping: 0s"),
-			"~ group web: apart s → {set: s, strict: true}, + nodes [n1, n2], - selector {rack: a}, balance false → true, + damping 0s\n"},
+		{"placement", groupWith("addresses: [10.0.0.1]\napart: s\nselector: {rack: a}"),
+			groupWith(
+				"addresses: [10.0.0.1]\napart: {set: s, strict: true}\nnodes: [n2, n1]\nbalance: true\ndamping: 0s"),
+			"~ group web: apart s → {set: s, strict: true}, + nodes [n1, n2], - selector {rack: " +
+				"a}, balance false → true, + damping 0s\n"},
 		{"routes", groupWith("addresses: [10.0.0.1]\nroutes: [default via 10.0.0.2, 10.9.0.0/16 dev eth1]"),
-			groupWith("addresses: [10.0.0.1]\nroutes: [0.0.0.0/0 via 10.0.0.2, 10.9.0.0/16 dev eth0 src 10.0.0.1]\nrules: [from 10.0.0.1 lookup 100 pref 5]"),
-			"~ group web: + routes 10.9.0.0/16 dev eth0 src 10.0.0.1, - routes 10.9.0.0/16 dev eth1, + rules from 10.0.0.1 table 100 priority 5\n"},
-		{"notify begins", groupWith("addresses: [10.0.0.1]"), groupWith("addresses: [10.0.0.1]\nnotify: {any: /bin/n}"),
+			groupWith("addresses: [10.0.0.1]\nroutes: [0.0.0.0/0 via 10.0.0.2, 10.9.0.0/16 dev eth0 src 10.0.0.1]\n" +
+				"rules: [from 10.0.0.1 lookup 100 pref 5]"),
+			"~ group web: + routes 10.9.0.0/16 dev eth0 src 10.0.0.1, - routes 10.9.0.0/16 dev eth1, " +
+				"+ rules from 10.0.0.1 table 100 priority 5\n"},
+		{"notify added", groupWith("addresses: [10.0.0.1]"), groupWith("addresses: [10.0.0.1]\nnotify: {any: /bin/n}"),
 			"~ group web: + notify {any: /bin/n}\n"},
 		{"notify", groupWith("addresses: [10.0.0.1]\nnotify: {any: /bin/n}"),
 			groupWith("addresses: [10.0.0.1]\nnotify: {master: {path: /bin/n, args: [up]}, timeout: 5s}"),
-			"~ group web: + notify.master {path: /bin/n, args: [(not shown)]}, - notify.any /bin/n, notify.timeout 30s → 5s\n"},
+			"~ group web: + notify.master {path: /bin/n, args: " +
+				"[(not shown)]}, - notify.any /bin/n, notify.timeout 30s → 5s\n"},
 		{"preemption", groupWith("addresses: [10.0.0.1]"),
 			groupWith("addresses: [10.0.0.1]\npreempt: false\npreempt_delay: 60s"),
 			"~ group web: preempt true → false, preempt_delay 0s → 1m\n"},
@@ -94,8 +120,11 @@ func TestCompare(t *testing.T) {
 
 func TestDiffJSON(t *testing.T) {
 	d := Compare(
-		mustParse(t, "groups: [{name: web, interface: e, addresses: [10.0.0.1]}, {name: old, interface: e, addresses: [10.0.0.2]}]"),
-		mustParse(t, "groups: [{name: web, interface: e, addresses: [10.0.0.1], priority: 7}, {name: new, interface: e, addresses: [10.0.0.2]}]"))
+		mustParse(t,
+			"groups: [{name: web, interface: e, addresses: [10.0.0.1]}, {name: old, interface: e, addresses: [10.0.0.2]}]"),
+		mustParse(t,
+			"groups: [{name: web, interface: e, addresses: [10.0.0.1], priority: 7}, {name: new, interface: "+
+				"e, addresses: [10.0.0.2]}]"))
 	got, err := json.Marshal(d)
 	if err != nil {
 		t.Fatal(err)
@@ -119,7 +148,7 @@ func TestCompareSeesEveryDifference(t *testing.T) {
 			new = new.Normal()
 		}
 		d := Compare(old, new)
-		if equal := cmp.Equal(old, new, byText); d.Changed == equal || (d.String() == "") != equal {
+		if equal := cmp.Equal(old, new, equateAddresses); d.Changed == equal || (d.String() == "") != equal {
 			t.Fatalf("equal: %v, changed: %v\n%s", equal, d.Changed, d)
 		}
 	})

@@ -41,13 +41,13 @@ func (r Rules) schemaOf(path string, t reflect.Type) *JSONSchema {
 	single := parserOf(t) != nil
 	s := &JSONSchema{Type: "integer"}
 	if _, depends := b.Default.(func(Ancestors) any); !depends {
-		s.Default = written(b.Default)
+		s.Default = fileForm(b.Default)
 	}
 	of := s // the schema to which the bound applies
 	switch {
 	case t.Kind() == reflect.Pointer:
 		return r.schemaOf(path, t.Elem())
-	case keyed(t):
+	case isMapping(t):
 		s.Type = "object"
 		s.Additional = false
 		s.Properties = map[string]*JSONSchema{}
@@ -55,7 +55,7 @@ func (r Rules) schemaOf(path string, t reflect.Type) *JSONSchema {
 			s.Properties[name] = r.schemaOf(JoinKeys(path, name), t.Field(i).Type)
 			s.Order = append(s.Order, name)
 		}
-		if single || standsAlone(t) {
+		if single || hasShortForm(t) {
 			return &JSONSchema{OneOf: []*JSONSchema{{Type: "string"}, s}}
 		}
 	case single && t.Kind() != reflect.Struct, b.Parse != nil && t.Kind() == reflect.Int:
@@ -74,15 +74,15 @@ func (r Rules) schemaOf(path string, t reflect.Type) *JSONSchema {
 		s.Type = "boolean"
 	}
 	of.Enum = b.OneOf
-	of.MaxLength = b.Longest
+	of.MaxLength = b.MaxLength
 	if b.Pattern != nil {
 		of.Pattern = b.Pattern.String()
 	}
-	if _, isTime := b.Least.(time.Duration); isTime { // JSON Schema cannot bound durations.
-		of.Description = fmt.Sprintf("%v to %v", written(b.Least), written(b.Most))
+	if _, isTime := b.Min.(time.Duration); isTime { // JSON Schema cannot bound durations.
+		of.Description = fmt.Sprintf("%v to %v", fileForm(b.Min), fileForm(b.Max))
 	} else {
-		of.Minimum = b.Least
-		of.Maximum = b.Most
+		of.Minimum = b.Min
+		of.Maximum = b.Max
 	}
 	return s
 }

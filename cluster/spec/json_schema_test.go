@@ -18,8 +18,9 @@ func TestSchema(t *testing.T) {
 		got[path] = string(text)
 	})
 	want := map[string]string{
-		"name": `"string"`, "port": `"integer"`, "enabled": `"boolean"`, "timeout": `["string","integer"]`, "limit": `"integer"`,
-		"tags": `"array"`, "weights": `"object"`, "links": `"object"`, "log": `"object"`, "log.level": `"string"`,
+		"name": `"string"`, "port": `"integer"`, "enabled": `"boolean"`, "timeout": `["string","integer"]`,
+		"limit": `"integer"`,
+		"tags":  `"array"`, "weights": `"object"`, "links": `"object"`, "log": `"object"`, "log.level": `"string"`,
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)

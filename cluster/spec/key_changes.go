@@ -16,7 +16,9 @@ type KeyChange struct{ Key, Before, After string }
 // Changes compares two pointers to structs of the same type and returns the differences in key order. rule is the
 // struct's path in r. Lists tagged `yaml:",lines"` yield one change per element.
 func (r Rules) Changes(rule string, before, after any) []KeyChange {
-	return r.changes(rule, "", Ancestors{before}, Ancestors{after}, reflect.ValueOf(before).Elem(), reflect.ValueOf(after).Elem())
+	beforeValue := reflect.ValueOf(before).Elem()
+	afterValue := reflect.ValueOf(after).Elem()
+	return r.changes(rule, "", Ancestors{before}, Ancestors{after}, beforeValue, afterValue)
 }
 
 func (r Rules) changes(rule, path string, inBefore, inAfter Ancestors, before, after reflect.Value) (found []KeyChange) {
@@ -29,11 +31,13 @@ func (r Rules) changes(rule, path string, inBefore, inAfter Ancestors, before, a
 			continue
 		}
 		if b.Kind() == reflect.Pointer && !b.IsNil() && !a.IsNil() {
-			b, a = b.Elem(), a.Elem()
+			b = b.Elem()
+			a = a.Elem()
 		}
 		switch {
-		case keyed(b.Type()) && !standsAlone(b.Type()):
-			nested := r.changes(at, key, append(inBefore, b.Addr().Interface()), append(inAfter, a.Addr().Interface()), b, a)
+		case isMapping(b.Type()) && !hasShortForm(b.Type()):
+			nested := r.changes(at, key, append(inBefore, b.Addr().Interface()), append(inAfter, a.Addr().Interface()),
+				b, a)
 			found = append(found, nested...)
 		case strings.HasSuffix(tag.Get("yaml"), ",lines"):
 			found = append(found, changedElements(key, r.elements(at, inBefore, b), r.elements(at, inAfter, a))...)
@@ -57,7 +61,7 @@ func (r Rules) elements(rule string, in Ancestors, list reflect.Value) []element
 		v := list.Index(i)
 		text := r.text(rule+"[]", in, v, false)
 		elements[i] = element{text, text}
-		if keyed(v.Type()) {
+		if isMapping(v.Type()) {
 			elements[i].id = fmt.Sprint(v.Field(0).Interface())
 		}
 	}

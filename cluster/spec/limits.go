@@ -11,8 +11,8 @@ import (
 const MaxFileSize = 4 << 20
 
 // A byte limit alone does not bound memory: the three bytes "{}," decode to a group of several hundred bytes. These
-// limits are checked before anything is allocated. They leave room for a specification with the maximum number of groups
-// and addresses.
+// limits are checked before anything is allocated. They leave room for a specification with the maximum number of
+// groups and addresses.
 const (
 	maxListLength   = maxAddresses // elements of one list
 	maxListElements = 100_000      // elements of all lists together

@@ -23,11 +23,13 @@ func allocatedBy(f func()) uint64 {
 func TestParseBoundsAllocation(t *testing.T) {
 	const limit = 64 << 20
 	for name, text := range map[string]string{
-		"a flow list of 4 MB":      "groups: [" + strings.Repeat("{},", 1<<20) + "]",
-		"a block list of 4 MB":     "groups:\n" + strings.Repeat("-\n", 2<<20-10),
-		"one long list":            "groups: [" + strings.Repeat("{},", 50_000) + "]",
-		"aliases of a long list":   "groups: [&g {nodes: [" + strings.Repeat("a,", 10_000) + "]}" + strings.Repeat(",*g", 4000) + "]",
-		"aliases of a long string": "groups: [&g {name: " + strings.Repeat("a", 1<<20) + "}" + strings.Repeat(",*g", 4000) + "]",
+		"a flow list of 4 MB":  "groups: [" + strings.Repeat("{},", 1<<20) + "]",
+		"a block list of 4 MB": "groups:\n" + strings.Repeat("-\n", 2<<20-10),
+		"one long list":        "groups: [" + strings.Repeat("{},", 50_000) + "]",
+		"aliases of a long list": "groups: [&g {nodes: [" + strings.Repeat("a,", 10_000) + "]}" +
+			strings.Repeat(",*g", 4000) + "]",
+		"aliases of a long string": "groups: [&g {name: " + strings.Repeat("a", 1<<20) + "}" +
+			strings.Repeat(",*g", 4000) + "]",
 	} {
 		data := []byte(text)
 		var err error

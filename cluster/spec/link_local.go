@@ -34,7 +34,8 @@ func (c *checker) linkLocal(path string, g *state.Group) {
 	for _, ip := range linkLocal(g) {
 		set, again := c.links[ip]
 		if again && (set != g.Together || set == "") {
-			c.doc.Add(path+".together", fmt.Sprintf("%s is also in another group, and only one node can hold an address", ip),
+			c.doc.Add(path+".together",
+				fmt.Sprintf("%s is also in another group, and only one node can hold an address", ip),
 				"write the same `together` in both groups")
 		}
 		c.links[ip] = g.Together

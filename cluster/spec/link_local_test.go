@@ -7,7 +7,8 @@ import (
 
 // A router may use fe80::1 on every link. Such groups form a `together` set automatically.
 func TestLinkLocalOnSeveralLinks(t *testing.T) {
-	const pair = "groups:\n- {name: lan10, interface: eth0, addresses: [fe80::1/64, 'fd00:10::1/64']}\n- {name: lan20, interface: eth1, addresses: [fe80::1/64, 'fd00:20::1/64']}\n"
+	const pair = "groups:\n- {name: lan10, interface: eth0, addresses: [fe80::1/64, 'fd00:10::1/64']}\n" +
+		"- {name: lan20, interface: eth1, addresses: [fe80::1/64, 'fd00:20::1/64']}\n"
 	s, err := Parse("f", []byte(pair))
 	if err != nil {
 		t.Fatal(err)

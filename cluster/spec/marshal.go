@@ -41,7 +41,7 @@ func (e *encoder) value(rule string, in Ancestors, v reflect.Value, depth int, l
 	switch {
 	case v.Kind() == reflect.Pointer && !v.IsNil():
 		return e.value(rule, in, v.Elem(), depth, lines)
-	case keyed(v.Type()):
+	case isMapping(v.Type()):
 		return e.mapping(rule, in, v, depth)
 	case v.Kind() == reflect.Slice:
 		list := yaml.Node{Kind: yaml.SequenceNode}
@@ -58,7 +58,7 @@ func (e *encoder) value(rule string, in Ancestors, v reflect.Value, depth int, l
 		n.Style = yaml.FlowStyle
 		return &n
 	}
-	value := written(v.Interface())
+	value := fileForm(v.Interface())
 	if text, ok := value.(encoding.TextMarshaler); ok {
 		data, err := text.MarshalText()
 		value = string(data)
@@ -87,10 +87,11 @@ func (e *encoder) mapping(rule string, in Ancestors, v reflect.Value, depth int)
 			continue
 		}
 		lines := depth == 0 || strings.HasSuffix(tag.Get("yaml"), ",lines")
-		n.Content = append(n.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: name}, e.value(at, in, field, depth+1, lines))
+		n.Content = append(n.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: name},
+			e.value(at, in, field, depth+1, lines))
 	}
 	onlyFirstField := len(n.Content) == 2 && n.Content[0].Value == names[0]
-	if standsAlone(v.Type()) && onlyFirstField && !strings.ContainsAny(n.Content[1].Value, " \t") {
+	if hasShortForm(v.Type()) && onlyFirstField && !strings.ContainsAny(n.Content[1].Value, " \t") {
 		return n.Content[1]
 	}
 	return &n

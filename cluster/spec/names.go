@@ -11,13 +11,18 @@ import (
 var (
 	// NodeName accepts a host name (RFC 1123 section 2.1) of at most 63 bytes.
 	NodeName = Bound{
-		Pattern: regexp.MustCompile(`^[a-zA-Z0-9]([a-zA-Z0-9-]*[a-zA-Z0-9])?(\.[a-zA-Z0-9]([a-zA-Z0-9-]*[a-zA-Z0-9])?)*$`), Longest: 63,
-		What: "a node name", Remedy: "use at most 63 letters, digits, `-` and `.`, as in node1 or db-2.example",
+		Pattern: regexp.MustCompile(
+			`^[a-zA-Z0-9]([a-zA-Z0-9-]*[a-zA-Z0-9])?(\.[a-zA-Z0-9]([a-zA-Z0-9-]*[a-zA-Z0-9])?)*$`),
+		MaxLength: 63,
+		What:      "a node name",
+		Remedy:    "use at most 63 letters, digits, `-` and `.`, as in node1 or db-2.example",
 	}
 	// InterfaceName accepts what the kernel's dev_valid_name does, restricted to ASCII.
 	InterfaceName = Bound{
-		Pattern: regexp.MustCompile(`^(\.{0,2}[!-\-0-9;-~]|\.{3})[!-.0-9;-~]*$`), Longest: 15,
-		What: "an interface name", Remedy: "use 1 to 15 characters without space, `/` and `:`, as in eth0 or bond0.100",
+		Pattern:   regexp.MustCompile(`^(\.{0,2}[!-\-0-9;-~]|\.{3})[!-.0-9;-~]*$`),
+		MaxLength: 15,
+		What:      "an interface name",
+		Remedy:    "use 1 to 15 characters without space, `/` and `:`, as in eth0 or bond0.100",
 	}
 	// Label is the rule for the keys and the values of a node's labels.
 	Label = PlainName("a label")
@@ -33,8 +38,11 @@ func PlainName(what string) Bound {
 
 // CheckPath returns a Problem unless path is absolute and clean. The remedy quotes example.
 func CheckPath(path, example string) error {
-	if clean := filepath.Clean(path); clean != path || clean == "/" || strings.ContainsRune(path, 0) || !filepath.IsAbs(path) {
-		return Problem{Text: fmt.Sprintf("%q is not a plain absolute path", Short(path)), Remedy: "write it like " + example}
+	isClean := filepath.Clean(path) == path && !strings.ContainsRune(path, 0)
+	if !isClean || path == "/" || !filepath.IsAbs(path) {
+		return Problem{
+			Text: fmt.Sprintf("%q is not a plain absolute path", Short(path)), Remedy: "write it like " + example,
+		}
 	}
 	return nil
 }

@@ -105,7 +105,9 @@ func (d *Document) AddError(key string, err error) {
 
 // Failed reports whether the value at key, an ancestor or a descendant has a problem.
 func (d *Document) Failed(key string) bool {
-	return slices.ContainsFunc(d.failed, func(failed string) bool { return isWithin(key, failed) || isWithin(failed, key) })
+	return slices.ContainsFunc(d.failed, func(failed string) bool {
+		return isWithin(key, failed) || isWithin(failed, key)
+	})
 }
 
 // isWithin reports whether key equals outer or is nested in it. The empty key contains all keys.

@@ -29,10 +29,11 @@ func TestAddDropsConsequentProblems(t *testing.T) {
 		d.Add(key, "follows", "")
 	}
 	d.Add("tags[1]", "does not follow", "")
-	want := "f:1: port: `x` is not a whole number: write decimal digits\n" +
+	want := "f:1: port: `x` is not an integer: write decimal digits\n" +
 		"f:2: tags[0]: `1` is not a string: put it in quotes: \"1\"\n" +
 		"f:2: tags[1]: does not follow\n" +
-		"f:3: nme: unknown key: did you mean `name`? known keys: name, port, enabled, timeout, limit, tags, weights, links, log"
+		"f:3: nme: unknown key: did you mean `name`? known keys: " +
+		"name, port, enabled, timeout, limit, tags, weights, links, log"
 	if diff := cmp.Diff(want, d.Err().Error()); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
@@ -60,11 +61,11 @@ func TestDurationString(t *testing.T) {
 	for _, text := range []string{"0s", "50ms", "1.5s", "10s", "1m", "1m30s", "1h", "1h0m1s", "10m", "20h", "2h10m"} {
 		d, err := parseDuration(text)
 		if err != nil || Duration(d.(time.Duration)).String() != text {
-			t.Errorf("%s is read as %v, %v", text, d, err)
+			t.Errorf("parseDuration(%q) = %v, %v", text, d, err)
 		}
 	}
 	if zero, err := parseDuration("0"); err != nil || zero != time.Duration(0) {
-		t.Errorf("0 is read as %v, %v", zero, err)
+		t.Errorf(`parseDuration("0") = %v, %v`, zero, err)
 	}
 }
 

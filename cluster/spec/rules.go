@@ -15,13 +15,13 @@ type Rules map[string]Bound
 
 // Bound is the rule for one key. For a list or map it applies to each value. Zero fields impose nothing.
 type Bound struct {
-	Least, Most any // inclusive range, as int or time.Duration
-	OneOf       []any
-	Pattern     *regexp.Regexp
-	Longest     int    // maximum length of a string that matches Pattern
-	What        string // describes Pattern, such as "a group name"
-	Remedy      string // for error messages; by default derived from the range or choices
-	Missing     string // makes the key required; the remedy if it is absent
+	Min, Max  any // inclusive range, as int or time.Duration
+	OneOf     []any
+	Pattern   *regexp.Regexp
+	MaxLength int    // maximum length of a string that matches Pattern
+	What      string // describes Pattern, such as "a group name"
+	Remedy    string // for error messages; by default derived from the range or choices
+	Missing   string // makes the key required; the remedy if it is absent
 	// Default is the value for an absent key, or a func(Ancestors) any that computes it. For a string, the empty value
 	// also means the default.
 	Default any
@@ -48,8 +48,8 @@ func (b Bound) WithDefault(value any) Bound {
 	return b
 }
 
-// Needed returns b for a required key. remedy is shown if the key is absent.
-func (b Bound) Needed(remedy string) Bound {
+// Required returns b for a required key. remedy is shown if the key is absent.
+func (b Bound) Required(remedy string) Bound {
 	b.Missing = remedy
 	return b
 }
@@ -58,8 +58,8 @@ func (b Bound) remedy() string {
 	switch {
 	case b.Remedy != "":
 		return b.Remedy
-	case b.Least != nil:
-		return fmt.Sprintf("use %v to %v", written(b.Least), written(b.Most))
+	case b.Min != nil:
+		return fmt.Sprintf("use %v to %v", fileForm(b.Min), fileForm(b.Max))
 	case b.OneOf != nil:
 		return "write one of " + strings.Trim(strings.ReplaceAll(fmt.Sprint(b.OneOf), " ", ", "), "[]")
 	}
@@ -83,8 +83,8 @@ func (b Bound) isDefault(in Ancestors, v reflect.Value) bool {
 	return ok && (reflect.DeepEqual(v.Interface(), value.Interface()) || v.Kind() == reflect.String && v.IsZero())
 }
 
-// written converts a value to the form that it has in a file.
-func written(value any) any {
+// fileForm converts a value to the form that it has in a file.
+func fileForm(value any) any {
 	if d, ok := value.(time.Duration); ok {
 		return Duration(d).String()
 	}
@@ -93,12 +93,12 @@ func written(value any) any {
 
 // Check returns a Problem if value violates the rule.
 func (b Bound) Check(value any) error {
-	switch text := fmt.Sprint(written(value)); {
+	switch text := fmt.Sprint(fileForm(value)); {
 	case b.OneOf != nil && !slices.ContainsFunc(b.OneOf, func(one any) bool { return fmt.Sprint(one) == text }):
 		return Problem{Text: Quoted(text) + " is not a valid choice", Remedy: b.remedy()}
-	case b.Pattern != nil && (!b.Pattern.MatchString(text) || b.Longest > 0 && len(text) > b.Longest):
+	case b.Pattern != nil && (!b.Pattern.MatchString(text) || b.MaxLength > 0 && len(text) > b.MaxLength):
 		return Problem{Text: fmt.Sprintf("%q is not %s", Short(text), b.What), Remedy: b.Remedy}
-	case b.Least != nil && (number(value) < number(b.Least) || number(value) > number(b.Most)):
+	case b.Min != nil && (number(value) < number(b.Min) || number(value) > number(b.Max)):
 		return Problem{Text: text + " is out of range", Remedy: b.remedy()}
 	}
 	return nil
@@ -142,16 +142,16 @@ func (r Rules) visit(doc *Document, path, rule string, in Ancestors, v reflect.V
 		field := v.Field(i)
 		at := JoinKeys(path, name)
 		rule := JoinKeys(rule, name)
-		if i == 0 && standsAlone(v.Type()) && doc.Has(path) && !doc.Has(at) {
+		if i == 0 && hasShortForm(v.Type()) && doc.Has(path) && !doc.Has(at) {
 			at = path // The struct was written in its short form.
 		}
 		f(at, rule, in, field)
 		switch {
-		case field.Kind() == reflect.Pointer && !field.IsNil() && keyed(field.Type().Elem()):
+		case field.Kind() == reflect.Pointer && !field.IsNil() && isMapping(field.Type().Elem()):
 			r.visit(doc, at, rule, in, field.Elem(), f)
-		case keyed(field.Type()):
+		case isMapping(field.Type()):
 			r.visit(doc, at, rule, in, field, f)
-		case field.Kind() == reflect.Slice && keyed(field.Type().Elem()):
+		case field.Kind() == reflect.Slice && isMapping(field.Type().Elem()):
 			for i := range field.Len() {
 				item := fmt.Sprintf("%s[%d]", at, i)
 				if path == "" {
@@ -183,12 +183,12 @@ func keyOf(f reflect.StructField) string {
 	return name
 }
 
-// keyed reports whether t is a struct that is written as a mapping, unlike netip.Addr for example.
-func keyed(t reflect.Type) bool {
+// isMapping reports whether t is a struct that is written as a mapping, unlike netip.Addr for example.
+func isMapping(t reflect.Type) bool {
 	return t.Kind() == reflect.Struct && t.NumField() > 0 && keyOf(t.Field(0)) != ""
 }
 
-// standsAlone reports whether the struct t has a short form that consists of its first field alone.
-func standsAlone(t reflect.Type) bool {
-	return keyed(t) && strings.HasSuffix(t.Field(0).Tag.Get("yaml"), ",alone")
+// hasShortForm reports whether the struct t has a short form that consists of its first field alone.
+func hasShortForm(t reflect.Type) bool {
+	return isMapping(t) && strings.HasSuffix(t.Field(0).Tag.Get("yaml"), ",alone")
 }

@@ -28,52 +28,55 @@ const (
 )
 
 var (
-	inARow    = Bound{Least: 1, Most: 1000, Default: 1, Remedy: "use 1 to 1000 consecutive results"}
-	anyWeight = Bound{Least: -state.MaxWeight, Most: state.MaxWeight,
+	consecutiveResults = Bound{Min: 1, Max: 1000, Default: 1, Remedy: "use 1 to 1000 consecutive results"}
+	anyWeight          = Bound{Min: -state.MaxWeight, Max: state.MaxWeight,
 		Remedy: "use -254 to 254; with 0 a node on which the check fails cannot hold the group"}
 	link = InterfaceName
 
 	hookTimeout = Bound{
-		Least: time.Millisecond, Most: time.Hour, Default: 30 * time.Second,
+		Min: time.Millisecond, Max: time.Hour, Default: 30 * time.Second,
 		Remedy: "use 1ms to 1h; the default is 30s",
 	}
 )
 
 // rules holds the constraints and defaults of individual keys. Rules that relate several keys are in checker.
 var rules = Rules{
-	"checks[].name":           PlainName("a check name").Needed("add `name: haproxy`"),
+	"checks[].name":           PlainName("a check name").Required("add `name: haproxy`"),
 	"checks[].process.name":   {Missing: "write the name of a process, as in `process: haproxy`"},
-	"checks[].http.status":    {Least: 100, Most: 599, Default: 200}, // RFC 9110 section 15
-	"checks[].process.quorum": {Least: 0, Most: 65535, Default: 1},
+	"checks[].http.status":    {Min: 100, Max: 599, Default: 200}, // RFC 9110 section 15
+	"checks[].process.quorum": {Min: 0, Max: 65535, Default: 1},
 	"checks[].interface":      link,
 	"checks[].ping.interface": link,
-	"checks[].ping.count":     {Least: 1, Most: 20, Default: 3, Remedy: "use 1 to 20 requests per run"},
-	"checks[].ping.answers":   {Least: 1, Most: 20, Default: 1}, // tolerates one or two lost packets
-	"checks[].arp.interface":  link.Needed("write `{address: 192.0.2.1, interface: eth0}`"),
-	"checks[].bond.name":      link.Needed("write the name of a bond, as in `bond: bond0`"),
-	"checks[].bond.links":     {Least: 1, Most: 255, Remedy: "use 1 to 255, or leave it out for all links of the bond"},
-	"checks[].interval":       {Least: 100 * time.Millisecond, Most: time.Hour, Default: time.Second},
-	"checks[].timeout": {Least: 10 * time.Millisecond, Most: time.Hour, Default: func(in Ancestors) any {
+	"checks[].ping.count":     {Min: 1, Max: 20, Default: 3, Remedy: "use 1 to 20 requests per run"},
+	"checks[].ping.answers":   {Min: 1, Max: 20, Default: 1}, // tolerates one or two lost packets
+	"checks[].arp.interface":  link.Required("write `{address: 192.0.2.1, interface: eth0}`"),
+	"checks[].bond.name":      link.Required("write the name of a bond, as in `bond: bond0`"),
+	"checks[].bond.links":     {Min: 1, Max: 255, Remedy: "use 1 to 255, or leave it out for all links of the bond"},
+	"checks[].interval":       {Min: 100 * time.Millisecond, Max: time.Hour, Default: time.Second},
+	"checks[].timeout": {Min: 10 * time.Millisecond, Max: time.Hour, Default: func(in Ancestors) any {
 		return Enclosing[state.Check](in).Interval
 	}},
-	"checks[].rise": inARow,
-	"checks[].fall": inARow,
+	"checks[].rise": consecutiveResults,
+	"checks[].fall": consecutiveResults,
 	"checks[].weight": anyWeight.WithDefault(func(in Ancestors) any {
 		if Enclosing[state.Check](in).File != "" {
-			return 1 // the number in the file is used unchanged
+			return 1 // The number in the file is used unchanged.
 		}
 		return 0
 	}),
-	"checks[].about": {OneOf: []any{string(state.AboutHost), string(state.AboutRole), string(state.AboutOutside)}, Default: func(in Ancestors) any {
-		if c := Enclosing[state.Check](in); c.Ping != nil || c.ARP != nil {
-			return string(state.AboutOutside)
-		}
-		return string(state.AboutHost)
-	}},
+	"checks[].about": {
+		OneOf: []any{string(state.AboutHost), string(state.AboutRole), string(state.AboutOutside)},
+		Default: func(in Ancestors) any {
+			if c := Enclosing[state.Check](in); c.Ping != nil || c.ARP != nil {
+				return string(state.AboutOutside)
+			}
+			return string(state.AboutHost)
+		},
+	},
 	"checks[].init_fail": {Default: false},
 	"checks[].reverse":   {Default: false},
 
-	"groups[].name":      PlainName("a group name").Needed("add `name: web`"),
+	"groups[].name":      PlainName("a group name").Required("add `name: web`"),
 	"groups[].addresses": {Missing: "list them under `addresses:`, or remove the group"},
 	"groups[].interface": link.WithDefault(func(in Ancestors) any {
 		if Enclosing[state.Group](in).Routed {
@@ -87,14 +90,15 @@ var rules = Rules{
 	"groups[].addresses[].broadcast": {Parse: parseBroadcast},
 	"groups[].addresses[].scope":     {Parse: parseScope},
 	"groups[].addresses[].preferred_lft": {OneOf: []any{deprecated, preferred},
-		Remedy: "write `preferred_lft: 0` to keep the address from being used as a source, or `forever`; vipd renews lifetimes itself"},
-	"groups[].priority": {Least: 1, Most: 254, Default: DefaultPriority,
+		Remedy: "write `preferred_lft: 0` to keep the address from being used as a source, or `forever`; " +
+			"vipd renews lifetimes itself"},
+	"groups[].priority": {Min: 1, Max: 254, Default: DefaultPriority,
 		Remedy: "use 1 to 254; to keep a node from holding the group, give it 0 under `priorities`"},
-	"groups[].priorities": {Least: 0, Most: 254, Remedy: "use 1 to 254, or 0 for a node that never holds the group"},
+	"groups[].priorities": {Min: 0, Max: 254, Remedy: "use 1 to 254, or 0 for a node that never holds the group"},
 	"groups[].preempt":    {Default: true},
-	"groups[].preempt_delay": {Least: time.Duration(0), Most: 1000 * time.Second, Default: time.Duration(0),
+	"groups[].preempt_delay": {Min: time.Duration(0), Max: 1000 * time.Second, Default: time.Duration(0),
 		Remedy: "use 0s to 1000s"}, // as in keepalived
-	"groups[].link_weight":    {Least: 0, Most: 253, Remedy: "use 0 to 253; 0 ignores missing links as long as one works"},
+	"groups[].link_weight":    {Min: 0, Max: 253, Remedy: "use 0 to 253; 0 ignores missing links as long as one works"},
 	"groups[].on_quorum_loss": {OneOf: []any{"release", string(state.QuorumLossVRRP)}, Default: "release"},
 	"groups[].guard":          {OneOf: []any{"all", string(state.GuardARP)}, Default: "all"},
 	"groups[].probe": {Default: func(in Ancestors) any {
@@ -105,21 +109,25 @@ var rules = Rules{
 	"groups[].apart.set": PlainName("the name of a set"),
 	"groups[].nodes":     NodeName,
 	"groups[].balance":   {Default: false},
-	"groups[].damping": {Least: time.Duration(0), Most: time.Hour, Default: placement.DefaultDamping,
+	"groups[].damping": {Min: time.Duration(0), Max: time.Hour, Default: placement.DefaultDamping,
 		Remedy: "use 0s to 1h; 0s disables damping"},
 	"groups[].checks[].weight":  anyWeight.WithDefault(func(in Ancestors) any { return usedCheck(in).Weight }),
 	"groups[].checks[].reverse": {Default: func(in Ancestors) any { return usedCheck(in).Reverse }},
-	"groups[].notify.timeout": {Least: time.Millisecond, Most: time.Hour, Default: DefaultNotifyTimeout,
+	"groups[].notify.timeout": {Min: time.Millisecond, Max: time.Hour, Default: DefaultNotifyTimeout,
 		Remedy: "use 1ms to 1h; the default is 30s"},
 
-	"groups[].vrrp.virtual_router_id": {Least: 1, Most: 255, Missing: "add `virtual_router_id: 51`, with the same ID as on the peers"},
-	"groups[].vrrp.version": {OneOf: []any{vrrp.V2, vrrp.V3}, Remedy: "use 2 (RFC 3768) or 3 (RFC 9568)", Default: func(in Ancestors) any {
-		return defaultVersion(Enclosing[state.Group](in))
-	}},
+	"groups[].vrrp.virtual_router_id": {
+		Min: 1, Max: 255, Missing: "add `virtual_router_id: 51`, with the same ID as on the peers",
+	},
+	"groups[].vrrp.version": {
+		OneOf: []any{vrrp.V2, vrrp.V3}, Remedy: "use 2 (RFC 3768) or 3 (RFC 9568)", Default: func(in Ancestors) any {
+			return defaultVersion(Enclosing[state.Group](in))
+		},
+	},
 	"groups[].vrrp.advert_int": {Default: time.Second},
-	"groups[].vrrp.priority": {Least: 1, Most: 255,
+	"groups[].vrrp.priority": {Min: 1, Max: 255,
 		Remedy: "use 1 to 254, or 255 for the owner of the addresses; the default is the group's highest priority"},
-	"groups[].vrrp.min_ttl":     {Least: 1, Most: 255, Remedy: "use 1 to 255; 255 accepts only peers on the same link"},
+	"groups[].vrrp.min_ttl":     {Min: 1, Max: 255, Remedy: "use 1 to 255; 255 accepts only peers on the same link"},
 	"groups[].vrrp.virtual_mac": {Default: false},
 
 	"groups[].vrrp.virtual_mac_name": link,

@@ -46,7 +46,8 @@ groups:
 func TestSchemaMatchesRules(t *testing.T) {
 	Schema().Keys("", func(path string, s *JSONSchema) {
 		if each, ok := s.Additional.(*JSONSchema); ok && each.Minimum != nil {
-			path, s = path+".n1", each
+			path = path + ".n1"
+			s = each
 		}
 		if s.Minimum != nil {
 			accepted(t, path, s.Minimum, true)
@@ -65,10 +66,14 @@ func TestSchemaMatchesRules(t *testing.T) {
 			accepted(t, path, "1001h", false)
 		}
 		if s.Items != nil && s.Items.Pattern != "" {
-			path, s = path+"[]", s.Items
+			path = path + "[]"
+			s = s.Items
 		}
 		if s.Pattern != "" {
-			for _, name := range []string{"a", "eth0.1", "a/b", "a b", strings.Repeat("x", 15), strings.Repeat("x", 16), strings.Repeat("x", 63), strings.Repeat("x", 64)} {
+			for _, name := range []string{
+				"a", "eth0.1", "a/b", "a b", strings.Repeat("x", 15), strings.Repeat("x", 16), strings.Repeat("x", 63),
+				strings.Repeat("x", 64),
+			} {
 				accepted(t, path, name,
 					regexp.MustCompile(s.Pattern).MatchString(name) && (s.MaxLength == 0 || len(name) <= s.MaxLength))
 			}

@@ -12,30 +12,33 @@ import (
 // be applied by accident.
 const NotShown = "(not shown)"
 
-var gap = []string{NotShown}
+// redacted is the value that WithoutSecrets substitutes.
+var redacted = []string{NotShown}
 
-// withSecrets returns a copy of s in which each potential password is replaced by the result of with. Those are VRRP
-// passwords, URL queries and script arguments. what identifies the place, both for people and as a map key.
-func (s Spec) withSecrets(with func(what string, is []string) []string) Spec {
+// withSecrets returns a copy of s in which each potential password is replaced by the result of replace. Those are
+// VRRP passwords, URL queries and script arguments. what identifies the place, both for people and as a map key.
+func (s Spec) withSecrets(replace func(what string, value []string) []string) Spec {
 	s.Groups = slices.Clone(s.Groups)
 	s.Checks = slices.Clone(s.Checks)
-	script := func(what string, is *state.ScriptCheck) *state.ScriptCheck {
-		if is == nil || len(is.Args) == 0 {
-			return is
+	script := func(what string, old *state.ScriptCheck) *state.ScriptCheck {
+		if old == nil || len(old.Args) == 0 {
+			return old
 		}
-		return &state.ScriptCheck{Path: is.Path, Args: with(fmt.Sprintf("the arguments of %s (%s)", what, is.Path), is.Args)}
+		return &state.ScriptCheck{
+			Path: old.Path, Args: replace(fmt.Sprintf("the arguments of %s (%s)", what, old.Path), old.Args),
+		}
 	}
-	hook := func(what string, is *state.Hook) *state.Hook {
-		if is == nil {
+	hook := func(what string, old *state.Hook) *state.Hook {
+		if old == nil {
 			return nil
 		}
-		return &state.Hook{Path: is.Path, Args: script(what, is.Script()).Args, Timeout: is.Timeout}
+		return &state.Hook{Path: old.Path, Args: script(what, old.Script()).Args, Timeout: old.Timeout}
 	}
 	for i := range s.Groups {
 		g := &s.Groups[i]
 		if g.VRRP != nil && g.VRRP.AuthPass != "" {
 			section := *g.VRRP
-			section.AuthPass = with("the VRRP password of group "+g.Name, []string{section.AuthPass})[0]
+			section.AuthPass = replace("the VRRP password of group "+g.Name, []string{section.AuthPass})[0]
 			g.VRRP = &section
 		}
 		if g.Notify != nil {
@@ -57,7 +60,8 @@ func (s Spec) withSecrets(with func(what string, is []string) []string) Spec {
 		}
 		if page, query, _ := strings.Cut(c.HTTP.URL, "?"); query != "" {
 			request := *c.HTTP
-			request.URL = page + "?" + with(fmt.Sprintf("the query of check %s (%s)", c.Name, page), []string{query})[0]
+			request.URL = page + "?" +
+				replace(fmt.Sprintf("the query of check %s (%s)", c.Name, page), []string{query})[0]
 			c.HTTP = &request
 		}
 	}
@@ -68,7 +72,7 @@ func (s Spec) withSecrets(with func(what string, is []string) []string) Spec {
 func (s Spec) WithoutSecrets() (shown Spec, withheld []string) {
 	shown = s.withSecrets(func(what string, _ []string) []string {
 		withheld = append(withheld, what)
-		return gap
+		return redacted
 	})
 	slices.Sort(withheld)
 	return shown, withheld
@@ -78,17 +82,17 @@ func (s Spec) WithoutSecrets() (shown Spec, withheld []string) {
 // which other has no value.
 func (s Spec) WithSecretsOf(other Spec) (full Spec, missing []string) {
 	known := map[string][]string{}
-	other.withSecrets(func(what string, is []string) []string {
-		known[what] = is
-		return is
+	other.withSecrets(func(what string, value []string) []string {
+		known[what] = value
+		return value
 	})
-	full = s.withSecrets(func(what string, is []string) []string {
-		if !slices.Equal(is, gap) {
-			return is
+	full = s.withSecrets(func(what string, value []string) []string {
+		if !slices.Equal(value, redacted) {
+			return value
 		}
 		if known[what] == nil {
 			missing = append(missing, what)
-			return gap
+			return redacted
 		}
 		return known[what]
 	})

@@ -27,21 +27,24 @@ func TestWithoutSecrets(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	gaps, withheld := s.WithoutSecrets()
+	redactedSpec, withheld := s.WithoutSecrets()
 	if len(withheld) != 4 {
 		t.Errorf("withheld: %q", withheld)
 	}
-	shown, err := Marshal(gaps)
+	shown, err := Marshal(redactedSpec)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"https://127.0.0.1/health?(not shown)", "http://127.0.0.1/health", "/etc/vipd/scripts/up", "/etc/vipd/scripts/plain"} {
+	for _, want := range []string{
+		"https://127.0.0.1/health?(not shown)", "http://127.0.0.1/health", "/etc/vipd/scripts/up",
+		"/etc/vipd/scripts/plain",
+	} {
 		if !strings.Contains(string(shown), want) {
 			t.Errorf("no %q in\n%s", want, shown)
 		}
 	}
 	if strings.Contains(string(shown), "secret") {
-		t.Errorf("it shows a secret:\n%s", shown)
+		t.Errorf("the output contains a secret:\n%s", shown)
 	}
 	_, err = Parse("f", shown)
 	for _, want := range []string{"notify.master.args", "script.args", "the query was redacted", "auth_pass"} {
@@ -55,7 +58,7 @@ func TestWithoutSecrets(t *testing.T) {
 }
 
 // Read-only users see diffs too. A diff shows that a password changed, but not its value.
-func TestDifferencesShowNoSecrets(t *testing.T) {
+func TestDiffShowsNoSecrets(t *testing.T) {
 	before, err := Parse("f", []byte(withSecrets))
 	if err != nil {
 		t.Fatal(err)
@@ -67,11 +70,13 @@ func TestDifferencesShowNoSecrets(t *testing.T) {
 	for _, d := range []Diff{Compare(before, after), Compare(Spec{}, after), Compare(before, Spec{})} {
 		text := fmt.Sprintf("%v %+v", d, d)
 		if strings.Contains(text, "secret") || strings.Contains(text, "sesame") {
-			t.Errorf("it shows a secret: %s", text)
+			t.Errorf("the output contains a secret: %s", text)
 		}
 	}
 	text := Compare(before, after).String()
-	for _, want := range []string{"db, args: [(another)]", "health?(another)", "up, args: [(another)]", "vrrp.auth_pass (not shown) → (another)"} {
+	for _, want := range []string{
+		"db, args: [(another)]", "health?(another)", "up, args: [(another)]", "vrrp.auth_pass (not shown) → (another)",
+	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("want %q in\n%s", want, text)
 		}

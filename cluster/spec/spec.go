@@ -141,7 +141,9 @@ func (s Spec) With(changed Spec, without []string) Spec {
 		}
 	}
 	for _, c := range s.Checks {
-		if !unused[c.Name] && !slices.ContainsFunc(changed.Checks, func(now state.Check) bool { return now.Name == c.Name }) {
+		if !unused[c.Name] && !slices.ContainsFunc(changed.Checks, func(now state.Check) bool {
+			return now.Name == c.Name
+		}) {
 			next.Checks = append(next.Checks, c)
 		}
 	}

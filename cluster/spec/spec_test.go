@@ -11,16 +11,14 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 	"pgregory.net/rapid"
 
 	"vipd/cluster/state"
 	"vipd/vip/iproute"
 )
 
-var byText = cmp.Options{
-	cmp.Comparer(func(a, b netip.Prefix) bool { return a == b }),
-	cmp.Comparer(func(a, b netip.Addr) bool { return a == b }),
-}
+var equateAddresses = cmpopts.EquateComparable(netip.Prefix{}, netip.Addr{})
 
 const example = `groups:
 - name: web
@@ -52,16 +50,18 @@ func TestDerivedDefaults(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		want.Name, want.Priority, want.Preempt = "a", DefaultPriority, true
+		want.Name = "a"
+		want.Priority = DefaultPriority
+		want.Preempt = true
 		want.Addresses = []state.Address{{Prefix: netip.MustParsePrefix("10.99.0.1/32"), Interface: want.Interface}}
-		if diff := cmp.Diff([]state.Group{want}, s.Groups, byText); diff != "" {
+		if diff := cmp.Diff([]state.Group{want}, s.Groups, equateAddresses); diff != "" {
 			t.Errorf("(-want +got):\n%s", diff)
 		}
 		printed, err := Marshal(s)
 		if err != nil || strings.Contains(string(printed), "probe") || strings.Contains(string(printed), "lo\n") {
 			t.Errorf("%v\n%s", err, printed)
 		}
-		if again, err := Parse("f", printed); err != nil || cmp.Diff(s, again, byText) != "" {
+		if again, err := Parse("f", printed); err != nil || cmp.Diff(s, again, equateAddresses) != "" {
 			t.Errorf("%v, read again:\n%s", err, printed)
 		}
 	}
@@ -81,7 +81,8 @@ func TestParse(t *testing.T) {
 			},
 		},
 		{
-			Name: "web", Interface: "bond0", Priority: 100, Probe: true, PreemptDelay: 90 * time.Second, LinkWeight: new(int),
+			Name: "web", Interface: "bond0", Priority: 100, Probe: true, PreemptDelay: 90 * time.Second,
+			LinkWeight: new(int),
 			Priorities: map[string]int{"node1": 110, "node2": 90},
 			VRRP: &state.VRRP{
 				RouterID: 51, Version: 2, AdvertInt: time.Second, AuthPass: "1234",
@@ -96,7 +97,7 @@ func TestParse(t *testing.T) {
 			},
 		},
 	}}
-	if diff := cmp.Diff(want, got, byText); diff != "" {
+	if diff := cmp.Diff(want, got, equateAddresses); diff != "" {
 		t.Errorf("Parse (-want +got):\n%s", diff)
 	}
 }
@@ -140,7 +141,7 @@ func TestMarshalIsCanonical(t *testing.T) {
 	}
 }
 
-func TestMarshalNothing(t *testing.T) {
+func TestMarshalEmptySpec(t *testing.T) {
 	got, err := Marshal(Spec{})
 	if err != nil || string(got) != "groups: []\n" {
 		t.Errorf("Marshal = %q, %v", got, err)
@@ -153,7 +154,9 @@ func TestOfSorts(t *testing.T) {
 	for _, name := range []string{"c", "a", "b"} {
 		view.Groups[name] = &state.Group{Name: name, Priorities: map[string]int{}}
 	}
-	want := Spec{Groups: []state.Group{{Name: "a"}, {Name: "b"}, {Name: "c"}}, Checks: []state.Check{{Name: "y"}, {Name: "z"}}}
+	want := Spec{
+		Groups: []state.Group{{Name: "a"}, {Name: "b"}, {Name: "c"}}, Checks: []state.Check{{Name: "y"}, {Name: "z"}},
+	}
 	if diff := cmp.Diff(want, Of(view)); diff != "" {
 		t.Errorf("Of (-want +got):\n%s", diff)
 	}
@@ -198,18 +201,23 @@ func drawGroup(t *rapid.T, name string, next *int) state.Group {
 		g.Damping = &damping
 	}
 	g.Balance = g.Preempt && rapid.Bool().Draw(t, "balance")
-	g.Selector = rapid.MapOfN(rapid.StringMatching(`[a-z]{1,3}`), rapid.StringMatching(`[a-z0-9]{1,3}`), 0, 2).Draw(t, "selector")
+	g.Selector = rapid.MapOfN(rapid.StringMatching(`[a-z]{1,3}`), rapid.StringMatching(`[a-z0-9]{1,3}`), 0, 2).Draw(t,
+		"selector")
 	if rapid.Bool().Draw(t, "nodes") {
-		g.Nodes = append(slices.Sorted(maps.Keys(g.Priorities)), "beyond-those-drawn")
+		g.Nodes = append(slices.Sorted(maps.Keys(g.Priorities)), "one-more-node")
 	}
 	if rapid.Bool().Draw(t, "routes") {
 		*next++
 		g.Routes = []iproute.Route{
 			{To: netip.MustParsePrefix("::/0"), Metric: uint32(*next),
 				Hops: []iproute.Hop{{Via: netip.MustParseAddr("fe80::1"), Interface: "eth0", OnLink: true}}},
-			{To: netip.MustParsePrefix("0.0.0.0/0"), Source: netip.MustParseAddr("10.0.0.1"), Table: uint32(1000 + *next), Hops: []iproute.Hop{
-				{Via: netip.MustParseAddr("10.0.0.1"), Interface: "eth0", Weight: 5, OnLink: true}, {Interface: "eth1"},
-			}},
+			{
+				To: netip.MustParsePrefix("0.0.0.0/0"), Source: netip.MustParseAddr("10.0.0.1"),
+				Table: uint32(1000 + *next), Hops: []iproute.Hop{
+					{Via: netip.MustParseAddr("10.0.0.1"), Interface: "eth0", Weight: 5, OnLink: true},
+					{Interface: "eth1"},
+				},
+			},
 		}
 		g.Rules = []iproute.Rule{
 			{IPv6: true, Mark: 7, Interface: "eth0", Table: 254, Priority: uint32(*next)},
@@ -236,7 +244,8 @@ func drawGroup(t *rapid.T, name string, next *int) state.Group {
 	count := rapid.IntRange(1, 4).Draw(t, "addresses")
 	if g.Interface != "" && rapid.Bool().Draw(t, "vrrp") {
 		*next++
-		g.OnQuorumLoss = rapid.SampledFrom([]state.QuorumLoss{state.QuorumLossRelease, state.QuorumLossVRRP}).Draw(t, "on_quorum_loss")
+		g.OnQuorumLoss = rapid.SampledFrom([]state.QuorumLoss{state.QuorumLossRelease, state.QuorumLossVRRP}).Draw(t,
+			"on_quorum_loss")
 		g.Guard = rapid.SampledFrom([]state.Guard{state.GuardAll, state.GuardARP}).Draw(t, "guard")
 		g.VRRP = drawVRRP(t, *next) // These addresses have no labels, which virtual_mac forbids.
 		g.Addresses = append(g.Addresses,
@@ -245,12 +254,15 @@ func drawGroup(t *rapid.T, name string, next *int) state.Group {
 	}
 	if g.VRRP == nil && rapid.Bool().Draw(t, "options") {
 		*next++
-		four, six := netip.AddrFrom4([4]byte{172, 16, byte(*next), 1}), netip.AddrFrom16([16]byte{0xfd, 15: byte(*next)})
+		four := netip.AddrFrom4([4]byte{172, 16, byte(*next), 1})
+		six := netip.AddrFrom16([16]byte{0xfd, 15: byte(*next)})
 		g.Addresses = append(g.Addresses,
 			state.Address{Prefix: netip.PrefixFrom(four, 24), Interface: "eth0", Peer: four.Next(),
 				Broadcast: BroadcastOf(netip.PrefixFrom(four, 24)),
 				Scope:     rapid.SampledFrom([]string{"", "link", "77"}).Draw(t, "scope"), PreferredLft: "0"},
-			state.Address{Prefix: netip.PrefixFrom(six, 64), Interface: "eth0", NoPrefixRoute: true, PreferredLft: "forever"})
+			state.Address{
+				Prefix: netip.PrefixFrom(six, 64), Interface: "eth0", NoPrefixRoute: true, PreferredLft: "forever",
+			})
 	}
 	for range count {
 		*next++
@@ -289,7 +301,7 @@ func drawVRRP(t *rapid.T, next int) *state.VRRP {
 	return v
 }
 
-func TestParseReadsWhatMarshalWrites(t *testing.T) {
+func TestMarshalRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		want := specs().Draw(t, "spec")
 		data, err := Marshal(want)
@@ -300,7 +312,7 @@ func TestParseReadsWhatMarshalWrites(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%v\n%s", err, data)
 		}
-		if diff := cmp.Diff(want, got, byText); diff != "" {
+		if diff := cmp.Diff(want, got, equateAddresses); diff != "" {
 			t.Fatalf("(-want +got):\n%s\n%s", diff, data)
 		}
 	})

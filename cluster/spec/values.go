@@ -45,7 +45,9 @@ func parsePrefix(text string) (any, error) {
 	}
 	p, err := netip.ParsePrefix(text)
 	if err != nil {
-		return nil, Problem{Text: Quoted(text) + " is not an address", Remedy: "write it as 192.168.1.100/24 or 2001:db8::100/64"}
+		return nil, Problem{
+			Text: Quoted(text) + " is not an address", Remedy: "write it as 192.168.1.100/24 or 2001:db8::100/64",
+		}
 	}
 	return p, nil
 }
@@ -55,11 +57,15 @@ type Duration time.Duration
 
 func parseDuration(text string) (any, error) {
 	value, err := time.ParseDuration(text)
-	if _, isNumber := strconv.ParseFloat(text, 64); err != nil && isNumber == nil {
-		return nil, Problem{Text: Short(text) + " has no unit", Remedy: fmt.Sprintf("write %[1]ss or %[1]sms", Short(text))}
+	if _, numberErr := strconv.ParseFloat(text, 64); err != nil && numberErr == nil {
+		return nil, Problem{
+			Text: Short(text) + " has no unit", Remedy: fmt.Sprintf("write %[1]ss or %[1]sms", Short(text)),
+		}
 	}
 	if err != nil {
-		return nil, Problem{Text: fmt.Sprintf("%q is not a duration", Short(text)), Remedy: "write it as 50ms, 3s or 1m30s"}
+		return nil, Problem{
+			Text: fmt.Sprintf("%q is not a duration", Short(text)), Remedy: "write it as 50ms, 3s or 1m30s",
+		}
 	}
 	return value, nil
 }
@@ -78,11 +84,11 @@ func (d Duration) String() string {
 
 // Short truncates user input for use in a message.
 func Short(text string) string {
-	const most = 60
-	if len(text) <= most {
+	const maxLength = 60
+	if len(text) <= maxLength {
 		return text
 	}
-	return strings.ToValidUTF8(text[:most], "") + "…"
+	return strings.ToValidUTF8(text[:maxLength], "") + "…"
 }
 
 // Quoted truncates user input, and quotes it if it is empty or contains spaces or unusual characters.

@@ -25,7 +25,8 @@ func (c *checker) vrrp(path string, g *state.Group) {
 	for i, a := range g.Addresses {
 		if v.VirtualMAC && a.Label != "" && a.Interface == g.Interface {
 			c.doc.Add(fmt.Sprintf("%s.addresses[%d].label", strings.TrimSuffix(path, ".vrrp"), i),
-				"with virtual_mac the address is on a macvlan interface, not on "+g.Interface, "remove the label, or `virtual_mac`")
+				"with virtual_mac the address is on a macvlan interface, not on "+g.Interface,
+				"remove the label, or `virtual_mac`")
 		}
 	}
 	if v.VirtualMACName != "" {
@@ -37,7 +38,9 @@ func (c *checker) vrrp(path string, g *state.Group) {
 	}
 	ipv6 := list[0].Is6()
 	if i := slices.IndexFunc(list, func(ip netip.Addr) bool { return ip.Is6() != ipv6 }); i >= 0 {
-		c.doc.Add(path, fmt.Sprintf("the group has both IPv4 and IPv6 addresses (%s, %s), but an advert carries only one family", list[0], list[i]),
+		text := fmt.Sprintf("the group has both IPv4 and IPv6 addresses (%s, %s), "+
+			"but an advert carries only one family", list[0], list[i])
+		c.doc.Add(path, text,
 			"make a second group for the others, or name them under `excluded`")
 		return
 	}
@@ -56,7 +59,8 @@ func (c *checker) vrrp(path string, g *state.Group) {
 	}
 	c.unicastPeers(path+".unicast_peers", g, ipv6)
 	if v.MinTTL != 0 && len(v.UnicastPeers) == 0 {
-		c.doc.Add(path+".min_ttl", "it applies only with `unicast_peers`", "remove it; multicast adverts must have 255 anyway")
+		c.doc.Add(path+".min_ttl", "it applies only with `unicast_peers`",
+			"remove it; multicast adverts must have 255 anyway")
 	}
 }
 
@@ -79,7 +83,8 @@ func (c *checker) version(path string, v *state.VRRP, ipv6 bool) {
 	}
 	unit, longest := vrrp.Intervals(v.Version)
 	if v.AdvertInt < unit || v.AdvertInt > longest || v.AdvertInt%unit != 0 {
-		c.doc.Add(path+".advert_int", fmt.Sprintf("version %d cannot advertise every %v", v.Version, Duration(v.AdvertInt)),
+		c.doc.Add(path+".advert_int",
+			fmt.Sprintf("version %d cannot advertise every %v", v.Version, Duration(v.AdvertInt)),
 			fmt.Sprintf("use a multiple of %v from %v to %v", Duration(unit), Duration(unit), Duration(longest)))
 	}
 	if v.ChecksumAsV2 && (v.Version == vrrp.V2 || ipv6) {
@@ -103,7 +108,8 @@ func (c *checker) unicastPeers(key string, g *state.Group, ipv6 bool) {
 			c.doc.Add(at, fmt.Sprintf("%s is not a host's address", ip),
 				"name the peer's own address on the segment; for multicast leave `unicast_peers` out")
 		case ip.Is6() != ipv6 || ip.Is4In6():
-			c.doc.Add(at, fmt.Sprintf("%s is not in the address family of the group", ip), "use the peer's address in that family")
+			c.doc.Add(at, fmt.Sprintf("%s is not in the address family of the group", ip),
+				"use the peer's address in that family")
 		case slices.Contains(g.IPs(), ip):
 			c.doc.Add(at, fmt.Sprintf("%s is an address of the group", ip), "name the peer's own address")
 		}

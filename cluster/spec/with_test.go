@@ -20,17 +20,18 @@ func TestWith(t *testing.T) {
 	before := Spec{Groups: []state.Group{group("db", 1, "all", "pg"), group("web", 1, "all")},
 		Checks: []state.Check{check("all"), check("other"), check("pg")}}
 	for name, tt := range map[string]struct{ got, want Spec }{
-		"a group changes, and brings a check": {
-			before.With(Spec{Groups: []state.Group{group("web", 2, "nginx")}, Checks: []state.Check{check("nginx")}}, nil),
+		"replace a group and add its check": {
+			before.With(Spec{Groups: []state.Group{group("web", 2, "nginx")}, Checks: []state.Check{check("nginx")}},
+				nil),
 			Spec{Groups: []state.Group{group("db", 1, "all", "pg"), group("web", 2, "nginx")},
 				Checks: []state.Check{check("all"), check("nginx"), check("other"), check("pg")}},
 		},
-		"a group goes with the check that only it used": {
+		"delete a group and the check that only it used": {
 			before.With(Spec{}, []string{"db", "unknown"}),
 			Spec{Groups: []state.Group{group("web", 1, "all")}, Checks: []state.Check{check("all"), check("other")}},
 		},
 	} {
-		if diff := cmp.Diff(tt.want, tt.got, byText); diff != "" {
+		if diff := cmp.Diff(tt.want, tt.got, equateAddresses); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}
 	}

@@ -67,8 +67,8 @@ func (s *State) WithVoters(index uint64, names []string) *State {
 
 // change is the next state while a command is being applied. It is discarded if the command is rejected.
 //
-// The Nodes and Recorded maps are private copies. Everything else is shared with the old state and must be copied before
-// it is modified, which the node, assignment and assignments methods do.
+// The Nodes and Recorded maps are private copies. Everything else is shared with the old state and must be copied
+// before it is modified, which the node, assignment and assignments methods do.
 type change struct {
 	State
 	old      *State

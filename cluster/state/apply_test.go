@@ -26,8 +26,8 @@ func group(name string, addresses ...string) Group {
 	return g
 }
 
-// history applies commands to a new state and fails the test if one is rejected.
-func history(t *testing.T, cmds ...Command) *State {
+// stateAfter applies commands to a new state, and fails the test if one is rejected.
+func stateAfter(t *testing.T, cmds ...Command) *State {
 	t.Helper()
 	s := New()
 	for i, cmd := range cmds {
@@ -41,9 +41,12 @@ func history(t *testing.T, cmds ...Command) *State {
 	return s
 }
 
-func founded() []Command {
+// bootstrapCommands creates a cluster with the running nodes a and b and the unassigned groups web and db.
+func bootstrapCommands() []Command {
 	join := func(name string) Command {
-		return Command{Join: &Join{Node: Node{Name: name, DataDirID: "i-" + name, Gossip: name + ":1", Address: name + ":2"}}}
+		return Command{
+			Join: &Join{Node: Node{Name: name, DataDirID: "i-" + name, Gossip: name + ":1", Address: name + ":2"}},
+		}
 	}
 	return []Command{
 		{Init: &Init{Cluster: "c", Profile: LAN, Node: Node{Name: "a", DataDirID: "i-a"}}},
@@ -68,7 +71,13 @@ func failed(node string) Command {
 }
 
 func assign(s *State, name, to string) Command {
-	return Command{Assign: &Assign{Moves: []Move{{Groups: []Expected{{name, s.Assignments[name].Generation}}, To: to, Reason: Reason{Detail: "test"}}}}}
+	return Command{
+		Assign: &Assign{
+			Moves: []Move{{
+				Groups: []Expected{{name, s.Assignments[name].Generation}}, To: to, Reason: Reason{Detail: "test"},
+			}},
+		},
+	}
 }
 
 func mustApply(t *testing.T, s *State, cmd Command) *State {
@@ -89,25 +98,50 @@ func TestRecoverKeepsOneMember(t *testing.T) {
 }
 
 func TestRejectedCommandsChangeNothing(t *testing.T) {
-	s := history(t, founded()...)
+	s := stateAfter(t, bootstrapCommands()...)
 	tests := []struct {
 		name string
 		cmd  Command
 		want error
 	}{
-		{"init twice", Command{Init: &Init{Cluster: "d", Profile: LAN, Node: Node{Name: "z", DataDirID: "i"}}}, ErrExists},
-		{"join with a name that is taken", Command{Join: &Join{Node: Node{Name: "a", DataDirID: "other"}}}, ErrWrongDataDir},
+		{
+			"init twice", Command{Init: &Init{Cluster: "d", Profile: LAN, Node: Node{Name: "z", DataDirID: "i"}}},
+			ErrExists,
+		},
+		{
+			"join with a name that is taken", Command{Join: &Join{Node: Node{Name: "a", DataDirID: "other"}}},
+			ErrWrongDataDir,
+		},
 		{"join without a data directory ID", Command{Join: &Join{Node: Node{Name: "z"}}}, ErrInvalid},
 		{"start of an unknown node", started("z"), ErrUnknownNode},
-		{"start with the wrong data directory", Command{Started: &Started{Process: processOf("a"), DataDirID: "other"}}, ErrWrongDataDir},
-		{"stop of an earlier process", Command{Ended: &Ended{Processes: []Process{processOf("b"), {"a", "earlier"}}}}, ErrNotRunning},
-		{"join with a copy of a running node's data", Command{Join: &Join{Node: Node{Name: "b", DataDirID: "i-b", Gossip: "z:1", Address: "z:2"}}}, ErrRunning},
-		{"replace a node, naming the wrong data directory", Command{Leave: &Leave{Node: "a", DataDirID: "other"}}, ErrWrongDataDir},
+		{
+			"start with the wrong data directory",
+			Command{Started: &Started{Process: processOf("a"), DataDirID: "other"}}, ErrWrongDataDir,
+		},
+		{
+			"stop of an earlier process",
+			Command{Ended: &Ended{Processes: []Process{processOf("b"), {"a", "earlier"}}}}, ErrNotRunning,
+		},
+		{
+			"join with a copy of a running node's data",
+			Command{Join: &Join{Node: Node{Name: "b", DataDirID: "i-b", Gossip: "z:1", Address: "z:2"}}}, ErrRunning,
+		},
+		{
+			"replace a node, naming the wrong data directory", Command{Leave: &Leave{Node: "a", DataDirID: "other"}},
+			ErrWrongDataDir,
+		},
 		{"replace a running node", Command{Leave: &Leave{Node: "a", DataDirID: "i-a"}}, ErrRunning},
 		{"remove a running node", Command{Remove: &Remove{Node: "a"}}, ErrRunning},
-		{"address in two groups", Command{SetGroups: &SetGroups{Groups: []Group{group("x", "10.0.0.9/24"), group("y", "10.0.0.9/32")}}}, ErrInvalid},
+		{
+			"address in two groups",
+			Command{SetGroups: &SetGroups{Groups: []Group{group("x", "10.0.0.9/24"), group("y", "10.0.0.9/32")}}},
+			ErrInvalid,
+		},
 		{"duplicate group", Command{SetGroups: &SetGroups{Groups: []Group{group("x"), group("x")}}}, ErrInvalid},
-		{"invalid profile", Command{SetProfile: &Profile{Renew: time.Second, Lease: time.Second, Margin: time.Second}}, ErrInvalid},
+		{
+			"invalid profile",
+			Command{SetProfile: &Profile{Renew: time.Second, Lease: time.Second, Margin: time.Second}}, ErrInvalid,
+		},
 		{"drain an unknown node", Command{Drain: &Drain{Node: "z"}}, ErrUnknownNode},
 	}
 	for _, tt := range tests {
@@ -126,13 +160,10 @@ func TestRejectedCommandsChangeNothing(t *testing.T) {
 	}
 }
 
-var comparers = cmp.Options{
-	cmp.Comparer(func(a, b netip.Prefix) bool { return a == b }),
-	cmp.Comparer(func(a, b netip.Addr) bool { return a == b }),
-}
+var comparers = cmpopts.EquateComparable(netip.Prefix{}, netip.Addr{})
 
 func TestStaleMoveIsIgnored(t *testing.T) {
-	s := history(t, founded()...)
+	s := stateAfter(t, bootstrapCommands()...)
 	stale := assign(s, "web", "b")
 	s = mustApply(t, s, assign(s, "web", "a"))
 	next, result := s.Apply(s.Index+1, stale)
@@ -142,7 +173,7 @@ func TestStaleMoveIsIgnored(t *testing.T) {
 }
 
 func TestSnapshotRoundTrip(t *testing.T) {
-	s := history(t, founded()...)
+	s := stateAfter(t, bootstrapCommands()...)
 	s = mustApply(t, s, assign(s, "web", "a"))
 	s = mustApply(t, s, assign(s, "web", "b")).WithVoters(9, []string{"b", "a"})
 	s = mustApply(t, s, Command{SetSuccessors: &SetSuccessors{Next: map[string][]string{"web": {"a"}}}})

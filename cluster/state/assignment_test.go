@@ -6,16 +6,19 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// three returns a cluster of three nodes in which a holds web, with b and c as successors.
-func three(t *testing.T) *State {
+// threeNodes returns a cluster of three nodes in which a holds web, with b and c as successors.
+func threeNodes(t *testing.T) *State {
 	t.Helper()
-	s := history(t, append(founded(), Command{Join: &Join{Node: Node{Name: "c", DataDirID: "i-c"}}}, started("c"))...)
+	s := stateAfter(t,
+		append(bootstrapCommands(), Command{Join: &Join{Node: Node{Name: "c", DataDirID: "i-c"}}}, started("c"))...)
 	s = mustApply(t, s, assign(s, "web", "a"))
-	return mustApply(t, s, Command{SetSuccessors: &SetSuccessors{Next: map[string][]string{"web": {"b", "c"}, "gone": {"a"}}}})
+	return mustApply(t, s, Command{
+		SetSuccessors: &SetSuccessors{Next: map[string][]string{"web": {"b", "c"}, "gone": {"a"}}},
+	})
 }
 
 func TestPlaceInLine(t *testing.T) {
-	s := three(t)
+	s := threeNodes(t)
 	for node, want := range map[string]int{"a": 0, "b": 1, "c": 2, "x": -1} {
 		if got := s.Assignments["web"].Place(node); got != want {
 			t.Errorf("%s has place %d, want %d", node, got, want)
@@ -27,7 +30,7 @@ func TestPlaceInLine(t *testing.T) {
 }
 
 func TestSetSuccessorsKeepsGeneration(t *testing.T) {
-	s := three(t)
+	s := threeNodes(t)
 	next := mustApply(t, s, Command{SetSuccessors: &SetSuccessors{Next: map[string][]string{"web": {"c"}}}})
 	want := *s.Assignments["web"]
 	want.Next = []string{"c"}
@@ -44,7 +47,7 @@ func TestSetSuccessorsKeepsGeneration(t *testing.T) {
 
 // Pinning a group to its current holder, or unpinning it, is not a move and keeps the generation.
 func TestPinToCurrentHolder(t *testing.T) {
-	s := three(t)
+	s := threeNodes(t)
 	want := *s.Assignments["web"]
 	move := Move{To: "a", Groups: []Expected{{Group: "web", Generation: want.Generation}}, Pin: true, Deficit: 20}
 	want.Pinned = true
@@ -64,7 +67,7 @@ func TestPinToCurrentHolder(t *testing.T) {
 
 // After a move, the successors are the previous ones followed by the previous holder, without any that are down.
 func TestMoveKeepsSuccessors(t *testing.T) {
-	s := three(t)
+	s := threeNodes(t)
 	for _, tt := range []struct {
 		name string
 		do   []Command
@@ -74,20 +77,20 @@ func TestMoveKeepsSuccessors(t *testing.T) {
 		{"a takeover", []Command{failed("a")}, []string{"c"}},
 		{"c is dead", []Command{stopped("c")}, []string{"a"}},
 	} {
-		now := s
+		next := s
 		for _, cmd := range tt.do {
-			now = mustApply(t, now, cmd)
+			next = mustApply(t, next, cmd)
 		}
-		now = mustApply(t, now, assign(now, "web", "b"))
-		if a := now.Assignments["web"]; a.Holder != "b" || a.Generation <= s.Assignments["web"].Generation || cmp.Diff(tt.want, a.Next) != "" {
-			t.Errorf("%s: %+v, want %v next", tt.name, a, tt.want)
+		got := mustApply(t, next, assign(next, "web", "b")).Assignments["web"]
+		if got.Holder != "b" || got.Generation <= s.Assignments["web"].Generation || !cmp.Equal(tt.want, got.Next) {
+			t.Errorf("%s: got %+v, want holder b with successors %v", tt.name, got, tt.want)
 		}
 	}
 }
 
 // The state may change between the leader's decision and its commit.
 func TestMovesThatChangeNothing(t *testing.T) {
-	s := mustApply(t, three(t), stopped("c"))
+	s := mustApply(t, threeNodes(t), stopped("c"))
 	for name, cmd := range map[string]Command{
 		"to the holder":      assign(s, "web", "a"),
 		"to a stopped node":  assign(s, "web", "c"),

@@ -8,8 +8,8 @@ import (
 )
 
 // Catalog indexes the groups of a state. Components read the state several times a second, and the indexes save them
-// from scanning a thousand groups for the few that they need. A Catalog is read-only, and its lists of groups are sorted
-// by name.
+// from scanning a thousand groups for the few that they need. A Catalog is read-only, and its lists of groups are
+// sorted by name.
 type Catalog struct {
 	// ByAddress has several groups for one address only if the address is link-local.
 	ByAddress   map[netip.Addr][]*Group

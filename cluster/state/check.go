@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Check is a health check that each node runs locally. Exactly one of the fields from Script to Bond is set, and selects
-// the kind of check.
+// Check is a health check that each node runs locally. Exactly one of the fields from Script to Bond is set, and
+// selects the kind of check.
 type Check struct {
 	Name      string        `json:"name"`
 	Script    *ScriptCheck  `json:"script,omitempty"`
@@ -31,8 +31,8 @@ type Check struct {
 	Reverse  bool `json:"reverse,omitempty"` // default for CheckUse.Reverse
 }
 
-// Same reports whether c and other run the same test on the same schedule, so that the current result remains valid when
-// one replaces the other.
+// Same reports whether c and other run the same test on the same schedule, so that the current result remains valid
+// when one replaces the other.
 func (c *Check) Same(other *Check) bool {
 	return reflect.DeepEqual(c.withoutScoring(), other.withoutScoring())
 }

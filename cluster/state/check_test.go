@@ -7,7 +7,10 @@ import (
 )
 
 func process(name string) Check {
-	return Check{Name: name, Process: &ProcessCheck{Name: "nginx", Quorum: 1}, Interval: time.Second, Timeout: time.Second, Rise: 1, Fall: 1}
+	return Check{
+		Name: name, Process: &ProcessCheck{Name: "nginx", Quorum: 1}, Interval: time.Second, Timeout: time.Second,
+		Rise: 1, Fall: 1,
+	}
 }
 
 func withCheck(name, check string, weight int, addresses ...string) Group {
@@ -23,7 +26,8 @@ func oneNode(t *testing.T) *State {
 
 func TestChecksAreReplacedWithTheGroups(t *testing.T) {
 	s := mustApply(t, oneNode(t), Command{SetGroups: &SetGroups{
-		Groups: []Group{withCheck("web", "nginx", -20, "10.0.0.1/24")}, Checks: []Check{process("nginx"), process("spare")},
+		Groups: []Group{withCheck("web", "nginx", -20, "10.0.0.1/24")},
+		Checks: []Check{process("nginx"), process("spare")},
 	}})
 	if len(s.Checks) != 2 || s.Checks["nginx"].Process.Name != "nginx" {
 		t.Fatalf("checks are %v", s.Checks)
@@ -57,9 +61,9 @@ func TestSetGroupsRefusesUnknownChecks(t *testing.T) {
 // As in keepalived, reverse negates the weight and inverts exclusion, but does not change when the weight applies.
 func TestReverse(t *testing.T) {
 	for _, tt := range []struct {
-		use             CheckUse
-		ok, fails, most int
-		bars, failBars  bool
+		use                         CheckUse
+		ok, fails, most             int // the weight on success, on failure, and at most
+		excludesOK, excludesFailing bool
 	}{
 		{CheckUse{Weight: -20}, 0, -20, 0, false, false},
 		{CheckUse{Weight: -20, Reverse: true}, 0, 20, 20, false, false},
@@ -73,7 +77,7 @@ func TestReverse(t *testing.T) {
 		if ok != tt.ok || fails != tt.fails || most != tt.most || same != tt.most {
 			t.Errorf("%+v adds %d (at most %d) on success and %d (at most %d) on failure", tt.use, ok, most, fails, same)
 		}
-		if tt.use.Excludes(false) != tt.bars || tt.use.Excludes(true) != tt.failBars {
+		if tt.use.Excludes(false) != tt.excludesOK || tt.use.Excludes(true) != tt.excludesFailing {
 			t.Errorf("%+v excludes on success: %v, on failure: %v", tt.use, tt.use.Excludes(false), tt.use.Excludes(true))
 		}
 	}

@@ -94,8 +94,9 @@ func (c Command) Name() string {
 	return name
 }
 
-// Subject returns the node that a status command is about, and "" for any other command. A status command records a fact
-// about one node, such as its start, its shutdown or a takeover. Nodes retry such commands until they are acknowledged.
+// Subject returns the node that a status command is about, and "" for any other command. A status command records a
+// fact about one node, such as its start, its shutdown or a takeover. Nodes retry such commands until they are
+// acknowledged.
 func (c Command) Subject() string {
 	_, op := c.operation()
 	switch op := op.(type) {
@@ -123,8 +124,8 @@ func (c Command) Subject() string {
 	return ""
 }
 
-// IsOpenToWitness reports whether the named witness may propose c. A witness may only report on itself, and may not move
-// groups.
+// IsOpenToWitness reports whether the named witness may propose c. A witness may only report on itself, and may not
+// move groups.
 func (c Command) IsOpenToWitness(witness string) bool {
 	_, op := c.operation()
 	if assign, ok := op.(*Assign); ok {

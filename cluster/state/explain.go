@@ -33,8 +33,9 @@ func (s *State) LostAt(node string) time.Time {
 	return time.Time{}
 }
 
-// explain replaces the cause NodeFailed for why.Node in the assignments and the history, and reports whether the history
-// changed. If it did, the caller must record an event about the node, which tells readers to read the history again.
+// explain replaces the cause NodeFailed for why.Node in the assignments and the history, and reports whether the
+// history changed. If it did, the caller must record an event about the node, which tells readers to read the history
+// again.
 func (c *change) explain(why Reason) bool {
 	if why.Cause == "" {
 		return false

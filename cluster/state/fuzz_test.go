@@ -9,7 +9,7 @@ import (
 
 // Any log entry is either rejected or survives a round trip through Encode, and applying it does not panic.
 func FuzzDecodeCommand(f *testing.F) {
-	for _, cmd := range founded() {
+	for _, cmd := range bootstrapCommands() {
 		text, err := cmd.Encode()
 		if err != nil {
 			f.Fatal(err)
@@ -25,7 +25,7 @@ func FuzzDecodeCommand(f *testing.F) {
 		f.Add([]byte(text))
 	}
 	base := New()
-	for i, cmd := range founded() {
+	for i, cmd := range bootstrapCommands() {
 		base, _ = base.Apply(uint64(i+1), cmd)
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {

@@ -14,7 +14,7 @@ type Kind string
 
 // The kinds of events.
 const (
-	EventFounded     Kind = "founded"   // the cluster was founded with Node
+	EventFounded     Kind = "founded"   // the cluster was created with Node
 	EventJoined      Kind = "joined"    // Node became a member
 	EventLeaving     Kind = "leaving"   // Node is being removed
 	EventRemoved     Kind = "removed"   // Node is no longer a member
@@ -42,15 +42,15 @@ const (
 	EventVersion     Kind = "version"   // all members support a newer command version
 	EventToken       Kind = "token"     // a token was made, used or revoked
 	EventSecret      Kind = "secret"    // a rotation of the cluster's secret has begun, advanced or ended
-	EventCommand     Kind = "done"      // a command that concerned Node alone
+	EventCommand     Kind = "done"      // an operator ran a command that affected only Node
 )
 
 // Event is one entry of the history. Which fields are set depends on the kind.
 type Event struct {
-	// Seq grows from event to event, with gaps. It consists of the command's index in Raft's log and the event's
-	// position in the command, so it is the same on all nodes.
+	// Seq increases with each event, with gaps. It combines the command's Raft index with the event's position in the
+	// command, so it is the same on all nodes.
 	Seq uint64 `json:"seq"`
-	// At is the time by the clock of the node that asked for the command, or of the leader.
+	// At is the wall-clock time of the node that proposed the command.
 	At         time.Time `json:"at"`
 	Kind       Kind      `json:"kind"`
 	Node       string    `json:"node,omitempty"`
@@ -58,41 +58,43 @@ type Event struct {
 	From       string    `json:"from,omitempty"`       // the previous holder
 	Generation uint64    `json:"generation,omitempty"` // of the group's assignment
 	Subject    string    `json:"subject,omitempty"`    // what fails or has recovered, such as "check nginx"
-	Reason     string    `json:"reason,omitempty"`     // in words
+	Reason     string    `json:"reason,omitempty"`     // human-readable text
 	Why        Reason    `json:"why,omitzero"`         // the structured form, from which the API fills in Reason
-	Fault      bool      `json:"fault,omitempty"`      // From lost the group by its own fault
-	// ServedAt is when the new holder of an EventHolder began to serve the group, by its own clock. It is zero until that
-	// node has reported the takeover, about a quarter of a second later. The event is then completed in place.
+	Fault      bool      `json:"fault,omitempty"`      // From lost the group because of a failure on that node
+	// ServedAt is when the new holder of an EventHolder began to serve the group, by its own clock. It is zero until
+	// that node has reported the takeover, about a quarter of a second later. The event is then completed in place.
 	ServedAt time.Time `json:"served_at,omitzero"`
 	// Duration is in nanoseconds. For EventHolder and EventActive it is an upper bound on the downtime, or zero if the
 	// downtime is unknown.
 	Duration time.Duration `json:"duration,omitempty"`
-	By       *Actor        `json:"by,omitempty"` // nil if vipd acted by itself
+	By       *Actor        `json:"by,omitempty"` // nil for an automatic action
 }
 
 // Actor is the user who issued a command.
 type Actor struct {
-	User string `json:"user"` // the number if the user has no name
+	User string `json:"user"` // the user name, or the UID if there is none
 	UID  uint32 `json:"uid"`
-	Node string `json:"node"` // where the command was given
+	Node string `json:"node"` // the node on which the user ran the command
 }
 
-// Text returns w as it is in Command.By. ParseActor reads it.
-func (w Actor) Text() string { return fmt.Sprintf("%d:%s@%s", w.UID, w.User, w.Node) }
+// Text returns the format of Command.By, "UID:USER@NODE". ParseActor is its inverse.
+func (a Actor) Text() string { return fmt.Sprintf("%d:%s@%s", a.UID, a.User, a.Node) }
 
-func (w Actor) String() string { return w.User + "@" + w.Node }
+// String returns "USER@NODE".
+func (a Actor) String() string { return a.User + "@" + a.Node }
 
-// ParseActor returns the user in a Command.By; nil if that is a node, which acted by itself.
+// ParseActor parses a Command.By. It returns nil for a plain node name, which stands for an automatic action.
 func ParseActor(by string) *Actor {
-	id, name, user := strings.Cut(by, ":")
+	id, name, hasUID := strings.Cut(by, ":")
 	at := strings.LastIndex(name, "@")
 	uid, err := strconv.ParseUint(id, 10, 32)
-	if !user || at < 0 || err != nil {
+	if !hasUID || at < 0 || err != nil {
 		return nil
 	}
-	return &Actor{User: name[:at], UID: uint32(uid), Node: name[at+1:]} //nolint:gosec // it has 32 bits
+	return &Actor{User: name[:at], UID: uint32(uid), Node: name[at+1:]} //nolint:gosec // parsed as 32 bits
 }
 
+// maxEventsPerCommand is the factor between a command's Raft index and the Seq of its first event.
 const maxEventsPerCommand = 100_000
 
 // SameCommand reports whether two events belong to one command.
@@ -108,8 +110,8 @@ func (e *Event) ServedSince() time.Time {
 	return e.ServedAt
 }
 
-// EventsAfter returns the events newer than seq, oldest first. missed is set if older events had to be
-// dropped before the caller saw them.
+// EventsAfter returns the events newer than seq, oldest first. missed reports whether some of them have already been
+// discarded.
 func (s *State) EventsAfter(seq uint64) (events []*Event, missed bool) {
 	i, _ := slices.BinarySearchFunc(s.History, seq+1, func(e *Event, seq uint64) int { return cmp.Compare(e.Seq, seq) })
 	return s.History[i:], seq < s.Forgotten
@@ -124,7 +126,7 @@ func (c *change) record(e Event) {
 	c.events = append(c.events, &e)
 }
 
-// recordHolders adds the changes of holders to the command's events.
+// recordHolders records an event for each group whose holder the command has changed.
 func (c *change) recordHolders() {
 	if c.SharesAssignments(c.old) {
 		return
@@ -133,7 +135,10 @@ func (c *change) recordHolders() {
 	for name, now := range c.Assignments {
 		old := cmp.Or(c.old.Assignments[name], &Assignment{})
 		if now.Holder != old.Holder {
-			moved = append(moved, Event{Kind: EventHolder, Group: name, Node: now.Holder, From: cmp.Or(old.Holder, old.Last), Generation: now.Generation, Why: now.Reason, Fault: c.faults[name]})
+			moved = append(moved, Event{
+				Kind: EventHolder, Group: name, Node: now.Holder, From: cmp.Or(old.Holder, old.Last),
+				Generation: now.Generation, Why: now.Reason, Fault: c.faults[name],
+			})
 		}
 	}
 	slices.SortFunc(moved, func(a, b Event) int { return cmp.Compare(a.Group, b.Group) })
@@ -142,7 +147,7 @@ func (c *change) recordHolders() {
 	}
 }
 
-// finishHistory adds the command's events to the history. Changes of holders come after the rest.
+// finishHistory appends the command's events to the history, holder changes last, and discards the oldest ones.
 func (c *change) finishHistory() {
 	c.recordHolders()
 	if len(c.events) == 0 {
@@ -152,10 +157,10 @@ func (c *change) finishHistory() {
 		e.Seq = c.Index*maxEventsPerCommand + uint64(i) //nolint:gosec // not negative
 	}
 	all := limitPerSource(slices.Concat(c.History, c.events))
-	kept := 1000 + 4*len(c.Groups) // a command that moves all groups must not displace all other events
-	if more := len(all) - kept; more > 0 {
-		c.Forgotten = all[more-1].Seq
-		all = slices.Delete(all, 0, more)
+	limit := 1000 + 4*len(c.Groups) // A command that moves all groups must not displace all other events.
+	if excess := len(all) - limit; excess > 0 {
+		c.Forgotten = all[excess-1].Seq
+		all = slices.Delete(all, 0, excess)
 	}
 	c.History = all
 }
@@ -163,8 +168,8 @@ func (c *change) finishHistory() {
 // maxEventsPerSource is how many automatic events the history keeps about one node or one group.
 const maxEventsPerSource = 100
 
-// limitPerSource removes the oldest automatic events of each node and group that has too many, so that one flapping link
-// cannot flush everything else out of the history. It modifies events.
+// limitPerSource removes the oldest automatic events of each node and group that has too many, so that one flapping
+// link cannot flush everything else out of the history. It modifies events.
 func limitPerSource(events []*Event) []*Event {
 	type source struct{ node, group string }
 	counts := map[source]int{}

@@ -21,9 +21,9 @@ type Allocation struct {
 
 // AllocationOf returns a node's allocation for the given groups.
 //
-// A promised address is allowed even if the log assigns its group to another node, because a successor takes over before
-// the log records it. Addresses are considered one by one, so that adding an address that another node still holds to a
-// group does not interrupt the group's other addresses.
+// A promised address is allowed even if the log assigns its group to another node, because a successor takes over
+// before the log records it. Addresses are considered one by one, so that adding an address that another node still
+// holds to a group does not interrupt the group's other addresses.
 func (s *State) AllocationOf(node string, groups map[string]*Group, promised func(*Group, netip.Addr) bool) Allocation {
 	var result Allocation
 	for name, g := range groups {

@@ -18,10 +18,18 @@ func TestAllocationFollowsPromises(t *testing.T) {
 	}{
 		{"a", nil, nil, map[string][]string{"web": {"10.0.0.1", "10.0.0.2"}}},
 		{"a", []string{"10.0.0.2"}, map[string][]string{"web": {"10.0.0.2"}}, map[string][]string{"web": {"10.0.0.1"}}},
-		{"a", []string{"10.0.0.1", "10.0.0.2", "10.0.0.3"}, map[string][]string{"db": {"10.0.0.3"}, "web": {"10.0.0.1", "10.0.0.2"}}, nil},
-		{"b", []string{"10.0.0.1", "10.0.0.3", "10.0.0.99"}, map[string][]string{"db": {"10.0.0.3"}, "web": {"10.0.0.1"}}, nil},
+		{
+			"a", []string{"10.0.0.1", "10.0.0.2", "10.0.0.3"},
+			map[string][]string{"db": {"10.0.0.3"}, "web": {"10.0.0.1", "10.0.0.2"}}, nil,
+		},
+		{
+			"b", []string{"10.0.0.1", "10.0.0.3", "10.0.0.99"},
+			map[string][]string{"db": {"10.0.0.3"}, "web": {"10.0.0.1"}}, nil,
+		},
 	} {
-		got := s.AllocationOf(tt.node, s.Groups, func(_ *Group, ip netip.Addr) bool { return slices.Contains(tt.promised, ip.String()) })
+		got := s.AllocationOf(tt.node, s.Groups, func(_ *Group, ip netip.Addr) bool {
+			return slices.Contains(tt.promised, ip.String())
+		})
 		if diff := cmp.Diff(tt.allowed, byGroup(t, s, got.Allowed)); diff != "" {
 			t.Errorf("%s, promised %v, holds (-want +got):\n%s", tt.node, tt.promised, diff)
 		}

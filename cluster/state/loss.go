@@ -11,8 +11,8 @@ const FlapWindow = time.Minute
 // Loss records that a node lost a group through a fault of its own, such as a crash or a failing check. Flap damping is
 // based on these records.
 //
-// A loss is recorded only by the command that takes the group from its holder. A failover therefore counts once, whether
-// it takes one log entry or two.
+// A loss is recorded only by the command that takes the group from its holder. A failover therefore counts once,
+// whether it takes one log entry or two.
 type Loss struct {
 	Node string `json:"node"`
 	// Generation is that of the assignment that the node lost. It identifies the loss.

@@ -72,7 +72,8 @@ func (s *State) RunsElsewhere(n Node) bool {
 	return old.Live() && !old.IsAt(n) && len(s.Voters.Names) != 2
 }
 
-// CheckNameFree returns an error that wraps ErrWrongDataDir if the name belongs to a member with another data directory.
+// CheckNameFree returns an error that wraps ErrWrongDataDir if the name belongs to a member with another data
+// directory.
 func (s *State) CheckNameFree(name, dataDirID string) error {
 	switch old := s.Nodes[name]; {
 	case old == nil || old.DataDirID == dataDirID:

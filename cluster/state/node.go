@@ -14,8 +14,8 @@ type Node struct {
 	Gossip string `json:"gossip"`
 	// Address is the host:port for Raft and RPCs.
 	Address string `json:"address"`
-	// Incarnation is the random ID of the daemon process that runs as this member. It is empty if the daemon has stopped
-	// or was declared failed.
+	// Incarnation is the random ID of the daemon process that runs as this member. It is empty if the daemon has
+	// stopped or was declared failed.
 	Incarnation string `json:"incarnation,omitempty"`
 	// ExtendedLease is the lease that the node may request during a restart-hold. It is 0 at other times.
 	ExtendedLease time.Duration `json:"extended_lease,omitempty"`

@@ -12,7 +12,7 @@ type RecordEvents struct {
 	Node string `json:"node"`
 	// Seq numbers the commands of a node, so that a retry is applied only once.
 	Seq      uint64         `json:"seq"`
-	Leads    bool           `json:"leads,omitempty"` // the node leads, and the history has another leader
+	Leads    bool           `json:"leads,omitempty"` // the node is the leader, but the history names another
 	Active   []GroupActive  `json:"active,omitempty"`
 	Health   []HealthChange `json:"health,omitempty"`
 	Commands []LocalCommand `json:"commands,omitempty"`
@@ -22,32 +22,32 @@ type RecordEvents struct {
 type GroupActive struct {
 	Group      string        `json:"group"`
 	Generation uint64        `json:"generation"`
-	At         time.Time     `json:"at,omitzero"`        // since when, by the node's clock
+	At         time.Time     `json:"at,omitzero"`        // when it began, by the node's clock
 	Downtime   time.Duration `json:"downtime,omitempty"` // an upper bound; zero if unknown
 	Why        Reason        `json:"why,omitzero"`       // the cause of the outage, unless that was the previous holder
 }
 
-// HealthChange says that something on a node has begun or ceased to fail.
+// HealthChange says that a check, link or group on a node has started or stopped failing.
 type HealthChange struct {
 	Subject string `json:"subject"`
 	Failing bool   `json:"failing,omitempty"`
 	Text    string `json:"text,omitempty"`
 }
 
-// LocalCommand is a command that concerned one node alone.
+// LocalCommand is an operator's command that affected only one node.
 type LocalCommand struct {
 	What string `json:"what"`
-	By   string `json:"by,omitempty"` // as Command.By
+	By   string `json:"by,omitempty"` // in the format of Command.By
 }
 
-// Recorded is the sum of a node's RecordEvents, so that the node can tell what is new.
+// Recorded is the accumulated effect of a node's RecordEvents commands, from which the node tells what is new.
 type Recorded struct {
 	Seq uint64 `json:"seq"`
 	// Failing maps each failing subject to its message.
 	Failing map[string]string `json:"failing,omitempty"`
 }
 
-// VotersRecorded reports whether the history has the newest voters.
+// VotersRecorded reports whether the history reflects the current voter configuration.
 func (s *State) VotersRecorded() bool { return slices.Equal(s.Voters.Names, s.RecordedVoters) }
 
 func (n RecordEvents) apply(c *change) error {
@@ -68,16 +68,16 @@ func (n RecordEvents) apply(c *change) error {
 		c.recordActive(n.Node, active)
 	}
 	recorded.Failing = c.recordHealth(n, recorded.Failing)
-	for _, done := range n.Commands {
-		c.by = ParseActor(done.By)
-		c.record(Event{Kind: EventCommand, Node: n.Node, Reason: done.What})
+	for _, command := range n.Commands {
+		c.by = ParseActor(command.By)
+		c.record(Event{Kind: EventCommand, Node: n.Node, Reason: command.What})
 	}
 	c.Recorded[n.Node] = recorded
 	return nil
 }
 
-// recordVoters adds events for members that became or stopped being voters. It runs with the next command, since a
-// voter configuration has no time.
+// recordVoters adds events for promotions and demotions. It runs with the command after the configuration change,
+// because a configuration entry has no timestamp.
 func (c *change) recordVoters() {
 	if len(c.RecordedVoters) == 0 && len(c.Voters.Names) > 1 {
 		c.RecordedVoters = c.Voters.Names // no change is known before the first record
@@ -157,6 +157,7 @@ func lastIndex(events []*Event, match func(*Event) bool) int {
 	return -1
 }
 
+// recordHealth records a node's health changes, and returns its updated set of failing subjects.
 func (c *change) recordHealth(n RecordEvents, failing map[string]string) map[string]string {
 	next := map[string]string{}
 	maps.Copy(next, failing)
@@ -164,7 +165,8 @@ func (c *change) recordHealth(n RecordEvents, failing map[string]string) map[str
 		kind := EventRecovered
 		delete(next, h.Subject)
 		if h.Failing {
-			kind, next[h.Subject] = EventFailing, h.Text
+			kind = EventFailing
+			next[h.Subject] = h.Text
 		}
 		c.record(Event{Kind: kind, Node: n.Node, Subject: h.Subject, Reason: h.Text})
 	}

@@ -31,10 +31,18 @@ func TestPause(t *testing.T) {
 // An unassigned group remembers its previous holder, however it lost that holder.
 func TestLastHolderIsKnown(t *testing.T) {
 	one := Command{Started: &Started{Process: processOf("n1"), DataDirID: "i"}}
-	s := mustApply(t, mustApply(t, oneNode(t), one), Command{SetGroups: &SetGroups{Groups: []Group{group("web", "10.0.0.1/24")}}})
+	s := mustApply(t, mustApply(t, oneNode(t), one), Command{
+		SetGroups: &SetGroups{Groups: []Group{group("web", "10.0.0.1/24")}},
+	})
 	move := func(to string) {
 		t.Helper()
-		s = mustApply(t, s, Command{Assign: &Assign{Moves: []Move{{Groups: []Expected{{"web", s.Assignments["web"].Generation}}, To: to, Reason: Reason{Detail: "r"}}}}})
+		s = mustApply(t, s, Command{
+			Assign: &Assign{
+				Moves: []Move{{
+					Groups: []Expected{{"web", s.Assignments["web"].Generation}}, To: to, Reason: Reason{Detail: "r"},
+				}},
+			},
+		})
 	}
 	want := func(when, holder, last string) {
 		t.Helper()

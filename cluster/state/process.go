@@ -24,8 +24,8 @@ type Process struct {
 type Started struct {
 	Process
 	DataDirID string `json:"data_dir_id"`
-	// Previous is the incarnation that this process replaces, or empty if none is registered. The command is rejected if
-	// the state has a different one, so a delayed command cannot displace a newer process.
+	// Previous is the incarnation that this process replaces, or empty if none is registered. The command is rejected
+	// if the state has a different one, so a delayed command cannot displace a newer process.
 	Previous string `json:"previous,omitempty"`
 	// Why explains how the previous process ended, or why this one was declared failed.
 	Why Reason `json:"why,omitzero"`

@@ -13,8 +13,12 @@ func TestEndedUnassignsGroups(t *testing.T) {
 	before := mustApply(t, serving(t), Command{SetSuccessors: &SetSuccessors{Next: map[string][]string{"web": {"b"}}}})
 	for why, end := range map[Cause]Command{NodeStopped: stopped("a"), NodeFailed: failed("a")} {
 		s := mustApply(t, before, end)
-		got, old := s.Assignments["web"], before.Assignments["web"]
-		want := &Assignment{Group: "web", Generation: old.Generation, Since: got.Since, Reason: Reason{Cause: why, Node: "a"}, Last: "a", Next: []string{"b"}}
+		got := s.Assignments["web"]
+		old := before.Assignments["web"]
+		want := &Assignment{
+			Group: "web", Generation: old.Generation, Since: got.Since, Reason: Reason{Cause: why, Node: "a"},
+			Last: "a", Next: []string{"b"},
+		}
 		if why == NodeFailed {
 			want.Losses = []Loss{{Node: "a", Generation: old.Generation}}
 		}
@@ -29,10 +33,16 @@ func TestEndedUnassignsGroups(t *testing.T) {
 
 // A delayed command about an earlier process must not affect the running one.
 func TestCommandsAboutEarlierProcess(t *testing.T) {
-	again := Command{Started: &Started{Process: Process{"a", "second"}, DataDirID: "i-a", Previous: processOf("a").Incarnation}}
+	again := Command{
+		Started: &Started{Process: Process{"a", "second"}, DataDirID: "i-a", Previous: processOf("a").Incarnation},
+	}
 	s := mustApply(t, serving(t), again)
 	s = mustApply(t, s, again) // This is a retry after a lost response.
-	late := Command{Started: &Started{Process: Process{"a", "killed at once"}, DataDirID: "i-a", Previous: processOf("a").Incarnation}}
+	late := Command{
+		Started: &Started{
+			Process: Process{"a", "killed at once"}, DataDirID: "i-a", Previous: processOf("a").Incarnation,
+		},
+	}
 	if _, result := s.Apply(s.Index+1, late); !errors.Is(result.Err, ErrRunning) {
 		t.Errorf("a delayed Started displaced the running process: %v", result.Err)
 	}
@@ -41,7 +51,7 @@ func TestCommandsAboutEarlierProcess(t *testing.T) {
 	if !s.Nodes["a"].Live() || s.Assignments["web"].Holder != "a" || s.Nodes["b"].Live() {
 		t.Errorf("a: %+v, web: %+v, b: %+v", s.Nodes["a"], s.Assignments["web"], s.Nodes["b"])
 	}
-	tellsOf(t, s, "holder web a test", "holder db b test", "started a",
+	checkHistory(t, s, "holder web a test", "holder db b test", "started a",
 		"lost b no longer heard by a quorum of voters", "holder db b b stopped responding")
 }
 
@@ -51,11 +61,13 @@ func longLease(node string, lease time.Duration) Command {
 
 // The leader must allow for an extended lease for as long as it may be in effect.
 func TestExtendedLeaseCounts(t *testing.T) {
-	s := history(t, append(founded(), longLease("a", 20*time.Second))...)
+	s := stateAfter(t, append(bootstrapCommands(), longLease("a", 20*time.Second))...)
 	if got := s.MaxLeaseInUse(); got != 20*time.Second {
 		t.Fatalf("MaxLeaseInUse = %v, want 20s", got)
 	}
-	for name, end := range map[string]Command{"ended": longLease("a", 0), "stopped": stopped("a"), "failed": failed("a")} {
+	for name, end := range map[string]Command{
+		"ended": longLease("a", 0), "stopped": stopped("a"), "failed": failed("a"),
+	} {
 		next, result := s.Apply(s.Index+1, end)
 		if got := next.MaxLeaseInUse(); result.Err != nil || got != LAN.Lease {
 			t.Errorf("%s: %v, %v", name, got, result.Err)
@@ -64,7 +76,7 @@ func TestExtendedLeaseCounts(t *testing.T) {
 }
 
 func TestExtendedLeaseRefused(t *testing.T) {
-	s := history(t, append(founded(), stopped("b"))...)
+	s := stateAfter(t, append(bootstrapCommands(), stopped("b"))...)
 	for name, tt := range map[string]struct {
 		cmd  Command
 		want error
@@ -88,28 +100,38 @@ func TestNodeExplainsItsFailure(t *testing.T) {
 	taken := func(t *testing.T) *State {
 		s := serving(t)
 		from := Reason{Cause: NodeFailed, Node: "a"}
-		return mustApply(t, s, Command{Assign: &Assign{Moves: []Move{{Groups: []Expected{{"web", s.Assignments["web"].Generation}}, To: "b", Reason: from, Fault: true}}}})
+		return mustApply(t, s, Command{
+			Assign: &Assign{
+				Moves: []Move{{
+					Groups: []Expected{{"web", s.Assignments["web"].Generation}}, To: "b", Reason: from, Fault: true,
+				}},
+			},
+		})
 	}
 	for name, c := range map[string]struct {
-		says []Command
-		want Reason
-		tell Kind
+		commands  []Command
+		want      Reason
+		lastEvent Kind
 	}{
 		"the node was declared failed":  {[]Command{failed("a"), again}, late, EventReturned},
 		"the node returned before that": {[]Command{{Explain: &Explain{Why: late}}}, late, EventReturned},
 		"the node was shutting down":    {[]Command{stopped("a")}, Reason{Cause: NodeStopped, Node: "a"}, EventStopped},
-		"the node gives no explanation": {[]Command{note(RecordEvents{Node: "a", Seq: 1, Leads: true})}, Reason{Cause: NodeFailed, Node: "a"}, EventLeader},
+		"the node gives no explanation": {
+			[]Command{record(RecordEvents{Node: "a", Seq: 1, Leads: true})}, Reason{Cause: NodeFailed, Node: "a"},
+			EventLeader,
+		},
 	} {
 		s := taken(t)
 		moved := s.History[len(s.History)-1]
-		for _, cmd := range c.says {
+		for _, cmd := range c.commands {
 			s = mustApply(t, s, cmd)
 		}
 		events, _ := s.EventsAfter(moved.Seq - 1)
 		if got := events[0]; got.Why != c.want || s.Assignments["web"].Reason != c.want || moved.Why.Cause != NodeFailed {
-			t.Errorf("%s: reason of the event = %+v, of the assignment = %+v, in the previous state = %+v", name, got.Why, s.Assignments["web"].Reason, moved.Why)
+			t.Errorf("%s: reason of the event = %+v, of the assignment = %+v, in the previous state = %+v",
+				name, got.Why, s.Assignments["web"].Reason, moved.Why)
 		}
-		if last := events[len(events)-1]; last.Kind != c.tell || last.Node != "a" {
+		if last := events[len(events)-1]; last.Kind != c.lastEvent || last.Node != "a" {
 			t.Errorf("%s: the last event is %+v", name, last)
 		}
 	}

@@ -19,8 +19,10 @@ type Profile struct {
 // The named profiles. LAN is the default.
 var (
 	LAN  = Profile{Name: "lan", Renew: 200 * time.Millisecond, Lease: time.Second, Margin: 10 * time.Millisecond}
-	Fast = Profile{Name: "fast", Renew: 100 * time.Millisecond, Lease: 260 * time.Millisecond, Margin: 10 * time.Millisecond}
-	WAN  = Profile{Name: "wan", Renew: 500 * time.Millisecond, Lease: 3 * time.Second, Margin: 50 * time.Millisecond}
+	Fast = Profile{
+		Name: "fast", Renew: 100 * time.Millisecond, Lease: 260 * time.Millisecond, Margin: 10 * time.Millisecond,
+	}
+	WAN = Profile{Name: "wan", Renew: 500 * time.Millisecond, Lease: 3 * time.Second, Margin: 50 * time.Millisecond}
 )
 
 // The limits that Validate enforces.
@@ -53,13 +55,16 @@ func (p Profile) Warning() string {
 func (p Profile) Validate() error {
 	switch {
 	case p.Renew < MinRenew:
-		return fmt.Errorf("renew %v is shorter than %v; nodes would do nothing but renew", p.Renew, MinRenew)
+		return fmt.Errorf("renew %v is shorter than the minimum of %v", p.Renew, MinRenew)
 	case p.Lease > MaxLease:
-		return fmt.Errorf("lease %v is longer than %v; a dead holder would be replaced that late", p.Lease, MaxLease)
+		return fmt.Errorf("lease %v is longer than the maximum of %v; a failover takes as long as the lease",
+			p.Lease, MaxLease)
 	case p.Lease < 5*p.Renew/2:
-		return fmt.Errorf("lease %v leaves no room for a lost renewal every %v; make it at least %v", p.Lease, p.Renew, 5*p.Renew/2)
+		return fmt.Errorf("lease %v leaves no room for a lost renewal every %v; make it at least %v",
+			p.Lease, p.Renew, 5*p.Renew/2)
 	case p.Margin < MinMargin:
-		return fmt.Errorf("margin %v is shorter than %v, within which the kernel's fence may still be open", p.Margin, MinMargin)
+		return fmt.Errorf("margin %v is shorter than %v, within which the kernel's fence may still be open",
+			p.Margin, MinMargin)
 	case p.Margin > p.Lease:
 		return fmt.Errorf("margin %v is longer than the lease of %v", p.Margin, p.Lease)
 	}
@@ -72,7 +77,10 @@ func (p Profile) apply(c *change) error {
 	}
 	if p != c.Profile {
 		c.ProfileIndex = c.old.Index + 1
-		c.record(Event{Kind: EventProfile, Reason: fmt.Sprintf("%s: renew %v, lease %v, margin %v", p.Name, p.Renew, p.Lease, p.Margin)})
+		c.record(Event{
+			Kind:   EventProfile,
+			Reason: fmt.Sprintf("%s: renew %v, lease %v, margin %v", p.Name, p.Renew, p.Lease, p.Margin),
+		})
 	}
 	c.Profile = p
 	c.MaxLease = max(c.MaxLease, p.Lease)

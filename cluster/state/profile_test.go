@@ -11,26 +11,26 @@ func TestProfiles(t *testing.T) {
 			t.Errorf("%s: %v", p.Name, err)
 		}
 		if got, err := ProfileByName(p.Name); err != nil || got != p {
-			t.Errorf("profile named %s is %v, %v", p.Name, got, err)
+			t.Errorf("ProfileByName(%q) = %v, %v", p.Name, got, err)
 		}
 	}
 	if _, err := ProfileByName("slow"); err == nil {
-		t.Error("there is a profile called slow")
+		t.Error("ProfileByName accepted an unknown name")
 	}
 }
 
-// A member that missed a change of profile still counts by the longer lease.
-func TestMaxLeaseNeverFalls(t *testing.T) {
+// A member that missed a change of profile still uses the longer lease.
+func TestMaxLeaseOutlastsProfileChange(t *testing.T) {
 	s := oneNode(t)
 	for _, p := range []Profile{WAN, Fast} {
 		s = mustApply(t, s, Command{SetProfile: new(p)})
 	}
 	if s.Profile != Fast || s.MaxLeaseInUse() != WAN.Lease {
-		t.Errorf("with profile %s somebody may count by a lease of %v, want %v", s.Profile.Name, s.MaxLeaseInUse(), WAN.Lease)
+		t.Errorf("with profile %s: MaxLeaseInUse() = %v, want %v", s.Profile.Name, s.MaxLeaseInUse(), WAN.Lease)
 	}
 }
 
-func TestProfileWithoutSense(t *testing.T) {
+func TestInvalidProfiles(t *testing.T) {
 	ms := time.Millisecond
 	for name, p := range map[string]Profile{
 		"no renewal":                 {Lease: 30 * ms, Margin: 5 * ms},

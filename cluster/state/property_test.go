@@ -13,7 +13,7 @@ import (
 func TestInvariants(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := New()
-		for i, cmd := range founded() {
+		for i, cmd := range bootstrapCommands() {
 			s, _ = s.Apply(uint64(i+1), cmd)
 		}
 		for range rapid.IntRange(1, 40).Draw(t, "commands") {
@@ -35,7 +35,7 @@ func TestInvariants(t *testing.T) {
 func TestApplyIsDeterministic(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		one, other := New(), New()
-		commands := founded()
+		commands := bootstrapCommands()
 		for i := range len(commands) + rapid.IntRange(1, 40).Draw(t, "commands") {
 			if i == len(commands) {
 				commands = append(commands, drawCommand(t, one))
@@ -83,7 +83,9 @@ func drawMoves(t *rapid.T, s *State) []Move {
 		if a == nil || s.Nodes[to] == nil && to != "" {
 			continue
 		}
-		moves = append(moves, Move{Groups: []Expected{{name, a.Generation}}, To: to, Fault: rapid.Bool().Draw(t, "fault")})
+		moves = append(moves, Move{
+			Groups: []Expected{{name, a.Generation}}, To: to, Fault: rapid.Bool().Draw(t, "fault"),
+		})
 	}
 	return moves
 }
@@ -120,7 +122,8 @@ func checkState(t *rapid.T, s *State) {
 	generations := map[uint64]string{}
 	for name, a := range s.Assignments {
 		if other := generations[a.Generation]; other != "" || a.Generation > s.LastGeneration {
-			t.Fatalf("generation %d of %s exceeds the last one, %d, or duplicates that of %q", a.Generation, name, s.LastGeneration, other)
+			t.Fatalf("generation %d of %s exceeds the last one, %d, or duplicates that of %q",
+				a.Generation, name, s.LastGeneration, other)
 		}
 		generations[a.Generation] = name
 		if s.Groups[name] == nil {

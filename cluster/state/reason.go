@@ -60,8 +60,8 @@ type Reason struct {
 	Node string `json:"node,omitempty"`
 	// Detail is additional text, such as the output of a check.
 	Detail string `json:"detail,omitempty"`
-	// Priority and OldPriority are those of the new and the previous holder. For ForBalance they are the numbers of groups
-	// on the two nodes.
+	// Priority and OldPriority are those of the new and the previous holder. For ForBalance they are the numbers of
+	// groups on the two nodes.
 	Priority    int `json:"priority,omitempty"`
 	OldPriority int `json:"old_priority,omitempty"`
 	// For is how long the cause lasted.

@@ -14,8 +14,8 @@ type Restore struct {
 	Groups  []Group `json:"groups"`
 	Checks  []Check `json:"checks,omitempty"`
 	Profile Profile `json:"profile"`
-	// LastGeneration is State.LastGeneration at the time of the backup. Later generations exceed both this value and the
-	// cluster's own counter.
+	// LastGeneration is State.LastGeneration at the time of the backup. Later generations exceed both this value and
+	// the cluster's own counter.
 	LastGeneration uint64 `json:"last_generation"`
 	// Voting is nil to leave the voter settings unchanged.
 	Voting *Voting `json:"voting,omitempty"`

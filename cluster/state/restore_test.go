@@ -10,7 +10,7 @@ import (
 // serving returns a cluster in which a holds web and b holds db.
 func serving(t *testing.T) *State {
 	t.Helper()
-	s := history(t, founded()...)
+	s := stateAfter(t, bootstrapCommands()...)
 	for _, cmd := range []Command{assign(s, "web", "a"), assign(s, "db", "b")} {
 		s, _ = s.Apply(s.Index+1, cmd)
 	}
@@ -74,7 +74,9 @@ func TestRestoreIsAllOrNothing(t *testing.T) {
 	for what, r := range map[string]Restore{
 		"profile":    {Groups: []Group{group("x", "10.0.0.7/24")}},
 		"generation": {Profile: LAN, LastGeneration: 1 << 63},
-		"groups":     {Profile: WAN, LastGeneration: 99, Groups: []Group{group("x", "10.0.0.7/24"), group("y", "10.0.0.7/24")}},
+		"groups": {
+			Profile: WAN, LastGeneration: 99, Groups: []Group{group("x", "10.0.0.7/24"), group("y", "10.0.0.7/24")},
+		},
 	} {
 		next, result := s.Apply(s.Index+1, Command{Restore: &r})
 		if !errors.Is(result.Err, ErrInvalid) {

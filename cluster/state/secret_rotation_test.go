@@ -13,15 +13,20 @@ import (
 func rotating(to Phase, next string) Rotate {
 	r := Rotate{To: to, Next: next}
 	if to == PhaseOffer {
-		r.Key, r.Link = bytes.Repeat([]byte{1}, 32), []byte("link")
+		r.Key = bytes.Repeat([]byte{1}, 32)
+		r.Link = []byte("link")
 	}
 	return r
 }
 
-func (r Rotate) ready(names ...string) Rotate { r.Ready = names; return r }
+// ready returns r with the moveTo members marked as ready.
+func (r Rotate) ready(names ...string) Rotate {
+	r.Ready = names
+	return r
+}
 
-// A rotation can be given up until nodes use the next secret, and another one begins as if it had not been.
-func TestRotationIsGivenUp(t *testing.T) {
+// A rotation can be aborted until nodes use the next secret. An aborted one does not affect later ones.
+func TestAbortRotation(t *testing.T) {
 	s := oneNode(t)
 	apply := func(r Rotate) error {
 		next, result := s.Apply(s.Index+1, Command{Version: Command{Rotate: &r}.MinVersion(), Rotate: &r})
@@ -35,39 +40,38 @@ func TestRotationIsGivenUp(t *testing.T) {
 		what string
 		do   Rotate
 		want error
-		next string // of the rotation afterwards; empty: there is none
+		next string // the next secret afterwards, or "" if no rotation is in progress
 	}{
-		{"none is under way", Rotate{Next: "s2", Abort: true}, nil, ""},
-		{"begun", rotating(PhaseOffer, "s2"), nil, "s2"},
-		{"another one given up", Rotate{Next: "s9", Abort: true}, nil, "s2"},
-		{"given up", Rotate{Next: "s2", Abort: true}, nil, ""},
-		{"once more", Rotate{Next: "s2", Abort: true}, nil, ""},
-		{"a leader that did not know", late, ErrInvalid, ""},
-		{"begun anew", rotating(PhaseOffer, "s4"), nil, "s4"},
-		{"used", rotating(PhaseUse, "s4").ready(names...), nil, "s4"},
-		{"too late", Rotate{Next: "s4", Abort: true}, ErrRotating, "s4"},
-		{"ended", rotating(PhaseEnded, "s4"), nil, ""},
-		{"far too late", Rotate{Next: "s4", Abort: true}, ErrRotating, ""},
+		{"abort without a rotation", Rotate{Next: "s2", Abort: true}, nil, ""},
+		{"start", rotating(PhaseOffer, "s2"), nil, "s2"},
+		{"abort another rotation", Rotate{Next: "s9", Abort: true}, nil, "s2"},
+		{"abort", Rotate{Next: "s2", Abort: true}, nil, ""},
+		{"abort again", Rotate{Next: "s2", Abort: true}, nil, ""},
+		{"restart by a leader that missed the abort", late, ErrInvalid, ""},
+		{"start a new rotation", rotating(PhaseOffer, "s4"), nil, "s4"},
+		{"use the next secret", rotating(PhaseUse, "s4").ready(names...), nil, "s4"},
+		{"abort while it is in use", Rotate{Next: "s4", Abort: true}, ErrRotating, "s4"},
+		{"end", rotating(PhaseEnded, "s4"), nil, ""},
+		{"abort after the end", Rotate{Next: "s4", Abort: true}, ErrRotating, ""},
 	} {
 		if err := apply(tt.do); !errors.Is(err, tt.want) {
 			t.Errorf("%s: %v, want %v", tt.what, err, tt.want)
 		}
 		if r := s.Trust.Rotation; (r == nil) != (tt.next == "") || r != nil && r.Next != tt.next {
-			t.Errorf("%s: then %+v, want %q", tt.what, r, tt.next)
+			t.Errorf("%s: Rotation = %+v, want next secret %q", tt.what, r, tt.next)
 		}
 	}
 }
 
-// The phases follow one another, each command may come twice, and none out of turn does anything.
-func TestRotationGoesFromPhaseToPhase(t *testing.T) {
+// The phases advance in order. Duplicate and out-of-order commands have no effect.
+func TestRotationPhases(t *testing.T) {
 	s := oneNode(t)
-	name := ""
-	for n := range s.Nodes {
-		name = n
-	}
+	const name = "n1"
 	apply := func(r Rotate) error {
 		t.Helper()
-		next, result := s.Apply(s.Index+1, Command{At: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), By: "0:eve@n1", Rotate: &r})
+		next, result := s.Apply(s.Index+1, Command{
+			At: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), By: "0:eve@n1", Rotate: &r,
+		})
 		s = next
 		return result.Err
 	}
@@ -90,7 +94,7 @@ func TestRotationGoesFromPhaseToPhase(t *testing.T) {
 		}
 	}
 	refused(rotating(PhaseUse, "b"))
-	refused(Rotate{To: PhaseOffer, Next: "b", Key: make([]byte, 32), Link: []byte("x"), Without: []string{"nobody"}})
+	refused(Rotate{To: PhaseOffer, Next: "b", Key: make([]byte, 32), Link: []byte("x"), Without: []string{"unknown"}})
 	must(rotating(PhaseOffer, "b"))
 	refused(rotating(PhaseOffer, "c"))
 	phase(PhaseOffer)
@@ -109,19 +113,21 @@ func TestRotationGoesFromPhaseToPhase(t *testing.T) {
 	must(rotating(PhaseEnded, "c"))
 	must(rotating(PhaseEnded, "c"))
 	if s.HasToken("h") {
-		t.Error("a token from before is good for the new secret")
+		t.Error("a token survived the rotation")
 	}
-	if s.Trust.Rotation != nil || s.Trust.Current != "c" || len(s.Trust.Former) != 1 || string(s.Trust.Former[0].Link) != "link" {
-		t.Errorf("in the end %+v", s.Trust)
+	if s.Trust.Rotation != nil || s.Trust.Current != "c" || len(s.Trust.Former) != 1 ||
+		string(s.Trust.Former[0].Link) != "link" {
+		t.Errorf("after the rotation: %+v", s.Trust)
 	}
-	refused(rotating(PhaseOffer, "d")) // its key is not that of c
-	var told []string
+	refused(rotating(PhaseOffer, "d")) // Its key does not match the current secret, c.
+	var events []string
 	for _, e := range s.History {
 		if e.Kind == EventSecret {
-			told = append(told, e.By.String()+": "+e.Reason)
+			events = append(events, e.By.String()+": "+e.Reason)
 		}
 	}
-	if got := strings.Join(told, "; "); got != "eve@n1: rotation started; eve@n1: rotation finished; the former secret is no longer accepted" {
+	const want = "eve@n1: rotation started; eve@n1: rotation finished; the former secret is no longer accepted"
+	if got := strings.Join(events, "; "); got != want {
 		t.Errorf("history: %s", got)
 	}
 }

@@ -7,9 +7,11 @@ import (
 
 // Of two changes based on the same revision, the second is rejected. A retry of the first succeeds.
 func TestRevision(t *testing.T) {
-	s := history(t, founded()[:1]...)
+	s := stateAfter(t, bootstrapCommands()[:1]...)
 	set := func(based uint64, address string) Result {
-		next, result := s.Apply(s.Index+1, Command{SetGroups: &SetGroups{Groups: []Group{group("web", address)}, Revision: &based}})
+		next, result := s.Apply(s.Index+1, Command{
+			SetGroups: &SetGroups{Groups: []Group{group("web", address)}, Revision: &based},
+		})
 		s = next
 		return result
 	}
@@ -39,18 +41,29 @@ func TestAddressChangesGroup(t *testing.T) {
 		newer map[string]bool
 	}{
 		{"nothing changes", set(group("web", "10.0.0.1/24", "10.0.0.2/24"), group("db", "10.0.0.3/24")), nil},
-		{"an address moves to db", set(group("web", "10.0.0.1/24"), group("db", "10.0.0.3/24", "10.0.0.2/24")), map[string]bool{"db": true}},
-		{"two addresses are swapped", set(group("web", "10.0.0.3/24", "10.0.0.2/24"), group("db", "10.0.0.1/24")), map[string]bool{"db": true, "web": true}},
-		{"an address is replaced by a new one", set(group("web", "10.0.0.1/24", "10.0.0.9/24"), group("db", "10.0.0.3/24")), nil},
+		{
+			"an address moves to db", set(group("web", "10.0.0.1/24"), group("db", "10.0.0.3/24", "10.0.0.2/24")),
+			map[string]bool{"db": true},
+		},
+		{
+			"two addresses are swapped", set(group("web", "10.0.0.3/24", "10.0.0.2/24"), group("db", "10.0.0.1/24")),
+			map[string]bool{"db": true, "web": true},
+		},
+		{
+			"an address is replaced by a new one",
+			set(group("web", "10.0.0.1/24", "10.0.0.9/24"), group("db", "10.0.0.3/24")), nil,
+		},
 	} {
 		for name, old := range s.Assignments {
-			now := tt.after.Assignments[name]
-			if now.Holder != old.Holder || now.Generation > s.LastGeneration != tt.newer[name] {
-				t.Errorf("%s: %s was %+v, is %+v", tt.name, name, old, now)
+			got := tt.after.Assignments[name]
+			renumbered := got.Generation > s.LastGeneration
+			if got.Holder != old.Holder || renumbered != tt.newer[name] {
+				t.Errorf("%s: %s changed from %+v to %+v", tt.name, name, old, got)
 			}
 		}
 	}
-	if a := set(group("new", "10.0.0.1/24", "10.0.0.2/24"), group("db", "10.0.0.3/24")).Assignments; a["web"] != nil || a["new"].Generation <= s.LastGeneration {
+	a := set(group("new", "10.0.0.1/24", "10.0.0.2/24"), group("db", "10.0.0.3/24")).Assignments
+	if a["web"] != nil || a["new"].Generation <= s.LastGeneration {
 		t.Errorf("after a new group took all addresses of web: %+v", a)
 	}
 }

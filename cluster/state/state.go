@@ -17,8 +17,8 @@ import (
 type State struct {
 	// Version is the highest command version in use. Only a build that supports it can read the snapshot.
 	Version int `json:"version"`
-	// Index is the Raft index of the last command or voter configuration in this state. Raft's internal entries, such as
-	// no-ops and barriers, do not advance it.
+	// Index is the Raft index of the last command or voter configuration in this state. Raft's internal entries, such
+	// as no-ops and barriers, do not advance it.
 	Index uint64 `json:"index"`
 	// Cluster is the cluster ID. It is empty until Init is applied.
 	Cluster string  `json:"cluster,omitempty"`
@@ -188,8 +188,8 @@ func (s *State) SharesAssignments(other *State) bool {
 	return other != nil && isSameMap(s.Groups, other.Groups) && isSameMap(s.Assignments, other.Assignments)
 }
 
-// SharesPlacementInputs is like SharesAssignments, but also covers the nodes and the pause. It lets callers skip the many
-// commands that only add to the history.
+// SharesPlacementInputs is like SharesAssignments, but also covers the nodes and the pause. It lets callers skip the
+// many commands that only add to the history.
 func (s *State) SharesPlacementInputs(other *State) bool {
 	return s.SharesAssignments(other) && s.Paused == other.Paused && maps.Equal(s.Nodes, other.Nodes)
 }

@@ -16,7 +16,7 @@ func TestTokens(t *testing.T) {
 		s = next
 		return result.Err
 	}
-	made := func(id string, once bool) SetToken {
+	create := func(id string, once bool) SetToken {
 		return SetToken{Create: &CreateToken{ID: id, Hash: "h-" + id, TTL: time.Hour, Once: once}}
 	}
 	use := func(id, attempt string) SetToken {
@@ -28,48 +28,48 @@ func TestTokens(t *testing.T) {
 		do    SetToken
 		want  error
 	}{
-		{"made", 0, made("one", true), nil},
-		{"made again", 0, made("one", true), nil},
-		{"for ever", 0, SetToken{Create: &CreateToken{ID: "x", Hash: "h", TTL: MaxTokenTTL + 1}}, ErrInvalid},
-		{"for less than nothing", 0, SetToken{Create: &CreateToken{ID: "x", Hash: "h", TTL: -1}}, ErrInvalid},
-		{"another", 0, made("many", false), nil},
-		{"used", time.Minute, use("one", "a"), nil},
-		{"the same attempt", time.Minute, use("one", "a"), nil},
-		{"used twice", time.Minute, use("one", "b"), ErrTokenUsed},
-		{"one that nobody made", time.Minute, use("none", "a"), ErrNoToken},
-		{"without an attempt", time.Minute, use("many", ""), ErrNoToken},
-		{"for many", time.Minute, use("many", "a"), nil},
-		{"for many, again", time.Minute, use("many", "b"), nil},
-		{"at the last moment", time.Hour - 1, use("many", "c"), nil},
-		{"too late", time.Hour, use("many", "d"), ErrTokenExpired},
-		{"a third", 0, made("third", false), nil},
-		{"used before", 0, use("third", "a"), nil},
-		{"revoked", 0, SetToken{Revoke: "third"}, nil},
-		{"the same attempt after that", 0, use("third", "a"), ErrNoToken},
-		{"a later one", 26 * time.Hour, made("late", true), nil},
-		{"what ended a day ago is forgotten", 26 * time.Hour, use("many", "e"), ErrNoToken},
+		{"create a single-use token", 0, create("one", true), nil},
+		{"retry the creation", 0, create("one", true), nil},
+		{"TTL too long", 0, SetToken{Create: &CreateToken{ID: "x", Hash: "h", TTL: MaxTokenTTL + 1}}, ErrInvalid},
+		{"negative TTL", 0, SetToken{Create: &CreateToken{ID: "x", Hash: "h", TTL: -1}}, ErrInvalid},
+		{"create a reusable token", 0, create("many", false), nil},
+		{"use", time.Minute, use("one", "a"), nil},
+		{"retry the same attempt", time.Minute, use("one", "a"), nil},
+		{"use a second time", time.Minute, use("one", "b"), ErrTokenUsed},
+		{"use an unknown token", time.Minute, use("none", "a"), ErrNoToken},
+		{"use without an attempt ID", time.Minute, use("many", ""), ErrNoToken},
+		{"use the reusable token", time.Minute, use("many", "a"), nil},
+		{"use the reusable token again", time.Minute, use("many", "b"), nil},
+		{"use just before expiry", time.Hour - 1, use("many", "c"), nil},
+		{"use at expiry", time.Hour, use("many", "d"), ErrTokenExpired},
+		{"create a third token", 0, create("third", false), nil},
+		{"use before revocation", 0, use("third", "a"), nil},
+		{"revoke", 0, SetToken{Revoke: "third"}, nil},
+		{"retry after revocation", 0, use("third", "a"), ErrNoToken},
+		{"create a token a day later", 26 * time.Hour, create("late", true), nil},
+		{"use a token that expired a day ago", 26 * time.Hour, use("many", "e"), ErrNoToken},
 	} {
 		if err := apply(step.after, step.do); !errors.Is(err, step.want) {
 			t.Errorf("%s: %v, want %v", step.name, err, step.want)
 		}
 	}
-	var told int
+	var events int
 	for _, e := range s.History {
 		if e.Kind == EventToken {
-			told++
+			events++
 		}
 	}
-	if told != 10 { // 4 made, 5 used, 1 revoked
-		t.Errorf("the history has %d token events, want 10", told)
+	if events != 10 { // 4 created, 5 used, 1 revoked
+		t.Errorf("the history has %d token events, want 10", events)
 	}
 
-	before := s // which others may be reading
+	before := s // Other goroutines may still be reading it.
 	if err := apply(26*time.Hour, use("late", "a")); err != nil || before.Trust.Tokens[0].Used != 0 {
-		t.Errorf("the state before: %+v, %v", before.Trust.Tokens, err)
+		t.Errorf("the previous state was modified: %+v, %v", before.Trust.Tokens, err)
 	}
 	var err error
 	for i := range maxTokens + 1 { // The used token makes room for one.
-		err = apply(26*time.Hour, made(fmt.Sprint(i), true))
+		err = apply(26*time.Hour, create(fmt.Sprint(i), true))
 	}
 	if !errors.Is(err, ErrInvalid) {
 		t.Errorf("%d tokens: %v", len(s.Trust.Tokens), err)

@@ -40,8 +40,9 @@ type TooOldError struct {
 }
 
 func (e *TooOldError) Error() string {
-	return fmt.Sprintf("this vipd is too old for its cluster: it supports versions up to %d but received a %s of version %d; "+
-		"install the release that the other nodes run (see `vipctl status` there) and start it again; no data is lost",
+	return fmt.Sprintf(
+		"this vipd is too old for its cluster: it supports versions up to %d but received a %s of version %d; "+
+			"install the release that the other nodes run (see `vipctl status` there) and start it again; no data is lost",
 		e.MaxCommandVersion, e.What, e.Needs)
 }
 

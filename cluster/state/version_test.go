@@ -59,7 +59,8 @@ func walkFields(t reflect.Type, path []int, name string, each func(path []int, n
 	for i := range t.NumField() {
 		f := t.Field(i)
 		tag, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-		at, called := append(path[:len(path):len(path)], i), strings.TrimPrefix(name+"."+tag, ".")
+		at := append(slices.Clone(path), i)
+		called := strings.TrimPrefix(name+"."+tag, ".")
 		if f.Anonymous {
 			walkFields(f.Type, at, name, each)
 			continue

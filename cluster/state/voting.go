@@ -76,7 +76,9 @@ func (v Voting) apply(c *change) error {
 		return fmt.Errorf("%w delay %v before a voter is replaced: use 0s to 24h", ErrInvalid, v.ReplaceAfter)
 	}
 	if v != c.Voting {
-		c.record(Event{Kind: EventVoters, Reason: fmt.Sprintf("limit %d (0: none), replaced after %v", v.Limit, v.ReplaceDelay())})
+		c.record(Event{
+			Kind: EventVoters, Reason: fmt.Sprintf("limit %d (0: none), replaced after %v", v.Limit, v.ReplaceDelay()),
+		})
 	}
 	c.Voting = v
 	return nil

@@ -7,7 +7,7 @@ import (
 )
 
 func TestSetRoleAndVoting(t *testing.T) {
-	s := history(t, founded()...)
+	s := stateAfter(t, bootstrapCommands()...)
 	for _, role := range []Role{Witness, Voter, Learner, Auto} {
 		s = mustApply(t, s, Command{SetRole: &SetRole{Node: "b", Role: role}})
 		if got := s.Nodes["b"].Wanted; got != role {
@@ -17,7 +17,8 @@ func TestSetRoleAndVoting(t *testing.T) {
 	s = mustApply(t, s, Command{SetRole: &SetRole{Node: "b", Role: Learner}})
 	s = mustApply(t, s, stopped("b"))
 	again := *s.Nodes["b"]
-	again.Wanted, again.Address = Auto, "elsewhere:1"
+	again.Wanted = Auto
+	again.Address = "elsewhere:1"
 	s = mustApply(t, s, Command{Join: &Join{Node: again}})
 	if got := s.Nodes["b"].Wanted; got != Learner {
 		t.Errorf("rejoining changed the role to %q", got)
@@ -30,7 +31,8 @@ func TestSetRoleAndVoting(t *testing.T) {
 			t.Errorf("%s: %v", name, result.Err)
 		}
 	}
-	if _, result := s.Apply(s.Index+1, Command{SetRole: &SetRole{Node: "z", Role: Voter}}); !errors.Is(result.Err, ErrUnknownNode) {
+	_, result := s.Apply(s.Index+1, Command{SetRole: &SetRole{Node: "z", Role: Voter}})
+	if !errors.Is(result.Err, ErrUnknownNode) {
 		t.Errorf("SetRole for an unknown node: %v", result.Err)
 	}
 }

@@ -43,8 +43,9 @@ kinds are:
   failing, recovered   a check, interface, link or group on a node changed its state. Frequent changes are combined
                        into one event with a count
   leads                a node became the leader
-  founded, joined, promoted, demoted, leaving, removed
-                       the membership changed
+  founded, joined, promoted, demoted, leaving, removed, rescued
+                       the membership changed; rescued is vipctl recover
+  version              all members now support a newer command version
   applied, profile, drained, undrained, paused, resumed, role, voters, hold, secret, token, done
                        an operator ran a command; the user and the node follow in brackets. hold is a restart-hold,
                        and done is a command that affected only one host

@@ -80,7 +80,7 @@ func TestParseRefuses(t *testing.T) {
 		{"listen mapped", "listen: ::ffff:10.0.0.1", "f:1: listen: other nodes cannot reach a host at ::ffff:10.0.0.1: " + listenRemedy},
 		{"port 0", "gossip_port: 0", "f:1: gossip_port: 0 is out of range: use 1 to 65535"},
 		{"port too high", "cluster_port: 65536", "f:1: cluster_port: 65536 is out of range: use 1 to 65535"},
-		{"port is text", "cluster_port: raft", "f:1: cluster_port: `raft` is not a whole number: write decimal digits"},
+		{"port is text", "cluster_port: raft", "f:1: cluster_port: `raft` is not an integer: write decimal digits"},
 		{"same port", "gossip_port: 7000\ncluster_port: 7000", "f:2: cluster_port: 7000 is the port of gossip and of the cluster: give them different ports"},
 		{"port of the other's default", "gossip_port: 7947", "f:1: gossip_port: 7947 is the port of gossip and of the cluster: give them different ports"},
 		{"relative directory", "data_dir: lib/vipd", "f:1: data_dir: \"lib/vipd\" is not a plain absolute path: write it like /var/lib/vipd"},

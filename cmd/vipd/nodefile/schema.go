@@ -31,7 +31,7 @@ func bondNames(f File) string {
 	return strings.Join(names, ", ")
 }
 
-var port = spec.Bound{Least: 1, Most: 65535}
+var port = spec.Bound{Min: 1, Max: 65535}
 
 // maxSocketPath is the size of sun_path without its final zero (unix(7)).
 const maxSocketPath = 107
