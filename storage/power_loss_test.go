@@ -118,7 +118,8 @@ func summarize(t *testing.T, path string) (r summary) {
 	check(t, err)
 	stores := openStores(t, d)
 	r = summary{
-		DataDirID: d.DataDirID(), Cluster: id.ClusterID, MaxLease: stores.Voter.MaxLease(), Guard: guard.Index, Hold: hold,
+		DataDirID: d.DataDirID(), Cluster: id.ClusterID, MaxLease: stores.Voter.MaxLease(), Guard: guard.Index,
+		Hold: hold,
 	}
 	r.Term, _ = stores.Stable.GetUint64([]byte(keyTerm))
 	candidate, _ := stores.Stable.Get([]byte(keyCandidate))

@@ -35,7 +35,8 @@ func arpRunner(a *state.ARPCheck, timeout time.Duration, replica consensus.Repli
 	}
 }
 
-// requestError shortens the error of an ARP or echo request for a check's status, which has no use for socket addresses.
+// requestError shortens the error of an ARP or echo request for a check's status, which has no use for socket
+// addresses.
 func requestError(err error, wait time.Duration) error {
 	var call *os.SyscallError
 	switch {

@@ -19,7 +19,8 @@ func httpRunner(h state.HTTPCheck) runFunc {
 	config := &tls.Config{InsecureSkipVerify: h.Insecure} //nolint:gosec // the operator decides
 	if h.Certificate != "" {
 		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-			certificate, err := tls.LoadX509KeyPair(h.Certificate, h.Certificate) // reloaded in each run, to pick up a renewal
+			// reloaded in each run, to pick up a renewal
+			certificate, err := tls.LoadX509KeyPair(h.Certificate, h.Certificate)
 			return &certificate, err
 		}
 	}

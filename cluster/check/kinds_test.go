@@ -56,7 +56,8 @@ func TestHTTP(t *testing.T) {
 		w.Header().Set("Content-Length", "1000")
 		fmt.Fprint(w, "half")
 	})
-	plain, secure := httptest.NewServer(mux), httptest.NewTLSServer(mux)
+	plain := httptest.NewServer(mux)
+	secure := httptest.NewTLSServer(mux)
 	defer plain.Close()
 	defer secure.Close()
 	m := hostMonitor(state.New(), fakeHost{}, fakeLinks{})
@@ -99,7 +100,8 @@ func TestHTTPWithCertificate(t *testing.T) {
 	expect(t, once(t, m, check), false, "401 Unauthorized")
 	check.HTTP.Certificate = file
 	expect(t, once(t, m, check), false, "open "+file+": no such file")
-	pems := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: own.Certificate[0]}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
+	pems := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: own.Certificate[0]})
+	pems = append(pems, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
 	if err := os.WriteFile(file, pems, 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -116,8 +118,12 @@ func TestFile(t *testing.T) {
 		value   int
 		text    string
 	}{
-		{"5\n", 5, "the file contains 5"}, {" -20 \nmore", -20, ""}, {"", 0, "is not a number"}, {"maintenance", 0, "is not a number"},
-		{"99999999999999999999999", 0, "is not a number"}, {"5000000", maxNumber, ""},
+		{"5\n", 5, "the file contains 5"},
+		{" -20 \nmore", -20, ""},
+		{"", 0, "is not a number"},
+		{"maintenance", 0, "is not a number"},
+		{"99999999999999999999999", 0, "is not a number"},
+		{"5000000", maxNumber, ""},
 	} {
 		if err := os.WriteFile(path, []byte(tt.content), 0o600); err != nil {
 			t.Fatal(err)
@@ -154,7 +160,10 @@ func startSleep(t *testing.T, name string) *exec.Cmd {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = cmd.Process.Kill(); _ = cmd.Wait() })
+	t.Cleanup(func() {
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait()
+	})
 	return cmd
 }
 
@@ -163,23 +172,26 @@ func TestProcess(t *testing.T) {
 	long := name + "-with-a-long-name"
 	m := hostMonitor(state.New(), fakeHost{}, fakeLinks{})
 	check := func(p state.ProcessCheck) runFunc { return m.runFuncOf(state.Check{Process: &p}) }
-	byName, byLong := check(state.ProcessCheck{Name: name, Quorum: 1}), check(state.ProcessCheck{Name: long, Quorum: 1})
+	byName := check(state.ProcessCheck{Name: name, Quorum: 1})
+	byLong := check(state.ProcessCheck{Name: long, Quorum: 1})
 	run := func(r runFunc) outcome { return r(t.Context()) }
 	expect(t, run(byName), false, "no such process")
-	first, second := startSleep(t, name), startSleep(t, long)
+	first := startSleep(t, name)
+	second := startSleep(t, long)
 	expect(t, run(byName), true, "1 running")
 	expect(t, run(byLong), true, "1 running")
 	expect(t, run(check(state.ProcessCheck{Name: long[:15] + "-other", Quorum: 1})), false, "no such process")
 	expect(t, run(check(state.ProcessCheck{Name: name, Quorum: 2})), false, "1 running, fewer than 2")
 	renamed := exec.Command(first.Path, "1000")
-	renamed.Args[0] = "/opt/" + name + "-renamed" // as pidof finds it
+	renamed.Args[0] = "/opt/" + name + "-renamed" // Like pidof, the check also matches argv[0].
 	if err := renamed.Start(); err != nil {
 		t.Fatal(err)
 	}
 	expect(t, run(check(state.ProcessCheck{Name: name + "-renamed", Quorum: 1})), true, "1 running")
 	kill(t, renamed)
 	expect(t, run(check(state.ProcessCheck{Name: first.Path + " 1000", FullCommand: true, Quorum: 1})), true, "")
-	expect(t, run(check(state.ProcessCheck{Name: first.Path + " 1", FullCommand: true, Quorum: 1})), false, "no such process")
+	expect(t, run(check(state.ProcessCheck{Name: first.Path + " 1", FullCommand: true, Quorum: 1})), false,
+		"no such process")
 
 	// A zombie does not count as running, although it still has an entry in /proc.
 	if err := second.Process.Kill(); err != nil {
@@ -188,7 +200,7 @@ func TestProcess(t *testing.T) {
 	deadline := time.Now().Add(10 * time.Second)
 	for run(byLong).OK {
 		if time.Now().After(deadline) {
-			t.Fatal("a killed process counts")
+			t.Fatal("a zombie counts as running")
 		}
 	}
 	startSleep(t, name)

@@ -39,7 +39,10 @@ func TestMonitorFollowsTheSpecification(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "f")
 	value := func(name string) int { return m.Status()[name].Value }
 	m.set(t.Context(), map[string]state.Check{"a": fileCheck(path), "b": fileCheck(path)})
-	await(t, changed, "both have run", func() bool { s := m.Status(); return s["a"].State == OK && s["b"].State == OK })
+	await(t, changed, "both have run", func() bool {
+		s := m.Status()
+		return s["a"].State == OK && s["b"].State == OK
+	})
 	if err := os.WriteFile(path, []byte("7"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -50,12 +53,17 @@ func TestMonitorFollowsTheSpecification(t *testing.T) {
 	other.Weight = 9
 	elsewhere := fileCheck(path + ".none")
 	m.set(t.Context(), map[string]state.Check{"a": other, "c": elsewhere})
-	await(t, changed, "c has replaced b", func() bool { s := m.Status(); return len(s) == 2 && s["c"].State == OK })
+	await(t, changed, "c has replaced b", func() bool {
+		s := m.Status()
+		return len(s) == 2 && s["c"].State == OK
+	})
 	if s := m.Status()["a"]; s.Value != 7 || !s.Since.Equal(since) {
 		t.Errorf("changing the weight reset the status of a: %+v", s)
 	}
 	m.set(t.Context(), map[string]state.Check{"a": elsewhere})
-	await(t, changed, "a reads the other file", func() bool { return len(m.Status()) == 1 && value("a") == 0 && m.Status()["a"].State == OK })
+	await(t, changed, "a reads the other file", func() bool {
+		return len(m.Status()) == 1 && value("a") == 0 && m.Status()["a"].State == OK
+	})
 }
 
 // A script that times out is terminated along with its children, and killed if it ignores SIGTERM.
@@ -67,16 +75,19 @@ func TestMonitorEndsScripts(t *testing.T) {
 		"polite":   "sleep 1001 & echo $! > " + dir + "/polite.pid; wait",
 		"stubborn": "trap '' TERM; echo $$ > " + dir + "/stubborn.pid; while :; do sleep 0.1; done",
 	} {
-		c := state.Check{Script: &state.ScriptCheck{Path: writeScript(t, dir, name, text)}, Interval: time.Minute, Timeout: 300 * time.Millisecond, Rise: 1, Fall: 1}
+		c := state.Check{
+			Script: &state.ScriptCheck{Path: writeScript(t, dir, name, text)}, Interval: time.Minute,
+			Timeout: 300 * time.Millisecond, Rise: 1, Fall: 1,
+		}
 		pid := filepath.Join(dir, name+".pid")
-		for begun := false; !begun; c.Timeout *= 2 { // until the timeout lets the script start
+		for started := false; !started; c.Timeout *= 2 { // until the timeout lets the script start
 			m.set(t.Context(), map[string]state.Check{name: c})
 			await(t, changed, name+" fails", func() bool { return m.Status()[name].State == Failing })
 			if text := m.Status()[name].Text; text != "timed out after "+c.Timeout.String() {
 				t.Fatalf("%s: %q", name, text)
 			}
 			text, _ := os.ReadFile(pid)
-			begun = len(text) > 0
+			started = len(text) > 0
 		}
 		awaitExit(t, pid)
 	}
@@ -88,7 +99,10 @@ func TestMonitorLeavesNothingBehind(t *testing.T) {
 	pid := filepath.Join(dir, "pid")
 	t.Run("run", func(t *testing.T) {
 		m := startMonitor(t, script.Policy{Dirs: []string{dir}})
-		c := state.Check{Script: &state.ScriptCheck{Path: writeScript(t, dir, "s", "echo $$ > "+pid+"; sleep 1002")}, Interval: time.Minute, Timeout: time.Minute, Rise: 1, Fall: 1}
+		c := state.Check{
+			Script:   &state.ScriptCheck{Path: writeScript(t, dir, "s", "echo $$ > "+pid+"; sleep 1002")},
+			Interval: time.Minute, Timeout: time.Minute, Rise: 1, Fall: 1,
+		}
 		m.set(t.Context(), map[string]state.Check{"s": c})
 		readPid(t, pid)
 	})
@@ -106,7 +120,7 @@ func readPid(t *testing.T, file string) int {
 			}
 		}
 	}
-	t.Fatalf("nothing in %s", file)
+	t.Fatalf("%s does not contain a PID", file)
 	return 0
 }
 
@@ -115,21 +129,27 @@ func awaitExit(t *testing.T, file string) {
 	pid := readPid(t, file)
 	deadline := time.Now().Add(10 * time.Second)
 	for unix.Kill(pid, 0) == nil {
-		if is, err := procfs.NewProc(pid); err != nil || isZombie(is) {
+		if proc, err := procfs.NewProc(pid); err != nil || isZombie(proc) {
 			return
 		}
 		if time.Now().After(deadline) {
-			t.Fatalf("process %d of %s is still there", pid, file)
+			t.Fatalf("process %d of %s is still running", pid, file)
 		}
 	}
 }
 
 // Each check runs once, on the nodes that may hold a group that names it.
 func TestChecksRunOnlyOnCandidates(t *testing.T) {
-	never := clustertest.Uses("web", "10.0.0.1/24", state.CheckUse{Name: "nginx"})
-	never.Priorities = map[string]int{"b": 0}
-	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a", "b"), clustertest.Specification([]state.Check{clustertest.CheckNamed("nginx"), clustertest.CheckNamed("db"), clustertest.CheckNamed("spare")},
-		never, clustertest.Uses("web2", "10.0.0.2/24", state.CheckUse{Name: "db"}), clustertest.Uses("web3", "10.0.0.3/24", state.CheckUse{Name: "db"})))
+	notOnB := clustertest.Uses("web", "10.0.0.1/24", state.CheckUse{Name: "nginx"})
+	notOnB.Priorities = map[string]int{"b": 0}
+	checks := []state.Check{
+		clustertest.CheckNamed("nginx"), clustertest.CheckNamed("db"), clustertest.CheckNamed("unused"),
+	}
+	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a", "b"), clustertest.Specification(checks,
+		notOnB,
+		clustertest.Uses("web2", "10.0.0.2/24", state.CheckUse{Name: "db"}),
+		clustertest.Uses("web3", "10.0.0.3/24", state.CheckUse{Name: "db"}),
+	))
 	names := func(node string) (list map[string]bool) {
 		list = map[string]bool{}
 		for name := range checksFor(view, node) {

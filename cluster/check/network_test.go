@@ -9,6 +9,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netns"
+	"golang.org/x/sys/unix"
 
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/script"
@@ -22,39 +23,37 @@ func connectPeer(t *testing.T) {
 	t.Helper()
 	need.Root(t)
 	runtime.LockOSThread()
-	home := must(netns.Get())(t)
-	there := must(netns.New())(t)
-	here := must(netns.New())(t)
+	original := must(netns.Get())(t)
+	remote := must(netns.New())(t)
+	local := must(netns.New())(t)
 	t.Cleanup(func() {
-		if err := netns.Set(home); err != nil {
+		if err := netns.Set(original); err != nil {
 			t.Errorf("leave the network namespace: %v", err)
-			return // the thread ends with the goroutine
+			return // The thread stays locked, so it ends with the goroutine.
 		}
 		runtime.UnlockOSThread()
-		for _, ns := range []netns.NsHandle{home, there, here} {
+		for _, ns := range []netns.NsHandle{original, remote, local} {
 			ns.Close()
 		}
 	})
-	set := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	lo := must(netlink.LinkByName("lo"))(t)
-	set(netlink.LinkSetUp(lo))
-	set(netlink.LinkAdd(&netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "eth0"}, PeerName: "eth0", PeerNamespace: netlink.NsFd(int(there))}))
-	far := must(netlink.NewHandleAt(there))(t)
-	defer far.Close()
-	peer := must(far.LinkByName("eth0"))(t)
+	clustertest.Check(t, netlink.LinkSetUp(lo))
+	clustertest.Check(t,
+		netlink.LinkAdd(&netlink.Veth{
+			LinkAttrs: netlink.LinkAttrs{Name: "eth0"}, PeerName: "eth0", PeerNamespace: netlink.NsFd(int(remote)),
+		}))
+	handle := must(netlink.NewHandleAt(remote))(t)
+	defer handle.Close()
+	peer := must(handle.LinkByName("eth0"))(t)
 	for _, a := range []string{"10.9.0.1/24", "fd00:9::1/64"} {
 		addr := must(netlink.ParseAddr(a))(t)
-		addr.Flags = 2 // IFA_F_NODAD
-		set(far.AddrAdd(peer, addr))
+		addr.Flags = unix.IFA_F_NODAD
+		clustertest.Check(t, handle.AddrAdd(peer, addr))
 	}
-	set(far.LinkSetUp(peer))
-	set(os.WriteFile("/proc/sys/net/ipv6/conf/eth0/accept_dad", []byte("0"), 0)) // otherwise its address cannot be used for a second
-	set(netlink.LinkSetUp(must(netlink.LinkByName("eth0"))(t)))
+	clustertest.Check(t, handle.LinkSetUp(peer))
+	// Duplicate address detection would make the link-local address unusable for a second.
+	clustertest.Check(t, os.WriteFile("/proc/sys/net/ipv6/conf/eth0/accept_dad", []byte("0"), 0))
+	clustertest.Check(t, netlink.LinkSetUp(must(netlink.LinkByName("eth0"))(t)))
 }
 
 // awaitOK repeats a check until it passes. Neither the carrier nor an IPv6 address is available immediately.
@@ -81,7 +80,7 @@ func must[T any](value T, err error) func(*testing.T) T {
 func addAddress(t *testing.T, text string) {
 	t.Helper()
 	addr := must(netlink.ParseAddr(text))(t)
-	addr.Flags = 2
+	addr.Flags = unix.IFA_F_NODAD
 	if err := netlink.AddrAdd(must(netlink.LinkByName("eth0"))(t), addr); err != nil {
 		t.Fatal(err)
 	}
@@ -90,14 +89,17 @@ func addAddress(t *testing.T, text string) {
 // monitorWithVIP returns a monitor in a cluster with one virtual IP.
 func monitorWithVIP(t *testing.T, virtual string) *Monitor {
 	t.Helper()
-	return hostMonitor(clustertest.Grow(t, clustertest.ClusterOf(t, "a"), clustertest.Groups(clustertest.Group("web", virtual))), fakeHost{}, fakeLinks{})
+	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a"), clustertest.Groups(clustertest.Group("web", virtual)))
+	return hostMonitor(view, fakeHost{}, fakeLinks{})
 }
 
 func TestARP(t *testing.T) {
 	connectPeer(t)
 	m := monitorWithVIP(t, "10.9.0.3/24")
 	resolve := func(ip, link string) outcome {
-		return once(t, m, state.Check{ARP: &state.ARPCheck{Address: ip, Interface: link}, Timeout: 500 * time.Millisecond})
+		return once(t, m, state.Check{
+			ARP: &state.ARPCheck{Address: ip, Interface: link}, Timeout: 500 * time.Millisecond,
+		})
 	}
 	awaitOK(t, func() outcome { return resolve("10.9.0.1", "eth0") }) // the interface has no IPv4 address
 	expect(t, resolve("10.9.0.2", "eth0"), false, "0 of 3 requests answered: no reply within 150ms")
@@ -122,7 +124,8 @@ func TestPing(t *testing.T) {
 	m := monitorWithVIP(t, "10.9.0.3/24")
 	within := 400 * time.Millisecond
 	pings := func(p state.PingCheck) outcome {
-		p.Count, p.Answers = max(p.Count, 2), max(p.Answers, 1)
+		p.Count = max(p.Count, 2)
+		p.Answers = max(p.Answers, 1)
 		return once(t, m, state.Check{Ping: &p, Timeout: within})
 	}
 	for _, ip := range []string{"127.0.0.1", "::1", "10.9.0.1", "fd00:9::1"} {
@@ -144,24 +147,29 @@ func TestPing(t *testing.T) {
 // The number of requests is no larger than necessary to decide.
 func TestSendsNoMoreRequestsThanNeeded(t *testing.T) {
 	for _, tt := range []struct {
-		answers       string // + or - for each request
-		count, wanted int
-		turns         int
-		ok            bool
+		replies       string // + or - for each request
+		count, needed int
+		wantSent      int
+		wantOK        bool
 	}{
-		{"+++++", 5, 1, 1, true}, {"--+++", 5, 1, 3, true}, {"-----", 5, 1, 5, false},
-		{"+-+-+", 5, 3, 5, true}, {"+-+--", 5, 3, 5, false}, {"---++", 5, 3, 3, false}, {"-++++", 5, 5, 1, false},
+		{"+++++", 5, 1, 1, true},
+		{"--+++", 5, 1, 3, true},
+		{"-----", 5, 1, 5, false},
+		{"+-+-+", 5, 3, 5, true},
+		{"+-+--", 5, 3, 5, false},
+		{"---++", 5, 3, 3, false},
+		{"-++++", 5, 5, 1, false},
 	} {
-		turns := 0
-		o := countReplies(tt.count, tt.wanted, func(turn int) error {
-			turns++
-			if tt.answers[turn] == '-' {
+		sent := 0
+		o := countReplies(tt.count, tt.needed, func(seq int) error {
+			sent++
+			if tt.replies[seq] == '-' {
 				return os.ErrDeadlineExceeded
 			}
 			return nil
 		})
-		if o.OK != tt.ok || turns != tt.turns {
-			t.Errorf("%s, %d of %d wanted: %+v after %d", tt.answers, tt.wanted, tt.count, o, turns)
+		if o.OK != tt.wantOK || sent != tt.wantSent {
+			t.Errorf("%+v: got %+v after %d requests", tt, o, sent)
 		}
 	}
 }
@@ -171,6 +179,6 @@ func TestHTTPFailureDoesNotShowTheQuery(t *testing.T) {
 	m := startMonitor(t, script.Policy{})
 	o := once(t, m, state.Check{HTTP: &state.HTTPCheck{URL: "http://127.0.0.1:1/health?key=secret", Status: 200}})
 	if o.OK || strings.Contains(o.Text, "secret") || !strings.Contains(o.Text, "refused") {
-		t.Errorf("it says %+v", o)
+		t.Errorf("got %+v, want a refused connection without the query", o)
 	}
 }

@@ -34,8 +34,8 @@ func requestTimeout(timeout time.Duration, requests int) time.Duration {
 	return timeout * 9 / 10 / time.Duration(requests)
 }
 
-// countReplies calls request up to count times, until wanted calls have succeeded or too few are left for that. A failed
-// outcome contains the last error.
+// countReplies calls request up to count times, until wanted calls have succeeded or too few are left for that. A
+// failed outcome contains the last error.
 func countReplies(count, wanted int, request func(seq int) error) outcome {
 	replies := 0
 	for seq := range count {

@@ -70,7 +70,7 @@ func TestScript(t *testing.T) {
 	if err := os.WriteFile(plain, []byte("echo $1 $0\n"), 0o755); err != nil { // without an interpreter
 		t.Fatal(err)
 	}
-	expect(t, once(t, m, state.Check{Script: &state.ScriptCheck{Path: plain, Args: []string{"well"}}}), true, "well "+plain)
+	expect(t, once(t, m, state.Check{Script: &state.ScriptCheck{Path: plain, Args: []string{"arg"}}}), true, "arg "+plain)
 	broken := writeScript(t, dir, "broken", "")
 	if err := os.WriteFile(broken, []byte("#!/no/such/shell\n"), 0o755); err != nil {
 		t.Fatal(err)
@@ -120,12 +120,25 @@ func TestUntrustedScriptIsRefused(t *testing.T) {
 		tamper func(path string) error
 		want   string
 	}{
-		{"file for all", func(p string) error { return os.Chmod(p, 0o757) }, "can be written by others than root; chmod go-w it"},
-		{"file for a group", func(p string) error { return os.Chmod(p, 0o775) }, "can be written by others than root"},
-		{"file of another", func(p string) error { return os.Chown(p, 1, 0) }, "is owned by user 1; chown it to root"},
-		{"directory for all", func(p string) error { return os.Chmod(filepath.Dir(p), 0o777) }, "can be written by others than root"},
+		{
+			"world-writable file", func(p string) error { return os.Chmod(p, 0o757) },
+			"can be written by others than root; chmod go-w it",
+		},
+		{"group-writable file", func(p string) error { return os.Chmod(p, 0o775) }, "can be written by others than root"},
+		{
+			"file of another user", func(p string) error { return os.Chown(p, 1, 0) },
+			"is owned by user 1; chown it to root",
+		},
+		{
+			"world-writable directory", func(p string) error { return os.Chmod(filepath.Dir(p), 0o777) },
+			"can be written by others than root",
+		},
 		{"not executable", func(p string) error { return os.Chmod(p, 0o644) }, "is not executable; chmod 755 it"},
-		{"a link out", func(p string) error { return errors.Join(os.Remove(p), os.Symlink("/bin/true", p)) }, "is in none of this node's script_dirs"},
+		{
+			"symlink out of the directory",
+			func(p string) error { return errors.Join(os.Remove(p), os.Symlink("/bin/true", p)) },
+			"is in none of this node's script_dirs",
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			sub := filepath.Join(dir, strings.ReplaceAll(tt.name, " ", "-"))
@@ -155,7 +168,10 @@ func TestScriptInheritsNothing(t *testing.T) {
 	if err := unix.Pipe(pipe[:]); err != nil { // without O_CLOEXEC, as a careless parent might leave it
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { unix.Close(pipe[0]); unix.Close(pipe[1]) })
+	t.Cleanup(func() {
+		unix.Close(pipe[0])
+		unix.Close(pipe[1])
+	})
 	m := startMonitor(t, script.Policy{Dirs: []string{dir}})
 	path := filepath.Join(dir, "ls")
 	program, err := os.ReadFile("/bin/ls")
@@ -166,5 +182,6 @@ func TestScriptInheritsNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	// 3 is the directory that ls opened.
-	expect(t, once(t, m, state.Check{Script: &state.ScriptCheck{Path: path, Args: []string{"-m", "/proc/self/fd"}}}), true, "0, 1, 2, 3")
+	expect(t, once(t, m, state.Check{Script: &state.ScriptCheck{Path: path, Args: []string{"-m", "/proc/self/fd"}}}),
+		true, "0, 1, 2, 3")
 }

@@ -66,11 +66,26 @@ func TestRepeat(t *testing.T) {
 		runs    []fakeRun
 		want    string
 	}{
-		{"each interval", time.Second, nil, "run 0s, run 2s, run 4s, run 6s, run 8s, run 10s, run 12s, run 14s, run 16s, run 18s"},
-		{"timeout", time.Second, []fakeRun{{takes: time.Minute}}, "run 0s, timed out after 1s 1s, run 2s, run 4s, run 6s, run 8s, run 10s, run 12s, run 14s, run 16s, run 18s"},
-		{"run ignores cancellation", time.Second, []fakeRun{{takes: time.Minute, stubborn: 14 * time.Second}}, "run 0s, timed out after 1s 1s, run 16s, run 18s"},
-		{"slow run skips intervals", 15 * time.Second, []fakeRun{{takes: 14500 * time.Millisecond}}, "run 0s, run 16s, run 18s"},
-		{"canceled during a run", 15 * time.Second, []fakeRun{{takes: 14500 * time.Millisecond}, {takes: time.Minute}}, "run 0s, run 16s"},
+		{
+			"each interval", time.Second, nil,
+			"run 0s, run 2s, run 4s, run 6s, run 8s, run 10s, run 12s, run 14s, run 16s, run 18s",
+		},
+		{
+			"timeout", time.Second, []fakeRun{{takes: time.Minute}},
+			"run 0s, timed out after 1s 1s, run 2s, run 4s, run 6s, run 8s, run 10s, run 12s, run 14s, run 16s, run 18s",
+		},
+		{
+			"run ignores cancellation", time.Second, []fakeRun{{takes: time.Minute, stubborn: 14 * time.Second}},
+			"run 0s, timed out after 1s 1s, run 16s, run 18s",
+		},
+		{
+			"slow run skips intervals", 15 * time.Second, []fakeRun{{takes: 14500 * time.Millisecond}},
+			"run 0s, run 16s, run 18s",
+		},
+		{
+			"canceled during a run", 15 * time.Second,
+			[]fakeRun{{takes: 14500 * time.Millisecond}, {takes: time.Minute}}, "run 0s, run 16s",
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if log := play(t, tt.timeout, tt.runs...); log != tt.want {
@@ -92,14 +107,16 @@ func TestRiseAndFall(t *testing.T) {
 		{state.Check{Fall: 3, Rise: 3}, "-+++", "---+"},
 		{state.Check{Fall: 3, Rise: 3, InitFail: true}, "+---", "+++-"},
 	} {
-		r, states := newDebouncer(tt.check, epoch), ""
+		r := newDebouncer(tt.check, epoch)
+		states := ""
 		for i, o := range tt.outcomes {
 			before := r.State
-			if changed := r.add(epoch.Add(time.Duration(i+1)), outcome{OK: o == '+'}); changed != (r.State != before) {
-				t.Errorf("%+v after %s: changed is %v", tt.check, tt.outcomes[:i+1], changed)
+			now := epoch.Add(time.Duration(i + 1))
+			if changed := r.add(now, outcome{OK: o == '+'}); changed != (r.State != before) {
+				t.Errorf("%+v after %s: add() = %v", tt.check, tt.outcomes[:i+1], changed)
 			}
-			if r.State != before && !r.Since.Equal(epoch.Add(time.Duration(i+1))) {
-				t.Errorf("%+v after %s: since %v", tt.check, tt.outcomes[:i+1], r.Since)
+			if r.State != before && !r.Since.Equal(now) {
+				t.Errorf("%+v after %s: Since = %v, want %v", tt.check, tt.outcomes[:i+1], r.Since, now)
 			}
 			states += map[State]string{OK: "+", Failing: "-"}[r.State]
 		}
@@ -126,13 +143,16 @@ func TestValueChangeIsReported(t *testing.T) {
 // The state matches a simple count of the last results.
 func TestResultProperties(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		c := state.Check{Rise: rapid.IntRange(1, 3).Draw(t, "rise"), Fall: rapid.IntRange(1, 3).Draw(t, "fall"), InitFail: rapid.Bool().Draw(t, "init_fail")}
+		c := state.Check{
+			Rise: rapid.IntRange(1, 3).Draw(t, "rise"), Fall: rapid.IntRange(1, 3).Draw(t, "fall"),
+			InitFail: rapid.Bool().Draw(t, "init_fail"),
+		}
 		r := newDebouncer(c, epoch)
 		outcomes := rapid.SliceOf(rapid.Bool()).Draw(t, "outcomes")
 		for i, ok := range outcomes {
 			r.add(epoch, outcome{OK: ok})
 			if want := stateAfter(outcomes[:i+1], c); r.State != want {
-				t.Fatalf("it is %s after %v, want %s", r.State, outcomes[:i+1], want)
+				t.Fatalf("after %v: State = %s, want %s", outcomes[:i+1], r.State, want)
 			}
 		}
 	})
@@ -146,20 +166,20 @@ func stateAfter(results []bool, c state.Check) State {
 		}
 		return Waiting
 	}
-	var log strings.Builder
-	is := results[0]
-	for _, r := range results {
-		if r == is {
-			log.Reset()
+	ok := results[0]
+	streak := 0 // consecutive results that contradict ok
+	for _, result := range results {
+		if result == ok {
+			streak = 0
 			continue
 		}
-		log.WriteByte('x')
-		if r && log.Len() >= c.Rise || !r && log.Len() >= c.Fall {
-			is = r
-			log.Reset()
+		streak++
+		if result && streak >= c.Rise || !result && streak >= c.Fall {
+			ok = result
+			streak = 0
 		}
 	}
-	if is {
+	if ok {
 		return OK
 	}
 	return Failing

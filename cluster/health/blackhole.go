@@ -35,7 +35,9 @@ type blackholeState struct {
 }
 
 // update applies the current probe results and returns the entries for this node's report.
-func (b blackholes) update(view *state.State, self string, reports map[string]Report, now promise.Instant) map[string]Blackhole {
+func (b blackholes) update(
+	view *state.State, self string, reports map[string]Report, now promise.Instant,
+) map[string]Blackhole {
 	verdicts := ProbeVerdicts(view, reports)
 	maps.DeleteFunc(verdicts, func(_ string, verdict *ProbeVerdict) bool { return verdict.Holder != self })
 	for group, verdict := range verdicts {

@@ -8,8 +8,8 @@ import (
 	"vipd/cluster/state"
 )
 
-// Connectivity maps each reporting member to the peers that it cannot reach by one protocol. A cable, a switch port or a
-// firewall may fail in one direction only, or between two members only.
+// Connectivity maps each reporting member to the peers that it cannot reach by one protocol. A cable, a switch port or
+// a firewall may fail in one direction only, or between two members only.
 type Connectivity map[string][]string
 
 // Count returns the number of failed paths that begin or end at member.
@@ -47,8 +47,8 @@ func (c Connectivity) Among(members map[string]bool) Connectivity {
 	return of
 }
 
-// UDPTimeout returns how long a peer's datagrams may be absent before it is reported as unreachable: three renewals, but
-// at least 250 ms, so that a very short lease does not get every busy host reported.
+// UDPTimeout returns how long a peer's datagrams may be absent before it is reported as unreachable: three renewals,
+// but at least 250 ms, so that a very short lease does not get every busy host reported.
 func UDPTimeout(view *state.State) time.Duration {
 	return max(3*view.Profile.Renew, 250*time.Millisecond)
 }

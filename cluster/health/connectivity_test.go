@@ -7,22 +7,19 @@ import (
 )
 
 func TestAmong(t *testing.T) {
-	h := Connectivity{"a": {"b", "c"}, "b": {"c"}, "c": {"a"}}
-	of := h.Among(map[string]bool{"a": true, "b": true})
-	if len(of) != 3 || len(of["a"]) != 1 || of["a"][0] != "b" || len(of["b"]) != 0 || len(of["c"]) != 1 {
-		t.Errorf("of a and b: %v", of)
-	}
-	if len(h) != 3 || len(h["a"]) != 2 {
-		t.Errorf("it changed %v", h)
-	}
+	all := Connectivity{"a": {"b", "c"}, "b": {"c"}, "c": {"a"}}
+	got := all.Among(map[string]bool{"a": true, "b": true})
+	clustertest.Diff(t, "among a and b", Connectivity{"a": {"b"}, "b": nil, "c": {"a"}}, got)
+	clustertest.Diff(t, "the receiver", Connectivity{"a": {"b", "c"}, "b": {"c"}, "c": {"a"}}, all)
 }
 
-// That is needed only while one of them is not registered. The next leader does not hand back before it is.
-func TestSomeKeptOut(t *testing.T) {
+// A node that cannot reach a peer by TCP counts as blocked only while the state has not registered its process.
+func TestHasBlockedRegistration(t *testing.T) {
 	view := clustertest.ClusterOf(t, "a", "b", "c")
 	reports := reportsAt("a", view)
-	for run, want := range map[string]bool{view.Nodes["c"].Incarnation: false, "a new one": true} {
-		reports.reports["c"] = received{Report: Report{Disk: Disk{Incarnation: run}, TCPUnreachable: []string{"b"}}, at: clustertest.BootNow()}
-		clustertest.Diff(t, "with the run "+run, want, reports.HasBlockedRegistration(view))
+	for incarnation, want := range map[string]bool{view.Nodes["c"].Incarnation: false, "unregistered": true} {
+		report := Report{Disk: Disk{Incarnation: incarnation}, TCPUnreachable: []string{"b"}}
+		reports.reports["c"] = received{Report: report, at: clustertest.BootNow()}
+		clustertest.Diff(t, "incarnation "+incarnation, want, reports.HasBlockedRegistration(view))
 	}
 }

@@ -10,7 +10,9 @@ import (
 // Before returns what earlier processes reported, however far the current process's log has grown.
 func TestLogEndHistory(t *testing.T) {
 	sent := func(instance, run string, index uint64) Disk {
-		return Disk{DataDirID: instance, Incarnation: run, End: consensus.LogPosition{Term: 3, Index: index, CurrentTerm: 4}}
+		return Disk{
+			DataDirID: instance, Incarnation: run, End: consensus.LogPosition{Term: 3, Index: index, CurrentTerm: 4},
+		}
 	}
 	var m LogEndHistory
 	clustertest.Diff(t, "a node of which nothing was heard", Disk{}, m.Before("first"))

@@ -54,10 +54,12 @@ func (r Report) HealthFor(view *state.State, groups map[string]*state.Group) pla
 		if problem := r.GroupProblems[name]; problem != "" {
 			h.Ineligible[name] = problem
 		}
-		if u, is := r.Blackholed[name]; is && !u.Everywhere && u.Generation == view.Assignments[name].Generation {
-			h.Refused[name] = u.Why
-		} else if is {
-			h.Damped[name] = u.Why
+		switch blackhole, found := r.Blackholed[name]; {
+		case !found:
+		case !blackhole.Everywhere && blackhole.Generation == view.Assignments[name].Generation:
+			h.Refused[name] = blackhole.Why
+		default:
+			h.Damped[name] = blackhole.Why
 		}
 		r.scoreInterfaces(g, h)
 		if r.Disk.Hangs {
@@ -110,13 +112,14 @@ func (r Report) scoreInterfaces(g *state.Group, h placement.NodeHealth) {
 		}
 		// The addresses may still work there, depending on the routes, so the node remains a last resort.
 		if master := r.Ports[name]; master != "" {
-			h.Refused[g.Name] = fmt.Sprintf("its interface %s is a port of %s, which gets what comes in", name, master)
+			h.Refused[g.Name] = fmt.Sprintf("its interface %s is a port of %s, which receives its traffic", name, master)
 		}
 		if _, isolated := r.IsolatedOn[name]; isolated {
 			h.Refused[g.Name] = "it is cut off from the other nodes on its interface " + name
 		}
-		if since, silent := r.NoTraffic[name]; silent {
-			h.Damped[g.Name] = fmt.Sprintf("its interface %s has had its carrier for %d s, and has received nothing yet", name, since)
+		if since, found := r.NoTraffic[name]; found {
+			h.Damped[g.Name] = fmt.Sprintf("its interface %s has had its carrier for %d s, and has received nothing yet",
+				name, since)
 		}
 	}
 }
@@ -127,7 +130,8 @@ func (r Report) scoreChecks(view *state.State, g *state.Group, h placement.NodeH
 		switch {
 		case c == nil:
 		case r.Outside[u.Name]:
-			adjust(h, g.Name, placement.Adjustment{}, fmt.Sprintf("check %s fails on all nodes, so it does not count", u.Name))
+			adjust(h, g.Name, placement.Adjustment{},
+				fmt.Sprintf("check %s fails on all nodes, so it does not count", u.Name))
 		case status.State != check.OK && status.State != check.Failing:
 			h.Unknown[g.Name] = fmt.Sprintf("it has not run check %s yet", u.Name)
 		case c.File != "" && status.State == check.OK:
@@ -145,7 +149,7 @@ func scoreResult(c *state.Check, u state.CheckUse, status check.Status, group st
 		what = fmt.Sprintf("check %s fails", u.Name)
 	}
 	if u.Reverse {
-		what += ", which is reversed"
+		what += " (reversed)"
 	}
 	if u.Excludes(fails) {
 		exclude(h, group, what+because(status.Text), c.About == state.AboutRole)
@@ -161,10 +165,10 @@ const excludingNumber = -254
 // scoreNumber applies the number in a file, as keepalived does: without a weight any number but 0 is a failure.
 func scoreNumber(u state.CheckUse, number int, group string, h placement.NodeHealth) {
 	by := number * u.Weight
-	what := fmt.Sprintf("the file of check %s says %d", u.Name, number)
+	what := fmt.Sprintf("check %s has the value %d", u.Name, number)
 	if u.Reverse {
 		by = -by
-		what += ", which is reversed"
+		what += " (reversed)"
 	}
 	switch {
 	case u.Excludes(number != 0), by <= excludingNumber:
@@ -174,8 +178,8 @@ func scoreNumber(u state.CheckUse, number int, group string, h placement.NodeHea
 	}
 }
 
-// exclude makes the node ineligible for a group, because of a fault or because it lacks a role. The first reason is kept,
-// except that a fault replaces a missing role.
+// exclude makes the node ineligible for a group, because of a fault or because it lacks a role. The first reason is
+// kept, except that a fault replaces a missing role.
 func exclude(h placement.NodeHealth, group, why string, otherRole bool) {
 	if h.Ineligible[group] == "" || h.OtherRole[group] && !otherRole {
 		h.Ineligible[group] = why

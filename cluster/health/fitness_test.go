@@ -13,17 +13,24 @@ import (
 	"vipd/vip"
 )
 
-// Each lost link of a bond costs a group its link_weight, once for all its addresses. An unusable bond excludes the node.
+// Each lost link of a bond costs a group its link_weight, once for all its addresses. An unusable bond excludes the
+// node.
 func TestLostLinksLowerThePriority(t *testing.T) {
 	weight := func(g state.Group, w int) state.Group {
 		g.LinkWeight = &w
 		return g
 	}
 	twice := on("twice", "10.0.0.2/24", "bond0")
-	twice.Addresses = append(twice.Addresses, state.Address{Prefix: on("", "10.1.0.2/24", "").Addresses[0].Prefix, Interface: "bond0.7"})
+	twice.Addresses = append(twice.Addresses, state.Address{
+		Prefix: on("", "10.1.0.2/24", "").Addresses[0].Prefix, Interface: "bond0.7",
+	})
 	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a"), clustertest.Groups(
-		on("plain", "10.0.0.1/24", "bond0"), twice, weight(on("heavy", "10.0.0.3/24", "bond0.7"), 30),
-		weight(on("careless", "10.0.0.4/24", "bond0"), 0), on("well", "10.0.0.5/24", "bond1"), on("useless", "10.0.0.6/24", "bond2"),
+		on("plain", "10.0.0.1/24", "bond0"),
+		twice,
+		weight(on("heavy", "10.0.0.3/24", "bond0.7"), 30),
+		weight(on("unweighted", "10.0.0.4/24", "bond0"), 0),
+		on("healthy", "10.0.0.5/24", "bond1"),
+		on("unusable", "10.0.0.6/24", "bond2"),
 	))
 	const why = "bond0 has 1 of 3 links usable"
 	degraded := bond.Health{Link: "bond0", Missing: 2, Reason: why}
@@ -40,10 +47,12 @@ func TestLostLinksLowerThePriority(t *testing.T) {
 	h := leader.health(view, func(string) string { return "" })["a"]
 	term := func(by int) []placement.Term { return []placement.Term{{By: by, What: why}} }
 	clustertest.Diff(t, "adjustments", map[string]placement.Adjustment{
-		"plain": {By: -20, Mild: -20, Why: why + ": -20", Terms: term(-20)}, "twice": {By: -20, Mild: -20, Why: why + ": -20", Terms: term(-20)},
+		"plain": {By: -20, Mild: -20, Why: why + ": -20", Terms: term(-20)},
+		"twice": {By: -20, Mild: -20, Why: why + ": -20", Terms: term(-20)},
 		"heavy": {By: -60, Deficit: 60, Why: why + ": -60", Terms: term(-60)},
 	}, h.Adjust)
-	clustertest.Diff(t, "ineligible", map[string]string{"useless": "bond2 has 1 of 2 links usable, fewer than min_links (2)"}, h.Ineligible)
+	clustertest.Diff(t, "ineligible",
+		map[string]string{"unusable": "bond2 has 1 of 2 links usable, fewer than min_links (2)"}, h.Ineligible)
 
 	// An unchanged report is not sent again at once; a change is.
 	r.report()
@@ -54,8 +63,8 @@ func TestLostLinksLowerThePriority(t *testing.T) {
 	clustertest.Diff(t, "reports sent after a link was repaired", 2, len(*sent))
 }
 
-// A switch port that has just got its carrier may forward nothing yet. That is no reason to release a group, but the node is
-// not preferred for one.
+// A switch port that has just got its carrier may forward nothing yet. That is no reason to release a group, but the
+// node is not preferred for one.
 func TestLinkWithoutTrafficIsNotPreferred(t *testing.T) {
 	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a"), clustertest.Groups(on("web", "10.0.0.1/24", "eth0")))
 	r, sent := reporterOf(view)
@@ -65,10 +74,12 @@ func TestLinkWithoutTrafficIsNotPreferred(t *testing.T) {
 	leader.Receive((*sent)[0])
 	h := leader.health(view, func(string) string { return "" })["a"]
 	clustertest.Diff(t, "ineligible", map[string]string{}, h.Ineligible)
-	clustertest.Diff(t, "not preferred", map[string]string{"web": "its interface eth0 has had its carrier for 3 s, and has received nothing yet"}, h.Damped)
+	clustertest.Diff(t, "not preferred",
+		map[string]string{"web": "its interface eth0 has had its carrier for 3 s, and has received nothing yet"},
+		h.Damped)
 }
 
-func TestFlappingNodeSaysSo(t *testing.T) {
+func TestFlappingIsReported(t *testing.T) {
 	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a"), clustertest.Groups(on("web", "10.0.0.1/24", "eth0")))
 	view.Assignments["web"].Losses = []state.Loss{{Node: "a", Generation: 1, Repeated: true}}
 	r, sent := reporterOf(view)
@@ -87,8 +98,9 @@ func fileNamed(name string) state.Check {
 func fitnessWith(t *testing.T, sent map[string]check.Status, list ...state.CheckUse) placement.NodeHealth {
 	t.Helper()
 	checks := []state.Check{clustertest.CheckNamed("nginx"), clustertest.CheckNamed("uplink"), fileNamed("maintenance")}
-	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a"), clustertest.Specification(checks, clustertest.Uses("web", "10.0.0.1/24", list...)))
-	r, reports := reporterOf(view, part(func(a *Report) { a.Checks = sent }))
+	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a"),
+		clustertest.Specification(checks, clustertest.Uses("web", "10.0.0.1/24", list...)))
+	r, reports := reporterOf(view, part(func(r *Report) { r.Checks = sent }))
 	r.report()
 	leader := reportsOf(view)
 	leader.Receive((*reports)[0])
@@ -100,42 +112,63 @@ func reversed(u state.CheckUse) state.CheckUse {
 	return u
 }
 
-func TestChecksMoveThePriority(t *testing.T) {
-	ok, fails := check.Status{State: check.OK}, check.Status{State: check.Failing, Text: "no such process"}
-	number := func(n int) check.Status { return check.Status{State: check.OK, Value: n} }
+func TestChecksAdjustPriority(t *testing.T) {
+	type results = map[string]check.Status
+	ok := results{"nginx": {State: check.OK}}
+	fails := results{"nginx": {State: check.Failing, Text: "no such process"}}
+	number := func(n int) results { return results{"maintenance": {State: check.OK, Value: n}} }
 	nginx := func(weight int) state.CheckUse { return state.CheckUse{Name: "nginx", Weight: weight} }
 	file := func(weight int) state.CheckUse { return state.CheckUse{Name: "maintenance", Weight: weight} }
+	uses := func(list ...state.CheckUse) []state.CheckUse { return list }
 	for _, tt := range []struct {
 		name       string
-		sent       map[string]check.Status
+		sent       results
 		uses       []state.CheckUse
 		by         int
 		why        string
 		ineligible string
 	}{
-		{"negative and ok", map[string]check.Status{"nginx": ok}, []state.CheckUse{nginx(-20)}, 0, "", ""},
-		{"negative and failing", map[string]check.Status{"nginx": fails}, []state.CheckUse{nginx(-20)}, -20, "check nginx fails: -20", ""},
-		{"positive and ok", map[string]check.Status{"nginx": ok}, []state.CheckUse{nginx(30)}, 30, "check nginx is ok: +30", ""},
-		{"positive and failing", map[string]check.Status{"nginx": fails}, []state.CheckUse{nginx(30)}, 0, "", ""},
-		{"no weight and ok", map[string]check.Status{"nginx": ok}, []state.CheckUse{nginx(0)}, 0, "", ""},
-		{"no weight and failing", map[string]check.Status{"nginx": fails}, []state.CheckUse{nginx(0)}, 0, "", "check nginx fails: no such process"},
-		{"two", map[string]check.Status{"nginx": fails, "uplink": ok}, []state.CheckUse{nginx(-20), {Name: "uplink", Weight: 5}}, -15, "check nginx fails: -20; check uplink is ok: +5", ""},
-		{"file", map[string]check.Status{"maintenance": number(-7)}, []state.CheckUse{file(3)}, -21, "the file of check maintenance says -7: -21", ""},
-		{"file of nothing", map[string]check.Status{"maintenance": number(0)}, []state.CheckUse{file(0)}, 0, "", ""},
-		{"file without a weight", map[string]check.Status{"maintenance": number(1)}, []state.CheckUse{file(0)}, 0, "", "the file of check maintenance says 1"},
-		{"file just above", map[string]check.Status{"maintenance": number(-253)}, []state.CheckUse{file(1)}, -253, "the file of check maintenance says -253: -253", ""},
-		{"file that excludes", map[string]check.Status{"maintenance": number(-254)}, []state.CheckUse{file(1)}, 0, "", "the file of check maintenance says -254"},
-		{"negative, reversed and ok", map[string]check.Status{"nginx": ok}, []state.CheckUse{reversed(nginx(-20))}, 0, "", ""},
-		{"negative, reversed and failing", map[string]check.Status{"nginx": fails}, []state.CheckUse{reversed(nginx(-20))}, 20, "check nginx fails, which is reversed: +20", ""},
-		{"positive, reversed and ok", map[string]check.Status{"nginx": ok}, []state.CheckUse{reversed(nginx(30))}, -30, "check nginx is ok, which is reversed: -30", ""},
-		{"positive, reversed and failing", map[string]check.Status{"nginx": fails}, []state.CheckUse{reversed(nginx(30))}, 0, "", ""},
-		{"no weight, reversed and ok", map[string]check.Status{"nginx": ok}, []state.CheckUse{reversed(nginx(0))}, 0, "", "check nginx is ok, which is reversed"},
-		{"no weight, reversed and failing", map[string]check.Status{"nginx": fails}, []state.CheckUse{reversed(nginx(0))}, 0, "", ""},
-		{"file, reversed", map[string]check.Status{"maintenance": number(7)}, []state.CheckUse{reversed(file(3))}, -21, "the file of check maintenance says 7, which is reversed: -21", ""},
-		{"file, reversed, that excludes", map[string]check.Status{"maintenance": number(254)}, []state.CheckUse{reversed(file(1))}, 0, "", "the file of check maintenance says 254, which is reversed"},
-		{"file of nothing, reversed", map[string]check.Status{"maintenance": number(0)}, []state.CheckUse{reversed(file(0))}, 0, "", "the file of check maintenance says 0, which is reversed"},
-		{"file of something, reversed", map[string]check.Status{"maintenance": number(1)}, []state.CheckUse{reversed(file(0))}, 0, "", ""},
-		{"used by nobody", map[string]check.Status{"nginx": fails}, nil, 0, "", ""},
+		{"negative and ok", ok, uses(nginx(-20)), 0, "", ""},
+		{"negative and failing", fails, uses(nginx(-20)), -20, "check nginx fails: -20", ""},
+		{"positive and ok", ok, uses(nginx(30)), 30, "check nginx is ok: +30", ""},
+		{"positive and failing", fails, uses(nginx(30)), 0, "", ""},
+		{"no weight and ok", ok, uses(nginx(0)), 0, "", ""},
+		{"no weight and failing", fails, uses(nginx(0)), 0, "", "check nginx fails: no such process"},
+		{
+			"two checks", results{"nginx": fails["nginx"], "uplink": {State: check.OK}},
+			uses(nginx(-20), state.CheckUse{Name: "uplink", Weight: 5}), -15,
+			"check nginx fails: -20; check uplink is ok: +5", "",
+		},
+		{"unused check", fails, nil, 0, "", ""},
+
+		{"file", number(-7), uses(file(3)), -21, "check maintenance has the value -7: -21", ""},
+		{"file with 0, no weight", number(0), uses(file(0)), 0, "", ""},
+		{"file with 1, no weight", number(1), uses(file(0)), 0, "", "check maintenance has the value 1"},
+		{"file above the limit", number(-253), uses(file(1)), -253, "check maintenance has the value -253: -253", ""},
+		{"file at the limit", number(-254), uses(file(1)), 0, "", "check maintenance has the value -254"},
+
+		{"reversed, negative and ok", ok, uses(reversed(nginx(-20))), 0, "", ""},
+		{
+			"reversed, negative and failing", fails, uses(reversed(nginx(-20))), 20,
+			"check nginx fails (reversed): +20", "",
+		},
+		{"reversed, positive and ok", ok, uses(reversed(nginx(30))), -30, "check nginx is ok (reversed): -30", ""},
+		{"reversed, positive and failing", fails, uses(reversed(nginx(30))), 0, "", ""},
+		{"reversed, no weight and ok", ok, uses(reversed(nginx(0))), 0, "", "check nginx is ok (reversed)"},
+		{"reversed, no weight and failing", fails, uses(reversed(nginx(0))), 0, "", ""},
+		{
+			"reversed file", number(7), uses(reversed(file(3))), -21,
+			"check maintenance has the value 7 (reversed): -21", "",
+		},
+		{
+			"reversed file at the limit", number(254), uses(reversed(file(1))), 0, "",
+			"check maintenance has the value 254 (reversed)",
+		},
+		{
+			"reversed file with 0, no weight", number(0), uses(reversed(file(0))), 0, "",
+			"check maintenance has the value 0 (reversed)",
+		},
+		{"reversed file with 1, no weight", number(1), uses(reversed(file(0))), 0, "", ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			h := fitnessWith(t, tt.sent, tt.uses...)
@@ -153,11 +186,13 @@ func TestChecksMoveThePriority(t *testing.T) {
 
 // A node that has not run a check yet gets no new group, but keeps those that it has.
 func TestCheckThatHasNotRun(t *testing.T) {
-	for name, sent := range map[string]map[string]check.Status{"absent": nil, "waiting": {"nginx": {State: check.Waiting}}} {
+	for name, sent := range map[string]map[string]check.Status{
+		"absent": nil, "waiting": {"nginx": {State: check.Waiting}},
+	} {
 		h := fitnessWith(t, sent, state.CheckUse{Name: "nginx"}, state.CheckUse{Name: "maintenance"})
 		clustertest.Diff(t, name, "", h.Ineligible["web"])
 		if h.Unknown["web"] == "" {
-			t.Errorf("%s: nothing is unknown", name)
+			t.Errorf("%s: the group is not marked as unknown", name)
 		}
 	}
 }
@@ -176,7 +211,8 @@ func TestUnchangedCheckSendsNoReport(t *testing.T) {
 
 // Health skips most groups if hasOnlyChecks is true. That must not hide a problem in any field of the report.
 func TestShortcutHidesNoProblem(t *testing.T) {
-	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a"), clustertest.Groups(clustertest.Group("web", "10.0.0.1/24", "fd00::1/64")))
+	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a"),
+		clustertest.Groups(clustertest.Group("web", "10.0.0.1/24", "fd00::1/64")))
 	for field := range reflect.TypeFor[Report]().Fields() {
 		for _, name := range []string{"web", "eth0"} {
 			a := Report{Interfaces: map[string]string{"eth0": ""}}

@@ -37,8 +37,8 @@ type HeardRouters struct {
 	Age     time.Duration           `json:"age"`
 }
 
-// HeardRouters returns the virtual routers of all nodes, by node, for a process that has just started as node. The entry
-// for node itself comes from the process before incarnation.
+// HeardRouters returns the virtual routers of all nodes, by node, for a process that has just started as node. The
+// entry for node itself comes from the process before incarnation.
 func (r *Reports) HeardRouters(node, incarnation string) map[string]HeardRouters {
 	r.mu.Lock()
 	defer r.mu.Unlock()

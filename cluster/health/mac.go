@@ -14,8 +14,9 @@ import (
 // maxMACs limits the MAC addresses in a report. A host with containers has hundreds.
 const maxMACs = 16
 
-// hostMACs returns the MAC addresses by which neighbours may know this host. Those of the interfaces that groups use come
-// first, and the rest follow by interface index. All of them matter, because Linux may reply to ARP on any interface.
+// hostMACs returns the MAC addresses by which neighbours may know this host. Those of the interfaces that groups use
+// come first, and the rest follow by interface index. All of them matter, because Linux may reply to ARP on any
+// interface.
 func hostMACs(links map[string]vip.Interface, used map[string][]netip.Addr) []net.HardwareAddr {
 	rank := func(link vip.Interface) int {
 		if used[link.Name] != nil {
@@ -56,7 +57,8 @@ func (r *Reports) MACs() []net.HardwareAddr {
 	return macs
 }
 
-// HostOf returns the name of the member that has a MAC address. If no member has it, HostOf returns the address as text.
+// HostOf returns the name of the member that has a MAC address. If no member has it, HostOf returns the address as
+// text.
 func (r *Reports) HostOf(mac net.HardwareAddr) string {
 	members := r.raft.View().Nodes
 	r.mu.Lock()
@@ -69,9 +71,9 @@ func (r *Reports) HostOf(mac net.HardwareAddr) string {
 	return mac.String()
 }
 
-// SharesMAC returns a peer whose interface iface has the same MAC address as this node's, or "" if there is none. Routers
-// are set up like that if a provider accepts only one MAC address. Any frame from the standby would then make the
-// switch send the holder's traffic to the wrong port.
+// SharesMAC returns a peer whose interface iface has the same MAC address as this node's, or "" if there is none.
+// Routers are set up like that if a provider accepts only one MAC address. Any frame from the standby would then make
+// the switch send the holder's traffic to the wrong port.
 func (r *Reports) SharesMAC(iface string) string {
 	members := r.raft.View().Nodes
 	r.mu.Lock()

@@ -5,8 +5,8 @@ import (
 	"vipd/cluster/state"
 )
 
-// failingEverywhere returns the checks with `about: outside` that fail on all nodes that run them. Such a failure is not
-// the fault of any node, and no group would be better off elsewhere.
+// failingEverywhere returns the checks with `about: outside` that fail on all nodes that run them. Such a failure is
+// not the fault of any node, and no group would be better off elsewhere.
 func failingEverywhere(view *state.State, reports map[string]Report) map[string]bool {
 	outside := map[string]bool{}
 	for name, c := range view.Checks {

@@ -10,9 +10,9 @@ import (
 	"vipd/cluster/state"
 )
 
-// A holder cannot tell whether clients reach its virtual IPs. A switch may drop packets that do not come from the host's
-// own address, and a hypervisor may drop frames from an unknown MAC address. So other nodes probe the addresses (package
-// probe). This file decides who probes, and what follows from the results.
+// A holder cannot tell whether clients reach its virtual IPs. A switch may drop packets that do not come from the
+// host's own address, and a hypervisor may drop frames from an unknown MAC address. So other nodes probe the addresses
+// (package probe). This file decides who probes, and what follows from the results.
 
 // probersPerAddress is how many nodes probe an address. If only one of them fails, the fault may be its own.
 const probersPerAddress = 2
@@ -43,8 +43,8 @@ type ProbeFailure struct {
 	DetectionTime time.Duration `json:"detection_time,omitempty"`
 }
 
-// Probers returns the nodes that probe the holder's addresses on an interface. Every node computes the same list from the
-// current reports.
+// Probers returns the nodes that probe the holder's addresses on an interface. Every node computes the same list from
+// the current reports.
 //
 // Only nodes that exchange hellos on the interface qualify; the others cannot send there, or must not. Nodes that
 // receive the holder's hellos are preferred. If there are none, the network may not pass hellos, and nodes that receive

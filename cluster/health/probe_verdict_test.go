@@ -1,7 +1,6 @@
 package health
 
 import (
-	"maps"
 	"net/netip"
 	"testing"
 	"time"
@@ -16,7 +15,8 @@ var webAddress = netip.MustParseAddr("10.0.0.1")
 // segmentOf returns a cluster whose first node holds web, and reports in which all nodes exchange hellos on eth0.
 func segmentOf(t *testing.T, nodes ...string) (*state.State, map[string]Report) {
 	t.Helper()
-	view := clustertest.Grow(t, clustertest.ClusterOf(t, nodes...), clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")))
+	view := clustertest.Grow(t, clustertest.ClusterOf(t, nodes...),
+		clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")))
 	view = clustertest.Grow(t, view, clustertest.Give(view, nodes[0], "web"))
 	reports := map[string]Report{}
 	for _, node := range nodes {
@@ -32,21 +32,35 @@ func TestProbers(t *testing.T) {
 		change func(view *state.State, reports map[string]Report)
 		want   []string
 	}{
-		"the next two":         {"a", nil, []string{"b", "c"}},
-		"others for others":    {"c", nil, []string{"d", "e"}},
-		"in a ring":            {"d", nil, []string{"e", "a"}},
-		"one has no such link": {"a", func(_ *state.State, r map[string]Report) { r["b"] = Report{} }, []string{"c", "d"}},
-		"one's link is down":   {"a", func(_ *state.State, r map[string]Report) { r["b"].Interfaces["eth0"] = "it is down" }, []string{"c", "d"}},
-		"one is elsewhere":     {"a", func(_ *state.State, r map[string]Report) { r["c"].MissingHellos["eth0"] = []string{"a", "b"} }, []string{"b", "d"}},
-		"a witness":            {"a", func(v *state.State, _ map[string]Report) { v.Nodes["b"].Wanted = state.Witness }, []string{"c", "d"}},
-		"one is in another network": {"a", func(_ *state.State, r map[string]Report) {
+		"the next two nodes": {"a", nil, []string{"b", "c"}},
+		"another holder":     {"c", nil, []string{"d", "e"}},
+		"wrapping around":    {"d", nil, []string{"e", "a"}},
+		"one lacks the interface": {
+			"a", func(_ *state.State, r map[string]Report) { r["b"] = Report{} }, []string{"c", "d"},
+		},
+		"one has its link down": {
+			"a", func(_ *state.State, r map[string]Report) { r["b"].Interfaces["eth0"] = "it is down" },
+			[]string{"c", "d"},
+		},
+		"one misses the holder's hellos": {
+			"a", func(_ *state.State, r map[string]Report) { r["c"].MissingHellos["eth0"] = []string{"a", "b"} },
+			[]string{"b", "d"},
+		},
+		"one is a witness": {
+			"a", func(v *state.State, _ map[string]Report) { v.Nodes["b"].Wanted = state.Witness }, []string{"c", "d"},
+		},
+		"two are on another segment": {"a", func(_ *state.State, r map[string]Report) {
 			for _, node := range []string{"b", "c"} {
 				r[node].MissingHellos["eth0"] = []string{"a", "d", "e"}
 			}
 		}, []string{"d", "e"}},
-		"one is silent": {"a", func(_ *state.State, r map[string]Report) { delete(r, "c") }, []string{"b", "d"}},
-		"nobody hears anybody": {"a", func(_ *state.State, r map[string]Report) {
-			maps.DeleteFunc(r, func(n string, a Report) bool { a.MissingHellos["eth0"] = []string{"a", "b", "c"}; return n > "c" })
+		"one sends no reports": {"a", func(_ *state.State, r map[string]Report) { delete(r, "c") }, []string{"b", "d"}},
+		"no node receives hellos": {"a", func(_ *state.State, r map[string]Report) {
+			delete(r, "d")
+			delete(r, "e")
+			for _, report := range r {
+				report.MissingHellos["eth0"] = []string{"a", "b", "c"}
+			}
 		}, []string{"b", "c"}},
 		"the holder is alone": {"a", func(_ *state.State, r map[string]Report) { clear(r) }, nil},
 	} {
@@ -65,36 +79,39 @@ func withFailedProbe(a Report, holder string, what ProbeResult) Report {
 }
 
 func TestVerdict(t *testing.T) {
-	const answered = "" // not silent
+	const replied = ""
+	both := []string{"b", "c"}
 	for name, tt := range map[string]struct {
-		b, c             ProbeResult
-		nobody, filtered bool
-		silent           []string
+		b, c                  ProbeResult
+		allFailed, blackholed bool
+		failed                []string
 	}{
-		"both get an answer":                {},
-		"one gets none":                     {b: Dropped, silent: []string{"b"}},
-		"both get none":                     {b: Dropped, c: Dropped, nobody: true, filtered: true, silent: []string{"b", "c"}},
-		"a host outside answers":            {b: OtherHost, c: OtherHost, nobody: true, silent: []string{"b", "c"}},
-		"both do not reach the holder":      {b: HolderUnreachable, c: HolderUnreachable, nobody: true, silent: []string{"b", "c"}},
-		"one does not reach the holder":     {b: HolderUnreachable},
-		"the other one gets no answer":      {b: HolderUnreachable, c: Dropped, nobody: true, filtered: true, silent: []string{"c"}},
-		"pings to it are dropped":           {b: PingsDropped, c: PingsDropped, nobody: true, silent: []string{"b", "c"}},
-		"one gets none, the other no pings": {b: Dropped, c: PingsDropped, silent: []string{"b"}},
+		"both get replies":                  {},
+		"one is dropped":                    {b: Dropped, failed: []string{"b"}},
+		"both are dropped":                  {b: Dropped, c: Dropped, allFailed: true, blackholed: true, failed: both},
+		"another host replies":              {b: OtherHost, c: OtherHost, allFailed: true, failed: both},
+		"neither reaches the holder":        {b: HolderUnreachable, c: HolderUnreachable, allFailed: true, failed: both},
+		"one cannot reach the holder":       {b: HolderUnreachable},
+		"all pings are dropped":             {b: PingsDropped, c: PingsDropped, allFailed: true, failed: both},
+		"one is dropped, the other's pings": {b: Dropped, c: PingsDropped, failed: []string{"b"}},
+		"one cannot reach the holder, the other is dropped": {
+			b: HolderUnreachable, c: Dropped, allFailed: true, blackholed: true, failed: []string{"c"},
+		},
 	} {
 		view, reports := segmentOf(t, "a", "b", "c")
-		for node, what := range map[string]ProbeResult{"b": tt.b, "c": tt.c} {
-			if what != answered {
-				reports[node] = withFailedProbe(reports[node], "a", what)
+		for node, result := range map[string]ProbeResult{"b": tt.b, "c": tt.c} {
+			if result != replied {
+				reports[node] = withFailedProbe(reports[node], "a", result)
 			}
 		}
-		d := verdictOf(view, reports, view.Groups["web"], "a")
-		if (d != nil) != (tt.silent != nil) || d.AllFailed() != tt.nobody || d.IsBlackholed() != tt.filtered {
-			t.Errorf("%s: %+v, nobody %v, filtered %v", name, d, d.AllFailed(), d.IsBlackholed())
-		} else if d != nil {
-			clustertest.Diff(t, name, tt.silent, d.FailedProbers)
+		v := verdictOf(view, reports, view.Groups["web"], "a")
+		if (v != nil) != (tt.failed != nil) || v.AllFailed() != tt.allFailed || v.IsBlackholed() != tt.blackholed {
+			t.Errorf("%s: got %+v, AllFailed %v, IsBlackholed %v", name, v, v.AllFailed(), v.IsBlackholed())
+		} else if v != nil {
+			clustertest.Diff(t, name, tt.failed, v.FailedProbers)
 		}
-		if d := verdictOf(view, reports, view.Groups["web"], "b"); d != nil {
-			t.Errorf("%s: what is said of a counts against b: %+v", name, d)
+		if v := verdictOf(view, reports, view.Groups["web"], "b"); v != nil {
+			t.Errorf("%s: failed probes of holder a count against holder b: %+v", name, v)
 		}
 	}
 }
@@ -104,7 +121,7 @@ func TestBlackholedGroupMovesOnce(t *testing.T) {
 	view, reports := segmentOf(t, "a", "b", "c")
 	first, second := blackholes{}, blackholes{}
 	var now promise.Instant
-	step := func(what string, firstYields, secondYields, firstLast, secondLast bool) {
+	step := func(what string, aRefused, bRefused, aDamped, bDamped bool) {
 		t.Helper()
 		now = now.Add(time.Second)
 		for i, memory := range []blackholes{first, second} {
@@ -113,28 +130,29 @@ func TestBlackholedGroupMovesOnce(t *testing.T) {
 			sent.Blackholed = memory.update(view, node, reports, now)
 			reports[node] = sent
 		}
-		for node, want := range map[string][]bool{"a": {firstYields, firstLast}, "b": {secondYields, secondLast}} {
+		for node, want := range map[string][]bool{"a": {aRefused, aDamped}, "b": {bRefused, bDamped}} {
 			h := reports[node].Health(view)
-			clustertest.Diff(t, what+": "+node+" yields to others, and is not preferred", want, []bool{h.Refused["web"] != "", h.Damped["web"] != ""})
+			got := []bool{h.Refused["web"] != "", h.Damped["web"] != ""}
+			clustertest.Diff(t, what+": "+node+" is refused, damped", want, got)
 		}
 	}
-	step("all is well", false, false, false, false)
+	step("all probes succeed", false, false, false, false)
 	reports["b"], reports["c"] = withFailedProbe(reports["b"], "a", Dropped), withFailedProbe(reports["c"], "a", Dropped)
-	step("nobody reaches a", true, false, false, false)
+	step("unreachable on a", true, false, false, false)
 
 	view = clustertest.Grow(t, view, clustertest.Give(view, "b", "web"))
 	reports["b"], reports["c"] = withoutFailedProbes(reports["b"]), withoutFailedProbes(reports["c"])
-	step("b has it", false, false, true, false)
+	step("moved to b", false, false, true, false)
 	reports["a"], reports["c"] = withFailedProbe(reports["a"], "b", Dropped), withFailedProbe(reports["c"], "b", Dropped)
-	step("nobody reaches b", false, false, true, true)
-	step("it stays", false, false, true, true)
+	step("unreachable on b too", false, false, true, true)
+	step("still on b", false, false, true, true)
 
 	reports["a"], reports["c"] = withoutFailedProbes(reports["a"]), withoutFailedProbes(reports["c"])
 	for range blackholeClearTime / time.Second {
-		step("the network is repaired, which has to last", false, false, true, true)
+		step("repaired only recently", false, false, true, true)
 	}
-	step("b is reached", false, false, true, false)
-	step("the cause was the same at a", false, false, false, false)
+	step("reachable on b", false, false, true, false)
+	step("a is cleared too, since the cause was shared", false, false, false, false)
 }
 
 // withoutFailedProbes returns a report in which all probes succeed.
@@ -150,11 +168,12 @@ func TestBlackholeIsRememberedUntilReachable(t *testing.T) {
 	reports["b"], reports["c"] = withFailedProbe(reports["b"], "a", Dropped), withFailedProbe(reports["c"], "a", Dropped)
 	memory.update(view, "a", reports, 1)
 	reports["b"], reports["c"] = withoutFailedProbes(reports["b"]), withoutFailedProbes(reports["c"])
+	remembered := func(now time.Duration) int { return len(memory.update(view, "a", reports, promise.Instant(now))) }
 	for range 2 {
 		view = clustertest.Grow(t, view, clustertest.Give(view, "b", "web"))
-		clustertest.Diff(t, "unreached groups, elsewhere", 1, len(memory.update(view, "a", reports, promise.Instant(time.Hour))))
+		clustertest.Diff(t, "blackholed groups while b holds it", 1, remembered(time.Hour))
 		view = clustertest.Grow(t, view, clustertest.Give(view, "a", "web"))
-		clustertest.Diff(t, "unreached groups, when it is back", 1, len(memory.update(view, "a", reports, promise.Instant(time.Hour))))
+		clustertest.Diff(t, "blackholed groups when it is back", 1, remembered(time.Hour))
 	}
-	clustertest.Diff(t, "unreached groups, when it is reached", 0, len(memory.update(view, "a", reports, promise.Instant(time.Hour+blackholeClearTime))))
+	clustertest.Diff(t, "blackholed groups once it is reachable", 0, remembered(time.Hour+blackholeClearTime))
 }

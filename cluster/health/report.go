@@ -70,7 +70,8 @@ type Report struct {
 	Networks map[string][]netip.Prefix `json:"networks,omitempty"`
 	// Degraded has the interfaces on a bond that has lost a link.
 	Degraded map[string]DegradedLink `json:"degraded,omitempty"`
-	// NoTraffic has the interfaces that have received nothing since they got their carrier, with the seconds since then.
+	// NoTraffic has the interfaces that have received nothing since they got their carrier, with the seconds since
+	// then.
 	NoTraffic map[string]int `json:"no_traffic,omitempty"`
 	// NoIPv6 lists the interfaces that groups need for IPv6, but on which it is disabled.
 	NoIPv6 []string `json:"no_ipv6,omitempty"`
@@ -193,7 +194,8 @@ type AttachFailure struct {
 // maxListed limits the problems of one kind in a report, where they do not affect placement.
 const maxListed = 8
 
-// FirstFew returns a copy of the first eight entries of a map, in the order of their keys. It returns nil for an empty map.
+// FirstFew returns a copy of the first eight entries of a map, in the order of their keys. It returns nil for an empty
+// map.
 func FirstFew[T any](all map[string]T) map[string]T {
 	if len(all) == 0 {
 		return nil

@@ -10,8 +10,8 @@ import (
 // Reports change all the time, and most changes concern nobody. The functions in this file tell the kinds apart, so
 // that a change wakes only the components that depend on it.
 
-// isRoutine reports whether r differs from the node's previous report only in how far the node has followed the log, and in
-// durations that grow by themselves. Such a report can wait for the next tick; otherwise every command would
+// isRoutine reports whether r differs from the node's previous report only in how far the node has followed the log,
+// and in durations that grow by themselves. Such a report can wait for the next tick; otherwise every command would
 // make every node report to all others.
 //
 // Reaching votersIndex, the index of the newest voter configuration, is not routine: the leader waits for that.

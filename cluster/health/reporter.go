@@ -51,8 +51,8 @@ type ReporterOptions struct {
 	Compose func() Report
 }
 
-// Reporter publishes this node's report. There is one rule at every cluster size: the report goes to every member as soon
-// as it changes, and again on every tick in case it was lost.
+// Reporter publishes this node's report. There is one rule at every cluster size: the report goes to every member as
+// soon as it changes, and again on every tick in case it was lost.
 type Reporter struct {
 	opts     ReporterOptions
 	wake     chan struct{}

@@ -272,8 +272,9 @@ func (r *Reports) own(view *state.State) Report {
 	return own
 }
 
-// HealthWith returns the fitness of all nodes. suspect returns why a node should get no further groups, or "". change may
-// alter a shallow copy of each report first, to answer a what-if question; it must not modify maps or slices in place.
+// HealthWith returns the fitness of all nodes. suspect returns why a node should get no further groups, or "". change
+// may alter a shallow copy of each report first, to answer a what-if question; it must not modify maps or slices in
+// place.
 func (r *Reports) HealthWith(
 	view *state.State, suspect func(node string) string, change func(node string, report *Report),
 ) placement.Health {

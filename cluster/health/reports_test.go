@@ -12,10 +12,11 @@ import (
 	"vipd/cluster/state"
 )
 
-// Only current reports count, including those of members that the log considers dead. Paths to dead members are omitted.
+// Only current reports count, including those of members that the log considers dead. Paths to dead members are
+// omitted.
 func TestUDPUnreachable(t *testing.T) {
 	view := clustertest.ClusterOf(t, "a", "b", "c")
-	reporter, _ := reporterOf(view, part(func(a *Report) { a.UDPUnreachable = []string{"b", "x"} }))
+	reporter, _ := reporterOf(view, part(func(r *Report) { r.UDPUnreachable = []string{"b", "x"} }))
 	reporter.report()
 	r := reporter.opts.Reports
 	r.Receive(promise.ReportMessage{Node: "b", Incarnation: "r-b", Seq: 1, Body: []byte(`{"udp_unreachable":["c"]}`)})
@@ -30,7 +31,9 @@ func TestUDPUnreachable(t *testing.T) {
 	}
 	clustertest.Diff(t, "gaps", []string{"b to a", "c to b"}, gaps)
 
-	lapsed, _ := view.Apply(view.Index+1, state.Command{Ended: &state.Ended{Processes: []state.Process{clustertest.ProcessOf("b")}}})
+	lapsed, _ := view.Apply(view.Index+1, state.Command{
+		Ended: &state.Ended{Processes: []state.Process{clustertest.ProcessOf("b")}},
+	})
 	clustertest.Diff(t, "b does not run by the log", "[c to b]", fmt.Sprint(r.UDPUnreachable(lapsed).List()))
 }
 

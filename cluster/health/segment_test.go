@@ -19,8 +19,11 @@ func TestNodesOutsideTheMainPart(t *testing.T) {
 		"two members":                {Segment{"a": {"b"}, "b": {"a"}}, nil},
 		"nobody hears anybody":       {Segment{"a": {"b", "c"}, "b": {"a", "c"}, "c": {"a", "b"}}, nil},
 		"halves":                     {Segment{"a": {"c", "d"}, "b": {"c", "d"}, "c": {"a", "b"}, "d": {"a", "b"}}, nil},
-		"the smaller part":           {Segment{"a": {"d", "e"}, "b": {"d", "e"}, "c": {"d", "e"}, "d": {"a", "b", "c"}, "e": {"a", "b", "c"}}, []string{"d", "e"}},
-		"a single listener":          {Segment{"a": nil}, nil},
+		"the smaller part": {
+			Segment{"a": {"d", "e"}, "b": {"d", "e"}, "c": {"d", "e"}, "d": {"a", "b", "c"}, "e": {"a", "b", "c"}},
+			[]string{"d", "e"},
+		},
+		"a single listener": {Segment{"a": nil}, nil},
 	} {
 		var got []string
 		if tt.segment.HasMainPart() {

@@ -13,7 +13,7 @@ func large(t testing.TB, nodes, groups int) (*state.State, Health) {
 	t.Helper()
 	c := newCluster(nodes)
 	for i := range groups {
-		c.group(fmt.Sprintf("g%04d", i), "", nil)
+		c.group(fmt.Sprintf("g%04d", i), "")
 	}
 	s, h := c.State, c.health
 	for {

@@ -219,7 +219,8 @@ func (d *decider) preemption(set []*state.Group, holder Candidate, ranking []Can
 	return move
 }
 
-// improvement returns a move from holder to a better node, for a set of the given size. To is empty if no node is better.
+// improvement returns a move from holder to a better node, for a set of the given size. To is empty if no node is
+// better.
 //
 // Each such move reduces `apart` conflicts, or else raises the priority, or else evens out the load. A sequence of them
 // therefore terminates.
@@ -264,8 +265,10 @@ func (d *decider) rebalance(holder Candidate, ranking []Candidate, size int) sta
 		return state.Move{}
 	}
 	return state.Move{
-		To:     to,
-		Reason: state.Reason{Cause: state.ForBalance, Node: holder.Node, Priority: load[to], OldPriority: load[holder.Node]},
+		To: to,
+		Reason: state.Reason{
+			Cause: state.ForBalance, Node: holder.Node, Priority: load[to], OldPriority: load[holder.Node],
+		},
 	}
 }
 
@@ -304,15 +307,17 @@ func (d *decider) isFrozen(set []*state.Group) bool {
 	return !d.isNew(set)
 }
 
-// decideFrozen makes the few changes that a pause allows. An unfit holder releases its groups and gets them back when it
-// recovers, and a group that is new to the set joins the others. No group moves from one node to another.
+// decideFrozen makes the few changes that a pause allows. An unfit holder releases its groups and gets them back when
+// it recovers, and a group that is new to the set joins the others. No group moves from one node to another.
 func (d *decider) decideFrozen(set []*state.Group) {
 	for _, g := range set {
 		a := d.state.Assignments[g.Name]
 		if a.Holder != "" {
 			h := d.health[a.Holder]
 			if h.Incarnation == d.state.Nodes[a.Holder].Incarnation && h.Unfit != "" {
-				d.add(g, state.Move{Reason: state.Reason{Cause: h.unfitCause(), Node: a.Holder, Detail: h.Unfit, Paused: true}})
+				d.add(g, state.Move{
+					Reason: state.Reason{Cause: h.unfitCause(), Node: a.Holder, Detail: h.Unfit, Paused: true},
+				})
 			}
 			continue
 		}
@@ -320,7 +325,9 @@ func (d *decider) decideFrozen(set []*state.Group) {
 			switch {
 			case !c.Eligible:
 			case c.Node == a.Last:
-				d.add(g, state.Move{To: c.Node, Reason: state.Reason{Cause: state.NodeReturned, Node: c.Node, Paused: true}})
+				d.add(g, state.Move{
+					To: c.Node, Reason: state.Reason{Cause: state.NodeReturned, Node: c.Node, Paused: true},
+				})
 			case a.IsNew() && slices.Equal(d.holders.of(set), []string{c.Node}):
 				d.add(g, state.Move{To: c.Node, Reason: state.Reason{Cause: state.ForTogether, Node: c.Node}})
 			}
@@ -337,7 +344,8 @@ func (d *decider) moveSet(set []*state.Group, move state.Move) {
 	}
 }
 
-// add plans a move of one group. Groups with the same destination and reason share a Move, which keeps log entries small.
+// add plans a move of one group. Groups with the same destination and reason share a Move, which keeps log entries
+// small.
 func (d *decider) add(g *state.Group, move state.Move) {
 	current := d.state.Assignments[g.Name]
 	if n := d.state.Nodes[current.Holder]; n != nil && evaluate(n, d.health[n.Name], g).AtFault {

@@ -21,7 +21,8 @@ type cluster struct {
 
 func newCluster(nodes int) *cluster {
 	c := &cluster{State: state.New(), health: Health{}}
-	c.Cluster, c.Cataloged = "c", nil // the tests change Groups in place
+	c.Cluster = "c"
+	c.Cataloged = nil // The tests modify Groups in place.
 	for i := 1; i <= nodes; i++ {
 		name := fmt.Sprintf("n%d", i)
 		c.Nodes[name] = &state.Node{Name: name, Incarnation: "r" + name}
@@ -30,16 +31,20 @@ func newCluster(nodes int) *cluster {
 	return c
 }
 
-func (c *cluster) group(name, holder string, change func(*state.Group)) *cluster {
+// group adds a group with the given holder, which may be empty, and applies the options to it.
+func (c *cluster) group(name, holder string, options ...func(*state.Group)) *cluster {
 	g := &state.Group{Name: name, Priority: 100, Preempt: true}
-	if change != nil {
-		change(g)
+	for _, option := range options {
+		option(g)
 	}
 	c.Groups[name] = g
-	c.Assignments[name] = &state.Assignment{Group: name, Holder: holder, Generation: 7, Reason: state.Reason{Cause: state.NewGroup}}
+	c.Assignments[name] = &state.Assignment{
+		Group: name, Holder: holder, Generation: 7, Reason: state.Reason{Cause: state.NewGroup},
+	}
 	return c
 }
 
+// reason sets the reason of every assignment.
 func (c *cluster) reason(why state.Reason) *cluster {
 	for _, a := range c.Assignments {
 		a.Reason = why
@@ -47,13 +52,15 @@ func (c *cluster) reason(why state.Reason) *cluster {
 	return c
 }
 
-func (c *cluster) sick(node string, change func(*NodeHealth)) *cluster {
+// withHealth changes the health of a node.
+func (c *cluster) withHealth(node string, change func(*NodeHealth)) *cluster {
 	h := c.health[node]
 	change(&h)
 	c.health[node] = h
 	return c
 }
 
+// priorities sets the priorities of n1, n2 and so on.
 func priorities(p ...int) func(*state.Group) {
 	return func(g *state.Group) {
 		g.Priorities = map[string]int{}
@@ -63,9 +70,26 @@ func priorities(p ...int) func(*state.Group) {
 	}
 }
 
+func noPreempt(g *state.Group) { g.Preempt = false }
+
+func preemptDelay(d time.Duration) func(*state.Group) {
+	return func(g *state.Group) { g.PreemptDelay = d }
+}
+
+func stopping(h *NodeHealth) { h.Unfit = "it is stopping" }
+
+func suspect(h *NodeHealth) { h.Suspect = "its report is overdue" }
+
+// unreported makes the node's health that of an earlier process.
+func unreported(h *NodeHealth) { h.Incarnation = "" }
+
 func TestDecide(t *testing.T) {
-	unfit := func(h *NodeHealth) { h.Unfit = "it is stopping" }
-	earlier := func(h *NodeHealth) { h.Incarnation = "" }
+	pending := func(h *NodeHealth) {
+		h.Unknown = map[string]string{"web": "it has not reported on interface bond0 yet"}
+	}
+	lacksInterface := func(group string) func(*NodeHealth) {
+		return func(h *NodeHealth) { h.Ineligible = map[string]string{group: "it has no interface bond0"} }
+	}
 	tests := []struct {
 		name string
 		in   *cluster
@@ -74,85 +98,92 @@ func TestDecide(t *testing.T) {
 		{"a new group goes to the highest priority",
 			newCluster(3).group("web", "", priorities(90, 110, 100)), "web>n2 new group; best priority is 110"},
 		{"the best node already holds the group", newCluster(3).group("web", "n2", priorities(90, 110, 100)), ""},
-		{"equal priorities cause no move", newCluster(3).group("web", "n3", nil), ""},
+		{"equal priorities cause no move", newCluster(3).group("web", "n3"), ""},
 		{"a better node preempts",
-			newCluster(2).group("web", "n1", priorities(90, 110)), "web>n2 preempt: priority 110 is higher than 90 on n1"},
+			newCluster(2).group("web", "n1", priorities(90, 110)),
+			"web>n2 preempt: priority 110 is higher than 90 on n1"},
 		{"preempt is off",
-			newCluster(2).group("web", "n1", func(g *state.Group) { priorities(90, 110)(g); g.Preempt = false }), ""},
+			newCluster(2).group("web", "n1", priorities(90, 110), noPreempt), ""},
 		{"a node with priority 0 is never chosen",
 			newCluster(2).group("web", "", priorities(0, 1)), "web>n2 new group; best priority is 1"},
 		{"a holder with priority 0 releases the group",
 			newCluster(2).group("web", "n1", priorities(0, 1)), "web>n2 n1: its priority is 0; best priority is 1"},
 		{"the holder is stopping",
-			newCluster(2).group("web", "n1", nil).sick("n1", unfit), "web>n2 n1: it is stopping; best priority is 100"},
+			newCluster(2).group("web", "n1").withHealth("n1", stopping),
+			"web>n2 n1: it is stopping; best priority is 100"},
 		{"the only node is stopping",
-			newCluster(1).group("web", "n1", nil).sick("n1", unfit), "web> n1: it is stopping; no other node is eligible"},
-		{"an unassigned group has no candidate", newCluster(1).group("web", "", nil).sick("n1", unfit), ""},
+			newCluster(1).group("web", "n1").withHealth("n1", stopping),
+			"web> n1: it is stopping; no other node is eligible"},
+		{"an unassigned group has no candidate", newCluster(1).group("web", "").withHealth("n1", stopping), ""},
 		{"a node that has not reported is not chosen",
-			newCluster(2).group("web", "", priorities(110, 90)).sick("n1", func(h *NodeHealth) { h.Incarnation = "" }),
+			newCluster(2).group("web", "", priorities(110, 90)).withHealth("n1", unreported),
 			"web>n2 new group; best priority is 90"},
 		{"a node that has not reported keeps its groups",
-			newCluster(2).group("web", "n1", nil).sick("n1", func(h *NodeHealth) { h.Incarnation = "" }), ""},
+			newCluster(2).group("web", "n1").withHealth("n1", unreported), ""},
 		{"a suspect node is not chosen",
-			newCluster(2).group("web", "", priorities(110, 90)).sick("n1", func(h *NodeHealth) { h.Suspect = "its report is overdue" }),
+			newCluster(2).group("web", "", priorities(110, 90)).withHealth("n1", suspect),
 			"web>n2 new group; best priority is 90"},
 		{"a suspect node keeps its groups",
-			newCluster(2).group("web", "n1", nil).sick("n1", func(h *NodeHealth) { h.Suspect = "its report is overdue" }), ""},
+			newCluster(2).group("web", "n1").withHealth("n1", suspect), ""},
 		{"the holder lacks the interface",
-			newCluster(2).group("web", "n1", nil).sick("n1", func(h *NodeHealth) { h.Ineligible = map[string]string{"web": "it has no interface bond0"} }),
+			newCluster(2).group("web", "n1").withHealth("n1", lacksInterface("web")),
 			"web>n2 n1: it has no interface bond0; best priority is 100"},
-		{"a new group waits for pending reports", newCluster(2).group("web", "", priorities(110, 90)).sick("n1", func(h *NodeHealth) {
-			h.Unknown = map[string]string{"web": "it has not reported on interface bond0 yet"}
-		}), ""},
-		{"a failover does not wait for pending reports", newCluster(2).group("web", "", priorities(110, 90)).reason(state.Reason{Cause: state.NodeFailed, Node: "n3"}).sick("n1", func(h *NodeHealth) {
-			h.Unknown = map[string]string{"web": "it has not reported on interface bond0 yet"}
-		}), "web>n2 n3 stopped responding; best priority is 90"},
-		{"a pending report causes no move", newCluster(2).group("web", "n1", nil).sick("n1", func(h *NodeHealth) {
-			h.Unknown = map[string]string{"web": "it has not reported on interface bond0 yet"}
-		}), ""},
+		{"a new group waits for pending reports",
+			newCluster(2).group("web", "", priorities(110, 90)).withHealth("n1", pending), ""},
+		{"a failover does not wait for pending reports",
+			newCluster(2).group("web", "", priorities(110, 90)).
+				reason(state.Reason{Cause: state.NodeFailed, Node: "n3"}).withHealth("n1", pending),
+			"web>n2 n3 stopped responding; best priority is 90"},
+		{"a pending report causes no move", newCluster(2).group("web", "n1").withHealth("n1", pending), ""},
 		{"a failing check causes a failover",
-			newCluster(2).group("web", "n1", priorities(110, 100)).sick("n1", adjusted(-20)),
+			newCluster(2).group("web", "n1", priorities(110, 100)).withHealth("n1", adjusted(-20)),
 			"web>n2 preempt: priority 100 is higher than 90 on n1 (haproxy fails: -20)"},
 		{"a small weight causes no failover",
-			newCluster(2).group("web", "n1", priorities(110, 100)).sick("n1", adjusted(-10)), ""},
+			newCluster(2).group("web", "n1", priorities(110, 100)).withHealth("n1", adjusted(-10)), ""},
 		{"a weight has no effect without preempt",
-			newCluster(2).group("web", "n1", func(g *state.Group) { priorities(110, 100)(g); g.Preempt = false }).sick("n1", adjusted(-20)), ""},
+			newCluster(2).group("web", "n1", priorities(110, 100), noPreempt).withHealth("n1", adjusted(-20)), ""},
 		{"a mild adjustment does not move the group",
-			newCluster(2).group("web", "n1", priorities(110, 110)).sick("n1", mildly(-20)), ""},
+			newCluster(2).group("web", "n1", priorities(110, 110)).withHealth("n1", mildly(-20)), ""},
 		{"a mild adjustment prevents preemption by its node",
-			newCluster(2).group("web", "n1", priorities(100, 110)).sick("n2", mildly(-20)), ""},
+			newCluster(2).group("web", "n1", priorities(100, 110)).withHealth("n2", mildly(-20)), ""},
 		{"a mild adjustment does not protect the holder",
-			newCluster(2).group("web", "n1", priorities(100, 110)).sick("n1", mildly(-20)),
+			newCluster(2).group("web", "n1", priorities(100, 110)).withHealth("n1", mildly(-20)),
 			"web>n2 preempt: priority 110 is higher than 100 on n1"},
 		{"a mild adjustment counts when a new holder is chosen",
-			newCluster(3).group("web", "n3", priorities(110, 100, 120)).sick("n3", unfit).sick("n1", mildly(-20)),
+			newCluster(3).group("web", "n3", priorities(110, 100, 120)).withHealth("n3", stopping).
+				withHealth("n1", mildly(-20)),
 			"web>n2 n3: it is stopping; best priority is 100"},
 		{"the priority is clamped to 1",
-			newCluster(1).group("web", "", nil).sick("n1", adjusted(-500)), "web>n1 new group; best priority is 1"},
+			newCluster(1).group("web", "").withHealth("n1", adjusted(-500)), "web>n1 new group; best priority is 1"},
 		{"the priority is clamped to 254",
-			newCluster(1).group("web", "", nil).sick("n1", adjusted(500)), "web>n1 new group; best priority is 254"},
+			newCluster(1).group("web", "").withHealth("n1", adjusted(500)), "web>n1 new group; best priority is 254"},
 		{"a positive weight does not override priority 0",
-			newCluster(1).group("web", "", priorities(0)).sick("n1", adjusted(50)), ""},
+			newCluster(1).group("web", "", priorities(0)).withHealth("n1", adjusted(50)), ""},
 		{"a stale adjustment is ignored",
-			newCluster(2).group("web", "n1", priorities(110, 100)).sick("n1", func(h *NodeHealth) { adjusted(-20)(h); h.Incarnation = "" }), ""},
-		{"a stale unfit report is ignored", newCluster(2).group("web", "n1", nil).sick("n1", unfit).sick("n1", earlier), ""},
-		{"a stale ineligible report is ignored", newCluster(2).group("web", "n1", nil).sick("n1", ill).sick("n1", earlier), ""},
+			newCluster(2).group("web", "n1", priorities(110, 100)).withHealth("n1", adjusted(-20)).
+				withHealth("n1", unreported), ""},
+		{"a stale unfit report is ignored",
+			newCluster(2).group("web", "n1").withHealth("n1", stopping).withHealth("n1", unreported), ""},
+		{"a stale ineligible report is ignored",
+			newCluster(2).group("web", "n1").withHealth("n1", failing).withHealth("n1", unreported), ""},
 		{"a stale refusal is ignored",
-			newCluster(2).group("web", "n1", func(g *state.Group) { g.Preempt = false }).sick("n1", refused).sick("n1", earlier), ""},
+			newCluster(2).group("web", "n1", noPreempt).withHealth("n1", refused).withHealth("n1", unreported), ""},
 		{"a refused address moves the group",
-			newCluster(2).group("web", "n1", func(g *state.Group) { priorities(110, 100)(g); g.Preempt = false }).sick("n1", refused),
+			newCluster(2).group("web", "n1", priorities(110, 100), noPreempt).withHealth("n1", refused),
 			"web>n2 n1: IPv6 is off on its interface eth0; best priority is 100"},
 		{"a node with a refused address does not preempt",
-			newCluster(2).group("web", "n2", priorities(110, 100)).sick("n1", refused), ""},
+			newCluster(2).group("web", "n2", priorities(110, 100)).withHealth("n1", refused), ""},
 		{"a partial holder stays if all nodes refuse",
-			newCluster(2).group("web", "n1", priorities(110, 100)).sick("n1", refused).sick("n2", refused), ""},
+			newCluster(2).group("web", "n1", priorities(110, 100)).withHealth("n1", refused).withHealth("n2", refused),
+			""},
 		{"a partial holder is not preempted by another",
-			newCluster(2).group("web", "n1", priorities(100, 110)).sick("n1", refused).sick("n2", refused), ""},
+			newCluster(2).group("web", "n1", priorities(100, 110)).withHealth("n1", refused).withHealth("n2", refused),
+			""},
 		{"a partial holder is better than none",
-			newCluster(2).group("web", "n1", nil).sick("n1", unfit).sick("n2", refused),
+			newCluster(2).group("web", "n1").withHealth("n1", stopping).withHealth("n2", refused),
 			"web>n2 n1: it is stopping; best priority is 100"},
 		{"a problem with another group is irrelevant",
-			newCluster(2).group("web", "n1", nil).sick("n1", func(h *NodeHealth) { h.Ineligible = map[string]string{"db": "it has no interface bond0"} }), ""},
+			newCluster(2).group("web", "n1").withHealth("n1", lacksInterface("db")), ""},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -209,7 +240,8 @@ func TestExcludedNodesAreSkipped(t *testing.T) {
 	c.Nodes["n1"].Drained = true
 	c.Nodes["n2"].Wanted = state.Witness
 	c.Nodes["n4"].Leaving = true
-	c.Nodes["n5"].Incarnation, c.health["n5"] = "", NodeHealth{} // has not started yet
+	c.Nodes["n5"].Incarnation = ""
+	c.health["n5"] = NodeHealth{} // has not started yet
 	if got := show(Decide(c.State, c.health, 0, nil)); got != "web>n3 n1: it is drained; best priority is 100" {
 		t.Errorf("got %s", got)
 	}
@@ -220,8 +252,8 @@ func TestPinnedGroup(t *testing.T) {
 	const moves = "web>n2 preempt: priority 110 is higher than %d on n1 (haproxy fails)"
 	for _, tt := range []struct {
 		name      string
-		known     int // the holder's deficit when it was pinned
-		lacks     int
+		known     int               // the holder's deficit when it was pinned
+		deficit   int               // its deficit now
 		other     func(*NodeHealth) // the better node
 		want      string
 		preferred string
@@ -232,24 +264,26 @@ func TestPinnedGroup(t *testing.T) {
 		{"the check has recovered", 20, 0, nil, "", "n2"},
 		{"a second check fails", 20, 50, nil, fmt.Sprintf(moves, 40), "n2"},
 		{"no other node is better", 0, 20, adjusted(-60), "", ""},
-		{"no other node is eligible", 0, 20, func(h *NodeHealth) { h.Unfit = "it is stopping" }, "", ""},
+		{"no other node is eligible", 0, 20, stopping, "", ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			c := newCluster(2).group("web", "n1", priorities(90, 110))
-			c.Assignments["web"].Pinned, c.Assignments["web"].Deficit = true, tt.known
-			if tt.lacks > 0 {
-				c.sick("n1", func(h *NodeHealth) {
-					h.Adjust = map[string]Adjustment{"web": {By: -tt.lacks, Deficit: tt.lacks, Why: "haproxy fails"}}
+			c.Assignments["web"].Pinned = true
+			c.Assignments["web"].Deficit = tt.known
+			if tt.deficit > 0 {
+				c.withHealth("n1", func(h *NodeHealth) {
+					h.Adjust = map[string]Adjustment{"web": {By: -tt.deficit, Deficit: tt.deficit, Why: "haproxy fails"}}
 				})
 			}
 			if tt.other != nil {
-				c.sick("n2", tt.other)
+				c.withHealth("n2", tt.other)
 			}
 			if got := show(Decide(c.State, c.health, 0, nil)); got != tt.want {
 				t.Errorf("got %q, want %q", got, tt.want)
 			}
 			g := c.Groups["web"]
-			if got := Preferred(g, c.Assignments["web"], Rank(c.State, c.health, g, HoldersOf(c.State))); got != tt.preferred {
+			got := Preferred(g, c.Assignments["web"], Rank(c.State, c.health, g, HoldersOf(c.State)))
+			if got != tt.preferred {
 				t.Errorf("%q is preferred, want %q", got, tt.preferred)
 			}
 		})
@@ -257,7 +291,7 @@ func TestPinnedGroup(t *testing.T) {
 }
 
 func TestPreemptDelay(t *testing.T) {
-	c := newCluster(2).group("web", "n1", func(g *state.Group) { priorities(90, 110)(g); g.PreemptDelay = 10 * time.Second })
+	c := newCluster(2).group("web", "n1", priorities(90, 110), preemptDelay(10*time.Second))
 	start := time.Hour
 	first := Decide(c.State, c.health, start, nil)
 	if len(first.Moves) > 0 || first.Next != start+10*time.Second {
@@ -270,9 +304,9 @@ func TestPreemptDelay(t *testing.T) {
 	if on := Decide(c.State, c.health, start+10*time.Second, before.Pending); len(decisions(on)) != 1 {
 		t.Fatalf("when the delay is over: %s", show(on))
 	}
-	c.sick("n2", func(h *NodeHealth) { h.Unfit = "it is stopping" })
+	c.withHealth("n2", stopping)
 	gone := Decide(c.State, c.health, start+5*time.Second, first.Pending)
-	c.sick("n2", func(h *NodeHealth) { h.Unfit = "" })
+	c.withHealth("n2", func(h *NodeHealth) { h.Unfit = "" })
 	if again := Decide(c.State, c.health, start+11*time.Second, gone.Pending); len(again.Moves) > 0 {
 		t.Fatalf("the delay did not restart after the better node was unfit: %s", show(again))
 	}
@@ -280,8 +314,10 @@ func TestPreemptDelay(t *testing.T) {
 
 func TestNextIsTheEarliestDelay(t *testing.T) {
 	c := newCluster(2)
-	for name, delay := range map[string]time.Duration{"a": 20 * time.Second, "b": 10 * time.Second, "c": 30 * time.Second} {
-		c.group(name, "n1", func(g *state.Group) { priorities(90, 110)(g); g.PreemptDelay = delay })
+	for name, delay := range map[string]time.Duration{
+		"a": 20 * time.Second, "b": 10 * time.Second, "c": 30 * time.Second,
+	} {
+		c.group(name, "n1", priorities(90, 110), preemptDelay(delay))
 	}
 	if next := Decide(c.State, c.health, time.Hour, nil).Next; next != time.Hour+10*time.Second {
 		t.Errorf("Next = %v, want the end of the shortest delay", next)
@@ -291,7 +327,7 @@ func TestNextIsTheEarliestDelay(t *testing.T) {
 func TestGroupsSpread(t *testing.T) {
 	c := newCluster(3)
 	for i := range 9 {
-		c.group(fmt.Sprintf("g%d", i), "", nil)
+		c.group(fmt.Sprintf("g%d", i), "")
 	}
 	count := map[string]int{}
 	for _, d := range decisions(Decide(c.State, c.health, 0, nil)) {
@@ -305,7 +341,7 @@ func TestGroupsSpread(t *testing.T) {
 // Decide is deterministic, converges, assigns groups only to eligible nodes, and never moves a group without need.
 func TestDecideProperties(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		c := draw(t)
+		c := drawCluster(t)
 		plan := Decide(c.State, c.health, 0, nil)
 		if diff := cmp.Diff(plan, Decide(c.State, c.health, 0, nil)); diff != "" {
 			t.Fatalf("two calls with the same input differ:\n%s", diff)
@@ -335,22 +371,27 @@ func checkDecision(t *rapid.T, c *cluster, d decision) {
 	g, old := c.Groups[d.Group], c.Assignments[d.Group]
 	for _, candidate := range Rank(c.State, c.health, g, HoldersOf(c.State)) {
 		// Groups of an `apart` set may make room for each other, so evaluate the group in isolation.
-		if alone := evaluate(c.Nodes[candidate.Node], c.health[candidate.Node], g); candidate.Node == d.To && !alone.Eligible {
+		alone := evaluate(c.Nodes[candidate.Node], c.health[candidate.Node], g)
+		if candidate.Node == d.To && !alone.Eligible {
 			t.Fatalf("%s goes to %s: %s", d.Group, d.To, alone.Why)
 		}
-		if candidate.Refused && candidate.Node == old.Holder {
+		isHealthyHolder := candidate.Node == old.Holder && candidate.MayKeep && !candidate.Refused
+		if !isHealthyHolder || g.Together != "" {
 			continue
 		}
-		if candidate.Node == old.Holder && candidate.MayKeep && g.Together == "" && !g.Apart.Strict && !g.Preempt {
+		if !g.Apart.Strict && !g.Preempt {
 			t.Fatalf("%s leaves the healthy holder %s although preempt is off", d.Group, old.Holder)
 		}
-		if g.Together == "" && g.Apart.Set == "" && !g.Balance && candidate.Node == old.Holder && candidate.MayKeep && d.To != "" && candidate.Priority >= g.PriorityOn(d.To) {
-			t.Fatalf("%s moves needlessly from %s (%d) to %s (%d)", d.Group, old.Holder, candidate.Priority, d.To, g.PriorityOn(d.To))
+		onlyPriorityCounts := g.Apart.Set == "" && !g.Balance
+		if onlyPriorityCounts && d.To != "" && candidate.Priority >= g.PriorityOn(d.To) {
+			t.Fatalf("%s moves needlessly from %s (%d) to %s (%d)",
+				d.Group, old.Holder, candidate.Priority, d.To, g.PriorityOn(d.To))
 		}
 	}
 }
 
-func draw(t *rapid.T) *cluster {
+// drawCluster draws a random cluster with valid groups.
+func drawCluster(t *rapid.T) *cluster {
 	c := newCluster(rapid.IntRange(1, 5).Draw(t, "nodes"))
 	var names []string
 	for name, n := range c.Nodes {
@@ -362,15 +403,17 @@ func draw(t *rapid.T) *cluster {
 		if rapid.IntRange(0, 5).Draw(t, "dead") == 0 {
 			n.Incarnation = ""
 		}
-		c.sick(name, func(h *NodeHealth) {
+		c.withHealth(name, func(h *NodeHealth) {
 			h.Unfit = rapid.SampledFrom([]string{"", "", "", "it is stopping"}).Draw(t, "unfit")
 			h.Suspect = rapid.SampledFrom([]string{"", "", "", "its report is overdue"}).Draw(t, "suspect")
 		})
 	}
 	for _, name := range names {
 		if rapid.IntRange(0, 3).Draw(t, "refused") == 0 {
-			c.sick(name, func(h *NodeHealth) {
-				h.Refused = map[string]string{rapid.SampledFrom([]string{"g0", "g1", "g2"}).Draw(t, "group"): "IPv6 is off"}
+			c.withHealth(name, func(h *NodeHealth) {
+				h.Refused = map[string]string{
+					rapid.SampledFrom([]string{"g0", "g1", "g2"}).Draw(t, "group"): "IPv6 is off",
+				}
 			})
 		}
 	}

@@ -49,7 +49,8 @@ func (f *Flaps) Update(s *state.State, node string, health func() NodeHealth, no
 	if f.groups == nil {
 		f.groups = map[string]*flap{}
 	}
-	// The state forgets a loss if it turns out not to be the node's fault, or if an operator pins the group to the node.
+	// The state forgets a loss if it turns out not to be the node's fault, or if an operator pins the group to the
+	// node.
 	maps.DeleteFunc(f.groups, func(name string, current *flap) bool {
 		a := s.Assignments[name]
 		return a == nil || a.LastLoss(node).Generation < current.generation

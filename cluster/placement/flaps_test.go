@@ -33,7 +33,9 @@ func (l *leader) decide() string {
 			break
 		}
 		l.moves += len(decisions(plan))
-		l.State, _ = l.Apply(l.Index+1, state.Command{At: time.Unix(0, int64(l.now)), Assign: &state.Assign{Moves: plan.Moves}})
+		l.State, _ = l.Apply(l.Index+1, state.Command{
+			At: time.Unix(0, int64(l.now)), Assign: &state.Assign{Moves: plan.Moves},
+		})
 	}
 	return l.Assignments["web"].Holder
 }
@@ -58,33 +60,38 @@ func newLeader(c *cluster) *leader {
 	return &leader{cluster: c, now: time.Hour, flaps: map[string]*Flaps{}}
 }
 
-func well(h *NodeHealth) { h.Adjust, h.Ineligible = nil, nil }
+func healthy(h *NodeHealth) {
+	h.Adjust = nil
+	h.Ineligible = nil
+}
 
-func ill(h *NodeHealth) { h.Ineligible = map[string]string{"web": "check x fails"} }
+// failing models a failing check with weight 0, which excludes the node.
+func failing(h *NodeHealth) { h.Ineligible = map[string]string{"web": "check x fails"} }
 
-func weak(h *NodeHealth) {
+// penalized models a failing check with a negative weight.
+func penalized(h *NodeHealth) {
 	h.Adjust = map[string]Adjustment{"web": {By: -20, Deficit: 20, Why: "check x fails: -20"}}
 }
 
-// bonus models a failing check with a positive weight, which adds nothing.
-func bonus(h *NodeHealth) { h.Adjust = map[string]Adjustment{"web": {Deficit: 20}} }
+// lostBonus models a failing check with a positive weight, which adds nothing.
+func lostBonus(h *NodeHealth) { h.Adjust = map[string]Adjustment{"web": {Deficit: 20}} }
 
 // flapTwice makes n1 lose its group twice within a minute.
 func (l *leader) flapTwice(t *testing.T, fault func(*NodeHealth)) {
 	t.Helper()
 	for range 2 {
-		l.want(t, "n1 is well", "n1")
+		l.want(t, "n1 is healthy", "n1")
 		l.now += 10 * time.Second
-		l.sick("n1", fault)
-		l.want(t, "n1 is ill", "n2")
+		l.withHealth("n1", fault)
+		l.want(t, "n1 is failing", "n2")
 		l.now += 10 * time.Second
-		l.sick("n1", well)
+		l.withHealth("n1", healthy)
 	}
-	l.want(t, "n1 is well, and flapped", "n2")
+	l.want(t, "n1 is healthy, and flapped", "n2")
 }
 
 func TestFlappingNodeIsNotPreferred(t *testing.T) {
-	for name, fault := range map[string]func(*NodeHealth){"excluded": ill, "weakened": weak} {
+	for name, fault := range map[string]func(*NodeHealth){"excluded": failing, "penalized": penalized} {
 		t.Run(name, func(t *testing.T) {
 			l := newLeader(newCluster(2).group("web", "n1", priorities(110, 100)))
 			l.flapTwice(t, fault)
@@ -93,9 +100,9 @@ func TestFlappingNodeIsNotPreferred(t *testing.T) {
 			l.want(t, "a nanosecond before it is stable", "n2")
 			l.now++
 			l.want(t, "stable", "n1")
-			l.sick("n1", fault)
-			l.want(t, "ill again", "n2")
-			l.sick("n1", well)
+			l.withHealth("n1", fault)
+			l.want(t, "failing again", "n2")
+			l.withHealth("n1", healthy)
 			l.want(t, "the old losses are forgotten", "n1")
 		})
 	}
@@ -104,27 +111,27 @@ func TestFlappingNodeIsNotPreferred(t *testing.T) {
 func TestFlappingOfAPositiveWeight(t *testing.T) {
 	l := newLeader(newCluster(2).group("web", "n1", priorities(95, 100)))
 	good := func(h *NodeHealth) { h.Adjust = map[string]Adjustment{"web": {By: 20, Why: "check x is ok: +20"}} }
-	l.sick("n1", good)
+	l.withHealth("n1", good)
 	for range 2 {
-		l.want(t, "well", "n1")
-		l.sick("n1", bonus)
+		l.want(t, "healthy", "n1")
+		l.withHealth("n1", lostBonus)
 		l.want(t, "the check fails", "n2")
-		l.sick("n1", good)
+		l.withHealth("n1", good)
 		l.now += time.Second
 	}
-	l.want(t, "well, and flapped", "n2")
+	l.want(t, "healthy, and flapped", "n2")
 }
 
 // Every failure restarts the stable period, even one that costs the node no group.
 func TestDampingLastsUntilStable(t *testing.T) {
 	l := newLeader(newCluster(2).group("web", "n1", priorities(110, 100)))
-	l.flapTwice(t, ill)
+	l.flapTwice(t, failing)
 	for range 5 {
 		l.now += 50 * time.Second
-		l.sick("n1", ill)
-		l.want(t, "ill", "n2")
-		l.sick("n1", well)
-		l.want(t, "well", "n2")
+		l.withHealth("n1", failing)
+		l.want(t, "failing", "n2")
+		l.withHealth("n1", healthy)
+		l.want(t, "healthy", "n2")
 	}
 	l.now += time.Minute
 	l.want(t, "stable", "n1")
@@ -133,10 +140,10 @@ func TestDampingLastsUntilStable(t *testing.T) {
 // The number in a tracked file may change constantly without restarting the stable period.
 func TestDampingEndsWhileANumberChanges(t *testing.T) {
 	l := newLeader(newCluster(2).group("web", "n1", priorities(110, 100)))
-	l.flapTwice(t, ill)
+	l.flapTwice(t, failing)
 	for number := range 6 {
 		l.now += 12 * time.Second
-		l.sick("n1", func(h *NodeHealth) { h.Adjust = map[string]Adjustment{"web": {By: number}} })
+		l.withHealth("n1", func(h *NodeHealth) { h.Adjust = map[string]Adjustment{"web": {By: number}} })
 		l.decide()
 	}
 	l.want(t, "stable", "n1")
@@ -144,18 +151,18 @@ func TestDampingEndsWhileANumberChanges(t *testing.T) {
 
 func TestDampedNodeIsBetterThanNone(t *testing.T) {
 	l := newLeader(newCluster(3).group("web", "n1", priorities(110, 100, 90)))
-	l.flapTwice(t, ill)
-	l.sick("n2", func(h *NodeHealth) { h.Unfit = "it is stopping" })
+	l.flapTwice(t, failing)
+	l.withHealth("n2", stopping)
 	l.want(t, "n2 stops", "n3")
-	l.sick("n3", func(h *NodeHealth) { h.Unfit = "it is stopping" })
+	l.withHealth("n3", stopping)
 	l.want(t, "n3 stops", "n1")
-	l.sick("n3", func(h *NodeHealth) { h.Unfit = "" })
+	l.withHealth("n3", func(h *NodeHealth) { h.Unfit = "" })
 	l.want(t, "a worse node returns", "n1")
 }
 
 func TestOperatorOverridesDamping(t *testing.T) {
 	l := newLeader(newCluster(2).group("web", "n1", priorities(110, 100)))
-	l.flapTwice(t, ill)
+	l.flapTwice(t, failing)
 	web := state.Expected{Group: "web", Generation: l.Assignments["web"].Generation}
 	pin := state.Move{Groups: []state.Expected{web}, To: "n1", Pin: true}
 	l.State, _ = l.Apply(l.Index+1, state.Command{Assign: &state.Assign{Moves: []state.Move{pin}}})
@@ -166,13 +173,13 @@ func TestOperatorOverridesDamping(t *testing.T) {
 }
 
 func TestNoDamping(t *testing.T) {
-	never := func(g *state.Group) { priorities(110, 100)(g); g.Damping = new(time.Duration) }
-	l := newLeader(newCluster(2).group("web", "n1", never))
+	undamped := func(g *state.Group) { g.Damping = new(time.Duration) }
+	l := newLeader(newCluster(2).group("web", "n1", priorities(110, 100), undamped))
 	for range 5 {
-		l.want(t, "well", "n1")
-		l.sick("n1", ill)
-		l.want(t, "ill", "n2")
-		l.sick("n1", well)
+		l.want(t, "healthy", "n1")
+		l.withHealth("n1", failing)
+		l.want(t, "failing", "n2")
+		l.withHealth("n1", healthy)
 	}
 }
 
@@ -192,9 +199,9 @@ func TestLossesThatAreNotFlapping(t *testing.T) {
 	}
 	for range 5 {
 		l.want(t, "n1 preempts n2", "n1")
-		l.sick("n1", ill)
-		l.want(t, "ill", "n2")
-		l.sick("n1", well)
+		l.withHealth("n1", failing)
+		l.want(t, "failing", "n2")
+		l.withHealth("n1", healthy)
 		l.now += state.FlapWindow + 1
 	}
 	if diff := cmp.Diff([]string(nil), l.damped("n1")); diff != "" {
@@ -213,20 +220,23 @@ func TestDampingYieldsToFailingCheck(t *testing.T) {
 	}{
 		{"a healthy holder keeps the group", []int{110, 100}, []string{"n1"}, nil, "n2"},
 		{"a failing holder loses it", []int{110, 100}, []string{"n1"}, []string{"n2"}, "n1"},
-		{"even if it is flapping too", []int{110, 100}, []string{"n1", "n2"}, []string{"n2"}, "n1"},
+		{
+			"a failing holder loses it although both are flapping", []int{110, 100}, []string{"n1", "n2"},
+			[]string{"n2"}, "n1",
+		},
 		{"the weight is too small for a failover", []int{70, 100}, []string{"n1"}, []string{"n2"}, "n2"},
 		{"the check fails on both nodes", []int{110, 100}, []string{"n1"}, []string{"n1", "n2"}, "n2"},
 		{"a stable healthy node is preferred", []int{110, 100, 90}, []string{"n1"}, []string{"n2"}, "n3"},
-		{"unless its priority is too low", []int{110, 100, 70}, []string{"n1"}, []string{"n2"}, "n1"},
-		{"or its check fails too", []int{110, 100, 105}, []string{"n1"}, []string{"n2", "n3"}, "n1"},
+		{"the stable node's priority is too low", []int{110, 100, 70}, []string{"n1"}, []string{"n2"}, "n1"},
+		{"the stable node's check fails too", []int{110, 100, 105}, []string{"n1"}, []string{"n2", "n3"}, "n1"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			c := newCluster(len(tt.priorities)).group("web", "n2", priorities(tt.priorities...))
 			for _, node := range tt.flapping {
-				c.sick(node, func(h *NodeHealth) { h.Flapping = []string{"web"} })
+				c.withHealth(node, func(h *NodeHealth) { h.Flapping = []string{"web"} })
 			}
 			for _, node := range tt.failing {
-				c.sick(node, weak)
+				c.withHealth(node, penalized)
 			}
 			settle(c)
 			if got := c.Assignments["web"].Holder; got != tt.want {
@@ -247,7 +257,7 @@ func TestFlappingIsBounded(t *testing.T) {
 		for range minutes * 60 {
 			l.now += time.Second
 			// Only n1 is ever unhealthy.
-			l.sick("n1", rapid.SampledFrom([]func(*NodeHealth){ill, weak, well, well}).Draw(t, "n1"))
+			l.withHealth("n1", rapid.SampledFrom([]func(*NodeHealth){failing, penalized, healthy, healthy}).Draw(t, "n1"))
 			if l.decide() == "" {
 				t.Fatal("the group has no holder")
 			}
@@ -261,7 +271,7 @@ func TestFlappingIsBounded(t *testing.T) {
 // An overdue report is not a failing check, so it does not lift the damping of another node.
 func TestDampedNodeDoesNotPreemptSuspectHolder(t *testing.T) {
 	l := newLeader(newCluster(2).group("web", "n1", priorities(110, 100)))
-	l.flapTwice(t, ill)
-	l.sick("n2", func(h *NodeHealth) { h.Suspect = "it is silent" })
+	l.flapTwice(t, failing)
+	l.withHealth("n2", suspect)
 	l.want(t, "n2 is suspect", "n2")
 }

@@ -9,8 +9,8 @@ import (
 	"vipd/cluster/state"
 )
 
-// Holders tracks which node holds each group. Ranking needs it for `apart` and to break ties by load. It is not safe for
-// concurrent use.
+// Holders tracks which node holds each group. Ranking needs it for `apart` and to break ties by load. It is not safe
+// for concurrent use.
 type Holders struct {
 	state  *state.State
 	nodes  []string                  // all members, sorted

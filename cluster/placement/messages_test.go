@@ -14,11 +14,13 @@ import (
 // them.
 func TestDecisionsIgnoreMessages(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		c := draw(t)
+		c := drawCluster(t)
 		for name, a := range c.Assignments {
-			a.Reason.Cause = rapid.SampledFrom([]state.Cause{state.NewGroup, state.NodeFailed, state.NodeUnhealthy}).Draw(t, "cause")
+			a.Reason.Cause = rapid.SampledFrom([]state.Cause{
+				state.NewGroup, state.NodeFailed, state.NodeUnhealthy,
+			}).Draw(t, "cause")
 			a.Reason.Detail = rapid.SampledFrom([]string{"", "new group"}).Draw(t, "detail")
-			c.sick(rapid.SampledFrom([]string{"n1", "n2"}).Draw(t, "node"), func(h *NodeHealth) {
+			c.withHealth(rapid.SampledFrom([]string{"n1", "n2"}).Draw(t, "node"), func(h *NodeHealth) {
 				h.Unknown = map[string]string{name: "it has not run check nginx yet"}
 			})
 		}

@@ -21,15 +21,15 @@ func apart(p ...int) func(*state.Group) {
 	}
 }
 
-func strict(p ...int) func(*state.Group) {
-	return func(g *state.Group) { apart(p...)(g); g.Apart.Strict = true }
+// strict adds a group to the strict `apart` set "s".
+func strict(g *state.Group) { g.Apart = state.Apart{Set: "s", Strict: true} }
+
+// onlyOn restricts a group to the given nodes.
+func onlyOn(nodes ...string) func(*state.Group) {
+	return func(g *state.Group) { g.Nodes = nodes }
 }
 
 func TestApart(t *testing.T) {
-	stays := func(g *state.Group) { apart(110, 100)(g); g.Preempt = false }
-	only := func(nodes ...string) func(*state.Group) {
-		return func(g *state.Group) { strict()(g); g.Nodes = nodes }
-	}
 	for _, tt := range []struct {
 		name string
 		in   *cluster
@@ -47,30 +47,36 @@ func TestApart(t *testing.T) {
 		{"otherwise the group that loses least moves",
 			newCluster(2).group("a", "n1", apart(110, 100)).group("b", "n1", apart(150, 100)),
 			"a>n2 apart: n1 held other groups of the same set"},
-		{"groups without preempt stay", newCluster(2).group("a", "n1", stays).group("b", "n1", stays), ""},
+		{"groups without preempt stay",
+			newCluster(2).group("a", "n1", apart(110, 100), noPreempt).group("b", "n1", apart(110, 100), noPreempt), ""},
 		{"a failover avoids the other group",
-			newCluster(3).group("a", "n1", apart(100, 110, 90)).group("b", "n2", apart(100, 110, 90)).sick("n1", func(h *NodeHealth) { h.Unfit = "it is stopping" }),
+			newCluster(3).group("a", "n1", apart(100, 110, 90)).group("b", "n2", apart(100, 110, 90)).
+				withHealth("n1", stopping),
 			"a>n3 n1: it is stopping; best priority is 90"},
 		{"more groups than nodes are spread evenly",
-			newCluster(2).group("a", "n1", apart(110, 100)).group("b", "n1", apart(110, 100)).group("c", "n1",
-				apart(110, 100)).group("d", "", apart(110, 100)),
+			newCluster(2).
+				group("a", "n1", apart(110, 100)).
+				group("b", "n1", apart(110, 100)).
+				group("c", "n1", apart(110, 100)).
+				group("d", "", apart(110, 100)),
 			"a>n2 apart: n1 held other groups of the same set\nd>n2 new group; best priority is 100"},
 		{"a strict group stays unassigned rather than share a node",
-			newCluster(1).group("a", "n1", strict()).group("b", "", strict()), ""},
+			newCluster(1).group("a", "n1", strict).group("b", "", strict), ""},
 		{"of two strict groups the earlier one stays",
-			newCluster(1).group("b", "n1", strict()).group("a", "n1", func(g *state.Group) { strict()(g) }).generation("a", 9),
+			newCluster(1).group("b", "n1", strict).group("a", "n1", strict).generation("a", 9),
 			"a> n1: it holds b, which must be kept apart; no other node is eligible"},
 		{"the later strict group moves to a free node",
-			newCluster(2).group("b", "n1", strict()).group("a", "n1", strict()).generation("a", 9),
+			newCluster(2).group("b", "n1", strict).group("a", "n1", strict).generation("a", 9),
 			"a>n2 n1: it holds b, which must be kept apart; best priority is 100"},
 		{"the group with fewer candidates chooses first",
-			newCluster(2).group("a", "", only("n1", "n2")).group("b", "", only("n1")),
+			newCluster(2).group("a", "", strict, onlyOn("n1", "n2")).group("b", "", strict, onlyOn("n1")),
 			"a>n2 new group; best priority is 100\nb>n1 new group; best priority is 100"},
 		{"different sets are independent",
-			newCluster(1).group("a", "n1", strict()).group("b", "", func(g *state.Group) { strict()(g); g.Apart.Set = "t" }),
+			newCluster(1).group("a", "n1", strict).group("b", "", strict, func(g *state.Group) { g.Apart.Set = "t" }),
 			"b>n1 new group; best priority is 100"},
 		{"apart combines with together",
-			newCluster(2).group("a", "n1", in("x")).group("b", "n1", func(g *state.Group) { in("x")(g); g.Apart.Set = "s" }).group("c", "", apart(110, 100)),
+			newCluster(2).group("a", "n1", together("x")).group("b", "n1", together("x"), apart()).
+				group("c", "", apart(110, 100)),
 			"c>n2 new group; best priority is 100"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -102,12 +108,14 @@ func TestSelection(t *testing.T) {
 				"its label rack is \"b\", but the group selects rack: a"}},
 		{choosing(map[string]string{"rack": "a", "disk": "hdd"}),
 			[3]string{"its label disk is \"\", but the group selects disk: hdd",
-				"its label disk is \"ssd\", but the group selects disk: hdd", "its label disk is \"\", but the group selects disk: hdd"}},
+				"its label disk is \"ssd\", but the group selects disk: hdd",
+				"its label disk is \"\", but the group selects disk: hdd"}},
 		{choosing(nil, "n1", "n3"), [3]string{"", "the group's `nodes` do not name it", ""}},
 		{choosing(map[string]string{"rack": "b"}, "n1", "n3"),
 			[3]string{"its label rack is \"\", but the group selects rack: b", "the group's `nodes` do not name it", ""}},
 	} {
-		c.Groups["g"], c.Assignments["g"] = tt.group, &state.Assignment{Group: "g"}
+		c.Groups["g"] = tt.group
+		c.Assignments["g"] = &state.Assignment{Group: "g"}
 		var got [3]string
 		for _, candidate := range Rank(c.State, c.health, tt.group, HoldersOf(c.State)) {
 			got[candidate.Node[1]-'1'] = candidate.Why
@@ -124,27 +132,32 @@ func TestSelection(t *testing.T) {
 func TestGroupLeavesNodeWithoutLabel(t *testing.T) {
 	c := newCluster(2).group("web", "n1", func(g *state.Group) { g.Selector = map[string]string{"rack": "a"} })
 	c.Nodes["n2"].Labels = map[string]string{"rack": "a"}
-	if got := show(Decide(c.State, c.health, 0, nil)); got != "web>n2 n1: its label rack is \"\", but the group selects rack: a; best priority is 100" {
-		t.Error(got)
+	const want = `web>n2 n1: its label rack is "", but the group selects rack: a; best priority is 100`
+	if got := show(Decide(c.State, c.health, 0, nil)); got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
 func balanced(g *state.Group) { g.Balance = true }
 
 func TestBalance(t *testing.T) {
-	returned := func(change func(*state.Group)) *cluster {
+	// returned has nine groups on n1 and n2, and an empty node n3.
+	returned := func(options ...func(*state.Group)) *cluster {
 		c := newCluster(3)
 		for i := range 9 {
-			c.group(fmt.Sprintf("g%d", i), fmt.Sprintf("n%d", i%2+1), change)
+			c.group(fmt.Sprintf("g%d", i), fmt.Sprintf("n%d", i%2+1), options...)
 		}
 		return c
 	}
-	if got := show(Decide(returned(nil).State, returned(nil).health, 0, nil)); got != "" {
+	if got := show(Decide(returned().State, returned().health, 0, nil)); got != "" {
 		t.Errorf("without balance: %s", got)
 	}
 	c := returned(balanced)
 	plan := Decide(c.State, c.health, 0, nil)
-	if diff := cmp.Diff("g0>n3 balance: n1 held 5 groups, the new holder 0\ng1>n3 balance: n2 held 4 groups, the new holder 1\ng2>n3 balance: n1 held 4 groups, the new holder 2", show(plan)); diff != "" {
+	const want = "g0>n3 balance: n1 held 5 groups, the new holder 0\n" +
+		"g1>n3 balance: n2 held 4 groups, the new holder 1\n" +
+		"g2>n3 balance: n1 held 4 groups, the new holder 2"
+	if diff := cmp.Diff(want, show(plan)); diff != "" {
 		t.Errorf("a node came back (-want +got):\n%s", diff)
 	}
 	c.Assignments["g0"].Pinned = true
@@ -157,12 +170,12 @@ func TestBalance(t *testing.T) {
 	}
 	worse := newCluster(2)
 	for _, name := range []string{"a", "b", "c"} {
-		worse.group(name, "n1", func(g *state.Group) { balanced(g); priorities(110, 100)(g) })
+		worse.group(name, "n1", balanced, priorities(110, 100))
 	}
 	if got := show(Decide(worse.State, worse.health, 0, nil)); got != "" {
 		t.Errorf("balance overrode priorities: %s", got)
 	}
-	late := returned(func(g *state.Group) { balanced(g); g.PreemptDelay = time.Minute })
+	late := returned(balanced, preemptDelay(time.Minute))
 	if plan := Decide(late.State, late.health, 0, nil); len(plan.Moves) != 0 || plan.Next != time.Minute {
 		t.Errorf("during preempt_delay: %s, Next = %v", show(plan), plan.Next)
 	}
@@ -171,7 +184,7 @@ func TestBalance(t *testing.T) {
 // From any state the moves converge, and no single further move would reduce `apart` conflicts.
 func TestMovesConverge(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		c := draw(t)
+		c := drawCluster(t)
 		s := c.State
 		for range 2*len(c.Groups) + 2 {
 			plan := Decide(s, c.health, 0, nil)
@@ -200,8 +213,10 @@ func checkSettled(t *rapid.T, c *cluster, s *state.State) {
 			if !candidate.MayKeep {
 				t.Fatalf("%s is on %s: %s", name, holder, candidate.Why)
 			}
-			if g.Preempt && g.Together == "" && ranking[0].Eligible && ranking[0].ApartConflicts < candidate.ApartConflicts {
-				t.Fatalf("%s is on %s with %d others, and could be on %s", name, holder, candidate.ApartConflicts, ranking[0].Node)
+			mayMove := g.Preempt && g.Together == "" && ranking[0].Eligible
+			if mayMove && ranking[0].ApartConflicts < candidate.ApartConflicts {
+				t.Fatalf("%s is on %s with %d others, and could be on %s",
+					name, holder, candidate.ApartConflicts, ranking[0].Node)
 			}
 		}
 	}
@@ -209,13 +224,14 @@ func checkSettled(t *rapid.T, c *cluster, s *state.State) {
 
 // A positive weight that applies everywhere does not make a node worth listing, but a failing check does.
 func TestRankBestOmitsHealthyNodes(t *testing.T) {
-	c := newCluster(30).group("web", "n1", nil)
+	c := newCluster(30).group("web", "n1")
 	for name, h := range c.health {
 		h.Adjust = map[string]Adjustment{"web": {By: 10, Why: "check haproxy succeeds: +10"}}
 		c.health[name] = h
 	}
 	c.health["n20"].Adjust["web"] = Adjustment{Deficit: 10}
-	if listed, others := RankBest(c.State, c.health, c.Groups["web"], HoldersOf(c.State), 10); len(listed) != 11 || listed[10].Node != "n20" || others != 19 {
+	listed, others := RankBest(c.State, c.health, c.Groups["web"], HoldersOf(c.State), 10)
+	if len(listed) != 11 || listed[10].Node != "n20" || others != 19 {
 		t.Errorf("got %d listed and %d omitted, want 11 and 19", len(listed), others)
 	}
 }

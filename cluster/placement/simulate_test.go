@@ -23,11 +23,12 @@ func outcomes(list []Outcome) string {
 }
 
 func TestSimulateWaitsForDelays(t *testing.T) {
-	delayed := func(d time.Duration) func(*state.Group) {
-		return func(g *state.Group) { priorities(90, 110)(g); g.PreemptDelay = d }
-	}
-	c := newCluster(2).group("a", "n1", delayed(10*time.Second)).group("b", "n1", delayed(0)).group("c", "n2", delayed(time.Minute))
-	const want = "a n1>n2 after 10s: preempt: priority 110 is higher than 90 on n1\nb n1>n2 after 0s: preempt: priority 110 is higher than 90 on n1"
+	c := newCluster(2).
+		group("a", "n1", priorities(90, 110), preemptDelay(10*time.Second)).
+		group("b", "n1", priorities(90, 110)).
+		group("c", "n2", priorities(90, 110), preemptDelay(time.Minute))
+	const want = "a n1>n2 after 10s: preempt: priority 110 is higher than 90 on n1\n" +
+		"b n1>n2 after 0s: preempt: priority 110 is higher than 90 on n1"
 	if diff := cmp.Diff(want, outcomes(simulate(t, c))); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
@@ -35,7 +36,7 @@ func TestSimulateWaitsForDelays(t *testing.T) {
 
 // A group that ends up where it started is not reported.
 func TestSimulateReportsNetMoves(t *testing.T) {
-	c := newCluster(2).group("a", "n1", in("s", 110, 90)).group("b", "n2", in("s", 110, 90))
+	c := newCluster(2).group("a", "n1", together("s", 110, 90)).group("b", "n2", together("s", 110, 90))
 	const want = "b n2>n1 after 0s: set s was split across several nodes; best priority is 110"
 	if diff := cmp.Diff(want, outcomes(simulate(t, c))); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
@@ -45,14 +46,14 @@ func TestSimulateReportsNetMoves(t *testing.T) {
 // Simulate predicts what Decide will do, and does not modify its input.
 func TestSimulateMatchesDecide(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		c := draw(t)
+		c := drawCluster(t)
 		before := holdersIn(c.State)
-		foretold := holdersIn(c.State)
+		predicted := holdersIn(c.State)
 		for _, o := range simulate(t, c) {
-			if o.From != foretold[o.Group] || o.From == o.To {
-				t.Fatalf("outcome %+v, but the holder is %s", o, foretold[o.Group])
+			if o.From != predicted[o.Group] || o.From == o.To {
+				t.Fatalf("outcome %+v, but the holder is %s", o, predicted[o.Group])
 			}
-			foretold[o.Group] = o.To
+			predicted[o.Group] = o.To
 		}
 		if diff := cmp.Diff(before, holdersIn(c.State)); diff != "" {
 			t.Fatalf("the state changed:\n%s", diff)
@@ -63,7 +64,7 @@ func TestSimulateMatchesDecide(t *testing.T) {
 				s, _ = s.Apply(s.Index+1, state.Command{Assign: &state.Assign{Moves: plan.Moves}})
 			}
 		}
-		if diff := cmp.Diff(holdersIn(s), foretold); diff != "" {
+		if diff := cmp.Diff(holdersIn(s), predicted); diff != "" {
 			t.Fatalf("holders (-actual +predicted):\n%s", diff)
 		}
 	})
@@ -87,9 +88,9 @@ func simulate(t interface{ Fatal(...any) }, c *cluster) []Outcome {
 
 func TestSimulateStopsWhenCancelled(t *testing.T) {
 	c := newCluster(2)
-	ctx, end := context.WithCancel(t.Context())
-	end()
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
 	if _, err := Simulate(ctx, c.State, c.State, c.health); !errors.Is(err, context.Canceled) {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want context.Canceled", err)
 	}
 }

@@ -52,32 +52,45 @@ func TestSuccessors(t *testing.T) {
 		want string
 	}{
 		{"by priority", newCluster(3).group("a", "n1", priorities(110, 90, 100)), "a: n3 n2"},
-		{"a correct list is unchanged", newCluster(3).group("a", "n1", priorities(110, 90, 100)).next("a", "n3", "n2"), ""},
+		{
+			"a correct list is unchanged",
+			newCluster(3).group("a", "n1", priorities(110, 90, 100)).next("a", "n3", "n2"), "",
+		},
 		{"the first successor is wrong",
 			newCluster(3).group("a", "n1", priorities(110, 90, 100)).next("a", "n2", "n3"), "a: n3 n2"},
 		{"the order after the first does not matter",
 			newCluster(4).group("a", "n1", priorities(110, 100, 90, 80)).next("a", "n2", "n4", "n3"), ""},
-		{"the list is limited to four", newCluster(7).group("a", "n1", priorities(7, 6, 5, 4, 3, 2, 1)), "a: n2 n3 n4 n5"},
+		{
+			"the list is limited to four", newCluster(7).group("a", "n1", priorities(7, 6, 5, 4, 3, 2, 1)),
+			"a: n2 n3 n4 n5",
+		},
 		{"an unassigned group has no successors", newCluster(3).group("a", "", priorities(110, 90, 100)), ""},
-		{"a single node has no successors", newCluster(1).group("a", "n1", nil), ""},
-		{"a removed node is dropped", newCluster(1).group("a", "n1", nil).next("a", "n2"), "a:"},
+		{"a single node has no successors", newCluster(1).group("a", "n1"), ""},
+		{"a removed node is dropped", newCluster(1).group("a", "n1").next("a", "n2"), "a:"},
 		{"a drained node is skipped", drained, "a: n3"},
 		{"a failed node is skipped", dead, "a: n3"},
-		{"an ineligible node is skipped", newCluster(3).group("a", "n1", priorities(110, 100, 90)).sick("n2", unable), "a: n3"},
-		{"a node with a refused address is skipped", newCluster(3).group("a", "n1", priorities(110, 100, 90)).sick("n2", func(h *NodeHealth) {
-			h.Refused = map[string]string{"a": "IPv6 is off"}
-		}), "a: n3"},
+		{
+			"an ineligible node is skipped",
+			newCluster(3).group("a", "n1", priorities(110, 100, 90)).withHealth("n2", unable), "a: n3",
+		},
+		{
+			"a node with a refused address is skipped",
+			newCluster(3).group("a", "n1", priorities(110, 100, 90)).withHealth("n2", func(h *NodeHealth) {
+				h.Refused = map[string]string{"a": "IPv6 is off"}
+			}), "a: n3",
+		},
 		{"nothing changes while a node is suspect",
-			newCluster(3).group("a", "n1", nil).sick("n3", func(h *NodeHealth) { h.Suspect = "its report is overdue" }), ""},
+			newCluster(3).group("a", "n1").withHealth("n3", suspect), ""},
 		{"nothing changes while a node has not reported",
-			newCluster(3).group("a", "n1", nil).sick("n3", func(h *NodeHealth) { h.Incarnation = "earlier" }), ""},
+			newCluster(3).group("a", "n1").withHealth("n3", func(h *NodeHealth) { h.Incarnation = "earlier" }), ""},
 		{"apart",
 			newCluster(3).group("a", "n1", apart(110, 100, 90)).group("b", "n2", apart(100, 110, 90)),
 			"a: n3 n2\nb: n3 n1"},
-		{"strictly apart", newCluster(3).group("a", "n1", strict()).group("b", "n2", strict()), "a: n3\nb: n3"},
-		{"strictly apart with no free node", newCluster(2).group("a", "n1", strict()).group("b", "n2", strict()), ""},
+		{"strictly apart", newCluster(3).group("a", "n1", strict).group("b", "n2", strict), "a: n3\nb: n3"},
+		{"strictly apart with no free node", newCluster(2).group("a", "n1", strict).group("b", "n2", strict), ""},
 		{"together",
-			newCluster(3).group("a", "n1", in("s", 110, 100, 90)).group("b", "n1", in("s", 110, 90, 100)).sick("n2", unable),
+			newCluster(3).group("a", "n1", together("s", 110, 100, 90)).group("b", "n1", together("s", 110, 90, 100)).
+				withHealth("n2", unable),
 			"a: n3\nb: n3"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -92,17 +105,17 @@ func TestSuccessors(t *testing.T) {
 func TestSuccessorsSpread(t *testing.T) {
 	c := newCluster(4)
 	for i := range 12 {
-		c.group(fmt.Sprintf("g%d", i), fmt.Sprintf("n%d", i%4+1), nil)
+		c.group(fmt.Sprintf("g%d", i), fmt.Sprintf("n%d", i%4+1))
 	}
 	for _, holder := range []string{"n1", "n2", "n3", "n4"} {
-		heirs := map[string]int{}
+		successors := map[string]int{}
 		for group, line := range Successors(c.State, c.health) {
 			if c.Assignments[group].Holder == holder {
-				heirs[line[0]]++
+				successors[line[0]]++
 			}
 		}
-		if len(heirs) != 3 {
-			t.Errorf("the 3 groups of %s go to %v", holder, heirs)
+		if len(successors) != 3 {
+			t.Errorf("the 3 groups of %s go to %v", holder, successors)
 		}
 	}
 }
@@ -111,9 +124,9 @@ func TestSuccessorsSpread(t *testing.T) {
 // stable once they are committed.
 func TestSuccessorsProperties(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		c := draw(t)
+		c := drawCluster(t)
 		for name := range c.health {
-			c.sick(name, func(h *NodeHealth) { h.Suspect = "" })
+			c.withHealth(name, func(h *NodeHealth) { h.Suspect = "" })
 		}
 		settle(c)
 		lines := Successors(c.State, c.health)
@@ -136,7 +149,11 @@ func TestSuccessorsProperties(t *testing.T) {
 				continue
 			}
 			dead, _ := s.Apply(s.Index+1,
-				state.Command{Ended: &state.Ended{Processes: []state.Process{{Node: name, Incarnation: n.Incarnation}}, Failed: true}})
+				state.Command{
+					Ended: &state.Ended{
+						Processes: []state.Process{{Node: name, Incarnation: n.Incarnation}}, Failed: true,
+					},
+				})
 			for _, d := range decisions(Decide(dead, c.health, 0, nil)) {
 				if a := s.Assignments[d.Group]; a.Holder == name && d.To != "" && a.Next[0] != d.To {
 					t.Fatalf("if %s fails, %s moves to %s, but its successors are %v", name, d.Group, d.To, a.Next)
@@ -158,7 +175,7 @@ func settle(c *cluster) {
 // A node's failure may also move groups of other nodes. Those moves must not affect the successors of such groups.
 func TestSuccessorsDependOnlyOnOwnHolder(t *testing.T) {
 	c := newCluster(3).group("a", "n1", func(g *state.Group) { g.Nodes = []string{"n1", "n2"} })
-	c.group("b", "n2", nil).group("c", "n2", balanced).group("d", "n3", nil)
+	c.group("b", "n2").group("c", "n2", balanced).group("d", "n3")
 	first := c.lines()
 	for range 50 { // Map iteration order varies between calls.
 		if diff := cmp.Diff(first, c.lines()); diff != "" {

@@ -11,8 +11,8 @@ import (
 	"vipd/cluster/state"
 )
 
-// in adds a group to a `together` set.
-func in(set string, p ...int) func(*state.Group) {
+// together adds a group to a `together` set.
+func together(set string, p ...int) func(*state.Group) {
 	return func(g *state.Group) {
 		if len(p) > 0 {
 			priorities(p...)(g)
@@ -28,50 +28,57 @@ func TestTogether(t *testing.T) {
 	unknown := func(group string) func(*NodeHealth) {
 		return func(h *NodeHealth) { h.Unknown = map[string]string{group: "it has not run check x yet"} }
 	}
-	still := func(g *state.Group) { in("s", 90, 110)(g); g.Preempt = false }
 	for _, tt := range []struct {
 		name string
 		in   *cluster
 		want string
 	}{
 		{"new groups go to one node",
-			newCluster(3).group("a", "", in("s", 110, 90, 100)).group("b", "", in("s", 100, 100, 100)),
+			newCluster(3).group("a", "", together("s", 110, 90, 100)).group("b", "", together("s", 100, 100, 100)),
 			"a>n1 new group; best priority is 100\nb>n1 new group; best priority is 100"},
 		{"the lowest priority in the set counts",
-			newCluster(2).group("a", "", in("s", 200, 100)).group("b", "", in("s", 50, 90)),
+			newCluster(2).group("a", "", together("s", 200, 100)).group("b", "", together("s", 50, 90)),
 			"a>n2 new group; best priority is 90\nb>n2 new group; best priority is 90"},
-		{"a placed set stays", newCluster(3).group("a", "n2", in("s")).group("b", "n2", in("s")), ""},
+		{"a placed set stays", newCluster(3).group("a", "n2", together("s")).group("b", "n2", together("s")), ""},
 		{"one ineligible group moves the whole set",
-			newCluster(2).group("a", "n1", in("s", 110, 90)).group("b", "n1", in("s", 110, 90)).sick("n1", unable("b")),
-			"a>n2 n1: b (same together set): its interface eth1 is down; best priority is 90\nb>n2 n1: b (same together set): its interface eth1 is down; best priority is 90"},
+			newCluster(2).group("a", "n1", together("s", 110, 90)).group("b", "n1", together("s", 110, 90)).
+				withHealth("n1", unable("b")),
+			"a>n2 n1: b (same together set): its interface eth1 is down; best priority is 90\n" +
+				"b>n2 n1: b (same together set): its interface eth1 is down; best priority is 90"},
 		{"no node can hold the whole set",
-			newCluster(1).group("a", "n1", in("s")).group("b", "n1", in("s")).sick("n1", unable("b")),
-			"a> n1: b (same together set): its interface eth1 is down; no other node is eligible\nb> n1: b (same together set): its interface eth1 is down; no other node is eligible"},
+			newCluster(1).group("a", "n1", together("s")).group("b", "n1", together("s")).withHealth("n1", unable("b")),
+			"a> n1: b (same together set): its interface eth1 is down; no other node is eligible\n" +
+				"b> n1: b (same together set): its interface eth1 is down; no other node is eligible"},
 		{"a better node takes the whole set",
-			newCluster(2).group("a", "n1", in("s", 90, 110)).group("b", "n1", in("s", 100, 120)),
+			newCluster(2).group("a", "n1", together("s", 90, 110)).group("b", "n1", together("s", 100, 120)),
 			"a>n2 preempt: priority 110 is higher than 90 on n1\nb>n2 preempt: priority 110 is higher than 90 on n1"},
 		{"one group without preempt keeps the set in place",
-			newCluster(2).group("a", "n1", in("s", 90, 110)).group("b", "n1", still), ""},
+			newCluster(2).group("a", "n1", together("s", 90, 110)).group("b", "n1", together("s", 90, 110), noPreempt),
+			""},
 		{"a split set is reunited",
-			newCluster(2).group("a", "n1", in("s", 90, 110)).group("b", "n2", in("s", 90, 110)),
+			newCluster(2).group("a", "n1", together("s", 90, 110)).group("b", "n2", together("s", 90, 110)),
 			"a>n2 set s was split across several nodes; best priority is 110"},
 		{"a new group joins the set",
-			newCluster(2).group("a", "n1", in("s", 110, 90)).group("b", "", in("s", 110, 90)),
+			newCluster(2).group("a", "n1", together("s", 110, 90)).group("b", "", together("s", 110, 90)),
 			"b>n1 together: n1 holds the rest of the set"},
 		{"a set with a new group can be preempted",
-			newCluster(2).group("a", "n1", in("s", 90, 110)).group("b", "", in("s", 90, 110)),
+			newCluster(2).group("a", "n1", together("s", 90, 110)).group("b", "", together("s", 90, 110)),
 			"a>n2 preempt: priority 110 is higher than 90 on n1\nb>n2 preempt: priority 110 is higher than 90 on n1"},
 		{"a new group waits for the holder's report",
-			newCluster(2).group("a", "n1", in("s")).group("b", "", in("s")).sick("n1", unknown("b")), ""},
+			newCluster(2).group("a", "n1", together("s")).group("b", "", together("s")).withHealth("n1", unknown("b")),
+			""},
 		{"a pending report causes no move",
-			newCluster(2).group("a", "n1", in("s")).group("b", "n1", in("s")).sick("n1", unknown("b")), ""},
+			newCluster(2).group("a", "n1", together("s")).group("b", "n1", together("s")).
+				withHealth("n1", unknown("b")), ""},
 		{"a new set waits for all reports",
-			newCluster(2).group("a", "", in("s")).group("b", "", in("s")).sick("n2", unknown("b")), ""},
+			newCluster(2).group("a", "", together("s")).group("b", "", together("s")).withHealth("n2", unknown("b")), ""},
 		{"a failing check moves the whole set",
-			newCluster(2).group("web", "n1", in("s", 110, 100)).group("db", "n1", in("s", 110, 100)).sick("n1", adjusted(-20)),
-			"db>n2 preempt: priority 100 is higher than 90 on n1 (haproxy fails: -20)\nweb>n2 preempt: priority 100 is higher than 90 on n1 (haproxy fails: -20)"},
+			newCluster(2).group("web", "n1", together("s", 110, 100)).group("db", "n1", together("s", 110, 100)).
+				withHealth("n1", adjusted(-20)),
+			"db>n2 preempt: priority 100 is higher than 90 on n1 (haproxy fails: -20)\n" +
+				"web>n2 preempt: priority 100 is higher than 90 on n1 (haproxy fails: -20)"},
 		{"different sets are independent",
-			newCluster(2).group("a", "n1", in("s")).group("b", "n2", in("t")).group("c", "n2", nil), ""},
+			newCluster(2).group("a", "n1", together("s")).group("b", "n2", together("t")).group("c", "n2"), ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if diff := cmp.Diff(tt.want, show(Decide(tt.in.State, tt.in.health, 0, nil))); diff != "" {
@@ -82,10 +89,9 @@ func TestTogether(t *testing.T) {
 }
 
 func TestTogetherWaitsForTheLongestDelay(t *testing.T) {
-	delayed := func(d time.Duration) func(*state.Group) {
-		return func(g *state.Group) { in("s", 90, 110)(g); g.PreemptDelay = d }
-	}
-	c := newCluster(2).group("a", "n1", delayed(time.Second)).group("b", "n1", delayed(3*time.Second))
+	c := newCluster(2).
+		group("a", "n1", together("s", 90, 110), preemptDelay(time.Second)).
+		group("b", "n1", together("s", 90, 110), preemptDelay(3*time.Second))
 	plan := Decide(c.State, c.health, 10*time.Second, nil)
 	if len(plan.Moves) > 0 || plan.Next != 13*time.Second {
 		t.Fatalf("%s; next at %v", show(plan), plan.Next)
@@ -99,10 +105,10 @@ func TestTogetherWaitsForTheLongestDelay(t *testing.T) {
 }
 
 func TestPinnedSetStays(t *testing.T) {
-	c := newCluster(2).group("a", "n1", in("s", 90, 110)).group("b", "n1", in("s", 90, 110))
+	c := newCluster(2).group("a", "n1", together("s", 90, 110)).group("b", "n1", together("s", 90, 110))
 	c.Assignments["a"].Pinned = true
 	if plan := Decide(c.State, c.health, 0, nil); len(plan.Moves) > 0 {
-		t.Errorf("%s", show(plan))
+		t.Errorf("a pinned set moved: %s", show(plan))
 	}
 	if names := MovesWith(c.State, c.Groups["b"]); strings.Join(names, " ") != "a b" {
 		t.Errorf("MovesWith = %v, want a and b", names)
@@ -112,7 +118,7 @@ func TestPinnedSetStays(t *testing.T) {
 // One plan brings each set to a single node or unassigns it. No node ranks better for a set than for any of its groups.
 func TestTogetherProperties(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		c := draw(t)
+		c := drawCluster(t)
 		plan := Decide(c.State, c.health, 0, nil)
 		next := c.State
 		if len(plan.Moves) > 0 {
@@ -134,8 +140,11 @@ func TestTogetherProperties(t *testing.T) {
 			holder[g.Together] = a.Holder
 			for _, candidate := range Rank(c.State, c.health, g, HoldersOf(c.State)) {
 				alone := evaluate(c.Nodes[candidate.Node], c.health[candidate.Node], g)
-				if candidate.Eligible && !alone.Eligible || candidate.MayKeep && !alone.MayKeep || candidate.Priority > alone.Priority && alone.MayKeep {
-					t.Fatalf("%s is rated for %s as %+v in the set, but as %+v alone", candidate.Node, name, candidate, alone)
+				moreEligible := candidate.Eligible && !alone.Eligible || candidate.MayKeep && !alone.MayKeep
+				higherPriority := alone.MayKeep && candidate.Priority > alone.Priority
+				if moreEligible || higherPriority {
+					t.Fatalf("%s is rated for %s as %+v in the set, but as %+v alone",
+						candidate.Node, name, candidate, alone)
 				}
 			}
 		}

@@ -56,7 +56,8 @@ func (m VotingMember) demotionOrder() int {
 type VoterChange struct {
 	Promote string // learner to promote
 	Demote  string // voter to demote
-	// TransferFirst is set instead of Demote if the voter to demote is the leader, which must transfer leadership first.
+	// TransferFirst is set instead of Demote if the voter to demote is the leader, which must transfer leadership
+	// first.
 	TransferFirst bool
 	Reason        string
 }
@@ -207,6 +208,7 @@ func CheckRemovable(view *state.State, name string) error {
 		}
 	}
 	slices.Sort(down)
-	return fmt.Errorf("the cluster would lose quorum without %s: bring %s back first, or take it out with `vipctl remove`",
+	return fmt.Errorf(
+		"the cluster would lose quorum without %s: bring %s back first, or take it out with `vipctl remove`",
 		name, strings.Join(down, ", "))
 }

@@ -129,12 +129,18 @@ func TestVersionInUseRises(t *testing.T) {
 // An outdated build reports the version that it needs, even if the input also has unknown fields.
 func TestTooOldForTheCluster(t *testing.T) {
 	for name, read := range map[string]func() error{
-		"command": func() error { _, err := DecodeCommand([]byte(`{"v":1000,"a_new_kind":{}}`)); return err },
+		"command": func() error {
+			_, err := DecodeCommand([]byte(`{"v":1000,"a_new_kind":{}}`))
+			return err
+		},
 		"set_version": func() error {
 			_, err := DecodeCommand([]byte(`{"v":1,"at":"2026-01-01T00:00:00Z","set_version":{"version":1000}}`))
 			return err
 		},
-		"snapshot": func() error { _, err := Decode(strings.NewReader(`{"version":1000}`)); return err },
+		"snapshot": func() error {
+			_, err := Decode(strings.NewReader(`{"version":1000}`))
+			return err
+		},
 	} {
 		var old *TooOldError
 		if err := read(); !errors.As(err, &old) || old.Needs != 1000 || !strings.Contains(err.Error(), "1000") {
