@@ -51,7 +51,8 @@ func TestValidate(t *testing.T) {
 		// Values.
 		{
 			"mode: active",
-			`mode: "active" is not a bonding mode; use one of balance-rr, active-backup, balance-xor, broadcast, 802.3ad, balance-tlb, balance-alb`,
+			`mode: "active" is not a bonding mode; use one of ` +
+				`balance-rr, active-backup, balance-xor, broadcast, 802.3ad, balance-tlb, balance-alb`,
 		},
 		{"mode: 802.3ad; lacp_rate: quick", `lacp_rate: "quick" is not a valid value; use one of slow, fast`},
 		{"fail_over_mac: maybe", `fail_over_mac: "maybe" is not a valid value; use one of none, active, follow`},
@@ -198,8 +199,8 @@ func TestValidateNamesAndMembers(t *testing.T) {
 		"members: [eth0]":             "name: the bond has no name; set a name such as bond0",
 		"{name: bond0, manage: true}": "members: manage is true, but no members are listed; list the interfaces of the bond",
 		"{name: bond0, members: [{name: eth0, prio: 5}, eth1]}": "",
-		"{name: bond0, mode: balance-rr, members: [{name: eth0, prio: 5}]}": "members: prio of eth0: mode balance-rr does not support it; " +
-			"remove it, or use mode active-backup or balance-tlb or balance-alb",
+		"{name: bond0, mode: balance-rr, members: [{name: eth0, prio: 5}]}": "members: prio of eth0: " +
+			"mode balance-rr does not support it; remove it, or use mode active-backup or balance-tlb or balance-alb",
 	} {
 		t.Run(text, func(t *testing.T) {
 			if diff := cmp.Diff(want, lines(parse(t, text).validate())); diff != "" {

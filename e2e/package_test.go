@@ -13,7 +13,7 @@ import (
 	"vipd/e2e/need"
 )
 
-// packageLifeCycle is a script that tests the package's life cycle: installation, use, upgrade, removal, reinstallation and purge.
+// packageLifeCycle is a script that tests installation, use, upgrade, removal, reinstallation and purge of the package.
 // It runs in a temporary copy of this machine without a service manager, and exits at the first failed check.
 const packageLifeCycle = `
 set -eu

@@ -58,7 +58,7 @@ func TestRecover(t *testing.T) {
 		t.Errorf("recover without confirming %s = %v, want a refusal", lost[1], err)
 	}
 	w.step("%s is recovered", survivor)
-	// The lost nodes have not been off for that long. That is safe here, because nobody had a restart-hold.
+	// The lost nodes have not been off for that long. That is safe here, because no node had a restart-hold.
 	result, err := api.Call(s.Wait(), survivor.Client,
 		api.RecoverRequest{Lost: []string{lost[0].Name, lost[1].Name}, DownFor: time.Hour, Yes: true})
 	s.Must(err)

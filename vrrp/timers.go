@@ -75,7 +75,7 @@ func (m *Machine) Wait(now time.Time) Wait {
 }
 
 // resume continues the timer of another node's router. If that router still expected adverts, the master may have sent
-// some while nobody was listening, so this router listens for at least two intervals.
+// some while no node was listening, so this router listens for at least two intervals.
 func (m *Machine) resume(now time.Time, w Wait) {
 	if w.Until.IsZero() {
 		return

@@ -82,7 +82,8 @@ func (s *scenario) checkLACPLoss(n *harness.Node) {
 		return b.Usable == 1 && len(b.Findings) > 0 && strings.Contains(fmt.Sprint(b.Findings), "does not respond to LACP")
 	})
 	text := s.vipctl(n, "bond", "show", "lag0")
-	s.checkContains(text, "eth2: unused, because its switch port does not respond to LACP; add the port to the LACP group", "lacp: aggregator 2, partner 00:00:00:00:00:00", "1 of 2")
+	s.checkContains(text, "eth2: unused, because its switch port does not respond to LACP; add the port to the LACP group",
+		"lacp: aggregator 2, partner 00:00:00:00:00:00", "1 of 2")
 	s.Logf("vipctl bond show lag0:\n%s", text)
 	metrics, err := api.Call(s.Wait(), n.Client, api.MetricsRequest{})
 	s.Must(err)

@@ -175,9 +175,9 @@ func (r *Report) address(a Address) overview.Row {
 func (r *Report) commands() overview.Row {
 	row := overview.Row{Name: "clients"}
 	for _, op := range r.Commands {
-		class, top := "answered", rowHeight/2
+		class, top := "replied", rowHeight/2
 		if op.Error != "" {
-			class = "unanswered"
+			class = "error"
 			top = 2
 		}
 		title := fmt.Sprintf("%s of %d at %s, from %.2f s to %.2f s %s",

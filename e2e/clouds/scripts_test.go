@@ -187,7 +187,8 @@ func TestSettingsAreSecret(t *testing.T) {
 
 func TestJSON(t *testing.T) {
 	for text, want := range map[string]string{
-		`{"a": [{"b": "x\"y\\", "c": null}, 3], "d": {"e": "g/h=i"}, "t": true, "n": -1.5e3, "none": [], "z":{}}`: "a/0/b=x\"y\\\na/0/c=null\na/1=3\nd/e=g/h=i\nt=true\nn=-1.5e3\n",
+		`{"a": [{"b": "x\"y\\", "c": null}, 3], "d": {"e": "g/h=i"}, "t": true, "n": -1.5e3, "none": [], "z":{}}`: "" +
+			"a/0/b=x\"y\\\na/0/c=null\na/1=3\nd/e=g/h=i\nt=true\nn=-1.5e3\n",
 		"[]":            "",
 		"{\"a\":\n[1":   "fails",
 		"<html>busy":    "fails",
@@ -209,10 +210,12 @@ func hetzner(c *cloud) {
 	c.HandleFunc("GET /v1/floating_ips", func(w http.ResponseWriter, r *http.Request) {
 		c.checkHeader(r, "Authorization", `Bearer a"b`)
 		if r.URL.Query().Get("page") == "1" {
-			fmt.Fprint(w, `{"floating_ips": [{"id": 1, "ip": "192.0.2.10", "server": 42}], "meta": {"pagination": {"page": 1, "next_page": 2}}}`)
+			fmt.Fprint(w, `{"floating_ips": [{"id": 1, "ip": "192.0.2.10", "server": 42}], `+
+				`"meta": {"pagination": {"page": 1, "next_page": 2}}}`)
 			return
 		}
-		fmt.Fprintf(w, `{"floating_ips": [{"id": 2, "ip": %q, "server": %s, "dns_ptr": [{"ip": %q}]}], "meta": {"pagination": {"page": 2, "next_page": null}}}`, ip, ids[c.at], ip)
+		fmt.Fprintf(w, `{"floating_ips": [{"id": 2, "ip": %q, "server": %s, "dns_ptr": [{"ip": %q}]}], `+
+			`"meta": {"pagination": {"page": 2, "next_page": null}}}`, ip, ids[c.at], ip)
 	})
 	c.HandleFunc("POST /v1/floating_ips/2/actions/assign", func(w http.ResponseWriter, r *http.Request) {
 		if got := c.body(r, "server"); got == ids[here] {
@@ -348,10 +351,11 @@ func aws(c *cloud) {
 	})
 	for path, text := range map[string]string{
 		"network/interfaces/macs/" + mac + "/interface-id": "eni-here",
-		"placement/region":              "eu-west-1",
-		"services/domain":               "amazonaws.com",
-		"iam/security-credentials/":     "vipd",
-		"iam/security-credentials/vipd": "{\n  \"Code\" : \"Success\",\n  \"AccessKeyId\" : \"ASIA1\",\n  \"SecretAccessKey\" : \"s/e+c\",\n  \"Token\" : \"IQoJ//+=\"\n}",
+		"placement/region":          "eu-west-1",
+		"services/domain":           "amazonaws.com",
+		"iam/security-credentials/": "vipd",
+		"iam/security-credentials/vipd": "{\n  \"Code\" : \"Success\",\n  \"AccessKeyId\" : \"ASIA1\",\n" +
+			"  \"SecretAccessKey\" : \"s/e+c\",\n  \"Token\" : \"IQoJ//+=\"\n}",
 	} {
 		c.HandleFunc("GET "+meta+path, func(w http.ResponseWriter, r *http.Request) {
 			c.checkHeader(r, "X-Aws-Ec2-Metadata-Token", "t0ken==")

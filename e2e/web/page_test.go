@@ -15,8 +15,8 @@ import (
 	"vipd/e2e/probe"
 )
 
-// look sets the size of the window, and whether the visitor prefers dark pages.
-func look(width int64, dark bool) chromedp.Action {
+// viewport sets the width of the window and the preferred colour scheme.
+func viewport(width int64, dark bool) chromedp.Action {
 	scheme := "light"
 	if dark {
 		scheme = "dark"
@@ -27,7 +27,7 @@ func look(width int64, dark bool) chromedp.Action {
 	}
 }
 
-// The page says what is wrong with a cluster, and what is not. What it says of a failover is what a client of the address has seen.
+// The status page follows a cluster through node failures, and the downtime that it shows agrees with a client's.
 func TestPage(t *testing.T) {
 	s := scenario(t, "")
 	c := s.Cluster
@@ -35,17 +35,17 @@ func TestPage(t *testing.T) {
 	web.Priorities = map[string]int{"node2": 110}
 	groups := []state.Group{harness.Group("db", "10.9.0.51"), harness.Group("mail", "10.9.0.52"), web}
 	for i := range groups {
-		groups[i].Probe = true // Otherwise the page says that their reachability is not verified.
+		groups[i].Probe = true // Otherwise the page warns that their reachability is not verified.
 	}
 	_, err := c.Apply(s.Wait(), groups...)
 	s.Must(err)
 	page := reach(t, c.Nodes[0])
 	ctx := browser(t)
 	awaitHeading(t, ctx, page, "All 3 groups are served. One node can fail without an outage.")
-	shoot(t, ctx, "well", 1200, false)
+	shoot(t, ctx, "healthy", 1200, false)
 
 	client := watch(s)
-	s.Must(c.Nodes[1].Host.Cut()) // after kill -9 the kernel would answer until the lease is over
+	s.Must(c.Nodes[1].Host.Cut()) // after kill -9 the kernel would reply until the lease expires
 	awaitHeading(t, ctx, "", "All 3 groups are served. node2 has failed. A failure of node1 or node3 would cause an outage.")
 	compare(t, ctx, longest(s, client))
 	awaitHeading(t, ctx, page, "All 3 groups are served. node2 has failed")
@@ -54,7 +54,7 @@ func TestPage(t *testing.T) {
 	shoot(t, ctx, "failed-phone", 390, false)
 	s.Must(c.Nodes[2].Kill())
 	awaitHeading(t, ctx, "", "node1 has no quorum")
-	shoot(t, ctx, "no-majority", 1200, false)
+	shoot(t, ctx, "no-quorum", 1200, false)
 	s.Must(c.Nodes[0].Kill())
 	awaitHeading(t, ctx, "", "node1 has not responded since")
 }
@@ -66,23 +66,30 @@ const chooseSilence = `(mark => mark && (mark.focus(), true))([...document.query
 func compare(t *testing.T, ctx context.Context, seen probe.Outage) {
 	t.Helper()
 	var heading, shown string
-	if err := chromedp.Run(ctx, chromedp.Poll(chooseSilence, nil, chromedp.WithPollingTimeout(20*time.Second)), chromedp.KeyEvent(kb.Enter),
-		chromedp.WaitVisible("dl"), chromedp.Text("h1", &heading), chromedp.Text("dd strong", &shown)); err != nil {
+	err := chromedp.Run(ctx,
+		chromedp.Poll(chooseSilence, nil, chromedp.WithPollingTimeout(20*time.Second)),
+		chromedp.KeyEvent(kb.Enter),
+		chromedp.WaitVisible("dl"),
+		chromedp.Text("h1", &heading),
+		chromedp.Text("dd strong", &shown),
+	)
+	if err != nil {
 		t.Fatal(err)
 	}
 	shoot(t, ctx, "interruption", 800, false)
 	if want := "web moved from node2 to " + seen.After; heading != want {
-		t.Errorf("the page says %q, want %q", heading, want)
+		t.Errorf("heading = %q, want %q", heading, want)
 	}
 	// The daemon counts from the last renewal of the holder, which is up to a tenth of a second before the cut.
 	const probing, renewal = 20 * time.Millisecond, 150 * time.Millisecond
-	if most, err := time.ParseDuration(strings.ReplaceAll(shown, " ", "")); err != nil || most < seen.Duration-probing || most > seen.Duration+renewal {
-		t.Errorf("the page says that nobody answered for at most %q (%v); a client had no answer for %v", shown, err, seen.Duration)
+	bound, err := time.ParseDuration(strings.ReplaceAll(shown, " ", ""))
+	if err != nil || bound < seen.Duration-probing || bound > seen.Duration+renewal {
+		t.Errorf("the page shows a downtime of at most %q (%v), but a client measured %v", shown, err, seen.Duration)
 	}
-	t.Logf("%s; at most %s, by a client %v", heading, shown, seen.Duration)
+	t.Logf("%s: downtime at most %s on the page, %v at the client", heading, shown, seen.Duration)
 }
 
-// awaitHeading opens a page, unless it is open, and waits until it says something by itself.
+// awaitHeading waits until the page's heading contains want. It navigates to url first, unless url is empty.
 func awaitHeading(t *testing.T, ctx context.Context, url, want string) {
 	t.Helper()
 	var got string
@@ -94,7 +101,8 @@ func awaitHeading(t *testing.T, ctx context.Context, url, want string) {
 		ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 		defer cancel()
 		for {
-			if err := chromedp.Evaluate("document.querySelector('h1')?.textContent ?? ''", &got).Do(ctx); err != nil || strings.Contains(got, want) {
+			err := chromedp.Evaluate("document.querySelector('h1')?.textContent ?? ''", &got).Do(ctx)
+			if err != nil || strings.Contains(got, want) {
 				return err
 			}
 			if err := chromedp.Sleep(50 * time.Millisecond).Do(ctx); err != nil {
@@ -103,6 +111,6 @@ func awaitHeading(t *testing.T, ctx context.Context, url, want string) {
 		}
 	}))
 	if err != nil {
-		t.Fatalf("waiting until the page says %q: %v; it says %q", want, err, got)
+		t.Fatalf("heading = %q, want it to contain %q: %v", got, want, err)
 	}
 }

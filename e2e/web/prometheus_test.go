@@ -31,7 +31,7 @@ import (
 
 const packaged = "../../packaging/prometheus/"
 
-// The alert rules are tested by Prometheus's own tool, with series made up for it.
+// promtool checks the alert rules and runs their unit tests.
 func TestAlertRules(t *testing.T) {
 	need.Tools(t, "promtool")
 	for _, args := range [][]string{{"check", "rules", "vipd.rules.yaml"}, {"test", "rules", "vipd.rules.test.yaml"}} {
@@ -56,28 +56,28 @@ func TestLongPrometheus(t *testing.T) {
 	}})
 	s := harness.Scenario{T: t, Cluster: c, Timeout: 30 * time.Second}
 	s.Must(c.AwaitHealthy(s.Wait()))
-	lonely := harness.Group("lonely", "10.9.0.51")
-	lonely.Nodes = []string{"node1", "node2"}
-	_, err := c.Apply(s.Wait(), harness.Group("web", virtual.String()), lonely)
+	pair := harness.Group("pair", "10.9.0.51")
+	pair.Nodes = []string{"node1", "node2"}
+	_, err := c.Apply(s.Wait(), harness.Group("web", virtual.String()), pair)
 	s.Must(err)
 	other, err := c.AddHost(s.Wait(), "other", harness.NodeOptions{})
 	s.Must(err)
-	p := watchBy(t, credentials.dir, c.Nodes)
-	c.Nodes = c.Nodes[:3] // the other is no member
+	p := startPrometheus(t, credentials.dir, c.Nodes)
+	c.Nodes = c.Nodes[:3] // the added host is not a member
 	checkFormat(t, credentials.client, p.targets[0])
 
 	p.await("node3 has no fence", "VipdCondition")
 	p.await("nothing else is wrong")
 
 	s.Must(api.Do(s.Wait(), c.Nodes[0].Client, api.DrainRequest{Node: "node2", On: true}))
-	p.await("node2 is drained, and lonely has no standby", "VipdMaintenanceForgotten", "VipdNoRedundancy")
+	p.await("node2 is drained, and the group pair has no standby", "VipdMaintenanceForgotten", "VipdNoRedundancy")
 	s.Must(api.Do(s.Wait(), c.Nodes[0].Client, api.DrainRequest{Node: "node2"}))
-	p.await("it is back")
-	p.dashboard()
+	p.await("node2 is undrained")
+	p.checkDashboard()
 
 	slow := c.Nodes[1].Host
 	s.Must(slow.Impair(lab.Impairment{Delay: 95 * time.Millisecond, Jitter: 5 * time.Millisecond}))
-	p.await("node2 is far away", "VipdLeaseTight")
+	p.await("node2 has a high latency", "VipdLeaseTight")
 	s.Must(slow.Repair())
 	s.Must(c.AwaitHealthy(s.Wait()))
 
@@ -87,16 +87,17 @@ func TestLongPrometheus(t *testing.T) {
 	_, err = api.Call(s.Wait(), other.Client, api.ApplyRequest{Groups: []state.Group{harness.Group("web", virtual.String())}})
 	s.Must(err)
 	s.Must(other.Host.Repair())
-	p.await("a second cluster was founded while its host was cut off", "VipdSplitBrain")
+	p.await("a second cluster was created during a partition", "VipdSplitBrain")
 	s.Must(api.Do(s.Wait(), other.Client, api.LeaveRequest{Force: true}))
-	p.await("it is dissolved")
+	p.await("the second cluster is gone")
 
 	for range 4 {
 		holder, err := c.Holder(s.Wait(), "web")
 		s.Must(err)
 		s.Must(holder.Kill())
-		s.Must(c.AwaitGroup(s.Wait(), "web", "has moved", func(g api.GroupStatus) bool { return g.Holder != "" && g.Holder != holder.Name }))
-		p.await("the next voter must not fail", "VipdNoRedundancy", "VipdNodeDown")
+		moved := func(g api.GroupStatus) bool { return g.Holder != "" && g.Holder != holder.Name }
+		s.Must(c.AwaitGroup(s.Wait(), "web", "has moved", moved))
+		p.await("a voter is down", "VipdNoRedundancy", "VipdNodeDown")
 		s.Must(holder.Start(s.Wait()))
 		s.Must(c.AwaitHealthy(s.Wait()))
 	}
@@ -114,7 +115,7 @@ const scrapePassword = "correct-horse"
 // credentials are the certificate and the password that docs/monitoring.md asks for.
 type credentials struct {
 	dir      string       // stands in for /etc/prometheus
-	nodeFile string       // the section http
+	nodeFile string       // the http section
 	client   *http.Client // trusts the certificate
 }
 
@@ -168,11 +169,11 @@ type prometheus struct {
 	*testing.T
 	url     string
 	targets []string
-	rules   map[string]string // what each alert looks for, without its time
+	rules   map[string]string // the expression of each alert
 }
 
-// watchBy starts a Prometheus that scrapes the nodes each second.
-func watchBy(t *testing.T, dir string, nodes []*harness.Node) *prometheus {
+// startPrometheus starts a Prometheus that scrapes the nodes every second.
+func startPrometheus(t *testing.T, dir string, nodes []*harness.Node) *prometheus {
 	t.Helper()
 	p := &prometheus{T: t, rules: map[string]string{}}
 	for _, n := range nodes {
@@ -187,39 +188,41 @@ func watchBy(t *testing.T, dir string, nodes []*harness.Node) *prometheus {
 	if err != nil {
 		t.Fatal(err)
 	}
-	at := l.Addr().String()
+	address := l.Addr().String()
 	l.Close()
-	p.url = "http://" + at
-	cmd := exec.CommandContext(t.Context(), "prometheus", "--config.file="+file, "--storage.tsdb.path="+t.TempDir(), "--web.listen-address="+at, "--log.level=warn")
+	p.url = "http://" + address
+	cmd := exec.CommandContext(t.Context(), "prometheus",
+		"--config.file="+file, "--storage.tsdb.path="+t.TempDir(), "--web.listen-address="+address, "--log.level=warn")
 	var log bytes.Buffer
 	cmd.Stderr = &log
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if cmd.Wait(); t.Failed() { // it ends with the test's context
+		_ = cmd.Wait() // The test's context kills it.
+		if t.Failed() {
 			t.Logf("prometheus:\n%s", &log)
 		}
 	})
-	var written struct {
+	var ruleFile struct {
 		Groups []struct {
 			Rules []struct{ Alert, Expr string }
 		}
 	}
 	data, err := os.ReadFile(packaged + "vipd.rules.yaml")
 	if err == nil {
-		err = yaml.Unmarshal(data, &written)
+		err = yaml.Unmarshal(data, &ruleFile)
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, r := range written.Groups[0].Rules {
+	for _, r := range ruleFile.Groups[0].Rules {
 		p.rules[r.Alert] = r.Expr
 	}
 	return p
 }
 
-// query returns how many series a query has.
+// query returns the number of series that an expression matches.
 func (p *prometheus) query(ctx context.Context, expr string) (int, error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, p.url+"/api/v1/query?query="+url.QueryEscape(expr), nil)
 	if err != nil {
@@ -230,23 +233,23 @@ func (p *prometheus) query(ctx context.Context, expr string) (int, error) {
 		return 0, err
 	}
 	defer response.Body.Close()
-	var said struct {
+	var body struct {
 		Error string
 		Data  struct{ Result []json.RawMessage }
 	}
-	if err := json.NewDecoder(response.Body).Decode(&said); err != nil {
+	if err := json.NewDecoder(response.Body).Decode(&body); err != nil {
 		return 0, err
 	}
-	if said.Error != "" {
-		return 0, fmt.Errorf("%s: %s", expr, said.Error)
+	if body.Error != "" {
+		return 0, fmt.Errorf("%s: %s", expr, body.Error)
 	}
-	return len(said.Data.Result), nil
+	return len(body.Data.Result), nil
 }
 
-// lasting are conditions that stay true: those of the whole scenario, and what looks at the last minutes.
+// lasting lists the alerts that keep matching: VipdCondition throughout the test, and the others for some minutes.
 var lasting = map[string]bool{"VipdCondition": true, "VipdFlapping": true, "VipdLeaseTight": true}
 
-// await waits until there is what some alerts look for; without alerts, until there is nothing that any looks for.
+// await waits until the expressions of the given alerts match. Without alerts, it waits until only lasting ones do.
 func (p *prometheus) await(when string, alerts ...string) {
 	p.Helper()
 	want := map[string]bool{}
@@ -261,9 +264,9 @@ func (p *prometheus) await(when string, alerts ...string) {
 			case err != nil:
 				return err
 			case n == 0 && want[name]:
-				return fmt.Errorf("%s finds nothing", name)
+				return fmt.Errorf("%s does not match", name)
 			case n > 0 && len(alerts) == 0 && !lasting[name]:
-				return fmt.Errorf("%s finds something", name)
+				return fmt.Errorf("%s matches unexpectedly", name)
 			}
 		}
 		return nil
@@ -273,8 +276,8 @@ func (p *prometheus) await(when string, alerts ...string) {
 	}
 }
 
-// dashboard asks what the dashboard's panels ask.
-func (p *prometheus) dashboard() {
+// checkDashboard runs the queries of the Grafana dashboard's panels.
+func (p *prometheus) checkDashboard() {
 	p.Helper()
 	data, err := os.ReadFile(packaged + "grafana-dashboard.json")
 	if err != nil {
@@ -290,13 +293,14 @@ func (p *prometheus) dashboard() {
 		if err != nil {
 			p.Error(err)
 		}
-		if n == 0 && !strings.Contains(expr, "bond") && !strings.Contains(expr, "check") && !strings.Contains(expr, "moves") && !strings.Contains(expr, "interruption") {
+		mayBeEmpty := regexp.MustCompile("bond|check|moves|interruption").MatchString(expr)
+		if n == 0 && !mayBeEmpty {
 			p.Errorf("the dashboard's query has no result: %s", expr)
 		}
 	}
 }
 
-// checkFormat has Prometheus's own tool read the metrics.
+// checkFormat validates a node's metrics with promtool.
 func checkFormat(t *testing.T, client *http.Client, target string) {
 	t.Helper()
 	response, err := client.Get("https://anyone:" + scrapePassword + "@" + target + "/metrics")

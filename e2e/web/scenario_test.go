@@ -141,7 +141,7 @@ func shoot(t *testing.T, ctx context.Context, name string, width int64, dark boo
 		return
 	}
 	var png []byte
-	if err := chromedp.Run(ctx, look(width, dark), chromedp.Sleep(200*time.Millisecond),
+	if err := chromedp.Run(ctx, viewport(width, dark), chromedp.Sleep(200*time.Millisecond),
 		chromedp.FullScreenshot(&png, 100)); err != nil {
 		t.Fatal(err)
 	}

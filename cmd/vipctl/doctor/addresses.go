@@ -73,10 +73,11 @@ func (h Host) checkSourceAddress(context.Context) (found []Finding) {
 		conn.Close()
 		for _, u := range h.virtualIPs() {
 			if u.prefix.Addr() == from {
-				found = append(found,
-					Finding{Warning, "address", fmt.Sprintf("outgoing connections use the virtual IP %s as their source: "+
-						"they break when group %s moves, and firewalls may not recognise the host", from, u.group),
-						fmt.Sprintf("add a permanent address to the interface that has %s, or set the route's source: ip route change ... src ADDRESS", from)})
+				text := fmt.Sprintf("outgoing connections use the virtual IP %s as their source: "+
+					"they break when group %s moves, and firewalls may not recognise the host", from, u.group)
+				remedy := fmt.Sprintf("add a permanent address to the interface that has %s, "+
+					"or set the route's source: ip route change ... src ADDRESS", from)
+				found = append(found, Finding{Warning, "address", text, remedy})
 			}
 		}
 	}

@@ -164,8 +164,8 @@ func TestAddressOutsideTheNetwork(t *testing.T) {
 		t.Errorf("an address of the interface's network: %+v", found)
 	}
 	h.Spec.Groups[0].Addresses[0].Prefix = netip.MustParsePrefix("192.168.1.100/24")
-	if found, want := texts(
-		h.checkSubnets(t.Context())), "192.168.1.100/24 of group web is outside the subnet of a0 (10.9.1.0/24)"; !strings.Contains(found, want) {
+	want := "192.168.1.100/24 of group web is outside the subnet of a0 (10.9.1.0/24)"
+	if found := texts(h.checkSubnets(t.Context())); !strings.Contains(found, want) {
 		t.Errorf("findings = %q, want %q", found, want)
 	}
 	h.Spec.Groups[0].Addresses[0].Interface = "b0"

@@ -24,9 +24,10 @@ func (h Host) bonds(context.Context) []Finding {
 					dropin(state, "[Link]", "Unmanaged=yes") + " && vipctl bond apply"})
 			}
 			if h.networkManager(ifi.Index) {
-				found = append(found, Finding{Problem, "NetworkManager", "NetworkManager" + text,
-					fmt.Sprintf("printf '[keyfile]\\nunmanaged-devices+=interface-name:%s\\n' >/etc/NetworkManager/conf.d/vipd-%s.conf && "+
-						"nmcli general reload && ip link set %s up && vipctl bond apply", m.Name, m.Name, m.Name)})
+				remedy := fmt.Sprintf("printf '[keyfile]\\nunmanaged-devices+=interface-name:%[1]s\\n' "+
+					">/etc/NetworkManager/conf.d/vipd-%[1]s.conf && "+
+					"nmcli general reload && ip link set %[1]s up && vipctl bond apply", m.Name)
+				found = append(found, Finding{Problem, "NetworkManager", "NetworkManager" + text, remedy})
 			}
 		}
 	}

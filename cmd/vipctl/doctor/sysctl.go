@@ -101,11 +101,11 @@ func checkSharedSubnet(link string, own map[string][]netip.Prefix) []Finding {
 		for _, p := range prefixes {
 			for _, mine := range own[link] {
 				if other != link && p.Overlaps(mine) {
-					return []Finding{{Warning, "sysctl",
-						fmt.Sprintf("%s and %s are in the same network, %s, and arp_ignore and arp_announce have their defaults: "+
-							"ARP replies may come from the wrong interface", min(link, other), max(link, other),
-							mine.Masked()),
-						sysctl("net.ipv4.conf.all.arp_ignore=1", "net.ipv4.conf.all.arp_announce=2")}}
+					text := fmt.Sprintf("%s and %s are in the same network, %s, and arp_ignore and arp_announce "+
+						"have their defaults: ARP replies may come from the wrong interface",
+						min(link, other), max(link, other), mine.Masked())
+					remedy := sysctl("net.ipv4.conf.all.arp_ignore=1", "net.ipv4.conf.all.arp_announce=2")
+					return []Finding{{Warning, "sysctl", text, remedy}}
 				}
 			}
 		}

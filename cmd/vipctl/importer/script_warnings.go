@@ -81,7 +81,8 @@ func (m *merger) warnIfStopsKeepalived(p program) {
 			if command, _, _ := strings.Cut(s, "#"); stopping.MatchString(command) {
 				m.warnings = append(m.warnings,
 					spec.Problem{File: path, Line: i + 1,
-						Text: "this stops keepalived, which has no effect on vipd: write `exit 1` instead, so that the check fails"})
+						Text: "this stops keepalived, which has no effect on vipd: " +
+							"write `exit 1` instead, so that the check fails"})
 			}
 		}
 	}

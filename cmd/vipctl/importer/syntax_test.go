@@ -104,7 +104,8 @@ func TestRejectedFiles(t *testing.T) {
 		{withInstance("authentication {\nauth_pass \"s3cret\n}"), "auth_pass needs a value, or its quote is not closed"},
 		{withInstance("advert_int"), "advert_int needs a value"},
 		{strings.Replace(withInstance(""), "192.0.2.10/24", "VIP", 1),
-			`:5: VIP: not an IP address, so keepalived ignores it: write an address such as 192.168.1.100; if this is a template, render it first`},
+			`:5: VIP: not an IP address, so keepalived ignores it: write an address such as 192.168.1.100; ` +
+				`if this is a template, render it first`},
 		{withInstance("foo {\n}\nvirtual_ipaddress {\n192.0.2.11\n}"),
 			":9: virtual_ipaddress is outside all blocks, where keepalived ignores it: check for a " +
 				"missing or extra brace above"},

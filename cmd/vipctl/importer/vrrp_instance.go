@@ -148,7 +148,8 @@ func (r *reader) duplicate(d, first *directive) {
 		e.setVerdict(NotNeeded, "already defined at %s:%d; keepalived uses the first definition", first.File, first.Line)
 	}
 	if d.File != first.File || d.Line != first.Line { // Otherwise the same file was included twice.
-		r.warn(d.line, "%s is already defined at %s:%d, so keepalived ignores this definition; rename it if you need both", redact(d.line.text), first.File, first.Line)
+		r.warn(d.line, "%s is already defined at %s:%d, so keepalived ignores this definition; "+
+			"rename it if you need both", redact(d.line.text), first.File, first.Line)
 	}
 }
 
@@ -242,7 +243,8 @@ func (r *reader) finishInstance(in *instance) {
 			"move this address to virtual_ipaddress on all keepalived peers: their adverts list no address, and "+
 				"vipd's list at least one")
 	}
-	if peers := in.byKeyword["unicast_peer"]; len(in.unicast) == 0 && peers != nil { // keepalived silently falls back to multicast.
+	// Without a usable peer, keepalived silently falls back to multicast.
+	if peers := in.byKeyword["unicast_peer"]; len(in.unicast) == 0 && peers != nil {
 		in.prerequisites = append(in.prerequisites, in.ignored...)
 		if slices.ContainsFunc(peers.parts, func(e *Entry) bool { return strings.HasPrefix(e.Text, onlyOnPrefix) }) {
 			in.requires(peers, "all peers are restricted to other hosts; pass this host's name with --config-id")
