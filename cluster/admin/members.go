@@ -63,14 +63,19 @@ func (s *Server) CheckLeave(m *member.Member) error {
 
 // refuseOutage returns an error if a group that has a holder now would not be served after the loss of a node.
 func (m handler) refuseOutage(node string, loss snapshot.Loss) error {
+	if outages := describeOutages(snapshot.OutagesWithout(m.rankedInput(), node, loss)); outages != "" {
+		return fmt.Errorf("without %s, %s; use --force to proceed anyway", node, outages)
+	}
+	return nil
+}
+
+// describeOutages returns "" if there are no outages.
+func describeOutages(outages []api.Outage) string {
 	var reasons []string
-	for _, outage := range snapshot.OutagesWithout(m.rankedInput(), node, loss) {
+	for _, outage := range outages {
 		reasons = append(reasons, condition.Enumerate(outage.Groups)+" would be down, because "+outage.Reason)
 	}
-	if len(reasons) == 0 {
-		return nil
-	}
-	return fmt.Errorf("without %s, %s; use --force to proceed anyway", node, strings.Join(reasons, "; "))
+	return strings.Join(reasons, "; ")
 }
 
 // SetRole sets the role of a member. It returns when the voters have changed accordingly.

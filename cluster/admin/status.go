@@ -150,6 +150,9 @@ func (m handler) peers(view *state.State) map[string]snapshot.Peer {
 
 // noQuorumReason says why this node has no lease, as far as it can tell.
 func (m handler) noQuorumReason(view *state.State) string {
+	if m.Drills.Suppressing() {
+		return "it has stopped renewing its lease for a drill"
+	}
 	if has, err := m.Options.Network.HasAddress(m.Options.Listen); err == nil && !has {
 		return fmt.Sprintf("the host does not have its cluster address, %s", m.Options.Listen)
 	}

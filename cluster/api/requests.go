@@ -35,6 +35,8 @@ func (BackupRequest) verb() verb[spec.Backup]            { return "backup" }
 func (RestoreRequest) verb() verb[RestoreResult]         { return "restore" }
 func (MoveRequest) verb() verb[GroupStatus]              { return "move" }
 func (DrainRequest) verb() verb[None]                    { return "drain" }
+func (DrillPlanRequest) verb() verb[DrillPlan]           { return "drill-plan" }
+func (DrillRequest) verb() verb[DrillResult]             { return "drill" }
 func (PauseRequest) verb() verb[PauseResult]             { return "pause" }
 func (RestartHoldRequest) verb() verb[RestartHoldResult] { return "restart-hold" }
 func (ReloadRequest) verb() verb[Reloaded]               { return "reload" }

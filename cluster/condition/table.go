@@ -39,6 +39,7 @@ const (
 	NodeDrained      Code = "node_drained"
 	NodeUnfit        Code = "node_unfit"
 	RestartHold      Code = "restart_hold"
+	Drill            Code = "drill"
 	NodeRestarting   Code = "node_restarting"
 	SecretOutdated   Code = "secret_outdated"
 	UpgradePending   Code = "upgrade_pending"
@@ -279,6 +280,11 @@ var table = []Definition{
 		Code: RestartHold, Severity: Warning,
 		Message: "{node} has a restart-hold, which delays failover if it crashes",
 		Remedy:  "Restart vipd on {node}, or wait until the hold expires.",
+	},
+	{
+		Code: Drill, Severity: Info,
+		Message: "A drill is rehearsing the failure of {node}",
+		Remedy:  "The drill ends by itself. `vipctl events` shows who started it.",
 	},
 	{
 		Code: NodeRestarting, Severity: Warning,

@@ -22,6 +22,7 @@ import (
 	"vipd/cluster/machine"
 	"vipd/cluster/promise"
 	"vipd/cluster/state"
+	hostclock "vipd/vip/clock"
 )
 
 // The history must not keep Raft busy, least of all during a failover.
@@ -177,7 +178,12 @@ func (r *Recorder) downtime(
 		why = state.Reason{Cause: state.QuorumLost}
 	}
 
-	switch {
+	a := view.Assignments[t.Group]
+	afterDrill := a != nil && a.Generation == t.Generation && a.Reason.Cause == state.ByDrill
+	switch served := hostclock.TimeoutWithin(view.Profile.Lease) - view.Profile.Margin; {
+	case afterDrill && !lostQuorum && t.Gap > served:
+		// Gap counts from the last renewal, but the drilled node kept serving until its fence closed.
+		return t.Gap - served, why
 	case len(observed) > 0:
 		// Observers see a holder only once per renewal. If that is all they disagree by, the handover itself is exact.
 		shortest := slices.Min(observed)

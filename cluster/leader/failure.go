@@ -25,6 +25,9 @@ func failedProcesses(
 		node := view.Nodes[name]
 		process := state.Process{Node: name, Incarnation: node.Incarnation}
 		timeout := max(view.Profile.Lease, node.ExtendedLease) + view.Profile.Margin
+		if node.InDrill() {
+			timeout += node.Drill.Duration
+		}
 		if !node.Live() || process == self || sinceLastRenewal(name) < timeout {
 			continue
 		}
@@ -34,8 +37,8 @@ func failedProcesses(
 				votes++
 			}
 		}
-		// The other voters do not report a node that is leaving or may be restarting, so the leader decides alone.
-		unreported := node.Leaving || node.ExtendedLease != 0
+		// The other voters do not report a node that is leaving, restarting or in a drill, so the leader decides alone.
+		unreported := node.Leaving || node.ExtendedLease != 0 || node.InDrill()
 		if unreported || votes > len(view.Voters.Names)/2 {
 			failed = append(failed, process)
 		}

@@ -32,7 +32,7 @@ func NewCounters() *Counters {
 		registry: registry,
 		moves: with.NewCounterVec(prometheus.CounterOpts{
 			Name: "vipd_group_moves_total",
-			Help: "Changes of a group's holder, as seen by this node. The cause is failure, check, preempt, command or stop.",
+			Help: "Changes of a group's holder, by cause: failure, check, preempt, command, drill or stop.",
 		}, []string{"group", "cause"}),
 		downtime: with.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    "vipd_group_interruption_seconds",
@@ -98,6 +98,8 @@ func cause(e *state.Event) string {
 	switch {
 	case e.Why.Cause.IsNodeFailure():
 		return "failure"
+	case e.Why.Cause == state.ByDrill:
+		return "drill"
 	case e.Why.Cause == state.NodeStopped:
 		return "stop"
 	case e.Why.Cause == state.ByOperator, e.Why.Cause == state.NodeDrained, e.Why.Cause == state.NodeLeaving:

@@ -27,6 +27,7 @@ func (m *Member) openRouters() {
 		Gate:         m.Fence,
 		Lease:        m.Lease,
 		LeaseChanged: m.Lease.Changes(),
+		Suppressed:   m.Drills.Suppressing,
 	})
 	m.Routers = router.NewManager(router.Options{
 		Node:          m.Self.Node,
@@ -59,7 +60,7 @@ func (m *Member) openHolder() {
 		Fallback:         m.Fallback,
 		Routers:          m.Routers,
 		Announcer:        m.announcer,
-		Scripts:          hook.Handover{Node: m.Self.Node, Log: m.Log, Scripts: m.Options.Programs},
+		Scripts:          hook.Handover{Node: m.Self.Node, Log: m.Log, Scripts: m.scripts},
 		LinkHealth:       links.Health,
 		ResetConnections: kernel.ResetConnections,
 		RecordTakeovers:  m.Recorder.RecordTakeovers,
@@ -99,7 +100,7 @@ func (m *Member) openHooks() {
 		Log:           m.Log,
 		Replica:       m.Raft,
 		Holder:        m.addresses,
-		Scripts:       m.Options.Programs,
+		Scripts:       m.scripts,
 		Registry:      m.metrics,
 		HasLease:      m.Lease.HasLease,
 		Fitness:       m.Reports.OwnHealth,
@@ -111,7 +112,7 @@ func (m *Member) openHooks() {
 		Log:           m.Log,
 		Replica:       m.Raft,
 		Holder:        m.addresses,
-		Scripts:       m.Options.Programs,
+		Scripts:       m.scripts,
 		Resumed:       m.host.Adopted != nil,
 		StatusChanged: &m.Reports.Outdated,
 	})

@@ -12,6 +12,7 @@ import (
 	"vipd/cluster/check"
 	"vipd/cluster/condition"
 	"vipd/cluster/consensus"
+	"vipd/cluster/drill"
 	"vipd/cluster/health"
 	"vipd/cluster/history"
 	"vipd/cluster/hold"
@@ -65,6 +66,8 @@ type Member struct {
 	Reporter     *health.Reporter
 	Recorder     *history.Recorder
 	outages      *history.Observer
+	Drills       *drill.Runner
+	scripts      *drill.ScriptLog
 	Monitor      *check.Monitor
 	Routers      *router.Manager
 	Notify       *hook.Notifier
@@ -174,7 +177,7 @@ func (m *Member) components() []func(context.Context) error {
 		m.Lease.Run, m.addresses.Run, m.routes.Run, m.attacher.Run, m.routed.Run,
 		m.Routers.Run, m.Fallback.Run, m.announcer.Run,
 		// Health and history.
-		m.syncer.Run, m.Reporter.Run, m.Recorder.Run, m.Monitor.Run,
+		m.syncer.Run, m.Reporter.Run, m.Recorder.Run, m.Drills.Run, m.Monitor.Run,
 		// The leader's duties.
 		m.leadership.Run, m.Rotator.Run,
 		// Probes.

@@ -162,6 +162,7 @@ func (m *Member) serveCalls(ctx context.Context) error {
 	handle("log-state", trust.HostsOnly(m.isMember, trust.HandleCall(logState)))
 	handle("propose", trust.MembersOnly(m.isMember, trust.HandleCall(m.Proposer.Receive)))
 	handle("preflight", trust.HostsOnly(m.isMember, trust.HandleCall(m.Preflight)))
+	handle("drill-hooks", trust.HostsOnly(m.isMember, trust.HandleCall(m.drillHooks)))
 	handle("rotate", trust.HostsOnly(m.isMember, trust.HandleCall(m.Rotator.Begin)))
 	handle("abort-rotation", trust.HostsOnly(m.isMember, trust.HandleCall(m.Rotator.Abort)))
 	handle("secret", trust.HostsOnly(m.isMember, trust.HandleCall(m.Rotator.Receive)))

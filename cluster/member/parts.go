@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"vipd/cluster/check"
+	"vipd/cluster/drill"
 	"vipd/cluster/health"
 	"vipd/cluster/history"
 	"vipd/cluster/leader"
@@ -61,13 +62,23 @@ func (m *Member) openParts() error {
 		Observer: m.outages,
 	})
 
+	// Drills, which sit between the lease and the network, and between the hooks and their scripts.
+	m.scripts = drill.NewScriptLog(m.Self.Node, programs, m.Raft.View)
+	m.Drills = drill.NewRunner(drill.Options{
+		Self:     m.Self,
+		Log:      m.Log,
+		Replica:  m.Raft,
+		Proposer: m.Proposer,
+		Peers:    m.Peers,
+	})
+
 	// The lease, which decides what this host may serve.
 	m.Lease = lease.NewManager(lease.Options{
 		Self:          m.Self,
 		Clock:         m.Clock,
 		Log:           m.Log,
 		Replica:       m.Raft,
-		Peers:         m.Peers,
+		Peers:         m.Drills,
 		Gate:          m.Fence,
 		Disk:          m.Stores.Voter,
 		RuntimeStore:  m.Options.RuntimeStore,

@@ -29,6 +29,8 @@ func EventText(e *state.Event) string {
 		}
 	case state.EventResumed:
 		text = "automatic moves are enabled again"
+	case state.EventDrill:
+		text = fmt.Sprintf("%s stops renewing its lease for %v", e.Node, e.Duration)
 	case state.EventRestartHold:
 		text = fmt.Sprintf("%s, for %v", e.Node, e.Duration)
 	}

@@ -63,6 +63,10 @@ func evaluate(n *state.Node, h NodeHealth, g *state.Group) Candidate {
 		c.Damped = fmt.Sprintf("it lost %s twice within a minute, and is not preferred until it has been stable for %s",
 			g.Name, state.BriefDuration(DampingTime(g)))
 	}
+	if n.InDrill() {
+		c.OnlyFlapping = false
+		c.Damped = "a drill is rehearsing its failure"
+	}
 	if h.Incarnation != n.Incarnation {
 		c.Why = "it has not reported its health yet"
 		return c

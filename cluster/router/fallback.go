@@ -41,6 +41,9 @@ type FallbackOptions struct {
 	Lease   Lease
 	// LeaseChanged is notified when the node gains or loses its lease.
 	LeaseChanged *loop.Topic
+	// Suppressed reports whether the fallback must not start, because the node gives up its lease on purpose. It may
+	// be nil.
+	Suppressed func() bool
 }
 
 // Fallback lets a node without a quorum hold the groups with `on_quorum_loss: vrrp`. README.md describes when it
@@ -82,6 +85,9 @@ func (f *Fallback) Step() time.Duration {
 	view := f.opts.Replica.View()
 	report, _ := f.opts.Reports.Of(f.opts.Self.Node)
 	eligible := eligibleGroups(view, f.opts.Self.EntryIn(view), report)
+	if f.opts.Suppressed != nil && f.opts.Suppressed() {
+		eligible = nil
+	}
 	now := f.opts.Clock.Now()
 	in := fallbackInput{
 		lease:      view.Profile.Lease,

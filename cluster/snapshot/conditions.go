@@ -71,6 +71,7 @@ func affectsAllGroups(code condition.Code) bool {
 	return slices.Contains([]condition.Code{
 		condition.NoQuorum, condition.VRRPFallback, condition.CatchingUp, condition.NodeRemoved,
 		condition.DuplicateNode, condition.Paused, condition.NodeRestarting, condition.SinglePointOfFailure,
+		condition.Drill,
 	}, code)
 }
 
@@ -145,6 +146,9 @@ func (c *cluster) nodeConditions(name string) (list []condition.Condition) {
 	if node.Drained {
 		add(condition.NodeDrained, "")
 	}
+	if node.InDrill() {
+		add(condition.Drill, "")
+	}
 	if node.ExtendedLease != 0 && c.nodes[name] != api.Restarting {
 		add(condition.RestartHold, fmt.Sprintf("for up to %v", node.ExtendedLease))
 	}
@@ -173,7 +177,7 @@ func (c *cluster) linkConditions(name string) (list []condition.Condition) {
 		if peer == name || !c.isRunning(peer) {
 			continue
 		}
-		if !c.receives(name, peer) {
+		if !c.receives(name, peer) && !c.State.Nodes[peer].InDrill() {
 			noUDP = append(noUDP, peer)
 		}
 		if slices.Contains(report.TCPUnreachable, peer) {

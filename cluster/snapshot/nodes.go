@@ -22,6 +22,8 @@ func (c *cluster) liveness(name string) api.NodeState {
 		return api.NoLease
 	case node.Live() && node.ExtendedLease != 0 && !heard:
 		return api.Restarting
+	case node.InDrill() && !heard && c.Peers[name].ReportIsCurrent:
+		return api.NoLease
 	case c.report(name).Stopping && (!heard || !node.Live()):
 		return api.Stopped
 	case heard && node.Live() && c.reachesQuorum(name) && !c.report(name).NoLease:

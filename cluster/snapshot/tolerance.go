@@ -16,6 +16,8 @@ type Loss int
 const (
 	// Crash means that the node stops without warning. It still counts as a voter.
 	Crash Loss = iota
+	// Drill is like Crash, but the services on the node keep running, so no other node takes over their roles.
+	Drill
 	// Drain means that the node hands over its groups and keeps voting.
 	Drain
 	// Removal means that the node hands over its groups and is no longer a voter.
@@ -135,10 +137,11 @@ func (s scenario) outageReason(g *group) string {
 	if !slices.ContainsFunc(s.nodeNames, func(node string) bool { return node != s.lost && s.hasLease(node) }) {
 		return "the remaining nodes would have no quorum"
 	}
+	unplanned := s.loss == Crash || s.loss == Drill
 	switch {
-	case s.loss == Crash && s.State.Paused != nil:
+	case unplanned && s.State.Paused != nil:
 		return "automatic failover is paused"
-	case s.loss == Crash && s.State.Nodes[g.holder].ExtendedLease != 0:
+	case unplanned && s.State.Nodes[g.holder].ExtendedLease != 0:
 		return "failover would wait for the end of the restart-hold"
 	}
 	// The best ranked node that has a lease takes over, whether or not it can serve clients.
@@ -175,6 +178,9 @@ func (c *cluster) obstacle(g *group, candidate placement.Candidate) string {
 	}
 	if _, blackholed := report.Blackholed[g.spec.Name]; blackholed {
 		return "the group was unreachable when " + node + " last held it"
+	}
+	if reason := report.Avoided[g.spec.Name]; reason != "" {
+		return node + " could not take it over last time (" + reason + ")"
 	}
 	verdict := c.Probes[g.spec.Name]
 	if verdict != nil && slices.Contains(verdict.FailedProbers, node) {

@@ -96,7 +96,8 @@ func (m Move) applyTo(c *change, a *Assignment) {
 	if a.Holder == m.To {
 		return
 	}
-	if m.Fault {
+	reason := c.attributeToDrill(m.To, m.Reason)
+	if m.Fault && reason.Cause != ByDrill {
 		c.faults[a.Group] = true
 		if a.Holder != "" && m.Reason.Cause != QuorumLost {
 			a.addLoss(c.at)
@@ -116,7 +117,7 @@ func (m Move) applyTo(c *change, a *Assignment) {
 	a.Holder = m.To
 	a.Generation = c.nextGeneration()
 	a.Since = c.at
-	a.Reason = m.Reason
+	a.Reason = reason
 	c.result.Moved++
 }
 

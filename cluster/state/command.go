@@ -33,6 +33,8 @@ type Command struct {
 	Drain          *Drain          `json:"drain,omitempty"`
 	ExtendLease    *ExtendLease    `json:"extend_lease,omitempty"`
 	ConfirmProfile *ConfirmProfile `json:"confirm_profile,omitempty"`
+	StartDrill     *StartDrill     `json:"start_drill,omitempty"`
+	EndDrill       *EndDrill       `json:"end_drill,omitempty"`
 	Restore        *Restore        `json:"restore,omitempty"`
 	SetRole        *SetRole        `json:"set_role,omitempty"`
 	SetVoting      *Voting         `json:"set_voting,omitempty"`

@@ -38,6 +38,7 @@ const (
 	EventApplied     Kind = "applied"   // the specification was replaced
 	EventProfile     Kind = "profile"   // the profile was changed
 	EventRestartHold Kind = "hold"      // Node got a restart-hold of Duration
+	EventDrill       Kind = "drill"     // a drill suspends the lease renewals of Node for Duration
 	EventRescued     Kind = "rescued"   // the cluster was recovered from Node alone
 	EventVersion     Kind = "version"   // all members support a newer command version
 	EventToken       Kind = "token"     // a token was made, used or revoked

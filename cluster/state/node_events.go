@@ -98,6 +98,7 @@ func (c *change) recordVoters() {
 // recordActive completes the event that gave the group to node, so that one failover is one event. If that event is
 // complete already, the group was down without moving, which is an event of its own.
 func (c *change) recordActive(node string, active GroupActive) {
+	active.Why = c.attributeToDrill(node, active.Why)
 	i := lastIndex(c.History, func(e *Event) bool { return e.Group == active.Group && e.Generation == active.Generation })
 	if i >= 0 && c.History[i].Node != node {
 		return

@@ -44,6 +44,7 @@ func (s Started) apply(c *change) error {
 		return fmt.Errorf("start %s: %w", s.Node, ErrRunning)
 	}
 	n.Incarnation = s.Incarnation
+	n.Drill = nil
 	c.explain(s.Why)
 
 	sameProcess := slices.Contains([]Cause{DaemonStalled, HostSuspended, VMPaused, NodePartitioned}, s.Why.Cause)
@@ -103,6 +104,7 @@ func (e Ended) unregister(c *change, node string) error {
 	}
 	n.Incarnation = ""
 	n.ExtendedLease = 0
+	n.Drill = nil
 
 	why := Reason{Cause: NodeStopped, Node: node}
 	if e.Failed {

@@ -35,6 +35,7 @@ const (
 // Causes for a move away from a holder that could have kept the group.
 const (
 	ByOperator   Cause = "operator" // `vipctl move`
+	ByDrill      Cause = "drill"    // `vipctl drill`
 	ForPriority  Cause = "priority" // another node has a higher priority
 	ForBalance   Cause = "balance"  // another node holds fewer groups
 	ForApart     Cause = "apart"    // another node holds fewer groups of the same `apart` set
@@ -46,6 +47,17 @@ const (
 func (c Cause) IsNodeFailure() bool {
 	switch c {
 	case NodeFailed, HostRebooted, DaemonKilled, DaemonStalled, HostSuspended, VMPaused, NodePartitioned, QuorumLost:
+		return true
+	default:
+		return false
+	}
+}
+
+// IsPlanned reports whether c moves a group from a healthy holder, which hands it over.
+func (c Cause) IsPlanned() bool {
+	switch c {
+	case NodeStopped, NodeExcluded, NodeDrained, NodeLeaving, SetSplit, ByOperator, ForPriority, ForBalance, ForApart,
+		ForTogether:
 		return true
 	default:
 		return false
@@ -137,6 +149,8 @@ func (r Reason) describeCause() string {
 		return "set " + r.Detail + " was split across several nodes"
 	case ByOperator:
 		return "moved by an operator"
+	case ByDrill:
+		return "drill: " + r.Node + " stopped renewing its lease"
 	case ForPriority:
 		return fmt.Sprintf("preempt: priority %d is higher than %d on %s%s", r.Priority, r.OldPriority, r.Node, detail)
 	case ForBalance:

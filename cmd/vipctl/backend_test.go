@@ -23,6 +23,7 @@ type daemon struct {
 	moved     api.GroupStatus
 	profile   state.Profile
 	hold      api.RestartHoldResult
+	drill     api.DrillResult
 	bonds     api.Bonds
 	simulated api.SimulateResult
 	reloaded  api.Reloaded
@@ -129,6 +130,8 @@ func (d *daemon) handlers() api.Handlers {
 	on(h, d, "secret-rotate", func(in api.SecretRotateRequest) api.SecretResult {
 		return api.SecretResult{Fingerprint: d.secret.Fingerprint, Without: in.Without}
 	})
+	on(h, d, "drill-plan", func(api.DrillPlanRequest) api.DrillPlan { return d.drill.Plan })
+	on(h, d, "drill", func(api.DrillRequest) api.DrillResult { return d.drill })
 	on(h, d, "restart-hold", func(api.RestartHoldRequest) api.RestartHoldResult { return d.hold })
 	on(h, d, "bonds", func(api.BondsRequest) api.Bonds { return d.bonds })
 	on(h, d, "bond-plan", func(api.BondPlanRequest) api.BondPlan { return d.plan })

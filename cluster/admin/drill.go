@@ -1,0 +1,267 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"vipd/cluster/api"
+	"vipd/cluster/condition"
+	"vipd/cluster/drill"
+	"vipd/cluster/loop"
+	"vipd/cluster/snapshot"
+	"vipd/cluster/state"
+	hostclock "vipd/vip/clock"
+)
+
+const (
+	// hookTimeout is how long the result of a drill waits for hooks that are still running at its end.
+	hookTimeout      = time.Minute
+	hookPollInterval = 200 * time.Millisecond
+	// hookQueryTimeout is how long a node may take to list its hooks.
+	hookQueryTimeout = 3 * time.Second
+)
+
+// DrillPlan returns what a drill would do, or the reason to refuse it.
+func (m handler) DrillPlan(ctx context.Context, r api.DrillPlanRequest, _ api.Progress) (api.DrillPlan, error) {
+	if m.HasLease() { // Without a lease, planDrill refuses at once instead of waiting for a leader.
+		if err := m.Proposer.CatchUp(ctx); err != nil {
+			return api.DrillPlan{}, err
+		}
+	}
+	return planDrill(m.rankedInput(), r.Group)
+}
+
+// planDrill returns the plan for a drill of the node that holds a group.
+func planDrill(in snapshot.Input, group string) (api.DrillPlan, error) {
+	view := in.State
+	if view.Groups[group] == nil {
+		return api.DrillPlan{}, unknownGroup(group)
+	}
+	status := snapshot.Take(in)
+	i := slices.IndexFunc(status.Groups, func(g api.GroupStatus) bool { return g.Name == group })
+	if err := checkDrill(in, status, status.Groups[i]); err != nil {
+		return api.DrillPlan{}, fmt.Errorf("drill refused: %w", err)
+	}
+
+	lease := view.Profile.Lease
+	plan := api.DrillPlan{
+		Node:          status.Groups[i].Holder,
+		Duration:      drill.Duration(view.Profile),
+		CrashDowntime: lease + lease/100 + view.Profile.Margin,
+	}
+	plan.Downtime = plan.CrashDowntime - hostclock.TimeoutWithin(lease)
+	for _, g := range status.Groups {
+		if g.Holder != plan.Node || g.State == api.GroupBackup {
+			continue
+		}
+		if !g.Settled() || len(g.Next) == 0 {
+			return api.DrillPlan{}, fmt.Errorf("drill refused: no node is next in line for %s yet; "+
+				"`vipctl why %[1]s` shows the reason", g.Name)
+		}
+		plan.Groups = append(plan.Groups, planFailover(view.Groups[g.Name], g))
+	}
+	plan.Timeout = drill.Timeout(view, groupNames(plan)) + hookTimeout
+	return plan, nil
+}
+
+// checkDrill returns an error unless a group is served and the cluster would survive the loss of its holder.
+func checkDrill(in snapshot.Input, status api.Status, g api.GroupStatus) error {
+	if running, node := in.State.RunningDrill(); running != nil {
+		return fmt.Errorf("%w on %s; it ends by itself", state.ErrDrillRunning, node)
+	}
+	switch {
+	case status.FaultTolerance == nil:
+		return errors.New(status.Summary)
+	case g.State == api.GroupBackup:
+		return fmt.Errorf("a VRRP router outside the cluster is master of %s", g.Name)
+	case !g.State.Up():
+		return fmt.Errorf("%s is %s; `vipctl why %[1]s` shows the reason", g.Name, g.State)
+	case status.Conditions.Has(condition.DiskHung, g.Holder), status.Conditions.Has(condition.DiskFailed, g.Holder):
+		return fmt.Errorf("the disk of %s does not work, so that node would not learn of the drill in time", g.Holder)
+	}
+	if outages := describeOutages(snapshot.OutagesWithout(in, g.Holder, snapshot.Drill)); outages != "" {
+		return fmt.Errorf("without %s, %s; `vipctl status` shows what to repair", g.Holder, outages)
+	}
+	return nil
+}
+
+func planFailover(spec *state.Group, g api.GroupStatus) api.PlannedFailover {
+	failover := api.PlannedFailover{Name: g.Name, Successor: g.Next[0], Hooks: []string{}, Pinned: g.Pinned}
+	if spec.Prepare != nil {
+		failover.Hooks = append(failover.Hooks, "prepare")
+	}
+	if spec.Attach != nil {
+		failover.Hooks = append(failover.Hooks, "attach")
+	}
+	if spec.Notify != nil {
+		failover.Hooks = append(failover.Hooks, "notify")
+	}
+	candidates := map[string]api.Candidate{}
+	for _, candidate := range g.Nodes {
+		candidates[candidate.Node] = candidate
+	}
+	holder := candidates[g.Holder]
+	isPreferred := holder.Damped == "" && holder.Priority > candidates[failover.Successor].HoldingPriority
+	failover.Returns = spec.Preempt && isPreferred
+	return failover
+}
+
+func groupNames(plan api.DrillPlan) []string {
+	var names []string
+	for _, g := range plan.Groups {
+		names = append(names, g.Name)
+	}
+	return names
+}
+
+// Drill starts a drill and returns its outcome. It only observes: the holder carries the drill out and ends it.
+func (m handler) Drill(ctx context.Context, r api.DrillRequest, progress api.Progress) (api.DrillResult, error) {
+	plan, err := m.DrillPlan(ctx, api.DrillPlanRequest{Group: r.Group}, progress)
+	if err != nil {
+		return api.DrillResult{}, err
+	}
+	if r.Node != "" && r.Node != plan.Node {
+		return api.DrillResult{}, fmt.Errorf("drill refused: %s has moved from %s to %s in the meantime",
+			r.Group, r.Node, plan.Node)
+	}
+	before := snapshot.Conditions(m.input())
+	start := &state.StartDrill{Node: plan.Node, Duration: plan.Duration, Groups: groupNames(plan)}
+	if err := m.Proposer.Commit(ctx, state.Command{StartDrill: start}); err != nil {
+		return api.DrillResult{}, err
+	}
+	started, _ := m.View().RunningDrill()
+	if started == nil {
+		return api.DrillResult{}, fmt.Errorf("the drill ended at once, because vipd on %s has stopped", plan.Node)
+	}
+
+	progress("waiting for the failover, and then for the probes of the new holder")
+	// Preemption may move the groups back as soon as the drill is over, so the last snapshot before that counts.
+	last := m.input()
+	err = m.WaitFor(ctx, func(*state.State) bool {
+		in := m.input()
+		running, _ := in.State.RunningDrill()
+		if running == nil || running.Index != started.Index {
+			return true
+		}
+		last = in
+		return false
+	})
+	if err != nil {
+		return api.DrillResult{}, fmt.Errorf("the drill ends by itself, and `vipctl events` shows its outcome: %w", err)
+	}
+
+	result := api.DrillResult{Plan: plan, Conditions: newProblems(before, snapshot.Conditions(last), started.Groups)}
+	events := eventsOfDrill(m.View(), started)
+	for _, name := range started.Groups {
+		result.Groups = append(result.Groups, drillFailover(events, name))
+	}
+	result.Hooks, result.Unreported = m.awaitHooks(ctx, started, plan, progress)
+	result.Passed = hasPassed(result)
+	return result, nil
+}
+
+// eventsOfDrill returns the events between the start and the end of a drill.
+func eventsOfDrill(view *state.State, d *state.Drill) []*state.Event {
+	events := d.Events(view)
+	// A move back by preemption has no fault as its cause, and comes after the drill.
+	return slices.DeleteFunc(slices.Clone(events), func(e *state.Event) bool {
+		return e.Kind == state.EventHolder && e.Why.Cause.IsPlanned()
+	})
+}
+
+// drillFailover sums up the events of one group.
+func drillFailover(events []*state.Event, group string) api.DrillFailover {
+	failover := api.DrillFailover{Name: group}
+	known := true
+	for _, e := range events {
+		if e.Group != group {
+			continue
+		}
+		failover.Holder = ""
+		if !e.ServedSince().IsZero() {
+			failover.Holder = e.Node
+			failover.Downtime += e.Duration
+			known = known && e.Duration > 0
+		}
+	}
+	if !known || failover.Holder == "" {
+		failover.Downtime = 0
+	}
+	return failover
+}
+
+// newProblems returns the conditions of some groups that need attention and did not exist before.
+func newProblems(before, after condition.List, groups []string) condition.List {
+	problems := condition.List{}
+	for _, c := range after.AtLeast(condition.Warning) {
+		isOfGroup := c.Subject != c.Node && slices.Contains(groups, c.Subject)
+		if isOfGroup && !before.Has(c.Code, c.Subject) {
+			problems = append(problems, c)
+		}
+	}
+	return problems
+}
+
+func hasPassed(r api.DrillResult) bool {
+	notTakenOver := func(g api.DrillFailover) bool { return g.Holder == "" || g.Holder == r.Plan.Node }
+	notSucceeded := func(run api.HookRun) bool { return run.Result != api.HookSucceeded }
+	return !slices.ContainsFunc(r.Groups, notTakenOver) && !slices.ContainsFunc(r.Hooks, notSucceeded) &&
+		len(r.Conditions) == 0 && len(r.Unreported) == 0
+}
+
+// awaitHooks returns the hooks that ran during a drill, after waiting for those that are still running. unreported
+// lists the nodes that did not respond.
+func (m handler) awaitHooks(
+	ctx context.Context, d *state.Drill, plan api.DrillPlan, progress api.Progress,
+) (runs []api.HookRun, unreported []string) {
+	if !slices.ContainsFunc(plan.Groups, func(g api.PlannedFailover) bool { return len(g.Hooks) > 0 }) {
+		return []api.HookRun{}, nil
+	}
+	deadline := time.Now().Add(hookTimeout)
+	for {
+		runs, unreported = m.queryHooks(ctx, d)
+		i := slices.IndexFunc(runs, func(run api.HookRun) bool { return run.Result == api.HookRunning })
+		if i < 0 || time.Now().After(deadline) {
+			return runs, unreported
+		}
+		progress(fmt.Sprintf("waiting for %s on %s", runs[i].Script, runs[i].Node))
+		if !loop.Sleep(ctx, hookPollInterval) {
+			return runs, unreported
+		}
+	}
+}
+
+// queryHooks asks all running hosts which hooks they have started during a drill.
+func (m handler) queryHooks(ctx context.Context, d *state.Drill) (runs []api.HookRun, unreported []string) {
+	ctx, cancel := context.WithTimeout(ctx, hookQueryTimeout)
+	defer cancel()
+	view := m.View()
+	hosts := slices.DeleteFunc(slices.Sorted(maps.Keys(view.Running())), func(name string) bool {
+		return view.Nodes[name].IsWitness()
+	})
+	type response struct {
+		runs []api.HookRun
+		err  error
+	}
+	runs = []api.HookRun{}
+	for host, r := range loop.Parallel(hosts, func(name string) (r response) {
+		r.runs, r.err = m.DrillHooksOn(ctx, view.Nodes[name], d.Index)
+		return r
+	}) {
+		if r.err != nil {
+			unreported = append(unreported, host)
+		}
+		runs = append(runs, r.runs...)
+	}
+	slices.SortStableFunc(runs, func(a, b api.HookRun) int {
+		return cmp.Or(strings.Compare(a.Group, b.Group), strings.Compare(a.Node, b.Node))
+	})
+	slices.Sort(unreported)
+	return runs, unreported
+}

@@ -1,0 +1,198 @@
+package world
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"vipd/cluster/api"
+	"vipd/cluster/condition"
+	"vipd/cluster/state"
+)
+
+// drillAt runs a drill of g1, requested at a host.
+func drillAt(h *Host) (api.DrillResult, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	return api.Call(ctx, h.Node(), api.DrillRequest{Group: "g1"})
+}
+
+// eventsAt returns the history since a time, as a host knows it.
+func eventsAt(h *Host, since time.Time) (events []*state.Event) {
+	_, err := api.Call(context.Background(), h.Node(), api.EventsRequest{Since: since, Each: func(e *state.Event, _ bool) error {
+		events = append(events, e)
+		return nil
+	}})
+	if err != nil {
+		h.world.Fail("events: %v", err)
+	}
+	return events
+}
+
+// awaitHealthy waits until a host finds nothing wrong with the cluster.
+func awaitHealthy(h *Host) {
+	h.world.Within(settleTimeout, "the cluster is healthy", func() bool { return h.world.statusAt(h).Health == api.OK })
+}
+
+// Each drill goes from the new holder to the next, so that the leader, a follower and the requesting node all get their
+// turn. The result must match what a client saw, and the history must show nothing but the drill.
+func TestDrillOnHealthyCluster(t *testing.T) {
+	for name, setup := range map[string]Setup{
+		"two hosts and a witness": {Hosts: 3, Groups: 1, Witness: true},
+		"with a learner":          {Hosts: 4, Groups: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			Play(t, setup, func(w *World) {
+				enableProbes(w)
+				operator := w.Host("a")
+				for range 2 {
+					awaitHealthy(operator)
+					w.Sleep(2 * time.Second)
+					checkDrill(w, operator)
+				}
+			})
+		})
+	}
+}
+
+func checkDrill(w *World, operator *Host) {
+	holder := w.Holder("g1")
+	began := time.Now()
+	stopListening := w.recordOutages("g1")
+	result, err := drillAt(operator)
+	outages := stopListening()
+	if err != nil || !result.Passed || len(outages) != 1 {
+		w.Fail("drill: %+v, %v; the client saw the outages %v", result, err, outages)
+	}
+
+	failover := result.Groups[0]
+	if now := w.Holder("g1"); now == holder || failover.Holder != now.Name || result.Plan.Groups[0].Successor != now.Name {
+		w.Fail("g1 went from %s to %s, but the result is %+v", holder.Name, now.Name, result)
+	}
+	seen := outages[0].to.Sub(outages[0].from)
+	if failover.Downtime < seen-2*time.Millisecond || failover.Downtime > seen+30*time.Millisecond {
+		w.Fail("the client saw %v of downtime, but the drill reports %v", seen, failover.Downtime)
+	}
+
+	events := eventsAt(operator, began)
+	if len(events) != 2 || events[0].Kind != state.EventDrill || events[1].Why.Cause != state.ByDrill || events[1].Fault {
+		for _, e := range events {
+			w.note("event: %+v", e)
+		}
+		w.Fail("the history should have the drill and its failover, and nothing else")
+	}
+}
+
+// Two real failures within a minute would keep the group away from its preferred host.
+func TestDrillsLeaveNoDamping(t *testing.T) {
+	Play(t, pairWithWitness, func(w *World) {
+		preferred := w.Leader()
+		preferHost(w, preferred)
+		for range 3 {
+			w.Sleep(2 * time.Second)
+			result, err := drillAt(preferred)
+			if err != nil || !result.Passed || !result.Plan.Groups[0].Returns {
+				w.Fail("drill: %+v, %v", result, err)
+			}
+			w.Within(time.Second, "g1 returns", func() bool { return preferred.Holds("g1") })
+		}
+	})
+}
+
+func TestDrillIsRefusedOnDegradedCluster(t *testing.T) {
+	for name, c := range map[string]struct {
+		degrade func(w *World, holder, standby, witness *Host)
+		want    string
+	}{
+		"witness is down": {func(_ *World, _, _, witness *Host) { witness.PowerOff() }, "no quorum"},
+		"standby is down": {func(_ *World, _, standby, _ *Host) { standby.PowerOff() }, "no quorum"},
+		"standby does not reach the witness": {
+			func(w *World, _, standby, witness *Host) { w.CutPath(standby, witness) }, "no quorum",
+		},
+		"check fails on the standby": {func(_ *World, _, standby, _ *Host) { standby.SetService(false) }, "check service"},
+		"failover is paused": {
+			func(w *World, holder, _, _ *Host) {
+				if _, err := call(holder, api.PauseRequest{On: true}); err != nil {
+					w.Fail("pause: %v", err)
+				}
+			},
+			"paused",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			Play(t, pairWithWitness, func(w *World) {
+				holder := w.Host("a")
+				preferHost(w, holder)
+				c.degrade(w, holder, w.Host("b"), w.Host("c"))
+				w.Sleep(5 * time.Second)
+				stopListening := w.recordOutages("g1")
+				_, err := drillAt(holder)
+				w.Sleep(2 * time.Second)
+				if outages := stopListening(); err == nil || !strings.Contains(err.Error(), c.want) || len(outages) > 0 {
+					w.Fail("drill: %v, with the outages %v; want a refusal that says %q", err, outages, c.want)
+				}
+			})
+		})
+	}
+}
+
+// A switch port that drops the virtual IP cannot be detected while the host is a standby. Finding it is what a drill is for.
+func TestDrillFindsUnreachableStandby(t *testing.T) {
+	Play(t, pairWithWitness, func(w *World) {
+		enableProbes(w)
+		holder := w.Holder("g1")
+		awaitHealthy(holder)
+		w.FilterVIPs(w.Hosts(holder, w.Host("c"))[0])
+		stopListening := w.recordOutages("g1")
+		result, err := drillAt(holder)
+		outages := stopListening()
+		if err != nil || result.Passed || result.Groups[0].Holder != holder.Name || len(result.Conditions) == 0 {
+			w.Fail("drill: %+v, %v", result, err)
+		}
+		// The client was cut off from the first gap until the end of the last one.
+		seen := time.Duration(0)
+		if len(outages) > 0 {
+			seen = outages[len(outages)-1].to.Sub(outages[0].from)
+		}
+		if got := result.Groups[0].Downtime; got < seen-5*time.Millisecond || !holder.Holds("g1") {
+			w.Fail("the client was cut off for %v, but the drill reports %v", seen, got)
+		}
+	})
+}
+
+func TestDrillEndsByItself(t *testing.T) {
+	for name, disturb := range map[string]func(holder, standby *Host){
+		"the requesting node dies": func(_, standby *Host) { standby.PowerOff() },
+		"the holder restarts": func(holder, _ *Host) {
+			holder.Kill()
+			holder.Start()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			Play(t, pairWithWitness, func(w *World) {
+				holder := w.Holder("g1")
+				standby := w.Hosts(holder, w.Host("c"))[0]
+				w.Sleep(2 * time.Second)
+				ctx, cancel := context.WithTimeout(context.Background(), 500*time.Millisecond)
+				defer cancel()
+				if _, err := api.Call(ctx, standby.Node(), api.DrillRequest{Group: "g1"}); ctx.Err() == nil {
+					w.Fail("drill: %v", err)
+				}
+				if _, err := drillAt(holder); err == nil || !strings.Contains(err.Error(), state.ErrDrillRunning.Error()) {
+					w.Fail("second drill: %v", err)
+				}
+				disturb(holder, standby)
+				w.Sleep(3 * time.Second)
+				w.HeldWithin(2 * time.Second)
+				w.Within(settleTimeout, "the drill is over", func() bool {
+					status := w.statusAt(holder)
+					return status.Quorum && !slices.ContainsFunc(status.Conditions, isDrill)
+				})
+			})
+		})
+	}
+}
+
+func isDrill(c condition.Condition) bool { return c.Code == condition.Drill }

@@ -1,0 +1,184 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"vipd/cluster/api"
+	"vipd/cluster/condition"
+	"vipd/cluster/state"
+)
+
+func (c *ctl) drillCommand() *cobra.Command {
+	var yes, dryRun bool
+	cmd := &cobra.Command{
+		Use:   "drill GROUP",
+		Short: "Rehearse a failover on the live cluster",
+		Long: `drill makes the holder of a group stop renewing its lease for a few seconds, which causes a real failover. It
+first says what will happen and asks for confirmation. Afterwards it reports which node took over, how long the
+addresses were down, whether other nodes can reach them, and whether the hooks succeeded.
+
+Clients notice a drill: open connections break. One lease covers everything that a node holds, so all of the holder's
+groups fail over. As in a crash, release scripts do not run.
+
+drill refuses to start if the cluster would not survive the failure of the holder. Once it has started, it ends by
+itself, even if vipctl is interrupted. vipctl events marks the failover as a drill, and it does not count as flapping.
+Afterwards a group returns to its old holder only if it preempts.
+
+The exit code is 0 if the drill passed, and 1 if it failed or was refused.`,
+		Example:           "  vipctl drill web\n  vipctl drill web --dry-run\n  vipctl drill web --yes -o json",
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: c.complete("GROUP"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			ctx := cmd.Context()
+			plan, err := ask(ctx, c, api.DrillPlanRequest{Group: args[0]})
+			if err != nil {
+				return err
+			}
+			if dryRun {
+				return c.print(plan, func() string { return drillPlanText(plan, paintFor(c.stdout)) })
+			}
+			fmt.Fprintln(c.stderr, drillPlanText(plan, paintFor(c.stderr)))
+			if !yes && !c.confirm(ctx, "Start the drill?") {
+				return errors.New("the drill was not started; answer yes, or pass --yes")
+			}
+			if !cmd.Flags().Changed("timeout") {
+				c.timeout += plan.Timeout
+			}
+			return c.drill(ctx, api.DrillRequest{Group: args[0], Node: plan.Node})
+		},
+	}
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would happen")
+	return cmd
+}
+
+// confirm asks a question on standard error and reports whether the answer is yes. The end of the input and an
+// interrupt mean no.
+func (c *ctl) confirm(ctx context.Context, question string) bool {
+	fmt.Fprint(c.stderr, question, " [y/N] ")
+	answers := make(chan string, 1)
+	go func() { // A read of standard input cannot be canceled. It ends with the process.
+		line, _ := bufio.NewReader(c.stdin).ReadString('\n')
+		answers <- line
+	}()
+	answer := ""
+	select {
+	case answer = <-answers:
+	case <-ctx.Done():
+	}
+	if columns, _ := terminalSize(c.stdin); columns == 0 || !strings.HasSuffix(answer, "\n") {
+		fmt.Fprintln(c.stderr) // no terminal has echoed a newline
+	}
+	return slices.Contains([]string{"y", "yes"}, strings.ToLower(strings.TrimSpace(answer)))
+}
+
+func (c *ctl) drill(ctx context.Context, r api.DrillRequest) error {
+	result, err := ask(ctx, c, r)
+	if err != nil {
+		if ctx.Err() != nil {
+			return errors.New("interrupted; the drill ends by itself, and `vipctl events` shows its outcome")
+		}
+		return err
+	}
+	if err := c.print(result, func() string { return drillResultText(result, paintFor(c.stdout)) }); err != nil {
+		return err
+	}
+	if !result.Passed {
+		return exitError{code: exitRefused}
+	}
+	return nil
+}
+
+func drillPlanText(plan api.DrillPlan, p paint) string {
+	rows := make([]row, len(plan.Groups))
+	for i, g := range plan.Groups {
+		afterwards := "stays on " + g.Successor
+		if g.Returns {
+			afterwards = "moves back to " + plan.Node
+		}
+		if g.Pinned {
+			afterwards += ", no longer pinned"
+		}
+		rows[i].cells = []string{g.Name, g.Successor, list(g.Hooks, 0), afterwards}
+	}
+	return fmt.Sprintf("%s will stop renewing its lease for %v, so everything that it holds will fail over:\n\n%s\n"+
+		"Expect about %s of downtime, plus the time that prepare and attach scripts take. Open connections will break.\n",
+		plan.Node, plan.Duration, table(p, []string{"GROUP", "NEXT IN LINE", "HOOKS", "AFTERWARDS"}, rows),
+		state.BriefDuration(plan.Downtime.Round(10*time.Millisecond)))
+}
+
+func drillResultText(r api.DrillResult, p paint) string {
+	verdict := p.head("The drill passed.")
+	if !r.Passed {
+		verdict = p.bad("The drill failed.")
+	}
+	view := statusView{paint: p, now: time.Now()}
+	sections := []string{verdict + "\n", failoverTable(r, p), hookTable(r, p), view.conditions(r.Conditions), drillNotes(r)}
+	return strings.Join(slices.DeleteFunc(sections, func(section string) bool { return section == "" }), "\n")
+}
+
+func failoverTable(r api.DrillResult, p paint) string {
+	rows := make([]row, len(r.Groups))
+	for i, g := range r.Groups {
+		outcome := g.Holder + " took over from " + r.Plan.Node
+		downtime := "unknown"
+		if g.Downtime > 0 {
+			downtime = "at most " + state.BriefDuration(g.Downtime)
+		}
+		switch g.Holder {
+		case "":
+			outcome = "no node is serving it"
+			downtime = "continues"
+		case r.Plan.Node:
+			outcome = "no other node could serve it, so it is back on " + g.Holder
+		}
+		rows[i] = row{cells: []string{g.Name, downtime, outcome}, bad: g.Holder == "" || g.Holder == r.Plan.Node}
+	}
+	return table(p, []string{"GROUP", "DOWNTIME", "OUTCOME"}, rows)
+}
+
+func hookTable(r api.DrillResult, p paint) string {
+	if len(r.Hooks) == 0 {
+		return ""
+	}
+	rows := make([]row, len(r.Hooks))
+	for i, run := range r.Hooks {
+		result := "still running"
+		if run.Result != api.HookRunning {
+			result = fmt.Sprintf("%s after %s", run.Result, state.BriefDuration(run.Took))
+		}
+		rows[i] = row{
+			cells: []string{run.Group, run.Node, run.Hook, run.Script, result},
+			bad:   run.Result != api.HookSucceeded,
+		}
+		if run.Error != "" {
+			rows[i].notes = []string{run.Error}
+		}
+	}
+	return table(p, []string{"GROUP", "NODE", "HOOK", "SCRIPT", "RESULT"}, rows)
+}
+
+// drillNotes says what the tables do not show, and how to undo the drill.
+func drillNotes(r api.DrillResult) string {
+	var b strings.Builder
+	if len(r.Unreported) > 0 {
+		fmt.Fprintf(&b, "The hooks of %s are missing, because the request for them failed.\n", condition.Enumerate(r.Unreported))
+	}
+	if !r.Passed {
+		return b.String()
+	}
+	fmt.Fprintf(&b, "%s served until its lease ran out. A power failure would add up to %s of downtime.\n",
+		r.Plan.Node, state.BriefDuration(r.Plan.CrashDowntime-r.Plan.Downtime))
+	if i := slices.IndexFunc(r.Plan.Groups, func(g api.PlannedFailover) bool { return !g.Returns }); i >= 0 {
+		fmt.Fprintf(&b, "To move a group back, run for example `vipctl move %s %s`.\n", r.Plan.Groups[i].Name, r.Plan.Node)
+	}
+	return b.String()
+}
