@@ -210,8 +210,8 @@ func (m handler) explain(group string) (api.GroupStatus, error) {
 	}
 	status := snapshot.Explain(in, group)
 	for _, e := range slices.Backward(in.State.History) {
-		if !e.ServedSince().IsZero() && e.Group == group && e.Duration >= overview.Noticeable {
-			status.Interruption = withReasonText(e)
+		if e.Group == group && e.EndsOutage() && (e.Duration == 0 || e.Duration >= overview.Noticeable) {
+			status.LastOutage = withReasonText(e)
 			break
 		}
 	}

@@ -147,6 +147,8 @@ type GroupStatus struct {
 	State GroupState `json:"state"`
 	// Holder is the node that has the group now. It is empty if no node has it, or if the local node cannot tell.
 	Holder string `json:"holder"`
+	// DownSince is when the local node found the group down or unreachable. It is zero in all other states.
+	DownSince time.Time `json:"down_since,omitzero"`
 	// Assigned is the node that the Raft log names as the holder. It differs from Holder during a move or a
 	// failover, and during an outage. Since, Reason, Why and Generation describe that assignment.
 	Assigned   string       `json:"assigned"`
@@ -175,8 +177,9 @@ type GroupStatus struct {
 	Summary string `json:"summary,omitempty"`
 	// Conditions lists the problems that concern the group.
 	Conditions condition.List `json:"conditions,omitempty"`
-	// Interruption is the event that ended the group's last noticeable outage. It is nil if none is known.
-	Interruption *state.Event `json:"interruption,omitempty"`
+	// LastOutage is the event that ended the group's last outage that was noticeable or of unknown length. It is nil if
+	// the history has none.
+	LastOutage *state.Event `json:"last_outage,omitempty"`
 }
 
 // GroupState says whether clients are served at a group's addresses.

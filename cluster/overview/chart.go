@@ -56,17 +56,25 @@ const (
 
 // SVG returns the chart as a standalone SVG file, with the names on the left.
 func (c *Chart) SVG() string {
-	names := c.nameWidth()
-	caption := fmt.Sprintf(`<text x="4" y="%d">%s</text>`, c.height()+14, html.EscapeString(c.Caption))
-	return fmt.Sprintf(`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %[1]d %[2]d" width="%[1]d" height="%[2]d">%[3]s<rect width="100%%" height="100%%" class="paper"/>%[4]s<svg x="%[5]d" width="%[6]d">%[7]s</svg>%[8]s</svg>`+"\n",
-		names+c.Width+8, c.height()+rowHeight, style, c.names(), names, c.Width, c.picture(), caption)
+	var b strings.Builder
+	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %[1]d %[2]d" width="%[1]d" height="%[2]d">`,
+		c.nameWidth()+c.Width+8, c.height()+rowHeight)
+	b.WriteString(style)
+	b.WriteString(`<rect width="100%" height="100%" class="paper"/>`)
+	b.WriteString(c.names())
+	fmt.Fprintf(&b, `<svg x="%d" width="%d">%s</svg>`, c.nameWidth(), c.Width, c.timeline())
+	fmt.Fprintf(&b, `<text x="4" y="%d">%s</text>`, c.height()+14, html.EscapeString(c.Caption))
+	b.WriteString("</svg>\n")
+	return b.String()
 }
 
-// Parts returns the names and the timeline as two SVG elements of the same height, so that a page can keep the names
-// in place while the timeline scrolls. The timeline fills the available width.
-func (c *Chart) Parts() (names, picture string) {
-	return fmt.Sprintf(`<svg width="%d" height="%d">%s</svg>`, c.nameWidth(), c.height(), c.names()),
-		fmt.Sprintf(`<svg width="100%%" height="%d" style="min-width:%dpx" role="group" aria-label="time line">%s</svg>`, c.height(), c.Width, c.picture())
+// SplitSVG returns the names and the timeline as two SVG elements of the same height, so that a page can keep the
+// names in place while the timeline scrolls. The timeline fills the available width.
+func (c *Chart) SplitSVG() (names, timeline string) {
+	names = fmt.Sprintf(`<svg width="%d" height="%d">%s</svg>`, c.nameWidth(), c.height(), c.names())
+	timeline = fmt.Sprintf(`<svg width="100%%" height="%d" style="min-width:%dpx" role="group" aria-label="timeline">%s</svg>`,
+		c.height(), c.Width, c.timeline())
+	return names, timeline
 }
 
 func (c *Chart) height() int {
@@ -98,68 +106,80 @@ func (c *Chart) names() string {
 	var b strings.Builder
 	y := axisHeight
 	for _, r := range c.Rows {
-		text := fmt.Sprintf(`<text x="4" y="%d" class="name">%s<title>%s</title></text>`, y+cmp.Or(r.Middle, r.height()/2)+4, html.EscapeString(shorten(r.Name)), html.EscapeString(r.Name))
+		text := fmt.Sprintf(`<text x="4" y="%d" class="name">%s<title>%s</title></text>`,
+			y+cmp.Or(r.Middle, r.height()/2)+4, html.EscapeString(shorten(r.Name)), html.EscapeString(r.Name))
 		b.WriteString(linked(r.Link, text))
 		y += r.height() + rowGap
 	}
 	return b.String()
 }
 
-func (c *Chart) picture() string {
+func (c *Chart) timeline() string {
 	var b strings.Builder
 	y := axisHeight
 	for _, r := range c.Rows {
 		fmt.Fprintf(&b, `<rect x="0" y="%d" width="100%%" height="%d" class="row"/>`, y, r.height())
 		y += r.height() + rowGap
 	}
-	c.axis(&b)
+	c.writeAxis(&b)
+
 	y = axisHeight
 	for _, r := range c.Rows {
 		for _, bar := range r.Bars {
 			if bar.Height == 0 {
-				bar.Top, bar.Height = 2, r.height()-4
+				bar.Top = 2
+				bar.Height = r.height() - 4
 			}
 			bar.Top += y
-			c.bar(&b, bar)
+			c.writeBar(&b, bar)
 		}
-		c.above(&b, r, y)
+		c.writeLabelsAbove(&b, r, y)
 		y += r.height() + rowGap
 	}
-	for _, m := range c.Marks {
-		m.Top, m.Height = axisHeight-6, y-axisHeight
-		c.bar(&b, m)
+	for _, mark := range c.Marks {
+		mark.Top = axisHeight - 6
+		mark.Height = y - axisHeight
+		c.writeBar(&b, mark)
 	}
 	return b.String()
 }
 
-// above writes the labels above the bars of the row at y. If they do not all fit, the longest bars get theirs.
-func (c *Chart) above(b *strings.Builder, r Row, y int) {
-	bars := slices.DeleteFunc(slices.Clone(r.Bars), func(bar Bar) bool { return bar.Above == "" || bar.To.Before(c.From) || bar.From.After(c.To) })
+func (c *Chart) isVisible(bar Bar) bool { return !bar.To.Before(c.From) && !bar.From.After(c.To) }
+
+// writeLabelsAbove writes the labels above the bars of the row at y. Where labels would overlap, the longer bar wins.
+func (c *Chart) writeLabelsAbove(b *strings.Builder, r Row, y int) {
+	bars := slices.DeleteFunc(slices.Clone(r.Bars), func(bar Bar) bool { return bar.Above == "" || !c.isVisible(bar) })
 	slices.SortStableFunc(bars, func(a, b Bar) int { return cmp.Compare(b.To.Sub(b.From), a.To.Sub(a.From)) })
-	var taken [][2]float64
+	type span struct{ left, right float64 } // in percent
+	var taken []span
 	for _, bar := range bars {
-		width := 100 * float64(letterWidth*(len([]rune(bar.Above))+1)) / float64(c.Width)
-		from, x, anchor := c.x(bar.From), c.x(bar.From), "start"
-		if from+width > 100 {
-			x, anchor = c.x(bar.To), "end"
-			from = x - width
+		width := 100 * float64(textWidth(bar.Above)+letterWidth) / float64(c.Width)
+		x := c.x(bar.From)
+		label := span{x, x + width}
+		anchor := "start"
+		if label.right > 100 {
+			x = c.x(bar.To)
+			label = span{x - width, x}
+			anchor = "end"
 		}
-		if slices.ContainsFunc(taken, func(t [2]float64) bool { return from < t[1] && t[0] < from+width }) {
+		if slices.ContainsFunc(taken, func(other span) bool { return label.left < other.right && other.left < label.right }) {
 			continue
 		}
-		taken = append(taken, [2]float64{from, from + width})
-		fmt.Fprintf(b, `<text x="%.3f%%" y="%d" class="above" text-anchor="%s">%s</text>`, x, y+bar.Top-3, anchor, html.EscapeString(bar.Above))
+		taken = append(taken, label)
+		fmt.Fprintf(b, `<text x="%.3f%%" y="%d" class="above" text-anchor="%s">%s</text>`,
+			x, y+bar.Top-3, anchor, html.EscapeString(bar.Above))
 	}
 }
 
-func (c *Chart) bar(b *strings.Builder, bar Bar) {
-	if bar.To.Before(c.From) || bar.From.After(c.To) {
+func (c *Chart) writeBar(b *strings.Builder, bar Bar) {
+	if !c.isVisible(bar) {
 		return
 	}
 	x := c.x(bar.From)
 	width := max(c.x(bar.To)-x, minBarWidth) // a bar without width would be invisible
 	var shape strings.Builder
-	fmt.Fprintf(&shape, `<rect x="%.3f%%" y="%d" width="%.3f%%" height="%d" class="%s"`, x, bar.Top, width, bar.Height, bar.Class)
+	fmt.Fprintf(&shape, `<rect x="%.3f%%" y="%d" width="%.3f%%" height="%d" class="%s"`,
+		x, bar.Top, width, bar.Height, bar.Class)
 	if bar.ID != "" {
 		fmt.Fprintf(&shape, ` id="%s"`, bar.ID)
 	}
@@ -167,19 +187,34 @@ func (c *Chart) bar(b *strings.Builder, bar Bar) {
 		fmt.Fprintf(&shape, ` fill="%s"`, bar.Fill)
 	}
 	fmt.Fprintf(&shape, `><title>%s</title></rect>`, html.EscapeString(bar.Title))
-	for _, text := range []string{bar.Text, bar.Short} {
-		if text != "" && (text == bar.Short || len([]rune(text)) <= maxNameLength) && width/100*float64(c.Width) > float64(letterWidth*len([]rune(text))+4) {
-			at, place := x, `dx="3"`
-			if !bar.To.Before(c.To) { // put the text at the picture's end, so that it stays visible when the picture is scrolled
-				at, place = x+width, `dx="-3" text-anchor="end"`
-			}
-			fmt.Fprintf(&shape, `<text x="%.3f%%" %s y="%d" class="label">%s</text>`, at, place, bar.Top+bar.Height/2+4, html.EscapeString(text))
-			break
+
+	if label := bar.label(width / 100 * float64(c.Width)); label != "" {
+		position := fmt.Sprintf(`x="%.3f%%" dx="3"`, x)
+		if !bar.To.Before(c.To) {
+			// A narrow screen shows only the right end of the timeline, so the last bar has its label there.
+			position = fmt.Sprintf(`x="%.3f%%" dx="-3" text-anchor="end"`, x+width)
 		}
+		fmt.Fprintf(&shape, `<text %s y="%d" class="label">%s</text>`,
+			position, bar.Top+bar.Height/2+4, html.EscapeString(label))
 	}
 	b.WriteString(linked(bar.Link, shape.String()))
 	b.WriteByte('\n')
 }
+
+// label returns the text that fits into a bar of a width in pixels, or "" if none does.
+func (bar Bar) label(width float64) string {
+	fits := func(text string) bool { return text != "" && float64(textWidth(text)+4) < width }
+	switch {
+	case fits(bar.Text) && len([]rune(bar.Text)) <= maxNameLength:
+		return bar.Text
+	case fits(bar.Short):
+		return bar.Short
+	}
+	return ""
+}
+
+// textWidth estimates the width of a text in pixels.
+func textWidth(text string) int { return letterWidth * len([]rune(text)) }
 
 func linked(to, content string) string {
 	if to == "" {
@@ -193,16 +228,17 @@ func (c *Chart) x(at time.Time) float64 {
 	return 100 * min(max(float64(at.Sub(c.From))/float64(max(c.To.Sub(c.From), 1)), 0), 1)
 }
 
-var steps = []time.Duration{
+// tickIntervals are the possible distances between two ticks of the axis.
+var tickIntervals = []time.Duration{
 	10 * time.Millisecond, 50 * time.Millisecond, 100 * time.Millisecond, 500 * time.Millisecond,
 	time.Second, 2 * time.Second, 5 * time.Second, 10 * time.Second, 30 * time.Second,
 	time.Minute, 2 * time.Minute, 5 * time.Minute, 10 * time.Minute, 30 * time.Minute,
 	time.Hour, 3 * time.Hour, 6 * time.Hour, 12 * time.Hour, 24 * time.Hour, 7 * 24 * time.Hour, 30 * 24 * time.Hour,
 }
 
-func (c *Chart) axis(b *strings.Builder) {
-	step := steps[len(steps)-1]
-	for _, s := range steps {
+func (c *Chart) writeAxis(b *strings.Builder) {
+	step := tickIntervals[len(tickIntervals)-1]
+	for _, s := range tickIntervals {
 		if float64(s)/float64(max(c.To.Sub(c.From), 1))*float64(c.Width) >= minTickWidth {
 			step = s
 			break
@@ -244,11 +280,15 @@ func layoutFor(step time.Duration) string {
 	return "2 Jan"
 }
 
-// style makes a separate SVG file legible on light and on dark screens. Outages have an outline, so that even the shortest is
-// visible.
+// style makes a standalone SVG file legible on light and on dark screens. Outages have an outline, so that even the
+// shortest is visible.
 const style = `<style>
 text { fill: #1c2024; font: 12px system-ui, sans-serif } .tick { font-size: 11px } .name { font-weight: 600 }
-.paper { fill: #fff } .row { fill: #f1f3f5 } .grid { stroke: #cfd5da } .label { fill: #000; font-size: 11px; pointer-events: none } .above { fill: #d5001f; font-size: 10px }
-.silence { fill: #d5001f; stroke: #d5001f } .move { fill: #000; opacity: .45 }
-@media (prefers-color-scheme: dark) { text { fill: #e6e9ec } .paper { fill: #16191c } .row { fill: #22272b } .grid { stroke: #394046 } .label { fill: #000 } .above { fill: #ff7a85 } }
+.paper { fill: #fff } .row { fill: #f1f3f5 } .grid { stroke: #cfd5da }
+.label { fill: #000; font-size: 11px; pointer-events: none } .above { fill: #d5001f; font-size: 10px }
+.downtime { fill: #d5001f; stroke: #d5001f } .move { fill: #000; opacity: .45 }
+@media (prefers-color-scheme: dark) {
+  text { fill: #e6e9ec } .paper { fill: #16191c } .row { fill: #22272b } .grid { stroke: #394046 }
+  .label { fill: #000 } .above { fill: #ff7a85 }
+}
 </style>`

@@ -8,27 +8,25 @@ import (
 	"vipd/cluster/state"
 )
 
-func nodes(names ...string) (list []api.NodeStatus) {
-	for _, name := range names {
-		list = append(list, api.NodeStatus{Name: name})
-	}
-	return list
-}
-
-// A picture names who held a group, if there is room, and how long nobody did. Names cannot break it.
+// A bar shows its node's name if there is room, and its number otherwise. Markup in a name is escaped.
 func TestSVG(t *testing.T) {
-	events := []*state.Event{holder(1000, "host1", "host2"), active(1010, "host2", 250), holder(1100, "host2", "host<"), active(1101, "host<", 1)}
-	groups := GroupHistories([]api.GroupStatus{{Name: "web", Assigned: "host<"}}, events, noon, at(3000))
-	chart := Chart{From: noon, To: at(3000), Width: 600, Rows: []Row{groups[0].Row(NodeKeys(nodes("host1", "host2", "host<")), func(*state.Event) string { return "e" })}}
+	events := []*state.Event{moved(1000, "host1", "host2", 1010, 250), moved(1100, "host2", "host<", 1101, 1)}
+	history := GroupHistories([]api.GroupStatus{{Name: "web", Assigned: "host<"}}, events, noon, at(3000))[0]
+	keys := NodeKeys([]api.NodeStatus{{Name: "host1"}, {Name: "host2"}, {Name: "host<"}})
+	row := history.Row(keys, func(*state.Event) string { return "e" })
+	chart := Chart{From: noon, To: at(3000), Width: 600, Rows: []Row{row}}
+
 	svg := chart.SVG()
-	for _, want := range []string{">web<", ">host1</text>", ">2</text>", ">host&lt;</text>", ">250 ms</text>", `<a href="e">`, "nobody answered for at most 250 ms"} {
+	for _, want := range []string{
+		">web<", ">host1</text>", ">2</text>", ">host&lt;</text>", ">250 ms</text>", `<a href="e">`, "down for at most 250 ms",
+	} {
 		if !strings.Contains(svg, want) {
-			t.Errorf("the picture lacks %s", want)
+			t.Errorf("the chart lacks %s", want)
 		}
 	}
-	for _, no := range []string{"host<", ">host2</text>"} {
-		if strings.Contains(svg, no) {
-			t.Errorf("the picture has %s", no)
+	for _, unwanted := range []string{"host<", ">host2</text>"} {
+		if strings.Contains(svg, unwanted) {
+			t.Errorf("the chart contains %s", unwanted)
 		}
 	}
 }

@@ -322,6 +322,7 @@ func (c *cluster) groupStatus(g *group) api.GroupStatus {
 		Nodes:      g.ranking,
 		OtherNodes: g.otherNodes,
 	}
+	status.DownSince = c.downSince(g)
 	if c.canJudge() {
 		status.Standbys = c.standbys(g)
 	}
@@ -339,6 +340,18 @@ func (c *cluster) groupStatus(g *group) api.GroupStatus {
 		status.VRRP = c.vrrpStatus(g)
 	}
 	return status
+}
+
+// downSince returns the start of the oldest condition that keeps clients from a group, or the zero time.
+func (c *cluster) downSince(g *group) (oldest time.Time) {
+	for _, problem := range g.conditions {
+		implied := stateFor[problem.Code]
+		isOutage := implied == api.GroupDown || implied == api.GroupUnreachable
+		if since := c.startOf(problem); isOutage && (oldest.IsZero() || since.Before(oldest)) {
+			oldest = since
+		}
+	}
+	return oldest
 }
 
 func (c *cluster) vrrpStatus(g *group) *api.VRRPStatus {

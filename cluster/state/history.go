@@ -111,6 +111,12 @@ func (e *Event) ServedSince() time.Time {
 	return e.ServedAt
 }
 
+// EndsOutage reports whether the event records that a group is served again, so that Duration is its downtime. The
+// first holder of a new group ends no outage.
+func (e *Event) EndsOutage() bool {
+	return e.Kind == EventActive || (e.Kind == EventHolder && e.From != "" && !e.ServedAt.IsZero())
+}
+
 // EventsAfter returns the events newer than seq, oldest first. missed reports whether some of them have already been
 // discarded.
 func (s *State) EventsAfter(seq uint64) (events []*Event, missed bool) {

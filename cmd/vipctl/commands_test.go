@@ -99,7 +99,7 @@ var ranking = api.Status{Groups: []api.GroupStatus{
 	{
 		Name: "web", State: api.GroupServing, Summary: "web is served by n2.", Holder: "n2", Assigned: "n2",
 		Next:   []string{"n4", "n1", "n6"},
-		Reason: "preempt: priority 90 is higher than 80 on n1 (check nginx fails: -20)", Interruption: outage,
+		Reason: "preempt: priority 90 is higher than 80 on n1 (check nginx fails: -20)", LastOutage: outage,
 		Nodes: []api.Candidate{
 			{
 				Node: "n2", Eligible: true, Priority: 80, HoldingPriority: 90,

@@ -59,7 +59,7 @@ func TestEventsAsSVG(t *testing.T) {
 		t.Fatalf("exit %d: %s%v", i.code, i.stderr.String(), err)
 	}
 	for _, want := range []string{
-		"Holders from 2026-01-02 12:00:00", ">web<", "nobody answered for at most 412 ms",
+		"Holders from 2026-01-02 12:00:00", ">web<", "down for at most 412 ms",
 		"web: n2 since 2 Jan 12:00:50: n1 stopped responding",
 	} {
 		if !strings.Contains(string(drawn), want) {

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"vipd/cluster/api"
+	"vipd/cluster/overview"
 	"vipd/cluster/state"
 )
 
@@ -63,8 +64,8 @@ func assignmentText(g api.GroupStatus) string {
 	if g.Preferred != "" {
 		fmt.Fprintln(&b, pinnedText(g))
 	}
-	if e := g.Interruption; e != nil {
-		fmt.Fprintf(&b, "Last outage: at most %s, until %s", state.BriefDuration(e.Duration), e.At.Local().Format("2 Jan 15:04:05"))
+	if e := g.LastOutage; e != nil {
+		fmt.Fprintf(&b, "Last outage: downtime %s, until %s", overview.Downtime(e), e.ServedSince().Local().Format("2 Jan 15:04:05"))
 		if e.Reason != "" {
 			fmt.Fprintf(&b, " (%s)", e.Reason)
 		}

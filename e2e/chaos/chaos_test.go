@@ -81,7 +81,7 @@ func TestChart(t *testing.T) {
 		Overlaps: []Overlap{{Address: web4, Hosts: [2]string{"node1", "node2"}, Violation: true}},
 		Commands: []Op{{Kind: Write, Value: 1, Node: "node1", Error: "<timeout>"}},
 	}
-	names, svg := r.chart().Parts()
+	names, svg := r.chart().SplitSVG()
 	for _, picture := range []string{names, svg} {
 		for decoder := xml.NewDecoder(strings.NewReader(picture)); ; {
 			if _, err := decoder.Token(); errors.Is(err, io.EOF) {

@@ -23,7 +23,7 @@ var page = template.Must(template.New("report").Funcs(template.FuncMap{
 func (r *Report) html() ([]byte, error) {
 	var b bytes.Buffer
 	chart := r.chart()
-	names, drawn := chart.Parts()
+	names, drawn := chart.SplitSVG()
 	err := page.Execute(&b, struct {
 		*Report
 		Names, Drawing template.HTML

@@ -60,7 +60,7 @@ func TestPage(t *testing.T) {
 }
 
 // chooseSilence moves the focus to the mark of an interruption, once it is there.
-const chooseSilence = `(mark => mark && (mark.focus(), true))([...document.querySelectorAll('.scroll a')].find(a => a.textContent.startsWith('web: nobody')))`
+const chooseSilence = `(mark => mark && (mark.focus(), true))([...document.querySelectorAll('.scroll a')].find(a => a.textContent.startsWith('web: down')))`
 
 // compare follows the mark of an interruption, by the keyboard, to the page of an interruption, and compares that with what a client has seen.
 func compare(t *testing.T, ctx context.Context, seen probe.Outage) {

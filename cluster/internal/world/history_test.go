@@ -127,14 +127,14 @@ func TestHistoryIsTrue(t *testing.T) {
 					}
 					return d
 				}
-				for _, i := range told.Interruptions {
+				for _, i := range told.Outages {
 					if saw := silent(i.From, i.To); i.Duration() > saw+c.atMost {
 						w.Fail("the history says that nobody answered for %v, and a client saw that for %v", i.Duration(), saw)
 					}
 				}
 				for _, s := range heard {
 					longest := time.Duration(0)
-					for _, i := range told.Interruptions {
+					for _, i := range told.Outages {
 						if s.from.Before(i.To) && s.to.After(i.From) {
 							longest = max(longest, i.Duration())
 						}
@@ -165,10 +165,10 @@ func TestHistoryIncludesUnreachableTime(t *testing.T) {
 				actual := time.Since(began)
 				w.Sleep(3 * time.Second)
 				told, _ := w.Holder("g1").history("g1", began)
-				if len(told.Interruptions) != 1 {
-					w.Fail("the history has %d outages", len(told.Interruptions))
+				if len(told.Outages) != 1 {
+					w.Fail("the history has %d outages", len(told.Outages))
 				}
-				event := told.Interruptions[0].Event
+				event := told.Outages[0].Event
 				w.note("downtime %v, recorded as %v", actual, event.Duration)
 				if event.Kind != state.EventHolder || event.From != holder.Name {
 					w.Fail("the outage is not part of the move: %+v", event)

@@ -15,78 +15,79 @@ const (
 	healthInterval = 10 * time.Millisecond  // the minimum time between two queries to the daemon
 )
 
-// health serves load balancers. Concurrent requests share one query to the daemon. That query always starts after they
-// have arrived, because an older response could name a former holder.
-type health struct {
-	ask  func(context.Context) (api.Health, error)
-	turn chan struct{} // a semaphore that is held during a query
-	last query
+// healthHandler serves load balancers. Concurrent requests share one query to the daemon. That query always starts
+// after they have arrived, because an older response could name a former holder.
+type healthHandler struct {
+	fetch    func(context.Context) (api.Health, error)
+	querying chan struct{} // a semaphore that guards last
+	last     healthQuery
 }
 
-type query struct {
+// healthQuery is the result of one query to the daemon.
+type healthQuery struct {
 	api.Health
-	err   error
-	asked int64 // when the query started, on the lease clock
-}
-
-func newHealth(ask func(context.Context) (api.Health, error)) *health {
-	return &health{ask: ask, turn: make(chan struct{}, 1)}
-}
-
-// current returns the result of a query that started after the call.
-func (h *health) current() query {
-	came := clock.Now()
-	h.turn <- struct{}{}
-	defer func() { <-h.turn }()
-	if h.last.asked > came {
-		return h.last
-	}
-	time.Sleep(healthInterval - time.Duration(clock.Now()-h.last.asked))
-	ctx, cancel := context.WithTimeout(context.Background(), healthTimeout)
-	defer cancel()
-	h.last.asked = clock.Now()
-	h.last.Health, h.last.err = h.ask(ctx)
-	return h.last
+	err       error
+	startedAt int64 // on the lease clock
 }
 
 // expired reports whether the lease in the response has run out, which can happen before it is read.
-func (q query) expired() bool { return clock.Now() >= q.asked+int64(q.Lease) }
+func (q healthQuery) expired() bool { return clock.Now() >= q.startedAt+int64(q.Lease) }
 
-// node handles GET /healthz.
-func (h *health) node(w http.ResponseWriter, _ *http.Request) {
-	switch q := h.current(); {
+func newHealthHandler(fetch func(context.Context) (api.Health, error)) *healthHandler {
+	return &healthHandler{fetch: fetch, querying: make(chan struct{}, 1)}
+}
+
+// query returns the result of a query that started after the call.
+func (h *healthHandler) query() healthQuery {
+	calledAt := clock.Now()
+	h.querying <- struct{}{}
+	defer func() { <-h.querying }()
+	if h.last.startedAt > calledAt {
+		return h.last
+	}
+	time.Sleep(healthInterval - time.Duration(clock.Now()-h.last.startedAt))
+	ctx, cancel := context.WithTimeout(context.Background(), healthTimeout)
+	defer cancel()
+	h.last.startedAt = clock.Now()
+	h.last.Health, h.last.err = h.fetch(ctx)
+	return h.last
+}
+
+// serveNode handles GET /healthz.
+func (h *healthHandler) serveNode(w http.ResponseWriter, _ *http.Request) {
+	switch q := h.query(); {
 	case q.err != nil:
-		answer(w, false, "vipd is not responding: "+q.err.Error())
+		respond(w, http.StatusServiceUnavailable, "vipd is not responding: "+q.err.Error())
 	case q.Problem != "":
-		answer(w, false, q.Problem)
+		respond(w, http.StatusServiceUnavailable, q.Problem)
 	case q.expired():
-		answer(w, false, "the lease has expired")
+		respond(w, http.StatusServiceUnavailable, "the lease has expired")
 	default:
-		answer(w, true, q.Node+" can hold groups")
+		respond(w, http.StatusOK, q.Node+" can hold groups")
 	}
 }
 
-// group handles GET /holds/GROUP.
-func (h *health) group(w http.ResponseWriter, r *http.Request) {
+// serveGroup handles GET /holds/GROUP.
+func (h *healthHandler) serveGroup(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("group")
-	q := h.current()
+	q := h.query()
 	switch state, held := q.Holds[name]; {
 	case q.err != nil:
-		answer(w, false, "vipd is not responding: "+q.err.Error())
+		respond(w, http.StatusServiceUnavailable, "vipd is not responding: "+q.err.Error())
 	case !held || q.expired():
-		answer(w, false, fmt.Sprintf("%s does not hold %s", q.Node, name))
-	case state != api.GroupServing: // a load balancer reaches the host by the host's own address
-		answer(w, true, fmt.Sprintf("%s holds %s, but its state is %s", q.Node, name, state))
+		respond(w, http.StatusServiceUnavailable, fmt.Sprintf("%s does not hold %s", q.Node, name))
+	case state != api.GroupServing:
+		// A load balancer connects to the host's own address, which works even if the virtual IP is unreachable.
+		respond(w, http.StatusOK, fmt.Sprintf("%s holds %s, but its state is %s", q.Node, name, state))
 	default:
-		answer(w, true, fmt.Sprintf("%s holds %s", q.Node, name))
+		respond(w, http.StatusOK, fmt.Sprintf("%s holds %s", q.Node, name))
 	}
 }
 
-func answer(w http.ResponseWriter, ok bool, text string) {
+// respond sends one line of text that must not be cached.
+func respond(w http.ResponseWriter, status int, text string) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	w.Header().Set("Cache-Control", "no-store")
-	if !ok {
-		w.WriteHeader(http.StatusServiceUnavailable)
-	}
+	w.WriteHeader(status)
 	fmt.Fprintln(w, text)
 }

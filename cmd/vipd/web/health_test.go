@@ -15,40 +15,41 @@ import (
 	"vipd/vip/clock"
 )
 
-// get asks a handler, and returns its status code.
+// get sends a request to a handler and returns the status code.
 func get(h http.Handler, path string) int {
 	w := httptest.NewRecorder()
 	h.ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil))
 	return w.Code
 }
 
-func handler(ask func(context.Context) (api.Health, error)) http.Handler {
-	h := newHealth(ask)
+func healthRoutes(fetch func(context.Context) (api.Health, error)) http.Handler {
+	h := newHealthHandler(fetch)
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /healthz", h.node)
-	mux.HandleFunc("GET /holds/{group}", h.group)
+	mux.HandleFunc("GET /healthz", h.serveNode)
+	mux.HandleFunc("GET /holds/{group}", h.serveGroup)
 	return mux
 }
 
 var servingWeb = map[string]api.GroupState{"web": api.GroupServing}
 
 func TestHealth(t *testing.T) {
-	for _, c := range []struct {
-		name                 string
-		said                 api.Health
-		err                  error
-		healthz, holds, none int
+	unreachableWeb := map[string]api.GroupState{"web": api.GroupUnreachable}
+	for _, tt := range []struct {
+		name           string
+		health         api.Health
+		err            error
+		healthz, holds int // the status codes of /healthz and /holds/web
 	}{
-		{"holder", api.Health{Node: "a", Lease: time.Minute, Holds: servingWeb}, nil, 200, 200, 503},
-		{"holder that clients do not reach", api.Health{Node: "a", Lease: time.Minute, Holds: map[string]api.GroupState{"web": api.GroupUnreachable}}, nil, 200, 200, 503},
-		{"member without groups", api.Health{Node: "a", Lease: time.Minute}, nil, 200, 503, 503},
-		{"should hold nothing, but does still", api.Health{Node: "a", Lease: time.Minute, Holds: servingWeb, Problem: "stopping"}, nil, 503, 200, 503},
-		{"the lease ended before the answer was read", api.Health{Node: "a", Holds: servingWeb}, nil, 503, 503, 503},
-		{"no daemon", api.Health{}, errors.New("connection refused"), 503, 503, 503},
+		{"holder", api.Health{Lease: time.Minute, Holds: servingWeb}, nil, 200, 200},
+		{"unreachable holder", api.Health{Lease: time.Minute, Holds: unreachableWeb}, nil, 200, 200},
+		{"standby", api.Health{Lease: time.Minute}, nil, 200, 503},
+		{"stopping holder", api.Health{Lease: time.Minute, Holds: servingWeb, Problem: "stopping"}, nil, 503, 200},
+		{"expired lease", api.Health{Holds: servingWeb}, nil, 503, 503},
+		{"no daemon", api.Health{}, errors.New("connection refused"), 503, 503},
 	} {
-		t.Run(c.name, func(t *testing.T) {
-			h := handler(func(context.Context) (api.Health, error) { return c.said, c.err })
-			for path, want := range map[string]int{"/healthz": c.healthz, "/holds/web": c.holds, "/holds/db": c.none} {
+		t.Run(tt.name, func(t *testing.T) {
+			h := healthRoutes(func(context.Context) (api.Health, error) { return tt.health, tt.err })
+			for path, want := range map[string]int{"/healthz": tt.healthz, "/holds/web": tt.holds, "/holds/db": 503} {
 				if got := get(h, path); got != want {
 					t.Errorf("GET %s: %d, want %d", path, got, want)
 				}
@@ -60,11 +61,11 @@ func TestHealth(t *testing.T) {
 // A flood of requests costs the daemon one query per healthInterval, and no response is older than its request.
 func TestManyRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var asked atomic.Int64
+		var queries atomic.Int64
 		var holds atomic.Bool
 		holds.Store(true)
-		h := handler(func(context.Context) (api.Health, error) {
-			asked.Add(1)
+		h := healthRoutes(func(context.Context) (api.Health, error) {
+			queries.Add(1)
 			s := api.Health{Lease: time.Hour}
 			if holds.Load() {
 				s.Holds = servingWeb
@@ -85,9 +86,9 @@ func TestManyRequests(t *testing.T) {
 		if get(h, "/holds/web") != 503 {
 			t.Error("a response is older than its request")
 		}
-		took := time.Duration(clock.Now() - began) // by the clock of leases, which no bubble stops
-		if n := asked.Load(); n > 3+int64(took/healthInterval) {
-			t.Errorf("the daemon was asked %d times in %v", n, took)
+		took := time.Duration(clock.Now() - began) // The lease clock keeps running in virtual time.
+		if n := queries.Load(); n > 3+int64(took/healthInterval) {
+			t.Errorf("the daemon was queried %d times in %v", n, took)
 		}
 	})
 }

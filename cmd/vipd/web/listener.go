@@ -102,24 +102,21 @@ func serve(ctx context.Context, l net.Listener, o Options, log *slog.Logger) err
 	return nil
 }
 
-func routes(daemon *api.Client, g *guard) http.Handler {
-	health := newHealth(func(ctx context.Context) (api.Health, error) {
+func routes(daemon *api.Client, guard *guard) http.Handler {
+	health := newHealthHandler(func(ctx context.Context) (api.Health, error) {
 		return api.Call(ctx, daemon, api.HealthRequest{})
 	})
-	p := &pages{shared[snapshot]{ask: askStatus(daemon)}}
+	pages := newPageHandler(daemon)
 
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /healthz", health.node)
-	mux.HandleFunc("GET /holds/{group}", health.group)
-	mux.HandleFunc("GET /metrics", g.protect(metrics(daemon)))
-	mux.HandleFunc("GET /{$}", g.protect(p.overview(view.page)))
-	mux.HandleFunc("GET /content", g.protect(p.overview(view.content)))
-	mux.HandleFunc("GET /event/{seq}", g.protect(p.event))
-	for _, name := range []string{"style.css", "page.js"} {
-		mux.HandleFunc("GET /"+name, func(w http.ResponseWriter, r *http.Request) {
-			http.ServeFileFS(w, r, assets, "assets/"+name)
-		})
-	}
+	mux.HandleFunc("GET /healthz", health.serveNode)
+	mux.HandleFunc("GET /holds/{group}", health.serveGroup)
+	mux.HandleFunc("GET /metrics", guard.protect(metrics(daemon)))
+	mux.HandleFunc("GET /{$}", guard.protect(pages.serveStatus))
+	mux.HandleFunc("GET /content", guard.protect(pages.serveContent))
+	mux.HandleFunc("GET /event/{seq}", guard.protect(pages.serveEvent))
+	mux.HandleFunc("GET /style.css", serveAsset)
+	mux.HandleFunc("GET /page.js", serveAsset)
 	return withSecurityHeaders(mux)
 }
 
@@ -129,7 +126,7 @@ func metrics(daemon *api.Client) http.HandlerFunc {
 		api.Metrics
 		err error
 	}
-	scrapes := shared[scrape]{ask: func(ctx context.Context, _ scrape) scrape {
+	scrapes := cache[scrape]{fetch: func(ctx context.Context, _ scrape) scrape {
 		result, err := api.Call(ctx, daemon, api.MetricsRequest{})
 		return scrape{result, err}
 	}}

@@ -32,21 +32,23 @@ func TestPassword(t *testing.T) {
 		want     int
 	}{
 		{"open", Options{Open: true}, "", 200},
-		{"no password is set", Options{}, "", 403},
-		{"no password is set, and one is given", Options{}, "sesame", 403},
-		{"none is given", Options{Password: string(hash)}, "", 401},
-		{"wrong", Options{Password: string(hash)}, "simsim", 401},
-		{"right", Options{Password: string(hash)}, "sesame", 200},
+		{"no password is configured", Options{}, "", 403},
+		{"a password is sent, but none is configured", Options{}, "sesame", 403},
+		{"no password is sent", Options{Password: string(hash)}, "", 401},
+		{"wrong password", Options{Password: string(hash)}, "simsim", 401},
+		{"correct password", Options{Password: string(hash)}, "sesame", 200},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			h := newGuard(c.o, nil).protect(func(http.ResponseWriter, *http.Request) {})
-			for range 2 { // the second time it is remembered
-				w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "http://localhost:7948/", nil)
+			for range 2 { // The second request finds the password in the cache.
+				w := httptest.NewRecorder()
+				r := httptest.NewRequest(http.MethodGet, "http://localhost:7948/", nil)
 				if c.password != "" {
 					r.SetBasicAuth("anybody", c.password)
 				}
-				if h(w, r); w.Code != c.want {
-					t.Errorf("%d, want %d", w.Code, c.want)
+				h(w, r)
+				if w.Code != c.want {
+					t.Errorf("got status %d, want %d", w.Code, c.want)
 				}
 			}
 		})

@@ -1,76 +1,104 @@
-// Keeps the page up to date. Without this script the browser reloads it.
+// Keeps the status page up to date. Without this script, the browser reloads the whole page every few seconds.
 "use strict";
+
+const POLL_INTERVAL_MS = 1000;
+const FETCH_TIMEOUT_MS = 3000;
+const STALE_AFTER_MS = 4000;
 
 const content = document.getElementById("content");
 const age = document.getElementById("age");
-let heard = Date.now();
-let last;
+let lastResponseAt = Date.now();
+let shownSections = []; // the HTML of each child of content, as the server sent it
 
-// Only parts that changed are replaced, so that text can be selected meanwhile. What the visitor has opened stays open.
-let parts = [];
-function replace(html) {
-  const next = document.createElement("template");
-  next.innerHTML = html;
-  const texts = [...next.content.children].map((e) => e.outerHTML);
-  if (texts.length !== parts.length) content.replaceChildren(...next.content.children);
-  else [...next.content.children].forEach((e, i) => { if (texts[i] !== parts[i]) renew(content.children[i], e); });
-  parts = texts;
-  document.title = content.querySelector("h1").textContent + " – vipd";
-  relative();
+// update replaces only the sections that have changed, so that the visitor can select text in the others.
+function update(html) {
+  const template = document.createElement("template");
+  template.innerHTML = html;
+  const elements = [...template.content.children];
+  const sections = elements.map((element) => element.outerHTML);
+  if (sections.length !== shownSections.length) {
+    content.replaceChildren(...elements);
+  } else {
+    elements.forEach((element, i) => {
+      if (sections[i] !== shownSections[i]) replaceSection(content.children[i], element);
+    });
+  }
+  shownSections = sections;
+  updateTitle();
+  showRelativeTimes();
 }
 
-function renew(old, now) {
-  const key = (e) => e.getAttribute("href") ?? e.closest("[id]").id;
-  const open = [...old.querySelectorAll("details[open]")].map(key);
-  const focus = old.contains(document.activeElement) && key(document.activeElement);
-  const scrolled = old.querySelector(".scroll")?.scrollLeft;
-  old.replaceWith(now);
-  for (const e of now.querySelectorAll("details")) if (open.includes(key(e))) e.open = true;
-  if (scrolled) now.querySelector(".scroll").scrollLeft = scrolled;
-  if (focus) [...now.querySelectorAll("a, summary, .scroll")].find((e) => key(e) === focus)?.focus({ preventScroll: true });
-}
-
-// Times are easier to read as "3 min ago"; the tooltip has the exact time.
-function relative() {
-  for (const t of content.querySelectorAll("time")) {
-    const s = Math.max(0, (Date.now() - Date.parse(t.dateTime)) / 1000);
-    t.title ||= t.textContent;
-    t.textContent = s < 60 ? `${Math.floor(s)} s ago` : s < 3600 ? `${Math.floor(s / 60)} min ago` : s < 172800 ? `${Math.floor(s / 3600)} h ago` : `${Math.floor(s / 86400)} days ago`;
+// replaceSection preserves the expanded details, the scroll position and the focus.
+function replaceSection(previous, next) {
+  const keyOf = (element) => element.getAttribute("href") ?? element.closest("[id]").id;
+  const expanded = [...previous.querySelectorAll("details[open]")].map(keyOf);
+  const focused = previous.contains(document.activeElement) && keyOf(document.activeElement);
+  const scrollLeft = previous.querySelector(".scroll")?.scrollLeft;
+  previous.replaceWith(next);
+  for (const details of next.querySelectorAll("details")) {
+    if (expanded.includes(keyOf(details))) details.open = true;
+  }
+  if (scrollLeft) next.querySelector(".scroll").scrollLeft = scrollLeft;
+  if (focused) {
+    const focusable = [...next.querySelectorAll("a, summary, .scroll")];
+    focusable.find((element) => keyOf(element) === focused)?.focus({ preventScroll: true });
   }
 }
 
-// The browser revalidates with the last ETag, so unchanged content is not sent again.
-async function ask() {
-  try {
-    const answer = await fetch("content?show=" + content.dataset.show, { cache: "no-cache", signal: AbortSignal.timeout(3000) });
-    const html = await answer.text();
-    if (answer.ok) {
-      heard = Date.now();
-      content.classList.remove("old");
-      if (html !== last) replace(html);
-      last = html;
-    }
-  } catch {} // showAge says how old the page is
-  setTimeout(ask, 1000);
+function updateTitle() {
+  document.title = content.querySelector("h1").textContent + " – vipd";
 }
 
-// A page that gets no updates must not look healthy.
+// showRelativeTimes writes times as "3 min ago". The tooltip has the exact time.
+function showRelativeTimes() {
+  for (const time of content.querySelectorAll("time")) {
+    time.title ||= time.textContent;
+    time.textContent = formatAge(Math.max(0, Date.now() - Date.parse(time.dateTime)) / 1000) + " ago";
+  }
+}
+
+function formatAge(seconds) {
+  if (seconds < 60) return `${Math.floor(seconds)} s`;
+  if (seconds < 3600) return `${Math.floor(seconds / 60)} min`;
+  if (seconds < 48 * 3600) return `${Math.floor(seconds / 3600)} h`;
+  return `${Math.floor(seconds / 86400)} days`;
+}
+
+// poll fetches the content. The browser revalidates with the last ETag, so unchanged content is not sent again.
+async function poll() {
+  try {
+    const options = { cache: "no-cache", signal: AbortSignal.timeout(FETCH_TIMEOUT_MS) };
+    const response = await fetch("content?show=" + content.dataset.show, options);
+    const html = await response.text();
+    if (response.ok) {
+      lastResponseAt = Date.now();
+      content.classList.remove("old");
+      update(html);
+    }
+  } catch {
+    // showAge tells the visitor when the page is out of date.
+  }
+  setTimeout(poll, POLL_INTERVAL_MS);
+}
+
+// showAge makes sure that a page that gets no updates does not look healthy.
 function showAge() {
   const node = content.dataset.node || "this host";
-  if (Date.now() - heard < 4000) {
+  if (Date.now() - lastResponseAt < STALE_AFTER_MS) {
     const text = content.querySelector("p.stale") ? "" : `As seen by ${node} now`;
     if (age.textContent !== text) age.textContent = text;
   } else if (!content.classList.contains("old")) {
+    const since = new Date(lastResponseAt).toLocaleTimeString();
     content.classList.add("old");
     content.querySelector("header").className = "unknown";
-    content.querySelector("h1").textContent = `${node} has not responded since ${new Date(heard).toLocaleTimeString()}. Open the page of another node.`;
-    document.title = content.querySelector("h1").textContent;
+    content.querySelector("h1").textContent = `${node} has not responded since ${since}. Open the page of another node.`;
+    updateTitle();
     age.textContent = "The information below is out of date.";
-    parts = last = []; // all is replaced by the next answer
+    shownSections = []; // The next response replaces everything.
   }
-  relative();
+  showRelativeTimes();
 }
 
-ask();
+poll();
 showAge();
-setInterval(showAge, 1000);
+setInterval(showAge, POLL_INTERVAL_MS);
