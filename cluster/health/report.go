@@ -1,7 +1,6 @@
 package health
 
 import (
-	"fmt"
 	"maps"
 	"net"
 	"net/netip"
@@ -85,6 +84,8 @@ type Report struct {
 	// Sources has the addresses by which VRRP routers know the node: the sources of its advertisements, and its own
 	// addresses among unicast_peers.
 	Sources []netip.Addr `json:"sources,omitempty"`
+	// OtherVRRP is set if a group uses VRRP and another program on the host does too, possibly from the same address.
+	OtherVRRP bool `json:"other_vrrp,omitempty"`
 	// Gateways has the next hops of the host's default routes.
 	Gateways []netip.Addr `json:"gateways,omitempty"`
 
@@ -114,18 +115,8 @@ type Report struct {
 	Conditions []condition.Condition `json:"conditions,omitempty"`
 	// InUse maps each new address that the node should hold, but another host has, to that host (see [Reports.HostOf]).
 	InUse map[string]string `json:"in_use,omitempty"`
-	// Claimed describes, for each address that the node holds, another host that claims it.
-	Claimed map[string]string `json:"claimed,omitempty"`
 	// AttachFailed has the groups that the node holds and whose attach script fails. See [state.Group.Attach].
 	AttachFailed map[string]AttachFailure `json:"attach_failed,omitempty"`
-	// ForeignAddresses has the virtual IPs that another program has configured on the host.
-	ForeignAddresses []ForeignAddress `json:"foreign_addresses,omitempty"`
-	// Unfenced is set if the kernel does not enforce the node's lease.
-	Unfenced bool `json:"unfenced,omitempty"`
-	// FenceRemoved is set for a while after another program has removed the fence, which vipd restores.
-	FenceRemoved bool `json:"fence_removed,omitempty"`
-	// OtherVRRP is set if a group uses VRRP and another program on the host does too.
-	OtherVRRP bool `json:"other_vrrp,omitempty"`
 
 	// Outside has the checks that do not count because they fail on every node. It is not transmitted: each reader
 	// derives it from all reports.
@@ -144,23 +135,6 @@ type Outage struct {
 	EndedBy string `json:"ended_by"` // the node that serves the group now
 	// Length is an upper bound: the observer may have missed that the group was served in between.
 	Length time.Duration `json:"length"`
-}
-
-// ForeignAddress summarizes the virtual IPs that another program has configured on one interface.
-type ForeignAddress struct {
-	Interface string       `json:"interface"`
-	First     netip.Prefix `json:"first"`
-	Count     int          `json:"count"`
-	// VirtualMAC is set if the interface has a VRRP MAC address, and so exists only for virtual IPs.
-	VirtualMAC bool `json:"virtual_mac,omitempty"`
-}
-
-// Removal returns the shell command that removes the first address.
-func (a ForeignAddress) Removal() string {
-	if a.VirtualMAC {
-		return "ip link delete " + a.Interface // left behind by a keepalived that was killed
-	}
-	return fmt.Sprintf("ip address delete %s dev %s", a.First, a.Interface)
 }
 
 // RouterStatus is the state of a group's virtual router.
@@ -189,6 +163,8 @@ type AttachFailure struct {
 	Why    string    `json:"why"`
 	Unsure bool      `json:"unsure,omitempty"` // the script could not find out where the group is routed
 	Since  time.Time `json:"since"`
+	// For is the time from Since until the report was composed. Unlike Since, it does not depend on synchronized clocks.
+	For time.Duration `json:"for,omitempty"`
 }
 
 // maxListed limits the problems of one kind in a report, where they do not affect placement.
@@ -221,6 +197,9 @@ func (r Report) LinkProblem() string {
 // nothing is known to keep them from it.
 func (r Report) UnreachableFor(group *state.Group) time.Duration {
 	longest := r.Blackholed[group.Name].For
+	if attach := r.AttachFailed[group.Name]; !attach.Unsure {
+		longest = max(longest, attach.For)
+	}
 	for _, address := range group.Addresses {
 		longest = max(longest, r.IsolatedOn[address.Interface])
 	}

@@ -34,6 +34,11 @@ func (r Report) withoutRoutine() Report {
 	for iface := range r.IsolatedOn {
 		r.IsolatedOn[iface] = 0
 	}
+	r.AttachFailed = maps.Clone(r.AttachFailed)
+	for group, failure := range r.AttachFailed {
+		failure.For = 0
+		r.AttachFailed[group] = failure
+	}
 	r.Blackholed = maps.Clone(r.Blackholed)
 	for group, blackhole := range r.Blackholed {
 		blackhole.For = min(blackhole.For, 1) // whether the group is unreachable is not routine

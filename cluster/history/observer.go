@@ -2,6 +2,7 @@ package history
 
 import (
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -84,6 +85,22 @@ func (o *Observer) Renewal(node string) {
 		if s := o.groups[group]; s.continuesOn(node, now) && !s.resumed {
 			s.until = now
 			s.lastSeen = now
+		}
+	}
+}
+
+// replied records that a holder was still serving its groups on a segment at some time after its last renewal.
+func (o *Observer) replied(view *state.State, on segment, at promise.Instant) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	elsewhere := func(address state.Address) bool { return address.Interface != on.iface }
+	for name := range o.holds[on.holder] {
+		group, s := view.Groups[name], o.groups[name]
+		if group == nil || slices.ContainsFunc(group.Addresses, elsewhere) {
+			continue
+		}
+		if s != nil && s.node == on.holder && !s.ended && !s.resumed {
+			s.until = max(s.until, at)
 		}
 	}
 }

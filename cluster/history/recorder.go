@@ -2,7 +2,7 @@
 //
 // The [StateSyncer] records that the daemon runs and which groups it has taken over. The [Recorder] adds events to the
 // cluster's history: how long a group was down, what fails on this host, and commands that concerned this node alone.
-// The [Observer] measures the downtime. No failover waits for any of them.
+// The [Observer] measures the downtime, with the help of the [HolderProbe]. No failover waits for any of them.
 package history
 
 import (
@@ -10,11 +10,9 @@ import (
 	"context"
 	"log/slog"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
-	"vipd/cluster/check"
 	"vipd/cluster/consensus"
 	"vipd/cluster/health"
 	"vipd/cluster/hold"
@@ -212,7 +210,7 @@ func (r *Recorder) compose(view *state.State, own health.Report, now promise.Ins
 	}
 
 	leads := r.opts.Replica.Leads()
-	failing, unknown := r.failures(view, own)
+	failing, unknown := failuresOf(view, r.opts.Node, own, r.opts.Reports.ProbeVerdicts(view))
 	changes, untilUndamped := r.damper.due(now, recorded.Failing, failing, unknown)
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -258,61 +256,14 @@ func (r *Recorder) logOutage(view *state.State, active state.GroupActive) {
 		switch {
 		case e.Kind == state.EventActive:
 			r.opts.Log.Warn("outage ended", "group", e.Group, "holder", e.Node, "cause", e.Why.String(), "downtime", downtime)
-		case e.From != "":
-			r.opts.Log.Warn("failover", "group", e.Group, "from", e.From, "to", e.Node, "cause", e.Why.String(), "downtime", downtime)
+		case e.From == "": // The first holder of a new group ends no outage.
+		case e.Why.Cause.IsPlanned() && !e.Fault:
+			r.opts.Log.Info("planned move",
+				"group", e.Group, "from", e.From, "to", e.Node, "cause", e.Why.String(), "downtime", downtime)
+		default:
+			r.opts.Log.Warn("failover",
+				"group", e.Group, "from", e.From, "to", e.Node, "cause", e.Why.String(), "downtime", downtime)
 		}
 		return
 	}
-}
-
-// failures returns a message for each subject that fails on this node, and the subjects whose state is unknown.
-func (r *Recorder) failures(view *state.State, own health.Report) (failing map[string]string, unknown map[string]bool) {
-	failing = map[string]string{}
-	add := func(subject, problem string) {
-		if problem != "" {
-			failing[subject] = problem
-		}
-	}
-	addAll := func(kind string, problems map[string]string) {
-		for name, problem := range problems {
-			add(kind+" "+name, problem)
-		}
-	}
-	addAll("interface", own.Interfaces)
-	addAll("group", own.GroupProblems)
-	addAll("group", own.Refused)
-	addAll("address", own.Claimed)
-	for iface := range own.IsolatedOn {
-		add("interface "+iface, "it has a carrier, but is cut off from the network")
-	}
-	for group, blackhole := range own.Blackholed {
-		add("group "+group, blackhole.Why)
-	}
-	for _, degraded := range own.Degraded {
-		add("link "+degraded.Link, degraded.Why)
-	}
-	for ip, host := range health.FirstFew(own.InUse) {
-		if view.Nodes[host] == nil {
-			host = "host " + host + ", which is not a member of the cluster,"
-		}
-		add("address "+ip, host+" has it")
-	}
-	if own.FenceRemoved {
-		add("fence", "another program removed or changed vipd's nftables tables; vipd restored them")
-	}
-	if !own.Stopping {
-		add("node", own.Unfit)
-	}
-
-	unknown = map[string]bool{}
-	for name := range view.Checks {
-		switch status := own.Checks[name]; {
-		case !view.UsedOn(r.opts.Node, name) || view.LooksForRole(name):
-		case status.State == check.Failing:
-			failing["check "+name] = strings.ToValidUTF8(status.Text, "?")
-		case status.State != check.OK:
-			unknown["check "+name] = true
-		}
-	}
-	return failing, unknown
 }

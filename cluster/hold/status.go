@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"vipd/cluster/condition"
-	"vipd/cluster/health"
 	"vipd/cluster/state"
 	"vipd/vip"
 	"vipd/vrrp"
@@ -26,10 +25,6 @@ type Status struct {
 	// Avoided explains, by group, why this node should be the last choice for it.
 	Avoided map[string]string
 
-	// Conflicts describes, by served address, another host that claims it too.
-	Conflicts map[string]string
-	// ForeignAddresses are virtual IPs that another program has added on this host.
-	ForeignAddresses []health.ForeignAddress
 	// Networks has the subnets of the host's own addresses, by interface that some group uses.
 	Networks map[string][]netip.Prefix
 	// Gateways are the next hops of the host's default routes.
@@ -44,21 +39,36 @@ func (r *Reconciler) Status() Status {
 		GuardedIndex: r.GuardedIndex(),
 		Ineligible:   map[string]string{},
 		Avoided:      map[string]string{},
-		Conflicts:    map[string]string{},
 	}
 	r.mu.Lock()
 	s.Groups = r.active.Groups
 	s.Refused = r.refusals.running(r.opts.Clock.Now())
 	r.mu.Unlock()
 
-	r.scripts.addTo(&s, r.opts.Self.Node)
-	for _, c := range r.opts.Announcer.Conflicts() {
-		host := r.opts.Reports.HostOf(c.MAC)
-		s.Conflicts[c.Addr.String()] = fmt.Sprintf("%s also claims %s on %s", host, c.Addr, c.Interface)
+	node := r.opts.Self.Node
+	r.scripts.addTo(&s, node)
+	s.Conditions = append(r.conflicts(), s.Conditions...)
+	var foreign []ForeignAddress
+	foreign, s.Networks = r.ForeignAddresses()
+	for _, address := range foreign {
+		s.Conditions = append(s.Conditions, address.condition(node))
 	}
-	s.ForeignAddresses, s.Networks = r.ForeignAddresses()
 	s.Gateways, _ = r.opts.Host.Gateways() // they only help to find mistakes in a specification
 	return s
+}
+
+// conflicts returns a condition for each served address that another host claims too, in a stable order.
+func (r *Reconciler) conflicts() []condition.Condition {
+	view := r.opts.Replica.View()
+	var conflicts condition.List
+	for _, c := range r.opts.Announcer.Conflicts() {
+		if g := view.GroupOf(c.Addr); g != nil {
+			detail := fmt.Sprintf("%s also claims %s on %s", r.opts.Reports.HostOf(c.MAC), c.Addr, c.Interface)
+			conflicts = append(conflicts, condition.OfGroup(condition.AddressConflict, g.Name, r.opts.Self.Node, detail))
+		}
+	}
+	conflicts.Sort()
+	return conflicts
 }
 
 // ForeignAddresses inspects the addresses on this host that vipd did not add.
@@ -66,7 +76,7 @@ func (r *Reconciler) Status() Status {
 // virtual has those that are virtual IPs. They are harmless, because the fence blocks them until this node holds their
 // group. Groups with `guard: arp` are left out, because load balancers need such copies. networks has the subnets of
 // the other addresses, by interface that some group uses.
-func (r *Reconciler) ForeignAddresses() (virtual []health.ForeignAddress, networks map[string][]netip.Prefix) {
+func (r *Reconciler) ForeignAddresses() (virtual []ForeignAddress, networks map[string][]netip.Prefix) {
 	view := r.opts.Replica.View()
 	if len(view.Groups) == 0 {
 		return nil, nil
@@ -76,7 +86,7 @@ func (r *Reconciler) ForeignAddresses() (virtual []health.ForeignAddress, networ
 		r.opts.Log.Warn("cannot list the addresses of other programs", "error", err)
 		return nil, nil
 	}
-	byInterface := map[string]health.ForeignAddress{}
+	byInterface := map[string]ForeignAddress{}
 	networks = map[string][]netip.Prefix{}
 	var links map[string]vip.Interface
 	for _, a := range addresses {
@@ -96,7 +106,7 @@ func (r *Reconciler) ForeignAddresses() (virtual []health.ForeignAddress, networ
 			links, _ = r.opts.Host.Interfaces() // they only improve the advice on how to remove the address
 		}
 		found := byInterface[a.Interface]
-		byInterface[a.Interface] = health.ForeignAddress{
+		byInterface[a.Interface] = ForeignAddress{
 			Interface:  a.Interface,
 			First:      cmp.Or(found.First, a.Prefix),
 			Count:      found.Count + 1,
@@ -107,4 +117,29 @@ func (r *Reconciler) ForeignAddresses() (virtual []health.ForeignAddress, networ
 		virtual = append(virtual, byInterface[name])
 	}
 	return virtual, networks
+}
+
+// ForeignAddress summarizes the virtual IPs that another program has configured on one interface.
+type ForeignAddress struct {
+	Interface string
+	First     netip.Prefix
+	Count     int
+	// VirtualMAC is set if the interface has a VRRP MAC address, and so exists only for virtual IPs.
+	VirtualMAC bool
+}
+
+// Removal returns the shell command that removes the first address.
+func (a ForeignAddress) Removal() string {
+	if a.VirtualMAC {
+		return "ip link delete " + a.Interface // left behind by a keepalived that was killed
+	}
+	return fmt.Sprintf("ip address delete %s dev %s", a.First, a.Interface)
+}
+
+func (a ForeignAddress) condition(node string) condition.Condition {
+	detail := fmt.Sprintf("%s on %s", a.First.Addr(), a.Interface)
+	if a.Count > 1 {
+		detail += fmt.Sprintf(" and %d more", a.Count-1)
+	}
+	return condition.OfNode(condition.ForeignAddress, node, detail+"; `"+a.Removal()+"` removes it")
 }

@@ -140,23 +140,24 @@ func (m *Member) reportHolding(report *health.Report) {
 	held := m.addresses.Status()
 	report.Guarded = held.GuardedIndex
 	report.Holds = held.Groups
-	report.Claimed = health.FirstFew(held.Conflicts)
-	report.ForeignAddresses = held.ForeignAddresses
 	report.Networks = held.Networks
 	report.Gateways = held.Gateways
-	report.Unfenced = !m.Fence.Enforced()
-	report.FenceRemoved = m.Fence.RemovedWithin(fenceRemovalReportedFor)
 	report.InUse = map[string]string{}
 	for ip, mac := range m.conflicts.InUse() {
 		report.InUse[ip.String()] = m.Reports.HostOf(mac)
 	}
 
 	attach := m.attacher.Status()
-	report.AttachFailed = attach.Failures
+	report.AttachFailed = map[string]health.AttachFailure{}
+	for group, failure := range attach.Failures {
+		failure.For = time.Since(failure.Since)
+		report.AttachFailed[group] = failure
+	}
 	report.GroupProblems = merge(routers.Obstacles, held.Ineligible)
 	report.Refused = merge(held.Refused, attach.Refused)
 	report.Avoided = merge(held.Avoided, attach.Avoided)
 
+	report.Conditions = append(report.Conditions, m.fenceConditions()...)
 	// One cause often affects every group, so each list is cut to keep the report within a datagram.
 	const maxConditions = 8
 	for _, conditions := range [][]condition.Condition{
@@ -164,6 +165,18 @@ func (m *Member) reportHolding(report *health.Report) {
 	} {
 		report.Conditions = append(report.Conditions, conditions[:min(len(conditions), maxConditions)]...)
 	}
+}
+
+func (m *Member) fenceConditions() []condition.Condition {
+	switch {
+	case m.Keyring.IsWitness() || m.View().Nodes[m.Self.Node].IsWitness():
+		return nil // A witness holds nothing, so its packet filter does not matter.
+	case !m.Fence.Enforced():
+		return []condition.Condition{condition.OfNode(condition.FenceDisabled, m.Self.Node, "")}
+	case m.Fence.RemovedWithin(fenceRemovalReportedFor):
+		return []condition.Condition{condition.OfNode(condition.FenceRemoved, m.Self.Node, "")}
+	}
+	return nil
 }
 
 func merge(a, b map[string]string) map[string]string {

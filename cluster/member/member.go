@@ -66,6 +66,7 @@ type Member struct {
 	Reporter     *health.Reporter
 	Recorder     *history.Recorder
 	outages      *history.Observer
+	holderProbe  *history.HolderProbe
 	Drills       *drill.Runner
 	scripts      *drill.ScriptLog
 	Monitor      *check.Monitor
@@ -177,7 +178,7 @@ func (m *Member) components() []func(context.Context) error {
 		m.Lease.Run, m.addresses.Run, m.routes.Run, m.attacher.Run, m.routed.Run,
 		m.Routers.Run, m.Fallback.Run, m.announcer.Run,
 		// Health and history.
-		m.syncer.Run, m.Reporter.Run, m.Recorder.Run, m.Drills.Run, m.Monitor.Run,
+		m.syncer.Run, m.Reporter.Run, m.Recorder.Run, m.holderProbe.Run, m.Drills.Run, m.Monitor.Run,
 		// The leader's duties.
 		m.leadership.Run, m.Rotator.Run,
 		// Probes.

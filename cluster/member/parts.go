@@ -98,6 +98,15 @@ func (m *Member) openParts() error {
 	m.openRouters()
 	m.openHolder()
 	m.openHooks()
+	m.holderProbe = history.NewHolderProbe(history.HolderProbeOptions{
+		Node:             m.Self.Node,
+		Clock:            m.Clock,
+		Replica:          m.Raft,
+		Reports:          m.Reports,
+		Resolver:         kernel,
+		Observer:         m.outages,
+		SinceLastRenewal: m.Lease.SinceLastRenewal,
+	})
 	m.syncer = history.NewStateSyncer(history.StateSyncerOptions{
 		Self:     m.Self,
 		Clock:    m.Clock,

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"vipd/cluster/health"
+	"vipd/cluster/hold"
 	"vipd/cluster/loop"
 	"vipd/cluster/state"
 )
@@ -55,7 +55,7 @@ func (m *Member) CatchUpAfterStart(ctx context.Context) error {
 func (m *Member) ActiveGroups() map[string]uint64 { return m.addresses.Active().Groups }
 
 // ForeignAddresses returns the virtual IPs on this host that vipd did not add.
-func (m *Member) ForeignAddresses() []health.ForeignAddress {
+func (m *Member) ForeignAddresses() []hold.ForeignAddress {
 	virtual, _ := m.addresses.ForeignAddresses()
 	return virtual
 }

@@ -162,7 +162,11 @@ func (c *cluster) nodeConditions(name string) (list []condition.Condition) {
 		add(condition.WitnessSlow, fmt.Sprintf("the round trip takes %v, and the lease is %v",
 			roundTrip.Round(time.Millisecond), c.State.Profile.Lease))
 	}
-	list = append(list, c.report(name).Conditions...)
+	for _, reported := range c.report(name).Conditions {
+		if _, affectsState := stateFor[reported.Code]; !affectsState { // judgeHolder handles the others.
+			list = append(list, reported)
+		}
+	}
 	list = append(list, c.linkConditions(name)...)
 	list = append(list, c.hostConditions(node)...)
 	return append(list, c.groupConditionsOn(name)...)
@@ -207,26 +211,13 @@ func (c *cluster) hostConditions(node *state.Node) (list []condition.Condition) 
 		add(condition.DiskSlow, fmt.Sprintf("a write takes %v", report.Disk.Write.Round(10*time.Millisecond)))
 	}
 	if node.IsWitness() {
-		return list // A witness holds nothing, so its interfaces and its packet filter do not matter.
+		return list // A witness holds nothing, so its interfaces do not matter.
 	}
 	if report.Unfit != "" && !report.Stopping {
 		add(condition.NodeUnfit, report.Unfit)
 	}
-	if report.Unfenced {
-		add(condition.FenceDisabled, "")
-	}
-	if report.FenceRemoved {
-		add(condition.FenceRemoved, "")
-	}
 	if report.OtherVRRP {
 		add(condition.ForeignVRRP, "")
-	}
-	for _, foreign := range report.ForeignAddresses {
-		detail := fmt.Sprintf("%s on %s", foreign.First.Addr(), foreign.Interface)
-		if foreign.Count > 1 {
-			detail += fmt.Sprintf(" and %d more", foreign.Count-1)
-		}
-		add(condition.ForeignAddress, detail+"; `"+foreign.Removal()+"` removes it")
 	}
 	for _, iface := range slices.Sorted(maps.Keys(report.Interfaces)) {
 		switch problem := report.Interfaces[iface]; {

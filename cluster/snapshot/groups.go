@@ -155,9 +155,9 @@ func (c *cluster) judgeHolder(g *group) {
 	if conflict := AddressInUse(c.State, g.spec, report); conflict != "" {
 		g.add(condition.AddressInUse, conflict, time.Time{})
 	}
-	for _, ip := range g.spec.IPs() {
-		if claim := report.Claimed[ip.String()]; claim != "" {
-			g.add(condition.AddressConflict, claim, time.Time{})
+	for _, reported := range report.Conditions {
+		if _, affectsState := stateFor[reported.Code]; affectsState && reported.Subject == name {
+			g.add(reported.Code, reported.Detail, reported.Since)
 		}
 	}
 	if check := c.failingCheck(g.spec, g.holder); check != "" {

@@ -107,7 +107,8 @@ func (c *change) recordActive(node string, active GroupActive) {
 		c.completeMove(i, active)
 		return
 	}
-	if active.Downtime > 0 && (i < 0 || active.At.After(c.History[i].ServedSince())) {
+	endsOutage := active.Downtime > 0 || active.Why.Cause != ""
+	if endsOutage && (i < 0 || active.At.After(c.History[i].ServedSince())) {
 		c.record(Event{
 			Kind:       EventActive,
 			At:         active.At,
