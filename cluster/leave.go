@@ -60,7 +60,7 @@ func (n *Node) deregister(ctx context.Context, m *member.Member, force bool, pro
 			return err
 		}
 		if !force {
-			if err := n.admin.CheckLeave(m); err != nil {
+			if err := n.admin.CheckLeave(); err != nil {
 				return err
 			}
 		}

@@ -4,13 +4,33 @@ import (
 	"fmt"
 	"time"
 
+	"vipd/cluster/admin"
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
-	"vipd/cluster/member"
 )
 
 // Member returns the running member, or an error that tells the operator how to become one.
-func (n *Node) Member() (*member.Member, error) { return n.joined() }
+func (n *Node) Member() (*admin.Member, error) {
+	m, err := n.joined()
+	if err != nil {
+		return nil, err
+	}
+	return &admin.Member{
+		Self:      m.Self,
+		ClusterID: m.Identity.ClusterID,
+		Clock:     m.Clock,
+		Replica:   m.Raft,
+		Proposer:  m.Proposer,
+		Reports:   m.Reports,
+		Nodes:     m.Nodes,
+		Keyring:   m.Keyring,
+		Rotator:   m.Rotator,
+		Lease:     m.Lease,
+		Local:     m,
+		Waiter:    m,
+		Hosts:     m,
+	}, nil
+}
 
 // Startup returns the ID of this node's cluster, which is empty if there is none, and the conditions that keep the
 // node from taking part in it.

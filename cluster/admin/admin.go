@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"time"
 
 	"vipd/bond"
 	"vipd/cluster/api"
@@ -20,7 +21,7 @@ import (
 // Daemon is what a [Server] needs from the daemon, whose membership can start and end at any time.
 type Daemon interface {
 	// Member returns the running member, or an error that tells the operator how to become one.
-	Member() (*member.Member, error)
+	Member() (*Member, error)
 	// Startup returns the ID of the daemon's cluster, which is empty if there is none, and the conditions that keep
 	// the daemon from taking part in it.
 	Startup() (cluster string, conditions []condition.Condition, err error)
@@ -47,8 +48,14 @@ func New(o Options) *Server { return &Server{options: o} }
 
 // handler handles one request to a member. Its exported methods have the names of the requests.
 type handler struct {
-	*member.Member
-	server *Server
+	*Member
+	log       *slog.Logger
+	version   string
+	firstSeen func(condition.Condition) time.Time
+}
+
+func (s *Server) handlerFor(running *Member) handler {
+	return handler{Member: running, log: s.options.Log, version: s.options.Version, firstSeen: s.tracker.FirstSeen}
 }
 
 // Register adds the server's request handlers to h.
@@ -88,14 +95,14 @@ func on[In api.Request[Out], Out any](
 ) {
 	api.Handle(h, func(ctx context.Context, request In, progress api.Progress) (Out, error) {
 		var none Out
-		m, err := s.options.Daemon.Member()
+		running, err := s.options.Daemon.Member()
 		if err != nil {
 			return none, err
 		}
-		if m.Keyring.IsWitness() && !allowedOnWitness(request) {
+		if running.Keyring.IsWitness() && !allowedOnWitness(request) {
 			return none, trust.ErrWitness
 		}
-		return handle(handler{m, s}, ctx, request, progress)
+		return handle(s.handlerFor(running), ctx, request, progress)
 	})
 }
 

@@ -16,34 +16,34 @@ import (
 const maxPartialRetries = 5
 
 // Apply commits a specification. It returns when every group has a holder or is known to get none.
-func (m handler) Apply(ctx context.Context, r api.ApplyRequest, progress api.Progress) (api.ApplyResult, error) {
-	result, err := m.apply(ctx, r, progress)
+func (h handler) Apply(ctx context.Context, r api.ApplyRequest, progress api.Progress) (api.ApplyResult, error) {
+	result, err := h.apply(ctx, r, progress)
 	for retries := 0; r.Partial && errors.Is(err, state.ErrSpecChanged) && retries < maxPartialRetries; retries++ {
-		result, err = m.apply(ctx, r, progress)
+		result, err = h.apply(ctx, r, progress)
 	}
 	if err != nil || r.DryRun {
 		return result, err
 	}
 	progress("waiting until the groups are placed")
-	err = m.awaitPlaced(ctx, &result)
+	err = h.awaitPlaced(ctx, &result)
 	return result, err
 }
 
 // apply validates the specification, and commits it if it differs from the current one.
-func (m handler) apply(ctx context.Context, r api.ApplyRequest, progress api.Progress) (api.ApplyResult, error) {
+func (h handler) apply(ctx context.Context, r api.ApplyRequest, progress api.Progress) (api.ApplyResult, error) {
 	if !r.DryRun {
 		// A node that was partitioned may not know the current specification.
-		if err := m.Proposer.CatchUp(ctx); err != nil {
+		if err := h.Proposer.CatchUp(ctx); err != nil {
 			return api.ApplyResult{}, err
 		}
 	}
-	view := m.View()
+	view := h.Replica.View()
 	next := spec.Spec{Groups: r.Groups, Checks: r.Checks}.Normal()
 	if r.Partial {
 		next = spec.Of(view).With(next, r.Delete)
 		r.Revision = &next.Revision
 	}
-	if err := m.validate(view, next, r.Force); err != nil {
+	if err := h.validate(view, next, r.Force); err != nil {
 		return api.ApplyResult{}, err
 	}
 	if r.ReadOnly {
@@ -62,25 +62,25 @@ func (m handler) apply(ctx context.Context, r api.ApplyRequest, progress api.Pro
 		return result, revisionConflict(*r.Revision, view)
 	}
 	if !r.Force {
-		if err := m.checkVRRPMasters(view, next.Groups); err != nil {
+		if err := h.checkVRRPMasters(view, next.Groups); err != nil {
 			return result, err
 		}
 		progress("checking that the nodes can hold the groups")
-		warnings, err := m.preflight(ctx, view, next, result.Diff)
+		warnings, err := h.preflight(ctx, view, next, result.Diff)
 		result.Warnings = warnings
 		if err != nil {
 			return result, err
 		}
 	}
-	result.Warnings = append(result.Warnings, applyWarnings(view, next.Groups, snapshot.Conditions(m.input()))...)
+	result.Warnings = append(result.Warnings, applyWarnings(view, next.Groups, snapshot.Conditions(h.input()))...)
 	if r.DryRun {
 		return result, nil
 	}
 	progress("committing the specification")
 	set := &state.SetGroups{Revision: r.Revision, Groups: next.Groups, Checks: next.Checks}
-	err := m.Proposer.Commit(ctx, state.Command{SetGroups: set})
+	err := h.Proposer.Commit(ctx, state.Command{SetGroups: set})
 	if errors.Is(err, state.ErrSpecChanged) {
-		err = revisionConflict(*r.Revision, m.View())
+		err = revisionConflict(*r.Revision, h.Replica.View())
 	}
 	return result, err
 }
@@ -92,26 +92,26 @@ func revisionConflict(revision uint64, view *state.State) error {
 }
 
 // Spec returns the current specification.
-func (m handler) Spec(ctx context.Context, r api.SpecRequest, progress api.Progress) (spec.Spec, error) {
+func (h handler) Spec(ctx context.Context, r api.SpecRequest, progress api.Progress) (spec.Spec, error) {
 	if r.Consistent {
 		progress("confirming with a quorum that this node is up to date")
-		if err := m.Proposer.CatchUp(ctx); err != nil {
+		if err := h.Proposer.CatchUp(ctx); err != nil {
 			return spec.Spec{}, err
 		}
 	}
-	return spec.Of(m.View()), nil
+	return spec.Of(h.Replica.View()), nil
 }
 
 // Profile returns the timing of the lease, after changing it if the request says so.
-func (m handler) Profile(ctx context.Context, r api.ProfileRequest, _ api.Progress) (state.Profile, error) {
+func (h handler) Profile(ctx context.Context, r api.ProfileRequest, _ api.Progress) (state.Profile, error) {
 	if r.Set == nil {
-		return m.View().Profile, nil
+		return h.Replica.View().Profile, nil
 	}
 	if err := r.Set.Validate(); err != nil {
 		return state.Profile{}, err
 	}
-	if err := m.Proposer.Commit(ctx, state.Command{SetProfile: r.Set}); err != nil {
+	if err := h.Proposer.Commit(ctx, state.Command{SetProfile: r.Set}); err != nil {
 		return state.Profile{}, err
 	}
-	return m.View().Profile, nil
+	return h.Replica.View().Profile, nil
 }

@@ -14,36 +14,36 @@ import (
 const backupCatchUpTimeout = 2 * time.Second
 
 // Backup returns a backup of the newest state that this node knows.
-func (m handler) Backup(ctx context.Context, r api.BackupRequest, progress api.Progress) (spec.Backup, error) {
+func (h handler) Backup(ctx context.Context, r api.BackupRequest, progress api.Progress) (spec.Backup, error) {
 	ctx, cancel := context.WithTimeout(ctx, backupCatchUpTimeout)
 	defer cancel()
-	err := m.CatchUpAfterStart(ctx)
-	if err != nil && m.View().Cluster == "" {
+	err := h.Waiter.CatchUpAfterStart(ctx)
+	if err != nil && h.Replica.View().Cluster == "" {
 		return spec.Backup{}, err
 	}
-	if err != nil || !m.HasLease() {
+	if err != nil || !h.Lease.HasLease() {
 		progress("this node has no quorum, so the backup may be out of date")
 	}
-	backup := spec.BackupOf(m.View(), r.Secrets)
+	backup := spec.BackupOf(h.Replica.View(), r.Secrets)
 	backup.Made = time.Now().UTC().Truncate(time.Second)
-	backup.By = m.Self.Node
-	backup.Vipd = m.Options.Version
+	backup.By = h.Self.Node
+	backup.Vipd = h.version
 	return backup, nil
 }
 
 // Restore commits a backup in a single command, and then waits like Apply.
-func (m handler) Restore(ctx context.Context, r api.RestoreRequest, progress api.Progress) (api.RestoreResult, error) {
+func (h handler) Restore(ctx context.Context, r api.RestoreRequest, progress api.Progress) (api.RestoreResult, error) {
 	if !r.DryRun {
-		if err := m.Proposer.CatchUp(ctx); err != nil {
+		if err := h.Proposer.CatchUp(ctx); err != nil {
 			return api.RestoreResult{}, err
 		}
 	}
-	view := m.View()
+	view := h.Replica.View()
 	next, err := r.Backup.Served(view)
 	if err != nil {
 		return api.RestoreResult{}, err
 	}
-	if err := m.validate(view, next, r.Force); err != nil {
+	if err := h.validate(view, next, r.Force); err != nil {
 		return api.RestoreResult{}, err
 	}
 	result := api.RestoreResult{ApplyResult: api.ApplyResult{Diff: spec.Compare(spec.Of(view), next), DryRun: r.DryRun}}
@@ -67,10 +67,10 @@ func (m handler) Restore(ctx context.Context, r api.RestoreRequest, progress api
 		LastGeneration: r.Backup.LastGeneration,
 		Voting:         result.Voting,
 	}
-	if err := m.Proposer.Commit(ctx, state.Command{Restore: restore}); err != nil {
+	if err := h.Proposer.Commit(ctx, state.Command{Restore: restore}); err != nil {
 		return result, err
 	}
 	progress("waiting until the groups are placed")
-	err = m.awaitPlaced(ctx, &result.ApplyResult)
+	err = h.awaitPlaced(ctx, &result.ApplyResult)
 	return result, err
 }

@@ -13,16 +13,16 @@ import (
 )
 
 // Checks returns the results of all health checks on all nodes.
-func (m handler) Checks(context.Context, api.ChecksRequest, api.Progress) (api.CheckList, error) {
-	view := m.View()
+func (h handler) Checks(context.Context, api.ChecksRequest, api.Progress) (api.CheckList, error) {
+	view := h.Replica.View()
 	list := api.CheckList{Checks: []api.CheckStatus{}}
 	for _, name := range slices.Sorted(maps.Keys(view.Checks)) {
-		list.Checks = append(list.Checks, m.checkStatus(view, view.Checks[name]))
+		list.Checks = append(list.Checks, h.checkStatus(view, view.Checks[name]))
 	}
 	return list, nil
 }
 
-func (m handler) checkStatus(view *state.State, check *state.Check) api.CheckStatus {
+func (h handler) checkStatus(view *state.State, check *state.Check) api.CheckStatus {
 	status := api.CheckStatus{
 		Name:     check.Name,
 		What:     spec.What(check),
@@ -40,19 +40,19 @@ func (m handler) checkStatus(view *state.State, check *state.Check) api.CheckSta
 	}
 	for _, node := range slices.Sorted(maps.Keys(view.Nodes)) {
 		if view.UsedOn(node, check.Name) {
-			status.Nodes = append(status.Nodes, m.checkResult(node, check.Name))
+			status.Nodes = append(status.Nodes, h.checkResult(node, check.Name))
 		}
 	}
 	return status
 }
 
-func (m handler) checkResult(node, name string) api.CheckResult {
-	report, _ := m.Reports.Of(node)
+func (h handler) checkResult(node, name string) api.CheckResult {
+	report, _ := h.Reports.Of(node)
 	result, ran := report.Checks[name]
 	switch {
 	case !ran:
 		return api.CheckResult{Node: node, State: string(check.Waiting)}
-	case !m.Reports.HeardWithin(node, health.MaxReportAge):
+	case !h.Reports.HeardWithin(node, health.MaxReportAge):
 		return api.CheckResult{Node: node, State: "unknown", Text: node + " is not reporting"}
 	}
 	return api.CheckResult{

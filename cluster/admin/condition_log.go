@@ -17,7 +17,8 @@ const sampleInterval = 2 * time.Second
 // asks for the status, and puts the conditions into the log.
 func (s *Server) Run(ctx context.Context) {
 	var previous condition.List
-	for sample := 0; loop.Sleep(ctx, sampleInterval); sample++ {
+	hadNoQuorum := false
+	for loop.Sleep(ctx, sampleInterval) {
 		in, _, err := s.input()
 		if err != nil {
 			continue // A request for the status returns this error.
@@ -25,9 +26,12 @@ func (s *Server) Run(ctx context.Context) {
 		current := snapshot.Conditions(in)
 		s.tracker.Stamp(current, in.Now)
 		current = slices.DeleteFunc(current, func(c condition.Condition) bool { return !isLogged(c, s.options.Name) })
-		if sample == 0 { // The first election after a start may take longer than one interval.
+		// A node has no quorum for a moment after a start, an init or a join. That is a problem only if it lasts.
+		hasNoQuorum := current.Has(condition.NoQuorum, s.options.Name)
+		if !hadNoQuorum {
 			current = slices.DeleteFunc(current, func(c condition.Condition) bool { return c.Code == condition.NoQuorum })
 		}
+		hadNoQuorum = hasNoQuorum
 		for _, c := range missingFrom(previous, current) {
 			s.options.Log.Warn("condition raised", "code", c.Code, "subject", c.Subject, "message", c.Message())
 		}

@@ -28,13 +28,13 @@ const (
 )
 
 // DrillPlan returns what a drill would do, or the reason to refuse it.
-func (m handler) DrillPlan(ctx context.Context, r api.DrillPlanRequest, _ api.Progress) (api.DrillPlan, error) {
-	if m.HasLease() { // Without a lease, planDrill refuses at once instead of waiting for a leader.
-		if err := m.Proposer.CatchUp(ctx); err != nil {
+func (h handler) DrillPlan(ctx context.Context, r api.DrillPlanRequest, _ api.Progress) (api.DrillPlan, error) {
+	if h.Lease.HasLease() { // Without a lease, planDrill refuses at once instead of waiting for a leader.
+		if err := h.Proposer.CatchUp(ctx); err != nil {
 			return api.DrillPlan{}, err
 		}
 	}
-	return planDrill(m.rankedInput(), r.Group)
+	return planDrill(h.rankedInput(), r.Group)
 }
 
 // planDrill returns the plan for a drill of the node that holds a group.
@@ -121,8 +121,8 @@ func groupNames(plan api.DrillPlan) []string {
 }
 
 // Drill starts a drill and returns its outcome. It only observes: the holder carries the drill out and ends it.
-func (m handler) Drill(ctx context.Context, r api.DrillRequest, progress api.Progress) (api.DrillResult, error) {
-	plan, err := m.DrillPlan(ctx, api.DrillPlanRequest{Group: r.Group}, progress)
+func (h handler) Drill(ctx context.Context, r api.DrillRequest, progress api.Progress) (api.DrillResult, error) {
+	plan, err := h.DrillPlan(ctx, api.DrillPlanRequest{Group: r.Group}, progress)
 	if err != nil {
 		return api.DrillResult{}, err
 	}
@@ -130,21 +130,21 @@ func (m handler) Drill(ctx context.Context, r api.DrillRequest, progress api.Pro
 		return api.DrillResult{}, fmt.Errorf("drill refused: %s has moved from %s to %s in the meantime",
 			r.Group, r.Node, plan.Node)
 	}
-	before := snapshot.Conditions(m.input())
+	before := snapshot.Conditions(h.input())
 	start := &state.StartDrill{Node: plan.Node, Duration: plan.Duration, Groups: groupNames(plan)}
-	if err := m.Proposer.Commit(ctx, state.Command{StartDrill: start}); err != nil {
+	if err := h.Proposer.Commit(ctx, state.Command{StartDrill: start}); err != nil {
 		return api.DrillResult{}, err
 	}
-	started, _ := m.View().RunningDrill()
+	started, _ := h.Replica.View().RunningDrill()
 	if started == nil {
 		return api.DrillResult{}, fmt.Errorf("the drill ended at once, because vipd on %s has stopped", plan.Node)
 	}
 
 	progress("waiting for the failover, and then for the probes of the new holder")
 	// Preemption may move the groups back as soon as the drill is over, so the last snapshot before that counts.
-	last := m.input()
-	err = m.WaitFor(ctx, func(*state.State) bool {
-		in := m.input()
+	last := h.input()
+	err = h.Waiter.WaitFor(ctx, func(*state.State) bool {
+		in := h.input()
 		running, _ := in.State.RunningDrill()
 		if running == nil || running.Index != started.Index {
 			return true
@@ -157,11 +157,11 @@ func (m handler) Drill(ctx context.Context, r api.DrillRequest, progress api.Pro
 	}
 
 	result := api.DrillResult{Plan: plan, Conditions: newProblems(before, snapshot.Conditions(last), started.Groups)}
-	events := eventsOfDrill(m.View(), started)
+	events := eventsOfDrill(h.Replica.View(), started)
 	for _, name := range started.Groups {
 		result.Groups = append(result.Groups, drillFailover(events, name))
 	}
-	result.Hooks, result.Unreported = m.awaitHooks(ctx, started, plan, progress)
+	result.Hooks, result.Unreported = h.awaitHooks(ctx, started, plan, progress)
 	result.Passed = hasPassed(result)
 	return result, nil
 }
@@ -217,7 +217,7 @@ func hasPassed(r api.DrillResult) bool {
 
 // awaitHooks returns the hooks that ran during a drill, after waiting for those that are still running. unreported
 // lists the nodes that did not respond.
-func (m handler) awaitHooks(
+func (h handler) awaitHooks(
 	ctx context.Context, d *state.Drill, plan api.DrillPlan, progress api.Progress,
 ) (runs []api.HookRun, unreported []string) {
 	if !slices.ContainsFunc(plan.Groups, func(g api.PlannedFailover) bool { return len(g.Hooks) > 0 }) {
@@ -225,7 +225,7 @@ func (m handler) awaitHooks(
 	}
 	deadline := time.Now().Add(hookTimeout)
 	for {
-		runs, unreported = m.queryHooks(ctx, d)
+		runs, unreported = h.queryHooks(ctx, d)
 		i := slices.IndexFunc(runs, func(run api.HookRun) bool { return run.Result == api.HookRunning })
 		if i < 0 || time.Now().After(deadline) {
 			return runs, unreported
@@ -238,10 +238,10 @@ func (m handler) awaitHooks(
 }
 
 // queryHooks asks all running hosts which hooks they have started during a drill.
-func (m handler) queryHooks(ctx context.Context, d *state.Drill) (runs []api.HookRun, unreported []string) {
+func (h handler) queryHooks(ctx context.Context, d *state.Drill) (runs []api.HookRun, unreported []string) {
 	ctx, cancel := context.WithTimeout(ctx, hookQueryTimeout)
 	defer cancel()
-	view := m.View()
+	view := h.Replica.View()
 	hosts := slices.DeleteFunc(slices.Sorted(maps.Keys(view.Running())), func(name string) bool {
 		return view.Nodes[name].IsWitness()
 	})
@@ -251,7 +251,7 @@ func (m handler) queryHooks(ctx context.Context, d *state.Drill) (runs []api.Hoo
 	}
 	runs = []api.HookRun{}
 	for host, r := range loop.Parallel(hosts, func(name string) (r response) {
-		r.runs, r.err = m.DrillHooksOn(ctx, view.Nodes[name], d.Index)
+		r.runs, r.err = h.Hosts.DrillHooksOn(ctx, view.Nodes[name], d.Index)
 		return r
 	}) {
 		if r.err != nil {

@@ -12,8 +12,8 @@ import (
 )
 
 // Events sends the matching events of the history. It reads the local state, so it works without a quorum.
-func (m handler) Events(ctx context.Context, r api.EventsRequest, _ api.Progress) (api.EventsResult, error) {
-	return sendEvents(ctx, m.Raft, r)
+func (h handler) Events(ctx context.Context, r api.EventsRequest, _ api.Progress) (api.EventsResult, error) {
+	return sendEvents(ctx, h.Replica, r)
 }
 
 func sendEvents(ctx context.Context, replica consensus.Replica, r api.EventsRequest) (api.EventsResult, error) {

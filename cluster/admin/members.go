@@ -8,62 +8,65 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
-	"vipd/cluster/member"
 	"vipd/cluster/placement"
 	"vipd/cluster/snapshot"
 	"vipd/cluster/state"
 )
 
 // Remove removes another member. It returns when that node is neither a member nor a voter.
-func (m handler) Remove(ctx context.Context, r api.RemoveRequest, progress api.Progress) (api.MemberResult, error) {
-	if err := m.Proposer.CatchUp(ctx); err != nil {
+func (h handler) Remove(ctx context.Context, r api.RemoveRequest, progress api.Progress) (api.MemberResult, error) {
+	if err := h.Proposer.CatchUp(ctx); err != nil {
 		return api.MemberResult{}, err
 	}
-	view := m.View()
+	view := h.Replica.View()
 	target := view.Nodes[r.Node]
 	if target == nil {
 		return api.MemberResult{Node: r.Node, Already: true, Voters: view.Voters.Names}, nil
 	}
-	if err := m.checkRemove(target, r.Force); err != nil {
+	if err := h.checkRemove(target, r.Force); err != nil {
 		return api.MemberResult{}, err
 	}
 	progress("removing " + r.Node + " from the cluster")
-	if err := m.Proposer.Commit(ctx, state.Command{Leave: &state.Leave{Node: r.Node}}); err != nil {
+	if err := h.Proposer.Commit(ctx, state.Command{Leave: &state.Leave{Node: r.Node}}); err != nil {
 		return api.MemberResult{}, err
 	}
-	m.ReportRestartHolds(r.Node, progress)
-	err := m.WaitFor(ctx, func(s *state.State) bool {
+	h.Waiter.ReportRestartHolds(r.Node, progress)
+	err := h.Waiter.WaitFor(ctx, func(s *state.State) bool {
 		return s.Nodes[r.Node] == nil && !slices.Contains(s.Voters.Names, r.Node)
 	})
 	if err != nil {
 		return api.MemberResult{}, fmt.Errorf("the removal of %s has started, but is not complete yet: %w", r.Node, err)
 	}
-	return api.MemberResult{Node: r.Node, Role: string(view.RoleOf(r.Node)), Voters: m.View().Voters.Names}, nil
+	return api.MemberResult{Node: r.Node, Role: string(view.RoleOf(r.Node)), Voters: h.Replica.View().Voters.Names}, nil
 }
 
-func (m handler) checkRemove(target *state.Node, force bool) error {
+func (h handler) checkRemove(target *state.Node, force bool) error {
 	name := target.Name
-	if name == m.Self.Node {
+	if name == h.Self.Node {
 		return fmt.Errorf("%s is this node: remove it with `vipctl leave`", name)
 	}
-	running := target.Live() || snapshot.Liveness(m.input(), name) == api.NoLease
+	running := target.Live() || snapshot.Liveness(h.input(), name) == api.NoLease
 	if running && !force {
 		return fmt.Errorf("%s is alive: run `vipctl leave` there, or use --force to remove it from here", name)
 	}
-	if err := placement.CheckRemovable(m.View(), name); err != nil || force {
+	if err := placement.CheckRemovable(h.Replica.View(), name); err != nil || force {
 		return err
 	}
-	return m.refuseOutage(name, snapshot.Removal)
+	return h.refuseOutage(name, snapshot.Removal)
 }
 
 // CheckLeave returns an error if the departure of the local node from its cluster would cause an outage.
-func (s *Server) CheckLeave(m *member.Member) error {
-	return handler{m, s}.refuseOutage(m.Self.Node, snapshot.Removal)
+func (s *Server) CheckLeave() error {
+	running, err := s.options.Daemon.Member()
+	if err != nil {
+		return err
+	}
+	return s.handlerFor(running).refuseOutage(running.Self.Node, snapshot.Removal)
 }
 
 // refuseOutage returns an error if a group that has a holder now would not be served after the loss of a node.
-func (m handler) refuseOutage(node string, loss snapshot.Loss) error {
-	if outages := describeOutages(snapshot.OutagesWithout(m.rankedInput(), node, loss)); outages != "" {
+func (h handler) refuseOutage(node string, loss snapshot.Loss) error {
+	if outages := describeOutages(snapshot.OutagesWithout(h.rankedInput(), node, loss)); outages != "" {
 		return fmt.Errorf("without %s, %s; use --force to proceed anyway", node, outages)
 	}
 	return nil
@@ -79,36 +82,36 @@ func describeOutages(outages []api.Outage) string {
 }
 
 // SetRole sets the role of a member. It returns when the voters have changed accordingly.
-func (m handler) SetRole(ctx context.Context, r api.RoleRequest, progress api.Progress) (api.MemberResult, error) {
+func (h handler) SetRole(ctx context.Context, r api.RoleRequest, progress api.Progress) (api.MemberResult, error) {
 	role, err := state.ParseRole(r.Role)
 	if err != nil {
 		return api.MemberResult{}, err
 	}
-	if err := m.Proposer.CatchUp(ctx); err != nil {
+	if err := h.Proposer.CatchUp(ctx); err != nil {
 		return api.MemberResult{}, err
 	}
-	target := m.View().Nodes[r.Node]
+	target := h.Replica.View().Nodes[r.Node]
 	if target == nil {
 		return api.MemberResult{}, unknownNode(r.Node)
 	}
 	if role == state.Learner {
-		if err := placement.CheckRemovable(m.View(), r.Node); err != nil {
+		if err := placement.CheckRemovable(h.Replica.View(), r.Node); err != nil {
 			return api.MemberResult{}, err
 		}
-		if slices.Equal(m.View().Voters.Names, []string{r.Node}) {
+		if slices.Equal(h.Replica.View().Voters.Names, []string{r.Node}) {
 			return api.MemberResult{}, fmt.Errorf("%s is the only voter: promote another node first", r.Node)
 		}
 	}
 	if target.Wanted != role {
-		if err := m.Proposer.Commit(ctx, state.Command{SetRole: &state.SetRole{Node: r.Node, Role: role}}); err != nil {
+		if err := h.Proposer.Commit(ctx, state.Command{SetRole: &state.SetRole{Node: r.Node, Role: role}}); err != nil {
 			return api.MemberResult{}, err
 		}
 	}
 	progress("waiting for the change of the voters")
 	if role == state.Learner {
-		m.ReportRestartHolds(r.Node, progress)
+		h.Waiter.ReportRestartHolds(r.Node, progress)
 	}
-	err = m.WaitFor(ctx, func(s *state.State) bool {
+	err = h.Waiter.WaitFor(ctx, func(s *state.State) bool {
 		votes := slices.Contains(s.Voters.Names, r.Node)
 		return role == state.Auto || votes == (role != state.Learner)
 	})
@@ -116,18 +119,18 @@ func (m handler) SetRole(ctx context.Context, r api.RoleRequest, progress api.Pr
 		return api.MemberResult{}, fmt.Errorf("the role was saved, but %s does not have it yet; "+
 			"a node is promoted once it is alive and has caught up: %w", r.Node, err)
 	}
-	view := m.View()
+	view := h.Replica.View()
 	return api.MemberResult{Node: r.Node, Role: string(view.RoleOf(r.Node)), Voters: view.Voters.Names}, nil
 }
 
 // Voters returns the voters, after changing their target number if the request says so.
-func (m handler) Voters(ctx context.Context, r api.VotersRequest, progress api.Progress) (api.VotersResult, error) {
+func (h handler) Voters(ctx context.Context, r api.VotersRequest, progress api.Progress) (api.VotersResult, error) {
 	if r.Limit != nil || r.ReplaceAfter != nil {
-		if err := m.setVoting(ctx, r, progress); err != nil {
+		if err := h.setVoting(ctx, r, progress); err != nil {
 			return api.VotersResult{}, err
 		}
 	}
-	view := m.View()
+	view := h.Replica.View()
 	return api.VotersResult{
 		Limit:        view.Voting.Limit,
 		ReplaceAfter: view.Voting.ReplaceDelay(),
@@ -137,24 +140,24 @@ func (m handler) Voters(ctx context.Context, r api.VotersRequest, progress api.P
 }
 
 // setVoting changes the target number of voters, and returns when the voters match it.
-func (m handler) setVoting(ctx context.Context, r api.VotersRequest, progress api.Progress) error {
-	if err := m.Proposer.CatchUp(ctx); err != nil {
+func (h handler) setVoting(ctx context.Context, r api.VotersRequest, progress api.Progress) error {
+	if err := h.Proposer.CatchUp(ctx); err != nil {
 		return err
 	}
-	next := m.View().Voting
+	next := h.Replica.View().Voting
 	if r.Limit != nil {
 		next.Limit = *r.Limit
 	}
 	if r.ReplaceAfter != nil {
 		next.ReplaceAfter = *r.ReplaceAfter
 	}
-	if next != m.View().Voting {
-		if err := m.Proposer.Commit(ctx, state.Command{SetVoting: &next}); err != nil {
+	if next != h.Replica.View().Voting {
+		if err := h.Proposer.Commit(ctx, state.Command{SetVoting: &next}); err != nil {
 			return err
 		}
 	}
 	progress("waiting for the change of the voters")
-	if err := m.WaitFor(ctx, votersSettled); err != nil {
+	if err := h.Waiter.WaitFor(ctx, votersSettled); err != nil {
 		return fmt.Errorf("the number was saved, but the voters do not match it yet: %w", err)
 	}
 	return nil

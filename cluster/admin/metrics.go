@@ -24,9 +24,9 @@ func (s *Server) Metrics(ctx context.Context, _ api.MetricsRequest, progress api
 	}
 	collector := snapshotCollector{status: status, links: s.options.Links.Links()}
 	var view *state.State
-	if m, _ := s.options.Daemon.Member(); m != nil {
-		view = m.View()
-		checks, _ := handler{m, s}.Checks(ctx, api.ChecksRequest{}, progress) // It never fails.
+	if running, _ := s.options.Daemon.Member(); running != nil {
+		view = running.Replica.View()
+		checks, _ := s.handlerFor(running).Checks(ctx, api.ChecksRequest{}, progress) // It never fails.
 		collector.checks = checks.Checks
 	}
 	counters, err := s.options.Counters.Gather(view)

@@ -17,27 +17,27 @@ import (
 )
 
 // Move pins a group to a node, or unpins it. It returns when the node has the group.
-func (m handler) Move(ctx context.Context, r api.MoveRequest, progress api.Progress) (api.GroupStatus, error) {
+func (h handler) Move(ctx context.Context, r api.MoveRequest, progress api.Progress) (api.GroupStatus, error) {
 	if r.Auto {
-		return m.unpin(ctx, r.Group)
+		return h.unpin(ctx, r.Group)
 	}
 	progress(fmt.Sprintf("moving %s to %s", r.Group, r.Node))
-	move, err := m.commitMove(ctx, r)
+	move, err := h.commitMove(ctx, r)
 	if err != nil {
 		return api.GroupStatus{}, err
 	}
-	err = m.WaitFor(ctx, func(s *state.State) bool {
+	err = h.Waiter.WaitFor(ctx, func(s *state.State) bool {
 		a := s.Assignments[r.Group]
 		if a == nil {
 			return true // The group was deleted in the meantime.
 		}
 		applied := a.Generation > move.Groups[0].Generation || a.Holder == r.Node
-		return applied && m.isPlaced(s, s.Groups[r.Group])
+		return applied && h.isPlaced(s, s.Groups[r.Group])
 	})
 	if err != nil {
 		return api.GroupStatus{}, err
 	}
-	status, err := m.explain(r.Group)
+	status, err := h.explain(r.Group)
 	if err == nil && status.Assigned != r.Node {
 		err = fmt.Errorf("%s did not stay on %s; `vipctl why %[1]s` shows the reason", r.Group, r.Node)
 	}
@@ -46,30 +46,30 @@ func (m handler) Move(ctx context.Context, r api.MoveRequest, progress api.Progr
 
 // commitMove commits the move of a group. The command has no effect if the assignment has changed since the move was
 // planned, in which case commitMove plans it again.
-func (m handler) commitMove(ctx context.Context, r api.MoveRequest) (state.Move, error) {
+func (h handler) commitMove(ctx context.Context, r api.MoveRequest) (state.Move, error) {
 	plan := func() (state.Move, error) {
-		view := m.View()
-		target, _ := m.Reports.Of(r.Node)
-		return planMove(view, m.Nodes.Health(view), r, target.Disk.Hangs)
+		view := h.Replica.View()
+		target, _ := h.Reports.Of(r.Node)
+		return planMove(view, h.Nodes.Health(view), r, target.Disk.Hangs)
 	}
 	for {
 		move, err := plan()
 		// The refusal may be based on an outdated state. Catching up first would slow down every move.
-		if err != nil && m.HasLease() && m.Proposer.CatchUp(ctx) == nil {
+		if err != nil && h.Lease.HasLease() && h.Proposer.CatchUp(ctx) == nil {
 			move, err = plan()
 		}
 		if err != nil {
 			return move, err
 		}
-		result, err := m.Proposer.Propose(ctx, state.Command{
+		result, err := h.Proposer.Propose(ctx, state.Command{
 			At:     time.Now(),
-			By:     leader.CommandBy(ctx, m.Self.Node),
+			By:     leader.CommandBy(ctx, h.Self.Node),
 			Assign: &state.Assign{Moves: []state.Move{move}},
 		})
 		if err := errors.Join(err, result.Err); err != nil {
 			return move, err
 		}
-		if a := m.View().Assignments[r.Group]; result.Moved > 0 || a == nil || a.Holder == r.Node {
+		if a := h.Replica.View().Assignments[r.Group]; result.Moved > 0 || a == nil || a.Holder == r.Node {
 			return move, nil
 		}
 	}
@@ -105,19 +105,19 @@ func planMove(view *state.State, fitness placement.Health, r api.MoveRequest, di
 }
 
 // unpin returns a pinned group to automatic placement.
-func (m handler) unpin(ctx context.Context, group string) (api.GroupStatus, error) {
-	if err := m.Proposer.CatchUp(ctx); err != nil {
+func (h handler) unpin(ctx context.Context, group string) (api.GroupStatus, error) {
+	if err := h.Proposer.CatchUp(ctx); err != nil {
 		return api.GroupStatus{}, err
 	}
 	for {
-		view := m.View()
+		view := h.Replica.View()
 		g := view.Groups[group]
 		if g == nil || !view.Assignments[group].Pinned {
-			return m.explain(group)
+			return h.explain(group)
 		}
 		// A move to the current holder without Pin removes the pin.
 		move := state.Move{To: view.Assignments[group].Holder, Groups: expectedGenerations(view, g)}
-		if err := m.Proposer.Commit(ctx, state.Command{Assign: &state.Assign{Moves: []state.Move{move}}}); err != nil {
+		if err := h.Proposer.Commit(ctx, state.Command{Assign: &state.Assign{Moves: []state.Move{move}}}); err != nil {
 			return api.GroupStatus{}, err
 		}
 	}
@@ -132,37 +132,37 @@ func expectedGenerations(view *state.State, g *state.Group) (groups []state.Expe
 }
 
 // Drain drains or undrains a node. A drain returns when the node has released all its groups.
-func (m handler) Drain(ctx context.Context, r api.DrainRequest, progress api.Progress) (api.None, error) {
+func (h handler) Drain(ctx context.Context, r api.DrainRequest, progress api.Progress) (api.None, error) {
 	command := state.Command{Drain: &state.Drain{Node: r.Node, On: r.On}}
 	if !r.On {
-		return api.None{}, m.Proposer.Commit(ctx, command)
+		return api.None{}, h.Proposer.Commit(ctx, command)
 	}
-	if err := m.Proposer.CatchUp(ctx); err != nil {
+	if err := h.Proposer.CatchUp(ctx); err != nil {
 		return api.None{}, err
 	}
 	if !r.Force {
-		if err := m.refuseOutage(r.Node, snapshot.Drain); err != nil {
+		if err := h.refuseOutage(r.Node, snapshot.Drain); err != nil {
 			return api.None{}, err
 		}
 	}
-	hadGroups := len(m.View().AssignedTo(r.Node)) > 0
-	if err := m.Proposer.Commit(ctx, command); err != nil {
+	hadGroups := len(h.Replica.View().AssignedTo(r.Node)) > 0
+	if err := h.Proposer.Commit(ctx, command); err != nil {
 		return api.None{}, err
 	}
 	if hadGroups {
 		// A report from before the drain may lack a group that the node has just acquired.
-		drainIndex := m.View().Index
-		m.Proposer.AwaitMembers(ctx, func(s *state.State) bool {
-			report, _ := m.Reports.Of(r.Node)
+		drainIndex := h.Replica.View().Index
+		h.Proposer.AwaitMembers(ctx, func(s *state.State) bool {
+			report, _ := h.Reports.Of(r.Node)
 			return !s.Nodes[r.Node].Live() || report.Applied >= drainIndex
 		})
 	}
-	err := m.WaitFor(ctx, func(s *state.State) bool {
+	err := h.Waiter.WaitFor(ctx, func(s *state.State) bool {
 		if left := len(s.AssignedTo(r.Node)); left > 0 {
 			progress(fmt.Sprintf("moving groups off %s (%d left)", r.Node, left))
 			return false
 		}
-		report, _ := m.Reports.Of(r.Node)
+		report, _ := h.Reports.Of(r.Node)
 		return !s.Nodes[r.Node].Live() || len(report.Holds) == 0
 	})
 	if err != nil {
@@ -172,7 +172,7 @@ func (m handler) Drain(ctx context.Context, r api.DrainRequest, progress api.Pro
 }
 
 // Pause pauses or resumes automatic moves.
-func (m handler) Pause(ctx context.Context, r api.PauseRequest, _ api.Progress) (api.PauseResult, error) {
+func (h handler) Pause(ctx context.Context, r api.PauseRequest, _ api.Progress) (api.PauseResult, error) {
 	// The reason is shown in other users' terminals, where escape sequences would take effect.
 	if strings.ContainsFunc(r.Reason, unicode.IsControl) {
 		return api.PauseResult{}, fmt.Errorf("the reason %q must be one line without control characters", r.Reason)
@@ -184,8 +184,8 @@ func (m handler) Pause(ctx context.Context, r api.PauseRequest, _ api.Progress) 
 		return api.PauseResult{}, errors.New("resume takes neither a duration nor a reason")
 	}
 	pause := &state.SetPause{On: r.On, Reason: r.Reason, For: r.For}
-	if err := m.Proposer.Commit(ctx, state.Command{SetPause: pause}); err != nil {
+	if err := h.Proposer.Commit(ctx, state.Command{SetPause: pause}); err != nil {
 		return api.PauseResult{}, err
 	}
-	return api.PauseResult{Paused: m.View().Paused}, nil
+	return api.PauseResult{Paused: h.Replica.View().Paused}, nil
 }

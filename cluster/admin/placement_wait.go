@@ -13,20 +13,20 @@ import (
 
 // awaitPlaced waits until every group of a new specification is on its holder, or is known to get none, and until no
 // node has a deleted address. It adds the groups without a holder to result, each with the reason.
-func (m handler) awaitPlaced(ctx context.Context, result *api.ApplyResult) error {
-	revision := m.View().SpecIndex
-	m.Proposer.AwaitMembers(ctx, func(s *state.State) bool {
-		own, _ := m.Reports.Of(m.Self.Node)
-		return own.Guarded >= revision && m.Reports.GuardedByAll(s, revision)
+func (h handler) awaitPlaced(ctx context.Context, result *api.ApplyResult) error {
+	revision := h.Replica.View().SpecIndex
+	h.Proposer.AwaitMembers(ctx, func(s *state.State) bool {
+		own, _ := h.Reports.Of(h.Self.Node)
+		return own.Guarded >= revision && h.Reports.GuardedByAll(s, revision)
 	})
-	err := m.WaitFor(ctx, func(s *state.State) (done bool) {
-		result.Unheld, done = m.unheldGroups(s)
+	err := h.Waiter.WaitFor(ctx, func(s *state.State) (done bool) {
+		result.Unheld, done = h.unheldGroups(s)
 		return done
 	})
 	if err != nil {
 		return fmt.Errorf("the specification was applied, but not all groups have been placed yet: %w", err)
 	}
-	if result.Diff.Changed && !m.Reports.GuardedByAll(m.View(), revision) {
+	if result.Diff.Changed && !h.Reports.GuardedByAll(h.Replica.View(), revision) {
 		result.Warnings = append(result.Warnings, "a node has not applied the change yet and may still serve deleted "+
 			"addresses; `vipctl status` shows whether its disk is slow or hung")
 	}
@@ -35,7 +35,7 @@ func (m handler) awaitPlaced(ctx context.Context, result *api.ApplyResult) error
 
 // unheldGroups returns the groups that will not get a holder, each as "name: reason". done is false as long as any
 // group may still get one.
-func (m handler) unheldGroups(view *state.State) (unheld []string, done bool) {
+func (h handler) unheldGroups(view *state.State) (unheld []string, done bool) {
 	var unassigned []*state.Group
 	for _, name := range view.Catalog().Names {
 		g := view.Groups[name]
@@ -43,8 +43,8 @@ func (m handler) unheldGroups(view *state.State) (unheld []string, done bool) {
 		switch {
 		case holder == "":
 			unassigned = append(unassigned, g)
-		case !m.isPlaced(view, g):
-			report, _ := m.Reports.Of(holder)
+		case !h.isPlaced(view, g):
+			report, _ := h.Reports.Of(holder)
 			conflict := snapshot.AddressInUse(view, g, &report)
 			if conflict == "" {
 				return nil, false
@@ -55,7 +55,7 @@ func (m handler) unheldGroups(view *state.State) (unheld []string, done bool) {
 	if len(unassigned) == 0 {
 		return unheld, true
 	}
-	fitness := m.Nodes.Health(view)
+	fitness := h.Nodes.Health(view)
 	holders := placement.HoldersOf(view)
 	for _, g := range unassigned {
 		ranking := placement.Rank(view, fitness, g, holders)
@@ -74,12 +74,12 @@ func (m handler) unheldGroups(view *state.State) (unheld []string, done bool) {
 
 // isPlaced reports whether the assigned holder of a group has taken it over. That is trivially true of a group that
 // is assigned to no node.
-func (m handler) isPlaced(view *state.State, g *state.Group) bool {
+func (h handler) isPlaced(view *state.State, g *state.Group) bool {
 	a := view.Assignments[g.Name]
-	report, _ := m.Reports.Of(a.Holder)
+	report, _ := h.Reports.Of(a.Holder)
 	holds := report.Holds
-	if a.Holder == m.Self.Node {
-		holds = m.ActiveGroups() // The node's own report lags by a few milliseconds.
+	if a.Holder == h.Self.Node {
+		holds = h.Local.ActiveGroups() // The node's own report lags by a few milliseconds.
 	}
 	// A virtual router in the state BACKUP is placed although it has no addresses.
 	_, runsRouter := report.Routers[g.Name]

@@ -26,13 +26,13 @@ const preflightTimeout = 3 * time.Second
 type hostFacts map[string]member.PreflightResult
 
 // queryHosts sends each node its request. Nodes that do not respond in time are missing from the result.
-func (m handler) queryHosts(ctx context.Context, view *state.State, requests map[string]member.PreflightRequest) hostFacts {
+func (h handler) queryHosts(ctx context.Context, view *state.State, requests map[string]member.PreflightRequest) hostFacts {
 	ctx, cancel := context.WithTimeout(ctx, preflightTimeout)
 	defer cancel()
 	results := loop.Parallel(slices.Collect(maps.Keys(requests)), func(name string) *member.PreflightResult {
-		result, err := m.PreflightOn(ctx, view.Nodes[name], requests[name])
+		result, err := h.Hosts.PreflightOn(ctx, view.Nodes[name], requests[name])
 		if err != nil {
-			m.Log.Warn("preflight request failed", "member", name, "error", err)
+			h.log.Warn("preflight request failed", "member", name, "error", err)
 			return nil
 		}
 		return &result
@@ -100,7 +100,7 @@ type review struct {
 
 // preflight checks with the nodes that their hosts have what a specification needs. Otherwise one mistyped interface
 // or address would take a working group down on all nodes at once. It judges only the groups that diff changes.
-func (m handler) preflight(ctx context.Context, view *state.State, next spec.Spec, diff spec.Diff) (warnings, error) {
+func (h handler) preflight(ctx context.Context, view *state.State, next spec.Spec, diff spec.Diff) (warnings, error) {
 	assumptions := api.SimulateRequest{Spec: &next}
 	after, err := stateAssuming(view, assumptions)
 	if err != nil {
@@ -113,14 +113,14 @@ func (m handler) preflight(ctx context.Context, view *state.State, next spec.Spe
 		request.Checks = slices.DeleteFunc(slices.Clone(checks), func(c state.Check) bool { return !after.UsedOn(node, c.Name) })
 		requests[node] = request
 	}
-	r.hosts = m.queryHosts(ctx, view, requests)
+	r.hosts = h.queryHosts(ctx, view, requests)
 	for _, name := range slices.Sorted(maps.Keys(view.Nodes)) {
 		if _, responded := r.hosts[name]; len(requests) > 0 && !responded && !view.Nodes[name].IsWitness() {
 			r.warnings.add("%s does not respond, so it is unknown whether it can hold the groups", name)
 		}
 	}
 
-	fitness := m.Nodes.HealthIf(after, func(node string, report *health.Report) {
+	fitness := h.Nodes.HealthIf(after, func(node string, report *health.Report) {
 		applyAssumptions(after, node, report, assumptions, r.hosts)
 	})
 	holders := placement.HoldersOf(after)
@@ -135,7 +135,7 @@ func (m handler) preflight(ctx context.Context, view *state.State, next spec.Spe
 			r.planConflictProbes(&g, ranking[i].Node, conflictProbes)
 		}
 	}
-	for _, result := range m.queryHosts(ctx, view, conflictProbes) {
+	for _, result := range h.queryHosts(ctx, view, conflictProbes) {
 		r.checkConflicts(result.Outside)
 	}
 	return r.warnings, r.doc.Err()

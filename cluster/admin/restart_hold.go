@@ -23,32 +23,33 @@ const (
 
 // RestartHold extends this node's lease so that its daemon can restart without a failover. It returns when a quorum
 // has granted the extension.
-func (m handler) RestartHold(
+func (h handler) RestartHold(
 	ctx context.Context, r api.RestartHoldRequest, progress api.Progress,
 ) (api.RestartHoldResult, error) {
+	in := h.input()
 	request := holdRequest{
 		duration:   r.Duration,
-		profile:    m.View().Profile,
-		fenced:     m.Options.Fence,
-		hasLease:   m.HasLease(),
-		catchingUp: m.Lease.AdoptionPending(),
+		profile:    in.State.Profile,
+		fenced:     in.Local.Fence.Enforced,
+		hasLease:   h.Lease.HasLease(),
+		catchingUp: h.Lease.AdoptionPending(),
 	}
-	for group := range m.Routers.Routers() {
+	for group := range in.Peers[h.Self.Node].Report.Routers {
 		request.vrrpGroup = group
 	}
 	if err := request.validate(); err != nil {
 		return api.RestartHoldResult{}, err
 	}
-	until := m.Clock.Now().Add(r.Duration)
-	m.Lease.ExtendUntil(until)
+	until := h.Clock.Now().Add(r.Duration)
+	h.Lease.ExtendUntil(until)
 	progress(fmt.Sprintf("asking the voters for a lease of %v", r.Duration))
-	if err := m.awaitExtendedLease(ctx, r.Duration, until); err != nil {
-		m.Lease.ExtendUntil(0)
+	if err := h.awaitExtendedLease(ctx, r.Duration, until); err != nil {
+		h.Lease.ExtendUntil(0)
 		return api.RestartHoldResult{}, err
 	}
 	return api.RestartHoldResult{
-		Left:   hostclock.TimeoutWithin(until.Sub(m.Clock.Now())),
-		Groups: m.View().AssignedTo(m.Self.Node),
+		Left:   hostclock.TimeoutWithin(until.Sub(h.Clock.Now())),
+		Groups: h.Replica.View().AssignedTo(h.Self.Node),
 	}, nil
 }
 
@@ -84,17 +85,17 @@ func (r holdRequest) validate() error {
 
 // awaitExtendedLease records the extension in the replicated state, so that the leader postpones changes of the
 // voters, and then waits until a quorum has granted it.
-func (m handler) awaitExtendedLease(ctx context.Context, duration time.Duration, until promise.Instant) error {
-	extend := &state.ExtendLease{Node: m.Self.Node, Lease: duration}
-	if self := m.Self.EntryIn(m.View()); self != nil {
+func (h handler) awaitExtendedLease(ctx context.Context, duration time.Duration, until promise.Instant) error {
+	extend := &state.ExtendLease{Node: h.Self.Node, Lease: duration}
+	if self := h.Self.EntryIn(h.Replica.View()); self != nil {
 		// The promises for an earlier, longer hold are still valid.
 		extend.Lease = max(duration, self.ExtendedLease)
 	}
-	if err := m.Proposer.Commit(ctx, state.Command{ExtendLease: extend}); err != nil {
+	if err := h.Proposer.Commit(ctx, state.Command{ExtendLease: extend}); err != nil {
 		return fmt.Errorf("record the restart-hold: %w", err)
 	}
-	for m.Lease.Status().Expiry.Before(until.Add(-holdSlack)) {
-		if !m.HasLease() {
+	for h.Lease.Status().Expiry.Before(until.Add(-holdSlack)) {
+		if !h.Lease.HasLease() {
 			return errors.New("this node lost its quorum while extending the lease")
 		}
 		if !loop.Sleep(ctx, holdPollInterval) {

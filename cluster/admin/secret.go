@@ -15,26 +15,26 @@ import (
 )
 
 // SecretStatus describes this node's secret and any rotation in progress.
-func (m handler) SecretStatus(context.Context, api.SecretStatusRequest, api.Progress) (api.SecretStatus, error) {
-	return *m.secretStatus(m.View()), nil
+func (h handler) SecretStatus(context.Context, api.SecretStatusRequest, api.Progress) (api.SecretStatus, error) {
+	return *h.secretStatus(h.Replica.View()), nil
 }
 
 // SecretRotate rotates the cluster secret, and returns when the former one is no longer accepted.
-func (m handler) SecretRotate(
+func (h handler) SecretRotate(
 	ctx context.Context, r api.SecretRotateRequest, progress api.Progress,
 ) (api.SecretResult, error) {
 	if r.Abort {
-		return m.abortRotation(ctx)
+		return h.abortRotation(ctx)
 	}
-	request := leader.RotationRequest{Without: r.Without, By: leader.CommandBy(ctx, m.Self.Node)}
-	started, err := leader.CallLeader(ctx, m.Proposer, "rotate", request, m.Rotator.Begin)
+	request := leader.RotationRequest{Without: r.Without, By: leader.CommandBy(ctx, h.Self.Node)}
+	started, err := leader.CallLeader(ctx, h.Proposer, "rotate", request, h.Rotator.Begin)
 	if err != nil {
 		return api.SecretResult{}, err
 	}
 	if started.Already {
 		progress("a rotation is already in progress; waiting for it")
 	}
-	return m.awaitRotation(ctx, started.From, progress, func(s *state.State) bool {
+	return h.awaitRotation(ctx, started.From, progress, func(s *state.State) bool {
 		ended := s.Trust.Rotation == nil || s.Trust.Current != started.From
 		return s.Index >= started.Index && ended
 	})
@@ -42,26 +42,26 @@ func (m handler) SecretRotate(
 
 // Evict removes a node that may be compromised and rotates the secret. It returns when the node's keys are no longer
 // accepted. The leader completes the eviction even if the command is interrupted; see [state.Eviction].
-func (m handler) Evict(ctx context.Context, r api.EvictRequest, progress api.Progress) (api.EvictResult, error) {
-	if err := m.Proposer.CatchUp(ctx); err != nil {
+func (h handler) Evict(ctx context.Context, r api.EvictRequest, progress api.Progress) (api.EvictResult, error) {
+	if err := h.Proposer.CatchUp(ctx); err != nil {
 		return api.EvictResult{}, err
 	}
-	before := m.View()
-	if err := m.checkEvictable(before, r.Node); err != nil {
+	before := h.Replica.View()
+	if err := h.checkEvictable(before, r.Node); err != nil {
 		return api.EvictResult{}, err
 	}
-	if err := m.Proposer.Commit(ctx, state.Command{Leave: &state.Leave{Node: r.Node, Evict: true}}); err != nil {
+	if err := h.Proposer.Commit(ctx, state.Command{Leave: &state.Leave{Node: r.Node, Evict: true}}); err != nil {
 		return api.EvictResult{}, err
 	}
 	progress("removing " + r.Node + "; joins are refused until the secret has been rotated")
-	m.ReportRestartHolds(r.Node, progress)
-	secret, err := m.awaitRotation(ctx, before.Trust.Current, progress, func(s *state.State) bool {
+	h.Waiter.ReportRestartHolds(r.Node, progress)
+	secret, err := h.awaitRotation(ctx, before.Trust.Current, progress, func(s *state.State) bool {
 		return s.Trust.Eviction == nil
 	})
 	if err != nil {
 		return api.EvictResult{}, fmt.Errorf("%s is not evicted yet: %w", r.Node, err)
 	}
-	view := m.View()
+	view := h.Replica.View()
 	return api.EvictResult{
 		Node:    r.Node,
 		Members: slices.Sorted(maps.Keys(view.Nodes)),
@@ -72,8 +72,8 @@ func (m handler) Evict(ctx context.Context, r api.EvictRequest, progress api.Pro
 
 // checkEvictable accepts a member, and a former member, which still has the secret. It rejects other names, because
 // after a typo the rotation would send the new secret to the compromised host.
-func (m handler) checkEvictable(view *state.State, name string) error {
-	if name == m.Self.Node {
+func (h handler) checkEvictable(view *state.State, name string) error {
+	if name == h.Self.Node {
 		return fmt.Errorf("%s is this node: run the command on another host", name)
 	}
 	if view.Nodes[name] != nil {
@@ -88,49 +88,49 @@ func (m handler) checkEvictable(view *state.State, name string) error {
 }
 
 // awaitRotation reports the progress of a rotation until done returns true. from is Trust.Current before the rotation.
-func (m handler) awaitRotation(
+func (h handler) awaitRotation(
 	ctx context.Context, from string, progress api.Progress, done func(*state.State) bool,
 ) (api.SecretResult, error) {
-	err := m.WaitFor(ctx, func(s *state.State) bool {
-		if rotation := m.rotationStatus(s); rotation != nil {
+	err := h.Waiter.WaitFor(ctx, func(s *state.State) bool {
+		if rotation := h.rotationStatus(s); rotation != nil {
 			progress(rotation.String())
 		}
 		return done(s)
 	})
-	view := m.View()
+	view := h.Replica.View()
 	switch {
 	case err != nil && view.Trust.Rotation != nil:
 		return api.SecretResult{}, fmt.Errorf("the secret is not rotated yet, and vipd continues in the background: "+
-			"%s; %w", m.rotationStatus(view), err)
+			"%s; %w", h.rotationStatus(view), err)
 	case err != nil:
 		return api.SecretResult{}, err
 	case view.Trust.Current == from:
 		return api.SecretResult{}, errors.New(
 			"the rotation was aborted by `vipctl secret rotate --abort`; the secret is unchanged")
 	}
-	return api.SecretResult{Fingerprint: view.Trust.Current, Without: m.missedRotation(view)}, nil
+	return api.SecretResult{Fingerprint: view.Trust.Current, Without: h.missedRotation(view)}, nil
 }
 
-func (m handler) abortRotation(ctx context.Context) (api.SecretResult, error) {
-	request := leader.RotationRequest{By: leader.CommandBy(ctx, m.Self.Node)}
-	aborted, err := leader.CallLeader(ctx, m.Proposer, "abort-rotation", request, m.Rotator.Abort)
+func (h handler) abortRotation(ctx context.Context) (api.SecretResult, error) {
+	request := leader.RotationRequest{By: leader.CommandBy(ctx, h.Self.Node)}
+	aborted, err := leader.CallLeader(ctx, h.Proposer, "abort-rotation", request, h.Rotator.Abort)
 	if err != nil {
 		return api.SecretResult{}, err
 	}
-	if err := m.WaitFor(ctx, func(s *state.State) bool { return s.Index >= aborted.Index }); err != nil {
+	if err := h.Waiter.WaitFor(ctx, func(s *state.State) bool { return s.Index >= aborted.Index }); err != nil {
 		return api.SecretResult{}, err
 	}
-	return api.SecretResult{Fingerprint: m.Keyring.Report().Current, Aborted: aborted.Next != ""}, nil
+	return api.SecretResult{Fingerprint: h.Keyring.Report().Current, Aborted: aborted.Next != ""}, nil
 }
 
-func (m handler) secretStatus(view *state.State) *api.SecretStatus {
+func (h handler) secretStatus(view *state.State) *api.SecretStatus {
 	// A host with a former secret can claim any name, so only members are listed.
-	stragglers := slices.DeleteFunc(m.Keyring.OutdatedNodes(), func(name string) bool { return view.Nodes[name] == nil })
+	stragglers := slices.DeleteFunc(h.Keyring.OutdatedNodes(), func(name string) bool { return view.Nodes[name] == nil })
 	status := &api.SecretStatus{
-		Fingerprint: m.Keyring.Report().Current,
-		Outdated:    m.Keyring.Outdated(),
+		Fingerprint: h.Keyring.Report().Current,
+		Outdated:    h.Keyring.Outdated(),
 		Stragglers:  stragglers,
-		Rotation:    m.rotationStatus(view),
+		Rotation:    h.rotationStatus(view),
 	}
 	if former := view.Trust.Former; len(former) > 0 {
 		status.Rotated = former[len(former)-1].At
@@ -142,12 +142,12 @@ func (m handler) secretStatus(view *state.State) *api.SecretStatus {
 }
 
 // rotationStatus returns nil if no rotation is in progress.
-func (m handler) rotationStatus(view *state.State) *api.RotationStatus {
+func (h handler) rotationStatus(view *state.State) *api.RotationStatus {
 	rotation := view.Trust.Rotation
 	if rotation == nil {
 		return nil
 	}
-	step := leader.NextRotationStep(view, m.Rotator.ReportOf)
+	step := leader.NextRotationStep(view, h.Rotator.ReportOf)
 	return &api.RotationStatus{
 		Phase:   string(rotation.Phase),
 		Next:    rotation.Next,
@@ -160,10 +160,10 @@ func (m handler) rotationStatus(view *state.State) *api.RotationStatus {
 }
 
 // missedRotation returns the members that are down and have not reported the current secret.
-func (m handler) missedRotation(view *state.State) []string {
+func (h handler) missedRotation(view *state.State) []string {
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(view.Nodes)) {
-		if !view.Nodes[name].Live() && m.Rotator.ReportOf(name).Current != view.Trust.Current {
+		if !view.Nodes[name].Live() && h.Rotator.ReportOf(name).Current != view.Trust.Current {
 			names = append(names, name)
 		}
 	}

@@ -19,16 +19,16 @@ import (
 const simulateTimeout = 5 * time.Second
 
 // Simulate returns what placement would decide under the given assumptions. It changes nothing.
-func (m handler) Simulate(ctx context.Context, r api.SimulateRequest, _ api.Progress) (api.SimulateResult, error) {
+func (h handler) Simulate(ctx context.Context, r api.SimulateRequest, _ api.Progress) (api.SimulateResult, error) {
 	tooSlow := fmt.Errorf("it takes longer than %v; use fewer assumptions", simulateTimeout)
 	ctx, cancel := context.WithTimeoutCause(ctx, simulateTimeout, tooSlow)
 	defer cancel()
-	view := m.View()
+	view := h.Replica.View()
 	var hosts hostFacts
 	if r.Spec != nil {
-		hosts = m.queryHosts(ctx, view, preflightRequests(view, r.Spec.Normal().Groups, nil))
+		hosts = h.queryHosts(ctx, view, preflightRequests(view, r.Spec.Normal().Groups, nil))
 	}
-	return simulate(ctx, view, r, hosts, m.Nodes.HealthIf)
+	return simulate(ctx, view, r, hosts, h.Nodes.HealthIf)
 }
 
 // fitnessFunc returns the fitness of all nodes in a state, after change has been applied to a copy of each report.

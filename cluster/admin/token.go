@@ -12,7 +12,6 @@ import (
 	"vipd/cluster/api"
 	"vipd/cluster/state"
 	"vipd/cluster/trust"
-	"vipd/storage"
 )
 
 // tokenLeaderTimeout is how long `vipctl token` waits for a leader. It covers an election.
@@ -22,9 +21,9 @@ const tokenLeaderTimeout = 8 * time.Second
 //
 // Recording a token requires a quorum. Without one, Token returns an unrecorded token, which admits no node. It still
 // tells existing members this node's address, which is how they regain a quorum after all addresses have changed.
-func (m handler) Token(ctx context.Context, r api.TokenRequest, progress api.Progress) (api.TokenText, error) {
-	secret := m.Keyring.Current()
-	token := trust.Token{Cluster: m.Identity.ClusterID, Peers: m.tokenPeers()}
+func (h handler) Token(ctx context.Context, r api.TokenRequest, progress api.Progress) (api.TokenText, error) {
+	secret := h.Keyring.Current()
+	token := trust.Token{Cluster: h.ClusterID, Peers: h.Local.TokenPeers()}
 	if r.WithSecret {
 		token.Secret = secret
 		return api.TokenText{Token: token.String()}, nil
@@ -39,9 +38,9 @@ func (m handler) Token(ctx context.Context, r api.TokenRequest, progress api.Pro
 	}
 	commitCtx, cancel := context.WithTimeout(ctx, tokenLeaderTimeout)
 	defer cancel()
-	err := m.Proposer.Commit(commitCtx, state.Command{SetToken: &state.SetToken{Create: create}})
+	err := h.Proposer.Commit(commitCtx, state.Command{SetToken: &state.SetToken{Create: create}})
 	if err != nil {
-		noQuorum := commitCtx.Err() != nil && ctx.Err() == nil && !m.Raft.HasLeader()
+		noQuorum := commitCtx.Err() != nil && ctx.Err() == nil && !h.Replica.HasLeader()
 		if !noQuorum || r.Witness {
 			return api.TokenText{}, err
 		}
@@ -49,26 +48,14 @@ func (m handler) Token(ctx context.Context, r api.TokenRequest, progress api.Pro
 			"where to find this one. For a member that missed a rotation of the secret, use --with-secret")
 		return api.TokenText{Token: token.String()}, nil
 	}
-	recorded, _ := findToken(m.View(), create.ID)
+	recorded, _ := findToken(h.Replica.View(), create.ID)
 	return api.TokenText{Token: token.String(), ID: create.ID, Expires: recorded.Expires}, nil
 }
 
-// tokenPeers returns the members that a token lists, beginning with this node. Witnesses cannot redeem tokens.
-func (m handler) tokenPeers() []storage.Peer {
-	view := m.View()
-	peers := []storage.Peer{{Gossip: m.Options.GossipAddress(), Address: m.Options.ClusterAddress()}}
-	for _, peer := range m.Peers.List() {
-		if len(peers) < trust.MaxTokenPeers && !view.Nodes[peer.Name].IsWitness() {
-			peers = append(peers, storage.Peer{Gossip: peer.Gossip, Address: peer.Address})
-		}
-	}
-	return peers
-}
-
 // TokenList describes the recorded tokens without revealing them.
-func (m handler) TokenList(context.Context, api.TokenListRequest, api.Progress) (api.TokenList, error) {
+func (h handler) TokenList(context.Context, api.TokenListRequest, api.Progress) (api.TokenList, error) {
 	list := api.TokenList{Tokens: []api.TokenStatus{}}
-	for _, token := range m.View().Trust.Tokens {
+	for _, token := range h.Replica.View().Trust.Tokens {
 		list.Tokens = append(list.Tokens, api.TokenStatus{
 			ID:      token.ID,
 			State:   tokenState(token, time.Now()),
@@ -83,11 +70,11 @@ func (m handler) TokenList(context.Context, api.TokenListRequest, api.Progress) 
 }
 
 // TokenRevoke invalidates a token. Nodes that have joined with it remain members.
-func (m handler) TokenRevoke(ctx context.Context, r api.TokenRevokeRequest, _ api.Progress) (api.None, error) {
-	if _, ok := findToken(m.View(), r.ID); !ok {
+func (h handler) TokenRevoke(ctx context.Context, r api.TokenRevokeRequest, _ api.Progress) (api.None, error) {
+	if _, ok := findToken(h.Replica.View(), r.ID); !ok {
 		return api.None{}, fmt.Errorf("%s: no such token; `vipctl token list` lists them", r.ID)
 	}
-	return api.None{}, m.Proposer.Commit(ctx, state.Command{SetToken: &state.SetToken{Revoke: r.ID}})
+	return api.None{}, h.Proposer.Commit(ctx, state.Command{SetToken: &state.SetToken{Revoke: r.ID}})
 }
 
 func findToken(view *state.State, id string) (state.Token, bool) {

@@ -19,13 +19,13 @@ import (
 const forceHint = "--force applies it anyway"
 
 // validate returns the problems of a specification that can be found without contacting other nodes.
-func (m handler) validate(view *state.State, next spec.Spec, force bool) error {
+func (h handler) validate(view *state.State, next spec.Spec, force bool) error {
 	if err := spec.Validate(next); err != nil {
 		return err
 	}
 	gateways := map[string][]netip.Addr{}
 	for name := range view.Nodes {
-		report, _ := m.Reports.Of(name)
+		report, _ := h.Reports.Of(name)
 		gateways[name] = report.Gateways
 	}
 	return checkReservedAddresses(view, next.Groups, gateways, force)
@@ -109,11 +109,11 @@ func mayHold(node *state.Node, g *state.Group) bool {
 
 // checkVRRPMasters refuses to remove or replace a group's virtual router while a router outside the cluster is its
 // master.
-func (m handler) checkVRRPMasters(view *state.State, next []state.Group) error {
+func (h handler) checkVRRPMasters(view *state.State, next []state.Group) error {
 	if len(view.Catalog().VRRP) == 0 {
 		return nil
 	}
-	for _, current := range snapshot.Take(m.rankedInput()).Groups {
+	for _, current := range snapshot.Take(h.rankedInput()).Groups {
 		router := current.VRRP
 		if router == nil {
 			continue
@@ -122,7 +122,7 @@ func (m handler) checkVRRPMasters(view *state.State, next []state.Group) error {
 		if routerState == "" {
 			// The snapshot ignores a report that is overdue, but an old report is still a reason to refuse.
 			if assignment := view.Assignments[current.Name]; assignment != nil {
-				report, _ := m.Reports.Of(assignment.Holder)
+				report, _ := h.Reports.Of(assignment.Holder)
 				routerState = report.Routers[current.Name].State
 			}
 		}
