@@ -1,6 +1,9 @@
 package world
 
 import (
+	"cmp"
+	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -14,20 +17,24 @@ import (
 )
 
 var (
-	situations     = flag.Uint64("snapshot.count", 12, "number of random situations in which snapshots are checked")
-	firstSituation = flag.Uint64("snapshot.seed", 1, "seed of the first situation")
+	situations     = flag.Uint64("snapshot.count", 300, "number of random situations in TestLongStatusMatchesReality")
+	firstSituation = flag.Uint64("snapshot.seed", 13, "seed of the first situation in TestLongStatusMatchesReality")
 )
 
-// TestSnapshotsMatchReality causes random lasting faults, waits until the cluster has been stable for the detection
+// TestStatusMatchesReality causes random lasting faults, waits until the cluster has been stable for the detection
 // time, and compares every node's snapshot with what the simulator knows. If any node claims that one node can fail,
-// the test fails one.
-func TestSnapshotsMatchReality(t *testing.T) {
-	// Two hosts and a witness are the most common cluster, and the one with the least margin. The largest has a learner.
+// the test fails one. It then repairs everything, and compares the history with the outages that a client has seen.
+func TestStatusMatchesReality(t *testing.T) { playSituations(t, 1, 12) }
+
+func TestLongStatusMatchesReality(t *testing.T) { playSituations(t, *firstSituation, *situations) }
+
+func playSituations(t *testing.T, firstSeed, count uint64) {
+	// Two hosts and a witness are the most common cluster, and the one with the least margin. Four hosts have a learner.
 	setups := []Setup{
 		{Hosts: 3, Witness: true}, {Hosts: 3}, {Hosts: 3, Witness: true},
 		{Hosts: 5}, {Hosts: 3, Witness: true}, {Hosts: 4},
 	}
-	for seed := *firstSituation; seed < *firstSituation+*situations; seed++ {
+	for seed := firstSeed; seed < firstSeed+count; seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			setup := setups[seed%uint64(len(setups))]
 			setup.Groups = 2
@@ -43,10 +50,11 @@ func TestSnapshotsMatchReality(t *testing.T) {
 // situation is a world with lasting faults.
 type situation struct {
 	*World
-	random *rand.Rand
-	down   map[*Host]bool // hosts whose daemon is not running
+	random  *rand.Rand
+	down    map[*Host]bool // hosts whose daemon is not running; writers hold the world's mu
+	repairs []func()
 	// severed has the hosts that are cut off from another host. In the simulator that also cuts the clients' network,
-	// so it is undefined whether clients reach them.
+	// so it is undefined whether clients reach them. Writers hold the world's mu.
 	severed []*Host
 }
 
@@ -60,25 +68,36 @@ func (s *situation) run() {
 		s.Fail("apply: %v", err)
 	}
 	s.Within(snapshot.DetectionTime, "the cluster is healthy", func() bool { return s.statusAt(s.hosts[0]).Health == api.OK })
+	s.Sleep(downtimeSlack)
+	began := time.Now()
+	stopWatching := s.watchGroup("g1")
 
 	for range 1 + s.random.IntN(3) {
 		s.causeFault()
 		s.Sleep(time.Duration(s.random.Int64N(int64(3 * time.Second))))
 	}
-	if !s.awaitStability() {
-		s.note("the holders keep changing, so there is no stable truth to compare with")
-		return
+	if s.compareAll() {
+		s.failOneNode()
 	}
-	tolerant := false
+
+	s.repairAll()
+	s.compareAll()
+	s.compareDowntime(s.hosts[0], "g1", began, stopWatching())
+}
+
+// compareAll compares the snapshot of every running node with the truth, once that is stable. It reports whether any
+// node claims that one node can fail.
+func (s *situation) compareAll() (tolerant bool) {
+	if !s.awaitStability() {
+		s.Fail("the holders keep changing although no fault does")
+	}
 	for _, h := range s.running() {
 		status := s.statusAt(h)
 		s.note("%s: %s %v", h.Name, status.Summary, status.Conditions)
 		s.compare(status)
 		tolerant = tolerant || (status.FaultTolerance != nil && status.FaultTolerance.Nodes > 0)
 	}
-	if tolerant {
-		s.failOneNode()
-	}
+	return tolerant
 }
 
 func (s *situation) running() []*Host {
@@ -87,35 +106,108 @@ func (s *situation) running() []*Host {
 
 func (s *situation) pick(hosts []*Host) *Host { return hosts[s.random.IntN(len(hosts))] }
 
+// causeFault begins a random fault, or gives a command that reduces the redundancy.
 func (s *situation) causeFault() {
 	h := s.pick(s.running())
-	other := s.pick(s.Hosts(h))
-	switch s.random.IntN(10) {
-	case 0, 1:
-		s.down[h] = true
-		stop := []func(){h.PowerOff, h.Kill, h.Stop, h.Halt}[s.random.IntN(4)]
-		stop()
-	case 2:
-		s.Isolate(h)
-		s.severed = s.Hosts()
-	case 3:
-		s.CutPath(h, other)
-		s.severed = append(s.severed, h, other)
-	case 4:
-		s.CutDirection([]*Host{h}, []*Host{other})
-		s.severed = append(s.severed, h, other)
-	case 5:
-		s.CutDirection(s.Hosts(h), []*Host{h})
-		s.severed = s.Hosts()
-	case 6:
-		s.BlockNewConnections(h)
-	case 7:
-		s.Unplug(h)
-	case 8:
-		s.FilterVIPs(h)
-	case 9:
-		h.SetService(false)
+	if holder := s.Holder("g1"); holder != nil && !s.down[holder] && s.random.IntN(3) == 0 {
+		h = holder
 	}
+	other := s.pick(s.Hosts(h))
+	var repair func()
+	switch s.random.IntN(13) {
+	case 0, 1:
+		s.stop(h, []func(){h.PowerOff, h.Kill, h.Stop}[s.random.IntN(3)], h.Start)
+	case 2:
+		s.stop(h, h.Halt, h.Continue)
+	case 3:
+		s.sever(s.Hosts()...)
+		repair = s.Isolate(h)
+	case 4:
+		s.sever(h, other)
+		repair = s.CutPath(h, other)
+	case 5:
+		s.sever(h, other)
+		repair = s.CutDirection([]*Host{h}, []*Host{other})
+	case 6:
+		s.sever(s.Hosts()...)
+		repair = s.CutDirection(s.Hosts(h), []*Host{h})
+	case 7:
+		repair = s.BlockNewConnections(h)
+	case 8:
+		repair = s.Unplug(h)
+	case 9:
+		repair = s.FilterVIPs(h)
+	case 10:
+		h.SetService(false)
+		repair = func() { h.SetService(true) }
+	case 11:
+		s.tryCommand(h, "pause", func(ctx context.Context) error {
+			_, err := api.Call(ctx, h.Node(), api.PauseRequest{On: true})
+			return err
+		})
+	case 12:
+		s.drain(h, other)
+	}
+	if repair != nil {
+		s.repairs = append(s.repairs, repair)
+	}
+}
+
+func (s *situation) stop(h *Host, stop, start func()) {
+	s.mu.Lock()
+	s.down[h] = true
+	s.mu.Unlock()
+	stop()
+	s.repairs = append(s.repairs, start)
+}
+
+func (s *situation) sever(hosts ...*Host) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.severed = append(s.severed, hosts...)
+}
+
+// tryCommand gives a command that earlier faults may keep from succeeding, and reports whether it did.
+func (s *situation) tryCommand(at *Host, what string, command func(context.Context) error) bool {
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	defer cancel()
+	err := command(ctx)
+	s.note("an operator at %s: %s: %v", at.Name, what, err)
+	return err == nil
+}
+
+// drain drains the holder of g1, or else another host. A drain that is accepted must leave the group with a holder.
+func (s *situation) drain(at, other *Host) {
+	holder := s.Holder("g1")
+	target := cmp.Or(holder, other)
+	accepted := s.tryCommand(at, "drain "+target.Name, func(ctx context.Context) error {
+		return api.Do(ctx, at.Node(), api.DrainRequest{Node: target.Name, On: true})
+	})
+	if accepted && holder != nil && len(s.repairs) == 0 {
+		s.HeldWithin(time.Second)
+	}
+}
+
+// repairAll ends all faults, pauses and drains.
+func (s *situation) repairAll() {
+	for _, repair := range s.repairs {
+		repair()
+	}
+	s.mu.Lock()
+	s.severed = nil
+	clear(s.down)
+	s.mu.Unlock()
+	s.Sleep(settleTimeout)
+	at := s.hosts[0]
+	_, err := call(at, api.PauseRequest{})
+	for _, h := range s.hosts {
+		_, undrainErr := call(at, api.DrainRequest{Node: h.Name})
+		err = errors.Join(err, undrainErr)
+	}
+	if err != nil {
+		s.Fail("resume and undrain: %v", err)
+	}
+	s.Rejoined()
 }
 
 // awaitStability waits until no group has changed its holder for the detection time. It gives up after two minutes.
@@ -145,11 +237,12 @@ type groupTruth struct {
 	filtered   bool   // the holder's switch port drops the virtual IP
 	severed    bool   // see situation.severed
 	serviceOff bool
+	probed     bool // another host is in a position to probe the address
 }
 
-func (g groupTruth) served() bool {
-	return g.holder != "" && !g.unplugged && !g.filtered && !g.serviceOff
-}
+func (g groupTruth) reachable() bool { return g.holder != "" && !g.unplugged && !g.filtered }
+
+func (g groupTruth) served() bool { return g.reachable() && !g.serviceOff }
 
 func (s *situation) truthOf(group string) groupTruth {
 	h := s.Holder(group)
@@ -158,7 +251,12 @@ func (s *situation) truthOf(group string) groupTruth {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	canProbe := func(other *Host) bool {
+		isWitness := s.setup.Witness && other == s.hosts[len(s.hosts)-1]
+		return other != h && !isWitness && !s.down[other] && other.unplugged == 0 && !slices.Contains(s.severed, other)
+	}
 	return groupTruth{
+		probed:     slices.ContainsFunc(s.hosts, canProbe) && !slices.Contains(s.severed, h),
 		holder:     h.Name,
 		unplugged:  h.unplugged > 0,
 		filtered:   h.vipsFiltered > 0,
@@ -181,6 +279,9 @@ func (s *situation) compare(status api.Status) {
 			consistent = consistent && (truth.unplugged || truth.filtered || truth.severed)
 		case api.GroupDown:
 			consistent = truth.holder == ""
+		case api.GroupUnverified:
+			// Where a probe is possible, "unverified" would be an evasion.
+			consistent = consistent && (!truth.probed || len(s.severed) > 0)
 		case api.GroupUnknown:
 			consistent = !status.Quorum
 		}
@@ -211,7 +312,7 @@ func (s *situation) failOneNode() {
 	if s.random.IntN(2) == 0 {
 		victim = s.Holder("g1")
 	}
-	victim.PowerOff()
+	s.stop(victim, victim.PowerOff, victim.Start)
 	s.Sleep(2 * state.LAN.Lease)
 	for _, g := range groupsOf(s.setup) {
 		// A filter for a virtual IP on a standby's port cannot be detected before the standby has the address.

@@ -1,0 +1,118 @@
+package world
+
+import (
+	"time"
+
+	"vipd/cluster/overview"
+	"vipd/cluster/state"
+)
+
+const (
+	// clientInterval is how often the simulated client tries a group's address.
+	clientInterval = 5 * time.Millisecond
+	// undetectedTime is how long an address can be held but unreachable before the probes must have noticed.
+	undetectedTime = 6 * time.Second
+	// downtimeSlack is by how much a recorded downtime may exceed the real one. It allows for the interval between two
+	// probes, and for the age of the time that a voter has on its disk.
+	downtimeSlack = 4 * time.Second
+)
+
+// trueOutage is a period in which a client may not have reached a group.
+type trueOutage struct {
+	from, to time.Time
+	// unheld is the time in which no host served the address.
+	unheld time.Duration
+	// unreachable is the time in which the holder's switch port dropped the address while another host could probe it.
+	unreachable time.Duration
+}
+
+// watchGroup records the outages of a group until the returned function is called.
+func (s *situation) watchGroup(group string) (stop func() []trueOutage) {
+	done := make(chan struct{})
+	result := make(chan []trueOutage, 1)
+	s.background.Go(func() {
+		var outages []trueOutage
+		wasUp := true
+		for !s.isOver() {
+			select {
+			case <-done:
+				result <- outages
+				return
+			case <-time.After(clientInterval):
+			}
+			truth := s.truthOf(group)
+			isUp := truth.reachable() && !truth.severed
+			if wasUp && !isUp {
+				outages = append(outages, trueOutage{from: time.Now().Add(-clientInterval)})
+			}
+			wasUp = isUp
+			if isUp {
+				continue
+			}
+			outage := &outages[len(outages)-1]
+			outage.to = time.Now().Add(clientInterval)
+			if truth.holder == "" {
+				outage.unheld += clientInterval
+			} else if !truth.reachable() && truth.probed {
+				outage.unreachable += clientInterval
+			}
+		}
+	})
+	return func() []trueOutage {
+		close(done)
+		return <-result
+	}
+}
+
+func (w *World) isOver() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.over
+}
+
+// compareDowntime fails the scenario unless the history has every outage of a group, and neither understates one nor
+// overstates it by much.
+func (s *situation) compareDowntime(at *Host, group string, since time.Time, actual []trueOutage) {
+	var recorded []*state.Event
+	for _, e := range eventsAt(at, since) {
+		if e.Group == group || e.Group == "" {
+			s.note("history: %s %s %s", e.At.Format("04:05.000"), e.Kind, overview.EventText(e))
+		}
+		if e.Group == group && e.EndsOutage() {
+			recorded = append(recorded, e)
+		}
+	}
+
+	for _, outage := range actual {
+		atLeast := outage.unheld - 2*clientInterval
+		if outage.unreachable > undetectedTime {
+			atLeast += outage.unreachable - undetectedTime
+		}
+		var total time.Duration
+		unknown := false
+		for _, e := range recorded {
+			if end := e.ServedSince(); end.After(outage.from) && end.Add(-e.Duration).Before(outage.to) {
+				total += e.Duration
+				unknown = unknown || e.Duration == 0
+			}
+		}
+		if total < atLeast && !unknown {
+			s.Fail("%s was down for at least %v between %s and %s, but the history has only %v",
+				group, atLeast, outage.from.Format("04:05.000"), outage.to.Format("04:05.000"), total)
+		}
+	}
+
+	for _, e := range recorded {
+		end := e.ServedSince()
+		start := end.Add(-e.Duration)
+		atMost := downtimeSlack
+		for _, outage := range actual {
+			if outage.from.Before(end) && outage.to.After(start) {
+				atMost += outage.to.Sub(outage.from)
+			}
+		}
+		if e.Duration > atMost {
+			s.Fail("%s was down for at most %v, but the history says %q", group, atMost-downtimeSlack, overview.EventText(e))
+		}
+	}
+}
