@@ -3,6 +3,7 @@ package admin
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -47,30 +48,38 @@ func TestReservedAddresses(t *testing.T) {
 }
 
 func TestApplyWarnsOfVRRPSettingsThatOtherRoutersShare(t *testing.T) {
-	shared := func(change func(*state.Group)) state.Group {
+	sharedGroup := func() state.Group {
 		g := clustertest.Group("web", "10.0.0.1/24", "10.0.0.2/24")
 		g.VRRP = &state.VRRP{RouterID: 51, Version: 2, AdvertInt: time.Second}
-		change(&g)
 		return g
 	}
-	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a"), clustertest.Groups(shared(func(*state.Group) {})))
-	for name, tt := range map[string]struct {
-		next state.Group
-		want string
+	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a"), clustertest.Groups(sharedGroup()))
+	for _, tt := range []struct {
+		name   string
+		change func(*state.Group)
+		want   string // a part of the warning; empty if there must be none
 	}{
-		"nothing":   {shared(func(g *state.Group) { g.Priority, g.VRRP.Priority = 7, 7 }), ""},
-		"the order": {shared(func(g *state.Group) { g.Addresses[0], g.Addresses[1] = g.Addresses[1], g.Addresses[0] }), ""},
-		"addresses": {shared(func(g *state.Group) { g.Addresses = g.Addresses[:1] }), "change `addresses` there"},
-		"an excluded address": {shared(func(g *state.Group) {
+		{"priority", func(g *state.Group) { g.VRRP.Priority = 7 }, ""},
+		{"order of the addresses", func(g *state.Group) { slices.Reverse(g.Addresses) }, ""},
+		{"addresses", func(g *state.Group) { g.Addresses = g.Addresses[:1] }, "change `addresses` there"},
+		{"an address that is not advertised", func(g *state.Group) {
 			g.Addresses = append(g.Addresses, clustertest.Group("", "10.0.0.3/24").Addresses...)
 			g.VRRP.Excluded = g.IPs()[2:]
-		}), ""},
-		"interval, password":   {shared(func(g *state.Group) { g.VRRP.AdvertInt, g.VRRP.AuthPass = 2*time.Second, "x" }), "change `advert_int`, `auth_pass` there"},
-		"version and interval": {shared(func(g *state.Group) { g.VRRP.AdvertInt, g.VRRP.Version = 2*time.Second, 3 }), "change `version` there"},
-		"vrrp ends":            {shared(func(g *state.Group) { g.VRRP = nil }), ""},
+		}, ""},
+		{"interval and password", func(g *state.Group) {
+			g.VRRP.AdvertInt = 2 * time.Second
+			g.VRRP.AuthPass = "x"
+		}, "change `advert_int`, `auth_pass` there"},
+		{"version and interval", func(g *state.Group) {
+			g.VRRP.AdvertInt = 2 * time.Second
+			g.VRRP.Version = 3
+		}, "change `version` there"},
+		{"VRRP is removed", func(g *state.Group) { g.VRRP = nil }, ""},
 	} {
-		t.Run(name, func(t *testing.T) {
-			got := strings.Join(applyWarnings(view, []state.Group{tt.next}, nil), "\n")
+		t.Run(tt.name, func(t *testing.T) {
+			next := sharedGroup()
+			tt.change(&next)
+			got := strings.Join(applyWarnings(view, []state.Group{next}, nil), "\n")
 			if !strings.Contains(got, tt.want) || (got == "") != (tt.want == "") {
 				t.Errorf("warnings %q, want %q", got, tt.want)
 			}

@@ -17,18 +17,25 @@ type testDamper struct {
 	changes  []state.HealthChange
 }
 
-// observe advances the clock, presents the failing subjects, and records the changes that are due.
-func (d *testDamper) observe(after time.Duration, seen map[string]string, unknown ...string) ([]state.HealthChange, time.Duration) {
+func newTestDamper() *testDamper {
+	return &testDamper{eventDamper: eventDamper{}, now: promise.Instant(time.Hour), recorded: map[string]string{}}
+}
+
+// observe advances the clock, presents the failing subjects, and records the changes that are due. It returns those,
+// and the time until the next one.
+func (d *testDamper) observe(
+	after time.Duration, failing map[string]string, unknown ...string,
+) ([]state.HealthChange, time.Duration) {
 	d.now = d.now.Add(after)
-	skip := map[string]bool{}
+	isUnknown := map[string]bool{}
 	for _, subject := range unknown {
-		skip[subject] = true
+		isUnknown[subject] = true
 	}
-	due, next := d.due(d.now, d.recorded, seen, skip)
-	for _, n := range due {
-		delete(d.recorded, n.Subject)
-		if n.Failing {
-			d.recorded[n.Subject] = n.Text
+	due, next := d.due(d.now, d.recorded, failing, isUnknown)
+	for _, change := range due {
+		delete(d.recorded, change.Subject)
+		if change.Failing {
+			d.recorded[change.Subject] = change.Text
 		}
 	}
 	d.record(d.now, due)
@@ -36,52 +43,52 @@ func (d *testDamper) observe(after time.Duration, seen map[string]string, unknow
 	return due, next
 }
 
-func newTestDamper() *testDamper {
-	return &testDamper{eventDamper: eventDamper{}, now: promise.Instant(time.Hour), recorded: map[string]string{}}
-}
+var (
+	nginxDown      = map[string]string{"check nginx": "no such process"}
+	nginxFailed    = []state.HealthChange{{Subject: "check nginx", Failing: true, Text: "no such process"}}
+	nginxRecovered = []state.HealthChange{{Subject: "check nginx"}}
+)
 
-var failing = map[string]string{"check nginx": "no such process"}
-
-func TestRecordsLastingChanges(t *testing.T) {
+func TestLastingChangesAreRecorded(t *testing.T) {
 	d := newTestDamper()
 	due, _ := d.observe(0, nil)
-	clustertest.Diff(t, "recorded of what is well", nil, due)
-	due, _ = d.observe(time.Minute, failing)
-	clustertest.Diff(t, "recorded at once", []state.HealthChange{{Subject: "check nginx", Failing: true, Text: "no such process"}}, due)
+	clustertest.Diff(t, "changes while nothing fails", nil, due)
+	due, _ = d.observe(time.Minute, nginxDown)
+	clustertest.Diff(t, "changes after the failure", nginxFailed, due)
 	due, next := d.observe(400*time.Millisecond, nil)
-	clustertest.Diff(t, "recorded while it rests", nil, due)
-	clustertest.Diff(t, "rest", 600*time.Millisecond, next)
+	clustertest.Diff(t, "changes during the pause", nil, due)
+	clustertest.Diff(t, "rest of the pause", 600*time.Millisecond, next)
 	due, _ = d.observe(next, nil)
-	clustertest.Diff(t, "recorded after the rest", []state.HealthChange{{Subject: "check nginx"}}, due)
+	clustertest.Diff(t, "changes after the pause", nginxRecovered, due)
 	due, next = d.observe(time.Hour, nil)
-	clustertest.Diff(t, "recorded later", nil, due)
-	clustertest.Diff(t, "next", time.Duration(0), next)
+	clustertest.Diff(t, "changes an hour later", nil, due)
+	clustertest.Diff(t, "time until the next change", time.Duration(0), next)
 }
 
-func TestUnknownStaysAsRecorded(t *testing.T) {
+// After a restart, a check that the previous process recorded as failing has not recovered before it has run.
+func TestUnknownSubjectStaysAsRecorded(t *testing.T) {
 	d := newTestDamper()
-	d.recorded["check nginx"] = "no such process" // by this node's last start
+	d.recorded["check nginx"] = "no such process"
 	due, _ := d.observe(0, nil, "check nginx")
-	clustertest.Diff(t, "recorded while nothing is known", nil, due)
+	clustertest.Diff(t, "changes before the first result", nil, due)
 	due, _ = d.observe(time.Second, nil)
-	clustertest.Diff(t, "recorded when it is known", []state.HealthChange{{Subject: "check nginx"}}, due)
+	clustertest.Diff(t, "changes after the first result", nginxRecovered, due)
 }
 
-// A check that fails every other second makes a dozen entries in an hour.
 func TestFlappingIsDamped(t *testing.T) {
 	d := newTestDamper()
 	for range 1800 {
-		d.observe(time.Second, failing)
+		d.observe(time.Second, nginxDown)
 		d.observe(time.Second, nil)
 	}
 	if n := len(d.changes); n < 10 || n > 30 {
-		t.Fatalf("%d changes of an hour's flapping", n)
+		t.Fatalf("an hour of flapping caused %d events, want 10 to 30", n)
 	}
-	if _, next := d.observe(maxPause, failing); next != 0 {
-		t.Errorf("it is not said how it is in the end for %v", next)
+	if _, next := d.observe(maxPause, nginxDown); next != 0 {
+		t.Errorf("the final state is held back for another %v", next)
 	}
-	clustertest.Diff(t, "recorded in the end", "no such process", d.recorded["check nginx"])
-	d.observe(stableAfter+time.Second, failing)
+	clustertest.Diff(t, "final state", nginxDown, d.recorded)
+	d.observe(stableAfter+time.Second, nginxDown)
 	due, _ := d.observe(time.Second, nil)
-	clustertest.Diff(t, "after it was stable", []state.HealthChange{{Subject: "check nginx"}}, due)
+	clustertest.Diff(t, "changes after a stable period", nginxRecovered, due)
 }

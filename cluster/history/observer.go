@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// maxSilence is how long a node may send nothing and still be assumed to have served its groups throughout.
-	maxSilence = 3 * loop.Tick / 2
+	// maxContactGap is how long a node may send nothing and still be assumed to have served its groups throughout.
+	maxContactGap = 3 * loop.Tick / 2
 	// outageReportedFor is how long an outage stays in the report after it has ended.
 	outageReportedFor = 3 * time.Second
 )
@@ -57,7 +57,7 @@ type service struct {
 	unreachable bool
 	// restartHold is set if the node's kernel may have kept serving after its daemon stopped renewing.
 	restartHold bool
-	// resumed is set if the period is only known from the first report of a node that had been silent.
+	// resumed is set if the period is only known from the first report of a node that had sent nothing for a while.
 	resumed bool
 	// outageFrom is when the outage before this period began. It is zero if that is unknown.
 	outageFrom promise.Instant
@@ -95,11 +95,10 @@ func (o *Observer) replied(view *state.State, on segment, at promise.Instant) {
 	defer o.mu.Unlock()
 	elsewhere := func(address state.Address) bool { return address.Interface != on.iface }
 	for name := range o.holds[on.holder] {
-		group, s := view.Groups[name], o.groups[name]
-		if group == nil || slices.ContainsFunc(group.Addresses, elsewhere) {
+		if group := view.Groups[name]; group == nil || slices.ContainsFunc(group.Addresses, elsewhere) {
 			continue
 		}
-		if s != nil && s.node == on.holder && !s.ended && !s.resumed {
+		if s := o.groups[name]; s != nil && s.node == on.holder && !s.ended && !s.resumed {
 			s.until = max(s.until, at)
 		}
 	}
@@ -130,7 +129,8 @@ func (o *Observer) update(view *state.State, node string, report health.Report) 
 
 	restartHold := view.Nodes[node] != nil && view.Nodes[node].ExtendedLease != 0
 	for name, generation := range report.Holds {
-		group, s := view.Groups[name], o.groups[name]
+		group := view.Groups[name]
+		s := o.groups[name]
 		if group == nil || s != nil && s.node != node && generation < s.generation {
 			continue // the report was overtaken by that of the next holder
 		}
@@ -199,7 +199,7 @@ func (o *Observer) takeRestored() []Restoration {
 
 // continuesOn reports whether a sign of life from node extends the period. s may be nil.
 func (s *service) continuesOn(node string, now promise.Instant) bool {
-	return s != nil && s.node == node && !s.ended && now.Sub(s.lastSeen) <= maxSilence
+	return s != nil && s.node == node && !s.ended && now.Sub(s.lastSeen) <= maxContactGap
 }
 
 // markUnreachable ends the period retroactively, because clients have not reached node since then. s may be nil.

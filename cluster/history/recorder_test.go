@@ -4,7 +4,9 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -18,109 +20,113 @@ import (
 	"vipd/cluster/state"
 )
 
-// testRecorder is a recorder of node b, with its cluster's state in place of Raft.
+// testRecorder is the recorder of node b, with a fake in place of Raft.
 type testRecorder struct {
 	*Recorder
-	raft     *clustertest.Replica
-	lost     bool // answers get lost after the command was committed
-	proposed int
-	said     uint64
+	replica       *clustertest.Replica
+	loseResponses bool // commands are committed, but the proposer gets an error
+	proposals     int
+	reportSeq     uint64
 }
 
 func newTestRecorder(t *testing.T) *testRecorder {
-	d := &testRecorder{raft: clustertest.ReplicaOf(clustertest.ClusterOf(t, "a", "b"))}
+	r := &testRecorder{replica: clustertest.ReplicaOf(clustertest.ClusterOf(t, "a", "b"))}
 	clock := machine.HostClock()
-	d.Recorder = NewRecorder(Options{
-		Node: "b", Clock: clock, Log: clustertest.Quiet(), Replica: d.raft, Proposer: d,
-		Reports:  health.NewReports(state.Identity{Node: "b"}, clock, d.raft),
-		Observer: NewObserver(ObserverOptions{Node: "b", Clock: clock, Replica: d.raft, OnChange: func() {}}),
+	r.Recorder = NewRecorder(Options{
+		Node:     "b",
+		Clock:    clock,
+		Log:      clustertest.Quiet(),
+		Replica:  r.replica,
+		Proposer: r,
+		Reports:  health.NewReports(state.Identity{Node: "b"}, clock, r.replica),
+		Observer: NewObserver(ObserverOptions{Node: "b", Clock: clock, Replica: r.replica, OnChange: func() {}}),
 	})
-	d.report(t, health.Report{})
-	return d
+	r.report(t, health.Report{})
+	return r
 }
 
-func (d *testRecorder) Propose(ctx context.Context, cmd state.Command) (state.Result, error) {
-	d.proposed++
-	result, err := d.raft.Propose(ctx, cmd)
-	if d.lost {
-		return state.Result{}, errors.New("the answer got lost")
+func (r *testRecorder) Propose(ctx context.Context, cmd state.Command) (state.Result, error) {
+	r.proposals++
+	result, err := r.replica.Propose(ctx, cmd)
+	if r.loseResponses {
+		return state.Result{}, errors.New("the response was lost")
 	}
 	return result, err
 }
 
-// report has node b report something.
-func (d *testRecorder) report(t *testing.T, report health.Report) {
+// report replaces the health report of node b.
+func (r *testRecorder) report(t *testing.T, report health.Report) {
 	t.Helper()
 	body, err := json.Marshal(report)
 	clustertest.Check(t, err)
-	d.said++
-	d.opts.Reports.Receive(promise.ReportMessage{Node: "b", Seq: d.said, Body: body})
+	r.reportSeq++
+	r.opts.Reports.Receive(promise.ReportMessage{Node: "b", Seq: r.reportSeq, Body: body})
 }
 
-// write lets the recorder write until it rests, at once.
-func (d *testRecorder) write(t *testing.T) {
+// flush runs the recorder without its rate limits until it has nothing left to propose.
+func (r *testRecorder) flush(t *testing.T) {
 	t.Helper()
+	const longAgo = promise.Instant(1)
 	for range 20 {
-		d.dueSince, d.proposedAt = 1, 1 // long ago
-		if wait := d.step(t.Context()); wait > 0 && !d.lost {
+		r.dueSince = longAgo
+		r.proposedAt = longAgo
+		if wait := r.step(t.Context()); wait > 0 && !r.loseResponses {
 			return
 		}
 	}
-	if !d.lost {
-		t.Fatal("the recorder does not come to rest")
+	if !r.loseResponses {
+		t.Fatal("the recorder keeps proposing")
 	}
 }
 
-// recorded returns the kinds and subjects of what was noted.
-func (d *testRecorder) recorded() []string {
-	var list []string
-	for _, e := range d.raft.View().History {
+// recorded returns the kind, node and subject of each event that a recorder has added to the history.
+func (r *testRecorder) recorded() []string {
+	var events []string
+	for _, e := range r.replica.View().History {
 		switch e.Kind {
-		case state.EventFounded, state.EventJoined, state.EventStarted, state.EventApplied, state.EventHolder, state.EventLost:
-			continue
+		case state.EventFounded, state.EventJoined, state.EventStarted, state.EventApplied, state.EventHolder:
+		default:
+			events = append(events, strings.TrimSpace(fmt.Sprint(e.Kind, " ", e.Node, " ", e.Subject)))
 		}
-		text := string(e.Kind) + " " + e.Node
-		if s := e.Group + e.Subject; s != "" {
-			text += " " + s
-		}
-		if e.Duration > 0 {
-			text += " " + e.Duration.String()
-		}
-		list = append(list, text)
 	}
-	return list
+	return events
 }
 
-func (d *testRecorder) commit(t *testing.T, cmd state.Command) {
+func (r *testRecorder) commit(t *testing.T, cmd state.Command) {
 	t.Helper()
-	d.raft.Set(clustertest.Grow(t, d.raft.View(), cmd))
+	r.replica.Set(clustertest.Grow(t, r.replica.View(), cmd))
 }
 
-func TestRecordsOnceWhenResponsesAreLost(t *testing.T) {
-	d := newTestRecorder(t)
-	d.lost = true
-	d.RecordCommand("bond apply", "0:root@b")
-	d.write(t)
-	d.lost = false
-	d.RecordCommand("bond failover", "0:root@b")
-	d.write(t)
-	clustertest.Diff(t, "told", []string{"done b", "done b"}, d.recorded())
-	clustertest.Diff(t, "reasons", []string{"bond apply", "bond failover"}, []string{clustertest.Last(d.raft.View(), 1).Reason, clustertest.Last(d.raft.View(), 0).Reason})
+func (r *testRecorder) setVoters(names ...string) {
+	view := r.replica.View()
+	r.replica.Set(view.WithVoters(view.Index+1, names))
 }
 
-func TestBatchesAndRateLimits(t *testing.T) {
-	d := newTestRecorder(t)
-	d.RecordCommand("bond failover", "0:root@b")
-	wait := d.step(t.Context())
-	if wait <= 0 || wait > batchDelay {
-		t.Fatalf("waits %v for what happens together", wait)
+func TestEventIsRecordedOnceWhenResponsesAreLost(t *testing.T) {
+	r := newTestRecorder(t)
+	r.loseResponses = true
+	r.RecordCommand("bond apply", "0:root@b")
+	r.flush(t)
+	r.loseResponses = false
+	r.RecordCommand("bond failover", "0:root@b")
+	r.flush(t)
+	clustertest.Diff(t, "events", []string{"done b", "done b"}, r.recorded())
+	clustertest.Diff(t, "first command", "bond apply", clustertest.Last(r.replica.View(), 1).Reason)
+	clustertest.Diff(t, "second command", "bond failover", clustertest.Last(r.replica.View(), 0).Reason)
+}
+
+func TestEventsAreBatchedAndRateLimited(t *testing.T) {
+	r := newTestRecorder(t)
+	r.RecordCommand("bond failover", "0:root@b")
+	if wait := r.step(t.Context()); wait <= 0 || wait > batchDelay {
+		t.Fatalf("the recorder waits %v for related events", wait)
 	}
-	d.write(t)
-	d.proposedAt = clustertest.BootNow()
-	d.RecordCommand("bond apply", "0:root@b")
-	d.dueSince = clustertest.BootNow().Add(-time.Minute)
-	if wait := d.step(t.Context()); wait <= batchDelay || wait > minInterval {
-		t.Fatalf("waits %v after a note", wait)
+	r.flush(t)
+	r.proposedAt = clustertest.BootNow()
+	r.RecordCommand("bond apply", "0:root@b")
+	r.dueSince = clustertest.BootNow().Add(-time.Minute)
+	if wait := r.step(t.Context()); wait <= batchDelay || wait > minInterval {
+		t.Fatalf("the recorder waits %v after a proposal", wait)
 	}
 }
 
@@ -136,54 +142,72 @@ func TestDowntime(t *testing.T) {
 		peer     health.Report
 		want     time.Duration
 	}{
-		"planned move":                     {hold.Takeover{Gap: 3 * ms}, observed(90 * ms), 3 * ms},
-		"unreachable before the move":      {hold.Takeover{Gap: 3 * ms}, observed(4000 * ms), 4000 * ms},
-		"partitioned from the old holder":  {hold.Takeover{Gap: 10000 * ms}, observed(900 * ms), 900 * ms},
-		"no quorum":                        {hold.Takeover{At: lost.Until, After: lost}, observed(7000 * ms), 7000 * ms},
-		"all voters rebooted":              {hold.Takeover{At: lost.Until, After: lost}, health.Report{QuorumLostFor: 8000 * ms}, 8000 * ms},
-		"no observer after a quorum loss":  {hold.Takeover{At: lost.Until, After: lost}, health.Report{}, 0},
-		"no observer after a long silence": {hold.Takeover{Gap: 20000 * ms}, health.Report{}, 0},
+		"planned move":                    {hold.Takeover{Gap: 3 * ms}, observed(90 * ms), 3 * ms},
+		"unreachable before the move":     {hold.Takeover{Gap: 3 * ms}, observed(4000 * ms), 4000 * ms},
+		"partitioned from the old holder": {hold.Takeover{Gap: 10000 * ms}, observed(900 * ms), 900 * ms},
+		"no quorum":                       {hold.Takeover{At: lost.Until, After: lost}, observed(7000 * ms), 7000 * ms},
+		"all voters rebooted":             {hold.Takeover{At: lost.Until, After: lost}, health.Report{QuorumLostFor: 8000 * ms}, 8000 * ms},
+		"no observer after a quorum loss": {hold.Takeover{At: lost.Until, After: lost}, health.Report{}, 0},
+		"no observer after a long outage": {hold.Takeover{Gap: 20000 * ms}, health.Report{}, 0},
 	} {
-		d := newTestRecorder(t)
+		r := newTestRecorder(t)
 		tt.takeover.Group = "web"
-		got, _ := d.downtime(d.raft.View(), map[string]health.Report{"a": tt.peer}, tt.takeover)
+		got, _ := r.downtime(r.replica.View(), map[string]health.Report{"a": tt.peer}, tt.takeover)
 		clustertest.Diff(t, name, tt.want, got)
 	}
 }
 
-func TestRecordsFailures(t *testing.T) {
-	d := newTestRecorder(t)
-	g := clustertest.Group("web", "10.0.0.1/24")
-	g.Checks = []state.CheckUse{{Name: "nginx"}}
-	d.commit(t, state.Command{SetGroups: &state.SetGroups{Groups: []state.Group{g}, Checks: []state.Check{{Name: "nginx"}}}})
-	report := func(a health.Report) {
-		d.report(t, a)
-		d.damper = eventDamper{} // time passed
-		d.write(t)
+func TestFailuresAndRecoveriesAreRecorded(t *testing.T) {
+	r := newTestRecorder(t)
+	web := clustertest.Uses("web", "10.0.0.1/24", state.CheckUse{Name: "nginx"})
+	r.commit(t, clustertest.Specification([]state.Check{clustertest.CheckNamed("nginx")}, web))
+	passing := map[string]check.Status{"nginx": {State: check.OK}}
+	for _, report := range []health.Report{
+		{
+			Checks:     map[string]check.Status{"nginx": {State: check.Failing, Text: "no such process"}},
+			Interfaces: map[string]string{"eth0": "it is down", "eth1": ""},
+		},
+		{Interfaces: map[string]string{"eth0": ""}}, // after a restart, before the check has run
+		{Checks: passing, Degraded: map[string]health.DegradedLink{"eth0": {Link: "bond0", Why: "eth3 has no carrier"}}},
+		{Checks: passing, Unfit: "it is stopping", Stopping: true},
+	} {
+		r.report(t, report)
+		clear(r.damper) // as if time had passed
+		r.flush(t)
 	}
-	report(health.Report{Checks: map[string]check.Status{"nginx": {State: check.Failing, Text: "no such process"}}, Interfaces: map[string]string{"eth0": "it is down", "eth1": ""}})
-	report(health.Report{Interfaces: map[string]string{"eth0": ""}}) // restarted: the check has not run
-	report(health.Report{Checks: map[string]check.Status{"nginx": {State: check.OK}}, Degraded: map[string]health.DegradedLink{"eth0": {Link: "bond0", Missing: 1, Why: "eth3 has no carrier"}}})
-	report(health.Report{Unfit: "it stopped serving", Stopping: true, Checks: map[string]check.Status{"nginx": {State: check.OK}}})
-	clustertest.Diff(t, "told", []string{
+	clustertest.Diff(t, "events", []string{
 		"failing b check nginx", "failing b interface eth0", "recovered b interface eth0",
 		"recovered b check nginx", "failing b link bond0", "recovered b link bond0",
-	}, d.recorded())
+	}, r.recorded())
 }
 
-func TestLeaderRecordsTheVoters(t *testing.T) {
-	d := newTestRecorder(t)
-	d.raft.Set(d.raft.View().WithVoters(d.raft.View().Index+1, []string{"a"}))
-	d.commit(t, state.Command{RecordEvents: &state.RecordEvents{Node: "a", Seq: 1}})
-	d.raft.Set(d.raft.View().WithVoters(d.raft.View().Index+1, []string{"a", "b"}))
-	before := d.proposed
-	d.write(t)
-	clustertest.Diff(t, "notes of a follower about the voters", before, d.proposed)
-	d.raft.Elect(true, true)
-	d.write(t)
-	d.write(t)
-	told := d.recorded()
-	if !slices.Contains(told, "promoted b") || !slices.Contains(told, "leads b") || len(told) != 3 {
-		t.Errorf("told %v", told)
+// A firewall that drops the virtual IP moves nothing, because it may drop only pings. It must still leave a trace.
+func TestFailingProbesAreRecordedByTheHolder(t *testing.T) {
+	view := clustertest.ClusterOf(t, "a", "b")
+	probes := map[string]*health.ProbeVerdict{"web": {
+		ProbeFailure:  health.ProbeFailure{Holder: "a", Result: health.PingsDropped},
+		Address:       clustertest.Group("web", "10.0.0.1/24").Addresses[0],
+		FailedProbers: []string{"b"},
+	}}
+	onHolder, _ := failuresOf(view, "a", health.Report{}, probes)
+	if !strings.Contains(onHolder["group web"], "10.0.0.1") {
+		t.Errorf("failures on the holder = %q, want one about the address", onHolder)
+	}
+	onProber, _ := failuresOf(view, "b", health.Report{}, probes)
+	clustertest.Diff(t, "failures on the prober", 0, len(onProber))
+}
+
+func TestOnlyTheLeaderRecordsChangesOfTheVoters(t *testing.T) {
+	r := newTestRecorder(t)
+	r.setVoters("a")
+	r.commit(t, state.Command{RecordEvents: &state.RecordEvents{Node: "a", Seq: 1}})
+	r.setVoters("a", "b")
+	r.flush(t)
+	clustertest.Diff(t, "proposals as a follower", 0, r.proposals)
+	r.replica.Elect(true, true)
+	r.flush(t)
+	events := r.recorded()
+	if !slices.Contains(events, "promoted b") || !slices.Contains(events, "leads b") || len(events) != 3 {
+		t.Errorf("events = %q", events)
 	}
 }

@@ -212,7 +212,7 @@ func (c *cluster) judgeReachability(g *group) {
 	default:
 		for _, address := range g.spec.Addresses {
 			if peer := c.sharesMAC(address.Interface, g.holder); peer != "" {
-				detail := fmt.Sprintf("%s and %s share a MAC address on %s, so the standby stays quiet", g.holder, peer, address.Interface)
+				detail := fmt.Sprintf("%s and %s share a MAC address on %s, so the standby must not send there", g.holder, peer, address.Interface)
 				g.add(condition.GroupNotProbed, detail, time.Time{})
 				return
 			}

@@ -32,7 +32,7 @@ func OutagesWithout(in Input, node string, loss Loss) []api.Outage {
 	return c.outagesWithout(c.groupNames, node, loss)
 }
 
-// faultTolerance thinks through the crash of each node. The groups must have been ranked.
+// faultTolerance evaluates the crash of each node. The groups must have been ranked.
 func (c *cluster) faultTolerance(groups []string) *api.FaultTolerance {
 	if !c.canJudge() {
 		return nil
