@@ -16,7 +16,6 @@ import (
 	"vipd/cluster/loop"
 	"vipd/cluster/snapshot"
 	"vipd/cluster/state"
-	hostclock "vipd/vip/clock"
 )
 
 const (
@@ -49,13 +48,12 @@ func planDrill(in snapshot.Input, group string) (api.DrillPlan, error) {
 		return api.DrillPlan{}, fmt.Errorf("drill refused: %w", err)
 	}
 
-	lease := view.Profile.Lease
 	plan := api.DrillPlan{
 		Node:          status.Groups[i].Holder,
 		Duration:      drill.Duration(view.Profile),
-		CrashDowntime: lease + lease/100 + view.Profile.Margin,
+		Downtime:      view.Profile.FencedGap(),
+		CrashDowntime: view.Profile.FailoverTime(),
 	}
-	plan.Downtime = plan.CrashDowntime - hostclock.TimeoutWithin(lease)
 	for _, g := range status.Groups {
 		if g.Holder != plan.Node || g.State == api.GroupBackup {
 			continue

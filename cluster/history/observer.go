@@ -120,6 +120,9 @@ func (o *Observer) update(view *state.State, node string, report health.Report) 
 		if s := o.groups[name]; s != nil && s.node == node && report.Holds[name] == 0 {
 			s.ended = true
 			s.unreachable = false
+			if report.NoLease {
+				s.endWithLease(now, view.Profile)
+			}
 		}
 	}
 	o.holds[node] = report.Holds
@@ -145,6 +148,9 @@ func (o *Observer) update(view *state.State, node string, report health.Report) 
 			s.restartHold = restartHold
 			s.resumed = false
 		default:
+			if s != nil && s.node != node && !s.ended {
+				s.endWithLease(now, view.Profile) // The previous holder has not reported a handover.
+			}
 			next := s.next(node, now)
 			next.generation = generation
 			next.restartHold = restartHold
@@ -200,6 +206,12 @@ func (o *Observer) takeRestored() []Restoration {
 // continuesOn reports whether a sign of life from node extends the period. s may be nil.
 func (s *service) continuesOn(node string, now promise.Instant) bool {
 	return s != nil && s.node == node && !s.ended && now.Sub(s.lastSeen) <= maxContactGap
+}
+
+// endWithLease corrects the end of a period whose lease had expired by now. Renewals that reach only a minority keep
+// arriving until then, but the fence closed earlier.
+func (s *service) endWithLease(now promise.Instant, profile state.Profile) {
+	s.until = max(s.from, min(s.until, now.Add(-profile.FencedGap())))
 }
 
 // markUnreachable ends the period retroactively, because clients have not reached node since then. s may be nil.

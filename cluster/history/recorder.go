@@ -20,7 +20,6 @@ import (
 	"vipd/cluster/machine"
 	"vipd/cluster/promise"
 	"vipd/cluster/state"
-	hostclock "vipd/vip/clock"
 )
 
 // The history must not keep Raft busy, least of all during a failover.
@@ -178,7 +177,7 @@ func (r *Recorder) downtime(
 
 	a := view.Assignments[t.Group]
 	afterDrill := a != nil && a.Generation == t.Generation && a.Reason.Cause == state.ByDrill
-	switch served := hostclock.TimeoutWithin(view.Profile.Lease) - view.Profile.Margin; {
+	switch served := view.Profile.FailoverTime() - view.Profile.FencedGap() - view.Profile.Margin; {
 	case afterDrill && !lostQuorum && t.Gap > served:
 		// Gap counts from the last renewal, but the drilled node kept serving until its fence closed.
 		return t.Gap - served, why
@@ -254,10 +253,10 @@ func (r *Recorder) logOutage(view *state.State, active state.GroupActive) {
 			downtime = e.Duration.Round(100 * time.Microsecond).String()
 		}
 		switch {
-		case e.Kind == state.EventActive:
+		case e.Kind == state.EventActive || e.From == e.Node:
 			r.opts.Log.Warn("outage ended", "group", e.Group, "holder", e.Node, "cause", e.Why.String(), "downtime", downtime)
 		case e.From == "": // The first holder of a new group ends no outage.
-		case e.Why.Cause.IsPlanned() && !e.Fault:
+		case e.Why.Cause.IsPlanned() && !e.Fault && e.Duration < view.Profile.Lease:
 			r.opts.Log.Info("planned move",
 				"group", e.Group, "from", e.From, "to", e.Node, "cause", e.Why.String(), "downtime", downtime)
 		default:
