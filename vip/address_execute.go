@@ -17,25 +17,25 @@ var (
 
 // converge executes a plan, reads back the addresses, and plans again: whatever is still to be done has failed. It also
 // returns the new state of the host.
-func (h *Host) converge(w snapshot, makePlan func(snapshot) plan) (Outcome, snapshot, error) {
-	p := makePlan(w)
+func (h *Host) converge(snap snapshot, makePlan func(snapshot) plan) (Outcome, snapshot, error) {
+	p := makePlan(snap)
 	if p.empty() {
-		return h.outcome(p, p, nil), w, nil
+		return h.outcome(p, p, nil), snap, nil
 	}
-	rejected := h.execute(w, p)
+	rejected := h.execute(snap, p)
 	have, err := h.addresses()
 	if err != nil {
-		return Outcome{}, w, fmt.Errorf("read back: %w", err)
+		return Outcome{}, snap, fmt.Errorf("read back: %w", err)
 	}
-	w.have = have
-	return h.outcome(p, makePlan(w), rejected), w, nil
+	snap.have = have
+	return h.outcome(p, makePlan(snap), rejected), snap, nil
 }
 
-// outcome compares a plan with what is left to do after executing it. refused contains the kernel's errors.
-func (h *Host) outcome(p, left plan, rejected map[key]error) Outcome {
-	out := Outcome{Failed: left.failed}
-	missing := keysOf(left.add)
-	stuck := keysOf(left.remove)
+// outcome compares a plan with what remains to be done after executing it. rejected contains the kernel's errors.
+func (h *Host) outcome(p, remaining plan, rejected map[key]error) Outcome {
+	out := Outcome{Failed: remaining.failed}
+	missing := keysOf(remaining.add)
+	stuck := keysOf(remaining.remove)
 	for _, c := range p.add {
 		if !missing[c.key] {
 			out.Added = append(out.Added, c.address)
@@ -46,13 +46,13 @@ func (h *Host) outcome(p, left plan, rejected map[key]error) Outcome {
 			out.Removed = append(out.Removed, c.address)
 		}
 	}
-	for _, c := range left.add {
+	for _, c := range remaining.add {
 		out.Failed = append(out.Failed, Failure{c.address, cmp.Or(rejected[c.key], errMissing)})
 	}
-	for _, c := range left.remove {
+	for _, c := range remaining.remove {
 		out.Failed = append(out.Failed, Failure{c.address, cmp.Or(rejected[c.key], errStillPresent)})
 	}
-	for _, c := range left.wanted {
+	for _, c := range remaining.wanted {
 		if missing[c.key] {
 			continue
 		}
@@ -73,8 +73,8 @@ func keysOf(changes []change) map[key]bool {
 }
 
 // execute carries out a plan, and returns the kernel's errors. Only reading back shows the result.
-func (h *Host) execute(w snapshot, p plan) map[key]error {
-	h.promote(w, p.remove, p.add)
+func (h *Host) execute(snap snapshot, p plan) map[key]error {
+	h.promote(snap, p.remove, p.add)
 	// When the kernel removes the primary address of a subnet, it promotes another and updates the routes of all others. For
 	// thousands of addresses in sequence that takes a minute, during which the kernel blocks all network changes. So the
 	// primary ones come last.
@@ -116,13 +116,13 @@ func (h *Host) change(changes []change, request func(change) *nl.NetlinkRequest)
 // promote enables promote_secondaries on the interfaces of changed IPv4 addresses. Without it, removing the first address
 // of a subnet removes all others, the host's own included. Another program may have disabled it since an address was
 // added, as `sysctl --system` does. promote reports whether it is enabled on all.
-func (h *Host) promote(w snapshot, changes ...[]change) bool {
+func (h *Host) promote(snap snapshot, changes ...[]change) bool {
 	affected := map[uint32]bool{}
 	for _, c := range slices.Concat(changes...) {
 		affected[c.key.index] = affected[c.key.index] || c.key.prefix.Addr().Is4()
 	}
 	done := true
-	for name, l := range w.links {
+	for name, l := range snap.links {
 		if l.promotes || !affected[uint32(l.Index)] {
 			continue
 		}
@@ -133,10 +133,4 @@ func (h *Host) promote(w snapshot, changes ...[]change) bool {
 		}
 	}
 	return done
-}
-
-// hasOwnRoute reports whether one of this Host's addresses has its own IPv6 connected route.
-func (c change) hasOwnRoute() bool {
-	single := c.key.prefix.IsSingleIP() && !c.address.Peer.IsValid()
-	return c.key.prefix.Addr().Is6() && !single && c.flags&unix.IFA_F_NOPREFIXROUTE == 0
 }

@@ -1,6 +1,7 @@
 package vip
 
 import (
+	"errors"
 	"fmt"
 	"net/netip"
 
@@ -21,24 +22,6 @@ const (
 	inet6Conf = 2
 	forever   = 0xffffffff
 )
-
-// observed is one address as the kernel reports it.
-type observed struct {
-	key
-	label     string     // IPv4 only
-	broadcast netip.Addr // IPv4 only
-	scope     uint8
-	proto     uint8
-	flags     uint32
-	valid     uint32     // remaining lifetime in seconds, or forever
-	peer      netip.Addr // the other end of a point-to-point link
-}
-
-// key identifies an address in the kernel.
-type key struct {
-	index  uint32 // of the interface
-	prefix netip.Prefix
-}
 
 // addressRequest is the common part of adding and removing. For IPv4, the kernel also distinguishes addresses by peer.
 func addressRequest(kind, flags int, c change) *nl.NetlinkRequest {
@@ -118,7 +101,7 @@ func hostAddresses(s *Netlink, family uint8) ([]observed, error) {
 // parseAddress decodes RTM_NEWADDR and RTM_DELADDR, without their netlink headers.
 func parseAddress(message []byte) (observed, error) {
 	if len(message) < unix.SizeofIfAddrmsg {
-		return observed{}, fmt.Errorf("address message of %d bytes", len(message))
+		return observed{}, fmt.Errorf("address message is too short: %d bytes", len(message))
 	}
 	body := nl.DeserializeIfAddrmsg(message)
 	attributes, err := ParseAttributes(message[unix.SizeofIfAddrmsg:])
@@ -142,7 +125,7 @@ func parseAddress(message []byte) (observed, error) {
 		a.peer = remote
 	}
 	if !a.prefix.IsValid() {
-		return observed{}, fmt.Errorf("address message without an address")
+		return observed{}, errors.New("address message without an address")
 	}
 	return a, nil
 }

@@ -58,17 +58,6 @@ func pickSource(source net.IP, hop netlink.NexthopInfo, addresses []observed) ne
 	return best
 }
 
-// reachable reports whether peers can rely on an address: it is the host's own, permanent, and reachable from other
-// hosts. It ignores IFA_F_SECONDARY: an IPv4 address has that flag if it was added after another one of its network,
-// which may be a virtual address.
-func (a observed) reachable() bool {
-	unusable := uint32(unix.IFA_F_TENTATIVE | unix.IFA_F_DADFAILED | unix.IFA_F_DEPRECATED)
-	if a.prefix.Addr().Is6() {
-		unusable |= unix.IFA_F_TEMPORARY
-	}
-	return a.proto != mark && a.flags&unusable == 0 && a.scope == unix.RT_SCOPE_UNIVERSE
-}
-
 // HasAddress reports whether this host has an address and can use it. An IPv6 address cannot be used until duplicate
 // address detection has finished.
 func HasAddress(ip netip.Addr) (bool, error) {

@@ -11,13 +11,13 @@ import (
 func (h *Host) Adopt(guarded []netip.Addr) ([]Address, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	w, err := h.observe()
+	snap, err := h.observe()
 	if err != nil {
 		return nil, err
 	}
-	names := w.names()
+	names := snap.names()
 	var adopted []Address
-	for _, a := range w.have {
+	for _, a := range snap.have {
 		if !a.marked() || !slices.Contains(guarded, a.prefix.Addr()) {
 			continue
 		}
@@ -34,14 +34,15 @@ func (h *Host) Adopt(guarded []netip.Addr) ([]Address, error) {
 func (h *Host) RemoveLeftovers(known []netip.Addr) ([]Address, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	w, err := h.observe()
+	snap, err := h.observe()
 	if err != nil {
 		return nil, err
 	}
-	outcome, _, err := h.converge(w, func(w snapshot) (p plan) {
-		names := w.names()
-		for _, a := range w.have {
-			if !w.isOurs(a) && a.marked() && (a.proto == mark || slices.Contains(known, a.prefix.Addr())) {
+	outcome, _, err := h.converge(snap, func(snap snapshot) (p plan) {
+		names := snap.names()
+		for _, a := range snap.have {
+			leftover := !snap.isOurs(a) && a.marked() && (a.proto == mark || slices.Contains(known, a.prefix.Addr()))
+			if leftover {
 				p.remove = append(p.remove, change{address: a.address(names[a.index]), key: a.key, flags: a.flags})
 			}
 		}

@@ -22,7 +22,8 @@ func (l Link) Name() string { return l.Text(unix.IFLA_IFNAME) }
 // Names returns the interface's name, followed by its alternative names (`ip link property add ... altname`).
 func (l Link) Names() []string {
 	names := []string{l.Name()}
-	_ = EachAttribute(l.Attributes[unix.IFLA_PROP_LIST], func(_ uint16, name []byte) error { // the kernel's list is well-formed
+	// The kernel's list is well-formed, so there is no error.
+	_ = EachAttribute(l.Attributes[unix.IFLA_PROP_LIST], func(_ uint16, name []byte) error {
 		names = append(names, strings.TrimRight(string(name), "\x00"))
 		return nil
 	})

@@ -14,9 +14,10 @@ import (
 )
 
 // WatchNetlink subscribes to rtnetlink multicast groups. It calls poll at the start, after each notification for which
-// concerns returns true, and when the duration that poll returned has elapsed. It returns ctx's error when ctx is done.
+// filter returns true, and when the duration that poll returned has elapsed. It returns ctx's error when ctx is done.
 func WatchNetlink(
-	ctx context.Context, groups []uint, concerns func(syscall.NetlinkMessage) bool, poll func() (again time.Duration, err error),
+	ctx context.Context, groups []uint, filter func(syscall.NetlinkMessage) bool,
+	poll func() (interval time.Duration, err error),
 ) error {
 	socket, err := nl.Subscribe(unix.NETLINK_ROUTE, groups...)
 	if err != nil {
@@ -25,13 +26,13 @@ func WatchNetlink(
 	defer socket.Close()
 	defer context.AfterFunc(ctx, socket.Close)() // ends Receive
 	for {
-		again, err := poll()
+		interval, err := poll()
 		if err != nil {
 			return err
 		}
-		next := time.Now().Add(again)
+		next := time.Now().Add(interval)
 		for relevant := false; err == nil && !relevant && time.Now().Before(next); {
-			relevant, err = receive(socket, time.Until(next), concerns)
+			relevant, err = receive(socket, time.Until(next), filter)
 		}
 		switch {
 		case ctx.Err() != nil:
@@ -42,9 +43,9 @@ func WatchNetlink(
 	}
 }
 
-// receive waits for notifications, and reports whether one of them concerns the caller, or some were lost.
+// receive waits for notifications, and reports whether one of them passes filter, or some were lost.
 func receive(
-	socket *nl.NetlinkSocket, maxWait time.Duration, concerns func(syscall.NetlinkMessage) bool,
+	socket *nl.NetlinkSocket, maxWait time.Duration, filter func(syscall.NetlinkMessage) bool,
 ) (relevant bool, err error) {
 	timeout := unix.NsecToTimeval(max(maxWait, time.Millisecond).Nanoseconds()) // 0 would mean forever
 	if err := socket.SetReceiveTimeout(&timeout); err != nil {
@@ -57,5 +58,5 @@ func receive(
 	case errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, unix.EAGAIN):
 		return false, nil
 	}
-	return slices.ContainsFunc(messages, concerns), err
+	return slices.ContainsFunc(messages, filter), err
 }

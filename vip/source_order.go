@@ -1,7 +1,6 @@
 package vip
 
 import (
-	"net/netip"
 	"slices"
 
 	"golang.org/x/sys/unix"
@@ -13,15 +12,15 @@ import (
 // the host's own address. If that one disappears and returns (DHCP, a link that was down, an administrator), the
 // virtual address has become the first.
 
-// ahead returns this Host's IPv4 addresses in subnets whose primary address is virtual and precedes an address of the
-// host's own. The last one comes first.
-func (w snapshot) ahead() []change {
-	virtual := map[key]bool{} // subnets whose primary address is ours -> whether an address of the host's own follows
-	for _, a := range w.have {
+// ahead returns this Host's IPv4 addresses in subnets whose primary address is virtual and precedes one of the
+// host's own addresses. They are returned in reverse order.
+func (snap snapshot) ahead() []change {
+	virtual := map[key]bool{} // subnets whose primary address is ours -> whether a host address follows
+	for _, a := range snap.have {
 		_, primaryIsOurs := virtual[a.subnet()]
 		switch {
 		case !a.prefix.Addr().Is4() || a.scope != unix.RT_SCOPE_UNIVERSE:
-		case w.isOurs(a):
+		case snap.isOurs(a):
 			if a.primary() {
 				virtual[a.subnet()] = false
 			}
@@ -35,34 +34,22 @@ func (w snapshot) ahead() []change {
 		}
 	}
 	var ahead []change
-	for _, a := range slices.Backward(w.have) {
-		if w.isOurs(a) && virtual[a.subnet()] {
-			ahead = append(ahead, change{address: w.added[a.key], key: a.key, flags: a.flags & unix.IFA_F_NOPREFIXROUTE})
+	for _, a := range slices.Backward(snap.have) {
+		if snap.isOurs(a) && virtual[a.subnet()] {
+			ahead = append(ahead, change{address: snap.added[a.key], key: a.key, flags: a.flags & unix.IFA_F_NOPREFIXROUTE})
 		}
 	}
 	return ahead
 }
 
-// primary reports whether an IPv4 address is the first one of its subnet.
-func (a observed) primary() bool { return a.flags&unix.IFA_F_SECONDARY == 0 }
-
-// subnet identifies the subnet within which the kernel chooses a primary address.
-func (a observed) subnet() key {
-	ip := a.prefix.Addr()
-	if a.peer.IsValid() {
-		ip = a.peer
-	}
-	return key{a.index, netip.PrefixFrom(ip, a.prefix.Bits()).Masked()}
-}
-
 // moveBehind removes addresses and adds them again after all others. The host keeps serving them, because a placeholder
-// with another prefix length stands in meanwhile. promote_secondaries must be on. The last address of each subnet is
+// with another prefix length exists meanwhile. promote_secondaries must be on. The last address of each subnet is
 // removed first, so that the kernel promotes only the host's own: each promotion updates routes. The caller must observe
 // again afterwards.
-func (h *Host) moveBehind(w snapshot, ahead []change) {
+func (h *Host) moveBehind(snap snapshot, ahead []change) {
 	var placeholders, moving, added []change
 	ahead = slices.DeleteFunc(ahead, func(c change) bool {
-		return slices.ContainsFunc(w.have, func(a observed) bool { return a.key == c.placeholder().key })
+		return slices.ContainsFunc(snap.have, func(a observed) bool { return a.key == c.placeholder().key })
 	})
 	for _, c := range ahead {
 		placeholders = append(placeholders, c.placeholder())
@@ -80,16 +67,4 @@ func (h *Host) moveBehind(w snapshot, ahead []change) {
 	h.add(moving)
 	h.change(added, deleteAddress)
 	h.log.Info("reordered virtual IPs so that the host's own address is primary again", "addresses", len(moving))
-}
-
-// placeholder returns the same address with a prefix length that can exist beside the original, and without a route.
-func (c change) placeholder() change {
-	bits := 32
-	if c.key.prefix.Bits() == bits {
-		bits--
-	}
-	c.key.prefix = netip.PrefixFrom(c.key.prefix.Addr(), bits)
-	c.address = Address{Prefix: c.key.prefix, Interface: c.address.Interface}
-	c.flags = unix.IFA_F_NOPREFIXROUTE
-	return c
 }

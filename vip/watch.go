@@ -38,14 +38,16 @@ func (h *Host) isExternal(m syscall.NetlinkMessage) bool {
 	return err != nil || !a.marked()
 }
 
-// WatchAddresses calls poll at the start, whenever an address that concerns accepts is added or removed, and when the
+// WatchAddresses calls poll at the start, whenever an address that passes filter is added or removed, and when the
 // duration that poll returned has elapsed. It returns ctx's error when ctx is done, or an error if it cannot receive
 // notifications.
 func WatchAddresses(
-	ctx context.Context, concerns func(ip netip.Addr, added bool) bool, poll func() (again time.Duration),
+	ctx context.Context, filter func(ip netip.Addr, added bool) bool, poll func() (next time.Duration),
 ) error {
-	return WatchNetlink(ctx, []uint{unix.RTNLGRP_IPV4_IFADDR, unix.RTNLGRP_IPV6_IFADDR}, func(m syscall.NetlinkMessage) bool {
+	relevant := func(m syscall.NetlinkMessage) bool {
 		a, err := parseAddress(m.Data)
-		return err != nil || concerns(a.prefix.Addr(), m.Header.Type == unix.RTM_NEWADDR)
-	}, func() (time.Duration, error) { return poll(), nil })
+		return err != nil || filter(a.prefix.Addr(), m.Header.Type == unix.RTM_NEWADDR)
+	}
+	groups := []uint{unix.RTNLGRP_IPV4_IFADDR, unix.RTNLGRP_IPV6_IFADDR}
+	return WatchNetlink(ctx, groups, relevant, func() (time.Duration, error) { return poll(), nil })
 }

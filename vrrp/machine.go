@@ -13,6 +13,7 @@
 package vrrp
 
 import (
+	"errors"
 	"net/netip"
 	"time"
 )
@@ -42,6 +43,26 @@ type Config struct {
 	// PreemptDelay is how long to accept a master of lower priority, measured from its first advert.
 	PreemptDelay time.Duration
 }
+
+// timer is the purpose of the running timer.
+type timer uint8
+
+const (
+	noTimer    timer = iota
+	advertDue        // MASTER: Adver_Timer
+	masterDown       // BACKUP: Active_Down_Timer
+	masterGone       // BACKUP: the same timer after an advert of priority 0, when only the skew remains
+)
+
+// Wait is the state of a BACKUP's master down timer. The zero value means that no timer is running.
+type Wait struct {
+	Until time.Time // when it becomes MASTER, unless an advert prevents that
+	// Missing means that no advert is expected: the master has sent priority 0, or an advert is overdue.
+	Missing bool
+}
+
+// maxLateness is how late an advert may be before it counts as missing.
+const maxLateness = 250 * time.Millisecond
 
 // Machine is one virtual router (RFC 9568 section 6, RFC 3768 section 6). Pass it events in the order of their times.
 // It reads no clock and is not safe for concurrent use.
@@ -186,4 +207,161 @@ func (m *Machine) enter(state State, master netip.Addr) {
 	m.master = master
 	m.masterInterval = m.cfg.Interval
 	m.lowerSince = time.Time{}
+}
+
+// received verifies a packet and reacts according to the state.
+func (m *Machine) received(now time.Time, ev Received) []Action {
+	if m.state == Initialize {
+		return nil
+	}
+	from := ev.Packet.Src
+	a, err := m.cfg.accept(ev.Packet, ev.Rank != ByPriority)
+	if err != nil {
+		bad := BadAdvert{From: from, Details: err.Error(), Dropped: true}
+		errors.As(err, &bad.Reason)
+		return []Action{bad}
+	}
+	var actions []Action
+	if err := m.cfg.compareAddresses(a.Addresses); err != nil {
+		actions = append(actions, BadAdvert{Reason: AddressMismatch, From: from, Details: err.Error()})
+	}
+	if m.state == Master {
+		actions = append(actions, m.masterReceived(now, a, from, ev.Rank)...)
+	} else {
+		m.backupReceived(now, a, ev.Rank)
+	}
+	switch {
+	case m.state == Master:
+	case a.Priority == PriorityStop:
+		m.master = netip.Addr{}
+	default:
+		m.master = from
+	}
+	return actions
+}
+
+// Accepts decodes a packet from a known sender. ok is false if this router rejects it.
+func (m *Machine) Accepts(p Packet) (Advertisement, bool) {
+	a, err := m.cfg.accept(p, true)
+	return a, err == nil
+}
+
+// backupReceived implements RFC 9568 section 6.4.2.
+func (m *Machine) backupReceived(now time.Time, a Advertisement, rank Rank) {
+	switch {
+	case a.Priority == PriorityStop:
+		m.startTimer(masterGone, now)
+		return
+	case rank == Senior:
+		m.lowerSince = time.Time{}
+	case rank == Junior || m.mayPreempt(now, a.Priority):
+		return // ignore the advert: the timer continues
+	}
+	m.follow(now, a.Interval)
+}
+
+// mayPreempt reports whether to replace the master that sent the advert. To implement PreemptDelay, it records when
+// an unbroken series of adverts with a lower priority began.
+func (m *Machine) mayPreempt(now time.Time, theirs uint8) bool {
+	if theirs >= m.priority {
+		m.lowerSince = time.Time{}
+		return false
+	}
+	owner := m.priority == PriorityOwner // always preempts (RFC 9568 section 6.1)
+	if m.cfg.NoPreempt && !owner {
+		return false
+	}
+	if m.lowerSince.IsZero() {
+		m.lowerSince = now
+	}
+	return owner || !now.Before(m.lowerSince.Add(m.cfg.PreemptDelay))
+}
+
+// masterReceived implements RFC 9568 section 6.4.3. Preemption does not matter here: of two masters, the one with the
+// higher priority remains, and sends an advert at once (keepalived's default).
+func (m *Machine) masterReceived(now time.Time, a Advertisement, from netip.Addr, rank Rank) []Action {
+	switch {
+	case a.Priority == PriorityStop:
+		m.startTimer(advertDue, now)
+		return []Action{SendAdvert{m.priority}}
+	case rank == Junior:
+	case a.Priority > m.priority:
+		return m.yield(now, a, Become{Backup, "a master of higher priority", from, a.Priority})
+	case a.Priority == m.priority && m.cfg.Source.Less(from):
+		return m.yield(now, a, Become{Backup, "a master of equal priority and higher address", from, a.Priority})
+	}
+	m.startTimer(advertDue, now)
+	return []Action{SendAdvert{m.priority}, AnnounceAgain{}}
+}
+
+// yield becomes BACKUP after a last advert (keepalived's higher_prio_send_advert). After a partition, the other master
+// may not know that there were two. The advert makes it announce its addresses again, so that clients find it.
+func (m *Machine) yield(now time.Time, a Advertisement, to Become) []Action {
+	m.toBackup(now)
+	m.follow(now, a.Interval)
+	return []Action{SendAdvert{m.priority}, to}
+}
+
+// startTimer starts a timer at t.
+func (m *Machine) startTimer(kind timer, t time.Time) {
+	m.timer = kind
+	m.timerStart = t
+}
+
+// Deadline returns the time when Step needs a Tick. It is zero if no timer is running.
+func (m *Machine) Deadline() time.Time {
+	switch m.timer {
+	case advertDue:
+		return m.timerStart.Add(m.cfg.Interval)
+	case masterDown:
+		return m.timerStart.Add(m.downInterval())
+	case masterGone:
+		return m.timerStart.Add(m.skew())
+	}
+	return time.Time{}
+}
+
+// skew delays takeovers by priority: the higher the priority, the shorter the delay. Version 2 always uses seconds (RFC
+// 3768 section 6.1), version 3 the master's interval (RFC 9568 section 6.1).
+func (m *Machine) skew() time.Duration {
+	unit := time.Second
+	if m.cfg.Version == V3 {
+		unit = m.masterInterval
+	}
+	return time.Duration(256-int(m.priority)) * unit / 256
+}
+
+// downInterval is how long a BACKUP waits for an advert (RFC 9568's Active_Down_Interval).
+func (m *Machine) downInterval() time.Duration {
+	return 3*m.masterInterval + m.skew()
+}
+
+// follow waits for the next advert of a master. In version 3 the master's interval applies; in version 2 it equals our
+// own. A single packet can specify 40 s, which would keep this router from taking over for two minutes. So the
+// adopted interval is limited to three times our own, or 3 s if that is more. Some difference must be tolerated,
+// because administrators reconfigure one router at a time.
+func (m *Machine) follow(now time.Time, interval time.Duration) {
+	m.startTimer(masterDown, now)
+	m.masterInterval = min(interval, max(3*m.cfg.Interval, 3*time.Second))
+}
+
+// Wait returns the state of the master down timer. It is the zero value unless the router is BACKUP.
+func (m *Machine) Wait(now time.Time) Wait {
+	if m.state != Backup {
+		return Wait{}
+	}
+	late := !now.Before(m.timerStart.Add(m.masterInterval + maxLateness))
+	return Wait{Until: m.Deadline(), Missing: m.timer == masterGone || late}
+}
+
+// resume continues the timer of another node's router. If that router still expected adverts, the master may have sent
+// some while no node was listening, so this router listens for at least two intervals.
+func (m *Machine) resume(now time.Time, w Wait) {
+	if w.Until.IsZero() {
+		return
+	}
+	if earliest := now.Add(2 * m.masterInterval); !w.Missing && w.Until.Before(earliest) {
+		w.Until = earliest
+	}
+	m.startTimer(masterDown, w.Until.Add(-m.downInterval()))
 }

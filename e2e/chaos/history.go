@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/anishathalye/porcupine"
@@ -35,6 +36,18 @@ type Op struct {
 	Call       time.Duration `json:"call_ns"`
 	Return     time.Duration `json:"return_ns"`
 	Error      string        `json:"error,omitempty"` // A write that failed may still take effect.
+}
+
+// String describes the command and its result.
+func (o Op) String() string {
+	text := fmt.Sprintf("%s of %d at %s from %.3f to %.3f s", o.Kind, o.Value, o.Node, o.Call.Seconds(), o.Return.Seconds())
+	if o.Kind != Write && o.Error != "" {
+		text = fmt.Sprintf("%s at %s from %.3f to %.3f s", o.Kind, o.Node, o.Call.Seconds(), o.Return.Seconds())
+	}
+	if o.Error != "" {
+		text += ", no response"
+	}
+	return text
 }
 
 // A history is the list of all clients' commands. It must satisfy these guarantees:
@@ -203,6 +216,47 @@ func (h history) monotonic() Verdict {
 		}
 	}
 	return v
+}
+
+// findViolation returns the first moment at which the history is not linearizable, with the commands just before it. Commands
+// that had not returned by then are treated as still in flight.
+func (h history) findViolation(limit time.Duration) []Finding {
+	ends := make([]time.Duration, 0, len(h))
+	for _, op := range h {
+		ends = append(ends, op.Return)
+	}
+	slices.Sort(ends)
+	deadline := time.Now().Add(limit)
+	at, _ := slices.BinarySearchFunc(ends, false, func(end time.Duration, _ bool) int {
+		if h.until(end).ordered(time.Until(deadline)) {
+			return -1
+		}
+		return 1
+	})
+	if at == len(ends) || time.Now().After(deadline) {
+		return nil
+	}
+	var commands []string
+	for _, op := range h {
+		if op.Kind != LocalRead && op.Return > ends[at]-5*time.Second && op.Call <= ends[at] {
+			commands = append(commands, op.String())
+		}
+	}
+	return []Finding{{At: ends[at], Text: "these commands cannot be linearized: " + strings.Join(commands, "; ")}}
+}
+
+// until returns the history as it was known at a time.
+func (h history) until(at time.Duration) (known history) {
+	for _, op := range h {
+		switch {
+		case op.Call > at, op.Return > at && op.Kind != Write:
+			continue
+		case op.Return > at:
+			op.Error = "in flight"
+		}
+		known = append(known, op)
+	}
+	return known
 }
 
 // findRegression searches for reads that return value A, then B, then A again, although A could no longer be written when B

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 )
@@ -26,6 +27,18 @@ type Injection struct {
 	// Error is why the injection failed, and RepairError is why the repair failed.
 	Error       string `json:"error,omitempty"`
 	RepairError string `json:"repair_error,omitempty"`
+}
+
+// describe returns the fault's text, with the name of the target if that was chosen at run time.
+func (d Injection) describe() string {
+	text := d.Text
+	if d.Target == leaderTarget && d.On != "" {
+		text = strings.Replace(text, leaderTarget, d.On, 1)
+	}
+	if d.Error != "" {
+		text += ", not injected"
+	}
+	return text
 }
 
 // nemesis plays a schedule.

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -207,6 +208,32 @@ func (r *Report) write(dir string) error {
 	return errors.Join(err,
 		os.WriteFile(filepath.Join(dir, "report.json"), append(text, '\n'), 0o644),
 		os.WriteFile(filepath.Join(dir, "report.html"), page, 0o644))
+}
+
+// summary prints the main results.
+func (r *Report) summary(out io.Writer, dir string) {
+	fmt.Fprintf(out, "\n%d faults in %v, %d commands, %d overlaps with keepalived\n",
+		len(r.Faults), r.Took.Round(time.Second), len(r.Commands), len(r.Overlaps))
+	for _, v := range r.Verdicts {
+		mark := "yes"
+		if !v.OK {
+			mark = "NO "
+		}
+		fmt.Fprintf(out, "%s  %s\n       %s\n", mark, v.Guarantee, v.Text)
+	}
+	for _, a := range r.Addresses {
+		fmt.Fprintf(out, "     %-12s %d outages above 100 ms, longest %v, and %v while there was a leader\n",
+			a.Address, len(a.Outages), a.Longest().Round(time.Millisecond), a.WhileLed.Round(time.Millisecond))
+	}
+	fmt.Fprintf(out, "     the largest data directory has %d KiB\n", slices.Max(append(r.Data, 0))>>10)
+	fmt.Fprintf(out, "report: %s\n", filepath.Join(dir, "report.html"))
+	if !r.OK() {
+		for _, f := range r.Findings() {
+			fmt.Fprintf(out, "     at %.3f s, %s in the logs; active faults: %s\n",
+				f.At.Seconds(), r.Clock(f.At), r.During(f.At))
+		}
+		fmt.Fprintf(out, "VIOLATED; to replay the schedule: %s\n", r.Replay)
+	}
 }
 
 // Longest returns the duration of the longest outage.

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -210,3 +211,12 @@ func (n *Node) Log(bytes int64) string {
 
 // String returns the node's name.
 func (n *Node) String() string { return n.Name }
+
+// pollStatus requests the daemon's status with a quarter of the remaining time, so that a suspended daemon does not
+// use up the time for the other nodes.
+func (n *Node) pollStatus(ctx context.Context) (api.Status, error) {
+	deadline, _ := ctx.Deadline() // Await always sets a deadline.
+	ctx, cancel := context.WithTimeout(ctx, time.Until(deadline)/4)
+	defer cancel()
+	return api.Call(ctx, n.Client, api.StatusRequest{})
+}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
@@ -57,15 +56,6 @@ func (c *Cluster) awaitNode(ctx context.Context, what string, condition func(*No
 		}
 		return errors.Join(errs...)
 	})
-}
-
-// pollStatus requests the daemon's status with a quarter of the remaining time, so that a suspended daemon does not
-// use up the time for the other nodes.
-func (n *Node) pollStatus(ctx context.Context) (api.Status, error) {
-	deadline, _ := ctx.Deadline() // Await always sets a deadline.
-	ctx, cancel := context.WithTimeout(ctx, time.Until(deadline)/4)
-	defer cancel()
-	return api.Call(ctx, n.Client, api.StatusRequest{})
 }
 
 // Holder waits until the leader reports that a group has a holder and that all other nodes have released it, and

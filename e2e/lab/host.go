@@ -1,10 +1,13 @@
 package lab
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"net/netip"
+	"time"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -161,6 +164,52 @@ func (h *Host) configure(p *Port) error {
 		}
 	}
 	return h.nl.LinkSetUp(link)
+}
+
+// ResetNetwork returns the host's network to its power-on state: interfaces are down, and addresses, nftables rules and
+// sysctls are gone. It kills the host's processes and repairs its cables.
+func (h *Host) ResetNetwork() error {
+	ports := append([]*Port{h.Port}, h.ExtraPorts...)
+	if h.Second != nil {
+		ports = append(ports, h.Second)
+	}
+	for _, p := range ports {
+		if err := p.Repair(); err != nil {
+			return err
+		}
+		// The kernel frees a namespace asynchronously, so delete the veth pairs now to release their names.
+		if err := h.lab.Switch.nl.LinkDel(p.link); err != nil {
+			return fmt.Errorf("unplug %s: %w", p, err)
+		}
+	}
+	if err := h.Namespace.remove(); err != nil {
+		return err
+	}
+	ns, err := newNamespace(h.Namespace.Name, nil)
+	if err != nil {
+		return err
+	}
+	h.Namespace = ns
+	for _, p := range ports {
+		if err := p.plug(h, p.String()); err != nil {
+			return fmt.Errorf("plug %s: %w", p, err)
+		}
+	}
+	h.lab.mu.Lock()
+	defer h.lab.mu.Unlock()
+	return h.lab.applyFilter() // The filter refers to the ports by interface index, which has changed.
+}
+
+// HTTPClient returns a client that runs on the host and always connects to address, regardless of the URL.
+func (h *Host) HTTPClient(address string, timeout time.Duration) *http.Client {
+	dial := func(ctx context.Context, network, _ string) (conn net.Conn, err error) {
+		err = h.Do(func() error {
+			conn, err = (&net.Dialer{}).DialContext(ctx, network, address)
+			return err
+		})
+		return conn, err
+	}
+	return &http.Client{Timeout: timeout, Transport: &http.Transport{DialContext: dial}}
 }
 
 // String returns the host's name.

@@ -17,6 +17,9 @@ type TB interface {
 	Cleanup(func())
 }
 
+// tailSize is the number of bytes of each log that a failed test prints.
+const tailSize = 8 << 10
+
 // Require skips the test if labs cannot be created. With CI=true, it fails the test instead.
 func Require(t TB) {
 	t.Helper()

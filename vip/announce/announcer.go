@@ -13,12 +13,17 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
+	"net"
 	"net/netip"
 	"slices"
 	"sync"
 	"time"
 
+	"golang.org/x/sys/unix"
 	"golang.org/x/time/rate"
+
+	"vipd/vip"
 )
 
 // Target is an address and the interface on which to announce it.
@@ -211,5 +216,98 @@ func (a *Announcer) logState(name string, err error) {
 		a.Logger.Debug("cannot announce addresses", "interface", name, "error", err)
 	default:
 		a.Logger.Warn("cannot announce addresses", "interface", name, "error", err)
+	}
+}
+
+// Conflicts returns the conflicts of the last minute for the addresses that are announced here, sorted by address.
+func (a *Announcer) Conflicts() []Conflict {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.conflicts.recent(time.Now())
+}
+
+// handleConflict records a conflict and defends the address. A neighbour that has received a former holder's stale
+// gratuitous ARP keeps the wrong MAC address until it receives a newer one.
+func (a *Announcer) handleConflict(r received) {
+	a.mu.Lock()
+	announced := len(a.schedule.entries[r.ip]) > 0
+	a.mu.Unlock()
+	if !announced { // with many addresses, the listeners do not filter
+		return
+	}
+	if !a.conflictChecks.Allow() {
+		return
+	}
+	interfaces, err := net.Interfaces()
+	own := slices.ContainsFunc(interfaces, func(i net.Interface) bool { return slices.Equal(i.HardwareAddr, r.mac) })
+	if err != nil || own {
+		return
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	onInterface := func(e *entry) bool { return isInterface(e.target.Interface, r.index) }
+	at := slices.IndexFunc(a.schedule.entries[r.ip], onInterface)
+	if at < 0 || !a.Permit(r.ip) || a.Shared(r.ip) {
+		return
+	}
+	e := a.schedule.entries[r.ip][at]
+	if r.at.Before(e.start) { // the previous holder's announcement, which was still queued
+		return
+	}
+	defend, isNew := a.conflicts.add(Conflict{Target: e.target, MAC: r.mac, LastSeen: time.Now()})
+	if isNew {
+		a.Logger.Warn("address conflict: another host claims a virtual IP that this node holds",
+			"address", r.ip, "interface", e.target.Interface, "claimed_by", r.mac.String())
+	}
+	if defend {
+		a.sender.beginBurst()
+		a.logState(e.target.Interface, a.sender.send(e.target, 0))
+	}
+}
+
+func isInterface(name string, index int) bool {
+	i, err := vip.InterfaceByName(name)
+	return err == nil && i.Index == index
+}
+
+// listen opens a listener for each address family and forwards what they receive to conflicts. Call stop after ctx is
+// done to close them.
+func (a *Announcer) listen(ctx context.Context, conflicts chan<- received) (listeners []*listener, stop func()) {
+	var readers sync.WaitGroup
+	for _, ipv6 := range []bool{false, true} {
+		l, err := openListener(ipv6)
+		if errors.Is(err, unix.EAFNOSUPPORT) {
+			continue // this host has no IPv6
+		}
+		if err != nil {
+			a.Logger.Warn("cannot detect address conflicts", "error", err)
+			continue
+		}
+		listeners = append(listeners, l)
+		readers.Go(func() { l.forward(ctx, conflicts) })
+	}
+	return listeners, func() {
+		for _, l := range listeners {
+			_ = l.file.Close()
+		}
+		readers.Wait()
+	}
+}
+
+// updateListeners tells the listeners which addresses are announced, if that has changed.
+func (a *Announcer) updateListeners(listeners []*listener) {
+	a.mu.Lock()
+	if !a.listenersStale {
+		a.mu.Unlock()
+		return
+	}
+	a.listenersStale = false
+	announced := slices.Collect(maps.Keys(a.schedule.entries))
+	a.mu.Unlock()
+	for _, l := range listeners {
+		otherFamily := func(ip netip.Addr) bool { return ip.Is6() != l.ipv6 }
+		if err := l.setAddresses(slices.DeleteFunc(slices.Clone(announced), otherFamily)); err != nil {
+			a.Logger.Warn("cannot detect address conflicts", "error", err)
+		}
 	}
 }

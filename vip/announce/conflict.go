@@ -6,8 +6,6 @@ import (
 	"net/netip"
 	"slices"
 	"time"
-
-	"vipd/vip"
 )
 
 const (
@@ -61,55 +59,4 @@ func (c conflictTable) recent(now time.Time) []Conflict {
 	}
 	slices.SortFunc(list, func(a, b Conflict) int { return a.Addr.Compare(b.Addr) })
 	return list
-}
-
-// Conflicts returns the conflicts of the last minute for the addresses that are announced here, sorted by address.
-func (a *Announcer) Conflicts() []Conflict {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.conflicts.recent(time.Now())
-}
-
-func isInterface(name string, index int) bool {
-	i, err := vip.InterfaceByName(name)
-	return err == nil && i.Index == index
-}
-
-// handleConflict records a conflict and defends the address. A neighbour that has received a former holder's stale
-// gratuitous ARP keeps the wrong MAC address until it receives a newer one.
-func (a *Announcer) handleConflict(r received) {
-	a.mu.Lock()
-	announced := len(a.schedule.entries[r.ip]) > 0
-	a.mu.Unlock()
-	if !announced { // with many addresses, the listeners do not filter
-		return
-	}
-	if !a.conflictChecks.Allow() {
-		return
-	}
-	interfaces, err := net.Interfaces()
-	own := slices.ContainsFunc(interfaces, func(i net.Interface) bool { return slices.Equal(i.HardwareAddr, r.mac) })
-	if err != nil || own {
-		return
-	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	onInterface := func(e *entry) bool { return isInterface(e.target.Interface, r.index) }
-	at := slices.IndexFunc(a.schedule.entries[r.ip], onInterface)
-	if at < 0 || !a.Permit(r.ip) || a.Shared(r.ip) {
-		return
-	}
-	e := a.schedule.entries[r.ip][at]
-	if r.at.Before(e.start) { // the previous holder's announcement, which was still queued
-		return
-	}
-	defend, isNew := a.conflicts.add(Conflict{Target: e.target, MAC: r.mac, LastSeen: time.Now()})
-	if isNew {
-		a.Logger.Warn("address conflict: another host claims a virtual IP that this node holds",
-			"address", r.ip, "interface", e.target.Interface, "claimed_by", r.mac.String())
-	}
-	if defend {
-		a.sender.beginBurst()
-		a.logState(e.target.Interface, a.sender.send(e.target, 0))
-	}
 }

@@ -5,12 +5,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
 	"net/netip"
 	"os"
 	"slices"
-	"sync"
 	"syscall"
 	"time"
 
@@ -201,46 +199,4 @@ func binarySearch(values []uint32) (program []bpf.Instruction) {
 		program = append(program, bpf.JumpIf{Cond: bpf.JumpEqual, Val: v, SkipTrue: uint8(len(values) - i)})
 	}
 	return append(program, bpf.RetConstant{Val: 0}, accept)
-}
-
-// listen opens a listener for each address family and forwards what they receive to conflicts. Call stop after ctx is
-// done to close them.
-func (a *Announcer) listen(ctx context.Context, conflicts chan<- received) (listeners []*listener, stop func()) {
-	var readers sync.WaitGroup
-	for _, ipv6 := range []bool{false, true} {
-		l, err := openListener(ipv6)
-		if errors.Is(err, unix.EAFNOSUPPORT) {
-			continue // this host has no IPv6
-		}
-		if err != nil {
-			a.Logger.Warn("cannot detect address conflicts", "error", err)
-			continue
-		}
-		listeners = append(listeners, l)
-		readers.Go(func() { l.forward(ctx, conflicts) })
-	}
-	return listeners, func() {
-		for _, l := range listeners {
-			_ = l.file.Close()
-		}
-		readers.Wait()
-	}
-}
-
-// updateListeners tells the listeners which addresses are announced, if that has changed.
-func (a *Announcer) updateListeners(listeners []*listener) {
-	a.mu.Lock()
-	if !a.listenersStale {
-		a.mu.Unlock()
-		return
-	}
-	a.listenersStale = false
-	announced := slices.Collect(maps.Keys(a.schedule.entries))
-	a.mu.Unlock()
-	for _, l := range listeners {
-		otherFamily := func(ip netip.Addr) bool { return ip.Is6() != l.ipv6 }
-		if err := l.setAddresses(slices.DeleteFunc(slices.Clone(announced), otherFamily)); err != nil {
-			a.Logger.Warn("cannot detect address conflicts", "error", err)
-		}
-	}
 }

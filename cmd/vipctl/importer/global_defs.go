@@ -124,24 +124,3 @@ func globalTable() table {
 		lvs_netlink_monitor_rcv_bufs_force`)...)
 	return t
 }
-
-// settings adds the keywords that exist both in an instance and, with a prefix, in global_defs.
-func (t table) settings(prefix string) {
-	t["smtp_alert"] = keyword{verdict: Unsupported, text: mailText, defaults: off}
-	t[prefix+"down_timer_adverts"] = keyword{verdict: Unsupported,
-		text: "vipd always waits for three missed adverts; raise advert_int instead, here and on the peers", defaults: "3"}
-	t.addAll(Unsupported, "vipd announces each address only on its own interface", prefix+"garp_extra_if",
-		prefix+"vmac_garp_intvl")
-	for _, name := range []string{
-		"lower_prio_no_advert", "higher_prio_send_advert", "owner_ignore_adverts", "check_unicast_src", "skip_check_adv_addr",
-	} {
-		t.addAll(NotNeeded, tuningText, prefix+name)
-	}
-	for _, name := range []string{
-		"master_delay", "master_repeat", "master_refresh", "master_refresh_repeat", "lower_prio_delay",
-		"lower_prio_repeat", "interval",
-	} {
-		t.addAll(Translated, announceText, prefix+"garp_"+name)
-	}
-	t.addAll(Translated, announceText, prefix+"gna_interval")
-}

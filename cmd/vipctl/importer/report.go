@@ -77,23 +77,3 @@ func (r Report) omit(of string) {
 		e.setVerdict(NotNeeded, "part of %s that is omitted", of)
 	}
 }
-
-// Text returns the warnings followed by the report, one per line.
-func (r Result) Text() string {
-	var b strings.Builder
-	for _, w := range r.Warnings {
-		text := w.Text
-		w.Text = "warning: " + text
-		fmt.Fprintln(&b, w)
-	}
-	for _, d := range r.Drafts {
-		for _, p := range d.Prerequisites {
-			p.Text = "warning: the group " + d.Group.Name + " is commented out until this is done: " + p.Text
-			fmt.Fprintln(&b, p)
-		}
-	}
-	for _, e := range r.Report {
-		fmt.Fprintln(&b, e)
-	}
-	return b.String()
-}
