@@ -52,7 +52,7 @@ func TestOptionRoundTrip(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := o.decode(read, nameOf); got != value {
-			t.Fatalf("%s: %q came back as %q", o.key, value, got)
+			t.Fatalf("%s: round trip of %q = %q", o.key, value, got)
 		}
 	})
 }

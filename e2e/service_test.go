@@ -31,7 +31,7 @@ func unitCapabilities(t *testing.T) string {
 	}
 	line := regexp.MustCompile(`(?m)^AmbientCapabilities=(.*)$`).FindSubmatch(unit)
 	if line == nil {
-		t.Fatal("the unit grants nothing")
+		t.Fatal("the unit grants no capabilities")
 	}
 	return strings.ToLower(strings.NewReplacer("CAP_", "+", " ", ",").Replace(string(line[1])))
 }

@@ -61,7 +61,7 @@ type visitResult struct {
 	err  error
 }
 
-// visitor requests a page again and again, each time with a new connection, and keeps a log.
+// visitor requests a page repeatedly, each time with a new connection, and keeps a log.
 type visitor struct {
 	mu  sync.Mutex
 	log []visitResult

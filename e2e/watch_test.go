@@ -55,7 +55,7 @@ func (w *watch) end() {
 	for _, addr := range w.addrs {
 		var b bytes.Buffer
 		if err := r.Timeline(&b, addr); err == nil {
-			w.Logf("what the client saw of %s:\n%s", addr, b.String())
+			w.Logf("timeline of %s:\n%s", addr, b.String())
 		}
 	}
 	w.Logf("the prober: %+v", r.Prober)

@@ -126,7 +126,7 @@ func TestBusiest(t *testing.T) {
 		l.recordIndex(m.index, m.at)
 	}
 	if l.Busiest != 300 || l.BusiestAt != 21*second {
-		t.Errorf("%.0f a second until %v, want 300 until 21s", l.Busiest, l.BusiestAt)
+		t.Errorf("peak rate = %.0f/s at %v, want 300/s at 21s", l.Busiest, l.BusiestAt)
 	}
 	l = &Lane{Held: []Span{{From: 0}}}
 	l.recordIndex(100, 0)

@@ -65,7 +65,7 @@ func (c *clients) write(client int, n *harness.Node) {
 	ctx, cancel := context.WithTimeout(context.Background(), clientTimeout)
 	defer cancel()
 	_, err := api.Call(ctx, n.Client, api.ApplyRequest{Groups: specification(op.Value)})
-	if err != nil && strings.Contains(err.Error(), "the specification is in force") {
+	if err != nil && strings.Contains(err.Error(), "the specification was applied") {
 		err = nil // The write was committed. Only the wait for holders failed.
 	}
 	c.end(op, err)

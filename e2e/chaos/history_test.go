@@ -27,7 +27,7 @@ func TestHistory(t *testing.T) {
 		{"nothing", nil, true, true},
 		{"written and read", history{w(1, 0, 2), r(1, 3, 4)}, true, true},
 		{"read before the write returns", history{w(1, 0, 9), r(1, 3, 4), r(1, 5, 6)}, true, true},
-		{"an old value is read", history{w(1, 0, 2), w(2, 3, 4), r(1, 5, 6)}, false, true},
+		{"stale read", history{w(1, 0, 2), w(2, 3, 4), r(1, 5, 6)}, false, true},
 		{"an acknowledged write is lost", history{w(1, 0, 2), r(0, 3, 4)}, false, true},
 		{"value never written", history{w(1, 0, 2), r(unknownValue, 3, 4)}, false, true},
 		{"unknown outcome, never seen", history{lost(1, 0, 2), r(0, 3, 4), w(2, 5, 6), r(2, 7, 8)}, true, true},

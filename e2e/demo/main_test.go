@@ -92,7 +92,7 @@ func TestInterrupted(t *testing.T) {
 			t.Errorf("interrupted at %q: %v", at, err)
 		}
 		if left := leftoverNamespaces(t); len(left) > 0 {
-			t.Errorf("interrupted at %q it left behind %q", at, left)
+			t.Errorf("after an interrupt at %q, the demo left behind %q", at, left)
 		}
 	}
 }

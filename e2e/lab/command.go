@@ -19,13 +19,13 @@ func (h *Host) Command(ctx context.Context, name string, args ...string) *Cmd {
 	return &Cmd{Cmd: exec.CommandContext(ctx, name, args...), ns: h.Namespace}
 }
 
-// Run is like the method of exec.Cmd, within the namespace.
+// Run calls the method of exec.Cmd in the host's namespace.
 func (c *Cmd) Run() error { return c.ns.Do(c.Cmd.Run) }
 
-// Start is like the method of exec.Cmd, within the namespace.
+// Start calls the method of exec.Cmd in the host's namespace.
 func (c *Cmd) Start() error { return c.ns.Do(c.Cmd.Start) }
 
-// Output is like the method of exec.Cmd, within the namespace.
+// Output calls the method of exec.Cmd in the host's namespace.
 func (c *Cmd) Output() (out []byte, err error) {
 	err = c.ns.Do(func() error {
 		out, err = c.Cmd.Output()
@@ -34,7 +34,7 @@ func (c *Cmd) Output() (out []byte, err error) {
 	return out, err
 }
 
-// CombinedOutput is like the method of exec.Cmd, within the namespace.
+// CombinedOutput calls the method of exec.Cmd in the host's namespace.
 func (c *Cmd) CombinedOutput() (out []byte, err error) {
 	err = c.ns.Do(func() error {
 		out, err = c.Cmd.CombinedOutput()

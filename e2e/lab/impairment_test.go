@@ -81,30 +81,30 @@ func TestImpair(t *testing.T) {
 		t.Errorf("connected within %v", took)
 	}
 	if !slices.Equal(sent, received) {
-		t.Errorf("%d bytes arrived of %d, or others", len(received), len(sent))
+		t.Errorf("the %d bytes received differ from the %d sent", len(received), len(sent))
 	}
 	if err := l.Partition([]*Host{a}, []*Host{b}); err != nil {
 		t.Fatal(err)
 	}
 	if reaches(t, a, b) {
-		t.Error("the partition lets a delayed cable through")
+		t.Error("frames on a delayed cable cross the partition")
 	}
 	if err := l.Heal(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the delayed cable is whole", func() bool { return reaches(t, a, b) })
+	eventually(t, "the delayed cable works again", func() bool { return reaches(t, a, b) })
 	if err := a.Cut(); err != nil {
 		t.Fatal(err)
 	}
 	if reaches(t, a, b) {
-		t.Error("a delayed cable is not cut")
+		t.Error("frames pass a delayed cable after Cut")
 	}
 	if err := a.Repair(); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "repaired", func() bool { return reaches(t, a, b) })
 	if _, err := l.Switch.nl.LinkByName("via-" + a.Name); err == nil {
-		t.Error("what delayed is still there")
+		t.Error("the relay was not removed")
 	}
 }
 

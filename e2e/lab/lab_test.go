@@ -141,7 +141,7 @@ func TestAddHost(t *testing.T) {
 		t.Fatal(err)
 	}
 	if l.Host("late") != h {
-		t.Error("the lab does not know the added host")
+		t.Error("Host does not return the added host")
 	}
 	eventually(t, "the added host is part of the network", func() bool {
 		return reaches(t, h, l.Hosts[0]) && reaches(t, l.Client, h)
@@ -182,7 +182,7 @@ func TestCloseRemovesEverything(t *testing.T) {
 		t.Error("process left behind")
 	}
 	if _, err := l.Hosts[0].Start(sleeper()); err == nil {
-		t.Error("a closed lab starts processes")
+		t.Error("Start succeeded in a closed lab")
 	}
 }
 
@@ -224,7 +224,7 @@ func TestSweepAfterKill(t *testing.T) {
 
 	New(t, Options{Hosts: 1})
 	if left := namespaces(t, prefix); len(left) > 0 {
-		t.Errorf("stale namespaces survive: %v", left)
+		t.Errorf("stale namespaces were not removed: %v", left)
 	}
 }
 

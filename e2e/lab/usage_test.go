@@ -9,7 +9,7 @@ func TestUsageOf(t *testing.T) {
 	for { // Spin until this process has used one clock tick.
 		u, err := UsageOf(os.Getpid())
 		if err != nil || u.Age < 0 || u.RSS == 0 {
-			t.Fatalf("this process used %+v: %v", u, err)
+			t.Fatalf("UsageOf(this process) = %+v, %v; want plausible values", u, err)
 		}
 		if u.CPU > 0 {
 			break

@@ -130,7 +130,7 @@ func (s *scenario) upgradeRelease() {
 // without losing data.
 func (s *scenario) downgrade(version string) {
 	w := s.watch()
-	s.hosts[0].run("until vipctl events | grep 'commands up to version'; do sleep .1; done")
+	s.hosts[0].run("until vipctl events | grep 'all nodes support command version'; do sleep .1; done")
 	for _, h := range s.hosts[1:] {
 		h.run(h.packages().downgrade + version)
 		h.run(`systemctl restart vipd

@@ -12,7 +12,7 @@ die() {
 root=$(cd "$(dirname "$0")/../.." && pwd)
 cache=$root/.cache/vm
 [ "$(uname -m)" = x86_64 ] || die "needs an x86_64 host, this is $(uname -m)"
-command -v apt-get >/dev/null || die "needs apt-get and dpkg-deb (Debian or a relative)"
+command -v apt-get >/dev/null || die "needs apt-get and dpkg-deb (Debian or a derivative)"
 
 mkdir -p "$cache"
 exec 9>"$cache/lock"

@@ -57,7 +57,7 @@ func TestMasterFails(t *testing.T) {
 	f := flavours[0]
 	s := formCluster(t, 3)
 	g := group(f.section, f.address)
-	// keepalived is between the best node and the others.
+	// keepalived's priority is between that of the best node and those of the others.
 	g.Priorities = map[string]int{"node1": 120, "node2": 80, "node3": 80}
 	g.Preempt = false
 	g.Damping = new(time.Duration) // node1 fails twice, and must stay the preferred successor.

@@ -47,7 +47,7 @@ func TestPage(t *testing.T) {
 	client := watch(s)
 	s.Must(c.Nodes[1].Host.Cut()) // after kill -9 the kernel would reply until the lease expires
 	awaitHeading(t, ctx, "", "All 3 groups are served. node2 has failed. A failure of node1 or node3 would cause an outage.")
-	compare(t, ctx, longest(s, client))
+	compareOutage(t, ctx, longest(s, client))
 	awaitHeading(t, ctx, page, "All 3 groups are served. node2 has failed")
 	shoot(t, ctx, "failed", 1200, false)
 	shoot(t, ctx, "failed-dark", 800, true)
@@ -59,15 +59,16 @@ func TestPage(t *testing.T) {
 	awaitHeading(t, ctx, "", "node1 has not responded since")
 }
 
-// chooseSilence moves the focus to the mark of an interruption, once it is there.
-const chooseSilence = `(mark => mark && (mark.focus(), true))([...document.querySelectorAll('.scroll a')].find(a => a.textContent.startsWith('web: down')))`
+// focusOutage moves the focus to the timeline's link to an outage. It evaluates to true once that link exists.
+const focusOutage = `(link => link && (link.focus(), true))(
+	[...document.querySelectorAll('.scroll a')].find(a => a.textContent.startsWith('web: down')))`
 
-// compare follows the mark of an interruption, by the keyboard, to the page of an interruption, and compares that with what a client has seen.
-func compare(t *testing.T, ctx context.Context, seen probe.Outage) {
+// compareOutage opens the page of an outage with the keyboard, and compares it with what a client measured.
+func compareOutage(t *testing.T, ctx context.Context, seen probe.Outage) {
 	t.Helper()
 	var heading, shown string
 	err := chromedp.Run(ctx,
-		chromedp.Poll(chooseSilence, nil, chromedp.WithPollingTimeout(20*time.Second)),
+		chromedp.Poll(focusOutage, nil, chromedp.WithPollingTimeout(20*time.Second)),
 		chromedp.KeyEvent(kb.Enter),
 		chromedp.WaitVisible("dl"),
 		chromedp.Text("h1", &heading),

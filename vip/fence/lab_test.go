@@ -56,7 +56,7 @@ func newLab(tb testing.TB) *lab {
 	l.address(tb, l.host, "eth1", "198.51.100.1/24")
 	l.address(tb, l.peer, "eth0", "192.0.2.2/24", "2001:db8::2/64", "fe80::2/64")
 	l.address(tb, l.far, "eth1", "198.51.100.2/24")
-	l.introduce(tb)
+	l.addNeighbours(tb)
 	return l
 }
 
@@ -134,7 +134,7 @@ func (l *lab) address(tb testing.TB, ns netns.NsHandle, link string, addrs ...st
 			if err := netlink.AddrAdd(dev, a); err != nil {
 				return fmt.Errorf("add %s: %w", s, err)
 			}
-			if err := reachable(a.IP); err != nil {
+			if err := awaitReachable(a.IP); err != nil {
 				return err
 			}
 		}
@@ -142,8 +142,8 @@ func (l *lab) address(tb testing.TB, ns netns.NsHandle, link string, addrs ...st
 	})
 }
 
-// reachable waits until the kernel delivers packets to an address. For IPv6 that is later than it lists the address.
-func reachable(ip net.IP) error {
+// awaitReachable waits until the kernel delivers packets to an address. For IPv6 that is later than it lists the address.
+func awaitReachable(ip net.IP) error {
 	var routes []netlink.Route
 	var err error
 	for deadline := time.Now().Add(waitTimeout); len(routes) == 0 && err == nil && time.Now().Before(deadline); {
@@ -153,9 +153,9 @@ func reachable(ip net.IP) error {
 	return err
 }
 
-// introduce adds permanent neighbour entries for host and peer, so that IP can be tested without ARP and neighbour
+// addNeighbours adds permanent neighbour entries for host and peer, so that IP can be tested without ARP and neighbour
 // discovery, and enables forwarding on the host.
-func (l *lab) introduce(tb testing.TB) {
+func (l *lab) addNeighbours(tb testing.TB) {
 	tb.Helper()
 	var hostIf *net.Interface
 	in(tb, l.host, func() (err error) {
@@ -231,7 +231,7 @@ func check(tb testing.TB, err error) {
 	}
 }
 
-// eventually repeats cond until it holds.
+// eventually polls cond until it returns true.
 func eventually(tb testing.TB, what string, cond func() bool) {
 	tb.Helper()
 	for deadline := time.Now().Add(waitTimeout); !cond(); {

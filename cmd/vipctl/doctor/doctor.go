@@ -16,7 +16,7 @@ import (
 	"vipd/vip"
 )
 
-// Severity is the severity of a finding.
+// Severity ranks findings by urgency.
 type Severity string
 
 // The severities. A problem prevents vipd from working. A warning may become a problem, or delay a failover. A note is
@@ -27,7 +27,7 @@ const (
 	Note    Severity = "note"
 )
 
-// Finding is a result of the examination.
+// Finding is one result of a check.
 type Finding struct {
 	Severity Severity `json:"severity"`
 	About    string   `json:"about"` // "sysctl", "peer"

@@ -17,7 +17,7 @@ func syncGroupTable() table {
 			verdict: Kept, values: func(r *reader, d *directive) { r.group.names = append(r.group.names, d) },
 		},
 		"sync_group_tracking_weight": weights,
-		"global_tracking":            weights, // the old word for it
+		"global_tracking":            weights, // its former name
 		"smtp_alert":                 {verdict: Unsupported, text: mailText, defaults: off},
 	}
 	addTracking(t)
