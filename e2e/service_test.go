@@ -167,7 +167,7 @@ grep -q '^CapEff:.0000000000000000$' /proc/self/status || { id; grep Cap /proc/s
 		return nil
 	})
 	s.Await("scripts that hung are gone", func(context.Context) error { return checkProcessCount(dir+"/hangs", 2) })
-	for _, message := range []string{"operation not permitted", "permission denied", "may cost this node its lease"} {
+	for _, message := range []string{"operation not permitted", "permission denied", "while the host is busy"} {
 		if strings.Contains(n.Log(1<<20), message) {
 			t.Errorf("the daemon logged %q", message)
 		}
