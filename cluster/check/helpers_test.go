@@ -41,8 +41,9 @@ func hostMonitor(view *state.State, host fakeHost, bonds fakeLinks) *Monitor {
 func startMonitor(t *testing.T, policy script.Policy) *Monitor {
 	t.Helper()
 	m := hostMonitor(state.New(), fakeHost{}, fakeLinks{})
-	m.opts.Scripts.Allow(policy)
-	go m.opts.Scripts.Run(t.Context())
+	scripts := script.NewRunner(policy)
+	m.opts.Scripts = scripts
+	go scripts.Run(t.Context())
 	t.Cleanup(m.runs.Wait)
 	return m
 }

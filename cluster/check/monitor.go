@@ -26,7 +26,7 @@ type Options struct {
 	Node    string // the name of this node
 	Log     *slog.Logger
 	Replica consensus.Replica // has the specification
-	Scripts *script.Runner
+	Scripts script.Executor
 	Host    Host
 	Bonds   Bonds
 	Metrics prometheus.Registerer // nil: the metrics are not exported

@@ -9,7 +9,7 @@ import (
 )
 
 // scriptRunner checks that a script exits with status 0. A script that cannot be started has failed.
-func scriptRunner(scripts *script.Runner, c state.ScriptCheck) runFunc {
+func scriptRunner(scripts script.Executor, c state.ScriptCheck) runFunc {
 	return func(ctx context.Context) outcome {
 		output, err := scripts.Exec(ctx, script.Command{Path: c.Path, Args: c.Args})
 		switch {

@@ -44,7 +44,7 @@ type AttacherOptions struct {
 	Log     *slog.Logger
 	Replica consensus.Replica
 	Holder  Holder
-	Scripts ScriptRunner
+	Scripts script.Executor
 	// Resumed reports that this process has taken over the addresses of its predecessor under a restart-hold.
 	Resumed bool
 	// StatusChanged is notified when the result of [Attacher.Status] changes.
@@ -189,7 +189,9 @@ func (a *Attacher) keepAttached(ctx context.Context, g *state.Group, attached bo
 			failingSince = time.Now()
 			interval = minAttachInterval
 		default:
-			failure := health.AttachFailure{Why: checkErr.Error(), Unsure: exitStatus != exitDetached, Since: failingSince}
+			failure := health.AttachFailure{
+				Why: checkErr.Error(), Unsure: exitStatus != exitDetached, Since: failingSince,
+			}
 			if attachErr != nil {
 				failure.Why = attachErr.Error()
 			}
@@ -247,7 +249,9 @@ func (a *Attacher) recordFailure(ctx context.Context, g *state.Group, failure he
 		a.opts.Log.Error("group may not be attached to this host", "group", g.Name, "error", failure.Why)
 	}
 	if giveUp {
-		a.givenUp[g.Name] = surrender{script: g.Attach, reason: "its attach script failed: " + failure.Why, at: time.Now()}
+		a.givenUp[g.Name] = surrender{
+			script: g.Attach, reason: "its attach script failed: " + failure.Why, at: time.Now(),
+		}
 	}
 	a.opts.StatusChanged.Notify()
 }

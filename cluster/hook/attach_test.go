@@ -91,7 +91,8 @@ func TestNodeThatCannotAttachGivesTheGroupUp(t *testing.T) {
 			c.serve("web0")
 			time.Sleep(2 * time.Second)
 			failure := c.Status().Failures["web0"]
-			clustertest.Diff(t, "failure", []any{"/attach attach: not authorized", apiDown}, []any{failure.Why, failure.Unsure})
+			clustertest.Diff(t, "reason", "/attach attach: not authorized", failure.Why)
+			clustertest.Diff(t, "unsure", apiDown, failure.Unsure)
 			clustertest.Diff(t, "refused after 2 s", 0, len(c.Status().Refused))
 			time.Sleep(6 * time.Second)
 			why := map[string]string{"web0": "its attach script failed: /attach attach: not authorized"}

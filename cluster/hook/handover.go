@@ -14,7 +14,7 @@ import (
 type Handover struct {
 	Node    string // the name of this node
 	Log     *slog.Logger
-	Scripts ScriptRunner
+	Scripts script.Executor
 }
 
 // Prepare runs a group's prepare script to completion. token is the fencing token, or 0 if there is none yet.

@@ -26,7 +26,8 @@ func TestHandoverScripts(t *testing.T) {
 				"VIPD_GROUP=web", "VIPD_NODE=a", "VIPD_INTERFACE=eth0", "VIPD_ADDRESSES=10.0.0.1/24",
 				"VIPD_HOOK=prepare", "VIPD_SERIAL=7",
 			}
-			clustertest.Diff(t, "command", script.Command{Path: "/promote", Args: []string{"now"}, Env: env, Unconfined: true}, c)
+			clustertest.Diff(t, "command",
+				script.Command{Path: "/promote", Args: []string{"now"}, Env: env, Unconfined: true}, c)
 			return "no database\n", errors.New("exit status 3")
 		}
 		clustertest.Diff(t, "failure", "/promote: exit status 3: no database", fmt.Sprint(h.Prepare(t.Context(), &g, 7)))

@@ -13,6 +13,7 @@ import (
 	"vipd/cluster/hold"
 	"vipd/cluster/loop"
 	"vipd/cluster/placement"
+	"vipd/cluster/script"
 	"vipd/cluster/state"
 )
 
@@ -28,7 +29,7 @@ type NotifierOptions struct {
 	Log      *slog.Logger
 	Replica  consensus.Replica
 	Holder   Holder
-	Scripts  ScriptRunner
+	Scripts  script.Executor
 	Registry prometheus.Registerer
 	HasLease func() bool
 	// Fitness returns this node's fitness for all groups.

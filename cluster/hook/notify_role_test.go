@@ -36,19 +36,31 @@ func TestRoles(t *testing.T) {
 			"external master", "a", func(_ *roleInput, g *state.Group) { g.VRRP = &state.VRRP{} },
 			roleBackup, 7, "the virtual router is not MASTER",
 		},
-		{"no lease", "a", func(in *roleInput, _ *state.Group) { in.hasLease = false }, roleFault, 7, "the node has no lease"},
+		{
+			"no lease", "a", func(in *roleInput, _ *state.Group) { in.hasLease = false }, roleFault, 7,
+			"the node has no lease",
+		},
 		{"no lease, with the fallback", "b", func(in *roleInput, g *state.Group) {
 			in.hasLease = false
 			g.OnQuorumLoss = state.QuorumLossVRRP
 		}, roleBackup, 7, "the node has no lease and is not the VRRP master"},
-		{"ineligible", "a", func(in *roleInput, _ *state.Group) { in.fitness.Ineligible = why }, roleFault, 7, "check x fails"},
-		{"unfit", "b", func(in *roleInput, _ *state.Group) { in.fitness.Unfit = "no netlink" }, roleFault, 7, "no netlink"},
+		{
+			"ineligible", "a", func(in *roleInput, _ *state.Group) { in.fitness.Ineligible = why }, roleFault, 7,
+			"check x fails",
+		},
+		{
+			"unfit", "b", func(in *roleInput, _ *state.Group) { in.fitness.Unfit = "no netlink" }, roleFault, 7,
+			"no netlink",
+		},
 		{
 			"drained", "b", func(in *roleInput, _ *state.Group) { in.view.Nodes["a"].Drained = true },
 			roleFault, 7, "the node is drained",
 		},
 		{"check not run yet", "b", func(in *roleInput, _ *state.Group) { in.fitness.Unknown = why }, roleUnknown, 7, ""},
-		{"stopping", "a", func(in *roleInput, _ *state.Group) { in.active.Stopping = true }, roleStop, 7, "the daemon is stopping"},
+		{
+			"stopping", "a", func(in *roleInput, _ *state.Group) { in.active.Stopping = true }, roleStop, 7,
+			"the daemon is stopping",
+		},
 		{"releasing", "b", func(in *roleInput, _ *state.Group) {
 			in.active.Handovers = map[string]hold.Handover{"web": hold.Releasing}
 		}, roleUnknown, 7, ""},
@@ -61,6 +73,7 @@ func TestRoles(t *testing.T) {
 		}}
 		tt.change(&in, g)
 		got := in.transition(g)
-		clustertest.Diff(t, tt.name, []any{tt.role, tt.generation, tt.reason}, []any{got.role, got.generation, got.reason})
+		want := []any{tt.role, tt.generation, tt.reason}
+		clustertest.Diff(t, tt.name, want, []any{got.role, got.generation, got.reason})
 	}
 }

@@ -109,7 +109,9 @@ func TestProblems(t *testing.T) {
 }
 
 func TestShutdownWaitsForScriptsUntilItsTimeout(t *testing.T) {
-	for timeout, want := range map[time.Duration]time.Duration{time.Minute: 2 * time.Second, time.Second / 2: time.Second / 2} {
+	for timeout, want := range map[time.Duration]time.Duration{
+		time.Minute: 2 * time.Second, time.Second / 2: time.Second / 2,
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newNotifyScene(t)
 			s.setRole(notified("web"), transition{role: roleMaster})

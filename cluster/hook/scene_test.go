@@ -13,7 +13,7 @@ import (
 	"vipd/cluster/state"
 )
 
-// scene is the environment of a hook on node a, in virtual time. It implements Holder and ScriptRunner.
+// scene is the environment of a hook on node a, in virtual time. It implements Holder and script.Executor.
 type scene struct {
 	raft    *clustertest.Replica
 	changed loop.Topic

@@ -13,13 +13,7 @@ import (
 	"vipd/cluster/state"
 )
 
-// ScriptRunner runs scripts, like [script.Runner].
-type ScriptRunner interface {
-	Exec(ctx context.Context, command script.Command) (output string, err error)
-	MayRun(path string) error
-}
-
-// Holder tells which groups this node serves, like [hold.Reconciler].
+// Holder reports which groups this node serves, like [hold.Reconciler].
 type Holder interface {
 	Active() hold.ActiveGroups
 	// ActiveChanged is notified when the result of Active changes.
@@ -32,7 +26,7 @@ type timeoutError time.Duration
 func (e timeoutError) Error() string { return fmt.Sprintf("timed out after %v", time.Duration(e)) }
 
 // runScript runs a script, and returns a timeoutError if it had to be killed.
-func runScript(ctx context.Context, runner ScriptRunner, c script.Command, timeout time.Duration) (string, error) {
+func runScript(ctx context.Context, runner script.Executor, c script.Command, timeout time.Duration) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	output, err := runner.Exec(ctx, c)

@@ -36,7 +36,7 @@ type Options struct {
 	Witness      bool                         // this node votes but holds no addresses, so it needs no privileges
 	Fence        bool                         // whether the kernel enforces the lease
 	Dir          *storage.Dir
-	Programs     *script.Runner // runs the scripts of checks and notifications; the caller runs it
+	Programs     script.Executor // runs the scripts of checks and notifications; the caller runs it
 	Logger       *slog.Logger
 	Version      string // the version of this build
 	Clock        machine.Clock

@@ -24,6 +24,12 @@ type Policy struct {
 	User *syscall.Credential
 }
 
+// Executor runs scripts. [Runner] implements it with processes, and documents the methods.
+type Executor interface {
+	Exec(ctx context.Context, c Command) (output string, err error)
+	MayRun(path string) error
+}
+
 // Runner runs programs without the daemon's privileges, real-time scheduling, environment and file descriptors.
 type Runner struct {
 	requests chan spawn
@@ -66,7 +72,8 @@ var environment = []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/b
 const outputDelay = 100 * time.Millisecond
 
 // Exec runs a script and returns the first kilobyte of its standard output and standard error. If ctx ends first, Exec
-// terminates the script's process group and returns the error of ctx.
+// terminates the script and its children, and returns the error of ctx. Children of a script that exits by itself keep
+// running.
 func (r *Runner) Exec(ctx context.Context, c Command) (output string, err error) {
 	policy := r.policy.Load()
 	path, err := trustedPath(c.Path, policy.Dirs)
@@ -76,8 +83,10 @@ func (r *Runner) Exec(ctx context.Context, c Command) (output string, err error)
 	var out firstBytes
 	env := slices.Concat(environment, c.Env)
 	line := commandLine(path, c.Args)
+	var unit *transientUnit
 	if c.Unconfined && policy.User != nil && policy.User.Uid == 0 && runsUnderSystemd() {
-		line = inTransientUnit(ctx, line, env)
+		unit = newTransientUnit(r, policy.User)
+		line = unit.wrap(ctx, line, env)
 	}
 	cmd := exec.Command(line[0], line[1:]...) //nolint:noctx // await ends the whole process group
 	cmd.Dir = "/"
@@ -98,24 +107,36 @@ func (r *Runner) Exec(ctx context.Context, c Command) (output string, err error)
 	go func() {
 		ended <- cmd.Wait()
 	}()
-	if err = await(ctx, cmd.Process.Pid, ended); errors.Is(err, exec.ErrWaitDelay) {
+	signal := func(s syscall.Signal) {
+		if unit != nil {
+			unit.signal(ctx, s)
+		}
+		// systemd-run is spared SIGTERM, because its exit is how Exec learns that the script has ended.
+		if unit == nil || s == syscall.SIGKILL {
+			_ = syscall.Kill(-cmd.Process.Pid, s) // fails only if the process group has already exited
+		}
+	}
+	if err = await(ctx, ended, signal); errors.Is(err, exec.ErrWaitDelay) {
 		err = nil
 	}
 	return out.String(), err
 }
 
-// await waits until the program has exited. If ctx ends first, it sends SIGTERM and later SIGKILL to the process group.
-func await(ctx context.Context, group int, ended <-chan error) error {
+// await waits until a script has exited. If ctx ends first, it sends SIGTERM and later SIGKILL to all its processes.
+func await(ctx context.Context, ended <-chan error, signal func(syscall.Signal)) error {
 	select {
 	case err := <-ended:
 		return err
 	case <-ctx.Done():
 	}
-	_ = syscall.Kill(-group, syscall.SIGTERM) // fails only if the group has just exited
-	kill := time.AfterFunc(killAfter, func() { _ = syscall.Kill(-group, syscall.SIGKILL) })
-	<-ended //nolint:errcheck // The exit status of a killed script says nothing.
-	kill.Stop()
-	_ = syscall.Kill(-group, syscall.SIGKILL)
+	signal(syscall.SIGTERM)
+	select {
+	case <-ended:
+	case <-time.After(killAfter):
+		signal(syscall.SIGKILL)
+		<-ended //nolint:errcheck // The exit status of a killed script says nothing.
+	}
+	signal(syscall.SIGKILL) // for children that have ignored SIGTERM
 	return ctx.Err()
 }
 

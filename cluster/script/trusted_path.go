@@ -18,7 +18,8 @@ func trustedPath(path string, dirs []string) (string, error) {
 		return "", err
 	}
 	if !isBelow(resolved, dirs) {
-		return "", fmt.Errorf("%s is in none of this node's script_dirs, %s; put it there, or add its directory in the node file",
+		return "", fmt.Errorf(
+			"%s is in none of this node's script_dirs, %s; put it there, or add its directory in the node file",
 			resolved, strings.Join(dirs, ", "))
 	}
 	info, err := os.Stat(resolved)
@@ -55,7 +56,8 @@ func checkOwners(resolved string) error {
 
 func isBelow(resolved string, dirs []string) bool {
 	for _, dir := range dirs {
-		if dir, err := filepath.EvalSymlinks(dir); err == nil && strings.HasPrefix(resolved, strings.TrimSuffix(dir, "/")+"/") {
+		dir, err := filepath.EvalSymlinks(dir)
+		if err == nil && strings.HasPrefix(resolved, strings.TrimSuffix(dir, "/")+"/") {
 			return true
 		}
 	}

@@ -7,6 +7,13 @@ const takeover = `#!/bin/sh -e
 mount -t tmpfs data /data
 touch /data/mounted /root/"$VIPD_GROUP"
 systemctl start --no-block demo
+sleep 1001 &
+`
+
+// stuck is a script that never ends, and has a child that ignores SIGTERM.
+const stuck = `#!/bin/sh
+(trap '' TERM; exec sleep 1002) &
+wait
 `
 
 // Hooks that run as root have the same freedom as under keepalived, because they run outside the daemon's sandbox. The
@@ -26,6 +33,23 @@ func TestScriptsAsRoot(t *testing.T) {
 - {name: web, interface: eth0, addresses: [192.168.1.100/24], notify: {master: /etc/vipd/scripts/up}}
 `)
 	h.run("until systemctl is-active demo; do sleep .1; done; mountpoint /data && ls /root/web")
+	h.run("until journalctl -u vipd | grep -q 'notify script succeeded'; do sleep .1; done")
+	h.run(isRunning("1001")) // a server that a script has started outlives it
+
 	h.input("install /dev/stdin /etc/vipd/scripts/up", "#!/bin/sh\necho no disk >&2; exit 3\n")
 	h.run("vipctl drain --force host1 && vipctl undrain host1 && until vipctl status | grep 'no disk'; do sleep .1; done")
+
+	// A prepare script and its child are killed when the node loses the group.
+	h.input("install /dev/stdin /etc/vipd/scripts/stuck", stuck)
+	h.run("vipctl drain --force host1")
+	h.input("vipctl apply --force -f -", `groups:
+- {name: web, interface: eth0, addresses: [192.168.1.100/24], prepare: {path: /etc/vipd/scripts/stuck, timeout: 1h}}
+`)
+	h.run("vipctl undrain host1; until " + isRunning("1002") + "; do sleep .1; done")
+	h.run("vipctl group delete web; while " + isRunning("1002") + "; do sleep .1; done")
+}
+
+// isRunning returns a shell command that succeeds if some process sleeps for the given number of seconds.
+func isRunning(seconds string) string {
+	return `grep -qsaP '^sleep\x00` + seconds + `\x00' /proc/[0-9]*/cmdline`
 }
