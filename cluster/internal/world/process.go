@@ -46,6 +46,7 @@ func (h *Host) start() (*process, error) {
 		Socket: func() (net.Listener, error) { return machine.IdleListener(), nil },
 		Ready:  func() { close(ready) }, Bootstrap: h.world.bootstrap, Counters: member.NewCounters(),
 		LogBytes: h.world.setup.LogBytes,
+		Programs: processScripts{p},
 	}
 	if hosts := h.world.hosts; h.world.setup.Witness && h == hosts[len(hosts)-1] {
 		o.Witness, o.Fence, o.Kernel, o.Advertise = true, false, machine.Unprivileged(o.Kernel), "witness.example:7946"

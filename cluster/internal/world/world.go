@@ -23,6 +23,7 @@ type World struct {
 	began      time.Time
 	journal    *journal
 	background sync.WaitGroup
+	scripts    sync.Map // from path to Script
 
 	mu             sync.Mutex // guards the network, the kernels and the following fields; held only briefly
 	network        *network

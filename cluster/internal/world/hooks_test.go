@@ -1,0 +1,148 @@
+package world
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"vipd/cluster/condition"
+	"vipd/cluster/state"
+)
+
+// hookDuration is how long the simulated prepare and release scripts take. It is longer than a lease.
+const hookDuration = 3 * time.Second
+
+// hooks are the prepare and release scripts of the group g1.
+type hooks struct {
+	w *World
+
+	mu     sync.Mutex
+	events []string // such as "a prepare ok"
+	broken *Host    // prepare fails on this host
+}
+
+// addHooks gives g1 a prepare and a release script.
+func addHooks(w *World) *hooks {
+	s := &hooks{w: w}
+	g := groupsOf(w.setup)[0]
+	g.Prepare = s.install("prepare")
+	g.Release = s.install("release")
+	w.apply(w.Leader(), g)
+	w.Sleep(time.Second)
+	return s
+}
+
+func (s *hooks) install(name string) *state.Hook {
+	s.w.Install("/"+name, func(ctx context.Context, h *Host) error {
+		s.record(h, name+" starts")
+		s.mu.Lock()
+		fails := name == "prepare" && h == s.broken
+		s.mu.Unlock()
+		if fails {
+			return errors.New("no database")
+		}
+		select {
+		case <-time.After(hookDuration):
+			s.record(h, name+" succeeds")
+			return nil
+		case <-ctx.Done():
+			s.record(h, name+" is killed")
+			return ctx.Err()
+		}
+	})
+	return &state.Hook{Path: "/" + name, Timeout: time.Minute}
+}
+
+// record logs an event. No host may serve the group while a script starts or ends.
+func (s *hooks) record(h *Host, event string) {
+	event = h.Name + " " + event
+	if holder := s.w.Holder("g1"); holder != nil {
+		event += " while " + holder.Name + " serves"
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.events = append(s.events, event)
+}
+
+func (s *hooks) log() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.events)
+}
+
+func (s *hooks) expect(want ...string) {
+	if got := s.log(); !slices.Equal(got, want) {
+		s.w.Fail("the scripts ran as %q, want %q", got, want)
+	}
+}
+
+// A planned move runs release to its end before prepare starts, even if both take longer than a lease.
+func TestHooksInPlannedMove(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		_, from, to := roles(w)
+		scripts := addHooks(w)
+		w.Move("g1", to)
+		w.Within(2*hookDuration+time.Second, "the new holder serves", func() bool { return to.Holds("g1") })
+		scripts.expect(
+			from.Name+" release starts", from.Name+" release succeeds",
+			to.Name+" prepare starts", to.Name+" prepare succeeds",
+		)
+	})
+}
+
+// After each kind of failure, prepare starts within one lease, even if the failed holder was the leader. The failed
+// holder does not run release.
+func TestHooksInFailover(t *testing.T) {
+	eachFailure(t, func(w *World, holder *Host, fail func() func()) {
+		w.Move("g1", holder)
+		scripts := addHooks(w)
+		mend := fail()
+		w.Within(failover, "prepare starts", func() bool { return len(scripts.log()) > 0 })
+		w.HeldWithin(hookDuration + 10*time.Millisecond)
+		next := w.Holder("g1")
+		mend()
+		w.stays("g1", next, 5*time.Second)
+		scripts.expect(next.Name+" prepare starts", next.Name+" prepare succeeds")
+	})
+}
+
+// A node that loses its lease kills its prepare script before the next node starts one.
+func TestLostLeaseKillsPrepare(t *testing.T) {
+	Play(t, Setup{Hosts: 5, Groups: 1}, func(w *World) {
+		_, holder, _ := roles(w)
+		scripts := addHooks(w)
+		holder.Kill()
+		w.Within(failover, "prepare starts", func() bool { return len(scripts.log()) > 0 })
+		second := w.Host(scripts.log()[0][:1])
+		w.Isolate(second)
+		w.Settle()
+		third := w.Holder("g1")
+		scripts.expect(
+			second.Name+" prepare starts", second.Name+" prepare is killed",
+			third.Name+" prepare starts", third.Name+" prepare succeeds",
+		)
+	})
+}
+
+// If prepare fails after a failover, the next node in line gets the group, and the status says why.
+func TestFailedPrepareYieldsToNextNode(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		leader, holder, _ := roles(w)
+		scripts := addHooks(w)
+		second := w.Host(w.statusAt(leader).Groups[0].Next[0])
+		third := w.Hosts(holder, second)[0]
+		scripts.mu.Lock()
+		scripts.broken = second
+		scripts.mu.Unlock()
+		holder.Kill()
+		w.Within(failover+hookDuration+time.Second, "the third node serves", func() bool { return third.Holds("g1") })
+		w.stays("g1", third, time.Minute)
+		scripts.expect(second.Name+" prepare starts", third.Name+" prepare starts", third.Name+" prepare succeeds")
+		if !warns(third, condition.PrepareFailed, "no database") {
+			w.Fail("the status does not name the failure")
+		}
+	})
+}
