@@ -10,6 +10,27 @@ import (
 // Lifetime is how long the kernel keeps an address after the last Refresh. It makes a dead daemon's addresses expire.
 const Lifetime = time.Minute
 
+// prefixLifetime replaces Lifetime for an address whose prefix the host may advertise. Daemons such as dnsmasq copy the
+// lifetime of the address into their router advertisements, which can be ten minutes apart (RFC 4861 section 6.2.1).
+const prefixLifetime = 24 * time.Hour
+
+// needsPrefixLifetime reports whether one of this Host's addresses should have prefixLifetime. An address without a mark
+// never does, because only its short lifetime identifies it.
+func (a observed) needsPrefixLifetime() bool {
+	ip := a.prefix.Addr()
+	advertisable := ip.Is6() && !ip.IsLinkLocalUnicast() && !a.prefix.IsSingleIP() && a.flags&unix.IFA_F_DEPRECATED == 0
+	return advertisable && a.proto == mark
+}
+
+// needsRenewal reports whether one of this Host's addresses cannot wait for the next Refresh.
+func (a observed) needsRenewal(wanted change) bool {
+	// The host's own address, which provides the connected route, may have been removed or added.
+	routeChanged := (a.flags^wanted.flags)&unix.IFA_F_NOPREFIXROUTE != 0
+	// Addresses are added with the short lifetime, because only reading them back shows whether the kernel stores marks.
+	tooShort := a.needsPrefixLifetime() && a.valid <= uint32(Lifetime/time.Second)
+	return routeChanged || tooShort
+}
+
 // Refresh renews the full lifetime of every address of this Host that still exists, without disturbing its use. Call it
 // several times per Lifetime. It does not restore addresses that another program removed; Set does.
 func (h *Host) Refresh() error {
@@ -30,15 +51,20 @@ func (h *Host) Refresh() error {
 func (h *Host) renew(w snapshot, chosen func(now observed, then change) bool) error {
 	others := w.routedByOthers()
 	var changes []change
+	lifetimes := map[key]uint32{}
 	for _, a := range w.have {
 		c := w.withFlags(change{address: h.added[a.key], key: a.key}, others)
 		if w.isOurs(a) && chosen(a, c) {
 			changes = append(changes, c)
+			lifetimes[a.key] = h.valid
+			if a.needsPrefixLifetime() {
+				lifetimes[a.key] = uint32(prefixLifetime / time.Second)
+			}
 		}
 	}
 	h.promote(w, changes) // the kernel will remove the addresses if this daemon dies
 	var failed []Failure
-	replace := func(c change) *nl.NetlinkRequest { return putAddress(unix.NLM_F_REPLACE, c, h.valid) }
+	replace := func(c change) *nl.NetlinkRequest { return putAddress(unix.NLM_F_REPLACE, c, lifetimes[c.key]) }
 	for i, err := range h.change(changes, replace) {
 		if err != nil {
 			failed = append(failed, Failure{changes[i].address, err})

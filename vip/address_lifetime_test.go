@@ -68,6 +68,33 @@ func TestRefreshRenewsAndAbandonedAddressesExpire(t *testing.T) {
 	}
 }
 
+// Router advertisement daemons copy the lifetime of a preferred IPv6 address, so it must outlast their interval.
+func TestAdvertisablePrefixHasLongLifetime(t *testing.T) {
+	h := openHost(t)
+	for prefix, advertisable := range map[string]bool{
+		"fd00::5/64":  !noMarks,
+		"fd00::5/128": false,
+		"fe80::5/64":  false,
+		"10.0.0.5/24": false,
+	} {
+		address := addrOn(prefix, "eth0")
+		address.PreferredLft = "forever"
+		check := func(when string) {
+			t.Helper()
+			left := lifetimes(t, "eth0")
+			if len(left) != 1 || (left[0] > 3600) != advertisable {
+				t.Errorf("%s after %s: lifetimes are %v s; want over an hour: %t", prefix, when, left, advertisable)
+			}
+		}
+		set(t, h, address)
+		check("Set")
+		if err := h.Refresh(); err != nil {
+			t.Fatal(err)
+		}
+		check("Refresh")
+	}
+}
+
 func TestRemoveLeftovers(t *testing.T) {
 	killed := openHost(t)
 	guarded := addrOn("10.0.0.5/24", "eth0")

@@ -69,10 +69,8 @@ func (h *Host) Set(want []Address) (Outcome, error) {
 	for _, f := range outcome.Failed {
 		h.log.Debug("cannot add or remove an address", "address", f.Address, "error", f.Err)
 	}
-	// The host's own address, which provides the connected route, may have been removed or added.
-	otherRoute := func(now observed, c change) bool { return (now.flags^c.flags)&unix.IFA_F_NOPREFIXROUTE != 0 }
-	if err := h.renew(w, otherRoute); err != nil {
-		h.log.Warn("cannot change the routes of addresses", "error", err)
+	if err := h.renew(w, observed.needsRenewal); err != nil {
+		h.log.Warn("cannot update the routes and lifetimes of addresses", "error", err)
 	}
 	return outcome, nil
 }

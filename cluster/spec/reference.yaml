@@ -7,7 +7,8 @@ groups:
                                 #   broadcast: ADDRESS   or + for the subnet's last address (default: none)
                                 #   scope: link          or site, host or a number; IPv4 only (default global)
                                 #   noprefixroute: true  do not add a connected route
-                                #   preferred_lft: 0     avoid as a source address (default for IPv6), or forever
+                                #   preferred_lft: 0     avoid as a source address (default for IPv6), or forever. An IPv6
+                                #                        gateway needs forever if dnsmasq is to advertise its prefix
   priority: 100                 # for nodes that are not in priorities (default 100)
   priorities: {n1: 150, n3: 0}  # the highest priority is preferred; a node with 0 never holds the group
   preempt: true                 # a node with a higher priority takes the group over (default true)
