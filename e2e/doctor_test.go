@@ -54,7 +54,7 @@ func TestDoctor(t *testing.T) {
 	}
 
 	// A group without a holder is itself a problem, so it is applied only after the check of the healthy host.
-	unheld := harness.Group("unheld", web4.String()+"/24", web6.String()+"/64")
+	unheld := probed(harness.Group("unheld", web4.String()+"/24", web6.String()+"/64"))
 	unheld.Priorities = map[string]int{}
 	for _, n := range s.Nodes {
 		unheld.Priorities[n.Name] = 0

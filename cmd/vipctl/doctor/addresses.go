@@ -33,7 +33,7 @@ func addresses() map[string][]netip.Prefix {
 // checkDuplicates probes for the addresses of groups that have no holder. Any reply comes from a host outside the cluster.
 func (h Host) checkDuplicates(ctx context.Context) []Finding {
 	return checkAll(h.virtualIPs(), func(u virtualIP) []Finding {
-		if _, err := net.InterfaceByName(u.link); err != nil || u.held {
+		if _, err := net.InterfaceByName(u.link); err != nil || u.holder != "" || !h.mayProbe(u) {
 			return nil
 		}
 		used, err := announce.Probe(ctx, u.link, []netip.Addr{u.prefix.Addr()}, nil)
@@ -52,6 +52,16 @@ func (h Host) checkDuplicates(ctx context.Context) []Finding {
 			fmt.Sprintf("find that host in the switch's MAC table or with `ip neigh | grep %s`, and "+
 				"remove the address from it", mac)}}
 	})
+}
+
+// mayProbe reports whether this host may send a probe for an address. It may not if the group has `probe: false`, or if
+// another node holds a group on the interface. The two hosts may have the same MAC address there, and a frame from this
+// one would then divert the holder's traffic.
+func (h Host) mayProbe(u virtualIP) bool {
+	heldByPeer := func(other virtualIP) bool {
+		return other.link == u.link && other.holder != "" && other.holder != h.Status.Node
+	}
+	return u.probe && !slices.ContainsFunc(h.virtualIPs(), heldByPeer)
 }
 
 // remoteAddrs holds documentation addresses (RFC 5737, RFC 3849) that select the default route. Nothing is sent to them.

@@ -54,7 +54,9 @@ type Host struct {
 type virtualIP struct {
 	group, link string
 	prefix      netip.Prefix
-	held        bool
+	holder      string // empty if the group has none
+	probe       bool
+	deprecated  bool // the address is IPv6, and the kernel marks it as deprecated
 	virtualMAC  bool
 }
 
@@ -67,7 +69,7 @@ func Examine(ctx context.Context, h Host) []Finding {
 		h.node, h.checkSysctls, h.bonds, h.checkNetworkManagers, h.checkWaitOnline, h.kernel, h.checkPrivileges,
 		h.clock, h.scripts, h.disk, h.peers,
 		h.firewall, h.checkDuplicates, h.checkSourceAddress, h.checkSubnets,
-		h.checkClusterNetwork,
+		h.checkClusterNetwork, h.checkDeprecatedPrefixes,
 	}
 	if h.File.Witness {
 		checks = []func(context.Context) []Finding{h.node, h.clock, h.disk, h.peers, h.firewall}
@@ -121,7 +123,8 @@ func (h Host) virtualIPs() []virtualIP {
 	for _, g := range h.Spec.Groups {
 		for _, a := range g.Addresses {
 			all = append(all, virtualIP{
-				group: g.Name, link: a.Interface, prefix: a.Prefix, held: holders[g.Name] != "",
+				group: g.Name, link: a.Interface, prefix: a.Prefix, holder: holders[g.Name], probe: g.Probe,
+				deprecated: a.Prefix.Addr().Is6() && a.PreferredLft != "forever",
 				virtualMAC: g.VRRP != nil && g.VRRP.VirtualMAC,
 			})
 		}
