@@ -23,8 +23,8 @@ type merger struct {
 	checks []*check
 	report Report
 	rest   []File
-	// scriptUser is the script_user of the first node that sets one.
-	scriptUser string
+	// scriptUsers has the script_user of each of nodes, or "" for the default.
+	scriptUsers []string
 }
 
 // group is the result of merging the instances of several nodes.
@@ -67,7 +67,7 @@ func (m *merger) add(r *reader) {
 	m.nodes = append(m.nodes, r.node)
 	m.report = append(m.report, r.report...)
 	m.warnings = append(m.warnings, r.warnings...)
-	m.scriptUser = cmp.Or(m.scriptUser, r.globals.scriptUser)
+	m.scriptUsers = append(m.scriptUsers, r.globals.scriptUser)
 	if r.rest != "" {
 		m.rest = append(m.rest, File{Node: r.node, Text: r.rest})
 	}

@@ -51,6 +51,9 @@ func (r *reader) notifyScript(d *directive) {
 		r.warn(d.line, "%s: %s", d.line.text, d.Text)
 		return
 	}
+	if len(who) > 0 {
+		r.warnOfUser(d, who[0])
+	}
 	p := program{validName(r.tracker.name + "-" + d.words[0]), map[string][]string{r.node: command}}
 	p.reported(d)
 	r.tracker.notify[d.words[0]] = &notifyScript{d, p}

@@ -52,13 +52,9 @@ func (m *merger) scripts() (files []File) {
 		m.warn(line{}, "%s needs the script %s/%s, which runs `%s`; `vipctl import --scripts DIR` writes it", on,
 			defaultScripts, f.Name, strings.TrimPrefix(strings.TrimSpace(f.Text), "#!/bin/sh\n"))
 	}
-	user := "`script_user: root` if the scripts need root privileges, as they usually have under keepalived"
-	if m.scriptUser != "" {
-		user = "`script_user: " + m.scriptUser + "`, as in keepalived"
-	}
 	m.warn(line{}, "/etc/vipd/vipd.yaml on each node needs `script_dirs: [%s]`, and %s; "+
 		"scripts and their parent directories must be owned by root and writable only by root",
-		strings.Join(dirs, ", "), user)
+		strings.Join(dirs, ", "), m.scriptUserAdvice())
 	return files
 }
 
@@ -86,4 +82,30 @@ func (m *merger) warnIfStopsKeepalived(p program) {
 			}
 		}
 	}
+}
+
+// warnOfUser warns about a script that has a user of its own.
+func (r *reader) warnOfUser(d *directive, user string) {
+	if user != r.globals.scriptUser {
+		r.warn(d.line, "keepalived runs this script as %s, but vipd runs all scripts as the node's `script_user`", user)
+	}
+}
+
+// scriptUserAdvice returns the script_user that the node files need.
+func (m *merger) scriptUserAdvice() string {
+	const byDefault = "`script_user: root` if the scripts need root privileges, as they usually have under keepalived"
+	advice := make([]string, len(m.scriptUsers))
+	for i, user := range m.scriptUsers {
+		advice[i] = byDefault
+		if user != "" {
+			advice[i] = "`script_user: " + user + "`, as in keepalived"
+		}
+	}
+	if len(slices.Compact(slices.Clone(advice))) == 1 {
+		return advice[0]
+	}
+	for i, node := range m.nodes {
+		advice[i] = "on " + node + " " + advice[i]
+	}
+	return strings.Join(advice, ", and ")
 }

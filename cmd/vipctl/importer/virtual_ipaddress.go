@@ -113,10 +113,8 @@ func (r *reader) virtualAddress(d *directive) (a state.Address, ok bool) {
 	if a.Prefix.Addr().Is6() && !a.Prefix.IsSingleIP() && a.PreferredLft == "" {
 		a.PreferredLft = "forever"
 		if !a.Prefix.Addr().IsLinkLocalUnicast() {
-			r.warn(d.line, "vipd gives IPv6 addresses a lifetime of one minute and renews it, whereas "+
-				"keepalived's are permanent; "+
-				"if a daemon advertises the interface's prefixes, as dnsmasq does with `constructor:`, configure "+
-				"the prefix there explicitly")
+			r.warn(d.line, "before Linux 5.18, vipd gives IPv6 addresses a lifetime of one minute and renews it; "+
+				"if dnsmasq advertises this prefix with `constructor:` on such a kernel, configure the prefix there explicitly")
 		}
 	}
 	if len(dropped) > 0 {

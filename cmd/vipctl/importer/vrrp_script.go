@@ -51,7 +51,7 @@ func scriptTable() table {
 		"rise":      {verdict: Kept, read: func(r *reader, d *directive) { r.number(d, &r.check.state.Rise, 1, maxRuns) }},
 		"fall":      {verdict: Kept, read: func(r *reader, d *directive) { r.number(d, &r.check.state.Fall, 1, maxRuns) }},
 		"init_fail": {verdict: Kept, read: func(r *reader, _ *directive) { r.check.state.InitFail = true }},
-		"user":      {verdict: Translated, text: userText},
+		"user":      {verdict: Translated, text: userText, read: func(r *reader, d *directive) { r.warnOfUser(d, r.value(d)) }},
 	}
 }
 
