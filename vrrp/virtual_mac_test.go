@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"vipd/e2e/vm"
 	"vipd/vrrp"
 
 	"github.com/google/go-cmp/cmp"
@@ -159,4 +160,26 @@ func TestVirtualMACRestrictsARPOnItsParent(t *testing.T) {
 	})
 	h.wantARP("0", "1")
 	h.ns.IP(t, "link", "show", "dev", "vrrp.3") // fails the test if it is gone
+}
+
+// The interface follows its parent into and out of a VRF. Otherwise the main table would route the clients' packets.
+func TestKernelVirtualMACJoinsVRF(t *testing.T) {
+	if !vm.Inside() {
+		t.Skip("needs the vrf driver; e2e/kernel runs this test in a virtual machine")
+	}
+	h := newHost(t)
+	h.ns.IP(t, "link", "add", "red", "up", "type", "vrf", "table", "10")
+	v := vrrp.VirtualMAC{Parent: "eth0", VRID: 9}
+	for _, master := range []string{"master red", "nomaster", "master red"} {
+		h.ns.IP(t, strings.Fields("link set eth0 "+master)...)
+		h.ns.Do(t, v.Create)
+		link := h.ns.IP(t, "-o", "link", "show", "dev", "vrrp.9")
+		if strings.Contains(link, "master red") != (master == "master red") {
+			t.Errorf("after `ip link set eth0 %s`: %s", master, link)
+		}
+	}
+	h.ns.IP(t, "address", "add", "10.7.0.100/24", "dev", "vrrp.9")
+	if main := h.ns.IP(t, "route", "show"); main != "" {
+		t.Errorf("the VRF's network is in the main table: %s", main)
+	}
 }

@@ -33,3 +33,12 @@ func TestLongWholeFence(t *testing.T) {
 		Package: "vipd/vip/fence", Pattern: "^Test", Args: []string{"-test.skip=^TestLong"}, Programs: []string{"ip", "nft"},
 	})
 }
+
+func TestLongVirtualMACInVRF(t *testing.T) {
+	vm.Run(t, vm.Options{
+		Package:  "vipd/vrrp",
+		Pattern:  "^TestKernel",
+		Modules:  []string{"veth", "macvlan", "vrf"},
+		Programs: []string{"ip"},
+	})
+}
