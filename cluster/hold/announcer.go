@@ -12,7 +12,9 @@ import (
 )
 
 // OpenAnnouncer returns an announcer that sends a frame only while the gate passes its address. The caller closes it.
-func OpenAnnouncer(kernel machine.Kernel, gate *lease.Gate, replica consensus.Replica, registry prometheus.Registerer) machine.Announcer {
+func OpenAnnouncer(
+	kernel machine.Kernel, gate *lease.Gate, replica consensus.Replica, registry prometheus.Registerer,
+) machine.Announcer {
 	frames := promauto.With(registry).NewCounterVec(prometheus.CounterOpts{
 		Name: "vipd_announcements_total",
 		Help: "Gratuitous ARP and unsolicited neighbour advertisements that this node has sent.",

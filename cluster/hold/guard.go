@@ -18,7 +18,9 @@ const guardTimeout = time.Second
 //
 // A state that is older than the current guard removes nothing from it. That happens after a restart, and while a
 // node that has joined again replays the log from before its membership.
-func nextGuard(current storage.Guard, view *state.State, isMember bool, onHost []netip.Addr) (next storage.Guard, final bool) {
+func nextGuard(
+	current storage.Guard, view *state.State, isMember bool, onHost []netip.Addr,
+) (next storage.Guard, final bool) {
 	var all, shared []netip.Addr
 	for _, g := range view.Groups {
 		all = append(all, g.IPs()...)

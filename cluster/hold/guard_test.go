@@ -19,7 +19,8 @@ func TestGuardsTheSpecification(t *testing.T) {
 	s.specify(web, clustertest.Group("db", "10.0.0.2/24"))
 	s.step()
 	clustertest.Diff(t, "without a grant", map[string]bool{"10.0.0.1": false, "10.0.0.2": false}, s.fence.state())
-	clustertest.Diff(t, "saved for the next start", []netip.Addr{firstIP, secondIP}, s.reconciler.opts.Host.Guard().Addresses)
+	clustertest.Diff(t, "saved for the next start", []netip.Addr{firstIP, secondIP},
+		s.reconciler.opts.Host.Guard().Addresses)
 	clustertest.Diff(t, "status changed", true, loop.Woken(s.statusChanged))
 	clustertest.Diff(t, "guarded index", s.raft.View().SpecIndex, s.reconciler.GuardedIndex())
 
@@ -47,7 +48,9 @@ func TestNextGuard(t *testing.T) {
 	web := clustertest.Group("web", "10.0.0.1/24")
 	web.Guard = state.GuardARP
 	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a"), clustertest.Groups(web))
-	first, second, both := []netip.Addr{firstIP}, []netip.Addr{secondIP}, []netip.Addr{firstIP, secondIP}
+	first := []netip.Addr{firstIP}
+	second := []netip.Addr{secondIP}
+	both := []netip.Addr{firstIP, secondIP}
 	for _, tt := range []struct {
 		name        string
 		savedAt     uint64 // the index of the current guard, which has the second address
@@ -71,12 +74,12 @@ func TestNextGuard(t *testing.T) {
 // Another member's host may already have a new address, and serves it until its daemon guards it.
 func TestNewAddressWaitsUntilAllMembersGuardIt(t *testing.T) {
 	for name, release := range map[string]func(*scene){
-		"b reports":        func(s *scene) { s.hear("b", health.Report{Guarded: math.MaxUint64}) },
+		"b reports":        func(s *scene) { s.receive("b", health.Report{Guarded: math.MaxUint64}) },
 		"b never responds": func(s *scene) { s.clock.advance(guardTimeout) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := sceneServing(t, "10.0.0.1/24")
-			s.hear("b", health.Report{})
+			s.receive("b", health.Report{})
 			s.specify(clustertest.Group("web", "10.0.0.1/24", "10.0.0.2/24"))
 			s.grantAssigned()
 			clustertest.Diff(t, "settled", false, s.expectStep("while waiting"))
@@ -94,7 +97,7 @@ func TestNewAddressWaitsUntilAllMembersGuardIt(t *testing.T) {
 func TestFirstStartDoesNotWaitForTheGuards(t *testing.T) {
 	for _, firstStart := range []bool{true, false} {
 		s := newScene(t)
-		s.hear("b", health.Report{})
+		s.receive("b", health.Report{})
 		if !firstStart {
 			s.step()
 		}

@@ -160,11 +160,15 @@ func (p *planner) claimGroups(o observation, result *plan) {
 		}
 
 		for _, address := range g.Addresses {
-			want := promise.Want{Address: address.Prefix.Addr(), Generation: o.view.Assignments[name].Generation, Rank: rank}
+			want := promise.Want{
+				Address: address.Prefix.Addr(), Generation: o.view.Assignments[name].Generation, Rank: rank,
+			}
 			if o.onDeadLink(address) {
 				// No client can reach the address here. Generation 0 lets another link's claim to the same
 				// link-local address take precedence.
-				result.claims = append(result.claims, claim{Want: promise.Want{Address: want.Address, Rank: promise.None}})
+				result.claims = append(result.claims, claim{
+					Want: promise.Want{Address: want.Address, Rank: promise.None},
+				})
 				continue
 			}
 			// Nodes learn of a new address, and of the end of an outage, at different times. Successors wait for
@@ -221,7 +225,7 @@ func partialGrantOf(o observation, g *state.Group, previous partialGrant) (parti
 
 // claimRemovedAddresses adds the claims to addresses that have been removed from the specification. The holder keeps
 // the grant, without serving the address, until all members know of the removal. Otherwise a successor that has not
-// heard of it yet would take the address over.
+// learned of it yet would take the address over.
 func (p *planner) claimRemovedAddresses(o observation, result *plan) {
 	if len(p.ages.removed) == 0 {
 		return

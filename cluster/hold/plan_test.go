@@ -108,12 +108,12 @@ func TestSuccessorWaitsForTheOthersToLearn(t *testing.T) {
 	s.expectRanks("a lease later", false, rank(1))
 
 	s.grant("10.0.0.1")
-	s.hear("b", health.Report{Guarded: s.raft.View().SpecIndex})
+	s.receive("b", health.Report{Guarded: s.raft.View().SpecIndex})
 	s.specify()
 	s.expectRanks("after the group was deleted", false, rank(promise.Leave))
 	s.clock.advance(100 * lease)
 	s.expectRanks("much later", false, rank(promise.Leave))
-	s.hear("b", health.Report{Guarded: s.raft.View().SpecIndex})
+	s.receive("b", health.Report{Guarded: s.raft.View().SpecIndex})
 	s.expectRanks("when all members know", false, rank(promise.None))
 	s.expectRanks("afterwards", false, map[string]int{})
 

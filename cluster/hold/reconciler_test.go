@@ -168,7 +168,9 @@ func TestAdoptedAddresses(t *testing.T) {
 	until := s.clock.now.Add(time.Hour)
 	s.gate.Adopt(IPs(left), until)
 	opts := s.reconciler.opts
-	opts.Host.Adopted = &lease.Adopted{OnHost: left, Hold: storage.Hold{Index: s.raft.View().Index + 1, Until: int64(until)}}
+	opts.Host.Adopted = &lease.Adopted{
+		OnHost: left, Hold: storage.Hold{Index: s.raft.View().Index + 1, Until: int64(until)},
+	}
 	s.reconciler = NewReconciler(opts)
 
 	clustertest.Diff(t, "idle", false, s.reconciler.IsIdle())
@@ -179,7 +181,8 @@ func TestAdoptedAddresses(t *testing.T) {
 	s.expectStep("after a move", removeFirst...)
 }
 
-// A group is active while the host has one of its addresses. Subscribers hear of the first step and of each change.
+// A group is active while the host has one of its addresses. Subscribers are notified of the first step and of each
+// change.
 func TestActive(t *testing.T) {
 	s := newScene(t)
 	changed := loop.Subscribe(s.reconciler.ActiveChanged())
@@ -201,7 +204,8 @@ func TestActive(t *testing.T) {
 	s.move("web", "a")
 	s.move("db", "a")
 	expect("while the kernel refuses db", true, "web")
-	clustertest.Diff(t, "refused", map[string]string{"db": "10.0.0.2 on eth0: no buffer space"}, s.reconciler.Status().Refused)
+	clustertest.Diff(t, "refused", map[string]string{"db": "10.0.0.2 on eth0: no buffer space"},
+		s.reconciler.Status().Refused)
 	s.host.cannotAdd = ""
 	expect("once it accepts db", true, "web", "db")
 	s.host.setErr = errors.New("netlink")

@@ -31,7 +31,7 @@ type scene struct {
 	host       *fakeHost
 	raft       *clustertest.Replica
 	clock      *manualClock
-	hear       func(node string, report health.Report)
+	receive    func(node string, report health.Report)
 
 	// Inputs.
 	challenged   map[netip.Addr]bool
@@ -63,7 +63,7 @@ func newScene(t testing.TB) *scene {
 	reports := health.NewReports(self, s.clock, replica)
 	s.raft = replica
 	s.gate = lease.NewGate(s.clock, s.fence, clustertest.Quiet())
-	s.hear = func(node string, report health.Report) { parttest.Hear(t, reports, node, report) }
+	s.receive = func(node string, report health.Report) { parttest.Hear(t, reports, node, report) }
 	statusChanged := new(loop.Topic)
 	s.statusChanged = loop.Subscribe(statusChanged)
 	s.reconciler = NewReconciler(Options{
@@ -91,8 +91,8 @@ func newScene(t testing.TB) *scene {
 		StatusChanged:   statusChanged,
 	})
 	t.Cleanup(func() { s.reconciler.scripts.shutdown() })
-	s.hear("b", health.Report{Guarded: math.MaxUint64})
-	s.hear("a", health.Report{Interfaces: map[string]string{"eth0": "", "eth1": ""}})
+	s.receive("b", health.Report{Guarded: math.MaxUint64})
+	s.receive("a", health.Report{Interfaces: map[string]string{"eth0": "", "eth1": ""}})
 	return s
 }
 

@@ -58,7 +58,7 @@ func (in takeoverInput) outageOf(group string) lease.QuorumLoss {
 }
 
 // takeoverTracker follows the groups that this node has in full. A successor takes a group over before the Raft log
-// says so; the tracker tells which of these moves have to be written to the log, and which to the history. It performs
+// says so; the tracker decides which of these moves have to be written to the log, and which to the history. It performs
 // no I/O, and is safe for concurrent use.
 type takeoverTracker struct {
 	mu           sync.Mutex

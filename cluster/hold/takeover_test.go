@@ -41,7 +41,8 @@ func TestNewGroupHasNoDowntime(t *testing.T) {
 	s.clock.advance(5 * time.Millisecond)
 	s.grant("10.0.0.1")
 	s.step()
-	clustertest.Diff(t, "takeovers", []Takeover{{Group: "web", Generation: s.generation("web"), At: s.clock.now}}, s.takeovers)
+	clustertest.Diff(t, "takeovers", []Takeover{{Group: "web", Generation: s.generation("web"), At: s.clock.now}},
+		s.takeovers)
 }
 
 // expectUnrecorded runs a step, and checks whether the node wants its takeover of web from b in the log.

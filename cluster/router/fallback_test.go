@@ -40,7 +40,7 @@ func TestFallbackPermitsOnlyItsOwnGroups(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newScene(t, clustertest.Grow(t, clustertest.ClusterOf(t, "a", "b", "c"), clustertest.Groups(web, db)))
-			s.hear("a", healthy)
+			s.receive("a", healthy)
 			gate := lease.NewGate(s, lease.NoFence(), s.opts.Log)
 			f := NewFallback(FallbackOptions{
 				Self:         state.Identity{Node: "a", DataDirID: "i-a"},

@@ -258,7 +258,8 @@ func (m *Manager) deliver(r *router, conn *vrrp.Conn, p vrrp.Packet) {
 	actions := m.step(r, vrrp.Received{Packet: p, Rank: m.rank(r, p)})
 	if r.countReceived(p, actions) {
 		m.mismatchLog.Do(func() {
-			m.opts.Log.Warn("an external VRRP router has different settings", "group", r.group, "problem", r.mismatch.text)
+			m.opts.Log.Warn("an external VRRP router has different settings",
+				"group", r.group, "problem", r.mismatch.text)
 		})
 	}
 }

@@ -24,7 +24,7 @@ type scene struct {
 	now           promise.Instant
 	expiredFor    time.Duration            // negative while the lease is valid
 	lastRenewal   map[string]time.Duration // by node; an hour ago by default
-	hear          func(node string, report health.Report)
+	receive       func(node string, report health.Report)
 }
 
 func newScene(t *testing.T, view *state.State) *scene {
@@ -32,7 +32,7 @@ func newScene(t *testing.T, view *state.State) *scene {
 	self := state.Identity{Node: "a", DataDirID: "i-a", Incarnation: "r-a", Gossip: "a:1", Address: "a:2"}
 	replica := clustertest.ReplicaOf(view)
 	reports := health.NewReports(self, s, replica)
-	s.hear = func(node string, report health.Report) { parttest.Hear(t, reports, node, report) }
+	s.receive = func(node string, report health.Report) { parttest.Hear(t, reports, node, report) }
 	s.Manager = NewManager(Options{
 		Node:          "a",
 		Clock:         s,
@@ -62,34 +62,42 @@ func reportOf(generation uint64, state vrrp.State) health.Report {
 
 // A router starts as MASTER only if its predecessor was MASTER a moment ago.
 func TestSuccessorInheritsMaster(t *testing.T) {
-	type heard struct {
+	type received struct {
 		node   string
 		report health.Report
 	}
-	master, backup, gone := reportOf(4, vrrp.Master), reportOf(4, vrrp.Backup), health.Report{}
+	master := reportOf(4, vrrp.Master)
+	backup := reportOf(4, vrrp.Backup)
+	gone := health.Report{}
 	for _, tt := range []struct {
 		name       string
-		reports    []heard
+		reports    []received
 		age        time.Duration // of the reports
 		masterDown time.Duration
 		want       bool
 	}{
 		{"no report", nil, 0, time.Hour, false},
-		{"MASTER", []heard{{"alive", master}}, 0, time.Second, true},
-		{"BACKUP", []heard{{"alive", backup}}, 0, time.Second, false},
-		{"failed just now", []heard{{"failed", master}}, time.Minute, 500 * time.Millisecond, true},
-		{"failed before the peers timed out", []heard{{"failed", master}}, time.Minute, 200 * time.Millisecond, false},
-		{"released just now", []heard{{"alive", master}, {"alive", gone}}, 0, time.Second, true},
-		{"released long ago", []heard{{"alive", master}, {"alive", gone}}, time.Minute, time.Second, false},
-		{"another node has no router", []heard{{"learner", master}, {"alive", gone}}, 0, time.Second, true},
-		{"a later holder was BACKUP", []heard{{"alive", master}, {"failed", reportOf(5, vrrp.Backup)}}, 0, time.Second, false},
-		{"a late report of an earlier holder", []heard{{"alive", reportOf(5, vrrp.Master)}, {"failed", backup}}, 0, time.Second, true},
+		{"MASTER", []received{{"alive", master}}, 0, time.Second, true},
+		{"BACKUP", []received{{"alive", backup}}, 0, time.Second, false},
+		{"failed just now", []received{{"failed", master}}, time.Minute, 500 * time.Millisecond, true},
+		{"failed before the peers timed out", []received{{"failed", master}}, time.Minute, 200 * time.Millisecond, false},
+		{"released just now", []received{{"alive", master}, {"alive", gone}}, 0, time.Second, true},
+		{"released long ago", []received{{"alive", master}, {"alive", gone}}, time.Minute, time.Second, false},
+		{"another node has no router", []received{{"learner", master}, {"alive", gone}}, 0, time.Second, true},
+		{
+			"a later holder was BACKUP", []received{{"alive", master}, {"failed", reportOf(5, vrrp.Backup)}}, 0,
+			time.Second, false,
+		},
+		{
+			"a late report of an earlier holder", []received{{"alive", reportOf(5, vrrp.Master)}, {"failed", backup}}, 0,
+			time.Second, true,
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			s := newScene(t, clustertest.ClusterOf(t, "a"))
 			s.lastRenewal = map[string]time.Duration{"alive": 0, "failed": 300 * time.Millisecond}
 			for _, h := range tt.reports {
-				s.hear(h.node, h.report)
+				s.receive(h.node, h.report)
 			}
 			s.now = s.now.Add(tt.age)
 			_, inherits := s.startWithLease("web", tt.masterDown).(vrrp.Inherit)
@@ -102,16 +110,16 @@ func TestSuccessorInheritsMaster(t *testing.T) {
 func TestNewProcessInheritsMaster(t *testing.T) {
 	for _, holder := range []string{"a", "b"} {
 		peer := newScene(t, state.New())
-		peer.hear(holder, reportOf(1, vrrp.Master))
+		peer.receive(holder, reportOf(1, vrrp.Master))
 		for age, want := range map[time.Duration]vrrp.Event{time.Second: vrrp.Inherit{}, time.Minute: vrrp.Start{}} {
 			s := newScene(t, state.New())
 			clustertest.Diff(t, "may start before a peer has responded", false, s.mayStart("web", state.Allocation{}))
-			heard := peer.opts.Reports.HeardRouters("a", "next")
-			routers := heard[holder]
+			known := peer.opts.Reports.HeardRouters("a", "next")
+			routers := known[holder]
 			routers.Age += age
-			heard[holder] = routers
-			s.hear("a", health.Report{})
-			s.opts.Reports.Resume(heard)
+			known[holder] = routers
+			s.receive("a", health.Report{})
+			s.opts.Reports.Resume(known)
 			clustertest.Diff(t, "MASTER on "+holder+" "+age.String()+" ago", want, s.startWithLease("web", 3*time.Second))
 		}
 	}
@@ -121,7 +129,7 @@ func TestSuccessorContinuesTheMasterDownTimer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScene(t, state.New())
 		backup := health.RouterStatus{State: vrrp.Backup.String(), TakeoverIn: 3 * time.Second, Missing: true}
-		s.hear("b", health.Report{Routers: map[string]health.RouterStatus{"web": backup}})
+		s.receive("b", health.Report{Routers: map[string]health.RouterStatus{"web": backup}})
 		want := vrrp.Start{Wait: vrrp.Wait{Until: time.Now().Add(3 * time.Second), Missing: true}}
 		time.Sleep(time.Second)
 		clustertest.Diff(t, "a second later", vrrp.Event(want), s.startWithLease("web", time.Minute))
@@ -151,10 +159,12 @@ func TestWhoResigns(t *testing.T) {
 			holder, next, _ := strings.Cut(tt.line, " ")
 			view := state.New()
 			view.Profile = state.LAN
-			view.Assignments = map[string]*state.Assignment{"web": {Holder: holder, Next: strings.Fields(next), Generation: 2}}
+			view.Assignments = map[string]*state.Assignment{
+				"web": {Holder: holder, Next: strings.Fields(next), Generation: 2},
+			}
 			s := newScene(t, view)
 			s.expiredFor = tt.expiredFor
-			s.hear("stopping", health.Report{Stopping: true})
+			s.receive("stopping", health.Report{Stopping: true})
 			r := &router{group: "web", generation: 1, machine: vrrp.NewMachine(vrrp.Config{Interval: tt.interval})}
 			clustertest.Diff(t, "resigns", tt.want, !s.hasSuccessor(view, r))
 		})
@@ -235,7 +245,7 @@ func TestNodeMissingFromUnicastPeersIsIneligible(t *testing.T) {
 		}}
 		s := newScene(t, view)
 		s.opts.Node = tt.node
-		s.hear("b", health.Report{Sources: []netip.Addr{member, other}})
+		s.receive("b", health.Report{Sources: []netip.Addr{member, other}})
 		clustertest.Diff(t, tt.name, tt.want, s.obstacles(view, []netip.Addr{own})["web"] != "")
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"vipd/vrrp"
 )
 
-// serveDelay is how long a challenger without a lease is given to remove its addresses after it has heard that this
+// serveDelay is how long a challenger without a lease is given to remove its addresses after it has learned that this
 // router is MASTER.
 const serveDelay = 200 * time.Millisecond
 

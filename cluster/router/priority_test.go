@@ -66,7 +66,7 @@ func TestRankOfMembers(t *testing.T) {
 			}
 			s := newScene(t, view)
 			tt.report.Sources = []netip.Addr{source}
-			s.hear("b", tt.report)
+			s.receive("b", tt.report)
 			r := &router{machine: vrrp.NewMachine(vrrp.Config{Version: vrrp.V3, VRID: 7, Interval: time.Second})}
 			clustertest.Diff(t, "with a lease", tt.withLease, s.rank(r, vrrp.Packet{Src: source}))
 			r.challenger = challenger{source: source, priority: 200}
