@@ -185,21 +185,17 @@ func TestLongControlPlane(t *testing.T) {
 	run(programs+"kubeadm", "init", "phase", "certs", "all", "--cert-dir", p.dir+"/pki",
 		"--control-plane-endpoint", address+":6443",
 		"--apiserver-advertise-address", "10.9.0.1", "--kubernetes-version", "v1.34.3")
-	run("bash", "-euc", p.block("openssl"))
-	run("bash", "-euc", strings.NewReplacer("/CN=vipd", "/O=system:masters/CN=admin", "apiserver.pem",
-		"admin.pem").Replace(p.block("openssl")))
 	p.client = visitor.HTTPClient(address+":6443", time.Second)
 	p.client.Transport.(*http.Transport).DisableKeepAlives = true
-	p.authenticateAs("apiserver.pem")
 
 	// kube-vip may leave a stale address behind.
 	run("ip", "-n", filepath.Base(p.Nodes[1].Host.Namespace.Name), "address", "add", address+"/24", "dev", "eth0")
 	specification := p.block("groups:")
 	p.apply(specification)
-	if _, err := p.Holder(p.Wait(), "apiserver"); err != nil {
-		t.Errorf("the group has no holder before the first apiserver runs, but kubeadm needs the VIP: %v", err)
+	holder, err := p.Holder(p.Wait(), "apiserver")
+	if err != nil {
+		t.Fatalf("no node holds the VIP before the first API server runs, but the installation needs it: %v", err)
 	}
-	p.apply(regexp.MustCompile(`(?m)^ *http: .*\n`).ReplaceAllLiteralString(specification, p.block("certificate: ")[1:]))
 	var peers []string
 	for _, n := range p.Nodes {
 		peers = append(peers, fmt.Sprintf("%s=http://%s:2380", n.Name, n.Host.IPv4.Addr()))
@@ -211,10 +207,25 @@ func TestLongControlPlane(t *testing.T) {
 			"--listen-peer-urls", "http://"+ip+":2380", "--initial-advertise-peer-urls", "http://"+ip+":2380",
 			"--listen-client-urls", "http://127.0.0.1:2379", "--advertise-client-urls", "http://127.0.0.1:2379")
 	}
-	p.serve(p.Nodes[2])
-	p.awaitReady()
-	p.serve(p.Nodes[0])
-	p.serve(p.Nodes[1])
+
+	// These are the guide's steps for k3s and RKE2, in the worst case: the first server does not hold the VIP.
+	first := p.Except(holder)[0]
+	p.serve(first)
+	p.Await("the first API server rejects the check", func(ctx context.Context) error {
+		checks, err := p.checks(ctx)
+		if err == nil && !strings.Contains(checks, "401") {
+			err = errors.New(checks)
+		}
+		return err
+	})
+	run("bash", "-euc", p.block("openssl"))
+	p.apply(regexp.MustCompile(`(?m)^ *http: .*\n`).ReplaceAllLiteralString(specification, p.block("certificate: ")[1:]))
+	p.Must(p.AwaitHolder(p.Wait(), "apiserver", first))
+	p.authenticateAs("apiserver.pem")
+	p.awaitReady() // the other servers would now join through the VIP
+	for _, n := range p.Except(first) {
+		p.serve(n)
+	}
 	p.Await("every apiserver is healthy", func(ctx context.Context) error {
 		checks, err := p.checks(ctx)
 		if err == nil && strings.Count(checks, `"state": "ok"`) != 3 {
@@ -243,6 +254,8 @@ func TestLongControlPlane(t *testing.T) {
 	if err := p.tryPod(pod); err == nil || !strings.Contains(err.Error(), "403") {
 		t.Errorf("creating a pod with vipd's certificate = %v, want 403", err)
 	}
+	admin := strings.NewReplacer("/CN=vipd", "/O=system:masters/CN=admin", "apiserver.pem", "admin.pem")
+	run("bash", "-euc", admin.Replace(p.block("openssl")))
 	p.authenticateAs("admin.pem")
 	if err := p.tryPod(pod); err != nil {
 		t.Errorf("the static pod is not valid: %v", err)

@@ -50,3 +50,13 @@ func TestLongMailGuide(t *testing.T) {
 	s.page("docs/guides/mail.md").follow()
 	relay.expect("cat /var/mail/root", regexp.MustCompile("Subject: host2 now holds web"))
 }
+
+func TestLongHooksGuide(t *testing.T) {
+	formForGuide(t).page("docs/guides/hooks.md").follow()
+}
+
+func TestLongPrometheusGuide(t *testing.T) {
+	s := formForGuide(t)
+	s.page("docs/guides/prometheus.md").follow()
+	s.hosts[2].expect("curl -s http://localhost:9090/api/v1/rules", regexp.MustCompile("VipdNoQuorum"))
+}

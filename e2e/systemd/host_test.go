@@ -68,7 +68,8 @@ func (h *host) writeFiles() {
 		"etc/machine-id": "",
 		"etc/systemd/network/eth0.network": "[Match]\nName=eth0\n[Network]\nAddress=" + h.own +
 			"/24\nGateway=" + gateway + "\n",
-		"etc/nftables.conf": firewall,
+		"etc/systemd/network/eth1.network": "[Match]\nName=eth1\n[Link]\nRequiredForOnline=no\n",
+		"etc/nftables.conf":                firewall,
 	} {
 		path := filepath.Join(h.Dir, "disk", name)
 		h.Must(errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o644)))
@@ -100,10 +101,14 @@ func (h *host) powerOn() {
 	h.Must(err)
 }
 
-// powerOff cuts the host's power. The cable is cut first, so that the kernel cannot close connections.
+// powerOff cuts the host's power. The cables are cut first, so that the kernel cannot close connections.
 func (h *host) powerOff() {
 	h.Helper()
-	h.Must(errors.Join(h.Cut(), h.machine.Kill()))
+	h.Must(h.Cut())
+	if h.Second != nil {
+		h.Must(h.Second.Cut())
+	}
+	h.Must(h.machine.Kill())
 }
 
 // reboot shuts the host down cleanly and boots it again.

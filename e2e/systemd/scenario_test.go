@@ -87,7 +87,7 @@ func newScenario(t *testing.T, base, deb string) *scenario {
 			t.Errorf("remove control groups: %v: %s", err, out)
 		}
 	})
-	l := lab.New(t, lab.Options{})
+	l := lab.New(t, lab.Options{SecondNetwork: base == debianForGuides}) // for the gateways' uplink
 	s := &scenario{
 		Scenario: &harness.Scenario{T: t, Cluster: &harness.Cluster{Lab: l}, Timeout: waitTimeout},
 		base:     base,

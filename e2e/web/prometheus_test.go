@@ -112,7 +112,7 @@ func TestLongPrometheus(t *testing.T) {
 
 const scrapePassword = "correct-horse"
 
-// credentials are the certificate and the password that docs/monitoring.md asks for.
+// credentials are the certificate and the password that docs/guides/prometheus.md asks for.
 type credentials struct {
 	dir      string       // stands in for /etc/prometheus
 	nodeFile string       // the http section
@@ -152,14 +152,16 @@ func newCredentials(t *testing.T) credentials {
 	return credentials{dir: dir, nodeFile: fmt.Sprintf(section, dir, hash), client: server.Client()}
 }
 
-// documentedConfig returns the Prometheus configuration from docs/monitoring.md, with other paths and targets.
+// documentedConfig returns the Prometheus configuration from docs/guides/prometheus.md, with other paths and targets.
 func documentedConfig(t *testing.T, dir string, targets []string) string {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/monitoring.md")
+	page, err := os.ReadFile("../../docs/guides/prometheus.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	config := regexp.MustCompile("rule_files:[^`]*").FindString(string(page))
+	config, _, _ = strings.Cut(config, "END\n")
+	config = regexp.MustCompile(`(?m)^ *scrape_interval: .*\n`).ReplaceAllString(config, "")
 	config = strings.ReplaceAll(config, "/etc/prometheus", dir)
 	return regexp.MustCompile(`targets: .*`).ReplaceAllLiteralString(config, "targets: ['"+strings.Join(targets, "', '")+"']")
 }
