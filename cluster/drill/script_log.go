@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"vipd/cluster/api"
-	"vipd/cluster/hook"
 	"vipd/cluster/script"
 	"vipd/cluster/state"
 )
@@ -18,10 +17,10 @@ import (
 // maxRuns limits the runs that a node records in one drill.
 const maxRuns = 4096
 
-// ScriptLog is a [hook.ScriptRunner] that records the hooks that this node starts during a drill, whichever node the
+// ScriptLog is a [script.Executor] that records the hooks that this node starts during a drill, whichever node the
 // drill is about. It keeps the runs of the latest drill only, and is safe for concurrent use.
 type ScriptLog struct {
-	hook.ScriptRunner
+	script.Executor
 	node string
 	view func() *state.State
 
@@ -31,15 +30,15 @@ type ScriptLog struct {
 }
 
 // NewScriptLog returns a ScriptLog that runs scripts with runner. view returns the node's current state.
-func NewScriptLog(node string, runner hook.ScriptRunner, view func() *state.State) *ScriptLog {
-	return &ScriptLog{ScriptRunner: runner, node: node, view: view}
+func NewScriptLog(node string, runner script.Executor, view func() *state.State) *ScriptLog {
+	return &ScriptLog{Executor: runner, node: node, view: view}
 }
 
 // Exec runs a script.
 func (l *ScriptLog) Exec(ctx context.Context, command script.Command) (string, error) {
 	run := l.begin(command)
 	start := time.Now()
-	output, err := l.ScriptRunner.Exec(ctx, command)
+	output, err := l.Executor.Exec(ctx, command)
 	if run == nil {
 		return output, err
 	}
