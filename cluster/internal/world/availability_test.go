@@ -1,34 +1,110 @@
 package world
 
 import (
-	"flag"
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
-	"vipd/cluster/api"
+	"github.com/google/go-cmp/cmp"
+
 	"vipd/cluster/state"
 )
 
-var availabilitySeeds = flag.Uint64("world.availability", 1, "how many random orders of faults TestAvailability plays")
+// The simulator excuses exactly the downtime that the documentation announces.
+func TestExceptionsAreDocumented(t *testing.T) {
+	design, err := os.ReadFile("../../../docs/design.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, section, _ := strings.Cut(string(design), "## When a failover takes longer")
+	section, _, _ = strings.Cut(section, "\n## ")
+	var documented []exception
+	for _, match := range regexp.MustCompile(`(?m)^- \*\*(.+?)\.?\*\*`).FindAllStringSubmatch(section, -1) {
+		documented = append(documented, exception(match[1]))
+	}
+	simulated := []exception{
+		lostQuorum, noEligibleNode, paused, diedDuringHold, startupWait, notInLine, membershipChange, newAddress,
+		noLeader, missedPromotions, lostData, hooks, firewallReload,
+	}
+	slices.Sort(documented)
+	slices.Sort(simulated)
+	if diff := cmp.Diff(simulated, documented); diff != "" {
+		t.Errorf("exceptions (-simulator +docs/design.md):\n%s", diff)
+	}
+}
 
-// plannedDowntime limits the downtime of a handover between two healthy hosts.
-const plannedDowntime = 20 * time.Millisecond
+// Each rule of the availability check detects a defect. The defects are simulated by faults that the check is not told
+// about.
+func TestAvailabilityCheckDetectsDefects(t *testing.T) {
+	loseAddresses := func(w *World, hosts ...*Host) {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		for _, h := range hosts {
+			w.change(h, func() { h.addresses = nil })
+		}
+	}
+	hang := func(w *World, hosts ...*Host) { // only the lease timers stop, so the daemons still look healthy
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		for _, h := range hosts {
+			for timer := range h.timers {
+				timer.at += int64(time.Hour)
+			}
+		}
+	}
+	tests := map[string]func(w *World, holder *Host){
+		"although it is healthy": func(w *World, holder *Host) { loseAddresses(w, holder) },
+		"has been down for": func(w *World, holder *Host) {
+			holder.PowerOff()
+			w.Sleep(900 * time.Millisecond)
+			for range 300 {
+				hang(w, w.hosts...)
+				w.Sleep(time.Millisecond)
+			}
+		},
+		"after its service has failed": func(w *World, holder *Host) {
+			g := groupsOf(w.setup)[0]
+			g.Checks = []state.CheckUse{{Name: "service"}}
+			rarely := ServiceCheck()
+			rarely.Interval = time.Minute
+			w.applyWithCheck(holder, g, rarely)
+			w.Sleep(recoveryTime)
+			holder.SetService(false)
+		},
+	}
+	for want, defect := range tests {
+		t.Run(want, func(t *testing.T) {
+			w := run(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+				defect(w, w.Holder("g1"))
+				w.Sleep(2 * time.Second)
+			})
+			if len(w.failures) == 0 || !strings.Contains(w.failures[0], want) {
+				t.Errorf("got failures %q, want one that contains %q", w.failures, want)
+			}
+		})
+	}
+}
 
-// singleFaults are faults of one host, each with the downtime that it may cause for the groups of that host.
-var singleFaults = []struct {
+// singleFault is a fault of one host, with the downtime that it may cause for that host's groups.
+type singleFault struct {
 	name     string
 	downtime time.Duration
 	inject   func(*World, *Host) (repair func())
-}{
-	{"kill -9", failover, func(_ *World, h *Host) func() { h.Kill(); return h.Start }},
-	{"power loss", failover, func(_ *World, h *Host) func() { h.PowerOff(); return h.Start }},
-	{"SIGSTOP", failover, func(_ *World, h *Host) func() { h.Halt(); return h.Continue }},
-	{"pause", failover, func(_ *World, h *Host) func() { h.Pause(); return h.Resume }},
+}
+
+var singleFaults = []singleFault{
+	{"kill -9", failover, kill},
+	{"power loss", failover, powerOff},
+	{"SIGSTOP", failover, halt},
+	{"pause", failover, pauseMachine},
 	{"suspend", failover, func(_ *World, h *Host) func() { return h.Suspend() }},
 	{"partition", failover, (*World).Isolate},
-	{"clean stop", plannedDowntime, func(_ *World, h *Host) func() { h.Stop(); return h.Start }},
+	{"clean stop", plannedDowntime, stop},
 	{"full disk", plannedDowntime, func(_ *World, h *Host) func() {
 		h.FullDisk(true)
 		return func() {
@@ -43,140 +119,76 @@ var singleFaults = []struct {
 	}},
 }
 
-// downtimes measures the longest downtime of each group until the returned function is called.
-func (w *World) downtimes() (stop func() []time.Duration) {
-	done := make(chan struct{})
-	result := make(chan []time.Duration, 1)
-	go func() {
-		const interval = 2 * time.Millisecond
-		current := make([]time.Duration, w.setup.Groups)
-		longest := make([]time.Duration, w.setup.Groups)
-		for {
-			select {
-			case <-done:
-				result <- longest
-				return
-			case <-time.After(interval):
-			}
-			for i, ip := range w.addresses() {
-				current[i] += interval
-				if w.holder(ip) != nil {
-					current[i] = 0
-				}
-				longest[i] = max(longest[i], current[i])
-			}
-		}
-	}()
-	return func() []time.Duration {
-		close(done)
-		return <-result
-	}
-}
-
-// downtimesDuring returns the longest downtime of each group while do runs.
-func (w *World) downtimesDuring(do func()) (longest []time.Duration) {
-	stop := w.downtimes()
-	defer func() { longest = stop() }()
-	do()
-	return nil
-}
-
 // A fault of one host and its repair never interrupt the groups of other hosts, and interrupt that host's groups for
-// one lease at most. The order of the faults, their victims and their timing are random.
-func TestAvailability(t *testing.T) {
-	for seed := range *availabilitySeeds {
-		for _, witness := range []bool{false, true} {
-			t.Run(fmt.Sprintf("seed %d, witness %t", seed, witness), func(t *testing.T) {
-				Play(t, Setup{Hosts: 3, Groups: 3, Witness: witness, Seed: seed}, func(w *World) {
-					random := rand.New(rand.NewPCG(seed, 0))
-					for _, i := range random.Perm(len(singleFaults)) {
-						w.Sleep(3*time.Second + time.Duration(random.Int64N(int64(time.Second))))
-						w.checkFault(i, w.hosts[random.IntN(len(w.hosts))])
-					}
-				})
+// one lease at most. No exception applies. The order of the faults, their victims and their timing are random.
+func TestSingleFaults(t *testing.T) {
+	for _, witness := range []bool{false, true} {
+		t.Run(fmt.Sprintf("witness %t", witness), func(t *testing.T) {
+			Play(t, Setup{Hosts: 3, Groups: 3, Witness: witness}, func(w *World) {
+				random := rand.New(rand.NewPCG(0, 0))
+				for _, i := range random.Perm(len(singleFaults)) {
+					w.Sleep(3*time.Second + time.Duration(random.Int64N(int64(time.Second))))
+					w.checkFault(singleFaults[i], w.hosts[random.IntN(len(w.hosts))])
+				}
 			})
+		})
+	}
+}
+
+func (w *World) checkFault(fault singleFault, victim *Host) {
+	limits := map[string]time.Duration{}
+	recordings := map[string]func() []period{}
+	for _, g := range groupsOf(w.setup) {
+		if victim.Holds(g.Name) {
+			limits[g.Name] = fault.downtime
+		}
+		recordings[g.Name] = w.recordOutages(g.Name)
+	}
+	w.failFor(4*time.Second, fault.inject, victim)
+	w.Rejoined()
+	for group, outages := range recordings {
+		for _, outage := range outages() {
+			if downtime := outage.to.Sub(outage.from); downtime > limits[group] {
+				w.Fail("%s of %s: %s was down for %v, want at most %v", fault.name, victim.Name, group, downtime, limits[group])
+			}
 		}
 	}
 }
 
-func (w *World) checkFault(index int, victim *Host) {
-	fault := singleFaults[index]
-	limits := make([]time.Duration, w.setup.Groups)
-	for i, ip := range w.addresses() {
-		if w.holder(ip) == victim {
-			limits[i] = fault.downtime
+// recordOutages polls a group every millisecond, like a client, until end is called. end returns the periods in which
+// no host served the group.
+func (w *World) recordOutages(group string) (end func() []period) {
+	stop := make(chan struct{})
+	var outages []period
+	stopped := w.inBackground(func() {
+		wasDown := false
+		for !w.hasEnded() {
+			select {
+			case <-stop:
+				return
+			case <-time.After(time.Millisecond):
+			}
+			isDown := w.Holder(group) == nil
+			if isDown && !wasDown {
+				outages = append(outages, period{from: time.Now()})
+			}
+			if isDown || wasDown {
+				outages[len(outages)-1].to = time.Now()
+			}
+			wasDown = isDown
 		}
+	})
+	return func() []period {
+		close(stop)
+		<-stopped
+		return outages
 	}
-	downtimes := w.downtimesDuring(func() {
-		repair := fault.inject(w, victim)
-		w.Sleep(4 * time.Second)
-		repair()
-		w.Rejoined()
-	})
-	for i, downtime := range downtimes {
-		if downtime > limits[i] {
-			w.Fail("%s of %s: g%d was down for %v, want at most %v", fault.name, victim.Name, i+1, downtime, limits[i])
-		}
-	}
 }
 
-// The documented upgrade of a standby must not delay a failover that follows it.
-func TestFailoverAfterRestartHoldOfAStandby(t *testing.T) {
-	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
-		_, holder, standby := roles(w)
-		restartHold(w, standby, 20*time.Second)
-		standby.Stop()
-		standby.Start()
-		w.Rejoined()
-		w.Sleep(2 * time.Second)
-		holder.PowerOff()
-		w.HeldWithin(failover)
-	})
-}
-
-// Host a and the witness are a quorum, whatever b's restart-hold does.
-func TestRestartHoldDoesNotInterruptTheOtherHost(t *testing.T) {
-	Play(t, Setup{Hosts: 3, Groups: 2, Witness: true}, func(w *World) {
-		a, b := w.Host("a"), w.Host("b")
-		w.Move("g1", a)
-		w.Move("g2", b)
-		w.leaseOf(20 * time.Second)
-		restartHold(w, b, 20*time.Second)
-		w.Sleep(6 * time.Second)
-		b.Stop()
-		w.stays("g1", a, 16*time.Second)
-	})
-}
-
-// The holder's kernel still serves under a restart-hold when the other hosts boot, or when an operator recovers the
-// cluster without it. The world fails these tests if the voters grant the address before the hold has ended.
-
-func TestVotersBootDuringARestartHold(t *testing.T) {
-	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
-		_, holder, _ := roles(w)
-		restartHold(w, holder, 15*time.Second)
-		holder.Stop()
-		for _, h := range w.Hosts(holder) {
-			h.PowerOff()
-			h.Start()
-		}
-		w.Sleep(12 * time.Second)
-	})
-}
-
-func TestRecoveryDuringARestartHold(t *testing.T) {
-	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
-		leader, holder, survivor := roles(w)
-		w.Isolate(survivor)
-		restartHold(w, holder, 20*time.Second)
-		holder.Stop()
-		leader.PowerOff()
-		w.Sleep(3*time.Second + state.LAN.Lease)
-		if _, err := call(survivor, api.RecoverRequest{Yes: true, Lost: []string{leader.Name, holder.Name}}); err != nil {
-			w.Fail("%v", err)
-		}
-		w.Sleep(12 * time.Second)
-	})
+func (w *World) hasEnded() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.over
 }
 
 // A long lease that was tried once must not slow down every later boot.
@@ -188,10 +200,7 @@ func TestEarlierLongLeaseIsForgotten(t *testing.T) {
 			w.Sleep(time.Second)
 		}
 		w.Sleep(long.Lease + 3*time.Second)
-		for _, h := range w.Hosts() {
-			h.PowerOff()
-			h.Start()
-		}
+		w.rebootAll()
 		w.HeldWithin(8 * time.Second)
 	})
 }

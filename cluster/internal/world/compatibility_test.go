@@ -2,7 +2,6 @@ package world
 
 import (
 	"archive/zip"
-	"context"
 	"errors"
 	"flag"
 	"fmt"
@@ -18,13 +17,13 @@ import (
 	"vipd/cluster/state"
 )
 
-var keepRelease = flag.String("keep", "", "a version: keep the disks that it leaves, in testdata")
+var keepRelease = flag.String("keep", "", "save the disks that this build writes in testdata, under the given version")
 
-// keptSetup has hosts that replace their log by a snapshot soon, so that their disks have both.
+// keptSetup makes hosts take snapshots early, so that their disks have both a snapshot and a log.
 var keptSetup = Setup{Hosts: 3, Groups: 2, LogBytes: 1000}
 
-// What a release wrote is read by all later ones with the same first number. testdata has the disks of a cluster from each. If this fails,
-// and that version is not released yet, run `make keep VERSION=...`.
+// Every release reads the data directories of all earlier releases with the same major version. testdata has the disks
+// of a cluster from each. If this test fails for a version that is not released yet, run `make keep VERSION=...`.
 func TestDisksOfFormerReleases(t *testing.T) {
 	if *keepRelease != "" {
 		if err := keep(disksAfter(t, keptSetup, (*World).formWithHistory)); err != nil {
@@ -46,36 +45,33 @@ func TestDisksOfFormerReleases(t *testing.T) {
 			formedMu.Unlock()
 			Play(t, keptSetup, func(w *World) {
 				w.Rejoined()
-				specification, err := api.Call(context.Background(), w.Leader().Node(), api.SpecRequest{})
-				if err != nil || len(specification.Groups) != 2 || len(specification.Checks) != 1 || specification.Checks[0].Interval != 3*time.Second {
-					w.Fail("the specification is not what it was: %+v, %v", specification, err)
+				spec := mustCall(w.Leader(), api.SpecRequest{})
+				if len(spec.Groups) != 2 || len(spec.Checks) != 1 || spec.Checks[0].Interval != 3*time.Second {
+					w.Fail("the specification has changed: %+v", spec)
 				}
 				holder := w.Holder("g1")
 				holder.Kill()
-				w.Within(settleTimeout, "another host takes over", func() bool { h := w.Holder("g1"); return h != nil && h != holder })
+				w.awaitTakeover("g1", holder, settleTimeout)
 			})
 		})
 	}
 }
 
-// formWithHistory forms a cluster, and has it do what is written down.
+// formWithHistory forms a cluster, and runs commands that leave checks and events in its state.
 func (w *World) formWithHistory() {
 	w.form()
-	ctx, node := context.Background(), w.hosts[0].Node()
+	first := w.hosts[0]
 	groups := groupsOf(w.setup)
 	groups[0].Checks = []state.CheckUse{{Name: "network", Weight: -10}}
-	_, err := api.Call(ctx, node, api.ApplyRequest{Groups: groups, Checks: []state.Check{{
+	mustCall(first, api.ApplyRequest{Groups: groups, Checks: []state.Check{{
 		Name: "network", Interface: "eth0", Interval: 3 * time.Second, Timeout: time.Second, Rise: 1, Fall: 2, Weight: -10,
 	}}})
-	for _, drained := range []bool{true, false} {
-		err = errors.Join(err, api.Do(ctx, node, api.DrainRequest{Node: "b", On: drained}))
-	}
-	if err != nil {
-		w.Fail("%v", err)
-	}
+	mustCall(first, api.DrainRequest{Node: "b", On: true})
+	mustCall(first, api.DrainRequest{Node: "b"})
 	w.Settle()
 }
 
+// keep writes disks to an archive in testdata.
 func keep(disks []image) error {
 	f, err := os.Create("testdata/" + *keepRelease + ".zip")
 	if err != nil {
@@ -91,6 +87,7 @@ func keep(disks []image) error {
 	return errors.Join(archive.AddFS(all), archive.Close(), f.Close())
 }
 
+// kept reads the disks from an archive that keep has written.
 func kept(file string) ([]image, error) {
 	archive, err := zip.OpenReader(file)
 	if err != nil {

@@ -1,88 +1,89 @@
 package world
 
 import (
-	"context"
 	"testing"
 	"time"
 
-	"vipd/cluster"
 	"vipd/cluster/api"
+	"vipd/cluster/state"
 )
 
-// After an outage of the whole cluster, an address that another host has taken meanwhile is not held. A failover asks nobody.
+// addGroup adds a group to the setup, and returns the specification with it. The caller applies that.
+func (w *World) addGroup() []state.Group {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.setup.Groups++
+	return groupsOf(w.setup)
+}
+
+// A failover does not probe for a conflict. After an outage of the whole cluster the new holder does, because another
+// host may have taken the address meanwhile.
 func TestAddressInUseAfterOutage(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
-		groups := groupsOf(w.setup)
-		groups[0].Probe = true
-		w.Command(w.Host("a"), "apply", func(ctx context.Context, node *cluster.Node) error {
-			_, err := api.Call(ctx, node, api.ApplyRequest{Groups: groups})
-			return err
-		})
+		g := groupsOf(w.setup)[0]
+		g.Probe = true
+		w.apply(w.Host("a"), g)
 		w.Sleep(10 * time.Second)
 		holder := w.Holder("g1")
 		holder.Kill()
-		w.Within(failover, "another host serves", func() bool { h := w.Holder("g1"); return h != nil && h != holder })
-		for _, h := range w.hosts {
-			h.PowerOff()
-		}
+		w.awaitTakeover("g1", holder, failover)
+
 		free := w.Occupy(0)
-		for _, h := range w.hosts {
-			h.Start()
-		}
+		w.rebootAll()
 		w.Sleep(5 * time.Second)
-		if h := w.Holder("g1"); h != nil {
-			w.Fail("%s holds an address that another host has", h.Name)
-		}
+		w.expectNoHolder("g1", "a host outside the cluster uses the address")
 		free()
 		w.HeldWithin(4 * time.Second)
 	})
 }
 
-// An address that is new to the cluster is not held while a host outside has it, also if its holder dies meanwhile.
+// A new address is not served while a host outside the cluster uses it, even if the assigned holder dies meanwhile.
 func TestNewAddressInUse(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		free := w.Occupy(1)
-		w.mu.Lock()
-		w.setup.Groups, w.gaps.lastServed[addressOf(1)] = 2, time.Now()
-		w.mu.Unlock()
-		groups := groupsOf(w.setup)
+		groups := w.addGroup()
 		groups[1].Probe = true
-		w.Command(w.Host("a"), "apply", func(ctx context.Context, node *cluster.Node) error {
-			result, err := api.Call(ctx, node, api.ApplyRequest{Groups: groups, Force: true})
-			if err == nil && len(result.Unheld) != 1 {
-				w.Fail("apply says %+v", result)
-			}
-			return err
-		})
+		if result := mustCall(w.Host("a"), api.ApplyRequest{Groups: groups, Force: true}); len(result.Unheld) != 1 {
+			w.Fail("apply returns %+v, want one unheld group", result)
+		}
 		w.hosts[0].Kill()
 		w.Sleep(3 * time.Second)
-		if h := w.Holder("g2"); h != nil {
-			w.Fail("%s holds an address that another host has", h.Name)
-		}
+		w.expectNoHolder("g2", "a host outside the cluster uses the address")
 		free()
 		w.HeldWithin(4 * time.Second)
 	})
 }
 
-// A group is moved while its holder still asks the network for the new address, so two members ask at the same moment. The second
-// one does not take the first one for a host outside, and has the address as soon as it has asked.
-func TestMembersAskAtTheSameMoment(t *testing.T) {
+// A new group is moved while its first holder is still probing, so two members probe at once. The second one must not
+// mistake the first for a conflict, which would cost another probe.
+func TestMembersProbeSimultaneously(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
-		w.mu.Lock()
-		w.setup.Groups, w.gaps.lastServed[addressOf(1)] = 2, time.Now()
-		w.mu.Unlock()
-		groups := groupsOf(w.setup)
-		groups[1].Probe, groups[1].Priorities = true, map[string]int{"a": 150}
-		go w.Host("b").try("apply", func(ctx context.Context, node api.Daemon) error {
-			_, err := api.Call(ctx, node, api.ApplyRequest{Groups: groups, Force: true})
-			return err
-		})
+		groups := w.addGroup()
+		groups[1].Probe = true
+		groups[1].Priorities = map[string]int{"a": 150}
+		w.inBackground(func() { try(w.Host("b"), api.ApplyRequest{Groups: groups, Force: true}) })
 		w.Sleep(200 * time.Millisecond)
-		moved := time.Now()
+		movedAt := time.Now()
 		w.Move("g2", w.Host("c"))
-		w.Within(time.Second, "c has the address", func() bool { return w.Host("c").Holds("g2") })
-		if took := time.Since(moved); took > 600*time.Millisecond {
-			w.Fail("c took the address after %v: it has asked twice", took)
+		w.awaitHolder("g2", w.Host("c"), time.Second)
+		if took := time.Since(movedAt); took > 600*time.Millisecond {
+			w.Fail("c served the address after %v, so it has probed twice", took)
 		}
+	})
+}
+
+// After a short loss of quorum, neither the holder nor its successor probes for a conflict.
+func TestNoProbeAfterShortQuorumLoss(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		g := groupsOf(w.setup)[0]
+		g.Probe = true
+		w.apply(w.Leader(), g)
+		w.Sleep(3 * time.Second)
+		w.failFor(state.LAN.Lease+200*time.Millisecond, (*World).Isolate, w.hosts[:2]...)
+		w.HeldWithin(200 * time.Millisecond)
+		w.Sleep(5 * time.Second)
+		holder := w.Holder("g1")
+		w.Isolate(holder)
+		w.awaitTakeover("g1", holder, failover)
 	})
 }

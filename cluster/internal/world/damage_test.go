@@ -2,7 +2,6 @@ package world
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -12,14 +11,11 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"vipd/cluster/api"
 )
 
-// flip changes one byte in each used page of a file while the daemon uses it. It returns false if there is no such
-// file.
+// flip flips one bit in each used page of a file while the daemon is running. It returns false if there is no such file.
 func (h *Host) flip(name string) bool {
-	synctest.Wait() // so that no write is under way
+	synctest.Wait() // until no write is in progress
 	path := filepath.Join(h.disk.path, name)
 	data, err := os.ReadFile(path)
 	if err != nil {
@@ -33,7 +29,8 @@ func (h *Host) flip(name string) bool {
 	const page = 4096
 	for at := 0; at < len(data); at += page {
 		used := len(bytes.TrimRight(data[at:min(at+page, len(data))], "\x00"))
-		if used == 0 || strings.HasSuffix(name, ".db") && at < 2*page { // bbolt reads its roots at a start alone
+		isMetaPage := strings.HasSuffix(name, ".db") && at < 2*page // bbolt reads these only when it opens the file
+		if used == 0 || isMetaPage {
 			continue
 		}
 		last := at + used - 1
@@ -41,21 +38,21 @@ func (h *Host) flip(name string) bool {
 			h.world.Fail("%v", err)
 		}
 	}
-	h.world.note("a byte of %s's %s is flipped", h.Name, name)
+	h.world.fault(func() { h.lostData = true }, "the file %s on %s is corrupted", name, h.Name)
 	return true
 }
 
 // watchVotes fails the scenario if a host stores votes for two candidates in the same term.
 func (w *World) watchVotes(hosts ...*Host) {
-	given := map[string]string{} // candidates, by host and term
+	votes := map[string]string{} // candidates, by host and term
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.onSyncData = func(d *disk, name string, content []byte) {
 		if name != "voter" || !slices.ContainsFunc(hosts, func(h *Host) bool { return h.disk == d }) {
 			return
 		}
-		for copied := range bytes.SplitSeq(content, []byte("crc32c ")) {
-			_, text, _ := bytes.Cut(copied, []byte("\n"))
+		for record := range bytes.SplitSeq(content, []byte("crc32c ")) {
+			_, text, _ := bytes.Cut(record, []byte("\n"))
 			var vote struct {
 				Term      uint64 `json:"vote_term"`
 				Candidate []byte `json:"candidate"`
@@ -64,42 +61,32 @@ func (w *World) watchVotes(hosts ...*Host) {
 				continue
 			}
 			key := fmt.Sprintf("%s in term %d", d.first, vote.Term)
-			if before := given[key]; before != "" && before != string(vote.Candidate) {
+			if before := votes[key]; before != "" && before != string(vote.Candidate) {
 				w.fail("%s voted for %s and for %s", key, before, vote.Candidate)
 			}
-			given[key] = string(vote.Candidate)
+			votes[key] = string(vote.Candidate)
 		}
 	}
 }
 
-// learner returns a host that does not vote. All others must vote.
-func (w *World) learner() (learner *Host) {
-	w.Within(settleTimeout, "all but one host vote", func() bool {
-		leader := w.Leader()
-		if leader == nil {
-			return false
-		}
-		status, err := api.Call(context.Background(), leader.Node(), api.StatusRequest{})
-		if err != nil {
-			return false
-		}
-		voters := 0
-		for _, n := range status.Nodes {
-			if n.Role == "voter" {
-				voters++
-			} else {
-				learner = w.Host(n.Name)
-			}
-		}
-		return voters == len(status.Nodes)-1
+// A host whose voter file is unreadable at startup rejoins by itself, and votes again.
+func TestDamagedVoterFile(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		_, _, voter := roles(w)
+		damaged := voter.Snapshot()
+		damaged.files["voter"].Data = []byte("nonsense")
+		voter.RollBack(damaged)
+		w.Sleep(30 * time.Second)
+		holder := w.Holder("g1")
+		w.Isolate(holder) // the failover needs both other voters
+		w.awaitTakeover("g1", holder, failover)
 	})
-	return learner
 }
 
-// One byte changes in each file of a leader, or of a follower, while it is running. Then another node joins, which
-// needs the log. No other node stops, and no node votes twice in a term. The damaged node recovers, as a new instance
-// if it has read the damage.
-func TestFlippedByteWhileRunning(t *testing.T) {
+// A file of the leader or of a follower is corrupted while the daemon runs. Then another node joins, which needs the
+// log. No daemon exits, and no node votes twice in a term. If the node reads the damaged data, it rejoins with a new
+// data directory.
+func TestCorruptionWhileRunning(t *testing.T) {
 	for _, file := range []string{"version", "instance", "identity", "guard", "voter", "raft/raft.db"} {
 		for _, leads := range []bool{true, false} {
 			t.Run(fmt.Sprintf("%s, leader %t", file, leads), func(t *testing.T) {
@@ -115,7 +102,7 @@ func TestFlippedByteWhileRunning(t *testing.T) {
 					for _, h := range w.Hosts(learner) {
 						before[h] = h.running()
 					}
-					instance := victim.running().dir.DataDirID()
+					dataDirID := victim.running().dir.DataDirID()
 					if !victim.flip(file) {
 						w.Fail("%s has no %s", victim.Name, file)
 					}
@@ -123,14 +110,15 @@ func TestFlippedByteWhileRunning(t *testing.T) {
 					w.Sleep(30 * time.Second)
 					for h, p := range before {
 						if h.running() != p {
-							w.Fail("%s's daemon ended", h.Name)
+							w.Fail("the daemon on %s has exited", h.Name)
 						}
 					}
-					if file == "raft/raft.db" && leads && victim.running().dir.DataDirID() == instance {
-						w.Fail("%s read what is damaged, and goes on with it", victim.Name)
+					if file == "raft/raft.db" && leads && victim.running().dir.DataDirID() == dataDirID {
+						w.Fail("%s has read its damaged log and still uses it", victim.Name)
 					}
-					w.Isolate(w.Holder("g1"))
-					w.HeldWithin(failover)
+					holder := w.Holder("g1")
+					w.Isolate(holder)
+					w.awaitTakeover("g1", holder, failover)
 				})
 			})
 		}

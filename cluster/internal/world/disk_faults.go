@@ -6,23 +6,25 @@ import (
 	"time"
 )
 
-// SlowDisk sets the maximum duration of a sync on a host's disk.
-func (h *Host) SlowDisk(takes time.Duration) {
-	h.world.note("a sync takes %s up to %v", h.Name, takes)
+// SlowDisk sets the maximum duration of a sync on a host's disk. A minute or more makes the disk hang.
+func (h *Host) SlowDisk(latency time.Duration) {
+	h.world.note("a sync on %s takes up to %v", h.Name, latency)
 	h.world.mu.Lock()
 	defer h.world.mu.Unlock()
-	h.disk.latency = takes
+	h.disk.latency = latency
+	h.world.sampleFaults()
 }
 
 // FullDisk makes all writes to a host's disk fail with ENOSPC, or succeed again.
 func (h *Host) FullDisk(full bool) {
-	h.world.note("%s's disk is full: %t", h.Name, full)
+	h.world.note("the disk of %s is full: %t", h.Name, full)
 	h.world.mu.Lock()
 	defer h.world.mu.Unlock()
 	h.disk.broken = nil
 	if full {
 		h.disk.broken = syscall.ENOSPC
 	}
+	h.world.sampleFaults()
 }
 
 // insert replaces a host's disk.
@@ -35,7 +37,7 @@ func (h *Host) insert(d *disk) {
 // Wipe turns a host off and erases its disk.
 func (h *Host) Wipe() {
 	h.PowerOff()
-	h.world.note("%s's disk is wiped", h.Name)
+	h.world.note("the disk of %s is wiped", h.Name)
 	h.insert(h.disk.next())
 }
 
@@ -48,15 +50,15 @@ func (h *Host) Snapshot() Snapshot {
 	return Snapshot{h.disk.image()}
 }
 
-// SetBack powers a host off, rolls its disk back to a snapshot and boots it.
+// RollBack powers a host off, rolls its disk back to a snapshot, and boots it.
 func (h *Host) RollBack(to Snapshot) {
 	h.PowerOff()
 	h.RestoreDataDir(to)
 }
 
-// PutBack replaces the data directory of a stopped daemon with a snapshot, and starts the daemon.
+// RestoreDataDir replaces the data directory of a stopped daemon with a snapshot, and starts the daemon.
 func (h *Host) RestoreDataDir(to Snapshot) {
-	h.world.note("%s is set back to a snapshot", h.Name)
+	h.world.fault(func() { h.lostData = true }, "the data directory of %s is restored from a snapshot", h.Name)
 	h.insert(h.disk.next())
 	h.disk.write(to.files)
 	h.Start()

@@ -1,19 +1,19 @@
 // Package world simulates whole clusters inside a test, in virtual time. It runs the daemon's own code, hashicorp/raft,
 // memberlist, TLS and the real storage on hosts whose network, kernel and clock are simulated. Only tests import it.
 //
-//	func TestCutOffHolder(t *testing.T) {
+//	func TestIsolatedHolder(t *testing.T) {
 //		Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 //			holder := w.Holder("g1")
-//			w.CutOff(holder)
-//			w.Within(1100*time.Millisecond, "another host serves", func() bool { return w.Holder("g1") != holder })
+//			w.Isolate(holder)
+//			w.Within(1100*time.Millisecond, "the holder changes", func() bool { return w.Holder("g1") != holder })
 //		})
 //	}
 //
-// Every scenario checks two invariants. Split brain fails the test at the instant it occurs. So does a group that stays
-// without a holder although a quorum is healthy; that check allows for elections, and TestAvailability sets the tight
-// bounds. Random schedules also check that no acknowledged command is lost. A failure prints all events and the logs of
-// all nodes.
+// Every scenario checks the first two guarantees of docs/design.md, whatever else it asserts. Split brain fails the test
+// at the instant it occurs (split_brain.go). So does downtime beyond one lease, unless a documented exception applies
+// (availability.go and exceptions.go). Random schedules also check that no acknowledged command is lost. A failure
+// prints all events and the logs of all nodes.
 //
 // Goroutines cannot be killed. After kill -9, those of the old process keep running, but they have no effect on the
-// network or the kernel, and they write to a copy of the disk.
+// network or the kernel, and the next process gets a copy of the disk.
 package world

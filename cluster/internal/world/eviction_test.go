@@ -11,7 +11,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"vipd/cluster"
 	"vipd/cluster/api"
 	"vipd/cluster/state"
 	"vipd/cluster/trust"
@@ -92,7 +91,7 @@ func (s *thiefStream) Addr() net.Addr { return &net.TCPAddr{} }
 
 func (w *World) expectNoLease(h *Host) {
 	w.Within(settleTimeout, h.Name+" has no lease", func() bool {
-		status, err := api.Call(context.Background(), h.Node(), api.StatusRequest{})
+		status, err := call(h, api.StatusRequest{})
 		return err == nil && !status.Quorum
 	})
 }
@@ -104,10 +103,7 @@ func TestRemovedWitnessStaysOut(t *testing.T) {
 		if !thief.reachesRaft(holder) {
 			w.Fail("a witness that is a member does not reach Raft, so this test proves nothing")
 		}
-		w.Command(holder, "remove the witness", func(ctx context.Context, node *cluster.Node) error {
-			_, err := api.Call(ctx, node, api.RemoveRequest{Node: witness.Name, Force: true})
-			return err
-		})
+		mustCall(holder, api.RemoveRequest{Node: witness.Name, Force: true})
 		w.expectNoLease(witness)
 		expectLockedOut := func() {
 			for _, h := range []*Host{holder, other} {
@@ -132,10 +128,7 @@ func TestEvictedHostStaysOut(t *testing.T) {
 	farWitness(t, func(w *World, holder, other, _ *Host) {
 		thief := w.stealKeys(other)
 		unusedToken := w.token(other)
-		w.Command(holder, "evict "+other.Name, func(ctx context.Context, node *cluster.Node) error {
-			_, err := api.Call(ctx, node, api.EvictRequest{Node: other.Name})
-			return err
-		})
+		mustCall(holder, api.EvictRequest{Node: other.Name})
 		w.expectNoLease(other)
 		if thief.reachesRaft(holder) {
 			w.Fail("the evicted host reaches Raft")
@@ -143,9 +136,7 @@ func TestEvictedHostStaysOut(t *testing.T) {
 		if thief.join(holder, "alias") == nil {
 			w.Fail("the evicted host joined under another name")
 		}
-		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-		defer cancel()
-		if _, err := api.Call(ctx, other.Node(), api.JoinRequest{Token: unusedToken}); err == nil {
+		if _, err := callWithin(time.Minute, other, api.JoinRequest{Token: unusedToken}); err == nil {
 			w.Fail("the evicted host joined with a token that it had made before")
 		}
 		w.stays("g1", holder, time.Second)
@@ -161,9 +152,7 @@ func TestMadeUpTokenDeletesNothing(t *testing.T) {
 		for _, clusterID := range []string{id.ClusterID + "-g9-00", id.ClusterID} {
 			peers := []storage.Peer{{Address: holder.ip.String() + ":7947"}}
 			token := trust.Token{Cluster: clusterID, Secret: trust.NewSecret(), Peers: peers}
-			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-			_, err := api.Call(ctx, witness.Node(), api.JoinRequest{Token: token.String()})
-			cancel()
+			_, err := callWithin(time.Minute, witness, api.JoinRequest{Token: token.String()})
 			if !errors.Is(err, trust.ErrWrongSecret) {
 				w.Fail("join with a made-up token for %s: %v", clusterID, err)
 			}

@@ -1,8 +1,8 @@
 package world
 
 import (
-	"context"
 	"fmt"
+	"net/netip"
 	"slices"
 	"testing"
 	"time"
@@ -13,86 +13,85 @@ import (
 	"vipd/cluster/state"
 )
 
-// failover limits the downtime after a failure under the default profile: one lease and a small margin.
-const failover = 1050 * time.Millisecond
-
-// failures are the possible failures of a host. Each function returns one that repairs it.
+// failures are the ways in which a host can fail.
 var failures = []struct {
-	name string
-	fail func(*World, *Host) (mend func())
+	name   string
+	inject func(*World, *Host) (repair func())
 }{
-	{"kill -9", func(_ *World, h *Host) func() { h.Kill(); return h.Start }},
-	{"power off", func(_ *World, h *Host) func() { h.PowerOff(); return h.Start }},
-	{"suspended", func(_ *World, h *Host) func() { h.Halt(); return h.Continue }},
-	{"cut off", (*World).Isolate},
-	{"nothing arrives at it", func(w *World, h *Host) func() { return w.CutDirection(w.Hosts(h), []*Host{h}) }},
-	{"nothing arrives from it", func(w *World, h *Host) func() { return w.CutDirection([]*Host{h}, w.Hosts(h)) }},
+	{"kill -9", kill},
+	{"power loss", powerOff},
+	{"SIGSTOP", halt},
+	{"partition", (*World).Isolate},
+	{"receives nothing", func(w *World, h *Host) func() { return w.CutDirection(w.Hosts(h), []*Host{h}) }},
+	{"sends nothing", func(w *World, h *Host) func() { return w.CutDirection([]*Host{h}, w.Hosts(h)) }},
 }
 
-// eachFailure runs a scenario with each failure, for the leader and for another host.
-func eachFailure(t *testing.T, scenario func(w *World, fails *Host, fail func() (mend func()))) {
-	for _, f := range failures {
+// eachFailure runs a scenario with each failure, once for the leader and once for a follower.
+func eachFailure(t *testing.T, scenario func(w *World, victim *Host, inject func() (repair func()))) {
+	for _, failure := range failures {
 		for _, leads := range []bool{false, true} {
-			t.Run(fmt.Sprintf("%s, leader %v", f.name, leads), func(t *testing.T) {
+			t.Run(fmt.Sprintf("%s, leader %v", failure.name, leads), func(t *testing.T) {
 				Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
-					leader, fails, _ := roles(w)
+					leader, victim, _ := roles(w)
 					if leads {
-						fails = leader
+						victim = leader
 					}
-					scenario(w, fails, func() func() { return f.fail(w, fails) })
+					scenario(w, victim, func() func() { return failure.inject(w, victim) })
 				})
 			})
 		}
 	}
 }
 
-// stays fails the scenario if a host stops answering for a group within a time.
-func (w *World) stays(group string, holder *Host, d time.Duration) {
-	for end := time.Now().Add(d); time.Now().Before(end); w.Sleep(time.Millisecond) {
-		if !holder.Holds(group) {
-			w.Fail("%s no longer answers for %s, although nothing happened to it", holder.Name, group)
-		}
-	}
+// A partitioned holder is replaced within a lease, and does not disturb its successor when it is reconnected.
+func TestIsolatedHolder(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		holder := w.Holder("g1")
+		repair := w.Isolate(holder)
+		next := w.awaitTakeover("g1", holder, failover)
+		w.Sleep(time.Second)
+		repair()
+		w.stays("g1", next, time.Second)
+	})
 }
 
-// After each kind of failure of a group's holder, another host soon answers for it and keeps it.
+// However the holder fails, another host takes the group over within a lease and keeps it.
 func TestHolderFails(t *testing.T) {
-	eachFailure(t, func(w *World, holder *Host, fail func() func()) {
+	eachFailure(t, func(w *World, holder *Host, inject func() func()) {
 		w.Move("g1", holder)
 		w.Sleep(time.Second)
-		mend := fail()
-		w.Within(failover, "another host serves", func() bool { h := w.Holder("g1"); return h != nil && h != holder })
-		next := w.Holder("g1")
+		repair := inject()
+		next := w.awaitTakeover("g1", holder, failover)
 		w.stays("g1", next, time.Second)
-		mend()
+		repair()
 		w.stays("g1", next, 5*time.Second)
 	})
 }
 
-// After each kind of failure of a host without a group, the holder continues to answer, and can still be replaced.
-func TestBystanderFails(t *testing.T) {
-	eachFailure(t, func(w *World, bystander *Host, fail func() func()) {
-		holder := w.Hosts(bystander)[0]
+// However a standby fails, the holder keeps serving, and the group can still be moved.
+func TestStandbyFails(t *testing.T) {
+	eachFailure(t, func(w *World, standby *Host, inject func() func()) {
+		holder := w.Hosts(standby)[0]
 		w.Move("g1", holder)
 		w.Sleep(time.Second)
-		mend := fail()
+		repair := inject()
 		w.stays("g1", holder, 2*time.Second)
-		w.Move("g1", w.Hosts(bystander, holder)[0])
+		w.Move("g1", w.Hosts(standby, holder)[0])
 		w.Move("g1", holder)
-		mend()
+		repair()
 		w.stays("g1", holder, 5*time.Second)
 	})
 }
 
-// One direction between any two hosts fails. All groups still have a holder.
-func TestOneWayIsLost(t *testing.T) {
+// All groups keep a holder if one direction between any two hosts fails.
+func TestOneWayPartitions(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 3}, func(w *World) {
 		for _, from := range w.Hosts() {
 			for _, to := range w.Hosts(from) {
-				mend := w.CutDirection([]*Host{from}, []*Host{to})
+				repair := w.CutDirection([]*Host{from}, []*Host{to})
 				w.Sleep(time.Second)
 				w.HeldWithin(failover)
-				mend()
+				repair()
 				w.Sleep(2 * time.Second)
 				w.HeldWithin(failover)
 			}
@@ -100,14 +99,14 @@ func TestOneWayIsLost(t *testing.T) {
 	})
 }
 
-// For each partition into two parts, the majority soon has all groups.
+// In every partition into two sides, the majority soon serves all groups.
 func TestPartitions(t *testing.T) {
 	for _, hosts := range []int{3, 5} {
 		Play(t, Setup{Hosts: hosts, Groups: hosts}, func(w *World) {
-			for sides := 1; sides < 1<<hosts; sides++ {
+			for set := 1; set < 1<<hosts; set++ {
 				var minority []*Host
 				for i, h := range w.Hosts() {
-					if sides&(1<<i) != 0 {
+					if set&(1<<i) != 0 {
 						minority = append(minority, h)
 					}
 				}
@@ -115,10 +114,9 @@ func TestPartitions(t *testing.T) {
 					continue
 				}
 				majority := w.Hosts(minority...)
-				there, back := w.CutDirection(minority, majority), w.CutDirection(majority, minority)
-				w.Within(2*failover, "the majority has all groups", func() bool { return holdsAll(w, majority) })
-				there()
-				back()
+				repair := w.Partition(minority, majority)
+				w.Within(2*failover, "the majority serves all groups", func() bool { return servesAll(w, majority) })
+				repair()
 				w.Sleep(3 * time.Second)
 				w.HeldWithin(failover)
 				for i, h := range w.Hosts() { // so that the next minority has something to lose
@@ -129,146 +127,144 @@ func TestPartitions(t *testing.T) {
 	}
 }
 
-// holdsAll reports whether the given hosts hold all groups.
-func holdsAll(w *World, hosts []*Host) bool {
-	held := 0
-	for i := range w.setup.Groups {
-		for _, h := range hosts {
-			if h.Holds(fmt.Sprint("g", i+1)) {
-				held++
-			}
-		}
-	}
-	return held == w.setup.Groups
+// servesAll reports whether every group is served by one of hosts.
+func servesAll(w *World, hosts []*Host) bool {
+	return !slices.ContainsFunc(w.addresses(), func(ip netip.Addr) bool { return !slices.Contains(hosts, w.holder(ip)) })
 }
 
-// A partition ends at any moment during a takeover, while an operator moves another group.
-func TestHealsDuringTakeover(t *testing.T) {
+// A partition heals at any moment of a failover, while an operator moves another group.
+func TestPartitionHealsDuringFailover(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 3}, func(w *World) {
-		for after := 790 * time.Millisecond; after <= 1140*time.Millisecond; after += 11 * time.Millisecond {
-			alone := w.Hosts()[int(after/time.Millisecond)%3]
-			others := w.Hosts(alone)
-			w.Move("g1", alone)
+		for duration := 790 * time.Millisecond; duration <= 1140*time.Millisecond; duration += 11 * time.Millisecond {
+			isolated := w.Hosts()[int(duration/time.Millisecond)%3]
+			others := w.Hosts(isolated)
+			w.Move("g1", isolated)
 			w.Move("g2", others[0])
 			w.Sleep(time.Second)
-			mend := w.Isolate(alone)
-			w.Sleep(after)
-			mend()
-			others[0].try("move g2", func(ctx context.Context, node api.Daemon) error {
-				_, err := api.Call(ctx, node, api.MoveRequest{Group: "g2", Node: others[1].Name})
-				return err
-			})
+			w.failFor(duration, (*World).Isolate, isolated)
+			try(others[0], api.MoveRequest{Group: "g2", Node: others[1].Name})
 			w.HeldWithin(failover)
 			w.Sleep(2 * time.Second)
 		}
 	})
 }
 
-// shortest is the shortest lease that the benchmarks measure.
-var shortest = state.Profile{Name: "custom", Renew: 5 * time.Millisecond, Lease: 22 * time.Millisecond, Margin: 5 * time.Millisecond}
-
-// The profile changes while a group is held. The holder continues to answer, and the next failover has the timing of
-// the new profile.
+// A change of the profile does not interrupt the holder, and the next failover has the timing of the new profile.
 func TestProfileChanges(t *testing.T) {
+	const ms = time.Millisecond
+	shortest := state.Profile{Name: "custom", Renew: 5 * ms, Lease: 22 * ms, Margin: 5 * ms} // as in the benchmarks
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
-		for _, p := range []state.Profile{state.Fast, shortest, state.WAN, state.LAN} {
+		for _, profile := range []state.Profile{state.Fast, shortest, state.WAN, state.LAN} {
 			w.Settle()
 			holder := w.Holder("g1")
-			setProfile(w, w.Hosts(holder)[0], p)
+			setProfile(w, w.Hosts(holder)[0], profile)
 			w.stays("g1", holder, 5*time.Second)
 			holder.Kill()
-			w.Within(p.Lease+100*time.Millisecond, "another host serves", func() bool { return w.Holder("g1") != nil })
+			w.awaitTakeover("g1", holder, profile.Lease+100*ms)
 			holder.Start()
 			w.Sleep(5 * time.Second)
 		}
 	})
 }
 
-// If a host does not return during its restart-hold, it is replaced when the restart-hold ends, and not earlier.
-func TestHoldRunsOut(t *testing.T) {
-	const lasts = 6 * time.Second
-	for _, end := range []func(*Host){(*Host).Stop, (*Host).Kill} {
-		Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
-			_, holder, _ := roles(w)
-			restartHold(w, holder, lasts)
-			end(holder)
-			w.stays("g1", holder, lasts*3/4) // its own part is shorter than what the voters promise
-			w.Within(lasts/2, "another host serves", func() bool { h := w.Holder("g1"); return h != nil && h != holder })
-		})
-	}
-}
-
-// The network of all hosts fails for a moment. Connections go on only if each group returns to the host that had it.
-func TestNetworkFailsForAMoment(t *testing.T) {
+// After a short outage of the whole network, each group returns to its previous holder, so connections survive.
+func TestGroupsReturnAfterNetworkOutage(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 6}, func(w *World) {
-		holders := func() (list []string) {
-			for i := range w.setup.Groups {
-				list = append(list, w.Holder(fmt.Sprint("g", i+1)).Name)
+		holders := func() (names []string) {
+			for _, ip := range w.addresses() {
+				names = append(names, w.holder(ip).Name)
 			}
-			return list
+			return names
 		}
 		w.Sleep(3 * time.Second)
 		before := holders()
 		for range 5 {
-			var mend []func()
-			for _, h := range w.Hosts() {
-				mend = append(mend, w.Isolate(h))
-			}
-			w.Sleep(2 * time.Second)
-			for _, do := range mend {
-				do()
-			}
+			w.failFor(2*time.Second, (*World).Isolate, w.hosts...)
 			w.HeldWithin(3 * time.Second)
 			w.Sleep(3 * time.Second)
-			if now := holders(); !slices.Equal(before, now) {
-				w.Fail("the groups were on %v, and are on %v", before, now)
+			if after := holders(); !slices.Equal(before, after) {
+				w.Fail("the holders changed from %v to %v", before, after)
 			}
 		}
 	})
 }
 
-// TCP sends again after ever longer pauses. A host that is connected again does not wait for the next of them. Nor does it blame the others for
-// the connections that failed meanwhile, for which the leader would make way.
-func TestHostIsBackSoonAfterACut(t *testing.T) {
-	for _, cut := range []time.Duration{3500 * time.Millisecond, 7 * time.Second} {
+// A reconnected host does not wait for TCP's next retransmission. Nor does it report the connections that failed during
+// the partition, which would make the leader step down.
+func TestHostRejoinsSoonAfterPartition(t *testing.T) {
+	for _, duration := range []time.Duration{3500 * time.Millisecond, 7 * time.Second} {
 		Play(t, Setup{Hosts: 4, Groups: 1}, func(w *World) {
 			learner, leader := w.learner(), w.Leader()
 			for _, h := range []*Host{learner, w.Hosts(learner, leader)[0]} {
-				// Between two heartbeats. If only an answer is lost, the leader has nothing to send again, and waits for up to 11 s.
+				// The partition begins between two heartbeats. If only a response were lost, the leader would have
+				// nothing to retransmit, and would wait for up to 11 s.
 				w.Sleep(time.Until(loop.NextBeat(time.Now(), state.LAN.Renew)) + state.LAN.Renew/2)
-				mend := w.Isolate(h)
-				w.Sleep(cut)
-				mend()
-				w.Sleep(200 * time.Millisecond) // it has a lease again
+				w.failFor(duration, (*World).Isolate, h)
+				w.Sleep(200 * time.Millisecond) // until it has a lease again
 				if warns(leader, condition.TCPBlocked, h.Name+" cannot open") {
-					w.Fail("%s blames a firewall", h.Name)
+					w.Fail("%s reports a firewall", h.Name)
 				}
-				w.Within(2800*time.Millisecond, "the leader counts on "+h.Name, func() bool { return w.statusAt(leader).Groups[0].Standbys+1 == 4 })
+				w.Within(2800*time.Millisecond, h.Name+" is a standby again", func() bool {
+					return w.statusAt(leader).Groups[0].Standbys == 3
+				})
 				w.Sleep(3 * time.Second)
 				if w.Leader() != leader {
-					w.Fail("%s does not lead any more", leader.Name)
+					w.Fail("%s is no longer the leader", leader.Name)
 				}
 			}
 		})
 	}
 }
 
-// After a short time without a majority, the holder does not first ask the network whether somebody else has its address.
-func TestShortOutageIsNotFollowedByAProbe(t *testing.T) {
+// Slewing the system time does not affect leases.
+func TestSlewedClock(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
-		g := groupsOf(w.setup)[0]
-		g.Probe = true
-		w.apply(w.Leader(), g)
-		w.Sleep(3 * time.Second)
-		hosts := w.Hosts()
-		one, other := w.Isolate(hosts[0]), w.Isolate(hosts[1])
-		w.Sleep(state.LAN.Lease + 200*time.Millisecond)
-		one()
-		other()
-		w.HeldWithin(200 * time.Millisecond)
-		w.Sleep(5 * time.Second)
-		holder := w.Holder("g1")
+		_, holder, _ := roles(w)
+		holder.SetClockRates(1, 0.9)
+		w.Sleep(time.Second)
 		w.Isolate(holder)
-		w.Within(failover, "nor does the next holder", func() bool { h := w.Holder("g1"); return h != nil && h != holder })
+		w.awaitTakeover("g1", holder, failover)
 	})
+}
+
+// A virtual machine that was paused stops serving as soon as the voters respond to its next renewal.
+func TestPausedHolder(t *testing.T) {
+	Play(t, Setup{Hosts: 5, Groups: 1}, func(w *World) {
+		leader, holder, _ := roles(w)
+		w.BlockTCP(holder) // it must learn from the voters, not from the log
+		w.CutDirection([]*Host{leader}, []*Host{holder})
+		holder.Pause()
+		w.HeldWithin(failover)
+		w.Sleep(time.Second)
+		holder.Resume()
+		w.Within(state.LAN.Renew+10*time.Millisecond, "the resumed host stops serving", func() bool {
+			return !holder.Holds("g1")
+		})
+	})
+}
+
+// The leader dies just after another voter has restarted. That voter grants leases without waiting for an election.
+func TestLeaderDiesWhileAnotherVoterStarts(t *testing.T) {
+	for after := 20 * time.Millisecond; after <= 320*time.Millisecond; after += 60 * time.Millisecond {
+		t.Run(after.String(), func(t *testing.T) {
+			Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+				leader, _, voter := roles(w)
+				w.Move("g1", leader)
+				w.Sleep(time.Second)
+				crashAndRestart(voter)
+				w.Sleep(after)
+				leader.PowerOff()
+				w.HeldWithin(failover + 500*time.Millisecond)
+			})
+		})
+	}
+}
+
+func TestAllHostsReboot(t *testing.T) {
+	for _, hosts := range []int{1, 2, 3} {
+		Play(t, Setup{Hosts: hosts, Groups: 1}, func(w *World) {
+			w.rebootAll()
+			w.Settle()
+		})
+	}
 }

@@ -1,25 +1,20 @@
 package world
 
 import (
-	"context"
 	"testing"
 	"time"
-
-	"vipd/cluster"
-	"vipd/cluster/api"
-	"vipd/cluster/state"
 )
 
-// A group's address is added manually to several hosts. Still only the holder answers.
-func TestAddressAddedByHand(t *testing.T) {
+// An operator adds a group's address to all hosts. Still only the holder serves it.
+func TestAddressAddedManually(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
-		_, holder, third := roles(w)
+		_, _, third := roles(w)
 		for _, h := range w.Hosts() {
 			h.AddAddress("10.0.1.1/24")
 		}
 		w.Sleep(time.Second)
 		w.Move("g1", third)
-		w.Within(time.Second, "the group moves", func() bool { return third.Holds("g1") && !holder.Holds("g1") })
+		w.awaitHolder("g1", third, time.Second)
 		third.Kill()
 		w.HeldWithin(failover)
 		third.Start()
@@ -28,25 +23,32 @@ func TestAddressAddedByHand(t *testing.T) {
 	})
 }
 
-// A host already has an address from another program. It answers until the address belongs to the cluster, and stops
-// before another host starts.
-func TestAddressThatAHostHadBefore(t *testing.T) {
-	apply := func(w *World, at *Host, groups ...state.Group) {
-		w.Command(at, "apply", func(ctx context.Context, node *cluster.Node) error {
-			_, err := api.Call(ctx, node, api.ApplyRequest{Groups: groups})
-			return err
-		})
-	}
+// A host has an address from another program, and that address then becomes a virtual IP. The host stops serving it
+// before the new holder starts.
+func TestExistingAddressBecomesVirtual(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		leader, holder, third := roles(w)
-		apply(w, leader)
-		w.Within(time.Second, "nobody answers", func() bool { return w.Holder("g1") == nil })
+		w.apply(leader)
+		w.Within(time.Second, "no host serves g1", func() bool { return w.Holder("g1") == nil })
 		third.AddAddress("10.0.1.1/24")
-		w.Within(time.Second, "the host answers by itself", func() bool { return third.Holds("g1") })
-		time.AfterFunc(300*time.Millisecond, w.CutPath(leader, third)) // it hears of it after the others
+		w.awaitHolder("g1", third, time.Second)
+		time.AfterFunc(300*time.Millisecond, w.CutPath(leader, third)) // it learns of the change after the others
 		g := groupsOf(w.setup)[0]
 		g.Priorities = map[string]int{holder.Name: 200}
-		apply(w, leader, g)
-		w.Within(time.Second, "the cluster has it", func() bool { return holder.Holds("g1") })
+		w.apply(leader, g)
+		w.awaitHolder("g1", holder, time.Second)
+	})
+}
+
+// A host's own network configuration contains a virtual IP, for example after a migration from other software. The host
+// boots while it is partitioned, and must not serve the address.
+func TestHostBootsWithAVirtualIP(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		_, _, third := roles(w)
+		third.PowerOff()
+		w.Isolate(third)
+		third.Start()
+		third.AddAddress("10.0.1.1/24")
+		w.Sleep(2 * time.Second)
 	})
 }

@@ -1,7 +1,6 @@
 package world
 
 import (
-	"context"
 	"os"
 	"sync"
 	"testing"
@@ -10,7 +9,7 @@ import (
 	"vipd/cluster/api"
 )
 
-// directory creates a directory in memory if possible, because the world determines the speed of disks.
+// tempDir creates a directory, in memory if possible, because the simulator decides how fast disks are.
 func tempDir(t *testing.T) string {
 	root, err := os.MkdirTemp("/dev/shm", "vipd-world-")
 	if err != nil {
@@ -24,7 +23,7 @@ var (
 	images   = map[Setup][]image{}
 )
 
-// formed returns the disks of a cluster that was created and stopped. They are created only once for each setup.
+// formedDisks returns the disks of a cluster that was formed and then stopped. The result is cached for each setup.
 func formedDisks(t *testing.T, s Setup) []image {
 	t.Helper()
 	s.Seed = 0
@@ -37,7 +36,7 @@ func formedDisks(t *testing.T, s Setup) []image {
 	return images[s]
 }
 
-// left returns the disks of hosts that were stopped after a scenario.
+// disksAfter runs a scenario on new hosts, stops them, and returns their disks.
 func disksAfter(t *testing.T, s Setup, scenario func(*World)) (disks []image) {
 	t.Helper()
 	root := tempDir(t)
@@ -56,7 +55,7 @@ func disksAfter(t *testing.T, s Setup, scenario func(*World)) (disks []image) {
 	return disks
 }
 
-// form creates a cluster with its groups and adds all other hosts, in the same way as vipctl.
+// form creates a cluster with its groups on the first host and joins all others, as an operator would.
 func (w *World) form() {
 	w.initCluster(w.hosts[0])
 	for _, h := range w.hosts[1:] {
@@ -65,25 +64,13 @@ func (w *World) form() {
 }
 
 func (w *World) initCluster(first *Host) {
-	ctx := context.Background()
 	first.Start()
-	if _, err := api.Call(ctx, first.Node(), api.InitRequest{}); err != nil {
-		w.Fail("init: %v", err)
-	}
-	if _, err := api.Call(ctx, first.Node(), api.ApplyRequest{Groups: groupsOf(w.setup)}); err != nil {
-		w.Fail("apply: %v", err)
-	}
+	mustCall(first, api.InitRequest{})
+	mustCall(first, api.ApplyRequest{Groups: groupsOf(w.setup)})
 	w.Settle()
 }
 
 func (w *World) join(member, joining *Host) {
-	ctx := context.Background()
 	joining.Start()
-	token, err := api.Call(ctx, member.Node(), api.TokenRequest{})
-	if err == nil {
-		_, err = api.Call(ctx, joining.Node(), api.JoinRequest{Token: token.Token})
-	}
-	if err != nil {
-		w.Fail("%s joins: %v", joining.Name, err)
-	}
+	w.joinWith(joining, w.token(member))
 }

@@ -8,33 +8,41 @@ import (
 	"time"
 )
 
-// A group stays on its holder while hosts join, and nobody warns. It is also held if one host dies at any moment after the last one has
-// joined.
-func TestHeldWhileHostsJoin(t *testing.T) {
-	for after := range 6 {
-		s := Setup{Hosts: 3, Groups: 1, Seed: uint64(after)}
-		root := tempDir(t)
-		defer os.RemoveAll(root)
-		var w *World
-		synctest.Test(t, func(*testing.T) {
-			w = newWorld(s, root)
-			defer w.end()
-			w.attempt(func() {
-				w.initCluster(w.Host("a"))
-				w.background.Go(w.watch)
-				w.join(w.Host("a"), w.Host("b"))
-				w.join(w.Host("a"), w.Host("c"))
-				if strings.Contains(w.journal.String(), "level=WARN") {
-					w.Fail("a host warns, although nothing has failed")
-				}
-				time.Sleep(time.Duration(after) * 50 * time.Millisecond)
-				w.Hosts(w.Holder("g1"))[0].Kill()
-				time.Sleep(time.Second)
-				if gap := w.longestGap(); gap > 2*checkInterval {
-					w.Fail("nobody answered for %v", gap)
-				}
-			})
+// playFromScratch runs a scenario on hosts with empty disks whose daemons have not been started.
+func playFromScratch(t *testing.T, s Setup, scenario func(*World)) {
+	t.Helper()
+	root := tempDir(t)
+	defer os.RemoveAll(root)
+	var w *World
+	synctest.Test(t, func(*testing.T) {
+		w = newWorld(s, root)
+		defer w.end()
+		w.attempt(func() {
+			w.startAvailabilityCheck()
+			scenario(w)
 		})
-		w.report(t)
+	})
+	w.report(t)
+}
+
+// A group is served without interruption while hosts join, and no host logs a warning. The cluster survives the death
+// of a standby at any moment after the last join.
+func TestNoDowntimeWhileHostsJoin(t *testing.T) {
+	for i := range 6 {
+		playFromScratch(t, Setup{Hosts: 3, Groups: 1, Seed: uint64(i)}, func(w *World) {
+			w.initCluster(w.Host("a"))
+			outages := w.recordOutages("g1")
+			w.join(w.Host("a"), w.Host("b"))
+			w.join(w.Host("a"), w.Host("c"))
+			if strings.Contains(w.journal.String(), "level=WARN") {
+				w.Fail("a host has logged a warning, although nothing has failed")
+			}
+			w.Sleep(time.Duration(i) * 50 * time.Millisecond)
+			w.Hosts(w.Holder("g1"))[0].Kill()
+			w.Sleep(time.Second)
+			if all := outages(); len(all) > 0 {
+				w.Fail("the group was down for %v", all[0].to.Sub(all[0].from))
+			}
+		})
 	}
 }

@@ -10,34 +10,6 @@ import (
 	"vipd/cluster/state"
 )
 
-// unanswered is a time in which no host answered for an address.
-type outageSpan struct{ from, to time.Time }
-
-// listen asks for a group each millisecond, as a client on the hosts' network, until end is called. That returns when nobody answered.
-func (w *World) recordOutages(group string) (end func() []outageSpan) {
-	over, result := make(chan struct{}), make(chan []outageSpan, 1)
-	w.background.Go(func() {
-		var heard []outageSpan
-		since := time.Time{}
-		for {
-			select {
-			case <-over:
-				result <- heard
-				return
-			case <-time.After(time.Millisecond):
-			}
-			switch answered := w.Holder(group) != nil; {
-			case !answered && since.IsZero():
-				since = time.Now()
-			case answered && !since.IsZero():
-				heard = append(heard, outageSpan{since, time.Now()})
-				since = time.Time{}
-			}
-		}
-	})
-	return func() []outageSpan { close(over); return <-result }
-}
-
 // history returns what a host tells of a group since a time, and the newest reason that it has for that.
 func (h *Host) history(group string, since time.Time) (told overview.GroupHistory, why state.Reason) {
 	ctx := context.Background()

@@ -13,39 +13,40 @@ import (
 	"vipd/vip"
 )
 
-// Host is a machine with its disk, kernel and daemon. Its methods cause events on it. They return when the event is
-// complete; virtual time passes only if the comment says so.
+// Host is a machine with its disk, kernel and daemon. Its methods return when their effect is complete. Virtual time
+// passes during a call only if the method's comment says so.
 type Host struct {
-	Name  string
-	world *World
-	ip    netip.Addr
-	disk  *disk
-	// service is locked while the daemon is started or stopped.
-	service loop.Mutex
-	// serviceDown makes ServiceCheck fail on this host.
-	serviceDown atomic.Bool
+	Name        string
+	world       *World
+	ip          netip.Addr
+	disk        *disk
+	unit        loop.Mutex  // held while the daemon is being started or stopped
+	serviceDown atomic.Bool // makes ServiceCheck fail on this host
 
 	// The world's mu guards the following fields.
-	on             bool // it is turned on
-	boots          int
-	hardware       driftingClock // the clock that measures leases
-	kernelTime     driftingClock // the adjusted clock, for timers and the fence's timeouts
-	asleep         int64
-	resumed        time.Time // when it was last resumed after a pause
-	timers         map[*timer]bool
-	addresses      []hostAddress
-	fence          *table
-	runtimeStore   []byte // the runtime store, which a boot clears
-	watchers       map[chan<- struct{}]bool
-	process        *process // nil: no daemon is running
-	newest         *process // the process that was started last
-	tcpBlocked     int      // number of faults that block connections to it
-	connectBlocked int      // number of faults that block new connections to it
-	udpBlocked     int      // number of faults that block datagrams to it
-	unplugged      int      // number of faults that block its port on the clients' network
-	vipsFiltered   int      // number of faults that have its port there pass only its own address
-	excused        bool     // it does not count as healthy, for example because it is drained
-	backup         Snapshot // of its disk, from an earlier moment
+	on           bool
+	boots        int
+	hardware     driftingClock // measures leases
+	kernelTime   driftingClock // the slewed clock, for timers and the fence's timeouts
+	asleep       int64         // the total time spent suspended, in nanoseconds
+	resumed      time.Time     // the end of the last pause or suspension
+	timers       map[*timer]bool
+	addresses    []hostAddress
+	fence        *table
+	runtimeStore []byte // cleared by a boot
+	watchers     map[chan<- struct{}]bool
+	process      *process // nil if no daemon is running
+	newest       *process // the process that was started last
+	faults       hostHistory
+	lostData     bool     // the disk has been rolled back or damaged at some time
+	backup       Snapshot // an earlier state of the disk, for random schedules
+
+	// These count the active faults of each kind; see network_faults.go.
+	tcpBlocked     int
+	connectBlocked int
+	udpBlocked     int
+	unplugged      int
+	vipsFiltered   int
 }
 
 // Node returns the daemon's node, for sending commands, or nil if no daemon is running.
@@ -62,10 +63,10 @@ func (h *Host) running() *process {
 	return h.process
 }
 
-// Start starts the daemon. It first turns the machine on, if necessary.
+// Start starts the daemon, and first boots the machine if it is off. It does nothing if the daemon is running.
 func (h *Host) Start() {
-	h.service.Lock()
-	defer h.service.Unlock()
+	h.unit.Lock()
+	defer h.unit.Unlock()
 	w := h.world
 	w.mu.Lock()
 	if h.process != nil || w.over {
@@ -84,88 +85,106 @@ func (h *Host) Start() {
 		p, err = h.start()
 	}
 	if err != nil {
-		w.Fail("%s does not start: %v", h.Name, err)
+		w.Fail("start %s: %v", h.Name, err)
 	}
 	w.mu.Lock()
-	h.process, h.newest = p, p
-	w.gaps.disturbed[route{h.ip, h.ip}] = time.Now()
+	h.process = p
+	h.newest = p
+	if h.runtimeStore == nil || h.lostData {
+		h.faults.amnesiaAt = time.Now()
+	}
 	w.mu.Unlock()
+	w.background.Go(p.trackMember)
 	w.background.Go(func() { w.attempt(func() { h.supervise(p) }) })
 }
 
-// follow restarts the daemon when it exits by itself, like the service manager.
+// supervise restarts the daemon if it exits without having been asked to, as systemd would.
 func (h *Host) supervise(p *process) {
+	w := h.world
 	<-p.ended
-	h.world.mu.Lock()
-	byItself := h.process == p && !p.stopRequested
+	w.mu.Lock()
+	unexpected := h.process == p && !p.stopRequested
 	if h.process == p {
 		h.process = nil
 	}
-	h.world.mu.Unlock()
-	if byItself {
-		h.world.note("%s's daemon ended: %v", h.Name, p.err)
-		time.Sleep(100 * time.Millisecond)
-		h.world.mu.Lock()
-		again := h.newest == p
-		h.world.mu.Unlock()
-		if again {
-			h.Start()
-		}
+	w.mu.Unlock()
+	if !unexpected {
+		return
+	}
+
+	w.note("the daemon on %s has exited: %v", h.Name, p.err)
+	time.Sleep(100 * time.Millisecond)
+	w.mu.Lock()
+	stillDown := h.newest == p
+	w.mu.Unlock()
+	if stillDown {
+		h.Start()
 	}
 }
 
-// Stop stops the daemon, like the service manager. Virtual time passes while the daemon hands over its groups.
+// Stop stops the daemon with SIGTERM. Virtual time passes while the daemon hands over its groups.
 func (h *Host) Stop() {
-	h.service.Lock()
-	defer h.service.Unlock()
-	h.world.note("%s is stopped", h.Name)
+	h.unit.Lock()
+	defer h.unit.Unlock()
+	h.world.note("the daemon on %s receives SIGTERM", h.Name)
 	if p := h.requestStop(); p != nil {
 		<-p.ended
 	}
 }
 
-// ask asks the daemon to exit, and returns its process, or nil if none is running.
+// requestStop asks the daemon to exit. It returns the daemon's process, or nil if none is running.
 func (h *Host) requestStop() *process {
 	h.world.mu.Lock()
 	defer h.world.mu.Unlock()
 	p := h.process
 	if p != nil {
-		p.stopRequested, h.process = true, nil
+		p.stopRequested = true
 		p.end()
+		h.process = nil
+		h.faults.stoppedAt = time.Now()
 	}
 	return p
 }
 
-// Kill ends the daemon with kill -9.
-func (h *Host) Kill() { h.kill("%s is killed", true) }
-
-// PowerOff turns the host off. Data that were not synced are lost.
-func (h *Host) PowerOff() { h.kill("%s loses its power", false) }
-
-func (h *Host) kill(how string, tell bool) {
-	h.service.Lock()
-	defer h.service.Unlock()
+// Kill ends the daemon with SIGKILL.
+func (h *Host) Kill() {
+	h.unit.Lock()
+	defer h.unit.Unlock()
 	synctest.Wait() // until no write is in progress, because the disk is copied
-	w := h.world
-	w.note(how, h.Name)
-	w.mu.Lock()
+	h.world.fault(func() { h.crash(true) }, "the daemon on %s receives SIGKILL", h.Name)
+	h.insert(h.disk.copy())
+}
+
+// PowerOff cuts the host's power. Data that was not synced is lost.
+func (h *Host) PowerOff() {
+	h.unit.Lock()
+	defer h.unit.Unlock()
+	synctest.Wait() // until no write is in progress, because the disk is copied
+	h.world.fault(func() {
+		h.crash(false)
+		h.world.change(h, func() {
+			h.on = false
+			h.addresses = nil
+			h.fence = nil
+			h.runtimeStore = nil
+		})
+	}, "%s loses power", h.Name)
+	h.insert(h.disk.afterPowerLoss())
+}
+
+// crash ends the daemon's process at once. The caller holds the world's mu.
+func (h *Host) crash(notifyPeers bool) {
+	h.faults.crashedAt = time.Now()
 	p := h.process
-	if p != nil {
-		p.halt(false)
-		p.dead, h.process = true, nil
-		p.wake()
-		w.network.close(p, tell)
-		p.end()
+	if p == nil {
+		return
 	}
-	if !tell {
-		w.change(h, func() { h.on, h.addresses, h.fence, h.runtimeStore = false, nil, nil, nil })
-	}
-	w.mu.Unlock()
-	if tell {
-		h.insert(h.disk.copy())
-	} else {
-		h.insert(h.disk.afterPowerLoss())
-	}
+	h.process = nil
+	p.halt(false)
+	p.dead = true
+	p.wake()
+	h.world.network.close(p, notifyPeers)
+	p.end()
 }
 
 // serves reports whether the host serves an address. The caller holds the world's mu.
@@ -173,8 +192,9 @@ func (h *Host) serves(ip netip.Addr) bool {
 	if !h.on || h.kernelTime.rate == 0 {
 		return false
 	}
-	for _, has := range h.addresses {
-		if has.Prefix.Addr() != ip || has.owner != nil && has.until <= h.kernelTime.now() {
+	for _, address := range h.addresses {
+		expired := address.owner != nil && address.until <= h.kernelTime.now()
+		if address.Prefix.Addr() != ip || expired {
 			continue
 		}
 		if h.fence == nil {
@@ -189,11 +209,12 @@ func (h *Host) serves(ip netip.Addr) bool {
 // AddAddress adds an address manually, like `ip addr add`.
 func (h *Host) AddAddress(prefix string) {
 	w := h.world
-	w.note("somebody adds %s to %s", prefix, h.Name)
+	w.note("an operator adds %s to %s", prefix, h.Name)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.change(h, func() {
-		h.addresses = append(h.addresses, hostAddress{Address: vip.Address{Prefix: netip.MustParsePrefix(prefix), Interface: "eth0"}})
+		address := vip.Address{Prefix: netip.MustParsePrefix(prefix), Interface: "eth0"}
+		h.addresses = append(h.addresses, hostAddress{Address: address})
 	})
 	for changed := range h.watchers {
 		select {

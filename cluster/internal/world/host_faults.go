@@ -2,79 +2,69 @@ package world
 
 import "time"
 
-// Halt stops the daemon's process, like SIGSTOP. The kernel keeps running.
-func (h *Host) Halt() { h.setStopped("%s's daemon receives SIGSTOP", true) }
+// Halt stops the daemon's process with SIGSTOP. The kernel keeps running.
+func (h *Host) Halt() {
+	h.world.fault(func() { h.setStopped(true) }, "the daemon on %s receives SIGSTOP", h.Name)
+}
 
-// Continue continues the daemon's process, like SIGCONT.
-func (h *Host) Continue() { h.setStopped("%s's daemon receives SIGCONT", false) }
+// Continue continues the daemon's process with SIGCONT.
+func (h *Host) Continue() {
+	h.world.fault(func() { h.setStopped(false) }, "the daemon on %s receives SIGCONT", h.Name)
+}
 
-func (h *Host) setStopped(event string, stopped bool) {
-	w := h.world
-	w.note(event, h.Name)
-	w.mu.Lock()
-	defer w.mu.Unlock()
+// setStopped stops or continues the daemon, if there is one. The caller holds the world's mu.
+func (h *Host) setStopped(stopped bool) {
 	if h.process != nil {
 		h.process.halt(stopped)
 	}
 }
 
 // Pause pauses the whole machine, including its clocks, as a hypervisor does. The machine cannot detect that.
-func (h *Host) Pause() {
-	h.world.note("%s is paused", h.Name)
-	h.changeClockRates(0, 0)
-}
+func (h *Host) Pause() { h.world.fault(func() { h.setClockRates(0, 0) }, "%s is paused", h.Name) }
 
 // Resume ends a pause.
-func (h *Host) Resume() {
-	h.world.note("%s is resumed", h.Name)
-	h.changeClockRates(1, 1)
-}
+func (h *Host) Resume() { h.world.fault(func() { h.setClockRates(1, 1) }, "%s is resumed", h.Name) }
 
 // Suspend suspends the machine to RAM. Unlike after a pause, the lease clock afterwards includes the time that has
 // passed, but only to the second.
 func (h *Host) Suspend() (resume func()) {
-	w := h.world
-	w.note("%s is suspended", h.Name)
 	began := time.Now()
-	h.changeClockRates(0, 0)
-	return func() {
+	h.world.fault(func() { h.setClockRates(0, 0) }, "%s is suspended", h.Name)
+	wake := func() {
 		measured := int64(max(time.Since(began).Round(time.Second), time.Second))
-		w.mu.Lock()
 		h.hardware.at += measured
 		h.asleep += measured
+		h.faults.amnesiaAt = time.Now()
 		for t := range h.timers {
 			if t.firesOnResume {
 				t.fire()
 			}
 		}
-		w.mu.Unlock()
-		h.Resume()
+		h.setClockRates(1, 1)
 	}
+	return func() { h.world.fault(wake, "%s wakes up", h.Name) }
 }
 
-// Run sets the rates of the host's clocks: that of the hardware, and that of the system time, which a time
-// synchronization client may slew by up to an eighth.
-func (h *Host) SetClockRates(hardware, corrected float64) {
-	h.world.note("%s's clock runs at %.4f, its corrected time at %.4f", h.Name, hardware, corrected)
-	h.changeClockRates(hardware, corrected)
+// SetClockRates sets the rates of the host's hardware clock and of its system time, which a time synchronization
+// client may slew by up to an eighth. A rate of 1 is exact.
+func (h *Host) SetClockRates(hardware, system float64) {
+	h.world.note("the hardware clock of %s runs at %.4f, and its system time at %.4f", h.Name, hardware, system)
+	h.world.mu.Lock()
+	defer h.world.mu.Unlock()
+	h.setClockRates(hardware, system)
 }
 
-// setClockRates changes the rates of both clocks. A rate of 0 also stops the daemon.
-func (h *Host) changeClockRates(hardware, corrected float64) {
-	w := h.world
-	w.mu.Lock()
-	defer w.mu.Unlock()
+// setClockRates changes the rates of both clocks. A rate of 0 also stops the daemon. The caller holds the world's mu.
+func (h *Host) setClockRates(hardware, system float64) {
 	if hardware != 0 && h.hardware.rate == 0 {
 		h.resumed = time.Now()
 	}
-	w.change(h, func() {
+	h.world.change(h, func() {
 		h.hardware.set(hardware)
-		h.kernelTime.set(corrected)
+		h.kernelTime.set(system)
 	})
 	for t := range h.timers {
 		t.arm()
 	}
-	if h.process != nil {
-		h.process.halt(hardware == 0)
-	}
+	h.setStopped(hardware == 0)
 }

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// journal contains the events and the nodes' logs. Each line has the virtual time in milliseconds.
+// journal collects the simulator's events and the nodes' logs. Each line starts with the virtual time in milliseconds.
 type journal struct {
 	world *World
 	level slog.Level
@@ -29,13 +29,16 @@ func newJournal(w *World) *journal {
 func (j *journal) add(text string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.lines = append(j.lines, fmt.Sprintf("%11.3f %s", float64(time.Since(j.world.began).Microseconds())/1000, text))
+	millis := float64(time.Since(j.world.began).Microseconds()) / 1000
+	j.lines = append(j.lines, fmt.Sprintf("%11.3f %s", millis, text))
 }
 
-func (j *journal) clear() {
+// trim discards all but the most recent lines.
+func (j *journal) trim() {
+	const kept = 200
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.lines = nil
+	j.lines = j.lines[max(0, len(j.lines)-kept):]
 }
 
 func (j *journal) String() string {
@@ -46,12 +49,13 @@ func (j *journal) String() string {
 
 // of returns the logger of a process.
 func (j *journal) of(p *process) *slog.Logger {
-	return slog.New(slog.NewTextHandler(processLog{j, p}, &slog.HandlerOptions{Level: j.level, ReplaceAttr: func(groups []string, a slog.Attr) slog.Attr {
+	dropTime := func(groups []string, a slog.Attr) slog.Attr {
 		if a.Key == slog.TimeKey && len(groups) == 0 {
 			return slog.Attr{}
 		}
 		return a
-	}}))
+	}
+	return slog.New(slog.NewTextHandler(processLog{j, p}, &slog.HandlerOptions{Level: j.level, ReplaceAttr: dropTime}))
 }
 
 // processLog receives the log of a process. It discards messages of a killed process.

@@ -1,7 +1,6 @@
 package world
 
 import (
-	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -12,62 +11,55 @@ import (
 	"vipd/cluster/state"
 )
 
-// twenty is a cluster that counts as large. Five hosts vote.
+// twenty is a cluster with five voters and fifteen learners.
 var twenty = Setup{Hosts: 20, Groups: 40}
 
-// calm is after how long no host is busy any more.
-const calm = 12 * time.Second
+// quietAfter is how long a large cluster takes to become idle after a change.
+const quietAfter = 12 * time.Second
 
-// withRole returns the leader, or another voter or a learner, with one of its groups.
+// withRole returns a host that holds a group, and that group. role is "leader", "voter" or "learner"; the leader does
+// not count as a voter.
 func (w *World) withRole(role string) (*Host, string) {
-	for _, n := range w.statusAt(w.Leader()).Nodes {
+	for _, n := range w.statusAt(w.awaitLeader()).Nodes {
 		if n.Leader == (role == "leader") && (n.Leader || n.Role == role) && len(n.Groups) > 0 {
 			return w.Host(n.Name), n.Groups[0]
 		}
 	}
-	w.Fail("no %s has a group", role)
+	w.Fail("no %s holds a group", role)
 	return nil, ""
 }
 
-func (w *World) statusAt(h *Host) api.Status {
-	s, err := call(h, api.StatusRequest{})
-	if err != nil {
-		w.Fail("%v", err)
-	}
-	return s
-}
-
-// A takeover in a large cluster is as fast as in a small one, whatever the holder is besides.
-func TestLongLargeClusterFailsOver(t *testing.T) {
+// A failover in a large cluster is as fast as in a small one, whatever the holder's role.
+func TestLargeClusterFailsOver(t *testing.T) {
 	Play(t, twenty, func(w *World) {
 		for _, role := range []string{"learner", "voter", "leader"} {
-			w.Sleep(calm)
+			w.Sleep(quietAfter)
 			holder, group := w.withRole(role)
-			mend := w.Isolate(holder)
-			w.Within(failover, "another host answers for a "+role, func() bool { h := w.Holder(group); return h != nil && h != holder })
+			repair := w.Isolate(holder)
+			w.awaitTakeover(group, holder, failover)
 			w.Sleep(5 * time.Second)
-			mend()
+			repair()
 		}
 		w.Settle()
 	})
 }
 
-// A learner gets few heartbeats. Yet it knows the leader all the time, at once after its start, and not for long when it is cut off.
+// A learner knows the leader at all times, including right after its start. It forgets the leader during a partition.
 func TestLearnerKnowsTheLeader(t *testing.T) {
 	Play(t, Setup{Hosts: 4, Groups: 1}, func(w *World) {
 		learner := w.learner()
 		knows := func() bool { return w.statusAt(learner).Leader != "" }
 		for range 300 {
-			if w.Sleep(100 * time.Millisecond); !knows() {
+			w.Sleep(100 * time.Millisecond)
+			if !knows() {
 				w.Fail("%s knows no leader", learner.Name)
 			}
 		}
-		learner.Kill()
-		learner.Start()
-		w.Within(time.Second, "its next process knows the leader", func() bool { return learner.Node() != nil && knows() })
-		w.Sleep(calm)
+		crashAndRestart(learner)
+		w.Within(time.Second, "the restarted learner knows the leader", knows)
+		w.Sleep(quietAfter)
 		w.Isolate(learner)
-		w.Within(3*time.Second, "it knows none", func() bool { return !knows() })
+		w.Within(3*time.Second, "the partitioned learner knows no leader", func() bool { return !knows() })
 	})
 }
 
@@ -76,7 +68,7 @@ func TestLongLargeClusterRestarts(t *testing.T) {
 	Play(t, twenty, func(w *World) {
 		var stops sync.WaitGroup
 		for _, end := range []func(*Host){(*Host).PowerOff, func(h *Host) { stops.Go(h.Stop) }} {
-			w.Sleep(calm)
+			w.Sleep(quietAfter)
 			for _, h := range w.Hosts() {
 				end(h)
 			}
@@ -88,23 +80,17 @@ func TestLongLargeClusterRestarts(t *testing.T) {
 			w.Sleep(3 * time.Second)
 			for _, n := range w.statusAt(w.Leader()).Nodes {
 				if len(n.Groups) > 2*twenty.Groups/twenty.Hosts {
-					w.Fail("%s has %d groups", n.Name, len(n.Groups))
+					w.Fail("%s holds %d groups", n.Name, len(n.Groups))
 				}
 			}
 		}
 	})
 }
 
-func (w *World) apply(at *Host, groups ...state.Group) {
-	if _, err := call(at, api.ApplyRequest{Groups: groups}); err != nil {
-		w.Fail("%v", err)
-	}
-}
-
-// The status of a large cluster does not list each node for each group, and still counts them.
-func TestLongStatusOfALargeCluster(t *testing.T) {
+// The status of a large cluster counts all standbys of a group, but lists only some.
+func TestStatusOfALargeCluster(t *testing.T) {
 	Play(t, twenty, func(w *World) {
-		w.Sleep(calm)
+		w.Sleep(quietAfter)
 		for _, g := range w.statusAt(w.Leader()).Groups {
 			if len(g.Nodes) > twenty.Hosts/2+1 || g.Standbys+1 != twenty.Hosts {
 				w.Fail("%s lists %d nodes, and counts %d", g.Name, len(g.Nodes), g.Standbys+1)
@@ -116,175 +102,146 @@ func TestLongStatusOfALargeCluster(t *testing.T) {
 		s := w.statusAt(w.Leader())
 		warned := s.Conditions.Has(condition.SinglePointOfFailure, "a")
 		if len(s.Groups[0].Nodes) != 1 || !warned {
-			w.Fail("a group for one node lists %d; a warning: %t", len(s.Groups[0].Nodes), warned)
+			w.Fail("a group that is restricted to one node lists %d nodes; warned: %t", len(s.Groups[0].Nodes), warned)
 		}
 	})
 }
 
-// A learner gets its entries together with others, and still hears that it is removed.
-func TestRemovedLearnerHearsOfIt(t *testing.T) {
+// A removed learner learns of its removal, and its group moves.
+func TestRemovedLearner(t *testing.T) {
 	Play(t, twenty, func(w *World) {
 		learner, group := w.withRole("learner")
-		learner.excuse(true)
-		if _, err := call(w.Leader(), api.RemoveRequest{Node: learner.Name, Force: true}); err != nil {
-			w.Fail("%v", err)
-		}
-		w.Within(2*time.Second, "it says so, and another host has its group", func() bool {
+		mustCall(w.Leader(), api.RemoveRequest{Node: learner.Name, Force: true})
+		w.Within(2*time.Second, "the learner reports its removal, and another host serves its group", func() bool {
 			h := w.Holder(group)
 			return warns(learner, condition.NodeRemoved, "") && h != nil && h != learner
 		})
 	})
 }
 
-// learners returns the hosts that do not vote.
-func (w *World) learners() (hosts []*Host) {
-	for _, n := range w.statusAt(w.Leader()).Nodes {
-		if n.Role == "learner" {
-			hosts = append(hosts, w.Host(n.Name))
-		}
-	}
-	return hosts
-}
-
-// Learners hear of each other only every few seconds. Yet an operator can work at any of them.
-func TestCommandsAtALearner(t *testing.T) {
+// An operator can work on a learner, although learners do not receive each other's health reports.
+func TestCommandsOnLearner(t *testing.T) {
 	Play(t, twenty, func(w *World) {
-		w.Sleep(calm)
+		w.Sleep(quietAfter)
 		learners := w.learners()
 		at := learners[0]
 		for _, h := range learners[1:6] {
 			h.Stop()
 			w.Sleep(2 * time.Second)
 			for _, other := range w.Hosts(h) {
-				for _, n := range w.statusAt(other).Nodes {
-					if n.Name == h.Name && n.State != api.Stopped {
-						w.Fail("%s says that %s, which was stopped, is %s", other.Name, h.Name, n.State)
-					}
+				if state := nodeStatus(other, h).State; state != api.Stopped {
+					w.Fail("the status on %s shows the stopped host %s as %s", other.Name, h.Name, state)
 				}
 			}
 			h.Start()
-			w.Within(5*time.Second, "the leader counts on it", func() bool { return w.statusAt(w.Leader()).Groups[0].Standbys+1 == twenty.Hosts })
-			if _, err := call(at, api.MoveRequest{Group: "g1", Node: h.Name}); err != nil {
-				w.Fail("%v", err)
-			}
+			w.Within(5*time.Second, h.Name+" is a standby again", func() bool {
+				return w.statusAt(w.Leader()).Groups[0].Standbys+1 == twenty.Hosts
+			})
+			mustCall(at, api.MoveRequest{Group: "g1", Node: h.Name})
 			w.Sleep(3 * time.Second)
-			began := time.Now()
-			if _, err := call(at, api.DrainRequest{Node: h.Name, On: true}); err != nil || time.Since(began) > 500*time.Millisecond || h.Holds("g1") {
-				w.Fail("the drain of %s takes %v: %v", h.Name, time.Since(began), err)
+			_, err := callWithin(500*time.Millisecond, at, api.DrainRequest{Node: h.Name, On: true})
+			if err != nil || h.Holds("g1") {
+				w.Fail("drain %s: error %v, still serving: %t", h.Name, err, h.Holds("g1"))
 			}
-			if _, err := call(at, api.DrainRequest{Node: h.Name}); err != nil {
-				w.Fail("%v", err)
-			}
+			mustCall(at, api.DrainRequest{Node: h.Name})
 		}
 	})
 }
 
-// A learner says of the other hosts what the leader says: also just after its start, and of one that has just died.
-func TestStatusAtALearner(t *testing.T) {
+// The status on a learner agrees with the leader's, even right after the learner's start or another host's death.
+func TestStatusOnLearner(t *testing.T) {
 	Play(t, twenty, func(w *World) {
-		w.Sleep(calm)
+		w.Sleep(quietAfter)
 		learners := w.learners()
-		at, dies := learners[0], learners[1]
+		at, victim := learners[0], learners[1]
 		at.Stop()
 		at.Start()
-		w.Within(5*time.Second, "it has caught up", func() bool { return at.Node() != nil && w.statusAt(at).Quorum && !w.statusAt(at).CatchingUp })
-		if others := w.statusAt(at).Groups[0].Standbys + 1; others < twenty.Hosts-1 {
-			w.Fail("it counts on %d hosts", others)
+		w.Within(5*time.Second, "the learner has caught up", func() bool { return hasLease(at) && !w.statusAt(at).CatchingUp })
+		if candidates := w.statusAt(at).Groups[0].Standbys + 1; candidates < twenty.Hosts-1 {
+			w.Fail("the status counts only %d candidates", candidates)
 		}
-		dies.PowerOff()
+		victim.PowerOff()
 		w.Sleep(2 * time.Second)
-		for _, n := range w.statusAt(at).Nodes {
-			if n.Name == dies.Name && n.State != api.Failed {
-				w.Fail("it says that %s is %s", n.Name, n.State)
-			}
+		if state := nodeStatus(at, victim).State; state != api.Failed {
+			w.Fail("the status shows the dead host %s as %s", victim.Name, state)
 		}
-		defer w.BlockNewConnections(w.Leader())() // so the log does not hear of the start
-		dies.Start()
-		w.Within(10*time.Second, "it says that vipd runs there", func() bool {
-			return slices.ContainsFunc(w.statusAt(at).Nodes, func(n api.NodeStatus) bool { return n.Name == dies.Name && n.State != api.Failed })
+		w.BlockNewConnections(w.Leader()) // so that the host cannot register its start
+		victim.Start()
+		w.Within(10*time.Second, "the status shows that the host is running", func() bool {
+			return nodeStatus(at, victim).State != api.Failed
 		})
 	})
 }
 
-// A group that no other host may hold goes to nobody. That says nothing about whether the drained host has let go of it.
-func TestForcedDrainAtALearner(t *testing.T) {
+// A forced drain leaves a group unassigned if no other host may hold it. The command must still wait until the drained
+// host has released the group.
+func TestForcedDrainOnLearner(t *testing.T) {
 	Play(t, Setup{Hosts: 4, Groups: 1}, func(w *World) {
 		at := w.learner()
 		holder := w.Hosts(at, w.Leader())[0]
 		g := groupsOf(w.setup)[0]
 		g.Nodes = []string{holder.Name}
 		w.apply(at, g)
-		w.Within(settleTimeout, "the only eligible host holds the group", func() bool { return holder.Holds("g1") })
+		w.awaitHolder("g1", holder, settleTimeout)
 		holder.SlowDisk(time.Hour)
 		expectRefusal(at, api.DrainRequest{Node: holder.Name, On: true, Force: true}, "has not released all its groups yet")
 		holder.SlowDisk(0)
-		if _, err := call(at, api.DrainRequest{Node: holder.Name}); err != nil {
-			w.Fail("%v", err)
-		}
+		mustCall(at, api.DrainRequest{Node: holder.Name})
 	})
 }
 
-// The whole network of the clients fails. No host is to blame, and no group moves.
-func TestLargeClientsNetworkFails(t *testing.T) {
+// If the whole service network fails, no host is at fault, and no group moves.
+func TestServiceNetworkOfLargeClusterFails(t *testing.T) {
 	Play(t, twenty, func(w *World) {
-		w.Sleep(calm)
+		w.Sleep(quietAfter)
 		before := w.statusAt(w.Leader()).Groups
-		var mends []func()
-		for _, h := range w.Hosts() {
-			mends = append(mends, w.Unplug(h))
-		}
-		w.Sleep(8 * time.Second)
+		w.failFor(8*time.Second, (*World).Unplug, w.hosts...)
 		for i, g := range w.statusAt(w.Leader()).Groups {
 			if g.Generation != before[i].Generation {
 				w.Fail("%s has moved: %s", g.Name, g.Reason)
 			}
 		}
-		for _, mend := range mends {
-			mend()
-		}
 	})
 }
 
-// A daemon that has started alone looks for each other member in turn. It stops in time all the same.
-func TestLoneMemberOfALargeClusterStops(t *testing.T) {
+// A daemon that starts during a partition tries to reach each member in turn. That must not delay its stop.
+func TestIsolatedMemberOfLargeClusterStops(t *testing.T) {
 	Play(t, twenty, func(w *World) {
 		h, _ := w.withRole("learner")
-		mend := w.Isolate(h)
-		h.Kill()
-		h.Start()
+		w.Isolate(h)
+		crashAndRestart(h)
 		w.Sleep(time.Second)
 		began := time.Now()
-		if h.Stop(); time.Since(began) > 5*time.Second {
-			w.Fail("it takes %v", time.Since(began))
+		h.Stop()
+		if took := time.Since(began); took > 5*time.Second {
+			w.Fail("the stop took %v", took)
 		}
-		mend()
-		h.Start()
 	})
 }
 
-// The voters have a shorter profile before the learners do. They wait for as long as each has asked for.
-func TestShorterProfileEvictsNoLearner(t *testing.T) {
+// A learner that learns late of a shorter profile keeps its groups, because the voters honor the lease that it requested.
+func TestShorterProfileOnLaggingLearner(t *testing.T) {
 	Play(t, twenty, func(w *World) {
 		setProfile(w, w.Leader(), state.WAN)
 		learner, group := w.withRole("learner")
-		w.Sleep(calm)
+		w.Sleep(quietAfter)
 		learner.SlowDisk(500 * time.Millisecond)
-		w.Sleep(time.Until(loop.NextBeat(time.Now(), state.WAN.Renew)) + 20*time.Millisecond) // all have just asked
+		w.Sleep(time.Until(loop.NextBeat(time.Now(), state.WAN.Renew)) + 20*time.Millisecond) // just after a renewal
 		setProfile(w, w.Leader(), state.LAN)
 		w.stays(group, learner, 5*time.Second)
 		learner.SlowDisk(0)
 	})
 }
 
-// Somebody closes a host's firewall, reads the warning, and opens it. The warning goes, however many other hosts wait for their turn.
-func TestWarningOfAFirewallEnds(t *testing.T) {
+// The warning about a host's firewall ends soon after the firewall is opened, however many other peers have to be probed.
+func TestFirewallWarningEnds(t *testing.T) {
 	Play(t, Setup{Hosts: 20, Groups: 1}, func(w *World) {
 		leader := w.Leader()
-		closed := w.hosts[slices.IndexFunc(w.hosts, func(h *Host) bool { return role(leader, h) == "learner" })]
+		closed := w.learners()[0]
 		warning := "cannot connect to " + closed.Name
-		mend := w.BlockNewConnections(closed)
-		w.Within(time.Minute+10*time.Second, "the status warns", func() bool { return warns(leader, condition.TCPBlocked, warning) })
-		mend()
+		repair := w.BlockNewConnections(closed)
+		w.Within(70*time.Second, "the status warns", func() bool { return warns(leader, condition.TCPBlocked, warning) })
+		repair()
 		w.Within(10*time.Second, "the warning ends", func() bool { return !warns(leader, condition.TCPBlocked, warning) })
 	})
 }
@@ -296,7 +253,7 @@ func TestLongHundredNodes(t *testing.T) {
 			w.Sleep(5 * time.Second)
 			holder, group := w.withRole(role)
 			holder.PowerOff()
-			w.Within(failover, "another host takes over from a "+role, func() bool { return w.Holder(group) != nil })
+			w.awaitTakeover(group, holder, failover)
 		}
 		w.Settle()
 	})

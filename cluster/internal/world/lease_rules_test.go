@@ -1,23 +1,21 @@
 package world
 
 import (
-	"context"
-	"sync"
 	"testing"
 	"time"
 
-	"vipd/cluster"
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
 	"vipd/cluster/state"
 )
 
-// Each of these scenarios causes a situation that one rule of the promise is for.
+// The tests of package promise show that each rule of the lease protocol is needed. The scenarios in this file show that
+// the daemon gives the rules the right inputs. Most of them assert nothing, because split brain fails every scenario.
 
-// lapse is longer than any promise of the lan profile.
+// grantExpiry is longer than any grant under the default profile.
 const grantExpiry = 1100 * time.Millisecond
 
-// provoke runs a scenario several times, with different delays.
+// withSeeds runs a scenario several times, with different network delays.
 func withSeeds(t *testing.T, hosts int, scenario func(w *World, leader, holder *Host, others []*Host)) {
 	for seed := range uint64(3) {
 		Play(t, Setup{Hosts: hosts, Groups: 1, Seed: seed + 1}, func(w *World) {
@@ -28,18 +26,24 @@ func withSeeds(t *testing.T, hosts int, scenario func(w *World, leader, holder *
 	}
 }
 
-// A holder is stopped for longer than its lease. When it continues, grants are waiting for it.
-func TestHaltedHolder(t *testing.T) {
+// demote asks the leader to make learners of several hosts at once. It does not wait for the result.
+func demote(w *World, leader *Host, hosts ...*Host) {
+	for _, h := range hosts {
+		w.inBackground(func() { try(leader, api.RoleRequest{Node: h.Name, Role: "learner"}) })
+	}
+}
+
+// A holder is stopped for longer than its lease. When it continues, old grants are waiting in its socket.
+func TestStaleGrantsAfterSIGSTOP(t *testing.T) {
 	withSeeds(t, 3, func(w *World, _, holder *Host, _ []*Host) {
 		w.BlockTCP(holder)
-		holder.Halt()
-		w.Sleep(grantExpiry)
-		holder.Continue()
+		w.failFor(grantExpiry, halt, holder)
 	})
 }
 
-// The voters' grants reach the holder late, and then the holder is cut off. The promises started earlier.
-func TestSlowGrants(t *testing.T) {
+// Grants reach the holder late, and then the holder is partitioned. Its lease counts from the request, not from the
+// response.
+func TestDelayedGrants(t *testing.T) {
 	withSeeds(t, 3, func(w *World, _, holder *Host, _ []*Host) {
 		w.Delay(w.Hosts(holder), []*Host{holder}, 100*time.Millisecond)
 		w.Sleep(2 * time.Second)
@@ -47,45 +51,31 @@ func TestSlowGrants(t *testing.T) {
 	})
 }
 
-// Two of five voters do not hear the holder and withdraw its lease. Then they hear it again, but a third one does not.
-func TestVotersDeafInTurn(t *testing.T) {
+// Two of five voters miss the holder's renewals and end its sessions. Then they are reconnected, and a third voter
+// misses the renewals.
+func TestVotersExpireSessionsInTurn(t *testing.T) {
 	withSeeds(t, 5, func(w *World, _, holder *Host, others []*Host) {
 		w.BlockTCP(holder)
-		mend := w.CutDirection([]*Host{holder}, others[:2])
+		repair := w.CutDirection([]*Host{holder}, others[:2])
 		w.Sleep(grantExpiry)
-		mend()
+		repair()
 		w.CutDirection([]*Host{holder}, others[2:])
 	})
 }
 
-// All voters except the holder and the leader are killed and restart. They no longer hear the holder.
-func TestVotersRestartAtOnce(t *testing.T) {
+// Three of five voters restart and receive no more renewals from the holder. They must honor their earlier grants.
+func TestQuorumOfVotersRestarts(t *testing.T) {
 	withSeeds(t, 5, func(w *World, leader, holder *Host, others []*Host) {
 		setProfile(w, leader, state.WAN)
 		w.Sleep(5 * time.Second)
 		w.BlockTCP(holder)
 		w.CutDirection([]*Host{holder}, others)
-		restart(others)
+		crashAndRestart(others...)
 	})
 }
 
-func restart(hosts []*Host) {
-	for _, h := range hosts {
-		h.Kill()
-		h.Start()
-	}
-}
-
-func setProfile(w *World, at *Host, p state.Profile) {
-	w.useProfile(p)
-	w.Command(at, "profile "+p.Name, func(ctx context.Context, node *cluster.Node) error {
-		_, err := api.Call(ctx, node, api.ProfileRequest{Set: &p})
-		return err
-	})
-}
-
-// The leases become shorter. The holder does not learn that, and the voters restart.
-func TestShorterLeases(t *testing.T) {
+// As above, but the profile has just become shorter without the holder's knowledge.
+func TestVotersRestartAfterShorterProfile(t *testing.T) {
 	withSeeds(t, 5, func(w *World, leader, holder *Host, others []*Host) {
 		setProfile(w, leader, state.WAN)
 		w.Sleep(5 * time.Second)
@@ -93,13 +83,41 @@ func TestShorterLeases(t *testing.T) {
 		setProfile(w, leader, state.LAN)
 		w.Sleep(50 * time.Millisecond)
 		w.CutDirection([]*Host{holder}, others)
-		restart(others)
+		crashAndRestart(others...)
 		w.Sleep(3 * time.Second)
 	})
 }
 
-// Two of five voters, one of them the leader, withdraw the holder's lease. Then the number of voters is reduced to
-// three, including these two. The holder and another voter do not learn that.
+// As above, but the holder has a restart-hold, and its daemon is stopped.
+func TestVotersRestartDuringRestartHold(t *testing.T) {
+	withSeeds(t, 5, func(w *World, _, holder *Host, others []*Host) {
+		restartHold(w, holder, 3*time.Second)
+		w.BlockTCP(holder)
+		w.CutDirection([]*Host{holder}, others)
+		holder.Halt()
+		crashAndRestart(others...)
+		w.Sleep(3 * time.Second)
+	})
+}
+
+// The holder's clocks run as slowly as allowed, and all others as fast as allowed. The holder is partitioned and its
+// daemon is stopped, so only the kernel ends its lease.
+func TestMaximumClockDrift(t *testing.T) {
+	withSeeds(t, 3, func(w *World, leader, holder *Host, _ []*Host) {
+		setProfile(w, leader, state.WAN)
+		holder.SetClockRates(1, 0.875)
+		for _, h := range w.Hosts(holder) {
+			h.SetClockRates(1.01, 1.125)
+		}
+		w.Sleep(5 * time.Second)
+		w.Isolate(holder)
+		holder.Halt()
+		w.Sleep(2 * time.Second)
+	})
+}
+
+// Two of five voters, including the leader, have ended the holder's sessions. Then the voters are reduced to three, of
+// which these two are a quorum. The holder and another voter never learn of that.
 func TestFewerVoters(t *testing.T) {
 	withSeeds(t, 5, func(w *World, leader, holder *Host, others []*Host) {
 		w.BlockTCP(holder)
@@ -111,47 +129,8 @@ func TestFewerVoters(t *testing.T) {
 	})
 }
 
-// The holder's clocks run as slowly as allowed, and those of all others as fast as allowed. When the others no longer
-// hear the holder, its daemon is stopped, so only the kernel ends its lease.
-func TestSlowClock(t *testing.T) {
-	withSeeds(t, 3, func(w *World, leader, holder *Host, _ []*Host) {
-		setProfile(w, leader, state.WAN)
-		for _, h := range w.Hosts() {
-			if h == holder {
-				h.SetClockRates(1, 0.875)
-			} else {
-				h.SetClockRates(1.01, 1.125)
-			}
-		}
-		w.Sleep(5 * time.Second)
-		w.Isolate(holder)
-		holder.Halt()
-		w.Sleep(2 * time.Second)
-	})
-}
-
-func restartHold(w *World, h *Host, d time.Duration) {
-	w.leaseOf(d)
-	w.Command(h, "restart-hold", func(ctx context.Context, node *cluster.Node) error {
-		_, err := api.Call(ctx, node, api.RestartHoldRequest{Duration: d})
-		return err
-	})
-}
-
-// A holder has a long lease, and its daemon is stopped. The voters restart and do not hear it.
-func TestMaxLeaseIsRemembered(t *testing.T) {
-	withSeeds(t, 5, func(w *World, _, holder *Host, others []*Host) {
-		restartHold(w, holder, 3*time.Second)
-		w.BlockTCP(holder)
-		w.CutDirection([]*Host{holder}, others)
-		holder.Halt()
-		restart(others)
-		w.Sleep(3 * time.Second)
-	})
-}
-
-// Like TestFewerVoters, but the holder has a long lease from the voters that are removed and from one that stays.
-func TestFewerVotersDuringHold(t *testing.T) {
+// Like TestFewerVoters, but the holder has a restart-hold from the two demoted voters and from one that remains.
+func TestFewerVotersDuringRestartHold(t *testing.T) {
 	withSeeds(t, 5, func(w *World, leader, holder *Host, others []*Host) {
 		w.CutDirection([]*Host{holder}, []*Host{leader, others[1]})
 		w.Sleep(grantExpiry)
@@ -164,8 +143,8 @@ func TestFewerVotersDuringHold(t *testing.T) {
 	})
 }
 
-// Like TestFewerVotersDuringHold, but the operator has asked for a shorter time meanwhile. What was promised lasts.
-func TestFewerVotersDuringShortenedHold(t *testing.T) {
+// As above, but the operator has shortened the restart-hold meanwhile. The longer grants still stand.
+func TestFewerVotersDuringShortenedRestartHold(t *testing.T) {
 	withSeeds(t, 5, func(w *World, leader, holder *Host, others []*Host) {
 		w.CutDirection([]*Host{holder}, []*Host{leader, others[1]})
 		w.Sleep(grantExpiry)
@@ -178,73 +157,39 @@ func TestFewerVotersDuringShortenedHold(t *testing.T) {
 	})
 }
 
-// The first of two voters is removed during a long lease, which two others have withdrawn. The second one is removed as
-// soon as the long lease no longer counts.
-func TestFewerVotersAtTheEndOfHold(t *testing.T) {
+// The first of two voters is demoted during a restart-hold, and the second as soon as the log says that the hold is
+// over. The holder's last grants from the original voters are still running then.
+func TestFewerVotersAtTheEndOfRestartHold(t *testing.T) {
 	withSeeds(t, 5, func(w *World, leader, holder *Host, others []*Host) {
 		setProfile(w, leader, state.WAN)
 		w.Sleep(10 * time.Second)
-		mend := w.CutDirection([]*Host{holder}, []*Host{leader, others[1]})
+		repair := w.CutDirection([]*Host{holder}, []*Host{leader, others[1]})
 		w.Sleep(state.WAN.Lease + grantExpiry)
-		mend()
+		repair()
 		restartHold(w, holder, 6*time.Second)
 		w.Sleep(4 * time.Second)
-		restartHold(w, holder, 6*time.Second) // the voters need not get ready for it again
+		restartHold(w, holder, 6*time.Second) // the voters' disks already have this lease
 		demote(w, leader, others[0], holder)
 		w.Sleep(2500 * time.Millisecond)
-		w.Within(6*time.Second, "the long lease is written off", func() bool { return !warns(leader, condition.RestartHold, "") })
+		w.Within(6*time.Second, "the restart-hold is over", func() bool { return !warns(leader, condition.RestartHold, "") })
 		w.BlockTCP(holder)
 		w.Sleep(2 * commandTimeout)
 	})
 }
 
-// An operator requests a long lease for a holder that can only send datagrams. Then the number of voters is reduced.
-func TestHoldThatNobodyKnowsOf(t *testing.T) {
+// An operator requests a restart-hold on a holder that cannot commit it, and then the voters are reduced. The holder
+// must not get a long lease that the leader does not know of.
+func TestUncommittedRestartHold(t *testing.T) {
 	withSeeds(t, 5, func(w *World, leader, holder *Host, others []*Host) {
 		w.CutDirection([]*Host{holder}, []*Host{leader})
-		w.CutDirection([]*Host{holder, others[0], others[2]}, []*Host{others[1]}) // so that nobody is better placed to lead
+		w.CutDirection([]*Host{holder, others[0], others[2]}, []*Host{others[1]}) // so that the leader stays
 		w.Sleep(grantExpiry)
 		w.BlockTCP(holder)
 		w.BlockTCP(others[0])
-		w.leaseOf(6 * time.Second)
-		go holder.try("restart-hold", func(ctx context.Context, node api.Daemon) error {
-			_, err := api.Call(ctx, node, api.RestartHoldRequest{Duration: 6 * time.Second})
-			return err
-		})
+		w.allowLease(6 * time.Second)
+		w.inBackground(func() { try(holder, api.RestartHoldRequest{Duration: 6 * time.Second}) })
 		w.Sleep(time.Second)
 		demote(w, leader, others[0], holder)
 		w.Sleep(2 * commandTimeout)
-	})
-}
-
-// leaveVoters removes the vote of several hosts, with simultaneous requests to the leader's node.
-func demote(w *World, leader *Host, hosts ...*Host) {
-	for _, h := range hosts {
-		go leader.try(h.Name+" does not vote", func(ctx context.Context, node api.Daemon) error {
-			_, err := api.Call(ctx, node, api.RoleRequest{Node: h.Name, Role: "learner"})
-			return err
-		})
-	}
-}
-
-// A holder releases a group because of a command, and then its daemon restarts during a long lease. The state on its
-// disk is older than that command, and it receives no newer one.
-func TestOldViewDuringHold(t *testing.T) {
-	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
-		leader, holder, _ := roles(w)
-		var commands sync.WaitGroup
-		pause := func(on bool) { _, _ = api.Call(context.Background(), leader.Node(), api.PauseRequest{On: on}) }
-		for range 1100 { // enough for a snapshot
-			commands.Go(func() { pause(true) })
-		}
-		commands.Wait()
-		pause(false)
-		w.Sleep(4 * time.Minute) // until there is one
-		restartHold(w, holder, 5*time.Second)
-		w.Move("g1", leader)
-		holder.Stop()
-		w.BlockTCP(holder)
-		holder.Start()
-		w.Sleep(5 * time.Second)
 	})
 }

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// In a bubble, usually only one goroutine runs at a time. With more threads, and with garbage collection as frequent as
-// in a daemon, the same schedules take 50 % more processor time.
+// In virtual time, usually only one goroutine is runnable. With more threads, and with garbage collection as frequent as
+// in a daemon, the same scenarios take 50 % more CPU time.
 func TestMain(m *testing.M) {
 	if os.Getenv("GOMAXPROCS") == "" {
 		runtime.GOMAXPROCS(1)

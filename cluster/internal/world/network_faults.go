@@ -2,152 +2,148 @@ package world
 
 import (
 	"net/netip"
-	"slices"
+	"strings"
 	"time"
 )
 
-// Each of these methods starts a fault of the network and returns a function that ends it. Faults may overlap.
+// The methods in this file begin a fault of the network, and return a function that ends it. Faults may overlap.
 
-// CutOff partitions a host from all others.
-func (w *World) Isolate(h *Host) (mend func()) { return w.cut(w.Hosts(h), []*Host{h}, true) }
+// Isolate partitions a host from all others.
+func (w *World) Isolate(h *Host) (repair func()) { return w.Partition(w.Hosts(h), []*Host{h}) }
 
-// CutPath cuts the connection between two hosts in both directions.
-func (w *World) CutPath(a, b *Host) (mend func()) { return w.cut([]*Host{a}, []*Host{b}, true) }
+// CutPath drops all packets between two hosts.
+func (w *World) CutPath(a, b *Host) (repair func()) { return w.Partition([]*Host{a}, []*Host{b}) }
 
-// CutDirection cuts the connection from some hosts to others, but not in the other direction.
-func (w *World) CutDirection(from, to []*Host) (mend func()) { return w.cut(from, to, false) }
-
-// Deafen blocks a host's TCP connections, so that it learns no decisions. Datagrams, including renewals, still arrive.
-func (w *World) BlockTCP(h *Host) (mend func()) {
-	return w.strike(&h.tcpBlocked, h.Name+" learns nothing of what is decided", h.Name+" learns what is decided")
+// Partition drops all packets between two sets of hosts.
+func (w *World) Partition(a, b []*Host) (repair func()) {
+	return w.cut(append(routes(a, b), routes(b, a)...), names(a)+" <-> "+names(b))
 }
 
-// Filter makes a host's packet filter drop new connections to it. Existing ones and datagrams pass.
-func (w *World) BlockNewConnections(h *Host) (mend func()) {
-	return w.strike(&h.connectBlocked, h.Name+" lets no new connections in", h.Name+" lets new connections in")
+// CutDirection drops the packets from some hosts to others. The opposite direction keeps working.
+func (w *World) CutDirection(from, to []*Host) (repair func()) {
+	return w.cut(routes(from, to), names(from)+" -> "+names(to))
 }
 
-// LoseDatagrams drops all datagrams to a host, as with a full receive buffer. Connections work.
-func (w *World) BlockUDP(h *Host) (mend func()) {
-	return w.strike(&h.udpBlocked, h.Name+" receives no datagrams", h.Name+" receives datagrams")
+func (w *World) cut(routes []route, description string) (repair func()) {
+	var cuts map[route]int
+	count := func(delta int) {
+		for _, r := range routes {
+			cuts[r] += delta
+		}
+	}
+	w.fault(func() {
+		cuts = w.network.cuts // repairNetwork replaces the map, so that a later repair has no effect
+		count(1)
+	}, "cut: %s", description)
+	return func() { w.fault(func() { count(-1) }, "repaired: %s", description) }
 }
 
-// Unplug blackholes a host's port on the service network without taking its carrier away. The cluster uses another
-// network.
-func (w *World) Unplug(h *Host) (mend func()) {
-	return w.strike(&h.unplugged, h.Name+"'s port on the clients' network passes nothing", h.Name+"'s port on the clients' network passes everything")
+// BlockTCP blocks all of a host's TCP connections, so that it cannot follow the Raft log. Datagrams, including lease
+// renewals, still arrive.
+func (w *World) BlockTCP(h *Host) (repair func()) {
+	return w.countedFault(&h.tcpBlocked, "TCP is blocked on "+h.Name)
 }
 
-// PassOwnOnly makes a host's port on the service network drop all source addresses but its own, like port security.
-func (w *World) FilterVIPs(h *Host) (mend func()) {
-	return w.strike(&h.vipsFiltered, h.Name+"'s port on the clients' network passes only its own address", h.Name+"'s port on the clients' network passes all addresses")
+// BlockNewConnections makes a host's firewall drop new connections to it. Established ones and datagrams pass.
+func (w *World) BlockNewConnections(h *Host) (repair func()) {
+	return w.countedFault(&h.connectBlocked, "new connections to "+h.Name+" are blocked")
 }
 
-// strike begins a fault and returns a function that ends it. count tracks how many such faults are active.
-func (w *World) strike(count *int, begun, ended string) (mend func()) {
-	change := func(what string, by int) {
-		w.note("%s", what)
+// BlockUDP drops all datagrams to a host, as a full receive buffer would. Connections keep working.
+func (w *World) BlockUDP(h *Host) (repair func()) {
+	return w.countedFault(&h.udpBlocked, "UDP to "+h.Name+" is blocked")
+}
+
+// Unplug makes a host's switch port on the service network stop forwarding, while it keeps its carrier. The cluster
+// uses another network and is not affected.
+func (w *World) Unplug(h *Host) (repair func()) {
+	return w.portFault(&h.unplugged, "the service port of "+h.Name+" does not forward")
+}
+
+// FilterVIPs makes a host's switch port on the service network drop all source addresses except the host's own, as
+// port security does.
+func (w *World) FilterVIPs(h *Host) (repair func()) {
+	return w.portFault(&h.vipsFiltered, "the service port of "+h.Name+" drops virtual IPs")
+}
+
+// countedFault begins a fault of which several may be active at once. active is their number.
+func (w *World) countedFault(active *int, description string) (repair func()) {
+	w.fault(func() { *active++ }, "fault: %s", description)
+	return func() { w.fault(func() { *active-- }, "repaired: %s", description) }
+}
+
+// portFault is like countedFault, for faults that cannot affect leases and therefore excuse no downtime.
+func (w *World) portFault(active *int, description string) (repair func()) {
+	count := func(event string, delta int) {
+		w.note("%s: %s", event, description)
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		*count += by
+		*active += delta
+		w.sampleFaults()
 	}
-	change(begun, 1)
-	return func() { change(ended, -1) }
+	count("fault", 1)
+	return func() { count("repaired", -1) }
 }
 
-func (w *World) cut(from, to []*Host, both bool) func() {
-	var ways []route
+// Delay delays the packets from some hosts to others.
+func (w *World) Delay(from, to []*Host, delay time.Duration) (repair func()) {
+	set := func(delay time.Duration) {
+		w.fault(func() {
+			for _, r := range routes(from, to) {
+				w.network.delays[r] = delay
+			}
+		}, "delay: %s -> %s by %v", names(from), names(to), delay)
+	}
+	set(delay)
+	return func() { set(0) }
+}
+
+// Renumber gives the witness another public address and updates its host name, as with dynamic DNS. Other nodes cannot
+// reach the witness until they have resolved the name again.
+func (w *World) Renumber(address string) {
+	w.fault(func() { w.network.witnessAddress = netip.MustParseAddr(address) }, "the witness moves to %s", address)
+}
+
+// Degrade changes the quality of all links.
+func (w *World) Degrade(quality LinkQuality) (repair func()) {
+	w.setQuality(quality)
+	return func() { w.setQuality(healthyLink) }
+}
+
+func (w *World) setQuality(quality LinkQuality) {
+	w.fault(func() { w.network.quality = quality }, "link quality: %+v", quality)
+}
+
+// repairNetwork ends all faults of the network.
+func (w *World) repairNetwork() {
+	w.fault(func() {
+		w.network.quality = healthyLink
+		w.network.cuts = map[route]int{}
+		clear(w.network.delays)
+		for _, h := range w.hosts {
+			h.tcpBlocked = 0
+			h.connectBlocked = 0
+			h.udpBlocked = 0
+			h.unplugged = 0
+			h.vipsFiltered = 0
+		}
+	}, "the network is repaired")
+}
+
+func routes(from, to []*Host) []route {
+	var all []route
 	for _, a := range from {
 		for _, b := range to {
-			ways = append(ways, route{a.ip, b.ip})
-			if both {
-				ways = append(ways, route{b.ip, a.ip})
-			}
+			all = append(all, route{a.ip, b.ip})
 		}
 	}
-	w.mu.Lock()
-	cuts := w.network.cuts
-	w.mu.Unlock()
-	arrow := map[bool]string{true: "<->", false: "->"}[both]
-	change := func(what string, by int) {
-		w.note("%s: %s %s %s", what, names(from), arrow, names(to))
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		for _, way := range ways {
-			cuts[way] += by
-		}
-	}
-	change("cut", 1)
-	return func() { change("mended", -1) }
+	return all
 }
 
 func names(hosts []*Host) string {
-	text := ""
+	var all []string
 	for _, h := range hosts {
-		text += h.Name
+		all = append(all, h.Name)
 	}
-	return text
-}
-
-// Slow delays packets from some hosts to others.
-func (w *World) Delay(from, to []*Host, by time.Duration) (mend func()) {
-	change := func(by time.Duration) {
-		w.note("what %s sends to %s takes %v longer", names(from), names(to), by)
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		for _, a := range from {
-			for _, b := range to {
-				w.network.delays[route{a.ip, b.ip}] = by
-			}
-		}
-	}
-	change(by)
-	return func() { change(0) }
-}
-
-// Renumber gives the witness another public address and updates its host name, as with dynamic DNS.
-func (w *World) Renumber(to string) {
-	w.note("the witness has the address %s now", to)
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.network.witnessAddress = netip.MustParseAddr(to)
-}
-
-// Weather changes the quality of the network.
-func (w *World) Degrade(now LinkQuality) (mend func()) {
-	before := w.setQuality(now)
-	return func() { w.setQuality(before) }
-}
-
-func (w *World) setQuality(now LinkQuality) (before LinkQuality) {
-	w.note("the network has %+v", now)
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	before, w.network.quality = w.network.quality, now
-	return before
-}
-
-// mend ends all faults of the network.
-func (w *World) repairNetwork() {
-	w.setQuality(healthyLink)
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.network.cuts = map[route]int{}
-	clear(w.network.delays)
-	for _, h := range w.hosts {
-		h.tcpBlocked, h.connectBlocked, h.udpBlocked, h.unplugged, h.vipsFiltered = 0, 0, 0, 0, 0
-	}
-}
-
-// hit counts a fault, and whether it affects a holder.
-func (w *World) countFault(hosts ...*Host) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.faults++
-	for _, h := range hosts {
-		if slices.Contains(w.served(h), true) {
-			w.holderFaults++
-			return
-		}
-	}
+	return strings.Join(all, ",")
 }

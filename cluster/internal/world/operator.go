@@ -2,59 +2,80 @@ package world
 
 import (
 	"context"
+	"fmt"
+	"time"
 
-	"vipd/cluster"
 	"vipd/cluster/api"
 )
 
-// Command sends a command to a host's node, like vipctl. The scenario fails if the command is rejected.
-func (w *World) Command(at *Host, what string, command func(context.Context, *cluster.Node) error) {
-	node := at.Node()
-	if node == nil {
-		w.Fail("%s at %s: no daemon runs there", what, at.Name)
+// Timeouts of commands. A join takes longest, because it returns only when the node votes.
+const (
+	commandTimeout = 3 * time.Second
+	joinTimeout    = 30 * time.Second
+)
+
+// call sends a request to a host's daemon, like vipctl.
+func call[Out any](h *Host, request api.Request[Out]) (Out, error) {
+	return callWithin(commandTimeout, h, request)
+}
+
+// callWithin is like call, with another timeout.
+func callWithin[Out any](timeout time.Duration, h *Host, request api.Request[Out]) (Out, error) {
+	var none Out
+	w := h.world
+	p := h.running()
+	if p == nil {
+		return none, fmt.Errorf("no daemon is running on %s", h.Name)
 	}
-	w.note("an operator at %s: %s", at.Name, what)
-	ctx, cancel := context.WithTimeout(context.Background(), settleTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	if err := command(ctx, node); err != nil {
-		w.Fail("%s at %s: %v", what, at.Name, err)
+	if _, isStatus := any(request).(api.StatusRequest); isStatus {
+		return api.Call(ctx, p.node, request) // scenarios poll the status, which would flood the journal
 	}
+
+	w.note("vipctl on %s: %T%.200s", h.Name, request, fmt.Sprintf("%+v", request))
+	result, err := api.Call(ctx, p.node, request)
+	w.mu.Lock()
+	dead := p.dead
+	w.mu.Unlock()
+	if dead {
+		return none, errKilled
+	}
+	w.note("vipctl on %s: %T returns %v", h.Name, request, err)
+	return result, err
+}
+
+// try sends a request to a host's daemon, and reports whether it succeeded.
+func try[Out any](h *Host, request api.Request[Out]) bool {
+	_, err := call(h, request)
+	return err == nil
+}
+
+// mustCall sends a request to a host's daemon, and fails the scenario unless it succeeds within settleTimeout.
+func mustCall[Out any](h *Host, request api.Request[Out]) Out {
+	result, err := callWithin(settleTimeout, h, request)
+	if err != nil {
+		h.world.Fail("%T on %s: %v", request, h.Name, err)
+	}
+	return result
 }
 
 // Move moves a group to a host.
 func (w *World) Move(group string, to *Host) {
-	w.Command(to, "move "+group+" to "+to.Name, func(ctx context.Context, node *cluster.Node) error {
-		_, err := api.Call(ctx, node, api.MoveRequest{Group: group, Node: to.Name})
-		return err
-	})
+	mustCall(to, api.MoveRequest{Group: group, Node: to.Name})
 }
 
-// Reinstall removes a host from the cluster, and lets it join again with the same name and an empty disk. The
-// operator asks another host for that.
+// Reinstall removes a host from the cluster, and joins it again with the same name and an empty disk. The operator
+// works on the host at.
 func (w *World) Reinstall(h, at *Host) {
 	h.Wipe()
-	w.Command(at, "remove "+h.Name, func(ctx context.Context, node *cluster.Node) error {
-		_, err := api.Call(ctx, node, api.RemoveRequest{Node: h.Name, Force: true})
-		return err
-	})
+	mustCall(at, api.RemoveRequest{Node: h.Name, Force: true})
 	token := w.token(at)
 	h.Start()
 	w.joinWith(h, token)
 }
 
-// token returns a new join token, made at a member.
-func (w *World) token(at *Host) (text string) {
-	w.Command(at, "token", func(ctx context.Context, node *cluster.Node) error {
-		token, err := api.Call(ctx, node, api.TokenRequest{})
-		text = token.Token
-		return err
-	})
-	return text
-}
+// token creates a join token on a member.
+func (w *World) token(at *Host) string { return mustCall(at, api.TokenRequest{}).Token }
 
-func (w *World) joinWith(h *Host, token string) {
-	w.Command(h, "join", func(ctx context.Context, node *cluster.Node) error {
-		_, err := api.Call(ctx, node, api.JoinRequest{Token: token})
-		return err
-	})
-}
+func (w *World) joinWith(h *Host, token string) { mustCall(h, api.JoinRequest{Token: token}) }

@@ -16,19 +16,20 @@ import (
 // errKilled is returned to the remaining goroutines of a killed process.
 var errKilled = errors.New("the process was killed")
 
-// process is one start of a daemon. The world's mu guards the fields that change.
+// process is one incarnation of a host's daemon. The world's mu guards the fields that change.
 type process struct {
 	host          *Host
 	node          *cluster.Node
 	dir           *storage.Dir
 	end           context.CancelFunc
 	ended         chan struct{}
-	err           error // set when it has ended
-	stopRequested bool  // it was asked to end
-	dead          bool  // killed: its goroutines have no effect any more
-	stopped       bool  // by SIGSTOP, or because its host is paused
+	err           error // valid once ended is closed
+	stopRequested bool
+	dead          bool // the process was killed, so its goroutines no longer have any effect
+	stopped       bool // by SIGSTOP, or because the host is paused
 	continued     *sync.Cond
-	delayed       []func() // effects that wait until it continues
+	delayed       []func() // effects that take place when the process continues
+	status        memberStatus
 }
 
 // start starts the daemon with the data on the host's disk. It returns when the daemon is ready or has failed.
@@ -41,15 +42,31 @@ func (h *Host) start() (*process, error) {
 	log := h.world.journal.of(p)
 	ready := make(chan struct{})
 	o := cluster.Options{
-		Name: h.Name, Listen: h.ip, GossipPort: 7946, ClusterPort: 7947, Fence: true, Dir: p.dir, Logger: log, Version: "world",
-		Clock: processClock{p}, Network: p, Kernel: processKernel{p}, RuntimeStore: processRuntimeStore{process: p}, Links: bond.NewMonitor(log, bond.NoLinks),
-		Socket: func() (net.Listener, error) { return machine.IdleListener(), nil },
-		Ready:  func() { close(ready) }, Bootstrap: h.world.bootstrap, Counters: member.NewCounters(),
-		LogBytes: h.world.setup.LogBytes,
+		Name:        h.Name,
+		Version:     "world",
+		Listen:      h.ip,
+		GossipPort:  7946,
+		ClusterPort: 7947,
+		Fence:       true,
+		Dir:         p.dir,
+		LogBytes:    h.world.setup.LogBytes,
+		Logger:      log,
+		Counters:    member.NewCounters(),
+		Clock:       processClock{p},
+		Network:     p,
+		Kernel:      processKernel{p},
+		Memory:      processRuntimeStore{p},
+		Links:       bond.NewMonitor(log, bond.NoLinks),
 		Programs: processScripts{p},
+		Socket:      func() (net.Listener, error) { return machine.IdleListener(), nil },
+		Ready:       func() { close(ready) },
+		Bootstrap:   h.world.bootstrap,
 	}
 	if hosts := h.world.hosts; h.world.setup.Witness && h == hosts[len(hosts)-1] {
-		o.Witness, o.Fence, o.Kernel, o.Advertise = true, false, machine.Unprivileged(o.Kernel), "witness.example:7946"
+		o.Witness = true
+		o.Fence = false
+		o.Kernel = machine.Unprivileged(o.Kernel)
+		o.Advertise = "witness.example:7946"
 	}
 	p.node = cluster.New(o)
 	ctx, end := context.WithCancel(context.Background())
@@ -67,8 +84,8 @@ func (h *Host) start() (*process, error) {
 	}
 }
 
-// act executes an external effect of the process: now, when the process continues, or never. The caller holds the
-// world's mu.
+// act performs an externally visible effect of the process. The effect is delayed while the process is stopped, and
+// dropped if the process is dead. The caller holds the world's mu.
 func (p *process) act(do func()) {
 	switch {
 	case p.dead:

@@ -1,11 +1,9 @@
 package world
 
 import (
-	"context"
 	"fmt"
 	"math/rand/v2"
-	"slices"
-	"time"
+	"sync/atomic"
 
 	"vipd/cluster/api"
 	"vipd/cluster/state"
@@ -13,44 +11,31 @@ import (
 
 // operator sends random commands, one after another, and remembers which ones were acknowledged.
 type operator struct {
-	world               *World
-	version, ackVersion int                            // of the specification, which is encoded as the priority of all groups
-	out                 map[*Host]bool                 // hosts that may no longer be members
-	undo                map[string]func(at *Host) bool // reverts commands, by what that does
+	world  *World
+	checks bool // the groups have health checks, and probe the service network
+
+	// The versions of the specification are encoded as the priority of all groups.
+	version      int
+	ackedVersion int
+
+	removed         map[*Host]bool                 // hosts that may no longer be members
+	hasRemovedANode atomic.Bool                    // in the current schedule
+	undo            map[string]func(at *Host) bool // reverts commands; the key describes the result
 }
 
-// Timeouts of the operator's commands. A join returns only when the node votes.
-const (
-	commandTimeout = 3 * time.Second
-	joinTimeout    = 30 * time.Second
-)
-
-// try sends a command to a host's node, and reports whether it was acknowledged.
-func (h *Host) try(what string, command func(context.Context, api.Daemon) error) bool {
-	return h.tryFor(commandTimeout, what, command)
-}
-
-func (h *Host) tryFor(patience time.Duration, what string, command func(context.Context, api.Daemon) error) bool {
-	p := h.running()
-	if p == nil {
-		return false
+func newOperator(w *World, checks bool) *operator {
+	return &operator{
+		world:        w,
+		checks:       checks,
+		version:      formedPriority,
+		ackedVersion: formedPriority,
+		removed:      map[*Host]bool{},
+		undo:         map[string]func(*Host) bool{},
 	}
-	h.world.note("an operator at %s: %s", h.Name, what)
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	err := command(ctx, p.node)
-	h.world.mu.Lock()
-	dead := p.dead
-	h.world.mu.Unlock()
-	if dead { // the answer was lost
-		return false
-	}
-	h.world.note("the operator at %s is told: %v", h.Name, err)
-	return err == nil
 }
 
-// commanding returns the hosts that may command the cluster, which a witness may not.
-func (w *World) commanding() []*Host {
+// fullNodes returns all hosts except the witness, which neither holds groups nor accepts commands.
+func (w *World) fullNodes() []*Host {
 	if w.setup.Witness {
 		return w.hosts[:len(w.hosts)-1]
 	}
@@ -58,191 +43,163 @@ func (w *World) commanding() []*Host {
 }
 
 // command sends one random command.
-func (o *operator) command(r *rand.Rand) {
+func (o *operator) command(random *rand.Rand) {
 	w := o.world
-	members := w.commanding()
-	at, about := members[r.IntN(len(members))], w.hosts[r.IntN(len(w.hosts))]
-	switch r.IntN(10) {
+	nodes := w.fullNodes()
+	at := nodes[random.IntN(len(nodes))]
+	target := w.hosts[random.IntN(len(w.hosts))]
+	mayRemove := at != target && !o.removed[at] // a host that may have been removed cannot admit another
+	switch random.IntN(10) {
 	case 0, 1, 2:
 		o.apply(at)
 	case 3:
-		group := fmt.Sprintf("g%d", 1+r.IntN(w.setup.Groups))
-		at.try("move "+group+" to "+about.Name, func(ctx context.Context, node api.Daemon) error {
-			_, err := api.Call(ctx, node, api.MoveRequest{Group: group, Node: about.Name})
-			return err
-		})
+		try(at, api.MoveRequest{Group: fmt.Sprintf("g%d", 1+random.IntN(w.setup.Groups)), Node: target.Name})
 	case 4:
-		o.drain(at, about, r.IntN(2) == 0)
+		o.drain(at, target, random.IntN(2) == 0)
 	case 5:
-		o.profile(at, []state.Profile{state.LAN, state.WAN, state.Fast}[r.IntN(3)])
+		o.setProfile(at, []state.Profile{state.LAN, state.WAN, state.Fast}[random.IntN(3)])
 	case 6:
-		o.role(at, about, []string{"voter", "learner", "auto"}[r.IntN(3)])
+		o.setRole(at, target, []string{"voter", "learner", "auto"}[random.IntN(3)])
 	case 7:
-		if at != about && !o.out[at] { // a host that may have been removed cannot remove another
-			o.remove(at, about)
+		if mayRemove {
+			o.removeAndRejoin(at, target)
 		}
 	case 8:
-		if at != about && !o.out[at] {
-			o.leave(at, about)
+		if mayRemove {
+			o.leaveAndRejoin(at, target)
 		}
 	case 9:
-		o.voters(at, []int{3, 5}[r.IntN(2)])
+		o.limitVoters(at, []int{3, 5}[random.IntN(2)])
 	}
 }
 
-// excuse determines whether a host may hold nothing without failing the test.
-func (h *Host) excuse(excused bool) {
-	h.world.mu.Lock()
-	defer h.world.mu.Unlock()
-	h.excused = excused
-}
-
-// isSomebodyOut reports whether an operator has taken a host out.
-func (w *World) isSomebodyOut() bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return slices.ContainsFunc(w.hosts, func(h *Host) bool { return h.excused })
-}
-
-func (o *operator) drain(at, about *Host, on bool) bool {
+func (o *operator) drain(at, target *Host, on bool) bool {
 	if on {
-		about.excuse(true)
-		o.undo[about.Name+" may hold groups"] = func(at *Host) bool { return o.drain(at, about, false) }
-	} else {
-		defer about.excuse(false)
+		o.undo[target.Name+" is not drained"] = func(at *Host) bool { return o.drain(at, target, false) }
 	}
-	return at.try(fmt.Sprintf("drain %s: %t", about.Name, on), func(ctx context.Context, node api.Daemon) error {
-		return api.Do(ctx, node, api.DrainRequest{Node: about.Name, On: on})
-	})
+	return try(at, api.DrainRequest{Node: target.Name, On: on})
 }
 
-func (o *operator) voters(at *Host, limit int) bool {
+func (o *operator) limitVoters(at *Host, limit int) bool {
 	if limit != 0 {
-		o.undo["as many vote as are useful"] = func(at *Host) bool { return o.voters(at, 0) }
+		o.undo["the number of voters is automatic"] = func(at *Host) bool { return o.limitVoters(at, 0) }
 	}
-	return at.try(fmt.Sprintf("%d voters", limit), func(ctx context.Context, node api.Daemon) error {
-		_, err := api.Call(ctx, node, api.VotersRequest{Limit: &limit})
-		return err
-	})
+	return try(at, api.VotersRequest{Limit: &limit})
 }
 
-func (o *operator) role(at, about *Host, role string) bool {
+func (o *operator) setRole(at, target *Host, role string) bool {
 	if role != "auto" {
-		o.undo[about.Name+" has no role"] = func(at *Host) bool { return o.role(at, about, "auto") }
+		o.undo["the role of "+target.Name+" is automatic"] = func(at *Host) bool { return o.setRole(at, target, "auto") }
 	}
-	return at.try(about.Name+" is "+role, func(ctx context.Context, node api.Daemon) error {
-		_, err := api.Call(ctx, node, api.RoleRequest{Node: about.Name, Role: role})
-		return err
-	})
+	return try(at, api.RoleRequest{Node: target.Name, Role: role})
 }
 
-func (o *operator) profile(at *Host, p state.Profile) bool {
-	o.world.useProfile(p)
-	if p.Name != state.LAN.Name {
-		o.undo["the profile is lan"] = func(at *Host) bool { return o.profile(at, state.LAN) }
+func (o *operator) setProfile(at *Host, profile state.Profile) bool {
+	o.world.allowLease(profile.Lease)
+	if profile.Name != state.LAN.Name {
+		o.undo["the profile is lan"] = func(at *Host) bool { return o.setProfile(at, state.LAN) }
 	}
-	return at.try("profile "+p.Name, func(ctx context.Context, node api.Daemon) error {
-		_, err := api.Call(ctx, node, api.ProfileRequest{Set: &p})
-		return err
-	})
+	return try(at, api.ProfileRequest{Set: &profile})
 }
 
-// apply applies the next version of the specification.
-func (o *operator) apply(at *Host) {
+// apply applies the next version of the specification. With checks, g1 requires the service, g2 prefers hosts on which
+// it runs, and all groups probe the service network.
+func (o *operator) apply(at *Host) bool {
 	o.version++
-	version := o.version
-	groups := groupsOf(o.world.setup)
-	for i := range groups {
-		groups[i].Priority = version
+	request := api.ApplyRequest{Groups: groupsOf(o.world.setup)}
+	for i := range request.Groups {
+		request.Groups[i].Priority = o.version
+		request.Groups[i].Probe = o.checks
 	}
-	if at.try(fmt.Sprintf("apply version %d", version), func(ctx context.Context, node api.Daemon) error {
-		_, err := api.Call(ctx, node, api.ApplyRequest{Groups: groups})
-		return err
-	}) {
-		o.ackVersion = version
+	if o.checks {
+		service := ServiceCheck()
+		request.Checks = []state.Check{service}
+		request.Groups[0].Checks = []state.CheckUse{{Name: service.Name}}
+		request.Groups[1].Checks = []state.CheckUse{{Name: service.Name, Weight: -20}}
+		request.Groups[1].Preempt = true
 	}
+	if !try(at, request) {
+		return false
+	}
+	o.ackedVersion = o.version
+	return true
 }
 
-// remove removes a host from the cluster, and lets it join again with the same name and an empty disk.
-func (o *operator) remove(at, about *Host) {
-	o.out[about] = true
-	about.excuse(true)
-	if !at.try("remove "+about.Name, func(ctx context.Context, node api.Daemon) error {
-		_, err := api.Call(ctx, node, api.RemoveRequest{Node: about.Name, Force: true})
-		return err
-	}) {
+// removeAndRejoin removes a host from the cluster, and joins it again with the same name and an empty disk.
+func (o *operator) removeAndRejoin(at, target *Host) {
+	o.removed[target] = true
+	o.hasRemovedANode.Store(true)
+	if !try(at, api.RemoveRequest{Node: target.Name, Force: true}) {
 		return
 	}
-	about.Wipe()
-	about.Start()
-	o.out[about] = !o.join(at, about)
+	target.Wipe()
+	target.Start()
+	o.removed[target] = !o.join(at, target)
 }
 
-// leave has a host leave the cluster, and lets it join again.
-func (o *operator) leave(at, about *Host) {
-	o.out[about] = true
-	about.excuse(true)
-	if about.try("leave", func(ctx context.Context, node api.Daemon) error { return api.Do(ctx, node, api.LeaveRequest{}) }) {
-		o.out[about] = !o.join(at, about)
+// leaveAndRejoin makes a host leave the cluster and join it again.
+func (o *operator) leaveAndRejoin(at, target *Host) {
+	o.removed[target] = true
+	o.hasRemovedANode.Store(true)
+	if try(target, api.LeaveRequest{}) {
+		o.removed[target] = !o.join(at, target)
 	}
 }
 
-func (o *operator) join(at, about *Host) bool {
-	var token api.TokenText
-	return at.try("token", func(ctx context.Context, node api.Daemon) (err error) {
-		token, err = api.Call(ctx, node, api.TokenRequest{})
-		return err
-	}) && about.tryFor(joinTimeout, "join", func(ctx context.Context, node api.Daemon) error {
-		_, err := api.Call(ctx, node, api.JoinRequest{Token: token.Token})
-		return err
-	})
+func (o *operator) join(at, joining *Host) bool {
+	token, err := call(at, api.TokenRequest{})
+	if err == nil {
+		_, err = callWithin(joinTimeout, joining, api.JoinRequest{Token: token.Token})
+	}
+	return err == nil
 }
 
-// finish starts all hosts that are off, and reverts the effects of commands.
+// finish repairs and starts all hosts, and reverts the effects of the commands.
 func (o *operator) finish() {
 	w := o.world
-	var member *Host
 	for _, h := range w.hosts {
 		h.SetClockRates(1, 1)
 		h.SlowDisk(0)
 		h.Start()
 	}
-	for _, h := range w.commanding() {
-		if !o.out[h] {
+	var member *Host
+	for _, h := range w.fullNodes() {
+		if !o.removed[h] {
 			member = h
 		}
 	}
 	for _, h := range w.hosts {
-		if o.out[h] {
-			w.Within(2*joinTimeout, h.Name+" is a member again", func() bool { o.remove(member, h); return !o.out[h] })
+		if !o.removed[h] {
+			continue
 		}
+		w.Within(2*joinTimeout, h.Name+" is a member again", func() bool {
+			o.removeAndRejoin(member, h)
+			return !o.removed[h]
+		})
 	}
-	for what, undo := range o.undo {
-		w.Within(settleTimeout, what, func() bool { return undo(member) })
+	for result, undo := range o.undo {
+		w.Within(settleTimeout, result, func() bool { return undo(member) })
 	}
 	clear(o.undo)
-	for _, h := range w.hosts {
-		h.excuse(false)
-	}
+	o.hasRemovedANode.Store(false)
 	w.outlastLeases()
 }
 
-// check fails the test if an acknowledged command is not in effect.
+// check fails the scenario if an acknowledged specification is not in effect.
 func (o *operator) check() {
 	w := o.world
 	for _, h := range w.hosts {
-		var got int
-		w.Within(settleTimeout, h.Name+" says what is in force", func() bool {
-			return h.try("show the specification", func(ctx context.Context, node api.Daemon) error {
-				s, err := api.Call(ctx, node, api.SpecRequest{Consistent: true})
-				if err == nil {
-					got = s.Groups[0].Priority
-				}
-				return err
-			})
+		var version int
+		w.Within(settleTimeout, h.Name+" returns the current specification", func() bool {
+			spec, err := call(h, api.SpecRequest{Consistent: true})
+			if err == nil {
+				version = spec.Groups[0].Priority
+			}
+			return err == nil
 		})
-		if got < o.ackVersion || got > o.version {
-			w.Fail("%s has version %d of the specification; %d was acknowledged, and %d is the last", h.Name, got, o.ackVersion, o.version)
+		if version < o.ackedVersion || version > o.version {
+			w.Fail("%s has version %d of the specification; %d was acknowledged, and %d was sent last",
+				h.Name, version, o.ackedVersion, o.version)
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package world
 
 import (
-	"context"
 	"errors"
 	"log/slog"
 	"os"
@@ -13,20 +12,12 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"vipd/cluster"
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
 	"vipd/cluster/consensus"
 	"vipd/cluster/membership"
 	"vipd/storage"
 )
-
-// excuseOutages disables the simulator's own check for outages in a scenario that loses its quorum on purpose.
-func excuseOutages(w *World) {
-	for _, h := range w.Hosts() {
-		h.excuse(true)
-	}
-}
 
 // recoverAsAdvised does what `vipctl recover` tells an operator to do, starting on the given host: it moves to the host
 // with the newest log, and declares the unreachable members lost. It returns the host that continues.
@@ -50,20 +41,30 @@ func recoverAsAdvised(w *World, at *Host) *Host {
 // rejoinAsAdvised runs `vipctl token` on a member and `vipctl join` on a host that a recovery has dropped.
 func rejoinAsAdvised(w *World, member, h *Host) {
 	w.Sleep(10 * time.Second)
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	defer cancel()
-	token, err := api.Call(ctx, member.Node(), api.TokenRequest{})
-	if err == nil {
-		_, err = api.Call(ctx, h.Node(), api.JoinRequest{Token: token.Token})
-	}
-	if err != nil {
+	if _, err := callWithin(time.Minute, h, api.JoinRequest{Token: w.token(member)}); err != nil {
 		w.Fail("join on %s: %v", h.Name, err)
 	}
 }
 
-func isDrained(at, node *Host) bool {
-	status, _ := call(at, api.StatusRequest{})
-	return slices.ContainsFunc(status.Nodes, func(n api.NodeStatus) bool { return n.Name == node.Name && n.Drained })
+// Two of three voters are lost for good, and an operator recovers the cluster from the third. Then one of the lost
+// hosts returns.
+func TestRecoverFromOneVoter(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		w.expect(lostQuorum)
+		leader, holder, survivor := roles(w)
+		leader.PowerOff()
+		holder.PowerOff()
+		w.Sleep(5 * time.Second) // until the survivor has given up on the leader
+		request := api.RecoverRequest{Yes: true, Lost: []string{leader.Name}, DownFor: 40 * time.Second}
+		expectRefusal(survivor, request, "name each with --lost")
+		request.Lost = append(request.Lost, holder.Name)
+		mustCall(survivor, request)
+		w.Sleep(15 * time.Second)
+		w.expectNoHolder("g1", "a lost host may still have a restart-hold")
+		w.awaitHolder("g1", survivor, 10*time.Second)
+		holder.Start()
+		w.stays("g1", survivor, 10*time.Second)
+	})
 }
 
 // Both hosts of a pair are lost and one is restored from a backup, while the witness has kept running. The recovery
@@ -71,14 +72,12 @@ func isDrained(at, node *Host) bool {
 func TestPairIsRestoredBesideItsWitness(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1, Witness: true}, func(w *World) {
 		a, b, witness := w.Host("a"), w.Host("b"), w.Host("c")
-		excuseOutages(w)
+		w.expect(lostData)
 		backup := a.Snapshot()
 		w.Move("g1", b)
 		w.Move("g1", a)
 		limit := 3
-		if _, err := call(a, api.VotersRequest{Limit: &limit}); err != nil {
-			w.Fail("voters: %v", err)
-		}
+		mustCall(a, api.VotersRequest{Limit: &limit})
 		w.Sleep(5 * time.Second)
 		b.PowerOff()
 		a.RollBack(backup)
@@ -94,12 +93,9 @@ func TestPairIsRestoredBesideItsWitness(t *testing.T) {
 // A voter that missed two promotions does not vote for the promoted nodes, so three of five voters elect no leader.
 func TestRecoverAfterVoterMissedPromotions(t *testing.T) {
 	Play(t, Setup{Hosts: 5, Groups: 1}, func(w *World) {
-		excuseOutages(w)
+		w.expect(missedPromotions)
 		setVoters := func(limit int) {
-			replaceAfter := time.Hour
-			if _, err := call(w.Leader(), api.VotersRequest{Limit: &limit, ReplaceAfter: &replaceAfter}); err != nil {
-				w.Fail("voters: %v", err)
-			}
+			mustCall(w.Leader(), api.VotersRequest{Limit: &limit, ReplaceAfter: new(time.Hour)})
 			w.Sleep(10 * time.Second)
 		}
 		setVoters(3)
@@ -131,7 +127,7 @@ func editDataDir(w *World, h *Host, edit func(*storage.Dir) error) {
 // Every node believes that it was superseded, but no later generation exists.
 func TestRecoverSupersededNodes(t *testing.T) {
 	Play(t, Setup{Hosts: 2, Groups: 1}, func(w *World) {
-		excuseOutages(w)
+		w.expect(lostQuorum)
 		for _, h := range w.Hosts() {
 			editDataDir(w, h, func(dir *storage.Dir) error {
 				return dir.ChangeIdentity(func(id *storage.Identity) {
@@ -146,7 +142,7 @@ func TestRecoverSupersededNodes(t *testing.T) {
 // No version can read the last log entry. Recovery mode starts the daemon without applying it.
 func TestRecoverFromUnreadableEntry(t *testing.T) {
 	Play(t, Setup{Hosts: 2, Groups: 1}, func(w *World) {
-		excuseOutages(w)
+		w.expect(lostQuorum)
 		for _, h := range w.Hosts() {
 			editDataDir(w, h, func(dir *storage.Dir) error {
 				stores, err := dir.OpenRaft(consensus.Logger(slog.New(slog.DiscardHandler)))
@@ -171,15 +167,13 @@ func TestRecoverFromUnreadableEntry(t *testing.T) {
 func TestDrainSurvivesAutomaticRejoin(t *testing.T) {
 	Play(t, Setup{Hosts: 4, Groups: 1}, func(w *World) {
 		leader, _, drained := roles(w)
-		w.Command(leader, "drain", func(ctx context.Context, node *cluster.Node) error {
-			return api.Do(ctx, node, api.DrainRequest{Node: drained.Name, On: true})
-		})
+		mustCall(leader, api.DrainRequest{Node: drained.Name, On: true})
 		files := drained.Snapshot()
 		files.files["voter"].Data = []byte("nonsense")
 		drained.RollBack(files)
 		w.Sleep(20 * time.Second)
 		w.Rejoined()
-		if !isDrained(leader, drained) {
+		if !nodeStatus(leader, drained).Drained {
 			w.Fail("%s is no longer drained", drained.Name)
 		}
 		if _, err := os.Stat(filepath.Join(drained.disk.path, "raft.discarded", "raft.db")); err != nil {
@@ -192,25 +186,18 @@ func TestDrainSurvivesAutomaticRejoin(t *testing.T) {
 func TestFailedDisksKeepGrantingLeases(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		holder := w.Holder("g1")
-		staysHolder := func(d time.Duration) {
-			for end := time.Now().Add(d); time.Now().Before(end); w.Sleep(10 * time.Millisecond) {
-				if !holder.Holds("g1") {
-					w.Fail("%s lost the group", holder.Name)
-				}
-			}
-		}
 		standbys := w.Hosts(holder)
 		for _, h := range standbys {
 			h.FullDisk(true)
 		}
-		staysHolder(20 * time.Second)
+		w.stays("g1", holder, 20*time.Second)
 		if status, _ := call(holder, api.StatusRequest{}); !status.Conditions.Has(condition.DiskFailed, standbys[0].Name) {
 			w.Fail("the status does not report the failed disk: %+v", status.Conditions)
 		}
 		for _, h := range standbys {
 			h.FullDisk(false)
 		}
-		staysHolder(20 * time.Second)
+		w.stays("g1", holder, 20*time.Second)
 		w.Move("g1", standbys[0])
 	})
 }

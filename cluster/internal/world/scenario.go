@@ -1,7 +1,6 @@
 package world
 
 import (
-	"context"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -12,24 +11,14 @@ import (
 	"vipd/cluster/api"
 )
 
-// Host returns the host with a name.
+// Host returns the host with the given name.
 func (w *World) Host(name string) *Host {
 	return w.hosts[slices.IndexFunc(w.hosts, func(h *Host) bool { return h.Name == name })]
 }
 
-// Hosts returns all hosts except some.
-func (w *World) Hosts(but ...*Host) []*Host {
-	var rest []*Host
-next:
-	for _, h := range w.hosts {
-		for _, other := range but {
-			if h == other {
-				continue next
-			}
-		}
-		rest = append(rest, h)
-	}
-	return rest
+// Hosts returns all hosts except the given ones.
+func (w *World) Hosts(except ...*Host) []*Host {
+	return slices.DeleteFunc(slices.Clone(w.hosts), func(h *Host) bool { return slices.Contains(except, h) })
 }
 
 // Holder returns the host that serves a group, or nil.
@@ -53,9 +42,15 @@ func (h *Host) Holds(group string) bool {
 	return h.serves(addressOf(n - 1))
 }
 
+// holder returns the host that serves an address, or nil.
 func (w *World) holder(ip netip.Addr) *Host {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	return w.serverOf(ip)
+}
+
+// serverOf is like holder, but the caller holds mu.
+func (w *World) serverOf(ip netip.Addr) *Host {
 	for _, h := range w.hosts {
 		if h.serves(ip) {
 			return h
@@ -67,10 +62,8 @@ func (w *World) holder(ip netip.Addr) *Host {
 // Leader returns the host of the leader, or nil if there is none.
 func (w *World) Leader() *Host {
 	for _, h := range w.hosts {
-		if node := h.Node(); node != nil {
-			if s, err := api.Call(context.Background(), node, api.StatusRequest{}); err == nil && s.Leader == h.Name {
-				return h
-			}
+		if status, err := call(h, api.StatusRequest{}); err == nil && status.Leader == h.Name {
+			return h
 		}
 	}
 	return nil
@@ -79,36 +72,36 @@ func (w *World) Leader() *Host {
 // Sleep waits in virtual time.
 func (w *World) Sleep(d time.Duration) { time.Sleep(d) }
 
-// Within polls a condition up to a thousand times, and fails the scenario if it is not true within limit.
-func (w *World) Within(limit time.Duration, what string, holds func() bool) {
-	for late := time.Now().Add(limit); !holds(); time.Sleep(max(limit/1000, time.Millisecond)) {
-		if !time.Now().Before(late) {
+// Within polls a condition up to a thousand times, and fails the scenario if it does not become true within limit.
+func (w *World) Within(limit time.Duration, what string, condition func() bool) {
+	for deadline := time.Now().Add(limit); !condition(); time.Sleep(max(limit/1000, time.Millisecond)) {
+		if !time.Now().Before(deadline) {
 			w.Fail("not within %v: %s", limit, what)
 		}
 	}
 }
 
-// settleLimit is the maximum time for a cluster to recover after all faults have ended. It allows for elections by
-// Raft's own timeouts.
+// settleTimeout limits the time in which a cluster recovers after all faults have ended. It allows for several
+// elections.
 const settleTimeout = 15 * time.Second
 
 // Settle waits until all groups have a holder.
 func (w *World) Settle() { w.HeldWithin(settleTimeout) }
 
-// Rejoined waits until all groups have a holder, and all hosts take part again.
+// Rejoined waits until the leader considers all hosts alive and all groups have a holder.
 func (w *World) Rejoined() {
 	w.Within(settleTimeout, "all hosts are alive", func() bool {
 		leader := w.Leader()
 		if leader == nil {
 			return false
 		}
-		s, err := api.Call(context.Background(), leader.Node(), api.StatusRequest{})
-		return err == nil && !slices.ContainsFunc(s.Nodes, func(n api.NodeStatus) bool { return n.State != "alive" })
+		status, err := call(leader, api.StatusRequest{})
+		return err == nil && !slices.ContainsFunc(status.Nodes, func(n api.NodeStatus) bool { return n.State != api.Alive })
 	})
 	w.Settle()
 }
 
-// HeldWithin waits until all groups have a holder.
+// HeldWithin fails the scenario unless all groups have a holder within limit.
 func (w *World) HeldWithin(limit time.Duration) {
 	w.Within(limit, "all groups are held", func() bool {
 		for _, ip := range w.addresses() {
@@ -126,7 +119,7 @@ type Setup struct {
 	Hosts, Groups int
 	Witness       bool   // the last host is an unprivileged witness behind NAT
 	Seed          uint64 // for the network's random delays
-	LogBytes      int    // size of new entries that makes a host replace its log by a snapshot; 0: as shipped
+	LogBytes      int    // the log size that triggers a snapshot; 0 selects the daemon's default
 }
 
 // Play runs a scenario in virtual time. The test fails if the scenario fails or if a guarantee is violated.

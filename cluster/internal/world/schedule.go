@@ -3,6 +3,7 @@ package world
 import (
 	"context"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -10,32 +11,34 @@ import (
 	"vipd/cluster/loop"
 )
 
-// playTime is the shortest duration of a schedule in virtual time.
-const playTime = time.Second
+// schedulesPerCluster is how many schedules run on one cluster. Starting and stopping a cluster costs as much CPU time
+// as a schedule.
+const schedulesPerCluster = 8
 
-// perCluster is the number of schedules per cluster. Starting and stopping a cluster costs as much as one schedule.
-const perCluster = 8
-
-// Chance plays schedules of random faults. The first has the setup's seed, and each one after it the next.
-func (w *World) PlayRandomSchedules() {
-	o := &operator{world: w, version: formedPriority, ackVersion: formedPriority, out: map[*Host]bool{}, undo: map[string]func(*Host) bool{}}
-	for i := range perCluster {
-		w.begin(i)
-		w.schedule(o)
+// PlayRandomSchedules plays schedules of random faults. The first one uses the setup's seed, and each later one the next
+// seed. With checks, the groups have health checks and probe the service network, and both of these fail too.
+func (w *World) PlayRandomSchedules(checks bool) {
+	o := newOperator(w, checks)
+	if checks {
+		w.Within(settleTimeout, "the checks are applied", func() bool { return o.apply(w.hosts[0]) })
+	}
+	firstSeed := w.setup.Seed
+	for i := range uint64(schedulesPerCluster) {
+		w.beginSchedule(firstSeed+i, firstSeed)
+		w.playSchedule(o)
 	}
 }
 
-// begin prepares for the next schedule. If that fails, only its own events are printed.
-func (w *World) begin(before int) {
+// beginSchedule prepares for the next schedule. It clears the journal, so that a failure prints only recent events.
+func (w *World) beginSchedule(seed, firstSeed uint64) {
 	w.mu.Lock()
-	if before > 0 {
-		w.setup.Seed++
-	}
-	w.faults, w.holderFaults = 0, 0
-	w.syscallLatency = time.Duration(w.setup.Seed%3) * 300 * time.Microsecond
+	w.setup.Seed = seed
+	w.faults = 0
+	w.holderFaults = 0
+	w.syscallLatency = time.Duration(seed%3) * 300 * time.Microsecond
 	w.mu.Unlock()
-	w.journal.clear()
-	w.note("schedule %d begins; -world.seed=%d plays it again, with what the cluster went through before", w.setup.Seed, w.setup.Seed-uint64(before))
+	w.journal.trim()
+	w.note("schedule %d begins; replay it and its predecessors with -world.seed=%d", seed, firstSeed)
 	for _, ip := range w.addresses() {
 		if h := w.holder(ip); h != nil {
 			w.note("%s serves %s", h.Name, ip)
@@ -43,42 +46,59 @@ func (w *World) begin(before int) {
 	}
 }
 
-// schedule causes random faults, determined by the seed. Each host, the network and an operator have their own sequence,
-// so several faults happen at once. There are at least three, and one of them affects a holder. At the end, all are
-// repaired. Then every group must have a holder, and every acknowledged command must be in effect.
+// playSchedule injects random faults. Each host, the network and an operator have a sequence of their own, so faults
+// overlap. There are at least three, and one of them affects a holder. In the end all faults are repaired, every group
+// must have a holder, and every acknowledged command must be in effect.
 //
-// The same seed may lead to a different result, because Go determines the order of goroutines.
-func (w *World) schedule(o *operator) {
-	var courses sync.WaitGroup
-	playing, end := context.WithCancel(context.Background())
-	course := func(number int, step func(*rand.Rand)) {
-		r := rand.New(rand.NewPCG(w.setup.Seed, uint64(number)))
-		courses.Go(func() {
+// The seed determines the faults. It does not determine the order of goroutines, so a replay may take another course.
+func (w *World) playSchedule(o *operator) {
+	seed := w.setup.Seed
+	if witness := w.hosts[len(w.hosts)-1]; w.setup.Witness {
+		latency := time.Duration(seed/2%4) * 15 * time.Millisecond
+		w.Delay(w.Hosts(witness), []*Host{witness}, latency)
+		w.Delay([]*Host{witness}, w.Hosts(witness), latency)
+	}
+
+	// Dense faults test safety best. Sparse ones leave a healthy quorum for most of the time, and so test availability.
+	meanInterval := 2 * time.Second
+	if seed%2 == 1 {
+		meanInterval = time.Duration(2*len(w.hosts)+6) * time.Second
+	}
+	if o.checks && seed%4 == 1 {
+		w.failServiceOfAHolder(rand.New(rand.NewPCG(seed, 1)))
+	}
+
+	var sequences sync.WaitGroup
+	ctx, cancel := context.WithCancel(context.Background())
+	repeat := func(stream int, step func(*rand.Rand)) {
+		random := rand.New(rand.NewPCG(seed, uint64(stream)))
+		sequences.Go(func() {
 			w.attempt(func() {
-				for loop.Sleep(playing, time.Duration(r.ExpFloat64()*float64(2*time.Second))) {
-					step(r)
+				for loop.Sleep(ctx, time.Duration(random.ExpFloat64()*float64(meanInterval))) {
+					step(random)
 				}
 			})
 		})
 	}
-	if last := w.hosts[len(w.hosts)-1]; w.setup.Witness {
-		line := time.Duration(w.setup.Seed%4) * 15 * time.Millisecond
-		w.Delay(w.Hosts(last), []*Host{last}, line)
-		w.Delay([]*Host{last}, w.Hosts(last), line)
-	}
 	for i, h := range w.hosts {
-		course(10+i, h.injectHostFault)
+		repeat(10+i, func(random *rand.Rand) { h.injectHostFault(random, o) })
 	}
-	course(2, w.injectNetworkFault)
-	course(3, w.injectNetworkFault)
-	course(4, o.command)
-	for time.Sleep(playTime); !w.isEnough(); time.Sleep(100 * time.Millisecond) {
+	repeat(2, w.injectNetworkFault)
+	repeat(3, w.injectNetworkFault)
+	repeat(4, o.command)
+	if o.checks {
+		repeat(5, w.injectServiceFault)
 	}
-	end()
-	courses.Wait()
-	if len(w.failures) > 0 {
+	time.Sleep(time.Second)
+	for !w.hasEnoughFaults() {
+		time.Sleep(100 * time.Millisecond)
+	}
+	cancel()
+	sequences.Wait()
+	if w.hasFailed() {
 		panic(failed{})
 	}
+
 	w.repairNetwork()
 	o.finish()
 	w.Settle()
@@ -86,100 +106,150 @@ func (w *World) schedule(o *operator) {
 	w.SameState()
 }
 
-// isEnough reports whether the schedule had three faults, one of which affected a holder, or has failed.
-func (w *World) isEnough() bool {
+// countFault counts a fault that is about to affect a host.
+func (w *World) countFault(h *Host) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.faults++
+	if slices.Contains(w.served(h), true) {
+		w.holderFaults++
+	}
+}
+
+// hasEnoughFaults reports whether the schedule may end.
+func (w *World) hasEnoughFaults() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.faults >= 3 && w.holderFaults > 0 || len(w.failures) > 0
 }
 
-// span returns a random duration: usually short, sometimes seconds.
-func randomDuration(r *rand.Rand) time.Duration {
-	return time.Duration(r.ExpFloat64() * float64([]time.Duration{20, 200, 1000}[r.IntN(3)]) * float64(time.Millisecond))
+func (w *World) hasFailed() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.failures) > 0
 }
 
-// injectHostFault causes one fault of a host or its daemon.
-func (h *Host) injectHostFault(r *rand.Rand) {
-	w, lasts := h.world, randomDuration(r)
+// randomDuration returns the duration of a fault: often a moment, and sometimes several leases.
+func randomDuration(random *rand.Rand) time.Duration {
+	means := []time.Duration{20 * time.Millisecond, 200 * time.Millisecond, time.Second, 2 * time.Second}
+	return time.Duration(random.ExpFloat64() * float64(means[random.IntN(len(means))]))
+}
+
+// injectHostFault injects one fault of a host or its daemon, and repairs it later. A wrong clock rate and a slow disk
+// last until the end of the schedule.
+func (h *Host) injectHostFault(random *rand.Rand, o *operator) {
+	w := h.world
+	duration := randomDuration(random)
 	w.countFault(h)
-	switch r.IntN(11) {
+	repair := h.Start
+	switch random.IntN(12) {
 	case 0:
 		h.Kill()
-		time.Sleep(lasts)
-		h.Start()
 	case 1:
 		h.PowerOff()
-		time.Sleep(lasts)
-		h.Start()
 	case 2:
 		h.Stop()
-		time.Sleep(lasts)
-		h.Start()
 	case 3, 4:
 		h.Halt()
-		time.Sleep(lasts)
-		h.Continue()
+		repair = h.Continue
 	case 5:
 		h.Pause()
-		time.Sleep(lasts)
-		h.Resume()
+		repair = h.Resume
 	case 6:
-		// The hardware's clocks of two hosts differ by up to 1 %.
-		h.SetClockRates(1+(r.Float64()-0.5)/100, 1+(r.Float64()-0.5)/4)
+		repair = h.Suspend()
 	case 7:
-		h.SlowDisk(lasts / 10)
+		// The hardware clocks of two hosts differ by up to 1 %.
+		h.SetClockRates(1+(random.Float64()-0.5)/100, 1+(random.Float64()-0.5)/4)
+		return
 	case 8:
-		h.FullDisk(true)
-		time.Sleep(lasts)
-		h.FullDisk(false)
-		h.Start()
+		h.SlowDisk(min(duration/10, 300*time.Millisecond))
+		return
 	case 9:
-		holds := time.Second + time.Duration(r.Int64N(int64(4*time.Second)))
-		w.leaseOf(holds)
-		h.try("restart-hold", func(ctx context.Context, node api.Daemon) error {
-			_, err := api.Call(ctx, node, api.RestartHoldRequest{Duration: holds})
-			return err
-		})
-		if r.IntN(2) == 0 {
+		h.FullDisk(true)
+		repair = func() {
+			h.FullDisk(false)
+			h.Start()
+		}
+	case 10:
+		hold := time.Second + time.Duration(random.Int64N(int64(4*time.Second)))
+		w.allowLease(hold)
+		try(h, api.RestartHoldRequest{Duration: hold})
+		if random.IntN(2) == 0 {
 			return // the operator does not restart after all
 		}
 		h.Stop()
-		time.Sleep(lasts)
-		h.Start()
-	case 10:
-		// Rolling back several disks could lose committed entries, and a rollback after a removal needs an operator.
-		if h != w.hosts[w.setup.Seed/perCluster%uint64(len(w.hosts))] || w.isSomebodyOut() {
-			return
-		}
-		if h.backup.files == nil {
-			h.backup = Snapshot{h.disk.image()}
-			return
-		}
+	case 11:
+		h.backUpOrRollBack(o)
+		return
+	}
+	time.Sleep(duration)
+	repair()
+}
+
+// backUpOrRollBack takes a backup of the host's disk if there is none, and otherwise restores it.
+func (h *Host) backUpOrRollBack(o *operator) {
+	// Rolling back several disks could lose committed entries, and a rollback after a removal needs an operator.
+	w := h.world
+	victim := w.hosts[w.setup.Seed/schedulesPerCluster%uint64(len(w.hosts))]
+	switch {
+	case h != victim || o.hasRemovedANode.Load():
+	case h.backup.files == nil:
+		h.backup = Snapshot{h.disk.image()}
+	default:
 		h.RollBack(h.backup)
 	}
 }
 
-// injectNetworkFault causes one fault of the network.
-func (w *World) injectNetworkFault(r *rand.Rand) {
-	h := w.hosts[r.IntN(len(w.hosts))]
+// injectNetworkFault injects one fault of the cluster's network, and repairs it later.
+func (w *World) injectNetworkFault(random *rand.Rand) {
+	h := w.hosts[random.IntN(len(w.hosts))]
 	others := w.Hosts(h)
-	other := others[r.IntN(len(others))]
+	other := others[random.IntN(len(others))]
 	w.countFault(h)
-	var mend func()
-	switch r.IntN(6) {
+	var repair func()
+	switch random.IntN(6) {
 	case 0:
-		mend = w.Isolate(h)
+		repair = w.Isolate(h)
 	case 1:
-		mend = w.CutPath(h, other)
+		repair = w.CutPath(h, other)
 	case 2:
-		mend = w.CutDirection([]*Host{h}, []*Host{other})
+		repair = w.CutDirection([]*Host{h}, []*Host{other})
 	case 3:
-		mend = w.CutDirection(others, []*Host{h})
+		repair = w.CutDirection(others, []*Host{h})
 	case 4:
-		mend = w.CutDirection([]*Host{h}, others)
+		repair = w.CutDirection([]*Host{h}, others)
 	case 5:
-		mend = w.Degrade(LinkQuality{Loss: r.Float64() / 3, Duplication: r.Float64() / 4, Delay: time.Duration(1 + r.Int64N(int64(100*time.Millisecond)))})
+		repair = w.Degrade(LinkQuality{
+			Loss:        random.Float64() / 3,
+			Duplication: random.Float64() / 4,
+			Delay:       time.Duration(1 + random.Int64N(int64(100*time.Millisecond))),
+		})
 	}
-	time.Sleep(randomDuration(r))
-	mend()
+	time.Sleep(randomDuration(random))
+	repair()
+}
+
+// injectServiceFault fails the service or the switch port of a host, and repairs it later.
+func (w *World) injectServiceFault(random *rand.Rand) {
+	hosts := w.fullNodes()
+	w.failService(random, hosts[random.IntN(len(hosts))], 2*randomDuration(random))
+}
+
+// failServiceOfAHolder fails a holder's service or switch port in an otherwise healthy cluster, where no exception
+// can excuse a slow reaction.
+func (w *World) failServiceOfAHolder(random *rand.Rand) {
+	time.Sleep(recoveryTime)
+	if holder := w.holder(addressOf(random.IntN(2))); holder != nil {
+		w.failService(random, holder, portFailoverTime+time.Second)
+	}
+}
+
+func (w *World) failService(random *rand.Rand, h *Host, duration time.Duration) {
+	if random.IntN(2) == 0 {
+		defer w.Unplug(h)()
+	} else {
+		h.SetService(false)
+		defer h.SetService(true)
+	}
+	time.Sleep(duration)
 }

@@ -2,40 +2,65 @@ package world
 
 import (
 	"flag"
+	"fmt"
 	"math/rand/v2"
 	"testing"
 	"time"
 )
 
 var (
-	playFor       = flag.Duration("world.for", 5*time.Second, "how long random schedules are played")
-	seed          = flag.Uint64("world.seed", 1, "of the first schedule; each has the next; 0: any")
-	hosts         = flag.Int("world.hosts", 0, "in a schedule; 0: two to six, by its seed")
-	alwaysWitness = flag.Bool("world.witness", false, "the last of three hosts or more is a witness in each schedule; otherwise in every third cluster")
+	searchTime = flag.Duration("world.for", 0, "play random schedules for this long, instead of the fixed seeds")
+	firstSeed  = flag.Uint64("world.seed", 0, "the seed of the first schedule; 0 picks one at random for -world.for")
 )
 
-// With random faults, two hosts never answer for the same address, and the cluster recovers at the end.
-func TestChance(t *testing.T) {
-	if *seed == 0 {
-		*seed = rand.Uint64N(1 << 40)
+// fixedClusters is how many clusters a plain `go test` plays. They cover every size, with and without checks.
+const fixedClusters = 10
+
+// All three guarantees hold under random faults and commands, and the cluster recovers when the faults end.
+//
+// By default the test plays a fixed set of seeds. -world.seed alone replays one cluster, and -world.for searches until
+// the time is up.
+func TestRandomFaults(t *testing.T) {
+	seed := *firstSeed
+	more := func(played int) bool { return played < fixedClusters }
+	switch began := time.Now(); {
+	case *searchTime > 0:
+		more = func(int) bool { return time.Since(began) < *searchTime }
+		if seed == 0 {
+			seed = rand.Uint64N(1<<32) * schedulesPerCluster
+		}
+	case seed != 0:
+		more = func(played int) bool { return played < 1 }
+	default:
+		seed = schedulesPerCluster
 	}
-	began, count, longest := time.Now(), 0, time.Duration(0)
-	defer func() {
-		t.Logf("%d schedules from seed %d; nobody answered for up to %v", count, *seed, longest)
-	}()
-	for s := *seed; time.Since(began) < *playFor; s += perCluster {
-		setup := Setup{Hosts: *hosts, Groups: 3, Seed: s}
-		if setup.Hosts == 0 {
-			setup.Hosts = 2 + int(s/perCluster%5)
-		}
-		setup.Witness = setup.Hosts > 2 && (*alwaysWitness || s/perCluster%3 == 0)
-		if s/perCluster%2 == 0 {
-			setup.LogBytes = 4 << 10 // some dozen entries
-		}
-		w := run(t, setup, (*World).PlayRandomSchedules)
-		if w.report(t); t.Failed() {
-			return
-		}
-		longest, count = max(longest, w.longestGap()), count+perCluster
+
+	var stats availabilityStats
+	played := 0
+	for ; more(played); played++ {
+		setup, checks := randomSetup(seed + uint64(played)*schedulesPerCluster)
+		t.Run(fmt.Sprint("seed ", setup.Seed), func(t *testing.T) {
+			w := run(t, setup, func(w *World) { w.PlayRandomSchedules(checks) })
+			w.report(t)
+			stats.add(w.availabilityStats())
+		})
 	}
+	t.Logf("%d schedules from seed %d: %d outages with an exception, and %d without, of which the longest took %v",
+		played*schedulesPerCluster, seed, stats.excusedOutages, stats.outages, stats.longestOutage)
+}
+
+// randomSetup returns the cluster for a seed. Two hosts and a witness come up most often, because most users have that.
+func randomSetup(seed uint64) (setup Setup, checks bool) {
+	setups := []Setup{
+		{Hosts: 3, Witness: true}, {Hosts: 3}, {Hosts: 2}, {Hosts: 3, Witness: true}, {Hosts: 5},
+		{Hosts: 4}, {Hosts: 3, Witness: true}, {Hosts: 6}, {Hosts: 5, Witness: true},
+	}
+	cluster := seed / schedulesPerCluster
+	setup = setups[cluster%uint64(len(setups))]
+	setup.Groups = 3
+	setup.Seed = seed
+	if cluster/2%2 == 0 {
+		setup.LogBytes = 4 << 10 // a snapshot every few dozen entries
+	}
+	return setup, cluster%2 == 1
 }

@@ -20,6 +20,9 @@ func ServiceCheck() state.Check {
 
 // SetService starts or stops the service that ServiceCheck watches.
 func (h *Host) SetService(up bool) {
-	h.world.note("service on %s: up=%v", h.Name, up)
+	h.world.note("the service on %s is up: %t", h.Name, up)
 	h.serviceDown.Store(!up)
+	h.world.mu.Lock()
+	defer h.world.mu.Unlock()
+	h.world.sampleFaults()
 }

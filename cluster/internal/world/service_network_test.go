@@ -1,72 +1,58 @@
 package world
 
 import (
-	"context"
 	"testing"
 	"time"
-
-	"vipd/cluster"
-	"vipd/cluster/api"
 )
 
-// A holder whose port on the clients' network passes nothing is replaced, although the cluster hears it on its own network. It may
-// hold groups again once the port is mended.
-func TestHolderCutOffFromClients(t *testing.T) {
+// enableProbes turns on the probes of the service network, which a specification has by default.
+func enableProbes(w *World) {
+	groups := groupsOf(w.setup)
+	for i := range groups {
+		groups[i].Probe = true
+		groups[i].Preempt = true
+	}
+	w.apply(w.Host("a"), groups...)
+	w.Sleep(15 * time.Second)
+}
+
+// A holder whose switch port stops forwarding is replaced, although it keeps its lease over the cluster's network.
+func TestHoldersPortFails(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		enableProbes(w)
 		holder := w.Holder("g1")
-		mend := w.Unplug(holder)
-		w.Within(4*time.Second, "a host answers that clients reach", func() bool { h := w.Holder("g1"); return h != nil && h != holder })
-		w.Sleep(10 * time.Second)
-		if w.Holder("g1") == holder {
-			w.Fail("%s has the group again", holder.Name)
-		}
-		mend()
+		repair := w.Unplug(holder)
+		next := w.awaitTakeover("g1", holder, 4*time.Second)
+		w.stays("g1", next, 10*time.Second)
+		repair()
 		w.Sleep(5 * time.Second)
 		w.HeldWithin(time.Second)
 	})
 }
 
-// Nobody is to blame if no host hears another one: the network passes no broadcasts.
-func TestNetworkWithoutBroadcasts(t *testing.T) {
+// If no host receives any hellos, the network is at fault, and no group moves.
+func TestWholeServiceNetworkFails(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		enableProbes(w)
 		holder := w.Holder("g1")
 		for _, h := range w.Hosts() {
 			w.Unplug(h)
 		}
-		w.Sleep(10 * time.Second)
-		if w.Holder("g1") != holder {
-			w.Fail("the group was moved")
-		}
+		w.stays("g1", holder, 10*time.Second)
 	})
 }
 
-// asksClients has the members ask for the groups' addresses, as they do unless a specification says otherwise.
-func enableProbes(w *World) {
-	groups := groupsOf(w.setup)
-	for i := range groups {
-		groups[i].Probe, groups[i].Preempt = true, true
-	}
-	w.Command(w.Host("a"), "apply", func(ctx context.Context, node *cluster.Node) error {
-		_, err := api.Call(ctx, node, api.ApplyRequest{Groups: groups})
-		return err
-	})
-	w.Sleep(15 * time.Second)
-}
-
-// A switch passes only the own address of one host, so no client reaches what that host holds. Another one takes over, and keeps the group
-// until an operator says that the switch is repaired.
-func TestSwitchDropsAddressAtOneHost(t *testing.T) {
+// A switch drops the virtual IP on the holder's port. Another host takes over, and keeps the group until an operator
+// moves it back.
+func TestSwitchDropsVIPOnOnePort(t *testing.T) {
 	for _, hosts := range []int{2, 3, 5} {
 		Play(t, Setup{Hosts: hosts, Groups: 1}, func(w *World) {
 			enableProbes(w)
 			holder := w.Holder("g1")
-			mend := w.FilterVIPs(holder)
-			w.Within(15*time.Second, "a host answers that clients reach", func() bool { h := w.Holder("g1"); return h != nil && h != holder })
-			next := w.Holder("g1")
+			repair := w.FilterVIPs(holder)
+			next := w.awaitTakeover("g1", holder, 15*time.Second)
 			w.stays("g1", next, 10*time.Second)
-			mend()
+			repair()
 			w.stays("g1", next, 30*time.Second)
 			w.Move("g1", holder)
 			w.stays("g1", holder, 30*time.Second)
@@ -74,8 +60,8 @@ func TestSwitchDropsAddressAtOneHost(t *testing.T) {
 	}
 }
 
-// If the switch drops the address everywhere, it is moved once and then stays.
-func TestSwitchDropsAddressEverywhere(t *testing.T) {
+// If the switch drops the virtual IP on all ports, the group moves once and then stays.
+func TestSwitchDropsVIPOnAllPorts(t *testing.T) {
 	for _, hosts := range []int{2, 3, 5} {
 		Play(t, Setup{Hosts: hosts, Groups: 1}, func(w *World) {
 			enableProbes(w)
@@ -83,14 +69,14 @@ func TestSwitchDropsAddressEverywhere(t *testing.T) {
 			for _, h := range w.Hosts() {
 				w.FilterVIPs(h)
 			}
-			w.Within(15*time.Second, "another host tries", func() bool { h := w.Holder("g1"); return h != nil && h != holder })
-			w.stays("g1", w.Holder("g1"), 2*time.Minute)
+			next := w.awaitTakeover("g1", holder, 15*time.Second)
+			w.stays("g1", next, 2*time.Minute)
 		})
 	}
 }
 
-// A member that is cut off from the clients' network accuses nobody.
-func TestAskerCutOffFromClients(t *testing.T) {
+// A standby whose own port has failed does not blame the holder for its failed probes.
+func TestStandbysPortFails(t *testing.T) {
 	for _, hosts := range []int{2, 3} {
 		Play(t, Setup{Hosts: hosts, Groups: 1}, func(w *World) {
 			enableProbes(w)
@@ -101,9 +87,6 @@ func TestAskerCutOffFromClients(t *testing.T) {
 	}
 }
 
-// pairWithWitness has two hosts on the clients' network, and a witness that is not on it.
-var pairWithWitness = Setup{Hosts: 3, Groups: 1, Witness: true}
-
 // Hellos cannot tell which of two hosts is cut off. The host that still reaches a client takes over, sooner than
 // keepalived would, and the group does not return to the dead port.
 func TestPairFailsOverWhenTheHoldersPortFails(t *testing.T) {
@@ -112,8 +95,8 @@ func TestPairFailsOverWhenTheHoldersPortFails(t *testing.T) {
 		for range 2 {
 			holder := w.Holder("g1")
 			repair := w.Unplug(holder)
-			w.Within(3*time.Second, "the standby takes over", func() bool { h := w.Holder("g1"); return h != nil && h != holder })
-			w.stays("g1", w.Holder("g1"), 2*time.Minute)
+			next := w.awaitTakeover("g1", holder, 3*time.Second)
+			w.stays("g1", next, 2*time.Minute)
 			repair()
 			w.Sleep(10 * time.Second)
 		}

@@ -12,12 +12,12 @@ import (
 	"vipd/cluster/state"
 )
 
-// A dead holder is replaced as fast as ever, whoever leads and however long the disks take: nobody waits for a disk or a leader.
-func TestTakeoverWaitsForNoDisk(t *testing.T) {
+// A failover waits for neither a disk nor a leader, so it takes one lease however slow the disks are.
+func TestFailoverWaitsForNoDisk(t *testing.T) {
 	const hangs = time.Hour
-	for _, takes := range []time.Duration{time.Millisecond, 100 * time.Millisecond, time.Second, hangs} {
+	for _, latency := range []time.Duration{time.Millisecond, 100 * time.Millisecond, time.Second, hangs} {
 		for _, leads := range []bool{false, true} {
-			t.Run(fmt.Sprintf("%v, leader %t", takes, leads), func(t *testing.T) {
+			t.Run(fmt.Sprintf("%v, leader %t", latency, leads), func(t *testing.T) {
 				Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 					holder, other, _ := roles(w)
 					if !leads {
@@ -26,11 +26,11 @@ func TestTakeoverWaitsForNoDisk(t *testing.T) {
 					w.Move("g1", holder)
 					w.Sleep(2 * time.Second)
 					for _, h := range w.hosts {
-						h.SlowDisk(takes)
+						h.SlowDisk(latency)
 					}
 					w.Sleep(time.Second)
 					w.Isolate(holder)
-					w.Within(failover, "another host serves", func() bool { h := w.Holder("g1"); return h != nil && h != holder })
+					w.awaitTakeover("g1", holder, failover)
 					for _, h := range w.hosts {
 						h.SlowDisk(0)
 					}
@@ -40,16 +40,16 @@ func TestTakeoverWaitsForNoDisk(t *testing.T) {
 	}
 }
 
-// All hosts start at the same time, as after a power failure. The first election succeeds, and its leader stays.
+// All hosts boot at once with slow disks, as after a power failure. The election timeout must allow for the syncs.
 func TestStartWithSlowDisks(t *testing.T) {
-	for takes, limit := range map[time.Duration]time.Duration{
+	for latency, limit := range map[time.Duration]time.Duration{
 		700 * time.Millisecond:  30 * time.Second,
 		1500 * time.Millisecond: 60 * time.Second,
 	} {
 		for seed := range uint64(4) {
 			Play(t, Setup{Hosts: 3, Groups: 1, Seed: seed}, func(w *World) {
 				for _, h := range w.hosts {
-					h.SlowDisk(takes)
+					h.SlowDisk(latency)
 					h.PowerOff()
 				}
 				var starts sync.WaitGroup
@@ -63,24 +63,24 @@ func TestStartWithSlowDisks(t *testing.T) {
 	}
 }
 
-// A host whose disk hangs hears of no decision, so it would never come for a group. Another one gets that, although the first is preferred.
-func TestHostWhoseDiskHangsIsPassedOver(t *testing.T) {
+// A host whose disk hangs cannot learn that it was assigned a group. The leader passes it over, even if it is preferred.
+func TestHostWithHungDiskIsPassedOver(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		leader, holder, hangs := roles(w)
 		g := groupsOf(w.setup)[0]
 		g.Priorities = map[string]int{hangs.Name: 200}
 		w.apply(leader, g)
 		hangs.SlowDisk(time.Hour)
-		w.Within(15*time.Second, "the status says so", func() bool { return warns(leader, condition.DiskHung, hangs.Name) })
+		w.Within(15*time.Second, "the status reports the disk", func() bool { return warns(leader, condition.DiskHung, hangs.Name) })
 		if _, err := call(leader, api.DrainRequest{Node: holder.Name, On: true}); err != nil || !leader.Holds("g1") {
 			w.Fail("the drain does not move the group to %s: %v", leader.Name, err)
 		}
 		expectRefusal(leader, api.MoveRequest{Group: "g1", Node: hangs.Name}, "its disk is hung")
 		expectRefusal(leader, api.DrainRequest{Node: leader.Name, On: true}, "g1 would be down")
 		g.Priority++
-		said, err := call(leader, api.ApplyRequest{Groups: []state.Group{g}})
-		if err != nil || !strings.Contains(strings.Join(said.Warnings, " "), "a node has not applied the change") {
-			w.Fail("apply says %q: %v", said.Warnings, err)
+		result, err := call(leader, api.ApplyRequest{Groups: []state.Group{g}})
+		if err != nil || !strings.Contains(strings.Join(result.Warnings, " "), "a node has not applied the change") {
+			w.Fail("apply returns the warnings %q and the error %v", result.Warnings, err)
 		}
 		hangs.SlowDisk(0)
 		w.Within(10*time.Second, "the warning ends", func() bool { return !warns(leader, condition.DiskHung, "") })

@@ -1,44 +1,39 @@
 package world
 
 import (
-	"context"
 	"testing"
 	"time"
 
-	"vipd/cluster"
 	"vipd/cluster/api"
 )
 
-// staleLog gives a host entries that are never committed. A leader that most others do not hear any more is told to do something. Its
-// log reaches one more host, which restarts then, and asks that leader what is committed.
-func staleLog(w *World) (restarted *Host) {
-	former, _, _ := roles(w)
-	restarted = w.Hosts(former)[0]
-	rest := w.Hosts(former, restarted)
+// appendUncommittedMoves gives a host log entries that are never committed, and returns that host. The entries come
+// from a leader that reaches no other follower. The host then restarts, and asks that leader what is committed.
+func appendUncommittedMoves(w *World) (restarted *Host) {
+	oldLeader, _, _ := roles(w)
+	restarted = w.Hosts(oldLeader)[0]
+	rest := w.Hosts(oldLeader, restarted)
 	w.Move("g1", rest[0])
-	mend := w.CutDirection([]*Host{former}, rest)
+	repair := w.CutDirection([]*Host{oldLeader}, rest)
 	for range 20 {
-		go w.Command(former, "gives up a move", func(ctx context.Context, node *cluster.Node) error {
-			_, _ = api.Call(ctx, node, api.MoveRequest{Group: "g1", Node: restarted.Name})
-			return nil
+		w.inBackground(func() {
+			_, _ = callWithin(settleTimeout, oldLeader, api.MoveRequest{Group: "g1", Node: restarted.Name})
 		})
 	}
 	w.Sleep(100 * time.Millisecond)
-	restarted.Kill()
-	w.Sleep(time.Second)
-	restarted.Start()
+	w.failFor(time.Second, kill, restarted)
 	w.Sleep(5 * time.Second)
-	mend()
-	w.Sleep(settleTimeout) // nobody waits for the moves any more
+	repair()
+	w.Sleep(settleTimeout) // until all moves have timed out
 	w.Rejoined()
 	return restarted
 }
 
-// What was never committed gives no addresses to anybody, also when the holder's daemon is halted.
+// A move that was never committed has no effect, even if the holder's daemon is stopped later.
 func TestUncommittedMove(t *testing.T) {
 	for _, hosts := range []int{4, 5} {
 		Play(t, Setup{Hosts: hosts, Groups: 1}, func(w *World) {
-			restarted := staleLog(w)
+			restarted := appendUncommittedMoves(w)
 			holder := w.Hosts(w.Leader(), restarted)[0]
 			w.Move("g1", holder)
 			holder.Halt()
@@ -47,26 +42,4 @@ func TestUncommittedMove(t *testing.T) {
 			w.SameState()
 		})
 	}
-}
-
-// A host that was restarted under a restart-hold answers by earlier promises, while it knows nothing new. What it says must not be taken for
-// the cluster's state: no member is missing, and no backup empty.
-func TestCommandsDuringHold(t *testing.T) {
-	Play(t, Setup{Hosts: 3, Groups: 2}, func(w *World) {
-		_, holder, third := roles(w)
-		restartHold(w, holder, 5*time.Second)
-		w.Isolate(holder)
-		holder.Stop()
-		holder.Start()
-		w.Command(holder, "make a backup", func(ctx context.Context, node *cluster.Node) error {
-			backup, err := api.Call(ctx, node, api.BackupRequest{})
-			if len(backup.Groups) != 2 {
-				w.Fail("the backup has the groups %v", backup.Groups)
-			}
-			return err
-		})
-		if result, err := call(holder, api.RemoveRequest{Node: third.Name}); err == nil {
-			w.Fail("%s is removed: %+v", third.Name, result)
-		}
-	})
 }

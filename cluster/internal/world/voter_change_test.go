@@ -9,30 +9,31 @@ import (
 	"vipd/cluster/state"
 )
 
-// anElection is how long the voters may take to elect a leader and promise again, if the first candidates fail.
+// electionTime limits the time in which the voters elect a leader if the first candidates fail.
 const electionTime = 8 * time.Second
 
-// awaitLog returns when a host logs a text from now on, at most 3 ms later.
+// awaitLog returns at most 3 ms after any host has logged text.
 func (w *World) awaitLog(text string) {
 	before := strings.Count(w.journal.String(), text)
 	w.Within(3*time.Second, "a host logs "+text, func() bool { return strings.Count(w.journal.String(), text) > before })
 }
 
-// promote has an operator make a voter of a learner, and returns when the leader begins that. Another voter is demoted afterwards.
+// promote asks the leader to promote a learner, and returns when the leader begins to. The leader then demotes another
+// voter.
 func (w *World) promote(learner *Host) {
 	leader := w.Leader()
-	w.background.Go(func() { _, _ = call(leader, api.RoleRequest{Node: learner.Name, Role: "voter"}) })
+	w.inBackground(func() { try(leader, api.RoleRequest{Node: learner.Name, Role: "voter"}) })
 	w.awaitLog("promoting a learner to voter")
 }
 
-// The other voters know of the promotion and need the learner's vote, but the learner does not know of it.
-func TestLeaderDiesDuringAPromotion(t *testing.T) {
-	const way = 10 * time.Millisecond
-	for after := 5 * way / 2; after < 5*way; after += way {
+// The leader dies when the other voters know of a promotion and need the learner's vote, but the learner does not know.
+func TestLeaderDiesDuringPromotion(t *testing.T) {
+	const latency = 10 * time.Millisecond
+	for after := 5 * latency / 2; after < 5*latency; after += latency {
 		Play(t, Setup{Hosts: 4, Groups: 1}, func(w *World) {
 			learner, leader := w.learner(), w.Leader()
-			w.Delay(w.Hosts(learner), []*Host{learner}, way)
-			w.Delay([]*Host{learner}, w.Hosts(learner), way)
+			w.Delay(w.Hosts(learner), []*Host{learner}, latency)
+			w.Delay([]*Host{learner}, w.Hosts(learner), latency)
 			w.promote(learner)
 			w.Sleep(after)
 			leader.PowerOff()
@@ -42,11 +43,12 @@ func TestLeaderDiesDuringAPromotion(t *testing.T) {
 	}
 }
 
-// The leader reaches only the voter that it demotes. If that one had the newest log and no vote, nobody could be elected.
-func TestLeaderDiesDuringADemotion(t *testing.T) {
+// The leader reaches only the voter that it is demoting, and then dies. If that node had the newest log and no vote, no
+// leader could be elected.
+func TestLeaderDiesDuringDemotion(t *testing.T) {
 	Play(t, Setup{Hosts: 4, Groups: 1}, func(w *World) {
 		learner, leader := w.learner(), w.Leader()
-		stays := w.Hosts(leader, learner)[0] // the last by name goes
+		stays := w.Hosts(leader, learner)[0] // the voter with the last name is demoted
 		w.Move("g1", stays)
 		w.promote(learner)
 		w.Sleep(state.LAN.Lease - 150*time.Millisecond) // the demotion follows one lease after the promotion
@@ -57,23 +59,23 @@ func TestLeaderDiesDuringADemotion(t *testing.T) {
 		leader.PowerOff()
 		w.stays("g1", stays, electionTime)
 		if w.Leader() == nil {
-			w.Fail("nobody leads")
+			w.Fail("there is no leader")
 		}
 	})
 }
 
-// Only one voter has the newest entry, so only that one can be elected. Its first campaign is rejected if the
-// other voter still waits for the leader, and Raft campaigns again only after the election timeout.
-func TestOnlyElectableVoterAsksAgain(t *testing.T) {
-	for seed := range uint64(10) {
-		Play(t, Setup{Hosts: 3, Groups: 1, Seed: seed}, func(w *World) {
-			leader, lags, _ := roles(w)
-			w.CutPath(leader, lags)
-			w.background.Go(func() { _, _ = call(leader, api.PauseRequest{On: true}) })
-			w.Sleep(20 * time.Millisecond)
-			leader.PowerOff()
-			// Both voters give up on the leader within 3 s, and the next campaign follows within 4 s.
-			w.Within(8*time.Second, "another host leads", func() bool { return w.Leader() != nil })
+// The leader is killed when it alone has the newest voter configuration, so no other node can be elected. It restarts.
+func TestOnlyTheLeaderHasTheNewestVoters(t *testing.T) {
+	for seed := range uint64(5) {
+		Play(t, Setup{Hosts: 3, Groups: 1, Seed: seed + 1}, func(w *World) {
+			leader, removed, remaining := roles(w)
+			repair := w.BlockTCP(remaining)
+			try(leader, api.RemoveRequest{Node: removed.Name, Force: true})
+			leader.Kill()
+			repair()
+			w.Sleep(time.Second)
+			leader.Start()
+			w.HeldWithin(3 * time.Second)
 		})
 	}
 }
@@ -81,10 +83,8 @@ func TestOnlyElectableVoterAsksAgain(t *testing.T) {
 // A learner that the leader cannot connect to does not keep another one from replacing a dead voter.
 func TestUnreachableLearnerIsPassedOver(t *testing.T) {
 	Play(t, Setup{Hosts: 5, Groups: 1}, func(w *World) {
-		leader, limit, after := w.Leader(), 3, time.Second
-		if _, err := call(leader, api.VotersRequest{Limit: &limit, ReplaceAfter: &after}); err != nil {
-			w.Fail("%v", err)
-		}
+		leader := w.awaitLeader()
+		mustCall(leader, api.VotersRequest{Limit: new(3), ReplaceAfter: new(time.Second)})
 		w.Sleep(3 * time.Second) // the learners report that they know the voters
 		hosts := map[string][]*Host{}
 		for _, h := range w.Hosts(leader) {

@@ -7,30 +7,29 @@ import (
 	"testing"
 	"time"
 
-	"vipd/cluster"
 	"vipd/cluster/api"
 	"vipd/cluster/state"
 	"vipd/cluster/trust"
 )
 
-// keys returns what a witness has on its disk, and a client that uses it without the daemon's restraint.
+// witnessKeys returns the secret on a witness's disk, and a client that uses it without the daemon's checks.
 func (w *World) witnessKeys(witness *Host) (trust.Secret, *trust.CallClient) {
 	p := witness.running()
-	id, _, err := p.dir.Identity()
-	secret, damaged := trust.SecretFromBytes(id.Secret)
+	id, _, idErr := p.dir.Identity()
+	secret, secretErr := trust.SecretFromBytes(id.Secret)
 	dial := func(ctx context.Context, to string) (net.Conn, error) { return p.Dial(ctx, witness.ip, to) }
-	credentials, failed := trust.NewCredentials(dial, id.ClusterID, id.Node, secret)
-	if err := errors.Join(err, damaged, failed); err != nil {
+	credentials, credentialsErr := trust.NewCredentials(dial, id.ClusterID, id.Node, secret)
+	if err := errors.Join(idErr, secretErr, credentialsErr); err != nil {
 		w.Fail("read the keys of the witness: %v", err)
 	}
 	return secret, trust.NewCallClient(credentials, "")
 }
 
-// Whoever controls the witness, and knows its keys, does not have the cluster's secret, and cannot order the hosts anything.
+// An attacker who controls the witness and its keys does not have the cluster's secret, and cannot command the hosts.
 func TestWitnessCannotCommand(t *testing.T) {
-	farWitness(t, func(w *World, holder, other, witness *Host) {
-		ctx, end := context.WithTimeout(context.Background(), time.Minute)
-		defer end()
+	farWitness(t, func(w *World, holder, _, witness *Host) {
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+		defer cancel()
 		if err := api.Do(ctx, witness.Node(), api.DrainRequest{Node: holder.Name, On: true}); !errors.Is(err, trust.ErrWitness) {
 			w.Fail("vipctl drain at the witness: %v", err)
 		}
@@ -39,52 +38,49 @@ func TestWitnessCannotCommand(t *testing.T) {
 		if !secret.IsForWitness() {
 			w.Fail("the witness has the cluster's secret")
 		}
-		w.Within(settleTimeout, "a host leads", func() bool { l := w.Leader(); return l == holder || l == other })
-		drain := map[string]any{"command": state.Command{Drain: &state.Drain{Node: holder.Name, On: true}}, "term": 1}
-		for method, in := range map[string]any{
-			"propose": drain, "preflight": struct{}{}, "rotate": struct{}{}, "abort-rotation": struct{}{}, "secret": struct{}{},
-			"join": map[string]any{"node": state.Node{Name: "z", DataDirID: "z"}},
-		} {
-			var refused *trust.CallError
-			if err := calls.Call(ctx, w.Leader().ip.String()+":7947", method, in, nil); !errors.As(err, &refused) || refused.Text != trust.ErrWitness.Error() {
-				w.Fail("the witness calls %s: %v", method, err)
+		leader := w.awaitLeader(witness).ip.String() + ":7947"
+		expectDenied := func(what, method string, request any) {
+			var denied *trust.CallError
+			err := calls.Call(ctx, leader, method, request, nil)
+			if !errors.As(err, &denied) || denied.Text != trust.ErrWitness.Error() {
+				w.Fail("the witness calls %s: got error %v, want %v", what, err, trust.ErrWitness)
 			}
 		}
-		own := &state.RecordEvents{Node: witness.Name}
-		for _, hidden := range []state.Command{
-			{Drain: &state.Drain{Node: holder.Name, On: true}, RecordEvents: own},
-			{Join: &state.Join{Node: state.Node{Name: "z", DataDirID: "z"}}, RecordEvents: own},
+		for _, method := range []string{"examine", "rotate", "abort-rotation", "secret"} {
+			expectDenied(method, method, struct{}{})
+		}
+		expectDenied("join", "join", map[string]any{"node": state.Node{Name: "z", DataDirID: "z"}})
+
+		// A forbidden command must not pass because it shares a log entry with a permitted one.
+		permitted := &state.RecordEvents{Node: witness.Name}
+		for _, command := range []state.Command{
+			{Drain: &state.Drain{Node: holder.Name, On: true}},
+			{Drain: &state.Drain{Node: holder.Name, On: true}, RecordEvents: permitted},
+			{Join: &state.Join{Node: state.Node{Name: "z", DataDirID: "z"}}, RecordEvents: permitted},
 		} {
-			var refused *trust.CallError
-			err := calls.Call(ctx, w.Leader().ip.String()+":7947", "propose", map[string]any{"command": hidden, "term": 1}, nil)
-			if !errors.As(err, &refused) || refused.Text != trust.ErrWitness.Error() {
-				w.Fail("the witness proposes %s beside a command of its own: %v", hidden.Name(), err)
-			}
+			expectDenied("propose with "+command.Name(), "propose", map[string]any{"command": command, "term": 1})
 		}
 		w.stays("g1", holder, time.Second)
 	})
 }
 
-// A new secret comes with new keys for the witness, and the former ones are worth nothing.
+// A rotation of the secret gives the witness new keys, and invalidates its old ones.
 func TestWitnessGetsNewKeys(t *testing.T) {
 	farWitness(t, func(w *World, holder, other, witness *Host) {
-		w.Within(settleTimeout, "a host leads", func() bool { l := w.Leader(); return l == holder || l == other })
+		w.awaitLeader(witness)
 		_, former := w.witnessKeys(witness)
 		defer former.Close()
-		w.Command(holder, "rotate the secret", func(ctx context.Context, node *cluster.Node) error {
-			_, err := api.Call(ctx, node, api.SecretRotateRequest{})
-			return err
-		})
+		mustCall(holder, api.SecretRotateRequest{})
 		secret, calls := w.witnessKeys(witness)
 		defer calls.Close()
-		ctx, end := context.WithTimeout(context.Background(), time.Minute)
-		defer end()
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+		defer cancel()
 		at := holder.ip.String() + ":7947"
-		if err := calls.Call(ctx, at, "recovery-status", struct{}{}, nil); err != nil || !secret.IsForWitness() {
-			w.Fail("the new keys are not good, or the secret: %v", err)
+		if err := calls.Call(ctx, at, "standing", struct{}{}, nil); err != nil || !secret.IsForWitness() {
+			w.Fail("the new keys are rejected (%v), or are the cluster's secret", err)
 		}
-		if err := former.Call(ctx, at, "recovery-status", struct{}{}, nil); err == nil {
-			w.Fail("the former keys are still good")
+		if err := former.Call(ctx, at, "standing", struct{}{}, nil); err == nil {
+			w.Fail("the old keys are still accepted")
 		}
 		other.PowerOff()
 		w.stays("g1", holder, 5*time.Second)

@@ -17,39 +17,45 @@ import (
 	"vipd/cluster/state"
 )
 
-// World contains hosts in a network.
+// World is a set of simulated hosts in a network.
 type World struct {
 	setup      Setup
 	began      time.Time
 	journal    *journal
-	background sync.WaitGroup
-	scripts    sync.Map // from path to Script
+	background sync.WaitGroup // goroutines that must end before the world does
+	scripts    sync.Map       // from path to Script
 
-	mu             sync.Mutex // guards the network, the kernels and the following fields; held only briefly
-	network        *network
-	hosts          []*Host
-	failures       []string
-	gaps           gaps
-	over           bool          // nothing may be started any more
-	lease          time.Duration // the longest possible lease
-	syscallLatency time.Duration // maximum duration of a daemon's system call
-	faults         int           // number of faults in this schedule
-	holderFaults   int           // number of faults in it that affected a holder
-	// bootstrap returns the bootstrap section of every host's node file. It is nil if there is none.
+	mu       sync.Mutex // guards the network, the kernels and the following fields; held only briefly
+	network  *network
+	hosts    []*Host
+	failures []string
+	over     bool // no daemon may be started any more
+
+	history  faultHistory
+	groups   map[netip.Addr]*groupHistory
+	expected exception // see World.expect
+	stats    availabilityStats
+
+	maxLease       time.Duration // the longest lease that a node may have
+	syscallLatency time.Duration // the maximum duration of a daemon's system call
+	faults         int           // the number of faults in the current random schedule
+	holderFaults   int           // how many of them affected a holder
+
+	// bootstrap returns the `cluster` section of every host's node file. It is nil if there is no such section.
 	bootstrap func(context.Context) (membership.BootstrapConfig, error)
-	// wrote, if set, observes each fdatasync with the file's name and content.
+	// onSyncData, if set, observes each fdatasync with the file's name and content.
 	onSyncData func(d *disk, name string, content []byte)
 }
 
 // failed is the panic value that ends a scenario.
 type failed struct{}
 
-// report fails the test if there were failures, and prints the journal. With WORLD_LOG=1 it always prints the journal,
-// with WORLD_LOG=debug including the nodes' debug messages.
+// report fails the test if the scenario has failed, and then prints the journal. WORLD_LOG=1 prints the journal in any
+// case, and WORLD_LOG=debug adds the nodes' debug messages.
 func (w *World) report(t *testing.T) {
 	t.Helper()
 	if len(w.failures) > 0 || os.Getenv("WORLD_LOG") != "" {
-		t.Logf("%+v: what happened, in virtual ms:\n%s", w.setup, w.journal)
+		t.Logf("journal of %+v, in virtual ms:\n%s", w.setup, w.journal)
 	}
 	if len(w.failures) > 0 {
 		t.Errorf("%+v: %s", w.setup, strings.Join(w.failures, "\n"))
@@ -72,15 +78,15 @@ func run(t *testing.T, s Setup, scenario func(*World)) (w *World) {
 				h.Start()
 			}
 			w.Settle()
-			time.Sleep(time.Second) // the last host may still get a group
-			w.background.Go(w.watch)
+			time.Sleep(2 * time.Second) // the last host may still get a group, and successors wait for one lease
+			w.startAvailabilityCheck()
 			scenario(w)
 		})
 	})
 	return w
 }
 
-// attempt runs a function that may end the scenario.
+// attempt calls do, and returns normally if do ends the scenario with [World.Fail].
 func (w *World) attempt(do func()) {
 	defer func() {
 		if r := recover(); r != nil && r != (failed{}) {
@@ -91,29 +97,41 @@ func (w *World) attempt(do func()) {
 }
 
 func newWorld(s Setup, root string) *World {
-	w := &World{setup: s, began: time.Now(), lease: usualLease, gaps: gaps{lastServed: map[netip.Addr]time.Time{}, disturbed: map[route]time.Time{}}}
+	w := &World{
+		setup:    s,
+		began:    time.Now(),
+		maxLease: defaultMaxLease,
+		history:  faultHistory{cutAt: map[route]time.Time{}},
+		groups:   map[netip.Addr]*groupHistory{},
+	}
 	w.journal = newJournal(w)
 	w.network = newNetwork(w, s.Seed)
 	for i := range s.Hosts {
 		name := hostName(i)
-		h := &Host{
-			Name: name, world: w, ip: netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)}), on: true, disk: newDisk(w, filepath.Join(root, name)),
-			timers: map[*timer]bool{}, watchers: map[chan<- struct{}]bool{},
-		}
-		// The clocks of the hosts start at different times, none of them zero.
-		h.hardware, h.kernelTime = driftingClock{1, int64(i+1) * int64(time.Hour), w.began}, driftingClock{1, int64(i+1) * int64(time.Minute), w.began}
-		w.hosts = append(w.hosts, h)
+		w.hosts = append(w.hosts, &Host{
+			Name:     name,
+			world:    w,
+			ip:       netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)}),
+			on:       true,
+			disk:     newDisk(w, filepath.Join(root, name)),
+			timers:   map[*timer]bool{},
+			watchers: map[chan<- struct{}]bool{},
+			// Every clock starts at a different time, and none at zero.
+			hardware:   driftingClock{rate: 1, at: int64(i+1) * int64(time.Hour), since: w.began},
+			kernelTime: driftingClock{rate: 1, at: int64(i+1) * int64(time.Minute), since: w.began},
+		})
 	}
 	return w
 }
 
-// end stops everything. Virtual time stops when the bubble's function returns, so nothing may wait for it then.
+// end stops all daemons and waits for their goroutines. Virtual time stops when the function passed to synctest.Test
+// returns, so no goroutine may still be waiting for a timer by then.
 func (w *World) end() {
 	w.attempt(func() {
-		w.repairNetwork()
 		w.mu.Lock()
 		w.over = true
 		w.mu.Unlock()
+		w.repairNetwork()
 		for _, h := range w.hosts {
 			h.SetClockRates(1, 1)
 			h.requestStop()
@@ -130,7 +148,7 @@ func (w *World) end() {
 	time.Sleep(time.Minute)
 }
 
-// after calls a function later, with mu locked.
+// after calls do with mu locked when d has passed.
 func (w *World) after(d time.Duration, do func()) *time.Timer {
 	return time.AfterFunc(d, func() {
 		w.mu.Lock()
@@ -139,39 +157,37 @@ func (w *World) after(d time.Duration, do func()) *time.Timer {
 	})
 }
 
-// usualLease is slightly longer than the lease of the default profile.
-const usualLease = time.Second + 40*time.Millisecond
+// defaultMaxLease is slightly longer than the lease of the default profile.
+const defaultMaxLease = time.Second + 40*time.Millisecond
 
-// useProfile records that a profile may be in force from now on.
-func (w *World) useProfile(p state.Profile) { w.leaseOf(p.Lease) }
-
-// leaseOf records that leases may be this long from now on.
-func (w *World) leaseOf(d time.Duration) {
+// allowLease records that leases may last for d from now on. That is how long a paused holder may cause split brain.
+func (w *World) allowLease(d time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.lease = max(w.lease, d+20*time.Millisecond)
+	w.maxLease = max(w.maxLease, d+20*time.Millisecond)
 }
 
-// outlastLeases waits until all leases have their usual length again.
+// outlastLeases waits until no lease is longer than that of the default profile.
 func (w *World) outlastLeases() {
 	w.mu.Lock()
-	longest := w.lease
+	longest := w.maxLease
 	w.mu.Unlock()
-	if longest > usualLease {
+	if longest > defaultMaxLease {
 		time.Sleep(longest)
 		w.mu.Lock()
-		w.lease = usualLease
+		w.maxLease = defaultMaxLease
 		w.mu.Unlock()
 	}
 }
 
-// take waits for a random time up to limit.
+// sleepUpTo sleeps for a random time below limit.
 func (w *World) sleepUpTo(limit time.Duration) {
 	if limit > 0 {
 		time.Sleep(rand.N(limit))
 	}
 }
 
+// note adds an event to the journal.
 func (w *World) note(format string, args ...any) { w.journal.add(fmt.Sprintf(format, args...)) }
 
 // Fail ends the scenario as failed.
@@ -198,11 +214,13 @@ func (w *World) addresses() []netip.Addr {
 	return all
 }
 
+// addressOf returns the address of the group with the given index. Group g1 has index 0.
 func addressOf(group int) netip.Addr { return netip.AddrFrom4([4]byte{10, 0, 1, byte(group + 1)}) }
 
 // formedPriority is the initial priority of the groups.
 const formedPriority = 100
 
+// groupsOf returns the initial specification of a setup.
 func groupsOf(s Setup) []state.Group {
 	var groups []state.Group
 	for i := range s.Groups {

@@ -1,0 +1,122 @@
+package world
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"vipd/cluster/api"
+	"vipd/cluster/condition"
+	"vipd/cluster/state"
+)
+
+// A leader cannot assign groups to a host that it is partitioned from, so it transfers leadership to a voter that
+// reaches all hosts.
+func TestLeadershipMovesToBestConnectedVoter(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		leader, holder, third := roles(w)
+		w.CutPath(leader, holder)
+		w.Within(5*time.Second, "the third host leads", func() bool { return w.Leader() == third })
+		w.Settle()
+	})
+}
+
+// The same happens if only one direction fails. The status names the fault, and groups can move to the affected host.
+func TestOneWayPartitionOfTheLeader(t *testing.T) {
+	for _, toLeader := range []bool{false, true} {
+		t.Run(fmt.Sprintf("towards the leader %v", toLeader), func(t *testing.T) {
+			Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+				leader, holder, affected := roles(w)
+				from, to := leader, affected
+				if toLeader {
+					from, to = to, from
+				}
+				repair := w.CutDirection([]*Host{from}, []*Host{to})
+				w.Within(2*time.Second, "the third host leads", func() bool { return w.Leader() == holder })
+				isReported := func() bool {
+					return warns(holder, condition.UDPBlocked, to.Name+" is not receiving UDP packets: none arrive from "+from.Name)
+				}
+				w.Within(5*time.Second, "the status reports the fault", isReported)
+				w.Move("g1", affected)
+				w.stays("g1", affected, time.Second)
+				repair()
+				w.Within(settleTimeout, "the warning ends", func() bool { return !isReported() })
+			})
+		})
+	}
+}
+
+// The leader's firewall starts to drop new connections. Daemons that restart cannot register with it, so it steps down.
+func TestLeaderBehindFirewall(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		leader, holder, third := roles(w)
+		w.BlockNewConnections(leader)
+		for _, h := range []*Host{holder, third} {
+			crashAndRestart(h)
+			w.Within(10*time.Second, h.Name+" has a lease again", func() bool { return hasLease(h) })
+		}
+		w.Within(30*time.Second, "another host leads", func() bool {
+			next := w.Leader()
+			return next != nil && next != leader
+		})
+	})
+}
+
+// As above, but the other hosts have rebooted. They grant no leases before they are registered, so all groups are down
+// until the leader steps down.
+func TestLeaderBehindFirewallAfterReboots(t *testing.T) {
+	for name, shutDown := range map[string]func(*Host){"shutdown": (*Host).Stop, "power loss": func(*Host) {}} {
+		t.Run(name, func(t *testing.T) {
+			Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+				leader, holder, third := roles(w)
+				shutDown(holder)
+				holder.PowerOff()
+				third.PowerOff()
+				w.BlockNewConnections(leader)
+				w.Sleep(5 * time.Second)
+				holder.Start()
+				w.Within(settleTimeout, "the host behind the firewall is elected", func() bool { return w.Leader() == leader })
+				third.Start()
+				w.Settle()
+			})
+		})
+	}
+}
+
+// After a power failure, one host boots long before the next. Its attempts to register have backed off by then, but the
+// election ends that backoff.
+func TestEarlyHostRegistersAfterElection(t *testing.T) {
+	for delay := 40 * time.Second; delay < 47*time.Second; delay += 2 * time.Second {
+		// With a snapshot on its disk, the early host knows that it is a member.
+		Play(t, Setup{Hosts: 3, Groups: 1, LogBytes: 1000}, func(w *World) {
+			for _, h := range w.hosts {
+				w.Move("g1", h)
+			}
+			w.Sleep(5 * time.Second)
+			for _, h := range w.hosts {
+				h.PowerOff()
+			}
+			w.Host("a").Start()
+			w.Sleep(delay)
+			w.Host("b").Start()
+			w.awaitLeader()
+			w.HeldWithin(time.Second + state.LAN.Lease)
+		})
+	}
+}
+
+// Only one voter has the newest entry, so only that voter can be elected. Its first campaign is rejected if the other
+// voter is still waiting for the leader, and Raft campaigns again only after the election timeout.
+func TestOnlyElectableVoterCampaignsAgain(t *testing.T) {
+	for seed := range uint64(10) {
+		Play(t, Setup{Hosts: 3, Groups: 1, Seed: seed}, func(w *World) {
+			leader, lagging, _ := roles(w)
+			w.CutPath(leader, lagging)
+			w.inBackground(func() { try(leader, api.PauseRequest{On: true}) })
+			w.Sleep(20 * time.Millisecond)
+			leader.PowerOff()
+			// Both voters give up on the leader within 3 s, and the next campaign follows within 4 s.
+			w.Within(8*time.Second, "another host leads", func() bool { return w.Leader() != nil })
+		})
+	}
+}
