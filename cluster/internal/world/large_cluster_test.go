@@ -30,7 +30,7 @@ func (w *World) withRole(role string) (*Host, string) {
 }
 
 // A failover in a large cluster is as fast as in a small one, whatever the holder's role.
-func TestLargeClusterFailsOver(t *testing.T) {
+func TestLongLargeClusterFailsOver(t *testing.T) {
 	Play(t, twenty, func(w *World) {
 		for _, role := range []string{"learner", "voter", "leader"} {
 			w.Sleep(quietAfter)
@@ -88,7 +88,7 @@ func TestLongLargeClusterRestarts(t *testing.T) {
 }
 
 // The status of a large cluster counts all standbys of a group, but lists only some.
-func TestStatusOfALargeCluster(t *testing.T) {
+func TestLongStatusOfALargeCluster(t *testing.T) {
 	Play(t, twenty, func(w *World) {
 		w.Sleep(quietAfter)
 		for _, g := range w.statusAt(w.Leader()).Groups {

@@ -46,7 +46,7 @@ func TestWitnessCannotCommand(t *testing.T) {
 				w.Fail("the witness calls %s: got error %v, want %v", what, err, trust.ErrWitness)
 			}
 		}
-		for _, method := range []string{"examine", "rotate", "abort-rotation", "secret"} {
+		for _, method := range []string{"preflight", "rotate", "abort-rotation", "secret"} {
 			expectDenied(method, method, struct{}{})
 		}
 		expectDenied("join", "join", map[string]any{"node": state.Node{Name: "z", DataDirID: "z"}})
@@ -76,10 +76,10 @@ func TestWitnessGetsNewKeys(t *testing.T) {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
 		at := holder.ip.String() + ":7947"
-		if err := calls.Call(ctx, at, "standing", struct{}{}, nil); err != nil || !secret.IsForWitness() {
+		if err := calls.Call(ctx, at, "recovery-status", struct{}{}, nil); err != nil || !secret.IsForWitness() {
 			w.Fail("the new keys are rejected (%v), or are the cluster's secret", err)
 		}
-		if err := former.Call(ctx, at, "standing", struct{}{}, nil); err == nil {
+		if err := former.Call(ctx, at, "recovery-status", struct{}{}, nil); err == nil {
 			w.Fail("the old keys are still accepted")
 		}
 		other.PowerOff()
