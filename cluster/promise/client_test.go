@@ -7,23 +7,24 @@ import (
 
 // started returns a voter that has finished its startup wait, and the time at which it did.
 func started(name string) (*Voter, Instant) {
-	v, now := NewVoter(name, 1, 1, lan, lan.Lease), Instant(1).Add(lan.PromiseDuration(lan.Lease))
+	v := NewVoter(name, 1, 1, fast, fast.Lease)
+	now := Instant(1).Add(fast.PromiseDuration(fast.Lease))
 	v.Step(now, LogConfigured{1})
 	v.Step(now, Tick{})
 	return v, now
 }
 
-// talk gives a client an event and then all responses that result.
-func talk(now Instant, m *Client, v *Voter, ev ClientEvent, more ...*Voter) {
-	for _, action := range m.Step(now, ev) {
-		ask, _ := action.(SendRequest)
-		for _, to := range append(more, v) {
-			if to.name != ask.To {
+// exchange gives a client an event, and then delivers its requests and their responses until none is left.
+func exchange(now Instant, c *Client, voter *Voter, event ClientEvent, moreVoters ...*Voter) {
+	for _, action := range c.Step(now, event) {
+		send, _ := action.(SendRequest)
+		for _, v := range append(moreVoters, voter) {
+			if v.name != send.To {
 				continue
 			}
-			for _, answer := range to.Step(now, ask.Request) {
-				if a, ok := answer.(RenewResponse); ok && a.LeaseID == m.id {
-					talk(now, m, v, a, more...)
+			for _, result := range v.Step(now, send.Request) {
+				if response, ok := result.(RenewResponse); ok && response.LeaseID == c.id {
+					exchange(now, c, voter, response, moreVoters...)
 				}
 			}
 		}
@@ -34,73 +35,73 @@ func talk(now Instant, m *Client, v *Voter, ev ClientEvent, more ...*Voter) {
 // serving at that point.
 func TestNothingIsReleasedBeforeItIsRemoved(t *testing.T) {
 	v, now := started("n1")
-	holder, next := NewClient(7, 0, lan), NewClient(8, 0, lan)
+	holder, next := NewClient(7, 0, fast), NewClient(8, 0, fast)
 	for rank, m := range []*Client{holder, next} {
-		talk(now, m, v, VotersCommitted{1, []string{"n1"}})
-		talk(now, m, v, Want{Address: x1, Generation: 1, Rank: rank})
+		exchange(now, m, v, VotersCommitted{1, []string{"n1"}})
+		exchange(now, m, v, Want{Address: x1, Generation: 1, Rank: rank})
 	}
-	talk(now, holder, v, Suspended{})
+	exchange(now, holder, v, Suspended{})
 	if v.Owner(x1) != 7 {
-		t.Error("somebody else gets the address while the host removes it")
+		t.Error("the address was granted to the successor while the holder was still removing it")
 	}
-	talk(now, holder, v, Removed{x1})
+	exchange(now, holder, v, Removed{x1})
 	if v.Owner(x1) != 8 {
-		t.Error("the address is off the host, and nobody else gets it")
+		t.Error("the address has been removed, but was not granted to the successor")
 	}
 }
 
 // A successor acquired a new address first. It yields to the chosen node only as long as it has not served the address.
-func TestUnusedAddressGoesToTheChosenOne(t *testing.T) {
+func TestUnusedAddressGoesToTheChosenNode(t *testing.T) {
 	for _, used := range []bool{false, true} {
 		v, now := started("n1")
-		chosen, next := NewClient(7, 0, lan), NewClient(8, 0, lan)
-		talk(now, next, v, VotersCommitted{1, []string{"n1"}})
-		talk(now, next, v, Want{Address: x1, Generation: 1, Rank: 1})
+		chosen, next := NewClient(7, 0, fast), NewClient(8, 0, fast)
+		exchange(now, next, v, VotersCommitted{1, []string{"n1"}})
+		exchange(now, next, v, Want{Address: x1, Generation: 1, Rank: 1})
 		if used {
-			talk(now, next, v, Used{[]netip.Addr{x1}})
+			exchange(now, next, v, Used{[]netip.Addr{x1}})
 		}
-		talk(now, chosen, v, VotersCommitted{1, []string{"n1"}})
-		talk(now, chosen, v, Want{Address: x1, Generation: 1, Rank: Chosen})
-		now = now.Add(lan.Renew)
-		talk(now, next, v, Tick{})
-		talk(now, next, v, Removed{x1})
+		exchange(now, chosen, v, VotersCommitted{1, []string{"n1"}})
+		exchange(now, chosen, v, Want{Address: x1, Generation: 1, Rank: Chosen})
+		now = now.Add(fast.Renew)
+		exchange(now, next, v, Tick{})
+		exchange(now, next, v, Removed{x1})
 		if got, want := v.Owner(x1), map[bool]LeaseID{false: 7, true: 8}[used]; got != want {
-			t.Errorf("used %t: %d has the address, not %d", used, got, want)
+			t.Errorf("used %t: the owner is %d, want %d", used, got, want)
 		}
 	}
 }
 
 // A resumed client does not want an address that its predecessor was waiting for. If it were granted that address
 // later, nobody would serve it.
-func TestResumedMemberWaitsForNothing(t *testing.T) {
+func TestResumedClientWithdrawsWaitingClaims(t *testing.T) {
 	v, now := started("n1")
-	holder, second, third := NewClient(7, 0, lan), NewClient(8, 0, lan), NewClient(9, 0, lan)
+	holder, second, third := NewClient(7, 0, fast), NewClient(8, 0, fast), NewClient(9, 0, fast)
 	for rank, m := range []*Client{holder, second, third} {
-		talk(now, m, v, VotersCommitted{1, []string{"n1"}})
-		talk(now, m, v, Want{Address: x1, Generation: 1, Rank: rank})
+		exchange(now, m, v, VotersCommitted{1, []string{"n1"}})
+		exchange(now, m, v, Want{Address: x1, Generation: 1, Rank: rank})
 	}
-	second = ResumeClient(lan, second.State())
+	second = ResumeClient(fast, second.State())
 	second.Keep(func(netip.Addr) bool { return false })
-	talk(now, second, v, Tick{})
-	talk(now, second, v, Want{Address: x1, Generation: 1, Rank: None})
-	talk(now, holder, v, Want{Address: x1, Generation: 1, Rank: None})
-	talk(now, holder, v, Removed{x1})
+	exchange(now, second, v, Tick{})
+	exchange(now, second, v, Want{Address: x1, Generation: 1, Rank: None})
+	exchange(now, holder, v, Want{Address: x1, Generation: 1, Rank: None})
+	exchange(now, holder, v, Removed{x1})
 	if got := v.Owner(x1); got != 9 {
-		t.Errorf("%d has the address, not 9", got)
+		t.Errorf("the owner is %d, want 9", got)
 	}
 }
 
 // A virtual machine is paused while the voters change. Its clock stands still, so only a voter can tell it that the
 // grants of the previous configuration have expired.
-func TestEarlierVotersPromisesEndWithTheSession(t *testing.T) {
+func TestCarriedGrantsEndWithTheSession(t *testing.T) {
 	v, now := started("n1")
-	m := NewClient(7, 0, lan)
-	talk(now, m, v, VotersCommitted{1, []string{"n1"}})
-	talk(now, m, v, Want{Address: x1, Generation: 1})
-	ended := v.Step(now.Add(lan.PromiseDuration(lan.Lease)), Tick{})
+	m := NewClient(7, 0, fast)
+	exchange(now, m, v, VotersCommitted{1, []string{"n1"}})
+	exchange(now, m, v, Want{Address: x1, Generation: 1})
+	ended := v.Step(now.Add(fast.PromiseDuration(fast.Lease)), Tick{})
 	m.Step(now, VotersCommitted{2, []string{"n1", "n2"}})
 	if !m.addresses[x1].held {
-		t.Fatal("the change of the voters interrupts the address")
+		t.Fatal("the change of the voters interrupted the address")
 	}
 	for _, action := range ended {
 		if a, ok := action.(RenewResponse); ok {
@@ -108,55 +109,57 @@ func TestEarlierVotersPromisesEndWithTheSession(t *testing.T) {
 		}
 	}
 	if m.addresses[x1].held {
-		t.Error("the member keeps an address that somebody else may have")
+		t.Error("the client still holds an address that may have been granted to another")
 	}
 }
 
 // With a thousand groups, each client wants only some addresses. The others must cause no traffic.
-func TestVotersHearOnlyOfWhatIsWanted(t *testing.T) {
-	m := NewClient(7, 0, lan)
+func TestUnwantedAddressesCauseNoRequests(t *testing.T) {
+	m := NewClient(7, 0, fast)
 	m.Step(1, VotersCommitted{1, []string{"n1"}})
 	for _, rank := range []int{None, Leave, None} {
 		if actions := m.Step(1, Want{Address: x1, Generation: 1, Rank: rank}); len(actions) > 0 {
-			t.Errorf("rank %d: %+v", rank, actions)
+			t.Errorf("rank %d: got actions %+v, want none", rank, actions)
 		}
 	}
 	m.Step(1, Want{Address: x1, Generation: 1, Rank: 1})
 	m.Step(1, Want{Address: x1, Generation: 1, Rank: Leave})
 	if actions := m.Step(1, Want{Address: x1, Generation: 2, Rank: None}); len(actions) > 0 {
-		t.Errorf("the voters are told twice that it does not want the address: %+v", actions)
+		t.Errorf("the claim was withdrawn twice: %+v", actions)
 	}
 }
 
 // Host n3 was removed without learning of it, and another host now votes under its name. Clients that lag behind the
 // log still send requests to the old one.
-func TestRemovedVoterPromisesNothing(t *testing.T) {
-	names, answering := []string{"n1", "n2", "n3"}, 0
-	for i, known := range []uint64{3, 1} { // to the n3 that a member asks. It also reaches one of the others
+func TestRemovedVoterGrantsNothing(t *testing.T) {
+	names := []string{"n1", "n2", "n3"}
+	holders := 0
+	// The first client reaches n1 and the new n3. The second reaches n2 and the removed n3.
+	for i, configOfN3 := range []uint64{3, 1} {
 		other, now := started(names[i])
 		n3, _ := started("n3")
 		other.Step(now, LogConfigured{3})
-		n3.Step(now, LogConfigured{known})
-		m := NewClient(LeaseID(i+1), 0, lan)
-		talk(now, m, other, VotersCommitted{3, names}, n3)
-		talk(now, m, other, Want{Address: x1, Generation: 1, Rank: i}, n3)
-		if m.addresses[x1].held {
-			answering++
+		n3.Step(now, LogConfigured{configOfN3})
+		c := NewClient(LeaseID(i+1), 0, fast)
+		exchange(now, c, other, VotersCommitted{3, names}, n3)
+		exchange(now, c, other, Want{Address: x1, Generation: 1, Rank: i}, n3)
+		if c.addresses[x1].held {
+			holders++
 		}
 	}
-	if answering != 1 {
-		t.Errorf("%d members answer for the address", answering)
+	if holders != 1 {
+		t.Errorf("the address has %d holders, want 1", holders)
 	}
 }
 
 // A voter shortens a lease until its disk has the longer one. That must not look like a long round trip.
 func TestShortenedLeaseDoesNotDistortTheRoundTrip(t *testing.T) {
 	v, now := started("n1")
-	m, longer := NewClient(7, 0, lan), lan
-	talk(now, m, v, VotersCommitted{1, []string{"n1"}})
+	m, longer := NewClient(7, 0, fast), fast
+	exchange(now, m, v, VotersCommitted{1, []string{"n1"}})
 	longer.Lease *= 2
-	talk(now.Add(lan.Renew), m, v, TimingChanged{longer})
-	if takes := m.RoundTrip("n1"); takes != 0 {
-		t.Errorf("answers that come at once take %v", takes)
+	exchange(now.Add(fast.Renew), m, v, TimingChanged{longer})
+	if got := m.RoundTrip("n1"); got != 0 {
+		t.Errorf("the round trip of immediate responses is %v, want 0", got)
 	}
 }

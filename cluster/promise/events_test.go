@@ -2,7 +2,6 @@ package promise
 
 import (
 	"net/netip"
-	"time"
 )
 
 // This file lists everything that can happen to an explored cluster. Each event is applied to a copy of the state.
@@ -17,24 +16,27 @@ func (x *explorer) successors() {
 	}
 	x.timePasses()
 	for i := range x.voters {
-		x.voterAwakes(i)
-		x.voterStarts(i)
+		x.wakeVoter(i)
+		x.restartVoter(i)
 		x.rivalClaims(i)
 	}
-	for i := range x.members {
-		x.memberAwakes(i)
-		x.memberWants(i)
-		x.memberUses(i)
-		x.memberStarts(i)
-		x.memberContinues(i)
+	for i := range x.clients {
+		x.wakeClient(i)
+		x.changeWant(i)
+		x.useAddress(i)
+		x.restartClient(i)
+		x.resumeClient(i)
 		x.exchanges(i)
 	}
 	if !x.atomic {
-		x.askArrives()
-		x.answerArrives()
+		x.deliverRequests()
+		x.deliverResponses()
 	}
 	if x.leases {
 		x.leaseChanges()
+	}
+	if x.profiles {
+		x.profileChanges()
 	}
 	x.votersChange()
 }
@@ -45,70 +47,70 @@ func (x *explorer) timePasses() {
 	x.happened("time passes")
 }
 
-// ------------------------------------------------------------------ voters
+// Events of voters.
 
-// votes gives a voter an event.
-func (x *explorer) votes(i int, ev VoterEvent) {
+// stepVoter gives a voter an event and performs the resulting actions.
+func (x *explorer) stepVoter(i int, ev VoterEvent) {
 	v := x.s.voters[i]
 	for _, action := range v.Step(now0, ev) {
 		switch a := action.(type) {
 		case Save:
-			// Only ordinary renewals are not saved. A crash before any other change is saved is equivalent to
-			// the event not having arrived.
-			for r, t := range v.sessions {
-				if !x.atOnce(i) {
-					x.s.saved[r] = t.lastRequest
-				}
-			}
+			x.save(i)
 		case StoreMaxLease:
 			x.s.storing = a.Lease
 		case RenewResponse:
-			if int(a.LeaseID) <= len(x.s.members) && !x.atOnce(i) {
-				x.sent = &message{answer: &a}
+			if int(a.LeaseID) <= len(x.s.clients) && !x.isInstant(i) {
+				x.sent = &message{response: &a}
 			}
 		}
 	}
 }
 
-func (x *explorer) voterAwakes(i int) {
+// save records the parts of a voter's state that ordinary renewals change without saving them. Everything else is saved
+// whenever it changes, and a crash before that is equivalent to the event not having arrived.
+func (x *explorer) save(i int) {
+	if x.isInstant(i) {
+		return
+	}
+	v := x.s.voters[i]
+	x.s.savedLease = v.timing.Lease
+	for id, s := range v.sessions {
+		x.s.saved[id] = savedSession{lastRequest: s.lastRequest, expiry: s.expiry}
+	}
+}
+
+func (x *explorer) wakeVoter(i int) {
 	if at, ok := x.now.voters[i].Deadline(); ok && at <= now0 {
 		x.load()
-		x.votes(i, Tick{})
+		x.stepVoter(i, Tick{})
 		x.happened("voter %d: tick", i)
 	}
 	if x.now.storing != 0 {
 		s := x.load()
 		s.disk = s.storing
 		s.storing = 0
-		x.votes(i, MaxLeaseStored{s.disk})
-		x.happened("the disk has the lease %v", s.disk)
+		x.stepVoter(i, MaxLeaseStored{s.disk})
+		x.happened("the disk stores the maximum lease %v", s.disk)
 	}
 }
 
-// voterStarts restarts a voter. A disk write in progress may or may not have completed.
-func (x *explorer) voterStarts(i int) {
+// restartVoter restarts a voter. A disk write in progress may or may not have completed.
+func (x *explorer) restartVoter(i int) {
 	for _, written := range []bool{false, true} {
-		if x.forgets {
+		if x.voterReboots {
 			s := x.load()
-			x.lastWrite(written)
+			x.finishWrite(written)
 			old := s.voters[i]
 			s.voters[i] = NewVoter(old.name, now0, old.lastSession, x.timing, s.disk)
-			x.votes(i, old.voters)
-			x.votes(i, LogConfigured{old.logConfig})
-			x.happened("voter %d starts, and has forgotten everything", i)
+			x.stepVoter(i, old.voters)
+			x.stepVoter(i, LogConfigured{old.logConfig})
+			x.happened("voter %d reboots", i)
 		}
-		if x.resumes {
-			s := x.load()
-			x.lastWrite(written)
-			m := s.voters[i].State()
-			for j, t := range m.Sessions {
-				if !x.atOnce(i) {
-					m.Sessions[j].LastRequest = s.saved[t.LeaseID]
-				}
-			}
-			s.voters[i] = ResumeVoter(s.voters[i].name, now0, m)
-			x.votes(i, LogConfigured{m.LogConfig})
-			x.happened("voter %d starts, and remembers", i)
+		if x.voterResumes {
+			x.load()
+			x.finishWrite(written)
+			x.resumeVoter(i)
+			x.happened("voter %d restarts with its saved state", i)
 		}
 		if !x.leases {
 			return
@@ -116,7 +118,37 @@ func (x *explorer) voterStarts(i int) {
 	}
 }
 
-func (x *explorer) lastWrite(written bool) {
+// resumeVoter replaces a voter with one that has its saved state.
+func (x *explorer) resumeVoter(i int) {
+	old := x.s.voters[i]
+	saved := old.State()
+	if x.profiles {
+		saved.Timing.Lease = x.s.savedLease
+	}
+	for j, session := range saved.Sessions {
+		if x.isInstant(i) {
+			continue
+		}
+		saved.Sessions[j].LastRequest = x.s.saved[session.LeaseID].lastRequest
+		if x.leases {
+			saved.Sessions[j].Expiry = x.s.saved[session.LeaseID].expiry
+		}
+	}
+	resumed := ResumeVoter(old.name, now0, saved)
+	x.s.voters[i] = resumed
+	x.stepVoter(i, LogConfigured{saved.LogConfig})
+
+	// One client's long lease must not prolong the sessions of others, or their failover would take as long.
+	ordinary := now0.Add(resumed.timing.PromiseDuration(resumed.timing.Lease))
+	for id, s := range resumed.sessions {
+		if s.expiry.After(max(ordinary, old.sessions[id].expiry)) && x.problem == "" {
+			x.problem = "a restart of the voter prolongs a session by more than an ordinary lease"
+			x.problemAt = int(x.number)
+		}
+	}
+}
+
+func (x *explorer) finishWrite(written bool) {
 	if written && x.s.storing != 0 {
 		x.s.disk = x.s.storing
 	}
@@ -129,192 +161,214 @@ func (x *explorer) rivalClaims(i int) {
 	if !x.rival {
 		return
 	}
-	run, other := LeaseID(x.members+1), 1-x.wants[0].Rank
+	id := LeaseID(x.clients + 1)
 	for _, c := range []Claim{
-		{Address: x1, Number: 1, Generation: 1, Rank: other}, {Address: x1, Number: 1, Generation: 2, Rank: Chosen}, {Address: x1, Number: 2, Rank: None},
+		{Address: x1, Number: 1, Generation: 1, Rank: 1 - x.wants[0].Rank},
+		{Address: x1, Number: 1, Generation: 2, Rank: Chosen},
+		{Address: x1, Number: 2, Rank: None},
 	} {
 		s := x.load()
 		v := s.voters[i]
-		if v.sessions[run] == nil {
-			v.beginSession(now0, RenewRequest{LeaseID: run})
+		if v.sessions[id] == nil {
+			v.beginSession(now0, RenewRequest{LeaseID: id})
 		}
-		t := v.sessions[run]
-		t.lastRequest, t.claimsAcked = 0, 0
-		x.votes(i, RenewRequest{
-			LeaseID: run, Session: t.number, Number: 1, Lease: x.timing.Lease, ConfigIndex: v.logConfig, GrantsAcked: t.grants.last,
-			Claims: Changes[Claim]{Upto: 1, List: []Claim{c}},
+		session := v.sessions[id]
+		session.lastRequest = 0
+		session.claimsAcked = 0
+		x.stepVoter(i, RenewRequest{
+			LeaseID:     id,
+			Session:     session.number,
+			Number:      1,
+			Lease:       x.timing.Lease,
+			ConfigIndex: v.logConfig,
+			GrantsAcked: session.grants.last,
+			Claims:      Changes[Claim]{Upto: 1, List: []Claim{c}},
 		})
-		t.grantsAcked = t.grants.last
-		x.happened("somebody else claims the address of voter %d: line %d, rank %d", i, c.Generation, c.Rank)
+		session.grantsAcked = session.grants.last
+		x.happened("a rival claims the address at voter %d: generation %d, rank %d", i, c.Generation, c.Rank)
 	}
 }
 
-// ------------------------------------------------------------------ clients
+// Events of clients.
 
-// acts gives a client an event.
-func (x *explorer) acts(i int, ev ClientEvent) {
-	for _, action := range x.s.members[i].Step(now0, ev) {
+// stepClient gives a client an event, and records the request that it sends to the first voter.
+func (x *explorer) stepClient(i int, ev ClientEvent) {
+	for _, action := range x.s.clients[i].Step(now0, ev) {
 		if a, ok := action.(SendRequest); ok && a.To == voterName(0) {
-			x.sent = &message{ask: &a.Request}
+			x.sent = &message{request: &a.Request}
 		}
 	}
 }
 
-func (x *explorer) memberAwakes(i int) {
-	if m := x.now.members[i]; !x.atomic || m.deadline != 0 && m.deadline <= now0 {
-		x.load().members[i].mayAsk()
-		x.acts(i, Tick{})
-		x.happened("member %d: tick", i)
+func (x *explorer) wakeClient(i int) {
+	if m := x.now.clients[i]; !x.atomic || m.deadline != 0 && m.deadline <= now0 {
+		x.load().clients[i].makeRenewalDue()
+		x.stepClient(i, Tick{})
+		x.happened("client %d: tick", i)
 	}
-	if a := x.now.members[i].addresses[x1]; a.removing && !a.held {
+	if a := x.now.clients[i].addresses[x1]; a.removing && !a.held {
 		x.load()
-		x.acts(i, Removed{x1})
-		x.happened("member %d has removed the address", i)
+		x.stepClient(i, Removed{x1})
+		x.happened("client %d has removed the address", i)
 	}
 }
 
-func (x *explorer) memberWants(i int) {
+func (x *explorer) changeWant(i int) {
 	wants := x.wants
-	if len(wants) <= x.members {
-		wants = wants[i : i+1] // that is so already, unless the process went on with what the one before had
+	if len(wants) <= x.clients {
+		wants = wants[i : i+1] // differs from the current want only after a resume
 	}
 	for _, w := range wants {
-		if x.now.members[i].addresses[x1].want != w {
+		if x.now.clients[i].addresses[x1].want != w {
 			x.load()
-			x.acts(i, w)
-			x.happened("member %d wants line %d, rank %d", i, w.Generation, w.Rank)
+			x.stepClient(i, w)
+			x.happened("client %d wants %+v", i, w)
 		}
 	}
 }
 
-// memberUses makes a host serve a vacant address. The model assumes the worst case, that it was serving already.
-func (x *explorer) memberUses(i int) {
-	if a := x.now.members[i].addresses[x1]; a.held && a.unused {
+// useAddress makes a host serve a vacant address. The model assumes the worst case, that it was serving already.
+func (x *explorer) useAddress(i int) {
+	if a := x.now.clients[i].addresses[x1]; a.held && a.unused {
 		x.load()
-		x.acts(i, Used{[]netip.Addr{x1}})
-		x.happened("member %d has used the address", i)
+		x.stepClient(i, Used{[]netip.Addr{x1}})
+		x.happened("client %d has used the address", i)
 	}
 }
 
-// memberStarts restarts a client. The new one may or may not know its predecessor's ID.
-func (x *explorer) memberStarts(i int) {
-	if !x.restarts {
+// restartClient restarts a client. The new one may or may not know its predecessor's ID.
+func (x *explorer) restartClient(i int) {
+	if !x.clientRestarts {
 		return
 	}
-	alive, dead := LeaseID(i+1), LeaseID(x.members+1)
+	alive, dead := LeaseID(i+1), LeaseID(x.clients+1)
 	if x.now.hasOther() {
 		return
 	}
-	for _, former := range []LeaseID{0, dead} {
+	for _, previous := range []LeaseID{0, dead} {
 		s := x.load()
 		for _, v := range s.voters {
 			if t := v.sessions[alive]; t != nil {
 				delete(v.sessions, alive)
-				t.id, v.sessions[dead] = dead, t
+				t.id = dead
+				v.sessions[dead] = t
 			}
 		}
-		s.saved[dead], s.saved[alive] = s.saved[alive], 0
+		s.saved[dead] = s.saved[alive]
+		s.saved[alive] = savedSession{}
 		for _, link := range s.links {
 			for _, m := range link {
-				if m.ask != nil {
-					m.ask.LeaseID, m.ask.Previous = dead, 0 // there is no trace of an earlier one
+				if m.request != nil {
+					m.request.LeaseID = dead
+					m.request.Previous = 0 // no trace of an earlier client remains
 				} else {
-					m.answer.LeaseID = dead
+					m.response.LeaseID = dead
 				}
 			}
 		}
-		voters := s.members[i].voters
-		s.members[i] = NewClient(alive, former, x.timing)
-		x.acts(i, voters)
-		x.acts(i, x.wants[i])
-		x.happened("member %d starts, and knows of the one before: %v", i, former != 0)
+		voters := s.clients[i].voters
+		s.clients[i] = NewClient(alive, previous, x.timing)
+		x.stepClient(i, voters)
+		x.stepClient(i, x.wants[i])
+		x.happened("client %d restarts; it knows its predecessor: %v", i, previous != 0)
 	}
 }
 
-// memberContinues resumes a client, as under a restart-hold. Its addresses may have been removed in between.
-func (x *explorer) memberContinues(i int) {
-	if !x.continues {
+// resumeClient resumes a client, as under a restart-hold. Its address may have been removed in between.
+func (x *explorer) resumeClient(i int) {
+	if !x.clientResumes {
 		return
 	}
 	for _, has := range []bool{true, false} {
 		s := x.load()
-		s.members[i] = ResumeClient(x.timing, s.members[i].State())
-		s.members[i].Keep(func(netip.Addr) bool { return has })
-		x.acts(i, Tick{})
-		x.happened("member %d starts, and goes on with what the one before had; the host has the address: %t", i, has)
+		s.clients[i] = ResumeClient(x.timing, s.clients[i].State())
+		s.clients[i].Keep(func(netip.Addr) bool { return has })
+		x.stepClient(i, Tick{})
+		x.happened("client %d resumes its predecessor's lease; the host has the address: %t", i, has)
 	}
 }
 
 // exchanges makes a client send a request to each voter. The response arrives at once or is lost.
 func (x *explorer) exchanges(i int) {
 	for j := range x.voters {
-		if !x.atOnce(j) {
+		if !x.isInstant(j) {
 			continue
 		}
 		s := x.load()
-		answers := ask(s.members[i], s.voters[j])
-		x.happened("member %d asks voter %d", i, j)
-		for _, a := range answers {
-			s.members[i].Step(now0, a)
+		responses := renew(s.clients[i], s.voters[j])
+		x.happened("client %d renews with voter %d, and the response is lost", i, j)
+		for _, response := range responses {
+			s.clients[i].Step(now0, response)
 		}
-		x.happened("member %d asks voter %d, and is answered", i, j)
+		x.happened("client %d renews with voter %d", i, j)
 	}
 }
 
-// mayAsk makes the client renew in its next step. Allowing that at any time covers every real schedule.
-func (c *Client) mayAsk() {
+// makeRenewalDue makes the client renew in its next step. Allowing that at any time covers every real schedule.
+func (c *Client) makeRenewalDue() {
 	c.roundSentAt = 0
 }
 
-// ask sends a client's request to a voter and returns the responses.
-func ask(m *Client, v *Voter) (answers []ClientEvent) {
-	m.mayAsk()
-	for _, action := range m.Step(now0, Tick{}) {
-		ask, ok := action.(SendRequest)
-		if !ok || ask.To != v.name {
+// renew sends a client's request to a voter and returns the responses.
+func renew(c *Client, v *Voter) (responses []ClientEvent) {
+	c.makeRenewalDue()
+	for _, action := range c.Step(now0, Tick{}) {
+		send, ok := action.(SendRequest)
+		if !ok || send.To != v.name {
 			continue
 		}
-		for _, action := range v.Step(now0, ask.Request) {
-			switch a := action.(type) {
+		for _, action := range v.Step(now0, send.Request) {
+			switch action := action.(type) {
 			case RenewResponse:
-				if a.LeaseID == m.id {
-					answers = append(answers, a)
+				if action.LeaseID == c.id {
+					responses = append(responses, action)
 				}
 			case SendVoters:
-				answers = append(answers, a.Voters)
+				responses = append(responses, action.Voters)
 			}
 		}
 	}
-	return answers
+	return responses
 }
 
+// otherLease returns the timing with the other one of the model's two leases.
+func (x *explorer) otherLease(t Timing) Timing {
+	if t.Lease == x.timing.Lease {
+		t.Lease *= 2
+		return t
+	}
+	return x.timing
+}
+
+// leaseChanges makes the client request another lease, as for a restart-hold.
 func (x *explorer) leaseChanges() {
-	for _, lease := range []time.Duration{x.timing.Lease, 2 * x.timing.Lease} {
-		if t := x.now.members[0].timing; t.Lease != lease {
-			t.Lease = lease
-			x.load()
-			x.acts(0, TimingChanged{t})
-			x.happened("the member needs the lease %v", lease)
-		}
-	}
+	timing := x.otherLease(x.load().clients[0].timing)
+	x.stepClient(0, TimingChanged{timing})
+	x.happened("the client requests a lease of %v", timing.Lease)
 }
 
-// ------------------------------------------------------------------ messages
+// profileChanges changes the lease that the voter considers ordinary.
+func (x *explorer) profileChanges() {
+	timing := x.otherLease(x.load().voters[0].timing)
+	x.stepVoter(0, TimingChanged{timing})
+	x.happened("the voter learns of a profile with a lease of %v", timing.Lease)
+}
 
-// A delivered message stays in flight, so it can be duplicated and reordered. That covers single delivery as well,
-// because the message may be replaced or never arrive again.
-func (x *explorer) askArrives() {
+// Events of the network. A delivered message stays in flight, so it can be duplicated and reordered. That covers single
+// delivery as well, because the message may be replaced or never arrive again.
+
+func (x *explorer) deliverRequests() {
 	for j := range x.now.links[0] {
-		ask := *x.load().links[0][j].ask
-		x.votes(0, ask)
-		x.happened("the voter gets %+v", ask)
+		request := *x.load().links[0][j].request
+		x.stepVoter(0, request)
+		x.happened("the voter receives %+v", request)
 	}
 }
 
-func (x *explorer) answerArrives() {
+func (x *explorer) deliverResponses() {
 	for j := range x.now.links[1] {
-		answer := *x.load().links[1][j].answer
-		x.acts(0, answer)
-		x.happened("the member gets %+v", answer)
+		response := *x.load().links[1][j].response
+		x.stepClient(0, response)
+		x.happened("the client receives %+v", response)
 	}
 }

@@ -11,7 +11,7 @@ import (
 type outage struct {
 	name                     string
 	hosts, voters, addresses int
-	median, most             time.Duration // how long addresses may be without a holder at a stretch
+	median, maximum          time.Duration // limits for the downtime
 	disturb                  func(w *cluster, holder *host)
 }
 
@@ -22,7 +22,7 @@ func (h *host) die() {
 }
 
 // next returns the successor for the first address.
-func (w *cluster) next() *host { return w.hosts[w.lines[w.addresses[0]].order[1]] }
+func (w *cluster) next() *host { return w.hosts[w.assignments[w.addresses[0]].order[1]] }
 
 // reachesOnly partitions a host from all but some of the others and a holder that is about to fail.
 func (w *cluster) reachesOnly(h, holder *host, n int) {
@@ -35,27 +35,27 @@ func (w *cluster) reachesOnly(h, holder *host, n int) {
 }
 
 // restart restarts a process, with or without its saved voter state.
-func (h *host) restart(takes time.Duration, remembers bool) {
+func (h *host) restart(delay time.Duration, keepsState bool) {
 	h.kill()
-	h.w.after(takes, func() {
-		if !remembers {
+	h.w.after(delay, func() {
+		if !keepsState {
 			h.saved = nil
 		}
-		h.start(h.m.id)
+		h.start(h.client.id)
 	})
 }
 
 // move assigns the address to another host.
 func (w *cluster) move(holder, to *host) {
-	order := slices.DeleteFunc(w.someOrder(to.id), func(i int) bool { return i == holder.id })
-	w.decide(w.addresses[0], append(order, holder.id), 500*time.Microsecond)
+	order := slices.DeleteFunc(w.randomOrder(to.id), func(i int) bool { return i == holder.id })
+	w.assign(w.addresses[0], append(order, holder.id), 500*time.Microsecond)
 }
 
-// adopt changes the timing of the cluster. Each host learns of it within some time.
-func (w *cluster) adopt(t Timing) {
+// setTiming changes the timing of the cluster. Each host learns of it after a delay.
+func (w *cluster) setTiming(t Timing) {
 	w.timing = t
 	for _, h := range w.hosts {
-		w.after(w.upTo(300*ms), func() { h.adopt(t) })
+		w.after(w.upTo(300*ms), func() { h.setTiming(t) })
 	}
 }
 
@@ -67,52 +67,52 @@ const takeover = 300 * ms // the lease, 1 %, the margin, and some messages
 var outages = []outage{
 	{"the holder dies", 3, 3, 1, 270 * ms, takeover, func(_ *cluster, h *host) { h.die() }},
 	{"the holder dies, of five", 5, 5, 1, 270 * ms, takeover, func(_ *cluster, h *host) { h.die() }},
-	{"the holder and the next in line die", 5, 5, 1, 270 * ms, takeover, func(w *cluster, h *host) {
+	{"the holder and its successor die", 5, 5, 1, 270 * ms, takeover, func(w *cluster, h *host) {
 		h.die()
 		w.next().die()
 	}},
-	{"the holder's process dies, and its kernel answers on", 3, 3, 1, 10 * ms, 15 * ms, func(_ *cluster, h *host) { h.kill() }},
-	{"the holder is cut off", 3, 3, 1, 270 * ms, takeover, func(w *cluster, h *host) {
+	{"the holder's process dies while its kernel serves", 3, 3, 1, 10 * ms, 15 * ms, func(_ *cluster, h *host) { h.kill() }},
+	{"the holder is partitioned", 3, 3, 1, 270 * ms, takeover, func(w *cluster, h *host) {
 		h.paused = true
 		w.isolate(h, true)
 	}},
-	{"the holder is not heard", 3, 3, 1, 270 * ms, takeover, func(w *cluster, h *host) {
+	{"the holder's requests are lost", 3, 3, 1, 270 * ms, takeover, func(w *cluster, h *host) {
 		h.paused = true
 		w.reach(h, false, w.hosts...)
 	}},
-	{"the holder hears nobody", 3, 3, 1, 50 * ms, 100 * ms, func(w *cluster, h *host) {
+	{"the responses to the holder are lost", 3, 3, 1, 50 * ms, 100 * ms, func(w *cluster, h *host) {
 		for _, o := range w.hosts {
 			w.reach(o, false, h)
 		}
 	}},
-	{"the holder dies, and the next in line reaches 2 of 5 voters", 5, 5, 1, 270 * ms, takeover, func(w *cluster, h *host) {
+	{"the holder dies, and its successor reaches 2 of 5 voters", 5, 5, 1, 270 * ms, takeover, func(w *cluster, h *host) {
 		w.reachesOnly(w.next(), h, 1)
 		h.die()
 	}},
-	{"the holder dies, and the next in line reaches a bare majority", 5, 5, 1, 270 * ms, takeover, func(w *cluster, h *host) {
+	{"the holder dies, and its successor reaches a bare quorum", 5, 5, 1, 270 * ms, takeover, func(w *cluster, h *host) {
 		w.reachesOnly(w.next(), h, 2)
 		h.die()
 	}},
 	{"the holder dies, and another host is 100 ms away", 3, 3, 1, 400 * ms, 600 * ms, func(w *cluster, h *host) {
-		w.other(h).slow = 100 * ms
+		w.other(h).latency = 100 * ms
 		w.run(time.Second)
-		w.answering(w.addresses[0])[0].die()
+		w.servers(w.addresses[0])[0].die()
 	}},
-	{"the holder dies while the line changes", 5, 5, 1, 280 * ms, takeover, func(w *cluster, h *host) {
+	{"the holder dies while its successors change", 5, 5, 1, 280 * ms, takeover, func(w *cluster, h *host) {
 		for range 4 {
-			w.decide(w.addresses[0], w.someOrder(h.id), 100*ms)
+			w.assign(w.addresses[0], w.randomOrder(h.id), 100*ms)
 			w.run(w.upTo(100 * ms))
 		}
 		h.die()
 	}},
-	{"the holder is cut off for 150 ms, again and again", 3, 3, 1, 0, 0, func(w *cluster, h *host) {
+	{"the holder is repeatedly partitioned for 150 ms", 3, 3, 1, 0, 0, func(w *cluster, h *host) {
 		for i := range time.Duration(10) {
 			w.after(i*300*ms, func() { w.reach(h, false, w.hosts...) })
 			w.after(i*300*ms+150*ms, func() { w.reach(h, true, w.hosts...) })
 		}
 	}},
 	{"another voter dies", 3, 3, 1, 0, 0, func(w *cluster, h *host) { w.other(h).die() }},
-	{"the next in line does not hear the holder for a moment, and dies soon after", 3, 3, 1, 0, 0, func(w *cluster, h *host) {
+	{"the successor misses a renewal, and dies soon after", 3, 3, 1, 0, 0, func(w *cluster, h *host) {
 		next := w.next()
 		w.reach(h, false, next)
 		w.run(150 * ms)
@@ -126,11 +126,11 @@ var outages = []outage{
 		w.changeVoters(w.hosts[3])
 	}},
 	{"the address moves", 3, 3, 1, ms, 2 * ms, func(w *cluster, h *host) { w.move(h, w.other(h)) }},
-	{"the address should move to a host that is dead", 3, 3, 1, 0, 0, func(w *cluster, h *host) {
+	{"the address is assigned to a dead host", 3, 3, 1, 0, 0, func(w *cluster, h *host) {
 		w.other(h).die()
 		w.move(h, w.other(h))
 	}},
-	{"the address should move to a host that reaches 2 of 5 voters", 5, 5, 1, 0, 0, func(w *cluster, h *host) {
+	{"the address is assigned to a host without a quorum", 5, 5, 1, 0, 0, func(w *cluster, h *host) {
 		w.reachesOnly(w.other(h), h, 0)
 		w.move(h, w.other(h))
 	}},
@@ -146,26 +146,26 @@ var outages = []outage{
 			h.restart(ms, false)
 		}
 	}},
-	{"leases become longer", 3, 3, 3, 0, 0, func(w *cluster, _ *host) { w.adopt(wan) }},
+	{"leases become longer", 3, 3, 3, 0, 0, func(w *cluster, _ *host) { w.setTiming(wan) }},
 	{"leases become much longer", 3, 3, 3, 0, ms, func(w *cluster, _ *host) {
-		w.adopt(fast)
+		w.setTiming(shortest)
 		w.run(time.Second)
-		w.adopt(wan)
+		w.setTiming(wan)
 	}},
 	{"leases become shorter again", 3, 3, 3, 0, 0, func(w *cluster, _ *host) {
-		w.adopt(wan)
+		w.setTiming(wan)
 		w.run(10 * time.Second)
-		w.adopt(lan)
+		w.setTiming(fast)
 	}},
-	{"the holder's process starts anew, after it had asked for time", 3, 3, 1, ms, ms, func(w *cluster, h *host) {
-		long := lan
+	{"the holder restarts during an extended lease", 3, 3, 1, ms, ms, func(w *cluster, h *host) {
+		long := fast
 		long.Lease = 10 * time.Second
-		h.adopt(long)
+		h.setTiming(long)
 		w.run(200 * ms)
 		h.restart(2*time.Second, true)
 	}},
-	{"the holder's next process goes on with its promises", 3, 3, 3, 0, 0, func(w *cluster, h *host) {
-		h.leave()
+	{"the holder's next process resumes its lease", 3, 3, 3, 0, 0, func(w *cluster, h *host) {
+		h.exitForRestart()
 		w.after(100*ms, func() { h.start(0) })
 	}},
 	{"one process after another crashes", 3, 3, 1, 5 * ms, 15 * ms, func(w *cluster, _ *host) {
@@ -197,24 +197,24 @@ func (o outage) test(t *testing.T, witness bool) {
 		times = append(times, o.play(t, seed, witness))
 	}
 	slices.Sort(times)
-	median, most := times[len(times)/2], times[len(times)-1]
-	t.Logf("median %v, most %v", median, most)
-	if median > o.median || most > o.most {
-		t.Errorf("median %v, want %v; most %v, want %v", median, o.median, most, o.most)
+	median, longest := times[len(times)/2], times[len(times)-1]
+	t.Logf("downtime: median %v, maximum %v", median, longest)
+	if median > o.median || longest > o.maximum {
+		t.Errorf("want a median of at most %v, and a maximum of at most %v", o.median, o.maximum)
 	}
 }
 
 // play returns the longest downtime of any address.
 func (o outage) play(t *testing.T, seed uint64, witness bool) time.Duration {
-	w := newCluster(seed, lan, o.hosts, o.voters, o.addresses)
+	w := newCluster(seed, fast, o.hosts, o.voters, o.addresses)
 	if witness {
-		w.hasWitness()
+		w.addWitness()
 	}
-	w.run(2*time.Second + w.upTo(lan.Renew))
+	w.run(2*time.Second + w.upTo(fast.Renew))
 	if w.held() < o.addresses {
 		w.fatal(t, seed, "not all addresses are held at the start")
 	}
-	o.disturb(w, w.answering(w.addresses[0])[0])
+	o.disturb(w, w.servers(w.addresses[0])[0])
 	held, longest := w.now, time.Duration(0)
 	for end := w.now + 3*time.Second; w.now < end; w.run(ms / 4) {
 		if w.held() == o.addresses {
@@ -223,7 +223,7 @@ func (o outage) play(t *testing.T, seed uint64, witness bool) time.Duration {
 		longest = max(longest, w.now-held)
 	}
 	if w.held() < o.addresses {
-		w.problem += " in the end, nobody has an address"
+		w.problem += " an address has no holder in the end"
 	}
 	if w.problem != "" {
 		w.fatal(t, seed, w.problem)
@@ -232,9 +232,9 @@ func (o outage) play(t *testing.T, seed uint64, witness bool) time.Duration {
 }
 
 // A restarted holder gets its addresses back ahead of the successors, even if its claims need several datagrams.
-func TestNextProcessHasTheSameAddresses(t *testing.T) {
+func TestRestartedHolderKeepsItsAddresses(t *testing.T) {
 	for seed := range uint64(2) {
-		w := newCluster(seed, lan, 3, 3, 6*PerDatagram)
+		w := newCluster(seed, fast, 3, 3, 6*PerDatagram)
 		w.run(2 * time.Second)
 		h := w.hosts[0]
 		had := len(h.open)

@@ -6,67 +6,82 @@ import (
 	"time"
 )
 
-// This file defines the explorer's model of a cluster and how each part of it is encoded; see codec_test.go.
+// This file defines the explorer's model of a cluster and how each part of it is encoded; see state_codec_test.go.
 
 const (
-	now0 = Instant(1000) // it is always now
-	tick = Instant(12)   // the shortest time that passes. A quarter of an interval is shorter, and not 0
-	late = tick          // the most that a kernel shuts its fence late
+	now0 = Instant(1000) // the current time; when time passes, all other instants move back
+	tick = Instant(12)   // the smallest step of time; large enough that fractions of an interval are not 0
+	late = tick          // how late a kernel may shut its fence
 
-	newest = 100 // any number that is higher than those that were used before
+	newest = 100 // higher than any number in a decoded state
 )
 
 // model is the timing of explored clusters. A lease is as long as an interval, so that few states differ only by time.
 var model = Timing{Renew: time.Duration(tick), Lease: time.Duration(tick), Margin: time.Duration(late)}
 
 // state is a small cluster. Client i starts with lease ID i+1. One further ID may exist, for a predecessor or a rival.
-//
-// A host performs its client's actions at once, so it serves x1 while the client holds it and the fence is open.
 type state struct {
-	voters  []*Voter
-	members []*Client
-	links   [][]message // to the voter, and from it. Only with one voter and one member
-	saved   []uint64    // by run: the newest Ask that the memory of the voter knows
-	config  int         // the newest committed voter configuration
-	waited  Instant     // until then the voters do not change again
-	disk    time.Duration
-	storing time.Duration
-	spare   [][]*session // by voter and run: memory for sessions
+	voters       []*Voter
+	clients      []*Client
+	links        [][]message    // requests to the first voter, and its responses; only with a single client
+	saved        []savedSession // by lease ID
+	savedLease   time.Duration  // the ordinary lease in the voter's saved state
+	config       int            // the index in searchSpace.configs of the newest committed configuration
+	nextChangeAt Instant        // the voters do not change again before this instant
+	disk         time.Duration  // the maximum lease on the voter's disk
+	storing      time.Duration  // the maximum lease that is being written, or 0
+	spare        [][]*session   // reusable memory, by voter and lease ID
+}
+
+// savedSession has the fields of a session that may be outdated in the voter's saved state.
+type savedSession struct {
+	lastRequest uint64
+	expiry      Instant
 }
 
 // message is a message in flight.
 type message struct {
-	ask    *RenewRequest
-	answer *RenewResponse
+	request  *RenewRequest
+	response *RenewResponse
 }
 
-// newState returns new voters and members.
-func newState(sc *script) *state {
+// newState returns the initial state, in which all voters are in their startup wait.
+func newState(sc *searchSpace) *state {
 	s := &state{
-		disk: sc.timing.Lease, saved: make([]uint64, sc.members+2), links: make([][]message, 2), spare: make([][]*session, sc.voters),
+		disk:       sc.timing.Lease,
+		savedLease: sc.timing.Lease,
+		saved:      make([]savedSession, sc.clients+2),
+		links:      make([][]message, 2),
+		spare:      make([][]*session, sc.voters),
 	}
 	for i := range sc.voters {
 		v := NewVoter(voterName(i), now0, 1, sc.timing, sc.timing.Lease)
 		v.Step(now0, sc.configs[0])
 		s.voters = append(s.voters, v)
-		s.spare[i] = make([]*session, sc.members+2)
+		s.spare[i] = make([]*session, sc.clients+2)
 	}
-	for i := range sc.members {
+	for i := range sc.clients {
 		m := NewClient(LeaseID(i+1), 0, sc.timing)
 		m.Step(now0, sc.configs[0])
 		m.Step(now0, sc.wants[i])
-		s.members = append(s.members, m)
+		s.clients = append(s.clients, m)
 	}
 	return s
 }
 
 func voterName(i int) string { return [...]string{"v0", "v1", "v2"}[i] }
 
-// answers reports whether a host serves x1.
-func (s *state) answers(i int) bool {
-	m := s.members[i]
-	a := m.addresses[x1]
-	return a != nil && a.held && now0 < m.deadline+late
+// serves reports whether a host may be serving x1.
+//
+// The fence passes a held address until the client's deadline. Blocking a revoked address may take arbitrarily long, and
+// meanwhile package lease keeps the fence open for as long as [Client.GrantedUntil] allows.
+func (s *state) serves(i int) bool {
+	c := s.clients[i]
+	a := c.addresses[x1]
+	if a.held {
+		return now0 < c.deadline+late
+	}
+	return a.removing && now0 < c.GrantedUntil(x1)
 }
 
 // state encodes a whole state.
@@ -74,15 +89,15 @@ func (c *stateCodec) state(s *state) {
 	if c.reading {
 		s.reset(c.timing)
 	}
-	// The members come first, so that names do not depend on the order of the voters.
-	for _, m := range s.members {
-		c.member(m)
+	// The clients come first, so that names do not depend on the order of the voters.
+	for _, m := range s.clients {
+		c.client(m)
 	}
 	var voters [][]byte
 	for i := range s.voters {
 		start := len(c.bytes)
 		c.voter(s, i)
-		if c.alike(i) {
+		if c.isInterchangeable(i) {
 			voters = append(voters, c.bytes[start:])
 		}
 	}
@@ -91,17 +106,21 @@ func (c *stateCodec) state(s *state) {
 		for i := range s.links {
 			c.link(s, i)
 		}
-		for r := range s.saved {
-			if c.resumes && r > 0 {
-				c.number(asksOf(LeaseID(r)), &s.saved[r])
+		for id := 1; c.voterResumes && id < len(s.saved); id++ {
+			c.number(requestsOf(LeaseID(id)), &s.saved[id].lastRequest)
+			if c.leases {
+				c.end(&s.saved[id].expiry)
 			}
 		}
 	}
 	s.config = c.small(s.config)
-	c.end(&s.waited)
+	c.end(&s.nextChangeAt)
 	if c.leases {
 		c.lease(&s.disk)
 		c.lease(&s.storing)
+	}
+	if c.profiles {
+		c.lease(&s.savedLease)
 	}
 }
 
@@ -117,7 +136,7 @@ func (s *state) reset(t Timing) {
 			sessions: v.sessions, owners: v.owners, claimants: v.claimants, toAnswer: v.toAnswer,
 		}
 	}
-	for i, m := range s.members {
+	for i, m := range s.clients {
 		a := m.addresses[x1]
 		*a = address{}
 		*m = Client{
@@ -139,20 +158,23 @@ func (c *stateCodec) voter(s *state, i int) {
 		c.lease(&v.maxLease)
 		c.flag(&v.storing)
 	}
+	if c.profiles {
+		c.lease(&v.timing.Lease)
+	}
 	for r := range s.spare[i] {
 		if r > 0 {
 			c.session(s, i, LeaseID(r))
 		}
 	}
-	for _, m := range s.members {
-		c.promised(s, i, m)
+	for _, m := range s.clients {
+		c.peer(s, i, m)
 	}
 }
 
 func (c *stateCodec) session(s *state, i int, r LeaseID) {
 	v := s.voters[i]
 	t := v.sessions[r]
-	if t != nil && c.unbegun(s, i, t) {
+	if t != nil && c.isEmptySession(s, i, t) {
 		t = nil
 	}
 	if !c.has(t != nil) {
@@ -164,12 +186,12 @@ func (c *stateCodec) session(s *state, i int, r LeaseID) {
 	}
 	c.name(sessionsOf(i), &t.number)
 	c.instant(&t.expiry, 0)
-	if c.atOnce(i) { // whether it has ever told claims
+	if c.isInstant(i) { // only whether the session has received any claims matters
 		t.claimsAcked = uint64(c.small(int(min(t.claimsAcked, 1))))
 	} else {
-		c.number(asksOf(r), &t.lastRequest)
-		c.applied(s, r, &t.claimsAcked)
-		c.heard(t, &t.grantsAcked)
+		c.number(requestsOf(r), &t.lastRequest)
+		c.claimsAck(s, r, &t.claimsAcked)
+		c.grantsAck(t, &t.grantsAcked)
 		c.end(&t.clientExpiry)
 	}
 	if c.leases {
@@ -184,13 +206,15 @@ func (c *stateCodec) session(s *state, i int, r LeaseID) {
 		g := t.grants.values[x1].value
 		c.grant(r, &g)
 		if c.reading {
-			v.owners[x1], t.grants.last, t.grants.values[x1] = t, 1, numbered[Grant]{1, g}
+			v.owners[x1] = t
+			t.grants.last = 1
+			t.grants.values[x1] = numbered[Grant]{1, g}
 		}
 	}
-	rival, rivals := t.challengers[x1]
-	if c.has(rivals) {
-		c.place(&rival) // nobody looks at its number
-		t.challengers[x1] = rival
+	challenger, isChallenged := t.challengers[x1]
+	if c.has(isChallenged) {
+		c.place(&challenger) // its number is never used
+		t.challengers[x1] = challenger
 	}
 }
 
@@ -209,8 +233,8 @@ func (s *state) spareSession(i int, r LeaseID) *session {
 	return t
 }
 
-// promised encodes a client's side of its session with a voter.
-func (c *stateCodec) promised(s *state, i int, m *Client) {
+// peer encodes a client's side of its session with a voter.
+func (c *stateCodec) peer(s *state, i int, m *Client) {
 	v := s.voters[i]
 	p := m.peers[v.name]
 	if !c.has(p != nil) {
@@ -224,27 +248,27 @@ func (c *stateCodec) promised(s *state, i int, m *Client) {
 		}
 		*p = peer{bit: 1 << i}
 	}
-	if outrun := m.preemptedAt[x1]; c.bit(&outrun, p) {
-		m.preemptedAt[x1] = outrun
+	if preemptedAt := m.preemptedAt[x1]; c.bit(&preemptedAt, p) {
+		m.preemptedAt[x1] = preemptedAt
 	}
-	if *everything { // else no answer of that session is under way
+	if *everything { // otherwise no response of that session is in flight
 		c.name(sessionsOf(i), &p.previousSession)
 	}
-	if c.has(c.blank(s, i, m)) {
+	if c.has(c.isBlank(s, i, m)) {
 		return
 	}
 	c.name(sessionsOf(i), &p.session)
-	if !c.atOnce(i) { // else only the newest messages arrive, and it tells its claims again and again, which does no harm
-		c.number(asksOf(m.id), &p.number)
-		c.applied(s, m.id, &p.claimsAcked)
+	if !c.isInstant(i) { // otherwise only the newest messages arrive, and repeating the claims is harmless
+		c.number(requestsOf(m.id), &p.number)
+		c.claimsAck(s, m.id, &p.claimsAcked)
 	}
 	t := v.sessions[m.id]
 	if t != nil && t.number != p.session {
-		t = nil // what the member heard was in an earlier session
+		t = nil // the client's acknowledgement belongs to an earlier session
 	}
-	c.heard(t, &p.grantsAcked)
+	c.grantsAck(t, &p.grantsAcked)
 	c.end(&p.expiry)
-	if a := m.addresses[x1]; c.bit(&a.granted, p) && !a.held && !a.removing { // else nobody looks at it
+	if a := m.addresses[x1]; c.bit(&a.granted, p) && !a.held && !a.removing { // vacant matters only for acquiring
 		c.bit(&a.vacant, p)
 	}
 }
@@ -258,10 +282,10 @@ func (c *stateCodec) bit(set *voterSet, p *peer) bool {
 	return has
 }
 
-func (c *stateCodec) member(m *Client) {
+func (c *stateCodec) client(m *Client) {
 	a := m.addresses[x1]
 	c.instant(&m.deadline, late)
-	c.former(&m.previous)
+	c.previous(&m.previous)
 	c.committed(&m.voters)
 	c.flag(&m.hasLease)
 	c.claim(m.id, &a.Claim)
@@ -274,40 +298,41 @@ func (c *stateCodec) member(m *Client) {
 		}
 	}
 	c.flag(&a.removing)
+	c.flag(&a.want.Retain)
 	if c.leases {
 		c.lease(&m.timing.Lease)
 	}
 	if c.reading {
-		a.want = Want{Address: x1, Generation: want.Generation, Rank: want.Rank}
+		a.want = Want{Address: x1, Generation: want.Generation, Rank: want.Rank, Retain: a.want.Retain}
 		m.claims.values[x1] = numbered[Claim]{m.claims.last, a.Claim}
 	}
 }
 
 // hasOther reports whether any trace of the further lease ID remains.
 func (s *state) hasOther() bool {
-	other := LeaseID(len(s.members) + 1)
+	other := LeaseID(len(s.clients) + 1)
 	for _, v := range s.voters {
 		if v.sessions[other] != nil {
 			return true
 		}
 	}
 	for _, link := range s.links {
-		if slices.ContainsFunc(link, func(m message) bool { return m.ask != nil && m.ask.LeaseID == other }) {
+		if slices.ContainsFunc(link, func(m message) bool { return m.request != nil && m.request.LeaseID == other }) {
 			return true
 		}
 	}
 	return false
 }
 
-// unbegun reports whether a session is equivalent to none.
-func (c *stateCodec) unbegun(s *state, i int, t *session) bool {
-	return t.claimsAcked == 0 && int(t.id) <= len(s.members) && c.blank(s, i, s.members[t.id-1])
+// isEmptySession reports whether a session is equivalent to none.
+func (c *stateCodec) isEmptySession(s *state, i int, t *session) bool {
+	return t.claimsAcked == 0 && int(t.id) <= len(s.clients) && c.isBlank(s, i, s.clients[t.id-1])
 }
 
-// blank reports whether both sides of a session are equivalent to none. That is the case if messages take no time and
+// isBlank reports whether both sides of a session are equivalent to none. That is the case if messages take no time and
 // the client relies on no grant of this voter.
-func (c *stateCodec) blank(s *state, i int, m *Client) bool {
-	if c.reading || !c.atOnce(i) {
+func (c *stateCodec) isBlank(s *state, i int, m *Client) bool {
+	if c.reading || !c.isInstant(i) {
 		return false
 	}
 	v := s.voters[i]

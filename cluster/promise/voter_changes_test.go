@@ -7,22 +7,22 @@ func (x *explorer) votersChange() {
 	if len(x.configs) == 1 {
 		return
 	}
-	if x.now.config+1 < len(x.configs) && x.now.waited <= now0 {
+	if x.now.config+1 < len(x.configs) && x.now.nextChangeAt <= now0 {
 		x.nextVoters(x.configs[x.now.config+1])
 	}
 	newest := x.configs[x.now.config]
 	for i := range x.voters {
 		if x.now.voters[i].voters.Index < newest.Index {
 			x.load()
-			x.votes(i, newest)
+			x.stepVoter(i, newest)
 			x.happened("voter %d learns of the voters %v", i, newest.Names)
 		}
 	}
-	for i := range x.members {
-		if x.now.members[i].voters.Index < newest.Index {
+	for i := range x.clients {
+		if x.now.clients[i].voters.Index < newest.Index {
 			x.load()
-			x.acts(i, newest)
-			x.happened("member %d learns of the voters %v", i, newest.Names)
+			x.stepClient(i, newest)
+			x.happened("client %d learns of the voters %v", i, newest.Names)
 		}
 	}
 }
@@ -36,14 +36,14 @@ func (x *explorer) nextVoters(next VotersCommitted) {
 			have++
 		default:
 			x.load()
-			x.votes(i, LogConfigured{next.Index})
+			x.stepVoter(i, LogConfigured{next.Index})
 			x.happened("voter %d has the voters %v in its log", i, next.Names)
 		}
 	}
 	if have >= quorum(len(next.Names)) {
 		s := x.load()
 		s.config++
-		s.waited = now0.Add(x.timing.PromiseDuration(x.timing.Lease))
+		s.nextChangeAt = now0.Add(x.timing.PromiseDuration(x.timing.Lease))
 		x.happened("the voters %v are committed", next.Names)
 	}
 }

@@ -18,8 +18,12 @@ var (
 
 	samples = []Message{
 		RenewMessage{Node: "node1", Request: RenewRequest{
-			LeaseID: 1 << 63, Previous: 2, Session: 3, Number: 300, Lease: 250 * time.Millisecond, Expiry: 1 << 50, ConfigIndex: 12, GrantsAcked: 7,
-			Claims: Changes[Claim]{Upto: 6, List: []Claim{{Address: four, Number: 5, Generation: 9, Rank: Leave, Used: true}, {Address: six}}},
+			LeaseID: 1 << 63, Previous: 2, Session: 3, Number: 300, Lease: 250 * time.Millisecond, Expiry: 1 << 50,
+			ConfigIndex: 12, GrantsAcked: 7,
+			Claims: Changes[Claim]{
+				Upto: 6,
+				List: []Claim{{Address: four, Number: 5, Generation: 9, Rank: Leave, Used: true}, {Address: six}},
+			},
 		}},
 		RenewResponse{
 			Voter: "node2", LeaseID: 1, Session: 3, Number: 300, Expiry: 1 << 50, ClaimsAcked: 6,
@@ -38,7 +42,7 @@ func TestRoundTrip(t *testing.T) {
 		if err != nil {
 			t.Fatalf("parse %#v: %v", want, err)
 		}
-		clear(data) // the buffer is used again for the next datagram
+		clear(data) // the receiver reuses the buffer
 		if diff := cmp.Diff(want, got, same); diff != "" {
 			t.Errorf("after a round trip (-want +got):\n%s", diff)
 		}
@@ -47,19 +51,21 @@ func TestRoundTrip(t *testing.T) {
 
 // Different versions must interoperate, so the format is fixed, except that a newer version may append fields.
 func TestFormat(t *testing.T) {
-	ask := RenewMessage{Node: "node1", Request: RenewRequest{LeaseID: 5, Session: 3, Number: 300, Lease: 250 * time.Millisecond, Expiry: 6, ConfigIndex: 12, GrantsAcked: 7}}
-	data := append([]byte{1, 1, 0x92, 0xa5}, "node1\x99\x05\x00\x03\xcd\x01\x2c\xd2\x0e\xe6\xb2\x80\x06\x0c\x92\x00\xc0\x07"...)
-	if diff := cmp.Diff(data, MarshalMessage(ask), same); diff != "" {
-		t.Errorf("an Ask (-want +got):\n%s", diff)
+	request := RenewMessage{Node: "node1", Request: RenewRequest{
+		LeaseID: 5, Session: 3, Number: 300, Lease: 250 * time.Millisecond, Expiry: 6, ConfigIndex: 12, GrantsAcked: 7,
+	}}
+	data := []byte("\x01\x01\x92\xa5node1\x99\x05\x00\x03\xcd\x01\x2c\xd2\x0e\xe6\xb2\x80\x06\x0c\x92\x00\xc0\x07")
+	if diff := cmp.Diff(data, MarshalMessage(request), same); diff != "" {
+		t.Errorf("encoded request (-want +got):\n%s", diff)
 	}
 	data[2]++ // the number of fields
 	got, err := ParseMessage(append(data, 1))
-	if diff := cmp.Diff(Message(ask), got, same); err != nil || diff != "" {
+	if diff := cmp.Diff(Message(request), got, same); err != nil || diff != "" {
 		t.Errorf("with another field: %v, (-want +got):\n%s", err, diff)
 	}
 }
 
-func TestParseRefuses(t *testing.T) {
+func TestParseRejectsMalformedMessages(t *testing.T) {
 	good := MarshalMessage(samples[0])
 	tests := []struct {
 		name string
@@ -69,7 +75,7 @@ func TestParseRefuses(t *testing.T) {
 		{"empty", nil, ErrMessageVersion},
 		{"another version", append([]byte{9}, good[1:]...), ErrMessageVersion},
 		{"unknown kind", []byte{MessageVersion, 200}, ErrKind},
-		{"cut", good[:len(good)-1], ErrContent},
+		{"truncated", good[:len(good)-1], ErrContent},
 		{"length beyond the end", []byte{MessageVersion, 4, 0x91, 0xa9, 'x'}, ErrContent},
 	}
 	for _, tt := range tests {
@@ -92,7 +98,7 @@ func FuzzParse(f *testing.F) {
 		}
 		second, err := ParseMessage(MarshalMessage(first))
 		if err != nil {
-			t.Fatalf("parse what marshal wrote of %#v: %v", first, err)
+			t.Fatalf("parse the encoding of %#v: %v", first, err)
 		}
 		if diff := cmp.Diff(first, second, same); diff != "" {
 			t.Errorf("parse, marshal, parse differs (-first +second):\n%s", diff)
@@ -102,18 +108,22 @@ func FuzzParse(f *testing.F) {
 
 // Some networks drop fragments, which must not cost a node its lease.
 func TestResponseFitsAFrame(t *testing.T) {
-	now := Instant(1).Add(lan.PromiseDuration(lan.Lease))
-	v := NewVoter("node1", 1, 1<<62, lan, lan.Lease)
+	now := Instant(1).Add(fast.PromiseDuration(fast.Lease))
+	v := NewVoter("node1", 1, 1<<62, fast, fast.Lease)
 	v.Step(now, Tick{})
-	for _, run := range []LeaseID{1 << 62, 1<<62 + 1} { // the second is the rival of the first, which has not heard of its grants
-		var claims []Claim
+	// The second client challenges the first, which has not acknowledged its grants yet.
+	for _, id := range []LeaseID{1 << 62, 1<<62 + 1} {
+		claims := Changes[Claim]{Upto: 1}
 		for i := range 2 * PerDatagram {
-			claims = append(claims, Claim{Address: netip.MustParseAddr(fmt.Sprintf("2001:db8::%d", i)), Number: 70_000, Generation: 70_000 + uint64(run%2)})
+			ip := netip.MustParseAddr(fmt.Sprintf("2001:db8::%d", i))
+			claims.List = append(claims.List, Claim{Address: ip, Number: 70_000, Generation: 70_000 + uint64(id%2)})
 		}
-		v.Step(now, RenewRequest{LeaseID: run, Number: 1})
-		for _, action := range v.Step(now, RenewRequest{LeaseID: run, Session: v.sessions[run].number, Number: 2, Lease: lan.Lease, Claims: Changes[Claim]{Upto: 1, List: claims}}) {
-			if a, is := action.(RenewResponse); is && len(MarshalMessage(a)) > 1400 {
-				t.Errorf("an Answer with %d grants and %d rivals has %d bytes", len(a.Grants.List), len(a.Challengers), len(MarshalMessage(a)))
+		v.Step(now, RenewRequest{LeaseID: id, Number: 1})
+		request := RenewRequest{LeaseID: id, Session: v.sessions[id].number, Number: 2, Lease: fast.Lease, Claims: claims}
+		for _, action := range v.Step(now, request) {
+			if r, ok := action.(RenewResponse); ok && len(MarshalMessage(r)) > 1400 {
+				t.Errorf("a response with %d grants and %d challengers has %d bytes",
+					len(r.Grants.List), len(r.Challengers), len(MarshalMessage(r)))
 			}
 		}
 	}

@@ -9,19 +9,21 @@ import (
 )
 
 var (
-	clusters = flag.Int("clusters", 20, "how many random clusters are disturbed")
-	seed0    = flag.Uint64("seed", 1, "the first of them")
+	clusters  = flag.Int("clusters", 20, "the number of clusters for TestRandomFaults")
+	firstSeed = flag.Uint64("seed", 1, "the seed of the first cluster")
 )
 
 var (
-	rack     = Timing{Renew: 50 * ms, Lease: 160 * ms, Margin: 10 * ms}
-	fast     = Timing{Renew: 5 * ms, Lease: 22 * ms, Margin: 5 * ms}
-	profiles = []Timing{lan, lan, rack, fast, wan}
+	short    = Timing{Renew: 50 * ms, Lease: 160 * ms, Margin: 10 * ms}
+	shortest = Timing{Renew: 5 * ms, Lease: 22 * ms, Margin: 5 * ms}
+	profiles = []Timing{fast, fast, short, shortest, wan}
 )
 
 // disturb injects a random fault into a random host.
 func (w *cluster) disturb() {
-	h, o, x := w.hosts[w.IntN(len(w.hosts))], w.hosts[w.IntN(len(w.hosts))], w.addresses[w.IntN(len(w.addresses))]
+	h := w.hosts[w.IntN(len(w.hosts))]
+	o := w.hosts[w.IntN(len(w.hosts))]
+	x := w.addresses[w.IntN(len(w.addresses))]
 	switch w.IntN(16) {
 	case 0, 1:
 		h.hang(w.upTo(3 * w.timing.Lease))
@@ -33,16 +35,19 @@ func (w *cluster) disturb() {
 	case 7, 8:
 		w.changeVoters(h)
 	case 9, 10:
-		w.decide(x, w.someOrder(w.IntN(len(w.hosts))), 2*w.timing.Lease)
+		w.assign(x, w.randomOrder(w.IntN(len(w.hosts))), 2*w.timing.Lease)
 	case 11, 12:
-		h.do(func() { h.member(Want{Address: x, Rank: []int{None, Leave}[w.IntN(2)]}) })
+		h.do(func() { h.stepClient(Want{Address: x, Rank: []int{None, Leave}[w.IntN(2)]}) })
 		h.later(w.upTo(w.timing.Lease), func() { h.claim(x) })
 	case 13:
-		w.restartWithoutTakeover(h)
+		w.restartHold(h)
 	case 14:
 		w.changeProfile()
 	default:
-		h.do(func() { h.member(Tick{}); h.suspend(w.IntN(4) == 0) })
+		h.do(func() {
+			h.stepClient(Tick{})
+			h.suspend(w.IntN(4) == 0)
+		})
 	}
 }
 
@@ -52,30 +57,32 @@ func (h *host) crash(back time.Duration) {
 		return
 	}
 	if h.w.IntN(3) == 0 {
-		h.leave()
+		h.exitForRestart()
 	} else {
 		h.kill()
 	}
-	reboot, forget, former, epoch := h.w.IntN(8) == 0, h.w.IntN(4) == 0, h.m.id, h.epoch
+	reboot := h.w.IntN(8) == 0
+	forget := h.w.IntN(4) == 0
+	previous, epoch := h.client.id, h.epoch
 	if h.w.IntN(4) == 0 {
-		former = 0
+		previous = 0
 	}
 	if reboot {
 		clear(h.open)
 	}
 	h.w.after(back, func() {
 		switch {
-		case h.epoch != epoch: // it is back already
+		case h.epoch != epoch: // it has been restarted already
 		case reboot:
 			h.w.note("%s: boots", h)
 			h.boot()
 		case forget:
-			h.w.note("%s: starts, and remembers nothing", h)
+			h.w.note("%s: starts without its voter state", h)
 			h.saved = nil
-			h.start(former)
+			h.start(previous)
 		default:
 			h.w.note("%s: starts", h)
-			h.start(former)
+			h.start(previous)
 		}
 	})
 }
@@ -84,20 +91,20 @@ func (h *host) crash(back time.Duration) {
 func (h *host) suspend(suspended bool) {
 	if suspended {
 		h.w.note("%s: was suspended", h)
-		h.member(Suspended{})
-		h.votes(Suspended{})
+		h.stepClient(Suspended{})
+		h.stepVoter(Suspended{})
 	}
 }
 
-// restartWithoutTakeover simulates a restart-hold, which the operator may cancel.
-func (w *cluster) restartWithoutTakeover(h *host) {
-	w.note("%s: wants a longer lease", h)
+// restartHold simulates a restart-hold, which the operator may cancel.
+func (w *cluster) restartHold(h *host) {
+	w.note("%s: requests a longer lease", h)
 	long := w.timing
 	long.Lease *= time.Duration(2 + w.IntN(10))
-	h.do(func() { h.member(TimingChanged{long}) })
+	h.do(func() { h.stepClient(TimingChanged{long}) })
 	h.later(w.upTo(w.timing.Lease), func() {
 		if w.IntN(3) == 0 {
-			h.member(TimingChanged{w.timing})
+			h.stepClient(TimingChanged{w.timing})
 		} else {
 			h.crash(w.upTo(long.Lease))
 		}
@@ -108,7 +115,7 @@ func (w *cluster) changeProfile() {
 	w.timing = profiles[w.IntN(len(profiles))]
 	w.note("the lease becomes %v", w.timing.Lease)
 	for _, h := range w.hosts {
-		w.after(w.upTo(2*w.timing.Lease), func() { h.adopt(w.timing) })
+		w.after(w.upTo(2*w.timing.Lease), func() { h.setTiming(w.timing) })
 	}
 }
 
@@ -118,7 +125,7 @@ func (w *cluster) repair() {
 	clear(w.cut)
 	for _, h := range w.hosts {
 		if !h.up {
-			h.start(h.m.id)
+			h.start(h.client.id)
 		}
 		if h.hung {
 			h.wake()
@@ -132,12 +139,12 @@ func (w *cluster) repair() {
 func (w *cluster) blockedUntil() time.Duration {
 	alive, last := map[LeaseID]bool{}, time.Duration(0)
 	for _, h := range w.hosts {
-		alive[h.m.id] = true
+		alive[h.client.id] = true
 	}
 	for _, h := range w.hosts {
-		last = max(last, h.trueTime(h.v.grantAfter))
-		for run, s := range h.v.sessions {
-			if !alive[run] {
+		last = max(last, h.trueTime(h.voter.grantAfter))
+		for id, s := range h.voter.sessions {
+			if !alive[id] {
 				last = max(last, h.trueTime(s.expiry))
 			}
 		}
@@ -145,7 +152,7 @@ func (w *cluster) blockedUntil() time.Duration {
 	return last
 }
 
-// trueTime returns when the clock of a host will show an instant.
+// trueTime returns the true time at which the host's clock will show t.
 func (h *host) trueTime(t Instant) time.Duration {
 	return h.w.now + time.Duration(float64(t-h.clock())/h.rate)
 }
@@ -153,7 +160,7 @@ func (h *host) trueTime(t Instant) time.Duration {
 // No random sequence of faults causes split brain, and every address has a holder soon after the last fault.
 func TestRandomFaults(t *testing.T) {
 	steps, worst := 0, 0.0
-	for seed := *seed0; seed < *seed0+uint64(*clusters); seed++ {
+	for seed := *firstSeed; seed < *firstSeed+uint64(*clusters); seed++ {
 		r := rand.New(rand.NewPCG(seed, 2))
 		hosts, addresses := 2+r.IntN(4), 1+r.IntN(3)
 		if seed%50 == 0 {
@@ -162,7 +169,7 @@ func TestRandomFaults(t *testing.T) {
 		w := newCluster(seed, profiles[r.IntN(len(profiles))], hosts, 1+r.IntN(hosts), addresses)
 		w.hosts[0].unfenced = r.IntN(3) == 0
 		if hosts > 2 && r.IntN(2) == 0 {
-			w.hasWitness()
+			w.addWitness()
 		}
 		for range 6 {
 			w.faulty = true
@@ -176,7 +183,8 @@ func TestRandomFaults(t *testing.T) {
 				w.run(w.timing.Renew / 20)
 				free = max(free, w.blockedUntil())
 				leases := float64(w.now-free) / float64(w.timing.Lease)
-				if worst = max(worst, leases); leases > 4 {
+				worst = max(worst, leases)
+				if leases > 4 {
 					w.problem = fmt.Sprintf("only %d of %d addresses are held", w.held(), len(w.addresses))
 				}
 			}
@@ -186,5 +194,5 @@ func TestRandomFaults(t *testing.T) {
 		}
 		steps += w.steps
 	}
-	t.Logf("%d clusters, %d steps; an address was without a holder for at most %.1f leases after the last fault", *clusters, steps, worst)
+	t.Logf("%d clusters, %d steps; the longest downtime after the last fault was %.1f leases", *clusters, steps, worst)
 }

@@ -15,13 +15,13 @@ import (
 type walk struct {
 	*rand.Rand
 	now, next *state
-	found     int // successors of the present state
+	found     int // the number of successors of now so far
 }
 
 // walks performs many random walks from the initial state.
 func (x *explorer) walks(times, steps int) {
 	for seed := range times {
-		x.walk = &walk{Rand: rand.New(rand.NewPCG(uint64(seed), 0)), next: newState(x.script)}
+		x.walk = &walk{Rand: rand.New(rand.NewPCG(uint64(seed), 0)), next: newState(x.searchSpace)}
 		for i := 0; i < steps && x.problem == ""; i++ {
 			x.walk.now, x.walk.found = x.walk.next, 0
 			x.successors()
@@ -30,33 +30,36 @@ func (x *explorer) walks(times, steps int) {
 	x.walk = nil
 }
 
-// met checks that the explorer knows a state, and may choose it as the walk's next one.
-func (x *explorer) met(b []byte, event string, args ...any) {
+// visit checks that the explorer knows a state, and may choose it as the walk's next one.
+func (x *explorer) visit(b []byte, event string, args ...any) {
 	if _, known := x.seen[x.key(b)]; !known && x.problem == "" {
 		x.problem = "the explorer does not know the state after: " + fmt.Sprintf(event, args...)
 	}
-	if x.walk.found++; x.walk.IntN(x.walk.found) != 0 {
+	x.walk.found++
+	if x.walk.IntN(x.walk.found) != 0 { // reservoir sampling
 		return
 	}
-	if x.walk.next = clone(x.s); x.passed != 0 {
+	x.walk.next = clone(x.s)
+	if x.passed != 0 {
 		x.read(x.walk.next, b)
 	}
-	x.reading, x.passed = false, 0
+	x.reading = false
+	x.passed = 0
 	next := x.walk.next
-	for i, link := range next.links { // what is useless leaves room for others
-		next.links[i] = slices.DeleteFunc(link, func(m message) bool { return x.useless(next, m) })
+	for i, link := range next.links { // dropping ignored messages makes room for others
+		next.links[i] = slices.DeleteFunc(link, func(m message) bool { return x.isIgnored(next, m) })
 	}
 	for i, v := range next.voters {
-		maps.DeleteFunc(v.sessions, func(_ LeaseID, t *session) bool { return x.unbegun(next, i, t) })
+		maps.DeleteFunc(v.sessions, func(_ LeaseID, t *session) bool { return x.isEmptySession(next, i, t) })
 	}
 }
 
 // clone copies a state and all that it points to.
 func clone(s *state) *state {
-	return copied(reflect.ValueOf(s), map[unsafe.Pointer]reflect.Value{}).Interface().(*state)
+	return deepCopy(reflect.ValueOf(s), map[unsafe.Pointer]reflect.Value{}).Interface().(*state)
 }
 
-func copied(v reflect.Value, known map[unsafe.Pointer]reflect.Value) reflect.Value {
+func deepCopy(v reflect.Value, known map[unsafe.Pointer]reflect.Value) reflect.Value {
 	if v.Type() == reflect.TypeFor[netip.Addr]() {
 		return v
 	}
@@ -65,11 +68,11 @@ func copied(v reflect.Value, known map[unsafe.Pointer]reflect.Value) reflect.Val
 		if v.IsNil() {
 			return v
 		}
-		c, is := known[v.UnsafePointer()]
-		if !is {
+		c, isKnown := known[v.UnsafePointer()]
+		if !isKnown {
 			c = reflect.New(v.Type().Elem())
 			known[v.UnsafePointer()] = c
-			c.Elem().Set(copied(v.Elem(), known))
+			c.Elem().Set(deepCopy(v.Elem(), known))
 		}
 		return c
 	case reflect.Struct:
@@ -77,8 +80,8 @@ func copied(v reflect.Value, known map[unsafe.Pointer]reflect.Value) reflect.Val
 		c.Set(v)
 		for i := range c.NumField() {
 			f := c.Field(i)
-			f = reflect.NewAt(f.Type(), f.Addr().UnsafePointer()).Elem() // this one may be read and set, though it has no capital letter
-			f.Set(copied(f, known))
+			f = reflect.NewAt(f.Type(), f.Addr().UnsafePointer()).Elem() // gives access to an unexported field
+			f.Set(deepCopy(f, known))
 		}
 		return c
 	case reflect.Slice:
@@ -87,7 +90,7 @@ func copied(v reflect.Value, known map[unsafe.Pointer]reflect.Value) reflect.Val
 		}
 		c := reflect.MakeSlice(v.Type(), v.Len(), v.Len())
 		for i := range v.Len() {
-			c.Index(i).Set(copied(v.Index(i), known))
+			c.Index(i).Set(deepCopy(v.Index(i), known))
 		}
 		return c
 	case reflect.Map:
@@ -96,7 +99,7 @@ func copied(v reflect.Value, known map[unsafe.Pointer]reflect.Value) reflect.Val
 		}
 		c := reflect.MakeMap(v.Type())
 		for key, value := range v.Seq2() {
-			c.SetMapIndex(copied(key, known), copied(value, known))
+			c.SetMapIndex(deepCopy(key, known), deepCopy(value, known))
 		}
 		return c
 	default:

@@ -15,49 +15,52 @@ import (
 // until no new state appears. Voters share no state, so it is enough to explore one voter with every order of messages,
 // and several voters without delayed messages.
 
-// script describes an explored cluster and what may happen to it.
-type script struct {
-	voters, members int
+// searchSpace describes an explored cluster and what may happen to it.
+type searchSpace struct {
+	voters, clients int
 	wants           []Want            // what clients may want at any time; client i starts with wants[i]
 	slots           int               // how many messages may be in flight in each direction
 	atomic          bool              // instead, a request and its response take no time; the response may be lost
-	forgets         bool              // voters reboot
-	resumes         bool              // voters restart with their saved state
-	restarts        bool              // clients restart
-	continues       bool              // clients restart and resume their lease
+	voterReboots    bool              // voters reboot
+	voterResumes    bool              // voters restart with their saved state
+	clientRestarts  bool              // clients restart
+	clientResumes   bool              // clients restart and resume their lease
 	rival           bool              // a competing client claims and releases the address
 	leases          bool              // the client requests longer and shorter leases
+	profiles        bool              // the voter's ordinary lease changes too
 	configs         []VotersCommitted // successive voter configurations
 	timing          Timing            // the default is model
-	first           int               // limits the search to this many states, breadth first; 0 means no limit
+	maxStates       int               // limits the search to this many states, breadth first; 0 means no limit
 }
 
-// atOnce reports whether messages from and to a voter take no time.
-func (sc *script) atOnce(voter int) bool { return sc.atomic || voter > 0 }
+// isInstant reports whether messages from and to a voter take no time.
+func (sc *searchSpace) isInstant(voter int) bool { return sc.atomic || voter > 0 }
 
-// alike reports whether a voter is interchangeable with others.
-func (sc *script) alike(voter int) bool { return sc.atOnce(voter) && len(sc.configs) == 1 }
+// isInterchangeable reports whether swapping a voter with another such voter leaves the state equivalent.
+func (sc *searchSpace) isInterchangeable(voter int) bool {
+	return sc.isInstant(voter) && len(sc.configs) == 1
+}
 
 // explorer holds the hashes of the visited states and the queue of those still to expand.
 type explorer struct {
 	stateCodec
-	now     *state   // the present state
-	s       *state   // what happens is played on a copy
-	healing *state   // another copy
-	sent    *message // the message that the event on s has sent
-	from    []byte   // the state before
-	number  uint32   // of the state before
-	nth     uint16   // number of its newest successor
-	seen    map[[2]uint64]struct{}
-	origins []origin // of each state, in the order in which they were found
-	queue   queue
-	seeds   [2]maphash.Seed
-	first   []byte
-	steps   int
-	trace   *step // the step that is played again; nil: none is
-	problem string
-	wrong   int   // the state that has it
-	walk    *walk // instead of the search
+	now       *state   // the state that is being expanded
+	s         *state   // the copy of it to which an event is applied
+	healing   *state   // another copy, for the liveness check
+	sent      *message // the message that the event has sent
+	from      []byte   // the encoded form of the state that is being expanded
+	number    uint32   // its index in origins
+	nth       uint16   // the number of its successors so far
+	seen      map[[2]uint64]struct{}
+	origins   []origin // of each state, in the order of discovery
+	queue     queue
+	seeds     [2]maphash.Seed
+	first     []byte // the initial state
+	steps     int
+	trace     *step // the transition that is being replayed, or nil
+	problem   string
+	problemAt int   // the index of the state with the problem
+	walk      *walk // set during a random walk
 }
 
 // origin identifies the state and the event from which a state was reached.
@@ -73,15 +76,15 @@ type step struct {
 	state []byte
 }
 
-// explore visits all states, and fails on split brain.
-func explore(t *testing.T, sc script) {
+// explore visits all states. It fails the test if a state allows split brain, or if the cluster cannot recover from one.
+func explore(t *testing.T, sc searchSpace) {
 	t.Helper()
 	x := newExplorer(&sc)
 	began := time.Now()
-	for x.problem == "" && len(x.origins) < min(*limit, cmp.Or(sc.first, *limit)) {
+	for x.problem == "" && len(x.origins) < min(*limit, cmp.Or(sc.maxStates, *limit)) {
 		if x.from = x.queue.pop(); x.from == nil {
-			t.Logf("all %d states, by %d steps", len(x.origins), x.steps)
-			if x.slots < 2 { // with two messages each way, a walk still meets states that the search does not know
+			t.Logf("explored all %d states in %d steps", len(x.origins), x.steps)
+			if x.slots < 2 { // with two messages each way, a walk reaches states that the reduction has merged
 				x.walks(10, 50)
 			}
 			if x.problem != "" {
@@ -90,23 +93,25 @@ func explore(t *testing.T, sc script) {
 			return
 		}
 		if x.problem == "" && int(x.number)%*heal == 0 && !x.heals() {
-			x.problem, x.wrong = "nobody ever has the address again", int(x.number)
+			x.problem = "the address never gets a holder"
+			x.problemAt = int(x.number)
 			break
 		}
 		x.successors()
-		if x.number++; x.number%1000000 == 0 {
-			todo, took := len(x.origins)-int(x.number), time.Since(began).Round(time.Second)
-			fmt.Fprintf(os.Stderr, "%s: %d states, %d to do, %v\n", t.Name(), len(x.origins), todo, took)
+		x.number++
+		if x.number%1_000_000 == 0 {
+			queued, took := len(x.origins)-int(x.number), time.Since(began).Round(time.Second)
+			fmt.Fprintf(os.Stderr, "%s: %d states, %d queued, %v\n", t.Name(), len(x.origins), queued, took)
 		}
 	}
 	if x.problem != "" {
 		t.Fatalf("%s after these events:\n%s", x.problem, strings.Join(x.events(), "\n"))
 	}
-	t.Logf("not all: %d states, by %d steps", len(x.origins), x.steps)
+	t.Logf("stopped at the limit of %d states, after %d steps", len(x.origins), x.steps)
 }
 
-// newExplorer begins with new voters and members.
-func newExplorer(sc *script) *explorer {
+// newExplorer returns an explorer whose queue has the initial state.
+func newExplorer(sc *searchSpace) *explorer {
 	if sc.configs == nil {
 		sc.configs = []VotersCommitted{{1, []string{"v0", "v1", "v2"}[:sc.voters]}}
 	}
@@ -114,7 +119,7 @@ func newExplorer(sc *script) *explorer {
 		sc.timing = model
 	}
 	x := &explorer{now: newState(sc), s: newState(sc), healing: newState(sc), seen: map[[2]uint64]struct{}{}}
-	x.stateCodec = stateCodec{script: sc, bytes: make([]byte, 0, 1000)}
+	x.stateCodec = stateCodec{searchSpace: sc, bytes: make([]byte, 0, 1000)}
 	x.seeds = [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}
 	x.found("start")
 	x.first = slices.Clone(x.bytes)
@@ -140,7 +145,7 @@ func (x *explorer) happened(event string, args ...any) {
 		return
 	}
 	link := &x.s.links[0]
-	if x.sent.answer != nil {
+	if x.sent.response != nil {
 		link = &x.s.links[1]
 	}
 	if len(*link) < x.slots {
@@ -156,7 +161,7 @@ func (x *explorer) happened(event string, args ...any) {
 	}
 }
 
-// found remembers a state, unless it is known.
+// found queues the state that an event has led to, unless it is known.
 func (x *explorer) found(event string, args ...any) {
 	b := x.write(x.s)
 	x.steps++
@@ -168,7 +173,7 @@ func (x *explorer) found(event string, args ...any) {
 		return
 	}
 	if x.walk != nil {
-		x.met(b, event, args...)
+		x.visit(b, event, args...)
 		return
 	}
 	key := x.key(b)
@@ -179,7 +184,7 @@ func (x *explorer) found(event string, args ...any) {
 	x.origins = append(x.origins, origin{x.number, x.nth})
 	x.queue.push(b)
 	if x.problem == "" {
-		x.problem, x.wrong = x.s.problem(), len(x.origins)-1
+		x.problem, x.problemAt = x.s.problem(), len(x.origins)-1
 	}
 }
 
@@ -189,18 +194,20 @@ func (x *explorer) key(b []byte) [2]uint64 {
 
 // problem describes the invariant that a state violates, or returns "".
 func (s *state) problem() string {
-	answering := 0
-	for i, m := range s.members {
-		if !s.answers(i) {
+	servers := 0
+	for i, c := range s.clients {
+		if !s.serves(i) {
 			continue
 		}
-		if answering++; answering > 1 {
-			return "two members answer"
+		servers++
+		if servers > 1 {
+			return "split brain: two clients serve the address"
 		}
 		// This finds split brain without a second client. After a change of the voters, carried grants count too.
-		voters := len(m.voters.Names)
-		if promised := s.promisedTo(m.id); s.config == 0 && voters >= len(s.voters) && promised+voters-len(s.voters) < quorum(voters) {
-			return fmt.Sprintf("member %d answers, and only %d voters would give the address to nobody else,", i, promised)
+		voters := len(c.voters.Names)
+		promised := s.promisedTo(c.id)
+		if s.config == 0 && voters >= len(s.voters) && promised+voters-len(s.voters) < quorum(voters) {
+			return fmt.Sprintf("split brain is possible: client %d serves, but only %d voters reserve the address", i, promised)
 		}
 	}
 	return ""
@@ -220,7 +227,7 @@ func (s *state) promisedTo(r LeaseID) int {
 // events returns the trace that leads to the faulty state.
 func (x *explorer) events() []string {
 	var path []uint16
-	for i := x.wrong; i > 0; i = int(x.origins[i].from) {
+	for i := x.problemAt; i > 0; i = int(x.origins[i].from) {
 		path = append(path, x.origins[i].nth)
 	}
 	slices.Reverse(path)
@@ -250,7 +257,7 @@ func (q *queue) push(state []byte) {
 	q.chunks[last] = append(append(q.chunks[last], byte(len(state))), state...)
 }
 
-// pop returns the oldest state; nil: there is none.
+// pop returns the oldest state, or nil if there is none.
 func (q *queue) pop() []byte {
 	if len(q.chunks) > 0 && q.first == len(q.chunks[0]) {
 		q.chunks, q.first = q.chunks[1:], 0

@@ -22,34 +22,35 @@ const kernelLate = 5 * ms
 
 type cluster struct {
 	*rand.Rand
-	now       time.Duration // true time
-	queue     events
-	sequence  int
-	hosts     []*host
-	addresses []netip.Addr
-	timing    Timing
-	lines     map[netip.Addr]line
-	voters    VotersCommitted
-	witness   *host // never claims anything; nil if there is none
+	now         time.Duration // true time
+	queue       events
+	sequence    int
+	hosts       []*host
+	addresses   []netip.Addr
+	timing      Timing
+	assignments map[netip.Addr]assignment
+	voters      VotersCommitted
+	witness     *host // never claims anything; nil if there is none
 	// votersMayChange is when all leases from before the last change of the voters have expired.
 	votersMayChange time.Duration
 
-	faulty bool              // datagrams may be lost, repeated and late, and processes may hang or die between two actions
-	cut    map[[2]*host]bool // what the first sends does not reach the second
+	// faulty allows datagrams to be lost, duplicated and delayed, and processes to hang or die between two actions.
+	faulty bool
+	cut    map[[2]*host]bool // by sender and receiver
 
-	vacant map[netip.Addr]bool // whether the holder was told that nobody had the address before
+	vacant map[netip.Addr]bool // whether the holder acquired the address as vacant
 
 	problem   string
 	history   []string
 	datagrams int
 	steps     int
-	still     int // events in a row without any time between
+	still     int // consecutive events at the same instant
 }
 
-// line is an address's assignment: the chosen host and its successors.
-type line struct {
-	number uint64
-	order  []int
+// assignment lists the chosen host of an address and its successors.
+type assignment struct {
+	generation uint64
+	order      []int
 }
 
 type event struct {
@@ -77,7 +78,7 @@ func (q *events) Pop() any {
 // newCluster returns a cluster that has just started for the first time. The first hosts are its voters.
 func newCluster(seed uint64, timing Timing, hosts, voters, addresses int) *cluster {
 	w := &cluster{
-		Rand: rand.New(rand.NewPCG(seed, 1)), timing: timing, lines: map[netip.Addr]line{},
+		Rand: rand.New(rand.NewPCG(seed, 1)), timing: timing, assignments: map[netip.Addr]assignment{},
 		cut: map[[2]*host]bool{}, vacant: map[netip.Addr]bool{},
 	}
 	w.voters.Index = 1
@@ -89,27 +90,27 @@ func newCluster(seed uint64, timing Timing, hosts, voters, addresses int) *clust
 		}
 	}
 	for _, h := range w.hosts {
-		h.disk = disk{longest: timing.Lease, configured: 1, voters: w.voters, lines: map[netip.Addr]line{}}
+		h.disk = disk{maxLease: timing.Lease, configured: 1, voters: w.voters, assignments: map[netip.Addr]assignment{}}
 		h.boot()
 	}
 	for i := range addresses {
 		x := netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)})
 		w.addresses = append(w.addresses, x)
-		w.decide(x, w.someOrder(i%hosts), 0)
+		w.assign(x, w.randomOrder(i%hosts), 0)
 	}
 	return w
 }
 
-// hasWitness makes the last voter a witness.
-func (w *cluster) hasWitness() {
+// addWitness makes the last voter a witness.
+func (w *cluster) addWitness() {
 	w.witness = w.host(w.voters.Names[len(w.voters.Names)-1])
 	for i, x := range w.addresses {
-		w.decide(x, w.someOrder(i%len(w.hosts)), 0)
+		w.assign(x, w.randomOrder(i%len(w.hosts)), 0)
 	}
 }
 
-// someOrder returns a line that begins with a certain host, unless that is a witness.
-func (w *cluster) someOrder(first int) []int {
+// randomOrder returns an order of succession that begins with the given host, unless that is a witness.
+func (w *cluster) randomOrder(first int) []int {
 	rest := slices.DeleteFunc(w.Perm(len(w.hosts)), func(i int) bool { return i == first })
 	return slices.DeleteFunc(append([]int{first}, rest...), func(i int) bool { return w.hosts[i] == w.witness })
 }
@@ -119,7 +120,7 @@ func (w *cluster) after(d time.Duration, do func()) {
 	heap.Push(&w.queue, event{w.now + d, w.sequence, do})
 }
 
-// upTo returns a random time.
+// upTo returns a random duration of at most d.
 func (w *cluster) upTo(d time.Duration) time.Duration { return time.Duration(w.Int64N(int64(d) + 1)) }
 
 // run advances time, and stops early if an invariant is violated.
@@ -132,7 +133,7 @@ func (w *cluster) run(d time.Duration) {
 			w.still = 0
 		}
 		if w.still > 100000 {
-			w.problem = "busy without an end"
+			w.problem = "livelock: time does not advance"
 		}
 		w.now = e.at
 		e.do()
@@ -148,7 +149,7 @@ func (w *cluster) send(from, to *host, arrive func()) {
 		copies = w.IntN(3)
 	}
 	for range copies {
-		delay := 50*time.Microsecond + w.upTo(100*time.Microsecond) + from.slow + to.slow
+		delay := 50*time.Microsecond + w.upTo(100*time.Microsecond) + from.latency + to.latency
 		if w.faulty && w.IntN(30) == 0 {
 			delay = w.upTo(3 * w.timing.Lease)
 		}
@@ -180,14 +181,14 @@ func (w *cluster) isolate(h *host, isolated bool) {
 	}
 }
 
-// decide writes a new line into the log. Each host learns of it within some time.
-func (w *cluster) decide(x netip.Addr, order []int, within time.Duration) {
-	l := line{w.lines[x].number + 1, order}
-	w.lines[x] = l
+// assign writes a new assignment into the log. Each host learns of it after a delay of at most within.
+func (w *cluster) assign(x netip.Addr, order []int, within time.Duration) {
+	l := assignment{w.assignments[x].generation + 1, order}
+	w.assignments[x] = l
 	for _, h := range w.hosts {
 		learn := func() {
-			if h.disk.lines[x].number < l.number {
-				h.disk.lines[x] = l
+			if h.disk.assignments[x].generation < l.generation {
+				h.disk.assignments[x] = l
 				h.claim(x)
 			}
 		}
@@ -212,7 +213,7 @@ func (w *cluster) changeVoters(h *host) {
 	}
 	w.voters = next
 	w.note("the voters become %v", next.Names)
-	// A majority of the new voters has it in its log when it is committed.
+	// A quorum of the new voters has the configuration in its log when it is committed.
 	for i, j := range w.Perm(len(next.Names)) {
 		if v := w.host(next.Names[j]); i < quorum(len(next.Names)) {
 			v.configure(next.Index)
@@ -230,11 +231,11 @@ func (w *cluster) changeVoters(h *host) {
 	w.votersMayChange = w.now + w.timing.PromiseDuration(w.longestLease())
 }
 
-// longestLease returns the longest lease that any voter may have promised.
+// longestLease returns the longest lease that any voter may have granted.
 func (w *cluster) longestLease() time.Duration {
 	longest := time.Duration(0)
 	for _, h := range w.hosts {
-		longest = max(longest, h.disk.longest, h.v.maxLease)
+		longest = max(longest, h.disk.maxLease, h.voter.maxLease)
 	}
 	return longest
 }
@@ -243,21 +244,21 @@ func (w *cluster) host(name string) *host {
 	return w.hosts[slices.IndexFunc(w.hosts, func(h *host) bool { return h.name == name })]
 }
 
-// answering returns the hosts that serve an address.
-func (w *cluster) answering(x netip.Addr) (who []*host) {
+// servers returns the hosts that serve an address.
+func (w *cluster) servers(x netip.Addr) (hosts []*host) {
 	for _, h := range w.hosts {
-		if h.answers(x) {
-			who = append(who, h)
+		if h.serves(x) {
+			hosts = append(hosts, h)
 		}
 	}
-	return who
+	return hosts
 }
 
 // held returns how many addresses are being served.
 func (w *cluster) held() int {
 	n := 0
 	for _, x := range w.addresses {
-		if len(w.answering(x)) > 0 {
+		if len(w.servers(x)) > 0 {
 			n++
 		}
 	}
@@ -266,8 +267,8 @@ func (w *cluster) held() int {
 
 // check detects split brain.
 func (w *cluster) check(x netip.Addr) {
-	if who := w.answering(x); len(who) > 1 && w.problem == "" {
-		w.problem = fmt.Sprintf("%v answer for %v", who, x)
+	if hosts := w.servers(x); len(hosts) > 1 && w.problem == "" {
+		w.problem = fmt.Sprintf("split brain: %v serve %v", hosts, x)
 		w.note("%s", w.problem)
 	}
 }

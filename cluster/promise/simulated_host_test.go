@@ -11,78 +11,87 @@ type host struct {
 	w        *cluster
 	id       int
 	name     string
-	booted   time.Duration // when its clock began
+	booted   time.Duration // the true time at which its clock showed zero
 	rate     float64       // of its clock
-	slow     time.Duration // how much later its datagrams arrive, in both directions
+	latency  time.Duration // the extra delay of its datagrams, in both directions
 	unfenced bool          // it has no fence, so its process must neither hang nor die
 	paused   bool          // it serves nothing, whatever its state says
 
-	// What the process leaves to the next one.
-	disk  disk
-	saved *VoterState  // until the next boot
-	left  *ClientState // the next process goes on with these promises; nil: it begins anew
+	// The state that outlives a process.
+	disk       disk
+	saved      *VoterState  // lost in a reboot
+	handedOver *ClientState // the lease that the next process resumes, or nil
 
-	// What the kernel does.
+	// The fence.
 	open  map[netip.Addr]bool
 	until Instant
 
 	// The process.
-	m     *Client
-	v     *Voter
-	epoch int // the number of this process
-	up    bool
-	hung  bool
-	inbox []func() // what has happened while it hung
-	// What has arrived and is read with the next datagram, all in one step.
-	asks    Batch[VoterEvent]
-	replies Batch[ClientEvent]
-	timer   time.Duration
+	client *Client
+	voter  *Voter
+	epoch  int // changes whenever a process starts or dies
+	up     bool
+	hung   bool
+	inbox  []func() // the events that have arrived during a hang
+	timer  time.Duration
+
+	// Messages that have arrived, and that the process will handle in one batch.
+	requests  Batch[VoterEvent]
+	responses Batch[ClientEvent]
 }
 
 type disk struct {
-	longest    time.Duration
-	configured uint64
-	voters     VotersCommitted
-	lines      map[netip.Addr]line
+	maxLease    time.Duration
+	configured  uint64
+	voters      VotersCommitted
+	assignments map[netip.Addr]assignment
 }
 
 func (h *host) String() string { return h.name }
 
-// clock returns what the machine's own clock says.
+// clock reads the machine's own clock.
 func (h *host) clock() Instant { return 1 + Instant(float64(h.w.now-h.booted)*h.rate) }
 
-// answers reports whether the host serves an address. Its kernel shuts the fence as late as it is allowed to.
-func (h *host) answers(x netip.Addr) bool {
+// serves reports whether the host serves an address. Its kernel shuts the fence as late as it is allowed to.
+func (h *host) serves(x netip.Addr) bool {
 	return h.open[x] && !h.paused && (h.unfenced || h.clock() < h.until+Instant(kernelLate))
 }
 
 // boot starts the machine, and the process on it.
 func (h *host) boot() {
-	h.booted, h.saved, h.left = h.w.now-h.w.upTo(time.Hour), nil, nil
+	h.booted = h.w.now - h.w.upTo(time.Hour)
+	h.saved = nil
+	h.handedOver = nil
 	h.start(0)
 }
 
 // start starts a process. It either removes the addresses and declares its predecessor dead, or adopts them.
-func (h *host) start(former LeaseID) {
-	if h.left != nil {
-		h.m = ResumeClient(h.w.timing, *h.left)
-		h.m.Keep(func(x netip.Addr) bool { return h.open[x] })
-		h.left = nil
+func (h *host) start(previous LeaseID) {
+	if h.handedOver != nil {
+		h.client = ResumeClient(h.w.timing, *h.handedOver)
+		h.client.Keep(func(x netip.Addr) bool { return h.open[x] })
+		h.handedOver = nil
 	} else {
-		h.m = NewClient(LeaseID(h.w.Uint64()), former, h.w.timing)
-		h.open, h.until = map[netip.Addr]bool{}, 0
+		h.client = NewClient(LeaseID(h.w.Uint64()), previous, h.w.timing)
+		h.open = map[netip.Addr]bool{}
+		h.until = 0
 	}
-	h.up, h.hung, h.inbox, h.timer, h.asks, h.replies = true, false, nil, 0, nil, nil
+	h.up = true
+	h.hung = false
+	h.inbox = nil
+	h.timer = 0
+	h.requests = nil
+	h.responses = nil
 	h.epoch++
 	if h.saved != nil {
-		h.v = ResumeVoter(h.name, h.clock(), *h.saved)
+		h.voter = ResumeVoter(h.name, h.clock(), *h.saved)
 	} else {
-		h.v = NewVoter(h.name, h.clock(), h.w.Uint64()>>1, h.w.timing, h.disk.longest)
+		h.voter = NewVoter(h.name, h.clock(), h.w.Uint64()>>1, h.w.timing, h.disk.maxLease)
 	}
-	h.votes(TimingChanged{h.w.timing})
-	h.votes(LogConfigured{h.disk.configured})
-	h.votes(h.disk.voters)
-	h.member(h.disk.voters)
+	h.stepVoter(TimingChanged{h.w.timing})
+	h.stepVoter(LogConfigured{h.disk.configured})
+	h.stepVoter(h.disk.voters)
+	h.stepClient(h.disk.voters)
 	for _, x := range h.w.addresses {
 		h.claim(x)
 	}
@@ -98,10 +107,9 @@ func (h *host) kill() {
 	}
 }
 
-// leave ends the process and lets the next one resume its lease.
-func (h *host) leave() {
-	memory := h.m.State()
-	h.left = &memory
+// exitForRestart ends the process and lets the next one resume its lease.
+func (h *host) exitForRestart() {
+	h.handedOver = new(h.client.State())
 	h.kill()
 }
 
@@ -153,14 +161,14 @@ func (h *host) later(d time.Duration, f func()) {
 }
 
 func (h *host) tick() {
-	h.member(Tick{})
-	h.votes(Tick{})
+	h.stepClient(Tick{})
+	h.stepVoter(Tick{})
 }
 
 // setTimer wakes the process at its next deadline.
 func (h *host) setTimer() {
-	at := h.m.Deadline()
-	if d, ok := h.v.Deadline(); ok {
+	at := h.client.Deadline()
+	if d, ok := h.voter.Deadline(); ok {
 		at = min(at, d)
 	}
 	wait := max(time.Duration(float64(at-h.clock())/h.rate)+1, 0)
@@ -179,8 +187,8 @@ func (h *host) setTimer() {
 
 // claim claims the host's place in line. Successors wait a little, so that the chosen host acquires the address.
 func (h *host) claim(x netip.Addr) {
-	l := h.disk.lines[x]
-	if l.number == 0 {
+	l := h.disk.assignments[x]
+	if l.generation == 0 {
 		return
 	}
 	rank, wait := slices.Index(l.order, h.id), time.Duration(0)
@@ -188,8 +196,8 @@ func (h *host) claim(x netip.Addr) {
 		wait = h.w.timing.Lease
 	}
 	h.later(wait, func() {
-		if h.disk.lines[x].number == l.number {
-			h.member(Want{Address: x, Generation: l.number, Rank: rank})
+		if h.disk.assignments[x].generation == l.generation {
+			h.stepClient(Want{Address: x, Generation: l.generation, Rank: rank})
 		}
 	})
 }
@@ -199,7 +207,7 @@ func (h *host) configure(index uint64) {
 	if index > h.disk.configured {
 		h.disk.configured = index
 		if h.up {
-			h.votes(LogConfigured{index})
+			h.stepVoter(LogConfigured{index})
 		}
 	}
 }
@@ -208,27 +216,30 @@ func (h *host) configure(index uint64) {
 func (h *host) commit(v VotersCommitted) {
 	if v.Index > h.disk.voters.Index {
 		h.disk.voters, h.disk.configured = v, max(h.disk.configured, v.Index)
-		h.do(func() { h.votes(v); h.member(v) })
+		h.do(func() { h.stepVoter(v); h.stepClient(v) })
 	}
 }
 
-// adopt tells the host the cluster's timing.
-func (h *host) adopt(t Timing) {
-	h.do(func() { h.votes(TimingChanged{t}); h.member(TimingChanged{t}) })
+// setTiming tells the host the cluster's timing.
+func (h *host) setTiming(t Timing) {
+	h.do(func() {
+		h.stepVoter(TimingChanged{t})
+		h.stepClient(TimingChanged{t})
+	})
 }
 
-func (h *host) member(ev ClientEvent) {
+func (h *host) stepClient(ev ClientEvent) {
 	h.w.steps++
-	perform(h, h.m.Step(h.clock(), ev), h.actAsMember)
+	perform(h, h.client.Step(h.clock(), ev), h.actAsClient)
 	h.setTimer()
 }
 
-func (h *host) votes(ev VoterEvent) {
+func (h *host) stepVoter(ev VoterEvent) {
 	h.w.steps++
-	actions := h.v.Step(h.clock(), ev)
+	actions := h.voter.Step(h.clock(), ev)
 	if len(actions) > 0 && actions[0] == (Save{}) {
-		memory := h.v.State()
-		perform(h, actions[:1], func(VoterAction) { h.saved = &memory })
+		state := h.voter.State()
+		perform(h, actions[:1], func(VoterAction) { h.saved = &state })
 		actions = actions[1:]
 	}
 	perform(h, actions, h.actAsVoter)
@@ -254,19 +265,19 @@ func perform[Action any](h *host, actions []Action, act func(Action)) {
 	}
 }
 
-func (h *host) actAsMember(action ClientAction) {
+func (h *host) actAsClient(action ClientAction) {
 	switch a := action.(type) {
 	case Acquire:
-		h.w.note("%s: opens %v", h, a.Address)
+		h.w.note("%s: acquires %v", h, a.Address)
 		h.w.vacant[a.Address] = a.Vacant
 		if !a.Vacant {
 			h.use(a.Address)
 			return
 		}
-		h.later(h.w.upTo(ms), func() { // it looks for a host outside the cluster first
-			if h.m.addresses[a.Address].held {
+		h.later(h.w.upTo(ms), func() { // the conflict probe
+			if h.client.addresses[a.Address].held {
 				h.use(a.Address)
-				h.member(Used{[]netip.Addr{a.Address}})
+				h.stepClient(Used{[]netip.Addr{a.Address}})
 			}
 		})
 	case SetDeadline:
@@ -275,18 +286,18 @@ func (h *host) actAsMember(action ClientAction) {
 			h.w.check(x)
 		}
 	case Revoke:
-		h.w.note("%s: shuts %v", h, a.Address)
+		h.w.note("%s: revokes %v", h, a.Address)
 		if !h.unfenced {
 			delete(h.open, a.Address)
 		}
 		h.later(h.w.upTo(300*time.Microsecond), func() {
 			delete(h.open, a.Address)
-			h.member(Removed{a.Address})
+			h.stepClient(Removed{a.Address})
 		})
 	case SendRequest:
 		to := h.w.host(a.To)
 		h.w.send(h, to, func() {
-			to.asks = append(to.asks, a.Request)
+			to.requests = append(to.requests, a.Request)
 			to.read()
 		})
 	}
@@ -301,8 +312,8 @@ func (h *host) actAsVoter(action VoterAction) {
 	switch a := action.(type) {
 	case StoreMaxLease:
 		h.later(h.w.upTo(20*ms), func() {
-			h.disk.longest = a.Lease
-			h.votes(MaxLeaseStored(a))
+			h.disk.maxLease = a.Lease
+			h.stepVoter(MaxLeaseStored(a))
 		})
 	case RenewResponse:
 		h.reply(a.LeaseID, a)
@@ -317,23 +328,24 @@ func (h *host) read() {
 		h.later(h.w.upTo(h.w.timing.Renew/2), h.read)
 		return
 	}
-	asks, answers := h.asks, h.replies
-	h.asks, h.replies = nil, nil
-	if len(asks) > 0 {
-		h.votes(asks)
+	requests, responses := h.requests, h.responses
+	h.requests = nil
+	h.responses = nil
+	if len(requests) > 0 {
+		h.stepVoter(requests)
 	}
-	if len(answers) > 0 {
-		h.do(func() { h.member(answers) })
+	if len(responses) > 0 {
+		h.do(func() { h.stepClient(responses) })
 	}
 }
 
 // reply sends a voter's message to a client.
-func (h *host) reply(run LeaseID, ev ClientEvent) {
+func (h *host) reply(id LeaseID, ev ClientEvent) {
 	for _, to := range h.w.hosts {
-		if to.m.id == run {
+		if to.client.id == id {
 			h.w.send(h, to, func() {
-				if to.m.id == run {
-					to.replies = append(to.replies, ev)
+				if to.client.id == id {
+					to.responses = append(to.responses, ev)
 					to.read()
 				}
 			})

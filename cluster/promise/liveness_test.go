@@ -15,12 +15,12 @@ func (x *explorer) heals() bool {
 	for _, v := range s.voters {
 		v.Step(now0, voters)
 	}
-	for _, m := range s.members {
+	for _, m := range s.clients {
 		m.Step(now0, voters)
 	}
 	for range 10 {
 		for range 4 { // the lease is only one tick, so all messages are exchanged before time passes
-			if s.talks(s.voters) {
+			if s.renewAll(s.voters) {
 				return true
 			}
 		}
@@ -34,13 +34,13 @@ func (x *explorer) heals() bool {
 	return false
 }
 
-// talks lets each client renew with voters. It reports whether the address is held, or is wanted by nobody.
-func (s *state) talks(voters []*Voter) bool {
+// renewAll lets each client renew with voters. It reports whether the address is held, or is wanted by nobody.
+func (s *state) renewAll(voters []*Voter) bool {
 	wanted := false
-	for _, m := range s.members {
+	for _, m := range s.clients {
 		for _, v := range voters {
-			for _, answer := range ask(m, v) {
-				m.Step(now0, answer)
+			for _, response := range renew(m, v) {
+				m.Step(now0, response)
 			}
 		}
 		a := m.addresses[x1]

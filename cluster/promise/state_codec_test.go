@@ -13,7 +13,7 @@ import (
 // domain is a set of numbers that are compared with each other. There are at most 3 lease IDs and 3 voters.
 type domain int
 
-func asksOf(r LeaseID) domain     { return domain(r) }
+func requestsOf(r LeaseID) domain { return domain(r) }
 func claimsOf(r LeaseID) domain   { return domain(3 + r) }
 func sessionsOf(voter int) domain { return domain(7 + voter) }
 
@@ -21,16 +21,16 @@ const domains = 10
 
 // stateCodec encodes or decodes a state.
 type stateCodec struct {
-	*script
+	*searchSpace
 	reading bool
-	passed  Instant // how much later it is when the state is written
-	bytes   []byte  // written. They never move
-	rest    []byte  // still to read
+	passed  Instant // the time that passes while the state is written
+	bytes   []byte  // the output so far; its capacity is large enough that it is never reallocated
+	rest    []byte  // the input that is left to read
 	marks   []mark
-	inUse   [domains][]uint64
-	groups  [][][]byte // what was written of things that are alike
-	sorted  []byte
-	other   bool // there is another process than those of the members
+	inUse   [domains][]uint64 // the numbers that have been written, by domain
+	groups  [][][]byte        // runs of interchangeable parts of the output
+	sorted  []byte            // a buffer for sort
+	other   bool              // the state has traces of a predecessor or a rival
 }
 
 // mark records where a number was written. It is replaced by its rank once all numbers of its domain are known.
@@ -72,12 +72,13 @@ func (c *stateCodec) sort(group [][]byte) {
 	copy(first[:cap(first)], c.sorted)
 }
 
-// read fills a state with what was written.
+// read decodes the result of write into s.
 func (c *stateCodec) read(s *state, b []byte) {
 	c.reading, c.rest = true, b
 	c.state(s)
 }
 
+// small encodes or decodes a number below 256.
 func (c *stateCodec) small(n int) int {
 	if c.reading {
 		n, c.rest = int(c.rest[0]), c.rest[1:]
@@ -115,7 +116,7 @@ func (c *stateCodec) number(d domain, n *uint64) {
 	c.small(0)
 }
 
-// name encodes a number that matters only by which others are equal to it. The first that is written becomes 1.
+// name encodes a number of which only equality matters. Numbers are renamed to 1, 2 and so on in order of appearance.
 func (c *stateCodec) name(d domain, n *uint64) {
 	if c.reading || *n == 0 {
 		*n = uint64(c.small(0))
@@ -129,8 +130,8 @@ func (c *stateCodec) name(d domain, n *uint64) {
 	c.small(i + 1)
 }
 
-// applied encodes a claim acknowledgement. Only whether newer claims exist matters.
-func (c *stateCodec) applied(s *state, r LeaseID, n *uint64) {
+// claimsAck encodes a claim acknowledgement. Only whether newer claims exist matters.
+func (c *stateCodec) claimsAck(s *state, r LeaseID, n *uint64) {
 	if c.reading {
 		*n = uint64(c.small(0))
 		return
@@ -138,15 +139,15 @@ func (c *stateCodec) applied(s *state, r LeaseID, n *uint64) {
 	switch {
 	case *n == 0:
 		c.small(0)
-	case int(r) <= len(s.members) && *n == s.members[r-1].claims.last:
+	case int(r) <= len(s.clients) && *n == s.clients[r-1].claims.last:
 		c.small(newest)
 	default:
 		c.small(1)
 	}
 }
 
-// heard encodes a grant acknowledgement. Only whether it covers the current grant matters.
-func (c *stateCodec) heard(t *session, n *uint64) {
+// grantsAck encodes a grant acknowledgement. Only whether it covers the current grant matters.
+func (c *stateCodec) grantsAck(t *session, n *uint64) {
 	known := false
 	if !c.reading && t != nil {
 		g, granted := t.grants.values[x1]
@@ -188,8 +189,8 @@ func (c *stateCodec) end(t *Instant) {
 	}
 }
 
-// former encodes a previous lease ID, which is irrelevant once no trace of it remains.
-func (c *stateCodec) former(r *LeaseID) {
+// previous encodes a previous lease ID, which is irrelevant once no trace of it remains.
+func (c *stateCodec) previous(r *LeaseID) {
 	n := int(*r)
 	if !c.other {
 		n = 0
