@@ -7,7 +7,17 @@ import (
 	"vipd/cluster/admin"
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
+	"vipd/cluster/member"
 )
+
+// RunningMember returns the running member, or nil. It never blocks, not even while the member is being started or
+// stopped. The simulator uses it to observe the node.
+func (n *Node) RunningMember() *member.Member {
+	if r := n.member.Load(); r != nil {
+		return r.Member
+	}
+	return nil
+}
 
 // Member returns the running member, or an error that tells the operator how to become one.
 func (n *Node) Member() (*admin.Member, error) {

@@ -38,6 +38,8 @@ type observation struct {
 	challenged map[netip.Addr]bool
 	// leaseAcquiredAt is when this node acquired its lease. It is lease.Never while the node has none.
 	leaseAcquiredAt promise.Instant
+	// heldElsewhere reports whether another node has held a group after an instant.
+	heldElsewhere func(group string, after promise.Instant) bool
 	// fallback is nil unless the node holds groups without a lease.
 	fallback router.Priorities
 
@@ -171,16 +173,23 @@ func (p *planner) claimGroups(o observation, result *plan) {
 				})
 				continue
 			}
-			// Nodes learn of a new address, and of the end of an outage, at different times. Successors wait for
-			// one lease, so that the assigned holder is the first to claim the address.
-			eligibleFor := o.now.Sub(max(p.ages.since[address], o.leaseAcquiredAt))
-			if rank > promise.Chosen && eligibleFor < o.view.Profile.Lease {
+			if rank > promise.Chosen && p.holderMayNotHaveClaimed(o, name, address) {
 				want.Rank = promise.Leave
 				result.provisional = result.provisional || !o.leaseAcquiredAt.After(o.now)
 			}
 			result.claims = append(result.claims, claim{Want: want, group: name})
 		}
 	}
+}
+
+// holderMayNotHaveClaimed reports whether a successor has to hold back its claim to an address.
+//
+// Nodes learn of a new address, and of the end of an outage, at different times. Successors therefore wait for one lease,
+// so that the assigned holder claims the address first. If another node turns out to be serving the group, the outage was
+// only this node's, and waiting would merely let a worse successor overtake it.
+func (p *planner) holderMayNotHaveClaimed(o observation, group string, address state.Address) bool {
+	isRecent := func(t promise.Instant) bool { return o.now.Sub(t) < o.view.Profile.Lease }
+	return isRecent(p.ages.since[address]) || isRecent(o.leaseAcquiredAt) && !o.heldElsewhere(group, o.leaseAcquiredAt)
 }
 
 // rankFor returns the node's rank in the line of succession for a group. A successor that could not hold the group

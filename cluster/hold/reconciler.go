@@ -357,6 +357,7 @@ func (r *Reconciler) observe(view *state.State) observation {
 		granted:         r.opts.Host.Gate.Granted(),
 		challenged:      r.opts.Lease.Challenged(),
 		leaseAcquiredAt: r.opts.Lease.Status().AcquiredAt,
+		heldElsewhere:   r.opts.Reports.HasHeld,
 		guardedByAll:    func(specIndex uint64) bool { return r.opts.Reports.GuardedByAll(view, specIndex) },
 	}
 	o.groups = r.relevant.update(view, o.node, o.granted)

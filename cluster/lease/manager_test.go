@@ -328,6 +328,19 @@ func TestVotersWithFailedDisksKeepGranting(t *testing.T) {
 	clustertest.Diff(t, "fatal errors", 0, len(c.node("a").options.Fatal))
 }
 
+// A node whose disk was rolled back may request the lease of an old profile. The leader and rebooted voters would not wait
+// for so long, and neither should a successor.
+func TestVotersGrantNoLongerLeaseThanTheLogPermits(t *testing.T) {
+	c := newServingCluster(t, "a", "b", "c")
+	a := c.node("a")
+	long := a.timing
+	long.Lease = 10 * lease
+	a.step(func() { a.stepClient(promise.TimingChanged{Timing: long}) })
+	c.expectThroughout("while a requests the long lease", 2*lease, "a: 1 2")
+	a.stopped = true
+	c.expect("one ordinary lease after a has failed", failover, "b: 1 2")
+}
+
 // Restart-hold.
 
 func TestExtendedLease(t *testing.T) {

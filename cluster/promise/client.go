@@ -258,6 +258,8 @@ func (c *Client) handle(now Instant, event ClientEvent) {
 	case Used:
 		for _, ip := range event.Addresses {
 			if a := c.addresses[ip]; a != nil && a.held {
+				// Until the voters know, a successor would repeat the conflict probe and so prolong a failover.
+				c.renewNow = c.renewNow || !a.Used
 				c.markUsed(a)
 			}
 		}
@@ -392,7 +394,7 @@ func (c *Client) markUsed(a *address) {
 	a.unused = false
 	if !a.Used {
 		a.Used = true
-		c.claims.set(a.Address, a.Claim) // this can wait for the next renewal
+		c.claims.set(a.Address, a.Claim)
 	}
 }
 

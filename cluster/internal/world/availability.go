@@ -73,7 +73,8 @@ func (s *availabilityStats) add(other availabilityStats) {
 	s.longestOutage = max(s.longestOutage, other.longestOutage)
 }
 
-// startAvailabilityCheck enforces the rules until the world ends. The cluster must be healthy and settled.
+// startAvailabilityCheck enforces the rules until the world ends. If a cluster is running, it must be healthy and
+// settled.
 func (w *World) startAvailabilityCheck() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -86,10 +87,11 @@ func (w *World) startAvailabilityCheck() {
 	}
 	for _, ip := range w.addresses() {
 		g := w.groupHistory(ip)
-		g.spec = w.history.view.GroupOf(ip)
-		g.changedAt = time.Time{}
-		if g.spec != nil {
-			g.generation = w.history.view.Assignments[g.spec.Name].Generation
+		if holder := w.serverOf(ip); holder != nil {
+			w.followAssignment(g)
+			w.recordServed(g, holder)
+			g.changedAt = time.Time{}
+			g.reassignedAt = time.Time{}
 		}
 	}
 	w.background.Go(func() {
@@ -121,6 +123,9 @@ func (w *World) checkAvailability() bool {
 		return false
 	}
 	w.sampleFaults()
+	if w.history.view == nil {
+		return true // there is no cluster yet
+	}
 	for _, ip := range w.addresses() {
 		g := w.groupHistory(ip)
 		w.followAssignment(g)
@@ -200,7 +205,7 @@ func (w *World) checkInterruptions(g *groupHistory) {
 
 // mustKeep reports whether a holder has had no reason to stop serving a group lately.
 func (w *World) mustKeep(holder *Host, g *groupHistory) bool {
-	if g.spec == nil || w.expected != noException {
+	if g.spec == nil || w.expected != noException || hasHooks(g.spec) {
 		return false
 	}
 	isAssigned := w.history.view.Assignments[g.spec.Name].Holder == holder.Name

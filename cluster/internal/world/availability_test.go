@@ -41,12 +41,12 @@ func TestExceptionsAreDocumented(t *testing.T) {
 // Each rule of the availability check detects a defect. The defects are simulated by faults that the check is not told
 // about.
 func TestAvailabilityCheckDetectsDefects(t *testing.T) {
-	loseAddresses := func(w *World, hosts ...*Host) {
+	blink := func(w *World, h *Host) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		for _, h := range hosts {
-			w.change(h, func() { h.addresses = nil })
-		}
+		addresses := h.addresses
+		w.change(h, func() { h.addresses = nil })
+		w.change(h, func() { h.addresses = addresses })
 	}
 	hang := func(w *World, hosts ...*Host) { // only the lease timers stop, so the daemons still look healthy
 		w.mu.Lock()
@@ -58,7 +58,7 @@ func TestAvailabilityCheckDetectsDefects(t *testing.T) {
 		}
 	}
 	tests := map[string]func(w *World, holder *Host){
-		"although it is healthy": func(w *World, holder *Host) { loseAddresses(w, holder) },
+		"although it is healthy": blink,
 		"has been down for": func(w *World, holder *Host) {
 			holder.PowerOff()
 			w.Sleep(900 * time.Millisecond)

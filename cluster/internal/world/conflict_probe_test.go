@@ -87,3 +87,18 @@ func TestNoProbeAfterShortQuorumLoss(t *testing.T) {
 		w.awaitTakeover("g1", holder, failover)
 	})
 }
+
+// The voters learn at once that a new address has passed its probe. If the first holder fails before its next renewal,
+// the successor does not probe again.
+func TestFailoverRightAfterFirstProbe(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		groups := w.addGroup()
+		groups[1].Probe = true
+		w.inBackground(func() { try(w.Host("a"), api.ApplyRequest{Groups: groups}) })
+		w.HeldWithin(3 * time.Second)
+		holder := w.Holder("g2")
+		w.Sleep(2 * time.Millisecond)
+		holder.PowerOff()
+		w.awaitTakeover("g2", holder, failover)
+	})
+}

@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// disk is a data directory. It also records which data survive a loss of power.
+// disk is a data directory. It also records which data survives a loss of power.
 type disk struct {
 	world *World
 	path  string
@@ -34,7 +34,11 @@ type synced struct {
 }
 
 func newDisk(w *World, path string) *disk {
-	return &disk{world: w, path: path, first: path, made: new(int), synced: &synced{map[string]map[string]uint64{}, map[uint64][]byte{}}}
+	return &disk{world: w, path: path, first: path, made: new(int), synced: newSynced()}
+}
+
+func newSynced() *synced {
+	return &synced{names: map[string]map[string]uint64{}, files: map[uint64][]byte{}}
 }
 
 // Sync implements storage.Disk.
@@ -63,15 +67,15 @@ func (d *disk) Commit(write func() error) error {
 
 // wait simulates the latency of a sync. A latency of a minute or more is a hang, which a repair ends early.
 func (d *disk) wait() error {
-	takes := func() time.Duration {
+	latency := func() time.Duration {
 		d.world.mu.Lock()
 		defer d.world.mu.Unlock()
 		return d.latency
 	}
-	if takes() < time.Minute {
-		d.world.sleepUpTo(takes())
+	if latency() < time.Minute {
+		d.world.sleepUpTo(latency())
 	}
-	for began := time.Now(); takes() >= time.Minute && time.Since(began) < takes(); {
+	for began := time.Now(); latency() >= time.Minute && time.Since(began) < latency(); {
 		time.Sleep(time.Second / 2)
 	}
 	d.world.mu.Lock()
@@ -88,6 +92,7 @@ func (d *disk) sync(f *os.File) error {
 	return d.synced.record(f, d.path)
 }
 
+// record records the content of a file, or the entries of a directory, as durable.
 func (s *synced) record(f *os.File, root string) error {
 	info, err := f.Stat()
 	if err != nil {
@@ -125,7 +130,8 @@ func inode(info fs.FileInfo) uint64 { return info.Sys().(*syscall.Stat_t).Ino }
 func (d *disk) next() *disk {
 	*d.made++
 	next := newDisk(d.world, fmt.Sprintf("%s.%d", d.first, *d.made))
-	next.first, next.made = d.first, d.made
+	next.first = d.first
+	next.made = d.made
 	d.world.mu.Lock()
 	defer d.world.mu.Unlock()
 	next.latency = d.latency
@@ -146,7 +152,7 @@ func (d *disk) copy() *disk {
 
 // moved converts the record for a copy, whose files have other inodes.
 func (s *synced) moved(from, to string) *synced {
-	next := &synced{map[string]map[string]uint64{}, map[uint64][]byte{}}
+	next := newSynced()
 	inodes := map[uint64]uint64{}
 	_ = filepath.Walk(from, func(path string, info fs.FileInfo, err error) error {
 		if err == nil {
@@ -174,7 +180,7 @@ func (s *synced) moved(from, to string) *synced {
 	return next
 }
 
-// lost returns the disk after a loss of power.
+// afterPowerLoss returns a new disk with the data that had been synced.
 func (d *disk) afterPowerLoss() *disk {
 	next := d.next()
 	now := d.image()
@@ -199,7 +205,8 @@ func (s *synced) survivors(now image) image {
 		for name, file := range names {
 			path := filepath.Join(dir, name)
 			if _, isDir := s.names[path]; !isDir && !isUnmanaged(path) && name != "snapshots" {
-				left[path] = &fstest.MapFile{Data: slices.Clone(s.files[file]), Mode: 0o600} // the killed process continues with the old disk
+				// The data is cloned because the killed process keeps writing to the old disk.
+				left[path] = &fstest.MapFile{Data: slices.Clone(s.files[file]), Mode: 0o600}
 			}
 		}
 	}

@@ -22,13 +22,13 @@ const (
 	membershipChange exception = "Membership change"
 	newAddress       exception = "A new address"
 	noLeader         exception = "No leader"
+	hooks            exception = "Hooks"
 
 	// The simulator cannot recognize the following, so scenarios declare them with [World.expect].
 	missedPromotions exception = "A voter that missed promotions"
 	lostData         exception = "Lost data"
 
-	// The simulator runs no programs and has no other firewall, so the following never apply.
-	hooks          exception = "Hooks"
+	// Simulated hosts have no other firewall, so this one never applies.
 	firewallReload exception = "A firewall reload"
 )
 
@@ -52,6 +52,8 @@ func (w *World) exceptionFor(g *groupHistory) exception {
 		return newAddress
 	case w.history.view.Paused != nil:
 		return paused
+	case hasHooks(g.spec):
+		return hooks
 	case slices.ContainsFunc(w.hosts, func(h *Host) bool { return w.failedDuringRestartHold(h, g) }):
 		return diedDuringHold
 	}
@@ -181,6 +183,8 @@ func (w *World) undisturbedSince(t time.Time) bool {
 	stalled := slices.ContainsFunc(w.hosts, func(h *Host) bool { return h.faults.stalledAt().After(t) })
 	return !stalled && !w.connectedSince(w.hosts).After(t)
 }
+
+func hasHooks(g *state.Group) bool { return g.Prepare != nil || g.Release != nil }
 
 func usesServiceCheck(g *state.Group) bool {
 	return slices.ContainsFunc(g.Checks, func(use state.CheckUse) bool { return use.Name == ServiceCheck().Name })

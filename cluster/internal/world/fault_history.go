@@ -125,6 +125,10 @@ func (h *Host) sampleFaults(now time.Time) {
 	if !isUp || h.lostData && !status.mayGrant {
 		history.downAt = now
 	}
+	if entry.InDrill() { // the node pretends to have failed
+		history.downAt = now
+		h.world.allowFailover()
+	}
 	if entry == nil || entry.Drained || entry.IsWitness() {
 		history.excludedAt = now
 	}

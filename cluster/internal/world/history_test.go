@@ -1,7 +1,6 @@
 package world
 
 import (
-	"context"
 	"testing"
 	"time"
 
@@ -10,113 +9,114 @@ import (
 	"vipd/cluster/state"
 )
 
-// history returns what a host tells of a group since a time, and the newest reason that it has for that.
-func (h *Host) history(group string, since time.Time) (told overview.GroupHistory, why state.Reason) {
-	ctx := context.Background()
-	s, err := api.Call(ctx, h.Node(), api.StatusRequest{})
-	if err != nil {
-		h.world.Fail("status: %v", err)
-	}
+// history returns a group's history since a time according to a host, and the latest reason that it records.
+func (h *Host) history(group string, since time.Time) (overview.GroupHistory, state.Reason) {
 	var events []*state.Event
-	_, err = api.Call(ctx, h.Node(), api.EventsRequest{Group: group, Each: func(e *state.Event, _ bool) error {
-		h.world.note("%s tells: %s", h.Name, overview.EventText(e))
+	var reason state.Reason
+	mustCall(h, api.EventsRequest{Group: group, Each: func(e *state.Event, _ bool) error {
+		h.world.note("event on %s: %s", h.Name, overview.EventText(e))
 		events = append(events, e)
 		if e.Why.Cause != "" {
-			why = e.Why
+			reason = e.Why
 		}
 		return nil
 	}})
-	if err != nil {
-		h.world.Fail("events: %v", err)
-	}
-	return overview.GroupHistories(s.Groups, events, since, time.Now())[0], why
+	return overview.GroupHistories(h.world.statusAt(h).Groups, events, since, time.Now())[0], reason
 }
 
-// At 3 a.m. a group moved, or nobody answered for it. Afterwards the history says why, and has each interruption as long as a client
-// saw it: never shorter, and not much longer.
-func TestHistoryIsTrue(t *testing.T) {
+// The history records the right cause for each kind of outage. Its downtime is never shorter than what a client
+// observed, and not much longer.
+func TestHistoryMatchesReality(t *testing.T) {
+	// These are the resolutions of the history's sources, and so how much it may overstate the downtime.
 	const (
-		lease = failover               // for so long the voters wait for a holder that may be silent already
-		disk  = 4 * time.Second        // the disk says when a host lost its power
-		asked = 200 * time.Millisecond // a successor knows when the holder last asked it for a promise
+		lease     = failover               // the holder may have failed at any time since its last renewal
+		diskWrite = 4 * time.Second        // after a power loss, only the disk knows when the host last had a lease
+		renewal   = 200 * time.Millisecond // a successor knows when the holder last renewed
 	)
-	down := func(w *World, hosts []*Host, fail func(h *Host) (mend func())) {
-		var ends []func()
-		for _, h := range hosts {
-			ends = append(ends, fail(h))
-		}
-		w.Sleep(10 * time.Second)
-		for _, end := range ends {
-			end()
-		}
+	type event func(w *World, holder *Host, others []*Host)
+	type fault func(*World, *Host) (repair func())
+	onHolder := func(d time.Duration, f fault) event {
+		return func(w *World, holder *Host, _ []*Host) { w.failFor(d, f, holder) }
 	}
-	off := func(h *Host) func() { h.PowerOff(); return h.Start }
-	for name, c := range map[string]struct {
-		why     state.Cause
-		atMost  time.Duration // longer than the client saw
-		happens func(w *World, holder *Host, others []*Host)
+	onOthers := func(f fault) event {
+		return func(w *World, _ *Host, others []*Host) { w.failFor(10*time.Second, f, others...) }
+	}
+	onAll := func(f fault) event {
+		return func(w *World, _ *Host, _ []*Host) { w.failFor(10*time.Second, f, w.hosts...) }
+	}
+	killAfterPartitions := func(w *World, holder *Host, others []*Host) {
+		for _, other := range others {
+			w.failFor(10*time.Second, (*World).Isolate, other)
+		}
+		w.Sleep(1500 * time.Millisecond) // members report what they hold once a second
+		w.failFor(time.Second, kill, holder)
+	}
+	move := func(w *World, _ *Host, others []*Host) { w.Move("g1", others[1]) }
+
+	for name, tt := range map[string]struct {
+		cause     state.Cause
+		tolerance time.Duration
+		event     event
 	}{
-		"its daemon was killed": {state.DaemonKilled, lease, func(w *World, h *Host, _ []*Host) { h.Kill(); w.Sleep(2 * time.Second); h.Start() }},
-		"and restarted at once": {state.DaemonKilled, lease, func(w *World, h *Host, _ []*Host) { h.Kill(); w.Sleep(100 * time.Millisecond); h.Start() }},
-		"the others were away before": {state.DaemonKilled, lease, func(w *World, h *Host, others []*Host) {
-			for _, other := range others {
-				down(w, []*Host{other}, w.Isolate)
-			}
-			w.Sleep(1500 * time.Millisecond) // members say what they hold once a second
-			h.Kill()
-			w.Sleep(time.Second)
-			h.Start()
-		}},
-		"it lost its power":           {state.HostRebooted, lease, func(w *World, h *Host, _ []*Host) { h.PowerOff(); w.Sleep(5 * time.Second); h.Start() }},
-		"its daemon was late":         {state.DaemonStalled, lease, func(w *World, h *Host, _ []*Host) { h.Halt(); w.Sleep(1500 * time.Millisecond); h.Continue() }},
-		"its machine was paused":      {state.VMPaused, lease, func(w *World, h *Host, _ []*Host) { h.Pause(); w.Sleep(5 * time.Second); h.Resume() }},
-		"its cable was pulled":        {state.NodePartitioned, lease, func(w *World, h *Host, _ []*Host) { down(w, []*Host{h}, w.Isolate) }},
-		"it was stopped":              {state.NodeStopped, asked, func(w *World, h *Host, _ []*Host) { h.Stop(); w.Sleep(time.Second); h.Start() }},
-		"an operator moved it":        {state.ByOperator, time.Millisecond, func(w *World, _ *Host, others []*Host) { w.Move("g1", others[1]) }},
-		"the others were cut off":     {state.QuorumLost, lease, func(w *World, _ *Host, others []*Host) { down(w, others, w.Isolate) }},
-		"the others lost their power": {state.QuorumLost, lease, func(w *World, _ *Host, others []*Host) { down(w, others, off) }},
-		"the switch was off":          {state.QuorumLost, lease, func(w *World, _ *Host, _ []*Host) { down(w, w.Hosts(), w.Isolate) }},
-		"all lost their power":        {state.QuorumLost, disk, func(w *World, _ *Host, _ []*Host) { down(w, w.Hosts(), off) }},
+		"kill -9":                    {state.DaemonKilled, lease, onHolder(2*time.Second, kill)},
+		"kill -9 and quick restart":  {state.DaemonKilled, lease, onHolder(100*time.Millisecond, kill)},
+		"kill -9 after partitions":   {state.DaemonKilled, lease, killAfterPartitions},
+		"power loss":                 {state.HostRebooted, lease, onHolder(5*time.Second, powerOff)},
+		"SIGSTOP":                    {state.DaemonStalled, lease, onHolder(1500*time.Millisecond, halt)},
+		"paused machine":             {state.VMPaused, lease, onHolder(5*time.Second, pauseMachine)},
+		"partition":                  {state.NodePartitioned, lease, onHolder(10*time.Second, (*World).Isolate)},
+		"clean stop":                 {state.NodeStopped, renewal, onHolder(time.Second, stop)},
+		"move":                       {state.ByOperator, time.Millisecond, move},
+		"the others are partitioned": {state.QuorumLost, lease, onOthers((*World).Isolate)},
+		"the others lose power":      {state.QuorumLost, lease, onOthers(powerOff)},
+		"the switch fails":           {state.QuorumLost, lease, onAll((*World).Isolate)},
+		"all hosts lose power":       {state.QuorumLost, diskWrite, onAll(powerOff)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 				leader, holder, third := roles(w)
 				w.Sleep(5 * time.Second)
-				began, end := time.Now(), w.recordOutages("g1")
-				c.happens(w, holder, []*Host{leader, third})
+				began := time.Now()
+				endRecording := w.recordOutages("g1")
+				tt.event(w, holder, []*Host{leader, third})
 				w.Rejoined()
 				w.Sleep(3 * time.Second)
-				heard := end()
-				told, why := leader.history("g1", began.Add(-disk))
-				if why.Cause != c.why {
-					w.Fail("the history says %q, which is %s; want %s", why, why.Cause, c.why)
+				observed := endRecording()
+				history, reason := leader.history("g1", began.Add(-diskWrite))
+				if reason.Cause != tt.cause {
+					w.Fail("the history says %q, which is %s; want %s", reason, reason.Cause, tt.cause)
 				}
-				silent := func(from, to time.Time) (d time.Duration) {
-					for _, s := range heard {
-						if s.from.Before(to) && s.to.After(from) {
-							d += s.to.Sub(s.from)
-						}
-					}
-					return d
-				}
-				for _, i := range told.Outages {
-					if saw := silent(i.From, i.To); i.Duration() > saw+c.atMost {
-						w.Fail("the history says that nobody answered for %v, and a client saw that for %v", i.Duration(), saw)
-					}
-				}
-				for _, s := range heard {
-					longest := time.Duration(0)
-					for _, i := range told.Outages {
-						if s.from.Before(i.To) && s.to.After(i.From) {
-							longest = max(longest, i.Duration())
-						}
-					}
-					if saw := s.to.Sub(s.from); longest < saw-2*time.Millisecond {
-						w.Fail("a client got no answer for %v, and the history says %v", saw, longest)
-					}
-				}
+				w.compareOutages(history.Outages, observed, tt.tolerance)
 			})
 		})
+	}
+}
+
+// compareOutages fails the scenario if the recorded outages are shorter than the observed ones, or longer by more than
+// tolerance.
+func (w *World) compareOutages(recorded []overview.Outage, observed []period, tolerance time.Duration) {
+	overlap := func(r overview.Outage, o period) bool { return o.from.Before(r.To) && o.to.After(r.From) }
+	for _, r := range recorded {
+		var actual time.Duration
+		for _, o := range observed {
+			if overlap(r, o) {
+				actual += o.to.Sub(o.from)
+			}
+		}
+		if r.Duration() > actual+tolerance {
+			w.Fail("the history records a downtime of %v, but a client observed only %v", r.Duration(), actual)
+		}
+	}
+	for _, o := range observed {
+		var longest time.Duration
+		for _, r := range recorded {
+			if overlap(r, o) {
+				longest = max(longest, r.Duration())
+			}
+		}
+		if actual := o.to.Sub(o.from); longest < actual-2*time.Millisecond {
+			w.Fail("a client observed a downtime of %v, but the history records only %v", actual, longest)
+		}
 	}
 }
 
@@ -133,14 +133,14 @@ func TestHistoryIncludesUnreachableTime(t *testing.T) {
 				holder := w.Holder("g1")
 				began := time.Now()
 				repair := fail(w, holder)
-				w.Within(10*time.Second, "the standby takes over", func() bool { h := w.Holder("g1"); return h != nil && h != holder })
+				w.awaitTakeover("g1", holder, 10*time.Second)
 				actual := time.Since(began)
 				w.Sleep(3 * time.Second)
-				told, _ := w.Holder("g1").history("g1", began)
-				if len(told.Outages) != 1 {
-					w.Fail("the history has %d outages", len(told.Outages))
+				history, _ := w.Holder("g1").history("g1", began)
+				if len(history.Outages) != 1 {
+					w.Fail("the history has %d outages, want 1", len(history.Outages))
 				}
-				event := told.Outages[0].Event
+				event := history.Outages[0].Event
 				w.note("downtime %v, recorded as %v", actual, event.Duration)
 				if event.Kind != state.EventHolder || event.From != holder.Name {
 					w.Fail("the outage is not part of the move: %+v", event)

@@ -14,11 +14,11 @@ import (
 	"vipd/vip/iproute"
 )
 
-// present is an address on a host.
+// hostAddress is an address that is configured on a host.
 type hostAddress struct {
 	vip.Address
-	owner *process // the process that added it; nil: added manually
-	until int64    // end of its lifetime, on the kernel's clock
+	owner *process // the process that added it, or nil if an operator did
+	until int64    // the end of its lifetime, on the kernel's clock
 }
 
 // processKernel is a host's kernel, as seen by a process.
@@ -28,9 +28,9 @@ type processKernel struct{ *process }
 func (p *process) call(do func() error) error {
 	w := p.host.world
 	w.mu.Lock()
-	takes := w.syscallLatency
+	latency := w.syscallLatency
 	w.mu.Unlock()
-	w.sleepUpTo(takes)
+	w.sleepUpTo(latency)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for p.stopped && !p.dead {
@@ -84,16 +84,16 @@ func (a *addresses) expiry() int64 { return a.host.kernelTime.now() + int64(vip.
 func (a *addresses) Set(want []vip.Address) (out vip.Outcome, err error) {
 	err = a.call(func() error {
 		h := a.host
-		h.addresses = slices.DeleteFunc(h.addresses, func(has hostAddress) bool {
-			unwanted := has.owner == a.process && !slices.Contains(want, has.Address)
+		h.addresses = slices.DeleteFunc(h.addresses, func(configured hostAddress) bool {
+			unwanted := configured.owner == a.process && !slices.Contains(want, configured.Address)
 			if unwanted {
-				out.Removed = append(out.Removed, has.Address)
+				out.Removed = append(out.Removed, configured.Address)
 			}
 			return unwanted
 		})
 		for _, address := range want {
-			i := slices.IndexFunc(h.addresses, func(has hostAddress) bool {
-				return has.Prefix == address.Prefix && has.Interface == address.Interface
+			i := slices.IndexFunc(h.addresses, func(configured hostAddress) bool {
+				return configured.Prefix == address.Prefix && configured.Interface == address.Interface
 			})
 			if i < 0 {
 				h.addresses = append(h.addresses, hostAddress{address, a.process, a.expiry()})
@@ -109,8 +109,8 @@ func (a *addresses) Set(want []vip.Address) (out vip.Outcome, err error) {
 // Refresh implements machine.Addresses.
 func (a *addresses) Refresh() error {
 	return a.call(func() error {
-		for i, has := range a.host.addresses {
-			if has.owner == a.process {
+		for i, configured := range a.host.addresses {
+			if configured.owner == a.process {
 				a.host.addresses[i].until = a.expiry()
 			}
 		}
@@ -118,17 +118,17 @@ func (a *addresses) Refresh() error {
 	})
 }
 
-// left reports whether a predecessor of the process left an address. The caller holds the world's mu.
-func (a *addresses) left(has hostAddress, guarded []netip.Addr) bool {
-	return has.owner != nil && has.owner != a.process && slices.Contains(guarded, has.Prefix.Addr())
+// isLeftover reports whether an earlier process added a guarded address. The caller holds the world's mu.
+func (a *addresses) isLeftover(configured hostAddress, guarded []netip.Addr) bool {
+	return configured.owner != nil && configured.owner != a.process && slices.Contains(guarded, configured.Prefix.Addr())
 }
 
 // RemoveLeftovers implements machine.Addresses.
 func (a *addresses) RemoveLeftovers(guarded []netip.Addr) (removed []vip.Address, err error) {
 	err = a.call(func() error {
-		a.host.addresses = slices.DeleteFunc(a.host.addresses, func(has hostAddress) bool {
-			if a.left(has, guarded) {
-				removed = append(removed, has.Address)
+		a.host.addresses = slices.DeleteFunc(a.host.addresses, func(configured hostAddress) bool {
+			if a.isLeftover(configured, guarded) {
+				removed = append(removed, configured.Address)
 				return true
 			}
 			return false
@@ -141,10 +141,10 @@ func (a *addresses) RemoveLeftovers(guarded []netip.Addr) (removed []vip.Address
 // Adopt implements machine.Addresses.
 func (a *addresses) Adopt(guarded []netip.Addr) (adopted []vip.Address, err error) {
 	err = a.call(func() error {
-		for i, has := range a.host.addresses {
-			if a.left(has, guarded) {
+		for i, configured := range a.host.addresses {
+			if a.isLeftover(configured, guarded) {
 				a.host.addresses[i].owner = a.process
-				adopted = append(adopted, has.Address)
+				adopted = append(adopted, configured.Address)
 			}
 		}
 		return nil
@@ -155,9 +155,9 @@ func (a *addresses) Adopt(guarded []netip.Addr) (adopted []vip.Address, err erro
 // Foreign implements machine.Addresses.
 func (a *addresses) Foreign() (foreign []vip.Address, err error) {
 	err = a.call(func() error {
-		for _, has := range a.host.addresses {
-			if has.owner != a.process {
-				foreign = append(foreign, has.Address)
+		for _, configured := range a.host.addresses {
+			if configured.owner != a.process {
+				foreign = append(foreign, configured.Address)
 			}
 		}
 		return nil
@@ -170,7 +170,7 @@ func (a *addresses) Local(addrs []netip.Addr) []netip.Addr {
 	local := slices.Clone(addrs)
 	_ = a.call(func() error { // fails only for a killed process, which does not use the result
 		local = slices.DeleteFunc(local, func(ip netip.Addr) bool {
-			return !slices.ContainsFunc(a.host.addresses, func(has hostAddress) bool { return has.Prefix.Addr() == ip })
+			return !slices.ContainsFunc(a.host.addresses, func(configured hostAddress) bool { return configured.Prefix.Addr() == ip })
 		})
 		return nil
 	})

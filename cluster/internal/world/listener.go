@@ -136,7 +136,9 @@ func (p *process) dial(to netip.AddrPort) (net.Conn, time.Duration, error) {
 	if p.stopped {
 		return nil, time.Millisecond, nil
 	}
-	filtered := slices.ContainsFunc(w.hosts, func(h *Host) bool { return h.connectBlocked > 0 && h.ip == to.Addr() && h != p.host })
+	filtered := slices.ContainsFunc(w.hosts, func(h *Host) bool {
+		return h.connectBlocked > 0 && h.ip == to.Addr() && h != p.host
+	})
 	if _, ok := n.roundTrip(p.host.ip, to.Addr()); !ok || filtered {
 		return nil, 0, nil
 	}

@@ -22,15 +22,13 @@ type memberStatus struct {
 }
 
 // trackMember keeps p.status up to date until the process ends. It runs in a goroutine of its own, because the daemon
-// may be waiting for a slow disk while it holds the locks that these queries take.
+// takes the world's mu while it holds the locks that these queries need.
 func (p *process) trackMember() {
 	ticker := time.NewTicker(statusInterval)
 	defer ticker.Stop()
 	var status memberStatus
 	for {
-		blocked := time.AfterFunc(statusInterval, func() { p.setStatus(memberStatus{}) })
 		status = p.readStatus(status)
-		blocked.Stop()
 		p.setStatus(status)
 		select {
 		case <-p.ended:
@@ -47,8 +45,8 @@ func (p *process) setStatus(status memberStatus) {
 }
 
 func (p *process) readStatus(previous memberStatus) memberStatus {
-	m, err := p.node.Member()
-	if err != nil {
+	m := p.node.RunningMember()
+	if m == nil {
 		return memberStatus{}
 	}
 	report, _ := m.Reports.Of(p.host.Name)

@@ -8,43 +8,53 @@ import (
 
 // network transports packets and streams between hosts. The world's mu guards it.
 type network struct {
-	world     *World
-	rand      *rand.Rand
-	cuts      map[route]int           // number of faults that cut it
-	delays    map[route]time.Duration // additional delay
-	quality   LinkQuality
-	packets   map[netip.AddrPort]*packets
-	listeners map[netip.AddrPort]*listener
-	streams   map[*stream]bool
-	presences map[*presence]bool
-	occupied  map[netip.Addr]bool         // addresses of hosts outside the cluster
-	probedAt  map[conflictProbe]time.Time // when each conflict probe began
-	lastPort  uint16
-	// outside is the public address of the witness, which is behind NAT. The witness's host name resolves to it.
+	world        *World
+	rand         *rand.Rand
+	cuts         map[route]int           // the number of faults that cut each route
+	delays       map[route]time.Duration // in addition to the random delay
+	quality      LinkQuality
+	packets      map[netip.AddrPort]*packets
+	listeners    map[netip.AddrPort]*listener
+	streams      map[*stream]bool
+	helloSockets map[*helloSocket]bool
+	occupied     map[netip.Addr]bool         // addresses of hosts outside the cluster
+	probedAt     map[conflictProbe]time.Time // when each conflict probe began
+	lastPort     uint16
+	// witnessAddress is the public address of the witness, which is behind NAT. The witness's host name resolves to it.
 	witnessAddress netip.Addr
 }
 
-// way is one direction between two hosts.
+// route is one direction between two hosts.
 type route struct{ from, to netip.Addr }
 
-// Weather is the quality of the network. Delays are random, so packets may arrive out of order.
+// LinkQuality describes all links of the network. Delays are random, so packets may arrive out of order.
 type LinkQuality struct {
 	Loss, Duplication float64       // fractions of all packets that are lost and duplicated
 	Delay             time.Duration // the maximum
 }
 
-// fair is the quality of a good switch.
+// healthyLink is the quality of a good switch.
 var healthyLink = LinkQuality{Delay: 300 * time.Microsecond}
 
 func newNetwork(w *World, seed uint64) *network {
 	return &network{
-		world: w, rand: rand.New(rand.NewPCG(seed, 1)), quality: healthyLink, cuts: map[route]int{}, delays: map[route]time.Duration{},
-		packets: map[netip.AddrPort]*packets{}, listeners: map[netip.AddrPort]*listener{}, streams: map[*stream]bool{}, presences: map[*presence]bool{}, occupied: map[netip.Addr]bool{}, probedAt: map[conflictProbe]time.Time{},
-		lastPort: 32767, witnessAddress: netip.MustParseAddr("192.0.2.1"),
+		world:          w,
+		rand:           rand.New(rand.NewPCG(seed, 1)),
+		cuts:           map[route]int{},
+		delays:         map[route]time.Duration{},
+		quality:        healthyLink,
+		packets:        map[netip.AddrPort]*packets{},
+		listeners:      map[netip.AddrPort]*listener{},
+		streams:        map[*stream]bool{},
+		helloSockets:   map[*helloSocket]bool{},
+		occupied:       map[netip.Addr]bool{},
+		probedAt:       map[conflictProbe]time.Time{},
+		lastPort:       32767,
+		witnessAddress: netip.MustParseAddr("192.0.2.1"),
 	}
 }
 
-// delay returns the delay of a packet; ok is false if it is lost.
+// delay returns the delay of a packet, or false if the packet is lost.
 func (n *network) delay(from, to netip.Addr) (time.Duration, bool) {
 	for _, h := range n.world.hosts {
 		if !h.on && (h.ip == from || h.ip == to) {
@@ -57,7 +67,7 @@ func (n *network) delay(from, to netip.Addr) (time.Duration, bool) {
 	return 100*time.Microsecond + rand.N(n.quality.Delay) + n.delays[route{from, to}], true
 }
 
-// both is like delay, but for a connection, which needs both directions.
+// roundTrip is like delay, but for a TCP segment and its acknowledgement.
 func (n *network) roundTrip(from, to netip.Addr) (time.Duration, bool) {
 	for _, h := range n.world.hosts {
 		if h.tcpBlocked > 0 && (h.ip == from || h.ip == to) {
@@ -69,7 +79,7 @@ func (n *network) roundTrip(from, to netip.Addr) (time.Duration, bool) {
 	return there + back, ok && answered
 }
 
-// inside translates the witness's public address to its own.
+// translate maps the witness's public address to its private one.
 func (n *network) translate(to netip.AddrPort) netip.AddrPort {
 	if to.Addr() == n.witnessAddress {
 		return netip.AddrPortFrom(n.world.hosts[len(n.world.hosts)-1].ip, to.Port())
@@ -85,8 +95,9 @@ func (n *network) port() uint16 {
 	return n.lastPort
 }
 
-// close closes the sockets of a process, like the kernel. Peers are notified unless the host was turned off.
-func (n *network) close(p *process, tell bool) {
+// close closes the sockets of a process, as the kernel does when the process ends. notifyPeers is false after a power loss,
+// when the peers are not notified.
+func (n *network) close(p *process, notifyPeers bool) {
 	for at, l := range n.listeners {
 		if l.owner == p {
 			l.close()
@@ -102,7 +113,7 @@ func (n *network) close(p *process, tell bool) {
 	for s := range n.streams {
 		switch {
 		case s.owner != p:
-		case tell:
+		case notifyPeers:
 			s.close()
 		default:
 			s.forget()

@@ -133,3 +133,28 @@ func TestCleanStop(t *testing.T) {
 		}
 	})
 }
+
+// The holder is stopped soon after a preferred host has returned. The group goes directly to that host, and not first to
+// a third one.
+func TestCleanStopAfterPreferredHostReturns(t *testing.T) {
+	for name, fault := range map[string]func(*World, *Host) func(){"restart": kill, "partition": (*World).Isolate} {
+		t.Run(name, func(t *testing.T) {
+			Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+				leader, holder, preferred := roles(w)
+				g := groupsOf(w.setup)[0]
+				g.Priorities = map[string]int{preferred.Name: 200}
+				w.apply(leader, g)
+				w.failFor(2500*time.Millisecond, fault, preferred)
+				w.Within(settleTimeout, "the preferred host knows that it is next in line", func() bool {
+					view := preferred.Node().RunningMember().View()
+					return view.Index == w.statusAt(leader).Index && view.Assignments["g1"].Place(preferred.Name) == 1
+				})
+				w.Sleep(100 * time.Millisecond)
+				w.inBackground(holder.Stop)
+				if next := w.awaitTakeover("g1", holder, plannedDowntime); next != preferred {
+					w.Fail("the group went to %s", next.Name)
+				}
+			})
+		})
+	}
+}

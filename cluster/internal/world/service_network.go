@@ -13,8 +13,8 @@ import (
 	"vipd/cluster/machine"
 )
 
-// presence receives the broadcasts on the clients' network for a process.
-type presence struct {
+// helloSocket sends and receives broadcasts on the service network.
+type helloSocket struct {
 	owner   *process
 	waiting [][]byte
 }
@@ -24,19 +24,19 @@ func (k processKernel) OpenHelloSocket(string) (machine.HelloSocket, error) {
 	w := k.host.world
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	p := &presence{owner: k.process}
-	w.network.presences[p] = true
+	p := &helloSocket{owner: k.process}
+	w.network.helloSockets[p] = true
 	return p, nil
 }
 
 // Send implements machine.HelloSocket.
-func (p *presence) Send(message []byte) error {
+func (p *helloSocket) Send(message []byte) error {
 	w := p.owner.host.world
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	message = bytes.Clone(message)
 	p.owner.act(func() {
-		for to := range w.network.presences {
+		for to := range w.network.helloSockets {
 			if to.owner.host == p.owner.host || to.owner.dead || p.owner.host.unplugged+to.owner.host.unplugged > 0 {
 				continue
 			}
@@ -49,7 +49,7 @@ func (p *presence) Send(message []byte) error {
 }
 
 // Receive implements machine.HelloSocket.
-func (p *presence) Receive() (messages [][]byte) {
+func (p *helloSocket) Receive() (messages [][]byte) {
 	w := p.owner.host.world
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -58,18 +58,20 @@ func (p *presence) Receive() (messages [][]byte) {
 }
 
 // Close implements machine.HelloSocket.
-func (p *presence) Close() error {
+func (p *helloSocket) Close() error {
 	w := p.owner.host.world
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	delete(w.network.presences, p)
+	delete(w.network.helloSockets, p)
 	return nil
 }
 
 // Probe implements machine.Kernel. Hosts outside the cluster have the addresses that [World.Occupy] gave them. If two
 // hosts that do not know each other as members probe one address at once, the one with the higher MAC address loses.
-func (k processKernel) Probe(ctx context.Context, _ string, ips []netip.Addr, members []net.HardwareAddr) (map[netip.Addr]net.HardwareAddr, error) {
-	const takes = 450 * time.Millisecond
+func (k processKernel) Probe(
+	ctx context.Context, _ string, ips []netip.Addr, members []net.HardwareAddr,
+) (map[netip.Addr]net.HardwareAddr, error) {
+	const duration = 450 * time.Millisecond
 	w := k.host.world
 	began := time.Now()
 	w.mu.Lock()
@@ -78,7 +80,7 @@ func (k processKernel) Probe(ctx context.Context, _ string, ips []netip.Addr, me
 	}
 	w.mu.Unlock()
 	select {
-	case <-time.After(takes):
+	case <-time.After(duration):
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
@@ -92,7 +94,7 @@ func (k processKernel) Probe(ctx context.Context, _ string, ips []netip.Addr, me
 		for _, h := range w.hosts {
 			at := w.network.probedAt[conflictProbe{h, ip}]
 			friend := slices.ContainsFunc(members, func(mac net.HardwareAddr) bool { return slices.Equal(mac, h.mac()) })
-			if bytes.Compare(h.mac(), k.host.mac()) < 0 && !at.IsZero() && at.After(began.Add(-takes)) && !friend {
+			if bytes.Compare(h.mac(), k.host.mac()) < 0 && !at.IsZero() && at.After(began.Add(-duration)) && !friend {
 				used[ip] = h.mac()
 			}
 		}
@@ -100,8 +102,10 @@ func (k processKernel) Probe(ctx context.Context, _ string, ips []netip.Addr, me
 	return used, nil
 }
 
-// Resolve implements machine.Kernel. The hosts answer for their own addresses, too.
-func (k processKernel) Resolve(ctx context.Context, _ string, ips []netip.Addr, _ map[netip.Addr]bool, wait time.Duration) (map[netip.Addr]net.HardwareAddr, error) {
+// Resolve implements machine.Kernel. Hosts reply for their own addresses and for those that they serve.
+func (k processKernel) Resolve(
+	ctx context.Context, _ string, ips []netip.Addr, _ map[netip.Addr]bool, wait time.Duration,
+) (map[netip.Addr]net.HardwareAddr, error) {
 	w := k.host.world
 	found := map[netip.Addr]net.HardwareAddr{}
 	w.mu.Lock()
@@ -128,7 +132,7 @@ func (k processKernel) Resolve(ctx context.Context, _ string, ips []netip.Addr, 
 	return found, ctx.Err()
 }
 
-// clientIP is the address of a client on the network of the groups.
+// clientIP is the address of a client on the service network.
 var clientIP = netip.MustParseAddr("10.0.1.250")
 
 // Neighbors implements machine.Kernel. Only a host that serves an address has talked to the client.
@@ -157,7 +161,7 @@ type conflictProbe struct {
 	ip netip.Addr
 }
 
-// Occupy gives the address of a group to a host outside the cluster.
+// Occupy gives the address of the group with the given index to a host outside the cluster, until free is called.
 func (w *World) Occupy(group int) (free func()) {
 	change := func(what string, occupied bool) {
 		w.note("a host outside the cluster %s %s", what, addressOf(group))

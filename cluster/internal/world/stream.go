@@ -36,7 +36,7 @@ type stream struct {
 	timer         *time.Timer // for readUntil
 	out           [][]byte    // segments in transit; nil is the end of the stream
 	sending       bool
-	dialed        bool // machine.SendLimit applies
+	dialed        bool // machine.SendTimeout applies
 }
 
 func (n *network) pair(a *process, at netip.AddrPort, b *process, to netip.AddrPort) (here, there *stream) {
