@@ -93,7 +93,7 @@ test-long: package ## run the slow tests: large clusters, exhaustive searches, t
 	@.ci/setup long
 	$(E2E) -run '^TestLong' -p 1 -timeout 3h ./...
 	$(RACE) -skip '^TestLong' $(PURE:%=./%)
-	GOARCH=arm GOARM=6 $(TEST) -exec qemu-arm-static ./cluster/internal/world -run 'CutOffHolder|FormerReleases'
+	GOARCH=arm GOARM=6 $(TEST) -exec qemu-arm-static ./cluster/internal/world -run 'IsolatedHolder|FormerReleases'
 	$(TEST) ./cmd/vipctl/importer -run Grammar -grammar.for=5m
 	$(TEST) -timeout 3h ./cluster/promise -long -clusters 2000
 	.ci/bare demo test
@@ -119,7 +119,7 @@ FUZZTIME ?= 30s
 chaos: ## inject random faults in the simulator for SIM (2m), then into real daemons for FOR (10m); SEED repeats a run; needs root
 	@[ "$$(id -u)" = 0 ] || { echo "make chaos creates network namespaces; run it as root" >&2; exit 1; }
 	@.ci/setup test
-	@[ "$(SIM)" = 0 ] || $(TEST) -timeout 0 -count=1 ./cluster/internal/world -run Chance -world.for=$(SIM) -world.seed=$(SEED) -v
+	@[ "$(SIM)" = 0 ] || $(TEST) -timeout 0 -count=1 ./cluster/internal/world -run RandomFaults -world.for=$(SIM) -world.seed=$(SEED) -v
 	@$(MAKE) --no-print-directory build
 	$(BUILD) -o bin/chaos ./e2e/chaos
 	VIPD_BIN=$(CURDIR)/bin bin/chaos -for $(FOR) -seed $(SEED)

@@ -29,7 +29,7 @@ func TestExceptionsAreDocumented(t *testing.T) {
 	}
 	simulated := []exception{
 		lostQuorum, noEligibleNode, paused, diedDuringHold, startupWait, notInLine, membershipChange, newAddress,
-		noLeader, missedPromotions, lostData, hooks, firewallReload,
+		noLeader, missedPromotions, lostData, runningHooks, firewallReload,
 	}
 	slices.Sort(documented)
 	slices.Sort(simulated)

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"vipd/e2e/need"
 )
 
 // flip flips one bit in each used page of a file while the daemon is running. It returns false if there is no such file.
@@ -87,6 +89,7 @@ func TestDamagedVoterFile(t *testing.T) {
 // log. No daemon exits, and no node votes twice in a term. If the node reads the damaged data, it rejoins with a new
 // data directory.
 func TestCorruptionWhileRunning(t *testing.T) {
+	need.Time(t)
 	for _, file := range []string{"version", "instance", "identity", "guard", "voter", "raft/raft.db"} {
 		for _, leads := range []bool{true, false} {
 			t.Run(fmt.Sprintf("%s, leader %t", file, leads), func(t *testing.T) {

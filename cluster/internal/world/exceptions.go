@@ -22,7 +22,7 @@ const (
 	membershipChange exception = "Membership change"
 	newAddress       exception = "A new address"
 	noLeader         exception = "No leader"
-	hooks            exception = "Hooks"
+	runningHooks     exception = "Hooks"
 
 	// The simulator cannot recognize the following, so scenarios declare them with [World.expect].
 	missedPromotions exception = "A voter that missed promotions"
@@ -53,7 +53,7 @@ func (w *World) exceptionFor(g *groupHistory) exception {
 	case w.history.view.Paused != nil:
 		return paused
 	case hasHooks(g.spec):
-		return hooks
+		return runningHooks
 	case slices.ContainsFunc(w.hosts, func(h *Host) bool { return w.failedDuringRestartHold(h, g) }):
 		return diedDuringHold
 	}

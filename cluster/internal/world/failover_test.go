@@ -11,6 +11,7 @@ import (
 	"vipd/cluster/condition"
 	"vipd/cluster/loop"
 	"vipd/cluster/state"
+	"vipd/e2e/need"
 )
 
 // failures are the ways in which a host can fail.
@@ -101,6 +102,7 @@ func TestOneWayPartitions(t *testing.T) {
 
 // In every partition into two sides, the majority soon serves all groups.
 func TestPartitions(t *testing.T) {
+	need.Time(t)
 	for _, hosts := range []int{3, 5} {
 		Play(t, Setup{Hosts: hosts, Groups: hosts}, func(w *World) {
 			for set := 1; set < 1<<hosts; set++ {
@@ -134,6 +136,7 @@ func servesAll(w *World, hosts []*Host) bool {
 
 // A partition heals at any moment of a failover, while an operator moves another group.
 func TestPartitionHealsDuringFailover(t *testing.T) {
+	need.Time(t)
 	Play(t, Setup{Hosts: 3, Groups: 3}, func(w *World) {
 		for duration := 790 * time.Millisecond; duration <= 1140*time.Millisecond; duration += 11 * time.Millisecond {
 			isolated := w.Hosts()[int(duration/time.Millisecond)%3]

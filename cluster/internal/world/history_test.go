@@ -7,6 +7,7 @@ import (
 	"vipd/cluster/api"
 	"vipd/cluster/overview"
 	"vipd/cluster/state"
+	"vipd/e2e/need"
 )
 
 // history returns a group's history since a time according to a host, and the latest reason that it records.
@@ -27,6 +28,7 @@ func (h *Host) history(group string, since time.Time) (overview.GroupHistory, st
 // The history records the right cause for each kind of outage. Its downtime is never shorter than what a client
 // observed, and not much longer.
 func TestHistoryMatchesReality(t *testing.T) {
+	need.Time(t)
 	// These are the resolutions of the history's sources, and so how much it may overstate the downtime.
 	const (
 		lease     = failover               // the holder may have failed at any time since its last renewal

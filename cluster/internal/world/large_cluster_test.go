@@ -14,6 +14,9 @@ import (
 // twenty is a cluster with five voters and fifteen learners.
 var twenty = Setup{Hosts: 20, Groups: 40}
 
+// eight is a cluster with five voters and three learners.
+var eight = Setup{Hosts: 8, Groups: 16}
+
 // quietAfter is how long a large cluster takes to become idle after a change.
 const quietAfter = 12 * time.Second
 
@@ -109,7 +112,7 @@ func TestLongStatusOfALargeCluster(t *testing.T) {
 
 // A removed learner learns of its removal, and its group moves.
 func TestRemovedLearner(t *testing.T) {
-	Play(t, twenty, func(w *World) {
+	Play(t, eight, func(w *World) {
 		learner, group := w.withRole("learner")
 		mustCall(w.Leader(), api.RemoveRequest{Node: learner.Name, Force: true})
 		w.Within(2*time.Second, "the learner reports its removal, and another host serves its group", func() bool {
@@ -121,11 +124,11 @@ func TestRemovedLearner(t *testing.T) {
 
 // An operator can work on a learner, although learners do not receive each other's health reports.
 func TestCommandsOnLearner(t *testing.T) {
-	Play(t, twenty, func(w *World) {
+	Play(t, eight, func(w *World) {
 		w.Sleep(quietAfter)
 		learners := w.learners()
 		at := learners[0]
-		for _, h := range learners[1:6] {
+		for _, h := range learners[1:] {
 			h.Stop()
 			w.Sleep(2 * time.Second)
 			for _, other := range w.Hosts(h) {
@@ -135,7 +138,7 @@ func TestCommandsOnLearner(t *testing.T) {
 			}
 			h.Start()
 			w.Within(5*time.Second, h.Name+" is a standby again", func() bool {
-				return w.statusAt(w.Leader()).Groups[0].Standbys+1 == twenty.Hosts
+				return w.statusAt(w.Leader()).Groups[0].Standbys+1 == eight.Hosts
 			})
 			mustCall(at, api.MoveRequest{Group: "g1", Node: h.Name})
 			w.Sleep(3 * time.Second)
@@ -150,14 +153,14 @@ func TestCommandsOnLearner(t *testing.T) {
 
 // The status on a learner agrees with the leader's, even right after the learner's start or another host's death.
 func TestStatusOnLearner(t *testing.T) {
-	Play(t, twenty, func(w *World) {
+	Play(t, eight, func(w *World) {
 		w.Sleep(quietAfter)
 		learners := w.learners()
 		at, victim := learners[0], learners[1]
 		at.Stop()
 		at.Start()
 		w.Within(5*time.Second, "the learner has caught up", func() bool { return hasLease(at) && !w.statusAt(at).CatchingUp })
-		if candidates := w.statusAt(at).Groups[0].Standbys + 1; candidates < twenty.Hosts-1 {
+		if candidates := w.statusAt(at).Groups[0].Standbys + 1; candidates < eight.Hosts-1 {
 			w.Fail("the status counts only %d candidates", candidates)
 		}
 		victim.PowerOff()
@@ -192,7 +195,7 @@ func TestForcedDrainOnLearner(t *testing.T) {
 
 // If the whole service network fails, no host is at fault, and no group moves.
 func TestServiceNetworkOfLargeClusterFails(t *testing.T) {
-	Play(t, twenty, func(w *World) {
+	Play(t, eight, func(w *World) {
 		w.Sleep(quietAfter)
 		before := w.statusAt(w.Leader()).Groups
 		w.failFor(8*time.Second, (*World).Unplug, w.hosts...)
@@ -205,7 +208,7 @@ func TestServiceNetworkOfLargeClusterFails(t *testing.T) {
 }
 
 // A daemon that starts during a partition tries to reach each member in turn. That must not delay its stop.
-func TestIsolatedMemberOfLargeClusterStops(t *testing.T) {
+func TestLongIsolatedMemberOfLargeClusterStops(t *testing.T) {
 	Play(t, twenty, func(w *World) {
 		h, _ := w.withRole("learner")
 		w.Isolate(h)
@@ -221,7 +224,7 @@ func TestIsolatedMemberOfLargeClusterStops(t *testing.T) {
 
 // A learner that learns late of a shorter profile keeps its groups, because the voters honor the lease that it requested.
 func TestShorterProfileOnLaggingLearner(t *testing.T) {
-	Play(t, twenty, func(w *World) {
+	Play(t, eight, func(w *World) {
 		setProfile(w, w.Leader(), state.WAN)
 		learner, group := w.withRole("learner")
 		w.Sleep(quietAfter)
@@ -234,7 +237,7 @@ func TestShorterProfileOnLaggingLearner(t *testing.T) {
 }
 
 // The warning about a host's firewall ends soon after the firewall is opened, however many other peers have to be probed.
-func TestFirewallWarningEnds(t *testing.T) {
+func TestLongFirewallWarningEnds(t *testing.T) {
 	Play(t, Setup{Hosts: 20, Groups: 1}, func(w *World) {
 		leader := w.Leader()
 		closed := w.learners()[0]

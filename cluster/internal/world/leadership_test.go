@@ -8,6 +8,7 @@ import (
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
 	"vipd/cluster/state"
+	"vipd/e2e/need"
 )
 
 // A leader cannot assign groups to a host that it is partitioned from, so it transfers leadership to a voter that
@@ -108,6 +109,7 @@ func TestEarlyHostRegistersAfterElection(t *testing.T) {
 // Only one voter has the newest entry, so only that voter can be elected. Its first campaign is rejected if the other
 // voter is still waiting for the leader, and Raft campaigns again only after the election timeout.
 func TestOnlyElectableVoterCampaignsAgain(t *testing.T) {
+	need.Time(t)
 	for seed := range uint64(10) {
 		Play(t, Setup{Hosts: 3, Groups: 1, Seed: seed}, func(w *World) {
 			leader, lagging, _ := roles(w)

@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"testing"
 	"time"
+
+	"vipd/e2e/need"
 )
 
 var (
@@ -21,6 +23,7 @@ const fixedClusters = 10
 // By default the test plays a fixed set of seeds. -world.seed alone replays one cluster, and -world.for searches until
 // the time is up.
 func TestRandomFaults(t *testing.T) {
+	need.Time(t)
 	seed := *firstSeed
 	more := func(played int) bool { return played < fixedClusters }
 	switch began := time.Now(); {
