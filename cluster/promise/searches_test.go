@@ -62,7 +62,7 @@ var searches = []search{
 	oneVoter("the client withdraws its claim", searchSpace{wants: []Want{chosen, none}}),
 	twoClients("two voters", 2, searchSpace{}),
 	oneVoter("the client resumes its lease", searchSpace{wants: []Want{chosen, none}, clientResumes: true}),
-	twoClients("the holder retains the address during a move", 1, searchSpace{wants: []Want{retained, reassigned}}),
+	{"the holder retains the address", searchSpace{voters: 1, clients: 2, atomic: true, wants: []Want{retained, reassigned}}},
 }
 
 var longSearches = []search{
@@ -81,6 +81,7 @@ var longSearches = []search{
 	oneVoter("two messages each way, and the client withdraws its claim", searchSpace{slots: 2, wants: []Want{chosen, none}}),
 	twoClients("two clients resume their leases", 2, searchSpace{clientResumes: true}),
 	twoClients("the address moves", 2, searchSpace{wants: []Want{reassigned}}),
+	twoClients("the address is retained and released during a move", 1, searchSpace{wants: []Want{retained, reassigned}}),
 	twoClients("three voters", 3, searchSpace{}),
 	twoClients("a voter is added", 2, withConfigs([]string{"v0"}, []string{"v0", "v1"})),
 	twoClients("a voter is removed", 2, withConfigs([]string{"v0", "v1"}, []string{"v1"})),
