@@ -234,7 +234,7 @@ func TestService(t *testing.T) {
 	t.Log("reload an invalid file")
 	s.Must(os.WriteFile(n.NodeFile, append(original, "fence: of\n"...), 0o644))
 	s.Must(syscall.Kill(n.Process().Pid, syscall.SIGHUP))
-	m.awaitMessage(s, "READY=1", "the node file did not take effect: "+n.NodeFile, "fence")
+	m.awaitMessage(s, "READY=1", "cannot reload the node file: "+n.NodeFile, "fence")
 	_, err = api.Call(s.Wait(), n.Client, api.ReloadRequest{})
 	if err == nil || !strings.Contains(err.Error(), "of is not a valid choice") {
 		t.Errorf("reload = %v, want a validation error", err)

@@ -29,6 +29,6 @@ func guard(file nodefile.File, log *slog.Logger) (err error) {
 		return err
 	}
 	f.Detach()
-	log.Info("virtual addresses are blocked until vipd runs", "addresses", len(g.Addresses))
+	log.Info("virtual IPs are blocked until vipd runs", "addresses", len(g.Addresses))
 	return nil
 }

@@ -31,13 +31,13 @@ const tokenVariable = "VIPD_TOKEN"
 
 // daemon ties the cluster node to the process: the node file, signals, systemd, scripts and the HTTP listener.
 type daemon struct {
-	path    string // of the node file
+	flags   flags
 	log     *slog.Logger
 	level   *slog.LevelVar
-	service *service
+	systemd *notifier
 	scripts *script.Runner
 	node    *cluster.Node
-	web     *webProcess   // nil if the node file configures no HTTP listener
+	http    *httpProcess  // nil if the node file configures no HTTP listener
 	ready   chan struct{} // closed when the node has started
 
 	mu      sync.Mutex    // serializes reloads
@@ -46,19 +46,23 @@ type daemon struct {
 
 // serve runs the daemon until ctx is done. It first locks the data directory, which keeps out a second daemon. Then it
 // creates the bonds, which may carry the node's address, and finally it starts the node.
-func serve(ctx context.Context, config string, file nodefile.File, stderr io.Writer) error {
+func serve(ctx context.Context, f flags, stderr io.Writer) error {
 	hangup := make(chan os.Signal, 1)
 	signal.Notify(hangup, syscall.SIGHUP) // This comes first, so that an early SIGHUP does not kill the daemon.
 	defer signal.Stop(hangup)
 	// The daemon must survive the exit of whatever reads its log. SIGPIPE is caught rather than ignored, because scripts
 	// would inherit an ignored signal.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
-	lines := startLineWriter(stderr)
-	defer lines.close()
+	file, err := f.loadNodeFile()
+	if err != nil {
+		return err
+	}
+	logOutput := startAsyncWriter(stderr)
+	defer logOutput.close()
 	level := &slog.LevelVar{}
 	_ = level.UnmarshalText([]byte(file.Log.Level)) // Load has validated the level.
-	journal := toJournal(stderr)
-	logger := newLogger(file.Log, level, lines, journal)
+	journal := isJournal(stderr)
+	logger := newLogger(file.Log, level, logOutput, journal)
 	if file.Realtime {
 		if err := realtime.Become(); err != nil {
 			logger.Warn("this node may lose its lease while the host is busy", "error", err)
@@ -68,7 +72,7 @@ func serve(ctx context.Context, config string, file nodefile.File, stderr io.Wri
 		logger.Warn("cannot lock the daemon in memory; this node may lose its lease under memory pressure",
 			"error", err, "remedy", "set LimitMEMLOCK=64M in the unit, or use `docker run --ulimit memlock=67108864`")
 	}
-	scripts, err := scriptsOf(file)
+	policy, err := scriptPolicy(file)
 	if err != nil {
 		return err
 	}
@@ -80,10 +84,16 @@ func serve(ctx context.Context, config string, file nodefile.File, stderr io.Wri
 	if err != nil {
 		return err
 	}
-	d := &daemon{path: config, level: level, scripts: script.NewRunner(scripts), running: file, ready: make(chan struct{})}
-	host := bond.NewMonitor(logger, bond.HostLinks)
-	host.UseStore(bond.Store{Dir: file.DataDir})
-	err = host.Build(ctx, file.Bonds)
+	d := &daemon{
+		flags:   f,
+		level:   level,
+		scripts: script.NewRunner(policy),
+		running: file,
+		ready:   make(chan struct{}),
+	}
+	links := bond.NewMonitor(logger, bond.HostLinks)
+	links.UseStore(bond.Store{Dir: file.DataDir})
+	err = links.Build(ctx, file.Bonds)
 	if err == nil {
 		file, err = keepName(file, dir, logger)
 	}
@@ -97,12 +107,12 @@ func serve(ctx context.Context, config string, file nodefile.File, stderr io.Wri
 	if !journal { // The journal records the host name itself.
 		d.log = logger.With("node", file.Node)
 	}
-	d.service = &service{log: d.log}
-	options := d.options(file, access, dir, host)
+	d.systemd = &notifier{log: d.log}
+	options := d.options(file, access, dir, links)
 	dir.OnSync(options.Counters.DiskSynced)
 	d.node = cluster.New(options)
 	if file.HTTP.Listen.IsValid() {
-		if d.web, err = newWebProcess(file, d.node.Handlers, d.scripts, d.log); err != nil {
+		if d.http, err = newHTTPProcess(file, d.node.Handlers, d.scripts, d.log); err != nil {
 			return errors.Join(err, dir.Close())
 		}
 	}
@@ -123,13 +133,15 @@ func keepName(file nodefile.File, dir *storage.Dir, log *slog.Logger) (nodefile.
 	}
 	file.Node = id.Node
 	if host, _ := os.Hostname(); host != id.Node && !strings.HasPrefix(host, id.Node+".") {
-		log.Warn("the host's name differs from the node's name, which does not change", "host", host, "node", id.Node,
-			"remedy", "set `node: "+id.Node+"` in the node file, or let the node leave the cluster and join again with the new name")
+		log.Warn("the host name has changed; the node keeps its name", "host", host, "node", id.Node,
+			"remedy", "set `node: "+id.Node+"` in the node file, or run `vipctl leave` and join again under the new name")
 	}
 	return file, nil
 }
 
-func (d *daemon) options(file nodefile.File, access api.Access, dir *storage.Dir, host *bond.Monitor) cluster.Options {
+func (d *daemon) options(
+	file nodefile.File, access api.Access, dir *storage.Dir, links *bond.Monitor,
+) cluster.Options {
 	kernel := machine.HostKernel(d.log)
 	if file.Witness {
 		kernel = machine.Unprivileged(kernel)
@@ -153,18 +165,18 @@ func (d *daemon) options(file nodefile.File, access api.Access, dir *storage.Dir
 		Network:      machine.HostNetwork(d.log),
 		Kernel:       kernel,
 		RuntimeStore: runtimeStoreOf(file),
-		Links:        host,
+		Links:        links,
 		Counters:     member.NewCounters(),
 		Bonds: func() ([]bond.Config, error) {
-			written, err := nodefile.Load(d.path)
-			return written.Bonds, err
+			current, err := d.flags.loadNodeFile()
+			return current.Bonds, err
 		},
 		Bootstrap: func(ctx context.Context) (membership.BootstrapConfig, error) {
-			written, err := nodefile.Load(d.path)
+			current, err := d.flags.loadNodeFile()
 			if err != nil {
 				return membership.BootstrapConfig{}, err
 			}
-			c, err := written.Cluster.Bootstrap(ctx)
+			c, err := current.Cluster.Bootstrap(ctx)
 			c.Token = os.Getenv(tokenVariable)
 			return c, err
 		},
@@ -172,7 +184,7 @@ func (d *daemon) options(file nodefile.File, access api.Access, dir *storage.Dir
 		Ready: func() {
 			status := d.node.Describe()
 			d.log.Info("ready", "version", version, "status", status, "socket", file.Socket)
-			d.service.ready(status)
+			d.systemd.ready(status)
 			close(d.ready)
 		},
 	}
@@ -198,17 +210,17 @@ func (d *daemon) run(ctx context.Context, hangup <-chan os.Signal) error {
 	helpers.Go(func() { d.scripts.Run(helperCtx) })
 	helpers.Go(func() { d.reloadOnHangup(helperCtx, hangup) })
 	if os.Getenv("NOTIFY_SOCKET") != "" {
-		helpers.Go(func() { d.service.feed(helperCtx, d.node) })
+		helpers.Go(func() { d.systemd.run(helperCtx, d.node) })
 	}
-	if d.web != nil {
-		helpers.Go(func() { d.web.run(helperCtx) })
+	if d.http != nil {
+		helpers.Go(func() { d.http.run(helperCtx) })
 	}
-	defer context.AfterFunc(ctx, d.service.stopping)()
+	defer context.AfterFunc(ctx, d.systemd.stopping)()
 
 	err := d.node.Run(ctx)
 	stopHelpers()
 	helpers.Wait()
-	d.service.ended(err)
+	d.systemd.stopped(err)
 	return err
 }
 

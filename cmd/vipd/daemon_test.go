@@ -30,8 +30,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// startLimit is the time that a loaded machine may need for something that usually takes milliseconds.
-const startLimit = 20 * time.Second
+// waitTimeout is the time that a loaded machine may need for something that usually takes milliseconds.
+const waitTimeout = 20 * time.Second
 
 // testDaemon is a process of vipd with its own directory.
 type testDaemon struct {
@@ -59,23 +59,23 @@ func newDaemon(t *testing.T, config string) *testDaemon {
 	return d
 }
 
-// start runs the daemon until the test ends. It returns when the daemon answers.
+// start runs the daemon until the test ends. It returns when the daemon responds.
 func (d *testDaemon) start(t *testing.T) {
 	t.Helper()
 	if err := d.Start(); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		_ = d.Process.Signal(syscall.SIGTERM) // else it has ended already
-		_ = d.Wait()                          // by whatever the test did to it
+		_ = d.Process.Signal(syscall.SIGTERM) // It may have exited already.
+		_ = d.Wait()                          // The exit status depends on the test.
 	})
-	d.await(t, "the daemon answers", func(api.Status) bool { return true })
+	d.await(t, "the daemon responds", func(api.Status) bool { return true })
 }
 
 // await waits until the daemon's status fulfils a condition.
 func (d *testDaemon) await(t *testing.T, what string, holds func(api.Status) bool) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), startLimit)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	for {
 		status, err := api.Call(ctx, d.client, api.StatusRequest{})
@@ -84,20 +84,21 @@ func (d *testDaemon) await(t *testing.T, what string, holds func(api.Status) boo
 		}
 		select {
 		case <-ctx.Done():
-			t.Fatalf("waited %v until %s; last seen: %+v, %v", startLimit, what, status, err)
+			t.Fatalf("waited %v until %s; last seen: %+v, %v", waitTimeout, what, status, err)
 		case <-time.After(time.Millisecond):
 		}
 	}
 }
 
 // The program that reads the log through a pipe may exit (`vipd 2>&1 | logger`). The daemon continues.
-func TestLogReaderEnds(t *testing.T) {
+func TestDaemonSurvivesItsLogReader(t *testing.T) {
 	read, write, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
 	}
 	d := newDaemon(t, "node: n1\nlisten: 127.0.0.1\n")
-	d.Stdout, d.Stderr = write, write
+	d.Stdout = write
+	d.Stderr = write
 	d.start(t)
 	write.Close()
 	read.Close()
@@ -114,6 +115,17 @@ func TestLogReaderEnds(t *testing.T) {
 	}
 }
 
+// The settings that follow from the command line or from `witness: true` are not changes of the node file.
+func TestReloadOfWitnessChangesNothing(t *testing.T) {
+	d := newDaemon(t, "node: n1\nlisten: 127.0.0.1\nwitness: true\n")
+	d.Args = append(d.Args, "--advertise", "127.0.0.1")
+	d.start(t)
+	result, err := api.Call(t.Context(), d.client, api.ReloadRequest{})
+	if err != nil || len(result.Changes) > 0 {
+		t.Errorf("reload = %+v, %v; want no changes", result.Changes, err)
+	}
+}
+
 // If a host was renamed and its node file contains no name, the node keeps its old name.
 func TestHostRenamed(t *testing.T) {
 	d := newDaemon(t, "listen: 127.0.0.1\n")
@@ -127,7 +139,7 @@ func TestHostRenamed(t *testing.T) {
 		t.Fatal(err)
 	}
 	d.start(t)
-	d.await(t, "it is the node that it was", func(s api.Status) bool { return s.Node == "before" })
+	d.await(t, "the node has its stored name", func(s api.Status) bool { return s.Node == "before" })
 }
 
 // If the disk of a member is full when its daemon starts, it waits for free space, reports that, and then continues.
@@ -163,18 +175,19 @@ func TestDiskFullAtStart(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d.Path, d.Args = program, append([]string{"unshare", "--net", d.Path}, d.Args[1:]...)
+	d.Args = append([]string{"unshare", "--net", d.Path}, d.Args[1:]...)
+	d.Path = program
 	d.start(t)
 	waits := func(s api.Status) bool {
 		blocked, _ := s.Conditions.Find(condition.StartupBlocked, s.Node)
 		return strings.Contains(blocked.Detail, "room on the disk")
 	}
-	d.await(t, "it waits for room", func(s api.Status) bool { return s.Cluster == "c" && waits(s) })
+	d.await(t, "the daemon waits for disk space", func(s api.Status) bool { return s.Cluster == "c" && waits(s) })
 	if _, err := api.Call(t.Context(), d.client, api.LeaveRequest{Force: true}); err == nil {
-		t.Error("it says that it has left its cluster")
+		t.Error("leave succeeded although the disk is full")
 	}
 	if err := os.Remove(disk + "/fill"); err != nil {
 		t.Fatal(err)
 	}
-	d.await(t, "it goes on", func(s api.Status) bool { return s.Cluster == "c" && !waits(s) })
+	d.await(t, "the daemon continues", func(s api.Status) bool { return s.Cluster == "c" && !waits(s) })
 }

@@ -10,29 +10,32 @@ import (
 	"sync/atomic"
 	"time"
 
-	journald "github.com/coreos/go-systemd/v22/journal"
+	"github.com/coreos/go-systemd/v22/journal"
 
 	"vipd/cmd/vipd/nodefile"
 )
 
-func newLogger(l nodefile.Log, level slog.Leveler, to io.Writer, toJournal bool) *slog.Logger {
+// newLogger returns a logger that writes to w in the configured format. If forJournal is set, each line has a priority
+// prefix and no timestamp.
+func newLogger(config nodefile.Log, level slog.Leveler, w io.Writer, forJournal bool) *slog.Logger {
 	options := &slog.HandlerOptions{Level: level}
-	if toJournal {
-		to, options.ReplaceAttr = journal{to}, withoutTime
+	if forJournal {
+		w = journalWriter{w}
+		options.ReplaceAttr = withoutTime
 	}
-	if l.Format == "json" {
-		return slog.New(slog.NewJSONHandler(to, options))
+	if config.Format == "json" {
+		return slog.New(slog.NewJSONHandler(w, options))
 	}
-	return slog.New(slog.NewTextHandler(to, options))
+	return slog.New(slog.NewTextHandler(w, options))
 }
 
-// toJournal reports whether what is written to a file goes to systemd's journal.
-func toJournal(f io.Writer) bool {
-	is, err := journald.StderrIsJournalStream()
-	return is && err == nil && f == io.Writer(os.Stderr)
+// isJournal reports whether w is connected to systemd's journal.
+func isJournal(w io.Writer) bool {
+	connected, err := journal.StderrIsJournalStream()
+	return connected && err == nil && w == io.Writer(os.Stderr)
 }
 
-// withoutTime omits the time of a record, which the journal has as well.
+// withoutTime removes the timestamp from a record, because the journal adds its own.
 func withoutTime(groups []string, a slog.Attr) slog.Attr {
 	if len(groups) == 0 && a.Key == slog.TimeKey {
 		return slog.Attr{}
@@ -40,20 +43,20 @@ func withoutTime(groups []string, a slog.Attr) slog.Attr {
 	return a
 }
 
-// journal writes each record with its priority as a prefix (sd-daemon(3)), so that `journalctl -p warning` works. slog writes
-// each record with one call, and without a time the level comes first.
-type journal struct{ io.Writer }
+// journalWriter prefixes each record with its syslog priority (sd-daemon(3)), so that `journalctl -p warning` works. It
+// relies on slog writing each record with one call, and on the level coming first when there is no timestamp.
+type journalWriter struct{ io.Writer }
 
 var (
-	levelOfLine = regexp.MustCompile(`^(?:level=|{"level":")([A-Z]+)`)
-	priorities  = map[string]string{"DEBUG": "<7>", "INFO": "<6>", "WARN": "<4>", "ERROR": "<3>"}
+	levelPattern     = regexp.MustCompile(`^(?:level=|{"level":")([A-Z]+)`)
+	priorityPrefixes = map[string]string{"DEBUG": "<7>", "INFO": "<6>", "WARN": "<4>", "ERROR": "<3>"}
 )
 
 // Write implements io.Writer.
-func (j journal) Write(line []byte) (int, error) {
+func (j journalWriter) Write(line []byte) (int, error) {
 	prefix := ""
-	if level := levelOfLine.FindSubmatch(line); level != nil {
-		prefix = priorities[string(level[1])]
+	if match := levelPattern.FindSubmatch(line); match != nil {
+		prefix = priorityPrefixes[string(match[1])]
 	}
 	if _, err := j.Writer.Write(append([]byte(prefix), line...)); err != nil {
 		return 0, err
@@ -62,29 +65,28 @@ func (j journal) Write(line []byte) (int, error) {
 }
 
 const (
-	linesWaiting = 4096
-	closeLimit   = time.Second
+	maxQueuedLines = 4096
+	flushTimeout   = time.Second
 )
 
-// lineWriter writes lines in a separate goroutine. Writing the log may block, for example because of a full disk or a
-// hanging journal, and must not block the daemon. Lines that do not fit in the queue are counted, and their number is
-// written later.
-type lineWriter struct {
-	to      io.Writer
-	lines   chan []byte
+// asyncWriter writes log lines in a separate goroutine, so that a full disk or a hanging journal cannot block the
+// daemon. It drops the lines that do not fit into its queue, and logs their number later.
+type asyncWriter struct {
+	out     io.Writer
+	lines   chan []byte // nil ends the goroutine; the channel is never closed, because loggers may still write
 	done    chan struct{}
 	dropped atomic.Uint64
 }
 
-// startLineWriter starts the goroutine of a writer. close ends it.
-func startLineWriter(to io.Writer) *lineWriter {
-	w := &lineWriter{to: to, lines: make(chan []byte, linesWaiting), done: make(chan struct{})}
+// startAsyncWriter starts a writer. The caller must close it.
+func startAsyncWriter(out io.Writer) *asyncWriter {
+	w := &asyncWriter{out: out, lines: make(chan []byte, maxQueuedLines), done: make(chan struct{})}
 	go w.run()
 	return w
 }
 
 // Write implements io.Writer. It never blocks and never fails.
-func (w *lineWriter) Write(line []byte) (int, error) {
+func (w *asyncWriter) Write(line []byte) (int, error) {
 	select {
 	case w.lines <- slices.Clone(line):
 	default:
@@ -93,29 +95,29 @@ func (w *lineWriter) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-func (w *lineWriter) run() {
+func (w *asyncWriter) run() {
 	defer close(w.done)
 	for line := range w.lines {
 		if line == nil {
 			return
 		}
 		if n := w.dropped.Swap(0); n > 0 {
-			fmt.Fprintf(w.to, "%d log messages were lost because they could not be written in time\n", n)
+			fmt.Fprintf(w.out, "%d log messages were lost because they could not be written in time\n", n)
 		}
-		_, _ = w.to.Write(line) // an error cannot be reported anywhere
+		_, _ = w.out.Write(line) // There is nowhere to report an error.
 	}
 }
 
-// close writes the remaining lines, for a limited time.
-func (w *lineWriter) close() {
-	limit := time.After(closeLimit)
+// close waits up to flushTimeout for the queued lines to be written.
+func (w *asyncWriter) close() {
+	timeout := time.After(flushTimeout)
 	select {
 	case w.lines <- nil:
-	case <-limit:
+	case <-timeout:
 		return
 	}
 	select {
 	case <-w.done:
-	case <-limit:
+	case <-timeout:
 	}
 }

@@ -26,28 +26,28 @@ func (w *stuckWriter) Write(p []byte) (int, error) {
 	return w.got.Write(p)
 }
 
-func TestLoggingDoesNotWaitForItsReader(t *testing.T) {
+func TestLoggingNeverBlocks(t *testing.T) {
 	to := &stuckWriter{release: make(chan struct{})}
-	w := startLineWriter(to)
-	for i := range linesWaiting + 100 {
-		fmt.Fprintf(w, "line %d\n", i) // would hang here for ever
+	w := startAsyncWriter(to)
+	for i := range maxQueuedLines + 100 {
+		fmt.Fprintf(w, "line %d\n", i) // A synchronous writer would block here.
 	}
 	close(to.release)
-	for w.dropped.Load() > 0 || len(w.lines) == linesWaiting {
+	for w.dropped.Load() > 0 || len(w.lines) == maxQueuedLines {
 		fmt.Fprint(w, "later\n")
 	}
-	w.lines <- nil // as close does, but without its limit, which a busy machine exceeds
+	w.lines <- nil // This is close without its timeout, which a busy machine could exceed.
 	<-w.done
 	to.mu.Lock()
 	defer to.mu.Unlock()
 	text := to.got.String()
 	for _, line := range []string{"line 0\n", "\nline 4000\n"} {
 		if !strings.Contains(text, line) {
-			t.Errorf("%q fitted into the queue and is not there", line)
+			t.Errorf("%q is missing, although it fitted into the queue", line)
 		}
 	}
 	if !strings.Contains(text, "log messages were lost because they could not be written in time") {
-		t.Error("does not say that messages were lost")
+		t.Error("the log does not report the lost messages")
 	}
 }
 
@@ -74,7 +74,7 @@ func TestJournalLevels(t *testing.T) {
 	if want := `<4>{"level":"WARN","msg":"level=INFO"}` + "\n"; out.String() != want {
 		t.Errorf("%q, want %q", &out, want)
 	}
-	if toJournal(os.Stderr) && os.Getenv("JOURNAL_STREAM") == "" {
-		t.Error("takes what is no journal for one")
+	if isJournal(os.Stderr) && os.Getenv("JOURNAL_STREAM") == "" {
+		t.Error("standard error was mistaken for the journal")
 	}
 }

@@ -39,7 +39,7 @@ func main() {
 type failure struct{ error }
 
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	cmd := command(stdout, stderr)
+	cmd := newCommand(stdout, stderr)
 	cmd.SetArgs(args)
 	err := cmd.ExecuteContext(ctx)
 	if err == nil {
@@ -60,12 +60,36 @@ func exitCode(err error) int {
 	return exitFailed
 }
 
-func command(stdout, stderr io.Writer) *cobra.Command {
-	var config, data, advertise string
-	var check, reference, man, guardOnly, bondsOnly, http, witness bool
+// flags holds the command line.
+type flags struct {
+	config    string
+	dataDir   string
+	advertise string
+	witness   bool
+
+	// Each of these selects something else to do than running the daemon.
+	check          bool
+	guard          bool
+	restoreBonds   bool
+	printReference bool
+	printMan       bool
+	http           bool
+}
+
+// loadNodeFile reads the node file, and overrides its settings with those from the command line.
+func (f flags) loadNodeFile() (nodefile.File, error) {
+	file, err := nodefile.Load(f.config)
+	if err != nil {
+		return nodefile.File{}, err
+	}
+	return file.WithFlags(f.witness, f.advertise, f.dataDir)
+}
+
+func newCommand(stdout, stderr io.Writer) *cobra.Command {
+	var f flags
 	cmd := &cobra.Command{
 		Use:   "vipd",
-		Short: "Keep virtual IP addresses alive on a group of hosts",
+		Short: "Keep virtual IP addresses available on a cluster of hosts",
 		Long: `vipd runs on each host of a cluster. The hosts use Raft to agree on the holder of each group of virtual IPs.
 A quorum lease, enforced by the kernel, ensures that two hosts never serve the same address.
 
@@ -86,69 +110,77 @@ Exit codes: 0 clean stop, 1 failure, 2 usage error, 3 too old for its cluster (i
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var err error
-			switch {
-			case man:
-				_, err = io.WriteString(stdout, manpage.Page(cmd, 8, version))
-			case reference:
-				_, err = io.WriteString(stdout, nodefile.Reference())
-			case http:
-				err = web.Run(os.Stdin, stderr)
-			case bondsOnly:
-				err = restoreBonds(cmd.Context(), config, data, stderr)
-			default:
-				var file nodefile.File
-				if file, err = nodefile.Load(config); err == nil {
-					file, err = file.With(witness, advertise, data)
-				}
-				if err != nil {
-					break
-				}
-				switch {
-				case guardOnly:
-					err = guard(file, newLogger(file.Log, slog.LevelInfo, stderr, toJournal(stderr)))
-				case check:
-					err = checkFile(stdout, config, file)
-				default:
-					err = serve(cmd.Context(), config, file, stderr)
-				}
-			}
-			isDaemon := !man && !reference && !http && !bondsOnly && !guardOnly && !check
-			if err != nil && isDaemon {
-				err = errors.Join(err, restoreBonds(cmd.Context(), config, data, stderr))
-			}
-			if err != nil {
+			if err := execute(cmd, f, stdout, stderr); err != nil {
 				return failure{err}
 			}
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&config, "config", nodefile.DefaultPath, "the node file")
-	cmd.Flags().BoolVar(&witness, "witness", false, "only vote, and hold no addresses: needs no privileges, but must be trusted like a host")
-	cmd.Flags().StringVar(&advertise, "advertise", "", "`HOST[:PORT]` where the other nodes reach this one, if that is not its own address")
-	cmd.Flags().StringVar(&data, "data", "", "the `DIRECTORY` for the node's data and its socket, vipd.sock, instead of those in the node file")
-	cmd.Flags().BoolVar(&check, "check", false, "check the node file and exit")
-	cmd.Flags().BoolVar(&guardOnly, "guard", false, "block the cluster's addresses on this host until vipd runs, and exit; for use at boot, before the network starts")
-	cmd.Flags().BoolVar(&bondsOnly, "restore-bonds", false, "create the bonds of the last configuration that worked, even if the node file is invalid, and exit; for use at boot")
-	cmd.Flags().BoolVar(&reference, "print-reference", false, "print the reference configuration, with every key, and exit")
-	cmd.Flags().BoolVar(&man, "print-man", false, "print the manual page and exit")
-	cmd.Flags().BoolVar(&http, "http", false, "be the HTTP listener, which the daemon starts")
-	_ = cmd.Flags().MarkHidden("print-man") // fails only for an unknown flag
-	_ = cmd.Flags().MarkHidden("http")
+	set := cmd.Flags()
+	set.StringVar(&f.config, "config", nodefile.DefaultPath, "the path of the node file")
+	set.BoolVar(&f.witness, "witness", false,
+		"only vote, and hold no addresses; a witness needs no privileges, but must be trusted like a host")
+	set.StringVar(&f.advertise, "advertise", "",
+		"the `HOST[:PORT]` at which other nodes reach this one, if it is behind NAT")
+	set.StringVar(&f.dataDir, "data", "",
+		"keep the node's data and its socket (vipd.sock) in `DIRECTORY`, overriding the node file")
+	set.BoolVar(&f.check, "check", false, "check the node file and exit")
+	set.BoolVar(&f.guard, "guard", false,
+		"block the cluster's virtual IPs on this host until vipd runs, and exit; used at boot")
+	set.BoolVar(&f.restoreBonds, "restore-bonds", false,
+		"create the bonds of the last working configuration, even if the node file is invalid, and exit; used at boot")
+	set.BoolVar(&f.printReference, "print-reference", false, "print a node file that documents every key, and exit")
+	set.BoolVar(&f.printMan, "print-man", false, "print the manual page and exit")
+	set.BoolVar(&f.http, "http", false, "run the HTTP listener; the daemon starts this process itself")
+	_ = set.MarkHidden("print-man") // MarkHidden fails only for an unknown flag.
+	_ = set.MarkHidden("http")
 	cmd.SetOut(stdout)
 	cmd.SetErr(stderr)
 	return cmd
 }
 
-// checkFile implements --check. It validates the settings that depend on this host, and prints the result.
-func checkFile(stdout io.Writer, path string, file nodefile.File) error {
-	file, err := nodefile.Resolve(file)
+// execute does what the flags select. By default it runs the daemon.
+func execute(cmd *cobra.Command, f flags, stdout, stderr io.Writer) error {
+	ctx := cmd.Context()
+	switch {
+	case f.printMan:
+		_, err := io.WriteString(stdout, manpage.Page(cmd, 8, version))
+		return err
+	case f.printReference:
+		_, err := io.WriteString(stdout, nodefile.Reference())
+		return err
+	case f.http:
+		return web.Run(os.Stdin, stderr)
+	case f.restoreBonds:
+		return restoreBonds(ctx, f.config, f.dataDir, stderr)
+	case f.guard:
+		file, err := f.loadNodeFile()
+		if err != nil {
+			return err
+		}
+		return guard(file, newLogger(file.Log, slog.LevelInfo, stderr, isJournal(stderr)))
+	case f.check:
+		return checkNodeFile(f, stdout)
+	}
+	if err := serve(ctx, f, stderr); err != nil {
+		// The host must stay reachable even if the daemon cannot run.
+		return errors.Join(err, restoreBonds(ctx, f.config, f.dataDir, stderr))
+	}
+	return nil
+}
+
+// checkNodeFile implements --check. It also validates the settings that depend on this host, such as user names.
+func checkNodeFile(f flags, stdout io.Writer) error {
+	file, err := f.loadNodeFile()
 	if err != nil {
+		return err
+	}
+	if file, err = nodefile.Resolve(file); err != nil {
 		return err
 	}
 	if _, err := file.Access(); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(stdout, "%s is valid, for node %s\n", path, file.Node)
+	_, err = fmt.Fprintf(stdout, "%s is valid for node %s\n", f.config, file.Node)
 	return err
 }

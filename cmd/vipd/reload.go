@@ -12,52 +12,53 @@ import (
 	"vipd/cmd/vipd/nodefile"
 )
 
-// confirmWithin is how long a reload waits to reach the cluster after it has changed bonds, before it undoes the change.
-const confirmWithin = 30 * time.Second
+// bondConfirmTimeout is how long the node has to regain its quorum after a reload has changed bonds. Otherwise the
+// change is rolled back.
+const bondConfirmTimeout = 30 * time.Second
 
 // reload rereads the node file and applies the keys that do not require a restart. If the file is invalid or its bonds
 // cannot be created, nothing changes.
 func (d *daemon) reload(ctx context.Context, progress api.Progress) (api.Reloaded, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.service.reloading()
+	d.systemd.reloading()
 	result, err := d.apply(ctx, progress)
 	if err != nil {
-		d.log.Error("the node file did not take effect; the previous settings remain in force", "error", err)
-		d.service.remark("the node file did not take effect: " + err.Error())
+		d.log.Error("cannot reload the node file; keeping the previous settings", "error", err)
+		d.systemd.setNote("cannot reload the node file: " + err.Error())
 	} else {
 		d.logChanges(result)
 	}
-	d.service.ready(d.node.Describe())
+	d.systemd.ready(d.node.Describe())
 	return result, err
 }
 
 func (d *daemon) apply(ctx context.Context, progress api.Progress) (api.Reloaded, error) {
-	result := api.Reloaded{File: d.path, Changes: []api.FileChange{}}
-	written, err := nodefile.Load(d.path)
+	result := api.Reloaded{File: d.flags.config, Changes: []api.FileChange{}}
+	file, err := d.flags.loadNodeFile()
 	if err != nil {
 		return result, err
 	}
-	if _, err := nodefile.Resolve(written); err != nil {
+	if _, err := nodefile.Resolve(file); err != nil {
 		return result, err
 	}
-	scripts, err := scriptsOf(written)
+	policy, err := scriptPolicy(file)
 	if err != nil {
 		return result, err
 	}
 	// These keys take effect without a restart.
 	next := d.running
-	next.Log.Level = written.Log.Level
-	next.ScriptDirs = written.ScriptDirs
-	next.ScriptUser = written.ScriptUser
-	next.Labels = written.Labels
-	next.Bonds = written.Bonds
-	next.Cluster = written.Cluster
-	later := nodefile.Changes(next, written)
-	for _, c := range nodefile.Changes(d.running, written) {
-		change := api.FileChange{Key: c.Key, Before: c.Before, After: c.After, Live: !slices.Contains(later, c)}
+	next.Log.Level = file.Log.Level
+	next.ScriptDirs = file.ScriptDirs
+	next.ScriptUser = file.ScriptUser
+	next.Labels = file.Labels
+	next.Bonds = file.Bonds
+	next.Cluster = file.Cluster
+	needRestart := nodefile.Changes(next, file)
+	for _, c := range nodefile.Changes(d.running, file) {
+		change := api.FileChange{Key: c.Key, Before: c.Before, After: c.After, Live: !slices.Contains(needRestart, c)}
 		if c.Key == "bonds" { // Only bonds can fail, so they are applied before everything else.
-			plan, err := d.node.BondApply(ctx, api.BondApplyRequest{ConfirmWithin: confirmWithin}, progress)
+			plan, err := d.node.BondApply(ctx, api.BondApplyRequest{ConfirmWithin: bondConfirmTimeout}, progress)
 			if err != nil {
 				return api.Reloaded{}, fmt.Errorf("bonds: %w", err)
 			}
@@ -65,13 +66,14 @@ func (d *daemon) apply(ctx context.Context, progress api.Progress) (api.Reloaded
 		}
 		result.Changes = append(result.Changes, change)
 	}
-	d.scripts.Allow(scripts)
-	d.node.SetLabels(written.Labels)
-	_ = d.level.UnmarshalText([]byte(written.Log.Level)) // Load has validated the level.
+	d.scripts.Allow(policy)
+	d.node.SetLabels(file.Labels)
+	_ = d.level.UnmarshalText([]byte(file.Log.Level)) // Load has validated the level.
 	d.running = next
 	return result, nil
 }
 
+// bondNote summarizes what a reload did to the bonds.
 func bondNote(plan api.BondPlan) string {
 	var notes []string
 	for _, step := range plan.Bonds {
@@ -99,14 +101,14 @@ func (d *daemon) logChanges(result api.Reloaded) {
 	if len(result.Changes) == 0 {
 		d.log.Info("node file: nothing changed")
 	}
-	d.log.Debug("node file: read again", "file", result.File)
-	d.service.remark("")
+	d.log.Debug("node file: reloaded", "file", result.File)
+	d.systemd.setNote("")
 	if len(restart) > 0 {
-		d.service.remark("restart required: " + strings.Join(restart, ", "))
+		d.systemd.setNote("restart required: " + strings.Join(restart, ", "))
 	}
 }
 
-func scriptsOf(f nodefile.File) (script.Policy, error) {
+func scriptPolicy(f nodefile.File) (script.Policy, error) {
 	user, err := f.ScriptCredential()
 	return script.Policy{Dirs: f.ScriptDirs, User: user}, err
 }

@@ -7,8 +7,8 @@ import (
 	"vipd/cmd/vipd/nodefile"
 )
 
-// Promises are not remembered where they could come back with an old backup of the data.
-func TestMemoryIsNotBesideTheData(t *testing.T) {
+// A voter's grants are not saved in the data directory, where a restored backup could bring back outdated ones.
+func TestRuntimeStoreIsOutsideTheDataDirectory(t *testing.T) {
 	for _, c := range []struct {
 		data, socket string
 		want         bool
@@ -18,8 +18,9 @@ func TestMemoryIsNotBesideTheData(t *testing.T) {
 		{"/srv/vipd", "/srv/vipd/vipd.sock", false},
 		{"/srv/vipd", "/srv/vipd/run/vipd.sock", false},
 	} {
-		if got := runtimeStoreOf(nodefile.File{DataDir: c.data, Socket: c.socket}) != machine.DiscardStore(); got != c.want {
-			t.Errorf("data in %s and the socket %s: remembers %v", c.data, c.socket, got)
+		store := runtimeStoreOf(nodefile.File{DataDir: c.data, Socket: c.socket})
+		if got := store != machine.DiscardStore(); got != c.want {
+			t.Errorf("data_dir %s, socket %s: saves grants = %v", c.data, c.socket, got)
 		}
 	}
 }

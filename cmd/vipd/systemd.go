@@ -13,99 +13,103 @@ import (
 // statusInterval is how often the text in `systemctl status` is updated if there is no watchdog.
 const statusInterval = 5 * time.Second
 
-// service sends notifications to the service manager (sd_notify(3)). Without one, it does nothing.
-type service struct {
+// notifier sends notifications to the service manager (sd_notify(3)). Without one, it does nothing.
+type notifier struct {
 	log *slog.Logger
 
-	mu   sync.Mutex
-	note string // appended to the status, unless it is empty
-	ends bool   // the daemon is stopping, so the node's status is no longer sent
+	mu           sync.Mutex
+	note         string // appended to the status, unless it is empty
+	shuttingDown bool   // The node's status is no longer sent, because a stopping node appears to have no cluster.
 }
 
-func (s *service) ready(status string) { s.tell(systemd.SdNotifyReady, status) }
+// ready reports that the daemon has started or has finished a reload.
+func (n *notifier) ready(status string) { n.sendStatus(systemd.SdNotifyReady, status) }
 
-// reloading reports that the node file is being read. ready ends that state.
-func (s *service) reloading() {
-	s.send(systemd.SdNotifyReloading + "\n" + systemd.SdNotifyMonotonicUsec())
+// reloading reports that the daemon is reading the node file. Call ready afterwards.
+func (n *notifier) reloading() {
+	n.send(systemd.SdNotifyReloading + "\n" + systemd.SdNotifyMonotonicUsec())
 }
 
-// stopping reports that the daemon is stopping, which may take some time.
-func (s *service) stopping() {
-	s.mu.Lock()
-	s.ends = true
-	s.mu.Unlock()
-	s.tell(systemd.SdNotifyStopping, "handing over addresses")
+// stopping reports that the daemon has begun to shut down.
+func (n *notifier) stopping() {
+	n.mu.Lock()
+	n.shuttingDown = true
+	n.mu.Unlock()
+	n.sendStatus(systemd.SdNotifyStopping, "handing over addresses")
 }
 
-// ended reports how the daemon ended. `systemctl status` shows that until the next start.
-func (s *service) ended(err error) {
+// stopped reports the daemon's result. `systemctl status` shows it until the next start.
+func (n *notifier) stopped(err error) {
 	if err != nil {
-		s.tell("", "failed: "+err.Error())
+		n.sendStatus("", "failed: "+err.Error())
 		return
 	}
-	s.tell("", "stopped")
+	n.sendStatus("", "stopped")
 }
 
-func (s *service) remark(text string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.note = text
+// setNote sets a text that follows every later status.
+func (n *notifier) setNote(text string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.note = text
 }
 
-func (s *service) tell(state, status string) {
-	s.mu.Lock()
-	if s.note != "" {
-		status += "; " + s.note
-	}
-	s.mu.Unlock()
-	s.send(state + "\nSTATUS=" + strings.ReplaceAll(status, "\n", "; "))
-}
-
-// update sends the node's status, and notifies the watchdog if alive.
-func (s *service) update(status string, alive bool) {
+// update sends the node's status. If alive is set, it also notifies the watchdog.
+func (n *notifier) update(status string, alive bool) {
 	if alive {
-		s.send(systemd.SdNotifyWatchdog)
+		n.send(systemd.SdNotifyWatchdog)
 	}
-	s.mu.Lock()
-	ends := s.ends
-	s.mu.Unlock()
-	if !ends {
-		s.tell("", status)
-	}
-}
-
-func (s *service) send(text string) {
-	if _, err := systemd.SdNotify(false, strings.TrimPrefix(text, "\n")); err != nil {
-		s.log.Warn("cannot notify the service manager", "error", err)
+	n.mu.Lock()
+	shuttingDown := n.shuttingDown
+	n.mu.Unlock()
+	if !shuttingDown {
+		n.sendStatus("", status)
 	}
 }
 
-// alive is the part of a node that the watchdog depends on.
-type alive interface {
-	Idle() time.Duration // time since the last run of the lease loop
+// sendStatus sends a status text, preceded by a change of state unless state is empty.
+func (n *notifier) sendStatus(state, status string) {
+	n.mu.Lock()
+	if n.note != "" {
+		status += "; " + n.note
+	}
+	n.mu.Unlock()
+	n.send(state + "\nSTATUS=" + strings.ReplaceAll(status, "\n", "; "))
+}
+
+func (n *notifier) send(message string) {
+	if _, err := systemd.SdNotify(false, strings.TrimPrefix(message, "\n")); err != nil {
+		n.log.Warn("cannot notify the service manager", "error", err)
+	}
+}
+
+// watchedNode is the part of a node that the watchdog depends on.
+type watchedNode interface {
+	Idle() time.Duration // the time since the lease loop last ran
 	Describe() string
 }
 
-// feed sends the status until ctx is done. It notifies the watchdog only while the lease loop makes progress, so that
-// systemd restarts a daemon that hangs.
-func (s *service) feed(ctx context.Context, node alive) {
-	limit, err := systemd.SdWatchdogEnabled(false)
+// run sends the status periodically until ctx is done. It notifies the watchdog only while the lease loop makes
+// progress, so that systemd restarts a daemon that hangs.
+func (n *notifier) run(ctx context.Context, node watchedNode) {
+	timeout, err := systemd.SdWatchdogEnabled(false)
 	if err != nil {
-		s.log.Warn("the service manager's watchdog is not notified", "error", err)
+		n.log.Warn("cannot read the service manager's watchdog settings", "error", err)
 	}
-	each := statusInterval
-	if limit > 0 {
-		each = max(limit/4, 10*time.Millisecond)
+	hasWatchdog := timeout > 0
+	interval := statusInterval
+	if hasWatchdog {
+		interval = max(timeout/4, 10*time.Millisecond)
 	}
-	tick := time.NewTicker(each)
+	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for {
 		idle := node.Idle()
-		hangs := limit > 0 && idle > max(limit/2, 2*time.Second)
-		if hangs {
-			s.log.Error("the lease loop hangs; the watchdog is not notified", "for", idle)
+		stalled := hasWatchdog && idle > max(timeout/2, 2*time.Second)
+		if stalled {
+			n.log.Error("the lease loop is stalled; not notifying the watchdog", "for", idle)
 		}
-		s.update(node.Describe(), limit > 0 && !hangs)
+		n.update(node.Describe(), hasWatchdog && !stalled)
 		select {
 		case <-ctx.Done():
 			return

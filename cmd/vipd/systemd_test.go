@@ -14,11 +14,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// patient is a node whose lease loop last ran as long ago as the test specifies.
-type patient struct{ idle atomic.Int64 }
+// fakeNode is a node whose lease loop last ran as long ago as the test specifies.
+type fakeNode struct{ idle atomic.Int64 }
 
-func (p *patient) Idle() time.Duration { return time.Duration(p.idle.Load()) }
-func (p *patient) Describe() string    { return "here" }
+func (p *fakeNode) Idle() time.Duration { return time.Duration(p.idle.Load()) }
+func (p *fakeNode) Describe() string    { return "here" }
 
 // listen receives the messages to the service manager.
 func listen(t *testing.T) *net.UnixConn {
@@ -33,18 +33,19 @@ func listen(t *testing.T) *net.UnixConn {
 	return conn
 }
 
-// While the daemon is off, `systemctl status` shows its last status.
+// While the daemon is stopped, `systemctl status` shows its last status.
 func TestLastStatus(t *testing.T) {
 	conn := listen(t)
-	s := &service{log: slog.New(slog.DiscardHandler)}
+	s := &notifier{log: slog.New(slog.DiscardHandler)}
 	s.update("member of a cluster", false)
 	s.stopping()
-	s.update("waiting for `vipctl init` or `vipctl join`", true) // a node that ends is a member no more
-	s.ended(nil)
-	s.ended(errors.New("no space left"))
-	want := "STATUS=member of a cluster" + "STOPPING=1\nSTATUS=handing over addresses" + "WATCHDOG=1" + "STATUS=stopped" + "STATUS=failed: no space left"
-	if said := drain(conn); said != want {
-		t.Errorf("says %q, want %q", said, want)
+	s.update("waiting for `vipctl init` or `vipctl join`", true) // A stopping node has no cluster.
+	s.stopped(nil)
+	s.stopped(errors.New("no space left"))
+	want := "STATUS=member of a cluster" + "STOPPING=1\nSTATUS=handing over addresses" + "WATCHDOG=1" +
+		"STATUS=stopped" + "STATUS=failed: no space left"
+	if got := drain(conn); got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
@@ -52,14 +53,14 @@ func TestLastStatus(t *testing.T) {
 func TestWatchdog(t *testing.T) {
 	conn := listen(t)
 	t.Setenv("WATCHDOG_USEC", "40000")
-	var p patient
-	ctx, end := context.WithCancel(t.Context())
+	var p fakeNode
+	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		(&service{log: slog.New(slog.DiscardHandler)}).feed(ctx, &p)
+		(&notifier{log: slog.New(slog.DiscardHandler)}).run(ctx, &p)
 	}()
-	hear := func() string {
+	receive := func() string {
 		b := make([]byte, 1024)
 		_ = conn.SetReadDeadline(time.Now().Add(10 * time.Second))
 		n, err := conn.Read(b)
@@ -68,21 +69,21 @@ func TestWatchdog(t *testing.T) {
 		}
 		return string(b[:n])
 	}
-	if said := hear(); said != "WATCHDOG=1" {
-		t.Errorf("says %q first", said)
+	if got := receive(); got != "WATCHDOG=1" {
+		t.Errorf("first message: got %q", got)
 	}
-	if said := hear(); said != "STATUS=here" {
-		t.Errorf("says %q", said)
+	if got := receive(); got != "STATUS=here" {
+		t.Errorf("second message: got %q", got)
 	}
 	p.idle.Store(int64(time.Minute))
-	end()
+	cancel()
 	<-done
 	drain(conn)
-	ctx, end = context.WithTimeout(t.Context(), 100*time.Millisecond) // ten times that it would be fed
-	defer end()
-	(&service{log: slog.New(slog.DiscardHandler)}).feed(ctx, &p)
-	if said := drain(conn); strings.Contains(said, "WATCHDOG") {
-		t.Errorf("a daemon whose lease loop hangs says %q", said)
+	ctx, cancel = context.WithTimeout(t.Context(), 100*time.Millisecond) // ten watchdog intervals
+	defer cancel()
+	(&notifier{log: slog.New(slog.DiscardHandler)}).run(ctx, &p)
+	if got := drain(conn); strings.Contains(got, "WATCHDOG") {
+		t.Errorf("a daemon whose lease loop hangs sent %q", got)
 	}
 }
 
@@ -93,8 +94,8 @@ func drain(conn *net.UnixConn) string {
 	raw, err := conn.SyscallConn()
 	for err == nil {
 		var n int
-		if gone := raw.Control(func(fd uintptr) { n, err = unix.Read(int(fd), b) }); gone != nil {
-			err = gone
+		if controlErr := raw.Control(func(fd uintptr) { n, err = unix.Read(int(fd), b) }); controlErr != nil {
+			err = controlErr
 		}
 		all.Write(b[:max(n, 0)])
 	}

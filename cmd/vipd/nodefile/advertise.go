@@ -1,6 +1,7 @@
 package nodefile
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"net/netip"
@@ -10,44 +11,42 @@ import (
 	"vipd/cluster/spec"
 )
 
-// AdvertisedAt returns `advertise` as HOST:PORT; "" if the file does not have it.
+// AdvertisedAt returns the value of `advertise` as HOST:PORT, or "" if it is not set.
 func (f File) AdvertisedAt() string {
-	host, number, err := splitAdvertised(f.Advertise)
-	switch {
-	case f.Advertise == "" || err != nil:
+	host, port, err := splitAdvertised(f.Advertise)
+	if f.Advertise == "" || err != nil {
 		return ""
-	case number == 0:
-		number = f.GossipPort
 	}
-	return net.JoinHostPort(host, strconv.Itoa(number))
+	return net.JoinHostPort(host, strconv.Itoa(cmp.Or(port, f.GossipPort)))
 }
 
-// splitAdvertised splits HOST[:PORT]. Without a port that is 0.
-func splitAdvertised(text string) (host string, number int, err error) {
+// maxAdvertisedPort leaves room for the cluster port, which by default follows the gossip port.
+const maxAdvertisedPort = 65534
+
+// splitAdvertised splits HOST[:PORT]. The port is 0 if the text has none.
+func splitAdvertised(text string) (host string, port int, err error) {
 	if ip, err := netip.ParseAddr(text); err == nil {
 		return text, 0, checkListen(ip)
 	}
-	host, after, hasPort := strings.Cut(text, ":")
-	if ip, port, err := net.SplitHostPort(text); err == nil {
-		host, after = ip, port
+	invalid := spec.Problem{
+		Text:   fmt.Sprintf("%q is not a valid HOST or HOST:PORT", spec.Short(text)),
+		Remedy: "write it as nas.example.net or 192.0.2.7:17946",
 	}
-	if hasPort {
-		if number, err = strconv.Atoi(after); err != nil || number < 1 || number > 65534 {
-			return "", 0, advertiseProblem(text)
+	host = text
+	if strings.Contains(text, ":") {
+		var portText string
+		if host, portText, err = net.SplitHostPort(text); err != nil {
+			return "", 0, invalid
+		}
+		if port, err = strconv.Atoi(portText); err != nil || port < 1 || port > maxAdvertisedPort {
+			return "", 0, invalid
 		}
 	}
 	if ip, err := netip.ParseAddr(host); err == nil {
-		return host, number, checkListen(ip)
+		return host, port, checkListen(ip)
 	}
 	if host == "" || strings.ContainsAny(host, "/[] ") {
-		return "", 0, advertiseProblem(text)
+		return "", 0, invalid
 	}
-	return host, number, nil
-}
-
-func advertiseProblem(text string) error {
-	return spec.Problem{
-		Text:   fmt.Sprintf("%q is not where others can reach a host", spec.Short(text)),
-		Remedy: "write its name or address, and the port if that is another one than here: nas.example.net, or 192.0.2.7:17946",
-	}
+	return host, port, nil
 }

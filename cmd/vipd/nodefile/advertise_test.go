@@ -16,14 +16,14 @@ func TestAdvertise(t *testing.T) {
 		"'[2001:db8::7]:17946'":  "[2001:db8::7]:17946",
 		"0.0.0.0":                "other nodes cannot",
 		"0.0.0.0:17946":          "other nodes cannot",
-		"nas:0":                  "write its name",
-		"nas:65535":              "write its name",
-		"nas:http":               "write its name",
-		"https://nas":            "write its name",
-		"':17946'":               "write its name",
-		"'[2001:db8::7'":         "write its name",
-		"a.example.net b":        "write its name",
-		"nas.example.net:1:7946": "write its name",
+		"nas:0":                  "is not a valid HOST",
+		"nas:65535":              "is not a valid HOST",
+		"nas:http":               "is not a valid HOST",
+		"https://nas":            "is not a valid HOST",
+		"':17946'":               "is not a valid HOST",
+		"'[2001:db8::7'":         "is not a valid HOST",
+		"a.example.net b":        "is not a valid HOST",
+		"nas.example.net:1:7946": "is not a valid HOST",
 	} {
 		f, err := Parse("f", []byte("advertise: "+text))
 		switch {
@@ -33,20 +33,23 @@ func TestAdvertise(t *testing.T) {
 	}
 }
 
-// What the command line says comes before the file. A witness uses nothing that needs rights, whatever the file says.
-func TestWith(t *testing.T) {
+// Flags override the node file. A witness uses no feature that needs privileges, even if the file enables it.
+func TestWithFlags(t *testing.T) {
 	file, err := Parse("f", []byte("advertise: nas\nfence: nftables\ndata_dir: /srv/vipd\nsocket: /srv/s"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if same, err := file.With(false, "", ""); err != nil || same.Advertise != "nas" || same.Witness || same.DataDir != "/srv/vipd" || !same.Realtime {
+	same, err := file.WithFlags(false, "", "")
+	if err != nil || same.Advertise != "nas" || same.Witness || same.DataDir != "/srv/vipd" || !same.Realtime {
 		t.Errorf("without flags: %+v, %v", same, err)
 	}
-	w, err := file.With(true, "192.0.2.7", "/home/eve/w")
-	if err != nil || !w.Witness || w.Fence != FenceNone || w.Realtime || w.AdvertisedAt() != "192.0.2.7:7946" || w.DataDir != "/home/eve/w" || w.Socket != "/home/eve/w/vipd.sock" {
+	w, err := file.WithFlags(true, "192.0.2.7", "/srv/witness")
+	unprivileged := w.Witness && w.Fence == FenceNone && !w.Realtime
+	relocated := w.DataDir == "/srv/witness" && w.Socket == "/srv/witness/vipd.sock"
+	if err != nil || !unprivileged || !relocated || w.AdvertisedAt() != "192.0.2.7:7946" {
 		t.Errorf("a witness: %+v, %v", w, err)
 	}
-	if _, err := file.With(true, "nas:x", ""); err == nil {
-		t.Error("a wrong address was accepted")
+	if _, err := file.WithFlags(true, "nas:x", ""); err == nil {
+		t.Error("an invalid address was accepted")
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"vipd/cluster/spec"
 )
 
-// The rules of bond options that are times. A number without a unit is in the kernel's unit.
+// The rules for bond options that are durations. A bare number is in the unit that the kernel uses for the option.
 var (
 	millis  = inUnits(time.Millisecond, "100ms, 2s, or 100 for milliseconds")
 	seconds = inUnits(time.Second, "5s, 1m, or 5 for seconds")
@@ -22,27 +22,31 @@ func inUnits(unit time.Duration, example string) spec.Bound {
 			return n, nil
 		}
 		d, err := time.ParseDuration(text)
+		remedy := "write it as " + example
 		switch {
 		case err != nil:
-			return nil, spec.Problem{Text: fmt.Sprintf("%q is not a duration", spec.Short(text)), Remedy: "write it as " + example}
+			return nil, spec.Problem{Text: fmt.Sprintf("%q is not a duration", spec.Short(text)), Remedy: remedy}
 		case d%unit != 0:
-			return nil, spec.Problem{Text: fmt.Sprintf("%s is not a multiple of %v", text, unit), Remedy: "write it as " + example}
+			return nil, spec.Problem{Text: fmt.Sprintf("%s is not a multiple of %v", text, unit), Remedy: remedy}
 		}
 		return int(d / unit), nil
 	}}
 }
 
-// network is the rule of a bond's addresses, which need a prefix length.
+// network is the rule for a bond's addresses, which need a prefix length.
 var network = spec.Bound{Parse: func(text string) (any, error) {
 	p, err := netip.ParsePrefix(text)
 	if err != nil {
-		err = spec.Problem{Text: fmt.Sprintf("%q is not an address with a prefix length", spec.Short(text)), Remedy: "write it as 192.168.1.10/24 or 2001:db8::10/64"}
+		err = spec.Problem{
+			Text:   fmt.Sprintf("%q is not an address with a prefix length", spec.Short(text)),
+			Remedy: "write it as 192.168.1.10/24 or 2001:db8::10/64",
+		}
 	}
 	return p, err
 }}
 
-// checkBonds applies the rules of package bond, unless something in the file could not be read: other problems may only follow
-// from that.
+// checkBonds applies the rules of package bond. It does nothing if the file already has errors, because a value that
+// could not be parsed would cause misleading follow-up errors.
 func (f *File) checkBonds(doc *spec.Document) {
 	if doc.Err() != nil {
 		return

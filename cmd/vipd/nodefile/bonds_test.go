@@ -57,7 +57,7 @@ bonds:
 	}
 }
 
-func TestBondRefused(t *testing.T) {
+func TestInvalidBonds(t *testing.T) {
 	const head = "bonds:\n- name: bond0\n  members: [eth0, eth1]\n  "
 	tests := []struct{ name, in, want string }{
 		{"no name", "bonds:\n- members: [eth0]", "f:2: bonds[0].name: the bond has no name: set a name such as bond0"},
@@ -67,7 +67,7 @@ func TestBondRefused(t *testing.T) {
 			"arp_validate, arp_all_targets, arp_missed_max, lacp_rate, lacp_active, ad_select, ad_actor_sys_prio, ad_user_port_key, xmit_hash_policy, min_links, fail_over_mac, " +
 			"num_grat_arp, peer_notif_delay, all_slaves_active, packets_per_slave, resend_igmp, tlb_dynamic_lb, lp_interval, mtu, addresses, gateway, gateway6, manage"},
 		{"unknown mode", head + "mode: lacp", "f:4: bonds[0].mode: \"lacp\" is not a bonding mode: use one of balance-rr, active-backup, balance-xor, broadcast, 802.3ad, balance-tlb, balance-alb"},
-		{"mode that cannot be read says nothing of its options", head + "mode: 4\n  lacp_rate: fast", "f:4: bonds[0].mode: `4` is not a string: put it in quotes: \"4\""},
+		{"invalid mode causes no follow-up errors", head + "mode: 4\n  lacp_rate: fast", "f:4: bonds[0].mode: `4` is not a string: put it in quotes: \"4\""},
 		{"option of another mode", head + "mode: active-backup\n  lacp_rate: fast", "f:5: bonds[0].lacp_rate: mode active-backup does not support it: remove it, or use mode 802.3ad"},
 		{"duration", head + "miimon: often", "f:4: bonds[0].miimon: \"often\" is not a duration: write it as 100ms, 2s, or 100 for milliseconds"},
 		{"too fine", head + "miimon: 1500us", "f:4: bonds[0].miimon: 1500us is not a multiple of 1ms: write it as 100ms, 2s, or 100 for milliseconds"},

@@ -19,85 +19,100 @@ import (
 	"vipd/cluster/trust"
 )
 
-// Cluster lists the hosts that found a cluster together. It is the same on all of them, and has no effect on a host that
-// belongs to a cluster.
+// Cluster lets hosts form a cluster without `vipctl init` and `vipctl join`. It is the same on all of them, and has no
+// effect on a host that is already a member.
 type Cluster struct {
-	Members       []string `yaml:"members"` // addresses, or one DNS name; nil: the host waits for vipctl
-	Expect        int      `yaml:"expect"`  // how many hosts the DNS name stands for
-	SecretFile    string   `yaml:"secret_file"`
-	Specification string   `yaml:"specification"` // empty: the cluster serves nothing at first
+	// Members lists the hosts' addresses, or one DNS name that resolves to all of them. If it is empty, the daemon
+	// waits for vipctl.
+	Members []string `yaml:"members"`
+	// Expect is the number of addresses that the DNS name must resolve to.
+	Expect     int    `yaml:"expect"`
+	SecretFile string `yaml:"secret_file"`
+	// Specification is the path of the initial specification. It may be empty.
+	Specification string `yaml:"specification"`
 }
 
-// credential is the name of the secret among systemd's credentials, for units with LoadCredential=.
-const credential = "vipd-secret"
+// secretCredential is the name of the systemd credential (LoadCredential=) that may hold the secret.
+const secretCredential = "vipd-secret"
+
+const lookupTimeout = 5 * time.Second
 
 func (c Cluster) check(doc *spec.Document) {
-	names := 0
-	for i, m := range c.Members {
+	hasDNSName := false
+	for i, member := range c.Members {
 		key := fmt.Sprintf("cluster.members[%d]", i)
-		ip, err := netip.ParseAddr(m)
+		ip, err := netip.ParseAddr(member)
 		switch {
 		case err == nil:
 			doc.AddError(key, checkListen(ip))
-		case !strings.Contains(m, ".") || strings.ContainsAny(m, ":/ "):
-			doc.Add(key, fmt.Sprintf("%q is not an address", spec.Short(m)), "write that of a host, as 10.9.0.1 or 2001:db8::1, without a port; or one DNS name that stands for all hosts")
-			continue
+		case !strings.Contains(member, ".") || strings.ContainsAny(member, ":/ "):
+			doc.Add(key, fmt.Sprintf("%q is not an IP address or a DNS name", spec.Short(member)),
+				"write it as 10.9.0.1, 2001:db8::1 or vipd.example.com, without a port")
 		default:
-			names++
+			hasDNSName = true
 		}
 	}
 	switch {
-	case names > 0 && len(c.Members) > 1:
-		doc.Add("cluster.members", "a DNS name stands beside others", "write the addresses of all hosts, or one DNS name that stands for all of them")
-	case names > 0 && c.Expect == 0:
-		doc.Add("cluster.members", "a DNS name may stand for some of the hosts only", "say with `expect` how many there are")
-	case names == 0 && c.Expect != 0:
-		doc.Add("cluster.expect", "the members are listed by their addresses", "remove `expect`, which belongs to a DNS name")
+	case hasDNSName && len(c.Members) > 1:
+		doc.Add("cluster.members", "a DNS name must be the only entry",
+			"list the addresses of all hosts, or one DNS name that resolves to all of them")
+	case hasDNSName && c.Expect == 0:
+		doc.Add("cluster.members", "a DNS name requires `expect`", "set `expect` to the number of hosts")
+	case !hasDNSName && c.Expect != 0:
+		doc.Add("cluster.expect", "applies only to a DNS name", "remove it")
 	case len(c.Members) == 0 && (c.SecretFile != "" || c.Specification != ""):
-		doc.Add("cluster", "there are no members", "list the addresses of the hosts that found the cluster under `members`")
+		doc.Add("cluster", "`members` is missing", "list the addresses of the cluster's initial hosts")
 	}
-	for key, path := range map[string]string{"cluster.secret_file": c.SecretFile, "cluster.specification": c.Specification} {
-		if path != "" {
-			doc.AddError(key, spec.CheckPath(path, "/etc/vipd/secret"))
-		}
+	if c.SecretFile != "" {
+		doc.AddError("cluster.secret_file", spec.CheckPath(c.SecretFile, "/etc/vipd/secret"))
+	}
+	if c.Specification != "" {
+		doc.AddError("cluster.specification", spec.CheckPath(c.Specification, "/etc/vipd/vips.yaml"))
 	}
 }
 
-// Bootstrap returns the section's content, with the secret and the hosts' present addresses.
+// Bootstrap reads the secret and resolves the members. It returns the zero value if no members are listed.
 func (c Cluster) Bootstrap(ctx context.Context) (membership.BootstrapConfig, error) {
 	if len(c.Members) == 0 {
 		return membership.BootstrapConfig{}, nil
 	}
-	b := membership.BootstrapConfig{}
-	var err error
-	if b.Secret, err = c.secret(); err != nil {
+	secret, err := c.secret()
+	if err != nil {
 		return membership.BootstrapConfig{}, err
 	}
-	if b.Hosts, err = c.hosts(ctx, net.DefaultResolver.LookupNetIP); err != nil {
+	hosts, err := c.hosts(ctx, net.DefaultResolver.LookupNetIP)
+	if err != nil {
 		return membership.BootstrapConfig{}, err
 	}
+	config := membership.BootstrapConfig{Secret: secret, Hosts: hosts}
 	if c.Specification != "" {
-		b.Specification = func() (spec.Spec, error) {
-			data, err := spec.ReadFile(c.Specification, spec.MaxFileSize)
-			if err != nil {
-				return spec.Spec{}, fmt.Errorf("read what the cluster should serve: %w", err)
-			}
-			return spec.Parse(c.Specification, data)
-		}
+		config.Specification = c.readSpecification
 	}
-	return b, nil
+	return config, nil
 }
 
-func (c Cluster) hosts(ctx context.Context, lookup func(ctx context.Context, network, host string) ([]netip.Addr, error)) ([]netip.Addr, error) {
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+func (c Cluster) readSpecification() (spec.Spec, error) {
+	data, err := spec.ReadFile(c.Specification, spec.MaxFileSize)
+	if err != nil {
+		return spec.Spec{}, fmt.Errorf("read the initial specification: %w", err)
+	}
+	return spec.Parse(c.Specification, data)
+}
+
+// lookupFunc has the signature of net.Resolver.LookupNetIP.
+type lookupFunc func(ctx context.Context, network, host string) ([]netip.Addr, error)
+
+// hosts returns the members' addresses, sorted and without duplicates.
+func (c Cluster) hosts(ctx context.Context, lookup lookupFunc) ([]netip.Addr, error) {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	var hosts []netip.Addr
-	for _, m := range c.Members {
-		if ip, err := netip.ParseAddr(m); err == nil {
+	for _, member := range c.Members {
+		if ip, err := netip.ParseAddr(member); err == nil {
 			hosts = append(hosts, ip)
 			continue
 		}
-		found, err := lookup(ctx, "ip", m)
+		found, err := lookup(ctx, "ip", member)
 		if err != nil {
 			return nil, fmt.Errorf("look up the members of the cluster: %w", err)
 		}
@@ -106,37 +121,38 @@ func (c Cluster) hosts(ctx context.Context, lookup func(ctx context.Context, net
 		}
 	}
 	slices.SortFunc(hosts, netip.Addr.Compare)
-	if hosts = slices.Compact(hosts); c.Expect != 0 && len(hosts) != c.Expect {
-		return nil, fmt.Errorf("%s stands for %d hosts, %v, and `expect` says %d", c.Members[0], len(hosts), hosts, c.Expect)
+	hosts = slices.Compact(hosts)
+	if c.Expect != 0 && len(hosts) != c.Expect {
+		return nil, fmt.Errorf("%s resolves to %v, but `expect` is %d", c.Members[0], hosts, c.Expect)
 	}
 	return hosts, nil
 }
 
-// secret reads the secret from the file of the section, or else from systemd's credential.
+// secret reads the cluster secret from SecretFile or, if that is not set, from systemd's credential.
 func (c Cluster) secret() (trust.Secret, error) {
 	path := c.SecretFile
 	if dir := os.Getenv("CREDENTIALS_DIRECTORY"); path == "" && dir != "" {
-		path = filepath.Join(dir, credential)
+		path = filepath.Join(dir, secretCredential)
 	}
 	if path == "" {
-		return trust.Secret{}, errors.New("a secret: name a file with `secret_file`; `vipctl secret new` makes a secret")
+		return trust.Secret{}, errors.New("`secret_file` is not set; generate a secret with `vipctl secret new`")
 	}
 	data, err := spec.ReadFile(path, spec.MaxFileSize)
-	switch {
-	case errors.Is(err, fs.ErrPermission):
-		return trust.Secret{}, fmt.Errorf("read the cluster's secret: %w; let the daemon's user read the file: `chown vipd %s`", err, path)
-	case err != nil:
-		return trust.Secret{}, fmt.Errorf("read the cluster's secret: %w; all hosts have the same one, which `vipctl secret new` makes", err)
+	if err != nil {
+		remedy := "generate it once with `vipctl secret new`, and copy it to all hosts"
+		if errors.Is(err, fs.ErrPermission) {
+			remedy = "run `chown vipd " + path + "`"
+		}
+		return trust.Secret{}, fmt.Errorf("read the cluster secret: %w; %s", err, remedy)
 	}
 	if info, err := os.Stat(path); err == nil && info.Mode().Perm()&0o004 != 0 {
-		return trust.Secret{}, fmt.Errorf("every user of this host can read %s, and so control the cluster: `chown vipd %[1]s && chmod 400 %[1]s`", path)
+		return trust.Secret{}, fmt.Errorf("%s is world-readable, so any user could control the cluster; "+
+			"run `chown vipd %[1]s && chmod 400 %[1]s`", path)
 	}
-	key, err := base64.StdEncoding.DecodeString(strings.TrimSpace(string(data)))
-	if err == nil {
-		var s trust.Secret
-		if s, err = trust.SecretFromBytes(key); err == nil {
-			return s, nil
-		}
+	key, decodeErr := base64.StdEncoding.DecodeString(strings.TrimSpace(string(data)))
+	secret, err := trust.SecretFromBytes(key)
+	if decodeErr != nil || err != nil {
+		return trust.Secret{}, fmt.Errorf("%s does not contain a secret; generate one with `vipctl secret new`", path)
 	}
-	return trust.Secret{}, fmt.Errorf("%s has no secret: write what `vipctl secret new` prints, on all hosts the same", path)
+	return secret, nil
 }

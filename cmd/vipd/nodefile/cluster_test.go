@@ -15,14 +15,14 @@ import (
 	"vipd/cluster/trust"
 )
 
-func TestClusterRefused(t *testing.T) {
+func TestInvalidClusterSection(t *testing.T) {
 	for in, want := range map[string]string{
-		"members: [10.0.0.1:7947]":                       `f:2: cluster.members[0]: "10.0.0.1:7947" is not an address: write that of a host, as 10.9.0.1 or 2001:db8::1, without a port; or one DNS name that stands for all hosts`,
-		"members: [vipd.example.com]":                    "f:2: cluster.members: a DNS name may stand for some of the hosts only: say with `expect` how many there are",
-		"members: [10.0.0.1, vipd.example.com]":          "f:2: cluster.members: a DNS name stands beside others: write the addresses of all hosts, or one DNS name that stands for all of them",
-		"members: [10.0.0.1]\n  expect: 3":               "f:3: cluster.expect: the members are listed by their addresses: remove `expect`, which belongs to a DNS name",
-		"secret_file: /etc/vipd/secret":                  "f:1: cluster: there are no members: list the addresses of the hosts that found the cluster under `members`",
-		"members: [10.0.0.1]\n  specification: vip.yaml": `f:3: cluster.specification: "vip.yaml" is not a plain absolute path: write it like /etc/vipd/secret`,
+		"members: [10.0.0.1:7947]":                       `f:2: cluster.members[0]: "10.0.0.1:7947" is not an IP address or a DNS name: write it as 10.9.0.1, 2001:db8::1 or vipd.example.com, without a port`,
+		"members: [vipd.example.com]":                    "f:2: cluster.members: a DNS name requires `expect`: set `expect` to the number of hosts",
+		"members: [10.0.0.1, vipd.example.com]":          "f:2: cluster.members: a DNS name must be the only entry: list the addresses of all hosts, or one DNS name that resolves to all of them",
+		"members: [10.0.0.1]\n  expect: 3":               "f:3: cluster.expect: applies only to a DNS name: remove it",
+		"secret_file: /etc/vipd/secret":                  "f:1: cluster: `members` is missing: list the addresses of the cluster's initial hosts",
+		"members: [10.0.0.1]\n  specification: vip.yaml": `f:3: cluster.specification: "vip.yaml" is not a plain absolute path: write it like /etc/vipd/vips.yaml`,
 	} {
 		_, err := Parse("f", []byte("cluster:\n  "+in+"\n"))
 		if err == nil {
@@ -43,7 +43,7 @@ func TestClusterHosts(t *testing.T) {
 		t.Errorf("%v (-want +got):\n%s", err, diff)
 	}
 	found = found[:1]
-	if _, err := named.hosts(t.Context(), lookup); err == nil || !strings.Contains(err.Error(), "vipd.example.com stands for 1 hosts") {
+	if _, err := named.hosts(t.Context(), lookup); err == nil || !strings.Contains(err.Error(), "but `expect` is 2") {
 		t.Errorf("with a host missing in DNS: %v", err)
 	}
 }
@@ -52,7 +52,7 @@ func TestClusterSecret(t *testing.T) {
 	secret := trust.NewSecret()
 	text := base64.StdEncoding.EncodeToString(secret.Bytes()) + "\n"
 	dir := t.TempDir()
-	path := filepath.Join(dir, credential)
+	path := filepath.Join(dir, secretCredential)
 	if _, err := (Cluster{SecretFile: path}).secret(); !errors.Is(err, os.ErrNotExist) || !strings.Contains(err.Error(), "vipctl secret new") {
 		t.Errorf("without the file: %v", err)
 	}
@@ -63,7 +63,7 @@ func TestClusterSecret(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := (Cluster{SecretFile: path}).secret(); err == nil || !strings.Contains(err.Error(), "chmod 400 "+path) {
-		t.Errorf("readable by all: %v", err)
+		t.Errorf("with a world-readable file: %v", err)
 	}
 	if err := os.Chmod(path, 0o640); err != nil {
 		t.Fatal(err)
@@ -77,7 +77,7 @@ func TestClusterSecret(t *testing.T) {
 	if err := os.WriteFile(path, []byte("secret"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := (Cluster{}).secret(); err == nil || !strings.Contains(err.Error(), "has no secret") {
-		t.Errorf("with another text: %v", err)
+	if _, err := (Cluster{}).secret(); err == nil || !strings.Contains(err.Error(), "does not contain a secret") {
+		t.Errorf("with invalid content: %v", err)
 	}
 }

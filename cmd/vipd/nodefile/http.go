@@ -17,11 +17,14 @@ type HTTP struct {
 	Password    string         `yaml:"password"`    // a bcrypt hash; may be empty
 }
 
-// httpListen is the rule of the listener's address.
+// httpListen is the rule for the listener's address.
 var httpListen = spec.Bound{Parse: func(text string) (any, error) {
 	at, err := netip.ParseAddrPort(text)
 	if err != nil || at.Port() == 0 {
-		err = spec.Problem{Text: fmt.Sprintf("%q is not an address with a port", spec.Short(text)), Remedy: "write it as 127.0.0.1:7948, [::1]:7948, or 0.0.0.0:7948 for all addresses"}
+		err = spec.Problem{
+			Text:   fmt.Sprintf("%q is not an address with a port", spec.Short(text)),
+			Remedy: "write it as 127.0.0.1:7948, [::1]:7948, or 0.0.0.0:7948 for all addresses",
+		}
 	}
 	return at, err
 }}
@@ -34,13 +37,14 @@ func (h HTTP) check(doc *spec.Document) {
 	}
 	switch {
 	case !h.Listen.IsValid() && h != HTTP{}:
-		doc.Add("http", "there is no address to listen at", "add `listen: 127.0.0.1:7948`")
+		doc.Add("http", "`listen` is missing", "add `listen: 127.0.0.1:7948`")
 	case (h.Certificate == "") != (h.Key == ""):
-		doc.Add("http", "a certificate takes its key, and a key its certificate", "set both `certificate` and `key`")
+		doc.Add("http", "only one of `certificate` and `key` is set", "set both, or neither for plain HTTP")
 	case h.Password != "" && h.Certificate == "" && !h.Listen.Addr().IsLoopback():
-		doc.Add("http.password", "the password would cross the network in clear text", "set `certificate` and `key`, or listen at 127.0.0.1 behind a proxy that has them")
+		doc.Add("http.password", "the password would cross the network in clear text",
+			"set `certificate` and `key`, or listen on 127.0.0.1 behind a TLS proxy")
 	}
 	if _, err := bcrypt.Cost([]byte(h.Password)); h.Password != "" && err != nil {
-		doc.Add("http.password", "this is not a bcrypt hash", "write what `vipctl hash-password` prints")
+		doc.Add("http.password", "this is not a bcrypt hash", "generate one with `vipctl hash-password`")
 	}
 }

@@ -1,5 +1,5 @@
-// Package nodefile reads the node file, the configuration of one vipd daemon: its name, where it listens, where it
-// keeps its data.
+// Package nodefile reads the node file, which configures one vipd daemon: its name, addresses, directories, users and
+// bonds.
 package nodefile
 
 import (
@@ -17,57 +17,64 @@ import (
 	"vipd/cluster/spec"
 )
 
-// DefaultPath is where the node file is, unless the command line names another.
+// DefaultPath is the default location of the node file.
 const DefaultPath = "/etc/vipd/vipd.yaml"
 
-// File is the content of a node file.
+// File is the content of a node file. reference.yaml documents each key.
 type File struct {
-	Node        string     `yaml:"node"`         // empty: the host's name, see Resolve
-	Listen      netip.Addr `yaml:"listen"`       // the zero Addr: that of the default route, also if it changes
-	Advertise   string     `yaml:"advertise"`    // HOST or HOST:PORT where others reach this host's gossip port; empty: Listen
-	GossipPort  int        `yaml:"gossip_port"`  // memberlist, UDP and TCP
-	ClusterPort int        `yaml:"cluster_port"` // Raft and calls between nodes, TCP
-	DataDir     string     `yaml:"data_dir"`     // absolute
-	Socket      string     `yaml:"socket"`       // absolute, at most 107 bytes
-	// SocketOwner, SocketGroup and SocketMode determine who can open the socket. Members of CommandGroup may send commands, too.
-	// Empty: the daemon's own user and group, and no command group.
-	SocketOwner  string            `yaml:"socket_owner"`
-	SocketGroup  string            `yaml:"socket_group"`
-	SocketMode   string            `yaml:"socket_mode"` // octal
-	CommandGroup string            `yaml:"command_group"`
-	Labels       map[string]string `yaml:"labels"`  // by which groups choose nodes; nil: none
-	Witness      bool              `yaml:"witness"` // whether this host only votes, and needs no rights
-	Fence        Fence             `yaml:"fence"`
-	Realtime     bool              `yaml:"realtime"` // whether the daemon asks for real-time scheduling
-	// ScriptDirs are absolute; scripts run from nowhere else. ScriptUser is empty for one without rights, see ScriptCredential.
-	ScriptDirs []string      `yaml:"script_dirs"`
-	ScriptUser string        `yaml:"script_user"`
-	Log        Log           `yaml:"log"`
-	HTTP       HTTP          `yaml:"http"`
-	Cluster    Cluster       `yaml:"cluster"`
-	Bonds      []bond.Config `yaml:"bonds"` // of this host; vipd builds those that are not there
+	// Node is the node's name. If it is empty, Resolve derives it from the host name.
+	Node string `yaml:"node"`
+	// Listen is the address for cluster traffic. The zero value follows the source address of the default route.
+	Listen netip.Addr `yaml:"listen"`
+	// Advertise is the HOST or HOST:PORT at which other nodes reach the gossip port. Empty means Listen.
+	Advertise   string `yaml:"advertise"`
+	GossipPort  int    `yaml:"gossip_port"`  // UDP and TCP, for memberlist and lease renewals
+	ClusterPort int    `yaml:"cluster_port"` // TCP, for Raft and RPCs
+	DataDir     string `yaml:"data_dir"`
+
+	// Socket is the path of the API socket. The next four fields determine who may use it; see File.Access.
+	Socket       string `yaml:"socket"`
+	SocketOwner  string `yaml:"socket_owner"`
+	SocketGroup  string `yaml:"socket_group"`
+	SocketMode   string `yaml:"socket_mode"` // octal
+	CommandGroup string `yaml:"command_group"`
+
+	Labels   map[string]string `yaml:"labels"` // matched by the selectors of groups
+	Witness  bool              `yaml:"witness"`
+	Fence    Fence             `yaml:"fence"`
+	Realtime bool              `yaml:"realtime"`
+
+	// ScriptDirs lists the only directories from which scripts may run.
+	ScriptDirs []string `yaml:"script_dirs"`
+	// ScriptUser runs the scripts. If it is empty, File.ScriptCredential chooses an unprivileged user.
+	ScriptUser string `yaml:"script_user"`
+
+	Log     Log           `yaml:"log"`
+	HTTP    HTTP          `yaml:"http"`
+	Cluster Cluster       `yaml:"cluster"`
+	Bonds   []bond.Config `yaml:"bonds"`
 }
 
-// Fence selects what blocks the virtual addresses after the end of the lease.
+// Fence selects what blocks the virtual IPs when the lease expires.
 type Fence string
 
-// The fences.
+// The values of Fence.
 const (
 	FenceNFTables Fence = "nftables"
 	FenceNone     Fence = "none"
 )
 
-// Log has the settings of the daemon's log.
+// Log configures the daemon's log.
 type Log struct {
 	Level  string `yaml:"level"`  // debug, info, warn or error
 	Format string `yaml:"format"` // text or json
 }
 
-// Defaults returns the node file of a host that has none.
+// Defaults returns the settings of a host without a node file.
 func Defaults() File {
 	f, err := Parse("", nil)
 	if err != nil {
-		panic(err) // an empty file has no mistakes
+		panic(err) // An empty file is always valid.
 	}
 	return f
 }
@@ -78,8 +85,8 @@ var reference string
 // Reference returns a node file that explains every key and sets it to its default.
 func Reference() string { return reference }
 
-// Load reads a node file. Resolve fills in what depends on the host. If there is no file at DefaultPath, it counts as
-// empty. At any other path that is an error. Mistakes in the content are one error of type spec.Errors.
+// Load reads a node file. A missing file is an error, except at DefaultPath, where it counts as empty. If the content is
+// invalid, the error is a spec.Errors. Use Resolve to fill in the settings that depend on the host.
 func Load(path string) (File, error) {
 	data, err := spec.ReadFile(path, spec.MaxFileSize)
 	switch {
@@ -104,41 +111,47 @@ func Parse(file string, data []byte) (File, error) {
 	return f, nil
 }
 
-// With returns the file with what the command line says. Empty values say nothing. A witness uses nothing that needs rights.
-func (f File) With(witness bool, advertise, data string) (File, error) {
-	if f.Witness = f.Witness || witness; f.Witness {
-		f.Fence, f.Realtime, f.ScriptDirs = FenceNone, false, nil
+// WithFlags overrides settings with command-line flags, and ignores those that have the zero value. On a witness, it
+// also disables the features that need privileges.
+func (f File) WithFlags(witness bool, advertise, data string) (File, error) {
+	f.Witness = f.Witness || witness
+	if f.Witness {
+		f.Fence = FenceNone
+		f.Realtime = false
+		f.ScriptDirs = nil
 	}
 	f.Advertise = cmp.Or(advertise, f.Advertise)
 	if data != "" {
 		dir, err := filepath.Abs(data)
 		if err != nil {
-			return File{}, fmt.Errorf("find the directory %s: %w", data, err)
+			return File{}, fmt.Errorf("resolve the path %s: %w", data, err)
 		}
-		f.DataDir, f.Socket = dir, filepath.Join(dir, "vipd.sock")
+		f.DataDir = dir
+		f.Socket = filepath.Join(dir, "vipd.sock")
 	}
 	var doc spec.Document
 	f.check(&doc)
 	return f, doc.Err()
 }
 
-// Resolve fills in the host's name if the file has none. The error is of type spec.Errors and names each key to set by
-// hand.
+// Resolve derives the node's name from the host name if the file sets none, and checks that the script user exists. The
+// error is a spec.Errors.
 func Resolve(f File) (File, error) { return f.resolve(os.Hostname()) }
 
-func (f File) resolve(host string, err error) (File, error) {
+func (f File) resolve(host string, hostErr error) (File, error) {
 	var doc spec.Document
 	if f.Node == "" {
 		f.Node, _, _ = strings.Cut(host, ".")
 		switch {
-		case err != nil:
-			doc.Add("node", fmt.Sprintf("the host's name is unknown: %v", err), "set `node` in the node file")
+		case hostErr != nil:
+			doc.Add("node", fmt.Sprintf("cannot read the host name: %v", hostErr), "set `node` in the node file")
 		case spec.NodeName.Check(f.Node) != nil:
-			doc.Add("node", fmt.Sprintf("the host's name, %q, cannot be a node's", spec.Short(f.Node)), "set `node` in the node file")
+			doc.Add("node", fmt.Sprintf("the host name %q is not a valid node name", spec.Short(f.Node)),
+				"set `node` in the node file")
 		}
 	}
 	if _, err := f.ScriptCredential(); err != nil {
-		doc.Add("script_user", err.Error(), "name a user of this host's /etc/passwd, or leave it out")
+		doc.Add("script_user", err.Error(), "name a user in this host's /etc/passwd, or remove the key")
 	}
 	return f, doc.Err()
 }

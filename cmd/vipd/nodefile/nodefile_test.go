@@ -8,10 +8,11 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"vipd/bond"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
+
+	"vipd/bond"
 )
 
 var byText = cmpopts.EquateComparable(netip.Addr{}, netip.AddrPort{})
@@ -59,8 +60,8 @@ func TestParseKeepsDefaults(t *testing.T) {
 	}
 }
 
-func TestParseRefuses(t *testing.T) {
-	const listenRemedy = "write the address of this host at which they do"
+func TestParseRejectsInvalidFiles(t *testing.T) {
+	const listenRemedy = "use one of the host's own unicast addresses"
 	tests := []struct{ name, in, want string }{
 		{"unknown key", "nodes: a", "f:1: nodes: unknown key: did you mean `node`? known keys: node, listen, advertise, gossip_port, cluster_port, data_dir, socket, socket_owner, socket_group, socket_mode, command_group, labels, witness, fence, realtime, script_dirs, script_user, log, http, cluster, bonds"},
 		{"unknown key of log", "log: {lvl: info}", "f:1: log.lvl: unknown key: known keys: level, format"},
@@ -71,18 +72,18 @@ func TestParseRefuses(t *testing.T) {
 		{"listen with a port", "listen: 10.0.0.1:7946", "f:1: listen: 10.0.0.1:7946 is not an address: write it as 192.168.1.2 or fe80::2, without a prefix length or port"},
 		{"listen with a prefix", "listen: 10.0.0.1/24", "f:1: listen: 10.0.0.1/24 is not an address: write it as 192.168.1.2 or fe80::2, without a prefix length or port"},
 		{"listen by name", "listen: node1", "f:1: listen: node1 is not an address: write it as 192.168.1.2 or fe80::2, without a prefix length or port"},
-		{"listen on any", "listen: 0.0.0.0", "f:1: listen: other nodes cannot reach a host at 0.0.0.0: " + listenRemedy},
-		{"listen on any of IPv6", "listen: '::'", "f:1: listen: other nodes cannot reach a host at ::: " + listenRemedy},
+		{"listen on the wildcard", "listen: 0.0.0.0", "f:1: listen: other nodes cannot reach a host at 0.0.0.0: " + listenRemedy},
+		{"listen on the IPv6 wildcard", "listen: '::'", "f:1: listen: other nodes cannot reach a host at ::: " + listenRemedy},
 		{"listen on multicast", "listen: 224.0.0.18", "f:1: listen: other nodes cannot reach a host at 224.0.0.18: " + listenRemedy},
 		{"listen on broadcast", "listen: 255.255.255.255", "f:1: listen: other nodes cannot reach a host at 255.255.255.255: " + listenRemedy},
-		{"listen on a link", "listen: fe80::1", "f:1: listen: other nodes cannot reach a host at fe80::1: " + listenRemedy},
+		{"listen on a link-local address", "listen: fe80::1", "f:1: listen: other nodes cannot reach a host at fe80::1: " + listenRemedy},
 		{"listen with a zone", "listen: fe80::1%eth0", "f:1: listen: fe80::1%eth0 is not an address: write it as 192.168.1.2 or fe80::2, without a prefix length or port"},
 		{"listen mapped", "listen: ::ffff:10.0.0.1", "f:1: listen: other nodes cannot reach a host at ::ffff:10.0.0.1: " + listenRemedy},
 		{"port 0", "gossip_port: 0", "f:1: gossip_port: 0 is out of range: use 1 to 65535"},
 		{"port too high", "cluster_port: 65536", "f:1: cluster_port: 65536 is out of range: use 1 to 65535"},
 		{"port is text", "cluster_port: raft", "f:1: cluster_port: `raft` is not an integer: write decimal digits"},
-		{"same port", "gossip_port: 7000\ncluster_port: 7000", "f:2: cluster_port: 7000 is the port of gossip and of the cluster: give them different ports"},
-		{"port of the other's default", "gossip_port: 7947", "f:1: gossip_port: 7947 is the port of gossip and of the cluster: give them different ports"},
+		{"same port", "gossip_port: 7000\ncluster_port: 7000", "f:2: cluster_port: `gossip_port` and `cluster_port` are both 7000: use different ports"},
+		{"port equals the other's default", "gossip_port: 7947", "f:1: gossip_port: `gossip_port` and `cluster_port` are both 7947: use different ports"},
 		{"relative directory", "data_dir: lib/vipd", "f:1: data_dir: \"lib/vipd\" is not a plain absolute path: write it like /var/lib/vipd"},
 		{"empty directory", "data_dir: ''", "f:1: data_dir: \"\" is not a plain absolute path: write it like /var/lib/vipd"},
 		{"root directory", "data_dir: /", "f:1: data_dir: \"/\" is not a plain absolute path: write it like /var/lib/vipd"},
@@ -91,10 +92,10 @@ func TestParseRefuses(t *testing.T) {
 		{"socket too long", "socket: /" + strings.Repeat("s", 107), "f:1: socket: the path has 108 bytes: the kernel allows 107; choose a shorter one"},
 		{"socket_mode in words", "socket_mode: rw-rw----", "f:1: socket_mode: \"rw-rw----\" is not a mode that lets the owner read and write: write it in octal and in quotes, as \"0660\""},
 		{"socket_mode without quotes", "socket_mode: 0660", "f:1: socket_mode: `0660` is not a string: put it in quotes: \"0660\""},
-		{"socket_mode that shuts the owner out", "socket_mode: \"0060\"", "f:1: socket_mode: \"0060\" is not a mode that lets the owner read and write: write it in octal and in quotes, as \"0660\""},
+		{"socket_mode that excludes the owner", "socket_mode: \"0060\"", "f:1: socket_mode: \"0060\" is not a mode that lets the owner read and write: write it in octal and in quotes, as \"0660\""},
 		{"socket_mode with other bits", "socket_mode: \"4660\"", "f:1: socket_mode: \"4660\" is not a mode that lets the owner read and write: write it in octal and in quotes, as \"0660\""},
 		{"relative script_dirs", "script_dirs: [/a, scripts]", "f:1: script_dirs[1]: \"scripts\" is not a plain absolute path: write it like /etc/vipd/scripts"},
-		{"script_dirs of everything", "script_dirs: [/]", "f:1: script_dirs[0]: \"/\" is not a plain absolute path: write it like /etc/vipd/scripts"},
+		{"root in script_dirs", "script_dirs: [/]", "f:1: script_dirs[0]: \"/\" is not a plain absolute path: write it like /etc/vipd/scripts"},
 		{"label without a value", "labels: {rack: ''}", "f:1: labels.rack: \"\" is not a label: use at most 63 letters, digits, `_`, `.` and `-`, with a letter or digit first"},
 		{"label with a space", "labels: {my rack: a}", "f:1: labels.my rack: \"my rack\" is not a label: use at most 63 letters, digits, `_`, `.` and `-`, with a letter or digit first"},
 		{"fence", "fence: iptables", "f:1: fence: iptables is not a valid choice: write one of nftables, none"},
@@ -114,7 +115,7 @@ func TestParseRefuses(t *testing.T) {
 				t.Errorf("error (-want +got):\n%s", diff)
 			}
 			if !reflect.DeepEqual(f, File{}) {
-				t.Errorf("a file came with the error: %+v", f)
+				t.Errorf("got a file together with the error: %+v", f)
 			}
 		})
 	}
@@ -157,7 +158,7 @@ func TestReferenceIsTheDefaults(t *testing.T) {
 	}
 }
 
-// Every key is there, behind a comment of its own, and what is commented out is right too.
+// The reference has every key, preceded by a comment, and its commented-out examples are valid.
 func TestReferenceExplainsEveryKey(t *testing.T) {
 	for _, key := range keysOf(reflect.TypeFor[File](), "") {
 		if !regexp.MustCompile(`(?m)^#? *#.*\n#?` + key + `:`).MatchString(Reference()) {
@@ -174,7 +175,7 @@ func TestReferenceExplainsEveryKey(t *testing.T) {
 	}
 }
 
-// keysOf returns the keys of a struct as they stand in a file, as regular expressions: with their indentation, and
+// keysOf returns the keys of a struct as they appear in a file, as regular expressions: with their indentation, and
 // with the dash of a list.
 func keysOf(t reflect.Type, indent string) []string {
 	var keys []string

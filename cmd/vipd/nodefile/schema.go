@@ -9,15 +9,17 @@ import (
 	"vipd/cluster/spec"
 )
 
-// Schema is the JSON Schema of a node file.
+// Schema returns the JSON Schema of a node file.
 func Schema() *spec.JSONSchema { return rules.Schema("vipd node file", File{}) }
 
-// Changes returns the differences between two node files in the order of the keys. For bonds it only contains the names.
+// Changes returns the differences between two node files, in the order of the keys. A change of the bonds lists only
+// their names.
 func Changes(before, after File) []spec.KeyChange {
 	changes := rules.Changes("", &before, &after)
 	for i := range changes {
 		if changes[i].Key == "bonds" {
-			changes[i].Before, changes[i].After = bondNames(before), bondNames(after)
+			changes[i].Before = bondNames(before)
+			changes[i].After = bondNames(after)
 		}
 	}
 	return changes
@@ -31,17 +33,17 @@ func bondNames(f File) string {
 	return strings.Join(names, ", ")
 }
 
-var port = spec.Bound{Min: 1, Max: 65535}
+var portRange = spec.Bound{Min: 1, Max: 65535}
 
-// maxSocketPath is the size of sun_path without its final zero (unix(7)).
+// maxSocketPath is the size of sun_path without its terminating NUL (unix(7)).
 const maxSocketPath = 107
 
-// rules contains the limits of single values, and the defaults.
+// rules holds the limits and the default of each key.
 var rules = spec.Rules{
 	"node":                     spec.NodeName,
-	"gossip_port":              port.WithDefault(7946),
-	"cluster_port":             port.WithDefault(7947),
-	"data_dir":                 {Default: "/var/lib/vipd"},
+	"gossip_port":              portRange.WithDefault(7946),
+	"cluster_port":             portRange.WithDefault(7947),
+	"data_dir":                 {Default: defaultDataDir},
 	"socket":                   {Default: "/run/vipd/vipd.sock"},
 	"socket_mode":              {Default: "0660"},
 	"fence":                    {OneOf: []any{string(FenceNFTables), string(FenceNone)}, Default: string(FenceNFTables)},
@@ -61,7 +63,7 @@ var rules = spec.Rules{
 	"bonds[].lp_interval":      seconds,
 }
 
-// check applies these rules, and those for several values together.
+// check validates each value, and the constraints between them.
 func (f *File) check(doc *spec.Document) {
 	rules.Check(doc, f)
 	if f.Listen.IsValid() {
@@ -76,15 +78,17 @@ func (f *File) check(doc *spec.Document) {
 		if !doc.Has(key) {
 			key = "gossip_port"
 		}
-		doc.Add(key, fmt.Sprintf("%d is the port of gossip and of the cluster", f.GossipPort), "give them different ports")
+		doc.Add(key, fmt.Sprintf("`gossip_port` and `cluster_port` are both %d", f.GossipPort), "use different ports")
 	}
 	doc.AddError("data_dir", spec.CheckPath(f.DataDir, "/var/lib/vipd"))
 	doc.AddError("socket", spec.CheckPath(f.Socket, "/run/vipd/vipd.sock"))
 	if len(f.Socket) > maxSocketPath {
-		doc.Add("socket", fmt.Sprintf("the path has %d bytes", len(f.Socket)), fmt.Sprintf("the kernel allows %d; choose a shorter one", maxSocketPath))
+		doc.Add("socket", fmt.Sprintf("the path has %d bytes", len(f.Socket)),
+			fmt.Sprintf("the kernel allows %d; choose a shorter one", maxSocketPath))
 	}
 	if mode, err := strconv.ParseUint(f.SocketMode, 8, 32); err != nil || mode > 0o777 || mode&0o600 != 0o600 {
-		doc.Add("socket_mode", fmt.Sprintf("%q is not a mode that lets the owner read and write", spec.Short(f.SocketMode)), `write it in octal and in quotes, as "0660"`)
+		doc.Add("socket_mode", fmt.Sprintf("%q is not a mode that lets the owner read and write", spec.Short(f.SocketMode)),
+			`write it in octal and in quotes, as "0660"`)
 	}
 	for i, dir := range f.ScriptDirs {
 		doc.AddError(fmt.Sprintf("script_dirs[%d]", i), spec.CheckPath(dir, "/etc/vipd/scripts"))
@@ -100,8 +104,12 @@ func (f *File) check(doc *spec.Document) {
 
 // checkListen returns a Problem if peers cannot reach a node at ip.
 func checkListen(ip netip.Addr) error {
-	if !ip.Is4In6() && (ip.IsGlobalUnicast() || ip.IsLoopback() || ip.Is4() && ip.IsLinkLocalUnicast()) {
+	linkLocalIPv4 := ip.Is4() && ip.IsLinkLocalUnicast() // A link-local IPv6 address would need a zone.
+	if !ip.Is4In6() && (ip.IsGlobalUnicast() || ip.IsLoopback() || linkLocalIPv4) {
 		return nil
 	}
-	return spec.Problem{Text: fmt.Sprintf("other nodes cannot reach a host at %s", ip), Remedy: "write the address of this host at which they do"}
+	return spec.Problem{
+		Text:   fmt.Sprintf("other nodes cannot reach a host at %s", ip),
+		Remedy: "use one of the host's own unicast addresses",
+	}
 }

@@ -2,6 +2,7 @@ package nodefile
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"os/user"
@@ -50,15 +51,15 @@ func credentialOf(name string) (*syscall.Credential, error) {
 	if err != nil {
 		return nil, fmt.Errorf("look up the groups of %s: %w", name, err)
 	}
-	c := &syscall.Credential{Uid: number(u.Uid), Gid: number(u.Gid)}
+	c := &syscall.Credential{Uid: parseID(u.Uid), Gid: parseID(u.Gid)}
 	for _, id := range ids {
-		c.Groups = append(c.Groups, number(id))
+		c.Groups = append(c.Groups, parseID(id))
 	}
 	return c, nil
 }
 
-// number parses a user or group ID from the system's databases.
-func number(id string) uint32 {
+// parseID parses a numeric user or group ID. An invalid one yields nobody, never root.
+func parseID(id string) uint32 {
 	n, err := strconv.ParseUint(id, 10, 32)
 	if err != nil {
 		return nobody
@@ -66,40 +67,51 @@ func number(id string) uint32 {
 	return uint32(n)
 }
 
-// Access returns the ownership and permissions of the API socket.
+// Access returns the ownership and permissions of the API socket. It fails if a user or group does not exist.
 func (f File) Access() (api.Access, error) {
 	mode, err := strconv.ParseUint(f.SocketMode, 8, 32)
 	if err != nil {
-		return api.Access{}, fmt.Errorf("read socket_mode: %w", err) // impossible: the node file was checked
+		return api.Access{}, fmt.Errorf("parse socket_mode: %w", err)
 	}
-	a := api.Access{Mode: os.FileMode(mode), CommandGroupName: f.CommandGroup}
-	for _, who := range []struct {
-		key, name string
-		to        **uint32
-	}{{"socket_owner", f.SocketOwner, &a.Owner}, {"socket_group", f.SocketGroup, &a.Group}, {"command_group", f.CommandGroup, &a.CommandGroup}} {
-		if who.name == "" {
-			continue
-		}
-		id := who.name
-		if _, err := strconv.ParseUint(id, 10, 32); err != nil {
-			if id, err = lookup(who.name, who.to == &a.Owner); err != nil {
-				return api.Access{}, fmt.Errorf("%s of the node file: %w; name one of this host, or give its number", who.key, err)
-			}
-		}
-		*who.to = new(number(id))
+	owner, ownerErr := resolveID("socket_owner", f.SocketOwner, lookupUser)
+	group, groupErr := resolveID("socket_group", f.SocketGroup, lookupGroup)
+	commandGroup, commandErr := resolveID("command_group", f.CommandGroup, lookupGroup)
+	if err := errors.Join(ownerErr, groupErr, commandErr); err != nil {
+		return api.Access{}, err
 	}
-	return a, nil
+	return api.Access{
+		Mode:             os.FileMode(mode),
+		Owner:            owner,
+		Group:            group,
+		CommandGroup:     commandGroup,
+		CommandGroupName: f.CommandGroup,
+	}, nil
 }
 
-// lookup returns the id of a user or a group.
-func lookup(name string, isUser bool) (string, error) {
-	if isUser {
-		u, err := user.Lookup(name)
-		if err != nil {
-			return "", err
-		}
-		return u.Uid, nil
+// resolveID returns the ID of a user or group that a key gives by name or by number. It returns nil if name is empty.
+func resolveID(key, name string, lookup func(name string) (id string, err error)) (*uint32, error) {
+	if name == "" {
+		return nil, nil //nolint:nilnil // as documented
 	}
+	if _, err := strconv.ParseUint(name, 10, 32); err == nil {
+		return new(parseID(name)), nil
+	}
+	id, err := lookup(name)
+	if err != nil {
+		return nil, fmt.Errorf("%s in the node file: %w; use a name that exists on this host, or a numeric ID", key, err)
+	}
+	return new(parseID(id)), nil
+}
+
+func lookupUser(name string) (string, error) {
+	u, err := user.Lookup(name)
+	if err != nil {
+		return "", err
+	}
+	return u.Uid, nil
+}
+
+func lookupGroup(name string) (string, error) {
 	g, err := user.LookupGroup(name)
 	if err != nil {
 		return "", err

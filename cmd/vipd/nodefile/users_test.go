@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// Scripts have the daemon's rights only where the node file names its user.
+// Scripts run as the daemon's user only if the node file names that user.
 func TestScriptCredential(t *testing.T) {
 	c, err := Defaults().ScriptCredential()
 	if err != nil || c == nil || c.Uid == 0 || int(c.Uid) == os.Geteuid() {
@@ -17,9 +17,9 @@ func TestScriptCredential(t *testing.T) {
 		t.Fatal(err)
 	}
 	if c, err := (File{ScriptUser: own.Username}).ScriptCredential(); c != nil || err != nil {
-		t.Errorf("as the daemon's user scripts run as %+v, %v", c, err)
+		t.Errorf("with the daemon's user: got %+v, %v", c, err)
 	}
 	if c, err := (File{ScriptUser: "no such user"}).ScriptCredential(); err == nil {
-		t.Errorf("as nobody that there is scripts run as %+v", c)
+		t.Errorf("with an unknown user: got %+v", c)
 	}
 }
