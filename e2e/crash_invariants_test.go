@@ -93,7 +93,7 @@ func (ct *crashTest) checkMember(n *harness.Node, s api.Status) error {
 	if votes != ct.voters() {
 		return fmt.Errorf("%d voters, want %d: %+v", votes, ct.voters(), s.Nodes)
 	}
-	if r := s.Secret; r == nil || r.Rotation != nil || r.Outdated || len(r.Stragglers) > 0 {
+	if r := s.Secret; r == nil || r.Rotation != nil || r.Outdated || len(r.OutdatedNodes) > 0 {
 		return fmt.Errorf("the secret is %+v", r)
 	}
 	for _, g := range s.Groups {

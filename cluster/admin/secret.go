@@ -125,12 +125,12 @@ func (h handler) abortRotation(ctx context.Context) (api.SecretResult, error) {
 
 func (h handler) secretStatus(view *state.State) *api.SecretStatus {
 	// A host with a former secret can claim any name, so only members are listed.
-	stragglers := slices.DeleteFunc(h.Keyring.OutdatedNodes(), func(name string) bool { return view.Nodes[name] == nil })
+	outdatedNodes := slices.DeleteFunc(h.Keyring.OutdatedNodes(), func(name string) bool { return view.Nodes[name] == nil })
 	status := &api.SecretStatus{
-		Fingerprint: h.Keyring.Report().Current,
-		Outdated:    h.Keyring.Outdated(),
-		Stragglers:  stragglers,
-		Rotation:    h.rotationStatus(view),
+		Fingerprint:   h.Keyring.Report().Current,
+		Outdated:      h.Keyring.Outdated(),
+		OutdatedNodes: outdatedNodes,
+		Rotation:      h.rotationStatus(view),
 	}
 	if former := view.Trust.Former; len(former) > 0 {
 		status.Rotated = former[len(former)-1].At

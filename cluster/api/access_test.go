@@ -25,48 +25,48 @@ const peerSocket = "VIPD_TEST_PEER_SOCKET"
 
 // actAsPeer sends a query and a command, and prints the results.
 func actAsPeer(socket string) int {
-	ctx, end := context.WithTimeout(context.Background(), limit)
-	defer end()
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
+	defer cancel()
 	client := NewClient(socket, func(string) {})
-	say := func(what string, err error) {
+	report := func(what string, err error) {
 		text := "done"
-		var refused *RequestError
+		var requestErr *RequestError
 		switch {
-		case errors.As(err, &refused):
-			text = "refused: " + refused.Text
+		case errors.As(err, &requestErr):
+			text = "refused: " + requestErr.Text
 		case errors.Is(err, os.ErrPermission):
-			text = "shut out"
+			text = "permission denied"
 		case err != nil:
 			text = "error: " + err.Error()
 		}
 		fmt.Printf("%s: %s\n", what, text)
 	}
 	served, err := Call(ctx, client, SpecRequest{})
-	say("spec", err)
+	report("spec", err)
 	if err != nil {
 		return 0
 	}
 	fmt.Println("password:", served.Groups[0].VRRP.AuthPass)
 	_, err = Call(ctx, client, EventsRequest{Each: func(*state.Event, bool) error { return nil }})
-	say("events", err)
+	report("events", err)
 	_, err = Call(ctx, client, ApplyRequest{DryRun: true})
-	say("apply --dry-run", err)
+	report("apply --dry-run", err)
 	_, err = Call(ctx, client, ApplyRequest{})
-	say("apply", err)
+	report("apply", err)
 	_, err = Call(ctx, client, ProfileRequest{})
-	say("profile", err)
+	report("profile", err)
 	_, err = Call(ctx, client, TokenRequest{})
-	say("token", err)
+	report("token", err)
 	_, err = Call(ctx, client, MoveRequest{})
-	say("move", err)
+	report("move", err)
 	return 0
 }
 
-// office is a daemon that answers some requests, and sends the callers of commands to by.
-func office(by chan string) Handlers {
-	note := func(ctx context.Context) {
+// recordingHandlers handles several types of request, and sends the user of each command to callers.
+func recordingHandlers(callers chan string) Handlers {
+	record := func(ctx context.Context) {
 		c, _ := CallerOf(ctx)
-		by <- fmt.Sprintf("%d %s", c.UID, c.Name())
+		callers <- fmt.Sprintf("%d %s", c.UID, c.Name())
 	}
 	h := Handlers{}
 	Handle(h, func(context.Context, SpecRequest, Progress) (spec.Spec, error) {
@@ -75,17 +75,17 @@ func office(by chan string) Handlers {
 	Handle(h, func(context.Context, EventsRequest, Progress) (EventsResult, error) { return EventsResult{}, nil })
 	Handle(h, func(ctx context.Context, r ApplyRequest, _ Progress) (ApplyResult, error) {
 		if !r.DryRun {
-			note(ctx)
+			record(ctx)
 		}
 		return ApplyResult{}, nil
 	})
 	Handle(h, func(context.Context, ProfileRequest, Progress) (state.Profile, error) { return state.Profile{}, nil })
 	Handle(h, func(ctx context.Context, _ TokenRequest, _ Progress) (TokenText, error) {
-		note(ctx)
+		record(ctx)
 		return TokenText{}, nil
 	})
 	Handle(h, func(ctx context.Context, _ MoveRequest, _ Progress) (GroupStatus, error) {
-		note(ctx)
+		record(ctx)
 		return GroupStatus{}, nil
 	})
 	return h
@@ -99,12 +99,12 @@ func asPeer(t *testing.T, socket string, who *syscall.Credential) string {
 	from, err := os.Open(self)
 	check(t, err)
 	defer from.Close()
-	binary := filepath.Join(filepath.Dir(socket), "peer") // the original is where only root may go
+	binary := filepath.Join(filepath.Dir(socket), "peer") // Only root can reach the original.
 	to, err := os.OpenFile(binary, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o755)
 	check(t, err)
 	_, err = io.Copy(to, from)
 	check(t, errors.Join(err, to.Close()))
-	cmd := exec.CommandContext(bounded(t), binary)
+	cmd := exec.CommandContext(testContext(t), binary)
 	cmd.Env = []string{peerSocket + "=" + socket}
 	cmd.Dir = "/"
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: who}
@@ -117,8 +117,8 @@ func asPeer(t *testing.T, socket string, who *syscall.Credential) string {
 	return string(out)
 }
 
-// openTo serves a socket in a directory that every user can enter.
-func openTo(t *testing.T, access Access) (socket string, by chan string) {
+// serveToAllUsers serves a socket in a directory that every user can enter.
+func serveToAllUsers(t *testing.T, access Access) (socket string, callers chan string) {
 	t.Helper()
 	need.Root(t)
 	dir, err := os.MkdirTemp("/tmp", "vipd-api")
@@ -128,66 +128,72 @@ func openTo(t *testing.T, access Access) (socket string, by chan string) {
 	socket = filepath.Join(dir, "vipd.sock")
 	l, err := Listen(socket, access)
 	check(t, err)
-	by = make(chan string, 16)
-	serveAt(t, l, office(by), access)
-	return socket, by
+	callers = make(chan string, 16)
+	serveAt(t, l, recordingHandlers(callers), access)
+	return socket, callers
 }
 
 func id(n uint32) *uint32 { return &n }
 
-const stranger = 54321 // has no name
+const otherUser = 54321 // a user ID without a name
 
 func TestWhoMayCommand(t *testing.T) {
-	const looked = "spec: done\npassword: (not shown)\nevents: done\napply --dry-run: done\napply: %[1]s\nprofile: done\ntoken: %[1]s\nmove: %[1]s\n"
-	const did = "spec: done\npassword: secret\nevents: done\napply --dry-run: done\napply: done\nprofile: done\ntoken: done\nmove: done\n"
-	const without = "refused: 54321 may read the status but not send commands: run vipctl as root, or set `command_group` in the node file to a group of users who may"
-	const with = "refused: 54321 may read the status but not send commands: run vipctl as root or a member of the group vipadmin"
+	const readOnly = "spec: done\npassword: (not shown)\nevents: done\napply --dry-run: done\n" +
+		"apply: %[1]s\nprofile: done\ntoken: %[1]s\nmove: %[1]s\n"
+	const fullAccess = "spec: done\npassword: secret\nevents: done\napply --dry-run: done\n" +
+		"apply: done\nprofile: done\ntoken: done\nmove: done\n"
+	const refusal = "refused: 54321 may read the status but not send commands: run vipctl as root"
+	withoutGroup := fmt.Sprintf(readOnly, refusal+", or set `command_group` in the node file to a group of users who may")
+	withGroup := fmt.Sprintf(readOnly, refusal+" or a member of the group vipadmin")
+	inGroups := func(primary uint32, others ...uint32) syscall.Credential {
+		return syscall.Credential{Uid: otherUser, Gid: primary, Groups: others}
+	}
 	group := Access{Mode: 0o666, CommandGroup: id(7000), CommandGroupName: "vipadmin"}
 	for _, c := range []struct {
 		name   string
 		access Access
 		who    syscall.Credential
 		want   string
-		by     string // each of three commands
+		caller string // the user recorded for each of the three commands
 	}{
-		{"root", Access{}, syscall.Credential{}, did, "0 root"},
-		{"another user without access", Access{}, syscall.Credential{Uid: stranger, Gid: stranger}, "spec: shut out\n", ""},
-		{"another user", Access{Mode: 0o666}, syscall.Credential{Uid: stranger, Gid: stranger}, fmt.Sprintf(looked, without), ""},
-		{"root's group", Access{}, syscall.Credential{Uid: stranger, Gid: 0}, fmt.Sprintf(looked, without), ""},
-		{"owner of the socket", Access{Mode: 0o600, Owner: id(stranger)}, syscall.Credential{Uid: stranger, Gid: stranger}, fmt.Sprintf(looked, without), ""},
-		{"group of the socket", Access{Group: id(7000)}, syscall.Credential{Uid: stranger, Gid: stranger, Groups: []uint32{7000}}, fmt.Sprintf(looked, without), ""},
-		{"commanding group", group, syscall.Credential{Uid: stranger, Gid: stranger, Groups: []uint32{8000, 7000}}, did, "54321 54321"},
-		{"commanding group as its own", group, syscall.Credential{Uid: stranger, Gid: 7000}, did, "54321 54321"},
-		{"another group", group, syscall.Credential{Uid: stranger, Gid: stranger, Groups: []uint32{8000}}, fmt.Sprintf(looked, with), ""},
+		{"root", Access{}, syscall.Credential{}, fullAccess, "0 root"},
+		{"another user without access", Access{}, inGroups(otherUser), "spec: permission denied\n", ""},
+		{"another user", Access{Mode: 0o666}, inGroups(otherUser), withoutGroup, ""},
+		{"root's group", Access{}, inGroups(0), withoutGroup, ""},
+		{"owner of the socket", Access{Mode: 0o600, Owner: id(otherUser)}, inGroups(otherUser), withoutGroup, ""},
+		{"group of the socket", Access{Group: id(7000)}, inGroups(otherUser, 7000), withoutGroup, ""},
+		{"command group", group, inGroups(otherUser, 8000, 7000), fullAccess, "54321 54321"},
+		{"command group as the primary group", group, inGroups(7000), fullAccess, "54321 54321"},
+		{"another group", group, inGroups(otherUser, 8000), withGroup, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			socket, by := openTo(t, c.access)
+			socket, callers := serveToAllUsers(t, c.access)
 			who := c.who
 			diff(t, "what the peer could do", c.want, asPeer(t, socket, &who))
 			var want, got []string
-			if c.by != "" {
-				want = []string{c.by, c.by, c.by}
+			if c.caller != "" {
+				want = []string{c.caller, c.caller, c.caller}
 			}
-			for len(by) > 0 {
-				got = append(got, <-by)
+			for len(callers) > 0 {
+				got = append(got, <-callers)
 			}
-			diff(t, "who gave commands", want, got)
+			diff(t, "callers of commands", want, got)
 		})
 	}
 }
 
-func TestSocketHasItsOwner(t *testing.T) {
-	socket, _ := openTo(t, Access{Mode: 0o620, Owner: id(stranger), Group: id(7000)})
+func TestSocketOwnerAndMode(t *testing.T) {
+	socket, _ := serveToAllUsers(t, Access{Mode: 0o620, Owner: id(otherUser), Group: id(7000)})
 	info, err := os.Stat(socket)
 	check(t, err)
 	stat := info.Sys().(*syscall.Stat_t)
-	diff(t, "owner", []uint32{stranger, 7000}, []uint32{stat.Uid, stat.Gid})
+	diff(t, "owner", []uint32{otherUser, 7000}, []uint32{stat.Uid, stat.Gid})
 	diff(t, "mode", os.FileMode(0o620), info.Mode().Perm())
 }
 
 // One user cannot use up the connections of others: the one with the most loses the oldest.
 func TestConnectionsAreBounded(t *testing.T) {
-	socket, stop := serve(t, by(func(_ context.Context, r MoveRequest, _ Progress) (GroupStatus, error) {
+	socket, stop := serve(t, handlersWith(func(_ context.Context, r MoveRequest, _ Progress) (GroupStatus, error) {
 		return GroupStatus{Name: r.Group}, nil
 	}))
 	defer stop()
@@ -199,9 +205,9 @@ func TestConnectionsAreBounded(t *testing.T) {
 		defer conn.Close()
 		open = append(open, conn)
 	}
-	_, err := Call(bounded(t), NewClient(socket, func(string) {}), MoveRequest{Group: "web"})
+	_, err := Call(testContext(t), NewClient(socket, func(string) {}), MoveRequest{Group: "web"})
 	check(t, err)
-	check(t, open[0].SetReadDeadline(time.Now().Add(limit)))
+	check(t, open[0].SetReadDeadline(time.Now().Add(testTimeout)))
 	if _, err := open[0].Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
 		t.Errorf("the oldest connection: %v", err)
 	}
@@ -209,14 +215,14 @@ func TestConnectionsAreBounded(t *testing.T) {
 	if _, err := open[1].Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) && time.Since(began) < requestTimeout {
 		t.Errorf("another connection: %v", err)
 	}
-	diff(t, "what a connection counts for", "user 7", userConn{caller: Caller{UID: 7}}.RemoteAddr().String())
+	diff(t, "source of a connection", "user 7", userConn{caller: Caller{UID: 7}}.RemoteAddr().String())
 }
 
 // If a client does not read its response, its connection is closed. Others are not affected.
 func TestClientThatDoesNotRead(t *testing.T) {
 	t.Parallel()
 	ended := make(chan error, 1)
-	socket, _ := serve(t, by(func(_ context.Context, r EventsRequest, _ Progress) (EventsResult, error) {
+	socket, _ := serve(t, handlersWith(func(_ context.Context, r EventsRequest, _ Progress) (EventsResult, error) {
 		for seq := uint64(1); ; seq++ {
 			if err := r.Each(&state.Event{Seq: seq, Reason: strings.Repeat("x", 1<<10)}, false); err != nil {
 				ended <- err
@@ -234,17 +240,17 @@ func TestClientThatDoesNotRead(t *testing.T) {
 		if !errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Fatalf("ended with %v", err)
 		}
-	case <-time.After(limit):
-		t.Fatal("it is still being told")
+	case <-time.After(testTimeout):
+		t.Fatal("the server keeps writing to a client that does not read")
 	}
 }
 
-func TestEventsAreTold(t *testing.T) {
+func TestEventStream(t *testing.T) {
 	more := make(chan struct{})
 	socket := filepath.Join(t.TempDir(), "vipd.sock")
 	l, err := Listen(socket, Access{})
 	check(t, err)
-	end, _ := serveAt(t, l, by(func(ctx context.Context, r EventsRequest, _ Progress) (EventsResult, error) {
+	end, _ := serveAt(t, l, handlersWith(func(ctx context.Context, r EventsRequest, _ Progress) (EventsResult, error) {
 		for _, e := range []state.Event{{Seq: 5, Group: "web"}, {Seq: 7, Group: "db"}, {Seq: 8, Node: "b", From: "a"}} {
 			if r.Wants(&e) {
 				if err := r.Each(&e, e.Seq == 7); err != nil {
@@ -256,20 +262,20 @@ func TestEventsAreTold(t *testing.T) {
 		<-ctx.Done()
 		return EventsResult{Last: 8}, nil
 	}), Access{})
-	var told []string
+	var received []string
 	client := NewClient(socket, func(string) {})
-	result, err := Call(bounded(t), client, EventsRequest{After: 5, Follow: true, Each: func(e *state.Event, missed bool) error {
-		told = append(told, fmt.Sprint(e.Seq, missed))
+	result, err := Call(testContext(t), client, EventsRequest{After: 5, Follow: true, Each: func(e *state.Event, missed bool) error {
+		received = append(received, fmt.Sprint(e.Seq, missed))
 		if e.Seq == 8 {
 			close(more)
-			end() // a daemon that stops ends its streams at once
+			end() // A shutdown ends the stream at once.
 		}
 		return nil
 	}})
 	check(t, err)
-	diff(t, "told", []string{"7 true", "8 false"}, told)
+	diff(t, "received", []string{"7 true", "8 false"}, received)
 	diff(t, "result", EventsResult{Last: 8}, result)
-	diff(t, "wanted by who held", true, EventsRequest{Node: "a"}.Wants(&state.Event{Seq: 1, From: "a", Node: "b"}))
-	diff(t, "wanted by group", false, EventsRequest{Group: "a"}.Wants(&state.Event{Seq: 1, Group: "b"}))
-	diff(t, "wanted by time", false, EventsRequest{Since: time.Unix(9, 0)}.Wants(&state.Event{Seq: 1, At: time.Unix(8, 0)}))
+	diff(t, "filter by former holder", true, EventsRequest{Node: "a"}.Wants(&state.Event{Seq: 1, From: "a", Node: "b"}))
+	diff(t, "filter by group", false, EventsRequest{Group: "a"}.Wants(&state.Event{Seq: 1, Group: "b"}))
+	diff(t, "filter by time", false, EventsRequest{Since: time.Unix(9, 0)}.Wants(&state.Event{Seq: 1, At: time.Unix(8, 0)}))
 }

@@ -17,8 +17,8 @@ import (
 	"go.uber.org/goleak"
 )
 
-// limit is the time that a loaded machine may need for something that usually takes milliseconds.
-const limit = 20 * time.Second
+// testTimeout is the time that a loaded machine may need for something that usually takes milliseconds.
+const testTimeout = 20 * time.Second
 
 func TestMain(m *testing.M) {
 	if socket := os.Getenv(peerSocket); socket != "" {
@@ -41,8 +41,8 @@ func diff[T any](t testing.TB, what string, want, got T) {
 	}
 }
 
-// by is a daemon that answers only one kind of request.
-func by[In Request[Out], Out any](do func(context.Context, In, Progress) (Out, error)) Handlers {
+// handlersWith returns handlers for a single type of request.
+func handlersWith[In Request[Out], Out any](do func(context.Context, In, Progress) (Out, error)) Handlers {
 	h := Handlers{}
 	Handle(h, do)
 	return h
@@ -58,18 +58,18 @@ func serve(t testing.TB, h Handlers) (socket string, stop func()) {
 	return socket, stop
 }
 
-// serveAt serves until the test ends or stop is called. end starts to stop, but does not wait.
-func serveAt(t testing.TB, l net.Listener, h Handlers, access Access) (end, stop func()) {
+// serveAt serves until the test ends or stop is called. cancel begins the shutdown, but does not wait for it.
+func serveAt(t testing.TB, l net.Listener, h Handlers, access Access) (cancel, stop func()) {
 	t.Helper()
-	ctx, end := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(context.Background())
 	served := make(chan error, 1)
 	go func() { served <- Serve(ctx, l, h, access, slog.New(slog.DiscardHandler)) }()
 	stop = sync.OnceFunc(func() {
-		end()
+		cancel()
 		check(t, <-served)
 	})
 	t.Cleanup(stop)
-	return end, stop
+	return cancel, stop
 }
 
 // eventually waits until a condition is true.
@@ -77,96 +77,97 @@ func eventually(t testing.TB, what string, holds func() bool) {
 	t.Helper()
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
-	for late := time.After(limit); !holds(); {
+	for late := time.After(testTimeout); !holds(); {
 		select {
 		case <-tick.C:
 		case <-late:
-			t.Fatalf("waited %v until %s", limit, what)
+			t.Fatalf("waited %v until %s", testTimeout, what)
 		}
 	}
 }
 
-func bounded(t testing.TB) context.Context {
-	ctx, end := context.WithTimeout(context.Background(), limit)
-	t.Cleanup(end)
+func testContext(t testing.TB) context.Context {
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
+	t.Cleanup(cancel)
 	return ctx
 }
 
 func TestProgressThenResult(t *testing.T) {
-	socket, _ := serve(t, by(func(_ context.Context, r MoveRequest, progress Progress) (GroupStatus, error) {
+	socket, _ := serve(t, handlersWith(func(_ context.Context, r MoveRequest, progress Progress) (GroupStatus, error) {
 		progress("first")
 		progress("then")
 		return GroupStatus{Name: r.Group, Holder: r.Node, Generation: 7}, nil
 	}))
-	var heard []string
-	got, err := Call(bounded(t), NewClient(socket, func(text string) { heard = append(heard, text) }), MoveRequest{Group: "web", Node: "b"})
+	var received []string
+	client := NewClient(socket, func(text string) { received = append(received, text) })
+	got, err := Call(testContext(t), client, MoveRequest{Group: "web", Node: "b"})
 	check(t, err)
 	diff(t, "result", GroupStatus{Name: "web", Holder: "b", Generation: 7}, got)
-	diff(t, "progress", []string{"first", "then"}, heard)
+	diff(t, "progress", []string{"first", "then"}, received)
 }
 
 // Progress messages must arrive before the result.
-func TestProgressArrivesAtOnce(t *testing.T) {
-	heard := make(chan string, 1)
-	socket, _ := serve(t, by(func(ctx context.Context, _ MoveRequest, progress Progress) (GroupStatus, error) {
+func TestProgressIsNotBuffered(t *testing.T) {
+	received := make(chan string, 1)
+	socket, _ := serve(t, handlersWith(func(ctx context.Context, _ MoveRequest, progress Progress) (GroupStatus, error) {
 		progress("working")
 		select {
-		case <-heard:
+		case <-received:
 			return GroupStatus{Name: "web"}, nil
 		case <-ctx.Done():
 			return GroupStatus{}, ctx.Err()
 		}
 	}))
-	_, err := Call(bounded(t), NewClient(socket, func(text string) { heard <- text }), MoveRequest{})
+	_, err := Call(testContext(t), NewClient(socket, func(text string) { received <- text }), MoveRequest{})
 	check(t, err)
 }
 
-func TestRefused(t *testing.T) {
-	socket, _ := serve(t, by(func(context.Context, MoveRequest, Progress) (GroupStatus, error) {
+func TestHandlerError(t *testing.T) {
+	socket, _ := serve(t, handlersWith(func(context.Context, MoveRequest, Progress) (GroupStatus, error) {
 		return GroupStatus{}, errors.New("b cannot hold web: it is drained")
 	}))
-	_, err := Call(bounded(t), NewClient(socket, func(string) {}), MoveRequest{})
-	var refused *RequestError
-	if !errors.As(err, &refused) || refused.Text != "b cannot hold web: it is drained" {
-		t.Fatalf("refused with %v", err)
+	_, err := Call(testContext(t), NewClient(socket, func(string) {}), MoveRequest{})
+	var requestErr *RequestError
+	if !errors.As(err, &requestErr) || requestErr.Text != "b cannot hold web: it is drained" {
+		t.Fatalf("got error %v", err)
 	}
 	if errors.Is(err, ErrUnreachable) {
-		t.Fatal("an answer counts as none")
+		t.Fatal("the handler's error was reported as ErrUnreachable")
 	}
 }
 
 func TestUnreachable(t *testing.T) {
 	client := NewClient(filepath.Join(t.TempDir(), "none.sock"), func(string) {})
-	if _, err := Call(bounded(t), client, StatusRequest{}); !errors.Is(err, ErrUnreachable) {
-		t.Fatalf("status of nobody: %v", err)
+	if _, err := Call(testContext(t), client, StatusRequest{}); !errors.Is(err, ErrUnreachable) {
+		t.Fatalf("got error %v, want ErrUnreachable", err)
 	}
 }
 
-func TestCallerStopsWaiting(t *testing.T) {
+func TestCancellationEndsTheHandler(t *testing.T) {
 	started, ended := make(chan struct{}), make(chan struct{})
-	socket, _ := serve(t, by(func(ctx context.Context, _ MoveRequest, _ Progress) (GroupStatus, error) {
+	socket, _ := serve(t, handlersWith(func(ctx context.Context, _ MoveRequest, _ Progress) (GroupStatus, error) {
 		defer close(ended)
 		close(started)
 		<-ctx.Done()
 		return GroupStatus{}, ctx.Err()
 	}))
 	cause := errors.New("interrupted")
-	ctx, end := context.WithCancelCause(bounded(t))
+	ctx, cancel := context.WithCancelCause(testContext(t))
 	go func() {
 		<-started
-		end(cause)
+		cancel(cause)
 	}()
 	if _, err := Call(ctx, NewClient(socket, func(string) {}), MoveRequest{}); !errors.Is(err, cause) {
-		t.Fatalf("interrupted with %v", err)
+		t.Fatalf("got error %v, want the context's cause", err)
 	}
 	select {
 	case <-ended:
-	case <-time.After(limit):
-		t.Fatal("the daemon goes on for nobody")
+	case <-time.After(testTimeout):
+		t.Fatal("the handler keeps running after the client has disconnected")
 	}
 }
 
-func TestDaemonGoesAwayBeforeItAnswers(t *testing.T) {
+func TestDaemonExitsBeforeTheResult(t *testing.T) {
 	l, err := Listen(filepath.Join(t.TempDir(), "vipd.sock"), Access{})
 	check(t, err)
 	served := make(chan struct{})
@@ -182,33 +183,34 @@ func TestDaemonGoesAwayBeforeItAnswers(t *testing.T) {
 			io.WriteString(conn, "HTTP/1.1 200 OK\r\n\r\n{\"progress\":\"working\"}\n")
 		}
 	}()
-	var heard []string
-	_, err = Call(bounded(t), NewClient(l.Addr().String(), func(text string) { heard = append(heard, text) }), MoveRequest{})
+	var received []string
+	client := NewClient(l.Addr().String(), func(text string) { received = append(received, text) })
+	_, err = Call(testContext(t), client, MoveRequest{})
 	if !errors.Is(err, ErrUnreachable) {
-		t.Fatalf("daemon went away: %v", err)
+		t.Fatalf("got error %v, want ErrUnreachable", err)
 	}
-	diff(t, "progress", []string{"working"}, heard)
+	diff(t, "progress", []string{"working"}, received)
 	<-served
 	check(t, l.Close())
 }
 
 // When a daemon stops, active requests have some time to finish, but not forever.
-func TestStopEndsWhatIsUnderWay(t *testing.T) {
+func TestShutdownEndsActiveRequests(t *testing.T) {
 	started := make(chan struct{})
-	socket, stop := serve(t, by(func(ctx context.Context, _ MoveRequest, _ Progress) (GroupStatus, error) {
+	socket, stop := serve(t, handlersWith(func(ctx context.Context, _ MoveRequest, _ Progress) (GroupStatus, error) {
 		close(started)
 		<-ctx.Done()
 		return GroupStatus{}, ctx.Err()
 	}))
-	answered := make(chan error, 1)
+	result := make(chan error, 1)
 	go func() {
-		_, err := Call(bounded(t), NewClient(socket, func(string) {}), MoveRequest{})
-		answered <- err
+		_, err := Call(testContext(t), NewClient(socket, func(string) {}), MoveRequest{})
+		result <- err
 	}()
 	<-started
 	stop()
-	if err := <-answered; err == nil {
-		t.Fatal("a move that was cut off counts as done")
+	if err := <-result; err == nil {
+		t.Fatal("an aborted request was reported as successful")
 	}
 }
 
@@ -219,19 +221,19 @@ func TestSocketBelongsToUserAndGroup(t *testing.T) {
 	diff(t, "mode", os.FileMode(0o660), info.Mode().Perm())
 }
 
-func TestSecondDaemonAtOneSocket(t *testing.T) {
-	socket, _ := serve(t, by(func(context.Context, MoveRequest, Progress) (GroupStatus, error) {
+func TestSocketInUseIsNotReplaced(t *testing.T) {
+	socket, _ := serve(t, handlersWith(func(context.Context, MoveRequest, Progress) (GroupStatus, error) {
 		return GroupStatus{Name: "first"}, nil
 	}))
 	if l, err := Listen(socket, Access{}); err == nil {
 		l.Close()
-		t.Fatal("two daemons at one socket")
+		t.Fatal("Listen replaced the socket of a running daemon")
 	} else if !strings.Contains(err.Error(), "another daemon is using it") {
-		t.Fatalf("refused with %v", err)
+		t.Fatalf("got error %v", err)
 	}
-	got, err := Call(bounded(t), NewClient(socket, func(string) {}), MoveRequest{})
+	got, err := Call(testContext(t), NewClient(socket, func(string) {}), MoveRequest{})
 	check(t, err)
-	diff(t, "who answers", "first", got.Name)
+	diff(t, "responding daemon", "first", got.Name)
 }
 
 func TestSocketOfAKilledDaemonIsReplaced(t *testing.T) {
@@ -248,13 +250,13 @@ func TestSocketOfAKilledDaemonIsReplaced(t *testing.T) {
 	check(t, l.Close())
 }
 
-// Metrics arrive as they are, however long they are.
+// Metrics arrive unchanged, whatever their size.
 func TestMetricsAreText(t *testing.T) {
 	want := strings.Repeat("vipd_group_active{group=\"web\"} 1\n", 5000)
-	socket, _ := serve(t, by(func(context.Context, MetricsRequest, Progress) (Metrics, error) {
+	socket, _ := serve(t, handlersWith(func(context.Context, MetricsRequest, Progress) (Metrics, error) {
 		return Metrics{Text: []byte(want)}, nil
 	}))
-	got, err := Call(bounded(t), NewClient(socket, func(string) {}), MetricsRequest{})
+	got, err := Call(testContext(t), NewClient(socket, func(string) {}), MetricsRequest{})
 	check(t, err)
 	diff(t, "text", want, string(got.Text))
 }

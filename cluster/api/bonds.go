@@ -8,10 +8,10 @@ import (
 
 // BondsRequest asks for the state of this host's links.
 type BondsRequest struct {
-	Name string `json:"name,omitempty"` // a single link, with its history; empty: all links
+	Name string `json:"name,omitempty"` // one link, with its history; empty for all links
 }
 
-// Bonds contains the bonds and teams of one host, and the other links with groups' addresses.
+// Bonds contains the bonds and teams of one host, and its other links that carry virtual IPs.
 type Bonds struct {
 	Node  string       `json:"node"`
 	Bonds []BondStatus `json:"bonds"`
@@ -21,12 +21,12 @@ type Bonds struct {
 type BondStatus struct {
 	bond.Status
 	InFile bool `json:"in_node_file"`
-	Usable int  `json:"usable"` // members that can carry traffic
+	Usable int  `json:"usable"` // the number of members that can carry traffic
 	// Problem is the reason why a bond differs from the node file.
 	Problem string `json:"problem,omitempty"`
 	// Ineligible is the reason why this node should hold no address on the link.
 	Ineligible string           `json:"ineligible,omitempty"`
-	Groups     []string         `json:"groups"`   // groups with addresses on it, or on a link above it
+	Groups     []string         `json:"groups"`   // with addresses on the link or on a VLAN above it
 	Findings   []bond.Finding   `json:"findings"` // the most severe first
 	Events     []bond.LinkEvent `json:"events,omitempty"`
 }
@@ -41,8 +41,8 @@ type BondPlan struct {
 
 // BondApplyRequest changes the bonds according to the current node file.
 type BondApplyRequest struct {
-	// ConfirmWithin is how long to wait until the node reaches the cluster again, before undoing the change. 0: never
-	// undo it.
+	// ConfirmWithin is how long the node has to regain its quorum before the change is rolled back. Zero disables
+	// the rollback.
 	ConfirmWithin time.Duration `json:"confirm_within,omitempty"`
 }
 
@@ -55,7 +55,7 @@ type BondFailoverRequest struct {
 // ReloadRequest makes the daemon read its node file again.
 type ReloadRequest struct{}
 
-// Reloaded contains the changes of the node file after a reload.
+// Reloaded lists the changes that a reload found in the node file.
 type Reloaded struct {
 	File    string       `json:"file"`
 	Changes []FileChange `json:"changes"`
@@ -64,9 +64,9 @@ type Reloaded struct {
 // FileChange is a key in the node file whose value differs from the daemon's.
 type FileChange struct {
 	Key    string `json:"key"`
-	Before string `json:"before"` // empty: not set
+	Before string `json:"before"` // empty if the key was not set
 	After  string `json:"after"`
-	// Live means that the change is in force. Otherwise it requires a restart.
+	// Live means that the change has taken effect. Otherwise it requires a restart.
 	Live bool `json:"live"`
 	// Note contains additional information, such as the executed steps.
 	Note string `json:"note,omitempty"`

@@ -20,28 +20,29 @@ type Client struct {
 	progress Progress
 }
 
-// NewClient returns a client for the daemon at a socket. It calls progress with messages about a running request.
+// NewClient returns a client for the daemon that listens on socket. It passes each progress message to progress.
 func NewClient(socket string, progress Progress) *Client {
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		var d net.Dialer
 		return d.DialContext(ctx, "unix", socket)
 	}
-	return &Client{socket: socket, progress: progress, http: http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}}
+	transport := &http.Transport{DialContext: dial, DisableKeepAlives: true}
+	return &Client{socket: socket, progress: progress, http: http.Client{Transport: transport}}
 }
 
-// ErrUnreachable means that no daemon answered.
-var ErrUnreachable = errors.New("vipd does not answer")
+// ErrUnreachable means that the daemon is not running, or closed the connection before it sent a result.
+var ErrUnreachable = errors.New("cannot reach vipd")
 
-// Refused is an error that the daemon returned.
+// RequestError is an error that the daemon returned.
 type RequestError struct {
 	Text     string
 	Problems spec.Errors // set if a specification was invalid
 }
 
-func (r *RequestError) Error() string { return r.Text }
+func (e *RequestError) Error() string { return e.Text }
 
-// ask sends a request and waits for the result. The error is a *Refused, wraps ErrUnreachable, or comes from ctx or
-// EventsRequest.Each.
+// call sends a request and waits for the result. The error is a *RequestError, wraps ErrUnreachable, or comes from ctx
+// or EventsRequest.Each.
 func (c *Client) call(ctx context.Context, verb string, in, out any) error {
 	body, err := json.Marshal(in)
 	if err != nil {
@@ -49,7 +50,7 @@ func (c *Client) call(ctx context.Context, verb string, in, out any) error {
 	}
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://vipd/v1/"+verb, bytes.NewReader(body))
 	if err != nil {
-		return fmt.Errorf("ask for %s: %w", verb, err)
+		return fmt.Errorf("create request %s: %w", verb, err)
 	}
 	response, err := c.http.Do(request)
 	if err != nil {
@@ -57,7 +58,8 @@ func (c *Client) call(ctx context.Context, verb string, in, out any) error {
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		return &RequestError{Text: fmt.Sprintf("vipd at %s does not know the request %q: do vipd and vipctl have different versions?", c.socket, verb)}
+		text := fmt.Sprintf("vipd at %s does not support the request %q; it may be older than vipctl", c.socket, verb)
+		return &RequestError{Text: text}
 	}
 	decoder := json.NewDecoder(response.Body)
 	for {
@@ -65,7 +67,7 @@ func (c *Client) call(ctx context.Context, verb string, in, out any) error {
 		err := decoder.Decode(&l)
 		switch {
 		case errors.Is(err, io.EOF):
-			return c.unreachable(ctx, errors.New("the connection was closed before the answer"))
+			return c.unreachable(ctx, errors.New("the connection was closed before the result"))
 		case err != nil:
 			return c.unreachable(ctx, err)
 		case l.Error != "":
@@ -77,9 +79,9 @@ func (c *Client) call(ctx context.Context, verb string, in, out any) error {
 		case l.Progress != "":
 			c.progress(l.Progress)
 		default:
-			if m, is := out.(*Metrics); is {
+			if m, ok := out.(*Metrics); ok {
 				m.Text, err = io.ReadAll(io.MultiReader(decoder.Buffered(), response.Body))
-				m.Text = bytes.TrimPrefix(m.Text, []byte("\n")) // the end of the result
+				m.Text = bytes.TrimPrefix(m.Text, []byte("\n")) // This newline ends the JSON result.
 			}
 			return err
 		}

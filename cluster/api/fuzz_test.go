@@ -14,7 +14,7 @@ import (
 
 // planner handles requests with a specification like a node, but does not commit it.
 func planner() Handlers {
-	h := by(func(_ context.Context, r ApplyRequest, _ Progress) (ApplyResult, error) {
+	h := handlersWith(func(_ context.Context, r ApplyRequest, _ Progress) (ApplyResult, error) {
 		next := spec.Spec{Groups: r.Groups, Checks: r.Checks}.Normal()
 		if err := spec.Validate(next); err != nil {
 			return ApplyResult{}, err
@@ -39,7 +39,7 @@ func planner() Handlers {
 	return h
 }
 
-// FuzzRequest: every request gets exactly one result or one error.
+// Every request gets exactly one result or one error.
 func FuzzRequest(f *testing.F) {
 	f.Add("apply", []byte(`{"groups":[{"name":"web","addresses":[{"address":"192.0.2.1/24","interface":"eth0"}],"priority":100}],"dry_run":true}`))
 	f.Add("apply", []byte(`{"groups":null,"checks":[{"name":"c","tcp":"h:1","interval":1000000000,"timeout":1}]}`))
@@ -47,7 +47,7 @@ func FuzzRequest(f *testing.F) {
 	f.Add("profile", []byte(`{"set":{"renew":80000000,"lease":250000000,"margin":10000000}}`))
 	f.Add("move", []byte(`{"group":"web","node":"\ud800"}`))
 	f.Add("../status", []byte(`{`))
-	handler := (&server{handlers: planner()}).routes()
+	handler := newServer(f.Context(), planner(), Access{}, nil).routes()
 	f.Fuzz(func(t *testing.T, verb string, body []byte) {
 		switch verb {
 		case "apply", "restore", "profile", "move":
@@ -57,7 +57,8 @@ func FuzzRequest(f *testing.F) {
 		r := httptest.NewRequest(http.MethodPost, "/v1/"+verb, bytes.NewReader(body))
 		w := httptest.NewRecorder()
 		handler.ServeHTTP(w, r)
-		decoder, ends := json.NewDecoder(w.Body), 0
+		decoder := json.NewDecoder(w.Body)
+		ends := 0
 		for decoder.More() {
 			var l line
 			if err := decoder.Decode(&l); err != nil {

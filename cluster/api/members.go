@@ -7,31 +7,33 @@ type MemberResult struct {
 	Cluster string   `json:"cluster,omitempty"` // set by init and join
 	Node    string   `json:"node"`
 	Role    string   `json:"role,omitempty"`
-	Already bool     `json:"already,omitempty"` // nothing had to be done
+	Already bool     `json:"already,omitempty"` // the request changed nothing
 	Voters  []string `json:"voters,omitempty"`  // the current voters
 }
 
 // InitRequest creates a cluster.
 type InitRequest struct {
-	Profile string `json:"profile,omitempty"` // empty: lan
+	Profile string `json:"profile,omitempty"` // empty means lan
 }
 
 // JoinRequest adds this node to a cluster.
 type JoinRequest struct {
 	Token string `json:"token"`
-	Role  string `json:"role,omitempty"`  // voter, learner, witness or auto; empty: auto
-	Force bool   `json:"force,omitempty"` // even if another program speaks VRRP on its host
+	Role  string `json:"role,omitempty"` // voter, learner, witness or auto; empty means auto
+	// Force joins even if another program, such as keepalived, runs VRRP on this host.
+	Force bool `json:"force,omitempty"`
 }
 
 // LeaveRequest removes this node from its cluster.
 type LeaveRequest struct {
-	Force bool `json:"force,omitempty"` // even if it is the last member, or if its host has virtual addresses that vipd did not add
+	// Force leaves even if this node is the last member, or if its host has virtual IPs that vipd did not add.
+	Force bool `json:"force,omitempty"`
 }
 
 // RemoveRequest removes another member from the cluster.
 type RemoveRequest struct {
 	Node  string `json:"node"`
-	Force bool   `json:"force,omitempty"` // even if it is alive
+	Force bool   `json:"force,omitempty"` // remove the node even if it is alive
 }
 
 // RoleRequest sets the role of a member.
@@ -42,13 +44,13 @@ type RoleRequest struct {
 
 // VotersRequest returns the voters, and can change their number.
 type VotersRequest struct {
-	Limit        *int           `json:"limit,omitempty"` // 0: the cluster decides
+	Limit        *int           `json:"limit,omitempty"` // 0 lets the cluster decide
 	ReplaceAfter *time.Duration `json:"replace_after,omitempty"`
 }
 
 // VotersResult describes the voters.
 type VotersResult struct {
-	Limit        int           `json:"limit"`         // set by an operator; 0: none
+	Limit        int           `json:"limit"`         // set by an operator; 0 if there is none
 	Wanted       int           `json:"wanted"`        // the number of voters for the current members
 	ReplaceAfter time.Duration `json:"replace_after"` // how long a voter must be dead before it is replaced
 	Voters       []string      `json:"voters"`
@@ -58,31 +60,31 @@ type VotersResult struct {
 type RecoverRequest struct {
 	// Lost lists the members that the operator confirms are down and will not return with their data.
 	Lost []string `json:"lost,omitempty"`
-	// DownFor is the minimum time for which they have been off. The cluster need not wait for leases that have expired
-	// since.
+	// DownFor is how long they have been down, at least. The cluster does not wait for leases that have expired in
+	// that time.
 	DownFor time.Duration `json:"down_for,omitempty"`
-	Yes     bool          `json:"yes,omitempty"` // false: only return what would be done
+	Yes     bool          `json:"yes,omitempty"` // without it, only the plan is returned
 }
 
 // RecoverResult is the planned or executed recovery.
 type RecoverResult struct {
-	Cluster string          `json:"cluster"`        // its id
-	Next    string          `json:"next,omitempty"` // its new id
-	Node    string          `json:"node"`           // the node from which it continues
+	Cluster string          `json:"cluster"`        // the current cluster ID
+	Next    string          `json:"next,omitempty"` // the cluster ID after the recovery
+	Node    string          `json:"node"`           // the node whose log is kept
 	Members []RecoverMember `json:"members"`
-	// Unconfirmed are members that must be named as lost or started again.
+	// Unconfirmed lists the unreachable members that the operator must declare lost or start again.
 	Unconfirmed []string `json:"unconfirmed,omitempty"`
-	// Wait is how long groups of other holders must wait before they are taken over, in nanoseconds.
+	// Wait is how long the groups of lost holders stay down, until their leases have certainly expired.
 	Wait time.Duration `json:"wait"`
 	Done bool          `json:"done"`
 }
 
 // RecoverMember describes one member's part in a recovery.
 type RecoverMember struct {
-	Name    string `json:"name"`
-	Role    string `json:"role"`
-	Answers bool   `json:"answers"`
-	Term    uint64 `json:"term,omitempty"`  // of the newest entry of its log
-	Index   uint64 `json:"index,omitempty"` // of that entry
-	Becomes string `json:"becomes"`         // "the only voter", "joins again", "dropped", "?"
+	Name      string `json:"name"`
+	Role      string `json:"role"`
+	Reachable bool   `json:"reachable"`
+	Term      uint64 `json:"term,omitempty"`  // of the member's last log entry
+	Index     uint64 `json:"index,omitempty"` // of that entry
+	Becomes   string `json:"becomes"`         // "the only voter", "joins again", "dropped", "?"
 }

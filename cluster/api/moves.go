@@ -18,19 +18,19 @@ type MoveRequest struct {
 type DrainRequest struct {
 	Node  string `json:"node"`
 	On    bool   `json:"on"`
-	Force bool   `json:"force,omitempty"` // even if no other node can hold some of the groups
+	Force bool   `json:"force,omitempty"` // drain even if a group would have no holder
 }
 
 // PauseRequest pauses automatic moves, changes the reason or duration of the pause, or ends it.
 type PauseRequest struct {
 	On     bool          `json:"on"`
 	Reason string        `json:"reason,omitempty"`
-	For    time.Duration `json:"for,omitempty"` // 0: unlimited
+	For    time.Duration `json:"for,omitempty"` // 0 pauses until the next resume
 }
 
 // PauseResult contains the current pause.
 type PauseResult struct {
-	Paused *state.Pause `json:"paused"` // null: automatic moves are enabled
+	Paused *state.Pause `json:"paused"` // nil if automatic moves are enabled
 }
 
 // RestartHoldRequest extends this node's lease once, so that its daemon can restart without releasing addresses.
@@ -40,6 +40,6 @@ type RestartHoldRequest struct {
 
 // RestartHoldResult describes the extended lease.
 type RestartHoldResult struct {
-	Left   time.Duration `json:"left"`   // remaining time
+	Left   time.Duration `json:"left"`   // until the extended lease expires
 	Groups []string      `json:"groups"` // the groups that stay on the node
 }

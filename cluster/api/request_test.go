@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"strings"
 	"testing"
@@ -16,11 +15,7 @@ import (
 // post sends a request like a program other than vipctl, and returns status and body.
 func post(t testing.TB, socket, verb string, body io.Reader) (int, string) {
 	t.Helper()
-	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		var d net.Dialer
-		return d.DialContext(ctx, "unix", socket)
-	}}}
-	response, err := client.Post("http://vipd/v1/"+verb, "application/json", body)
+	response, err := NewClient(socket, nil).http.Post("http://vipd/v1/"+verb, "application/json", body)
 	check(t, err)
 	defer response.Body.Close()
 	text, err := io.ReadAll(response.Body)
@@ -28,18 +23,19 @@ func post(t testing.TB, socket, verb string, body io.Reader) (int, string) {
 	return response.StatusCode, string(text)
 }
 
-func TestRequestsThatAreNotUnderstood(t *testing.T) {
-	asked := false
-	h := by(func(context.Context, MoveRequest, Progress) (GroupStatus, error) {
-		asked = true
+func TestMalformedRequests(t *testing.T) {
+	handled := false
+	h := handlersWith(func(context.Context, MoveRequest, Progress) (GroupStatus, error) {
+		handled = true
 		return GroupStatus{}, nil
 	})
 	Handle(h, func(context.Context, ApplyRequest, Progress) (ApplyResult, error) {
-		asked = true
+		handled = true
 		return ApplyResult{}, nil
 	})
 	socket, _ := serve(t, h)
-	large := io.MultiReader(strings.NewReader(`{"groups":[{"name":"`), io.LimitReader(letters{}, maxRequest), strings.NewReader(`"}]}`))
+	large := io.MultiReader(strings.NewReader(`{"groups":[{"name":"`),
+		io.LimitReader(letters{}, maxRequest), strings.NewReader(`"}]}`))
 	for _, c := range []struct {
 		name, verb string
 		body       io.Reader
@@ -52,17 +48,18 @@ func TestRequestsThatAreNotUnderstood(t *testing.T) {
 		{"too many elements", "apply", strings.NewReader(`{"groups":[` + strings.Repeat("{},", 340_000) + "{}]}"), "too large"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			status, answer := post(t, socket, c.verb, c.body)
-			if status != http.StatusOK || !strings.HasPrefix(answer, `{"error":`) || !strings.Contains(answer, c.want) {
-				t.Fatalf("status %d, answer %q", status, answer)
+			status, response := post(t, socket, c.verb, c.body)
+			if status != http.StatusOK || !strings.HasPrefix(response, `{"error":`) || !strings.Contains(response, c.want) {
+				t.Fatalf("status %d, response %q", status, response)
 			}
 		})
 	}
-	if asked {
-		t.Fatal("a request that was not understood reached the daemon")
+	if handled {
+		t.Fatal("a malformed request reached its handler")
 	}
 }
 
+// letters is an endless reader.
 type letters struct{}
 
 func (letters) Read(b []byte) (int, error) {
@@ -74,7 +71,7 @@ func (letters) Read(b []byte) (int, error) {
 
 func TestLargestSpecificationFits(t *testing.T) {
 	var got int
-	socket, _ := serve(t, by(func(_ context.Context, r ApplyRequest, _ Progress) (ApplyResult, error) {
+	socket, _ := serve(t, handlersWith(func(_ context.Context, r ApplyRequest, _ Progress) (ApplyResult, error) {
 		got = len(r.Groups)
 		return ApplyResult{}, nil
 	}))
@@ -82,16 +79,16 @@ func TestLargestSpecificationFits(t *testing.T) {
 	for i := range r.Groups {
 		r.Groups[i].Name = fmt.Sprintf("group-%d", i)
 	}
-	_, err := Call(bounded(t), NewClient(socket, func(string) {}), r)
+	_, err := Call(testContext(t), NewClient(socket, func(string) {}), r)
 	check(t, err)
 	diff(t, "groups", 10_000, got)
 }
 
-func TestVerbOfAnotherVersion(t *testing.T) {
+func TestUnknownVerb(t *testing.T) {
 	socket, _ := serve(t, Handlers{})
-	_, err := Call(bounded(t), NewClient(socket, func(string) {}), MoveRequest{})
-	var refused *RequestError
-	if !errors.As(err, &refused) || !strings.Contains(refused.Text, `does not know the request "move"`) {
+	_, err := Call(testContext(t), NewClient(socket, func(string) {}), MoveRequest{})
+	var requestErr *RequestError
+	if !errors.As(err, &requestErr) || !strings.Contains(requestErr.Text, `does not support the request "move"`) {
 		t.Fatalf("move: %v", err)
 	}
 	if status, _ := post(t, socket, "teleport", strings.NewReader("{}")); status != http.StatusNotFound {

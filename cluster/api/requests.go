@@ -17,7 +17,7 @@ import (
 // Request is implemented by every request type. Out is the type of its result.
 type Request[Out any] interface{ verb() verb[Out] }
 
-// verb is the name of a request with the result Out.
+// verb is the name of a request. Its type parameter lets Call infer the type of the result.
 type verb[Out any] string
 
 // The verb of each request is the last element of its URL path.
@@ -58,7 +58,7 @@ func (BondPlanRequest) verb() verb[BondPlan]             { return "bond-plan" }
 func (BondApplyRequest) verb() verb[BondPlan]            { return "bond-apply" }
 func (BondFailoverRequest) verb() verb[None]             { return "bond-failover" }
 
-// None is an empty result.
+// None is the result of a request that returns nothing.
 type None struct{}
 
 // Daemon handles requests. It is implemented by Client for a remote daemon, and by Handlers within the process.
@@ -86,20 +86,21 @@ type Progress func(text string)
 type Handlers map[string]handler
 
 type handler struct {
-	decode func(text []byte) (any, error)
+	decode func(body []byte) (any, error)
 	do     func(ctx context.Context, in any, progress Progress) (any, error)
 }
 
-// Handle registers the handler for one type of request. The handler must not return before the request has taken effect.
+// Handle registers the handler for one type of request. The handler must not return before the request has taken
+// effect.
 func Handle[In Request[Out], Out any](h Handlers, do func(context.Context, In, Progress) (Out, error)) {
 	var empty In
 	h[string(empty.verb())] = handler{
-		decode: func(text []byte) (any, error) {
+		decode: func(body []byte) (any, error) {
 			var in In
-			if err := spec.CheckJSONSize(text); err != nil {
+			if err := spec.CheckJSONSize(body); err != nil {
 				return nil, err
 			}
-			decoder := json.NewDecoder(bytes.NewReader(text))
+			decoder := json.NewDecoder(bytes.NewReader(body))
 			decoder.DisallowUnknownFields()
 			err := decoder.Decode(&in)
 			return in, err

@@ -12,6 +12,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"vipd/cluster/machine"
 	"vipd/cluster/spec"
 	"vipd/cluster/state"
@@ -62,6 +64,8 @@ type server struct {
 	healthQueries semaphore // separate, because a load balancer must not wait for other queries
 	largeRequests semaphore // of read-only callers; acquired before the body is read
 	simulations   semaphore // of all callers, because a simulation can take seconds
+
+	largeRequestRate *rate.Limiter // of read-only callers, because decoding one can take tens of megabytes
 }
 
 // maxQueries is how many requests of read-only callers are handled concurrently. Most take less than a millisecond.
@@ -77,6 +81,8 @@ func newServer(stopping context.Context, h Handlers, access Access, rejections *
 		healthQueries: make(semaphore, 1),
 		largeRequests: make(semaphore, 1),
 		simulations:   make(semaphore, 1),
+
+		largeRequestRate: rate.NewLimiter(rate.Every(time.Second), 1),
 	}
 }
 
@@ -126,6 +132,9 @@ func (s *server) handle(resp *response, r *http.Request, verb string) (any, erro
 			return nil, err
 		}
 		defer s.largeRequests.release()
+		if err := s.largeRequestRate.Wait(ctx); err != nil {
+			return nil, err
+		}
 	}
 	body, err := readBody(resp.w, r, readOnly)
 	if err != nil {

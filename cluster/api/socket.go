@@ -28,7 +28,7 @@ const (
 const (
 	maxRequest         = spec.MaxBackupSize + 1<<10 // enough for the largest backup
 	maxReadOnlyRequest = 1 << 20
-	maxSmallRequest    = 4 << 10 // Larger requests of read-only callers are read one at a time.
+	maxSmallRequest    = 4 << 10 // Larger requests of read-only callers are read one at a time, once a second.
 )
 
 // Listen opens the daemon's socket. It replaces a stale socket, but fails if another daemon is listening on it.

@@ -14,9 +14,9 @@ import (
 )
 
 // Connections that send nothing, or an incomplete request, are closed after a while.
-func TestSilentCallersAreClosed(t *testing.T) {
+func TestIdleConnectionsAreClosed(t *testing.T) {
 	t.Parallel()
-	socket, _ := serve(t, by(func(_ context.Context, r MoveRequest, _ Progress) (GroupStatus, error) {
+	socket, _ := serve(t, handlersWith(func(_ context.Context, r MoveRequest, _ Progress) (GroupStatus, error) {
 		return GroupStatus{Name: r.Group}, nil
 	}))
 	var slow []net.Conn
@@ -30,22 +30,22 @@ func TestSilentCallersAreClosed(t *testing.T) {
 		slow = append(slow, c)
 	}
 	for i, conn := range slow {
-		check(t, conn.SetReadDeadline(time.Now().Add(limit)))
-		answer, err := io.ReadAll(conn)
+		check(t, conn.SetReadDeadline(time.Now().Add(testTimeout)))
+		body, err := io.ReadAll(conn)
 		check(t, err)
-		if i == 2 && !strings.Contains(string(answer), "read request") {
-			t.Errorf("whose request did not come was answered %q", answer)
+		if i == 2 && !strings.Contains(string(body), "read request") {
+			t.Errorf("response to an incomplete request: %q", body)
 		}
 	}
 }
 
 // Handling a request may take longer than the time limit for sending it.
-func TestSlowCallIsNotCutOff(t *testing.T) {
+func TestSlowHandlerIsNotInterrupted(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
-		t.Skip("it takes as long as a request may")
+		t.Skip("waits for the request timeout")
 	}
-	socket, _ := serve(t, by(func(ctx context.Context, _ MoveRequest, progress Progress) (GroupStatus, error) {
+	socket, _ := serve(t, handlersWith(func(ctx context.Context, _ MoveRequest, progress Progress) (GroupStatus, error) {
 		select {
 		case <-time.After(requestTimeout + time.Second):
 			progress("done")
@@ -54,13 +54,13 @@ func TestSlowCallIsNotCutOff(t *testing.T) {
 			return GroupStatus{}, context.Cause(ctx)
 		}
 	}))
-	ctx, end := context.WithTimeout(t.Context(), requestTimeout+limit)
-	defer end()
+	ctx, cancel := context.WithTimeout(t.Context(), requestTimeout+testTimeout)
+	defer cancel()
 	_, err := Call(ctx, NewClient(socket, func(string) {}), MoveRequest{})
 	check(t, err)
 }
 
-// pause is a part of a request in which the client has to wait.
+// pause is an empty reader that delays the rest of a request.
 type pause time.Duration
 
 func (p pause) Read([]byte) (int, error) {
@@ -68,19 +68,23 @@ func (p pause) Read([]byte) (int, error) {
 	return 0, io.EOF
 }
 
-// A large request comes slowly from a busy host.
+// The timeout applies to each MiB, because a busy host may send a large request slowly.
 func TestLargeRequestMayTakeLonger(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
-		t.Skip("it takes longer than a request may")
+		t.Skip("waits for the request timeout")
 	}
-	socket, _ := serve(t, by(func(context.Context, MoveRequest, Progress) (GroupStatus, error) {
+	socket, _ := serve(t, handlersWith(func(context.Context, MoveRequest, Progress) (GroupStatus, error) {
 		return GroupStatus{Name: "web"}, nil
 	}))
-	wait, part := pause(requestTimeout/2), strings.Repeat(" ", 1<<20)
-	_, answer := post(t, socket, "move", io.MultiReader(strings.NewReader(part), wait, strings.NewReader(part), wait, strings.NewReader(part), wait, strings.NewReader(`{"group":"web"}`)))
-	if !strings.Contains(answer, `"web"`) {
-		t.Errorf("answered %q", answer)
+	var parts []io.Reader
+	for range 3 {
+		parts = append(parts, strings.NewReader(strings.Repeat(" ", 1<<20)), pause(requestTimeout/2))
+	}
+	parts = append(parts, strings.NewReader(`{"group":"web"}`))
+	_, body := post(t, socket, "move", io.MultiReader(parts...))
+	if !strings.Contains(body, `"web"`) {
+		t.Errorf("got response %q", body)
 	}
 }
 
@@ -88,7 +92,7 @@ func TestLargeRequestMayTakeLonger(t *testing.T) {
 func TestOneSimulationAtATime(t *testing.T) {
 	t.Parallel()
 	var simulating atomic.Int32
-	h := by(func(ctx context.Context, _ SimulateRequest, _ Progress) (SimulateResult, error) {
+	h := handlersWith(func(ctx context.Context, _ SimulateRequest, _ Progress) (SimulateResult, error) {
 		simulating.Add(1)
 		defer simulating.Add(-1)
 		<-ctx.Done()
@@ -97,43 +101,45 @@ func TestOneSimulationAtATime(t *testing.T) {
 	Handle(h, func(context.Context, StatusRequest, Progress) (Status, error) { return Status{}, nil })
 	socket, _ := serve(t, h)
 	client := NewClient(socket, func(string) {})
-	asking, hangUp := context.WithCancel(t.Context())
-	defer hangUp()
+	ctx, disconnect := context.WithCancel(t.Context())
+	defer disconnect()
 	for range 3 {
-		go func() { _, _ = Call(asking, client, SimulateRequest{}) }()
+		go func() { _, _ = Call(ctx, client, SimulateRequest{}) }()
 	}
-	eventually(t, "it simulates", func() bool { return simulating.Load() > 0 })
+	eventually(t, "a simulation runs", func() bool { return simulating.Load() > 0 })
 	for range 100 {
-		_, err := Call(bounded(t), client, StatusRequest{})
+		_, err := Call(testContext(t), client, StatusRequest{})
 		check(t, err)
 		if n := simulating.Load(); n != 1 {
-			t.Fatalf("it works on %d simulations at once", n)
+			t.Fatalf("%d simulations run concurrently", n)
 		}
 	}
-	hangUp()
+	disconnect()
 	eventually(t, "simulations end with their callers", func() bool { return simulating.Load() == 0 })
 }
 
-// A load balancer takes a host for dead if the answer is late. It does not wait for others who read.
+// A load balancer considers a host dead if the response is late, so health requests do not queue behind other queries.
 func TestHealthDoesNotWaitForOtherReaders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := by(func(ctx context.Context, _ MetricsRequest, _ Progress) (Metrics, error) {
+		h := handlersWith(func(ctx context.Context, _ MetricsRequest, _ Progress) (Metrics, error) {
 			<-ctx.Done()
 			return Metrics{}, ctx.Err()
 		})
 		Handle(h, func(context.Context, HealthRequest, Progress) (Health, error) { return Health{}, nil })
 		s := newServer(t.Context(), h, Access{}, nil)
-		ask := func(verb string, limit time.Duration) error {
-			ctx, cancel := context.WithTimeout(context.WithValue(t.Context(), callerKey{}, Caller{UID: stranger}), limit)
+		send := func(verb string, timeout time.Duration) error {
+			ctx := context.WithValue(t.Context(), callerKey{}, Caller{UID: otherUser})
+			ctx, cancel := context.WithTimeout(ctx, timeout)
 			defer cancel()
-			_, err := s.handle(&response{w: httptest.NewRecorder()}, httptest.NewRequestWithContext(ctx, "POST", "/", strings.NewReader("{}")), verb)
+			request := httptest.NewRequestWithContext(ctx, "POST", "/", strings.NewReader("{}"))
+			_, err := s.handle(&response{w: httptest.NewRecorder()}, request, verb)
 			return err
 		}
 		for range maxQueries {
-			go func() { _ = ask("metrics", time.Minute) }()
+			go func() { _ = send("metrics", time.Minute) }()
 		}
 		synctest.Wait()
-		check(t, ask("health", time.Second))
+		check(t, send("health", time.Second))
 	})
 }
 
@@ -151,13 +157,13 @@ func (r countingReader) Read(b []byte) (int, error) {
 // A read-only user cannot make the daemon buffer a large request on each connection. Small requests do not wait.
 func TestLargeReadOnlyRequestsAreReadOneAtATime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := by(func(ctx context.Context, _ ApplyRequest, _ Progress) (ApplyResult, error) {
+		h := handlersWith(func(ctx context.Context, _ ApplyRequest, _ Progress) (ApplyResult, error) {
 			<-ctx.Done()
 			return ApplyResult{}, ctx.Err()
 		})
 		Handle(h, func(context.Context, StatusRequest, Progress) (Status, error) { return Status{}, nil })
 		s := newServer(t.Context(), h, Access{}, nil)
-		ctx := context.WithValue(t.Context(), callerKey{}, Caller{UID: stranger})
+		ctx := context.WithValue(t.Context(), callerKey{}, Caller{UID: otherUser})
 		send := func(verb string, body io.Reader) error {
 			request := httptest.NewRequestWithContext(ctx, "POST", "/", body)
 			_, err := s.handle(&response{w: httptest.NewRecorder()}, request, verb)

@@ -8,23 +8,26 @@ import (
 
 // SpecRequest asks for the cluster's specification.
 type SpecRequest struct {
-	// Consistent returns a result that includes every command that has succeeded before. For that, the node must reach a
-	// majority. Otherwise the result is what the node knows, which may be outdated if it is cut off.
+	// Consistent returns a result that includes every command that has succeeded before. That requires a quorum.
+	// Otherwise the result is the node's local copy, which may be outdated during a partition.
 	Consistent bool `json:"consistent,omitempty"`
 }
 
 // ApplyRequest replaces the cluster's specification, or only parts of it.
 type ApplyRequest struct {
-	// Partial keeps the groups and checks that the request does not name, except those in Delete and checks that only these used.
+	// Partial keeps the groups and checks that the request does not name, except for the groups in Delete and the
+	// checks that only those groups used.
 	Partial bool     `json:"partial,omitempty"`
 	Delete  []string `json:"delete,omitempty"`
-	// Revision refuses the change if the specification changed since that revision. It may be nil.
+	// Revision, if set, makes the request fail if the specification has changed since that revision.
 	Revision *uint64       `json:"revision,omitempty"`
 	Groups   []state.Group `json:"groups"`
 	Checks   []state.Check `json:"checks,omitempty"`
 	DryRun   bool          `json:"dry_run,omitempty"`
-	ReadOnly bool          `json:"-"`               // set by the server for read-only callers; limits what a dry run reveals
-	Force    bool          `json:"force,omitempty"` // even if no node could hold a group, or if a VRRP router outside is master of a virtual router that ends
+	// ReadOnly limits what a dry run reveals. The server sets it for callers who may not send commands.
+	ReadOnly bool `json:"-"`
+	// Force skips the safety checks, such as whether any node could hold a new group.
+	Force bool `json:"force,omitempty"`
 }
 
 // ApplyResult contains the changes, made or planned.
@@ -32,21 +35,21 @@ type ApplyResult struct {
 	Diff   spec.Diff `json:"diff"`
 	DryRun bool      `json:"dry_run,omitempty"`
 	Unheld []string  `json:"unheld,omitempty"` // groups that no node can hold, each with the reason
-	// Warnings say what else has to be changed.
+	// Warnings describe problems that did not prevent the change.
 	Warnings []string `json:"warnings,omitempty"`
 }
 
-// ProfileRequest returns the lease's timing. If Set is present, it changes it.
+// ProfileRequest returns the lease profile, after changing it if Set is not nil.
 type ProfileRequest struct {
 	Set *state.Profile `json:"set,omitempty"`
 }
 
-// SimulateRequest contains assumptions, which apply together.
+// SimulateRequest predicts where the groups would be if all of the given events happened.
 type SimulateRequest struct {
 	NodesDown  []string   `json:"nodes_down,omitempty"`
 	Drain      []string   `json:"drain,omitempty"`
 	ChecksFail []CheckAt  `json:"checks_fail,omitempty"`
-	Spec       *spec.Spec `json:"spec,omitempty"` // null: the current one
+	Spec       *spec.Spec `json:"spec,omitempty"` // nil keeps the current specification
 }
 
 // CheckAt is a check on one node.
@@ -77,12 +80,13 @@ type RestoreRequest struct {
 // RestoreResult contains the changes, made or planned.
 type RestoreResult struct {
 	ApplyResult
-	Profile        *ProfileChange `json:"profile,omitempty"`         // nil: unchanged
-	Voting         *state.Voting  `json:"voting,omitempty"`          // the new number of voters; nil: unchanged
-	LastGeneration uint64         `json:"last_generation,omitempty"` // new generations will be higher than this, if the backup is newer than the cluster
+	Profile *ProfileChange `json:"profile,omitempty"` // nil if unchanged
+	Voting  *state.Voting  `json:"voting,omitempty"`  // nil if unchanged
+	// LastGeneration is set if the backup is newer than the cluster. All future generations will be higher.
+	LastGeneration uint64 `json:"last_generation,omitempty"`
 }
 
-// ProfileChange is a change of the lease's timing.
+// ProfileChange is a change of the lease profile.
 type ProfileChange struct {
 	From state.Profile `json:"from"`
 	To   state.Profile `json:"to"`

@@ -64,8 +64,8 @@ const joinRetry = 500 * time.Millisecond
 // watchSuccessors stops the member when it meets an authenticated node of a later generation of the cluster.
 func (m *Member) watchSuccessors(ctx context.Context) error {
 	credentials := m.Keyring.Credentials
-	loop.Run(ctx, loop.Subscribe(&credentials.Strangers), func() time.Duration {
-		if peer := credentials.Stranger(); peer != nil && membership.Supersedes(peer.Peer, m.Identity.ClusterID) {
+	loop.Run(ctx, loop.Subscribe(&credentials.WrongClusterSeen), func() time.Duration {
+		if peer := credentials.LastWrongCluster(); peer != nil && membership.Supersedes(peer.Peer, m.Identity.ClusterID) {
 			m.Raft.DisableCampaign(true)
 			m.fatal.Report(&SupersededError{By: peer.Peer})
 		}

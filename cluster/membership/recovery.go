@@ -25,7 +25,7 @@ type RecoveryMember struct {
 }
 
 func (m *RecoveryMember) setStatus(s RecoveryStatus) {
-	m.Answers = true
+	m.Reachable = true
 	m.Term = s.Term
 	m.Index = s.Index
 	m.Leader = s.Leader
@@ -39,7 +39,7 @@ func (m *RecoveryMember) position() consensus.LogPosition {
 
 // wouldVoteFor reports whether m would grant its vote to a candidate.
 func (m *RecoveryMember) wouldVoteFor(candidate RecoveryMember) bool {
-	return m.Answers && !m.CannotVote && slices.Contains(m.Voters, candidate.Name) &&
+	return m.Reachable && !m.CannotVote && slices.Contains(m.Voters, candidate.Name) &&
 		!m.position().IsNewer(candidate.position())
 }
 
@@ -57,7 +57,7 @@ func (s RecoverySituation) NewestLog() RecoveryMember {
 	best, _ := s.member(s.Self)
 	for _, m := range s.Members {
 		hostTiesWitness := m.position() == best.position() && best.Role == string(state.Witness)
-		if m.Answers && (m.position().IsNewer(best.position()) || hostTiesWitness) {
+		if m.Reachable && (m.position().IsNewer(best.position()) || hostTiesWitness) {
 			best = m
 		}
 	}
@@ -116,7 +116,7 @@ func (s RecoverySituation) checkLost() error {
 			return fmt.Errorf("%s is this node, so it cannot be lost", name)
 		case !found:
 			return fmt.Errorf("%s is not a member", name)
-		case m.Answers:
+		case m.Reachable:
 			return fmt.Errorf(
 				"%s is reachable, so it is not lost; leave it out of --lost and let it join again afterwards", name)
 		}
@@ -150,7 +150,7 @@ func DecideRecovery(s RecoverySituation) (members []api.RecoverMember, unconfirm
 		switch {
 		case m.Name == s.Self:
 			m.Becomes = "the only voter"
-		case m.Answers:
+		case m.Reachable:
 			m.Becomes = "joins again"
 		case slices.Contains(s.Lost, m.Name):
 			m.Becomes = "dropped"

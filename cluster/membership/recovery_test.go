@@ -40,7 +40,7 @@ func TestDecideRecovery(t *testing.T) {
 	}
 	at := func(name string, term, index uint64) RecoveryMember {
 		return RecoveryMember{
-			RecoverMember: api.RecoverMember{Name: name, Role: "voter", Answers: true, Term: term, Index: index},
+			RecoverMember: api.RecoverMember{Name: name, Role: "voter", Reachable: true, Term: term, Index: index},
 		}
 	}
 	here := at("n3", 5, 100)

@@ -29,6 +29,8 @@ const (
 	// advertRate is how many packets per second all routers together read; the kernel drops the rest. It suffices for
 	// 100 routers with the shortest advert interval.
 	advertRate = 10_000
+	// costlyAdvertWeight is how many times a packet counts if it is invalid or provokes a response.
+	costlyAdvertWeight = 20
 	// announceInterval is the least time between two announcements that another master's adverts cause. The
 	// announcer's own repeats make up for the skipped ones.
 	announceInterval = 100 * time.Millisecond
@@ -230,8 +232,12 @@ func (m *Manager) listen(r *router, cfg vrrp.ConnConfig) (*vrrp.Conn, error) {
 			packet, err := conn.Receive()
 			switch {
 			case err == nil:
-				m.deliver(r, conn, packet)
-				time.Sleep(m.readLimit.Reserve().Delay())
+				weight := 1
+				if m.deliver(r, conn, packet) {
+					weight = costlyAdvertWeight
+				}
+				now := time.Now()
+				time.Sleep(m.readLimit.ReserveN(now, weight).DelayFrom(now))
 			case errors.Is(err, net.ErrClosed):
 				return
 			default:
@@ -243,8 +249,8 @@ func (m *Manager) listen(r *router, cfg vrrp.ConnConfig) (*vrrp.Conn, error) {
 	return conn, nil
 }
 
-// deliver passes a packet that arrived on conn to a router.
-func (m *Manager) deliver(r *router, conn *vrrp.Conn, p vrrp.Packet) {
+// deliver passes a packet that arrived on conn to a router. It reports whether the packet caused any action.
+func (m *Manager) deliver(r *router, conn *vrrp.Conn, p vrrp.Packet) (acted bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	stopped := m.routers[r.group] != r
@@ -253,7 +259,7 @@ func (m *Manager) deliver(r *router, conn *vrrp.Conn, p vrrp.Packet) {
 	// A multicast advert arrives on both the parent interface and the virtual MAC interface.
 	duplicate := p.Dst.IsMulticast() && conn != r.advertConn()
 	if stopped || own || duplicate {
-		return
+		return false
 	}
 	actions := m.step(r, vrrp.Received{Packet: p, Rank: m.rank(r, p)})
 	if r.countReceived(p, actions) {
@@ -262,6 +268,7 @@ func (m *Manager) deliver(r *router, conn *vrrp.Conn, p vrrp.Packet) {
 				"group", r.group, "problem", r.mismatch.text)
 		})
 	}
+	return len(actions) > 0
 }
 
 // step passes an event to a router and executes the resulting actions. The caller holds mu.

@@ -105,7 +105,7 @@ func (c *cluster) clusterConditions() (list []condition.Condition) {
 		if secret.Outdated {
 			list = append(list, condition.OfNode(condition.SecretOutdated, self, ""))
 		}
-		for _, node := range secret.Stragglers {
+		for _, node := range secret.OutdatedNodes {
 			list = append(list, condition.OfNode(condition.SecretOutdated, node, ""))
 		}
 	}

@@ -9,8 +9,8 @@ import (
 // ErrBehind is returned for a command that some member's version of vipd cannot decode.
 var ErrBehind = errors.New("members have to be upgraded first")
 
-// Refusals maps wire codes to the errors that errors.Is still recognizes after an RPC.
-var Refusals = map[string]error{
+// ErrorCodes maps wire codes to the errors that errors.Is still recognizes after an RPC.
+var ErrorCodes = map[string]error{
 	"no_cluster":     state.ErrNoCluster,
 	"exists":         state.ErrExists,
 	"unknown_node":   state.ErrUnknownNode,
@@ -25,7 +25,7 @@ var Refusals = map[string]error{
 
 // CallError is the wire form of an error that an RPC handler returned.
 type CallError struct {
-	Code string `json:"code,omitempty"` // a key of Refusals, or empty
+	Code string `json:"code,omitempty"` // a key of ErrorCodes, or empty
 	Text string `json:"text"`
 }
 
@@ -35,7 +35,7 @@ func NewCallError(err error) *CallError {
 		return nil
 	}
 	e := &CallError{Text: err.Error()}
-	for code, sentinel := range Refusals {
+	for code, sentinel := range ErrorCodes {
 		if errors.Is(err, sentinel) {
 			e.Code = code
 		}
@@ -46,4 +46,4 @@ func NewCallError(err error) *CallError {
 func (e *CallError) Error() string { return e.Text }
 
 // Unwrap returns the error that the code stands for, or nil if there is no code.
-func (e *CallError) Unwrap() error { return Refusals[e.Code] }
+func (e *CallError) Unwrap() error { return ErrorCodes[e.Code] }

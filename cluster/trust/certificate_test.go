@@ -44,11 +44,11 @@ func TestMissedRotationIsRecognized(t *testing.T) {
 		old := credentials(t, "c1", "old", tc.secret)
 		_, err := greeting(t, old, addr, "", rpcProto)
 		if !errors.Is(err, tc.here) || !errors.Is(err, ErrWrongSecret) || what == "a stranger" && errors.Is(err, ErrRotated) {
-			t.Errorf("%s: it says %v, want %v", what, err, tc.here)
+			t.Errorf("%s: the outdated node got %v, want %v", what, err, tc.here)
 		}
 		_, err = greeting(t, current, startEcho(t, old), "", rpcProto)
 		if !errors.Is(err, tc.there) || !errors.Is(err, ErrWrongSecret) || what == "a stranger" && errors.Is(err, ErrFormerSecret) {
-			t.Errorf("%s: the others say %v, want %v", what, err, tc.there)
+			t.Errorf("%s: the current node got %v, want %v", what, err, tc.there)
 		}
 	}
 }
@@ -72,8 +72,8 @@ func TestWitnessCannotSignSuccessor(t *testing.T) {
 
 	host := credentials(t, "c1", "a", secret)
 	_, err = greeting(t, host, startEcho(t, witness), "", rpcProto)
-	if !errors.Is(err, ErrWrongSecret) || errors.Is(err, ErrRotated) || host.Stranger() != nil {
-		t.Errorf("got %v and stranger %v, want only %v", err, host.Stranger(), ErrWrongSecret)
+	if !errors.Is(err, ErrWrongSecret) || errors.Is(err, ErrRotated) || host.LastWrongCluster() != nil {
+		t.Errorf("got %v and wrong cluster %v, want only %v", err, host.LastWrongCluster(), ErrWrongSecret)
 	}
 }
 
@@ -120,7 +120,7 @@ func TestCopiedSuccessionProvesNothing(t *testing.T) {
 	check(t, thief.SetFormer(formerly(t, first, second)))
 	_, err := greeting(t, credentials(t, "c1", "old", first), startEcho(t, thief), "", rpcProto)
 	if !errors.Is(err, ErrWrongSecret) || errors.Is(err, ErrRotated) {
-		t.Errorf("it was taken for a successor: %v", err)
+		t.Errorf("the peer was accepted as a successor: %v", err)
 	}
 }
 
@@ -146,7 +146,7 @@ func TestConnectionsEndWithTheirSecret(t *testing.T) {
 	go func() { _, _ = io.WriteString(accepted, "x") }()
 	check(t, good.SetReadDeadline(time.Now().Add(testTimeout)))
 	if _, err := good.Read(make([]byte, 1)); err != nil {
-		t.Errorf("a connection of the secret that stays: %v", err)
+		t.Errorf("connection with the remaining secret: %v", err)
 	}
 	go func() {
 		if conn, err := m.Listener(rpcProto).Accept(); err == nil {

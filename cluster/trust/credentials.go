@@ -24,15 +24,15 @@ type DialFunc func(ctx context.Context, address string) (net.Conn, error)
 
 // Credentials hold a node's certificate and verify those of its peers. They are safe for concurrent use.
 type Credentials struct {
-	// Strangers is notified when a dialed peer turns out to belong to another cluster; see [Credentials.Stranger].
-	Strangers loop.Topic
+	// WrongClusterSeen is notified when a dialed peer belongs to another cluster; see [Credentials.LastWrongCluster].
+	WrongClusterSeen loop.Topic
 
-	dial        DialFunc
-	id          peerID
-	current     atomic.Pointer[keySet]
-	stranger    atomic.Pointer[WrongClusterError]
-	onHandshake atomic.Pointer[func(node, fingerprint string, err error)]
-	isRevoked   atomic.Pointer[func(witness string, issuedAt uint64) bool]
+	dial         DialFunc
+	id           peerID
+	current      atomic.Pointer[keySet]
+	wrongCluster atomic.Pointer[WrongClusterError]
+	onHandshake  atomic.Pointer[func(node, fingerprint string, err error)]
+	isRevoked    atomic.Pointer[func(witness string, issuedAt uint64) bool]
 
 	mu      sync.Mutex
 	secrets []Secret
@@ -85,8 +85,8 @@ func (c *Credentials) OnHandshake(observe func(node, fingerprint string, err err
 	c.onHandshake.Store(&observe)
 }
 
-// Stranger returns the most recent WrongClusterError of Dial, or nil if there was none.
-func (c *Credentials) Stranger() *WrongClusterError { return c.stranger.Load() }
+// LastWrongCluster returns the most recent WrongClusterError of Dial, or nil if there was none.
+func (c *Credentials) LastWrongCluster() *WrongClusterError { return c.wrongCluster.Load() }
 
 // Dial connects to the named node at addr with one application protocol. An empty name accepts any node of the
 // cluster.
@@ -97,8 +97,8 @@ func (c *Credentials) Dial(ctx context.Context, addr, node, proto string) (*Conn
 	tlsConn, err := dialTLS(ctx, c.dial, addr, c.ClientConfig(node, proto))
 	if err != nil {
 		if wrongCluster, ok := errors.AsType[*WrongClusterError](err); ok {
-			c.stranger.Store(wrongCluster)
-			c.Strangers.Notify()
+			c.wrongCluster.Store(wrongCluster)
+			c.WrongClusterSeen.Notify()
 		}
 		return nil, err
 	}
@@ -155,7 +155,7 @@ func (c *Credentials) ServerConfig(protos ...string) *tls.Config {
 		return c.current.Load().cert, nil
 	}
 	config.VerifyConnection = func(cs tls.ConnectionState) error {
-		if cs.NegotiatedProtocol == TicketProto {
+		if cs.NegotiatedProtocol == TicketProtocol {
 			return nil // A joining node has no certificate yet; see Mux.ServeTickets.
 		}
 		return c.verify(cs, "")
@@ -178,7 +178,7 @@ func (c *Credentials) ClientConfig(node, proto string) *tls.Config {
 // verify checks a peer's certificate chain. node is the expected name, or empty for any.
 //
 // crypto/tls calls this before the peer has proved that it owns the certificate. What is reported from here must
-// therefore remain true if a stranger replays a member's chain, such as "a newer secret exists".
+// therefore remain true if an attacker replays a member's chain, such as "a newer secret exists".
 func (c *Credentials) verify(cs tls.ConnectionState, node string) error {
 	if cs.NegotiatedProtocol == "" {
 		return errors.New("peer selected no application protocol")

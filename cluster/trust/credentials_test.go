@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-func TestNodesOfOneClusterTalk(t *testing.T) {
+func TestNodesOfOneClusterConnect(t *testing.T) {
 	secret := NewSecret()
 	a, b := credentials(t, "c1", "a", secret), credentials(t, "c1", "b", secret)
 	addrA, addrB := startEcho(t, a), startEcho(t, b)
@@ -118,7 +118,7 @@ func readTLS(t *testing.T, addr string, cfg *tls.Config) (string, error) {
 	b := make([]byte, 100)
 	n, err := tls.Client(raw, cfg).Read(b)
 	if isTimeout(err) {
-		t.Fatal("the server did not answer")
+		t.Fatal("the server did not respond")
 	}
 	return string(b[:n]), err
 }

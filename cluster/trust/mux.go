@@ -19,8 +19,8 @@ import (
 const (
 	RaftProtocol = "vipd-raft/1"
 	CallProtocol = "vipd-call/1"
-	// TicketProto is for joining nodes, which have a ticket but no certificate. It can only redeem the ticket.
-	TicketProto = "vipd-ticket/1"
+	// TicketProtocol is for joining nodes, which have a ticket but no certificate. It can only redeem the ticket.
+	TicketProtocol = "vipd-ticket/1"
 )
 
 const (
@@ -77,12 +77,12 @@ func NewMux(inner net.Listener, c *Credentials, log *slog.Logger, protos ...stri
 	return m
 }
 
-// ServeTickets enables TicketProto. serve may use the connection until it returns or ctx is done. ServeTickets must be
+// ServeTickets enables TicketProtocol. serve may use the connection until it returns or ctx is done. ServeTickets must be
 // called before Run.
 func (m *Mux) ServeTickets(serve func(ctx context.Context, conn net.Conn)) {
 	m.serveTicket = serve
 	// The last protocol has the lowest preference, so a client that offers others as well must authenticate.
-	m.config.NextProtos = append(m.config.NextProtos, TicketProto)
+	m.config.NextProtos = append(m.config.NextProtos, TicketProtocol)
 }
 
 // Listener returns the listener of a protocol that was passed to NewMux. Its connections have the type *Conn. Closing
@@ -160,7 +160,7 @@ func (m *Mux) authenticate(ctx context.Context, raw net.Conn) (*Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	if tlsConn.ConnectionState().NegotiatedProtocol == TicketProto {
+	if tlsConn.ConnectionState().NegotiatedProtocol == TicketProtocol {
 		m.serveTicket(ctx, tlsConn)
 		tlsConn.Close()
 		return nil, nil

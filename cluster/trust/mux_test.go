@@ -32,7 +32,7 @@ func TestGarbageIsRefused(t *testing.T) {
 }
 
 // Idle unauthenticated connections beyond the limit displace each other, and do not lock nodes out.
-func TestIdleStrangersDoNotBlockNodes(t *testing.T) {
+func TestIdleConnectionsDoNotBlockNodes(t *testing.T) {
 	t.Parallel()
 	c := credentials(t, "c1", "a", NewSecret())
 	addr := startEcho(t, c)

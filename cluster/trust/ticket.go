@@ -34,10 +34,10 @@ func (t *Ticket) Dial(ctx context.Context, dial DialFunc, addr, cluster string) 
 	if err != nil {
 		return nil, err
 	}
-	config := baseConfig(TicketProto)
+	config := baseConfig(TicketProtocol)
 	config.InsecureSkipVerify = true // VerifyConnection verifies the chain.
 	config.VerifyConnection = func(cs tls.ConnectionState) error {
-		if cs.NegotiatedProtocol != TicketProto {
+		if cs.NegotiatedProtocol != TicketProtocol {
 			return errors.New("peer does not accept join tokens")
 		}
 		return verifier.verifyHost(cs.PeerCertificates, cluster)

@@ -69,7 +69,7 @@ func TestTokenIsOneSafeWord(t *testing.T) {
 	t.Logf("a token with two peers has %d characters", len(s))
 }
 
-func TestTokenBrokenByATerminal(t *testing.T) {
+func TestTokenWithLineBreaks(t *testing.T) {
 	want := exampleToken()
 	s := want.String()
 	got, err := ParseToken("  " + s[:3] + "\n" + s[3:80] + "\r\n    " + s[80:] + " \n")
@@ -107,7 +107,7 @@ func TestMistypedToken(t *testing.T) {
 	}
 }
 
-func TestTextThatIsNoToken(t *testing.T) {
+func TestInvalidTokenText(t *testing.T) {
 	for text, want := range map[string]error{
 		"":                   ErrNotToken,
 		"hello":              ErrNotToken,
@@ -191,7 +191,7 @@ func TestTicketIsSentOnlyToHosts(t *testing.T) {
 // Without a certificate, only the ticket's protocol is available, even if the client requests others as well.
 func TestTicketOpensNothingElse(t *testing.T) {
 	addr := startTicketServer(t, credentials(t, "c1", "a", NewSecret()))
-	for _, protos := range [][]string{{rpcProto}, {rpcProto, TicketProto}, {TicketProto, rpcProto}, nil} {
+	for _, protos := range [][]string{{rpcProto}, {rpcProto, TicketProtocol}, {TicketProtocol, rpcProto}, nil} {
 		got, err := readTLS(t, addr, &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS13, NextProtos: protos})
 		if err == nil || got != "" {
 			t.Errorf("%q: %q, %v", protos, got, err)

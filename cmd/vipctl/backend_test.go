@@ -181,7 +181,7 @@ func recovered(in api.RecoverRequest) api.RecoverResult {
 		Cluster: "ab12", Node: "n3", Wait: time.Minute - in.DownFor, Unconfirmed: []string{"n1", "n2"},
 		Members: []api.RecoverMember{
 			{Name: "n1", Role: "voter", Becomes: "?"}, {Name: "n2", Role: "voter", Becomes: "?"},
-			{Name: "n3", Role: "voter", Answers: true, Term: 4, Index: 1207, Becomes: "the only voter"},
+			{Name: "n3", Role: "voter", Reachable: true, Term: 4, Index: 1207, Becomes: "the only voter"},
 		},
 	}
 	for i := range in.Lost {

@@ -148,7 +148,7 @@ var paused = &state.Pause{
 }
 
 var rotated = api.SecretStatus{
-	Fingerprint: "0123", Rotated: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), Stragglers: []string{"n4"},
+	Fingerprint: "0123", Rotated: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), OutdatedNodes: []string{"n4"},
 	Rotation: &api.RotationStatus{
 		Phase: "offer", Next: "4567", Since: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), By: "eve@n1",
 		Without: []string{"n4"}, Ready: []string{"n1", "n2"}, Waiting: []string{"n3"},

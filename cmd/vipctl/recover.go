@@ -57,7 +57,7 @@ func recoverText(r api.RecoverResult, p paint) string {
 	for i, m := range r.Members {
 		responds := "no"
 		log := "-"
-		if m.Answers {
+		if m.Reachable {
 			responds = "yes"
 			log = fmt.Sprintf("term %d, entry %d", m.Term, m.Index)
 		}

@@ -147,7 +147,7 @@ func secretText(s api.SecretStatus, _ paint) string {
 	if s.Rotation != nil {
 		b.WriteString(rotationText(*s.Rotation) + "\n")
 	}
-	for _, name := range s.Stragglers {
+	for _, name := range s.OutdatedNodes {
 		fmt.Fprintf(&b, "%s has a former secret. Let it join again: `vipctl token` here, `vipctl join -` there\n", name)
 	}
 	return b.String()

@@ -80,7 +80,7 @@ type received struct {
 // second, and allow bursts of packetBurst.
 const (
 	// packetRate limits what a listener reads. The kernel drops the rest.
-	packetRate = 10_000
+	packetRate = 2000
 	// checkRate limits the packets that are checked for a conflict, which takes several netlink requests.
 	checkRate   = 100
 	packetBurst = 1024
