@@ -212,7 +212,8 @@ func TestConnectionsAreBounded(t *testing.T) {
 		t.Errorf("the oldest connection: %v", err)
 	}
 	check(t, open[1].SetReadDeadline(time.Now().Add(10*time.Millisecond)))
-	if _, err := open[1].Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) && time.Since(began) < requestTimeout {
+	if _, err := open[1].Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) &&
+		time.Since(began) < requestTimeout {
 		t.Errorf("another connection: %v", err)
 	}
 	diff(t, "source of a connection", "user 7", userConn{caller: Caller{UID: 7}}.RemoteAddr().String())
@@ -264,18 +265,21 @@ func TestEventStream(t *testing.T) {
 	}), Access{})
 	var received []string
 	client := NewClient(socket, func(string) {})
-	result, err := Call(testContext(t), client, EventsRequest{After: 5, Follow: true, Each: func(e *state.Event, missed bool) error {
-		received = append(received, fmt.Sprint(e.Seq, missed))
-		if e.Seq == 8 {
-			close(more)
-			end() // A shutdown ends the stream at once.
-		}
-		return nil
-	}})
+	result, err := Call(testContext(t), client, EventsRequest{
+		After: 5, Follow: true, Each: func(e *state.Event, missed bool) error {
+			received = append(received, fmt.Sprint(e.Seq, missed))
+			if e.Seq == 8 {
+				close(more)
+				end() // A shutdown ends the stream at once.
+			}
+			return nil
+		},
+	})
 	check(t, err)
 	diff(t, "received", []string{"7 true", "8 false"}, received)
 	diff(t, "result", EventsResult{Last: 8}, result)
 	diff(t, "filter by former holder", true, EventsRequest{Node: "a"}.Wants(&state.Event{Seq: 1, From: "a", Node: "b"}))
 	diff(t, "filter by group", false, EventsRequest{Group: "a"}.Wants(&state.Event{Seq: 1, Group: "b"}))
-	diff(t, "filter by time", false, EventsRequest{Since: time.Unix(9, 0)}.Wants(&state.Event{Seq: 1, At: time.Unix(8, 0)}))
+	diff(t, "filter by time", false,
+		EventsRequest{Since: time.Unix(9, 0)}.Wants(&state.Event{Seq: 1, At: time.Unix(8, 0)}))
 }

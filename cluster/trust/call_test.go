@@ -22,7 +22,8 @@ type message struct {
 func TestErrorsAcrossACall(t *testing.T) {
 	secret := trust.NewSecret()
 	var fails error
-	address := clustertest.Callee(t, secret, trust.HandleCall(func(context.Context, message) (message, error) { return message{}, fails }))
+	address := clustertest.Callee(t, secret,
+		trust.HandleCall(func(context.Context, message) (message, error) { return message{}, fails }))
 	calls := clustertest.CallerOf(t, secret)
 	for code, sentinel := range trust.ErrorCodes {
 		fails = fmt.Errorf("do it: %w", sentinel)
@@ -55,7 +56,8 @@ func TestCallRoundTrip(t *testing.T) {
 		clustertest.Check(t, calls.Call(t.Context(), address, "echo", message{Text: "hello"}, &got))
 		clustertest.Diff(t, "response", "HELLO", got.Text)
 	}
-	if err := calls.Call(t.Context(), address, "echo", 17, nil); err == nil || !strings.Contains(err.Error(), "read request") {
+	err := calls.Call(t.Context(), address, "echo", 17, nil)
+	if err == nil || !strings.Contains(err.Error(), "read request") {
 		t.Errorf("request of the wrong type: %v", err)
 	}
 }
@@ -63,8 +65,13 @@ func TestCallRoundTrip(t *testing.T) {
 // A removed node still has the secret and an open connection, so membership is checked for each call.
 func TestCallsOfNonMembersAreRefused(t *testing.T) {
 	secret, members := trust.NewSecret(), sync.Map{}
-	isMember := func(node string) bool { _, ok := members.Load(node); return ok }
-	address := clustertest.Callee(t, secret, trust.MembersOnly(isMember, trust.HandleCall(func(_ context.Context, q message) (message, error) { return q, nil })))
+	isMember := func(node string) bool {
+		_, ok := members.Load(node)
+		return ok
+	}
+	address := clustertest.Callee(t, secret,
+		trust.MembersOnly(isMember,
+			trust.HandleCall(func(_ context.Context, q message) (message, error) { return q, nil })))
 	calls := clustertest.CallerOf(t, secret) // The caller's name is "a".
 	members.Store("a", true)
 	var got message
@@ -72,7 +79,8 @@ func TestCallsOfNonMembersAreRefused(t *testing.T) {
 	clustertest.Diff(t, "response", "hello", got.Text)
 	members.Delete("a")
 	members.Store("b", true)
-	if err := calls.Call(t.Context(), address, "echo", message{}, nil); !errors.Is(err, state.ErrUnknownNode) || !strings.Contains(err.Error(), "not a member") {
+	err := calls.Call(t.Context(), address, "echo", message{}, nil)
+	if !errors.Is(err, state.ErrUnknownNode) || !strings.Contains(err.Error(), "not a member") {
 		t.Errorf("call after the removal: %v", err)
 	}
 }
@@ -80,11 +88,12 @@ func TestCallsOfNonMembersAreRefused(t *testing.T) {
 // A call without a response may have taken effect, so its error must not look like a refusal.
 func TestCallWithoutResponse(t *testing.T) {
 	secret := trust.NewSecret()
-	address := clustertest.Callee(t, secret, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
+	address := clustertest.Callee(t, secret,
+		http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
 	var callErr *trust.CallError
 	for what, err := range map[string]error{
-		"aborted": clustertest.CallerOf(t, secret).Call(t.Context(), address, "echo", message{}, nil),
-		"no server": clustertest.CallerOf(t, secret).Call(t.Context(), "127.0.0.1:1", "echo", message{}, nil),
+		"aborted":      clustertest.CallerOf(t, secret).Call(t.Context(), address, "echo", message{}, nil),
+		"no server":    clustertest.CallerOf(t, secret).Call(t.Context(), "127.0.0.1:1", "echo", message{}, nil),
 		"wrong secret": clustertest.CallerOf(t, trust.NewSecret()).Call(t.Context(), address, "echo", message{}, nil),
 	} {
 		if err == nil || errors.As(err, &callErr) {

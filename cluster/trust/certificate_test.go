@@ -29,7 +29,9 @@ func formerly(t *testing.T, secrets ...Secret) (former []state.FormerSecret) {
 // A node that has missed rotations learns that from its peers, and they learn it from its certificate. Both reject the
 // connection.
 func TestMissedRotationIsRecognized(t *testing.T) {
-	first, second, third := NewSecret(), NewSecret(), NewSecret()
+	first := NewSecret()
+	second := NewSecret()
+	third := NewSecret()
 	current := credentials(t, "c1", "current", third)
 	check(t, current.SetFormer(formerly(t, first, second, third)))
 	addr := startEcho(t, current)
@@ -43,11 +45,13 @@ func TestMissedRotationIsRecognized(t *testing.T) {
 	} {
 		old := credentials(t, "c1", "old", tc.secret)
 		_, err := greeting(t, old, addr, "", rpcProto)
-		if !errors.Is(err, tc.here) || !errors.Is(err, ErrWrongSecret) || what == "a stranger" && errors.Is(err, ErrRotated) {
+		if !errors.Is(err, tc.here) || !errors.Is(err, ErrWrongSecret) ||
+			what == "a stranger" && errors.Is(err, ErrRotated) {
 			t.Errorf("%s: the outdated node got %v, want %v", what, err, tc.here)
 		}
 		_, err = greeting(t, current, startEcho(t, old), "", rpcProto)
-		if !errors.Is(err, tc.there) || !errors.Is(err, ErrWrongSecret) || what == "a stranger" && errors.Is(err, ErrFormerSecret) {
+		if !errors.Is(err, tc.there) || !errors.Is(err, ErrWrongSecret) ||
+			what == "a stranger" && errors.Is(err, ErrFormerSecret) {
 			t.Errorf("%s: the current node got %v, want %v", what, err, tc.there)
 		}
 	}
@@ -79,7 +83,9 @@ func TestWitnessCannotSignSuccessor(t *testing.T) {
 
 func TestVerifySuccessor(t *testing.T) {
 	const recovered = "c1-g2-00"
-	first, second, foreign := NewSecret(), NewSecret(), NewSecret()
+	first := NewSecret()
+	second := NewSecret()
+	foreign := NewSecret()
 	rotated := credentials(t, recovered, "b", second)
 	check(t, rotated.SetFormer(formerly(t, first, second)))
 	for name, tc := range map[string]struct {

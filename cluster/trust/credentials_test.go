@@ -15,7 +15,8 @@ import (
 
 func TestNodesOfOneClusterConnect(t *testing.T) {
 	secret := NewSecret()
-	a, b := credentials(t, "c1", "a", secret), credentials(t, "c1", "b", secret)
+	a := credentials(t, "c1", "a", secret)
+	b := credentials(t, "c1", "b", secret)
 	addrA, addrB := startEcho(t, a), startEcho(t, b)
 	for _, proto := range []string{raftProto, rpcProto} {
 		for _, tc := range []struct {
@@ -96,7 +97,10 @@ func TestServerRefuses(t *testing.T) {
 				return selfSigned(t, peerID{cluster: "c1", node: "b"}), nil
 			}
 		})},
-		{"TLS 1.2", trusting(good, func(c *tls.Config) { c.MinVersion, c.MaxVersion = tls.VersionTLS12, tls.VersionTLS12 })},
+		{"TLS 1.2", trusting(good, func(c *tls.Config) {
+			c.MinVersion = tls.VersionTLS12
+			c.MaxVersion = tls.VersionTLS12
+		})},
 		{"no protocol", trusting(good, func(c *tls.Config) { c.NextProtos = nil })},
 		{"unknown protocol", trusting(good, func(c *tls.Config) { c.NextProtos = []string{"h2"} })},
 	} {
@@ -127,7 +131,8 @@ func selfSigned(t *testing.T, id peerID) *tls.Certificate {
 	t.Helper()
 	public, private, err := ed25519.GenerateKey(rand.Reader)
 	check(t, err)
-	cert, err := sign(private, x509.Certificate{Subject: pkix.Name{Organization: []string{id.cluster}, CommonName: id.node}}, public)
+	cert, err := sign(private,
+		x509.Certificate{Subject: pkix.Name{Organization: []string{id.cluster}, CommonName: id.node}}, public)
 	check(t, err)
 	return &tls.Certificate{Certificate: [][]byte{cert.Raw}, PrivateKey: private}
 }
@@ -135,10 +140,12 @@ func selfSigned(t *testing.T, id peerID) *tls.Certificate {
 // A clock that is wrong by decades does not matter.
 func TestClockDoesNotMatter(t *testing.T) {
 	secret := NewSecret()
-	server, client := credentials(t, "c1", "a", secret), credentials(t, "c1", "b", secret)
+	server := credentials(t, "c1", "a", secret)
+	client := credentials(t, "c1", "b", secret)
 	for _, now := range []time.Time{time.Unix(0, 0), time.Date(2106, 2, 7, 0, 0, 0, 0, time.UTC)} {
 		for _, skewed := range []string{"client", "server"} {
-			sc, cc := server.ServerConfig(rpcProto), client.ClientConfig("a", rpcProto)
+			sc := server.ServerConfig(rpcProto)
+			cc := client.ClientConfig("a", rpcProto)
 			if skewed == "client" {
 				cc.Time = func() time.Time { return now }
 			} else {
@@ -175,7 +182,9 @@ func shakeHands(t *testing.T, sc, cc *tls.Config) error {
 // At each stage of a rotation, and for every order of the nodes, all nodes can connect to each other.
 func TestRotationWithoutInterruption(t *testing.T) {
 	first, second := NewSecret(), NewSecret()
-	nodes := []*Credentials{credentials(t, "c1", "a", first), credentials(t, "c1", "b", first), credentials(t, "c1", "c", first)}
+	nodes := []*Credentials{
+		credentials(t, "c1", "a", first), credentials(t, "c1", "b", first), credentials(t, "c1", "c", first),
+	}
 	requireAll := func(stage string) {
 		for _, server := range nodes {
 			for _, client := range nodes {
@@ -193,7 +202,8 @@ func TestRotationWithoutInterruption(t *testing.T) {
 		}
 	}
 	old := credentials(t, "c1", "d", first)
-	if err := shakeHands(t, nodes[0].ServerConfig(rpcProto), old.ClientConfig("", rpcProto)); !errors.Is(err, ErrWrongSecret) {
+	err := shakeHands(t, nodes[0].ServerConfig(rpcProto), old.ClientConfig("", rpcProto))
+	if !errors.Is(err, ErrWrongSecret) {
 		t.Fatalf("a node with the old secret: %v", err)
 	}
 }
@@ -215,7 +225,9 @@ func TestSetSecretsWhileServing(t *testing.T) {
 
 func TestNamesInCertificates(t *testing.T) {
 	secret := NewSecret()
-	for _, name := range []string{"a", "web-1.example.org", "with_underscore", "A%41", "x y", "knöten", strings.Repeat("n", 255)} {
+	for _, name := range []string{
+		"a", "web-1.example.org", "with_underscore", "A%41", "x y", "knöten", strings.Repeat("n", 255),
+	} {
 		c := credentials(t, "c1", name, secret)
 		got, err := certifiedID(c.current.Load().cert.Leaf)
 		check(t, err)
@@ -250,7 +262,8 @@ func TestOtherClusterIDRequiresTheSecret(t *testing.T) {
 	} {
 		_, err := greeting(t, credentials(t, "c1", "old", first), startEcho(t, c.other), "", rpcProto)
 		var wrong *WrongClusterError
-		if told := errors.As(err, &wrong); err == nil || told != c.told || told && (wrong.Peer != "c1-g2-00" || !errors.Is(err, ErrWrongCluster)) {
+		told := errors.As(err, &wrong)
+		if err == nil || told != c.told || told && (wrong.Peer != "c1-g2-00" || !errors.Is(err, ErrWrongCluster)) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}

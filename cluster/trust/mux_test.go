@@ -20,7 +20,9 @@ import (
 func TestGarbageIsRefused(t *testing.T) {
 	c := credentials(t, "c1", "a", NewSecret())
 	addr := startEcho(t, c)
-	for _, garbage := range []string{"GET / HTTP/1.0\r\n\r\n", "\x16\x03\x01\xff\xff", "\x00", string(make([]byte, 100_000))} {
+	for _, garbage := range []string{
+		"GET / HTTP/1.0\r\n\r\n", "\x16\x03\x01\xff\xff", "\x00", string(make([]byte, 100_000)),
+	} {
 		raw, err := net.Dial("tcp", addr)
 		check(t, err)
 		io.WriteString(raw, garbage)
@@ -170,7 +172,8 @@ func TestListenerClose(t *testing.T) {
 	c := credentials(t, "c1", "a", NewSecret())
 	m := startMux(t, c)
 	addr := m.inner.Addr().String()
-	raft, rpc := m.Listener(raftProto), m.Listener(rpcProto)
+	raft := m.Listener(raftProto)
+	rpc := m.Listener(rpcProto)
 	diff(t, "address", addr, raft.Addr().String())
 
 	waiting := make(chan error, 1)

@@ -29,8 +29,10 @@ func TestSecretBytesRoundTrip(t *testing.T) {
 func TestGossipKeyIsFixed(t *testing.T) {
 	s, err := SecretFromBytes([]byte("0123456789abcdef0123456789abcdef"))
 	check(t, err)
-	diff(t, "gossip key", "17fbeff412b89041aa8f22d20978ee84197a634436d9de8d8d519cbdaec9dd9c", hex.EncodeToString(s.GossipKey()))
-	diff(t, "authority's seed", "6d371b2bc9cae68a2175f5226ed44db2909bd6195e08bf42e1c15b2a199cc608", hex.EncodeToString(s.authorityKey().Seed()))
+	diff(t, "gossip key", "17fbeff412b89041aa8f22d20978ee84197a634436d9de8d8d519cbdaec9dd9c",
+		hex.EncodeToString(s.GossipKey()))
+	diff(t, "authority's seed", "6d371b2bc9cae68a2175f5226ed44db2909bd6195e08bf42e1c15b2a199cc608",
+		hex.EncodeToString(s.authorityKey().Seed()))
 }
 
 func TestSecretIsNotPrinted(t *testing.T) {
@@ -63,7 +65,8 @@ func TestWitnessKeysCannotIssueCertificates(t *testing.T) {
 	check(t, err)
 	back, err := SecretFromBytes(given.Bytes())
 	check(t, err)
-	if !back.IsForWitness() || back.Fingerprint() != secret.Fingerprint() || !bytes.Equal(back.GossipKey(), secret.GossipKey()) {
+	if !back.IsForWitness() || back.Fingerprint() != secret.Fingerprint() ||
+		!bytes.Equal(back.GossipKey(), secret.GossipKey()) {
 		t.Error("the keys are not the cluster's")
 	}
 	if _, err := back.ForWitness("c", "x", 7); err == nil {

@@ -22,22 +22,29 @@ import (
 func exampleToken() Token {
 	return Token{
 		Cluster: "0f1e2d3c4b5a69788796a5b4c3d2e1f0", Secret: NewSecret(),
-		Peers: []storage.Peer{{Gossip: "10.0.0.1:7946", Address: "10.0.0.1:7947"}, {Gossip: "[fd00::2]:7946", Address: "[fd00::2]:7947"}},
+		Peers: []storage.Peer{
+			{Gossip: "10.0.0.1:7946", Address: "10.0.0.1:7947"}, {Gossip: "[fd00::2]:7946", Address: "[fd00::2]:7947"},
+		},
 	}
 }
 
 func sameToken(a, b Token) bool {
-	return a.Secret == b.Secret && cmp.Equal(a, b, cmpopts.EquateEmpty(), cmp.Comparer(func(a, b Secret) bool { return a == b }))
+	return a.Secret == b.Secret &&
+		cmp.Equal(a, b, cmpopts.EquateEmpty(), cmp.Comparer(func(a, b Secret) bool { return a == b }))
 }
 
 func TestTokenRoundTrip(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		want := Token{
 			Cluster: rapid.StringMatching(`[0-9a-f]{16}(-g[2-9]-[0-9a-f]{4})?`).Draw(rt, "cluster"),
-			Secret:  Secret{key: [secretSize]byte(rapid.SliceOfN(rapid.Byte(), secretSize, secretSize).Draw(rt, "secret"))},
+			Secret: Secret{
+				key: [secretSize]byte(rapid.SliceOfN(rapid.Byte(), secretSize, secretSize).Draw(rt, "secret")),
+			},
 		}
 		for range rapid.IntRange(0, 5).Draw(rt, "peers") {
-			want.Peers = append(want.Peers, storage.Peer{Gossip: rapid.String().Draw(rt, "gossip"), Address: rapid.String().Draw(rt, "address")})
+			want.Peers = append(want.Peers, storage.Peer{
+				Gossip: rapid.String().Draw(rt, "gossip"), Address: rapid.String().Draw(rt, "address"),
+			})
 		}
 		got, err := ParseToken(want.String())
 		if err != nil || !sameToken(want, got) {
@@ -192,7 +199,9 @@ func TestTicketIsSentOnlyToHosts(t *testing.T) {
 func TestTicketOpensNothingElse(t *testing.T) {
 	addr := startTicketServer(t, credentials(t, "c1", "a", NewSecret()))
 	for _, protos := range [][]string{{rpcProto}, {rpcProto, TicketProtocol}, {TicketProtocol, rpcProto}, nil} {
-		got, err := readTLS(t, addr, &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS13, NextProtos: protos})
+		got, err := readTLS(t, addr, &tls.Config{
+			InsecureSkipVerify: true, MinVersion: tls.VersionTLS13, NextProtos: protos,
+		})
 		if err == nil || got != "" {
 			t.Errorf("%q: %q, %v", protos, got, err)
 		}
@@ -201,7 +210,8 @@ func TestTicketOpensNothingElse(t *testing.T) {
 
 func TestTicketInAToken(t *testing.T) {
 	want := exampleToken()
-	want.Secret, want.Ticket = Secret{}, NewTicket(NewSecret())
+	want.Secret = Secret{}
+	want.Ticket = NewTicket(NewSecret())
 	got, err := ParseToken(want.String())
 	if err != nil || !sameToken(want, got) {
 		t.Errorf("%+v, %v", got, err)

@@ -50,8 +50,8 @@ func serve(ctx context.Context, f flags, stderr io.Writer) error {
 	hangup := make(chan os.Signal, 1)
 	signal.Notify(hangup, syscall.SIGHUP) // This comes first, so that an early SIGHUP does not kill the daemon.
 	defer signal.Stop(hangup)
-	// The daemon must survive the exit of whatever reads its log. SIGPIPE is caught rather than ignored, because scripts
-	// would inherit an ignored signal.
+	// The daemon must survive the exit of whatever reads its log. SIGPIPE is caught rather than ignored, because
+	// scripts would inherit an ignored signal.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	file, err := f.loadNodeFile()
 	if err != nil {
@@ -112,7 +112,8 @@ func serve(ctx context.Context, f flags, stderr io.Writer) error {
 	dir.OnSync(options.Counters.DiskSynced)
 	d.node = cluster.New(options)
 	if file.HTTP.Listen.IsValid() {
-		if d.http, err = newHTTPProcess(file, d.node.Handlers, d.scripts, d.log); err != nil {
+		d.http, err = newHTTPProcess(file, d.node.Handlers, d.scripts, d.log)
+		if err != nil {
 			return errors.Join(err, dir.Close())
 		}
 	}

@@ -42,7 +42,8 @@ func newHTTPProcess(
 		return nil, err
 	}
 	if user == nil { // The daemon already runs as that user.
-		user = &syscall.Credential{Uid: uint32(os.Geteuid()), Gid: uint32(os.Getegid())} //nolint:gosec // IDs have 32 bits.
+		//nolint:gosec // IDs have 32 bits.
+		user = &syscall.Credential{Uid: uint32(os.Geteuid()), Gid: uint32(os.Getegid())}
 	}
 	return &httpProcess{config: file.HTTP, user: *user, daemon: daemon, start: scripts.Start, log: log}, nil
 }

@@ -63,7 +63,10 @@ func TestJournalLevels(t *testing.T) {
 	for line := range bytes.Lines(out.Bytes()) {
 		got = append(got, strings.TrimSpace(string(line)))
 	}
-	want := []string{"<7>level=DEBUG msg=a node=n1", "<6>level=INFO msg=b node=n1", "<4>level=WARN msg=c node=n1", "<3>level=ERROR msg=d node=n1"}
+	want := []string{
+		"<7>level=DEBUG msg=a node=n1", "<6>level=INFO msg=b node=n1", "<4>level=WARN msg=c node=n1",
+		"<3>level=ERROR msg=d node=n1",
+	}
 	for i := range want {
 		if i >= len(got) || got[i] != want[i] {
 			t.Fatalf("%q, want %q", got, want)

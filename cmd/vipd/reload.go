@@ -95,7 +95,8 @@ func (d *daemon) logChanges(result api.Reloaded) {
 			d.log.Info("node file: applied", "key", c.Key, "before", c.Before, "after", c.After, "note", c.Note)
 			continue
 		}
-		d.log.Warn("node file: change requires a restart of the daemon", "key", c.Key, "before", c.Before, "after", c.After)
+		d.log.Warn("node file: change requires a restart of the daemon",
+			"key", c.Key, "before", c.Before, "after", c.After)
 		restart = append(restart, c.Key)
 	}
 	if len(result.Changes) == 0 {

@@ -85,8 +85,8 @@ var reference string
 // Reference returns a node file that explains every key and sets it to its default.
 func Reference() string { return reference }
 
-// Load reads a node file. A missing file is an error, except at DefaultPath, where it counts as empty. If the content is
-// invalid, the error is a spec.Errors. Use Resolve to fill in the settings that depend on the host.
+// Load reads a node file. A missing file is an error, except at DefaultPath, where it counts as empty. If the content
+// is invalid, the error is a spec.Errors. Use Resolve to fill in the settings that depend on the host.
 func Load(path string) (File, error) {
 	data, err := spec.ReadFile(path, spec.MaxFileSize)
 	switch {

@@ -87,7 +87,8 @@ func (f *File) check(doc *spec.Document) {
 			fmt.Sprintf("the kernel allows %d; choose a shorter one", maxSocketPath))
 	}
 	if mode, err := strconv.ParseUint(f.SocketMode, 8, 32); err != nil || mode > 0o777 || mode&0o600 != 0o600 {
-		doc.Add("socket_mode", fmt.Sprintf("%q is not a mode that lets the owner read and write", spec.Short(f.SocketMode)),
+		doc.Add("socket_mode",
+			fmt.Sprintf("%q is not a mode that lets the owner read and write", spec.Short(f.SocketMode)),
 			`write it in octal and in quotes, as "0660"`)
 	}
 	for i, dir := range f.ScriptDirs {

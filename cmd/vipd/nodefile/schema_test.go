@@ -13,14 +13,17 @@ func TestChanges(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	after, err := Parse("f", []byte("node: a\nlisten: 10.9.0.1\ngossip_port: 1\nrealtime: false\nscript_dirs: [/a, /b]\nlog: {level: debug}\n"+
-		"bonds:\n- name: bond0\n  members: [eth0]\n"))
+	after, err := Parse("f",
+		[]byte("node: a\nlisten: 10.9.0.1\ngossip_port: 1\nrealtime: false\nscript_dirs: [/a, /b]\nlog: {level: debug}\n"+
+			"bonds:\n- name: bond0\n  members: [eth0]\n"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	want := []spec.KeyChange{
-		{Key: "listen", Before: "", After: "10.9.0.1"}, {Key: "gossip_port", Before: "7946", After: "1"}, {Key: "realtime", Before: "true", After: "false"},
-		{Key: "script_dirs", Before: "[/a]", After: "[/a, /b]"}, {Key: "log.level", Before: "info", After: "debug"}, {Key: "bonds", Before: "", After: "bond0"},
+		{Key: "listen", Before: "", After: "10.9.0.1"}, {Key: "gossip_port", Before: "7946", After: "1"},
+		{Key: "realtime", Before: "true", After: "false"},
+		{Key: "script_dirs", Before: "[/a]", After: "[/a, /b]"}, {Key: "log.level", Before: "info", After: "debug"},
+		{Key: "bonds", Before: "", After: "bond0"},
 	}
 	if diff := cmp.Diff(want, Changes(before, after)); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
