@@ -52,11 +52,11 @@ type SecretStatusRequest struct{}
 
 // SecretStatus describes the cluster secret without revealing it.
 type SecretStatus struct {
-	Fingerprint   string          `json:"fingerprint"`          // of this node's secret
-	Rotated       time.Time       `json:"rotated,omitzero"`     // when the last rotation ended
-	Outdated      bool            `json:"outdated,omitempty"`   // this node missed a rotation
-	Rotation      *RotationStatus `json:"rotation,omitempty"`   // nil unless a rotation is in progress
-	Evicting      []string        `json:"evicting,omitempty"`   // nodes whose eviction is in progress
+	Fingerprint   string          `json:"fingerprint"`              // of this node's secret
+	Rotated       time.Time       `json:"rotated,omitzero"`         // when the last rotation ended
+	Outdated      bool            `json:"outdated,omitempty"`       // this node missed a rotation
+	Rotation      *RotationStatus `json:"rotation,omitempty"`       // nil unless a rotation is in progress
+	Evicting      []string        `json:"evicting,omitempty"`       // nodes whose eviction is in progress
 	OutdatedNodes []string        `json:"outdated_nodes,omitempty"` // members that recently used a former secret
 }
 
