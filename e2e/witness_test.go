@@ -63,7 +63,7 @@ func newNAS(s *scenario, member *harness.Node) *nas {
 	s.Must(err)
 	bin, err := harness.Binaries(s.Wait())
 	s.Must(err)
-	dir, err := os.MkdirTemp("", "vipd-witness-")
+	dir, err := os.MkdirTemp(lab.MemoryDir(), "vipd-witness-")
 	s.Must(err)
 	s.Cleanup(func() { os.RemoveAll(dir) })
 	s.Must(os.Chmod(dir, 0o777))

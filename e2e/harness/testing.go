@@ -25,6 +25,7 @@ func New(t lab.TB, o Options) *Cluster {
 	lab.Require(t)
 	ctx, cancel := context.WithTimeout(context.Background(), formTimeout)
 	defer cancel()
+	o.Lab.InMemory = true
 	c, err := Create(ctx, o)
 	if err != nil {
 		t.Fatalf("%v", err)

@@ -22,6 +22,9 @@ type Options struct {
 	// Dir receives the logs and the hosts' directories. If it is empty, the lab uses a temporary directory and
 	// removes it on Close.
 	Dir string
+	// InMemory puts the temporary directory on a tmpfs, if the machine has a suitable one. Real hosts have a disk each,
+	// but the lab's hosts share one with everything else on the machine, and a planned move waits for fsync.
+	InMemory bool
 	// Keep preserves the namespaces and the directory after Close, for debugging. The next process that calls Create
 	// removes the namespaces.
 	Keep bool
@@ -118,7 +121,11 @@ func (l *Lab) makeDir() error {
 		l.Dir = dir
 		return os.MkdirAll(dir, 0o755)
 	}
-	dir, err := os.MkdirTemp("", "vipd-lab-")
+	parent := os.TempDir()
+	if l.options.InMemory {
+		parent = MemoryDir()
+	}
+	dir, err := os.MkdirTemp(parent, "vipd-lab-")
 	l.Dir = dir
 	l.removeDir = true
 	return err

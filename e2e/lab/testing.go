@@ -31,6 +31,7 @@ func Require(t TB) {
 func New(t TB, options Options) *Lab {
 	t.Helper()
 	Require(t)
+	options.InMemory = true
 	l, err := Create(context.Background(), options)
 	if err != nil {
 		t.Fatalf("%v", err)
