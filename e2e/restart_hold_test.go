@@ -11,12 +11,8 @@ import (
 	"vipd/e2e/harness"
 )
 
-const (
-	// holdDuration is the maximum duration of the restart.
-	holdDuration = 6 * time.Second
-	// holdLimit limits the interruption by a restart during a restart-hold. The path of the packets does not change.
-	holdLimit = 20 * time.Millisecond
-)
+// holdDuration is the maximum duration of the restart.
+const holdDuration = 6 * time.Second
 
 // restartHold extends a node's lease for a restart.
 func (s *scenario) restartHold(n *harness.Node) {
@@ -70,8 +66,8 @@ func TestRestartHold(t *testing.T) {
 		}
 		return nil
 	})
-	w.checkDowntime(web4, at, holdLimit)
-	w.checkDowntime(web6, at, holdLimit)
+	w.checkDowntime(web4, at, undisturbedLimit)
+	w.checkDowntime(web6, at, undisturbedLimit)
 	if now := s.generation("web"); now != generation {
 		s.Errorf("web moved: generation changed from %d to %d", generation, now)
 	}
@@ -80,8 +76,8 @@ func TestRestartHold(t *testing.T) {
 	s.Must(other.Kill())
 	s.Must(other.Restart(s.Wait()))
 	s.awaitHealthy()
-	s.Must(n.Kill())
 	failed := time.Now()
+	s.Must(n.Kill())
 	w.awaitTakeover("web", n, web4, web6)
 	w.checkDowntime(web4, failed, failoverLimit)
 }
