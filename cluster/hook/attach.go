@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os/exec"
 	"reflect"
 	"slices"
 	"sync"
@@ -215,7 +214,7 @@ func (a *Attacher) runScript(ctx context.Context, g *state.Group, verb string) (
 	if err == nil {
 		return 0, nil
 	}
-	var exit *exec.ExitError
+	var exit interface{ ExitCode() int }
 	if errors.As(err, &exit) {
 		exitStatus = exit.ExitCode()
 	}

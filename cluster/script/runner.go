@@ -24,7 +24,7 @@ type Policy struct {
 	User *syscall.Credential
 }
 
-// Executor runs scripts. [Runner] implements it with processes, and documents the methods.
+// Executor runs scripts. [Runner] implements it with processes, and documents the methods. The daemon uses [Helper].
 type Executor interface {
 	Exec(ctx context.Context, c Command) (output string, err error)
 	MayRun(path string) error
@@ -131,7 +131,7 @@ func await(ctx context.Context, ended <-chan error, signal func(syscall.Signal))
 	}
 	signal(syscall.SIGTERM)
 	select {
-	case <-ended:
+	case <-ended: //nolint:errcheck // The exit status of a terminated script says nothing.
 	case <-time.After(killAfter):
 		signal(syscall.SIGKILL)
 		<-ended //nolint:errcheck // The exit status of a killed script says nothing.

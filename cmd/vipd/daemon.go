@@ -35,7 +35,7 @@ type daemon struct {
 	log     *slog.Logger
 	level   *slog.LevelVar
 	systemd *notifier
-	scripts *script.Runner
+	scripts *script.Helper
 	node    *cluster.Node
 	http    *httpProcess  // nil if the node file configures no HTTP listener
 	ready   chan struct{} // closed when the node has started
@@ -87,7 +87,7 @@ func serve(ctx context.Context, f flags, stderr io.Writer) error {
 	d := &daemon{
 		flags:   f,
 		level:   level,
-		scripts: script.NewRunner(policy),
+		scripts: script.NewHelper(policy, scriptProcess),
 		running: file,
 		ready:   make(chan struct{}),
 	}
@@ -112,7 +112,7 @@ func serve(ctx context.Context, f flags, stderr io.Writer) error {
 	dir.OnSync(options.Counters.DiskSynced)
 	d.node = cluster.New(options)
 	if file.HTTP.Listen.IsValid() {
-		d.http, err = newHTTPProcess(file, d.node.Handlers, d.scripts, d.log)
+		d.http, err = newHTTPProcess(file, d.node.Handlers, d.log)
 		if err != nil {
 			return errors.Join(err, dir.Close())
 		}

@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"sync"
 	"syscall"
 	"time"
 
@@ -29,14 +30,12 @@ type httpProcess struct {
 	config nodefile.HTTP
 	user   syscall.Credential
 	daemon api.Handlers
-	start  func(context.Context, *exec.Cmd) error // starts a process without the daemon's capabilities
+	runner *script.Runner // starts a process without the daemon's capabilities
 	log    *slog.Logger
 }
 
 // newHTTPProcess configures the process from the node file. It starts nothing.
-func newHTTPProcess(
-	file nodefile.File, daemon api.Handlers, scripts *script.Runner, log *slog.Logger,
-) (*httpProcess, error) {
+func newHTTPProcess(file nodefile.File, daemon api.Handlers, log *slog.Logger) (*httpProcess, error) {
 	user, err := nodefile.HTTPCredential()
 	if err != nil {
 		return nil, err
@@ -45,11 +44,15 @@ func newHTTPProcess(
 		//nolint:gosec // IDs have 32 bits.
 		user = &syscall.Credential{Uid: uint32(os.Geteuid()), Gid: uint32(os.Getegid())}
 	}
-	return &httpProcess{config: file.HTTP, user: *user, daemon: daemon, start: scripts.Start, log: log}, nil
+	runner := script.NewRunner(script.Policy{})
+	return &httpProcess{config: file.HTTP, user: *user, daemon: daemon, runner: runner, log: log}, nil
 }
 
 // run keeps the process running until ctx ends.
 func (p *httpProcess) run(ctx context.Context) {
+	var runner sync.WaitGroup
+	runner.Go(func() { p.runner.Run(ctx) })
+	defer runner.Wait()
 	lastError := ""
 	for ctx.Err() == nil {
 		err := p.runOnce(ctx)
@@ -108,7 +111,7 @@ func (p *httpProcess) runChild(ctx context.Context, listener *os.File, socket st
 	if err != nil {
 		return err
 	}
-	if err := p.start(ctx, cmd); err != nil {
+	if err := p.runner.Start(ctx, cmd); err != nil {
 		return fmt.Errorf("start the process as user %d: %w; this requires CAP_SETUID and CAP_SETGID", p.user.Uid, err)
 	}
 	defer context.AfterFunc(ctx, func() { input.Close() })()

@@ -74,6 +74,7 @@ type flags struct {
 	printReference bool
 	printMan       bool
 	http           bool
+	scripts        bool
 }
 
 // loadNodeFile reads the node file, and overrides its settings with those from the command line.
@@ -132,8 +133,10 @@ Exit codes: 0 clean stop, 1 failure, 2 usage error, 3 too old for its cluster (i
 	set.BoolVar(&f.printReference, "print-reference", false, "print a node file that documents every key, and exit")
 	set.BoolVar(&f.printMan, "print-man", false, "print the manual page and exit")
 	set.BoolVar(&f.http, "http", false, "run the HTTP listener; the daemon starts this process itself")
+	set.BoolVar(&f.scripts, "scripts", false, "run scripts for the daemon; the daemon starts this process itself")
 	_ = set.MarkHidden("print-man") // MarkHidden fails only for an unknown flag.
 	_ = set.MarkHidden("http")
+	_ = set.MarkHidden("scripts")
 	cmd.SetOut(stdout)
 	cmd.SetErr(stderr)
 	return cmd
@@ -151,6 +154,8 @@ func execute(cmd *cobra.Command, f flags, stdout, stderr io.Writer) error {
 		return err
 	case f.http:
 		return web.Run(os.Stdin, stderr)
+	case f.scripts:
+		return serveScripts(ctx, stdout)
 	case f.restoreBonds:
 		return restoreBonds(ctx, f.config, f.dataDir, stderr)
 	case f.guard:

@@ -28,16 +28,40 @@ func realtimeProcessors(cpus int) int {
 	return min(max(cpus/2, 1), 2)
 }
 
-// scheduleInRealtime sets SCHED_RR on all threads of this process. New threads inherit the policy from their creator.
-// A thread that has not been switched yet may create another, so the scan repeats until it finds no new thread.
 func scheduleInRealtime() error {
-	attr := &unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_RR, Priority: realtimePriority}
+	err := scheduleAllThreads(&unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_RR, Priority: realtimePriority})
+	if err != nil {
+		return fmt.Errorf("request real-time scheduling: %w; "+
+			"grant CAP_SYS_NICE, or set `realtime: false` in the node file", err)
+	}
+	return nil
+}
+
+// Resign undoes [Become] in a child process, which inherits the daemon's scheduling policy. It requires no privileges,
+// and does nothing if the process does not use SCHED_RR.
+func Resign() error {
+	attr, err := unix.SchedGetAttr(0, 0)
+	if err != nil || attr.Policy != unix.SCHED_RR {
+		return err
+	}
+	// The nice value must not decrease, because that would require privileges.
+	priority, err := unix.Getpriority(unix.PRIO_PROCESS, 0)
+	if err != nil {
+		return err
+	}
+	nice := int32(20 - priority) //nolint:gosec // The system call returns 20 - nice, which is between 1 and 40.
+	return scheduleAllThreads(&unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_NORMAL, Nice: nice})
+}
+
+// scheduleAllThreads applies attr to all threads of this process. New threads inherit the policy from their creator.
+// A thread that has not been switched yet may create another, so the scan repeats until it finds no new thread.
+func scheduleAllThreads(attr *unix.SchedAttr) error {
 	switched := map[int]bool{}
 	for foundNew := true; foundNew; {
 		foundNew = false
 		threads, err := os.ReadDir("/proc/self/task")
 		if err != nil {
-			return fmt.Errorf("request real-time scheduling: %w", err)
+			return err
 		}
 		for _, thread := range threads {
 			id, err := strconv.Atoi(thread.Name())
@@ -46,8 +70,7 @@ func scheduleInRealtime() error {
 			}
 			err = unix.SchedSetAttr(id, attr, 0)
 			if err != nil && !errors.Is(err, unix.ESRCH) { // ESRCH: the thread has exited
-				return fmt.Errorf("request real-time scheduling: %w; "+
-					"grant CAP_SYS_NICE, or set `realtime: false` in the node file", err)
+				return err
 			}
 			switched[id] = true
 			foundNew = true
