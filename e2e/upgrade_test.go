@@ -18,7 +18,7 @@ const buildTimeout = 5 * time.Minute
 
 // A cluster is upgraded node by node, as described in docs/operations.md, without interruption. New commands are
 // rejected until all nodes can read them.
-func TestRollingUpgrade(t *testing.T) {
+func TestLongRollingUpgrade(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), buildTimeout)
 	defer cancel()

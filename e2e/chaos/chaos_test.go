@@ -20,7 +20,7 @@ import (
 var (
 	forFlag  = flag.Duration("chaos.for", 15*time.Second, "how long to inject faults")
 	seedFlag = flag.Uint64("chaos.seed", 1, "the schedule's seed")
-	// Upgrades are off by default because they need a second build. TestRollingUpgrade covers them.
+	// Upgrades are off by default because they need a second build. TestLongRollingUpgrade covers them.
 	upgradeFlag = flag.Bool("chaos.upgrade", false, "upgrade the nodes to a simulated future release, and downgrade some")
 )
 
