@@ -21,7 +21,8 @@ func offlineOptions(t *testing.T, from *raft.InmemStore, snapshots raft.Snapshot
 // One of three nodes continues alone with its whole log, committed or not.
 func TestRecover(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
-		store, snapshots := raft.NewInmemStore(), raft.NewInmemSnapshotStore()
+		store := raft.NewInmemStore()
+		snapshots := raft.NewInmemSnapshotStore()
 		three := raft.Configuration{Servers: []raft.Server{
 			{ID: "a", Address: "127.0.0.1:1"}, {ID: "b", Address: "127.0.0.1:2"}, {ID: "c", Address: "127.0.0.1:3"},
 		}}
@@ -46,7 +47,9 @@ func TestRecover(t *testing.T) {
 		r, err := raft.NewRaft(n.config(), f, store, store, snapshots, transport)
 		check(t, err)
 		t.Cleanup(func() { check(t, r.Shutdown().Error()) })
-		eventually(t, "a leads and has applied its log", func() bool { return r.State() == raft.Leader && f.view.Load().Index == 6 })
+		eventually(t, "a leads and has applied its log", func() bool {
+			return r.State() == raft.Leader && f.view.Load().Index == 6
+		})
 		view := f.view.Load()
 		diff(t, "voters", state.Voters{Index: 5, Names: []string{"a"}}, view.Voters)
 		diff(t, "cluster", "test-g2-00", view.Cluster)
@@ -58,7 +61,9 @@ func TestRecover(t *testing.T) {
 func TestReplayIncludesUncommittedEntries(t *testing.T) {
 	store := raft.NewInmemStore()
 	o := offlineOptions(t, store, raft.NewInmemSnapshotStore(), "a")
-	two := raft.Configuration{Servers: []raft.Server{{ID: "a", Address: "127.0.0.1:1"}, {ID: "b", Address: "127.0.0.1:2"}}}
+	two := raft.Configuration{
+		Servers: []raft.Server{{ID: "a", Address: "127.0.0.1:1"}, {ID: "b", Address: "127.0.0.1:2"}},
+	}
 	check(t, store.StoreLogs([]*raft.Log{
 		{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(two)},
 		{Index: 2, Term: 1, Type: raft.LogCommand, Data: encode(t, initCommand("a"))},
@@ -89,7 +94,9 @@ func TestBootstrapWithCommands(t *testing.T) {
 		r, err := raft.NewRaft(n.config(), f, store, store, o.Snapshots, transport)
 		check(t, err)
 		t.Cleanup(func() { check(t, r.Shutdown().Error()) })
-		eventually(t, "a leads and has applied its log", func() bool { return r.State() == raft.Leader && f.view.Load().Index == 3 })
+		eventually(t, "a leads and has applied its log", func() bool {
+			return r.State() == raft.Leader && f.view.Load().Index == 3
+		})
 		view := f.view.Load()
 		diff(t, "voters", state.Voters{Index: 1, Names: []string{"a"}}, view.Voters)
 		diff(t, "cluster", "test", view.Cluster)

@@ -35,7 +35,7 @@ func sizeOf(t *testing.T, path string) (size int64) {
 func TestLargeCommandsLeaveTheDirectorySmall(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		a := newLeader(t)
-		const size, count = 25 << 10, 800 // twice as much as is allowed below
+		const size, count = 25 << 10, 800 // in total, twice the limit below
 		for i := range count {
 			a.propose(large(i, size))
 		}
@@ -52,7 +52,7 @@ func TestLargeCommandsLeaveTheDirectorySmall(t *testing.T) {
 		a.restart()
 		a.lead()
 		diff(t, "nodes", want.Nodes, a.View().Nodes)
-		diff(t, "kept again", uint64(keptEntries), a.raft().ReloadableConfig().TrailingLogs)
+		diff(t, "TrailingLogs after a restart", uint64(keptEntries), a.raft().ReloadableConfig().TrailingLogs)
 	})
 }
 

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -25,8 +24,8 @@ var errHangs = errors.New("hangs")
 
 type fakeStream struct {
 	net.Listener
-	of  addresses
-	now string // the address that gossip knows
+	results  addresses
+	gossiped string // the address that gossip knows
 
 	mu    sync.Mutex
 	tried []string
@@ -39,9 +38,12 @@ type fakeConn struct {
 	closed  func()
 }
 
-func (c fakeConn) Close() error { c.closed(); return nil }
+func (c fakeConn) Close() error {
+	c.closed()
+	return nil
+}
 
-func (f *fakeStream) AddressOf(string, *state.Node) string { return f.now }
+func (f *fakeStream) AddressOf(string, *state.Node) string { return f.gossiped }
 
 // fsmWithAddress returns a state machine whose view has b at an address.
 func fsmWithAddress(address string) *fsm {
@@ -54,7 +56,7 @@ func (f *fakeStream) Dial(ctx context.Context, node, address string) (net.Conn, 
 	f.mu.Lock()
 	f.tried = append(f.tried, node+" at "+address)
 	f.mu.Unlock()
-	if err := f.of[address]; errors.Is(err, errHangs) {
+	if err := f.results[address]; errors.Is(err, errHangs) {
 		<-ctx.Done()
 		return nil, ctx.Err()
 	} else if err != nil {
@@ -85,42 +87,63 @@ func (f *fakeStream) opened() (open []string) {
 	return open
 }
 
+// Raft's configuration has node b at old:1. The dialer also tries the addresses from gossip and from the state.
 func TestDialer(t *testing.T) {
 	refused := errors.New("connection refused")
 	for name, c := range map[string]struct {
-		now    string // where gossip says it is
-		of     addresses
-		tried  []string
-		answer string // the address connected to; empty: none
+		gossiped string
+		recorded string    // the address in the state
+		results  addresses // every one of them must be tried
+		want     string    // the address connected to, or "" for an error
 	}{
-		"only the configured address is known": {"", addresses{"old:1": nil}, []string{"b at old:1"}, "old:1"},
-		"not moved, but down":                  {"old:1", addresses{"old:1": refused}, []string{"b at old:1"}, ""},
-		"moved":                                {"new:1", addresses{"old:1": errHangs, "new:1": nil}, []string{"b at new:1", "b at old:1"}, "new:1"},
-		"moved back":                           {"new:1", addresses{"old:1": nil, "new:1": refused}, []string{"b at new:1", "b at old:1"}, "old:1"},
-		"moved back, new address hangs":        {"new:1", addresses{"old:1": nil, "new:1": errHangs}, []string{"b at new:1", "b at old:1"}, "old:1"},
-		"wrong node at the new address":        {"new:1", addresses{"old:1": nil, "new:1": trust.ErrWrongNode}, []string{"b at new:1", "b at old:1"}, "old:1"},
-		"wrong node at the old address":        {"new:1", addresses{"old:1": trust.ErrWrongNode, "new:1": refused}, []string{"b at new:1", "b at old:1"}, ""},
-		"all addresses hang":                   {"new:1", addresses{"old:1": errHangs, "new:1": errHangs}, []string{"b at new:1", "b at old:1"}, ""},
-		"the state has a third address":        {"new:1 newer:1", addresses{"old:1": nil, "new:1": errHangs, "newer:1": refused}, []string{"b at new:1", "b at newer:1", "b at old:1"}, "old:1"},
-		"an IPv6 address":                      {"[fd00::1]:1", addresses{"old:1": errHangs, "[fd00::1]:1": nil}, []string{"b at [fd00::1]:1", "b at old:1"}, "[fd00::1]:1"},
+		"only the configured address is known": {results: addresses{"old:1": nil}, want: "old:1"},
+		"not moved, but down":                  {gossiped: "old:1", results: addresses{"old:1": refused}},
+		"moved": {
+			gossiped: "new:1", results: addresses{"old:1": errHangs, "new:1": nil}, want: "new:1",
+		},
+		"moved back": {
+			gossiped: "new:1", results: addresses{"old:1": nil, "new:1": refused}, want: "old:1",
+		},
+		"moved back, new address hangs": {
+			gossiped: "new:1", results: addresses{"old:1": nil, "new:1": errHangs}, want: "old:1",
+		},
+		"wrong node at the new address": {
+			gossiped: "new:1", results: addresses{"old:1": nil, "new:1": trust.ErrWrongNode}, want: "old:1",
+		},
+		"wrong node at the old address": {
+			gossiped: "new:1", results: addresses{"old:1": trust.ErrWrongNode, "new:1": refused},
+		},
+		"all addresses hang": {
+			gossiped: "new:1", results: addresses{"old:1": errHangs, "new:1": errHangs},
+		},
+		"the state has a third address": {
+			gossiped: "new:1", recorded: "newer:1",
+			results: addresses{"old:1": nil, "new:1": errHangs, "newer:1": refused}, want: "old:1",
+		},
+		"an IPv6 address": {
+			gossiped: "[fd00::1]:1", results: addresses{"old:1": errHangs, "[fd00::1]:1": nil}, want: "[fd00::1]:1",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				now, recorded, _ := strings.Cut(c.now, " ")
-				f := &fakeStream{of: c.of, now: now, open: map[string]bool{}}
-				d := newDialer(t.Context(), f, fsmWithAddress(recorded))
+				f := &fakeStream{results: c.results, gossiped: c.gossiped, open: map[string]bool{}}
+				d := newDialer(t.Context(), f, fsmWithAddress(c.recorded))
 				conn, err := d.Dial(dialTarget("b", "old:1"), timeout)
-				slices.Sort(c.tried)
 				synctest.Wait()
-				diff(t, "tried", c.tried, f.attempts())
-				if c.answer == "" {
+				var wantTried []string
+				for address := range c.results {
+					wantTried = append(wantTried, "b at "+address)
+				}
+				slices.Sort(wantTried)
+				diff(t, "tried", wantTried, f.attempts())
+				if c.want == "" {
 					if err == nil || conn != nil {
-						t.Fatalf("connected: %v, %v", conn, err)
+						t.Fatalf("Dial() = %v, %v; want an error", conn, err)
 					}
 					return
 				}
 				check(t, err)
-				diff(t, "connected to", c.answer, conn.(peerConn).Conn.(fakeConn).address)
+				diff(t, "connected to", c.want, conn.(peerConn).Conn.(fakeConn).address)
 			})
 		})
 	}
@@ -128,11 +151,13 @@ func TestDialer(t *testing.T) {
 
 // If a node listens at two addresses, the surplus connection is closed.
 func TestDialerClosesTheOtherConnection(t *testing.T) {
-	f := &fakeStream{now: "new:1", open: map[string]bool{}}
+	f := &fakeStream{gossiped: "new:1", open: map[string]bool{}}
 	d := newDialer(t.Context(), f, fsmWithAddress(""))
 	conn, err := d.Dial(dialTarget("b", "old:1"), timeout)
 	check(t, err)
-	eventually(t, "both are tried, and one is open", func() bool { return len(f.attempts()) == 2 && len(f.opened()) == 1 })
+	eventually(t, "both are tried, and one is open", func() bool {
+		return len(f.attempts()) == 2 && len(f.opened()) == 1
+	})
 	check(t, conn.Close())
 	eventually(t, "none is open", func() bool { return len(f.opened()) == 0 })
 }
@@ -181,15 +206,15 @@ func (d *directory) get(name string) string {
 
 // Of two voters, the one with the older log returns at a new address. The other needs its vote before any
 // configuration with that address could be committed.
-func TestVoterThatIsBehindMoves(t *testing.T) {
+func TestLaggingVoterMoves(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		moved := &directory{of: map[string]string{}}
 		a := moved.newLeader(t)
 		b := a.newVoter("b")
 		b.stop()
 		// Only a has this entry.
-		ctx, end := context.WithTimeout(t.Context(), 100*time.Millisecond)
-		defer end()
+		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		defer cancel()
 		if _, err := a.Propose(ctx, startedCommand("a")); err == nil {
 			t.Fatal("one of two voters committed something")
 		}
@@ -207,7 +232,10 @@ func TestVoterThatIsBehindMoves(t *testing.T) {
 		check(t, a.AddVoter("b", b.address))
 		a.propose(startedCommand("b"))
 		b.awaitView(a)
-		diff(t, "servers", []raft.Server{{ID: "a", Address: raft.ServerAddress(a.address)}, {ID: "b", Address: raft.ServerAddress(former)}}, a.configuration().Servers)
+		diff(t, "servers",
+			[]raft.Server{
+				{ID: "a", Address: raft.ServerAddress(a.address)}, {ID: "b", Address: raft.ServerAddress(former)},
+			}, a.configuration().Servers)
 	})
 }
 
@@ -215,15 +243,16 @@ func TestVoteFromWrongNodeIsRejected(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		moved := &directory{of: map[string]string{}}
 		a, c := moved.newLeader(t), newPeer(t, "c", false)
-		ask := func(target string) error {
-			return a.transport.RequestVote("b", raft.ServerAddress(target), &raft.RequestVoteRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: 3}}, &raft.RequestVoteResponse{})
+		requestVote := func(target string) error {
+			request := &raft.RequestVoteRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: 3}}
+			return a.transport.RequestVote("b", raft.ServerAddress(target), request, &raft.RequestVoteResponse{})
 		}
-		if err := ask(c.address); !errors.Is(err, trust.ErrWrongNode) {
-			t.Errorf("c answers at b's address: %v", err)
+		if err := requestVote(c.address); !errors.Is(err, trust.ErrWrongNode) {
+			t.Errorf("with c at b's configured address: got %v, want ErrWrongNode", err)
 		}
 		moved.set("b", c.address)
-		if err := ask("127.0.0.1:1"); !errors.Is(err, trust.ErrWrongNode) {
-			t.Errorf("c answers where b is said to be: %v", err)
+		if err := requestVote("127.0.0.1:1"); !errors.Is(err, trust.ErrWrongNode) {
+			t.Errorf("with c at b's gossiped address: got %v, want ErrWrongNode", err)
 		}
 	})
 }
@@ -231,7 +260,7 @@ func TestVoteFromWrongNodeIsRejected(t *testing.T) {
 // A host does not respond to a dial that began before it booted, so the leader must not wait for the timeout.
 func TestDialEndsWhenThePeerStarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newDialer(t.Context(), &fakeStream{of: addresses{"b:1": errHangs}}, fsmWithAddress("b:1"))
+		d := newDialer(t.Context(), &fakeStream{results: addresses{"b:1": errHangs}}, fsmWithAddress("b:1"))
 		time.AfterFunc(time.Second, func() { d.process("b", "new") })
 		began := time.Now()
 		_, _ = d.Dial(dialTarget("b", "b:1"), time.Minute)

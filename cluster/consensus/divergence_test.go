@@ -19,7 +19,10 @@ func forked(t *testing.T) (a, b, c *peer) {
 	c.awaitView(a)
 	term, last := a.lastEntry()
 	for _, p := range []*peer{a, b, c} {
-		eventually(t, p.name+" has the whole log", func() bool { _, end := p.lastEntry(); return end == last })
+		eventually(t, p.name+" has the whole log", func() bool {
+			_, end := p.lastEntry()
+			return end == last
+		})
 	}
 	for _, p := range []*peer{a, b, c} {
 		p.stop()
@@ -39,15 +42,18 @@ func (p *peer) write(term, last uint64, commands ...state.Command) {
 	check(p.t, err)
 	check(p.t, stores.Stable.SetUint64(keyTerm, term))
 	for i, cmd := range commands {
-		check(p.t, stores.Logs.StoreLog(&raft.Log{Index: last + 1 + uint64(i), Term: term, Type: raft.LogCommand, Data: encode(p.t, cmd)}))
+		check(p.t,
+			stores.Logs.StoreLog(&raft.Log{
+				Index: last + 1 + uint64(i), Term: term, Type: raft.LogCommand, Data: encode(p.t, cmd),
+			}))
 	}
 	check(p.t, errors.Join(stores.Close(), dir.Close()))
 }
 
-// expectOnlyMinorityDiverges waits until b gives up its log, and checks that the others keep theirs.
+// expectOnlyMinorityDiverges waits until b marks its log as diverged, and checks that the others keep theirs.
 func expectOnlyMinorityDiverges(t *testing.T, b, leader, follower *peer) {
 	t.Helper()
-	eventually(t, "b gives up its log", func() bool { return errors.Is(b.stores.Err(), storage.ErrDamaged) })
+	eventually(t, "b marks its log as diverged", func() bool { return errors.Is(b.stores.Err(), storage.ErrDamaged) })
 	leader.propose(joinCommand("after"))
 	follower.awaitView(leader)
 	check(t, errors.Join(leader.stores.Err(), follower.stores.Err()))
@@ -57,21 +63,27 @@ func expectOnlyMinorityDiverges(t *testing.T, b, leader, follower *peer) {
 }
 
 // A node whose log differs from the majority's only in content must notice that.
-func TestMinorityGivesUpItsLog(t *testing.T) {
+func TestMinorityDiscardsItsLog(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		a, b, c := forked(t)
 		for _, p := range []*peer{a, c, b} {
 			p.start(false)
 		}
-		late := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("b"), Addr: []byte(b.address)}}
-		late.PrevLogTerm, late.PrevLogEntry = b.lastEntry()
-		late.Term, late.PrevLogEntry = late.PrevLogTerm, late.PrevLogEntry-1 // which c has, too
+		late := &raft.AppendEntriesRequest{
+			RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("b"), Addr: []byte(b.address)},
+		}
+		lastTerm, lastIndex := b.lastEntry()
+		late.Term = lastTerm
+		late.PrevLogTerm = lastTerm
+		late.PrevLogEntry = lastIndex - 1 // an index that c also has
 		late.LeaderCommitIndex = late.PrevLogEntry
 		b.log.proofFor(late).attachTo(late)
 		a.lead(c)
 		expectOnlyMinorityDiverges(t, b, a, c)
 		// A delayed append from b's term as leader must not harm c.
-		check(t, a.transport.NetworkTransport.AppendEntries("c", dialTarget("c", raft.ServerAddress(c.address)), late, new(raft.AppendEntriesResponse)))
+		check(t,
+			a.transport.NetworkTransport.AppendEntries("c", dialTarget("c", raft.ServerAddress(c.address)), late,
+				new(raft.AppendEntriesResponse)))
 		check(t, c.stores.Err())
 	})
 }
@@ -94,12 +106,17 @@ func TestMajorityKeepsItsLog(t *testing.T) {
 			p.VoteGuard.mu.Unlock()
 		}
 		eventually(t, "b steps down", func() bool { return !b.Leads() })
-		ask := &raft.RequestVoteRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("b"), Addr: []byte(b.address)}, Term: b.Term() + 1}
-		ask.LastLogTerm, ask.LastLogIndex = b.lastEntry()
+		request := &raft.RequestVoteRequest{
+			RPCHeader: raft.RPCHeader{
+				ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("b"), Addr: []byte(b.address),
+			}, Term: b.Term() + 1,
+		}
+		request.LastLogTerm, request.LastLogIndex = b.lastEntry()
 		for _, p := range []*peer{a, c} {
-			var answer raft.RequestVoteResponse
-			if err := b.transport.RequestVote(raft.ServerID(p.name), raft.ServerAddress(p.address), ask, &answer); err == nil {
-				t.Errorf("%s votes for b again: %+v", p.name, answer)
+			var response raft.RequestVoteResponse
+			err := b.transport.RequestVote(raft.ServerID(p.name), raft.ServerAddress(p.address), request, &response)
+			if err == nil {
+				t.Errorf("%s responded to b's vote request: %+v", p.name, response)
 			}
 		}
 		a.DisableCampaign(false)
@@ -107,7 +124,8 @@ func TestMajorityKeepsItsLog(t *testing.T) {
 		eventually(t, "a or c leads", func() bool { return a.Leads() || c.Leads() })
 		leader, follower := a, c
 		if c.Leads() {
-			leader, follower = c, a
+			leader = c
+			follower = a
 		}
 		expectOnlyMinorityDiverges(t, b, leader, follower)
 	})

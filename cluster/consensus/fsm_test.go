@@ -72,21 +72,23 @@ func TestViewIsNeverOlder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		h := drawHistory(t)
 		f := newFSM(loop.NewFatal())
-		applied, index, changed := 0, uint64(0), loop.Subscribe(&f.commits)
+		changed := loop.Subscribe(&f.commits)
+		applied := 0
+		var index uint64
 		for applied < len(h.commits) {
 			i := rapid.IntRange(0, len(h.commits)-1).Draw(t, "commit")
-			there := h.states[h.commits[i].index]
-			switch rapid.IntRange(0, 3).Draw(t, "way") {
+			target := h.states[h.commits[i].index]
+			switch rapid.IntRange(0, 3).Draw(t, "delivery") {
 			case 0, 1:
 				deliver(f, h.commits[applied])
 				applied++
 			case 2:
 				if i >= applied {
-					restore(t, f, there)
+					restore(t, f, target)
 					applied = i + 1
 				}
 			default:
-				f.publish(there)
+				f.publish(target)
 			}
 			view := f.view.Load()
 			diff(t, fmt.Sprintf("view at %d", view.Index), h.states[view.Index], view)
@@ -138,11 +140,11 @@ func TestNoSnapshotAfterUnknownCommand(t *testing.T) {
 	}
 	f.Apply(&raft.Log{Index: 2, Data: []byte(`{"v":99}`)})
 	if _, err := f.Snapshot(); err == nil {
-		t.Fatal("a snapshot is made of a state that lacks an entry of the log")
+		t.Fatal("Snapshot succeeded although the state lacks an entry of the log")
 	}
 }
 
-func TestRestoreRefusesWhatItCannotRead(t *testing.T) {
+func TestRestoreRejectsUnreadableSnapshot(t *testing.T) {
 	f := newFSM(loop.NewFatal())
 	before := f.view.Load()
 	for _, text := range []string{"", "{", `{"format":99}`} {

@@ -29,7 +29,10 @@ func TestTermThatCannotBeWritten(t *testing.T) {
 		a, b, c := threeVoters(t)
 		stable := &brokenStable{StableStore: b.options.Stable}
 		b.stop()
-		b.wrapStable = func(s raft.StableStore) raft.StableStore { stable.StableStore = s; return stable }
+		b.wrapStable = func(s raft.StableStore) raft.StableStore {
+			stable.StableStore = s
+			return stable
+		}
 		b.start(false)
 		b.awaitView(a)
 		stable.broken.Store(true)
@@ -38,10 +41,10 @@ func TestTermThatCannotBeWritten(t *testing.T) {
 		eventually(t, "b is asked to write a term", stable.refused.Load)
 		c.propose(startedCommand("c"))
 		if got := b.Term(); got != term {
-			t.Errorf("b goes on in term %d, which it could not write", got)
+			t.Errorf("b entered term %d, which it could not write", got)
 		}
 		if b.View().Nodes["c"].Live() {
-			t.Error("b takes part in a term that it could not write")
+			t.Error("b applied an entry of a term that it could not write")
 		}
 		b.stop()
 	})

@@ -66,10 +66,10 @@ func dial(ctx context.Context, address string) (net.Conn, error) {
 	if p == nil {
 		return nil, fmt.Errorf("dial %s: %w", address, unix.ECONNREFUSED)
 	}
-	there, back := newFlow(), newFlow()
+	toServer, toClient := newFlow(), newFlow()
 	select {
-	case p.conns <- &conn{in: there, out: back, at: p.at}:
-		return &conn{in: back, out: there, at: p.at}, nil
+	case p.conns <- &conn{in: toServer, out: toClient, at: p.at}:
+		return &conn{in: toClient, out: toServer, at: p.at}, nil
 	case <-p.closed.Done():
 		return nil, fmt.Errorf("dial %s: %w", address, unix.ECONNREFUSED)
 	case <-ctx.Done():
@@ -158,7 +158,10 @@ func (c *conn) Write(b []byte) (n int, err error) {
 }
 
 func (c *conn) Close() error {
-	c.in.change(func() { c.in.data, c.in.err = nil, net.ErrClosed })
+	c.in.change(func() {
+		c.in.data = nil
+		c.in.err = net.ErrClosed
+	})
 	c.out.change(func() {
 		if c.out.err == nil {
 			c.out.err = io.EOF

@@ -231,7 +231,8 @@ func (n *Node) Propose(ctx context.Context, cmd state.Command) (state.Result, er
 }
 
 // Barrier waits until the leader's view includes everything that was committed before the call. Unlike Raft's own
-// barrier it appends nothing: a leader's log has every committed entry, so it is enough to wait for those to be applied.
+// barrier it appends nothing: a leader's log has every committed entry, so it is enough to wait for those to be
+// applied.
 func (n *Node) Barrier(timeout time.Duration) error {
 	target := n.log.last().lastChange
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
@@ -409,7 +410,8 @@ func (n *Node) RemoveServer(name string) error {
 	return awaitChange("remove server", name, n.raft().RemoveServer(raft.ServerID(name), 0, enqueueTimeout))
 }
 
-// compactLargeLog compacts the log whenever it exceeds its size limit, until Raft stops. Raft itself only counts entries.
+// compactLargeLog compacts the log whenever it exceeds its size limit, until Raft stops. Raft itself only counts
+// entries.
 func (n *Node) compactLargeLog() {
 	for {
 		select {

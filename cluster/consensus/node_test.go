@@ -20,7 +20,10 @@ func TestThreeNodesAgree(t *testing.T) {
 		a, b, c := threeVoters(t)
 		diff(t, "voters", state.Voters{Index: a.NewestConfig(), Names: []string{"a", "b", "c"}}, a.View().Voters)
 		diff(t, "servers", map[string]state.Role{"a": state.Voter, "b": state.Voter, "c": state.Voter}, a.Servers())
-		eventually(t, "b knows the leader", func() bool { name, address := b.Leader(); return name == "a" && address == a.address })
+		eventually(t, "b knows the leader", func() bool {
+			name, address := b.Leader()
+			return name == "a" && address == a.address
+		})
 
 		a.propose(startedCommand("a"), startedCommand("b"))
 		other := startedCommand("b")
@@ -28,12 +31,15 @@ func TestThreeNodesAgree(t *testing.T) {
 		result, err := a.Propose(t.Context(), other)
 		check(t, err)
 		if !errors.Is(result.Err, state.ErrWrongDataDir) {
-			t.Fatalf("b runs on another disk: %v", result.Err)
+			t.Fatalf("start with another data directory: got %v, want ErrWrongDataDir", result.Err)
 		}
 		b.awaitView(a)
 		c.awaitView(a)
 		at, index := a.lastEntry()
-		eventually(t, "c has the whole log", func() bool { term, last := c.lastEntry(); return term == at && last == index })
+		eventually(t, "c has the whole log", func() bool {
+			term, last := c.lastEntry()
+			return term == at && last == index
+		})
 	})
 }
 
@@ -74,13 +80,14 @@ func TestUnverifiedNodeDoesNotVote(t *testing.T) {
 		b := &peer{t: t, name: "b", path: t.TempDir(), address: "127.0.0.1:0", unverified: true}
 		b.start(false)
 		t.Cleanup(b.stop)
-		ask := &raft.RequestVoteRequest{
+		request := &raft.RequestVoteRequest{
 			RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("a"), Addr: []byte(a.address)},
 			Term:      100, LastLogTerm: 99, LastLogIndex: 99, LeadershipTransfer: true,
 		}
-		var answer raft.RequestVoteResponse
-		if err := a.transport.RequestVote("b", raft.ServerAddress(b.address), ask, &answer); err == nil || answer.Granted {
-			t.Errorf("RequestVote returned %+v, want an error", answer)
+		var response raft.RequestVoteResponse
+		err := a.transport.RequestVote("b", raft.ServerAddress(b.address), request, &response)
+		if err == nil || response.Granted {
+			t.Errorf("RequestVote returned %+v, want an error", response)
 		}
 	})
 }
@@ -90,9 +97,12 @@ func TestTransfer(t *testing.T) {
 		a, b, c := threeVoters(t)
 		term := b.Term()
 		check(t, a.Transfer(t.Context(), "b"))
-		eventually(t, "a follows b", func() bool { name, _ := a.Leader(); return !a.Leads() && name == "b" })
+		eventually(t, "a follows b", func() bool {
+			name, _ := a.Leader()
+			return !a.Leads() && name == "b"
+		})
 		if b.Term() <= term {
-			t.Fatalf("term %d after term %d", b.Term(), term)
+			t.Fatalf("Term() = %d after the transfer, want more than %d", b.Term(), term)
 		}
 		b.propose(startedCommand("b"))
 		a.awaitView(b)
@@ -103,7 +113,7 @@ func TestTransfer(t *testing.T) {
 	})
 }
 
-// Heartbeats alone would keep a leader in office that cannot write.
+// Without an intervention, heartbeats would keep a leader in place although it cannot write.
 func TestLeaderWhoseDiskHangsIsReplaced(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		a, b, c := threeVoters(t)
@@ -111,7 +121,10 @@ func TestLeaderWhoseDiskHangsIsReplaced(t *testing.T) {
 		diff(t, "a leads", false, a.Leads())
 		eventually(t, "another leads", func() bool { return b.Leads() || c.Leads() })
 		a.hangs.Store(false)
-		eventually(t, "a follows", func() bool { name, _ := a.Leader(); return name == "b" || name == "c" })
+		eventually(t, "a follows", func() bool {
+			name, _ := a.Leader()
+			return name == "b" || name == "c"
+		})
 	})
 }
 
@@ -123,7 +136,7 @@ func TestRemovedServerReceivesNoEntries(t *testing.T) {
 		a.propose(startedCommand("a"))
 		b.awaitView(a)
 		if c.View().Nodes["a"].Live() {
-			t.Fatal("c still gets commands")
+			t.Fatal("c still receives commands")
 		}
 	})
 }
@@ -213,8 +226,9 @@ func TestSnapshotThatIsTooNew(t *testing.T) {
 	fatal := loop.NewFatal()
 	f := newFSM(fatal)
 	err := f.Restore(io.NopCloser(strings.NewReader(`{"version":1000}`)))
-	if old := (*state.TooOldError)(nil); !errors.As(err, &old) || !errors.As(<-fatal, &old) || f.restoreErr == nil {
-		t.Errorf("restored: %v", err)
+	var tooOld *state.TooOldError
+	if !errors.As(err, &tooOld) || !errors.As(<-fatal, &tooOld) || f.restoreErr == nil {
+		t.Errorf("Restore() = %v, want a fatal TooOldError", err)
 	}
 }
 
@@ -223,7 +237,9 @@ func TestRaftLogsAtDebugLevel(t *testing.T) {
 	var out strings.Builder
 	log := slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelDebug})).With("node", "a")
 	Logger(log).Error("entering candidate state", "node", "Node at a:2 [Candidate]", "term", 2)
-	if got := out.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, `level=DEBUG msg="[ERROR] raft: entering candidate state: `) {
+	got := out.String()
+	if strings.Count(got, "\n") != 1 ||
+		!strings.Contains(got, `level=DEBUG msg="[ERROR] raft: entering candidate state: `) {
 		t.Error(got)
 	}
 }

@@ -38,10 +38,9 @@ type peer struct {
 	unverified bool         // start does not call SetVerified
 	hangs      atomic.Bool  // the disk hangs
 	fatal      loop.Fatal
-	// wrapStable wraps Raft's stable store; nil: it is used directly.
+	// wrapStable and wrapLogs wrap Raft's stores, unless they are nil.
 	wrapStable func(raft.StableStore) raft.StableStore
-	// wrapLogs wraps Raft's log; nil: it is used directly.
-	wrapLogs func(raft.LogStore) raft.LogStore
+	wrapLogs   func(raft.LogStore) raft.LogStore
 }
 
 // peerDisk is the disk of a peer, which hangs when a test says so.
@@ -99,7 +98,7 @@ func (p *peer) start(bootstrap bool) {
 	credentials, err := trust.NewCredentials(dial, "test", p.name, secret)
 	check(p.t, err)
 	mux := trust.NewMux(listener, credentials, quiet(), proto)
-	ctx, end := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(context.Background())
 	served := make(chan error, 1)
 	go func() { served <- mux.Run(ctx) }()
 	p.fatal = loop.NewFatal()
@@ -130,7 +129,7 @@ func (p *peer) start(bootstrap bool) {
 		if err := p.Close(); err != nil {
 			p.t.Errorf("close %s: %v", p.name, err)
 		}
-		end()
+		cancel()
 		check(p.t, <-served)
 		check(p.t, stores.Close())
 		check(p.t, dir.Close())
@@ -158,7 +157,7 @@ func (p *peer) lead(others ...*peer) {
 		for _, other := range others {
 			if other.Leads() {
 				if err := other.Transfer(p.t.Context(), p.name); err != nil {
-					p.t.Logf("%s does not make %s lead yet: %v", other.name, p.name, err)
+					p.t.Logf("transfer from %s to %s: %v", other.name, p.name, err)
 				}
 			}
 		}
@@ -192,7 +191,7 @@ func (p *peer) propose(commands ...state.Command) {
 func (p *peer) awaitView(leader *peer) {
 	p.t.Helper()
 	want := leader.View()
-	eventually(p.t, p.name+" has what "+leader.name+" has", func() bool { return p.View().Index >= want.Index })
+	eventually(p.t, p.name+" has caught up with "+leader.name, func() bool { return p.View().Index >= want.Index })
 	diff(p.t, "view of "+p.name, want, p.View())
 }
 

@@ -85,7 +85,9 @@ func (l *trackedLog) track(entry *raft.Log) {
 	l.truncateLocked(entry.Index)
 	previous := l.lastLocked()
 	if previous.index+1 != entry.Index { // installing a snapshot leaves a gap
-		l.entries = []entryInfo{{index: entry.Index - 1, lastConfig: previous.lastConfig, lastChange: previous.lastChange}}
+		l.entries = []entryInfo{{
+			index: entry.Index - 1, lastConfig: previous.lastConfig, lastChange: previous.lastChange,
+		}}
 	}
 	info := previous
 	info.term = entry.Term

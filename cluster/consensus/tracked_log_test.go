@@ -38,12 +38,12 @@ func logWith(t fataler, logs []*raft.Log) *trackedLog {
 	return c
 }
 
-// facts are the observable properties of a trackedLog.
-type facts struct{ Newest, Term, Last, AtOpen, Change uint64 }
+// logSummary has the observable properties of a trackedLog.
+type logSummary struct{ Newest, Term, Last, AtOpen, Change uint64 }
 
-func factsOf(c *trackedLog) facts {
+func summaryOf(c *trackedLog) logSummary {
 	end := c.last()
-	return facts{end.lastConfig, end.term, end.index, c.lastChangeAtOpen(), end.lastChange}
+	return logSummary{end.lastConfig, end.term, end.index, c.lastChangeAtOpen(), end.lastChange}
 }
 
 func TestTrackedLog(t *testing.T) {
@@ -52,39 +52,42 @@ func TestTrackedLog(t *testing.T) {
 		name string
 		logs []*raft.Log
 		do   func(*trackedLog) error
-		want facts
+		want logSummary
 	}{
-		{"empty", nil, nil, facts{}},
-		{"opened", existing, nil, facts{Newest: 4, Term: 1, Last: 6, AtOpen: 5, Change: 5}},
-		{"begins late", entries(10, 3, noop, config), nil, facts{Newest: 11, Term: 3, Last: 11, AtOpen: 11, Change: 11}},
+		{"empty", nil, nil, logSummary{}},
+		{"opened", existing, nil, logSummary{Newest: 4, Term: 1, Last: 6, AtOpen: 5, Change: 5}},
+		{
+			"begins late", entries(10, 3, noop, config), nil,
+			logSummary{Newest: 11, Term: 3, Last: 11, AtOpen: 11, Change: 11},
+		},
 		{"appended", existing, func(c *trackedLog) error { return c.StoreLogs(entries(7, 2, noop, config, command)) },
-			facts{Newest: 8, Term: 2, Last: 9, AtOpen: 5, Change: 9}},
+			logSummary{Newest: 8, Term: 2, Last: 9, AtOpen: 5, Change: 9}},
 		{"one appended", nil, func(c *trackedLog) error { return c.StoreLog(entries(1, 1, config)[0]) },
-			facts{Newest: 1, Term: 1, Last: 1, Change: 1}},
+			logSummary{Newest: 1, Term: 1, Last: 1, Change: 1}},
 		{"tail dropped", existing, func(c *trackedLog) error { return c.DeleteRange(4, 6) },
-			facts{Newest: 1, Term: 1, Last: 3, AtOpen: 3, Change: 3}},
+			logSummary{Newest: 1, Term: 1, Last: 3, AtOpen: 3, Change: 3}},
 		{"no-op tail dropped", existing, func(c *trackedLog) error { return c.DeleteRange(6, 6) },
-			facts{Newest: 4, Term: 1, Last: 5, AtOpen: 5, Change: 5}},
+			logSummary{Newest: 4, Term: 1, Last: 5, AtOpen: 5, Change: 5}},
 		{"tail dropped down to a no-op", existing, func(c *trackedLog) error { return c.DeleteRange(3, 6) },
-			facts{Newest: 1, Term: 1, Last: 2, AtOpen: 1, Change: 1}},
+			logSummary{Newest: 1, Term: 1, Last: 2, AtOpen: 1, Change: 1}},
 		{"appended entries dropped", existing, func(c *trackedLog) error {
 			return errors.Join(c.StoreLogs(entries(7, 2, config, command)), c.DeleteRange(7, 8))
-		}, facts{Newest: 4, Term: 1, Last: 6, AtOpen: 5, Change: 5}},
+		}, logSummary{Newest: 4, Term: 1, Last: 6, AtOpen: 5, Change: 5}},
 		{"tail replaced", existing, func(c *trackedLog) error {
 			return errors.Join(c.DeleteRange(4, 6), c.StoreLogs(entries(4, 5, config)))
-		}, facts{Newest: 4, Term: 5, Last: 4, AtOpen: 3, Change: 4}},
+		}, logSummary{Newest: 4, Term: 5, Last: 4, AtOpen: 3, Change: 4}},
 		{"head compacted", existing, func(c *trackedLog) error { return c.DeleteRange(1, 5) },
-			facts{Newest: 4, Term: 1, Last: 6, AtOpen: 5, Change: 5}},
+			logSummary{Newest: 4, Term: 1, Last: 6, AtOpen: 5, Change: 5}},
 		{"head compacted, then the tail dropped", entries(1, 1, config, command, noop, noop), func(c *trackedLog) error {
 			return errors.Join(c.DeleteRange(1, 2), c.DeleteRange(4, 4))
-		}, facts{Newest: 1, Term: 1, Last: 3, AtOpen: 2, Change: 2}},
+		}, logSummary{Newest: 1, Term: 1, Last: 3, AtOpen: 2, Change: 2}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			l := logWith(t, c.logs)
 			if c.do != nil {
 				check(t, c.do(l))
 			}
-			diff(t, "facts", c.want, factsOf(l))
+			diff(t, "summary", c.want, summaryOf(l))
 		})
 	}
 }
@@ -116,9 +119,10 @@ func TestTrackedLogMatchesItsStore(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			want, got := factsOf(again), factsOf(c)
-			want.AtOpen, got.AtOpen = 0, 0 // depends on when the log was opened
-			diff(t, "facts", want, got)
+			want, got := summaryOf(again), summaryOf(c)
+			want.AtOpen = 0
+			got.AtOpen = 0 // depends on when the log was opened
+			diff(t, "summary", want, got)
 		}
 	})
 }
@@ -146,11 +150,11 @@ func TestTrackedLogOnABrokenDisk(t *testing.T) {
 	if err := c.StoreLogs(entries(3, 1, config)); !errors.Is(err, errDisk) {
 		t.Fatalf("store: %v", err)
 	}
-	diff(t, "newest after a store that failed", 1, c.last().lastConfig)
+	diff(t, "newest configuration after a failed write", 1, c.last().lastConfig)
 	if err := c.DeleteRange(1, 2); !errors.Is(err, errDisk) {
 		t.Fatalf("delete: %v", err)
 	}
-	diff(t, "newest after a delete that failed", 1, c.last().lastConfig)
+	diff(t, "newest configuration after a failed deletion", 1, c.last().lastConfig)
 }
 
 // Applied entries may be compacted, but never truncated.

@@ -189,7 +189,8 @@ func retryStale(call func() error) (err error) {
 func (t *transport) Consumer() <-chan raft.RPC { return t.requests }
 
 // SetHeartbeatHandler implements raft.Transport. Raft's handler acknowledges heartbeats while its main goroutine waits
-// for the disk. That is safe only for a heartbeat that changes nothing; otherwise the two race and the term can go back.
+// for the disk. That is safe only for a heartbeat that changes nothing; otherwise the two race and the term can go
+// back.
 func (t *transport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	t.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
 		switch args, ok := rpc.Command.(*raft.AppendEntriesRequest); {
@@ -270,7 +271,8 @@ func (t *transport) checkCandidate(candidate LogPosition) error {
 	return nil
 }
 
-// checkDivergence returns an error that wraps ErrDiverged if an append shows that the leader's log differs from this one.
+// checkDivergence returns an error that wraps ErrDiverged if an append shows that the leader's log differs from this
+// one.
 //
 // If the leader has committed an entry in its term, a majority shares its log, and this node gives its own up. Until
 // then the leader may be the only node with that log, and the majority must keep theirs. So this node withholds its

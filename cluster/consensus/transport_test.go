@@ -17,21 +17,24 @@ func TestDisableCampaign(t *testing.T) {
 		a := newLeader(t)
 		b := newPeer(t, "b", false)
 		target := raft.ServerAddress(a.address)
-		asks := map[string]func() error{
+		header := raft.RPCHeader{ProtocolVersion: 3}
+		requests := map[string]func() error{
 			"pre-vote": func() error {
-				return b.transport.RequestPreVote("a", target, &raft.RequestPreVoteRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: 3}}, &raft.RequestPreVoteResponse{})
+				request := &raft.RequestPreVoteRequest{RPCHeader: header}
+				return b.transport.RequestPreVote("a", target, request, &raft.RequestPreVoteResponse{})
 			},
 			"vote": func() error {
-				return b.transport.RequestVote("a", target, &raft.RequestVoteRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: 3}}, &raft.RequestVoteResponse{})
+				request := &raft.RequestVoteRequest{RPCHeader: header}
+				return b.transport.RequestVote("a", target, request, &raft.RequestVoteResponse{})
 			},
 		}
-		for name, ask := range asks {
+		for name, send := range requests {
 			b.DisableCampaign(true)
-			if err := ask(); !errors.Is(err, errMayNotCampaign) {
+			if err := send(); !errors.Is(err, errMayNotCampaign) {
 				t.Errorf("%s with campaigning disabled: %v", name, err)
 			}
 			b.DisableCampaign(false)
-			if err := ask(); err != nil {
+			if err := send(); err != nil {
 				t.Errorf("%s: %v", name, err)
 			}
 		}
@@ -45,19 +48,21 @@ func (p *peer) startSnapshot(to *peer) (finish func() error) {
 	data.Write(bytes.Repeat([]byte{' '}, 1<<20)) // more than the sender's buffer
 	args := &raft.InstallSnapshotRequest{
 		RPCHeader: raft.RPCHeader{ProtocolVersion: 3}, SnapshotVersion: 1, Term: p.Term(), Size: int64(data.Len()),
-		LastLogIndex: p.View().Index, LastLogTerm: p.Term(), Configuration: raft.EncodeConfiguration(p.configuration()), ConfigurationIndex: p.NewestConfig(),
+		LastLogIndex: p.View().Index, LastLogTerm: p.Term(), Configuration: raft.EncodeConfiguration(p.configuration()),
+		ConfigurationIndex: p.NewestConfig(),
 	}
 	rest, sender := io.Pipe()
-	answer := make(chan error, 1)
+	result := make(chan error, 1)
 	go func() {
 		body := io.MultiReader(bytes.NewReader(data.Bytes()[:data.Len()-1]), rest)
-		answer <- p.transport.InstallSnapshot(raft.ServerID(to.name), raft.ServerAddress(to.address), args, &raft.InstallSnapshotResponse{}, body)
+		result <- p.transport.InstallSnapshot(raft.ServerID(to.name), raft.ServerAddress(to.address), args,
+			&raft.InstallSnapshotResponse{}, body)
 	}()
 	synctest.Wait()
 	p.t.Cleanup(func() { sender.Close() })
 	return func() error {
 		_, err := sender.Write([]byte{' '})
-		return errors.Join(err, sender.Close(), <-answer)
+		return errors.Join(err, sender.Close(), <-result)
 	}
 }
 
@@ -65,8 +70,8 @@ func (p *peer) startSnapshot(to *peer) (finish func() error) {
 func TestStalledSnapshotDoesNotBlockElection(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		a, b, c := threeVoters(t)
-		stranger := newLeader(t) // its connection stays open when a stops
-		stranger.startSnapshot(b)
+		sender := newLeader(t) // its connection stays open when a stops
+		sender.startSnapshot(b)
 		a.stop()
 		eventually(t, "there is a leader", func() bool { return b.Leads() || c.Leads() })
 	})
@@ -89,7 +94,7 @@ func TestRetryStale(t *testing.T) {
 	refused := errors.New("connection refused")
 	closed := fmt.Errorf("read: %w", unix.ECONNRESET)
 	for name, c := range map[string]struct {
-		answers []error
+		results []error
 		calls   int
 		want    error
 	}{
@@ -101,7 +106,7 @@ func TestRetryStale(t *testing.T) {
 		calls := 0
 		err := retryStale(func() error {
 			calls++
-			return c.answers[calls-1]
+			return c.results[calls-1]
 		})
 		if !errors.Is(err, c.want) || calls != c.calls {
 			t.Errorf("%s: %v after %d calls; want %v after %d", name, err, calls, c.want, c.calls)

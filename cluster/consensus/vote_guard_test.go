@@ -31,31 +31,49 @@ func TestVoteGuard(t *testing.T) {
 		change          func(*LogPosition)
 		votes, promises bool
 	}{
-		"not verified yet":               {func(*VoteGuard) {}, nil, false, true},
-		"no peer remembers the disk":     {verified, nil, true, true},
-		"intact disk":                    {intact, func(c *LogPosition) { c.Index = 1 }, true, true},
-		"rolled back":                    {rolledBack, nil, true, false},
-		"rolled back, too few responses": {func(r *VoteGuard) { rolledBack(r); r.SetVerified(false) }, nil, false, false},
+		"not verified yet":           {func(*VoteGuard) {}, nil, false, true},
+		"no peer remembers the disk": {verified, nil, true, true},
+		"intact disk":                {intact, func(c *LogPosition) { c.Index = 1 }, true, true},
+		"rolled back":                {rolledBack, nil, true, false},
+		"rolled back, too few responses": {func(r *VoteGuard) {
+			rolledBack(r)
+			r.SetVerified(false)
+		}, nil, false, false},
 		"caught up, too few responses": {func(r *VoteGuard) {
 			rolledBack(r)
 			r.SetVerified(false)
 			r.checkRollback(LogPosition{Term: 6, Index: 45, CurrentTerm: 7})
 		}, nil, false, false},
-		"candidate lacks a committed entry": {func(r *VoteGuard) { rolledBack(r); r.Compare("", LogPosition{}, LogPosition{Term: 5, Index: 51}) }, nil, false, false},
-		"candidate lacks a lost entry":      {rolledBack, func(c *LogPosition) { c.Index-- }, false, false},
-		"shorter log of a later term":       {rolledBack, func(c *LogPosition) { c.Term, c.Index = 6, 1 }, true, false},
+		"candidate lacks a committed entry": {func(r *VoteGuard) {
+			rolledBack(r)
+			r.Compare("", LogPosition{}, LogPosition{Term: 5, Index: 51})
+		}, nil, false, false},
+		"candidate lacks a lost entry": {rolledBack, func(c *LogPosition) { c.Index-- }, false, false},
+		"shorter log of a later term": {rolledBack, func(c *LogPosition) {
+			c.Term = 6
+			c.Index = 1
+		}, true, false},
 		"another node remembers less": {func(r *VoteGuard) {
 			rolledBack(r)
 			r.Compare("own", LogPosition{Term: 5, Index: 40, CurrentTerm: 6}, LogPosition{})
 		}, func(c *LogPosition) { c.Index = 45 }, false, false},
-		"may have voted in this term":    {rolledBack, func(c *LogPosition) { c.CurrentTerm-- }, false, false},
-		"damaged disk":                   {func(r *VoteGuard) { intact(r); r.disk = damagedDisk{} }, nil, false, false},
-		"former data directory had more": {func(r *VoteGuard) { verified(r); r.Compare("former", past, LogPosition{}) }, nil, true, true},
+		"may have voted in this term": {rolledBack, func(c *LogPosition) { c.CurrentTerm-- }, false, false},
+		"damaged disk": {func(r *VoteGuard) {
+			intact(r)
+			r.disk = damagedDisk{}
+		}, nil, false, false},
+		"former data directory had more": {func(r *VoteGuard) {
+			verified(r)
+			r.Compare("former", past, LogPosition{})
+		}, nil, true, true},
 		"caught up": {func(r *VoteGuard) {
 			rolledBack(r)
 			r.checkRollback(LogPosition{Term: 6, Index: 45, CurrentTerm: 7})
 		}, func(c *LogPosition) { c.Index = 1 }, true, true},
-		"replaced by another data directory": {func(r *VoteGuard) { intact(r); r.ObserveState(belongsTo(5, "other")) }, nil, false, false},
+		"replaced by another data directory": {func(r *VoteGuard) {
+			intact(r)
+			r.ObserveState(belongsTo(5, "other"))
+		}, nil, false, false},
 		"readmitted in a newer state": {func(r *VoteGuard) {
 			intact(r)
 			r.ObserveState(belongsTo(5, "other"))
@@ -66,7 +84,10 @@ func TestVoteGuard(t *testing.T) {
 			r.ObserveState(belongsTo(5, "other"))
 			r.ObserveState(belongsTo(4, "own"))
 		}, nil, false, false},
-		"not a member": {func(r *VoteGuard) { intact(r); r.ObserveState(&state.State{Index: 5}) }, nil, false, false},
+		"not a member": {func(r *VoteGuard) {
+			intact(r)
+			r.ObserveState(&state.State{Index: 5})
+		}, nil, false, false},
 	} {
 		r := &VoteGuard{name: "a", dataDirID: "own", log: logWith(t, nil), fsm: newFSM(nil), disk: healthyDisk{}}
 		c.before(r)

@@ -14,7 +14,8 @@ const dedupRetention = 10 * time.Minute
 // dedup keeps a delayed duplicate of a proposal from being committed.
 //
 // A duplicate can arrive minutes after its sender retried and got a response, for example if the leader was suspended.
-// Committing it could undo a later command. So each proposal has an ID and names the term of the leader it is meant for:
+// Committing it could undo a later command. So each proposal has an ID and names the term of the leader it is meant
+// for:
 //
 //   - The leader of that term remembers the ID and commits the proposal once.
 //   - The leader of any other term rejects it. Whatever a former leader accepted enters the log before the next

@@ -21,7 +21,7 @@ func groupNames(proposer *Proposer) (names []string) {
 }
 
 // A delayed duplicate must not undo a later command, neither in its own term nor in a later one.
-func TestLateCopyIsNotCommitted(t *testing.T) {
+func TestDelayedDuplicateIsNotCommitted(t *testing.T) {
 	proposer := proposerOf("a", clustertest.RaftOfOne(t))
 	term := proposer.Raft.Term()
 	first := proposal{Command: clustertest.Groups(clustertest.Group("first", "10.0.0.1/24")), Term: term, ID: "1"}
@@ -45,10 +45,12 @@ func TestLateCopyIsNotCommitted(t *testing.T) {
 
 func TestRetryGetsOutcomeOfFirstCopy(t *testing.T) {
 	proposer := proposerOf("a", clustertest.RaftOfOne(t))
-	p := proposal{Command: clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")), Term: proposer.Raft.Term(), ID: "4"}
-	gone, cancel := context.WithCancel(t.Context())
+	p := proposal{
+		Command: clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")), Term: proposer.Raft.Term(), ID: "4",
+	}
+	canceled, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := proposer.Receive(gone, p); err != nil && !errors.Is(err, context.Canceled) {
+	if _, err := proposer.Receive(canceled, p); err != nil && !errors.Is(err, context.Canceled) {
 		t.Fatal(err)
 	}
 	out, err := proposer.Receive(t.Context(), p)
@@ -84,15 +86,20 @@ func TestDedupForgetsByTermAndAge(t *testing.T) {
 func TestOutdatedCommandIsNotAppended(t *testing.T) {
 	proposer := proposerOf("a", clustertest.RaftOfOne(t))
 	mustCommit(t, proposer.Raft, state.Command{Join: &state.Join{Node: clustertest.NodeNamed("b")}})
-	for _, cmd := range []state.Command{clustertest.StartedCommand("b"), {RecordEvents: &state.RecordEvents{Node: "b", Seq: 1}}} {
+	for _, cmd := range []state.Command{
+		clustertest.StartedCommand("b"), {RecordEvents: &state.RecordEvents{Node: "b", Seq: 1}},
+	} {
 		want := outcome{Index: proposer.Raft.View().Index + 1}
 		for _, id := range []string{"1", "2"} {
-			got, err := proposer.Receive(t.Context(), proposal{Command: cmd, Term: proposer.Raft.Term(), ID: cmd.Name() + id})
+			got, err := proposer.Receive(t.Context(), proposal{
+				Command: cmd, Term: proposer.Raft.Term(), ID: cmd.Name() + id,
+			})
 			clustertest.Check(t, err)
 			clustertest.Diff(t, cmd.Name(), want, got)
 		}
 	}
-	before, behind := proposer.Raft.View().Index, clustertest.StartedCommand("b")
+	before := proposer.Raft.View().Index
+	behind := clustertest.StartedCommand("b")
 	behind.Started.Incarnation = "another"
 	got, err := proposer.Receive(t.Context(), proposal{Command: behind, Term: proposer.Raft.Term(), ID: "3"})
 	if err != nil || got.Error == nil || !errors.Is(got.Error, state.ErrRunning) || proposer.Raft.View().Index != before {
@@ -106,14 +113,20 @@ func TestConcurrentRetriesAreAppendedOnce(t *testing.T) {
 	mustCommit(t, proposer.Raft, state.Command{Join: &state.Join{Node: clustertest.NodeNamed("b")}})
 	mustCommit(t, proposer.Raft, clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")))
 	takeover := clustertest.Give(proposer.Raft.View(), "b", "web")
-	takeover.By, takeover.Assign.Moves[0].Reason = "b", state.Reason{Cause: state.NodeFailed, Node: "a"}
+	takeover.By = "b"
+	takeover.Assign.Moves[0].Reason = state.Reason{Cause: state.NodeFailed, Node: "a"}
 	explanation := state.Command{Explain: &state.Explain{Why: state.Reason{Cause: state.NodePartitioned, Node: "a"}}}
-	for _, cmd := range []state.Command{clustertest.StartedCommand("b"), {RecordEvents: &state.RecordEvents{Node: "b", Seq: 1}}, takeover, explanation} {
+	for _, cmd := range []state.Command{
+		clustertest.StartedCommand("b"), {RecordEvents: &state.RecordEvents{Node: "b", Seq: 1}}, takeover, explanation,
+	} {
 		before := proposer.Raft.View().Index
 		var copies sync.WaitGroup
 		for i := range 20 {
 			copies.Go(func() {
-				if out, err := proposer.Receive(t.Context(), proposal{Command: cmd, Term: proposer.Raft.Term(), ID: fmt.Sprint(cmd.Name(), i)}); err != nil || out.Error != nil {
+				out, err := proposer.Receive(t.Context(), proposal{
+					Command: cmd, Term: proposer.Raft.Term(), ID: fmt.Sprint(cmd.Name(), i),
+				})
+				if err != nil || out.Error != nil {
 					t.Errorf("%s: %+v, %v", cmd.Name(), out, err)
 				}
 			})

@@ -27,7 +27,10 @@ func TestFailedProcesses(t *testing.T) {
 		{"d is in a restart-hold", extended, time.Minute, links{"b": {"d"}}, nil},
 		{"d's restart-hold has expired", extended, time.Minute + state.LAN.Margin, nil, nodes{"d"}},
 		{"d is leaving", func(s *state.State) { s.Nodes["d"].Leaving = true }, timeout, nil, nodes{"d"}},
-		{"this node does not vote", func(s *state.State) { s.Voters.Names = nodes{"b", "c"} }, time.Hour, links{"b": {"d"}, "c": {"d"}}, nil},
+		{
+			"this node does not vote", func(s *state.State) { s.Voters.Names = nodes{"b", "c"} }, time.Hour,
+			links{"b": {"d"}, "c": {"d"}}, nil,
+		},
 	} {
 		view := clustertest.ClusterOf(t, "a", "b", "c", "d", "e")
 		view.Voters.Names = nodes{"a", "b", "c"}
@@ -38,11 +41,12 @@ func TestFailedProcesses(t *testing.T) {
 		for _, name := range tt.want {
 			want = append(want, clustertest.ProcessOf(name))
 		}
-		clustertest.Diff(t, tt.name, want, failedProcesses(view, clustertest.ProcessOf("a"), func(node string) time.Duration {
-			if node == "d" {
-				return tt.sinceRenewal
-			}
-			return 0
-		}, tt.udp))
+		clustertest.Diff(t, tt.name, want,
+			failedProcesses(view, clustertest.ProcessOf("a"), func(node string) time.Duration {
+				if node == "d" {
+					return tt.sinceRenewal
+				}
+				return 0
+			}, tt.udp))
 	}
 }

@@ -61,7 +61,7 @@ func TestDutiesRunWhileThisNodeLeads(t *testing.T) {
 		raft.behind.Store(false)
 		expect("on the leader", 1, 1)
 		expect("when nothing changed", 1, 1)
-		raft.term.Add(1) // it lost an election and won the next one in between
+		raft.term.Add(1) // It lost an election and won the next one in between.
 		expect("in another term", 2, 1)
 		raft.leads.Store(false)
 		expect("after it lost the leadership", 2, 0)

@@ -260,14 +260,16 @@ func (p *Proposer) tryLeader(
 	ctx context.Context, local func(context.Context) error, remote func(context.Context, string) error,
 ) error {
 	if err := p.Raft.DiskErr(); err != nil {
-		return fmt.Errorf("%w, and cannot follow the leader; run the command on another node: %w", state.ErrNotLeader, err)
+		return fmt.Errorf("%w, and cannot follow the leader; run the command on another node: %w",
+			state.ErrNotLeader, err)
 	}
 	isLeader := p.Raft.Leads()
 	leader, address := p.Raft.Leader()
 	if isLeader {
 		leader = p.Node
 	} else if leader == "" || leader == p.Node {
-		return fmt.Errorf("%w and knows no leader; electing one requires a quorum, and `vipctl status` says what is missing",
+		return fmt.Errorf(
+			"%w and knows no leader; electing one requires a quorum, and `vipctl status` says what is missing",
 			state.ErrNotLeader)
 	}
 	attemptCtx, cancel := p.whileLeads(ctx, leader)

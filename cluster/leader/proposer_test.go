@@ -16,8 +16,12 @@ import (
 
 func TestOnLeader(t *testing.T) {
 	a, b := clustertest.RaftOfTwo(t)
-	leads, follows := proposerOf("a", a), proposerOf("b", b)
-	never := func(context.Context, string) error { t.Error("the leader calls another"); return nil }
+	leads := proposerOf("a", a)
+	follows := proposerOf("b", b)
+	never := func(context.Context, string) error {
+		t.Error("the leader forwarded the call")
+		return nil
+	}
 	clustertest.Check(t, leads.onLeader(t.Context(), func(context.Context) error { return nil }, never))
 
 	tries := 0
@@ -34,8 +38,10 @@ func TestOnLeader(t *testing.T) {
 	clustertest.Diff(t, "tries", 3, tries)
 
 	refused := trust.NewCallError(state.ErrUnknownNode)
-	if err := follows.onLeader(t.Context(), nil, func(context.Context, string) error { return refused }); !errors.Is(err, state.ErrUnknownNode) {
-		t.Fatalf("refused with %v", err)
+	if err := follows.onLeader(t.Context(), nil, func(context.Context, string) error {
+		return refused
+	}); !errors.Is(err, state.ErrUnknownNode) {
+		t.Fatalf("got %v, want the leader's refusal", err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	err := follows.onLeader(ctx, nil, func(context.Context, string) error {
@@ -43,14 +49,15 @@ func TestOnLeader(t *testing.T) {
 		return errors.New("connection reset")
 	})
 	if !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "connection reset") {
-		t.Fatalf("gave up with %v", err)
+		t.Fatalf("got %v, want the cancellation and the last error", err)
 	}
 }
 
 func TestRefusedCommandKeepsItsReason(t *testing.T) {
 	a := clustertest.RaftOfOne(t)
 	proposer := proposerOf("a", a)
-	out, err := proposer.commit(t.Context(), proposal{Command: state.Command{Ended: &state.Ended{Processes: []state.Process{{Node: "a", Incarnation: "earlier"}}}}})
+	ended := &state.Ended{Processes: []state.Process{{Node: "a", Incarnation: "earlier"}}}
+	out, err := proposer.commit(t.Context(), proposal{Command: state.Command{Ended: ended}})
 	clustertest.Check(t, err)
 	if !errors.Is(out.Error, state.ErrNotRunning) || out.Index != a.View().Index {
 		t.Fatalf("outcome %+v at index %d", out, a.View().Index)
@@ -78,12 +85,30 @@ func TestUsableVersion(t *testing.T) {
 	}{
 		{"version in use, no reports", view, nil, state.CommandVersion, state.CommandVersion, nil},
 		{"newer version, no reports", view, nil, nextVersion, state.CommandVersion, []string{"a", "b", "c"}},
-		{"one report is missing", view, map[string]int{"a": nextVersion, "b": nextVersion}, nextVersion, state.CommandVersion, []string{"c"}},
-		{"one is older", view, map[string]int{"a": nextVersion + 2, "b": nextVersion + 2, "c": nextVersion}, nextVersion + 2, nextVersion, []string{"c"}},
-		{"as old as the oldest", view, map[string]int{"a": nextVersion + 2, "b": nextVersion + 2, "c": nextVersion}, nextVersion, nextVersion, nil},
-		{"all support it", view, map[string]int{"a": nextVersion, "b": nextVersion + 1, "c": nextVersion}, nextVersion, nextVersion, nil},
-		{"version in use while members are down", raised, map[string]int{"a": nextVersion + 1}, nextVersion + 1, nextVersion + 1, nil},
-		{"newer than the raised version", raised, map[string]int{"a": nextVersion + 2}, nextVersion + 2, nextVersion + 1, []string{"b", "c"}},
+		{
+			"one report is missing", view, map[string]int{"a": nextVersion, "b": nextVersion}, nextVersion,
+			state.CommandVersion, []string{"c"},
+		},
+		{
+			"one is older", view, map[string]int{"a": nextVersion + 2, "b": nextVersion + 2, "c": nextVersion},
+			nextVersion + 2, nextVersion, []string{"c"},
+		},
+		{
+			"as old as the oldest", view, map[string]int{"a": nextVersion + 2, "b": nextVersion + 2, "c": nextVersion},
+			nextVersion, nextVersion, nil,
+		},
+		{
+			"all support it", view, map[string]int{"a": nextVersion, "b": nextVersion + 1, "c": nextVersion},
+			nextVersion, nextVersion, nil,
+		},
+		{
+			"version in use while members are down", raised, map[string]int{"a": nextVersion + 1}, nextVersion + 1,
+			nextVersion + 1, nil,
+		},
+		{
+			"newer than the raised version", raised, map[string]int{"a": nextVersion + 2}, nextVersion + 2,
+			nextVersion + 1, []string{"b", "c"},
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			reports := parttest.Reports(c.view)
@@ -102,7 +127,8 @@ func TestCheckCommandVersion(t *testing.T) {
 	proposer := proposerOf("a", clustertest.RaftOfOne(t))
 	proposer.Version = "v9"
 	clustertest.Check(t, proposer.CheckCommandVersion("b", state.CommandVersion))
-	if err := proposer.CheckCommandVersion("b", state.CommandVersion-1); !errors.Is(err, state.ErrInvalid) || !strings.Contains(err.Error(), "v9") {
+	err := proposer.CheckCommandVersion("b", state.CommandVersion-1)
+	if !errors.Is(err, state.ErrInvalid) || !strings.Contains(err.Error(), "v9") {
 		t.Errorf("node that is too old: %v", err)
 	}
 }

@@ -18,9 +18,9 @@ import (
 const (
 	proposalRetry = 20 * time.Millisecond
 
-	// orphanGrace is how long the leader leaves a group that has lost its holder to the group's successors. It is shorter
-	// than the default lease: after all hosts have restarted, the successors wait that long, and their order reflects
-	// only who stopped last.
+	// orphanGrace is how long the leader leaves a group that has lost its holder to the group's successors. It is
+	// shorter than the default lease: after all hosts have restarted, the successors wait that long, and their order
+	// reflects only who stopped last.
 	orphanGrace = 750 * time.Millisecond
 )
 

@@ -47,9 +47,12 @@ func healthy(view *state.State) placement.Health {
 
 // The leader gives a failed node's successor time to record its takeover, and assigns the group itself if it does not.
 func TestGroupsOfFailedNode(t *testing.T) {
-	alone := clustertest.Grow(t, clustertest.ClusterOf(t, "a", "b"), clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")))
+	alone := clustertest.Grow(t, clustertest.ClusterOf(t, "a", "b"),
+		clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")))
 	alone = clustertest.Grow(t, alone, clustertest.Give(alone, "b", "web"))
-	withSuccessor := clustertest.Grow(t, alone, state.Command{SetSuccessors: &state.SetSuccessors{Next: map[string][]string{"web": {"a"}}}})
+	withSuccessor := clustertest.Grow(t, alone, state.Command{
+		SetSuccessors: &state.SetSuccessors{Next: map[string][]string{"web": {"a"}}},
+	})
 	for name, c := range map[string]struct {
 		view  *state.State
 		waits bool
@@ -59,7 +62,7 @@ func TestGroupsOfFailedNode(t *testing.T) {
 			s, clock := newTestScheduler(clustertest.IdleRaft(t), all)
 			cmd, _ := s.decide(c.view)
 			if cmd == nil || cmd.Ended == nil {
-				t.Fatalf("decided %+v", cmd)
+				t.Fatalf("decide() = %+v, want an Ended command", cmd)
 			}
 			view := clustertest.Grow(t, c.view, *cmd)
 			all.failed = nil
@@ -67,13 +70,13 @@ func TestGroupsOfFailedNode(t *testing.T) {
 				for range 2 {
 					cmd, wait := s.decide(view)
 					if cmd != nil || wait > orphanGrace {
-						t.Fatalf("decided %+v at once, and looks again after %v", cmd, wait)
+						t.Fatalf("decide() = %+v, %v; want no command, and a wait of at most %v", cmd, wait, orphanGrace)
 					}
 					clock.now = clock.now.Add(orphanGrace / 2)
 				}
 			}
 			if cmd, _ = s.decide(view); cmd == nil || cmd.Assign == nil {
-				t.Fatalf("decided %+v in the end", cmd)
+				t.Fatalf("decide() = %+v, want an Assign command", cmd)
 			}
 			clustertest.Diff(t, "holder", "a", clustertest.Grow(t, view, *cmd).Assignments["web"].Holder)
 		})
@@ -85,7 +88,8 @@ func TestGroupsOfFailedNode(t *testing.T) {
 func TestLeaderAssignsBeforeSuccessorsAfterRestart(t *testing.T) {
 	view := clustertest.ClusterOf(t, strings.Split("abcdefghijklmnopq", "")...)
 	view = clustertest.Grow(t, view, clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")))
-	view = clustertest.Grow(t, view, clustertest.Give(view, "b", "web"), state.Command{SetSuccessors: &state.SetSuccessors{Next: map[string][]string{"web": {"a"}}}},
+	view = clustertest.Grow(t, view, clustertest.Give(view, "b", "web"),
+		state.Command{SetSuccessors: &state.SetSuccessors{Next: map[string][]string{"web": {"a"}}}},
 		state.Command{Ended: &state.Ended{Processes: []state.Process{clustertest.ProcessOf("b")}}})
 	s, clock := newTestScheduler(clustertest.IdleRaft(t), &healthyNodes{})
 	for began := clock.now; ; clock.now = clock.now.Add(10 * time.Millisecond) {
@@ -94,7 +98,8 @@ func TestLeaderAssignsBeforeSuccessorsAfterRestart(t *testing.T) {
 			return
 		}
 		if due := clock.now.Sub(began) + wait; due > view.Profile.Lease*3/4 {
-			t.Fatalf("decides after %v, and the next in line take over after %v", due, view.Profile.Lease)
+			t.Fatalf("the leader decides after %v, too close to the successors' takeover after %v",
+				due, view.Profile.Lease)
 		}
 	}
 }
@@ -103,7 +108,8 @@ func TestSuccessorsFollowChanges(t *testing.T) {
 	t.Parallel()
 	a := clustertest.RaftOfOne(t)
 	for _, name := range []string{"b", "c"} {
-		mustCommit(t, a, state.Command{Join: &state.Join{Node: clustertest.NodeNamed(name)}}, clustertest.StartedCommand(name))
+		mustCommit(t, a, state.Command{Join: &state.Join{Node: clustertest.NodeNamed(name)}},
+			clustertest.StartedCommand(name))
 	}
 	g := clustertest.Group("web", "10.0.0.1/24")
 	g.Priorities = map[string]int{"a": 90, "b": 200}
@@ -149,10 +155,12 @@ func TestABurstIsOneDecision(t *testing.T) {
 	clustertest.Runs(t, c.Run)
 	nodes.Store(true)
 	for i := range 1000 {
-		parttest.Hear(t, c.Proposer.Reports, "b", health.Report{Interfaces: map[string]string{"eth0": fmt.Sprint("problem ", i)}})
+		parttest.Hear(t, c.Proposer.Reports, "b", health.Report{
+			Interfaces: map[string]string{"eth0": fmt.Sprint("problem ", i)},
+		})
 	}
-	clustertest.Eventually(t, "a has all", func() bool { return len(a.View().AssignedTo("a")) == len(list) })
-	commands := map[time.Time]bool{} // by when they were made
+	clustertest.Eventually(t, "a holds all groups", func() bool { return len(a.View().AssignedTo("a")) == len(list) })
+	commands := map[time.Time]bool{} // identified by their timestamps
 	for _, assignment := range a.View().Assignments {
 		commands[assignment.Since] = true
 	}
@@ -188,7 +196,7 @@ func names(list []state.Group) []string {
 }
 
 // A node that failed twice while holding a group is flapping. Its new process learns that from the state.
-func TestMembersThatFallSilentFlap(t *testing.T) {
+func TestRepeatedlyFailingNodeFlaps(t *testing.T) {
 	t.Parallel()
 	a := clustertest.RaftOfOne(t)
 	mustCommit(t, a, state.Command{Join: &state.Join{Node: clustertest.NodeNamed("b")}})
@@ -201,16 +209,18 @@ func TestMembersThatFallSilentFlap(t *testing.T) {
 	for range 2 {
 		mustCommit(t, a, clustertest.StartedCommand("b"))
 		settle(t, s)
-		clustertest.Diff(t, "holder when b is there", "b", holder())
-		mustCommit(t, a, state.Command{Ended: &state.Ended{Processes: []state.Process{clustertest.ProcessOf("b")}, Failed: true}})
+		clustertest.Diff(t, "holder while b runs", "b", holder())
+		mustCommit(t, a, state.Command{
+			Ended: &state.Ended{Processes: []state.Process{clustertest.ProcessOf("b")}, Failed: true},
+		})
 		settle(t, s)
 		clock.now = clock.now.Add(orphanGrace)
 		settle(t, s)
-		clustertest.Diff(t, "holder when b is silent", "a", holder())
+		clustertest.Diff(t, "holder after b failed", "a", holder())
 	}
 	mustCommit(t, a, clustertest.StartedCommand("b"))
 	settle(t, s)
-	clustertest.Diff(t, "holder when b is there again", "a", holder())
+	clustertest.Diff(t, "holder after b's second return", "a", holder())
 	clustertest.Diff(t, "flaps", []string{"web"}, all.flaps)
 }
 

@@ -67,7 +67,8 @@ func (p *transferPolicy) next(
 }
 
 // betterLeader returns the candidate with the fewest broken links if it has fewer than the leader, and otherwise "".
-// On a tie, a host beats a witness, which may be far away. A candidate must be reachable from the leader and vice versa.
+// On a tie, a host beats a witness, which may be far away. A candidate must be reachable from the leader and vice
+// versa.
 func betterLeader(leader string, candidates, witnesses []string, udp, tcp health.Connectivity) string {
 	penalty := func(member string) int {
 		n := 2 * (udp.Count(member) + tcp.Count(member))

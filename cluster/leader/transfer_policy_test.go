@@ -21,20 +21,26 @@ func TestBetterLeader(t *testing.T) {
 		candidates nodes
 		want       string
 	}{
-		"fully connected":                                        {links{"a": nil, "b": nil, "c": nil}, all, ""},
-		"b does not hear the leader":                             {links{"a": nil, "b": {"a"}, "c": nil}, all, "c"},
-		"the leader does not hear b":                             {links{"a": {"b"}, "b": nil, "c": nil}, all, "c"},
-		"neither hears the other":                                {links{"a": {"b"}, "b": {"a"}, "c": nil}, all, "c"},
-		"broken link between followers":                          {links{"a": nil, "b": {"c"}, "c": nil}, all, ""},
-		"no candidate is better":                                 {links{"a": nil, "b": {"a", "c"}, "c": nil}, all, ""},
-		"the better node is a learner":                           {links{"a": nil, "b": {"a"}, "c": nil}, nodes{"a", "b"}, ""},
-		"the better node has not reported":                       {links{"a": nil, "b": {"a"}}, all, ""},
-		"nobody hears the leader":                                {links{"a": nil, "b": {"a"}, "c": {"a"}}, all, ""},
-		"the leader hears nobody":                                {links{"a": {"b", "c"}, "b": nil, "c": nil}, all, ""},
-		"two voters and a learner that does not hear the leader": {links{"a": nil, "b": nil, "d": {"a"}}, nodes{"a", "b"}, "b"},
-		"the best of several":                                    {links{"a": nil, "b": {"a"}, "c": nil, "d": {"a", "c"}, "e": nil}, nodes{"a", "b", "c", "d", "e"}, "e"},
-		"the first of equals":                                    {links{"a": nil, "b": {"a"}, "c": nil, "d": nil}, nodes{"d", "c", "b", "a"}, "c"},
-		"a partition that leaves each a majority":                {links{"a": {"b"}, "b": {"a"}, "c": {"d"}, "d": {"c"}, "e": nil}, nodes{"a", "b", "c", "d", "e"}, "e"},
+		"fully connected":                  {links{"a": nil, "b": nil, "c": nil}, all, ""},
+		"a to b is broken":                 {links{"a": nil, "b": {"a"}, "c": nil}, all, "c"},
+		"b to a is broken":                 {links{"a": {"b"}, "b": nil, "c": nil}, all, "c"},
+		"both directions are broken":       {links{"a": {"b"}, "b": {"a"}, "c": nil}, all, "c"},
+		"broken link between followers":    {links{"a": nil, "b": {"c"}, "c": nil}, all, ""},
+		"no candidate is better":           {links{"a": nil, "b": {"a", "c"}, "c": nil}, all, ""},
+		"the better node is a learner":     {links{"a": nil, "b": {"a"}, "c": nil}, nodes{"a", "b"}, ""},
+		"the better node has not reported": {links{"a": nil, "b": {"a"}}, all, ""},
+		"the leader cannot send":           {links{"a": nil, "b": {"a"}, "c": {"a"}}, all, ""},
+		"the leader cannot receive":        {links{"a": {"b", "c"}, "b": nil, "c": nil}, all, ""},
+		"a to a learner is broken":         {links{"a": nil, "b": nil, "d": {"a"}}, nodes{"a", "b"}, "b"},
+		"the best of several": {
+			links{"a": nil, "b": {"a"}, "c": nil, "d": {"a", "c"}, "e": nil}, nodes{"a", "b", "c", "d", "e"}, "e",
+		},
+		"the first of equals": {
+			links{"a": nil, "b": {"a"}, "c": nil, "d": nil}, nodes{"d", "c", "b", "a"}, "c",
+		},
+		"two broken links": {
+			links{"a": {"b"}, "b": {"a"}, "c": {"d"}, "d": {"c"}, "e": nil}, nodes{"a", "b", "c", "d", "e"}, "e",
+		},
 	} {
 		if got := betterLeader("a", c.candidates, nil, c.udp, nil); got != c.want {
 			t.Errorf("%s: %q; want %q", name, got, c.want)
@@ -49,12 +55,12 @@ func TestBetterLeaderThanAWitness(t *testing.T) {
 		leader string
 		want   string
 	}{
-		"fully connected":                  {links{"a": nil, "b": nil, "w": nil}, "w", "a"},
-		"the other one is dead":            {links{"b": nil, "w": nil}, "w", "b"},
-		"it does not hear the other one":   {links{"a": nil, "b": {"a"}, "w": {"a"}}, "w", "b"},
-		"the hosts do not hear each other": {links{"a": {"b"}, "b": {"a"}, "w": nil}, "w", ""},
-		"a host cannot lead":               {links{"a": {"b"}, "b": {"a"}, "w": nil}, "a", "w"},
-		"a host leads":                     {links{"a": nil, "b": nil, "w": nil}, "a", ""},
+		"fully connected":           {links{"a": nil, "b": nil, "w": nil}, "w", "a"},
+		"one host is down":          {links{"b": nil, "w": nil}, "w", "b"},
+		"one host is unreachable":   {links{"a": nil, "b": {"a"}, "w": {"a"}}, "w", "b"},
+		"the hosts are partitioned": {links{"a": {"b"}, "b": {"a"}, "w": nil}, "w", ""},
+		"a partitioned host leads":  {links{"a": {"b"}, "b": {"a"}, "w": nil}, "a", "w"},
+		"a host leads":              {links{"a": nil, "b": nil, "w": nil}, "a", ""},
 	} {
 		if got := betterLeader(c.leader, []string{"a", "b", "w"}, []string{"w"}, c.udp, nil); got != c.want {
 			t.Errorf("%s: %q; want %q", name, got, c.want)
@@ -93,22 +99,22 @@ func TestTransferPolicy(t *testing.T) {
 	view := clustertest.ClusterOf(t, "a", "b", "c", "d")
 	policy := &transferPolicy{self: "a"}
 	now := promise.Instant(1 << 40)
-	look := func(after time.Duration, udp links) string {
+	next := func(after time.Duration, udp links) string {
 		now = now.Add(after)
 		to, _ := policy.next(now, view, udp, nil)
 		return to
 	}
-	apart := links{"a": {"d"}, "b": nil, "c": nil, "d": nil}
-	limit := health.UDPTimeout(view)
-	clustertest.Diff(t, "at once", "", look(0, apart))
-	clustertest.Diff(t, "a little later", "", look(limit/2, apart))
-	clustertest.Diff(t, "when no voter hears d", "", look(0, links{"a": {"d"}, "b": {"d"}, "c": {"d"}, "d": nil}))
-	clustertest.Diff(t, "after the delay restarted", "", look(limit/2, apart))
-	clustertest.Diff(t, "after the delay", "b", look(limit, apart))
-	clustertest.Diff(t, "when b does not take it", "c", look(time.Millisecond, apart))
-	clustertest.Diff(t, "when nobody takes it", "", look(time.Millisecond, apart))
-	clustertest.Diff(t, "after the backoff", "", look(transferBackoff+time.Second, apart))
-	clustertest.Diff(t, "after another delay", "b", look(limit, apart))
+	broken := links{"a": {"d"}, "b": nil, "c": nil, "d": nil}
+	delay := health.UDPTimeout(view)
+	clustertest.Diff(t, "at once", "", next(0, broken))
+	clustertest.Diff(t, "during the delay", "", next(delay/2, broken))
+	clustertest.Diff(t, "when no voter reaches d", "", next(0, links{"a": {"d"}, "b": {"d"}, "c": {"d"}, "d": nil}))
+	clustertest.Diff(t, "after the delay restarted", "", next(delay/2, broken))
+	clustertest.Diff(t, "after the delay", "b", next(delay, broken))
+	clustertest.Diff(t, "after the transfer to b failed", "c", next(time.Millisecond, broken))
+	clustertest.Diff(t, "after all transfers failed", "", next(time.Millisecond, broken))
+	clustertest.Diff(t, "after the backoff", "", next(transferBackoff+time.Second, broken))
+	clustertest.Diff(t, "after another delay", "b", next(delay, broken))
 }
 
 // Transfers to and from a witness wait longer.
@@ -134,8 +140,10 @@ func TestTransferWithAWitness(t *testing.T) {
 // A leader that accepts no TCP connections transfers leadership.
 func TestTransferBehindAFirewall(t *testing.T) {
 	view := clustertest.ClusterOf(t, "a", "b", "c")
-	udp, tcp := links{"a": nil, "b": nil, "c": nil}, links{"b": {"a"}, "c": {"a"}}
-	policy, now := &transferPolicy{self: "a"}, promise.Instant(1<<40)
+	udp := links{"a": nil, "b": nil, "c": nil}
+	tcp := links{"b": {"a"}, "c": {"a"}}
+	policy := &transferPolicy{self: "a"}
+	now := promise.Instant(1 << 40)
 	policy.next(now, view, udp, tcp)
 	to, _ := policy.next(now.Add(health.UDPTimeout(view)), view, udp, tcp)
 	clustertest.Diff(t, "target", "b", to)

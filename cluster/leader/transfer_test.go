@@ -41,7 +41,9 @@ func TestNoSecondTransferToLaggingVoter(t *testing.T) {
 	transfer := newTestTransfer(a, reports)
 	now := a.LastPersisted()
 	transfer.attempted["b"] = now
-	parttest.Hear(t, reports, "b", health.Report{Disk: health.Disk{End: consensus.LogPosition{Term: now.Term, Index: now.Index - 1, CurrentTerm: now.CurrentTerm}}})
+	parttest.Hear(t, reports, "b", health.Report{
+		Disk: health.Disk{End: consensus.LogPosition{Term: now.Term, Index: now.Index - 1, CurrentTerm: now.CurrentTerm}},
+	})
 	clustertest.Diff(t, "transferred while b is behind", false, transfer.transferTo(t.Context(), "b"))
 	clustertest.Diff(t, "a leads", true, a.Leads())
 	parttest.Hear(t, reports, "b", health.Report{Disk: health.Disk{End: now}})

@@ -23,5 +23,5 @@ func TestVoterChangeDelay(t *testing.T) {
 	over("right after a change", 3*time.Second, false)
 	over("a lease after it", 4*time.Second, true)
 	d.Deposed()
-	over("when another one leads", time.Hour, false)
+	over("after losing leadership", time.Hour, false)
 }

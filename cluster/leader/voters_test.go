@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"strings"
 	"testing"
 	"time"
 
@@ -34,49 +35,71 @@ func TestVoterSelectionSetsTheVersion(t *testing.T) {
 	s.setVersion(t.Context(), nextVersion)
 	var old *state.TooOldError
 	if err := clustertest.Await(t, "the fatal error", fatal); !errors.As(err, &old) || old.Needs != nextVersion {
-		t.Errorf("it stops with %v", err)
+		t.Errorf("fatal error = %v, want a TooOldError for version %d", err, nextVersion)
 	}
 }
 
 func TestVoterSelection(t *testing.T) {
-	type server struct {
-		name string
-		role state.Role
-	}
-	v := func(name string) server { return server{name, state.Voter} }
-	l := func(name string) server { return server{name, state.Learner} }
-	type servers []server
+	// Each letter is a node. Node a is the leader.
 	for _, c := range []struct {
-		name    string
-		members []string
-		servers servers
-		delayed bool   // the delay between changes is not over
-		lags    string // a node that has not caught up
-		dead    string // a node that is not running
-		want    string // the log message, or "" if nothing happens
-		changes bool
+		name     string
+		members  string // in the state
+		voters   string // in Raft's configuration
+		learners string
+		delayed  bool   // the delay between changes is not over
+		lags     string // a node that has not caught up
+		dead     string // a node that is not running
+		want     string // the log message, or "" if nothing happens
+		changes  bool
 	}{
-		{"single node", []string{"a"}, servers{v("a")}, false, "", "", "", false},
-		{"a new member becomes a learner", []string{"a", "b"}, servers{v("a")}, false, "", "", "adding a learner b", true},
-		{"a learner is added during the delay", []string{"a", "b"}, servers{v("a")}, true, "", "", "adding a learner b", true},
-		{"two of two vote", []string{"a", "b"}, servers{v("a"), l("b")}, false, "", "", "promoting a learner to voter b", true},
-		{"no promotion during the delay", []string{"a", "b"}, servers{v("a"), l("b")}, true, "", "", "", false},
-		{"a lagging learner is not promoted", []string{"a", "b"}, servers{v("a"), l("b")}, false, "b", "", "", false},
-		{"a stopped learner is not promoted", []string{"a", "b"}, servers{v("a"), l("b")}, false, "", "b", "", false},
-		{"the learner that has caught up is promoted", []string{"a", "b", "c"}, servers{v("a"), l("b"), l("c")}, false, "b", "", "promoting a learner to voter c", true},
-		{"three of three vote", []string{"a", "b", "c"}, servers{v("a"), v("b"), l("c")}, false, "", "", "promoting a learner to voter c", true},
-		{"three of four vote", []string{"a", "b", "c", "d"}, servers{v("a"), v("b"), v("c"), l("d")}, false, "", "", "", false},
-		{"five of five vote", []string{"a", "b", "c", "d", "e"}, servers{v("a"), v("b"), v("c"), l("d"), l("e")}, false, "", "", "promoting a learner to voter d", true},
-		{"five of six vote", []string{"a", "b", "c", "d", "e", "f"}, servers{v("a"), v("b"), v("c"), v("d"), v("e"), l("f")}, false, "", "", "", false},
-		{"a removed voter leaves", []string{"a"}, servers{v("a"), v("b")}, false, "", "", "removing a member from the configuration b", true},
-		{"no voter leaves during the delay", []string{"a"}, servers{v("a"), v("b")}, true, "", "", "", false},
-		{"a learner leaves during the delay", []string{"a"}, servers{v("a"), l("b")}, true, "", "", "removing a member from the configuration b", true},
-		{"no voter leaves if that costs the quorum", []string{"a", "c"}, servers{v("a"), v("b"), v("c")}, false, "", "c", "", false},
-		{"the only voter is replaced before it leaves", []string{"b"}, servers{v("a"), l("b")}, false, "", "", "promoting a learner to voter b", true},
-		{"the leader steps down before it leaves", []string{"b"}, servers{v("a"), v("b")}, false, "", "", "transferring leadership in order to stop voting", false},
+		{name: "single node", members: "a", voters: "a"},
+		{name: "a new member becomes a learner", members: "ab", voters: "a", want: "adding a learner b", changes: true},
+		{
+			name: "a learner is added during the delay", members: "ab", voters: "a", delayed: true,
+			want: "adding a learner b", changes: true,
+		},
+		{
+			name: "two of two vote", members: "ab", voters: "a", learners: "b", want: "promoting a learner to voter b",
+			changes: true,
+		},
+		{name: "no promotion during the delay", members: "ab", voters: "a", learners: "b", delayed: true},
+		{name: "a lagging learner is not promoted", members: "ab", voters: "a", learners: "b", lags: "b"},
+		{name: "a stopped learner is not promoted", members: "ab", voters: "a", learners: "b", dead: "b"},
+		{
+			name: "the learner that has caught up is promoted", members: "abc", voters: "a", learners: "bc", lags: "b",
+			want: "promoting a learner to voter c", changes: true,
+		},
+		{
+			name: "three of three vote", members: "abc", voters: "ab", learners: "c",
+			want: "promoting a learner to voter c", changes: true,
+		},
+		{name: "three of four vote", members: "abcd", voters: "abc", learners: "d"},
+		{
+			name: "five of five vote", members: "abcde", voters: "abc", learners: "de",
+			want: "promoting a learner to voter d", changes: true,
+		},
+		{name: "five of six vote", members: "abcdef", voters: "abcde", learners: "f"},
+		{
+			name: "a removed voter leaves", members: "a", voters: "ab",
+			want: "removing a member from the configuration b", changes: true,
+		},
+		{name: "no voter leaves during the delay", members: "a", voters: "ab", delayed: true},
+		{
+			name: "a learner leaves during the delay", members: "a", voters: "a", learners: "b", delayed: true,
+			want: "removing a member from the configuration b", changes: true,
+		},
+		{name: "no voter leaves if that costs the quorum", members: "ac", voters: "abc", dead: "c"},
+		{
+			name: "the only voter is replaced before it leaves", members: "b", voters: "a", learners: "b",
+			want: "promoting a learner to voter b", changes: true,
+		},
+		{
+			name: "the leader steps down before it leaves", members: "b", voters: "ab",
+			want: "transferring leadership in order to stop voting",
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			view := clustertest.ClusterOf(t, c.members...)
+			view := clustertest.ClusterOf(t, strings.Split(c.members, "")...)
 			if c.dead != "" {
 				view = clustertest.Grow(t, view, stopped(c.dead))
 			}
@@ -94,8 +117,11 @@ func TestVoterSelection(t *testing.T) {
 				s.changeDelay.Elected(0) // long ago
 			}
 			roles := map[string]state.Role{}
-			for _, server := range c.servers {
-				roles[server.name] = server.role
+			for _, name := range c.voters {
+				roles[string(name)] = state.Voter
+			}
+			for _, name := range c.learners {
+				roles[string(name)] = state.Learner
 			}
 			change, _ := s.nextChange(t.Context(), view, roles)
 			clustertest.Diff(t, "changes", c.changes, change != nil)
@@ -126,7 +152,10 @@ type suspendedClock struct {
 	slept time.Duration
 }
 
-func (c *suspendedClock) Suspended() time.Duration { c.slept++; return c.slept }
+func (c *suspendedClock) Suspended() time.Duration {
+	c.slept++
+	return c.slept
+}
 
 // recordingLogger records each message with its "member" attribute.
 type recordingLogger struct {
@@ -170,13 +199,16 @@ func TestVoterChangeDelayRestarts(t *testing.T) {
 	for name, views := range map[string][2]*state.State{
 		"other voters":          {view, view.WithVoters(view.Index+1, []string{"a"})},
 		"end of a longer lease": {extended, view},
-		"an unrelated command":  {view, clustertest.Grow(t, view, state.Command{Drain: &state.Drain{Node: "b", On: true}})},
+		"an unrelated command": {
+			view, clustertest.Grow(t, view, state.Command{Drain: &state.Drain{Node: "b", On: true}}),
+		},
 	} {
 		s := newTestSelection(clustertest.IdleRaft(t))
 		s.reset(views[0])
 		s.changeDelay.Elected(0)
 		s.updateChangeDelay(views[1])
-		clustertest.Diff(t, "may change the voters after "+name, name == "an unrelated command", s.mayChangeVoters(views[1]))
+		clustertest.Diff(t, "may change the voters after "+name, name == "an unrelated command",
+			s.mayChangeVoters(views[1]))
 	}
 }
 

@@ -14,10 +14,10 @@ func TestUntilTick(t *testing.T) {
 			time.Sleep(rand.N(2 * Tick))
 			wait := UntilTick()
 			if wait < Tick/4 || wait > Tick*5/4 {
-				t.Fatalf("waits %v", wait)
+				t.Fatalf("UntilTick() = %v, want between Tick/4 and 5*Tick/4", wait)
 			}
 			if late := time.Duration(time.Now().Add(wait+tickPhase).UnixNano()) % Tick; late != 0 {
-				t.Fatalf("waits %v, %v beyond a beat", wait, late)
+				t.Fatalf("UntilTick() = %v, which ends %v after a tick", wait, late)
 			}
 		}
 	})
@@ -27,17 +27,18 @@ func TestParallel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		var done []time.Duration
-		for wait, took := range Parallel([]time.Duration{3 * time.Second, time.Second, 2 * time.Second}, func(wait time.Duration) time.Duration {
+		sleep := func(wait time.Duration) time.Duration {
 			time.Sleep(wait)
 			return time.Since(began)
-		}) {
+		}
+		for wait, took := range Parallel([]time.Duration{3 * time.Second, time.Second, 2 * time.Second}, sleep) {
 			if took != wait || time.Since(began) != wait {
 				t.Errorf("%v took %v, but was yielded after %v", wait, took, time.Since(began))
 			}
 			done = append(done, wait)
 		}
 		if len(done) != 3 {
-			t.Errorf("done: %v", done)
+			t.Errorf("yielded %v, want three results", done)
 		}
 	})
 }

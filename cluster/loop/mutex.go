@@ -2,8 +2,8 @@ package loop
 
 import "sync"
 
-// Mutex is a sync.Mutex that may be held while waiting for the kernel, a disk or a peer. In the simulator such waits take
-// virtual time, and virtual time stands still while a goroutine is blocked on a sync.Mutex (see testing/synctest).
+// Mutex is a sync.Mutex that may be held while waiting for the kernel, a disk or a peer. In the simulator such waits
+// take virtual time, and virtual time stands still while a goroutine is blocked on a sync.Mutex (see testing/synctest).
 type Mutex struct {
 	mu     sync.Mutex
 	freed  sync.Cond

@@ -12,7 +12,8 @@ import (
 func TestTopicWakesSubscribers(t *testing.T) {
 	synctest.Test(t, func(*testing.T) {
 		var state, health Topic
-		now, later := Subscribe(&state, &health), Subscribe(&health, state.Later())
+		now := Subscribe(&state, &health)
+		later := Subscribe(&health, state.Later())
 		state.Notify()
 		state.Notify()
 		if len(now) != 1 || len(later) != 0 {
@@ -36,7 +37,10 @@ func TestAwait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var topic Topic
 		calls := 0
-		third := func() (bool, error) { calls++; return calls == 3, nil }
+		third := func() (bool, error) {
+			calls++
+			return calls == 3, nil
+		}
 		done := make(chan error, 1)
 		await := func(ctx context.Context) { done <- Await(ctx, third, topic.Later()) }
 		go await(t.Context())

@@ -44,8 +44,8 @@ type SegmentOptions struct {
 	OnChange func()
 }
 
-// Segment finds out whether this node is cut off from the networks of the groups. A switch port can keep its carrier and
-// stop forwarding. If the cluster uses another network, the holder then keeps its lease while no client reaches it.
+// Segment finds out whether this node is cut off from the networks of the groups. A switch port can keep its carrier
+// and stop forwarding. If the cluster uses another network, the holder then keeps its lease while no client reaches it.
 //
 // Every node broadcasts hellos on the interfaces of the groups. A node is isolated if a majority of those nodes
 // exchanges hellos without it. If there is no such majority, as between two hosts, the nodes break the tie by probing
@@ -196,7 +196,9 @@ func (s *Segment) evaluateHellos(now time.Time, p *port) (tied bool) {
 }
 
 // breakTie probes hosts outside the cluster through a port, and compares the result with those of the peers.
-func (s *Segment) breakTie(ctx context.Context, now time.Time, view *state.State, reports map[string]health.Report, p *port) {
+func (s *Segment) breakTie(
+	ctx context.Context, now time.Time, view *state.State, reports map[string]health.Report, p *port,
+) {
 	if p.tie == nil {
 		p.tie = &tie{since: now}
 	}
@@ -249,7 +251,9 @@ func shareGroup(view *state.State, iface, a, b string) bool {
 func (s *Segment) neighbors(view *state.State, own health.Report, iface string) []netip.Addr {
 	var ips []netip.Addr
 	for _, gateway := range own.Gateways {
-		if slices.ContainsFunc(own.Networks[iface], func(network netip.Prefix) bool { return network.Contains(gateway) }) {
+		if slices.ContainsFunc(own.Networks[iface], func(network netip.Prefix) bool {
+			return network.Contains(gateway)
+		}) {
 			ips = append(ips, gateway)
 		}
 	}

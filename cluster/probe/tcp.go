@@ -126,8 +126,8 @@ func (p *TCP) isUnregistered(view *state.State) bool {
 	return me != nil && me.Incarnation != p.opts.Self.Incarnation
 }
 
-// next returns the peer to try, or nil if there is none. An unconfirmed failure comes first. Unreachable peers get every
-// other attempt, so that a repair is noticed soon however many peers there are.
+// next returns the peer to try, or nil if there is none. An unconfirmed failure comes first. Unreachable peers get
+// every other attempt, so that a repair is noticed soon however many peers there are.
 func (p *TCP) next(view *state.State) *state.Node {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -148,8 +148,8 @@ func (p *TCP) next(view *state.State) *state.Node {
 	return view.Nodes[p.lastTried]
 }
 
-// peers returns the nodes that this one may have to connect to, sorted. A voter may become the leader, which connects to
-// everyone. Any other node connects only to the leader.
+// peers returns the nodes that this one may have to connect to, sorted. A voter may become the leader, which connects
+// to everyone. Any other node connects only to the leader.
 func (p *TCP) peers(view *state.State) []string {
 	self := p.opts.Self.Node
 	mayLead := view.Votes(self) && !p.isUnregistered(view)

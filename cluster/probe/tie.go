@@ -11,8 +11,8 @@ import (
 const (
 	// maxNeighbors is how many of its own neighbours a node probes, and how many it adopts from its peers.
 	maxNeighbors = 4
-	// A tie can be permanent, on a network that does not pass hellos. So after tieSettleTime, neighbours are probed only
-	// every settledInterval for as long as all nodes get the same result.
+	// A tie can be permanent, on a network that does not pass hellos. So after tieSettleTime, neighbours are probed
+	// only every settledInterval for as long as all nodes get the same result.
 	tieSettleTime   = 2 * time.Second
 	settledInterval = time.Second
 )

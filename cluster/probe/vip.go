@@ -243,7 +243,9 @@ func (s *probeState) fail(now time.Time, result health.ProbeResult) {
 }
 
 // resolve returns the MAC address of the host that replies for each address. It omits addresses without a reply.
-func (p *VIP) resolve(ctx context.Context, view *state.State, iface string, ips []netip.Addr) map[netip.Addr]net.HardwareAddr {
+func (p *VIP) resolve(
+	ctx context.Context, view *state.State, iface string, ips []netip.Addr,
+) map[netip.Addr]net.HardwareAddr {
 	replies := map[netip.Addr]net.HardwareAddr{}
 	virtual := view.VirtualAddresses()
 	for range requestsPerProbe {
@@ -269,8 +271,8 @@ type channel struct {
 	ipv6  bool
 }
 
-// canSend reports whether this node was able to send its last request for an address like ip. If it was not, the missing
-// reply says nothing about the holder.
+// canSend reports whether this node was able to send its last request for an address like ip. If it was not, the
+// missing reply says nothing about the holder.
 func (p *VIP) canSend(iface string, ip netip.Addr) bool {
 	return !p.sendFailed[channel{iface, ip.Is6()}]
 }

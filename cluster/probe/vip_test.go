@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -22,7 +23,7 @@ import (
 // clientsNetwork is a network on which fixed hosts reply.
 type clientsNetwork struct {
 	hosts map[string]net.HardwareAddr
-	pings string // addresses that answer pings
+	pings string // the addresses that reply to pings, each followed by a space
 }
 
 func (n clientsNetwork) Ping(_ context.Context, _ string, ip netip.Addr, _ time.Duration) error {
@@ -32,7 +33,9 @@ func (n clientsNetwork) Ping(_ context.Context, _ string, ip netip.Addr, _ time.
 	return os.ErrDeadlineExceeded
 }
 
-func (n clientsNetwork) Resolve(_ context.Context, _ string, ips []netip.Addr, _ map[netip.Addr]bool, _ time.Duration) (map[netip.Addr]net.HardwareAddr, error) {
+func (n clientsNetwork) Resolve(
+	_ context.Context, _ string, ips []netip.Addr, _ map[netip.Addr]bool, _ time.Duration,
+) (map[netip.Addr]net.HardwareAddr, error) {
 	found := map[netip.Addr]net.HardwareAddr{}
 	for _, ip := range ips {
 		if by := n.hosts[ip.String()]; by != nil {
@@ -45,25 +48,35 @@ func (n clientsNetwork) Resolve(_ context.Context, _ string, ips []netip.Addr, _
 // Node b probes the address that a holds, and reports only failures that persist.
 func TestVIPProbeResults(t *testing.T) {
 	const web, ownA, ownC = "10.0.0.1", "10.0.0.11", "10.0.0.13"
-	a, c, stranger, router := net.HardwareAddr{2, 0, 0, 0, 0, 1}, net.HardwareAddr{2, 0, 0, 0, 0, 3}, net.HardwareAddr{2, 9, 0, 0, 0, 1}, net.HardwareAddr{2, 9, 0, 0, 0, 2}
+	a := net.HardwareAddr{2, 0, 0, 0, 0, 1}
+	c := net.HardwareAddr{2, 0, 0, 0, 0, 3}
+	outsider := net.HardwareAddr{2, 9, 0, 0, 0, 1}
+	router := net.HardwareAddr{2, 9, 0, 0, 0, 2}
 	type hosts = map[string]net.HardwareAddr
-	well := hosts{web: a, ownA: a, ownC: c}
+	healthy := hosts{web: a, ownA: a, ownC: c}
+	always := func(h hosts) []hosts { return slices.Repeat([]hosts{h}, 3) }
+	failure := func(result health.ProbeResult) *health.ProbeFailure {
+		return &health.ProbeFailure{Holder: "a", Result: result}
+	}
 	for name, tt := range map[string]struct {
-		seen  []hosts
+		seen  []hosts // the ARP replies in each round
 		want  *health.ProbeFailure
 		pings string
 	}{
-		"it answers pings":                          {[]hosts{well, well, well}, nil, web + " " + ownA + " "},
-		"only pings are dropped":                    {[]hosts{well, well, well}, &health.ProbeFailure{Holder: "a", Result: health.PingsDropped}, ownA + " "},
-		"it is answered":                            {[]hosts{well, well, well}, nil, ""},
-		"some answers are lost":                     {[]hosts{{}, {}, well, {}, {}}, nil, ""},
-		"the network is back between two questions": {[]hosts{{}, {}, {}, {ownA: a}}, nil, ""},
-		"the switch drops the address":              {[]hosts{{ownA: a}, {ownA: a}, {ownA: a}}, &health.ProbeFailure{Holder: "a", Result: health.Dropped}, ""},
-		"the holder is not there":                   {[]hosts{{ownC: c}, {ownC: c}, {ownC: c}}, &health.ProbeFailure{Holder: "a", Result: health.HolderUnreachable}, ""},
-		"nobody is there":                           {[]hosts{{}, {}, {}}, &health.ProbeFailure{Holder: "a", Result: health.HolderUnreachable}, ""},
-		"a member that has just released it":        {[]hosts{{web: c}, {web: c}, {web: c}}, nil, ""},
-		"a host outside answers":                    {[]hosts{{web: stranger, ownA: a}, {web: stranger, ownA: a}, {web: stranger, ownA: a}}, &health.ProbeFailure{Holder: "a", Result: health.OtherHost, By: stranger.String()}, ""},
-		"the network answers for all of them":       {[]hosts{{web: router, ownA: router}, {web: router, ownA: router}, {web: router, ownA: router}}, nil, ""},
+		"ARP and pings work":                        {always(healthy), nil, web + " " + ownA + " "},
+		"only pings to the VIP are dropped":         {always(healthy), failure(health.PingsDropped), ownA + " "},
+		"all pings are dropped":                     {always(healthy), nil, ""},
+		"some replies are lost":                     {[]hosts{{}, {}, healthy, {}, {}}, nil, ""},
+		"the network recovers between two requests": {[]hosts{{}, {}, {}, {ownA: a}}, nil, ""},
+		"the switch drops the VIP":                  {always(hosts{ownA: a}), failure(health.Dropped), ""},
+		"the holder is unreachable":                 {always(hosts{ownC: c}), failure(health.HolderUnreachable), ""},
+		"all hosts are unreachable":                 {always(hosts{}), failure(health.HolderUnreachable), ""},
+		"the previous holder replies":               {always(hosts{web: c}), nil, ""},
+		"a router replies for all addresses":        {always(hosts{web: router, ownA: router}), nil, ""},
+		"a host outside the cluster replies": {
+			always(hosts{web: outsider, ownA: a}),
+			&health.ProbeFailure{Holder: "a", Result: health.OtherHost, By: outsider.String()}, "",
+		},
 	} {
 		kernel := &clientsNetwork{pings: tt.pings}
 		p, view := proberOf(t, kernel, clustertest.Group("web", web+"/24"))
@@ -78,7 +91,7 @@ func TestVIPProbeResults(t *testing.T) {
 			tt.want.Since = clustertest.At.Add(vipInterval)
 			tt.want.DetectionTime = got.DetectionTime
 			if got.DetectionTime < 2*vipInterval+loop.Tick {
-				t.Errorf("%s: the detection is said to have taken %v", name, got.DetectionTime)
+				t.Errorf("%s: DetectionTime = %v, which is too short", name, got.DetectionTime)
 			}
 		}
 		if failed != (tt.want != nil) || failed && got != *tt.want {
@@ -108,11 +121,14 @@ func proberOf(t *testing.T, kernel VIPKernel, group state.Group) (*VIP, *state.S
 		clustertest.Check(t, err)
 		reports.Receive(promise.ReportMessage{Node: node, Seq: 1, Body: body})
 	}
-	opts := VIPOptions{Node: "b", Log: clustertest.Quiet(), Replica: replica, Reports: reports, Kernel: kernel, OnChange: func() {}}
+	opts := VIPOptions{
+		Node: "b", Log: clustertest.Quiet(), Replica: replica, Reports: reports, Kernel: kernel, OnChange: func() {},
+	}
 	return NewVIP(opts), view
 }
 
-// If more addresses fail than are probed per tick, all still get their turn, so that every prober reports the same ones.
+// If more addresses fail than are probed per tick, all still get their turn, so that every prober reports the same
+// ones.
 func TestManyFailingAddressesAreAllProbed(t *testing.T) {
 	var addresses []string
 	for i := range 3 * maxProbesPerTick {
@@ -129,10 +145,10 @@ func TestManyFailingAddressesAreAllProbed(t *testing.T) {
 	}
 }
 
-// When a whole network fails, the holder's hellos count as received for a while. No failure may be reported before then,
-// because it would count against the holder.
+// When a whole network fails, the holder's hellos count as received for a while. No failure may be reported before
+// then, because it would count against the holder.
 func TestFailuresAreReportedAfterHellosTimeOut(t *testing.T) {
 	if detection := (vipFailureThreshold - 1) * loop.Tick; detection <= helloTimeout+helloInterval {
-		t.Errorf("a failure is reported after %v", detection)
+		t.Errorf("a failure is reported after %v, before the hellos time out", detection)
 	}
 }

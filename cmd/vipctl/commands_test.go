@@ -430,7 +430,8 @@ func TestCommands(t *testing.T) {
 		{
 			name: "bond plan of an invalid file", args: "bond plan",
 			daemon: &daemon{
-				refuse: "/etc/vipd/vipd.yaml:4: bonds[0].mode: \"lacp\" is not a bonding mode: use one of balance-rr, active-backup",
+				refuse: "/etc/vipd/vipd.yaml:4: bonds[0].mode: \"lacp\" is not a bonding mode: " +
+					"use one of balance-rr, active-backup",
 			},
 		},
 		{

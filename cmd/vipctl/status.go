@@ -77,7 +77,8 @@ that this host does not hold. A few dropped packets are normal when a group move
 		},
 	}
 	cmd.Flags().BoolVar(&wait, "wait", false, "wait until all nodes are alive and all groups are up")
-	cmd.Flags().BoolVar(&wide, "wide", false, "show all problems, addresses and successors, absolute times, and the fence")
+	cmd.Flags().BoolVar(&wide, "wide", false,
+		"show all problems, addresses and successors, absolute times, and the fence")
 	return cmd
 }
 
@@ -135,7 +136,8 @@ func (v statusView) header() string {
 			b.WriteString(", profile " + profileText(*v.Profile))
 		}
 		if v.Commands != nil && v.wide {
-			fmt.Fprintf(&b, ", command version %d (%s supports %d)", v.Commands.Version, v.Node, v.Commands.MaxCommandVersion)
+			fmt.Fprintf(&b, ", command version %d (%s supports %d)",
+				v.Commands.Version, v.Node, v.Commands.MaxCommandVersion)
 		}
 		b.WriteString("\n")
 	}
@@ -197,8 +199,10 @@ func (v statusView) nodes() string {
 			leader = "yes"
 		}
 		rows[i] = row{
-			cells: []string{n.Name, n.Role, string(n.State), leader, n.Address, orDash(n.Version), list(n.Groups, v.limit())},
-			bad:   n.State == api.Failed || n.State == api.NoLease || n.State == api.Unreachable,
+			cells: []string{
+				n.Name, n.Role, string(n.State), leader, n.Address, orDash(n.Version), list(n.Groups, v.limit()),
+			},
+			bad: n.State == api.Failed || n.State == api.NoLease || n.State == api.Unreachable,
 		}
 		if n.Role == "witness" && n.State == api.Alive && n.RoundTrip != 0 {
 			rows[i].notes = []string{fmt.Sprintf("round trip %v", n.RoundTrip)}
@@ -231,7 +235,8 @@ func (v statusView) group(g api.GroupStatus) row {
 	}
 	r := row{
 		cells: []string{
-			g.Name, string(g.State), orDash(g.Holder), list(next, 0), since, list(g.Addresses, v.limit()), orDash(g.Reason),
+			g.Name, string(g.State), orDash(g.Holder), list(next, 0), since, list(g.Addresses, v.limit()),
+			orDash(g.Reason),
 		},
 		bad: !g.State.Up(),
 	}

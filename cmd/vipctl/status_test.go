@@ -22,7 +22,10 @@ func healthyPair(since time.Time) api.Status {
 		FaultTolerance: &api.FaultTolerance{Nodes: 1, SpareVoters: 1},
 		Commands:       &api.Commands{Version: 4, MaxCommandVersion: 6},
 		Nodes: []api.NodeStatus{
-			{Name: "n1", State: api.Alive, Role: "voter", Address: "10.0.0.1:7947", Version: "v1.2.3", Groups: []string{"web"}},
+			{
+				Name: "n1", State: api.Alive, Role: "voter", Address: "10.0.0.1:7947", Version: "v1.2.3",
+				Groups: []string{"web"},
+			},
 			{Name: "n2", State: api.Alive, Role: "voter", Address: "10.0.0.2:7947", Version: "v1.2.3", Leader: true},
 			{Name: "nas", State: api.Alive, Role: "witness", Address: "10.0.0.3:7947", RoundTrip: time.Millisecond},
 		},

@@ -8,8 +8,11 @@ import (
 
 func TestStatusWaitNamesWhatIsNotReady(t *testing.T) {
 	for want, change := range map[string]func(*api.Status){
-		"":                                func(*api.Status) {},
-		"n1 (n1 has no quorum.)":          func(s *api.Status) { s.FaultTolerance, s.Summary = nil, "n1 has no quorum." },
+		"": func(*api.Status) {},
+		"n1 (n1 has no quorum.)": func(s *api.Status) {
+			s.FaultTolerance = nil
+			s.Summary = "n1 has no quorum."
+		},
 		"node n2, whose state is stopped": func(s *api.Status) { s.Nodes[1].State = api.Stopped },
 		"group web, whose state is down":  func(s *api.Status) { s.Groups[0].State = api.GroupDown },
 		"group web, which is moving":      func(s *api.Status) { s.Groups[0].Assigned = "n2" },

@@ -65,7 +65,8 @@ func assignmentText(g api.GroupStatus) string {
 		fmt.Fprintln(&b, pinnedText(g))
 	}
 	if e := g.LastOutage; e != nil {
-		fmt.Fprintf(&b, "Last outage: downtime %s, until %s", overview.Downtime(e), e.ServedSince().Local().Format("2 Jan 15:04:05"))
+		fmt.Fprintf(&b, "Last outage: downtime %s, until %s",
+			overview.Downtime(e), e.ServedSince().Local().Format("2 Jan 15:04:05"))
 		if e.Reason != "" {
 			fmt.Fprintf(&b, " (%s)", e.Reason)
 		}
@@ -140,7 +141,8 @@ func priorityNotes(n api.Candidate) []string {
 			n.HoldingPriority))
 	}
 	if n.ApartConflicts > 0 {
-		notes = append(notes, fmt.Sprintf("groups on this node that must be kept apart from this one: %d", n.ApartConflicts))
+		notes = append(notes,
+			fmt.Sprintf("groups on this node that must be kept apart from this one: %d", n.ApartConflicts))
 	}
 	if n.Damped != "" {
 		notes = append(notes, n.Damped)

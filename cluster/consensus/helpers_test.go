@@ -60,7 +60,9 @@ func joinCommand(name string) state.Command {
 }
 
 func startedCommand(name string) state.Command {
-	return state.Command{Started: &state.Started{Process: state.Process{Node: name, Incarnation: "r-" + name}, DataDirID: "i-" + name}}
+	return state.Command{
+		Started: &state.Started{Process: state.Process{Node: name, Incarnation: "r-" + name}, DataDirID: "i-" + name},
+	}
 }
 
 func nodeNamed(name string) state.Node {
