@@ -52,7 +52,7 @@ func (h handler) checkResult(node, name string) api.CheckResult {
 	switch {
 	case !ran:
 		return api.CheckResult{Node: node, State: string(check.Waiting)}
-	case !h.Reports.HeardWithin(node, health.MaxReportAge):
+	case !h.Reports.ReportedWithin(node, health.MaxReportAge):
 		return api.CheckResult{Node: node, State: "unknown", Text: node + " is not reporting"}
 	}
 	return api.CheckResult{

@@ -23,8 +23,8 @@ func TestVoteGuard(t *testing.T) {
 		r.atOpen.CurrentTerm = 6
 		r.Compare("own", past, LogPosition{})
 	}
-	belongsTo := func(index uint64, instance string) *state.State {
-		return &state.State{Index: index, Nodes: map[string]*state.Node{"a": {DataDirID: instance}}}
+	belongsTo := func(index uint64, dataDirID string) *state.State {
+		return &state.State{Index: index, Nodes: map[string]*state.Node{"a": {DataDirID: dataDirID}}}
 	}
 	for name, c := range map[string]struct {
 		before          func(*VoteGuard)
@@ -91,11 +91,11 @@ func TestVoteGuard(t *testing.T) {
 	} {
 		r := &VoteGuard{name: "a", dataDirID: "own", log: logWith(t, nil), fsm: newFSM(nil), disk: healthyDisk{}}
 		c.before(r)
-		asks := candidate
+		position := candidate
 		if c.change != nil {
-			c.change(&asks)
+			c.change(&position)
 		}
-		if votes, promises := r.MayVote(asks), r.MayPromise(); votes != c.votes || promises != c.promises {
+		if votes, promises := r.MayVote(position), r.MayPromise(); votes != c.votes || promises != c.promises {
 			t.Errorf("%s: votes %t, grants leases %t", name, votes, promises)
 		}
 	}

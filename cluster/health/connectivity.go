@@ -40,11 +40,11 @@ func (c Connectivity) List() (gaps []Gap) {
 
 // Among returns a copy without the gaps to peers that are not in members.
 func (c Connectivity) Among(members map[string]bool) Connectivity {
-	of := make(Connectivity, len(c))
+	among := make(Connectivity, len(c))
 	for member, peers := range c {
-		of[member] = slices.DeleteFunc(slices.Clone(peers), func(other string) bool { return !members[other] })
+		among[member] = slices.DeleteFunc(slices.Clone(peers), func(other string) bool { return !members[other] })
 	}
-	return of
+	return among
 }
 
 // UDPTimeout returns how long a peer's datagrams may be absent before it is reported as unreachable: three renewals,

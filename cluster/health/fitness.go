@@ -115,7 +115,7 @@ func (r Report) scoreInterfaces(g *state.Group, h placement.NodeHealth) {
 			h.Refused[g.Name] = fmt.Sprintf("its interface %s is a port of %s, which receives its traffic", name, master)
 		}
 		if _, isolated := r.IsolatedOn[name]; isolated {
-			h.Refused[g.Name] = "it is cut off from the other nodes on its interface " + name
+			h.Refused[g.Name] = "it is isolated from the other nodes on its interface " + name
 		}
 		if since, found := r.NoTraffic[name]; found {
 			h.Damped[g.Name] = fmt.Sprintf("its interface %s has had its carrier for %d s, and has received nothing yet",

@@ -31,39 +31,40 @@ func (r *Reports) LastRouter(group string) (LastRouter, bool) {
 	return last, known
 }
 
-// HeardRouters has the virtual routers in a node's last report, and the age of that report.
-type HeardRouters struct {
+// ReportedRouters has the virtual routers in a node's last report, and the age of that report.
+type ReportedRouters struct {
 	Routers map[string]RouterStatus `json:"routers"` // by group
 	Age     time.Duration           `json:"age"`
 }
 
-// HeardRouters returns the virtual routers of all nodes, by node, for a process that has just started as node. The
+// ReportedRouters returns the virtual routers of all nodes, by node, for a process that has just started as node. The
 // entry for node itself comes from the process before incarnation.
-func (r *Reports) HeardRouters(node, incarnation string) map[string]HeardRouters {
+func (r *Reports) ReportedRouters(node, incarnation string) map[string]ReportedRouters {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	heard := map[string]HeardRouters{}
+	routers := map[string]ReportedRouters{}
 	for name, last := range r.reports {
 		if name == node && last.Disk.Incarnation == incarnation {
 			last = r.formerProcess[name]
 		}
 		if len(last.Routers) > 0 {
-			heard[name] = HeardRouters{last.Routers, r.clock.Now().Sub(last.at)}
+			routers[name] = ReportedRouters{last.Routers, r.clock.Now().Sub(last.at)}
 		}
 	}
-	return heard
+	return routers
 }
 
-// Resume adopts a peer's HeardRouters. Only the first call counts, even if heard is empty. This node starts no virtual
-// router before that call, because it does not know whether the cluster was master a moment ago, perhaps on this host.
-func (r *Reports) Resume(heard map[string]HeardRouters) {
+// Resume adopts a peer's ReportedRouters. Only the first call counts, even if routers is empty. This node starts no
+// virtual router before that call, because it does not know whether the cluster was master a moment ago, perhaps on
+// this host.
+func (r *Reports) Resume(routers map[string]ReportedRouters) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.resumed {
 		return
 	}
 	r.resumed = true
-	for node, h := range heard {
+	for node, h := range routers {
 		if _, known := r.reports[node]; known && node != r.self {
 			continue
 		}
@@ -89,7 +90,7 @@ func (r *Reports) Resumed() bool {
 // noteRouters records the virtual routers in a node's report. The caller holds mu.
 func (r *Reports) noteRouters(node string, groups map[string]RouterStatus, now promise.Instant) {
 	for group, last := range r.routers {
-		if _, speaks := groups[group]; last.Node == node && !speaks && !last.Ended {
+		if _, running := groups[group]; last.Node == node && !running && !last.Ended {
 			last.Ended = true
 			last.At = now
 			r.routers[group] = last

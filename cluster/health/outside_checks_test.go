@@ -79,7 +79,7 @@ func set(nodes ...string) map[string]bool {
 func TestCheckOutputDoesNotChangeHealth(t *testing.T) {
 	r := reportsAt("n0", clusterOf(t, 5))
 	report := func(state check.State, text string) uint64 {
-		hear(t, r, "n1", Report{Checks: map[string]check.Status{"x": {State: state, Text: text}}})
+		deliver(t, r, "n1", Report{Checks: map[string]check.Status{"x": {State: state, Text: text}}})
 		return r.HealthVersion()
 	}
 	first := report(check.OK, "took 3 ms")

@@ -29,7 +29,7 @@ const (
 	// own address does. Clients may still be served, because a firewall may drop only pings.
 	PingsDropped ProbeResult = "pings_dropped"
 	// HolderUnreachable means that the prober cannot reach the holder on that network at all. The prober itself may be
-	// cut off, so this result does not count against the holder.
+	// isolated, so this result does not count against the holder.
 	HolderUnreachable ProbeResult = "holder_unreachable"
 )
 
@@ -137,7 +137,7 @@ func verdictOf(view *state.State, reports map[string]Report, group *state.Group,
 // the absence of stronger evidence: PingsDropped is weak, and HolderUnreachable is weaker.
 func addressVerdict(view *state.State, reports map[string]Report, address state.Address, holder string) *ProbeVerdict {
 	ip := address.Prefix.Addr()
-	var successful, failed, pingsDropped, cutOff []string
+	var successful, failed, pingsDropped, holderUnreachable []string
 	for _, prober := range Probers(view, reports, address.Interface, holder) {
 		switch failure := reports[prober].FailedProbes[ip]; {
 		case failure.Holder != holder:
@@ -145,7 +145,7 @@ func addressVerdict(view *state.State, reports map[string]Report, address state.
 		case failure.Result == PingsDropped:
 			pingsDropped = append(pingsDropped, prober)
 		case failure.Result == HolderUnreachable:
-			cutOff = append(cutOff, prober)
+			holderUnreachable = append(holderUnreachable, prober)
 		default:
 			failed = append(failed, prober)
 		}
@@ -156,7 +156,7 @@ func addressVerdict(view *state.State, reports map[string]Report, address state.
 	case len(pingsDropped) > 0:
 		failed = pingsDropped
 	default:
-		failed = cutOff
+		failed = holderUnreachable
 	}
 	if len(failed) == 0 {
 		return nil

@@ -98,9 +98,9 @@ type Report struct {
 	// MissingHellos has an entry for each interface on which the node exchanges hellos. The entry lists the peers whose
 	// hellos do not arrive.
 	MissingHellos map[string][]string `json:"missing_hellos,omitempty"`
-	// NeighborTests has an entry for each interface on which the hellos do not show who is cut off.
+	// NeighborTests has an entry for each interface on which the hellos do not show who is isolated.
 	NeighborTests map[string]NeighborTest `json:"neighbor_tests,omitempty"`
-	// IsolatedOn maps each interface on which the node is cut off to the time since the interface last worked.
+	// IsolatedOn maps each interface on which the node is isolated to the time since the interface last worked.
 	IsolatedOn map[string]time.Duration `json:"isolated_on,omitempty"`
 	// FailedProbes has the virtual IPs of other nodes that do not reply to this one.
 	FailedProbes map[netip.Addr]ProbeFailure `json:"failed_probes,omitempty"`
@@ -163,7 +163,8 @@ type AttachFailure struct {
 	Why    string    `json:"why"`
 	Unsure bool      `json:"unsure,omitempty"` // the script could not find out where the group is routed
 	Since  time.Time `json:"since"`
-	// For is the time from Since until the report was composed. Unlike Since, it does not depend on synchronized clocks.
+	// For is the time from Since until the report was composed. Unlike Since, it does not depend on synchronized
+	// clocks.
 	For time.Duration `json:"for,omitempty"`
 }
 

@@ -7,8 +7,8 @@ import (
 	"vipd/cluster/consensus"
 )
 
-// Reports change all the time, and most changes concern nobody. The functions in this file tell the kinds apart, so
-// that a change wakes only the components that depend on it.
+// Reports change all the time, and most changes affect no component. The functions in this file tell the kinds apart,
+// so that a change wakes only the components that depend on it.
 
 // isRoutine reports whether r differs from the node's previous report only in how far the node has followed the log,
 // and in durations that grow by themselves. Such a report can wait for the next tick; otherwise every command would

@@ -28,10 +28,10 @@ func TestFollowingTheLogIsRoutine(t *testing.T) {
 	before := Report{Applied: 7, Interfaces: map[string]string{"eth0": ""}}
 	after := before
 	after.Applied = 8
-	clustertest.Diff(t, "says the same", true, after.isRoutine(before, 5))
-	clustertest.Diff(t, "says the same, having caught up with the voters", false, after.isRoutine(before, 8))
+	clustertest.Diff(t, "routine after applying a command", true, after.isRoutine(before, 5))
+	clustertest.Diff(t, "routine after reaching the voter configuration", false, after.isRoutine(before, 8))
 	after.Interfaces = map[string]string{"eth0": "it is down"}
-	clustertest.Diff(t, "says the same with a dead link", false, after.isRoutine(before, 5))
+	clustertest.Diff(t, "routine after a link failure", false, after.isRoutine(before, 5))
 }
 
 // reportsAt returns the empty Reports of a node.
@@ -39,13 +39,15 @@ func reportsAt(node string, view *state.State) *Reports {
 	return NewReports(state.Identity{Node: node}, machine.HostClock(), clustertest.ReplicaOf(view))
 }
 
-var heard uint64
+// lastSeq is the sequence number of the last report from deliver.
+var lastSeq uint64
 
-func hear(t *testing.T, r *Reports, from string, a Report) {
+// deliver passes a peer's report to r.
+func deliver(t *testing.T, r *Reports, from string, report Report) {
 	t.Helper()
-	a.Disk.Incarnation = "r-" + from
-	body, err := json.Marshal(a)
+	report.Disk.Incarnation = "r-" + from
+	body, err := json.Marshal(report)
 	clustertest.Check(t, err)
-	heard++
-	r.Receive(promise.ReportMessage{Node: from, Incarnation: a.Disk.Incarnation, Seq: heard, Body: body})
+	lastSeq++
+	r.Receive(promise.ReportMessage{Node: from, Incarnation: report.Disk.Incarnation, Seq: lastSeq, Body: body})
 }

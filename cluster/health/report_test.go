@@ -166,9 +166,9 @@ func TestStaleReportsAreIgnored(t *testing.T) {
 }
 
 // Two processes report under one name after a restart, or if one runs on a copy of the node's disk.
-func TestHeardOtherProcess(t *testing.T) {
+func TestOtherProcessReported(t *testing.T) {
 	r := reportsOf(clustertest.ClusterOf(t, "a", "b"))
-	heard := func(except string) bool { return r.HeardOtherProcess("b", "i-b", except, time.Minute) }
+	heard := func(except string) bool { return r.OtherProcessReported("b", "i-b", except, time.Minute) }
 	receive := func(incarnation string) {
 		body := fmt.Appendf(nil, `{"disk":{"data_dir_id":"i-b","incarnation":%q}}`, incarnation)
 		r.Receive(promise.ReportMessage{Node: "b", Incarnation: incarnation, Seq: 1, Body: body})
@@ -178,7 +178,7 @@ func TestHeardOtherProcess(t *testing.T) {
 	clustertest.Diff(t, "after the former process reported", true, heard("new"))
 	receive("new")
 	clustertest.Diff(t, "after both reported", true, heard("new"))
-	clustertest.Diff(t, "for another data directory", false, r.HeardOtherProcess("b", "i-other", "new", time.Minute))
+	clustertest.Diff(t, "for another data directory", false, r.OtherProcessReported("b", "i-other", "new", time.Minute))
 
 	// The former process reports again after a long pause, so it must be running on another host.
 	former := r.formerProcess["b"]

@@ -192,17 +192,17 @@ func (r *Reports) all() map[string]Report {
 	return all
 }
 
-// HeardWithin reports whether a report from node has arrived within d.
-func (r *Reports) HeardWithin(node string, d time.Duration) bool {
+// ReportedWithin reports whether a report from node has arrived within d.
+func (r *Reports) ReportedWithin(node string, d time.Duration) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	last, ok := r.reports[node]
 	return ok && r.clock.Now().Sub(last.at) < d
 }
 
-// HeardOtherProcess reports whether a process other than incarnation has recently reported as node, from the given data
-// directory. Recently means within d, or within MaxReportAge if that is longer.
-func (r *Reports) HeardOtherProcess(node, dataDirID, incarnation string, d time.Duration) bool {
+// OtherProcessReported reports whether a process other than incarnation has recently reported as node, from the given
+// data directory. Recently means within d, or within MaxReportAge if that is longer.
+func (r *Reports) OtherProcessReported(node, dataDirID, incarnation string, d time.Duration) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, last := range []received{r.reports[node], r.formerProcess[node]} {
@@ -351,8 +351,8 @@ func (r *Reports) MissingHellos(iface string) Segment {
 func (r *Reports) HasHeld(group string, after promise.Instant) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for node, a := range r.reports {
-		if node != r.self && a.Holds[group] != 0 && a.at.After(after) {
+	for node, last := range r.reports {
+		if node != r.self && last.Holds[group] != 0 && last.at.After(after) {
 			return true
 		}
 	}

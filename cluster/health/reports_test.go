@@ -34,7 +34,7 @@ func TestUDPUnreachable(t *testing.T) {
 	lapsed, _ := view.Apply(view.Index+1, state.Command{
 		Ended: &state.Ended{Processes: []state.Process{clustertest.ProcessOf("b")}},
 	})
-	clustertest.Diff(t, "b does not run by the log", "[c to b]", fmt.Sprint(r.UDPUnreachable(lapsed).List()))
+	clustertest.Diff(t, "gaps after b has stopped", "[c to b]", fmt.Sprint(r.UDPUnreachable(lapsed).List()))
 }
 
 // VRRP routers know a peer by the addresses in its report. A node that has left is no longer a peer.

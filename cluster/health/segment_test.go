@@ -11,15 +11,15 @@ func TestNodesOutsideTheMainPart(t *testing.T) {
 		segment Segment
 		want    []string
 	}{
-		"all hear each other":        {Segment{"a": nil, "b": nil, "c": nil}, nil},
-		"one is heard by nobody":     {Segment{"a": {"b", "c"}, "b": {"a"}, "c": {"a"}}, []string{"a"}},
-		"one is not heard but hears": {Segment{"a": nil, "b": {"a"}, "c": {"a"}}, []string{"a"}},
-		"one hears nobody":           {Segment{"a": {"b", "c"}, "b": nil, "c": nil}, []string{"a"}},
-		"a way between two":          {Segment{"a": {"b"}, "b": {"a"}, "c": nil}, nil},
-		"two members":                {Segment{"a": {"b"}, "b": {"a"}}, nil},
-		"nobody hears anybody":       {Segment{"a": {"b", "c"}, "b": {"a", "c"}, "c": {"a", "b"}}, nil},
-		"halves":                     {Segment{"a": {"c", "d"}, "b": {"c", "d"}, "c": {"a", "b"}, "d": {"a", "b"}}, nil},
-		"the smaller part": {
+		"fully connected":    {Segment{"a": nil, "b": nil, "c": nil}, nil},
+		"one is isolated":    {Segment{"a": {"b", "c"}, "b": {"a"}, "c": {"a"}}, []string{"a"}},
+		"one cannot send":    {Segment{"a": nil, "b": {"a"}, "c": {"a"}}, []string{"a"}},
+		"one cannot receive": {Segment{"a": {"b", "c"}, "b": nil, "c": nil}, []string{"a"}},
+		"one broken path":    {Segment{"a": {"b"}, "b": {"a"}, "c": nil}, nil},
+		"two members":        {Segment{"a": {"b"}, "b": {"a"}}, nil},
+		"no hellos pass":     {Segment{"a": {"b", "c"}, "b": {"a", "c"}, "c": {"a", "b"}}, nil},
+		"an even split":      {Segment{"a": {"c", "d"}, "b": {"c", "d"}, "c": {"a", "b"}, "d": {"a", "b"}}, nil},
+		"an uneven split": {
 			Segment{"a": {"d", "e"}, "b": {"d", "e"}, "c": {"d", "e"}, "d": {"a", "b", "c"}, "e": {"a", "b", "c"}},
 			[]string{"d", "e"},
 		},

@@ -63,7 +63,7 @@ func newScene(t testing.TB) *scene {
 	reports := health.NewReports(self, s.clock, replica)
 	s.raft = replica
 	s.gate = lease.NewGate(s.clock, s.fence, clustertest.Quiet())
-	s.receive = func(node string, report health.Report) { parttest.Hear(t, reports, node, report) }
+	s.receive = func(node string, report health.Report) { parttest.Deliver(t, reports, node, report) }
 	statusChanged := new(loop.Topic)
 	s.statusChanged = loop.Subscribe(statusChanged)
 	s.reconciler = NewReconciler(Options{

@@ -9,11 +9,11 @@ import (
 	"vipd/cluster/state"
 )
 
-// failedProcesses returns the running processes that a quorum of voters no longer hears from.
+// failedProcesses returns the running processes whose renewals no longer reach a quorum.
 //
 // The leader, self, counts if it has received no renewal for longer than a lease lasts. The other voters count if their
-// reports in udp say so. A node that only the leader cannot hear therefore keeps its groups. A previous incarnation of
-// the leader's own node is treated like any other process.
+// reports in udp say so. A node that is partitioned only from the leader therefore keeps its groups. A previous
+// incarnation of the leader's own node is treated like any other process.
 func failedProcesses(
 	view *state.State, self state.Process, sinceLastRenewal func(node string) time.Duration, udp health.Connectivity,
 ) []state.Process {

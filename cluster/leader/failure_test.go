@@ -19,10 +19,10 @@ func TestFailedProcesses(t *testing.T) {
 		udp          links
 		want         nodes
 	}{
-		{"a quorum does not hear d", nil, timeout, links{"b": {"d"}}, nodes{"d"}},
-		{"only the leader does not hear d", nil, time.Hour, links{"b": {"c"}, "c": nil}, nil},
+		{"d is partitioned from a quorum", nil, timeout, links{"b": {"d"}}, nodes{"d"}},
+		{"d is partitioned only from the leader", nil, time.Hour, links{"b": {"c"}, "c": nil}, nil},
 		{"a learner does not count", nil, time.Hour, links{"d": {"d"}, "e": {"d"}}, nil},
-		{"the leader heard d recently", nil, timeout - 1, links{"b": {"d"}, "c": {"d"}}, nil},
+		{"d renewed recently at the leader", nil, timeout - 1, links{"b": {"d"}, "c": {"d"}}, nil},
 		{"d is not running", func(s *state.State) { s.Nodes["d"].Incarnation = "" }, time.Hour, links{"b": {"d"}}, nil},
 		{"d is in a restart-hold", extended, time.Minute, links{"b": {"d"}}, nil},
 		{"d's restart-hold has expired", extended, time.Minute + state.LAN.Margin, nil, nodes{"d"}},

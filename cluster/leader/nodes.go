@@ -16,10 +16,10 @@ type Nodes struct {
 	Lease   *lease.Manager
 }
 
-// Failed returns the running processes that a quorum of voters no longer hears from.
+// Failed returns the running processes whose renewals no longer reach a quorum.
 //
 // After a loss of quorum, the other voters' reports count only once this node has had its lease for a full lease
-// duration. After an outage of the whole network, their first reports still say that nobody is reachable.
+// duration. After an outage of the whole network, their first reports still say that no peer is reachable.
 //
 // The reports do count before this process has had any lease. When all hosts have new addresses, no node can acquire
 // one until the processes at the old addresses have been declared failed.

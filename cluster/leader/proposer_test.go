@@ -113,7 +113,7 @@ func TestUsableVersion(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			reports := parttest.Reports(c.view)
 			for node, supported := range c.supported {
-				parttest.Hear(t, reports, node, health.Report{CommandVersion: supported})
+				parttest.Deliver(t, reports, node, health.Report{CommandVersion: supported})
 			}
 			p := Proposer{Reports: reports}
 			version, behind := p.UsableVersion(c.view, c.wanted)

@@ -22,7 +22,7 @@ type RotationStep struct {
 // each node uses the next secret and still accepts the previous one. The leader enters a phase only when every member
 // has completed the one before, so every node always accepts what any other node uses.
 //
-// A member that the operator has excluded is still waited for while it is alive, because it would be cut off.
+// A member that the operator has excluded is still waited for while it is alive, because it would be locked out.
 func NextRotationStep(view *state.State, reportOf func(node string) trust.KeyringReport) RotationStep {
 	var step RotationStep
 	rotation := view.Trust.Rotation

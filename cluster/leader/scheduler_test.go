@@ -155,7 +155,7 @@ func TestABurstIsOneDecision(t *testing.T) {
 	clustertest.Runs(t, c.Run)
 	nodes.Store(true)
 	for i := range 1000 {
-		parttest.Hear(t, c.Proposer.Reports, "b", health.Report{
+		parttest.Deliver(t, c.Proposer.Reports, "b", health.Report{
 			Interfaces: map[string]string{"eth0": fmt.Sprint("problem ", i)},
 		})
 	}

@@ -65,7 +65,7 @@ func (t *Transfer) StepDown(ctx context.Context, progress api.Progress) error {
 	return nil
 }
 
-// TransferToAny offers leadership to the other voters until one accepts, starting with the most recently heard. A
+// TransferToAny offers leadership to the other voters until one accepts, starting with the one that renewed last. A
 // witness comes after every host that has a lease. It returns false if there is no voter to offer it to.
 func (t *Transfer) TransferToAny(ctx context.Context) bool {
 	view := t.Raft.View()

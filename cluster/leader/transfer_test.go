@@ -30,7 +30,7 @@ func TestNoTransferToStoppingVoter(t *testing.T) {
 	a, _ := clustertest.RaftOfTwo(t)
 	reports := parttest.Reports(a.View())
 	transfer := newTestTransfer(a, reports)
-	parttest.Hear(t, reports, "b", health.Report{Stopping: true})
+	parttest.Deliver(t, reports, "b", health.Report{Stopping: true})
 	clustertest.Diff(t, "another voter is available", false, transfer.TransferToAny(t.Context()))
 }
 
@@ -41,16 +41,16 @@ func TestNoSecondTransferToLaggingVoter(t *testing.T) {
 	transfer := newTestTransfer(a, reports)
 	now := a.LastPersisted()
 	transfer.attempted["b"] = now
-	parttest.Hear(t, reports, "b", health.Report{
+	parttest.Deliver(t, reports, "b", health.Report{
 		Disk: health.Disk{End: consensus.LogPosition{Term: now.Term, Index: now.Index - 1, CurrentTerm: now.CurrentTerm}},
 	})
 	clustertest.Diff(t, "transferred while b is behind", false, transfer.transferTo(t.Context(), "b"))
 	clustertest.Diff(t, "a leads", true, a.Leads())
-	parttest.Hear(t, reports, "b", health.Report{Disk: health.Disk{End: now}})
+	parttest.Deliver(t, reports, "b", health.Report{Disk: health.Disk{End: now}})
 	clustertest.Diff(t, "transferred", true, transfer.transferTo(t.Context(), "b"))
 }
 
-// newTestTransfer returns the Transfer of node a, which has just heard from every node.
+// newTestTransfer returns the Transfer of node a, which has just received a renewal from every node.
 func newTestTransfer(raft *consensus.Node, reports *health.Reports) *Transfer {
 	return NewTransfer(TransferOptions{
 		Self:             "a",

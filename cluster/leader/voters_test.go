@@ -29,7 +29,7 @@ func TestVoterSelectionSetsTheVersion(t *testing.T) {
 	before := a.View().Index
 	s := newTestSelection(a)
 	s.reset(a.View())
-	parttest.Hear(t, s.Reports, "a", health.Report{CommandVersion: state.CommandVersion})
+	parttest.Deliver(t, s.Reports, "a", health.Report{CommandVersion: state.CommandVersion})
 	s.step(t.Context())
 	clustertest.Diff(t, "index while there is nothing new", before, a.View().Index)
 	s.setVersion(t.Context(), nextVersion)
@@ -111,7 +111,7 @@ func TestVoterSelection(t *testing.T) {
 				if name == c.lags {
 					applied--
 				}
-				parttest.Hear(t, s.Reports, name, health.Report{Applied: applied})
+				parttest.Deliver(t, s.Reports, name, health.Report{Applied: applied})
 			}
 			if !c.delayed {
 				s.changeDelay.Elected(0) // long ago

@@ -81,7 +81,7 @@ func (m *Member) snapshotPeers(view *state.State) map[string]snapshot.Peer {
 	peers := make(map[string]snapshot.Peer, len(view.Nodes))
 	for name := range view.Nodes {
 		peer := snapshot.Peer{
-			ReportIsCurrent: m.Reports.HeardWithin(name, health.MaxReportAge),
+			ReportIsCurrent: m.Reports.ReportedWithin(name, health.MaxReportAge),
 			SinceRenewal:    m.Lease.SinceLastRenewal(name),
 			RoundTrip:       m.Lease.RoundTrip(name).Round(100 * time.Microsecond),
 			Version:         versions[name],

@@ -134,8 +134,8 @@ func (m *Member) saveRestartHold() error {
 	})
 }
 
-// Leave hands everything over and removes this node from the state and from Raft's configuration. If the cluster
-// cannot be told, the node resumes its work.
+// Leave hands everything over and removes this node from the state and from Raft's configuration. If that cannot be
+// committed, the node resumes its work.
 func (m *Member) Leave(ctx context.Context, progress api.Progress) error {
 	err := m.handOver(ctx, progress)
 	if err == nil {

@@ -109,7 +109,7 @@ func (a *Admitter) checkIdentity(r AdmissionRequest) error {
 
 // recentlyReported reports whether a process other than the requester has recently sent reports as the member.
 func (a *Admitter) recentlyReported(member *state.Node, r AdmissionRequest) bool {
-	return a.Reports.HeardOtherProcess(member.Name, member.DataDirID, r.Incarnation, replaceAfter)
+	return a.Reports.OtherProcessReported(member.Name, member.DataDirID, r.Incarnation, replaceAfter)
 }
 
 // removeReplaced removes the member whose data directory the request replaces. A copy of a member's disk on another

@@ -38,7 +38,7 @@ type BootstrapDecision struct {
 // DecideBootstrap returns the next step for the host self, given the responses of the other listed hosts.
 //
 // Only the first listed host ever creates a cluster, and only after all others have confirmed that they are new and
-// have the same list. Once any host is a member, nobody creates another. So there is exactly one cluster, in whatever
+// have the same list. Once any host is a member, no host creates another. So there is exactly one cluster, in whatever
 // order hosts start, fail or lose their disks.
 func DecideBootstrap(self netip.Addr, hosts []netip.Addr, responses map[netip.Addr]DiscoveryResult) BootstrapDecision {
 	cluster, other := clusterOf(hosts, responses)

@@ -57,7 +57,7 @@ type QueryResponse struct {
 	// Committed is the last entry that the member knows to be committed.
 	Committed consensus.LogPosition `json:"committed,omitzero"`
 	// Routers are the cluster's virtual routers by node. Those of the node itself belong to its previous incarnation.
-	Routers map[string]health.HeardRouters `json:"routers,omitempty"`
+	Routers map[string]health.ReportedRouters `json:"routers,omitempty"`
 	// DataDirID and Address belong to the member with the node's name. They are empty if there is none.
 	DataDirID string `json:"data_dir_id,omitempty"`
 	Address   string `json:"address,omitempty"`
@@ -98,7 +98,7 @@ func (v *Verifier) HandleQuery(_ context.Context, q Query) (QueryResponse, error
 	}
 	if q.Incarnation != "" {
 		v.Raft.PeerStarted(q.Node, q.Incarnation)
-		response.Routers = v.Reports.HeardRouters(q.Node, q.Incarnation)
+		response.Routers = v.Reports.ReportedRouters(q.Node, q.Incarnation)
 	}
 	if node := v.Raft.View().Nodes[q.Node]; node != nil {
 		response.DataDirID = node.DataDirID

@@ -37,7 +37,7 @@ type Peers struct {
 	saved []storage.Peer // the saved members, including this node, and those from Add
 }
 
-// NewPeers returns the Peers for the saved members. It contacts nobody.
+// NewPeers returns the Peers for the saved members. It contacts none of them.
 func NewPeers(o PeersOptions, saved []storage.Peer) *Peers {
 	return &Peers{PeersOptions: o, saved: saved}
 }

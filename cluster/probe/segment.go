@@ -44,7 +44,7 @@ type SegmentOptions struct {
 	OnChange func()
 }
 
-// Segment finds out whether this node is cut off from the networks of the groups. A switch port can keep its carrier
+// Segment finds out whether this node is isolated from the networks of the groups. A switch port can keep its carrier
 // and stop forwarding. If the cluster uses another network, the holder then keeps its lease while no client reaches it.
 //
 // Every node broadcasts hellos on the interfaces of the groups. A node is isolated if a majority of those nodes
@@ -217,7 +217,7 @@ func (s *Segment) breakTie(
 	case slices.ContainsFunc(peers, func(test health.NeighborTest) bool { return test.Reached }):
 		p.strike()
 	default:
-		p.strikes = 0 // nobody reaches anything, so the fault may be the network's
+		p.strikes = 0 // no node reaches a neighbour, so the whole network may be down
 	}
 }
 

@@ -45,7 +45,7 @@ type TCP struct {
 	retrying    bool // the last attempt came from the second round robin
 }
 
-// NewTCP returns a TCP probe that connects to nobody until Run is called.
+// NewTCP returns a TCP probe that opens no connections until Run is called.
 func NewTCP(opts TCPOptions) *TCP {
 	return &TCP{opts: opts, failures: map[string]int{}}
 }

@@ -17,7 +17,7 @@ const (
 	settledInterval = time.Second
 )
 
-// tie is the state of a port while hellos cannot tell which node is cut off.
+// tie is the state of a port while hellos cannot tell which node is isolated.
 type tie struct {
 	since    time.Time
 	testedAt time.Time
@@ -37,7 +37,7 @@ func (t *tie) remember(neighbors []netip.Addr) {
 	t.neighbors = firstDistinct(slices.Concat(neighbors, t.neighbors), maxNeighbors)
 }
 
-// targets returns the hosts to probe. A standby has often talked to nobody on the network, so it adopts the targets of
+// targets returns the hosts to probe. A standby often has no neighbours on the network, so it adopts the targets of
 // its peers, first of all those that have replied.
 func (t *tie) targets(peers []health.NeighborTest) []netip.Addr {
 	if t.test.Reached {

@@ -68,7 +68,7 @@ func (p *UDP) update(view *state.State, now promise.Instant, messages []promise.
 	}
 	p.evaluatedAt = now
 	if elapsed > max(timeout, 2*loop.Tick) {
-		clear(p.expectedSince) // not even a report has arrived, so this process itself was stalled or cut off
+		clear(p.expectedSince) // not even a report has arrived, so this process itself was stalled or partitioned
 	}
 
 	maps.DeleteFunc(p.expectedSince, func(peer string, _ promise.Instant) bool { return !p.expects(view, peer) })

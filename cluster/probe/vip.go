@@ -30,7 +30,7 @@ const (
 	replyTimeout     = 100 * time.Millisecond
 
 	// vipFailureThreshold is how many probes in a row must fail before the failure is reported. That takes longer than
-	// helloTimeout, so the prober knows by then whether the holder is cut off altogether.
+	// helloTimeout, so the prober knows by then whether the holder is isolated altogether.
 	vipFailureThreshold = 3
 
 	maxProbesPerTick    = 64

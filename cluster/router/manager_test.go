@@ -32,7 +32,7 @@ func newScene(t *testing.T, view *state.State) *scene {
 	self := state.Identity{Node: "a", DataDirID: "i-a", Incarnation: "r-a", Gossip: "a:1", Address: "a:2"}
 	replica := clustertest.ReplicaOf(view)
 	reports := health.NewReports(self, s, replica)
-	s.receive = func(node string, report health.Report) { parttest.Hear(t, reports, node, report) }
+	s.receive = func(node string, report health.Report) { parttest.Deliver(t, reports, node, report) }
 	s.Manager = NewManager(Options{
 		Node:          "a",
 		Clock:         s,
@@ -114,7 +114,7 @@ func TestNewProcessInheritsMaster(t *testing.T) {
 		for age, want := range map[time.Duration]vrrp.Event{time.Second: vrrp.Inherit{}, time.Minute: vrrp.Start{}} {
 			s := newScene(t, state.New())
 			clustertest.Diff(t, "may start before a peer has responded", false, s.mayStart("web", state.Allocation{}))
-			known := peer.opts.Reports.HeardRouters("a", "next")
+			known := peer.opts.Reports.ReportedRouters("a", "next")
 			routers := known[holder]
 			routers.Age += age
 			known[holder] = routers

@@ -61,7 +61,7 @@ func TestHistoryOfAFailover(t *testing.T) {
 		record(RecordEvents{Node: "b", Seq: 3, Active: []GroupActive{{Group: "web", Generation: oldGeneration}}}))
 	checkHistory(t, s,
 		"holder web a test",
-		"lost a no longer heard by a quorum of voters",
+		"lost a its lease renewals no longer reach a quorum",
 		"holder web a b test 410ms",
 	)
 	events, missed := s.EventsAfter(0)

@@ -109,7 +109,7 @@ func (e Ended) unregister(c *change, node string) error {
 	why := Reason{Cause: NodeStopped, Node: node}
 	if e.Failed {
 		why.Cause = NodeFailed
-		c.record(Event{Kind: EventLost, Node: node, Reason: "no longer heard by a quorum of voters"})
+		c.record(Event{Kind: EventLost, Node: node, Reason: "its lease renewals no longer reach a quorum"})
 	} else {
 		c.explain(why) // Successors may already have taken over and recorded a failure.
 		c.record(Event{Kind: EventStopped, Node: node})

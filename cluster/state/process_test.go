@@ -52,7 +52,7 @@ func TestCommandsAboutEarlierProcess(t *testing.T) {
 		t.Errorf("a: %+v, web: %+v, b: %+v", s.Nodes["a"], s.Assignments["web"], s.Nodes["b"])
 	}
 	checkHistory(t, s, "holder web a test", "holder db b test", "started a",
-		"lost b no longer heard by a quorum of voters", "holder db b b stopped responding")
+		"lost b its lease renewals no longer reach a quorum", "holder db b b stopped responding")
 }
 
 func longLease(node string, lease time.Duration) Command {

@@ -11,7 +11,7 @@ type Cause string
 // Causes for which a group needs a new holder.
 const (
 	NewGroup      Cause = "new"       // the group has never had a holder
-	NodeFailed    Cause = "failed"    // a quorum of voters stopped hearing from the holder
+	NodeFailed    Cause = "failed"    // the holder's renewals stopped reaching a quorum
 	NodeStopped   Cause = "stopped"   // the holder's daemon shut down
 	NodeUnhealthy Cause = "unhealthy" // the holder cannot serve the group, for example because a check fails
 	LacksRole     Cause = "role"      // another node has the role that a check looks for

@@ -29,8 +29,8 @@ type FormerSecret struct {
 	At   time.Time `json:"at"`   // when it was replaced
 }
 
-// FormerKept is how many former secrets are remembered. A node that has missed more rotations than that cannot be told
-// from a stranger.
+// FormerKept is how many former secrets are remembered. A node that has missed more rotations than that cannot be
+// distinguished from an outsider.
 const FormerKept = 4
 
 // Phase is a phase of a rotation.

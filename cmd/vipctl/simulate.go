@@ -64,7 +64,7 @@ func simulateText(r api.SimulateResult, p paint) string {
 		to := g.To
 		after := "-"
 		if to == "" {
-			to = "NOBODY"
+			to = "(none)"
 			rows[i].bad = true
 		}
 		if g.After > 0 {

@@ -20,8 +20,8 @@ func Reports(view *state.State) *health.Reports {
 	return reports
 }
 
-// Hear delivers a report from the process r-NODE of a node.
-func Hear(t testing.TB, reports *health.Reports, node string, report health.Report) {
+// Deliver stores a report from the process r-NODE of a node.
+func Deliver(t testing.TB, reports *health.Reports, node string, report health.Report) {
 	t.Helper()
 	report.Disk.Incarnation = "r-" + node
 	body, err := json.Marshal(report)
