@@ -25,6 +25,45 @@ func (m *merger) uses(g *group, in *instance, node string) {
 	}
 }
 
+// skipUntrackedScripts gives a no-op to each node whose file does not track a script that another node's does. Such a
+// node would otherwise test the other node's service, or run a script that it lacks. A check whose success changes a
+// node's priority is left alone, because a no-op would not be neutral.
+func (m *merger) skipUntrackedScripts() {
+	for _, c := range m.checks {
+		if c.state.Script == nil || !m.successIsNeutral(c) {
+			continue
+		}
+		for _, g := range m.groups {
+			if !g.hasCheck(c) {
+				continue
+			}
+			for node := range g.members {
+				if c.program.commands[node] == nil {
+					c.program.commands[node] = noOp
+				}
+			}
+		}
+		c.state.Script = c.program.script()
+		c.program.reported(c.target)
+	}
+}
+
+// successIsNeutral reports whether all groups treat a node on which c succeeds as if they had no such check.
+func (m *merger) successIsNeutral(c *check) bool {
+	for _, g := range m.groups {
+		for _, use := range g.Checks {
+			if use.Name == c.state.Name && (use.Weight > 0 || use.Reverse) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+func (g *group) hasCheck(c *check) bool {
+	return slices.ContainsFunc(g.Checks, func(use state.CheckUse) bool { return use.Name == c.state.Name })
+}
+
 // warnOfPartialChecks warns about each node that will run a check that its own file did not track.
 func (m *merger) warnOfPartialChecks(g *group) {
 	for _, node := range m.nodes {
@@ -32,12 +71,17 @@ func (m *merger) warnOfPartialChecks(g *group) {
 		if in == nil {
 			continue
 		}
-		for _, use := range g.Checks {
-			isUse := func(t tracked) bool { return validName(t.check.name) == use.Name }
-			if !slices.ContainsFunc(in.uses, isUse) {
-				m.warn(in.line,
-					"node %s does not track %s in %s, but will from now on, because a group's checks run on all its nodes",
-					node, use.Name, in.name)
+		for _, c := range m.checks {
+			tracks := slices.ContainsFunc(in.uses, func(t tracked) bool { return m.checkOf(t.check) == c })
+			switch {
+			case tracks || !g.hasCheck(c):
+			case c.state.Script != nil && slices.Equal(c.program.commands[node], noOp):
+				m.warn(in.line, "node %s does not track %s in %s, so it gets a script that always succeeds",
+					node, c.state.Name, in.name)
+			default:
+				m.warn(in.line, "node %s does not track %s in %s, but will from now on, because a group's checks "+
+					"run on all its nodes; if the check cannot succeed there, remove it from the group",
+					node, c.state.Name, in.name)
 			}
 		}
 	}
@@ -74,7 +118,9 @@ func (m *merger) check(t tracked) string {
 		// With these defaults, groups that use the same values need not repeat them.
 		c.state.Weight = t.Weight
 		c.state.Reverse = t.Reverse
-		c.state.Name = validName(c.name)
+		c.state.Name = unusedName(validName(c.name), func(name string) bool {
+			return slices.ContainsFunc(m.checks, func(other *check) bool { return other.state.Name == name })
+		})
 		m.checks = append(m.checks, c)
 	}
 	m.mergeDefinition(c, t.check)

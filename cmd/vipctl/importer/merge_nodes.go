@@ -84,6 +84,15 @@ func validName(word string) string {
 	return name[:min(len(name), 63)]
 }
 
+// unusedName returns name, with a number appended if isTaken reports that name as taken.
+func unusedName(name string, isTaken func(string) bool) string {
+	candidate := name
+	for i := 2; isTaken(candidate); i++ {
+		candidate = fmt.Sprintf("%.58s-%d", name, i)
+	}
+	return candidate
+}
+
 // freeName returns the instance's name, with the router ID appended if another group already has that name.
 func (m *merger) freeName(in *instance) string {
 	name := validName(in.name)
@@ -100,8 +109,9 @@ func (m *merger) match(instances []*instance) map[*instance]*group {
 	found := map[*instance]*group{}
 	taken := map[*group]bool{}
 	for _, same := range []func(a, b *instance) bool{
-		(*instance).sameRouter,
+		func(a, b *instance) bool { return a.sameRouter(b) && a.sharesAddress(b) },
 		func(a, b *instance) bool { return a.id == b.id && a.sharesAddress(b) },
+		(*instance).sameRouter,
 		func(a, b *instance) bool { return a.name == b.name && (a.id == b.id || a.sharesAddress(b)) },
 	} {
 		for _, in := range instances {
@@ -130,12 +140,11 @@ func (m *merger) compare(g *group, in *instance) (same bool) {
 	default:
 		same = true
 	}
-	g.Preempt = g.Preempt && in.group.Preempt
-	g.PreemptDelay = max(g.PreemptDelay, in.group.PreemptDelay)
+	g.Together = cmp.Or(g.Together, in.group.Together)
 	if one, other := g.first.group.Interface, in.group.Interface; one != other && one != "" && other != "" {
 		m.warn(in.line, "the interface is %s here, but %s at %s. Add that name on this host with "+
 			"`ip link property add dev %s altname %s`, and make it persistent with `AlternativeName=%s` "+
-			"in the interface's .link file (systemd.link)",
+			"in the interface's .link file (systemd.link). If the name is taken, rename the interfaces instead",
 			other, one, where, other, one, one)
 		rest = renamed(rest, other, one)
 	}
@@ -163,23 +172,39 @@ func renamed(g state.Group, from, to string) state.Group {
 			g.Addresses[i].Interface = to
 		}
 	}
+	g.Routes = slices.Clone(g.Routes)
+	for i := range g.Routes {
+		hops := slices.Clone(g.Routes[i].Hops)
+		for j := range hops {
+			if hops[j].Interface == from {
+				hops[j].Interface = to
+			}
+		}
+		g.Routes[i].Hops = hops
+	}
 	return g
 }
 
-// visible splits a group into the settings that VRRP peers can see and the rest.
+// visible splits a group into the settings that VRRP peers must agree on and the rest.
 func visible(g state.Group) (public, rest state.Group) {
 	rest = g
+	rest.Name = ""
+	rest.Addresses = slices.SortedFunc(slices.Values(g.Addresses),
+		func(a, b state.Address) int { return a.Prefix.Addr().Compare(b.Prefix.Addr()) })
+	rest.VRRP = &state.VRRP{VirtualMAC: g.VRRP.VirtualMAC, VirtualMACName: g.VRRP.VirtualMACName}
+
+	for _, ip := range slices.SortedFunc(slices.Values(g.Advertised()), netip.Addr.Compare) {
+		withoutSubnet := netip.PrefixFrom(ip, ip.BitLen()) // adverts have no prefix length
+		public.Addresses = append(public.Addresses, state.Address{Prefix: withoutSubnet})
+	}
 	public.VRRP = new(*g.VRRP)
 	public.VRRP.VirtualMAC = false
 	public.VRRP.VirtualMACName = ""
-	rest.Addresses = slices.SortedFunc(slices.Values(g.Addresses),
-		func(a, b state.Address) int { return a.Prefix.Addr().Compare(b.Prefix.Addr()) })
-	for _, a := range rest.Addresses {
-		ip := a.Prefix.Addr() // adverts have no prefix length
-		public.Addresses = append(public.Addresses, state.Address{Prefix: netip.PrefixFrom(ip, ip.BitLen())})
+	public.VRRP.Excluded = nil
+	if g.VRRP.Version == vrrp.V3 { // A backup adopts the master's interval (RFC 9568 section 6.4.2).
+		rest.VRRP.AdvertInt = g.VRRP.AdvertInt
+		public.VRRP.AdvertInt = 0
 	}
-	rest.Name = ""
-	rest.VRRP = &state.VRRP{VirtualMAC: g.VRRP.VirtualMAC, VirtualMACName: g.VRRP.VirtualMACName}
 	return public, rest
 }
 
@@ -257,6 +282,26 @@ func (g *group) ranks() map[int]int {
 	return ranks
 }
 
+// adoptPreemption takes the preemption settings from the node with the highest priority, because that is the node that
+// would preempt. Among several such nodes, the most cautious settings win.
+func (g *group) adoptPreemption() {
+	highest := 0
+	for _, in := range g.members {
+		highest = max(highest, in.priority)
+	}
+	g.Preempt = true
+	g.PreemptDelay = 0
+	for _, in := range g.members {
+		if in.priority == highest {
+			g.Preempt = g.Preempt && in.group.Preempt
+			g.PreemptDelay = max(g.PreemptDelay, in.group.PreemptDelay)
+		}
+	}
+	if !g.Preempt {
+		g.PreemptDelay = 0
+	}
+}
+
 // complete fills in the settings that depend on all nodes and groups.
 func (m *merger) complete() {
 	all := make([]state.Group, len(m.groups))
@@ -267,15 +312,18 @@ func (m *merger) complete() {
 	for i, g := range m.groups {
 		g.Together = all[i].Together
 	}
+	m.skipUntrackedScripts()
+	m.separateWrappers()
 	for _, g := range m.groups {
+		g.adoptPreemption()
 		m.priorities(g)
 		m.unicast(g)
 		m.warnOfPartialChecks(g)
+		m.warnOfNotifyScripts(g)
 		g.skipMissingNotifyScripts()
 		g.Notify = g.first.notify.state()
 		for _, c := range m.checks {
-			if c.differs != nil &&
-				slices.ContainsFunc(g.Checks, func(u state.CheckUse) bool { return u.Name == c.state.Name }) {
+			if c.differs != nil && g.hasCheck(c) {
 				g.first.requires(c.differs, "%s", c.differs.Text)
 			}
 		}
@@ -313,7 +361,7 @@ func (g *group) skipMissingNotifyScripts() {
 	for _, script := range g.first.notify {
 		for node := range g.members {
 			if script.commands[node] == nil {
-				script.commands[node] = []string{"true"}
+				script.commands[node] = noOp
 			}
 		}
 	}

@@ -14,6 +14,8 @@ type notifyScripts map[string]*notifyScript
 type notifyScript struct {
 	*directive
 	program
+	// subject is what keepalived passes to a `notify` script before the state: "INSTANCE name" or "GROUP name".
+	subject string
 }
 
 // addNotify adds the notify keywords, which instances and sync groups share.
@@ -56,7 +58,7 @@ func (r *reader) notifyScript(d *directive) {
 	}
 	p := program{validName(r.tracker.name + "-" + d.words[0]), map[string][]string{r.node: command}}
 	p.reported(d)
-	r.tracker.notify[d.words[0]] = &notifyScript{d, p}
+	r.tracker.notify[d.words[0]] = &notifyScript{d, p, r.tracker.kind + " " + r.tracker.name}
 }
 
 // isUser reports whether a user exists. keepalived_script is assumed to exist on keepalived's hosts.

@@ -39,6 +39,9 @@ var pairDifferences = []struct {
 	{"name of the virtual MAC interface", withInstance("use_vmac %s"), "one", "two", false},
 	{"route", withInstance("virtual_routes {\ndefault via 192.0.2.%s\n}"), "1", "2", false},
 	{"rule", withInstance("virtual_rules {\nfrom 192.0.2.10 table %s priority 9\n}"), "1", "2", false},
+	{"excluded address", withInstance("virtual_ipaddress_excluded {\n192.0.2.%s\n}"), "7", "8", false},
+	{"advert_int in version 3", withInstance("version 3\nadvert_int %s"), "1", "2", false},
+	{"name that notify receives", strings.Replace(withInstance("notify /opt/n"), "VI_1", "%s", 1), "one", "two", false},
 	{"prefix length", strings.Replace(withInstance(""), "/24", "/%s", 1), "24", "25", false},
 	{"label", strings.Replace(withInstance(""), "/24", "/24 label eth0:%s", 1), "1", "2", false},
 	{"interface of an address", strings.Replace(withInstance(""), "/24", "/24 dev %s", 1), "eth1", "eth2", false},
@@ -74,6 +77,75 @@ func TestDifferenceIsKeptOrReported(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Names are local to a host, so the same name may mean different things in the two files, and vice versa.
+func TestNamesAreLocalToAHost(t *testing.T) {
+	t.Run("members of a sync group in another order", func(t *testing.T) {
+		a := withInstance("") + syncGroupWith("notify_master /opt/n")
+		r := importPair(t, a, strings.Replace(a, "VI_1\nVI_2", "VI_2\nVI_1", 1))
+		for _, node := range []string{"a", "b"} {
+			var got string
+			for _, g := range r.Groups {
+				got += commandOn(r, node, g.Notify.Scripts()["master"])
+			}
+			if got != "/opt/n" {
+				t.Errorf("node %s runs %q, want /opt/n once", node, got)
+			}
+		}
+	})
+	t.Run("each host has its own check", func(t *testing.T) {
+		a := tracking("/opt/a", "") + withInstance(trackChk)
+		r := importPair(t, a, strings.NewReplacer("chk", "other", "/opt/a", "/opt/b").Replace(a))
+		for _, node := range []string{"a", "b"} {
+			var got string
+			for _, c := range r.Checks {
+				got += commandOn(r, node, c.Script)
+			}
+			if got != "/opt/"+node {
+				t.Errorf("node %s runs %q, want only its own check", node, got)
+			}
+		}
+	})
+	t.Run("a script and a process with one name", func(t *testing.T) {
+		process := "vrrp_track_process chk {\nprocess nginx\n}\n" + withInstance("track_process {\nchk\n}")
+		expect(t, importText(t, chkBlock+withInstance(trackChk), process), "name: chk\n", "name: chk-2\n")
+	})
+	t.Run("swapped interfaces with one router ID", func(t *testing.T) {
+		a := withInstance("") + strings.NewReplacer("52", "51", "eth0", "eth1").Replace(secondInstance)
+		b := strings.NewReplacer("eth0", "eth1", "eth1", "eth0").Replace(a)
+		expect(t, importText(t, a, b), "the interface is eth1 here, but eth0")
+	})
+	t.Run("a route names the interface", func(t *testing.T) {
+		a := withInstance("virtual_routes {\ndefault via 192.0.2.1 dev eth0\n}")
+		expect(t, importText(t, a, strings.ReplaceAll(a, "eth0", "ens3")), "altname", "!differs from")
+	})
+}
+
+func TestPreferredNodeDecidesOnPreemption(t *testing.T) {
+	expect(t, importText(t, withInstance("priority 110"), withInstance("nopreempt")), "!preempt: false")
+	expect(t, importText(t, withInstance(""), withInstance("priority 110\nnopreempt")), "preempt: false")
+}
+
+func TestSyncGroupOfOneHostIsKept(t *testing.T) {
+	expect(t, importText(t, withInstance("")+secondInstance, withInstance("")+syncGroupWith("")), "together: G")
+}
+
+func TestNotifyScriptWarnings(t *testing.T) {
+	expect(t, importText(t, withInstance("")+syncGroupWith("notify /opt/n")), "`INSTANCE VI_1` instead of `GROUP G`")
+	expect(t, importText(t, withInstance("notify_master /etc/conntrackd/primary")), "the group's `prepare` hook")
+	expect(t, importText(t, withInstance("notify /opt/n"), withInstance("notify /tmp/n")), "able to change /tmp/n")
+}
+
+// importPair imports the configurations of the nodes a and b.
+func importPair(t *testing.T, a, b string) Result {
+	t.Helper()
+	dir := write(t, map[string]string{"a": a, "b": b})
+	r, err := Import(Source{Node: "a", ID: "a", File: dir + "/a"}, Source{Node: "b", ID: "b", File: dir + "/b"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r
 }
 
 func TestScriptWithItsOwnUserIsReported(t *testing.T) {

@@ -19,6 +19,35 @@ type program struct {
 	commands map[string][]string // by node; never empty
 }
 
+// noOp is the command of a node whose file lacks a script that another node's has.
+var noOp = []string{"true"}
+
+// separateWrappers gives every program its own wrapper name. The names come from keepalived's, which are unique only
+// within one file and one kind of block.
+func (m *merger) separateWrappers() {
+	taken := map[string]bool{}
+	claim := func(p *program, d *directive) {
+		name := unusedName(p.name, func(name string) bool { return taken[name] })
+		taken[name] = true
+		if name != p.name {
+			p.name = name
+			p.reported(d)
+		}
+	}
+	for _, c := range m.checks {
+		if c.state.Script != nil {
+			claim(&c.program, c.target)
+			c.state.Script = c.program.script()
+		}
+	}
+	for _, g := range m.groups {
+		for _, keyword := range slices.Sorted(maps.Keys(g.first.notify)) {
+			script := g.first.notify[keyword]
+			claim(&script.program, script.directive)
+		}
+	}
+}
+
 // Directories that do not belong in script_dirs: those that contain every system program, and those that users other
 // than root can write to.
 var (
@@ -44,6 +73,13 @@ func (p program) direct() *state.ScriptCheck {
 
 // any returns the first node's command.
 func (p program) any() []string { return p.commands[slices.Min(slices.Collect(maps.Keys(p.commands)))] }
+
+// allWords returns the words of all nodes' commands, sorted and without duplicates.
+func (p program) allWords() []string {
+	words := slices.Concat(slices.Collect(maps.Values(p.commands))...)
+	slices.Sort(words)
+	return slices.Compact(words)
+}
 
 // script returns what vipd runs: the command itself or its wrapper.
 func (p program) script() *state.ScriptCheck {

@@ -31,7 +31,7 @@ func (m *merger) scripts() (files []File) {
 	dirs := []string{defaultScripts}
 	for _, p := range programs {
 		files = append(files, p.files(m.nodes)...)
-		for _, word := range p.any() {
+		for _, word := range p.allWords() {
 			if insecure.MatchString(filepath.Dir(word)) {
 				m.warn(line{},
 					"users other than root may be able to change %s, which runs with the privileges of "+
@@ -65,7 +65,7 @@ var stopping = regexp.MustCompile(`\b(?:stop|kill|killall|pkill)\b.*\bkeepalived
 // warnIfStopsKeepalived warns about a check script that stops keepalived instead of failing. That is a common pattern, and
 // under vipd such a check always succeeds. Only scripts that exist on the local host can be examined.
 func (m *merger) warnIfStopsKeepalived(p program) {
-	for _, path := range slices.Concat(slices.Collect(maps.Values(p.commands))...) {
+	for _, path := range p.allWords() {
 		if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 			continue // Arguments such as /dev/stdout must not be opened.
 		}
@@ -83,6 +83,29 @@ func (m *merger) warnIfStopsKeepalived(p program) {
 		}
 	}
 }
+
+// warnOfNotifyScripts warns about notify scripts that will receive other arguments, or that are better run as a prepare
+// hook.
+func (m *merger) warnOfNotifyScripts(g *group) {
+	subject := "INSTANCE " + g.Name
+	for _, node := range m.nodes {
+		in := g.members[node]
+		if in == nil {
+			continue
+		}
+		// The first instance also has the scripts of the other nodes, so only those with a command for node count.
+		if s := in.notify["notify"]; s != nil && s.commands[node] != nil && s.subject != subject {
+			m.warn(s.line, "this script's first arguments will be `%s` instead of `%s`; adapt it if it reads them",
+				subject, s.subject)
+		}
+	}
+	if s := g.first.notify["notify_master"]; s != nil && slices.ContainsFunc(s.allWords(), isConntrack) {
+		m.warn(s.line, "until this script has loaded the connections, the new holder may reset them; "+
+			"run it as the group's `prepare` hook, which finishes before the addresses are served")
+	}
+}
+
+func isConntrack(word string) bool { return strings.Contains(word, "conntrack") }
 
 // warnOfUser warns about a script that has a user of its own.
 func (r *reader) warnOfUser(d *directive, user string) {

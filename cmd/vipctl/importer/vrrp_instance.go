@@ -15,6 +15,7 @@ import (
 // tracker holds what a vrrp_instance and a vrrp_sync_group have in common.
 type tracker struct {
 	*directive
+	kind    string // INSTANCE or GROUP
 	name    string
 	tracked []*use
 	notify  notifyScripts
@@ -125,8 +126,10 @@ func instanceTable() table {
 }
 
 func (r *reader) beginInstance(d *directive) {
-	r.instance = &instance{tracker: tracker{directive: d, name: r.value(d), notify: notifyScripts{}},
-		group: state.Group{Preempt: true, Probe: true, VRRP: &state.VRRP{AdvertInt: time.Second}}}
+	r.instance = &instance{
+		tracker: tracker{directive: d, kind: "INSTANCE", name: r.value(d), notify: notifyScripts{}},
+		group:   state.Group{Preempt: true, Probe: true, VRRP: &state.VRRP{AdvertInt: time.Second}},
+	}
 	r.tracker = &r.instance.tracker
 	r.instance.group.Name = r.instance.name
 }

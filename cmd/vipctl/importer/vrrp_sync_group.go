@@ -26,7 +26,7 @@ func syncGroupTable() table {
 }
 
 func (r *reader) beginSyncGroup(d *directive) {
-	r.group = &syncGroup{tracker: tracker{directive: d, name: r.value(d), notify: notifyScripts{}}}
+	r.group = &syncGroup{tracker: tracker{directive: d, kind: "GROUP", name: r.value(d), notify: notifyScripts{}}}
 	r.tracker = &r.group.tracker
 	r.groups = append(r.groups, r.group)
 }
