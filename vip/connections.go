@@ -20,10 +20,14 @@ var ErrResetUnsupported = errors.New("the kernel cannot close sockets (CONFIG_IN
 //
 // The addresses must still be on the host, or the RSTs have no route. The caller must remove them afterwards: an
 // address that had connections no longer receives packets. Otherwise clients would reconnect at once, to a host that
-// is about to lose the address, and hang after all.
+// is about to lose the address, and hang after all. An address that another program added keeps receiving packets.
 func ResetConnections(addresses []Address) (int, error) {
 	connections, err := connectionsOf(addresses)
 	if err != nil || len(connections) == 0 {
+		return 0, err
+	}
+	removable, err := removableAddresses()
+	if err != nil {
 		return 0, err
 	}
 	inUse := map[netip.Addr]bool{}
@@ -32,7 +36,7 @@ func ResetConnections(addresses []Address) (int, error) {
 	}
 	var errs []error
 	for _, a := range addresses {
-		if inUse[a.Prefix.Addr()] {
+		if ip := a.Prefix.Addr(); inUse[ip] && removable[ip] {
 			errs = append(errs, stopLocalDelivery(a))
 		}
 	}
@@ -44,6 +48,24 @@ func ResetConnections(addresses []Address) (int, error) {
 	}
 	count, err := abort(connections)
 	return count, errors.Join(append(errs, err)...)
+}
+
+// removableAddresses returns the IP addresses that only this package has added. Any other address stays on the host
+// after a move, so nothing would restore its local route.
+func removableAddresses() (map[netip.Addr]bool, error) {
+	socket, err := openNetlink()
+	if err != nil {
+		return nil, err
+	}
+	defer socket.Close()
+	have, err := hostAddresses(socket, unix.AF_UNSPEC)
+	removable := map[netip.Addr]bool{}
+	for _, a := range have {
+		ip := a.prefix.Addr()
+		onlyOurs, seen := removable[ip]
+		removable[ip] = a.marked() && (onlyOurs || !seen)
+	}
+	return removable, err
 }
 
 // stopLocalDelivery deletes the local route of an address. The host then drops incoming packets for the address, but

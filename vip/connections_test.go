@@ -135,3 +135,31 @@ func TestResetConnections(t *testing.T) {
 		})
 	}
 }
+
+// An address that another program added stays on the host after a move, and has to work when the group returns.
+func TestResetConnectionsKeepsForeignAddressUsable(t *testing.T) {
+	for _, tt := range []struct{ name, foreign, virtual string }{
+		{"IPv4", "10.0.0.100/24 dev eth0", "10.0.0.100/24"},
+		{"IPv4 with another prefix length", "10.0.0.100/24 dev eth0", "10.0.0.100/32"},
+		{"IPv6", "fd00::100/64 dev eth0 nodad", "fd00::100/64"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			l := newTCPLab(t)
+			virtual := addrOn(tt.virtual, "eth0")
+			nstest.IP(t, "address add "+tt.foreign)
+			set(t, l.host, virtual)
+			l.listen("tcp")
+			var remote net.Conn
+			l.onClient(func() { remote, _ = l.connect(virtual.Prefix.Addr()) })
+
+			_, err := ResetConnections([]Address{virtual})
+			l.must(err)
+			if err := l.read(remote); !errors.Is(err, syscall.ECONNRESET) {
+				t.Errorf("the client got %v, want a reset", err)
+			}
+			set(t, l.host)
+			set(t, l.host, virtual)
+			l.onClient(func() { l.connect(virtual.Prefix.Addr()) })
+		})
+	}
+}
