@@ -60,6 +60,9 @@ type Command struct {
 	// Unconfined runs the script in a transient systemd unit, outside the sandbox of the daemon's unit. It applies only
 	// if scripts run as root.
 	Unconfined bool
+	// Background gives the script a lower CPU priority than the programs that serve clients. It is not for scripts that
+	// a failover depends on.
+	Background bool
 }
 
 // ErrCannotRun wraps the reason why a script was not started.
@@ -95,7 +98,7 @@ func (r *Runner) Exec(ctx context.Context, c Command) (output string, err error)
 	cmd.Stderr = &out
 	cmd.WaitDelay = outputDelay
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL, Credential: policy.User}
-	err = r.Start(ctx, cmd)
+	err = r.start(ctx, cmd, c.Background)
 	if errors.Is(err, syscall.EPERM) && policy.User != nil {
 		return "", fmt.Errorf("%w as user %d: %w; the daemon needs CAP_SETUID and CAP_SETGID for that, "+
 			"or name its own user as `script_user`", ErrCannotRun, policy.User.Uid, err)
@@ -143,12 +146,13 @@ func await(ctx context.Context, ended <-chan error, signal func(syscall.Signal))
 // killAfter is the time between SIGTERM and SIGKILL for a script that takes too long, as in keepalived.
 const killAfter = 2 * time.Second
 
-// niceness gives scripts a lower priority than programs that serve clients.
-const niceness = 5
+// backgroundNice is the nice value of a script with Command.Background.
+const backgroundNice = 5
 
 type spawn struct {
-	cmd    *exec.Cmd
-	result chan error
+	cmd        *exec.Cmd
+	background bool
+	result     chan error
 }
 
 // Run starts the requested processes until ctx ends. The kernel then kills those that are still running.
@@ -170,6 +174,7 @@ func (r *Runner) Run(ctx context.Context) {
 				request.result <- setupErr
 				continue
 			}
+			setThreadNice(request.background)
 			request.result <- protection.without(request.cmd.Start)
 		}
 	}
@@ -179,7 +184,7 @@ func (r *Runner) Run(ctx context.Context) {
 // capabilities that children would inherit (capabilities(7)), and marks inherited file descriptors close-on-exec. None
 // of this requires privileges.
 func dropPrivileges() error {
-	attr := &unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_NORMAL, Nice: niceness}
+	attr := &unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_NORMAL, Nice: backgroundNice}
 	if err := unix.SchedSetAttr(0, attr, 0); err != nil {
 		return fmt.Errorf("give scripts ordinary scheduling: %w", err)
 	}
@@ -192,9 +197,23 @@ func dropPrivileges() error {
 	return nil
 }
 
+// setThreadNice sets the nice value that the next child of the current thread inherits. Without CAP_SYS_NICE the value
+// cannot be lowered, so all scripts then run in the background.
+func setThreadNice(background bool) {
+	nice := 0
+	if background {
+		nice = backgroundNice
+	}
+	_ = unix.Setpriority(unix.PRIO_PROCESS, unix.Gettid(), nice)
+}
+
 // Start starts cmd like cmd.Start, but from the thread of Run. It does not apply the policy. The caller waits for cmd.
 func (r *Runner) Start(ctx context.Context, cmd *exec.Cmd) error {
-	request := spawn{cmd, make(chan error, 1)}
+	return r.start(ctx, cmd, false)
+}
+
+func (r *Runner) start(ctx context.Context, cmd *exec.Cmd, background bool) error {
+	request := spawn{cmd: cmd, background: background, result: make(chan error, 1)}
 	select {
 	case r.requests <- request:
 		return <-request.result

@@ -55,6 +55,22 @@ func TestExecKillsChildren(t *testing.T) {
 	}
 }
 
+// A failover waits for hooks, so they keep the normal priority even after a background script has run.
+func TestOnlyBackgroundScriptsAreNice(t *testing.T) {
+	need.Root(t)
+	runner := NewRunner(Policy{Dirs: []string{"/usr/bin"}})
+	go runner.Run(t.Context())
+	for _, tt := range []struct {
+		background bool
+		want       string
+	}{{true, "5\n"}, {false, "0\n"}} {
+		got, err := runner.Exec(t.Context(), Command{Path: "/usr/bin/nice", Background: tt.background})
+		if err != nil || got != tt.want {
+			t.Errorf("with Background %t, the nice value is %q (%v), want %q", tt.background, got, err, tt.want)
+		}
+	}
+}
+
 func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
