@@ -22,6 +22,7 @@ func (r Report) encode() []byte {
 		return body
 	}
 	r.InUse = FirstFew(r.InUse)
+	r.Scripts = FirstFew(r.Scripts)
 	r.AttachFailed = FirstFew(r.AttachFailed)
 	r.Outages = FirstFew(r.Outages)
 	r.Conditions = r.Conditions[:min(len(r.Conditions), maxListed)]

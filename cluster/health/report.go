@@ -35,6 +35,8 @@ type Report struct {
 
 	// Holds maps each group of which the node has at least one address to the generation of its assignment.
 	Holds map[string]uint64 `json:"holds,omitempty"`
+	// Scripts has the groups that are waiting for a script on the node, with its name: "prepare" or "release".
+	Scripts map[string]string `json:"scripts,omitempty"`
 	// Routers has the node's virtual routers, by group.
 	Routers map[string]RouterStatus `json:"routers,omitempty"`
 	// Outages has the outages whose end the node has observed in the last few seconds, by group.

@@ -50,6 +50,7 @@ func (r Report) withoutRoutine() Report {
 func (r Report) withoutProgress() Report {
 	r = r.withoutRoutine()
 	r.Holds = nil
+	r.Scripts = nil
 	r.Routers = nil
 	r.Outages = nil
 	r.NeighborTests = nil

@@ -14,6 +14,18 @@ const (
 	Releasing           // the release script is running
 )
 
+// Script returns the key of the script in the specification, or "" for NoHandover.
+func (h Handover) Script() string {
+	switch h {
+	case Preparing:
+		return "prepare"
+	case Releasing:
+		return "release"
+	default:
+		return ""
+	}
+}
+
 // phase is the state of a group on this node. A group that the node does not own has no phase.
 //
 //	owned ──> preparing ──> serving ──> releasing ──> released

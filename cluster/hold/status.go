@@ -15,8 +15,9 @@ import (
 
 // Status describes what this node serves, and what prevents it from serving more.
 type Status struct {
-	GuardedIndex uint64            // see [Reconciler.GuardedIndex]
-	Groups       map[string]uint64 // see [ActiveGroups]
+	GuardedIndex uint64              // see [Reconciler.GuardedIndex]
+	Groups       map[string]uint64   // see [ActiveGroups]
+	Handovers    map[string]Handover // see [ActiveGroups]
 
 	// Ineligible explains, by group, why this node must not be assigned it.
 	Ineligible map[string]string
@@ -42,6 +43,7 @@ func (r *Reconciler) Status() Status {
 	}
 	r.mu.Lock()
 	s.Groups = r.active.Groups
+	s.Handovers = r.active.Handovers
 	s.Refused = r.refusals.running(r.opts.Clock.Now())
 	r.mu.Unlock()
 

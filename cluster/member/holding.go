@@ -140,6 +140,10 @@ func (m *Member) reportHolding(report *health.Report) {
 	held := m.addresses.Status()
 	report.Guarded = held.GuardedIndex
 	report.Holds = held.Groups
+	report.Scripts = map[string]string{}
+	for group, handover := range held.Handovers {
+		report.Scripts[group] = handover.Script()
+	}
 	report.Networks = held.Networks
 	report.Gateways = held.Gateways
 	report.InUse = map[string]string{}

@@ -106,7 +106,10 @@ func (c *cluster) reportedHolder(g *group) string {
 func (c *cluster) judgeOutage(g *group) {
 	g.state = api.GroupDown
 	assigned := g.assignment.Holder
+	script := c.runningScript(g.spec.Name)
 	switch conflict := AddressInUse(c.State, g.spec, c.report(assigned)); {
+	case script != "":
+		g.add(condition.GroupDown, "waiting for "+script, time.Time{})
 	case assigned == "":
 		g.add(condition.GroupDown, "", g.assignment.Since)
 	case c.nodes[assigned] != api.Alive:
@@ -117,6 +120,16 @@ func (c *cluster) judgeOutage(g *group) {
 	default:
 		g.add(condition.GroupDown, assigned+" has not added the addresses yet", time.Time{})
 	}
+}
+
+// runningScript describes the prepare or release script that a group is waiting for, or returns "" if there is none.
+func (c *cluster) runningScript(group string) string {
+	for _, node := range c.nodeNames {
+		if script := c.report(node).Scripts[group]; script != "" && c.isReporting(node) {
+			return fmt.Sprintf("its %s script on %s", script, node)
+		}
+	}
+	return ""
 }
 
 // AddressInUse describes the first address of a group that the reporting node is not adding because another host

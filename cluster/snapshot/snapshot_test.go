@@ -276,6 +276,16 @@ func TestPlannedLosses(t *testing.T) {
 	}
 }
 
+func TestOutageNamesTheRunningScript(t *testing.T) {
+	f := newFixture(t, "w")
+	f.report("a").Holds = nil
+	f.report("b").Scripts = map[string]string{"web": "release"}
+	conditions := Take(f.input()).Conditions
+	if len(conditions) == 0 || conditions[0].Detail != "waiting for its release script on b" {
+		t.Errorf("conditions = %+v, want the script first", conditions)
+	}
+}
+
 func TestExplainListsTheTermsOfEachPriority(t *testing.T) {
 	f := newFixture(t, "a")
 	f.failCheck("b")
