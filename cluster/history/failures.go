@@ -32,7 +32,7 @@ func failuresOf(
 	view *state.State, node string, report health.Report, probes map[string]*health.ProbeVerdict,
 ) (failing failures, unknown map[string]bool) {
 	failing = failures{}
-	failing.addHost(report)
+	failing.addHost(view, node, report)
 	failing.addGroups(view, node, report, probes)
 
 	unknown = map[string]bool{}
@@ -48,8 +48,12 @@ func failuresOf(
 	return failing, unknown
 }
 
-func (f failures) addHost(report health.Report) {
-	f.addAll("interface", report.Interfaces)
+func (f failures) addHost(view *state.State, node string, report health.Report) {
+	for iface, problem := range report.Interfaces {
+		if view.NeedsInterface(node, iface) {
+			f.add("interface "+iface, problem)
+		}
+	}
 	for iface := range report.IsolatedOn {
 		f.add("interface "+iface, "it has a carrier, but is cut off from the network")
 	}

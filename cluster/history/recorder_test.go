@@ -84,7 +84,7 @@ func (r *testRecorder) recorded() []string {
 	var events []string
 	for _, e := range r.replica.View().History {
 		switch e.Kind {
-		case state.EventFounded, state.EventJoined, state.EventStarted, state.EventApplied, state.EventHolder:
+		case state.EventCreated, state.EventJoined, state.EventStarted, state.EventApplied, state.EventHolder:
 		default:
 			events = append(events, strings.TrimSpace(fmt.Sprint(e.Kind, " ", e.Node, " ", e.Subject)))
 		}
@@ -110,9 +110,25 @@ func TestEventIsRecordedOnceWhenResponsesAreLost(t *testing.T) {
 	r.loseResponses = false
 	r.RecordCommand("bond failover", "0:root@b")
 	r.flush(t)
-	clustertest.Diff(t, "events", []string{"done b", "done b"}, r.recorded())
+	clustertest.Diff(t, "events", []string{"command b", "command b"}, r.recorded())
 	clustertest.Diff(t, "first command", "bond apply", clustertest.Last(r.replica.View(), 1).Reason)
 	clustertest.Diff(t, "second command", "bond failover", clustertest.Last(r.replica.View(), 0).Reason)
+}
+
+// A witness need not be on the service network, so a missing interface is not a failure there.
+func TestUnneededInterfaceIsNoFailure(t *testing.T) {
+	view := &state.State{
+		Nodes: map[string]*state.Node{"host": {Name: "host"}, "witness": {Name: "witness", Wanted: state.Witness}},
+		Groups: map[string]*state.Group{
+			"web": {Name: "web", Priority: 100, Addresses: []state.Address{{Interface: "eth0"}}},
+		},
+	}
+	report := health.Report{Interfaces: map[string]string{"eth0": "it has no interface eth0"}}
+
+	onHost, _ := failuresOf(view, "host", report, nil)
+	clustertest.Diff(t, "failures of the host", failures{"interface eth0": "it has no interface eth0"}, onHost)
+	onWitness, _ := failuresOf(view, "witness", report, nil)
+	clustertest.Diff(t, "failures of the witness", failures{}, onWitness)
 }
 
 func TestEventsAreBatchedAndRateLimited(t *testing.T) {
@@ -207,7 +223,7 @@ func TestOnlyTheLeaderRecordsChangesOfTheVoters(t *testing.T) {
 	r.replica.Elect(true, true)
 	r.flush(t)
 	events := r.recorded()
-	if !slices.Contains(events, "promoted b") || !slices.Contains(events, "leads b") || len(events) != 3 {
+	if !slices.Contains(events, "promoted b") || !slices.Contains(events, "elected b") || len(events) != 3 {
 		t.Errorf("events = %q", events)
 	}
 }

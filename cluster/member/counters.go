@@ -74,7 +74,7 @@ func (c *Counters) countHistory(view *state.State) {
 		c.seen = max(c.seen, e.Seq)
 		switch {
 		case !isNew:
-		case e.Kind == state.EventLeader:
+		case e.Kind == state.EventElected:
 			c.leaders.Inc()
 		case e.Kind == state.EventHolder && e.From != "" && e.Node != "":
 			c.moves.WithLabelValues(e.Group, cause(e)).Inc()

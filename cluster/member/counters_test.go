@@ -70,7 +70,7 @@ func TestMovesAreCountedByCause(t *testing.T) {
 
 // The downtime of a move is recorded some time after the move itself, and Prometheus may scrape in between.
 func TestInterruptionAfterScrape(t *testing.T) {
-	view := &state.State{History: []*state.Event{{Seq: 1, Kind: state.EventFounded}}}
+	view := &state.State{History: []*state.Event{{Seq: 1, Kind: state.EventCreated}}}
 	c := NewCounters()
 	c.countHistory(view)
 	view.History = append(view.History, &state.Event{

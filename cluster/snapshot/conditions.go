@@ -221,7 +221,7 @@ func (c *cluster) hostConditions(node *state.Node) (list []condition.Condition) 
 	}
 	for _, iface := range slices.Sorted(maps.Keys(report.Interfaces)) {
 		switch problem := report.Interfaces[iface]; {
-		case problem != "" && c.needsInterface(node, iface):
+		case problem != "" && c.State.NeedsInterface(node.Name, iface):
 			add(condition.InterfaceDown, problem)
 		case report.IsolatedOn[iface] > 0:
 			add(condition.SegmentIsolated, "on "+iface)
@@ -236,17 +236,6 @@ func (c *cluster) hostConditions(node *state.Node) (list []condition.Condition) 
 		}
 	}
 	return list
-}
-
-// needsInterface reports whether a node may hold a group that has an address on an interface.
-func (c *cluster) needsInterface(node *state.Node, iface string) bool {
-	onInterface := func(address state.Address) bool { return address.Interface == iface }
-	for _, g := range c.State.Groups {
-		if slices.ContainsFunc(g.Addresses, onInterface) && g.Excludes(node) == "" {
-			return true
-		}
-	}
-	return false
 }
 
 // isExpectedToPass reports whether a check passes on a healthy standby.

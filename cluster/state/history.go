@@ -14,7 +14,7 @@ type Kind string
 
 // The kinds of events.
 const (
-	EventFounded     Kind = "founded"   // the cluster was created with Node
+	EventCreated     Kind = "created"   // the cluster was created with Node
 	EventJoined      Kind = "joined"    // Node became a member
 	EventLeaving     Kind = "leaving"   // Node is being removed
 	EventRemoved     Kind = "removed"   // Node is no longer a member
@@ -24,7 +24,7 @@ const (
 	EventReturned    Kind = "returned"  // Node is back, and its daemon had not restarted
 	EventPromoted    Kind = "promoted"  // Node became a voter
 	EventDemoted     Kind = "demoted"   // Node stopped being a voter
-	EventLeader      Kind = "leads"     // Node became the leader
+	EventElected     Kind = "elected"   // Node became the leader
 	EventHolder      Kind = "holder"    // Group moved from From to Node; either may be empty
 	EventActive      Kind = "active"    // Node serves Group again after an outage, without a move
 	EventFailing     Kind = "failing"   // Subject fails on Node
@@ -39,11 +39,11 @@ const (
 	EventProfile     Kind = "profile"   // the profile was changed
 	EventRestartHold Kind = "hold"      // Node got a restart-hold of Duration
 	EventDrill       Kind = "drill"     // a drill suspends the lease renewals of Node for Duration
-	EventRescued     Kind = "rescued"   // the cluster was recovered from Node alone
+	EventRecovery    Kind = "recovery"  // the cluster was recovered from Node alone
 	EventVersion     Kind = "version"   // all members support a newer command version
 	EventToken       Kind = "token"     // a token was made, used or revoked
 	EventSecret      Kind = "secret"    // a rotation of the cluster's secret has begun, advanced or ended
-	EventCommand     Kind = "done"      // an operator ran a command that affected only Node
+	EventCommand     Kind = "command"   // an operator ran a command that affected only Node
 )
 
 // Event is one entry of the history. Which fields are set depends on the kind.
@@ -185,7 +185,7 @@ func limitPerSource(events []*Event) []*Event {
 		switch e.Kind {
 		case EventHolder, EventActive:
 			from.group = e.Group
-		case EventLost, EventReturned, EventStarted, EventStopped, EventLeader, EventPromoted, EventDemoted,
+		case EventLost, EventReturned, EventStarted, EventStopped, EventElected, EventPromoted, EventDemoted,
 			EventFailing, EventRecovered:
 			from.node = e.Node
 		default:

@@ -133,7 +133,7 @@ func TestHistoryOfCommands(t *testing.T) {
 		"role a witness by eve@corp@b",
 		"voters limit 3 (0: none), replaced after 2m0s by eve@corp@b",
 		"leaving b by eve@corp@b",
-		"done b bond apply by eve@corp@b",
+		"command b bond apply by eve@corp@b",
 		"stopped b",
 	)
 	if by := s.History[len(s.History)-2].By; by == nil || *by != who {
@@ -153,7 +153,7 @@ func TestHistoryOfMembersAndLeaders(t *testing.T) {
 	s = mustApply(t, s, stopped("a"))
 	s = s.WithVoters(15, []string{"b"})
 	s = mustApply(t, s, Command{Remove: &Remove{Node: "a"}})
-	checkHistory(t, s, "promoted a", "leads a", "promoted b", "leads b", "stopped a", "demoted a", "removed a")
+	checkHistory(t, s, "promoted a", "elected a", "promoted b", "elected b", "stopped a", "demoted a", "removed a")
 	if _, kept := s.Recorded["a"]; kept {
 		t.Error("Recorded still has the removed node")
 	}
@@ -259,7 +259,7 @@ func TestFlappingDoesNotFlushTheHistory(t *testing.T) {
 		s = mustApply(t, s,
 			record(RecordEvents{Node: "b", Seq: i + 1, Health: []HealthChange{{Subject: "link", Failing: i%2 == 0}}}))
 	}
-	if s.History[0].Kind != EventFounded || len(s.History) > before+maxEventsPerSource {
+	if s.History[0].Kind != EventCreated || len(s.History) > before+maxEventsPerSource {
 		t.Errorf("the history has %d events, and begins with %+v", len(s.History), s.History[0])
 	}
 }

@@ -21,7 +21,7 @@ func (i Init) apply(c *change) error {
 		return err
 	}
 	c.Cluster = i.Cluster
-	c.record(Event{Kind: EventFounded, Node: i.Node.Name, Reason: "cluster " + i.Cluster})
+	c.record(Event{Kind: EventCreated, Node: i.Node.Name, Reason: "cluster " + i.Cluster})
 	return Join{Node: i.Node}.apply(c)
 }
 
@@ -170,7 +170,7 @@ func (r Recover) apply(c *change) error {
 		next.Leaving = name != r.Node
 		c.Nodes[name] = &next
 	}
-	c.record(Event{Kind: EventRescued, Node: r.Node, Reason: "quorum was lost; the cluster continues as " + r.Cluster})
+	c.record(Event{Kind: EventRecovery, Node: r.Node, Reason: "quorum was lost; the cluster continues as " + r.Cluster})
 	return nil
 }
 

@@ -62,7 +62,7 @@ func (n RecordEvents) apply(c *change) error {
 	recorded.Seq = n.Seq
 	if n.Leads && c.RecordedLeader != n.Node {
 		c.RecordedLeader = n.Node
-		c.record(Event{Kind: EventLeader, Node: n.Node})
+		c.record(Event{Kind: EventElected, Node: n.Node})
 	}
 	for _, active := range n.Active {
 		c.recordActive(n.Node, active)

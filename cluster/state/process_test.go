@@ -118,7 +118,7 @@ func TestNodeExplainsItsFailure(t *testing.T) {
 		"the node was shutting down":    {[]Command{stopped("a")}, Reason{Cause: NodeStopped, Node: "a"}, EventStopped},
 		"the node gives no explanation": {
 			[]Command{record(RecordEvents{Node: "a", Seq: 1, Leads: true})}, Reason{Cause: NodeFailed, Node: "a"},
-			EventLeader,
+			EventElected,
 		},
 	} {
 		s := taken(t)

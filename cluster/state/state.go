@@ -182,6 +182,21 @@ func (s *State) UsedOn(node, check string) bool {
 	return slices.ContainsFunc(s.Catalog().ByCheck[check], func(g *Group) bool { return g.Excludes(n) == "" })
 }
 
+// NeedsInterface reports whether a node may hold a group that has an address on an interface.
+func (s *State) NeedsInterface(node, iface string) bool {
+	n := s.Nodes[node]
+	if n == nil || n.IsWitness() {
+		return false
+	}
+	onInterface := func(address Address) bool { return address.Interface == iface }
+	for _, g := range s.Groups {
+		if slices.ContainsFunc(g.Addresses, onInterface) && g.Excludes(n) == "" {
+			return true
+		}
+	}
+	return false
+}
+
 // SharesAssignments reports in constant time whether no command between other and s touched the groups or their
 // assignments. A false result does not prove that they differ. other may be nil.
 func (s *State) SharesAssignments(other *State) bool {

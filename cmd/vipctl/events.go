@@ -38,22 +38,25 @@ kinds are:
   holder               a group moved to another node, with the reason and an upper bound of the downtime
   active               a group is served again after an outage that ended without a move
   drill                vipctl drill simulated a failure
-  lost, returned       a node was declared failed; it came back without a restart of its daemon
+  lost, returned       a node was declared failed, or came back without a restart of its daemon
   stopped, started     a node's daemon stopped or started
   failing, recovered   a check, interface, link or group on a node changed its state. Frequent changes are combined
                        into one event with a count
-  leads                a node became the leader
-  founded, joined, promoted, demoted, leaving, removed, rescued
-                       the membership changed; rescued is vipctl recover
+  elected              a node became the leader
+  created              the cluster was created
+  joined, promoted, demoted, leaving, removed
+                       the membership changed
+  recovery             vipctl recover rebuilt the cluster from one node
   version              all members now support a newer command version
-  applied, profile, drained, undrained, paused, resumed, role, voters, hold, secret, token, done
-                       an operator ran a command; the user and the node follow in brackets. hold is a restart-hold,
-                       and done is a command that affected only one host
+  applied, profile, drained, undrained, paused, resumed, role, voters, secret, token
+                       an operator changed the cluster; the user and the node follow in brackets
+  hold                 an operator ran vipctl restart-hold
+  command              an operator ran a command that affected only one host
 
-The cause of a node's failure is unknown at first. When the node returns, it reports the cause, such
-as a reboot, a stalled daemon or a partition, which then becomes the reason for its groups'
-failovers, here and in vipctl why. In JSON, the field "why" has the same information: {"cause":
-"stalled", "node": "n1", "for": 500000000}, in nanoseconds.
+The cause of a node's failure is unknown at first. When the node returns, it reports what happened,
+such as a reboot, a stalled daemon or a partition. events and vipctl why then show that as the cause
+of the failover. In JSON, the cause is in the field "why", with durations in nanoseconds:
+{"cause": "stalled", "node": "n1", "for": 500000000}
 
 --follow prints new events until you press Ctrl-C, even across a restart of vipd. With -o json it
 prints one event per line. The field "seq" increases with each event, though not always by one, and

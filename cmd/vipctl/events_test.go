@@ -24,7 +24,7 @@ func someEvents() []state.Event {
 	at := time.Date(2026, 1, 2, 12, 0, 0, 123_000_000, time.UTC)
 	eve := &state.Actor{User: "eve", UID: 1000, Node: "n1"}
 	list := []state.Event{
-		{Seq: 300000, Kind: state.EventFounded, Node: "n1", Reason: "cluster c1", By: eve},
+		{Seq: 300000, Kind: state.EventCreated, Node: "n1", Reason: "cluster c1", By: eve},
 		{Seq: 400000, Kind: state.EventApplied, Reason: "group web added", By: eve},
 		{Seq: 500000, Kind: state.EventHolder, Group: "web", Node: "n1", Generation: 1, Reason: "new group"},
 		{Seq: 600000, Kind: state.EventLost, Node: "n1", Reason: "missed its lease renewals"},
