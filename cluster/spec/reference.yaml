@@ -1,112 +1,210 @@
+# This example shows every key. Only a group's name, interface and addresses are required.
+
+# A group is a set of virtual IPs that always stay together on one node, the holder.
 groups:
 - name: web
-  interface: eth0               # may be an alternative name: `ip link property add dev ens18 altname eth0`
-  addresses: [192.0.2.10/24, 2001:db8::10/64]
-                                # Long form: {address: 192.0.2.10/24, interface: eth1, label: eth1:web}. It also takes:
-                                #   peer: ADDRESS        the remote end of a point-to-point link
-                                #   broadcast: ADDRESS   or + for the subnet's last address (default: none)
-                                #   scope: link          or site, host or a number; IPv4 only (default global)
-                                #   noprefixroute: true  do not add a connected route
-                                #   preferred_lft: 0     avoid as a source address (default for IPv6), or forever. An IPv6
-                                #                        gateway needs forever if dnsmasq is to advertise its prefix
-  priority: 100                 # for nodes that are not in priorities (default 100)
-  priorities: {n1: 150, n3: 0}  # the highest priority is preferred; a node with 0 never holds the group
-  preempt: true                 # a node with a higher priority takes the group over (default true)
-  preempt_delay: 10s            # how long its priority must have been higher (default 0s)
-  together: front               # affinity: groups with the same value always share a node. So do groups that share a
-                                # link-local address, such as a router's fe80::1
-  apart: resolvers              # anti-affinity: groups with the same value use different nodes if possible, regardless
-                                # of priorities. With {set: resolvers, strict: true}, a group stays down rather than
-                                # share a node
-  nodes: [n1, n2, n3]           # only these nodes may hold the group (default: all)
-  selector: {rack: a}           # only nodes with these labels in their node file may hold the group
-  balance: true                 # move to a node of equal priority that holds at least two fewer groups. Requires
-                                # preempt, and waits for preempt_delay (default false)
-  damping: 1m                   # a node that loses the group twice within a minute is not preferred until it has been
-                                # stable this long. It still replaces a holder whose check fails. 0s disables damping
-                                # (default 1m)
-  checks:                       # health checks, defined below
-  - nginx
-  - {name: uplink, weight: 30}  # a group can override a check's weight and reverse
-  link_weight: 20               # subtracted from the priority for each missing link of a bond that carries the addresses.
-                                # By default 10 is subtracted when a new holder is chosen, but the holder is not preempted
-  on_quorum_loss: vrrp          # release (default): nodes without quorum serve nothing. vrrp: they elect a holder by
-                                # VRRP, so a network partition can cause split brain. Do not run keepalived with the same
-                                # router ID on the nodes
-  guard: arp                    # what the fence blocks on nodes that do not hold the group. all (default): all traffic of
-                                # the addresses. arp: only ARP and neighbour discovery, as LVS with direct routing and
-                                # kube-proxy in ipvs mode require
-  routed: false                 # true: the holder's routing daemon announces the addresses, so nodes may be in different
-                                # subnets. Addresses must be /32 or /128, and are on lo by default. If the holder loses its
-                                # lease, the kernel blocks its BGP and BFD sessions
-  probe: true                   # check that no other host uses a new address before serving it, and let other nodes verify
-                                # that it is reachable. Turn it off on networks that reply to all ARP requests or to none,
-                                # as some clouds do (default true; false with attach or routed). If it is off for all groups
-                                # of an interface, standbys send nothing there, and a dead switch port goes unnoticed
-  vrrp:                         # only needed to share the addresses with VRRP routers outside the cluster
-    virtual_router_id: 51       # 1 to 255; must match the peers
-    version: 2                  # 2 or 3 (default 2, or 3 for IPv6)
-    advert_int: 1s              # whole seconds in version 2, multiples of 10ms in version 3 (default 1s)
-    auth_pass: secret           # version 2 only; at most 8 bytes
-    priority: 120               # the priority that the cluster advertises (default: the highest of its nodes)
-    unicast_peers: [192.0.2.2]  # use unicast, and ignore adverts from other addresses. If the list has both external hosts
-                                # and some of the nodes, the unlisted nodes cannot hold the group
-    min_ttl: 255                # lowest TTL accepted from unicast peers; 255 rejects routed adverts (default: any)
-    excluded: ["2001:db8::10"]  # addresses to leave out of adverts, which carry only one address family
-    v3_checksum_as_v2: true     # compute the version 3 checksum for IPv4 as in RFC 9568, not as keepalived does by default
-    virtual_mac: true           # serve the addresses from the MAC address 00:00:5e:00:01:XX, on a macvlan interface. Use it
-                                # with peers that always do, such as FRR and hardware routers (default false)
-    virtual_mac_name: inside    # the name of that interface, for firewall rules that refer to it (default vrrp.51, or
-                                # vrrp6.51 for IPv6). The interface joins the VRF of the group's interface
-  routes:                       # installed on the holder, in the syntax of `ip route add`
-  - default via 192.0.2.1 dev eth0 table 100 metric 50  # supported: via, dev, src, table, metric, onlink
-  - 198.51.100.0/24 dev eth0 src 192.0.2.10
-  - default table 100 nexthop via 192.0.2.1 weight 2 nexthop via 192.0.2.2  # up to 8 next hops
-  rules:                        # policy routing rules, in the syntax of `ip rule add`
-  - from 192.0.2.10 table 100 priority 500  # supported: from, to, iif, fwmark, table, priority (1 to 32765)
-  notify:                       # scripts for role changes. Each is a path, or {path: ..., args: [a, b]}
-    master: /etc/vipd/scripts/up     # the node serves the addresses
-    backup: /etc/vipd/scripts/down   # the node could take over
-    fault: /etc/vipd/scripts/down    # the node cannot take over: an interface or check fails, it has no lease, or it is drained
-    stop: /etc/vipd/scripts/down     # the daemon is stopping, or the specification now excludes the node
-    any: /etc/vipd/scripts/notify    # every change, with keepalived's arguments: INSTANCE, group, role, priority
-    timeout: 30s                # after this, a script and its children are killed; 1ms to 1h (default 30s)
-  attach: /usr/share/vipd/attach/aws   # tells the surrounding network, typically a cloud, to send the addresses to the
-                                # holder. A path, or {path: ..., args: [a, b]}
-  prepare: /etc/vipd/scripts/promote   # must succeed on a new holder before it serves the addresses. If it fails, the next
-                                # node in line gets the group. A path, or {path: ..., args: [a, b], timeout: 30s}
-  release:                      # runs on the old holder in a planned move, after it has stopped serving the addresses
-    path: /etc/vipd/scripts/demote   # and before the new holder prepares. The move continues if it fails
-    timeout: 10s                # 1ms to 1h (default 30s); then the script is killed and counts as failed
-  keep_connections: false       # by default, the old holder resets the TCP connections that terminate on the addresses
-                                # before a planned move, so that clients reconnect at once. true: leave them alone
 
-checks:                         # each node runs the checks of the groups that it may hold
+  # --- Addresses ---
+
+  # The interface for the addresses. If its name differs between hosts, give it a common alternative
+  # name: `ip link property add dev ens18 altname eth0`.
+  interface: eth0
+  addresses:
+  - 192.0.2.10/24
+  - 2001:db8::10/64
+  # The long form of an address accepts these options of `ip address add`:
+  #   interface      an interface other than the group's
+  #   label          an IPv4 label, such as eth1:web
+  #   peer           the remote end of a point-to-point link
+  #   broadcast      an address, or + for the last address of the subnet. Default: none
+  #   scope          link, site, host or a number, for IPv4 only. Default: global
+  #   noprefixroute  true suppresses the connected route
+  #   preferred_lft  0 or forever. With 0, the default for IPv6, the host avoids the address as a
+  #                  source. A gateway needs forever if dnsmasq advertises its IPv6 prefix
+  - {address: 203.0.113.10/24, interface: eth1, label: "eth1:web"}
+  # Whether vipd verifies that a new address is unused, and that other nodes can reach it on the
+  # holder. Turn this off on networks that reply to all ARP requests or to none, as some clouds do.
+  # If it is off for all groups on an interface, standbys send nothing there, and vipd cannot detect
+  # a dead switch port. Default: true, or false with attach or routed
+  probe: true
+  # What the fence blocks on nodes that do not hold the group: all traffic of the addresses (all),
+  # or only ARP and neighbour discovery (arp). LVS with direct routing and kube-proxy in IPVS mode
+  # require arp. Default: all
+  guard: all
+  # Whether the old holder leaves TCP connections alone in a planned move. By default it resets the
+  # connections that terminate on the addresses, so that clients reconnect at once. Default: false
+  keep_connections: false
+
+  # --- Placement ---
+
+  # The priority of each node. The highest is preferred, and a node with 0 never holds the group.
+  priorities: {n1: 150, n3: 0}
+  # The priority of the nodes that are not listed in priorities. Default: 100
+  priority: 100
+  # Whether a node with a higher priority takes the group from its holder. Default: true
+  preempt: true
+  # How long a node must have had the higher priority before it preempts. Default: 0s
+  preempt_delay: 10s
+  # A node that loses the group twice within a minute is not preferred again until it has been
+  # stable for this long, unless the holder's check fails. 0s disables damping. Default: 1m
+  damping: 1m
+  # Only these nodes may hold the group. Default: all nodes
+  nodes: [n1, n2, n3]
+  # Only nodes with these labels in their node file may hold the group. Default: all nodes
+  selector: {rack: a}
+  # Affinity: groups with the same value always share a node. So do groups that have the same
+  # link-local address, such as a router's fe80::1.
+  together: front
+  # Anti-affinity: groups with the same value use different nodes if possible, regardless of
+  # priorities. With {set: resolvers, strict: true}, a group stays down rather than share a node.
+  apart: resolvers
+  # Whether the group moves to a node of equal priority that holds at least two fewer groups. This
+  # requires preempt, and waits for preempt_delay. Default: false
+  balance: true
+  # The group's health checks, which are defined below. The long form overrides weight and reverse.
+  checks:
+  - nginx
+  - {name: uplink, weight: 30}
+  # How much a node's priority drops for each missing link of a bond that carries the addresses. By
+  # default, a missing link costs 10 when a new holder is chosen, but never causes a move.
+  link_weight: 20
+  # What nodes without quorum do. With release, they serve nothing. With vrrp, they elect a holder
+  # by VRRP, so a network partition can cause split brain; keepalived must not run on the nodes
+  # with the same router ID. Default: release
+  on_quorum_loss: vrrp
+
+  # --- Routing ---
+
+  # Whether the holder's routing daemon announces the addresses, so that the nodes can be in
+  # different subnets. The addresses must be /32 or /128, and are added to lo by default. If the
+  # holder loses its lease, its kernel blocks its BGP and BFD sessions. Default: false
+  routed: false
+  # Routes for the holder, in the syntax of `ip route add`. vipd supports via, dev, src, table,
+  # metric, onlink and up to 8 next hops. If a route cannot be added, `vipctl status` reports it and
+  # the node keeps the group. vipd never changes the routes and rules of other programs.
+  routes:
+  - default via 192.0.2.1 dev eth0 table 100 metric 50
+  - 198.51.100.0/24 dev eth0 src 192.0.2.10
+  - default table 100 nexthop via 192.0.2.1 weight 2 nexthop via 192.0.2.2
+  # Policy routing rules for the holder, in the syntax of `ip rule add`. vipd supports from, to,
+  # iif, fwmark, table and priority (1 to 32765).
+  rules:
+  - from 192.0.2.10 table 100 priority 500
+
+  # --- Scripts ---
+  # Each script is a path, or {path: ..., args: [a, b]}. It must be in one of the script_dirs of the
+  # node file. When a script exceeds its timeout, vipd kills it and counts that as a failure.
+
+  # Runs on a new holder before it serves the addresses. If the script fails, the next node in line
+  # gets the group. The long form also accepts a timeout.
+  prepare: /etc/vipd/scripts/promote
+  # Runs on the old holder in a planned move, after it has stopped serving the addresses and before
+  # the new holder runs prepare. The move continues if the script fails.
+  release:
+    path: /etc/vipd/scripts/demote
+    # 1ms to 1h. Default: 30s
+    timeout: 10s
+  # Scripts that run when the node's role changes. The addresses do not wait for them.
+  notify:
+    # The node serves the addresses.
+    master: /etc/vipd/scripts/up
+    # The node could take over.
+    backup: /etc/vipd/scripts/down
+    # The node cannot take over: it has no lease, is drained, or has a failed interface or check.
+    fault: /etc/vipd/scripts/down
+    # The daemon is stopping, or the specification now excludes the node.
+    stop: /etc/vipd/scripts/down
+    # Runs for every change, with keepalived's arguments: INSTANCE, group, role and priority.
+    any: /etc/vipd/scripts/notify
+    # 1ms to 1h. Default: 30s
+    timeout: 30s
+  # Tells the surrounding network, typically a cloud, to route the addresses to the holder.
+  attach: /usr/share/vipd/attach/aws
+
+  # --- VRRP ---
+
+  # Shares the addresses with VRRP routers outside the cluster, for example during a migration from
+  # keepalived. The cluster's own nodes do not need this section.
+  vrrp:
+    # 1 to 255, the same as on the other routers.
+    virtual_router_id: 51
+    # 2 or 3. Default: 2, or 3 for IPv6
+    version: 2
+    # Whole seconds in version 2, and multiples of 10ms in version 3. Default: 1s
+    advert_int: 1s
+    # At most 8 bytes, for version 2 only.
+    auth_pass: secret
+    # The priority that the cluster advertises. Default: the highest priority of its nodes
+    priority: 120
+    # Sends adverts to these addresses by unicast, and ignores adverts from others. If the list has
+    # both external routers and some of the nodes, the unlisted nodes cannot hold the group.
+    unicast_peers: [192.0.2.2]
+    # The lowest TTL to accept from unicast peers. 255 rejects routed adverts. Default: no limit
+    min_ttl: 255
+    # Addresses to leave out of the adverts, which can carry only one address family.
+    excluded: ["2001:db8::10"]
+    # Whether the version 3 checksum for IPv4 follows RFC 9568 rather than keepalived's default.
+    v3_checksum_as_v2: true
+    # Whether a macvlan interface serves the addresses, with the MAC address 00:00:5e:00:01:XX. Use
+    # this with peers that always do so, such as FRR and hardware routers. Default: false
+    virtual_mac: true
+    # The name of that interface, for firewall rules. It joins the VRF of the group's interface.
+    # Default: vrrp.ID, or vrrp6.ID for IPv6, where ID is virtual_router_id
+    virtual_mac_name: inside
+
+# Each node runs the health checks of the groups that it may hold. A check has a name and exactly
+# one of the keys http, tcp, process, script, interface, bond, ping, arp and file.
+checks:
 - name: nginx
-  process: nginx                # Long form: {name: nginx, quorum: 1, quorum_max: 9, full_command: true}. quorum and
-                                # quorum_max bound the number of processes; full_command matches the whole command line
-  interval: 2s                  # 100ms to 1h (default 1s)
-  timeout: 1s                   # a longer run is aborted and counts as a failure (default: the interval)
-  rise: 1                       # consecutive successes before the check recovers (default 1)
-  fall: 2                       # consecutive failures before the check fails (default 1)
-  weight: -20                   # -254 to 254, as in keepalived. Negative: added to the priority while the check fails.
-                                # Positive: added while it succeeds. 0 (default): a failing node cannot hold the group
-  reverse: true                 # negate the weight. With weight 0, exclude nodes on which the check succeeds (default false)
-  about: host                   # what a failure means. host: the node is unhealthy. role: another node has a role, such as
-                                # database primary. outside: something like the gateway is down, which is ignored if the
-                                # check fails on all nodes (default host; outside for ping and arp)
-  init_fail: true               # count as failing until the first result (default false)
+  # Succeeds if the URL responds with the expected status. The long form accepts:
+  #   url          the URL
+  #   status       the expected status. Default: 200
+  #   follow       true follows redirects
+  #   insecure     true skips the verification of the server's certificate
+  #   certificate  a PEM file with a client certificate and its key, readable by the user vipd
+  http: http://127.0.0.1/health
+
+  # The following keys apply to all kinds of checks.
+
+  # 100ms to 1h. Default: 1s
+  interval: 2s
+  # A run that takes longer is aborted and counts as a failure. Default: the interval
+  timeout: 1s
+  # How many consecutive failures make the check fail. Default: 1
+  fall: 2
+  # How many consecutive successes make it recover. Default: 1
+  rise: 1
+  # The effect on the node's priority, from -254 to 254, as in keepalived. A negative weight applies
+  # while the check fails, and a positive one while it succeeds. With 0, a node on which the check
+  # fails cannot hold the group. Default: 0
+  weight: -20
+  # Negates the weight. With weight 0, it excludes nodes on which the check succeeds. Default: false
+  reverse: false
+  # Whether the check counts as failing until its first result. Default: false
+  init_fail: true
+  # What a failure means. Default: outside for ping and arp, otherwise host
+  #   host     the node is unhealthy
+  #   role     the node is healthy, but lacks a role such as database primary
+  #   outside  something like the gateway may be down; ignored if the check fails on all nodes
+  about: host
+
+# Succeeds if the port accepts a connection.
 - {name: port, tcp: "127.0.0.1:443"}
-- {name: page, http: "http://127.0.0.1/health"}
-                                # Long form: {url: ..., status: 200, insecure: true, follow: true, certificate: PATH}.
-                                # insecure skips TLS verification, and follow follows redirects. certificate is a PEM file
-                                # with a client certificate and key, which the user vipd must be able to read
-- {name: own, script: /etc/vipd/scripts/own}     # or {path: ..., args: [a, b]}. Exit status 0 means success. The script must
-                                                 # be in one of the node's script_dirs
-- {name: uplink, interface: eth1}                # the interface is up and has a carrier
-- {name: cables, bond: bond0}                    # all links are usable, or at least some: {name: bond0, links: 2}
-- {name: gateway, ping: 192.0.2.1}               # or {address: ..., interface: eth0, count: 3, answers: 1}: send up to count
-                                                 # requests (1 to 20), and require that many answers
-- {name: router, arp: {address: 192.0.2.1, interface: eth0}}  # ARP or neighbour discovery; eth0 needs no address
-- {name: maintenance, file: /run/maintenance}    # the number in the file, times the weight (default 1), is added to the
-                                                 # priority. At -254 or less, the node cannot hold the group
+# Succeeds if a process of this name is running. In the long form, quorum and quorum_max bound the
+# number of processes, and full_command matches the whole command line:
+# {name: nginx, quorum: 1, quorum_max: 9, full_command: true}
+- {name: daemon, process: nginx}
+# Succeeds if the script exits with 0. The long form is {path: ..., args: [a, b]}.
+- {name: custom, script: /etc/vipd/scripts/check}
+# Succeeds if the interface is up and has a carrier.
+- {name: uplink, interface: eth1}
+# Succeeds if all links of the bond are usable. {name: bond0, links: 2} requires only two.
+- {name: cables, bond: bond0}
+# Succeeds if the address replies to a ping. The long form sends up to count requests (1 to 20) and
+# sets how many replies are required: {address: ..., interface: eth0, count: 3, answers: 1}
+- {name: gateway, ping: 192.0.2.1}
+# Succeeds if the address replies to ARP or neighbour discovery. The interface needs no address.
+- {name: router, arp: {address: 192.0.2.1, interface: eth0}}
+# Multiplies the number in the file by the weight (default 1), and adds the result to the node's
+# priority. If the result is -254 or less, the node cannot hold the group.
+- {name: maintenance, file: /run/maintenance}

@@ -31,12 +31,13 @@ func (c *ctl) backupCommand() *cobra.Command {
 		Use:   "backup FILE",
 		Short: "Write the cluster's configuration to a file",
 		Long: `backup writes the groups, checks and profile of the cluster to a file with a checksum, for vipctl
-restore. The file also lists the members, for information only. - writes to standard output.
+restore. The file also lists the members, for information only. If FILE is -, backup writes to
+standard output.
 
 The backup never contains the cluster's secret: nodes that join again get it with a token. Values
 that may be passwords are omitted: VRRP passwords, script arguments and URL queries. restore then
-keeps the cluster's current values. A new cluster has none, so use --secrets to include them. Only
-the file's owner can read it.
+keeps the cluster's current values. To restore into a new cluster, which has no such values, create
+the backup with --secrets. The file is readable only by its owner.
 
 When backup returns, the file has been synced to disk and verified. A failed backup leaves no file
 behind. An existing file is replaced only with --force.`,
@@ -118,14 +119,13 @@ func (c *ctl) restoreCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore FILE",
 		Short: "Restore the cluster's configuration from a backup",
-		Long: `restore replaces the cluster's groups, checks and profile with those in a file from vipctl backup. -
-reads standard input. All changes take effect together, or none. restore checks the file first, and
-rejects one that is damaged, incomplete, or from a newer version. --dry-run prints what would
-change.
+		Long: `restore replaces the cluster's groups, checks and profile with those in a file from vipctl backup. If
+FILE is -, it reads standard input. The change is atomic. restore checks the file first, and rejects
+one that is damaged, incomplete, or from a newer version. --dry-run prints what would change.
 
-The cluster may be the original one or a new one, created with vipctl init. Its members, and which
-of them are drained, do not change. Generations continue above those of both the backup and the
-cluster, so the fencing token never decreases. Groups that exist in both stay on their nodes.
+The cluster may be the original one or a new one, created with vipctl init. restore does not
+change its members or undo a drain, and groups that already exist stay on their nodes. New fencing
+tokens are higher than those of both the backup and the cluster.
 
 All nodes must run a version of vipd that supports restore.`,
 		Example: `  vipctl restore vipd.backup --dry-run

@@ -22,8 +22,8 @@ is one of:
   other role    the node is healthy, but lacks the role that a check with "about: role" looks for
   unknown       the node is not reporting
 
-GROUPS lists the groups that use the check, each with its weight. A negative weight is subtracted
-from the node's priority while the check fails, and a positive one is added while it passes. With
+GROUPS lists the groups that use the check, each with its weight. A negative weight lowers the
+node's priority while the check fails, and a positive one raises it while the check passes. With
 weight 0, a node on which the check fails cannot hold the group. "reversed" inverts the sign of the
 weight; with 0, it excludes the nodes on which the check passes. RESULT is the first line of the
 last run's output.`,

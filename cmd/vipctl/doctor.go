@@ -23,7 +23,7 @@ func (c *ctl) doctorCommand() *cobra.Command {
 	var config string
 	cmd := &cobra.Command{
 		Use:   "doctor",
-		Short: "Find problems of this host that prevent vipd from working",
+		Short: "Check this host for problems that prevent vipd from working",
 		Long: `doctor examines this host and prints problems with their remedies. It changes nothing. It checks:
 
   sysctls           arp_ignore, arp_announce, rp_filter, ip_nonlocal_bind, disable_ipv6

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bufio"
 	"cmp"
 	"fmt"
 	"strings"
@@ -21,7 +22,10 @@ token and vipctl join. A single node can already hold addresses. A cluster of th
 failure of any one node.
 
 The profile determines how quickly failures are detected; see vipctl profile --help. You can change
-it later.`,
+it later with vipctl profile.
+
+If the node is already a member of a cluster, init changes nothing, not even the profile, and exits
+with 0.`,
 		Example: "  vipctl init\n  vipctl init --profile wan",
 	}, &r, initText)
 	cmd.Flags().StringVar(&r.Profile, "profile", state.LAN.Name, "the timing of the lease: lan, fast or wan")
@@ -30,7 +34,7 @@ it later.`,
 
 func initText(r api.MemberResult, _ paint) string {
 	if r.Already {
-		return fmt.Sprintf("%s is already in cluster %s\n", r.Node, r.Cluster)
+		return fmt.Sprintf("%s is already in cluster %s; nothing was changed\n", r.Node, r.Cluster)
 	}
 	return fmt.Sprintf("created cluster %s with node %s\n", r.Cluster, r.Node) +
 		"To add a node, run `vipctl token` here and `vipctl join -` there.\n" +
@@ -78,15 +82,26 @@ func (c *ctl) readToken(args []string, file string) (string, error) {
 		return "", usagef("a token on the command line is visible to every user of this host; create a new one " +
 			"with `vipctl token`, and pass it on standard input (`vipctl join -`) or in a file (--file)")
 	}
-	_, text, err := c.read(cmp.Or(file, "-"))
+	text, err := c.readTokenText(cmp.Or(file, "-"))
 	if err != nil {
 		return "", err
 	}
-	token := strings.TrimSpace(string(text))
+	token := strings.TrimSpace(text)
 	if token == "" {
 		return "", fmt.Errorf("the token is empty; run `vipctl token` on a member to create one")
 	}
 	return token, nil
+}
+
+// readTokenText reads a file, or standard input for -. On a terminal, it prompts for a single line.
+func (c *ctl) readTokenText(file string) (string, error) {
+	if columns, _ := terminalSize(c.stdin); file == "-" && columns > 0 {
+		fmt.Fprint(c.stderr, "Join token: ")
+		line, _ := bufio.NewReader(c.stdin).ReadString('\n') // Ctrl-D ends the line too.
+		return line, nil
+	}
+	_, text, err := c.read(file)
+	return string(text), err
 }
 
 func joinText(r api.MemberResult, _ paint) string {

@@ -57,7 +57,7 @@ func (c *ctl) root() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "vipctl",
 		Short: "Control a vipd cluster",
-		Long: `vipctl controls the vipd on this host. You can use any member to control the whole cluster.
+		Long: `vipctl controls a vipd cluster through the daemon on this host. You can run it on any member.
 
 To create a cluster:
 

@@ -75,8 +75,8 @@ func (c *ctl) undrainCommand() *cobra.Command {
 	return command(c, &cobra.Command{
 		Use:   "undrain NODE",
 		Short: "Allow groups on a node again",
-		Long: `undrain allows groups on a node again after vipctl drain. Groups that prefer this node return to it
-after their preempt_delay, if they preempt.`,
+		Long: `undrain allows groups on a node again after vipctl drain. A group with preempt moves back after its
+preempt_delay if this node has the highest priority.`,
 		Example: "  vipctl undrain n1",
 	}, &r, func(api.None, paint) string { return r.Node + " may hold groups again\n" }, &r.Node)
 }

@@ -24,14 +24,14 @@ node. It can also change the timing for all nodes at once.
   fast  100ms   260ms   10ms    hosts that are never paused or overloaded
   wan   500ms   3s      50ms    several sites
 
-Each node renews its lease with a quorum of the voters every RENEW. If it fails to do so for LEASE,
-it stops serving its addresses. Other nodes take over after an additional MARGIN, because a kernel
+Each node renews its lease with a quorum of the voters every RENEW. If LEASE passes without a renewal,
+the node stops serving its addresses. Other nodes take over after an additional MARGIN, because a kernel
 may enforce the end of the lease a little late. A shorter lease makes failover faster, but is lost
 more easily on a busy host or network.
 
-The flags change single values of the named profile or of the current one; the result is called
-custom. Do not use a lease below 260ms in a virtual machine, where a late timer tick can then cause
-split brain.`,
+The flags override individual values of the named profile, or of the current one if NAME is omitted.
+The resulting profile is called custom. Do not use a lease below 260ms in a virtual machine, because
+a late timer tick could cause split brain.`,
 		Example:   "  vipctl profile\n  vipctl profile wan\n  vipctl profile --lease 500ms --renew 100ms",
 		ValidArgs: []string{"lan", "fast", "wan"},
 		Args:      cobra.MaximumNArgs(1),

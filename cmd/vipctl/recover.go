@@ -14,14 +14,15 @@ func (c *ctl) recoverCommand() *cobra.Command {
 	var r api.RecoverRequest
 	cmd := command(c, &cobra.Command{
 		Use:   "recover",
-		Short: "Continue from this node after the permanent loss of a majority",
+		Short: "Rebuild the cluster from this node after a permanent loss of quorum",
 		Long: `recover rebuilds the cluster from the local node after a majority of the voters has been lost for
 good. If you can bring the lost nodes back with their data, do that instead: no recovery is needed
 then, and nothing is lost.
 
 Without --yes, recover changes nothing. It prints which members respond, where their Raft logs end,
-and which members would be dropped. Run it on the host with the newest log; on any other host it
-refuses and names that one. It also refuses if a majority responds with all its data.
+and which members would be dropped. Run it on the host with the newest log. On any other host, it
+refuses and tells you where to run it. It also refuses if a majority of the voters is running with
+intact data.
 
 A cluster of two hosts and a witness needs no recovery after losing one of the three. If it loses
 one host and the witness, run recover on the other host and name both with --lost. recover cannot

@@ -15,9 +15,10 @@ func (c *ctl) reloadCommand() *cobra.Command {
 		Use:   "reload",
 		Short: "Make this host's vipd read its node file again",
 		Long: `reload makes the daemon read its node file again, like systemctl reload vipd and SIGHUP, and prints
-the changes. Changes of bonds, labels, log.level, script_dirs and script_user take effect at once.
-Other keys require a restart of the daemon; to avoid a failover, use: vipctl restart-hold 20s &&
-systemctl restart vipd
+the changes. Changes to bonds, labels, log.level, script_dirs and script_user take effect at once.
+Other keys require a restart of the daemon. To restart without a failover, run:
+
+  vipctl restart-hold 20s && systemctl restart vipd
 
 If the file contains an error, nothing changes, and the exit code is 1. If a change of the bonds
 disconnects this node from its cluster, it is undone after 30s, as with vipctl bond apply. Then the
@@ -58,8 +59,8 @@ a failover. The kernel keeps serving the node's addresses in the meantime, and t
 takes them over. The command returns when a quorum has granted the extension, and prints how long
 the restart may take. That is slightly less than DURATION, because the kernel's clock may run slow.
 
-Until DURATION has passed, no other node takes over, even if this host crashes. So choose little
-more than a restart needs: 10s to 20s. The maximum is 1m. If you do not restart the daemon, the
+Until DURATION has passed, no other node takes over, even if this host crashes. Keep DURATION
+short: 10s to 20s is usually enough, and the maximum is 1m. If you do not restart the daemon, the
 normal lease applies again afterwards.
 
 If the daemon returns too late, or the host reboots, it starts normally.`,

@@ -17,8 +17,8 @@ func (c *ctl) schemaCommand() *cobra.Command {
 		Use:   "schema node|spec",
 		Short: "Print the JSON Schema of the node file or of the specification, for editors",
 		Long: `schema prints a JSON Schema of the node file or of the specification. Editors use it to complete
-keys and mark errors. It describes keys, types and values. Rules that involve several values are
-only checked by vipd --check and vipctl apply --dry-run.
+keys and mark errors. It describes keys, types and values. Only vipd --check and vipctl validate
+check the rules that involve several values.
 
 With the YAML language server, save the schema and name it in the first line of the file:
 

@@ -36,17 +36,17 @@ func (c *ctl) secretRotateCommand() *cobra.Command {
 		Long: `rotate replaces the cluster secret on all members. No address moves, and no lease is lost. Every
 member receives the new secret; to shut out a lost or compromised host, use vipctl evict.
 
-First all nodes save the new secret and accept both. Then all switch to the new one. Finally the old
-one becomes invalid, with all join tokens. The leader drives these steps, so the rotation continues
-if you interrupt the command. vipctl secret status shows its progress, and running rotate again
-waits for it.
+First, all nodes save the new secret and accept both. Then they switch to the new one. Finally, the
+old secret and all join tokens become invalid. The leader drives these steps, so the rotation
+continues if you interrupt the command. vipctl secret status shows its progress, and running rotate
+again waits for it to finish.
 
 The rotation waits for nodes that are down. --without NODE skips such a node, also in a rotation
 that is already waiting. When the node returns, the others reject it until it joins again (vipctl
 token on a member, vipctl join - there). It keeps its data and its groups.
 
---abort cancels the rotation, and an eviction that waits for it, as long as no node uses the new
-secret.`,
+--abort cancels the rotation and any eviction that depends on it. That is possible only until the
+first node uses the new secret.`,
 		Example: "  vipctl secret rotate\n  vipctl secret rotate --without n3\n  vipctl secret rotate --abort",
 	}, &r, func(result api.SecretResult, _ paint) string {
 		if r.Abort {

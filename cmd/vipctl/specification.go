@@ -31,42 +31,13 @@ the hosts. It refuses:
   - a new address that is a node's gateway, or that a host outside the cluster is using
   - a script that one of the group's nodes could not run
   - removing or renumbering a virtual router while a VRRP router outside the cluster is its master
---force overrides all of these, and the revision. Nodes that do not respond are listed and skipped.
+--force skips these checks and ignores the revision. Nodes that do not respond are listed and skipped.
 
 The file is YAML, in the format that vipctl get prints:
 
 ` + indented(spec.Reference) + `
-Routes and rules are added after the addresses, and also removed after them. vipd tags its own with
-protocol number 118 and never changes those of other programs. If a route cannot be added, status
-reports it, and the node keeps the group.
-
-Notify scripts are subject to script_dirs and script_user in the node file, like check scripts. A
-group's scripts run one at a time, and vipd does not wait for them. If the role changes several
-times while a script is running, only the script for the latest role runs next. The environment
-contains VIPD_GROUP, VIPD_NODE, VIPD_STATE, VIPD_PREVIOUS, VIPD_PRIORITY, VIPD_ADDRESSES,
-VIPD_REASON, VIPD_SKIPPED (the number of skipped roles) and VIPD_SERIAL.
-
-VIPD_SERIAL is a fencing token: it increases with every move, so a service that remembers the
-highest value can reject a former holder. It is 0 while the group is held without quorum, and during
-a failover that is not in the Raft log yet. A script that needs the token can poll vipctl status -o
-json until the group's "assigned" is its own node, and then use the group's "generation".
-
-In a planned move, the old holder resets the TCP connections that terminate on the addresses,
-removes the addresses and runs release. The new holder then runs prepare, and adds the addresses if
-that succeeds. Both scripts add to the downtime. If prepare fails, the next node in line gets the
-group. If release fails, the move continues. A node that loses its lease waits for no script and
-does not run release. The lease fences only the addresses, so shared storage needs its own fencing.
-The environment contains VIPD_HOOK, VIPD_GROUP, VIPD_NODE, VIPD_INTERFACE and VIPD_ADDRESSES, and
-for prepare also VIPD_SERIAL.
-
-The attach script routes a group's addresses to its holder, for example through a cloud API. The
-holder runs the script with the argument check and, if that fails, with the argument attach. It
-repeats this every 1s to 1m, because a delayed call from the former holder could undo the
-attachment. Exit status 1 from check means that the group is not attached; any other failure means
-that its state is unknown. The environment contains VIPD_GROUP, VIPD_NODE, VIPD_INTERFACE and
-VIPD_ADDRESSES. The script is killed after 30s, or when the node releases the group. After four
-consecutive failures of attach, another node takes over, unless the last conclusive check found the
-group attached.
+The guides hooks.md and clouds.md in /usr/share/doc/vipd/docs/guides describe when the scripts run,
+their environment, and the fencing token.
 
 If the file has an error, apply prints its line, changes nothing, and exits with 1.`,
 		Example: `  vipctl apply -f vips.yaml
@@ -177,7 +148,7 @@ func applySummary(r api.ApplyResult) string {
 			count[spec.Add], count[spec.Change], count[spec.Remove])
 	}
 	if r.DryRun {
-		return text + " if it were applied; nothing was changed"
+		return text + " (dry run; nothing was changed)"
 	}
 	return text
 }

@@ -23,8 +23,8 @@ tokens.
 Whoever uses the token first gains full control of the cluster, so treat it like a password.
 
 With --with-secret, the token contains the cluster secret itself. Such a token never expires, is not
-listed, and cannot be revoked except by vipctl secret rotate. It is the only kind that can be made
-without a quorum.`,
+listed, and cannot be revoked except by vipctl secret rotate. It is the only kind of token that you
+can create without a quorum.`,
 		Example: `  vipctl token
   vipctl token | ssh n2 vipctl join -
   vipctl token --reusable --ttl 10m`,

@@ -26,18 +26,18 @@ func (c *ctl) witnessCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "witness [HOST[:PORT]]",
 		Short: "Print the command that makes a third machine this cluster's witness",
-		Long: `witness prints a command to run on a third machine, after which a cluster of two hosts survives the
-loss of either. Any Linux machine that is always on will do: a NAS, a router, a Raspberry Pi or a
-small virtual server. A witness votes but never holds an address. It needs no privileges and no
-access to the service network.
+		Long: `witness prints a command that starts a witness on a third machine. With a witness, a cluster of two
+hosts survives the failure of either. Any Linux machine that is always on will do: a NAS, a router,
+a Raspberry Pi or a small virtual server. A witness votes but never holds an address. It needs no
+privileges and no access to the service network.
 
 Trust the witness as you trust the hosts, and run it yourself. Like every voter, it receives the
 specification with its passwords, and if it is compromised it can rewrite the specification or take
 the addresses down. It does not receive the cluster secret. Allow only the members' addresses to
 reach its ports.
 
-A witness serves one cluster. For several, run one witness for each, with its own data directory and
-ports.
+A witness serves one cluster. To serve several clusters from one machine, run one witness for each,
+with its own data directory and ports.
 
 With HOST, the command starts a container with published ports. HOST is the name or address at which
 the members reach the machine, and PORT is the first of two consecutive ports, TCP and UDP (default

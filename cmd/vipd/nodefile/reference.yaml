@@ -16,10 +16,10 @@
 # Default: the source address of the default route, preferring IPv4. The daemon follows it if it changes, as with DHCP.
 #listen: 10.9.0.1
 
-# The HOST or HOST:PORT at which other nodes reach this one, if it is behind NAT: in a container with published ports,
-# behind port forwarding, or in a cloud. PORT is the external port of gossip_port. The external port of cluster_port must
-# have the same offset from it as here, so by default it is PORT + 1. HOST may be a dynamic DNS name; this node resolves
-# it once a minute. Default: the value of `listen`.
+# The HOST or HOST:PORT at which other nodes reach this one if it is behind NAT, for example in a container with
+# published ports. Forward PORT to gossip_port, and PORT + 1 to cluster_port. If you have changed those two ports, keep
+# the same distance between the external ones. HOST may be a dynamic DNS name, which this node resolves once a minute.
+# Default: the value of `listen`.
 #advertise: nas.example.net
 
 # The UDP and TCP port for gossip and lease renewals. Allow it between all nodes, in both directions.
@@ -34,7 +34,7 @@ data_dir: /var/lib/vipd
 
 # The unix socket that vipctl connects to: an absolute path of at most 107 bytes. Anyone who can open it may read the
 # status. Only root, the daemon's user and command_group may send commands, which `vipctl events` lists with their user.
-# If you change the path, set VIPD_SOCKET for vipctl, and also in the unit for `systemctl reload vipd`.
+# If you change the path, set VIPD_SOCKET in your shell, and in the unit so that `systemctl reload vipd` keeps working.
 socket: /run/vipd/vipd.sock
 
 # The owner of the socket, by name or ID. Setting another user requires root or CAP_CHOWN. Default: the daemon's user.
@@ -139,9 +139,9 @@ log:
 #  #   balance-rr, balance-xor, broadcast   all links; needs a static link aggregation group on the switch
 #  #   balance-tlb, balance-alb             sends on all links; alb also receives on all
 #  mode: active-backup
-#  # The member interfaces. Those that do not exist yet are added when they appear. A member's addresses and routes move
-#  # to the bond. With `{name: eth1, prio: 5}`, modes with an active member prefer the working member with the highest
-#  # prio (default 0). A bond without members is only monitored.
+#  # The member interfaces. A member's addresses and routes move to the bond. If a member appears only after the daemon
+#  # has started, add it with `vipctl bond apply`. The long form is `{name: eth1, prio: 5}`: modes with an active member
+#  # prefer the working member with the highest prio (default 0). A bond without members is only monitored.
 #  members: [eth0, eth1]
 #  # Whether to reconfigure a bond that another tool created. Default: false
 #  manage: true
