@@ -1,10 +1,10 @@
-name: Something goes wrong
+name: Bug report
 description: An address moved, did not move, or a command failed
 body:
 - type: markdown
   attributes:
     value: |
-      If you found a security problem, please do not report it here, but as SECURITY.md says. Join tokens and `/etc/vipd/secret` never belong in a report.
+      Please report security problems privately, as described in SECURITY.md. Never include join tokens or the cluster secret.
 - type: textarea
   id: what
   attributes: {label: What happened, and what did you expect?}
@@ -14,11 +14,12 @@ body:
   attributes: {label: "Output of `vipctl status` and `vipctl version`", render: text}
   validations: {required: true}
 - type: textarea
-  id: events
-  attributes: {label: "Output of `vipctl events --since 1h` and `sudo vipctl doctor`", render: text}
-- type: textarea
-  id: log
-  attributes: {label: "`journalctl -u vipd` of the hosts involved, around that time", render: text}
+  id: report
+  attributes:
+    label: Diagnostics
+    description: >-
+      Run `sudo vipctl report` on each affected host, and attach the archives.
+      They contain host names, IP addresses and the output of your scripts, so look through them first.
 - type: input
   id: system
   attributes: {label: Distribution and kernel (`uname -r`)}

@@ -8,7 +8,7 @@ spec:
   priorityClassName: system-node-critical
   containers:
   - name: vipd
-    image: vipd:1.0.0             # on each host, or in your registry
+    image: vipd:latest # the name under which the release image loads; change it if you use a registry
     imagePullPolicy: IfNotPresent
     securityContext:
       capabilities: {drop: [ALL], add: [NET_ADMIN, NET_RAW, SYS_NICE]}
