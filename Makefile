@@ -92,7 +92,7 @@ test-release: ## test installation, upgrade, downgrade and removal on systemd ho
 test-long: package ## run the slow tests: large clusters, exhaustive searches, the guides, a bare Debian (needs root; hours)
 	@.ci/setup long
 	$(E2E) -run '^TestLong' -p 1 -timeout 3h ./...
-	$(RACE) -skip '^TestLong' $(PURE:%=./%)
+	WORLD_STRICT=1 $(RACE) -skip '^TestLong' $(PURE:%=./%)
 	GOARCH=arm GOARM=6 $(TEST) -exec qemu-arm-static ./cluster/internal/world -run 'IsolatedHolder|FormerReleases'
 	$(TEST) ./cmd/vipctl/importer -run Grammar -grammar.for=5m
 	$(TEST) -timeout 3h ./cluster/promise -long -clusters 2000

@@ -64,7 +64,7 @@ func (w *World) watchVotes(hosts ...*Host) {
 			}
 			key := fmt.Sprintf("%s in term %d", d.first, vote.Term)
 			if before := votes[key]; before != "" && before != string(vote.Candidate) {
-				w.fail("%s voted for %s and for %s", key, before, vote.Candidate)
+				w.violate("%s voted for %s and for %s", key, before, vote.Candidate)
 			}
 			votes[key] = string(vote.Candidate)
 		}
@@ -88,9 +88,15 @@ func TestDamagedVoterFile(t *testing.T) {
 // A file of the leader or of a follower is corrupted while the daemon runs. Then another node joins, which needs the
 // log. No daemon exits, and no node votes twice in a term. If the node reads the damaged data, it rejoins with a new
 // data directory.
-func TestCorruptionWhileRunning(t *testing.T) {
+func TestCorruptionWhileRunning(t *testing.T) { playCorruption(t, "voter", "raft/raft.db") }
+
+func TestLongCorruptionWhileRunning(t *testing.T) {
+	playCorruption(t, "version", "instance", "identity", "guard")
+}
+
+func playCorruption(t *testing.T, files ...string) {
 	need.Time(t)
-	for _, file := range []string{"version", "instance", "identity", "guard", "voter", "raft/raft.db"} {
+	for _, file := range files {
 		for _, leads := range []bool{true, false} {
 			t.Run(fmt.Sprintf("%s, leader %t", file, leads), func(t *testing.T) {
 				Play(t, Setup{Hosts: 4, Groups: 1}, func(w *World) {

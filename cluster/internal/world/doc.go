@@ -14,6 +14,8 @@
 // (availability.go and exceptions.go). Random schedules also check that no acknowledged command is lost. A failure
 // prints all events and the logs of all nodes.
 //
+// Runs are not deterministic, because Go's scheduler is not; replay.go explains what that means for a test's verdict.
+//
 // Goroutines cannot be killed. After kill -9, those of the old process keep running, but they have no effect on the
 // network or the kernel, and the next process gets a copy of the disk.
 package world

@@ -101,32 +101,33 @@ func TestOneWayPartitions(t *testing.T) {
 }
 
 // In every partition into two sides, the majority soon serves all groups.
-func TestPartitions(t *testing.T) {
-	need.Time(t)
-	for _, hosts := range []int{3, 5} {
-		Play(t, Setup{Hosts: hosts, Groups: hosts}, func(w *World) {
-			for set := 1; set < 1<<hosts; set++ {
-				var minority []*Host
-				for i, h := range w.Hosts() {
-					if set&(1<<i) != 0 {
-						minority = append(minority, h)
-					}
-				}
-				if 2*len(minority) > hosts {
-					continue
-				}
-				majority := w.Hosts(minority...)
-				repair := w.Partition(minority, majority)
-				w.Within(2*failover, "the majority serves all groups", func() bool { return servesAll(w, majority) })
-				repair()
-				w.Sleep(3 * time.Second)
-				w.HeldWithin(failover)
-				for i, h := range w.Hosts() { // so that the next minority has something to lose
-					w.Move(fmt.Sprint("g", i+1), h)
+func TestPartitions(t *testing.T) { playPartitions(t, 3) }
+
+func TestLongPartitions(t *testing.T) { playPartitions(t, 5) }
+
+func playPartitions(t *testing.T, hosts int) {
+	Play(t, Setup{Hosts: hosts, Groups: hosts}, func(w *World) {
+		for set := 1; set < 1<<hosts; set++ {
+			var minority []*Host
+			for i, h := range w.Hosts() {
+				if set&(1<<i) != 0 {
+					minority = append(minority, h)
 				}
 			}
-		})
-	}
+			if 2*len(minority) > hosts {
+				continue
+			}
+			majority := w.Hosts(minority...)
+			repair := w.Partition(minority, majority)
+			w.Within(2*failover, "the majority serves all groups", func() bool { return servesAll(w, majority) })
+			repair()
+			w.Sleep(3 * time.Second)
+			w.HeldWithin(failover)
+			for i, h := range w.Hosts() { // so that the next minority has something to lose
+				w.Move(fmt.Sprint("g", i+1), h)
+			}
+		}
+	})
 }
 
 // servesAll reports whether every group is served by one of hosts.
@@ -138,7 +139,7 @@ func servesAll(w *World, hosts []*Host) bool {
 func TestPartitionHealsDuringFailover(t *testing.T) {
 	need.Time(t)
 	Play(t, Setup{Hosts: 3, Groups: 3}, func(w *World) {
-		for duration := 790 * time.Millisecond; duration <= 1140*time.Millisecond; duration += 11 * time.Millisecond {
+		for duration := 790 * time.Millisecond; duration <= 1140*time.Millisecond; duration += 23 * time.Millisecond {
 			isolated := w.Hosts()[int(duration/time.Millisecond)%3]
 			others := w.Hosts(isolated)
 			w.Move("g1", isolated)

@@ -11,9 +11,13 @@ import (
 // playFromScratch runs a scenario on hosts with empty disks whose daemons have not been started.
 func playFromScratch(t *testing.T, s Setup, scenario func(*World)) {
 	t.Helper()
+	judge(t, func() *World { return runFromScratch(t, s, scenario) })
+}
+
+func runFromScratch(t *testing.T, s Setup, scenario func(*World)) (w *World) {
+	t.Helper()
 	root := tempDir(t)
 	defer os.RemoveAll(root)
-	var w *World
 	synctest.Test(t, func(*testing.T) {
 		w = newWorld(s, root)
 		defer w.end()
@@ -22,7 +26,7 @@ func playFromScratch(t *testing.T, s Setup, scenario func(*World)) {
 			scenario(w)
 		})
 	})
-	w.report(t)
+	return w
 }
 
 // A group is served without interruption while hosts join, and no host logs a warning. The cluster survives the death

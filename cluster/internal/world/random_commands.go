@@ -198,7 +198,7 @@ func (o *operator) check() {
 			return err == nil
 		})
 		if version < o.ackedVersion || version > o.version {
-			w.Fail("%s has version %d of the specification; %d was acknowledged, and %d was sent last",
+			w.Violate("%s has version %d of the specification; %d was acknowledged, and %d was sent last",
 				h.Name, version, o.ackedVersion, o.version)
 		}
 	}

@@ -125,5 +125,5 @@ type Setup struct {
 // Play runs a scenario in virtual time. The test fails if the scenario fails or if a guarantee is violated.
 func Play(t *testing.T, s Setup, scenario func(*World)) {
 	t.Helper()
-	run(t, s, scenario).report(t)
+	judge(t, func() *World { return run(t, s, scenario) })
 }

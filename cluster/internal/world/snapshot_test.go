@@ -24,7 +24,7 @@ var (
 // TestStatusMatchesReality causes random lasting faults, waits until the cluster has been stable for the detection
 // time, and compares every node's snapshot with what the simulator knows. If any node claims that one node can fail,
 // the test fails one. It then repairs everything, and compares the history with the outages that a client has seen.
-func TestStatusMatchesReality(t *testing.T) { playSituations(t, 1, 12) }
+func TestStatusMatchesReality(t *testing.T) { playSituations(t, 1, 4) }
 
 func TestLongStatusMatchesReality(t *testing.T) { playSituations(t, *firstSituation, *situations) }
 

@@ -33,7 +33,7 @@ func (w *World) change(h *Host, do func()) {
 func (w *World) splitBrain(a, b *Host, ip netip.Addr) {
 	grace := w.maxLease - min(time.Since(a.resumed), time.Since(b.resumed))
 	if grace <= 0 {
-		w.fail("split brain: %s and %s serve %s", a.Name, b.Name, ip)
+		w.violate("split brain: %s and %s serve %s", a.Name, b.Name, ip)
 		return
 	}
 	w.note("tolerated split brain: %s and %s serve %s, because one of them was paused", a.Name, b.Name, ip)

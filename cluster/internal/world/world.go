@@ -29,6 +29,7 @@ type World struct {
 	network  *network
 	hosts    []*Host
 	failures []string
+	unsafe   bool // one of the failures is a safety violation
 	over     bool // no daemon may be started any more
 
 	history  faultHistory
@@ -203,6 +204,20 @@ func (w *World) fail(format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	w.note("FAILED: %s", text)
 	w.failures = append(w.failures, text)
+}
+
+// violate records a failure of a safety property, such as split brain. The caller holds mu.
+func (w *World) violate(format string, args ...any) {
+	w.unsafe = true
+	w.fail(format, args...)
+}
+
+// Violate ends the scenario as failed, because a safety property does not hold.
+func (w *World) Violate(format string, args ...any) {
+	w.mu.Lock()
+	w.violate(format, args...)
+	w.mu.Unlock()
+	panic(failed{})
 }
 
 // addresses returns the groups' addresses in order.
