@@ -31,6 +31,13 @@ func ans(s Stream, host int, sent, received float64) Event {
 	return Event{Stream: s, Host: uint16(host), Sent: at(sent), Received: at(received)}
 }
 
+// inRound returns a host's reply to the echo request of a census round.
+func inRound(round uint32, host int, sent, received float64) Event {
+	e := ans(CensusEcho, host, sent, received)
+	e.Round = round
+	return e
+}
+
 func recording(end float64, events ...Event) Recording {
 	return Recording{
 		Start: start, End: time.Unix(0, at(end)), Addrs: []netip.Addr{vip4},
@@ -40,7 +47,7 @@ func recording(end float64, events ...Event) Recording {
 			{Name: "z", MAC: net.HardwareAddr{2, 0, 0, 0, 0, 3}},
 			{Name: "virtual", MAC: net.HardwareAddr{0, 0, 0x5e, 0, 1, 51}},
 		},
-		Events: events, Sent: make([][streams]int, 1),
+		Known: virtual, Events: events, Sent: make([][streams]int, 1),
 		Timeout: 200 * time.Millisecond, Window: 50 * time.Millisecond, Threshold: 10 * time.Millisecond,
 	}
 }
@@ -63,6 +70,15 @@ func TestSplitBrains(t *testing.T) {
 		{"late answer of the former", []Event{ans(c, x, 0, 1), ans(c, y, 4, 5), ans(c, x, 2, 9), ans(c, y, 10, 11)}, 0},
 		{"way back after the window", []Event{ans(c, x, 0, 1), ans(c, y, 20, 21), ans(c, x, 51.1, 52)}, 0},
 		{"way back at the window's end", []Event{ans(c, x, 0, 1), ans(c, y, 20, 21), ans(c, x, 51, 52)}, 1},
+		{"handover and back", []Event{inRound(1, x, 0, 1), ans(Echo, y, 2, 3), inRound(2, y, 3, 4), inRound(3, x, 5, 6)}, 0},
+		{"both reply to a round", []Event{inRound(1, x, 0, 1), inRound(2, x, 2, 3), inRound(2, y, 3, 4), inRound(3, x, 5, 6)}, 1},
+		{"the former holder returns too early", []Event{
+			inRound(1, x, 0, 1), inRound(2, y, 2, 3), inRound(3, x, 4, 5), inRound(3, y, 5, 6),
+		}, 1},
+		{"one holder replies only to ARP", []Event{
+			ans(CensusResolve, x, 0, 1), inRound(2, y, 2, 3), ans(CensusResolve, x, 4, 5),
+		}, 1},
+		{"read in the wrong order", []Event{ans(c, x, 0, 1), ans(c, y, 4, 5), ans(c, x, 2, 3)}, 0},
 		{"three hosts in turn", []Event{ans(c, x, 0, 1), ans(c, y, 2, 3), ans(c, z, 4, 5)}, 0},
 		{"two pairs", []Event{ans(c, x, 0, 1), ans(c, y, 2, 3), ans(c, x, 4, 5), ans(c, z, 6, 7), ans(c, x, 8, 9)}, 2},
 		{"proofs in a row are one", []Event{ans(c, x, 0, 1), ans(c, y, 2, 3), ans(c, x, 4, 5), ans(c, y, 6, 7), ans(c, x, 8, 9)}, 1},

@@ -19,9 +19,13 @@
 //
 // The probe reports a split brain if it receives replies from host X, then Y, then X again within [Options.Window],
 // and each request was sent after the previous reply arrived. Y then served the address between two instants at which
-// X served it. A single change from X to Y never counts, however fast it is, and neither does a change back that takes
-// longer than the window. When the replying host changes, the probe immediately queries both hosts again, so it can
-// prove an overlap of less than a millisecond once a request has hit it.
+// X served it. Replies are ordered by the kernel's timestamps, so a prober that reads them late cannot confuse the order.
+//
+// When the replying host changes, the probe sends an extra census round at once. If X still replies, that proves an
+// overlap even of less than a millisecond. If X misses the round, it has handed the address over, and a quick handover
+// back to X does not count as split brain.
+//
+// With [Options.EvidenceDir], the probe keeps the packet capture and the logs of any run with a split brain.
 //
 // Broadcast requests are not used as proof, because an ARP reply does not identify its request. A reply from a VRRP
 // virtual MAC address is attributed to the host that the request was sent to, or to no host for a broadcast request.

@@ -37,6 +37,9 @@ type Event struct {
 	Received int64
 	// Sent is when the matching request was sent, on the same clock. It is 0 for an announcement.
 	Sent int64
+	// Round numbers the census rounds, each of which queries every known host once. It is 0 for streams other than
+	// CensusEcho.
+	Round uint32
 	// Addr and Host are indices into the recording's Addrs and Hosts.
 	Addr, Host uint16
 	Stream     Stream
@@ -61,11 +64,16 @@ type Recording struct {
 	Start, End time.Time
 	Addrs      []netip.Addr
 	// Hosts lists the configured hosts, followed by unknown ones in order of appearance.
-	Hosts  []Station
+	Hosts []Station
+	// Known is the number of configured hosts.
+	Known  int
 	Events []Event
 	// Sent counts requests by address and stream.
 	Sent  [][streams]int
 	Marks []Mark
+	// Capture holds the frames in pcap format, in consecutive chunks. It is set only once a probe with
+	// [Options.EvidenceDir] has stopped.
+	Capture [][]byte
 	// Prober describes the prober itself.
 	Prober Prober
 	// Timeout, Window and Threshold are as in [Options].

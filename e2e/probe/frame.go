@@ -49,6 +49,7 @@ type payload struct {
 	target  uint16 // index of the queried host, or noTarget for the presumed holder
 	sent    int64
 	stream  Stream
+	round   uint32
 }
 
 const noTarget = 0xffff
@@ -59,6 +60,7 @@ func (p payload) put(b []byte) {
 	binary.BigEndian.PutUint16(b[6:], p.target)
 	binary.BigEndian.PutUint64(b[8:], uint64(p.sent))
 	b[16] = byte(p.stream)
+	binary.BigEndian.PutUint32(b[20:], p.round)
 }
 
 func readPayload(b []byte) payload {
@@ -68,6 +70,7 @@ func readPayload(b []byte) payload {
 		target:  binary.BigEndian.Uint16(b[6:]),
 		sent:    int64(binary.BigEndian.Uint64(b[8:])),
 		stream:  Stream(b[16]),
+		round:   binary.BigEndian.Uint32(b[20:]),
 	}
 }
 

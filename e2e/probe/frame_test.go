@@ -55,7 +55,7 @@ func TestEchoComesBack(t *testing.T) {
 		if vip.Is6() {
 			source, head, reply = netip.MustParseAddr("fd09::64"), ethLen+ipv6Len, typeEchoReply6
 		}
-		want := payload{session: 7, addr: 3, target: 2, sent: time.Now().UnixNano(), stream: CensusEcho}
+		want := payload{session: 7, addr: 3, target: 2, sent: time.Now().UnixNano(), stream: CensusEcho, round: 9}
 		b := bytes.Clone(newFrames(vip, source, clientMAC).echoTo([6]byte{2, 0, 0, 9, 0, 1}, 9, want))
 		if s := parse(b); s.kind != nothing {
 			t.Errorf("%s: a request is seen as %+v", vip, s)

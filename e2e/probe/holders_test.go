@@ -2,10 +2,16 @@ package probe
 
 import (
 	"net/netip"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"vipd/e2e/lab"
+	"vipd/e2e/need"
 )
 
 // The switch forwards a client's frames to only one of two holders. The census finds the other.
@@ -35,14 +41,17 @@ func TestTwoHolders(t *testing.T) {
 // Moves in quick succession without an overlap are not reported as split brain.
 func TestQuickMoves(t *testing.T) {
 	l := lab.New(t, lab.Options{Hosts: 2})
-	p := watch(t, l, nil, vip4)
-	const moves = 20
+	// The window spans all moves, so every move back would count if the probe ignored the missed census rounds.
+	p := watch(t, l, func(o *Options) { o.Window = time.Minute }, vip4)
+	const moves = 10
 	for i := range moves {
 		h := l.Hosts[i%2]
 		add1(t, h, vip4)
 		await(t, p, vip4, h.Name)
-		// The pause exceeds the window, so the move back does not count as proof.
-		pause(70 * time.Millisecond)
+		since := time.Now()
+		for !slices.ContainsFunc(p.Since(since).Events, func(e Event) bool { return e.Round != 0 }) {
+			await(t, p, vip4, h.Name)
+		}
 		del(t, h, vip4)
 	}
 	a := stop(t, p, vip4)
@@ -68,5 +77,47 @@ func TestShortOverlap(t *testing.T) {
 	a := stop(t, p, vip4)
 	if len(a.SplitBrains) == 0 {
 		t.Errorf("split brains %+v, want one", a.SplitBrains)
+	}
+}
+
+// The capture and the logs are kept if, and only if, there was a split brain.
+func TestEvidence(t *testing.T) {
+	_, err := exec.LookPath("tshark")
+	need.OK(t, err)
+	l := lab.New(t, lab.Options{Hosts: 2})
+	dir := filepath.Join(t.TempDir(), "evidence")
+	keep := func(o *Options) {
+		o.EvidenceDir = dir
+		o.LogDir = l.Dir
+	}
+	if err := os.WriteFile(filepath.Join(l.Hosts[1].Dir, "daemon.log"), []byte("became master"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+
+	add1(t, l.Hosts[0], vip4)
+	p := watch(t, l, keep, vip4)
+	await(t, p, vip4, "node1")
+	stop(t, p, vip4)
+	if _, err := os.Stat(dir); err == nil {
+		t.Error("evidence was saved without a split brain")
+	}
+
+	add1(t, l.Hosts[1], vip4)
+	p = watch(t, l, keep, vip4)
+	until(t, p, vip4, "a split brain", func(a *AddressReport) bool { return len(a.SplitBrains) > 0 })
+	stop(t, p, vip4)
+	for name, want := range map[string]string{"timeline.txt": "SPLIT BRAIN", "node2/daemon.log": "became master"} {
+		if text, err := os.ReadFile(filepath.Join(dir, name)); !strings.Contains(string(text), want) {
+			t.Errorf("%s contains %q (%v), want %q", name, text, err, want)
+		}
+	}
+	senders, err := exec.Command("tshark", "-r", filepath.Join(dir, "probe.pcap"), "-T", "fields", "-e", "eth.src").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, h := range []*lab.Host{l.Client, l.Hosts[0], l.Hosts[1]} {
+		if !strings.Contains(string(senders), h.MAC.String()) {
+			t.Errorf("the capture has no frame from %s", h)
+		}
 	}
 }

@@ -236,8 +236,13 @@ func TestManyAddresses(t *testing.T) {
 	}
 	p := watch(t, l, func(o *Options) { o.MaxRate = 10000 }, addrs...)
 	await(t, p, addrs[199], "node1")
-	for _, a := range addrs {
-		until(t, p, a, "answers", func(a *AddressReport) bool { return a.Echo.Answered >= 5 })
+	// One report covers all addresses. A report for each would fall behind the growing recording on a busy machine.
+	needsReplies := func(a AddressReport) bool { return a.Echo.Answered < 5 }
+	for deadline := time.Now().Add(waitTimeout); slices.ContainsFunc(p.Report().Addresses, needsReplies); {
+		if time.Now().After(deadline) {
+			t.Fatalf("an address has fewer than five replies after %v", waitTimeout)
+		}
+		pause(100 * time.Millisecond)
 	}
 	r, err := p.Stop()
 	if err != nil {

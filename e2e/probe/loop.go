@@ -16,8 +16,9 @@ const stallAfter = 4 * time.Millisecond
 // realtimePriority is higher than that of the daemons, so that a busy daemon cannot delay the probe and fake an outage.
 const realtimePriority = 15
 
-// confirmAfter is the shortest time between two confirmations for one address.
-const confirmAfter = 200 * time.Microsecond
+// maxConfirmations limits the extra census rounds for one address within [Options.Window]. During a split brain, every
+// round looks like another change of holder, and would otherwise trigger the next one without end.
+const maxConfirmations = 6
 
 // loop is the prober. It is a single thread that sends the requests that are due, reads the replies, and sleeps.
 type loop struct {
@@ -28,9 +29,11 @@ type loop struct {
 	byAddr  map[netip.Addr]int
 	known   int // number of hosts in the census
 	macs    [][6]byte
+	capture *capture // nil without Options.EvidenceDir
 
 	session uint32
 	seq     uint32
+	round   uint32 // number of the current census round
 	main    pace
 	census  pace
 	// These counters have not been added to the recording yet.
@@ -50,8 +53,9 @@ type target struct {
 	// lastHost is the identifiable host that replied most recently.
 	lastHost uint16
 	lastAt   int64
-	// confirmed is when the old and the new holder were last queried to confirm a change.
-	confirmed int64
+	// confirmations counts the extra census rounds since confirmingSince.
+	confirmations   int
+	confirmingSince int64
 	// resolveAt is when the latest resolve request was sent from each spare address.
 	resolveAt [spares]int64
 	round     [2]int // next spare address for broadcast requests and for the census
@@ -60,6 +64,9 @@ type target struct {
 
 func newLoop(o Options, rec *recorder) *loop {
 	l := &loop{options: o, rec: rec, byAddr: map[netip.Addr]int{}, known: len(o.Hosts), session: rand.Uint32()}
+	if o.EvidenceDir != "" {
+		l.capture = newCapture()
+	}
 	for _, h := range o.Hosts {
 		l.macs = append(l.macs, [6]byte(h.MAC))
 	}
@@ -101,7 +108,7 @@ func (l *loop) run(ready chan<- struct{}, stop <-chan struct{}) error {
 	now := time.Now().UnixNano()
 	l.main = newPace(now, l.options.Interval, len(l.targets))
 	l.census = newPace(now, l.options.CensusInterval, len(l.targets))
-	tick := min(l.options.Interval, time.Millisecond)
+	tick := l.tick()
 	next, before := now, now
 	for first := true; ; {
 		if now >= next {
@@ -135,6 +142,16 @@ func (l *loop) run(ready chan<- struct{}, stop <-chan struct{}) error {
 	}
 }
 
+// tick returns how often the loop wakes up: whenever a request is due, but at most once per millisecond unless the
+// interval itself is shorter.
+func (l *loop) tick() time.Duration {
+	spacing := l.main.spacing
+	if l.census.spacing > 0 {
+		spacing = min(spacing, l.census.spacing)
+	}
+	return min(l.options.Interval, max(time.Duration(spacing), time.Millisecond))
+}
+
 // finish ends the recording and waits briefly for replies that are still in flight.
 func (l *loop) finish(cpu *cpuClock) {
 	l.rec.end()
@@ -147,6 +164,9 @@ func (l *loop) finish(cpu *cpuClock) {
 		l.ring.wait(left)
 	}
 	l.account(cpu)
+	if l.capture != nil {
+		l.rec.update(func(r *Recording) { r.Capture = l.capture.chunks })
+	}
 }
 
 func (l *loop) gap(before, now int64, tick time.Duration) {

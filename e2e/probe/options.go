@@ -43,6 +43,11 @@ type Options struct {
 	// Threshold is the duration above which an outage is listed. The default is 10 ms or three intervals, whichever is
 	// longer.
 	Threshold time.Duration
+	// EvidenceDir, if set, makes the probe capture its traffic in memory. If it has seen a split brain, [Probe.Stop]
+	// creates this directory and saves the capture, the timeline and the logs there.
+	EvidenceDir string
+	// LogDir is searched recursively for the *.log files that belong to the evidence.
+	LogDir string
 }
 
 func (o *Options) complete() error {

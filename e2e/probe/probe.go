@@ -2,6 +2,7 @@ package probe
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -49,11 +50,17 @@ func (p *Probe) run(ready chan<- struct{}) error {
 	return p.options.Do(func() error { return newLoop(p.options, p.rec).run(ready, p.stop) })
 }
 
-// Stop stops the probe and returns the final report. Stop is idempotent.
+// Stop stops the probe and returns the final report. After a split brain, it also saves the evidence; see
+// [Options.EvidenceDir]. Stop is idempotent.
 func (p *Probe) Stop() (Report, error) {
 	p.once.Do(func() { close(p.stop) })
 	<-p.done
-	return p.Report(), p.err
+	recording := p.Recording()
+	report := Analyze(recording)
+	if p.options.EvidenceDir == "" || len(report.SplitBrains()) == 0 {
+		return report, p.err
+	}
+	return report, errors.Join(p.err, saveEvidence(p.options, recording.Capture, &report))
 }
 
 // Done returns a channel that is closed when the probe has stopped sending, before Stop analyses the recording.

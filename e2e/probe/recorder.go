@@ -27,7 +27,7 @@ type recorder struct {
 func newRecorder(o Options) *recorder {
 	r := &recorder{rec: Recording{
 		Start: time.Now(), Addrs: o.Addrs, Hosts: slices.Clone(o.Hosts), Sent: make([][streams]int, len(o.Addrs)),
-		Timeout: o.Timeout, Window: o.Window, Threshold: o.Threshold,
+		Timeout: o.Timeout, Window: o.Window, Threshold: o.Threshold, Known: len(o.Hosts),
 		Prober: Prober{Interval: o.Interval, CensusInterval: o.CensusInterval},
 	}}
 	r.latest = make([][]atomic.Int64, len(o.Addrs))

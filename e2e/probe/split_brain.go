@@ -1,6 +1,9 @@
 package probe
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // proof is a reply from host Y between two replies from host X.
 type proof struct{ before, between, after Event }
@@ -19,7 +22,7 @@ func (rec *Recording) doubles(events []Event) []SplitBrain {
 		for len(recent) > 0 && recent[0].Received < oldest {
 			recent = recent[1:]
 		}
-		if p, ok := findProof(recent, e, oldest); ok {
+		if p, ok := findProof(recent, e, oldest); ok && !rec.handedOver(recent, p) {
 			found = rec.join(found, p)
 		}
 		recent = append(recent, e)
@@ -49,6 +52,23 @@ func findProof(recent []Event, after Event, oldest int64) (proof, bool) {
 		}
 	}
 	return proof{}, false
+}
+
+// handedOver reports whether an apparent proof is really a handover from X to Y and back. That is the case if X missed
+// a census round in between to which another host replied.
+func (rec *Recording) handedOver(recent []Event, p proof) bool {
+	x := p.after.Host
+	repliesToEcho := slices.ContainsFunc(recent, func(e Event) bool { return e.Host == x && e.Stream != CensusResolve })
+	if int(x) >= rec.Known || !repliesToEcho {
+		return false // X would have missed the round even while it served the address.
+	}
+	missed := func(round uint32) bool {
+		replied := slices.ContainsFunc(recent, func(e Event) bool { return e.Host == x && e.Round == round })
+		return !replied && p.after.Round != round
+	}
+	return slices.ContainsFunc(recent, func(e Event) bool {
+		return e.Round != 0 && e.Host != x && e.Sent >= p.before.Received && missed(e.Round)
+	})
 }
 
 // join extends the last split brain with a proof, or starts a new one.

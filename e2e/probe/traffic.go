@@ -15,6 +15,7 @@ func (l *loop) send(now int64) {
 		}
 	})
 	l.census.due(now, func(i int) {
+		l.round++
 		for h := range l.known {
 			l.ask(l.targets[i], uint16(h))
 		}
@@ -34,6 +35,9 @@ func (l *loop) echo(t *target, s Stream, host uint16) {
 	}
 	l.seq++
 	p := payload{session: l.session, addr: t.index, target: host, stream: s, sent: time.Now().UnixNano()}
+	if s == CensusEcho {
+		p.round = l.round
+	}
 	l.transmit(t.echoTo(mac, l.seq, p))
 	l.count(t, s)
 }
@@ -64,6 +68,9 @@ func (l *loop) resolve(t *target, host uint16) {
 
 func (l *loop) transmit(frame []byte) {
 	l.sent++
+	if l.capture != nil {
+		l.capture.add(frame, time.Now().UnixNano())
+	}
 	if l.ring.send(frame) != nil {
 		l.refused++
 	}
@@ -76,6 +83,9 @@ func (l *loop) count(t *target, s Stream) {
 // receive processes the frames that have arrived.
 func (l *loop) receive() {
 	l.received += l.ring.each(func(frame []byte, at int64) {
+		if l.capture != nil {
+			l.capture.add(frame, at)
+		}
 		s := parse(frame)
 		i, watched := l.byAddr[s.addr]
 		if s.kind == nothing || !watched {
@@ -88,7 +98,8 @@ func (l *loop) receive() {
 			t.learn(s.claimed, at)
 		case echoReply:
 			if s.echo.session == l.session && s.echo.addr == t.index && s.echo.stream < streams {
-				l.answer(t, s, Event{Received: at, Sent: s.echo.sent, Stream: s.echo.stream}, s.echo.target)
+				reply := Event{Received: at, Sent: s.echo.sent, Stream: s.echo.stream, Round: s.echo.round}
+				l.answer(t, s, reply, s.echo.target)
 			}
 		case resolveReply:
 			if spare, ours := t.spareOf[s.to]; ours && t.resolveAt[spare] != 0 {
@@ -133,20 +144,23 @@ func (l *loop) answer(t *target, s sighting, e Event, asked uint16) {
 		return
 	}
 	if t.lastAt != 0 && t.lastHost != e.Host && e.Received-t.lastAt < int64(l.options.Window) {
-		l.confirm(t, t.lastHost, e.Host, e.Received)
+		l.confirm(t, e.Received)
 	}
 	t.lastHost, t.lastAt = e.Host, e.Received
 }
 
-// confirm queries the old holder and then the new one right after a change, to find out whether both still reply.
-func (l *loop) confirm(t *target, former, latter uint16, at int64) {
-	if at-t.confirmed < int64(confirmAfter) {
+// confirm sends an extra census round right after a change of holder. It shows whether the former holder still replies.
+func (l *loop) confirm(t *target, at int64) {
+	if at-t.confirmingSince > int64(l.options.Window) {
+		t.confirmingSince = at
+		t.confirmations = 0
+	}
+	if t.confirmations == maxConfirmations {
 		return
 	}
-	t.confirmed = at
-	for _, h := range [...]uint16{former, latter} {
-		if int(h) < l.known {
-			l.echo(t, CensusEcho, h)
-		}
+	t.confirmations++
+	l.round++
+	for host := range l.known {
+		l.echo(t, CensusEcho, uint16(host))
 	}
 }
