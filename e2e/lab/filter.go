@@ -55,10 +55,28 @@ func (l *Lab) applyFilter() error {
 			}
 		}
 	}
+	for _, match := range l.matchLossBetweenHosts() {
+		add(forward, match...)
+	}
 	if err := c.Flush(); err != nil {
 		return fmt.Errorf("filter on the switch: %w", err)
 	}
 	return nil
+}
+
+// matchLossBetweenHosts returns the rules for [Lab.DropBetweenHosts]. The caller holds l.mu.
+func (l *Lab) matchLossBetweenHosts() (rules [][]expr.Any) {
+	if l.hostLoss == 0 {
+		return nil
+	}
+	for _, from := range l.Hosts {
+		for _, to := range l.Hosts {
+			for _, match := range matchPair(hostPair{from, to}) {
+				rules = append(rules, append(match, matchRandom(l.hostLoss)...))
+			}
+		}
+	}
+	return rules
 }
 
 func matchLink(key expr.MetaKey, link netlink.Link) []expr.Any {

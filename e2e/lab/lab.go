@@ -51,6 +51,7 @@ type Lab struct {
 	blocked   map[hostPair]bool
 	split     map[hostPair]bool
 	damage    map[*Port]damageState
+	hostLoss  uint32 // in parts per thousand
 	processes []*Process
 	closed    bool
 }

@@ -38,11 +38,22 @@ func (l *Lab) Unblock(from, to *Host) error {
 	return l.applyFilter()
 }
 
-// Heal removes the partition and all blocks. Cables stay damaged until [Port.Repair] is called.
+// DropBetweenHosts drops random frames between any two hosts, at a rate given in parts per thousand. The client's
+// traffic is not affected.
+func (l *Lab) DropBetweenHosts(perMille uint32) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.hostLoss = perMille
+	return l.applyFilter()
+}
+
+// Heal removes the partition, all blocks and the loss between hosts.
+// Cables stay damaged until [Port.Repair] is called.
 func (l *Lab) Heal() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	clear(l.split)
 	clear(l.blocked)
+	l.hostLoss = 0
 	return l.applyFilter()
 }
