@@ -15,7 +15,7 @@ BUILD := go build -ldflags "-s -w -X main.version=$(VERSION)"
 TEST := go test -timeout 1h -vet=off -ldflags=-s
 
 .DEFAULT_GOAL := help
-.PHONY: help build install package release keep repository test test-unit test-packages test-world test-e2e test-long test-release lint demo chaos fuzz bench setup clean
+.PHONY: help build install package release keep repository test test-unit test-packages test-world test-e2e test-long test-release lint demo chaos fuzz bench compare setup clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -128,12 +128,22 @@ fuzz: ## run every fuzz target for FUZZTIME (30s) each
 	@.ci/setup build
 	.ci/fuzz $(FUZZTIME)
 
-bench: ## measure against keepalived in the same lab and write docs/benchmarks.md (needs root; over an hour)
-	@[ "$$(id -u)" = 0 ] || { echo "make bench makes network namespaces: run it as root" >&2; exit 1; }
-	@.ci/setup test
+bench: ## measure vipd beside keepalived and write docs/benchmarks.md (needs root; under 10 minutes)
+	@[ "$$(id -u)" = 0 ] || { echo "make bench creates network namespaces: run it as root" >&2; exit 1; }
+	@.ci/setup bench
 	@$(MAKE) --no-print-directory build
 	$(BUILD) -o bin/bench ./e2e/bench
-	VIPD_BIN=$(CURDIR)/bin bin/bench $(BENCHFLAGS)
+	VIPD_BIN=$(CURDIR)/bin bin/bench benchmark
+
+# PRODUCTS and FAULTS select single cells, by the names in docs/comparison.md. The page is then left alone.
+# QUICK=1 runs all products at the same time, and repeats the faults only until FOR has passed.
+RUNS ?= 3
+compare: ## compare vipd with five alternatives and write docs/comparison.md (needs root; hours, or 10 minutes with QUICK=1)
+	@[ "$$(id -u)" = 0 ] || { echo "make compare creates network namespaces: run it as root" >&2; exit 1; }
+	@.ci/setup compare
+	@$(MAKE) --no-print-directory build
+	$(BUILD) -o bin/bench ./e2e/bench
+	VIPD_BIN=$(CURDIR)/bin bin/bench compare $(if $(QUICK),-quick $(FOR)) -runs "$(RUNS)" -products "$(PRODUCTS)" -faults "$(FAULTS)"
 
 setup: ## install the prerequisites of all targets
 	@.ci/setup long

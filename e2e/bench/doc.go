@@ -1,13 +1,17 @@
-// Command bench compares vipd with keepalived. Both run as real processes in identical labs, and a probe on a client
-// measures the downtime.
+// Command bench measures vipd and its alternatives, and generates docs/comparison.md and docs/benchmarks.md.
 //
-// The flag -only selects sections: failover, ipv6, http, addresses, groups, disk, idle, growth and load. A section opens
-// a fresh lab for one system, runs a few trials, and moves on to the next system. It repeats this for several rounds, so
-// that a temporary disturbance of the machine affects all systems alike.
+//	bench compare [flags]     runs every product through the same faults (make compare)
+//	bench benchmark [flags]   measures vipd in more detail, beside keepalived (make bench)
+//	bench render              regenerates both pages from the results saved in e2e/bench/results
 //
-// A trial starts with healthy hosts, one of which holds all addresses. The probe runs from before the fault until after
-// the repair, and yields the longest gap between two replies and the duration of any split brain.
+// Run it as root from the root of the repository.
 //
-// keepalived runs with its defaults, distinct priorities, and nopreempt, so that a repaired host does not cause a second
-// failover. As its manual advises, addresses beyond the first twenty are in virtual_ipaddress_excluded.
+// A [product] knows how to configure and operate one program, and a [setting] is a product with particular timing. A
+// [cluster] runs a setting in a lab, on hosts that each boot a [machine]: a container with its own processes and disk,
+// in which the product uses its default paths. A [trial] injects one [fault] into a healthy cluster while the probe
+// watches the virtual IP address (VIP). The [runner] executes trials and collects their [results], from which the pages
+// are rendered.
+//
+// To add a product, implement the interface in a new file, list it in [comparedSettings], and add its package to
+// need_compare in .ci/setup.
 package main

@@ -2,91 +2,233 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
+	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
 
-	"golang.org/x/sys/unix"
-
-	"vipd/e2e/harness"
+	"vipd/e2e/lab"
 )
 
-// Machine describes where a run happened, without naming it.
-type Machine struct {
-	Cores      int     `json:"cores"`
-	CPU        string  `json:"cpu"`
-	Memory     float64 `json:"memory_gib"`
-	Kernel     string  `json:"kernel"`
-	System     string  `json:"system"`
-	Go         string  `json:"go"`
-	Keepalived string  `json:"keepalived"`
-	Vipd       string  `json:"vipd"`
+// machine is a container on a lab host. It has its own processes, host name and /run, and a copy-on-write disk that
+// survives reboots. It has no service manager, so nothing restarts a daemon that dies.
+type machine struct {
+	*lab.Host
+	// number counts the hosts from 1.
+	number int
+	// programs are the executables of which the machine has its own copies.
+	programs []string
+	// needsReboot is set by faults that leave the product dead or confused.
+	needsReboot bool
+
+	// power serialises boot and powerOff, because a fence agent can cut the power at any time.
+	power sync.Mutex
+	// init is the container's first process, or nil while the machine is off.
+	init atomic.Pointer[lab.Process]
 }
 
-func describeMachine(ctx context.Context) (Machine, error) {
-	m := Machine{Cores: runtime.NumCPU(), Go: runtime.Version()}
-	var name unix.Utsname
-	var info unix.Sysinfo_t
-	if err := unix.Uname(&name); err != nil {
-		return m, fmt.Errorf("kernel version: %w", err)
-	}
-	if err := unix.Sysinfo(&info); err != nil {
-		return m, fmt.Errorf("memory size: %w", err)
-	}
-	m.Kernel = unix.ByteSliceToString(name.Release[:])
-	m.Memory = float64(info.Totalram) * float64(info.Unit) / (1 << 30)
-	m.CPU = valueIn("/proc/cpuinfo", "model name", ":")
-	m.System = strings.Trim(valueIn("/etc/os-release", "PRETTY_NAME", "="), `"`)
-	var err error
-	if m.Vipd, err = versionOf(ctx); err != nil {
-		return m, err
-	}
-	// It prints its version to standard error: "Keepalived v2.2.7 (...)".
-	out, err := exec.CommandContext(ctx, "keepalived", "--version").CombinedOutput()
-	if err != nil {
-		return m, fmt.Errorf("keepalived --version: %w", err)
-	}
-	if fields := strings.Fields(string(out)); len(fields) > 1 {
-		m.Keepalived = strings.TrimPrefix(fields[1], "v")
-	}
-	return m, nil
-}
+// bootScript runs as PID 1 in the host's directory. Its arguments are the host name and the programs that have private
+// copies. At the end it only reaps orphans, which ignoring SIGCHLD achieves.
+const bootScript = `
+for dir in etc var usr; do
+	mkdir -p disk/$dir work/$dir
+	mount -t overlay disk -o lowerdir=/$dir,upperdir=disk/$dir,workdir=work/$dir /$dir
+done
+mount -t proc proc /proc
+mount -t tmpfs run /run
+mount -t tmpfs shm /dev/shm
+mkdir /run/lock /run/power-off
+mount --bind ../power-off /run/power-off
+echo "$1" >/proc/sys/kernel/hostname
+shift
+for program; do mount --bind "programs/${program##*/}" "$program"; done
+touch booted
+exec env --ignore-signal=CHLD sleep infinity
+`
 
-// valueIn returns what follows a key in a file of lines, "" if it is not there.
-func valueIn(path, key, separator string) string {
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return ""
-	}
-	for line := range strings.Lines(string(text)) {
-		name, value, found := strings.Cut(line, separator)
-		if found && strings.TrimSpace(name) == key {
-			return strings.TrimSpace(value)
+var errPoweredOff = errors.New("the machine is off")
+
+// install writes files to the disk before the first boot. Scripts become executable.
+func (m *machine) install(files map[string]string) error {
+	for path, content := range files {
+		mode := os.FileMode(0o644)
+		if strings.HasPrefix(content, "#!") {
+			mode = 0o755
+		}
+		if err := writeFile(filepath.Join(m.Dir, "disk", path), []byte(content), mode); err != nil {
+			return err
 		}
 	}
-	return ""
+	return nil
 }
 
-// versionOf returns the version of the vipd that is measured. For a build without one it names the commit of the source.
-func versionOf(ctx context.Context) (string, error) {
-	dir, err := harness.Binaries(ctx)
+// copyPrograms gives the machine its own copies of executables. Otherwise all machines would share their pages, and
+// the kernel would not reclaim them for one machine alone.
+func (m *machine) copyPrograms(ctx context.Context, programs []string) error {
+	dir := filepath.Join(m.Dir, "programs")
+	// Dirty pages cannot be reclaimed either, hence the sync.
+	const script = `mkdir "$0" && cp --reflink=never "$@" "$0" && sync "$0"/*`
+	cmd := exec.CommandContext(ctx, "sh", append([]string{"-c", script, dir}, programs...)...)
+	m.programs = programs
+	return describeFailure(cmd.CombinedOutput())
+}
+
+// boot powers the machine on and connects its cable.
+func (m *machine) boot(ctx context.Context) error {
+	m.power.Lock()
+	defer m.power.Unlock()
+	args := append([]string{"--uts", "--ipc", "sh", "-ec", bootScript, "boot", m.Name}, m.programs...)
+	init, err := m.Start(lab.Spec{Name: "console", Path: "unshare", Args: args, Init: true})
+	if err != nil {
+		return err
+	}
+	for os.Remove(filepath.Join(m.Dir, "booted")) != nil {
+		select {
+		case <-init.Done():
+			return fmt.Errorf("boot %s: %s", m, init.Log(1<<10))
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(10 * time.Millisecond):
+		}
+	}
+	m.init.Store(init)
+	return m.Repair()
+}
+
+// powerOff disconnects the machine, kills its processes, and clears the kernel state that a real host would lose.
+func (m *machine) powerOff(ctx context.Context) error {
+	m.power.Lock()
+	defer m.power.Unlock()
+	init := m.init.Swap(nil)
+	if init == nil {
+		return nil
+	}
+	return errors.Join(m.Cut(), init.Kill(), m.deleteVIP(ctx), m.flushFirewall(ctx))
+}
+
+func (m *machine) isOn() bool { return m.init.Load() != nil }
+
+func (m *machine) deleteVIP(ctx context.Context) error {
+	return describeFailure(m.Command(ctx, "ip", "addr", "flush", "to", vip.String()+"/32").CombinedOutput())
+}
+
+func (m *machine) flushFirewall(ctx context.Context) error {
+	return describeFailure(m.Command(ctx, "nft", "flush", "ruleset").CombinedOutput())
+}
+
+// enter returns a command that runs inside the container.
+func (m *machine) enter(ctx context.Context, args ...string) (*exec.Cmd, error) {
+	init := m.init.Load()
+	if init == nil {
+		return nil, fmt.Errorf("%s: %w", m, errPoweredOff)
+	}
+	cmd := exec.CommandContext(ctx, "nsenter", append([]string{"--all", "--target", strconv.Itoa(init.Pid)}, args...)...)
+	// Killing nsenter does not kill its child, which would keep the output pipes open.
+	cmd.WaitDelay = time.Second
+	return cmd, nil
+}
+
+// spawn starts a daemon. Its output goes to daemon.log in the host's directory.
+func (m *machine) spawn(ctx context.Context, args ...string) error {
+	cmd, err := m.enter(ctx, append([]string{"setsid", "--fork"}, args...)...)
+	if err != nil {
+		return err
+	}
+	log, err := os.OpenFile(filepath.Join(m.Dir, "daemon.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+	cmd.Stdout = log
+	cmd.Stderr = log
+	return cmd.Run()
+}
+
+// output runs a shell script and returns its standard output.
+func (m *machine) output(ctx context.Context, script string) (string, error) {
+	cmd, err := m.enter(ctx, "sh", "-c", script)
 	if err != nil {
 		return "", err
 	}
-	out, err := exec.CommandContext(ctx, filepath.Join(dir, "vipd"), "--version").Output()
+	var stderr strings.Builder
+	cmd.Stderr = &stderr
+	stdout, err := cmd.Output()
 	if err != nil {
-		return "", fmt.Errorf("vipd --version: %w", err)
+		return "", fmt.Errorf("%s: %s: %w: %s%s", m, script, err, stdout, &stderr)
 	}
-	fields := strings.Fields(string(out))
-	if len(fields) > 0 && fields[len(fields)-1] != "dev" {
-		return fields[len(fields)-1], nil
+	return string(stdout), nil
+}
+
+// run runs a shell script.
+func (m *machine) run(ctx context.Context, script string) error {
+	_, err := m.output(ctx, script)
+	return err
+}
+
+// expect runs a shell script, and returns an error unless its output contains want.
+func (m *machine) expect(ctx context.Context, script, want string) error {
+	out, err := m.output(ctx, script)
+	if err == nil && !strings.Contains(out, want) {
+		return fmt.Errorf("%s: %s does not print %q: %s", m, script, want, out)
 	}
-	out, err = exec.CommandContext(ctx, "git", "-c", "safe.directory=*", "describe", "--tags", "--always").Output()
+	return err
+}
+
+// processes returns the product's processes, oldest first.
+func (m *machine) processes() (processes, error) {
+	init := m.init.Load()
+	if init == nil {
+		return nil, fmt.Errorf("%s: %w", m, errPoweredOff)
+	}
+	return processesBeside(init.Pid)
+}
+
+// signalOldest signals the first process with the given name, which is the one that a PID file would name.
+func (m *machine) signalOldest(name string, signal syscall.Signal) error {
+	named, err := m.processesNamed(name)
 	if err != nil {
-		return "unknown", nil
+		return err
 	}
-	return "dev, source at " + strings.TrimSpace(string(out)), nil
+	return named[:1].signal(signal)
+}
+
+// processesNamed returns at least one process, or an error.
+func (m *machine) processesNamed(name string) (processes, error) {
+	all, err := m.processes()
+	if err != nil {
+		return nil, err
+	}
+	var named processes
+	for _, p := range all {
+		if p.name == name {
+			named = append(named, p)
+		}
+	}
+	if len(named) == 0 {
+		return nil, fmt.Errorf("%s does not run on %s", name, m)
+	}
+	return named, nil
+}
+
+// describeFailure adds the output of a failed command to its error.
+func describeFailure(output []byte, err error) error {
+	if err != nil {
+		return fmt.Errorf("%w: %s", err, output)
+	}
+	return nil
+}
+
+// writeFile is like os.WriteFile, but creates missing directories.
+func writeFile(path string, content []byte, mode os.FileMode) error {
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return err
+	}
+	return os.WriteFile(path, content, mode)
 }

@@ -2,183 +2,94 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"net/netip"
-	"time"
-
-	"vipd/cluster/api"
-	"vipd/cluster/spec"
-	"vipd/cluster/state"
-	"vipd/e2e/harness"
-	"vipd/e2e/lab"
+	"path/filepath"
+	"strings"
+	"syscall"
 )
 
-// vipd runs a vipd daemon on each host.
+// shortestLease holds the arguments of `vipctl profile` for a lease of 22 ms, which is safe only on bare metal.
+const shortestLease = "--lease 22ms --renew 5ms --margin 5ms"
+
+// vipd is set up as in the README, except that all three hosts can hold the VIP.
 type vipd struct {
-	cluster *harness.Cluster
-	service service
+	// bin is the directory of vipd and vipctl.
+	bin string
+	// profile holds the arguments of `vipctl profile`. It is empty for the default.
+	profile string
+	// witness makes the third host a witness.
+	witness    bool
+	noRealtime bool
+	// extraGroups is the number of groups besides the watched one.
+	extraGroups int
 }
 
-func vipdVariant(profile state.Profile, config string) variant {
-	return variant{
-		name: "vipd " + profile.Name, roles: []role{follower, leader}, patience: 10*profile.Lease + 10*time.Second,
-		open: func(ctx context.Context, o lab.Options, s service) (system, error) {
-			return openVipd(ctx, o, profile, config, s)
-		},
+func (v vipd) programs() []string { return []string{filepath.Join(v.bin, "vipd")} }
+
+func (v vipd) files(host int) map[string]string {
+	node := fmt.Sprintf("listen: %s\n", hostAddress(host))
+	if v.witness && host == 3 {
+		node += "witness: true\n"
 	}
+	if v.noRealtime {
+		node += "realtime: false\n"
+	}
+	groups := fmt.Sprintf("groups:\n- {name: web, interface: eth0, addresses: [%s/24]}\n", vip)
+	address := vip
+	for i := range v.extraGroups {
+		address = address.Next()
+		groups += fmt.Sprintf("- {name: extra%d, interface: eth0, addresses: [%s/24]}\n", i, address)
+	}
+	return map[string]string{"/etc/vipd/vipd.yaml": node, "/etc/vipd/vips.yaml": groups}
 }
 
-func openVipd(ctx context.Context, o lab.Options, profile state.Profile, config string, s service) (system, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, settleLimit, errors.New("it takes too long"))
-	defer cancel()
-	if o.Dir != "" { // the logs are to be read
-		config += "log: {level: debug}\n"
-	}
-	c, err := harness.Create(ctx, harness.Options{Nodes: o.Hosts, Config: config, Lab: o})
-	if err != nil {
-		return nil, err
-	}
-	v := &vipd{cluster: c, service: s}
-	_, err = api.Call(ctx, c.Nodes[0].Client, api.ProfileRequest{Set: &profile})
-	if err == nil {
-		err = v.apply(ctx, "")
-	}
-	if err == nil && s.spread {
-		err = v.settle(ctx)
-	}
-	if err != nil {
-		return nil, errors.Join(err, c.Close())
-	}
-	return v, nil
+func (v vipd) start(ctx context.Context, m *machine) error {
+	return m.spawn(ctx, filepath.Join(v.bin, "vipd"))
 }
 
-func (v *vipd) network() *lab.Lab { return v.cluster.Lab }
-
-func (v *vipd) close() error { return v.cluster.Close() }
-
-func groupName(i int) string { return fmt.Sprintf("group%d", i+1) }
-
-// apply serves the groups, preferring a node if one is named.
-func (v *vipd) apply(ctx context.Context, preferred string) error {
-	var groups []state.Group
-	// With damping, a host that was cut off twice within a minute would not be preferred, and moveAll would time out.
-	var undamped time.Duration
-	for i, addrs := range v.service.groups {
-		g := state.Group{Name: groupName(i), Interface: "eth0", Priority: spec.DefaultPriority, Preempt: true, Probe: v.service.spread, Damping: &undamped}
-		for _, a := range addrs {
-			g.Addresses = append(g.Addresses, state.Address{Prefix: netip.PrefixFrom(a, a.BitLen()), Interface: "eth0"})
-		}
-		if preferred != "" {
-			g.Priorities = map[string]int{preferred: spec.DefaultPriority + 50}
-		}
-		groups = append(groups, g)
-	}
-	node, err := v.cluster.Quorate(ctx)
-	if err != nil {
+func (v vipd) bootstrap(ctx context.Context, c *cluster) error {
+	first := c.machines[0]
+	if err := c.retry(ctx, func() error { return v.vipctl(ctx, first, "init") }); err != nil {
 		return err
 	}
-	// The addresses are in a second subnet, because there are too many for that of the hosts.
-	result, err := api.Call(ctx, node.Client, api.ApplyRequest{Groups: groups, Force: true})
-	if err == nil && len(result.Unheld) > 0 {
-		err = fmt.Errorf("groups without a holder: %q", result.Unheld)
-	}
-	return err
-}
-
-// place prefers a current holder that has the right role, because moving many groups is slow.
-func (v *vipd) place(ctx context.Context, r role) (*lab.Host, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, settleLimit, errors.New("it takes too long"))
-	defer cancel()
-	if err := v.cluster.AwaitHealthy(ctx); err != nil {
-		return nil, err
-	}
-	lead, err := v.cluster.Leader(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if h, err := holderOf(v.network(), v.service); err == nil && (h == lead.Host) == (r == leader) {
-		return h, nil
-	}
-	target := lead
-	if r != leader {
-		target = v.cluster.Except(lead)[0]
-	}
-	if err := v.moveAll(ctx, target); err != nil {
-		return nil, err
-	}
-	return target.Host, v.settle(ctx)
-}
-
-// moveAll makes a node hold all groups. It moves a single group like an operator would. For many groups, it temporarily
-// raises the node's priority, which needs only one command.
-func (v *vipd) moveAll(ctx context.Context, to *harness.Node) error {
-	if len(v.service.groups) == 1 {
-		// A node that has just come back is refused until its health is known.
-		return harness.Await(ctx, groupName(0)+" moves to "+to.Name, func(ctx context.Context) error {
-			_, err := api.Call(ctx, to.Client, api.MoveRequest{Group: groupName(0), Node: to.Name})
+	for _, m := range c.machines[1:] {
+		if err := c.retry(ctx, func() error { return v.join(ctx, m, first) }); err != nil {
 			return err
-		})
+		}
 	}
-	if err := v.apply(ctx, to.Name); err != nil {
+	if err := v.vipctl(ctx, first, "apply -f /etc/vipd/vips.yaml"); err != nil {
 		return err
 	}
-	if err := awaitOneHolder(ctx, v.network(), v.service); err != nil {
-		return err
-	}
-	return v.apply(ctx, "")
+	// Without arguments, the command only prints the profile.
+	return v.vipctl(ctx, first, "profile "+v.profile)
 }
 
-func (v *vipd) node(h *lab.Host) *harness.Node { return v.cluster.Node(h.Name) }
-
-func (v *vipd) start(ctx context.Context, h *lab.Host) error { return v.node(h).Restart(ctx) }
-
-func (v *vipd) kill(h *lab.Host) error { return v.node(h).Kill() }
-
-func (v *vipd) freeze(h *lab.Host) error { return v.node(h).Stop() }
-
-func (v *vipd) thaw(h *lab.Host) error { return v.node(h).Cont() }
-
-func (v *vipd) stop(ctx context.Context, h *lab.Host) error { return v.node(h).Terminate(ctx) }
-
-func (v *vipd) move(ctx context.Context, from *lab.Host) error {
-	to := v.cluster.Except(v.node(from))[0]
-	_, err := api.Call(ctx, to.Client, api.MoveRequest{Group: groupName(0), Node: to.Name})
-	return err
-}
-
-func (v *vipd) settle(ctx context.Context) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, settleLimit, errors.New("it takes too long"))
-	defer cancel()
-	if err := v.cluster.AwaitHealthy(ctx); err != nil {
-		return err
-	}
-	// Groups that a dead holder leaves behind are spread over the others.
-	s := v.service
-	s.spread = true
-	return awaitOneHolder(ctx, v.network(), s)
-}
-
-func (v *vipd) pids(h *lab.Host) []int { return []int{v.node(h).Process().Pid} }
-
-func (v *vipd) leads(ctx context.Context) (*lab.Host, error) {
-	n, err := v.cluster.Leader(ctx)
+func (v vipd) join(ctx context.Context, m, member *machine) error {
+	token, err := member.output(ctx, v.command("token"))
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return n.Host, nil
+	return m.run(ctx, fmt.Sprintf("echo %s | %s", strings.TrimSpace(token), v.command("join -")))
 }
 
-// changes returns the highest generation, which increases with every assignment.
-func (v *vipd) changes(ctx context.Context) (int, error) {
-	n, err := v.cluster.Leader(ctx)
-	if err != nil {
-		return 0, err
-	}
-	s, err := n.Status(ctx)
-	newest := 0
-	for _, g := range s.Groups {
-		newest = max(newest, int(g.Generation))
-	}
-	return newest, err
+func (vipd) stop(_ context.Context, m *machine) error { return m.signalOldest("vipd", syscall.SIGTERM) }
+
+func (v vipd) move(ctx context.Context, from, to *machine) error {
+	return v.vipctl(ctx, from, "move web "+to.Name)
+}
+
+func (v vipd) undoMove(ctx context.Context, from *machine) error {
+	return v.vipctl(ctx, from, "move web --auto")
+}
+
+func (v vipd) ready(ctx context.Context, _ *cluster, holder *machine) error {
+	return holder.expect(ctx, v.command("status"), "can fail without an outage")
+}
+
+func (v vipd) vipctl(ctx context.Context, m *machine, args string) error {
+	return m.run(ctx, v.command(args))
+}
+
+func (v vipd) command(args string) string {
+	return fmt.Sprintf("%q %s", filepath.Join(v.bin, "vipctl"), args)
 }

@@ -1,0 +1,117 @@
+package main
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"log"
+	"os/exec"
+	"runtime"
+	"slices"
+	"strconv"
+	"syscall"
+	"time"
+
+	"vipd/e2e/harness"
+)
+
+// The CPU load test runs busyPerCore busy processes per core for loadDuration.
+const (
+	busyPerCore  = 16
+	loadDuration = time.Minute
+)
+
+// failoverTimeLimit is the time after which the failover section starts no further repetitions.
+const failoverTimeLimit = 150 * time.Second
+
+var (
+	benchmarkedFaults = []fault{cableCut, cleanStop, plannedMove}
+	// cpuLoad only observes. All clusters share one load, which the batch generates.
+	cpuLoad = fault{id: "cpu-load", inject: wait(loadDuration), transient: true}
+)
+
+// benchmarkSettings holds the rows of each section of the benchmark.
+type benchmarkSettings struct {
+	failover, scale, load []setting
+	witness               setting
+}
+
+func newBenchmarkSettings(bin string) benchmarkSettings {
+	compared := comparedSettings(bin)
+	pick := func(ids ...string) (settings []setting) {
+		for _, id := range ids {
+			settings = append(settings, compared[slices.IndexFunc(compared, func(s setting) bool { return s.id == id })])
+		}
+		return settings
+	}
+	variant := func(name string, hosts int, v vipd) setting {
+		v.bin = bin
+		return setting{id: "vipd:" + name, product: v, window: 3 * time.Second, hosts: hosts}
+	}
+	return benchmarkSettings{
+		failover: slices.Concat(
+			pick("vipd", "vipd:fast"),
+			[]setting{{id: "vipd:22ms", product: vipd{bin: bin, profile: shortestLease}, window: time.Second}},
+			pick("keepalived", "keepalived:100ms"),
+			[]setting{{id: "keepalived:10ms", product: keepalived{advert: 10 * time.Millisecond}, window: time.Second}},
+		),
+		witness: variant("witness", 3, vipd{witness: true}),
+		scale: []setting{
+			variant("3-hosts", 3, vipd{extraGroups: 99}),
+			variant("30-hosts", 30, vipd{extraGroups: 99}),
+		},
+		load: slices.Concat(
+			pick("vipd"),
+			[]setting{variant("no-realtime", 3, vipd{noRealtime: true})},
+			pick("vipd:fast"),
+			[]setting{variant("fast-no-realtime", 3, vipd{noRealtime: true, profile: "fast"})},
+			pick("keepalived", "keepalived:100ms"),
+		),
+	}
+}
+
+// runBenchmark measures all sections and replaces docs/benchmarks.md.
+func runBenchmark(ctx context.Context, args []string, logger *log.Logger) error {
+	flags := flag.NewFlagSet("bench benchmark", flag.ContinueOnError)
+	runs := flags.Int("runs", 10, "maximum repetitions of each fault")
+	if err := flags.Parse(args); err != nil {
+		return err
+	}
+	bin, err := harness.Binaries(ctx)
+	if err != nil {
+		return err
+	}
+	r := &runner{log: logger}
+	if r.results, err = newResults(ctx, bin, "keepalived"); err != nil {
+		return err
+	}
+	r.results.Command = "make bench"
+	r.results.Concurrent = true
+	r.results.ProbeInterval = 2 * time.Millisecond
+
+	settings := newBenchmarkSettings(bin)
+	scaleJobs := append([]job{r.idleJob()}, r.trialJobs([]fault{cableCut}, min(*runs, 5))...)
+	for _, b := range []batch{
+		{settings: settings.failover, jobs: r.trialJobs(benchmarkedFaults, *runs), timeLimit: failoverTimeLimit},
+		{settings: append(slices.Clone(settings.failover), settings.witness), jobs: []job{r.idleJob()}},
+		{settings: settings.scale, jobs: scaleJobs},
+		{settings: settings.load, jobs: r.trialJobs([]fault{cpuLoad}, 1), background: keepCPUsBusy},
+	} {
+		if err := r.run(ctx, b); err != nil {
+			return benchmarkPage.rescue(r.results, err)
+		}
+	}
+	return benchmarkPage.publish(r.results)
+}
+
+// keepCPUsBusy runs busy processes of ordinary priority until ctx is done.
+func keepCPUsBusy(ctx context.Context) error {
+	cmd := exec.CommandContext(ctx, "stress-ng", "--quiet", "--cpu", strconv.Itoa(busyPerCore*runtime.NumCPU()))
+	// On SIGTERM, stress-ng also stops its workers.
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+	output, err := cmd.CombinedOutput()
+	if ctx.Err() != nil {
+		return nil
+	}
+	return fmt.Errorf("stress-ng ended early: %w: %s", err, output)
+}

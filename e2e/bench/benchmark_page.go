@@ -1,0 +1,137 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+var benchmarkPage = page{
+	name:  "benchmarks",
+	view:  func(r *results) any { return benchmarkView{r, newBenchmarkSettings("")} },
+	chart: benchmarkChart,
+}
+
+// benchmarkLabels describes the settings of the benchmark, by ID.
+var benchmarkLabels = map[string]string{
+	"vipd":                  "vipd, 1 s lease (default)",
+	"vipd:fast":             "vipd, 260 ms lease",
+	"vipd:22ms":             "vipd, 22 ms lease",
+	"vipd:no-realtime":      "vipd, 1 s lease, `realtime: false`",
+	"vipd:fast-no-realtime": "vipd, 260 ms lease, `realtime: false`",
+	"keepalived":            "keepalived, 1 s adverts (default)",
+	"keepalived:100ms":      "keepalived, 100 ms adverts",
+	"keepalived:10ms":       "keepalived, 10 ms adverts",
+}
+
+// benchmarkView is the data of benchmarks.md.tmpl.
+type benchmarkView struct {
+	Results  *results
+	settings benchmarkSettings
+}
+
+// Downtime returns the table of the failover section.
+func (v benchmarkView) Downtime() table {
+	t := table{{"", "Cable cut", "Clean stop", "Planned move", "Runs per cell", "Runs with two holders"}}
+	for _, s := range v.settings.failover {
+		row := []string{benchmarkLabels[s.id]}
+		var all cell
+		for _, f := range benchmarkedFaults {
+			c := v.Results.cell(s.id, f.id)
+			row = append(row, medianAndWorst(c))
+			all = append(all, c...)
+		}
+		t = append(t, append(row, runsPerCell(v.Results, s, benchmarkedFaults), runsWithTwoHolders(all)))
+	}
+	return t
+}
+
+// Idle returns the table of idle costs. Its last row is the witness.
+func (v benchmarkView) Idle() table {
+	t := table{{"", "CPU (of one core)", "Memory", "Packets per second", "Traffic"}}
+	addRow := func(label string, cost idleCost) {
+		traffic := fmt.Sprintf("%.1f kB/s", cost.Bytes/1000)
+		t = append(t, []string{label, formatCPU(cost), formatMemory(cost), fmt.Sprintf("%.0f", cost.Packets), traffic})
+	}
+	for _, s := range v.settings.failover {
+		addRow(benchmarkLabels[s.id], meanCost(v.Results.idleCosts(s.id)))
+	}
+	addRow("vipd witness, 1 s lease", v.witness())
+	return t
+}
+
+// DefaultCost returns the idle cost of a host with the default lease, as part of a sentence.
+func (v benchmarkView) DefaultCost() string {
+	cost := meanCost(v.Results.idleCosts("vipd"))
+	return fmt.Sprintf("%s of a core and %s", formatCPU(cost), formatMemory(cost))
+}
+
+// WitnessMonthly returns the witness's traffic in 30 days.
+func (v benchmarkView) WitnessMonthly() string {
+	const month = 30 * 24 * time.Hour
+	return fmt.Sprintf("%.0f GB", v.witness().Bytes*month.Seconds()/1e9)
+}
+
+func (v benchmarkView) witness() idleCost {
+	costs := v.Results.idleCosts(v.settings.witness.id)
+	return meanCost(slices.DeleteFunc(costs, func(cost idleCost) bool { return cost.Host != 3 }))
+}
+
+// Scale returns the table of the large clusters.
+func (v benchmarkView) Scale() table {
+	t := table{{
+		"Hosts", "Cable cut", "Runs with two holders", "Idle CPU, mean", "Idle CPU, busiest host", "Memory, mean",
+	}}
+	for _, s := range v.settings.scale {
+		costs := v.Results.idleCosts(s.id)
+		var busiest idleCost
+		for _, cost := range costs {
+			busiest.CPU = max(busiest.CPU, cost.CPU)
+		}
+		cuts := v.Results.cell(s.id, cableCut.id)
+		t = append(t, []string{
+			fmt.Sprint(s.hosts), medianAndWorst(cuts), runsWithTwoHolders(cuts),
+			formatCPU(meanCost(costs)), formatCPU(busiest), formatMemory(meanCost(costs)),
+		})
+	}
+	return t
+}
+
+// Load returns the table of the CPU load test.
+func (v benchmarkView) Load() table {
+	t := table{{"", "Longest downtime", "The VIP moved", "Time with two holders"}}
+	for _, s := range v.settings.load {
+		for _, run := range v.Results.cell(s.id, cpuLoad.id) {
+			moved := "no"
+			if run.Moved {
+				moved = "yes"
+			}
+			t = append(t, []string{benchmarkLabels[s.id], formatDuration(run.Downtime), moved, formatDuration(run.TwoHolders)})
+		}
+	}
+	return t
+}
+
+// RealtimeVerdict says whether the default lease withstood the CPU load without real-time scheduling.
+func (v benchmarkView) RealtimeVerdict() string {
+	runs := v.Results.cell("vipd:no-realtime", cpuLoad.id)
+	switch {
+	case len(runs) == 0:
+		return "The default lease was not measured without real-time scheduling."
+	case slices.ContainsFunc(runs, func(t trial) bool { return t.Moved || t.Downtime > 0 }):
+		return "On a host that is this busy, the default lease needs real-time scheduling."
+	default:
+		return "At this load, the default lease does not need real-time scheduling. vipd still uses it as a safety margin."
+	}
+}
+
+func medianAndWorst(c cell) string {
+	if len(c) == 0 {
+		return notMeasured
+	}
+	return fmt.Sprintf("%s (%s)", formatDuration(c.medianDowntime()), formatDuration(c.worstDowntime()))
+}
+
+func runsWithTwoHolders(c cell) string {
+	return fmt.Sprintf("%d of %d", len(c.where(func(t trial) bool { return t.TwoHolders > 0 })), len(c))
+}

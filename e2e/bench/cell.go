@@ -1,0 +1,106 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// notMeasured fills a table cell that has no result.
+const notMeasured = "n/a"
+
+// cell holds the trials of one setting and fault.
+type cell []trial
+
+// summary describes the trials in a few words. An outcome that occurred only in some runs is followed by their number.
+func (c cell) summary(f fault) string {
+	if len(c) == 0 {
+		return notMeasured
+	}
+	var parts []string
+	note := func(text string, runs cell) {
+		if len(runs) > 0 {
+			parts = append(parts, text+c.share(runs))
+		}
+	}
+	recovered := c.where(func(t trial) bool { return !t.EndedDown && !t.EndedSplit })
+	if len(recovered) > 0 {
+		parts = append(parts, formatDuration(recovered.medianDowntime()))
+	}
+	if f.transient && recovered.worstDowntime() > 2*recovered.medianDowntime() {
+		parts = append(parts, "worst "+formatDuration(recovered.worstDowntime()))
+	}
+	note("**down**", c.where(func(t trial) bool { return t.EndedDown && !t.EndedSplit }))
+	note("**split brain**", c.where(func(t trial) bool { return t.EndedSplit }))
+	overlapped := recovered.where(func(t trial) bool { return t.TwoHolders > 0 })
+	note("**two holders** for "+formatDuration(overlapped.longestTwoHolders()), overlapped)
+	if f.transient && f.prepare == nil {
+		note("moved", recovered.where(func(t trial) bool { return t.Moved && t.TwoHolders == 0 }))
+	}
+	if f.mustMove {
+		note("not moved", recovered.where(func(t trial) bool { return !t.Moved }))
+	}
+	return strings.Join(parts, ", ")
+}
+
+// median formats the median downtime.
+func (c cell) median() string {
+	if len(c) == 0 {
+		return notMeasured
+	}
+	return formatDuration(c.medianDowntime())
+}
+
+// connections describes what happened to the open TCP connections.
+func (c cell) connections() string {
+	if len(c) == 0 {
+		return notMeasured
+	}
+	var parts []string
+	for _, outcome := range []fate{survived, reset, hung} {
+		if runs := c.where(func(t trial) bool { return t.Connection == outcome }); len(runs) > 0 {
+			parts = append(parts, string(outcome)+c.share(runs))
+		}
+	}
+	return strings.Join(parts, ", ")
+}
+
+// share returns " (2/5)" for a subset of the trials, and "" for all of them.
+func (c cell) share(subset cell) string {
+	if len(subset) == len(c) {
+		return ""
+	}
+	return fmt.Sprintf(" (%d/%d)", len(subset), len(c))
+}
+
+func (c cell) where(matches func(trial) bool) cell {
+	return slices.DeleteFunc(slices.Clone(c), func(t trial) bool { return !matches(t) })
+}
+
+// medianDowntime returns 0 for an empty cell, as do worstDowntime and longestTwoHolders.
+func (c cell) medianDowntime() time.Duration {
+	if len(c) == 0 {
+		return 0
+	}
+	var downtimes []time.Duration
+	for _, t := range c {
+		downtimes = append(downtimes, t.Downtime)
+	}
+	slices.Sort(downtimes)
+	return (downtimes[(len(c)-1)/2] + downtimes[len(c)/2]) / 2
+}
+
+func (c cell) worstDowntime() (worst time.Duration) {
+	for _, t := range c {
+		worst = max(worst, t.Downtime)
+	}
+	return worst
+}
+
+func (c cell) longestTwoHolders() (longest time.Duration) {
+	for _, t := range c {
+		longest = max(longest, t.TwoHolders)
+	}
+	return longest
+}

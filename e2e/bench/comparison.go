@@ -1,0 +1,122 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"log"
+	"slices"
+	"strings"
+	"time"
+
+	"vipd/e2e/harness"
+)
+
+// comparisonOptions holds the flags of `bench compare`.
+type comparisonOptions struct {
+	// timeLimit, if positive, selects the quick mode.
+	timeLimit time.Duration
+	runs      int
+	// products and faults are comma-separated IDs. An empty list selects all.
+	products, faults string
+}
+
+// runComparison measures the selected cells. Only a run of the whole table replaces docs/comparison.md.
+func runComparison(ctx context.Context, args []string, logger *log.Logger) error {
+	var o comparisonOptions
+	flags := flag.NewFlagSet("bench compare", flag.ContinueOnError)
+	flags.DurationVar(&o.timeLimit, "quick", 0,
+		"measure all products at the same time, and start no further repetitions after this `duration`")
+	flags.IntVar(&o.runs, "runs", 3, "repetitions of each fault")
+	flags.StringVar(&o.products, "products", "", "measure only these columns, such as vipd,keepalived:100ms")
+	flags.StringVar(&o.faults, "faults", "", "measure only these rows, such as cut,longest-pause")
+	if err := flags.Parse(args); err != nil {
+		return err
+	}
+	bin, err := harness.Binaries(ctx)
+	if err != nil {
+		return err
+	}
+	r := &runner{log: logger}
+	if r.results, err = newResults(ctx, bin, "keepalived", "ucarp", "frr", "pacemaker", "corosync", "ctdb"); err != nil {
+		return err
+	}
+	r.results.Command = o.command()
+	r.results.Concurrent = o.timeLimit > 0
+	r.results.ProbeInterval = 10 * time.Millisecond
+
+	allJobs := append([]job{r.idleJob(), r.longestPauseJob()}, r.trialJobs(comparedFaults, o.runs)...)
+	jobs, faultErr := selectByID(allJobs, o.faults, func(j job) string { return j.id })
+	settings, productErr := selectByID(comparedSettings(bin), o.products, func(s setting) string { return s.id })
+	if err := errors.Join(faultErr, productErr); err != nil {
+		return err
+	}
+	for _, b := range o.batches(settings, jobs) {
+		if err := r.run(ctx, b); err != nil {
+			return comparisonPage.rescue(r.results, err)
+		}
+	}
+	if o.products == "" && o.faults == "" {
+		return comparisonPage.publish(r.results)
+	}
+	return printCells(r.results, settings)
+}
+
+func (o comparisonOptions) command() string {
+	if o.timeLimit > 0 {
+		return fmt.Sprintf("make compare QUICK=1 FOR=%.0fm RUNS=%d", o.timeLimit.Minutes(), o.runs)
+	}
+	return fmt.Sprintf("make compare RUNS=%d", o.runs)
+}
+
+func (o comparisonOptions) batches(settings []setting, jobs []job) []batch {
+	if o.timeLimit > 0 {
+		return []batch{{settings: settings, jobs: jobs, timeLimit: o.timeLimit}}
+	}
+	var batches []batch
+	for _, s := range settings {
+		batches = append(batches, batch{settings: []setting{s}, jobs: jobs})
+	}
+	return batches
+}
+
+// printCells prints the measured cells as they would appear on the page. It returns an error if a job has failed.
+func printCells(r *results, settings []setting) error {
+	for _, s := range settings {
+		for _, f := range comparedFaults {
+			if c := r.cell(s.id, f.id); len(c) > 0 {
+				fmt.Printf("%s, %s (runs: %d): %s; TCP connection: %s\n", s.id, f.id, len(c), c.summary(f), c.connections())
+			}
+		}
+	}
+	if len(r.Failed) > 0 {
+		return fmt.Errorf("no result for %s", strings.Join(r.Failed, ", "))
+	}
+	return nil
+}
+
+// selectByID returns the items whose IDs are in a comma-separated list, or all items if the list is empty.
+func selectByID[T any](items []T, list string, idOf func(T) string) ([]T, error) {
+	if list == "" {
+		return items, nil
+	}
+	wanted := strings.Split(list, ",")
+	var known []string
+	var selected []T
+	for _, item := range items {
+		id := idOf(item)
+		if !slices.Contains(known, id) {
+			known = append(known, id)
+		}
+		if slices.Contains(wanted, id) {
+			selected = append(selected, item)
+		}
+	}
+	for _, id := range wanted {
+		if !slices.Contains(known, id) {
+			return nil, fmt.Errorf("unknown name %q; choose from %s", id, strings.Join(known, ", "))
+		}
+	}
+	return selected, nil
+}

@@ -1,0 +1,133 @@
+package main
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+)
+
+var comparisonPage = page{
+	name:  "comparison",
+	view:  func(r *results) any { return comparisonView{r, comparedSettings("")} },
+	chart: comparisonChart,
+}
+
+// comparisonView is the data of comparison.md.tmpl.
+type comparisonView struct {
+	Results  *results
+	settings []setting
+}
+
+// Defaults returns the table of the default settings.
+func (v comparisonView) Defaults() table { return v.table(false) }
+
+// Tuned returns the table of the tuned settings.
+func (v comparisonView) Tuned() table { return v.table(true) }
+
+func (v comparisonView) table(tuned bool) table {
+	var t table
+	addRow := func(title string, value func(setting) string) {
+		row := []string{title}
+		for _, s := range v.settings {
+			if strings.Contains(s.id, ":") == tuned {
+				row = append(row, value(s))
+			}
+		}
+		t = append(t, row)
+	}
+	addHeading := func(title string) { addRow("**"+title+"**", func(setting) string { return "" }) }
+	addFaults := func(faults []fault) {
+		for _, f := range faults {
+			addRow(rowTitle(f.title, f.id), func(s setting) string { return v.Results.cell(s.id, f.id).summary(f) })
+		}
+	}
+
+	addRow("", func(s setting) string { return s.id })
+	addHeading("Where vipd loses")
+	addFaults(vipdWeaknesses)
+	addRow(rowTitle("Longest pause without a failover", longestPauseID), func(s setting) string { return v.Pause(s.id) })
+	addRow(rowTitle("Idle CPU and memory per host", idleID), v.idle)
+	addHeading("The holder fails")
+	addFaults(holderFailures)
+	addHeading("Disturbances that need no failover")
+	addFaults(disturbances)
+	addHeading("Maintenance")
+	addFaults(maintenance)
+	addHeading("An open TCP connection")
+	for _, f := range comparedFaults {
+		if slices.Contains([]string{"cut", "stop", "move", "pause"}, f.id) {
+			addRow(rowTitle(f.title, f.id), func(s setting) string { return v.Results.cell(s.id, f.id).connections() })
+		}
+	}
+	addHeading("Measurement")
+	addRow("Runs per cell", func(s setting) string { return runsPerCell(v.Results, s, comparedFaults) })
+	addRow("Fault observed for up to", func(s setting) string { return fmt.Sprintf("%.0f s", s.window.Seconds()) })
+	return t
+}
+
+func rowTitle(title, id string) string { return fmt.Sprintf("%s (`%s`)", title, id) }
+
+// Pause returns the longest pause that a setting tolerated.
+func (v comparisonView) Pause(setting string) string {
+	pause, measured := v.Results.LongestPause[setting]
+	switch {
+	case !measured:
+		return notMeasured
+	case pause == 0:
+		return "under " + formatDuration(slices.Min(pauseSteps()))
+	default:
+		return formatDuration(pause)
+	}
+}
+
+func (v comparisonView) idle(s setting) string {
+	costs := v.Results.idleCosts(s.id)
+	if len(costs) == 0 {
+		return notMeasured
+	}
+	return formatCPU(meanCost(costs)) + ", " + formatMemory(meanCost(costs))
+}
+
+// Configurations returns the files of each setting's first host. Files that an earlier setting has too are omitted.
+func (v comparisonView) Configurations() string {
+	byProduct := slices.SortedStableFunc(slices.Values(v.settings), func(a, b setting) int {
+		return strings.Compare(productName(a.id), productName(b.id))
+	})
+	var text strings.Builder
+	shown := map[string]bool{}
+	for _, s := range byProduct {
+		var listing string
+		files := s.product.files(1)
+		for _, path := range slices.Sorted(maps.Keys(files)) {
+			file := fmt.Sprintf("==> %s <==\n%s", path, files[path])
+			if !shown[file] {
+				listing += file
+				shown[file] = true
+			}
+		}
+		if p, ok := s.product.(vipd); ok && p.profile != "" {
+			listing += "vipctl profile " + p.profile + "\n"
+		}
+		fmt.Fprintf(&text, "<details><summary>%s</summary>\n\n```\n%s```\n\n</details>\n", s.id, listing)
+	}
+	return text.String()
+}
+
+// productName returns the part of a setting's ID before the variant.
+func productName(id string) string {
+	name, _, _ := strings.Cut(id, ":")
+	return name
+}
+
+func runsPerCell(r *results, s setting, faults []fault) string {
+	low := math.MaxInt
+	high := 0
+	for _, f := range faults {
+		runs := len(r.cell(s.id, f.id))
+		low = min(low, runs)
+		high = max(high, runs)
+	}
+	return formatRange(low, high)
+}

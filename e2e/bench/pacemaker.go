@@ -1,0 +1,124 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"syscall"
+)
+
+// pacemaker runs Pacemaker and Corosync with an IPaddr2 resource, and with the power fencing that its manual requires.
+type pacemaker struct {
+	// tuned lowers Corosync's token timeout to 0.5 s and checks the address every second.
+	tuned bool
+}
+
+const corosyncConfig = `totem {
+  version: 2
+  cluster_name: lab
+  crypto_cipher: aes256
+  crypto_hash: sha256
+%s}
+logging {
+  to_stderr: yes
+}
+quorum {
+  provider: corosync_votequorum
+}
+nodelist {
+%s}
+`
+
+const pacemakerResources = `<resources>
+  <primitive id="power" class="stonith" type="fence_lab">
+    <instance_attributes id="power-attributes">
+      <nvpair id="power-hosts" name="pcmk_host_list" value="node1 node2 node3"/>
+    </instance_attributes>
+  </primitive>
+  <primitive id="web" class="ocf" provider="heartbeat" type="IPaddr2">
+    <instance_attributes id="web-attributes">
+      <nvpair id="web-ip" name="ip" value="%s"/>
+      <nvpair id="web-netmask" name="cidr_netmask" value="24"/>
+    </instance_attributes>
+    <meta_attributes id="web-meta">
+      <nvpair id="web-stickiness" name="resource-stickiness" value="100"/>
+    </meta_attributes>
+    <operations>
+      <op id="web-monitor" name="monitor" interval="%s"/>
+    </operations>
+  </primitive>
+</resources>
+`
+
+// fenceAgent operates the lab's power switch; see [cluster.servePowerSwitch].
+const fenceAgent = `#!/bin/sh
+while IFS== read -r key value; do
+  case $key in action) action=$value ;; port | plug) host=$value ;; esac
+done
+case $action in
+metadata)
+  echo '<resource-agent name="fence_lab"><parameters><parameter name="port"/></parameters>'
+  echo '<actions><action name="off"/><action name="reboot"/></actions></resource-agent>' ;;
+off | reboot)
+  touch /run/power-off/$host
+  while [ -e /run/power-off/$host ]; do sleep 0.02; done ;;
+esac
+`
+
+func (pacemaker) programs() []string {
+	programs := []string{"/usr/sbin/corosync", "/usr/sbin/pacemakerd"}
+	for _, daemon := range []string{"attrd", "based", "controld", "execd", "fenced", "schedulerd"} {
+		programs = append(programs, "/usr/lib/pacemaker/pacemaker-"+daemon)
+	}
+	return programs
+}
+
+func (p pacemaker) files(int) map[string]string {
+	var timing, nodes string
+	monitor := "10s"
+	if p.tuned {
+		timing = "  token: 500\n  token_coefficient: 0\n"
+		monitor = "1s"
+	}
+	for host := 1; host <= defaultHosts; host++ {
+		nodes += fmt.Sprintf("  node {\n    name: node%[1]d\n    nodeid: %[1]d\n    ring0_addr: %[2]s\n  }\n",
+			host, hostAddress(host))
+	}
+	return map[string]string{
+		"/etc/corosync/corosync.conf":  fmt.Sprintf(corosyncConfig, timing, nodes),
+		"/etc/corosync/authkey":        strings.Repeat("a key that is used only in the lab\n", 4),
+		"/etc/pacemaker/resources.xml": fmt.Sprintf(pacemakerResources, vip, monitor),
+		"/usr/sbin/fence_lab":          fenceAgent,
+	}
+}
+
+func (pacemaker) start(ctx context.Context, m *machine) error {
+	return m.spawn(ctx, "sh", "-c", "mkdir -p /run/resource-agents; corosync -f & exec pacemakerd")
+}
+
+func (pacemaker) bootstrap(ctx context.Context, c *cluster) error {
+	first := c.machines[0]
+	if err := c.retry(ctx, func() error { return first.run(ctx, "crmadmin --dc_lookup --timeout 1s") }); err != nil {
+		return err
+	}
+	return first.run(ctx, "cibadmin --replace --scope resources --xml-file /etc/pacemaker/resources.xml")
+}
+
+func (pacemaker) stop(_ context.Context, m *machine) error {
+	return m.signalOldest("pacemakerd", syscall.SIGTERM)
+}
+
+func (pacemaker) move(ctx context.Context, from, to *machine) error {
+	return from.run(ctx, "crm_resource --resource web --move --node "+to.Name)
+}
+
+func (pacemaker) undoMove(ctx context.Context, from *machine) error {
+	return from.run(ctx, "crm_resource --resource web --clear")
+}
+
+func (pacemaker) ready(ctx context.Context, _ *cluster, holder *machine) error {
+	if err := holder.expect(ctx, "crm_mon --one-shot", "Online: [ node1 node2 node3 ]"); err != nil {
+		return err
+	}
+	return holder.expect(ctx, "crmadmin --timeout 1s --status $(crmadmin --timeout 1s --quiet --dc_lookup)", "S_IDLE")
+}

@@ -1,0 +1,86 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"time"
+)
+
+// vip is the address that every product serves and that the probe watches.
+var vip = netip.MustParseAddr("10.9.0.100")
+
+// product is a program that keeps a VIP available.
+type product interface {
+	// programs returns the paths of the product's daemons. The first one speaks the cluster protocol.
+	programs() []string
+	// files returns the configuration of one host, by path. Hosts are numbered from 1.
+	files(host int) map[string]string
+	// start starts the product on a machine that has just booted.
+	start(ctx context.Context, m *machine) error
+	// stop begins a clean shutdown, as the product's systemd unit would.
+	stop(ctx context.Context, m *machine) error
+	// move hands the VIP over as an operator would. undoMove removes any preference that move left behind.
+	move(ctx context.Context, from, to *machine) error
+	undoMove(ctx context.Context, from *machine) error
+	// ready returns nil if the cluster is stable with this holder and can survive a failure.
+	ready(ctx context.Context, c *cluster, holder *machine) error
+}
+
+// bootstrapper is a product that needs commands to form a cluster after its first start.
+type bootstrapper interface {
+	bootstrap(ctx context.Context, c *cluster) error
+}
+
+// switchConfigurer is a product that needs special switch settings to be measured. Repairing a cable resets them, so
+// configureSwitch is called before every trial.
+type switchConfigurer interface {
+	configureSwitch(ctx context.Context, c *cluster) error
+}
+
+// setting is a product with a particular configuration. It is one column of a table.
+type setting struct {
+	// id names the setting in flags, results and tables. It is "PRODUCT" for the defaults, or "PRODUCT:VARIANT".
+	id      string
+	product product
+	// window is how long a fault is observed at most. It exceeds the product's failover time by a safe margin.
+	window time.Duration
+	// labs is the number of clusters that share the trials, so that slow products finish in time.
+	labs int
+	// hosts is the cluster size. 0 means three.
+	hosts int
+}
+
+// comparedSettings returns the columns of the comparison. bin is the directory of vipd's programs.
+func comparedSettings(bin string) []setting {
+	return []setting{
+		{id: "vipd", product: vipd{bin: bin}, window: 3 * time.Second, labs: 1},
+		{id: "keepalived", product: keepalived{}, window: 6 * time.Second, labs: 1},
+		{id: "ucarp", product: ucarp{}, window: 6 * time.Second, labs: 1},
+		{id: "frr", product: frr{}, window: 10 * time.Second, labs: 1},
+		{id: "pacemaker", product: pacemaker{}, window: 24 * time.Second, labs: 2},
+		{id: "ctdb", product: ctdb{}, window: 45 * time.Second, labs: 3},
+
+		{id: "vipd:fast", product: vipd{bin: bin, profile: "fast"}, window: 2 * time.Second, labs: 1},
+		{id: "keepalived:100ms", product: keepalived{advert: 100 * time.Millisecond}, window: 2 * time.Second, labs: 1},
+		{id: "ucarp:tuned", product: ucarp{tuned: true}, window: 6 * time.Second, labs: 1},
+		{id: "frr:100ms", product: frr{advert: 100 * time.Millisecond}, window: 8 * time.Second, labs: 1},
+		{id: "pacemaker:tuned", product: pacemaker{tuned: true}, window: 12 * time.Second, labs: 1},
+		{id: "ctdb:tuned", product: ctdb{tuned: true}, window: 21 * time.Second, labs: 2},
+	}
+}
+
+// hostAddress returns the address that the lab assigns to a host.
+func hostAddress(host int) string { return fmt.Sprintf("10.9.0.%d", host) }
+
+// vrrpPriority returns 200, 150 and 100 for the three hosts.
+func vrrpPriority(host int) int { return 250 - 50*host }
+
+// requireFirstHost is the readiness check of products that preempt: they are stable only once the host with the highest
+// priority holds the VIP.
+func requireFirstHost(holder *machine) error {
+	if holder.number != 1 {
+		return fmt.Errorf("%s has not been preempted yet", holder)
+	}
+	return nil
+}

@@ -1,0 +1,153 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"time"
+)
+
+// results holds everything that one run measured. The pages are rendered from it alone.
+type results struct {
+	// Command is the make command that repeats the run.
+	Command string        `json:"command"`
+	Started time.Time     `json:"started"`
+	Took    time.Duration `json:"took_ns"`
+	// Concurrent means that the settings were measured at the same time.
+	Concurrent    bool          `json:"concurrent"`
+	ProbeInterval time.Duration `json:"probe_interval_ns"`
+	Machine       string        `json:"machine"`
+	// Utilization is the share of all CPUs that was busy during the run, in percent.
+	Utilization float64 `json:"cpu_utilization_percent"`
+	// Versions lists the measured programs, each as "NAME VERSION".
+	Versions []string `json:"versions"`
+
+	Trials       []trial                  `json:"trials"`
+	LongestPause map[string]time.Duration `json:"longest_pause_ns,omitempty"`
+	Idle         []idleCost               `json:"idle"`
+	// Failed lists the jobs that did not produce a result, each as "SETTING JOB".
+	Failed []string `json:"failed,omitempty"`
+
+	cpuAtStart cpuTicks
+}
+
+// newResults describes this machine, the vipd in the directory bin, and the given Debian packages.
+func newResults(ctx context.Context, bin string, packages ...string) (*results, error) {
+	vipdVersion, err := exec.CommandContext(ctx, filepath.Join(bin, "vipd"), "--version").Output()
+	if err != nil {
+		return nil, fmt.Errorf("vipd --version: %w", err)
+	}
+	query := append([]string{"--show", "--showformat=${Package} ${source:Upstream-Version}\n"}, packages...)
+	packageVersions, err := exec.CommandContext(ctx, "dpkg-query", query...).Output()
+	if err != nil {
+		return nil, fmt.Errorf("look up the versions of %v (run .ci/setup compare to install them): %w", packages, err)
+	}
+	versions := strings.Replace(string(vipdVersion), " version ", " ", 1) + string(packageVersions)
+	return &results{
+		Started:      time.Now().UTC().Truncate(time.Second),
+		Machine:      describeMachine(),
+		Versions:     strings.Split(strings.TrimSpace(versions), "\n"),
+		LongestPause: map[string]time.Duration{},
+		cpuAtStart:   readCPUTicks(),
+	}, nil
+}
+
+// finish records the duration and the CPU utilization of the run.
+func (r *results) finish() {
+	r.Took = time.Since(r.Started)
+	now := readCPUTicks()
+	idle := float64(now.idle - r.cpuAtStart.idle)
+	total := float64(max(now.total-r.cpuAtStart.total, 1))
+	r.Utilization = 100 * (1 - idle/total)
+}
+
+// cpuTicks counts the clock ticks of all CPUs since boot.
+type cpuTicks struct{ idle, total int }
+
+func readCPUTicks() cpuTicks {
+	// The fields are user, nice, system, idle, iowait, irq, softirq and steal. Later ones are included in the first two.
+	var ticks cpuTicks
+	fields := strings.Fields(valueOf(readText("/proc/stat"), "cpu "))
+	for i, field := range fields[:min(len(fields), 8)] {
+		ticks.total += leadingNumber(field)
+		if i == 3 || i == 4 {
+			ticks.idle += leadingNumber(field)
+		}
+	}
+	return ticks
+}
+
+func describeMachine() string {
+	cpuInfo := readText("/proc/cpuinfo")
+	kind := "a physical machine"
+	if strings.Contains(cpuInfo, " hypervisor") {
+		kind = "a virtual machine"
+	}
+	model := strings.TrimLeft(valueOf(cpuInfo, "model name"), ": ")
+	system := strings.Trim(valueOf(readText("/etc/os-release"), "PRETTY_NAME="), `"`)
+	kernel, _, _ := strings.Cut(strings.TrimSpace(readText("/proc/sys/kernel/osrelease")), "-")
+	return fmt.Sprintf("%s with %d cores (%s), %s, Linux %s", kind, runtime.NumCPU(), model, system, kernel)
+}
+
+func loadResults(path string) (*results, error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	var r results
+	if err := json.Unmarshal(text, &r); err != nil {
+		return nil, fmt.Errorf("parse %s: %w", path, err)
+	}
+	return &r, nil
+}
+
+// save writes the results as JSON with one trial per line.
+func (r *results) save(path string) error {
+	text, err := json.Marshal(r)
+	if err != nil {
+		return err
+	}
+	text = bytes.ReplaceAll(text, []byte(`{"setting"`), []byte("\n"+`{"setting"`))
+	return writeFile(path, append(text, '\n'), 0o644)
+}
+
+// cell returns the trials of one setting and fault.
+func (r *results) cell(setting, fault string) cell {
+	var c cell
+	for _, t := range r.Trials {
+		if t.Setting == setting && t.Fault == fault {
+			c = append(c, t)
+		}
+	}
+	return c
+}
+
+// idleCosts returns the costs of one setting, in the order of its hosts.
+func (r *results) idleCosts(setting string) []idleCost {
+	var costs []idleCost
+	for _, cost := range r.Idle {
+		if cost.Setting == setting {
+			costs = append(costs, cost)
+		}
+	}
+	return costs
+}
+
+// meanCost averages the costs of several hosts.
+func meanCost(costs []idleCost) idleCost {
+	var mean idleCost
+	for _, cost := range costs {
+		n := float64(len(costs))
+		mean.CPU += cost.CPU / n
+		mean.MemoryKiB += cost.MemoryKiB / len(costs)
+		mean.Packets += cost.Packets / n
+		mean.Bytes += cost.Bytes / n
+	}
+	return mean
+}
