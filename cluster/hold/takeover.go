@@ -135,7 +135,7 @@ func (t *takeoverTracker) begin(in takeoverInput, group string) *tenure {
 }
 
 // unrecorded returns the moves to this node that the log lacks: the node took the groups over as a successor, or the
-// node that was assigned them since has not claimed them.
+// node that was assigned them since has failed or has not claimed them.
 func (t *takeoverTracker) unrecorded(view *state.State, node string, now promise.Instant) []state.Move {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -147,7 +147,10 @@ func (t *takeoverTracker) unrecorded(view *state.State, node string, now promise
 			continue
 		}
 		successorOverdue := tenure.supersededAt != 0 && now.Sub(tenure.supersededAt) > successorTimeout
-		if a.Generation != tenure.Generation && !successorOverdue {
+		// The assigned holder has failed, perhaps before this node had learned of that assignment. If this node waited,
+		// the leader would place the group anew and could move it a second time.
+		orphaned := a.Holder == "" && a.Place(node) > 0
+		if a.Generation != tenure.Generation && !successorOverdue && !orphaned {
 			continue
 		}
 		reason := tenure.reason(a)

@@ -272,3 +272,21 @@ func TestAllHostsReboot(t *testing.T) {
 		})
 	}
 }
+
+// The followers learn of a commit later than the leader, so a successor may take over under an outdated assignment. It
+// keeps the group even so, because a second move would break the clients' connections again.
+func TestLeaderDiesRightAfterMove(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		leader, holder, third := roles(w)
+		g := groupsOf(w.setup)[0]
+		g.Priorities = map[string]int{third.Name: 200}
+		w.apply(leader, g)
+		w.Sleep(time.Second)
+
+		w.inBackground(func() { try(leader, api.MoveRequest{Group: "g1", Node: leader.Name}) })
+		w.awaitTakeover("g1", holder, time.Second)
+		leader.PowerOff()
+		next := w.awaitTakeover("g1", leader, failover)
+		w.stays("g1", next, 6*time.Second)
+	})
+}

@@ -107,6 +107,18 @@ func (w *World) sampleView(now time.Time) {
 	if previous != nil && previous.ProfileIndex != view.ProfileIndex {
 		w.allowFailover() // a failover that is in progress continues with the new lease
 	}
+	if previous != nil && previous != view && w.removesWithoutHandover(previous, view) {
+		w.allowFailover()
+	}
+}
+
+// removesWithoutHandover reports whether the removal of a node begins between two states, although that node has not
+// handed over its groups as `vipctl leave` does. The voters ignore it from then on, so its lease has to expire.
+func (w *World) removesWithoutHandover(before, after *state.State) bool {
+	isMember := func(entry *state.Node) bool { return entry != nil && !entry.Leaving }
+	return slices.ContainsFunc(w.hosts, func(h *Host) bool {
+		return isMember(before.Nodes[h.Name]) && !isMember(after.Nodes[h.Name]) && !h.memberStatus().stopping
+	})
 }
 
 func (h *Host) sampleFaults(now time.Time) {
