@@ -77,6 +77,7 @@ type Manager struct {
 	vmacs        map[string]vrrp.VirtualMAC // the virtual MAC interfaces that exist, by name
 	sources      map[network]netip.Addr     // cache for source
 	failures     map[string]failure         // by group
+	memberAdvert map[string]time.Time       // by group; see noteMaster
 	withoutVRRP  map[string]bool            // the groups that the last Sync served without a router
 	fallback     Priorities                 // nil unless the quorum-loss fallback is active
 	hostChanged  bool                       // interfaces or addresses have changed since the last Sync
@@ -87,14 +88,15 @@ type Manager struct {
 // NewManager returns a Manager without routers.
 func NewManager(opts Options) *Manager {
 	return &Manager{
-		opts:        opts,
-		wake:        make(chan struct{}, 1),
-		readLimit:   rate.NewLimiter(advertRate, advertRate/10),
-		mismatchLog: rate.Sometimes{Interval: 10 * time.Second},
-		routers:     map[string]*router{},
-		vmacs:       map[string]vrrp.VirtualMAC{},
-		sources:     map[network]netip.Addr{},
-		failures:    map[string]failure{},
+		opts:         opts,
+		wake:         make(chan struct{}, 1),
+		readLimit:    rate.NewLimiter(advertRate, advertRate/10),
+		mismatchLog:  rate.Sometimes{Interval: 10 * time.Second},
+		routers:      map[string]*router{},
+		vmacs:        map[string]vrrp.VirtualMAC{},
+		sources:      map[network]netip.Addr{},
+		failures:     map[string]failure{},
+		memberAdvert: map[string]time.Time{},
 	}
 }
 
@@ -261,7 +263,11 @@ func (m *Manager) deliver(r *router, conn *vrrp.Conn, p vrrp.Packet) (acted bool
 	if stopped || own || duplicate {
 		return false
 	}
-	actions := m.step(r, vrrp.Received{Packet: p, Rank: m.rank(r, p)})
+	rank := m.rank(r, p)
+	actions := m.step(r, vrrp.Received{Packet: p, Rank: rank})
+	if r.machine.Master() == p.Src {
+		m.noteMaster(r.group, rank)
+	}
 	if r.countReceived(p, actions) {
 		m.mismatchLog.Do(func() {
 			m.opts.Log.Warn("an external VRRP router has different settings",

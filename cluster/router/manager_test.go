@@ -125,6 +125,53 @@ func TestNewProcessInheritsMaster(t *testing.T) {
 	}
 }
 
+// When quorum returns, the voters may grant a group to another node than the one that VRRP chose in the fallback.
+func TestLeaseHolderSucceedsFallbackMaster(t *testing.T) {
+	member := netip.MustParseAddr("10.0.0.2")
+	external := netip.MustParseAddr("10.0.0.9")
+	g := clustertest.Group("web", "10.0.0.100/24")
+	g.VRRP = &state.VRRP{RouterID: 7, Version: 3, AdvertInt: time.Second}
+	setUp := func(t *testing.T, withoutLease bool) (s *scene, r *router, advertFrom func(netip.Addr)) {
+		s = newScene(t, clustertest.ClusterOf(t, "a", "b"))
+		s.receive("b", health.Report{Sources: []netip.Addr{member}})
+		r = &router{
+			group:        "web",
+			machine:      vrrp.NewMachine(configOf(&g, netip.MustParseAddr("10.0.0.1"), 100)),
+			fallsBack:    true,
+			withoutLease: withoutLease,
+		}
+		s.routers["web"] = r
+		s.step(r, vrrp.Start{})
+		return s, r, func(source netip.Addr) {
+			advert := vrrp.NewMachine(configOf(&g, source, 100)).Adverts(100)[0]
+			s.deliver(r, nil, vrrp.Packet{Src: source, Dst: advert.Dst, TTL: 255, Payload: advert.Payload})
+		}
+	}
+	for name, tt := range map[string]struct {
+		masters []netip.Addr
+		want    bool
+	}{
+		"no master":                     {nil, false},
+		"a member":                      {[]netip.Addr{member}, true},
+		"an external router":            {[]netip.Addr{external}, false},
+		"an external router afterwards": {[]netip.Addr{member, external}, false},
+	} {
+		t.Run("adverts before the lease: "+name, func(t *testing.T) {
+			s, _, advertFrom := setUp(t, true)
+			for _, master := range tt.masters {
+				advertFrom(master)
+			}
+			_, inherits := s.startWithLease("web", time.Hour).(vrrp.Inherit)
+			clustertest.Diff(t, "inherits", tt.want, inherits)
+		})
+	}
+	t.Run("first advert after the lease", func(t *testing.T) {
+		_, r, advertFrom := setUp(t, false)
+		advertFrom(member)
+		clustertest.Diff(t, "state", vrrp.Master, r.machine.State())
+	})
+}
+
 func TestSuccessorContinuesTheMasterDownTimer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScene(t, state.New())

@@ -104,8 +104,10 @@ func (m *Manager) rank(r *router, p vrrp.Packet) vrrp.Rank {
 		r.challenger.lastAdvert = time.Now()
 		r.challenger.priority = advert.Priority
 		m.setPriority(r, m.outrank(r, r.machine.Priority()))
-		if r.machine.Master() == p.Src {
-			m.step(r, vrrp.Inherit{}) // the challenger is fenced, so nobody serves the addresses while it is MASTER
+		// The challenger is fenced, or is about to end its fallback, so nobody else will serve the addresses.
+		knowsNoOtherMaster := r.fallsBack && !r.machine.Master().IsValid()
+		if r.machine.Master() == p.Src || knowsNoOtherMaster {
+			m.step(r, vrrp.Inherit{})
 		}
 	}
 	return vrrp.Junior

@@ -101,6 +101,9 @@ func (m *Manager) isReusable(r *router, view *state.State, g *state.Group, sourc
 // startWithLease returns the event that starts a router on a node with a lease. The router continues from the state
 // of its predecessor if that was running less than masterDown ago, because no peer can have taken over since.
 func (m *Manager) startWithLease(group string, masterDown time.Duration) vrrp.Event {
+	if time.Since(m.memberAdvert[group]) < masterDown {
+		return vrrp.Inherit{}
+	}
 	last, known := m.opts.Reports.LastRouter(group)
 	if !known {
 		return vrrp.Start{}
@@ -114,6 +117,17 @@ func (m *Manager) startWithLease(group string, masterDown time.Duration) vrrp.Ev
 		return vrrp.Start{}
 	}
 	return last.Next
+}
+
+// noteMaster records the rank of the MASTER whose advert a router has just received. If that is another member in the
+// fallback, it stops without priority 0 when quorum returns, so the node that gets the lease has to continue as MASTER.
+// The caller holds mu.
+func (m *Manager) noteMaster(group string, rank vrrp.Rank) {
+	if rank == vrrp.Senior {
+		m.memberAdvert[group] = time.Now()
+	} else {
+		delete(m.memberAdvert, group)
+	}
 }
 
 // startWithoutLease returns the event that starts a router in the quorum-loss fallback. If another node held the group
