@@ -90,8 +90,12 @@ func (w *World) sampleView(now time.Time) {
 	for _, h := range w.hosts {
 		status := h.memberStatus()
 		newestConfig = max(newestConfig, status.newestConfig)
-		if status.view != nil && (history.view == nil || status.view.Index > history.view.Index) {
-			history.view = status.view
+		if status.member == nil {
+			continue
+		}
+		// The status is too old for this: a leader may commit a move and die before the next sample.
+		if view := status.member.View(); history.view == nil || view.Index > history.view.Index {
+			history.view = view
 		}
 	}
 	view := history.view

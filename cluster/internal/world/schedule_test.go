@@ -15,14 +15,15 @@ var (
 	firstSeed  = flag.Uint64("world.seed", 0, "the seed of the first schedule; 0 picks one at random for -world.for")
 )
 
-// fixedClusters is how many clusters a plain `go test` plays. They cover every size, with and without checks.
+// fixedClusters is how many clusters the test plays by default. They cover every size, with and without checks.
 const fixedClusters = 10
 
 // All three guarantees hold under random faults and commands, and the cluster recovers when the faults end.
 //
 // By default the test plays a fixed set of seeds. -world.seed alone replays one cluster, and -world.for searches until
-// the time is up.
-func TestRandomFaults(t *testing.T) {
+// the time is up. A seed does not determine the order of goroutines, so every run explores something new. That makes
+// the test a search, which belongs in `make test-long` and `make chaos`.
+func TestLongRandomFaults(t *testing.T) {
 	need.Time(t)
 	seed := *firstSeed
 	more := func(played int) bool { return played < fixedClusters }
