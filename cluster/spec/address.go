@@ -11,6 +11,7 @@ import (
 	"vipd/cluster/state"
 )
 
+// address validates one address of a group, which must be unique in the whole specification.
 func (c *checker) address(key string, a state.Address) {
 	c.label(key+".label", a)
 	c.options(key, a)
@@ -53,12 +54,14 @@ func BroadcastOf(p netip.Prefix) netip.Addr {
 // labelEnd matches what may follow the interface name in an address label.
 var labelEnd = regexp.MustCompile(`^(:[!-.0-~]+)?$`)
 
+// label validates an address label, which the kernel supports only for IPv4 and which must begin with the interface.
 func (c *checker) label(key string, a state.Address) {
-	switch rest, fits := strings.CutPrefix(a.Label, a.Interface); {
+	rest, hasPrefix := strings.CutPrefix(a.Label, a.Interface)
+	switch {
 	case a.Label == "" || a.Interface == "": // A missing interface is reported elsewhere.
 	case a.Prefix.Addr().Is6():
 		c.doc.Add(key, "IPv6 addresses have no labels", "remove it")
-	case !fits || !labelEnd.MatchString(rest) || len(a.Label) > maxLabel:
+	case !hasPrefix || !labelEnd.MatchString(rest) || len(a.Label) > maxLabel:
 		c.doc.Add(key, fmt.Sprintf("%s is not a label of an address on %s", Quoted(a.Label), a.Interface),
 			fmt.Sprintf("write %[1]s or %[1]s:x, with at most %[2]d bytes", a.Interface, maxLabel))
 	}
@@ -70,7 +73,7 @@ const (
 	preferred  = "forever"
 )
 
-// preferredLft returns the default of an address, which depends on its family.
+// preferredLft returns the default preferred_lft of an address, which depends on its family.
 func preferredLft(p netip.Prefix) string {
 	if p.Addr().Is6() {
 		return deprecated
@@ -80,10 +83,13 @@ func preferredLft(p netip.Prefix) string {
 
 // parseScope parses an address scope as ip(8) does. It returns "" for the default scope, global.
 func parseScope(text string) (any, error) {
-	switch number, err := strconv.ParseUint(text, 10, 8); {
-	case text == "global" || err == nil && number == 0:
+	number, err := strconv.ParseUint(text, 10, 8)
+	isNumber := err == nil && number < 255
+	isName := text == "site" || text == "link" || text == "host"
+	switch {
+	case text == "global", isNumber && number == 0:
 		return "", nil
-	case text == "site" || text == "link" || text == "host" || err == nil && number < 255:
+	case isName, isNumber:
 		return text, nil
 	}
 	return nil, Problem{
@@ -106,6 +112,7 @@ func parseBroadcast(text string) (any, error) {
 	return ip, nil
 }
 
+// options validates the scope, the broadcast address and the peer of an address.
 func (c *checker) options(key string, a state.Address) {
 	own := a.Prefix.Addr()
 	ipv6 := own.Is6()

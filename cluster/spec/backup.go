@@ -90,7 +90,8 @@ func (b Backup) Served(now *state.State) (Spec, error) {
 	return full.Normal(), nil
 }
 
-const head = "vipd backup %d sha256 %x\n"
+// head is the format of a backup's first line: the format version and the checksum of the body.
+const backupHeader = "vipd backup %d sha256 %x\n"
 
 // Marshal encodes the backup as a file.
 func (b Backup) Marshal() ([]byte, error) {
@@ -102,7 +103,7 @@ func (b Backup) Marshal() ([]byte, error) {
 	if len(text) > MaxBackupSize {
 		return nil, fmt.Errorf("the backup would have %d bytes, but at most %d can be restored", len(text), MaxBackupSize)
 	}
-	return append(fmt.Appendf(nil, head, BackupFormat, sha256.Sum256(text)), text...), nil
+	return append(fmt.Appendf(nil, backupHeader, BackupFormat, sha256.Sum256(text)), text...), nil
 }
 
 // ParseBackup decodes a backup file and rejects unknown fields. The file name is used only in errors.
@@ -119,14 +120,15 @@ func decodeBackup(data []byte) (Backup, error) {
 	first, text, _ := bytes.Cut(data, []byte("\n"))
 	var format int
 	var sum []byte
-	switch _, err := fmt.Sscanf(string(first)+"\n", head, &format, &sum); {
+	_, err := fmt.Sscanf(string(first)+"\n", backupHeader, &format, &sum)
+	switch {
 	case format > BackupFormat:
 		return b, fmt.Errorf("the backup has format %d, but this vipctl supports up to %d; use the release that made it",
 			format, BackupFormat)
 	case err != nil || format < 1:
 		return b, fmt.Errorf("%w: the header line of `vipctl backup` is missing", ErrInvalidBackup)
 	}
-	if whole := sha256.Sum256(text); !bytes.Equal(whole[:], sum) {
+	if actual := sha256.Sum256(text); !bytes.Equal(actual[:], sum) {
 		return b, fmt.Errorf("%w: checksum mismatch; the file was truncated or modified", ErrInvalidBackup)
 	}
 	if err := CheckJSONSize(text); err != nil {

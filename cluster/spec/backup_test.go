@@ -114,7 +114,7 @@ func TestUnknownBackupContentIsRejected(t *testing.T) {
 	}
 	unknown := strings.Replace(string(marshal(t, b)), `"made"`, `"make"`, 1)
 	text := unknown[strings.Index(unknown, "\n")+1:]
-	_, err = ParseBackup("f", fmt.Appendf(nil, head+"%s", BackupFormat, sha256.Sum256([]byte(text)), text))
+	_, err = ParseBackup("f", fmt.Appendf(nil, backupHeader+"%s", BackupFormat, sha256.Sum256([]byte(text)), text))
 	if !errors.Is(err, ErrInvalidBackup) {
 		t.Errorf("an unknown field: %v", err)
 	}

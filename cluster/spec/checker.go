@@ -11,12 +11,12 @@ import (
 // checker enforces the rules that relate several values.
 type checker struct {
 	doc       *Document
-	seen      map[string]string // for each thing that must be unique, the key of its first use
-	known     map[string]*state.Check
-	strict    map[string]bool       // whether each `apart` set is strict
-	links     map[netip.Addr]string // the `together` set of each link-local address
-	addresses int
-	routes    int // routes and rules so far
+	seen      map[string]string       // for each thing that must be unique, the key of its first use
+	known     map[string]*state.Check // the checks that are defined, by name
+	strict    map[string]bool         // whether each `apart` set is strict
+	links     map[netip.Addr]string   // the `together` set of each link-local address
+	addresses int                     // addresses so far
+	routes    int                     // routes and rules so far
 }
 
 // once reports a problem if the thing that what describes, such as a group name or an address, has been seen before.
@@ -28,6 +28,7 @@ func (c *checker) once(key, what, remedy string) {
 	c.seen[what] = key
 }
 
+// check validates s and adds all problems to doc.
 func check(s *Spec, doc *Document) {
 	if len(s.Groups) > maxGroups {
 		doc.Add("groups", fmt.Sprintf("there are %d groups", len(s.Groups)),
@@ -142,6 +143,7 @@ func (c *checker) placement(path string, g *state.Group) {
 	}
 }
 
+// apart validates a group's anti-affinity set.
 func (c *checker) apart(key string, g *state.Group) {
 	set := g.Apart.Set
 	if set == "" {
@@ -187,6 +189,7 @@ func (c *checker) routesAndRules(path string, g *state.Group) {
 	}
 }
 
+// notifyScript points to one script field of a state.Notify, so that the caller can replace it.
 type notifyScript struct {
 	key    string
 	script **state.ScriptCheck

@@ -23,6 +23,7 @@ func (c *checker) check(path string, check *state.Check) {
 // kinds names the fields of state.Check that select the kind of check.
 var kinds = []string{"Script", "TCP", "HTTP", "Process", "File", "Interface", "Ping", "ARP", "Bond"}
 
+// kindsOf returns the names of the kind fields that are set. A valid check has exactly one.
 func kindsOf(check *state.Check) []string {
 	fields := reflect.ValueOf(check).Elem()
 	return slices.DeleteFunc(slices.Clone(kinds), func(name string) bool { return fields.FieldByName(name).IsZero() })
@@ -30,7 +31,10 @@ func kindsOf(check *state.Check) []string {
 
 // kind verifies that the check has exactly one kind, and validates the settings of that kind.
 func (c *checker) kind(path string, check *state.Check) {
-	present := strings.Fields(strings.ToLower(strings.Join(kindsOf(check), " ")))
+	present := kindsOf(check)
+	for i, name := range present {
+		present[i] = strings.ToLower(name)
+	}
 	if len(present) == 0 {
 		c.doc.Add(path, "the check has no kind",
 			fmt.Sprintf("add one of `%s`", strings.ToLower(strings.Join(kinds, "`, `"))))
@@ -97,8 +101,9 @@ func (c *checker) tcp(key, at string) {
 
 func (c *checker) http(key string, h *state.HTTPCheck) {
 	u, err := url.Parse(h.URL)
+	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https")
 	switch {
-	case err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https":
+	case !isHTTP || u.Host == "":
 		c.doc.Add(key, fmt.Sprintf("%q is not an HTTP URL", Short(h.URL)), "write it as http://127.0.0.1:8080/health")
 	case u.User != nil:
 		c.doc.Add(key, "the URL has a password, which every node and log would see",
@@ -144,6 +149,7 @@ func (c *checker) host(key, address, link string) {
 	}
 }
 
+// groupChecks verifies that a group refers only to checks that are defined, and to each at most once.
 func (c *checker) groupChecks(path string, g *state.Group) {
 	for i, u := range g.Checks {
 		key := fmt.Sprintf("%s.checks[%d]", path, i)

@@ -3,6 +3,7 @@ package spec
 import (
 	"fmt"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -27,11 +28,12 @@ func (r Rules) Decode(file string, data []byte, v any) *Document {
 			return d
 		}
 	}
-	r.visit(d, "", "", nil, reflect.ValueOf(v).Elem(), func(path, rule string, in Ancestors, field reflect.Value) {
+	applyDefault := func(path, rule string, in Ancestors, field reflect.Value) {
 		if value, ok := r[rule].valueIn(in, field.Type()); ok && !d.Has(path) {
 			field.Set(value)
 		}
-	})
+	}
+	r.visit(d, "", "", nil, reflect.ValueOf(v).Elem(), applyDefault)
 	return d
 }
 
@@ -54,8 +56,10 @@ func (d *decoder) exhausted() bool {
 func (d *decoder) charge(n *yaml.Node) bool {
 	d.valuesLeft -= len(n.Content)
 	d.bytesLeft -= len(n.Value)
-	for i := 0; n.Kind == yaml.MappingNode && i < len(n.Content) && !d.exhausted(); i += 2 {
-		d.bytesLeft -= len(n.Content[i].Value)
+	if n.Kind == yaml.MappingNode {
+		for i := 0; i < len(n.Content) && !d.exhausted(); i += 2 { // Keys and values alternate.
+			d.bytesLeft -= len(n.Content[i].Value)
+		}
 	}
 	if n.Kind == yaml.SequenceNode {
 		d.elementsUsed += len(n.Content)
@@ -77,10 +81,11 @@ func (d *decoder) decode(n *yaml.Node, path string, line int, v reflect.Value) {
 	}
 }
 
+// decodeValue handles pointers, scalars with a parser of their own, and short forms. The rest goes to decodeKind.
 func (d *decoder) decodeValue(n *yaml.Node, path string, line int, v reflect.Value) {
 	d.doc.lines[path] = line
 	bound := d.rules[ruleOf(path)]
-	single := n.Kind == yaml.ScalarNode
+	isScalar := n.Kind == yaml.ScalarNode
 	parse := bound.Parse
 	if parse == nil {
 		parse = parserOf(v.Type())
@@ -88,22 +93,22 @@ func (d *decoder) decodeValue(n *yaml.Node, path string, line int, v reflect.Val
 	switch {
 	case n.Style&yaml.TaggedStyle != 0:
 		d.doc.Add(path, "has the tag "+n.Tag, "remove the tag")
-	case single && n.Tag == "!!null":
+	case isScalar && n.Tag == "!!null":
 		d.doc.Add(path, "has no value", "give it one or remove the line")
 	case v.Kind() == reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))
 		d.decodeValue(n, path, line, v.Elem())
-	case single && parse != nil:
+	case isScalar && parse != nil:
 		value, err := parse(n.Value)
 		if err == nil {
 			v.Set(reflect.ValueOf(value))
 		}
 		d.doc.AddError(path, err)
-	case single && hasShortForm(v.Type()):
+	case isScalar && hasShortForm(v.Type()):
 		d.decodeValue(n, path, line, v.Field(0))
 	case parse != nil && !isMapping(v.Type()):
 		d.doc.Add(path, describe(n)+" is not allowed here", "write a single value")
-	case single && v.Kind() == reflect.String && bound.OneOf != nil:
+	case isScalar && v.Kind() == reflect.String && bound.OneOf != nil:
 		v.SetString(n.Value) // The choice may look like a number, such as 0.
 	default:
 		d.decodeKind(n, path, v)
@@ -134,12 +139,14 @@ var (
 	}
 )
 
+// decodeKind reads n into v according to the Go kind of v.
 func (d *decoder) decodeKind(n *yaml.Node, path string, v reflect.Value) {
 	want, known := yamlKinds[v.Kind()]
+	hasWrongTag := n.Kind == yaml.ScalarNode && n.Tag != want.tag
 	switch {
 	case !known:
 		panic(fmt.Sprintf("spec: %s has the unsupported type %s", path, v.Type()))
-	case n.Kind != want.node || n.Kind == yaml.ScalarNode && n.Tag != want.tag:
+	case n.Kind != want.node || hasWrongTag:
 		remedy := want.remedy
 		if v.Kind() == reflect.String && n.Kind == yaml.ScalarNode {
 			remedy = fmt.Sprintf("put it in quotes: %q", Short(n.Value))
@@ -164,8 +171,10 @@ func (d *decoder) decodeKind(n *yaml.Node, path string, v reflect.Value) {
 		for i, item := range n.Content {
 			d.decode(item, fmt.Sprintf("%s[%d]", path, i), item.Line, v.Index(i))
 		}
-	case n.Decode(v.Addr().Interface()) != nil:
-		d.doc.Add(path, n.Value+" is out of range", d.rules[ruleOf(path)].remedy())
+	default:
+		if err := n.Decode(v.Addr().Interface()); err != nil {
+			d.doc.Add(path, n.Value+" is out of range", d.rules[ruleOf(path)].remedy())
+		}
 	}
 }
 
@@ -173,11 +182,9 @@ func (d *decoder) decodeStruct(n *yaml.Node, path string, v reflect.Value) {
 	names := fieldNames(v.Type())
 	d.pairs(n, path, func(key, value *yaml.Node) {
 		at := JoinKeys(path, key.Value)
-		for i, name := range names {
-			if name == key.Value {
-				d.decode(value, at, key.Line, v.Field(i))
-				return
-			}
+		if i := slices.Index(names, key.Value); i >= 0 {
+			d.decode(value, at, key.Line, v.Field(i))
+			return
 		}
 		remedy := "known keys: " + strings.Join(names, ", ")
 		if key.Value == "<<" {
@@ -200,10 +207,11 @@ func (d *decoder) pairs(n *yaml.Node, path string, f func(key, value *yaml.Node)
 	lines := map[string]int{}
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		key := n.Content[i]
-		switch first, again := lines[key.Value]; {
+		first, isDuplicate := lines[key.Value]
+		switch {
 		case key.Kind != yaml.ScalarNode || key.Tag == "!!null":
 			d.doc.Add(path, "a key is not a string", "write `key: value`")
-		case again:
+		case isDuplicate:
 			d.doc.lines[JoinKeys(path, key.Value)] = key.Line
 			d.doc.Add(JoinKeys(path, key.Value), fmt.Sprintf("is also on line %d", first), "keep one of them")
 		default:
@@ -213,6 +221,7 @@ func (d *decoder) pairs(n *yaml.Node, path string, f func(key, value *yaml.Node)
 	}
 }
 
+// describe names a node in an error message.
 func describe(n *yaml.Node) string {
 	switch {
 	case n.Kind == yaml.SequenceNode:
@@ -239,7 +248,8 @@ func Nearest(key string, names []string) string {
 		for prefix+suffix < shorter && a[len(a)-1-suffix] == b[len(b)-1-suffix] {
 			suffix++
 		}
-		if max(len(a), len(b))-prefix-suffix < min(3, len(name)-1) {
+		differing := max(len(a), len(b)) - prefix - suffix
+		if differing < min(3, len(name)-1) {
 			return name
 		}
 	}

@@ -53,6 +53,7 @@ func Compare(old, new Spec) Diff {
 	return d
 }
 
+// compare matches the groups or checks of two specifications by name, and returns those that differ, sorted by name.
 func compare[T any](rule string, old, new []T, describe func(*T) ItemDiff) (list []ItemDiff) {
 	before := map[string]*T{}
 	for i := range old {
@@ -79,6 +80,7 @@ func compare[T any](rule string, old, new []T, describe func(*T) ItemDiff) (list
 	return list
 }
 
+// changesOf formats changes for [ItemDiff.Changes].
 func changesOf(changes []KeyChange) (texts []string) {
 	for _, c := range changes {
 		key := c.Key + " "

@@ -36,14 +36,15 @@ func (r Rules) Schema(title string, v any) *JSONSchema {
 	return s
 }
 
+// schemaOf returns the schema of the key at path, whose Go type is t.
 func (r Rules) schemaOf(path string, t reflect.Type) *JSONSchema {
 	b := r[path]
-	single := parserOf(t) != nil
+	hasParser := parserOf(t) != nil
 	s := &JSONSchema{Type: "integer"}
-	if _, depends := b.Default.(func(Ancestors) any); !depends {
+	if _, isComputed := b.Default.(func(Ancestors) any); !isComputed {
 		s.Default = fileForm(b.Default)
 	}
-	of := s // the schema to which the bound applies
+	target := s // The rule applies to the elements of a list or map, and otherwise to the value itself.
 	switch {
 	case t.Kind() == reflect.Pointer:
 		return r.schemaOf(path, t.Elem())
@@ -55,34 +56,34 @@ func (r Rules) schemaOf(path string, t reflect.Type) *JSONSchema {
 			s.Properties[name] = r.schemaOf(JoinKeys(path, name), t.Field(i).Type)
 			s.Order = append(s.Order, name)
 		}
-		if single || hasShortForm(t) {
+		if hasParser || hasShortForm(t) {
 			return &JSONSchema{OneOf: []*JSONSchema{{Type: "string"}, s}}
 		}
-	case single && t.Kind() != reflect.Struct, b.Parse != nil && t.Kind() == reflect.Int:
+	case hasParser && t.Kind() != reflect.Struct, b.Parse != nil && t.Kind() == reflect.Int:
 		s.Type = []string{"string", "integer"} // a duration, with a unit or as a plain number
-	case single, t.Kind() == reflect.String:
+	case hasParser, t.Kind() == reflect.String:
 		s.Type = "string"
 	case t.Kind() == reflect.Slice:
 		s.Type = "array"
 		s.Items = r.schemaOf(path+"[]", t.Elem())
-		of = s.Items
+		target = s.Items
 	case t.Kind() == reflect.Map:
-		of = r.schemaOf(path+"[]", t.Elem())
+		target = r.schemaOf(path+"[]", t.Elem())
 		s.Type = "object"
-		s.Additional = of
+		s.Additional = target
 	case t.Kind() == reflect.Bool:
 		s.Type = "boolean"
 	}
-	of.Enum = b.OneOf
-	of.MaxLength = b.MaxLength
+	target.Enum = b.OneOf
+	target.MaxLength = b.MaxLength
 	if b.Pattern != nil {
-		of.Pattern = b.Pattern.String()
+		target.Pattern = b.Pattern.String()
 	}
-	if _, isTime := b.Min.(time.Duration); isTime { // JSON Schema cannot bound durations.
-		of.Description = fmt.Sprintf("%v to %v", fileForm(b.Min), fileForm(b.Max))
+	if _, isDuration := b.Min.(time.Duration); isDuration { // JSON Schema cannot bound durations.
+		target.Description = fmt.Sprintf("%v to %v", fileForm(b.Min), fileForm(b.Max))
 	} else {
-		of.Minimum = b.Min
-		of.Maximum = b.Max
+		target.Minimum = b.Min
+		target.Maximum = b.Max
 	}
 	return s
 }

@@ -16,36 +16,39 @@ type KeyChange struct{ Key, Before, After string }
 // Changes compares two pointers to structs of the same type and returns the differences in key order. rule is the
 // struct's path in r. Lists tagged `yaml:",lines"` yield one change per element.
 func (r Rules) Changes(rule string, before, after any) []KeyChange {
-	beforeValue := reflect.ValueOf(before).Elem()
-	afterValue := reflect.ValueOf(after).Elem()
-	return r.changes(rule, "", Ancestors{before}, Ancestors{after}, beforeValue, afterValue)
+	return r.changes(rule, "", Ancestors{before}, Ancestors{after})
 }
 
-func (r Rules) changes(rule, path string, inBefore, inAfter Ancestors, before, after reflect.Value) (found []KeyChange) {
-	for i, name := range fieldNames(before.Type()) {
-		b, a := before.Field(i), after.Field(i)
-		at := JoinKeys(rule, name)
-		key := JoinKeys(path, name)
-		tag := before.Type().Field(i).Tag
-		if reflect.DeepEqual(b.Interface(), a.Interface()) {
+// changes compares the innermost structs of before and after. path is the prefix of the keys in the result.
+func (r Rules) changes(rule, path string, before, after Ancestors) []KeyChange {
+	oldStruct := reflect.ValueOf(before[len(before)-1]).Elem()
+	newStruct := reflect.ValueOf(after[len(after)-1]).Elem()
+	var found []KeyChange
+	for i, name := range fieldNames(oldStruct.Type()) {
+		oldField := oldStruct.Field(i)
+		newField := newStruct.Field(i)
+		if reflect.DeepEqual(oldField.Interface(), newField.Interface()) {
 			continue
 		}
-		if b.Kind() == reflect.Pointer && !b.IsNil() && !a.IsNil() {
-			b = b.Elem()
-			a = a.Elem()
+		if oldField.Kind() == reflect.Pointer && !oldField.IsNil() && !newField.IsNil() {
+			oldField = oldField.Elem()
+			newField = newField.Elem()
 		}
+		fieldRule := JoinKeys(rule, name)
+		key := JoinKeys(path, name)
+		tag := oldStruct.Type().Field(i).Tag
 		switch {
-		case isMapping(b.Type()) && !hasShortForm(b.Type()):
-			nested := r.changes(at, key, append(inBefore, b.Addr().Interface()), append(inAfter, a.Addr().Interface()),
-				b, a)
-			found = append(found, nested...)
+		case isMapping(oldField.Type()) && !hasShortForm(oldField.Type()):
+			found = append(found, r.changes(fieldRule, key, before.with(oldField), after.with(newField))...)
 		case strings.HasSuffix(tag.Get("yaml"), ",lines"):
-			found = append(found, changedElements(key, r.elements(at, inBefore, b), r.elements(at, inAfter, a))...)
+			oldElements := r.elements(fieldRule, before, oldField)
+			newElements := r.elements(fieldRule, after, newField)
+			found = append(found, changedElements(key, oldElements, newElements)...)
 		default:
-			was := r.text(at, inBefore, b, omits(tag))
-			is := r.text(at, inAfter, a, omits(tag))
-			if was != is {
-				found = append(found, KeyChange{key, was, is})
+			oldText := r.text(fieldRule, before, oldField, omits(tag))
+			newText := r.text(fieldRule, after, newField, omits(tag))
+			if oldText != newText {
+				found = append(found, KeyChange{Key: key, Before: oldText, After: newText})
 			}
 		}
 	}
@@ -60,7 +63,7 @@ func (r Rules) elements(rule string, in Ancestors, list reflect.Value) []element
 	for i := range elements {
 		v := list.Index(i)
 		text := r.text(rule+"[]", in, v, false)
-		elements[i] = element{text, text}
+		elements[i] = element{id: text, text: text}
 		if isMapping(v.Type()) {
 			elements[i].id = fmt.Sprint(v.Field(0).Interface())
 		}
@@ -68,20 +71,23 @@ func (r Rules) elements(rule string, in Ancestors, list reflect.Value) []element
 	return elements
 }
 
-func changedElements(key string, before, after []element) (found []KeyChange) {
-	was, is := map[string]string{}, map[string]string{}
+// changedElements returns one change for each element that was added, modified or removed.
+func changedElements(key string, before, after []element) []KeyChange {
+	oldTexts := map[string]string{}
 	for _, e := range before {
-		was[e.id] = e.text
+		oldTexts[e.id] = e.text
 	}
+	var found []KeyChange
+	newTexts := map[string]string{}
 	for _, e := range after {
-		is[e.id] = e.text
-		if was[e.id] != e.text {
-			found = append(found, KeyChange{key, was[e.id], e.text})
+		newTexts[e.id] = e.text
+		if oldTexts[e.id] != e.text {
+			found = append(found, KeyChange{Key: key, Before: oldTexts[e.id], After: e.text})
 		}
 	}
 	for _, e := range before {
-		if is[e.id] == "" {
-			found = append(found, KeyChange{key, e.text, ""})
+		if newTexts[e.id] == "" {
+			found = append(found, KeyChange{Key: key, Before: e.text})
 		}
 	}
 	if len(found) == 0 && !slices.Equal(before, after) {
@@ -90,13 +96,15 @@ func changedElements(key string, before, after []element) (found []KeyChange) {
 	return found
 }
 
-// text returns a value as single-line YAML. If omits is set, a zero value without a default yields "".
-func (r Rules) text(rule string, in Ancestors, v reflect.Value, omits bool) string {
-	value, has := r[rule].valueIn(in, v.Type())
+// text returns a value as single-line YAML. An empty value without a default yields "", except that false and 0 are
+// spelled out unless omitZero is set.
+func (r Rules) text(rule string, in Ancestors, v reflect.Value, omitZero bool) string {
+	defaultValue, hasDefault := r[rule].valueIn(in, v.Type())
+	showsZero := !omitZero && (v.Kind() == reflect.Bool || v.Kind() == reflect.Int)
 	switch {
-	case has && r[rule].isDefault(in, v):
-		v = value
-	case !has && isEmpty(v) && (omits || v.Kind() != reflect.Bool && v.Kind() != reflect.Int):
+	case r[rule].isDefault(in, v):
+		v = defaultValue
+	case !hasDefault && isEmpty(v) && !showsZero:
 		return ""
 	}
 	e := encoder{rules: r}

@@ -32,8 +32,9 @@ func JoinLinks(groups []state.Group) {
 // linkLocal rejects a link-local address that another group uses, unless the two groups are in one `together` set.
 func (c *checker) linkLocal(path string, g *state.Group) {
 	for _, ip := range linkLocal(g) {
-		set, again := c.links[ip]
-		if again && (set != g.Together || set == "") {
+		set, isShared := c.links[ip]
+		inSameSet := set != "" && set == g.Together
+		if isShared && !inSameSet {
 			c.doc.Add(path+".together",
 				fmt.Sprintf("%s is also in another group, and only one node can hold an address", ip),
 				"write the same `together` in both groups")
@@ -42,6 +43,7 @@ func (c *checker) linkLocal(path string, g *state.Group) {
 	}
 }
 
+// linkLocal returns the group's IPv6 link-local addresses, sorted and without duplicates.
 func linkLocal(g *state.Group) []netip.Addr {
 	ips := slices.DeleteFunc(g.IPs(), func(ip netip.Addr) bool { return !ip.Is6() || !ip.IsLinkLocalUnicast() })
 	slices.SortFunc(ips, netip.Addr.Compare)

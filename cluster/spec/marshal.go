@@ -29,6 +29,7 @@ func (r Rules) Marshal(v any) ([]byte, error) {
 	return b.Bytes(), nil
 }
 
+// encoder converts Go values to a YAML node tree and collects the errors.
 type encoder struct {
 	rules Rules
 	err   error
@@ -37,6 +38,7 @@ type encoder struct {
 // blockDepth is the deepest level at which mappings use block style. The document is level 0.
 const blockDepth = 1
 
+// value encodes v. If v is a list and lines is set, each element gets a line of its own.
 func (e *encoder) value(rule string, in Ancestors, v reflect.Value, depth int, lines bool) *yaml.Node {
 	switch {
 	case v.Kind() == reflect.Pointer && !v.IsNil():
@@ -71,19 +73,21 @@ func (e *encoder) value(rule string, in Ancestors, v reflect.Value, depth int, l
 	return &n
 }
 
+// mapping encodes the struct v without the fields that have their default, in its short form if possible.
 func (e *encoder) mapping(rule string, in Ancestors, v reflect.Value, depth int) *yaml.Node {
 	n := yaml.Node{Kind: yaml.MappingNode}
 	if depth > blockDepth {
 		n.Style = yaml.FlowStyle
 	}
-	in = append(in[:len(in):len(in)], v.Addr().Interface())
+	in = in.with(v)
 	names := fieldNames(v.Type())
 	for i, name := range names {
 		field := v.Field(i)
 		tag := v.Type().Field(i).Tag
 		at := JoinKeys(rule, name)
 		_, hasDefault := e.rules[at].valueIn(in, field.Type())
-		if e.rules[at].isDefault(in, field) || !hasDefault && omits(tag) && isEmpty(field) {
+		isOmitted := !hasDefault && omits(tag) && isEmpty(field)
+		if isOmitted || e.rules[at].isDefault(in, field) {
 			continue
 		}
 		lines := depth == 0 || strings.HasSuffix(tag.Get("yaml"), ",lines")
@@ -101,5 +105,8 @@ func (e *encoder) mapping(rule string, in Ancestors, v reflect.Value, depth int)
 func omits(tag reflect.StructTag) bool { return strings.Contains(tag.Get("json"), ",omit") }
 
 func isEmpty(v reflect.Value) bool {
-	return v.IsZero() || (v.Kind() == reflect.Slice || v.Kind() == reflect.Map) && v.Len() == 0
+	if v.Kind() == reflect.Slice || v.Kind() == reflect.Map {
+		return v.Len() == 0
+	}
+	return v.IsZero()
 }

@@ -32,7 +32,8 @@ var (
 func PlainName(what string) Bound {
 	return Bound{
 		Pattern: regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,62}$`),
-		What:    what, Remedy: "use at most 63 letters, digits, `_`, `.` and `-`, with a letter or digit first",
+		What:    what,
+		Remedy:  "use at most 63 letters, digits, `_`, `.` and `-`, with a letter or digit first",
 	}
 }
 

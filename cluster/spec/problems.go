@@ -54,8 +54,9 @@ func (e Errors) In(file string, text []byte) Errors {
 	var s Spec
 	doc := rules.Decode(file, text, &s)
 	indexed := map[string]string{}
+	var withoutFile Document
 	for i, g := range s.Groups {
-		indexed[new(Document).Item("groups", i, g.Name)] = doc.Item("groups", i, g.Name)
+		indexed[withoutFile.Item("groups", i, g.Name)] = doc.Item("groups", i, g.Name)
 	}
 	found := make(Errors, len(e))
 	for i, p := range e {
@@ -112,8 +113,10 @@ func (d *Document) Failed(key string) bool {
 
 // isWithin reports whether key equals outer or is nested in it. The empty key contains all keys.
 func isWithin(key, outer string) bool {
-	rest, ok := strings.CutPrefix(key, outer)
-	return ok && (outer == "" || rest == "" || rest[0] == '.' || rest[0] == '[')
+	if outer == "" || key == outer {
+		return true
+	}
+	return strings.HasPrefix(key, outer+".") || strings.HasPrefix(key, outer+"[")
 }
 
 // line returns the line of key or of its closest ancestor in the file, or 0 if there is no file.

@@ -32,6 +32,11 @@ type Bound struct {
 // Ancestors holds pointers to the structs that enclose a value, outermost first.
 type Ancestors []any
 
+// with returns a copy of in that ends with the struct v.
+func (in Ancestors) with(v reflect.Value) Ancestors {
+	return append(slices.Clip(in), v.Addr().Interface())
+}
+
 // Enclosing returns the innermost ancestor of type T, or a pointer to a zero T if there is none.
 func Enclosing[T any](in Ancestors) *T {
 	for _, v := range slices.Backward(in) {
@@ -61,9 +66,18 @@ func (b Bound) remedy() string {
 	case b.Min != nil:
 		return fmt.Sprintf("use %v to %v", fileForm(b.Min), fileForm(b.Max))
 	case b.OneOf != nil:
-		return "write one of " + strings.Trim(strings.ReplaceAll(fmt.Sprint(b.OneOf), " ", ", "), "[]")
+		return "write one of " + strings.Join(b.choices(), ", ")
 	}
 	return ""
+}
+
+// choices returns OneOf as text.
+func (b Bound) choices() []string {
+	choices := make([]string, len(b.OneOf))
+	for i, choice := range b.OneOf {
+		choices[i] = fmt.Sprint(choice)
+	}
+	return choices
 }
 
 // valueIn returns the default converted to t, and whether there is a default.
@@ -78,9 +92,14 @@ func (b Bound) valueIn(in Ancestors, t reflect.Type) (reflect.Value, bool) {
 	return reflect.ValueOf(value).Convert(t), true
 }
 
+// isDefault reports whether there is a default and v has it. An empty string counts as the default.
 func (b Bound) isDefault(in Ancestors, v reflect.Value) bool {
 	value, ok := b.valueIn(in, v.Type())
-	return ok && (reflect.DeepEqual(v.Interface(), value.Interface()) || v.Kind() == reflect.String && v.IsZero())
+	if !ok {
+		return false
+	}
+	isEmptyString := v.Kind() == reflect.String && v.IsZero()
+	return isEmptyString || reflect.DeepEqual(v.Interface(), value.Interface())
 }
 
 // fileForm converts a value to the form that it has in a file.
@@ -93,10 +112,12 @@ func fileForm(value any) any {
 
 // Check returns a Problem if value violates the rule.
 func (b Bound) Check(value any) error {
-	switch text := fmt.Sprint(fileForm(value)); {
-	case b.OneOf != nil && !slices.ContainsFunc(b.OneOf, func(one any) bool { return fmt.Sprint(one) == text }):
+	text := fmt.Sprint(fileForm(value))
+	isTooLong := b.MaxLength > 0 && len(text) > b.MaxLength
+	switch {
+	case b.OneOf != nil && !slices.Contains(b.choices(), text):
 		return Problem{Text: Quoted(text) + " is not a valid choice", Remedy: b.remedy()}
-	case b.Pattern != nil && (!b.Pattern.MatchString(text) || b.MaxLength > 0 && len(text) > b.MaxLength):
+	case b.Pattern != nil && (isTooLong || !b.Pattern.MatchString(text)):
 		return Problem{Text: fmt.Sprintf("%q is not %s", Short(text), b.What), Remedy: b.Remedy}
 	case b.Min != nil && (number(value) < number(b.Min) || number(value) > number(b.Max)):
 		return Problem{Text: text + " is out of range", Remedy: b.remedy()}
@@ -111,13 +132,16 @@ func number(value any) int64 {
 // Check validates every field of the struct that v points to, and adds the problems to doc.
 func (r Rules) Check(doc *Document, v any) {
 	r.visit(doc, "", "", nil, reflect.ValueOf(v).Elem(), func(path, rule string, in Ancestors, field reflect.Value) {
-		b, ok := r[rule]
+		b, hasRule := r[rule]
 		// A default may be copied from another key. It is validated there, so that the error is reported once.
-		absent := !doc.Has(path) && (b.isDefault(in, field) || field.IsZero() && b.Default == nil)
+		isUnset := b.Default == nil && field.IsZero()
+		isAbsent := !doc.Has(path) && (isUnset || b.isDefault(in, field))
+		isNil := field.Kind() == reflect.Pointer && field.IsNil()
 		switch {
 		case b.Missing != "" && isEmpty(field):
 			doc.Add(path, "is missing", b.Missing)
-		case !ok || absent || field.Kind() == reflect.Pointer && field.IsNil():
+		case !hasRule || isAbsent || isNil:
+			return
 		case field.Kind() == reflect.Slice:
 			for i := range field.Len() {
 				doc.AddError(fmt.Sprintf("%s[%d]", path, i), b.Check(field.Index(i).Interface()))
@@ -137,7 +161,7 @@ type visitor func(path, rule string, in Ancestors, field reflect.Value)
 
 // visit calls f for each field of the struct v and of the structs nested in it.
 func (r Rules) visit(doc *Document, path, rule string, in Ancestors, v reflect.Value, f visitor) {
-	in = append(in[:len(in):len(in)], v.Addr().Interface())
+	in = in.with(v)
 	for i, name := range fieldNames(v.Type()) {
 		field := v.Field(i)
 		at := JoinKeys(path, name)
@@ -165,8 +189,10 @@ func (r Rules) visit(doc *Document, path, rule string, in Ancestors, v reflect.V
 
 var index = regexp.MustCompile(`\[\d+\]`)
 
+// ruleOf returns the key in [Rules] for a key path: groups[].name for groups[3].name.
 func ruleOf(path string) string { return index.ReplaceAllLiteralString(path, "[]") }
 
+// fieldNames returns the keys of a struct's fields, in order.
 func fieldNames(t reflect.Type) []string {
 	names := make([]string, t.NumField())
 	for i := range names {

@@ -126,12 +126,13 @@ func (s Spec) With(changed Spec, without []string) Spec {
 	next := Spec{Revision: s.Revision, Groups: changed.Groups, Checks: changed.Checks}
 	unused := map[string]bool{}
 	for _, g := range s.Groups {
+		isReplaced := slices.ContainsFunc(changed.Groups, func(other state.Group) bool { return other.Name == g.Name })
 		switch {
 		case slices.Contains(without, g.Name):
 			for _, c := range g.Checks {
 				unused[c.Name] = true
 			}
-		case !slices.ContainsFunc(changed.Groups, func(now state.Group) bool { return now.Name == g.Name }):
+		case !isReplaced:
 			next.Groups = append(next.Groups, g)
 		}
 	}
@@ -141,9 +142,8 @@ func (s Spec) With(changed Spec, without []string) Spec {
 		}
 	}
 	for _, c := range s.Checks {
-		if !unused[c.Name] && !slices.ContainsFunc(changed.Checks, func(now state.Check) bool {
-			return now.Name == c.Name
-		}) {
+		isReplaced := slices.ContainsFunc(changed.Checks, func(other state.Check) bool { return other.Name == c.Name })
+		if !isReplaced && !unused[c.Name] {
 			next.Checks = append(next.Checks, c)
 		}
 	}

@@ -46,8 +46,11 @@ func (d *Document) parse(data []byte) *yaml.Node {
 
 // isBlank reports whether a document is absent or consists only of `---`.
 func isBlank(doc *yaml.Node) bool {
-	c := doc.Content
-	return len(c) == 0 || c[0].Kind == yaml.ScalarNode && c[0].Tag == "!!null" && c[0].Value == ""
+	if len(doc.Content) == 0 {
+		return true
+	}
+	root := doc.Content[0]
+	return root.Kind == yaml.ScalarNode && root.Tag == "!!null" && root.Value == ""
 }
 
 // addSyntaxError reports an error from the YAML parser. The most common cause is a tab, which may be far above the line

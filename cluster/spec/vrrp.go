@@ -10,6 +10,7 @@ import (
 	"vipd/vrrp"
 )
 
+// vrrp validates the vrrp section of a group.
 func (c *checker) vrrp(path string, g *state.Group) {
 	v := g.VRRP
 	list := g.Advertised()
@@ -40,8 +41,7 @@ func (c *checker) vrrp(path string, g *state.Group) {
 	if i := slices.IndexFunc(list, func(ip netip.Addr) bool { return ip.Is6() != ipv6 }); i >= 0 {
 		text := fmt.Sprintf("the group has both IPv4 and IPv6 addresses (%s, %s), "+
 			"but an advert carries only one family", list[0], list[i])
-		c.doc.Add(path, text,
-			"make a second group for the others, or name them under `excluded`")
+		c.doc.Add(path, text, "make a second group for the others, or name them under `excluded`")
 		return
 	}
 	if most := vrrp.MaxAddresses(ipv6); len(list) > most {
@@ -76,6 +76,7 @@ func (c *checker) virtualMACName(key string, g *state.Group) {
 	}
 }
 
+// version validates the settings that depend on the VRRP version.
 func (c *checker) version(path string, v *state.VRRP, ipv6 bool) {
 	if v.Version == vrrp.V2 && ipv6 {
 		c.doc.Add(path+".version", "version 2 is for IPv4", "use 3")
