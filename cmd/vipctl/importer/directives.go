@@ -44,12 +44,16 @@ func (t table) addAll(v Verdict, text string, names ...string) {
 // settings adds the keywords that exist both in an instance and, with a prefix, in global_defs.
 func (t table) settings(prefix string) {
 	t["smtp_alert"] = keyword{verdict: Unsupported, text: mailText, defaults: off}
-	t[prefix+"down_timer_adverts"] = keyword{verdict: Unsupported,
-		text: "vipd always waits for three missed adverts; raise advert_int instead, here and on the peers", defaults: "3"}
+	t[prefix+"down_timer_adverts"] = keyword{
+		verdict:  Unsupported,
+		text:     "vipd always waits for three missed adverts; raise advert_int instead, here and on the peers",
+		defaults: "3",
+	}
 	t.addAll(Unsupported, "vipd announces each address only on its own interface", prefix+"garp_extra_if",
 		prefix+"vmac_garp_intvl")
 	for _, name := range []string{
-		"lower_prio_no_advert", "higher_prio_send_advert", "owner_ignore_adverts", "check_unicast_src", "skip_check_adv_addr",
+		"lower_prio_no_advert", "higher_prio_send_advert", "owner_ignore_adverts", "check_unicast_src",
+		"skip_check_adv_addr",
 	} {
 		t.addAll(NotNeeded, tuningText, prefix+name)
 	}
@@ -93,8 +97,12 @@ func read(s Source) (*reader, error) {
 		return nil, err
 	}
 	e.checkID()
-	r := &reader{problems: e.problems, node: s.Node, lines: e.lines,
-		globals: globals{version: vrrp.V2, strict: new(false), checksumV2: new(false)}}
+	r := &reader{
+		problems: e.problems,
+		node:     s.Node,
+		lines:    e.lines,
+		globals:  globals{version: vrrp.V2, strict: new(false), checksumV2: new(false)},
+	}
 	if len(r.rejected) == 0 {
 		r.block(keyword{block: top()}, nil)
 	}
@@ -103,7 +111,7 @@ func read(s Source) (*reader, error) {
 		all, _ := blocks(e.lines)
 		r.rest = loadBalancing(all)
 		for _, in := range r.instances {
-			in.guardDirect(direct(all))
+			in.guardDirect(directServers(all))
 		}
 	}
 	if len(r.rejected) > 0 {
@@ -138,7 +146,8 @@ func (r *reader) block(k keyword, within *directive) {
 
 // record adds an entry to the report.
 func (r *reader) record(l line) *Entry {
-	e := &Entry{File: l.file, Line: l.number, Directive: strings.Join(append(slices.Clone(r.blocks), redact(l.text)), " / ")}
+	path := append(slices.Clone(r.blocks), redact(l.text))
+	e := &Entry{File: l.file, Line: l.number, Directive: strings.Join(path, " / ")}
 	r.report = append(r.report, e)
 	return e
 }
@@ -186,6 +195,11 @@ func (r *reader) directive(l line, within keyword) {
 	if k.read != nil {
 		k.read(r, d)
 	}
+	r.body(d, k)
+}
+
+// body reads the block that follows d, if there is one.
+func (r *reader) body(d *directive, k keyword) {
 	ignored := k.block == nil && k.values == nil // The contents of the block, if there is one, do not matter.
 	switch {
 	case len(r.lines) > 0 && r.lines[0].text == "{":
@@ -193,7 +207,7 @@ func (r *reader) directive(l line, within keyword) {
 	case ignored:
 		return
 	default:
-		r.warn(l, "%s is not followed by a {", redact(l.text))
+		r.warn(d.line, "%s is not followed by a {", redact(d.line.text))
 	}
 	r.blocks = append(r.blocks, strings.Join(d.words[:min(len(d.words), 2)], " "))
 	from := len(r.report)
@@ -228,6 +242,7 @@ func didYouMean(word string, known []string) string {
 	return ""
 }
 
+// skipBlock discards lines up to and including the brace that closes the current block.
 func (r *reader) skipBlock() {
 	for depth := 1; depth > 0 && len(r.lines) > 0; r.lines = r.lines[1:] {
 		switch r.lines[0].text {

@@ -22,7 +22,7 @@ type line struct {
 	only   string // the hosts to which the line is restricted; empty if it applies here
 }
 
-// expander turns files into lines.
+// expander turns files into logical lines, as keepalived's preprocessor does.
 type expander struct {
 	id        string            // matched against @ conditions
 	variables map[string]string // a value may have several lines
@@ -126,18 +126,9 @@ func (e *expander) line(l line, depth int) {
 		return
 	}
 	if m := condition.FindStringSubmatch(l.text); m != nil {
-		negated := m[1] != ""
-		if appliesHere := (m[2] == e.id) != negated; !appliesHere {
-			l.only = strings.Repeat("hosts other than ", len(m[1])) + m[2]
-			if !slices.ContainsFunc(e.elsewhere, func(o line) bool { return o.only == l.only }) {
-				e.elsewhere = append(e.elsewhere, l)
-			}
-			if !definition.MatchString(m[3]) {
-				e.lines = append(e.lines, l)
-			}
+		if !e.applies(l, m[1] != "", m[2], m[3]) {
 			return
 		}
-		e.here = true
 		l.text = m[3]
 	}
 	if strings.HasPrefix(l.text, "~") {
@@ -162,6 +153,26 @@ func (e *expander) line(l line, depth int) {
 	e.split(l)
 }
 
+// applies evaluates the condition of the line "@host rest", or of "@^host rest" if negated is set. A line that is meant
+// for other hosts is kept for the report.
+func (e *expander) applies(l line, negated bool, host, rest string) bool {
+	if (host == e.id) != negated {
+		e.here = true
+		return true
+	}
+	l.only = host
+	if negated {
+		l.only = "hosts other than " + host
+	}
+	if !slices.ContainsFunc(e.elsewhere, func(other line) bool { return other.only == l.only }) {
+		e.elsewhere = append(e.elsewhere, l)
+	}
+	if !definition.MatchString(rest) {
+		e.lines = append(e.lines, l)
+	}
+	return false
+}
+
 // checkID warns if the file has conditional lines for other hosts but none for this one. The host probably appears
 // under another name.
 func (e *expander) checkID() {
@@ -176,13 +187,17 @@ func (e *expander) checkID() {
 		"change it to %s in the file", strings.Join(hosts, " and "), e.id, e.id)
 }
 
-// substitute replaces the first variable that is defined.
+// substitute replaces the first reference to a variable that is defined, and reports whether there was one.
 func (e *expander) substitute(text string) (string, bool) {
 	for _, m := range reference.FindAllStringSubmatchIndex(text, -1) {
-		name := text[max(m[2], m[4]):max(m[3], m[5])]
+		// The first group matches the name in ${NAME}, and the second one that in $NAME.
+		var name string
 		end := m[1]
-		if m[6] >= 0 {
-			end = m[6]
+		if isBraced := m[2] >= 0; isBraced {
+			name = text[m[2]:m[3]]
+		} else {
+			name = text[m[4]:m[5]]
+			end = m[5] // The space after the name stays.
 		}
 		if value, defined := e.variables[name]; defined {
 			return text[:m[0]] + value + text[end:], true
@@ -229,7 +244,8 @@ func (e *expander) split(l line) {
 		e.warn(l, "%s: “ and ” are ordinary characters to keepalived; write \" for a quote", redact(text))
 	}
 	if strings.ContainsFunc(text, isInvisible) {
-		e.hint(l, "the line contains a non-ASCII space or an invisible character, probably pasted from a web page; retype it")
+		e.hint(l, "the line contains a non-ASCII space or an invisible character, "+
+			"probably pasted from a web page; retype it")
 	}
 	for _, m := range unexpanded.FindAllStringSubmatch(text, -1) {
 		if _, defined := e.variables[m[1]]; defined {
@@ -244,10 +260,12 @@ func (e *expander) split(l line) {
 		from = to
 	}
 	for i, c := range text {
+		isBrace := !quoted && (c == '{' || c == '}')
 		switch {
 		case c == '"':
 			quoted = !quoted
-		case quoted || c != '{' && c != '}':
+		case !isBrace:
+			continue
 		case c == '{' && i > 0 && text[i-1] == '$':
 			e.reject(l, "%s: a variable is not defined; if this is a template, render it first", redact(text))
 			return

@@ -15,7 +15,7 @@ type globals struct {
 	group4, group6 *directive // non-standard multicast groups, or nil
 }
 
-// Reasons, and remedies, that several directives share.
+// Explanations and remedies that several directives share.
 const (
 	staticText = "static settings belong in the host's network configuration"
 	lvsText    = "keepalived keeps doing the load balancing, without VRRP: `vipctl import --rest FILE` writes this part"
@@ -43,8 +43,13 @@ const (
 func top() table {
 	t := table{
 		"global_defs": {verdict: Translated, block: globalTable()},
-		"vrrp_instance": {verdict: Translated, text: "becomes a group with a vrrp section",
-			read: (*reader).beginInstance, block: instanceTable(), end: (*reader).endInstance},
+		"vrrp_instance": {
+			verdict: Translated,
+			text:    "becomes a group with a vrrp section",
+			read:    (*reader).beginInstance,
+			block:   instanceTable(),
+			end:     (*reader).endInstance,
+		},
 		"vrrp_sync_group":    {verdict: Translated, read: (*reader).beginSyncGroup, block: syncGroupTable()},
 		"vrrp_script":        checkKeyword(scriptTable()),
 		"vrrp_track_process": checkKeyword(processTable()),
@@ -56,51 +61,64 @@ func top() table {
 	t.addAll(Unsupported, staticText, "static_ipaddress", "static_routes", "static_rules", "track_group")
 	t.addAll(Unsupported, bfdText, "bfd_instance")
 	t.addAll(Unsupported, noneText, "garp_group", "linkbeat_interfaces", "interface_up_down_delays")
-	t.addAll(NotNeeded, ownText, "instance", "use_pid_dir", "child_wait_time", "net_namespace_ipvs", "namespace_with_ipsets",
-		"linkbeat_use_polling")
+	t.addAll(NotNeeded, ownText, "instance", "use_pid_dir", "child_wait_time", "net_namespace_ipvs",
+		"namespace_with_ipsets", "linkbeat_use_polling")
 	return t
 }
 
+// globalTable returns the directives of global_defs.
 func globalTable() table {
 	t := table{
-		"vrrp_version": {verdict: Translated, text: "becomes the version of each group", read: func(r *reader, d *directive) {
-			r.number(d, &r.globals.version, 2, 3)
-		}},
-		"vrrp_strict": {verdict: Translated, text: strictText, read: func(r *reader, _ *directive) {
-			r.globals.strict = new(true)
-		}},
-		"v3_checksum_as_v2": {verdict: Kept, read: func(r *reader, d *directive) {
-			r.globals.checksumV2 = r.flag(d, r.globals.checksumV2)
-		}},
+		"vrrp_version": {
+			verdict: Translated,
+			text:    "becomes the version of each group",
+			read:    func(r *reader, d *directive) { r.number(d, &r.globals.version, vrrp.V2, vrrp.V3) },
+		},
+		"vrrp_strict": {
+			verdict: Translated,
+			text:    strictText,
+			read:    func(r *reader, _ *directive) { r.globals.strict = new(true) },
+		},
+		"v3_checksum_as_v2": {
+			verdict: Kept,
+			read:    func(r *reader, d *directive) { r.globals.checksumV2 = r.flag(d, r.globals.checksumV2) },
+		},
 		"vrrp_mcast_group4": {
-			verdict: Unsupported, text: multicastText, defaults: vrrp.Group4.String(),
-			read: func(r *reader, d *directive) { r.globals.group4 = d },
+			verdict:  Unsupported,
+			text:     multicastText,
+			defaults: vrrp.Group4.String(),
+			read:     func(r *reader, d *directive) { r.globals.group4 = d },
 		},
 		"vrrp_mcast_group6": {
-			verdict: Unsupported, text: multicastText, defaults: vrrp.Group6.String(),
-			read: func(r *reader, d *directive) { r.globals.group6 = d },
+			verdict:  Unsupported,
+			text:     multicastText,
+			defaults: vrrp.Group6.String(),
+			read:     func(r *reader, d *directive) { r.globals.group6 = d },
 		},
-		"router_id": {verdict: NotNeeded, text: "a name for mail and SNMP; vipd uses the node's name"},
 		"script_user": {
-			verdict: Translated, text: userText, read: func(r *reader, d *directive) { r.globals.scriptUser = r.value(d) },
+			verdict: Translated,
+			text:    userText,
+			read:    func(r *reader, d *directive) { r.globals.scriptUser = r.value(d) },
 		},
+		"router_id":          {verdict: NotNeeded, text: "a name for mail and SNMP; vipd uses the node's name"},
 		"net_namespace":      {verdict: Unsupported, text: namespaceText},
 		"notification_email": {verdict: NotNeeded, text: "keepalived sends mail only with smtp_alert"},
 		"smtp_alert_vrrp":    {verdict: Unsupported, text: mailText, defaults: off},
 	}
 	t.settings("vrrp_")
 	t.addAll(Unsupported, fifoText, "vrrp_notify_fifo", "notify_fifo", "vrrp_notify_fifo_script", "notify_fifo_script")
-	t.addAll(Unsupported, snmpText, "enable_snmp_vrrp", "enable_snmp_keepalived", "enable_snmp_rfc", "enable_snmp_rfcv2",
-		"enable_snmp_rfcv3", "enable_traps", "enable_dbus")
+	t.addAll(Unsupported, snmpText, "enable_snmp_vrrp", "enable_snmp_keepalived", "enable_snmp_rfc",
+		"enable_snmp_rfcv2", "enable_snmp_rfcv3", "enable_traps", "enable_dbus")
 	t.addAll(Unsupported, syncText, "lvs_sync_daemon")
-	t.addAll(Unsupported, "vipd has no such hook; run the script from a systemd unit", "startup_script", "shutdown_script")
-	t.addAll(Unsupported, "to delay vipd's start, add ExecStartPre=/usr/bin/sleep SECONDS to [Service] "+
-		"with `systemctl edit vipd`",
+	t.addAll(Unsupported, "vipd has no such hook; run the script from a systemd unit",
+		"startup_script", "shutdown_script")
+	t.addAll(Unsupported,
+		"to delay vipd's start, add ExecStartPre=/usr/bin/sleep SECONDS to [Service] with `systemctl edit vipd`",
 		"vrrp_startup_delay", "vrrp_delay_after_boot")
-	t.addAll(NotNeeded, firewallText, "vrrp_iptables", "vrrp_ipsets", "nftables", "nftables_priority", "nftables_ifindex",
-		"nftables_counters")
-	t.addAll(NotNeeded, tuningText, "vrrp_min_garp", "disable_local_igmp", "log_unknown_vrids", "vrrp_rx_bufs_policy",
-		"vrrp_rx_bufs_multiplier")
+	t.addAll(NotNeeded, firewallText, "vrrp_iptables", "vrrp_ipsets", "nftables", "nftables_priority",
+		"nftables_ifindex", "nftables_counters")
+	t.addAll(NotNeeded, tuningText, "vrrp_min_garp", "disable_local_igmp", "log_unknown_vrids",
+		"vrrp_rx_bufs_policy", "vrrp_rx_bufs_multiplier")
 	t.addAll(NotNeeded, ownText, strings.Fields(`
 		notification_email_from smtp_server smtp_helo_name smtp_connect_timeout smtp_alert_checker no_email_faults
 		no_checker_emails net_namespace_ipvs namespace_with_ipsets instance use_pid_dir child_wait_time

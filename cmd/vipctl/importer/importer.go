@@ -49,8 +49,7 @@ type Result struct {
 func (r Result) Text() string {
 	var b strings.Builder
 	for _, w := range r.Warnings {
-		text := w.Text
-		w.Text = "warning: " + text
+		w.Text = "warning: " + w.Text
 		fmt.Fprintln(&b, w)
 	}
 	for _, d := range r.Drafts {
@@ -98,7 +97,7 @@ func Import(sources ...Source) (Result, error) {
 			return Result{}, err
 		}
 	}
-	out.Report = m.report.joined()
+	out.Report = m.report.deduplicated()
 	out.Scripts = m.scripts()
 	out.Rest = collapseIdentical(m.rest)
 	m.warnOfShorterTimeout()
@@ -111,14 +110,19 @@ func Import(sources ...Source) (Result, error) {
 		m.warn(line{file: sources[0].File},
 			"no virtual IPs were found; applying `groups: []` removes all groups from a cluster")
 	}
-	seen := map[spec.Problem]bool{}
-	out.Warnings = slices.DeleteFunc(m.warnings, func(w spec.Problem) bool {
-		w.Line = 0 // Repeat a warning only once per file.
-		duplicate := seen[w]
-		seen[w] = true
-		return duplicate
-	})
+	out.Warnings = oncePerFile(m.warnings)
 	return out, nil
+}
+
+// oncePerFile removes each warning that repeats an earlier one about another line of the same file.
+func oncePerFile(warnings spec.Errors) spec.Errors {
+	seen := map[spec.Problem]bool{}
+	return slices.DeleteFunc(warnings, func(w spec.Problem) bool {
+		w.Line = 0
+		isDuplicate := seen[w]
+		seen[w] = true
+		return isDuplicate
+	})
 }
 
 // groupKey extracts the group name and address index from a specification key.

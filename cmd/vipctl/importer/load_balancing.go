@@ -11,7 +11,7 @@ import (
 // block is a directive with its nested block, if any.
 type block struct {
 	text     string
-	words    []string
+	words    []string // ends with "", so that the argument of a keyword can be read without a length check
 	hasBody  bool
 	children []block
 }
@@ -36,19 +36,21 @@ func blocks(lines []line) (list []block, rest []line) {
 	return list, nil
 }
 
+// write formats the block in keepalived's syntax.
 func (b block) write(to *strings.Builder, indent string) {
 	to.WriteString(indent + b.text)
 	if b.hasBody {
 		to.WriteString(" {\n")
-		for _, w := range b.children {
-			w.write(to, indent+"    ")
+		for _, child := range b.children {
+			child.write(to, indent+"    ")
 		}
 		to.WriteString(indent + "}")
 	}
 	to.WriteString("\n")
 }
 
-const restHeader = `# keepalived's load balancing configuration; vipd holds the addresses. Start keepalived with --check to disable VRRP:
+const restHeader = "# keepalived's load balancing configuration; vipd holds the addresses. " +
+	`Start keepalived with --check to disable VRRP:
 # set DAEMON_ARGS="--check" in /etc/default/keepalived (Debian),
 # or KEEPALIVED_OPTIONS="--check" in /etc/sysconfig/keepalived (Red Hat).
 `
@@ -64,9 +66,7 @@ func loadBalancing(all []block) string {
 	for _, b := range all {
 		switch b.words[0] {
 		case "global_defs":
-			b.children = slices.DeleteFunc(slices.Clone(b.children), func(d block) bool {
-				return strings.Contains(d.words[0], "vrrp") || d.words[0] == "lvs_sync_daemon" || d.words[0] == "notify_fifo"
-			})
+			b.children = slices.DeleteFunc(slices.Clone(b.children), isVRRPSetting)
 		case "virtual_server", "virtual_server_group", "SSL", "track_file", "vrrp_track_file", "bfd_instance":
 		default:
 			continue
@@ -77,9 +77,15 @@ func loadBalancing(all []block) string {
 	return text.String()
 }
 
-// direct returns the virtual servers that use direct routing or tunnelling, whose addresses the real servers also have.
-// marked is set if such a server is selected by fwmark, so that its addresses are unknown.
-func direct(all []block) (ips []netip.Addr, marked bool) {
+// isVRRPSetting reports whether a directive of global_defs is useless without VRRP.
+func isVRRPSetting(b block) bool {
+	name := b.words[0]
+	return strings.Contains(name, "vrrp") || name == "lvs_sync_daemon" || name == "notify_fifo"
+}
+
+// directServers returns the addresses of the virtual servers that use direct routing or tunnelling. The real servers
+// have these addresses too. marked is set if such a server is selected by fwmark, so that its addresses are unknown.
+func directServers(all []block) (ips []netip.Addr, marked bool) {
 	groups := map[string][]block{}
 	for _, b := range all {
 		if b.words[0] == "virtual_server_group" {

@@ -6,10 +6,10 @@ import (
 	"vipd/cluster/state"
 )
 
-// uses adds the checks that an instance tracks to its group.
-func (m *merger) uses(g *group, in *instance, node string) {
+// addUses adds the checks that an instance tracks to its group.
+func (m *merger) addUses(g *group, in *instance, node string) {
 	for _, t := range in.uses {
-		t.CheckUse.Name = m.check(t)
+		t.CheckUse.Name = m.addCheck(t)
 		i := slices.IndexFunc(g.Checks, func(u state.CheckUse) bool { return u.Name == t.CheckUse.Name })
 		switch {
 		case i < 0:
@@ -44,7 +44,7 @@ func (m *merger) skipUntrackedScripts() {
 			}
 		}
 		c.state.Script = c.program.script()
-		c.program.reported(c.target)
+		c.program.noteWrapper(c.target)
 	}
 }
 
@@ -110,8 +110,8 @@ func (m *merger) checkOf(k *check) *check {
 	return nil
 }
 
-// check merges the definition of a tracked check and returns its name in the specification.
-func (m *merger) check(t tracked) string {
+// addCheck merges the definition of a tracked check and returns its name in the specification.
+func (m *merger) addCheck(t tracked) string {
 	c := m.checkOf(t.check)
 	if c == nil {
 		c = t.check
@@ -130,7 +130,8 @@ func (m *merger) check(t tracked) string {
 // mergeDefinition merges another node's definition into c. If the nodes run different commands, the check becomes a
 // script that has the same path on every node but contains that node's command.
 func (m *merger) mergeDefinition(c, other *check) {
-	a, b := c.state, other.state
+	a := c.state
+	b := other.state
 	b.Name = a.Name
 	sameTiming := a.Interval == b.Interval && a.Timeout == b.Timeout &&
 		a.Rise == b.Rise && a.Fall == b.Fall && a.InitFail == b.InitFail
@@ -159,7 +160,7 @@ func (m *merger) mergeDefinition(c, other *check) {
 		c.state.TCP = ""
 		c.state.Process = nil
 		c.state.Script = c.program.script()
-		c.program.reported(c.target)
-		c.program.reported(other.target)
+		c.program.noteWrapper(c.target)
+		c.program.noteWrapper(other.target)
 	}
 }

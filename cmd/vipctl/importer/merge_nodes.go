@@ -23,7 +23,7 @@ type merger struct {
 	checks []*check
 	report Report
 	rest   []File
-	// scriptUsers has the script_user of each of nodes, or "" for the default.
+	// scriptUsers has the script_user of each node, in the order of nodes. It is "" for keepalived's default.
 	scriptUsers []string
 }
 
@@ -41,17 +41,16 @@ func (m *merger) add(r *reader) {
 	found := m.match(r.instances)
 	for _, in := range r.instances {
 		g := found[in]
-		switch {
-		case g == nil:
+		if g == nil {
 			g = &group{Group: in.group, members: map[string]*instance{}, first: in, node: r.node}
 			g.Name = m.freeName(in)
 			m.groups = append(m.groups, g)
-		case !m.compare(g, in):
+		} else if !m.mergeInstance(g, in) {
 			continue
 		}
 		in.setVerdict(Translated, "becomes the group %s with a vrrp section", g.Name)
 		g.members[r.node] = in
-		m.uses(g, in, r.node)
+		m.addUses(g, in, r.node)
 	}
 	for _, k := range r.checks {
 		switch {
@@ -104,18 +103,23 @@ func (m *merger) freeName(in *instance) string {
 
 // match pairs a node's instances with existing groups that are the same virtual router. Interface and instance names
 // are local to a host, so they may differ. Instances that share a name and match only in part are paired too, so that
-// compare can reject them.
+// mergeInstance can reject them.
 func (m *merger) match(instances []*instance) map[*instance]*group {
 	found := map[*instance]*group{}
 	taken := map[*group]bool{}
-	for _, same := range []func(a, b *instance) bool{
+	// The criteria are tried in this order.
+	criteria := []func(a, b *instance) bool{
 		func(a, b *instance) bool { return a.sameRouter(b) && a.sharesAddress(b) },
 		func(a, b *instance) bool { return a.id == b.id && a.sharesAddress(b) },
 		(*instance).sameRouter,
 		func(a, b *instance) bool { return a.name == b.name && (a.id == b.id || a.sharesAddress(b)) },
-	} {
+	}
+	for _, same := range criteria {
 		for _, in := range instances {
-			i := slices.IndexFunc(m.groups, func(g *group) bool { return found[in] == nil && !taken[g] && same(g.first, in) })
+			if found[in] != nil {
+				continue
+			}
+			i := slices.IndexFunc(m.groups, func(g *group) bool { return !taken[g] && same(g.first, in) })
 			if i >= 0 {
 				found[in] = m.groups[i]
 				taken[m.groups[i]] = true
@@ -125,11 +129,11 @@ func (m *merger) match(instances []*instance) map[*instance]*group {
 	return found
 }
 
-// compare merges another node's instance into g. It rejects the instance, and returns false, if external peers would
-// see a different virtual router.
-func (m *merger) compare(g *group, in *instance) (same bool) {
-	public, rest := visible(in.group)
-	publicFirst, restFirst := visible(g.first.group)
+// mergeInstance merges another node's instance into g. It rejects the instance, and returns false, if external peers
+// would see a different virtual router.
+func (m *merger) mergeInstance(g *group, in *instance) (same bool) {
+	public, rest := splitByVisibility(in.group)
+	publicFirst, restFirst := splitByVisibility(g.first.group)
 	where := fmt.Sprintf("%s:%d", g.first.File, g.first.Line)
 	switch d := differences(publicFirst, public); {
 	case d != "":
@@ -185,8 +189,8 @@ func renamed(g state.Group, from, to string) state.Group {
 	return g
 }
 
-// visible splits a group into the settings that VRRP peers must agree on and the rest.
-func visible(g state.Group) (public, rest state.Group) {
+// splitByVisibility splits a group into the settings that VRRP peers must agree on and the rest.
+func splitByVisibility(g state.Group) (public, rest state.Group) {
 	rest = g
 	rest.Name = ""
 	rest.Addresses = slices.SortedFunc(slices.Values(g.Addresses),
@@ -208,6 +212,7 @@ func visible(g state.Group) (public, rest state.Group) {
 	return public, rest
 }
 
+// differences describes how b differs from a. It returns "" if they are equal.
 func differences(a, b state.Group) string {
 	d := spec.Compare(spec.Spec{Groups: []state.Group{a}}, spec.Spec{Groups: []state.Group{b}})
 	if !d.Changed {
@@ -216,9 +221,9 @@ func differences(a, b state.Group) string {
 	return strings.Join(d.Groups[0].Changes, ", ")
 }
 
-// unicast sets the group's peers to every host that any node's keepalived talked to. That includes the nodes
+// setUnicastPeers sets the group's peers to every host that any node's keepalived talked to. That includes the nodes
 // themselves, which run keepalived during the migration.
-func (m *merger) unicast(g *group) {
+func (m *merger) setUnicastPeers(g *group) {
 	var peers []netip.Addr
 	for _, in := range g.members {
 		peers = append(peers, in.unicast...)
@@ -241,9 +246,9 @@ func (m *merger) unicast(g *group) {
 		g.VRRP.UnicastPeers)
 }
 
-// priorities sets the nodes' priorities. A node without a file gets the lowest one. A node whose file lacks the
+// setPriorities sets the nodes' priorities. A node without a file gets the lowest one. A node whose file lacks the
 // instance never holds the group.
-func (m *merger) priorities(g *group) {
+func (m *merger) setPriorities(g *group) {
 	g.Priority = vrrp.PriorityOwner - 1
 	g.Priorities = map[string]int{}
 	ranks := g.ranks()
@@ -316,8 +321,8 @@ func (m *merger) complete() {
 	m.separateWrappers()
 	for _, g := range m.groups {
 		g.adoptPreemption()
-		m.priorities(g)
-		m.unicast(g)
+		m.setPriorities(g)
+		m.setUnicastPeers(g)
 		m.warnOfPartialChecks(g)
 		m.warnOfNotifyScripts(g)
 		g.skipMissingNotifyScripts()
@@ -333,8 +338,8 @@ func (m *merger) complete() {
 // result returns the groups that can be applied, and the drafts.
 func (m *merger) result() (s spec.Spec, drafts []Draft) {
 	for _, g := range m.groups {
-		if first := m.prerequisites(g); len(first) > 0 {
-			drafts = append(drafts, Draft{g.Group, first})
+		if prerequisites := m.prerequisites(g); len(prerequisites) > 0 {
+			drafts = append(drafts, Draft{Group: g.Group, Prerequisites: prerequisites})
 		} else {
 			s.Groups = append(s.Groups, g.Group)
 		}
@@ -348,7 +353,8 @@ func (m *merger) result() (s spec.Spec, drafts []Draft) {
 // prerequisites returns those of g and of every group in its `together` set.
 func (m *merger) prerequisites(g *group) (list spec.Errors) {
 	for _, other := range m.groups {
-		if other == g || g.Together != "" && other.Together == g.Together {
+		inSameSet := g.Together != "" && other.Together == g.Together
+		if other == g || inSameSet {
 			list = append(list, other.first.prerequisites...)
 		}
 	}

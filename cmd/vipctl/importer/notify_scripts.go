@@ -11,6 +11,7 @@ import (
 // notifyScripts maps each notify keyword of an instance or sync group to its script.
 type notifyScripts map[string]*notifyScript
 
+// notifyScript is a notify directive and the program that it runs.
 type notifyScript struct {
 	*directive
 	program
@@ -36,6 +37,7 @@ func addNotify(t table) {
 		"notify_priority_changes", "notify_deleted")
 }
 
+// notifyScript reads "notify COMMAND [USER [GROUP]]" or one of its variants.
 func (r *reader) notifyScript(d *directive) {
 	if r.tracker.notify[d.words[0]] != nil {
 		r.warnIgnored(d, "keepalived uses only the first %s", d.words[0])
@@ -57,7 +59,7 @@ func (r *reader) notifyScript(d *directive) {
 		r.warnOfUser(d, who[0])
 	}
 	p := program{validName(r.tracker.name + "-" + d.words[0]), map[string][]string{r.node: command}}
-	p.reported(d)
+	p.noteWrapper(d)
 	r.tracker.notify[d.words[0]] = &notifyScript{d, p, r.tracker.kind + " " + r.tracker.name}
 }
 
@@ -79,8 +81,11 @@ func (n notifyScripts) state() *state.Notify {
 		return nil
 	}
 	return &state.Notify{
-		Master: script("notify_master"), Backup: script("notify_backup"), Fault: script("notify_fault"),
-		Stop: script("notify_stop"), Any: script("notify"),
+		Master:  script("notify_master"),
+		Backup:  script("notify_backup"),
+		Fault:   script("notify_fault"),
+		Stop:    script("notify_stop"),
+		Any:     script("notify"),
 		Timeout: spec.DefaultNotifyTimeout,
 	}
 }

@@ -23,19 +23,20 @@ func strtol(word string) (n int, whole bool) {
 // if keepalived would ignore the value.
 func (r *reader) number(d *directive, to *int, low, high int) bool {
 	n, _ := strtol(r.value(d))
-	return r.within(d, to, n, low, high)
+	return r.storeInRange(d, to, n, low, high)
 }
 
-// whole reads an integer for a directive that allows no trailing characters.
-func (r *reader) whole(d *directive, to *int, low, high int) {
+// strictNumber reads an integer for a directive that allows no trailing characters.
+func (r *reader) strictNumber(d *directive, to *int, low, high int) {
 	n, whole := strtol(r.value(d))
 	if !whole {
-		n = low - 1
+		n = low - 1 // out of range, so that it is ignored
 	}
-	r.within(d, to, n, low, high)
+	r.storeInRange(d, to, n, low, high)
 }
 
-func (r *reader) within(d *directive, to *int, n, low, high int) bool {
+// storeInRange stores n in *to and returns true if it is between low and high. Otherwise it warns.
+func (r *reader) storeInRange(d *directive, to *int, n, low, high int) bool {
 	if n < low || n > high {
 		r.warnIgnored(d, "not an integer from %d to %d, so keepalived ignores it", low, high)
 		return false

@@ -31,7 +31,7 @@ func (m *merger) separateWrappers() {
 		taken[name] = true
 		if name != p.name {
 			p.name = name
-			p.reported(d)
+			p.noteWrapper(d)
 		}
 	}
 	for _, c := range m.checks {
@@ -58,7 +58,7 @@ var (
 // direct returns the command if all nodes run the same one and vipd can run it without a wrapper. Otherwise it returns
 // nil.
 func (p program) direct() *state.ScriptCheck {
-	command := p.any()
+	command := p.firstCommand()
 	for _, other := range p.commands {
 		if !slices.Equal(command, other) {
 			return nil
@@ -71,8 +71,10 @@ func (p program) direct() *state.ScriptCheck {
 	return &state.ScriptCheck{Path: path, Args: command[1:]}
 }
 
-// any returns the first node's command.
-func (p program) any() []string { return p.commands[slices.Min(slices.Collect(maps.Keys(p.commands)))] }
+// firstCommand returns the command of the node whose name sorts first.
+func (p program) firstCommand() []string {
+	return p.commands[slices.Min(slices.Collect(maps.Keys(p.commands)))]
+}
 
 // allWords returns the words of all nodes' commands, sorted and without duplicates.
 func (p program) allWords() []string {
@@ -95,8 +97,8 @@ func (p program) script() *state.ScriptCheck {
 	return &state.ScriptCheck{Path: path}
 }
 
-// reported notes in the report if the directive's command needs a wrapper.
-func (p program) reported(d *directive) {
+// noteWrapper notes in the report if the directive's command needs a wrapper.
+func (p program) noteWrapper(d *directive) {
 	if p.direct() == nil {
 		d.setVerdict(Translated, "runs through the wrapper script %s", p.script().Path)
 	}
@@ -110,7 +112,7 @@ func (p program) files(nodes []string) (files []File) {
 	for _, node := range nodes {
 		command, ok := p.commands[node]
 		if !ok {
-			command = p.any()
+			command = p.firstCommand()
 		}
 		files = append(files,
 			File{Node: node, Name: filepath.Base(p.script().Path), Text: "#!/bin/sh\n" + shellLine(command) + "\n"})
@@ -118,6 +120,7 @@ func (p program) files(nodes []string) (files []File) {
 	return collapseIdentical(files)
 }
 
+// harmless matches a word that needs no quotes in sh.
 var harmless = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
 
 // shellLine quotes a command for sh. A command that starts with < is a redirection, as in `</dev/tcp/HOST/PORT`, and is

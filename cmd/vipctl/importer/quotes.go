@@ -19,7 +19,8 @@ func words(text string) (list []string) {
 		var word string
 		if quoted, isQuoted := strings.CutPrefix(text, `"`); isQuoted {
 			var closed bool
-			if word, text, closed = strings.Cut(quoted, `"`); !closed {
+			word, text, closed = strings.Cut(quoted, `"`)
+			if !closed {
 				return list
 			}
 		} else {
@@ -79,8 +80,8 @@ func (r *reader) command(d *directive) (command, user []string, ok bool) {
 		return nil, nil, false
 	}
 	if i := slices.IndexFunc(command, shellOperator.MatchString); i > 0 {
-		r.warn(d.line, "keepalived uses no shell, so it passes %s as an argument to %s; write a script for the whole command",
-			command[i], command[0])
+		r.warn(d.line, "keepalived uses no shell, so it passes %s as an argument to %s; "+
+			"write a script for the whole command", command[i], command[0])
 	}
 	return command, line[2:], true
 }

@@ -51,9 +51,9 @@ func (e *Entry) String() string {
 // Report lists how each directive was handled.
 type Report []*Entry
 
-// joined removes duplicates from the reports of all nodes. A line that is conditional on other hosts is kept only if it
-// applies to none of the nodes.
-func (r Report) joined() (out Report) {
+// deduplicated removes duplicates from the reports of all nodes. A line that is conditional on other hosts is kept only
+// if it applies to none of the nodes.
+func (r Report) deduplicated() (out Report) {
 	here := map[Entry]bool{}
 	seen := map[Entry]bool{}
 	for _, e := range r {

@@ -62,8 +62,8 @@ func (m *merger) scripts() (files []File) {
 var stopping = regexp.MustCompile(`\b(?:stop|kill|killall|pkill)\b.*\bkeepalived(?:[^/\w]|$)` +
 	`|\bkeepalived(?:\.service)?\b[^/].*\b(?:stop|kill)\b`)
 
-// warnIfStopsKeepalived warns about a check script that stops keepalived instead of failing. That is a common pattern, and
-// under vipd such a check always succeeds. Only scripts that exist on the local host can be examined.
+// warnIfStopsKeepalived warns about a check script that stops keepalived instead of failing. That is a common pattern,
+// and under vipd such a check always succeeds. Only scripts that exist on the local host can be examined.
 func (m *merger) warnIfStopsKeepalived(p program) {
 	for _, path := range p.allWords() {
 		if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
@@ -75,10 +75,8 @@ func (m *merger) warnIfStopsKeepalived(p program) {
 		}
 		for i, s := range strings.Split(string(text), "\n") {
 			if command, _, _ := strings.Cut(s, "#"); stopping.MatchString(command) {
-				m.warnings = append(m.warnings,
-					spec.Problem{File: path, Line: i + 1,
-						Text: "this stops keepalived, which has no effect on vipd: " +
-							"write `exit 1` instead, so that the check fails"})
+				m.warn(line{file: path, number: i + 1},
+					"this stops keepalived, which has no effect on vipd: write `exit 1` instead, so that the check fails")
 			}
 		}
 	}

@@ -11,9 +11,9 @@ import (
 // use is one line of a track_* block.
 type use struct {
 	*directive
-	kind    string // of the check
+	kind    string // script, process, file or interface
 	weight  *int   // nil to use the check's own weight
-	reverse string
+	reverse string // "reverse", "noreverse", or "" to use the check's own setting
 }
 
 func (u *use) name() string { return u.words[0] }
@@ -67,17 +67,29 @@ type tracked struct {
 	state.CheckUse
 }
 
-// finishTracking collects what an instance and its sync group track, without what keepalived ignores.
+// finishTracking collects the checks that an instance and its sync group track, except those that keepalived ignores.
 func (r *reader) finishTracking(in *instance) {
-	owner := in.priority == vrrp.PriorityOwner
-	synced := in.sync != nil && !in.sync.weights
+	r.trackForInstance(in)
+	if in.sync != nil {
+		r.trackForSyncGroup(in)
+	}
+}
+
+// trackForInstance collects the checks that the instance tracks itself. keepalived ignores weights for the address
+// owner and, with some exceptions, in a sync group that lacks sync_group_tracking_weight.
+func (r *reader) trackForInstance(in *instance) {
+	isOwner := in.priority == vrrp.PriorityOwner
+	inUnweightedGroup := in.sync != nil && !in.sync.weights
 	for _, u := range in.tracked {
 		t, ok := r.resolve(in, u)
-		switch {
-		case !ok:
+		if !ok {
 			continue
-		case t.Weight == 0 || !owner && (!synced || u.kind == "process"):
-		case u.kind == "interface" && !owner:
+		}
+		weightApplies := !isOwner && (!inUnweightedGroup || u.kind == "process")
+		switch {
+		case t.Weight == 0 || weightApplies:
+			// The check is used as it is.
+		case u.kind == "interface" && !isOwner:
 			u.addNote("keepalived applies this weight in a sync group, although its log says otherwise")
 		case u.kind == "file" && t.Weight == 1:
 			u.addNote("a failure is a fault: keepalived ignores the weight in a sync group, and at priority 255")
@@ -90,9 +102,10 @@ func (r *reader) finishTracking(in *instance) {
 		}
 		in.uses = append(in.uses, t)
 	}
-	if in.sync == nil {
-		return
-	}
+}
+
+// trackForSyncGroup adds the checks that the instance's sync group tracks.
+func (r *reader) trackForSyncGroup(in *instance) {
 	hasOwner := slices.ContainsFunc(in.sync.members, func(m *instance) bool { return m.priority == vrrp.PriorityOwner })
 	for _, u := range in.sync.tracked {
 		t, ok := r.resolve(in, u)
@@ -143,15 +156,22 @@ func (r *reader) resolve(in *instance, u *use) (t tracked, ok bool) {
 		r.warn(u.line, "%s is defined below, at line %d: keepalived 2.2 therefore does not track it, but vipd does",
 			u.name(), c.Line)
 	}
-	reverse := u.reverse == "reverse" || c.state.Reverse && u.reverse != "noreverse"
-	t = tracked{u, c, state.CheckUse{Weight: c.state.Weight, Reverse: reverse}}
+	reverse := c.state.Reverse
+	switch u.reverse {
+	case "reverse":
+		reverse = true
+	case "noreverse":
+		reverse = false
+	}
+	t = tracked{use: u, check: c, CheckUse: state.CheckUse{Weight: c.state.Weight, Reverse: reverse}}
 	if u.weight != nil {
 		t.Weight = *u.weight
 	}
 	isOwnInterface := u.name() == in.group.Interface ||
 		slices.ContainsFunc(in.group.Addresses, func(a state.Address) bool { return a.Interface == u.name() })
 	if u.kind == "interface" && isOwnInterface {
-		u.setVerdict(NotNeeded, "a group's own interfaces are always tracked, and their failure is a fault, as in keepalived")
+		u.setVerdict(NotNeeded,
+			"a group's own interfaces are always tracked, and their failure is a fault, as in keepalived")
 		return t, false
 	}
 	return t, true

@@ -19,38 +19,53 @@ type virtualAddress struct {
 	line *directive
 }
 
+// advertised reads a line of virtual_ipaddress.
 func (r *reader) advertised(d *directive) {
 	a, ok := r.virtualAddress(d)
-	switch in := r.instance; {
-	case !ok:
-	case !in.acceptsFamily(a.Prefix.Addr()):
-		r.ignored(d, "keepalived ignores this address, because an earlier one has a different family; "+
-			"to keep it, add it to the group's addresses and to `excluded`")
-	default:
-		in.advertised = append(in.advertised, virtualAddress{a, d})
+	if !ok {
+		return
 	}
+	if !r.instance.acceptsFamily(a.Prefix.Addr()) {
+		r.ignoreAddress(d, "keepalived ignores this address, because an earlier one has a different family; "+
+			"to keep it, add it to the group's addresses and to `excluded`")
+		return
+	}
+	r.instance.advertised = append(r.instance.advertised, virtualAddress{a, d})
 }
 
+// excluded reads a line of virtual_ipaddress_excluded.
 func (r *reader) excluded(d *directive) {
 	if a, ok := r.virtualAddress(d); ok {
 		r.instance.excluded = append(r.instance.excluded, virtualAddress{a, d})
 	}
 }
 
-// ignored notes an address that keepalived leaves out because of a mistake.
-func (r *reader) ignored(d *directive, why string) {
+// ignoreAddress records an address that keepalived leaves out because of a mistake.
+func (r *reader) ignoreAddress(d *directive, why string) {
 	d.setVerdict(NotNeeded, "%s", why)
 	r.instance.ignored = append(r.instance.ignored, problemAt(d.line, "%s: %s", d.line.text, why))
 }
 
 // addressFlags lists the address options without a value, and whether vipd preserves their effect.
-var addressFlags = map[string]bool{"home": false, "-nodad": true, "mngtmpaddr": false, "noprefixroute": true,
-	"autojoin": false, "no_track": true, "use_vmac": false}
+var addressFlags = map[string]bool{
+	"-nodad":        true,
+	"noprefixroute": true,
+	"no_track":      true,
+	"home":          false,
+	"mngtmpaddr":    false,
+	"autojoin":      false,
+	"use_vmac":      false,
+}
 
 // addressOptions lists the address options with a value. A handler returns optionLost if vipd has no equivalent, and
 // optionInvalid if the value makes keepalived ignore the address.
 var addressOptions = map[string]func(a *state.Address, value string) (result optionResult){
-	"dev": setLink, "label": setLabel, "scope": setScope, "brd": setBroadcast, "broadcast": setBroadcast, "peer": setPeer,
+	"dev":           setLink,
+	"label":         setLabel,
+	"scope":         setScope,
+	"brd":           setBroadcast,
+	"broadcast":     setBroadcast,
+	"peer":          setPeer,
 	"preferred_lft": setPreferred,
 }
 
@@ -70,18 +85,18 @@ const maxLabel = 15
 func (r *reader) virtualAddress(d *directive) (a state.Address, ok bool) {
 	a.Prefix, ok = prefix(d, d.words[0])
 	if !ok {
-		r.ignored(d, "not an IP address, so keepalived ignores it")
+		r.ignoreAddress(d, "not an IP address, so keepalived ignores it")
 		return a, false
 	}
 	var dropped []string
 	for i := 1; i < len(d.words); i++ {
 		word := d.words[i]
-		harmless, flag := addressFlags[word]
+		isPreserved, isFlag := addressFlags[word]
 		option := addressOptions[word]
 		switch {
-		case flag:
+		case isFlag:
 			a.NoPrefixRoute = a.NoPrefixRoute || word == "noprefixroute"
-			if !harmless {
+			if !isPreserved {
 				dropped = append(dropped, word)
 			}
 			continue
@@ -94,12 +109,12 @@ func (r *reader) virtualAddress(d *directive) (a state.Address, ok bool) {
 		}
 		i++
 		if i == len(d.words) {
-			r.ignored(d, word+" needs a value, so keepalived ignores the address")
+			r.ignoreAddress(d, word+" needs a value, so keepalived ignores the address")
 			return a, false
 		}
 		switch option(&a, d.words[i]) {
 		case optionInvalid:
-			r.ignored(d, fmt.Sprintf("keepalived ignores the address because of %s %s", word, d.words[i]))
+			r.ignoreAddress(d, fmt.Sprintf("keepalived ignores the address because of %s %s", word, d.words[i]))
 			return a, false
 		case optionLost:
 			dropped = append(dropped, word+" "+d.words[i])
@@ -114,7 +129,8 @@ func (r *reader) virtualAddress(d *directive) (a state.Address, ok bool) {
 		a.PreferredLft = "forever"
 		if !a.Prefix.Addr().IsLinkLocalUnicast() {
 			r.warn(d.line, "before Linux 5.18, vipd gives IPv6 addresses a lifetime of one minute and renews it; "+
-				"if dnsmasq advertises this prefix with `constructor:` on such a kernel, configure the prefix there explicitly")
+				"if dnsmasq advertises this prefix with `constructor:` on such a kernel, "+
+				"configure the prefix there explicitly")
 		}
 	}
 	if len(dropped) > 0 {
@@ -144,10 +160,12 @@ func setLabel(a *state.Address, value string) optionResult {
 
 func setScope(a *state.Address, value string) optionResult {
 	number, err := strconv.ParseUint(value, 10, 8)
+	isNumber := err == nil && number < 255
+	isName := value == "link" || value == "host" || value == "site"
 	switch {
 	case value == "global" || value == "0":
 		return optionKept
-	case a.Prefix.Addr().Is4() && (slices.Contains([]string{"link", "host", "site"}, value) || err == nil && number < 255):
+	case a.Prefix.Addr().Is4() && (isName || isNumber):
 		a.Scope = value
 		return optionKept
 	}
@@ -180,7 +198,8 @@ func setPeer(a *state.Address, value string) optionResult {
 	if err != nil || a.Peer.IsValid() || ip.Is4() != a.Prefix.Addr().Is4() {
 		return optionLost
 	}
-	a.Peer, a.Prefix = ip, netip.PrefixFrom(a.Prefix.Addr(), ip.BitLen())
+	a.Peer = ip
+	a.Prefix = netip.PrefixFrom(a.Prefix.Addr(), ip.BitLen())
 	return optionKept
 }
 
@@ -210,7 +229,7 @@ func prefix(d *directive, text string) (netip.Prefix, bool) {
 	return netip.PrefixFrom(ip, bits), true
 }
 
-// lineOf returns the line that an address is from.
+// lineOf returns the line that lists an address, or the instance's first line if there is none.
 func (in *instance) lineOf(ip netip.Addr) *directive {
 	for _, a := range slices.Concat(in.advertised, in.excluded) {
 		if a.Prefix.Addr() == ip {
@@ -225,27 +244,12 @@ func (in *instance) finishAddresses() {
 	g := &in.group
 	for i, a := range append(in.advertised, in.excluded...) {
 		excluded := i >= len(in.advertised)
-		at := slices.IndexFunc(g.Addresses, func(other state.Address) bool { return other.Prefix.Addr() == a.Prefix.Addr() })
-		switch on := cmp.Or(a.Interface, g.Interface); {
-		case at < 0:
-		case excluded && on == g.Addresses[at].Interface:
-			a.line.setVerdict(NotNeeded, "duplicate address")
-			continue
-		case excluded:
-			a.line.setVerdict(Unsupported,
-				"the address is already on %s, and vipd supports only one interface per address", g.Addresses[at].Interface)
-			in.requires(a.line,
-				"decide whether the address belongs on %s or on %s: keepalived adds it to both, but vipd to only one",
-				g.Addresses[at].Interface, on)
-			continue
-		default:
-			a.line.setVerdict(Unsupported, "duplicate address; keepalived lists it twice in its adverts, but vipd only once")
-			in.requires(a.line,
-				"remove this line on all keepalived peers: they expect the address twice in each advert, and "+
-					"would drop vipd's adverts")
+		a.Interface = cmp.Or(a.Interface, g.Interface)
+		isSame := func(other state.Address) bool { return other.Prefix.Addr() == a.Prefix.Addr() }
+		if first := slices.IndexFunc(g.Addresses, isSame); first >= 0 {
+			in.reportDuplicate(a, g.Addresses[first], excluded)
 			continue
 		}
-		a.Interface = cmp.Or(a.Interface, g.Interface)
 		suffix, hasPrefix := strings.CutPrefix(a.Label, a.Interface)
 		labelFits := hasPrefix && (suffix == "" || suffix[0] == ':')
 		movesToVirtualMAC := g.VRRP.VirtualMAC && a.Interface == g.Interface
@@ -257,5 +261,24 @@ func (in *instance) finishAddresses() {
 		if excluded || len(g.Addresses) > vrrp.MaxAddresses(in.isIPv6()) {
 			g.VRRP.Excluded = append(g.VRRP.Excluded, a.Prefix.Addr())
 		}
+	}
+}
+
+// reportDuplicate reports an address that the instance lists a second time. excluded is set if the repetition is in
+// virtual_ipaddress_excluded.
+func (in *instance) reportDuplicate(a virtualAddress, first state.Address, excluded bool) {
+	switch {
+	case !excluded:
+		a.line.setVerdict(Unsupported, "duplicate address; keepalived lists it twice in its adverts, but vipd only once")
+		in.requires(a.line, "remove this line on all keepalived peers: they expect the address twice in each advert, "+
+			"and would drop vipd's adverts")
+	case a.Interface == first.Interface:
+		a.line.setVerdict(NotNeeded, "duplicate address")
+	default:
+		a.line.setVerdict(Unsupported,
+			"the address is already on %s, and vipd supports only one interface per address", first.Interface)
+		in.requires(a.line,
+			"decide whether the address belongs on %s or on %s: keepalived adds it to both, but vipd to only one",
+			first.Interface, a.Interface)
 	}
 }

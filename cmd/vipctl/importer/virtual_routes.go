@@ -17,29 +17,29 @@ func (r *reader) routesAndRules(in *instance) {
 	g := &in.group
 	for _, d := range in.routes {
 		words := withoutNoOps(d.words)
-		if !contains(words, "via", "gw", "dev", "oif", "nexthop") {
+		if !containsAny(words, "via", "gw", "dev", "oif", "nexthop") {
 			words = append(words, "dev", g.Interface)
 		}
 		var route iproute.Route
-		if d.becomes(&route, words) {
+		if d.parseInto(&route, words) {
 			g.Routes = append(g.Routes, route)
 		}
 	}
 	for _, d := range in.rules {
 		words := withoutNoOps(d.words)
-		if !contains(words, "priority", "preference", "pref", "order") {
+		if !containsAny(words, "priority", "preference", "pref", "order") {
 			words = append(words, "priority", strconv.Itoa(firstPriority-r.rules))
 			r.rules++
 		}
 		var rule iproute.Rule
-		if d.becomes(&rule, words) {
+		if d.parseInto(&rule, words) {
 			g.Rules = append(g.Rules, rule)
 		}
 	}
 }
 
-// becomes parses a route or rule into to, and records the translation in the report.
-func (d *directive) becomes(to encoding.TextUnmarshaler, words []string) bool {
+// parseInto parses a route or rule into to, and records the translation in the report.
+func (d *directive) parseInto(to encoding.TextUnmarshaler, words []string) bool {
 	if err := to.UnmarshalText([]byte(strings.Join(words, " "))); err != nil {
 		d.setVerdict(Unsupported, "%v", err)
 		return false
@@ -48,21 +48,22 @@ func (d *directive) becomes(to encoding.TextUnmarshaler, words []string) bool {
 	return true
 }
 
-// contains reports whether words includes any of the given ones.
-func contains(words []string, any ...string) bool {
-	return slices.ContainsFunc(words, func(w string) bool { return slices.Contains(any, w) })
+// containsAny reports whether words includes any of the wanted ones.
+func containsAny(words []string, wanted ...string) bool {
+	return slices.ContainsFunc(words, func(w string) bool { return slices.Contains(wanted, w) })
 }
 
-// withoutNoOps removes the words that have no effect in vipd: tracking options, and a scope that the kernel would choose
-// anyway.
+// withoutNoOps removes the words that have no effect in vipd: tracking options, and a scope that the kernel would
+// choose anyway.
 func withoutNoOps(words []string) []string {
 	rest := slices.DeleteFunc(slices.Clone(words), func(w string) bool { return w == "no_track" })
 	scope := "link"
-	if contains(rest, "via", "gw", "nexthop") {
+	if containsAny(rest, "via", "gw", "nexthop") {
 		scope = "global"
 	}
 	for i := len(rest) - 2; i >= 0; i-- {
-		if rest[i] == "track_group" || rest[i] == "scope" && rest[i+1] == scope {
+		isDefaultScope := rest[i] == "scope" && rest[i+1] == scope
+		if isDefaultScope || rest[i] == "track_group" {
 			rest = slices.Delete(rest, i, i+2)
 		}
 	}

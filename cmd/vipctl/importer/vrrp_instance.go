@@ -54,15 +54,22 @@ func (in *instance) requires(d *directive, format string, args ...any) {
 	in.prerequisites = append(in.prerequisites, problemAt(d.line, format, args...))
 }
 
+// instanceTable returns the directives of vrrp_instance.
 func instanceTable() table {
 	t := table{
-		"state":             {verdict: NotNeeded, text: "the priority decides, as in keepalived", read: (*reader).state},
-		"interface":         {verdict: Kept, read: (*reader).link},
-		"virtual_router_id": {verdict: Kept, read: func(r *reader, d *directive) { r.whole(d, &r.instance.id, 1, 255) }},
-		"priority":          {verdict: Kept, read: (*reader).priority},
-		"advert_int": {verdict: Kept, read: func(r *reader, d *directive) {
-			r.seconds(d, &r.instance.group.VRRP.AdvertInt, 10*time.Millisecond, 255*time.Second)
-		}},
+		"state":     {verdict: NotNeeded, text: "the priority decides, as in keepalived", read: (*reader).state},
+		"interface": {verdict: Kept, read: (*reader).link},
+		"priority":  {verdict: Kept, read: (*reader).priority},
+		"virtual_router_id": {
+			verdict: Kept,
+			read:    func(r *reader, d *directive) { r.strictNumber(d, &r.instance.id, 1, 255) },
+		},
+		"advert_int": {
+			verdict: Kept,
+			read: func(r *reader, d *directive) {
+				r.seconds(d, &r.instance.group.VRRP.AdvertInt, 10*time.Millisecond, 255*time.Second)
+			},
+		},
 		"version": {verdict: Kept, read: (*reader).version},
 		"authentication": {verdict: Kept, block: table{
 			"auth_type": {verdict: Kept, read: (*reader).authType},
@@ -72,38 +79,55 @@ func instanceTable() table {
 		"virtual_ipaddress":          {verdict: Kept, values: (*reader).advertised},
 		"virtual_ipaddress_excluded": {verdict: Kept, text: "held, not advertised", values: (*reader).excluded},
 		"virtual_routes": {
-			verdict: Kept, values: func(r *reader, d *directive) { r.instance.routes = append(r.instance.routes, d) },
+			verdict: Kept,
+			values:  func(r *reader, d *directive) { r.instance.routes = append(r.instance.routes, d) },
 		},
 		"virtual_rules": {
-			verdict: Kept, values: func(r *reader, d *directive) { r.instance.rules = append(r.instance.rules, d) },
+			verdict: Kept,
+			values:  func(r *reader, d *directive) { r.instance.rules = append(r.instance.rules, d) },
 		},
 		"unicast_peer":   {verdict: Kept, values: (*reader).peer},
 		"unicast_src_ip": {verdict: Translated, text: sourceIPText, read: (*reader).source},
 		"mcast_src_ip":   {verdict: Translated, text: sourceIPText, read: (*reader).source},
 		"native_ipv6":    {verdict: Kept, text: "implied by the addresses", read: (*reader).nativeIPv6},
-		"mcast_dst_ip": {verdict: Unsupported, text: multicastText,
-			defaults: vrrp.Group4.String() + " " + vrrp.Group6.String()},
-		"unicast_ttl": {verdict: Unsupported,
-			text: "vipd sends adverts with a TTL of 255; adjust the peers' min_ttl and max_ttl", defaults: "255"},
-		"nopreempt": {verdict: Kept, read: func(r *reader, _ *directive) { r.instance.group.Preempt = false }},
+		"use_vmac":       {read: (*reader).useVMAC},
+		"mcast_dst_ip": {
+			verdict:  Unsupported,
+			text:     multicastText,
+			defaults: vrrp.Group4.String() + " " + vrrp.Group6.String(),
+		},
+		"unicast_ttl": {
+			verdict:  Unsupported,
+			text:     "vipd sends adverts with a TTL of 255; adjust the peers' min_ttl and max_ttl",
+			defaults: "255",
+		},
+		"nopreempt": {
+			verdict: Kept,
+			read:    func(r *reader, _ *directive) { r.instance.group.Preempt = false },
+		},
 		"preempt": {
-			verdict: Kept, text: "the default", read: func(r *reader, _ *directive) { r.instance.group.Preempt = true },
+			verdict: Kept,
+			text:    "the default",
+			read:    func(r *reader, _ *directive) { r.instance.group.Preempt = true },
 		},
 		"preempt_delay": {
-			verdict: Kept, read: func(r *reader, d *directive) {
-				r.seconds(d, &r.instance.group.PreemptDelay, 0, 1000*time.Second)
-			},
+			verdict: Kept,
+			read:    func(r *reader, d *directive) { r.seconds(d, &r.instance.group.PreemptDelay, 0, 1000*time.Second) },
 		},
-		"use_vmac": {read: (*reader).useVMAC},
 		"v3_checksum_as_v2": {
-			verdict: Kept, read: func(r *reader, d *directive) { r.instance.checksum = r.flag(d, r.instance.checksum) },
+			verdict: Kept,
+			read:    func(r *reader, d *directive) { r.instance.checksum = r.flag(d, r.instance.checksum) },
 		},
 		"strict_mode": {
-			verdict: Translated, text: strictText,
-			read: func(r *reader, d *directive) { r.instance.strict = r.flag(d, r.instance.strict) },
+			verdict: Translated,
+			text:    strictText,
+			read:    func(r *reader, d *directive) { r.instance.strict = r.flag(d, r.instance.strict) },
 		},
-		"old_unicast_checksum": {verdict: Unsupported,
-			text: "vipd does not support the checksum of keepalived before 1.3.7", defaults: "never"},
+		"old_unicast_checksum": {
+			verdict:  Unsupported,
+			text:     "vipd does not support the checksum of keepalived before 1.3.7",
+			defaults: "never",
+		},
 	}
 	t.settings("")
 	addTracking(t)
@@ -158,19 +182,20 @@ func (r *reader) duplicate(d, first *directive) {
 
 // finish resolves everything that depends on the whole configuration.
 func (r *reader) finish() {
-	var lost spec.Errors
 	for _, g := range r.groups {
 		r.finishSyncGroup(g)
 	}
 	for i, in := range r.instances {
 		r.finishInstance(in)
 		for _, other := range r.instances[:i] {
-			if in.id != 0 && in.sameRouter(other) && len(in.unicast)+len(other.unicast) == 0 {
+			isMulticast := len(in.unicast) == 0 && len(other.unicast) == 0
+			if in.id != 0 && isMulticast && in.sameRouter(other) {
 				r.reject(in.line, "vrrp_instance %s uses virtual_router_id %d on %s, as does %s at line %d", in.name,
 					in.id, in.group.Interface, other.name, other.Line)
 			}
 		}
 	}
+	var lost spec.Errors // why instances have no address
 	r.instances = slices.DeleteFunc(r.instances, func(in *instance) bool {
 		if len(in.advertised) == 0 {
 			lost = append(lost, in.ignored...)
@@ -199,7 +224,8 @@ func (in *instance) sharesAddress(other *instance) bool {
 
 func (in *instance) isIPv6() bool { return in.family == 6 }
 
-// acceptsFamily reports whether ip is in the instance's address family. The first address in any directive sets the family.
+// acceptsFamily reports whether ip is in the instance's address family. The first address in any directive sets the
+// family.
 func (in *instance) acceptsFamily(ip netip.Addr) bool {
 	family := 4
 	if ip.Is6() {
@@ -218,15 +244,16 @@ func (in *instance) decide(v Verdict, text string, keywords ...string) {
 	}
 }
 
+// finishInstance applies the defaults and keepalived's rules that involve several directives, and completes the group.
 func (r *reader) finishInstance(in *instance) {
 	v := in.group.VRRP
 	v.RouterID = uint8(in.id)
 	r.warnings = append(r.warnings, in.ignored...)
+	idLine := in.byKeyword["virtual_router_id"]
 	switch {
-	case in.id == 0 && in.byKeyword["virtual_router_id"] != nil:
-		r.reject(in.byKeyword["virtual_router_id"].line,
-			"%s: not an integer from 1 to 255, so keepalived drops vrrp_instance %s",
-			in.byKeyword["virtual_router_id"].line.text, in.name)
+	case in.id == 0 && idLine != nil:
+		r.reject(idLine.line, "%s: not an integer from 1 to 255, so keepalived drops vrrp_instance %s",
+			idLine.line.text, in.name)
 		return
 	case in.id == 0:
 		r.reject(in.line, "vrrp_instance %s has no virtual_router_id, so keepalived drops it", in.name)

@@ -16,13 +16,13 @@ type check struct {
 	kind    string // script, process, file or interface
 	name    string // keepalived's name; state.Name is set once the check is tracked
 	state   state.Check
-	target  *directive // names what is checked
-	command []string
-	program program // of a script
-	omitted bool
+	target  *directive // the line that names the script, process or file
+	command []string   // the arguments of that line
+	program program    // only for a script
+	omitted bool       // the check cannot be translated or is not needed
 	// isTracked is set if an instance refers to the check, even without effect.
 	isTracked bool
-	// weighted is set when a weight was read.
+	// weighted is set once a weight has been read.
 	weighted bool
 	node     string
 	// differs is set if the nodes' definitions conflict. Groups that depend on the check then become drafts.
@@ -36,61 +36,78 @@ const (
 	maxProcesses = 65535
 )
 
+// checkKeyword returns the keyword for a block that defines a check. t has the directives of its kind.
 func checkKeyword(t table) keyword {
 	t["weight"] = keyword{verdict: Kept, read: (*reader).weight}
 	return keyword{
-		verdict: Translated, text: "becomes a check", read: (*reader).beginCheck, block: t, end: (*reader).endCheck,
+		verdict: Translated,
+		text:    "becomes a check",
+		read:    (*reader).beginCheck,
+		block:   t,
+		end:     (*reader).endCheck,
 	}
 }
 
+// kept returns a keyword that vipd supports unchanged.
+func kept(read func(*reader, *directive)) keyword { return keyword{verdict: Kept, read: read} }
+
+// scriptTable returns the directives of vrrp_script.
 func scriptTable() table {
 	return table{
-		"script":    {verdict: Kept, read: (*reader).script},
-		"interval":  {verdict: Kept, read: func(r *reader, d *directive) { r.interval(d, &r.check.state.Interval) }},
-		"timeout":   {verdict: Kept, read: func(r *reader, d *directive) { r.interval(d, &r.check.state.Timeout) }},
-		"rise":      {verdict: Kept, read: func(r *reader, d *directive) { r.number(d, &r.check.state.Rise, 1, maxRuns) }},
-		"fall":      {verdict: Kept, read: func(r *reader, d *directive) { r.number(d, &r.check.state.Fall, 1, maxRuns) }},
-		"init_fail": {verdict: Kept, read: func(r *reader, _ *directive) { r.check.state.InitFail = true }},
-		"user":      {verdict: Translated, text: userText, read: func(r *reader, d *directive) { r.warnOfUser(d, r.value(d)) }},
+		"script":    kept((*reader).script),
+		"interval":  kept(func(r *reader, d *directive) { r.interval(d, &r.check.state.Interval) }),
+		"timeout":   kept(func(r *reader, d *directive) { r.interval(d, &r.check.state.Timeout) }),
+		"rise":      kept(func(r *reader, d *directive) { r.number(d, &r.check.state.Rise, 1, maxRuns) }),
+		"fall":      kept(func(r *reader, d *directive) { r.number(d, &r.check.state.Fall, 1, maxRuns) }),
+		"init_fail": kept(func(r *reader, _ *directive) { r.check.state.InitFail = true }),
+		"user": {
+			verdict: Translated,
+			text:    userText,
+			read:    func(r *reader, d *directive) { r.warnOfUser(d, r.value(d)) },
+		},
 	}
 }
 
+// processTable returns the directives of vrrp_track_process.
 func processTable() table {
-	delay := keyword{verdict: Translated, text: "becomes `fall` and `rise`, rounded up to whole seconds",
-		read: (*reader).delay}
+	delay := keyword{
+		verdict: Translated,
+		text:    "becomes `fall` and `rise`, rounded up to whole seconds",
+		read:    (*reader).delay,
+	}
 	t := table{
-		"process": {verdict: Kept, read: (*reader).target},
-		"quorum": {
-			verdict: Kept, read: func(r *reader, d *directive) {
-				r.number(d, &r.check.state.Process.Quorum, 1, maxProcesses)
-			},
-		},
-		"quorum_max": {
-			verdict: Kept, read: func(r *reader, d *directive) {
-				r.number(d, &r.check.state.Process.QuorumMax, 0, maxProcesses)
-			},
-		},
+		"process":         kept((*reader).target),
+		"full_command":    kept(func(r *reader, _ *directive) { r.check.state.Process.FullCommand = true }),
 		"delay":           delay,
 		"terminate_delay": delay,
 		"fork_delay":      delay,
-		"full_command":    {verdict: Kept, read: func(r *reader, _ *directive) { r.check.state.Process.FullCommand = true }},
+		"quorum": kept(func(r *reader, d *directive) {
+			r.number(d, &r.check.state.Process.Quorum, 1, maxProcesses)
+		}),
+		"quorum_max": kept(func(r *reader, d *directive) {
+			r.number(d, &r.check.state.Process.QuorumMax, 0, maxProcesses)
+		}),
 	}
 	t.addAll(Unsupported, noneText, "param_match")
 	return t
 }
 
+// fileTable returns the directives of track_file.
 func fileTable() table {
 	return table{
 		"file": {verdict: Translated, text: "read every second; a missing file counts as 0", read: (*reader).target},
-		"init_file": {verdict: Unsupported,
-			text: "vipd does not write the file; create it at boot if its initial value is not 0", defaults: "0"},
+		"init_file": {
+			verdict:  Unsupported,
+			text:     "vipd does not write the file; create it at boot if its initial value is not 0",
+			defaults: "0",
+		},
 	}
 }
 
 // interval reads a number of seconds. keepalived stores it as 32-bit microseconds and treats 0 as 1.
 func (r *reader) interval(d *directive, to *time.Duration) {
 	var n int
-	if r.number(d, &n, 0, 4294) {
+	if r.number(d, &n, 0, math.MaxUint32/1_000_000) {
 		*to = min(time.Duration(max(n, 1))*time.Second, maxInterval)
 	}
 }
@@ -113,7 +130,8 @@ func (r *reader) delay(d *directive) {
 // weight reads "weight N [reverse]". keepalived accepts any number for scripts; clamping it changes nothing, because
 // priorities range from 1 to 254. For processes and files, the first weight wins.
 func (r *reader) weight(d *directive) {
-	c, limit := &r.check.state, state.MaxWeight
+	c := &r.check.state
+	limit := state.MaxWeight
 	if r.check.kind == "script" {
 		limit = math.MaxInt32
 	} else if r.check.weighted {
@@ -148,8 +166,13 @@ func (r *reader) script(d *directive) {
 }
 
 func (r *reader) beginCheck(d *directive) {
-	c := &check{directive: d, name: r.value(d), node: r.node, state: state.Check{Interval: time.Second, Rise: 1, Fall: 1}}
-	c.kind = d.words[0][strings.LastIndexByte(d.words[0], '_')+1:]
+	c := &check{
+		directive: d,
+		kind:      d.words[0][strings.LastIndexByte(d.words[0], '_')+1:], // such as "file" for vrrp_track_file
+		name:      r.value(d),
+		node:      r.node,
+		state:     state.Check{Interval: time.Second, Rise: 1, Fall: 1},
+	}
 	switch c.kind {
 	case "process":
 		c.state.Process = &state.ProcessCheck{Quorum: 1, QuorumMax: -1}
@@ -198,7 +221,7 @@ func (c *check) finishScript() {
 		return
 	}
 	c.state.Script = c.program.script()
-	c.program.reported(c.target)
+	c.program.noteWrapper(c.target)
 }
 
 func (c *check) finishProcess() {

@@ -22,14 +22,18 @@ func (r *reader) link(d *directive) {
 
 // version reads the VRRP version. keepalived ignores the directive if it contradicts earlier ones.
 func (r *reader) version(d *directive) {
-	in, v := r.instance, 0
-	switch ok := r.number(d, &v, vrrp.V2, vrrp.V3); {
-	case !ok:
-	case in.version != 0 && in.version != v, v == vrrp.V2 && in.isIPv6():
-		d.setVerdict(NotNeeded, "contradicts an earlier directive, so keepalived ignores it")
-	default:
-		in.version = v
+	in := r.instance
+	var version int
+	if !r.number(d, &version, vrrp.V2, vrrp.V3) {
+		return
 	}
+	contradictsVersion := in.version != 0 && in.version != version
+	contradictsFamily := version == vrrp.V2 && in.isIPv6()
+	if contradictsVersion || contradictsFamily {
+		d.setVerdict(NotNeeded, "contradicts an earlier directive, so keepalived ignores it")
+		return
+	}
+	in.version = version
 }
 
 func (r *reader) nativeIPv6(d *directive) {
@@ -41,18 +45,17 @@ func (r *reader) nativeIPv6(d *directive) {
 	}
 }
 
+// finishVersion settles the VRRP version, and rounds the advertisement interval to what that version can express.
 func (in *instance) finishVersion(global int) {
 	v := in.group.VRRP
-	switch {
-	case !in.isIPv6():
-		in.version = cmp.Or(in.version, global)
-	case in.version == vrrp.V2 && !*in.strict:
-		in.requires(in.byKeyword["version"],
-			"set `version 3` on all keepalived peers: vipd does not support version 2 over IPv6")
-		fallthrough
-	default:
+	if in.isIPv6() {
+		if in.version == vrrp.V2 && !*in.strict {
+			in.requires(in.byKeyword["version"],
+				"set `version 3` on all keepalived peers: vipd does not support version 2 over IPv6")
+		}
 		in.version = vrrp.V3
 	}
+	in.version = cmp.Or(in.version, global)
 	v.Version = uint8(in.version)
 	v.ChecksumAsV2 = *in.checksum && v.Version == vrrp.V3 && !in.isIPv6()
 	unit, longest := vrrp.Intervals(v.Version)
@@ -118,7 +121,7 @@ const defaultPriority = 100
 
 func (r *reader) priority(d *directive) {
 	r.instance.priority = defaultPriority
-	r.whole(d, &r.instance.priority, 1, 255)
+	r.strictNumber(d, &r.instance.priority, 1, 255)
 }
 
 // finishPriority sets the default priority, which is 255 with `state MASTER`, and drops the preemption settings that
@@ -141,7 +144,8 @@ func (r *reader) finishPriority(in *instance) {
 		}
 		g.Preempt = true
 		g.PreemptDelay = 0
-		in.decide(NotNeeded, "keepalived ignores it with state MASTER, and at priority 255", "nopreempt", "preempt_delay")
+		in.decide(NotNeeded, "keepalived ignores it with state MASTER, and at priority 255",
+			"nopreempt", "preempt_delay")
 	}
 	if g.PreemptDelay > 0 && (*in.strict || !g.Preempt) {
 		g.PreemptDelay = 0
@@ -174,7 +178,7 @@ func (r *reader) source(d *directive) {
 func (r *reader) peer(d *directive) {
 	ip, ok := hostAddress(d.words[0])
 	if !ok || !r.instance.acceptsFamily(ip) {
-		r.ignored(d, "not an address of the instance's family, so keepalived ignores it")
+		r.ignoreAddress(d, "not an address of the instance's family, so keepalived ignores it")
 		return
 	}
 	if !slices.Contains(r.instance.unicast, ip) {

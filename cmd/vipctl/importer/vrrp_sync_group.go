@@ -10,6 +10,7 @@ type syncGroup struct {
 	weights bool // sync_group_tracking_weight is set
 }
 
+// syncGroupTable returns the directives of vrrp_sync_group.
 func syncGroupTable() table {
 	weights := keyword{verdict: Kept, read: func(r *reader, _ *directive) { r.group.weights = true }}
 	t := table{
