@@ -30,27 +30,32 @@ func addresses() map[string][]netip.Prefix {
 	return found
 }
 
-// checkDuplicates probes for the addresses of groups that have no holder. Any reply comes from a host outside the cluster.
+// checkDuplicates probes for the addresses of groups that have no holder. Any reply comes from a host outside the
+// cluster.
 func (h Host) checkDuplicates(ctx context.Context) []Finding {
 	return checkAll(h.virtualIPs(), func(u virtualIP) []Finding {
 		if _, err := net.InterfaceByName(u.link); err != nil || u.holder != "" || !h.mayProbe(u) {
 			return nil
 		}
-		used, err := announce.Probe(ctx, u.link, []netip.Addr{u.prefix.Addr()}, nil)
-		mac := used[u.prefix.Addr()]
+		ip := u.prefix.Addr()
+		used, err := announce.Probe(ctx, u.link, []netip.Addr{ip}, nil)
+		mac := used[ip]
 		switch {
 		case errors.Is(err, os.ErrPermission):
-			return []Finding{{Note, "address", "checking for duplicate addresses requires root",
-				"sudo vipctl doctor"}}
+			return []Finding{needsRoot("address", "checking for duplicate addresses")}
 		case err != nil:
-			return []Finding{{Note, "address", fmt.Sprintf("probe for %s on %s: %v", u.prefix.Addr(), u.link, err), ""}}
+			text := fmt.Sprintf("probe for %s on %s: %v", ip, u.link, err)
+			return []Finding{{Severity: Note, About: "address", Text: text}}
 		case mac == nil:
 			return nil
 		}
-		return []Finding{{Problem, "address",
-			fmt.Sprintf("no node holds %s of group %s, but %s is using it on %s", u.prefix.Addr(), u.group, mac, u.link),
-			fmt.Sprintf("find that host in the switch's MAC table or with `ip neigh | grep %s`, and "+
-				"remove the address from it", mac)}}
+		return []Finding{{
+			Severity: Problem,
+			About:    "address",
+			Text:     fmt.Sprintf("no node holds %s of group %s, but %s is using it on %s", ip, u.group, mac, u.link),
+			Remedy: fmt.Sprintf("find that host in the switch's MAC table or with `ip neigh | grep %s`, "+
+				"and remove the address from it", mac),
+		}}
 	})
 }
 
@@ -64,11 +69,11 @@ func (h Host) mayProbe(u virtualIP) bool {
 	return u.probe && !slices.ContainsFunc(h.virtualIPs(), heldByPeer)
 }
 
-// remoteAddrs holds documentation addresses (RFC 5737, RFC 3849) that select the default route. Nothing is sent to them.
+// remoteAddrs are documentation addresses (RFC 5737, RFC 3849) that select the default route. Nothing is sent to them.
 var remoteAddrs = []netip.Addr{netip.MustParseAddr("198.51.100.1"), netip.MustParseAddr("2001:db8::1")}
 
-// checkSourceAddress finds virtual IPs that the kernel selects as the source of the host's own connections. That happens if the
-// interface has no permanent address.
+// checkSourceAddress finds virtual IPs that the kernel selects as the source of the host's own connections. That
+// happens if the interface has no permanent address.
 func (h Host) checkSourceAddress(context.Context) (found []Finding) {
 	to := slices.Clone(remoteAddrs)
 	for _, n := range h.others() {
@@ -87,27 +92,31 @@ func (h Host) checkSourceAddress(context.Context) (found []Finding) {
 					"they break when group %s moves, and firewalls may not recognise the host", from, u.group)
 				remedy := fmt.Sprintf("add a permanent address to the interface that has %s, "+
 					"or set the route's source: ip route change ... src ADDRESS", from)
-				found = append(found, Finding{Warning, "address", text, remedy})
+				found = append(found, Finding{Severity: Warning, About: "address", Text: text, Remedy: remedy})
 			}
 		}
 	}
 	return found
 }
 
-// checkSubnets finds virtual IPv4 addresses that are in none of their interface's subnets, which usually indicates a typo.
+// checkSubnets finds virtual IPv4 addresses outside all subnets of their interface, which usually indicates a typo.
 func (h Host) checkSubnets(context.Context) (found []Finding) {
-	own, uses := addresses(), h.virtualIPs()
-	for _, u := range uses {
-		networks := slices.DeleteFunc(slices.Clone(own[u.link]), func(p netip.Prefix) bool {
-			return slices.ContainsFunc(uses, func(u virtualIP) bool { return u.prefix.Addr() == p.Addr() })
-		})
+	own := addresses()
+	virtual := h.virtualIPs()
+	isVirtual := func(p netip.Prefix) bool {
+		return slices.ContainsFunc(virtual, func(u virtualIP) bool { return u.prefix.Addr() == p.Addr() })
+	}
+	for _, u := range virtual {
+		networks := slices.DeleteFunc(slices.Clone(own[u.link]), isVirtual)
 		reachable := slices.ContainsFunc(networks, func(p netip.Prefix) bool { return p.Contains(u.prefix.Addr()) })
 		if u.prefix.Addr().Is4() && len(networks) > 0 && !reachable {
-			found = append(found,
-				Finding{Warning, "address",
-					fmt.Sprintf("%s of group %s is outside the subnet of %s (%s): clients need a route to reach it",
-						u.prefix, u.group, u.link, networks[0].Masked()),
-					"if there is no such route, choose an address in that subnet"})
+			found = append(found, Finding{
+				Severity: Warning,
+				About:    "address",
+				Text: fmt.Sprintf("%s of group %s is outside the subnet of %s (%s): clients need a route to reach it",
+					u.prefix, u.group, u.link, networks[0].Masked()),
+				Remedy: "if there is no such route, choose an address in that subnet",
+			})
 		}
 	}
 	return found

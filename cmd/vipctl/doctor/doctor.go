@@ -30,9 +30,14 @@ const (
 // Finding is one result of a check.
 type Finding struct {
 	Severity Severity `json:"severity"`
-	About    string   `json:"about"` // "sysctl", "peer"
+	About    string   `json:"about"` // the subject, such as "sysctl" or "peer"
 	Text     string   `json:"text"`
-	Remedy   string   `json:"remedy,omitempty"` // a command or an instruction; empty: none needed
+	Remedy   string   `json:"remedy,omitempty"` // a command or an instruction; empty if none is needed
+}
+
+// needsRoot returns the note that a check was skipped for lack of privileges.
+func needsRoot(about, activity string) Finding {
+	return Finding{Severity: Note, About: about, Text: activity + " requires root", Remedy: "sudo vipctl doctor"}
 }
 
 // Host describes the host to examine.
@@ -66,13 +71,26 @@ func Examine(ctx context.Context, h Host) []Finding {
 		h.File.Listen, _ = vip.DefaultAddress(func(netip.Addr) bool { return false })
 	}
 	checks := []func(context.Context) []Finding{
-		h.node, h.checkSysctls, h.bonds, h.checkNetworkManagers, h.checkWaitOnline, h.kernel, h.checkPrivileges,
-		h.clock, h.scripts, h.disk, h.peers,
-		h.firewall, h.checkDuplicates, h.checkSourceAddress, h.checkSubnets,
-		h.checkClusterNetwork, h.checkDeprecatedPrefixes,
+		h.checkNode,
+		h.checkSysctls,
+		h.checkBondMembers,
+		h.checkNetworkManagers,
+		h.checkWaitOnline,
+		h.checkKernel,
+		h.checkPrivileges,
+		h.checkClock,
+		h.checkScriptDirs,
+		h.checkDisk,
+		h.checkPeers,
+		h.checkFirewall,
+		h.checkDuplicates,
+		h.checkSourceAddress,
+		h.checkSubnets,
+		h.checkClusterNetwork,
+		h.checkDeprecatedPrefixes,
 	}
 	if h.File.Witness {
-		checks = []func(context.Context) []Finding{h.node, h.clock, h.disk, h.peers, h.firewall}
+		checks = []func(context.Context) []Finding{h.checkNode, h.checkClock, h.checkDisk, h.checkPeers, h.checkFirewall}
 	}
 	var found []Finding
 	for _, check := range checks {
@@ -82,20 +100,27 @@ func Examine(ctx context.Context, h Host) []Finding {
 	slices.SortStableFunc(found, func(a, b Finding) int {
 		return cmp.Compare(slices.Index(order, a.Severity), slices.Index(order, b.Severity))
 	})
-	return slices.CompactFunc(found, func(a, b Finding) bool { return a == b })
+	return slices.Compact(found)
 }
 
-// node reports an invalid node file, an unreachable daemon, and the daemon's own conditions.
-func (h Host) node(context.Context) []Finding {
+// checkNode reports an invalid node file, an unreachable daemon, and the daemon's own conditions.
+func (h Host) checkNode(context.Context) []Finding {
 	var found []Finding
 	if h.FileErr != nil {
-		found = append(found,
-			Finding{Problem, "node file", h.FileErr.Error(), "correct the file, and check it with: vipd --check"})
+		found = append(found, Finding{
+			Severity: Problem,
+			About:    "node file",
+			Text:     h.FileErr.Error(),
+			Remedy:   "correct the file, and check it with: vipd --check",
+		})
 	}
 	if h.Status == nil {
-		return append(found, Finding{Problem, "daemon",
-			fmt.Sprintf("vipd is not responding, so peers and groups were not checked: %v", h.DaemonErr),
-			"systemctl start vipd && systemctl status vipd"})
+		return append(found, Finding{
+			Severity: Problem,
+			About:    "daemon",
+			Text:     fmt.Sprintf("vipd is not responding, so peers and groups were not checked: %v", h.DaemonErr),
+			Remedy:   "systemctl start vipd && systemctl status vipd",
+		})
 	}
 	for _, c := range h.Status.Conditions {
 		severity := Warning
@@ -105,7 +130,7 @@ func (h Host) node(context.Context) []Finding {
 		case c.Severity == condition.Critical:
 			severity = Problem
 		}
-		found = append(found, Finding{severity, "cluster", c.Message(), c.Remedy()})
+		found = append(found, Finding{Severity: severity, About: "cluster", Text: c.Message(), Remedy: c.Remedy()})
 	}
 	return found
 }
@@ -123,7 +148,11 @@ func (h Host) virtualIPs() []virtualIP {
 	for _, g := range h.Spec.Groups {
 		for _, a := range g.Addresses {
 			all = append(all, virtualIP{
-				group: g.Name, link: a.Interface, prefix: a.Prefix, holder: holders[g.Name], probe: g.Probe,
+				group:      g.Name,
+				link:       a.Interface,
+				prefix:     a.Prefix,
+				holder:     holders[g.Name],
+				probe:      g.Probe,
 				deprecated: a.Prefix.Addr().Is6() && a.PreferredLft != "forever",
 				virtualMAC: g.VRRP != nil && g.VRRP.VirtualMAC,
 			})

@@ -209,7 +209,7 @@ func TestManagers(t *testing.T) {
 		}
 	}
 	h.File.Bonds = []bond.Config{{Name: "bond0", Members: []bond.Member{{Name: "a0"}}}}
-	found = texts(h.bonds(t.Context()))
+	found = texts(h.checkBondMembers(t.Context()))
 	for _, want := range []string{
 		"systemd-networkd configures a0, and will remove it from bond0",
 		"Unmanaged=yes >>/etc/systemd/network/a.network.d/vipd.conf", "NetworkManager configures a0", "interface-name:a0",
@@ -291,7 +291,7 @@ func TestDiskAndScripts(t *testing.T) {
 	}
 	h := Host{File: nodefile.Defaults()}
 	h.File.ScriptDirs = []string{dir, "/nowhere", "/etc"}
-	found := texts(h.scripts(t.Context())) // The parent of a temporary directory is world-writable.
+	found := texts(h.checkScriptDirs(t.Context())) // The parent of a temporary directory is world-writable.
 	if !strings.Contains(found, "scripts in "+dir+" do not run") || strings.Contains(found, "nowhere") ||
 		strings.Contains(found, "/etc") {
 		t.Errorf("findings:\n%swant only the untrusted directory", found)

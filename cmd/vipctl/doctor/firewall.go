@@ -18,10 +18,10 @@ type packet struct {
 	link     *net.Interface // the incoming interface; nil: unknown
 }
 
-// firewall evaluates the nftables ruleset, which includes the rules of iptables-nft, to see whether it drops packets
-// from other nodes. It reports only definite drops, and assumes that a rule it does not understand may accept the
-// packet.
-func (h Host) firewall(context.Context) []Finding {
+// checkFirewall evaluates the nftables ruleset, which includes the rules of iptables-nft, to see whether it drops
+// packets from other nodes. It reports only definite drops, and assumes that a rule it does not understand may accept
+// the packet.
+func (h Host) checkFirewall(context.Context) []Finding {
 	conn, err := nftables.New()
 	if err != nil || !h.File.Listen.IsValid() {
 		return nil
@@ -36,7 +36,8 @@ func droppedPackets(conn *nftables.Conn, packets []packet) (found []Finding) {
 		return nil // The kernel check reports why.
 	}
 	for _, c := range chains {
-		if c.Hooknum == nil || *c.Hooknum != *nftables.ChainHookInput || c.Table.Family == nftables.TableFamilyARP {
+		isInput := c.Hooknum != nil && *c.Hooknum == *nftables.ChainHookInput
+		if !isInput || c.Table.Family == nftables.TableFamilyARP {
 			continue
 		}
 		table := rulesetOf(conn, c.Table, chains)
@@ -45,15 +46,18 @@ func droppedPackets(conn *nftables.Conn, packets []packet) (found []Finding) {
 				continue
 			}
 			found = append(found, Finding{
-				Problem, "firewall", fmt.Sprintf("chain %s of table %s drops %s",
-					c.Name, c.Table.Name, p.what), p.allowCommand(c, table),
+				Severity: Problem,
+				About:    "firewall",
+				Text:     fmt.Sprintf("chain %s of table %s drops %s", c.Name, c.Table.Name, p.what),
+				Remedy:   p.allowCommand(c, table),
 			})
 		}
 	}
 	return found
 }
 
-// allowCommand returns a command that makes the chain accept the packet from one peer. The operator fills in the address.
+// allowCommand returns a command that makes the chain accept the packet from one peer. The operator fills in the
+// peer's address.
 func (p packet) allowCommand(c *nftables.Chain, table ruleset) string {
 	const perPeer = "; run it with each peer's address for PEER"
 	protocol := map[byte]string{unix.IPPROTO_UDP: "udp", unix.IPPROTO_TCP: "tcp"}[p.protocol]
@@ -88,27 +92,31 @@ func (p packet) allowCommand(c *nftables.Chain, table ruleset) string {
 
 // packets returns the packets that other nodes and routers send to this one.
 func (h Host) packets() []packet {
-	var all []packet
-	for _, p := range []packet{
-		{"datagrams to UDP", unix.IPPROTO_UDP, uint16(h.File.GossipPort), false, nil},
-		{"connections to TCP", unix.IPPROTO_TCP, uint16(h.File.GossipPort), false, nil},
-		{"connections to TCP", unix.IPPROTO_TCP, uint16(h.File.ClusterPort), false, nil},
-	} {
-		p.what = fmt.Sprintf("%s port %d from other nodes", p.what, p.port)
-		p.ipv6 = h.File.Listen.Is6()
-		p.link = linkOf(h.File.Listen)
-		all = append(all, p)
+	const protocolVRRP = 112
+	fromNodes := func(what string, protocol byte, port int) packet {
+		return packet{
+			what:     fmt.Sprintf("%s port %d from other nodes", what, port),
+			protocol: protocol,
+			port:     uint16(port),
+			ipv6:     h.File.Listen.Is6(),
+			link:     linkOf(h.File.Listen),
+		}
 	}
-	if h.Spec != nil {
-		for _, g := range h.Spec.Groups {
-			if g.VRRP != nil && len(g.Addresses) > 0 {
-				all = append(all,
-					packet{
-						what: "VRRP advertisements from other routers", protocol: 112,
-						ipv6: g.Addresses[0].Prefix.Addr().Is6(),
-					})
-				break
-			}
+	all := []packet{
+		fromNodes("datagrams to UDP", unix.IPPROTO_UDP, h.File.GossipPort),
+		fromNodes("connections to TCP", unix.IPPROTO_TCP, h.File.GossipPort),
+		fromNodes("connections to TCP", unix.IPPROTO_TCP, h.File.ClusterPort),
+	}
+	if h.Spec == nil {
+		return all
+	}
+	for _, g := range h.Spec.Groups {
+		if g.VRRP != nil && len(g.Addresses) > 0 {
+			return append(all, packet{
+				what:     "VRRP advertisements from other routers",
+				protocol: protocolVRRP,
+				ipv6:     g.Addresses[0].Prefix.Addr().Is6(),
+			})
 		}
 	}
 	return all

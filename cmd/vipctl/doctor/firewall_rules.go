@@ -72,7 +72,8 @@ func (r ruleset) walk(chain string, p packet) expr.VerdictKind {
 	return expr.VerdictReturn
 }
 
-// match returns the verdict of a rule for a packet, VerdictContinue if it has none, and whether the rule certainly applies.
+// match returns a rule's verdict for a packet, and whether the rule is certain to apply. The verdict is VerdictContinue
+// if the rule has none or does not match.
 func (r ruleset) match(exprs []expr.Any, p packet) (result expr.Verdict, certain bool) {
 	none := expr.Verdict{Kind: expr.VerdictContinue}
 	registers := map[uint32][]byte{}
@@ -131,8 +132,8 @@ func (r ruleset) match(exprs []expr.Any, p packet) (result expr.Verdict, certain
 	return none, certain
 }
 
-// decodeVerdict decodes the value of a verdict map: the netlink attributes NFTA_VERDICT_CODE and NFTA_VERDICT_CHAIN, each
-// with a four-byte header.
+// decodeVerdict decodes the value of a verdict map: the netlink attributes NFTA_VERDICT_CODE and NFTA_VERDICT_CHAIN,
+// each with a four-byte header.
 func decodeVerdict(value []byte) expr.Verdict {
 	if len(value) < 8 {
 		return expr.Verdict{Kind: expr.VerdictAccept}
@@ -152,6 +153,7 @@ func isConcatenated(elements []nftables.SetElement, value []byte) bool {
 	return len(elements) > 0 && len(elements[0].Key) > (len(value)+register-1)/register*register
 }
 
+// find returns the element whose key is value, apart from padding, or nil.
 func find(elements []nftables.SetElement, value []byte) *nftables.SetElement {
 	for i, e := range elements {
 		if bytes.HasPrefix(e.Key, value) && len(bytes.TrimRight(e.Key[len(value):], "\x00")) == 0 {
@@ -161,6 +163,7 @@ func find(elements []nftables.SetElement, value []byte) *nftables.SetElement {
 	return nil
 }
 
+// masked applies a bitwise expression to a value. It returns nil if the result is unknown.
 func masked(value []byte, e *expr.Bitwise) []byte {
 	if value == nil || len(e.Mask) != len(value) || len(e.Xor) != len(value) {
 		return nil
@@ -175,7 +178,7 @@ func masked(value []byte, e *expr.Bitwise) []byte {
 // stateNew is NF_CT_STATE_BIT(IP_CT_NEW), the state of a first packet.
 const stateNew = 1 << 3
 
-// load loads a known property of the packet into a register, or nil if it is unknown.
+// load executes an expression that loads a property of the packet into a register. An unknown property loads nil.
 func (p packet) load(e expr.Any, registers map[uint32][]byte) {
 	switch e := e.(type) {
 	case *expr.Ct:
@@ -188,11 +191,13 @@ func (p packet) load(e expr.Any, registers map[uint32][]byte) {
 		}
 	case *expr.Payload:
 		registers[e.DestRegister] = nil
-		ports := p.protocol == unix.IPPROTO_TCP || p.protocol == unix.IPPROTO_UDP
-		if e.Base == expr.PayloadBaseTransportHeader && e.Offset == 2 && e.Len == 2 && ports {
+		hasPorts := p.protocol == unix.IPPROTO_TCP || p.protocol == unix.IPPROTO_UDP
+		isDestinationPort := e.Base == expr.PayloadBaseTransportHeader && e.Offset == 2 && e.Len == 2
+		if isDestinationPort && hasPorts {
 			registers[e.DestRegister] = binary.BigEndian.AppendUint16(nil, p.port)
 		}
-		if e.Base == expr.PayloadBaseNetworkHeader && e.Offset == 9 && e.Len == 1 && !p.ipv6 {
+		isIPv4Protocol := e.Base == expr.PayloadBaseNetworkHeader && e.Offset == 9 && e.Len == 1
+		if isIPv4Protocol && !p.ipv6 {
 			registers[e.DestRegister] = []byte{p.protocol}
 		}
 	case *expr.Meta:

@@ -15,57 +15,82 @@ import (
 	"vipd/cmd/vipd/nodefile"
 )
 
-// kernel checks the kernel's version, the drivers that the configuration needs, and nftables.
-func (h Host) kernel(context.Context) []Finding {
+// checkKernel checks the kernel's version, the drivers that the configuration needs, and nftables.
+func (h Host) checkKernel(context.Context) []Finding {
 	var found []Finding
 	var name unix.Utsname
 	if err := unix.Uname(&name); err == nil {
 		release := unix.ByteSliceToString(name.Release[:])
-		var major, minor int
-		n, _ := fmt.Sscanf(release, "%d.%d", &major, &minor)
-		tooOld := major < 5 || major == 5 && minor < 14
-		if n == 2 && tooOld {
-			found = append(found,
-				Finding{Problem, "kernel", "Linux " + release + " is not supported: vipd requires 5.14 or later",
-					"install a newer kernel"})
-		}
-		if len(h.File.Bonds) > 0 && !h.driver(release, "bonding") {
-			found = append(found,
-				Finding{Problem, "kernel", "the node file contains bonds, but the kernel has no bonding driver",
-					"install the kernel modules package, then: modprobe bonding"})
-		}
-		for _, u := range h.virtualIPs() {
-			if u.virtualMAC && !h.driver(release, "macvlan") {
-				found = append(found,
-					Finding{Problem, "kernel",
-						"group " + u.group + " has a virtual MAC, but the kernel has no macvlan driver",
-						"install the kernel modules package, then: modprobe macvlan"})
-				break
-			}
+		found = append(checkRelease(release), h.checkDrivers(release)...)
+	}
+	if h.File.Fence == nodefile.FenceNFTables { // The daemon itself warns about `fence: none`.
+		found = append(found, checkNFTables()...)
+	}
+	return found
+}
+
+func checkRelease(release string) []Finding {
+	var major, minor int
+	if _, err := fmt.Sscanf(release, "%d.%d", &major, &minor); err != nil {
+		return nil
+	}
+	if major > 5 || major == 5 && minor >= 14 {
+		return nil
+	}
+	return []Finding{{
+		Severity: Problem,
+		About:    "kernel",
+		Text:     "Linux " + release + " is not supported: vipd requires 5.14 or later",
+		Remedy:   "install a newer kernel",
+	}}
+}
+
+func (h Host) checkDrivers(release string) []Finding {
+	var found []Finding
+	require := func(driver, because string) {
+		if !h.hasDriver(release, driver) {
+			found = append(found, Finding{
+				Severity: Problem,
+				About:    "kernel",
+				Text:     fmt.Sprintf("%s, but the kernel has no %s driver", because, driver),
+				Remedy:   "install the kernel modules package, then: modprobe " + driver,
+			})
 		}
 	}
-	if h.File.Fence != nodefile.FenceNFTables {
-		return found // The daemon warns about this itself.
+	if len(h.File.Bonds) > 0 {
+		require("bonding", "the node file contains bonds")
 	}
+	for _, u := range h.virtualIPs() {
+		if u.virtualMAC {
+			require("macvlan", "group "+u.group+" has a virtual MAC")
+			break
+		}
+	}
+	return found
+}
+
+func checkNFTables() []Finding {
 	conn, err := nftables.New()
 	if err == nil {
 		_, err = conn.ListTables()
 	}
 	switch {
 	case err == nil:
+		return nil
 	case errors.Is(err, unix.EPERM):
-		found = append(found, Finding{Note, "kernel", "checking nftables requires root",
-			"sudo vipctl doctor"})
-	default:
-		found = append(found, Finding{Problem, "kernel",
-			fmt.Sprintf("nftables, which enforces the lease, is unavailable: %v", err), "modprobe nf_tables"})
+		return []Finding{needsRoot("kernel", "checking nftables")}
 	}
-	return found
+	return []Finding{{
+		Severity: Problem,
+		About:    "kernel",
+		Text:     fmt.Sprintf("nftables, which enforces the lease, is unavailable: %v", err),
+		Remedy:   "modprobe nf_tables",
+	}}
 }
 
-// driver reports whether the kernel has a driver or can load it. It returns true for a built-in driver that cannot be
-// detected.
-func (h Host) driver(release, name string) bool {
+// hasDriver reports whether the kernel has a driver or can load it. If the kernel's lists of modules are missing, it
+// assumes that the driver is built in.
+func (h Host) hasDriver(release, name string) bool {
 	if _, err := os.Stat(filepath.Join(h.Root, "sys/module", name)); err == nil {
 		return true
 	}
@@ -86,7 +111,8 @@ func (h Host) checkPrivileges(context.Context) []Finding {
 		return nil
 	}
 	var sets [2]unix.CapUserData // The first word holds all relevant capabilities.
-	if unix.Capget(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3, Pid: int32(h.Daemon)}, &sets[0]) != nil {
+	header := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3, Pid: int32(h.Daemon)}
+	if err := unix.Capget(&header, &sets[0]); err != nil {
 		return nil
 	}
 	return missingCapabilities(uint64(sets[0].Effective), h.File)
@@ -111,9 +137,13 @@ func missingCapabilities(effective uint64, file nodefile.File) []Finding {
 		{"CAP_KILL", unix.CAP_KILL, true, Warning, "it cannot kill scripts that hang"},
 	} {
 		if need.wanted && effective&(1<<need.bit) == 0 {
-			found = append(found,
-				Finding{need.severity, "privileges", "the daemon runs without " + need.name + ": " + need.consequence,
-					"add it to AmbientCapabilities and CapabilityBoundingSet with: systemctl edit vipd; then restart vipd"})
+			found = append(found, Finding{
+				Severity: need.severity,
+				About:    "privileges",
+				Text:     "the daemon runs without " + need.name + ": " + need.consequence,
+				Remedy: "add it to AmbientCapabilities and CapabilityBoundingSet with: systemctl edit vipd; " +
+					"then restart vipd",
+			})
 		}
 	}
 	return found

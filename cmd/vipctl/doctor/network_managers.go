@@ -9,8 +9,9 @@ import (
 	"strings"
 )
 
-// bonds checks for programs that take interfaces out of the bonds that vipd creates, at boot or when they are restarted.
-func (h Host) bonds(context.Context) []Finding {
+// checkBondMembers checks for programs that take interfaces out of the bonds that vipd creates, at boot or when they
+// are restarted.
+func (h Host) checkBondMembers(context.Context) []Finding {
 	var found []Finding
 	for _, b := range h.File.Bonds {
 		for _, m := range b.Members {
@@ -20,14 +21,23 @@ func (h Host) bonds(context.Context) []Finding {
 			}
 			text := " configures " + m.Name + ", and will remove it from " + b.Name
 			if state := h.networkdLink(ifi.Index); state != nil {
-				found = append(found, Finding{Problem, "systemd-networkd", "systemd-networkd" + text,
-					dropin(state, "[Link]", "Unmanaged=yes") + " && vipctl bond apply"})
+				found = append(found, Finding{
+					Severity: Problem,
+					About:    "systemd-networkd",
+					Text:     "systemd-networkd" + text,
+					Remedy:   dropin(state, "[Link]", "Unmanaged=yes") + " && vipctl bond apply",
+				})
 			}
-			if h.networkManager(ifi.Index) {
+			if h.usesNetworkManager(ifi.Index) {
 				remedy := fmt.Sprintf("printf '[keyfile]\\nunmanaged-devices+=interface-name:%[1]s\\n' "+
 					">/etc/NetworkManager/conf.d/vipd-%[1]s.conf && "+
 					"nmcli general reload && ip link set %[1]s up && vipctl bond apply", m.Name)
-				found = append(found, Finding{Problem, "NetworkManager", "NetworkManager" + text, remedy})
+				found = append(found, Finding{
+					Severity: Problem,
+					About:    "NetworkManager",
+					Text:     "NetworkManager" + text,
+					Remedy:   remedy,
+				})
 			}
 		}
 	}
@@ -43,25 +53,29 @@ func (h Host) checkNetworkManagers(context.Context) []Finding {
 			continue
 		}
 		if state := h.networkdLink(ifi.Index); state != nil && !h.keepsAddresses(state) {
-			found = append(found,
-				Finding{Warning, "systemd-networkd",
-					fmt.Sprintf("systemd-networkd configures %s: when it is restarted or the link comes back, "+
-						"it removes the virtual IPs until vipd restores them", link),
-					dropin(state, "[Network]", "KeepConfiguration=static")})
+			found = append(found, Finding{
+				Severity: Warning,
+				About:    "systemd-networkd",
+				Text: fmt.Sprintf("systemd-networkd configures %s: when it is restarted or the link comes back, "+
+					"it removes the virtual IPs until vipd restores them", link),
+				Remedy: dropin(state, "[Network]", "KeepConfiguration=static"),
+			})
 		}
-		if h.networkManager(ifi.Index) {
-			found = append(found,
-				Finding{Note, "NetworkManager",
-					fmt.Sprintf("NetworkManager configures %s: when it activates or reapplies the connection, "+
-						"the virtual IPs disappear for a few milliseconds until vipd restores them", link),
-					"run vipctl drain NODE first"})
+		if h.usesNetworkManager(ifi.Index) {
+			found = append(found, Finding{
+				Severity: Note,
+				About:    "NetworkManager",
+				Text: fmt.Sprintf("NetworkManager configures %s: when it activates or reapplies the connection, "+
+					"the virtual IPs disappear for a few milliseconds until vipd restores them", link),
+				Remedy: "run vipctl drain NODE first",
+			})
 		}
 	}
 	return found
 }
 
-// checkWaitOnline checks whether systemd-networkd-wait-online(8) will time out at boot. It waits two minutes for an interface
-// that systemd-networkd manages, and there may be none if vipd creates the host's bonds.
+// checkWaitOnline checks whether systemd-networkd-wait-online(8) will time out at boot. It waits two minutes for an
+// interface that systemd-networkd manages, and there may be none if vipd creates the host's bonds.
 func (h Host) checkWaitOnline(context.Context) []Finding {
 	const wait = "systemd-networkd-wait-online"
 	_, err := os.Stat(filepath.Join(h.Root, "etc/systemd/system/network-online.target.wants", wait+".service"))
@@ -77,9 +91,13 @@ func (h Host) checkWaitOnline(context.Context) []Finding {
 			return nil
 		}
 	}
-	return []Finding{{Warning, "systemd-networkd",
-		"systemd-networkd manages no interface: at boot, services that wait for the network start two minutes late",
-		"systemctl disable " + wait}}
+	return []Finding{{
+		Severity: Warning,
+		About:    "systemd-networkd",
+		Text: "systemd-networkd manages no interface: " +
+			"at boot, services that wait for the network start two minutes late",
+		Remedy: "systemctl disable " + wait,
+	}}
 }
 
 // networkdLink returns systemd-networkd's state for a link, or nil if it does not manage the link.
@@ -91,7 +109,8 @@ func (h Host) networkdLink(index int) map[string]string {
 	return state
 }
 
-// dropin returns a command that adds a setting to the .network file of a link, which may be generated (systemd.network(5)).
+// dropin returns a command that adds a setting to the .network file of a link. It writes a drop-in, because the file
+// itself may be generated; see systemd.network(5).
 func dropin(link map[string]string, section, setting string) string {
 	dir := "/etc/systemd/network/" + filepath.Base(link["NETWORK_FILE"]) + ".d"
 	return fmt.Sprintf("mkdir -p %s && printf '%%s\\n' '%s' %s >>%s/vipd.conf && networkctl reload",
@@ -116,8 +135,8 @@ func (h Host) keepsAddresses(state map[string]string) bool {
 	return false
 }
 
-// networkManager reports whether NetworkManager configures a link.
-func (h Host) networkManager(index int) bool {
+// usesNetworkManager reports whether NetworkManager configures a link.
+func (h Host) usesNetworkManager(index int) bool {
 	return readKeyValues(filepath.Join(h.Root, "run/NetworkManager/devices", fmt.Sprint(index)))["managed"] == "true"
 }
 

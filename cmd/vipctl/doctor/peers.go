@@ -40,7 +40,7 @@ func (h Host) others() (others []peer) {
 		if err != nil { // The daemon is older than this vipctl.
 			gossip = netip.AddrPortFrom(addr.Addr(), uint16(h.File.GossipPort))
 		}
-		others = append(others, peer{n.Name, addr, gossip})
+		others = append(others, peer{name: n.Name, addr: addr, gossip: gossip})
 	}
 	return others
 }
@@ -53,8 +53,8 @@ func checkAll[T any](items []T, check func(T) []Finding) (found []Finding) {
 	return found
 }
 
-// peers connects to both TCP ports of every other node, from this node's own address, and tests the path MTU.
-func (h Host) peers(ctx context.Context) []Finding {
+// checkPeers connects to both TCP ports of every other node, from this node's own address, and tests the path MTU.
+func (h Host) checkPeers(ctx context.Context) []Finding {
 	if !h.File.Listen.IsValid() {
 		return nil
 	}
@@ -62,50 +62,57 @@ func (h Host) peers(ctx context.Context) []Finding {
 	return checkAll(h.others(), func(n peer) []Finding {
 		found := append(h.dial(ctx, n, n.addr), h.dial(ctx, n, n.gossip)...)
 		if link != nil && n.addr.Addr().Is4() {
-			found = append(found, mtu(ctx, n, link)...)
+			found = append(found, checkMTU(ctx, n, link)...)
 		}
 		return found
 	})
 }
 
+// dial reports a port of a peer that does not accept connections.
 func (h Host) dial(ctx context.Context, n peer, addr netip.AddrPort) []Finding {
 	d := net.Dialer{Timeout: dialTimeout, LocalAddr: &net.TCPAddr{IP: h.File.Listen.AsSlice()}}
 	conn, err := d.DialContext(ctx, "tcp", addr.String())
-	switch {
-	case err == nil:
+	if err == nil {
 		conn.Close()
 		return nil
-	case errors.Is(err, syscall.ECONNREFUSED):
-		return []Finding{{Problem, "peer",
-			fmt.Sprintf("%s refuses connections at %s: vipd is not running there, or a firewall rejects them", n.name, addr),
-			"on " + n.name + ": systemctl start vipd; vipctl doctor"}}
-	case os.IsTimeout(err), errors.Is(err, syscall.EHOSTUNREACH):
-		return []Finding{{Problem, "peer",
-			fmt.Sprintf("%s cannot be reached at %s: it is down, or a firewall drops the packets", n.name, addr),
-			fmt.Sprintf("run vipctl doctor on %s to check its firewall; firewalls between the hosts must allow TCP "+
-				"and UDP port %d and TCP port %d",
-				n.name, n.gossip.Port(), n.addr.Port())}}
 	}
-	return []Finding{{Problem, "peer", fmt.Sprintf("%s cannot be reached at %s: %v", n.name, addr, err),
-		"ip route get " + addr.Addr().String()}}
+	f := Finding{Severity: Problem, About: "peer"}
+	switch {
+	case errors.Is(err, syscall.ECONNREFUSED):
+		f.Text = fmt.Sprintf("%s refuses connections at %s: vipd is not running there, or a firewall rejects them",
+			n.name, addr)
+		f.Remedy = "on " + n.name + ": systemctl start vipd; vipctl doctor"
+	case os.IsTimeout(err), errors.Is(err, syscall.EHOSTUNREACH):
+		f.Text = fmt.Sprintf("%s cannot be reached at %s: it is down, or a firewall drops the packets", n.name, addr)
+		f.Remedy = fmt.Sprintf("run vipctl doctor on %s to check its firewall; firewalls between the hosts must "+
+			"allow TCP and UDP port %d and TCP port %d", n.name, n.gossip.Port(), n.addr.Port())
+	default:
+		f.Text = fmt.Sprintf("%s cannot be reached at %s: %v", n.name, addr, err)
+		f.Remedy = "ip route get " + addr.Addr().String()
+	}
+	return []Finding{f}
 }
 
-// mtu sends a peer an unfragmented echo request of the largest size that this host can send. If only a small request
-// gets a reply, a device between the hosts drops full-size packets, and Raft snapshots would not arrive.
-func mtu(ctx context.Context, n peer, link *net.Interface) []Finding {
+// checkMTU sends a peer an unfragmented echo request of the largest size that this host can send. If only a small
+// request gets a reply, a device between the hosts drops full-size packets, and Raft snapshots would not arrive.
+func checkMTU(ctx context.Context, n peer, link *net.Interface) []Finding {
 	if machine.PingUnfragmented(ctx, n.addr.Addr(), smallEcho, echoTimeout) != nil {
 		return nil // This process lacks root, or the peer is down or ignores pings.
 	}
 	if machine.PingUnfragmented(ctx, n.addr.Addr(), link.MTU, echoTimeout) == nil || ctx.Err() != nil {
 		return nil
 	}
-	return []Finding{{Problem, "peer",
-		fmt.Sprintf("packets of %d bytes, the MTU of %s, do not reach %s, but small ones do", link.MTU, link.Name, n.name),
-		fmt.Sprintf("use the same MTU on both hosts and on all devices between them, or reduce this "+
-			"host's: ip link set %s mtu 1400", link.Name)}}
+	return []Finding{{
+		Severity: Problem,
+		About:    "peer",
+		Text: fmt.Sprintf("packets of %d bytes, the MTU of %s, do not reach %s, but small ones do",
+			link.MTU, link.Name, n.name),
+		Remedy: "use the same MTU on both hosts and on all devices between them, or reduce this host's: " +
+			"ip link set " + link.Name + " mtu 1400",
+	}}
 }
 
-// linkOf returns the interface with an address, or nil if it is unknown.
+// linkOf returns the interface that has ip, or nil if there is none.
 func linkOf(ip netip.Addr) *net.Interface {
 	links, _ := net.Interfaces()
 	for _, l := range links {

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// checkDeprecatedPrefixes finds the IPv6 gateway addresses that vipd marks as deprecated. A router advertisement daemon that
-// takes its prefixes from the interface ignores such an address, so clients get no address of their own.
+// checkDeprecatedPrefixes finds the IPv6 gateway addresses that vipd marks as deprecated. A router advertisement daemon
+// that takes its prefixes from the interface ignores such an address, so clients get no address of their own.
 func (h Host) checkDeprecatedPrefixes(context.Context) []Finding {
 	var found []Finding
 	for _, u := range h.virtualIPs() {

@@ -12,9 +12,10 @@ import (
 
 // setting reads an interface's setting in /proc/sys/net, or returns -1 if it does not exist. Tests change real settings
 // in a namespace.
-func setting(family, link, name string) int { return number(family + "/conf/" + link + "/" + name) }
+func setting(family, link, name string) int { return readSysctl(family + "/conf/" + link + "/" + name) }
 
-func number(setting string) int {
+// readSysctl returns the number in a file below /proc/sys/net, or -1 if there is none.
+func readSysctl(setting string) int {
 	text, _ := os.ReadFile("/proc/sys/net/" + setting)
 	value, err := strconv.Atoi(strings.TrimSpace(string(text)))
 	if err != nil {
@@ -23,8 +24,8 @@ func number(setting string) int {
 	return value
 }
 
-// sysctl returns a command that changes settings, and keeps them after a reboot.
-func sysctl(settings ...string) string {
+// sysctlCommand returns a command that changes settings, and keeps them after a reboot.
+func sysctlCommand(settings ...string) string {
 	const file = "/etc/sysctl.d/vipd.conf"
 	return "printf '%s\\n' " + strings.Join(settings, " ") + " >>" + file + " && sysctl -p " + file
 }
@@ -57,21 +58,28 @@ func (h Host) checkSysctls(context.Context) []Finding {
 	own := addresses()
 	for _, link := range h.links() {
 		if setting("ipv4", link, "arp_ignore") < 0 {
-			found = append(found,
-				Finding{Warning, "interface",
-					"groups use " + link + ", which does not exist on this host, so it cannot hold them",
-					"see vipctl why GROUP, and ip link for the existing interfaces"})
+			found = append(found, Finding{
+				Severity: Warning,
+				About:    "interface",
+				Text:     "groups use " + link + ", which does not exist on this host, so it cannot hold them",
+				Remedy:   "see vipctl why GROUP, and ip link for the existing interfaces",
+			})
 			continue
 		}
 		found = append(found, checkARPIgnore(link)...)
 		found = append(found, checkSharedSubnet(link, own)...)
 		found = append(found, checkRPFilter(link, own)...)
-		found = append(found, h.ipv6(link)...)
+		found = append(found, h.checkIPv6(link)...)
 	}
-	if number("ipv4/ip_nonlocal_bind") == 0 && len(h.virtualIPs()) > 0 {
-		found = append(found, Finding{Note, "sysctl",
-			"net.ipv4.ip_nonlocal_bind is 0: a service that binds to a virtual IP can only start on the holder",
-			"if there is such a service: " + sysctl("net.ipv4.ip_nonlocal_bind=1", "net.ipv6.ip_nonlocal_bind=1")})
+	if readSysctl("ipv4/ip_nonlocal_bind") == 0 && len(h.virtualIPs()) > 0 {
+		remedy := sysctlCommand("net.ipv4.ip_nonlocal_bind=1", "net.ipv6.ip_nonlocal_bind=1")
+		found = append(found, Finding{
+			Severity: Note,
+			About:    "sysctl",
+			Text: "net.ipv4.ip_nonlocal_bind is 0: " +
+				"a service that binds to a virtual IP can only start on the holder",
+			Remedy: "if there is such a service: " + remedy,
+		})
 	}
 	return found
 }
@@ -86,13 +94,17 @@ func checkARPIgnore(link string) []Finding {
 	if setting("ipv4", "all", "arp_ignore") == value {
 		where = "all"
 	}
-	return []Finding{{Problem, "sysctl",
-		fmt.Sprintf("arp_ignore is %d on %s: the host does not reply to ARP requests for virtual IPs there", value, link),
-		sysctl("net.ipv4.conf." + where + ".arp_ignore=1")}}
+	return []Finding{{
+		Severity: Problem,
+		About:    "sysctl",
+		Text: fmt.Sprintf("arp_ignore is %d on %s: the host does not reply to ARP requests for virtual IPs there",
+			value, link),
+		Remedy: sysctlCommand("net.ipv4.conf." + where + ".arp_ignore=1"),
+	}}
 }
 
-// checkSharedSubnet reports a second interface in the same subnet. By default, both interfaces reply to ARP requests for all
-// addresses, so clients may learn the wrong MAC address.
+// checkSharedSubnet reports a second interface in the same subnet. By default, both interfaces reply to ARP requests
+// for all addresses, so clients may learn the wrong MAC address.
 func checkSharedSubnet(link string, own map[string][]netip.Prefix) []Finding {
 	if effective(link, "arp_ignore") > 0 && effective(link, "arp_announce") > 1 {
 		return nil
@@ -104,8 +116,8 @@ func checkSharedSubnet(link string, own map[string][]netip.Prefix) []Finding {
 					text := fmt.Sprintf("%s and %s are in the same network, %s, and arp_ignore and arp_announce "+
 						"have their defaults: ARP replies may come from the wrong interface",
 						min(link, other), max(link, other), mine.Masked())
-					remedy := sysctl("net.ipv4.conf.all.arp_ignore=1", "net.ipv4.conf.all.arp_announce=2")
-					return []Finding{{Warning, "sysctl", text, remedy}}
+					remedy := sysctlCommand("net.ipv4.conf.all.arp_ignore=1", "net.ipv4.conf.all.arp_announce=2")
+					return []Finding{{Severity: Warning, About: "sysctl", Text: text, Remedy: remedy}}
 				}
 			}
 		}
@@ -119,17 +131,25 @@ func checkRPFilter(link string, own map[string][]netip.Prefix) []Finding {
 	if effective(link, "rp_filter") != 1 || len(own) < 2 {
 		return nil
 	}
-	return []Finding{{Warning, "sysctl",
-		fmt.Sprintf("rp_filter is strict on %s, and the host has several networks: packets from clients are dropped "+
-			"if the route back to them uses another interface", link), sysctl("net.ipv4.conf." + link + ".rp_filter=2")}}
+	return []Finding{{
+		Severity: Warning,
+		About:    "sysctl",
+		Text: fmt.Sprintf("rp_filter is strict on %s, and the host has several networks: packets from clients are "+
+			"dropped if the route back to them uses another interface", link),
+		Remedy: sysctlCommand("net.ipv4.conf." + link + ".rp_filter=2"),
+	}}
 }
 
-func (h Host) ipv6(link string) []Finding {
+// checkIPv6 reports an interface that has a virtual IPv6 address although IPv6 is disabled on it.
+func (h Host) checkIPv6(link string) []Finding {
 	for _, u := range h.virtualIPs() {
 		if u.link == link && u.prefix.Addr().Is6() && setting("ipv6", link, "disable_ipv6") != 0 {
-			return []Finding{{Problem, "sysctl",
-				fmt.Sprintf("IPv6 is disabled on %s, but group %s has %s there", link, u.group, u.prefix),
-				sysctl("net.ipv6.conf." + link + ".disable_ipv6=0")}}
+			return []Finding{{
+				Severity: Problem,
+				About:    "sysctl",
+				Text:     fmt.Sprintf("IPv6 is disabled on %s, but group %s has %s there", link, u.group, u.prefix),
+				Remedy:   sysctlCommand("net.ipv6.conf." + link + ".disable_ipv6=0"),
+			}}
 		}
 	}
 	return nil

@@ -15,9 +15,9 @@ import (
 	"vipd/storage"
 )
 
-// clock checks how much the speed of the host's clock is adjusted. The lease tolerates 1 % between two hosts, so each
-// may deviate by half of that.
-func (h Host) clock(context.Context) []Finding {
+// checkClock checks how much the speed of the host's clock is adjusted. The lease tolerates 1 % between two hosts, so
+// each may deviate by half of that.
+func (h Host) checkClock(context.Context) []Finding {
 	var now unix.Timex
 	if _, err := unix.Adjtimex(&now); err != nil {
 		return nil
@@ -28,19 +28,23 @@ func (h Host) clock(context.Context) []Finding {
 // nominalTick is the unadjusted length of a clock tick in microseconds, at 100 ticks per second; see adjtimex(2).
 const nominalTick = 10_000
 
-// checkClockRate checks the length of a tick in microseconds, and a frequency adjustment in parts per million times 2^16.
+// checkClockRate checks the fields of adjtimex(2): tick in microseconds, and freq in units of 2^-16 ppm.
 func checkClockRate(tick, freq float64) []Finding {
 	percent := (tick-nominalTick)/nominalTick*100 + freq/65536/1e4
 	if percent > -0.5 && percent < 0.5 {
 		return nil
 	}
-	return []Finding{{Problem, "clock",
-		fmt.Sprintf("the clock's speed is adjusted by %+.2f %%; the lease tolerates 1 %% between two hosts", percent),
-		"adjtimex --tick 10000 --frequency 0, and correct the program that changed it"}}
+	return []Finding{{
+		Severity: Problem,
+		About:    "clock",
+		Text: fmt.Sprintf("the clock's speed is adjusted by %+.2f %%; the lease tolerates 1 %% between two hosts",
+			percent),
+		Remedy: "adjtimex --tick 10000 --frequency 0, and correct the program that changed it",
+	}}
 }
 
-// scripts checks that the daemon will trust the script directories.
-func (h Host) scripts(context.Context) []Finding {
+// checkScriptDirs checks that the daemon will trust the script directories.
+func (h Host) checkScriptDirs(context.Context) []Finding {
 	var found []Finding
 	for _, dir := range h.File.ScriptDirs {
 		err := script.TrustedDir(dir)
@@ -48,8 +52,12 @@ func (h Host) scripts(context.Context) []Finding {
 		case errors.Is(err, fs.ErrNotExist):
 			continue // a missing directory contains no scripts
 		case err != nil:
-			found = append(found, Finding{Problem, "scripts", fmt.Sprintf("scripts in %s do not run: %v", dir, err),
-				fmt.Sprintf("chown root %s && chmod go-w %s, and the directories above", dir, dir)})
+			found = append(found, Finding{
+				Severity: Problem,
+				About:    "scripts",
+				Text:     fmt.Sprintf("scripts in %s do not run: %v", dir, err),
+				Remedy:   fmt.Sprintf("chown root %s && chmod go-w %s, and the directories above", dir, dir),
+			})
 		}
 	}
 	return found
@@ -60,25 +68,26 @@ const (
 	syncs    = 9
 )
 
-// disk checks the free space and fsync latency of the data directory.
-func (h Host) disk(context.Context) (found []Finding) {
+// checkDisk checks the free space and fsync latency of the data directory.
+func (h Host) checkDisk(context.Context) (found []Finding) {
+	add := func(severity Severity, text, remedy string) {
+		found = append(found, Finding{Severity: severity, About: "disk", Text: text, Remedy: remedy})
+	}
 	dir := h.File.DataDir
 	if free, err := storage.FreeSpace(dir); err == nil && free < storage.MinFreeSpace {
-		found = append(found, Finding{Problem, "disk",
-			fmt.Sprintf("%s has only %d MiB left; a node with a full disk cannot vote", dir, free>>20),
-			"free some space: du -xh " + dir + " | sort -h | tail"})
+		add(Problem, fmt.Sprintf("%s has only %d MiB left; a node with a full disk cannot vote", dir, free>>20),
+			"free some space: du -xh "+dir+" | sort -h | tail")
 	}
 	took, err := syncTime(dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist): // vipd creates the directory later
 	case errors.Is(err, fs.ErrPermission):
-		found = append(found, Finding{Note, "disk", "measuring disk latency requires root", "sudo vipctl doctor"})
+		found = append(found, needsRoot("disk", "measuring disk latency"))
 	case err != nil:
-		found = append(found, Finding{Problem, "disk", fmt.Sprintf("cannot write to %s: %v", dir, err),
-			"check the disk; dmesg may show the reason"})
+		add(Problem, fmt.Sprintf("cannot write to %s: %v", dir, err), "check the disk; dmesg may show the reason")
 	case took > slowSync:
-		found = append(found, Finding{Warning, "disk",
-			fmt.Sprintf("fsync in %s takes %v, which delays every commit", dir, took), "put data_dir on a faster disk"})
+		add(Warning, fmt.Sprintf("fsync in %s takes %v, which delays every commit", dir, took),
+			"put data_dir on a faster disk")
 	}
 	return found
 }
