@@ -1,8 +1,8 @@
 // Package bond manages this host's bonds. A bond combines several network interfaces, its members, so that the host
 // survives the failure of a cable, port or switch.
 //
-// A [Config] is one bond in the node file. [Next] compares it with the kernel's state and plans the changes, and [Apply]
-// makes them and can undo them. A [Store] keeps the last configuration that worked for the next boot.
+// A [Config] is one bond in the node file. [Next] compares it with the kernel's state and plans the changes, and
+// [Apply] makes them and can undo them. A [Store] keeps the last configuration that worked for the next boot.
 //
 // A [Monitor] watches the links that the host's virtual IPs depend on: bonds, team devices and plain interfaces. Their
 // [Health] affects placement, and [Diagnose] explains their [Status] to an operator.
@@ -128,8 +128,10 @@ func (c Config) explicit() map[string]string {
 				text = strconv.Itoa(*v)
 			}
 		case *bool:
-			if v != nil {
-				text = map[bool]string{false: offOn[0], true: offOn[1]}[*v]
+			if v != nil && *v {
+				text = "on"
+			} else if v != nil {
+				text = "off"
 			}
 		}
 		if text != "" {

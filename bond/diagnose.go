@@ -37,8 +37,8 @@ func (f *findings) add(severity Severity, member, remedy, format string, args ..
 	*f = append(*f, Finding{severity, member, fmt.Sprintf(format, args...), remedy})
 }
 
-// Diagnose returns the problems of a bond or team, followed by those of each member. For a plain interface it checks only
-// existence and carrier.
+// Diagnose returns the problems of a bond or team, followed by those of each member. For a plain interface it checks
+// only existence and carrier.
 func Diagnose(s Status) []Finding {
 	var f findings
 	switch {

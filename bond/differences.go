@@ -23,7 +23,7 @@ func differences(before, after Status) []string {
 		previous[f.name] = f.value
 	}
 	for _, f := range after.properties() {
-		isMember := after.find(f.name) != nil
+		isMember := after.member(f.name) != nil
 		switch {
 		case f.value == previous[f.name]:
 		case isMember:
@@ -33,14 +33,14 @@ func differences(before, after Status) []string {
 		}
 	}
 	for _, m := range before.Members {
-		if after.find(m.Name) == nil {
+		if after.member(m.Name) == nil {
 			changes = append(changes, m.Name+": left the bond")
 		}
 	}
 	return changes
 }
 
-// A property is a property of a link whose changes are recorded in the history.
+// A property is an attribute of a link whose changes are recorded in the history.
 type property struct{ name, value string }
 
 func (s Status) properties() []property {

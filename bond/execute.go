@@ -13,10 +13,13 @@ const maxRounds = 3
 // process must keep running until then.
 type Undo struct {
 	Changes []Change // the steps that Run executes, in order
-	// active was the bond's active member before the changes. The driver might otherwise choose one that has a carrier
+
+	bond string
+	// active is the member that was active before the changes. The driver might otherwise choose one that has a carrier
 	// but no connectivity.
-	bond, active string
-	options      map[string]string // before the changes
+	active string
+	// options are the bond's options before the changes.
+	options map[string]string
 }
 
 // Run reverts the changes. After an error it continues, in order to restore as much as possible, and returns all

@@ -39,7 +39,7 @@ func canFailover(s Status, member string) error {
 	if !hasActiveMember(s.Mode) {
 		return fmt.Errorf("mode %s has no active member", s.Mode)
 	}
-	m := s.find(member)
+	m := s.member(member)
 	if m == nil {
 		return fmt.Errorf("%s is not a member", member)
 	}

@@ -44,8 +44,8 @@ func TestKernelFailoverDowntime(t *testing.T) {
 	}
 }
 
-// awaitForwarding waits until a bridge forwards on a port that has come up. Unlike a real switch, the kernel's bridge notices
-// a new carrier only once a second.
+// awaitForwarding waits until a bridge forwards on a port that has come up. Unlike a real switch, the kernel's bridge
+// notices a new carrier only once a second.
 func (h *host) awaitForwarding(port string) {
 	h.t.Helper()
 	h.eventually("the switch uses "+port, settleTimeout, func() (bool, error) {

@@ -25,14 +25,14 @@ func (s Status) Health(minLinks int) Health {
 	total := len(s.Members)
 	required := max(1, cmp.Or(minLinks, s.MinLinks))
 	aggregate := hasMembers(s.Kind)
-	dead := !s.Exists || !s.Up || !s.Carrier || aggregate && usable == 0
-	h := Health{Link: s.Name, Unfit: true, Dead: dead}
+	hasNoLink := aggregate && usable == 0
+	h := Health{Link: s.Name, Unfit: true, Dead: !s.Exists || !s.Up || !s.Carrier || hasNoLink}
 	switch {
 	case !s.Exists:
 		h.Reason = s.Name + " does not exist"
 	case !s.Up:
 		h.Reason = s.Name + " is down"
-	case aggregate && usable == 0:
+	case hasNoLink:
 		h.Reason = fmt.Sprintf("%s has no usable link of %d", s.Name, total)
 	case aggregate && usable < required:
 		h.Reason = fmt.Sprintf("%s has %d of %d links usable, fewer than min_links (%d)", s.Name, usable, total, required)

@@ -32,8 +32,14 @@ type Monitor struct {
 // NewMonitor returns a Monitor. It starts no goroutine and reads nothing yet.
 func NewMonitor(log *slog.Logger, reader LinkReader) *Monitor {
 	return &Monitor{
-		log: log, reader: reader, configs: map[string]Config{}, problems: map[string]string{}, statuses: map[string]Status{},
-		uses: map[string][]netip.Addr{}, linkTests: map[string]*linkTest{}, onChange: func([]string) {},
+		log:       log,
+		reader:    reader,
+		configs:   map[string]Config{},
+		problems:  map[string]string{},
+		statuses:  map[string]Status{},
+		uses:      map[string][]netip.Addr{},
+		linkTests: map[string]*linkTest{},
+		onChange:  func([]string) {},
 	}
 }
 
@@ -97,11 +103,11 @@ func (m *Monitor) OnChange(call func(moved []string)) {
 // SetUses sets the interfaces that groups use, and their addresses.
 func (m *Monitor) SetUses(uses map[string][]netip.Addr) {
 	m.mu.Lock()
-	same := maps.EqualFunc(m.uses, uses, func(_, _ []netip.Addr) bool { return true })
+	sameInterfaces := maps.EqualFunc(m.uses, uses, func(_, _ []netip.Addr) bool { return true })
 	m.uses = uses
 	m.mu.Unlock()
-	if !same {
-		m.refresh()
+	if !sameInterfaces {
+		m.refreshOrWarn()
 	}
 }
 
@@ -134,6 +140,7 @@ func (m *Monitor) notify(moved []string) {
 	call(moved)
 }
 
+// names returns the interfaces that groups use and the bonds of the node file.
 func (m *Monitor) names() []string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -148,7 +155,8 @@ func (m *Monitor) Health(name string) Health {
 	s, known := m.statuses[name]
 	if !known {
 		var err error
-		if s, err = m.reader.one(name); err != nil || !s.Exists {
+		s, err = m.reader.status(name)
+		if err != nil || !s.Exists {
 			return Health{Link: name}
 		}
 	}
@@ -170,7 +178,7 @@ func (m *Monitor) Status(name string) (Status, error) {
 	if known {
 		return s, nil
 	}
-	return m.reader.one(name)
+	return m.reader.status(name)
 }
 
 // health returns the health of one link, without the links below it. The caller holds mu.
@@ -215,10 +223,11 @@ func (m *Monitor) Links() []MonitoredLink {
 // missingMembers describes the configured members that are not in a bond that vipd manages, typically because their
 // driver loaded after the daemon started. It returns "" if there are none.
 func missingMembers(cfg Config, s Status) string {
-	if s.Kind != "bond" || !s.Ours && !cfg.Manage {
+	isManaged := s.Ours || cfg.Manage
+	if s.Kind != "bond" || !isManaged {
 		return ""
 	}
-	missing := slices.DeleteFunc(cfg.MemberNames(), func(name string) bool { return s.find(name) != nil })
+	missing := slices.DeleteFunc(cfg.MemberNames(), func(name string) bool { return s.member(name) != nil })
 	if len(missing) == 0 {
 		return ""
 	}
@@ -291,7 +300,7 @@ type LinkReader struct {
 }
 
 // HostLinks reads this host's links.
-var HostLinks = LinkReader{ReadAll, Watch}
+var HostLinks = LinkReader{All: ReadAll, Watch: Watch}
 
 // NoLinks is a host without bonds and teams.
 var NoLinks = LinkReader{
@@ -302,7 +311,8 @@ var NoLinks = LinkReader{
 	},
 }
 
-func (r LinkReader) one(name string) (Status, error) {
+// status reads a single link.
+func (r LinkReader) status(name string) (Status, error) {
 	all, err := r.All(name)
 	return all[name], err
 }

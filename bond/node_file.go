@@ -39,7 +39,7 @@ func (m *Monitor) Build(ctx context.Context, configs []Config) error {
 		if err == nil {
 			continue
 		}
-		status, readErr := m.reader.one(c.Name)
+		status, readErr := m.reader.status(c.Name)
 		if readErr != nil || status.Kind != "bond" {
 			return errors.Join(fmt.Errorf("build the bonds of the node file: %w", err), readErr)
 		}
@@ -60,7 +60,7 @@ func (m *Monitor) Restore(ctx context.Context) error {
 	stored, err := m.store.load()
 	errs := []error{err}
 	for _, c := range stored.Working {
-		status, err := m.reader.one(c.Name)
+		status, err := m.reader.status(c.Name)
 		if err == nil && !status.Exists {
 			_, _, err = m.apply(ctx, c, func(string) {})
 		}
@@ -147,7 +147,7 @@ func (m *Monitor) Apply(
 		undo = append(undo, rollback)
 	}
 	if slices.ContainsFunc(steps, func(s PlannedBond) bool { return len(s.Changes) > 0 }) {
-		m.refresh()
+		m.refreshOrWarn()
 		// Save the rejection first, in case the operator resets the host while it is unreachable.
 		m.warnUnsaved(m.store.setRejected(configs))
 		if err := confirm(); err != nil {
@@ -179,14 +179,15 @@ func (m *Monitor) undo(changes []Undo) error {
 		}
 		errs = append(errs, u.Run())
 	}
-	m.refresh()
+	m.refreshOrWarn()
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("undo the changes: %w", err)
 	}
 	return nil
 }
 
-func (m *Monitor) refresh() {
+// refreshOrWarn is Refresh for callers that cannot return an error.
+func (m *Monitor) refreshOrWarn() {
 	if err := m.Refresh(); err != nil {
 		m.log.Warn("cannot read the state of the links", "error", err)
 	}
@@ -196,7 +197,7 @@ func (m *Monitor) refresh() {
 func (m *Monitor) Failover(name, member string) error {
 	m.changing.Lock()
 	defer m.changing.Unlock()
-	before, err := m.reader.one(name)
+	before, err := m.reader.status(name)
 	if err != nil {
 		return err
 	}

@@ -84,9 +84,11 @@ func links() (linkTable, error) {
 	}
 	all := linkTable{}
 	for _, l := range found {
-		if all[l.Index], err = newLink(l); err != nil {
+		link, err := newLink(l)
+		if err != nil {
 			return nil, fmt.Errorf("list links: %w", err)
 		}
+		all[l.Index] = link
 	}
 	for index, l := range all {
 		l.Master = all[l.master].Name
@@ -101,14 +103,20 @@ func links() (linkTable, error) {
 	return all, nil
 }
 
+// newLink extracts a Link from its netlink attributes. The fields that refer to other links by name are left empty.
 func newLink(a vip.Link) (l Link, err error) {
 	l = Link{
-		Name: a.Name(), Index: a.Index, Kind: a.Kind(),
-		Ours: a.Text(unix.IFLA_IFALIAS) == ownerAlias, Up: a.Flags&unix.IFF_UP != 0,
+		Name:    a.Name(),
+		Index:   a.Index,
+		Kind:    a.Kind(),
+		Ours:    a.Text(unix.IFLA_IFALIAS) == ownerAlias,
+		Up:      a.Flags&unix.IFF_UP != 0,
 		Carrier: a.Number(unix.IFLA_CARRIER) == 1,
 		MTU:     a.Number(unix.IFLA_MTU),
-		MAC:     a.MAC(unix.IFLA_ADDRESS), PermMAC: a.MAC(unix.IFLA_PERM_ADDRESS),
-		names: a.Names(), master: a.Number(unix.IFLA_MASTER),
+		MAC:     a.MAC(unix.IFLA_ADDRESS),
+		PermMAC: a.MAC(unix.IFLA_PERM_ADDRESS),
+		names:   a.Names(),
+		master:  a.Number(unix.IFLA_MASTER),
 	}
 	if slices.Contains(stacked, l.Kind) {
 		l.lower = a.Number(unix.IFLA_LINK)
@@ -174,7 +182,8 @@ func observe(name string, others ...string) (Actual, error) {
 		l := all[index]
 		isMember := bond.exists() && l.master == bond.Index
 		isUpper := slices.Contains(bond.Uppers, l.Name)
-		if !isMember && !isUpper && l.Name != name && !slices.Contains(others, l.Name) {
+		isRequested := l.Name == name || slices.Contains(others, l.Name)
+		if !isMember && !isUpper && !isRequested {
 			continue
 		}
 		if err := l.readAddresses(); err != nil {
@@ -207,7 +216,9 @@ func observe(name string, others ...string) (Actual, error) {
 // addresses, those from router advertisements, and their routes; and routes with several next hops.
 func (l *Link) readAddresses() error {
 	link := &netlink.GenericLink{LinkAttrs: netlink.LinkAttrs{Index: l.Index, Name: l.Name}}
-	addresses, err := vip.ConsistentList(func() ([]netlink.Addr, error) { return netlink.AddrList(link, netlink.FAMILY_ALL) })
+	addresses, err := vip.ConsistentList(func() ([]netlink.Addr, error) {
+		return netlink.AddrList(link, netlink.FAMILY_ALL)
+	})
 	if err != nil {
 		return fmt.Errorf("list addresses of %s: %w", l.Name, err)
 	}

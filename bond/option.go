@@ -19,7 +19,9 @@ const (
 
 // The modes have the kernel's names and order.
 var (
-	modes      = []string{"balance-rr", activeBackup, "balance-xor", "broadcast", lacpMode, "balance-tlb", "balance-alb"}
+	modes = []string{
+		"balance-rr", activeBackup, "balance-xor", "broadcast", lacpMode, "balance-tlb", "balance-alb",
+	}
 	withActive = []string{activeBackup, "balance-tlb", "balance-alb"} // modes with one active member
 	withARP    = []string{"balance-rr", activeBackup, "balance-xor", "broadcast"}
 	withIdle   = []string{activeBackup, lacpMode, "balance-tlb", "balance-alb"} // members may be up but unused
@@ -87,8 +89,10 @@ var options = []option{
 		key: "fail_over_mac", attr: 13, kind: u8, names: []string{"none", "active", "follow"}, unset: "none",
 		modes: []string{activeBackup}, requires: noMembers,
 	},
-	{key: "arp_validate", attr: 9, kind: u32, unset: "none", modes: withARP, monitor: arpMonitor,
-		names: []string{"none", "active", "backup", "all", "filter", "filter_active", "filter_backup"}},
+	{
+		key: "arp_validate", attr: 9, kind: u32, unset: "none", modes: withARP, monitor: arpMonitor,
+		names: []string{"none", "active", "backup", "all", "filter", "filter_active", "filter_backup"},
+	},
 	{
 		key: "arp_all_targets", attr: 10, kind: u32, names: []string{"any", "all"}, unset: "any",
 		modes: []string{activeBackup}, monitor: arpMonitor,
@@ -105,8 +109,11 @@ var options = []option{
 		key: "primary_reselect", attr: 12, kind: u8, names: []string{"always", "better", "failure"},
 		unset: "always", modes: withActive,
 	},
-	{key: "xmit_hash_policy", attr: 14, kind: u8, unset: "layer2", modes: []string{"balance-xor", lacpMode, "balance-tlb"},
-		names: []string{"layer2", "layer3+4", "layer2+3", "encap2+3", "encap3+4", "vlan+srcmac"}},
+	{
+		key: "xmit_hash_policy", attr: 14, kind: u8, unset: "layer2",
+		modes: []string{"balance-xor", lacpMode, "balance-tlb"},
+		names: []string{"layer2", "layer3+4", "layer2+3", "encap2+3", "encap3+4", "vlan+srcmac"},
+	},
 	{
 		key: "lacp_rate", attr: 21, kind: u8, names: []string{"slow", "fast"}, unset: "slow",
 		modes: []string{lacpMode}, requires: bondDown,
@@ -141,7 +148,7 @@ func findOption(key string) option {
 	panic("bond: no option " + key)
 }
 
-// decode returns the option among the driver's data about a bond.
+// decode returns the option's value, as text, from the driver's attributes of a bond.
 func (o option) decode(data vip.Attributes, linkName func(index int) string) string {
 	n := data.Number(o.attr)
 	switch {
@@ -195,10 +202,8 @@ func (o option) encodeNumber(value string, linkIndexOf func(name string) (int, e
 		}
 		return linkIndexOf(value)
 	}
-	for n, name := range o.names {
-		if name == value {
-			return n, nil
-		}
+	if n := slices.Index(o.names, value); n >= 0 {
+		return n, nil
 	}
 	return strconv.Atoi(value)
 }

@@ -25,15 +25,18 @@ type planner struct {
 	// addresses and routes were removed from members or from the bond, and must end up on the bond.
 	addresses []netlink.Addr
 	routes    []netlink.Route
-	// restore contains changes that restore the addresses and routes of links on top of the bond, lost while it was down.
+	// restore puts back the addresses and routes that links on top of the bond lose while it is down.
 	restore []Change
 }
 
+// do appends a change to the plan.
 func (p *planner) do(c Change) { p.changes = append(p.changes, c) }
 
 // undo plans the inverse of a change.
 func (p *planner) undo(c Change) { p.do(c.inverse()) }
 
+// plan orders the changes so that the host is without a network for as short a time as possible: members that carry
+// none of its addresses join first, and those that do only once the bond works.
 func (p *planner) plan() {
 	diffs := p.optionDiffs()
 	released := p.prepare(diffs)
@@ -89,8 +92,8 @@ func (p *planner) prepare(diffs []optionDiff) (released bool) {
 	}
 	released = required == noMembers && len(p.actual.Members) > 0
 	if released {
-		// A bond without members loses its MAC address. This step restores it during an undo, and macToKeep does so in the
-		// plan itself.
+		// A bond without members loses its MAC address. This step restores it during an undo, and macToKeep does so in
+		// the plan itself.
 		p.do(keepMAC(p.cfg.Name, p.actual.Link.MAC))
 		for _, m := range p.actual.Members {
 			p.undo(addMember(p.cfg.Name, m))
@@ -103,15 +106,15 @@ func (p *planner) prepare(diffs []optionDiff) (released bool) {
 // removes these explicitly, which lets both the plan and its undo restore them.
 func (p *planner) takeDown() {
 	for _, upper := range p.actual.Uppers {
-		p.clear(upper, ipv6(upper))
-		for _, a := range ipv6(upper) {
+		p.clear(upper, ipv6Addresses(upper))
+		for _, a := range ipv6Addresses(upper) {
 			p.restore = append(p.restore, addAddress(upper.Name, a))
 		}
 		for _, r := range upper.Routes {
 			p.restore = append(p.restore, addRoute(upper.Name, r))
 		}
 	}
-	p.moveToBond(p.actual.Link, ipv6(p.actual.Link))
+	p.moveToBond(p.actual.Link, ipv6Addresses(p.actual.Link))
 	p.undo(setUp(p.cfg.Name))
 	p.up = false
 	p.takenDown = true
@@ -122,7 +125,7 @@ func (p *planner) planMTU() {
 	current := p.actual.Link.MTU
 	want := current
 	if !p.actual.Link.exists() {
-		current = 1500
+		current = 1500 // the kernel's default for a new bond
 		for _, name := range slices.Backward(p.cfg.MemberNames()) {
 			if link, ok := p.actual.Links[name]; ok {
 				want = link.MTU
@@ -137,8 +140,8 @@ func (p *planner) planMTU() {
 	}
 }
 
-// macToKeep returns the MAC address that the neighbours have cached for the host's addresses. It returns "" if no address
-// moves, or if fail_over_mac determines the bond's MAC address.
+// macToKeep returns the MAC address that the neighbours have cached for the host's addresses. It returns "" if no
+// address moves, or if fail_over_mac determines the bond's MAC address.
 func (p *planner) macToKeep(released bool, inUse []Link) string {
 	switch {
 	case p.cfg.FailOverMAC != "" && p.cfg.FailOverMAC != "none":
@@ -172,8 +175,8 @@ func (p *planner) optionDiffs() []optionDiff {
 	return diffs
 }
 
-// currentOptions returns the observed options, or the defaults for a new bond. If the driver changes an option as a side
-// effect of setting another, Apply corrects that in its next round.
+// currentOptions returns the observed options, or the defaults for a new bond. If the driver changes an option as a
+// side effect of setting another, Apply corrects that in its next round.
 func (p *planner) currentOptions() map[string]string {
 	if p.actual.Link.exists() {
 		return p.actual.Options

@@ -10,7 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func ipv6(link Link) []netlink.Addr {
+// ipv6Addresses returns the IPv6 addresses of a link, which the kernel removes when the link goes down.
+func ipv6Addresses(link Link) []netlink.Addr {
 	return slices.DeleteFunc(slices.Clone(link.Addresses), func(a netlink.Addr) bool { return a.IP.To4() != nil })
 }
 
@@ -67,6 +68,7 @@ func (p *planner) planAddresses() {
 	p.planRoutes()
 }
 
+// planRoutes adds the moved routes to the bond. A configured gateway replaces other default routes of its family.
 func (p *planner) planRoutes() {
 	routes := p.routes
 	for _, gw := range []netip.Addr{p.cfg.Gateway, p.cfg.Gateway6} {
@@ -75,7 +77,8 @@ func (p *planner) planRoutes() {
 		}
 		isConfigured := func(r netlink.Route) bool { return isDefault(r) && r.Gw.Equal(gw.AsSlice()) }
 		conflicts := func(r netlink.Route) bool {
-			return isDefault(r) && !isConfigured(r) && (r.Gw.To4() != nil) == gw.Is4() && r.Table == unix.RT_TABLE_MAIN
+			sameFamily := (r.Gw.To4() != nil) == gw.Is4()
+			return isDefault(r) && sameFamily && r.Table == unix.RT_TABLE_MAIN && !isConfigured(r)
 		}
 		if !p.takenDown {
 			for _, r := range p.actual.Link.Routes {
@@ -85,9 +88,8 @@ func (p *planner) planRoutes() {
 			}
 		}
 		routes = slices.DeleteFunc(slices.Clone(routes), conflicts)
-		present := slices.ContainsFunc(routes, isConfigured) ||
-			!p.takenDown && slices.ContainsFunc(p.actual.Link.Routes, isConfigured)
-		if !present {
+		isOnBond := !p.takenDown && slices.ContainsFunc(p.actual.Link.Routes, isConfigured)
+		if !isOnBond && !slices.ContainsFunc(routes, isConfigured) {
 			routes = append(routes, defaultRoute(gw))
 		}
 	}

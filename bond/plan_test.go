@@ -14,7 +14,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// matchingHost returns a host with a bond that matches cfg and was created by this package, and the interfaces in others.
+// matchingHost returns a host with a bond that matches cfg and was created by this package, and the interfaces in
+// others.
 func matchingHost(cfg Config, others ...string) Actual {
 	a := Actual{
 		Options: cfg.wanted(), Members: cfg.MemberNames(), Links: make(map[string]Link),

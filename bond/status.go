@@ -27,8 +27,8 @@ type Status struct {
 	Carrier bool   `json:"carrier"`
 	MAC     string `json:"mac,omitempty"`
 	MTU     int    `json:"mtu,omitempty"`
-	// Mode, Monitor and the following fields are for bonds only. Monitor is miimon, arp_interval or none. Interval is in
-	// milliseconds.
+	// Mode, Monitor and the following fields are for bonds only. Monitor is miimon, arp_interval or none. Interval is
+	// in milliseconds.
 	Mode       string         `json:"mode,omitempty"`
 	Monitor    string         `json:"monitor,omitempty"`
 	Interval   int            `json:"interval_ms,omitempty"`
@@ -118,11 +118,13 @@ func ReadAll(names ...string) (map[string]Status, error) {
 		if _, read := found[name]; read {
 			continue
 		}
-		if found[name], err = statusOf(name, all); err != nil {
+		s, err := statusOf(name, all)
+		if err != nil {
 			return nil, err
 		}
-		if lower := found[name].Lower; lower != "" {
-			names = append(names, lower)
+		found[name] = s
+		if s.Lower != "" {
+			names = append(names, s.Lower)
 		}
 	}
 	return found, nil
@@ -153,15 +155,21 @@ func statusFrom(name string, all linkTable) Status {
 		return Status{Name: name}
 	}
 	s := Status{
-		Name: name, Exists: true, Kind: self.Kind, Ours: self.Kind == "bond" && self.Ours, Lower: lowest(self, all),
-		Up: self.Up, Carrier: self.Carrier, MAC: self.MAC, MTU: self.MTU,
+		Name:    name,
+		Exists:  true,
+		Kind:    self.Kind,
+		Ours:    self.Kind == "bond" && self.Ours,
+		Lower:   lowest(self, all),
+		Up:      self.Up,
+		Carrier: self.Carrier,
+		MAC:     self.MAC,
+		MTU:     self.MTU,
 	}
-	switch s.Kind {
-	case "bond":
-		s.addBond(self, all)
-	case "team":
-	default:
+	if !hasMembers(s.Kind) {
 		return s
+	}
+	if s.Kind == "bond" {
+		s.addBond(self, all)
 	}
 	for _, l := range all {
 		if l.master == self.Index {
@@ -205,8 +213,11 @@ func (s *Status) addBond(self Link, all linkTable) {
 	info, err := vip.ParseAttributes(self.bond[bondADInfo])
 	if s.Mode == lacpMode && err == nil && len(info) > 0 {
 		s.LACP = &LACPBond{
-			Aggregator: info.Number(1), Ports: info.Number(2),
-			ActorKey: info.Number(3), PartnerKey: info.Number(4), PartnerMAC: info.MAC(5),
+			Aggregator: info.Number(unix.IFLA_BOND_AD_INFO_AGGREGATOR),
+			Ports:      info.Number(unix.IFLA_BOND_AD_INFO_NUM_PORTS),
+			ActorKey:   info.Number(unix.IFLA_BOND_AD_INFO_ACTOR_KEY),
+			PartnerKey: info.Number(unix.IFLA_BOND_AD_INFO_PARTNER_KEY),
+			PartnerMAC: info.MAC(unix.IFLA_BOND_AD_INFO_PARTNER_MAC),
 		}
 	}
 }
@@ -240,9 +251,9 @@ type LinkFilter = func(link string, bundled bool) bool
 // ReadFunc reads the links, and returns how long to wait for a notification before reading them again.
 type ReadFunc = func() (again time.Duration, err error)
 
-// Watch calls read at the start, after each change of a link that concerns accepts, and whenever the duration that read
-// returned has passed. Polling is necessary because the kernel does not report changes of LACP churn, counters or speed.
-// Watch returns ctx's error when ctx is done.
+// Watch calls read at the start, after each change of a link that concerns accepts, and whenever the duration that
+// read returned has passed. Polling is necessary because the kernel does not report changes of LACP churn, counters or
+// speed. Watch returns ctx's error when ctx is done.
 func Watch(ctx context.Context, concerns LinkFilter, read ReadFunc) error {
 	return vip.WatchNetlink(ctx, []uint{unix.RTNLGRP_LINK}, func(m syscall.NetlinkMessage) bool {
 		l, err := vip.ParseLink(m.Data)
@@ -251,7 +262,8 @@ func Watch(ctx context.Context, concerns LinkFilter, read ReadFunc) error {
 	}, read)
 }
 
-func (s *Status) find(member string) *MemberStatus {
+// member returns the member with the given name, or nil.
+func (s *Status) member(member string) *MemberStatus {
 	for i := range s.Members {
 		if s.Members[i].Name == member {
 			return &s.Members[i]

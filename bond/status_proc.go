@@ -30,7 +30,7 @@ func addProc(s *Status, text string) {
 			continue
 		}
 		if key == "Slave Interface" {
-			m = s.find(value)
+			m = s.member(value)
 			partner = false
 			continue
 		}

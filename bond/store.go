@@ -74,7 +74,8 @@ func (s Store) update(change func(*storedConfigs)) error {
 	before, loadErr := s.load() // an unreadable file is replaced
 	after := before
 	change(&after)
-	if s.Dir == "" || loadErr == nil && sameJSON(before, after) {
+	isUnchanged := loadErr == nil && sameJSON(before, after)
+	if s.Dir == "" || isUnchanged {
 		return nil
 	}
 	data, err := json.Marshal(after)

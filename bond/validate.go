@@ -139,16 +139,21 @@ func (c Config) checkAddresses(p *problems) {
 			p.add("addresses", "use the address of this host", "%s is a network address", a)
 		}
 	}
-	for i, gateway := range []netip.Addr{c.Gateway, c.Gateway6} {
-		key := []string{"gateway", "gateway6"}[i]
-		onLink := func(a netip.Prefix) bool { return a.Contains(gateway) }
-		switch {
-		case !gateway.IsValid():
-		case gateway.Is6() != (i == 1):
-			p.add(key, "use gateway for IPv4 and gateway6 for IPv6", "%s has the wrong address family", gateway)
-		case len(c.Addresses) > 0 && !gateway.IsLinkLocalUnicast() && !slices.ContainsFunc(c.Addresses, onLink):
-			p.add(key, "use a gateway in one of those subnets", "%s is outside the subnets of the bond's addresses", gateway)
-		}
+	c.checkGateway(p, "gateway", c.Gateway, c.Gateway.Is4())
+	c.checkGateway(p, "gateway6", c.Gateway6, c.Gateway6.Is6())
+}
+
+func (c Config) checkGateway(p *problems, key string, gateway netip.Addr, hasRightFamily bool) {
+	if !gateway.IsValid() {
+		return
+	}
+	inSubnet := slices.ContainsFunc(c.Addresses, func(a netip.Prefix) bool { return a.Contains(gateway) })
+	isOnLink := inSubnet || gateway.IsLinkLocalUnicast()
+	switch {
+	case !hasRightFamily:
+		p.add(key, "use gateway for IPv4 and gateway6 for IPv6", "%s has the wrong address family", gateway)
+	case len(c.Addresses) > 0 && !isOnLink:
+		p.add(key, "use a gateway in one of those subnets", "%s is outside the subnets of the bond's addresses", gateway)
 	}
 }
 

@@ -27,12 +27,18 @@ type Address struct {
 	Interface string
 	Label     string // IPv4 only and ignored for IPv6; empty is the interface's name
 
-	// Peer is the other end of a point-to-point link. The prefix length is then that of the peer's network. Zero: none.
-	Peer          netip.Addr
-	Broadcast     netip.Addr // IPv4 only; zero: none
-	Scope         string     // IPv4 only: link, host, site or a number; empty: global
-	NoPrefixRoute bool       // the kernel adds no connected route for the address
-	PreferredLft  string     // "0": deprecated; "forever": not deprecated; empty: deprecated for IPv6 only
+	// Peer is the other end of a point-to-point link, if it is set. The prefix length is then that of the peer's
+	// network.
+	Peer netip.Addr
+	// Broadcast is optional, and applies only to IPv4.
+	Broadcast netip.Addr
+	// Scope is link, host, site or a number, and applies only to IPv4. The empty string means global.
+	Scope string
+	// NoPrefixRoute keeps the kernel from adding a connected route for the address.
+	NoPrefixRoute bool
+	// PreferredLft is "0" for a deprecated address and "forever" for a preferred one. If it is empty, IPv6 addresses
+	// are deprecated and IPv4 addresses are not.
+	PreferredLft string
 }
 
 // String returns the address as "192.168.1.100/24 on eth0".
@@ -61,10 +67,13 @@ func (a Address) normalize() Address {
 }
 
 // deprecated reports whether the host should avoid the address as the source of its own connections, which would break
-// when the address moves (RFC 6724 section 5, rule 3). keepalived does so for /128 only, but the reason does not depend on
-// the prefix length. IPv4 has no such preference.
+// when the address moves (RFC 6724 section 5, rule 3). keepalived does so for /128 only, but the reason does not depend
+// on the prefix length. IPv4 has no such preference.
 func (a Address) deprecated() bool {
-	return a.PreferredLft == "0" || a.PreferredLft == "" && a.Prefix.Addr().Is6()
+	if a.PreferredLft == "" {
+		return a.Prefix.Addr().Is6()
+	}
+	return a.PreferredLft == "0"
 }
 
 // scopes are the named scopes of routes and IPv4 addresses.
@@ -100,8 +109,8 @@ func scopeName(n uint8) string {
 type Outcome struct {
 	// Added are the addresses that were missing and now exist.
 	Added []Address
-	// Removed are addresses that this Host had added, that are no longer wanted in this form, and that are gone. Another
-	// program may have removed them.
+	// Removed are addresses that this Host had added, that are no longer wanted in this form, and that are gone.
+	// Another program may have removed them.
 	Removed []Address
 	// Present are the wanted addresses that are on the host, whether this Host or another program added them.
 	Present []netip.Addr

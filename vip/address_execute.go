@@ -72,22 +72,23 @@ func keysOf(changes []change) map[key]bool {
 	return keys
 }
 
-// execute carries out a plan, and returns the kernel's errors. Only reading back shows the result.
+// execute carries out a plan, and returns the kernel's errors. Whether it succeeded is known only after the addresses
+// have been read back.
 func (h *Host) execute(snap snapshot, p plan) map[key]error {
-	h.promote(snap, p.remove, p.add)
-	// When the kernel removes the primary address of a subnet, it promotes another and updates the routes of all others. For
-	// thousands of addresses in sequence that takes a minute, during which the kernel blocks all network changes. So the
-	// primary ones come last.
+	h.enablePromotion(snap, p.remove, p.add)
+	// When the kernel removes the primary address of a subnet, it promotes another and updates the routes of all
+	// others. For thousands of addresses in sequence that takes a minute, during which the kernel blocks all network
+	// changes. So the primary ones come last.
 	slices.SortStableFunc(p.remove, func(a, b change) int {
 		return int(b.flags&unix.IFA_F_SECONDARY) - int(a.flags&unix.IFA_F_SECONDARY)
 	})
 	// The kernel removes the connected route of an IPv6 subnet only along with an address of unlimited lifetime.
 	withRoute := slices.DeleteFunc(slices.Clone(p.remove), func(c change) bool { return !c.hasOwnRoute() })
-	h.change(withRoute, func(c change) *nl.NetlinkRequest {
+	h.apply(withRoute, func(c change) *nl.NetlinkRequest {
 		return putAddress(unix.NLM_F_REPLACE, c, forever)
 	})
 	rejected := map[key]error{}
-	for i, err := range h.change(p.remove, deleteAddress) {
+	for i, err := range h.apply(p.remove, deleteAddress) {
 		rejected[p.remove[i].key] = err
 	}
 	for i, err := range h.add(p.add) {
@@ -99,13 +100,14 @@ func (h *Host) execute(snap snapshot, p plan) map[key]error {
 
 // add adds addresses. It records them first, because an address may exist even if the kernel's reply is lost.
 func (h *Host) add(changes []change) []error {
-	return h.change(changes, func(c change) *nl.NetlinkRequest {
+	return h.apply(changes, func(c change) *nl.NetlinkRequest {
 		h.added[c.key] = c.address
 		return putAddress(unix.NLM_F_CREATE|unix.NLM_F_EXCL, c, h.valid)
 	})
 }
 
-func (h *Host) change(changes []change, request func(change) *nl.NetlinkRequest) []error {
+// apply sends one request for each change, and returns the kernel's errors in the same order.
+func (h *Host) apply(changes []change, request func(change) *nl.NetlinkRequest) []error {
 	requests := make([]*nl.NetlinkRequest, len(changes))
 	for i, c := range changes {
 		requests[i] = request(c)
@@ -113,10 +115,10 @@ func (h *Host) change(changes []change, request func(change) *nl.NetlinkRequest)
 	return h.socket.Change(requests)
 }
 
-// promote enables promote_secondaries on the interfaces of changed IPv4 addresses. Without it, removing the first address
-// of a subnet removes all others, the host's own included. Another program may have disabled it since an address was
-// added, as `sysctl --system` does. promote reports whether it is enabled on all.
-func (h *Host) promote(snap snapshot, changes ...[]change) bool {
+// enablePromotion enables promote_secondaries on the interfaces of changed IPv4 addresses, and reports whether it is
+// now enabled on all of them. Without it, removing the first address of a subnet removes all others, the host's own
+// included. Another program may have disabled it since an address was added, as `sysctl --system` does.
+func (h *Host) enablePromotion(snap snapshot, changes ...[]change) bool {
 	affected := map[uint32]bool{}
 	for _, c := range slices.Concat(changes...) {
 		affected[c.key.index] = affected[c.key.index] || c.key.prefix.Addr().Is4()
@@ -126,7 +128,8 @@ func (h *Host) promote(snap snapshot, changes ...[]change) bool {
 		if l.promotes || !affected[uint32(l.Index)] {
 			continue
 		}
-		if err := errors.Join(h.socket.Change([]*nl.NetlinkRequest{promoteSecondaries(uint32(l.Index))})...); err != nil {
+		request := promoteSecondaries(uint32(l.Index))
+		if err := h.socket.Change([]*nl.NetlinkRequest{request})[0]; err != nil {
 			done = false
 			h.log.Warn("removing one address may also remove others of its subnet",
 				"interface", name, "error", fmt.Errorf("set promote_secondaries: %w", err))

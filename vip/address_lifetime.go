@@ -14,19 +14,21 @@ const Lifetime = time.Minute
 // lifetime of the address into their router advertisements, which can be ten minutes apart (RFC 4861 section 6.2.1).
 const prefixLifetime = 24 * time.Hour
 
-// needsPrefixLifetime reports whether one of this Host's addresses should have prefixLifetime. An address without a mark
-// never does, because only its short lifetime identifies it.
+// needsPrefixLifetime reports whether one of this Host's addresses should have prefixLifetime. An address without a
+// mark never does, because only its short lifetime identifies it.
 func (a observed) needsPrefixLifetime() bool {
 	ip := a.prefix.Addr()
-	advertisable := ip.Is6() && !ip.IsLinkLocalUnicast() && !a.prefix.IsSingleIP() && a.flags&unix.IFA_F_DEPRECATED == 0
-	return advertisable && a.proto == mark
+	isAdvertisable := ip.Is6() && !ip.IsLinkLocalUnicast() && !a.prefix.IsSingleIP()
+	isDeprecated := a.flags&unix.IFA_F_DEPRECATED != 0
+	return isAdvertisable && !isDeprecated && a.proto == mark
 }
 
 // needsRenewal reports whether one of this Host's addresses cannot wait for the next Refresh.
 func (a observed) needsRenewal(wanted change) bool {
 	// The host's own address, which provides the connected route, may have been removed or added.
 	routeChanged := (a.flags^wanted.flags)&unix.IFA_F_NOPREFIXROUTE != 0
-	// Addresses are added with the short lifetime, because only reading them back shows whether the kernel stores marks.
+	// Addresses are added with the short lifetime, because only reading them back shows whether the kernel stores
+	// marks.
 	tooShort := a.needsPrefixLifetime() && a.valid <= uint32(Lifetime/time.Second)
 	return routeChanged || tooShort
 }
@@ -39,22 +41,22 @@ func (h *Host) Refresh() error {
 	if len(h.added) == 0 {
 		return nil
 	}
-	w, err := h.observe()
+	snap, err := h.observe()
 	if err != nil {
 		return err
 	}
-	return h.renew(w, func(observed, change) bool { return true })
+	return h.renew(snap, func(observed, change) bool { return true })
 }
 
-// renew gives the chosen addresses of this Host their full lifetime, and the flags and metric that they should have
-// now.
-func (h *Host) renew(w snapshot, chosen func(now observed, then change) bool) error {
-	others := w.routedByOthers()
+// renew gives those addresses of this Host for which isDue returns true their full lifetime, and the flags and metric
+// that they should have now.
+func (h *Host) renew(snap snapshot, isDue func(have observed, want change) bool) error {
+	others := snap.routedByOthers()
 	var changes []change
 	lifetimes := map[key]uint32{}
-	for _, a := range w.have {
-		c := w.withFlags(change{address: h.added[a.key], key: a.key}, others)
-		if w.isOurs(a) && chosen(a, c) {
+	for _, a := range snap.have {
+		c := snap.withFlags(change{address: h.added[a.key], key: a.key}, others)
+		if snap.isOurs(a) && isDue(a, c) {
 			changes = append(changes, c)
 			lifetimes[a.key] = h.valid
 			if a.needsPrefixLifetime() {
@@ -62,10 +64,10 @@ func (h *Host) renew(w snapshot, chosen func(now observed, then change) bool) er
 			}
 		}
 	}
-	h.promote(w, changes) // the kernel will remove the addresses if this daemon dies
+	h.enablePromotion(snap, changes) // the kernel will remove the addresses if this daemon dies
 	var failed []Failure
 	replace := func(c change) *nl.NetlinkRequest { return putAddress(unix.NLM_F_REPLACE, c, lifetimes[c.key]) }
-	for i, err := range h.change(changes, replace) {
+	for i, err := range h.apply(changes, replace) {
 		if err != nil {
 			failed = append(failed, Failure{changes[i].address, err})
 		}

@@ -20,7 +20,8 @@ const (
 	// inetConf and inet6Conf are IFLA_INET_CONF and IFLA_INET6_CONF, include/uapi/linux/if_link.h.
 	inetConf  = 1
 	inet6Conf = 2
-	forever   = 0xffffffff
+	// forever is INFINITY_LIFE_TIME, the lifetime of a permanent address.
+	forever = 0xffffffff
 )
 
 // addressRequest is the common part of adding and removing. For IPv4, the kernel also distinguishes addresses by peer.
@@ -86,14 +87,15 @@ func promoteSecondaries(index uint32) *nl.NetlinkRequest {
 // hostAddresses lists this host's addresses in the kernel's order.
 func hostAddresses(s *Netlink, family uint8) ([]observed, error) {
 	messages, err := s.List(NewNetlinkRequest(unix.RTM_GETADDR, 0, nl.NewIfAddrmsg(int(family))), unix.RTM_NEWADDR)
-	addresses := make([]observed, len(messages))
-	for i, m := range messages {
-		if err == nil {
-			addresses[i], err = parseAddress(m)
-		}
-	}
 	if err != nil {
 		return nil, fmt.Errorf("list the host's addresses: %w", err)
+	}
+	addresses := make([]observed, len(messages))
+	for i, m := range messages {
+		addresses[i], err = parseAddress(m)
+		if err != nil {
+			return nil, fmt.Errorf("list the host's addresses: %w", err)
+		}
 	}
 	return addresses, nil
 }
@@ -114,9 +116,13 @@ func parseAddress(message []byte) (observed, error) {
 		local = remote
 	}
 	a := observed{
-		key:   key{index: body.Index, prefix: netip.PrefixFrom(local, int(body.Prefixlen))},
-		label: attributes.Text(unix.IFA_LABEL), broadcast: attributes.IP(unix.IFA_BROADCAST), scope: body.Scope,
-		flags: uint32(attributes.Number(unix.IFA_FLAGS)), proto: uint8(attributes.Number(ifaProto)), valid: forever,
+		key:       key{index: body.Index, prefix: netip.PrefixFrom(local, int(body.Prefixlen))},
+		label:     attributes.Text(unix.IFA_LABEL),
+		broadcast: attributes.IP(unix.IFA_BROADCAST),
+		scope:     body.Scope,
+		flags:     uint32(attributes.Number(unix.IFA_FLAGS)),
+		proto:     uint8(attributes.Number(ifaProto)),
+		valid:     forever,
 	}
 	if lifetimes := attributes[unix.IFA_CACHEINFO]; len(lifetimes) >= unix.SizeofIfaCacheinfo {
 		a.valid = nl.DeserializeIfaCacheInfo(lifetimes).Valid

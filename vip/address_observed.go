@@ -28,13 +28,17 @@ type key struct {
 // marked reports whether an address carries the mark of this package. Linux before 5.18 does not store it; there an
 // address is recognised by its lifetime, because no other program uses one as short.
 func (a observed) marked() bool {
-	return a.proto == mark || a.proto == 0 && a.valid <= uint32(Lifetime/time.Second)
+	hasShortLifetime := a.valid <= uint32(Lifetime/time.Second)
+	return a.proto == mark || (a.proto == 0 && hasShortLifetime)
 }
 
-// conflictsWith reports whether an address prevents the kernel from adding another. An interface can have an IPv6 address
-// only once, whatever its prefix length.
+// conflictsWith reports whether an address prevents the kernel from adding another. An interface can have an IPv6
+// address only once, whatever its prefix length.
 func (a observed) conflictsWith(k key) bool {
-	return a.key == k || a.index == k.index && a.prefix.Addr() == k.prefix.Addr() && k.prefix.Addr().Is6()
+	if k.prefix.Addr().Is6() {
+		return a.index == k.index && a.prefix.Addr() == k.prefix.Addr()
+	}
+	return a.key == k
 }
 
 // address converts an observed address to the Address that would produce it. For IPv6 it omits NoPrefixRoute, because

@@ -32,9 +32,9 @@ func (c change) placeholder() change {
 	return c
 }
 
-// plan contains the changes that make this Host's addresses the wanted ones. All of remove precedes all of add.
+// plan contains the changes that make this Host's addresses the wanted ones. All removals precede all additions.
 type plan struct {
-	wanted []change // those on interfaces that exist
+	wanted []change // the wanted addresses whose interfaces exist
 	remove []change
 	add    []change
 	failed []Failure
@@ -134,9 +134,9 @@ const fallbackMetric = 1 << 20
 // withFlags returns the change with the IFA_F_* flags and the metric that the address should have now.
 //
 // An IPv6 address needs no duplicate address detection, because the lease and the fence ensure that the previous holder
-// has stopped. It gets a connected route unless another program's address on the interface already has that route, which
-// would otherwise inherit the finite lifetime. Routes on a macvlan get a high metric, so that the host's own connections
-// use the parent interface.
+// has stopped. It gets a connected route unless another program's address on the interface already has that route,
+// which would otherwise inherit the finite lifetime. Routes on a macvlan get a high metric, so that the host's own
+// connections use the parent interface.
 func (snap snapshot) withFlags(c change, routedByOthers map[key]bool) change {
 	k := c.key
 	c.flags = 0
@@ -157,6 +157,7 @@ func (snap snapshot) withFlags(c change, routedByOthers map[key]bool) change {
 	return c
 }
 
+// names returns the names of the interfaces by index.
 func (snap snapshot) names() map[uint32]string {
 	names := map[uint32]string{}
 	for _, l := range snap.links {

@@ -10,16 +10,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// DefaultAddress returns the address that this host uses on its default route, preferring IPv4, or the zero Addr if there is
-// none. It ignores addresses that carry vipd's mark and, since older kernels do not store marks, those for which
-// virtual returns true.
+// DefaultAddress returns the address that this host uses on its default route, preferring IPv4, or the zero Addr if
+// there is none. It ignores addresses that carry vipd's mark and, since older kernels do not store marks, those for
+// which virtual returns true.
 func DefaultAddress(virtual func(netip.Addr) bool) (netip.Addr, error) {
 	for _, family := range []int{netlink.FAMILY_V4, netlink.FAMILY_V6} {
 		addresses, err := hostAddresses(new(Netlink), uint8(family))
 		if err != nil {
 			return netip.Addr{}, err
 		}
-		addresses = slices.DeleteFunc(addresses, func(a observed) bool { return virtual(a.prefix.Addr()) || !a.reachable() })
+		addresses = slices.DeleteFunc(addresses, func(a observed) bool {
+			return virtual(a.prefix.Addr()) || !a.reachable()
+		})
 		filter := &netlink.Route{Table: unix.RT_TABLE_MAIN}
 		routes, err := netlink.RouteListFiltered(family, filter, netlink.RT_FILTER_DST|netlink.RT_FILTER_TABLE)
 		if err != nil {
@@ -67,8 +69,8 @@ func HasAddress(ip netip.Addr) (bool, error) {
 	}), err
 }
 
-// Local returns the addresses that the kernel treats as local, because of an address on an interface or a local route. If
-// that cannot be determined, an address counts as local.
+// Local returns the addresses that the kernel treats as local, because of an address on an interface or a local route.
+// If that cannot be determined, an address counts as local.
 func (h *Host) Local(addrs []netip.Addr) []netip.Addr {
 	kernel, err := netlink.NewHandle(unix.NETLINK_ROUTE) // a socket for each address would take most of the time
 	if err != nil {
@@ -77,7 +79,8 @@ func (h *Host) Local(addrs []netip.Addr) []netip.Addr {
 	defer kernel.Close()
 	return slices.DeleteFunc(slices.Clone(addrs), func(ip netip.Addr) bool {
 		routes, err := kernel.RouteGet(ip.AsSlice())
-		if ip.IsLinkLocalUnicast() || err != nil && !hasNoRoute(err) {
+		lookupFailed := err != nil && !hasNoRoute(err)
+		if lookupFailed || ip.IsLinkLocalUnicast() {
 			return false
 		}
 		return !slices.ContainsFunc(routes, func(r netlink.Route) bool { return r.Type == unix.RTN_LOCAL })

@@ -1,6 +1,6 @@
-// Package vip adds virtual IP addresses, routes and rules to this host and removes them. It observes the kernel's state,
-// plans the difference with a pure function, executes the plan, and reads back the result. It also finds the host's own
-// addresses. README.md describes which addresses it changes and which properties it gives them.
+// Package vip adds virtual IP addresses, routes and rules to this host and removes them. It observes the kernel's
+// state, plans the difference with a pure function, executes the plan, and reads back the result. It also finds the
+// host's own addresses. README.md describes which addresses it changes and which properties it gives them.
 //
 // [Netlink] is the rtnetlink client that the packages bond and vrrp share with this one.
 package vip
@@ -22,7 +22,8 @@ type Host struct {
 
 	mu     sync.Mutex
 	socket *Netlink
-	// added contains every address that this Host has added or adopted, as last wanted. Those that carry the mark are ours.
+	// added contains every address that this Host has added or adopted, as last wanted. Those that carry the mark are
+	// ours.
 	added map[key]Address
 
 	noMarks bool // ignore the marks of addresses; tests use it to behave as on Linux before 5.18
@@ -52,29 +53,32 @@ func (h *Host) Interfaces() (map[string]Interface, error) { return interfaces(h.
 func (h *Host) Set(want []Address) (Outcome, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	w, err := h.observe()
+	snap, err := h.observe()
 	if err != nil {
 		return Outcome{}, err
 	}
-	if ahead := w.ahead(); len(ahead) > 0 && h.promote(w, ahead) {
-		h.moveBehind(w, ahead)
-		if w, err = h.observe(); err != nil {
+	// Keep the host's own addresses first, so that it does not use a virtual one as a source; see source_order.go.
+	if ahead := snap.ahead(); len(ahead) > 0 && h.enablePromotion(snap, ahead) {
+		h.moveBehind(snap, ahead)
+		snap, err = h.observe()
+		if err != nil {
 			return Outcome{}, err
 		}
 	}
-	outcome, w, err := h.converge(w, func(w snapshot) plan { return makePlan(want, w) })
+	outcome, snap, err := h.converge(snap, func(snap snapshot) plan { return makePlan(want, snap) })
 	if err != nil {
 		return Outcome{}, err
 	}
 	for _, f := range outcome.Failed {
 		h.log.Debug("cannot add or remove an address", "address", f.Address, "error", f.Err)
 	}
-	if err := h.renew(w, observed.needsRenewal); err != nil {
+	if err := h.renew(snap, observed.needsRenewal); err != nil {
 		h.log.Warn("cannot update the routes and lifetimes of addresses", "error", err)
 	}
 	return outcome, nil
 }
 
+// observe reads the host's interfaces and addresses. The caller holds mu.
 func (h *Host) observe() (snapshot, error) {
 	links, err := interfaces(h.socket)
 	if err != nil {
@@ -98,11 +102,11 @@ func (h *Host) addresses() ([]observed, error) {
 func (h *Host) Foreign() ([]Address, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	w, err := h.observe()
-	names := w.names()
+	snap, err := h.observe()
+	names := snap.names()
 	var found []Address
-	for _, a := range w.have {
-		if !w.isOurs(a) {
+	for _, a := range snap.have {
+		if !snap.isOurs(a) {
 			found = append(found, a.address(names[a.index]))
 		}
 	}

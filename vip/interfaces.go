@@ -15,10 +15,11 @@ type Interface struct {
 	Up      bool // enabled by the administrator
 	Running bool // Up, and has a carrier
 	MAC     net.HardwareAddr
-	Parent  int  // of a macvlan: the index of its parent interface; 0: not a macvlan
-	Master  int  // the index of the bridge or bond that this interface is a port of; 0: none
+	Parent  int  // the index of a macvlan's parent interface; 0 for other kinds
+	Master  int  // the index of the bridge or bond that this interface is a port of, or 0
 	IPv6    bool // IPv6 is enabled
-	// promotes is the promote_secondaries setting: the kernel keeps a subnet's other addresses when the first is removed.
+	// promotes is the promote_secondaries setting: the kernel keeps a subnet's other addresses when the first is
+	// removed.
 	promotes bool
 }
 
@@ -42,8 +43,8 @@ func newInterface(l Link) (Interface, error) {
 	return i, err
 }
 
-// setting returns one of an interface's settings for an address family; -1 if the kernel does not report it. It reports
-// none for IPv6 if the interface cannot have that, for example because its MTU is too small.
+// setting returns one of an interface's settings for an address family, or -1 if the kernel does not report it. The
+// kernel reports no IPv6 settings for an interface that cannot have IPv6, for example because its MTU is too small.
 func setting(family []byte, array uint16, index int) int {
 	settings, err := ParseAttributes(family)
 	values := settings[array] // 32 bits each
@@ -53,7 +54,8 @@ func setting(family []byte, array uint16, index int) int {
 	return int(nl.NativeEndian().Uint32(values[4*index:]))
 }
 
-// interfaces returns the interfaces by name, and by each alternative name, all of which `ip address add dev NAME` accepts.
+// interfaces returns the interfaces by name, and by each alternative name, all of which `ip address add dev NAME`
+// accepts.
 func interfaces(s *Netlink) (map[string]Interface, error) {
 	links, err := s.Links()
 	if err != nil {

@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// Adopt makes this Host the owner of the addresses that its predecessor left in place: those that carry the mark and are
-// among guarded, the addresses that the predecessor's fence guards. It changes nothing on the host.
+// Adopt makes this Host the owner of the addresses that its predecessor left in place: those that carry the mark and
+// are among guarded, the addresses that the predecessor's fence guards. It changes nothing on the host.
 func (h *Host) Adopt(guarded []netip.Addr) ([]Address, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -41,8 +41,8 @@ func (h *Host) RemoveLeftovers(known []netip.Addr) ([]Address, error) {
 	outcome, _, err := h.converge(snap, func(snap snapshot) (p plan) {
 		names := snap.names()
 		for _, a := range snap.have {
-			leftover := !snap.isOurs(a) && a.marked() && (a.proto == mark || slices.Contains(known, a.prefix.Addr()))
-			if leftover {
+			isFromVipd := a.proto == mark || (a.marked() && slices.Contains(known, a.prefix.Addr()))
+			if isFromVipd && !snap.isOurs(a) {
 				p.remove = append(p.remove, change{address: a.address(names[a.index]), key: a.key, flags: a.flags})
 			}
 		}

@@ -41,8 +41,10 @@ func ParseLink(message []byte) (l Link, err error) {
 	body := nl.DeserializeIfInfomsg(message)
 	l.Index = int(body.Index)
 	l.Flags = body.Flags
-	if l.Attributes, err = ParseAttributes(message[unix.SizeofIfInfomsg:]); err == nil {
-		l.Info, err = ParseAttributes(l.Attributes[unix.IFLA_LINKINFO])
+	l.Attributes, err = ParseAttributes(message[unix.SizeofIfInfomsg:])
+	if err != nil {
+		return l, err
 	}
+	l.Info, err = ParseAttributes(l.Attributes[unix.IFLA_LINKINFO])
 	return l, err
 }

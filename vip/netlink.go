@@ -16,8 +16,8 @@ import (
 // Make the netlink package's errors include the kernel's explanation, such as "Nexthop has invalid gateway".
 func init() { nl.EnableErrorMessageReporting = true }
 
-// Netlink sends requests to the kernel. Its methods may be called concurrently. The zero value can only list, and opens a
-// socket in the network namespace of the calling thread for each request.
+// Netlink sends requests to the kernel. Its methods may be called concurrently. The zero value can only list, and opens
+// a socket in the network namespace of the calling thread for each request.
 type Netlink struct {
 	handle *nl.SocketHandle
 	Port   uint32 // the sender of this socket's changes in notifications
@@ -34,7 +34,7 @@ func openNetlink() (*Netlink, error) {
 		s.Close()
 		return nil, fmt.Errorf("set up a netlink socket: %w", err)
 	}
-	return &Netlink{&nl.SocketHandle{Socket: s}, port}, nil
+	return &Netlink{handle: &nl.SocketHandle{Socket: s}, Port: port}, nil
 }
 
 // Close closes the socket.
@@ -73,6 +73,7 @@ func (s *Netlink) Change(requests []*nl.NetlinkRequest) []error {
 	return results
 }
 
+// exchange sends requests in one datagram and returns the result of each. The caller has locked the socket.
 func (s *Netlink) exchange(requests []*nl.NetlinkRequest) []error {
 	fd := s.handle.Socket.GetFd()
 	first := s.handle.Seq + 1
@@ -88,7 +89,8 @@ func (s *Netlink) exchange(requests []*nl.NetlinkRequest) []error {
 		err = errNoReply
 	}
 	results := slices.Repeat([]error{err}, len(requests))
-	for buffer := make([]byte, 8<<10); ; { // all replies are queued by the time Sendto returns
+	buffer := make([]byte, 8<<10)
+	for { // All replies are queued by the time Sendto returns, so there is no need to wait.
 		n, _, err := unix.Recvfrom(fd, buffer, unix.MSG_DONTWAIT)
 		if err != nil {
 			return results
@@ -125,7 +127,8 @@ const maxDumps = 20
 // ConsistentList calls list until its netlink dump is not interrupted by a concurrent change, at most 20 times.
 func ConsistentList[T any](list func() (T, error)) (found T, err error) {
 	for range maxDumps {
-		if found, err = list(); !errors.Is(err, netlink.ErrDumpInterrupted) {
+		found, err = list()
+		if !errors.Is(err, netlink.ErrDumpInterrupted) {
 			break
 		}
 	}
@@ -138,14 +141,15 @@ func (s *Netlink) Links() ([]Link, error) {
 	r := NewNetlinkRequest(unix.RTM_GETLINK, 0, nl.NewIfInfomsg(unix.AF_UNSPEC))
 	r.AddData(nl.NewRtAttr(unix.IFLA_EXT_MASK, nl.Uint32Attr(skipStats)))
 	messages, err := s.List(r, unix.RTM_NEWLINK)
-	links := make([]Link, len(messages))
-	for i, m := range messages {
-		if err == nil {
-			links[i], err = ParseLink(m)
-		}
-	}
 	if err != nil {
 		return nil, fmt.Errorf("list the network interfaces: %w", err)
+	}
+	links := make([]Link, len(messages))
+	for i, m := range messages {
+		links[i], err = ParseLink(m)
+		if err != nil {
+			return nil, fmt.Errorf("list the network interfaces: %w", err)
+		}
 	}
 	return links, nil
 }

@@ -10,7 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Attributes maps the types of netlink attributes to their values. All accessors return the zero value for an absent one.
+// Attributes maps the types of netlink attributes to their values. All accessors return the zero value for an absent
+// one.
 type Attributes map[uint16][]byte
 
 // typeMask is NLA_TYPE_MASK of linux/netlink.h.
@@ -19,7 +20,10 @@ const typeMask = 1<<14 - 1
 // ParseAttributes decodes a sequence of attributes. If a type is repeated, the last value counts.
 func ParseAttributes(b []byte) (Attributes, error) {
 	all := Attributes{}
-	err := EachAttribute(b, func(kind uint16, value []byte) error { all[kind] = value; return nil })
+	err := EachAttribute(b, func(kind uint16, value []byte) error {
+		all[kind] = value
+		return nil
+	})
 	return all, err
 }
 

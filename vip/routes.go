@@ -17,10 +17,11 @@ import (
 // RouteOutcome is the result of SetRoutes.
 type RouteOutcome struct {
 	Added, Removed int
-	// Routes and Rules contain the errors of the wanted ones that are missing, by their positions in the arguments of
-	// SetRoutes. Stuck is the error of the last unwanted one that remains.
+	// Routes and Rules have an error for each wanted route or rule that is missing. The keys are indexes into the
+	// arguments of SetRoutes.
 	Routes, Rules map[int]error
-	Stuck         error
+	// Stuck is the error of the last unwanted route or rule that could not be removed.
+	Stuck error
 }
 
 // SetRoutes makes the wanted routes and rules the only ones on this host that carry vipd's mark. It removes the others,
@@ -35,14 +36,15 @@ func SetRoutes(routes []iproute.Route, rules []iproute.Rule) (RouteOutcome, erro
 	wantRoutes := make([]netlink.Route, len(routes))
 	wantRules := make([]netlink.Rule, len(rules))
 	for i, r := range routes {
-		if wantRoutes[i], err = kernelRoute(r); err != nil {
+		wantRoutes[i], err = kernelRoute(r)
+		if err != nil {
 			out.Routes[i] = err
 		}
 	}
 	for i, r := range rules {
 		wantRules[i] = kernelRule(r)
 	}
-	// Rules go first, so that none refers to an incomplete table.
+	// Rules are removed first and added last, so that none refers to an incomplete table.
 	removeOthers(&out, haveRules, wantRules, sameRule, netlink.RuleDel)
 	removeOthers(&out, haveRoutes, wantRoutes, sameRoute, netlink.RouteDel)
 	out.Added = addMissing(out.Routes, haveRoutes, wantRoutes, sameRoute, netlink.RouteAdd) +
@@ -50,6 +52,7 @@ func SetRoutes(routes []iproute.Route, rules []iproute.Rule) (RouteOutcome, erro
 	return out, nil
 }
 
+// removeOthers removes the routes or rules in have that are not in want, and records the result in out.
 func removeOthers[T any](out *RouteOutcome, have, want []T, same func(want, have T) bool, remove func(*T) error) {
 	for _, h := range have {
 		if slices.ContainsFunc(want, func(w T) bool { return same(w, h) }) {
@@ -63,7 +66,11 @@ func removeOthers[T any](out *RouteOutcome, have, want []T, same func(want, have
 	}
 }
 
-func addMissing[T any](failed map[int]error, have, want []T, same func(want, have T) bool, add func(*T) error) (added int) {
+// addMissing adds the routes or rules in want that are not in have, and returns their number. It skips those that have
+// an entry in failed, and records new errors there.
+func addMissing[T any](
+	failed map[int]error, have, want []T, same func(want, have T) bool, add func(*T) error,
+) (added int) {
 	for i, w := range want {
 		if failed[i] != nil || slices.ContainsFunc(have, func(h T) bool { return same(w, h) }) {
 			continue
@@ -88,7 +95,8 @@ func markedRoutes() (routes []netlink.Route, rules []netlink.Rule, err error) {
 		return nil, nil, err
 	}
 	defer h.Close()
-	if err := h.SetStrictCheck(true); err != nil { // the kernel lists only our routes, even if there are a million others
+	// With strict checking the kernel lists only the marked routes, even if there are a million others.
+	if err := h.SetStrictCheck(true); err != nil {
 		return nil, nil, err
 	}
 	for _, family := range []int{netlink.FAMILY_V4, netlink.FAMILY_V6} {
@@ -110,8 +118,12 @@ const ipv6Metric = 1024
 
 func kernelRoute(r iproute.Route) (netlink.Route, error) {
 	route := netlink.Route{
-		Dst: ipNet(r.To), Src: r.Source.AsSlice(), Table: cmp.Or(int(r.Table), unix.RT_TABLE_MAIN), Priority: int(r.Metric),
-		Protocol: mark, Type: unix.RTN_UNICAST,
+		Dst:      ipNet(r.To),
+		Src:      r.Source.AsSlice(),
+		Table:    cmp.Or(int(r.Table), unix.RT_TABLE_MAIN),
+		Priority: int(r.Metric),
+		Protocol: mark,
+		Type:     unix.RTN_UNICAST,
 	}
 	for _, h := range r.Hops {
 		hop := &netlink.NexthopInfo{Gw: h.Via.AsSlice(), Hops: int(max(h.Weight, 1) - 1)}
@@ -157,9 +169,13 @@ func sameRoute(want, have netlink.Route) bool {
 		}
 		unmatched = slices.Delete(unmatched, i, i+1)
 	}
-	return len(unmatched) == 0 && want.Dst.String() == have.Dst.String() &&
-		want.Src.Equal(have.Src) && want.Type == have.Type &&
-		want.Table == have.Table && want.Priority == have.Priority && want.Scope == have.Scope
+	return len(unmatched) == 0 &&
+		want.Dst.String() == have.Dst.String() &&
+		want.Src.Equal(have.Src) &&
+		want.Type == have.Type &&
+		want.Table == have.Table &&
+		want.Priority == have.Priority &&
+		want.Scope == have.Scope
 }
 
 func nextHops(r netlink.Route) (hops []netlink.NexthopInfo) {
@@ -189,12 +205,16 @@ func kernelRule(r iproute.Rule) netlink.Rule {
 }
 
 func sameRule(want, have netlink.Rule) bool {
-	return want.Priority == have.Priority && want.Family == have.Family &&
-		want.Table == have.Table && want.Mark == have.Mark &&
-		want.IifName == have.IifName && want.Src.String() == have.Src.String() && want.Dst.String() == have.Dst.String()
+	return want.Priority == have.Priority &&
+		want.Family == have.Family &&
+		want.Table == have.Table &&
+		want.Mark == have.Mark &&
+		want.IifName == have.IifName &&
+		want.Src.String() == have.Src.String() &&
+		want.Dst.String() == have.Dst.String()
 }
 
-// ipNet converts a prefix. The zero value, and a rule's prefix of all addresses, become nil.
+// ipNet converts a prefix. It returns nil for the zero prefix, which in a rule means all addresses.
 func ipNet(p netip.Prefix) *net.IPNet {
 	if !p.IsValid() {
 		return nil

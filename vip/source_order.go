@@ -15,7 +15,8 @@ import (
 // ahead returns this Host's IPv4 addresses in subnets whose primary address is virtual and precedes one of the
 // host's own addresses. They are returned in reverse order.
 func (snap snapshot) ahead() []change {
-	virtual := map[key]bool{} // subnets whose primary address is ours -> whether a host address follows
+	// virtual has the subnets whose primary address is ours. The value is true if an address of the host follows it.
+	virtual := map[key]bool{}
 	for _, a := range snap.have {
 		_, primaryIsOurs := virtual[a.subnet()]
 		switch {
@@ -36,7 +37,8 @@ func (snap snapshot) ahead() []change {
 	var ahead []change
 	for _, a := range slices.Backward(snap.have) {
 		if snap.isOurs(a) && virtual[a.subnet()] {
-			ahead = append(ahead, change{address: snap.added[a.key], key: a.key, flags: a.flags & unix.IFA_F_NOPREFIXROUTE})
+			flags := a.flags & unix.IFA_F_NOPREFIXROUTE
+			ahead = append(ahead, change{address: snap.added[a.key], key: a.key, flags: flags})
 		}
 	}
 	return ahead
@@ -44,8 +46,8 @@ func (snap snapshot) ahead() []change {
 
 // moveBehind removes addresses and adds them again after all others. The host keeps serving them, because a placeholder
 // with another prefix length exists meanwhile. promote_secondaries must be on. The last address of each subnet is
-// removed first, so that the kernel promotes only the host's own: each promotion updates routes. The caller must observe
-// again afterwards.
+// removed first, so that the kernel promotes only the host's own: each promotion updates routes. The caller must
+// observe again afterwards.
 func (h *Host) moveBehind(snap snapshot, ahead []change) {
 	var placeholders, moving, added []change
 	ahead = slices.DeleteFunc(ahead, func(c change) bool {
@@ -62,9 +64,9 @@ func (h *Host) moveBehind(snap snapshot, ahead []change) {
 		moving = append(moving, ahead[i])
 		added = append(added, placeholders[i])
 	}
-	h.change(moving, deleteAddress)
+	h.apply(moving, deleteAddress)
 	slices.Reverse(moving)
 	h.add(moving)
-	h.change(added, deleteAddress)
+	h.apply(added, deleteAddress)
 	h.log.Info("reordered virtual IPs so that the host's own address is primary again", "addresses", len(moving))
 }

@@ -13,8 +13,8 @@ import (
 var watched = []uint{unix.RTNLGRP_LINK, unix.RTNLGRP_IPV4_IFADDR, unix.RTNLGRP_IPV6_IFADDR}
 
 // Watch sends to changed at once, and whenever something other than this Host changes an address or interface in the
-// network namespace of the calling thread. It returns ctx's error when ctx ends. It never blocks on changed: use a channel
-// with a buffer of one, in which several changes become one.
+// network namespace of the calling thread. It returns ctx's error when ctx ends. It never blocks on changed: use a
+// channel with a buffer of one, in which several changes become one.
 func (h *Host) Watch(ctx context.Context, changed chan<- struct{}) error {
 	return WatchNetlink(ctx, watched, h.isExternal, func() (time.Duration, error) {
 		select {

@@ -126,8 +126,8 @@ func (a Advertisement) Marshal(w Wire) []byte {
 // Parse decodes the payload of an IP packet. If it fails, the error wraps a Reason and the advertisement is zero.
 //
 // The length must be exact (RFC 9568 section 5.2). There is one exception: some senders include Ethernet's padding in
-// the payload of an IPv4 packet that is shorter than the smallest frame. Both forms of version 3's checksum over IPv4 are
-// accepted.
+// the payload of an IPv4 packet that is shorter than the smallest frame. Both forms of version 3's checksum over IPv4
+// are accepted.
 func Parse(b []byte, w Wire) (Advertisement, error) {
 	if len(b) < headerLen {
 		return Advertisement{}, BadLength

@@ -183,8 +183,8 @@ func TestReceive(t *testing.T) {
 			if diff := cmp.Diff(want, receive(t, cb), equalAddr); diff != "" {
 				t.Errorf("multicast (-want +got):\n%s", diff)
 			}
-			// The first packet that we receive must be the peer's reply, not our own advert, nor one from another Conn on
-			// the same host.
+			// The first packet that we receive must be the peer's reply, not our own advert, nor one from another Conn
+			// on the same host.
 			unicast := testAdvert(t, tt.theirs, tt.ours)
 			b.Do(t, func() error { return sendWithDefaults(t.Context(), unicast) })
 			want = vrrp.Packet{Src: ip(tt.theirs), Dst: ip(tt.ours), TTL: 64, Payload: unicast.Payload}

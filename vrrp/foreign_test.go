@@ -7,9 +7,9 @@ import (
 	"vipd/vrrp"
 )
 
-// foreignAdverts are adverts of priority 200 as other implementations send them, written byte by byte according to RFC 3768,
-// RFC 5798 and RFC 9568. Their two addresses are in a different order from ours, and their checksums were calculated
-// independently.
+// foreignAdverts are adverts of priority 200 as other implementations send them, written byte by byte according to RFC
+// 3768, RFC 5798 and RFC 9568. Their two addresses are in a different order from ours, and their checksums were
+// calculated independently.
 var foreignAdverts = []struct {
 	name     string
 	version  uint8

@@ -35,7 +35,8 @@ type Config struct {
 
 	// Peers receive the adverts by unicast instead of Group4 or Group6, if there are any.
 	Peers []netip.Addr
-	// MinTTL is the lowest accepted TTL of unicast adverts; 255 drops forwarded ones. Multicast adverts always need 255.
+	// MinTTL is the lowest accepted TTL of unicast adverts; 255 drops forwarded ones. Multicast adverts always need
+	// 255.
 	MinTTL uint8
 
 	// NoPreempt accepts a master of lower priority. An owner always preempts (RFC 9568 section 6.1).
@@ -74,8 +75,8 @@ type Machine struct {
 
 	timer      timer
 	timerStart time.Time // when the timer was started
-	// masterInterval is the advert interval of the master while BACKUP in version 3 (Active_Adver_Interval). Otherwise it
-	// is our own.
+	// masterInterval is the advert interval of the master while BACKUP in version 3 (Active_Adver_Interval). Otherwise
+	// it is our own.
 	masterInterval time.Duration
 	// lowerSince is when the first advert of a master with lower priority arrived, for PreemptDelay. It is zero if the
 	// last advert was not lower.

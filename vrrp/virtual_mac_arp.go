@@ -18,12 +18,12 @@ var arpSettings = [2]struct {
 	minimum int // the most permissive value that suffices
 }{{"arp_ignore", 1}, {"arp_announce", 2}}
 
-// aliasFormat is the alias of a virtual MAC. It contains the parent's previous settings, so that any process that removes
-// the interface can restore them, even after a crash.
+// aliasFormat is the alias of a virtual MAC. It contains the parent's previous settings, so that any process that
+// removes the interface can restore them, even after a crash.
 const aliasFormat = "vipd: before, its parent had arp_ignore=%d arp_announce=%d"
 
-// restrictARP changes the parent's settings and records the previous ones in the alias of the virtual MAC. If the parent
-// has another virtual MAC already, it copies that one's record.
+// restrictARP changes the parent's settings and records the previous ones in the alias of the virtual MAC. If the
+// parent has another virtual MAC already, it copies that one's record.
 func restrictARP(link, parent netlink.Link) error {
 	before, recorded, err := recordedARP(parent.Attrs().Index)
 	if err != nil {

@@ -67,8 +67,12 @@ func New(opts Options) *Announcer {
 		opts.repeats = defaultRepeats
 	}
 	return &Announcer{
-		Options: opts, wakeup: make(chan struct{}, 1),
-		schedule: newSchedule(opts.repeats), sender: newSender(), states: map[string]string{}, conflicts: conflictTable{},
+		Options:        opts,
+		wakeup:         make(chan struct{}, 1),
+		schedule:       newSchedule(opts.repeats),
+		sender:         newSender(),
+		states:         map[string]string{},
+		conflicts:      conflictTable{},
 		conflictChecks: rate.NewLimiter(checkRate, packetBurst),
 	}
 }
@@ -190,11 +194,10 @@ func (a *Announcer) send(e *entry) {
 		return
 	}
 	err := a.sender.send(e.target, e.round)
-	if errors.Is(err, errBusy) && a.schedule.retry(e, now) {
-		return
-	}
-	if !errors.Is(err, errBusy) { // otherwise retry has already ended the round
+	if !errors.Is(err, errBusy) {
 		a.schedule.done(e, now)
+	} else if a.schedule.retry(e, now) {
+		return // The error is logged only when the last retry has failed.
 	}
 	a.logState(e.target.Interface, err)
 }

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// defendInterval is DEFEND_INTERVAL of RFC 5227 section 2.4. Without it, two hosts that both defend an address would
-	// flood the link.
+	// defendInterval is DEFEND_INTERVAL of RFC 5227 section 2.4. Without it, two hosts that both defend an address
+	// would flood the link.
 	defendInterval = 10 * time.Second
 	// conflictLifetime is how long a conflict is reported after its last packet.
 	conflictLifetime = time.Minute

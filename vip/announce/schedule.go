@@ -12,7 +12,8 @@ const (
 	// nor delay first announcements.
 	maxPass = 32
 	pause   = time.Millisecond
-	idle    = time.Hour
+	// idle is how long to wait while nothing is scheduled.
+	idle = time.Hour
 )
 
 const (
@@ -34,10 +35,10 @@ type schedule struct {
 	rounds    []time.Duration         // delays since Announce, ascending; the first is 0
 	entries   map[netip.Addr][]*entry // several if a link-local address is on several links
 	queue     []*entry                // by due time
-	order     uint64
-	groups    int       // see Announcer.SetGroups
-	last      time.Time // when the last refresh is due
-	lastBatch int       // how many are due then
+	order     uint64                  // counts entries; it keeps those with the same due time in order
+	groups    int                     // see Announcer.SetGroups
+	last      time.Time               // when the latest batch of refreshes is due
+	lastBatch int                     // the size of that batch
 }
 
 // entry is the state of one address.
@@ -78,7 +79,7 @@ func (s *schedule) add(now time.Time, targets []Target) []*entry {
 // stop removes an address.
 func (s *schedule) stop(addr netip.Addr) { s.remove(addr, func(*entry) bool { return true }) }
 
-// remove removes some entries of an address.
+// remove removes those entries of an address for which match returns true.
 func (s *schedule) remove(addr netip.Addr, match func(*entry) bool) {
 	rest := slices.DeleteFunc(slices.Clone(s.entries[addr]), func(e *entry) bool {
 		if match(e) {
@@ -115,7 +116,7 @@ func (s *schedule) next(now time.Time) (*entry, time.Duration) {
 	return s.queue[0], 0
 }
 
-// done ends the current round of an entry.
+// done ends the current round of an entry. It schedules the next repeat or, after the last one, a refresh.
 func (s *schedule) done(e *entry, now time.Time) {
 	s.dequeue(e)
 	e.round++

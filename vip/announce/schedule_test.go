@@ -46,7 +46,8 @@ func TestRoundsComeWhenDueAndInOrder(t *testing.T) {
 	expectDue(t, s, time.Second, "10.0.0.9/2", "fd00::1/2", "10.0.0.1/2")
 }
 
-// After its repeats, an address is refreshed every few seconds, but the cluster as a whole sends at most ten per second.
+// After its repeats, an address is refreshed every few seconds, but the cluster as a whole sends at most ten per
+// second.
 func TestRefresh(t *testing.T) {
 	for _, tt := range []struct {
 		addresses, groups int

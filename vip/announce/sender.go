@@ -79,7 +79,8 @@ func (s *sender) link(name string) (*link, error) {
 		return l, nil
 	}
 	index, source, err := describe(name)
-	if err != nil || ok && l.index != index { // a new interface with the same name
+	wasReplaced := ok && l.index != index // by a new interface with the same name
+	if err != nil || wasReplaced {
 		s.drop(name)
 		ok = false
 	}

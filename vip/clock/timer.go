@@ -14,8 +14,8 @@ import (
 // A Timer fires at a given time of this clock. If that time passes while the machine is suspended, the Timer fires on
 // resume, whereas Go's own timers would keep waiting.
 //
-// The kernel measures the wait on a clock that NTP may adjust, so a Timer can fire early or late by up to a ninth of the
-// wait. The caller must read the clock and set the Timer again if it was early.
+// The kernel measures the wait on a clock that NTP may adjust, so a Timer can fire early or late by up to a ninth of
+// the wait. The caller must read the clock and set the Timer again if it was early.
 type Timer struct {
 	file *os.File // a timerfd(2) that Go's poller watches
 	raw  syscall.RawConn

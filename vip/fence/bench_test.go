@@ -80,7 +80,8 @@ func report(b *testing.B, d []time.Duration) {
 	b.ReportMetric(at(1), "µs-late-worst")
 }
 
-// A sender sends packets from the first virtual IP. The result of each send shows whether the fence let the packet pass.
+// A sender sends packets from the first virtual IP. The result of each send shows whether the fence let the packet
+// pass.
 type sender struct {
 	fd int
 	to *unix.SockaddrInet4

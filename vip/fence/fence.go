@@ -1,7 +1,7 @@
-// Package fence makes the kernel enforce a lease. This host replies to ARP and neighbour discovery for a virtual IP, and
-// sends and receives its packets, only while the daemon keeps renewing timers in nftables. If the daemon dies or hangs,
-// the timers expire and the fence shuts without it. The fence also covers addresses that another program added, at any
-// time and on any interface.
+// Package fence makes the kernel enforce a lease. This host replies to ARP and neighbour discovery for a virtual IP,
+// and sends and receives its packets, only while the daemon keeps renewing timers in nftables. If the daemon dies or
+// hangs, the timers expire and the fence shuts without it. The fence also covers addresses that another program added,
+// at any time and on any interface.
 //
 // There are two tables named vipd, in the families arp and inet. They contain these sets:
 //
@@ -11,9 +11,9 @@
 //     balancer do. Only ARP and neighbour discovery are guarded for these.
 //   - lease: two timers. The fence is open while both are running, and otherwise shut.
 //
-// A packet to or from a guarded address passes if the address is held and the fence is open. Otherwise it is dropped and
-// counted, unless this host merely forwards it. README.md lists the packets that the fence does not see, and explains
-// how the timers are renewed without disturbing the host's firewall.
+// A packet to or from a guarded address passes if the address is held and the fence is open. Otherwise it is dropped
+// and counted, unless this host merely forwards it. README.md lists the packets that the fence does not see, and
+// explains how the timers are renewed without disturbing the host's firewall.
 //
 // Administrators save `nft list ruleset` and load the file at boot, completely or not at all. So the tables contain
 // only what nft 1.0.6 and later can read back. That excludes raw payload matches, such as the target of a neighbour
@@ -45,7 +45,8 @@ var (
 		"AmbientCapabilities=CAP_NET_ADMIN in a systemd unit")
 	// ErrShut means that the lease has expired. Block all addresses, then call [Fence.Open].
 	ErrShut = errors.New("fence is shut")
-	// ErrStalled means that the new deadline could not be written in time. An open fence shuts by its previous deadline.
+	// ErrStalled means that the new deadline could not be written in time. An open fence shuts by its previous
+	// deadline.
 	ErrStalled = errors.New("stalled while writing the lease")
 	// ErrHeld means that the fence cannot open because addresses are still held from an earlier lease.
 	ErrHeld = errors.New("addresses are held")
@@ -71,7 +72,8 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-// A Fence is the pair of nftables tables in the network namespace of the calling threads. It is safe for concurrent use.
+// A Fence is the pair of nftables tables in the network namespace of the calling threads. It is safe for concurrent
+// use.
 //
 // Open, Guard, Hold, Block, Restore and Close are nftables transactions. They wait while another program loads a
 // ruleset, which can take seconds. Extend and Shut wait neither for other programs nor for a concurrent Guard, Hold,

@@ -38,8 +38,8 @@ var (
 
 const waitTimeout = 20 * time.Second // how long a condition may take on a loaded machine; also the usual lease
 
-// A lab is a host with its own addresses and virtual IPs, a peer on the same link, and a remote network behind the host.
-// The test runs on the host. Other goroutines that use a fence must call nstest.Join.
+// A lab is a host with its own addresses and virtual IPs, a peer on the same link, and a remote network behind the
+// host. The test runs on the host. Other goroutines that use a fence must call nstest.Join.
 type lab struct {
 	host, peer, far netns.NsHandle
 	peerIf          *net.Interface // in peer
@@ -142,7 +142,8 @@ func (l *lab) address(tb testing.TB, ns netns.NsHandle, link string, addrs ...st
 	})
 }
 
-// awaitReachable waits until the kernel delivers packets to an address. For IPv6 that is later than it lists the address.
+// awaitReachable waits until the kernel delivers packets to an address. For IPv6 that is later than it lists the
+// address.
 func awaitReachable(ip net.IP) error {
 	var routes []netlink.Route
 	var err error
@@ -241,8 +242,8 @@ func eventually(tb testing.TB, what string, cond func() bool) {
 	}
 }
 
-// inTime calls try with the deadline of a lease. If this machine was so slow that the lease expired before try was done,
-// it tries again with a longer lease.
+// inTime calls try with the deadline of a lease. If this machine was so slow that the lease expired before try was
+// done, it tries again with a longer lease.
 func inTime(tb testing.TB, lease time.Duration, try func(end int64) error) {
 	tb.Helper()
 	err := try(after(lease))

@@ -45,8 +45,8 @@ func (l *lab) openHolding(tb testing.TB, opts Options) *Fence {
 	return f
 }
 
-// nft and iptables start over whenever the generation changes while they read, so they would never finish listing a large
-// ruleset if renewals changed it.
+// nft and iptables start over whenever the generation changes while they read, so they would never finish listing a
+// large ruleset if renewals changed it.
 func TestRenewalKeepsTheGeneration(t *testing.T) {
 	l := newLab(t)
 	p := l.prober(t)
@@ -178,8 +178,8 @@ func TestTimeoutSteps(t *testing.T) {
 	}
 }
 
-// The holder renews a lease of 260 ms while the administrator loads, lists and reloads a block list of 200,000 networks.
-// Each load holds the nftables lock for longer than the lease.
+// The holder renews a lease of 260 ms while the administrator loads, lists and reloads a block list of 200,000
+// networks. Each load holds the nftables lock for longer than the lease.
 func TestLongLeaseSurvivesALargeFirewall(t *testing.T) {
 	const lease, interval, networks = 260 * time.Millisecond, 100 * time.Millisecond, 200_000
 	need.Tools(t, "nft")

@@ -10,8 +10,8 @@ import (
 
 // Priorities of the inet hooks.
 const (
-	// beforeDefrag precedes defragmentation, connection tracking and destination NAT. They must neither see packets that
-	// the fence drops nor change the destination first.
+	// beforeDefrag precedes defragmentation, connection tracking and destination NAT. They must neither see packets
+	// that the fence drops nor change the destination first.
 	beforeDefrag = -450
 	// afterSNAT follows source NAT, which may have put a guarded address on a forwarded packet.
 	afterSNAT = 300

@@ -116,8 +116,8 @@ func (s *timerSet) create(c *nftables.Conn) error {
 	return nil
 }
 
-// addCommands queues the rules that execute renewal packets. They bypass the nftables library, which has the kernel echo
-// and acknowledge every rule: that many replies overflow the socket's buffer in a user namespace.
+// addCommands queues the rules that execute renewal packets. They bypass the nftables library, which has the kernel
+// echo and acknowledge every rule: that many replies overflow the socket's buffer in a user namespace.
 func (s *timerSet) addCommands(tx *transaction) {
 	drop := verdict(expr.VerdictDrop, "")
 	command := func(step uint32, action *expr.Dynset) {

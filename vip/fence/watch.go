@@ -13,9 +13,9 @@ import (
 	"vipd/vip"
 )
 
-// Watch calls changed once at the start, and then whenever any process changes tables, chains, sets or rules, or another
-// process removes addresses from the fence's sets. [Fence.Verify] then tells whether the fence is affected. Watch
-// returns nil when ctx is done.
+// Watch calls changed once at the start, and then whenever any process changes tables, chains, sets or rules, or
+// another process removes addresses from the fence's sets. [Fence.Verify] then tells whether the fence is affected.
+// Watch returns nil when ctx is done.
 //
 // Other changes of set elements are ignored, because block lists change all the time. If a transaction begins with such
 // a change and then removes the tables, only the next renewal detects that.
@@ -43,9 +43,9 @@ func Watch(ctx context.Context, changed func()) error {
 // made the change, so Watch can ignore these.
 const writerPort = 0x76697064
 
-// changeFilter returns a socket filter that judges each notification by its first message. It accepts changes of tables,
-// chains, sets and rules, and removals from the fence's address sets by other programs. It rejects other changes of
-// elements, and the new generation number that follows each transaction.
+// changeFilter returns a socket filter that judges each notification by its first message. It accepts changes of
+// tables, chains, sets and rules, and removals from the fence's address sets by other programs. It rejects other
+// changes of elements, and the new generation number that follows each transaction.
 func changeFilter() []bpf.Instruction {
 	const (
 		typeOffset  = 4  // in struct nlmsghdr

@@ -54,7 +54,8 @@ func (w *parser) number(keyword string) uint32 {
 	return uint32(n)
 }
 
-// table consumes a table number or a standard table name. Other names are refused, because they can differ between hosts.
+// table consumes a table number or a standard table name. Other names are refused, because they can differ between
+// hosts.
 func (w *parser) table() uint32 {
 	if len(w.words) > 0 {
 		if n, ok := tables[w.words[0]]; ok {
@@ -113,6 +114,7 @@ func option(name string, value any, present bool) string {
 	return fmt.Sprintf(" %s %v", name, value)
 }
 
+// network formats a prefix as ip(8) does, without a length for a single address. It returns "" for the zero prefix.
 func network(p netip.Prefix) string {
 	switch {
 	case !p.IsValid():

@@ -17,17 +17,17 @@ const maxWeight = 256
 type Route struct {
 	To     netip.Prefix // without host bits
 	Hops   []Hop        // at least one
-	Source netip.Addr   // zero: the kernel chooses
-	Table  uint32       // 0: main
-	Metric uint32       // 0: the kernel's default
+	Source netip.Addr   // if unset, the kernel chooses
+	Table  uint32       // 0 means the main table
+	Metric uint32       // 0 means the kernel's default
 }
 
 // Hop is a next hop.
 type Hop struct {
-	Via       netip.Addr // zero: the destination is directly connected
-	Interface string     // empty: the one that reaches Via
+	Via       netip.Addr // unset if the destination is directly connected
+	Interface string     // if empty, the one that reaches Via
 	OnLink    bool       // Via is directly reachable on Interface, even if no address there covers it
-	Weight    uint32     // its share of the packets, relative to the other next hops; 0: 1
+	Weight    uint32     // its share of the packets, relative to the other next hops; 0 means 1
 }
 
 const routeUsage = "use `ip route add` syntax: PREFIX|default [via ADDRESS] [dev INTERFACE] [src ADDRESS] " +

@@ -16,9 +16,9 @@ const (
 // Rule is a policy routing rule: the packets that match it are routed by a table.
 type Rule struct {
 	IPv6      bool
-	From, To  netip.Prefix // zero: all
-	Interface string       // the incoming interface; empty: any
-	Mark      uint32       // firewall mark; 0: any
+	From, To  netip.Prefix // if unset, all addresses match
+	Interface string       // the incoming interface; if empty, all match
+	Mark      uint32       // the firewall mark; if 0, all match
 	Table     uint32
 	Priority  uint32 // rules with lower values are evaluated first
 }
