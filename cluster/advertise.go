@@ -28,6 +28,7 @@ func (n *Node) followAdvertised(ctx context.Context) {
 	}
 }
 
+// checkAdvertised resolves `advertise` once, and only logs a failure.
 func (n *Node) checkAdvertised(ctx context.Context) {
 	if err := n.resolveAdvertised(ctx); err != nil && ctx.Err() == nil {
 		n.options.Logger.Warn("cannot resolve the advertised address; keeping the previous one", "error", err)

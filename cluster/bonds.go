@@ -35,6 +35,7 @@ func (n *Node) Bonds(_ context.Context, r api.BondsRequest, _ api.Progress) (api
 	return list, nil
 }
 
+// bondStatus converts a link for vipctl. It includes the link's events only if history is set.
 func bondStatus(v bond.MonitoredLink, groups []string, history bool) api.BondStatus {
 	s := api.BondStatus{
 		Status:  v.Status,

@@ -46,7 +46,7 @@ func (n *Node) bootstrap(ctx context.Context) {
 	}
 }
 
-// noteBootstrapping records and logs what this host is waiting for. An empty text means nothing.
+// noteBootstrapping records and logs what this host is waiting for. An empty text means that it is not waiting.
 func (n *Node) noteBootstrapping(level slog.Level, waits string) {
 	before := n.bootstrapping.Load()
 	switch {
@@ -59,10 +59,10 @@ func (n *Node) noteBootstrapping(level slog.Level, waits string) {
 	}
 }
 
-// bootstrapStep makes one attempt, and returns what this host is still waiting for.
+// bootstrapStep makes one attempt to create or join a cluster, and returns what this host is still waiting for.
 func (n *Node) bootstrapStep(ctx context.Context) (waits string, err error) {
 	if m := n.current(); m != nil {
-		return n.serveFirst(ctx, m)
+		return n.applyFirstSpec(ctx, m)
 	}
 	c, err := n.options.Bootstrap(ctx)
 	configured := c.Hosts != nil || c.Token != ""
@@ -88,6 +88,7 @@ func (n *Node) bootstrapStep(ctx context.Context) (waits string, err error) {
 	if err != nil {
 		return "", err
 	}
+
 	responses := port.Query(ctx)
 	d := membership.DecideBootstrap(port.At.Addr(), c.Hosts, responses)
 	ctx, cancel := context.WithTimeout(ctx, bootstrapTimeout)
@@ -134,7 +135,11 @@ func (n *Node) startDiscovery(c membership.BootstrapConfig) (*membership.Discove
 	n.stopDiscovery()
 	var err error
 	n.discovery, err = membership.StartDiscovery(membership.DiscoveryOptions{
-		BootstrapConfig: c, Name: n.options.Name, At: at, Network: n.options.Network, Log: n.options.Logger,
+		BootstrapConfig: c,
+		Name:            n.options.Name,
+		At:              at,
+		Network:         n.options.Network,
+		Log:             n.options.Logger,
 	})
 	return n.discovery, err
 }
@@ -178,12 +183,12 @@ func (n *Node) joinListed(
 			id.Replaces = former
 		}
 	}
-	_, err = n.enter(ctx, id, true, progress)
+	_, err = n.joinAs(ctx, id, true, progress)
 	return err
 }
 
-// serveFirst applies the node file's specification if the cluster has none yet.
-func (n *Node) serveFirst(ctx context.Context, m *member.Member) (waits string, err error) {
+// applyFirstSpec applies the node file's specification if the cluster has none yet.
+func (n *Node) applyFirstSpec(ctx context.Context, m *member.Member) (waits string, err error) {
 	view := m.View()
 	if view.SpecIndex != 0 || m.Me(view) == nil {
 		return "", nil

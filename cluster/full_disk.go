@@ -10,9 +10,9 @@ import (
 	"vipd/cluster/loop"
 )
 
-// waitForDisk reports whether err means that the disk is too full to start the member, and records that for the
+// noteFullDisk reports whether err means that the disk is too full to start the member, and records that for the
 // status. The caller holds mu.
-func (n *Node) waitForDisk(err error) bool {
+func (n *Node) noteFullDisk(err error) bool {
 	if !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) {
 		n.blocked.Store(nil)
 		return false
@@ -27,15 +27,15 @@ func (n *Node) waitForDisk(err error) bool {
 	return true
 }
 
-// retry polls until a blocked member can start, because no event reports that a disk has free space again. It runs
-// until ctx ends.
-func (n *Node) retry(ctx context.Context) {
+// retryBlocked polls until a blocked member can start, because no event reports that a disk has free space again. It
+// runs until ctx ends.
+func (n *Node) retryBlocked(ctx context.Context) {
 	for loop.Sleep(ctx, loop.UntilTick()) {
 		if n.blocked.Load() == nil {
 			continue
 		}
 		n.mu.Lock()
-		err := n.resume()
+		err := n.resumeMember()
 		n.mu.Unlock()
 		if err != nil {
 			n.fail(err)

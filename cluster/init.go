@@ -41,10 +41,12 @@ func (n *Node) create(
 	ctx context.Context, secret trust.Secret, profile state.Profile, progress api.Progress,
 ) (api.MemberResult, error) {
 	id := storage.Identity{
-		Node: n.options.Name, ClusterID: fmt.Sprintf("%016x", rand.Uint64()), Secret: secret.Bytes(),
+		Node:        n.options.Name,
+		ClusterID:   fmt.Sprintf("%016x", rand.Uint64()),
+		Secret:      secret.Bytes(),
 		RequestedBy: leader.CommandBy(ctx, n.options.Name),
 	}
-	m, err := n.begin(id, &profile)
+	m, err := n.startNewMember(id, &profile)
 	if err != nil {
 		return api.MemberResult{}, err
 	}

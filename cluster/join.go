@@ -67,7 +67,7 @@ func (n *Node) Join(ctx context.Context, r api.JoinRequest, progress api.Progres
 	}
 	if m != nil {
 		progress("this node was removed, or the cluster was recovered without it; joining as a new member")
-		if err := n.abandon(); err != nil {
+		if err := n.forgetCluster(); err != nil {
 			return api.MemberResult{}, err
 		}
 	}
@@ -79,7 +79,7 @@ func (n *Node) Join(ctx context.Context, r api.JoinRequest, progress api.Progres
 		RequestedBy: leader.CommandBy(ctx, n.options.Name),
 		Peers:       token.Peers,
 	}
-	return n.enter(ctx, id, false, progress)
+	return n.joinAs(ctx, id, false, progress)
 }
 
 // verifyToken protects the data of a node that belongs to a cluster, or did before a recovery. Cluster IDs are public
@@ -161,6 +161,7 @@ func (n *Node) redeem(ctx context.Context, token trust.Token, progress api.Progr
 	return membership.RedeemToken(ctx, dial, token, request, progress)
 }
 
+// checkNoOtherVRRP fails if a program such as keepalived is running, unless force is set.
 func checkNoOtherVRRP(force bool) error {
 	running, err := vrrp.OtherProgram()
 	if err != nil || !running || force {
@@ -170,14 +171,14 @@ func checkNoOtherVRRP(force bool) error {
 		"run `systemctl disable --now keepalived` first, or use --force if it serves none of them")
 }
 
-// enter joins the cluster of the given identity.
+// joinAs joins the cluster of the given identity.
 //
 // With retry, it keeps trying after a refusal until ctx is done. The cluster may first have to declare this host's
 // previous data directory failed.
-func (n *Node) enter(
+func (n *Node) joinAs(
 	ctx context.Context, id storage.Identity, retry bool, progress api.Progress,
 ) (api.MemberResult, error) {
-	m, err := n.begin(id, nil)
+	m, err := n.startNewMember(id, nil)
 	if err != nil {
 		return api.MemberResult{}, err
 	}
@@ -202,7 +203,7 @@ func (n *Node) undoJoin(m *member.Member) error {
 	defer n.mu.Unlock()
 	err := n.stopMember()
 	if m.Joiner.MayBeAdmitted() { // The joiner kept retrying until it was stopped.
-		return errors.Join(err, n.resume())
+		return errors.Join(err, n.resumeMember())
 	}
 	return errors.Join(err, n.options.Dir.ForgetCluster())
 }
@@ -228,7 +229,7 @@ func (n *Node) resumeMembership(
 }
 
 // awaitMembership waits until this node is a member with a lease, and until it votes if the cluster needs another
-// voter. already says that the node was a member before the command.
+// voter. already is true if the node was a member before the command.
 func (n *Node) awaitMembership(
 	ctx context.Context, m *member.Member, progress api.Progress, already bool,
 ) (api.MemberResult, error) {
@@ -257,6 +258,7 @@ func (n *Node) awaitMembership(
 	}, nil
 }
 
+// awaitFirstLease waits for a lease. A node that already was a member waits only for regroupTimeout.
 func awaitFirstLease(ctx context.Context, m *member.Member, already bool) error {
 	waitCtx := ctx
 	if already {

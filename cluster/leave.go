@@ -17,7 +17,7 @@ func (n *Node) Leave(ctx context.Context, r api.LeaveRequest, progress api.Progr
 		return api.None{}, errors.New("this node cannot leave its cluster while it waits for " + w.For)
 	}
 	if m == nil {
-		return api.None{}, errors.Join(n.abandon(), n.removeFence())
+		return api.None{}, errors.Join(n.forgetCluster(), n.removeFence())
 	}
 	if !r.Force {
 		if err := checkNoForeignAddresses(m); err != nil {
@@ -27,7 +27,7 @@ func (n *Node) Leave(ctx context.Context, r api.LeaveRequest, progress api.Progr
 	if err := n.deregister(ctx, m, r.Force, progress); err != nil {
 		return api.None{}, err
 	}
-	return api.None{}, errors.Join(n.options.Dir.SetLeft(true), n.abandon(), n.removeFence())
+	return api.None{}, errors.Join(n.options.Dir.SetLeft(true), n.forgetCluster(), n.removeFence())
 }
 
 // checkNoForeignAddresses fails if another program has added a virtual IP to this host. Only the fence keeps the host
@@ -43,8 +43,8 @@ func checkNoForeignAddresses(m *member.Member) error {
 		first.First.Addr(), first.Interface, first.Removal())
 }
 
-// deregister has the other members remove this node. If they cannot be asked, or there are none, it succeeds only with
-// force.
+// deregister makes the cluster remove this node. If the other members are unreachable, or there are none, it succeeds
+// only with force.
 func (n *Node) deregister(ctx context.Context, m *member.Member, force bool, progress api.Progress) error {
 	switch {
 	case m.Keyring.Outdated() && force:

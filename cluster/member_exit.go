@@ -12,8 +12,13 @@ import (
 // because a voter that has forgotten something must not continue. The caller holds mu, and no member is running.
 func (n *Node) replaceDataDir(id storage.Identity) error {
 	next := storage.Identity{
-		Node: id.Node, ClusterID: id.ClusterID, Secret: id.Secret, Accepted: id.Accepted, Listen: id.Listen,
-		Peers: id.Peers, Replaces: id.Replaces,
+		Node:      id.Node,
+		ClusterID: id.ClusterID,
+		Secret:    id.Secret,
+		Accepted:  id.Accepted,
+		Listen:    id.Listen,
+		Peers:     id.Peers,
+		Replaces:  id.Replaces,
 	}
 	if next.Replaces == "" { // otherwise the cluster never admitted the current directory
 		next.Replaces = n.options.Dir.DataDirID()
@@ -24,18 +29,19 @@ func (n *Node) replaceDataDir(id storage.Identity) error {
 	if err := n.options.Dir.ForgetCluster(); err != nil {
 		return err
 	}
-	stores, err := n.options.Dir.OpenRaft(consensus.Logger(n.options.Logger)) // the stores must exist before the identity
+	// The stores must exist before the identity, or their absence would count as damage.
+	stores, err := n.options.Dir.OpenRaft(consensus.Logger(n.options.Logger))
 	if err == nil {
 		err = stores.Close()
 	}
 	return errors.Join(err, n.options.Dir.SaveIdentity(next))
 }
 
-// ended handles the error with which a member has stopped, and returns it unless the node can continue.
+// handleExit handles the error with which a member has stopped, and returns it unless the node can continue.
 //
 // After damage, the node rejoins with a new data directory. When a failed disk works again, it restarts the member. If
-// it was superseded, it records that and stays inactive until it joins, leaves or recovers.
-func (n *Node) ended(r *running, err error) error {
+// the node was superseded, it records that and stays inactive until it joins, leaves or recovers.
+func (n *Node) handleExit(r *running, err error) error {
 	var superseded *member.SupersededError
 	damaged := errors.Is(err, storage.ErrDamaged)
 	recovered := errors.Is(err, member.ErrDiskRecovered)
@@ -60,7 +66,7 @@ func (n *Node) ended(r *running, err error) error {
 	if dirErr != nil {
 		return dirErr
 	}
-	return n.resume()
+	return n.resumeMember()
 }
 
 // hasOtherMembers reports whether the cluster has other members from which this node can get its data back.

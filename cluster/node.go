@@ -106,7 +106,7 @@ func (n *Node) Run(ctx context.Context) error {
 	var starters sync.WaitGroup
 	starters.Go(func() { n.address.Run(starting) })
 	starters.Go(func() { n.followAdvertised(starting) })
-	starters.Go(func() { n.retry(starting) })
+	starters.Go(func() { n.retryBlocked(starting) })
 	starters.Go(func() { n.bootstrap(starting) })
 	n.options.Ready()
 	var cause error
@@ -142,7 +142,7 @@ func (n *Node) start() error {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.resume()
+	return n.resumeMember()
 }
 
 // fail ends Run with an error. Only the first error counts.

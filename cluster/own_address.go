@@ -20,8 +20,8 @@ const (
 	recheckInterval = 10 * time.Second // in case a notification was lost
 )
 
-// remedy is logged when the host lacks this node's address.
-const remedy = "the node resumes when the address is back; " +
+// addressRemedy is logged when the host lacks this node's address.
+const addressRemedy = "the node resumes when the address is back; " +
 	"if the host's address has changed, correct `listen` in the node file and restart vipd"
 
 // addressFollower tracks the address on which this node listens.
@@ -35,18 +35,18 @@ type addressFollower struct {
 	current address
 }
 
-// Find determines the address at startup: the one in the node file, or else the previous one if the host still has it.
-// Any other address might be a virtual IP that the previous process left behind.
-func (f *addressFollower) Find(named, former netip.Addr) (netip.Addr, error) {
-	f.current = address{named: named.IsValid(), at: named} // nothing else uses f yet
-	if !f.current.named {
+// Find determines the address at startup: the configured one, or else the former one if the host still has it. Any
+// other address might be a virtual IP that the previous process left behind.
+func (f *addressFollower) Find(configured, former netip.Addr) (netip.Addr, error) {
+	f.current = address{configured: configured.IsValid(), at: configured} // nothing else uses f yet
+	if !f.current.configured {
 		f.current.at = former
 	}
 	if _, err := f.poll(); err != nil {
 		return netip.Addr{}, err
 	}
 	if w := f.Waiting(); w != nil {
-		f.Log.Warn("waiting for "+w.For, "remedy", remedy)
+		f.Log.Warn("waiting for "+w.For, "remedy", addressRemedy)
 	}
 	return f.current.at, nil
 }
@@ -67,7 +67,7 @@ func (f *addressFollower) poll() (moveTo netip.Addr, err error) {
 		}
 	}
 	var byRoute netip.Addr
-	if !has && !f.current.named {
+	if !has && !f.current.configured {
 		if byRoute, err = f.Network.DefaultAddress(f.IsVirtual); err != nil {
 			return moveTo, err
 		}
@@ -79,7 +79,7 @@ func (f *addressFollower) poll() (moveTo netip.Addr, err error) {
 
 // Run watches the address until ctx ends.
 func (f *addressFollower) Run(ctx context.Context) {
-	searches := func() bool { return !f.current.missing.IsZero() && !f.current.named }
+	searches := func() bool { return !f.current.missingSince.IsZero() && !f.current.configured }
 	isRelevant := func(ip netip.Addr, added bool) bool { return ip == f.current.at || (added && searches()) }
 	for {
 		err := f.Network.WatchAddresses(ctx, isRelevant, func() time.Duration {
@@ -99,6 +99,7 @@ func (f *addressFollower) Run(ctx context.Context) {
 	}
 }
 
+// check polls the host's addresses, logs what has changed, and moves the node if necessary.
 func (f *addressFollower) check() {
 	before := f.current
 	moveTo, err := f.poll()
@@ -108,12 +109,12 @@ func (f *addressFollower) check() {
 	case moveTo.IsValid():
 		f.Log.Warn("the host's address has changed; moving this node to it", "address", moveTo, "before", before.at)
 		f.MoveTo(moveTo)
-	case before.missing.IsZero() && !f.current.missing.IsZero():
+	case before.missingSince.IsZero() && !f.current.missingSince.IsZero():
 		f.Log.Error("this host lost the address at which the other nodes reach it",
-			"address", before.at, "remedy", remedy)
-	case !before.missing.IsZero() && f.current.missing.IsZero():
+			"address", before.at, "remedy", addressRemedy)
+	case !before.missingSince.IsZero() && f.current.missingSince.IsZero():
 		f.Log.Info("this host has its address",
-			"address", f.current.at, "after", time.Since(before.missing).Round(time.Millisecond))
+			"address", f.current.at, "after", time.Since(before.missingSince).Round(time.Millisecond))
 	}
 }
 
@@ -137,9 +138,9 @@ func (f *addressFollower) Await(ctx context.Context, progress api.Progress) erro
 // The node keeps its address as long as the host has it. If the address disappears, the sockets stay open, because it
 // usually comes back.
 type address struct {
-	named   bool       // set by `listen` in the node file
-	at      netip.Addr // zero until one is found
-	missing time.Time  // when the host lost the address; zero while it has it
+	configured   bool       // set by `listen` in the node file
+	at           netip.Addr // zero until one is found
+	missingSince time.Time  // when the host lost the address; zero while it has it
 }
 
 // observe records whether the host has the address, and the source address of its default route. It returns the
@@ -147,24 +148,24 @@ type address struct {
 func (a *address) observe(now time.Time, has bool, byRoute netip.Addr) (moveTo netip.Addr) {
 	switch {
 	case has:
-		a.missing = time.Time{}
-	case !a.named && byRoute.IsValid():
+		a.missingSince = time.Time{}
+	case !a.configured && byRoute.IsValid():
 		a.at = byRoute
-		a.missing = time.Time{}
+		a.missingSince = time.Time{}
 		return byRoute
-	case a.missing.IsZero():
-		a.missing = now
+	case a.missingSince.IsZero():
+		a.missingSince = now
 	}
 	return netip.Addr{}
 }
 
 // waiting describes what is missing, or returns nil.
 func (a *address) waiting() *api.Waiting {
-	w := &api.Waiting{Since: a.missing}
+	w := &api.Waiting{Since: a.missingSince}
 	switch {
-	case a.missing.IsZero():
+	case a.missingSince.IsZero():
 		return nil
-	case a.named:
+	case a.configured:
 		w.For = fmt.Sprintf("the address %s (listen): no interface has it", a.at)
 	case a.at.IsValid():
 		w.For = fmt.Sprintf("the address %s, or another one with a default route: no interface has one", a.at)

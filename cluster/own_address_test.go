@@ -22,10 +22,10 @@ func TestOwnAddress(t *testing.T) {
 		wantMove    netip.Addr
 		wantWaiting string
 	}{
-		{"configured and present", address{named: true, at: a}, true, b, none, ""},
-		{"configured and back", address{named: true, at: a, missing: clustertest.At}, true, b, none, ""},
+		{"configured and present", address{configured: true, at: a}, true, b, none, ""},
+		{"configured and back", address{configured: true, at: a, missingSince: clustertest.At}, true, b, none, ""},
 		{
-			"configured and gone", address{named: true, at: a}, false, b, none,
+			"configured and gone", address{configured: true, at: a}, false, b, none,
 			"the address 10.0.0.1 (listen): no interface has it",
 		},
 		{"detected and present", address{at: a}, true, b, none, ""},
@@ -38,7 +38,7 @@ func TestOwnAddress(t *testing.T) {
 			"no address yet", address{}, false, none, none,
 			"an address with a default route; or set `listen` in the node file",
 		},
-		{"first address", address{missing: clustertest.At}, false, b, b, ""},
+		{"first address", address{missingSince: clustertest.At}, false, b, b, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			addr := tt.before

@@ -102,14 +102,14 @@ func (n *Node) survivor() (s survivor, err error) {
 	isInactive := n.inactive != nil
 	if isInactive {
 		s.id = *n.inactive
-		s.base, err = n.disk().Read()
+		s.base, err = n.recoveryDisk().Read()
 		s.status = membership.RecoveryStatus{Term: s.base.Position.Term, Index: s.base.Position.Index, CannotVote: true}
 	}
 	n.mu.Unlock()
 	if isInactive {
 		return s, err
 	}
-	s.member, err = n.joined()
+	s.member, err = n.requireMember()
 	if err != nil {
 		return s, err
 	}
@@ -170,7 +170,7 @@ func (n *Node) continueAlone(
 		err = n.writeRecovery(self, replacement, plan, by)
 	}
 	n.inactive = nil
-	if resumeErr := n.resume(); resumeErr != nil {
+	if resumeErr := n.resumeMember(); resumeErr != nil {
 		n.fail(resumeErr)
 		return errors.Join(err, resumeErr)
 	}
@@ -192,13 +192,13 @@ func (n *Node) writeRecovery(
 	id.ClusterID = plan.Next
 	id.Recovers = by
 	id.Superseded = ""
-	if err := n.disk().Begin(id, self.base.Position, replacement, plan.Wait); err != nil {
+	if err := n.recoveryDisk().Begin(id, self.base.Position, replacement, plan.Wait); err != nil {
 		return err
 	}
 	return n.options.Dir.EndRecoveryMode()
 }
 
-// disk returns the data directory for a recovery. The caller holds mu.
-func (n *Node) disk() membership.RecoveryDisk {
+// recoveryDisk returns the data directory for a recovery. The caller holds mu.
+func (n *Node) recoveryDisk() membership.RecoveryDisk {
 	return membership.RecoveryDisk{Dir: n.options.Dir, Address: n.options.ClusterAddress(), Log: n.options.Logger}
 }

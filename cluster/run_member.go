@@ -19,8 +19,8 @@ type running struct {
 	err    error         // the errors of Run and Close; valid once done is closed
 }
 
-// resume starts the member that the data directory belongs to, if any. The caller holds mu.
-func (n *Node) resume() error {
+// resumeMember starts the member that the data directory belongs to, if any. The caller holds mu.
+func (n *Node) resumeMember() error {
 	id, known, err := n.options.Dir.Identity()
 	if err != nil || !known {
 		return err
@@ -41,7 +41,7 @@ func (n *Node) resume() error {
 		return nil
 	}
 	if id.Recovers != "" {
-		if err := n.disk().Resume(id); err != nil {
+		if err := n.recoveryDisk().Resume(id); err != nil {
 			return fmt.Errorf("continue an interrupted recovery: %w", err)
 		}
 		id.Recovers = ""
@@ -51,10 +51,10 @@ func (n *Node) resume() error {
 		n.options.Logger.Error("this node's data is damaged; rejoining the cluster with a new data directory",
 			"error", err)
 		if err = n.replaceDataDir(id); err == nil {
-			return n.resume()
+			return n.resumeMember()
 		}
 	}
-	if n.waitForDisk(err) {
+	if n.noteFullDisk(err) {
 		return nil
 	}
 	if err != nil {
@@ -85,7 +85,7 @@ func (n *Node) moveTo(to netip.Addr) {
 func (n *Node) restart() {
 	err := n.stopMember()
 	if err == nil {
-		err = n.resume()
+		err = n.resumeMember()
 	}
 	if err != nil {
 		n.fail(fmt.Errorf("move to %s: %w", n.options.ReachedAt(), err))
@@ -107,7 +107,7 @@ func (n *Node) launch(m *member.Member) {
 		err := m.Run(ctx)
 		r.err = errors.Join(err, m.Close())
 		close(r.done)
-		if err := n.ended(r, err); err != nil {
+		if err := n.handleExit(r, err); err != nil {
 			n.fail(err)
 		}
 	}()
@@ -136,8 +136,8 @@ func (n *Node) current() *member.Member {
 var errNotMember = errors.New("this node belongs to no cluster yet; create one with `vipctl init`, or join one with " +
 	"`vipctl join -`, which reads what `vipctl token` prints on a member")
 
-// joined returns the member, or an error that says how to become one.
-func (n *Node) joined() (*member.Member, error) {
+// requireMember returns the running member, or an error that tells the operator how to become one.
+func (n *Node) requireMember() (*member.Member, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	switch r := n.member.Load(); {
@@ -151,9 +151,9 @@ func (n *Node) joined() (*member.Member, error) {
 	return nil, errNotMember
 }
 
-// begin resets the data directory for a new member and runs that member. With a profile, the member creates a new
-// cluster; with nil, it joins an existing one.
-func (n *Node) begin(id storage.Identity, profile *state.Profile) (*member.Member, error) {
+// startNewMember resets the data directory for a new member and runs that member. With a profile, the member creates a
+// new cluster; with nil, it joins an existing one.
+func (n *Node) startNewMember(id storage.Identity, profile *state.Profile) (*member.Member, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if m := n.member.Load(); m != nil {
@@ -181,8 +181,8 @@ func (n *Node) begin(id storage.Identity, profile *state.Profile) (*member.Membe
 	return m, nil
 }
 
-// abandon stops the member and removes the cluster's data.
-func (n *Node) abandon() error {
+// forgetCluster stops the member and removes the cluster's data.
+func (n *Node) forgetCluster() error {
 	n.mu.Lock() // held throughout, so that a concurrent join waits for the directory
 	defer n.mu.Unlock()
 	n.inactive = nil

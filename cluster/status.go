@@ -21,7 +21,7 @@ func (n *Node) RunningMember() *member.Member {
 
 // Member returns the running member, or an error that tells the operator how to become one.
 func (n *Node) Member() (*admin.Member, error) {
-	m, err := n.joined()
+	m, err := n.requireMember()
 	if err != nil {
 		return nil, err
 	}
@@ -68,9 +68,9 @@ func (n *Node) Startup() (cluster string, conditions []condition.Condition, err 
 	return "", conditions, nil
 }
 
-// Idle returns how long ago the lease manager's timer last fired, which it does at least once a second. It returns 0
-// if this node is not a member. It does not block, so a watchdog can call it.
-func (n *Node) Idle() time.Duration {
+// SinceLastTick returns how long ago the lease manager's timer last fired, which it does at least once a second. It
+// returns 0 if this node is not a member. It does not block, so a watchdog can call it.
+func (n *Node) SinceLastTick() time.Duration {
 	m := n.member.Load()
 	if m == nil {
 		return 0

@@ -133,7 +133,8 @@ func (d *Dir) checkVersion() error {
 		return damaged(path, err)
 	}
 	number, _ := strings.CutPrefix(string(data), versionPrefix)
-	switch version, err := strconv.Atoi(strings.TrimSuffix(number, "\n")); {
+	version, err := strconv.Atoi(strings.TrimSuffix(number, "\n"))
+	switch {
 	case err != nil || version < 1:
 		return damaged(path, fmt.Errorf("contains %q", data))
 	case version > formatVersion:

@@ -130,8 +130,8 @@ func (d *timedDisk) Hanging() time.Duration {
 	return longest
 }
 
-// Wrote reports whether a sync is in progress or ended within the given time.
-func (d *timedDisk) Wrote(within time.Duration) bool {
+// WroteWithin reports whether a sync is in progress or ended within the given time.
+func (d *timedDisk) WroteWithin(within time.Duration) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return len(d.began) > 0 || time.Since(d.ended) < within

@@ -23,6 +23,7 @@ var (
 const remedy = "restore the whole data directory from the disk it was on, or run `vipctl remove` for this node " +
 	"on another one, empty the data directory here and join again"
 
+// damaged returns an error that wraps ErrDamaged and names the file and the remedy.
 func damaged(path string, why error) error {
 	return fmt.Errorf("%s is %w (%w); %s", path, ErrDamaged, why, remedy)
 }

@@ -20,6 +20,7 @@ func (d *Dir) ForgetCluster() error {
 	return nil
 }
 
+// finishForget completes a ForgetCluster that has begun, if there is one.
 func (d *Dir) finishForget() error {
 	if !exists(d.file("forgetting")) {
 		return nil

@@ -75,7 +75,7 @@ func (r *Raft) MarkDiverged(why error) error { return r.writeGuard.fail(diverged
 // CheckDisk starts a small write in the background, so that a hanging or failed disk is noticed.
 func (r *Raft) CheckDisk() {
 	r.checks.Go(func() {
-		_ = r.writeGuard.do("check the disk", func() error { return r.Voter.change(nil) }) // Failed reports the error.
+		_ = r.writeGuard.do("check the disk", r.Voter.flush) // Failed reports the error.
 	})
 }
 
@@ -90,7 +90,7 @@ func (r *Raft) TestWrite() error {
 	if err := errors.Join(err, log.Close()); err != nil {
 		return err
 	}
-	if err := r.Voter.change(nil); err != nil {
+	if err := r.Voter.flush(); err != nil {
 		return err
 	}
 	scratch := temporary(r.log.path) + ".test"
@@ -103,7 +103,7 @@ func (r *Raft) Close() error {
 	r.checks.Wait()
 	var err error
 	if r.Err() == nil {
-		err = r.Voter.change(nil) // records the log's end
+		err = r.Voter.flush() // records the log's end
 	}
 	if err := errors.Join(err, r.closeFiles()); err != nil {
 		return fmt.Errorf("close Raft's stores: %w", err)
@@ -111,7 +111,7 @@ func (r *Raft) Close() error {
 	return nil
 }
 
-// closeFiles closes what is open.
+// closeFiles closes the files that have been opened so far.
 func (r *Raft) closeFiles() (err error) {
 	if r.log != nil {
 		err = r.log.bolt.Close()

@@ -126,7 +126,7 @@ func (e *span) add(l *raft.Log) error {
 	if bothKnown && previous != e.checksum {
 		return fmt.Errorf("entry %d does not continue the checksum chain of this log", l.Index)
 	}
-	*e = span{cmp.Or(e.first, l.Index), l.Index, checksumOf(l)}
+	*e = span{first: cmp.Or(e.first, l.Index), last: l.Index, checksum: checksumOf(l)}
 	return nil
 }
 
@@ -142,16 +142,17 @@ func (s *logStore) DeleteRange(first, last uint64) error {
 	return s.commit("delete entries of Raft's log", func() error { return s.delete(first, last) })
 }
 
-// delete removes a head or a tail of the log. The voter file records how far the log reaches at least, and that must
-// be lowered before a tail is removed.
+// delete removes a prefix or a suffix of the log. The voter file has a lower bound for the log's last index, which
+// must be lowered before a suffix is removed.
 func (s *logStore) delete(from, to uint64) error {
-	switch end := *s.span.Load(); {
-	case end.last == 0:
+	end := *s.span.Load()
+	switch {
+	case end.last == 0: // the log is empty
 		return nil
-	case to < end.last:
+	case to < end.last: // a prefix
 		end.first = to + 1
 		s.setEnds(end)
-	default:
+	default: // a suffix, or everything
 		end.last = from - 1
 		end.checksum = 0
 		if end.first < from {
@@ -162,13 +163,14 @@ func (s *logStore) delete(from, to uint64) error {
 			end.checksum = checksumOf(l)
 		}
 		s.setEnds(end)
-		if err := s.voter.change(nil); err != nil {
+		if err := s.voter.flush(); err != nil {
 			return err
 		}
 	}
 	return s.bolt.DeleteRange(from, to)
 }
 
+// commit runs a bbolt transaction: one at a time, timed, and only if no earlier write has failed.
 func (s *logStore) commit(what string, write func() error) error {
 	return s.writes.do(what, func() error {
 		s.write.Lock()

@@ -90,7 +90,7 @@ func readLog(path string) (logs []*raft.Log, err error) {
 	return logs, err
 }
 
-// rewrite replaces the log's file by one with these entries, and opens it.
+// rewrite replaces the log's file with one that has these entries, and opens it.
 func (s *logStore) rewrite(logs []*raft.Log) (err error) {
 	name := temporary(s.path)
 	if err := os.RemoveAll(name); err != nil {
@@ -111,7 +111,8 @@ func (s *logStore) rewrite(logs []*raft.Log) (err error) {
 	}
 	// Writing the content again allocates the blocks of the sparse file, so that later syncs need not.
 	data, readErr := os.ReadFile(name)
-	if err = errors.Join(err, readErr); err == nil {
+	err = errors.Join(err, readErr)
+	if err == nil {
 		err = writeFile(s.disk, name, data)
 	}
 	if err == nil {

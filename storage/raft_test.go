@@ -72,11 +72,11 @@ func TestRaftStoresSurviveReopening(t *testing.T) {
 
 func TestCheckDisk(t *testing.T) {
 	r := openStores(t, open(t, t.TempDir()))
-	diff(t, "write in progress", false, r.Wrote(0))
+	diff(t, "write in progress", false, r.WroteWithin(0))
 	before := r.ended
 	r.CheckDisk()
 	r.checks.Wait()
-	if !r.ended.After(before) || !r.Wrote(time.Hour) {
+	if !r.ended.After(before) || !r.WroteWithin(time.Hour) {
 		t.Error("CheckDisk wrote nothing")
 	}
 }
@@ -106,7 +106,7 @@ func TestHungDisk(t *testing.T) {
 	case <-time.After(time.Minute):
 		t.Fatal("Hangs was not signaled")
 	}
-	diff(t, "write in progress", true, r.Wrote(0))
+	diff(t, "write in progress", true, r.WroteWithin(0))
 	if d := r.Hanging(); d < HangsAfter {
 		t.Errorf("Hanging() = %v after the signal, want at least %v", d, HangsAfter)
 	}

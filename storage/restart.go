@@ -29,14 +29,14 @@ func (d *Dir) Guard() (Guard, error) {
 
 // Hold is what a daemon passes to its successor during a restart-hold: its lease and its addresses.
 type Hold struct {
-	// Promises is the lease client's state, which this package does not interpret.
-	Promises json.RawMessage `json:"promises"`
+	// LeaseState is the lease client's state, which this package does not interpret.
+	LeaseState json.RawMessage `json:"promises"`
 	// Index is the newest state that the daemon acted on. With an older one, its successor might release addresses.
 	Index uint64 `json:"index"`
 	Until int64  `json:"until"` // expiry of the lease, in nanoseconds of the lease clock
 	Boot  string `json:"boot"`  // the host's boot ID; after another boot, Until is invalid
-	// Asleep is how long the host had been suspended since boot. Another suspend invalidates Until.
-	Asleep time.Duration `json:"asleep"`
+	// Suspended is how long the host had been suspended since boot. Another suspension invalidates Until.
+	Suspended time.Duration `json:"asleep"`
 	// Addresses are configured on the host. The next start needs the list if the fence is gone.
 	Addresses []netip.Addr `json:"addresses,omitempty"`
 }

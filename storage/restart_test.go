@@ -16,7 +16,7 @@ import (
 
 func exampleHold() Hold {
 	return Hold{
-		Promises: []byte("7"), Index: 41, Until: 123456789, Boot: "b1",
+		LeaseState: []byte("7"), Index: 41, Until: 123456789, Boot: "b1",
 		Addresses: []netip.Addr{netip.MustParseAddr("10.0.0.5"), netip.MustParseAddr("fd00::5")},
 	}
 }

@@ -31,7 +31,7 @@ func openSnapshots(disk *timedDisk, dir string, logger hclog.Logger) (*snapshots
 	for _, name := range unfinished {
 		err = errors.Join(err, os.Remove(name))
 	}
-	return &snapshots{disk, dir, logger}, errors.Join(err, os.MkdirAll(dir, 0o700))
+	return &snapshots{disk: disk, dir: dir, logger: logger}, errors.Join(err, os.MkdirAll(dir, 0o700))
 }
 
 // Create implements raft.SnapshotStore.

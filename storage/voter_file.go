@@ -126,15 +126,16 @@ func openVoterFile(disk *timedDisk, path string) (*voterFile, error) {
 	return v, nil
 }
 
-// change applies a change, if not nil, and writes the state durably. After an error the disk may have either state;
-// memory keeps the old one, and the next call writes the same slots.
+// flush writes the current state durably, including the log's end and the last quorum.
+func (v *voterFile) flush() error { return v.change(func(*voterState) {}) }
+
+// change applies a change and writes the state durably. After an error the disk may have either state; memory keeps
+// the old one, and the next call writes the same slots.
 func (v *voterFile) change(change func(*voterState)) error {
 	v.write.Lock()
 	defer v.write.Unlock()
 	next := *v.state.Load()
-	if change != nil {
-		change(&next)
-	}
+	change(&next)
 	next.Sequence++
 	next.LogEnd = v.logEnd.Load()
 	next.LastQuorum = *v.lastQuorum.Load()
@@ -175,8 +176,8 @@ func (v *voterFile) LastQuorum() LastQuorum { return *v.lastQuorum.Load() }
 // SetLastQuorum records that this node has a quorum now. The value is saved with the next write.
 func (v *voterFile) SetLastQuorum(now LastQuorum) { v.lastQuorum.Store(&now) }
 
-// IsBehind reports whether the LastQuorum on disk is at least the given time older than the current one.
-func (v *voterFile) IsBehind(by time.Duration) bool {
+// LastQuorumIsStale reports whether the LastQuorum on disk is older than the current one by at least the given time.
+func (v *voterFile) LastQuorumIsStale(by time.Duration) bool {
 	return v.LastQuorum().At.Sub(v.state.Load().LastQuorum.At) >= by
 }
 

@@ -15,7 +15,7 @@ type writeGuard struct {
 
 func newWriteGuard(dir string) *writeGuard {
 	failed, stop := context.WithCancelCause(context.Background())
-	return &writeGuard{dir, failed, stop}
+	return &writeGuard{dir: dir, failed: failed, stop: stop}
 }
 
 // do runs a write unless an earlier one has failed.

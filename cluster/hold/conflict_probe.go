@@ -79,11 +79,11 @@ func (p *ConflictProbe) InUse() map[netip.Addr]net.HardwareAddr {
 
 // Unprobed returns the granted addresses that are waiting for a successful probe, by interface.
 func (p *ConflictProbe) Unprobed() map[string][]netip.Addr {
-	vacant := p.opts.Gate.Granted()
+	granted := p.opts.Gate.Granted()
 	unprobed := map[string][]netip.Addr{}
-	for _, g := range groupsWith(p.opts.Replica.View(), maps.Keys(vacant)) {
+	for _, g := range groupsWith(p.opts.Replica.View(), maps.Keys(granted)) {
 		for _, a := range g.Addresses {
-			if ip := a.Prefix.Addr(); vacant[ip] && g.NeedsConflictProbe() {
+			if ip := a.Prefix.Addr(); granted[ip].Vacant && g.NeedsConflictProbe() {
 				unprobed[a.Interface] = append(unprobed[a.Interface], ip)
 			}
 		}

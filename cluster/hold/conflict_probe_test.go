@@ -65,8 +65,8 @@ func (s *probeScene) expect(ctx context.Context, conflict bool, free ...netip.Ad
 	}
 	clustertest.Diff(s.t, "in use", want, s.probe.InUse())
 	var got []netip.Addr
-	for ip, vacant := range s.gate.Granted() {
-		if !vacant {
+	for ip, grant := range s.gate.Granted() {
+		if !grant.Vacant {
 			got = append(got, ip)
 		}
 	}

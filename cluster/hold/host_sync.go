@@ -158,10 +158,10 @@ func (h *hostSync) markUsed(opened []netip.Addr, outcome vip.Outcome) {
 	if len(opened) == 0 {
 		return
 	}
-	vacant := h.host.Gate.Granted()
+	granted := h.host.Gate.Granted()
 	var used []netip.Addr
 	for _, ip := range opened {
-		if vacant[ip] && outcome.Has(ip) {
+		if granted[ip].Vacant && outcome.Has(ip) {
 			used = append(used, ip)
 		}
 	}

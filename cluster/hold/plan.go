@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"vipd/cluster/lease"
 	"vipd/cluster/placement"
 	"vipd/cluster/promise"
 	"vipd/cluster/router"
@@ -30,10 +31,9 @@ type observation struct {
 	deadLinks map[string]bool // interfaces without a working port
 	// suspended has the groups that this node must not hold for now, because their prepare script has failed.
 	suspended map[string]bool
-
-	// granted has the addresses that a quorum grants to this node. The value is true if the address is vacant: no node
+	// granted has the addresses that a quorum grants to this node.
 	// held it before, so a host outside the cluster may be using it.
-	granted map[netip.Addr]bool
+	granted map[netip.Addr]lease.Grant
 	// challenged has the granted addresses that the newly assigned holder is waiting for.
 	challenged map[netip.Addr]bool
 	// leaseAcquiredAt is when this node acquired its lease. It is lease.Never while the node has none.
@@ -258,8 +258,8 @@ func (p *planner) allocate(o observation, result *plan) {
 		result.allocation = fallbackAllocation(o)
 	} else {
 		result.allocation = o.view.AllocationOf(o.node, o.groups, func(g *state.Group, ip netip.Addr) bool {
-			vacant, granted := o.granted[ip]
-			awaitsProbe := vacant && g.NeedsConflictProbe()
+			grant, granted := o.granted[ip]
+			awaitsProbe := grant.Vacant && g.NeedsConflictProbe()
 			// An address that has moved to a new group stays unserved until the leader has placed that group.
 			return granted && !awaitsProbe && !o.view.Assignments[g.Name].IsNew()
 		})

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net/netip"
 
+	"vipd/cluster/lease"
 	"vipd/cluster/state"
 )
 
@@ -17,7 +18,7 @@ type relevantGroups struct {
 
 // update returns the groups for which the node is in line now or was in the previous call, and those with an address
 // that is granted to it. For any other group, the node has nothing to claim and nothing to give back.
-func (r *relevantGroups) update(view *state.State, node string, granted map[netip.Addr]bool) map[string]*state.Group {
+func (r *relevantGroups) update(view *state.State, node string, granted map[netip.Addr]lease.Grant) map[string]*state.Group {
 	previous := r.inLine
 	if !view.SharesAssignments(r.view) {
 		r.inLine = map[netip.Addr]bool{}

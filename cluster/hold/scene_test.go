@@ -204,7 +204,7 @@ func (l fakeLease) Priorities() router.Priorities   { return l.fallback }
 
 func (l fakeLease) MarkUsed(ips []netip.Addr) {
 	for _, ip := range ips {
-		if l.gate.Granted()[ip] {
+		if l.gate.Granted()[ip].Vacant {
 			l.grant(ip.String())
 		}
 	}

@@ -18,6 +18,12 @@ import (
 // expires and then call the address vacant, and the conflict probe that follows would prolong a short outage.
 const vacantAfter = time.Minute
 
+// Grant is the voters' permission for this node to serve one address.
+type Grant struct {
+	// Vacant is true if no member served the address before, so that a host outside the cluster may be using it.
+	Vacant bool
+}
+
 // Gate controls the fence, the kernel's packet filter for virtual IPs. An address passes the fence only if the
 // [Manager] has granted it and the caller of [Gate.Pass] wants it, so the host never serves a released address, however
 // late either of them acts.
@@ -38,8 +44,8 @@ type Gate struct {
 
 	transaction loop.Mutex // serializes changes to the set; taken before mu
 
-	mu      loop.Mutex          // guards the following fields; never held during a transaction
-	granted map[netip.Addr]bool // true for a vacant address, which a host outside the cluster may be using
+	mu      loop.Mutex // guards the following fields; never held during a transaction
+	granted map[netip.Addr]Grant
 	passing map[netip.Addr]bool // what may be in the set, including additions and removals in progress
 	// revoked has the passing addresses that still have to be blocked, each with the end of its permission.
 	revoked       map[netip.Addr]promise.Instant
@@ -60,7 +66,7 @@ func NewGate(clock machine.Clock, fence machine.Fence, log *slog.Logger) *Gate {
 		clock:       clock,
 		log:         log,
 		fence:       fence,
-		granted:     map[netip.Addr]bool{},
+		granted:     map[netip.Addr]Grant{},
 		passing:     map[netip.Addr]bool{},
 		revoked:     map[netip.Addr]promise.Instant{},
 		servedUntil: map[netip.Addr]promise.Instant{},
@@ -84,7 +90,7 @@ func (g *Gate) Grant(acquired []promise.Acquire) (used []netip.Addr) {
 		if isOurs {
 			used = append(used, a.Address)
 		}
-		g.granted[a.Address] = a.Vacant && !isOurs
+		g.granted[a.Address] = Grant{Vacant: a.Vacant && !isOurs}
 		if g.isPermitted(a.Address) {
 			delete(g.revoked, a.Address)
 		}
@@ -165,10 +171,10 @@ func (g *Gate) markUsed(ips []netip.Addr) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, ip := range ips {
-		if !g.granted[ip] {
+		if !g.granted[ip].Vacant {
 			continue
 		}
-		g.granted[ip] = false
+		g.granted[ip] = Grant{}
 		if !g.passing[ip] {
 			g.Changed.Notify()
 		}
@@ -407,9 +413,8 @@ func (g *Gate) HoldsWithoutLease() bool {
 // Enforced reports whether the kernel enforces the lease. It is false on a node with `fence: none`.
 func (g *Gate) Enforced() bool { return g.fence != NoFence() }
 
-// Granted returns the addresses that a quorum grants to this node. The value is true for a vacant address: no member
-// served it before, so a host outside the cluster may be using it.
-func (g *Gate) Granted() map[netip.Addr]bool {
+// Granted returns the addresses that a quorum grants to this node.
+func (g *Gate) Granted() map[netip.Addr]Grant {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return maps.Clone(g.granted)
@@ -519,7 +524,7 @@ func (g *Gate) Adopt(ips []netip.Addr, deadline promise.Instant) {
 	g.leaseUntil = deadline
 	g.armedUntil = deadline
 	for _, ip := range ips {
-		g.granted[ip] = false
+		g.granted[ip] = Grant{}
 		g.passing[ip] = true
 	}
 }
@@ -547,15 +552,15 @@ func (g *Gate) Kept() bool {
 }
 
 // Close ends this process's use of the fence. After KeepForRestart the fence stays as it is. Otherwise it is left in
-// place but shut if keep is true, and removed if not.
-func (g *Gate) Close(keep bool) error {
+// place but shut if leaveShut is true, and removed if not.
+func (g *Gate) Close(leaveShut bool) error {
 	g.transaction.Lock()
 	defer g.transaction.Unlock()
 	switch {
 	case g.Kept():
 		g.fence.Detach()
 		return nil
-	case keep:
+	case leaveShut:
 		defer g.fence.Detach()
 		return g.fence.Shut()
 	}

@@ -140,14 +140,14 @@ func (h *Host) removeLeftovers() error {
 	return nil
 }
 
-// Close closes the addresses and the fence. The fence stays in place, shut, if keep is true or if a virtual IP is still
-// on the host. Otherwise it is removed, so that an operator can add an address by hand while vipd is stopped.
-func (h *Host) Close(keep bool) error {
+// Close closes the addresses and the fence. The fence stays in place, shut, if leaveShut is true or if a virtual IP is
+// still on the host. Otherwise it is removed, so that an operator can add an address by hand while vipd is stopped.
+func (h *Host) Close(leaveShut bool) error {
 	switch {
 	case h.Gate == nil:
 		return nil
 	case h.Addresses == nil:
-		return h.Gate.Close(keep)
+		return h.Gate.Close(leaveShut)
 	}
 	remaining := h.Local(h.Guard().Addresses)
 	if len(remaining) > 0 && !h.Gate.Kept() {
@@ -155,7 +155,7 @@ func (h *Host) Close(keep bool) error {
 			"to remove it while vipd is off: `nft delete table inet vipd; nft delete table arp vipd`",
 			"addresses", remaining)
 	}
-	return errors.Join(h.Gate.Close(keep || len(remaining) > 0), h.Addresses.Close())
+	return errors.Join(h.Gate.Close(leaveShut || len(remaining) > 0), h.Addresses.Close())
 }
 
 // Guard returns the addresses that the fence guards. At first these are the ones that the previous process guarded.
@@ -230,7 +230,7 @@ func (h *Host) takeHold() (hold storage.Hold, mayAdopt bool, err error) {
 	switch {
 	case hold.Boot != bootID:
 		log.Info("the host was rebooted, so the previous process's lease is not adopted")
-	case h.options.Clock.Suspended()-hold.Asleep > minSuspension:
+	case h.options.Clock.Suspended()-hold.Suspended > minSuspension:
 		log.Info("the machine was suspended, so the previous process's lease is not adopted")
 	case left < minAdoptedLease:
 		log.Warn("the restart took longer than the restart-hold", "left", left)
@@ -244,7 +244,7 @@ func (h *Host) takeHold() (hold storage.Hold, mayAdopt bool, err error) {
 // lists, if the data directory was restored from a copy. After an error the caller cleans up as after a crash.
 func (h *Host) adopt(hold storage.Hold) error {
 	adopted := &Adopted{Hold: hold}
-	if err := json.Unmarshal(hold.Promises, &adopted.Client); err != nil {
+	if err := json.Unmarshal(hold.LeaseState, &adopted.Client); err != nil {
 		return fmt.Errorf("decode the lease: %w", err)
 	}
 	onHost, err := h.Adopt(h.Gate.fence.Guarded())

@@ -72,7 +72,7 @@ func newHostOptions(t *testing.T) (HostOptions, *fakeKernel) {
 }
 
 func validHold(o HostOptions) storage.Hold {
-	return storage.Hold{Promises: []byte(`{"LeaseID":7}`), Until: int64(o.Clock.Now().Add(time.Minute)), Boot: "boot"}
+	return storage.Hold{LeaseState: []byte(`{"LeaseID":7}`), Until: int64(o.Clock.Now().Add(time.Minute)), Boot: "boot"}
 }
 
 func TestOpenHostAdoptsWhatStillPasses(t *testing.T) {
@@ -97,7 +97,7 @@ func TestOpenHostRemovesWhatItMayNotAdopt(t *testing.T) {
 		"suspended":      func(o *HostOptions, _ *storage.Hold) { o.Clock.(*fakeClock).slept = time.Second },
 		"nearly expired": func(o *HostOptions, h *storage.Hold) { h.Until = int64(o.Clock.Now().Add(minAdoptedLease / 2)) },
 		"expired":        func(_ *HostOptions, h *storage.Hold) { h.Until = 1 },
-		"unreadable":     func(_ *HostOptions, h *storage.Hold) { h.Promises = []byte(`[]`) },
+		"unreadable":     func(_ *HostOptions, h *storage.Hold) { h.LeaseState = []byte(`[]`) },
 		"no fence":       func(o *HostOptions, _ *storage.Hold) { o.Enforced = false },
 	} {
 		t.Run(name, func(t *testing.T) {

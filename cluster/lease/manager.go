@@ -91,7 +91,7 @@ type Options struct {
 	// OnChange is called, and must not block, when this node acquires or loses its lease. It may be nil.
 	OnChange func()
 	// FallbackDelay says how long this voter ignores a returning node while this host serves addresses without a
-	// lease; see [Gate.AllowWithoutLease]. Nil means that it ignores nobody.
+	// lease; see [Gate.AllowWithoutLease]. If it is nil, there is no such delay.
 	FallbackDelay func(promise.Timing) time.Duration
 	// LinkProblem describes what is wrong with this host's links, to explain a loss of quorum. It may be nil.
 	LinkProblem func() string
@@ -618,7 +618,8 @@ func (m *Manager) admit(message promise.RenewMessage) bool {
 	view := m.options.Replica.View()
 	entry := view.Nodes[message.Node]
 	isRemoved := entry == nil && m.caughtUp
-	if isRemoved || entry != nil && entry.Leaving {
+	isLeaving := entry != nil && entry.Leaving
+	if isRemoved || isLeaving {
 		return false // the lease of a removed node must expire even if that node never learns of its removal
 	}
 	m.nodeOf[message.Request.LeaseID] = message.Node

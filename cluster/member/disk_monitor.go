@@ -82,7 +82,7 @@ func (d *diskMonitor) checkIfIdle() {
 	if d.isLeader() {
 		interval = leaderDiskCheck
 	}
-	if !d.stores.Wrote(interval) || d.stores.Voter.IsBehind(interval) {
+	if !d.stores.WroteWithin(interval) || d.stores.Voter.LastQuorumIsStale(interval) {
 		d.stores.CheckDisk()
 	}
 }

@@ -130,7 +130,7 @@ func (m *Member) saveRestartHold() error {
 		return fmt.Errorf("keep the addresses for a restart: %w", err)
 	}
 	return m.host.SaveHold(storage.Hold{
-		Promises: promises, Index: m.View().Index, Asleep: asleep, Addresses: hold.IPs(m.addresses.OnHost()),
+		LeaseState: promises, Index: m.View().Index, Suspended: asleep, Addresses: hold.IPs(m.addresses.OnHost()),
 	})
 }
 

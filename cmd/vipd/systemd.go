@@ -85,7 +85,7 @@ func (n *notifier) send(message string) {
 
 // watchedNode is the part of a node that the watchdog depends on.
 type watchedNode interface {
-	Idle() time.Duration // the time since the lease loop last ran
+	SinceLastTick() time.Duration // the time since the lease loop last ran
 	Describe() string
 }
 
@@ -104,7 +104,7 @@ func (n *notifier) run(ctx context.Context, node watchedNode) {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for {
-		idle := node.Idle()
+		idle := node.SinceLastTick()
 		stalled := hasWatchdog && idle > max(timeout/2, 2*time.Second)
 		if stalled {
 			n.log.Error("the lease loop is stalled; not notifying the watchdog", "for", idle)

@@ -17,8 +17,8 @@ import (
 // fakeNode is a node whose lease loop last ran as long ago as the test specifies.
 type fakeNode struct{ idle atomic.Int64 }
 
-func (p *fakeNode) Idle() time.Duration { return time.Duration(p.idle.Load()) }
-func (p *fakeNode) Describe() string    { return "here" }
+func (p *fakeNode) SinceLastTick() time.Duration { return time.Duration(p.idle.Load()) }
+func (p *fakeNode) Describe() string             { return "here" }
 
 // listen receives the messages to the service manager.
 func listen(t *testing.T) *net.UnixConn {
