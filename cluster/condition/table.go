@@ -194,8 +194,8 @@ var table = []Definition{
 	{
 		Code: GroupUnverified, Severity: Warning,
 		Message: "It is unknown whether clients can reach {group} on {node}",
-		Remedy: "Check that the switch connects all hosts to the group's network (VLAN). An `arp` check of the " +
-			"gateway lets each host test its own link. If the hosts are isolated from each other on purpose, " +
+		Remedy: "Try the address from a client. Only another host on the group's network can test it, so start one, " +
+			"or check that the switch connects them (VLAN). If the hosts are isolated from each other on purpose, " +
 			"set `probe: false` for the group.",
 	},
 	{

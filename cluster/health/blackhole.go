@@ -67,7 +67,7 @@ func (b blackholes) update(
 		case assignment.Holder != self:
 			entry.Everywhere = elsewhere
 			entry.passingSince = 0
-		case verdicts[group] != nil:
+		case verdicts[group] != nil || lacksProber(view, reports, view.Groups[group], self):
 			entry.passingSince = 0
 		case entry.passingSince == 0:
 			entry.passingSince = now
@@ -79,6 +79,13 @@ func (b blackholes) update(
 		}
 	}
 	return entries
+}
+
+// lacksProber reports whether no node can probe some address of a group, so that the absence of failures proves nothing.
+func lacksProber(view *state.State, reports map[string]Report, group *state.Group, holder string) bool {
+	return group.Probe && slices.ContainsFunc(group.Addresses, func(address state.Address) bool {
+		return len(Probers(view, reports, address.Interface, holder)) == 0
+	})
 }
 
 // detect records that a group is unreachable on this node.

@@ -205,6 +205,9 @@ func (r Report) UnreachableFor(group *state.Group) time.Duration {
 	}
 	for _, address := range group.Addresses {
 		longest = max(longest, r.IsolatedOn[address.Interface])
+		if r.Interfaces[address.Interface] != "" {
+			longest = max(longest, time.Nanosecond) // The kernel reports a lost carrier at once.
+		}
 	}
 	return longest
 }

@@ -65,14 +65,15 @@ type Reporter struct {
 	sentAt     time.Time
 	flaps      placement.Flaps
 	blackholes blackholes
+	probeGaps  probeGaps
 }
 
 // NewReporter returns a Reporter that sends nothing until Run is called.
 func NewReporter(opts ReporterOptions) *Reporter {
-	causes := []*loop.Topic{&opts.Reports.Outdated, &opts.Reports.probesFailed}
+	causes := []*loop.Topic{&opts.Reports.Outdated, &opts.Reports.ProbesChanged}
 	outdated := loop.Subscribe(causes...) // subscribed first, so that it is signaled by the time wake is
 	wake := loop.Subscribe(append(causes, opts.Replica.Commits().Later())...)
-	return &Reporter{opts: opts, wake: wake, outdated: outdated, blackholes: blackholes{}}
+	return &Reporter{opts: opts, wake: wake, outdated: outdated, blackholes: blackholes{}, probeGaps: probeGaps{}}
 }
 
 // SetStopping reports that this node should hold nothing because its daemon is stopping, or takes that back.
@@ -151,7 +152,7 @@ func (r *Reporter) compose(view *state.State) Report {
 	}
 
 	now := r.opts.Clock.Now()
-	report.Blackholed = r.blackholes.update(view, self.Node, r.opts.Reports.Current(), now)
+	report.Blackholed = r.blackholed(view, now)
 	fitness := sync.OnceValue(func() placement.NodeHealth { return report.Health(view) })
 	report.Flaps = r.flaps.Update(view, self.Node, fitness, time.Duration(now))
 	return report
@@ -208,4 +209,19 @@ func masterOf(links map[string]vip.Interface, port vip.Interface) string {
 		}
 	}
 	return ""
+}
+
+// blackholed returns the groups that are or were unreachable on this node.
+func (r *Reporter) blackholed(view *state.State, now promise.Instant) map[string]Blackhole {
+	self := r.opts.Self.Node
+	reports := r.opts.Reports.Current()
+	r.probeGaps.update(view, self, reports, now)
+	entries := r.blackholes.update(view, self, reports, now)
+	for name, entry := range entries {
+		if entry.For > 0 {
+			entry.For = r.probeGaps.extend(view.Groups[name], entry.For, now)
+			entries[name] = entry
+		}
+	}
+	return entries
 }

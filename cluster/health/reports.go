@@ -26,13 +26,13 @@ type Reports struct {
 	Changed       loop.Topic // some node's report has changed
 	HealthChanged loop.Topic // the result of OwnHealth may have changed
 	GuardChanged  loop.Topic // some node guards the addresses of another specification
+	ProbesChanged loop.Topic // a peer's failed probes have changed, and they may concern this node's groups
 	Outdated      loop.Topic // the status of a local component has changed
 
 	self          string
 	clock         machine.Clock
 	raft          consensus.Replica
 	observe       func(node string, report Report)
-	probesFailed  loop.Topic // a peer's failed probes have changed, and they may concern this node's groups
 	healthVersion atomic.Uint64
 
 	// mu is also taken by the goroutine that receives lease renewals, so nothing slow may run under it.
@@ -121,7 +121,7 @@ func (r *Reports) put(node, incarnation string, seq uint64, report Report) bool 
 		r.GuardChanged.Notify()
 	}
 	if node != r.self && !maps.Equal(report.FailedProbes, previous.FailedProbes) {
-		r.probesFailed.Notify()
+		r.ProbesChanged.Notify()
 	}
 	return true
 }

@@ -183,13 +183,17 @@ func (o *Observer) Outages() map[string]health.Outage {
 	return outages
 }
 
-// lastOutage returns the length of the outage that this node has ended, or false if it has not observed its beginning.
-func (o *Observer) lastOutage(group string) (time.Duration, bool) {
+// lastOutage returns the length of the outage that this node has ended at the given time, or false if it has not observed
+// its beginning.
+func (o *Observer) lastOutage(group string, endedAt promise.Instant) (time.Duration, bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	s := o.groups[group]
 	if s == nil || s.node != o.opts.Node || s.outageFrom == 0 {
 		return 0, false
+	}
+	if endedAt.After(s.outageFrom) && endedAt.Before(s.from) { // This node's own report was late.
+		return endedAt.Sub(s.outageFrom), true
 	}
 	return s.from.Sub(s.outageFrom), true
 }

@@ -62,7 +62,8 @@ type Recorder struct {
 // NewRecorder returns a Recorder that proposes nothing until Run is called.
 func NewRecorder(opts Options) *Recorder {
 	wake := loop.Subscribe(
-		opts.Replica.Commits().Later(), opts.Replica.Elections(), &opts.Reports.HealthChanged, &opts.Observer.restored)
+		opts.Replica.Commits().Later(), opts.Replica.Elections(),
+		&opts.Reports.HealthChanged, &opts.Reports.ProbesChanged, &opts.Observer.restored)
 	return &Recorder{opts: opts, wake: wake, damper: eventDamper{}}
 }
 
@@ -147,54 +148,6 @@ func (r *Recorder) measure(view *state.State, now promise.Instant) time.Duration
 		r.active = append(r.active, active)
 	}
 	return loop.UntilWoken
-}
-
-// downtime returns an upper bound on the outage that a takeover ended, or zero if there is none. It also returns the cause
-// of the outage, unless the previous holder was the cause.
-func (r *Recorder) downtime(
-	view *state.State, reports map[string]health.Report, t hold.Takeover,
-) (time.Duration, state.Reason) {
-	var observed, quorumLosses []time.Duration
-	if length, ok := r.opts.Observer.lastOutage(t.Group); ok {
-		observed = append(observed, length)
-	}
-	for node, report := range reports {
-		if node == r.opts.Node {
-			continue
-		}
-		if outage := report.Outages[t.Group]; outage.EndedBy == r.opts.Node {
-			observed = append(observed, outage.Length)
-		}
-		if report.QuorumLostFor != 0 {
-			quorumLosses = append(quorumLosses, report.QuorumLostFor)
-		}
-	}
-	lostQuorum := t.After.Since != 0
-	why := t.After.Why
-	if lostQuorum && len(quorumLosses) > 0 {
-		why = state.Reason{Cause: state.QuorumLost}
-	}
-
-	a := view.Assignments[t.Group]
-	afterDrill := a != nil && a.Generation == t.Generation && a.Reason.Cause == state.ByDrill
-	switch served := view.Profile.FailoverTime() - view.Profile.FencedGap() - view.Profile.Margin; {
-	case afterDrill && !lostQuorum && t.Gap > served:
-		// Gap counts from the last renewal, but the drilled node kept serving until its fence closed.
-		return t.Gap - served, why
-	case len(observed) > 0:
-		// Observers see a holder only once per renewal. If that is all they disagree by, the handover itself is exact.
-		shortest := slices.Min(observed)
-		if !lostQuorum && t.Gap > 0 && shortest-t.Gap <= view.Profile.Renew+batchDelay {
-			return min(shortest, t.Gap), why
-		}
-		return shortest, why
-	case lostQuorum && len(quorumLosses)+1 >= len(view.Voters.Names):
-		// All voters have restarted, and know from their disks when they last had a quorum.
-		return t.At.Sub(t.After.Until) + slices.Min(append(quorumLosses, t.After.Duration())), why
-	case !lostQuorum && t.Gap <= 2*view.Profile.Lease:
-		return t.Gap, why
-	}
-	return 0, why
 }
 
 // compose returns the batch to propose. If there is none, it returns nil and the time until the damper releases an event,

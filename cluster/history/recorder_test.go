@@ -173,6 +173,27 @@ func TestDowntime(t *testing.T) {
 	}
 }
 
+// The handover takes a millisecond, but clients lost the address when the carrier went.
+func TestDowntimeAfterLostCarrier(t *testing.T) {
+	r := newTestRecorder(t)
+	r.commit(t, clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")))
+	move := clustertest.Give(r.replica.View(), "b", "web")
+	move.Assign.Moves[0].Reason = state.Reason{Cause: state.NodeUnhealthy, Node: "a"}
+	r.commit(t, move)
+	noCarrier := map[string]string{"eth0": "no carrier"}
+	reports := map[string]health.Report{"a": {
+		Interfaces: noCarrier,
+		Outages:    map[string]health.Outage{"web": {EndedBy: "b", Length: 90 * time.Millisecond}},
+	}}
+	takeover := hold.Takeover{Group: "web", Gap: time.Millisecond}
+	got, _ := r.downtime(r.replica.View(), reports, takeover)
+	clustertest.Diff(t, "downtime", 90*time.Millisecond, got)
+
+	reports["b"] = health.Report{Interfaces: noCarrier}
+	got, _ = r.downtime(r.replica.View(), reports, takeover)
+	clustertest.Diff(t, "downtime if the new holder is unreachable too", time.Duration(0), got)
+}
+
 func TestFailuresAndRecoveriesAreRecorded(t *testing.T) {
 	r := newTestRecorder(t)
 	web := clustertest.Uses("web", "10.0.0.1/24", state.CheckUse{Name: "nginx"})

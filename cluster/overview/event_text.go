@@ -42,6 +42,10 @@ func summary(e *state.Event) string {
 		return fmt.Sprintf("%s: %s → %s", e.Group, cmp.Or(e.From, "no node"), cmp.Or(e.Node, "no node"))
 	case state.EventActive:
 		return fmt.Sprintf("%s is served again by %s", e.Group, e.Node)
+	case state.EventStarted, state.EventReturned:
+		if e.Why.Cause != "" {
+			return e.Node + " is back"
+		}
 	case state.EventFailing:
 		return fmt.Sprintf("%s: %s is failing", e.Node, e.Subject)
 	case state.EventRecovered:

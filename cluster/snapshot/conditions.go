@@ -138,7 +138,7 @@ func (c *cluster) nodeConditions(name string) (list []condition.Condition) {
 	}
 	node := c.State.Nodes[name]
 	if code, implied := conditionFor[c.nodes[name]]; implied && name != c.Local.Name {
-		add(code, "")
+		add(code, c.livenessDetail(name))
 		if code == condition.NodeFailed && !node.Live() {
 			list[0].Since = c.State.LostAt(name)
 		}
@@ -170,6 +170,14 @@ func (c *cluster) nodeConditions(name string) (list []condition.Condition) {
 	list = append(list, c.linkConditions(name)...)
 	list = append(list, c.hostConditions(node)...)
 	return append(list, c.groupConditionsOn(name)...)
+}
+
+// livenessDetail names the likely cause if a node asks for a lease and gets none.
+func (c *cluster) livenessDetail(name string) string {
+	if c.nodes[name] != api.NoLease || !c.hasQuorum() || !c.hears(name) || !c.Local.ReceivesRenewals {
+		return ""
+	}
+	return "its renewals reach " + c.Local.Name + ", so check whether a firewall drops UDP packets on the way to it"
 }
 
 // linkConditions returns the broken connections from a node to other nodes that are running. A connection to a node

@@ -230,7 +230,11 @@ func (c *cluster) judgeReachability(g *group) {
 				return
 			}
 			if !c.hasProber(address.Interface, g.holder) {
-				g.add(condition.GroupUnverified, "no other node is available to probe it on "+address.Interface, time.Time{})
+				detail := "no other node is available to probe it on " + address.Interface
+				if _, failedBefore := c.report(g.holder).Blackholed[g.spec.Name]; failedBefore {
+					detail += ", and it was unreachable when it was last probed there"
+				}
+				g.add(condition.GroupUnverified, detail, time.Time{})
 				return
 			}
 		}
@@ -253,7 +257,8 @@ func (c *cluster) hasProber(iface, holder string) bool {
 	return slices.ContainsFunc(c.nodeNames, func(node string) bool {
 		report := c.report(node)
 		_, listens := report.MissingHellos[iface]
-		working := c.nodes[node] == api.Alive && c.isReporting(node)
+		// A node probes only the holders whose reports it receives.
+		working := c.State.Nodes[node].Live() && c.isReporting(node) && c.receives(node, holder)
 		return node != holder && working && listens && report.Interfaces[iface] == ""
 	})
 }
@@ -269,7 +274,8 @@ func (c *cluster) judgeFailedProbes(g *group, verdict *health.ProbeVerdict) {
 		others := condition.Enumerate(verdict.SuccessfulProbers)
 		g.add(condition.GroupPartlyReachable, probes+" fail, while those from "+others+" succeed", since)
 	case verdict.Result == health.OtherHost:
-		g.add(condition.AddressInUse, probes+" are answered by "+verdict.By+", which is not a member of the cluster", since)
+		// Which host a client reaches depends on which reply it has cached.
+		g.add(condition.AddressConflict, probes+" get replies from "+verdict.By+", which is not a member of the cluster", since)
 	case verdict.Result == health.HolderUnreachable:
 		g.add(condition.GroupUnverified, probes+" fail, and "+g.holder+" itself is unreachable on that network", since)
 	default:
@@ -293,10 +299,22 @@ func (c *cluster) rank(names []string, limit int) {
 		g.ranking, g.otherNodes = placement.RankBest(c.State, c.Fitness, g.spec, holders, limit)
 		for i, problem := range g.conditions {
 			if problem.Code == condition.GroupDown && problem.Detail == "" {
-				g.conditions[i].Detail = Exclusions(g.ranking)
+				g.conditions[i].Detail = c.whyUnassigned(g)
 			}
 		}
 	}
+}
+
+// whyUnassigned says why a ranked group is assigned to no node.
+func (c *cluster) whyUnassigned(g *group) string {
+	if len(g.ranking) > 0 && g.ranking[0].Eligible {
+		if c.State.Paused != nil {
+			return g.ranking[0].Node + " could take over, but automatic failover is paused"
+		}
+		return g.ranking[0].Node + " could take over, but no leader has assigned the group yet"
+	}
+	isWitness := func(candidate placement.Candidate) bool { return c.State.Nodes[candidate.Node].IsWitness() }
+	return Exclusions(slices.DeleteFunc(slices.Clone(g.ranking), isWitness))
 }
 
 // Exclusions says why the ineligible nodes of a ranking are ineligible. Nodes with the same reason are listed
@@ -340,8 +358,9 @@ func (c *cluster) groupStatus(g *group) api.GroupStatus {
 		status.Standbys = c.standbys(g)
 	}
 	if g.holder != "" && c.State.Paused == nil {
+		afterCrash := scenario{cluster: c, lost: g.holder, loss: Crash, voters: c.State.Voters.Names}
 		for _, node := range a.Next {
-			if node != g.holder && c.nodes[node] == api.Alive {
+			if node != g.holder && afterCrash.hasLease(node) {
 				status.Next = append(status.Next, node)
 			}
 		}

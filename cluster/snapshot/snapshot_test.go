@@ -126,8 +126,8 @@ func TestSituations(t *testing.T) {
 		},
 		{
 			name: "the hosts are partitioned, seen from the witness", self: "w", change: func(f *fixture) { f.partition("a", "b") },
-			level: api.Warning, state: api.GroupServing, holder: "a",
-			codes: []condition.Code{condition.UDPBlocked}, critical: []string{"w"},
+			level: api.Warning, state: api.GroupUnverified, holder: "a",
+			codes: []condition.Code{condition.GroupUnverified, condition.UDPBlocked}, critical: []string{"w"},
 		},
 		{
 			name: "the hosts are partitioned, seen from the standby", self: "b", change: func(f *fixture) { f.partition("a", "b") },
@@ -164,6 +164,21 @@ func TestSituations(t *testing.T) {
 			name: "the network drops the address", self: "a", change: func(f *fixture) { f.failProbes(health.Dropped) },
 			level: api.Critical, state: api.GroupUnreachable, holder: "a",
 			codes: []condition.Code{condition.GroupUnreachable},
+		},
+		{
+			name: "a firewall drops the pings", self: "a", change: func(f *fixture) { f.failProbes(health.PingsDropped) },
+			level: api.Warning, state: api.GroupUnverified, holder: "a",
+			codes: []condition.Code{condition.PingsDropped},
+		},
+		{
+			name: "another host replies too", self: "a", change: func(f *fixture) { f.failProbes(health.OtherHost) },
+			level: api.Critical, state: api.GroupUnverified, holder: "a",
+			codes: []condition.Code{condition.AddressConflict},
+		},
+		{
+			name: "the prepare script failed on the standby", self: "a",
+			change: func(f *fixture) { f.report("b").Avoided = map[string]string{"web": "its prepare script failed"} },
+			level:  api.Warning, state: api.GroupServing, holder: "a", critical: []string{"a"},
 		},
 		{
 			name: "the hosts cannot reach each other on the clients' network", self: "a",
@@ -248,6 +263,14 @@ func TestFiveVotersTolerateTwoFailuresOnlyIfFullyConnected(t *testing.T) {
 	clustertest.Diff(t, "fully connected", 2, Take(f.input()).FaultTolerance.Nodes)
 	f.partition("c", "d")
 	clustertest.Diff(t, "with a broken link", 1, Take(f.input()).FaultTolerance.Nodes)
+}
+
+func TestNextListsOnlyNodesThatWouldHaveAQuorum(t *testing.T) {
+	f := newFixture(t, "a")
+	f.apply(state.Command{SetSuccessors: &state.SetSuccessors{Next: map[string][]string{"web": {"b"}}}})
+	clustertest.Diff(t, "healthy", []string{"b"}, Take(f.input()).Groups[0].Next)
+	f.partition("b", "w")
+	clustertest.Diff(t, "standby without the witness", []string{}, Take(f.input()).Groups[0].Next)
 }
 
 func TestPlannedLosses(t *testing.T) {

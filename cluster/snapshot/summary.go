@@ -35,6 +35,8 @@ func (c *cluster) summary(tolerance *api.FaultTolerance) string {
 		return self + " is not taking part in its cluster, so it serves no virtual IPs."
 	case !c.hasQuorum() && len(c.fallbackGroups()) > 0:
 		return self + " has no quorum, so it serves only the groups that fall back to VRRP."
+	case !c.hasQuorum() && c.State.Nodes[self].IsWitness():
+		return "The witness " + self + " has no quorum, so it cannot tell whether any host serves the virtual IPs."
 	case !c.hasQuorum():
 		return self + " has no quorum, so it serves no virtual IPs and cannot tell whether another node does."
 	case c.Local.CatchingUp:

@@ -49,8 +49,8 @@ func (c *cluster) faultTolerance(groups []string) *api.FaultTolerance {
 			tolerance.Outages = append(tolerance.Outages, c.outagesWithout(groups, node, Crash)...)
 		}
 	}
-	allUp := !slices.ContainsFunc(groups, func(name string) bool { return !c.groups[name].state.Up() })
-	if !allUp || len(tolerance.Outages) > 0 {
+	mayBeDown := func(name string) bool { return !c.groups[name].state.Up() || c.Probes[name].AllFailed() }
+	if slices.ContainsFunc(groups, mayBeDown) || len(tolerance.Outages) > 0 {
 		return tolerance
 	}
 	// No single crash causes an outage. Counting further is only valid if any majority of the nodes is connected.

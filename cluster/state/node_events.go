@@ -128,6 +128,9 @@ const sameFailover = 5 * time.Second
 func (c *change) completeMove(i int, active GroupActive) {
 	move := *c.History[i]
 	move.ServedAt = active.At
+	if !active.At.IsZero() && active.At.Before(move.At) {
+		move.At = active.At // A successor takes over at once, but records that only when there is a leader.
+	}
 	if move.From != "" {
 		move.Duration = active.Downtime
 	}

@@ -40,8 +40,8 @@ kinds are:
   drill                vipctl drill simulated a failure
   lost, returned       a node was declared failed, or came back without a restart of its daemon
   stopped, started     a node's daemon stopped or started
-  failing, recovered   a check, interface, link or group on a node changed its state. Frequent changes are combined
-                       into one event with a count
+  failing, recovered   a check, interface, link or group on a node changed its state. Frequent changes are recorded
+                       less and less often
   elected              a node became the leader
   created              the cluster was created
   joined, promoted, demoted, leaving, removed
@@ -208,8 +208,10 @@ func historyText(list eventList, p paint) string {
 	if len(list.Events) == 0 {
 		return "No matching events.\n"
 	}
+	// A failover reaches the history only after an election, and so after events that happened later.
+	byTime := func(a, b shownEvent) int { return a.At.Compare(b.At) }
 	var b strings.Builder
-	for _, e := range list.Events {
+	for _, e := range slices.SortedStableFunc(slices.Values(list.Events), byTime) {
 		b.WriteString(eventLine(e, p))
 	}
 	return b.String()

@@ -1,8 +1,10 @@
 package world
 
 import (
+	"testing"
 	"time"
 
+	"vipd/cluster/api"
 	"vipd/cluster/overview"
 	"vipd/cluster/state"
 )
@@ -115,4 +117,34 @@ func (s *situation) compareDowntime(at *Host, group string, since time.Time, act
 			s.Fail("%s was down for at most %v, but the history says %q", group, atMost-downtimeSlack, overview.EventText(e))
 		}
 	}
+}
+
+// The old holder's port drops the address, and the only host that could probe it is down. The outage lasts until that
+// host is back, and nobody could see it before.
+func TestHistoryIncludesTimeWithoutProber(t *testing.T) {
+	Play(t, pairWithWitness, func(w *World) {
+		enableProbes(w)
+		holder := w.Holder("g1")
+		standby := w.Hosts(holder, w.Host("c"))[0]
+		standby.PowerOff()
+		w.Sleep(5 * time.Second)
+		began := time.Now()
+		w.FilterVIPs(holder)
+		w.Sleep(20 * time.Second)
+		standby.Start()
+		w.Within(settleTimeout, "the standby takes over", func() bool { return standby.Holds("g1") })
+		actual := time.Since(began)
+		w.Sleep(2 * time.Second)
+		if last := w.why(standby, "g1").LastOutage; last == nil || last.Duration < actual-clientInterval {
+			w.Fail("clients were cut off for %v, but the last outage is %+v", actual, last)
+		}
+	})
+}
+
+func (w *World) why(at *Host, group string) api.GroupStatus {
+	status, err := call(at, api.WhyRequest{Group: group})
+	if err != nil {
+		w.Fail("why: %v", err)
+	}
+	return status
 }

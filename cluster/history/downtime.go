@@ -1,0 +1,103 @@
+package history
+
+import (
+	"slices"
+	"time"
+
+	"vipd/cluster/health"
+	"vipd/cluster/hold"
+	"vipd/cluster/state"
+)
+
+// evidence is what this node and its peers know about the outage that a takeover has ended.
+type evidence struct {
+	// observed has the length of the outage according to each node that saw it begin. Each is an upper bound.
+	observed []time.Duration
+	// quorumLosses has the duration of the loss of quorum that has just ended, for each peer that had one.
+	quorumLosses []time.Duration
+	// wasUnreachable is set if the previous holder could not be reached, so the outage began before the handover.
+	wasUnreachable bool
+	// isUnreachable is set if this node cannot be reached either, so the takeover has not ended the outage.
+	isUnreachable bool
+}
+
+func (r *Recorder) gatherEvidence(view *state.State, reports map[string]health.Report, t hold.Takeover) evidence {
+	var e evidence
+	if length, ok := r.opts.Observer.lastOutage(t.Group, t.At); ok {
+		e.observed = append(e.observed, length)
+	}
+	for node, report := range reports {
+		if node == r.opts.Node {
+			continue
+		}
+		if outage := report.Outages[t.Group]; outage.EndedBy == r.opts.Node {
+			e.observed = append(e.observed, outage.Length)
+		}
+		if report.QuorumLostFor != 0 {
+			e.quorumLosses = append(e.quorumLosses, report.QuorumLostFor)
+		}
+	}
+	if g := view.Groups[t.Group]; g != nil {
+		previous := view.Assignments[t.Group].Reason.Node
+		e.wasUnreachable = reports[previous].UnreachableFor(g) > 0
+		e.isUnreachable = reports[r.opts.Node].UnreachableFor(g) > 0
+	}
+	return e
+}
+
+// downtime returns an upper bound on the outage that a takeover ended, or zero if none is known. It also returns the
+// cause of the outage, unless the previous holder was the cause.
+func (r *Recorder) downtime(
+	view *state.State, reports map[string]health.Report, t hold.Takeover,
+) (time.Duration, state.Reason) {
+	e := r.gatherEvidence(view, reports, t)
+	lostQuorum := t.After.Since != 0
+	why := t.After.Why
+	if lostQuorum && len(e.quorumLosses) > 0 {
+		why = state.Reason{Cause: state.QuorumLost}
+	}
+	switch {
+	case e.isUnreachable:
+		return 0, why
+	case lostQuorum:
+		return e.afterQuorumLoss(view, t), why
+	}
+	return e.afterHandover(view, t), why
+}
+
+// afterQuorumLoss returns the downtime before a takeover by a node that had lost its quorum, or zero if it is unknown.
+func (e evidence) afterQuorumLoss(view *state.State, t hold.Takeover) time.Duration {
+	if len(e.observed) > 0 {
+		return slices.Min(e.observed)
+	}
+	if len(e.quorumLosses)+1 < len(view.Voters.Names) {
+		return 0
+	}
+	// All voters have restarted, and know from their disks when they last had a quorum.
+	return t.At.Sub(t.After.Until) + slices.Min(append(e.quorumLosses, t.After.Duration()))
+}
+
+// afterHandover returns the downtime before a takeover by a node that had a lease throughout, or zero if it is unknown.
+func (e evidence) afterHandover(view *state.State, t hold.Takeover) time.Duration {
+	profile := view.Profile
+	// t.Gap counts from the last renewal, but a node in a drill keeps serving until its fence closes.
+	servedAfterRenewal := profile.FailoverTime() - profile.FencedGap() - profile.Margin
+	a := view.Assignments[t.Group]
+	if a != nil && a.Generation == t.Generation && a.Reason.Cause == state.ByDrill && t.Gap > servedAfterRenewal {
+		return t.Gap - servedAfterRenewal
+	}
+
+	gapIsDowntime := t.Gap > 0 && !e.wasUnreachable
+	if len(e.observed) == 0 {
+		if gapIsDowntime && t.Gap <= 2*profile.Lease {
+			return t.Gap
+		}
+		return 0
+	}
+	// Observers see a holder only once per renewal. If that is all they disagree by, the handover itself is exact.
+	shortest := slices.Min(e.observed)
+	if gapIsDowntime && shortest-t.Gap <= profile.Renew+batchDelay {
+		return min(shortest, t.Gap)
+	}
+	return shortest
+}
