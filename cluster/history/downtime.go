@@ -15,8 +15,8 @@ type evidence struct {
 	observed []time.Duration
 	// quorumLosses has the duration of the loss of quorum that has just ended, for each peer that had one.
 	quorumLosses []time.Duration
-	// wasUnreachable is set if the previous holder could not be reached, so the outage began before the handover.
-	wasUnreachable bool
+	// beganEarlier is set if the previous holder was unreachable or had lost its lease before it released the group.
+	beganEarlier bool
 	// isUnreachable is set if this node cannot be reached either, so the takeover has not ended the outage.
 	isUnreachable bool
 }
@@ -38,8 +38,8 @@ func (r *Recorder) gatherEvidence(view *state.State, reports map[string]health.R
 		}
 	}
 	if g := view.Groups[t.Group]; g != nil {
-		previous := view.Assignments[t.Group].Reason.Node
-		e.wasUnreachable = reports[previous].UnreachableFor(g) > 0
+		previous := reports[view.Assignments[t.Group].Reason.Node]
+		e.beganEarlier = previous.UnreachableFor(g) > 0 || previous.NoLease || previous.QuorumLostFor != 0
 		e.isUnreachable = reports[r.opts.Node].UnreachableFor(g) > 0
 	}
 	return e
@@ -87,7 +87,7 @@ func (e evidence) afterHandover(view *state.State, t hold.Takeover) time.Duratio
 		return t.Gap - servedAfterRenewal
 	}
 
-	gapIsDowntime := t.Gap > 0 && !e.wasUnreachable
+	gapIsDowntime := t.Gap > 0 && !e.beganEarlier
 	if len(e.observed) == 0 {
 		if gapIsDowntime && t.Gap <= 2*profile.Lease {
 			return t.Gap

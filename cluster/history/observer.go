@@ -221,7 +221,10 @@ func (s *service) endWithLease(now promise.Instant, profile state.Profile) {
 // markUnreachable ends the period retroactively, because clients have not reached node since then. s may be nil.
 func (s *service) markUnreachable(node string, since promise.Instant) {
 	if s != nil && s.node == node {
-		s.until = max(s.from, min(s.until, since))
+		s.until = min(s.until, since)
+		if sawItBegin := s.outageFrom != 0; sawItBegin {
+			s.until = max(s.from, s.until) // The time before that belongs to the previous outage.
+		}
 		s.ended = true
 		s.unreachable = true
 	}

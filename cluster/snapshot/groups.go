@@ -257,8 +257,7 @@ func (c *cluster) hasProber(iface, holder string) bool {
 	return slices.ContainsFunc(c.nodeNames, func(node string) bool {
 		report := c.report(node)
 		_, listens := report.MissingHellos[iface]
-		// A node probes only the holders whose reports it receives.
-		working := c.State.Nodes[node].Live() && c.isReporting(node) && c.receives(node, holder)
+		working := c.State.Nodes[node].Live() && c.isReporting(node) && !health.MayBeUnaware(c.State, *report, node, holder)
 		return node != holder && working && listens && report.Interfaces[iface] == ""
 	})
 }

@@ -22,7 +22,7 @@ const (
 // trueOutage is a period in which a client may not have reached a group.
 type trueOutage struct {
 	from, to time.Time
-	// unheld is the time in which no host served the address.
+	// unheld is the longest uninterrupted time in which no host served the address.
 	unheld time.Duration
 	// unreachable is the time in which the holder's switch port dropped the address while another host could probe it.
 	unreachable time.Duration
@@ -35,6 +35,7 @@ func (s *situation) watchGroup(group string) (stop func() []trueOutage) {
 	s.background.Go(func() {
 		var outages []trueOutage
 		wasUp := true
+		heldAt := time.Now()
 		for !s.isOver() {
 			select {
 			case <-done:
@@ -43,6 +44,9 @@ func (s *situation) watchGroup(group string) (stop func() []trueOutage) {
 			case <-time.After(clientInterval):
 			}
 			truth := s.truthOf(group)
+			if truth.holder != "" {
+				heldAt = time.Now()
+			}
 			isUp := truth.reachable() && !truth.severed
 			if wasUp && !isUp {
 				outages = append(outages, trueOutage{from: time.Now().Add(-clientInterval)})
@@ -53,9 +57,8 @@ func (s *situation) watchGroup(group string) (stop func() []trueOutage) {
 			}
 			outage := &outages[len(outages)-1]
 			outage.to = time.Now().Add(clientInterval)
-			if truth.holder == "" {
-				outage.unheld += clientInterval
-			} else if !truth.reachable() && truth.probed {
+			outage.unheld = max(outage.unheld, time.Since(heldAt))
+			if !truth.reachable() && truth.probed {
 				outage.unreachable += clientInterval
 			}
 		}
