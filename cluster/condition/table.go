@@ -211,9 +211,10 @@ var table = []Definition{
 	},
 	{
 		Code: PingsDropped, Severity: Warning,
-		Message: "{node} replies to pings at its own address, but not at an address of {group}",
-		Remedy: "Check the firewall and NAT rules of {node}, then IP source guard and port security on the " +
-			"switch.",
+		Message: "An address of {group} on {node} does not reply to pings",
+		Remedy: "Try the address from a client. Check the firewall, the NAT rules and the routes of {node}, then IP " +
+			"source guard and port security on the switch. If pings are now blocked on purpose, allow them from the " +
+			"other nodes.",
 	},
 	{
 		Code: GroupNotProbed, Severity: Info,

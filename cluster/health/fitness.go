@@ -71,6 +71,17 @@ func (r Report) HealthFor(view *state.State, groups map[string]*state.Group) pla
 	return h
 }
 
+// dampWithoutLease makes a node that has no lease the last choice for the groups of other nodes. The leader does not
+// declare such a node failed if its renewals still arrive, as they do when a firewall drops only its input, but the
+// node could not take a group over.
+func dampWithoutLease(view *state.State, node string, h placement.NodeHealth) {
+	for name, assignment := range view.Assignments {
+		if assignment.Holder != node && assignment.Holder != "" {
+			h.Damped[name] = "it has no lease"
+		}
+	}
+}
+
 // defaultLinkWeight is what each lost link of a bond costs if the group has no link_weight.
 const defaultLinkWeight = 10
 

@@ -30,7 +30,7 @@ func (g probeGaps) update(view *state.State, self string, reports map[string]Rep
 		inGap := known && gap.until == 0
 		switch probed := len(Probers(view, reports, iface, self)) > 0; {
 		case !probed && !inGap:
-			g[iface] = probeGap{from: now}
+			g[iface] = probeGap{from: now.Add(-MaxReportAge)} // A dead prober counts until its last report expires.
 		case probed && inGap:
 			g[iface] = probeGap{from: gap.from, until: now}
 		}

@@ -25,8 +25,8 @@ const (
 	Dropped ProbeResult = "dropped"
 	// OtherHost means that a host outside the cluster replies instead of the holder.
 	OtherHost ProbeResult = "other_host"
-	// PingsDropped means that the address replies to ARP or neighbour discovery but not to pings, although the holder's
-	// own address does. Clients may still be served, because a firewall may drop only pings.
+	// PingsDropped means that the address replies to ARP or neighbour discovery but not to pings, although it used to
+	// or the holder's own address does. Clients may still be served, because a firewall may drop only pings.
 	PingsDropped ProbeResult = "pings_dropped"
 	// HolderUnreachable means that the prober cannot reach the holder on that network at all. The prober itself may be
 	// isolated, so this result does not count against the holder.
@@ -46,9 +46,11 @@ type ProbeFailure struct {
 // Probers returns the nodes that probe the holder's addresses on an interface. Every node computes the same list from
 // the current reports.
 //
-// Only nodes that exchange hellos on the interface qualify; the others cannot send there, or must not. Nodes that
-// receive the holder's hellos are preferred. If there are none, the network may not pass hellos, and nodes that receive
-// no hellos at all probe instead. A node that receives only the hellos of others is on a different network.
+// Only nodes that exchange hellos on the interface qualify; the others cannot send there, or must not. A node that is
+// known to be cut off does not qualify either, because its failures would say nothing about the holder.
+//
+// Nodes that receive the holder's hellos are preferred. If there are none, the network may not pass hellos, and nodes
+// that receive no hellos at all probe instead. A node that receives only the hellos of others is on a different network.
 func Probers(view *state.State, reports map[string]Report, iface, holder string) []string {
 	// The candidates start after the holder and wrap around, which spreads the work over all nodes.
 	names := slices.Sorted(maps.Keys(reports))
@@ -56,8 +58,9 @@ func Probers(view *state.State, reports map[string]Report, iface, holder string)
 	var hosts, witnesses []string
 	for _, name := range slices.Concat(names[start:], names[:start]) {
 		_, listens := reports[name].MissingHellos[iface]
+		hasNetwork := reports[name].Interfaces[iface] == "" && reports[name].IsolatedOn[iface] == 0
 		switch node := view.Nodes[name]; {
-		case name == holder || !listens || reports[name].Interfaces[iface] != "" || !node.Live():
+		case name == holder || !listens || !hasNetwork || !node.Live():
 		case node.IsWitness():
 			witnesses = append(witnesses, name)
 		default:

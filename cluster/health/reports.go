@@ -289,6 +289,9 @@ func (r *Reports) HealthWith(
 		report.Outside = outside
 		fitness := report.Health(view)
 		fitness.Suspect = suspect(node)
+		if report.NoLease {
+			dampWithoutLease(view, node, fitness)
+		}
 		all[node] = fitness
 	}
 	return all

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -13,8 +14,8 @@ import (
 type evidence struct {
 	// observed has the length of the outage according to each node that saw it begin. Each is an upper bound.
 	observed []time.Duration
-	// quorumLosses has the duration of the loss of quorum that has just ended, for each peer that had one.
-	quorumLosses []time.Duration
+	// quorumLosses has the duration of the loss of quorum that has just ended, by each peer that had one.
+	quorumLosses map[string]time.Duration
 	// beganEarlier is set if the previous holder was unreachable or had lost its lease before it released the group.
 	beganEarlier bool
 	// isUnreachable is set if this node cannot be reached either, so the takeover has not ended the outage.
@@ -22,7 +23,7 @@ type evidence struct {
 }
 
 func (r *Recorder) gatherEvidence(view *state.State, reports map[string]health.Report, t hold.Takeover) evidence {
-	var e evidence
+	e := evidence{quorumLosses: map[string]time.Duration{}}
 	if length, ok := r.opts.Observer.lastOutage(t.Group, t.At); ok {
 		e.observed = append(e.observed, length)
 	}
@@ -34,7 +35,7 @@ func (r *Recorder) gatherEvidence(view *state.State, reports map[string]health.R
 			e.observed = append(e.observed, outage.Length)
 		}
 		if report.QuorumLostFor != 0 {
-			e.quorumLosses = append(e.quorumLosses, report.QuorumLostFor)
+			e.quorumLosses[node] = report.QuorumLostFor
 		}
 	}
 	if g := view.Groups[t.Group]; g != nil {
@@ -59,22 +60,46 @@ func (r *Recorder) downtime(
 	switch {
 	case e.isUnreachable:
 		return 0, why
+	case len(e.observed) == 0 && isDaemonRestart(why) && hasRestartHold(view, r.opts.Node):
+		return 0, state.Reason{} // The kernel has served the group throughout.
 	case lostQuorum:
-		return e.afterQuorumLoss(view, t), why
+		return e.afterQuorumLoss(view, r.opts.Node, t), why
 	}
 	return e.afterHandover(view, t), why
 }
 
+func isDaemonRestart(why state.Reason) bool {
+	return why.Cause == state.DaemonKilled || why.Cause == state.NodeStopped
+}
+
+// previousHolder returns the node that served a group before a takeover, or "" if the history does not say.
+func previousHolder(view *state.State, t hold.Takeover) string {
+	for _, e := range slices.Backward(view.History) {
+		switch {
+		case e.Group != t.Group || e.Generation != t.Generation:
+		case e.ServedSince().IsZero():
+			return e.From
+		default:
+			return e.Node
+		}
+	}
+	return ""
+}
+
 // afterQuorumLoss returns the downtime before a takeover by a node that had lost its quorum, or zero if it is unknown.
-func (e evidence) afterQuorumLoss(view *state.State, t hold.Takeover) time.Duration {
+func (e evidence) afterQuorumLoss(view *state.State, self string, t hold.Takeover) time.Duration {
 	if len(e.observed) > 0 {
 		return slices.Min(e.observed)
 	}
 	if len(e.quorumLosses)+1 < len(view.Voters.Names) {
 		return 0
 	}
-	// All voters have restarted, and know from their disks when they last had a quorum.
-	return t.At.Sub(t.After.Until) + slices.Min(append(e.quorumLosses, t.After.Duration()))
+	// All voters have restarted, and know from their disks when they last had a quorum. The group went down when the
+	// last of them lost it, or earlier if its holder failed first.
+	losses := maps.Clone(e.quorumLosses)
+	losses[self] = t.After.Duration()
+	shortest := slices.Min(slices.Collect(maps.Values(losses)))
+	return t.At.Sub(t.After.Until) + max(shortest, losses[previousHolder(view, t)])
 }
 
 // afterHandover returns the downtime before a takeover by a node that had a lease throughout, or zero if it is unknown.

@@ -8,6 +8,7 @@ import (
 
 	"vipd/cluster/consensus"
 	"vipd/cluster/health"
+	"vipd/cluster/hold"
 	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 	"vipd/cluster/promise"
@@ -16,7 +17,8 @@ import (
 
 const (
 	// maxContactGap is how long a node may send nothing and still be assumed to have served its groups throughout.
-	maxContactGap = 3 * loop.Tick / 2
+	// Reports are repeated on a tick, so almost two ticks can pass after one that was sent in between.
+	maxContactGap = 2 * loop.Tick
 	// outageReportedFor is how long an outage stays in the report after it has ended.
 	outageReportedFor = 3 * time.Second
 )
@@ -79,14 +81,20 @@ func NewObserver(opts ObserverOptions) *Observer {
 // Renewal records that node is alive, and so still serves the groups of its last report.
 func (o *Observer) Renewal(node string) {
 	now := o.opts.Clock.Now()
+	restartHold := hasRestartHold(o.opts.Replica.View(), node)
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for group := range o.holds[node] {
 		if s := o.groups[group]; s.continuesOn(node, now) && !s.resumed {
 			s.until = now
 			s.lastSeen = now
+			s.restartHold = restartHold
 		}
 	}
+}
+
+func hasRestartHold(view *state.State, node string) bool {
+	return view.Nodes[node] != nil && view.Nodes[node].ExtendedLease != 0
 }
 
 // replied records that a holder was still serving its groups on a segment at some time after its last renewal.
@@ -121,7 +129,7 @@ func (o *Observer) update(view *state.State, node string, report health.Report) 
 			s.ended = true
 			s.unreachable = false
 			if report.NoLease {
-				s.endWithLease(now, view.Profile)
+				s.endWithLease(now, view)
 			}
 		}
 	}
@@ -130,7 +138,7 @@ func (o *Observer) update(view *state.State, node string, report health.Report) 
 		maps.DeleteFunc(o.groups, func(name string, _ *service) bool { return view.Groups[name] == nil })
 	}
 
-	restartHold := view.Nodes[node] != nil && view.Nodes[node].ExtendedLease != 0
+	restartHold := hasRestartHold(view, node)
 	for name, generation := range report.Holds {
 		group := view.Groups[name]
 		s := o.groups[name]
@@ -149,7 +157,8 @@ func (o *Observer) update(view *state.State, node string, report health.Report) 
 			s.resumed = false
 		default:
 			if s != nil && s.node != node && !s.ended {
-				s.endWithLease(now, view.Profile) // The previous holder has not reported a handover.
+				// The previous holder has not reported a handover, so it served until its fence closed at the latest.
+				s.endBefore(now.Add(-view.Profile.FencedGap()))
 			}
 			next := s.next(node, now)
 			next.generation = generation
@@ -198,6 +207,15 @@ func (o *Observer) lastOutage(group string, endedAt promise.Instant) (time.Durat
 	return s.from.Sub(s.outageFrom), true
 }
 
+// hasSeen reports whether the observer has received this node's report of a takeover, or that of a later holder.
+func (o *Observer) hasSeen(t hold.Takeover) bool {
+	now := o.opts.Clock.Now()
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	s := o.groups[t.Group]
+	return s.continuesOn(o.opts.Node, now) || s != nil && s.from.After(t.At)
+}
+
 // takeRestored returns each Restoration once.
 func (o *Observer) takeRestored() []Restoration {
 	o.mu.Lock()
@@ -212,11 +230,19 @@ func (s *service) continuesOn(node string, now promise.Instant) bool {
 	return s != nil && s.node == node && !s.ended && now.Sub(s.lastSeen) <= maxContactGap
 }
 
-// endWithLease corrects the end of a period whose lease had expired by now. Renewals that reach only a minority keep
-// arriving until then, but the fence closed earlier.
-func (s *service) endWithLease(now promise.Instant, profile state.Profile) {
-	s.until = max(s.from, min(s.until, now.Add(-profile.FencedGap())))
+// endWithLease corrects the end of a period whose holder has just lost its lease. Its renewals may have kept arriving,
+// but whatever cut it off from the voters a lease ago may have cut it off from the clients too. In a drill the network
+// works, so the holder served until its fence closed.
+func (s *service) endWithLease(now promise.Instant, view *state.State) {
+	if node := view.Nodes[s.node]; node != nil && node.InDrill() {
+		s.endBefore(now.Add(-view.Profile.FencedGap()))
+		return
+	}
+	s.endBefore(now.Add(-view.Profile.FailoverTime()))
 }
+
+// endBefore moves the end of the period back to a time, but not beyond its start.
+func (s *service) endBefore(latest promise.Instant) { s.until = max(s.from, min(s.until, latest)) }
 
 // markUnreachable ends the period retroactively, because clients have not reached node since then. s may be nil.
 func (s *service) markUnreachable(node string, since promise.Instant) {
@@ -234,7 +260,10 @@ func (s *service) markUnreachable(node string, since promise.Instant) {
 func (s *service) next(node string, now promise.Instant) *service {
 	next := &service{node: node, from: now, until: now, lastSeen: now}
 	switch {
-	case s == nil || s.restartHold && !s.ended:
+	case s == nil:
+	case s.restartHold && (!s.ended || s.node == node && !s.unreachable):
+		// The kernel may have kept serving. The first report of a restarted daemon can come before it has found its
+		// addresses, so that report does not prove the opposite.
 	case s.resumed:
 		// A paused virtual machine still lists its groups in the first report after it resumes. That was no service.
 		next.outageFrom = s.outageFrom

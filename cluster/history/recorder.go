@@ -26,6 +26,8 @@ import (
 const (
 	// batchDelay lets related events share a command, and lets the peers report their measurements of an outage.
 	batchDelay = 250 * time.Millisecond
+	// maxMeasureDelay is how long a takeover waits for the report that ends its outage, which a busy host sends late.
+	maxMeasureDelay = time.Second
 	// minInterval is the minimum time between two commands of a node.
 	minInterval = time.Second
 )
@@ -141,6 +143,9 @@ func (r *Recorder) measure(view *state.State, now promise.Instant) time.Duration
 		t := r.takeovers[0]
 		if wait := t.At.Add(batchDelay).Sub(now); wait > 0 {
 			return wait
+		}
+		if !r.opts.Observer.hasSeen(t) && now.Sub(t.At) < maxMeasureDelay {
+			return batchDelay
 		}
 		r.takeovers = r.takeovers[1:]
 		active := state.GroupActive{Group: t.Group, Generation: t.Generation, At: wallClock(t.At)}

@@ -173,6 +173,35 @@ func TestDowntime(t *testing.T) {
 	}
 }
 
+// In a blackout the holder may lose power first. The other voters then keep their quorum for longer than clients are
+// served.
+func TestDowntimeOfBlackoutCountsFromHoldersFailure(t *testing.T) {
+	r := newTestRecorder(t)
+	r.commit(t, clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")))
+	r.commit(t, clustertest.Give(r.replica.View(), "a", "web"))
+	r.commit(t, clustertest.Give(r.replica.View(), "b", "web"))
+	view := r.replica.View()
+	lost := lease.QuorumLoss{Since: 1, Until: promise.Instant(10*time.Second + 1)}
+	takeover := hold.Takeover{Group: "web", Generation: view.Assignments["web"].Generation, At: lost.Until, After: lost}
+	got, _ := r.downtime(view, map[string]health.Report{"a": {QuorumLostFor: 12 * time.Second}}, takeover)
+	clustertest.Diff(t, "downtime", 12*time.Second, got)
+}
+
+// The kernel serves throughout a restart-hold, whatever the first report of the new daemon says.
+func TestRestartUnderHoldIsNoOutage(t *testing.T) {
+	r := newTestRecorder(t)
+	r.setVoters("a", "b")
+	r.commit(t, clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")))
+	serving := health.Report{Holds: map[string]uint64{"web": 1}}
+	observer := r.opts.Observer
+	observer.Report("a", serving)
+	r.commit(t, state.Command{ExtendLease: &state.ExtendLease{Node: "a", Lease: 20 * time.Second}})
+	observer.Report("a", serving)
+	observer.Report("a", health.Report{})
+	observer.Report("a", serving)
+	clustertest.Diff(t, "outages", map[string]health.Outage{}, observer.Outages())
+}
+
 // The handover takes a millisecond, but clients lost the address when the carrier went.
 func TestDowntimeAfterLostCarrier(t *testing.T) {
 	r := newTestRecorder(t)

@@ -72,6 +72,7 @@ type tenure struct {
 	served       bool            // false while the group is being prepared
 	recorded     uint64          // the last generation that was passed to the history
 	supersededAt promise.Instant // since when a newer assignment names another node, or 0
+	supersededBy uint64          // the generation of that assignment
 }
 
 func newTakeoverTracker() *takeoverTracker {
@@ -146,10 +147,12 @@ func (t *takeoverTracker) unrecorded(view *state.State, node string, now promise
 		if a == nil || a.Holder == node {
 			continue
 		}
-		successorOverdue := tenure.supersededAt != 0 && now.Sub(tenure.supersededAt) > successorTimeout
 		// The assigned holder has failed, perhaps before this node had learned of that assignment. If this node waited,
 		// the leader would place the group anew and could move it a second time.
 		orphaned := a.Holder == "" && a.Place(node) > 0
+		// Each assignment gets its own timeout. Otherwise this node and the leader could overrule each other in a loop.
+		isSuperseded := tenure.supersededAt != 0 && tenure.supersededBy == a.Generation
+		successorOverdue := isSuperseded && now.Sub(tenure.supersededAt) > successorTimeout
 		if a.Generation != tenure.Generation && !successorOverdue && !orphaned {
 			continue
 		}
@@ -176,8 +179,9 @@ func (t *tenure) update(in takeoverInput, served bool) (Takeover, bool) {
 	}
 	a := in.view.Assignments[t.Group]
 	if a.Holder != in.node {
-		if a.Generation != t.Generation && t.supersededAt == 0 {
+		if a.Generation != t.Generation && a.Generation != t.supersededBy {
 			t.supersededAt = in.now
+			t.supersededBy = a.Generation
 		}
 		return Takeover{}, false
 	}

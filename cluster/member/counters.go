@@ -19,6 +19,8 @@ type Counters struct {
 	leaders  prometheus.Counter
 	diskSync prometheus.Histogram
 
+	startedAt time.Time
+
 	mu         sync.Mutex
 	seen       uint64          // newest event that is counted
 	incomplete map[uint64]bool // counted moves whose downtime is not known yet, by Seq
@@ -29,7 +31,8 @@ func NewCounters() *Counters {
 	registry := prometheus.NewRegistry()
 	with := promauto.With(registry)
 	return &Counters{
-		registry: registry,
+		registry:  registry,
+		startedAt: time.Now(),
 		moves: with.NewCounterVec(prometheus.CounterOpts{
 			Name: "vipd_group_moves_total",
 			Help: "Changes of a group's holder, by cause: failure, check, preempt, command, drill or stop.",
@@ -70,7 +73,7 @@ func (c *Counters) countHistory(view *state.State) {
 	first := c.seen == 0
 	incomplete := map[uint64]bool{}
 	for _, e := range view.History {
-		isNew := e.Seq > c.seen && !first
+		isNew := e.Seq > c.seen && (!first || e.At.After(c.startedAt))
 		c.seen = max(c.seen, e.Seq)
 		switch {
 		case !isNew:

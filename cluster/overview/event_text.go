@@ -39,6 +39,9 @@ func Downtime(e *state.Event) string {
 func summary(e *state.Event) string {
 	switch e.Kind {
 	case state.EventHolder:
+		if e.From == e.Node {
+			return fmt.Sprintf("%s is back on %s", e.Group, e.Node)
+		}
 		return fmt.Sprintf("%s: %s → %s", e.Group, cmp.Or(e.From, "no node"), cmp.Or(e.Node, "no node"))
 	case state.EventActive:
 		return fmt.Sprintf("%s is served again by %s", e.Group, e.Node)

@@ -69,6 +69,7 @@ type VIP struct {
 	// The following are used only by Run.
 	targets    map[netip.Addr]*probeState
 	sendFailed map[channel]bool
+	pinged     map[pingTarget]bool // has replied to a ping at a virtual IP
 
 	mu       sync.Mutex
 	failures map[netip.Addr]health.ProbeFailure
@@ -92,6 +93,7 @@ func NewVIP(opts VIPOptions) *VIP {
 		opts:       opts,
 		changed:    loop.Subscribe(opts.Replica.Commits(), &opts.Reports.Changed),
 		sendFailed: map[channel]bool{},
+		pinged:     map[pingTarget]bool{},
 	}
 }
 
@@ -297,11 +299,24 @@ func (p *VIP) resolveHolder(ctx context.Context, view *state.State, on path) net
 	return nil
 }
 
-// dropsPings reports whether the holder replies to pings at its own address but not at ip. A holder that replies to no
-// pings at all proves nothing.
+// pingTarget is a holder as this node reaches it with one address family.
+type pingTarget struct {
+	path
+	ipv6 bool
+}
+
+// dropsPings reports whether the holder does not reply to pings at ip, although it has done so before or does so at its
+// own address. A holder that has never replied to a ping proves nothing, because many firewalls drop all pings.
 func (p *VIP) dropsPings(ctx context.Context, view *state.State, on path, ip netip.Addr) bool {
-	if !errors.Is(p.ping(ctx, on.iface, ip), os.ErrDeadlineExceeded) {
+	target := pingTarget{on, ip.Is6()}
+	switch err := p.ping(ctx, on.iface, ip); {
+	case err == nil:
+		p.pinged[target] = true
 		return false
+	case !errors.Is(err, os.ErrDeadlineExceeded):
+		return false
+	case p.pinged[target]:
+		return true
 	}
 	return slices.ContainsFunc(view.Nodes[on.holder].IPs(), func(own netip.Addr) bool {
 		return own.Is4() == ip.Is4() && p.ping(ctx, on.iface, own) == nil

@@ -100,6 +100,21 @@ func TestVIPProbeResults(t *testing.T) {
 	}
 }
 
+// A firewall that begins to drop all input on the clients' network leaves ARP working, and the holder's own address
+// does not reply either.
+func TestPingsThatStopAreReported(t *testing.T) {
+	const web = "10.0.0.1"
+	kernel := &clientsNetwork{hosts: map[string]net.HardwareAddr{web: {2, 0, 0, 0, 0, 1}}, pings: web + " "}
+	p, view := proberOf(t, kernel, clustertest.Group("web", web+"/24"))
+	now := clustertest.At
+	for range 1 + vipFailureThreshold {
+		p.step(t.Context(), now, view, p.opts.Reports.Current())
+		kernel.pings = ""
+		now = now.Add(vipInterval)
+	}
+	clustertest.Diff(t, "result", health.PingsDropped, p.Failures()[netip.MustParseAddr(web)].Result)
+}
+
 // proberOf returns the VIP probe of node b. Node a holds the group, and the nodes receive no hellos from each other.
 func proberOf(t *testing.T, kernel VIPKernel, group state.Group) (*VIP, *state.State) {
 	t.Helper()

@@ -137,7 +137,7 @@ func (c *cluster) nodeConditions(name string) (list []condition.Condition) {
 		list = append(list, condition.OfNode(code, name, detail))
 	}
 	node := c.State.Nodes[name]
-	if code, implied := conditionFor[c.nodes[name]]; implied && name != c.Local.Name {
+	if code, implied := conditionFor[c.nodes[name]]; implied && name != c.Local.Name && !c.isSuspendedByDrill(name) {
 		add(code, c.livenessDetail(name))
 		if code == condition.NodeFailed && !node.Live() {
 			list[0].Since = c.State.LostAt(name)

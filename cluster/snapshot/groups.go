@@ -258,7 +258,8 @@ func (c *cluster) hasProber(iface, holder string) bool {
 		report := c.report(node)
 		_, listens := report.MissingHellos[iface]
 		working := c.State.Nodes[node].Live() && c.isReporting(node) && !health.MayBeUnaware(c.State, *report, node, holder)
-		return node != holder && working && listens && report.Interfaces[iface] == ""
+		hasNetwork := report.Interfaces[iface] == "" && report.IsolatedOn[iface] == 0
+		return node != holder && working && listens && hasNetwork
 	})
 }
 
@@ -357,7 +358,7 @@ func (c *cluster) groupStatus(g *group) api.GroupStatus {
 		status.Standbys = c.standbys(g)
 	}
 	if g.holder != "" && c.State.Paused == nil {
-		afterCrash := scenario{cluster: c, lost: g.holder, loss: Crash, voters: c.State.Voters.Names}
+		afterCrash := c.afterCrashOf(g.holder)
 		for _, node := range a.Next {
 			if node != g.holder && afterCrash.hasLease(node) {
 				status.Next = append(status.Next, node)

@@ -22,8 +22,6 @@ func (c *cluster) liveness(name string) api.NodeState {
 		return api.NoLease
 	case node.Live() && node.ExtendedLease != 0 && !heard:
 		return api.Restarting
-	case node.InDrill() && !heard && c.Peers[name].ReportIsCurrent:
-		return api.NoLease
 	case c.report(name).Stopping && (!heard || !node.Live()):
 		return api.Stopped
 	case heard && node.Live() && c.reachesQuorum(name) && !c.report(name).NoLease:
@@ -39,13 +37,14 @@ func (c *cluster) liveness(name string) api.NodeState {
 }
 
 // hears reports whether the local node receives packets from a node. A voter goes by lease renewals. A learner
-// receives none, so it goes by reports, which stay current for a few seconds after their sender has died.
+// receives none, so it goes by reports, which stay current for a few seconds after their sender has died. Reports are
+// also all that a node in a drill sends.
 func (c *cluster) hears(name string) bool {
 	peer := c.Peers[name]
 	switch {
 	case name == c.Local.Name:
 		return true
-	case c.Local.ReceivesRenewals:
+	case c.Local.ReceivesRenewals && !c.State.Nodes[name].InDrill():
 		return peer.SinceRenewal < c.State.Profile.Lease
 	}
 	return peer.ReportIsCurrent && c.State.Nodes[name].Live()
@@ -77,6 +76,16 @@ func (c *cluster) connected(node, voter string) bool {
 		return true
 	}
 	return c.State.Nodes[voter].Live() && c.receives(voter, node) && c.receives(node, voter)
+}
+
+// grantsLeases reports whether a voter is known to grant leases. A voter in a drill does, although it has none itself.
+func (c *cluster) grantsLeases(voter string) bool {
+	return c.nodes[voter] == api.Alive || c.isSuspendedByDrill(voter)
+}
+
+// isSuspendedByDrill reports whether a node is running without a lease because of a drill.
+func (c *cluster) isSuspendedByDrill(node string) bool {
+	return c.nodes[node] == api.NoLease && c.State.Nodes[node].InDrill()
 }
 
 // reachesQuorum reports whether a node is connected to a majority of the voters.

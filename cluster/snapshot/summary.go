@@ -102,6 +102,9 @@ func (c *cluster) groupSummary(g *group) string {
 	case api.GroupDown:
 		return fmt.Sprintf("No node is serving %s.", name)
 	}
+	if !c.hasQuorum() && c.State.Nodes[c.Local.Name].IsWitness() {
+		return fmt.Sprintf("The witness %s has no quorum, so it cannot tell whether any host serves %s.", c.Local.Name, name)
+	}
 	if !c.hasQuorum() {
 		return fmt.Sprintf("%s has no quorum, so it does not serve %s and cannot tell whether another node does.",
 			c.Local.Name, name)

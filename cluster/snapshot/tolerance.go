@@ -40,7 +40,7 @@ func (c *cluster) faultTolerance(groups []string) *api.FaultTolerance {
 	voters := c.State.Voters.Names
 	tolerance := &api.FaultTolerance{SpareVoters: -(len(voters)/2 + 1)}
 	for _, voter := range voters {
-		if c.nodes[voter] == api.Alive {
+		if c.grantsLeases(voter) {
 			tolerance.SpareVoters++
 		}
 	}
@@ -117,7 +117,7 @@ func (s scenario) hasLease(node string) bool {
 	}
 	reached := 0
 	for _, voter := range s.voters {
-		if voter != s.lost && s.nodes[voter] == api.Alive && s.connected(node, voter) {
+		if voter != s.lost && s.grantsLeases(voter) && s.connected(node, voter) {
 			reached++
 		}
 	}
@@ -182,6 +182,11 @@ func (c *cluster) obstacle(g *group, candidate placement.Candidate) string {
 	if reason := report.Avoided[g.spec.Name]; reason != "" {
 		return node + " could not take it over last time (" + reason + ")"
 	}
+	for _, address := range g.spec.Addresses {
+		if report.IsolatedOn[address.Interface] > 0 {
+			return node + " is cut off from the network on " + address.Interface
+		}
+	}
 	verdict := c.Probes[g.spec.Name]
 	if verdict != nil && slices.Contains(verdict.FailedProbers, node) {
 		// If the node cannot reach what others reach, or not even the holder itself, its own link may be at fault.
@@ -200,12 +205,18 @@ func (c *cluster) obstacle(g *group, candidate placement.Candidate) string {
 	return ""
 }
 
-// standbys counts the nodes that could take over a group and serve its clients.
+// afterCrashOf returns the cluster after the crash of a node.
+func (c *cluster) afterCrashOf(node string) scenario {
+	return scenario{cluster: c, lost: node, loss: Crash, voters: c.State.Voters.Names}
+}
+
+// standbys counts the nodes that could take over a group and serve its clients if its holder crashed.
 func (c *cluster) standbys(g *group) int {
+	afterCrash := c.afterCrashOf(g.holder)
 	count := g.otherNodes
 	for _, candidate := range g.ranking {
 		eligible := candidate.MayKeep || candidate.Cause == state.LacksRole
-		if eligible && candidate.Node != g.holder && c.nodes[candidate.Node] == api.Alive && c.obstacle(g, candidate) == "" {
+		if eligible && candidate.Node != g.holder && afterCrash.hasLease(candidate.Node) && c.obstacle(g, candidate) == "" {
 			count++
 		}
 	}

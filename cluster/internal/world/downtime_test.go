@@ -136,12 +136,68 @@ func TestHistoryIncludesTimeWithoutProber(t *testing.T) {
 		w.Sleep(20 * time.Second)
 		standby.Start()
 		w.Within(settleTimeout, "the standby takes over", func() bool { return standby.Holds("g1") })
-		actual := time.Since(began)
-		w.Sleep(2 * time.Second)
-		if last := w.why(standby, "g1").LastOutage; last == nil || last.Duration < actual-clientInterval {
-			w.Fail("clients were cut off for %v, but the last outage is %+v", actual, last)
+		w.expectDowntime(standby, time.Since(began))
+	})
+}
+
+// A group fails over to a host on which it was unreachable, and stays there until the other host is back to probe it.
+func TestHistoryIncludesFailoverIntoBlackhole(t *testing.T) {
+	Play(t, pairWithWitness, func(w *World) {
+		filtered, other := w.Host("a"), w.Host("b")
+		enableProbes(w)
+		w.Move("g1", filtered)
+		w.FilterVIPs(filtered)
+		w.awaitTakeover("g1", filtered, 10*time.Second)
+		w.Sleep(5 * time.Second)
+		other.PowerOff()
+		w.awaitTakeover("g1", other, failover)
+		began := time.Now()
+		w.Sleep(12 * time.Second)
+		other.Start()
+		w.awaitHolder("g1", other, settleTimeout)
+		w.expectDowntime(other, time.Since(began))
+	})
+}
+
+// A firewall that drops all input of the preferred host lets its renewals and reports out, so the leader does not
+// declare it failed. It has no lease, though, and must not be given the group again and again.
+func TestHolderThatReceivesNothingFailsOverOnce(t *testing.T) {
+	Play(t, pairWithWitness, func(w *World) {
+		holder, standby := w.Host("a"), w.Host("b")
+		preferHost(w, holder)
+		w.Sleep(5 * time.Second)
+		began := time.Now()
+		repair := w.CutDirection(w.Hosts(holder), []*Host{holder})
+		w.awaitTakeover("g1", holder, 2*failover)
+		w.expectDowntime(standby, time.Since(began)-state.LAN.Renew)
+		w.Sleep(15 * time.Second)
+		repair()
+		w.awaitHolder("g1", holder, settleTimeout)
+		w.Sleep(3 * time.Second)
+		var moves []string
+		for _, e := range eventsAt(standby, began) {
+			if e.Kind == state.EventHolder {
+				moves = append(moves, overview.EventText(e))
+			}
+		}
+		if len(moves) != 2 {
+			w.Fail("the history has the moves %q, want a failover and a move back", moves)
 		}
 	})
+}
+
+// expectDowntime waits until the outage of g1 that has just ended is recorded, and fails if the history understates it.
+func (w *World) expectDowntime(at *Host, actual time.Duration) {
+	const pollError = 20 * time.Millisecond // the scenario notices a takeover that much later
+	endedAt := time.Now()
+	var last *state.Event
+	w.Within(settleTimeout, "the outage is recorded", func() bool {
+		last = w.why(at, "g1").LastOutage
+		return last != nil && endedAt.Sub(last.ServedSince()) < time.Second
+	})
+	if last.Duration < actual-pollError {
+		w.Fail("clients were cut off for %v, but the history says %q", actual, overview.EventText(last))
+	}
 }
 
 func (w *World) why(at *Host, group string) api.GroupStatus {

@@ -85,6 +85,30 @@ func checkDrill(w *World, operator *Host) {
 	}
 }
 
+// The node in a drill still votes and probes, so the other nodes must not report its loss or doubt the new holder.
+func TestStatusDuringDrill(t *testing.T) {
+	Play(t, pairWithWitness, func(w *World) {
+		enableProbes(w)
+		holder := w.Holder("g1")
+		witness := w.Host("c")
+		standby := w.Hosts(holder, witness)[0]
+		awaitHealthy(holder)
+		w.background.Go(func() { _, _ = drillAt(holder) }) // TestDrillOnHealthyCluster checks the result.
+		w.Within(settleTimeout, "the standby takes over", func() bool { return standby.Holds("g1") })
+		w.Sleep(time.Second)
+		for _, h := range []*Host{standby, witness} {
+			status := w.statusAt(h)
+			problems := status.Conditions.AtLeast(condition.Warning)
+			onlyNewHolderIsCritical := len(problems) == 1 && problems.Has(condition.SinglePointOfFailure, standby.Name)
+			if status.Groups[0].State != api.GroupServing || !onlyNewHolderIsCritical {
+				w.Fail("%s says: %s %v", h.Name, status.Summary, status.Conditions)
+			}
+		}
+		awaitHealthy(holder)
+		w.Sleep(5 * time.Second)
+	})
+}
+
 // Two real failures within a minute would keep the group away from its preferred host.
 func TestDrillsLeaveNoDamping(t *testing.T) {
 	Play(t, pairWithWitness, func(w *World) {
