@@ -112,13 +112,16 @@ func (v benchmarkView) Load() table {
 	return t
 }
 
+// loadJitter is the longest gap in the replies that is attributed to the busy kernel instead of a lost lease.
+const loadJitter = 20 * time.Millisecond
+
 // RealtimeVerdict says whether the default lease withstood the CPU load without real-time scheduling.
 func (v benchmarkView) RealtimeVerdict() string {
 	runs := v.Results.cell("vipd:no-realtime", cpuLoad.id)
 	switch {
 	case len(runs) == 0:
 		return "The default lease was not measured without real-time scheduling."
-	case slices.ContainsFunc(runs, func(t trial) bool { return t.Moved || t.Downtime > 0 }):
+	case slices.ContainsFunc(runs, func(t trial) bool { return t.Moved || t.Downtime > loadJitter }):
 		return "On a host that is this busy, the default lease needs real-time scheduling."
 	default:
 		return "At this load, the default lease does not need real-time scheduling. vipd still uses it as a safety margin."

@@ -52,7 +52,7 @@ func colorOf(setting string) string {
 const (
 	plotLeft, plotRight = 90.0, 830.0
 	plotTop, plotBottom = 50.0, 500.0
-	axisMin, axisMax    = 5 * time.Millisecond, 100 * time.Second
+	axisMin, axisMax    = 30 * time.Millisecond, 100 * time.Second
 )
 
 // plotPosition maps a duration to the pixels between from and to.
@@ -71,7 +71,7 @@ type point struct {
 // comparisonChart plots each setting's failover time against the longest pause that it tolerates.
 func comparisonChart(r *results) string {
 	s := newSVG(590, "Faster failover tolerates shorter pauses")
-	for d := 10 * time.Millisecond; d <= axisMax; d *= 10 {
+	for d := 100 * time.Millisecond; d <= axisMax; d *= 10 {
 		x := plotPosition(d, plotLeft, plotRight)
 		y := plotPosition(d, plotBottom, plotTop)
 		label := strings.Replace(formatDuration(d), ".0", "", 1)
@@ -85,8 +85,8 @@ func comparisonChart(r *results) string {
 	s.text((plotLeft+plotRight)/2, plotBottom+44, "middle", "#000", "Longest pause without a failover (more is better)")
 	s.add(`<text transform="translate(24 %.0f) rotate(-90)" text-anchor="middle">%s</text>`,
 		(plotTop+plotBottom)/2, "Downtime after a cable cut (less is better)")
-	s.text(plotLeft, plotBottom+74, "start", "#555",
-		"● one holder   ○ two holders when the holder is partitioned   - - - downtime equals the tolerated pause")
+	s.text(plotLeft, plotBottom+74, "start", "#555", "When the holder is partitioned: ● one holder, ○ two holders")
+	s.text(plotRight, plotBottom+74, "end", "#555", "Dashed: downtime equals tolerated pause")
 
 	// The area below the diagonal is always empty, so the labels go there, each below the previous one.
 	labelY := 0.0
@@ -96,8 +96,9 @@ func comparisonChart(r *results) string {
 		if p.splitBrain {
 			fill = "#fff"
 		}
-		labelY = max(p.y+14, labelY+17)
-		labelX := plotLeft + (plotBottom-labelY)*(plotRight-plotLeft)/(plotBottom-plotTop) + 30
+		labelY = max(p.y+4, labelY+17)
+		diagonalX := plotLeft + (plotBottom-labelY)*(plotRight-plotLeft)/(plotBottom-plotTop)
+		labelX := max(diagonalX, p.x) + 30
 		s.line(p.x, p.y, labelX-4, labelY-4, "#c4c9d0")
 		s.add(`<circle cx="%.0f" cy="%.0f" r="5" fill="%s" stroke="%s" stroke-width="2"/>`, p.x, p.y, fill, color)
 		s.text(labelX, labelY, "start", color, p.setting)

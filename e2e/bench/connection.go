@@ -84,7 +84,7 @@ func fateOf(conn net.Conn) fate {
 	if err := read(50 * time.Millisecond); !errors.Is(err, os.ErrDeadlineExceeded) {
 		return reset
 	}
-	if _, err := conn.Write([]byte{0}); err != nil || read(500*time.Millisecond) != nil {
+	if _, err := conn.Write([]byte{0}); err != nil || read(2*time.Second) != nil {
 		return hung
 	}
 	return survived

@@ -59,7 +59,7 @@ var (
 		{id: "delete", title: "The address is deleted by hand", inject: deleteAddress},
 	}
 	disturbances = []fault{
-		{id: "none", title: "Nothing happens for 5 s (control)", inject: wait(disturbanceFor), transient: true},
+		{id: "none", title: "Control: nothing happens for 5 s", inject: wait(disturbanceFor), transient: true},
 		{id: "pause", title: "The holder is paused for 0.5 s", inject: pauseFor(shortPause), transient: true},
 		{id: "memory", title: "Memory pressure on the holder for 5 s", inject: reclaimMemory, transient: true},
 		{id: "loss", title: "20 % packet loss between the hosts for 5 s", inject: losePackets, transient: true},
