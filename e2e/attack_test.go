@@ -62,9 +62,9 @@ func TestAttackerOnTheNetwork(t *testing.T) {
 	n := s.holder("web")
 	lost := s.nodeFailures()
 	generation := s.generation("web")
-	var before []uint64
+	var before []lab.Usage
 	for _, n := range s.Nodes {
-		before = append(before, rss(s, n))
+		before = append(before, s.usageOf(n))
 	}
 	w := s.watch(web4, web6)
 	w.awaitHeld("web", n, web4, web6)
@@ -82,9 +82,10 @@ func TestAttackerOnTheNetwork(t *testing.T) {
 		t.Errorf("web moved: generation changed from %d to %d", generation, got)
 	}
 	for i, n := range s.Nodes {
-		now := rss(s, n)
-		t.Logf("%s uses %d MiB, up from %d MiB", n, now>>20, before[i]>>20)
-		if now > before[i]+maxGrowth {
+		after := s.usageOf(n)
+		t.Logf("%s used %v of CPU time, and grew from %d to %d MiB",
+			n, after.CPU-before[i].CPU, before[i].RSS>>20, after.RSS>>20)
+		if after.RSS > before[i].RSS+maxGrowth {
 			t.Errorf("%s grew by more than %d MiB", n, maxGrowth>>20)
 		}
 	}
@@ -102,14 +103,14 @@ func (s *scenario) nodeFailures() (n int) {
 	return n
 }
 
-func rss(s *scenario, n *harness.Node) uint64 {
+func (s *scenario) usageOf(n *harness.Node) lab.Usage {
 	s.Helper()
 	u, err := lab.UsageOf(n.Process().Pid)
 	s.Must(err)
-	return u.RSS
+	return u
 }
 
-// capture records 60 datagrams sent to a node's gossip port.
+// capture records a few seconds' worth of the datagrams sent to a node's gossip port.
 func capture(s *scenario, n *harness.Node) (datagrams [][]byte) {
 	s.Helper()
 	s.Must(n.Host.Do(func() error {
@@ -123,7 +124,7 @@ func capture(s *scenario, n *harness.Node) (datagrams [][]byte) {
 			return err
 		}
 		packet := make([]byte, 1<<16)
-		for len(datagrams) < 60 {
+		for len(datagrams) < 20 {
 			size, _, err := unix.Recvfrom(fd, packet, 0)
 			if errors.Is(err, unix.EINTR) {
 				continue

@@ -20,7 +20,6 @@ import (
 
 	"vipd/cluster/state"
 	"vipd/e2e/harness"
-	"vipd/e2e/lab"
 	"vipd/vrrp"
 )
 
@@ -94,16 +93,11 @@ func TestLongFloodOnTheSocket(t *testing.T) {
 // stay bounded, and that it logs wantLog.
 func (s *scenario) withstand(holder *harness.Node, wantLog string, floods ...func(context.Context) error) {
 	s.Helper()
-	usage := func() lab.Usage {
-		u, err := lab.UsageOf(holder.Process().Pid)
-		s.Must(err)
-		return u
-	}
 	w := s.watch(web4)
 	w.awaitHeld("web", holder, web4)
 	const wholeLog = 1 << 30
 	logBefore := holder.Log(wholeLog)
-	before := usage()
+	before := s.usageOf(holder)
 	start := time.Now()
 
 	ctx, cancel := context.WithTimeout(s.Context(), floodDuration)
@@ -118,7 +112,7 @@ func (s *scenario) withstand(holder *harness.Node, wantLog string, floods ...fun
 	}
 	running.Wait()
 
-	after := usage()
+	after := s.usageOf(holder)
 	logged := strings.TrimPrefix(holder.Log(wholeLog), logBefore)
 	s.Logf("the holder used %v of CPU time, grew from %d to %d MiB, and logged %d bytes",
 		after.CPU-before.CPU, before.RSS>>20, after.RSS>>20, len(logged))

@@ -59,6 +59,8 @@ func actAsPeer(socket string) int {
 	report("token", err)
 	_, err = Call(ctx, client, MoveRequest{})
 	report("move", err)
+	_, err = Call(ctx, client, DrillRequest{})
+	report("drill", err)
 	return 0
 }
 
@@ -88,6 +90,7 @@ func recordingHandlers(callers chan string) Handlers {
 		record(ctx)
 		return GroupStatus{}, nil
 	})
+	Handle(h, func(context.Context, DrillRequest, Progress) (DrillResult, error) { return DrillResult{}, nil })
 	return h
 }
 
@@ -139,9 +142,9 @@ const otherUser = 54321 // a user ID without a name
 
 func TestWhoMayCommand(t *testing.T) {
 	const readOnly = "spec: done\npassword: (not shown)\nevents: done\napply --dry-run: done\n" +
-		"apply: %[1]s\nprofile: done\ntoken: %[1]s\nmove: %[1]s\n"
+		"apply: %[1]s\nprofile: done\ntoken: %[1]s\nmove: %[1]s\ndrill: %[1]s\n"
 	const fullAccess = "spec: done\npassword: secret\nevents: done\napply --dry-run: done\n" +
-		"apply: done\nprofile: done\ntoken: done\nmove: done\n"
+		"apply: done\nprofile: done\ntoken: done\nmove: done\ndrill: done\n"
 	const refusal = "refused: 54321 may read the status but not send commands: run vipctl as root"
 	withoutGroup := fmt.Sprintf(readOnly, refusal+", or set `command_group` in the node file to a group of users who may")
 	withGroup := fmt.Sprintf(readOnly, refusal+" or a member of the group vipadmin")

@@ -69,11 +69,8 @@ func (p pause) Read([]byte) (int, error) {
 }
 
 // The timeout applies to each MiB, because a busy host may send a large request slowly.
-func TestLargeRequestMayTakeLonger(t *testing.T) {
+func TestLongUploadOfLargeRequest(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("waits for the request timeout")
-	}
 	socket, _ := serve(t, handlersWith(func(context.Context, MoveRequest, Progress) (GroupStatus, error) {
 		return GroupStatus{Name: "web"}, nil
 	}))

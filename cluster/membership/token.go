@@ -2,6 +2,8 @@ package membership
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -21,7 +23,7 @@ const (
 // TokenRequest presents the key of a join token to a [TokenServer].
 type TokenRequest struct {
 	Key     []byte `json:"key"`
-	Attempt string `json:"attempt"` // see state.UseToken
+	Attempt string `json:"attempt"` // random, and the same in a retry
 	Node    string `json:"node"`
 	// DataDirID is set if the node already has a data directory of this cluster.
 	DataDirID string `json:"data_dir_id,omitempty"`
@@ -29,6 +31,13 @@ type TokenRequest struct {
 	MaxCommandVersion int `json:"max_command_version,omitempty"`
 	// Witness asks for the keys of a witness instead of the secret.
 	Witness bool `json:"witness,omitempty"`
+}
+
+// attemptID returns the value of state.UseToken.Attempt. It covers the name and the role, so that a retry can only
+// obtain what the first request did.
+func (r TokenRequest) attemptID() string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %t", r.Attempt, r.Node, r.Witness))
+	return hex.EncodeToString(sum[:16])
 }
 
 // TokenResponse carries either the cluster secret (or the keys of a witness), or the reason for a refusal.

@@ -85,11 +85,11 @@ func (s *TokenServer) redeem(ctx context.Context, request TokenRequest, source s
 		s.failures.Take(source, time.Now())
 		return trust.Secret{}, err
 	}
+	use := &state.UseToken{Hash: hash, Attempt: request.attemptID(), Node: request.Node}
 	request.Witness = request.Witness || witnessOnly
 	if err := s.checkAdmissible(request); err != nil {
 		return trust.Secret{}, err
 	}
-	use := &state.UseToken{Hash: hash, Attempt: request.Attempt, Node: request.Node}
 	if err := s.proposer.Commit(ctx, state.Command{SetToken: &state.SetToken{Use: use}}); err != nil {
 		return trust.Secret{}, err
 	}
@@ -122,7 +122,7 @@ func (s *TokenServer) findToken(
 	if view.HasToken(witnessHash) {
 		hash = witnessHash
 	}
-	if view.IsTokenUsed(hash, request.Attempt) {
+	if view.IsTokenUsed(hash, request.attemptID()) {
 		return "", false, state.ErrTokenUsed
 	}
 	return hash, hash == witnessHash, nil

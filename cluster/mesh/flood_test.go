@@ -3,10 +3,14 @@ package mesh
 import (
 	"bytes"
 	"errors"
+	"io"
+	"log/slog"
 	"net"
 	"net/netip"
 	"testing"
 	"time"
+
+	"vipd/cluster/machine"
 )
 
 // A flood from any source address does not cause the loss of a member's datagrams, even if the member restarts during
@@ -62,5 +66,50 @@ func TestRestartUnderForgedFlood(t *testing.T) {
 		if !bytes.Equal(got, []byte{byte(i)}) {
 			t.Fatalf("received %v after %d datagrams", got, i)
 		}
+	}
+}
+
+// A stream can carry a megabyte before it is authenticated, so a source that keeps failing is no longer read.
+func TestFailingStreamsAreThrottled(t *testing.T) {
+	loopback := netip.MustParseAddr("127.0.0.1")
+	log := slog.New(slog.DiscardHandler)
+	transport, err := newTransport(GossipOptions{
+		Listen: loopback, Key: key, Cluster: "test", Logger: log, Network: machine.HostNetwork(log),
+	}, nil)
+	check(t, err)
+	transport.failures = machine.NewRateLimiter(0.5) // a burst of one
+	transport.readers.Go(transport.acceptStreams)
+	defer func() { check(t, transport.Shutdown()) }()
+
+	// isRead sends garbage from an address, and reports whether the transport passes the stream on.
+	isRead := func(from net.IP) bool {
+		dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: from}}
+		conn, err := dialer.Dial("tcp", transport.streams.Addr().String())
+		check(t, err)
+		defer conn.Close()
+		_, _ = io.WriteString(conn, "garbage") // The transport may have closed the connection already.
+		closed := make(chan struct{})
+		go func() {
+			defer close(closed)
+			_, _ = io.Copy(io.Discard, conn)
+		}()
+		select {
+		case <-closed:
+			return false
+		case stream := <-transport.StreamCh():
+			defer stream.Close()
+			if _, err := stream.Read(make([]byte, 1)); !errors.Is(err, errNotAuthentic) {
+				t.Fatalf("read garbage: got error %v, want %v", err, errNotAuthentic)
+			}
+			return true
+		}
+	}
+	for streams := 0; isRead(net.IPv4(127, 0, 0, 2)); streams++ {
+		if streams == 100 {
+			t.Fatal("the transport still reads after 100 failed streams")
+		}
+	}
+	if !isRead(net.IPv4(127, 0, 0, 3)) {
+		t.Error("another source is throttled too")
 	}
 }

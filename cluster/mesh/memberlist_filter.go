@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"slices"
+	"time"
 
 	"github.com/hashicorp/memberlist"
 
@@ -109,25 +110,38 @@ type filteredStream struct {
 	net.Conn
 	filter     memberlistFilter
 	rejections *machine.RejectionLog
-	received   int
-	accepted   []byte // the unread rest of the last frame
+	// failures, if set, is charged for a stream that ends without an authentic message.
+	failures  *machine.RateLimiter
+	authentic bool
+	received  int
+	accepted  []byte // the unread rest of the last frame
 }
 
 // Read implements net.Conn.
 func (s *filteredStream) Read(b []byte) (int, error) {
 	if len(s.accepted) == 0 {
 		frame, err := s.readFrame()
-		if errors.Is(err, errNotAuthentic) || errors.Is(err, errCompressed) || errors.Is(err, errStreamLimit) {
-			s.rejections.Add(machine.HostOf(s.RemoteAddr()), err)
-		}
 		if err != nil {
+			s.recordFailure(err)
 			return 0, err
 		}
+		s.authentic = s.authentic || frame[0] == encryptMsg
 		s.accepted = frame
 	}
 	n := copy(b, s.accepted)
 	s.accepted = s.accepted[n:]
 	return n, nil
+}
+
+// recordFailure logs the peer if the filter has rejected it, and counts the failure against its address.
+func (s *filteredStream) recordFailure(err error) {
+	source := machine.HostOf(s.RemoteAddr())
+	if errors.Is(err, errNotAuthentic) || errors.Is(err, errCompressed) || errors.Is(err, errStreamLimit) {
+		s.rejections.Add(source, err)
+	}
+	if s.failures != nil && !s.authentic {
+		s.failures.Take(source, time.Now())
+	}
 }
 
 // readFrame returns the stream's label header or its next encrypted message.

@@ -23,7 +23,11 @@ const acceptRetryDelay = 50 * time.Millisecond
 const (
 	maxStreams     = 32
 	maxStreamBytes = 1 << 20
+	// failedStreamRate is how many streams per second one source address may open that do not authenticate.
+	failedStreamRate = 5
 )
+
+var errTooManyFailures = errors.New("too many failed gossip streams from this address")
 
 // transport carries memberlist's packets and streams, and this node's datagrams.
 type transport struct {
@@ -35,6 +39,7 @@ type transport struct {
 	streams    net.Listener
 	sealer     *sealer
 	rate       *machine.RateLimiter // limits memberlist's packets
+	failures   *machine.RateLimiter // limits incoming streams that do not authenticate
 	// broadcasts receives the broadcasts of members that are looking for peers. It is nil if that socket is
 	// unavailable.
 	broadcasts machine.Packets
@@ -77,6 +82,7 @@ func newTransport(o GossipOptions, keyring *memberlist.Keyring) (*transport, err
 		streamCh:   make(chan net.Conn),
 		closed:     make(chan struct{}),
 		rate:       machine.NewRateLimiter(packetRate),
+		failures:   machine.NewRateLimiter(failedStreamRate),
 	}
 	if !t.advertised.IsValid() {
 		t.advertised = netip.AddrPortFrom(o.Listen, uint16(packets.Port()))
@@ -110,7 +116,13 @@ func (t *transport) acceptStreams() {
 			time.Sleep(acceptRetryDelay)
 			continue
 		}
+		if source := machine.HostOf(conn.RemoteAddr()); t.failures.Exhausted(source, time.Now()) {
+			conn.Close()
+			t.rejections.Add(source, errTooManyFailures)
+			continue
+		}
 		bounded := t.filtered(conn)
+		bounded.failures = t.failures
 		select {
 		case t.streamCh <- bounded:
 		case <-t.closed:
@@ -120,7 +132,7 @@ func (t *transport) acceptStreams() {
 	}
 }
 
-func (t *transport) filtered(conn net.Conn) net.Conn {
+func (t *transport) filtered(conn net.Conn) *filteredStream {
 	return &filteredStream{Conn: conn, filter: t.filter, rejections: t.rejections}
 }
 

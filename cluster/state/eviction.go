@@ -77,4 +77,5 @@ func (c *change) revoke(witness string) {
 	maps.Copy(revoked, c.Trust.Revoked)
 	revoked[witness] = c.index
 	c.Trust.Revoked = revoked
+	c.forgetAttempts() // Otherwise the witness could get a new certificate by repeating its join.
 }

@@ -73,7 +73,8 @@ type CreateToken struct {
 // UseToken records one use of a token.
 type UseToken struct {
 	Hash string `json:"hash"`
-	// Attempt is a random ID. A node that lost the response may repeat its attempt, even with a single-use token.
+	// Attempt identifies the request. A node that lost the response may repeat it, even with a single-use token, until
+	// the token expires or a witness is removed.
 	Attempt string `json:"attempt"`
 	Node    string `json:"node"` // the name that the joining node claims
 }
@@ -129,8 +130,9 @@ func (c *change) useToken(use UseToken) error {
 		return ErrNoToken
 	}
 	token := c.Trust.Tokens[i]
-	if token.LastAttempt == use.Attempt && !token.Revoked {
-		return nil
+	if token.LastAttempt == use.Attempt {
+		token.Once = false // A repeated attempt is not another use.
+		return token.Validate(c.at)
 	}
 	if err := token.Validate(c.at); err != nil {
 		return err
@@ -149,6 +151,14 @@ func (c *change) revokeToken(id string) {
 			c.replaceToken(i, token)
 			c.record(Event{Kind: EventToken, Reason: "token " + id + " revoked"})
 		}
+	}
+}
+
+// forgetAttempts keeps all earlier uses of tokens from being repeated.
+func (c *change) forgetAttempts() {
+	c.Trust.Tokens = slices.Clone(c.Trust.Tokens)
+	for i := range c.Trust.Tokens {
+		c.Trust.Tokens[i].LastAttempt = ""
 	}
 }
 

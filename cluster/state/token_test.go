@@ -42,6 +42,7 @@ func TestTokens(t *testing.T) {
 		{"use the reusable token again", time.Minute, use("many", "b"), nil},
 		{"use just before expiry", time.Hour - 1, use("many", "c"), nil},
 		{"use at expiry", time.Hour, use("many", "d"), ErrTokenExpired},
+		{"retry the same attempt at expiry", time.Hour, use("one", "a"), ErrTokenExpired},
 		{"create a third token", 0, create("third", false), nil},
 		{"use before revocation", 0, use("third", "a"), nil},
 		{"revoke", 0, SetToken{Revoke: "third"}, nil},

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"vipd/cluster/api"
+	"vipd/cluster/membership"
 	"vipd/cluster/state"
 	"vipd/cluster/trust"
 	"vipd/storage"
@@ -142,6 +143,38 @@ func TestEvictedHostStaysOut(t *testing.T) {
 		w.stays("g1", holder, time.Second)
 
 		w.joinWith(other, w.token(holder)) // The operator can readmit it.
+	})
+}
+
+// A node may repeat a request whose response it has lost. That must not turn a used token into another one.
+func TestRetryDoesNotReuseToken(t *testing.T) {
+	farWitness(t, func(w *World, holder, _, witness *Host) {
+		token, err := trust.ParseToken(w.token(holder))
+		if err != nil {
+			w.Fail("parse the token: %v", err)
+		}
+		dial := func(ctx context.Context, to string) (net.Conn, error) {
+			return witness.running().Dial(ctx, witness.ip, to)
+		}
+		redeem := func(node string, asWitness bool) error {
+			request := membership.TokenRequest{
+				Attempt: "same", Node: node, Witness: asWitness, MaxCommandVersion: state.CommandVersion,
+			}
+			_, err := membership.RedeemToken(context.Background(), dial, token, request, func(string) {})
+			return err
+		}
+		expectUsed := func(what string, err error) {
+			if err == nil || err.Error() != state.ErrTokenUsed.Error() {
+				w.Fail("%s: got error %v, want %v", what, err, state.ErrTokenUsed)
+			}
+		}
+		if err := errors.Join(redeem("z", true), redeem("z", true)); err != nil {
+			w.Fail("redeem the token and retry: %v", err)
+		}
+		expectUsed("retry under another name", redeem("y", true))
+		expectUsed("retry for the secret instead of a witness's keys", redeem("z", false))
+		mustCall(holder, api.RemoveRequest{Node: witness.Name, Force: true})
+		expectUsed("retry after the removal of a witness", redeem("z", true))
 	})
 }
 

@@ -46,7 +46,7 @@ func TestWitnessCannotCommand(t *testing.T) {
 				w.Fail("the witness calls %s: got error %v, want %v", what, err, trust.ErrWitness)
 			}
 		}
-		for _, method := range []string{"preflight", "rotate", "abort-rotation", "secret"} {
+		for _, method := range []string{"preflight", "drill-hooks", "rotate", "abort-rotation", "secret"} {
 			expectDenied(method, method, struct{}{})
 		}
 		expectDenied("join", "join", map[string]any{"node": state.Node{Name: "z", DataDirID: "z"}})
@@ -55,6 +55,7 @@ func TestWitnessCannotCommand(t *testing.T) {
 		permitted := &state.RecordEvents{Node: witness.Name}
 		for _, command := range []state.Command{
 			{Drain: &state.Drain{Node: holder.Name, On: true}},
+			{StartDrill: &state.StartDrill{Node: holder.Name, Duration: time.Second}},
 			{Drain: &state.Drain{Node: holder.Name, On: true}, RecordEvents: permitted},
 			{Join: &state.Join{Node: state.Node{Name: "z", DataDirID: "z"}}, RecordEvents: permitted},
 		} {
