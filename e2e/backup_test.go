@@ -47,8 +47,8 @@ func TestBackupAndRestore(t *testing.T) {
 	w.awaitHeld("web", holder, web4, web6)
 	w.checkDowntime(web4, at, undisturbedLimit)
 	status := s.status(s.leader())
-	if *status.Profile != state.Fast {
-		t.Errorf("profile = %v, want %v", status.Profile, state.Fast)
+	if *status.Profile != state.LAN {
+		t.Errorf("profile = %v, want %v", status.Profile, state.LAN)
 	}
 	for _, g := range status.Groups {
 		if g.Name == "mail" || g.Holder == "" || g.Generation <= 5000 {

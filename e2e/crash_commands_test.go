@@ -153,7 +153,7 @@ func loseQuorum(ct *crashTest) *harness.Node {
 			ct.Must(n.Kill())
 		}
 	}
-	<-time.After(time.Second) // Let their leases expire, as the recover request will claim.
+	<-time.After(2 * state.LAN.Lease) // Let their leases expire, as the recover request will claim.
 	return survivor
 }
 

@@ -17,7 +17,7 @@ func TestDrill(t *testing.T) {
 	t.Parallel()
 	dir := scriptDir(t)
 	config := "script_dirs: [" + dir + "]\nscript_user: root\n"
-	s := newScenario(t, harness.New(t, harness.Options{Nodes: 3, Profile: "lan", Config: config}))
+	s := newScenario(t, harness.New(t, harness.Options{Nodes: 3, Config: config}))
 	s.awaitHealthy()
 	script(t, dir, "prepare", "sleep 0.1")
 	script(t, dir, "fault", "echo no mail server; exit 7")

@@ -45,7 +45,7 @@ var faults = []fault{
 // Every kind of holder failure leads to a prompt failover, without split brain.
 func TestHolderLost(t *testing.T) {
 	t.Parallel()
-	s := newScenario(t, harness.New(t, harness.Options{Nodes: 3, Profile: "lan"}))
+	s := newScenario(t, harness.New(t, harness.Options{Nodes: 3}))
 	s.awaitHealthy()
 	s.apply(web)
 	for i, fault := range faults {

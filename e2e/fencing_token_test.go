@@ -32,7 +32,7 @@ func TestMasterScriptDoesNotWaitForRaft(t *testing.T) {
 	need.Tools(t, "jq", "nft")
 	dir := scriptDir(t)
 	config := "script_dirs: [" + dir + "]\nscript_user: root\n"
-	s := newScenario(t, harness.New(t, harness.Options{Nodes: 3, Profile: "lan", Config: config}))
+	s := newScenario(t, harness.New(t, harness.Options{Nodes: 3, Config: config}))
 	s.awaitHealthy()
 	leader := s.leader()
 	survivors := s.Except(leader)

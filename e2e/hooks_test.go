@@ -81,7 +81,7 @@ func TestNotifyScripts(t *testing.T) {
 	t.Parallel()
 	dir := scriptDir(t)
 	s := newScenario(t, harness.New(t,
-		harness.Options{Nodes: 3, Profile: "lan", Config: "script_dirs: [" + dir + "]\nscript_user: root\n"}))
+		harness.Options{Nodes: 3, Config: "script_dirs: [" + dir + "]\nscript_user: root\n"}))
 	s.awaitHealthy()
 	first := s.Nodes[0]
 	second := s.Nodes[1]

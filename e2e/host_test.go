@@ -65,7 +65,7 @@ func TestAddressesChangedByOthers(t *testing.T) {
 // still use it, and it remains when the group moves, regardless of the sysctls.
 func TestOwnAddressReturns(t *testing.T) {
 	t.Parallel()
-	s := formLANCluster(t, 3)
+	s := formCluster(t, 3)
 	s.apply(web)
 	n := s.holder("web")
 	next := s.Except(n)[0]

@@ -19,7 +19,7 @@ func TestLongStandbyIsQuiet(t *testing.T) {
 	for name, sharedMAC := range map[string]bool{"shared MAC address": true, "probe false": false} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := newScenario(t, harness.New(t, harness.Options{Nodes: 3, Profile: "lan", Backbone: true}))
+			s := newScenario(t, harness.New(t, harness.Options{Nodes: 3, Backbone: true}))
 			s.awaitHealthy()
 			holder, standby := s.Nodes[0], s.Nodes[1]
 			for _, n := range []*harness.Node{holder, standby} {

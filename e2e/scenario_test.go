@@ -12,16 +12,18 @@ import (
 	"vipd/e2e/harness"
 )
 
-// The downtime limits allow for a busy machine. An idle machine needs at most a fifth of them.
+// waitTimeout bounds the wait for anything that need not be fast.
+const waitTimeout = time.Minute
+
+// The downtime limits apply to the default lease of one second. They allow for a busy machine, and only tell the three
+// outcomes apart. The simulator checks the exact times.
 const (
-	// waitTimeout bounds waits for everything else.
-	waitTimeout = time.Minute
-	// failoverLimit bounds the downtime when a holder fails, with the profile fast or lan.
-	failoverLimit = 2 * time.Second
-	// plannedLimit bounds the downtime of a planned move.
-	plannedLimit = 200 * time.Millisecond
-	// undisturbedLimit bounds the downtime of a holder that a failure should not affect. Losing a lease takes longer.
-	undisturbedLimit = 100 * time.Millisecond
+	// failoverLimit bounds the downtime when a holder fails.
+	failoverLimit = 3 * time.Second
+	// plannedLimit bounds the downtime of a planned move. A move that waited for the lease would take at least 800 ms.
+	plannedLimit = 600 * time.Millisecond
+	// undisturbedLimit bounds the downtime of a holder that a failure should not affect.
+	undisturbedLimit = 150 * time.Millisecond
 )
 
 func TestMain(m *testing.M) { harness.Main(m) }
@@ -36,14 +38,6 @@ func newScenario(t *testing.T, c *harness.Cluster) *scenario {
 func formCluster(t *testing.T, n int) *scenario {
 	t.Helper()
 	s := newScenario(t, harness.New(t, harness.Options{Nodes: n}))
-	s.awaitHealthy()
-	return s
-}
-
-// formLANCluster is like formCluster, but uses the lan profile, whose lease outlasts a slow link or a brief outage.
-func formLANCluster(t *testing.T, n int) *scenario {
-	t.Helper()
-	s := newScenario(t, harness.New(t, harness.Options{Nodes: n, Profile: "lan"}))
 	s.awaitHealthy()
 	return s
 }

@@ -22,7 +22,7 @@ func TestScriptIsSlowToStart(t *testing.T) {
 	interpreter := filepath.Join(dir, "interpreter")
 	script(t, dir, "interpreter", "true")
 	check := filepath.Join(dir, "check")
-	s := newScenario(t, harness.New(t, harness.Options{Nodes: 2, Profile: "lan", Config: "script_dirs: [" + dir + "]\n"}))
+	s := newScenario(t, harness.New(t, harness.Options{Nodes: 2, Config: "script_dirs: [" + dir + "]\n"}))
 	s.Must(os.WriteFile(check, []byte("#!"+interpreter+"\n"), 0o755))
 	s.awaitHealthy()
 	g := harness.Group("web", web4.String())

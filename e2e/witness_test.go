@@ -174,7 +174,7 @@ func (n *nas) awaitVote() {
 // formWithWitness creates a cluster of two hosts and an unprivileged witness behind published ports.
 func formWithWitness(t *testing.T) (*scenario, *nas) {
 	t.Helper()
-	s := formLANCluster(t, 2)
+	s := formCluster(t, 2)
 	s.apply(web)
 	n := newNAS(s, s.Nodes[0])
 	t.Cleanup(func() {

@@ -67,7 +67,7 @@ func build(ctx context.Context, upgrade bool, out io.Writer) (*arena, error) {
 			return a, err
 		}
 	}
-	c, err := harness.Create(ctx, harness.Options{Nodes: nodeCount, DataDir: a.mountDisk})
+	c, err := harness.Create(ctx, harness.Options{Nodes: nodeCount, Profile: "fast", DataDir: a.mountDisk})
 	if err != nil {
 		return a, err
 	}

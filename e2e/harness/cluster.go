@@ -16,7 +16,7 @@ import (
 type Options struct {
 	// Nodes is the number of hosts. Each runs a daemon.
 	Nodes int
-	// Profile names the lease profile. The default is fast.
+	// Profile names the lease profile. The default is lan, as in `vipctl init`.
 	Profile string
 	// Standalone starts the daemons without forming a cluster.
 	Standalone bool
@@ -86,7 +86,7 @@ func (c *Cluster) start(ctx context.Context) error {
 	if c.options.Standalone || len(c.Nodes) == 0 {
 		return nil
 	}
-	profile := cmp.Or(c.options.Profile, state.Fast.Name)
+	profile := cmp.Or(c.options.Profile, state.LAN.Name)
 	if _, err := api.Call(ctx, c.Nodes[0].Client, api.InitRequest{Profile: profile}); err != nil {
 		return fmt.Errorf("init on %s: %w", c.Nodes[0], err)
 	}

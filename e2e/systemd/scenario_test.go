@@ -21,8 +21,9 @@ import (
 const (
 	// waitTimeout bounds conditions that need not become true quickly.
 	waitTimeout = 40 * time.Second
-	// maxPlannedDowntime is the longest acceptable downtime of a planned move. It allows for a busy machine.
-	maxPlannedDowntime = 200 * time.Millisecond
+	// maxPlannedDowntime is the longest acceptable downtime of a planned move. It allows for a busy machine, but
+	// not for a lease to expire.
+	maxPlannedDowntime = 600 * time.Millisecond
 	// maxFailoverDowntime is the longest acceptable downtime when a holder fails, with the default lease of one second.
 	maxFailoverDowntime = 3 * time.Second
 )

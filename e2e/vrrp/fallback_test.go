@@ -200,7 +200,7 @@ func TestPairFallback(t *testing.T) {
 	at = time.Now()
 	s.Must(holder.Kill())
 	w.awaitServed(other.Host.Name)
-	checkDowntime("the holder is killed", at, time.Second)
+	checkDowntime("the holder is killed", at, state.LAN.Lease+slack)
 }
 
 // Each host of a pair is preferred for one group. After a partition heals, each keeps the group that VRRP gave it, and

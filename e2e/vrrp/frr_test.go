@@ -138,7 +138,7 @@ func TestLongSharesWithFRR(t *testing.T) {
 				s.Must(other.Kill())
 			}
 			r.awaitEntered("Master", 1)
-			if took := time.Since(at); took > state.Fast.Lease+f.section.AdvertInt+slack {
+			if took := time.Since(at); took > state.LAN.Lease+f.section.AdvertInt+slack {
 				t.Errorf("FRR took over after %v", took)
 			}
 		})

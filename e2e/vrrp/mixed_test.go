@@ -88,7 +88,7 @@ func TestMasterFails(t *testing.T) {
 			func(n *harness.Node) error { return n.Host.Repair() },
 		},
 		{"hangs", (*harness.Node).Stop, func(n *harness.Node) error {
-			time.Sleep(state.Fast.Lease) // After a shorter hang, the node may still send a priority-0 advert.
+			time.Sleep(state.LAN.Lease) // After a shorter hang, the node may still send a priority-0 advert.
 			return n.Cont()
 		}},
 	} {
@@ -101,7 +101,7 @@ func TestMasterFails(t *testing.T) {
 		}))
 		took := w.awaitServedByCluster(at, n).Sub(at)
 		t.Logf("the next node took over after %v", took.Round(time.Millisecond))
-		if took > time.Second+slack {
+		if took > state.LAN.Lease+slack {
 			t.Errorf("the next node took over after %v", took)
 		}
 		s.Must(fault.undo(n))
@@ -122,7 +122,7 @@ func TestMasterFails(t *testing.T) {
 	}
 	w.awaitServed(s.peer.host.Name)
 	took := time.Since(at)
-	allowed := state.Fast.Lease + 166*time.Second/256
+	allowed := state.LAN.Lease + 166*time.Second/256
 	s.Must(kills.Wait())
 	t.Logf("keepalived took over after %v", took.Round(time.Millisecond))
 	if took > allowed+slack {
@@ -148,7 +148,7 @@ func (s *scenario) awaitSuccessors(best string) {
 		return nil
 	})
 	// A node that has just regained its lease waits for one lease before it claims a group.
-	<-time.After(state.Fast.Lease)
+	<-time.After(state.LAN.Lease)
 }
 
 // Dropped adverts are counted by reason.

@@ -74,7 +74,7 @@ func TestVirtualMAC(t *testing.T) {
 			s.Must(n.Kill())
 			took := w.awaitServedByCluster(at, n).Sub(at)
 			t.Logf("the next node took over after %v", took.Round(time.Millisecond))
-			if took > time.Second+slack {
+			if took > state.LAN.Lease+slack {
 				t.Errorf("the next node took over after %v", took)
 			}
 			if !s.hasLink(n, tt.link) {

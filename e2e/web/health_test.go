@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/state"
 	"vipd/e2e/harness"
 )
 
@@ -105,7 +106,7 @@ func TestOneHostHolds(t *testing.T) {
 			}
 			return fmt.Errorf("no claim from a host other than %s", previous)
 		})
-		time.Sleep(300 * time.Millisecond) // Keep polling the previous holder for longer than a lease.
+		time.Sleep(state.LAN.Lease + 100*time.Millisecond) // Keep polling the previous holder for longer than a lease.
 		late := seen.last(previous)
 		if late.sent.After(next.received) {
 			t.Errorf("%s: %s still claimed web %v after its successor did",
