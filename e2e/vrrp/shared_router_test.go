@@ -14,7 +14,11 @@ import (
 // In every VRRP flavour, the cluster becomes master when it is alone, yields to a keepalived of higher priority, and
 // takes over when that fails. A keepalived of lower priority does not notice a failover inside the cluster. tshark
 // validates all adverts.
-func TestSharesWithKeepalived(t *testing.T) {
+func TestSharesWithKeepalived(t *testing.T) { shareWithKeepalived(t, flavours[:2]) }
+
+func TestLongSharesWithKeepalived(t *testing.T) { shareWithKeepalived(t, flavours[2:]) }
+
+func shareWithKeepalived(t *testing.T, flavours []flavour) {
 	t.Parallel()
 	for _, f := range flavours {
 		t.Run(f.name, func(t *testing.T) {
