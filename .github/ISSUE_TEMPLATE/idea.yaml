@@ -1,10 +1,10 @@
-name: Something is missing
-description: What you want to do, and cannot
+name: Feature request
+description: Something that you cannot do with vipd yet
 body:
 - type: textarea
   id: what
-  attributes: {label: "What do you want to do?", description: "The situation helps more than a solution: which hosts, which network, what has to stay reachable."}
+  attributes: {label: "What do you want to do?", description: "Describe your hosts, your network, and what must stay reachable."}
   validations: {required: true}
 - type: textarea
   id: now
-  attributes: {label: How do you do it now?, description: "With keepalived, for example: its configuration, without passwords."}
+  attributes: {label: How do you do it now?, description: "If you use keepalived, include its configuration without passwords."}
