@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -64,16 +63,7 @@ The exit code is 0 if the drill passed, and 1 if it failed or was refused.`,
 // interrupt mean no.
 func (c *ctl) confirm(ctx context.Context, question string) bool {
 	fmt.Fprint(c.stderr, question, " [y/N] ")
-	answers := make(chan string, 1)
-	go func() { // A read of standard input cannot be canceled. It ends with the process.
-		line, _ := bufio.NewReader(c.stdin).ReadString('\n')
-		answers <- line
-	}()
-	answer := ""
-	select {
-	case answer = <-answers:
-	case <-ctx.Done():
-	}
+	answer := c.readLine(ctx)
 	if columns, _ := terminalSize(c.stdin); columns == 0 || !strings.HasSuffix(answer, "\n") {
 		fmt.Fprintln(c.stderr) // no terminal has echoed a newline
 	}

@@ -1,8 +1,8 @@
 package main
 
 import (
-	"bufio"
 	"cmp"
+	"context"
 	"fmt"
 	"strings"
 
@@ -61,7 +61,7 @@ A node that was removed with vipctl remove can join again in the same way.`,
   vipctl join - --role witness`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			r.Token, err = c.readToken(args, file)
+			r.Token, err = c.readToken(cmd.Context(), args, file)
 			if err != nil {
 				return err
 			}
@@ -74,7 +74,7 @@ A node that was removed with vipctl remove can join again in the same way.`,
 	return cmd
 }
 
-func (c *ctl) readToken(args []string, file string) (string, error) {
+func (c *ctl) readToken(ctx context.Context, args []string, file string) (string, error) {
 	switch {
 	case (len(args) == 1) == (file != ""):
 		return "", usagef("join needs either - for standard input, or --file FILE")
@@ -82,7 +82,7 @@ func (c *ctl) readToken(args []string, file string) (string, error) {
 		return "", usagef("a token on the command line is visible to every user of this host; create a new one " +
 			"with `vipctl token`, and pass it on standard input (`vipctl join -`) or in a file (--file)")
 	}
-	text, err := c.readTokenText(cmp.Or(file, "-"))
+	text, err := c.readTokenText(ctx, cmp.Or(file, "-"))
 	if err != nil {
 		return "", err
 	}
@@ -94,11 +94,10 @@ func (c *ctl) readToken(args []string, file string) (string, error) {
 }
 
 // readTokenText reads a file, or standard input for -. On a terminal, it prompts for a single line.
-func (c *ctl) readTokenText(file string) (string, error) {
+func (c *ctl) readTokenText(ctx context.Context, file string) (string, error) {
 	if columns, _ := terminalSize(c.stdin); file == "-" && columns > 0 {
 		fmt.Fprint(c.stderr, "Join token: ")
-		line, _ := bufio.NewReader(c.stdin).ReadString('\n') // Ctrl-D ends the line too.
-		return line, nil
+		return c.readLine(ctx), nil
 	}
 	_, text, err := c.read(file)
 	return string(text), err

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"fmt"
 	"strings"
 
@@ -48,12 +47,11 @@ func (c *ctl) hashPasswordCommand() *cobra.Command {
 the key http.password in the node file. The password itself is not stored anywhere.`,
 		Example: `  systemd-ask-password | vipctl hash-password      # does not echo the password
   pwgen 20 1 | tee /dev/tty | vipctl hash-password`,
-		RunE: func(*cobra.Command, []string) error {
+		RunE: func(cmd *cobra.Command, _ []string) error {
 			if columns, _ := terminalSize(c.stdin); columns > 0 {
 				fmt.Fprint(c.stderr, "Password: ")
 			}
-			line, _ := bufio.NewReader(c.stdin).ReadString('\n') // The input need not end with a newline.
-			password := strings.TrimRight(line, "\r\n")
+			password := strings.TrimRight(c.readLine(cmd.Context()), "\r\n")
 			if password == "" {
 				return usagef("no password on standard input")
 			}

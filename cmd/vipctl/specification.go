@@ -1,6 +1,8 @@
 package main
 
 import (
+	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -114,6 +116,22 @@ func (c *ctl) read(file string) (name string, text []byte, err error) {
 	}
 	text, err = spec.ReadFile(file, maxInput)
 	return file, text, err
+}
+
+// readLine reads one line from standard input, including its newline if it has one. It returns "" if ctx ends first,
+// so that Ctrl-C interrupts a prompt.
+func (c *ctl) readLine(ctx context.Context) string {
+	lines := make(chan string, 1)
+	go func() { // A read of standard input cannot be canceled. It ends with the process.
+		line, _ := bufio.NewReader(c.stdin).ReadString('\n')
+		lines <- line
+	}()
+	select {
+	case line := <-lines:
+		return line
+	case <-ctx.Done():
+		return ""
+	}
 }
 
 func applyText(r api.ApplyResult, p paint) string {
