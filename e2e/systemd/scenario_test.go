@@ -19,8 +19,9 @@ import (
 )
 
 const (
-	// waitTimeout bounds conditions that need not become true quickly.
-	waitTimeout = 40 * time.Second
+	// waitTimeout bounds conditions that need not become true quickly. On a busy machine, installing the package
+	// can take a minute.
+	waitTimeout = 2 * time.Minute
 	// maxPlannedDowntime is the longest acceptable downtime of a planned move. It allows for a busy machine, but
 	// not for a lease to expire.
 	maxPlannedDowntime = 600 * time.Millisecond
