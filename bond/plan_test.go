@@ -86,14 +86,19 @@ func TestPlan(t *testing.T) {
 				"add route 10.8.0.0/16 dev vlan7",
 			}},
 		"bond taken down by hand": {cfg,
-			change(matchingHost(cfg), func(a *Actual) { a.Link.Up = false; a.Link.Routes = nil }), []string{
+			change(matchingHost(cfg), func(a *Actual) {
+				a.Link.Up = false
+				a.Link.Routes = nil
+			}), []string{
 				"bring bond0 up",
 				"add route default via 10.0.0.1 dev bond0",
 			}},
-		"other gateway": {parse(t, "{name: bond0, members: [eth0, eth1], gateway: 10.0.0.2}"), matchingHost(cfg), []string{
-			"remove route default via 10.0.0.1 dev bond0",
-			"add route default via 10.0.0.2 dev bond0",
-		}},
+		"other gateway": {
+			parse(t, "{name: bond0, members: [eth0, eth1], gateway: 10.0.0.2}"), matchingHost(cfg), []string{
+				"remove route default via 10.0.0.1 dev bond0",
+				"add route default via 10.0.0.2 dev bond0",
+			},
+		},
 		"address dropped from the file stays": {parse(t, "{name: bond0, members: [eth0, eth1]}"), matchingHost(cfg), nil},
 		"member added": {
 			parse(t, base+"mtu: 1500, miimon: 100}"), change(matchingHost(cfg, "eth1"),
@@ -104,7 +109,10 @@ func TestPlan(t *testing.T) {
 			a.Links["eth1"] = Link{Name: "eth1", Up: true}
 		}), []string{"bring eth1 down", "add member eth1 to bond0"}},
 		"member missing": {
-			cfg, change(matchingHost(cfg), func(a *Actual) { a.Members = a.Members[:1]; delete(a.Links, "eth1") }), nil,
+			cfg, change(matchingHost(cfg), func(a *Actual) {
+				a.Members = a.Members[:1]
+				delete(a.Links, "eth1")
+			}), nil,
 		},
 		"member removed": {
 			parse(t, "{name: bond0, members: [eth1]}"), matchingHost(cfg), []string{"remove member eth0 from bond0"},
@@ -143,7 +151,8 @@ func TestPlan(t *testing.T) {
 			"announce the addresses of bond0",
 		}},
 		"a default route of another table": {parse(t, "{name: bond0, members: [eth0, eth1], gateway: 10.0.0.1}"),
-			change(matchingHost(cfg), func(a *Actual) { a.Link.Routes = append(a.Link.Routes, route("0.0.0.0/0", 7)) }), nil},
+			change(matchingHost(cfg), func(a *Actual) { a.Link.Routes = append(a.Link.Routes, route("0.0.0.0/0", 7)) }),
+			nil},
 		"new, all members in use": {parse(t, "{name: bond0, members: [eth0]}"), Actual{Links: map[string]Link{
 			"eth0": {Name: "eth0", Up: true, MTU: 9000, Addresses: []netlink.Addr{address("10.0.0.9/24")}},
 		}}, []string{
@@ -250,8 +259,11 @@ func TestCheck(t *testing.T) {
 			link(Link{Uppers: []string{"eth1.7"}}),
 			"members: eth1 is the parent of eth1.7, which would stop working; move it to bond0 first, or remove it",
 		},
-		"one missing":  {func(a *Actual) { delete(a.Links, "eth1") }, ""},
-		"foreign bond": {func(a *Actual) { a.Link.Ours = false; clear(a.Links) }, ""},
+		"one missing": {func(a *Actual) { delete(a.Links, "eth1") }, ""},
+		"foreign bond": {func(a *Actual) {
+			a.Link.Ours = false
+			clear(a.Links)
+		}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if diff := cmp.Diff(tt.want, conflicts(cfg, change(matchingHost(cfg), tt.how))); diff != "" {
@@ -268,7 +280,8 @@ func TestCheckAdoptedMode(t *testing.T) {
 	for text, want := range map[string]string{
 		"{name: bond0, members: [eth0]}":                              "",
 		"{name: bond0, members: [eth0], manage: true, mode: 802.3ad}": "",
-		"{name: bond0, members: [eth0], manage: true}": "mode: bond0 already has mode 802.3ad, but the node file sets no mode; " +
+		"{name: bond0, members: [eth0], manage: true}": "mode: bond0 already has mode 802.3ad, " +
+			"but the node file sets no mode; " +
 			"set it explicitly",
 	} {
 		if diff := cmp.Diff(want, conflicts(parse(t, text), actual)); diff != "" {

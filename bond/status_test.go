@@ -56,7 +56,9 @@ func TestDiagnose(t *testing.T) {
 	}{
 		"healthy":      {healthy(), nil},
 		"healthy lacp": {healthy(lacp), nil},
-		"missing":      {Status{Name: "bond0"}, []string{"error: bond0 does not exist; see ip link, or vipctl bond plan"}},
+		"missing": {
+			Status{Name: "bond0"}, []string{"error: bond0 does not exist; see ip link, or vipctl bond plan"},
+		},
 		"plain": {
 			Status{Name: "eth0", Exists: true, Up: true},
 			[]string{"error: eth0 has no carrier; check the cable and the switch port"},
@@ -170,10 +172,14 @@ func TestHealth(t *testing.T) {
 			healthy(func(s *Status) { s.Members[0].Link = "back" }), 0, true, 1, "bond0 has 1 of 2 links usable",
 		},
 		"outside the aggregator": {
-			healthy(lacp, func(s *Status) { s.Members[0].LACP.Aggregator = 9 }), 0, true, 1, "bond0 has 1 of 2 links usable",
+			healthy(lacp, func(s *Status) { s.Members[0].LACP.Aggregator = 9 }), 0, true, 1,
+			"bond0 has 1 of 2 links usable",
 		},
 		"unmonitored, by carrier": {
-			healthy(func(s *Status) { s.Monitor = "none"; s.Members[0].Carrier = false }), 0, true,
+			healthy(func(s *Status) {
+				s.Monitor = "none"
+				s.Members[0].Carrier = false
+			}), 0, true,
 			1, "bond0 has 1 of 2 links usable",
 		},
 		"member taken down by hand": {

@@ -26,7 +26,9 @@ const preflightTimeout = 3 * time.Second
 type hostFacts map[string]member.PreflightResult
 
 // queryHosts sends each node its request. Nodes that do not respond in time are missing from the result.
-func (h handler) queryHosts(ctx context.Context, view *state.State, requests map[string]member.PreflightRequest) hostFacts {
+func (h handler) queryHosts(
+	ctx context.Context, view *state.State, requests map[string]member.PreflightRequest,
+) hostFacts {
 	ctx, cancel := context.WithTimeout(ctx, preflightTimeout)
 	defer cancel()
 	results := loop.Parallel(slices.Collect(maps.Keys(requests)), func(name string) *member.PreflightResult {
@@ -110,7 +112,9 @@ func (h handler) preflight(ctx context.Context, view *state.State, next spec.Spe
 	checks := r.checksToTry(next)
 	requests := preflightRequests(view, r.changed, checks)
 	for node, request := range requests {
-		request.Checks = slices.DeleteFunc(slices.Clone(checks), func(c state.Check) bool { return !after.UsedOn(node, c.Name) })
+		request.Checks = slices.DeleteFunc(slices.Clone(checks), func(c state.Check) bool {
+			return !after.UsedOn(node, c.Name)
+		})
 		requests[node] = request
 	}
 	r.hosts = h.queryHosts(ctx, view, requests)
@@ -275,7 +279,8 @@ func (r *review) checkSubnets(g *state.Group) {
 		containsIP := func(subnet netip.Prefix) bool { return subnet.Contains(ip) }
 		if subnet, narrower := snapshot.NarrowerSubnet(address.Prefix, subnets); narrower {
 			r.doc.Add(r.addressKey(g, i),
-				fmt.Sprintf("%s has a shorter prefix than the subnet of %s, %s", address.Prefix, address.Interface, subnet),
+				fmt.Sprintf("%s has a shorter prefix than the subnet of %s, %s",
+					address.Prefix, address.Interface, subnet),
 				fmt.Sprintf("write %s; %s", netip.PrefixFrom(ip, subnet.Bits()), forceHint))
 			continue
 		}
@@ -331,7 +336,8 @@ func (r *review) planConflictProbes(g *state.Group, node string, requests map[st
 	}
 }
 
-// checkConflicts refuses the addresses that hosts outside the cluster use. users maps them to those hosts' MAC addresses.
+// checkConflicts refuses the addresses that hosts outside the cluster use. users maps them to those hosts' MAC
+// addresses.
 func (r *review) checkConflicts(users map[netip.Addr]string) {
 	for _, g := range r.changed {
 		for i, ip := range g.IPs() {

@@ -11,7 +11,8 @@ import (
 
 func TestAddressesMustFitTheSubnetsOfTheirInterface(t *testing.T) {
 	// An operator has already forced an address in a second subnet.
-	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a", "b"), clustertest.Groups(clustertest.Group("old", "10.5.0.1/24")))
+	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a", "b"),
+		clustertest.Groups(clustertest.Group("old", "10.5.0.1/24")))
 	subnets := []netip.Prefix{netip.MustParsePrefix("192.168.1.0/24"), netip.MustParsePrefix("fd00::/64")}
 	hosts := hostFacts{"a": {Subnets: map[string][]netip.Prefix{"eth0": subnets}}, "b": {}}
 	unchanged := func(*state.Group) {}

@@ -47,7 +47,8 @@ func simulate(
 	}
 	voters := len(view.Voters.Names)
 	if left := remainingVoters(view, r.NodesDown); left <= voters/2 {
-		result.Assumed = append(result.Assumed, fmt.Sprintf("only %d of %d voters remain, so there is no quorum", left, voters))
+		result.Assumed = append(result.Assumed,
+			fmt.Sprintf("only %d of %d voters remain, so there is no quorum", left, voters))
 		for _, name := range view.Catalog().Names {
 			outcome := placement.Outcome{Group: name, From: view.Assignments[name].Holder, Reason: "no quorum"}
 			result.Groups = append(result.Groups, outcome)
@@ -107,7 +108,8 @@ func stateAssuming(view *state.State, r api.SimulateRequest) (*state.State, erro
 	}
 	for _, failing := range r.ChecksFail {
 		if !assumed.UsedOn(failing.Node, failing.Check) {
-			return nil, fmt.Errorf("%s does not run the check %s; `vipctl checks` lists the checks", failing.Node, failing.Check)
+			return nil, fmt.Errorf("%s does not run the check %s; `vipctl checks` lists the checks",
+				failing.Node, failing.Check)
 		}
 	}
 	return assumed, nil

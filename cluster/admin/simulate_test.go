@@ -46,9 +46,13 @@ func TestSimulate(t *testing.T) {
 		{"a node is drained", api.SimulateRequest{Drain: []string{"b"}}, []string{"web b>a"}, 2},
 		{
 			"another specification",
-			api.SimulateRequest{Spec: otherSpec, NodesDown: []string{"c"}}, []string{"alone a>", "db a>", "new >a", "web b>a"}, 0,
+			api.SimulateRequest{Spec: otherSpec, NodesDown: []string{"c"}},
+			[]string{"alone a>", "db a>", "new >a", "web b>a"}, 0,
 		},
-		{"the quorum is lost", api.SimulateRequest{NodesDown: []string{"b", "c"}}, []string{"alone a>", "db a>", "web b>"}, 0},
+		{
+			"the quorum is lost", api.SimulateRequest{NodesDown: []string{"b", "c"}},
+			[]string{"alone a>", "db a>", "web b>"}, 0,
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			result, err := simulate(t.Context(), view, tt.request, hosts, healthy("a", "b", "c"))

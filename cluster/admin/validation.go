@@ -163,7 +163,8 @@ func applyWarnings(view *state.State, next []state.Group, conditions condition.L
 		onLoopback := slices.IndexFunc(g.Addresses, func(a state.Address) bool { return a.Interface == "lo" })
 		if onLoopback >= 0 && !g.Routed && g.Attach == nil {
 			w.add("group %s has %s on lo, where no gratuitous ARP or neighbour advertisement is sent, so clients on the LAN "+
-				"will not follow a failover; set `interface` to the one that faces the clients, or `routed: true` if BGP announces it",
+				"will not follow a failover; "+
+				"set `interface` to the one that faces the clients, or `routed: true` if BGP announces it",
 				g.Name, g.Addresses[onLoopback].Prefix.Addr())
 		}
 		current := view.Groups[g.Name]

@@ -31,8 +31,14 @@ func TestReservedAddresses(t *testing.T) {
 		refusal string // a part of the error; empty if the group is accepted
 	}{
 		{name: "an unused address", group: clustertest.Group("db", "10.0.0.51/24")},
-		{name: "a member's address", group: clustertest.Group("db", "10.0.0.12/24"), force: true, refusal: "cluster address of b"},
-		{name: "a gateway", group: clustertest.Group("db", "10.0.0.1/24"), refusal: "groups[db].addresses[0]: 10.0.0.1 is the gateway of b"},
+		{
+			name: "a member's address", group: clustertest.Group("db", "10.0.0.12/24"), force: true,
+			refusal: "cluster address of b",
+		},
+		{
+			name: "a gateway", group: clustertest.Group("db", "10.0.0.1/24"),
+			refusal: "groups[db].addresses[0]: 10.0.0.1 is the gateway of b",
+		},
 		{name: "a gateway, by force", group: clustertest.Group("db", "10.0.0.1/24"), force: true},
 		{name: "the gateway of a node that never holds the group", group: notOnB},
 		{name: "a gateway that is already virtual", group: clustertest.Group("gateway", "10.0.0.100/24")},
@@ -100,8 +106,11 @@ func TestApplyWarnsOfUnknownNodes(t *testing.T) {
 // Linux replies to ARP for an address on lo, so such a group seems to work until it first moves.
 func TestAddressOnLoopbackWarnsUnlessRouted(t *testing.T) {
 	view := clustertest.ClusterOf(t, "a", "b")
-	group := state.Group{Name: "api", Addresses: []state.Address{{Prefix: netip.MustParsePrefix("10.0.0.1/32"), Interface: "lo"}}}
-	if got := applyWarnings(view, []state.Group{group}, nil); len(got) != 1 || !strings.Contains(got[0], "10.0.0.1 on lo") {
+	group := state.Group{
+		Name: "api", Addresses: []state.Address{{Prefix: netip.MustParsePrefix("10.0.0.1/32"), Interface: "lo"}},
+	}
+	got := applyWarnings(view, []state.Group{group}, nil)
+	if len(got) != 1 || !strings.Contains(got[0], "10.0.0.1 on lo") {
 		t.Errorf("warnings = %q, want one about lo", got)
 	}
 	group.Routed = true

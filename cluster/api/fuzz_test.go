@@ -41,7 +41,8 @@ func planner() Handlers {
 
 // Every request gets exactly one result or one error.
 func FuzzRequest(f *testing.F) {
-	f.Add("apply", []byte(`{"groups":[{"name":"web","addresses":[{"address":"192.0.2.1/24","interface":"eth0"}],"priority":100}],"dry_run":true}`))
+	f.Add("apply",
+		[]byte(`{"groups":[{"name":"web","addresses":[{"address":"192.0.2.1/24","interface":"eth0"}],"priority":100}],"dry_run":true}`))
 	f.Add("apply", []byte(`{"groups":null,"checks":[{"name":"c","tcp":"h:1","interval":1000000000,"timeout":1}]}`))
 	f.Add("restore", []byte(`{"backup":{"groups":[],"withheld":["x"],"profile":{"renew":1}}}`))
 	f.Add("profile", []byte(`{"set":{"renew":80000000,"lease":250000000,"margin":10000000}}`))

@@ -45,11 +45,15 @@ func TestMalformedRequests(t *testing.T) {
 		{"no JSON", "move", strings.NewReader(`group=web`), "invalid character"},
 		{"empty", "move", strings.NewReader(``), "EOF"},
 		{"too large", "apply", large, "request body too large"},
-		{"too many elements", "apply", strings.NewReader(`{"groups":[` + strings.Repeat("{},", 340_000) + "{}]}"), "too large"},
+		{
+			"too many elements", "apply", strings.NewReader(`{"groups":[` + strings.Repeat("{},", 340_000) + "{}]}"),
+			"too large",
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			status, response := post(t, socket, c.verb, c.body)
-			if status != http.StatusOK || !strings.HasPrefix(response, `{"error":`) || !strings.Contains(response, c.want) {
+			if status != http.StatusOK || !strings.HasPrefix(response, `{"error":`) ||
+				!strings.Contains(response, c.want) {
 				t.Fatalf("status %d, response %q", status, response)
 			}
 		})

@@ -19,7 +19,7 @@ func httpRunner(h state.HTTPCheck) runFunc {
 	config := &tls.Config{InsecureSkipVerify: h.Insecure} //nolint:gosec // the operator decides
 	if h.Certificate != "" {
 		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-			// reloaded in each run, to pick up a renewal
+			// Load the certificate in each run, so that a renewed one takes effect.
 			certificate, err := tls.LoadX509KeyPair(h.Certificate, h.Certificate)
 			return &certificate, err
 		}

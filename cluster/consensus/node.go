@@ -62,7 +62,7 @@ type Disk interface {
 	MarkDiverged(reason error) error
 }
 
-// isWritable reports whether a disk has neither failed nor hangs.
+// isWritable reports whether a disk is neither failed nor hung.
 func isWritable(d Disk) bool {
 	return d.Hanging() == 0 && d.Err() == nil
 }
@@ -268,7 +268,7 @@ func (n *Node) Leader() (name, address string) {
 	return string(id), string(leaderAddress)
 }
 
-// HasLeader reports whether this node leads or has recently heard from the leader.
+// HasLeader reports whether this node is the leader or has had recent contact with it.
 func (n *Node) HasLeader() bool {
 	leader, _ := n.Leader()
 	if leader == "" {

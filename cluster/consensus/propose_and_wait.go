@@ -23,6 +23,7 @@ func ProposeAndWait(ctx context.Context, replica Replica, leader Proposer, node 
 	cmd.At = time.Now()
 	cmd.By = node
 	result, err := leader.Propose(proposeCtx, cmd)
+	// Propose has waited for the replica too, but may have run out of time after the command was committed.
 	if committed := result.Index != 0; err != nil && committed {
 		applied := func() (bool, error) { return replica.View().Index >= result.Index, nil }
 		err = loop.Await(ctx, applied, replica.Commits().Later())

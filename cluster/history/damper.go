@@ -29,7 +29,9 @@ type pause struct {
 // due compares the failing subjects with those that are recorded as failing; both map to messages. It returns the changes
 // to record now, sorted by subject, and the time until the next one is due, or zero if none is held back. A subject in
 // unknown stays as it is recorded.
-func (d eventDamper) due(now promise.Instant, recorded, failing map[string]string, unknown map[string]bool) (due []state.HealthChange, next time.Duration) {
+func (d eventDamper) due(
+	now promise.Instant, recorded, failing map[string]string, unknown map[string]bool,
+) (due []state.HealthChange, next time.Duration) {
 	subjects := map[string]string{}
 	maps.Copy(subjects, failing)
 	maps.Copy(subjects, recorded)

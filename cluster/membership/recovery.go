@@ -39,8 +39,9 @@ func (m *RecoveryMember) position() consensus.LogPosition {
 
 // wouldVoteFor reports whether m would grant its vote to a candidate.
 func (m *RecoveryMember) wouldVoteFor(candidate RecoveryMember) bool {
-	return m.Reachable && !m.CannotVote && slices.Contains(m.Voters, candidate.Name) &&
-		!m.position().IsNewer(candidate.position())
+	isAble := m.Reachable && !m.CannotVote
+	isUpToDate := !m.position().IsNewer(candidate.position())
+	return isAble && isUpToDate && slices.Contains(m.Voters, candidate.Name)
 }
 
 // RecoverySituation is the input of DecideRecovery.
@@ -108,10 +109,11 @@ func (s RecoverySituation) checkQuorumLost() error {
 	return nil
 }
 
-// checkLost returns an error if the operator has declared a node lost that cannot be.
+// checkLost returns an error if a node that the operator has declared lost is unknown or running.
 func (s RecoverySituation) checkLost() error {
 	for _, name := range s.Lost {
-		switch m, found := s.member(name); {
+		m, found := s.member(name)
+		switch {
 		case name == s.Self:
 			return fmt.Errorf("%s is this node, so it cannot be lost", name)
 		case !found:
@@ -127,8 +129,8 @@ func (s RecoverySituation) checkLost() error {
 // DecideRecovery says what becomes of each member if the cluster continues from s.Self alone. unconfirmed lists the
 // unreachable members that the operator has not declared lost.
 //
-// It refuses unless quorum is lost, and if another reachable host has a newer log. A witness cannot run a recovery, so
-// if the newest log is a witness's, the caller must continue from that; see FetchLogState.
+// It returns an error if the cluster still has a quorum, or if another reachable host has a newer log. A witness cannot
+// run a recovery, so if the newest log is a witness's, the caller must continue from that; see FetchLogState.
 func DecideRecovery(s RecoverySituation) (members []api.RecoverMember, unconfirmed []string, err error) {
 	self, found := s.member(s.Self)
 	if !found {

@@ -38,7 +38,8 @@ func BenchmarkRenewThousandAddresses(b *testing.B) {
 		v := voters["n0"]
 		s := v.sessions[7]
 		request := RenewRequest{
-			LeaseID: 7, Session: s.number, Number: s.lastRequest, Lease: fast.Lease, ConfigIndex: 1, GrantsAcked: s.grantsAcked,
+			LeaseID: 7, Session: s.number, Number: s.lastRequest, Lease: fast.Lease, ConfigIndex: 1,
+			GrantsAcked: s.grantsAcked,
 		}
 		for b.Loop() {
 			request.Number++
@@ -47,8 +48,8 @@ func BenchmarkRenewThousandAddresses(b *testing.B) {
 	})
 }
 
-// BenchmarkVoterAfterPartition measures a voter that receives the claims of a hundred clients at once. Each of a thousand
-// addresses has five claimants.
+// BenchmarkVoterAfterPartition measures a voter that receives the claims of a hundred clients at once. Each of a
+// thousand addresses has five claimants.
 func BenchmarkVoterAfterPartition(b *testing.B) {
 	const clients, addresses, claimants = 100, 1000, 5
 	claims := map[LeaseID][]Claim{}
@@ -66,7 +67,8 @@ func BenchmarkVoterAfterPartition(b *testing.B) {
 		}
 		for id, list := range claims {
 			v.Step(now, RenewRequest{
-				LeaseID: id, Session: v.sessions[id].number, Number: 2, Lease: fast.Lease, Claims: Changes[Claim]{Upto: 1, List: list},
+				LeaseID: id, Session: v.sessions[id].number, Number: 2, Lease: fast.Lease,
+				Claims: Changes[Claim]{Upto: 1, List: list},
 			})
 		}
 		if len(v.owners) != addresses {

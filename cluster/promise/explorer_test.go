@@ -76,13 +76,15 @@ type step struct {
 	state []byte
 }
 
-// explore visits all states. It fails the test if a state allows split brain, or if the cluster cannot recover from one.
+// explore visits all states. It fails the test if a state allows split brain, or if the cluster cannot recover from
+// one.
 func explore(t *testing.T, sc searchSpace) {
 	t.Helper()
 	x := newExplorer(&sc)
 	began := time.Now()
 	for x.problem == "" && len(x.origins) < min(*limit, cmp.Or(sc.maxStates, *limit)) {
-		if x.from = x.queue.pop(); x.from == nil {
+		x.from = x.queue.pop()
+		if x.from == nil {
 			t.Logf("explored all %d states in %d steps", len(x.origins), x.steps)
 			if x.slots < 2 { // with two messages each way, a walk reaches states that the reduction has merged
 				x.walks(10, 50)
@@ -100,7 +102,8 @@ func explore(t *testing.T, sc searchSpace) {
 		x.successors()
 		x.number++
 		if x.number%1_000_000 == 0 {
-			queued, took := len(x.origins)-int(x.number), time.Since(began).Round(time.Second)
+			queued := len(x.origins) - int(x.number)
+			took := time.Since(began).Round(time.Second)
 			fmt.Fprintf(os.Stderr, "%s: %d states, %d queued, %v\n", t.Name(), len(x.origins), queued, took)
 		}
 	}
@@ -133,7 +136,8 @@ func (x *explorer) load() *state {
 	} else {
 		x.read(x.s, x.from)
 	}
-	x.sent, x.passed = nil, 0
+	x.sent = nil
+	x.passed = 0
 	return x.s
 }
 
@@ -168,7 +172,8 @@ func (x *explorer) found(event string, args ...any) {
 	x.nth++
 	if x.trace != nil {
 		if x.nth == x.trace.nth {
-			x.trace.event, x.trace.state = fmt.Sprintf(event, args...), slices.Clone(b)
+			x.trace.event = fmt.Sprintf(event, args...)
+			x.trace.state = slices.Clone(b)
 		}
 		return
 	}
@@ -184,7 +189,8 @@ func (x *explorer) found(event string, args ...any) {
 	x.origins = append(x.origins, origin{x.number, x.nth})
 	x.queue.push(b)
 	if x.problem == "" {
-		x.problem, x.problemAt = x.s.problem(), len(x.origins)-1
+		x.problem = x.s.problem()
+		x.problemAt = len(x.origins) - 1
 	}
 }
 
@@ -207,7 +213,8 @@ func (s *state) problem() string {
 		voters := len(c.voters.Names)
 		promised := s.promisedTo(c.id)
 		if s.config == 0 && voters >= len(s.voters) && promised+voters-len(s.voters) < quorum(voters) {
-			return fmt.Sprintf("split brain is possible: client %d serves, but only %d voters reserve the address", i, promised)
+			return fmt.Sprintf("split brain is possible: client %d serves, but only %d voters reserve the address",
+				i, promised)
 		}
 	}
 	return ""
@@ -236,7 +243,8 @@ func (x *explorer) events() []string {
 	for _, nth := range path {
 		x.trace = &step{nth: nth}
 		x.successors()
-		events, x.from = append(events, x.trace.event), x.trace.state
+		events = append(events, x.trace.event)
+		x.from = x.trace.state
 	}
 	return events
 }
@@ -260,7 +268,8 @@ func (q *queue) push(state []byte) {
 // pop returns the oldest state, or nil if there is none.
 func (q *queue) pop() []byte {
 	if len(q.chunks) > 0 && q.first == len(q.chunks[0]) {
-		q.chunks, q.first = q.chunks[1:], 0
+		q.chunks = q.chunks[1:]
+		q.first = 0
 	}
 	if len(q.chunks) == 0 {
 		return nil

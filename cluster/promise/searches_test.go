@@ -62,23 +62,36 @@ var searches = []search{
 	oneVoter("the client withdraws its claim", searchSpace{wants: []Want{chosen, none}}),
 	twoClients("two voters", 2, searchSpace{}),
 	oneVoter("the client resumes its lease", searchSpace{wants: []Want{chosen, none}, clientResumes: true}),
-	{"the holder retains the address", searchSpace{voters: 1, clients: 2, atomic: true, wants: []Want{retained, reassigned}}},
+	{
+		"the holder retains the address",
+		searchSpace{voters: 1, clients: 2, atomic: true, wants: []Want{retained, reassigned}},
+	},
 }
 
 var longSearches = []search{
 	oneVoter("the client withdraws its claim, and the voter restarts",
 		searchSpace{wants: []Want{chosen, none}, voterReboots: true, voterResumes: true}),
-	oneVoter("the client keeps the address until a rival is chosen", searchSpace{wants: []Want{chosen, leave, none}, rival: true}),
+	oneVoter("the client keeps the address until a rival is chosen", searchSpace{
+		wants: []Want{chosen, leave, none}, rival: true,
+	}),
 	oneVoter("the client retains the address against a rival", searchSpace{wants: []Want{chosen, retained}, rival: true}),
-	oneVoter("the client and the voter restart", searchSpace{clientRestarts: true, voterReboots: true, voterResumes: true}),
-	oneVoter("the lease changes, and the voter restarts", searchSpace{leases: true, voterReboots: true, voterResumes: true}),
-	oneVoter("the lease and the profile change, and the voter resumes", searchSpace{leases: true, profiles: true, voterResumes: true}),
+	oneVoter("the client and the voter restart", searchSpace{
+		clientRestarts: true, voterReboots: true, voterResumes: true,
+	}),
+	oneVoter("the lease changes, and the voter restarts", searchSpace{
+		leases: true, voterReboots: true, voterResumes: true,
+	}),
+	oneVoter("the lease and the profile change, and the voter resumes", searchSpace{
+		leases: true, profiles: true, voterResumes: true,
+	}),
 	oneVoter("a rival claims the address", searchSpace{rival: true}),
 	oneVoter("a chosen rival claims the address", searchSpace{rival: true, wants: []Want{next}}),
 	oneVoter("a rival claims the address, the client withdraws, and the voter restarts",
 		searchSpace{rival: true, wants: []Want{chosen, none}, voterReboots: true, voterResumes: true}),
 	oneVoter("two messages each way", searchSpace{slots: 2}),
-	oneVoter("two messages each way, and the client withdraws its claim", searchSpace{slots: 2, wants: []Want{chosen, none}}),
+	oneVoter("two messages each way, and the client withdraws its claim", searchSpace{
+		slots: 2, wants: []Want{chosen, none},
+	}),
 	twoClients("two clients resume their leases", 2, searchSpace{clientResumes: true}),
 	twoClients("the address moves", 2, searchSpace{wants: []Want{reassigned}}),
 	twoClients("the address is retained and released during a move", 1, searchSpace{wants: []Want{retained, reassigned}}),

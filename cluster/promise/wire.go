@@ -44,7 +44,11 @@ type ReportMessage struct {
 
 // kinds lists the message types. A type's index is the second byte of its datagrams.
 var kinds = []reflect.Type{
-	nil, reflect.TypeFor[RenewMessage](), reflect.TypeFor[RenewResponse](), reflect.TypeFor[SendVoters](), reflect.TypeFor[ReportMessage](),
+	nil,
+	reflect.TypeFor[RenewMessage](),
+	reflect.TypeFor[RenewResponse](),
+	reflect.TypeFor[SendVoters](),
+	reflect.TypeFor[ReportMessage](),
 }
 
 // format is MessagePack, which is more compact than JSON, especially for binary content.

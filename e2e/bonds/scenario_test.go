@@ -108,7 +108,8 @@ func usable(n int) func(api.BondStatus) bool {
 	return func(b api.BondStatus) bool { return b.Usable == n }
 }
 
-// awaitForwarding waits until the switch uses the ports. The kernel reports a restored carrier to a bridge only once per second.
+// awaitForwarding waits until the switch uses the ports. The kernel reports a restored carrier to a bridge only once
+// per second.
 func (s *scenario) awaitForwarding(ports ...string) {
 	s.Helper()
 	for _, port := range ports {

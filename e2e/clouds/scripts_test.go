@@ -111,8 +111,8 @@ func (c *cloud) script(url, settings, name string, args ...string) (exit int, ou
 	return cmd.ProcessState.ExitCode(), string(out)
 }
 
-// Each script detects where the address is routed and attaches it to this host. Its exit status distinguishes an address
-// that is routed elsewhere from an API that fails.
+// Each script detects where the address is routed and attaches it to this host. Its exit status distinguishes an
+// address that is routed elsewhere from an API that fails.
 func TestScripts(t *testing.T) {
 	need.Tools(t, "curl")
 	for _, c := range []struct {
@@ -403,7 +403,10 @@ func signature(r *http.Request, body []byte, secret string) string {
 	if part == nil {
 		return "none"
 	}
-	hash := func(data []byte) string { sum := sha256.Sum256(data); return hex.EncodeToString(sum[:]) }
+	hash := func(data []byte) string {
+		sum := sha256.Sum256(data)
+		return hex.EncodeToString(sum[:])
+	}
 	request := r.Method + "\n" + r.URL.EscapedPath() + "\n" + r.URL.RawQuery + "\n"
 	for name := range strings.SplitSeq(part[2], ";") {
 		value := r.Header.Get(name)

@@ -35,8 +35,8 @@ type host struct {
 	unplugged bool         // whether the host boots without carrier
 }
 
-// bootScript boots a host. It runs as PID 1 of a PID namespace, in the host's network namespace and directory. The arguments
-// are the shared root file system, the host's name, and a name for its cgroup.
+// bootScript boots a host. It runs as PID 1 of a PID namespace, in the host's network namespace and directory. The
+// arguments are the shared root file system, the host's name, and a name for its cgroup.
 const bootScript = `
 mount -t cgroup2 cgroup /sys/fs/cgroup
 until mkdir -p "/sys/fs/cgroup/$3" && echo 0 >"/sys/fs/cgroup/$3/cgroup.procs"; do :; done # see removeGroups

@@ -14,8 +14,8 @@ var partitionFlavour = flavour{
 	lines: "  version 3\n  advert_int 0.5\n",
 }
 
-// A client that was partitioned together with a keepalived of lower priority soon reaches the cluster again, even though
-// the cluster never receives that keepalived's adverts.
+// A client that was partitioned together with a keepalived of lower priority soon reaches the cluster again, even
+// though the cluster never receives that keepalived's adverts.
 func TestClientFindsCluster(t *testing.T) {
 	t.Parallel()
 	f := partitionFlavour
@@ -39,8 +39,8 @@ func TestClientFindsKeepalived(t *testing.T) {
 	s.checkClientRecovers(f, s.peer.host, 0, 100, func() { s.awaitState("MASTER") }, func() { s.awaitState("BACKUP") })
 }
 
-// checkClientRecovers cuts off the stronger router until the weaker one has taken over. After the partition heals and the weaker
-// router has yielded, the client must reach the address within allowed.
+// checkClientRecovers cuts off the stronger router until the weaker one has taken over. After the partition heals and
+// the weaker router has yielded, the client must reach the address within allowed.
 func (s *scenario) checkClientRecovers(
 	f flavour, stronger *lab.Host, allowed time.Duration, weaker uint8, awaitTakeover, awaitYield func(),
 ) {

@@ -170,7 +170,9 @@ func (a *addresses) Local(addrs []netip.Addr) []netip.Addr {
 	local := slices.Clone(addrs)
 	_ = a.call(func() error { // fails only for a killed process, which does not use the result
 		local = slices.DeleteFunc(local, func(ip netip.Addr) bool {
-			return !slices.ContainsFunc(a.host.addresses, func(configured hostAddress) bool { return configured.Prefix.Addr() == ip })
+			return !slices.ContainsFunc(a.host.addresses, func(configured hostAddress) bool {
+				return configured.Prefix.Addr() == ip
+			})
 		})
 		return nil
 	})
@@ -213,5 +215,8 @@ func (quietAnnouncer) Announce([]announce.Target)     {}
 func (quietAnnouncer) Stop([]netip.Addr)              {}
 func (quietAnnouncer) SetGroups(int)                  {}
 func (quietAnnouncer) Conflicts() []announce.Conflict { return nil }
-func (quietAnnouncer) Run(ctx context.Context) error  { <-ctx.Done(); return nil }
-func (quietAnnouncer) Close() error                   { return nil }
+func (quietAnnouncer) Run(ctx context.Context) error {
+	<-ctx.Done()
+	return nil
+}
+func (quietAnnouncer) Close() error { return nil }

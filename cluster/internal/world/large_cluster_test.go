@@ -159,7 +159,9 @@ func TestStatusOnLearner(t *testing.T) {
 		at, victim := learners[0], learners[1]
 		at.Stop()
 		at.Start()
-		w.Within(5*time.Second, "the learner has caught up", func() bool { return hasLease(at) && !w.statusAt(at).CatchingUp })
+		w.Within(5*time.Second, "the learner has caught up", func() bool {
+			return hasLease(at) && !w.statusAt(at).CatchingUp
+		})
 		if candidates := w.statusAt(at).Groups[0].Standbys + 1; candidates < eight.Hosts-1 {
 			w.Fail("the status counts only %d candidates", candidates)
 		}
@@ -187,7 +189,8 @@ func TestForcedDrainOnLearner(t *testing.T) {
 		w.apply(at, g)
 		w.awaitHolder("g1", holder, settleTimeout)
 		holder.SlowDisk(time.Hour)
-		expectRefusal(at, api.DrainRequest{Node: holder.Name, On: true, Force: true}, "has not released all its groups yet")
+		expectRefusal(at, api.DrainRequest{Node: holder.Name, On: true, Force: true},
+			"has not released all its groups yet")
 		holder.SlowDisk(0)
 		mustCall(at, api.DrainRequest{Node: holder.Name})
 	})
@@ -222,7 +225,8 @@ func TestLongIsolatedMemberOfLargeClusterStops(t *testing.T) {
 	})
 }
 
-// A learner that learns late of a shorter profile keeps its groups, because the voters honor the lease that it requested.
+// A learner that learns late of a shorter profile keeps its groups, because the voters honor the lease that it
+// requested.
 func TestShorterProfileOnLaggingLearner(t *testing.T) {
 	Play(t, eight, func(w *World) {
 		setProfile(w, w.Leader(), state.WAN)
@@ -236,7 +240,8 @@ func TestShorterProfileOnLaggingLearner(t *testing.T) {
 	})
 }
 
-// The warning about a host's firewall ends soon after the firewall is opened, however many other peers have to be probed.
+// The warning about a host's firewall ends soon after the firewall is opened, however many other peers have to be
+// probed.
 func TestLongFirewallWarningEnds(t *testing.T) {
 	Play(t, Setup{Hosts: 20, Groups: 1}, func(w *World) {
 		leader := w.Leader()

@@ -35,7 +35,8 @@ func TestOneWayPartitionOfTheLeader(t *testing.T) {
 				repair := w.CutDirection([]*Host{from}, []*Host{to})
 				w.Within(2*time.Second, "the third host leads", func() bool { return w.Leader() == holder })
 				isReported := func() bool {
-					return warns(holder, condition.UDPBlocked, to.Name+" is not receiving UDP packets: none arrive from "+from.Name)
+					return warns(holder, condition.UDPBlocked,
+						to.Name+" is not receiving UDP packets: none arrive from "+from.Name)
 				}
 				w.Within(5*time.Second, "the status reports the fault", isReported)
 				w.Move("g1", affected)
@@ -76,7 +77,9 @@ func TestLeaderBehindFirewallAfterReboots(t *testing.T) {
 				w.BlockNewConnections(leader)
 				w.Sleep(5 * time.Second)
 				holder.Start()
-				w.Within(settleTimeout, "the host behind the firewall is elected", func() bool { return w.Leader() == leader })
+				w.Within(settleTimeout, "the host behind the firewall is elected", func() bool {
+					return w.Leader() == leader
+				})
 				third.Start()
 				w.Settle()
 			})

@@ -25,7 +25,9 @@ func TestCommitIsLearnedWithoutDatagrams(t *testing.T) {
 		w.Sleep(time.Second)
 		w.BlockUDP(third)
 		mustCall(leader, api.PauseRequest{On: true})
-		w.Within(20*time.Millisecond, third.Name+" knows of the pause", func() bool { return w.statusAt(third).Paused != nil })
+		w.Within(20*time.Millisecond, third.Name+" knows of the pause", func() bool {
+			return w.statusAt(third).Paused != nil
+		})
 	})
 }
 
@@ -134,8 +136,8 @@ func TestCleanStop(t *testing.T) {
 	})
 }
 
-// The holder is stopped soon after a preferred host has returned. The group goes directly to that host, and not first to
-// a third one.
+// The holder is stopped soon after a preferred host has returned. The group goes directly to that host, and not first
+// to a third one.
 func TestCleanStopAfterPreferredHostReturns(t *testing.T) {
 	for name, fault := range map[string]func(*World, *Host) func(){"restart": kill, "partition": (*World).Isolate} {
 		t.Run(name, func(t *testing.T) {

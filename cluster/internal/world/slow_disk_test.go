@@ -63,7 +63,8 @@ func TestStartWithSlowDisks(t *testing.T) {
 	}
 }
 
-// A host whose disk hangs cannot learn that it was assigned a group. The leader passes it over, even if it is preferred.
+// A host whose disk hangs cannot learn that it was assigned a group. The leader passes it over, even if it is
+// preferred.
 func TestHostWithHungDiskIsPassedOver(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		leader, holder, hangs := roles(w)
@@ -71,7 +72,9 @@ func TestHostWithHungDiskIsPassedOver(t *testing.T) {
 		g.Priorities = map[string]int{hangs.Name: 200}
 		w.apply(leader, g)
 		hangs.SlowDisk(time.Hour)
-		w.Within(15*time.Second, "the status reports the disk", func() bool { return warns(leader, condition.DiskHung, hangs.Name) })
+		w.Within(15*time.Second, "the status reports the disk", func() bool {
+			return warns(leader, condition.DiskHung, hangs.Name)
+		})
 		if _, err := call(leader, api.DrainRequest{Node: holder.Name, On: true}); err != nil || !leader.Holds("g1") {
 			w.Fail("the drain does not move the group to %s: %v", leader.Name, err)
 		}

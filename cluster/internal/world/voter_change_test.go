@@ -92,6 +92,8 @@ func TestUnreachableLearnerIsPassedOver(t *testing.T) {
 		}
 		w.BlockTCP(hosts["learner"][0])
 		hosts["voter"][0].PowerOff()
-		w.Within(30*time.Second, "the other learner votes", func() bool { return role(leader, hosts["learner"][1]) == "voter" })
+		w.Within(30*time.Second, "the other learner votes", func() bool {
+			return role(leader, hosts["learner"][1]) == "voter"
+		})
 	})
 }

@@ -30,7 +30,8 @@ func TestWitnessCannotCommand(t *testing.T) {
 	farWitness(t, func(w *World, holder, _, witness *Host) {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
-		if err := api.Do(ctx, witness.Node(), api.DrainRequest{Node: holder.Name, On: true}); !errors.Is(err, trust.ErrWitness) {
+		err := api.Do(ctx, witness.Node(), api.DrainRequest{Node: holder.Name, On: true})
+		if !errors.Is(err, trust.ErrWitness) {
 			w.Fail("vipctl drain at the witness: %v", err)
 		}
 		secret, calls := w.witnessKeys(witness)

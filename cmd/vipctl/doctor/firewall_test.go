@@ -58,7 +58,8 @@ func TestFirewall(t *testing.T) {
 		{head + "meta l4proto . th dport { tcp . 7901, udp . 7900 } drop; accept; }; }", ""}, // not certain
 		{head + "ip saddr 10.0.0.0/24 accept; }; }", ""},
 		{
-			"table inet f { chain more { }; chain input { type filter hook input priority 0; policy drop; jump more; }; }", "udp tcp",
+			"table inet f { chain more { }; chain input { type filter hook input priority 0; policy drop; " +
+				"jump more; }; }", "udp tcp",
 		},
 		{
 			"table inet f { chain more { tcp dport 7901 accept; return; accept; }; " +

@@ -44,7 +44,8 @@ func TestAccessWithUnknownNames(t *testing.T) {
 		f := Defaults()
 		set(&f)
 		_, err := f.Access()
-		if err == nil || !strings.HasPrefix(err.Error(), key+" in the node file: ") || !strings.Contains(err.Error(), "no-such-name") {
+		if err == nil || !strings.HasPrefix(err.Error(), key+" in the node file: ") ||
+			!strings.Contains(err.Error(), "no-such-name") {
 			t.Errorf("%s: %v", key, err)
 		}
 	}

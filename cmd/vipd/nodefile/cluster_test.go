@@ -17,12 +17,17 @@ import (
 
 func TestInvalidClusterSection(t *testing.T) {
 	for in, want := range map[string]string{
-		"members: [10.0.0.1:7947]":                       `f:2: cluster.members[0]: "10.0.0.1:7947" is not an IP address or a DNS name: write it as 10.9.0.1, 2001:db8::1 or vipd.example.com, without a port`,
-		"members: [vipd.example.com]":                    "f:2: cluster.members: a DNS name requires `expect`: set `expect` to the number of hosts",
-		"members: [10.0.0.1, vipd.example.com]":          "f:2: cluster.members: a DNS name must be the only entry: list the addresses of all hosts, or one DNS name that resolves to all of them",
-		"members: [10.0.0.1]\n  expect: 3":               "f:3: cluster.expect: applies only to a DNS name: remove it",
-		"secret_file: /etc/vipd/secret":                  "f:1: cluster: `members` is missing: list the addresses of the cluster's initial hosts",
-		"members: [10.0.0.1]\n  specification: vip.yaml": `f:3: cluster.specification: "vip.yaml" is not a plain absolute path: write it like /etc/vipd/vips.yaml`,
+		"members: [10.0.0.1:7947]": `f:2: cluster.members[0]: "10.0.0.1:7947" is not an IP address or a DNS name: ` +
+			"write it as 10.9.0.1, 2001:db8::1 or vipd.example.com, without a port",
+		"members: [vipd.example.com]": "f:2: cluster.members: a DNS name requires `expect`: " +
+			"set `expect` to the number of hosts",
+		"members: [10.0.0.1, vipd.example.com]": "f:2: cluster.members: a DNS name must be the only entry: " +
+			"list the addresses of all hosts, or one DNS name that resolves to all of them",
+		"members: [10.0.0.1]\n  expect: 3": "f:3: cluster.expect: applies only to a DNS name: remove it",
+		"secret_file: /etc/vipd/secret": "f:1: cluster: `members` is missing: " +
+			"list the addresses of the cluster's initial hosts",
+		"members: [10.0.0.1]\n  specification: vip.yaml": `f:3: cluster.specification: "vip.yaml" is not a plain absolute path: ` +
+			"write it like /etc/vipd/vips.yaml",
 	} {
 		_, err := Parse("f", []byte("cluster:\n  "+in+"\n"))
 		if err == nil {
@@ -34,7 +39,8 @@ func TestInvalidClusterSection(t *testing.T) {
 }
 
 func TestClusterHosts(t *testing.T) {
-	a, b := netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2")
+	a := netip.MustParseAddr("10.0.0.1")
+	b := netip.MustParseAddr("10.0.0.2")
 	found := []netip.Addr{b, a, a}
 	lookup := func(context.Context, string, string) ([]netip.Addr, error) { return found, nil }
 	named := Cluster{Members: []string{"vipd.example.com"}, Expect: 2}
@@ -53,7 +59,8 @@ func TestClusterSecret(t *testing.T) {
 	text := base64.StdEncoding.EncodeToString(secret.Bytes()) + "\n"
 	dir := t.TempDir()
 	path := filepath.Join(dir, secretCredential)
-	if _, err := (Cluster{SecretFile: path}).secret(); !errors.Is(err, os.ErrNotExist) || !strings.Contains(err.Error(), "vipctl secret new") {
+	_, err := (Cluster{SecretFile: path}).secret()
+	if !errors.Is(err, os.ErrNotExist) || !strings.Contains(err.Error(), "vipctl secret new") {
 		t.Errorf("without the file: %v", err)
 	}
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {

@@ -40,8 +40,10 @@ log: {level: debug, format: json}
 	}
 	want := File{
 		Node: "db-1.example", Listen: netip.MustParseAddr("2001:db8::1"), GossipPort: 1, ClusterPort: 65535,
-		DataDir: "/srv/vipd", Socket: "/tmp/s", SocketOwner: "www-data", SocketGroup: "33", SocketMode: "0666", CommandGroup: "adm", Fence: FenceNone,
-		ScriptDirs: []string{"/srv/checks", "/usr/lib/checks"}, ScriptUser: "nobody", Log: Log{Level: "debug", Format: "json"},
+		DataDir: "/srv/vipd", Socket: "/tmp/s", SocketOwner: "www-data", SocketGroup: "33", SocketMode: "0666",
+		CommandGroup: "adm", Fence: FenceNone,
+		ScriptDirs: []string{"/srv/checks", "/usr/lib/checks"}, ScriptUser: "nobody",
+		Log: Log{Level: "debug", Format: "json"},
 	}
 	if diff := cmp.Diff(want, got, byText); diff != "" {
 		t.Errorf("Parse (-want +got):\n%s", diff)
@@ -63,47 +65,154 @@ func TestParseKeepsDefaults(t *testing.T) {
 func TestParseRejectsInvalidFiles(t *testing.T) {
 	const listenRemedy = "use one of the host's own unicast addresses"
 	tests := []struct{ name, in, want string }{
-		{"unknown key", "nodes: a", "f:1: nodes: unknown key: did you mean `node`? known keys: node, listen, advertise, gossip_port, cluster_port, data_dir, socket, socket_owner, socket_group, socket_mode, command_group, labels, witness, fence, realtime, script_dirs, script_user, log, http, cluster, bonds"},
+		{
+			"unknown key", "nodes: a",
+			"f:1: nodes: unknown key: did you mean `node`? known keys: node, listen, advertise, gossip_port, " +
+				"cluster_port, data_dir, socket, socket_owner, socket_group, socket_mode, command_group, labels, " +
+				"witness, fence, realtime, script_dirs, script_user, log, http, cluster, bonds",
+		},
 		{"unknown key of log", "log: {lvl: info}", "f:1: log.lvl: unknown key: known keys: level, format"},
 		{"key twice", "node: a\nnode: b", "f:2: node: is also on line 1: keep one of them"},
-		{"node with an underscore", "node: node_1", "f:1: node: \"node_1\" is not a node name: use at most 63 letters, digits, `-` and `.`, as in node1 or db-2.example"},
+		{
+			"node with an underscore", "node: node_1",
+			"f:1: node: \"node_1\" is not a node name: " +
+				"use at most 63 letters, digits, `-` and `.`, as in node1 or db-2.example",
+		},
 		{"node is a number", "node: 1", "f:1: node: `1` is not a string: put it in quotes: \"1\""},
 		{"node without a name", "node:", "f:1: node: has no value: give it one or remove the line"},
-		{"listen with a port", "listen: 10.0.0.1:7946", "f:1: listen: 10.0.0.1:7946 is not an address: write it as 192.168.1.2 or fe80::2, without a prefix length or port"},
-		{"listen with a prefix", "listen: 10.0.0.1/24", "f:1: listen: 10.0.0.1/24 is not an address: write it as 192.168.1.2 or fe80::2, without a prefix length or port"},
-		{"listen by name", "listen: node1", "f:1: listen: node1 is not an address: write it as 192.168.1.2 or fe80::2, without a prefix length or port"},
-		{"listen on the wildcard", "listen: 0.0.0.0", "f:1: listen: other nodes cannot reach a host at 0.0.0.0: " + listenRemedy},
-		{"listen on the IPv6 wildcard", "listen: '::'", "f:1: listen: other nodes cannot reach a host at ::: " + listenRemedy},
-		{"listen on multicast", "listen: 224.0.0.18", "f:1: listen: other nodes cannot reach a host at 224.0.0.18: " + listenRemedy},
-		{"listen on broadcast", "listen: 255.255.255.255", "f:1: listen: other nodes cannot reach a host at 255.255.255.255: " + listenRemedy},
-		{"listen on a link-local address", "listen: fe80::1", "f:1: listen: other nodes cannot reach a host at fe80::1: " + listenRemedy},
-		{"listen with a zone", "listen: fe80::1%eth0", "f:1: listen: fe80::1%eth0 is not an address: write it as 192.168.1.2 or fe80::2, without a prefix length or port"},
-		{"listen mapped", "listen: ::ffff:10.0.0.1", "f:1: listen: other nodes cannot reach a host at ::ffff:10.0.0.1: " + listenRemedy},
+		{
+			"listen with a port", "listen: 10.0.0.1:7946",
+			"f:1: listen: 10.0.0.1:7946 is not an address: " +
+				"write it as 192.168.1.2 or fe80::2, without a prefix length or port",
+		},
+		{
+			"listen with a prefix", "listen: 10.0.0.1/24",
+			"f:1: listen: 10.0.0.1/24 is not an address: write it as 192.168.1.2 or fe80::2, without a prefix length or port",
+		},
+		{
+			"listen by name", "listen: node1",
+			"f:1: listen: node1 is not an address: write it as 192.168.1.2 or fe80::2, without a prefix length or port",
+		},
+		{
+			"listen on the wildcard", "listen: 0.0.0.0",
+			"f:1: listen: other nodes cannot reach a host at 0.0.0.0: " + listenRemedy,
+		},
+		{
+			"listen on the IPv6 wildcard", "listen: '::'",
+			"f:1: listen: other nodes cannot reach a host at ::: " + listenRemedy,
+		},
+		{
+			"listen on multicast", "listen: 224.0.0.18",
+			"f:1: listen: other nodes cannot reach a host at 224.0.0.18: " + listenRemedy,
+		},
+		{
+			"listen on broadcast", "listen: 255.255.255.255",
+			"f:1: listen: other nodes cannot reach a host at 255.255.255.255: " + listenRemedy,
+		},
+		{
+			"listen on a link-local address", "listen: fe80::1",
+			"f:1: listen: other nodes cannot reach a host at fe80::1: " + listenRemedy,
+		},
+		{
+			"listen with a zone", "listen: fe80::1%eth0",
+			"f:1: listen: fe80::1%eth0 is not an address: " +
+				"write it as 192.168.1.2 or fe80::2, without a prefix length or port",
+		},
+		{
+			"listen mapped", "listen: ::ffff:10.0.0.1",
+			"f:1: listen: other nodes cannot reach a host at ::ffff:10.0.0.1: " + listenRemedy,
+		},
 		{"port 0", "gossip_port: 0", "f:1: gossip_port: 0 is out of range: use 1 to 65535"},
 		{"port too high", "cluster_port: 65536", "f:1: cluster_port: 65536 is out of range: use 1 to 65535"},
 		{"port is text", "cluster_port: raft", "f:1: cluster_port: `raft` is not an integer: write decimal digits"},
-		{"same port", "gossip_port: 7000\ncluster_port: 7000", "f:2: cluster_port: `gossip_port` and `cluster_port` are both 7000: use different ports"},
-		{"port equals the other's default", "gossip_port: 7947", "f:1: gossip_port: `gossip_port` and `cluster_port` are both 7947: use different ports"},
-		{"relative directory", "data_dir: lib/vipd", "f:1: data_dir: \"lib/vipd\" is not a plain absolute path: write it like /var/lib/vipd"},
-		{"empty directory", "data_dir: ''", "f:1: data_dir: \"\" is not a plain absolute path: write it like /var/lib/vipd"},
-		{"root directory", "data_dir: /", "f:1: data_dir: \"/\" is not a plain absolute path: write it like /var/lib/vipd"},
-		{"directory with a slash", "data_dir: /srv/../vipd/", "f:1: data_dir: \"/srv/../vipd/\" is not a plain absolute path: write it like /var/lib/vipd"},
-		{"relative socket", "socket: vipd.sock", "f:1: socket: \"vipd.sock\" is not a plain absolute path: write it like /run/vipd/vipd.sock"},
-		{"socket too long", "socket: /" + strings.Repeat("s", 107), "f:1: socket: the path has 108 bytes: the kernel allows 107; choose a shorter one"},
-		{"socket_mode in words", "socket_mode: rw-rw----", "f:1: socket_mode: \"rw-rw----\" is not a mode that lets the owner read and write: write it in octal and in quotes, as \"0660\""},
-		{"socket_mode without quotes", "socket_mode: 0660", "f:1: socket_mode: `0660` is not a string: put it in quotes: \"0660\""},
-		{"socket_mode that excludes the owner", "socket_mode: \"0060\"", "f:1: socket_mode: \"0060\" is not a mode that lets the owner read and write: write it in octal and in quotes, as \"0660\""},
-		{"socket_mode with other bits", "socket_mode: \"4660\"", "f:1: socket_mode: \"4660\" is not a mode that lets the owner read and write: write it in octal and in quotes, as \"0660\""},
-		{"relative script_dirs", "script_dirs: [/a, scripts]", "f:1: script_dirs[1]: \"scripts\" is not a plain absolute path: write it like /etc/vipd/scripts"},
-		{"root in script_dirs", "script_dirs: [/]", "f:1: script_dirs[0]: \"/\" is not a plain absolute path: write it like /etc/vipd/scripts"},
-		{"label without a value", "labels: {rack: ''}", "f:1: labels.rack: \"\" is not a label: use at most 63 letters, digits, `_`, `.` and `-`, with a letter or digit first"},
-		{"label with a space", "labels: {my rack: a}", "f:1: labels.my rack: \"my rack\" is not a label: use at most 63 letters, digits, `_`, `.` and `-`, with a letter or digit first"},
+		{
+			"same port", "gossip_port: 7000\ncluster_port: 7000",
+			"f:2: cluster_port: `gossip_port` and `cluster_port` are both 7000: use different ports",
+		},
+		{
+			"port equals the other's default", "gossip_port: 7947",
+			"f:1: gossip_port: `gossip_port` and `cluster_port` are both 7947: use different ports",
+		},
+		{
+			"relative directory", "data_dir: lib/vipd",
+			"f:1: data_dir: \"lib/vipd\" is not a plain absolute path: write it like /var/lib/vipd",
+		},
+		{
+			"empty directory", "data_dir: ''",
+			"f:1: data_dir: \"\" is not a plain absolute path: write it like /var/lib/vipd",
+		},
+		{
+			"root directory", "data_dir: /",
+			"f:1: data_dir: \"/\" is not a plain absolute path: write it like /var/lib/vipd",
+		},
+		{
+			"directory with a slash", "data_dir: /srv/../vipd/",
+			"f:1: data_dir: \"/srv/../vipd/\" is not a plain absolute path: write it like /var/lib/vipd",
+		},
+		{
+			"relative socket", "socket: vipd.sock",
+			"f:1: socket: \"vipd.sock\" is not a plain absolute path: write it like /run/vipd/vipd.sock",
+		},
+		{
+			"socket too long", "socket: /" + strings.Repeat("s", 107),
+			"f:1: socket: the path has 108 bytes: the kernel allows 107; choose a shorter one",
+		},
+		{
+			"socket_mode in words", "socket_mode: rw-rw----",
+			"f:1: socket_mode: \"rw-rw----\" is not a mode that lets the owner read and write: " +
+				"write it in octal and in quotes, as \"0660\"",
+		},
+		{
+			"socket_mode without quotes", "socket_mode: 0660",
+			"f:1: socket_mode: `0660` is not a string: put it in quotes: \"0660\"",
+		},
+		{
+			"socket_mode that excludes the owner", "socket_mode: \"0060\"",
+			"f:1: socket_mode: \"0060\" is not a mode that lets the owner read and write: " +
+				"write it in octal and in quotes, as \"0660\"",
+		},
+		{
+			"socket_mode with other bits", "socket_mode: \"4660\"",
+			"f:1: socket_mode: \"4660\" is not a mode that lets the owner read and write: " +
+				"write it in octal and in quotes, as \"0660\"",
+		},
+		{
+			"relative script_dirs", "script_dirs: [/a, scripts]",
+			"f:1: script_dirs[1]: \"scripts\" is not a plain absolute path: write it like /etc/vipd/scripts",
+		},
+		{
+			"root in script_dirs", "script_dirs: [/]",
+			"f:1: script_dirs[0]: \"/\" is not a plain absolute path: write it like /etc/vipd/scripts",
+		},
+		{
+			"label without a value", "labels: {rack: ''}",
+			"f:1: labels.rack: \"\" is not a label: " +
+				"use at most 63 letters, digits, `_`, `.` and `-`, with a letter or digit first",
+		},
+		{
+			"label with a space", "labels: {my rack: a}",
+			"f:1: labels.my rack: \"my rack\" is not a label: " +
+				"use at most 63 letters, digits, `_`, `.` and `-`, with a letter or digit first",
+		},
 		{"fence", "fence: iptables", "f:1: fence: iptables is not a valid choice: write one of nftables, none"},
 		{"fence is off", "fence: false", "f:1: fence: false is not a valid choice: write one of nftables, none"},
-		{"log level", "log:\n  level: INFO", "f:2: log.level: INFO is not a valid choice: write one of debug, info, warn, error"},
-		{"log format", "log: {format: logfmt}", "f:1: log.format: logfmt is not a valid choice: write one of text, json"},
-		{"log is text", "log: debug", "f:1: log: `debug` is not a mapping: write it as `key: value`; known keys: level, format"},
-		{"two at once", "fence: x\ngossip_port: -1", "f:1: fence: x is not a valid choice: write one of nftables, none\nf:2: gossip_port: -1 is out of range: use 1 to 65535"},
+		{
+			"log level", "log:\n  level: INFO",
+			"f:2: log.level: INFO is not a valid choice: write one of debug, info, warn, error",
+		},
+		{
+			"log format", "log: {format: logfmt}",
+			"f:1: log.format: logfmt is not a valid choice: write one of text, json",
+		},
+		{
+			"log is text", "log: debug",
+			"f:1: log: `debug` is not a mapping: write it as `key: value`; known keys: level, format",
+		},
+		{
+			"two at once", "fence: x\ngossip_port: -1",
+			"f:1: fence: x is not a valid choice: write one of nftables, none\n" +
+				"f:2: gossip_port: -1 is out of range: use 1 to 65535",
+		},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -124,7 +233,8 @@ func TestParseRejectsInvalidFiles(t *testing.T) {
 func TestLoad(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "vipd.yaml")
 	_, err := Load(path)
-	want := "read the node file: open " + path + ": no such file or directory; `vipd --print-reference` prints one to start from"
+	want := "read the node file: open " + path +
+		": no such file or directory; `vipd --print-reference` prints one to start from"
 	if err == nil || err.Error() != want {
 		t.Errorf("missing file: %v, want %s", err, want)
 	}

@@ -18,8 +18,14 @@ func TestResolve(t *testing.T) {
 	}{
 		{"set", set, "", errors.New("unused"), "x", ""},
 		{"from the host", Defaults(), "web1.example.org", nil, "web1", ""},
-		{"no name", Defaults(), "", errors.New("no /proc"), "", "node: cannot read the host name: no /proc: set `node` in the node file"},
-		{"invalid host name", Defaults(), "my_host", nil, "", "node: the host name \"my_host\" is not a valid node name: set `node` in the node file"},
+		{
+			"no name", Defaults(), "", errors.New("no /proc"), "",
+			"node: cannot read the host name: no /proc: set `node` in the node file",
+		},
+		{
+			"invalid host name", Defaults(), "my_host", nil, "",
+			"node: the host name \"my_host\" is not a valid node name: set `node` in the node file",
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got, err := tt.file.resolve(tt.host, tt.err)
