@@ -12,21 +12,26 @@ import (
 
 // driftingClock is a clock that runs at its own rate.
 type driftingClock struct {
-	rate  float64
-	at    int64 // the time of this clock at since
-	since time.Time
+	rate  float64   // relative to virtual time; 0 stops the clock
+	at    int64     // this clock's reading when the rate last changed
+	since time.Time // the virtual time of that change
 }
 
-func (p *driftingClock) now() int64 { return p.at + int64(float64(time.Since(p.since))*p.rate) }
+func (c *driftingClock) now() int64 { return c.at + int64(float64(time.Since(c.since))*c.rate) }
 
-func (p *driftingClock) set(rate float64) { p.at, p.since, p.rate = p.now(), time.Now(), rate }
+// set changes the rate without making the clock jump.
+func (c *driftingClock) set(rate float64) {
+	c.at = c.now()
+	c.since = time.Now()
+	c.rate = rate
+}
 
-// until returns how long it takes until this clock reaches a time. For a clock that stands still, that is forever.
-func (p *driftingClock) until(at int64) time.Duration {
-	if p.rate == 0 {
+// until returns the virtual time that passes until this clock reads at. It returns math.MaxInt64 for a stopped clock.
+func (c *driftingClock) until(at int64) time.Duration {
+	if c.rate == 0 {
 		return math.MaxInt64
 	}
-	return time.Duration(math.Ceil(float64(at-p.now()) / p.rate))
+	return time.Duration(math.Ceil(float64(at-c.now()) / c.rate))
 }
 
 // processClock is a host's clock, as seen by a process.
@@ -63,11 +68,11 @@ type timer struct {
 	owner         *process
 	changed       *sync.Cond
 	firesOnResume bool
-	set           bool
-	at            int64 // on the kernel's clock
-	due           bool
+	set           bool  // the timer has been set and has not expired yet
+	at            int64 // when it expires, on the kernel's clock
+	due           bool  // it has fired, and Wait has not reported that yet
 	closed        bool
-	running       *time.Timer
+	running       *time.Timer // calls expire
 }
 
 func (h *Host) newTimer(owner *process) *timer {
@@ -86,7 +91,9 @@ func (t *timer) Set(at int64) error {
 	if t.closed {
 		return os.ErrClosed
 	}
-	t.at, t.set = h.kernelTime.now()+max(at-h.hardware.now(), 0), true
+	wait := max(at-h.hardware.now(), 0)
+	t.at = h.kernelTime.now() + wait
+	t.set = true
 	t.arm()
 	return nil
 }
@@ -101,6 +108,7 @@ func (t *timer) arm() {
 	}
 }
 
+// expire fires the timer, or arms it again if the clock has slowed down since it was armed.
 func (t *timer) expire() {
 	if !t.set || t.closed {
 		return
@@ -120,12 +128,13 @@ func (t *timer) fire() {
 
 // Wait implements machine.Timer.
 func (t *timer) Wait(fired func()) {
-	for t.fired() {
+	for t.awaitFiring() {
 		fired()
 	}
 }
 
-func (t *timer) fired() bool {
+// awaitFiring blocks until the timer has fired and its process is running. It returns false once the timer is closed.
+func (t *timer) awaitFiring() bool {
 	t.owner.host.world.mu.Lock()
 	defer t.owner.host.world.mu.Unlock()
 	for !t.closed && (!t.due || t.owner.stopped) {

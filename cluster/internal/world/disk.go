@@ -18,11 +18,12 @@ import (
 type disk struct {
 	world *World
 	path  string
-	first string
-	made  *int // number of replacement disks; each has its own directory
+	first string // the path of the host's first disk
+	made  *int   // counts the host's replacement disks, each of which has its own directory
+
 	// The world's mu guards the following fields.
 	latency time.Duration // maximum duration of a sync
-	broken  error         // returned by each sync; nil: the disk works
+	broken  error         // returned by each sync; nil while the disk works
 	synced  *synced
 }
 
@@ -57,7 +58,7 @@ func (d *disk) SyncData(f *os.File) error {
 
 // Commit implements storage.Disk.
 func (d *disk) Commit(write func() error) error {
-	for range 2 {
+	for range 2 { // bbolt syncs the data pages and then the meta page
 		if err := d.wait(); err != nil {
 			return err
 		}
@@ -150,7 +151,7 @@ func (d *disk) copy() *disk {
 	return next
 }
 
-// moved converts the record for a copy, whose files have other inodes.
+// moved returns the record for a copy of the disk, whose files have other inodes.
 func (s *synced) moved(from, to string) *synced {
 	next := newSynced()
 	inodes := map[uint64]uint64{}
@@ -194,6 +195,7 @@ func (d *disk) afterPowerLoss() *disk {
 // isUnmanaged reports whether the simulation leaves a file alone: bbolt syncs its own, and the lock file is never read.
 func isUnmanaged(path string) bool { return path == "lock" || path == "raft/raft.db" }
 
+// survivors returns what remains of a disk with the given content after a loss of power.
 func (s *synced) survivors(now image) image {
 	left := image{}
 	for path, file := range now {

@@ -11,11 +11,10 @@ import (
 	"vipd/vip/fence"
 )
 
-// table is vipd's part of a host's packet filter: the guarded addresses, true for held ones, and the end of the lease
-// on the kernel's clock. It remains when the process that created it ends.
+// table is vipd's part of a host's packet filter. It outlives the process that created it.
 type table struct {
-	guarded map[netip.Addr]bool
-	until   int64
+	guarded map[netip.Addr]bool // the value is true for an address that passes
+	until   int64               // when the fence shuts, on the kernel's clock
 }
 
 // processFence is a host's fence as seen by a process, like fence.Fence.
@@ -31,8 +30,8 @@ func (k processKernel) OpenFence(all, _ []netip.Addr) (machine.Fence, error) {
 		for _, ip := range all {
 			guarded[ip] = false
 		}
-		if left := k.host.fence; left != nil {
-			for ip := range left.guarded {
+		if previous := k.host.fence; previous != nil {
+			for ip := range previous.guarded {
 				guarded[ip] = false
 			}
 		}
@@ -80,14 +79,21 @@ func (f *processFence) change(do func(*table) error) error {
 	})
 }
 
+// arm opens the fence until the given reading of the hardware clock. Like the real fence, it shuts early.
 func (f *processFence) arm(t *table, until int64) error {
 	left := fence.Timeout(time.Duration(until - f.host.hardware.now()))
 	if left == 0 {
-		t.until, f.open = 0, false
+		f.shut(t)
 		return fence.ErrShut
 	}
-	t.until, f.open = f.host.kernelTime.now()+int64(left), true
+	t.until = f.host.kernelTime.now() + int64(left)
+	f.open = true
 	return nil
+}
+
+func (f *processFence) shut(t *table) {
+	t.until = 0
+	f.open = false
 }
 
 // Open implements machine.Fence.
@@ -104,7 +110,7 @@ func (f *processFence) Open(until int64) error {
 func (f *processFence) Extend(until int64) error {
 	return f.change(func(t *table) error {
 		if !f.open || t.until <= f.host.kernelTime.now() {
-			t.until, f.open = 0, false
+			f.shut(t)
 			return fence.ErrShut
 		}
 		return f.arm(t, until)
@@ -114,29 +120,26 @@ func (f *processFence) Extend(until int64) error {
 // Shut implements machine.Fence.
 func (f *processFence) Shut() error {
 	return f.change(func(t *table) error {
-		t.until, f.open = 0, false
+		f.shut(t)
 		return nil
 	})
 }
 
-func (f *processFence) each(addrs []netip.Addr, do func(*table, netip.Addr)) error {
+// setPassing guards addrs, and sets whether they pass.
+func (f *processFence) setPassing(addrs []netip.Addr, passing bool) error {
 	return f.change(func(t *table) error {
 		for _, ip := range addrs {
-			do(t, ip)
+			t.guarded[ip] = passing
 		}
 		return nil
 	})
 }
 
 // Hold implements machine.Fence.
-func (f *processFence) Hold(addrs []netip.Addr) error {
-	return f.each(addrs, func(t *table, ip netip.Addr) { t.guarded[ip] = true })
-}
+func (f *processFence) Hold(addrs []netip.Addr) error { return f.setPassing(addrs, true) }
 
 // Block implements machine.Fence.
-func (f *processFence) Block(addrs []netip.Addr) error {
-	return f.each(addrs, func(t *table, ip netip.Addr) { t.guarded[ip] = false })
-}
+func (f *processFence) Block(addrs []netip.Addr) error { return f.setPassing(addrs, false) }
 
 // Guard implements machine.Fence.
 func (f *processFence) Guard(all, _ []netip.Addr) error {
@@ -163,8 +166,8 @@ func (f *processFence) Guarded() (all []netip.Addr) {
 // Held implements machine.Fence.
 func (f *processFence) Held() (held []netip.Addr) {
 	_ = f.change(func(t *table) error {
-		for ip, is := range t.guarded {
-			if is {
+		for ip, passes := range t.guarded {
+			if passes {
 				held = append(held, ip)
 			}
 		}
@@ -185,7 +188,7 @@ func (f *processFence) Restore() error {
 		for ip := range t.guarded {
 			t.guarded[ip] = false
 		}
-		t.until, f.open = 0, false
+		f.shut(t)
 		return nil
 	})
 }

@@ -13,7 +13,7 @@ import (
 // backlog is the maximum number of connections that wait for Accept.
 const backlog = 128
 
-// listener accepts connections.
+// listener is a listening TCP socket.
 type listener struct {
 	owner   *process
 	at      netip.AddrPort
@@ -36,8 +36,8 @@ func (p *process) LookUp(context.Context, string) ([]netip.Addr, error) {
 }
 
 // WatchAddresses implements machine.Network. Addresses of hosts never change.
-func (*process) WatchAddresses(ctx context.Context, _ func(netip.Addr, bool) bool, look func() time.Duration) error {
-	look()
+func (*process) WatchAddresses(ctx context.Context, _ func(netip.Addr, bool) bool, poll func() time.Duration) error {
+	poll()
 	<-ctx.Done()
 	return ctx.Err()
 }
@@ -104,13 +104,15 @@ func (p *process) Dial(ctx context.Context, from netip.Addr, to string) (net.Con
 	if err != nil {
 		return nil, err
 	}
-	for again := time.Second; ; {
+	backoff := time.Second
+	for {
 		conn, wait, err := p.dial(at)
 		if conn != nil || err != nil {
 			return conn, err
 		}
-		if wait == 0 { // the handshake was lost; repeat it like Linux
-			wait, again = again, 2*again
+		if wait == 0 { // The SYN was lost. Retransmit it with exponential backoff, like Linux.
+			wait = backoff
+			backoff *= 2
 		}
 		timer := time.NewTimer(wait)
 		select {
@@ -122,7 +124,8 @@ func (p *process) Dial(ctx context.Context, from netip.Addr, to string) (net.Con
 	}
 }
 
-// dial creates a connection. If the packet is lost, it returns neither a connection nor an error.
+// dial makes one attempt to connect. If it returns neither a connection nor an error, the caller must try again: after
+// the returned duration, or after a retransmission timeout if that is 0.
 func (p *process) dial(to netip.AddrPort) (net.Conn, time.Duration, error) {
 	w := p.host.world
 	w.mu.Lock()

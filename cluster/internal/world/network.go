@@ -74,9 +74,9 @@ func (n *network) roundTrip(from, to netip.Addr) (time.Duration, bool) {
 			return 0, false
 		}
 	}
-	there, ok := n.delay(from, to)
-	back, answered := n.delay(to, from)
-	return there + back, ok && answered
+	there, delivered := n.delay(from, to)
+	back, acknowledged := n.delay(to, from)
+	return there + back, delivered && acknowledged
 }
 
 // translate maps the witness's public address to its private one.
@@ -87,6 +87,7 @@ func (n *network) translate(to netip.AddrPort) netip.AddrPort {
 	return to
 }
 
+// port returns the next ephemeral port.
 func (n *network) port() uint16 {
 	n.lastPort++
 	if n.lastPort < 32768 {
@@ -95,8 +96,8 @@ func (n *network) port() uint16 {
 	return n.lastPort
 }
 
-// close closes the sockets of a process, as the kernel does when the process ends. notifyPeers is false after a power loss,
-// when the peers are not notified.
+// close closes the sockets of a process, as the kernel does when the process ends. After a power loss, notifyPeers is
+// false.
 func (n *network) close(p *process, notifyPeers bool) {
 	for at, l := range n.listeners {
 		if l.owner == p {

@@ -35,10 +35,11 @@ type process struct {
 // start starts the daemon with the data on the host's disk. It returns when the daemon is ready or has failed.
 func (h *Host) start() (*process, error) {
 	p := &process{host: h, ended: make(chan struct{}), continued: sync.NewCond(&h.world.mu)}
-	var err error
-	if p.dir, err = storage.OpenOn(h.disk, h.disk.path); err != nil {
+	dir, err := storage.OpenOn(h.disk, h.disk.path)
+	if err != nil {
 		return nil, err
 	}
+	p.dir = dir
 	log := h.world.journal.of(p)
 	ready := make(chan struct{})
 	o := cluster.Options{

@@ -74,10 +74,13 @@ func (w *World) Sleep(d time.Duration) { time.Sleep(d) }
 
 // Within polls a condition up to a thousand times, and fails the scenario if it does not become true within limit.
 func (w *World) Within(limit time.Duration, what string, condition func() bool) {
-	for deadline := time.Now().Add(limit); !condition(); time.Sleep(max(limit/1000, time.Millisecond)) {
+	interval := max(limit/1000, time.Millisecond)
+	deadline := time.Now().Add(limit)
+	for !condition() {
 		if !time.Now().Before(deadline) {
 			w.Fail("not within %v: %s", limit, what)
 		}
+		time.Sleep(interval)
 	}
 }
 

@@ -13,8 +13,7 @@ import (
 	"vipd/cluster/machine"
 )
 
-// Linux's retransmission timeouts: the first one, and the time after which it gives up. The latter is shorter than
-// Linux's 15 minutes.
+// The initial retransmission timeout, and the one at which a connection fails. Linux would keep trying for 15 minutes.
 const (
 	firstRetransmission = 200 * time.Millisecond
 	lastRetransmission  = time.Minute
@@ -27,10 +26,10 @@ type stream struct {
 	local, remote netip.AddrPort
 	peer          *stream
 	changed       *sync.Cond
-	in            []byte
-	err           error // returned after the data in in; nil: the connection works
+	in            []byte // received data that has not been read yet
+	err           error  // returned once in is empty; nil while the connection works
 	closed        bool
-	forgotten     bool // the host was turned off
+	forgotten     bool // the host was turned off, so its kernel no longer knows the connection
 	readUntil     time.Time
 	writeUntil    time.Time
 	timer         *time.Timer // for readUntil
@@ -39,12 +38,15 @@ type stream struct {
 	dialed        bool // machine.SendTimeout applies
 }
 
+// pair returns the two ends of a new connection that process a has dialed.
 func (n *network) pair(a *process, at netip.AddrPort, b *process, to netip.AddrPort) (here, there *stream) {
 	mu := &n.world.mu
 	here = &stream{owner: a, local: at, remote: to, changed: sync.NewCond(mu), dialed: true}
 	there = &stream{owner: b, local: to, remote: at, changed: sync.NewCond(mu)}
-	here.peer, there.peer = there, here
-	n.streams[here], n.streams[there] = true, true
+	here.peer = there
+	there.peer = here
+	n.streams[here] = true
+	n.streams[there] = true
 	return here, there
 }
 
@@ -89,6 +91,7 @@ func (s *stream) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
+// put queues a segment for sending. A nil segment is a FIN.
 func (s *stream) put(segment []byte) {
 	s.out = append(s.out, segment)
 	if !s.sending {
@@ -97,11 +100,12 @@ func (s *stream) put(segment []byte) {
 	}
 }
 
-// transmit sends all waiting segments, and tries again after a timeout.
+// transmit sends all waiting segments. If they are lost, it retransmits them after timeout, which doubles each time.
 func (s *stream) transmit(timeout time.Duration) {
 	w := s.owner.host.world
 	delay, ok := w.network.roundTrip(s.local.Addr(), s.remote.Addr())
-	switch waited := timeout - firstRetransmission; {
+	waited := timeout - firstRetransmission // the sum of all earlier timeouts
+	switch {
 	case s.forgotten:
 	case ok && s.peer.forgotten:
 		s.fail(syscall.ECONNRESET) // the peer's kernel does not know the connection
@@ -153,7 +157,7 @@ func (s *stream) Close() error {
 	return nil
 }
 
-// close closes the stream; the kernel also calls it.
+// close closes the stream on behalf of the kernel, for example when its process has died.
 func (s *stream) close() {
 	if !s.closed {
 		s.put(nil)

@@ -47,13 +47,14 @@ func (p *process) ListenPackets(at netip.AddrPort) (machine.Packets, error) {
 func (s *packets) Port() int { return int(s.at.Port()) }
 
 // Wait implements machine.Packets.
-func (s *packets) Wait(take func()) {
-	for s.ready() {
-		take()
+func (s *packets) Wait(readable func()) {
+	for s.awaitPacket() {
+		readable()
 	}
 }
 
-func (s *packets) ready() bool {
+// awaitPacket blocks until a packet is waiting and the process is running. It returns false once the socket is closed.
+func (s *packets) awaitPacket() bool {
 	w := s.owner.host.world
 	w.mu.Lock()
 	defer w.mu.Unlock()
