@@ -109,7 +109,9 @@ func (m *Member) ownSubnets() (map[string][]netip.Prefix, error) {
 	subnets := map[string][]netip.Prefix{}
 	for _, address := range addresses {
 		ip := address.Prefix.Addr()
-		if view.GroupOf(ip) == nil && !ip.IsLinkLocalUnicast() && !ip.IsLoopback() && !address.Prefix.IsSingleIP() {
+		isOwn := view.GroupOf(ip) == nil
+		hasSubnet := !ip.IsLinkLocalUnicast() && !ip.IsLoopback() && !address.Prefix.IsSingleIP()
+		if isOwn && hasSubnet {
 			subnets[address.Interface] = append(subnets[address.Interface], address.Prefix.Masked())
 		}
 	}

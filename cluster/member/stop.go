@@ -121,16 +121,19 @@ func (m *Member) leaveAddresses(failed error) error {
 
 // saveRestartHold saves the lease and the addresses for the next process.
 func (m *Member) saveRestartHold() error {
-	asleep := m.Clock.Suspended()
+	suspended := m.Clock.Suspended()
 	if m.Lease.WasSuspended() {
 		return errors.New("keep the addresses for a restart: the machine was suspended")
 	}
-	promises, err := json.Marshal(m.Lease.ClientState())
+	leaseState, err := json.Marshal(m.Lease.ClientState())
 	if err != nil {
 		return fmt.Errorf("keep the addresses for a restart: %w", err)
 	}
 	return m.host.SaveHold(storage.Hold{
-		LeaseState: promises, Index: m.View().Index, Suspended: asleep, Addresses: hold.IPs(m.addresses.OnHost()),
+		LeaseState: leaseState,
+		Index:      m.View().Index,
+		Suspended:  suspended,
+		Addresses:  hold.IPs(m.addresses.OnHost()),
 	})
 }
 

@@ -151,15 +151,15 @@ func TestClockDoesNotMatter(t *testing.T) {
 			} else {
 				sc.Time = func() time.Time { return now }
 			}
-			if err := shakeHands(t, sc, cc); err != nil {
+			if err := tryHandshake(t, sc, cc); err != nil {
 				t.Errorf("%s's clock at %v: %v", skewed, now, err)
 			}
 		}
 	}
 }
 
-// shakeHands returns the errors of both sides.
-func shakeHands(t *testing.T, sc, cc *tls.Config) error {
+// tryHandshake runs a TLS handshake over loopback, and returns the errors of both sides.
+func tryHandshake(t *testing.T, sc, cc *tls.Config) error {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	check(t, err)
@@ -188,7 +188,7 @@ func TestRotationWithoutInterruption(t *testing.T) {
 	requireAll := func(stage string) {
 		for _, server := range nodes {
 			for _, client := range nodes {
-				err := shakeHands(t, server.ServerConfig(rpcProto), client.ClientConfig(server.id.node, rpcProto))
+				err := tryHandshake(t, server.ServerConfig(rpcProto), client.ClientConfig(server.id.node, rpcProto))
 				if err != nil {
 					t.Fatalf("%s: %s to %s: %v", stage, client.id.node, server.id.node, err)
 				}
@@ -202,7 +202,7 @@ func TestRotationWithoutInterruption(t *testing.T) {
 		}
 	}
 	old := credentials(t, "c1", "d", first)
-	err := shakeHands(t, nodes[0].ServerConfig(rpcProto), old.ClientConfig("", rpcProto))
+	err := tryHandshake(t, nodes[0].ServerConfig(rpcProto), old.ClientConfig("", rpcProto))
 	if !errors.Is(err, ErrWrongSecret) {
 		t.Fatalf("a node with the old secret: %v", err)
 	}
@@ -252,19 +252,24 @@ func TestOtherClusterIDRequiresTheSecret(t *testing.T) {
 	thief := credentials(t, "c1-g2-00", "thief", NewSecret())
 	check(t, thief.SetFormer(formerly(t, first, second)))
 	for what, c := range map[string]struct {
-		other *Credentials
-		told  bool
+		other    *Credentials
+		believed bool
 	}{
 		"the same secret":                {credentials(t, "c1-g2-00", "new", first), true},
 		"a newer secret":                 {rotated, true},
-		"a stranger":                     {credentials(t, "c1-g2-00", "new", NewSecret()), false},
+		"an unrelated secret":            {credentials(t, "c1-g2-00", "new", NewSecret()), false},
 		"copied succession certificates": {thief, false},
 	} {
 		_, err := greeting(t, credentials(t, "c1", "old", first), startEcho(t, c.other), "", rpcProto)
 		var wrong *WrongClusterError
-		told := errors.As(err, &wrong)
-		if err == nil || told != c.told || told && (wrong.Peer != "c1-g2-00" || !errors.Is(err, ErrWrongCluster)) {
-			t.Errorf("%s: %v", what, err)
+		believed := errors.As(err, &wrong)
+		switch {
+		case err == nil:
+			t.Errorf("%s: the connection was accepted", what)
+		case believed != c.believed:
+			t.Errorf("%s: believed the cluster ID: %v, want %v (%v)", what, believed, c.believed, err)
+		case believed && (wrong.Peer != "c1-g2-00" || !errors.Is(err, ErrWrongCluster)):
+			t.Errorf("%s: got %v, want ErrWrongCluster with the peer's ID", what, err)
 		}
 	}
 }

@@ -56,7 +56,7 @@ func yamlText(result any) ([]byte, error) {
 	if err := yaml.Unmarshal(text, &document); err != nil {
 		return nil, err
 	}
-	plain(&document)
+	useBlockStyle(&document)
 	var b bytes.Buffer
 	encoder := yaml.NewEncoder(&b)
 	encoder.SetIndent(2)
@@ -65,11 +65,11 @@ func yamlText(result any) ([]byte, error) {
 	return b.Bytes(), err
 }
 
-// plain removes JSON's braces and quotes. The encoder adds quotes where necessary.
-func plain(n *yaml.Node) {
+// useBlockStyle removes JSON's braces and quotes. The encoder adds quotes where necessary.
+func useBlockStyle(n *yaml.Node) {
 	n.Style = 0
 	for _, child := range n.Content {
-		plain(child)
+		useBlockStyle(child)
 	}
 }
 
@@ -80,6 +80,7 @@ type row struct {
 	bad   bool
 }
 
+// table formats rows in aligned columns below their titles.
 func table(p paint, titles []string, rows []row) string {
 	var cells strings.Builder
 	w := tabwriter.NewWriter(&cells, 0, 0, 2, ' ', 0)
@@ -114,6 +115,7 @@ func list(names []string, limit int) string {
 
 func orDash(text string) string { return cmp.Or(text, "-") }
 
+// ago formats the time that has passed, such as 42s or 3h10m. It returns "-" for the zero time.
 func ago(since, now time.Time) string {
 	passed := max(now.Sub(since), 0)
 	switch {
