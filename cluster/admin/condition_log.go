@@ -13,8 +13,8 @@ import (
 // sampleInterval is how often the daemon evaluates its conditions, and so the precision of their start times.
 const sampleInterval = 2 * time.Second
 
-// Run evaluates the conditions periodically until ctx ends. This gives each condition a start time even if nobody
-// asks for the status, and puts the conditions into the log.
+// Run evaluates the conditions periodically until ctx ends. This gives each condition a start time even if no client
+// requests the status, and puts the conditions into the log.
 func (s *Server) Run(ctx context.Context) {
 	var previous condition.List
 	hadNoQuorum := false

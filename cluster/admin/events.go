@@ -19,12 +19,12 @@ func (h handler) Events(ctx context.Context, r api.EventsRequest, _ api.Progress
 func sendEvents(ctx context.Context, replica consensus.Replica, r api.EventsRequest) (api.EventsResult, error) {
 	last := r.After
 	missed := false
-	// sendAll stops at a move that hold selects, and returns it.
-	sendAll := func(hold func(*state.Event) bool) (*state.Event, error) {
+	// sendAll sends the new events. It stops before the first one that mustWait selects, and returns that one.
+	sendAll := func(mustWait func(*state.Event) bool) (*state.Event, error) {
 		events, dropped := replica.View().EventsAfter(last)
 		missed = missed || (dropped && last > 0)
 		for _, e := range events {
-			if r.Wants(e) && hold(e) {
+			if r.Wants(e) && mustWait(e) {
 				return e, nil
 			}
 			last = e.Seq
@@ -38,12 +38,12 @@ func sendEvents(ctx context.Context, replica consensus.Replica, r api.EventsRequ
 		}
 		return nil, nil
 	}
-	// A follower sees each event only once, so it waits until a move has its downtime.
+	// With Follow, a client gets each event only once, so a move is held back until its downtime is known.
 	var overdue uint64 // the newest event that is sent even if it is incomplete
-	hold := func(e *state.Event) bool { return r.Follow && e.Seq > overdue && isIncomplete(e) }
+	mustWait := func(e *state.Event) bool { return r.Follow && e.Seq > overdue && isIncomplete(e) }
 	err := loop.Await(ctx, func() (bool, error) {
 		for {
-			move, err := sendAll(hold)
+			move, err := sendAll(mustWait)
 			if move == nil {
 				return !r.Follow, err
 			}
@@ -59,7 +59,7 @@ func sendEvents(ctx context.Context, replica consensus.Replica, r api.EventsRequ
 	return api.EventsResult{Last: last}, err
 }
 
-// completionTimeout is how long a follower of the history waits for the downtime of a move.
+// completionTimeout is how long a move is held back while its downtime is unknown.
 const completionTimeout = 2 * time.Second
 
 // isIncomplete reports whether e is a recent move whose downtime has not been recorded yet.

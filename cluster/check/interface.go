@@ -35,7 +35,8 @@ func (m *Monitor) bondRunner(b *state.BondCheck) runFunc {
 }
 
 func bondOutcome(s bond.Status, b *state.BondCheck) outcome {
-	usable, total := s.Usable(), len(s.Members)
+	usable := s.Usable()
+	total := len(s.Members)
 	wanted := b.Links
 	if wanted == 0 {
 		wanted = max(total, 1)

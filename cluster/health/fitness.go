@@ -137,7 +137,8 @@ func (r Report) scoreInterfaces(g *state.Group, h placement.NodeHealth) {
 
 func (r Report) scoreChecks(view *state.State, g *state.Group, h placement.NodeHealth) {
 	for _, u := range g.Checks {
-		c, status := view.Checks[u.Name], r.Checks[u.Name]
+		c := view.Checks[u.Name]
+		status := r.Checks[u.Name]
 		switch {
 		case c == nil:
 		case r.Outside[u.Name]:
@@ -192,7 +193,8 @@ func scoreNumber(u state.CheckUse, number int, group string, h placement.NodeHea
 // exclude makes the node ineligible for a group, because of a fault or because it lacks a role. The first reason is
 // kept, except that a fault replaces a missing role.
 func exclude(h placement.NodeHealth, group, why string, otherRole bool) {
-	if h.Ineligible[group] == "" || h.OtherRole[group] && !otherRole {
+	faultReplacesRole := h.OtherRole[group] && !otherRole
+	if h.Ineligible[group] == "" || faultReplacesRole {
 		h.Ineligible[group] = why
 		h.OtherRole[group] = otherRole
 	}

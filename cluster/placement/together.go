@@ -51,7 +51,7 @@ func worse(a, b Candidate) Candidate {
 		a.Deficit = b.Deficit
 	}
 	a.HoldingPriority = min(a.HoldingPriority, b.HoldingPriority)
-	if a.Damped == "" || a.OnlyFlapping && b.Damped != "" {
+	if a.Damped == "" || (a.OnlyFlapping && b.Damped != "") {
 		// A reason that cannot be waived takes precedence over flapping.
 		a.Damped = b.Damped
 		a.OnlyFlapping = b.OnlyFlapping

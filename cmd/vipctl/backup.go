@@ -45,7 +45,7 @@ behind. An existing file is replaced only with --force.`,
   vipctl backup --secrets - | age -r KEY > vipd.backup.age`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			b, err := ask(cmd.Context(), c, r)
+			b, err := call(cmd.Context(), c, r)
 			if err != nil {
 				return err
 			}
@@ -141,7 +141,7 @@ All nodes must run a version of vipd that supports restore.`,
 			if err != nil {
 				return err
 			}
-			return reply(cmd.Context(), c, r, func(result api.RestoreResult, p paint) string {
+			return callAndPrint(cmd.Context(), c, r, func(result api.RestoreResult, p paint) string {
 				return restoreText(r.Backup, result, p)
 			})
 		},

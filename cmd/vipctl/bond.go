@@ -64,7 +64,7 @@ disables the rollback.`,
 		Example: "  vipctl bond plan && vipctl bond apply\n  vipctl bond apply --confirm-within 1m",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			c.timeout += r.ConfirmWithin
-			return reply(cmd.Context(), c, r, planText("changed"))
+			return callAndPrint(cmd.Context(), c, r, planText("changed"))
 		},
 	}
 	cmd.Flags().DurationVar(&r.ConfirmWithin, "confirm-within", 30*time.Second,

@@ -23,13 +23,13 @@ func command[R api.Request[Out], Out any](
 		for i, arg := range args {
 			*fields[i] = arg
 		}
-		return reply(cmd.Context(), c, *r, text)
+		return callAndPrint(cmd.Context(), c, *r, text)
 	}
 	return cmd
 }
 
-// ask sends a request to the daemon, prints its progress messages, and returns the result.
-func ask[Out any](ctx context.Context, c *ctl, r api.Request[Out]) (Out, error) {
+// call sends a request to the daemon, prints its progress messages, and returns the result.
+func call[Out any](ctx context.Context, c *ctl, r api.Request[Out]) (Out, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	doing := "waiting for vipd to respond"
@@ -57,9 +57,9 @@ func (c *ctl) unfinished(ctx context.Context, doing string) error {
 	return fmt.Errorf("interrupted while %s", doing)
 }
 
-// reply sends a request and prints the result, which text formats.
-func reply[Out any](ctx context.Context, c *ctl, r api.Request[Out], text func(Out, paint) string) error {
-	out, err := ask(ctx, c, r)
+// callAndPrint sends a request and prints the result, which text formats.
+func callAndPrint[Out any](ctx context.Context, c *ctl, r api.Request[Out], text func(Out, paint) string) error {
+	out, err := call(ctx, c, r)
 	if err != nil {
 		return err
 	}
@@ -77,7 +77,7 @@ func (c *ctl) complete(names ...string) cobra.CompletionFunc {
 		if strings.Contains(name, "|") {
 			return strings.Split(name, "|"), cobra.ShellCompDirectiveNoFileComp
 		}
-		status, _ := ask(cmd.Context(), c, api.StatusRequest{}) // after an error there is nothing to suggest
+		status, _ := call(cmd.Context(), c, api.StatusRequest{}) // after an error there is nothing to suggest
 		for _, g := range status.Groups {
 			if name == "GROUP" {
 				found = append(found, g.Name)

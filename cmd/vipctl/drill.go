@@ -37,7 +37,7 @@ The exit code is 0 if the drill passed, and 1 if it failed or was refused.`,
 		ValidArgsFunction: c.complete("GROUP"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()
-			plan, err := ask(ctx, c, api.DrillPlanRequest{Group: args[0]})
+			plan, err := call(ctx, c, api.DrillPlanRequest{Group: args[0]})
 			if err != nil {
 				return err
 			}
@@ -71,7 +71,7 @@ func (c *ctl) confirm(ctx context.Context, question string) bool {
 }
 
 func (c *ctl) drill(ctx context.Context, r api.DrillRequest) error {
-	result, err := ask(ctx, c, r)
+	result, err := call(ctx, c, r)
 	if err != nil {
 		if ctx.Err() != nil {
 			return errors.New("interrupted; the drill ends by itself, and `vipctl events` shows its outcome")

@@ -170,7 +170,7 @@ func (c *ctl) pastEvents(ctx context.Context, r api.EventsRequest, last int) (ev
 		}
 		return nil
 	}
-	result, err := ask(ctx, c, r)
+	result, err := call(ctx, c, r)
 	list.Last = result.Last
 	return list, err
 }
@@ -237,7 +237,7 @@ const timelineWidth = 1200
 
 // drawEvents writes a timeline of each group's holders as SVG. The path - means standard output.
 func (c *ctl) drawEvents(ctx context.Context, r api.EventsRequest, path string) error {
-	status, err := ask(ctx, c, api.StatusRequest{})
+	status, err := call(ctx, c, api.StatusRequest{})
 	if err != nil {
 		return err
 	}

@@ -65,7 +65,7 @@ A node that was removed with vipctl remove can join again in the same way.`,
 			if err != nil {
 				return err
 			}
-			return reply(cmd.Context(), c, r, joinText)
+			return callAndPrint(cmd.Context(), c, r, joinText)
 		},
 	}
 	cmd.Flags().StringVar(&file, "file", "", "read the token from this file")

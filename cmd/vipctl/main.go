@@ -205,7 +205,7 @@ func (c *ctl) versionCommand() *cobra.Command {
 shows only its own, and the exit code is 3. For the versions of other nodes, see vipctl status.`,
 		Example: "  vipctl version",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			status, err := ask(cmd.Context(), c, api.StatusRequest{})
+			status, err := call(cmd.Context(), c, api.StatusRequest{})
 			v := versions{Client: version, Daemon: status.Version}
 			return errors.Join(c.print(v, v.table), err)
 		},

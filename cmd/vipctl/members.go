@@ -109,7 +109,7 @@ vote, so that failures never shrink the quorum.`,
 				}
 				r.Limit = &limit // auto: 0
 			}
-			return reply(cmd.Context(), c, r, func(r api.VotersResult, _ paint) string {
+			return callAndPrint(cmd.Context(), c, r, func(r api.VotersResult, _ paint) string {
 				return votersText(r.Voters) + "\n"
 			})
 		},

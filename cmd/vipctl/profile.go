@@ -43,7 +43,7 @@ a late timer tick could cause split brain.`,
 			if r.Set != nil && r.Set.Validate() == nil && r.Set.Warning() != "" {
 				cmd.PrintErrln("warning: " + r.Set.Warning())
 			}
-			return reply(cmd.Context(), c, r, func(p state.Profile, _ paint) string {
+			return callAndPrint(cmd.Context(), c, r, func(p state.Profile, _ paint) string {
 				return "profile " + profileText(p) + "\n"
 			})
 		},
@@ -63,7 +63,7 @@ func (c *ctl) profileRequest(ctx context.Context, args []string, given state.Pro
 	case given == state.Profile{}:
 		return r, nil
 	default:
-		p, err = ask(ctx, c, r)
+		p, err = call(ctx, c, r)
 	}
 	if given != (state.Profile{}) {
 		p = state.Profile{

@@ -78,7 +78,7 @@ func (c *ctl) reportEntries(config string) []reportEntry {
 			return []byte(historyText(events, false)), err
 		}},
 		{"metrics.txt", func(ctx context.Context) ([]byte, error) {
-			metrics, err := ask(ctx, c, api.MetricsRequest{})
+			metrics, err := call(ctx, c, api.MetricsRequest{})
 			return metrics.Text, err
 		}},
 		{"node-file.yaml", func(context.Context) ([]byte, error) { return os.ReadFile(config) }},
@@ -91,7 +91,7 @@ func (c *ctl) reportEntries(config string) []reportEntry {
 
 func responseAsJSON[Out any](c *ctl, request api.Request[Out]) func(context.Context) ([]byte, error) {
 	return func(ctx context.Context) ([]byte, error) {
-		response, err := ask(ctx, c, request)
+		response, err := call(ctx, c, request)
 		if err != nil {
 			return nil, err
 		}

@@ -71,7 +71,7 @@ If the daemon returns too late, or the host reboots, it starts normally.`,
 			if err != nil {
 				return usagef("%q is not a duration such as 20s", args[0])
 			}
-			return reply(cmd.Context(), c, api.RestartHoldRequest{Duration: d}, restartHoldText)
+			return callAndPrint(cmd.Context(), c, api.RestartHoldRequest{Duration: d}, restartHoldText)
 		},
 	}
 }

@@ -43,7 +43,7 @@ Without flags it shows the moves that are already pending.`,
 				}
 				r.Spec = &wanted
 			}
-			return reply(cmd.Context(), c, r, simulateText)
+			return callAndPrint(cmd.Context(), c, r, simulateText)
 		},
 	}
 	flags := cmd.Flags()

@@ -71,7 +71,7 @@ func (c *ctl) applyFile(cmd *cobra.Command, r api.ApplyRequest, force string) *c
 		if wanted.Revision != 0 && !r.Force && !r.Partial {
 			r.Revision = &wanted.Revision
 		}
-		result, err := ask(cmd.Context(), c, r)
+		result, err := call(cmd.Context(), c, r)
 		var refused *api.RequestError
 		if errors.As(err, &refused) && refused.Problems != nil {
 			return refused.Problems.In(name, text)
@@ -188,7 +188,7 @@ the Raft log.`,
   vipctl get -o json | jq '.groups | length'
   vipctl get --consistent --timeout 5s`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			served, err := ask(cmd.Context(), c, r)
+			served, err := call(cmd.Context(), c, r)
 			if err != nil {
 				return err
 			}
@@ -243,7 +243,7 @@ addresses are removed from the hosts. It is not an error if a group does not exi
 		ValidArgsFunction: c.complete("GROUP"),
 		RunE: func(cmd *cobra.Command, groups []string) error {
 			r.Delete = groups
-			return reply(cmd.Context(), c, r, applyText)
+			return callAndPrint(cmd.Context(), c, r, applyText)
 		},
 	}
 	applyFlags(cmd, &r, forceGroupsUsage)

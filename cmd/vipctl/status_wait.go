@@ -19,7 +19,7 @@ func (c *ctl) status(ctx context.Context, wait bool) (api.Status, error) {
 	defer cancel()
 	waitingFor := ""
 	for {
-		status, err := ask(ctx, c, api.StatusRequest{})
+		status, err := call(ctx, c, api.StatusRequest{})
 		switch {
 		case !wait:
 			return status, err

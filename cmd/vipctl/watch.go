@@ -46,7 +46,7 @@ event per line.`,
 }
 
 func (c *ctl) watchLines(ctx context.Context) error {
-	status, err := ask(ctx, c, api.StatusRequest{})
+	status, err := call(ctx, c, api.StatusRequest{})
 	if err != nil {
 		return err
 	}
@@ -91,7 +91,7 @@ func (c *ctl) watchScreen(ctx context.Context) error {
 // refresh fetches the status and the newest events.
 func (c *ctl) refresh(ctx context.Context, view *statusView, history *eventList) error {
 	view.now = time.Now()
-	status, err := ask(ctx, c, api.StatusRequest{})
+	status, err := call(ctx, c, api.StatusRequest{})
 	if err != nil {
 		return err
 	}

@@ -58,7 +58,7 @@ The command contains a single-use token that expires and admits only a witness.`
 			if err != nil {
 				return err
 			}
-			token, err := ask(cmd.Context(), c, api.TokenRequest{TTL: ttl, Witness: true})
+			token, err := call(cmd.Context(), c, api.TokenRequest{TTL: ttl, Witness: true})
 			if err != nil {
 				return err
 			}

@@ -19,6 +19,11 @@ type helloSocket struct {
 	waiting [][]byte
 }
 
+// cabled reports whether a and b are two different hosts that are both plugged into the service network.
+func cabled(a, b *Host) bool {
+	return a != b && a.unplugged == 0 && b.unplugged == 0
+}
+
 // OpenHelloSocket implements machine.Kernel.
 func (k processKernel) OpenHelloSocket(string) (machine.HelloSocket, error) {
 	w := k.host.world
@@ -37,7 +42,7 @@ func (p *helloSocket) Send(message []byte) error {
 	message = bytes.Clone(message)
 	p.owner.act(func() {
 		for to := range w.network.helloSockets {
-			if to.owner.host == p.owner.host || to.owner.dead || p.owner.host.unplugged+to.owner.host.unplugged > 0 {
+			if to.owner.dead || !cabled(p.owner.host, to.owner.host) {
 				continue
 			}
 			if delay, ok := w.network.delay(p.owner.host.ip, to.owner.host.ip); ok {
@@ -92,9 +97,10 @@ func (k processKernel) Probe(
 			used[ip] = net.HardwareAddr{2, 9, 9, 9, 9, 9}
 		}
 		for _, h := range w.hosts {
-			at := w.network.probedAt[conflictProbe{h, ip}]
-			friend := slices.ContainsFunc(members, func(mac net.HardwareAddr) bool { return slices.Equal(mac, h.mac()) })
-			if bytes.Compare(h.mac(), k.host.mac()) < 0 && !at.IsZero() && at.After(began.Add(-duration)) && !friend {
+			probing := w.network.probedAt[conflictProbe{h, ip}].After(began.Add(-duration))
+			isMember := slices.ContainsFunc(members, func(mac net.HardwareAddr) bool { return slices.Equal(mac, h.mac()) })
+			winsTie := bytes.Compare(h.mac(), k.host.mac()) < 0
+			if probing && winsTie && !isMember {
 				used[ip] = h.mac()
 			}
 		}
@@ -114,8 +120,8 @@ func (k processKernel) Resolve(
 			found[ip] = net.HardwareAddr{2, 9, 0, 0, 0, 1}
 		}
 		for _, h := range w.hosts {
-			own := h.ip == ip
-			if h == k.host || !own && (h.vipsFiltered > 0 || !h.serves(ip)) || h.unplugged+k.host.unplugged > 0 {
+			replies := h.ip == ip || (h.vipsFiltered == 0 && h.serves(ip))
+			if !replies || !cabled(h, k.host) {
 				continue
 			}
 			_, there := w.network.delay(k.host.ip, h.ip)
