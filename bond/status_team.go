@@ -43,7 +43,7 @@ func addTeam(s *Status, all linkTable) error {
 		}
 	}
 	for i, m := range s.Members {
-		s.Members[i].Active = m.Name == s.Active || s.Active == "" && m.Carrier
+		s.Members[i].Active = m.Name == s.Active || (s.Active == "" && m.Carrier)
 	}
 	return nil
 }

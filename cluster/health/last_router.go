@@ -97,7 +97,7 @@ func (r *Reports) noteRouters(node string, groups map[string]RouterStatus, now p
 		}
 	}
 	for group, s := range groups {
-		if s.WithoutLease && node != r.self || s.Generation < r.routers[group].generation {
+		if (s.WithoutLease && node != r.self) || s.Generation < r.routers[group].generation {
 			continue // a router that another node runs without a lease has no successor
 		}
 		last := LastRouter{Node: node, Next: vrrp.Start{}, At: now, generation: s.Generation}

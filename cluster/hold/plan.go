@@ -189,7 +189,7 @@ func (p *planner) claimGroups(o observation, result *plan) {
 // only this node's, and waiting would merely let a worse successor overtake it.
 func (p *planner) holderMayNotHaveClaimed(o observation, group string, address state.Address) bool {
 	isRecent := func(t promise.Instant) bool { return o.now.Sub(t) < o.view.Profile.Lease }
-	return isRecent(p.ages.since[address]) || isRecent(o.leaseAcquiredAt) && !o.heldElsewhere(group, o.leaseAcquiredAt)
+	return isRecent(p.ages.since[address]) || (isRecent(o.leaseAcquiredAt) && !o.heldElsewhere(group, o.leaseAcquiredAt))
 }
 
 // rankFor returns the node's rank in the line of succession for a group. A successor that could not hold the group

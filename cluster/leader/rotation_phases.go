@@ -37,7 +37,7 @@ func NextRotationStep(view *state.State, reportOf func(node string) trust.Keyrin
 		if offering && !hasNext {
 			step.Push = append(step.Push, name)
 		}
-		completed := usesNext || offering && hasNext
+		completed := usesNext || (offering && hasNext)
 		excused := slices.Contains(rotation.Without, name) && !view.Nodes[name].Live()
 		if completed || excused {
 			step.Ready = append(step.Ready, name)

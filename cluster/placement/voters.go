@@ -141,7 +141,7 @@ func promotionCandidate(members []VotingMember) (best VotingMember, found bool) 
 		if m.IsVoter || !m.Ready || !m.mayVote() {
 			continue
 		}
-		if !found || m.mustVote() && !best.mustVote() {
+		if !found || (m.mustVote() && !best.mustVote()) {
 			best = m
 			found = true
 		}

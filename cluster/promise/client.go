@@ -360,7 +360,7 @@ func (c *Client) setWant(w Want) {
 		a.want.Retain = w.Retain
 		c.yieldIfPreempted(a)
 	}
-	if w == a.want || w.Rank < 0 && w.Rank == a.want.Rank {
+	if w == a.want || (w.Rank < 0 && w.Rank == a.want.Rank) {
 		return
 	}
 	a.want = w
@@ -580,7 +580,7 @@ func (c *Client) sendRequests(now Instant) []ClientAction {
 		p := c.peers[voter]
 		// A request without a session releases everything, so it must wait until revoked addresses are removed.
 		mustWait := c.removing && p.session == 0
-		if mustWait || !toAll && !p.renewNow {
+		if mustWait || (!toAll && !p.renewNow) {
 			continue
 		}
 		if len(actions) == 0 {

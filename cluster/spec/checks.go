@@ -126,7 +126,7 @@ func (c *checker) process(key string, p *state.ProcessCheck) {
 		c.doc.Add(key, fmt.Sprintf("%q is not a plain process name", Short(p.Name)),
 			"write the name alone, or the whole command line with `full_command: true`")
 	}
-	if p.QuorumMax < 0 || p.QuorumMax != 0 && p.QuorumMax < p.Quorum {
+	if p.QuorumMax < 0 || (p.QuorumMax != 0 && p.QuorumMax < p.Quorum) {
 		c.doc.Add(key+".quorum_max", fmt.Sprintf("%d is less than the quorum", p.QuorumMax),
 			"use no less than `quorum`, or leave it out for no limit")
 	}

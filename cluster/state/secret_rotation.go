@@ -146,7 +146,7 @@ func (c *change) useSecret(r Rotate) error {
 func (c *change) abortRotation(next string) error {
 	rotation := c.Trust.Rotation
 	inProgress := rotation != nil && rotation.Next == next
-	if c.Trust.Current == next || inProgress && rotation.Phase == PhaseUse {
+	if c.Trust.Current == next || (inProgress && rotation.Phase == PhaseUse) {
 		return ErrRotating
 	}
 	if inProgress {

@@ -97,7 +97,7 @@ func (r ruleset) match(exprs []expr.Any, p packet) (result expr.Verdict, certain
 		case *expr.Cmp:
 			value := registers[e.Register]
 			switch {
-			case value == nil || e.Op != expr.CmpOpEq && e.Op != expr.CmpOpNeq:
+			case value == nil || (e.Op != expr.CmpOpEq && e.Op != expr.CmpOpNeq):
 				certain = false
 			case bytes.HasPrefix(value, e.Data) != (e.Op == expr.CmpOpEq): // An interface name may be a prefix.
 				return none, certain

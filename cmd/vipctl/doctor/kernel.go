@@ -34,7 +34,7 @@ func checkRelease(release string) []Finding {
 	if _, err := fmt.Sscanf(release, "%d.%d", &major, &minor); err != nil {
 		return nil
 	}
-	if major > 5 || major == 5 && minor >= 14 {
+	if major > 5 || (major == 5 && minor >= 14) {
 		return nil
 	}
 	return []Finding{{

@@ -93,7 +93,7 @@ var shellOperator = regexp.MustCompile(`^(?:\|\|?|&&?|;|[12&]?>.*)$`)
 func redact(text string) string {
 	fields := strings.Fields(text)
 	for i, f := range fields[:max(len(fields)-1, 0)] {
-		if f == "auth_pass" || i == 0 && f == "key" {
+		if f == "auth_pass" || (i == 0 && f == "key") {
 			return strings.Join(fields[:i+1], " ") + " ***"
 		}
 	}

@@ -27,7 +27,8 @@ func fetchSnapshot(ctx context.Context, daemon *api.Client, previous snapshot) s
 	status, err := api.Call(ctx, daemon, api.StatusRequest{})
 	events := previous.Events
 	// The history is read as a whole, because commands complete and correct earlier events in place.
-	if changed := status.Cluster != previous.Cluster || status.Index != previous.Index; err == nil && changed {
+	changed := status.Cluster != previous.Cluster || status.Index != previous.Index
+	if err == nil && changed {
 		events, err = fetchEvents(ctx, daemon, status)
 	}
 	next.Err = err
