@@ -19,7 +19,7 @@ var (
 	// ErrNotToken means that the text is not a token, or is one of another format version.
 	ErrNotToken = errors.New(`this is not a join token: tokens start with "` + tokenPrefix + `"`)
 	// ErrDamagedToken means that the token was truncated or altered.
-	ErrDamagedToken = errors.New("the join token is incomplete or damaged; copy all of it")
+	ErrDamagedToken = errors.New("the join token is incomplete or damaged")
 )
 
 const (
