@@ -82,8 +82,9 @@ func (h handler) isPlaced(view *state.State, g *state.Group) bool {
 		holds = h.Local.ActiveGroups() // The node's own report lags by a few milliseconds.
 	}
 	// A virtual router in the state BACKUP is placed although it has no addresses.
-	_, runsRouter := report.Routers[g.Name]
-	return a.Holder == "" || runsRouter || holds[g.Name] != 0
+	router, runsRouter := report.Routers[g.Name]
+	isBackup := runsRouter && !router.IsMaster()
+	return a.Holder == "" || isBackup || holds[g.Name] != 0
 }
 
 // waitsForResume reports whether a group stays without a holder until a pause ends. A new group is placed even during

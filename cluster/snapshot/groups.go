@@ -91,7 +91,9 @@ func (c *cluster) reportedHolder(g *group) string {
 	has := func(node string) bool {
 		report := c.report(node)
 		_, runsRouter := report.Routers[name]
-		return (report.Holds[name] != 0 || runsRouter) && c.isReporting(node) && c.nodes[node] != api.NoLease
+		waitsForScript := report.Scripts[name] != "" // a virtual router is already MASTER during the prepare script
+		hasGroup := report.Holds[name] != 0 || runsRouter && !waitsForScript
+		return hasGroup && c.isReporting(node) && c.nodes[node] != api.NoLease
 	}
 	if has(g.assignment.Holder) {
 		return g.assignment.Holder

@@ -300,12 +300,20 @@ func TestPlannedLosses(t *testing.T) {
 }
 
 func TestOutageNamesTheRunningScript(t *testing.T) {
-	f := newFixture(t, "w")
-	f.report("a").Holds = nil
-	f.report("b").Scripts = map[string]string{"web": "release"}
-	conditions := Take(f.input()).Conditions
-	if len(conditions) == 0 || conditions[0].Detail != "waiting for its release script on b" {
-		t.Errorf("conditions = %+v, want the script first", conditions)
+	for name, routers := range map[string]map[string]health.RouterStatus{
+		"without VRRP": nil,
+		"with VRRP":    {"web": {State: "MASTER"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t, "w")
+			f.report("a").Holds = nil
+			f.report("a").Routers = routers
+			f.report("a").Scripts = map[string]string{"web": "prepare"}
+			conditions := Take(f.input()).Conditions
+			if len(conditions) == 0 || conditions[0].Detail != "waiting for its prepare script on a" {
+				t.Errorf("conditions = %+v, want the script first", conditions)
+			}
+		})
 	}
 }
 
