@@ -18,6 +18,8 @@ type evidence struct {
 	quorumLosses map[string]time.Duration
 	// beganEarlier is set if the previous holder was unreachable or had lost its lease before it released the group.
 	beganEarlier bool
+	// lostLease is set if the previous holder is running, but has lost its lease for another reason than a drill.
+	lostLease bool
 	// isUnreachable is set if this node cannot be reached either, so the takeover has not ended the outage.
 	isUnreachable bool
 }
@@ -39,7 +41,9 @@ func (r *Recorder) gatherEvidence(view *state.State, reports map[string]health.R
 		}
 	}
 	if g := view.Groups[t.Group]; g != nil {
-		previous := reports[view.Assignments[t.Group].Reason.Node]
+		reason := view.Assignments[t.Group].Reason
+		previous := reports[reason.Node]
+		e.lostLease = previous.NoLease && reason.Cause != state.ByDrill
 		e.beganEarlier = previous.UnreachableFor(g) > 0 || previous.NoLease || previous.QuorumLostFor != 0
 		e.isUnreachable = reports[r.opts.Node].UnreachableFor(g) > 0
 	}
@@ -60,16 +64,10 @@ func (r *Recorder) downtime(
 	switch {
 	case e.isUnreachable:
 		return 0, why
-	case len(e.observed) == 0 && isDaemonRestart(why) && hasRestartHold(view, r.opts.Node):
-		return 0, state.Reason{} // The kernel has served the group throughout.
 	case lostQuorum:
 		return e.afterQuorumLoss(view, r.opts.Node, t), why
 	}
 	return e.afterHandover(view, t), why
-}
-
-func isDaemonRestart(why state.Reason) bool {
-	return why.Cause == state.DaemonKilled || why.Cause == state.NodeStopped
 }
 
 // previousHolder returns the node that served a group before a takeover, or "" if the history does not say.
@@ -119,8 +117,12 @@ func (e evidence) afterHandover(view *state.State, t hold.Takeover) time.Duratio
 		}
 		return 0
 	}
-	// Observers see a holder only once per renewal. If that is all they disagree by, the handover itself is exact.
 	shortest := slices.Min(e.observed)
+	if e.lostLease {
+		// The observers may have seen the takeover before the report of the lost lease, see service.endWithLease.
+		return max(shortest, profile.FailoverTime())
+	}
+	// Observers see a holder only once per renewal. If that is all they disagree by, the handover itself is exact.
 	if gapIsDowntime && shortest-t.Gap <= profile.Renew+batchDelay {
 		return min(shortest, t.Gap)
 	}

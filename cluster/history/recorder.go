@@ -206,20 +206,21 @@ func (r *Recorder) logOutage(view *state.State, active state.GroupActive) {
 		if e.Group != active.Group || !e.ServedSince().Equal(active.At) {
 			continue
 		}
+		cause := cmp.Or(e.Why.String(), "unknown")
 		downtime := "unknown"
 		if e.Duration > 0 {
 			downtime = e.Duration.Round(100 * time.Microsecond).String()
 		}
 		switch {
 		case e.Kind == state.EventActive || e.From == e.Node:
-			r.opts.Log.Warn("outage ended", "group", e.Group, "holder", e.Node, "cause", e.Why.String(), "downtime", downtime)
+			r.opts.Log.Warn("outage ended", "group", e.Group, "holder", e.Node, "cause", cause, "downtime", downtime)
 		case e.From == "": // The first holder of a new group ends no outage.
 		case e.Why.Cause.IsPlanned() && !e.Fault && e.Duration < view.Profile.Lease:
 			r.opts.Log.Info("planned move",
-				"group", e.Group, "from", e.From, "to", e.Node, "cause", e.Why.String(), "downtime", downtime)
+				"group", e.Group, "from", e.From, "to", e.Node, "cause", cause, "downtime", downtime)
 		default:
 			r.opts.Log.Warn("failover",
-				"group", e.Group, "from", e.From, "to", e.Node, "cause", e.Why.String(), "downtime", downtime)
+				"group", e.Group, "from", e.From, "to", e.Node, "cause", cause, "downtime", downtime)
 		}
 		return
 	}

@@ -202,6 +202,23 @@ func TestRestartUnderHoldIsNoOutage(t *testing.T) {
 	clustertest.Diff(t, "outages", map[string]health.Outage{}, observer.Outages())
 }
 
+// A holder that receives nothing releases its groups when its lease ends, and the handover takes a few milliseconds.
+// Clients may have been cut off for the whole lease.
+func TestDowntimeAfterLostLease(t *testing.T) {
+	r := newTestRecorder(t)
+	r.commit(t, clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")))
+	move := clustertest.Give(r.replica.View(), "b", "web")
+	move.Assign.Moves[0].Reason = state.Reason{Cause: state.NodeFailed, Node: "a"}
+	r.commit(t, move)
+	reports := map[string]health.Report{"a": {
+		NoLease: true,
+		Outages: map[string]health.Outage{"web": {EndedBy: "b", Length: 4 * time.Millisecond}},
+	}}
+	view := r.replica.View()
+	got, _ := r.downtime(view, reports, hold.Takeover{Group: "web", Gap: 4 * time.Millisecond})
+	clustertest.Diff(t, "downtime", view.Profile.FailoverTime(), got)
+}
+
 // The handover takes a millisecond, but clients lost the address when the carrier went.
 func TestDowntimeAfterLostCarrier(t *testing.T) {
 	r := newTestRecorder(t)

@@ -37,6 +37,7 @@ func TestAlertRules(t *testing.T) {
 	for _, args := range [][]string{{"check", "rules", "vipd.rules.yaml"}, {"test", "rules", "vipd.rules.test.yaml"}} {
 		cmd := exec.CommandContext(t.Context(), "promtool", args...)
 		cmd.Dir = packaged
+		cmd.Env = append(os.Environ(), "TMPDIR="+lab.MemoryDir()) // promtool creates and syncs a database for each case.
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Errorf("promtool %v: %v\n%s", args, err, out)
 		}
