@@ -92,7 +92,10 @@ func (h *host) expect(script string, want *regexp.Regexp) {
 	script = strings.TrimSpace(script)
 	last := script[strings.LastIndex(script, "\n")+1:]
 	h.run(interactiveShell + strings.TrimSuffix(script, last))
-	h.Must(harness.Await(h.Wait(), last+" prints "+want.String(), func(ctx context.Context) error {
+	// An attempt gets all the remaining time. A timeout would not end the command inside the host, so slow commands would
+	// pile up.
+	ctx := h.Wait()
+	h.Must(harness.Await(ctx, last+" prints "+want.String(), func(context.Context) error {
 		got, err := h.try(ctx, last, "")
 		if err == nil && !want.MatchString(got) {
 			return fmt.Errorf("the output is:\n%s", got)
