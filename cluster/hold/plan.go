@@ -17,6 +17,10 @@ import (
 // partialGrantTimeout is how long a successor keeps an unchanging part of a group before it gives that part back.
 const partialGrantTimeout = 2 * time.Second
 
+// ineligibleTimeout is how long an ineligible holder waits for the newly assigned node to claim a group. It is shorter
+// than successorTimeout, so that such a holder never asks for the group back.
+const ineligibleTimeout = successorTimeout / 2
+
 // observation is everything that a plan depends on.
 type observation struct {
 	now      promise.Instant
@@ -62,6 +66,19 @@ func (o observation) isFitFor(g *state.Group) bool {
 func (o observation) onDeadLink(a state.Address) bool { return o.deadLinks[a.Interface] }
 
 func (o observation) isChallenged(a state.Address) bool { return o.challenged[a.Prefix.Addr()] }
+
+// holdsAlthoughIneligible reports whether the node still has a group that it is not eligible for, and that the leader
+// has assigned to another node.
+func (o observation) holdsAlthoughIneligible(g *state.Group) bool {
+	assigned := o.view.Assignments[g.Name].Holder
+	if assigned == "" || assigned == o.node || o.fitness.Ineligible[g.Name] == "" {
+		return false
+	}
+	return slices.ContainsFunc(g.Addresses, func(a state.Address) bool {
+		_, granted := o.granted[a.Prefix.Addr()]
+		return granted
+	})
+}
 
 // plan is what the node should do next.
 type plan struct {
@@ -124,6 +141,8 @@ type planner struct {
 	ages      addressAges
 	unguarded unguardedAddresses
 	partial   map[string]partialGrant // by group
+	// ineligibleSince records, by group, since when holdsAlthoughIneligible has been true.
+	ineligibleSince map[string]promise.Instant
 }
 
 // partialGrant records how many of a group's addresses a successor has been granted, and since when.
@@ -145,6 +164,8 @@ func (p *planner) plan(o observation) plan {
 func (p *planner) claimGroups(o observation, result *plan) {
 	previous := p.partial
 	p.partial = map[string]partialGrant{}
+	wasIneligibleSince := p.ineligibleSince
+	p.ineligibleSince = map[string]promise.Instant{}
 	for name, g := range o.groups {
 		rank := rankFor(o, g)
 		if part, ok := partialGrantOf(o, g, previous[name]); ok && rank > promise.Chosen {
@@ -155,6 +176,15 @@ func (p *planner) claimGroups(o observation, result *plan) {
 				rank = promise.None
 			} else {
 				p.partial[name] = part
+			}
+		}
+		if o.holdsAlthoughIneligible(g) {
+			// The assigned node never learns of the move if its disk has failed. It is still in line as a successor, so
+			// it gets the group when this node releases it.
+			result.provisional = true
+			p.ineligibleSince[name] = cmp.Or(wasIneligibleSince[name], o.now)
+			if o.now.Sub(p.ineligibleSince[name]) > ineligibleTimeout {
+				rank = promise.None
 			}
 		}
 		if o.fallback == nil && (rank == promise.None || slices.ContainsFunc(g.Addresses, o.isChallenged)) {

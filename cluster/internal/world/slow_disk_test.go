@@ -89,3 +89,24 @@ func TestHostWithHungDiskIsPassedOver(t *testing.T) {
 		w.Within(10*time.Second, "the warning ends", func() bool { return !warns(leader, condition.DiskHung, "") })
 	})
 }
+
+// A standby whose disk has failed cannot learn that the leader has assigned it a group. It still takes over from a
+// holder whose service is down.
+func TestStandbyWithFailedDiskReplacesFailingHolder(t *testing.T) {
+	Play(t, pairWithWitness, func(w *World) {
+		holder := w.awaitLeader(w.Host("c"))
+		standby := w.Hosts(holder, w.Host("c"))[0]
+		g := groupsOf(w.setup)[0]
+		g.Checks = []state.CheckUse{{Name: ServiceCheck().Name}}
+		w.applyWithCheck(holder, g, ServiceCheck())
+		w.Sleep(checkFailoverTime) // until both hosts have run the check
+		w.Move("g1", holder)
+		w.Sleep(2 * time.Second)
+
+		standby.FullDisk(true)
+		w.Within(settleTimeout, "the disk has failed", func() bool { return warns(holder, condition.DiskFailed, "") })
+		holder.SetService(false)
+		w.awaitHolder("g1", standby, checkFailoverTime+time.Second)
+		w.stays("g1", standby, 5*time.Second)
+	})
+}
