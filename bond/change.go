@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"os"
 	"strings"
 	"time"
 
@@ -35,7 +36,15 @@ func (c Change) inverse() Change { return Change{step: c.undo, undo: c.step} }
 func createBond(name, mode string) Change {
 	remove := func() error { return onLink(name, netlink.LinkDel) }
 	create := func() error {
-		if err := createLink(name, mode); err != nil {
+		wasLoaded := driverIsLoaded()
+		err := createLink(name, mode)
+		if errors.Is(err, unix.EEXIST) && !wasLoaded && driverIsLoaded() {
+			// The request has loaded the driver, which creates bond0 by itself unless max_bonds is 0.
+			if err = remove(); err == nil {
+				err = createLink(name, mode)
+			}
+		}
+		if err != nil {
 			return err
 		}
 		if err := onLink(name, func(l netlink.Link) error { return netlink.LinkSetAlias(l, ownerAlias) }); err != nil {
@@ -47,6 +56,11 @@ func createBond(name, mode string) Change {
 		step{fmt.Sprintf("create bond %s, mode %s", name, mode), create},
 		step{"delete bond " + name, remove},
 	}
+}
+
+func driverIsLoaded() bool {
+	_, err := os.Stat("/sys/module/bonding")
+	return err == nil
 }
 
 // setting returns a Change that calls set with the new value of a link's setting, and with the old value to undo it.
