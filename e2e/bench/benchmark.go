@@ -3,37 +3,22 @@ package main
 import (
 	"context"
 	"flag"
-	"fmt"
 	"log"
-	"os/exec"
-	"runtime"
 	"slices"
-	"strconv"
-	"syscall"
 	"time"
 
 	"vipd/e2e/harness"
 )
 
-// The CPU load test runs busyPerCore busy processes per core for loadDuration.
-const (
-	busyPerCore  = 16
-	loadDuration = time.Minute
-)
-
 // failoverTimeLimit is the time after which the failover section starts no further repetitions.
 const failoverTimeLimit = 150 * time.Second
 
-var (
-	benchmarkedFaults = []fault{cableCut, cleanStop, plannedMove}
-	// cpuLoad only observes. All clusters share one load, which the batch generates.
-	cpuLoad = fault{id: "cpu-load", inject: wait(loadDuration), transient: true}
-)
+var benchmarkedFaults = []fault{cableCut, cleanStop, plannedMove}
 
 // benchmarkSettings holds the rows of each section of the benchmark.
 type benchmarkSettings struct {
-	failover, scale, load []setting
-	witness               setting
+	failover, scale []setting
+	witness         setting
 }
 
 func newBenchmarkSettings(bin string) benchmarkSettings {
@@ -60,13 +45,6 @@ func newBenchmarkSettings(bin string) benchmarkSettings {
 			variant("3-hosts", 3, vipd{extraGroups: 99}),
 			variant("30-hosts", 30, vipd{extraGroups: 99}),
 		},
-		load: slices.Concat(
-			pick("vipd"),
-			[]setting{variant("no-realtime", 3, vipd{noRealtime: true})},
-			pick("vipd:fast"),
-			[]setting{variant("fast-no-realtime", 3, vipd{noRealtime: true, profile: "fast"})},
-			pick("keepalived", "keepalived:100ms"),
-		),
 	}
 }
 
@@ -95,23 +73,10 @@ func runBenchmark(ctx context.Context, args []string, logger *log.Logger) error 
 		{settings: settings.failover, jobs: r.trialJobs(benchmarkedFaults, *runs), timeLimit: failoverTimeLimit},
 		{settings: append(slices.Clone(settings.failover), settings.witness), jobs: []job{r.idleJob()}},
 		{settings: settings.scale, jobs: scaleJobs},
-		{settings: settings.load, jobs: r.trialJobs([]fault{cpuLoad}, 1), background: keepCPUsBusy},
 	} {
 		if err := r.run(ctx, b); err != nil {
 			return benchmarkPage.rescue(r.results, err)
 		}
 	}
 	return benchmarkPage.publish(r.results)
-}
-
-// keepCPUsBusy runs busy processes of ordinary priority until ctx is done.
-func keepCPUsBusy(ctx context.Context) error {
-	cmd := exec.CommandContext(ctx, "stress-ng", "--quiet", "--cpu", strconv.Itoa(busyPerCore*runtime.NumCPU()))
-	// On SIGTERM, stress-ng also stops its workers.
-	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
-	output, err := cmd.CombinedOutput()
-	if ctx.Err() != nil {
-		return nil
-	}
-	return fmt.Errorf("stress-ng ended early: %w: %s", err, output)
 }

@@ -14,14 +14,12 @@ var benchmarkPage = page{
 
 // benchmarkLabels describes the settings of the benchmark, by ID.
 var benchmarkLabels = map[string]string{
-	"vipd":                  "vipd, 1 s lease (default)",
-	"vipd:fast":             "vipd, 260 ms lease",
-	"vipd:22ms":             "vipd, 22 ms lease",
-	"vipd:no-realtime":      "vipd, 1 s lease, `realtime: false`",
-	"vipd:fast-no-realtime": "vipd, 260 ms lease, `realtime: false`",
-	"keepalived":            "keepalived, 1 s adverts (default)",
-	"keepalived:100ms":      "keepalived, 100 ms adverts",
-	"keepalived:10ms":       "keepalived, 10 ms adverts",
+	"vipd":             "vipd, 1 s lease (default)",
+	"vipd:fast":        "vipd, 260 ms lease",
+	"vipd:22ms":        "vipd, 22 ms lease",
+	"keepalived":       "keepalived, 1 s adverts (default)",
+	"keepalived:100ms": "keepalived, 100 ms adverts",
+	"keepalived:10ms":  "keepalived, 10 ms adverts",
 }
 
 // benchmarkView is the data of benchmarks.md.tmpl.
@@ -95,37 +93,6 @@ func (v benchmarkView) Scale() table {
 		})
 	}
 	return t
-}
-
-// Load returns the table of the CPU load test.
-func (v benchmarkView) Load() table {
-	t := table{{"", "Longest downtime", "The VIP moved", "Time with two holders"}}
-	for _, s := range v.settings.load {
-		for _, run := range v.Results.cell(s.id, cpuLoad.id) {
-			moved := "no"
-			if run.Moved {
-				moved = "yes"
-			}
-			t = append(t, []string{benchmarkLabels[s.id], formatDuration(run.Downtime), moved, formatDuration(run.TwoHolders)})
-		}
-	}
-	return t
-}
-
-// loadJitter is the longest gap in the replies that is attributed to the busy kernel instead of a lost lease.
-const loadJitter = 20 * time.Millisecond
-
-// RealtimeVerdict says whether the default lease withstood the CPU load without real-time scheduling.
-func (v benchmarkView) RealtimeVerdict() string {
-	runs := v.Results.cell("vipd:no-realtime", cpuLoad.id)
-	switch {
-	case len(runs) == 0:
-		return "The default lease was not measured without real-time scheduling."
-	case slices.ContainsFunc(runs, func(t trial) bool { return t.Moved || t.Downtime > loadJitter }):
-		return "On a host that is this busy, the default lease needs real-time scheduling."
-	default:
-		return "At this load, the default lease does not need real-time scheduling. vipd still uses it as a safety margin."
-	}
 }
 
 func medianAndWorst(c cell) string {

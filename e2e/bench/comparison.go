@@ -13,6 +13,9 @@ import (
 	"vipd/e2e/harness"
 )
 
+// selectedCellsPath receives the raw results of a run that covers only part of the table.
+const selectedCellsPath = "bin/comparison-cells.json"
+
 // comparisonOptions holds the flags of `bench compare`.
 type comparisonOptions struct {
 	// timeLimit, if positive, selects the quick mode.
@@ -60,7 +63,8 @@ func runComparison(ctx context.Context, args []string, logger *log.Logger) error
 	if o.products == "" && o.faults == "" {
 		return comparisonPage.publish(r.results)
 	}
-	return printCells(r.results, settings)
+	r.results.finish()
+	return errors.Join(printCells(r.results, settings), r.results.save(selectedCellsPath))
 }
 
 func (o comparisonOptions) command() string {

@@ -33,6 +33,8 @@ type results struct {
 	Idle         []idleCost               `json:"idle"`
 	// Failed lists the jobs that did not produce a result, each as "SETTING JOB".
 	Failed []string `json:"failed,omitempty"`
+	// Note is shown on the page. Anyone who edits the saved results must explain the change here.
+	Note string `json:"note,omitempty"`
 
 	cpuAtStart cpuTicks
 }

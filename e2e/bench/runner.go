@@ -31,8 +31,6 @@ type batch struct {
 	jobs     []job
 	// timeLimit, if positive, is the time after which no optional job starts.
 	timeLimit time.Duration
-	// background, if set, runs from when all clusters have formed until its context is done.
-	background func(context.Context) error
 }
 
 // runner executes batches and collects their results.
@@ -77,18 +75,12 @@ func (r *runner) run(ctx context.Context, b batch) (err error) {
 	}
 	r.log.Printf("measuring in %d labs", len(workers))
 
-	backgroundCtx, stopBackground := context.WithCancel(ctx)
-	var background, working errgroup.Group
-	if b.background != nil {
-		background.Go(func() error { return b.background(backgroundCtx) })
-	}
+	var working errgroup.Group
 	expired := func() bool { return b.timeLimit > 0 && time.Since(started) > b.timeLimit }
 	for _, w := range workers {
 		working.Go(func() error { return r.work(ctx, w, expired) })
 	}
-	err = working.Wait()
-	stopBackground()
-	return errors.Join(err, background.Wait())
+	return working.Wait()
 }
 
 // maxForming limits the clusters that start at once, so that the load does not trigger their timeouts.

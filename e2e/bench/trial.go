@@ -96,10 +96,10 @@ func (c *cluster) injectAndObserve(ctx context.Context, p *probe.Probe, f fault,
 	return c.observe(ctx, p, holder, c.window)
 }
 
-// observe returns once the VIP has been disturbed and has had a single stable holder again, or after the timeout.
+// observe returns once another host has been the only holder for stablePolls, or after the timeout. Replies from the
+// former holder never end the observation, because the other hosts may not have noticed the fault yet.
 func (c *cluster) observe(ctx context.Context, p *probe.Probe, formerHolder *machine, timeout time.Duration) error {
-	previous := []*machine{formerHolder}
-	disturbed := false
+	var previous []*machine
 	stable := 0
 	for deadline := time.Now().Add(timeout); time.Now().Before(deadline) && stable < stablePolls; {
 		if err := sleep(ctx, holderLookback); err != nil {
@@ -107,10 +107,9 @@ func (c *cluster) observe(ctx context.Context, p *probe.Probe, formerHolder *mac
 		}
 		holders := c.holders(p)
 		if !slices.Equal(holders, previous) {
-			disturbed = true
 			stable = 0
 		}
-		if disturbed && len(holders) == 1 {
+		if len(holders) == 1 && holders[0] != formerHolder {
 			stable++
 		}
 		previous = holders

@@ -18,8 +18,7 @@ type vipd struct {
 	// profile holds the arguments of `vipctl profile`. It is empty for the default.
 	profile string
 	// witness makes the third host a witness.
-	witness    bool
-	noRealtime bool
+	witness bool
 	// extraGroups is the number of groups besides the watched one.
 	extraGroups int
 }
@@ -30,9 +29,6 @@ func (v vipd) files(host int) map[string]string {
 	node := fmt.Sprintf("listen: %s\n", hostAddress(host))
 	if v.witness && host == 3 {
 		node += "witness: true\n"
-	}
-	if v.noRealtime {
-		node += "realtime: false\n"
 	}
 	groups := fmt.Sprintf("groups:\n- {name: web, interface: eth0, addresses: [%s/24]}\n", vip)
 	address := vip
