@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/loop"
 )
 
 // An idle cluster keeps its addresses, which the kernel would remove if the daemon did not renew their lifetimes.
@@ -136,8 +137,8 @@ func TestCleanStop(t *testing.T) {
 	})
 }
 
-// The holder is stopped soon after a preferred host has returned. The group goes directly to that host, and not first
-// to a third one.
+// The holder is stopped less than a lease after a preferred host has returned. If that host has received the holder's
+// health report since, the group goes directly to it, and not first to a third host.
 func TestCleanStopAfterPreferredHostReturns(t *testing.T) {
 	for name, fault := range map[string]func(*World, *Host) func(){"restart": kill, "partition": (*World).Isolate} {
 		t.Run(name, func(t *testing.T) {
@@ -146,12 +147,13 @@ func TestCleanStopAfterPreferredHostReturns(t *testing.T) {
 				g := groupsOf(w.setup)[0]
 				g.Priorities = map[string]int{preferred.Name: 200}
 				w.apply(leader, g)
+				w.Sleep(loop.UntilTick()) // Reports are repeated on every tick, and the host returns between two ticks.
 				w.failFor(2500*time.Millisecond, fault, preferred)
 				w.Within(settleTimeout, "the preferred host knows that it is next in line", func() bool {
 					view := preferred.Node().RunningMember().View()
 					return view.Index == w.statusAt(leader).Index && view.Assignments["g1"].Place(preferred.Name) == 1
 				})
-				w.Sleep(100 * time.Millisecond)
+				w.Sleep(loop.UntilTick() + 100*time.Millisecond)
 				w.inBackground(holder.Stop)
 				if next := w.awaitTakeover("g1", holder, plannedDowntime); next != preferred {
 					w.Fail("the group went to %s", next.Name)
