@@ -31,7 +31,7 @@ func TestThreatModelNamesItsTests(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, table, found := strings.Cut(string(policy), "| attacker | can | cannot |\n|---|---|---|\n")
+	_, table, found := strings.Cut(string(policy), "| Attacker | Can | Cannot |\n|---|---|---|\n")
 	if !found {
 		t.Fatal("SECURITY.md has no threat model")
 	}

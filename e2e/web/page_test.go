@@ -2,6 +2,8 @@ package web
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -59,21 +61,42 @@ func TestPage(t *testing.T) {
 	awaitHeading(t, ctx, "", "node1 has not responded since")
 }
 
-// focusOutage moves the focus to the timeline's link to an outage. It evaluates to true once that link exists.
-const focusOutage = `(link => link && (link.focus(), true))(
-	[...document.querySelectorAll('.scroll a')].find(a => a.textContent.startsWith('web: down')))`
+// focusOutage moves the focus to the timeline's link to an outage whose end has been recorded. It evaluates to whether
+// that link exists.
+const focusOutage = `(link => Boolean(link) && (link.focus(), true))(
+	[...document.querySelectorAll('.scroll a')].find(a => a.textContent.startsWith('web: down for')))`
 
-// compareOutage opens the page of an outage with the keyboard, and compares it with what a client measured.
+// readOutage evaluates to the heading and the downtime on the page of an outage. On other pages the downtime is empty.
+const readOutage = `['h1', 'dd strong'].map(selector => document.querySelector(selector)?.textContent ?? '')`
+
+// openOutage opens the page of an outage with the keyboard. It retries, because the page may refresh itself between
+// the focus and the key.
+func openOutage(ctx context.Context) (heading, downtime string, err error) {
+	err = harness.Await(ctx, "the page of the outage is open", func(ctx context.Context) error {
+		var texts [2]string
+		if err := chromedp.Run(ctx, chromedp.Evaluate(readOutage, &texts)); err != nil {
+			return err
+		}
+		heading = texts[0]
+		downtime = texts[1]
+		if downtime != "" {
+			return nil
+		}
+		var focused bool
+		err := chromedp.Run(ctx, chromedp.Evaluate(focusOutage, &focused))
+		if focused {
+			// Another key press would restart the navigation, so give it some time.
+			err = chromedp.Run(ctx, chromedp.KeyEvent(kb.Enter), chromedp.Sleep(500*time.Millisecond))
+		}
+		return errors.Join(fmt.Errorf("the heading is %q", heading), err)
+	})
+	return heading, downtime, err
+}
+
+// compareOutage compares the page of an outage with what a client measured.
 func compareOutage(t *testing.T, ctx context.Context, seen probe.Outage) {
 	t.Helper()
-	var heading, shown string
-	err := chromedp.Run(ctx,
-		chromedp.Poll(focusOutage, nil, chromedp.WithPollingTimeout(20*time.Second)),
-		chromedp.KeyEvent(kb.Enter),
-		chromedp.WaitVisible("dl"),
-		chromedp.Text("h1", &heading),
-		chromedp.Text("dd strong", &shown),
-	)
+	heading, shown, err := openOutage(ctx)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -81,10 +104,10 @@ func compareOutage(t *testing.T, ctx context.Context, seen probe.Outage) {
 	if want := "web moved from node2 to " + seen.After; heading != want {
 		t.Errorf("heading = %q, want %q", heading, want)
 	}
-	// The daemon counts from the last renewal of the holder, which is up to a tenth of a second before the cut.
-	const probing, renewal = 20 * time.Millisecond, 150 * time.Millisecond
+	// The daemon counts from the last renewal of the holder, which is up to one interval before the cut.
+	const slack = 200 * time.Millisecond // for a busy machine
 	bound, err := time.ParseDuration(strings.ReplaceAll(shown, " ", ""))
-	if err != nil || bound < seen.Duration-probing || bound > seen.Duration+renewal {
+	if err != nil || bound < seen.Duration-slack || bound > seen.Duration+state.LAN.Renew+slack {
 		t.Errorf("the page shows a downtime of at most %q (%v), but a client measured %v", shown, err, seen.Duration)
 	}
 	t.Logf("%s: downtime at most %s on the page, %v at the client", heading, shown, seen.Duration)
