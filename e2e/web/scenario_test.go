@@ -47,16 +47,13 @@ func watch(s *harness.Scenario) *probe.Probe {
 	return p
 }
 
-// longest stops the probe, and returns its longest outage.
+// longest waits until the VIP is served, stops the probe, and returns its longest outage.
 func longest(s *harness.Scenario, p *probe.Probe) probe.Outage {
 	s.Helper()
+	s.Must(p.Await(s.Wait(), virtual, ""))
 	report, err := p.Stop()
 	s.Must(err)
-	seen := report.Address(virtual).Echo
-	if seen.Answered < 100 {
-		s.Fatalf("the probe got only %d replies", seen.Answered)
-	}
-	return seen.Longest
+	return report.Address(virtual).Echo.Longest
 }
 
 // reach forwards a local port to a node's HTTP listener, and returns the URL.
