@@ -60,7 +60,9 @@ func (s *scenario) joinWithAnsible() {
 
 	member.run("systemctl stop ssh")
 	control.run("rm -rf ~/.ansible/cp") // Ansible's open SSH connections
-	control.run(playbook + "--limit host2 | grep 'No response from: host1'")
+	if report := control.run(playbook + "--limit host2 2>&1 || true"); !strings.Contains(report, "No response from: host1") {
+		s.Errorf("the playbook does not name the unreachable member:\n%s", report)
+	}
 	newcomer.run("vipctl status | grep not_in_cluster")
 
 	member.run("systemctl start ssh")

@@ -1,11 +1,11 @@
 # This asks the whole inventory group, not only the hosts of the play. Otherwise a run with --limit would create a
-# second cluster with the same virtual IPs.
+# second cluster with the same virtual IPs. The task cannot use run_once, because Ansible would then end the play if
+# any host is unreachable, despite ignore_unreachable.
 - name: Ask all hosts for their cluster
   ansible.builtin.shell: if command -v vipctl >/dev/null; then vipctl status -o json; else echo '{}'; fi
   loop: "{{ groups[vipd_group] }}"
   when: not hostvars[item].vipd_witness | default(false) | bool
   delegate_to: "{{ item }}"
-  run_once: true
   ignore_unreachable: true
   check_mode: false
   register: vipd_survey
