@@ -42,7 +42,7 @@ func Root(t TB) {
 	OK(t, err)
 }
 
-// Time skips a test that takes more than a few seconds if the -short flag is set.
+// Time skips a test that takes more than about a second if the -short flag is set.
 func Time(t TB) {
 	t.Helper()
 	if testing.Short() {

@@ -9,6 +9,7 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/state"
+	"vipd/e2e/need"
 )
 
 func prefix(group int) netip.Prefix { return netip.PrefixFrom(addressOf(group), 24) }
@@ -16,6 +17,7 @@ func prefix(group int) netip.Prefix { return netip.PrefixFrom(addressOf(group), 
 // A specification that no host could serve is refused, and the running one is not disturbed. Hosts that are down or
 // unreachable do not delay the answer.
 func TestApplyRefusesWhatNoHostCanServe(t *testing.T) {
+	need.Time(t)
 	tests := []struct {
 		name   string
 		change func(*state.Group)
@@ -161,6 +163,7 @@ func TestDeletedAddressDoesNotComeBack(t *testing.T) {
 // A group keeps its assignment when its address is replaced. If the new address cannot be served, no node may report
 // the group as held.
 func TestReplacedAddressIsReportedAsUnheld(t *testing.T) {
+	need.Time(t)
 	Play(t, Setup{Hosts: 4, Groups: 1}, func(w *World) {
 		w.Occupy(7)
 		learner := w.learner()

@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"vipd/cluster/state"
+	"vipd/e2e/need"
 )
 
 // The simulator excuses exactly the downtime that the documentation announces.
@@ -122,6 +123,7 @@ var singleFaults = []singleFault{
 // A fault of one host and its repair never interrupt the groups of other hosts, and interrupt that host's groups for
 // one lease at most. No exception applies. The order of the faults, their victims and their timing are random.
 func TestSingleFaults(t *testing.T) {
+	need.Time(t)
 	for _, witness := range []bool{false, true} {
 		t.Run(fmt.Sprintf("witness %t", witness), func(t *testing.T) {
 			Play(t, Setup{Hosts: 3, Groups: 3, Witness: witness}, func(w *World) {

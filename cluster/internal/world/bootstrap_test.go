@@ -12,6 +12,7 @@ import (
 	"vipd/cluster/membership"
 	"vipd/cluster/spec"
 	"vipd/cluster/trust"
+	"vipd/e2e/need"
 )
 
 // playBootstrap runs a scenario on new hosts whose node files have the same `cluster` section.
@@ -57,6 +58,7 @@ func TestBootstrapWaitsForAllHosts(t *testing.T) {
 
 // A host that returns with an empty disk replaces the member of the same name.
 func TestReimagedHostRejoins(t *testing.T) {
+	need.Time(t)
 	playBootstrap(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		for _, h := range w.hosts {
 			h.Start()
@@ -97,6 +99,7 @@ func TestReimagedHostReportsMissingQuorum(t *testing.T) {
 
 // Hosts never create two clusters, however they crash or lose their disks during the bootstrap.
 func TestBootstrapCreatesOneCluster(t *testing.T) {
+	need.Time(t)
 	for seed := range uint64(5) {
 		playBootstrap(t, Setup{Hosts: 3, Groups: 1, Seed: seed}, func(w *World) {
 			w.expect(lostData) // all disks may be wiped, and the next cluster then starts with a new log

@@ -10,6 +10,7 @@ import (
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
 	"vipd/cluster/state"
+	"vipd/e2e/need"
 )
 
 // drillAt runs a drill of g1, requested at a host.
@@ -126,6 +127,7 @@ func TestDrillsLeaveNoDamping(t *testing.T) {
 }
 
 func TestDrillIsRefusedOnDegradedCluster(t *testing.T) {
+	need.Time(t)
 	for name, c := range map[string]struct {
 		degrade func(w *World, holder, standby, witness *Host)
 		want    string

@@ -58,6 +58,7 @@ func TestIsolatedHolder(t *testing.T) {
 
 // However the holder fails, another host takes the group over within a lease and keeps it.
 func TestHolderFails(t *testing.T) {
+	need.Time(t)
 	eachFailure(t, func(w *World, holder *Host, inject func() func()) {
 		w.Move("g1", holder)
 		w.Sleep(time.Second)
@@ -71,6 +72,7 @@ func TestHolderFails(t *testing.T) {
 
 // However a standby fails, the holder keeps serving, and the group can still be moved.
 func TestStandbyFails(t *testing.T) {
+	need.Time(t)
 	eachFailure(t, func(w *World, standby *Host, inject func() func()) {
 		holder := w.Hosts(standby)[0]
 		w.Move("g1", holder)
@@ -155,6 +157,7 @@ func TestPartitionHealsDuringFailover(t *testing.T) {
 
 // A change of the profile does not interrupt the holder, and the next failover has the timing of the new profile.
 func TestProfileChanges(t *testing.T) {
+	need.Time(t)
 	const ms = time.Millisecond
 	shortest := state.Profile{Name: "custom", Renew: 5 * ms, Lease: 22 * ms, Margin: 5 * ms} // as in the benchmarks
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
@@ -173,6 +176,7 @@ func TestProfileChanges(t *testing.T) {
 
 // After a short outage of the whole network, each group returns to its previous holder, so connections survive.
 func TestGroupsReturnAfterNetworkOutage(t *testing.T) {
+	need.Time(t)
 	Play(t, Setup{Hosts: 3, Groups: 6}, func(w *World) {
 		holders := func() (names []string) {
 			for _, ip := range w.addresses() {
@@ -196,6 +200,7 @@ func TestGroupsReturnAfterNetworkOutage(t *testing.T) {
 // A reconnected host does not wait for TCP's next retransmission. Nor does it report the connections that failed during
 // the partition, which would make the leader step down.
 func TestHostRejoinsSoonAfterPartition(t *testing.T) {
+	need.Time(t)
 	for _, duration := range []time.Duration{3500 * time.Millisecond, 7 * time.Second} {
 		Play(t, Setup{Hosts: 4, Groups: 1}, func(w *World) {
 			learner, leader := w.learner(), w.Leader()
@@ -249,6 +254,7 @@ func TestPausedHolder(t *testing.T) {
 
 // The leader dies just after another voter has restarted. That voter grants leases without waiting for an election.
 func TestLeaderDiesWhileAnotherVoterStarts(t *testing.T) {
+	need.Time(t)
 	for after := 20 * time.Millisecond; after <= 320*time.Millisecond; after += 60 * time.Millisecond {
 		t.Run(after.String(), func(t *testing.T) {
 			Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {

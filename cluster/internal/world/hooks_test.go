@@ -10,6 +10,7 @@ import (
 
 	"vipd/cluster/condition"
 	"vipd/cluster/state"
+	"vipd/e2e/need"
 )
 
 // hookDuration is how long the simulated prepare and release scripts take. It is longer than a lease.
@@ -96,6 +97,7 @@ func TestHooksInPlannedMove(t *testing.T) {
 // After each kind of failure, prepare starts within one lease, even if the failed holder was the leader. The failed
 // holder does not run release.
 func TestHooksInFailover(t *testing.T) {
+	need.Time(t)
 	eachFailure(t, func(w *World, holder *Host, fail func() func()) {
 		w.Move("g1", holder)
 		scripts := addHooks(w)

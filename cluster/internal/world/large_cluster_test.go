@@ -9,6 +9,7 @@ import (
 	"vipd/cluster/condition"
 	"vipd/cluster/loop"
 	"vipd/cluster/state"
+	"vipd/e2e/need"
 )
 
 // twenty is a cluster with five voters and fifteen learners.
@@ -112,6 +113,7 @@ func TestLongStatusOfALargeCluster(t *testing.T) {
 
 // A removed learner learns of its removal, and its group moves.
 func TestRemovedLearner(t *testing.T) {
+	need.Time(t)
 	Play(t, eight, func(w *World) {
 		learner, group := w.withRole("learner")
 		mustCall(w.Leader(), api.RemoveRequest{Node: learner.Name, Force: true})
@@ -124,6 +126,7 @@ func TestRemovedLearner(t *testing.T) {
 
 // An operator can work on a learner, although learners do not receive each other's health reports.
 func TestCommandsOnLearner(t *testing.T) {
+	need.Time(t)
 	Play(t, eight, func(w *World) {
 		w.Sleep(quietAfter)
 		learners := w.learners()
@@ -153,6 +156,7 @@ func TestCommandsOnLearner(t *testing.T) {
 
 // The status on a learner agrees with the leader's, even right after the learner's start or another host's death.
 func TestStatusOnLearner(t *testing.T) {
+	need.Time(t)
 	Play(t, eight, func(w *World) {
 		w.Sleep(quietAfter)
 		learners := w.learners()
@@ -198,6 +202,7 @@ func TestForcedDrainOnLearner(t *testing.T) {
 
 // If the whole service network fails, no host is at fault, and no group moves.
 func TestServiceNetworkOfLargeClusterFails(t *testing.T) {
+	need.Time(t)
 	Play(t, eight, func(w *World) {
 		w.Sleep(quietAfter)
 		before := w.statusAt(w.Leader()).Groups
@@ -228,6 +233,7 @@ func TestLongIsolatedMemberOfLargeClusterStops(t *testing.T) {
 // A learner that learns late of a shorter profile keeps its groups, because the voters honor the lease that it
 // requested.
 func TestShorterProfileOnLaggingLearner(t *testing.T) {
+	need.Time(t)
 	Play(t, eight, func(w *World) {
 		setProfile(w, w.Leader(), state.WAN)
 		learner, group := w.withRole("learner")

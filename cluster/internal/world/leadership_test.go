@@ -90,6 +90,7 @@ func TestLeaderBehindFirewallAfterReboots(t *testing.T) {
 // After a power failure, one host boots long before the next. Its attempts to register have backed off by then, but the
 // election ends that backoff.
 func TestEarlyHostRegistersAfterElection(t *testing.T) {
+	need.Time(t)
 	for delay := 40 * time.Second; delay < 47*time.Second; delay += 2 * time.Second {
 		// With a snapshot on its disk, the early host knows that it is a member.
 		Play(t, Setup{Hosts: 3, Groups: 1, LogBytes: 1000}, func(w *World) {

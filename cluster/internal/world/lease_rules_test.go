@@ -7,6 +7,7 @@ import (
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
 	"vipd/cluster/state"
+	"vipd/e2e/need"
 )
 
 // The tests of package promise show that each rule of the lease protocol is needed. The scenarios in this file show that
@@ -54,6 +55,7 @@ func TestDelayedGrants(t *testing.T) {
 // Two of five voters miss the holder's renewals and end its sessions. Then they are reconnected, and a third voter
 // misses the renewals.
 func TestVotersExpireSessionsInTurn(t *testing.T) {
+	need.Time(t)
 	withSeeds(t, 5, func(w *World, _, holder *Host, others []*Host) {
 		w.BlockTCP(holder)
 		repair := w.CutDirection([]*Host{holder}, others[:2])
@@ -65,6 +67,7 @@ func TestVotersExpireSessionsInTurn(t *testing.T) {
 
 // Three of five voters restart and receive no more renewals from the holder. They must honor their earlier grants.
 func TestQuorumOfVotersRestarts(t *testing.T) {
+	need.Time(t)
 	withSeeds(t, 5, func(w *World, leader, holder *Host, others []*Host) {
 		setProfile(w, leader, state.WAN)
 		w.Sleep(5 * time.Second)
@@ -76,6 +79,7 @@ func TestQuorumOfVotersRestarts(t *testing.T) {
 
 // As above, but the profile has just become shorter without the holder's knowledge.
 func TestVotersRestartAfterShorterProfile(t *testing.T) {
+	need.Time(t)
 	withSeeds(t, 5, func(w *World, leader, holder *Host, others []*Host) {
 		setProfile(w, leader, state.WAN)
 		w.Sleep(5 * time.Second)
@@ -90,6 +94,7 @@ func TestVotersRestartAfterShorterProfile(t *testing.T) {
 
 // As above, but the holder has a restart-hold, and its daemon is stopped.
 func TestVotersRestartDuringRestartHold(t *testing.T) {
+	need.Time(t)
 	withSeeds(t, 5, func(w *World, _, holder *Host, others []*Host) {
 		restartHold(w, holder, 3*time.Second)
 		w.BlockTCP(holder)
@@ -119,6 +124,7 @@ func TestMaximumClockDrift(t *testing.T) {
 // Two of five voters, including the leader, have ended the holder's sessions. Then the voters are reduced to three, of
 // which these two are a quorum. The holder and another voter never learn of that.
 func TestFewerVoters(t *testing.T) {
+	need.Time(t)
 	withSeeds(t, 5, func(w *World, leader, holder *Host, others []*Host) {
 		w.BlockTCP(holder)
 		w.BlockTCP(others[0])
@@ -131,6 +137,7 @@ func TestFewerVoters(t *testing.T) {
 
 // Like TestFewerVoters, but the holder has a restart-hold from the two demoted voters and from one that remains.
 func TestFewerVotersDuringRestartHold(t *testing.T) {
+	need.Time(t)
 	withSeeds(t, 5, func(w *World, leader, holder *Host, others []*Host) {
 		w.CutDirection([]*Host{holder}, []*Host{leader, others[1]})
 		w.Sleep(grantExpiry)
@@ -145,6 +152,7 @@ func TestFewerVotersDuringRestartHold(t *testing.T) {
 
 // As above, but the operator has shortened the restart-hold meanwhile. The longer grants still stand.
 func TestFewerVotersDuringShortenedRestartHold(t *testing.T) {
+	need.Time(t)
 	withSeeds(t, 5, func(w *World, leader, holder *Host, others []*Host) {
 		w.CutDirection([]*Host{holder}, []*Host{leader, others[1]})
 		w.Sleep(grantExpiry)
@@ -160,6 +168,7 @@ func TestFewerVotersDuringShortenedRestartHold(t *testing.T) {
 // The first of two voters is demoted during a restart-hold, and the second as soon as the log says that the hold is
 // over. The holder's last grants from the original voters are still running then.
 func TestFewerVotersAtTheEndOfRestartHold(t *testing.T) {
+	need.Time(t)
 	withSeeds(t, 5, func(w *World, leader, holder *Host, others []*Host) {
 		setProfile(w, leader, state.WAN)
 		w.Sleep(10 * time.Second)
@@ -180,6 +189,7 @@ func TestFewerVotersAtTheEndOfRestartHold(t *testing.T) {
 // An operator requests a restart-hold on a holder that cannot commit it, and then the voters are reduced. The holder
 // must not get a long lease that the leader does not know of.
 func TestUncommittedRestartHold(t *testing.T) {
+	need.Time(t)
 	withSeeds(t, 5, func(w *World, leader, holder *Host, others []*Host) {
 		w.CutDirection([]*Host{holder}, []*Host{leader})
 		w.CutDirection([]*Host{holder, others[0], others[2]}, []*Host{others[1]}) // so that the leader stays

@@ -8,6 +8,7 @@ import (
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
 	"vipd/cluster/state"
+	"vipd/e2e/need"
 )
 
 // A dead voter is replaced by the learner, is removed, joins again and becomes a witness. Another voter is removed
@@ -135,6 +136,7 @@ func TestJoinSkipsUnavailableMembers(t *testing.T) {
 
 // An operator cancels a join at any moment, and then repeats it with the same token.
 func TestJoinIsCanceledAndRepeated(t *testing.T) {
+	need.Time(t)
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		leader := w.awaitLeader()
 		joining := w.Hosts(leader)[0]

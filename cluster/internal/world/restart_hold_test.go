@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/e2e/need"
 )
 
 // Under a restart-hold, the addresses are served while no daemon runs. Afterwards a failover is as fast as before, even
@@ -131,6 +132,7 @@ func TestCommandsOnIsolatedHostDuringRestartHold(t *testing.T) {
 // A holder releases a group on command, and then restarts under a restart-hold. The snapshot on its disk is older than
 // that command, and it cannot catch up. It must not serve the group again.
 func TestOldSnapshotDuringRestartHold(t *testing.T) {
+	need.Time(t)
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
 		leader, holder, _ := roles(w)
 		var commands sync.WaitGroup
@@ -152,6 +154,7 @@ func TestOldSnapshotDuringRestartHold(t *testing.T) {
 // An operator undoes an upgrade by restoring a copy of the data directory that was made under a restart-hold. The copy
 // contains the saved lease, and assigns the node a group that it has released since.
 func TestDataDirFromRestartHoldIsRestored(t *testing.T) {
+	need.Time(t)
 	Play(t, Setup{Hosts: 3, Groups: 2}, func(w *World) {
 		_, holder, third := roles(w)
 		restartHold(w, holder, 15*time.Second)

@@ -7,6 +7,7 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
+	"vipd/e2e/need"
 )
 
 // expireSession partitions a holder from one voter for long enough that the voter ends the holder's session.
@@ -181,6 +182,7 @@ func TestForgottenVote(t *testing.T) {
 // A voter is rolled back to before two promotions, and reaches only a voter that has missed both. The two are a quorum
 // of the configuration that they know, but must not take the group from its holder.
 func TestRollbackPastTwoVoterChanges(t *testing.T) {
+	need.Time(t)
 	Play(t, Setup{Hosts: 5, Groups: 1}, func(w *World) {
 		leader, holder, _ := roles(w)
 		others := w.Hosts(leader, holder)

@@ -3,6 +3,8 @@ package world
 import (
 	"testing"
 	"time"
+
+	"vipd/e2e/need"
 )
 
 // enableProbes turns on the probes of the service network, which a specification has by default.
@@ -45,6 +47,7 @@ func TestWholeServiceNetworkFails(t *testing.T) {
 // A switch drops the virtual IP on the holder's port. Another host takes over, and keeps the group until an operator
 // moves it back.
 func TestSwitchDropsVIPOnOnePort(t *testing.T) {
+	need.Time(t)
 	for _, hosts := range []int{2, 3, 5} {
 		Play(t, Setup{Hosts: hosts, Groups: 1}, func(w *World) {
 			enableProbes(w)
@@ -62,6 +65,7 @@ func TestSwitchDropsVIPOnOnePort(t *testing.T) {
 
 // If the switch drops the virtual IP on all ports, the group moves once and then stays.
 func TestSwitchDropsVIPOnAllPorts(t *testing.T) {
+	need.Time(t)
 	for _, hosts := range []int{2, 3, 5} {
 		Play(t, Setup{Hosts: hosts, Groups: 1}, func(w *World) {
 			enableProbes(w)
@@ -77,6 +81,7 @@ func TestSwitchDropsVIPOnAllPorts(t *testing.T) {
 
 // A standby whose own port has failed does not blame the holder for its failed probes.
 func TestStandbysPortFails(t *testing.T) {
+	need.Time(t)
 	for _, hosts := range []int{2, 3} {
 		Play(t, Setup{Hosts: hosts, Groups: 1}, func(w *World) {
 			enableProbes(w)
@@ -90,6 +95,7 @@ func TestStandbysPortFails(t *testing.T) {
 // Hellos cannot tell which of two hosts is cut off. The host that still reaches a client takes over, sooner than
 // keepalived would, and the group does not return to the dead port.
 func TestPairFailsOverWhenTheHoldersPortFails(t *testing.T) {
+	need.Time(t)
 	Play(t, pairWithWitness, func(w *World) {
 		enableProbes(w)
 		for range 2 {

@@ -10,10 +10,12 @@ import (
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
 	"vipd/cluster/state"
+	"vipd/e2e/need"
 )
 
 // A failover waits for neither a disk nor a leader, so it takes one lease however slow the disks are.
 func TestFailoverWaitsForNoDisk(t *testing.T) {
+	need.Time(t)
 	const hangs = time.Hour
 	for _, latency := range []time.Duration{time.Millisecond, 100 * time.Millisecond, time.Second, hangs} {
 		for _, leads := range []bool{false, true} {
@@ -42,6 +44,7 @@ func TestFailoverWaitsForNoDisk(t *testing.T) {
 
 // All hosts boot at once with slow disks, as after a power failure. The election timeout must allow for the syncs.
 func TestStartWithSlowDisks(t *testing.T) {
+	need.Time(t)
 	for latency, limit := range map[time.Duration]time.Duration{
 		700 * time.Millisecond:  30 * time.Second,
 		1500 * time.Millisecond: 60 * time.Second,

@@ -14,6 +14,7 @@ import (
 	"vipd/cluster/api"
 	"vipd/cluster/snapshot"
 	"vipd/cluster/state"
+	"vipd/e2e/need"
 )
 
 var (
@@ -29,6 +30,7 @@ func TestStatusMatchesReality(t *testing.T) { playSituations(t, 1, 4) }
 func TestLongStatusMatchesReality(t *testing.T) { playSituations(t, *firstSituation, *situations) }
 
 func playSituations(t *testing.T, firstSeed, count uint64) {
+	need.Time(t)
 	// Two hosts and a witness are the most common cluster, and the one with the least margin. Four hosts have a learner.
 	setups := []Setup{
 		{Hosts: 3, Witness: true}, {Hosts: 3}, {Hosts: 3, Witness: true},

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/e2e/need"
 )
 
 // appendUncommittedMoves gives a host log entries that are never committed, and returns that host. The entries come
@@ -31,6 +32,7 @@ func appendUncommittedMoves(w *World) (restarted *Host) {
 
 // A move that was never committed has no effect, even if the holder's daemon is stopped later.
 func TestUncommittedMove(t *testing.T) {
+	need.Time(t)
 	for _, hosts := range []int{4, 5} {
 		Play(t, Setup{Hosts: hosts, Groups: 1}, func(w *World) {
 			restarted := appendUncommittedMoves(w)

@@ -7,6 +7,7 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/state"
+	"vipd/e2e/need"
 )
 
 // electionTime limits the time in which the voters elect a leader if the first candidates fail.
@@ -28,6 +29,7 @@ func (w *World) promote(learner *Host) {
 
 // The leader dies when the other voters know of a promotion and need the learner's vote, but the learner does not know.
 func TestLeaderDiesDuringPromotion(t *testing.T) {
+	need.Time(t)
 	const latency = 10 * time.Millisecond
 	for after := 5 * latency / 2; after < 5*latency; after += latency {
 		Play(t, Setup{Hosts: 4, Groups: 1}, func(w *World) {
@@ -66,6 +68,7 @@ func TestLeaderDiesDuringDemotion(t *testing.T) {
 
 // The leader is killed when it alone has the newest voter configuration, so no other node can be elected. It restarts.
 func TestOnlyTheLeaderHasTheNewestVoters(t *testing.T) {
+	need.Time(t)
 	for seed := range uint64(5) {
 		Play(t, Setup{Hosts: 3, Groups: 1, Seed: seed + 1}, func(w *World) {
 			leader, removed, remaining := roles(w)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"vipd/cluster/state"
+	"vipd/e2e/need"
 )
 
 // farFailover is the limit for a failover that needs a witness 100 ms away.
@@ -50,6 +51,7 @@ func TestFarWitness(t *testing.T) {
 
 // The witness's host name resolves to a new address. The hosts follow it, so a later failover still has a quorum.
 func TestWitnessIsRenumbered(t *testing.T) {
+	need.Time(t)
 	farWitness(t, func(w *World, holder, other, _ *Host) {
 		w.Renumber("192.0.2.2")
 		w.stays("g1", holder, 90*time.Second)
