@@ -37,11 +37,10 @@ func TestDrainOneByOne(t *testing.T) {
 		at := time.Now()
 		w.step("%s is drained", n)
 		s.drain(n, true)
-		holders := s.holdersBy(s.leader())
 		for _, move := range predicted.Groups {
-			if move.From != n.Name || holders[move.Group] != move.To {
+			if holder := s.holder(move.Group); move.From != n.Name || holder.Name != move.To {
 				s.Errorf("simulate predicted that %s moves from %s to %s, but its holder is %s",
-					move.Group, move.From, move.To, holders[move.Group])
+					move.Group, move.From, move.To, holder)
 			}
 		}
 		w.awaitServed("", addrs...)
@@ -61,7 +60,10 @@ func TestDrainOneByOne(t *testing.T) {
 func (s *scenario) pausedRestart(w *watch) {
 	holder := s.holder("g0")
 	others := s.Except(holder)
-	before := s.holdersBy(others[0])
+	before := map[string]string{}
+	for group := range s.holdersBy(others[0]) {
+		before[group] = s.holder(group).Name // waits for moves that are still being reported
+	}
 	_, err := api.Call(s.Wait(), others[0].Client, api.PauseRequest{On: true, Reason: "a restart"})
 	s.Must(err)
 	w.step("%s is stopped while moves are paused", holder)

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -20,7 +21,8 @@ func checkCondition(s api.Status, code condition.Code, text string, want bool) e
 	return nil
 }
 
-// A daemon that cannot open any more files keeps its addresses or loses them to other nodes, and recovers.
+// A daemon that cannot open any more files keeps its addresses until it has to verify the fence. If it has to, it
+// retries for a few seconds and then exits, and another node takes over. Either way the cluster recovers.
 func TestNoFileDescriptors(t *testing.T) {
 	t.Parallel()
 	s := formCluster(t, 3)
@@ -36,14 +38,19 @@ func TestNoFileDescriptors(t *testing.T) {
 	s.Must(unix.Prlimit(n.Process().Pid, unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: 3, Max: before.Max}, nil))
 	w.observe(2 * time.Second)
 	w.awaitServed("", web4, web6)
-	w.checkDowntime(web4, at, failoverLimit)
+	w.checkDowntime(web4, at, 2*failoverLimit)
 	w.step("another node is killed meanwhile and starts again")
 	other := s.Except(n)[0]
 	s.Must(other.Kill())
 	w.observe(time.Second)
 	s.Must(other.Start(s.Wait()))
 	w.step("the file limit of %s is restored", n)
-	s.Must(unix.Prlimit(n.Process().Pid, unix.RLIMIT_NOFILE, &before, nil))
+	if err := unix.Prlimit(n.Process().Pid, unix.RLIMIT_NOFILE, &before, nil); !errors.Is(err, unix.ESRCH) {
+		s.Must(err)
+	}
+	if !n.Running() {
+		s.Must(n.Start(s.Wait())) // as systemd would
+	}
 	s.awaitHealthy()
 	w.awaitHeld("web", s.holder("web"), web4, web6)
 }
