@@ -77,12 +77,13 @@ test-pure:
 	$(TEST) -p 2 -parallel 8 -skip '^TestLong' $(PURE:%=./%)
 
 # Scenarios mostly wait, so several run in parallel. Real-time priority keeps the daemons and probes on schedule.
+# Each probe needs a fifth of a core, so more scenarios would starve keepalived and the kernel on a 2-core machine.
 E2E := VIPD_BIN=$(CURDIR)/bin $(TEST) -count=1
 
 # The packages that take longest start first.
 test-e2e: package ## test whole clusters in network namespaces and virtual machines
 	@.ci/setup test
-	$(E2E) -skip '^TestLong' -p 3 -parallel 4 ./e2e ./e2e/systemd ./e2e/vrrp ./e2e/kernel ./e2e/...
+	$(E2E) -skip '^TestLong' -p 3 -parallel 3 ./e2e ./e2e/systemd ./e2e/vrrp ./e2e/kernel ./e2e/...
 
 test-release: ## test installation, upgrade, downgrade and removal on systemd hosts (needs root; part of test-long)
 	@.ci/setup long

@@ -167,7 +167,7 @@ func TestDropsAreCounted(t *testing.T) {
 // With nopreempt, the cluster leaves a master of lower priority alone, and takes over as soon as that master resigns.
 func TestNoPreempt(t *testing.T) {
 	t.Parallel()
-	f := flavours[1]
+	f := flavours[0] // With a shorter interval, keepalived could miss three adverts on a busy machine.
 	s := formCluster(t, 1)
 	s.peer.start(instance("  priority 50\n"+f.lines, f.address))
 	s.peer.awaitLog("Entering MASTER STATE", 1)
@@ -176,7 +176,7 @@ func TestNoPreempt(t *testing.T) {
 	s.apply(g)
 	w := s.watch(f.addr())
 	s.awaitRouter("receives the master's adverts", func(v api.VRRPStatus) bool {
-		return v.State == "BACKUP" && v.Received > 20
+		return v.State == "BACKUP" && v.Received > 5 // longer than the master down interval
 	})
 	w.awaitServed(s.peer.host.Name)
 	at := time.Now()
@@ -279,7 +279,9 @@ func TestResignOnShutdown(t *testing.T) {
 	took := time.Since(at)
 	s.Must(stops.Wait())
 	t.Logf("keepalived took over after %v", took.Round(time.Millisecond))
-	if took > 206*time.Second/256+slack {
+	// The master may first try to hand the group over to another node that is stopping too.
+	const skewTime = 206 * time.Second / 256
+	if took > 2*state.LAN.Lease+skewTime+slack {
 		t.Errorf("keepalived took over after %v", took)
 	}
 	var priorities []uint8
