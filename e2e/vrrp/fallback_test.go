@@ -79,7 +79,8 @@ func (s *scenario) awaitFallbackMaster() (master *harness.Node) {
 func TestFallback(t *testing.T) {
 	t.Parallel()
 	f := fallbackFlavour
-	s := formCluster(t, 3)
+	// With the default lease, a suspension that outlasts the fence would already count as a long one.
+	s := formClusterWithProfile(t, 3, state.Fast.Name)
 	s.apply(fallbackGroup(f))
 	s.awaitState("MASTER")
 	w := s.watch(f.addr())

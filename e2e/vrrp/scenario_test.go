@@ -37,9 +37,14 @@ func newScenario(t *testing.T, c *harness.Cluster) *scenario {
 // formCluster creates a cluster of n nodes, and an extra host on which keepalived has not been started.
 func formCluster(t *testing.T, n int) *scenario {
 	t.Helper()
+	return formClusterWithProfile(t, n, state.LAN.Name)
+}
+
+func formClusterWithProfile(t *testing.T, n int, profile string) *scenario {
+	t.Helper()
 	lab.Require(t)
 	need.Tools(t, program)
-	s := newScenario(t, harness.New(t, harness.Options{Nodes: n}))
+	s := newScenario(t, harness.New(t, harness.Options{Nodes: n, Profile: profile}))
 	h, err := s.Lab.AddHost("legacy")
 	s.Must(err)
 	s.peer = &keepalived{scenario: s, host: h}
