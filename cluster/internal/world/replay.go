@@ -17,8 +17,12 @@ import (
 // that variable, and so searches all scenarios for rare failures.
 func judge(t *testing.T, play func() *World) {
 	t.Helper()
+	long := strings.HasPrefix(t.Name(), "TestLong")
+	if long && testing.Short() {
+		t.Skip("slow; skipped with -short")
+	}
 	w := play()
-	strict := os.Getenv("WORLD_STRICT") != "" || strings.HasPrefix(t.Name(), "TestLong")
+	strict := long || os.Getenv("WORLD_STRICT") != ""
 	if len(w.failures) > 0 && !w.unsafe && !strict {
 		t.Logf("playing again to see whether this failure repeats: %s\n%s", strings.Join(w.failures, "\n"), w.journal)
 		w = play()
