@@ -75,8 +75,8 @@ type Machine struct {
 
 	timer      timer
 	timerStart time.Time // when the timer was started
-	// masterInterval is the advert interval of the master while BACKUP in version 3 (Active_Adver_Interval). Otherwise
-	// it is our own.
+	// masterInterval is Active_Adver_Interval. A version 3 backup learns it from the master's adverts. In all other
+	// cases it equals this router's own advert interval.
 	masterInterval time.Duration
 	// lowerSince is when the first advert of a master with lower priority arrived, for PreemptDelay. It is zero if the
 	// last advert was not lower.

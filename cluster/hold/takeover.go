@@ -148,7 +148,7 @@ func (t *takeoverTracker) unrecorded(view *state.State, node string, now promise
 			continue
 		}
 		// The assigned holder has failed, perhaps before this node had learned of that assignment. If this node waited,
-		// the leader would place the group anew and could move it a second time.
+		// the leader would choose a new holder, and the group could move a second time.
 		orphaned := a.Holder == "" && a.Place(node) > 0
 		// Each assignment gets its own timeout. Otherwise this node and the leader could overrule each other in a loop.
 		isSuperseded := tenure.supersededAt != 0 && tenure.supersededBy == a.Generation
