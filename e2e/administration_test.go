@@ -158,7 +158,7 @@ func TestRoutineAdministration(t *testing.T) {
 	w.awaitHeld("web", next, web4, web6)
 }
 
-// A killed daemon leaves its addresses behind, and a firewall reload then removes the fence. After the next boot, the
+// A daemon that is killed with its helper leaves its addresses behind, and a firewall reload then removes the fence. After the next boot, the
 // host blocks these addresses, and the daemon removes them when it starts.
 func TestStartRemovesUnfencedAddresses(t *testing.T) {
 	t.Parallel()
@@ -168,7 +168,7 @@ func TestStartRemovesUnfencedAddresses(t *testing.T) {
 	w := s.watch(web4, web6)
 	w.step("%s is killed, and its firewall is flushed while it is disconnected", n)
 	s.Must(n.Host.Cut())
-	s.Must(n.Kill())
+	s.Must(n.KillAll())
 	next := w.awaitTakeover("web", n, web4, web6)
 	s.nft(n, "flush ruleset")
 	w.step("the host boots, and its network comes up before the daemon")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"slices"
 	"testing"
 	"time"
 
@@ -40,6 +41,13 @@ var faults = []fault{
 	{"suspended",
 		func(s *scenario, n *harness.Node) { s.Must(n.Stop()) },
 		func(s *scenario, n *harness.Node) { s.Must(n.Cont()) }},
+	{"all processes killed", // Only the fence is left to end the lease.
+		func(s *scenario, n *harness.Node) { s.Must(n.KillAll()) },
+		func(s *scenario, n *harness.Node) { s.Must(n.Restart(s.Wait())) }},
+}
+
+func faultNamed(name string) fault {
+	return faults[slices.IndexFunc(faults, func(f fault) bool { return f.name == name })]
 }
 
 // Every kind of holder failure leads to a prompt failover, without split brain.

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"vipd/e2e/harness"
 	"vipd/e2e/lab"
 )
@@ -24,6 +26,7 @@ func TestNetlinkFails(t *testing.T) {
 	w.awaitHeld("web", n, web4, web6)
 
 	at := time.Now()
+	s.Must(n.SignalChildren(unix.SIGSTOP)) // The helper process would remove the addresses.
 	w.step("all sendto calls of %s fail", n)
 	tracer := s.failSyscall(n, "sendto")
 	w.awaitTakeover("web", n, web4, web6)
@@ -35,6 +38,7 @@ func TestNetlinkFails(t *testing.T) {
 	w.observe(downAfter) // Give the probe time to detect split brain.
 
 	w.step("calls succeed again")
+	s.Must(n.SignalChildren(unix.SIGCONT))
 	s.Must(tracer.Kill()) // Killing strace leaves the daemon running.
 	s.Await(n.Name+" has removed its addresses", func(context.Context) error {
 		if s.hasAddress(n, web4) || s.hasAddress(n, web6) {

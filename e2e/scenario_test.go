@@ -114,10 +114,15 @@ func (s *scenario) holder(group string) *harness.Node {
 // move moves a group to a node, once the leader considers that node eligible.
 func (s *scenario) move(group string, to *harness.Node) {
 	s.Helper()
+	s.awaitEligible(group, to)
+	s.Must(s.tryMove(group, to))
+}
+
+func (s *scenario) awaitEligible(group string, to *harness.Node) {
+	s.Helper()
 	s.Must(s.AwaitGroup(s.Wait(), group, "can be held by "+to.Name, func(g api.GroupStatus) bool {
 		return slices.ContainsFunc(g.Nodes, func(c api.Candidate) bool { return c.Node == to.Name && c.Eligible })
 	}))
-	s.Must(s.tryMove(group, to))
 }
 
 func (s *scenario) tryMove(group string, to *harness.Node) error {

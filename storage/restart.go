@@ -27,6 +27,9 @@ func (d *Dir) Guard() (Guard, error) {
 	return g, err
 }
 
+// PeekGuard is [Dir.Guard] for a directory that another process may have locked.
+func PeekGuard(path string) (Guard, error) { return (&Dir{path: path}).Guard() }
+
 // Hold is what a daemon passes to its successor during a restart-hold: its lease and its addresses.
 type Hold struct {
 	// LeaseState is the lease client's state, which this package does not interpret.

@@ -64,9 +64,14 @@ func (h *Host) renew(snap snapshot, isDue func(have observed, want change) bool)
 			}
 		}
 	}
+	return h.replace(snap, changes, func(c change) uint32 { return lifetimes[c.key] })
+}
+
+// replace updates existing addresses, and gives each a new lifetime in seconds.
+func (h *Host) replace(snap snapshot, changes []change, lifetime func(change) uint32) error {
 	h.enablePromotion(snap, changes) // the kernel will remove the addresses if this daemon dies
 	var failed []Failure
-	replace := func(c change) *nl.NetlinkRequest { return putAddress(unix.NLM_F_REPLACE, c, lifetimes[c.key]) }
+	replace := func(c change) *nl.NetlinkRequest { return putAddress(unix.NLM_F_REPLACE, c, lifetime(c)) }
 	for i, err := range h.apply(changes, replace) {
 		if err != nil {
 			failed = append(failed, Failure{changes[i].address, err})

@@ -125,7 +125,9 @@ func parseAddress(message []byte) (observed, error) {
 		valid:     forever,
 	}
 	if lifetimes := attributes[unix.IFA_CACHEINFO]; len(lifetimes) >= unix.SizeofIfaCacheinfo {
-		a.valid = nl.DeserializeIfaCacheInfo(lifetimes).Valid
+		info := nl.DeserializeIfaCacheInfo(lifetimes)
+		a.valid = info.Valid
+		a.created = info.Cstamp
 	}
 	if remote != local {
 		a.peer = remote

@@ -2,6 +2,7 @@ package vip
 
 import (
 	"net/netip"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -16,6 +17,7 @@ type observed struct {
 	proto     uint8
 	flags     uint32
 	valid     uint32     // remaining lifetime in seconds, or forever
+	created   uint32     // when the address was added, in hundredths of a second since boot
 	peer      netip.Addr // the other end of a point-to-point link
 }
 
@@ -30,6 +32,12 @@ type key struct {
 func (a observed) marked() bool {
 	hasShortLifetime := a.valid <= uint32(Lifetime/time.Second)
 	return a.proto == mark || (a.proto == 0 && hasShortLifetime)
+}
+
+// isFromVipd reports whether some vipd process added an address. known lists the addresses that it may have added, for
+// kernels that do not store the mark.
+func (a observed) isFromVipd(known []netip.Addr) bool {
+	return a.proto == mark || (a.marked() && slices.Contains(known, a.prefix.Addr()))
 }
 
 // conflictsWith reports whether an address prevents the kernel from adding another. An interface can have an IPv6

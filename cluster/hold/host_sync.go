@@ -57,8 +57,8 @@ type hostUpdate struct {
 	complete bool
 }
 
-// restoreFence recreates a fence that another program has removed, or that the kernel refused to change. The new
-// fence is closed. If restoreFence returns false, nothing blocks the addresses, and the caller must remove them.
+// restoreFence recreates a fence that another program has removed, or that the kernel refused to change. If it
+// returns false, nothing blocks the addresses, and the caller must remove them.
 func (h *hostSync) restoreFence() bool {
 	err := h.host.Gate.Restore()
 	if err == nil {
@@ -111,7 +111,12 @@ func (h *hostSync) resetConnections(addresses []vip.Address) {
 // update gives the host the wanted addresses and no others. If the gate refuses, update only removes addresses.
 func (h *hostSync) update(wanted []vip.Address) hostUpdate {
 	opened, gateOK := h.host.Gate.Pass(IPs(wanted))
-	if !gateOK {
+	switch {
+	case len(wanted) > 0 && h.host.Gate.Expired():
+		// The helper process has removed the addresses, and the fence may be missing, so they must not come back.
+		wanted = nil
+		gateOK = false
+	case !gateOK:
 		wanted = subtract(wanted, subtract(wanted, h.served))
 	}
 	h.served = wanted

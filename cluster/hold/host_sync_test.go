@@ -87,6 +87,16 @@ func TestAddressStuckWithItsOldOptionsStaysBlocked(t *testing.T) {
 	clustertest.Diff(t, "fence", map[string]bool{"10.0.0.1": false}, s.fence.state())
 }
 
+// A daemon that continues after a stall may notice the missing address before it notices the end of its lease.
+func TestAddressIsNotRestoredAfterTheDeadline(t *testing.T) {
+	s := sceneServing(t, "10.0.0.1/24")
+	s.clock.advance(s.gate.Deadline().Sub(s.clock.Now()))
+	s.host.have = nil
+	s.reconciler.host.stale = true
+	s.reconciler.step()
+	clustertest.Diff(t, "on the host", "", prefixes(s.host.have))
+}
+
 func TestRefreshRestoresAMissingFence(t *testing.T) {
 	s := sceneServing(t, "10.0.0.1/24")
 	s.fence.verifyErr = fence.ErrGone

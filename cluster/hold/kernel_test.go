@@ -72,7 +72,7 @@ func (f *fakeFence) Guard(all, _ []netip.Addr) error {
 	return nil
 }
 
-func (f *fakeFence) Restore() error {
+func (f *fakeFence) Restore([]netip.Addr) error {
 	f.record("restore")
 	f.restores++
 	f.fenceErrors = fenceErrors{}

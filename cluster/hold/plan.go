@@ -35,8 +35,9 @@ type observation struct {
 	deadLinks map[string]bool // interfaces without a working port
 	// suspended has the groups that this node must not hold for now, because their prepare script has failed.
 	suspended map[string]bool
+	// scripts has the groups whose prepare or release script is running.
+	scripts map[string]Handover
 	// granted has the addresses that a quorum grants to this node.
-	// held it before, so a host outside the cluster may be using it.
 	granted map[netip.Addr]lease.Grant
 	// challenged has the granted addresses that the newly assigned holder is waiting for.
 	challenged map[netip.Addr]bool
@@ -195,9 +196,9 @@ func (p *planner) claimGroups(o observation, result *plan) {
 			want := promise.Want{
 				Address: address.Prefix.Addr(), Generation: o.view.Assignments[name].Generation, Rank: rank,
 			}
-			if o.onDeadLink(address) {
+			if o.onDeadLink(address) && o.scripts[name] == NoHandover {
 				// No client can reach the address here. Generation 0 lets another link's claim to the same
-				// link-local address take precedence.
+				// link-local address take precedence. A running script must end first, because it relies on the grant.
 				result.claims = append(result.claims, claim{
 					Want: promise.Want{Address: want.Address, Rank: promise.None},
 				})

@@ -353,6 +353,7 @@ func (r *Reconciler) observe(view *state.State) observation {
 		stopping:        r.stopping.Load(),
 		deadLinks:       map[string]bool{},
 		suspended:       r.scripts.suspended(),
+		scripts:         r.handovers.inProgress(),
 		fallback:        r.opts.Fallback.Priorities(),
 		granted:         r.opts.Host.Gate.Granted(),
 		challenged:      r.opts.Lease.Challenged(),

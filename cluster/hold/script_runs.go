@@ -12,6 +12,7 @@ import (
 	"vipd/cluster/condition"
 	"vipd/cluster/loop"
 	"vipd/cluster/machine"
+	"vipd/cluster/script"
 	"vipd/cluster/state"
 )
 
@@ -24,7 +25,7 @@ var (
 )
 
 // Scripts runs the scripts that a handover waits for. Both methods return when the script has exited, and kill it if
-// ctx ends.
+// ctx ends. They return [script.ErrLeaseEnded] if the end of the lease has killed it.
 type Scripts interface {
 	// Prepare runs g.Prepare. token is the fencing token, or 0 if the Raft log does not name this node yet.
 	Prepare(ctx context.Context, g *state.Group, token uint64) error
@@ -95,6 +96,11 @@ func (s *scriptRuns) start(key scriptKey, hook *state.Hook, run func(context.Con
 	s.workers.Go(func() {
 		defer cancel(nil)
 		err := run(ctx)
+		if errors.Is(err, script.ErrLeaseEnded) {
+			// Scripts are killed shortly before the grant ends, so starting this one again at once would fail too.
+			loop.Sleep(ctx, minRetryInterval)
+			err = context.Canceled // The script is not at fault.
+		}
 		s.mu.Lock()
 		delete(s.cancels, key.group)
 		s.results = append(s.results, scriptResult{scriptKey: key, hook: hook, err: err})

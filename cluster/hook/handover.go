@@ -2,6 +2,7 @@ package hook
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"time"
@@ -33,6 +34,7 @@ func (h Handover) run(ctx context.Context, name string, g *state.Group, hook *st
 		Args:       hook.Args,
 		Env:        append(append(groupEnv(h.Node, g), "VIPD_HOOK="+name), env...),
 		Unconfined: true, // the script may mount disks and start services
+		Leased:     true,
 	}
 	log := h.Log.With("group", g.Name, "script", hook.Path)
 	log.Info(name + " script started")
@@ -43,6 +45,9 @@ func (h Handover) run(ctx context.Context, name string, g *state.Group, hook *st
 	case err == nil:
 		log.Info(name + " script succeeded")
 		return nil
+	case errors.Is(err, script.ErrLeaseEnded):
+		log.Warn(name+" script was killed", "reason", err)
+		return err
 	case ctx.Err() != nil:
 		log.Warn(name+" script was killed", "reason", context.Cause(ctx))
 		return ctx.Err()

@@ -18,12 +18,15 @@ type testGate struct {
 	t      testing.TB
 	clock  *fakeClock
 	kernel *fakeFence
+	alarm  *fakeAlarm
 }
 
 func newTestGate(t testing.TB) *testGate {
 	clock := newFakeClock()
 	kernel := newFakeFence(t, clock)
-	return &testGate{Gate: NewGate(clock, kernel, clustertest.Quiet()), t: t, clock: clock, kernel: kernel}
+	alarm := &fakeAlarm{}
+	gate := NewGate(clock, kernel, alarm, clustertest.Quiet())
+	return &testGate{Gate: gate, t: t, clock: clock, kernel: kernel, alarm: alarm}
 }
 
 // newOpenGate returns a Gate that passes the given addresses.
@@ -178,8 +181,72 @@ func TestBrokenFenceDropsNothingUntilRestored(t *testing.T) {
 	_, ok := g.Pass(ips("2"))
 	clustertest.Diff(t, "ok while broken", false, ok)
 	clustertest.Check(t, g.Restore())
-	clustertest.Diff(t, "passing after Restore", "", g.kernel.passes())
-	g.pass("1 2", "2", "2")
+	clustertest.Diff(t, "passing after Restore", "2", g.kernel.passes())
+	g.pass("1 2", "", "2")
+}
+
+// duringRestore breaks the fence and restores it. It calls do before each of the transactions.
+func (g *testGate) duringRestore(do func(transaction int)) {
+	g.t.Helper()
+	g.kernel.err = fence.ErrGone
+	g.Verify()
+	g.kernel.err = nil
+	transaction := 0
+	var next func()
+	next = func() {
+		g.kernel.beforeTransaction = next
+		do(transaction)
+		transaction++
+	}
+	g.kernel.beforeTransaction = next
+	clustertest.Check(g.t, g.Restore())
+	g.kernel.beforeTransaction = nil
+}
+
+func TestRestoreDoesNotInterruptAHolder(t *testing.T) {
+	g := newOpenGate(t, "1 2")
+	g.duringRestore(func(int) { clustertest.Diff(t, "passing", "1 2", g.kernel.passes()) })
+	g.pass("1 2", "", "1 2")
+	g.clock.advance(lease)
+	clustertest.Diff(t, "passing after the lease", "", g.kernel.passes())
+}
+
+func TestLeaseLostDuringRestore(t *testing.T) {
+	for lostAt := range 3 {
+		g := newOpenGate(t, "1")
+		g.duringRestore(func(transaction int) {
+			if transaction == lostAt {
+				g.Revoke(ips("1"))
+				g.SetDeadline(0)
+				clustertest.Diff(t, "safe to release", false, g.drops(ip("1")))
+			}
+		})
+		clustertest.Diff(t, "passing", "", g.kernel.passes())
+	}
+}
+
+// A firewall may flush the ruleset several times in a row.
+func TestFenceRemovedDuringRestore(t *testing.T) {
+	for removedAt := range 3 {
+		g := newOpenGate(t, "1")
+		g.duringRestore(func(transaction int) {
+			if transaction == removedAt {
+				g.kernel.err = fence.ErrGone
+			}
+		})
+		clustertest.Diff(t, "broken", true, g.Broken())
+		g.duringRestore(func(int) { clustertest.Diff(t, "passing", "1", g.kernel.passes()) })
+		g.pass("1", "", "1")
+	}
+}
+
+// A prepare script runs before any address passes, so the alarm must not depend on an open fence.
+func TestAlarmFollowsTheLease(t *testing.T) {
+	g := newTestGate(t)
+	g.grant("1")
+	clustertest.Diff(t, "alarm", g.clock.in(lease), g.alarm.by)
+	g.AllowWithoutLease(ips("1"), g.clock.in(2*lease))
+	clustertest.Diff(t, "alarm without a lease", g.clock.in(2*lease), g.alarm.by)
 }
 
 func TestVerify(t *testing.T) {
@@ -217,7 +284,7 @@ func TestOnlyListedAddressesPassWithoutALease(t *testing.T) {
 
 func TestNoFenceNeverDrops(t *testing.T) {
 	g := newTestGate(t)
-	g.Gate = NewGate(g.clock, NoFence(), clustertest.Quiet())
+	g.Gate = NewGate(g.clock, NoFence(), g.alarm, clustertest.Quiet())
 	g.grant("1")
 	g.pass("1 2", "1", "")
 	g.Revoke(ips("1"))
@@ -232,7 +299,7 @@ func TestFenceIsKeptForARestart(t *testing.T) {
 	clustertest.Check(t, g.Close(false))
 	clustertest.Diff(t, "passing between the processes", "1", g.kernel.passes())
 
-	g.Gate = NewGate(g.clock, g.kernel, clustertest.Quiet())
+	g.Gate = NewGate(g.clock, g.kernel, g.alarm, clustertest.Quiet())
 	g.Adopt(ips("1"), g.clock.in(lease))
 	clustertest.Diff(t, "the next process serves", true, g.Serves(ip("1")))
 	g.pass("1", "", "1")

@@ -57,33 +57,43 @@ func (t fakeTimer) Set(int64) error { return t.err }
 func (fakeTimer) Wait(func())       {}
 func (fakeTimer) Close() error      { return nil }
 
+// fakeAlarm remembers its deadline.
+type fakeAlarm struct{ by promise.Instant }
+
+func (a *fakeAlarm) Set(by int64) error {
+	a.by = promise.Instant(by)
+	return nil
+}
+
 // fakeFence is the kernel's packet filter. It fails the test if it is used against its contract.
 type fakeFence struct {
 	machine.Fence // methods that no test calls
 
-	t        testing.TB
-	clock    *fakeClock
-	held     map[netip.Addr]bool
-	guarded  []netip.Addr
-	deadline promise.Instant // 0 if the fence is shut
-	err      error           // returned by every operation
-	removed  bool
+	t         testing.TB
+	clock     *fakeClock
+	held      map[netip.Addr]bool
+	guarded   []netip.Addr
+	unguarded map[netip.Addr]bool // left out by Restore
+	deadline  promise.Instant     // 0 if the fence is shut
+	err       error               // returned by every operation
+	removed   bool
 	// beforeTransaction, if set, runs at the start of Open, Hold and Block, as if they waited for the nftables lock.
 	beforeTransaction func()
 }
 
 func newFakeFence(t testing.TB, clock *fakeClock) *fakeFence {
-	return &fakeFence{t: t, clock: clock, held: map[netip.Addr]bool{}}
+	return &fakeFence{t: t, clock: clock, held: map[netip.Addr]bool{}, unguarded: map[netip.Addr]bool{}}
 }
 
 func (f *fakeFence) isOpen() bool { return f.clock.now.Before(f.deadline) }
 
 // passes returns the addresses that pass right now, in the format of ips.
 func (f *fakeFence) passes() string {
-	if !f.isOpen() {
-		return ""
+	passing := slices.Collect(maps.Keys(f.unguarded))
+	if f.isOpen() {
+		passing = append(passing, f.Held()...)
 	}
-	return numbersOf(f.Held())
+	return numbersOf(passing)
 }
 
 // transact applies a change of the ruleset, unless the fence is set to fail.
@@ -111,6 +121,7 @@ func (f *fakeFence) Hold(ips []netip.Addr) error {
 	return f.transact(func() {
 		for _, ip := range ips {
 			f.held[ip] = true
+			delete(f.unguarded, ip)
 		}
 	})
 }
@@ -119,16 +130,25 @@ func (f *fakeFence) Block(ips []netip.Addr) error {
 	return f.transact(func() {
 		for _, ip := range ips {
 			delete(f.held, ip)
+			delete(f.unguarded, ip)
 		}
 	})
 }
 
-func (f *fakeFence) Restore() error { return f.transact(f.reset) }
+func (f *fakeFence) Restore(serving []netip.Addr) error {
+	return f.transact(func() {
+		f.reset()
+		for _, ip := range serving {
+			f.unguarded[ip] = true
+		}
+	})
+}
 
 // reset shuts the fence and empties it, as a new process does.
 func (f *fakeFence) reset() {
 	f.deadline = 0
 	clear(f.held)
+	clear(f.unguarded)
 }
 
 func (f *fakeFence) Extend(deadline int64) error {

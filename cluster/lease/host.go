@@ -33,6 +33,7 @@ type HostOptions struct {
 	Clock  machine.Clock
 	Log    *slog.Logger
 	Kernel machine.Kernel
+	Alarm  machine.Alarm
 	Dir    *storage.Dir
 	// Enforced is false on a node with `fence: none`.
 	Enforced bool
@@ -92,7 +93,7 @@ func (h *Host) open() error {
 				"at the risk of split brain if the daemon hangs", err)
 		}
 	}
-	h.Gate = NewGate(h.options.Clock, fence, log)
+	h.Gate = NewGate(h.options.Clock, fence, h.options.Alarm, log)
 	h.addGuarded(fence.Guarded())
 
 	addresses, err := h.options.Kernel.OpenAddresses()
@@ -141,7 +142,7 @@ func (h *Host) removeLeftovers() error {
 }
 
 // Close closes the addresses and the fence. The fence stays in place, shut, if leaveShut is true or if a virtual IP is
-// still on the host. Otherwise it is removed, so that an operator can add an address by hand while vipd is stopped.
+// still on the host. Otherwise it passes any address that an operator adds by hand while vipd is stopped.
 func (h *Host) Close(leaveShut bool) error {
 	switch {
 	case h.Gate == nil:

@@ -24,5 +24,5 @@ func (noFence) Held() []netip.Addr                { return nil }
 func (noFence) Detach()                           {}
 func (noFence) Counters() (fence.Counters, error) { return fence.Counters{}, nil }
 func (noFence) Verify() error                     { return nil }
-func (noFence) Restore() error                    { return nil }
+func (noFence) Restore([]netip.Addr) error        { return nil }
 func (noFence) Close() error                      { return nil }

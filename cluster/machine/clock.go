@@ -35,6 +35,20 @@ type Timer interface {
 	Close() error
 }
 
+// Alarm tells another process when this node's lease ends, like [clock.Alarm]. That process then kills the prepare and
+// release scripts and removes the virtual IPs, which a daemon that hangs or is dead could not do.
+type Alarm interface {
+	// Set makes the alarm ring no later than a [promise.Instant], instead of at the previous one. It never blocks.
+	Set(by int64) error
+}
+
+// NoAlarm returns an Alarm that no process listens to.
+func NoAlarm() Alarm { return noAlarm{} }
+
+type noAlarm struct{}
+
+func (noAlarm) Set(int64) error { return nil }
+
 // HostClock returns this host's clock.
 func HostClock() Clock { return hostClock{} }
 

@@ -73,8 +73,8 @@ type Fence interface {
 	Held() []netip.Addr
 	Counters() (fence.Counters, error)
 	Verify() error
-	// Restore recreates the fence: closed, with no held addresses, and with the same guarded addresses.
-	Restore() error
+	// Restore recreates the fence: closed, with no held addresses, and with the same guarded addresses except serving.
+	Restore(serving []netip.Addr) error
 	// Detach releases this process's resources, but leaves the fence in the kernel.
 	Detach()
 	Close() error

@@ -114,7 +114,7 @@ func Open(o Options, id storage.Identity, profile *state.Profile) (*Member, erro
 	}
 	var err error
 	m.host, err = lease.OpenHost(lease.HostOptions{
-		Clock: m.Clock, Log: m.Log, Kernel: o.Kernel, Dir: o.Dir, Enforced: o.Fence,
+		Clock: m.Clock, Log: m.Log, Kernel: o.Kernel, Alarm: o.Alarm, Dir: o.Dir, Enforced: o.Fence,
 	})
 	if err != nil {
 		return nil, err
@@ -189,7 +189,7 @@ func (m *Member) components() []func(context.Context) error {
 // Close closes what Open opened. Call it after Run has returned.
 func (m *Member) Close() error { return m.close(false) }
 
-// close closes everything in reverse order. It removes the fence unless keepFence is set.
+// close closes everything in reverse order. The fence stays shut if keepFence is set; see [lease.Host.Close].
 func (m *Member) close(keepFence bool) error {
 	var errs []error
 	for _, closer := range slices.Backward(m.opened) {

@@ -2,7 +2,9 @@ package script
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"log/slog"
 	"os/exec"
 	"sync/atomic"
 	"time"
@@ -13,11 +15,12 @@ import (
 // Go starts a process with vfork(2). Until the child has executed its program, the forking goroutine occupies one of
 // the runtime's processors and blocks garbage collection. On a busy host or a slow disk, that takes longer than a lease.
 //
-// The process starts with the first script. If it dies, its scripts fail, and the next script starts a new process.
+// If the process dies, its scripts fail, and a new process is started.
 type Helper struct {
 	command     func(context.Context) *exec.Cmd
 	policy      atomic.Pointer[Policy]
-	connections chan chan connectResult
+	log         *slog.Logger
+	connections chan connectResult
 }
 
 type connectResult struct {
@@ -25,10 +28,10 @@ type connectResult struct {
 	err     error
 }
 
-// NewHelper returns a Helper. command returns a command that calls [Serve] with its standard input and output, and that
-// is killed when the context ends. Exec blocks unless Run is running.
-func NewHelper(policy Policy, command func(context.Context) *exec.Cmd) *Helper {
-	h := &Helper{command: command, connections: make(chan chan connectResult)}
+// NewHelper returns a Helper. command returns a command for the given context that calls [Serve] with its standard
+// input and output. Exec blocks unless Run is running.
+func NewHelper(policy Policy, command func(context.Context) *exec.Cmd, log *slog.Logger) *Helper {
+	h := &Helper{command: command, log: log, connections: make(chan connectResult)}
 	h.Allow(policy)
 	return h
 }
@@ -42,22 +45,46 @@ func (h *Helper) MayRun(path string) error {
 	return err
 }
 
-// Run starts the helper process whenever Exec needs one, until ctx ends. The process and its scripts end with Run.
+// restartInterval is the shortest time between two starts of the helper process.
+const restartInterval = time.Second
+
+// Run keeps a helper process running until ctx ends. It then closes the process's input, and waits for it to exit.
 func (h *Helper) Run(ctx context.Context) {
-	var process *helperProcess
+	for ctx.Err() == nil {
+		nextStart := time.Now().Add(restartInterval)
+		process, err := startHelperProcess(h.command(ctx))
+		if err == nil {
+			h.offer(process)
+			err = errors.New(process.deathNotice().Failure.Message)
+		}
+		if ctx.Err() != nil {
+			return
+		}
+		h.log.Error("the helper process is not running; starting it again", "error", err)
+		h.awaitRestart(ctx, nextStart, err)
+	}
+}
+
+// offer passes a process to the callers of Exec until it has exited.
+func (h *Helper) offer(process *helperProcess) {
 	for {
 		select {
-		case <-ctx.Done():
-			if process != nil {
-				<-process.exited
-			}
+		case h.connections <- connectResult{process: process}:
+		case <-process.exited:
 			return
-		case result := <-h.connections:
-			var err error
-			if process == nil || process.hasExited() {
-				process, err = startHelperProcess(h.command(ctx))
-			}
-			result <- connectResult{process, err}
+		}
+	}
+}
+
+// awaitRestart passes the reason why there is no process to the callers of Exec, until the next start is due.
+func (h *Helper) awaitRestart(ctx context.Context, due time.Time, reason error) {
+	ctx, cancel := context.WithDeadline(ctx, due)
+	defer cancel()
+	for {
+		select {
+		case h.connections <- connectResult{err: reason}:
+		case <-ctx.Done():
+			return
 		}
 	}
 }
@@ -71,7 +98,7 @@ const cancelTimeout = 4 * killAfter
 func (h *Helper) Exec(ctx context.Context, c Command) (output string, err error) {
 	process, err := h.connect(ctx)
 	if err != nil {
-		return "", fmt.Errorf("%w: start the helper process: %w", ErrCannotRun, err)
+		return "", fmt.Errorf("%w without the helper process: %w", ErrCannotRun, err)
 	}
 	run := request{Command: c, Policy: *h.policy.Load()}
 	if deadline, ok := ctx.Deadline(); ok {
@@ -97,10 +124,8 @@ func (h *Helper) Exec(ctx context.Context, c Command) (output string, err error)
 }
 
 func (h *Helper) connect(ctx context.Context) (*helperProcess, error) {
-	result := make(chan connectResult, 1)
 	select {
-	case h.connections <- result:
-		r := <-result
+	case r := <-h.connections:
 		return r.process, r.err
 	case <-ctx.Done():
 		return nil, ctx.Err()

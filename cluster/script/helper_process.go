@@ -6,6 +6,7 @@ import (
 	"io"
 	"os/exec"
 	"sync"
+	"time"
 )
 
 // helperProcess is the daemon's connection to one helper process.
@@ -21,6 +22,9 @@ type helperProcess struct {
 	pending map[uint64]chan response // nil once the process has exited
 }
 
+// exitTimeout is how long the helper process may take to exit after its input was closed.
+const exitTimeout = 5 * time.Second
+
 // startHelperProcess starts cmd, and reads its responses until it exits.
 func startHelperProcess(cmd *exec.Cmd) (*helperProcess, error) {
 	input, err := cmd.StdinPipe()
@@ -31,6 +35,8 @@ func startHelperProcess(cmd *exec.Cmd) (*helperProcess, error) {
 	if err != nil {
 		return nil, err
 	}
+	cmd.Cancel = input.Close
+	cmd.WaitDelay = exitTimeout
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
@@ -105,13 +111,4 @@ func (p *helperProcess) deliver(r response) {
 func (p *helperProcess) deathNotice() response {
 	message := fmt.Sprintf("the process that runs scripts has ended (%v)", p.cmd.ProcessState)
 	return response{Failure: &failure{Message: message, Status: -1}}
-}
-
-func (p *helperProcess) hasExited() bool {
-	select {
-	case <-p.exited:
-		return true
-	default:
-		return false
-	}
 }

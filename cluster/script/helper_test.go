@@ -3,9 +3,11 @@ package script
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -13,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"vipd/cluster/internal/clustertest"
 	"vipd/e2e/need"
 )
 
@@ -23,7 +26,12 @@ func TestMain(m *testing.M) {
 	if os.Getenv(asHelper) == "" {
 		os.Exit(m.Run())
 	}
-	if Serve(context.Background(), os.Stdin, os.Stdout) != nil {
+	// SIGUSR1 ends the lease.
+	ended, stop := signal.NotifyContext(context.Background(), syscall.SIGUSR1)
+	defer stop()
+	lease := NewLease(func() bool { return ended.Err() == nil })
+	context.AfterFunc(ended, lease.End)
+	if Serve(context.Background(), os.Stdin, os.Stdout, lease) != nil {
 		os.Exit(1)
 	}
 }
@@ -41,7 +49,7 @@ func startHelper(t *testing.T) (h *Helper, shell string) {
 		cmd := exec.CommandContext(ctx, "/proc/self/exe")
 		cmd.Env = []string{asHelper + "=1"}
 		return cmd
-	})
+	}, clustertest.Quiet())
 	var running sync.WaitGroup
 	running.Go(func() { h.Run(t.Context()) })
 	t.Cleanup(running.Wait)
@@ -109,6 +117,69 @@ func TestHelperRestartsAfterCrash(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "signal: killed") {
 		t.Errorf("Exec returned %v, want it to report the crash", err)
 	}
-	_, err = h.Exec(t.Context(), Command{Path: shell, Args: []string{"true"}})
+	for errors.Is(err, ErrCannotRun) || strings.Contains(fmt.Sprint(err), "signal: killed") {
+		_, err = h.Exec(t.Context(), Command{Path: shell, Args: []string{"true"}})
+	}
 	must(t, err)
+}
+
+// The shell around a leased script passes on its output and status, and leaves its background processes alone.
+func TestLeasedScriptThatEndsInTime(t *testing.T) {
+	h, shell := startHelper(t)
+	fifo := filepath.Join(t.TempDir(), "fifo")
+	must(t, syscall.Mkfifo(fifo, 0o600))
+	text := "cat; echo server >" + fifo + " 2>&- & echo started; exit 3"
+	output, err := h.Exec(t.Context(), Command{Path: shell, Args: []string{text}, Leased: true})
+	var exit interface{ ExitCode() int }
+	if output != "started\n" || !errors.As(err, &exit) || exit.ExitCode() != 3 {
+		t.Errorf("Exec = %q, %v; want exit status 3", output, err)
+	}
+	written, err := os.ReadFile(fifo)
+	must(t, err)
+	clustertest.Diff(t, "output of the server", "server\n", string(written))
+}
+
+// A leased script and its children are killed, even if they ignore SIGTERM.
+func TestLeasedScriptIsKilled(t *testing.T) {
+	for name, tt := range map[string]struct {
+		signal syscall.Signal // for the helper process
+		want   string
+	}{
+		"the lease ends":       {syscall.SIGUSR1, ErrLeaseEnded.Error()},
+		"the helper is killed": {syscall.SIGKILL, "signal: killed"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h, shell := startHelper(t)
+			fifo := filepath.Join(t.TempDir(), "fifo")
+			must(t, syscall.Mkfifo(fifo, 0o600))
+			result := make(chan error, 1)
+			go func() {
+				text := "trap '' TERM; sleep 1000 >" + fifo + " & wait"
+				_, err := h.Exec(t.Context(), Command{Path: shell, Args: []string{text}, Leased: true})
+				result <- err
+			}()
+			output, err := os.Open(fifo) // blocks until the script is running
+			must(t, err)
+			defer output.Close()
+
+			process, err := h.connect(t.Context())
+			must(t, err)
+			must(t, process.cmd.Process.Signal(tt.signal))
+			must(t, output.SetReadDeadline(time.Now().Add(time.Minute)))
+			if _, err := io.ReadAll(output); err != nil {
+				t.Errorf("the script is still running: %v", err)
+			}
+			if err := <-result; !strings.Contains(fmt.Sprint(err), tt.want) {
+				t.Errorf("Exec returned %v, want %s", err, tt.want)
+			}
+		})
+	}
+}
+
+func TestLeasedScriptDoesNotStartWithoutALease(t *testing.T) {
+	_, shell := startHelper(t)
+	runner := NewRunner(Policy{Dirs: []string{filepath.Dir(shell)}})
+	if _, err := runner.Exec(t.Context(), Command{Path: shell, Leased: true}); !errors.Is(err, ErrLeaseEnded) {
+		t.Errorf("Exec returned %v, want ErrLeaseEnded", err)
+	}
 }

@@ -26,9 +26,10 @@ type response struct {
 
 // failure carries an error of [Runner.Exec] from the helper process to the daemon.
 type failure struct {
-	Message   string
-	Status    int // the script's exit status, or -1 if it did not exit by itself
-	CannotRun bool
+	Message    string
+	Status     int // the script's exit status, or -1 if it did not exit by itself
+	CannotRun  bool
+	LeaseEnded bool
 }
 
 // failureOf converts an error of [Runner.Exec]. It returns nil if err is nil.
@@ -36,7 +37,12 @@ func failureOf(err error) *failure {
 	if err == nil {
 		return nil
 	}
-	f := &failure{Message: err.Error(), Status: -1, CannotRun: errors.Is(err, ErrCannotRun)}
+	f := &failure{
+		Message:    err.Error(),
+		Status:     -1,
+		CannotRun:  errors.Is(err, ErrCannotRun),
+		LeaseEnded: errors.Is(err, ErrLeaseEnded),
+	}
 	var exit *exec.ExitError
 	if errors.As(err, &exit) {
 		f.Status = exit.ExitCode()
@@ -57,5 +63,7 @@ func (f *failure) Error() string { return f.Message }
 // ExitCode matches the method of [exec.ExitError].
 func (f *failure) ExitCode() int { return f.Status }
 
-// Is lets [errors.Is] recognize [ErrCannotRun].
-func (f *failure) Is(target error) bool { return f.CannotRun && target == ErrCannotRun }
+// Is lets [errors.Is] recognize [ErrCannotRun] and [ErrLeaseEnded].
+func (f *failure) Is(target error) bool {
+	return (f.CannotRun && target == ErrCannotRun) || (f.LeaseEnded && target == ErrLeaseEnded)
+}

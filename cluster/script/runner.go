@@ -34,11 +34,16 @@ type Executor interface {
 type Runner struct {
 	requests chan spawn
 	policy   atomic.Pointer[Policy]
+	lease    *Lease
 }
 
-// NewRunner returns a Runner. Exec and Start block unless Run is running.
+// NewRunner returns a Runner that refuses leased scripts. Exec and Start block unless Run is running.
 func NewRunner(policy Policy) *Runner {
-	r := &Runner{requests: make(chan spawn)}
+	return newRunner(policy, NewLease(func() bool { return false }))
+}
+
+func newRunner(policy Policy, lease *Lease) *Runner {
+	r := &Runner{requests: make(chan spawn), lease: lease}
 	r.Allow(policy)
 	return r
 }
@@ -63,6 +68,8 @@ type Command struct {
 	// Background gives the script a lower CPU priority than the programs that serve clients. It is not for scripts that
 	// a failover depends on.
 	Background bool
+	// Leased lets the script run only while this node has a lease; see [Lease].
+	Leased bool
 }
 
 // ErrCannotRun wraps the reason why a script was not started.
@@ -76,7 +83,7 @@ const outputDelay = 100 * time.Millisecond
 
 // Exec runs a script and returns the first kilobyte of its standard output and standard error. If ctx ends first, Exec
 // terminates the script and its children, and returns the error of ctx. Children of a script that exits by itself keep
-// running.
+// running. A leased script is killed at once when the lease ends, and Exec then returns [ErrLeaseEnded].
 func (r *Runner) Exec(ctx context.Context, c Command) (output string, err error) {
 	policy := r.policy.Load()
 	path, err := trustedPath(c.Path, policy.Dirs)
@@ -86,14 +93,26 @@ func (r *Runner) Exec(ctx context.Context, c Command) (output string, err error)
 	var out firstBytes
 	env := slices.Concat(environment, c.Env)
 	line := commandLine(path, c.Args)
+	var tie *tether // nil unless the script is leased
+	if c.Leased {
+		tie, err = r.lease.newTether()
+		if err != nil {
+			return "", err
+		}
+		defer tie.close()
+		line = tie.wrap(line)
+	}
 	var unit *transientUnit
 	if c.Unconfined && policy.User != nil && policy.User.Uid == 0 && runsUnderSystemd() {
 		unit = newTransientUnit(r, policy.User)
-		line = unit.wrap(ctx, line, env)
+		line = unit.wrap(ctx, path, line, env)
 	}
 	cmd := exec.Command(line[0], line[1:]...) //nolint:noctx // await ends the whole process group
 	cmd.Dir = "/"
 	cmd.Env = env
+	if tie != nil {
+		cmd.Stdin = tie.scriptEnd
+	}
 	cmd.Stdout = &out
 	cmd.Stderr = &out
 	cmd.WaitDelay = outputDelay
@@ -119,17 +138,26 @@ func (r *Runner) Exec(ctx context.Context, c Command) (output string, err error)
 			_ = syscall.Kill(-cmd.Process.Pid, s) // fails only if the process group has already exited
 		}
 	}
-	if err = await(ctx, ended, signal); errors.Is(err, exec.ErrWaitDelay) {
+	if err = await(ctx, ended, tie.cut(), signal); errors.Is(err, exec.ErrWaitDelay) {
 		err = nil
 	}
 	return out.String(), err
 }
 
-// await waits until a script has exited. If ctx ends first, it sends SIGTERM and later SIGKILL to all its processes.
-func await(ctx context.Context, ended <-chan error, signal func(syscall.Signal)) error {
+// await waits until a script has exited. If ctx ends first, it sends SIGTERM and later SIGKILL to all its processes. If
+// leaseEnded is closed first, it sends SIGKILL at once.
+func await(ctx context.Context, ended <-chan error, leaseEnded <-chan struct{}, signal func(syscall.Signal)) error {
 	select {
 	case err := <-ended:
-		return err
+		if err == nil || !isClosed(leaseEnded) {
+			return err
+		}
+		signal(syscall.SIGKILL) // The tether has killed the process group, but not the rest of the unit.
+		return ErrLeaseEnded
+	case <-leaseEnded:
+		signal(syscall.SIGKILL)
+		<-ended //nolint:errcheck // The exit status of a killed script says nothing.
+		return ErrLeaseEnded
 	case <-ctx.Done():
 	}
 	signal(syscall.SIGTERM)
@@ -141,6 +169,15 @@ func await(ctx context.Context, ended <-chan error, signal func(syscall.Signal))
 	}
 	signal(syscall.SIGKILL) // for children that have ignored SIGTERM
 	return ctx.Err()
+}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
 }
 
 // killAfter is the time between SIGTERM and SIGKILL for a script that takes too long, as in keepalived.

@@ -10,10 +10,13 @@ import (
 )
 
 // Serve is the main function of the process behind a [Helper]. It runs the scripts that the daemon requests on input,
-// and writes their results to output. It returns when input ends, which means that the daemon has exited. The process
-// must then exit as well, and the kernel kills the scripts that are still running.
-func Serve(ctx context.Context, input io.Reader, output io.Writer) error {
-	s := &server{runner: NewRunner(Policy{}), responses: json.NewEncoder(output), running: map[uint64]func(){}}
+// and writes their results to output. It returns when input ends, which means that the daemon has exited. The scripts
+// that are still running are then killed.
+func Serve(ctx context.Context, input io.Reader, output io.Writer, lease *Lease) error {
+	s := &server{runner: newRunner(Policy{}, lease), responses: json.NewEncoder(output), running: map[uint64]func(){}}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer lease.End()
 	go s.runner.Run(ctx)
 	requests := json.NewDecoder(input)
 	for {

@@ -29,12 +29,12 @@ func newTransientUnit(runner *Runner, root *syscall.Credential) *transientUnit {
 	return &transientUnit{name: "vipd-script-" + rand.Text() + ".service", runner: runner, root: root}
 }
 
-// wrap returns a command line that runs line in the unit, and exits when it does.
-func (u *transientUnit) wrap(ctx context.Context, line, env []string) []string {
+// wrap returns a command line that runs line in the unit, and exits when it does. path names the script.
+func (u *transientUnit) wrap(ctx context.Context, path string, line, env []string) []string {
 	command := []string{
 		"systemd-run", "--quiet", "--wait", "--pipe", "--collect",
 		"--unit=" + u.name,
-		"--description=vipd script " + line[0],
+		"--description=vipd script " + path,
 		"--property=KillMode=process", // a server that the script starts must outlive the script
 	}
 	if deadline, ok := ctx.Deadline(); ok {

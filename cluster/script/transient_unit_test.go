@@ -16,7 +16,7 @@ func TestTransientUnitCommandLine(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 1500*time.Millisecond)
 		defer cancel()
 		env := []string{"VIPD_GROUP=web", "VIPD_REASON=it is new"}
-		got := newTransientUnit(nil, nil).wrap(ctx, []string{"/s/up", "a b", "$HOME"}, env)
+		got := newTransientUnit(nil, nil).wrap(ctx, "/s/up", []string{"/s/up", "a b", "$HOME"}, env)
 		for _, word := range []string{"--property=RuntimeMaxSec=3500ms", "--setenv=VIPD_REASON=it is new"} {
 			if !slices.Contains(got, word) {
 				t.Errorf("%q lacks %s", got, word)

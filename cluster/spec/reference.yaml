@@ -28,7 +28,7 @@ groups:
   # a dead switch port. Default: true, or false with attach or routed
   probe: true
   # What the fence blocks on nodes that do not hold the group: all traffic of the addresses (all),
-  # or only ARP and neighbour discovery (arp). LVS with direct routing and kube-proxy in IPVS mode
+  # or only ARP and neighbour discovery (arp). LVS with direct routing and kube-proxy
   # require arp. Default: all
   guard: all
   # Whether the old holder leaves TCP connections alone in a planned move. By default it resets the

@@ -22,6 +22,7 @@ import (
 	"vipd/cluster/script"
 	"vipd/cmd/vipd/nodefile"
 	"vipd/storage"
+	"vipd/vip/clock"
 	"vipd/vip/realtime"
 )
 
@@ -36,6 +37,7 @@ type daemon struct {
 	level   *slog.LevelVar
 	systemd *notifier
 	scripts *script.Helper
+	alarm   *clock.Alarm // tells the process behind scripts when the lease ends
 	node    *cluster.Node
 	http    *httpProcess  // nil if the node file configures no HTTP listener
 	ready   chan struct{} // closed when the node has started
@@ -80,6 +82,11 @@ func serve(ctx context.Context, f flags, stderr io.Writer) error {
 	if err != nil {
 		return err
 	}
+	alarm, err := clock.NewAlarm()
+	if err != nil {
+		return err
+	}
+	defer alarm.Close()
 	dir, err := storage.Open(file.DataDir)
 	if err != nil {
 		return err
@@ -87,7 +94,7 @@ func serve(ctx context.Context, f flags, stderr io.Writer) error {
 	d := &daemon{
 		flags:   f,
 		level:   level,
-		scripts: script.NewHelper(policy, scriptProcess),
+		alarm:   alarm,
 		running: file,
 		ready:   make(chan struct{}),
 	}
@@ -107,6 +114,7 @@ func serve(ctx context.Context, f flags, stderr io.Writer) error {
 	if !journal { // The journal records the host name itself.
 		d.log = logger.With("node", file.Node)
 	}
+	d.scripts = script.NewHelper(policy, helperCommand(alarm, file), d.log)
 	d.systemd = &notifier{log: d.log}
 	options := d.options(file, access, dir, links)
 	dir.OnSync(options.Counters.DiskSynced)
@@ -163,6 +171,7 @@ func (d *daemon) options(
 		Logger:       d.log,
 		Version:      version,
 		Clock:        machine.HostClock(),
+		Alarm:        d.alarm,
 		Network:      machine.HostNetwork(d.log),
 		Kernel:       kernel,
 		RuntimeStore: runtimeStoreOf(file),
@@ -208,7 +217,9 @@ func runtimeStoreOf(file nodefile.File) machine.RuntimeStore {
 func (d *daemon) run(ctx context.Context, hangup <-chan os.Signal) error {
 	helperCtx, stopHelpers := context.WithCancel(context.WithoutCancel(ctx))
 	var helpers sync.WaitGroup
-	helpers.Go(func() { d.scripts.Run(helperCtx) })
+	if !d.running.Witness { // A witness has neither scripts nor addresses.
+		helpers.Go(func() { d.scripts.Run(helperCtx) })
+	}
 	helpers.Go(func() { d.reloadOnHangup(helperCtx, hangup) })
 	if os.Getenv("NOTIFY_SOCKET") != "" {
 		helpers.Go(func() { d.systemd.run(helperCtx, d.node) })

@@ -70,11 +70,12 @@ type flags struct {
 	// Each of these selects something else to do than running the daemon.
 	check          bool
 	guard          bool
+	cleanUp        bool
 	restoreBonds   bool
 	printReference bool
 	printMan       bool
 	http           bool
-	scripts        bool
+	helper         bool
 }
 
 // loadNodeFile reads the node file, and overrides its settings with those from the command line.
@@ -128,15 +129,17 @@ Exit codes: 0 clean stop, 1 failure, 2 usage error, 3 too old for its cluster (i
 	set.BoolVar(&f.check, "check", false, "check the node file and exit")
 	set.BoolVar(&f.guard, "guard", false,
 		"block the cluster's virtual IPs on this host until vipd runs, and exit; used at boot")
+	set.BoolVar(&f.cleanUp, "clean-up", false,
+		"remove the virtual IPs of a daemon that has exited when its lease ends, and exit; used by the unit")
 	set.BoolVar(&f.restoreBonds, "restore-bonds", false,
 		"create the bonds of the last working configuration, even if the node file is invalid, and exit; used at boot")
 	set.BoolVar(&f.printReference, "print-reference", false, "print a node file that documents every key, and exit")
 	set.BoolVar(&f.printMan, "print-man", false, "print the manual page and exit")
 	set.BoolVar(&f.http, "http", false, "run the HTTP listener; the daemon starts this process itself")
-	set.BoolVar(&f.scripts, "scripts", false, "run scripts for the daemon; the daemon starts this process itself")
+	set.BoolVar(&f.helper, "helper", false, "run scripts and watch the lease; the daemon starts this process itself")
 	_ = set.MarkHidden("print-man") // MarkHidden fails only for an unknown flag.
 	_ = set.MarkHidden("http")
-	_ = set.MarkHidden("scripts")
+	_ = set.MarkHidden("helper")
 	cmd.SetOut(stdout)
 	cmd.SetErr(stderr)
 	return cmd
@@ -154,8 +157,10 @@ func execute(cmd *cobra.Command, f flags, stdout, stderr io.Writer) error {
 		return err
 	case f.http:
 		return web.Run(os.Stdin, stderr)
-	case f.scripts:
-		return serveScripts(ctx, stdout)
+	case f.helper:
+		return serveHelper(ctx, f.dataDir, stdout, stderr)
+	case f.cleanUp:
+		return cleanUp(f, stderr)
 	case f.restoreBonds:
 		return restoreBonds(ctx, f.config, f.dataDir, stderr)
 	case f.guard:

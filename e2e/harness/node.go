@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -126,8 +128,32 @@ func (n *Node) Running() bool {
 	}
 }
 
-// Kill kills the daemon with SIGKILL.
+// Kill kills the daemon with SIGKILL. Its helper process exits when the lease has ended.
 func (n *Node) Kill() error { return n.Process().Kill() }
+
+// KillAll kills the daemon and its helper process, as systemd does.
+func (n *Node) KillAll() error {
+	if err := n.Stop(); err != nil { // Otherwise the daemon would start a new helper.
+		return err
+	}
+	if err := n.SignalChildren(unix.SIGKILL); err != nil {
+		return err
+	}
+	return n.Kill()
+}
+
+// SignalChildren sends a signal to the daemon's child processes, which include its helper.
+func (n *Node) SignalChildren(signal unix.Signal) error {
+	lists, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", n.Process().Pid))
+	for _, list := range lists {
+		children, _ := os.ReadFile(list) // The thread may have exited.
+		for child := range strings.FieldsSeq(string(children)) {
+			pid, _ := strconv.Atoi(child)
+			err = errors.Join(err, unix.Kill(pid, signal))
+		}
+	}
+	return err
+}
 
 // Stop suspends the daemon (SIGSTOP).
 func (n *Node) Stop() error { return n.Process().Stop() }

@@ -18,6 +18,16 @@ func TestBondingDriver(t *testing.T) {
 	})
 }
 
+func TestFenceWithIPVS(t *testing.T) {
+	t.Parallel()
+	vm.Run(t, vm.Options{
+		Package:  "vipd/vip/fence",
+		Pattern:  "^TestEveryPathInEveryState$/^IPVS",
+		Modules:  []string{"veth", "nf_tables", "nft_*", "ip_vs", "ip_vs_rr"},
+		Programs: []string{"ip", "nft", "ipvsadm"},
+	})
+}
+
 // The fence depends on details of nftables, so its renewals are tested on Debian's older kernel too.
 func TestLongFence(t *testing.T) {
 	t.Parallel()
@@ -30,7 +40,11 @@ func TestLongFence(t *testing.T) {
 
 func TestLongWholeFence(t *testing.T) {
 	vm.Run(t, vm.Options{
-		Package: "vipd/vip/fence", Pattern: "^Test", Args: []string{"-test.skip=^TestLong"}, Programs: []string{"ip", "nft"},
+		Package:  "vipd/vip/fence",
+		Pattern:  "^Test",
+		Args:     []string{"-test.skip=^TestLong"},
+		Modules:  append([]string{"ip_vs", "ip_vs_rr", "br_netfilter"}, vm.DefaultModules...),
+		Programs: []string{"ip", "nft", "ipvsadm"},
 	})
 }
 

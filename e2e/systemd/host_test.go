@@ -138,6 +138,14 @@ func (h *host) run(text string) string {
 	return h.input(text, "")
 }
 
+// runWithin runs a command line that has to finish quickly.
+func (h *host) runWithin(limit time.Duration, text string) {
+	h.Helper()
+	if _, err := h.try(h.Within(limit), text, ""); err != nil {
+		h.Fatalf("%s: %s: not done within %v: %v", h, text, limit, err)
+	}
+}
+
 func (h *host) input(text, input string) string {
 	h.Helper()
 	out, err := h.try(h.Wait(), text, input)

@@ -16,6 +16,10 @@ const stuck = `#!/bin/sh
 wait
 `
 
+const stuckGroup = `groups:
+- {name: web, interface: eth0, addresses: [192.168.1.100/24], prepare: {path: /etc/vipd/scripts/stuck, timeout: 1h}}
+`
+
 // Hooks that run as root have the same freedom as under keepalived, because they run outside the daemon's sandbox. The
 // status shows the output of a hook that fails.
 func TestScriptsAsRoot(t *testing.T) {
@@ -42,11 +46,20 @@ func TestScriptsAsRoot(t *testing.T) {
 	// A prepare script and its child are killed when the node loses the group.
 	h.input("install /dev/stdin /etc/vipd/scripts/stuck", stuck)
 	h.run("vipctl drain --force host1")
-	h.input("vipctl apply --force -f -", `groups:
-- {name: web, interface: eth0, addresses: [192.168.1.100/24], prepare: {path: /etc/vipd/scripts/stuck, timeout: 1h}}
-`)
+	h.input("vipctl apply --force -f -", stuckGroup)
 	h.run("vipctl undrain host1; until " + isRunning("1002") + "; do sleep .1; done")
 	h.run("vipctl group delete web; while " + isRunning("1002") + "; do sleep .1; done")
+
+	// They are also killed if the daemon hangs, and if systemd kills all its processes.
+	h.run("vipctl drain --force host1")
+	h.input("vipctl apply --force -f -", stuckGroup)
+	h.run("vipctl undrain host1")
+	for _, kill := range []string{"--kill-who=main --signal=STOP", "--signal=KILL"} {
+		h.run("until " + isRunning("1002") + "; do sleep .1; done")
+		h.run("systemctl kill " + kill + " vipd")
+		h.runWithin(maxFailoverDowntime, "while "+isRunning("1002")+"; do sleep .1; done")
+		h.run("systemctl kill --signal=CONT vipd || true")
+	}
 }
 
 // isRunning returns a shell command that succeeds if some process sleeps for the given number of seconds.

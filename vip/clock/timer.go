@@ -29,12 +29,17 @@ func newTimer(clock int) (*Timer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("create a timer: %w", err)
 	}
-	t := &Timer{file: os.NewFile(uintptr(fd), "timer")}
-	t.raw, err = t.file.SyscallConn()
+	return timerOf(fd)
+}
+
+// timerOf returns a Timer that owns a non-blocking timerfd.
+func timerOf(fd int) (*Timer, error) {
+	file := os.NewFile(uintptr(fd), "timer")
+	raw, err := file.SyscallConn()
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("create a timer: %w", err), t.file.Close())
+		return nil, errors.Join(fmt.Errorf("create a timer: %w", err), file.Close())
 	}
-	return t, nil
+	return &Timer{file: file, raw: raw}, nil
 }
 
 // NewResumeTimer returns a timer that fires only when the machine resumes or when the system time is set. The caller

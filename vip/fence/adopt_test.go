@@ -142,7 +142,7 @@ func TestAdoptionIsRefused(t *testing.T) {
 		}, ErrShut},
 		"no tables": {func(t *testing.T, l *lab) { nft(t, l.host, "flush ruleset") }, ErrGone},
 		"a rule was added": {func(t *testing.T, l *lab) {
-			nft(t, l.host, "add rule inet vipd inet_in accept")
+			nft(t, l.host, "add rule inet vipd input_before_nat accept")
 		}, ErrGone},
 		"one table is shut": {func(t *testing.T, l *lab) {
 			nft(t, l.host, "flush set arp vipd lease")

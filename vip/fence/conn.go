@@ -1,6 +1,7 @@
 package fence
 
 import (
+	"errors"
 	"fmt"
 	"sync"
 
@@ -11,14 +12,14 @@ import (
 	"vipd/vip"
 )
 
-// sendBuffer is large enough to create the tables with tens of thousands of addresses in one transaction. In a user
-// namespace, net.core.wmem_max limits it.
-const sendBuffer = 4 << 20
+// bufferSize is large enough to create the tables with tens of thousands of addresses in one transaction, and for the
+// kernel's echo of every rule. In a user namespace, net.core.wmem_max and rmem_max limit it.
+const bufferSize = 4 << 20
 
 // withConn calls do with a new connection to nftables, and closes it afterwards.
 func withConn(do func(*nftables.Conn) error) error {
 	c, err := nftables.New(nftables.AsLasting(), nftables.WithSockOptions(func(nl *netlink.Conn) error {
-		return nl.SetWriteBuffer(sendBuffer)
+		return errors.Join(nl.SetWriteBuffer(bufferSize), nl.SetReadBuffer(bufferSize))
 	}))
 	if err != nil {
 		return fmt.Errorf("connect to nftables: %w", err)

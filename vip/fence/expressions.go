@@ -62,11 +62,14 @@ func loadMeta(key expr.MetaKey) []expr.Any {
 	return []expr.Any{&expr.Meta{Key: key, Register: reg}}
 }
 
-// loadMark loads (mark & mask) ^ xor.
-func loadMark(mask, xor uint32) []expr.Any {
-	return append(loadMeta(expr.MetaKeyMARK),
+// loadMasked loads (value & mask) ^ xor, for a key with a value of 32 bits.
+func loadMasked(key expr.MetaKey, mask, xor uint32) []expr.Any {
+	return append(loadMeta(key),
 		&expr.Bitwise{SourceRegister: reg, DestRegister: reg, Len: 4, Mask: nativeUint32(mask), Xor: nativeUint32(xor)})
 }
+
+// loadMark loads (mark & mask) ^ xor.
+func loadMark(mask, xor uint32) []expr.Any { return loadMasked(expr.MetaKeyMARK, mask, xor) }
 
 // loadNetwork loads bytes of the network header.
 func loadNetwork(offset, length uint32) []expr.Any {

@@ -12,8 +12,8 @@
 //   - lease: two timers. The fence is open while both are running, and otherwise shut.
 //
 // A packet to or from a guarded address passes if the address is held and the fence is open. Otherwise it is dropped
-// and counted, unless this host merely forwards it. README.md lists the packets that the fence does not see, and
-// explains how the timers are renewed without disturbing the host's firewall.
+// and counted, unless this host forwards it without translating that address. README.md lists the packets that the
+// fence does not see, and explains how the timers are renewed without disturbing the host's firewall.
 //
 // Administrators save `nft list ruleset` and load the file at boot, completely or not at all. So the tables contain
 // only what nft 1.0.6 and later can read back. That excludes raw payload matches, such as the target of a neighbour
@@ -28,6 +28,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/google/nftables"
 	"golang.org/x/sys/unix"
@@ -37,9 +38,8 @@ import (
 
 var (
 	// ErrUnsupported means that the kernel lacks a feature that the fence needs.
-	ErrUnsupported = errors.New("kernel cannot enforce the lease: it needs CONFIG_NF_TABLES, CONFIG_NF_TABLES_ARP, " +
-		"CONFIG_NF_TABLES_INET, CONFIG_NFT_FIB_INET, CONFIG_NFT_FIB_IPV4, CONFIG_NFT_FIB_IPV6 and CONFIG_NFT_SOCKET, and " +
-		"before Linux 6.2 also CONFIG_NFT_OBJREF and CONFIG_NFT_COUNTER")
+	ErrUnsupported = errors.New("kernel cannot enforce the lease: it needs CONFIG_NF_TABLES, CONFIG_NF_TABLES_ARP and " +
+		"CONFIG_NF_TABLES_INET, and before Linux 6.2 also CONFIG_NFT_OBJREF and CONFIG_NFT_COUNTER")
 	// ErrPermission means that the process may not change the packet filter.
 	ErrPermission = errors.New("changing nftables needs CAP_NET_ADMIN: run as root or grant it, with " +
 		"AmbientCapabilities=CAP_NET_ADMIN in a systemd unit")
@@ -146,7 +146,7 @@ func (f *Fence) create() (err error) {
 	if err := f.reader.read(f.guardLeftovers); err != nil {
 		return err
 	}
-	if err := f.Restore(); err != nil {
+	if err := f.Restore(nil); err != nil {
 		return err
 	}
 	f.shape, err = readShape(&f.reader, f.tables)
@@ -407,9 +407,12 @@ func (f *Fence) diagnose(err error) error {
 	return err
 }
 
-// Restore creates the tables again after another program removed or changed them. The fence is then shut, no address is
-// held, and the same addresses are guarded.
-func (f *Fence) Restore() error {
+// Restore creates the tables again after another program removed or changed them. The fence is then shut, and no address
+// is held. The same addresses are guarded, except those in serving: they keep passing, so that the caller can reopen
+// the fence without an outage. The caller must then call Hold or Block for each of them.
+//
+// ErrGone means that another program has removed the new tables too.
+func (f *Fence) Restore(serving []netip.Addr) error {
 	f.writeMu.Lock()
 	defer f.writeMu.Unlock()
 
@@ -418,13 +421,15 @@ func (f *Fence) Restore() error {
 	f.lease.open = false
 	f.leaseMu.Unlock()
 
-	f.addressesMu.Lock()
-	clear(f.addresses[held])
-	f.addressesMu.Unlock()
-
-	if err := createTables(&f.writer, f.tables, f.snapshot()); err != nil {
+	content := f.snapshot()
+	clear(content[held])
+	removeFrom(guarded).record(content, serving)
+	if err := createTables(&f.writer, f.tables, content); err != nil {
 		return fmt.Errorf("create the fence: %w", err)
 	}
+	f.addressesMu.Lock()
+	defer f.addressesMu.Unlock()
+	f.addresses = content
 	return nil
 }
 
@@ -440,10 +445,35 @@ func (f *Fence) Detach() {
 	f.lease.renewer.close()
 }
 
-// Close removes both tables, and with them all restrictions.
+// Close ends the enforcement of the lease. From then on, a guarded address passes if the host has it, so that an
+// administrator or another program can serve it. The others stay blocked, because NAT rules would serve them otherwise.
+// [Remove] lifts that restriction too.
 func (f *Fence) Close() error {
 	f.Detach()
-	return Remove()
+	content := f.snapshot()
+	if len(content[guarded]) == 0 {
+		return Remove()
+	}
+	clear(content[held])
+	if err := leaveUnattended(content); err != nil {
+		return fmt.Errorf("close the fence: %w", err)
+	}
+	return nil
+}
+
+// Remaining returns for how much longer the fence of any process stays open. It returns 0 if the fence is shut or does
+// not exist.
+func Remaining() (time.Duration, error) {
+	var left map[timerID]time.Duration
+	err := withConn(func(c *nftables.Conn) error {
+		t := newTables(Name)[inetTable]
+		_, sets, err := t.find(c)
+		if slices.ContainsFunc(sets, func(s *nftables.Set) bool { return s.Name == t.timers.timers.Name }) {
+			left, err = t.timers.remaining(c)
+		}
+		return err
+	})
+	return min(left[0], left[1]), err
 }
 
 // Remove removes the tables if they exist.

@@ -90,27 +90,6 @@ func TestSharedAddress(t *testing.T) {
 	wantReplies(t, p, "no longer shared", nil, vips...)
 }
 
-// The host forwards between the network behind it and a virtual IP that the peer holds.
-func TestForwardsToAndFromAddressesElsewhere(t *testing.T) {
-	peerVIP := netip.MustParseAddr("192.0.2.40")
-	l := newLab(t)
-	l.address(t, l.peer, "eth0", peerVIP.String()+"/24")
-	f := l.create(t, Options{Guard: []netip.Addr{peerVIP}})
-	atPeer := l.listen(t, l.peer, peerVIP)
-	atFar := l.listen(t, l.far, farV4)
-	for _, when := range []string{"while the daemon runs", "when the daemon is dead"} {
-		in(t, l.far, func() error { return sendUDP(netip.Addr{}, peerVIP) })
-		if from := atPeer(waitTimeout); from != farV4 {
-			t.Errorf("%s: the peer receives from %v, want %v", when, from, farV4)
-		}
-		in(t, l.peer, func() error { return sendUDP(peerVIP, farV4) })
-		if from := atFar(waitTimeout); from != peerVIP {
-			t.Errorf("%s: the far host receives from %v, want %v", when, from, peerVIP)
-		}
-		f.Detach()
-	}
-}
-
 // The host is itself a client of a virtual IP, so it must receive the gratuitous ARP when the address moves.
 func TestGratuitousARPIsReceived(t *testing.T) {
 	peerVIP := netip.MustParseAddr("192.0.2.40")

@@ -53,9 +53,9 @@ func newLab(tb testing.TB) *lab {
 	l.wire(tb, "eth1", l.far)
 	l.address(tb, l.host, "eth0", "192.0.2.1/24", "2001:db8::1/64", "fe80::1/64",
 		"192.0.2.10/32", "192.0.2.11/32", "2001:db8::10/128", "2001:db8::11/128")
-	l.address(tb, l.host, "eth1", "198.51.100.1/24")
+	l.address(tb, l.host, "eth1", "198.51.100.1/24", "2001:db8:1::1/64", "fe80::1/64")
 	l.address(tb, l.peer, "eth0", "192.0.2.2/24", "2001:db8::2/64", "fe80::2/64")
-	l.address(tb, l.far, "eth1", "198.51.100.2/24")
+	l.address(tb, l.far, "eth1", "198.51.100.2/24", "2001:db8:1::2/64", "fe80::2/64")
 	l.addNeighbours(tb)
 	return l
 }
@@ -160,7 +160,7 @@ func (l *lab) addNeighbours(tb testing.TB) {
 	tb.Helper()
 	var hostIf *net.Interface
 	in(tb, l.host, func() (err error) {
-		if err := sysctl("ipv4/ip_forward", "1"); err != nil {
+		if err := errors.Join(sysctl("ipv4/ip_forward", "1"), sysctl("ipv6/conf/all/forwarding", "1")); err != nil {
 			return err
 		}
 		hostIf, err = net.InterfaceByName("eth0")
@@ -171,16 +171,22 @@ func (l *lab) addNeighbours(tb testing.TB) {
 		if l.peerIf, err = net.InterfaceByName("eth0"); err != nil {
 			return err
 		}
-		gateway := &netlink.Route{LinkIndex: l.peerIf.Index, Gw: ownV4.AsSlice()}
-		if err := netlink.RouteAdd(gateway); err != nil {
+		if err := addDefaultRoutes(ownV4.String(), ownV6.String()); err != nil {
 			return err
 		}
 		return neighbours(l.peerIf, l.hostMAC, ownV4, ownV6, vipV4, vip2V4, vipV6, vip2V6)
 	})
 	in(tb, l.host, func() error { return neighbours(hostIf, l.peerIf.HardwareAddr, peerV4, peerV6) })
-	in(tb, l.far, func() error {
-		return netlink.RouteAdd(&netlink.Route{Gw: net.IPv4(198, 51, 100, 1)})
-	})
+	in(tb, l.far, func() error { return addDefaultRoutes("198.51.100.1", "2001:db8:1::1") })
+}
+
+func addDefaultRoutes(gateways ...string) error {
+	for _, gateway := range gateways {
+		if err := netlink.RouteAdd(&netlink.Route{Gw: net.ParseIP(gateway)}); err != nil {
+			return fmt.Errorf("add a default route via %s: %w", gateway, err)
+		}
+	}
+	return nil
 }
 
 func neighbours(ifi *net.Interface, mac net.HardwareAddr, addrs ...netip.Addr) error {

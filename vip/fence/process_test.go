@@ -117,7 +117,8 @@ func TestKilledProcess(t *testing.T) {
 	f = l.create(t, Options{})
 	check(t, f.Close())
 	wantReplies(t, p, "closed", all(vips...), vips...)
+	check(t, Remove())
 	if got := nft(t, l.host, "list ruleset"); strings.Contains(got, "vipd") {
-		t.Errorf("Close left:\n%s", got)
+		t.Errorf("Remove left:\n%s", got)
 	}
 }

@@ -84,6 +84,10 @@ func TestRenewalFallsBackToTransactions(t *testing.T) {
 		"ARP on lo is dropped": func(t *testing.T, l *lab) {
 			nft(t, l.host, "table arp early { chain in { type filter hook input priority -999; iif lo drop; }; }")
 		},
+		"marks are changed": func(t *testing.T, l *lab) {
+			nft(t, l.host, `table inet early { chain in { type filter hook prerouting priority -999;
+				meta mark set meta mark ^ 0x200; }; }`)
+		},
 		"the session is gone": func(t *testing.T, l *lab) { nft(t, l.host, "flush set inet vipd lease_session") },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -120,8 +124,7 @@ func TestForgedRenewalsAreIgnored(t *testing.T) {
 	r := &f.lease.renewer
 	stale := r.session
 	check(t, r.newSession())
-	update := timerUpdate{timeout: maxTimeout}
-	validMark := update.mark(r.session)
+	validMark := sessionMark(r.session, 0)
 
 	// The host's firewall is as unhelpful as it can be: it gives every remote or UDP packet the valid mark.
 	nft(t, l.host, fmt.Sprintf(`
@@ -139,14 +142,14 @@ func TestForgedRenewalsAreIgnored(t *testing.T) {
 		for _, set := range r.sets {
 			to := &unix.SockaddrLinklayer{Ifindex: index, Protocol: networkOrder(set.etherType), Halen: 6}
 			copy(to.Addr[:], ethernet.Broadcast)
-			err = errors.Join(err, unix.Sendto(socket, set.payload, 0, to))
+			err = errors.Join(err, unix.Sendto(socket, timerUpdate{set: set, timeout: maxTimeout}.payload(), 0, to))
 		}
 		return err
 	}
 	in(t, l.peer, func() error { return send(l.peerIf.Index, validMark) }) // from another host
 	check(t, sendUDP(ownV4, ownV4))                                        // from an unprivileged process
-	check(t, send(loopbackIndex, update.mark(stale)))                      // delayed from an earlier session
-	check(t, send(loopbackIndex, update.mark(0)))
+	check(t, send(loopbackIndex, sessionMark(stale, 0)))                   // delayed from an earlier session
+	check(t, send(loopbackIndex, 0))
 
 	wantExecuted := func(want uint64) {
 		t.Helper()
@@ -168,9 +171,6 @@ func TestForgedRenewalsAreIgnored(t *testing.T) {
 }
 
 func TestTimeoutSteps(t *testing.T) {
-	if len(timeoutSteps) > stepMask>>stepShift {
-		t.Fatalf("%d steps do not fit the mark", len(timeoutSteps))
-	}
 	for left := 100 * time.Millisecond; left <= maxTimeout; left += time.Millisecond {
 		if got := Timeout(left); got > clock.TimeoutWithin(left) || got < left*80/100 {
 			t.Fatalf("Timeout(%v) = %v", left, got)

@@ -36,10 +36,18 @@ type timerUpdate struct {
 	timeout time.Duration
 }
 
-// mark returns the update as the mark of a renewal packet.
-func (u timerUpdate) mark(session uint32) uint32 {
-	step := slices.Index(timeoutSteps, u.timeout) + 1
-	return session | uint32(step)<<stepShift | uint32(u.id)
+// payload returns the update's renewal packet.
+func (u timerUpdate) payload() []byte {
+	return u.set.payload(uint16(slices.Index(timeoutSteps, u.timeout) + 1))
+}
+
+// sessionMark returns the mark of a session's renewal packets for a timer. The two marks differ in every bit, so a rule
+// that sets or clears some bits cannot turn one into the other.
+func sessionMark(session uint32, id timerID) uint32 {
+	if id == 1 {
+		return ^session
+	}
+	return session
 }
 
 // queueStart queues the element of a timer that is not in its set.
@@ -139,14 +147,16 @@ func (r *renewer) newSession() error {
 func (r *renewer) commit(build func(*transaction)) error {
 	var session uint32
 	for session == 0 || session == r.session {
-		session = rand.Uint32() & sessionMask
+		session = rand.Uint32() &^ timerMask
 	}
 	r.session = 0
 	err := r.writer.commit(func(tx *transaction) {
 		build(tx)
 		for _, set := range r.sets {
 			tx.flush(set.session)
-			tx.add(set.session, element{key: nativeUint32(session)})
+			tx.add(set.session,
+				element{key: nativeUint32(sessionMark(session, 0))},
+				element{key: nativeUint32(sessionMark(session, 1))})
 		}
 	})
 	if err != nil {
@@ -235,12 +245,12 @@ func (r *renewer) transmit(u timerUpdate) error {
 		r.socket = socket
 		r.hasSocket = true
 	}
-	if err := unix.SetsockoptInt(r.socket, unix.SOL_SOCKET, unix.SO_MARK, int(u.mark(r.session))); err != nil {
+	if err := unix.SetsockoptInt(r.socket, unix.SOL_SOCKET, unix.SO_MARK, int(sessionMark(r.session, u.id))); err != nil {
 		return fmt.Errorf("set the packet mark: %w", err)
 	}
 	to := &unix.SockaddrLinklayer{Ifindex: loopbackIndex, Protocol: networkOrder(u.set.etherType)}
 	to.Halen = uint8(copy(to.Addr[:], ethernet.Broadcast))
-	if err := unix.Sendto(r.socket, u.set.payload, 0, to); err != nil {
+	if err := unix.Sendto(r.socket, u.payload(), 0, to); err != nil {
 		return fmt.Errorf("send to lo: %w", err)
 	}
 	return nil

@@ -40,6 +40,8 @@ type table struct {
 	addresses []addressSet
 	filters   []*filter
 	hooks     []hook
+	// unattended makes the filters pass the addresses that the host has, instead of those that it has a lease for.
+	unattended bool
 }
 
 func newTables(name string) []*table {
@@ -74,8 +76,10 @@ func (t *table) defineSets(suffix string, keyType nftables.SetDatatype, kinds ..
 func (t *table) create(c *nftables.Conn, content addresses) error {
 	queueRemoval(c, t.nft)
 	c.AddTable(t.nft)
-	if err := t.timers.create(c); err != nil {
-		return err
+	if !t.unattended {
+		if err := t.timers.create(c); err != nil {
+			return err
+		}
 	}
 	for _, s := range t.addresses {
 		if err := s.create(c, sorted(content[s.kind])); err != nil {
@@ -108,7 +112,7 @@ func (t *table) find(c *nftables.Conn) (*nftables.Table, []*nftables.Set, error)
 }
 
 // createTables replaces the tables in one transaction, so that no packet passes in between. A second transaction makes
-// their timers renewable.
+// their timers renewable. It returns ErrGone if another program removes the tables between the two.
 func createTables(w *writer, tables []*table, content addresses) error {
 	err := withConn(func(c *nftables.Conn) error {
 		for _, t := range tables {
@@ -121,10 +125,28 @@ func createTables(w *writer, tables []*table, content addresses) error {
 	if err != nil {
 		return err
 	}
-	return w.commit(func(tx *transaction) {
+	err = w.commit(func(tx *transaction) {
 		for _, t := range tables {
 			t.timers.addCommands(tx)
 		}
+	})
+	if errors.Is(err, unix.ENOENT) {
+		return errors.Join(ErrGone, err)
+	}
+	return err
+}
+
+// leaveUnattended replaces the tables with an unattended inet table, in one transaction. ARP needs no table then,
+// because a host replies only for the addresses that it has.
+func leaveUnattended(content addresses) error {
+	tables := newTables(Name)
+	tables[inetTable].unattended = true
+	return withConn(func(c *nftables.Conn) error {
+		queueRemoval(c, tables[arpTable].nft)
+		if err := tables[inetTable].create(c, content); err != nil {
+			return err
+		}
+		return c.Flush()
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
@@ -34,6 +35,7 @@ func TestOtherTablesUntouched(t *testing.T) {
 	check(t, f.Shut())
 	check(t, f.Verify())
 	check(t, f.Close())
+	check(t, Remove())
 	if diff := cmp.Diff(before, nft(t, l.host, "list ruleset")); diff != "" {
 		t.Errorf("ruleset (-before +after):\n%s", diff)
 	}
@@ -49,8 +51,8 @@ func TestRulesetIsReadable(t *testing.T) {
 		"table arp vipd {", "table inet vipd {",
 		`comment "vipd renews both timers; when one expires, packets of guarded addresses are dropped"`,
 		`comment "all virtual IPs of the cluster"`,
-		"arp saddr ip @guarded jump arp_out", "ip daddr @guarded4 fib daddr type local jump ipv4_in",
-		"ip6 saddr @guarded6 socket transparent 1 return",
+		"arp saddr ip @guarded jump arp_out", "ip daddr @guarded4 jump ipv4_in",
+		"meta priority set meta priority | 7c00:0",
 		"ip6 daddr @held6 meta mark & 0x00000000",
 		`counter name "arp_out" drop comment "this host has no lease for the address"`,
 		"elements = { 2001:db8::10 }", "elements = { 192.0.2.10 }",
@@ -68,7 +70,7 @@ func TestTampering(t *testing.T) {
 	tests := map[string]string{
 		"ruleset flushed":         "flush ruleset",
 		"table deleted":           "delete table arp vipd",
-		"rules flushed":           "flush chain inet vipd inet_in",
+		"rules flushed":           "flush chain inet vipd input_before_nat",
 		"rule added":              "insert rule inet vipd ipv4_in accept",
 		"table dormant":           "add table inet vipd { flags dormant; }",
 		"guarded address removed": "delete element inet vipd guarded4 { 192.0.2.10 }",
@@ -85,12 +87,52 @@ func TestTampering(t *testing.T) {
 			if err := f.Verify(); !errors.Is(err, ErrGone) {
 				t.Errorf("Verify: %v, want ErrGone", err)
 			}
-			check(t, f.Restore())
+			check(t, f.Restore(nil))
 			check(t, f.Verify())
 			check(t, f.Open(after(waitTimeout)))
 			wantReplies(t, l.prober(t), "restored", nil, vips...)
 		})
 	}
+}
+
+// While vipd is stopped, an administrator or keepalived can serve an address. The next daemon blocks it again.
+func TestClosedFencePassesLocalAddresses(t *testing.T) {
+	l := newLab(t)
+	p := l.prober(t)
+	wantRemaining := func(isOpen bool) {
+		t.Helper()
+		if left, err := Remaining(); err != nil || (left > 0) != isOpen || left > waitTimeout {
+			t.Errorf("Remaining = %v, %v; the fence is open: %t", left, err, isOpen)
+		}
+	}
+	wantRemaining(false)
+	f := l.openHolding(t, Options{})
+	wantRemaining(true)
+	check(t, f.Close())
+	wantRemaining(false)
+	wantReplies(t, p, "closed", all(vips...), vips...)
+	nft(t, l.host, "flush ruleset\n"+nft(t, l.host, "list ruleset"))
+	l.create(t, Options{})
+	wantReplies(t, p, "created again", nil, vips...)
+}
+
+// Recreating the fence drops no packet of an address that the host serves.
+func TestRestoreDoesNotInterrupt(t *testing.T) {
+	l := newLab(t)
+	p := l.prober(t)
+	f := l.openHolding(t, Options{Guard: vips2})
+	nft(t, l.host, "flush ruleset")
+	for _, step := range []func() error{
+		func() error { return f.Restore(vips) },
+		func() error { return f.Open(after(waitTimeout)) },
+		func() error { return f.Hold(vips) },
+	} {
+		check(t, step())
+		check(t, f.Verify())
+		wantReplies(t, p, "while restoring", all(vips...), slices.Concat(vips, vips2)...)
+	}
+	check(t, f.Shut())
+	wantReplies(t, p, "shut", nil, vips...)
 }
 
 func TestEveryChangeReportsARemovedFence(t *testing.T) {
@@ -126,9 +168,9 @@ func TestEveryChangeReportsARemovedFence(t *testing.T) {
 	wantReplies(t, p, "created again", all(vips...), vips...)
 
 	nft(t, l.host, "delete table arp vipd")
-	check(t, f.Close())
+	check(t, Remove())
 	if got := nft(t, l.host, "list ruleset"); got != "" {
-		t.Errorf("Close left the table that the other program had not removed:\n%s", got)
+		t.Errorf("Remove left the table that the other program had not removed:\n%s", got)
 	}
 }
 
@@ -139,7 +181,7 @@ func TestTakeOverOfOtherLayout(t *testing.T) {
 	nft(t, l.host, `table inet vipd {
 		set guarded4 { type ipv4_addr; flags timeout; elements = { 192.0.2.10 timeout 1h } }
 		set lease { type ipv4_addr; }
-		chain inet_in { type filter hook forward priority 7; ip saddr @lease drop; }
+		chain input_before_nat { type filter hook forward priority 7; ip saddr @lease drop; }
 	}`)
 	f := l.create(t, Options{})
 	check(t, f.Verify())

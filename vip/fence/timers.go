@@ -18,13 +18,8 @@ type timerID uint32
 // other returns the second timer of the same set.
 func (id timerID) other() timerID { return 1 - id }
 
-// The mark of a renewal packet is a command. In hexadecimal it reads SSSSSNNT.
-const (
-	sessionMask = 0xfffff000 // S: must be in the set lease_session
-	stepMask    = 0x00000ff0 // N: 1 + the index of the new timeout in timeoutSteps; 0 stops the timer
-	stepShift   = 4
-	timerMask   = 0x00000001 // T: the timerID
-)
+// timerMask selects the timerID in the mark of a renewal packet. The whole mark must be in the set lease_session.
+const timerMask = 1
 
 const (
 	// renewalChain is the name of the chain that executes renewal packets.
@@ -47,41 +42,65 @@ type timerSet struct {
 	timers  *nftables.Set
 	session *nftables.Set
 
-	// Renewal packets arrive at hook. They have this EtherType and payload, and match selects them.
+	// Renewal packets arrive at hook. They have this EtherType, and match selects them.
 	hook      nftables.ChainHook
 	etherType uint16
-	payload   []byte
 	match     []expr.Any
+	// payload returns the packet for a step, and hasStep matches that packet. Step 0 stops a timer, and step N sets it
+	// to timeoutSteps[N-1]. The step is not part of the mark, because other programs' rules change marks.
+	payload func(step uint16) []byte
+	hasStep func(step uint16) []expr.Any
 }
 
 // newARPTimerSet returns the timers of a table in the arp family. Their renewal packet is an ARP packet with the
-// reserved operation 0 (RFC 5494), which the ARP stack would ignore.
+// reserved operation 0 (RFC 5494), which the ARP stack would ignore. The sender's IP address is the step.
 func newARPTimerSet(table *nftables.Table, comment string) *timerSet {
+	const (
+		packetSize = 28
+		senderIP   = 14
+	)
 	s := newTimerSet(table, comment)
 	s.hook = arpInput
 	s.etherType = unix.ETH_P_ARP
-	s.payload = make([]byte, 28)
-	copy(s.payload, []byte{0, unix.ARPHRD_ETHER, unix.ETH_P_IP >> 8, 0, 6, 4})
+	s.payload = func(step uint16) []byte {
+		packet := make([]byte, packetSize)
+		copy(packet, []byte{0, unix.ARPHRD_ETHER, unix.ETH_P_IP >> 8, 0, 6, 4})
+		binary.BigEndian.PutUint32(packet[senderIP:], uint32(step))
+		return packet
+	}
+	s.hasStep = func(step uint16) []expr.Any {
+		return slices.Concat(loadNetwork(senderIP, 4), equals(binary.BigEndian.AppendUint32(nil, uint32(step))))
+	}
 	return s
 }
 
 // newInetTimerSet returns the timers of a table in the inet family. Their renewal packet is an empty IPv4 packet of the
-// given protocol. Each table needs its own protocol, because all inet tables see the same packets.
+// given protocol, whose identification is the step. Each table needs its own protocol, because all inet tables see the
+// same packets.
 func newInetTimerSet(table *nftables.Table, protocol byte, comment string) *timerSet {
 	const (
 		versionAndLength = 0x4500
 		headerSize       = 20
+		identification   = 4
 	)
 	s := newTimerSet(table, comment)
 	s.hook = *nftables.ChainHookPrerouting
 	s.etherType = unix.ETH_P_IP
-	s.payload = make([]byte, headerSize)
-	binary.BigEndian.PutUint16(s.payload[0:], versionAndLength)
-	binary.BigEndian.PutUint16(s.payload[2:], headerSize)
-	s.payload[9] = protocol
-	checksum := ^(versionAndLength + headerSize + uint16(protocol)) // RFC 791; all other fields are zero
-	binary.BigEndian.PutUint16(s.payload[10:], checksum)
 	s.match = transportProtocol(expr.CmpOpEq, protocol)
+	s.payload = func(step uint16) []byte {
+		packet := make([]byte, headerSize)
+		binary.BigEndian.PutUint16(packet[0:], versionAndLength)
+		binary.BigEndian.PutUint16(packet[2:], headerSize)
+		binary.BigEndian.PutUint16(packet[identification:], step)
+		packet[9] = protocol
+		checksum := ^(versionAndLength + headerSize + step + uint16(protocol)) // RFC 791; all other fields are zero
+		binary.BigEndian.PutUint16(packet[10:], checksum)
+		return packet
+	}
+	s.hasStep = func(step uint16) []expr.Any {
+		return slices.Concat(family(unix.NFPROTO_IPV4),
+			loadNetwork(identification, 2), equals(binary.BigEndian.AppendUint16(nil, step)))
+	}
 	return s
 }
 
@@ -94,7 +113,7 @@ func newTimerSet(table *nftables.Table, comment string) *timerSet {
 		},
 		session: &nftables.Set{
 			Table: table, Name: "lease_session", ID: 2, KeyType: nftables.TypeMark, KeyByteOrder: binaryutil.NativeEndian,
-			Comment: "the mark of vipd's renewal packets on lo",
+			Comment: "the marks of vipd's renewal packets on lo",
 		},
 	}
 }
@@ -112,7 +131,7 @@ func (s *timerSet) create(c *nftables.Conn) error {
 	input := addBaseChain(c, s.table, "lease_input", s.hook, renewalPriority)
 	addRule(c, input, "renewal packet from vipd",
 		loadMeta(expr.MetaKeyIIF), equals(nativeUint32(loopbackIndex)), s.match,
-		loadMark(sessionMask, 0), inSet(s.session.Name), verdict(expr.VerdictGoto, renew.Name))
+		loadMeta(expr.MetaKeyMARK), inSet(s.session.Name), verdict(expr.VerdictGoto, renew.Name))
 	return nil
 }
 
@@ -120,18 +139,17 @@ func (s *timerSet) create(c *nftables.Conn) error {
 // echo and acknowledge every rule: that many replies overflow the socket's buffer in a user namespace.
 func (s *timerSet) addCommands(tx *transaction) {
 	drop := verdict(expr.VerdictDrop, "")
-	command := func(step uint32, action *expr.Dynset) {
+	command := func(step uint16, action *expr.Dynset) {
 		action.SrcRegKey = reg
 		action.SetName = s.timers.Name
 		tx.addRule(s.table, renewalChain,
-			loadMark(stepMask, 0), equals(nativeUint32(step<<stepShift)),
-			loadMark(timerMask, 0), []expr.Any{action}, count(renewalCounter), drop)
+			s.hasStep(step), loadMark(timerMask, 0), []expr.Any{action}, count(renewalCounter), drop)
 	}
 	command(0, &expr.Dynset{Operation: dynsetDelete})
 	// An update would create a missing element, but a packet must never restart an expired timer.
 	tx.addRule(s.table, renewalChain, loadMark(timerMask, 0), notInSet(s.timers.Name), drop)
 	for i, timeout := range timeoutSteps {
-		command(uint32(i+1), &expr.Dynset{Operation: unix.NFT_DYNSET_OP_UPDATE, Timeout: timeout})
+		command(uint16(i+1), &expr.Dynset{Operation: unix.NFT_DYNSET_OP_UPDATE, Timeout: timeout})
 	}
 }
 

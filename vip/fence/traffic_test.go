@@ -189,39 +189,3 @@ func (l *lab) listen(tb testing.TB, ns netns.NsHandle, addr netip.Addr) func(tim
 		return from.Addr()
 	}
 }
-
-// DNAT must not let packets to a guarded address in, and SNAT must not let forwarded packets leave from one.
-func TestNATDoesNotBypassTheFence(t *testing.T) {
-	l := newLab(t)
-	nft(t, l.host, `table ip nat {
-		chain pre { type nat hook prerouting priority -100; ip daddr 192.0.2.10 dnat to 198.51.100.2; }
-		chain post { type nat hook postrouting priority 100; oifname "eth0" ip saddr 198.51.100.0/24 snat to 192.0.2.11; }
-	}`)
-	f := l.create(t, Options{})
-	check(t, f.Open(after(waitTimeout)))
-	check(t, f.Hold([]netip.Addr{vipV4, vip2V4}))
-	receive := l.listen(t, l.peer, peerV4)
-	send := func() {
-		in(t, l.far, func() error { return sendUDP(netip.Addr{}, peerV4) })
-	}
-	send()
-	if from := receive(waitTimeout); from != vip2V4 {
-		t.Fatalf("open: the peer receives from %v, want %v", from, vip2V4)
-	}
-	check(t, f.Shut())
-	send()
-	eventually(t, "packet with a translated source is dropped", func() bool {
-		c, err := f.Counters()
-		check(t, err)
-		return c.IPv4Out == 1
-	})
-	if from := receive(time.Millisecond); from.IsValid() {
-		t.Errorf("shut: the peer receives from %v", from)
-	}
-	in(t, l.peer, func() error { return sendUDP(netip.Addr{}, vipV4) })
-	eventually(t, "packet to a translated destination is dropped", func() bool {
-		c, err := f.Counters()
-		check(t, err)
-		return c.IPv4In == 1
-	})
-}

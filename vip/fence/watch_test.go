@@ -49,7 +49,7 @@ func TestWatcher(t *testing.T) {
 	if n := len(changed); n > 0 {
 		t.Errorf("changes of elements in another table were reported %d times", n)
 	}
-	for _, input := range []string{"add table inet other", "flush chain inet vipd inet_in",
+	for _, input := range []string{"add table inet other", "flush chain inet vipd input_before_nat",
 		"flush set inet vipd guarded4", "flush set inet vipd held6", "flush set arp vipd guarded", "flush ruleset"} {
 		wantReported(input)
 	}

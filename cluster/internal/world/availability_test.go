@@ -62,8 +62,8 @@ func TestAvailabilityCheckDetectsDefects(t *testing.T) {
 		"although it is healthy": blink,
 		"has been down for": func(w *World, holder *Host) {
 			holder.PowerOff()
-			w.Sleep(900 * time.Millisecond)
-			for range 300 {
+			w.Sleep(750 * time.Millisecond) // The last renewal was sent up to 200 ms before the failure.
+			for range 450 {
 				hang(w, w.hosts...)
 				w.Sleep(time.Millisecond)
 			}

@@ -183,10 +183,13 @@ func (*processFence) Counters() (fence.Counters, error) { return fence.Counters{
 func (f *processFence) Verify() error { return f.change(func(*table) error { return nil }) }
 
 // Restore implements machine.Fence.
-func (f *processFence) Restore() error {
+func (f *processFence) Restore(serving []netip.Addr) error {
 	return f.change(func(t *table) error {
 		for ip := range t.guarded {
 			t.guarded[ip] = false
+		}
+		for _, ip := range serving {
+			delete(t.guarded, ip)
 		}
 		f.shut(t)
 		return nil

@@ -129,6 +129,30 @@ func TestLostLeaseKillsPrepare(t *testing.T) {
 	})
 }
 
+// No failure lets a script of the old holder run beside one of the new holder, although scripts ignore SIGTERM.
+func TestHooksEndWithTheLease(t *testing.T) {
+	need.Time(t)
+	for _, running := range []string{"prepare", "release"} {
+		t.Run(running, func(t *testing.T) {
+			eachFailure(t, func(w *World, victim *Host, fail func() func()) {
+				from, to := victim, w.Hosts(victim)[0]
+				if running == "prepare" {
+					from, to = to, from
+				}
+				w.Move("g1", from)
+				scripts := addHooks(w)
+				w.Move("g1", to)
+				w.Within(hookDuration+time.Second, running+" starts", func() bool {
+					return slices.Contains(scripts.log(), victim.Name+" "+running+" starts")
+				})
+				mend := fail()
+				w.HeldWithin(failover + 2*hookDuration)
+				mend()
+			})
+		})
+	}
+}
+
 // If prepare fails after a failover, the next node in line gets the group, and the status says why.
 func TestFailedPrepareYieldsToNextNode(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {

@@ -3,6 +3,7 @@ package world
 import (
 	"errors"
 	"net/netip"
+	"slices"
 	"sync/atomic"
 	"syscall"
 	"testing/synctest"
@@ -33,7 +34,8 @@ type Host struct {
 	timers       map[*timer]bool
 	addresses    []hostAddress
 	fence        *table
-	runtimeStore []byte // cleared by a boot
+	hooks        []*hookRun // the prepare and release scripts that are running
+	runtimeStore []byte     // cleared by a boot
 	watchers     map[chan<- struct{}]bool
 	process      *process // nil if no daemon is running
 	newest       *process // the process that was started last
@@ -183,6 +185,7 @@ func (h *Host) crash(notifyPeers bool) {
 	p.halt(false)
 	p.dead = true
 	p.wake()
+	p.helper.killLeased()
 	h.world.network.close(p, notifyPeers)
 	p.end()
 }
@@ -206,6 +209,29 @@ func (h *Host) serves(ip netip.Addr) bool {
 	return false
 }
 
+// passes reports whether the host's fence lets a guarded address pass. NAT rules would then serve the address even if the
+// host does not have it. The caller holds the world's mu.
+func (h *Host) passes(ip netip.Addr) bool {
+	isRunning := h.on && h.kernelTime.rate != 0
+	return isRunning && h.fence != nil && h.fence.guarded[ip] && h.kernelTime.now() < h.fence.until
+}
+
+// occupies reports whether the host does anything with an address that only one host may do at a time. The caller holds
+// the world's mu.
+func (h *Host) occupies(ip netip.Addr) bool {
+	runsHook := h.kernelTime.rate != 0 && slices.ContainsFunc(h.hooks, func(run *hookRun) bool {
+		return slices.Contains(run.addresses, ip)
+	})
+	return h.serves(ip) || h.passes(ip) || runsHook
+}
+
+// notifyWatchers tells the daemon that the host's addresses have changed. The caller holds the world's mu.
+func (h *Host) notifyWatchers() {
+	for changed := range h.watchers {
+		loop.Wake(changed)
+	}
+}
+
 // AddAddress adds an address manually, like `ip addr add`.
 func (h *Host) AddAddress(prefix string) {
 	w := h.world
@@ -216,10 +242,5 @@ func (h *Host) AddAddress(prefix string) {
 		address := vip.Address{Prefix: netip.MustParsePrefix(prefix), Interface: "eth0"}
 		h.addresses = append(h.addresses, hostAddress{Address: address})
 	})
-	for changed := range h.watchers {
-		select {
-		case changed <- struct{}{}:
-		default:
-		}
-	}
+	h.notifyWatchers()
 }

@@ -66,5 +66,8 @@ func (h *Host) setClockRates(hardware, system float64) {
 	for t := range h.timers {
 		t.arm()
 	}
+	if h.newest != nil {
+		h.newest.helper.arm()
+	}
 	h.setStopped(hardware == 0)
 }

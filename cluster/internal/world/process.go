@@ -30,6 +30,7 @@ type process struct {
 	continued     *sync.Cond
 	delayed       []func() // effects that take place when the process continues
 	status        memberStatus
+	helper        *helper
 }
 
 // start starts the daemon with the data on the host's disk. It returns when the daemon is ready or has failed.
@@ -40,6 +41,7 @@ func (h *Host) start() (*process, error) {
 		return nil, err
 	}
 	p.dir = dir
+	p.helper = &helper{daemon: p}
 	log := h.world.journal.of(p)
 	ready := make(chan struct{})
 	o := cluster.Options{
@@ -54,11 +56,12 @@ func (h *Host) start() (*process, error) {
 		Logger:       log,
 		Counters:     member.NewCounters(),
 		Clock:        processClock{p},
+		Alarm:        p.helper,
 		Network:      p,
 		Kernel:       processKernel{p},
 		RuntimeStore: processRuntimeStore{p},
 		Links:        bond.NewMonitor(log, bond.NoLinks),
-		Programs:     processScripts{p},
+		Programs:     p.helper,
 		Socket:       func() (net.Listener, error) { return machine.IdleListener(), nil },
 		Ready:        func() { close(ready) },
 		Bootstrap:    h.world.bootstrap,

@@ -111,7 +111,7 @@ func (w *World) countFault(h *Host) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.faults++
-	if slices.Contains(w.served(h), true) {
+	if slices.Contains(w.eachAddress(h.serves), true) {
 		w.holderFaults++
 	}
 }

@@ -1,0 +1,168 @@
+package world
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"vipd/cluster/script"
+	"vipd/vip/clock"
+)
+
+// Script stands in for an executable that a daemon runs on a host. It must return soon after ctx ends.
+type Script func(ctx context.Context, h *Host) error
+
+// Install makes a script available on all hosts.
+func (w *World) Install(path string, s Script) { w.scripts.Store(path, s) }
+
+// ignoresSIGTERMFor is how long a prepare or release script survives its cancellation: until the helper sends SIGKILL.
+const ignoresSIGTERMFor = 2 * time.Second
+
+// helper is a daemon's helper process. It runs the installed scripts, and acts when the daemon's alarm rings, even if the
+// daemon is stopped or dead. The world's mu guards it.
+type helper struct {
+	daemon  *process
+	alarmAt int64       // on the kernel's clock; 0 unless the alarm is set
+	running *time.Timer // calls ring
+}
+
+// hookRun is a prepare or release script that is running.
+type hookRun struct {
+	addresses []netip.Addr
+	kill      context.CancelFunc
+}
+
+// Set implements machine.Alarm.
+func (h *helper) Set(by int64) error {
+	host := h.daemon.host
+	host.world.mu.Lock()
+	defer host.world.mu.Unlock()
+	at := host.kernelTime.now() + int64(clock.TimeoutWithin(time.Duration(by-host.hardware.now())))
+	h.daemon.act(func() {
+		h.alarmAt = at
+		h.arm()
+	})
+	return nil
+}
+
+// arm schedules the alarm for the current rate of the clock.
+func (h *helper) arm() {
+	if h.running != nil {
+		h.running.Stop()
+	}
+	host := h.daemon.host
+	if wait := host.kernelTime.until(h.alarmAt); h.alarmAt != 0 && wait != math.MaxInt64 {
+		h.running = host.world.after(max(wait, 0), h.ring)
+	}
+}
+
+// ring kills the daemon's prepare and release scripts, and removes its addresses.
+func (h *helper) ring() {
+	host := h.daemon.host
+	if host.kernelTime.now() < h.alarmAt {
+		h.arm()
+		return
+	}
+	h.alarmAt = 0
+	if host.newest == h.daemon {
+		h.killLeased()
+	}
+	before := len(host.addresses)
+	host.world.change(host, func() {
+		host.addresses = slices.DeleteFunc(host.addresses, func(a hostAddress) bool { return a.owner == h.daemon })
+	})
+	if len(host.addresses) < before {
+		host.notifyWatchers()
+	}
+}
+
+func (h *helper) killLeased() {
+	for _, run := range h.daemon.host.hooks {
+		run.kill()
+	}
+	h.daemon.host.hooks = nil
+}
+
+// MayRun implements script.Executor.
+func (h *helper) MayRun(path string) error {
+	_, err := h.find(path)
+	return err
+}
+
+// Exec implements script.Executor.
+func (h *helper) Exec(ctx context.Context, c script.Command) (string, error) {
+	run, err := h.find(c.Path)
+	if err != nil {
+		return "", err
+	}
+	alive, kill := context.WithCancel(context.Background())
+	defer kill()
+	hook := &hookRun{addresses: addressesIn(c.Env), kill: kill}
+	if err := h.daemon.call(func() error { return h.start(c, hook) }); err != nil {
+		return "", err
+	}
+	defer h.forget(hook)
+
+	scriptCtx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	context.AfterFunc(alive, cancel)
+	err = run(scriptCtx, h.daemon.host)
+	if c.Leased && ctx.Err() != nil {
+		select {
+		case <-alive.Done():
+		case <-time.After(ignoresSIGTERMFor):
+		}
+	}
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return "", ctx.Err()
+	case err != nil && alive.Err() != nil:
+		return "", script.ErrLeaseEnded
+	}
+	return "", err
+}
+
+// start records the start of a script, unless it needs a lease that has ended.
+func (h *helper) start(c script.Command, hook *hookRun) error {
+	host := h.daemon.host
+	if c.Leased {
+		if h.alarmAt == 0 {
+			return script.ErrLeaseEnded
+		}
+		host.hooks = append(host.hooks, hook)
+	}
+	host.world.note("%s runs %s", host.Name, c.Path)
+	return nil
+}
+
+func (h *helper) forget(hook *hookRun) {
+	host := h.daemon.host
+	host.world.mu.Lock()
+	defer host.world.mu.Unlock()
+	host.hooks = slices.DeleteFunc(host.hooks, func(other *hookRun) bool { return other == hook })
+}
+
+func (h *helper) find(path string) (Script, error) {
+	value, _ := h.daemon.host.world.scripts.Load(path)
+	s, ok := value.(Script)
+	if !ok {
+		return nil, fmt.Errorf("%s is not installed", path)
+	}
+	return s, nil
+}
+
+// addressesIn returns the group's addresses from the environment of a script.
+func addressesIn(env []string) (addresses []netip.Addr) {
+	for _, variable := range env {
+		if prefixes, found := strings.CutPrefix(variable, "VIPD_ADDRESSES="); found {
+			for prefix := range strings.FieldsSeq(prefixes) {
+				addresses = append(addresses, netip.MustParsePrefix(prefix).Addr())
+			}
+		}
+	}
+	return addresses
+}
