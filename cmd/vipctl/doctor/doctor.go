@@ -83,6 +83,7 @@ func Examine(ctx context.Context, h Host) []Finding {
 		h.checkDisk,
 		h.checkPeers,
 		h.checkFirewall,
+		h.checkUnfenced,
 		h.checkDuplicates,
 		h.checkSourceAddress,
 		h.checkSubnets,

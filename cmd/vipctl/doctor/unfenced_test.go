@@ -1,0 +1,60 @@
+package doctor
+
+import (
+	"net/netip"
+	"os/exec"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/google/nftables/expr"
+	"golang.org/x/sys/unix"
+
+	"vipd/cluster/api"
+	"vipd/cluster/spec"
+	"vipd/cluster/state"
+	"vipd/e2e/need"
+)
+
+func TestUnfencedPaths(t *testing.T) {
+	need.Tools(t, "nft", "ip")
+	runtime.LockOSThread() // Never unlocked, because the thread changes its namespace.
+	need.OK(t, unix.Unshare(unix.CLONE_NEWNET))
+	group := state.Group{Name: "web"}
+	for _, prefix := range []string{"192.0.2.10/24", "192.0.2.11/24", "2001:db8::10/64"} {
+		group.Addresses = append(group.Addresses, state.Address{Prefix: netip.MustParsePrefix(prefix), Interface: "lo"})
+	}
+	h := Host{Status: &api.Status{}, Spec: &spec.Spec{Groups: []state.Group{group}}}
+	rule := func(kind, text string) string {
+		return "nft 'flush ruleset; table ip t { chain c { type " + kind + " hook prerouting priority 0; " + text + "; }; }'"
+	}
+	for _, tt := range []struct{ command, want string }{
+		{rule("nat", "ip daddr 192.0.2.10 dnat to 172.16.0.2"), ""},
+		{rule("nat", "ip daddr 192.0.2.10 tcp dport 80 dnat to 192.0.2.10:8080"), ""},
+		{rule("nat", "ip daddr 192.0.2.10 dnat to 192.0.2.11"), "translates the virtual IP 192.0.2.10 to"},
+		{rule("filter", "ip saddr 172.16.0.2 ip saddr set 192.0.2.10"), "writes 192.0.2.10 into packets"},
+		{"nft flush ruleset; ip -6 neighbour add proxy 2001:db8::10 dev lo", "proxies neighbour discovery for 2001:db8::10"},
+	} {
+		if out, err := exec.Command("sh", "-ec", tt.command).CombinedOutput(); err != nil {
+			t.Fatalf("%s: %v: %s", tt.command, err, out)
+		}
+		var got string
+		for _, finding := range h.checkUnfenced(t.Context()) {
+			got += finding.Text
+		}
+		if !strings.Contains(got, tt.want) || (got != "" && tt.want == "") {
+			t.Errorf("after %s: found %q, want %q", tt.command, got, tt.want)
+		}
+	}
+}
+
+// Many kernels lack flowtables, so these rules are not loaded.
+func TestFlowtableRules(t *testing.T) {
+	offload := &expr.FlowOffload{Name: "fast"}
+	if !summarize([]expr.Any{offload}, nil).offloads {
+		t.Error("a rule that offloads every connection is not reported")
+	}
+	if summarize([]expr.Any{&expr.Ct{Key: expr.CtKeySTATUS}, offload}, nil).offloads {
+		t.Error("a rule that follows the remedy is reported")
+	}
+}
