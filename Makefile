@@ -3,7 +3,7 @@
 # A tag v1.0.0 is the version 1.0.0.
 VERSION := $(patsubst v%,%,$(shell git -c safe.directory='*' describe --tags --always --dirty 2>/dev/null || echo unknown))
 
-# .cache/go exists only if the machine's own Go is too old.
+# .cache/go has the version of Go that .ci/setup pins, unless that is the machine's own.
 export PATH := $(CURDIR)/.cache/go/bin:$(PATH):/usr/local/go/bin
 export GOTOOLCHAIN := local
 
