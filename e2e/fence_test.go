@@ -178,13 +178,18 @@ if rm "slow-$VIPD_NODE-$VIPD_HOOK"; then trap '' TERM; sleep 1000; fi`)
 	g := web
 	g.Prepare = &state.Hook{Path: dir + "/hook", Timeout: time.Hour}
 	g.Release = g.Prepare
-	s.apply(g)
+	// The fallback of another group must not keep the scripts alive.
+	other := harness.Group("other", "10.9.0.51")
+	other.OnQuorumLoss = state.QuorumLossVRRP
+	other.VRRP = &state.VRRP{RouterID: 7, Version: 3, AdvertInt: time.Second}
+	s.apply(g, other)
 	for _, tt := range []struct {
 		hook  string
 		fault fault
 	}{
 		{"prepare", faultNamed("suspended")},
 		{"prepare", faultNamed("upstream failure")},
+		{"release", faultNamed("upstream failure")},
 		{"release", faultNamed("kill -9")},
 		{"release", faultNamed("cable pulled")},
 	} {

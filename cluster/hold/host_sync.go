@@ -110,13 +110,13 @@ func (h *hostSync) resetConnections(addresses []vip.Address) {
 
 // update gives the host the wanted addresses and no others. If the gate refuses, update only removes addresses.
 func (h *hostSync) update(wanted []vip.Address) hostUpdate {
+	if len(wanted) > 0 && h.host.Gate.Overdue() {
+		// The helper process has removed the addresses. They must not come back before the next renewal, because the fence
+		// may be missing.
+		return hostUpdate{Outcome: vip.Outcome{Present: h.lastPresent}}
+	}
 	opened, gateOK := h.host.Gate.Pass(IPs(wanted))
-	switch {
-	case len(wanted) > 0 && h.host.Gate.Expired():
-		// The helper process has removed the addresses, and the fence may be missing, so they must not come back.
-		wanted = nil
-		gateOK = false
-	case !gateOK:
+	if !gateOK {
 		wanted = subtract(wanted, subtract(wanted, h.served))
 	}
 	h.served = wanted

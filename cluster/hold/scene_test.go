@@ -62,7 +62,7 @@ func newScene(t testing.TB) *scene {
 	replica := clustertest.ReplicaOf(clustertest.ClusterOf(t, "a", "b"))
 	reports := health.NewReports(self, s.clock, replica)
 	s.raft = replica
-	s.gate = lease.NewGate(s.clock, s.fence, machine.NoAlarm(), clustertest.Quiet())
+	s.gate = lease.NewGate(s.clock, s.fence, machine.NoAlarms(), clustertest.Quiet())
 	s.receive = func(node string, report health.Report) { parttest.Deliver(t, reports, node, report) }
 	statusChanged := new(loop.Topic)
 	s.statusChanged = loop.Subscribe(statusChanged)

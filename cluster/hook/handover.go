@@ -16,6 +16,8 @@ type Handover struct {
 	Node    string // the name of this node
 	Log     *slog.Logger
 	Scripts script.Executor
+	// InFallback reports whether this node may hold a group without a lease. The group's scripts then need none.
+	InFallback func(group string) bool
 }
 
 // Prepare runs a group's prepare script to completion. token is the fencing token, or 0 if there is none yet.
@@ -34,7 +36,7 @@ func (h Handover) run(ctx context.Context, name string, g *state.Group, hook *st
 		Args:       hook.Args,
 		Env:        append(append(groupEnv(h.Node, g), "VIPD_HOOK="+name), env...),
 		Unconfined: true, // the script may mount disks and start services
-		Leased:     true,
+		Leased:     !h.InFallback(g.Name),
 	}
 	log := h.Log.With("group", g.Name, "script", hook.Path)
 	log.Info(name + " script started")

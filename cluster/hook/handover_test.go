@@ -19,7 +19,7 @@ func TestHandoverScripts(t *testing.T) {
 		g.Prepare = &state.Hook{Path: "/promote", Args: []string{"now"}, Timeout: time.Second}
 		g.Release = &state.Hook{Path: "/demote", Timeout: time.Minute}
 		s := newScene(t)
-		h := Handover{Node: "a", Log: clustertest.Quiet(), Scripts: s}
+		h := Handover{Node: "a", Log: clustertest.Quiet(), Scripts: s, InFallback: func(string) bool { return false }}
 
 		s.exec = func(_ context.Context, c script.Command) (string, error) {
 			env := []string{

@@ -174,7 +174,7 @@ func (n *testNode) Send(to string, message promise.Message) {
 func (n *testNode) launch(adopted *Adopted) {
 	n.disk.opened++
 	n.stopped = false
-	n.gate = NewGate(n.clock, n.fence, machine.NoAlarm(), clustertest.Quiet())
+	n.gate = NewGate(n.clock, n.fence, machine.NoAlarms(), clustertest.Quiet())
 	n.Manager = NewManager(Options{
 		Self:          n.self,
 		Clock:         n.clock,

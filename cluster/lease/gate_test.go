@@ -8,6 +8,7 @@ import (
 
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/loop"
+	"vipd/cluster/machine"
 	"vipd/cluster/promise"
 	"vipd/vip/fence"
 )
@@ -15,18 +16,18 @@ import (
 // testGate is a Gate with a fake kernel.
 type testGate struct {
 	*Gate
-	t      testing.TB
-	clock  *fakeClock
-	kernel *fakeFence
-	alarm  *fakeAlarm
+	t                         testing.TB
+	clock                     *fakeClock
+	kernel                    *fakeFence
+	scriptAlarm, addressAlarm *fakeAlarm
 }
 
 func newTestGate(t testing.TB) *testGate {
 	clock := newFakeClock()
 	kernel := newFakeFence(t, clock)
-	alarm := &fakeAlarm{}
-	gate := NewGate(clock, kernel, alarm, clustertest.Quiet())
-	return &testGate{Gate: gate, t: t, clock: clock, kernel: kernel, alarm: alarm}
+	g := &testGate{t: t, clock: clock, kernel: kernel, scriptAlarm: &fakeAlarm{}, addressAlarm: &fakeAlarm{}}
+	g.Gate = NewGate(clock, kernel, machine.Alarms{Scripts: g.scriptAlarm, Addresses: g.addressAlarm}, clustertest.Quiet())
+	return g
 }
 
 // newOpenGate returns a Gate that passes the given addresses.
@@ -240,13 +241,14 @@ func TestFenceRemovedDuringRestore(t *testing.T) {
 	}
 }
 
-// A prepare script runs before any address passes, so the alarm must not depend on an open fence.
-func TestAlarmFollowsTheLease(t *testing.T) {
+// A prepare script runs before any address passes, so the alarms must not depend on an open fence. The fallback of
+// one group does not prolong the scripts of another.
+func TestAlarmsFollowTheLease(t *testing.T) {
 	g := newTestGate(t)
 	g.grant("1")
-	clustertest.Diff(t, "alarm", g.clock.in(lease), g.alarm.by)
-	g.AllowWithoutLease(ips("1"), g.clock.in(2*lease))
-	clustertest.Diff(t, "alarm without a lease", g.clock.in(2*lease), g.alarm.by)
+	g.AllowWithoutLease(ips("2"), g.clock.in(2*lease))
+	clustertest.Diff(t, "alarm for scripts", g.clock.in(lease), g.scriptAlarm.by)
+	clustertest.Diff(t, "alarm for addresses", g.clock.in(2*lease), g.addressAlarm.by)
 }
 
 func TestVerify(t *testing.T) {
@@ -284,7 +286,7 @@ func TestOnlyListedAddressesPassWithoutALease(t *testing.T) {
 
 func TestNoFenceNeverDrops(t *testing.T) {
 	g := newTestGate(t)
-	g.Gate = NewGate(g.clock, NoFence(), g.alarm, clustertest.Quiet())
+	g.Gate = NewGate(g.clock, NoFence(), g.alarms, clustertest.Quiet())
 	g.grant("1")
 	g.pass("1 2", "1", "")
 	g.Revoke(ips("1"))
@@ -299,7 +301,7 @@ func TestFenceIsKeptForARestart(t *testing.T) {
 	clustertest.Check(t, g.Close(false))
 	clustertest.Diff(t, "passing between the processes", "1", g.kernel.passes())
 
-	g.Gate = NewGate(g.clock, g.kernel, g.alarm, clustertest.Quiet())
+	g.Gate = NewGate(g.clock, g.kernel, g.alarms, clustertest.Quiet())
 	g.Adopt(ips("1"), g.clock.in(lease))
 	clustertest.Diff(t, "the next process serves", true, g.Serves(ip("1")))
 	g.pass("1", "", "1")

@@ -33,7 +33,7 @@ type HostOptions struct {
 	Clock  machine.Clock
 	Log    *slog.Logger
 	Kernel machine.Kernel
-	Alarm  machine.Alarm
+	Alarms machine.Alarms
 	Dir    *storage.Dir
 	// Enforced is false on a node with `fence: none`.
 	Enforced bool
@@ -93,7 +93,7 @@ func (h *Host) open() error {
 				"at the risk of split brain if the daemon hangs", err)
 		}
 	}
-	h.Gate = NewGate(h.options.Clock, fence, h.options.Alarm, log)
+	h.Gate = NewGate(h.options.Clock, fence, h.options.Alarms, log)
 	h.addGuarded(fence.Guarded())
 
 	addresses, err := h.options.Kernel.OpenAddresses()

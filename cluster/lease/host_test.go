@@ -68,7 +68,7 @@ func newHostOptions(t *testing.T) (HostOptions, *fakeKernel) {
 	t.Cleanup(func() { clustertest.Check(t, dir.Close()) })
 	clock := newFakeClock()
 	kernel := newFakeKernel(t, clock)
-	return HostOptions{Clock: clock, Log: clustertest.Quiet(), Kernel: kernel, Alarm: machine.NoAlarm(), Dir: dir, Enforced: true}, kernel
+	return HostOptions{Clock: clock, Log: clustertest.Quiet(), Kernel: kernel, Alarms: machine.NoAlarms(), Dir: dir, Enforced: true}, kernel
 }
 
 func validHold(o HostOptions) storage.Hold {

@@ -521,7 +521,7 @@ func TestFailingTimerIsFatal(t *testing.T) {
 // This test uses the host's clock and timers.
 func TestRunRenewsUntilItEnds(t *testing.T) {
 	for name, keep := range map[string]bool{"stop": false, "restart-hold": true} {
-		gate := NewGate(machine.HostClock(), NoFence(), machine.NoAlarm(), clustertest.Quiet())
+		gate := NewGate(machine.HostClock(), NoFence(), machine.NoAlarms(), clustertest.Quiet())
 		t.Run(name, func(t *testing.T) {
 			options := newTestCluster(t, "a").node("a").options
 			options.Clock = machine.HostClock()

@@ -35,15 +35,22 @@ type Timer interface {
 	Close() error
 }
 
-// Alarm tells another process when this node's lease ends, like [clock.Alarm]. That process then kills the prepare and
-// release scripts and removes the virtual IPs, which a daemon that hangs or is dead could not do.
+// Alarm tells another process when a deadline has passed, like [clock.Alarm].
 type Alarm interface {
 	// Set makes the alarm ring no later than a [promise.Instant], instead of at the previous one. It never blocks.
 	Set(by int64) error
 }
 
-// NoAlarm returns an Alarm that no process listens to.
-func NoAlarm() Alarm { return noAlarm{} }
+// Alarms make the daemon's helper process do what a daemon that hangs or is dead could not.
+type Alarms struct {
+	// Scripts kills the prepare and release scripts that rely on a lease.
+	Scripts Alarm
+	// Addresses removes the virtual IPs. It rings later than Scripts while groups are held without a lease.
+	Addresses Alarm
+}
+
+// NoAlarms returns Alarms that no process listens to.
+func NoAlarms() Alarms { return Alarms{Scripts: noAlarm{}, Addresses: noAlarm{}} }
 
 type noAlarm struct{}
 

@@ -48,6 +48,12 @@ func (m *Member) openHolder() {
 	links := m.Options.Links
 	m.announcer = hold.OpenAnnouncer(kernel, m.Fence, m.Raft, m.metrics)
 	m.opened = append(m.opened, m.announcer.Close)
+	handover := hook.Handover{
+		Node:       m.Self.Node,
+		Log:        m.Log,
+		Scripts:    m.scripts,
+		InFallback: func(group string) bool { return m.Fallback.Priorities()[group] != 0 },
+	}
 	m.addresses = hold.NewReconciler(hold.Options{
 		Self:             m.Self,
 		Clock:            m.Clock,
@@ -60,7 +66,7 @@ func (m *Member) openHolder() {
 		Fallback:         m.Fallback,
 		Routers:          m.Routers,
 		Announcer:        m.announcer,
-		Scripts:          hook.Handover{Node: m.Self.Node, Log: m.Log, Scripts: m.scripts},
+		Scripts:          handover,
 		LinkHealth:       links.Health,
 		ResetConnections: kernel.ResetConnections,
 		RecordTakeovers:  m.Recorder.RecordTakeovers,

@@ -114,7 +114,7 @@ func Open(o Options, id storage.Identity, profile *state.Profile) (*Member, erro
 	}
 	var err error
 	m.host, err = lease.OpenHost(lease.HostOptions{
-		Clock: m.Clock, Log: m.Log, Kernel: o.Kernel, Alarm: o.Alarm, Dir: o.Dir, Enforced: o.Fence,
+		Clock: m.Clock, Log: m.Log, Kernel: o.Kernel, Alarms: o.Alarms, Dir: o.Dir, Enforced: o.Fence,
 	})
 	if err != nil {
 		return nil, err

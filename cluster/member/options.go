@@ -40,7 +40,7 @@ type Options struct {
 	Logger       *slog.Logger
 	Version      string // the version of this build
 	Clock        machine.Clock
-	Alarm        machine.Alarm // is set to the end of the lease
+	Alarms       machine.Alarms // are set to the end of the lease
 	Network      machine.Network
 	Kernel       machine.Kernel
 	RuntimeStore machine.RuntimeStore // keeps the voter's grants until the next reboot

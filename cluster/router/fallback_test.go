@@ -42,7 +42,7 @@ func TestFallbackPermitsOnlyItsOwnGroups(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newScene(t, clustertest.Grow(t, clustertest.ClusterOf(t, "a", "b", "c"), clustertest.Groups(web, db)))
 			s.receive("a", healthy)
-			gate := lease.NewGate(s, lease.NoFence(), machine.NoAlarm(), s.opts.Log)
+			gate := lease.NewGate(s, lease.NoFence(), machine.NoAlarms(), s.opts.Log)
 			f := NewFallback(FallbackOptions{
 				Self:         state.Identity{Node: "a", DataDirID: "i-a"},
 				Clock:        s,

@@ -154,7 +154,8 @@ func TestLeasedScriptIsKilled(t *testing.T) {
 			must(t, syscall.Mkfifo(fifo, 0o600))
 			result := make(chan error, 1)
 			go func() {
-				text := "trap '' TERM; sleep 1000 >" + fifo + " & wait"
+				// timeout(1) moves to a process group of its own before its child opens the pipe.
+				text := "trap '' TERM; timeout 1000 sh -c 'sleep 1000 >" + fifo + "'"
 				_, err := h.Exec(t.Context(), Command{Path: shell, Args: []string{text}, Leased: true})
 				result <- err
 			}()

@@ -11,7 +11,7 @@ import (
 var ErrLeaseEnded = errors.New("this node's lease has ended")
 
 // A Lease limits the life of the scripts that must never run on two nodes at once. Such a script gets SIGKILL, with its
-// process group, when End is called or when this process dies. It is safe for concurrent use.
+// session, when End is called or when this process dies. It is safe for concurrent use.
 type Lease struct {
 	isValid func() bool
 
@@ -36,7 +36,7 @@ func (l *Lease) End() {
 	clear(l.tethers)
 }
 
-// A tether is a pipe to a shell that runs a script. The shell kills its process group when the pipe is closed. Unlike a
+// A tether is a pipe to a shell that runs a script. The shell kills its session when the pipe is closed. Unlike a
 // signal, that also works if this process is killed, and it reaches a transient unit without a request to systemd.
 type tether struct {
 	lease     *Lease
@@ -46,13 +46,21 @@ type tether struct {
 }
 
 // tetheredShell runs its arguments as a command, and exits with that command's status. It survives SIGTERM, which is
-// meant for the command.
-const tetheredShell = `exec 3<&0 </dev/null
-(trap '' TERM; read -r line <&3; kill -KILL 0) >/dev/null 2>&1 &
+// meant for the command. The shell leads its session, whose ID is the fourth field after the name in proc_pid_stat(5).
+const tetheredShell = `exec 3<&0 4>&2 </dev/null 2>/dev/null
+(
+	trap '' TERM
+	read -r line <&3
+	for process in /proc/[0-9]*; do
+		read -r line <$process/stat && set -- ${line##*) } && [ "$4" = $$ ] && [ "$3" != $$ ] && kill -KILL "-$3"
+	done
+	kill -KILL 0
+) >/dev/null 4>&- &
 trap : TERM
-"$@" 3<&-
+(exec "$@" 2>&4 3<&- 4>&-)
 status=$?
-{ kill -KILL $!; wait $!; } 2>/dev/null
+kill -KILL $!
+wait $!
 exit $status`
 
 // newTether returns a tether that End will cut. The caller closes it.

@@ -107,7 +107,7 @@ func (r *Runner) Exec(ctx context.Context, c Command) (output string, err error)
 		unit = newTransientUnit(r, policy.User)
 		line = unit.wrap(ctx, path, line, env)
 	}
-	cmd := exec.Command(line[0], line[1:]...) //nolint:noctx // await ends the whole process group
+	cmd := exec.Command(line[0], line[1:]...) //nolint:noctx // await ends the whole session
 	cmd.Dir = "/"
 	cmd.Env = env
 	if tie != nil {
@@ -116,7 +116,7 @@ func (r *Runner) Exec(ctx context.Context, c Command) (output string, err error)
 	cmd.Stdout = &out
 	cmd.Stderr = &out
 	cmd.WaitDelay = outputDelay
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL, Credential: policy.User}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL, Credential: policy.User}
 	err = r.start(ctx, cmd, c.Background)
 	if errors.Is(err, syscall.EPERM) && policy.User != nil {
 		return "", fmt.Errorf("%w as user %d: %w; the daemon needs CAP_SETUID and CAP_SETGID for that, "+
@@ -135,7 +135,7 @@ func (r *Runner) Exec(ctx context.Context, c Command) (output string, err error)
 		}
 		// systemd-run is spared SIGTERM, because its exit is how Exec learns that the script has ended.
 		if unit == nil || s == syscall.SIGKILL {
-			_ = syscall.Kill(-cmd.Process.Pid, s) // fails only if the process group has already exited
+			signalSession(cmd.Process.Pid, s)
 		}
 	}
 	if err = await(ctx, ended, tie.cut(), signal); errors.Is(err, exec.ErrWaitDelay) {
@@ -152,7 +152,7 @@ func await(ctx context.Context, ended <-chan error, leaseEnded <-chan struct{}, 
 		if err == nil || !isClosed(leaseEnded) {
 			return err
 		}
-		signal(syscall.SIGKILL) // The tether has killed the process group, but not the rest of the unit.
+		signal(syscall.SIGKILL) // The tether has killed the session, but not the rest of the unit.
 		return ErrLeaseEnded
 	case <-leaseEnded:
 		signal(syscall.SIGKILL)

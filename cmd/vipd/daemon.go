@@ -22,7 +22,6 @@ import (
 	"vipd/cluster/script"
 	"vipd/cmd/vipd/nodefile"
 	"vipd/storage"
-	"vipd/vip/clock"
 	"vipd/vip/realtime"
 )
 
@@ -37,7 +36,7 @@ type daemon struct {
 	level   *slog.LevelVar
 	systemd *notifier
 	scripts *script.Helper
-	alarm   *clock.Alarm // tells the process behind scripts when the lease ends
+	alarms  alarms // tell the process behind scripts when the lease ends
 	node    *cluster.Node
 	http    *httpProcess  // nil if the node file configures no HTTP listener
 	ready   chan struct{} // closed when the node has started
@@ -82,11 +81,11 @@ func serve(ctx context.Context, f flags, stderr io.Writer) error {
 	if err != nil {
 		return err
 	}
-	alarm, err := clock.NewAlarm()
+	alarms, err := newAlarms()
 	if err != nil {
 		return err
 	}
-	defer alarm.Close()
+	defer alarms.close()
 	dir, err := storage.Open(file.DataDir)
 	if err != nil {
 		return err
@@ -94,7 +93,7 @@ func serve(ctx context.Context, f flags, stderr io.Writer) error {
 	d := &daemon{
 		flags:   f,
 		level:   level,
-		alarm:   alarm,
+		alarms:  alarms,
 		running: file,
 		ready:   make(chan struct{}),
 	}
@@ -114,7 +113,7 @@ func serve(ctx context.Context, f flags, stderr io.Writer) error {
 	if !journal { // The journal records the host name itself.
 		d.log = logger.With("node", file.Node)
 	}
-	d.scripts = script.NewHelper(policy, helperCommand(alarm, file), d.log)
+	d.scripts = script.NewHelper(policy, helperCommand(alarms, file), d.log)
 	d.systemd = &notifier{log: d.log}
 	options := d.options(file, access, dir, links)
 	dir.OnSync(options.Counters.DiskSynced)
@@ -171,7 +170,7 @@ func (d *daemon) options(
 		Logger:       d.log,
 		Version:      version,
 		Clock:        machine.HostClock(),
-		Alarm:        d.alarm,
+		Alarms:       machine.Alarms{Scripts: d.alarms.scripts, Addresses: d.alarms.addresses},
 		Network:      machine.HostNetwork(d.log),
 		Kernel:       kernel,
 		RuntimeStore: runtimeStoreOf(file),

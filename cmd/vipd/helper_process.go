@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -20,8 +19,31 @@ import (
 	"vipd/vip/realtime"
 )
 
-// alarmDescriptor is the helper process's file descriptor for the daemon's alarm: the first of [exec.Cmd.ExtraFiles].
-const alarmDescriptor = 3
+// alarms are the [machine.Alarms] that the daemon shares with its helper process.
+type alarms struct{ scripts, addresses *clock.Alarm }
+
+func newAlarms() (a alarms, err error) {
+	a.scripts, err = clock.NewAlarm()
+	if err == nil {
+		a.addresses, err = clock.NewAlarm()
+	}
+	return a, err
+}
+
+// inheritAlarms returns the daemon's alarms in the helper process, which receives them as [exec.Cmd.ExtraFiles].
+func inheritAlarms() (a alarms, err error) {
+	const firstExtraFile = 3
+	a.scripts, err = clock.InheritAlarm(firstExtraFile)
+	if err == nil {
+		a.addresses, err = clock.InheritAlarm(firstExtraFile + 1)
+	}
+	return a, err
+}
+
+func (a alarms) close() {
+	a.scripts.Close()
+	a.addresses.Close()
+}
 
 // logFormatVariable passes log.format to the helper process. The node file may have become invalid since the daemon
 // read it.
@@ -29,7 +51,7 @@ const logFormatVariable = "VIPD_LOG_FORMAT"
 
 // helperCommand returns the commands that start the helper process; see [script.Helper]. The process inherits the
 // daemon's capabilities, because it has to change the user of each script and to remove addresses.
-func helperCommand(alarm *clock.Alarm, file nodefile.File) func(context.Context) *exec.Cmd {
+func helperCommand(alarms alarms, file nodefile.File) func(context.Context) *exec.Cmd {
 	return func(ctx context.Context) *exec.Cmd {
 		cmd := exec.CommandContext(ctx, "/proc/self/exe", "--helper", "--data", file.DataDir)
 		cmd.Dir = "/"
@@ -41,7 +63,7 @@ func helperCommand(alarm *clock.Alarm, file nodefile.File) func(context.Context)
 			logFormatVariable + "=" + file.Log.Format,
 		}
 		cmd.Stderr = os.Stderr
-		cmd.ExtraFiles = []*os.File{alarm.File()}
+		cmd.ExtraFiles = []*os.File{alarms.scripts.File(), alarms.addresses.File()}
 		// A signal to the daemon's process group must not stop or kill this process too.
 		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 		return cmd
@@ -57,42 +79,32 @@ func serveHelper(ctx context.Context, dataDir string, stdout, stderr io.Writer) 
 	// This process ends only after the daemon, which still runs scripts while it stops, and which may close this
 	// process's output at any time. main already catches SIGINT and SIGTERM.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP, syscall.SIGPIPE)
-	alarm, err := clock.InheritAlarm(alarmDescriptor)
+	alarms, err := inheritAlarms()
 	if err != nil {
 		return err
 	}
 	log := newLogger(nodefile.Log{Format: os.Getenv(logFormatVariable)}, slog.LevelInfo, stderr, isJournal(stderr))
 	addresses := sweeper{dataDir: dataDir, log: log}
-	hasLease := func() bool { return alarm.Remaining() > 0 }
-	lease := script.NewLease(hasLease)
+	lease := script.NewLease(func() bool { return alarms.scripts.Remaining() > 0 })
 
-	// Removing thousands of addresses takes a while, and must not delay the end of later scripts.
-	rang := make(chan struct{}, 1)
 	var watchers sync.WaitGroup
+	watchers.Go(func() { alarms.scripts.Wait(lease.End) })
 	watchers.Go(func() {
-		defer close(rang)
-		alarm.Wait(func() {
-			lease.End()
-			select {
-			case rang <- struct{}{}:
-			default:
-			}
+		alarms.addresses.Wait(func() {
+			addresses.removeUnless(func() bool { return alarms.addresses.Remaining() > 0 })
 		})
 	})
-	watchers.Go(func() {
-		for range rang {
-			addresses.removeUnless(hasLease)
-		}
-	})
-
 	err = script.Serve(context.WithoutCancel(ctx), os.Stdin, stdout, lease)
+
+	// The daemon has exited. Its alarm must not ring any more, because a new daemon may add addresses soon.
+	leaseEnd := time.Now().Add(alarms.addresses.Remaining())
+	alarms.close()
+	watchers.Wait()
 	addresses.removeAfter(func() (time.Duration, error) {
-		if left := alarm.Remaining(); left > 0 {
+		if left := time.Until(leaseEnd); left > 0 {
 			return left, nil
 		}
 		return fence.Remaining() // The daemon may have failed before it adopted a restart-hold.
 	})
-	err = errors.Join(err, alarm.Close())
-	watchers.Wait()
 	return err
 }

@@ -38,8 +38,8 @@ import (
 
 var (
 	// ErrUnsupported means that the kernel lacks a feature that the fence needs.
-	ErrUnsupported = errors.New("kernel cannot enforce the lease: it needs CONFIG_NF_TABLES, CONFIG_NF_TABLES_ARP and " +
-		"CONFIG_NF_TABLES_INET, and before Linux 6.2 also CONFIG_NFT_OBJREF and CONFIG_NFT_COUNTER")
+	ErrUnsupported = errors.New("kernel cannot enforce the lease: it needs CONFIG_NF_TABLES, CONFIG_NF_TABLES_ARP, " +
+		"CONFIG_NF_TABLES_INET and CONFIG_NFT_FIB_INET, and before Linux 6.2 also CONFIG_NFT_OBJREF and CONFIG_NFT_COUNTER")
 	// ErrPermission means that the process may not change the packet filter.
 	ErrPermission = errors.New("changing nftables needs CAP_NET_ADMIN: run as root or grant it, with " +
 		"AmbientCapabilities=CAP_NET_ADMIN in a systemd unit")
@@ -92,6 +92,9 @@ type Fence struct {
 
 	addressesMu sync.Mutex // never held during a system call
 	addresses   addresses  // what the kernel's sets contain
+	// exposed has the addresses that Restore has left out of the kernel's sets, and that must be guarded again. writeMu
+	// guards it.
+	exposed map[netip.Addr]bool
 }
 
 // Counters are the numbers of packets that the fence has dropped since [Create], by direction and protocol.
@@ -304,6 +307,9 @@ func (f *Fence) change(addrs []netip.Addr, edits ...edit) error {
 			e.record(f.addresses, batch)
 		}
 		f.addressesMu.Unlock()
+		for _, ip := range batch {
+			delete(f.exposed, ip)
+		}
 	}
 	return nil
 }
@@ -409,7 +415,7 @@ func (f *Fence) diagnose(err error) error {
 
 // Restore creates the tables again after another program removed or changed them. The fence is then shut, and no address
 // is held. The same addresses are guarded, except those in serving: they keep passing, so that the caller can reopen
-// the fence without an outage. The caller must then call Hold or Block for each of them.
+// the fence without an outage. The caller must then call Hold or Block for each of them, or Restore again.
 //
 // ErrGone means that another program has removed the new tables too.
 func (f *Fence) Restore(serving []netip.Addr) error {
@@ -421,16 +427,24 @@ func (f *Fence) Restore(serving []netip.Addr) error {
 	f.lease.open = false
 	f.leaseMu.Unlock()
 
-	content := f.snapshot()
-	clear(content[held])
+	content := f.unheld()
 	removeFrom(guarded).record(content, serving)
 	if err := createTables(&f.writer, f.tables, content); err != nil {
 		return fmt.Errorf("create the fence: %w", err)
 	}
+	f.exposed = setOf(serving)
 	f.addressesMu.Lock()
 	defer f.addressesMu.Unlock()
 	f.addresses = content
 	return nil
+}
+
+// unheld returns the content of new tables that guard everything and hold nothing. The caller holds writeMu.
+func (f *Fence) unheld() addresses {
+	content := f.snapshot()
+	clear(content[held])
+	maps.Copy(content[guarded], f.exposed)
+	return content
 }
 
 // Detach closes the Fence's sockets and leaves the tables in place for [Adopt]. An open fence stays open until its
@@ -450,11 +464,12 @@ func (f *Fence) Detach() {
 // [Remove] lifts that restriction too.
 func (f *Fence) Close() error {
 	f.Detach()
-	content := f.snapshot()
+	f.writeMu.Lock()
+	defer f.writeMu.Unlock()
+	content := f.unheld()
 	if len(content[guarded]) == 0 {
 		return Remove()
 	}
-	clear(content[held])
 	if err := leaveUnattended(content); err != nil {
 		return fmt.Errorf("close the fence: %w", err)
 	}

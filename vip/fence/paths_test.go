@@ -70,6 +70,8 @@ var servingPaths = []path{
 		rules: map[string]string{"dnat": "$IP daddr $VIP dnat to $HOST"}},
 	{name: "DNAT to a backend", client: "$PEER", server: "$FAR", target: "$VIP",
 		rules: map[string]string{"dnat": "$IP daddr $VIP dnat to $FAR"}},
+	{name: "DNAT after classification", client: "$PEER", server: "$FAR", target: "$VIP",
+		rules: map[string]string{"raw": "meta priority set 0x10010", "dnat": "$IP daddr $VIP dnat to $FAR"}},
 	{name: "DNAT on one interface", client: "$PEER", server: "$NEIGHBOUR", target: "$VIP",
 		rules: map[string]string{"dnat": "$IP daddr $VIP dnat to $NEIGHBOUR", "snat": "ct status dnat snat to $HOST"}},
 	{name: "DNAT for a client on another interface", client: "$FAR", server: "$PEER", target: "$VIP",

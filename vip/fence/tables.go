@@ -136,8 +136,8 @@ func createTables(w *writer, tables []*table, content addresses) error {
 	return err
 }
 
-// leaveUnattended replaces the tables with an unattended inet table, in one transaction. ARP needs no table then,
-// because a host replies only for the addresses that it has.
+// leaveUnattended replaces the tables with an unattended inet table, in one transaction. ARP rules cannot ask
+// whether the host has an address, so all ARP passes, including that of a proxy.
 func leaveUnattended(content addresses) error {
 	tables := newTables(Name)
 	tables[inetTable].unattended = true

@@ -135,6 +135,16 @@ func TestRestoreDoesNotInterrupt(t *testing.T) {
 	wantReplies(t, p, "shut", nil, vips...)
 }
 
+// The lease may end between two flushes, before the served addresses have been held again.
+func TestRepeatedRestoreGuardsEverything(t *testing.T) {
+	l := newLab(t)
+	f := l.openHolding(t, Options{})
+	check(t, f.Restore(vips))
+	nft(t, l.host, "flush ruleset")
+	check(t, f.Restore(nil))
+	wantReplies(t, l.prober(t), "restored twice", nil, vips...)
+}
+
 func TestEveryChangeReportsARemovedFence(t *testing.T) {
 	l := newLab(t)
 	p := l.prober(t)

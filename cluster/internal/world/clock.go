@@ -8,6 +8,7 @@ import (
 
 	"vipd/cluster/machine"
 	"vipd/cluster/promise"
+	"vipd/vip/clock"
 )
 
 // driftingClock is a clock that runs at its own rate.
@@ -159,4 +160,45 @@ func (t *timer) Close() error {
 	}
 	t.changed.Broadcast()
 	return nil
+}
+
+// alarm is a timer that a daemon sets and its helper process waits for. The world's mu guards it.
+type alarm struct {
+	daemon  *process
+	ring    func()
+	at      int64 // on the kernel's clock; 0 unless the alarm is set
+	running *time.Timer
+}
+
+// Set implements machine.Alarm.
+func (a *alarm) Set(by int64) error {
+	h := a.daemon.host
+	h.world.mu.Lock()
+	defer h.world.mu.Unlock()
+	at := h.kernelTime.now() + int64(clock.TimeoutWithin(time.Duration(by-h.hardware.now())))
+	a.daemon.act(func() {
+		a.at = at
+		a.arm()
+	})
+	return nil
+}
+
+// arm schedules the alarm for the current rate of the clock.
+func (a *alarm) arm() {
+	if a.running != nil {
+		a.running.Stop()
+	}
+	h := a.daemon.host
+	if wait := h.kernelTime.until(a.at); a.at != 0 && wait != math.MaxInt64 {
+		a.running = h.world.after(max(wait, 0), a.expire)
+	}
+}
+
+func (a *alarm) expire() {
+	if a.daemon.host.kernelTime.now() < a.at {
+		a.arm()
+		return
+	}
+	a.at = 0
+	a.ring()
 }

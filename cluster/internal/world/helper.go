@@ -3,14 +3,12 @@ package world
 import (
 	"context"
 	"fmt"
-	"math"
 	"net/netip"
 	"slices"
 	"strings"
 	"time"
 
 	"vipd/cluster/script"
-	"vipd/vip/clock"
 )
 
 // Script stands in for an executable that a daemon runs on a host. It must return soon after ctx ends.
@@ -22,12 +20,18 @@ func (w *World) Install(path string, s Script) { w.scripts.Store(path, s) }
 // ignoresSIGTERMFor is how long a prepare or release script survives its cancellation: until the helper sends SIGKILL.
 const ignoresSIGTERMFor = 2 * time.Second
 
-// helper is a daemon's helper process. It runs the installed scripts, and acts when the daemon's alarm rings, even if the
+// helper is a daemon's helper process. It runs the installed scripts, and acts when the daemon's alarms ring, even if the
 // daemon is stopped or dead. The world's mu guards it.
 type helper struct {
-	daemon  *process
-	alarmAt int64       // on the kernel's clock; 0 unless the alarm is set
-	running *time.Timer // calls ring
+	daemon                    *process
+	scriptAlarm, addressAlarm *alarm
+}
+
+func newHelper(daemon *process) *helper {
+	h := &helper{daemon: daemon}
+	h.scriptAlarm = &alarm{daemon: daemon, ring: h.killLeased}
+	h.addressAlarm = &alarm{daemon: daemon, ring: h.removeAddresses}
+	return h
 }
 
 // hookRun is a prepare or release script that is running.
@@ -36,41 +40,8 @@ type hookRun struct {
 	kill      context.CancelFunc
 }
 
-// Set implements machine.Alarm.
-func (h *helper) Set(by int64) error {
+func (h *helper) removeAddresses() {
 	host := h.daemon.host
-	host.world.mu.Lock()
-	defer host.world.mu.Unlock()
-	at := host.kernelTime.now() + int64(clock.TimeoutWithin(time.Duration(by-host.hardware.now())))
-	h.daemon.act(func() {
-		h.alarmAt = at
-		h.arm()
-	})
-	return nil
-}
-
-// arm schedules the alarm for the current rate of the clock.
-func (h *helper) arm() {
-	if h.running != nil {
-		h.running.Stop()
-	}
-	host := h.daemon.host
-	if wait := host.kernelTime.until(h.alarmAt); h.alarmAt != 0 && wait != math.MaxInt64 {
-		h.running = host.world.after(max(wait, 0), h.ring)
-	}
-}
-
-// ring kills the daemon's prepare and release scripts, and removes its addresses.
-func (h *helper) ring() {
-	host := h.daemon.host
-	if host.kernelTime.now() < h.alarmAt {
-		h.arm()
-		return
-	}
-	h.alarmAt = 0
-	if host.newest == h.daemon {
-		h.killLeased()
-	}
 	before := len(host.addresses)
 	host.world.change(host, func() {
 		host.addresses = slices.DeleteFunc(host.addresses, func(a hostAddress) bool { return a.owner == h.daemon })
@@ -81,6 +52,9 @@ func (h *helper) ring() {
 }
 
 func (h *helper) killLeased() {
+	if h.daemon.host.newest != h.daemon {
+		return // The scripts belong to a later daemon.
+	}
 	for _, run := range h.daemon.host.hooks {
 		run.kill()
 	}
@@ -130,7 +104,7 @@ func (h *helper) Exec(ctx context.Context, c script.Command) (string, error) {
 func (h *helper) start(c script.Command, hook *hookRun) error {
 	host := h.daemon.host
 	if c.Leased {
-		if h.alarmAt == 0 {
+		if h.scriptAlarm.at == 0 {
 			return script.ErrLeaseEnded
 		}
 		host.hooks = append(host.hooks, hook)

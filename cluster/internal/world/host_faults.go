@@ -67,7 +67,8 @@ func (h *Host) setClockRates(hardware, system float64) {
 		t.arm()
 	}
 	if h.newest != nil {
-		h.newest.helper.arm()
+		h.newest.helper.scriptAlarm.arm()
+		h.newest.helper.addressAlarm.arm()
 	}
 	h.setStopped(hardware == 0)
 }

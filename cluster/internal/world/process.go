@@ -41,7 +41,7 @@ func (h *Host) start() (*process, error) {
 		return nil, err
 	}
 	p.dir = dir
-	p.helper = &helper{daemon: p}
+	p.helper = newHelper(p)
 	log := h.world.journal.of(p)
 	ready := make(chan struct{})
 	o := cluster.Options{
@@ -56,7 +56,7 @@ func (h *Host) start() (*process, error) {
 		Logger:       log,
 		Counters:     member.NewCounters(),
 		Clock:        processClock{p},
-		Alarm:        p.helper,
+		Alarms:       machine.Alarms{Scripts: p.helper.scriptAlarm, Addresses: p.helper.addressAlarm},
 		Network:      p,
 		Kernel:       processKernel{p},
 		RuntimeStore: processRuntimeStore{p},

@@ -10,6 +10,8 @@ import (
 	"github.com/google/nftables/expr"
 	"github.com/google/nftables/xt"
 	"github.com/vishvananda/netlink"
+
+	"vipd/vip/fence"
 )
 
 // checkUnfenced finds the paths on which this host could serve a virtual IP without a lease. docs/design.md lists them
@@ -47,6 +49,9 @@ func unfencedRules(isVirtual func(netip.Addr) bool) (found []Finding) {
 			case r.offloads && usesNAT:
 				found = append(found, unfenced(where+" offloads connections to a flowtable, where they bypass the fence",
 					"exclude translated connections: add `ct status & (snat | dnat) == 0` before `flow add`"))
+			case r.classifies && runsBesideNAT(c):
+				found = append(found, unfenced(where+" classifies packets at the priority of NAT, and so confuses the fence",
+					"move the rule to a chain with the priority `mangle`"))
 			case r.target.IsValid() && r.rewrites:
 				found = append(found, unfenced(fmt.Sprintf("%s writes %s into packets without NAT", where, r.target),
 					"use `snat` or `dnat` instead"))
@@ -60,12 +65,22 @@ func unfencedRules(isVirtual func(netip.Addr) bool) (found []Finding) {
 	return found
 }
 
+// runsBesideNAT reports whether another program's base chain runs between the fence's chains before and after NAT.
+func runsBesideNAT(c *nftables.Chain) bool {
+	if c.Priority == nil || c.Table.Name == fence.Name {
+		return false
+	}
+	distance := func(to int32) int32 { return max(int32(*c.Priority)-to, to-int32(*c.Priority)) }
+	return min(distance(-100), distance(100)) <= 3
+}
+
 // ruleSummary says what a rule does with virtual IPs.
 type ruleSummary struct {
-	matched  netip.Addr // a virtual IP that the rule compares with
-	target   netip.Addr // a virtual IP that the rule puts into packets
-	rewrites bool       // the rule changes the IP header itself
-	offloads bool       // the rule adds connections to a flowtable, whether or not they are translated
+	matched    netip.Addr // a virtual IP that the rule compares with
+	target     netip.Addr // a virtual IP that the rule puts into packets
+	rewrites   bool       // the rule changes the IP header itself
+	classifies bool       // the rule sets the packet's priority
+	offloads   bool       // the rule adds connections to a flowtable, whether or not they are translated
 }
 
 func summarize(exprs []expr.Any, isVirtual func(netip.Addr) bool) (r ruleSummary) {
@@ -92,6 +107,8 @@ func summarize(exprs []expr.Any, isVirtual func(netip.Addr) bool) (r ruleSummary
 			}
 		case *expr.Payload:
 			r.rewrites = r.rewrites || e.OperationType == expr.PayloadWrite
+		case *expr.Meta:
+			r.classifies = r.classifies || (e.SourceRegister && e.Key == expr.MetaKeyPRIORITY)
 		case *expr.Ct:
 			testsStatus = testsStatus || e.Key == expr.CtKeySTATUS
 		case *expr.FlowOffload:

@@ -26,13 +26,14 @@ func TestUnfencedPaths(t *testing.T) {
 	}
 	h := Host{Status: &api.Status{}, Spec: &spec.Spec{Groups: []state.Group{group}}}
 	rule := func(kind, text string) string {
-		return "nft 'flush ruleset; table ip t { chain c { type " + kind + " hook prerouting priority 0; " + text + "; }; }'"
+		return "nft 'flush ruleset; table ip t { chain c { type " + kind + " hook prerouting priority -100; " + text + "; }; }'"
 	}
 	for _, tt := range []struct{ command, want string }{
 		{rule("nat", "ip daddr 192.0.2.10 dnat to 172.16.0.2"), ""},
 		{rule("nat", "ip daddr 192.0.2.10 tcp dport 80 dnat to 192.0.2.10:8080"), ""},
 		{rule("nat", "ip daddr 192.0.2.10 dnat to 192.0.2.11"), "translates the virtual IP 192.0.2.10 to"},
 		{rule("filter", "ip saddr 172.16.0.2 ip saddr set 192.0.2.10"), "writes 192.0.2.10 into packets"},
+		{rule("filter", "meta priority set 0x10010"), "classifies packets"},
 		{"nft flush ruleset; ip -6 neighbour add proxy 2001:db8::10 dev lo", "proxies neighbour discovery for 2001:db8::10"},
 	} {
 		if out, err := exec.Command("sh", "-ec", tt.command).CombinedOutput(); err != nil {
