@@ -27,6 +27,10 @@ func (h handler) RestartHold(
 	ctx context.Context, r api.RestartHoldRequest, progress api.Progress,
 ) (api.RestartHoldResult, error) {
 	in := h.input()
+	own := in.Peers[h.Self.Node].Report
+	if own == nil {
+		return api.RestartHoldResult{}, errors.New("this node has not finished joining the cluster; try again in a moment")
+	}
 	request := holdRequest{
 		duration:   r.Duration,
 		profile:    in.State.Profile,
@@ -34,7 +38,7 @@ func (h handler) RestartHold(
 		hasLease:   h.Lease.HasLease(),
 		catchingUp: h.Lease.AdoptionPending(),
 	}
-	for group := range in.Peers[h.Self.Node].Report.Routers {
+	for group := range own.Routers {
 		request.vrrpGroup = group
 	}
 	if err := request.validate(); err != nil {

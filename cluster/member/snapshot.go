@@ -48,12 +48,20 @@ func (m *Member) localFacts(view *state.State) snapshot.Local {
 		}
 	}
 	if m.Membership.Removed.Load() {
-		local.Conditions = append(local.Conditions, condition.OfNode(condition.NodeRemoved, m.Self.Node, ""))
+		local.Conditions = append(local.Conditions, condition.OfNode(condition.NodeRemoved, m.Self.Node, m.removalDetail(view)))
 	}
 	if m.Lease.Status().Replaced {
 		local.Conditions = append(local.Conditions, condition.OfNode(condition.DuplicateNode, m.Self.Node, ""))
 	}
 	return local
+}
+
+// removalDetail explains a removal that the operator may not expect, because the cluster does have a member of this name.
+func (m *Member) removalDetail(view *state.State) string {
+	if view.Nodes[m.Self.Node] == nil || m.Self.EntryIn(view) != nil {
+		return ""
+	}
+	return "its data directory is from before the node last joined, perhaps because it was restored from a backup"
 }
 
 // isCatchingUp reports whether this node has just started and still lacks the current state, or the first report of a

@@ -61,6 +61,8 @@ type QueryResponse struct {
 	// DataDirID and Address belong to the member with the node's name. They are empty if there is none.
 	DataDirID string `json:"data_dir_id,omitempty"`
 	Address   string `json:"address,omitempty"`
+	// ViewIndex is the index of the state from which they were taken.
+	ViewIndex uint64 `json:"view_index,omitempty"`
 }
 
 // Verifier asks other members whether this node is still a member and whether its disk has lost data. It also responds
@@ -100,9 +102,11 @@ func (v *Verifier) HandleQuery(_ context.Context, q Query) (QueryResponse, error
 		v.Raft.PeerStarted(q.Node, q.Incarnation)
 		response.Routers = v.Reports.ReportedRouters(q.Node, q.Incarnation)
 	}
-	if node := v.Raft.View().Nodes[q.Node]; node != nil {
+	view := v.Raft.View()
+	if node := view.Nodes[q.Node]; node != nil {
 		response.DataDirID = node.DataDirID
 		response.Address = node.Address
+		response.ViewIndex = view.Index
 	}
 	return response, nil
 }
@@ -145,7 +149,7 @@ func (v *Verifier) NoticeRemoval(ctx context.Context, hasLease, joining bool) {
 	case v.Raft.RolledBack() != nil: // the view is not to be trusted
 	case self != nil && self.Leaving:
 		v.setRemoved(true)
-	case hasLease || v.Raft.HasLeader():
+	case hasLease || (v.Raft.HasLeader() && (self != nil || joining)):
 		v.lastConfirmed = time.Now()
 		v.setRemoved(false)
 		v.Raft.DisableCampaign(false)
@@ -211,9 +215,7 @@ func (v *Verifier) query(
 			continue
 		}
 		responded[peer.Name] = peer.Name != ""
-		if !response.Present && response.Config >= v.Raft.NewestConfig() {
-			removed = true
-		}
+		removed = removed || v.provesRemoval(response)
 		v.Reports.Resume(response.Routers)
 		v.Raft.Compare(response.Disk.DataDirID, response.Disk.End, response.Committed)
 		if err := v.Raft.ConfirmCommitted(response.Committed); err != nil {
@@ -222,6 +224,16 @@ func (v *Verifier) query(
 	}
 	// A peer that has moved is listed at both addresses, and responds at one.
 	return removed, slices.DeleteFunc(pending, func(p storage.Peer) bool { return responded[p.Name] })
+}
+
+// provesRemoval reports whether a member that knows at least as much as this node says that this node is not a member,
+// or that another data directory has joined under its name.
+func (v *Verifier) provesRemoval(response *QueryResponse) bool {
+	if !response.Present {
+		return response.Config >= v.Raft.NewestConfig()
+	}
+	isReplaced := response.DataDirID != "" && response.DataDirID != v.Self.DataDirID
+	return isReplaced && v.Raft.CaughtUp() && response.ViewIndex >= v.Raft.View().Index
 }
 
 // findMembersInLog adds the members in the log to the known peers, and returns the voters. A node that was killed may

@@ -17,11 +17,13 @@ import (
 //     only for the moment of a handover.
 //  3. A group leaves a holder whose service or switch port has failed, if a healthy host could take it.
 //
-// exceptions.go lists the situations in which the rules do not apply.
+// exceptions.go computes when the rules do not apply.
 
 const (
 	// checkInterval is the interval at which the rules are evaluated.
 	checkInterval = 10 * time.Millisecond
+	// checksPerSample is how many evaluations pass between two samples for the statistics.
+	checksPerSample = 50
 
 	// handoverTime limits the downtime of a planned move on a fast network. It includes the age of the members' status.
 	handoverTime = statusInterval + 30*time.Millisecond
@@ -40,17 +42,34 @@ type groupHistory struct {
 	address   netip.Addr
 	spec      *state.Group // nil while the address is not in the specification
 	changedAt time.Time    // when the group's specification last changed, apart from its common priority
+	hosts     map[*Host]*placeHistory
 
 	generation   uint64
 	reassignedAt time.Time
-	outOfLineAt  map[*Host]time.Time // when each host last was neither the holder nor a successor, by its own view
+	// targetFailedAt is when the log last named a new holder that could not take the group.
+	targetFailedAt time.Time
+
+	occupiedAt time.Time // a host outside the cluster had the address
+	probedAt   time.Time // a conflict probe began
+	hookRanAt  time.Time // a prepare or release script was running
 
 	holder      *Host // the host that served the group last
 	heldSince   time.Time
 	servedAt    time.Time
-	excusedAt   time.Time
-	exception   exception // the one that applied last during the current outage
+	excused     excuse // the longest one during the current outage, among those whose conditions have held
+	wasExcused  bool   // an exception has applied during the current outage
 	interrupted []interruption
+}
+
+// placeHistory is what the availability check remembers about a host's place in line for a group, by its own view.
+type placeHistory struct {
+	isAssigned    bool
+	outOfLineAt   time.Time
+	firstInLineAt time.Time // the host served the group, or no running host was ahead of it among the successors
+	assignment    *state.Assignment
+
+	prepareFailures int // in a row
+	backsOffUntil   time.Time
 }
 
 // interruption is a moment at which a host stopped serving a group. It is judged after handoverTime, when the check
@@ -58,19 +77,6 @@ type groupHistory struct {
 type interruption struct {
 	holder *Host
 	at     time.Time
-}
-
-// availabilityStats describes how often the rules were put to the test.
-type availabilityStats struct {
-	outages        int           // that ended without any exception having applied
-	excusedOutages int           // to which an exception applied at some time
-	longestOutage  time.Duration // among the former
-}
-
-func (s *availabilityStats) add(other availabilityStats) {
-	s.outages += other.outages
-	s.excusedOutages += other.excusedOutages
-	s.longestOutage = max(s.longestOutage, other.longestOutage)
 }
 
 // startAvailabilityCheck enforces the rules until the world ends. If a cluster is running, it must be healthy and
@@ -81,42 +87,57 @@ func (w *World) startAvailabilityCheck() {
 	w.sampleFaults()
 	w.history.lastFault = time.Time{}
 	w.history.leasesExpireAt = time.Time{}
-	w.history.votersChangedAt = time.Time{}
 	for _, h := range w.hosts {
-		h.faults = hostHistory{member: h.faults.member}
+		h.faults = hostHistory{member: h.faults.member, clusterID: h.faults.clusterID, isUp: h.faults.isUp}
 	}
 	for _, ip := range w.addresses() {
 		g := w.groupHistory(ip)
 		if holder := w.serverOf(ip); holder != nil {
-			w.followAssignment(g)
+			w.followGroup(g)
 			w.recordServed(g, holder)
 			g.changedAt = time.Time{}
 			g.reassignedAt = time.Time{}
 		}
 	}
 	w.background.Go(func() {
-		for w.checkAvailability() {
+		for i := 0; w.checkAvailability(i%checksPerSample == 0); i++ {
 			time.Sleep(checkInterval)
 		}
 	})
 }
 
+// groupHistory returns the history of the group with an address. The caller holds mu.
 func (w *World) groupHistory(ip netip.Addr) *groupHistory {
 	if w.groups[ip] == nil {
-		w.groups[ip] = &groupHistory{address: ip, changedAt: time.Now(), outOfLineAt: map[*Host]time.Time{}}
+		w.groups[ip] = &groupHistory{address: ip, changedAt: time.Now(), hosts: map[*Host]*placeHistory{}}
+		for _, h := range w.hosts {
+			w.groups[ip].hosts[h] = &placeHistory{}
+		}
 	}
 	return w.groups[ip]
 }
 
 // recordInterruption records that a host has just stopped serving an address. The caller holds mu.
 func (w *World) recordInterruption(h *Host, ip netip.Addr) {
-	if g := w.groups[ip]; g != nil {
+	if g := w.groups[ip]; g != nil && g.holder != nil {
 		g.interrupted = append(g.interrupted, interruption{holder: h, at: time.Now()})
 	}
 }
 
+// recordPrepare records the result of a prepare script. After a failure the node backs off for 2 s, doubling up to 30 s.
+// The caller holds mu.
+func (w *World) recordPrepare(h *Host, ip netip.Addr, succeeded bool) {
+	own := w.groupHistory(ip).hosts[h]
+	if succeeded {
+		own.prepareFailures = 0
+		return
+	}
+	own.backsOffUntil = time.Now().Add(min(2*time.Second<<min(own.prepareFailures, 4), 30*time.Second))
+	own.prepareFailures++
+}
+
 // checkAvailability evaluates the rules once. It returns false when the world has ended or failed.
-func (w *World) checkAvailability() bool {
+func (w *World) checkAvailability(takeSample bool) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.over || len(w.failures) > 0 {
@@ -128,7 +149,7 @@ func (w *World) checkAvailability() bool {
 	}
 	for _, ip := range w.addresses() {
 		g := w.groupHistory(ip)
-		w.followAssignment(g)
+		w.followGroup(g)
 		if holder := w.serverOf(ip); holder != nil {
 			w.recordServed(g, holder)
 			w.checkHolderIsUseful(g)
@@ -136,32 +157,88 @@ func (w *World) checkAvailability() bool {
 			w.checkOutage(g)
 		}
 		w.checkInterruptions(g)
+		if takeSample && g.spec != nil {
+			w.sampleRules(g)
+		}
 	}
 	return true
 }
 
-// followAssignment records changes of a group's specification, its assigned holder and its successors.
-func (w *World) followAssignment(g *groupHistory) {
+// sampleRules records which rules would report a violation now.
+func (w *World) sampleRules(g *groupHistory) {
+	isServed := g.servedAt.Equal(time.Now())
+	w.stats.samples++
+	for rule, applies := range [rules]bool{
+		isServed && w.mustKeep(g.holder, g, time.Now()),
+		!w.excuseFor(g).applies(),
+		isServed && w.replacementFor(g, false) != nil,
+	} {
+		if applies {
+			w.stats.applied[rule]++
+		}
+	}
+}
+
+// followGroup records changes of a group's specification, its assigned holder, its successors and its scripts.
+func (w *World) followGroup(g *groupHistory) {
 	now := time.Now()
 	view := w.history.view
 	spec := view.GroupOf(g.address)
-	if spec != g.spec && !sameButForPriority(spec, g.spec) || w.network.occupied[g.address] {
+	if spec != g.spec && !sameButForPriority(spec, g.spec) {
 		g.changedAt = now
 	}
 	g.spec = spec
+	if w.network.occupied[g.address] {
+		g.occupiedAt = now
+	}
 	if spec == nil {
 		g.holder = nil
+		for _, own := range g.hosts {
+			*own = placeHistory{outOfLineAt: now}
+		}
 		return
 	}
-	if generation := view.Assignments[spec.Name].Generation; generation != g.generation {
-		g.generation = generation
+	assignment := view.Assignments[spec.Name]
+	if assignment.Generation != g.generation {
+		g.generation = assignment.Generation
 		g.reassignedAt = now
 	}
+	isMoving := g.holder != nil && assignment.Holder != "" && assignment.Holder != g.holder.Name
+	if isMoving && w.hostExcuse(w.Host(assignment.Holder), g).until.Sub(now) > placementTime {
+		g.targetFailedAt = now
+	}
 	for _, h := range w.hosts {
-		own := h.memberStatus().view
-		if own == nil || own.Assignments[spec.Name] == nil || own.Assignments[spec.Name].Place(h.Name) < 0 {
-			g.outOfLineAt[h] = now
+		w.followPlace(h, g)
+		if h.runsHookFor(g.address) {
+			g.hookRanAt = now
 		}
+	}
+}
+
+func (w *World) followPlace(h *Host, g *groupHistory) {
+	now := time.Now()
+	own := g.hosts[h]
+	view := h.memberStatus().view
+	if view != nil { // The claims of a node outlive it.
+		own.assignment = view.Assignments[g.spec.Name]
+	}
+	place := -1
+	if own.assignment != nil {
+		place = own.assignment.Place(h.Name)
+	}
+	own.isAssigned = place == 0
+	if view == nil || place < 0 {
+		own.outOfLineAt = now
+	}
+	if h.faults.restartHold.to.Before(now) {
+		return
+	}
+	isAhead := func(other *Host) bool {
+		otherPlace := own.assignment.Place(other.Name)
+		return otherPlace > 0 && otherPlace < place && !w.hostExcuse(other, g).applies()
+	}
+	if h == g.holder || (place >= 0 && !slices.ContainsFunc(w.hosts, isAhead)) {
+		own.firstInLineAt = now
 	}
 }
 
@@ -176,20 +253,13 @@ func sameButForPriority(a, b *state.Group) bool {
 
 func (w *World) recordServed(g *groupHistory, holder *Host) {
 	now := time.Now()
-	wasDown := !g.servedAt.IsZero() && now.Sub(g.servedAt) > checkInterval
-	switch {
-	case g.exception != noException:
-		w.stats.excusedOutages++
-	case wasDown:
-		w.stats.outages++
-		w.stats.longestOutage = max(w.stats.longestOutage, now.Sub(g.servedAt))
-	}
-	if holder != g.holder || wasDown {
+	if holder != g.holder || now.Sub(g.servedAt) > checkInterval {
 		g.holder = holder
 		g.heldSince = now
 	}
 	g.servedAt = now
-	g.exception = noException
+	g.excused = excuse{}
+	g.wasExcused = false
 }
 
 // checkInterruptions enforces the first rule.
@@ -197,82 +267,99 @@ func (w *World) checkInterruptions(g *groupHistory) {
 	for len(g.interrupted) > 0 && time.Since(g.interrupted[0].at) >= handoverTime {
 		first := g.interrupted[0]
 		g.interrupted = g.interrupted[1:]
-		if w.mustKeep(first.holder, g) {
+		if w.mustKeep(first.holder, g, first.at) {
 			w.fail("%s stopped serving %s, although it is healthy and reaches a quorum", first.holder.Name, g.address)
 		}
 	}
 }
 
-// mustKeep reports whether a holder has had no reason to stop serving a group lately.
-func (w *World) mustKeep(holder *Host, g *groupHistory) bool {
-	if g.spec == nil || w.expected != noException || hasHooks(g.spec) {
+// mustKeep reports whether a holder had no reason to stop serving a group at a time. A loss of quorum can take a lease
+// to have an effect, and so can a move whose target has failed.
+func (w *World) mustKeep(holder *Host, g *groupHistory, at time.Time) bool {
+	if g.spec == nil || w.history.view.Assignments[g.spec.Name].Holder != holder.Name {
 		return false
 	}
-	isAssigned := w.history.view.Assignments[g.spec.Name].Holder == holder.Name
-	undisturbedFor := time.Since(latest(g.reassignedAt, w.eligibleSince(holder, g)))
-	return isAssigned && undisturbedFor > w.failoverTime()+detectionTime(g.spec) && w.leaseObstacle(holder) == noException
+	ineligibleAt := latest(w.ineligibleAt(holder, g), w.eligibleAt(holder, g))
+	reasonsEndAt := latest(latest(g.reassignedAt, ineligibleAt).Add(w.failoverTime()), w.leaseExcuse(holder, w.failoverTime()).until)
+	return at.After(reasonsEndAt)
 }
 
 // checkOutage enforces the second rule for a group that no host serves.
 func (w *World) checkOutage(g *groupHistory) {
 	now := time.Now()
-	if g.servedAt.Add(checkInterval).Equal(now) && g.holder != nil {
+	if g.servedAt.Add(checkInterval).Equal(now) {
 		w.recordInterruption(g.holder, g.address) // a fence closes without a system call
 	}
-	if exception := w.exceptionFor(g); exception != noException {
-		if exception != g.exception {
-			w.note("%s may be down: %s", g.address, exception)
+	current := w.excuseFor(g)
+	if current.applies() {
+		if current.exception != g.excused.exception {
+			w.note("%s may be down: %s", g.address, current.exception)
 		}
-		g.exception = exception
-		g.excusedAt = now
-		return
+		g.excused = excuse{current.exception, now}
+		g.wasExcused = true
 	}
-	deadline := latest(g.servedAt.Add(w.margin()), w.history.leasesExpireAt, g.excusedAt.Add(w.failoverTime()))
-	if now.After(deadline) {
-		w.fail("%s has been down for %v, and the last fault was %v ago",
-			g.address, now.Sub(g.servedAt), now.Sub(w.history.lastFault))
+
+	ordinaryEnd := latest(g.servedAt.Add(w.margin()), w.history.leasesExpireAt)
+	isFirstLease := now.Sub(g.servedAt) <= w.failoverTime()
+	switch {
+	case g.spec == nil:
+	case !g.wasExcused || (isFirstLease && !now.After(ordinaryEnd)):
+		w.stats.addDowntime("", checkInterval)
+	default:
+		w.stats.addDowntime(g.excused.exception, checkInterval)
+	}
+	if now.After(latest(ordinaryEnd, g.excused.until.Add(w.margin()))) {
+		w.fail("%s has been down for %v, the last fault was %v ago, and the last exception (%s) ended %v ago", g.address,
+			now.Sub(g.servedAt), now.Sub(w.history.lastFault), current.exception, now.Sub(current.until))
 	}
 }
 
 // checkHolderIsUseful enforces the third rule for a group that is being served.
 func (w *World) checkHolderIsUseful(g *groupHistory) {
-	if g.spec == nil || w.expected != noException || w.history.view.Paused != nil {
+	if g.spec == nil {
 		return
 	}
 	holder := g.holder
-	failingFor := func(workedAt time.Time) time.Duration { return time.Since(latest(workedAt, g.heldSince, g.changedAt)) }
+	failingFor := func(workedAt time.Time) time.Duration {
+		return time.Since(latest(workedAt, g.heldSince, g.changedAt)) - w.margin() - syncsPerPlacement*slowestDisk(w.hosts)
+	}
 	var problem string
 	switch {
-	case usesServiceCheck(g.spec) && failingFor(holder.faults.serviceUpAt) > checkFailoverTime+w.margin():
+	case usesServiceCheck(g.spec) && failingFor(holder.faults.serviceUpAt) > checkFailoverTime:
 		problem = "service"
-	case g.spec.Probe && failingFor(holder.faults.portUpAt) > portFailoverTime+w.margin():
+	case g.spec.Probe && failingFor(latest(holder.faults.portUpAt, w.history.probersChangedAt)) > portFailoverTime:
 		problem = "switch port"
 	default:
 		return
 	}
-	if w.leaderObstacle() != noException {
-		return
-	}
-	for _, h := range w.hosts {
-		isReady := w.hasRecovered(h, w.eligibleSince(h, g))
-		if isReady && (problem != "service" || w.outranksFailingHolder(h, g)) {
-			w.fail("%s still serves %s after its %s has failed, although %s is healthy", holder.Name, g.address, problem, h.Name)
-			return
-		}
+	if h := w.replacementFor(g, problem == "service"); h != nil {
+		w.fail("%s still serves %s after its %s has failed, although %s is healthy", holder.Name, g.address, problem, h.Name)
 	}
 }
 
-// leaderObstacle returns noLeader unless there must be a leader that hears all running nodes and can commit.
-func (w *World) leaderObstacle() exception {
-	running := slices.DeleteFunc(w.Hosts(), func(h *Host) bool { return h.process == nil })
-	since := latest(w.history.lastFault, w.history.votersChangedAt, w.connectedSince(running))
-	for _, h := range w.hosts {
-		since = latest(since, h.faults.stalledAt(), h.faults.stoppedAt)
+// replacementFor returns a host to which the leader must be able to move a group now, or nil. With byPriority, the
+// specification must also prefer that host to a holder whose service is down.
+func (w *World) replacementFor(g *groupHistory, byPriority bool) *Host {
+	holder := g.holder
+	detectedAt := holder.faults.downAt.Add(checkFailoverTime)
+	reported := longest(
+		w.commitExcuse(holder, latest(g.targetFailedAt, detectedAt)),
+		paused.after(latestOf(w.hosts, func(f *hostHistory) time.Time { return f.pausedAt }), placementTime),
+		firewallReload.after(holder.faults.reloadingAt, w.margin()),
+	)
+	if reported.applies() {
+		return nil
 	}
-	if time.Since(since) < recoveryTime {
-		return noLeader
+	for _, h := range w.Hosts(holder) {
+		if byPriority && !w.outranksFailingHolder(h, g) {
+			continue
+		}
+		ready := w.hostExcuse(h, g)
+		if !longest(ready, w.commitExcuse(h, ready.until)).applies() {
+			return h
+		}
 	}
-	return noException
+	return nil
 }
 
 // outranksFailingHolder reports whether the specification asks for a move to h when the holder's service is down.
@@ -286,26 +373,25 @@ func (w *World) outranksFailingHolder(h *Host, g *groupHistory) bool {
 	return mayPreempt && g.spec.PriorityOn(h.Name) > g.spec.PriorityOn(g.holder.Name)+weight
 }
 
-// failoverTime returns the limit for the time from a fault until the next holder serves. The caller holds mu.
+// longestOrdinaryLease returns the profile's lease, or that of an earlier profile if a node may still be using it.
+func (w *World) longestOrdinaryLease() time.Duration {
+	return max(w.history.view.Profile.Lease, w.history.view.MaxLease)
+}
+
+// grantTime returns how long a voter may keep a grant for a lease, on a clock that may be slow.
+func (w *World) grantTime(lease time.Duration) time.Duration {
+	profile := w.history.view.Profile
+	slewedTimer := profile.Renew / 7 // a kernel timer may run an eighth slow
+	return promise.Timing{Margin: profile.Margin}.PromiseDuration(lease) + lease/200 + slewedTimer
+}
+
+// failoverTime returns the limit for the time from a fault until the next holder serves.
 func (w *World) failoverTime() time.Duration {
-	view := w.history.view
-	timing := promise.Timing{Margin: view.Profile.Margin}
-	slewedTimer := view.Profile.Renew / 7 // a kernel timer may run an eighth slow
-	return timing.PromiseDuration(max(view.Profile.Lease, view.MaxLease)) + slewedTimer + w.margin()
+	return w.grantTime(w.longestOrdinaryLease()) + w.margin()
 }
 
-// margin returns the time that a handover may take on the current network: three round trips on the slowest path.
+// margin returns the time that a handover may take on the current links: three round trips on the slowest path, and a
+// renewal interval for each attempt that may be lost.
 func (w *World) margin() time.Duration {
-	var slowest time.Duration
-	for _, delay := range w.network.delays {
-		slowest = max(slowest, delay)
-	}
-	return handoverTime + 6*slowest
-}
-
-// availabilityStats returns the statistics of the run so far.
-func (w *World) availabilityStats() availabilityStats {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.stats
+	return handoverTime + 6*w.slowestDelay() + time.Duration(w.lostAttempts())*w.history.view.Profile.Renew
 }

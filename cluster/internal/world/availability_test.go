@@ -28,66 +28,11 @@ func TestExceptionsAreDocumented(t *testing.T) {
 	for _, match := range regexp.MustCompile(`(?m)^- \*\*(.+?)\.?\*\*`).FindAllStringSubmatch(section, -1) {
 		documented = append(documented, exception(match[1]))
 	}
-	simulated := []exception{
-		lostQuorum, noEligibleNode, paused, diedDuringHold, startupWait, notInLine, membershipChange, newAddress,
-		noLeader, missedPromotions, lostData, runningHooks, firewallReload,
-	}
+	simulated := slices.Clone(allExceptions)
 	slices.Sort(documented)
 	slices.Sort(simulated)
 	if diff := cmp.Diff(simulated, documented); diff != "" {
 		t.Errorf("exceptions (-simulator +docs/design.md):\n%s", diff)
-	}
-}
-
-// Each rule of the availability check detects a defect. The defects are simulated by faults that the check is not told
-// about.
-func TestAvailabilityCheckDetectsDefects(t *testing.T) {
-	blink := func(w *World, h *Host) {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		addresses := h.addresses
-		w.change(h, func() { h.addresses = nil })
-		w.change(h, func() { h.addresses = addresses })
-	}
-	hang := func(w *World, hosts ...*Host) { // only the lease timers stop, so the daemons still look healthy
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		for _, h := range hosts {
-			for timer := range h.timers {
-				timer.at += int64(time.Hour)
-			}
-		}
-	}
-	tests := map[string]func(w *World, holder *Host){
-		"although it is healthy": blink,
-		"has been down for": func(w *World, holder *Host) {
-			holder.PowerOff()
-			w.Sleep(750 * time.Millisecond) // The last renewal was sent up to 200 ms before the failure.
-			for range 450 {
-				hang(w, w.hosts...)
-				w.Sleep(time.Millisecond)
-			}
-		},
-		"after its service has failed": func(w *World, holder *Host) {
-			g := groupsOf(w.setup)[0]
-			g.Checks = []state.CheckUse{{Name: "service"}}
-			rarely := ServiceCheck()
-			rarely.Interval = time.Minute
-			w.applyWithCheck(holder, g, rarely)
-			w.Sleep(recoveryTime)
-			holder.SetService(false)
-		},
-	}
-	for want, defect := range tests {
-		t.Run(want, func(t *testing.T) {
-			w := run(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
-				defect(w, w.Holder("g1"))
-				w.Sleep(2 * time.Second)
-			})
-			if len(w.failures) == 0 || !strings.Contains(w.failures[0], want) {
-				t.Errorf("got failures %q, want one that contains %q", w.failures, want)
-			}
-		})
 	}
 }
 
@@ -164,7 +109,7 @@ func (w *World) recordOutages(group string) (end func() []period) {
 	var outages []period
 	stopped := w.inBackground(func() {
 		wasDown := false
-		for !w.hasEnded() {
+		for !w.isOver() {
 			select {
 			case <-stop:
 				return
@@ -185,12 +130,6 @@ func (w *World) recordOutages(group string) (end func() []period) {
 		<-stopped
 		return outages
 	}
-}
-
-func (w *World) hasEnded() bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.over
 }
 
 // A long lease that was tried once must not slow down every later boot.

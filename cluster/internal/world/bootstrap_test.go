@@ -102,7 +102,6 @@ func TestBootstrapCreatesOneCluster(t *testing.T) {
 	need.Time(t)
 	for seed := range uint64(5) {
 		playBootstrap(t, Setup{Hosts: 3, Groups: 1, Seed: seed}, func(w *World) {
-			w.expect(lostData) // all disks may be wiped, and the next cluster then starts with a new log
 			random := rand.New(rand.NewPCG(seed, 5))
 			for range 30 {
 				switch h := w.hosts[random.IntN(len(w.hosts))]; {

@@ -56,11 +56,15 @@ func (c processClock) NewResumeTimer() (machine.Timer, error) {
 	return t, nil
 }
 
-// Suspended implements machine.Clock.
+// Suspended implements machine.Clock. Every step of the lease manager begins with this call, so a stopped process waits
+// here. Its goroutines would otherwise keep stepping the manager whenever one of Go's own timers fires.
 func (c processClock) Suspended() time.Duration {
 	w := c.host.world
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	for c.stopped && !c.dead {
+		c.continued.Wait()
+	}
 	return time.Duration(c.host.asleep)
 }
 

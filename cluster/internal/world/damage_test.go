@@ -64,7 +64,7 @@ func (w *World) watchVotes(hosts ...*Host) {
 			}
 			key := fmt.Sprintf("%s in term %d", d.first, vote.Term)
 			if before := votes[key]; before != "" && before != string(vote.Candidate) {
-				w.violate("%s voted for %s and for %s", key, before, vote.Candidate)
+				w.fail("%s voted for %s and for %s", key, before, vote.Candidate)
 			}
 			votes[key] = string(vote.Candidate)
 		}

@@ -11,6 +11,9 @@ func (h *Host) SlowDisk(latency time.Duration) {
 	h.world.note("a sync on %s takes up to %v", h.Name, latency)
 	h.world.mu.Lock()
 	defer h.world.mu.Unlock()
+	if latency < h.disk.latency { // A slow sync may still be in progress.
+		h.faults.stalledAt = time.Now().Add(min(h.disk.latency, time.Second))
+	}
 	h.disk.latency = latency
 	h.world.sampleFaults()
 }

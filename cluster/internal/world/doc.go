@@ -12,9 +12,10 @@
 // Every scenario checks the first two guarantees of docs/design.md, whatever else it asserts. Split brain fails the test
 // at the instant it occurs (split_brain.go). So does downtime beyond one lease, unless a documented exception applies
 // (availability.go and exceptions.go). Random schedules also check that no acknowledged command is lost. A failure
-// prints all events and the logs of all nodes.
+// prints the last events, the logs of all nodes, and the command that repeats the run.
 //
-// Runs are not deterministic, because Go's scheduler is not; replay.go explains what that means for a test's verdict.
+// The make targets build the tests with an overlay of the Go runtime, with which a seed determines the whole run; see
+// overlay/generate. Plain `go test` works too, but then goroutines run in another order each time.
 //
 // Goroutines cannot be killed. After kill -9, those of the old process keep running, but they have no effect on the
 // network or the kernel, and the next process gets a copy of the disk.

@@ -12,191 +12,258 @@ import (
 type exception string
 
 const (
-	noException      exception = ""
 	lostQuorum       exception = "Loss of quorum"
 	noEligibleNode   exception = "No eligible node"
 	paused           exception = "Pause"
 	diedDuringHold   exception = "Restart-hold"
 	startupWait      exception = "Startup wait"
 	notInLine        exception = "A node that has just returned"
-	membershipChange exception = "Membership change"
-	newAddress       exception = "A new address"
 	noLeader         exception = "No leader"
-	runningHooks     exception = "Hooks"
-
-	// The simulator cannot recognize the following, so scenarios declare them with [World.expect].
-	missedPromotions exception = "A voter that missed promotions"
 	lostData         exception = "Lost data"
-
-	// Simulated hosts have no other firewall, so this one never applies.
-	firewallReload exception = "A firewall reload"
+	membershipChange exception = "Membership change"
+	runningHooks     exception = "Hooks"
+	missedPromotions exception = "A voter that missed promotions"
+	newAddress       exception = "A new address"
+	firewallReload   exception = "A firewall reload"
 )
 
-// recoveryTime is how long a connected quorum may need until its nodes are registered in the log and in line for the
-// groups. It usually takes one election. The limit allows for a split vote, or for TCP's backoff after a partition.
-const recoveryTime = 12 * time.Second
-
-// expect turns the availability check off for the rest of a scenario that provokes the given exception.
-func (w *World) expect(e exception) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.expected = e
+var allExceptions = []exception{
+	lostQuorum, noEligibleNode, paused, diedDuringHold, startupWait, notInLine, noLeader, lostData, membershipChange,
+	runningHooks, missedPromotions, newAddress, firewallReload,
 }
 
-// exceptionFor returns why a group that has lost its holder may stay down, if it may. The caller holds mu.
-func (w *World) exceptionFor(g *groupHistory) exception {
-	switch {
-	case w.expected != noException:
-		return w.expected
-	case g.spec == nil || w.network.occupied[g.address]:
-		return newAddress
-	case w.history.view.Paused != nil:
-		return paused
-	case hasHooks(g.spec):
-		return runningHooks
-	case slices.ContainsFunc(w.hosts, func(h *Host) bool { return w.failedDuringRestartHold(h, g) }):
-		return diedDuringHold
+// The times that docs/design.md gives for the exceptions.
+const (
+	// placementTime is how long a leader that can commit may take to register a node or to put it in line.
+	placementTime = 2 * time.Second
+	// recoveryTime is how long that may take if a leader has to be elected first. It allows for split votes.
+	recoveryTime = 12 * time.Second
+	// guardTime is how long a node waits for the others to block a new address.
+	guardTime = time.Second
+	// conflictRetryTime is how long it takes to notice that another host has given up an address.
+	conflictRetryTime = 2*time.Second + probeTime
+)
+
+// syncsPerPlacement is how many syncs in a row an election, a registration and a placement can take together.
+const syncsPerPlacement = 16
+
+// hangingSync is the latency of a sync from which an election may not finish within its timeout.
+const hangingSync = 400 * time.Millisecond
+
+// An excuse says until when an exception applies. That is a fixed time after its condition last held, so it moves on
+// while the condition lasts.
+type excuse struct {
+	exception exception
+	until     time.Time
+}
+
+// after returns the excuse for a condition that last held at a time, and whose effect lasts for d longer.
+func (e exception) after(at time.Time, d time.Duration) excuse { return excuse{e, at.Add(d)} }
+
+func (e excuse) applies() bool { return !time.Now().After(e.until) }
+
+func compareExcuses(a, b excuse) int    { return a.until.Compare(b.until) }
+func longest(excuses ...excuse) excuse  { return slices.MaxFunc(excuses, compareExcuses) }
+func shortest(excuses ...excuse) excuse { return slices.MinFunc(excuses, compareExcuses) }
+
+// All following methods need the world's mu.
+
+// excuseFor returns until when a group may be without a holder: until the first host could take it, unless a single
+// host is in the way of all.
+func (w *World) excuseFor(g *groupHistory) excuse {
+	if g.spec == nil {
+		return newAddress.after(time.Now(), 0)
 	}
-	reason := noEligibleNode
+	first := noEligibleNode.after(time.Now(), time.Hour)
+	blocked := longest(newAddress.after(g.occupiedAt, conflictRetryTime), runningHooks.after(g.hookRanAt, 0))
 	for _, h := range w.hosts {
-		switch obstacle := w.obstacle(h, g); {
-		case obstacle == noException:
-			return noException
-		case obstacle != noEligibleNode && (reason == noEligibleNode || reason == lostQuorum):
-			reason = obstacle
+		first = shortest(first, w.hostExcuse(h, g))
+		blocked = longest(blocked, w.restartHoldExcuse(h, g))
+		if h == g.holder || g.hosts[h].outOfLineAt.Before(h.faults.reloadingAt) {
+			blocked = longest(blocked, firewallReload.after(h.faults.reloadingAt, 0))
 		}
 	}
-	return reason
+	if g.wasExcused { // The voters have forgotten the holder, so the address is probed like a new one.
+		blocked = longest(blocked, newAddress.after(g.probedAt, probeTime))
+	}
+	return longest(w.attribute(first), blocked)
 }
 
-// failedDuringRestartHold reports whether the voters may be keeping the group for a host that cannot serve it.
-func (w *World) failedDuringRestartHold(h *Host, g *groupHistory) bool {
+// attribute tells a loss of quorum from a quorum without an eligible node.
+func (w *World) attribute(e excuse) excuse {
+	if !e.applies() || (e.exception != lostQuorum && e.exception != noEligibleNode) {
+		return e
+	}
+	isNow := func(at time.Time) bool { return time.Since(at) <= checkInterval }
+	hasQuorum := slices.ContainsFunc(w.hosts, func(h *Host) bool {
+		return slices.ContainsFunc(w.quorums(), func(quorum []*Host) bool { return !isNow(w.apartAt(h, quorum)) })
+	})
+	if !hasQuorum {
+		e.exception = lostQuorum
+	}
+	return e
+}
+
+// restartHoldExcuse returns until when the voters may keep a group for a host that failed during its restart-hold.
+func (w *World) restartHoldExcuse(h *Host, g *groupHistory) excuse {
 	hold := h.faults.restartHold
-	if time.Now().After(hold.to) {
-		return false
+	if time.Since(hold.to) > time.Minute || g.hosts[h].firstInLineAt.Before(hold.from) {
+		return excuse{}
 	}
-	return !h.faults.crashedAt.Before(hold.from) || w.obstacle(h, g) != noException
+	end := hold.from.Add(w.grantTime(hold.to.Sub(hold.from)))
+	if h.faults.crashedAt.Before(hold.from) {
+		end = earliest(end, w.hostExcuse(h, g).until)
+	}
+	return excuse{diedDuringHold, end}
 }
 
-// obstacle returns why a host cannot be expected to take over a group. The caller holds mu.
-//
-// A host is ready if it is in line for the group and has had a lease for long enough to claim it. It also counts as
-// ready, whatever the log says, once the cluster has had the time to put it in line.
-func (w *World) obstacle(h *Host, g *groupHistory) exception {
-	eligibleSince := latest(w.eligibleSince(h, g), g.changedAt)
-	if time.Since(latest(eligibleSince, h.faults.downAt)) <= checkInterval {
-		return noEligibleNode
+// hostExcuse returns until when a host cannot be expected to take a group.
+func (w *World) hostExcuse(h *Host, g *groupHistory) excuse {
+	eligibleAt := w.eligibleAt(h, g)
+	if !time.Now().After(latest(w.ineligibleAt(h, g), h.faults.downAt).Add(checkInterval)) {
+		return noEligibleNode.after(time.Now(), time.Hour)
 	}
-	if w.hasRecovered(h, eligibleSince) {
-		return noException
+	own := g.hosts[h]
+	claimTime := w.history.view.Profile.Renew
+	pause := excuse{}
+	if !own.isAssigned {
+		claimTime += w.longestOrdinaryLease() // Successors leave the first lease to the assigned holder.
+		pause = paused.after(h.faults.pausedAt, 0)
 	}
-	if obstacle := w.leaseObstacle(h); obstacle != noException {
-		return obstacle
+
+	// The leader has to put the node in line, and to do that again if the nodes in line fail.
+	placed := w.commitExcuse(h, latest(eligibleAt, g.changedAt, w.history.lastFault))
+	placed.until = earliest(placed.until, latest(own.outOfLineAt, h.faults.unregisteredAt))
+	placed = placed.as(notInLine)
+	if g.holder == nil {
+		placed = newAddress.after(placed.until, guardTime)
 	}
-	switch {
-	case time.Since(g.changedAt) < recoveryTime && g.holder == nil:
-		return newAddress
-	case time.Since(latest(eligibleSince, g.outOfLineAt[h])) < w.failoverTime()+detectionTime(g.spec):
-		return notInLine
-	}
-	return noException
+	return longest(
+		excuse{notInLine, eligibleAt},
+		placed,
+		notInLine.after(earliest(placed.until, h.faults.unregisteredAt), claimTime),
+		pause,
+		w.leaseExcuse(h, claimTime),
+	)
 }
 
-// eligibleSince returns since when nothing about a host itself has kept it from holding a group.
-func (w *World) eligibleSince(h *Host, g *groupHistory) time.Time {
+// as names the exception that waits for a commit, unless a more specific one prevents the commit.
+func (e excuse) as(waiting exception) excuse {
+	if e.exception == noLeader {
+		e.exception = waiting
+	}
+	return e
+}
+
+// ineligibleAt returns when something about a host itself last kept it from holding a group.
+func (w *World) ineligibleAt(h *Host, g *groupHistory) time.Time {
 	if entry := w.history.view.Nodes[h.Name]; entry == nil || g.spec.Excludes(entry) != "" {
 		return time.Now()
 	}
-	since := h.faults.excludedAt
+	at := latest(h.faults.excludedAt, g.hosts[h].backsOffUntil)
 	if usesServiceCheck(g.spec) {
-		since = latest(since, h.faults.serviceDownAt)
+		at = latest(at, h.faults.serviceDownAt)
 	}
 	if g.spec.Probe {
-		since = latest(since, h.faults.portDownAt)
+		at = latest(at, h.faults.portDownAt)
 	}
-	return since
+	return at
 }
 
-// hasRecovered reports whether a host and a quorum are connected, and have been able to commit for recoveryTime since
-// they connected and since the given time. Their disks may have failed afterwards.
-func (w *World) hasRecovered(h *Host, since time.Time) bool {
-	return w.anyQuorum(func(quorum []*Host) bool {
-		hosts := append(quorum, h)
-		since := latest(since, w.connectedSince(hosts), w.history.votersChangedAt)
-		return !w.inStartupWait(quorum) && couldCommitFor(recoveryTime, hosts, since)
-	})
+// eligibleAt returns when a host must have noticed that it can hold a group.
+func (w *World) eligibleAt(h *Host, g *groupHistory) time.Time {
+	at := latest(h.faults.excludedAt, g.hosts[h].backsOffUntil)
+	if usesServiceCheck(g.spec) {
+		at = latest(at, latest(h.faults.serviceDownAt, g.changedAt, h.faults.downAt).Add(checkFailoverTime))
+	}
+	if g.spec.Probe {
+		at = latest(at, h.faults.portDownAt.Add(portFailoverTime))
+	}
+	return at
 }
 
-// leaseObstacle returns why a host cannot be expected to have had a lease for the time of a failover.
-func (w *World) leaseObstacle(h *Host) exception {
-	obstacle := lostQuorum
-	hasLease := w.anyQuorum(func(quorum []*Host) bool {
-		hosts := append(quorum, h)
-		if time.Since(w.connectedSince(hosts)) < w.failoverTime()+w.history.view.Profile.Renew {
-			return false
+// leaseExcuse returns until when no quorum can be expected to grant a host anything. claimTime is how long the host
+// needs to claim a group once a quorum responds.
+func (w *World) leaseExcuse(h *Host, claimTime time.Duration) excuse {
+	first := lostQuorum.after(time.Now(), time.Hour)
+	for _, quorum := range w.quorums() {
+		apartAt := w.apartAt(h, quorum)
+		if apartAt.Equal(time.Now()) {
+			continue
 		}
-		switch {
-		case w.inStartupWait(quorum) || slices.ContainsFunc(hosts, w.isUnregistered):
-			obstacle = startupWait
-		case w.votersAreChanging(hosts):
-			obstacle = membershipChange
-		default:
-			return true
+		lostDataAt := latestOf(append(quorum, h), func(f *hostHistory) time.Time { return f.lostDataAt })
+		e := longest(excuse{lostData, lostDataAt}, excuse{lostQuorum, apartAt})
+		for _, voter := range quorum {
+			e = longest(e, w.voterExcuse(voter))
 		}
-		return false
-	})
-	if hasLease {
-		return noException
+		e.until = e.until.Add(claimTime)
+		first = shortest(first, e)
 	}
-	return obstacle
+	return first
 }
 
-func (w *World) inStartupWait(voters []*Host) bool {
-	return slices.ContainsFunc(voters, func(h *Host) bool {
-		return time.Since(h.faults.amnesiaAt) < w.history.longestLease+w.margin()+w.history.longestLease/50
+// apartAt returns when a host last could not exchange renewals with all voters of a quorum.
+func (w *World) apartAt(h *Host, quorum []*Host) time.Time {
+	downAt := latestOf(append(quorum, h), func(f *hostHistory) time.Time { return f.downAt })
+	return latest(downAt, w.cutAt(h, quorum), h.faults.lapsedAt)
+}
+
+// voterExcuse returns until when a voter that is running and reachable may grant nothing.
+func (w *World) voterExcuse(voter *Host) excuse {
+	history := &voter.faults
+	e := excuse{startupWait, history.waitsUntil}
+	if time.Since(latest(history.unregisteredAt, history.outdatedAt)) > time.Minute {
+		return e
+	}
+	commit := w.commitExcuse(voter, history.outdatedSince)
+	until := func(observed time.Time) excuse { return excuse{commit.exception, earliest(commit.until, observed)} }
+	return longest(e, until(history.unregisteredAt).as(startupWait), until(history.outdatedAt).as(membershipChange))
+}
+
+// commitExcuse returns until when it may take to commit a command about a host that became necessary at a time, and to
+// bring it to that host. A leader that exists must be quick. Otherwise a quorum has recoveryTime.
+func (w *World) commitExcuse(h *Host, since time.Time) excuse {
+	first := noLeader.after(time.Now(), time.Hour)
+	for _, quorum := range w.quorums() {
+		hosts := append(quorum, h)
+		ready := latest(since, latestOf(hosts, func(f *hostHistory) time.Time {
+			return latest(f.downAt, f.stalledAt, f.lostDataAt, f.lapsedAt)
+		}))
+		slowness := 2*w.margin() + syncsPerPlacement*slowestDisk(hosts)
+
+		connected := ready
+		for _, member := range hosts {
+			linked := latest(ready, w.cutAt(member, hosts), latestOnRoutes(w.history.retransmitsAt, member, hosts))
+			connected = latest(connected, linked)
+			if leadsSince := member.memberStatus().leadsSince; !leadsSince.IsZero() && slices.Contains(quorum, member) {
+				first = shortest(first, noLeader.after(latest(linked, leadsSince), placementTime+slowness))
+			}
+		}
+		if missesPromotions(quorum) {
+			first = shortest(first, missedPromotions.after(time.Now(), recoveryTime))
+		} else {
+			first = shortest(first, noLeader.after(connected, recoveryTime+slowness))
+		}
+	}
+	return first
+}
+
+func slowestDisk(hosts []*Host) (latency time.Duration) {
+	for _, h := range hosts {
+		latency = max(latency, h.disk.latency)
+	}
+	return latency
+}
+
+// missesPromotions reports whether a running voter does not know that another voter of a quorum votes.
+func missesPromotions(quorum []*Host) bool {
+	return slices.ContainsFunc(quorum, func(voter *Host) bool {
+		known := voter.memberStatus().voters
+		isUnknown := func(other *Host) bool { return !slices.Contains(known, other.Name) }
+		return len(known) > 0 && slices.ContainsFunc(quorum, isUnknown)
 	})
 }
-
-// isUnregistered reports whether a host's process is missing from its own log, or has only just appeared there.
-func (w *World) isUnregistered(h *Host) bool {
-	registeredAt := h.memberStatus().registeredAt
-	return registeredAt.IsZero() || time.Since(registeredAt) < w.failoverTime()
-}
-
-// votersAreChanging reports whether hosts may disagree about the voters. Without a fault, a change is never noticeable.
-func (w *World) votersAreChanging(hosts []*Host) bool {
-	changedAt := w.history.votersChangedAt
-	if couldCommitFor(recoveryTime, hosts, latest(changedAt, w.connectedSince(hosts))) {
-		return false
-	}
-	lags := slices.ContainsFunc(hosts, func(h *Host) bool {
-		return h.memberStatus().view.Voters.Index != w.history.view.Voters.Index
-	})
-	if !lags && time.Since(changedAt) > recoveryTime {
-		return false
-	}
-	return !w.undisturbedSince(changedAt.Add(-recoveryTime))
-}
-
-// undisturbedSince reports whether all hosts have been up, connected and able to follow the log since a time.
-func (w *World) undisturbedSince(t time.Time) bool {
-	stalled := slices.ContainsFunc(w.hosts, func(h *Host) bool { return h.faults.stalledAt().After(t) })
-	return !stalled && !w.connectedSince(w.hosts).After(t)
-}
-
-func hasHooks(g *state.Group) bool { return g.Prepare != nil || g.Release != nil }
 
 func usesServiceCheck(g *state.Group) bool {
 	return slices.ContainsFunc(g.Checks, func(use state.CheckUse) bool { return use.Name == ServiceCheck().Name })
-}
-
-// detectionTime returns how long a node may take to notice that it has become able to hold a group.
-func detectionTime(g *state.Group) time.Duration {
-	switch {
-	case g.Probe:
-		return portFailoverTime
-	case len(g.Checks) > 0:
-		return checkFailoverTime
-	}
-	return 0
 }

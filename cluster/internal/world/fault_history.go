@@ -1,6 +1,8 @@
 package world
 
 import (
+	"math"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -8,36 +10,48 @@ import (
 	"vipd/cluster/state"
 )
 
-// slowSync is the latency of a sync from which a disk delays elections and commits noticeably.
-const slowSync = 20 * time.Millisecond
-
 // faultHistory records when the network and the cluster as a whole were last disturbed. The world's mu guards it.
 type faultHistory struct {
 	view *state.State // the newest committed state that any node has had; nil before the first one
 
-	lastFault       time.Time // when a fault of a host or the network last began or ended
-	leasesExpireAt  time.Time // by then, every failover that the faults so far have caused is complete
-	cutAt           map[route]time.Time
-	degradedAt      time.Time
-	votersChangedAt time.Time     // includes the time in which a change was not committed yet
-	longestLease    time.Duration // of all profiles and restart-holds so far
+	lastFault      time.Time // when a fault of a host or the network last began or ended
+	leasesExpireAt time.Time // by then, every failover that the faults so far have caused is complete
+	// probersChangedAt is when a host last came up or went down. The others then begin again to compare what they hear.
+	probersChangedAt time.Time
+	cutAt            map[route]time.Time
+	retransmitsAt    map[route]time.Time // when TCP retransmits what it has lost last
+	// worstQuality is the quality of the links, or a worse one that they have had since degradedAt.
+	worstQuality LinkQuality
+	degradedAt   time.Time
 }
 
 // hostHistory records when a host was last in each state that limits what the cluster can expect of it.
 type hostHistory struct {
-	member *member.Member // the one that ran at the last sample
+	member    *member.Member // the one that ran at the last sample
+	clusterID string         // of the last member that ran
 
-	downAt        time.Time // the daemon was not running as a member, or received no datagrams
-	amnesiaAt     time.Time // the voter lost track of its grants, by a boot or a suspension
-	crashedAt     time.Time
-	stoppedAt     time.Time // the daemon was asked to stop
+	isUp       bool
+	downAt     time.Time // the daemon was not running as a member, or received no datagrams
+	lapsedAt   time.Time // lost or late packets were costing the node its lease
+	lostDataAt time.Time // the disk had lost data, and the node had not rejoined yet
+	stalledAt  time.Time // the node could not follow the Raft log
+	crashedAt  time.Time
+
+	amnesiaAt      time.Time // the voter lost track of its grants, by a boot, a suspension or a recovery
+	waitsUntil     time.Time // the end of the longest lease that the voter may have granted before that
+	unregisteredAt time.Time // the node's own log did not name its process
+
+	outdatedSince time.Time // since when the node has not known the current voters; zero while it does
+	outdatedAt    time.Time // that had lasted for longer than an undisturbed commit takes
+
 	excludedAt    time.Time // drained, leaving or a witness
+	pausedAt      time.Time // by the node's own view
+	reloadingAt   time.Time // another program held the nftables lock
 	serviceDownAt time.Time
 	serviceUpAt   time.Time
 	portDownAt    time.Time
 	portUpAt      time.Time
-	restartHold   period   // the latest one
-	stalls        []period // in which the node could not follow the Raft log at full speed, oldest first
+	restartHold   period // the latest one
 }
 
 type period struct{ from, to time.Time }
@@ -49,11 +63,6 @@ func (w *World) fault(change func(), format string, args ...any) {
 	defer w.mu.Unlock()
 	w.sampleFaults()
 	change()
-	w.recordFault()
-}
-
-// recordFault records that a fault has just begun or ended. The caller holds mu.
-func (w *World) recordFault() {
 	w.history.lastFault = time.Now()
 	w.allowFailover()
 	w.sampleFaults()
@@ -66,54 +75,70 @@ func (w *World) allowFailover() {
 	}
 }
 
+// noteRetransmission records that TCP waits before it tries a route again. The caller holds mu.
+func (w *World) noteRetransmission(from, to netip.Addr, wait time.Duration) {
+	r := route{from, to}
+	w.history.retransmitsAt[r] = latest(w.history.retransmitsAt[r], time.Now().Add(wait))
+}
+
 // sampleFaults brings all histories up to date. The caller holds mu.
 func (w *World) sampleFaults() {
 	now := time.Now()
-	w.sampleView(now)
+	w.sampleView()
+	if w.history.view == nil {
+		return
+	}
 	for route, faults := range w.network.cuts {
 		if faults > 0 {
 			w.history.cutAt[route] = now
 		}
 	}
-	if w.network.quality != healthyLink {
-		w.history.degradedAt = now
-	}
+	w.sampleQuality(now)
 	for _, h := range w.hosts {
 		h.sampleFaults(now)
 	}
 }
 
-func (w *World) sampleView(now time.Time) {
+// sampleQuality remembers bad links for one lease, because a lost renewal matters for that long.
+func (w *World) sampleQuality(now time.Time) {
+	history := &w.history
+	quality := w.network.quality
+	if now.Sub(history.degradedAt) > w.longestOrdinaryLease() {
+		history.worstQuality = quality
+	}
+	history.worstQuality.Loss = max(history.worstQuality.Loss, quality.Loss)
+	history.worstQuality.Delay = max(history.worstQuality.Delay, quality.Delay)
+	if quality.Loss == history.worstQuality.Loss && quality.Delay == history.worstQuality.Delay {
+		history.degradedAt = now
+	}
+}
+
+func (w *World) sampleView() {
 	history := &w.history
 	previous := history.view
-	var newestConfig uint64
 	for _, h := range w.hosts {
-		status := h.memberStatus()
-		newestConfig = max(newestConfig, status.newestConfig)
-		if status.member == nil {
-			continue
-		}
 		// The status is too old for this: a leader may commit a move and die before the next sample.
-		if view := status.member.View(); history.view == nil || view.Index > history.view.Index {
-			history.view = view
+		if m := h.memberStatus().member; m != nil && (history.view == nil || m.View().Index > history.view.Index) {
+			history.view = m.View()
 		}
 	}
 	view := history.view
-	if view == nil {
+	if previous == nil || previous == view {
 		return
 	}
-	if newestConfig > view.Voters.Index || previous != nil && previous.Voters.Index != view.Voters.Index {
-		history.votersChangedAt = now
-	}
-	if view != previous {
-		history.longestLease = max(history.longestLease, view.MaxLeaseInUse())
-	}
-	if previous != nil && previous.ProfileIndex != view.ProfileIndex {
-		w.allowFailover() // a failover that is in progress continues with the new lease
-	}
-	if previous != nil && previous != view && w.removesWithoutHandover(previous, view) {
+	// A failover that is in progress continues with the new lease.
+	if previous.ProfileIndex != view.ProfileIndex || w.removesWithoutHandover(previous, view) {
 		w.allowFailover()
 	}
+	// New voters can turn an earlier fault into a partition of a holder.
+	if previous.Voters.Index != view.Voters.Index && !w.isUndisturbed() {
+		w.allowFailover()
+	}
+}
+
+// isUndisturbed reports whether all hosts are up and connected to each other.
+func (w *World) isUndisturbed() bool {
+	return !slices.ContainsFunc(w.hosts, func(h *Host) bool { return time.Since(w.apartAt(h, w.Hosts(h))) <= checkInterval })
 }
 
 // removesWithoutHandover reports whether the removal of a node begins between two states, although that node has not
@@ -128,42 +153,76 @@ func (w *World) removesWithoutHandover(before, after *state.State) bool {
 func (h *Host) sampleFaults(now time.Time) {
 	history := &h.faults
 	status := h.memberStatus()
-	var entry *state.Node
-	if view := h.world.history.view; view != nil {
-		entry = view.Nodes[h.Name]
+	entry := h.world.history.view.Nodes[h.Name]
+	mark := func(at *time.Time, holds bool) {
+		if holds {
+			*at = now
+		}
 	}
 
 	// A member whose failed disk works again is about to restart.
-	restarting := status.member != history.member || status.diskFailed && h.disk.broken == nil
+	restarting := status.member != history.member || (status.diskFailed && h.disk.broken == nil)
+	isRecovered := status.member != nil && history.clusterID != "" && status.member.Identity.ClusterID != history.clusterID
+	mark(&history.amnesiaAt, isRecovered)
 	history.member = status.member
+	if status.member != nil {
+		history.clusterID = status.member.Identity.ClusterID
+	}
 	isMember := status.member != nil && entry != nil && !entry.Leaving && entry.DataDirID == status.member.Self.DataDirID
 	isUp := isMember && !restarting && !status.stopping && !h.process.stopped && h.udpBlocked == 0
-	if !isUp || h.lostData && !status.mayGrant {
-		history.downAt = now
-	}
+	mark(&history.downAt, !isUp || entry.InDrill())
+	mark(&h.world.history.probersChangedAt, isUp != history.isUp)
+	history.isUp = isUp
 	if entry.InDrill() { // the node pretends to have failed
-		history.downAt = now
 		h.world.allowFailover()
 	}
-	if entry == nil || entry.Drained || entry.IsWitness() {
-		history.excludedAt = now
+	if isUp && h.world.linksCanCostALease() && status.isAboutToLapse(h.world.history.view.Profile) {
+		history.lapsedAt = now
+		h.world.allowFailover()
 	}
+
+	if h.lostData && isUp && status.registered && status.mayGrant {
+		h.lostData = false
+	}
+	mark(&history.lostDataAt, h.lostData)
+	mark(&history.stalledAt, h.disk.latency >= hangingSync || h.disk.broken != nil || h.tcpBlocked+h.connectBlocked > 0)
+	mark(&history.unregisteredAt, !status.registered)
+	if status.member != nil {
+		h.sampleStartupWait(status)
+		h.sampleVoters(now, status)
+		mark(&history.pausedAt, status.view.Paused != nil)
+	}
+
+	mark(&history.excludedAt, entry == nil || entry.Drained || entry.IsWitness())
+	mark(&history.reloadingAt, h.reloads > 0)
+	mark(&history.serviceDownAt, h.serviceDown.Load())
+	mark(&history.serviceUpAt, !h.serviceDown.Load())
+	mark(&history.portDownAt, h.unplugged+h.vipsFiltered > 0)
+	mark(&history.portUpAt, h.unplugged == 0)
 	if entry != nil && entry.ExtendedLease != 0 {
 		history.extendRestartHold(now, entry.ExtendedLease, isUp)
 	}
-	if h.disk.latency > slowSync || h.disk.broken != nil || h.tcpBlocked+h.connectBlocked > 0 {
-		history.stall(now)
+}
+
+// sampleStartupWait records how long a voter may wait. It decides that when it has registered, from its disk and the log.
+func (h *Host) sampleStartupWait(status memberStatus) {
+	history := &h.faults
+	if time.Since(latest(history.unregisteredAt, history.amnesiaAt)) <= 2*statusInterval {
+		history.waitsUntil = latest(history.waitsUntil, history.amnesiaAt.Add(h.world.grantTime(status.maxLease)))
 	}
-	if h.serviceDown.Load() {
-		history.serviceDownAt = now
-	} else {
-		history.serviceUpAt = now
-	}
-	if h.unplugged+h.vipsFiltered > 0 {
-		history.portDownAt = now
-	}
-	if h.unplugged == 0 {
-		history.portUpAt = now
+}
+
+// sampleVoters records whether a node lags behind a change of the voters, or has one that is not committed.
+func (h *Host) sampleVoters(now time.Time, status memberStatus) {
+	history := &h.faults
+	view := h.world.history.view
+	switch {
+	case status.newestConfig == view.Voters.Index && status.view.Voters.Index == view.Voters.Index:
+		history.outdatedSince = time.Time{}
+	case history.outdatedSince.IsZero():
+		history.outdatedSince = now
+	case now.Sub(history.outdatedSince) > view.Profile.Renew:
+		history.outdatedAt = now
 	}
 }
 
@@ -178,53 +237,49 @@ func (h *hostHistory) extendRestartHold(now time.Time, lease time.Duration, isUp
 	}
 }
 
-func (h *hostHistory) stall(now time.Time) {
-	if last := len(h.stalls) - 1; last >= 0 && now.Sub(h.stalls[last].to) <= checkInterval {
-		h.stalls[last].to = now
-		return
+// negligible is the probability below which the check assumes that bad luck does not happen.
+const negligible = 1e-8
+
+// lostAttempts returns how many round trips in a row may be lost on the current links. The caller holds mu.
+func (w *World) lostAttempts() int {
+	delivered := 1 - w.history.worstQuality.Loss
+	if delivered == 1 {
+		return 0
 	}
-	h.stalls = append(h.stalls, period{from: now, to: now})
+	return int(math.Log(negligible) / math.Log(1-delivered*delivered))
 }
 
-// stalledAt returns when the node last could not follow the log at full speed.
-func (h *hostHistory) stalledAt() time.Time {
-	if len(h.stalls) == 0 {
-		return time.Time{}
+// slowestDelay returns the longest time that a packet can take. The caller holds mu.
+func (w *World) slowestDelay() time.Duration {
+	var slowest time.Duration
+	for _, delay := range w.network.delays {
+		slowest = max(slowest, delay)
 	}
-	return h.stalls[len(h.stalls)-1].to
+	return slowest + w.history.worstQuality.Delay
 }
 
-// connectedSince returns since when all of hosts have been up and connected to each other. The caller holds mu.
-func (w *World) connectedSince(hosts []*Host) time.Time {
-	since := w.history.degradedAt
-	for _, from := range hosts {
-		since = latest(since, from.faults.downAt)
-		for _, to := range hosts {
-			since = latest(since, w.history.cutAt[route{from.ip, to.ip}])
-		}
-	}
-	return since
+// linksCanCostALease reports whether the links lose or delay enough packets for a fence to close between two renewals.
+// The caller holds mu.
+func (w *World) linksCanCostALease() bool {
+	profile := w.history.view.Profile
+	longestGap := time.Duration(1+w.lostAttempts())*profile.Renew + 2*w.slowestDelay()
+	return longestGap > profile.Lease*3/4
 }
 
-// couldCommitFor reports whether there has been a period of length d after since in which none of hosts was stalled.
-// The caller holds the world's mu.
-func couldCommitFor(d time.Duration, hosts []*Host, since time.Time) bool {
-	var stalls []period
-	for _, h := range hosts {
-		stalls = append(stalls, h.faults.stalls...)
-	}
-	slices.SortFunc(stalls, func(a, b period) int { return a.from.Compare(b.from) })
-	for _, stall := range stalls {
-		if stall.from.Sub(since) >= d {
-			return true
-		}
-		since = latest(since, stall.to)
-	}
-	return time.Since(since) >= d
+// cutAt returns when a host was last cut off from one of others, in either direction. The caller holds mu.
+func (w *World) cutAt(h *Host, others []*Host) (at time.Time) {
+	return latestOnRoutes(w.history.cutAt, h, others)
 }
 
-// anyQuorum reports whether accept returns true for some quorum of the voters. The caller holds mu.
-func (w *World) anyQuorum(accept func(quorum []*Host) bool) bool {
+func latestOnRoutes(times map[route]time.Time, h *Host, others []*Host) (at time.Time) {
+	for _, other := range others {
+		at = latest(at, times[route{h.ip, other.ip}], times[route{other.ip, h.ip}])
+	}
+	return at
+}
+
+// quorums returns every smallest quorum of the voters. The caller holds mu.
+func (w *World) quorums() (all [][]*Host) {
 	names := w.history.view.Voters.Names
 	for set := range 1 << len(names) {
 		var quorum []*Host
@@ -233,11 +288,20 @@ func (w *World) anyQuorum(accept func(quorum []*Host) bool) bool {
 				quorum = append(quorum, w.Host(name))
 			}
 		}
-		if len(quorum) == len(names)/2+1 && accept(quorum) {
-			return true
+		if len(quorum) == len(names)/2+1 {
+			all = append(all, slices.Clip(quorum))
 		}
 	}
-	return false
+	return all
 }
 
-func latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }
+// latestOf returns the latest time that at returns for one of hosts.
+func latestOf(hosts []*Host, at func(*hostHistory) time.Time) (t time.Time) {
+	for _, h := range hosts {
+		t = latest(t, at(&h.faults))
+	}
+	return t
+}
+
+func latest(times ...time.Time) time.Time   { return slices.MaxFunc(times, time.Time.Compare) }
+func earliest(times ...time.Time) time.Time { return slices.MinFunc(times, time.Time.Compare) }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"vipd/cluster/loop"
 	"vipd/cluster/machine"
 	"vipd/vip/fence"
 )
@@ -21,12 +22,17 @@ type table struct {
 type processFence struct {
 	*process
 	open bool
+	// known is the map of the table that this process has used last. It remains when the table is deleted.
+	known   map[netip.Addr]bool
+	exposed []netip.Addr // what Restore has left unguarded last
 }
 
 // OpenFence implements machine.Kernel.
 func (k processKernel) OpenFence(all, _ []netip.Addr) (machine.Fence, error) {
+	k.awaitLock()
+	var guarded map[netip.Addr]bool
 	err := k.call(func() error {
-		guarded := map[netip.Addr]bool{}
+		guarded = map[netip.Addr]bool{}
 		for _, ip := range all {
 			guarded[ip] = false
 		}
@@ -38,11 +44,12 @@ func (k processKernel) OpenFence(all, _ []netip.Addr) (machine.Fence, error) {
 		k.host.fence = &table{guarded: guarded}
 		return nil
 	})
-	return &processFence{process: k.process}, err
+	return &processFence{process: k.process, known: guarded}, err
 }
 
 // AdoptFence implements machine.Kernel.
 func (k processKernel) AdoptFence() (machine.Fence, error) {
+	f := &processFence{process: k.process, open: true}
 	err := k.call(func() error {
 		switch t := k.host.fence; {
 		case t == nil:
@@ -50,9 +57,10 @@ func (k processKernel) AdoptFence() (machine.Fence, error) {
 		case t.until <= k.host.kernelTime.now():
 			return fence.ErrShut
 		}
+		f.known = k.host.fence.guarded
 		return nil
 	})
-	return &processFence{process: k.process, open: true}, err
+	return f, err
 }
 
 // RemoveFence implements machine.Kernel.
@@ -63,10 +71,60 @@ func (k processKernel) RemoveFence() error {
 	})
 }
 
-// WatchFence implements machine.Kernel. In this world, only vipd changes fences.
-func (processKernel) WatchFence(ctx context.Context, _ func()) error {
-	<-ctx.Done()
+// WatchFence implements machine.Kernel.
+func (k processKernel) WatchFence(ctx context.Context, changed func()) error {
+	w := k.host.world
+	wake := make(chan struct{}, 1)
+	w.mu.Lock()
+	k.host.fenceWatchers[wake] = true
+	w.mu.Unlock()
+	loop.Run(ctx, wake, func() time.Duration {
+		changed()
+		return loop.UntilWoken
+	})
+	w.mu.Lock()
+	delete(k.host.fenceWatchers, wake)
+	w.mu.Unlock()
 	return nil
+}
+
+// ReloadFirewall loads a ruleset that begins with `flush ruleset`. That holds the nftables lock while virtual time
+// passes, and then deletes the fence.
+func (h *Host) ReloadFirewall(d time.Duration) {
+	w := h.world
+	w.note("%s reloads its firewall for %v", h.Name, d)
+	w.mu.Lock()
+	h.reloads++
+	w.sampleFaults()
+	w.mu.Unlock()
+	time.Sleep(d)
+
+	w.note("%s has flushed its firewall", h.Name)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.sampleFaults()
+	h.reloads--
+	h.flushedAt = time.Now()
+	w.change(h, func() { h.fence = nil })
+	h.reloaded.Broadcast()
+	for wake := range h.fenceWatchers {
+		loop.Wake(wake)
+	}
+}
+
+// awaitLock waits until no firewall reload holds the nftables lock, as a transaction does.
+func (p *process) awaitLock() {
+	p.host.world.mu.Lock()
+	defer p.host.world.mu.Unlock()
+	for p.host.reloads > 0 && !p.dead {
+		p.host.reloaded.Wait()
+	}
+}
+
+// transact is like change, for operations that are nftables transactions.
+func (f *processFence) transact(do func(*table) error) error {
+	f.awaitLock()
+	return f.change(do)
 }
 
 // change is like call, for operations that need the fence's tables.
@@ -98,7 +156,7 @@ func (f *processFence) shut(t *table) {
 
 // Open implements machine.Fence.
 func (f *processFence) Open(until int64) error {
-	return f.change(func(t *table) error {
+	return f.transact(func(t *table) error {
 		if slices.Contains(slices.Collect(maps.Values(t.guarded)), true) {
 			return fence.ErrHeld
 		}
@@ -127,7 +185,7 @@ func (f *processFence) Shut() error {
 
 // setPassing guards addrs, and sets whether they pass.
 func (f *processFence) setPassing(addrs []netip.Addr, passing bool) error {
-	return f.change(func(t *table) error {
+	return f.transact(func(t *table) error {
 		for _, ip := range addrs {
 			t.guarded[ip] = passing
 		}
@@ -143,7 +201,7 @@ func (f *processFence) Block(addrs []netip.Addr) error { return f.setPassing(add
 
 // Guard implements machine.Fence.
 func (f *processFence) Guard(all, _ []netip.Addr) error {
-	return f.change(func(t *table) error {
+	return f.transact(func(t *table) error {
 		maps.DeleteFunc(t.guarded, func(ip netip.Addr, held bool) bool { return !held && !slices.Contains(all, ip) })
 		for _, ip := range all {
 			if _, known := t.guarded[ip]; !known {
@@ -184,14 +242,20 @@ func (f *processFence) Verify() error { return f.change(func(*table) error { ret
 
 // Restore implements machine.Fence.
 func (f *processFence) Restore(serving []netip.Addr) error {
-	return f.change(func(t *table) error {
-		for ip := range t.guarded {
-			t.guarded[ip] = false
+	f.awaitLock()
+	return f.call(func() error {
+		for ip := range f.known {
+			f.known[ip] = false
+		}
+		for _, ip := range f.exposed {
+			f.known[ip] = false
 		}
 		for _, ip := range serving {
-			delete(t.guarded, ip)
+			delete(f.known, ip)
 		}
-		f.shut(t)
+		f.exposed = serving
+		f.host.fence = &table{guarded: f.known}
+		f.open = false
 		return nil
 	})
 }

@@ -1,22 +1,11 @@
 package world
 
 import (
-	"os"
 	"sync"
 	"testing"
-	"testing/synctest"
 
 	"vipd/cluster/api"
 )
-
-// tempDir creates a directory, in memory if possible, because the simulator decides how fast disks are.
-func tempDir(t *testing.T) string {
-	root, err := os.MkdirTemp("/dev/shm", "vipd-world-")
-	if err != nil {
-		return t.TempDir()
-	}
-	return root
-}
 
 var (
 	formedMu sync.Mutex
@@ -37,22 +26,13 @@ func formedDisks(t *testing.T, s Setup) []image {
 }
 
 // disksAfter runs a scenario on new hosts, stops them, and returns their disks.
-func disksAfter(t *testing.T, s Setup, scenario func(*World)) (disks []image) {
+func disksAfter(t *testing.T, s Setup, scenario func(*World)) []image {
 	t.Helper()
-	root := tempDir(t)
-	defer os.RemoveAll(root)
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(s, root)
-		w.attempt(func() { scenario(w) })
-		w.end()
-		if len(w.failures) > 0 {
-			t.Fatalf("form a cluster: %v\n%s", w.failures, w.journal)
-		}
-		for _, h := range w.hosts {
-			disks = append(disks, h.disk.image())
-		}
-	})
-	return disks
+	w := simulate(t, s, scenario)
+	if len(w.failures) > 0 {
+		t.Fatalf("form a cluster: %v\n%s", w.failures, w.journal)
+	}
+	return w.finalDisks
 }
 
 // form creates a cluster with its groups on the first host and joins all others, as an operator would.

@@ -1,32 +1,20 @@
 package world
 
 import (
-	"os"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 )
 
 // playFromScratch runs a scenario on hosts with empty disks whose daemons have not been started.
 func playFromScratch(t *testing.T, s Setup, scenario func(*World)) {
 	t.Helper()
-	judge(t, func() *World { return runFromScratch(t, s, scenario) })
-}
-
-func runFromScratch(t *testing.T, s Setup, scenario func(*World)) (w *World) {
-	t.Helper()
-	root := tempDir(t)
-	defer os.RemoveAll(root)
-	synctest.Test(t, func(*testing.T) {
-		w = newWorld(s, root)
-		defer w.end()
-		w.attempt(func() {
-			w.startAvailabilityCheck()
-			scenario(w)
-		})
+	s.Seed += *seedFlag
+	w := simulate(t, s, func(w *World) {
+		w.startAvailabilityCheck()
+		scenario(w)
 	})
-	return w
+	w.report(t, replayCommand(t.Name(), *seedFlag))
 }
 
 // A group is served without interruption while hosts join, and no host logs a warning. The cluster survives the death

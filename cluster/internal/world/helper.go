@@ -96,8 +96,19 @@ func (h *helper) Exec(ctx context.Context, c script.Command) (string, error) {
 		return "", ctx.Err()
 	case err != nil && alive.Err() != nil:
 		return "", script.ErrLeaseEnded
+	case slices.Contains(c.Env, "VIPD_HOOK=prepare"):
+		h.recordPrepare(hook, err == nil)
 	}
 	return "", err
+}
+
+func (h *helper) recordPrepare(hook *hookRun, succeeded bool) {
+	host := h.daemon.host
+	host.world.mu.Lock()
+	defer host.world.mu.Unlock()
+	for _, ip := range hook.addresses {
+		host.world.recordPrepare(host, ip, succeeded)
+	}
 }
 
 // start records the start of a script, unless it needs a lease that has ended.

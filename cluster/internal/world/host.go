@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net/netip"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing/synctest"
@@ -25,23 +26,27 @@ type Host struct {
 	serviceDown atomic.Bool // makes ServiceCheck fail on this host
 
 	// The world's mu guards the following fields.
-	on           bool
-	boots        int
-	hardware     driftingClock // measures leases
-	kernelTime   driftingClock // the slewed clock, for timers and the fence's timeouts
-	asleep       int64         // the total time spent suspended, in nanoseconds
-	resumed      time.Time     // the end of the last pause or suspension
-	timers       map[*timer]bool
-	addresses    []hostAddress
-	fence        *table
-	hooks        []*hookRun // the prepare and release scripts that are running
-	runtimeStore []byte     // cleared by a boot
-	watchers     map[chan<- struct{}]bool
-	process      *process // nil if no daemon is running
-	newest       *process // the process that was started last
-	faults       hostHistory
-	lostData     bool     // the disk has been rolled back or damaged at some time
-	backup       Snapshot // an earlier state of the disk, for random schedules
+	on            bool
+	boots         int
+	hardware      driftingClock // measures leases
+	kernelTime    driftingClock // the slewed clock, for timers and the fence's timeouts
+	asleep        int64         // the total time spent suspended, in nanoseconds
+	resumed       time.Time     // the end of the last pause or suspension
+	timers        map[*timer]bool
+	addresses     []hostAddress
+	fence         *table
+	hooks         []*hookRun // the prepare and release scripts that are running
+	runtimeStore  []byte     // cleared by a boot
+	watchers      map[chan<- struct{}]bool
+	fenceWatchers map[chan<- struct{}]bool
+	reloads       int // how many firewall reloads are holding the nftables lock
+	reloaded      *sync.Cond
+	flushedAt     time.Time
+	process       *process // nil if no daemon is running
+	newest        *process // the process that was started last
+	faults        hostHistory
+	lostData      bool     // the disk has been rolled back or damaged, and the node has not rejoined yet
+	backup        Snapshot // an earlier state of the disk, for random schedules
 
 	// These count the active faults of each kind; see network_faults.go.
 	tcpBlocked     int
@@ -143,7 +148,6 @@ func (h *Host) requestStop() *process {
 		p.stopRequested = true
 		p.end()
 		h.process = nil
-		h.faults.stoppedAt = time.Now()
 	}
 	return p
 }
@@ -192,7 +196,7 @@ func (h *Host) crash(notifyPeers bool) {
 
 // serves reports whether the host serves an address. The caller holds the world's mu.
 func (h *Host) serves(ip netip.Addr) bool {
-	if !h.on || h.kernelTime.rate == 0 {
+	if !h.on || h.kernelTime.rate == 0 || h.world.blackout {
 		return false
 	}
 	for _, address := range h.addresses {
@@ -219,10 +223,13 @@ func (h *Host) passes(ip netip.Addr) bool {
 // occupies reports whether the host does anything with an address that only one host may do at a time. The caller holds
 // the world's mu.
 func (h *Host) occupies(ip netip.Addr) bool {
-	runsHook := h.kernelTime.rate != 0 && slices.ContainsFunc(h.hooks, func(run *hookRun) bool {
-		return slices.Contains(run.addresses, ip)
-	})
-	return h.serves(ip) || h.passes(ip) || runsHook
+	return h.serves(ip) || h.passes(ip) || h.runsHookFor(ip)
+}
+
+// runsHookFor reports whether a prepare or release script is running for an address. The caller holds the world's mu.
+func (h *Host) runsHookFor(ip netip.Addr) bool {
+	isForIP := func(run *hookRun) bool { return slices.Contains(run.addresses, ip) }
+	return h.kernelTime.rate != 0 && slices.ContainsFunc(h.hooks, isForIP)
 }
 
 // notifyWatchers tells the daemon that the host's addresses have changed. The caller holds the world's mu.

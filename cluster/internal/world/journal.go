@@ -3,7 +3,9 @@ package world
 import (
 	"bytes"
 	"fmt"
+	"hash/crc32"
 	"log/slog"
+	"math"
 	"os"
 	"strings"
 	"sync"
@@ -16,10 +18,13 @@ type journal struct {
 	level slog.Level
 	mu    sync.Mutex
 	lines []string
+	// checksum identifies the run. It covers all lines so far, with root, which differs between runs, left out.
+	checksum uint32
+	root     string
 }
 
-func newJournal(w *World) *journal {
-	j := &journal{world: w, level: slog.LevelInfo}
+func newJournal(w *World, root string) *journal {
+	j := &journal{world: w, root: root, level: slog.LevelInfo}
 	if os.Getenv("WORLD_LOG") == "debug" {
 		j.level = slog.LevelDebug
 	}
@@ -30,22 +35,19 @@ func (j *journal) add(text string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	millis := float64(time.Since(j.world.began).Microseconds()) / 1000
-	j.lines = append(j.lines, fmt.Sprintf("%11.3f %s", millis, text))
+	line := fmt.Sprintf("%11.3f %s", millis, strings.ReplaceAll(text, j.root, ""))
+	j.lines = append(j.lines, line)
+	j.checksum = crc32.Update(j.checksum, crc32.IEEETable, []byte(line))
 }
 
-// trim discards all but the most recent lines.
-func (j *journal) trim() {
-	const kept = 200
+// last returns the most recent n lines.
+func (j *journal) last(n int) string {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.lines = j.lines[max(0, len(j.lines)-kept):]
+	return strings.Join(j.lines[max(0, len(j.lines)-n):], "\n")
 }
 
-func (j *journal) String() string {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return strings.Join(j.lines, "\n")
-}
+func (j *journal) String() string { return j.last(math.MaxInt) }
 
 // of returns the logger of a process.
 func (j *journal) of(p *process) *slog.Logger {

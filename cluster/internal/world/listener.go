@@ -113,6 +113,10 @@ func (p *process) Dial(ctx context.Context, from netip.Addr, to string) (net.Con
 		if wait == 0 { // The SYN was lost. Retransmit it with exponential backoff, like Linux.
 			wait = backoff
 			backoff *= 2
+			w := p.host.world
+			w.mu.Lock()
+			w.noteRetransmission(p.host.ip, w.network.translate(at).Addr(), wait)
+			w.mu.Unlock()
 		}
 		timer := time.NewTimer(wait)
 		select {

@@ -5,14 +5,14 @@ import (
 	"runtime"
 	"runtime/debug"
 	"testing"
+	"time"
 )
 
-// In virtual time, usually only one goroutine is runnable. With more threads, and with garbage collection as frequent as
-// in a daemon, the same scenarios take 50 % more CPU time.
+// The overlay needs a single thread, and in virtual time usually only one goroutine is runnable anyway. With garbage
+// collection as frequent as in a daemon, the same scenarios take much more CPU time.
 func TestMain(m *testing.M) {
-	if os.Getenv("GOMAXPROCS") == "" {
-		runtime.GOMAXPROCS(1)
-	}
+	runtime.GOMAXPROCS(1)
+	time.Local = time.UTC
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(400)
 	}

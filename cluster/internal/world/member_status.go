@@ -1,6 +1,7 @@
 package world
 
 import (
+	"cmp"
 	"time"
 
 	"vipd/cluster/member"
@@ -15,10 +16,19 @@ type memberStatus struct {
 	member       *member.Member
 	view         *state.State
 	newestConfig uint64    // the index of the newest voter configuration in the log, committed or not
-	registeredAt time.Time // when the node first saw its process in the log; zero until then
+	voters       []string  // by that configuration
+	registered   bool      // the node has seen its process in the log
+	leadsSince   time.Time // zero unless the node is the leader
 	mayGrant     bool
 	diskFailed   bool
-	stopping     bool // the member is handing over its groups, for example because it leaves the cluster
+	stopping     bool          // the member is handing over its groups, for example because it leaves the cluster
+	maxLease     time.Duration // the longest lease that the voter may have granted, by its disk and its log
+	leaseLeft    time.Duration // of the node's lease, or of its first grant if that ends earlier
+}
+
+// isAboutToLapse reports whether the node's fence may close before the next status is read.
+func (s memberStatus) isAboutToLapse(profile state.Profile) bool {
+	return s.leaseLeft < profile.Lease/4+statusInterval
 }
 
 // trackMember keeps p.status up to date until the process ends. It runs in a goroutine of its own, because the daemon
@@ -49,20 +59,31 @@ func (p *process) readStatus(previous memberStatus) memberStatus {
 	if m == nil {
 		return memberStatus{}
 	}
+	if m != previous.member {
+		previous = memberStatus{}
+	}
+	view := m.View()
 	report, _ := m.Reports.Of(p.host.Name)
 	status := memberStatus{
 		member:       m,
-		view:         m.View(),
+		view:         view,
 		newestConfig: m.Raft.NewestConfig(),
+		voters:       previous.voters,
+		registered:   previous.registered || m.IsCurrent(view),
 		mayGrant:     m.Raft.MayPromise(),
 		diskFailed:   m.Raft.DiskErr() != nil,
 		stopping:     report.Stopping,
+		maxLease:     max(m.Stores.Voter.MaxLease(), view.MaxLeaseInUse()),
+		leaseLeft:    -m.Lease.SinceLeaseExpiry(),
 	}
-	switch entry := m.Self.EntryIn(status.view); {
-	case m == previous.member && !previous.registeredAt.IsZero():
-		status.registeredAt = previous.registeredAt
-	case entry != nil && entry.Incarnation == m.Self.Incarnation:
-		status.registeredAt = time.Now()
+	if status.newestConfig != previous.newestConfig {
+		status.voters = m.Raft.VoterNames()
+	}
+	if deadline := m.Fence.Deadline(); deadline != 0 {
+		status.leaseLeft = min(status.leaseLeft, deadline.Sub(m.Clock.Now()))
+	}
+	if m.Raft.Leads() {
+		status.leadsSince = cmp.Or(previous.leadsSince, time.Now())
 	}
 	return status
 }

@@ -15,7 +15,8 @@ type network struct {
 	quality      LinkQuality
 	packets      map[netip.AddrPort]*packets
 	listeners    map[netip.AddrPort]*listener
-	streams      map[*stream]bool
+	streams      map[int]*stream // by ID, because the overlay supports only small maps with pointers as keys
+	lastStream   int
 	helloSockets map[*helloSocket]bool
 	occupied     map[netip.Addr]bool         // addresses of hosts outside the cluster
 	probedAt     map[conflictProbe]time.Time // when each conflict probe began
@@ -45,7 +46,7 @@ func newNetwork(w *World, seed uint64) *network {
 		quality:        healthyLink,
 		packets:        map[netip.AddrPort]*packets{},
 		listeners:      map[netip.AddrPort]*listener{},
-		streams:        map[*stream]bool{},
+		streams:        map[int]*stream{},
 		helloSockets:   map[*helloSocket]bool{},
 		occupied:       map[netip.Addr]bool{},
 		probedAt:       map[conflictProbe]time.Time{},
@@ -111,7 +112,7 @@ func (n *network) close(p *process, notifyPeers bool) {
 			delete(n.packets, at)
 		}
 	}
-	for s := range n.streams {
+	for _, s := range n.streams {
 		switch {
 		case s.owner != p:
 		case notifyPeers:

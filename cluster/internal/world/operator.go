@@ -2,6 +2,7 @@ package world
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"time"
 
@@ -33,7 +34,8 @@ func callWithin[Out any](timeout time.Duration, h *Host, request api.Request[Out
 		return api.Call(ctx, p.node, request) // scenarios poll the status, which would flood the journal
 	}
 
-	w.note("vipctl on %s: %T%.200s", h.Name, request, fmt.Sprintf("%+v", request))
+	text, _ := json.Marshal(request) // The verbs of package fmt would print pointers, which differ between runs.
+	w.note("vipctl on %s: %T%.200s", h.Name, request, text)
 	result, err := api.Call(ctx, p.node, request)
 	w.mu.Lock()
 	dead := p.dead

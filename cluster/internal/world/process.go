@@ -120,6 +120,7 @@ func (p *process) halt(stopped bool) {
 func (p *process) wake() {
 	n := p.host.world.network
 	p.continued.Broadcast()
+	p.host.reloaded.Broadcast()
 	for t := range p.host.timers {
 		t.changed.Broadcast()
 	}
@@ -129,7 +130,7 @@ func (p *process) wake() {
 	for _, l := range n.listeners {
 		l.changed.Broadcast()
 	}
-	for s := range n.streams {
+	for _, s := range n.streams {
 		s.changed.Broadcast()
 	}
 }

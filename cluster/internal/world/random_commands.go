@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync/atomic"
+	"time"
 
 	"vipd/cluster/api"
 	"vipd/cluster/state"
@@ -49,7 +50,7 @@ func (o *operator) command(random *rand.Rand) {
 	at := nodes[random.IntN(len(nodes))]
 	target := w.hosts[random.IntN(len(w.hosts))]
 	mayRemove := at != target && !o.removed[at] // a host that may have been removed cannot admit another
-	switch random.IntN(10) {
+	switch random.IntN(11) {
 	case 0, 1, 2:
 		o.apply(at)
 	case 3:
@@ -70,6 +71,8 @@ func (o *operator) command(random *rand.Rand) {
 		}
 	case 9:
 		o.limitVoters(at, []int{3, 5}[random.IntN(2)])
+	case 10:
+		o.pause(at, random.IntN(3) == 0)
 	}
 }
 
@@ -78,6 +81,13 @@ func (o *operator) drain(at, target *Host, on bool) bool {
 		o.undo[target.Name+" is not drained"] = func(at *Host) bool { return o.drain(at, target, false) }
 	}
 	return try(at, api.DrainRequest{Node: target.Name, On: on})
+}
+
+func (o *operator) pause(at *Host, on bool) bool {
+	if on {
+		o.undo["failover is not paused"] = func(at *Host) bool { return o.pause(at, false) }
+	}
+	return try(at, api.PauseRequest{On: on})
 }
 
 func (o *operator) limitVoters(at *Host, limit int) bool {
@@ -103,7 +113,7 @@ func (o *operator) setProfile(at *Host, profile state.Profile) bool {
 }
 
 // apply applies the next version of the specification. With checks, g1 requires the service, g2 prefers hosts on which
-// it runs, and all groups probe the service network.
+// it runs, g3 has hooks, and all groups probe the service network.
 func (o *operator) apply(at *Host) bool {
 	o.version++
 	request := api.ApplyRequest{Groups: groupsOf(o.world.setup)}
@@ -117,6 +127,8 @@ func (o *operator) apply(at *Host) bool {
 		request.Groups[0].Checks = []state.CheckUse{{Name: service.Name}}
 		request.Groups[1].Checks = []state.CheckUse{{Name: service.Name, Weight: -20}}
 		request.Groups[1].Preempt = true
+		request.Groups[2].Prepare = &state.Hook{Path: randomHook, Timeout: time.Minute}
+		request.Groups[2].Release = request.Groups[2].Prepare
 	}
 	if !try(at, request) {
 		return false
@@ -181,7 +193,11 @@ func (o *operator) finish() {
 		w.Within(settleTimeout, result, func() bool { return undo(member) })
 	}
 	clear(o.undo)
-	o.hasRemovedANode.Store(false)
+	if o.hasRemovedANode.Swap(false) {
+		for _, h := range w.hosts {
+			h.backup = Snapshot{} // It may belong to a former membership.
+		}
+	}
 	w.outlastLeases()
 }
 
@@ -198,7 +214,7 @@ func (o *operator) check() {
 			return err == nil
 		})
 		if version < o.ackedVersion || version > o.version {
-			w.Violate("%s has version %d of the specification; %d was acknowledged, and %d was sent last",
+			w.Fail("%s has version %d of the specification; %d was acknowledged, and %d was sent last",
 				h.Name, version, o.ackedVersion, o.version)
 		}
 	}

@@ -50,7 +50,6 @@ func rejoinAsAdvised(w *World, member, h *Host) {
 // hosts returns.
 func TestRecoverFromOneVoter(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
-		w.expect(lostQuorum)
 		leader, holder, survivor := roles(w)
 		leader.PowerOff()
 		holder.PowerOff()
@@ -72,7 +71,6 @@ func TestRecoverFromOneVoter(t *testing.T) {
 func TestPairIsRestoredBesideItsWitness(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1, Witness: true}, func(w *World) {
 		a, b, witness := w.Host("a"), w.Host("b"), w.Host("c")
-		w.expect(lostData)
 		backup := a.Snapshot()
 		w.Move("g1", b)
 		w.Move("g1", a)
@@ -93,22 +91,28 @@ func TestPairIsRestoredBesideItsWitness(t *testing.T) {
 // A voter that missed two promotions does not vote for the promoted nodes, so three of five voters elect no leader.
 func TestRecoverAfterVoterMissedPromotions(t *testing.T) {
 	Play(t, Setup{Hosts: 5, Groups: 1}, func(w *World) {
-		w.expect(missedPromotions)
-		setVoters := func(limit int) {
-			mustCall(w.Leader(), api.VotersRequest{Limit: &limit, ReplaceAfter: new(time.Hour)})
-			w.Sleep(10 * time.Second)
-		}
-		setVoters(3)
-		leader := w.Leader()
-		voters := slices.DeleteFunc(w.Hosts(leader), func(h *Host) bool { return role(leader, h) != "voter" })
-		voters[0].PowerOff()
-		setVoters(5)
-		leader.PowerOff()
-		voters[1].PowerOff()
-		voters[0].Start()
+		outdated, _ := missPromotions(w)
 		w.Sleep(15 * time.Second)
-		recoverAsAdvised(w, voters[0])
+		recoverAsAdvised(w, outdated)
 	})
+}
+
+// missPromotions leaves three of five voters running, one of which does not know that the other two vote. It returns
+// that voter, and the former leader.
+func missPromotions(w *World) (outdated, formerLeader *Host) {
+	setVoters := func(limit int) {
+		mustCall(w.Leader(), api.VotersRequest{Limit: &limit, ReplaceAfter: new(time.Hour)})
+		w.Sleep(10 * time.Second)
+	}
+	setVoters(3)
+	leader := w.Leader()
+	voters := slices.DeleteFunc(w.Hosts(leader), func(h *Host) bool { return role(leader, h) != "voter" })
+	voters[0].PowerOff()
+	setVoters(5)
+	leader.PowerOff()
+	voters[1].PowerOff()
+	voters[0].Start()
+	return voters[0], leader
 }
 
 // editDataDir stops a host, lets edit change its data directory, and starts the host again.
@@ -127,7 +131,6 @@ func editDataDir(w *World, h *Host, edit func(*storage.Dir) error) {
 // Every node believes that it was superseded, but no later generation exists.
 func TestRecoverSupersededNodes(t *testing.T) {
 	Play(t, Setup{Hosts: 2, Groups: 1}, func(w *World) {
-		w.expect(lostQuorum)
 		for _, h := range w.Hosts() {
 			editDataDir(w, h, func(dir *storage.Dir) error {
 				return dir.ChangeIdentity(func(id *storage.Identity) {
@@ -142,7 +145,6 @@ func TestRecoverSupersededNodes(t *testing.T) {
 // No version can read the last log entry. Recovery mode starts the daemon without applying it.
 func TestRecoverFromUnreadableEntry(t *testing.T) {
 	Play(t, Setup{Hosts: 2, Groups: 1}, func(w *World) {
-		w.expect(lostQuorum)
 		for _, h := range w.Hosts() {
 			editDataDir(w, h, func(dir *storage.Dir) error {
 				stores, err := dir.OpenRaft(consensus.Logger(slog.New(slog.DiscardHandler)))

@@ -84,7 +84,6 @@ func TestVotersRebootDuringRestartHold(t *testing.T) {
 // The same holds if an operator recovers the cluster on a host that knows nothing of the restart-hold.
 func TestRecoveryDuringRestartHold(t *testing.T) {
 	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
-		w.expect(lostQuorum)
 		leader, holder, survivor := roles(w)
 		w.Isolate(survivor)
 		restartHold(w, holder, 20*time.Second)
@@ -174,5 +173,18 @@ func TestDataDirFromRestartHoldIsRestored(t *testing.T) {
 		w.Hosts(holder, third)[0].PowerOff()
 		w.Sleep(time.Second)
 		w.HeldWithin(time.Second)
+	})
+}
+
+// A node that is joining is not in its own view yet. It must refuse a restart-hold, and not panic.
+func TestRestartHoldWhileJoining(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		leader, _, joining := roles(w)
+		joined := w.inBackground(func() { w.Reinstall(joining, leader) })
+		for range 3000 {
+			try(joining, api.RestartHoldRequest{}) // too short, so it never has an effect
+			w.Sleep(time.Millisecond)
+		}
+		<-joined
 	})
 }

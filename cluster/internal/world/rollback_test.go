@@ -55,7 +55,6 @@ func TestOneVoterLostAndOneRolledBack(t *testing.T) {
 			backup := rolledBack.Snapshot()
 			w.Move("g1", leader)
 			w.Sleep(2 * time.Second)
-			w.expect(lostData)
 			lost.PowerOff()
 			rolledBack.RollBack(backup)
 			w.Within(5*time.Second, rolledBack.Name+" says what it is waiting for", func() bool {
@@ -99,7 +98,6 @@ func TestAllVotersRolledBack(t *testing.T) {
 		}
 		w.Move("g1", learner)
 		w.Sleep(2 * time.Second)
-		w.expect(lostData)
 		for h, backup := range backups {
 			h.RollBack(backup)
 		}
@@ -209,5 +207,22 @@ func TestRollbackPastTwoVoterChanges(t *testing.T) {
 		repair()
 		w.Settle()
 		w.SameState()
+	})
+}
+
+// A host is reinstalled and joins again. Later its disk is rolled back to a backup from before that. The host says that it
+// is no longer the member, and the remedy works.
+func TestBackupFromFormerMembership(t *testing.T) {
+	Play(t, Setup{Hosts: 3, Groups: 1}, func(w *World) {
+		leader, _, h := roles(w)
+		backup := h.Snapshot()
+		w.Reinstall(h, leader)
+		w.Rejoined()
+		h.RollBack(backup)
+		w.Within(settleTimeout, h.Name+" names the problem", func() bool {
+			return warns(h, condition.NodeRemoved, "data directory")
+		})
+		w.joinWith(h, w.token(leader))
+		w.Rejoined()
 	})
 }

@@ -20,7 +20,7 @@ func (w *World) SameState() {
 				return false
 			}
 			if other != text {
-				w.Violate("%s and %s have different states of index %d:\n%s\n%s", w.hosts[0].Name, h.Name, index, text, other)
+				w.Fail("%s and %s have different states of index %d:\n%s\n%s", w.hosts[0].Name, h.Name, index, text, other)
 			}
 		}
 		return true

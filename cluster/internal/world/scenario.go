@@ -121,12 +121,13 @@ func (w *World) HeldWithin(limit time.Duration) {
 type Setup struct {
 	Hosts, Groups int
 	Witness       bool   // the last host is an unprivileged witness behind NAT
-	Seed          uint64 // for the network's random delays
+	Seed          uint64 // for everything random
 	LogBytes      int    // the log size that triggers a snapshot; 0 selects the daemon's default
 }
 
 // Play runs a scenario in virtual time. The test fails if the scenario fails or if a guarantee is violated.
 func Play(t *testing.T, s Setup, scenario func(*World)) {
 	t.Helper()
-	judge(t, func() *World { return run(t, s, scenario) })
+	s.Seed += *seedFlag
+	run(t, s, scenario).report(t, replayCommand(t.Name(), *seedFlag))
 }

@@ -2,6 +2,7 @@ package world
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -11,48 +12,57 @@ import (
 	"vipd/cluster/loop"
 )
 
-// schedulesPerCluster is how many schedules run on one cluster. Starting and stopping a cluster costs as much CPU time
-// as a schedule.
-const schedulesPerCluster = 8
+const (
+	// schedulesPerCluster is how many schedules run on one cluster. Starting and stopping a cluster costs as much CPU time
+	// as a schedule.
+	schedulesPerCluster = 4
+	// faultsPerSchedule is the least number of faults in a schedule.
+	faultsPerSchedule = 25
+)
 
-// PlayRandomSchedules plays schedules of random faults. The first one uses the setup's seed, and each later one the next
-// seed. With checks, the groups have health checks and probe the service network, and both of these fail too.
-func (w *World) PlayRandomSchedules(checks bool) {
+// playRandomSchedules plays schedules of random faults. With checks, the groups have health checks, hooks and probes of
+// the service network, and all of these fail too.
+func (w *World) playRandomSchedules(count int, checks bool) {
 	o := newOperator(w, checks)
 	if checks {
+		w.installRandomHooks()
 		w.Within(settleTimeout, "the checks are applied", func() bool { return o.apply(w.hosts[0]) })
 	}
-	firstSeed := w.setup.Seed
-	for i := range uint64(schedulesPerCluster) {
-		w.beginSchedule(firstSeed+i, firstSeed)
-		w.playSchedule(o)
+	for i := range count {
+		seed := w.setup.Seed*schedulesPerCluster + uint64(i)
+		w.beginSchedule(seed)
+		w.playSchedule(seed, o)
 	}
 }
 
-// beginSchedule prepares for the next schedule. It clears the journal, so that a failure prints only recent events.
-func (w *World) beginSchedule(seed, firstSeed uint64) {
+func (w *World) beginSchedule(seed uint64) {
 	w.mu.Lock()
-	w.setup.Seed = seed
 	w.faults = 0
 	w.holderFaults = 0
 	w.syscallLatency = time.Duration(seed%3) * 300 * time.Microsecond
 	w.mu.Unlock()
-	w.journal.trim()
-	w.note("schedule %d begins; replay it and its predecessors with -world.seed=%d", seed, firstSeed)
-	for _, ip := range w.addresses() {
-		if h := w.holder(ip); h != nil {
-			w.note("%s serves %s", h.Name, ip)
+	w.note("schedule %d begins", seed)
+}
+
+// randomHook is the path of a prepare or release script that takes a random time and sometimes fails.
+const randomHook = "/random-hook"
+
+func (w *World) installRandomHooks() {
+	w.Install(randomHook, func(ctx context.Context, _ *Host) error {
+		if !loop.Sleep(ctx, rand.N(1500*time.Millisecond)) {
+			return ctx.Err()
 		}
-	}
+		if rand.N(10) == 0 {
+			return errors.New("bad luck")
+		}
+		return nil
+	})
 }
 
 // playSchedule injects random faults. Each host, the network and an operator have a sequence of their own, so faults
-// overlap. There are at least three, and one of them affects a holder. In the end all faults are repaired, every group
+// overlap. At least one affects a holder. In the end all faults are repaired, every group
 // must have a holder, and every acknowledged command must be in effect.
-//
-// The seed determines the faults. It does not determine the order of goroutines, so a replay may take another course.
-func (w *World) playSchedule(o *operator) {
-	seed := w.setup.Seed
+func (w *World) playSchedule(seed uint64, o *operator) {
 	if witness := w.hosts[len(w.hosts)-1]; w.setup.Witness {
 		latency := time.Duration(seed/2%4) * 15 * time.Millisecond
 		w.Delay(w.Hosts(witness), []*Host{witness}, latency)
@@ -104,6 +114,22 @@ func (w *World) playSchedule(o *operator) {
 	w.Settle()
 	o.check()
 	w.SameState()
+	w.checkGuards()
+}
+
+// checkGuards fails the scenario unless every host's fence guards every address. NAT would serve the others.
+func (w *World) checkGuards() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, h := range w.fullNodes() {
+		for _, ip := range w.addresses() {
+			if h.fence == nil {
+				w.fail("%s has no fence", h.Name)
+			} else if _, isGuarded := h.fence.guarded[ip]; !isGuarded {
+				w.fail("the fence of %s does not guard %s", h.Name, ip)
+			}
+		}
+	}
 }
 
 // countFault counts a fault that is about to affect a host.
@@ -120,7 +146,7 @@ func (w *World) countFault(h *Host) {
 func (w *World) hasEnoughFaults() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.faults >= 3 && w.holderFaults > 0 || len(w.failures) > 0
+	return (w.faults >= faultsPerSchedule && w.holderFaults > 0) || len(w.failures) > 0
 }
 
 func (w *World) hasFailed() bool {
@@ -142,7 +168,7 @@ func (h *Host) injectHostFault(random *rand.Rand, o *operator) {
 	duration := randomDuration(random)
 	w.countFault(h)
 	repair := h.Start
-	switch random.IntN(12) {
+	switch random.IntN(13) {
 	case 0:
 		h.Kill()
 	case 1:
@@ -181,6 +207,9 @@ func (h *Host) injectHostFault(random *rand.Rand, o *operator) {
 	case 11:
 		h.backUpOrRollBack(o)
 		return
+	case 12:
+		h.ReloadFirewall(duration / 4)
+		return
 	}
 	time.Sleep(duration)
 	repair()
@@ -190,7 +219,7 @@ func (h *Host) injectHostFault(random *rand.Rand, o *operator) {
 func (h *Host) backUpOrRollBack(o *operator) {
 	// Rolling back several disks could lose committed entries, and a rollback after a removal needs an operator.
 	w := h.world
-	victim := w.hosts[w.setup.Seed/schedulesPerCluster%uint64(len(w.hosts))]
+	victim := w.hosts[w.setup.Seed/16%uint64(len(w.hosts))]
 	switch {
 	case h != victim || o.hasRemovedANode.Load():
 	case h.backup.files == nil:
@@ -207,7 +236,7 @@ func (w *World) injectNetworkFault(random *rand.Rand) {
 	other := others[random.IntN(len(others))]
 	w.countFault(h)
 	var repair func()
-	switch random.IntN(6) {
+	switch random.IntN(8) {
 	case 0:
 		repair = w.Isolate(h)
 	case 1:
@@ -224,6 +253,10 @@ func (w *World) injectNetworkFault(random *rand.Rand) {
 			Duplication: random.Float64() / 4,
 			Delay:       time.Duration(1 + random.Int64N(int64(100*time.Millisecond))),
 		})
+	case 6:
+		repair = w.BlockTCP(h)
+	case 7:
+		repair = w.BlockUDP(h)
 	}
 	time.Sleep(randomDuration(random))
 	repair()

@@ -71,21 +71,24 @@ func (p *helloSocket) Close() error {
 	return nil
 }
 
+// probeTime is how long a conflict probe takes.
+const probeTime = 450 * time.Millisecond
+
 // Probe implements machine.Kernel. Hosts outside the cluster have the addresses that [World.Occupy] gave them. If two
 // hosts that do not know each other as members probe one address at once, the one with the higher MAC address loses.
 func (k processKernel) Probe(
 	ctx context.Context, _ string, ips []netip.Addr, members []net.HardwareAddr,
 ) (map[netip.Addr]net.HardwareAddr, error) {
-	const duration = 450 * time.Millisecond
 	w := k.host.world
 	began := time.Now()
 	w.mu.Lock()
 	for _, ip := range ips {
 		w.network.probedAt[conflictProbe{k.host, ip}] = began
+		w.groupHistory(ip).probedAt = began
 	}
 	w.mu.Unlock()
 	select {
-	case <-time.After(duration):
+	case <-time.After(probeTime):
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
@@ -97,7 +100,7 @@ func (k processKernel) Probe(
 			used[ip] = net.HardwareAddr{2, 9, 9, 9, 9, 9}
 		}
 		for _, h := range w.hosts {
-			probing := w.network.probedAt[conflictProbe{h, ip}].After(began.Add(-duration))
+			probing := w.network.probedAt[conflictProbe{h, ip}].After(began.Add(-probeTime))
 			isMember := slices.ContainsFunc(members, func(mac net.HardwareAddr) bool { return slices.Equal(mac, h.mac()) })
 			winsTie := bytes.Compare(h.mac(), k.host.mac()) < 0
 			if probing && winsTie && !isMember {

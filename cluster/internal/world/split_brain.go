@@ -32,21 +32,27 @@ func (w *World) change(h *Host, do func()) {
 // splitBrain fails the scenario because two hosts serve the same address, would serve it through NAT, or run its
 // prepare or release script. The caller holds mu.
 //
-// The one exception is a machine that has just been resumed. It may use the rest of its lease, because its clock stood
-// still and cannot tell that the lease has expired.
+// There are two exceptions. A machine that has just been resumed may use the rest of its lease, because its clock stood
+// still and cannot tell that the lease has expired. And nothing blocks an address right after a firewall was flushed.
 func (w *World) splitBrain(a, b *Host, ip netip.Addr) {
-	grace := w.maxLease - min(time.Since(a.resumed), time.Since(b.resumed))
+	grace := time.Until(latest(a.resumed.Add(w.maxLease), b.resumed.Add(w.maxLease), a.unfencedUntil(), b.unfencedUntil()))
 	if grace <= 0 {
-		w.violate("split brain: %s and %s serve %s or run its hooks", a.Name, b.Name, ip)
+		w.fail("split brain: %s and %s serve %s or run its hooks", a.Name, b.Name, ip)
 		return
 	}
-	w.note("tolerated split brain: %s and %s serve %s, because one of them was paused", a.Name, b.Name, ip)
+	w.note("tolerated split brain: %s and %s serve %s, because of a pause or a flushed firewall", a.Name, b.Name, ip)
 	w.after(grace, func() {
 		if a.occupies(ip) && b.occupies(ip) {
 			w.splitBrain(a, b, ip)
 		}
 	})
 }
+
+// restoreTime is how long a running daemon may take to restore its fence.
+const restoreTime = 10 * time.Millisecond
+
+// unfencedUntil returns until when a flushed firewall may let a host serve an address without a lease.
+func (h *Host) unfencedUntil() time.Time { return h.flushedAt.Add(restoreTime) }
 
 // eachAddress returns the result of test for the address of each group.
 func (w *World) eachAddress(test func(netip.Addr) bool) []bool {

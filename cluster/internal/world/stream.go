@@ -22,6 +22,7 @@ const (
 // stream is one end of a TCP connection. Data arrive completely and in order, regardless of interruptions, or the
 // connection fails. The world's mu guards it.
 type stream struct {
+	id            int
 	owner         *process
 	local, remote netip.AddrPort
 	peer          *stream
@@ -45,8 +46,11 @@ func (n *network) pair(a *process, at netip.AddrPort, b *process, to netip.AddrP
 	there = &stream{owner: b, local: to, remote: at, changed: sync.NewCond(mu)}
 	here.peer = there
 	there.peer = here
-	n.streams[here] = true
-	n.streams[there] = true
+	for _, s := range []*stream{here, there} {
+		n.lastStream++
+		s.id = n.lastStream
+		n.streams[s.id] = s
+	}
 	return here, there
 }
 
@@ -113,10 +117,12 @@ func (s *stream) transmit(timeout time.Duration) {
 		n := len(s.out)
 		w.after(delay/2, func() { s.arrive(n) })
 	case s.dialed && waited+timeout > machine.SendTimeout:
+		w.noteRetransmission(s.local.Addr(), s.remote.Addr(), machine.SendTimeout-waited)
 		w.after(machine.SendTimeout-waited, func() { s.fail(syscall.ETIMEDOUT) })
 	case timeout > lastRetransmission:
 		s.fail(syscall.ETIMEDOUT)
 	default:
+		w.noteRetransmission(s.local.Addr(), s.remote.Addr(), timeout)
 		w.after(timeout, func() { s.transmit(2 * timeout) })
 	}
 }
@@ -173,7 +179,7 @@ func (s *stream) forget() {
 
 func (s *stream) end() {
 	s.closed = true
-	delete(s.owner.host.world.network.streams, s)
+	delete(s.owner.host.world.network.streams, s.id)
 	if s.timer != nil {
 		s.timer.Stop()
 	}

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"vipd/cluster/membership"
@@ -25,17 +24,19 @@ type World struct {
 	background sync.WaitGroup // goroutines that must end before the world does
 	scripts    sync.Map       // from path to Script
 
-	mu       sync.Mutex // guards the network, the kernels and the following fields; held only briefly
-	network  *network
-	hosts    []*Host
-	failures []string
-	unsafe   bool // one of the failures is a safety violation
-	over     bool // no daemon may be started any more
+	mu         sync.Mutex // guards the network, the kernels and the following fields; held only briefly
+	network    *network
+	hosts      []*Host
+	failures   []string
+	lastEvents string  // the end of the journal at the first failure
+	finalDisks []image // valid when the world has ended
+	over       bool    // no daemon may be started any more
 
-	history  faultHistory
-	groups   map[netip.Addr]*groupHistory
-	expected exception // see World.expect
-	stats    availabilityStats
+	history faultHistory
+	groups  map[netip.Addr]*groupHistory
+	stats   availabilityStats
+	// blackout hides all addresses from clients, as a defect would. Only the tests of the availability check set it.
+	blackout bool
 
 	maxLease       time.Duration // the longest lease that a node may have
 	syscallLatency time.Duration // the maximum duration of a daemon's system call
@@ -51,40 +52,39 @@ type World struct {
 // failed is the panic value that ends a scenario.
 type failed struct{}
 
-// report fails the test if the scenario has failed, and then prints the journal. WORLD_LOG=1 prints the journal in any
-// case, and WORLD_LOG=debug adds the nodes' debug messages.
-func (w *World) report(t *testing.T) {
+// reportedLines is how much of the journal a failure prints.
+const reportedLines = 150
+
+// report fails the test if the scenario has failed, and prints the end of the journal and the command that repeats the
+// run. WORLD_LOG=1 prints the whole journal in any case, and WORLD_LOG=debug adds the nodes' debug messages.
+func (w *World) report(t *testing.T, replay string) {
 	t.Helper()
-	if len(w.failures) > 0 || os.Getenv("WORLD_LOG") != "" {
-		t.Logf("journal of %+v, in virtual ms:\n%s", w.setup, w.journal)
+	switch {
+	case os.Getenv("WORLD_LOG") != "":
+		t.Logf("journal of %+v, in virtual ms:\n%s\ntrace %08x", w.setup, w.journal, w.journal.checksum)
+	case len(w.failures) > 0:
+		t.Logf("journal of %+v before the failure, in virtual ms:\n%s", w.setup, w.lastEvents)
 	}
 	if len(w.failures) > 0 {
-		t.Errorf("%+v: %s", w.setup, strings.Join(w.failures, "\n"))
+		t.Errorf("%s\nto repeat this run: %s", strings.Join(w.failures, "\n"), replay)
 	}
 }
 
-// run runs a scenario and returns its world when everything has ended.
-func run(t *testing.T, s Setup, scenario func(*World)) (w *World) {
+// run runs a scenario on a cluster that has just booted, and returns its world when everything has ended.
+func run(t *testing.T, s Setup, scenario func(*World)) *World {
 	t.Helper()
 	images := formedDisks(t, s)
-	root := tempDir(t)
-	defer os.RemoveAll(root)
-	synctest.Test(t, func(*testing.T) {
-		w = newWorld(s, root)
-		defer w.end()
-		w.attempt(func() {
-			time.Sleep(time.Minute) // the cluster was created within the previous minute
-			for i, h := range w.hosts {
-				h.disk.write(images[i])
-				h.Start()
-			}
-			w.Settle()
-			time.Sleep(2 * time.Second) // the last host may still get a group, and successors wait for one lease
-			w.startAvailabilityCheck()
-			scenario(w)
-		})
+	return simulate(t, s, func(w *World) {
+		time.Sleep(time.Minute) // the cluster was created within the previous minute
+		for i, h := range w.hosts {
+			h.disk.write(images[i])
+			h.Start()
+		}
+		w.Settle()
+		time.Sleep(2 * time.Second) // the last host may still get a group, and successors wait for one lease
+		w.startAvailabilityCheck()
+		scenario(w)
 	})
-	return w
 }
 
 // attempt calls do, and returns normally if do ends the scenario with [World.Fail].
@@ -102,21 +102,23 @@ func newWorld(s Setup, root string) *World {
 		setup:    s,
 		began:    time.Now(),
 		maxLease: defaultMaxLease,
-		history:  faultHistory{cutAt: map[route]time.Time{}},
+		history:  faultHistory{cutAt: map[route]time.Time{}, retransmitsAt: map[route]time.Time{}},
 		groups:   map[netip.Addr]*groupHistory{},
 	}
-	w.journal = newJournal(w)
+	w.journal = newJournal(w, root)
 	w.network = newNetwork(w, s.Seed)
 	for i := range s.Hosts {
 		name := hostName(i)
 		w.hosts = append(w.hosts, &Host{
-			Name:     name,
-			world:    w,
-			ip:       netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)}),
-			on:       true,
-			disk:     newDisk(w, filepath.Join(root, name)),
-			timers:   map[*timer]bool{},
-			watchers: map[chan<- struct{}]bool{},
+			Name:          name,
+			world:         w,
+			ip:            netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)}),
+			on:            true,
+			disk:          newDisk(w, filepath.Join(root, name)),
+			timers:        map[*timer]bool{},
+			watchers:      map[chan<- struct{}]bool{},
+			fenceWatchers: map[chan<- struct{}]bool{},
+			reloaded:      sync.NewCond(&w.mu),
 			// Every clock starts at a different time, and none at zero.
 			hardware:   driftingClock{rate: 1, at: int64(i+1) * int64(time.Hour), since: w.began},
 			kernelTime: driftingClock{rate: 1, at: int64(i+1) * int64(time.Minute), since: w.began},
@@ -140,13 +142,16 @@ func (w *World) end() {
 	})
 	for range 2 { // killed processes may still connect
 		w.mu.Lock()
-		for s := range w.network.streams {
+		for _, s := range w.network.streams {
 			s.forget()
 		}
 		w.mu.Unlock()
 		w.background.Wait()
 	}
 	time.Sleep(time.Minute)
+	for _, h := range w.hosts {
+		w.finalDisks = append(w.finalDisks, h.disk.image())
+	}
 }
 
 // after calls do with mu locked when d has passed.
@@ -203,21 +208,10 @@ func (w *World) Fail(format string, args ...any) {
 func (w *World) fail(format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	w.note("FAILED: %s", text)
+	if len(w.failures) == 0 {
+		w.lastEvents = w.journal.last(reportedLines)
+	}
 	w.failures = append(w.failures, text)
-}
-
-// violate records a failure of a safety property, such as split brain. The caller holds mu.
-func (w *World) violate(format string, args ...any) {
-	w.unsafe = true
-	w.fail(format, args...)
-}
-
-// Violate ends the scenario as failed, because a safety property does not hold.
-func (w *World) Violate(format string, args ...any) {
-	w.mu.Lock()
-	w.violate(format, args...)
-	w.mu.Unlock()
-	panic(failed{})
 }
 
 // addresses returns the groups' addresses in order.

@@ -1,0 +1,136 @@
+package world
+
+import (
+	"slices"
+	"time"
+
+	"vipd/cluster/api"
+	"vipd/cluster/condition"
+)
+
+// A verdict says whether a status has to show a condition.
+type verdict int
+
+const (
+	forbidden verdict = iota
+	allowed
+	required
+)
+
+// judged returns the verdict for a condition that is required in some situations and allowed in others.
+func judged(isRequired, isAllowed bool) verdict {
+	switch {
+	case isRequired:
+		return required
+	case isAllowed:
+		return allowed
+	}
+	return forbidden
+}
+
+// conditionKey identifies a condition. The subject is a node, a group, or empty for the whole cluster.
+type conditionKey struct {
+	code    condition.Code
+	subject string
+}
+
+// compareConditions fails the scenario if a status lacks a condition that the faults require, or has one that no fault
+// explains. The latter includes every condition that has outlasted its cause.
+func (s *situation) compareConditions(status api.Status) {
+	verdicts := s.verdictsFor(status)
+	for _, c := range status.Conditions {
+		key := conditionKey{c.Code, c.Subject}
+		if verdicts[key] == forbidden {
+			s.Fail("%s says %q (%s), which no fault explains", status.Node, c.Message(), c.Code)
+		}
+		verdicts[key] = allowed
+	}
+	for key, verdict := range verdicts {
+		if verdict == required {
+			s.Fail("%s does not show %s for %q", status.Node, key.code, key.subject)
+		}
+	}
+}
+
+// verdictsFor returns the verdicts for the status of one node. A condition that is missing from the result is forbidden.
+func (s *situation) verdictsFor(status api.Status) map[conditionKey]verdict {
+	verdicts := map[conditionKey]verdict{}
+	for _, g := range status.Groups {
+		for code, verdict := range s.groupVerdicts(status, s.truthOf(g.Name)) {
+			verdicts[conditionKey{code, g.Name}] = verdict
+		}
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	observer := s.Host(status.Node)
+	for _, h := range s.hosts {
+		for code, verdict := range s.nodeVerdicts(observer, h) {
+			verdicts[conditionKey{code, h.Name}] = verdict
+		}
+	}
+	verdicts[conditionKey{condition.NoQuorum, observer.Name}] = judged(!s.reachesQuorum(observer), false)
+	verdicts[conditionKey{condition.Paused, ""}] = judged(observer.memberStatus().view.Paused != nil, false)
+	return verdicts
+}
+
+func (s *situation) groupVerdicts(status api.Status, truth groupTruth) map[condition.Code]verdict {
+	// A node knows the truth if the network lets it hear every running node.
+	knows := status.Quorum && len(s.severed) == 0
+	someNetworkFails := len(s.severed) > 0 || slices.ContainsFunc(s.hosts, func(h *Host) bool {
+		return h.unplugged+h.vipsFiltered > 0
+	})
+	isHeld := truth.holder != ""
+	return map[condition.Code]verdict{
+		condition.GroupDown:            judged(knows && !isHeld, !isHeld),
+		condition.ServiceFailing:       judged(knows && truth.reachable() && truth.serviceOff, truth.serviceOff),
+		condition.GroupUnreachable:     judged(knows && truth.probed && truth.filtered && !truth.unplugged, someNetworkFails),
+		condition.GroupUnverified:      judged(false, !truth.probed || someNetworkFails),
+		condition.GroupPartlyReachable: judged(false, someNetworkFails),
+		condition.PingsDropped:         judged(false, someNetworkFails),
+		// This one stays until the node has served the group again.
+		condition.Blackholed: judged(false, s.hasFailedALink),
+	}
+}
+
+// nodeVerdicts returns the verdicts for the conditions of h in the status of observer. The caller holds the world's mu.
+func (s *situation) nodeVerdicts(observer, h *Host) map[condition.Code]verdict {
+	someHost := func(is func(*Host) bool) bool { return slices.ContainsFunc(s.hosts, is) }
+	isSevered := len(s.severed) > 0
+	isDown := s.down[h]
+	hasQuorum := s.reachesQuorum(observer)
+	knows := hasQuorum && !isSevered
+	knowsHost := knows && !isDown && slices.Contains(s.fullNodes(), h)
+
+	standbys := len(slices.DeleteFunc(slices.Clone(s.fullNodes()), func(other *Host) bool {
+		return other == h || s.down[other] || other.unplugged > 0
+	}))
+	isUseful := h.unplugged+h.vipsFiltered == 0 && !h.serviceDown.Load()
+	isOnlyHolder := standbys == 0 && isUseful && slices.Contains(s.eachAddress(h.serves), true)
+	missesRenewals := someHost(func(sender *Host) bool {
+		return s.reachesQuorum(sender) && s.network.cuts[route{sender.ip, h.ip}] > 0
+	})
+	tcpFails := isSevered || someHost(func(other *Host) bool { return other.connectBlocked > 0 })
+	segmentFails := isSevered || someHost(func(other *Host) bool { return other.unplugged > 0 })
+
+	return map[condition.Code]verdict{
+		condition.NodeFailed:           judged(knows && isDown && !s.stoppedCleanly[h], isDown || isSevered),
+		condition.NodeStopped:          judged(knows && s.stoppedCleanly[h], s.stoppedCleanly[h]),
+		condition.NodeUnreachable:      judged(false, !hasQuorum && (isDown || isSevered)),
+		condition.NodeWithoutLease:     judged(false, !isDown && (!s.reachesQuorum(h) || isSevered)),
+		condition.NodeDrained:          judged(observer.memberStatus().view.Nodes[h.Name].Drained, false),
+		condition.CheckFailing:         judged(knowsHost && h.serviceDown.Load(), h.serviceDown.Load()),
+		condition.UDPBlocked:           judged(h == observer && hasQuorum && missesRenewals, isSevered),
+		condition.TCPBlocked:           judged(false, tcpFails),
+		condition.SegmentIsolated:      judged(knowsHost && h.unplugged > 0 && standbys > 1, segmentFails),
+		condition.DiskFailed:           judged(knows && !isDown && h.disk.broken != nil, h.disk.broken != nil),
+		condition.SinglePointOfFailure: judged(knowsHost && isOnlyHolder, len(s.repairs) > 0 || s.hasFailedALink),
+	}
+}
+
+// reachesQuorum reports whether a host exchanges packets with a quorum of running voters. The caller holds the world's mu.
+func (s *situation) reachesQuorum(h *Host) bool {
+	return slices.ContainsFunc(s.quorums(), func(quorum []*Host) bool {
+		return time.Since(s.apartAt(h, quorum)) > 2*checkInterval
+	})
+}

@@ -1,0 +1,292 @@
+package world
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"vipd/cluster/api"
+	"vipd/cluster/state"
+)
+
+// exceptionCase is a scenario in which one exception keeps g1 down for longer than a failover.
+type exceptionCase struct {
+	setup Setup
+	// begin brings about the exception's condition. It returns a function that ends the condition.
+	begin func(w *World) (end func())
+	// lingers is how long the exception may apply after that, by docs/design.md.
+	lingers time.Duration
+}
+
+// outageUnderException is how long the condition of each exception lasts.
+const outageUnderException = 5 * time.Second
+
+var threeHosts = Setup{Hosts: 3, Groups: 1}
+
+var exceptionCases = map[exception]exceptionCase{
+	lostQuorum: {threeHosts, func(w *World) func() {
+		return combined(w.Isolate(w.hosts[0]), w.Isolate(w.hosts[1]))
+	}, failover},
+
+	noEligibleNode: {threeHosts, func(w *World) func() {
+		leader, holder, third := roles(w)
+		mustCall(leader, api.DrainRequest{Node: leader.Name, On: true})
+		mustCall(leader, api.DrainRequest{Node: third.Name, On: true})
+		holder.PowerOff()
+		return func() { mustCall(leader, api.DrainRequest{Node: third.Name}) }
+	}, state.LAN.Lease + state.LAN.Renew},
+
+	paused: {threeHosts, func(w *World) func() {
+		leader, holder, _ := roles(w)
+		mustCall(leader, api.PauseRequest{On: true})
+		holder.PowerOff()
+		return func() { mustCall(leader, api.PauseRequest{}) }
+	}, statusInterval},
+
+	diedDuringHold: {threeHosts, func(w *World) func() {
+		_, holder, _ := roles(w)
+		restartHold(w, holder, outageUnderException+2*time.Second)
+		holder.PowerOff()
+		return func() { w.Sleep(2 * time.Second) }
+	}, state.LAN.Renew},
+
+	startupWait: {threeHosts, func(w *World) func() {
+		leader, holder, third := roles(w)
+		w.Move("g1", leader)
+		holder.PowerOff()
+		third.PowerOff()
+		repair := w.BlockTCP(third) // so that its start cannot be committed
+		third.Start()
+		return repair
+	}, recoveryTime + state.LAN.Renew},
+
+	notInLine: {threeHosts, func(w *World) func() {
+		leader, holder, third := roles(w)
+		mustCall(leader, api.DrainRequest{Node: leader.Name, On: true})
+		third.Kill()
+		w.Sleep(3 * time.Second)
+		repair := w.BlockTCP(leader) // so that the return cannot be committed
+		third.Start()
+		w.Sleep(time.Second)
+		holder.Kill()
+		return repair
+	}, recoveryTime + state.LAN.Lease + state.LAN.Renew},
+
+	lostData: {threeHosts, func(w *World) func() {
+		leader, holder, third := roles(w)
+		backup := third.Snapshot()
+		w.Move("g1", leader)
+		w.Sleep(2 * time.Second)
+		holder.PowerOff()
+		third.RollBack(backup)
+		return func() {
+			holder.Start()
+			w.Within(settleTimeout, "the leader has a lease", func() bool { return hasLease(leader) })
+		}
+	}, failover},
+
+	membershipChange: {Setup{Hosts: 4, Groups: 1}, func(w *World) func() {
+		learner, leader := w.learner(), w.Leader()
+		w.Move("g1", leader)
+		voter := w.Hosts(leader, learner)[0]
+		w.Delay([]*Host{leader}, []*Host{learner, voter}, 10*time.Millisecond)
+		raft := leader.Node().RunningMember().Raft
+		before := raft.NewestConfig()
+		w.promote(learner)
+		w.Within(time.Second, "the leader appends the change", func() bool { return raft.NewestConfig() != before })
+		return combined(w.BlockTCP(learner), w.BlockTCP(voter))
+	}, recoveryTime},
+
+	runningHooks: {threeHosts, func(w *World) func() {
+		_, holder, _ := roles(w)
+		finish := make(chan struct{})
+		w.Install("/prepare", func(ctx context.Context, _ *Host) error {
+			select {
+			case <-finish:
+			case <-ctx.Done():
+			}
+			return ctx.Err()
+		})
+		g := groupsOf(w.setup)[0]
+		g.Prepare = &state.Hook{Path: "/prepare", Timeout: time.Minute}
+		w.apply(holder, g)
+		w.Sleep(time.Second)
+		holder.PowerOff()
+		return func() { close(finish) }
+	}, 0},
+
+	newAddress: {threeHosts, func(w *World) func() {
+		g := groupsOf(w.setup)[0]
+		g.Probe = true
+		w.apply(w.awaitLeader(), g)
+		w.Sleep(time.Second)
+		free := w.Occupy(0)
+		w.rebootAll()
+		w.Sleep(5 * time.Second)
+		return free
+	}, conflictRetryTime},
+
+	firewallReload: {threeHosts, func(w *World) func() {
+		leader, holder, third := roles(w)
+		var reloads []<-chan struct{}
+		for _, h := range []*Host{leader, third} {
+			reloads = append(reloads, w.inBackground(func() { h.ReloadFirewall(outageUnderException + 2*time.Second) }))
+		}
+		holder.PowerOff()
+		return func() {
+			for _, done := range reloads {
+				<-done
+			}
+		}
+	}, 0},
+
+	missedPromotions: {Setup{Hosts: 5, Groups: 1}, func(w *World) func() {
+		_, lost := missPromotions(w)
+		return lost.Start
+	}, recoveryTime + state.LAN.Lease + state.LAN.Renew},
+}
+
+func combined(repairs ...func()) func() {
+	return func() {
+		for _, repair := range repairs {
+			repair()
+		}
+	}
+}
+
+// Each exception covers an outage for as long as its condition holds. An outage that goes on afterwards is reported as
+// soon as the time has passed that docs/design.md gives.
+func TestExceptionsEndWithTheirConditions(t *testing.T) {
+	for _, e := range allExceptions {
+		if e == noLeader {
+			continue // It keeps a group on a failing holder, and does not keep it down. See the next test.
+		}
+		t.Run(string(e), func(t *testing.T) {
+			c := exceptionCases[e]
+			w := run(t, c.setup, func(w *World) {
+				end := c.begin(w)
+				w.Within(2*failover, "g1 goes down", func() bool { return w.Holder("g1") == nil })
+				w.Sleep(outageUnderException - 2*failover)
+				w.expectNoHolder("g1", "the condition of the exception holds")
+				w.setBlackout()
+				w.Sleep(2 * failover)
+				end()
+				w.expectReport("has been down for", c.lingers+handoverTime+2*checkInterval)
+			})
+			w.report(t, replayCommand(t.Name(), 0))
+			if covered := w.stats.downtime[e]; covered < time.Second {
+				t.Errorf("the exception covered only %v of the outage: %v", covered, w.stats.downtime)
+			}
+		})
+	}
+}
+
+// A group may stay on a failing holder while nothing can be committed, but not for longer than an election afterwards.
+func TestNoLeaderEndsWithAnElection(t *testing.T) {
+	Play(t, threeHosts, func(w *World) {
+		holder := useRareCheck(w)
+		repair := combined(w.BlockTCP(w.hosts[0]), w.BlockTCP(w.hosts[1]))
+		holder.SetService(false)
+		w.Sleep(outageUnderException)
+		repair()
+		const retransmission = 5 * time.Second
+		w.expectReport("after its service has failed", retransmission+recoveryTime)
+	})
+}
+
+// Circumstances that resemble an exception excuse nothing.
+func TestNoExceptionApplies(t *testing.T) {
+	circumstances := map[string]func(*World){
+		"a healthy cluster":  func(*World) {},
+		"0.01 % packet loss": func(w *World) { w.Degrade(LinkQuality{Loss: 0.0001, Delay: healthyLink.Delay}) },
+		"idle hooks":         func(w *World) { addHooks(w) },
+		"a follower with a slow disk": func(w *World) {
+			w.Hosts(w.Holder("g1"), w.awaitLeader())[0].SlowDisk(25 * time.Millisecond)
+		},
+		"a standby that is down": func(w *World) { w.Hosts(w.Holder("g1"), w.awaitLeader())[0].PowerOff() },
+		"another node's restart-hold": func(w *World) {
+			restartHold(w, lastInLine(w), time.Minute)
+		},
+	}
+	for name, circumstance := range circumstances {
+		t.Run("an outage with "+name, func(t *testing.T) {
+			Play(t, threeHosts, func(w *World) {
+				circumstance(w)
+				w.Sleep(5 * time.Second)
+				w.setBlackout()
+				w.expectReport("10.0.1.1", 3*state.LAN.Renew)
+			})
+		})
+		t.Run("a dead service with "+name, func(t *testing.T) {
+			Play(t, threeHosts, func(w *World) {
+				circumstance(w)
+				holder := useRareCheck(w)
+				w.Sleep(5 * time.Second)
+				holder.SetService(false)
+				w.expectReport("after its service has failed", checkFailoverTime+placementTime+2*time.Second)
+			})
+		})
+	}
+}
+
+// A holder that drops its address for an instant is reported.
+func TestBlinkIsReported(t *testing.T) {
+	Play(t, threeHosts, func(w *World) {
+		h := w.Holder("g1")
+		w.mu.Lock()
+		addresses := h.addresses
+		w.change(h, func() { h.addresses = nil })
+		w.change(h, func() { h.addresses = addresses })
+		w.mu.Unlock()
+		w.expectReport("although it is healthy", 2*handoverTime)
+	})
+}
+
+// A failover that takes a tenth longer than the lease is reported.
+func TestSlowFailoverIsReported(t *testing.T) {
+	Play(t, threeHosts, func(w *World) {
+		w.Holder("g1").PowerOff()
+		w.setBlackout()
+		w.expectReport("has been down for", state.LAN.Lease*112/100)
+	})
+}
+
+// lastInLine returns the host that would take g1 last.
+func lastInLine(w *World) *Host {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	assignment := w.history.view.Assignments["g1"]
+	return slices.MaxFunc(w.hosts, func(a, b *Host) int { return assignment.Place(a.Name) - assignment.Place(b.Name) })
+}
+
+// useRareCheck makes g1 depend on a check that runs too rarely to notice a failure. It returns the holder.
+func useRareCheck(w *World) *Host {
+	g := mustCall(w.Holder("g1"), api.SpecRequest{}).Groups[0]
+	g.Checks = []state.CheckUse{{Name: "service"}}
+	rarely := ServiceCheck()
+	rarely.Interval = 5 * time.Minute
+	w.applyWithCheck(w.Holder("g1"), g, rarely)
+	w.Sleep(recoveryTime)
+	return w.Holder("g1")
+}
+
+func (w *World) setBlackout() {
+	w.note("no address is served from now on")
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.blackout = true
+}
+
+// expectReport fails the scenario unless the availability check has reported nothing so far, and reports a failure that
+// contains text within limit. It withdraws that report.
+func (w *World) expectReport(text string, limit time.Duration) {
+	if w.hasFailed() {
+		w.Fail("the availability check has reported a failure too early")
+	}
+	w.Within(limit, "the availability check reports a failure", w.hasFailed)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.failures = slices.DeleteFunc(w.failures, func(failure string) bool { return strings.Contains(failure, text) })
+}
