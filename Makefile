@@ -15,7 +15,7 @@ BUILD := go build -ldflags "-s -w -X main.version=$(VERSION)"
 TEST := go test -timeout 1h -vet=off -ldflags=-s
 
 .DEFAULT_GOAL := help
-.PHONY: help build install package release keep repository test test-unit test-packages test-world test-e2e test-long test-release lint demo chaos fuzz bench compare setup clean
+.PHONY: help build install package release keep repository test test-unit test-race test-pure test-world test-e2e test-long test-release overlay search replay lint demo chaos fuzz bench compare setup clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -60,21 +60,31 @@ test: test-unit test-e2e ## run all tests; those that need root are skipped with
 # The two run in parallel, because the tests with the race detector mostly wait while the others are CPU-bound.
 test-unit: ## test the packages, with the race detector, and clusters in virtual time
 	@.ci/setup test
-	@$(MAKE) --no-print-directory -j2 --output-sync=target test-race test-pure
+	@$(MAKE) --no-print-directory -j2 --output-sync=target test-race test-world test-pure
 
 # These packages are pure functions and searches, or run on one thread in virtual time. The race detector makes them
 # ten times slower, so only test-long uses it on them.
-PURE := cluster/internal/world cluster/promise cluster/placement cluster/state cluster/spec cmd/vipctl/importer
+WORLD := cluster/internal/world
+PURE := cluster/promise cluster/placement cluster/state cluster/spec cmd/vipctl/importer
 UNIT = $(filter-out vipd/e2e vipd/e2e/%,$(shell PATH="$(PATH)" go list ./...))
 
 # The race detector needs cgo, and by default makes every test binary sleep for a second at exit.
 RACE := CGO_ENABLED=1 GORACE=atexit_sleep_ms=100 $(TEST) -race
 
 test-race:
-	$(RACE) -p 3 -parallel 8 -skip '^TestLong' $(filter-out $(PURE:%=vipd/%),$(UNIT))
+	$(RACE) -p 3 -parallel 8 -skip '^TestLong' $(filter-out vipd/$(WORLD) $(PURE:%=vipd/%),$(UNIT))
 
 test-pure:
 	$(TEST) -p 2 -parallel 8 -skip '^TestLong' $(PURE:%=./%)
+
+# With the overlay, a seed determines a whole simulated run.
+SIMULATE := $(TEST) -overlay .cache/overlay/overlay.json ./$(WORLD) -world.exact
+overlay:
+	@.ci/setup build
+	@$(WORLD)/overlay/generate .cache/overlay
+
+test-world: overlay
+	$(SIMULATE) -skip '^TestLong'
 
 # Scenarios mostly wait, so several run in parallel. Real-time priority keeps the daemons and probes on schedule.
 # Each probe needs a fifth of a core, so more scenarios would starve keepalived and the kernel on a 2-core machine.
@@ -90,11 +100,12 @@ test-release: ## test installation, upgrade, downgrade and removal on systemd ho
 	$(E2E) -run TestLongRelease -v ./e2e/systemd
 
 # Tests named TestLong... are too slow for `make test`. The last command follows the README on a bare Debian.
-test-long: package ## run the slow tests: large clusters, exhaustive searches, the guides, a bare Debian (needs root; hours)
+test-long: package overlay ## run the slow tests: large clusters, exhaustive searches, the guides, a bare Debian (needs root; hours)
 	@.ci/setup long
-	$(E2E) -run '^TestLong' -p 1 -timeout 3h ./...
-	WORLD_STRICT=1 $(RACE) -skip '^TestLong' $(PURE:%=./%)
-	GOARCH=arm GOARM=6 $(TEST) -exec qemu-arm-static ./cluster/internal/world -run 'IsolatedHolder|FormerReleases'
+	$(SIMULATE) -run '^TestLong'
+	$(E2E) -run '^TestLong' -p 1 -timeout 3h $$(go list ./... | grep -v '/$(WORLD)$$')
+	$(RACE) -skip '^TestLong' ./$(WORLD) $(PURE:%=./%)
+	GOARCH=arm GOARM=6 $(TEST) -exec qemu-arm-static ./$(WORLD) -run 'IsolatedHolder|FormerReleases'
 	$(TEST) ./cmd/vipctl/importer -run Grammar -grammar.for=5m
 	$(TEST) -timeout 3h ./cluster/promise -long -clusters 2000
 	.ci/bare demo test
@@ -112,15 +123,20 @@ demo: ## show a failover on a cluster in network namespaces; KEEP=1 leaves it ru
 
 # Open-ended searches for bugs. FOR and FUZZTIME are Go durations.
 FOR ?= 10m
-SIM ?= 2m
 SEED ?= 0
 FUZZTIME ?= 30s
 
-# The simulator runs first and real daemons second, because each needs all CPUs. SIM=0 skips the simulator.
-chaos: ## inject random faults in the simulator for SIM (2m), then into real daemons for FOR (10m); SEED repeats a run; needs root
+SEARCH := ^Test(RandomFaults|InterruptedCommands)$$
+
+search: overlay ## play new random seeds in the simulator for FOR (10m) in each search, starting from SEED if set
+	$(SIMULATE) -count=1 -timeout 0 -run '$(SEARCH)' -world.for=$(FOR) -world.seed=$(SEED)
+
+replay: overlay ## repeat the simulated scenario RUN with SEED, and print its journal; a failure prints this command
+	WORLD_LOG=$${WORLD_LOG:-1} $(SIMULATE) -count=1 -v -run '$(RUN)' -world.seed=$(SEED)
+
+chaos: ## try to cause split brain with random faults on real daemons, for FOR (10m); SEED repeats the faults; needs root
 	@[ "$$(id -u)" = 0 ] || { echo "make chaos creates network namespaces; run it as root" >&2; exit 1; }
-	@.ci/setup test
-	@[ "$(SIM)" = 0 ] || $(TEST) -timeout 0 -count=1 ./cluster/internal/world -run RandomFaults -world.for=$(SIM) -world.seed=$(SEED) -v
+	@.ci/setup demo
 	@$(MAKE) --no-print-directory build
 	$(BUILD) -o bin/chaos ./e2e/chaos
 	VIPD_BIN=$(CURDIR)/bin bin/chaos -for $(FOR) -seed $(SEED)

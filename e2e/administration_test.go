@@ -79,8 +79,8 @@ func TestRoutineAdministration(t *testing.T) {
 		do()
 		w.observe(50 * time.Millisecond)
 		w.awaitHeld("web", s.holder("web"), web4, web6)
-		w.checkDowntime(web4, at, undisturbedLimit)
-		w.checkDowntime(web6, at, undisturbedLimit)
+		w.checkUninterrupted(web4, at)
+		w.checkUninterrupted(web6, at)
 	}
 	undisturbedBy("another program replaces the holder's addresses", func() {
 		s.ip(n, "addr", "replace", web4.String()+"/24", "dev", "eth0")

@@ -74,7 +74,7 @@ func TestAttackerOnTheNetwork(t *testing.T) {
 	a.launch(a.noise, a.replay, a.junkConnections, a.largeStreams, a.longChains)
 	w.step("the attack ends")
 	w.awaitHeld("web", n, web4, web6)
-	w.checkDowntime(web4, at, undisturbedLimit)
+	w.checkUninterrupted(web4, at)
 	if got := s.nodeFailures(); got != lost {
 		t.Errorf("%d nodes were declared failed", got-lost)
 	}

@@ -45,7 +45,7 @@ func TestBackupAndRestore(t *testing.T) {
 		t.Errorf("dry run = %+v, but restore = %+v", dry, result)
 	}
 	w.awaitHeld("web", holder, web4, web6)
-	w.checkDowntime(web4, at, undisturbedLimit)
+	w.checkUninterrupted(web4, at)
 	status := s.status(s.leader())
 	if *status.Profile != state.LAN {
 		t.Errorf("profile = %v, want %v", status.Profile, state.LAN)

@@ -116,7 +116,7 @@ func TestDiskHangs(t *testing.T) {
 		thaw := hang(s, disks.at(n))
 		w.observe(3 * time.Second)
 		w.awaitHeld("web", n, web4, web6)
-		w.checkDowntime(web4, at, undisturbedLimit)
+		w.checkUninterrupted(web4, at)
 		w.step("web is moved away")
 		s.move("web", learner)
 		w.awaitHeld("web", learner, web4, web6)

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -17,8 +16,9 @@ import (
 // runDoctor runs `vipctl doctor` on a node's host.
 func (s *scenario) runDoctor(n *harness.Node) (found []doctor.Finding, code int) {
 	s.Helper()
-	cmd := n.Host.Command(s.Wait(), filepath.Join(os.Getenv("VIPD_BIN"), "vipctl"), "doctor",
-		"--config", n.NodeFile, "-o", "json")
+	bin, err := harness.Binaries(s.Context())
+	s.Must(err)
+	cmd := n.Host.Command(s.Wait(), filepath.Join(bin, "vipctl"), "doctor", "--config", n.NodeFile, "-o", "json")
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
@@ -38,9 +38,6 @@ func (s *scenario) runDoctor(n *harness.Node) (found []doctor.Finding, code int)
 // The doctor finds each problem that the test creates on the hosts, and no problem on a healthy host.
 func TestDoctor(t *testing.T) {
 	t.Parallel()
-	if os.Getenv("VIPD_BIN") == "" {
-		t.Skip("needs VIPD_BIN")
-	}
 	s := formCluster(t, 3)
 	n, other := s.Nodes[0], s.Nodes[1]
 	found, code := s.runDoctor(n)

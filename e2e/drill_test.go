@@ -45,8 +45,10 @@ func TestDrill(t *testing.T) {
 	}
 	w.awaitHeld("web", s.Node(failover.Holder), web4)
 	// The daemon measures until it has the address, and the client until it gets a reply.
-	w.checkDowntime(web4, began, failover.Downtime+plannedLimit)
-	s.Logf("the drill reports %v", failover.Downtime)
+	observed := w.checkDowntime(web4, began, failover.Downtime+plannedLimit)
+	if failover.Downtime < 100*time.Millisecond || failover.Downtime > observed+failoverLimit {
+		s.Errorf("the drill reports %v; prepare alone takes 100 ms, and a client saw %v", failover.Downtime, observed)
+	}
 
 	var hooks []string
 	for _, run := range result.Hooks {

@@ -170,11 +170,12 @@ func TestScriptsEndWithTheLease(t *testing.T) {
 	dir := scriptDir(t)
 	s := newScenario(t, harness.New(t, harness.Options{Nodes: 3, Config: "script_dirs: [" + dir + "]\nscript_user: root\n"}))
 	s.awaitHealthy()
-	// Each script takes a lock that all nodes share. A slow one passes the lock to a child that ignores SIGTERM.
+	// Each script signs a log that all nodes share. A slow one has a child that ignores SIGTERM and keeps signing.
 	script(t, dir, "hook", `cd `+dir+`
-exec 9>lock
-flock -n 9 || echo "$VIPD_NODE ran $VIPD_HOOK beside another script" >>overlaps
-if rm "slow-$VIPD_NODE-$VIPD_HOOK"; then trap '' TERM; sleep 1000; fi`)
+echo $VIPD_NODE >>log
+if rm "slow-$VIPD_NODE-$VIPD_HOOK"; then
+	(trap '' TERM; while sleep 0.01; do echo "$VIPD_NODE still" >>log; done)
+fi`)
 	g := web
 	g.Prepare = &state.Hook{Path: dir + "/hook", Timeout: time.Hour}
 	g.Release = g.Prepare
@@ -216,11 +217,16 @@ if rm "slow-$VIPD_NODE-$VIPD_HOOK"; then trap '' TERM; sleep 1000; fi`)
 			s.Must(s.AwaitGroup(s.Wait(), "web", "is served by another node", func(g api.GroupStatus) bool {
 				return g.Holder != "" && g.Holder != victim.Name && g.Settled()
 			}))
-			if overlaps, err := os.ReadFile(filepath.Join(dir, "overlaps")); err == nil {
-				s.Errorf("%s", overlaps)
-			}
 			tt.fault.undo(s, victim)
 			s.awaitHealthy()
+			log, err := os.ReadFile(filepath.Join(dir, "log"))
+			s.Must(err)
+			lines := strings.Split(string(log), "\n")
+			for i, line := range lines {
+				if node, isLate := strings.CutSuffix(line, " still"); isLate && !strings.HasPrefix(lines[i-1], node) {
+					s.Fatalf("a script was still running on %s after one had started on %s", node, lines[i-1])
+				}
+			}
 		})
 	}
 }

@@ -38,7 +38,8 @@ func TestNoFileDescriptors(t *testing.T) {
 	s.Must(unix.Prlimit(n.Process().Pid, unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: 3, Max: before.Max}, nil))
 	w.observe(2 * time.Second)
 	w.awaitServed("", web4, web6)
-	w.checkDowntime(web4, at, 2*failoverLimit)
+	const retryTime = 3 * time.Second // two seconds, and the interval of the attempts
+	w.checkDowntime(web4, at, retryTime+failoverLimit)
 	w.step("another node is killed meanwhile and starts again")
 	other := s.Except(n)[0]
 	s.Must(other.Kill())

@@ -117,7 +117,7 @@ func (s *scenario) withstand(holder *harness.Node, wantLog string, floods ...fun
 	s.Logf("the holder used %v of CPU time, grew from %d to %d MiB, and logged %d bytes",
 		after.CPU-before.CPU, before.RSS>>20, after.RSS>>20, len(logged))
 	w.awaitHeld("web", holder, web4)
-	w.checkDowntime(web4, start, undisturbedLimit)
+	w.checkUninterrupted(web4, start)
 	if after.RSS > before.RSS+maxFloodGrowth {
 		s.Errorf("the holder grew by more than %d MiB", maxFloodGrowth>>20)
 	}

@@ -84,7 +84,7 @@ func TestHistory(t *testing.T) {
 		t.Errorf("event = %+v, want node %s and generation %d", served, next, s.generation("web"))
 	}
 	// The event contains the longest possible interruption, measured from the last message of the old holder.
-	if served.Duration < downtime-undisturbedLimit || served.Duration > downtime+failoverLimit {
+	if served.Duration < downtime-plannedLimit || served.Duration > downtime+failoverLimit {
 		t.Errorf("the event reports a downtime of %v, but the client saw %v", served.Duration, downtime)
 	}
 	events := s.history(survivors[0])

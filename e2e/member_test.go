@@ -104,7 +104,7 @@ func TestJoinAndLeave(t *testing.T) {
 		return nil
 	})
 	w.awaitHeld("web", holder, web4, web6)
-	w.checkDowntime(web4, at, undisturbedLimit)
+	w.checkUninterrupted(web4, at)
 
 	w.step("the holder %s leaves", holder)
 	at = time.Now()
@@ -127,7 +127,7 @@ func TestJoinAndLeave(t *testing.T) {
 	at = time.Now()
 	s.Must(api.Do(s.Wait(), leader.Client, api.LeaveRequest{}))
 	w.awaitTakeover("web", leader, web4, web6)
-	w.checkDowntime(web4, at, undisturbedLimit)
+	w.checkUninterrupted(web4, at)
 
 	w.step("%s comes back", holder)
 	_, err := s.Join(s.Wait(), holder, added[0])

@@ -65,7 +65,7 @@ func TestLongPartitions(t *testing.T) {
 	for _, minority := range minoritiesOf(s.Nodes) {
 		for _, client := range []string{"everywhere", "with the majority", "with the minority"} {
 			s.step(fmt.Sprintf("%s, client %s", names(minority), client), func(s *scenario) {
-				(&watch{s, w.probe, w.addrs}).runPartition(groups, minority, client)
+				(&watch{s, w.probe, w.tcp, w.addrs}).runPartition(groups, minority, client)
 			})
 		}
 	}
@@ -141,7 +141,7 @@ func (w *watch) runPartition(groups []state.Group, minority []*harness.Node, cli
 			}
 		}
 	}
-	checkUnaffected(undisturbedLimit)
+	checkUnaffected(0)
 	w.step("the network heals")
 	w.Must(w.Lab.Heal())
 	w.awaitPreferredHolders(groups)

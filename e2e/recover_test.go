@@ -114,7 +114,7 @@ func TestRecover(t *testing.T) {
 		t.Errorf("a node with another name: %v", err)
 	}
 	w.awaitServed("", web4, web6)
-	w.checkDowntime(web4, at, undisturbedLimit)
+	w.checkUninterrupted(web4, at)
 }
 
 // readdress changes the address of a node from its next start on.

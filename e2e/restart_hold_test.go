@@ -66,8 +66,8 @@ func TestRestartHold(t *testing.T) {
 		}
 		return nil
 	})
-	w.checkDowntime(web4, at, undisturbedLimit)
-	w.checkDowntime(web6, at, undisturbedLimit)
+	w.checkUninterrupted(web4, at)
+	w.checkUninterrupted(web6, at)
 	if now := s.generation("web"); now != generation {
 		s.Errorf("web moved: generation changed from %d to %d", generation, now)
 	}

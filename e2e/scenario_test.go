@@ -15,15 +15,13 @@ import (
 // waitTimeout bounds the wait for anything that need not be fast.
 const waitTimeout = time.Minute
 
-// The downtime limits apply to the default lease of one second. They allow for a busy machine, and only tell the three
-// outcomes apart. The simulator checks the exact times.
+// The downtime limits apply to the default lease of one second. They allow for a busy machine. The simulator checks the
+// exact times.
 const (
 	// failoverLimit bounds the downtime when a holder fails.
-	failoverLimit = 3 * time.Second
-	// plannedLimit bounds the downtime of a planned move. A move that waited for the lease would take at least 800 ms.
-	plannedLimit = 600 * time.Millisecond
-	// undisturbedLimit bounds the downtime of a holder that a failure should not affect.
-	undisturbedLimit = 150 * time.Millisecond
+	failoverLimit = 1500 * time.Millisecond
+	// plannedLimit bounds the downtime of a planned move. A move that waited for the next lease renewal would often exceed it.
+	plannedLimit = 100 * time.Millisecond
 )
 
 func TestMain(m *testing.M) { harness.Main(m) }

@@ -110,7 +110,7 @@ func TestRotateTheSecret(t *testing.T) {
 	}
 	s.Must(newcomer.Kill())
 	w.awaitHeld("web", n, web4)
-	w.checkDowntime(web4, at, undisturbedLimit)
+	w.checkUninterrupted(web4, at)
 
 	w.step("the leader is killed while a rotation waits, and resumes it after its restart")
 	leader := s.leader()

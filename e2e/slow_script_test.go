@@ -50,5 +50,5 @@ func TestScriptIsSlowToStart(t *testing.T) {
 		return err
 	})
 	w.observe(2 * state.LAN.Lease)
-	w.checkDowntime(web4, at, undisturbedLimit)
+	w.checkUninterrupted(web4, at)
 }

@@ -11,6 +11,7 @@ import (
 	"vipd/cluster/api"
 	"vipd/cluster/state"
 	"vipd/e2e/harness"
+	"vipd/e2e/lab"
 )
 
 // buildTimeout is the time for building a vipd of a future version.
@@ -20,6 +21,7 @@ const buildTimeout = 5 * time.Minute
 // rejected until all nodes can read them.
 func TestLongRollingUpgrade(t *testing.T) {
 	t.Parallel()
+	lab.Require(t)
 	ctx, cancel := context.WithTimeout(t.Context(), buildTimeout)
 	defer cancel()
 	if _, err := harness.NextBinaries(ctx); err != nil {
@@ -29,21 +31,28 @@ func TestLongRollingUpgrade(t *testing.T) {
 	s.awaitHealthy()
 	s.apply(web)
 	w := s.watch(web4, web6)
-	at := time.Now()
 	newer := web
 	newer.Apart.Set = "sites"
 
 	for i, n := range s.Nodes {
-		switch {
-		case i == 0:
+		if i < 2 {
 			s.move("web", n)
-			w.step("%s is restarted under a restart-hold", n)
-			_, err := api.Call(s.Wait(), n.Client, api.RestartHoldRequest{Duration: 5 * time.Second})
+			w.awaitHeld("web", n, web4, web6)
+		}
+		at := time.Now()
+		switch i {
+		case 0:
+			w.step("the holder %s is restarted under a restart-hold", n)
+			_, err := api.Call(s.Wait(), n.Client, api.RestartHoldRequest{Duration: 10 * time.Second})
 			s.Must(err)
-		case i == 1:
-			s.move("web", n)
-			w.step("%s is drained", n)
+		case 1:
+			w.step("the holder %s is drained", n)
 			s.drain(n, true)
+			w.awaitTakeover("web", n, web4, web6)
+			w.checkDowntime(web4, at, plannedLimit)
+			s.move("web", s.Nodes[0])
+			w.awaitHeld("web", s.Nodes[0], web4, web6)
+			at = time.Now()
 		default:
 			w.step("%s is restarted", n)
 		}
@@ -54,13 +63,15 @@ func TestLongRollingUpgrade(t *testing.T) {
 			s.drain(n, false)
 		}
 		s.awaitHealthy()
-		w.awaitServed("", web4, web6)
+		w.checkUninterrupted(web4, at)
+		w.checkUninterrupted(web6, at)
 		if remaining := s.Nodes[i+1:]; len(remaining) > 0 {
 			w.checkRefused(newer, s.Nodes[0], remaining)
 		}
 	}
 
 	w.step("all nodes are upgraded")
+	at := time.Now()
 	s.Await("all nodes accept the new commands", func(ctx context.Context) error {
 		for _, n := range s.Nodes {
 			if got := s.status(n).Commands; got == nil || got.Version != harness.NextCommands || len(got.Behind) > 0 {
@@ -70,9 +81,8 @@ func TestLongRollingUpgrade(t *testing.T) {
 		return nil
 	})
 	s.apply(newer)
-	w.awaitServed("", web4, web6)
-	w.checkDowntime(web4, at, failoverLimit)
-	w.checkDowntime(web6, at, failoverLimit)
+	w.checkUninterrupted(web4, at)
+	w.checkUninterrupted(web6, at)
 }
 
 // checkRefused checks that a node with the new version rejects a new command and names the nodes to upgrade.

@@ -16,10 +16,11 @@ import (
 // downAfter is how long an address must go without replies to count as down.
 const downAfter = 300 * time.Millisecond
 
-// watch is a client that monitors addresses during a scenario.
+// watch is a client that monitors addresses during a scenario, with ARP, ping and TCP.
 type watch struct {
 	*scenario
 	probe *probe.Probe
+	tcp   *harness.TCPClient
 	addrs []netip.Addr
 }
 
@@ -34,9 +35,12 @@ func (s *scenario) watch(addrs ...netip.Addr) *watch {
 	o.Window = time.Duration(10+len(addrs)/2) * time.Millisecond
 	p, err := probe.Start(o)
 	s.Must(err)
-	w := &watch{s, p, addrs}
+	w := &watch{scenario: s, probe: p, addrs: addrs}
 	s.Cleanup(func() { w.end() })
 	w.awaitServed("", addrs...)
+	w.tcp, err = s.StartTCPClient(addrs...)
+	s.Must(err)
+	s.Cleanup(func() { s.Must(w.tcp.Stop()) })
 	return w
 }
 
@@ -111,12 +115,21 @@ func (w *watch) settle() { w.observe(100 * time.Millisecond) }
 func (w *watch) observe(d time.Duration) { <-time.After(d) }
 
 // checkDowntime checks that no outage that ended after since exceeded limit, and returns the longest. Stalls of the probe
-// itself do not count.
+// itself do not count. A limit of 0 allows no interruption.
 func (w *watch) checkDowntime(addr netip.Addr, since time.Time, limit time.Duration) time.Duration {
 	w.Helper()
+	if limit == 0 {
+		w.checkUninterrupted(addr, since)
+		return 0
+	}
 	var longest time.Duration
 	for _, outage := range w.probe.Outages(addr, since) {
 		longest = max(longest, outage.Duration-outage.Stalled)
+	}
+	_, withoutTCP, err := w.tcp.Failures(w.Wait(), addr, since)
+	w.Must(err)
+	if withoutTCP > limit {
+		w.Errorf("connections to %s failed for %v, want at most %v", addr, withoutTCP, limit)
 	}
 	if longest > limit {
 		w.Errorf("downtime of %s = %v, want at most %v", addr, longest, limit)
@@ -124,6 +137,17 @@ func (w *watch) checkDowntime(addr netip.Addr, since time.Time, limit time.Durat
 		w.Logf("%s: longest outage %v", addr, longest.Round(100*time.Microsecond))
 	}
 	return longest
+}
+
+// checkUninterrupted checks that no ping and no connection to an address has failed after since.
+func (w *watch) checkUninterrupted(addr netip.Addr, since time.Time) {
+	w.Helper()
+	w.awaitServed("", addr)
+	failed, _, err := w.tcp.Failures(w.Wait(), addr, since)
+	w.Must(err)
+	if lost := w.probe.Lost(addr, since); lost > 0 || failed > 0 {
+		w.Errorf("%s lost %d pings and %d connections, want none", addr, lost, failed)
+	}
 }
 
 // awaitUnserved waits until no host has replied for an address for d, on any stream.

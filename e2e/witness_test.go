@@ -207,7 +207,7 @@ func TestWitness(t *testing.T) {
 		at := time.Now()
 		n.kill()
 		w.observe(2 * time.Second)
-		w.checkDowntime(web4, at, undisturbedLimit)
+		w.checkUninterrupted(web4, at)
 		n.start()
 		n.awaitVote()
 	})
@@ -219,7 +219,7 @@ func TestWitness(t *testing.T) {
 			victim, limit := holder, failoverLimit
 			if !holds {
 				victim = s.Except(holder)[0]
-				limit = undisturbedLimit
+				limit = 0
 			}
 			at := time.Now()
 			w.step("%s loses its cable; %s holds web", victim, holder)
@@ -283,7 +283,7 @@ func TestLongWitness(t *testing.T) {
 		}
 		s.Must(n.host.Impair(lab.Impairment{Delay: 50 * time.Millisecond, Jitter: 5 * time.Millisecond}))
 		w.observe(2 * time.Second)
-		w.checkDowntime(web4, at, undisturbedLimit)
+		w.checkUninterrupted(web4, at)
 		n.awaitVote()
 		holder, at := s.holder("web"), time.Now()
 		w.step("%s dies", holder)
@@ -307,7 +307,7 @@ func TestLongWitness(t *testing.T) {
 		n.awaitVote()
 		// A voter grants nothing until it has caught up and its earlier promises have expired.
 		w.observe(3 * time.Second)
-		w.checkDowntime(web4, at, undisturbedLimit)
+		w.checkUninterrupted(web4, at)
 		holder, at := s.holder("web"), time.Now()
 		w.step("%s dies", holder)
 		s.Must(holder.Host.Cut())
@@ -330,6 +330,6 @@ func TestLongWitness(t *testing.T) {
 		n.invite(s.Nodes[1])
 		n.start()
 		n.awaitVote()
-		w.checkDowntime(web4, at, undisturbedLimit)
+		w.checkUninterrupted(web4, at)
 	})
 }

@@ -149,6 +149,7 @@ func TestMoveDuringPrepareKillsItAndRunsRelease(t *testing.T) {
 	s := sceneWithHooks(t)
 	s.challenge()
 	s.expectStep("to abort")
+	s.expectClaim("while prepare is being killed", promise.Leave, true)
 	s.reconciler.scripts.workers.Wait()
 	s.expectStep("to release")
 	s.expectScript("release")

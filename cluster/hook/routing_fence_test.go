@@ -18,6 +18,7 @@ func TestRoutingIsLimitedOnlyWhileARoutedGroupIsServed(t *testing.T) {
 		routed.Routed = true
 		s := newScene(t, routed, clustertest.Group("plain", "10.0.0.1/24"))
 		const inherited, leaseLeft = time.Minute, 700 * time.Millisecond
+		var isKept atomic.Bool
 		var limit atomic.Int64
 		limit.Store(int64(inherited))
 		expect := func(when string, want time.Duration) {
@@ -34,7 +35,7 @@ func TestRoutingIsLimitedOnlyWhileARoutedGroupIsServed(t *testing.T) {
 				return nil
 			},
 			LeaseLeft:      func() time.Duration { return leaseLeft },
-			KeptForRestart: func() bool { return false },
+			KeptForRestart: isKept.Load,
 		})
 		ctx, cancel := context.WithCancel(t.Context())
 		go func() { _ = fence.Run(ctx) }()
@@ -52,5 +53,13 @@ func TestRoutingIsLimitedOnlyWhileARoutedGroupIsServed(t *testing.T) {
 		s.serve("routed")
 		cancel()
 		expect("after a stop", 0)
+
+		isKept.Store(true)
+		ctx, cancel = context.WithCancel(t.Context())
+		go func() { _ = fence.Run(ctx) }()
+		s.serve("routed")
+		expect("in the next process", leaseLeft)
+		cancel()
+		expect("after a stop under a restart-hold", leaseLeft)
 	})
 }

@@ -61,7 +61,8 @@ func (m *Member) removalDetail(view *state.State) string {
 	if view.Nodes[m.Self.Node] == nil || m.Self.EntryIn(view) != nil {
 		return ""
 	}
-	return "its data directory is from before the node last joined, perhaps because it was restored from a backup"
+	return "its data directory is from before the node last joined, perhaps from a backup; " +
+		"first run `vipctl remove " + m.Self.Node + "` on a member"
 }
 
 // isCatchingUp reports whether this node has just started and still lacks the current state, or the first report of a

@@ -36,7 +36,7 @@ func (l *Lease) End() {
 	clear(l.tethers)
 }
 
-// A tether is a pipe to a shell that runs a script. The shell kills its session when the pipe is closed. Unlike a
+// A tether is a pipe to a shell that runs a script. The shell kills the script when the pipe is closed. Unlike a
 // signal, that also works if this process is killed, and it reaches a transient unit without a request to systemd.
 type tether struct {
 	lease     *Lease
@@ -46,14 +46,24 @@ type tether struct {
 }
 
 // tetheredShell runs its arguments as a command, and exits with that command's status. It survives SIGTERM, which is
-// meant for the command. The shell leads its session, whose ID is the fourth field after the name in proc_pid_stat(5).
+// meant for the command. When the pipe is closed, a subshell kills the shell's descendants, some of which may be in other
+// process groups, and then the process group. It follows proc_tid_children(5), because searching all processes for the
+// session would take too long on a large host.
 const tetheredShell = `exec 3<&0 4>&2 </dev/null 2>/dev/null
-(
-	trap '' TERM
-	read -r line <&3
-	for process in /proc/[0-9]*; do
-		read -r line <$process/stat && set -- ${line##*) } && [ "$4" = $$ ] && [ "$3" != $$ ] && kill -KILL "-$3"
+end() {
+	kill -STOP $1
+	for list in /proc/$1/task/*/children; do
+		children=
+		read -r children <$list
+		for child in $children; do [ $child = "$self" ] || end $child; done
 	done
+	kill -KILL $1
+}
+(
+	trap '' TERM HUP
+	read -r self line </proc/self/stat
+	read -r line <&3
+	end $$
 	kill -KILL 0
 ) >/dev/null 4>&- &
 trap : TERM

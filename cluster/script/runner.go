@@ -110,13 +110,14 @@ func (r *Runner) Exec(ctx context.Context, c Command) (output string, err error)
 	cmd := exec.Command(line[0], line[1:]...) //nolint:noctx // await ends the whole session
 	cmd.Dir = "/"
 	cmd.Env = env
-	if tie != nil {
-		cmd.Stdin = tie.scriptEnd
-	}
 	cmd.Stdout = &out
 	cmd.Stderr = &out
 	cmd.WaitDelay = outputDelay
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL, Credential: policy.User}
+	if tie != nil {
+		cmd.Stdin = tie.scriptEnd
+		cmd.SysProcAttr.Pdeathsig = 0 // The tether needs the shell to find its descendants.
+	}
 	err = r.start(ctx, cmd, c.Background)
 	if errors.Is(err, syscall.EPERM) && policy.User != nil {
 		return "", fmt.Errorf("%w as user %d: %w; the daemon needs CAP_SETUID and CAP_SETGID for that, "+
@@ -152,7 +153,7 @@ func await(ctx context.Context, ended <-chan error, leaseEnded <-chan struct{}, 
 		if err == nil || !isClosed(leaseEnded) {
 			return err
 		}
-		signal(syscall.SIGKILL) // The tether has killed the session, but not the rest of the unit.
+		signal(syscall.SIGKILL) // The tether has not killed the orphans in the session or the unit.
 		return ErrLeaseEnded
 	case <-leaseEnded:
 		signal(syscall.SIGKILL)

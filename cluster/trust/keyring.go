@@ -53,7 +53,7 @@ type Keyring struct {
 	options KeyringOptions
 
 	// updateMu serializes changes of the secrets, which wait for the disk. Handshakes only take mu.
-	updateMu sync.Mutex
+	updateMu loop.Mutex
 	trust    state.Trust // from the last call of Follow
 
 	mu            sync.Mutex

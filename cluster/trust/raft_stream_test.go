@@ -42,3 +42,14 @@ func TestRemovedWitnessCannotSendRaftMessages(t *testing.T) {
 		})
 	}
 }
+
+func TestRemovedWitnessIsNotDialled(t *testing.T) {
+	secret := NewSecret()
+	witness := startMux(t, witnessCredentials(t, "c1", "w", secret, 1))
+	witness.Listener(RaftProtocol)
+	host := credentials(t, "c1", "a", secret)
+	host.SetRevocationCheck(func(string, uint64) bool { return true })
+	if _, err := host.Dial(deadline(t), witness.inner.Addr().String(), "w", RaftProtocol); !errors.Is(err, ErrRevoked) {
+		t.Errorf("got %v, want %v", err, ErrRevoked)
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -47,43 +48,82 @@ bonds:
 `, own), nil
 }
 
-// Starting from two NICs per host, vipd creates the bonds, forms a cluster over them, and serves a VIP on them.
-func TestHostsTutorial(t *testing.T) {
-	s := formCluster(t, harness.Options{Nodes: 3, Profile: "wan", Prepare: tutorial})
+// formTutorial creates a cluster whose hosts have bonds. Its scripts are in scriptDir.
+func formTutorial(t *testing.T, nodes int) *scenario {
+	config := "script_dirs: [" + scriptDir + "]\n"
+	s := formCluster(t, harness.Options{Nodes: nodes, Profile: "wan", Config: config, Prepare: tutorial})
 	s.Must(ipBatch(s.Lab.Client.Namespace, "address add 192.168.1.1/24 dev eth0", "address add 192.168.1.200/24 dev eth0"))
-	node1 := s.Nodes[0]
+	return s
+}
+
+// scriptDir is in the virtual machine, which all hosts share.
+const scriptDir = "/scripts"
+
+// This is keepalived's tutorial. Starting from two NICs per host, vipd creates the bonds, forms a cluster over them, and
+// serves a VIP on them. The VIP stays where it is when a cable fails, and moves when the check script fails.
+func TestHostsTutorial(t *testing.T) {
+	s := formTutorial(t, 2)
+	node1, node2 := s.Nodes[0], s.Nodes[1]
 	b := s.awaitBond(node1, "bond0", "two usable links", usable(2))
 	if !b.Ours || !b.InFile || b.Mode != "active-backup" || b.Active == "" || b.Interval != 20 || len(b.Findings) > 0 {
 		t.Errorf("bond0 of node1: %+v", b)
 	}
 	s.checkContains(s.ip(node1.Host.Namespace, "route"), "default via 192.168.1.1 dev bond0")
 
-	s.serve()
+	// The script fails on a host that has a link named "broken".
+	s.Must(errors.Join(os.Chmod("/", 0o755), os.MkdirAll(scriptDir, 0o755)))
+	script := "#!/bin/sh\nwhile read -r link _; do [ \"$link\" != broken: ] || exit 1; done </proc/net/dev\n"
+	s.Must(os.WriteFile(scriptDir+"/check", []byte(script), 0o755))
+	s.serve(state.Check{
+		Name: "service", Script: &state.ScriptCheck{Path: scriptDir + "/check"},
+		Interval: 2 * time.Second, Timeout: 2 * time.Second, Fall: 2, Rise: 1, Weight: -20,
+	})
 	s.checkContains(s.ip(node1.Host.Namespace, "address show dev bond0"), "inet 192.168.1.10/24",
 		"inet 192.168.1.100/24", "bond0:0")
 	s.checkContains(s.vipctl(node1, "bond"), "bond active-backup", "2 of 2", "web")
 
 	w := s.watch()
-	s.Run("one by one", func(t *testing.T) { newScenario(t, s.Cluster).unplugOneByOne(w, node1) })
+	s.unplugOneByOne(w, node1)
+	s.ip(node1.Host.Namespace, "link add broken type dummy")
+	s.Must(w.Await(s.Wait(), webVIP, node2.Name))
+	s.ip(node1.Host.Namespace, "link delete broken")
+	s.Must(w.Await(s.Wait(), webVIP, node1.Name))
+	s.checkNoSplitBrain(w)
+}
+
+// A cluster on bonds survives a restart, a bad change of a bond, the loss of all links of a host, and a clock step.
+func TestHostsFaults(t *testing.T) {
+	s := formTutorial(t, 3)
+	node1 := s.Nodes[0]
+	s.serve()
+	w := s.watch()
 	s.Run("restart", func(t *testing.T) { newScenario(t, s.Cluster).restartChangesNothing(s.Nodes[2]) })
 	s.Run("rollback", func(t *testing.T) { newScenario(t, s.Cluster).checkRollback(s.Nodes[2]) })
 	s.Run("all links", func(t *testing.T) { newScenario(t, s.Cluster).unplugAll(w, node1) })
-	r, err := w.Stop()
-	s.Must(err)
-	for _, d := range r.SplitBrains() {
-		t.Errorf("split brain between %s and %s for %v", d.Hosts[0], d.Hosts[1], d.Until.Sub(d.At))
-	}
-	t.Logf("the prober: sent %d, longest gap %v", r.Prober.Sent, r.Prober.Gap)
+	s.checkNoSplitBrain(w)
 	s.Run("clock step", func(t *testing.T) { newScenario(t, s.Cluster).stepClock() })
 }
 
-func (s *scenario) serve() {
+// checkNoSplitBrain stops a probe and checks its report.
+func (s *scenario) checkNoSplitBrain(w *probe.Probe) {
+	r, err := w.Stop()
+	s.Must(err)
+	for _, d := range r.SplitBrains() {
+		s.Errorf("split brain between %s and %s for %v", d.Hosts[0], d.Hosts[1], d.Until.Sub(d.At))
+	}
+}
+
+// serve applies the group web, which uses checks, and waits until node1 holds it.
+func (s *scenario) serve(checks ...state.Check) {
 	s.Helper()
 	group := harness.Group("web")
 	group.Interface = "bond0"
 	group.Addresses = []state.Address{{Prefix: netip.PrefixFrom(webVIP, 24), Interface: "bond0", Label: "bond0:0"}}
 	group.Priorities = map[string]int{"node1": 110}
-	result, err := s.Apply(s.Wait(), group)
+	for _, check := range checks {
+		group.Checks = append(group.Checks, state.CheckUse{Name: check.Name, Weight: check.Weight})
+	}
+	result, err := api.Call(s.Wait(), s.Nodes[0].Client, api.ApplyRequest{Groups: []state.Group{group}, Checks: checks})
 	s.Must(err)
 	if len(result.Unheld) > 0 {
 		s.Fatalf("not held: %q", result.Unheld)

@@ -13,16 +13,18 @@ import (
 
 func TestMain(m *testing.M) { harness.Main(m) }
 
-func TestLongInMachine(t *testing.T) {
-	if vm.Inside() {
-		t.Skip("already in the virtual machine")
-	}
+func TestTutorialInMachine(t *testing.T) { runInMachine(t, "^TestHostsTutorial$") }
+
+func TestLongInMachine(t *testing.T) { runInMachine(t, "^TestHosts(Faults|Diagnoses)$") }
+
+func runInMachine(t *testing.T, pattern string) {
+	need.Time(t)
 	bin, err := harness.Binaries(t.Context())
 	need.OK(t, err)
 	vm.Run(t, vm.Options{
 		Package:   "vipd/e2e/bonds",
-		Pattern:   "^TestHosts",
-		Programs:  []string{"ip", filepath.Join(bin, "vipd"), filepath.Join(bin, "vipctl")},
+		Pattern:   pattern,
+		Programs:  []string{"ip", "/bin/sh", filepath.Join(bin, "vipd"), filepath.Join(bin, "vipctl")},
 		Env:       []string{"VIPD_BIN=" + bin},
 		CPUs:      2,
 		MemoryMiB: 1024,

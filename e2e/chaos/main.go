@@ -1,17 +1,21 @@
+// Command chaos tries to cause split brain. It injects random faults into five real daemons in network namespaces, while
+// a client asks every host for every address.
+//
+// The simulator in cluster/internal/world plays far more faults per minute, and checks much more. This program covers what
+// the simulator replaces: the kernel, nftables and ARP.
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"net/netip"
 	"os"
 	"os/signal"
-	"path/filepath"
-	"slices"
+	"sync"
 	"syscall"
 	"time"
 
@@ -19,169 +23,118 @@ import (
 	"vipd/e2e/probe"
 )
 
-// errFound reports that the run found a violation.
-var errFound = errors.New("a guarantee was violated")
+const usage = `chaos injects random faults into five real daemons in network namespaces. It checks that two hosts never
+serve the same address, that no daemon crashes, and that the cluster recovers when the faults end. It needs root.
+Ctrl-C ends the faults early.
 
-const usage = `chaos injects random faults into five real daemons and two keepalived peers, in network namespaces.
-It checks that two nodes never serve the same address, that no acknowledged command is lost or reordered, and that the
-cluster recovers when the faults end. It needs root and keepalived, and removes its namespaces when it exits.
-
-Each run writes a directory: report.html shows a timeline, report.json has the raw data, and logs/ has the daemons'
-logs. Ctrl-C ends the faults early; the observations so far are still checked and reported.
-
-The same seed and duration yield the same schedule. VIPD_BIN names a directory with vipd; without it, vipd is built.
+A seed repeats the faults, but not the daemons' timing. VIPD_BIN names a directory with vipd; without it, vipd is built.
 Exit status: 0 no violation, 1 a guarantee was violated, 2 the run could not be completed.
 
 `
 
-// options configures a run.
-type options struct {
-	length  time.Duration
-	seed    uint64
-	dir     string // where to write the report
-	upgrade bool   // whether to upgrade the nodes to a simulated future release, and downgrade some
-}
+// recoveryTimeout limits the time from the last repair until all addresses are served.
+const recoveryTimeout = time.Minute
+
+// errViolation is wrapped by the errors that describe a defect of vipd.
+var errViolation = errors.New("a guarantee was violated")
+
+var (
+	web4 = netip.MustParseAddr("10.9.0.50")
+	web6 = netip.MustParseAddr("fd09::50:1")
+	db4  = netip.MustParseAddr("10.9.0.51")
+)
 
 func main() {
 	probe.Main()
-	o, err := parse(os.Args[1:])
-	if errors.Is(err, flag.ErrHelp) {
+	flag.Usage = func() {
+		fmt.Fprint(os.Stderr, usage)
+		flag.PrintDefaults()
+	}
+	length := flag.Duration("for", 10*time.Minute, "how long to inject faults")
+	seed := flag.Uint64("seed", 0, "the seed of the faults; 0 picks a random one")
+	flag.Parse()
+	if *seed == 0 {
+		*seed = 1 + rand.Uint64N(1<<32)
+	}
+	fmt.Printf("to repeat these faults: make chaos FOR=%v SEED=%d\n", *length, *seed)
+
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
+	context.AfterFunc(ctx, stop) // A second Ctrl-C aborts the cleanup.
+	err := run(ctx, *length, *seed, fmt.Sprintf("chaos-%d", *seed), os.Stdout)
+	if err = errors.Join(err, harness.RemoveBinaries()); err == nil {
 		return
 	}
-	if err == nil {
-		ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
-		context.AfterFunc(ctx, stop) // A second Ctrl-C aborts the cleanup.
-		_, err = run(ctx, o, os.Stdout)
-		err = errors.Join(err, harness.RemoveBinaries())
-	}
-	switch {
-	case errors.Is(err, errFound):
+	fmt.Fprintln(os.Stderr, "chaos:", err)
+	if errors.Is(err, errViolation) {
 		os.Exit(1)
-	case err != nil:
-		fmt.Fprintln(os.Stderr, "chaos:", err)
-		os.Exit(2)
 	}
+	os.Exit(2)
 }
 
-func parse(args []string) (o options, err error) {
-	flags := flag.NewFlagSet("chaos", flag.ContinueOnError)
-	flags.Usage = func() {
-		fmt.Fprint(flags.Output(), usage)
-		flags.PrintDefaults()
-	}
-	flags.DurationVar(&o.length, "for", 10*time.Minute, "how long to inject faults")
-	flags.Uint64Var(&o.seed, "seed", 0, "seed of the schedule; 0 picks a random one")
-	flags.StringVar(&o.dir, "report", "", "the report's directory (default chaos-TIME-seed-SEED below the current one)")
-	flags.BoolVar(&o.upgrade, "upgrade", true, "upgrade the nodes to a simulated future release, and downgrade some")
-	if err := flags.Parse(args); err != nil {
-		return o, err
-	}
-	if flags.NArg() > 0 || o.length <= 0 {
-		flags.Usage()
-		return o, fmt.Errorf("expected no arguments and a positive -for, got %q", args)
-	}
-	for o.seed == 0 {
-		o.seed = rand.Uint64N(1 << 32)
-	}
-	if o.dir == "" {
-		o.dir = fmt.Sprintf("chaos-%s-seed-%d", time.Now().Format("20060102-150405"), o.seed)
-	}
-	return o, nil
-}
-
-// run plays a schedule, checks the observations, and writes the report. It always removes the lab.
-func run(ctx context.Context, o options, out io.Writer) (r *Report, err error) {
-	if _, err := os.Stat(keepalivedProgram); err != nil {
-		return nil, fmt.Errorf("keepalived is missing: %w", err)
-	}
-	if err := os.MkdirAll(o.dir, 0o755); err != nil {
-		return nil, err
-	}
-	a, err := build(ctx, o.upgrade, out)
-	defer func() { err = errors.Join(err, a.close()) }()
+// run injects faults for a time, or until ctx ends, and then checks the result. After a split brain, it saves the packets
+// and the logs in evidenceDir.
+func run(ctx context.Context, length time.Duration, seed uint64, evidenceDir string, out io.Writer) (err error) {
+	options := harness.Options{Nodes: 5}
+	options.Lab.InMemory = true
+	cluster, err := harness.Create(ctx, options)
 	if err != nil {
-		return nil, fmt.Errorf("build the cluster: %w", err)
-	}
-	r = &Report{
-		Seed: o.seed, For: o.length, Began: a.began, Kernel: kernel(),
-		Replay: fmt.Sprintf("make chaos SIM=0 FOR=%v SEED=%d", o.length, o.seed),
-	}
-	if s, err := a.Nodes[0].Status(ctx); err == nil {
-		r.Version = s.Version
-	}
-	fmt.Fprintf(out, "seed %d, faults for %v; to replay: %s\n", o.seed, o.length, r.Replay)
-	c := play(ctx, a, r)
-	if err := addVerdicts(a, r, c, filepath.Join(o.dir, "logs")); err != nil {
-		return r, err
-	}
-	if err := r.write(o.dir); err != nil {
-		return r, err
-	}
-	r.summary(out, o.dir)
-	if !r.OK() {
-		return r, errFound
-	}
-	return r, nil
-}
-
-// play runs the faults and the clients, and then waits for the cluster to recover.
-func play(ctx context.Context, a *arena, r *Report) *clients {
-	clientCtx, stop := context.WithCancel(context.Background())
-	if a.releases.upgrade {
-		go a.followRaise(clientCtx)
-	}
-	c := &clients{arena: a}
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		c.run(clientCtx, r.Seed)
-	}()
-	r.Faults = (&nemesis{arena: a}).play(ctx, Plan(r.Seed, a.cast(), r.For))
-	slices.SortFunc(r.Faults, func(a, b Injection) int { return cmp.Compare(a.Injected, b.Injected) })
-	stop()
-	<-done
-	a.printf("the faults are over")
-	r.Verdicts = a.settle(context.WithoutCancel(ctx))
-	// Acknowledged writes must still be visible at the very end.
-	for _, n := range a.Nodes {
-		c.read(clientCount, n, Read)
-	}
-	return c
-}
-
-// addVerdicts adds the verdicts to the report.
-func addVerdicts(a *arena, r *Report, c *clients, logDir string) error {
-	a.supervisor.end()
-	err := a.watch.end()
-	r.Took = a.since()
-	logs, logErr := a.keepLogs(logDir)
-	if err := errors.Join(err, logErr); err != nil {
 		return err
 	}
-	for _, lane := range a.watch.lanes {
-		r.Nodes = append(r.Nodes, *lane)
+	defer func() { err = errors.Join(err, cluster.Close()) }()
+	db := harness.Group("db", db4.String())
+	db.Priorities = map[string]int{"node2": 150, "node3": 140}
+	if _, err := cluster.Apply(ctx, harness.Group("web", web4.String(), web6.String()), db); err != nil {
+		return err
 	}
-	r.Exits = a.supervisor.unexpectedExits()
-	r.Commands = c.ops
-	r.addProbeReports(a.watch.reports)
-	verdicts := []Verdict{r.checkSingleHolder()}
-	verdicts = append(verdicts, history(c.ops).check(2*time.Minute)...)
-	verdicts = append(verdicts, r.Verdicts...)
-	r.Verdicts = append(verdicts, r.checkExits(logs), r.checkCommandRate())
-	for _, n := range a.Nodes {
-		r.Data = append(r.Data, sizeOf(n.DataDir))
+
+	watch := cluster.ProbeOptions(web4, web6, db4)
+	watch.MaxRate = 4000 // The hosts that reply share this machine's CPUs.
+	// A preferred node that lost its lease can regain a group about 20 ms later. That must not count as split brain.
+	watch.Window = 12 * time.Millisecond
+	watch.EvidenceDir = evidenceDir
+	watch.LogDir = cluster.Lab.Dir
+	client, err := probe.Start(watch)
+	if err != nil {
+		return err
 	}
-	for _, message := range a.Spinning() {
-		a.note("%s", message)
+
+	faultsCtx, cancel := context.WithTimeout(ctx, length)
+	defer cancel()
+	n := &nemesis{cluster: cluster, client: client, out: out, began: time.Now()}
+	var sequences sync.WaitGroup
+	for i, node := range cluster.Nodes {
+		sequences.Go(func() { n.torment(faultsCtx, node, rand.New(rand.NewPCG(seed, uint64(i)))) })
 	}
-	r.Notes = append(a.notes, "clock jumps were not injected; e2e/bonds tests them in a virtual machine")
+	sequences.Go(func() { n.partition(faultsCtx, rand.New(rand.NewPCG(seed, uint64(len(cluster.Nodes))))) })
+	sequences.Wait()
+
+	problems := append(n.problems, awaitRecovery(cluster, client, watch.Addrs))
+	report, err := client.Stop()
+	for _, s := range report.SplitBrains() {
+		problems = append(problems, fmt.Errorf("%w: %s and %s both served %s for %v; %s has the packets and the logs",
+			errViolation, s.Hosts[0], s.Hosts[1], s.Addr, s.Until.Sub(s.At), evidenceDir))
+	}
+	if err := errors.Join(append(problems, err)...); err != nil {
+		return fmt.Errorf("%w\n%s", err, cluster.Logs(2<<10))
+	}
+	changes := 0
+	for _, address := range report.Addresses {
+		changes += len(address.Changes)
+	}
+	fmt.Fprintf(out, "%d faults, %d changes of holder, no split brain, and the cluster has recovered\n", n.faults, changes)
 	return nil
 }
 
-func kernel() string {
-	text, err := os.ReadFile("/proc/sys/kernel/osrelease")
-	if err != nil {
-		return "unknown"
+// awaitRecovery waits until the cluster is healthy and the client reaches all addresses.
+func awaitRecovery(cluster *harness.Cluster, client *probe.Probe, addrs []netip.Addr) error {
+	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
+	defer cancel()
+	err := cluster.AwaitHealthy(ctx)
+	for _, addr := range addrs {
+		err = errors.Join(err, client.Await(ctx, addr, ""))
 	}
-	return string(text[:len(text)-1])
+	if err != nil {
+		return fmt.Errorf("%w: the cluster did not recover: %w", errViolation, err)
+	}
+	return nil
 }

@@ -2,175 +2,143 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"strings"
+	"io"
+	"math/rand/v2"
 	"sync"
 	"time"
+
+	"vipd/cluster/api"
+	"vipd/cluster/loop"
+	"vipd/e2e/harness"
+	"vipd/e2e/lab"
+	"vipd/e2e/probe"
 )
 
 const (
-	// injectTimeout bounds an injection that has to wait, such as an operator's command.
-	injectTimeout = 6 * time.Second
-	// repairTimeout bounds all attempts to repair one fault. [arena.repairAll] retries whatever is left.
-	repairTimeout = 30 * time.Second
+	// meanPause is the mean time between two faults of one node. It leaves the cluster a quorum for most of the time.
+	meanPause = 6 * time.Second
+	// longestFault is several leases.
+	longestFault = 4 * time.Second
+	// actionTimeout limits the time for injecting or repairing a fault.
+	actionTimeout = time.Minute
 )
 
-// Injection records how a scheduled fault was carried out.
-type Injection struct {
-	Fault
-	Text string `json:"text"`
-	// On is the affected host. It is empty for a cluster-wide fault.
-	On       string        `json:"on,omitempty"`
-	Injected time.Duration `json:"injected_ns"`
-	Done     time.Duration `json:"done_ns"` // when the injection completed and the fault became active
-	Repaired time.Duration `json:"repaired_ns"`
-	// Error is why the injection failed, and RepairError is why the repair failed.
-	Error       string `json:"error,omitempty"`
-	RepairError string `json:"repair_error,omitempty"`
+// An action injects or repairs a fault of one node.
+type action func(*harness.Node, context.Context) error
+
+var faults = []struct {
+	name           string
+	inject, repair action
+}{
+	{"kill -9", atOnce((*harness.Node).Kill), (*harness.Node).Start},
+	{"kill -9 of all processes", atOnce((*harness.Node).KillAll), (*harness.Node).Start},
+	{"SIGSTOP", atOnce((*harness.Node).Stop), atOnce((*harness.Node).Cont)},
+	{"clean stop", (*harness.Node).Terminate, (*harness.Node).Start},
+	{"stop under a restart-hold", stopUnderHold, (*harness.Node).Start},
+	{"firewall reload", flushRuleset, atOnce(func(*harness.Node) error { return nil })},
+	{"upstream failure", onCable((*lab.Port).Cut), repairCable},
+	{"cable pulled", onCable((*lab.Port).CutCarrier), repairCable},
+	{"inbound traffic lost", onCable((*lab.Port).CutInbound), repairCable},
+	{"outbound traffic lost", onCable((*lab.Port).CutOutbound), repairCable},
+	{"30 % of the frames lost", onCable(func(p *lab.Port) error { return p.DropFrames(300) }), repairCable},
+	{"throttled link", onCable(func(p *lab.Port) error { return p.Throttle(60_000) }), repairCable},
+	{"frames delayed, reordered and duplicated", onCable(impair), repairCable},
 }
 
-// describe returns the fault's text, with the name of the target if that was chosen at run time.
-func (d Injection) describe() string {
-	text := d.Text
-	if d.Target == leaderTarget && d.On != "" {
-		text = strings.Replace(text, leaderTarget, d.On, 1)
-	}
-	if d.Error != "" {
-		text += ", not injected"
-	}
-	return text
+func atOnce(do func(*harness.Node) error) action {
+	return func(n *harness.Node, _ context.Context) error { return do(n) }
 }
 
-// nemesis plays a schedule.
+func onCable(do func(*lab.Port) error) action {
+	return atOnce(func(n *harness.Node) error { return do(n.Host.Port) })
+}
+
+var repairCable = onCable((*lab.Port).Repair)
+
+func impair(p *lab.Port) error {
+	return p.Impair(lab.Impairment{Delay: 50 * time.Millisecond, Jitter: 50 * time.Millisecond, Reorder: 200, Duplicate: 200})
+}
+
+func stopUnderHold(n *harness.Node, ctx context.Context) error {
+	holdCtx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	// Other faults may keep the hold from being granted. The node then stops without one.
+	_, _ = api.Call(holdCtx, n.Client, api.RestartHoldRequest{Duration: 3 * time.Second})
+	return n.Terminate(ctx)
+}
+
+func flushRuleset(n *harness.Node, ctx context.Context) error {
+	return n.Host.Command(ctx, "nft", "flush", "ruleset").Run()
+}
+
+// nemesis injects the faults.
 type nemesis struct {
-	arena      *arena
-	locks      locks
-	mu         sync.Mutex
-	injections []Injection
+	cluster *harness.Cluster
+	client  *probe.Probe
+	out     io.Writer
+	began   time.Time
+
+	mu       sync.Mutex
+	faults   int
+	problems []error
 }
 
-// play injects each fault at its scheduled time and returns when all are repaired. When ctx is done, play skips the
-// remaining faults and repairs the active ones immediately.
-func (n *nemesis) play(ctx context.Context, faults []Fault) []Injection {
-	var all sync.WaitGroup
-	for _, f := range faults {
-		all.Go(func() { n.do(ctx, f) })
+// torment injects one fault after another into a node, until ctx ends. It leaves the node repaired.
+func (n *nemesis) torment(ctx context.Context, node *harness.Node, random *rand.Rand) {
+	for loop.Sleep(ctx, time.Duration(random.ExpFloat64()*float64(meanPause))) && n.isRunning(node) {
+		fault := faults[random.IntN(len(faults))]
+		duration := n.announce(random, "%s: %s", node, fault.name)
+		n.perform(fault.inject, node)
+		loop.Sleep(ctx, duration)
+		n.perform(fault.repair, node)
 	}
-	all.Wait()
-	return n.injections
+	n.isRunning(node)
 }
 
-func (n *nemesis) do(ctx context.Context, f Fault) {
-	if !n.pause(ctx, f.At) {
-		return
+// partition splits the hosts into two sides from time to time, until ctx ends. The client reaches both sides.
+func (n *nemesis) partition(ctx context.Context, random *rand.Rand) {
+	for loop.Sleep(ctx, time.Duration(random.ExpFloat64()*float64(meanPause))) {
+		hosts := harness.HostsOf(n.cluster.Nodes...)
+		random.Shuffle(len(hosts), func(i, j int) { hosts[i], hosts[j] = hosts[j], hosts[i] })
+		minority := 1 + random.IntN(len(hosts)/2)
+		duration := n.announce(random, "partition of %v from %v", hosts[:minority], hosts[minority:])
+		err := n.cluster.Lab.Partition(hosts[:minority], hosts[minority:])
+		loop.Sleep(ctx, duration)
+		n.record(errors.Join(err, n.cluster.Lab.Heal()))
 	}
-	defer n.locks.lock(f)()
-	if n.arena.since() > f.Until { // The previous fault on this part overran.
-		return
-	}
-	e := executors[f.Kind]
-	d := Injection{Fault: f, Text: f.String(), Injected: n.arena.since()}
-	n.arena.printf("%s", f)
-	callCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), injectTimeout)
-	d.Error = text(e.inject(callCtx, n.arena, f))
-	cancel()
-	d.Done = n.arena.since()
-	d.On = n.arena.affectedHost(f)
-	n.pause(ctx, f.Until)
-	d.RepairError = text(n.repair(e, f))
-	d.Repaired = n.arena.since()
+}
+
+// announce counts and prints a fault, and returns a random duration for it.
+func (n *nemesis) announce(random *rand.Rand, format string, args ...any) time.Duration {
+	duration := time.Duration(random.Int64N(int64(longestFault))).Round(time.Millisecond)
+	text := fmt.Sprintf("%s, for %v", fmt.Sprintf(format, args...), duration)
+	n.client.Mark("%s", text)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.injections = append(n.injections, d)
+	n.faults++
+	fmt.Fprintf(n.out, "%8.1f s  %s\n", time.Since(n.began).Seconds(), text)
+	return duration
 }
 
-// affectedHost returns the name of the host that a fault has hit.
-func (a *arena) affectedHost(f Fault) string {
-	if f.Target != leaderTarget {
-		return f.Target
-	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.leader == nil {
-		return ""
-	}
-	return a.leader.Name
-}
-
-// repair retries the repair of a fault until it succeeds or times out.
-func (n *nemesis) repair(e executor, f Fault) error {
-	all, cancel := context.WithTimeout(context.Background(), repairTimeout)
+func (n *nemesis) perform(do action, node *harness.Node) {
+	ctx, cancel := context.WithTimeout(context.Background(), actionTimeout)
 	defer cancel()
-	var last error
-	for {
-		callCtx, cancel := context.WithTimeout(all, injectTimeout)
-		err := e.repair(callCtx, n.arena, f)
-		cancel()
-		switch {
-		case err == nil:
-			return nil
-		case all.Err() == nil || last == nil:
-			last = err // After the timeout, err would only report the timeout.
-		}
-		if all.Err() != nil {
-			return last
-		}
-		select {
-		case <-all.Done():
-		case <-time.After(200 * time.Millisecond):
-		}
-	}
+	n.record(do(node, ctx))
 }
 
-// pause waits until a time since the start of the run. It returns false if ctx is done first.
-func (n *nemesis) pause(ctx context.Context, until time.Duration) bool {
-	select {
-	case <-time.After(until - n.arena.since()):
-		return ctx.Err() == nil
-	case <-ctx.Done():
+// isRunning reports whether a node's daemon is running, and records a violation if it has exited by itself.
+func (n *nemesis) isRunning(node *harness.Node) bool {
+	if !node.Running() {
+		n.record(fmt.Errorf("%w: vipd on %s has exited", errViolation, node))
 		return false
 	}
+	return true
 }
 
-func text(err error) string {
-	if err == nil {
-		return ""
-	}
-	return fmt.Sprintf("%.300s", err)
-}
-
-// locks makes a fault wait for an earlier one on the same part of a host, if that one overruns.
-type locks struct {
-	anyProcess sync.RWMutex // write-locked by a fault against a process that is not chosen yet
-	mu         sync.Mutex
-	parts      map[string]*sync.Mutex
-}
-
-// lock locks the fault's part and returns the function that unlocks it.
-func (l *locks) lock(f Fault) func() {
-	part := kindNamed(f.Kind).part
-	if f.Target == leaderTarget {
-		l.anyProcess.Lock()
-		return l.anyProcess.Unlock
-	}
-	if part == "process" {
-		l.anyProcess.RLock()
-	}
-	l.mu.Lock()
-	if l.parts == nil {
-		l.parts = map[string]*sync.Mutex{}
-	}
-	key := part + " " + f.Target
-	if l.parts[key] == nil {
-		l.parts[key] = &sync.Mutex{}
-	}
-	m := l.parts[key]
-	l.mu.Unlock()
-	m.Lock()
-	return func() {
-		m.Unlock()
-		if part == "process" {
-			l.anyProcess.RUnlock()
-		}
-	}
+func (n *nemesis) record(err error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.problems = append(n.problems, err)
 }

@@ -9,13 +9,12 @@ import (
 )
 
 // ProbeOptions returns options for a probe that watches addrs from the lab's client and polls all current hosts. The
-// probe runs in its own process, so the program must call [probe.Main]. It updates its neighbour cache from any reply,
-// so it measures when an address is served, not when the address is announced.
+// probe runs in its own process, so the program must call [probe.Main].
 func (c *Cluster) ProbeOptions(addrs ...netip.Addr) probe.Options {
 	client := c.Lab.Client
 	o := probe.Options{
 		Do: client.Do, Interface: client.Interface, Addrs: addrs, Separate: true,
-		Source4: client.IPv4.Addr(), Source6: client.IPv6.Addr(), Relearn: 1,
+		Source4: client.IPv4.Addr(), Source6: client.IPv6.Addr(),
 	}
 	for _, h := range c.Lab.Hosts {
 		o.Hosts = append(o.Hosts, probe.Station{Name: h.Name, MAC: h.MAC})

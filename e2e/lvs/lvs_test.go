@@ -20,9 +20,6 @@ import (
 func TestMain(m *testing.M) { harness.Main(m) }
 
 func TestLongInMachine(t *testing.T) {
-	if vm.Inside() {
-		t.Skip("already in the virtual machine")
-	}
 	need.Tools(t, "keepalived")
 	bin, err := harness.Binaries(t.Context())
 	need.OK(t, err)

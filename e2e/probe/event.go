@@ -40,6 +40,8 @@ type Event struct {
 	// Round numbers the census rounds, each of which queries every known host once. It is 0 for streams other than
 	// CensusEcho.
 	Round uint32
+	// Sequence numbers the requests of the Echo stream for one address. It is 0 for other streams.
+	Sequence uint32
 	// Addr and Host are indices into the recording's Addrs and Hosts.
 	Addr, Host uint16
 	Stream     Stream

@@ -48,6 +48,7 @@ type target struct {
 	// believed is the MAC address to which echo requests go, once it has been learned.
 	believed [6]byte
 	learned  bool
+	echoes   uint32 // the number of requests in the Echo stream
 	// answered is when the latest echo reply arrived, or when the MAC address was learned.
 	answered int64
 	// lastHost is the identifiable host that replied most recently.

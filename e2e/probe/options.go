@@ -32,8 +32,8 @@ type Options struct {
 	// MaxRate limits the packets sent per second, by lengthening the intervals. The default is 20000.
 	MaxRate int
 	// Relearn is how long echo requests must fail before the probe takes a new MAC address from a resolve reply. Until
-	// then it follows only announcements, like a host with a valid neighbour entry. The default is 1 s. With 1 ns, the
-	// probe always follows the latest reply.
+	// then it follows only announcements, like a host with a valid neighbour entry. The default is 20 s, the least
+	// that Linux takes to replace a reachable entry. With 1 ns, the probe always follows the latest reply.
 	Relearn time.Duration
 	// Timeout is the round-trip time above which a reply counts as lost. The default is 200 ms.
 	Timeout time.Duration
@@ -69,7 +69,7 @@ func (o *Options) complete() error {
 	}
 	def(&o.Interval, time.Millisecond)
 	def(&o.CensusInterval, 10*time.Millisecond)
-	def(&o.Relearn, time.Second)
+	def(&o.Relearn, 20*time.Second)
 	def(&o.Timeout, 200*time.Millisecond)
 	if o.MaxRate <= 0 {
 		o.MaxRate = 20000

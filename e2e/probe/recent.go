@@ -41,3 +41,21 @@ func (p *Probe) Outages(addr netip.Addr, beyond time.Time) []Outage {
 	silences := rec.stream(events, Echo, 0).Outages
 	return slices.DeleteFunc(silences, func(s Outage) bool { return !s.End.After(beyond) })
 }
+
+// Lost returns how many requests of the echo stream got no reply, between the first and the last reply after from. Unlike
+// an outage, a loss cannot be caused by a machine that is merely busy.
+func (p *Probe) Lost(addr netip.Addr, from time.Time) int {
+	rec := p.Since(from)
+	var replies []uint32
+	for _, e := range rec.Events {
+		if rec.Addrs[e.Addr] == addr && e.Sequence != 0 {
+			replies = append(replies, e.Sequence)
+		}
+	}
+	slices.Sort(replies)
+	replies = slices.Compact(replies)
+	if len(replies) == 0 {
+		return 0
+	}
+	return int(replies[len(replies)-1]-replies[0]) + 1 - len(replies)
+}

@@ -35,8 +35,10 @@ func (l *loop) echo(t *target, s Stream, host uint16) {
 	}
 	l.seq++
 	p := payload{session: l.session, addr: t.index, target: host, stream: s, sent: time.Now().UnixNano()}
-	if s == CensusEcho {
-		p.round = l.round
+	p.round = l.round
+	if s == Echo {
+		t.echoes++
+		p.round = t.echoes
 	}
 	l.transmit(t.echoTo(mac, l.seq, p))
 	l.count(t, s)
@@ -98,7 +100,12 @@ func (l *loop) receive() {
 			t.learn(s.claimed, at)
 		case echoReply:
 			if s.echo.session == l.session && s.echo.addr == t.index && s.echo.stream < streams {
-				reply := Event{Received: at, Sent: s.echo.sent, Stream: s.echo.stream, Round: s.echo.round}
+				reply := Event{Received: at, Sent: s.echo.sent, Stream: s.echo.stream}
+				if reply.Stream == Echo {
+					reply.Sequence = s.echo.round
+				} else {
+					reply.Round = s.echo.round
+				}
 				l.answer(t, s, reply, s.echo.target)
 			}
 		case resolveReply:

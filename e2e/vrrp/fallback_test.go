@@ -307,7 +307,6 @@ func TestLongFallbackOnAnotherNetwork(t *testing.T) {
 	}
 	w.healOverlap = 500 * time.Millisecond // Two nodes may become master at once.
 	isolated := s.awaitFallbackMaster()
-	w = s.watchSecond(f.addr())
 	w.leaseless = true
 	w.awaitServed(isolated.Host.Name)
 

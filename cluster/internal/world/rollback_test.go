@@ -222,6 +222,7 @@ func TestBackupFromFormerMembership(t *testing.T) {
 		w.Within(settleTimeout, h.Name+" names the problem", func() bool {
 			return warns(h, condition.NodeRemoved, "data directory")
 		})
+		mustCall(leader, api.RemoveRequest{Node: h.Name})
 		w.joinWith(h, w.token(leader))
 		w.Rejoined()
 	})

@@ -83,7 +83,7 @@ func replayCommand(test string, seed uint64) string {
 		levels = append(levels, regexp.QuoteMeta(level))
 	}
 	pattern := strings.ReplaceAll(strings.Join(levels, "/"), "'", ".")
-	command := fmt.Sprintf("make replay TEST='%s' SEED=%d", pattern, seed)
+	command := fmt.Sprintf("make replay RUN='%s' SEED=%d", pattern, seed)
 	if runtimeSeed == nil {
 		command += " (this binary was built without the overlay, so that run will differ)"
 	}
