@@ -35,6 +35,7 @@ type Node struct {
 
 	mu        loop.Mutex
 	memberCtx context.Context   // the members' parent context, which outlasts the context of Run
+	stopping  bool              // Run is about to return, so no member may start any more
 	err       chan error        // receives the error that ends Run
 	inactive  *storage.Identity // the identity of an inactive node: superseded, or in recovery mode
 	// joinAttempt is a random ID that accompanies a join token, so that only this host can retry a failed join with
@@ -117,6 +118,7 @@ func (n *Node) Run(ctx context.Context) error {
 	stopStarting()
 	starters.Wait()
 	n.mu.Lock()
+	n.stopping = true
 	r := n.member.Swap(nil)
 	n.mu.Unlock()
 	err = r.stop()

@@ -21,6 +21,9 @@ type running struct {
 
 // resumeMember starts the member that the data directory belongs to, if any. The caller holds mu.
 func (n *Node) resumeMember() error {
+	if n.stopping {
+		return errStopping
+	}
 	id, known, err := n.options.Dir.Identity()
 	if err != nil || !known {
 		return err
@@ -133,6 +136,8 @@ func (n *Node) current() *member.Member {
 	return nil
 }
 
+var errStopping = errors.New("vipd is stopping; repeat the command when it has started again")
+
 var errNotMember = errors.New("this node belongs to no cluster yet; create one with `vipctl init`, or join one with " +
 	"`vipctl join -`, which reads what `vipctl token` prints on a member")
 
@@ -159,6 +164,9 @@ func (n *Node) startNewMember(id storage.Identity, profile *state.Profile) (*mem
 	if m := n.member.Load(); m != nil {
 		return nil, fmt.Errorf("this node is a member of cluster %s already; leave it first with `vipctl leave`",
 			m.Identity.ClusterID)
+	}
+	if n.stopping {
+		return nil, errStopping
 	}
 	if w := n.blocked.Load(); w != nil {
 		return nil, fmt.Errorf("this node is a member of a cluster already, and waits for %s", w.For)

@@ -280,8 +280,8 @@ func (w *World) mustKeep(holder *Host, g *groupHistory, at time.Time) bool {
 		return false
 	}
 	ineligibleAt := latest(w.ineligibleAt(holder, g), w.eligibleAt(holder, g))
-	reasonsEndAt := latest(latest(g.reassignedAt, ineligibleAt).Add(w.failoverTime()), w.leaseExcuse(holder, w.failoverTime()).until)
-	return at.After(reasonsEndAt)
+	lastReason := latest(g.reassignedAt, ineligibleAt, holder.faults.behindAt, w.leaseExcuse(holder, 0).until)
+	return at.After(lastReason.Add(w.failoverTime()))
 }
 
 // checkOutage enforces the second rule for a group that no host serves.
@@ -309,8 +309,11 @@ func (w *World) checkOutage(g *groupHistory) {
 		w.stats.addDowntime(g.excused.exception, checkInterval)
 	}
 	if now.After(latest(ordinaryEnd, g.excused.until.Add(w.margin()))) {
-		w.fail("%s has been down for %v, the last fault was %v ago, and the last exception (%s) ended %v ago", g.address,
-			now.Sub(g.servedAt), now.Sub(w.history.lastFault), current.exception, now.Sub(current.until))
+		for _, h := range w.hosts {
+			e := w.hostExcuse(h, g)
+			w.note("the last exception for %s (%s) ended %v ago", h.Name, e.exception, now.Sub(e.until))
+		}
+		w.fail("%s has been down for %v, and the last fault was %v ago", g.address, now.Sub(g.servedAt), now.Sub(w.history.lastFault))
 	}
 }
 

@@ -130,7 +130,7 @@ func (s *situation) nodeVerdicts(observer, h *Host) map[condition.Code]verdict {
 
 // reachesQuorum reports whether a host exchanges packets with a quorum of running voters. The caller holds the world's mu.
 func (s *situation) reachesQuorum(h *Host) bool {
-	return slices.ContainsFunc(s.quorums(), func(quorum []*Host) bool {
+	return slices.ContainsFunc(s.history.quorums, func(quorum []*Host) bool {
 		return time.Since(s.apartAt(h, quorum)) > 2*checkInterval
 	})
 }

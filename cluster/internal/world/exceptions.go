@@ -96,7 +96,7 @@ func (w *World) attribute(e excuse) excuse {
 	}
 	isNow := func(at time.Time) bool { return time.Since(at) <= checkInterval }
 	hasQuorum := slices.ContainsFunc(w.hosts, func(h *Host) bool {
-		return slices.ContainsFunc(w.quorums(), func(quorum []*Host) bool { return !isNow(w.apartAt(h, quorum)) })
+		return slices.ContainsFunc(w.history.quorums, func(quorum []*Host) bool { return !isNow(w.apartAt(h, quorum)) })
 	})
 	if !hasQuorum {
 		e.exception = lostQuorum
@@ -185,8 +185,21 @@ func (w *World) eligibleAt(h *Host, g *groupHistory) time.Time {
 // leaseExcuse returns until when no quorum can be expected to grant a host anything. claimTime is how long the host
 // needs to claim a group once a quorum responds.
 func (w *World) leaseExcuse(h *Host, claimTime time.Duration) excuse {
+	e := cached(w.history.leaseExcuses, h, w.quorumExcuse)
+	return e.exception.after(e.until, claimTime)
+}
+
+func cached(cache map[*Host]excuse, h *Host, compute func(*Host) excuse) excuse {
+	if _, isCached := cache[h]; !isCached {
+		cache[h] = compute(h)
+	}
+	return cache[h]
+}
+
+// quorumExcuse returns until when no quorum can be expected to respond to a host's renewals.
+func (w *World) quorumExcuse(h *Host) excuse {
 	first := lostQuorum.after(time.Now(), time.Hour)
-	for _, quorum := range w.quorums() {
+	for _, quorum := range w.history.quorums {
 		apartAt := w.apartAt(h, quorum)
 		if apartAt.Equal(time.Now()) {
 			continue
@@ -194,9 +207,8 @@ func (w *World) leaseExcuse(h *Host, claimTime time.Duration) excuse {
 		lostDataAt := latestOf(append(quorum, h), func(f *hostHistory) time.Time { return f.lostDataAt })
 		e := longest(excuse{lostData, lostDataAt}, excuse{lostQuorum, apartAt})
 		for _, voter := range quorum {
-			e = longest(e, w.voterExcuse(voter))
+			e = longest(e, cached(w.history.voterExcuses, voter, w.voterExcuse))
 		}
-		e.until = e.until.Add(claimTime)
 		first = shortest(first, e)
 	}
 	return first
@@ -224,7 +236,7 @@ func (w *World) voterExcuse(voter *Host) excuse {
 // bring it to that host. A leader that exists must be quick. Otherwise a quorum has recoveryTime.
 func (w *World) commitExcuse(h *Host, since time.Time) excuse {
 	first := noLeader.after(time.Now(), time.Hour)
-	for _, quorum := range w.quorums() {
+	for _, quorum := range w.history.quorums {
 		hosts := append(quorum, h)
 		ready := latest(since, latestOf(hosts, func(f *hostHistory) time.Time {
 			return latest(f.downAt, f.stalledAt, f.lostDataAt, f.lapsedAt)

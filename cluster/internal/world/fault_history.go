@@ -1,6 +1,7 @@
 package world
 
 import (
+	"maps"
 	"math"
 	"net/netip"
 	"slices"
@@ -12,7 +13,8 @@ import (
 
 // faultHistory records when the network and the cluster as a whole were last disturbed. The world's mu guards it.
 type faultHistory struct {
-	view *state.State // the newest committed state that any node has had; nil before the first one
+	view    *state.State // the newest committed state that any node has had; nil before the first one
+	quorums [][]*Host    // every smallest quorum of its voters
 
 	lastFault      time.Time // when a fault of a host or the network last began or ended
 	leasesExpireAt time.Time // by then, every failover that the faults so far have caused is complete
@@ -23,6 +25,10 @@ type faultHistory struct {
 	// worstQuality is the quality of the links, or a worse one that they have had since degradedAt.
 	worstQuality LinkQuality
 	degradedAt   time.Time
+
+	// These cache results until the next sample. Computing them each time would take most of the simulator's time.
+	voterExcuses map[*Host]excuse
+	leaseExcuses map[*Host]excuse
 }
 
 // hostHistory records when a host was last in each state that limits what the cluster can expect of it.
@@ -32,7 +38,7 @@ type hostHistory struct {
 
 	isUp       bool
 	downAt     time.Time // the daemon was not running as a member, or received no datagrams
-	lapsedAt   time.Time // lost or late packets were costing the node its lease
+	lapsedAt   time.Time // lost or late packets, or the former voters, were costing the node its lease
 	lostDataAt time.Time // the disk had lost data, and the node had not rejoined yet
 	stalledAt  time.Time // the node could not follow the Raft log
 	crashedAt  time.Time
@@ -43,6 +49,9 @@ type hostHistory struct {
 
 	outdatedSince time.Time // since when the node has not known the current voters; zero while it does
 	outdatedAt    time.Time // that had lasted for longer than an undisturbed commit takes
+
+	behindSince time.Time // since when the node and the log have disagreed about a group; zero while they agree
+	behindAt    time.Time // that had lasted for longer than an undisturbed commit takes
 
 	excludedAt    time.Time // drained, leaving or a witness
 	pausedAt      time.Time // by the node's own view
@@ -97,6 +106,8 @@ func (w *World) sampleFaults() {
 	for _, h := range w.hosts {
 		h.sampleFaults(now)
 	}
+	clear(w.history.voterExcuses)
+	clear(w.history.leaseExcuses)
 }
 
 // sampleQuality remembers bad links for one lease, because a lost renewal matters for that long.
@@ -123,7 +134,17 @@ func (w *World) sampleView() {
 		}
 	}
 	view := history.view
-	if previous == nil || previous == view {
+	if previous == view {
+		return
+	}
+	// New voters do not undo a loss of quorum among the old ones, whose effect may still be to come.
+	for _, h := range w.hosts {
+		if previous != nil && previous.Voters.Index != view.Voters.Index {
+			h.faults.lapsedAt = latest(h.faults.lapsedAt, earliest(time.Now(), w.quorumExcuse(h).until))
+		}
+	}
+	history.quorums = w.quorumsOf(view.Voters.Names)
+	if previous == nil {
 		return
 	}
 	// A failover that is in progress continues with the new lease.
@@ -173,7 +194,8 @@ func (h *Host) sampleFaults(now time.Time) {
 	mark(&history.downAt, !isUp || entry.InDrill())
 	mark(&h.world.history.probersChangedAt, isUp != history.isUp)
 	history.isUp = isUp
-	if entry.InDrill() { // the node pretends to have failed
+	// A node in a drill pretends to have failed. One whose log has diverged hands over by a history that nobody shares.
+	if entry.InDrill() || status.diverged {
 		h.world.allowFailover()
 	}
 	if isUp && h.world.linksCanCostALease() && status.isAboutToLapse(h.world.history.view.Profile) {
@@ -190,10 +212,11 @@ func (h *Host) sampleFaults(now time.Time) {
 	if status.member != nil {
 		h.sampleStartupWait(status)
 		h.sampleVoters(now, status)
+		h.sampleAssignments(now, status)
 		mark(&history.pausedAt, status.view.Paused != nil)
 	}
 
-	mark(&history.excludedAt, entry == nil || entry.Drained || entry.IsWitness())
+	mark(&history.excludedAt, entry == nil || entry.Drained || !slices.Contains(h.world.fullNodes(), h))
 	mark(&history.reloadingAt, h.reloads > 0)
 	mark(&history.serviceDownAt, h.serviceDown.Load())
 	mark(&history.serviceUpAt, !h.serviceDown.Load())
@@ -223,6 +246,26 @@ func (h *Host) sampleVoters(now time.Time, status memberStatus) {
 		history.outdatedSince = now
 	case now.Sub(history.outdatedSince) > view.Profile.Renew:
 		history.outdatedAt = now
+	}
+}
+
+// sampleAssignments records whether a node claims a group by an assignment that has been replaced, or has taken one over
+// without being able to commit that.
+func (h *Host) sampleAssignments(now time.Time, status memberStatus) {
+	history := &h.faults
+	view := h.world.history.view
+	isSame := func(a, b *state.Assignment) bool { return a.Generation == b.Generation }
+	servesUnassigned := slices.ContainsFunc(h.world.addresses(), func(ip netip.Addr) bool {
+		g := view.GroupOf(ip)
+		return g != nil && h.serves(ip) && view.Assignments[g.Name].Holder != h.Name
+	})
+	switch {
+	case maps.EqualFunc(status.view.Assignments, view.Assignments, isSame) && !servesUnassigned:
+		history.behindSince = time.Time{}
+	case history.behindSince.IsZero():
+		history.behindSince = now
+	case now.Sub(history.behindSince) > view.Profile.Renew:
+		history.behindAt = now
 	}
 }
 
@@ -278,9 +321,7 @@ func latestOnRoutes(times map[route]time.Time, h *Host, others []*Host) (at time
 	return at
 }
 
-// quorums returns every smallest quorum of the voters. The caller holds mu.
-func (w *World) quorums() (all [][]*Host) {
-	names := w.history.view.Voters.Names
+func (w *World) quorumsOf(names []string) (all [][]*Host) {
 	for set := range 1 << len(names) {
 		var quorum []*Host
 		for i, name := range names {

@@ -97,6 +97,10 @@ func (h *Host) Start() {
 	w.mu.Lock()
 	h.process = p
 	h.newest = p
+	if w.over { // The world has ended while the daemon was starting.
+		p.stopRequested = true
+		p.end()
+	}
 	if h.runtimeStore == nil || h.lostData {
 		h.faults.amnesiaAt = time.Now()
 	}

@@ -21,6 +21,7 @@ type memberStatus struct {
 	leadsSince   time.Time // zero unless the node is the leader
 	mayGrant     bool
 	diskFailed   bool
+	diverged     bool
 	stopping     bool          // the member is handing over its groups, for example because it leaves the cluster
 	maxLease     time.Duration // the longest lease that the voter may have granted, by its disk and its log
 	leaseLeft    time.Duration // of the node's lease, or of its first grant if that ends earlier
@@ -72,6 +73,7 @@ func (p *process) readStatus(previous memberStatus) memberStatus {
 		registered:   previous.registered || m.IsCurrent(view),
 		mayGrant:     m.Raft.MayPromise(),
 		diskFailed:   m.Raft.DiskErr() != nil,
+		diverged:     m.Raft.Diverged() != nil,
 		stopping:     report.Stopping,
 		maxLease:     max(m.Stores.Voter.MaxLease(), view.MaxLeaseInUse()),
 		leaseLeft:    -m.Lease.SinceLeaseExpiry(),

@@ -102,8 +102,11 @@ func newWorld(s Setup, root string) *World {
 		setup:    s,
 		began:    time.Now(),
 		maxLease: defaultMaxLease,
-		history:  faultHistory{cutAt: map[route]time.Time{}, retransmitsAt: map[route]time.Time{}},
-		groups:   map[netip.Addr]*groupHistory{},
+		history: faultHistory{
+			cutAt: map[route]time.Time{}, retransmitsAt: map[route]time.Time{},
+			voterExcuses: map[*Host]excuse{}, leaseExcuses: map[*Host]excuse{},
+		},
+		groups: map[netip.Addr]*groupHistory{},
 	}
 	w.journal = newJournal(w, root)
 	w.network = newNetwork(w, s.Seed)
