@@ -26,17 +26,17 @@ const (
 )
 
 // An action injects or repairs a fault of one node.
-type action func(*harness.Node, context.Context) error
+type action func(context.Context, *harness.Node) error
 
 var faults = []struct {
 	name           string
 	inject, repair action
 }{
-	{"kill -9", atOnce((*harness.Node).Kill), (*harness.Node).Start},
-	{"kill -9 of all processes", atOnce((*harness.Node).KillAll), (*harness.Node).Start},
+	{"kill -9", atOnce((*harness.Node).Kill), start},
+	{"kill -9 of all processes", atOnce((*harness.Node).KillAll), start},
 	{"SIGSTOP", atOnce((*harness.Node).Stop), atOnce((*harness.Node).Cont)},
-	{"clean stop", (*harness.Node).Terminate, (*harness.Node).Start},
-	{"stop under a restart-hold", stopUnderHold, (*harness.Node).Start},
+	{"clean stop", terminate, start},
+	{"stop under a restart-hold", stopUnderHold, start},
 	{"firewall reload", flushRuleset, atOnce(func(*harness.Node) error { return nil })},
 	{"upstream failure", onCable((*lab.Port).Cut), repairCable},
 	{"cable pulled", onCable((*lab.Port).CutCarrier), repairCable},
@@ -47,8 +47,11 @@ var faults = []struct {
 	{"frames delayed, reordered and duplicated", onCable(impair), repairCable},
 }
 
+func start(ctx context.Context, n *harness.Node) error     { return n.Start(ctx) }
+func terminate(ctx context.Context, n *harness.Node) error { return n.Terminate(ctx) }
+
 func atOnce(do func(*harness.Node) error) action {
-	return func(n *harness.Node, _ context.Context) error { return do(n) }
+	return func(_ context.Context, n *harness.Node) error { return do(n) }
 }
 
 func onCable(do func(*lab.Port) error) action {
@@ -61,7 +64,7 @@ func impair(p *lab.Port) error {
 	return p.Impair(lab.Impairment{Delay: 50 * time.Millisecond, Jitter: 50 * time.Millisecond, Reorder: 200, Duplicate: 200})
 }
 
-func stopUnderHold(n *harness.Node, ctx context.Context) error {
+func stopUnderHold(ctx context.Context, n *harness.Node) error {
 	holdCtx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	// Other faults may keep the hold from being granted. The node then stops without one.
@@ -69,7 +72,7 @@ func stopUnderHold(n *harness.Node, ctx context.Context) error {
 	return n.Terminate(ctx)
 }
 
-func flushRuleset(n *harness.Node, ctx context.Context) error {
+func flushRuleset(ctx context.Context, n *harness.Node) error {
 	return n.Host.Command(ctx, "nft", "flush", "ruleset").Run()
 }
 
@@ -125,7 +128,7 @@ func (n *nemesis) announce(random *rand.Rand, format string, args ...any) time.D
 func (n *nemesis) perform(do action, node *harness.Node) {
 	ctx, cancel := context.WithTimeout(context.Background(), actionTimeout)
 	defer cancel()
-	n.record(do(node, ctx))
+	n.record(do(ctx, node))
 }
 
 // isRunning reports whether a node's daemon is running, and records a violation if it has exited by itself.
