@@ -178,6 +178,7 @@ func TestChangedGroups(t *testing.T) {
 	w.step("an IPv6-only group fails over")
 	six := netip.MustParseAddr("fd09::50:6")
 	s.apply(harness.Group("six", six.String()))
+	s.Must(s.AwaitGroup(s.Wait(), "six", "has a successor", func(g api.GroupStatus) bool { return len(g.Next) > 0 }))
 	w6 := s.watch(six)
 	at := time.Now()
 	n := s.holder("six")
