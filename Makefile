@@ -46,7 +46,7 @@ release: build ## build bin/release: packages, archives and an image of VERSION 
 keep: ## save the disk and wire formats of VERSION (1.0.0) as fixtures for later versions
 	@.ci/setup build
 	go test ./cluster/internal/world -run TestDisksOfFormerReleases -keep "$(VERSION)"
-	go test ./cluster/member -run TestMessagesOfFormerReleases -keep "$(VERSION)"
+	go test ./cluster/wiring -run TestMessagesOfFormerReleases -keep "$(VERSION)"
 
 # The URL at which the package repository is served. vipd has no public repository yet.
 URL := http://localhost:8000
@@ -65,7 +65,7 @@ test-unit: ## test the packages, with the race detector, and clusters in virtual
 # These packages are pure functions and searches, or run on one thread in virtual time. The race detector makes them
 # ten times slower, so only test-long uses it on them.
 WORLD := cluster/internal/world
-PURE := cluster/promise cluster/placement cluster/state cluster/spec cmd/vipctl/importer
+PURE := cluster/core/promise cluster/control/placement cluster/core/state cluster/spec cmd/vipctl/importer
 UNIT = $(filter-out vipd/e2e vipd/e2e/%,$(shell PATH="$(PATH)" go list ./...))
 
 # The race detector needs cgo, and by default makes every test binary sleep for a second at exit.
@@ -107,7 +107,7 @@ test-long: package overlay ## run the slow tests: large clusters, exhaustive sea
 	$(RACE) -skip '^TestLong' ./$(WORLD) $(PURE:%=./%)
 	GOARCH=arm GOARM=6 $(TEST) -exec qemu-arm-static ./$(WORLD) -run 'IsolatedHolder|FormerReleases'
 	$(TEST) ./cmd/vipctl/importer -run Grammar -grammar.for=5m
-	$(TEST) -timeout 3h ./cluster/promise -long -clusters 2000
+	$(TEST) -timeout 3h ./cluster/core/promise -long -clusters 2000
 	.ci/bare demo test
 
 lint: ## check format, layout and common mistakes

@@ -11,9 +11,9 @@ import (
 
 	"vipd/bond"
 	"vipd/cluster/api"
-	"vipd/cluster/leader"
+	"vipd/cluster/control/leader"
 	"vipd/cluster/loop"
-	"vipd/cluster/member"
+	"vipd/cluster/wiring"
 )
 
 // Bonds returns the state of this host's links.
@@ -112,7 +112,7 @@ func (n *Node) BondApply(ctx context.Context, r api.BondApplyRequest, progress a
 
 // awaitRenewal waits for a lease renewal that was sent after the call. The current lease proves nothing, because it
 // remains valid for a while after connectivity is lost.
-func awaitRenewal(ctx context.Context, m *member.Member, timeout time.Duration) error {
+func awaitRenewal(ctx context.Context, m *wiring.Member, timeout time.Duration) error {
 	renewed := m.Clock.Now().Add(m.View().Profile.Lease)
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -150,7 +150,7 @@ func (n *Node) Reload(ctx context.Context, _ api.ReloadRequest, progress api.Pro
 }
 
 // record adds a command that concerned only this host to the history. A host without a cluster has no history.
-func record(ctx context.Context, m *member.Member, what string) {
+func record(ctx context.Context, m *wiring.Member, what string) {
 	if m != nil {
 		m.Recorder.RecordCommand(what, leader.CommandBy(ctx, m.Self.Node))
 	}

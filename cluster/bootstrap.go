@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/core/membership"
+	"vipd/cluster/core/state"
+	"vipd/cluster/core/trust"
 	"vipd/cluster/loop"
-	"vipd/cluster/member"
-	"vipd/cluster/membership"
-	"vipd/cluster/state"
-	"vipd/cluster/trust"
+	"vipd/cluster/wiring"
 	"vipd/storage"
 )
 
@@ -188,7 +188,7 @@ func (n *Node) joinListed(
 }
 
 // applyFirstSpec applies the node file's specification if the cluster has none yet.
-func (n *Node) applyFirstSpec(ctx context.Context, m *member.Member) (waits string, err error) {
+func (n *Node) applyFirstSpec(ctx context.Context, m *wiring.Member) (waits string, err error) {
 	view := m.View()
 	if view.SpecIndex != 0 || m.Me(view) == nil {
 		return "", nil

@@ -7,10 +7,10 @@ import (
 	"math/rand/v2"
 
 	"vipd/cluster/api"
-	"vipd/cluster/leader"
-	"vipd/cluster/member"
-	"vipd/cluster/state"
-	"vipd/cluster/trust"
+	"vipd/cluster/control/leader"
+	"vipd/cluster/core/state"
+	"vipd/cluster/core/trust"
+	"vipd/cluster/wiring"
 	"vipd/storage"
 )
 
@@ -59,7 +59,7 @@ func (n *Node) create(
 
 // initAgain handles `vipctl init` on a member. It changes nothing and succeeds, so that the command is idempotent. A
 // node that is still alone first waits for its lease, in case an earlier init was interrupted.
-func initAgain(ctx context.Context, m *member.Member) (api.MemberResult, error) {
+func initAgain(ctx context.Context, m *wiring.Member) (api.MemberResult, error) {
 	if len(m.Peers.List()) == 0 {
 		if err := m.WaitLease(ctx); err != nil {
 			return api.MemberResult{}, fmt.Errorf("this node is already a member of cluster %s, but has no lease yet: %w",

@@ -8,13 +8,13 @@ import (
 	"time"
 
 	"vipd/cluster/api"
-	"vipd/cluster/leader"
+	"vipd/cluster/control/leader"
+	"vipd/cluster/control/placement"
+	"vipd/cluster/core/membership"
+	"vipd/cluster/core/state"
+	"vipd/cluster/core/trust"
 	"vipd/cluster/loop"
-	"vipd/cluster/member"
-	"vipd/cluster/membership"
-	"vipd/cluster/placement"
-	"vipd/cluster/state"
-	"vipd/cluster/trust"
+	"vipd/cluster/wiring"
 	"vipd/storage"
 	"vipd/vrrp"
 )
@@ -114,7 +114,7 @@ func (n *Node) verifyToken(ctx context.Context, token trust.Token) error {
 // catchUpOnSecret gives a member that missed a rotation the secret of a verified token. It returns the token, whose
 // ticket is redeemed only if that was necessary.
 func (n *Node) catchUpOnSecret(
-	ctx context.Context, m *member.Member, token trust.Token, progress api.Progress,
+	ctx context.Context, m *wiring.Member, token trust.Token, progress api.Progress,
 ) (trust.Token, error) {
 	if _, known := m.Keyring.Find(token.Fingerprint()); known {
 		if m.Keyring.Outdated() {
@@ -195,7 +195,7 @@ func (n *Node) joinAs(
 
 // undoJoin cleans up after a failed join. It keeps the data directory if a member may have admitted it, because the
 // cluster would then refuse another one under the same name.
-func (n *Node) undoJoin(m *member.Member) error {
+func (n *Node) undoJoin(m *wiring.Member) error {
 	if m.Joiner.MayBeAdmitted() {
 		return nil
 	}
@@ -211,7 +211,7 @@ func (n *Node) undoJoin(m *member.Member) error {
 // resumeMembership handles a join on a node that is a member already, or whose earlier join was interrupted. It uses
 // only the token's addresses, so a single-use token remains valid.
 func (n *Node) resumeMembership(
-	ctx context.Context, m *member.Member, token trust.Token, role string, progress api.Progress,
+	ctx context.Context, m *wiring.Member, token trust.Token, role string, progress api.Progress,
 ) (api.MemberResult, error) {
 	m.Peers.Add(token.Peers)
 	for _, peer := range token.Peers {
@@ -231,7 +231,7 @@ func (n *Node) resumeMembership(
 // awaitMembership waits until this node is a member with a lease, and until it votes if the cluster needs another
 // voter. already is true if the node was a member before the command.
 func (n *Node) awaitMembership(
-	ctx context.Context, m *member.Member, progress api.Progress, already bool,
+	ctx context.Context, m *wiring.Member, progress api.Progress, already bool,
 ) (api.MemberResult, error) {
 	if err := m.Joiner.Await(ctx, progress); err != nil {
 		return api.MemberResult{}, err
@@ -259,7 +259,7 @@ func (n *Node) awaitMembership(
 }
 
 // awaitFirstLease waits for a lease. A node that already was a member waits only for regroupTimeout.
-func awaitFirstLease(ctx context.Context, m *member.Member, already bool) error {
+func awaitFirstLease(ctx context.Context, m *wiring.Member, already bool) error {
 	waitCtx := ctx
 	if already {
 		var cancel context.CancelFunc

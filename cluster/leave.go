@@ -6,8 +6,8 @@ import (
 	"fmt"
 
 	"vipd/cluster/api"
-	"vipd/cluster/member"
-	"vipd/cluster/placement"
+	"vipd/cluster/control/placement"
+	"vipd/cluster/wiring"
 )
 
 // Leave removes this node from its cluster, deletes the cluster's data and removes the fence. The daemon keeps running.
@@ -32,7 +32,7 @@ func (n *Node) Leave(ctx context.Context, r api.LeaveRequest, progress api.Progr
 
 // checkNoForeignAddresses fails if another program has added a virtual IP to this host. Only the fence keeps the host
 // from serving that address beside its holder.
-func checkNoForeignAddresses(m *member.Member) error {
+func checkNoForeignAddresses(m *wiring.Member) error {
 	foreign := m.ForeignAddresses()
 	if len(foreign) == 0 || len(m.View().Nodes) <= 1 {
 		return nil
@@ -45,7 +45,7 @@ func checkNoForeignAddresses(m *member.Member) error {
 
 // deregister makes the cluster remove this node. If the other members are unreachable, or there are none, it succeeds
 // only with force.
-func (n *Node) deregister(ctx context.Context, m *member.Member, force bool, progress api.Progress) error {
+func (n *Node) deregister(ctx context.Context, m *wiring.Member, force bool, progress api.Progress) error {
 	switch {
 	case m.Keyring.Outdated() && force:
 		return nil

@@ -2,7 +2,7 @@
 // from its node file, and runs a member of it. It restarts that member when the host's address changes or its data is
 // damaged, and it recovers or leaves the cluster.
 //
-// Package member has what a running member does, and package admin handles vipctl's requests to it.
+// Package wiring has what a running member does, and package admin handles vipctl's requests to it.
 package cluster
 
 import (
@@ -17,15 +17,15 @@ import (
 	"vipd/bond"
 	"vipd/cluster/admin"
 	"vipd/cluster/api"
-	"vipd/cluster/consensus"
+	"vipd/cluster/core/consensus"
+	"vipd/cluster/core/membership"
 	"vipd/cluster/loop"
-	"vipd/cluster/member"
-	"vipd/cluster/membership"
+	"vipd/cluster/wiring"
 	"vipd/storage"
 )
 
 // Options configure a Node.
-type Options = member.Options
+type Options = wiring.Options
 
 // Node is one host's daemon, whether or not it belongs to a cluster.
 type Node struct {

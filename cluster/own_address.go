@@ -10,7 +10,7 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/loop"
-	"vipd/cluster/machine"
+	"vipd/cluster/platform"
 )
 
 // Without `listen` in the node file, the node needs a default route. The kernel's address notifications do not cover
@@ -27,7 +27,7 @@ const addressRemedy = "the node resumes when the address is back; " +
 // addressFollower tracks the address on which this node listens.
 type addressFollower struct {
 	Log       *slog.Logger
-	Network   machine.Network
+	Network   platform.Network
 	IsVirtual func(netip.Addr) bool // whether an address belongs to a group, as far as is known
 	MoveTo    func(netip.Addr)      // called when the node has to move to another address
 

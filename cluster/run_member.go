@@ -6,14 +6,14 @@ import (
 	"fmt"
 	"net/netip"
 
-	"vipd/cluster/member"
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
+	"vipd/cluster/wiring"
 	"vipd/storage"
 )
 
 // running is a member that has been started.
 type running struct {
-	*member.Member
+	*wiring.Member
 	cancel context.CancelFunc
 	done   chan struct{} // closed when Run and Close have returned
 	err    error         // the errors of Run and Close; valid once done is closed
@@ -34,7 +34,7 @@ func (n *Node) resumeMember() error {
 			id.Node, n.options.Name, id.Node)
 	}
 	if id.Superseded != "" {
-		n.options.Logger.Error("waiting", "error", (&member.SupersededError{By: id.Superseded}).Error())
+		n.options.Logger.Error("waiting", "error", (&wiring.SupersededError{By: id.Superseded}).Error())
 		n.inactive = &id
 		return nil
 	}
@@ -49,7 +49,7 @@ func (n *Node) resumeMember() error {
 		}
 		id.Recovers = ""
 	}
-	m, err := member.Open(n.options, id, nil)
+	m, err := wiring.Open(n.options, id, nil)
 	if errors.Is(err, storage.ErrDamaged) && hasOtherMembers(id) {
 		n.options.Logger.Error("this node's data is damaged; rejoining the cluster with a new data directory",
 			"error", err)
@@ -70,7 +70,7 @@ func (n *Node) resumeMember() error {
 // inactiveError explains why a node with this identity runs no member.
 func (n *Node) inactiveError(id storage.Identity) error {
 	if id.Superseded != "" {
-		return &member.SupersededError{By: id.Superseded}
+		return &wiring.SupersededError{By: id.Superseded}
 	}
 	return fmt.Errorf("this node is in recovery mode: run `vipctl recover` on one host and `vipctl join` on the others, "+
 		"or delete %s and restart vipd", n.options.Dir.RecoveryModeFile())
@@ -102,7 +102,7 @@ func (n *Node) isVirtual(ip netip.Addr) bool {
 }
 
 // launch runs a member. The caller holds mu.
-func (n *Node) launch(m *member.Member) {
+func (n *Node) launch(m *wiring.Member) {
 	ctx, cancel := context.WithCancel(n.memberCtx)
 	r := &running{Member: m, cancel: cancel, done: make(chan struct{})}
 	n.member.Store(r)
@@ -127,7 +127,7 @@ func (r *running) stop() error {
 }
 
 // current returns the member, or nil.
-func (n *Node) current() *member.Member {
+func (n *Node) current() *wiring.Member {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if r := n.member.Load(); r != nil {
@@ -142,7 +142,7 @@ var errNotMember = errors.New("this node belongs to no cluster yet; create one w
 	"`vipctl join -`, which reads what `vipctl token` prints on a member")
 
 // requireMember returns the running member, or an error that tells the operator how to become one.
-func (n *Node) requireMember() (*member.Member, error) {
+func (n *Node) requireMember() (*wiring.Member, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	switch r := n.member.Load(); {
@@ -158,7 +158,7 @@ func (n *Node) requireMember() (*member.Member, error) {
 
 // startNewMember resets the data directory for a new member and runs that member. With a profile, the member creates a
 // new cluster; with nil, it joins an existing one.
-func (n *Node) startNewMember(id storage.Identity, profile *state.Profile) (*member.Member, error) {
+func (n *Node) startNewMember(id storage.Identity, profile *state.Profile) (*wiring.Member, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if m := n.member.Load(); m != nil {
@@ -177,7 +177,7 @@ func (n *Node) startNewMember(id storage.Identity, profile *state.Profile) (*mem
 		return nil, err
 	}
 	id.Listen = n.options.Listen.String() // After a power failure, the daemon may start before the network is up.
-	m, err := member.Open(n.options, id, profile)
+	m, err := wiring.Open(n.options, id, profile)
 	if err != nil {
 		return nil, err
 	}

@@ -7,12 +7,12 @@ import (
 	"vipd/cluster/admin"
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
-	"vipd/cluster/member"
+	"vipd/cluster/wiring"
 )
 
 // RunningMember returns the running member, or nil. It never blocks, not even while the member is being started or
 // stopped. The simulator uses it to observe the node.
-func (n *Node) RunningMember() *member.Member {
+func (n *Node) RunningMember() *wiring.Member {
 	if r := n.member.Load(); r != nil {
 		return r.Member
 	}

@@ -21,8 +21,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"vipd/cluster/state"
-	"vipd/cluster/trust"
+	"vipd/cluster/core/state"
+	"vipd/cluster/core/trust"
 	"vipd/e2e/harness"
 	"vipd/e2e/lab"
 )

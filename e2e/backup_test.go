@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/core/state"
 	"vipd/cluster/spec"
-	"vipd/cluster/state"
 	"vipd/e2e/harness"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
-	"vipd/cluster/trust"
+	"vipd/cluster/core/trust"
 	"vipd/e2e/harness"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 	"vipd/e2e/harness"
 	"vipd/e2e/lab"
 )

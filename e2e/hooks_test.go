@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 	"vipd/e2e/harness"
 	"vipd/vip/iproute"
 )

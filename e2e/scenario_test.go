@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 	"vipd/e2e/harness"
 )
 

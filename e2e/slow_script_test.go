@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"vipd/cluster/api"
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 	"vipd/e2e/harness"
 )
 

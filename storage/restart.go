@@ -30,8 +30,8 @@ func (d *Dir) Guard() (Guard, error) {
 // PeekGuard is [Dir.Guard] for a directory that another process may have locked.
 func PeekGuard(path string) (Guard, error) { return (&Dir{path: path}).Guard() }
 
-// Hold is what a daemon passes to its successor during a restart-hold: its lease and its addresses.
-type Hold struct {
+// RestartHold is what a daemon passes to its successor during a restart-hold: its lease and its addresses.
+type RestartHold struct {
 	// LeaseState is the lease client's state, which this package does not interpret.
 	LeaseState json.RawMessage `json:"promises"`
 	// Index is the newest state that the daemon acted on. With an older one, its successor might release addresses.
@@ -45,17 +45,17 @@ type Hold struct {
 }
 
 // SaveHold saves what a restart-hold leaves to the next start.
-func (d *Dir) SaveHold(h Hold) error { return d.save("hold", h) }
+func (d *Dir) SaveHold(h RestartHold) error { return d.save("hold", h) }
 
 // TakeHold returns what SaveHold saved, and whether there was anything. It deletes the file first, even if it is
 // damaged, so that a hold is never adopted twice.
-func (d *Dir) TakeHold() (Hold, bool, error) {
-	h, found, err := load[Hold](d, "hold")
+func (d *Dir) TakeHold() (RestartHold, bool, error) {
+	h, found, err := load[RestartHold](d, "hold")
 	if !found && err == nil {
-		return Hold{}, false, nil
+		return RestartHold{}, false, nil
 	}
 	if err := errors.Join(os.Remove(d.file("hold")), syncDir(d.disk, d.path)); err != nil {
-		return Hold{}, false, fmt.Errorf("take hold: %w", err)
+		return RestartHold{}, false, fmt.Errorf("take hold: %w", err)
 	}
 	return h, found, err
 }

@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func exampleHold() Hold {
-	return Hold{
+func exampleHold() RestartHold {
+	return RestartHold{
 		LeaseState: []byte("7"), Index: 41, Until: 123456789, Boot: "b1",
 		Addresses: []netip.Addr{netip.MustParseAddr("10.0.0.5"), netip.MustParseAddr("fd00::5")},
 	}

@@ -13,9 +13,9 @@ import (
 	"vipd/bond"
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
-	"vipd/cluster/member"
-	"vipd/cluster/state"
-	"vipd/cluster/trust"
+	"vipd/cluster/core/state"
+	"vipd/cluster/core/trust"
+	"vipd/cluster/wiring"
 )
 
 // Daemon is what a [Server] needs from the daemon, whose membership can start and end at any time.
@@ -34,7 +34,7 @@ type Options struct {
 	Daemon   Daemon
 	Log      *slog.Logger
 	Links    *bond.Monitor
-	Counters *member.Counters
+	Counters *wiring.Counters
 }
 
 // Server handles the requests of one daemon.

@@ -6,9 +6,9 @@ import (
 	"fmt"
 
 	"vipd/cluster/api"
-	"vipd/cluster/snapshot"
+	"vipd/cluster/core/state"
 	"vipd/cluster/spec"
-	"vipd/cluster/state"
+	"vipd/cluster/status"
 )
 
 // maxPartialRetries is how often a change of individual groups is retried if the rest of the specification changes
@@ -72,7 +72,7 @@ func (h handler) apply(ctx context.Context, r api.ApplyRequest, progress api.Pro
 			return result, err
 		}
 	}
-	result.Warnings = append(result.Warnings, applyWarnings(view, next.Groups, snapshot.Conditions(h.input()))...)
+	result.Warnings = append(result.Warnings, applyWarnings(view, next.Groups, status.Conditions(h.input()))...)
 	if r.DryRun {
 		return result, nil
 	}

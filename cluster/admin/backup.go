@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/core/state"
 	"vipd/cluster/spec"
-	"vipd/cluster/state"
 )
 
 // backupCatchUpTimeout is how long a node that has just started tries to catch up before it backs up the state on its

@@ -6,10 +6,10 @@ import (
 	"slices"
 
 	"vipd/cluster/api"
-	"vipd/cluster/check"
-	"vipd/cluster/health"
+	"vipd/cluster/control/check"
+	"vipd/cluster/control/health"
+	"vipd/cluster/core/state"
 	"vipd/cluster/spec"
-	"vipd/cluster/state"
 )
 
 // Checks returns the results of all health checks on all nodes.

@@ -7,7 +7,7 @@ import (
 
 	"vipd/cluster/condition"
 	"vipd/cluster/loop"
-	"vipd/cluster/snapshot"
+	"vipd/cluster/status"
 )
 
 // sampleInterval is how often the daemon evaluates its conditions, and so the precision of their start times.
@@ -23,7 +23,7 @@ func (s *Server) Run(ctx context.Context) {
 		if err != nil {
 			continue // A request for the status returns this error.
 		}
-		current := snapshot.Conditions(in)
+		current := status.Conditions(in)
 		s.tracker.Stamp(current, in.Now)
 		current = slices.DeleteFunc(current, func(c condition.Condition) bool { return !isLogged(c, s.options.Name) })
 		// A node has no quorum for a moment after a start, an init or a join. That is a problem only if it lasts.

@@ -12,10 +12,10 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
-	"vipd/cluster/drill"
+	"vipd/cluster/control/drill"
+	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
-	"vipd/cluster/snapshot"
-	"vipd/cluster/state"
+	"vipd/cluster/status"
 )
 
 const (
@@ -37,24 +37,24 @@ func (h handler) DrillPlan(ctx context.Context, r api.DrillPlanRequest, _ api.Pr
 }
 
 // planDrill returns the plan for a drill of the node that holds a group.
-func planDrill(in snapshot.Input, group string) (api.DrillPlan, error) {
+func planDrill(in status.Input, group string) (api.DrillPlan, error) {
 	view := in.State
 	if view.Groups[group] == nil {
 		return api.DrillPlan{}, unknownGroup(group)
 	}
-	status := snapshot.Take(in)
-	i := slices.IndexFunc(status.Groups, func(g api.GroupStatus) bool { return g.Name == group })
-	if err := checkDrill(in, status, status.Groups[i]); err != nil {
+	current := status.Take(in)
+	i := slices.IndexFunc(current.Groups, func(g api.GroupStatus) bool { return g.Name == group })
+	if err := checkDrill(in, current, current.Groups[i]); err != nil {
 		return api.DrillPlan{}, fmt.Errorf("drill refused: %w", err)
 	}
 
 	plan := api.DrillPlan{
-		Node:          status.Groups[i].Holder,
+		Node:          current.Groups[i].Holder,
 		Duration:      drill.Duration(view.Profile),
 		Downtime:      view.Profile.FencedGap(),
 		CrashDowntime: view.Profile.FailoverTime(),
 	}
-	for _, g := range status.Groups {
+	for _, g := range current.Groups {
 		if g.Holder != plan.Node || g.State == api.GroupBackup {
 			continue
 		}
@@ -69,21 +69,21 @@ func planDrill(in snapshot.Input, group string) (api.DrillPlan, error) {
 }
 
 // checkDrill returns an error unless a group is served and the cluster would survive the loss of its holder.
-func checkDrill(in snapshot.Input, status api.Status, g api.GroupStatus) error {
+func checkDrill(in status.Input, current api.Status, g api.GroupStatus) error {
 	if running, node := in.State.RunningDrill(); running != nil {
 		return fmt.Errorf("%w on %s; it ends by itself", state.ErrDrillRunning, node)
 	}
 	switch {
-	case status.FaultTolerance == nil:
-		return errors.New(status.Summary)
+	case current.FaultTolerance == nil:
+		return errors.New(current.Summary)
 	case g.State == api.GroupBackup:
 		return fmt.Errorf("a VRRP router outside the cluster is master of %s", g.Name)
 	case !g.State.Up():
 		return fmt.Errorf("%s is %s; `vipctl why %[1]s` shows the reason", g.Name, g.State)
-	case status.Conditions.Has(condition.DiskHung, g.Holder), status.Conditions.Has(condition.DiskFailed, g.Holder):
+	case current.Conditions.Has(condition.DiskHung, g.Holder), current.Conditions.Has(condition.DiskFailed, g.Holder):
 		return fmt.Errorf("the disk of %s does not work, so that node would not learn of the drill in time", g.Holder)
 	}
-	if outages := describeOutages(snapshot.OutagesWithout(in, g.Holder, snapshot.Drill)); outages != "" {
+	if outages := describeOutages(status.OutagesWithout(in, g.Holder, status.Drill)); outages != "" {
 		return fmt.Errorf("without %s, %s; `vipctl status` shows what to repair", g.Holder, outages)
 	}
 	return nil
@@ -128,7 +128,7 @@ func (h handler) Drill(ctx context.Context, r api.DrillRequest, progress api.Pro
 		return api.DrillResult{}, fmt.Errorf("drill refused: %s has moved from %s to %s in the meantime",
 			r.Group, r.Node, plan.Node)
 	}
-	before := snapshot.Conditions(h.input())
+	before := status.Conditions(h.input())
 	start := &state.StartDrill{Node: plan.Node, Duration: plan.Duration, Groups: groupNames(plan)}
 	if err := h.Proposer.Commit(ctx, state.Command{StartDrill: start}); err != nil {
 		return api.DrillResult{}, err
@@ -154,7 +154,7 @@ func (h handler) Drill(ctx context.Context, r api.DrillRequest, progress api.Pro
 		return api.DrillResult{}, fmt.Errorf("the drill ends by itself, and `vipctl events` shows its outcome: %w", err)
 	}
 
-	result := api.DrillResult{Plan: plan, Conditions: newProblems(before, snapshot.Conditions(last), started.Groups)}
+	result := api.DrillResult{Plan: plan, Conditions: newProblems(before, status.Conditions(last), started.Groups)}
 	events := eventsOfDrill(h.Replica.View(), started)
 	for _, name := range started.Groups {
 		result.Groups = append(result.Groups, drillFailover(events, name))

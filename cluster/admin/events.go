@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"vipd/cluster/api"
-	"vipd/cluster/consensus"
+	"vipd/cluster/core/consensus"
+	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
-	"vipd/cluster/state"
 )
 
 // Events sends the matching events of the history. It reads the local state, so it works without a quorum.

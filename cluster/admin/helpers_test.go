@@ -1,10 +1,10 @@
 package admin
 
 import (
-	"vipd/cluster/check"
-	"vipd/cluster/health"
-	"vipd/cluster/placement"
-	"vipd/cluster/state"
+	"vipd/cluster/control/check"
+	"vipd/cluster/control/health"
+	"vipd/cluster/control/placement"
+	"vipd/cluster/core/state"
 )
 
 // healthy returns a fitnessFunc for nodes that report a working eth0 and a passing check nginx. Other nodes have not

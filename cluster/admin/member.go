@@ -5,16 +5,16 @@ import (
 	"time"
 
 	"vipd/cluster/api"
-	"vipd/cluster/consensus"
-	"vipd/cluster/health"
-	"vipd/cluster/leader"
-	"vipd/cluster/lease"
-	"vipd/cluster/machine"
-	"vipd/cluster/member"
-	"vipd/cluster/promise"
-	"vipd/cluster/snapshot"
-	"vipd/cluster/state"
-	"vipd/cluster/trust"
+	"vipd/cluster/control/health"
+	"vipd/cluster/control/leader"
+	"vipd/cluster/core/consensus"
+	"vipd/cluster/core/lease"
+	"vipd/cluster/core/promise"
+	"vipd/cluster/core/state"
+	"vipd/cluster/core/trust"
+	"vipd/cluster/platform"
+	"vipd/cluster/status"
+	"vipd/cluster/wiring"
 	"vipd/storage"
 )
 
@@ -22,7 +22,7 @@ import (
 type Member struct {
 	Self      state.Identity
 	ClusterID string
-	Clock     machine.Clock
+	Clock     platform.Clock
 	Replica   consensus.Replica
 	Proposer  *leader.Proposer
 	Reports   *health.Reports
@@ -43,24 +43,24 @@ type Lease interface {
 	AdoptionPending() bool
 }
 
-// Local provides the facts that only this node knows. [member.Member] implements it and documents the methods.
+// Local provides the facts that only this node knows. [wiring.Member] implements it and documents the methods.
 type Local interface {
-	SnapshotInput() snapshot.Input
+	SnapshotInput() status.Input
 	ActiveGroups() map[string]uint64
 	FenceTimeLeft() time.Duration
 	DroppedPackets() map[string]uint64
 	TokenPeers() []storage.Peer
 }
 
-// Waiter waits for changes of the cluster. [member.Member] implements it and documents the methods.
+// Waiter waits for changes of the cluster. [wiring.Member] implements it and documents the methods.
 type Waiter interface {
 	WaitFor(ctx context.Context, wanted func(*state.State) bool) error
 	CatchUpAfterStart(ctx context.Context) error
 	ReportRestartHolds(voter string, progress api.Progress)
 }
 
-// Hosts sends requests to any host of the cluster. [member.Member] implements it and documents the methods.
+// Hosts sends requests to any host of the cluster. [wiring.Member] implements it and documents the methods.
 type Hosts interface {
-	PreflightOn(ctx context.Context, n *state.Node, request member.PreflightRequest) (member.PreflightResult, error)
+	PreflightOn(ctx context.Context, n *state.Node, request wiring.PreflightRequest) (wiring.PreflightResult, error)
 	DrillHooksOn(ctx context.Context, n *state.Node, drill uint64) ([]api.HookRun, error)
 }

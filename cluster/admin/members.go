@@ -8,9 +8,9 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
-	"vipd/cluster/placement"
-	"vipd/cluster/snapshot"
-	"vipd/cluster/state"
+	"vipd/cluster/control/placement"
+	"vipd/cluster/core/state"
+	"vipd/cluster/status"
 )
 
 // Remove removes another member. It returns when that node is neither a member nor a voter.
@@ -45,14 +45,14 @@ func (h handler) checkRemove(target *state.Node, force bool) error {
 	if name == h.Self.Node {
 		return fmt.Errorf("%s is this node: remove it with `vipctl leave`", name)
 	}
-	running := target.Live() || snapshot.Liveness(h.input(), name) == api.NoLease
+	running := target.Live() || status.Liveness(h.input(), name) == api.NoLease
 	if running && !force {
 		return fmt.Errorf("%s is alive: run `vipctl leave` there, or use --force to remove it from here", name)
 	}
 	if err := placement.CheckRemovable(h.Replica.View(), name); err != nil || force {
 		return err
 	}
-	return h.refuseOutage(name, snapshot.Removal)
+	return h.refuseOutage(name, status.Removal)
 }
 
 // CheckLeave returns an error if the departure of the local node from its cluster would cause an outage.
@@ -61,12 +61,12 @@ func (s *Server) CheckLeave() error {
 	if err != nil {
 		return err
 	}
-	return s.handlerFor(running).refuseOutage(running.Self.Node, snapshot.Removal)
+	return s.handlerFor(running).refuseOutage(running.Self.Node, status.Removal)
 }
 
 // refuseOutage returns an error if a group that has a holder now would not be served after the loss of a node.
-func (h handler) refuseOutage(node string, loss snapshot.Loss) error {
-	if outages := describeOutages(snapshot.OutagesWithout(h.rankedInput(), node, loss)); outages != "" {
+func (h handler) refuseOutage(node string, loss status.Loss) error {
+	if outages := describeOutages(status.OutagesWithout(h.rankedInput(), node, loss)); outages != "" {
 		return fmt.Errorf("without %s, %s; use --force to proceed anyway", node, outages)
 	}
 	return nil

@@ -12,8 +12,8 @@ import (
 
 	"vipd/bond"
 	"vipd/cluster/api"
-	"vipd/cluster/check"
-	"vipd/cluster/state"
+	"vipd/cluster/control/check"
+	"vipd/cluster/core/state"
 )
 
 // Metrics returns the daemon's metrics: the counters of its components, and the snapshot as gauges.

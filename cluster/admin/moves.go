@@ -10,10 +10,10 @@ import (
 	"unicode"
 
 	"vipd/cluster/api"
-	"vipd/cluster/leader"
-	"vipd/cluster/placement"
-	"vipd/cluster/snapshot"
-	"vipd/cluster/state"
+	"vipd/cluster/control/leader"
+	"vipd/cluster/control/placement"
+	"vipd/cluster/core/state"
+	"vipd/cluster/status"
 )
 
 // Move pins a group to a node, or unpins it. It returns when the node has the group.
@@ -141,7 +141,7 @@ func (h handler) Drain(ctx context.Context, r api.DrainRequest, progress api.Pro
 		return api.None{}, err
 	}
 	if !r.Force {
-		if err := h.refuseOutage(r.Node, snapshot.Drain); err != nil {
+		if err := h.refuseOutage(r.Node, status.Drain); err != nil {
 			return api.None{}, err
 		}
 	}

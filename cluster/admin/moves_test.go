@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"vipd/cluster/api"
-	"vipd/cluster/health"
+	"vipd/cluster/control/health"
+	"vipd/cluster/core/state"
 	"vipd/cluster/internal/clustertest"
-	"vipd/cluster/state"
 )
 
 func TestPlanMove(t *testing.T) {

@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"vipd/cluster/api"
-	"vipd/cluster/placement"
-	"vipd/cluster/snapshot"
-	"vipd/cluster/state"
+	"vipd/cluster/control/placement"
+	"vipd/cluster/core/state"
+	"vipd/cluster/status"
 )
 
 // awaitPlaced waits until every group of a new specification is on its holder, or is known to get none, and until no
@@ -45,7 +45,7 @@ func (h handler) unheldGroups(view *state.State) (unheld []string, done bool) {
 			unassigned = append(unassigned, g)
 		case !h.isPlaced(view, g):
 			report, _ := h.Reports.Of(holder)
-			conflict := snapshot.AddressInUse(view, g, &report)
+			conflict := status.AddressInUse(view, g, &report)
 			if conflict == "" {
 				return nil, false
 			}
@@ -65,7 +65,7 @@ func (h handler) unheldGroups(view *state.State) (unheld []string, done bool) {
 		case slices.ContainsFunc(ranking, func(c placement.Candidate) bool { return c.MayKeep }):
 			return nil, false // That node is eligible, or may turn out to be.
 		default:
-			unheld = append(unheld, g.Name+": "+snapshot.Exclusions(ranking))
+			unheld = append(unheld, g.Name+": "+status.Exclusions(ranking))
 		}
 	}
 	slices.Sort(unheld)

@@ -10,28 +10,28 @@ import (
 	"time"
 
 	"vipd/cluster/api"
-	"vipd/cluster/health"
+	"vipd/cluster/control/health"
+	"vipd/cluster/control/placement"
+	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
-	"vipd/cluster/member"
-	"vipd/cluster/placement"
-	"vipd/cluster/snapshot"
 	"vipd/cluster/spec"
-	"vipd/cluster/state"
+	"vipd/cluster/status"
+	"vipd/cluster/wiring"
 )
 
 // preflightTimeout is how long a node may take to respond. Probing for address conflicts takes half a second.
 const preflightTimeout = 3 * time.Second
 
 // hostFacts holds the results of a preflight request, by node.
-type hostFacts map[string]member.PreflightResult
+type hostFacts map[string]wiring.PreflightResult
 
 // queryHosts sends each node its request. Nodes that do not respond in time are missing from the result.
 func (h handler) queryHosts(
-	ctx context.Context, view *state.State, requests map[string]member.PreflightRequest,
+	ctx context.Context, view *state.State, requests map[string]wiring.PreflightRequest,
 ) hostFacts {
 	ctx, cancel := context.WithTimeout(ctx, preflightTimeout)
 	defer cancel()
-	results := loop.Parallel(slices.Collect(maps.Keys(requests)), func(name string) *member.PreflightResult {
+	results := loop.Parallel(slices.Collect(maps.Keys(requests)), func(name string) *wiring.PreflightResult {
 		result, err := h.Hosts.PreflightOn(ctx, view.Nodes[name], requests[name])
 		if err != nil {
 			h.log.Warn("preflight request failed", "member", name, "error", err)
@@ -50,8 +50,8 @@ func (h handler) queryHosts(
 
 // preflightRequests returns a request for each running host, in order to check some new or changed groups and to run
 // the given checks once. It returns no requests if the groups need nothing that the current ones do not.
-func preflightRequests(view *state.State, groups []state.Group, checks []state.Check) map[string]member.PreflightRequest {
-	request := member.PreflightRequest{Checks: checks}
+func preflightRequests(view *state.State, groups []state.Group, checks []state.Check) map[string]wiring.PreflightRequest {
+	request := wiring.PreflightRequest{Checks: checks}
 	hasNewAddress := false
 	for _, g := range groups {
 		for _, address := range g.Addresses {
@@ -61,7 +61,7 @@ func preflightRequests(view *state.State, groups []state.Group, checks []state.C
 			request.Scripts = append(request.Scripts, script.Path)
 		}
 	}
-	requests := map[string]member.PreflightRequest{}
+	requests := map[string]wiring.PreflightRequest{}
 	if hasNewAddress || len(request.Scripts) > 0 || len(request.Checks) > 0 {
 		for name := range view.Running() {
 			if !view.Nodes[name].IsWitness() {
@@ -128,7 +128,7 @@ func (h handler) preflight(ctx context.Context, view *state.State, next spec.Spe
 		applyAssumptions(after, node, report, assumptions, r.hosts)
 	})
 	holders := placement.HoldersOf(after)
-	conflictProbes := map[string]member.PreflightRequest{}
+	conflictProbes := map[string]wiring.PreflightRequest{}
 	for _, g := range r.changed {
 		ranking := placement.Rank(after, fitness, &g, holders)
 		r.checkCandidates(&g, ranking)
@@ -205,7 +205,7 @@ func (r *review) checkCandidates(g *state.Group, ranking []placement.Candidate) 
 		}
 		return
 	}
-	problem := fmt.Sprintf("no node could hold %s (%s)", g.Name, snapshot.Exclusions(ranking))
+	problem := fmt.Sprintf("no node could hold %s (%s)", g.Name, status.Exclusions(ranking))
 	if key, remedy, found := r.missingInterface(g); found {
 		r.doc.Add(key, problem, remedy)
 	} else if holder != "" {
@@ -277,7 +277,7 @@ func (r *review) checkSubnets(g *state.Group) {
 		}
 		subnets := r.subnetsOf(g, address)
 		containsIP := func(subnet netip.Prefix) bool { return subnet.Contains(ip) }
-		if subnet, narrower := snapshot.NarrowerSubnet(address.Prefix, subnets); narrower {
+		if subnet, narrower := status.NarrowerSubnet(address.Prefix, subnets); narrower {
 			r.doc.Add(r.addressKey(g, i),
 				fmt.Sprintf("%s has a shorter prefix than the subnet of %s, %s",
 					address.Prefix, address.Interface, subnet),
@@ -322,14 +322,14 @@ func (r *review) isInVirtualSubnet(address state.Address) bool {
 }
 
 // planConflictProbes adds the group's new addresses to those for which a node will probe the network.
-func (r *review) planConflictProbes(g *state.Group, node string, requests map[string]member.PreflightRequest) {
+func (r *review) planConflictProbes(g *state.Group, node string, requests map[string]wiring.PreflightRequest) {
 	for _, address := range g.Addresses {
 		ip := address.Prefix.Addr()
 		if r.view.GroupOf(ip) != nil || !g.NeedsConflictProbe() {
 			continue
 		}
 		if requests[node].Outside == nil {
-			requests[node] = member.PreflightRequest{Outside: map[string][]netip.Addr{}}
+			requests[node] = wiring.PreflightRequest{Outside: map[string][]netip.Addr{}}
 		}
 		byInterface := requests[node].Outside
 		byInterface[address.Interface] = append(byInterface[address.Interface], ip)

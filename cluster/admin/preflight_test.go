@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"vipd/cluster/core/state"
 	"vipd/cluster/internal/clustertest"
-	"vipd/cluster/state"
 )
 
 func TestAddressesMustFitTheSubnetsOfTheirInterface(t *testing.T) {

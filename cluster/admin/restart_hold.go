@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/core/promise"
+	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
-	"vipd/cluster/promise"
-	"vipd/cluster/state"
 	hostclock "vipd/vip/clock"
 )
 

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"vipd/cluster/core/state"
 	"vipd/cluster/internal/clustertest"
-	"vipd/cluster/state"
 )
 
 func TestRestartHoldIsRefused(t *testing.T) {

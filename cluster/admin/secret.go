@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"vipd/cluster/api"
-	"vipd/cluster/leader"
-	"vipd/cluster/placement"
-	"vipd/cluster/state"
+	"vipd/cluster/control/leader"
+	"vipd/cluster/control/placement"
+	"vipd/cluster/core/state"
 )
 
 // SecretStatus describes this node's secret and any rotation in progress.

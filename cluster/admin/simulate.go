@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"vipd/cluster/api"
-	"vipd/cluster/check"
-	"vipd/cluster/health"
-	"vipd/cluster/placement"
+	"vipd/cluster/control/check"
+	"vipd/cluster/control/health"
+	"vipd/cluster/control/placement"
+	"vipd/cluster/core/state"
 	"vipd/cluster/spec"
-	"vipd/cluster/state"
 )
 
 // simulateTimeout bounds the CPU time that a simulation takes away from the daemon's real work.

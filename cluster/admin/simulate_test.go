@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"vipd/cluster/api"
+	"vipd/cluster/core/state"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/spec"
-	"vipd/cluster/state"
 )
 
 func TestSimulate(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"vipd/cluster/api"
-	"vipd/cluster/overview"
-	"vipd/cluster/snapshot"
+	"vipd/cluster/status"
+	"vipd/cluster/status/overview"
 )
 
 // Status returns the daemon's snapshot. It also works while the daemon is not a member of a cluster.
@@ -20,18 +20,18 @@ func (s *Server) Status(context.Context, api.StatusRequest, api.Progress) (api.S
 		in.Fitness = running.Nodes.Health(in.State)
 		in.Local.Fence.Dropped = running.Local.DroppedPackets()
 	}
-	return snapshot.Take(in), nil
+	return status.Take(in), nil
 }
 
 // input returns the input of a snapshot without Fitness, and the running member if there is one.
-func (s *Server) input() (snapshot.Input, *Member, error) {
+func (s *Server) input() (status.Input, *Member, error) {
 	cluster, startup, err := s.options.Daemon.Startup()
 	if err != nil {
-		return snapshot.Input{}, nil, err
+		return status.Input{}, nil, err
 	}
-	in := snapshot.Input{
+	in := status.Input{
 		Now:       time.Now(),
-		Local:     snapshot.Local{Name: s.options.Name, Version: s.options.Version, Cluster: cluster},
+		Local:     status.Local{Name: s.options.Name, Version: s.options.Version, Cluster: cluster},
 		FirstSeen: s.tracker.FirstSeen,
 	}
 	running, _ := s.options.Daemon.Member() // The startup conditions already say why there is no member.
@@ -43,14 +43,14 @@ func (s *Server) input() (snapshot.Input, *Member, error) {
 }
 
 // rankedInput returns the complete input of a snapshot.
-func (h handler) rankedInput() snapshot.Input {
+func (h handler) rankedInput() status.Input {
 	in := h.input()
 	in.Fitness = h.Nodes.Health(in.State)
 	return in
 }
 
 // input returns the input of a snapshot without Fitness, which is expensive to compute.
-func (h handler) input() snapshot.Input {
+func (h handler) input() status.Input {
 	in := h.Local.SnapshotInput()
 	in.Local.Secret = h.secretStatus(in.State)
 	in.FirstSeen = h.firstSeen
@@ -61,7 +61,7 @@ func (h handler) input() snapshot.Input {
 func (h handler) NodeHealth(context.Context, api.HealthRequest, api.Progress) (api.Health, error) {
 	in := h.input()
 	// The fence can be open without a lease, for the groups that fall back to VRRP.
-	return snapshot.Holds(in, max(in.Local.Lease, h.Local.FenceTimeLeft())), nil
+	return status.Holds(in, max(in.Local.Lease, h.Local.FenceTimeLeft())), nil
 }
 
 // Why returns the state of one group, with the ranking of all nodes.
@@ -74,7 +74,7 @@ func (h handler) explain(group string) (api.GroupStatus, error) {
 	if in.State.Groups[group] == nil {
 		return api.GroupStatus{}, unknownGroup(group)
 	}
-	status := snapshot.Explain(in, group)
+	status := status.Explain(in, group)
 	for _, e := range slices.Backward(in.State.History) {
 		if e.Group == group && e.EndsOutage() && (e.Duration == 0 || e.Duration >= overview.Noticeable) {
 			status.LastOutage = withReasonText(e)

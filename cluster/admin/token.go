@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"vipd/cluster/api"
-	"vipd/cluster/state"
-	"vipd/cluster/trust"
+	"vipd/cluster/core/state"
+	"vipd/cluster/core/trust"
 )
 
 // tokenLeaderTimeout is how long `vipctl token` waits for a leader. It covers an election.

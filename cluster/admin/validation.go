@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"vipd/cluster/condition"
-	"vipd/cluster/snapshot"
+	"vipd/cluster/core/state"
 	"vipd/cluster/spec"
-	"vipd/cluster/state"
+	"vipd/cluster/status"
 	"vipd/vrrp"
 )
 
@@ -113,7 +113,7 @@ func (h handler) checkVRRPMasters(view *state.State, next []state.Group) error {
 	if len(view.Catalog().VRRP) == 0 {
 		return nil
 	}
-	for _, current := range snapshot.Take(h.rankedInput()).Groups {
+	for _, current := range status.Take(h.rankedInput()).Groups {
 		router := current.VRRP
 		if router == nil {
 			continue

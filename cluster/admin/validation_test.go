@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"vipd/cluster/core/state"
 	"vipd/cluster/internal/clustertest"
-	"vipd/cluster/state"
 	"vipd/vip/iproute"
 )
 

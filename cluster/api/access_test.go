@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"vipd/cluster/core/state"
 	"vipd/cluster/spec"
-	"vipd/cluster/state"
 	"vipd/e2e/need"
 )
 

@@ -8,8 +8,8 @@ import (
 	"net/http/httptest"
 	"testing"
 
+	"vipd/cluster/core/state"
 	"vipd/cluster/spec"
-	"vipd/cluster/state"
 )
 
 // planner handles requests with a specification like a node, but does not commit it.

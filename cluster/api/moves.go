@@ -3,7 +3,7 @@ package api
 import (
 	"time"
 
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 )
 
 // MoveRequest moves a group to a node, where it stays until the node's health degrades. Auto returns the group to

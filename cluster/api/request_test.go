@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 )
 
 // post sends a request like a program other than vipctl, and returns status and body.

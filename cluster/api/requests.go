@@ -10,8 +10,8 @@ import (
 	"encoding/json"
 	"reflect"
 
+	"vipd/cluster/core/state"
 	"vipd/cluster/spec"
-	"vipd/cluster/state"
 )
 
 // Request is implemented by every request type. Out is the type of its result.

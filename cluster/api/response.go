@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"vipd/cluster/core/state"
 	"vipd/cluster/spec"
-	"vipd/cluster/state"
 )
 
 // line is one JSON line of a response. The last line has a Result or an Error.

@@ -14,9 +14,9 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"vipd/cluster/machine"
+	"vipd/cluster/core/state"
+	"vipd/cluster/platform"
 	"vipd/cluster/spec"
-	"vipd/cluster/state"
 )
 
 // shutdownTimeout is how long Serve lets active requests run after its context is done.
@@ -25,7 +25,7 @@ const shutdownTimeout = time.Second
 // Serve handles requests on a unix socket until ctx is done. It logs the users whose connections or requests it
 // rejects, at a limited rate.
 func Serve(ctx context.Context, l net.Listener, h Handlers, access Access, log *slog.Logger) error {
-	rejections := machine.NewRejectionLog(log, "socket")
+	rejections := platform.NewRejectionLog(log, "socket")
 	httpServer := &http.Server{
 		Handler:           newServer(ctx, h, access, rejections).routes(),
 		ReadHeaderTimeout: requestTimeout,
@@ -57,7 +57,7 @@ type server struct {
 	handlers   Handlers
 	stopping   context.Context //nolint:containedctx // Event streams end when it is done.
 	access     Access
-	rejections *machine.RejectionLog
+	rejections *platform.RejectionLog
 
 	// The semaphores limit concurrent requests, so that no user can delay lease renewals or exhaust memory.
 	queries       semaphore // of read-only callers
@@ -71,7 +71,7 @@ type server struct {
 // maxQueries is how many requests of read-only callers are handled concurrently. Most take less than a millisecond.
 const maxQueries = 2
 
-func newServer(stopping context.Context, h Handlers, access Access, rejections *machine.RejectionLog) *server {
+func newServer(stopping context.Context, h Handlers, access Access, rejections *platform.RejectionLog) *server {
 	return &server{
 		handlers:      h,
 		stopping:      stopping,

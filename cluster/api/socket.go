@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"vipd/cluster/machine"
+	"vipd/cluster/platform"
 	"vipd/cluster/spec"
 )
 
@@ -63,18 +63,18 @@ var errWrongUser = errors.New("this socket is reserved for another user")
 type userListener struct {
 	net.Listener
 	access     Access
-	rejections *machine.RejectionLog
-	privileged *machine.ConnectionLimiter
-	readOnly   *machine.ConnectionLimiter
+	rejections *platform.RejectionLog
+	privileged *platform.ConnectionLimiter
+	readOnly   *platform.ConnectionLimiter
 }
 
-func newUserListener(l net.Listener, access Access, rejections *machine.RejectionLog) userListener {
+func newUserListener(l net.Listener, access Access, rejections *platform.RejectionLog) userListener {
 	return userListener{
 		Listener:   l,
 		access:     access,
 		rejections: rejections,
-		privileged: machine.NewConnectionLimiter(maxConnections, rejections),
-		readOnly:   machine.NewConnectionLimiter(maxReadOnlyConnections, rejections),
+		privileged: platform.NewConnectionLimiter(maxConnections, rejections),
+		readOnly:   platform.NewConnectionLimiter(maxReadOnlyConnections, rejections),
 	}
 }
 

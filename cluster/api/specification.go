@@ -1,9 +1,9 @@
 package api
 
 import (
-	"vipd/cluster/placement"
+	"vipd/cluster/control/placement"
+	"vipd/cluster/core/state"
 	"vipd/cluster/spec"
-	"vipd/cluster/state"
 )
 
 // SpecRequest asks for the cluster's specification.

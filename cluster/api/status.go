@@ -4,14 +4,14 @@ import (
 	"time"
 
 	"vipd/cluster/condition"
-	"vipd/cluster/placement"
-	"vipd/cluster/state"
+	"vipd/cluster/control/placement"
+	"vipd/cluster/core/state"
 )
 
 // StatusRequest asks a node for its snapshot of the cluster.
 type StatusRequest struct{}
 
-// Status is a snapshot of the cluster as one node sees it. Package snapshot computes it. Every view (vipctl, the web
+// Status is a snapshot of the cluster as one node sees it. Package status computes it. Every view (vipctl, the web
 // page, the metrics) only formats it and draws no conclusions of its own.
 type Status struct {
 	// Node and Version identify the daemon that took the snapshot, which the comments below call the local node.

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 )
 
 // address validates one address of a group, which must be unique in the whole specification.

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 )
 
 // BackupFormat is the newest backup format that this version writes and reads.

@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 )
 
 // checker enforces the rules that relate several values.

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 )
 
 func (c *checker) check(path string, check *state.Check) {

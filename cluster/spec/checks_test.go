@@ -9,7 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 )
 
 const checksExample = `checks:

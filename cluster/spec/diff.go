@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 )
 
 // Action is the kind of a change.

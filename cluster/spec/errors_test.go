@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 )
 
 // groupWith returns a specification with one group that includes the given lines.

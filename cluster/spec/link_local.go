@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 )
 
 // JoinLinks puts groups that share a link-local address into one `together` set, unless they already name different

@@ -3,8 +3,8 @@ package spec
 import (
 	"time"
 
-	"vipd/cluster/placement"
-	"vipd/cluster/state"
+	"vipd/cluster/control/placement"
+	"vipd/cluster/core/state"
 	"vipd/vrrp"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 )
 
 // NotShown replaces potential passwords in output for read-only users. Validation rejects it, so redacted output cannot

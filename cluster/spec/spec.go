@@ -10,7 +10,7 @@ import (
 	_ "embed"
 	"slices"
 
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 )
 
 // Spec describes what the cluster should serve. Parse and Of return it in normal form: groups and checks are sorted by

@@ -14,7 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"pgregory.net/rapid"
 
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 	"vipd/vip/iproute"
 )
 

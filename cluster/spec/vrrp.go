@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 	"vipd/vrrp"
 )
 

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/core/state"
 	"vipd/cluster/spec"
-	"vipd/cluster/state"
 )
 
 // daemon is a fake daemon that records requests and returns fixed results.

@@ -12,8 +12,8 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"vipd/cluster/api"
+	"vipd/cluster/core/state"
 	"vipd/cluster/spec"
-	"vipd/cluster/state"
 )
 
 func exampleBackup() spec.Backup {

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"vipd/cluster/api"
-	"vipd/cluster/placement"
+	"vipd/cluster/control/placement"
+	"vipd/cluster/core/state"
 	"vipd/cluster/spec"
-	"vipd/cluster/state"
 )
 
 const webYAML = `groups:

@@ -12,7 +12,7 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 )
 
 func (c *ctl) drillCommand() *cobra.Command {

@@ -13,9 +13,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"vipd/cluster/api"
+	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
-	"vipd/cluster/overview"
-	"vipd/cluster/state"
+	"vipd/cluster/status/overview"
 )
 
 // recentEvents is the number of past events that --follow and watch show by default.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 )
 
 func TestMain(m *testing.M) {

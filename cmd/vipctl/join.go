@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"vipd/cluster/api"
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 )
 
 func (c *ctl) initCommand() *cobra.Command {

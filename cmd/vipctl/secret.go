@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"vipd/cluster/api"
-	"vipd/cluster/trust"
+	"vipd/cluster/core/trust"
 )
 
 func (c *ctl) secretCommand() *cobra.Command {

@@ -7,7 +7,7 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 )
 
 var longAgo = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)

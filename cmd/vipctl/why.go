@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"vipd/cluster/api"
-	"vipd/cluster/overview"
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
+	"vipd/cluster/status/overview"
 )
 
 func (c *ctl) whyCommand() *cobra.Command {

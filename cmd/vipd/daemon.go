@@ -16,10 +16,10 @@ import (
 	"vipd/bond"
 	"vipd/cluster"
 	"vipd/cluster/api"
-	"vipd/cluster/machine"
-	"vipd/cluster/member"
-	"vipd/cluster/membership"
+	"vipd/cluster/core/membership"
+	"vipd/cluster/platform"
 	"vipd/cluster/script"
+	"vipd/cluster/wiring"
 	"vipd/cmd/vipd/nodefile"
 	"vipd/storage"
 	"vipd/vip/realtime"
@@ -150,9 +150,9 @@ func keepName(file nodefile.File, dir *storage.Dir, log *slog.Logger) (nodefile.
 func (d *daemon) options(
 	file nodefile.File, access api.Access, dir *storage.Dir, links *bond.Monitor,
 ) cluster.Options {
-	kernel := machine.HostKernel(d.log)
+	kernel := platform.HostKernel(d.log)
 	if file.Witness {
-		kernel = machine.Unprivileged(kernel)
+		kernel = platform.Unprivileged(kernel)
 	}
 	return cluster.Options{
 		Name:         file.Node,
@@ -169,13 +169,13 @@ func (d *daemon) options(
 		Dir:          dir,
 		Logger:       d.log,
 		Version:      version,
-		Clock:        machine.HostClock(),
-		Alarms:       machine.Alarms{Scripts: d.alarms.scripts, Addresses: d.alarms.addresses},
-		Network:      machine.HostNetwork(d.log),
+		Clock:        platform.HostClock(),
+		Alarms:       platform.Alarms{Scripts: d.alarms.scripts, Addresses: d.alarms.addresses},
+		Network:      platform.HostNetwork(d.log),
 		Kernel:       kernel,
 		RuntimeStore: runtimeStoreOf(file),
 		Links:        links,
-		Counters:     member.NewCounters(),
+		Counters:     wiring.NewCounters(),
 		Bonds: func() ([]bond.Config, error) {
 			current, err := d.flags.loadNodeFile()
 			return current.Bonds, err
@@ -204,11 +204,11 @@ func (d *daemon) options(
 //
 // If the socket is inside the data directory, nothing is saved. A restored backup from the same boot could bring back
 // an outdated file, and the voter would then promise an address twice.
-func runtimeStoreOf(file nodefile.File) machine.RuntimeStore {
+func runtimeStoreOf(file nodefile.File) platform.RuntimeStore {
 	if path, err := filepath.Rel(file.DataDir, file.Socket); err == nil && filepath.IsLocal(path) {
-		return machine.DiscardStore()
+		return platform.DiscardStore()
 	}
-	return machine.FileStore(file.Socket + ".promises")
+	return platform.FileStore(file.Socket + ".promises")
 }
 
 // run runs the node until ctx is done. The helpers outlive ctx, because the node needs them while it hands over its

@@ -14,8 +14,8 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
-	"vipd/cluster/consensus"
-	"vipd/cluster/trust"
+	"vipd/cluster/core/consensus"
+	"vipd/cluster/core/trust"
 	"vipd/e2e/need"
 	"vipd/storage"
 )

@@ -19,7 +19,7 @@ import (
 	"vipd/vip/realtime"
 )
 
-// alarms are the [machine.Alarms] that the daemon shares with its helper process.
+// alarms are the [platform.Alarms] that the daemon shares with its helper process.
 type alarms struct{ scripts, addresses *clock.Alarm }
 
 func newAlarms() (a alarms, err error) {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 	"vipd/cmd/manpage"
 	"vipd/cmd/vipd/nodefile"
 	"vipd/cmd/vipd/web"

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 )
 
 func TestExitCode(t *testing.T) {

@@ -3,7 +3,7 @@ package main
 import (
 	"testing"
 
-	"vipd/cluster/machine"
+	"vipd/cluster/platform"
 	"vipd/cmd/vipd/nodefile"
 )
 
@@ -19,7 +19,7 @@ func TestRuntimeStoreIsOutsideTheDataDirectory(t *testing.T) {
 		{"/srv/vipd", "/srv/vipd/run/vipd.sock", false},
 	} {
 		store := runtimeStoreOf(nodefile.File{DataDir: c.data, Socket: c.socket})
-		if got := store != machine.DiscardStore(); got != c.want {
+		if got := store != platform.DiscardStore(); got != c.want {
 			t.Errorf("data_dir %s, socket %s: saves grants = %v", c.data, c.socket, got)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"vipd/cluster/api"
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 	"vipd/e2e/lab"
 )
 

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"sync"
 
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 )
 
 // The version and the command version that a daemon built by [NextBinaries] reports.
@@ -88,7 +88,7 @@ func buildNext(ctx context.Context) (string, error) {
 // NextOverlay writes the patched source of the simulated future release to dir. sources is the root of the module. It
 // returns the path of the file to pass to `go build -overlay`.
 func NextOverlay(sources, dir string) (string, error) {
-	path := filepath.Join(sources, "cluster", "state", "version.go")
+	path := filepath.Join(sources, "cluster", "core", "state", "version.go")
 	source, err := nextSource(path)
 	if err != nil {
 		return "", err

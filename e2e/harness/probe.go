@@ -3,8 +3,8 @@ package harness
 import (
 	"net/netip"
 
+	"vipd/cluster/core/state"
 	"vipd/cluster/spec"
-	"vipd/cluster/state"
 	"vipd/e2e/probe"
 )
 

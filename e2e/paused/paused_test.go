@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 	"vipd/e2e/harness"
 	"vipd/e2e/probe"
 	"vipd/e2e/vm"

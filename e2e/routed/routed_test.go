@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"vipd/cluster/api"
-	"vipd/cluster/machine"
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
+	"vipd/cluster/platform"
 	"vipd/e2e/harness"
 	"vipd/e2e/lab"
 	"vipd/e2e/need"
@@ -197,8 +197,8 @@ func (f *fabric) move(to *harness.Node) {
 // measureDowntime runs do, waits for the VIP to reach another host, and returns the client's downtime.
 func (f *fabric) measureDowntime(do func()) time.Duration {
 	f.Helper()
-	var pinger *machine.Pinger
-	f.Must(f.visitor.Do(func() (err error) { pinger, err = machine.NewPinger(f.Context(), web, "", 0); return err }))
+	var pinger *platform.Pinger
+	f.Must(f.visitor.Do(func() (err error) { pinger, err = platform.NewPinger(f.Context(), web, "", 0); return err }))
 	defer pinger.Close()
 	stop := make(chan struct{})
 	longest := make(chan time.Duration)

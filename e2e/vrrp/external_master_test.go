@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"vipd/cluster/api"
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 )
 
 // While an external router is master, the cluster refuses to drop its VRRP section without --force, because it would

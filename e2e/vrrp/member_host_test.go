@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 )
 
 // The fence blocks a keepalived that runs on a member's own host. The cluster therefore keeps the addresses, whatever

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"vipd/cluster/condition"
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 	"vipd/e2e/harness"
 )
 

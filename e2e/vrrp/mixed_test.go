@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"vipd/cluster/api"
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 	"vipd/e2e/harness"
 )
 

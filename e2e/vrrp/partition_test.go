@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 	"vipd/e2e/lab"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 	"vipd/e2e/harness"
 	"vipd/e2e/lab"
 	"vipd/e2e/need"

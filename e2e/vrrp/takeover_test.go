@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 )
 
 // timed is a flavour whose failover is measured several times, so that one stall of the machine does not fail the test.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 	"vipd/e2e/harness"
 	"vipd/e2e/probe"
 )

@@ -12,7 +12,7 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 	"vipd/e2e/harness"
 	"vipd/e2e/probe"
 )

@@ -15,7 +15,7 @@ func leaveForAdoption(tb testing.TB, l *lab, end int64, extensions int) error {
 	tb.Helper()
 	f := l.create(tb, Options{})
 	check(tb, f.Open(after(waitTimeout)))
-	check(tb, f.Hold(vips))
+	check(tb, f.Pass(vips))
 	check(tb, f.Block(vips2))
 	for range extensions {
 		if err := f.Extend(end); err != nil {
@@ -74,7 +74,7 @@ func TestAdoptDropsNothing(t *testing.T) {
 	l := newLab(t)
 	f := l.create(t, Options{})
 	check(t, f.Open(after(waitTimeout)))
-	check(t, f.Hold(vips))
+	check(t, f.Pass(vips))
 	stop := make(chan struct{})
 	sent := make(chan error)
 	go func() {
@@ -175,7 +175,7 @@ func TestAdoptReadsTheAddresses(t *testing.T) {
 	f, err := l.adopt(t)
 	check(t, err)
 	if diff := cmp.Diff([]string{"[192.0.2.10 192.0.2.11 2001:db8::10 2001:db8::11]", "[192.0.2.10 2001:db8::10]"},
-		[]string{fmt.Sprint(f.Guarded()), fmt.Sprint(f.Held())}); diff != "" {
+		[]string{fmt.Sprint(f.Guarded()), fmt.Sprint(f.Passing())}); diff != "" {
 		t.Errorf("guarded and held addresses (-want +got):\n%s", diff)
 	}
 }

@@ -51,7 +51,7 @@ func benchmarkLateness(b *testing.B) {
 			continue // delayed: the fence never opened
 		}
 		check(b, err)
-		check(b, f.Hold([]netip.Addr{vipV4}))
+		check(b, f.Pass([]netip.Addr{vipV4}))
 		last, gap := s.run(b)
 		if last == 0 {
 			check(b, f.Block([]netip.Addr{vipV4}))
@@ -164,7 +164,7 @@ func load(b *testing.B, n int) {
 func BenchmarkExtend(b *testing.B) {
 	f := newLab(b).create(b, Options{})
 	check(b, f.Open(after(waitTimeout)))
-	check(b, f.Hold(vips))
+	check(b, f.Pass(vips))
 	for b.Loop() {
 		check(b, f.Extend(after(waitTimeout)))
 	}
@@ -176,7 +176,7 @@ func BenchmarkHold(b *testing.B) {
 			f := newLab(b).create(b, Options{})
 			addrs := numbered(n)
 			for b.Loop() {
-				check(b, f.Hold(addrs))
+				check(b, f.Pass(addrs))
 				b.StopTimer()
 				check(b, f.Block(addrs))
 				check(b, f.Guard(nil, nil))
@@ -190,7 +190,7 @@ func BenchmarkVerify(b *testing.B) {
 	for _, n := range []int{1, 1000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
 			f := newLab(b).create(b, Options{})
-			check(b, f.Hold(numbered(n)))
+			check(b, f.Pass(numbered(n)))
 			for b.Loop() {
 				check(b, f.Verify())
 			}

@@ -43,7 +43,7 @@ func TestSlowClockDoesNotExtendTheLease(t *testing.T) {
 	const lease = 4 * time.Second
 	end := after(lease)
 	check(t, f.Open(end))
-	check(t, f.Hold(vips))
+	check(t, f.Pass(vips))
 	eventually(t, "fence shuts", func() bool {
 		sent := clock.Now()
 		replies := p.replies(vips...)

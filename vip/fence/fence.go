@@ -75,8 +75,8 @@ type Options struct {
 // A Fence is the pair of nftables tables in the network namespace of the calling threads. It is safe for concurrent
 // use.
 //
-// Open, Guard, Hold, Block, Restore and Close are nftables transactions. They wait while another program loads a
-// ruleset, which can take seconds. Extend and Shut wait neither for other programs nor for a concurrent Guard, Hold,
+// Open, Guard, Pass, Block, Restore and Close are nftables transactions. They wait while another program loads a
+// ruleset, which can take seconds. Extend and Shut wait neither for other programs nor for a concurrent Guard, Pass,
 // Block or Verify.
 type Fence struct {
 	tables []*table
@@ -229,7 +229,7 @@ func (f *Fence) loadAddresses(c *nftables.Conn) error {
 func (f *Fence) Open(deadline int64) error {
 	f.writeMu.Lock()
 	defer f.writeMu.Unlock()
-	if n := len(f.Held()); n > 0 {
+	if n := len(f.Passing()); n > 0 {
 		return fmt.Errorf("open the fence: %w", f.diagnose(fmt.Errorf("%d %w", n, ErrHeld)))
 	}
 	return f.updateLease("open the fence", func(l *lease) error { return l.start(deadline) })
@@ -276,9 +276,9 @@ func (f *Fence) Guard(all, sharedAddrs []netip.Addr) error {
 	)
 }
 
-// Hold lets this host serve addresses while the fence is open, and guards them if necessary. Call it before adding them
+// Pass lets this host serve addresses while the fence is open, and guards them if necessary. Call it before adding them
 // to an interface. More than 1000 addresses take several transactions, so some may be held after an error.
-func (f *Fence) Hold(addrs []netip.Addr) error {
+func (f *Fence) Pass(addrs []netip.Addr) error {
 	f.writeMu.Lock()
 	defer f.writeMu.Unlock()
 	return f.change(addrs, addTo(guarded), addTo(held))
@@ -317,8 +317,8 @@ func (f *Fence) change(addrs []netip.Addr, edits ...edit) error {
 // Guarded returns the guarded addresses, sorted.
 func (f *Fence) Guarded() []netip.Addr { return f.list(guarded) }
 
-// Held returns the addresses that this host may serve while the fence is open, sorted.
-func (f *Fence) Held() []netip.Addr { return f.list(held) }
+// Passing returns the addresses that this host may serve while the fence is open, sorted.
+func (f *Fence) Passing() []netip.Addr { return f.list(held) }
 
 func (f *Fence) list(kind addressKind) []netip.Addr {
 	f.addressesMu.Lock()
@@ -415,7 +415,7 @@ func (f *Fence) diagnose(err error) error {
 
 // Restore creates the tables again after another program removed or changed them. The fence is then shut, and no address
 // is held. The same addresses are guarded, except those in serving: they keep passing, so that the caller can reopen
-// the fence without an outage. The caller must then call Hold or Block for each of them, or Restore again.
+// the fence without an outage. The caller must then call Pass or Block for each of them, or Restore again.
 //
 // ErrGone means that another program has removed the new tables too.
 func (f *Fence) Restore(serving []netip.Addr) error {

@@ -31,14 +31,14 @@ func TestOnlyHeldAddressesPassAnOpenFence(t *testing.T) {
 	wantReplies(t, p, "both guarded", nil, both...)
 	check(t, f.Open(after(waitTimeout)))
 	wantReplies(t, p, "open, and nothing held", nil, both...)
-	check(t, f.Hold(vips))
+	check(t, f.Pass(vips))
 	wantReplies(t, p, "one pair held", all(vips...), both...)
 	check(t, f.Shut())
 	wantReplies(t, p, "shut", nil, both...)
 
 	check(t, f.Block(both))
 	check(t, f.Open(after(waitTimeout)))
-	check(t, f.Hold(both))
+	check(t, f.Pass(both))
 	wantReplies(t, p, "held again", all(both...), both...)
 	check(t, f.Block(vips))
 	wantReplies(t, p, "one pair blocked", all(vips2...), both...)
@@ -68,7 +68,7 @@ func TestFenceShutsByItself(t *testing.T) {
 		middle = (clock.Now() + end) / 2
 		return f.Open(end)
 	})
-	check(t, f.Hold(vips))
+	check(t, f.Pass(vips))
 	eventually(t, "fence shuts", func() bool {
 		start := clock.Now()
 		got := p.replies(vips...)
@@ -90,6 +90,6 @@ func TestFenceShutsByItself(t *testing.T) {
 	wantReplies(t, p, "after the refused Open", nil, vips...)
 	check(t, f.Block(vips))
 	check(t, f.Open(after(waitTimeout)))
-	check(t, f.Hold(vips))
+	check(t, f.Pass(vips))
 	wantReplies(t, p, "opened again", all(vips...), vips...)
 }

@@ -28,7 +28,7 @@ func TestSavedRulesetLoads(t *testing.T) {
 	f := l.create(t, Options{Guard: vips2})
 	check(t, f.Guard(vips2, vips2))
 	check(t, f.Open(after(waitTimeout/2)))
-	check(t, f.Hold(vips))
+	check(t, f.Pass(vips))
 	check(t, f.Extend(after(waitTimeout))) // longer than the first timeout
 	routing := NewRouting(slog.New(slog.DiscardHandler))
 	check(t, routing.Pass(waitTimeout/2, waitTimeout/2))
@@ -83,7 +83,7 @@ func TestSharedAddress(t *testing.T) {
 	check(t, f.Guard(vips, vips))
 	wantReplies(t, p, "not held", []string{"echo 192.0.2.10", "echo 2001:db8::10"}, vips...)
 	check(t, f.Open(after(waitTimeout)))
-	check(t, f.Hold(vips))
+	check(t, f.Pass(vips))
 	wantReplies(t, p, "held", all(vips...), vips...)
 	check(t, f.Block(vips))
 	check(t, f.Guard(vips, nil))
@@ -129,7 +129,7 @@ func TestSendsNothingFromAnAddressThatWasRemoved(t *testing.T) {
 	l := newLab(t)
 	f := l.create(t, Options{Guard: vips})
 	check(t, f.Open(after(waitTimeout)))
-	check(t, f.Hold(vips))
+	check(t, f.Pass(vips))
 	receive := l.listen(t, l.peer, peerV6)
 	var c *net.UDPConn
 	in(t, l.host, func() (err error) {

@@ -39,7 +39,7 @@ func runChild() error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(f.Open(after(waitTimeout)), f.Hold(vips)); err != nil {
+	if err := errors.Join(f.Open(after(waitTimeout)), f.Pass(vips)); err != nil {
 		return err
 	}
 	fmt.Println("open")

@@ -41,7 +41,7 @@ func (l *lab) openHolding(tb testing.TB, opts Options) *Fence {
 	tb.Helper()
 	f := l.create(tb, opts)
 	check(tb, f.Open(after(waitTimeout)))
-	check(tb, f.Hold(vips))
+	check(tb, f.Pass(vips))
 	return f
 }
 
@@ -72,7 +72,7 @@ func TestRenewalDoesNotWaitForAddressChanges(t *testing.T) {
 	f.writeMu.Lock()
 	defer f.writeMu.Unlock()
 	check(t, f.Extend(after(waitTimeout)))
-	if got := f.Held(); len(got) != len(vips) {
+	if got := f.Passing(); len(got) != len(vips) {
 		t.Errorf("Held = %v, want %v", got, vips)
 	}
 	check(t, f.Shut())

@@ -56,7 +56,7 @@ func TestExtendAfterShortStall(t *testing.T) {
 		end = e
 		check(t, f.Block(vips))
 		check(t, f.Open(after(waitTimeout)))
-		check(t, f.Hold(vips))
+		check(t, f.Pass(vips))
 		clock.arm(1, until((after(0)+end)/2))
 		return f.Extend(end)
 	})
@@ -71,7 +71,7 @@ func TestExtendAfterLongStall(t *testing.T) {
 	clock := &stallingClock{}
 	f := l.create(t, Options{Now: clock.now})
 	first := f.openBriefly(t)
-	check(t, f.Hold(vips))
+	check(t, f.Pass(vips))
 
 	clock.arm(1, until(first+int64(50*time.Millisecond)))
 	if err := f.Extend(after(waitTimeout)); !errors.Is(err, ErrShut) {
@@ -87,7 +87,7 @@ func TestStaleWriteDoesNotCount(t *testing.T) {
 	clock := &stallingClock{}
 	f := l.create(t, Options{Now: clock.now})
 	first := f.openBriefly(t)
-	check(t, f.Hold(vips))
+	check(t, f.Pass(vips))
 
 	written := make(chan struct{})
 	resume := make(chan struct{})
@@ -122,7 +122,7 @@ func TestLateWriteIsCappedByThePreviousDeadline(t *testing.T) {
 		var end int64
 		inTime(t, 300*time.Millisecond, func(e int64) error {
 			end = e
-			check(t, errors.Join(f.Block(vips), f.Open(after(waitTimeout)), f.Hold(vips)))
+			check(t, errors.Join(f.Block(vips), f.Open(after(waitTimeout)), f.Pass(vips)))
 			for range tt.extensions {
 				if err := f.Extend(end); err != nil {
 					return err
@@ -158,7 +158,7 @@ func TestExtendStallsOnEveryAttempt(t *testing.T) {
 		return after(skew)
 	}})
 	check(t, f.Open(after(waitTimeout)))
-	check(t, f.Hold(vips))
+	check(t, f.Pass(vips))
 	stall = 2 * time.Second
 	if err := f.Extend(after(2 * waitTimeout)); !errors.Is(err, ErrStalled) {
 		t.Errorf("Extend stalled on every attempt: %v, want ErrStalled", err)
@@ -176,7 +176,7 @@ func TestExtendWithLittleLeft(t *testing.T) {
 	f := l.create(t, Options{Now: func() int64 { return after(passed) }})
 	end := after(waitTimeout)
 	check(t, f.Open(end))
-	check(t, f.Hold(vips))
+	check(t, f.Pass(vips))
 	passed = waitTimeout - minTimeout
 	if err := f.Extend(end + 1); !errors.Is(err, ErrStalled) {
 		t.Errorf("Extend with %v left: %v, want ErrStalled", minTimeout, err)
@@ -194,7 +194,7 @@ func TestShortLeaseDoesNotStayOpen(t *testing.T) {
 			t.Errorf("Open with %v left: %v, want ErrShut", left, err)
 		}
 		check(t, f.Open(after(waitTimeout)))
-		check(t, f.Hold(vips))
+		check(t, f.Pass(vips))
 		if err := f.Extend(after(left)); !errors.Is(err, ErrShut) {
 			t.Errorf("Extend with %v left: %v, want ErrShut", left, err)
 		}
@@ -207,7 +207,7 @@ func TestShortLeaseDoesNotStayOpen(t *testing.T) {
 		if err != nil && !errors.Is(err, ErrShut) && !errors.Is(err, ErrStalled) {
 			t.Fatal(err)
 		}
-		check(t, f.Hold(vips))
+		check(t, f.Pass(vips))
 		eventually(t, "fence shuts", func() bool { return len(p.replies(vips...)) == 0 })
 		check(t, f.Block(vips))
 	}

@@ -30,7 +30,7 @@ func TestOtherTablesUntouched(t *testing.T) {
 	before := nft(t, l.host, "list ruleset")
 	f := l.create(t, Options{})
 	check(t, f.Open(after(waitTimeout)))
-	check(t, f.Hold(vips))
+	check(t, f.Pass(vips))
 	check(t, f.Extend(after(waitTimeout)))
 	check(t, f.Shut())
 	check(t, f.Verify())
@@ -45,7 +45,7 @@ func TestRulesetIsReadable(t *testing.T) {
 	l := newLab(t)
 	f := l.create(t, Options{})
 	check(t, f.Open(after(waitTimeout)))
-	check(t, f.Hold(vips))
+	check(t, f.Pass(vips))
 	got := nft(t, l.host, "list ruleset")
 	for _, want := range []string{
 		"table arp vipd {", "table inet vipd {",
@@ -81,7 +81,7 @@ func TestTampering(t *testing.T) {
 			l := newLab(t)
 			f := l.create(t, Options{})
 			check(t, f.Open(after(waitTimeout)))
-			check(t, f.Hold(vips))
+			check(t, f.Pass(vips))
 			check(t, f.Verify())
 			nft(t, l.host, input)
 			if err := f.Verify(); !errors.Is(err, ErrGone) {
@@ -125,7 +125,7 @@ func TestRestoreDoesNotInterrupt(t *testing.T) {
 	for _, step := range []func() error{
 		func() error { return f.Restore(vips) },
 		func() error { return f.Open(after(waitTimeout)) },
-		func() error { return f.Hold(vips) },
+		func() error { return f.Pass(vips) },
 	} {
 		check(t, step())
 		check(t, f.Verify())
@@ -150,13 +150,13 @@ func TestEveryChangeReportsARemovedFence(t *testing.T) {
 	p := l.prober(t)
 	f := l.create(t, Options{})
 	check(t, f.Open(after(waitTimeout)))
-	check(t, f.Hold(vips))
+	check(t, f.Pass(vips))
 	nft(t, l.host, "flush ruleset")
 	calls := map[string]func() error{
 		"Extend": func() error { return f.Extend(after(waitTimeout)) },
 		"Shut":   f.Shut,
 		"Open":   func() error { return f.Open(after(waitTimeout)) },
-		"Hold":   func() error { return f.Hold(vips2) },
+		"Pass":   func() error { return f.Pass(vips2) },
 		"Block":  func() error { return f.Block(vips) },
 		"Guard":  func() error { return f.Guard(vips2, nil) },
 	}
@@ -169,12 +169,12 @@ func TestEveryChangeReportsARemovedFence(t *testing.T) {
 	for i := range maxBatch {
 		many = append(many, netip.AddrFrom4([4]byte{10, 1, byte(i >> 8), byte(i)}))
 	}
-	if err := f.Hold(many); !errors.Is(err, ErrGone) || !errors.Is(err, unix.ENOENT) {
-		t.Errorf("Hold of many addresses: %v, want ErrGone and the kernel's error", err)
+	if err := f.Pass(many); !errors.Is(err, ErrGone) || !errors.Is(err, unix.ENOENT) {
+		t.Errorf("Pass of many addresses: %v, want ErrGone and the kernel's error", err)
 	}
 	f = l.create(t, Options{})
 	check(t, f.Open(after(waitTimeout)))
-	check(t, f.Hold(vips))
+	check(t, f.Pass(vips))
 	wantReplies(t, p, "created again", all(vips...), vips...)
 
 	nft(t, l.host, "delete table arp vipd")
@@ -208,7 +208,7 @@ func TestManyAddresses(t *testing.T) {
 	p := l.prober(t)
 	f := l.create(t, Options{})
 	check(t, f.Open(after(waitTimeout)))
-	check(t, f.Hold(append(many, vips...)))
+	check(t, f.Pass(append(many, vips...)))
 	wantReplies(t, p, "2000 held", all(vips...), vips...)
 	check(t, f.Block(many))
 	check(t, f.Verify())

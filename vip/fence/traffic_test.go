@@ -44,7 +44,7 @@ func TestNothingLeavesFromAShutAddress(t *testing.T) {
 	l := newLab(t)
 	f := l.create(t, Options{})
 	check(t, f.Open(after(waitTimeout)))
-	check(t, f.Hold(vips))
+	check(t, f.Pass(vips))
 	pairs := map[netip.Addr]netip.Addr{vipV4: peerV4, vipV6: peerV6}
 	for from, to := range pairs {
 		check(t, l.sendFrom(t, from, to))
@@ -68,7 +68,7 @@ func TestNothingLeavesFromAShutAddress(t *testing.T) {
 func TestKernelAnnouncementOfAShutAddress(t *testing.T) {
 	l := newLab(t)
 	f := l.create(t, Options{})
-	check(t, f.Hold(vips))
+	check(t, f.Pass(vips))
 	in(t, l.host, func() error {
 		err := errors.Join(sysctl("ipv4/conf/eth0/arp_notify", "1"), sysctl("ipv6/conf/eth0/ndisc_notify", "1"))
 		if err != nil {
@@ -92,7 +92,7 @@ func TestExtendDropsNothing(t *testing.T) {
 	l := newLab(t)
 	f := l.create(t, Options{})
 	check(t, f.Open(after(waitTimeout)))
-	check(t, f.Hold(vips))
+	check(t, f.Pass(vips))
 	stop := make(chan struct{})
 	extended := make(chan error)
 	go func() {
@@ -166,7 +166,7 @@ func TestForwardedTrafficPasses(t *testing.T) {
 	l := newLab(t)
 	p := l.prober(t)
 	f := l.create(t, Options{})
-	check(t, f.Hold(vips))
+	check(t, f.Pass(vips))
 	got := p.query("echo", []netip.Addr{vipV4}, farV4, p.sendEcho4, p.readEcho4)
 	if diff := cmp.Diff([]string(nil), got); diff != "" {
 		t.Errorf("replies before the far host's (-want +got):\n%s", diff)

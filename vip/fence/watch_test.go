@@ -20,11 +20,11 @@ func TestWatcher(t *testing.T) {
 	<-changed // the initial call
 
 	check(t, f.Open(after(waitTimeout)))
-	check(t, f.Hold(vips))
+	check(t, f.Pass(vips))
 	for range 10 {
 		check(t, f.Extend(after(waitTimeout)))
 		check(t, f.Block(vips))
-		check(t, f.Hold(vips))
+		check(t, f.Pass(vips))
 	}
 	nft(t, l.host, "add table inet first")
 	nft(t, l.host, "add table inet second")

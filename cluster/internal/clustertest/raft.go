@@ -8,9 +8,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"vipd/cluster/consensus"
+	"vipd/cluster/core/consensus"
+	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
-	"vipd/cluster/state"
 )
 
 // tcpStream is a consensus.Stream over TCP without TLS.

@@ -4,9 +4,9 @@ import (
 	"context"
 	"sync/atomic"
 
-	"vipd/cluster/consensus"
+	"vipd/cluster/core/consensus"
+	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
-	"vipd/cluster/state"
 )
 
 // Replica is a fake consensus.Replica whose state the test sets. It applies proposed commands immediately.

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"testing"
 
-	"vipd/cluster/trust"
+	"vipd/cluster/core/trust"
 )
 
 // Callee serves calls over TLS as node b until the test ends, and returns its address.

@@ -6,16 +6,16 @@ import (
 	"testing"
 	"time"
 
-	"vipd/cluster/health"
+	"vipd/cluster/control/health"
+	"vipd/cluster/core/promise"
+	"vipd/cluster/core/state"
 	"vipd/cluster/internal/clustertest"
-	"vipd/cluster/machine"
-	"vipd/cluster/promise"
-	"vipd/cluster/state"
+	"vipd/cluster/platform"
 )
 
 // Reports returns the reports of node a, before any node has reported.
 func Reports(view *state.State) *health.Reports {
-	reports := health.NewReports(state.Identity{Node: "a"}, machine.HostClock(), clustertest.ReplicaOf(view))
+	reports := health.NewReports(state.Identity{Node: "a"}, platform.HostClock(), clustertest.ReplicaOf(view))
 	reports.Resume(nil)
 	return reports
 }

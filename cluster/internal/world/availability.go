@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"vipd/cluster/promise"
-	"vipd/cluster/state"
+	"vipd/cluster/core/promise"
+	"vipd/cluster/core/state"
 )
 
 // The simulator checks three rules in every scenario:

@@ -12,7 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 	"vipd/e2e/need"
 )
 

@@ -9,9 +9,9 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
-	"vipd/cluster/membership"
+	"vipd/cluster/core/membership"
+	"vipd/cluster/core/trust"
 	"vipd/cluster/spec"
-	"vipd/cluster/trust"
 	"vipd/e2e/need"
 )
 

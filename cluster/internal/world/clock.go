@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"vipd/cluster/machine"
-	"vipd/cluster/promise"
+	"vipd/cluster/core/promise"
+	"vipd/cluster/platform"
 	"vipd/vip/clock"
 )
 
@@ -38,7 +38,7 @@ func (c *driftingClock) until(at int64) time.Duration {
 // processClock is a host's clock, as seen by a process.
 type processClock struct{ *process }
 
-// Now implements machine.Clock.
+// Now implements platform.Clock.
 func (c processClock) Now() promise.Instant {
 	w := c.host.world
 	w.mu.Lock()
@@ -46,17 +46,17 @@ func (c processClock) Now() promise.Instant {
 	return promise.Instant(c.host.hardware.now())
 }
 
-// NewTimer implements machine.Clock.
-func (c processClock) NewTimer() (machine.Timer, error) { return c.host.newTimer(c.process), nil }
+// NewTimer implements platform.Clock.
+func (c processClock) NewTimer() (platform.Timer, error) { return c.host.newTimer(c.process), nil }
 
-// NewResumeTimer implements machine.Clock.
-func (c processClock) NewResumeTimer() (machine.Timer, error) {
+// NewResumeTimer implements platform.Clock.
+func (c processClock) NewResumeTimer() (platform.Timer, error) {
 	t := c.host.newTimer(c.process)
 	t.firesOnResume = true
 	return t, nil
 }
 
-// Suspended implements machine.Clock. Every step of the lease manager begins with this call, so a stopped process waits
+// Suspended implements platform.Clock. Every step of the lease manager begins with this call, so a stopped process waits
 // here. Its goroutines would otherwise keep stepping the manager whenever one of Go's own timers fires.
 func (c processClock) Suspended() time.Duration {
 	w := c.host.world
@@ -88,7 +88,7 @@ func (h *Host) newTimer(owner *process) *timer {
 	return t
 }
 
-// Set implements machine.Timer.
+// Set implements platform.Timer.
 func (t *timer) Set(at int64) error {
 	h := t.owner.host
 	h.world.mu.Lock()
@@ -131,7 +131,7 @@ func (t *timer) fire() {
 	t.changed.Broadcast()
 }
 
-// Wait implements machine.Timer.
+// Wait implements platform.Timer.
 func (t *timer) Wait(fired func()) {
 	for t.awaitFiring() {
 		fired()
@@ -149,7 +149,7 @@ func (t *timer) awaitFiring() bool {
 	return !t.closed
 }
 
-// Close implements machine.Timer.
+// Close implements platform.Timer.
 func (t *timer) Close() error {
 	h := t.owner.host
 	h.world.mu.Lock()
@@ -174,7 +174,7 @@ type alarm struct {
 	running *time.Timer
 }
 
-// Set implements machine.Alarm.
+// Set implements platform.Alarm.
 func (a *alarm) Set(by int64) error {
 	h := a.daemon.host
 	h.world.mu.Lock()

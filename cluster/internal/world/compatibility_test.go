@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 )
 
 var keepRelease = flag.String("keep", "", "save the disks that this build writes in testdata, under the given version")

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 )
 
 // addGroup adds a group to the setup, and returns the specification with it. The caller applies that.

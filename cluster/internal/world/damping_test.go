@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 )
 
 // applyWithCheck replaces the specification with one group and one check.

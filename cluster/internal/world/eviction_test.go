@@ -12,9 +12,9 @@ import (
 	"github.com/hashicorp/raft"
 
 	"vipd/cluster/api"
-	"vipd/cluster/membership"
-	"vipd/cluster/state"
-	"vipd/cluster/trust"
+	"vipd/cluster/core/membership"
+	"vipd/cluster/core/state"
+	"vipd/cluster/core/trust"
 	"vipd/storage"
 )
 

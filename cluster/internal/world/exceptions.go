@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 )
 
 // exception is a reason why a group may be down for longer than a failover. The values are the entries of the list

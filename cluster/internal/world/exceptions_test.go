@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 )
 
 // exceptionCase is a scenario in which one exception keeps g1 down for longer than a failover.

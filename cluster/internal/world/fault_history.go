@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"vipd/cluster/member"
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
+	"vipd/cluster/wiring"
 )
 
 // faultHistory records when the network and the cluster as a whole were last disturbed. The world's mu guards it.
@@ -33,7 +33,7 @@ type faultHistory struct {
 
 // hostHistory records when a host was last in each state that limits what the cluster can expect of it.
 type hostHistory struct {
-	member    *member.Member // the one that ran at the last sample
+	member    *wiring.Member // the one that ran at the last sample
 	clusterID string         // of the last member that ran
 
 	isUp       bool

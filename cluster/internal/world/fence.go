@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"vipd/cluster/loop"
-	"vipd/cluster/machine"
+	"vipd/cluster/platform"
 	"vipd/vip/fence"
 )
 
@@ -27,8 +27,8 @@ type processFence struct {
 	exposed []netip.Addr // what Restore has left unguarded last
 }
 
-// OpenFence implements machine.Kernel.
-func (k processKernel) OpenFence(all, _ []netip.Addr) (machine.Fence, error) {
+// OpenFence implements platform.Kernel.
+func (k processKernel) OpenFence(all, _ []netip.Addr) (platform.Fence, error) {
 	k.awaitLock()
 	var guarded map[netip.Addr]bool
 	err := k.call(func() error {
@@ -47,8 +47,8 @@ func (k processKernel) OpenFence(all, _ []netip.Addr) (machine.Fence, error) {
 	return &processFence{process: k.process, known: guarded}, err
 }
 
-// AdoptFence implements machine.Kernel.
-func (k processKernel) AdoptFence() (machine.Fence, error) {
+// AdoptFence implements platform.Kernel.
+func (k processKernel) AdoptFence() (platform.Fence, error) {
 	f := &processFence{process: k.process, open: true}
 	err := k.call(func() error {
 		switch t := k.host.fence; {
@@ -63,7 +63,7 @@ func (k processKernel) AdoptFence() (machine.Fence, error) {
 	return f, err
 }
 
-// RemoveFence implements machine.Kernel.
+// RemoveFence implements platform.Kernel.
 func (k processKernel) RemoveFence() error {
 	return k.call(func() error {
 		k.host.fence = nil
@@ -71,7 +71,7 @@ func (k processKernel) RemoveFence() error {
 	})
 }
 
-// WatchFence implements machine.Kernel.
+// WatchFence implements platform.Kernel.
 func (k processKernel) WatchFence(ctx context.Context, changed func()) error {
 	w := k.host.world
 	wake := make(chan struct{}, 1)
@@ -154,7 +154,7 @@ func (f *processFence) shut(t *table) {
 	f.open = false
 }
 
-// Open implements machine.Fence.
+// Open implements platform.Fence.
 func (f *processFence) Open(until int64) error {
 	return f.transact(func(t *table) error {
 		if slices.Contains(slices.Collect(maps.Values(t.guarded)), true) {
@@ -164,7 +164,7 @@ func (f *processFence) Open(until int64) error {
 	})
 }
 
-// Extend implements machine.Fence.
+// Extend implements platform.Fence.
 func (f *processFence) Extend(until int64) error {
 	return f.change(func(t *table) error {
 		if !f.open || t.until <= f.host.kernelTime.now() {
@@ -175,7 +175,7 @@ func (f *processFence) Extend(until int64) error {
 	})
 }
 
-// Shut implements machine.Fence.
+// Shut implements platform.Fence.
 func (f *processFence) Shut() error {
 	return f.change(func(t *table) error {
 		f.shut(t)
@@ -193,13 +193,13 @@ func (f *processFence) setPassing(addrs []netip.Addr, passing bool) error {
 	})
 }
 
-// Hold implements machine.Fence.
-func (f *processFence) Hold(addrs []netip.Addr) error { return f.setPassing(addrs, true) }
+// Pass implements platform.Fence.
+func (f *processFence) Pass(addrs []netip.Addr) error { return f.setPassing(addrs, true) }
 
-// Block implements machine.Fence.
+// Block implements platform.Fence.
 func (f *processFence) Block(addrs []netip.Addr) error { return f.setPassing(addrs, false) }
 
-// Guard implements machine.Fence.
+// Guard implements platform.Fence.
 func (f *processFence) Guard(all, _ []netip.Addr) error {
 	return f.transact(func(t *table) error {
 		maps.DeleteFunc(t.guarded, func(ip netip.Addr, held bool) bool { return !held && !slices.Contains(all, ip) })
@@ -212,7 +212,7 @@ func (f *processFence) Guard(all, _ []netip.Addr) error {
 	})
 }
 
-// Guarded implements machine.Fence.
+// Guarded implements platform.Fence.
 func (f *processFence) Guarded() (all []netip.Addr) {
 	_ = f.change(func(t *table) error {
 		all = slices.SortedFunc(maps.Keys(t.guarded), netip.Addr.Compare)
@@ -221,8 +221,8 @@ func (f *processFence) Guarded() (all []netip.Addr) {
 	return all
 }
 
-// Held implements machine.Fence.
-func (f *processFence) Held() (held []netip.Addr) {
+// Passing implements platform.Fence.
+func (f *processFence) Passing() (held []netip.Addr) {
 	_ = f.change(func(t *table) error {
 		for ip, passes := range t.guarded {
 			if passes {
@@ -234,13 +234,13 @@ func (f *processFence) Held() (held []netip.Addr) {
 	return held
 }
 
-// Counters implements machine.Fence.
+// Counters implements platform.Fence.
 func (*processFence) Counters() (fence.Counters, error) { return fence.Counters{}, nil }
 
-// Verify implements machine.Fence.
+// Verify implements platform.Fence.
 func (f *processFence) Verify() error { return f.change(func(*table) error { return nil }) }
 
-// Restore implements machine.Fence.
+// Restore implements platform.Fence.
 func (f *processFence) Restore(serving []netip.Addr) error {
 	f.awaitLock()
 	return f.call(func() error {
@@ -260,10 +260,10 @@ func (f *processFence) Restore(serving []netip.Addr) error {
 	})
 }
 
-// Detach implements machine.Fence.
+// Detach implements platform.Fence.
 func (*processFence) Detach() {}
 
-// Close implements machine.Fence.
+// Close implements platform.Fence.
 func (f *processFence) Close() error {
 	return f.call(func() error {
 		f.host.fence = nil

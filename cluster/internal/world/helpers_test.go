@@ -8,7 +8,7 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 )
 
 // failover limits the downtime after a failure under the default profile: one lease and a small margin.

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"vipd/cluster/api"
-	"vipd/cluster/overview"
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
+	"vipd/cluster/status/overview"
 	"vipd/e2e/need"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"vipd/cluster/condition"
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 	"vipd/e2e/need"
 )
 

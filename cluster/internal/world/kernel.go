@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"vipd/cluster/machine"
+	"vipd/cluster/platform"
 	"vipd/vip"
 	"vipd/vip/announce"
 	"vipd/vip/iproute"
@@ -44,33 +44,33 @@ func (p *process) call(do func() error) error {
 	return err
 }
 
-// BootID implements machine.Kernel.
+// BootID implements platform.Kernel.
 func (k processKernel) BootID() (string, error) { return k.host.Name + strconv.Itoa(k.host.boots), nil }
 
-// LimitRouting implements machine.Kernel. There are no routers in this world.
+// LimitRouting implements platform.Kernel. There are no routers in this world.
 func (processKernel) LimitRouting(time.Duration) error { return nil }
 
-// OpenAddresses implements machine.Kernel.
-func (k processKernel) OpenAddresses() (machine.Addresses, error) {
+// OpenAddresses implements platform.Kernel.
+func (k processKernel) OpenAddresses() (platform.Addresses, error) {
 	return &addresses{k.process}, nil
 }
 
-// OpenAnnouncer implements machine.Kernel.
-func (processKernel) OpenAnnouncer(_, _ func(netip.Addr) bool) machine.Announcer {
+// OpenAnnouncer implements platform.Kernel.
+func (processKernel) OpenAnnouncer(_, _ func(netip.Addr) bool) platform.Announcer {
 	return quietAnnouncer{}
 }
 
-// SetRoutes implements machine.Kernel.
+// SetRoutes implements platform.Kernel.
 func (processKernel) SetRoutes([]iproute.Route, []iproute.Rule) (vip.RouteOutcome, error) {
 	return vip.RouteOutcome{}, nil
 }
 
-// ResetConnections implements machine.Kernel.
+// ResetConnections implements platform.Kernel.
 func (k processKernel) ResetConnections(addresses []vip.Address) (int, error) {
 	return 0, nil
 }
 
-// RemoveVirtualMACs implements machine.Kernel.
+// RemoveVirtualMACs implements platform.Kernel.
 func (processKernel) RemoveVirtualMACs() ([]string, error) { return nil, nil }
 
 // addresses are a host's addresses as seen by a process, like vip.Host.
@@ -80,7 +80,7 @@ type addresses struct {
 
 func (a *addresses) expiry() int64 { return a.host.kernelTime.now() + int64(vip.Lifetime) }
 
-// Set implements machine.Addresses.
+// Set implements platform.Addresses.
 func (a *addresses) Set(want []vip.Address) (out vip.Outcome, err error) {
 	err = a.call(func() error {
 		h := a.host
@@ -106,7 +106,7 @@ func (a *addresses) Set(want []vip.Address) (out vip.Outcome, err error) {
 	return out, err
 }
 
-// Refresh implements machine.Addresses.
+// Refresh implements platform.Addresses.
 func (a *addresses) Refresh() error {
 	return a.call(func() error {
 		for i, configured := range a.host.addresses {
@@ -123,7 +123,7 @@ func (a *addresses) isLeftover(configured hostAddress, guarded []netip.Addr) boo
 	return configured.owner != nil && configured.owner != a.process && slices.Contains(guarded, configured.Prefix.Addr())
 }
 
-// RemoveLeftovers implements machine.Addresses.
+// RemoveLeftovers implements platform.Addresses.
 func (a *addresses) RemoveLeftovers(guarded []netip.Addr) (removed []vip.Address, err error) {
 	err = a.call(func() error {
 		a.host.addresses = slices.DeleteFunc(a.host.addresses, func(configured hostAddress) bool {
@@ -138,7 +138,7 @@ func (a *addresses) RemoveLeftovers(guarded []netip.Addr) (removed []vip.Address
 	return removed, err
 }
 
-// Adopt implements machine.Addresses.
+// Adopt implements platform.Addresses.
 func (a *addresses) Adopt(guarded []netip.Addr) (adopted []vip.Address, err error) {
 	err = a.call(func() error {
 		for i, configured := range a.host.addresses {
@@ -152,7 +152,7 @@ func (a *addresses) Adopt(guarded []netip.Addr) (adopted []vip.Address, err erro
 	return adopted, err
 }
 
-// Foreign implements machine.Addresses.
+// Foreign implements platform.Addresses.
 func (a *addresses) Foreign() (foreign []vip.Address, err error) {
 	err = a.call(func() error {
 		for _, configured := range a.host.addresses {
@@ -165,7 +165,7 @@ func (a *addresses) Foreign() (foreign []vip.Address, err error) {
 	return foreign, err
 }
 
-// Local implements machine.Addresses.
+// Local implements platform.Addresses.
 func (a *addresses) Local(addrs []netip.Addr) []netip.Addr {
 	local := slices.Clone(addrs)
 	_ = a.call(func() error { // fails only for a killed process, which does not use the result
@@ -179,7 +179,7 @@ func (a *addresses) Local(addrs []netip.Addr) []netip.Addr {
 	return local
 }
 
-// Interfaces implements machine.Addresses.
+// Interfaces implements platform.Addresses.
 func (a *addresses) Interfaces() (map[string]vip.Interface, error) {
 	return map[string]vip.Interface{
 		"eth0":      {Index: 2, Name: "eth0", Up: true, Running: true, MAC: a.host.mac()},
@@ -189,10 +189,10 @@ func (a *addresses) Interfaces() (map[string]vip.Interface, error) {
 
 func (h *Host) mac() net.HardwareAddr { return append(net.HardwareAddr{2, 0}, h.ip.AsSlice()...) }
 
-// Gateways implements machine.Addresses. This world has no gateways.
+// Gateways implements platform.Addresses. This world has no gateways.
 func (*addresses) Gateways() ([]netip.Addr, error) { return nil, nil }
 
-// Watch implements machine.Addresses.
+// Watch implements platform.Addresses.
 func (a *addresses) Watch(ctx context.Context, changed chan<- struct{}) error {
 	w := a.host.world
 	w.mu.Lock()
@@ -205,7 +205,7 @@ func (a *addresses) Watch(ctx context.Context, changed chan<- struct{}) error {
 	return ctx.Err()
 }
 
-// Close implements machine.Addresses.
+// Close implements platform.Addresses.
 func (*addresses) Close() error { return nil }
 
 // quietAnnouncer announces nothing, because clients in this world do not need announcements.

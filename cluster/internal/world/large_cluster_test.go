@@ -7,8 +7,8 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
+	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
-	"vipd/cluster/state"
 	"vipd/e2e/need"
 )
 

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"time"
 
-	"vipd/cluster/member"
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
+	"vipd/cluster/wiring"
 )
 
 // statusInterval is how often the simulator reads the status of each member.
@@ -13,7 +13,7 @@ const statusInterval = 20 * time.Millisecond
 
 // memberStatus is what the availability check knows about the inside of a daemon. It is zero if no member is running.
 type memberStatus struct {
-	member       *member.Member
+	member       *wiring.Member
 	view         *state.State
 	newestConfig uint64    // the index of the newest voter configuration in the log, committed or not
 	voters       []string  // by that configuration
@@ -81,7 +81,7 @@ func (p *process) readStatus(previous memberStatus) memberStatus {
 	if status.newestConfig != previous.newestConfig {
 		status.voters = m.Raft.VoterNames()
 	}
-	if deadline := m.Fence.Deadline(); deadline != 0 {
+	if deadline := m.Gate.Deadline(); deadline != 0 {
 		status.leaseLeft = min(status.leaseLeft, deadline.Sub(m.Clock.Now()))
 	}
 	if m.Raft.Leads() {

@@ -7,7 +7,7 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 	"vipd/e2e/need"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"vipd/bond"
 	"vipd/cluster"
-	"vipd/cluster/machine"
-	"vipd/cluster/member"
+	"vipd/cluster/platform"
+	"vipd/cluster/wiring"
 	"vipd/storage"
 )
 
@@ -54,22 +54,22 @@ func (h *Host) start() (*process, error) {
 		Dir:          p.dir,
 		LogBytes:     h.world.setup.LogBytes,
 		Logger:       log,
-		Counters:     member.NewCounters(),
+		Counters:     wiring.NewCounters(),
 		Clock:        processClock{p},
-		Alarms:       machine.Alarms{Scripts: p.helper.scriptAlarm, Addresses: p.helper.addressAlarm},
+		Alarms:       platform.Alarms{Scripts: p.helper.scriptAlarm, Addresses: p.helper.addressAlarm},
 		Network:      p,
 		Kernel:       processKernel{p},
 		RuntimeStore: processRuntimeStore{p},
 		Links:        bond.NewMonitor(log, bond.NoLinks),
 		Programs:     p.helper,
-		Socket:       func() (net.Listener, error) { return machine.IdleListener(), nil },
+		Socket:       func() (net.Listener, error) { return platform.IdleListener(), nil },
 		Ready:        func() { close(ready) },
 		Bootstrap:    h.world.bootstrap,
 	}
 	if hosts := h.world.hosts; h.world.setup.Witness && h == hosts[len(hosts)-1] {
 		o.Witness = true
 		o.Fence = false
-		o.Kernel = machine.Unprivileged(o.Kernel)
+		o.Kernel = platform.Unprivileged(o.Kernel)
 		o.Advertise = "witness.example:7946"
 	}
 	p.node = cluster.New(o)

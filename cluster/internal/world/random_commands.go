@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 )
 
 // operator sends random commands, one after another, and remembers which ones were acknowledged.

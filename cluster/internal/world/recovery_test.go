@@ -14,8 +14,8 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
-	"vipd/cluster/consensus"
-	"vipd/cluster/membership"
+	"vipd/cluster/core/consensus"
+	"vipd/cluster/core/membership"
 	"vipd/storage"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 )
 
 // SameState fails the scenario unless all hosts reach the same log index with identical states.

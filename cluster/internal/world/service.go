@@ -3,7 +3,7 @@ package world
 import (
 	"time"
 
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 )
 
 // serviceLink is an interface on every host that stands in for a service such as nginx. The simulator runs no real

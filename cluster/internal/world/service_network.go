@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"vipd/cluster/loop"
-	"vipd/cluster/machine"
+	"vipd/cluster/platform"
 )
 
 // helloSocket sends and receives broadcasts on the service network.
@@ -24,8 +24,8 @@ func cabled(a, b *Host) bool {
 	return a != b && a.unplugged == 0 && b.unplugged == 0
 }
 
-// OpenHelloSocket implements machine.Kernel.
-func (k processKernel) OpenHelloSocket(string) (machine.HelloSocket, error) {
+// OpenHelloSocket implements platform.Kernel.
+func (k processKernel) OpenHelloSocket(string) (platform.HelloSocket, error) {
 	w := k.host.world
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -34,7 +34,7 @@ func (k processKernel) OpenHelloSocket(string) (machine.HelloSocket, error) {
 	return p, nil
 }
 
-// Send implements machine.HelloSocket.
+// Send implements platform.HelloSocket.
 func (p *helloSocket) Send(message []byte) error {
 	w := p.owner.host.world
 	w.mu.Lock()
@@ -53,7 +53,7 @@ func (p *helloSocket) Send(message []byte) error {
 	return nil
 }
 
-// Receive implements machine.HelloSocket.
+// Receive implements platform.HelloSocket.
 func (p *helloSocket) Receive() (messages [][]byte) {
 	w := p.owner.host.world
 	w.mu.Lock()
@@ -62,7 +62,7 @@ func (p *helloSocket) Receive() (messages [][]byte) {
 	return messages
 }
 
-// Close implements machine.HelloSocket.
+// Close implements platform.HelloSocket.
 func (p *helloSocket) Close() error {
 	w := p.owner.host.world
 	w.mu.Lock()
@@ -74,7 +74,7 @@ func (p *helloSocket) Close() error {
 // probeTime is how long a conflict probe takes.
 const probeTime = 450 * time.Millisecond
 
-// Probe implements machine.Kernel. Hosts outside the cluster have the addresses that [World.Occupy] gave them. If two
+// Probe implements platform.Kernel. Hosts outside the cluster have the addresses that [World.Occupy] gave them. If two
 // hosts that do not know each other as members probe one address at once, the one with the higher MAC address loses.
 func (k processKernel) Probe(
 	ctx context.Context, _ string, ips []netip.Addr, members []net.HardwareAddr,
@@ -111,7 +111,7 @@ func (k processKernel) Probe(
 	return used, nil
 }
 
-// Resolve implements machine.Kernel. Hosts reply for their own addresses and for those that they serve.
+// Resolve implements platform.Kernel. Hosts reply for their own addresses and for those that they serve.
 func (k processKernel) Resolve(
 	ctx context.Context, _ string, ips []netip.Addr, _ map[netip.Addr]bool, wait time.Duration,
 ) (map[netip.Addr]net.HardwareAddr, error) {
@@ -144,7 +144,7 @@ func (k processKernel) Resolve(
 // clientIP is the address of a client on the service network.
 var clientIP = netip.MustParseAddr("10.0.1.250")
 
-// Neighbors implements machine.Kernel. Only a host that serves an address has talked to the client.
+// Neighbors implements platform.Kernel. Only a host that serves an address has talked to the client.
 func (k processKernel) Neighbors(string) ([]netip.Addr, error) {
 	w := k.host.world
 	w.mu.Lock()
@@ -155,7 +155,7 @@ func (k processKernel) Neighbors(string) ([]netip.Addr, error) {
 	return nil, nil
 }
 
-// Ping implements machine.Kernel.
+// Ping implements platform.Kernel.
 func (k processKernel) Ping(ctx context.Context, name string, ip netip.Addr, wait time.Duration) error {
 	found, err := k.Resolve(ctx, name, []netip.Addr{ip}, nil, wait)
 	if err == nil && found[ip] == nil {

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"vipd/cluster/machine"
+	"vipd/cluster/platform"
 )
 
 // The initial retransmission timeout, and the one at which a connection fails. Linux would keep trying for 15 minutes.
@@ -36,7 +36,7 @@ type stream struct {
 	timer         *time.Timer // for readUntil
 	out           [][]byte    // segments in transit; nil is the end of the stream
 	sending       bool
-	dialed        bool // machine.SendTimeout applies
+	dialed        bool // platform.SendTimeout applies
 }
 
 // pair returns the two ends of a new connection that process a has dialed.
@@ -116,9 +116,9 @@ func (s *stream) transmit(timeout time.Duration) {
 	case ok:
 		n := len(s.out)
 		w.after(delay/2, func() { s.arrive(n) })
-	case s.dialed && waited+timeout > machine.SendTimeout:
-		w.noteRetransmission(s.local.Addr(), s.remote.Addr(), machine.SendTimeout-waited)
-		w.after(machine.SendTimeout-waited, func() { s.fail(syscall.ETIMEDOUT) })
+	case s.dialed && waited+timeout > platform.SendTimeout:
+		w.noteRetransmission(s.local.Addr(), s.remote.Addr(), platform.SendTimeout-waited)
+		w.after(platform.SendTimeout-waited, func() { s.fail(syscall.ETIMEDOUT) })
 	case timeout > lastRetransmission:
 		s.fail(syscall.ETIMEDOUT)
 	default:

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"vipd/cluster/machine"
+	"vipd/cluster/platform"
 )
 
 // receiveBuffer is the maximum number of packets that wait for a process.
@@ -28,8 +28,8 @@ type packet struct {
 	from netip.AddrPort
 }
 
-// ListenPackets implements machine.Network.
-func (p *process) ListenPackets(at netip.AddrPort) (machine.Packets, error) {
+// ListenPackets implements platform.Network.
+func (p *process) ListenPackets(at netip.AddrPort) (platform.Packets, error) {
 	w := p.host.world
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -46,7 +46,7 @@ func (p *process) ListenPackets(at netip.AddrPort) (machine.Packets, error) {
 
 func (s *packets) Port() int { return int(s.at.Port()) }
 
-// Wait implements machine.Packets.
+// Wait implements platform.Packets.
 func (s *packets) Wait(readable func()) {
 	for s.awaitPacket() {
 		readable()
@@ -64,7 +64,7 @@ func (s *packets) awaitPacket() bool {
 	return !s.closed
 }
 
-// Receive implements machine.Packets.
+// Receive implements platform.Packets.
 func (s *packets) Receive(buffer []byte) (int, netip.AddrPort, error) {
 	w := s.owner.host.world
 	w.mu.Lock()
@@ -80,7 +80,7 @@ func (s *packets) Receive(buffer []byte) (int, netip.AddrPort, error) {
 	return copy(buffer, first.data), first.from, nil
 }
 
-// Send implements machine.Packets.
+// Send implements platform.Packets.
 func (s *packets) Send(data []byte, to netip.AddrPort) error {
 	w := s.owner.host.world
 	w.mu.Lock()
@@ -114,7 +114,7 @@ func (n *network) arrive(p packet, to netip.AddrPort) {
 	}
 }
 
-// Close implements machine.Packets.
+// Close implements platform.Packets.
 func (s *packets) Close() error {
 	w := s.owner.host.world
 	w.mu.Lock()

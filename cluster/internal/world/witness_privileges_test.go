@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"vipd/cluster/api"
-	"vipd/cluster/state"
-	"vipd/cluster/trust"
+	"vipd/cluster/core/state"
+	"vipd/cluster/core/trust"
 )
 
 // witnessKeys returns the secret on a witness's disk, and a client that uses it without the daemon's checks.

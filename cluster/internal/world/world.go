@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"vipd/cluster/membership"
-	"vipd/cluster/state"
+	"vipd/cluster/core/membership"
+	"vipd/cluster/core/state"
 )
 
 // World is a set of simulated hosts in a network.

@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"vipd/cluster/api"
+	"vipd/cluster/core/state"
 	"vipd/cluster/spec"
-	"vipd/cluster/state"
 )
 
 // The doctor sends no probe where a frame from this host could divert another node's traffic.

@@ -18,8 +18,8 @@ import (
 
 	"vipd/bond"
 	"vipd/cluster/api"
+	"vipd/cluster/core/state"
 	"vipd/cluster/spec"
-	"vipd/cluster/state"
 	"vipd/cmd/vipd/nodefile"
 	"vipd/e2e/need"
 )

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"vipd/cluster/loop"
-	"vipd/cluster/machine"
+	"vipd/cluster/platform"
 )
 
 const (
@@ -96,10 +96,10 @@ func (h Host) dial(ctx context.Context, n peer, addr netip.AddrPort) []Finding {
 // checkMTU sends a peer an unfragmented echo request of the largest size that this host can send. If only a small
 // request gets a reply, a device between the hosts drops full-size packets, and Raft snapshots would not arrive.
 func checkMTU(ctx context.Context, n peer, link *net.Interface) []Finding {
-	if machine.PingUnfragmented(ctx, n.addr.Addr(), smallEcho, echoTimeout) != nil {
+	if platform.PingUnfragmented(ctx, n.addr.Addr(), smallEcho, echoTimeout) != nil {
 		return nil // This process lacks root, or the peer is down or ignores pings.
 	}
-	if machine.PingUnfragmented(ctx, n.addr.Addr(), link.MTU, echoTimeout) == nil || ctx.Err() != nil {
+	if platform.PingUnfragmented(ctx, n.addr.Addr(), link.MTU, echoTimeout) == nil || ctx.Err() != nil {
 		return nil
 	}
 	return []Finding{{

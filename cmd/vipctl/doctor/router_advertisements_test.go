@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"vipd/cluster/api"
+	"vipd/cluster/core/state"
 	"vipd/cluster/spec"
-	"vipd/cluster/state"
 )
 
 func TestDeprecatedPrefixes(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"vipd/cluster/api"
+	"vipd/cluster/core/state"
 	"vipd/cluster/spec"
-	"vipd/cluster/state"
 	"vipd/e2e/need"
 )
 

@@ -4,7 +4,7 @@ import (
 	"net"
 	"regexp"
 
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 )
 
 // wrapping matches a `sh -c` prefix, and redirections that discard output.

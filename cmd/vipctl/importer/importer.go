@@ -17,8 +17,8 @@ import (
 	"strconv"
 	"strings"
 
+	"vipd/cluster/core/state"
 	"vipd/cluster/spec"
-	"vipd/cluster/state"
 )
 
 // Source is a configuration file to be read.

@@ -16,7 +16,7 @@ import (
 
 	gocmp "github.com/google/go-cmp/cmp"
 
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 	"vipd/e2e/need"
 	"vipd/vrrp"
 )

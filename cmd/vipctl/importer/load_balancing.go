@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 )
 
 // block is a directive with its nested block, if any.

@@ -3,7 +3,7 @@ package importer
 import (
 	"slices"
 
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 )
 
 // addUses adds the checks that an instance tracks to its group.

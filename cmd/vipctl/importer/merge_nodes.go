@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"vipd/cluster/core/state"
 	"vipd/cluster/spec"
-	"vipd/cluster/state"
 	"vipd/vrrp"
 )
 

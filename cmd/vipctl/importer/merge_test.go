@@ -9,7 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 )
 
 // hostConfig holds the parts of a keepalived configuration that tend to differ between the hosts of a pair.

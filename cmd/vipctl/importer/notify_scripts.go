@@ -4,8 +4,8 @@ import (
 	"os/user"
 	"strings"
 
+	"vipd/cluster/core/state"
 	"vipd/cluster/spec"
-	"vipd/cluster/state"
 )
 
 // notifyScripts maps each notify keyword of an instance or sync group to its script.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 )
 
 // defaultScripts is the default of script_dirs in the node file.

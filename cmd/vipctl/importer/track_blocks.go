@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 	"vipd/vrrp"
 )
 

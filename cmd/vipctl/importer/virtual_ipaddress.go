@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"vipd/cluster/core/state"
 	"vipd/cluster/spec"
-	"vipd/cluster/state"
 	"vipd/vrrp"
 )
 

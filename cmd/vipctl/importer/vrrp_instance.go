@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"vipd/cluster/core/state"
 	"vipd/cluster/spec"
-	"vipd/cluster/state"
 	"vipd/vrrp"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 )
 
 // check is a block that defines a health check, such as vrrp_script, together with its translation.

@@ -14,9 +14,9 @@ import (
 	"strings"
 	"time"
 
-	"vipd/cluster/membership"
+	"vipd/cluster/core/membership"
+	"vipd/cluster/core/trust"
 	"vipd/cluster/spec"
-	"vipd/cluster/trust"
 )
 
 // Cluster lets hosts form a cluster without `vipctl init` and `vipctl join`. It is the same on all of them, and has no

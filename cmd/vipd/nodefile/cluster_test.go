@@ -12,7 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"vipd/cluster/trust"
+	"vipd/cluster/core/trust"
 )
 
 func TestInvalidClusterSection(t *testing.T) {

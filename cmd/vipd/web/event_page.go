@@ -8,8 +8,8 @@ import (
 	g "maragu.dev/gomponents"
 	h "maragu.dev/gomponents/html"
 
-	"vipd/cluster/overview"
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
+	"vipd/cluster/status/overview"
 )
 
 const (

@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
-	"vipd/cluster/machine"
+	"vipd/cluster/platform"
 )
 
 // Options configure the listener. The daemon sends them to the process as JSON.
@@ -72,8 +72,8 @@ func Run(input io.Reader, stderr io.Writer) error {
 
 // serve handles requests until ctx is done.
 func serve(ctx context.Context, l net.Listener, o Options, log *slog.Logger) error {
-	rejections := machine.NewRejectionLog(log, "http")
-	l = machine.NewConnectionLimiter(maxConnections, rejections).Wrap(l)
+	rejections := platform.NewRejectionLog(log, "http")
+	l = platform.NewConnectionLimiter(maxConnections, rejections).Wrap(l)
 	if len(o.Certificate) > 0 {
 		pair, err := tls.X509KeyPair(o.Certificate, o.Key)
 		if err != nil {

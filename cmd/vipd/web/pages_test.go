@@ -17,7 +17,7 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 )
 
 // daemon is a fake daemon with a fixed status and history.

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/crypto/bcrypt"
 
-	"vipd/cluster/machine"
+	"vipd/cluster/platform"
 )
 
 // guard protects the page and the metrics with HTTP basic authentication. It accepts any user name.
@@ -24,12 +24,12 @@ type guard struct {
 	verified atomic.Pointer[[sha256.Size]byte]
 	// hashing is a semaphore that limits guessing to one CPU.
 	hashing    chan struct{}
-	rejections *machine.RejectionLog
+	rejections *platform.RejectionLog
 }
 
 var errWrongPassword = errors.New("wrong password")
 
-func newGuard(o Options, rejections *machine.RejectionLog) *guard {
+func newGuard(o Options, rejections *platform.RejectionLog) *guard {
 	return &guard{open: o.Open, hash: []byte(o.Password), hashing: make(chan struct{}, 1), rejections: rejections}
 }
 

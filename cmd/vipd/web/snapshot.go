@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
 )
 
 // snapshot is the status and the history as of one query. Visitors share it, so it must not be modified.

@@ -12,7 +12,7 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
-	"vipd/cluster/overview"
+	"vipd/cluster/status/overview"
 )
 
 // Limits on what is shown before the visitor expands a list.

@@ -9,8 +9,8 @@ import (
 	h "maragu.dev/gomponents/html"
 
 	"vipd/cluster/api"
-	"vipd/cluster/overview"
-	"vipd/cluster/state"
+	"vipd/cluster/core/state"
+	"vipd/cluster/status/overview"
 )
 
 const (

@@ -1,0 +1,56 @@
+package check
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+
+	"vipd/cluster/core/state"
+	"vipd/cluster/script"
+)
+
+// httpRunner requests a URL and checks the status code. Each run opens a new connection, because a reused one would not
+// show whether the service still accepts connections.
+func httpRunner(h state.HTTPCheck) runFunc {
+	config := &tls.Config{InsecureSkipVerify: h.Insecure} //nolint:gosec // the operator decides
+	if h.Certificate != "" {
+		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			// Load the certificate in each run, so that a renewed one takes effect.
+			certificate, err := tls.LoadX509KeyPair(h.Certificate, h.Certificate)
+			return &certificate, err
+		}
+	}
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: config}}
+	if !h.Follow {
+		client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	}
+	return func(ctx context.Context) outcome {
+		request, err := http.NewRequestWithContext(ctx, http.MethodGet, h.URL, nil)
+		if err != nil {
+			return failed(err)
+		}
+		request.Header.Set("User-Agent", "vipd")
+		response, err := client.Do(request)
+		if urlErr, ok := errors.AsType[*url.Error](err); ok {
+			err = urlErr.Err // omits the URL, whose query may be confidential
+		}
+		if err != nil {
+			return failed(err)
+		}
+		defer response.Body.Close()
+		if response.StatusCode != h.Status {
+			return outcome{Text: fmt.Sprintf("got status %s, want %d", script.OneLine(response.Status), h.Status)}
+		}
+		// A truncated body is a failure, too.
+		if _, err := io.CopyN(io.Discard, response.Body, maxBody); err != nil && !errors.Is(err, io.EOF) {
+			return failed(fmt.Errorf("read the response: %w", err))
+		}
+		return outcome{OK: true, Text: script.OneLine(response.Status)}
+	}
+}
+
+const maxBody = 1 << 20 // how many bytes of a response are read

@@ -1,0 +1,217 @@
+// Package check runs the health checks of one node.
+//
+// A [Monitor] runs the checks of every group that the node may hold and keeps a [Status] for each. What a status means
+// for a group is decided in package health.
+package check
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"vipd/bond"
+	"vipd/cluster/core/consensus"
+	"vipd/cluster/core/state"
+	"vipd/cluster/loop"
+	"vipd/cluster/script"
+	"vipd/vip"
+)
+
+// Options configure a Monitor.
+type Options struct {
+	Node    string // the name of this node
+	Log     *slog.Logger
+	Replica consensus.Replica // has the specification
+	Scripts script.Executor
+	Host    Host
+	Bonds   Bonds
+	Metrics prometheus.Registerer // nil: the metrics are not exported
+	// OnChange is called when the result of Monitor.Status has changed. It must not block.
+	OnChange func()
+}
+
+// Host lists the network interfaces by name, like [vip.Host].
+type Host interface {
+	Interfaces() (map[string]vip.Interface, error)
+}
+
+// Bonds reads the state of a bond, like [bond.Monitor].
+type Bonds interface {
+	Status(name string) (bond.Status, error)
+}
+
+// Monitor runs each check in its own goroutine. A check runs once per interval, however many groups use it.
+type Monitor struct {
+	opts     Options
+	wake     chan struct{}
+	duration *prometheus.GaugeVec
+	runs     sync.WaitGroup // one goroutine per task
+
+	mu    sync.Mutex
+	tasks map[string]*task // by the name of the check
+}
+
+// task is a check that is being repeated.
+type task struct {
+	check  state.Check
+	result *debouncer
+	cancel context.CancelFunc
+}
+
+// NewMonitor returns a Monitor that runs no check until Run is called.
+func NewMonitor(opts Options) *Monitor {
+	return &Monitor{
+		opts:  opts,
+		wake:  loop.Subscribe(opts.Replica.Commits().Later()),
+		tasks: map[string]*task{},
+		duration: promauto.With(opts.Metrics).NewGaugeVec(prometheus.GaugeOpts{
+			Name: "vipd_check_duration_seconds",
+			Help: "How long the last run of a check took on this node.",
+		}, []string{"check"}),
+	}
+}
+
+// Run keeps the running checks in line with the specification until ctx ends. It returns when all checks have ended.
+func (m *Monitor) Run(ctx context.Context) error {
+	defer m.runs.Wait()
+	loop.Run(ctx, m.wake, func() time.Duration {
+		m.set(ctx, checksFor(m.opts.Replica.View(), m.opts.Node))
+		return loop.UntilWoken
+	})
+	return nil
+}
+
+// checksFor returns the checks of the groups that node may hold, by name.
+func checksFor(view *state.State, node string) map[string]state.Check {
+	checks := map[string]state.Check{}
+	for name, c := range view.Checks {
+		if view.UsedOn(node, name) {
+			checks[name] = *c
+		}
+	}
+	return checks
+}
+
+// Status returns the status of each running check, by name.
+func (m *Monitor) Status() map[string]Status {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	statuses := make(map[string]Status, len(m.tasks))
+	for name, t := range m.tasks {
+		statuses[name] = t.result.Status
+	}
+	return statuses
+}
+
+// set replaces the running checks. An unchanged check keeps running and keeps its status.
+func (m *Monitor) set(ctx context.Context, wanted map[string]state.Check) {
+	changed := false
+	m.mu.Lock()
+	for name, t := range m.tasks {
+		if c, ok := wanted[name]; !ok || !c.Same(&t.check) {
+			t.cancel()
+			delete(m.tasks, name)
+			changed = true
+		}
+	}
+	now := time.Now() // checks that start together stay in phase, so the host wakes once for all of them
+	for name, c := range wanted {
+		if m.tasks[name] == nil {
+			m.tasks[name] = m.start(ctx, name, c, now)
+			changed = true
+		}
+	}
+	m.mu.Unlock()
+	if changed {
+		m.opts.OnChange()
+	}
+}
+
+// start repeats a check until ctx ends or the returned task is canceled.
+func (m *Monitor) start(ctx context.Context, name string, c state.Check, now time.Time) *task {
+	ctx, cancel := context.WithCancel(ctx)
+	t := &task{check: c, result: newDebouncer(c, now), cancel: cancel}
+	run := m.runFuncOf(c)
+	timed := func(ctx context.Context) outcome {
+		timer := prometheus.NewTimer(prometheus.ObserverFunc(m.duration.WithLabelValues(name).Set))
+		defer timer.ObserveDuration()
+		return run(ctx)
+	}
+	m.runs.Go(func() {
+		repeat(ctx, c, now, timed, func(o outcome) { m.record(ctx, name, t, o) })
+	})
+	return t
+}
+
+// record applies the outcome of a run, unless the task was canceled in the meantime.
+func (m *Monitor) record(ctx context.Context, name string, t *task, o outcome) {
+	m.mu.Lock()
+	changed := ctx.Err() == nil && t.result.add(time.Now(), o)
+	status := t.result.Status
+	m.mu.Unlock()
+	if changed {
+		m.opts.Log.Info("check changed", "check", name, "state", status.State, "value", status.Value, "text", status.Text)
+		m.opts.OnChange()
+	}
+}
+
+// onceTimeout limits the checks that Once runs, because an operator is waiting for them.
+const onceTimeout = 2 * time.Second
+
+// Once runs checks a single time, whether or not they are in the specification. It returns the status of those that
+// finish within two seconds.
+func (m *Monitor) Once(ctx context.Context, checks []state.Check) map[string]Status {
+	ctx, cancel := context.WithTimeout(ctx, onceTimeout)
+	defer cancel()
+	statuses := map[string]Status{}
+	for c, o := range loop.Parallel(checks, func(c state.Check) outcome { return m.runFuncOf(c)(ctx) }) {
+		if ctx.Err() == nil {
+			result := newDebouncer(c, time.Now())
+			result.add(time.Now(), o)
+			statuses[c.Name] = result.Status
+		}
+	}
+	return statuses
+}
+
+// repeat starts a run at due and then once per interval, and passes each outcome to record. Runs never overlap. repeat
+// returns when ctx has ended and the last run has returned.
+func repeat(ctx context.Context, c state.Check, due time.Time, run runFunc, record func(outcome)) {
+	for {
+		runWithTimeout(ctx, c.Timeout, run, record)
+		// The schedule does not drift with the duration of the runs. Missed runs are skipped.
+		for !due.After(time.Now()) {
+			due = due.Add(c.Interval)
+		}
+		if !loop.Sleep(ctx, time.Until(due)) {
+			return
+		}
+	}
+}
+
+// runWithTimeout records a failure as soon as the timeout expires, but returns only when the run has returned. A script
+// that ignores SIGTERM takes two more seconds.
+func runWithTimeout(ctx context.Context, timeout time.Duration, run runFunc, record func(outcome)) {
+	runCtx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	var running sync.WaitGroup
+	defer running.Wait()
+	finished := make(chan outcome, 1)
+	running.Go(func() { finished <- run(runCtx) })
+
+	var o outcome
+	select {
+	case o = <-finished:
+	case <-runCtx.Done():
+	}
+	if runCtx.Err() != nil {
+		o = outcome{Text: "timed out after " + timeout.String()}
+	}
+	if ctx.Err() == nil {
+		record(o)
+	}
+}

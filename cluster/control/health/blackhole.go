@@ -1,0 +1,113 @@
+package health
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"vipd/cluster/core/promise"
+	"vipd/cluster/core/state"
+)
+
+// Blackhole records that no prober could reach a group while this node held it. The node remembers that until it holds
+// the group again and is reachable, because there is no other way to test the address on that node.
+type Blackhole struct {
+	Generation uint64 `json:"generation"` // of the assignment under which the node held the group
+	Why        string `json:"why"`
+	// Everywhere is set if the group was unreachable on another node too. Moving it again would not help.
+	Everywhere bool `json:"everywhere,omitempty"`
+	// For is how long the group has been unreachable. It is zero unless the node holds the group and the probes fail.
+	For time.Duration `json:"for,omitempty"`
+}
+
+// blackholeClearTime is how long a group must be on a node without a failed probe before it counts as reachable there.
+// The probers need some seconds to detect and report a failure.
+const blackholeClearTime = 10 * time.Second
+
+// blackholes are the groups that were unreachable on this node, by name.
+type blackholes map[string]*blackholeState
+
+type blackholeState struct {
+	Blackhole
+	failingSince promise.Instant // zero unless the group is unreachable here now
+	failedAt     promise.Instant // when the probes were last known to fail
+	passingSince promise.Instant // zero unless the group is here and no probe fails
+}
+
+// update applies the current probe results and returns the entries for this node's report.
+func (b blackholes) update(
+	view *state.State, self string, reports map[string]Report, now promise.Instant,
+) map[string]Blackhole {
+	verdicts := ProbeVerdicts(view, reports)
+	maps.DeleteFunc(verdicts, func(_ string, verdict *ProbeVerdict) bool { return verdict.Holder != self })
+	for group, verdict := range verdicts {
+		if verdict.IsBlackholed() {
+			b.detect(group, view.Assignments[group].Generation, verdict, now)
+		}
+	}
+
+	entries := map[string]Blackhole{}
+	for group, entry := range b {
+		// The verdict ends as soon as the group is reassigned, but this node holds the group until the handover.
+		assignment := view.Assignments[group]
+		handingOver := entry.failingSince != 0 && assignment != nil && assignment.Holder != self &&
+			now.Sub(entry.failedAt) < MaxReportAge
+		if verdicts[group].IsBlackholed() || handingOver {
+			entry.For = now.Sub(entry.failingSince)
+		} else {
+			entry.For = 0
+			entry.failingSince = 0
+		}
+		elsewhere := len(blackholedOn(reports, group, self)) > 0
+		switch {
+		case assignment == nil:
+			delete(b, group)
+		case assignment.Holder != self && entry.Everywhere && !elsewhere:
+			delete(b, group) // the network dropped the group on every node, and has been repaired
+		case assignment.Holder != self:
+			entry.Everywhere = elsewhere
+			entry.passingSince = 0
+		case verdicts[group] != nil || lacksProber(view, reports, view.Groups[group], self):
+			entry.passingSince = 0
+		case entry.passingSince == 0:
+			entry.passingSince = now
+		case now.Sub(entry.passingSince) >= blackholeClearTime:
+			delete(b, group)
+		}
+		if b[group] != nil {
+			entries[group] = entry.Blackhole
+		}
+	}
+	return entries
+}
+
+// lacksProber reports whether no node can probe some address of a group, so that the absence of failures proves nothing.
+func lacksProber(view *state.State, reports map[string]Report, group *state.Group, holder string) bool {
+	return group.Probe && slices.ContainsFunc(group.Addresses, func(address state.Address) bool {
+		return len(Probers(view, reports, address.Interface, holder)) == 0
+	})
+}
+
+// detect records that a group is unreachable on this node.
+func (b blackholes) detect(group string, generation uint64, verdict *ProbeVerdict, now promise.Instant) {
+	since := now.Add(-verdict.DetectionTime)
+	if known := b[group]; known != nil && known.failingSince != 0 {
+		since = known.failingSince
+	}
+	b[group] = &blackholeState{
+		Blackhole:    Blackhole{Generation: generation, Why: verdict.String(), Everywhere: len(verdict.BlackholedOn) > 0},
+		failingSince: since,
+		failedAt:     now,
+	}
+}
+
+// blackholedOn returns the nodes on which a group was unreachable, sorted and without except.
+func blackholedOn(reports map[string]Report, group, except string) []string {
+	var nodes []string
+	for _, node := range slices.Sorted(maps.Keys(reports)) {
+		if _, ok := reports[node].Blackholed[group]; ok && node != except {
+			nodes = append(nodes, node)
+		}
+	}
+	return nodes
+}

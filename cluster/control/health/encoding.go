@@ -1,0 +1,65 @@
+package health
+
+import (
+	"bytes"
+	"compress/gzip"
+	"encoding/json"
+
+	"vipd/cluster/core/promise"
+	"vipd/cluster/spec"
+)
+
+// Limits on the size of a report's JSON, in bytes.
+const (
+	maxPlain    = promise.MaxDatagram - 1000 // leaves room for the headers of the datagram
+	maxUnpacked = 4 << 20
+)
+
+// encode returns the report as JSON. A report that exceeds a datagram repeats itself for hundreds of groups, so it is
+// compressed. If it is still too large, the lists that do not affect placement are truncated.
+func (r Report) encode() []byte {
+	if body := r.pack(); len(body) <= maxPlain {
+		return body
+	}
+	r.InUse = FirstFew(r.InUse)
+	r.Scripts = FirstFew(r.Scripts)
+	r.AttachFailed = FirstFew(r.AttachFailed)
+	r.Outages = FirstFew(r.Outages)
+	r.Conditions = r.Conditions[:min(len(r.Conditions), maxListed)]
+	return r.pack()
+}
+
+func (r Report) pack() []byte {
+	plain, err := json.Marshal(r)
+	if err != nil {
+		panic("encode report: " + err.Error()) // strings and numbers always encode
+	}
+	if len(plain) <= maxPlain {
+		return plain
+	}
+	var packed bytes.Buffer
+	w := gzip.NewWriter(&packed)
+	_, _ = w.Write(plain) // a bytes.Buffer never fails
+	_ = w.Close()
+	return packed.Bytes()
+}
+
+func decodeReport(body []byte) (r Report, err error) {
+	if bytes.HasPrefix(body, []byte("{")) {
+		err = json.Unmarshal(body, &r)
+		return r, err
+	}
+	plain, err := gzip.NewReader(bytes.NewReader(body))
+	if err != nil {
+		return r, err
+	}
+	// A few kilobytes can unpack to millions of elements, and a removed witness still has the key to send them.
+	if body, err = spec.ReadAll(plain, maxUnpacked); err != nil {
+		return r, err
+	}
+	if err := spec.CheckJSONSize(body); err != nil {
+		return r, err
+	}
+	err = json.Unmarshal(body, &r)
+	return r, err
+}

@@ -1,0 +1,32 @@
+package health
+
+import (
+	"net/netip"
+
+	"vipd/bond"
+	"vipd/cluster/core/promise"
+	"vipd/vip"
+)
+
+// broadcasts records the reports that a node sends.
+type broadcasts []promise.ReportMessage
+
+func (b *broadcasts) SendTo(_ []string, m promise.Message) {
+	*b = append(*b, m.(promise.ReportMessage))
+}
+
+// fakeHost has fixed interfaces, or fails to list them.
+type fakeHost struct {
+	links map[string]vip.Interface
+	err   error
+}
+
+func (h fakeHost) Interfaces() (map[string]vip.Interface, error) { return h.links, h.err }
+
+// fakeLinks are links whose health a test sets.
+type fakeLinks struct {
+	health map[string]bond.Health
+}
+
+func (fakeLinks) SetUses(map[string][]netip.Addr)  {}
+func (f fakeLinks) Health(name string) bond.Health { return f.health[name] }

@@ -1,0 +1,213 @@
+package health
+
+import (
+	"maps"
+	"net"
+	"net/netip"
+	"slices"
+	"time"
+
+	"vipd/cluster/condition"
+	"vipd/cluster/control/check"
+	"vipd/cluster/core/state"
+	"vipd/cluster/core/trust"
+	"vipd/vrrp"
+)
+
+// Report is what a node tells all other members about itself. A Report is immutable once it has been composed: its maps
+// and slices are shared between goroutines.
+type Report struct {
+	// Progress.
+
+	Disk Disk `json:"disk,omitzero"`
+	// Applied is the index of the node's replicated state.
+	Applied uint64 `json:"applied"`
+	// Guarded is the index of the specification whose addresses the node's fence guards.
+	Guarded uint64 `json:"guarded"`
+	// Paused is set if moves are paused in the node's state.
+	Paused bool `json:"paused,omitempty"`
+	// CommandVersion is the newest version of commands that the node can apply.
+	CommandVersion int `json:"command_version,omitempty"`
+	// Secret is the state of the node's keyring. It is nil unless the secret is being rotated.
+	Secret *trust.KeyringReport `json:"secret,omitempty"`
+
+	// What the node serves.
+
+	// Holds maps each group of which the node has at least one address to the generation of its assignment.
+	Holds map[string]uint64 `json:"holds,omitempty"`
+	// Scripts has the groups that are waiting for a script on the node, with its name: "prepare" or "release".
+	Scripts map[string]string `json:"scripts,omitempty"`
+	// Routers has the node's virtual routers, by group.
+	Routers map[string]RouterStatus `json:"routers,omitempty"`
+	// Outages has the outages whose end the node has observed in the last few seconds, by group.
+	Outages map[string]Outage `json:"outages,omitempty"`
+
+	// Fitness. See [Report.Health] for the effect of these fields on placement.
+
+	// Unfit is why the node should hold no group at all. Stopping is set if the reason is a shutdown or a leave.
+	Unfit    string `json:"unfit,omitempty"`
+	Stopping bool   `json:"stopping,omitempty"`
+	// Checks has the status of the node's health checks, by name.
+	Checks map[string]check.Status `json:"checks,omitempty"`
+	// GroupProblems has the reason for each group that the node cannot hold.
+	GroupProblems map[string]string `json:"group_problems,omitempty"`
+	// Avoided has the reason for each group for which the node is the last choice, such as a failed prepare script.
+	Avoided map[string]string `json:"avoided,omitempty"`
+	// Refused has the reason for each group that any other node should take over: the kernel refused an address, or
+	// the attach script keeps failing.
+	Refused map[string]string `json:"refused,omitempty"`
+	// Flaps lists the groups that the node has lost too often to be preferred for them.
+	Flaps []string `json:"flaps,omitempty"`
+	// Blackholed has the groups that were unreachable while the node held them.
+	Blackholed map[string]Blackhole `json:"blackholed,omitempty"`
+
+	// The interfaces that groups use. The maps are keyed by interface name.
+
+	// Interfaces has an entry for each of them: the reason why it is unusable, or "".
+	Interfaces map[string]string `json:"interfaces,omitempty"`
+	// InterfaceMACs has their MAC addresses.
+	InterfaceMACs map[string]string `json:"interface_macs,omitempty"`
+	// Networks has the networks of the host's own addresses.
+	Networks map[string][]netip.Prefix `json:"networks,omitempty"`
+	// Degraded has the interfaces on a bond that has lost a link.
+	Degraded map[string]DegradedLink `json:"degraded,omitempty"`
+	// NoTraffic has the interfaces that have received nothing since they got their carrier, with the seconds since
+	// then.
+	NoTraffic map[string]int `json:"no_traffic,omitempty"`
+	// NoIPv6 lists the interfaces that groups need for IPv6, but on which it is disabled.
+	NoIPv6 []string `json:"no_ipv6,omitempty"`
+	// Ports maps each interface that is a port of a bridge or bond to that master.
+	Ports map[string]string `json:"ports,omitempty"`
+
+	// How other hosts recognize the node.
+
+	// MACs has the MAC addresses of the host's interfaces, 16 at most.
+	MACs []net.HardwareAddr `json:"macs,omitempty"`
+	// Sources has the addresses by which VRRP routers know the node: the sources of its advertisements, and its own
+	// addresses among unicast_peers.
+	Sources []netip.Addr `json:"sources,omitempty"`
+	// OtherVRRP is set if a group uses VRRP and another program on the host does too, possibly from the same address.
+	OtherVRRP bool `json:"other_vrrp,omitempty"`
+	// Gateways has the next hops of the host's default routes.
+	Gateways []netip.Addr `json:"gateways,omitempty"`
+
+	// Connectivity, as measured by package probe.
+
+	// UDPUnreachable lists the live peers whose datagrams do not reach the node.
+	UDPUnreachable []string `json:"udp_unreachable,omitempty"`
+	// TCPUnreachable lists the live peers that the node cannot connect to.
+	TCPUnreachable []string `json:"tcp_unreachable,omitempty"`
+	// MissingHellos has an entry for each interface on which the node exchanges hellos. The entry lists the peers whose
+	// hellos do not arrive.
+	MissingHellos map[string][]string `json:"missing_hellos,omitempty"`
+	// NeighborTests has an entry for each interface on which the hellos do not show who is isolated.
+	NeighborTests map[string]NeighborTest `json:"neighbor_tests,omitempty"`
+	// IsolatedOn maps each interface on which the node is isolated to the time since the interface last worked.
+	IsolatedOn map[string]time.Duration `json:"isolated_on,omitempty"`
+	// FailedProbes has the virtual IPs of other nodes that do not reply to this one.
+	FailedProbes map[netip.Addr]ProbeFailure `json:"failed_probes,omitempty"`
+	// QuorumLostFor is the duration of a loss of quorum that has just ended. It is zero at all other times.
+	QuorumLostFor time.Duration `json:"quorum_lost_for,omitempty"`
+	// NoLease is set while the node has no quorum. Its peers cannot tell, because they may still receive its renewals.
+	NoLease bool `json:"no_lease,omitempty"`
+
+	// Problems that do not affect placement.
+
+	// Conditions has the problems that are only displayed.
+	Conditions []condition.Condition `json:"conditions,omitempty"`
+	// InUse maps each new address that the node should hold, but another host has, to that host (see [Reports.HostOf]).
+	InUse map[string]string `json:"in_use,omitempty"`
+	// AttachFailed has the groups that the node holds and whose attach script fails. See [state.Group.Attach].
+	AttachFailed map[string]AttachFailure `json:"attach_failed,omitempty"`
+
+	// Outside has the checks that do not count because they fail on every node. It is not transmitted: each reader
+	// derives it from all reports.
+	Outside map[string]bool `json:"-"`
+}
+
+// DegradedLink describes a bond that has lost links but still works.
+type DegradedLink struct {
+	Link    string `json:"link"`    // the bond, which may be below a VLAN or a bridge
+	Missing int    `json:"missing"` // the number of unusable links
+	Why     string `json:"why"`
+}
+
+// Outage is a period in which a group was not served, as far as one observer knows.
+type Outage struct {
+	EndedBy string `json:"ended_by"` // the node that serves the group now
+	// Length is an upper bound: the observer may have missed that the group was served in between.
+	Length time.Duration `json:"length"`
+}
+
+// RouterStatus is the state of a group's virtual router.
+type RouterStatus struct {
+	Generation   uint64 `json:"n"` // of the group's assignment
+	State        string `json:"s"`
+	WithoutLease bool   `json:"a,omitempty"` // it runs because of on_quorum_loss
+	// The remaining fields are omitted if there are too many routers for one datagram.
+	Since    time.Time         `json:"t,omitzero"`
+	Priority uint8             `json:"p,omitempty"`
+	Master   netip.Addr        `json:"m,omitzero"` // zero if the master is unknown
+	Sent     uint64            `json:"o,omitempty"`
+	Unsent   uint64            `json:"u,omitempty"`
+	Received uint64            `json:"i,omitempty"`
+	Dropped  map[string]uint64 `json:"d,omitempty"`
+	// TakeoverIn and Missing let the next holder's router continue the wait of a BACKUP, see vrrp.Wait.
+	TakeoverIn time.Duration `json:"w,omitempty"`
+	Missing    bool          `json:"x,omitempty"`
+}
+
+// IsMaster reports whether the virtual router is master.
+func (s RouterStatus) IsMaster() bool { return s.State == vrrp.Master.String() }
+
+// AttachFailure is why the provider's network may not route a group to its holder.
+type AttachFailure struct {
+	Why    string    `json:"why"`
+	Unsure bool      `json:"unsure,omitempty"` // the script could not find out where the group is routed
+	Since  time.Time `json:"since"`
+	// For is the time from Since until the report was composed. Unlike Since, it does not depend on synchronized
+	// clocks.
+	For time.Duration `json:"for,omitempty"`
+}
+
+// maxListed limits the problems of one kind in a report, where they do not affect placement.
+const maxListed = 8
+
+// FirstFew returns a copy of the first eight entries of a map, in the order of their keys. It returns nil for an empty
+// map.
+func FirstFew[T any](all map[string]T) map[string]T {
+	if len(all) == 0 {
+		return nil
+	}
+	first := map[string]T{}
+	for _, name := range slices.Sorted(maps.Keys(all))[:min(maxListed, len(all))] {
+		first[name] = all[name]
+	}
+	return first
+}
+
+// LinkProblem returns why one of the interfaces that groups use is unusable, or "" if all are usable.
+func (r Report) LinkProblem() string {
+	for _, name := range slices.Sorted(maps.Keys(r.Interfaces)) {
+		if problem := r.Interfaces[name]; problem != "" {
+			return problem
+		}
+	}
+	return ""
+}
+
+// UnreachableFor returns for how long clients have been unable to reach a group that the node holds. It returns 0 if
+// nothing is known to keep them from it.
+func (r Report) UnreachableFor(group *state.Group) time.Duration {
+	longest := r.Blackholed[group.Name].For
+	if attach := r.AttachFailed[group.Name]; !attach.Unsure {
+		longest = max(longest, attach.For)
+	}
+	for _, address := range group.Addresses {
+		longest = max(longest, r.IsolatedOn[address.Interface])
+		if r.Interfaces[address.Interface] != "" {
+			longest = max(longest, time.Nanosecond) // The kernel reports a lost carrier at once.
+		}
+	}
+	return longest
+}

@@ -1,0 +1,65 @@
+package health
+
+import (
+	"maps"
+	"reflect"
+
+	"vipd/cluster/core/consensus"
+)
+
+// Reports change all the time, and most changes affect no component. The functions in this file tell the kinds apart,
+// so that a change wakes only the components that depend on it.
+
+// isRoutine reports whether r differs from the node's previous report only in how far the node has followed the log,
+// and in durations that grow by themselves. Such a report can wait for the next tick; otherwise every command would
+// make every node report to all others.
+//
+// Reaching votersIndex, the index of the newest voter configuration, is not routine: the leader waits for that.
+func (r Report) isRoutine(previous Report, votersIndex uint64) bool {
+	reachedVoters := previous.Applied < votersIndex && r.Applied >= votersIndex
+	return !reachedVoters && reflect.DeepEqual(r.withoutRoutine(), previous.withoutRoutine())
+}
+
+// hasSameHealth reports whether r and previous are equivalent for placement. They may still differ in the node's
+// progress in carrying out decisions, and in the output of its checks.
+func (r Report) hasSameHealth(previous Report) bool {
+	return reflect.DeepEqual(r.withoutProgress(), previous.withoutProgress())
+}
+
+func (r Report) withoutRoutine() Report {
+	r.Applied = 0
+	r.Disk.End = consensus.LogPosition{}
+	r.Disk.Write = 0
+	r.IsolatedOn = maps.Clone(r.IsolatedOn)
+	for iface := range r.IsolatedOn {
+		r.IsolatedOn[iface] = 0
+	}
+	r.AttachFailed = maps.Clone(r.AttachFailed)
+	for group, failure := range r.AttachFailed {
+		failure.For = 0
+		r.AttachFailed[group] = failure
+	}
+	r.Blackholed = maps.Clone(r.Blackholed)
+	for group, blackhole := range r.Blackholed {
+		blackhole.For = min(blackhole.For, 1) // whether the group is unreachable is not routine
+		r.Blackholed[group] = blackhole
+	}
+	return r
+}
+
+func (r Report) withoutProgress() Report {
+	r = r.withoutRoutine()
+	r.Holds = nil
+	r.Scripts = nil
+	r.Routers = nil
+	r.Outages = nil
+	r.NeighborTests = nil
+	r.Guarded = 0
+	r.Paused = false
+	r.Checks = maps.Clone(r.Checks)
+	for name, status := range r.Checks {
+		status.Text = ""
+		r.Checks[name] = status
+	}
+	return r
+}

@@ -1,0 +1,229 @@
+package health
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"testing"
+	"time"
+
+	"vipd/cluster/control/placement"
+	"vipd/cluster/core/promise"
+	"vipd/cluster/core/state"
+	"vipd/cluster/internal/clustertest"
+	"vipd/cluster/loop"
+	"vipd/cluster/platform"
+	"vipd/vip"
+)
+
+// reporterOf returns the reporter of node a, and the reports that it sends.
+func reporterOf(view *state.State, parts ...part) (r *Reporter, sent *broadcasts) {
+	sent = &broadcasts{}
+	host := fakeHost{links: map[string]vip.Interface{
+		"eth0": {Up: true, Running: true, IPv6: true}, "eth3": {Up: true, Running: true}, "eth1": {Up: true}, "eth2": {},
+		"eth4": {Up: true, Running: true, Master: 9}, "br0": {Index: 9, Name: "br0", Up: true, Running: true},
+	}}
+	compose := func() (report Report) {
+		for _, p := range parts {
+			p(&report)
+		}
+		return report
+	}
+	return NewReporter(ReporterOptions{
+		Self:    state.Identity{Node: "a", DataDirID: "i-a", Incarnation: "r-a"},
+		Clock:   platform.HostClock(),
+		Replica: clustertest.ReplicaOf(view),
+		Reports: reportsOf(view),
+		Peers:   sent,
+		Host:    host,
+		Links:   fakeLinks{},
+		Compose: compose,
+	}), sent
+}
+
+// reportsOf returns the empty Reports of node a.
+func reportsOf(view *state.State) *Reports {
+	return reportsAt("a", view)
+}
+
+// part adds something to each report.
+type part func(*Report)
+
+// health returns the health of all nodes according to their unmodified reports.
+func (r *Reports) health(view *state.State, suspect func(node string) string) placement.Health {
+	return r.HealthWith(view, suspect, func(string, *Report) {})
+}
+
+// on returns a group with one address on the given interface.
+func on(name, address, link string) state.Group {
+	g := clustertest.Group(name, address)
+	g.Addresses[0].Interface = link
+	return g
+}
+
+func TestReportExplainsUnusableInterfaces(t *testing.T) {
+	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a"), clustertest.Groups(
+		on("good", "10.0.0.1/24", "eth0"),
+		on("unplugged", "10.0.0.2/24", "eth1"),
+		on("off", "10.0.0.3/24", "eth2"),
+		on("absent", "10.0.0.4/24", "eth9"),
+		on("foreign", "10.0.0.5/24", "eth0"),
+		on("refused", "10.0.0.6/24", "eth0"),
+		on("six", "fd00::6/64", "eth0"),
+		on("no six", "fd00::7/64", "eth3"),
+		on("four", "10.0.0.7/24", "eth3"),
+		on("bridged", "10.0.0.8/24", "eth4"),
+		on("bridge", "10.0.0.9/24", "br0"),
+	))
+	r, sent := reporterOf(view, part(func(a *Report) {
+		a.GroupProblems = map[string]string{"foreign": "another program has it"}
+		a.Refused = map[string]string{"refused": "no buffer space"}
+	}))
+	r.report()
+	clustertest.Diff(t, "reports", 1, len(*sent))
+
+	leader := reportsOf(view) // the receiving side
+	leader.Receive((*sent)[0])
+	h := leader.health(view, func(node string) string { return "its report is overdue" })["a"]
+	clustertest.Diff(t, "ineligible", map[string]string{
+		"unplugged": "its interface eth1 has no carrier", "off": "its interface eth2 is down",
+		"absent": "it has no interface eth9", "foreign": "another program has it",
+	}, h.Ineligible)
+	clustertest.Diff(t, "refused", map[string]string{
+		"refused": "no buffer space", "no six": "IPv6 is off on its interface eth3",
+		"bridged": "its interface eth4 is a port of br0, which receives its traffic",
+	}, h.Refused)
+	clustertest.Diff(t, "process", "r-a", h.Incarnation)
+	clustertest.Diff(t, "suspect", "its report is overdue", h.Suspect)
+	a, known := leader.Of("a")
+	clustertest.Diff(t, "known", true, known)
+	clustertest.Diff(t, "applied", view.Index, a.Applied)
+}
+
+func TestReportOfUnfitNode(t *testing.T) {
+	view := clustertest.ClusterOf(t, "a")
+	r, _ := reporterOf(view)
+	r.SetStopping(true)
+	r.report()
+	clustertest.Diff(t, "unfit", "it stopped serving",
+		r.opts.Reports.health(view, func(string) string { return "" })["a"].Unfit)
+
+	r, _ = reporterOf(view)
+	r.opts.Host = fakeHost{err: errors.New("netlink")}
+	r.report()
+	clustertest.Diff(t, "unfit", "it cannot read its interfaces: netlink",
+		r.opts.Reports.health(view, func(string) string { return "" })["a"].Unfit)
+}
+
+// An unchanged report wakes no component, and is not sent before the next tick.
+func TestUnchangedReportIsNotSent(t *testing.T) {
+	r, sent := reporterOf(clustertest.ClusterOf(t, "a"))
+	changed := loop.Subscribe(&r.opts.Reports.Changed)
+	r.report()
+	clustertest.Await(t, "the first notification", changed)
+	r.report()
+	clustertest.Diff(t, "notifications", 0, len(changed))
+	r.SetStopping(true)
+	r.report()
+	clustertest.Diff(t, "notifications", 1, len(changed))
+	clustertest.Diff(t, "reports", 2, len(*sent))
+}
+
+func TestStaleReportsAreIgnored(t *testing.T) {
+	r := reportsOf(clustertest.ClusterOf(t, "a", "b"))
+	receive := func(incarnation string, seq uint64, unfit string) {
+		body, err := json.Marshal(Report{Unfit: unfit, Disk: Disk{Incarnation: incarnation}})
+		clustertest.Check(t, err)
+		r.Receive(promise.ReportMessage{Node: "b", Incarnation: incarnation, Seq: seq, Body: body})
+	}
+	for _, c := range []struct {
+		name, incarnation string
+		seq               uint64
+		accepted          bool
+	}{
+		{"first", "r1", 5, true},
+		{"earlier", "r1", 4, false},
+		{"duplicate", "r1", 5, false},
+		{"later", "r1", 6, true},
+		{"the next process", "r2", 1, true},
+		{"delayed, from the previous process", "r1", 90, false},
+		{"the next one again", "r2", 2, true},
+	} {
+		before, _ := r.Of("b")
+		want := before.Unfit
+		if c.accepted {
+			want = c.name
+		}
+		receive(c.incarnation, c.seq, c.name)
+		after, _ := r.Of("b")
+		clustertest.Diff(t, c.name, want, after.Unfit)
+	}
+	before, _ := r.Of("b")
+	r.Receive(promise.ReportMessage{Node: "b", Incarnation: "r9", Seq: 9, Body: []byte("{")})
+	after, _ := r.Of("b")
+	clustertest.Diff(t, "after a malformed report", before, after)
+}
+
+// Two processes report under one name after a restart, or if one runs on a copy of the node's disk.
+func TestOtherProcessReported(t *testing.T) {
+	r := reportsOf(clustertest.ClusterOf(t, "a", "b"))
+	heard := func(except string) bool { return r.OtherProcessReported("b", "i-b", except, time.Minute) }
+	receive := func(incarnation string) {
+		body := fmt.Appendf(nil, `{"disk":{"data_dir_id":"i-b","incarnation":%q}}`, incarnation)
+		r.Receive(promise.ReportMessage{Node: "b", Incarnation: incarnation, Seq: 1, Body: body})
+	}
+	clustertest.Diff(t, "before any report", false, heard("new"))
+	receive("old")
+	clustertest.Diff(t, "after the former process reported", true, heard("new"))
+	receive("new")
+	clustertest.Diff(t, "after both reported", true, heard("new"))
+	clustertest.Diff(t, "for another data directory", false, r.OtherProcessReported("b", "i-other", "new", time.Minute))
+
+	// The former process reports again after a long pause, so it must be running on another host.
+	former := r.formerProcess["b"]
+	former.at = former.at.Add(-time.Hour)
+	r.formerProcess["b"] = former
+	clustertest.Diff(t, "during the pause", false, heard("new"))
+	receive("old")
+	clustertest.Diff(t, "after the pause", true, heard("new"))
+}
+
+// A repetition resets the age of a report.
+func TestRepetitionKeepsAReportCurrent(t *testing.T) {
+	r := reportsOf(clustertest.ClusterOf(t, "a", "b"))
+	report := promise.ReportMessage{
+		Node: "b", Incarnation: "r", Seq: 1, Body: []byte(`{"disk":{"incarnation":"r","write":70000000}}`),
+	}
+	r.Receive(report)
+	old := r.reports["b"]
+	old.at = old.at.Add(-time.Minute)
+	r.reports["b"] = old
+	clustertest.Diff(t, "current reports after a minute", 0, len(r.WriteTimes([]string{"b"})))
+	r.Receive(report)
+	clustertest.Diff(t, "writes", []time.Duration{70 * time.Millisecond}, r.WriteTimes([]string{"b"}))
+}
+
+// A host may reply to ARP on any interface, so all its MAC addresses identify it. Those of the interfaces that groups
+// use come first, because the list is truncated.
+func TestMembersAreRecognizedByMAC(t *testing.T) {
+	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a"), clustertest.Groups(on("web", "10.0.0.1/24", "eth1")))
+	mac := func(last byte) net.HardwareAddr { return net.HardwareAddr{2, 0, 0, 0, 0, last} }
+	found := map[string]vip.Interface{
+		"lo":   {Index: 1, Name: "lo", MAC: make(net.HardwareAddr, 6)},
+		"eth0": {Index: 2, Name: "eth0", MAC: mac(2)}, "eth1": {Index: 90, Name: "eth1", MAC: mac(90)},
+		"eth1.7": {Index: 91, Name: "eth1.7", MAC: mac(90)},
+	}
+	for i := byte(3); i < 80; i++ {
+		name := fmt.Sprint("veth", i)
+		found[name] = vip.Interface{Index: int(i), Name: name, MAC: mac(i)}
+	}
+	r, _ := reporterOf(view)
+	r.opts.Host = fakeHost{links: found}
+	r.report()
+	clustertest.Diff(t, "number of addresses in a report", maxMACs, len(r.opts.Reports.MACs()))
+	clustertest.Diff(t, "first MAC address", mac(90), r.opts.Reports.MACs()[0])
+	for by, want := range map[byte]string{90: "a", 2: "a", 99: "02:00:00:00:00:63"} {
+		clustertest.Diff(t, "host", want, r.opts.Reports.HostOf(mac(by)))
+	}
+}

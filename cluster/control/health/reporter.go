@@ -1,0 +1,227 @@
+package health
+
+import (
+	"bytes"
+	"context"
+	"maps"
+	"net/netip"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"vipd/bond"
+	"vipd/cluster/control/check"
+	"vipd/cluster/control/placement"
+	"vipd/cluster/core/consensus"
+	"vipd/cluster/core/promise"
+	"vipd/cluster/core/state"
+	"vipd/cluster/loop"
+	"vipd/cluster/platform"
+	"vipd/vip"
+)
+
+// Sender sends a datagram to other members, like [mesh.Peers]. The datagram may get lost.
+type Sender interface {
+	SendTo(names []string, message promise.Message)
+}
+
+// Host lists the network interfaces by name, like [vip.Host].
+type Host interface {
+	Interfaces() (map[string]vip.Interface, error)
+}
+
+// Links monitors the links below the interfaces, like [bond.Monitor].
+type Links interface {
+	SetUses(uses map[string][]netip.Addr)
+	Health(name string) bond.Health
+}
+
+// ReporterOptions configure a Reporter.
+type ReporterOptions struct {
+	Self    state.Identity
+	Clock   platform.Clock
+	Replica consensus.Replica
+	Reports *Reports
+	Peers   Sender
+	Host    Host
+	Links   Links
+	// Compose returns a report with the status of the node's components. The Reporter adds the rest. It calls
+	// Compose whenever Reports.Outdated is notified.
+	Compose func() Report
+}
+
+// Reporter publishes this node's report. There is one rule at every cluster size: the report goes to every member as
+// soon as it changes, and again on every tick in case it was lost.
+type Reporter struct {
+	opts     ReporterOptions
+	wake     chan struct{}
+	outdated chan struct{}
+	stopping atomic.Bool
+
+	// The following are used only by Run.
+	view       *state.State // from which the last report was composed
+	last       promise.ReportMessage
+	sentAt     time.Time
+	flaps      placement.Flaps
+	blackholes blackholes
+	probeGaps  probeGaps
+}
+
+// NewReporter returns a Reporter that sends nothing until Run is called.
+func NewReporter(opts ReporterOptions) *Reporter {
+	causes := []*loop.Topic{&opts.Reports.Outdated, &opts.Reports.ProbesChanged}
+	outdated := loop.Subscribe(causes...) // subscribed first, so that it is signaled by the time wake is
+	wake := loop.Subscribe(append(causes, opts.Replica.Commits().Later())...)
+	return &Reporter{opts: opts, wake: wake, outdated: outdated, blackholes: blackholes{}, probeGaps: probeGaps{}}
+}
+
+// SetStopping reports that this node should hold nothing because its daemon is stopping, or takes that back.
+func (r *Reporter) SetStopping(stopping bool) {
+	r.stopping.Store(stopping)
+	r.opts.Reports.Outdated.Notify()
+}
+
+// restFactor is how long the Reporter rests after a report, as a multiple of the time that the report took. That is
+// normally a millisecond. An overloaded host would otherwise spend its CPU time on reporting problems instead of fixing
+// them.
+const restFactor = 5
+
+// Run publishes reports until ctx ends.
+func (r *Reporter) Run(ctx context.Context) error {
+	loop.Run(ctx, r.wake, func() time.Duration {
+		if loop.Woken(r.outdated) || r.isOutdatedBy(r.opts.Replica.View()) || r.isRepetitionDue() {
+			began := time.Now()
+			r.report()
+			loop.Sleep(ctx, min(restFactor*time.Since(began), loop.Tick/2))
+		}
+		return loop.UntilTick()
+	})
+	return nil
+}
+
+// isOutdatedBy reports whether a new state affects the report, or the leader waits to learn that this node has it.
+func (r *Reporter) isOutdatedBy(view *state.State) bool {
+	switch me := view.Nodes[r.opts.Self.Node]; {
+	case view == r.view:
+		return false
+	case r.view == nil || me == nil || me.Leaving || view.Trust.Rotation != r.view.Trust.Rotation:
+		return true
+	}
+	return !view.SharesPlacementInputs(r.view) || view.Voters.Index != r.view.Voters.Index
+}
+
+// isRepetitionDue allows a quarter of a tick for jitter.
+func (r *Reporter) isRepetitionDue() bool { return time.Since(r.sentAt) >= loop.Tick*3/4 }
+
+// report composes a report, stores it for the local components, and sends it if that is due.
+func (r *Reporter) report() {
+	self := r.opts.Self
+	r.view = r.opts.Replica.View()
+	report := r.compose(r.view)
+
+	changed := false
+	if body := report.encode(); bytes.Equal(body, r.last.Body) {
+		r.opts.Reports.refresh(self.Node, self.Incarnation, r.last.Seq)
+	} else {
+		r.last = promise.ReportMessage{Node: self.Node, Incarnation: self.Incarnation, Seq: r.last.Seq + 1, Body: body}
+		changed = r.opts.Reports.put(self.Node, self.Incarnation, r.last.Seq, report)
+	}
+	if changed || r.isRepetitionDue() {
+		r.sentAt = time.Now()
+		members := slices.Sorted(maps.Keys(r.view.Nodes))
+		r.opts.Peers.SendTo(slices.DeleteFunc(members, func(name string) bool { return name == self.Node }), r.last)
+	}
+}
+
+func (r *Reporter) compose(view *state.State) Report {
+	self := r.opts.Self
+	report := r.opts.Compose()
+	report.Applied = view.Index
+	report.Paused = view.Paused != nil
+	report.CommandVersion = state.CommandVersion
+	report.Disk.DataDirID = self.DataDirID
+	report.Disk.Incarnation = self.Incarnation
+	report.Disk.End = r.opts.Replica.LastPersisted()
+	if r.stopping.Load() {
+		report.Stopping = true
+		report.Unfit = "it stopped serving"
+	}
+	if err := r.addInterfaces(&report, view.Catalog().ByInterface); err != nil {
+		report.Unfit = "it cannot read its interfaces: " + err.Error()
+	}
+
+	now := r.opts.Clock.Now()
+	report.Blackholed = r.blackholed(view, now)
+	fitness := sync.OnceValue(func() placement.NodeHealth { return report.Health(view) })
+	report.Flaps = r.flaps.Update(view, self.Node, fitness, time.Duration(now))
+	return report
+}
+
+// addInterfaces describes the interfaces that groups use. used has the virtual IPs on each.
+func (r *Reporter) addInterfaces(report *Report, used map[string][]netip.Addr) error {
+	links, err := r.opts.Host.Interfaces()
+	if err != nil {
+		return err
+	}
+	r.opts.Links.SetUses(used)
+	report.MACs = hostMACs(links, used)
+	report.Interfaces = map[string]string{}
+	report.InterfaceMACs = map[string]string{}
+	report.Ports = map[string]string{}
+	report.NoTraffic = map[string]int{}
+	report.Degraded = map[string]DegradedLink{}
+	for _, name := range slices.Sorted(maps.Keys(used)) {
+		link := links[name]
+		if isEthernet(link.MAC) {
+			report.InterfaceMACs[name] = link.MAC.String()
+		}
+		if master := masterOf(links, link); master != "" {
+			report.Ports[name] = master
+		}
+		report.Interfaces[name] = check.InterfaceProblem(links, name)
+		if report.Interfaces[name] != "" {
+			continue
+		}
+		if !link.IPv6 && slices.ContainsFunc(used[name], netip.Addr.Is6) {
+			report.NoIPv6 = append(report.NoIPv6, name)
+		}
+
+		below := r.opts.Links.Health(name)
+		if below.NoTraffic > 0 {
+			report.NoTraffic[name] = int(below.NoTraffic.Seconds())
+		}
+		switch {
+		case below.Unfit:
+			report.Interfaces[name] = below.Reason
+		case below.Missing > 0:
+			report.Degraded[name] = DegradedLink{Link: below.Link, Missing: below.Missing, Why: below.Reason}
+		}
+	}
+	return nil
+}
+
+// masterOf returns the name of the bridge or bond that port belongs to, or "".
+func masterOf(links map[string]vip.Interface, port vip.Interface) string {
+	for _, link := range links {
+		if port.Master != 0 && link.Index == port.Master {
+			return link.Name
+		}
+	}
+	return ""
+}
+
+// blackholed returns the groups that are or were unreachable on this node.
+func (r *Reporter) blackholed(view *state.State, now promise.Instant) map[string]Blackhole {
+	self := r.opts.Self.Node
+	reports := r.opts.Reports.Current()
+	r.probeGaps.update(view, self, reports, now)
+	entries := r.blackholes.update(view, self, reports, now)
+	for name, entry := range entries {
+		if entry.For > 0 {
+			entry.For = r.probeGaps.extend(view.Groups[name], entry.For, now)
+			entries[name] = entry
+		}
+	}
+	return entries
+}

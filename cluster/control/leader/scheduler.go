@@ -1,0 +1,165 @@
+package leader
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"time"
+
+	"vipd/cluster/control/placement"
+	"vipd/cluster/core/promise"
+	"vipd/cluster/core/state"
+	"vipd/cluster/loop"
+	"vipd/cluster/platform"
+)
+
+const (
+	proposalRetry = 20 * time.Millisecond
+
+	// orphanGrace is how long the leader leaves a group that has lost its holder to the group's successors. It is
+	// shorter than the default lease: after all hosts have restarted, the successors wait that long, and their order
+	// reflects only who stopped last.
+	orphanGrace = 750 * time.Millisecond
+)
+
+// NodeHealth tells the scheduler how the nodes are. [Nodes] implements it.
+type NodeHealth interface {
+	Health(*state.State) placement.Health
+	// Failed returns the running processes that the leader should declare failed.
+	Failed(*state.State) []state.Process
+}
+
+// SchedulerOptions configure a Scheduler.
+type SchedulerOptions struct {
+	Clock    platform.Clock
+	Log      *slog.Logger
+	Proposer *Proposer
+	Nodes    NodeHealth
+}
+
+// Scheduler records in the log which nodes have failed, which node should hold each group, and who is next in line.
+// A failover does not wait for it: the voters hand a dead holder's addresses to the successor on their own.
+type Scheduler struct {
+	SchedulerOptions
+	wake chan struct{}
+
+	preemptions placement.PendingPreemptions
+	orphanedAt  map[string]promise.Instant // by group
+	settled     placementInputs            // the last inputs that left nothing to decide, now or later
+}
+
+// placementInputs is everything that placement depends on, apart from time.
+type placementInputs struct {
+	view          *state.State
+	healthVersion uint64
+}
+
+// NewScheduler returns a Scheduler. It starts nothing.
+func NewScheduler(o SchedulerOptions) *Scheduler {
+	return &Scheduler{SchedulerOptions: o, wake: loop.Subscribe(o.Proposer.Raft.Commits(), &o.Proposer.Reports.Changed)}
+}
+
+// Run schedules until ctx ends. Call it each time this node becomes the leader.
+func (s *Scheduler) Run(ctx context.Context) error {
+	s.preemptions = nil
+	s.orphanedAt = nil
+	s.settled = placementInputs{}
+	loop.Run(ctx, s.wake, func() time.Duration { return s.step(ctx) })
+	return nil
+}
+
+// step proposes the command that is due, if any, and returns the delay until the next step.
+func (s *Scheduler) step(ctx context.Context) time.Duration {
+	cmd, delay := s.decide(s.Proposer.Raft.View())
+	if cmd == nil {
+		return delay
+	}
+	cmd.At = time.Now()
+	s.Log.Debug("scheduling", "command", cmd.Name(), "moves", cmd.Assign, "successors", cmd.SetSuccessors)
+	result, err := s.Proposer.appendToLog(ctx, *cmd)
+	if err = errors.Join(err, result.Err); err == nil {
+		return 0 // one change may require another
+	}
+	if !errors.Is(err, state.ErrNotLeader) {
+		s.Log.Warn("cannot commit a scheduling decision", "command", cmd.Name(), "error", err)
+	}
+	return proposalRetry
+}
+
+// decide returns the one command that is due, or nil and the delay until the next decision.
+func (s *Scheduler) decide(view *state.State) (*state.Command, time.Duration) {
+	if failed := s.Nodes.Failed(view); len(failed) > 0 {
+		for _, process := range failed {
+			s.Log.Info("node declared failed", "member", process.Node)
+		}
+		return &state.Command{Ended: &state.Ended{Processes: failed, Failed: true}}, 0
+	}
+	if view.Paused.Over(time.Now()) {
+		s.Log.Info("pause expired; resuming automatic moves", "reason", view.Paused.Reason)
+		return &state.Command{SetPause: &state.SetPause{}}, 0
+	}
+	// Placing a thousand groups is expensive, so skip it while its inputs are unchanged.
+	inputs := placementInputs{view, s.Proposer.Reports.HealthVersion()}
+	if inputs.healthVersion == s.settled.healthVersion && view.SharesPlacementInputs(s.settled.view) {
+		s.settled = inputs
+		return nil, loop.UntilTick()
+	}
+
+	health := s.Nodes.Health(view)
+	now := s.Clock.Now()
+	plan := placement.Decide(view, health, time.Duration(now), s.preemptions)
+	s.preemptions = plan.Pending
+	graceLeft := s.deferOrphans(view, health.Starting(view), &plan, now)
+	if len(plan.Moves) > 0 {
+		return &state.Command{Assign: &state.Assign{Moves: plan.Moves}}, 0
+	}
+	if successors := placement.Successors(view, health); len(successors) > 0 {
+		return &state.Command{SetSuccessors: &state.SetSuccessors{Next: successors}}, 0
+	}
+
+	if plan.Next == 0 && graceLeft == 0 && !health.Unsettled(view) {
+		s.settled = inputs
+	}
+	delay := loop.UntilTick()
+	if plan.Next > 0 {
+		delay = min(delay, plan.Next-time.Duration(now))
+	}
+	if graceLeft > 0 {
+		delay = min(delay, graceLeft)
+	}
+	return nil, delay
+}
+
+// deferOrphans removes from the plan the groups that lost their holder less than orphanGrace ago. If such a group has
+// a successor, that node has probably taken over already and is about to record it. And while nodes are starting, the
+// first one up would get every group.
+//
+// It returns the time until the first deferred group is due, or zero if it deferred none.
+func (s *Scheduler) deferOrphans(
+	view *state.State, nodesStarting bool, plan *placement.Plan, now promise.Instant,
+) (graceLeft time.Duration) {
+	orphanedAt := map[string]promise.Instant{}
+	for name, a := range view.Assignments {
+		if a.Holder == "" && a.Last != "" && view.Paused == nil {
+			orphanedAt[name] = cmp.Or(s.orphanedAt[name], now)
+		}
+	}
+	s.orphanedAt = orphanedAt
+
+	for i := range plan.Moves {
+		plan.Moves[i].Groups = slices.DeleteFunc(plan.Moves[i].Groups, func(e state.Expected) bool {
+			since, orphaned := orphanedAt[e.Group]
+			left := orphanGrace - now.Sub(since)
+			worthWaiting := nodesStarting || len(view.Assignments[e.Group].Next) > 0
+			if !orphaned || left <= 0 || !worthWaiting {
+				return false
+			}
+			graceLeft = min(cmp.Or(graceLeft, left), left)
+			return true
+		})
+	}
+	plan.Moves = slices.DeleteFunc(plan.Moves, func(m state.Move) bool { return len(m.Groups) == 0 })
+	return graceLeft
+}

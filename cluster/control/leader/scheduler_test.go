@@ -1,0 +1,240 @@
+package leader
+
+import (
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"vipd/cluster/control/health"
+	"vipd/cluster/control/placement"
+	"vipd/cluster/core/consensus"
+	"vipd/cluster/core/promise"
+	"vipd/cluster/core/state"
+	"vipd/cluster/internal/clustertest"
+	"vipd/cluster/internal/parttest"
+	"vipd/cluster/platform"
+)
+
+// newTestScheduler returns the scheduler of node a, with a clock that the test advances.
+func newTestScheduler(raft *consensus.Node, nodes NodeHealth) (*Scheduler, *manualClock) {
+	clock := &manualClock{now: promise.Instant(time.Hour)}
+	o := SchedulerOptions{Clock: clock, Log: clustertest.Quiet(), Proposer: proposerOf("a", raft), Nodes: nodes}
+	return NewScheduler(o), clock
+}
+
+// healthyNodes reports every node as healthy, except that the listed processes have failed.
+type healthyNodes struct{ failed []state.Process }
+
+func (healthyNodes) Health(view *state.State) placement.Health { return healthy(view) }
+func (w *healthyNodes) Failed(*state.State) []state.Process    { return w.failed }
+
+type manualClock struct {
+	platform.Clock
+	now promise.Instant
+}
+
+func (c *manualClock) Now() promise.Instant { return c.now }
+
+func healthy(view *state.State) placement.Health {
+	h := placement.Health{}
+	for name, n := range view.Nodes {
+		h[name] = placement.NodeHealth{Incarnation: n.Incarnation}
+	}
+	return h
+}
+
+// The leader gives a failed node's successor time to record its takeover, and assigns the group itself if it does not.
+func TestGroupsOfFailedNode(t *testing.T) {
+	alone := clustertest.Grow(t, clustertest.ClusterOf(t, "a", "b"),
+		clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")))
+	alone = clustertest.Grow(t, alone, clustertest.Give(alone, "b", "web"))
+	withSuccessor := clustertest.Grow(t, alone, state.Command{
+		SetSuccessors: &state.SetSuccessors{Next: map[string][]string{"web": {"a"}}},
+	})
+	for name, c := range map[string]struct {
+		view  *state.State
+		waits bool
+	}{"no successor": {alone, false}, "with a successor": {withSuccessor, true}} {
+		t.Run(name, func(t *testing.T) {
+			all := &healthyNodes{failed: []state.Process{clustertest.ProcessOf("b")}}
+			s, clock := newTestScheduler(clustertest.IdleRaft(t), all)
+			cmd, _ := s.decide(c.view)
+			if cmd == nil || cmd.Ended == nil {
+				t.Fatalf("decide() = %+v, want an Ended command", cmd)
+			}
+			view := clustertest.Grow(t, c.view, *cmd)
+			all.failed = nil
+			if c.waits {
+				for range 2 {
+					cmd, wait := s.decide(view)
+					if cmd != nil || wait > orphanGrace {
+						t.Fatalf("decide() = %+v, %v; want no command, and a wait of at most %v", cmd, wait, orphanGrace)
+					}
+					clock.now = clock.now.Add(orphanGrace / 2)
+				}
+			}
+			if cmd, _ = s.decide(view); cmd == nil || cmd.Assign == nil {
+				t.Fatalf("decide() = %+v, want an Assign command", cmd)
+			}
+			clustertest.Diff(t, "holder", "a", clustertest.Grow(t, view, *cmd).Assignments["web"].Holder)
+		})
+	}
+}
+
+// After all hosts restart, the successors wait for one lease. Their order is outdated, so the leader must decide
+// first, whenever it is woken.
+func TestLeaderAssignsBeforeSuccessorsAfterRestart(t *testing.T) {
+	view := clustertest.ClusterOf(t, strings.Split("abcdefghijklmnopq", "")...)
+	view = clustertest.Grow(t, view, clustertest.Groups(clustertest.Group("web", "10.0.0.1/24")))
+	view = clustertest.Grow(t, view, clustertest.Give(view, "b", "web"),
+		state.Command{SetSuccessors: &state.SetSuccessors{Next: map[string][]string{"web": {"a"}}}},
+		state.Command{Ended: &state.Ended{Processes: []state.Process{clustertest.ProcessOf("b")}}})
+	s, clock := newTestScheduler(clustertest.IdleRaft(t), &healthyNodes{})
+	for began := clock.now; ; clock.now = clock.now.Add(10 * time.Millisecond) {
+		cmd, wait := s.decide(view)
+		if cmd != nil && cmd.Assign != nil {
+			return
+		}
+		if due := clock.now.Sub(began) + wait; due > view.Profile.Lease*3/4 {
+			t.Fatalf("the leader decides after %v, too close to the successors' takeover after %v",
+				due, view.Profile.Lease)
+		}
+	}
+}
+
+func TestSuccessorsFollowChanges(t *testing.T) {
+	t.Parallel()
+	a := clustertest.RaftOfOne(t)
+	for _, name := range []string{"b", "c"} {
+		mustCommit(t, a, state.Command{Join: &state.Join{Node: clustertest.NodeNamed(name)}},
+			clustertest.StartedCommand(name))
+	}
+	g := clustertest.Group("web", "10.0.0.1/24")
+	g.Priorities = map[string]int{"a": 90, "b": 200}
+	mustCommit(t, a, clustertest.Groups(g))
+	s, _ := newTestScheduler(a, &healthyNodes{})
+	settle(t, s)
+	web := a.View().Assignments["web"]
+	clustertest.Diff(t, "holder and successors", []string{"b", "c", "a"}, append([]string{web.Holder}, web.Next...))
+	mustCommit(t, a, state.Command{Drain: &state.Drain{Node: "c", On: true}})
+	settle(t, s)
+	clustertest.Diff(t, "successors without c", []string{"a"}, a.View().Assignments["web"].Next)
+}
+
+// settle runs a scheduler until nothing is due.
+func settle(t *testing.T, s *Scheduler) {
+	t.Helper()
+	clustertest.Eventually(t, "nothing is left to do", func() bool { return s.step(t.Context()) > proposalRetry })
+}
+
+// mustCommit commits commands, and fails the test if one is rejected.
+func mustCommit(t testing.TB, raft *consensus.Node, commands ...state.Command) {
+	t.Helper()
+	for _, cmd := range commands {
+		result, err := raft.Propose(t.Context(), cmd)
+		clustertest.Check(t, err)
+		clustertest.Check(t, result.Err)
+	}
+}
+
+// A fault that affects many groups causes one command, however often the scheduler is woken.
+func TestABurstIsOneDecision(t *testing.T) {
+	t.Parallel()
+	a := clustertest.RaftOfOne(t)
+	mustCommit(t, a, state.Command{Join: &state.Join{Node: clustertest.NodeNamed("b")}}, clustertest.StartedCommand("b"))
+	var list []state.Group
+	for i := range 50 {
+		list = append(list, clustertest.Group(fmt.Sprintf("g%d", i), fmt.Sprintf("10.0.0.%d/24", i+1)))
+	}
+	mustCommit(t, a, clustertest.Groups(list...))
+	mustCommit(t, a, clustertest.Give(a.View(), "b", names(list)...))
+	nodes := &carrierLossNodes{groups: list}
+	c, _ := newTestScheduler(a, nodes)
+	clustertest.Runs(t, c.Run)
+	nodes.Store(true)
+	for i := range 1000 {
+		parttest.Deliver(t, c.Proposer.Reports, "b", health.Report{
+			Interfaces: map[string]string{"eth0": fmt.Sprint("problem ", i)},
+		})
+	}
+	clustertest.Eventually(t, "a holds all groups", func() bool { return len(a.View().AssignedTo("a")) == len(list) })
+	commands := map[time.Time]bool{} // identified by their timestamps
+	for _, assignment := range a.View().Assignments {
+		commands[assignment.Since] = true
+	}
+	clustertest.Diff(t, "commands", 1, len(commands))
+}
+
+// carrierLossNodes reports that b has lost its carrier once the flag is set.
+type carrierLossNodes struct {
+	healthyNodes
+	atomic.Bool
+	groups []state.Group
+}
+
+func (i *carrierLossNodes) Health(view *state.State) placement.Health {
+	h := healthy(view)
+	if !i.Load() {
+		return h
+	}
+	why := map[string]string{}
+	for _, g := range i.groups {
+		why[g.Name] = "its interface eth0 has no carrier"
+	}
+	h["b"] = placement.NodeHealth{Incarnation: view.Nodes["b"].Incarnation, Ineligible: why}
+	return h
+}
+
+func names(list []state.Group) []string {
+	var all []string
+	for _, g := range list {
+		all = append(all, g.Name)
+	}
+	return all
+}
+
+// A node that failed twice while holding a group is flapping. Its new process learns that from the state.
+func TestRepeatedlyFailingNodeFlaps(t *testing.T) {
+	t.Parallel()
+	a := clustertest.RaftOfOne(t)
+	mustCommit(t, a, state.Command{Join: &state.Join{Node: clustertest.NodeNamed("b")}})
+	g := clustertest.Group("web", "10.0.0.1/24")
+	g.Priorities = map[string]int{"b": 200}
+	mustCommit(t, a, clustertest.Groups(g))
+	all := &flappingNodes{}
+	s, clock := newTestScheduler(a, all)
+	holder := func() string { return a.View().Assignments["web"].Holder }
+	for range 2 {
+		mustCommit(t, a, clustertest.StartedCommand("b"))
+		settle(t, s)
+		clustertest.Diff(t, "holder while b runs", "b", holder())
+		mustCommit(t, a, state.Command{
+			Ended: &state.Ended{Processes: []state.Process{clustertest.ProcessOf("b")}, Failed: true},
+		})
+		settle(t, s)
+		clock.now = clock.now.Add(orphanGrace)
+		settle(t, s)
+		clustertest.Diff(t, "holder after b failed", "a", holder())
+	}
+	mustCommit(t, a, clustertest.StartedCommand("b"))
+	settle(t, s)
+	clustertest.Diff(t, "holder after b's second return", "a", holder())
+	clustertest.Diff(t, "flaps", []string{"web"}, all.flaps)
+}
+
+// flappingNodes are healthy, and b flaps if the state says so.
+type flappingNodes struct {
+	healthyNodes
+	flaps []string
+}
+
+func (f *flappingNodes) Health(view *state.State) placement.Health {
+	h := healthy(view)
+	b := h["b"]
+	f.flaps = new(placement.Flaps).Update(view, "b", func() placement.NodeHealth { return b }, 0)
+	b.Flapping = f.flaps
+	h["b"] = b
+	return h
+}

@@ -1,0 +1,363 @@
+package placement
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"vipd/cluster/core/state"
+)
+
+// Plan is the result of [Decide].
+type Plan struct {
+	// Moves are the changes to commit now.
+	Moves []state.Move
+	// Pending must be passed to the next call of Decide.
+	Pending PendingPreemptions
+	// Next is when the earliest preempt_delay expires, on the caller's clock. It is 0 if no delay is running.
+	Next time.Duration
+}
+
+// PendingPreemptions maps a group name to the preemption that is waiting for the group's preempt_delay.
+type PendingPreemptions map[string]Preemption
+
+// Preemption records that Node has been better than a group's holder since a time on the caller's clock.
+type Preemption struct {
+	Node  string
+	Since time.Duration
+}
+
+// Decide returns the moves that s and h call for.
+//
+// now and pending matter only for preempt_delay. now is a reading of any monotonic clock, and pending is Plan.Pending
+// from the previous call, or nil for the first one.
+func Decide(s *state.State, h Health, now time.Duration, pending PendingPreemptions) Plan {
+	return decide(s, h, now, pending, slices.Sorted(maps.Keys(s.Groups)))
+}
+
+// decide is Decide for the named groups and their `together` sets. It reorders groups.
+func decide(s *state.State, h Health, now time.Duration, pending PendingPreemptions, groups []string) Plan {
+	d := decider{
+		state:   s,
+		health:  h,
+		now:     now,
+		pending: pending,
+		plan:    Plan{Pending: PendingPreemptions{}},
+		holders: HoldersOf(s),
+	}
+	d.sort(groups)
+	decidedSets := map[string]bool{}
+	for _, name := range groups {
+		g := s.Groups[name]
+		if g.Together != "" && decidedSets[g.Together] {
+			continue
+		}
+		decidedSets[g.Together] = true
+		if set := setOf(s, g); d.isFrozen(set) {
+			d.decideFrozen(set)
+		} else {
+			d.decideSet(set)
+		}
+	}
+	return d.plan
+}
+
+// decider holds the inputs and the growing result of one call of decide.
+type decider struct {
+	state   *state.State
+	health  Health
+	now     time.Duration
+	pending PendingPreemptions // from the previous call
+	plan    Plan
+	holders *Holders // includes the moves planned so far
+}
+
+// sort puts groups in the order in which they are decided.
+//
+// Groups in an `apart` set come last, because they must avoid the others. Among them, groups without a holder come
+// first, starting with the one that has the fewest candidates. The rest follow in the order of how much priority they
+// gain by moving. The sort is stable.
+func (d *decider) sort(groups []string) {
+	keys := map[string]int{}
+	for _, name := range groups {
+		keys[name] = d.sortKey(d.state.Groups[name])
+	}
+	slices.SortStableFunc(groups, func(a, b string) int { return cmp.Compare(keys[a], keys[b]) })
+}
+
+func (d *decider) sortKey(g *state.Group) int {
+	if g.Apart.Set == "" {
+		return math.MinInt
+	}
+	var candidates, bestPriority, holdingPriority int
+	for _, c := range Rank(d.state, d.health, g, d.holders) {
+		switch {
+		case c.Node == d.holders.holder[g.Name] && c.MayKeep:
+			holdingPriority = c.HoldingPriority
+		case c.Eligible:
+			candidates++
+			bestPriority = max(bestPriority, c.Priority)
+		}
+	}
+	if holdingPriority == 0 {
+		return candidates - math.MaxInt/2
+	}
+	return holdingPriority - bestPriority
+}
+
+// decideSet places one `together` set. Most sets consist of a single group.
+func (d *decider) decideSet(set []*state.Group) {
+	holders := d.holders.of(set)
+	if d.obviouslyStays(set, holders) || d.awaitsReports(set) {
+		return
+	}
+	sorted := 1
+	if slices.ContainsFunc(set, func(g *state.Group) bool { return g.Balance }) {
+		sorted = len(d.holders.nodes) // rebalance needs the complete order.
+	}
+	ranking := d.holders.rank(d.state, d.health, set[0], sorted)
+	i := slices.IndexFunc(ranking, func(c Candidate) bool { return len(holders) == 1 && c.Node == holders[0] })
+	if i < 0 || ranking[i].removalReason(ranking[0]).Cause != "" {
+		d.reassign(set, ranking)
+		return
+	}
+	holder := ranking[i]
+	if move := d.preemption(set, holder, ranking); move.To != "" {
+		d.moveSet(set, move)
+	} else if holder.Eligible {
+		// Groups that are new to the set join the holder once it has reported that it can hold them.
+		d.moveSet(set, state.Move{To: holder.Node, Reason: state.Reason{Cause: state.ForTogether, Node: holder.Node}})
+	}
+}
+
+// obviouslyStays is a fast path that avoids ranking all nodes for the typical group, whose holder is healthy and cannot
+// be preempted.
+func (d *decider) obviouslyStays(set []*state.Group, holders []string) bool {
+	g := set[0]
+	independent := len(set) == 1 && !g.Balance && g.Apart.Set == ""
+	if !independent || len(holders) != 1 || d.state.Nodes[holders[0]] == nil {
+		return false
+	}
+	holder := d.evaluate(holders[0], set)
+	if !holder.MayKeep || holder.Refused {
+		return false
+	}
+	hasHigherPriority := func(node string) bool {
+		return clampPriority(g.PriorityOn(node)+d.health[node].Adjust[g.Name].By) > holder.HoldingPriority
+	}
+	return !g.Preempt || !slices.ContainsFunc(d.holders.nodes, hasHigherPriority)
+}
+
+// awaitsReports reports whether a new set must wait for some node to report on it. Without the wait, the first node to
+// report would get every new group.
+func (d *decider) awaitsReports(set []*state.Group) bool {
+	isPending := func(node string) bool { return d.evaluate(node, set).Pending }
+	return d.isNew(set) && slices.ContainsFunc(d.holders.nodes, isPending)
+}
+
+// isNew reports whether no group of the set has ever had a holder.
+func (d *decider) isNew(set []*state.Group) bool {
+	for _, g := range set {
+		if !d.state.Assignments[g.Name].IsNew() {
+			return false
+		}
+	}
+	return true
+}
+
+func (d *decider) evaluate(node string, set []*state.Group) Candidate {
+	return d.holders.evaluateSet(d.state.Nodes[node], d.health[node], set, set[0])
+}
+
+// reassign gives a set that no single holder can keep to the best node. If no node is eligible, the set is unassigned.
+func (d *decider) reassign(set []*state.Group, ranking []Candidate) {
+	move := state.Move{Reason: d.reassignReason(set, ranking)}
+	if len(ranking) > 0 && ranking[0].Eligible {
+		move.To = ranking[0].Node
+		move.Reason.Priority = ranking[0].Priority
+	} else {
+		move.Reason.NoCandidate = true
+	}
+	d.moveSet(set, move)
+}
+
+// reassignReason returns why a set needs a new holder.
+func (d *decider) reassignReason(set []*state.Group, ranking []Candidate) state.Reason {
+	holders := d.holders.of(set)
+	for _, holder := range holders {
+		for _, c := range ranking {
+			if why := c.removalReason(ranking[0]); c.Node == holder && why.Cause != "" {
+				return why
+			}
+		}
+	}
+	if len(holders) > 1 {
+		return state.Reason{Cause: state.SetSplit, Detail: set[0].Together}
+	}
+	return d.state.Assignments[set[0].Name].Reason.Lost()
+}
+
+// preemption returns the move that takes a set from a holder that could keep it. To is empty if the set stays.
+//
+// Every group of the set must allow preemption, and the longest preempt_delay applies. A holder that an operator chose
+// keeps the set until it becomes less healthy than it was at that time.
+func (d *decider) preemption(set []*state.Group, holder Candidate, ranking []Candidate) state.Move {
+	for _, g := range set {
+		a := d.state.Assignments[g.Name]
+		pinned := a.Pinned && holder.Deficit <= a.Deficit
+		if !g.Preempt || pinned {
+			return state.Move{}
+		}
+	}
+	slowest := slices.MaxFunc(set, func(a, b *state.Group) int { return cmp.Compare(a.PreemptDelay, b.PreemptDelay) })
+	move := d.improvement(slowest, holder, ranking, len(set))
+	if move.To == "" || d.delayPreemption(slowest, move.To) {
+		return state.Move{}
+	}
+	return move
+}
+
+// improvement returns a move from holder to a better node, for a set of the given size. To is empty if no node is
+// better.
+//
+// Each such move reduces `apart` conflicts, or else raises the priority, or else evens out the load. A sequence of them
+// therefore terminates.
+func (d *decider) improvement(g *state.Group, holder Candidate, ranking []Candidate, size int) state.Move {
+	best := ranking[0]
+	switch {
+	case !best.canPreempt():
+	case best.ApartConflicts < holder.ApartConflicts:
+		return state.Move{To: best.Node, Reason: state.Reason{Cause: state.ForApart, Node: holder.Node}}
+	case best.Priority > holder.HoldingPriority:
+		reason := state.Reason{
+			Cause:       state.ForPriority,
+			Node:        holder.Node,
+			Priority:    best.Priority,
+			OldPriority: holder.HoldingPriority,
+		}
+		if holder.HoldingPriority != g.PriorityOn(holder.Node) {
+			reason.Detail = holder.Adjusted
+		}
+		wouldKeepIfHealthy := best.Priority <= holder.HoldingPriority+holder.Deficit
+		return state.Move{To: best.Node, Reason: reason, Fault: wouldKeepIfHealthy}
+	case g.Balance:
+		return d.rebalance(holder, ranking, size)
+	}
+	return state.Move{}
+}
+
+// rebalance returns a move to a node that is as good as the holder and would, after the move, still hold fewer groups
+// than the holder does now. To is empty if there is no such node.
+func (d *decider) rebalance(holder Candidate, ranking []Candidate, size int) state.Move {
+	// Equally good nodes are ranked by load, so only the first one needs to be considered.
+	i := slices.IndexFunc(ranking, func(c Candidate) bool {
+		equallyGood := c.ApartConflicts == holder.ApartConflicts && c.Priority == holder.HoldingPriority
+		return c.canPreempt() && c.Node != holder.Node && equallyGood
+	})
+	if i < 0 {
+		return state.Move{}
+	}
+	to := ranking[i].Node
+	load := d.holders.load
+	if load[holder.Node]-load[to] <= size {
+		return state.Move{}
+	}
+	return state.Move{
+		To: to,
+		Reason: state.Reason{
+			Cause: state.ForBalance, Node: holder.Node, Priority: load[to], OldPriority: load[holder.Node],
+		},
+	}
+}
+
+// delayPreemption starts or continues g's preempt_delay in favour of node, and reports whether it is still running.
+func (d *decider) delayPreemption(g *state.Group, node string) bool {
+	if g.PreemptDelay == 0 {
+		return false
+	}
+	pending := d.pending[g.Name]
+	if pending.Node != node {
+		pending = Preemption{Node: node, Since: d.now}
+	}
+	d.plan.Pending[g.Name] = pending
+	due := pending.Since + g.PreemptDelay
+	if due <= d.now {
+		return false
+	}
+	if d.plan.Next == 0 || due < d.plan.Next {
+		d.plan.Next = due
+	}
+	return true
+}
+
+// isFrozen reports whether `vipctl pause` keeps a set in place. Explicit requests still take effect during a pause: new
+// groups are placed, and drained or leaving nodes give up their groups.
+func (d *decider) isFrozen(set []*state.Group) bool {
+	if d.state.Paused == nil {
+		return false
+	}
+	for _, g := range set {
+		holder := d.state.Nodes[d.state.Assignments[g.Name].Holder]
+		if holder.Live() && (holder.Drained || holder.Leaving) {
+			return false
+		}
+	}
+	return !d.isNew(set)
+}
+
+// decideFrozen makes the few changes that a pause allows. An unfit holder releases its groups and gets them back when
+// it recovers, and a group that is new to the set joins the others. No group moves from one node to another.
+func (d *decider) decideFrozen(set []*state.Group) {
+	for _, g := range set {
+		a := d.state.Assignments[g.Name]
+		if a.Holder != "" {
+			h := d.health[a.Holder]
+			if h.Incarnation == d.state.Nodes[a.Holder].Incarnation && h.Unfit != "" {
+				d.add(g, state.Move{
+					Reason: state.Reason{Cause: h.unfitCause(), Node: a.Holder, Detail: h.Unfit, Paused: true},
+				})
+			}
+			continue
+		}
+		for _, c := range Rank(d.state, d.health, g, d.holders) {
+			switch {
+			case !c.Eligible:
+			case c.Node == a.Last:
+				d.add(g, state.Move{
+					To: c.Node, Reason: state.Reason{Cause: state.NodeReturned, Node: c.Node, Paused: true},
+				})
+			case a.IsNew() && slices.Equal(d.holders.of(set), []string{c.Node}):
+				d.add(g, state.Move{To: c.Node, Reason: state.Reason{Cause: state.ForTogether, Node: c.Node}})
+			}
+		}
+	}
+}
+
+// moveSet plans move for each group of the set that is not already at its destination.
+func (d *decider) moveSet(set []*state.Group, move state.Move) {
+	for _, g := range set {
+		if d.state.Assignments[g.Name].Holder != move.To {
+			d.add(g, move)
+		}
+	}
+}
+
+// add plans a move of one group. Groups with the same destination and reason share a Move, which keeps log entries
+// small.
+func (d *decider) add(g *state.Group, move state.Move) {
+	current := d.state.Assignments[g.Name]
+	if n := d.state.Nodes[current.Holder]; n != nil && evaluate(n, d.health[n.Name], g).AtFault {
+		move.Fault = true
+	}
+	d.holders.move(g, move.To)
+	i := slices.IndexFunc(d.plan.Moves, func(m state.Move) bool {
+		return m.To == move.To && m.Reason == move.Reason && m.Fault == move.Fault
+	})
+	if i < 0 {
+		i = len(d.plan.Moves)
+		d.plan.Moves = append(d.plan.Moves, move)
+	}
+	d.plan.Moves[i].Groups = append(d.plan.Moves[i].Groups, state.Expected{Group: g.Name, Generation: current.Generation})
+}

@@ -1,0 +1,63 @@
+package probe
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"vipd/cluster/platform"
+)
+
+// isolationThreshold is in how many steps in a row the evidence must be against a port before it counts as isolated.
+// When a whole network fails, the nodes notice one after another, and each must have time to report.
+const isolationThreshold = 3
+
+// port is the state of an interface on which this node exchanges hellos.
+type port struct {
+	iface  string
+	socket platform.HelloSocket
+
+	lastHello map[string]time.Time // by peer; initially the time at which its hellos were first expected
+	missing   []string             // the peers whose hellos have timed out, sorted
+	tie       *tie                 // nil while the hellos are conclusive
+
+	workedAt time.Time // when the port was last known to work
+	strikes  int       // consecutive steps with evidence against the port
+	isolated bool      // stays set until there is evidence that the port works
+}
+
+func newPort(iface string, socket platform.HelloSocket, now time.Time) *port {
+	return &port{iface: iface, socket: socket, lastHello: map[string]time.Time{}, workedAt: now}
+}
+
+// updateMissing determines which of the sorted peers have timed out.
+func (p *port) updateMissing(now time.Time, peers []string) {
+	maps.DeleteFunc(p.lastHello, func(peer string, _ time.Time) bool {
+		_, expected := slices.BinarySearch(peers, peer)
+		return !expected
+	})
+	p.missing = nil
+	for _, peer := range peers {
+		if p.lastHello[peer].IsZero() {
+			p.lastHello[peer] = now
+		}
+		if now.Sub(p.lastHello[peer]) > helloTimeout {
+			p.missing = append(p.missing, peer)
+		}
+	}
+}
+
+// markWorking records evidence that the port worked at the given time.
+func (p *port) markWorking(at time.Time) {
+	p.workedAt = at
+	p.strikes = 0
+	p.isolated = false
+}
+
+// strike records evidence that the port does not work.
+func (p *port) strike() {
+	p.strikes++
+	if p.strikes >= isolationThreshold {
+		p.isolated = true
+	}
+}

@@ -1,0 +1,308 @@
+package probe
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"net/netip"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"vipd/cluster/control/health"
+	"vipd/cluster/core/consensus"
+	"vipd/cluster/core/state"
+	"vipd/cluster/loop"
+	"vipd/cluster/platform"
+)
+
+const (
+	// helloInterval is the interval between a node's hellos, and between its evaluations of the hellos of others.
+	helloInterval = 300 * time.Millisecond
+	// helloTimeout is how long a peer's hellos may be absent before they count as missing. Two in a row may be lost.
+	helloTimeout = 7 * helloInterval / 2
+)
+
+// SegmentKernel is the part of [platform.Kernel] that a Segment probe uses.
+type SegmentKernel interface {
+	Resolver
+	OpenHelloSocket(iface string) (platform.HelloSocket, error)
+	Neighbors(iface string) ([]netip.Addr, error)
+}
+
+// SegmentOptions configure a Segment probe.
+type SegmentOptions struct {
+	Node      string // the name of this node
+	ClusterID string // hellos of other clusters are ignored
+	Log       *slog.Logger
+	Replica   consensus.Replica
+	Reports   *health.Reports
+	Kernel    SegmentKernel
+	// OnChange is called when the result of Segment.Status has changed. It must not block.
+	OnChange func()
+}
+
+// Segment finds out whether this node is isolated from the networks of the groups. A switch port can keep its carrier
+// and stop forwarding. If the cluster uses another network, the holder then keeps its lease while no client reaches it.
+//
+// Every node broadcasts hellos on the interfaces of the groups. A node is isolated if a majority of those nodes
+// exchanges hellos without it. If there is no such majority, as between two hosts, the nodes break the tie by probing
+// hosts outside the cluster: a node is isolated if it reaches none of them while a peer does.
+//
+// A node sends nothing on an interface if all groups there have `probe: false`, or if a peer has the same MAC address.
+type Segment struct {
+	opts  SegmentOptions
+	ports map[string]*port // by interface; used only by Run
+
+	mu     sync.Mutex
+	status SegmentStatus
+}
+
+// SegmentStatus is the result of a Segment probe. All maps are keyed by interface.
+type SegmentStatus struct {
+	// MissingHellos has an entry for each interface on which this node exchanges hellos. The entry lists the peers
+	// whose hellos do not arrive, sorted.
+	MissingHellos map[string][]string
+	// NeighborTests has an entry while a tie is being broken.
+	NeighborTests map[string]health.NeighborTest
+	// IsolatedSince has an entry while this node is isolated: the last time at which the interface is known to have
+	// worked.
+	IsolatedSince map[string]time.Time
+}
+
+// NewSegment returns a Segment probe that sends nothing until Run is called.
+func NewSegment(opts SegmentOptions) *Segment {
+	return &Segment{opts: opts, ports: map[string]*port{}}
+}
+
+// Status returns the latest result. The caller must not modify it.
+func (s *Segment) Status() SegmentStatus {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.status
+}
+
+// Run exchanges hellos until ctx ends.
+func (s *Segment) Run(ctx context.Context) error {
+	last := time.Now()
+	for loop.Sleep(ctx, time.Until(loop.NextBeat(last.Add(helloInterval/2), helloInterval))) {
+		now := time.Now()
+		if now.Sub(last) > helloTimeout {
+			for _, p := range s.ports {
+				clear(p.lastHello) // this process was stalled, which is not the fault of its peers
+			}
+		}
+		last = now
+		s.step(ctx, now)
+	}
+	for iface := range s.ports {
+		s.closePort(iface)
+	}
+	return nil
+}
+
+func (s *Segment) step(ctx context.Context, now time.Time) {
+	view := s.opts.Replica.View()
+	s.updatePorts(now, view)
+	var tied []*port
+	for _, p := range s.ports {
+		if s.sendHello(p) && s.evaluateHellos(now, p) {
+			tied = append(tied, p)
+		}
+	}
+	if len(tied) > 0 {
+		reports := s.opts.Reports.Current()
+		var tests sync.WaitGroup // all VLANs of a failed port are tied at once
+		for _, p := range tied {
+			tests.Go(func() { s.breakTie(ctx, now, view, reports, p) })
+		}
+		tests.Wait()
+	}
+	s.publish()
+}
+
+// updatePorts opens a port on each interface where this node should exchange hellos, and closes all others.
+func (s *Segment) updatePorts(now time.Time, view *state.State) {
+	own, _ := s.opts.Reports.Of(s.opts.Node)
+	wanted := func(iface string) bool {
+		problem, reported := own.Interfaces[iface]
+		return reported && problem == "" && view.Catalog().Probed[iface] && s.opts.Reports.SharesMAC(iface) == ""
+	}
+	for iface := range s.ports {
+		if !wanted(iface) {
+			s.closePort(iface)
+		}
+	}
+	for iface := range own.Interfaces {
+		// Until all peers have reported on the interface, one of them may turn out to have the same MAC address.
+		if s.ports[iface] != nil || !wanted(iface) || !s.opts.Reports.AllReportOn(view, iface) {
+			continue
+		}
+		socket, err := s.opts.Kernel.OpenHelloSocket(iface)
+		if err != nil {
+			s.opts.Log.Debug("cannot exchange hellos", "interface", iface, "error", err)
+			continue
+		}
+		s.ports[iface] = newPort(iface, socket, now)
+	}
+}
+
+func (s *Segment) closePort(iface string) {
+	if err := s.ports[iface].socket.Close(); err != nil {
+		s.opts.Log.Debug("cannot close the hello socket", "interface", iface, "error", err)
+	}
+	delete(s.ports, iface)
+}
+
+// sendHello reports whether the hello was sent. If not, it closes the port, so that the next step opens it again: the
+// interface may have been replaced by another one of the same name.
+func (s *Segment) sendHello(p *port) bool {
+	err := p.socket.Send([]byte(s.opts.ClusterID + "\n" + s.opts.Node))
+	if err != nil {
+		s.opts.Log.Debug("cannot send a hello", "interface", p.iface, "error", err)
+		s.closePort(p.iface)
+	}
+	return err == nil
+}
+
+// evaluateHellos updates a port from the hellos that it received and those that the peers report as missing. It returns
+// true if the hellos cannot tell whether the port works.
+func (s *Segment) evaluateHellos(now time.Time, p *port) (tied bool) {
+	for _, hello := range p.socket.Receive() {
+		if cluster, peer, ok := strings.Cut(string(hello), "\n"); ok && cluster == s.opts.ClusterID {
+			p.lastHello[peer] = now
+		}
+	}
+	segment := s.opts.Reports.MissingHellos(p.iface)
+	delete(segment, s.opts.Node)
+	p.updateMissing(now, slices.Sorted(maps.Keys(segment)))
+	segment[s.opts.Node] = p.missing
+
+	// The last peer may disappear while the port is isolated. That does not repair the port.
+	stillIsolated := len(segment) == 1 && p.isolated
+	if stillIsolated || !segment.HasMainPart() {
+		return true
+	}
+	p.tie = nil
+	if segment.InMainPart(s.opts.Node) {
+		// A failure shows in the hellos only after the timeout, and in a peer's report one step later.
+		p.markWorking(now.Add(-helloTimeout - 2*helloInterval))
+	} else {
+		p.strike()
+	}
+	return false
+}
+
+// breakTie probes hosts outside the cluster through a port, and compares the result with those of the peers.
+func (s *Segment) breakTie(
+	ctx context.Context, now time.Time, view *state.State, reports map[string]health.Report, p *port,
+) {
+	if p.tie == nil {
+		p.tie = &tie{since: now}
+	}
+	peers := peerTests(view, reports, s.opts.Node, p.iface)
+	if !p.tie.isDue(now, peers) {
+		return
+	}
+	if !p.tie.test.Reached {
+		p.tie.remember(s.neighbors(view, reports[s.opts.Node], p.iface))
+	}
+	p.tie.record(now, s.firstToReply(ctx, view, p.iface, p.tie.targets(peers)))
+
+	switch {
+	case p.tie.test.Reached:
+		p.markWorking(now)
+	case slices.ContainsFunc(peers, func(test health.NeighborTest) bool { return test.Reached }):
+		p.strike()
+	default:
+		p.strikes = 0 // no node reaches a neighbour, so the whole network may be down
+	}
+}
+
+// peerTests returns the neighbour tests of the live peers that share a group on iface with self. Other peers may be on
+// a different network that merely has the same interface name.
+func peerTests(view *state.State, reports map[string]health.Report, self, iface string) []health.NeighborTest {
+	var tests []health.NeighborTest
+	for _, peer := range slices.Sorted(maps.Keys(reports)) {
+		test, tied := reports[peer].NeighborTests[iface]
+		if tied && isTarget(view, self, peer) && shareGroup(view, iface, self, peer) {
+			tests = append(tests, test)
+		}
+	}
+	return tests
+}
+
+// shareGroup reports whether both nodes may hold some group that has an address on iface.
+func shareGroup(view *state.State, iface, a, b string) bool {
+	mayHold := func(name string, group *state.Group) bool {
+		node := view.Nodes[name]
+		return node != nil && !node.IsWitness() && group.Excludes(node) == ""
+	}
+	return slices.ContainsFunc(view.Catalog().ByInterface[iface], func(ip netip.Addr) bool {
+		group := view.GroupOf(ip)
+		return mayHold(a, group) && mayHold(b, group)
+	})
+}
+
+// neighbors returns hosts that should reply on iface: the gateways, and then the hosts that this one talked to most
+// recently. On a holder, those are its clients.
+func (s *Segment) neighbors(view *state.State, own health.Report, iface string) []netip.Addr {
+	var ips []netip.Addr
+	for _, gateway := range own.Gateways {
+		if slices.ContainsFunc(own.Networks[iface], func(network netip.Prefix) bool {
+			return network.Contains(gateway)
+		}) {
+			ips = append(ips, gateway)
+		}
+	}
+	recent, err := s.opts.Kernel.Neighbors(iface)
+	if err != nil {
+		s.opts.Log.Debug("cannot read the neighbour table", "interface", iface, "error", err)
+	}
+	return slices.DeleteFunc(append(ips, recent...), func(ip netip.Addr) bool { return view.GroupOf(ip) != nil })
+}
+
+// firstToReply probes all targets once, and returns the first one for which a host outside the cluster replies. It
+// returns the zero Addr if there is none.
+func (s *Segment) firstToReply(ctx context.Context, view *state.State, iface string, targets []netip.Addr) netip.Addr {
+	members := s.opts.Reports.MACs()
+	for _, family := range byFamily(targets) {
+		replies, err := s.opts.Kernel.Resolve(ctx, iface, family, view.VirtualAddresses(), replyTimeout)
+		if err != nil {
+			s.opts.Log.Debug("cannot probe neighbours", "interface", iface, "error", err)
+		}
+		for _, ip := range family {
+			if mac := replies[ip]; mac != nil && !health.ContainsMAC(members, mac) {
+				return ip
+			}
+		}
+	}
+	return netip.Addr{}
+}
+
+// publish makes the state of the ports available to Status.
+func (s *Segment) publish() {
+	status := SegmentStatus{
+		MissingHellos: map[string][]string{},
+		NeighborTests: map[string]health.NeighborTest{},
+		IsolatedSince: map[string]time.Time{},
+	}
+	for iface, p := range s.ports {
+		status.MissingHellos[iface] = p.missing
+		if p.tie != nil {
+			status.NeighborTests[iface] = p.tie.test
+		}
+		if p.isolated {
+			status.IsolatedSince[iface] = p.workedAt
+		}
+	}
+	s.mu.Lock()
+	changed := !reflect.DeepEqual(status, s.status)
+	s.status = status
+	s.mu.Unlock()
+	if changed {
+		s.opts.OnChange()
+	}
+}

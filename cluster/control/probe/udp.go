@@ -1,0 +1,122 @@
+package probe
+
+import (
+	"maps"
+	"slices"
+	"sync"
+
+	"vipd/cluster/control/health"
+	"vipd/cluster/core/consensus"
+	"vipd/cluster/core/promise"
+	"vipd/cluster/core/state"
+	"vipd/cluster/loop"
+	"vipd/cluster/platform"
+)
+
+// UDPOptions configure a UDP probe.
+type UDPOptions struct {
+	Node    string // the name of this node
+	Clock   platform.Clock
+	Replica consensus.Replica
+	// OnChange is called when the result of UDP.Unreachable has changed. It must not block.
+	OnChange func()
+}
+
+// UDP finds the live peers whose datagrams do not reach this node. It sends nothing itself, because lease renewals flow
+// all the time: a voter expects them from every member, and a learner expects acknowledgements from every voter.
+type UDP struct {
+	opts UDPOptions
+
+	mu            sync.Mutex
+	lastReceived  map[string]promise.Instant // by peer
+	expectedSince map[string]promise.Instant // by peer
+	evaluatedAt   promise.Instant
+	unreachable   []string // sorted
+}
+
+// NewUDP returns a UDP probe. The caller passes all received messages to Receive.
+func NewUDP(opts UDPOptions) *UDP {
+	return &UDP{opts: opts, lastReceived: map[string]promise.Instant{}, expectedSince: map[string]promise.Instant{}}
+}
+
+// Unreachable returns the live peers from which no datagram has arrived for [health.UDPTimeout], sorted.
+func (p *UDP) Unreachable() []string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.unreachable
+}
+
+// Receive records the senders of messages and looks for peers that have timed out.
+func (p *UDP) Receive(messages []promise.Message) {
+	if p.update(p.opts.Replica.View(), p.opts.Clock.Now(), messages) {
+		p.opts.OnChange()
+	}
+}
+
+// update reports whether the set of unreachable peers has changed.
+func (p *UDP) update(view *state.State, now promise.Instant, messages []promise.Message) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, m := range messages {
+		p.lastReceived[p.sender(view, m)] = now
+	}
+
+	timeout := health.UDPTimeout(view)
+	elapsed := now.Sub(p.evaluatedAt)
+	if elapsed < timeout/6 {
+		return false // a voter receives far too many datagrams to go through all peers after each
+	}
+	p.evaluatedAt = now
+	if elapsed > max(timeout, 2*loop.Tick) {
+		clear(p.expectedSince) // not even a report has arrived, so this process itself was stalled or partitioned
+	}
+
+	maps.DeleteFunc(p.expectedSince, func(peer string, _ promise.Instant) bool { return !p.expects(view, peer) })
+	var unreachable []string
+	for _, peer := range slices.Sorted(maps.Keys(view.Nodes)) {
+		if !p.expects(view, peer) {
+			continue
+		}
+		if _, known := p.expectedSince[peer]; !known {
+			p.expectedSince[peer] = now
+		}
+		if now.Sub(max(p.expectedSince[peer], p.lastReceived[peer])) > timeout {
+			unreachable = append(unreachable, peer)
+		}
+	}
+	changed := !slices.Equal(unreachable, p.unreachable)
+	p.unreachable = unreachable
+	return changed
+}
+
+// expects reports whether this node and peer exchange lease renewals. Two learners do not.
+func (p *UDP) expects(view *state.State, peer string) bool {
+	if view.Nodes[peer].InDrill() || view.Nodes[p.opts.Node].InDrill() {
+		return false // the drill suppresses renewals, and with them their acknowledgements
+	}
+	return isTarget(view, p.opts.Node, peer) && (view.Votes(p.opts.Node) || view.Votes(peer))
+}
+
+// sender returns the member that sent a message, or "" if the message does not prove who that was. A process that runs
+// on a copy of a member's data directory reports and acknowledges under that member's name, but never renews a lease.
+func (p *UDP) sender(view *state.State, m promise.Message) string {
+	switch m := m.(type) {
+	case promise.RenewMessage:
+		return m.Node
+	case promise.RenewResponse:
+		if !view.Votes(p.opts.Node) { // a learner receives no renewals
+			return m.Voter
+		}
+	case promise.ReportMessage:
+		if n := view.Nodes[m.Node]; n != nil && n.Incarnation == m.Incarnation {
+			return m.Node
+		}
+	}
+	return ""
+}
+
+// isTarget reports whether self should expect peer to respond. A node with a restart-hold may be restarting.
+func isTarget(view *state.State, self, peer string) bool {
+	n := view.Nodes[peer]
+	return peer != self && n.Live() && n.ExtendedLease == 0
+}

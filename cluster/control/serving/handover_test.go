@@ -1,0 +1,181 @@
+package serving
+
+import (
+	"errors"
+	"net/netip"
+	"testing"
+
+	"vipd/cluster/condition"
+	"vipd/cluster/core/promise"
+	"vipd/cluster/core/state"
+	"vipd/cluster/internal/clustertest"
+)
+
+// sceneWithHooks returns a scene in which the group web has been granted and its prepare script is running.
+func sceneWithHooks(t *testing.T) *scene {
+	s := newScene(t)
+	g := clustertest.Group("web", "10.0.0.1/24")
+	g.Prepare = &state.Hook{Path: "/prepare"}
+	g.Release = &state.Hook{Path: "/release"}
+	s.specify(g)
+	s.move("web", "a")
+	s.expectStep("while preparing")
+	s.expectScript("prepare")
+	return s
+}
+
+func (s *scene) expectScript(name string) {
+	s.t.Helper()
+	clustertest.Diff(s.t, "script", name, clustertest.Await(s.t, "a script starts", s.scriptStarted))
+}
+
+// endScript makes the running script exit.
+func (s *scene) endScript(err error) {
+	s.scriptResult <- err
+	s.reconciler.scripts.workers.Wait()
+}
+
+// challenge assigns web to b, and lets b claim it.
+func (s *scene) challenge() {
+	s.assign("web", "b")
+	s.challenged = map[netip.Addr]bool{firstIP: true}
+}
+
+func (s *scene) expectClaim(when string, rank int, retain bool) {
+	s.t.Helper()
+	clustertest.Diff(s.t, "rank and retention "+when, []any{rank, retain}, []any{s.wants[0].Rank, s.wants[0].Retain})
+}
+
+var resetAndRemoveFirst = append([]string{"reset 10.0.0.1"}, removeFirst...)
+
+func TestPlannedMoveResetsConnectionsFirst(t *testing.T) {
+	s := sceneServing(t, "10.0.0.1/24")
+	s.assign("web", "b")
+	s.expectStep("before b has claimed the address") // b may be dead
+	s.expectClaim("while serving", 1, true)          // the former holder is now the first successor
+	s.challenge()
+	s.expectStep("once b has claimed it", resetAndRemoveFirst...)
+	s.expectClaim("after the release", 1, false)
+}
+
+func TestStopResetsConnectionsAndGivesTheAddressBack(t *testing.T) {
+	s := sceneServing(t, "10.0.0.1/24")
+	s.reconciler.SetStopping(true)
+	s.expectStep("at a stop", resetAndRemoveFirst...)
+	s.expectClaim("at a stop", promise.None, false)
+	s.reconciler.SetStopping(false)
+	s.expectStep("when the stop is called off", addFirst[1:]...)
+	s.expectClaim("when the stop is called off", promise.Chosen, true)
+}
+
+func TestGroupsThatKeepTheirConnections(t *testing.T) {
+	for name, change := range map[string]func(*state.Group){
+		"keep_connections": func(g *state.Group) { g.KeepConnections = true },
+		"guard: arp":       func(g *state.Group) { g.Guard = state.GuardARP },
+	} {
+		s := sceneServing(t, "10.0.0.1/24")
+		g := clustertest.Group("web", "10.0.0.1/24")
+		change(&g)
+		s.specify(g)
+		s.step()
+		s.expectClaim("with "+name, promise.Chosen, false)
+		s.reconciler.SetStopping(true)
+		s.expectStep("with "+name, removeFirst...)
+	}
+}
+
+func TestHandoverWaitsForTheScripts(t *testing.T) {
+	for _, releaseErr := range []error{nil, errors.New("exit status 1")} {
+		s := sceneWithHooks(t)
+		s.endScript(nil)
+		s.expectStep("after prepare", addFirst...)
+
+		s.challenge()
+		s.expectStep("before release", resetAndRemoveFirst...)
+		s.expectScript("release")
+		s.expectClaim("during release", promise.Leave, true)
+		clustertest.Diff(t, "idle during release", false, s.reconciler.IsIdle())
+
+		s.endScript(releaseErr)
+		s.expectStep("after release")
+		s.expectClaim("after release", promise.Leave, false)
+		clustertest.Diff(t, "idle after release", true, s.reconciler.IsIdle())
+		failed := condition.List(s.reconciler.Status().Conditions).Has(condition.ReleaseFailed, "web")
+		clustertest.Diff(t, "failure reported", releaseErr != nil, failed)
+	}
+}
+
+func TestFailedPrepareGivesTheGroupUp(t *testing.T) {
+	s := sceneWithHooks(t)
+	s.endScript(errors.New("no database"))
+	s.expectStep("after the failure")
+	s.expectClaim("after the failure", promise.None, false)
+	why := map[string]string{"web": "its prepare script failed: no database"}
+	status := s.reconciler.Status()
+	clustertest.Diff(t, "ineligible", why, status.Ineligible)
+	clustertest.Diff(t, "condition", true, condition.List(status.Conditions).Has(condition.PrepareFailed, "web"))
+
+	s.clock.advance(minBackoff)
+	status = s.reconciler.Status()
+	clustertest.Diff(t, "ineligible after the backoff", 0, len(status.Ineligible))
+	clustertest.Diff(t, "avoided after the backoff", why, status.Avoided)
+	s.expectStep("in the retry")
+	s.expectScript("prepare")
+	s.endScript(nil)
+	s.expectStep("after a success", addFirst...)
+	status = s.reconciler.Status()
+	clustertest.Diff(t, "problems after a success", 0, len(status.Avoided)+len(status.Conditions))
+}
+
+func TestLosingTheLeaseWaitsForNoScript(t *testing.T) {
+	s := sceneWithHooks(t)
+	s.gate.Shut()
+	s.expectStep("during prepare")
+	s.reconciler.scripts.workers.Wait() // returns only if the script is killed
+	s.step()
+	clustertest.Diff(t, "conditions", 0, len(s.reconciler.Status().Conditions))
+
+	s.grantAssigned()
+	s.expectStep("with a new lease")
+	s.expectScript("prepare")
+	s.endScript(nil)
+	s.expectStep("after prepare", addFirst...)
+	s.gate.Shut()
+	s.expectStep("while serving", removeFirst...)
+	clustertest.Diff(t, "idle", true, s.reconciler.IsIdle())
+}
+
+func TestMoveDuringPrepareKillsItAndRunsRelease(t *testing.T) {
+	s := sceneWithHooks(t)
+	s.challenge()
+	s.expectStep("to abort")
+	s.expectClaim("while prepare is being killed", promise.Leave, true)
+	s.reconciler.scripts.workers.Wait()
+	s.expectStep("to release")
+	s.expectScript("release")
+	s.expectClaim("during release", promise.Leave, true)
+}
+
+func TestPrepareWaitsForTheWholeGroup(t *testing.T) {
+	s := newScene(t)
+	g := clustertest.Group("web", "10.0.0.1/24", "10.0.0.2/24")
+	g.Prepare = &state.Hook{Path: "/prepare"}
+	s.specify(g)
+	s.assign("web", "a")
+	s.grant("10.0.0.1")
+	s.expectStep("with one grant")
+	clustertest.Diff(t, "idle", true, s.reconciler.IsIdle())
+	s.grant("10.0.0.2")
+	s.expectStep("with both grants")
+	s.expectScript("prepare")
+}
+
+// A large group is given back in batches, and between them no challenge may be known.
+func TestPartlyReleasedGroupIsNotServedAgain(t *testing.T) {
+	s := sceneServing(t, "10.0.0.1/24", "10.0.0.2/24")
+	s.challenge()
+	s.step()
+	s.gate.Revoke([]netip.Addr{firstIP})
+	s.challenged = nil
+	s.expectStep("between the batches")
+}

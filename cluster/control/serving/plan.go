@@ -1,0 +1,335 @@
+package serving
+
+import (
+	"cmp"
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	"vipd/cluster/control/placement"
+	"vipd/cluster/control/vrrprouter"
+	"vipd/cluster/core/lease"
+	"vipd/cluster/core/promise"
+	"vipd/cluster/core/state"
+)
+
+// partialGrantTimeout is how long a successor keeps an unchanging part of a group before it gives that part back.
+const partialGrantTimeout = 2 * time.Second
+
+// ineligibleTimeout is how long an ineligible holder waits for the newly assigned node to claim a group. It is shorter
+// than successorTimeout, so that such a holder never asks for the group back.
+const ineligibleTimeout = successorTimeout / 2
+
+// observation is everything that a plan depends on.
+type observation struct {
+	now      promise.Instant
+	view     *state.State
+	node     string
+	self     *state.Node // nil if this node is not a member
+	stopping bool
+
+	// groups are the groups that concern this node; see [relevantGroups].
+	groups    map[string]*state.Group
+	fitness   placement.NodeHealth
+	deadLinks map[string]bool // interfaces without a working port
+	// suspended has the groups that this node must not hold for now, because their prepare script has failed.
+	suspended map[string]bool
+	// scripts has the groups whose prepare or release script is running.
+	scripts map[string]Handover
+	// granted has the addresses that a quorum grants to this node.
+	granted map[netip.Addr]lease.Grant
+	// challenged has the granted addresses that the newly assigned holder is waiting for.
+	challenged map[netip.Addr]bool
+	// leaseAcquiredAt is when this node acquired its lease. It is lease.Never while the node has none.
+	leaseAcquiredAt promise.Instant
+	// heldElsewhere reports whether another node has held a group after an instant.
+	heldElsewhere func(group string, after promise.Instant) bool
+	// fallback is nil unless the node holds groups without a lease.
+	fallback vrrprouter.Priorities
+
+	// guardedByAll reports whether all live members guard the addresses of the specification with this index.
+	guardedByAll func(specIndex uint64) bool
+}
+
+// mayHoldGroups reports whether the node takes part in holding groups at all.
+func (o observation) mayHoldGroups() bool {
+	return o.self != nil && !o.self.Leaving && !o.self.IsWitness() && !o.stopping
+}
+
+// isFitFor reports whether the node could take a group over.
+func (o observation) isFitFor(g *state.Group) bool {
+	f := o.fitness
+	healthy := f.Unfit == "" && f.Ineligible[g.Name] == "" && f.Refused[g.Name] == "" && f.Unknown[g.Name] == ""
+	return healthy && !o.self.Drained && g.Excludes(o.self) == ""
+}
+
+func (o observation) onDeadLink(a state.Address) bool { return o.deadLinks[a.Interface] }
+
+func (o observation) isChallenged(a state.Address) bool { return o.challenged[a.Prefix.Addr()] }
+
+// holdsAlthoughIneligible reports whether the node still has a group that it is not eligible for, and that the leader
+// has assigned to another node.
+func (o observation) holdsAlthoughIneligible(g *state.Group) bool {
+	assigned := o.view.Assignments[g.Name].Holder
+	if assigned == "" || assigned == o.node || o.fitness.Ineligible[g.Name] == "" {
+		return false
+	}
+	return slices.ContainsFunc(g.Addresses, func(a state.Address) bool {
+		_, granted := o.granted[a.Prefix.Addr()]
+		return granted
+	})
+}
+
+// plan is what the node should do next.
+type plan struct {
+	claims []claim
+	// allocation has the addresses that the node may hold now, and those that it is assigned and still waiting for.
+	allocation state.Allocation
+	// leaving has the groups that the node should hand over in an orderly way.
+	leaving map[string]bool
+	// withholding reports that new addresses are left out until all members guard them.
+	withholding bool
+	// provisional reports that the plan will change with time alone, so another step has to follow soon.
+	provisional bool
+}
+
+// claim is this node's claim to one address.
+type claim struct {
+	promise.Want
+	group string // empty if the claim does not depend on the handover of a group
+}
+
+// wants returns the claims in the form that the lease takes. The addresses of a group for which retained returns true
+// are not given back, whatever the plan says, until the group's handover has finished.
+func (p plan) wants(retained func(group string) bool) []promise.Want {
+	wants := make([]promise.Want, len(p.claims))
+	for i, c := range p.claims {
+		if c.group != "" && retained(c.group) {
+			c.Retain = true
+			if c.Rank == promise.None {
+				c.Rank = promise.Leave
+			}
+		}
+		wants[i] = c.Want
+	}
+	return mergeLinkLocal(wants)
+}
+
+// mergeLinkLocal leaves one want per address. Only a link-local address can be in several groups, one per link. Those
+// groups move together, and while they do, the newest assignment counts.
+func mergeLinkLocal(wants []promise.Want) []promise.Want {
+	if !slices.ContainsFunc(wants, func(w promise.Want) bool { return w.Address.IsLinkLocalUnicast() }) {
+		return wants
+	}
+	slices.SortStableFunc(wants, func(a, b promise.Want) int {
+		return cmp.Or(a.Address.Compare(b.Address), cmp.Compare(b.Generation, a.Generation))
+	})
+	var merged []promise.Want
+	for _, w := range wants {
+		if last := len(merged) - 1; last >= 0 && merged[last].Address == w.Address {
+			merged[last].Retain = merged[last].Retain || w.Retain
+			continue
+		}
+		merged = append(merged, w)
+	}
+	return merged
+}
+
+// planner turns observations into plans. It performs no I/O and reads no clock. Its fields remember for how long
+// things have been as they are.
+type planner struct {
+	ages      addressAges
+	unguarded unguardedAddresses
+	partial   map[string]partialGrant // by group
+	// ineligibleSince records, by group, since when holdsAlthoughIneligible has been true.
+	ineligibleSince map[string]promise.Instant
+}
+
+// partialGrant records how many of a group's addresses a successor has been granted, and since when.
+type partialGrant struct {
+	count int
+	since promise.Instant
+}
+
+func (p *planner) plan(o observation) plan {
+	result := plan{leaving: map[string]bool{}}
+	p.ages.update(o.view, o.now)
+	p.claimGroups(o, &result)
+	p.claimRemovedAddresses(o, &result)
+	p.allocate(o, &result)
+	return result
+}
+
+// claimGroups adds the claims to the addresses of the observed groups.
+func (p *planner) claimGroups(o observation, result *plan) {
+	previous := p.partial
+	p.partial = map[string]partialGrant{}
+	wasIneligibleSince := p.ineligibleSince
+	p.ineligibleSince = map[string]promise.Instant{}
+	for name, g := range o.groups {
+		rank := rankFor(o, g)
+		if part, ok := partialGrantOf(o, g, previous[name]); ok && rank > promise.Chosen {
+			// Voters grant single addresses, so a successor receives those for which the holder's claims were late.
+			// Nothing else would reunite the group, so the successor withdraws its claims for one step.
+			result.provisional = true
+			if o.now.Sub(part.since) > partialGrantTimeout {
+				rank = promise.None
+			} else {
+				p.partial[name] = part
+			}
+		}
+		if o.holdsAlthoughIneligible(g) {
+			// The assigned node never learns of the move if its disk has failed. It is still in line as a successor, so
+			// it gets the group when this node releases it.
+			result.provisional = true
+			p.ineligibleSince[name] = cmp.Or(wasIneligibleSince[name], o.now)
+			if o.now.Sub(p.ineligibleSince[name]) > ineligibleTimeout {
+				rank = promise.None
+			}
+		}
+		if o.fallback == nil && (rank == promise.None || slices.ContainsFunc(g.Addresses, o.isChallenged)) {
+			result.leaving[name] = true
+		}
+
+		for _, address := range g.Addresses {
+			want := promise.Want{
+				Address: address.Prefix.Addr(), Generation: o.view.Assignments[name].Generation, Rank: rank,
+			}
+			if o.onDeadLink(address) && o.scripts[name] == NoHandover {
+				// No client can reach the address here. Generation 0 lets another link's claim to the same
+				// link-local address take precedence. A running script must end first, because it relies on the grant.
+				result.claims = append(result.claims, claim{
+					Want: promise.Want{Address: want.Address, Rank: promise.None},
+				})
+				continue
+			}
+			if rank > promise.Chosen && p.holderMayNotHaveClaimed(o, name, address) {
+				want.Rank = promise.Leave
+				result.provisional = result.provisional || !o.leaseAcquiredAt.After(o.now)
+			}
+			result.claims = append(result.claims, claim{Want: want, group: name})
+		}
+	}
+}
+
+// holderMayNotHaveClaimed reports whether a successor has to hold back its claim to an address.
+//
+// Nodes learn of a new address, and of the end of an outage, at different times. Successors therefore wait for one lease,
+// so that the assigned holder claims the address first. If another node turns out to be serving the group, the outage was
+// only this node's, and waiting would merely let a worse successor overtake it.
+func (p *planner) holderMayNotHaveClaimed(o observation, group string, address state.Address) bool {
+	isRecent := func(t promise.Instant) bool { return o.now.Sub(t) < o.view.Profile.Lease }
+	return isRecent(p.ages.since[address]) || (isRecent(o.leaseAcquiredAt) && !o.heldElsewhere(group, o.leaseAcquiredAt))
+}
+
+// rankFor returns the node's rank in the line of succession for a group. A successor that could not hold the group
+// withdraws at once, without waiting for the leader. A holder that is no longer assigned the group gets promise.Leave:
+// it keeps what it has until the next holder claims it.
+func rankFor(o observation, g *state.Group) int {
+	if !o.mayHoldGroups() || o.suspended[g.Name] {
+		return promise.None
+	}
+	a := o.view.Assignments[g.Name]
+	place := a.Place(o.node)
+	linksWork := !slices.ContainsFunc(g.Addresses, o.onDeadLink)
+	paused := o.view.Paused != nil
+	switch {
+	case place == 0 && linksWork:
+		return promise.Chosen
+	case place > 0 && linksWork && !paused && o.isFitFor(g):
+		return place
+	case a.Holder != "" || a.IsNew() || paused || place >= 0:
+		return promise.Leave
+	}
+	return promise.None // the leader has decided that no node should hold the group
+}
+
+// partialGrantOf reports whether some but not all of a group's addresses are granted. The result is previous if their
+// number has not changed.
+func partialGrantOf(o observation, g *state.Group, previous partialGrant) (partialGrant, bool) {
+	count := 0
+	for _, address := range g.Addresses {
+		if _, ok := o.granted[address.Prefix.Addr()]; ok {
+			count++
+		}
+	}
+	switch count {
+	case 0, len(g.Addresses):
+		return partialGrant{}, false
+	case previous.count:
+		return previous, true
+	}
+	return partialGrant{count: count, since: o.now}, true
+}
+
+// claimRemovedAddresses adds the claims to addresses that have been removed from the specification. The holder keeps
+// the grant, without serving the address, until all members know of the removal. Otherwise a successor that has not
+// learned of it yet would take the address over.
+func (p *planner) claimRemovedAddresses(o observation, result *plan) {
+	if len(p.ages.removed) == 0 {
+		return
+	}
+	knownToAll := o.guardedByAll(o.view.SpecIndex)
+	for address := range p.ages.removed {
+		want := promise.Want{Address: address.Prefix.Addr(), Rank: promise.Leave}
+		if _, granted := o.granted[want.Address]; !granted || knownToAll || !o.mayHoldGroups() {
+			want.Rank = promise.None
+			delete(p.ages.removed, address)
+		}
+		if o.view.GroupOf(want.Address) == nil { // otherwise only its interface or options have changed
+			result.claims = append(result.claims, claim{Want: want})
+		}
+	}
+}
+
+// allocate decides which addresses the node may hold.
+func (p *planner) allocate(o observation, result *plan) {
+	if o.fallback != nil {
+		result.allocation = fallbackAllocation(o)
+	} else {
+		result.allocation = o.view.AllocationOf(o.node, o.groups, func(g *state.Group, ip netip.Addr) bool {
+			grant, granted := o.granted[ip]
+			awaitsProbe := grant.Vacant && g.NeedsConflictProbe()
+			// An address that has moved to a new group stays unserved until the leader has placed that group.
+			return granted && !awaitsProbe && !o.view.Assignments[g.Name].IsNew()
+		})
+	}
+	allowed := slices.DeleteFunc(result.allocation.Allowed, func(h state.Holding) bool { return o.suspended[h.Group] })
+	// The node drops addresses on a dead link by itself, because the same fault may have cut it off from the leader.
+	allowed, _ = withoutAddresses(allowed, o.onDeadLink)
+	if unguarded := p.unguarded.pending(o); len(unguarded) > 0 {
+		allowed, result.withholding = withoutAddresses(allowed, func(a state.Address) bool {
+			return unguarded[a.Prefix.Addr()]
+		})
+	}
+	result.allocation.Allowed = allowed
+	result.provisional = result.provisional || result.withholding
+}
+
+// fallbackAllocation returns the groups that the node may hold without a lease.
+func fallbackAllocation(o observation) state.Allocation {
+	var allocation state.Allocation
+	for _, name := range slices.Sorted(maps.Keys(o.fallback)) {
+		if g := o.view.Groups[name]; g != nil {
+			h := state.Holding{Group: name, Generation: o.view.Assignments[name].Generation, Addresses: g.Addresses}
+			allocation.Allowed = append(allocation.Allowed, h)
+		}
+	}
+	return allocation
+}
+
+// withoutAddresses returns holdings without the addresses for which drop returns true, and without the groups that
+// have no others. It reports whether it dropped any.
+func withoutAddresses(holdings []state.Holding, drop func(state.Address) bool) (rest []state.Holding, dropped bool) {
+	for _, h := range holdings {
+		if slices.ContainsFunc(h.Addresses, drop) {
+			h.Addresses = slices.DeleteFunc(slices.Clone(h.Addresses), drop)
+			dropped = true
+		}
+		if len(h.Addresses) > 0 {
+			rest = append(rest, h)
+		}
+	}
+	return rest, dropped
+}

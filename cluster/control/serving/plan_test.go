@@ -1,0 +1,154 @@
+package serving
+
+import (
+	"net/netip"
+	"testing"
+	"time"
+
+	"vipd/cluster/control/health"
+	"vipd/cluster/control/placement"
+	"vipd/cluster/core/promise"
+	"vipd/cluster/core/state"
+	"vipd/cluster/internal/clustertest"
+)
+
+func TestRankFor(t *testing.T) {
+	const chosen, leave, none = promise.Chosen, promise.Leave, promise.None
+	why := map[string]string{"web": "a reason"}
+	fitness := func(f placement.NodeHealth) func(*observation) { return func(o *observation) { o.fitness = f } }
+	for _, tt := range []struct {
+		name   string
+		change func(*observation)
+		want   []int // as the holder, as the first successor, and as neither
+	}{
+		{"healthy", func(*observation) {}, []int{chosen, 1, leave}},
+		{"unfit", fitness(placement.NodeHealth{Unfit: "a reason"}), []int{chosen, leave, leave}},
+		{"ineligible", fitness(placement.NodeHealth{Ineligible: why}), []int{chosen, leave, leave}},
+		{"refused", fitness(placement.NodeHealth{Refused: why}), []int{chosen, leave, leave}},
+		{"unknown", fitness(placement.NodeHealth{Unknown: why}), []int{chosen, leave, leave}},
+		{"drained", func(o *observation) { o.self.Drained = true }, []int{chosen, leave, leave}},
+		{"paused", func(o *observation) {
+			o.view = clustertest.Grow(t, o.view, state.Command{SetPause: &state.SetPause{On: true}})
+		}, []int{chosen, leave, leave}},
+		{"dead link", func(o *observation) { o.deadLinks = map[string]bool{"eth0": true} }, []int{leave, leave, leave}},
+		{"stopping", func(o *observation) { o.stopping = true }, []int{none, none, none}},
+		{"prepare failed", func(o *observation) { o.suspended = map[string]bool{"web": true} }, []int{none, none, none}},
+	} {
+		g := clustertest.Group("web", "10.0.0.1/24")
+		view := clustertest.Grow(t, clustertest.ClusterOf(t, "a", "b"), clustertest.Groups(g))
+		o := observation{view: view, node: "a", self: view.Nodes["a"]}
+		tt.change(&o)
+		var got []int
+		for _, a := range []*state.Assignment{{Holder: "a"}, {Holder: "b", Next: []string{"a"}}, {Holder: "b"}} {
+			o.view.Assignments["web"] = a
+			got = append(got, rankFor(o, &g))
+		}
+		clustertest.Diff(t, tt.name, tt.want, got)
+	}
+}
+
+// expectRanks runs a step, and compares the claimed ranks, by address, and whether another step is scheduled.
+func (s *scene) expectRanks(when string, provisional bool, want map[string]int) {
+	s.t.Helper()
+	settled, _ := s.step()
+	ranks := map[string]int{}
+	for _, w := range s.wants {
+		ranks[w.Address.String()] = w.Rank
+	}
+	clustertest.Diff(s.t, "ranks "+when, want, ranks)
+	clustertest.Diff(s.t, "another step scheduled "+when, provisional, !settled)
+}
+
+// sceneOfSuccessor returns a scene in which b holds the group web and a is its successor.
+func sceneOfSuccessor(t *testing.T, addresses ...string) *scene {
+	s := newScene(t)
+	s.specify(clustertest.Group("web", addresses...))
+	s.assign("web", "b")
+	s.commit(state.Command{SetSuccessors: &state.SetSuccessors{Next: map[string][]string{"web": {"a"}}}})
+	return s
+}
+
+// The holder gives up what is on a dead link, and keeps the rest until another node claims it.
+func TestKeepsAddressesOnWorkingLinks(t *testing.T) {
+	s := newScene(t)
+	g := clustertest.Group("web", "10.0.0.1/24", "10.0.1.1/24")
+	g.Addresses[1].Interface = "eth1"
+	s.specify(g)
+	s.move("web", "a")
+	s.step()
+	s.deadLinks = map[string]bool{"eth1": true}
+	s.expectRanks("with a dead link", false, map[string]int{"10.0.0.1": promise.Leave, "10.0.1.1": promise.None})
+}
+
+// A router is fe80::1 on each of its links, and remains so on the others while one is dead.
+func TestKeepsLinkLocalAddressWhileALinkWorks(t *testing.T) {
+	lan := clustertest.Group("lan", "fe80::1/64")
+	dmz := clustertest.Group("dmz", "fe80::1/64")
+	dmz.Addresses[0].Interface = "eth1"
+	lan.Together = "router"
+	dmz.Together = "router"
+	s := newScene(t)
+	s.specify(lan, dmz)
+	s.commit(clustertest.Give(s.raft.View(), "a", "lan", "dmz"))
+	for _, dead := range []string{"eth0", "eth1"} {
+		s.deadLinks = map[string]bool{dead: true}
+		s.expectRanks("while "+dead+" is dead", false, map[string]int{"fe80::1": promise.Chosen})
+		clustertest.Diff(t, "claims", 1, len(s.wants))
+	}
+}
+
+// Nodes learn of a decision at different times. The first to know must not get an address that is assigned to another
+// node, or one that has been deleted.
+func TestSuccessorWaitsForTheOthersToLearn(t *testing.T) {
+	s := sceneOfSuccessor(t, "10.0.0.1/24")
+	rank := func(rank int) map[string]int { return map[string]int{"10.0.0.1": rank} }
+	lease := s.raft.View().Profile.Lease
+	s.expectRanks("for a new address", true, rank(promise.Leave))
+	s.clock.advance(lease)
+	s.expectRanks("a lease later", false, rank(1))
+
+	s.grant("10.0.0.1")
+	s.receive("b", health.Report{Guarded: s.raft.View().SpecIndex})
+	s.specify()
+	s.expectRanks("after the group was deleted", false, rank(promise.Leave))
+	s.clock.advance(100 * lease)
+	s.expectRanks("much later", false, rank(promise.Leave))
+	s.receive("b", health.Report{Guarded: s.raft.View().SpecIndex})
+	s.expectRanks("when all members know", false, rank(promise.None))
+	s.expectRanks("afterwards", false, map[string]int{})
+
+	s = sceneOfSuccessor(t, "10.0.0.1/24")
+	s.reconciler.planner.ages.inherited = []netip.Addr{firstIP}
+	s.expectRanks("for an address that the previous process knew", false, rank(1))
+}
+
+// An address that moves to a new group is neither served nor given back until the leader has placed that group.
+func TestAddressWaitsForTheHolderOfItsNewGroup(t *testing.T) {
+	s := sceneServing(t, "10.0.0.1/24")
+	s.specify(clustertest.Group("shop", "10.0.0.1/24"))
+	s.expectRanks("before the placement", false, map[string]int{"10.0.0.1": promise.Leave})
+	clustertest.Diff(t, "on the host", "", prefixes(s.host.have))
+	s.assign("shop", "a")
+	s.expectRanks("after the placement", false, map[string]int{"10.0.0.1": promise.Chosen})
+	clustertest.Diff(t, "on the host", "10.0.0.1/24", prefixes(s.host.have))
+}
+
+// If the holder's claims are late, a successor may be granted a part of the group. It must not keep that part.
+func TestSuccessorGivesBackAPartialGrant(t *testing.T) {
+	s := sceneOfSuccessor(t, "10.0.0.1/24", "10.0.0.2/24", "10.0.0.3/24")
+	s.reconciler.planner.ages.inherited = s.raft.View().Groups["web"].IPs()
+	expect := func(when string, after time.Duration, rank int, provisional bool) {
+		t.Helper()
+		s.clock.advance(after)
+		s.expectRanks(when, provisional, map[string]int{"10.0.0.1": rank, "10.0.0.2": rank, "10.0.0.3": rank})
+	}
+	s.grant("10.0.0.1")
+	expect("with a part", 0, 1, true)
+	s.grant("10.0.0.2")
+	expect("while the part grows", 2*partialGrantTimeout, 1, true)
+	expect("when it has stopped growing", 2*partialGrantTimeout, promise.None, true)
+	expect("right afterwards", 0, 1, true)
+	s.grant("10.0.0.3")
+	expect("with the whole group", 0, 1, false)
+	expect("much later", 2*partialGrantTimeout, 1, false)
+}

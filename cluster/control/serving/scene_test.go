@@ -1,0 +1,229 @@
+package serving
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"net/netip"
+	"testing"
+	"time"
+
+	"vipd/bond"
+	"vipd/cluster/control/health"
+	"vipd/cluster/control/vrrprouter"
+	"vipd/cluster/core/lease"
+	"vipd/cluster/core/promise"
+	"vipd/cluster/core/state"
+	"vipd/cluster/internal/clustertest"
+	"vipd/cluster/internal/parttest"
+	"vipd/cluster/loop"
+	"vipd/cluster/platform"
+	"vipd/vip"
+)
+
+// scene is the reconciler of node a in a cluster of a and b. It has a real gate on top of a fake kernel, which records
+// its calls in order. The test plays the part of the lease.
+type scene struct {
+	t          testing.TB
+	reconciler *Reconciler
+	gate       *lease.Gate
+	fence      *fakeFence
+	host       *fakeHost
+	raft       *clustertest.Replica
+	clock      *manualClock
+	receive    func(node string, report health.Report)
+
+	// Inputs.
+	challenged   map[netip.Addr]bool
+	fallback     vrrprouter.Priorities
+	deadLinks    map[string]bool
+	lowerLinks   map[string]string // the link below a VLAN
+	scriptResult chan error        // ends the running prepare or release script
+
+	// Outputs.
+	actions       []string
+	wants         []promise.Want
+	takeovers     []Takeover
+	linkLookups   int
+	statusChanged chan struct{}
+	scriptStarted chan string
+}
+
+func newScene(t testing.TB) *scene {
+	s := &scene{
+		t:             t,
+		clock:         &manualClock{now: promise.Instant(time.Hour)},
+		scriptResult:  make(chan error),
+		scriptStarted: make(chan string, 1),
+	}
+	s.fence = &fakeFence{scene: s, guarded: map[netip.Addr]bool{}}
+	s.host = &fakeHost{scene: s}
+	self := state.Identity{Node: "a", DataDirID: "i-a", Incarnation: "r-a", Gossip: "a:1", Address: "a:2"}
+	replica := clustertest.ReplicaOf(clustertest.ClusterOf(t, "a", "b"))
+	reports := health.NewReports(self, s.clock, replica)
+	s.raft = replica
+	s.gate = lease.NewGate(s.clock, s.fence, platform.NoAlarms(), clustertest.Quiet())
+	s.receive = func(node string, report health.Report) { parttest.Deliver(t, reports, node, report) }
+	statusChanged := new(loop.Topic)
+	s.statusChanged = loop.Subscribe(statusChanged)
+	s.reconciler = NewReconciler(Options{
+		Self:      self,
+		Clock:     s.clock,
+		Log:       clustertest.Quiet(),
+		Fatal:     loop.NewFatal(),
+		Replica:   s.raft,
+		Reports:   reports,
+		Host:      &lease.Host{Addresses: s.host, Gate: s.gate},
+		Lease:     fakeLease{s},
+		Fallback:  fakeLease{s},
+		Routers:   vrrprouter.NewManager(vrrprouter.Options{Reports: reports}),
+		Announcer: fakeAnnouncer{s},
+		Scripts:   fakeScripts{s},
+		LinkHealth: func(name string) bond.Health {
+			s.linkLookups++
+			return bond.Health{Link: cmp.Or(s.lowerLinks[name], name), Dead: s.deadLinks[name]}
+		},
+		ResetConnections: func(addresses []vip.Address) (int, error) {
+			s.recordIPs("reset", IPs(addresses))
+			return 0, nil
+		},
+		RecordTakeovers: func(takeovers []Takeover) { s.takeovers = append(s.takeovers, takeovers...) },
+		StatusChanged:   statusChanged,
+	})
+	t.Cleanup(func() { s.reconciler.scripts.shutdown() })
+	s.receive("b", health.Report{Guarded: math.MaxUint64})
+	s.receive("a", health.Report{Interfaces: map[string]string{"eth0": "", "eth1": ""}})
+	return s
+}
+
+// sceneServing returns a scene in which node a serves the group web.
+func sceneServing(t testing.TB, addresses ...string) *scene {
+	t.Helper()
+	s := newScene(t)
+	s.specify(clustertest.Group("web", addresses...))
+	s.move("web", "a")
+	if settled, actions := s.step(); !settled {
+		t.Fatalf("web is not served after %v", actions)
+	}
+	s.clock.advance(s.raft.View().Profile.Lease) // the addresses are no longer new
+	return s
+}
+
+func (s *scene) commit(commands ...state.Command) {
+	s.raft.Set(clustertest.Grow(s.t, s.raft.View(), commands...))
+}
+
+func (s *scene) specify(groups ...state.Group) { s.commit(clustertest.Groups(groups...)) }
+
+// assign changes a group's holder in the log only.
+func (s *scene) assign(group, node string) { s.commit(clustertest.Give(s.raft.View(), node, group)) }
+
+// move changes a group's holder in the log and in the grants.
+func (s *scene) move(group, node string) {
+	s.assign(group, node)
+	s.grantAssigned()
+}
+
+func (s *scene) generation(group string) uint64 { return s.raft.View().Assignments[group].Generation }
+
+// grant grants addresses to this node for longer than the test takes.
+func (s *scene) grant(addresses ...string) { s.grantAs(false, addresses...) }
+
+func (s *scene) grantAs(vacant bool, addresses ...string) {
+	s.gate.SetDeadline(s.clock.now.Add(24 * time.Hour))
+	var acquired []promise.Acquire
+	for _, a := range addresses {
+		acquired = append(acquired, promise.Acquire{Address: netip.MustParseAddr(a), Vacant: vacant})
+	}
+	s.gate.Grant(acquired)
+}
+
+// grantAssigned grants this node the groups that the log assigns to it, and revokes all others.
+func (s *scene) grantAssigned() {
+	for name, g := range s.raft.View().Groups {
+		if s.raft.View().Assignments[name].Holder != "a" {
+			s.gate.Revoke(g.IPs())
+			continue
+		}
+		for _, ip := range g.IPs() {
+			s.grant(ip.String())
+		}
+	}
+}
+
+// step runs one step, and returns the kernel calls since the previous one.
+func (s *scene) step() (settled bool, actions []string) {
+	settled = s.reconciler.step().settled
+	actions = s.actions
+	s.actions = nil
+	return settled, actions
+}
+
+// expectStep runs one step and compares its kernel calls.
+func (s *scene) expectStep(when string, want ...string) (settled bool) {
+	s.t.Helper()
+	settled, actions := s.step()
+	clustertest.Diff(s.t, "kernel calls "+when, want, actions)
+	return settled
+}
+
+func (s *scene) record(action string) { s.actions = append(s.actions, action) }
+
+func (s *scene) recordIPs(action string, ips []netip.Addr) {
+	if len(ips) == 0 {
+		return
+	}
+	for _, ip := range sortedIPs(ips) {
+		action += " " + ip.String()
+	}
+	s.record(action)
+}
+
+// manualClock advances only when the test says so.
+type manualClock struct {
+	platform.Clock
+	now promise.Instant
+}
+
+func (c *manualClock) Now() promise.Instant    { return c.now }
+func (c *manualClock) advance(d time.Duration) { c.now = c.now.Add(d) }
+
+// peerDowntime is how long ago node b renewed its lease.
+const peerDowntime = 300 * time.Millisecond
+
+// fakeLease implements Lease and Fallback with the values of a scene.
+type fakeLease struct{ *scene }
+
+func (l fakeLease) Claim(wants []promise.Want)        { l.wants = wants }
+func (l fakeLease) Challenged() map[netip.Addr]bool   { return l.challenged }
+func (fakeLease) ConfirmRemoved([]netip.Addr)         {}
+func (fakeLease) MaxDowntime(string) time.Duration    { return peerDowntime }
+func (fakeLease) Status() lease.Status                { return lease.Status{} }
+func (fakeLease) Step() time.Duration                 { return time.Hour }
+func (l fakeLease) Priorities() vrrprouter.Priorities { return l.fallback }
+
+func (l fakeLease) MarkUsed(ips []netip.Addr) {
+	for _, ip := range ips {
+		if l.gate.Granted()[ip].Vacant {
+			l.grant(ip.String())
+		}
+	}
+}
+
+type fakeScripts struct{ *scene }
+
+func (f fakeScripts) Prepare(ctx context.Context, _ *state.Group, _ uint64) error {
+	return f.run(ctx, "prepare")
+}
+
+func (f fakeScripts) Release(ctx context.Context, _ *state.Group) error { return f.run(ctx, "release") }
+
+func (f fakeScripts) run(ctx context.Context, name string) error {
+	f.scriptStarted <- name
+	select {
+	case err := <-f.scriptResult:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

@@ -1,0 +1,207 @@
+package serving
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"reflect"
+	"slices"
+	"sync"
+	"time"
+
+	"vipd/cluster/condition"
+	"vipd/cluster/core/state"
+	"vipd/cluster/loop"
+	"vipd/cluster/platform"
+	"vipd/cluster/script"
+)
+
+// maxPrepareBackoff is the longest time before a node retries a prepare script that keeps failing.
+const maxPrepareBackoff = 30 * time.Second
+
+var (
+	errGroupLost = errors.New("this node no longer holds the group")
+	errStopped   = errors.New("the daemon stopped")
+)
+
+// Scripts runs the scripts that a handover waits for. Both methods return when the script has exited, and kill it if
+// ctx ends. They return [script.ErrLeaseEnded] if the end of the lease has killed it.
+type Scripts interface {
+	// Prepare runs g.Prepare. token is the fencing token, or 0 if the Raft log does not name this node yet.
+	Prepare(ctx context.Context, g *state.Group, token uint64) error
+	// Release runs g.Release.
+	Release(ctx context.Context, g *state.Group) error
+}
+
+// scriptRuns runs prepare and release scripts in the background, and remembers how they failed.
+type scriptRuns struct {
+	scripts Scripts
+	clock   platform.Clock
+	exited  chan<- struct{} // is woken after each script
+	workers sync.WaitGroup
+
+	mu       sync.Mutex
+	cancels  map[string]context.CancelCauseFunc // by group whose script is running
+	results  []scriptResult                     // not yet collected
+	failures map[scriptKey]scriptFailure
+	backoffs backoffs // of groups whose prepare script has failed
+}
+
+type scriptKey struct {
+	group string
+	kind  Handover
+}
+
+type scriptResult struct {
+	scriptKey
+	hook *state.Hook
+	err  error
+}
+
+// scriptFailure is the last failure of a script. It lasts until the script succeeds on this node or is replaced.
+type scriptFailure struct {
+	hook   *state.Hook
+	reason string
+	at     time.Time
+}
+
+func newScriptRuns(scripts Scripts, clock platform.Clock, exited chan<- struct{}) *scriptRuns {
+	return &scriptRuns{
+		scripts:  scripts,
+		clock:    clock,
+		exited:   exited,
+		cancels:  map[string]context.CancelCauseFunc{},
+		failures: map[scriptKey]scriptFailure{},
+		backoffs: newBackoffs(maxPrepareBackoff),
+	}
+}
+
+func (s *scriptRuns) startPrepare(g *state.Group, token uint64) {
+	s.start(scriptKey{g.Name, Preparing}, g.Prepare, func(ctx context.Context) error {
+		return s.scripts.Prepare(ctx, g, token)
+	})
+}
+
+func (s *scriptRuns) startRelease(g *state.Group) {
+	s.start(scriptKey{g.Name, Releasing}, g.Release, func(ctx context.Context) error {
+		return s.scripts.Release(ctx, g)
+	})
+}
+
+func (s *scriptRuns) start(key scriptKey, hook *state.Hook, run func(context.Context) error) {
+	ctx, cancel := context.WithCancelCause(context.Background())
+	s.mu.Lock()
+	s.cancels[key.group] = cancel
+	s.mu.Unlock()
+	s.workers.Go(func() {
+		defer cancel(nil)
+		err := run(ctx)
+		if errors.Is(err, script.ErrLeaseEnded) {
+			// Scripts are killed shortly before the grant ends, so starting this one again at once would fail too.
+			loop.Sleep(ctx, minRetryInterval)
+			err = context.Canceled // The script is not at fault.
+		}
+		s.mu.Lock()
+		delete(s.cancels, key.group)
+		s.results = append(s.results, scriptResult{scriptKey: key, hook: hook, err: err})
+		s.mu.Unlock()
+		loop.Wake(s.exited)
+	})
+}
+
+// abort kills a group's script. Its result is collected as usual.
+func (s *scriptRuns) abort(group string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if cancel := s.cancels[group]; cancel != nil {
+		cancel(errGroupLost)
+	}
+}
+
+// shutdown kills all scripts and waits for them.
+func (s *scriptRuns) shutdown() {
+	s.mu.Lock()
+	for _, cancel := range s.cancels {
+		cancel(errStopped)
+	}
+	s.mu.Unlock()
+	s.workers.Wait()
+}
+
+// collect returns the results of the scripts that have exited since the last call, and records their failures.
+func (s *scriptRuns) collect(view *state.State) []scriptResult {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	results := s.results
+	s.results = nil
+	for _, result := range results {
+		switch {
+		case result.err == nil:
+			s.forget(result.scriptKey)
+		case !errors.Is(result.err, context.Canceled):
+			s.failures[result.scriptKey] = scriptFailure{hook: result.hook, reason: result.err.Error(), at: time.Now()}
+			if result.kind == Preparing {
+				s.backoffs.fail(result.group, result.err.Error(), s.clock.Now())
+			}
+		}
+	}
+	for key, failure := range s.failures {
+		if !reflect.DeepEqual(failure.hook, hookOf(view.Groups[key.group], key.kind)) {
+			s.forget(key)
+		}
+	}
+	return results
+}
+
+// forget clears the failure of a script. The caller holds mu.
+func (s *scriptRuns) forget(key scriptKey) {
+	delete(s.failures, key)
+	if key.kind == Preparing {
+		s.backoffs.succeed(key.group)
+	}
+}
+
+// suspended returns the groups that must not be prepared again yet.
+func (s *scriptRuns) suspended() map[string]bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	groups := map[string]bool{}
+	for group := range s.backoffs.running(s.clock.Now()) {
+		groups[group] = true
+	}
+	return groups
+}
+
+// addTo adds the failures to the status of a node.
+func (s *scriptRuns) addTo(status *Status, node string) {
+	suspended := s.suspended()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for key, failure := range s.failures {
+		code := condition.ReleaseFailed
+		if key.kind == Preparing {
+			code = condition.PrepareFailed
+			// After the backoff the node may try again, but it does not take the group from a working holder.
+			status.Avoided[key.group] = "its prepare script failed: " + failure.reason
+			if suspended[key.group] {
+				status.Ineligible[key.group] = status.Avoided[key.group]
+			}
+		}
+		status.Conditions = append(status.Conditions,
+			condition.OfGroup(code, key.group, node, failure.reason).StartedAt(failure.at))
+	}
+	slices.SortFunc(status.Conditions, func(a, b condition.Condition) int {
+		return cmp.Or(cmp.Compare(a.Code, b.Code), cmp.Compare(a.Subject, b.Subject))
+	})
+}
+
+// hookOf returns one of a group's scripts. It returns nil if g is nil.
+func hookOf(g *state.Group, kind Handover) *state.Hook {
+	switch {
+	case g == nil:
+		return nil
+	case kind == Preparing:
+		return g.Prepare
+	}
+	return g.Release
+}

@@ -1,0 +1,224 @@
+package serving
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"vipd/cluster/core/lease"
+	"vipd/cluster/core/promise"
+	"vipd/cluster/core/state"
+)
+
+const (
+	// successorTimeout is how long a holder waits for the successor that the log names before it corrects the log.
+	successorTimeout = 2 * time.Second
+
+	// recoveryTime is how long it can take to elect a leader and place the groups after quorum has returned.
+	recoveryTime = 3 * time.Second
+)
+
+// Takeover records that this node has started to serve a group.
+type Takeover struct {
+	Group      string
+	Generation uint64
+	At         promise.Instant
+	// Gap is an upper bound for the downtime before the takeover. It is 0 if there was none, or if it is unknown.
+	Gap time.Duration
+	// After is the loss of quorum that preceded the takeover, or zero.
+	After lease.QuorumLoss
+}
+
+// takeoverInput is what the takeover tracker needs to know in one step.
+type takeoverInput struct {
+	now     promise.Instant
+	view    *state.State
+	node    string
+	waiting []state.Holding // addresses that are assigned to this node and not granted yet
+	served  []state.Holding
+	// preparing has the groups that are granted in full and wait for their prepare script.
+	preparing []string
+	// downtimeSince returns an upper bound for the time since a failed node last served its groups.
+	downtimeSince func(node string) time.Duration
+	// quorumLoss is this node's last loss of quorum.
+	quorumLoss lease.QuorumLoss
+	// heldElsewhere reports whether another node has held a group after an instant.
+	heldElsewhere func(group string, after promise.Instant) bool
+}
+
+// outageOf returns the loss of quorum that has just ended, if no node has held the group since. In that case no other
+// node had a quorum either, or it would have taken the group.
+func (in takeoverInput) outageOf(group string) lease.QuorumLoss {
+	recent := in.quorumLoss.EndedWithin(in.now, 2*in.view.Profile.Lease+recoveryTime)
+	if recent && !in.heldElsewhere(group, in.quorumLoss.Until) {
+		return in.quorumLoss
+	}
+	return lease.QuorumLoss{}
+}
+
+// takeoverTracker follows the groups that this node has in full. A successor takes a group over before the Raft log
+// says so; the tracker decides which of these moves have to be written to the log, and which to the history. It performs
+// no I/O, and is safe for concurrent use.
+type takeoverTracker struct {
+	mu           sync.Mutex
+	tenures      map[string]*tenure         // by group
+	waitingSince map[string]promise.Instant // by group that is assigned to this node and not here in full
+}
+
+// tenure is one uninterrupted period in which this node has a group.
+type tenure struct {
+	Takeover                     // Generation is that of the assignment by which the node has the group
+	served       bool            // false while the group is being prepared
+	recorded     uint64          // the last generation that was passed to the history
+	supersededAt promise.Instant // since when a newer assignment names another node, or 0
+	supersededBy uint64          // the generation of that assignment
+}
+
+func newTakeoverTracker() *takeoverTracker {
+	return &takeoverTracker{tenures: map[string]*tenure{}, waitingSince: map[string]promise.Instant{}}
+}
+
+// update returns the takeovers that the log has confirmed since the last call.
+func (t *takeoverTracker) update(in takeoverInput) []Takeover {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	waiting := map[string]bool{}
+	for _, h := range in.waiting {
+		waiting[h.Group] = true
+		if t.waitingSince[h.Group] == 0 {
+			t.waitingSince[h.Group] = in.now
+		}
+	}
+
+	isServed := map[string]bool{} // has every group that is here in full
+	for _, group := range in.preparing {
+		isServed[group] = false
+	}
+	for _, h := range in.served {
+		if !waiting[h.Group] && len(h.Addresses) == len(in.view.Groups[h.Group].Addresses) {
+			isServed[h.Group] = true
+		}
+	}
+
+	var confirmed []Takeover
+	for _, group := range slices.Sorted(maps.Keys(isServed)) {
+		if t.tenures[group] == nil {
+			t.tenures[group] = t.begin(in, group)
+		}
+		if takeover, ok := t.tenures[group].update(in, isServed[group]); ok {
+			confirmed = append(confirmed, takeover)
+		}
+	}
+	maps.DeleteFunc(t.tenures, func(group string, _ *tenure) bool {
+		_, here := isServed[group]
+		return !here
+	})
+	maps.DeleteFunc(t.waitingSince, func(group string, _ promise.Instant) bool { return !waiting[group] })
+	return confirmed
+}
+
+// begin returns the tenure of a group that has just arrived. The caller holds mu.
+func (t *takeoverTracker) begin(in takeoverInput, group string) *tenure {
+	a := in.view.Assignments[group]
+	takeover := Takeover{Group: group, Generation: a.Generation, At: in.now}
+	if since := t.waitingSince[group]; since != 0 {
+		if hadEarlierHolder(in.view, group) {
+			takeover.Gap = in.now.Sub(since)
+		}
+	} else if a.Holder != "" && a.Holder != in.node {
+		takeover.Gap = in.downtimeSince(a.Holder)
+	}
+	if a.Holder != in.node || a.Reason.Cause.IsNodeFailure() || wasServed(in.view, a) {
+		takeover.After = in.outageOf(group)
+	}
+	return &tenure{Takeover: takeover}
+}
+
+// unrecorded returns the moves to this node that the log lacks: the node took the groups over as a successor, or the
+// node that was assigned them since has failed or has not claimed them.
+func (t *takeoverTracker) unrecorded(view *state.State, node string, now promise.Instant) []state.Move {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	var moves []state.Move
+	for _, group := range slices.Sorted(maps.Keys(t.tenures)) {
+		tenure := t.tenures[group]
+		a := view.Assignments[group]
+		if a == nil || a.Holder == node {
+			continue
+		}
+		// The assigned holder has failed, perhaps before this node had learned of that assignment. If this node waited,
+		// the leader would choose a new holder, and the group could move a second time.
+		orphaned := a.Holder == "" && a.Place(node) > 0
+		// Each assignment gets its own timeout. Otherwise this node and the leader could overrule each other in a loop.
+		isSuperseded := tenure.supersededAt != 0 && tenure.supersededBy == a.Generation
+		successorOverdue := isSuperseded && now.Sub(tenure.supersededAt) > successorTimeout
+		if a.Generation != tenure.Generation && !successorOverdue && !orphaned {
+			continue
+		}
+		reason := tenure.reason(a)
+		i := slices.IndexFunc(moves, func(m state.Move) bool { return m.Reason == reason })
+		if i < 0 {
+			i = len(moves)
+			moves = append(moves, state.Move{To: node, Reason: reason, Fault: true})
+		}
+		moves[i].Groups = append(moves[i].Groups, state.Expected{Group: group, Generation: a.Generation})
+	}
+	return moves
+}
+
+// update returns the takeover once per generation, when the group is served and the log names this node.
+func (t *tenure) update(in takeoverInput, served bool) (Takeover, bool) {
+	if !t.served {
+		// The prepare script adds to the downtime.
+		if t.Gap > 0 {
+			t.Gap += in.now.Sub(t.At)
+		}
+		t.At = in.now
+		t.served = served
+	}
+	a := in.view.Assignments[t.Group]
+	if a.Holder != in.node {
+		if a.Generation != t.Generation && a.Generation != t.supersededBy {
+			t.supersededAt = in.now
+			t.supersededBy = a.Generation
+		}
+		return Takeover{}, false
+	}
+	t.Generation = a.Generation
+	t.supersededAt = 0
+	if !t.served || t.recorded == a.Generation {
+		return Takeover{}, false
+	}
+	takeover := t.Takeover
+	t.recorded = a.Generation
+	t.Gap = 0
+	t.After = lease.QuorumLoss{}
+	return takeover, true
+}
+
+// reason returns why the voters granted the group to this node instead of the holder in a. That holder adds the
+// details to the history when it is back.
+func (t *tenure) reason(a *state.Assignment) state.Reason {
+	switch {
+	case t.After.Since != 0:
+		return state.Reason{Cause: state.QuorumLost}
+	case a.Holder == "":
+		return a.Reason.Lost()
+	}
+	return state.Reason{Cause: state.NodeFailed, Node: a.Holder}
+}
+
+// hadEarlierHolder reports whether any node held a group before its current holder.
+func hadEarlierHolder(view *state.State, group string) bool {
+	return slices.ContainsFunc(view.History, func(e *state.Event) bool {
+		return e.Kind == state.EventHolder && e.Group == group && e.From != ""
+	})
+}
+
+// wasServed reports whether the holder has already served the group under this assignment.
+func wasServed(view *state.State, a *state.Assignment) bool {
+	return slices.ContainsFunc(view.History, func(e *state.Event) bool {
+		return !e.ServedSince().IsZero() && e.Group == a.Group && e.Generation == a.Generation
+	})
+}

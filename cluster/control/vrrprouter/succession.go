@@ -1,0 +1,222 @@
+package vrrprouter
+
+// This file starts and stops routers. When a group moves within the cluster, the new node's router continues from
+// the state of the old one, so that the routers outside notice nothing.
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	"vipd/cluster/core/state"
+	"vipd/vrrp"
+)
+
+// masterDownIntervals is the number of advert intervals that a BACKUP waits at least before it takes over (RFC 9568
+// section 6.1).
+const masterDownIntervals = 3
+
+// mayStart reports whether a router can be started for a group.
+func (m *Manager) mayStart(group string, allocation state.Allocation) bool {
+	// While some addresses are not granted yet, the previous holder's router may still be running.
+	incomplete := slices.ContainsFunc(allocation.Waiting, func(h state.Holding) bool { return h.Group == group })
+	// After a restart, this node first has to learn from a peer which routers were running.
+	return !incomplete && m.opts.Reports.Resumed()
+}
+
+// ensureRouter returns the router of a group. It starts one if there is none, or if anything but the priority has
+// changed. The caller holds mu.
+func (m *Manager) ensureRouter(view *state.State, h state.Holding, priorityOf priorityFunc) (*router, error) {
+	g := view.Groups[h.Group]
+	old := m.routers[h.Group]
+	masterDown := masterDownIntervals * g.VRRP.AdvertInt
+	source, err := m.source(view, networkOf(g))
+	if err == nil && old != nil && m.isReusable(old, view, g, source) {
+		old.generation = h.Generation
+		old.fallsBack = g.OnQuorumLoss == state.QuorumLossVRRP
+		if old.withoutLease && m.fallback == nil {
+			m.step(old, m.startWithLease(g.Name, masterDown))
+		}
+		old.withoutLease = m.fallback != nil
+		return old, nil
+	}
+
+	var start vrrp.Event
+	switch {
+	case old != nil && old.machine.State() == vrrp.Master:
+		start = vrrp.Inherit{}
+	case m.fallback == nil && m.servesWithoutVRRP(g):
+		// VRRP has just been enabled. Starting as BACKUP would remove the addresses for a master-down interval.
+		start = vrrp.Inherit{}
+	case m.fallback == nil:
+		start = m.startWithLease(g.Name, masterDown)
+	default:
+		start = m.startWithoutLease(g.Name, masterDown)
+	}
+	if old != nil {
+		m.abort(h.Group)
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	r := &router{
+		group:        g.Name,
+		generation:   h.Generation,
+		machine:      vrrp.NewMachine(configOf(g, source, priorityOf(g))),
+		network:      networkOf(g),
+		vmac:         virtualMACOf(view, g),
+		stateSince:   time.Now(),
+		withoutLease: m.fallback != nil,
+		fallsBack:    g.OnQuorumLoss == state.QuorumLossVRRP,
+		dropped:      map[string]uint64{},
+	}
+	r.conn, err = m.listen(r, vrrp.ConnConfig{Interface: g.Interface, VRID: g.VRRP.RouterID, Source: source})
+	if err != nil {
+		return nil, err
+	}
+	m.routers[g.Name] = r
+	m.step(r, start)
+	return r, r.vmacErr
+}
+
+// servesWithoutVRRP reports whether this host has been serving a group without a router. The caller holds mu.
+func (m *Manager) servesWithoutVRRP(g *state.Group) bool {
+	if !m.withoutVRRP[g.Name] {
+		return false
+	}
+	configured, err := m.opts.HasAddress(g.Advertised()[0])
+	return err == nil && configured
+}
+
+// isReusable reports whether a running router still fits its group and its interfaces still exist.
+func (m *Manager) isReusable(r *router, view *state.State, g *state.Group, source netip.Addr) bool {
+	if m.hostChanged && r.interfaceGone() {
+		return false
+	}
+	return r.matches(configOf(g, source, 0), networkOf(g), virtualMACOf(view, g))
+}
+
+// startWithLease returns the event that starts a router on a node with a lease. The router continues from the state
+// of its predecessor if that was running less than masterDown ago, because no peer can have taken over since.
+func (m *Manager) startWithLease(group string, masterDown time.Duration) vrrp.Event {
+	if time.Since(m.memberAdvert[group]) < masterDown {
+		return vrrp.Inherit{}
+	}
+	last, known := m.opts.Reports.LastRouter(group)
+	if !known {
+		return vrrp.Start{}
+	}
+	age := m.opts.Clock.Now().Sub(last.At)
+	if !last.Ended {
+		// The router kept running for as long as its node renewed its lease.
+		age = min(age, m.opts.Lease.SinceLastRenewal(last.Node))
+	}
+	if age >= masterDown {
+		return vrrp.Start{}
+	}
+	return last.Next
+}
+
+// noteMaster records the rank of the MASTER whose advert a router has just received. If that is another member in the
+// fallback, it stops without priority 0 when quorum returns, so the node that gets the lease has to continue as MASTER.
+// The caller holds mu.
+func (m *Manager) noteMaster(group string, rank vrrp.Rank) {
+	if rank == vrrp.Senior {
+		m.memberAdvert[group] = time.Now()
+	} else {
+		delete(m.memberAdvert, group)
+	}
+}
+
+// startWithoutLease returns the event that starts a router in the quorum-loss fallback. If another node held the group
+// until a moment ago, its last renewal counts as an advert, so the takeover is as fast as keepalived's.
+func (m *Manager) startWithoutLease(group string, masterDown time.Duration) vrrp.Event {
+	last, known := m.opts.Reports.LastRouter(group)
+	if !known || last.Node == m.opts.Node {
+		return vrrp.Start{}
+	}
+	remaining := masterDown - m.opts.Lease.SinceLastRenewal(last.Node)
+	if remaining <= 0 {
+		return vrrp.Start{}
+	}
+	return vrrp.Start{Wait: vrrp.Wait{Until: time.Now().Add(remaining)}}
+}
+
+// stop stops a group's router. If it was MASTER and has no successor, finishStopped sends priority 0 on its behalf.
+// The caller holds mu.
+func (m *Manager) stop(group string) {
+	r := m.routers[group]
+	r.mustResign = r.machine.State() == vrrp.Master
+	m.abort(group)
+}
+
+// abort stops a group's router without telling its peers. The caller holds mu.
+func (m *Manager) abort(group string) {
+	r := m.routers[group]
+	delete(m.routers, group)
+	m.stopped = append(m.stopped, r)
+	m.step(r, vrrp.Shutdown{})
+}
+
+// finishStopped sends priority 0 for stopped masters without a successor, closes the sockets of stopped routers and
+// removes unused virtual MAC interfaces. The caller holds mu.
+func (m *Manager) finishStopped(view *state.State) {
+	var remaining []*router
+	for _, r := range m.stopped {
+		succeeded := r.mustResign && (m.routers[r.group] != nil || m.hasSuccessor(view, r))
+		if r.mustResign && !succeeded {
+			m.send(r, vrrp.PriorityStop)
+		}
+		r.leaveVirtualMAC()
+		// The successor may be about to stop too, so the decision stays open for one advert interval.
+		if succeeded && time.Since(r.stateSince) < r.machine.Config().Interval {
+			remaining = append(remaining, r)
+			continue
+		}
+		r.conn.Close()
+	}
+	m.stopped = remaining
+	m.removeUnusedVirtualMACs()
+}
+
+// hasSuccessor reports whether the cluster is expected to keep serving the group of a stopped router, either on
+// another node or on this one without VRRP.
+func (m *Manager) hasSuccessor(view *state.State, r *router) bool {
+	if r.withoutLease {
+		return m.opts.Replica.HasLeader()
+	}
+	a := view.Assignments[r.group]
+	if a == nil {
+		return false
+	}
+	// A successor takes over under its predecessor's generation, and may lose quorum before the log names it.
+	notReassigned := a.Holder == m.opts.Node || a.Generation == r.generation
+	if expiredFor := m.opts.Lease.SinceLeaseExpiry(); notReassigned && expiredFor > 0 {
+		// This node cannot tell whether the others still have a quorum. If they do, the next holder starts to
+		// advertise about now. Priority 0 shortens the peers' wait to a fraction of the interval, so with a short
+		// interval they could take over first, and would gain little. A daemon that was stalled may have been
+		// succeeded long ago.
+		shortInterval := r.machine.Config().Interval < view.Profile.Lease
+		stalled := expiredFor > view.Profile.Lease
+		return shortInterval || stalled
+	}
+	staysUp := func(node string) bool { return node != "" && !m.opts.Reports.IsStopping(node) }
+	return staysUp(a.Holder) || slices.ContainsFunc(a.Next, staysUp)
+}
+
+// source returns the source address of adverts on a network, which is never a virtual IP. The result is cached until
+// the host's interfaces or addresses change. The caller holds mu.
+func (m *Manager) source(view *state.State, on network) (netip.Addr, error) {
+	if source, cached := m.sources[on]; cached {
+		return source, nil
+	}
+	virtualIPs := slices.Collect(maps.Keys(view.Catalog().ByAddress))
+	source, err := vrrp.SourceAddress(on.link, on.ipv6, virtualIPs)
+	if err != nil {
+		return netip.Addr{}, err
+	}
+	m.sources[on] = source
+	return source, nil
+}

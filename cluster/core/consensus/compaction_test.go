@@ -1,0 +1,79 @@
+package consensus
+
+import (
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"vipd/cluster/core/state"
+)
+
+// large returns a command of a given size that replaces the effect of the previous one.
+func large(i, size int) state.Command {
+	n := nodeNamed("large")
+	n.Gossip = fmt.Sprint(i, strings.Repeat("x", size))
+	return state.Command{Join: &state.Join{Node: n}}
+}
+
+// sizeOf returns the total size of the files in a directory in bytes.
+func sizeOf(t *testing.T, path string) (size int64) {
+	t.Helper()
+	check(t, filepath.WalkDir(path, func(_ string, e fs.DirEntry, err error) error {
+		if err == nil && !e.IsDir() {
+			info, err := e.Info()
+			check(t, err)
+			size += info.Size()
+		}
+		return err
+	}))
+	return size
+}
+
+// The data directory stays small, however large its entries are, and the state can be restored from it.
+func TestLargeCommandsLeaveTheDirectorySmall(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		a := newLeader(t)
+		const size, count = 25 << 10, 800 // in total, twice the limit below
+		for i := range count {
+			a.propose(large(i, size))
+		}
+		eventually(t, "the log is small", func() bool {
+			first, err := a.log.FirstIndex()
+			check(t, err)
+			_, last := a.lastEntry()
+			return (last-first)*size < 2*smallLog
+		})
+		if got := sizeOf(t, a.path); got > 10*smallLog {
+			t.Errorf("%d bytes of commands left %d bytes in the data directory", size*count, got)
+		}
+		want := a.View()
+		a.restart()
+		a.lead()
+		diff(t, "nodes", want.Nodes, a.View().Nodes)
+		diff(t, "TrailingLogs after a restart", uint64(keptEntries), a.raft().ReloadableConfig().TrailingLogs)
+	})
+}
+
+// A node that caught up from a snapshot has a gap in its log, and must still be able to restart.
+func TestRestartAfterASnapshotFromAPeer(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		a, b, _ := threeVoters(t)
+		b.awaitView(a)
+		b.stop()
+		for i := range 60 {
+			a.propose(joinCommand(fmt.Sprint("n", i)))
+		}
+		check(t, a.compact())
+		b.start(false)
+		a.propose(joinCommand("after"))
+		b.awaitView(a)
+		a.propose(joinCommand("more"))
+		b.awaitView(a)
+		for range 2 {
+			b.restart()
+			b.awaitView(a)
+		}
+	})
+}

@@ -1,0 +1,69 @@
+package consensus
+
+import (
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"vipd/cluster/core/state"
+)
+
+// slowLogs delays every write to the log.
+type slowLogs struct {
+	raft.LogStore
+	delay time.Duration
+}
+
+func (s slowLogs) StoreLogs(logs []*raft.Log) error {
+	time.Sleep(s.delay)
+	return s.LogStore.StoreLogs(logs)
+}
+
+// A learner counts towards the quorum as soon as its promotion is in the leader's log. With one voter dead, the leader
+// remembered it at once, and must not step down while the learner is still writing.
+func TestSlowLearnerReplacesDeadVoter(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		a, _, c := threeVoters(t)
+		d := newPeer(t, "d", false)
+		d.wrapLogs = func(s raft.LogStore) raft.LogStore { return slowLogs{s, 2 * heartbeatTimeout} }
+		d.restart()
+		a.propose(joinCommand("d"), startedCommand("d"))
+		a.asLeader(func() error { return a.AddLearner("d", d.address) })
+		c.stop()
+		time.Sleep(time.Minute)
+		term := a.Term()
+		check(t, a.AddVoter("d", d.address))
+		time.Sleep(3 * heartbeatTimeout)
+		diff(t, "the leader's term", term, a.Term())
+	})
+}
+
+func TestDeadLearnerIsNotPromoted(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		a, _, _ := threeVoters(t)
+		d := newPeer(t, "d", false)
+		a.asLeader(func() error { return a.AddLearner("d", d.address) })
+		d.awaitView(a)
+		d.stop()
+		time.Sleep(time.Millisecond)
+		if err := a.AddVoter("d", d.address); err == nil || a.Servers()["d"] != state.Learner {
+			t.Errorf("AddVoter returned %v, and d is a %s; want an error and a learner", err, a.Servers()["d"])
+		}
+	})
+}
+
+func TestTransferToVoterThatIsStillWriting(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		const delay = 50 * time.Millisecond
+		a, b, _ := threeVoters(t)
+		b.wrapLogs = func(s raft.LogStore) raft.LogStore { return slowLogs{s, delay} }
+		b.restart()
+		a.propose(joinCommand("d"))
+		b.awaitView(a)
+		a.propose(joinCommand("e"), joinCommand("f"))
+		time.Sleep(delay * 3 / 2) // b is writing the second entry
+		check(t, a.Transfer(t.Context(), "b"))
+		eventually(t, "b leads", b.Leads)
+	})
+}

@@ -1,0 +1,444 @@
+package consensus
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"vipd/cluster/core/state"
+	"vipd/cluster/loop"
+)
+
+const (
+	heartbeatTimeout = time.Second
+	electionTimeout  = 2 * time.Second // leaves slow disks time to persist the term and the votes
+	enqueueTimeout   = time.Second     // for handing a request to a leader that is busy writing
+	transferTimeout  = 2 * time.Second // for a leadership transfer
+)
+
+// Limits of the log. Two snapshots are kept. Unless entries are large, the log reaches back to the older one, so that
+// a damaged snapshot loses nothing.
+const (
+	snapshotInterval = 1024                 // entries between snapshots
+	keptEntries      = 4 * snapshotInterval // entries kept behind a snapshot
+	maxLogBytes      = 16 << 20             // size of new entries that forces a snapshot
+	keptLargeEntries = 16                   // entries kept behind a forced snapshot
+)
+
+var errStopped = errors.New("consensus is stopped on this node")
+
+// Options configure a Node.
+type Options struct {
+	Name      string // of this node; it is the Raft server ID
+	DataDirID string
+	Address   string // host:port at which peers reach this node
+	Logs      raft.LogStore
+	Stable    raft.StableStore
+	Snapshots raft.SnapshotStore
+	Disk      Disk
+	Stream    Stream
+	Logger    *slog.Logger
+	Fatal     loop.Fatal // receives an error that wraps ErrUnreadable if the log cannot be applied
+	LogBytes  int        // size of new entries that forces a snapshot; zero means 16 MiB
+}
+
+// Disk reports the condition of the disk under the stores. [storage.Raft] implements it.
+type Disk interface {
+	// Failed is closed when the stores stop accepting writes.
+	Failed() <-chan struct{}
+	// Err returns why Failed is closed, or nil.
+	Err() error
+	// Hanging returns for how long a write has been stuck, or zero.
+	Hanging() time.Duration
+	// MarkDiverged records that the cluster has committed other entries than this log contains. All later writes
+	// fail with the returned error.
+	MarkDiverged(reason error) error
+}
+
+// isWritable reports whether a disk is neither failed nor hung.
+func isWritable(d Disk) bool {
+	return d.Hanging() == 0 && d.Err() == nil
+}
+
+// Node runs Raft on one node. Before [Node.Start], its view is empty and it knows no leader.
+type Node struct {
+	*VoteGuard
+	options    Options
+	fsm        *fsm
+	log        *trackedLog
+	transport  *transport
+	goroutines sync.WaitGroup
+}
+
+// New returns a Node for the given stores. It starts nothing.
+func New(o Options) (*Node, error) {
+	last, err := ReadLastPosition(o)
+	if err != nil {
+		return nil, err
+	}
+	log, err := openTrackedLog(o.Logs, o.Disk, cmp.Or(o.LogBytes, maxLogBytes))
+	if err != nil {
+		return nil, err
+	}
+	fsm := newFSM(o.Fatal)
+	guard := &VoteGuard{name: o.Name, dataDirID: o.DataDirID, atOpen: last, log: log, fsm: fsm, disk: o.Disk}
+	return &Node{VoteGuard: guard, options: o, log: log, fsm: fsm, transport: newTransport(o, log, fsm, guard)}, nil
+}
+
+// Start starts Raft. Close must be called unless Start returns an error.
+func (n *Node) Start() error {
+	n.transport.listen()
+	n.goroutines.Go(n.transport.dispatch)
+	r, err := newRaft(n.config(), n.fsm, n.log, n.options.Stable, n.options.Snapshots, n.transport)
+	if err != nil {
+		n.transport.cancel()
+		n.transport.Close()
+		n.goroutines.Wait()
+		// Raft's own error only says that no snapshot could be restored.
+		return fmt.Errorf("start raft: %w", cmp.Or(n.fsm.restoreErr, err))
+	}
+	n.log.raft.Store(r)
+	n.goroutines.Go(n.compactLargeLog)
+	n.goroutines.Go(n.publishElections)
+	n.goroutines.Go(n.stopOnDiskFailure)
+	return nil
+}
+
+// Close stops Raft and waits for its goroutines.
+func (n *Node) Close() error {
+	err := n.shutdown()
+	n.goroutines.Wait()
+	return errors.Join(err, n.transport.Close())
+}
+
+func (n *Node) shutdown() error {
+	n.transport.cancel()
+	return n.raft().Shutdown().Error()
+}
+
+// stopOnDiskFailure shuts Raft down when the stores stop accepting writes. The view stays readable but no longer
+// advances, as on a node that is partitioned from the leader.
+func (n *Node) stopOnDiskFailure() {
+	select {
+	case <-n.transport.ctx.Done():
+	case <-n.options.Disk.Failed():
+		if err := n.shutdown(); err != nil {
+			n.options.Logger.Warn("cannot stop Raft", "error", err)
+		}
+		n.Elections().Notify()
+	}
+}
+
+// raft returns the library's instance, or nil before Start.
+func (n *Node) raft() *raft.Raft { return n.log.raft.Load() }
+
+func (n *Node) config() *raft.Config {
+	c := raft.DefaultConfig()
+	c.LocalID = raft.ServerID(n.options.Name)
+	c.HeartbeatTimeout = heartbeatTimeout
+	c.ElectionTimeout = electionTimeout
+	c.LeaderLeaseTimeout = heartbeatTimeout
+	c.TrailingLogs = keptEntries
+	c.SnapshotThreshold = snapshotInterval
+	c.ShutdownOnRemove = false
+	c.NoLegacyTelemetry = true
+	c.Logger = Logger(n.options.Logger)
+	return c
+}
+
+// View returns the newest state that is known to be committed. After a start, that is the newest snapshot until a
+// leader has sent its commit index.
+func (n *Node) View() *state.State { return n.fsm.view.Load() }
+
+// Commits is notified when the view changes.
+func (n *Node) Commits() *loop.Topic { return &n.fsm.commits }
+
+// CaughtUp reports whether the view includes every entry that was in the log at startup and has not been truncated
+// since. Raft's applied index cannot tell, because it counts entries that are only queued.
+func (n *Node) CaughtUp() bool { return n.View().Index >= n.log.lastChangeAtOpen() }
+
+// DiskErr returns the error that stopped Raft on this node, or nil if its disk still accepts writes.
+func (n *Node) DiskErr() error { return n.options.Disk.Err() }
+
+// LastPersisted returns the position of the last entry on this node's disk, and the current term.
+func (n *Node) LastPersisted() LogPosition { return n.log.lastPersisted() }
+
+// Committed returns the position of the last entry that Raft knows to be committed, or zero.
+func (n *Node) Committed() LogPosition {
+	r := n.raft()
+	if r == nil {
+		return LogPosition{}
+	}
+	entry := n.log.at(r.CommitIndex())
+	return LogPosition{Term: entry.term, Index: entry.index, Checksum: entry.checksum}
+}
+
+// ConfirmCommitted advances the view to a peer's Committed position if this log has the same entry, and therefore all
+// entries before it. A restarted voter can then grant leases even if the leader has just died.
+func (n *Node) ConfirmCommitted(p LogPosition) error {
+	own := n.log.at(p.Index)
+	sameEntry := own.index == p.Index && own.term == p.Term && !own.divergesFrom(p.Term, p.Checksum)
+	if !sameEntry || p.Index <= n.View().Index {
+		return nil
+	}
+	return n.ApplyCommitted(p.Index)
+}
+
+// ApplyCommitted advances the view to index without waiting for a leader. The caller must know that this very log is
+// committed up to index, for example because this node had applied it before a planned restart.
+func (n *Node) ApplyCommitted(index uint64) error {
+	s, _, err := replay(n.View(), n.options.Logs, index, false)
+	if err != nil {
+		return err
+	}
+	n.fsm.publish(s)
+	return nil
+}
+
+// StateAtLogEnd returns the state after all entries in the log, committed or not, and the position of the last one.
+func (n *Node) StateAtLogEnd() (*state.State, LogPosition, error) {
+	last := n.LastPersisted()
+	s, _, err := replay(n.View(), n.options.Logs, last.Index, false)
+	return s, last, err
+}
+
+// Propose commits a command and returns its result. It fails with state.ErrNotLeader unless this node leads.
+//
+// After any error the command may still be committed, for example if leadership was lost or ctx ended during the call.
+func (n *Node) Propose(ctx context.Context, cmd state.Command) (state.Result, error) {
+	data, err := cmd.Encode()
+	if err != nil {
+		return state.Result{}, fmt.Errorf("encode %s: %w", cmd.Name(), err)
+	}
+	for {
+		future := n.raft().Apply(data, enqueueTimeout)
+		err := await(ctx, future)
+		if errors.Is(err, raft.ErrEnqueueTimeout) && ctx.Err() == nil {
+			continue // slow writes block the log, and the command is not in it
+		}
+		if err != nil {
+			return state.Result{}, fmt.Errorf("commit %s: %w", cmd.Name(), leaderError(err))
+		}
+		return future.Response().(state.Result), nil
+	}
+}
+
+// Barrier waits until the leader's view includes everything that was committed before the call. Unlike Raft's own
+// barrier it appends nothing: a leader's log has every committed entry, so it is enough to wait for those to be
+// applied.
+func (n *Node) Barrier(timeout time.Duration) error {
+	target := n.log.last().lastChange
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	err := loop.Await(ctx, func() (bool, error) {
+		if !n.Leads() {
+			return false, state.ErrNotLeader
+		}
+		return n.View().Index >= target, nil
+	}, n.Commits(), n.Elections())
+	if err != nil {
+		return fmt.Errorf("wait until entry %d is committed: %w", target, err)
+	}
+	return nil
+}
+
+// Leads reports whether this node is the leader and its disk lets it commit.
+func (n *Node) Leads() bool {
+	r := n.raft()
+	return r != nil && r.State() == raft.Leader && isWritable(n.options.Disk)
+}
+
+// Leader returns the leader's name and address. Both are empty if no leader is known.
+func (n *Node) Leader() (name, address string) {
+	r := n.raft()
+	if r == nil {
+		return "", ""
+	}
+	leaderAddress, id := r.LeaderWithID()
+	if string(id) == n.options.Name && !isWritable(n.options.Disk) {
+		return "", ""
+	}
+	return string(id), string(leaderAddress)
+}
+
+// HasLeader reports whether this node is the leader or has had recent contact with it.
+func (n *Node) HasLeader() bool {
+	leader, _ := n.Leader()
+	if leader == "" {
+		return false
+	}
+	return leader == n.options.Name || time.Since(n.raft().LastContact()) < 2*heartbeatTimeout
+}
+
+// Term returns the current term, or zero before Start.
+func (n *Node) Term() uint64 {
+	if r := n.raft(); r != nil {
+		return r.CurrentTerm()
+	}
+	return 0
+}
+
+// Elections is notified when this node's role or the known leader changes.
+func (n *Node) Elections() *loop.Topic { return &n.transport.elections }
+
+// publishElections forwards Raft's observations to Elections until Raft stops.
+func (n *Node) publishElections() {
+	observations := make(chan raft.Observation, 16)
+	observer := raft.NewObserver(observations, false, func(o *raft.Observation) bool {
+		switch o.Data.(type) {
+		case raft.RaftState, raft.LeaderObservation:
+			return true
+		}
+		return false
+	})
+	n.raft().RegisterObserver(observer)
+	defer n.raft().DeregisterObserver(observer)
+	for {
+		select {
+		case <-n.transport.ctx.Done():
+			return
+		case <-observations:
+			n.Elections().Notify()
+		}
+	}
+}
+
+// DisableCampaign sets whether this node refrains from requesting votes. A node must not campaign while it may have
+// been removed. Its log cannot tell, because a removed node receives no more entries.
+func (n *Node) DisableCampaign(disabled bool) { n.transport.campaignDisabled.Store(disabled) }
+
+// Transfer transfers leadership to a voter. It returns when this node has stepped down or the transfer has failed.
+func (n *Node) Transfer(ctx context.Context, voter string) error {
+	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
+	defer cancel()
+	server, found := n.server(voter)
+	if !found {
+		return fmt.Errorf("%s is not a voter", voter)
+	}
+	return await(ctx, n.raft().LeadershipTransferToServer(server.ID, server.Address))
+}
+
+// Reaches reports whether the last request that this node sent to a peer as its leader got a response.
+func (n *Node) Reaches(peer string) bool { return n.transport.contacts.reachable(raft.ServerID(peer)) }
+
+// PeerStarted records a peer's current incarnation, and closes the connections to its previous one.
+func (n *Node) PeerStarted(peer, incarnation string) { n.transport.dialer.process(peer, incarnation) }
+
+// NewestConfig returns the index of the newest configuration in this node's log, committed or not.
+func (n *Node) NewestConfig() uint64 { return max(n.log.last().lastConfig, n.View().Voters.Index) }
+
+// configuration returns the newest configuration, committed or not.
+func (n *Node) configuration() raft.Configuration {
+	return n.raft().GetConfiguration().Configuration() // never fails
+}
+
+// server looks a node up in the newest configuration.
+func (n *Node) server(name string) (raft.Server, bool) {
+	for _, s := range n.configuration().Servers {
+		if string(s.ID) == name {
+			return s, true
+		}
+	}
+	return raft.Server{}, false
+}
+
+// Servers returns the voters and learners of the newest configuration, committed or not.
+func (n *Node) Servers() map[string]state.Role {
+	roles := map[string]state.Role{}
+	for _, s := range n.configuration().Servers {
+		roles[string(s.ID)] = state.Learner
+		if s.Suffrage == raft.Voter {
+			roles[string(s.ID)] = state.Voter
+		}
+	}
+	return roles
+}
+
+// VoterNames returns the sorted voters of the newest configuration, committed or not.
+func (n *Node) VoterNames() []string {
+	names := voterNames(n.configuration())
+	slices.Sort(names)
+	return names
+}
+
+// AddLearner adds a server that receives the log but does not vote.
+func (n *Node) AddLearner(name, address string) error {
+	future := n.raft().AddNonvoter(raft.ServerID(name), n.stableAddress(name, address), 0, enqueueTimeout)
+	return awaitChange("add learner", name, future)
+}
+
+// AddVoter adds a voter or promotes a learner. A promotion takes effect as soon as it is in the leader's log, so
+// promoting a dead learner could cost the quorum. The learner therefore has to respond to a request first.
+func (n *Node) AddVoter(name, address string) error {
+	if n.Servers()[name] == state.Learner {
+		if !n.Leads() {
+			return fmt.Errorf("add voter %s: %w", name, state.ErrNotLeader)
+		}
+		ctx, cancel := context.WithTimeout(n.transport.ctx, heartbeatTimeout)
+		defer cancel()
+		if n.transport.contacts.awaitResponse(ctx, raft.ServerID(name), time.Now()) != nil {
+			return fmt.Errorf("add voter %s: no response for %v", name, heartbeatTimeout)
+		}
+	}
+	future := n.raft().AddVoter(raft.ServerID(name), n.stableAddress(name, address), 0, enqueueTimeout)
+	return awaitChange("add voter", name, future)
+}
+
+// stableAddress returns a server's configured address, or address if the server is new. A configured address must not
+// change, because the replication goroutine reads it without a lock (github.com/hashicorp/raft/issues/681).
+func (n *Node) stableAddress(name, address string) raft.ServerAddress {
+	if server, found := n.server(name); found {
+		return server.Address
+	}
+	return raft.ServerAddress(address)
+}
+
+// DemoteVoter turns a voter into a learner.
+func (n *Node) DemoteVoter(name string) error {
+	return awaitChange("demote", name, n.raft().DemoteVoter(raft.ServerID(name), 0, enqueueTimeout))
+}
+
+// RemoveServer removes a voter or learner from the configuration.
+func (n *Node) RemoveServer(name string) error {
+	return awaitChange("remove server", name, n.raft().RemoveServer(raft.ServerID(name), 0, enqueueTimeout))
+}
+
+// compactLargeLog compacts the log whenever it exceeds its size limit, until Raft stops. Raft itself only counts
+// entries.
+func (n *Node) compactLargeLog() {
+	for {
+		select {
+		case <-n.transport.ctx.Done():
+			return
+		case <-n.log.large:
+			if err := n.compact(); err != nil && n.transport.ctx.Err() == nil {
+				n.options.Logger.Warn("cannot compact the Raft log", "error", err)
+			}
+		}
+	}
+}
+
+// compact takes a snapshot and keeps only a few entries behind it.
+func (n *Node) compact() error {
+	if err := n.setTrailingLogs(keptLargeEntries); err != nil {
+		return err
+	}
+	err := await(n.transport.ctx, n.raft().Snapshot())
+	if errors.Is(err, raft.ErrNothingNewToSnapshot) {
+		err = nil
+	}
+	return errors.Join(err, n.setTrailingLogs(keptEntries))
+}
+
+func (n *Node) setTrailingLogs(entries uint64) error {
+	c := n.raft().ReloadableConfig()
+	c.TrailingLogs = entries
+	return n.raft().ReloadConfig(c)
+}

@@ -1,0 +1,120 @@
+package consensus
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+
+	"vipd/cluster/core/state"
+	"vipd/storage"
+)
+
+// VoteGuard decides whether this node may vote in Raft elections and grant leases.
+//
+// A disk that was wiped or rolled back has lost votes that the node cast and entries that it acknowledged. Such a node
+// could elect a leader that lacks committed entries, or a second leader in one term. So after every start, the node
+// asks its peers what they remember of its disk and passes their responses to Compare.
+type VoteGuard struct {
+	name      string
+	dataDirID string
+	atOpen    LogPosition // what the disk had at startup
+	log       *trackedLog
+	fsm       *fsm
+	disk      Disk
+
+	mu         sync.Mutex
+	verified   bool        // the peers have responded or timed out
+	complete   bool        // enough voters responded that remembered covers everything this disk ever had
+	remembered LogPosition // the most that this disk had, or may have had, according to the peers
+	rollback   error       // non-nil while the disk lacks something that it once had
+	replaced   bool        // the state at stateIndex has no member with this name and data directory
+	stateIndex uint64
+}
+
+// Compare checks this disk against what a peer remembers. reported is the newest position that this node ever reported
+// to the peer, and dataDirID the data directory that it had then. committed is the peer's commit position: this disk
+// may have had that entry too, and the peer may have restarted and forgotten the report.
+func (g *VoteGuard) Compare(dataDirID string, reported, committed LogPosition) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.remembered = Newest(Newest(g.remembered, committed), reported)
+	if dataDirID == g.dataDirID && g.atOpen.HasLost(reported) {
+		g.rollback = fmt.Errorf("this node's disk was rolled back, for example to a snapshot or backup: "+
+			"it has entry %d in term %d but once had entry %d in term %d; the node does not vote until it has caught up",
+			g.atOpen.Index, g.atOpen.CurrentTerm, reported.Index, reported.CurrentTerm)
+	}
+}
+
+// SetVerified records that the peers were asked. complete says whether enough voters responded to rule out that
+// another one remembers more.
+func (g *VoteGuard) SetVerified(complete bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.verified = true
+	g.complete = complete
+}
+
+// ObserveState records whether this data directory belongs to the member of this name. The newest observed state wins;
+// after a start, the state at the end of the log may be newer than the view.
+func (g *VoteGuard) ObserveState(s *state.State) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if s.Index >= g.stateIndex {
+		g.stateIndex = s.Index
+		g.replaced = s.Member(g.name, g.dataDirID) == nil
+	}
+}
+
+// RolledBack returns an error while the disk lacks something that it once had. The error clears when the leader has
+// resent those entries, or newer ones in their place.
+func (g *VoteGuard) RolledBack() error { return g.checkRollback(g.log.lastPersisted()) }
+
+func (g *VoteGuard) checkRollback(now LogPosition) error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.complete && !now.HasLost(g.remembered) {
+		g.rollback = nil
+	}
+	return g.rollback
+}
+
+// Diverged returns an error if a majority has committed other entries than this node's log contains.
+func (g *VoteGuard) Diverged() error {
+	if err := g.disk.Err(); errors.Is(err, ErrDiverged) {
+		return err
+	}
+	return nil
+}
+
+// MayPromise reports whether this node may grant leases. After a rollback it may not, because it might not know the
+// newest voter configuration. A disk that merely stopped accepting writes has forgotten nothing, and is no obstacle.
+func (g *VoteGuard) MayPromise() bool { return g.isIntactMember() && g.RolledBack() == nil }
+
+// MayVote reports whether this node may vote for a candidate, which may be itself.
+//
+// After a rollback it may vote only for a candidate that has everything this disk ever had, in a term in which this
+// node cannot have voted before. That exception is needed because a cluster of two voters needs both votes.
+func (g *VoteGuard) MayVote(candidate LogPosition) bool {
+	if !g.isIntactMember() {
+		return false
+	}
+	_ = g.RolledBack() // clears g.rollback if the node has caught up
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.rollback == nil {
+		return g.verified
+	}
+	freshTerm := candidate.CurrentTerm > g.remembered.CurrentTerm
+	return g.complete && freshTerm && !g.remembered.IsNewer(candidate)
+}
+
+// isIntactMember reports whether the disk is undamaged and belongs to the member with this node's name.
+func (g *VoteGuard) isIntactMember() bool {
+	// A view that lacks the name may simply predate this node's admission.
+	if view := g.fsm.view.Load(); view.Nodes[g.name] != nil {
+		g.ObserveState(view)
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return !g.replaced && !errors.Is(g.disk.Err(), storage.ErrDamaged)
+}

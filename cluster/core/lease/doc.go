@@ -1,0 +1,43 @@
+// Package lease ensures that at most one node serves a virtual IP address. It is the code that safety depends on.
+//
+// Every voter grants an address to one node at a time. A node may serve an address only while a quorum of the voters
+// grants it to that node. Any two quorums share a voter, so two nodes can never qualify at once. No leader, log entry
+// or disk write is on this path. The rules are the pure state machines of package promise; this package connects them
+// to the clock, the network and the kernel.
+//
+// # The parts
+//
+//   - The [Manager] runs on every node. As a client it renews the node's own lease with all voters. On a voter it also
+//     grants leases to the other nodes.
+//   - The [Gate] turns the Manager's decisions into state of the kernel's packet filter, the fence. The fence passes
+//     only granted addresses and closes by itself at a deadline, even if the daemon hangs or is killed.
+//   - The [Host] opens the fence when the daemon starts, and hands it to the next process under a restart-hold.
+//
+// The caller, package serving, says which addresses the node wants ([Manager.Claim]), learns which ones were granted
+// ([Gate.Granted]), opens the fence for them ([Gate.Pass]) and then configures them on the host.
+//
+// # A failover
+//
+// Nodes A, B and C vote, and A holds address X. The Raft leader has named B as A's successor in advance, so B has
+// already claimed X with every voter, second in line. The times are those of the default profile.
+//
+//	   0 ms  A sends a renewal to all voters. When a quorum has acknowledged it, A's lease runs until 1000 ms, and
+//	         Gate.SetDeadline arms the fence. Each voter keeps its grant until 1020 ms: the lease, plus 1 % for
+//	         clock drift, plus a margin of 10 ms.
+//	  50 ms  A fails, hangs or is partitioned, so it misses the renewal that is due at 200 ms.
+//	 875 ms  At the latest, A's kernel closes the fence. It is armed early because kernel timers may run slow.
+//	1020 ms  The timers of B and C fire (Manager.tick). Each voter ends A's session, grants X to the first claimant in
+//	         line, which is B, and sends B a response that says so.
+//	1021 ms  B has grants from a quorum. Its client acquires X (Manager.stepClient), and the Gate wakes package serving,
+//	         which passes X through the fence, adds it to the interface and announces it.
+//
+// Only afterwards does B record the takeover in the Raft log. Nothing waits for that.
+//
+// # A planned move
+//
+// The leader assigns X to B in the log, and B claims X with a newer generation. The voters tell A about the
+// challenger. When a quorum has done so, A's client revokes X, the Gate blocks it in the fence, and only then does A
+// release it to the voters, which grant it to B. This takes two round trips instead of a lease.
+//
+// README.md covers restarts, restart-hold, and what happens when the kernel or the disk is slow.
+package lease

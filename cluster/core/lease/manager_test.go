@@ -1,0 +1,618 @@
+package lease
+
+import (
+	"errors"
+	"math/rand/v2"
+	"syscall"
+	"testing"
+	"time"
+
+	"vipd/cluster/core/promise"
+	"vipd/cluster/core/state"
+	"vipd/cluster/internal/clustertest"
+	"vipd/cluster/loop"
+	"vipd/cluster/platform"
+)
+
+func TestSingleVoterNeedsNoNetwork(t *testing.T) {
+	c := newServingCluster(t, "a")
+	a := c.node("a")
+	clustertest.Diff(t, "datagrams", 0, len(c.inFlight))
+	clustertest.Diff(t, "has a lease", true, a.HasLease())
+	clustertest.Diff(t, "settled", true, a.Status().Settled)
+}
+
+func TestSuccessorTakesOverAfterOneLease(t *testing.T) {
+	c := newServingCluster(t, "a", "b", "c")
+	c.node("a").stopped = true
+	c.expectThroughout("while a's lease lasts", lease-renew-handover, "a: 1 2")
+	c.expect("when it has expired", failover-(lease-renew-handover), "b: 1 2")
+	c.node("a").restart()
+	c.expectThroughout("when a is back", 2*lease, "b: 1 2")
+}
+
+func TestPartitionedHolderStepsDown(t *testing.T) {
+	c := newServingCluster(t, "a", "b", "c")
+	a := c.node("a")
+	changed := loop.Subscribe(a.Changes())
+	a.partitioned = true
+	c.expect("after the partition", failover, "b: 1 2")
+	clustertest.Diff(t, "notified", true, loop.Woken(changed))
+	clustertest.Diff(t, "has a lease", false, a.HasLease())
+	clustertest.Diff(t, "acquired at", Never, a.Status().AcquiredAt)
+	clustertest.Diff(t, "granted addresses", 0, len(a.gate.Granted()))
+	a.partitioned = false
+	c.expectThroughout("when the partition has healed", lease, "b: 1 2")
+}
+
+func TestPlannedMove(t *testing.T) {
+	c := newServingCluster(t, "a", "b", "c")
+	c.node("b").want(2, promise.Chosen, "1")
+	c.node("a").want(2, 1, "1")
+	c.expect("after the move", handover, "a: 2, b: 1")
+}
+
+func TestPlannedMoveDoesNotWaitForPackageHold(t *testing.T) {
+	c := newServingCluster(t, "a", "b", "c")
+	c.node("a").holderStuck = true
+	c.node("b").want(2, promise.Chosen, "1")
+	c.expect("after the move", handover, "a: 2, b: 1")
+}
+
+func TestRetainedAddressMovesWhenItIsNoLongerRetained(t *testing.T) {
+	c := newServingCluster(t, "a", "b", "c")
+	a := c.node("a")
+	a.wants[0].Retain = true
+	c.run(handover)
+	c.node("b").want(2, promise.Chosen, "1")
+	c.expectThroughout("while a retains 1", 2*lease, "a: 1 2")
+	clustertest.Diff(t, "challenged", true, a.Challenged()[ip("1")])
+	a.wants[0].Retain = false
+	c.expect("afterwards", handover, "a: 2, b: 1")
+	clustertest.Diff(t, "challenged afterwards", 0, len(a.Challenged()))
+}
+
+func TestUnwantedAddressGoesToTheNextClaimant(t *testing.T) {
+	c := newServingCluster(t, "a", "b", "c")
+	c.node("b").want(1, promise.None, "1")
+	c.node("a").want(1, promise.None, "1")
+	c.expect("when a and b do not want 1", handover, "a: 2, c: 1")
+
+	c.node("a").want(1, promise.Leave, "2")
+	c.node("b").want(1, promise.None, "2")
+	c.node("c").want(1, promise.None, "2")
+	c.expectThroughout("while nobody else wants 2", lease, "a: 2, c: 1")
+	c.node("b").want(2, promise.Chosen, "2")
+	c.expect("when b is chosen for 2", handover, "b: 2, c: 1")
+}
+
+func TestWithoutFenceAddressIsReleasedOnlyWhenRemoved(t *testing.T) {
+	c := newTestCluster(t, "a")
+	a := c.node("a")
+	a.gate.fence = NoFence()
+	a.want(1, promise.Chosen, "1")
+	c.run(2 * lease)
+	a.Claim([]promise.Want{{Address: ip("1"), Rank: promise.None}})
+	a.blockRevoked()
+	a.ConfirmRemoved(ips("1"))
+	clustertest.Diff(t, "grantee while the address is on the host", "a", a.grantee("1"))
+	a.ConfirmRemoved(nil)
+	clustertest.Diff(t, "grantee afterwards", "", a.grantee("1"))
+}
+
+// A slow kernel.
+
+// Another program holds the nftables lock for several leases, just when one of a's addresses is to move.
+func TestStuckTransactionDelaysOnlyTheMove(t *testing.T) {
+	c := newServingCluster(t, "a", "b", "c")
+	a := c.node("a")
+	a.holderStuck = true
+	a.blockStuck = true
+	c.node("b").want(2, promise.Chosen, "1")
+	c.run(handover)
+	a.fence.beforeTransaction = func() {
+		c.expectThroughout("while the transaction waits", 3*lease, "a: 1 2")
+		// Node b needs a's vote from now on.
+		c.node("c").partitioned = true
+		c.expectThroughout("without c", 2*lease, "a: 1 2")
+		clustertest.Diff(t, "b has a lease", true, c.node("b").HasLease())
+	}
+	a.blockRevoked()
+	c.expect("when the transaction is done", handover, "a: 2, b: 1")
+}
+
+func TestLastAddressMovesWithoutATransaction(t *testing.T) {
+	c := newServingCluster(t, "a", "b", "c")
+	a := c.node("a")
+	a.holderStuck = true
+	a.blockStuck = true
+	c.node("b").want(2, promise.Chosen, "1 2")
+	c.expect("after the move", handover, "b: 1 2")
+}
+
+// The fence has one deadline. Renewing the other addresses must not keep it open for one whose grant has expired.
+func TestStuckTransactionDoesNotOutliveTheGrant(t *testing.T) {
+	c := newServingCluster(t, "a", "b", "c")
+	a := c.node("a")
+	a.holderStuck = true
+	a.blockStuck = true
+	c.node("b").want(2, promise.Chosen, "1")
+	c.run(handover)
+	a.partitioned = true
+	c.expect("after the partition", failover, "b: 1 2")
+	a.partitioned = false
+	a.want(3, promise.Chosen, "2")
+	a.Claim(a.wants)
+	c.expect("when 2 is granted to a again, which cannot empty its fence", lease, "b: 1")
+}
+
+// Restarts.
+
+func TestRestartedVotersKeepTheirGrants(t *testing.T) {
+	c := newServingCluster(t, "a", "b", "c")
+	c.node("b").restart()
+	c.node("c").restart()
+	c.expectThroughout("after b and c have restarted", 2*lease, "a: 1 2")
+}
+
+func TestRestartedHolderDoesNotWaitForItsOldLease(t *testing.T) {
+	c := newServingCluster(t, "a", "b", "c")
+	c.node("a").restart()
+	c.expect("after the restart", handover, "a: 1 2")
+}
+
+// b and c forget that they granted 1 and 2 to a, which stays away. Their disks predate a's restart-hold or not.
+func TestRebootedVotersWaitForTheLongestLease(t *testing.T) {
+	for name, forget := range map[string]func(*testCluster){
+		"only the log knows it": func(c *testCluster) {
+			c.node("b").disk.maxLease = lease
+			c.node("c").disk.maxLease = lease
+		},
+		"only the disks know it": func(c *testCluster) {
+			c.commit(state.Command{ExtendLease: &state.ExtendLease{Node: "a"}})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newServingCluster(t, "a", "b", "c")
+			c.node("a").extendLease(10 * time.Second)
+			c.run(lease)
+			c.node("a").stopped = true
+			forget(c)
+			c.node("b").reboot()
+			c.node("c").reboot()
+			c.expectThroughout("during the restart-hold", 8*time.Second, "a: 1 2")
+			c.expect("afterwards", 3*time.Second, "b: 1 2")
+		})
+	}
+}
+
+// The view of a rebooted voter may come from a disk that was rolled back, until the log names the new process.
+func TestRebootedVoterGrantsNothingBeforeItIsRegistered(t *testing.T) {
+	c := newServingCluster(t, "a")
+	a := c.node("a")
+	a.self.Incarnation = "next"
+	a.reboot()
+	c.expectThroughout("before the registration", 3*lease, "")
+	c.commit(started(c, "a", "next"))
+	c.expect("afterwards", renew, "a: 1 2")
+}
+
+// started returns the command that registers a new process of a node.
+func started(c *testCluster, node, incarnation string) state.Command {
+	entry := c.replica.View().Nodes[node]
+	return state.Command{Started: &state.Started{
+		Process:   state.Process{Node: node, Incarnation: incarnation},
+		DataDirID: entry.DataDirID,
+		Previous:  entry.Incarnation,
+	}}
+}
+
+func TestVoterStopsIfStaleStateCannotBeReplaced(t *testing.T) {
+	c := newServingCluster(t, "a", "b", "c")
+	b := c.node("b")
+	b.store.err = platform.ErrStaleData
+	c.node("c").want(2, promise.Chosen, "1")
+	c.expect("after a move", lease, "a: 2, c: 1")
+	clustertest.Diff(t, "grantee of 1", "", b.grantee("1"))
+	clustertest.Diff(t, "grantee of 2", "", b.grantee("2"))
+	clustertest.Diff(t, "fatal errors", 1, len(b.options.Fatal))
+}
+
+// Suspension.
+
+func TestSuspendedHolderStopsServing(t *testing.T) {
+	c := newServingCluster(t, "a", "b", "c")
+	c.node("a").clock.slept = time.Minute
+	c.expect("on resume", time.Millisecond, "")
+	c.expect("a moment later", handover, "b: 1 2")
+}
+
+// A suspension is measured in whole seconds, so the clocks of b and c gain almost a second while a's lease goes on.
+func TestSuspendedVotersWaitForOneLease(t *testing.T) {
+	c := newServingCluster(t, "a", "b", "c")
+	c.node("a").stopped = true
+	for _, n := range c.nodes[1:] {
+		n.clock.slept += time.Second
+		n.clock.advance(900 * time.Millisecond)
+	}
+	c.expectThroughout("while a's lease lasts", lease-renew-handover, "a: 1 2")
+	c.expect("afterwards", lease, "b: 1 2")
+}
+
+// Membership.
+
+// The leader may commit the new configuration at any time, and then waits only one lease before the next change.
+func TestVotersStopRenewingForAnOutdatedConfiguration(t *testing.T) {
+	c := newServingCluster(t, "a", "b", "c")
+	c.replica.uncommittedConfig = c.replica.View().Index + 1
+	c.expect("while the new configuration is not committed", failover, "")
+}
+
+func TestReplacedVoterGrantsNothing(t *testing.T) {
+	c := newServingCluster(t, "a", "b", "c")
+	c.commit(started(c, "b", "copy"))
+	clustertest.Diff(t, "b is replaced", true, c.node("b").Status().Replaced)
+	clustertest.Diff(t, "a is replaced", false, c.node("a").Status().Replaced)
+	c.node("c").partitioned = true
+	c.expect("when a needs b's vote", failover, "")
+}
+
+func TestLeaseOfARemovedNodeExpires(t *testing.T) {
+	c := newServingCluster(t, "a", "b", "c")
+	view := *c.replica.View()
+	view.Nodes = map[string]*state.Node{"b": view.Nodes["b"], "c": view.Nodes["c"]}
+	c.replica.Set(&view)
+	c.expect("after the removal", failover, "b: 1 2")
+}
+
+// A node at another address than the log says may be running on a copy of the member's data.
+func TestNodeAtAnotherAddressRequestsNothing(t *testing.T) {
+	c := newServingCluster(t, "a", "b", "c")
+	a := c.node("a")
+	a.self.Address = "elsewhere:2"
+	a.restart()
+	c.expect("at the other address", failover, "b: 1 2")
+	clustertest.Diff(t, "has a lease", false, a.HasLease())
+}
+
+// Two hosts were partitioned, and each serves a group without a lease. Each at first ignores the other's renewals, but
+// they need each other for a quorum.
+func TestPairWithoutLeasesReachesQuorumAgain(t *testing.T) {
+	c := newTestCluster(t, "a", "b")
+	a, b := c.node("a"), c.node("b")
+	b.partitioned = true
+	c.run(2 * lease)
+	for number, n := range map[string]*testNode{"1": a, "2": b} {
+		n.holderStuck = true
+		n.gate.AllowWithoutLease(ips(number), n.clock.in(time.Hour))
+		n.gate.Pass(ips(number))
+	}
+	b.partitioned = false
+	c.run(lease)
+	clustertest.Diff(t, "either has a lease at first", false, a.HasLease() || b.HasLease())
+	c.run(fallbackDelay)
+	clustertest.Diff(t, "both have one after the delay", true, a.HasLease() && b.HasLease())
+}
+
+// The disk.
+
+func TestRaisedLeaseWaitsForTheDisk(t *testing.T) {
+	c := newServingCluster(t, "a")
+	a := c.node("a")
+	written := make(chan struct{})
+	a.disk.beforeSet = func() error {
+		<-written
+		return nil
+	}
+	c.commit(state.Command{SetProfile: new(state.WAN)})
+	renewOnce := func() time.Duration {
+		a.clock.advance(state.WAN.Renew)
+		a.tick()
+		return -a.SinceLeaseExpiry()
+	}
+	for range 10 {
+		clustertest.Diff(t, "lease before the write", lease, renewOnce())
+	}
+	close(written)
+	a.writers.Wait()
+	clustertest.Diff(t, "lease after the write", state.WAN.Lease, renewOnce())
+}
+
+func TestVotersWithFailedDisksKeepGranting(t *testing.T) {
+	c := newServingCluster(t, "a", "b", "c")
+	for _, n := range c.nodes {
+		n.disk.beforeSet = func() error { return syscall.EROFS }
+	}
+	c.commit(state.Command{SetProfile: new(state.WAN)})
+	c.expectThroughout("with the old lease", 3*lease, "a: 1 2")
+	clustertest.Diff(t, "fatal errors", 0, len(c.node("a").options.Fatal))
+}
+
+// A node whose disk was rolled back may request the lease of an old profile. The leader and rebooted voters would not wait
+// for so long, and neither should a successor.
+func TestVotersGrantNoLongerLeaseThanTheLogPermits(t *testing.T) {
+	c := newServingCluster(t, "a", "b", "c")
+	a := c.node("a")
+	long := a.timing
+	long.Lease = 10 * lease
+	a.step(func() { a.stepClient(promise.TimingChanged{Timing: long}) })
+	c.expectThroughout("while a requests the long lease", 2*lease, "a: 1 2")
+	a.stopped = true
+	c.expect("one ordinary lease after a has failed", failover, "b: 1 2")
+}
+
+// Restart-hold.
+
+func TestExtendedLease(t *testing.T) {
+	c := newServingCluster(t, "a", "b", "c")
+	a := c.node("a")
+	a.ExtendUntil(a.clock.in(10 * time.Second))
+	c.run(lease)
+	if got := a.LongestGrant(); got > lease {
+		t.Fatalf("granted for %v before the log permits an extension", got)
+	}
+
+	a.extendLease(10 * time.Second)
+	c.run(lease)
+	clustertest.Diff(t, "extension is over", false, a.ExtensionOver())
+	a.stopped = true
+	c.expectThroughout("during the restart-hold", 8*time.Second, "a: 1 2")
+	c.expect("after its end", 2*time.Second, "b: 1 2")
+}
+
+// This is how a standby is upgraded. Only its own lease is long, so the holder's failover must not take longer.
+func TestRestartHoldOfAStandbyDoesNotDelayFailover(t *testing.T) {
+	c := newServingCluster(t, "a", "b", "c")
+	b := c.node("b")
+	b.extendLease(20 * time.Second)
+	c.run(lease)
+	b.restartAndAdopt()
+	c.run(lease)
+	c.node("a").partitioned = true
+	c.expect("one lease after the holder has failed", failover, "b: 1 2")
+}
+
+func TestRestartedVotersHonorAnExtendedLease(t *testing.T) {
+	c := newServingCluster(t, "a", "b", "c")
+	c.node("a").extendLease(10 * time.Second)
+	c.run(lease)
+	c.node("a").stopped = true
+	c.node("b").restart()
+	c.node("c").restart()
+	c.expectThroughout("during the restart-hold", 8*time.Second, "a: 1 2")
+	c.expect("after its end", 2*time.Second, "b: 1 2")
+}
+
+func TestNextProcessAdoptsTheLease(t *testing.T) {
+	c := newServingCluster(t, "a", "b", "c")
+	a := c.node("a")
+	a.stopped = true
+	c.expectThroughout("without a process", renew, "a: 1 2")
+	a.restartAndAdopt()
+	c.expectThroughout("with the next process", 3*lease, "a: 1 2")
+}
+
+func TestNextProcessReleasesWhatIsNoLongerOnTheHost(t *testing.T) {
+	c := newServingCluster(t, "a", "b", "c")
+	a := c.node("a")
+	delete(a.fence.held, ip("1"))
+	a.want(1, promise.Leave, "1") // as the chosen node, it could acquire the address again
+	a.restartAndAdopt()
+	c.expect("after the restart", handover, "a: 2, b: 1")
+}
+
+// The voters must learn that the next process does not want an address that its predecessor was in line for.
+func TestNextProcessWithdrawsItsPredecessorsClaims(t *testing.T) {
+	c := newServingCluster(t, "a", "b", "c")
+	b := c.node("b")
+	b.want(2, promise.Chosen, "2")
+	c.expect("after a move", handover, "a: 1, b: 2")
+	b.want(1, promise.None, "1")
+	b.restartAndAdopt()
+	c.run(handover)
+	c.node("a").stopped = true
+	c.expect("when a has failed", failover, "b: 2, c: 1")
+}
+
+// A node that cancels a restart-hold keeps its long grants, and would hold by them whatever it acquires next.
+func TestCanceledExtensionIsNotOverUntilItExpires(t *testing.T) {
+	for name, failedDisks := range map[string][]string{"granted by a quorum": nil, "granted by a minority": {"a", "b"}} {
+		t.Run(name, func(t *testing.T) {
+			c := newServingCluster(t, "a", "b", "c")
+			for _, node := range failedDisks {
+				c.node(node).disk.beforeSet = func() error { return syscall.ENOSPC }
+			}
+			n := c.node("c")
+			n.extendLease(10 * time.Second)
+			c.run(lease)
+			n.ExtendUntil(0)
+			c.run(lease)
+			clustertest.Diff(t, "over after the cancellation", false, n.ExtensionOver())
+			c.run(8 * time.Second)
+			clustertest.Diff(t, "over after the expiry", true, n.ExtensionOver())
+		})
+	}
+}
+
+func TestExtensionEndsWhileTheDaemonIsStopped(t *testing.T) {
+	c := newServingCluster(t, "a", "b", "c")
+	a := c.node("a")
+	a.extendLease(5 * time.Second)
+	c.run(3 * time.Second)
+	a.stopped = true
+	c.run(3 * time.Second)
+	a.stopped = false
+	c.run(3 * time.Second)
+	clustertest.Diff(t, "extension is over", true, a.ExtensionOver())
+}
+
+// Status.
+
+func TestSinceLastRenewal(t *testing.T) {
+	c := newServingCluster(t, "a", "b")
+	a := c.node("a")
+	c.node("b").partitioned = true
+	c.run(lease)
+	if got := a.SinceLastRenewal("b"); got < lease-handover || got > lease+renew {
+		t.Errorf("SinceLastRenewal = %v, want about %v", got, lease)
+	}
+	clustertest.Diff(t, "has voted for a second", true, a.VoterLongerThan(time.Second))
+	clustertest.Diff(t, "has voted for a minute", false, a.VoterLongerThan(time.Minute))
+}
+
+func TestQuorumLossHasACause(t *testing.T) {
+	const outage = 2 * time.Second
+	for cause, interrupt := range map[state.Cause]func(*testCluster, *testNode){
+		state.DaemonKilled: func(_ *testCluster, n *testNode) { n.restart() },
+		state.HostRebooted: func(_ *testCluster, n *testNode) {
+			n.disk.lastLease.Boot = "earlier"
+			n.reboot()
+		},
+		state.DaemonStalled: func(c *testCluster, n *testNode) {
+			n.stopped = true
+			c.run(outage)
+			n.stopped = false
+		},
+		state.NodePartitioned: func(c *testCluster, n *testNode) {
+			n.partitioned = true
+			c.run(outage)
+			n.partitioned = false
+		},
+		state.HostSuspended: func(_ *testCluster, n *testNode) {
+			n.clock.slept += outage
+			n.clock.advance(outage)
+		},
+	} {
+		t.Run(string(cause), func(t *testing.T) {
+			c := newServingCluster(t, "a", "b", "c")
+			a := c.node("a")
+			clustertest.Diff(t, "duration before", 0, a.Status().LastLoss.Duration())
+			interrupt(c, a)
+			c.run(lease)
+			loss := a.Status().LastLoss
+			clustertest.Diff(t, "cause", cause, loss.Why.Cause)
+			usesWallClock := cause == state.DaemonKilled || cause == state.HostRebooted
+			if got := loss.Duration(); !usesWallClock && (got < outage || got > outage+lease) {
+				t.Errorf("duration = %v, want about %v", got, outage)
+			}
+		})
+	}
+}
+
+// The timer.
+
+func TestIdleNodeWakesOncePerRenewal(t *testing.T) {
+	c := newServingCluster(t, "a", "b", "c")
+	a := c.node("a")
+	a.ticks = 0
+	c.run(50 * renew)
+	if a.ticks < 45 || a.ticks > 55 {
+		t.Errorf("the timer fired %d times in 50 renewal intervals", a.ticks)
+	}
+}
+
+func TestFailingTimerIsFatal(t *testing.T) {
+	a := newTestCluster(t, "a").node("a")
+	a.timer = fakeTimer{err: errors.New("bad file descriptor")}
+	a.tick()
+	clustertest.Diff(t, "fatal errors", 1, len(a.options.Fatal))
+}
+
+// This test uses the host's clock and timers.
+func TestRunRenewsUntilItEnds(t *testing.T) {
+	for name, keep := range map[string]bool{"stop": false, "restart-hold": true} {
+		gate := NewGate(platform.HostClock(), NoFence(), platform.NoAlarms(), clustertest.Quiet())
+		t.Run(name, func(t *testing.T) {
+			options := newTestCluster(t, "a").node("a").options
+			options.Clock = platform.HostClock()
+			options.Gate = gate
+			options.RuntimeStore = &fakeStore{}
+			m := NewManager(options)
+			clustertest.Runs(t, m.Run)
+			clustertest.Eventually(t, "the address is granted", func() bool {
+				m.Claim([]promise.Want{{Address: ip("1"), Generation: 1}})
+				return gate.Permits(ip("1"), false)
+			})
+			first := gate.Deadline()
+			clustertest.Eventually(t, "the lease is renewed", func() bool { return gate.Deadline().After(first) })
+			if keep {
+				gate.KeepForRestart()
+			}
+		})
+		clustertest.Diff(t, "the fence has a deadline after a "+name, keep, gate.Deadline() != 0)
+	}
+}
+
+// No sequence of faults causes split brain, which testCluster.run checks, or keeps the chosen node from serving once
+// the faults have ended.
+func TestRandomFaults(t *testing.T) {
+	for seed := range uint64(3) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		c := newTestCluster(t, "a", "b", "c")
+		var generation uint64
+		assign := func(numbers string) *testNode {
+			generation++
+			order := random.Perm(len(c.nodes))
+			for rank, i := range order {
+				c.nodes[i].want(generation, rank, numbers)
+			}
+			return c.nodes[order[0]]
+		}
+
+		assign("1 2")
+		for range 30 {
+			c.run(time.Duration(random.IntN(1200)) * time.Millisecond)
+			if random.IntN(3) == 0 {
+				c.heal() // otherwise there would hardly ever be a quorum
+			}
+			if random.IntN(4) == 0 {
+				assign([]string{"1", "2"}[random.IntN(2)])
+			}
+			c.nodes[random.IntN(len(c.nodes))].injectFault(random)
+		}
+
+		c.heal()
+		c.run(2 * lease)
+		chosen := assign("1 2")
+		c.run(lease)
+		if got, want := c.holders(), chosen.self.Node+": 1 2"; got != want {
+			t.Errorf("seed %d: holders = %q, want %q", seed, got, want)
+		}
+	}
+}
+
+func (n *testNode) injectFault(random *rand.Rand) {
+	switch random.IntN(9) {
+	case 0, 1:
+		n.partitioned = !n.partitioned
+	case 2:
+		n.stopped = true
+	case 3:
+		n.restart()
+	case 4:
+		n.reboot()
+	case 5:
+		n.clock.slept += time.Second
+	case 6:
+		n.holderStuck = !n.holderStuck
+	case 7:
+		n.holderStuck = true
+		n.blockStuck = true
+	case 8:
+		if !n.stopped && n.gate.IsOpen() && n.fence.isOpen() {
+			n.restartAndAdopt()
+		}
+	}
+}
+
+// heal ends all faults.
+func (c *testCluster) heal() {
+	for _, n := range c.nodes {
+		n.partitioned = false
+		n.holderStuck = false
+		n.blockStuck = false
+		if n.stopped {
+			n.restart()
+		}
+	}
+}

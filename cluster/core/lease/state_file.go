@@ -1,0 +1,104 @@
+package lease
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"vipd/cluster/core/promise"
+	"vipd/cluster/platform"
+)
+
+// stateVersion is the first byte of the saved state. Fields are encoded by position, so increase it whenever
+// savedState or a type inside it changes.
+const stateVersion = 3
+
+// savedState is what a process leaves to the next one of the same boot.
+type savedState struct {
+	BootID    string
+	DataDirID string
+	// Opened is the value of [Disk.Opened] for the process that saved this.
+	Opened uint64
+	// Suspended is how long the machine had been suspended since it booted.
+	Suspended time.Duration
+	// LeaseID identifies the process's client. The next process tells the voters that this client is dead.
+	LeaseID promise.LeaseID
+	Voter   promise.VoterState
+}
+
+// stateFile keeps the voter's grants in memory-backed storage, so that a restarted daemon can honor them and need not
+// wait for them to expire.
+type stateFile struct {
+	store     platform.RuntimeStore
+	clock     platform.Clock
+	log       *slog.Logger
+	bootID    string
+	dataDirID string
+	opened    uint64
+	leaseID   promise.LeaseID
+}
+
+func newStateFile(o Options) stateFile {
+	return stateFile{
+		store:     o.RuntimeStore,
+		clock:     o.Clock,
+		log:       o.Log,
+		bootID:    o.BootID,
+		dataDirID: o.Self.DataDirID,
+		opened:    o.Disk.Opened(),
+	}
+}
+
+// load returns the state of this process's immediate predecessor. found is false if there is no state that can be
+// trusted; the voter then starts as it does after a boot.
+func (f stateFile) load() (saved savedState, found bool) {
+	data, err := f.store.Load()
+	if err == nil && len(data) > 0 {
+		saved, err = decodeState(data)
+	}
+	if err != nil {
+		f.log.Warn("cannot read the previous voter state; waiting for its grants to expire", "error", err)
+		return savedState{}, false
+	}
+	// A process in between may have used another store, and have granted what this one does not show.
+	isPredecessor := saved.BootID == f.bootID && saved.DataDirID == f.dataDirID && saved.Opened+1 == f.opened
+	wasSuspended := f.clock.Suspended()-saved.Suspended > minSuspension
+	if !isPredecessor || wasSuspended {
+		return savedState{}, false
+	}
+	return saved, true
+}
+
+// save replaces the saved state. Losing the state is safe, so save returns an error only if the next process would
+// find an outdated one.
+func (f stateFile) save(voter promise.VoterState) error {
+	err := f.store.Save(encodeState(savedState{
+		BootID:    f.bootID,
+		DataDirID: f.dataDirID,
+		Opened:    f.opened,
+		Suspended: f.clock.Suspended(),
+		LeaseID:   f.leaseID,
+		Voter:     voter,
+	}))
+	if errors.Is(err, platform.ErrStaleData) {
+		return err
+	}
+	if err != nil {
+		f.log.Warn("cannot save the voter state; after a restart this voter will wait for one lease", "error", err)
+	}
+	return nil
+}
+
+func encodeState(saved savedState) []byte {
+	return append([]byte{stateVersion}, promise.Encode(&saved)...)
+}
+
+func decodeState(data []byte) (savedState, error) {
+	if data[0] != stateVersion {
+		return savedState{}, fmt.Errorf("state has version %d, want %d", data[0], stateVersion)
+	}
+	var saved savedState
+	err := promise.Decode(data[1:], &saved)
+	return saved, err
+}

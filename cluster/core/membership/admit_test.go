@@ -1,0 +1,56 @@
+package membership
+
+import (
+	"errors"
+	"testing"
+
+	"vipd/cluster/control/leader"
+	"vipd/cluster/core/state"
+	"vipd/cluster/internal/clustertest"
+	"vipd/cluster/internal/parttest"
+)
+
+// A node cannot join with a virtual IP as its own address.
+func TestVirtualAddressIsRefused(t *testing.T) {
+	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a"),
+		clustertest.Groups(clustertest.Group("web", "10.0.0.50/24")))
+	clustertest.Check(t,
+		checkNotVirtual(view, state.Node{Name: "b", Gossip: "10.0.0.12:7946", Address: "10.0.0.12:7947"}))
+	err := checkNotVirtual(view, state.Node{Name: "b", Gossip: "10.0.0.50:7946", Address: "10.0.0.50:7947"})
+	if err == nil {
+		t.Error("checkNotVirtual accepted a group's address")
+	}
+}
+
+// Only a member itself can change its address, and only after its previous process has ended. Until then the request
+// could come from a copy of its data directory, whether or not that copy's state lists the member.
+func TestAddressChange(t *testing.T) {
+	raft := clustertest.RaftOfOne(t)
+	reports := parttest.Reports(raft.View())
+	a := &Admitter{Proposer: &leader.Proposer{Node: "a", Raft: raft, Reports: reports}, Reports: reports}
+	move := func(name, dataDirID string, member bool) error {
+		_, err := a.Admit(t.Context(), AdmissionRequest{
+			Node:              state.Node{Name: name, DataDirID: dataDirID, Address: "new:2"},
+			MaxCommandVersion: state.CommandVersion, Member: member,
+		})
+		return err
+	}
+	me := raft.View().Nodes["a"]
+	for what, err := range map[string]error{
+		"update while the member runs": move("a", me.DataDirID, true),
+		"join while the member runs":   move("a", me.DataDirID, false),
+		"another data directory":       move("a", "other", true),
+		"not a member":                 move("b", "i-b", true),
+	} {
+		if err == nil {
+			t.Errorf("%s: the request was accepted", what)
+		}
+	}
+	clustertest.Diff(t, "address", me.Address, raft.View().Nodes["a"].Address)
+	result, err := raft.Propose(t.Context(), state.Command{
+		Ended: &state.Ended{Processes: []state.Process{clustertest.ProcessOf("a")}},
+	})
+	clustertest.Check(t, errors.Join(err, result.Err))
+	clustertest.Check(t, move("a", me.DataDirID, true))
+	clustertest.Diff(t, "address", "new:2", raft.View().Nodes["a"].Address)
+}

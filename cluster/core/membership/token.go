@@ -1,0 +1,103 @@
+package membership
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"vipd/cluster/api"
+	"vipd/cluster/core/trust"
+)
+
+const (
+	// tokenTimeout limits one exchange of a join token, which includes a commit.
+	tokenTimeout         = 10 * time.Second
+	maxTokenMessageBytes = 4 << 10
+)
+
+// TokenRequest presents the key of a join token to a [TokenServer].
+type TokenRequest struct {
+	Key     []byte `json:"key"`
+	Attempt string `json:"attempt"` // random, and the same in a retry
+	Node    string `json:"node"`
+	// DataDirID is set if the node already has a data directory of this cluster.
+	DataDirID string `json:"data_dir_id,omitempty"`
+	// MaxCommandVersion is the newest command version that the node can decode.
+	MaxCommandVersion int `json:"max_command_version,omitempty"`
+	// Witness asks for the keys of a witness instead of the secret.
+	Witness bool `json:"witness,omitempty"`
+}
+
+// attemptID returns the value of state.UseToken.Attempt. It covers the name and the role, so that a retry can only
+// obtain what the first request did.
+func (r TokenRequest) attemptID() string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %t", r.Attempt, r.Node, r.Witness))
+	return hex.EncodeToString(sum[:16])
+}
+
+// TokenResponse carries either the cluster secret (or the keys of a witness), or the reason for a refusal.
+type TokenResponse struct {
+	Secret []byte `json:"secret,omitempty"`
+	Error  string `json:"error,omitempty"`
+}
+
+// RedeemToken exchanges a token with a ticket for one with the cluster secret. It tries the token's hosts in order.
+func RedeemToken(
+	ctx context.Context, dial trust.DialFunc, token trust.Token, request TokenRequest, progress api.Progress,
+) (trust.Token, error) {
+	request.Key = token.Ticket.Key[:]
+	lastErr := errors.New("the token lists no members")
+	var refusal error
+	for _, peer := range token.Peers {
+		progress("presenting the token to " + peer.Address + " (TCP)")
+		response, err := presentToken(ctx, dial, token, peer.Address, request)
+		switch {
+		case errors.Is(err, trust.ErrRotated):
+			return trust.Token{}, ErrFormerToken
+		case err != nil:
+			lastErr = err
+		case response.Error != "":
+			// The member may be partitioned and not know the token, so try the others. The first member created the
+			// token, and its refusal is the most accurate.
+			if refusal == nil {
+				refusal = errors.New(response.Error)
+			}
+		default:
+			secret, err := trust.SecretFromBytes(response.Secret)
+			return trust.Token{Cluster: token.Cluster, Secret: secret, Peers: token.Peers}, err
+		}
+	}
+	if refusal != nil {
+		return trust.Token{}, refusal
+	}
+	return trust.Token{}, fmt.Errorf("cannot reach any of the token's members on its cluster port; "+
+		"`vipctl doctor` there checks the firewall: %w", lastErr)
+}
+
+// presentToken sends a TokenRequest to one member and returns the response.
+func presentToken(
+	ctx context.Context, dial trust.DialFunc, token trust.Token, address string, request TokenRequest,
+) (TokenResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, tokenTimeout)
+	defer cancel()
+	conn, err := token.Ticket.Dial(ctx, dial, address, token.Cluster)
+	if err != nil {
+		return TokenResponse{}, err
+	}
+	defer conn.Close()
+	deadline, _ := ctx.Deadline()
+	_ = conn.SetDeadline(deadline) // If this fails, so does the write.
+	if err := json.NewEncoder(conn).Encode(request); err != nil {
+		return TokenResponse{}, fmt.Errorf("send the token to %s: %w", address, err)
+	}
+	var response TokenResponse
+	if err := json.NewDecoder(io.LimitReader(conn, maxTokenMessageBytes)).Decode(&response); err != nil {
+		return TokenResponse{}, fmt.Errorf("read the response of %s to the token: %w", address, err)
+	}
+	return response, nil
+}

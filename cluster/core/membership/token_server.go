@@ -1,0 +1,150 @@
+package membership
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"time"
+
+	"vipd/cluster/control/leader"
+	"vipd/cluster/core/state"
+	"vipd/cluster/core/trust"
+	"vipd/cluster/platform"
+	"vipd/cluster/spec"
+)
+
+const (
+	// failedTokenRate is how many invalid tokens per second one source address may present.
+	failedTokenRate = 2
+	// tokenLagTimeout is how long a follower waits for a token that may be newer than its view.
+	tokenLagTimeout = time.Second
+)
+
+var errTooManyTokens = errors.New("too many tokens were refused for this address; wait a few seconds")
+
+// TokenServer exchanges join tokens for the cluster secret. Its clients are not authenticated.
+type TokenServer struct {
+	log        *slog.Logger
+	proposer   *leader.Proposer
+	keyring    *trust.Keyring
+	failures   *platform.RateLimiter
+	rejections *platform.RejectionLog
+}
+
+// NewTokenServer returns a TokenServer. Pass its Serve method to [trust.Mux.ServeTickets].
+func NewTokenServer(log *slog.Logger, proposer *leader.Proposer, keyring *trust.Keyring) *TokenServer {
+	return &TokenServer{
+		log:        log,
+		proposer:   proposer,
+		keyring:    keyring,
+		failures:   platform.NewRateLimiter(failedTokenRate),
+		rejections: platform.NewRejectionLog(log, "join"),
+	}
+}
+
+// Serve handles one TokenRequest on conn.
+func (s *TokenServer) Serve(ctx context.Context, conn net.Conn) {
+	ctx, cancel := context.WithTimeout(ctx, tokenTimeout)
+	defer cancel()
+	deadline, _ := ctx.Deadline()
+	_ = conn.SetDeadline(deadline) // If this fails, so does the read.
+	source := platform.HostOf(conn.RemoteAddr())
+
+	var request TokenRequest
+	if err := json.NewDecoder(io.LimitReader(conn, maxTokenMessageBytes)).Decode(&request); err != nil {
+		s.rejections.Add(source, err)
+		return
+	}
+	var response TokenResponse
+	if secret, err := s.redeem(ctx, request, source); err != nil {
+		s.rejections.Add(source, err)
+		response.Error = err.Error()
+	} else {
+		s.log.Info("join token accepted", "from", source, "host", request.Node, "witness", secret.IsForWitness())
+		response.Secret = secret.Bytes()
+	}
+	_ = json.NewEncoder(conn).Encode(response) // A client that misses the response can repeat its attempt.
+}
+
+// redeem records the use of a token, and returns the secret or the keys of a witness. An unknown or used token is
+// refused without a commit, and before anything about the cluster is revealed.
+func (s *TokenServer) redeem(ctx context.Context, request TokenRequest, source string) (trust.Secret, error) {
+	secret := s.keyring.Current()
+	if secret.IsForWitness() {
+		return trust.Secret{}, trust.ErrWitness
+	}
+	if s.failures.Exhausted(source, time.Now()) {
+		return trust.Secret{}, errTooManyTokens
+	}
+	hash, witnessOnly, err := s.findToken(ctx, secret, request)
+	if err != nil {
+		s.failures.Take(source, time.Now())
+		return trust.Secret{}, err
+	}
+	use := &state.UseToken{Hash: hash, Attempt: request.attemptID(), Node: request.Node}
+	request.Witness = request.Witness || witnessOnly
+	if err := s.checkAdmissible(request); err != nil {
+		return trust.Secret{}, err
+	}
+	if err := s.proposer.Commit(ctx, state.Command{SetToken: &state.SetToken{Use: use}}); err != nil {
+		return trust.Secret{}, err
+	}
+	if request.Witness {
+		view := s.proposer.Raft.View()
+		return secret.ForWitness(view.Cluster, request.Node, view.Index)
+	}
+	return secret, nil
+}
+
+// findToken returns the hash under which the state records the request's token, and whether the token admits only a
+// witness.
+func (s *TokenServer) findToken(
+	ctx context.Context, secret trust.Secret, request TokenRequest,
+) (hash string, witnessOnly bool, err error) {
+	hostHash := secret.TicketHash(request.Key, false)
+	witnessHash := secret.TicketHash(request.Key, true)
+	known := func(view *state.State) bool { return view.HasToken(hostHash) || view.HasToken(witnessHash) }
+	if !s.proposer.Raft.Leads() {
+		ctx, cancel := context.WithTimeout(ctx, tokenLagTimeout)
+		defer cancel()
+		_ = s.proposer.WaitFor(ctx, known) // A timeout means an unknown token, which is handled below.
+	}
+
+	view := s.proposer.Raft.View()
+	if !known(view) {
+		return "", false, state.ErrNoToken
+	}
+	hash = hostHash
+	if view.HasToken(witnessHash) {
+		hash = witnessHash
+	}
+	if view.IsTokenUsed(hash, request.attemptID()) {
+		return "", false, state.ErrTokenUsed
+	}
+	return hash, hash == witnessHash, nil
+}
+
+// checkAdmissible returns the reason why the cluster would refuse the node, so that its token is not used up in vain.
+func (s *TokenServer) checkAdmissible(request TokenRequest) error {
+	if spec.NodeName.Check(request.Node) != nil {
+		return fmt.Errorf("%q is not a valid node name", spec.Short(request.Node))
+	}
+	if err := s.proposer.CheckCommandVersion(request.Node, request.MaxCommandVersion); err != nil {
+		return err
+	}
+	view := s.proposer.Raft.View()
+	member := view.Nodes[request.Node]
+	switch {
+	case member == nil:
+		return nil
+	case request.Witness && !member.IsWitness():
+		return fmt.Errorf("%w: %s is a member, and not a witness", state.ErrWrongDataDir, request.Node)
+	case member.Live() && !member.Leaving && member.DataDirID != request.DataDirID:
+		return nameInUseError(member)
+	}
+	return view.CheckNameFree(request.Node, request.DataDirID)
+}

@@ -1,0 +1,115 @@
+package mesh
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"log/slog"
+	"net"
+	"net/netip"
+	"testing"
+	"time"
+
+	"vipd/cluster/platform"
+)
+
+// A flood from any source address does not cause the loss of a member's datagrams, even if the member restarts during
+// the flood.
+func TestForgedFloodDoesNotBlockMembers(t *testing.T) {
+	to := sealerOf(t, 7, "one")
+	foreign := sealerOf(t, 8, "one")
+	for range 20 {
+		member := sealerOf(t, 7, "one")
+		for range 10 {
+			for range 100 {
+				if _, err := to.open(foreign.seal(nil)); !errors.Is(err, errForeign) {
+					t.Fatal(err)
+				}
+			}
+			if _, err := to.open(member.seal(nil)); err != nil {
+				t.Fatalf("a member's datagram was rejected: %v", err)
+			}
+		}
+	}
+}
+
+// A restarted member's datagrams arrive even while an attacker floods the node from that member's address.
+func TestRestartUnderForgedFlood(t *testing.T) {
+	a, b := start(t, "a", 1, nil), start(t, "b", 2, nil)
+	b.deliver(a, []byte("before"))
+	check(t, b.Close())
+
+	forged, err := net.DialUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 2)},
+		net.UDPAddrFromAddrPort(netip.MustParseAddrPort(a.address)))
+	check(t, err)
+	defer forged.Close()
+	foreign := sealerOf(t, 8, "test")
+	flood := func(packets int) {
+		for range packets {
+			_, err := forged.Write(foreign.seal(make([]byte, 60)))
+			check(t, err)
+		}
+	}
+	flood(2000) // more than any rate limit allows per second
+	again := start(t, "b", 2, nil)
+	for i := range 60 {
+		flood(50)
+		check(t, again.Send(a.address, []byte{byte(i)}))
+		got := b.lastDelivered
+		for bytes.Equal(got, b.lastDelivered) { // Skip duplicates of the earlier datagram.
+			select {
+			case got = <-a.received:
+			case <-time.After(timeout):
+				t.Fatalf("datagram %d of 60 was not received", i+1)
+			}
+		}
+		if !bytes.Equal(got, []byte{byte(i)}) {
+			t.Fatalf("received %v after %d datagrams", got, i)
+		}
+	}
+}
+
+// A stream can carry a megabyte before it is authenticated, so a source that keeps failing is no longer read.
+func TestFailingStreamsAreThrottled(t *testing.T) {
+	loopback := netip.MustParseAddr("127.0.0.1")
+	log := slog.New(slog.DiscardHandler)
+	transport, err := newTransport(GossipOptions{
+		Listen: loopback, Key: key, Cluster: "test", Logger: log, Network: platform.HostNetwork(log),
+	}, nil)
+	check(t, err)
+	transport.failures = platform.NewRateLimiter(0.5) // a burst of one
+	transport.readers.Go(transport.acceptStreams)
+	defer func() { check(t, transport.Shutdown()) }()
+
+	// isRead sends garbage from an address, and reports whether the transport passes the stream on.
+	isRead := func(from net.IP) bool {
+		dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: from}}
+		conn, err := dialer.Dial("tcp", transport.streams.Addr().String())
+		check(t, err)
+		defer conn.Close()
+		_, _ = io.WriteString(conn, "garbage") // The transport may have closed the connection already.
+		closed := make(chan struct{})
+		go func() {
+			defer close(closed)
+			_, _ = io.Copy(io.Discard, conn)
+		}()
+		select {
+		case <-closed:
+			return false
+		case stream := <-transport.StreamCh():
+			defer stream.Close()
+			if _, err := stream.Read(make([]byte, 1)); !errors.Is(err, errNotAuthentic) {
+				t.Fatalf("read garbage: got error %v, want %v", err, errNotAuthentic)
+			}
+			return true
+		}
+	}
+	for streams := 0; isRead(net.IPv4(127, 0, 0, 2)); streams++ {
+		if streams == 100 {
+			t.Fatal("the transport still reads after 100 failed streams")
+		}
+	}
+	if !isRead(net.IPv4(127, 0, 0, 3)) {
+		t.Error("another source is throttled too")
+	}
+}

@@ -1,0 +1,158 @@
+package mesh
+
+import (
+	"log/slog"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"vipd/cluster/core/consensus"
+	"vipd/cluster/core/promise"
+	"vipd/cluster/core/state"
+	"vipd/storage"
+)
+
+// PeersOptions configure Peers.
+type PeersOptions struct {
+	Self   state.Node // this node, with the addresses at which others should find it
+	Log    *slog.Logger
+	Gossip *Gossip
+	Raft   consensus.Replica
+	Listen netip.Addr   // the address that this node binds
+	Dir    *storage.Dir // stores the members' addresses for the next start
+}
+
+// Peers tracks the addresses of the other members. A member may be at its saved address, the one in the state, or the
+// one that gossip knows.
+type Peers struct {
+	PeersOptions
+	Isolated   atomic.Bool // no member is reachable at any known address
+	lastRejoin time.Time   // when Join last rejoined gossip after a move
+
+	mu    sync.Mutex
+	saved []storage.Peer // the saved members, including this node, and those from Add
+}
+
+// NewPeers returns the Peers for the saved members. It contacts none of them.
+func NewPeers(o PeersOptions, saved []storage.Peer) *Peers {
+	return &Peers{PeersOptions: o, saved: saved}
+}
+
+// List returns the other known members. A member that gossip knows at a different address is listed with that address
+// first.
+func (p *Peers) List() []storage.Peer {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	var peers []storage.Peer
+	for _, at := range p.saved {
+		if at.Name == p.Self.Name || at.Gossip == p.Self.Gossip {
+			continue
+		}
+		if now, alive := p.Gossip.Find(at.Name); alive && now.Addr != at.Gossip {
+			peers = append(peers, storage.Peer{Name: at.Name, Gossip: now.Addr, Address: now.Meta.Address})
+		}
+		peers = append(peers, at)
+	}
+	return peers
+}
+
+// String returns the members' addresses for messages.
+func (p *Peers) String() string {
+	var addresses []string
+	for _, at := range p.List() {
+		addresses = append(addresses, at.Address)
+	}
+	return strings.Join(addresses, ", ")
+}
+
+// Add adds members to those that this node looks for.
+func (p *Peers) Add(more []storage.Peer) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.saved = slices.Clone(p.saved)
+	for _, at := range more {
+		if !slices.ContainsFunc(p.saved, func(k storage.Peer) bool { return k.Address == at.Address }) {
+			p.saved = append(p.saved, at)
+		}
+	}
+}
+
+// Remember saves the addresses of a state's members if they have changed.
+func (p *Peers) Remember(view *state.State) {
+	p.mu.Lock()
+	same := len(p.saved) == len(view.Nodes) && !slices.ContainsFunc(p.saved, func(at storage.Peer) bool {
+		n := view.Nodes[at.Name]
+		return n == nil || n.Gossip != at.Gossip || n.Address != at.Address
+	})
+	p.mu.Unlock()
+	if same {
+		return
+	}
+	var peers []storage.Peer
+	for _, name := range slices.Sorted(maps.Keys(view.Nodes)) {
+		n := view.Nodes[name]
+		peers = append(peers, storage.Peer{Name: name, Gossip: n.Gossip, Address: n.Address})
+	}
+	err := p.Dir.ChangeIdentity(func(id *storage.Identity) {
+		id.Peers = peers
+		id.Listen = p.Listen.String()
+		// The cluster has admitted this node, so the join request is no longer needed.
+		id.Role = ""
+		id.Replaces = ""
+		id.RequestedBy = ""
+	})
+	if err != nil {
+		p.Log.Warn("cannot save the members' addresses", "error", err)
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.saved = peers
+}
+
+// SelfMoved reports whether this node was a member at a different address. Raft cannot reach it then, so it has to
+// contact a member.
+func (p *Peers) SelfMoved() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.ContainsFunc(p.saved, func(at storage.Peer) bool {
+		return at.Name == p.Self.Name && (at.Gossip != p.Self.Gossip || at.Address != p.Self.Address)
+	})
+}
+
+// Send sends a datagram to a member. It may get lost.
+func (p *Peers) Send(to string, message promise.Message) {
+	if n := p.Raft.View().Nodes[to]; n != nil {
+		p.send(n, promise.MarshalMessage(message))
+	}
+}
+
+// SendTo sends a datagram to several members.
+func (p *Peers) SendTo(names []string, message promise.Message) {
+	data := promise.MarshalMessage(message)
+	if len(data) > promise.MaxDatagram {
+		return // Raft or the next report has the same information
+	}
+	nodes := p.Raft.View().Nodes
+	for _, name := range names {
+		if n := nodes[name]; n != nil {
+			p.send(n, data)
+		}
+	}
+}
+
+// send sends to the address in the state, and also to the gossiped one if that differs, because the cluster may need
+// this very member's vote to record its new address. Duplicates are harmless.
+func (p *Peers) send(to *state.Node, data []byte) {
+	err := p.Gossip.Send(to.Gossip, data)
+	if now, alive := p.Gossip.Find(to.Name); alive && now.Addr != to.Gossip && now.Meta.DataDirID == to.DataDirID {
+		err = p.Gossip.Send(now.Addr, data)
+	}
+	if err != nil {
+		p.Log.Debug("send a datagram", "to", to.Name, "error", err)
+	}
+}

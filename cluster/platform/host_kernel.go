@@ -1,0 +1,103 @@
+package platform
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/netip"
+	"os"
+	"strings"
+	"time"
+
+	"vipd/vip"
+	"vipd/vip/announce"
+	"vipd/vip/fence"
+	"vipd/vip/iproute"
+	"vipd/vrrp"
+)
+
+// HostKernel returns the kernel of this host, in the network namespace of this process.
+func HostKernel(log *slog.Logger) Kernel { return hostKernel{log, fence.NewRouting(log)} }
+
+type hostKernel struct {
+	log     *slog.Logger
+	routing *fence.Routing
+}
+
+func (hostKernel) BootID() (string, error) {
+	id, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	if err != nil {
+		return "", fmt.Errorf("read the boot id: %w", err)
+	}
+	return strings.TrimSpace(string(id)), nil
+}
+
+func (k hostKernel) OpenFence(all, shared []netip.Addr) (Fence, error) {
+	return fence.Create(fence.Options{Guard: all, Shared: shared, Logger: k.log})
+}
+
+func (k hostKernel) AdoptFence() (Fence, error) {
+	return fence.Adopt(fence.Options{Logger: k.log})
+}
+
+func (hostKernel) RemoveFence() error { return fence.Remove() }
+
+func (hostKernel) WatchFence(ctx context.Context, changed func()) error {
+	return fence.Watch(ctx, changed)
+}
+
+func (k hostKernel) LimitRouting(after time.Duration) error {
+	if after == 0 {
+		return k.routing.Remove()
+	}
+	return k.routing.Pass(after, max(after, vip.Lifetime))
+}
+
+func (k hostKernel) OpenAddresses() (Addresses, error) { return vip.Open(k.log) }
+
+func (k hostKernel) OpenAnnouncer(permit, shared func(netip.Addr) bool) Announcer {
+	return announce.New(announce.Options{Logger: k.log, Permit: permit, Shared: shared})
+}
+
+func (hostKernel) Probe(
+	ctx context.Context, name string, ips []netip.Addr, members []net.HardwareAddr,
+) (map[netip.Addr]net.HardwareAddr, error) {
+	return announce.Probe(ctx, name, ips, members)
+}
+
+func (hostKernel) Resolve(
+	ctx context.Context, name string, ips []netip.Addr, virtual map[netip.Addr]bool, wait time.Duration,
+) (map[netip.Addr]net.HardwareAddr, error) {
+	return announce.Resolve(ctx, name, ips, virtual, wait)
+}
+
+func (hostKernel) Ping(ctx context.Context, name string, ip netip.Addr, wait time.Duration) error {
+	if isLocal, err := vip.HasAddress(ip); isLocal || err != nil {
+		return errors.Join(err, errors.New("this host has the address itself"))
+	}
+	e, err := NewPinger(ctx, ip, name, 0)
+	if err != nil {
+		return err
+	}
+	defer e.Close()
+	return e.Ping(0, wait)
+}
+
+func (hostKernel) OpenHelloSocket(name string) (HelloSocket, error) {
+	return announce.OpenHelloSocket(name)
+}
+
+func (hostKernel) SetRoutes(routes []iproute.Route, rules []iproute.Rule) (vip.RouteOutcome, error) {
+	return vip.SetRoutes(routes, rules)
+}
+
+func (hostKernel) ResetConnections(addresses []vip.Address) (int, error) {
+	return vip.ResetConnections(addresses)
+}
+
+// Neighbors implements Kernel.
+func (hostKernel) Neighbors(name string) ([]netip.Addr, error) { return neighbors(name) }
+
+func (hostKernel) RemoveVirtualMACs() ([]string, error) { return vrrp.RemoveVMACs() }

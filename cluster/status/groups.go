@@ -1,0 +1,417 @@
+package status
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"vipd/cluster/api"
+	"vipd/cluster/condition"
+	"vipd/cluster/control/check"
+	"vipd/cluster/control/health"
+	"vipd/cluster/control/placement"
+	"vipd/cluster/control/vrrprouter"
+	"vipd/cluster/core/state"
+)
+
+// group is the verdict on one group.
+type group struct {
+	spec       *state.Group
+	assignment *state.Assignment
+	holder     string // empty if there is none, or if it is unknown
+	state      api.GroupState
+	conditions []condition.Condition // that led to state
+
+	// ranking and otherNodes are set by cluster.rank.
+	ranking    []placement.Candidate
+	otherNodes int
+}
+
+// stateFor maps the conditions of a group to the state that each of them implies.
+var stateFor = map[condition.Code]api.GroupState{
+	condition.GroupDown:         api.GroupDown,
+	condition.GroupUnreachable:  api.GroupUnreachable,
+	condition.VirtualMACBlocked: api.GroupUnreachable,
+	condition.AddressInUse:      api.GroupUnreachable,
+	condition.AttachFailed:      api.GroupUnreachable,
+	condition.FenceClosed:       api.GroupUnreachable,
+	condition.ServiceFailing:    api.GroupDegraded,
+	condition.AddressConflict:   api.GroupUnverified,
+	condition.GroupUnverified:   api.GroupUnverified,
+	condition.AttachUnverified:  api.GroupUnverified,
+	condition.PingsDropped:      api.GroupUnverified,
+	condition.GroupNotProbed:    api.GroupUnverified,
+}
+
+// add records a condition of the group. The worst state that any condition implies becomes the group's state.
+func (g *group) add(code condition.Code, detail string, since time.Time) {
+	g.conditions = append(g.conditions, condition.OfGroup(code, g.spec.Name, g.holder, detail).StartedAt(since))
+	bestFirst := api.GroupStates()
+	if implied := stateFor[code]; slices.Index(bestFirst, implied) > slices.Index(bestFirst, g.state) {
+		g.state = implied
+	}
+}
+
+// judge decides who holds a group and whether clients are served.
+func (c *cluster) judge(spec *state.Group) *group {
+	g := &group{spec: spec, assignment: c.State.Assignments[spec.Name], state: api.GroupUnknown}
+	if !c.hasQuorum() {
+		if router := c.report(c.Local.Name).Routers[spec.Name]; router.WithoutLease && router.IsMaster() {
+			g.holder = c.Local.Name
+			g.state = api.GroupUnverified
+		}
+		return g
+	}
+	assigned := g.assignment.Holder
+	g.holder = c.reportedHolder(g)
+	switch {
+	case g.holder != "":
+		c.judgeHolder(g)
+	case c.Local.CatchingUp:
+		// The assignment may be outdated, so its holder's report proves nothing.
+	case c.nodes[assigned] == api.Restarting:
+		// The kernel keeps serving if only the daemon is gone, but not if the host has died.
+		g.holder = assigned
+	case c.nodes[assigned] == api.Alive && !c.isReporting(assigned):
+		g.holder = assigned
+		g.state = api.GroupUnverified
+		g.add(condition.GroupUnverified, c.Local.Name+" is receiving no reports from "+assigned, time.Time{})
+	default:
+		c.judgeOutage(g)
+	}
+	return g
+}
+
+// reportedHolder returns the node whose current report says that it has a group, or "" if there is none. That need
+// not be the assigned node: a successor takes over before the log says so, and without a leader the log never does.
+func (c *cluster) reportedHolder(g *group) string {
+	name := g.spec.Name
+	has := func(node string) bool {
+		report := c.report(node)
+		_, runsRouter := report.Routers[name]
+		waitsForScript := report.Scripts[name] != "" // a virtual router is already MASTER during the prepare script
+		hasGroup := report.Holds[name] != 0 || runsRouter && !waitsForScript
+		return hasGroup && c.isReporting(node) && c.nodes[node] != api.NoLease
+	}
+	if has(g.assignment.Holder) {
+		return g.assignment.Holder
+	}
+	if i := slices.IndexFunc(c.nodeNames, has); i >= 0 {
+		return c.nodeNames[i]
+	}
+	return ""
+}
+
+// judgeOutage explains why no node has a group.
+func (c *cluster) judgeOutage(g *group) {
+	g.state = api.GroupDown
+	assigned := g.assignment.Holder
+	script := c.runningScript(g.spec.Name)
+	switch conflict := AddressInUse(c.State, g.spec, c.report(assigned)); {
+	case script != "":
+		g.add(condition.GroupDown, "waiting for "+script, time.Time{})
+	case assigned == "":
+		g.add(condition.GroupDown, "", g.assignment.Since)
+	case c.nodes[assigned] != api.Alive:
+		detail := fmt.Sprintf("its holder %s is in the state %q, and no node has taken over", assigned, c.nodes[assigned])
+		g.add(condition.GroupDown, detail, time.Time{})
+	case conflict != "":
+		g.add(condition.AddressInUse, conflict, time.Time{})
+	default:
+		g.add(condition.GroupDown, assigned+" has not added the addresses yet", time.Time{})
+	}
+}
+
+// runningScript describes the prepare or release script that a group is waiting for, or returns "" if there is none.
+func (c *cluster) runningScript(group string) string {
+	for _, node := range c.nodeNames {
+		if script := c.report(node).Scripts[group]; script != "" && c.isReporting(node) {
+			return fmt.Sprintf("its %s script on %s", script, node)
+		}
+	}
+	return ""
+}
+
+// AddressInUse describes the first address of a group that the reporting node is not adding because another host
+// already uses it. It returns "" if there is no such address.
+func AddressInUse(view *state.State, g *state.Group, report *health.Report) string {
+	if len(report.InUse) == 0 {
+		return ""
+	}
+	for _, ip := range g.IPs() {
+		switch user := report.InUse[ip.String()]; {
+		case view.Nodes[user] != nil:
+			return fmt.Sprintf("%s is in use by another program or a container on %s", ip, user)
+		case user != "":
+			return fmt.Sprintf("%s is in use by %s, which is not a member of the cluster", ip, user)
+		}
+	}
+	return ""
+}
+
+// judgeHolder decides the state of a group whose holder is reporting.
+func (c *cluster) judgeHolder(g *group) {
+	name := g.spec.Name
+	report := c.report(g.holder)
+	if router, runs := report.Routers[name]; runs && !router.IsMaster() {
+		g.state = api.GroupBackup
+		// A report with very many routers omits Master and Since.
+		if router.Missing || (!router.Master.IsValid() && !router.Since.IsZero()) {
+			g.add(condition.GroupDown, "its virtual router on "+g.holder+" is waiting to become master", router.Since)
+		}
+		return
+	}
+	g.state = api.GroupServing
+	if fence := c.Local.Fence; g.holder == c.Local.Name && fence != nil && fence.Enforced && !fence.Open {
+		g.add(condition.FenceClosed, "", time.Time{})
+	}
+	if conflict := AddressInUse(c.State, g.spec, report); conflict != "" {
+		g.add(condition.AddressInUse, conflict, time.Time{})
+	}
+	for _, reported := range report.Conditions {
+		if _, affectsState := stateFor[reported.Code]; affectsState && reported.Subject == name {
+			g.add(reported.Code, reported.Detail, reported.Since)
+		}
+	}
+	if check := c.failingCheck(g.spec, g.holder); check != "" {
+		g.add(condition.ServiceFailing, describeCheck(check, report), report.Checks[check].Since)
+	}
+	switch attach := report.AttachFailed[name]; {
+	case attach.Why != "" && attach.Unsure:
+		g.add(condition.AttachUnverified, attach.Why, attach.Since)
+	case attach.Why != "":
+		g.add(condition.AttachFailed, attach.Why, attach.Since)
+	}
+	c.judgeReachability(g)
+}
+
+// failingCheck returns the name of a check of the group that indicates a fault on a node, or "" if none does. A
+// reversed check is expected to fail, a role check fails on every standby, and a check of something outside the
+// cluster says nothing about the node's own service.
+func (c *cluster) failingCheck(g *state.Group, node string) string {
+	for _, use := range g.Checks {
+		spec := c.State.Checks[use.Name]
+		aboutNode := spec != nil && spec.About != state.AboutRole && spec.About != state.AboutOutside
+		if aboutNode && !use.Reverse && c.report(node).Checks[use.Name].State == check.Failing {
+			return use.Name
+		}
+	}
+	return ""
+}
+
+func describeCheck(name string, report *health.Report) string {
+	if text := strings.TrimSpace(report.Checks[name].Text); text != "" {
+		return fmt.Sprintf("%s (%s)", name, text)
+	}
+	return name
+}
+
+// judgeReachability applies what the other nodes found when they probed the group's addresses.
+func (c *cluster) judgeReachability(g *group) {
+	verdict := c.Probes[g.spec.Name]
+	for _, address := range g.spec.Addresses {
+		if c.report(g.holder).IsolatedOn[address.Interface] > 0 {
+			g.add(condition.GroupUnreachable, g.holder+" is cut off from the network on "+address.Interface, time.Time{})
+			return
+		}
+	}
+	switch {
+	case verdict != nil && verdict.Holder == g.holder:
+		c.judgeFailedProbes(g, verdict)
+	case g.spec.Attach != nil:
+		// The attach script confirms that the provider's network routes the addresses to the holder.
+	case !g.spec.Probe:
+		g.add(condition.GroupNotProbed, "", time.Time{})
+	default:
+		for _, address := range g.spec.Addresses {
+			if peer := c.sharesMAC(address.Interface, g.holder); peer != "" {
+				detail := fmt.Sprintf("%s and %s share a MAC address on %s, so the standby must not send there", g.holder, peer, address.Interface)
+				g.add(condition.GroupNotProbed, detail, time.Time{})
+				return
+			}
+			if !c.hasProber(address.Interface, g.holder) {
+				detail := "no other node is available to probe it on " + address.Interface
+				if _, failedBefore := c.report(g.holder).Blackholed[g.spec.Name]; failedBefore {
+					detail += ", and it was unreachable when it was last probed there"
+				}
+				g.add(condition.GroupUnverified, detail, time.Time{})
+				return
+			}
+		}
+	}
+}
+
+// sharesMAC returns another node that has the holder's MAC address on an interface, or "".
+func (c *cluster) sharesMAC(iface, holder string) string {
+	mac := c.report(holder).InterfaceMACs[iface]
+	for _, node := range c.nodeNames {
+		if mac != "" && node != holder && c.report(node).InterfaceMACs[iface] == mac {
+			return node
+		}
+	}
+	return ""
+}
+
+// hasProber reports whether a node other than the holder is able to send probes on an interface.
+func (c *cluster) hasProber(iface, holder string) bool {
+	return slices.ContainsFunc(c.nodeNames, func(node string) bool {
+		report := c.report(node)
+		_, listens := report.MissingHellos[iface]
+		working := c.State.Nodes[node].Live() && c.isReporting(node) && !health.MayBeUnaware(c.State, *report, node, holder)
+		hasNetwork := report.Interfaces[iface] == "" && report.IsolatedOn[iface] == 0
+		return node != holder && working && listens && hasNetwork
+	})
+}
+
+func (c *cluster) judgeFailedProbes(g *group, verdict *health.ProbeVerdict) {
+	probes := fmt.Sprintf("probes of %s on %s from %s",
+		verdict.Address.Prefix.Addr(), verdict.Address.Interface, condition.Enumerate(verdict.FailedProbers))
+	since := verdict.Since.UTC()
+	switch {
+	case verdict.Result == health.PingsDropped:
+		g.add(condition.PingsDropped, probes+" get a reply to ARP or neighbour discovery only", since)
+	case len(verdict.SuccessfulProbers) > 0:
+		others := condition.Enumerate(verdict.SuccessfulProbers)
+		g.add(condition.GroupPartlyReachable, probes+" fail, while those from "+others+" succeed", since)
+	case verdict.Result == health.OtherHost:
+		// Which host a client reaches depends on which reply it has cached.
+		g.add(condition.AddressConflict, probes+" get replies from "+verdict.By+", which is not a member of the cluster", since)
+	case verdict.Result == health.HolderUnreachable:
+		g.add(condition.GroupUnverified, probes+" fail, and "+g.holder+" itself is unreachable on that network", since)
+	default:
+		code := condition.GroupUnreachable
+		if g.spec.VRRP != nil && g.spec.VRRP.VirtualMAC {
+			code = condition.VirtualMACBlocked
+		}
+		detail := probes + " fail, although " + g.holder + " itself is reachable"
+		if len(verdict.BlackholedOn) > 0 {
+			detail += "; they also failed while the group was on " + condition.Enumerate(verdict.BlackholedOn)
+		}
+		g.add(code, detail, since)
+	}
+}
+
+// rank ranks the nodes for some groups. limit is passed to [placement.RankBest].
+func (c *cluster) rank(names []string, limit int) {
+	holders := placement.HoldersOf(c.State)
+	for _, name := range names {
+		g := c.groups[name]
+		g.ranking, g.otherNodes = placement.RankBest(c.State, c.Fitness, g.spec, holders, limit)
+		for i, problem := range g.conditions {
+			if problem.Code == condition.GroupDown && problem.Detail == "" {
+				g.conditions[i].Detail = c.whyUnassigned(g)
+			}
+		}
+	}
+}
+
+// whyUnassigned says why a ranked group is assigned to no node.
+func (c *cluster) whyUnassigned(g *group) string {
+	if len(g.ranking) > 0 && g.ranking[0].Eligible {
+		if c.State.Paused != nil {
+			return g.ranking[0].Node + " could take over, but automatic failover is paused"
+		}
+		return g.ranking[0].Node + " could take over, but no leader has assigned the group yet"
+	}
+	isWitness := func(candidate placement.Candidate) bool { return c.State.Nodes[candidate.Node].IsWitness() }
+	return Exclusions(slices.DeleteFunc(slices.Clone(g.ranking), isWitness))
+}
+
+// Exclusions says why the ineligible nodes of a ranking are ineligible. Nodes with the same reason are listed
+// together.
+func Exclusions(ranking []placement.Candidate) string {
+	nodesByReason := map[string][]string{}
+	for _, candidate := range ranking {
+		if !candidate.Eligible {
+			nodesByReason[candidate.Why] = append(nodesByReason[candidate.Why], candidate.Node)
+		}
+	}
+	var reasons []string
+	for reason, nodes := range nodesByReason {
+		slices.Sort(nodes)
+		reasons = append(reasons, condition.Enumerate(nodes)+": "+reason)
+	}
+	slices.Sort(reasons)
+	return strings.Join(reasons, "; ")
+}
+
+func (c *cluster) groupStatus(g *group) api.GroupStatus {
+	a := g.assignment
+	status := api.GroupStatus{
+		Name:       g.spec.Name,
+		State:      g.state,
+		Holder:     g.holder,
+		Assigned:   a.Holder,
+		Since:      a.Since,
+		Reason:     a.Reason.String(),
+		Why:        a.Reason,
+		Generation: a.Generation,
+		Next:       []string{},
+		Addresses:  []string{},
+		Pinned:     a.Pinned,
+		Preferred:  placement.Preferred(g.spec, a, g.ranking),
+		Nodes:      g.ranking,
+		OtherNodes: g.otherNodes,
+	}
+	status.DownSince = c.downSince(g)
+	if c.canJudge() {
+		status.Standbys = c.standbys(g)
+	}
+	if g.holder != "" && c.State.Paused == nil {
+		afterCrash := c.afterCrashOf(g.holder)
+		for _, node := range a.Next {
+			if node != g.holder && afterCrash.hasLease(node) {
+				status.Next = append(status.Next, node)
+			}
+		}
+	}
+	for _, address := range g.spec.Addresses {
+		status.Addresses = append(status.Addresses, address.Prefix.String())
+	}
+	if g.spec.VRRP != nil {
+		status.VRRP = c.vrrpStatus(g)
+	}
+	return status
+}
+
+// downSince returns the start of the oldest condition that keeps clients from a group, or the zero time.
+func (c *cluster) downSince(g *group) (oldest time.Time) {
+	for _, problem := range g.conditions {
+		implied := stateFor[problem.Code]
+		isOutage := implied == api.GroupDown || implied == api.GroupUnreachable
+		if since := c.startOf(problem); isOutage && (oldest.IsZero() || since.Before(oldest)) {
+			oldest = since
+		}
+	}
+	return oldest
+}
+
+func (c *cluster) vrrpStatus(g *group) *api.VRRPStatus {
+	reported := c.report(g.holder).Routers[g.spec.Name]
+	if own := c.report(c.Local.Name).Routers[g.spec.Name]; own.WithoutLease {
+		reported = own
+	}
+	status := &api.VRRPStatus{
+		RouterID:  g.spec.VRRP.RouterID,
+		Version:   g.spec.VRRP.Version,
+		Interface: g.spec.Interface,
+		State:     reported.State,
+		Fallback:  reported.WithoutLease,
+		Since:     reported.Since,
+		Priority:  reported.Priority,
+		Sent:      reported.Sent,
+		Unsent:    reported.Unsent,
+		Received:  reported.Received,
+		Dropped:   map[string]uint64{},
+	}
+	maps.Copy(status.Dropped, reported.Dropped)
+	if reported.Master.IsValid() {
+		status.Master = reported.Master.String()
+	}
+	if status.Priority == 0 {
+		status.Priority = vrrprouter.AdvertPriority(c.State, g.spec, 0)
+	}
+	return status
+}

@@ -1,0 +1,227 @@
+// Package history writes into the Raft log what only this node knows.
+//
+// The [StateSyncer] records that the daemon runs and which groups it has taken over. The [Recorder] adds events to the
+// cluster's history: how long a group was down, what fails on this host, and commands that concerned this node alone.
+// The [Observer] measures the downtime, with the help of the [HolderProbe]. No failover waits for any of them.
+package history
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"vipd/cluster/control/health"
+	"vipd/cluster/control/serving"
+	"vipd/cluster/core/consensus"
+	"vipd/cluster/core/promise"
+	"vipd/cluster/core/state"
+	"vipd/cluster/loop"
+	"vipd/cluster/platform"
+)
+
+// The history must not keep Raft busy, least of all during a failover.
+const (
+	// batchDelay lets related events share a command, and lets the peers report their measurements of an outage.
+	batchDelay = 250 * time.Millisecond
+	// maxMeasureDelay is how long a takeover waits for the report that ends its outage, which a busy host sends late.
+	maxMeasureDelay = time.Second
+	// minInterval is the minimum time between two commands of a node.
+	minInterval = time.Second
+)
+
+// Options configure a Recorder.
+type Options struct {
+	Node     string // the name of this node
+	Clock    platform.Clock
+	Log      *slog.Logger
+	Replica  consensus.Replica
+	Proposer consensus.Proposer
+	Reports  *health.Reports
+	Observer *Observer
+}
+
+// Recorder batches this node's events and proposes them. Each batch has a sequence number and is retried until it is in
+// the log, so every event is recorded exactly once.
+type Recorder struct {
+	opts Options
+	wake chan struct{}
+
+	// The following are used only by Run.
+	damper     eventDamper
+	active     []state.GroupActive // measured, and not yet committed
+	pending    *state.RecordEvents // proposed, but not known to be committed
+	dueSince   promise.Instant     // zero if there is nothing to record
+	proposedAt promise.Instant
+
+	mu        sync.Mutex
+	takeovers []serving.Takeover // not yet measured
+	commands  []state.LocalCommand
+}
+
+// NewRecorder returns a Recorder that proposes nothing until Run is called.
+func NewRecorder(opts Options) *Recorder {
+	wake := loop.Subscribe(
+		opts.Replica.Commits().Later(), opts.Replica.Elections(),
+		&opts.Reports.HealthChanged, &opts.Reports.ProbesChanged, &opts.Observer.restored)
+	return &Recorder{opts: opts, wake: wake, damper: eventDamper{}}
+}
+
+// Run records events until ctx ends.
+func (r *Recorder) Run(ctx context.Context) error {
+	loop.Run(ctx, r.wake, func() time.Duration { return r.step(ctx) })
+	return nil
+}
+
+// RecordTakeovers records that this node has begun to serve groups.
+func (r *Recorder) RecordTakeovers(takeovers []serving.Takeover) {
+	r.mu.Lock()
+	r.takeovers = append(r.takeovers, takeovers...)
+	r.mu.Unlock()
+	loop.Wake(r.wake)
+}
+
+// RecordCommand records a command that concerned this node alone. by has the format of state.Command.By.
+func (r *Recorder) RecordCommand(what, by string) {
+	r.mu.Lock()
+	r.commands = append(r.commands, state.LocalCommand{What: what, By: by})
+	r.mu.Unlock()
+	loop.Wake(r.wake)
+}
+
+// step proposes a batch if one is due, and returns how long to wait.
+func (r *Recorder) step(ctx context.Context) time.Duration {
+	view := r.opts.Replica.View()
+	own, reported := r.opts.Reports.Of(r.opts.Node)
+	if view.Nodes[r.opts.Node] == nil || !reported {
+		return loop.UntilWoken
+	}
+	now := r.opts.Clock.Now()
+	untilMeasured := r.measure(view, now)
+	batch, untilUndamped := r.compose(view, own, now)
+	if batch == nil {
+		r.dueSince = 0
+		return min(untilMeasured, cmp.Or(untilUndamped, loop.UntilWoken))
+	}
+	if r.dueSince == 0 && len(batch.Active) == 0 { // takeovers have waited in measure
+		r.dueSince = now
+	}
+	if wait := max(r.dueSince.Add(batchDelay), r.proposedAt.Add(minInterval)).Sub(now); wait > 0 {
+		return min(wait, untilMeasured)
+	}
+
+	r.pending = batch
+	r.proposedAt = now
+	r.dueSince = 0
+	err := consensus.ProposeAndWait(ctx, r.opts.Replica, r.opts.Proposer, r.opts.Node, state.Command{RecordEvents: batch})
+	if err != nil {
+		r.opts.Log.Debug("cannot record events", "error", err)
+		return minInterval
+	}
+	return 0
+}
+
+// measure determines the downtime of each takeover that is batchDelay old. It returns the time until the next one is.
+func (r *Recorder) measure(view *state.State, now promise.Instant) time.Duration {
+	wallClock := func(at promise.Instant) time.Time { return time.Now().Add(at.Sub(now)) }
+	for _, restored := range r.opts.Observer.takeRestored() {
+		r.active = append(r.active, state.GroupActive{
+			Group:      restored.Group,
+			Generation: restored.Generation,
+			At:         wallClock(restored.At),
+			Downtime:   restored.Downtime,
+			Why:        state.Reason{Cause: state.NodeUnhealthy, Node: r.opts.Node, Detail: "clients could not reach it"},
+		})
+	}
+
+	reports := sync.OnceValue(r.opts.Reports.Current)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for len(r.takeovers) > 0 {
+		t := r.takeovers[0]
+		if wait := t.At.Add(batchDelay).Sub(now); wait > 0 {
+			return wait
+		}
+		if !r.opts.Observer.hasSeen(t) && now.Sub(t.At) < maxMeasureDelay {
+			return batchDelay
+		}
+		r.takeovers = r.takeovers[1:]
+		active := state.GroupActive{Group: t.Group, Generation: t.Generation, At: wallClock(t.At)}
+		active.Downtime, active.Why = r.downtime(view, reports(), t)
+		r.active = append(r.active, active)
+	}
+	return loop.UntilWoken
+}
+
+// compose returns the batch to propose. If there is none, it returns nil and the time until the damper releases an event,
+// or zero if it holds none back.
+func (r *Recorder) compose(view *state.State, own health.Report, now promise.Instant) (*state.RecordEvents, time.Duration) {
+	recorded := view.Recorded[r.opts.Node]
+	if r.pending != nil {
+		if recorded.Seq < r.pending.Seq {
+			return r.pending, 0
+		}
+		r.committed(view, now)
+	}
+
+	leads := r.opts.Replica.Leads()
+	failing, unknown := failuresOf(view, r.opts.Node, own, r.opts.Reports.ProbeVerdicts(view))
+	changes, untilUndamped := r.damper.due(now, recorded.Failing, failing, unknown)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	batch := &state.RecordEvents{
+		Node:     r.opts.Node,
+		Seq:      recorded.Seq + 1,
+		Leads:    leads && view.RecordedLeader != r.opts.Node,
+		Active:   slices.Clone(r.active),
+		Health:   changes,
+		Commands: slices.Clone(r.commands),
+	}
+	hasEvents := batch.Leads || len(batch.Health)+len(batch.Active)+len(batch.Commands) > 0
+	votersChanged := leads && !view.VotersRecorded() // any batch records that
+	if !hasEvents && !votersChanged {
+		return nil, untilUndamped
+	}
+	return batch, 0
+}
+
+// committed forgets the events of the pending batch, which is in the log now.
+func (r *Recorder) committed(view *state.State, now promise.Instant) {
+	for _, active := range r.pending.Active {
+		r.logOutage(view, active)
+	}
+	r.damper.record(now, r.pending.Health)
+	r.active = r.active[len(r.pending.Active):]
+	r.mu.Lock()
+	r.commands = r.commands[len(r.pending.Commands):]
+	r.mu.Unlock()
+	r.pending = nil
+}
+
+// logOutage writes one log line with the fields of the event that records a takeover or the end of an outage.
+func (r *Recorder) logOutage(view *state.State, active state.GroupActive) {
+	for _, e := range slices.Backward(view.History) {
+		if e.Group != active.Group || !e.ServedSince().Equal(active.At) {
+			continue
+		}
+		cause := cmp.Or(e.Why.String(), "unknown")
+		downtime := "unknown"
+		if e.Duration > 0 {
+			downtime = e.Duration.Round(100 * time.Microsecond).String()
+		}
+		switch {
+		case e.Kind == state.EventActive || e.From == e.Node:
+			r.opts.Log.Warn("outage ended", "group", e.Group, "holder", e.Node, "cause", cause, "downtime", downtime)
+		case e.From == "": // The first holder of a new group ends no outage.
+		case e.Why.Cause.IsPlanned() && !e.Fault && e.Duration < view.Profile.Lease:
+			r.opts.Log.Info("planned move",
+				"group", e.Group, "from", e.From, "to", e.Node, "cause", cause, "downtime", downtime)
+		default:
+			r.opts.Log.Warn("failover",
+				"group", e.Group, "from", e.From, "to", e.Node, "cause", cause, "downtime", downtime)
+		}
+		return
+	}
+}

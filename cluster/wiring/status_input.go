@@ -1,0 +1,159 @@
+package wiring
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"vipd/cluster/api"
+	"vipd/cluster/condition"
+	"vipd/cluster/control/health"
+	"vipd/cluster/core/state"
+	"vipd/cluster/status"
+)
+
+// SnapshotInput gathers what the components know about the cluster, without drawing conclusions. The caller adds
+// Fitness, FirstSeen and Local.Secret if it needs them.
+func (m *Member) SnapshotInput() status.Input {
+	view := m.View()
+	return status.Input{
+		Now:    time.Now(),
+		Local:  m.localFacts(view),
+		State:  view,
+		Peers:  m.snapshotPeers(view),
+		Probes: m.Reports.ProbeVerdicts(view),
+	}
+}
+
+func (m *Member) localFacts(view *state.State) status.Local {
+	now := m.Clock.Now()
+	version, behind := m.Proposer.UsableVersion(view, state.CommandVersion)
+	local := status.Local{
+		Name:             m.Self.Node,
+		Version:          m.Options.Version,
+		Cluster:          m.Identity.ClusterID,
+		Lease:            max(m.Lease.Status().Expiry.Sub(now), 0),
+		CatchingUp:       m.isCatchingUp(view),
+		ReceivesRenewals: m.Lease.VoterLongerThan(view.Profile.Lease),
+		Fence:            &api.FenceCounters{Enforced: m.Options.Fence, Open: m.Gate.IsOpen()},
+		Commands:         &api.Commands{Version: version, MaxCommandVersion: state.CommandVersion, Behind: behind},
+	}
+	if local.Lease > 0 || m.Raft.HasLeader() {
+		local.Leader, _ = m.Raft.Leader()
+	}
+	if local.Lease == 0 {
+		local.NoQuorumReason = m.noQuorumReason(view)
+		if lostAt := m.Lease.Status().LastLoss.Since; lostAt != 0 {
+			local.QuorumLostAt = time.Now().Add(-now.Sub(lostAt))
+		}
+	}
+	if m.Membership.Removed.Load() {
+		local.Conditions = append(local.Conditions, condition.OfNode(condition.NodeRemoved, m.Self.Node, m.removalDetail(view)))
+	}
+	if m.Lease.Status().Replaced {
+		local.Conditions = append(local.Conditions, condition.OfNode(condition.DuplicateNode, m.Self.Node, ""))
+	}
+	return local
+}
+
+// removalDetail explains a removal that the operator may not expect, because the cluster does have a member of this name.
+func (m *Member) removalDetail(view *state.State) string {
+	if view.Nodes[m.Self.Node] == nil || m.Self.EntryIn(view) != nil {
+		return ""
+	}
+	return "its data directory is from before the node last joined, perhaps from a backup; " +
+		"first run `vipctl remove " + m.Self.Node + "` on a member"
+}
+
+// isCatchingUp reports whether this node has just started and still lacks the current state, or the first report of a
+// live node. A node whose report is merely outstanding must not be taken for one that has failed.
+func (m *Member) isCatchingUp(view *state.State) bool {
+	if !m.IsCurrent(view) {
+		return !m.Lease.Status().Replaced
+	}
+	if m.Clock.Now().Sub(m.OpenedAt) > health.MaxReportAge {
+		return false
+	}
+	for name := range view.Running() {
+		if _, received := m.Reports.Of(name); !received {
+			return true
+		}
+	}
+	return false
+}
+
+func (m *Member) snapshotPeers(view *state.State) map[string]status.Peer {
+	versions := map[string]string{}
+	for _, peer := range m.Gossip.Members() {
+		versions[peer.Name] = peer.Meta.Version
+	}
+	peers := make(map[string]status.Peer, len(view.Nodes))
+	for name := range view.Nodes {
+		peer := status.Peer{
+			ReportIsCurrent: m.Reports.ReportedWithin(name, health.MaxReportAge),
+			SinceRenewal:    m.Lease.SinceLastRenewal(name),
+			RoundTrip:       m.Lease.RoundTrip(name).Round(100 * time.Microsecond),
+			Version:         versions[name],
+		}
+		report, received := m.Reports.Of(name)
+		if name == m.Self.Node {
+			// The node's own report lags by a few milliseconds, during which another node may have taken over.
+			report.Holds = m.ActiveGroups()
+			report.Routers = m.Routers.Routers()
+			peer.ReportIsCurrent = true
+			received = true
+		}
+		if received {
+			peer.Report = &report
+		}
+		peers[name] = peer
+	}
+	return peers
+}
+
+// noQuorumReason says why this node has no lease, as far as it can tell.
+func (m *Member) noQuorumReason(view *state.State) string {
+	if m.Drills.Suppressing() {
+		return "it has stopped renewing its lease for a drill"
+	}
+	if has, err := m.Options.Network.HasAddress(m.Options.Listen); err == nil && !has {
+		return fmt.Sprintf("the host does not have its cluster address, %s", m.Options.Listen)
+	}
+	if rolledBack := m.Raft.RolledBack(); rolledBack != nil {
+		return rolledBack.Error() + "; it is waiting for the voters that are down (if they are lost for good, run " +
+			"`vipctl remove` on another member)"
+	}
+	hasLeader := m.Raft.HasLeader()
+	if m.Joiner.Status().Joining || (hasLeader && view.Nodes[m.Self.Node] == nil) {
+		return "it has not finished joining the cluster"
+	}
+	voters := m.Raft.VoterNames() // Unlike the view, Raft knows the voters before it has a leader.
+	needed := fmt.Sprintf("it needs %d of the voters %s", len(voters)/2+1, strings.Join(voters, ", "))
+	if !hasLeader && m.Peers.Isolated.Load() {
+		return fmt.Sprintf("%s, and no member responds at its last known address (%s); if the addresses have changed, "+
+			"pass the output of `vipctl token` on another member to `vipctl join -` here", needed, m.Peers)
+	}
+	return needed
+}
+
+// FenceTimeLeft returns how much longer the kernel lets this host serve its addresses. It is negative if the fence is
+// closed.
+func (m *Member) FenceTimeLeft() time.Duration { return m.Gate.Deadline().Sub(m.Clock.Now()) }
+
+// DroppedPackets returns the counters of the fence by protocol and direction, or nil if they are unavailable.
+func (m *Member) DroppedPackets() map[string]uint64 {
+	if !m.Options.Fence {
+		return nil
+	}
+	counters, err := m.Gate.Counters()
+	if err != nil {
+		return nil
+	}
+	return map[string]uint64{
+		"arp_out":  counters.ARPOut,
+		"ipv4_in":  counters.IPv4In,
+		"ipv4_out": counters.IPv4Out,
+		"ipv6_in":  counters.IPv6In,
+		"ipv6_out": counters.IPv6Out,
+	}
+}

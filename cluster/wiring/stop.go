@@ -1,0 +1,188 @@
+package wiring
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"vipd/cluster/api"
+	"vipd/cluster/control/serving"
+	"vipd/cluster/core/state"
+	"vipd/cluster/loop"
+	"vipd/storage"
+)
+
+// stop releases all addresses, which their successors acquire within milliseconds, and transfers leadership.
+func (m *Member) stop(ctx context.Context) {
+	timeout := stopTimeout
+	for name := range m.ActiveGroups() {
+		if g := m.View().Groups[name]; g != nil && g.Release != nil {
+			timeout = stopTimeout + releaseTimeout
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	if err := m.handOver(ctx, func(string) {}); err != nil {
+		m.Log.Warn("stopped before everything was handed over", "error", err)
+	}
+	if err := m.Gossip.Leave(500 * time.Millisecond); err != nil {
+		m.Log.Debug("leave gossip", "error", err)
+	}
+}
+
+// stopDropped releases the addresses of a superseded node, which has no cluster to hand them to.
+func (m *Member) stopDropped(context.Context) { m.addresses.SetStopping(true) }
+
+// handOver releases all addresses, tells the cluster that this daemon is stopping, and transfers leadership.
+func (m *Member) handOver(ctx context.Context, progress api.Progress) error {
+	if held := slices.Sorted(maps.Keys(m.ActiveGroups())); len(held) > 0 {
+		progress("handing over " + strings.Join(held, ", "))
+	}
+	m.syncer.SetStopping(true)
+	m.addresses.SetStopping(true)
+	m.Reporter.SetStopping(true)
+	// Without a quorum no release is acknowledged, and the leases simply expire.
+	for !m.addresses.IsIdle() || (m.HasLease() && !m.Lease.Status().Settled) {
+		if !loop.Sleep(ctx, time.Millisecond) {
+			return fmt.Errorf("release the addresses: %w", ctx.Err())
+		}
+	}
+	if leader, _ := m.Raft.Leader(); !m.HasLease() || leader == "" {
+		return nil
+	}
+	err := m.announceStop(ctx, progress)
+	if err != nil && !m.HasLease() {
+		return nil // the other nodes are stopping too
+	}
+	return err
+}
+
+// announceStop commits that this daemon is stopping, and transfers leadership. It gives up when quorum is lost.
+func (m *Member) announceStop(ctx context.Context, progress api.Progress) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		defer cancel()
+		_ = loop.Await(ctx, func() (bool, error) { return !m.HasLease(), nil }, m.Lease.Changes())
+	}()
+	ended := &state.Ended{Processes: []state.Process{{Node: m.Self.Node, Incarnation: m.Self.Incarnation}}}
+	result, err := m.Proposer.Propose(ctx, state.Command{At: time.Now(), By: m.Self.Node, Ended: ended})
+	switch {
+	case errors.Is(err, state.ErrUnknownNode):
+		return nil // This node has left the cluster.
+	case errors.Is(result.Err, state.ErrNotRunning):
+		result.Err = nil // the leader has already declared this process ended
+	}
+	if err := errors.Join(err, result.Err); err != nil {
+		return fmt.Errorf("tell the cluster that this daemon is stopping: %w", err)
+	}
+	return m.transfer.StepDown(ctx, progress)
+}
+
+// stopTimeout limits a clean stop. A handover takes milliseconds if another node can take the groups.
+const stopTimeout = 5 * time.Second
+
+// releaseTimeout is the additional time that a stop allows for release scripts. It keeps the whole stop within the
+// unit's TimeoutStopSec.
+const releaseTimeout = 10 * time.Second
+
+// addressesMayStay reports whether the addresses may stay on the host when this process ends.
+func (m *Member) addressesMayStay() bool { return m.Lease.ExtendedUntil() != 0 && m.Gate.IsOpen() }
+
+// stopForRestart stops a process whose addresses stay on the host. It only transfers leadership.
+func (m *Member) stopForRestart(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
+	defer cancel()
+	if err := m.transfer.StepDown(ctx, func(string) {}); err != nil {
+		m.Log.Warn("stopping without a new leader", "error", err)
+	}
+	m.Gate.KeepForRestart()
+}
+
+// leaveAddresses passes the lease and the addresses to the next process, after all components have stopped. It removes
+// the addresses instead if that fails, or if a component failed.
+func (m *Member) leaveAddresses(failed error) error {
+	err := failed
+	if err == nil {
+		err = m.saveRestartHold()
+	}
+	if err == nil {
+		return nil
+	}
+	m.Gate.CancelKeep()
+	m.addresses.Clear()
+	return err
+}
+
+// saveRestartHold saves the lease and the addresses for the next process.
+func (m *Member) saveRestartHold() error {
+	suspended := m.Clock.Suspended()
+	if m.Lease.WasSuspended() {
+		return errors.New("keep the addresses for a restart: the machine was suspended")
+	}
+	leaseState, err := json.Marshal(m.Lease.ClientState())
+	if err != nil {
+		return fmt.Errorf("keep the addresses for a restart: %w", err)
+	}
+	return m.host.SaveHold(storage.RestartHold{
+		LeaseState: leaseState,
+		Index:      m.View().Index,
+		Suspended:  suspended,
+		Addresses:  serving.IPs(m.addresses.OnHost()),
+	})
+}
+
+// Leave hands everything over and removes this node from the state and from Raft's configuration. If that cannot be
+// committed, the node resumes its work.
+func (m *Member) Leave(ctx context.Context, progress api.Progress) error {
+	err := m.handOver(ctx, progress)
+	if err == nil {
+		err = m.proposeLeave(ctx, progress)
+	}
+	if err != nil {
+		m.syncer.SetStopping(false)
+		m.addresses.SetStopping(false)
+		m.Reporter.SetStopping(false)
+		return err
+	}
+	for {
+		out, err := m.Membership.IsOut(ctx)
+		if out {
+			return nil
+		}
+		if !loop.Sleep(ctx, 50*time.Millisecond) {
+			return fmt.Errorf("wait until this node is out of Raft's configuration: %w", errors.Join(err, ctx.Err()))
+		}
+	}
+}
+
+func (m *Member) proposeLeave(ctx context.Context, progress api.Progress) error {
+	m.Joiner.Stop()
+	progress("leaving the cluster")
+	m.ReportRestartHolds(m.Self.Node, progress)
+	m.Membership.Removed.Store(true) // Keep the verifier from logging the removal as an error.
+	if err := m.Proposer.Commit(ctx, state.Command{Leave: &state.Leave{Node: m.Self.Node}}); err != nil {
+		m.Membership.Removed.Store(false)
+		return fmt.Errorf("leave the cluster: %w", err)
+	}
+	return nil
+}
+
+// ReportRestartHolds reports any restart-hold that delays the removal of a voter.
+func (m *Member) ReportRestartHolds(voter string, progress api.Progress) {
+	view := m.View()
+	if !slices.Contains(view.Voters.Names, voter) {
+		return
+	}
+	for name, n := range view.Nodes {
+		if n.ExtendedLease != 0 {
+			progress(fmt.Sprintf("waiting up to %v for the end of the restart-hold of %s, which blocks voter changes",
+				n.ExtendedLease, name))
+		}
+	}
+}
