@@ -6,6 +6,7 @@ linters:
   enable:
     - bodyclose    # unclosed HTTP response bodies
     - copyloopvar  # loop variable copies, unnecessary since Go 1.22
+    - depguard     # imports against the direction of the tiers
     - errcheck     # unchecked errors
     - errorlint    # comparing errors that may be wrapped
     - govet
@@ -18,6 +19,29 @@ linters:
     - unused
 
   settings:
+    # docs/design.md explains the tiers. Tests may use the fixtures of any tier.
+    depguard:
+      rules:
+        core:
+          files: ["**/cluster/core/**", "**/cluster/{loop,platform,script,spec}/**", "!$test"]
+          deny:
+            - { pkg: vipd/cluster/control, desc: safety must not depend on the control tier }
+            - { pkg: vipd/cluster/status, desc: safety must not depend on the status tier }
+            - { pkg: vipd/cluster/api, desc: safety must not depend on the status tier }
+            - { pkg: vipd/cluster/condition, desc: safety must not depend on the status tier }
+        control:
+          files: ["**/cluster/control/**", "!$test"]
+          deny:
+            - { pkg: vipd/cluster/status, desc: failover must work without the status tier }
+            - { pkg: vipd/cluster/api, desc: failover must work without the status tier }
+        above-the-core:
+          files: ["**/cluster/{control,status}/**", "!$test"]
+          deny:
+            - { pkg: vipd/vip/fence, desc: only the core may touch the fence }
+        below-the-tiers:
+          files: ["**/{vip,vrrp,bond,storage}/**", "!**/e2e/**", "!$test"]
+          deny:
+            - { pkg: vipd/cluster, desc: these packages know nothing of the cluster }
     misspell:
       ignore-rules: [prefered] # the kernel and netlink spell PreferedLft this way
     nolintlint:

@@ -15,6 +15,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netns"
 
+	"vipd/e2e/poll"
 	"vipd/e2e/vm"
 )
 
@@ -179,23 +180,13 @@ func (h *host) mustApply(cfg Config) ([]string, Undo) {
 // eventually waits for a condition that becomes true asynchronously in the kernel.
 func (h *host) eventually(what string, limit time.Duration, cond func() (bool, error)) {
 	h.t.Helper()
-	deadline := time.Now().Add(limit)
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		var ok bool
+	poll.Within(h.t, limit, h.name+": "+what, func() (ok bool) {
 		h.must(what, func() (err error) {
 			ok, err = cond()
 			return err
 		})
-		if ok {
-			return
-		}
-		if time.Now().After(deadline) {
-			h.t.Fatalf("%s: timed out after %s waiting for: %s", h.name, limit, what)
-		}
-		<-tick.C
-	}
+		return ok
+	})
 }
 
 // describe describes the addresses and routes of a link.

@@ -11,7 +11,6 @@ import (
 
 	"vipd/bond"
 	"vipd/cluster/api"
-	"vipd/cluster/control/leader"
 	"vipd/cluster/loop"
 	"vipd/cluster/wiring"
 )
@@ -152,6 +151,6 @@ func (n *Node) Reload(ctx context.Context, _ api.ReloadRequest, progress api.Pro
 // record adds a command that concerned only this host to the history. A host without a cluster has no history.
 func record(ctx context.Context, m *wiring.Member, what string) {
 	if m != nil {
-		m.Recorder.RecordCommand(what, leader.CommandBy(ctx, m.Self.Node))
+		m.History.RecordCommand(what, api.By(ctx, m.Self.Node))
 	}
 }

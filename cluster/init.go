@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 
 	"vipd/cluster/api"
-	"vipd/cluster/control/leader"
 	"vipd/cluster/core/state"
 	"vipd/cluster/core/trust"
 	"vipd/cluster/wiring"
@@ -44,7 +43,7 @@ func (n *Node) create(
 		Node:        n.options.Name,
 		ClusterID:   fmt.Sprintf("%016x", rand.Uint64()),
 		Secret:      secret.Bytes(),
-		RequestedBy: leader.CommandBy(ctx, n.options.Name),
+		RequestedBy: api.By(ctx, n.options.Name),
 	}
 	m, err := n.startNewMember(id, &profile)
 	if err != nil {

@@ -8,8 +8,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
-	"vipd/cluster/control/leader"
-	"vipd/cluster/control/placement"
+	"vipd/cluster/control/voters"
 	"vipd/cluster/core/membership"
 	"vipd/cluster/core/state"
 	"vipd/cluster/core/trust"
@@ -76,7 +75,7 @@ func (n *Node) Join(ctx context.Context, r api.JoinRequest, progress api.Progres
 		ClusterID:   token.Cluster,
 		Secret:      token.Secret.Bytes(),
 		Role:        string(role),
-		RequestedBy: leader.CommandBy(ctx, n.options.Name),
+		RequestedBy: api.By(ctx, n.options.Name),
 		Peers:       token.Peers,
 	}
 	return n.joinAs(ctx, id, false, progress)
@@ -283,6 +282,6 @@ func awaitFirstLease(ctx context.Context, m *wiring.Member, already bool) error 
 func hasFinalRole(s *state.State, name string) bool {
 	node := s.Nodes[name]
 	staysLearner := node != nil && node.Wanted == state.Learner
-	enoughVoters := len(s.Voters.Names) >= placement.WantedVotersOf(s)
+	enoughVoters := len(s.Voters.Names) >= voters.WantedIn(s)
 	return s.RoleOf(name) != state.Learner || staysLearner || enoughVoters
 }

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"vipd/cluster/api"
-	"vipd/cluster/control/placement"
+	"vipd/cluster/core/membership"
 	"vipd/cluster/wiring"
 )
 
@@ -56,7 +56,7 @@ func (n *Node) deregister(ctx context.Context, m *wiring.Member, force bool, pro
 	case m.RemovedByOthers(ctx):
 		return nil
 	case len(m.View().Nodes) > 1:
-		if err := placement.CheckRemovable(m.View(), m.Self.Node); err != nil {
+		if err := membership.CheckRemovable(m.View(), m.Self.Node); err != nil {
 			return err
 		}
 		if !force {

@@ -3,8 +3,8 @@ package cluster
 import (
 	"errors"
 
+	"vipd/cluster/core"
 	"vipd/cluster/core/consensus"
-	"vipd/cluster/wiring"
 	"vipd/storage"
 )
 
@@ -42,9 +42,9 @@ func (n *Node) replaceDataDir(id storage.Identity) error {
 // After damage, the node rejoins with a new data directory. When a failed disk works again, it restarts the member. If
 // the node was superseded, it records that and stays inactive until it joins, leaves or recovers.
 func (n *Node) handleExit(r *running, err error) error {
-	var superseded *wiring.SupersededError
+	var superseded *core.SupersededError
 	damaged := errors.Is(err, storage.ErrDamaged)
-	recovered := errors.Is(err, wiring.ErrDiskRecovered)
+	recovered := errors.Is(err, core.ErrDiskRecovered)
 	if !damaged && !recovered && !errors.As(err, &superseded) {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 
+	"vipd/cluster/core"
 	"vipd/cluster/core/state"
 	"vipd/cluster/wiring"
 	"vipd/storage"
@@ -34,7 +35,7 @@ func (n *Node) resumeMember() error {
 			id.Node, n.options.Name, id.Node)
 	}
 	if id.Superseded != "" {
-		n.options.Logger.Error("waiting", "error", (&wiring.SupersededError{By: id.Superseded}).Error())
+		n.options.Logger.Error("waiting", "error", (&core.SupersededError{By: id.Superseded}).Error())
 		n.inactive = &id
 		return nil
 	}
@@ -70,7 +71,7 @@ func (n *Node) resumeMember() error {
 // inactiveError explains why a node with this identity runs no member.
 func (n *Node) inactiveError(id storage.Identity) error {
 	if id.Superseded != "" {
-		return &wiring.SupersededError{By: id.Superseded}
+		return &core.SupersededError{By: id.Superseded}
 	}
 	return fmt.Errorf("this node is in recovery mode: run `vipctl recover` on one host and `vipctl join` on the others, "+
 		"or delete %s and restart vipd", n.options.Dir.RecoveryModeFile())
@@ -220,6 +221,6 @@ func (n *Node) SetLabels(labels map[string]string) {
 // NoteSignal records a command that arrived as a signal, whose sender is unknown.
 func (n *Node) NoteSignal(what string) {
 	if m := n.current(); m != nil {
-		m.Recorder.RecordCommand(what+" (SIGHUP)", m.Self.Node)
+		m.History.RecordCommand(what+" (SIGHUP)", m.Self.Node)
 	}
 }

@@ -151,5 +151,5 @@ const MinFreeSpace = 200 << 20
 func FreeSpace(dir string) (uint64, error) {
 	var s unix.Statfs_t
 	err := unix.Statfs(dir, &s)
-	return s.Bavail * uint64(s.Bsize), err //nolint:gosec // the size of a block is positive
+	return s.Bavail * uint64(s.Bsize), err
 }

@@ -44,6 +44,24 @@ type Address struct {
 // String returns the address as "192.168.1.100/24 on eth0".
 func (a Address) String() string { return a.Prefix.String() + " on " + a.Interface }
 
+// ID identifies an address on a host, whatever its options.
+type ID struct {
+	Prefix    netip.Prefix
+	Interface string
+}
+
+// ID returns the address without its options.
+func (a Address) ID() ID { return ID{a.Prefix, a.Interface} }
+
+// IPs returns the addresses without their prefix lengths and interfaces, in the order given.
+func IPs(addresses []Address) []netip.Addr {
+	ips := make([]netip.Addr, len(addresses))
+	for i, a := range addresses {
+		ips[i] = a.Prefix.Addr()
+	}
+	return ips
+}
+
 // normalize returns the address in the form that observation produces, so that the two can be compared.
 func (a Address) normalize() Address {
 	if a.Prefix.Addr().Is6() || a.Label == a.Interface {

@@ -9,20 +9,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"vipd/e2e/poll"
 	"vipd/vip/internal/nstest"
 )
-
-// await polls until the condition holds.
-func await(t *testing.T, timeout time.Duration, what string, done func() bool) {
-	t.Helper()
-	ticker := time.NewTicker(10 * time.Millisecond)
-	defer ticker.Stop()
-	for deadline := time.Now().Add(timeout); !done(); <-ticker.C {
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out after %v waiting until %s", timeout, what)
-		}
-	}
-}
 
 // lifetimes returns the valid lifetimes of an interface's addresses in seconds, in the order of ip(8).
 func lifetimes(t *testing.T, name string) (seconds []int) {
@@ -59,7 +48,7 @@ func TestRefreshRenewsAndAbandonedAddressesExpire(t *testing.T) {
 	if err := h.Refresh(); err != nil {
 		t.Fatal(err)
 	}
-	await(t, 20*time.Second, "abandoned addresses expire", func() bool { return showAddresses(t, "eth0") == "" })
+	poll.Within(t, 20*time.Second, "abandoned addresses expire", func() bool { return showAddresses(t, "eth0") == "" })
 	if err := h.Refresh(); err != nil {
 		t.Error(err)
 	}

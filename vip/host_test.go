@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"golang.org/x/sys/unix"
 
+	"vipd/e2e/poll"
 	"vipd/vip/internal/nstest"
 )
 
@@ -201,7 +202,7 @@ func TestRemovalKeepsHostAddress(t *testing.T) {
 			if err := h.Refresh(); err != nil {
 				t.Fatal(err)
 			}
-			await(t, 20*time.Second, "abandoned addresses expire", func() bool {
+			poll.Within(t, 20*time.Second, "abandoned addresses expire", func() bool {
 				return !strings.Contains(showAddresses(t, "eth0"), "10.0.0.5")
 			})
 		},
@@ -259,7 +260,7 @@ func TestInterfaces(t *testing.T) {
 	nstest.IP(t, "link set eth0 mtu 1400")
 	nstest.IP(t, "link set eth1 down")
 	var links map[string]Interface
-	await(t, 10*time.Second, "the kernel notices that eth0 has no carrier", func() bool {
+	poll.Within(t, 10*time.Second, "the kernel notices that eth0 has no carrier", func() bool {
 		var err error
 		if links, err = h.Interfaces(); err != nil {
 			t.Fatal(err)
@@ -344,7 +345,7 @@ func TestLocal(t *testing.T) {
 	nstest.IP(t, "route add local 10.0.0.6 dev lo")
 	nstest.IP(t, "address add fd00::5/64 dev eth0 nodad")
 	local := ips(addrOn("10.0.0.5/24", "eth0"), addrOn("10.0.0.6/24", "eth0"), addrOn("fd00::5/64", "eth0"))
-	await(t, 10*time.Second, "Local returns only the host's addresses", func() bool {
+	poll.Within(t, 10*time.Second, "Local returns only the host's addresses", func() bool {
 		foreign := ips(addrOn("10.0.0.7/24", "eth0"), addrOn("fd00::7/64", "eth0"))
 		return cmp.Equal(local, h.Local(append(local, foreign...)), sameAddresses...)
 	})

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"vipd/e2e/poll"
 	"vipd/vrrp"
 
 	"github.com/google/go-cmp/cmp"
@@ -307,7 +308,7 @@ func TestUnknownPeerOnTheWire(t *testing.T) {
 		if err := conn.Send(vrrp.Advert{Dst: ip("10.0.0.1"), Payload: payload}); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, slack, tt.want, func() bool {
+		poll.Within(t, slack, tt.want, func() bool {
 			return slices.ContainsFunc(r.actions(), func(line string) bool { return strings.HasSuffix(line, tt.want) })
 		})
 		if _, master := r.is(vrrp.Master); master != (tt.from == "10.0.0.66") {

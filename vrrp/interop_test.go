@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"vipd/e2e/need"
+	"vipd/e2e/poll"
 	"vipd/vrrp"
 )
 
@@ -188,7 +189,7 @@ func (d *interop) skew() time.Duration {
 
 func (d *interop) eventually(what string, ok func() bool) {
 	d.Helper()
-	eventually(d, 4*d.tr.interval+slack, what, ok)
+	poll.Within(d, 4*d.tr.interval+slack, what, ok)
 }
 
 // awaitState waits until our machine is in a state. It returns the time from the last valid advert to the transition.

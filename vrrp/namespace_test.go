@@ -8,11 +8,11 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/vishvananda/netns"
 
 	"vipd/e2e/need"
+	"vipd/e2e/poll"
 )
 
 // namespace is a network namespace that disappears with the test.
@@ -97,7 +97,7 @@ func cable(t testing.TB, a, b *namespace) {
 	for i, n := range []*namespace{a, b} {
 		n.awaitCarrier(t, "eth0")
 		own := fmt.Sprintf("local fe80::%d ", i+1)
-		eventually(t, slack, own+"is usable", func() bool {
+		poll.Within(t, slack, own+"is usable", func() bool {
 			return strings.Contains(n.IP(t, "-6", "route", "show", "table", "local"), own)
 		})
 	}
@@ -106,23 +106,8 @@ func cable(t testing.TB, a, b *namespace) {
 // awaitCarrier waits until an interface transmits. For a moment after it gets a carrier, it silently drops frames.
 func (n *namespace) awaitCarrier(t testing.TB, name string) {
 	t.Helper()
-	eventually(t, slack, name+" transmits", func() bool {
+	poll.Within(t, slack, name+" transmits", func() bool {
 		state := n.IP(t, "link", "show", "dev", name)
 		return strings.Contains(state, "state UP") && !strings.Contains(state, "qdisc noop ")
 	})
-}
-
-// eventually polls until ok returns true, and fails the test after the timeout.
-func eventually(t testing.TB, timeout time.Duration, what string, ok func() bool) {
-	t.Helper()
-	deadline := time.After(timeout)
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for !ok() {
-		select {
-		case <-tick.C:
-		case <-deadline:
-			t.Fatalf("timed out after %v waiting for: %s", timeout, what)
-		}
-	}
 }

@@ -3,6 +3,7 @@ package vrrp_test
 import (
 	"testing"
 
+	"vipd/e2e/poll"
 	"vipd/vrrp"
 )
 
@@ -24,10 +25,10 @@ func TestOtherProgram(t *testing.T) {
 	}
 	k := startKeepalived(t, a, "vrrp_instance a {\n interface eth0\n virtual_router_id 51\n priority 50\n"+
 		" virtual_ipaddress {\n 10.0.0.100\n }\n}\n")
-	eventually(t, slack, "keepalived is detected", func() bool { return detected(a) })
+	poll.Within(t, slack, "keepalived is detected", func() bool { return detected(a) })
 	if detected(b) {
 		t.Error("OtherProgram() = true on the other host")
 	}
 	k.Kill(t)
-	eventually(t, slack, "keepalived is no longer detected", func() bool { return !detected(a) })
+	poll.Within(t, slack, "keepalived is no longer detected", func() bool { return !detected(a) })
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"vipd/e2e/need"
+	"vipd/e2e/poll"
 	"vipd/vrrp"
 )
 
@@ -41,16 +42,16 @@ func keepalivedTookOver(t *testing.T, interval time.Duration) bool {
 
 	predecessor.events <- vrrp.Inherit{}
 	keepalived := startKeepalived(t, remote, tr.keepalived())
-	eventually(t, timeout, "keepalived is BACKUP", func() bool { return keepalived.Count("Entering BACKUP STATE") > 0 })
+	poll.Within(t, timeout, "keepalived is BACKUP", func() bool { return keepalived.Count("Entering BACKUP STATE") > 0 })
 
 	sent := predecessor.sentCount()
-	eventually(t, timeout, "the next advert", func() bool { return predecessor.sentCount() > sent })
+	poll.Within(t, timeout, "the next advert", func() bool { return predecessor.sentCount() > sent })
 	predecessor.events <- vrrp.Shutdown{}
 	gap := time.After(2 * tr.interval) // keepalived waits for more than three intervals
 	<-gap
 	successor.events <- vrrp.Inherit{}
 
 	// Wait for enough adverts to cover several of keepalived's down intervals.
-	eventually(t, 10*timeout, "ten adverts of the successor", func() bool { return successor.sentCount() >= 10 })
+	poll.Within(t, 10*timeout, "ten adverts of the successor", func() bool { return successor.sentCount() >= 10 })
 	return keepalived.Count("Entering MASTER STATE") > 0
 }

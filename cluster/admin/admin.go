@@ -1,4 +1,4 @@
-// Package admin handles the requests that vipctl sends to a member of a cluster, and exports the daemon's metrics.
+// Package admin handles the requests that vipctl sends to a member of a cluster.
 //
 // Requests that start or end a membership (init, join, leave, recover) belong to package cluster.
 package admin
@@ -15,7 +15,7 @@ import (
 	"vipd/cluster/condition"
 	"vipd/cluster/core/state"
 	"vipd/cluster/core/trust"
-	"vipd/cluster/wiring"
+	"vipd/cluster/status/metrics"
 )
 
 // Daemon is what a [Server] needs from the daemon, whose membership can start and end at any time.
@@ -34,7 +34,7 @@ type Options struct {
 	Daemon   Daemon
 	Log      *slog.Logger
 	Links    *bond.Monitor
-	Counters *wiring.Counters
+	Counters *metrics.Counters
 }
 
 // Server handles the requests of one daemon.

@@ -7,7 +7,6 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/control/check"
-	"vipd/cluster/control/health"
 	"vipd/cluster/core/state"
 	"vipd/cluster/spec"
 )
@@ -47,12 +46,12 @@ func (h handler) checkStatus(view *state.State, check *state.Check) api.CheckSta
 }
 
 func (h handler) checkResult(node, name string) api.CheckResult {
-	report, _ := h.Reports.Of(node)
+	report := h.report(node)
 	result, ran := report.Checks[name]
 	switch {
 	case !ran:
 		return api.CheckResult{Node: node, State: string(check.Waiting)}
-	case !h.Reports.ReportedWithin(node, health.MaxReportAge):
+	case !h.Health.Cluster().IsCurrent(node):
 		return api.CheckResult{Node: node, State: "unknown", Text: node + " is not reporting"}
 	}
 	return api.CheckResult{

@@ -13,6 +13,7 @@ import (
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
 	"vipd/cluster/control/drill"
+	"vipd/cluster/control/placement"
 	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
 	"vipd/cluster/status"
@@ -33,11 +34,11 @@ func (h handler) DrillPlan(ctx context.Context, r api.DrillPlanRequest, _ api.Pr
 			return api.DrillPlan{}, err
 		}
 	}
-	return planDrill(h.rankedInput(), r.Group)
+	return planDrill(ctx, h.rankedInput(), r.Group)
 }
 
 // planDrill returns the plan for a drill of the node that holds a group.
-func planDrill(in status.Input, group string) (api.DrillPlan, error) {
+func planDrill(ctx context.Context, in status.Input, group string) (api.DrillPlan, error) {
 	view := in.State
 	if view.Groups[group] == nil {
 		return api.DrillPlan{}, unknownGroup(group)
@@ -64,14 +65,17 @@ func planDrill(in status.Input, group string) (api.DrillPlan, error) {
 		}
 		plan.Groups = append(plan.Groups, planFailover(view.Groups[g.Name], g))
 	}
+	if err := predictReturn(ctx, in, &plan); err != nil {
+		return api.DrillPlan{}, err
+	}
 	plan.Timeout = drill.Timeout(view, groupNames(plan)) + hookTimeout
 	return plan, nil
 }
 
 // checkDrill returns an error unless a group is served and the cluster would survive the loss of its holder.
 func checkDrill(in status.Input, current api.Status, g api.GroupStatus) error {
-	if running, node := in.State.RunningDrill(); running != nil {
-		return fmt.Errorf("%w on %s; it ends by itself", state.ErrDrillRunning, node)
+	if running := in.State.Drill; running != nil {
+		return fmt.Errorf("%w on %s; it ends by itself", state.ErrDrillRunning, running.Node)
 	}
 	switch {
 	case current.FaultTolerance == nil:
@@ -100,14 +104,27 @@ func planFailover(spec *state.Group, g api.GroupStatus) api.PlannedFailover {
 	if spec.Notify != nil {
 		failover.Hooks = append(failover.Hooks, "notify")
 	}
-	candidates := map[string]api.Candidate{}
-	for _, candidate := range g.Nodes {
-		candidates[candidate.Node] = candidate
-	}
-	holder := candidates[g.Holder]
-	isPreferred := holder.Damped == "" && holder.Priority > candidates[failover.Successor].HoldingPriority
-	failover.Returns = spec.Preempt && isPreferred
 	return failover
+}
+
+// predictReturn adds to a plan where its groups end up once the node is back, and which other groups move.
+func predictReturn(ctx context.Context, in status.Input, plan *api.DrillPlan) error {
+	ctx, cancel := context.WithTimeout(ctx, simulateTimeout)
+	defer cancel()
+	during, afterwards, err := placement.Rehearse(ctx, in.State, in.Fitness, plan.Node)
+	if err != nil {
+		return err
+	}
+	for _, move := range slices.Concat(during, afterwards) {
+		i := slices.IndexFunc(plan.Groups, func(g api.PlannedFailover) bool { return g.Name == move.Group })
+		if i < 0 {
+			plan.OtherMoves = append(plan.OtherMoves, move)
+			continue
+		}
+		plan.Groups[i].Afterwards = move.To
+		plan.Groups[i].Returns = move.To == plan.Node
+	}
+	return nil
 }
 
 func groupNames(plan api.DrillPlan) []string {
@@ -133,7 +150,7 @@ func (h handler) Drill(ctx context.Context, r api.DrillRequest, progress api.Pro
 	if err := h.Proposer.Commit(ctx, state.Command{StartDrill: start}); err != nil {
 		return api.DrillResult{}, err
 	}
-	started, _ := h.Replica.View().RunningDrill()
+	started := h.Replica.View().Drill
 	if started == nil {
 		return api.DrillResult{}, fmt.Errorf("the drill ended at once, because vipd on %s has stopped", plan.Node)
 	}
@@ -143,7 +160,7 @@ func (h handler) Drill(ctx context.Context, r api.DrillRequest, progress api.Pro
 	last := h.input()
 	err = h.Waiter.WaitFor(ctx, func(*state.State) bool {
 		in := h.input()
-		running, _ := in.State.RunningDrill()
+		running := in.State.Drill
 		if running == nil || running.Index != started.Index {
 			return true
 		}

@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"vipd/cluster/api"
+	"vipd/cluster/core"
 	"vipd/cluster/core/state"
 	"vipd/cluster/internal/clustertest"
-	"vipd/cluster/wiring"
 )
 
 func TestFollowedEventsResumeAndEndWithTheMember(t *testing.T) {
@@ -44,8 +44,8 @@ func TestFollowedEventsResumeAndEndWithTheMember(t *testing.T) {
 	if err != nil || len(past) != 1 || past[0].Kind != state.EventDrained || result.Last != past[0].Seq {
 		t.Fatalf("later events: %v, result %v, error %v", past, result, err)
 	}
-	raft.Commits().End(wiring.ErrEnded)
-	if err := clustertest.Await(t, "the end", ended); !errors.Is(err, wiring.ErrEnded) {
+	raft.Commits().End(core.ErrEnded)
+	if err := clustertest.Await(t, "the end", ended); !errors.Is(err, core.ErrEnded) {
 		t.Fatalf("ended with %v", err)
 	}
 	clustertest.Diff(t, "more events of web", 0, len(received))

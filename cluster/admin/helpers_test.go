@@ -14,9 +14,9 @@ func healthy(nodes ...string) fitnessFunc {
 		fitness := placement.Health{}
 		for _, node := range nodes {
 			report := health.Report{
-				Disk:       health.Disk{Incarnation: "r-" + node},
-				Interfaces: map[string]string{"eth0": ""},
-				Checks:     map[string]check.Status{"nginx": {State: check.OK}},
+				Incarnation: "r-" + node,
+				Interfaces:  map[string]string{"eth0": ""},
+				Checks:      map[string]check.Status{"nginx": {State: check.OK}},
 			}
 			change(node, &report)
 			fitness[node] = report.Health(s)

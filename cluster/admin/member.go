@@ -7,9 +7,12 @@ import (
 	"vipd/cluster/api"
 	"vipd/cluster/control/health"
 	"vipd/cluster/control/leader"
+	"vipd/cluster/control/placement"
 	"vipd/cluster/core/consensus"
 	"vipd/cluster/core/lease"
 	"vipd/cluster/core/promise"
+	"vipd/cluster/core/proposer"
+	"vipd/cluster/core/rotation"
 	"vipd/cluster/core/state"
 	"vipd/cluster/core/trust"
 	"vipd/cluster/platform"
@@ -24,11 +27,11 @@ type Member struct {
 	ClusterID string
 	Clock     platform.Clock
 	Replica   consensus.Replica
-	Proposer  *leader.Proposer
-	Reports   *health.Reports
+	Proposer  *proposer.Proposer
+	Health    *health.Store
 	Nodes     leader.Nodes
 	Keyring   *trust.Keyring
-	Rotator   *leader.Rotator
+	Rotator   *rotation.Rotator
 	Lease     Lease
 	Local     Local
 	Waiter    Waiter
@@ -64,3 +67,24 @@ type Hosts interface {
 	PreflightOn(ctx context.Context, n *state.Node, request wiring.PreflightRequest) (wiring.PreflightResult, error)
 	DrillHooksOn(ctx context.Context, n *state.Node, drill uint64) ([]api.HookRun, error)
 }
+
+// report returns the newest report of a node.
+func (m *Member) report(node string) health.Report { return m.Health.Cluster().Report(node) }
+
+// fitness returns the health of all nodes in a state.
+func (m *Member) fitness(view *state.State) placement.Health { return m.fitnessIf(view, nil) }
+
+// fitnessIf returns the health that the nodes would have in a state, if change were applied to each report.
+func (m *Member) fitnessIf(view *state.State, change func(node string, report *health.Report)) placement.Health {
+	return m.Nodes.Health(m.Health.Cluster().Assuming(view, change))
+}
+
+// awaitMembers waits briefly for a condition on the members' reports, so that a hung member cannot block a command.
+func (m *Member) awaitMembers(ctx context.Context, condition func(*state.State) bool) {
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	defer cancel()
+	_ = m.Waiter.WaitFor(ctx, condition)
+}
+
+// reportTimeout is how long awaitMembers waits. A node that has just started reports within a second.
+const reportTimeout = 2 * time.Second

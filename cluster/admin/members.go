@@ -8,7 +8,8 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/condition"
-	"vipd/cluster/control/placement"
+	"vipd/cluster/control/voters"
+	"vipd/cluster/core/membership"
 	"vipd/cluster/core/state"
 	"vipd/cluster/status"
 )
@@ -49,7 +50,7 @@ func (h handler) checkRemove(target *state.Node, force bool) error {
 	if running && !force {
 		return fmt.Errorf("%s is alive: run `vipctl leave` there, or use --force to remove it from here", name)
 	}
-	if err := placement.CheckRemovable(h.Replica.View(), name); err != nil || force {
+	if err := membership.CheckRemovable(h.Replica.View(), name); err != nil || force {
 		return err
 	}
 	return h.refuseOutage(name, status.Removal)
@@ -95,7 +96,7 @@ func (h handler) SetRole(ctx context.Context, r api.RoleRequest, progress api.Pr
 		return api.MemberResult{}, unknownNode(r.Node)
 	}
 	if role == state.Learner {
-		if err := placement.CheckRemovable(h.Replica.View(), r.Node); err != nil {
+		if err := membership.CheckRemovable(h.Replica.View(), r.Node); err != nil {
 			return api.MemberResult{}, err
 		}
 		if slices.Equal(h.Replica.View().Voters.Names, []string{r.Node}) {
@@ -135,7 +136,7 @@ func (h handler) Voters(ctx context.Context, r api.VotersRequest, progress api.P
 		Limit:        view.Voting.Limit,
 		ReplaceAfter: view.Voting.ReplaceDelay(),
 		Voters:       view.Voters.Names,
-		Wanted:       placement.WantedVotersOf(view),
+		Wanted:       voters.WantedIn(view),
 	}, nil
 }
 
@@ -165,9 +166,9 @@ func (h handler) setVoting(ctx context.Context, r api.VotersRequest, progress ap
 
 // votersSettled reports whether the voters need no further change, assuming that every live member has caught up.
 func votersSettled(view *state.State) bool {
-	members := placement.VotingMembersOf(view)
+	members := voters.MembersOf(view)
 	for i := range members {
 		members[i].Ready = members[i].Live
 	}
-	return placement.NextVoterChange(members, view.Voting.Limit) == placement.VoterChange{}
+	return voters.NextChange(members, view.Voting.Limit) == voters.Change{}
 }

@@ -10,7 +10,6 @@ import (
 	"unicode"
 
 	"vipd/cluster/api"
-	"vipd/cluster/control/leader"
 	"vipd/cluster/control/placement"
 	"vipd/cluster/core/state"
 	"vipd/cluster/status"
@@ -49,8 +48,8 @@ func (h handler) Move(ctx context.Context, r api.MoveRequest, progress api.Progr
 func (h handler) commitMove(ctx context.Context, r api.MoveRequest) (state.Move, error) {
 	plan := func() (state.Move, error) {
 		view := h.Replica.View()
-		target, _ := h.Reports.Of(r.Node)
-		return planMove(view, h.Nodes.Health(view), r, target.Disk.Hangs)
+		target := h.report(r.Node)
+		return planMove(view, h.fitness(view), r, target.Disk.Hangs)
 	}
 	for {
 		move, err := plan()
@@ -63,7 +62,7 @@ func (h handler) commitMove(ctx context.Context, r api.MoveRequest) (state.Move,
 		}
 		result, err := h.Proposer.Propose(ctx, state.Command{
 			At:     time.Now(),
-			By:     leader.CommandBy(ctx, h.Self.Node),
+			By:     api.By(ctx, h.Self.Node),
 			Assign: &state.Assign{Moves: []state.Move{move}},
 		})
 		if err := errors.Join(err, result.Err); err != nil {
@@ -152,8 +151,8 @@ func (h handler) Drain(ctx context.Context, r api.DrainRequest, progress api.Pro
 	if hadGroups {
 		// A report from before the drain may lack a group that the node has just acquired.
 		drainIndex := h.Replica.View().Index
-		h.Proposer.AwaitMembers(ctx, func(s *state.State) bool {
-			report, _ := h.Reports.Of(r.Node)
+		h.awaitMembers(ctx, func(s *state.State) bool {
+			report := h.report(r.Node)
 			return !s.Nodes[r.Node].Live() || report.Applied >= drainIndex
 		})
 	}
@@ -162,7 +161,7 @@ func (h handler) Drain(ctx context.Context, r api.DrainRequest, progress api.Pro
 			progress(fmt.Sprintf("moving groups off %s (%d left)", r.Node, left))
 			return false
 		}
-		report, _ := h.Reports.Of(r.Node)
+		report := h.report(r.Node)
 		return !s.Nodes[r.Node].Live() || len(report.Holds) == 0
 	})
 	if err != nil {
@@ -187,5 +186,16 @@ func (h handler) Pause(ctx context.Context, r api.PauseRequest, _ api.Progress) 
 	if err := h.Proposer.Commit(ctx, state.Command{SetPause: pause}); err != nil {
 		return api.PauseResult{}, err
 	}
+	h.awaitMembers(ctx, h.agreeOnPause) // A member that has not seen the pause would still take over.
 	return api.PauseResult{Paused: h.Replica.View().Paused}, nil
+}
+
+// agreeOnPause reports whether all live members agree with view on whether moves are paused.
+func (h handler) agreeOnPause(view *state.State) bool {
+	for name := range view.Running() {
+		if h.report(name).Paused != (view.Paused != nil) {
+			return false
+		}
+	}
+	return true
 }

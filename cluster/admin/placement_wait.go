@@ -15,10 +15,15 @@ import (
 // node has a deleted address. It adds the groups without a holder to result, each with the reason.
 func (h handler) awaitPlaced(ctx context.Context, result *api.ApplyResult) error {
 	revision := h.Replica.View().SpecIndex
-	h.Proposer.AwaitMembers(ctx, func(s *state.State) bool {
-		own, _ := h.Reports.Of(h.Self.Node)
-		return own.Guarded >= revision && h.Reports.GuardedByAll(s, revision)
-	})
+	allHaveActed := func(s *state.State) bool {
+		for node := range s.Running() {
+			if h.report(node).SpecIndex < revision {
+				return false
+			}
+		}
+		return true
+	}
+	h.awaitMembers(ctx, allHaveActed)
 	err := h.Waiter.WaitFor(ctx, func(s *state.State) (done bool) {
 		result.Unheld, done = h.unheldGroups(s)
 		return done
@@ -26,7 +31,7 @@ func (h handler) awaitPlaced(ctx context.Context, result *api.ApplyResult) error
 	if err != nil {
 		return fmt.Errorf("the specification was applied, but not all groups have been placed yet: %w", err)
 	}
-	if result.Diff.Changed && !h.Reports.GuardedByAll(h.Replica.View(), revision) {
+	if result.Diff.Changed && !allHaveActed(h.Replica.View()) {
 		result.Warnings = append(result.Warnings, "a node has not applied the change yet and may still serve deleted "+
 			"addresses; `vipctl status` shows whether its disk is slow or hung")
 	}
@@ -36,15 +41,15 @@ func (h handler) awaitPlaced(ctx context.Context, result *api.ApplyResult) error
 // unheldGroups returns the groups that will not get a holder, each as "name: reason". done is false as long as any
 // group may still get one.
 func (h handler) unheldGroups(view *state.State) (unheld []string, done bool) {
-	var unassigned []*state.Group
+	var unassigned []string
 	for _, name := range view.Catalog().Names {
 		g := view.Groups[name]
 		holder := view.Assignments[name].Holder
 		switch {
 		case holder == "":
-			unassigned = append(unassigned, g)
+			unassigned = append(unassigned, name)
 		case !h.isPlaced(view, g):
-			report, _ := h.Reports.Of(holder)
+			report := h.report(holder)
 			conflict := status.AddressInUse(view, g, &report)
 			if conflict == "" {
 				return nil, false
@@ -55,17 +60,22 @@ func (h handler) unheldGroups(view *state.State) (unheld []string, done bool) {
 	if len(unassigned) == 0 {
 		return unheld, true
 	}
-	fitness := h.Nodes.Health(view)
+	fitness := h.fitness(view)
+	targets := placement.Targets(view, fitness.AtBest(view), unassigned)
 	holders := placement.HoldersOf(view)
-	for _, g := range unassigned {
-		ranking := placement.Rank(view, fitness, g, holders)
+	for _, name := range unassigned {
+		if targets[name] != "" {
+			return nil, false
+		}
+		ranking := placement.Rank(view, fitness, view.Groups[name], holders)
+		hasCandidate := slices.ContainsFunc(ranking, func(c placement.Candidate) bool { return c.MayKeep })
 		switch {
-		case view.Paused != nil && waitsForResume(view, g, ranking):
-			unheld = append(unheld, g.Name+": automatic failover is paused; run `vipctl move` or `vipctl resume`")
-		case slices.ContainsFunc(ranking, func(c placement.Candidate) bool { return c.MayKeep }):
-			return nil, false // That node is eligible, or may turn out to be.
+		case !hasCandidate:
+			unheld = append(unheld, name+": "+status.Exclusions(ranking))
+		case view.Paused != nil:
+			unheld = append(unheld, name+": automatic failover is paused; run `vipctl move` or `vipctl resume`")
 		default:
-			unheld = append(unheld, g.Name+": "+status.Exclusions(ranking))
+			return nil, false // Another group is about to take the last candidate, which will then explain it.
 		}
 	}
 	slices.Sort(unheld)
@@ -76,7 +86,7 @@ func (h handler) unheldGroups(view *state.State) (unheld []string, done bool) {
 // is assigned to no node.
 func (h handler) isPlaced(view *state.State, g *state.Group) bool {
 	a := view.Assignments[g.Name]
-	report, _ := h.Reports.Of(a.Holder)
+	report := h.report(a.Holder)
 	holds := report.Holds
 	if a.Holder == h.Self.Node {
 		holds = h.Local.ActiveGroups() // The node's own report lags by a few milliseconds.
@@ -85,17 +95,4 @@ func (h handler) isPlaced(view *state.State, g *state.Group) bool {
 	router, runsRouter := report.Routers[g.Name]
 	isBackup := runsRouter && !router.IsMaster()
 	return a.Holder == "" || isBackup || holds[g.Name] != 0
-}
-
-// waitsForResume reports whether a group stays without a holder until a pause ends. A new group is placed even during
-// a pause, but a member of a `together` set can only go to the node that holds the rest of the set.
-func waitsForResume(view *state.State, g *state.Group, ranking []placement.Candidate) bool {
-	allNew := true
-	holders := map[string]bool{}
-	for _, name := range placement.MovesWith(view, g) {
-		allNew = allNew && view.Assignments[name].IsNew()
-		holders[view.Assignments[name].Holder] = true
-	}
-	canJoinSet := slices.ContainsFunc(ranking, func(c placement.Candidate) bool { return c.MayKeep && holders[c.Node] })
-	return !allNew && !canJoinSet
 }

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -124,19 +125,19 @@ func (h handler) preflight(ctx context.Context, view *state.State, next spec.Spe
 		}
 	}
 
-	fitness := h.Nodes.HealthIf(after, func(node string, report *health.Report) {
+	fitness := h.fitnessIf(after, func(node string, report *health.Report) {
 		applyAssumptions(after, node, report, assumptions, r.hosts)
 	})
 	holders := placement.HoldersOf(after)
+	targets := placement.Targets(after, fitness.AtBest(after), after.Catalog().Names)
 	conflictProbes := map[string]wiring.PreflightRequest{}
 	for _, g := range r.changed {
 		ranking := placement.Rank(after, fitness, &g, holders)
 		r.checkCandidates(&g, ranking)
 		r.checkScripts(&g)
 		r.checkSubnets(&g)
-		// MayKeep also covers a node that has only just started.
-		if i := slices.IndexFunc(ranking, func(c placement.Candidate) bool { return c.MayKeep }); i >= 0 {
-			r.planConflictProbes(&g, ranking[i].Node, conflictProbes)
+		if holder := cmp.Or(targets[g.Name], after.Assignments[g.Name].Holder); holder != "" {
+			r.planConflictProbes(&g, holder, conflictProbes)
 		}
 	}
 	for _, result := range h.queryHosts(ctx, view, conflictProbes) {

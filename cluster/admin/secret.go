@@ -9,8 +9,9 @@ import (
 	"strings"
 
 	"vipd/cluster/api"
-	"vipd/cluster/control/leader"
-	"vipd/cluster/control/placement"
+	"vipd/cluster/core/membership"
+	"vipd/cluster/core/proposer"
+	"vipd/cluster/core/rotation"
 	"vipd/cluster/core/state"
 )
 
@@ -26,8 +27,8 @@ func (h handler) SecretRotate(
 	if r.Abort {
 		return h.abortRotation(ctx)
 	}
-	request := leader.RotationRequest{Without: r.Without, By: leader.CommandBy(ctx, h.Self.Node)}
-	started, err := leader.CallLeader(ctx, h.Proposer, "rotate", request, h.Rotator.Begin)
+	request := rotation.Request{Without: r.Without, By: api.By(ctx, h.Self.Node)}
+	started, err := proposer.CallLeader(ctx, h.Proposer, "rotate", request, h.Rotator.Begin)
 	if err != nil {
 		return api.SecretResult{}, err
 	}
@@ -77,7 +78,7 @@ func (h handler) checkEvictable(view *state.State, name string) error {
 		return fmt.Errorf("%s is this node: run the command on another host", name)
 	}
 	if view.Nodes[name] != nil {
-		return placement.CheckRemovable(view, name)
+		return membership.CheckRemovable(view, name)
 	}
 	wasRemoved := func(e *state.Event) bool { return e.Kind == state.EventRemoved && e.Node == name }
 	if slices.ContainsFunc(view.History, wasRemoved) {
@@ -112,8 +113,8 @@ func (h handler) awaitRotation(
 }
 
 func (h handler) abortRotation(ctx context.Context) (api.SecretResult, error) {
-	request := leader.RotationRequest{By: leader.CommandBy(ctx, h.Self.Node)}
-	aborted, err := leader.CallLeader(ctx, h.Proposer, "abort-rotation", request, h.Rotator.Abort)
+	request := rotation.Request{By: api.By(ctx, h.Self.Node)}
+	aborted, err := proposer.CallLeader(ctx, h.Proposer, "abort-rotation", request, h.Rotator.Abort)
 	if err != nil {
 		return api.SecretResult{}, err
 	}
@@ -143,17 +144,17 @@ func (h handler) secretStatus(view *state.State) *api.SecretStatus {
 
 // rotationStatus returns nil if no rotation is in progress.
 func (h handler) rotationStatus(view *state.State) *api.RotationStatus {
-	rotation := view.Trust.Rotation
-	if rotation == nil {
+	running := view.Trust.Rotation
+	if running == nil {
 		return nil
 	}
-	step := leader.NextRotationStep(view, h.Rotator.ReportOf)
+	step := rotation.NextStep(view, h.Rotator.ReportOf)
 	return &api.RotationStatus{
-		Phase:   string(rotation.Phase),
-		Next:    rotation.Next,
-		Since:   rotation.Since,
-		By:      displayActor(rotation.By),
-		Without: rotation.Without,
+		Phase:   string(running.Phase),
+		Next:    running.Next,
+		Since:   running.Since,
+		By:      displayActor(running.By),
+		Without: running.Without,
 		Ready:   step.Ready,
 		Waiting: step.Waiting,
 	}

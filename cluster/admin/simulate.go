@@ -28,7 +28,7 @@ func (h handler) Simulate(ctx context.Context, r api.SimulateRequest, _ api.Prog
 	if r.Spec != nil {
 		hosts = h.queryHosts(ctx, view, preflightRequests(view, r.Spec.Normal().Groups, nil))
 	}
-	return simulate(ctx, view, r, hosts, h.Nodes.HealthIf)
+	return simulate(ctx, view, r, hosts, h.fitnessIf)
 }
 
 // fitnessFunc returns the fitness of all nodes in a state, after change has been applied to a copy of each report.

@@ -6,7 +6,9 @@ import (
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/core/state"
 	"vipd/cluster/status"
+	"vipd/cluster/status/metrics"
 	"vipd/cluster/status/overview"
 )
 
@@ -17,10 +19,27 @@ func (s *Server) Status(context.Context, api.StatusRequest, api.Progress) (api.S
 		return api.Status{}, err
 	}
 	if running != nil {
-		in.Fitness = running.Nodes.Health(in.State)
+		in.Fitness = running.fitness(in.State)
 		in.Local.Fence.Dropped = running.Local.DroppedPackets()
 	}
 	return status.Take(in), nil
+}
+
+// Metrics returns the daemon's Prometheus metrics.
+func (s *Server) Metrics(ctx context.Context, _ api.MetricsRequest, progress api.Progress) (api.Metrics, error) {
+	current, err := s.Status(ctx, api.StatusRequest{}, progress)
+	if err != nil {
+		return api.Metrics{}, err
+	}
+	snapshot := metrics.Snapshot{Status: current, Links: s.options.Links.Links()}
+	var view *state.State
+	if running, _ := s.options.Daemon.Member(); running != nil {
+		view = running.Replica.View()
+		checks, _ := s.handlerFor(running).Checks(ctx, api.ChecksRequest{}, progress) // It never fails.
+		snapshot.Checks = checks.Checks
+	}
+	text, err := s.options.Counters.Text(view, snapshot)
+	return api.Metrics{Text: text}, err
 }
 
 // input returns the input of a snapshot without Fitness, and the running member if there is one.
@@ -45,7 +64,7 @@ func (s *Server) input() (status.Input, *Member, error) {
 // rankedInput returns the complete input of a snapshot.
 func (h handler) rankedInput() status.Input {
 	in := h.input()
-	in.Fitness = h.Nodes.Health(in.State)
+	in.Fitness = h.fitness(in.State)
 	return in
 }
 

@@ -25,7 +25,7 @@ func (h handler) validate(view *state.State, next spec.Spec, force bool) error {
 	}
 	gateways := map[string][]netip.Addr{}
 	for name := range view.Nodes {
-		report, _ := h.Reports.Of(name)
+		report := h.report(name)
 		gateways[name] = report.Gateways
 	}
 	return checkReservedAddresses(view, next.Groups, gateways, force)
@@ -122,7 +122,7 @@ func (h handler) checkVRRPMasters(view *state.State, next []state.Group) error {
 		if routerState == "" {
 			// The snapshot ignores a report that is overdue, but an old report is still a reason to refuse.
 			if assignment := view.Assignments[current.Name]; assignment != nil {
-				report, _ := h.Reports.Of(assignment.Holder)
+				report := h.report(assignment.Holder)
 				routerState = report.Routers[current.Name].State
 			}
 		}

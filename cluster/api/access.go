@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"unsafe"
 
+	"vipd/cluster/core/state"
+
 	"golang.org/x/sys/unix"
 )
 
@@ -43,6 +45,15 @@ func CallerOf(ctx context.Context) (Caller, bool) {
 	return c, ok
 }
 
+// By returns the value for state.Command.By: the user of the socket if a request led to ctx, and otherwise the node.
+func By(ctx context.Context, node string) string {
+	caller, known := CallerOf(ctx)
+	if !known {
+		return node
+	}
+	return state.Actor{User: caller.Name(), UID: caller.UID, Node: node}.Text()
+}
+
 // PeerOf returns the process at the other end (unix(7), SO_PEERCRED and SO_PEERGROUPS).
 func PeerOf(conn *net.UnixConn) (Caller, error) {
 	raw, err := conn.SyscallConn()
@@ -66,7 +77,7 @@ func PeerOf(conn *net.UnixConn) (Caller, error) {
 func peerGroups(fd uintptr) ([]uint32, error) {
 	for n := 64; ; n *= 4 {
 		groups := make([]uint32, n)
-		size := uint32(n * 4) //nolint:gosec // at most 2^20
+		size := uint32(n * 4)
 		_, _, errno := unix.Syscall6(unix.SYS_GETSOCKOPT, fd, unix.SOL_SOCKET, unix.SO_PEERGROUPS,
 			uintptr(unsafe.Pointer(&groups[0])), uintptr(unsafe.Pointer(&size)), 0)
 		switch {

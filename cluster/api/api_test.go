@@ -72,20 +72,6 @@ func serveAt(t testing.TB, l net.Listener, h Handlers, access Access) (cancel, s
 	return cancel, stop
 }
 
-// eventually waits until a condition is true.
-func eventually(t testing.TB, what string, holds func() bool) {
-	t.Helper()
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	for late := time.After(testTimeout); !holds(); {
-		select {
-		case <-tick.C:
-		case <-late:
-			t.Fatalf("waited %v until %s", testTimeout, what)
-		}
-	}
-}
-
 func testContext(t testing.TB) context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	t.Cleanup(cancel)

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"vipd/cluster/condition"
+	"vipd/cluster/control/placement"
 )
 
 // DrillPlanRequest asks what a drill of a group would do. It fails if the drill would be refused.
@@ -24,6 +25,8 @@ type DrillPlan struct {
 	CrashDowntime time.Duration `json:"crash_downtime"`
 	// Groups lists everything that Node serves. One lease covers all of these groups, so they all fail over.
 	Groups []PlannedFailover `json:"groups"`
+	// OtherMoves lists the planned moves of other groups that follow, for example to restore the balance.
+	OtherMoves []placement.Outcome `json:"other_moves,omitempty"`
 }
 
 // PlannedFailover describes what a drill is expected to do to one group.
@@ -32,7 +35,9 @@ type PlannedFailover struct {
 	Successor string `json:"successor"`
 	// Hooks names the kinds of scripts that will run: prepare, attach and notify.
 	Hooks []string `json:"hooks"`
-	// Returns reports that the group will move back after the drill, because it preempts.
+	// Afterwards is the node that holds the group when the drill is over and placement has settled.
+	Afterwards string `json:"afterwards"`
+	// Returns reports that Afterwards is the node whose failure is rehearsed.
 	Returns bool `json:"returns"`
 	// Pinned reports that an operator has pinned the group. A failover removes the pin.
 	Pinned bool `json:"pinned,omitempty"`

@@ -55,7 +55,7 @@ func Serve(ctx context.Context, l net.Listener, h Handlers, access Access, log *
 // server authorizes requests and passes them to their handlers.
 type server struct {
 	handlers   Handlers
-	stopping   context.Context //nolint:containedctx // Event streams end when it is done.
+	stopping   context.Context // Event streams end when it is done.
 	access     Access
 	rejections *platform.RejectionLog
 

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"vipd/e2e/poll"
 )
 
 // Connections that send nothing, or an incomplete request, are closed after a while.
@@ -103,7 +105,7 @@ func TestOneSimulationAtATime(t *testing.T) {
 	for range 3 {
 		go func() { _, _ = Call(ctx, client, SimulateRequest{}) }()
 	}
-	eventually(t, "a simulation runs", func() bool { return simulating.Load() > 0 })
+	poll.Until(t, "a simulation runs", func() bool { return simulating.Load() > 0 })
 	for range 100 {
 		_, err := Call(testContext(t), client, StatusRequest{})
 		check(t, err)
@@ -112,7 +114,7 @@ func TestOneSimulationAtATime(t *testing.T) {
 		}
 	}
 	disconnect()
-	eventually(t, "simulations end with their callers", func() bool { return simulating.Load() == 0 })
+	poll.Until(t, "simulations end with their callers", func() bool { return simulating.Load() == 0 })
 }
 
 // A load balancer considers a host dead if the response is late, so health requests do not queue behind other queries.

@@ -9,6 +9,8 @@ import (
 	"context"
 	"math/rand/v2"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 )
 
 // UntilWoken is what a step function returns if only a wake-up can give it more work.
@@ -30,6 +32,16 @@ func Run(ctx context.Context, wake <-chan struct{}, step func() time.Duration) {
 			return
 		}
 	}
+}
+
+// RunAll runs components concurrently, and returns when all have returned. The first error ends the context of the others
+// and is the result.
+func RunAll(ctx context.Context, components ...func(context.Context) error) error {
+	group, ctx := errgroup.WithContext(ctx)
+	for _, run := range components {
+		group.Go(func() error { return run(ctx) })
+	}
+	return group.Wait()
 }
 
 // Wake signals channels of capacity one without blocking. Signals that arrive before the receiver runs are coalesced.

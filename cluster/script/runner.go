@@ -107,7 +107,7 @@ func (r *Runner) Exec(ctx context.Context, c Command) (output string, err error)
 		unit = newTransientUnit(r, policy.User)
 		line = unit.wrap(ctx, path, line, env)
 	}
-	cmd := exec.Command(line[0], line[1:]...) //nolint:noctx // await ends the whole session
+	cmd := exec.Command(line[0], line[1:]...)
 	cmd.Dir = "/"
 	cmd.Env = env
 	cmd.Stdout = &out

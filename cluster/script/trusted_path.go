@@ -70,7 +70,7 @@ func checkOwner(path string) error {
 	if err != nil {
 		return err
 	}
-	owner := info.Sys().(*syscall.Stat_t).Uid //nolint:forcetypeassert // always true on Linux
+	owner := info.Sys().(*syscall.Stat_t).Uid
 	switch {
 	case owner != 0:
 		return fmt.Errorf("%s is owned by user %d; chown it to root", path, owner)

@@ -3,7 +3,6 @@ package spec
 import (
 	"time"
 
-	"vipd/cluster/control/placement"
 	"vipd/cluster/core/state"
 	"vipd/vrrp"
 )
@@ -109,7 +108,7 @@ var rules = Rules{
 	"groups[].apart.set": PlainName("the name of a set"),
 	"groups[].nodes":     NodeName,
 	"groups[].balance":   {Default: false},
-	"groups[].damping": {Min: time.Duration(0), Max: time.Hour, Default: placement.DefaultDamping,
+	"groups[].damping": {Min: time.Duration(0), Max: time.Hour, Default: state.DefaultDamping,
 		Remedy: "use 0s to 1h; 0s disables damping"},
 	"groups[].checks[].weight":  anyWeight.WithDefault(func(in Ancestors) any { return usedCheck(in).Weight }),
 	"groups[].checks[].reverse": {Default: func(in Ancestors) any { return usedCheck(in).Reverse }},

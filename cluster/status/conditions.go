@@ -50,8 +50,26 @@ func (c *cluster) conditionsWith(tolerance *api.FaultTolerance) condition.List {
 			list = append(list, condition.OfNode(condition.SinglePointOfFailure, outage.Node, detail).StartedAt(since))
 		}
 	}
+	list = slices.DeleteFunc(list, c.isCausedByDrill)
 	list.Sort()
 	return list
+}
+
+// isCausedByDrill reports whether a condition merely describes the failure that a drill rehearses.
+func (c *cluster) isCausedByDrill(problem condition.Condition) bool {
+	if c.State == nil || c.State.Drill == nil {
+		return false
+	}
+	switch problem.Code {
+	case condition.NodeFailed, condition.NodeWithoutLease:
+		return c.State.Drill.Rehearses(problem.Node)
+	case condition.GroupUnverified: // The silent node may be the only one that can probe the new holder.
+		return c.nodes[c.State.Drill.Node] != api.Alive && slices.Contains(c.State.Drill.Groups, problem.Subject)
+	case condition.UDPBlocked, condition.SinglePointOfFailure:
+		return true // These have no single culprit, and show again a few seconds later if they have another cause.
+	default:
+		return false
+	}
 }
 
 // startOf returns when a condition began, or when the local node first noticed it.
@@ -137,7 +155,7 @@ func (c *cluster) nodeConditions(name string) (list []condition.Condition) {
 		list = append(list, condition.OfNode(code, name, detail))
 	}
 	node := c.State.Nodes[name]
-	if code, implied := conditionFor[c.nodes[name]]; implied && name != c.Local.Name && !c.isSuspendedByDrill(name) {
+	if code, implied := conditionFor[c.nodes[name]]; implied && name != c.Local.Name {
 		add(code, c.livenessDetail(name))
 		if code == condition.NodeFailed && !node.Live() {
 			list[0].Since = c.State.LostAt(name)
@@ -146,7 +164,7 @@ func (c *cluster) nodeConditions(name string) (list []condition.Condition) {
 	if node.Drained {
 		add(condition.NodeDrained, "")
 	}
-	if node.InDrill() {
+	if c.State.Drill.Rehearses(name) {
 		add(condition.Drill, "")
 	}
 	if node.ExtendedLease != 0 && c.nodes[name] != api.Restarting {
@@ -189,7 +207,7 @@ func (c *cluster) linkConditions(name string) (list []condition.Condition) {
 		if peer == name || !c.isRunning(peer) {
 			continue
 		}
-		if !c.receives(name, peer) && !c.State.Nodes[peer].InDrill() {
+		if !c.receives(name, peer) {
 			noUDP = append(noUDP, peer)
 		}
 		if slices.Contains(report.TCPUnreachable, peer) {

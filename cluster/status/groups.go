@@ -27,6 +27,7 @@ type group struct {
 	// ranking and otherNodes are set by cluster.rank.
 	ranking    []placement.Candidate
 	otherNodes int
+	preferred  string // see [placement.Preferred]
 }
 
 // stateFor maps the conditions of a group to the state that each of them implies.
@@ -259,7 +260,7 @@ func (c *cluster) hasProber(iface, holder string) bool {
 	return slices.ContainsFunc(c.nodeNames, func(node string) bool {
 		report := c.report(node)
 		_, listens := report.MissingHellos[iface]
-		working := c.State.Nodes[node].Live() && c.isReporting(node) && !health.MayBeUnaware(c.State, *report, node, holder)
+		working := c.State.Nodes[node].Live() && c.isReporting(node) && !health.MayBeUnaware(*report, holder)
 		hasNetwork := report.Interfaces[iface] == "" && report.IsolatedOn[iface] == 0
 		return node != holder && working && listens && hasNetwork
 	})
@@ -293,12 +294,23 @@ func (c *cluster) judgeFailedProbes(g *group, verdict *health.ProbeVerdict) {
 	}
 }
 
+// candidate returns the entry of a node in the group's ranking. The ranking leaves out only nodes without a problem.
+func (g *group) candidate(node string) placement.Candidate {
+	for _, candidate := range g.ranking {
+		if candidate.Node == node {
+			return candidate
+		}
+	}
+	return placement.Candidate{Node: node, Eligible: true, MayKeep: true}
+}
+
 // rank ranks the nodes for some groups. limit is passed to [placement.RankBest].
 func (c *cluster) rank(names []string, limit int) {
 	holders := placement.HoldersOf(c.State)
 	for _, name := range names {
 		g := c.groups[name]
 		g.ranking, g.otherNodes = placement.RankBest(c.State, c.Fitness, g.spec, holders, limit)
+		g.preferred = placement.Preferred(c.State, c.Fitness, g.spec, holders)
 		for i, problem := range g.conditions {
 			if problem.Code == condition.GroupDown && problem.Detail == "" {
 				g.conditions[i].Detail = c.whyUnassigned(g)
@@ -351,7 +363,7 @@ func (c *cluster) groupStatus(g *group) api.GroupStatus {
 		Next:       []string{},
 		Addresses:  []string{},
 		Pinned:     a.Pinned,
-		Preferred:  placement.Preferred(g.spec, a, g.ranking),
+		Preferred:  g.preferred,
 		Nodes:      g.ranking,
 		OtherNodes: g.otherNodes,
 	}

@@ -37,14 +37,13 @@ func (c *cluster) liveness(name string) api.NodeState {
 }
 
 // hears reports whether the local node receives packets from a node. A voter goes by lease renewals. A learner
-// receives none, so it goes by reports, which stay current for a few seconds after their sender has died. Reports are
-// also all that a node in a drill sends.
+// receives none, so it goes by reports, which stay current for a few seconds after their sender has died.
 func (c *cluster) hears(name string) bool {
 	peer := c.Peers[name]
 	switch {
 	case name == c.Local.Name:
 		return true
-	case c.Local.ReceivesRenewals && !c.State.Nodes[name].InDrill():
+	case c.Local.ReceivesRenewals:
 		return peer.SinceRenewal < c.State.Profile.Lease
 	}
 	return peer.ReportIsCurrent && c.State.Nodes[name].Live()
@@ -78,16 +77,6 @@ func (c *cluster) connected(node, voter string) bool {
 	return c.State.Nodes[voter].Live() && c.receives(voter, node) && c.receives(node, voter)
 }
 
-// grantsLeases reports whether a voter is known to grant leases. A voter in a drill does, although it has none itself.
-func (c *cluster) grantsLeases(voter string) bool {
-	return c.nodes[voter] == api.Alive || c.isSuspendedByDrill(voter)
-}
-
-// isSuspendedByDrill reports whether a node is running without a lease because of a drill.
-func (c *cluster) isSuspendedByDrill(node string) bool {
-	return c.nodes[node] == api.NoLease && c.State.Nodes[node].InDrill()
-}
-
 // reachesQuorum reports whether a node is connected to a majority of the voters.
 func (c *cluster) reachesQuorum(node string) bool {
 	voters := c.State.Voters.Names
@@ -118,7 +107,7 @@ func (c *cluster) nodeStatuses() []api.NodeStatus {
 			Gossip:            node.Gossip,
 			RoundTrip:         c.Peers[name].RoundTrip,
 			Version:           c.Peers[name].Version,
-			MaxCommandVersion: c.report(name).CommandVersion,
+			MaxCommandVersion: c.Peers[name].CommandVersion,
 			Drained:           node.Drained,
 			Labels:            node.Labels,
 			Groups:            append([]string{}, held[name]...),

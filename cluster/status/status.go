@@ -1,5 +1,8 @@
 // Package status derives the condition of a cluster from what one node knows.
 //
+// This package and those below it are the status tier, which only explains. The tier may import the core and the control
+// tier. Neither of them imports it, so the worst that a bug here can cause is a wrong message.
+//
 // [Take] turns the replicated state, the nodes' health reports and the facts that only the local node has into an
 // [api.Status]. It decides one liveness state for each node (nodes.go) and one state for each group (groups.go), lists
 // the problems (conditions.go), and computes which failures the cluster would survive (tolerance.go). vipctl, the web
@@ -76,6 +79,8 @@ type Peer struct {
 	// RoundTrip is how long the member takes to acknowledge a renewal, or 0 if that is unknown.
 	RoundTrip time.Duration
 	Version   string
+	// CommandVersion is the newest version of commands that the member can apply, or 0 if that is unknown.
+	CommandVersion int
 }
 
 // listedNodes limits the ranking of each group in a status, which would otherwise take megabytes for a hundred nodes.

@@ -34,7 +34,7 @@ func newFixture(t *testing.T, self string, moreHosts ...string) *fixture {
 	f.Local = Local{Name: self, Cluster: "test", Leader: "a", Lease: time.Second, ReceivesRenewals: true}
 	f.Peers = map[string]Peer{}
 	for name, node := range f.State.Nodes {
-		report := &health.Report{Disk: health.Disk{Incarnation: node.Incarnation}}
+		report := &health.Report{Incarnation: node.Incarnation}
 		if !node.IsWitness() {
 			report.Interfaces = map[string]string{"eth0": ""}
 			report.MissingHellos = map[string][]string{"eth0": nil}

@@ -45,10 +45,13 @@ func (c *cluster) summary(tolerance *api.FaultTolerance) string {
 		return "The cluster is running, but has no groups yet."
 	}
 	sentences := c.serviceSentences()
-	if failed := c.nodesIn(api.Failed); len(failed) > 0 {
+	drill := c.State.Drill
+	if failed := slices.DeleteFunc(c.nodesIn(api.Failed), drill.Rehearses); len(failed) > 0 {
 		sentences = append(sentences, condition.Enumerate(failed)+plural(failed, " has", " have")+" failed.")
 	}
-	if sentence := toleranceSentence(tolerance); sentence != "" {
+	if drill != nil {
+		sentences = append(sentences, "A drill is rehearsing the failure of "+drill.Node+".")
+	} else if sentence := toleranceSentence(tolerance); sentence != "" {
 		sentences = append(sentences, sentence)
 	}
 	return strings.Join(sentences, " ")

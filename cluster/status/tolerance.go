@@ -40,7 +40,7 @@ func (c *cluster) faultTolerance(groups []string) *api.FaultTolerance {
 	voters := c.State.Voters.Names
 	tolerance := &api.FaultTolerance{SpareVoters: -(len(voters)/2 + 1)}
 	for _, voter := range voters {
-		if c.grantsLeases(voter) {
+		if c.nodes[voter] == api.Alive {
 			tolerance.SpareVoters++
 		}
 	}
@@ -90,13 +90,20 @@ func (c *cluster) outagesWithout(groups []string, node string, loss Loss) []api.
 		s.voters = slices.DeleteFunc(slices.Clone(s.voters), func(voter string) bool { return voter == node })
 	}
 	votes := slices.Contains(c.State.Voters.Names, node)
-	var outages []api.Outage
+	var orphans []string
 	for _, name := range groups {
-		g := c.groups[name]
-		if g.holder == "" || (g.holder != node && !votes) {
-			continue
+		holder := c.groups[name].holder
+		if holder == node || (holder != "" && votes && !s.keepsServing(holder)) {
+			orphans = append(orphans, name)
 		}
-		reason := s.outageReason(g)
+	}
+	if len(orphans) == 0 {
+		return nil
+	}
+	successors := s.successors(orphans)
+	var outages []api.Outage
+	for _, name := range orphans {
+		reason := s.outageReason(c.groups[name], successors[name])
 		if reason == "" {
 			continue
 		}
@@ -117,7 +124,7 @@ func (s scenario) hasLease(node string) bool {
 	}
 	reached := 0
 	for _, voter := range s.voters {
-		if voter != s.lost && s.grantsLeases(voter) && s.connected(node, voter) {
+		if voter != s.lost && s.nodes[voter] == api.Alive && s.connected(node, voter) {
 			reached++
 		}
 	}
@@ -129,11 +136,43 @@ func (c *cluster) isRunning(node string) bool {
 	return c.nodes[node] == api.Alive || c.nodes[node] == api.NoLease
 }
 
-// outageReason says why a group would not be served. It returns "" if the group would be served.
-func (s scenario) outageReason(g *group) string {
-	if g.holder != s.lost && (s.hasLease(g.holder) || s.nodes[g.holder] == api.Restarting) {
-		return ""
+// keepsServing reports whether a node would keep its groups.
+func (s scenario) keepsServing(node string) bool {
+	return node != s.lost && (s.hasLease(node) || s.nodes[node] == api.Restarting)
+}
+
+// successors asks placement which node would get each of the groups that lose their holder.
+func (s scenario) successors(orphans []string) map[string]string {
+	var failed []string
+	for _, node := range s.nodeNames {
+		if node == s.lost || !s.hasLease(node) {
+			failed = append(failed, node)
+		}
 	}
+	after := *placement.IfFailed(s.State, failed...)
+	after.Paused = nil // outageReason deals with a pause.
+	successors := placement.Targets(&after, s.Fitness, orphans)
+	isUnplaced := func(group string) bool { return successors[group] == "" }
+	if !slices.ContainsFunc(orphans, isUnplaced) {
+		return successors
+	}
+
+	// A node whose health is not known yet may still turn out to be eligible, and a crash passes on the node's roles.
+	eventually := s.Fitness.AtBest(s.State)
+	if s.loss == Crash {
+		eventually = eventually.WithAllRoles()
+	}
+	for group, node := range placement.Targets(&after, eventually, orphans) {
+		if isUnplaced(group) {
+			successors[group] = node
+		}
+	}
+	return successors
+}
+
+// outageReason says why a group that loses its holder would not be served. successor is the node that would take over,
+// whether or not it can serve clients. outageReason returns "" if the group would be served.
+func (s scenario) outageReason(g *group, successor string) string {
 	if !slices.ContainsFunc(s.nodeNames, func(node string) bool { return node != s.lost && s.hasLease(node) }) {
 		return "the remaining nodes would have no quorum"
 	}
@@ -144,25 +183,17 @@ func (s scenario) outageReason(g *group) string {
 	case unplanned && s.State.Nodes[g.holder].ExtendedLease != 0:
 		return "failover would wait for the end of the restart-hold"
 	}
-	// The best ranked node that has a lease takes over, whether or not it can serve clients.
-	reason := ""
-	for _, candidate := range g.ranking {
-		// A database replica lacks the primary's role now, but gets it when the primary crashes.
-		promoted := s.loss == Crash && candidate.Cause == state.LacksRole
-		switch {
-		case candidate.Node == s.lost || candidate.Node == g.holder || !(candidate.MayKeep || promoted):
-		case !s.hasLease(candidate.Node):
-			reason = candidate.Node + " would have no quorum"
-		default:
-			return s.obstacle(g, candidate)
-		}
-	}
-	if reason != "" {
-		return reason
+	if successor != "" {
+		return s.obstacle(g, g.candidate(successor))
 	}
 	others := slices.DeleteFunc(slices.Clone(g.ranking), func(candidate placement.Candidate) bool {
 		return candidate.Node == s.lost || candidate.Node == g.holder || candidate.Cause == state.NodeExcluded
 	})
+	for _, candidate := range others {
+		if isStandby(candidate) && !s.hasLease(candidate.Node) {
+			return candidate.Node + " would have no quorum"
+		}
+	}
 	if exclusions := Exclusions(others); exclusions != "" {
 		return "no other node can take over (" + exclusions + ")"
 	}
@@ -197,7 +228,7 @@ func (c *cluster) obstacle(g *group, candidate placement.Candidate) string {
 	switch {
 	case candidate.Refused:
 		return node + " cannot serve it properly (" + candidate.Damped + ")"
-	case candidate.Pending || report.Disk.Incarnation != c.State.Nodes[node].Incarnation:
+	case candidate.Pending || report.Incarnation != c.State.Nodes[node].Incarnation:
 		return "the health of " + node + " is not known yet"
 	case report.Disk.Hangs:
 		return "the disk of " + node + " is not responding"
@@ -215,10 +246,15 @@ func (c *cluster) standbys(g *group) int {
 	afterCrash := c.afterCrashOf(g.holder)
 	count := g.otherNodes
 	for _, candidate := range g.ranking {
-		eligible := candidate.MayKeep || candidate.Cause == state.LacksRole
-		if eligible && candidate.Node != g.holder && afterCrash.hasLease(candidate.Node) && c.obstacle(g, candidate) == "" {
+		canTakeOver := isStandby(candidate) && candidate.Node != g.holder && afterCrash.hasLease(candidate.Node)
+		if canTakeOver && c.obstacle(g, candidate) == "" {
 			count++
 		}
 	}
 	return count
+}
+
+// isStandby reports whether a node could hold a group, if need be after it has been given the holder's role.
+func isStandby(candidate placement.Candidate) bool {
+	return candidate.MayKeep || candidate.Cause == state.LacksRole
 }

@@ -13,10 +13,11 @@ import (
 
 	"vipd/cluster/api"
 	"vipd/cluster/control/health"
-	"vipd/cluster/control/leader"
 	"vipd/cluster/core/membership"
 	"vipd/cluster/core/mesh"
+	"vipd/cluster/core/progress"
 	"vipd/cluster/core/promise"
+	"vipd/cluster/core/rotation"
 	"vipd/cluster/core/state"
 	"vipd/cluster/spec"
 )
@@ -30,12 +31,15 @@ var messages = map[string]any{
 	"datagram/renew/response": promise.RenewResponse{},
 	"datagram/voters":         promise.SendVoters{},
 	"datagram/report":         promise.ReportMessage{},
+	"datagram/progress":       promise.ProgressMessage{},
+	"progress":                progress.Progress{},
 	"report":                  health.Report{},
 	"gossip":                  mesh.MemberMeta{},
 
 	"join":            (*membership.Admitter).Admit,
 	"membership":      (*membership.Verifier).HandleQuery,
-	"secret":          (*leader.Rotator).Receive,
+	"secret":          (*rotation.Rotator).Receive,
+	"routers":         (*Member).routers,
 	"recovery-status": membership.RecoveryStatus{},
 	"token":           membership.TokenRequest{},
 	"token/response":  membership.TokenResponse{},

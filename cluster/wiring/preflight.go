@@ -43,7 +43,7 @@ func (r PreflightResult) InterfaceProblem(name string) string {
 // Preflight serves a PreflightRequest about this host.
 func (m *Member) Preflight(ctx context.Context, request PreflightRequest) (PreflightResult, error) {
 	result := PreflightResult{Interfaces: map[string]string{}, Scripts: map[string]string{}}
-	links, err := m.host.Interfaces()
+	links, err := m.services.Host.Interfaces()
 	if err != nil {
 		return result, err
 	}
@@ -55,11 +55,11 @@ func (m *Member) Preflight(ctx context.Context, request PreflightRequest) (Prefl
 		return result, err
 	}
 	for _, path := range request.Scripts {
-		if err := m.Options.Programs.MayRun(path); err != nil {
+		if err := m.options.Programs.MayRun(path); err != nil {
 			result.Scripts[path] = err.Error()
 		}
 	}
-	result.Checks = m.Monitor.Once(ctx, request.Checks)
+	result.Checks = m.Control.Checks.Once(ctx, request.Checks)
 	result.Outside, err = m.probeOutside(ctx, request.Outside)
 	return result, err
 }
@@ -71,11 +71,12 @@ func (m *Member) probeOutside(ctx context.Context, byInterface map[string][]neti
 		used map[netip.Addr]net.HardwareAddr
 		err  error
 	}
+	cluster := m.Control.Health.Cluster()
 	probe := func(name string) outcome {
-		if m.Reports.SharesMAC(name) != "" {
+		if cluster.SharesMAC(name) != "" {
 			return outcome{} // A frame from a standby would divert the holder's traffic.
 		}
-		used, err := m.Options.Kernel.Probe(ctx, name, byInterface[name], m.Reports.MACs())
+		used, err := m.options.Kernel.Probe(ctx, name, byInterface[name], cluster.MACs())
 		return outcome{used, err}
 	}
 	outside := map[netip.Addr]string{}
@@ -83,7 +84,7 @@ func (m *Member) probeOutside(ctx context.Context, byInterface map[string][]neti
 	for _, o := range loop.Parallel(slices.Collect(maps.Keys(byInterface)), probe) {
 		err = errors.Join(err, o.err)
 		for ip, mac := range o.used {
-			if isMember := m.Reports.HostOf(mac) != mac.String(); !isMember { // A member's copy is fenced.
+			if isMember := cluster.HostOf(mac) != mac.String(); !isMember { // A member's copy is fenced.
 				outside[ip] = mac.String()
 			}
 		}
@@ -104,7 +105,7 @@ func (m *Member) PreflightOn(ctx context.Context, n *state.Node, request Preflig
 // ownSubnets returns the subnets of the host's own addresses, by interface. Link-local addresses and host prefixes do
 // not define a subnet.
 func (m *Member) ownSubnets() (map[string][]netip.Prefix, error) {
-	addresses, err := m.host.Foreign()
+	addresses, err := m.services.Host.Foreign()
 	view := m.View()
 	subnets := map[string][]netip.Prefix{}
 	for _, address := range addresses {

@@ -15,27 +15,28 @@ import (
 // SnapshotInput gathers what the components know about the cluster, without drawing conclusions. The caller adds
 // Fitness, FirstSeen and Local.Secret if it needs them.
 func (m *Member) SnapshotInput() status.Input {
-	view := m.View()
+	cluster := m.Control.Health.Cluster()
 	return status.Input{
 		Now:    time.Now(),
-		Local:  m.localFacts(view),
-		State:  view,
-		Peers:  m.snapshotPeers(view),
-		Probes: m.Reports.ProbeVerdicts(view),
+		Local:  m.localFacts(cluster),
+		State:  cluster.State,
+		Peers:  m.snapshotPeers(cluster),
+		Probes: cluster.ProbeVerdicts(),
 	}
 }
 
-func (m *Member) localFacts(view *state.State) status.Local {
-	now := m.Clock.Now()
+func (m *Member) localFacts(cluster health.Cluster) status.Local {
+	view := cluster.State
+	now := cluster.Now
 	version, behind := m.Proposer.UsableVersion(view, state.CommandVersion)
 	local := status.Local{
 		Name:             m.Self.Node,
-		Version:          m.Options.Version,
+		Version:          m.options.Version,
 		Cluster:          m.Identity.ClusterID,
 		Lease:            max(m.Lease.Status().Expiry.Sub(now), 0),
-		CatchingUp:       m.isCatchingUp(view),
+		CatchingUp:       m.isCatchingUp(cluster),
 		ReceivesRenewals: m.Lease.VoterLongerThan(view.Profile.Lease),
-		Fence:            &api.FenceCounters{Enforced: m.Options.Fence, Open: m.Gate.IsOpen()},
+		Fence:            &api.FenceCounters{Enforced: m.options.Fence, Open: m.Gate.IsOpen()},
 		Commands:         &api.Commands{Version: version, MaxCommandVersion: state.CommandVersion, Behind: behind},
 	}
 	if local.Lease > 0 || m.Raft.HasLeader() {
@@ -67,22 +68,23 @@ func (m *Member) removalDetail(view *state.State) string {
 
 // isCatchingUp reports whether this node has just started and still lacks the current state, or the first report of a
 // live node. A node whose report is merely outstanding must not be taken for one that has failed.
-func (m *Member) isCatchingUp(view *state.State) bool {
-	if !m.IsCurrent(view) {
+func (m *Member) isCatchingUp(cluster health.Cluster) bool {
+	if !m.Self.IsRegisteredIn(cluster.State) {
 		return !m.Lease.Status().Replaced
 	}
-	if m.Clock.Now().Sub(m.OpenedAt) > health.MaxReportAge {
+	if cluster.Now.Sub(m.OpenedAt) > health.MaxReportAge {
 		return false
 	}
-	for name := range view.Running() {
-		if _, received := m.Reports.Of(name); !received {
+	for name := range cluster.State.Running() {
+		if !cluster.HasReported(name) {
 			return true
 		}
 	}
 	return false
 }
 
-func (m *Member) snapshotPeers(view *state.State) map[string]status.Peer {
+func (m *Member) snapshotPeers(cluster health.Cluster) map[string]status.Peer {
+	view := cluster.State
 	versions := map[string]string{}
 	for _, peer := range m.Gossip.Members() {
 		versions[peer.Name] = peer.Meta.Version
@@ -90,16 +92,18 @@ func (m *Member) snapshotPeers(view *state.State) map[string]status.Peer {
 	peers := make(map[string]status.Peer, len(view.Nodes))
 	for name := range view.Nodes {
 		peer := status.Peer{
-			ReportIsCurrent: m.Reports.ReportedWithin(name, health.MaxReportAge),
+			ReportIsCurrent: cluster.IsCurrent(name),
 			SinceRenewal:    m.Lease.SinceLastRenewal(name),
 			RoundTrip:       m.Lease.RoundTrip(name).Round(100 * time.Microsecond),
 			Version:         versions[name],
+			CommandVersion:  m.Progress.Of(name).CommandVersion,
 		}
-		report, received := m.Reports.Of(name)
+		report := cluster.Report(name)
+		received := cluster.HasReported(name)
 		if name == m.Self.Node {
 			// The node's own report lags by a few milliseconds, during which another node may have taken over.
 			report.Holds = m.ActiveGroups()
-			report.Routers = m.Routers.Routers()
+			report.Routers = m.Control.Routers.Routers()
 			peer.ReportIsCurrent = true
 			received = true
 		}
@@ -113,11 +117,11 @@ func (m *Member) snapshotPeers(view *state.State) map[string]status.Peer {
 
 // noQuorumReason says why this node has no lease, as far as it can tell.
 func (m *Member) noQuorumReason(view *state.State) string {
-	if m.Drills.Suppressing() {
+	if m.Control.Drills.IsSilent() {
 		return "it has stopped renewing its lease for a drill"
 	}
-	if has, err := m.Options.Network.HasAddress(m.Options.Listen); err == nil && !has {
-		return fmt.Sprintf("the host does not have its cluster address, %s", m.Options.Listen)
+	if has, err := m.options.Network.HasAddress(m.options.Listen); err == nil && !has {
+		return fmt.Sprintf("the host does not have its cluster address, %s", m.options.Listen)
 	}
 	if rolledBack := m.Raft.RolledBack(); rolledBack != nil {
 		return rolledBack.Error() + "; it is waiting for the voters that are down (if they are lost for good, run " +
@@ -142,7 +146,7 @@ func (m *Member) FenceTimeLeft() time.Duration { return m.Gate.Deadline().Sub(m.
 
 // DroppedPackets returns the counters of the fence by protocol and direction, or nil if they are unavailable.
 func (m *Member) DroppedPackets() map[string]uint64 {
-	if !m.Options.Fence {
+	if !m.options.Fence {
 		return nil
 	}
 	counters, err := m.Gate.Counters()

@@ -2,7 +2,6 @@ package wiring
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -11,10 +10,8 @@ import (
 	"time"
 
 	"vipd/cluster/api"
-	"vipd/cluster/control/serving"
 	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
-	"vipd/storage"
 )
 
 // stop releases all addresses, which their successors acquire within milliseconds, and transfers leadership.
@@ -36,18 +33,16 @@ func (m *Member) stop(ctx context.Context) {
 }
 
 // stopDropped releases the addresses of a superseded node, which has no cluster to hand them to.
-func (m *Member) stopDropped(context.Context) { m.addresses.SetStopping(true) }
+func (m *Member) stopDropped(context.Context) { m.Control.Addresses.SetStopping(true) }
 
 // handOver releases all addresses, tells the cluster that this daemon is stopping, and transfers leadership.
 func (m *Member) handOver(ctx context.Context, progress api.Progress) error {
 	if held := slices.Sorted(maps.Keys(m.ActiveGroups())); len(held) > 0 {
 		progress("handing over " + strings.Join(held, ", "))
 	}
-	m.syncer.SetStopping(true)
-	m.addresses.SetStopping(true)
-	m.Reporter.SetStopping(true)
+	m.setStopping(true)
 	// Without a quorum no release is acknowledged, and the leases simply expire.
-	for !m.addresses.IsIdle() || (m.HasLease() && !m.Lease.Status().Settled) {
+	for !m.Control.Addresses.IsIdle() || (m.HasLease() && !m.Lease.Status().Settled) {
 		if !loop.Sleep(ctx, time.Millisecond) {
 			return fmt.Errorf("release the addresses: %w", ctx.Err())
 		}
@@ -62,6 +57,11 @@ func (m *Member) handOver(ctx context.Context, progress api.Progress) error {
 	return err
 }
 
+func (m *Member) setStopping(stopping bool) {
+	m.Core.SetStopping(stopping)
+	m.Control.SetStopping(stopping)
+}
+
 // announceStop commits that this daemon is stopping, and transfers leadership. It gives up when quorum is lost.
 func (m *Member) announceStop(ctx context.Context, progress api.Progress) error {
 	ctx, cancel := context.WithCancel(ctx)
@@ -70,18 +70,10 @@ func (m *Member) announceStop(ctx context.Context, progress api.Progress) error 
 		defer cancel()
 		_ = loop.Await(ctx, func() (bool, error) { return !m.HasLease(), nil }, m.Lease.Changes())
 	}()
-	ended := &state.Ended{Processes: []state.Process{{Node: m.Self.Node, Incarnation: m.Self.Incarnation}}}
-	result, err := m.Proposer.Propose(ctx, state.Command{At: time.Now(), By: m.Self.Node, Ended: ended})
-	switch {
-	case errors.Is(err, state.ErrUnknownNode):
-		return nil // This node has left the cluster.
-	case errors.Is(result.Err, state.ErrNotRunning):
-		result.Err = nil // the leader has already declared this process ended
+	if err := m.AnnounceStop(ctx); err != nil {
+		return err
 	}
-	if err := errors.Join(err, result.Err); err != nil {
-		return fmt.Errorf("tell the cluster that this daemon is stopping: %w", err)
-	}
-	return m.transfer.StepDown(ctx, progress)
+	return m.Control.Transfer.StepDown(ctx, progress)
 }
 
 // stopTimeout limits a clean stop. A handover takes milliseconds if another node can take the groups.
@@ -91,50 +83,14 @@ const stopTimeout = 5 * time.Second
 // unit's TimeoutStopSec.
 const releaseTimeout = 10 * time.Second
 
-// addressesMayStay reports whether the addresses may stay on the host when this process ends.
-func (m *Member) addressesMayStay() bool { return m.Lease.ExtendedUntil() != 0 && m.Gate.IsOpen() }
-
 // stopForRestart stops a process whose addresses stay on the host. It only transfers leadership.
 func (m *Member) stopForRestart(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
 	defer cancel()
-	if err := m.transfer.StepDown(ctx, func(string) {}); err != nil {
+	if err := m.Control.Transfer.StepDown(ctx, func(string) {}); err != nil {
 		m.Log.Warn("stopping without a new leader", "error", err)
 	}
 	m.Gate.KeepForRestart()
-}
-
-// leaveAddresses passes the lease and the addresses to the next process, after all components have stopped. It removes
-// the addresses instead if that fails, or if a component failed.
-func (m *Member) leaveAddresses(failed error) error {
-	err := failed
-	if err == nil {
-		err = m.saveRestartHold()
-	}
-	if err == nil {
-		return nil
-	}
-	m.Gate.CancelKeep()
-	m.addresses.Clear()
-	return err
-}
-
-// saveRestartHold saves the lease and the addresses for the next process.
-func (m *Member) saveRestartHold() error {
-	suspended := m.Clock.Suspended()
-	if m.Lease.WasSuspended() {
-		return errors.New("keep the addresses for a restart: the machine was suspended")
-	}
-	leaseState, err := json.Marshal(m.Lease.ClientState())
-	if err != nil {
-		return fmt.Errorf("keep the addresses for a restart: %w", err)
-	}
-	return m.host.SaveHold(storage.RestartHold{
-		LeaseState: leaseState,
-		Index:      m.View().Index,
-		Suspended:  suspended,
-		Addresses:  serving.IPs(m.addresses.OnHost()),
-	})
 }
 
 // Leave hands everything over and removes this node from the state and from Raft's configuration. If that cannot be
@@ -145,9 +101,7 @@ func (m *Member) Leave(ctx context.Context, progress api.Progress) error {
 		err = m.proposeLeave(ctx, progress)
 	}
 	if err != nil {
-		m.syncer.SetStopping(false)
-		m.addresses.SetStopping(false)
-		m.Reporter.SetStopping(false)
+		m.setStopping(false)
 		return err
 	}
 	for {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -91,18 +92,28 @@ func drillPlanText(plan api.DrillPlan, p paint) string {
 	rows := make([]row, len(plan.Groups))
 	for i, g := range plan.Groups {
 		afterwards := "stays on " + g.Successor
-		if g.Returns {
+		switch {
+		case g.Returns:
 			afterwards = "moves back to " + plan.Node
+		case g.Afterwards != "" && g.Afterwards != g.Successor:
+			afterwards = "moves on to " + g.Afterwards
 		}
 		if g.Pinned {
 			afterwards += ", no longer pinned"
 		}
 		rows[i].cells = []string{g.Name, g.Successor, list(g.Hooks, 0), afterwards}
 	}
+	moves := table(p, []string{"GROUP", "NEXT IN LINE", "HOOKS", "AFTERWARDS"}, rows)
+	if len(plan.OtherMoves) > 0 {
+		moves += "\nOther groups will move as a result:\n"
+	}
+	for _, move := range plan.OtherMoves {
+		moves += fmt.Sprintf("  %s from %s to %s (%s)\n",
+			move.Group, cmp.Or(move.From, "no node"), cmp.Or(move.To, "no node"), move.Reason)
+	}
 	return fmt.Sprintf("%s will stop renewing its lease for %v, so everything that it holds will fail over:\n\n%s\n"+
 		"Expect about %s of downtime, plus the time that prepare and attach scripts take. Open connections will break.\n",
-		plan.Node, plan.Duration, table(p, []string{"GROUP", "NEXT IN LINE", "HOOKS", "AFTERWARDS"}, rows),
-		state.BriefDuration(plan.Downtime.Round(10*time.Millisecond)))
+		plan.Node, plan.Duration, moves, state.BriefDuration(plan.Downtime.Round(10*time.Millisecond)))
 }
 
 func drillResultText(r api.DrillResult, p paint) string {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"vipd/cluster/api"
+	"vipd/cluster/control/placement"
 )
 
 func passedDrill() api.DrillResult {
@@ -18,9 +19,10 @@ func passedDrill() api.DrillResult {
 			Downtime:      145 * time.Millisecond,
 			CrashDowntime: 1020 * time.Millisecond,
 			Groups: []api.PlannedFailover{
-				{Name: "db", Successor: "n3", Hooks: []string{}, Pinned: true},
-				{Name: "web", Successor: "n2", Hooks: []string{"prepare"}, Returns: true},
+				{Name: "db", Successor: "n3", Hooks: []string{}, Afterwards: "n3", Pinned: true},
+				{Name: "web", Successor: "n2", Hooks: []string{"prepare"}, Afterwards: "n1", Returns: true},
 			},
+			OtherMoves: []placement.Outcome{{Group: "dns", From: "n3", To: "n1", Reason: "n1 holds fewer groups"}},
 		},
 		Groups: []api.DrillFailover{
 			{Name: "db", Holder: "n3", Downtime: 156 * time.Millisecond},

@@ -16,10 +16,11 @@ import (
 	"vipd/bond"
 	"vipd/cluster"
 	"vipd/cluster/api"
+	"vipd/cluster/core"
 	"vipd/cluster/core/membership"
 	"vipd/cluster/platform"
 	"vipd/cluster/script"
-	"vipd/cluster/wiring"
+	"vipd/cluster/status/metrics"
 	"vipd/cmd/vipd/nodefile"
 	"vipd/storage"
 	"vipd/vip/realtime"
@@ -155,27 +156,29 @@ func (d *daemon) options(
 		kernel = platform.Unprivileged(kernel)
 	}
 	return cluster.Options{
-		Name:         file.Node,
-		Listen:       file.Listen,
-		Advertise:    file.AdvertisedAt(),
-		GossipPort:   file.GossipPort,
-		ClusterPort:  file.ClusterPort,
-		Socket:       func() (net.Listener, error) { return api.Listen(file.Socket, access) },
-		Access:       access,
-		Labels:       file.Labels,
-		Witness:      file.Witness,
-		Fence:        file.Fence == nodefile.FenceNFTables,
-		Programs:     d.scripts,
-		Dir:          dir,
-		Logger:       d.log,
-		Version:      version,
-		Clock:        platform.HostClock(),
-		Alarms:       platform.Alarms{Scripts: d.alarms.scripts, Addresses: d.alarms.addresses},
-		Network:      platform.HostNetwork(d.log),
-		Kernel:       kernel,
-		RuntimeStore: runtimeStoreOf(file),
-		Links:        links,
-		Counters:     wiring.NewCounters(),
+		Options: core.Options{
+			Name:         file.Node,
+			Listen:       file.Listen,
+			GossipPort:   file.GossipPort,
+			ClusterPort:  file.ClusterPort,
+			Labels:       file.Labels,
+			Fence:        file.Fence == nodefile.FenceNFTables,
+			Programs:     d.scripts,
+			Dir:          dir,
+			Logger:       d.log,
+			Version:      version,
+			Clock:        platform.HostClock(),
+			Alarms:       platform.Alarms{Scripts: d.alarms.scripts, Addresses: d.alarms.addresses},
+			Network:      platform.HostNetwork(d.log),
+			Kernel:       kernel,
+			RuntimeStore: runtimeStoreOf(file),
+		},
+		Advertise: file.AdvertisedAt(),
+		Socket:    func() (net.Listener, error) { return api.Listen(file.Socket, access) },
+		Access:    access,
+		Witness:   file.Witness,
+		Links:     links,
+		Counters:  metrics.NewCounters(),
 		Bonds: func() ([]bond.Config, error) {
 			current, err := d.flags.loadNodeFile()
 			return current.Bonds, err

@@ -41,7 +41,6 @@ func newHTTPProcess(file nodefile.File, daemon api.Handlers, log *slog.Logger) (
 		return nil, err
 	}
 	if user == nil { // The daemon already runs as that user.
-		//nolint:gosec // IDs have 32 bits.
 		user = &syscall.Credential{Uid: uint32(os.Geteuid()), Gid: uint32(os.Getegid())}
 	}
 	runner := script.NewRunner(script.Policy{})
@@ -98,7 +97,7 @@ func (p *httpProcess) runChild(ctx context.Context, listener *os.File, socket st
 		return err
 	}
 	output := &httpOutput{log: p.log}
-	cmd := exec.Command("/proc/self/exe", "--http") //nolint:noctx // Closing its input ends it.
+	cmd := exec.Command("/proc/self/exe", "--http") // Closing its input ends it.
 	cmd.Dir = "/"
 	cmd.Env = []string{"GOMEMLIMIT=64MiB", "GOMAXPROCS=2"}
 	cmd.ExtraFiles = []*os.File{listener}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os"
 	"testing"
+
+	"vipd/e2e/poll"
 )
 
 // Each kind of damage separates exactly the expected pairs of hosts. A ping needs both directions to succeed.
@@ -51,7 +53,7 @@ func TestDamage(t *testing.T) {
 						broken = broken || p == pair{from, to} || p == pair{to, from}
 					}
 					if !broken {
-						eventually(t, fmt.Sprintf("%s reaches %s", from, to), func() bool { return reaches(t, from, to) })
+						poll.Until(t, fmt.Sprintf("%s reaches %s", from, to), func() bool { return reaches(t, from, to) })
 					} else if reaches(t, from, to) {
 						t.Errorf("%s reaches %s", from, to)
 					}
@@ -63,7 +65,7 @@ func TestDamage(t *testing.T) {
 			// The kernel retries failed neighbour entries once per second.
 			for i, from := range all {
 				for _, to := range all[i+1:] {
-					eventually(t, "the network is repaired", func() bool { return reaches(t, from, to) })
+					poll.Until(t, "the network is repaired", func() bool { return reaches(t, from, to) })
 				}
 			}
 		})
@@ -91,12 +93,12 @@ func TestCarrier(t *testing.T) {
 	if err := h.CutCarrier(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "carrier lost", func() bool { return bytes.Contains(carrier(), []byte("NO-CARRIER")) })
+	poll.Until(t, "carrier lost", func() bool { return bytes.Contains(carrier(), []byte("NO-CARRIER")) })
 	if err := h.Repair(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "carrier back", func() bool { return !bytes.Contains(carrier(), []byte("NO-CARRIER")) })
-	eventually(t, "the client replies", func() bool { return reaches(t, h, l.Client) })
+	poll.Until(t, "carrier back", func() bool { return !bytes.Contains(carrier(), []byte("NO-CARRIER")) })
+	poll.Until(t, "the client replies", func() bool { return reaches(t, h, l.Client) })
 }
 
 // A one-way cut still delivers frames in the other direction, as the receiver's counters show.
@@ -104,7 +106,7 @@ func TestOneWay(t *testing.T) {
 	l := New(t, Options{Hosts: 2})
 	a, b := l.Hosts[0], l.Hosts[1]
 	// The first ping fills both neighbour caches.
-	eventually(t, "connected at the start", func() bool { return reaches(t, a, b) })
+	poll.Until(t, "connected at the start", func() bool { return reaches(t, a, b) })
 	tests := []struct {
 		name           string
 		damage, repair func() error
@@ -128,7 +130,7 @@ func TestOneWay(t *testing.T) {
 			if err := tt.repair(); err != nil {
 				t.Fatal(err)
 			}
-			eventually(t, "repaired", func() bool { return reaches(t, a, b) && reaches(t, b, a) })
+			poll.Until(t, "repaired", func() bool { return reaches(t, a, b) && reaches(t, b, a) })
 		})
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"vipd/e2e/poll"
 )
 
 // A lane delays, reorders and duplicates frames as configured.
@@ -92,7 +94,7 @@ func TestImpair(t *testing.T) {
 	if err := l.Heal(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the delayed cable works again", func() bool { return reaches(t, a, b) })
+	poll.Until(t, "the delayed cable works again", func() bool { return reaches(t, a, b) })
 	if err := a.Cut(); err != nil {
 		t.Fatal(err)
 	}
@@ -102,7 +104,7 @@ func TestImpair(t *testing.T) {
 	if err := a.Repair(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "repaired", func() bool { return reaches(t, a, b) })
+	poll.Until(t, "repaired", func() bool { return reaches(t, a, b) })
 	if _, err := l.Switch.nl.LinkByName("via-" + a.Name); err == nil {
 		t.Error("the relay was not removed")
 	}

@@ -12,7 +12,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
+
+	"vipd/e2e/poll"
 )
 
 // TestMain also lets the test binary act as the helper process of some tests.
@@ -82,21 +83,6 @@ func pings(t *testing.T, from *Host, addr string) bool {
 	return err == nil
 }
 
-func eventually(t *testing.T, what string, cond func() bool) {
-	t.Helper()
-	const waitTimeout = 30 * time.Second // long enough for a busy machine
-	deadline := time.After(waitTimeout)
-	look := time.NewTicker(2 * time.Millisecond)
-	defer look.Stop()
-	for !cond() {
-		select {
-		case <-look.C:
-		case <-deadline:
-			t.Fatalf("not within %v: %s", waitTimeout, what)
-		}
-	}
-}
-
 func TestCreate(t *testing.T) {
 	l := New(t, Options{Hosts: 3})
 	var pairs int
@@ -106,7 +92,7 @@ func TestCreate(t *testing.T) {
 				continue
 			}
 			pairs++
-			eventually(t, fmt.Sprintf("%s reaches %s", from, to), func() bool {
+			poll.Until(t, fmt.Sprintf("%s reaches %s", from, to), func() bool {
 				return reaches(t, from, to) && pings(t, from, to.IPv6.Addr().String())
 			})
 		}
@@ -125,7 +111,7 @@ func TestSecondNetwork(t *testing.T) {
 	if reaches(t, a, b) {
 		t.Error("eth0 works although it is cut")
 	}
-	eventually(t, "eth1 works after a cut of eth0", func() bool { return pings(t, a, b.Second.IPv4.Addr().String()) })
+	poll.Until(t, "eth1 works after a cut of eth0", func() bool { return pings(t, a, b.Second.IPv4.Addr().String()) })
 	if err := l.Partition([]*Host{a}, []*Host{b}); err != nil {
 		t.Fatal(err)
 	}
@@ -143,7 +129,7 @@ func TestAddHost(t *testing.T) {
 	if l.Host("late") != h {
 		t.Error("Host does not return the added host")
 	}
-	eventually(t, "the added host is part of the network", func() bool {
+	poll.Until(t, "the added host is part of the network", func() bool {
 		return reaches(t, h, l.Hosts[0]) && reaches(t, l.Client, h)
 	})
 }
@@ -157,7 +143,7 @@ func TestLabsAreIsolated(t *testing.T) {
 	if err := a.Close(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the other lab still works", func() bool { return reaches(t, b.Hosts[0], b.Hosts[1]) })
+	poll.Until(t, "the other lab still works", func() bool { return reaches(t, b.Hosts[0], b.Hosts[1]) })
 }
 
 func TestCloseRemovesEverything(t *testing.T) {
@@ -220,7 +206,7 @@ func TestSweepAfterKill(t *testing.T) {
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	cmd.Process.Kill()
 	cmd.Wait()
-	eventually(t, "the abandoned lab's process ends", func() bool { return !running(pid) })
+	poll.Until(t, "the abandoned lab's process ends", func() bool { return !running(pid) })
 
 	New(t, Options{Hosts: 1})
 	if left := namespaces(t, prefix); len(left) > 0 {

@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"vipd/e2e/poll"
 )
 
 func snmpValue(t *testing.T, snmp []byte, proto, name string) int {
@@ -77,17 +79,17 @@ func TestProcessSignals(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the process logs its PID", func() bool {
+	poll.Until(t, "the process logs its PID", func() bool {
 		return strings.Contains(p.Log(1000), fmt.Sprintf("sleeping in %d\n", p.Pid))
 	})
 	if err := p.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "stopped", func() bool { return processState(p.Pid) == "T" })
+	poll.Until(t, "stopped", func() bool { return processState(p.Pid) == "T" })
 	if err := p.Cont(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "running again", func() bool { return processState(p.Pid) != "T" })
+	poll.Until(t, "running again", func() bool { return processState(p.Pid) != "T" })
 
 	short, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 	defer cancel()
@@ -114,7 +116,7 @@ func TestProcessTerminate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "up", func() bool { return strings.Contains(p.Log(100), "up") })
+	poll.Until(t, "up", func() bool { return strings.Contains(p.Log(100), "up") })
 	if err := p.Terminate(t.Context()); err != nil {
 		t.Errorf("Terminate = %v", err)
 	}

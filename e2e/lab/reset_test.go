@@ -5,6 +5,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"vipd/e2e/poll"
 )
 
 // ResetNetwork removes a host's processes, addresses and settings. The host is reachable again once it has an address.
@@ -34,7 +36,7 @@ func TestResetNetwork(t *testing.T) {
 	}
 	ip("address add " + b.IPv4.String() + " dev eth0")
 	ip("link set eth0 up")
-	eventually(t, "the host is reachable", func() bool { return reaches(t, a, b) })
+	poll.Until(t, "the host is reachable", func() bool { return reaches(t, a, b) })
 }
 
 // Killing a process that runs as PID 1 also kills its descendants.
@@ -47,7 +49,7 @@ func TestInit(t *testing.T) {
 		t.Fatal(err)
 	}
 	var child int
-	eventually(t, "the process is PID 1 and has a child", func() bool {
+	poll.Until(t, "the process is PID 1 and has a child", func() bool {
 		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%d/children", p.Pid, p.Pid))
 		if err == nil {
 			_, err = fmt.Sscan(string(text), &child)

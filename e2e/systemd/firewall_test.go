@@ -156,7 +156,7 @@ func (s *scenario) openFlows(standby *host) flows {
 		}))
 	}
 	for _, conn := range f {
-		port := strconv.Itoa(conn.LocalAddr().(*net.TCPAddr).Port) //nolint:forcetypeassert // it is a TCP connection
+		port := strconv.Itoa(conn.LocalAddr().(*net.TCPAddr).Port)
 		standby.run("until conntrackd -e | grep -q 'ESTABLISHED.* sport=" + port + " '; do sleep .1; done")
 	}
 	return f

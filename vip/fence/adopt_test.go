@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"vipd/e2e/poll"
+
 	"github.com/google/go-cmp/cmp"
 )
 
@@ -117,7 +119,7 @@ func TestAdoptionKeepsTheDeadline(t *testing.T) {
 		}
 		return err
 	})
-	eventually(t, "the fence shuts by itself", func() bool { return len(p.replies(vips...)) == 0 })
+	poll.Until(t, "the fence shuts by itself", func() bool { return len(p.replies(vips...)) == 0 })
 	if err := f.Extend(after(waitTimeout)); !errors.Is(err, ErrShut) {
 		t.Errorf("Extend after the end: %v, want ErrShut", err)
 	}
@@ -138,7 +140,7 @@ func TestAdoptionIsRefused(t *testing.T) {
 		"expired": {func(t *testing.T, l *lab) {
 			inTime(t, 50*time.Millisecond, func(end int64) error { return leaveForAdoption(t, l, end, 1) })
 			p := l.prober(t)
-			eventually(t, "the fence shuts by itself", func() bool { return len(p.replies(vips...)) == 0 })
+			poll.Until(t, "the fence shuts by itself", func() bool { return len(p.replies(vips...)) == 0 })
 		}, ErrShut},
 		"no tables": {func(t *testing.T, l *lab) { nft(t, l.host, "flush ruleset") }, ErrGone},
 		"a rule was added": {func(t *testing.T, l *lab) {

@@ -6,6 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"vipd/e2e/poll"
 	"vipd/e2e/vm"
 	"vipd/vip/clock"
 )
@@ -25,7 +26,7 @@ func skewClock(t *testing.T, percent int64) {
 	set(usual + usual/100*percent)
 	t.Cleanup(func() { set(usual) })
 
-	eventually(t, "the speed of the clock has changed", func() bool {
+	poll.Until(t, "the speed of the clock has changed", func() bool {
 		adjusted := time.Now()
 		raw := clock.Now()
 		time.Sleep(100 * time.Millisecond)
@@ -44,7 +45,7 @@ func TestSlowClockDoesNotExtendTheLease(t *testing.T) {
 	end := after(lease)
 	check(t, f.Open(end))
 	check(t, f.Pass(vips))
-	eventually(t, "fence shuts", func() bool {
+	poll.Until(t, "fence shuts", func() bool {
 		sent := clock.Now()
 		replies := p.replies(vips...)
 		if late := time.Duration(sent - end); len(replies) > 0 && late > 0 {
@@ -67,7 +68,7 @@ func TestFastClockFiresTimersEarly(t *testing.T) {
 	defer timer.Close()
 	fired := make(chan int64)
 	go timer.Wait(func() { fired <- clock.Now() })
-	eventually(t, "a timer fires before it is due", func() bool {
+	poll.Until(t, "a timer fires before it is due", func() bool {
 		const wait = int64(time.Second)
 		due := clock.Now() + wait
 		check(t, timer.Set(due))

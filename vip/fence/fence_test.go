@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"vipd/e2e/poll"
 	"vipd/vip/clock"
 )
 
@@ -69,7 +70,7 @@ func TestFenceShutsByItself(t *testing.T) {
 		return f.Open(end)
 	})
 	check(t, f.Pass(vips))
-	eventually(t, "fence shuts", func() bool {
+	poll.Until(t, "fence shuts", func() bool {
 		start := clock.Now()
 		got := p.replies(vips...)
 		if len(got) > 0 && start > end {

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"vipd/e2e/poll"
+
 	"github.com/google/go-cmp/cmp"
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -112,7 +114,7 @@ func TestGratuitousARPIsReceived(t *testing.T) {
 		}
 		return netlink.LinkSetHardwareAddr(dev, moved)
 	})
-	eventually(t, "the host knows the new location of the address", func() (knows bool) {
+	poll.Until(t, "the host knows the new location of the address", func() (knows bool) {
 		in(t, l.host, func() error {
 			list, err := netlink.NeighList(0, unix.AF_INET)
 			knows = slices.ContainsFunc(list, func(n netlink.Neigh) bool {

@@ -238,16 +238,6 @@ func check(tb testing.TB, err error) {
 	}
 }
 
-// eventually polls cond until it returns true.
-func eventually(tb testing.TB, what string, cond func() bool) {
-	tb.Helper()
-	for deadline := time.Now().Add(waitTimeout); !cond(); {
-		if time.Now().After(deadline) {
-			tb.Fatalf("%s: not within %v", what, waitTimeout)
-		}
-	}
-}
-
 // inTime calls try with the deadline of a lease. If this machine was so slow that the lease expired before try was
 // done, it tries again with a longer lease.
 func inTime(tb testing.TB, lease time.Duration, try func(end int64) error) {

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"vipd/e2e/poll"
+
 	"github.com/google/go-cmp/cmp"
 )
 
@@ -92,7 +94,7 @@ func TestStoppedProcess(t *testing.T) {
 	fmt.Fprintln(input)
 	wantLine(t, lines, "renews")
 	check(t, child.Signal(syscall.SIGSTOP))
-	eventually(t, "fence of a stopped process shuts", func() bool { return len(p.replies(vips...)) == 0 })
+	poll.Until(t, "fence of a stopped process shuts", func() bool { return len(p.replies(vips...)) == 0 })
 	check(t, child.Signal(syscall.SIGCONT))
 	wantLine(t, lines, "shut")
 	wantReplies(t, p, "continued", nil, vips...)

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"vipd/e2e/need"
+	"vipd/e2e/poll"
 	"vipd/vip/clock"
 	"vipd/vip/internal/nstest"
 )
@@ -154,7 +155,7 @@ func TestForgedRenewalsAreIgnored(t *testing.T) {
 	wantExecuted := func(want uint64) {
 		t.Helper()
 		for _, set := range r.sets {
-			eventually(t, "the renewal counter advances", func() bool {
+			poll.Until(t, "the renewal counter advances", func() bool {
 				n, err := r.renewals(set)
 				check(t, err)
 				if n > want {

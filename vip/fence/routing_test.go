@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"vipd/e2e/poll"
+
 	"golang.org/x/sys/unix"
 )
 
@@ -76,12 +78,12 @@ func TestRouting(t *testing.T) {
 		t.Error("a renewal changed the ruleset's generation")
 	}
 	check(t, r.Pass(time.Millisecond, time.Minute))
-	eventually(t, "the lease expires", func() bool { return !arrives(3784) })
+	poll.Until(t, "the lease expires", func() bool { return !arrives(3784) })
 	expect("without a lease", false)
 	check(t, r.Pass(time.Minute, time.Minute))
 	expect("with a new lease", true)
 	check(t, r.Pass(time.Millisecond, time.Second))
-	eventually(t, "the limit expires", func() bool {
+	poll.Until(t, "the limit expires", func() bool {
 		return !strings.Contains(nft(t, l.host, "list set inet vipd-routing lease"), "elements")
 	})
 	expect("after the limit", true)

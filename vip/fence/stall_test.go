@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"vipd/e2e/poll"
 	"vipd/vip/clock"
 	"vipd/vip/internal/nstest"
 )
@@ -208,7 +209,7 @@ func TestShortLeaseDoesNotStayOpen(t *testing.T) {
 			t.Fatal(err)
 		}
 		check(t, f.Pass(vips))
-		eventually(t, "fence shuts", func() bool { return len(p.replies(vips...)) == 0 })
+		poll.Until(t, "fence shuts", func() bool { return len(p.replies(vips...)) == 0 })
 		check(t, f.Block(vips))
 	}
 	if err := f.Open(after(time.Hour)); err == nil {

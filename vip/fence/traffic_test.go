@@ -12,6 +12,7 @@ import (
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
+	"vipd/e2e/poll"
 	"vipd/vip/internal/nstest"
 )
 
@@ -80,7 +81,7 @@ func TestKernelAnnouncementOfAShutAddress(t *testing.T) {
 		}
 		return netlink.LinkSetHardwareAddr(dev, net.HardwareAddr{2, 0, 0, 0, 0, 9})
 	})
-	eventually(t, "announcements are dropped", func() bool {
+	poll.Until(t, "announcements are dropped", func() bool {
 		c, err := f.Counters()
 		check(t, err)
 		return c.ARPOut == 1 && c.IPv6Out == 1

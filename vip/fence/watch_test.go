@@ -4,6 +4,7 @@ import (
 	"context"
 	"testing"
 
+	"vipd/e2e/poll"
 	"vipd/vip/internal/nstest"
 )
 
@@ -28,7 +29,7 @@ func TestWatcher(t *testing.T) {
 	}
 	nft(t, l.host, "add table inet first")
 	nft(t, l.host, "add table inet second")
-	eventually(t, "changes by other programs are reported", func() bool { return len(changed) > 1 })
+	poll.Until(t, "changes by other programs are reported", func() bool { return len(changed) > 1 })
 	if n := len(changed); n > 2 {
 		t.Errorf("the daemon's own changes were reported %d times", n-2)
 	}
@@ -38,7 +39,7 @@ func TestWatcher(t *testing.T) {
 	wantReported := func(input string) {
 		t.Helper()
 		nft(t, l.host, input)
-		eventually(t, input+" is reported", func() bool { return len(changed) > 0 })
+		poll.Until(t, input+" is reported", func() bool { return len(changed) > 0 })
 		for len(changed) > 0 {
 			<-changed
 		}

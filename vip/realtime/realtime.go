@@ -49,7 +49,7 @@ func Resign() error {
 	if err != nil {
 		return err
 	}
-	nice := int32(20 - priority) //nolint:gosec // The system call returns 20 - nice, which is between 1 and 40.
+	nice := int32(20 - priority) // The system call returns 20 - nice, which is between 1 and 40.
 	return scheduleAllThreads(&unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_NORMAL, Nice: nice})
 }
 

@@ -16,7 +16,7 @@ import (
 // httpRunner requests a URL and checks the status code. Each run opens a new connection, because a reused one would not
 // show whether the service still accepts connections.
 func httpRunner(h state.HTTPCheck) runFunc {
-	config := &tls.Config{InsecureSkipVerify: h.Insecure} //nolint:gosec // the operator decides
+	config := &tls.Config{InsecureSkipVerify: h.Insecure}
 	if h.Certificate != "" {
 		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			// Load the certificate in each run, so that a renewed one takes effect.

@@ -1,16 +1,13 @@
 // Package drill rehearses the failure of a node on a live cluster.
 //
-// An operator's request commits a [state.StartDrill]. The [Runner] on the named node then drops that node's outgoing
-// lease renewals for a few seconds. What follows is an ordinary failover: the node's fence closes, the voters' grants
-// expire, and the successors take over. Packages lease and promise know nothing of drills; to them, datagrams are lost.
+// A drill is an ordinary failure with a label. An operator's request commits a [state.StartDrill], and the [Runner] on the
+// named node silences that node for a few seconds. Its fence closes, the successors take over, and the leader declares
+// it failed. No other component of the core or the control tier knows of drills. The node keeps voting, so the drill
+// never costs the cluster its quorum.
 //
-// The node stays a voter and keeps reporting, so the drill never costs the cluster its quorum. While
-// [state.Node.Drill] is set:
-//
-//   - The history attributes the failover to the drill, and it does not count as flapping.
-//   - The node's missing renewals are not reported as a fault of the node or of the network.
-//   - The node takes a group back only if no other node can serve it.
-//   - The [ScriptLog] of every node records the hooks that run.
+// The label is [state.State.Drill]. While it is set, the history attributes the failure to the drill, and the status tier
+// does not raise an alarm about it. The node returns as the last choice for every group, so that nothing moves to it
+// until the new holders have been probed.
 //
 // The Runner ends the drill by itself, so nothing depends on the process or the node that requested it.
 package drill
@@ -23,14 +20,12 @@ import (
 	"time"
 
 	"vipd/cluster/core/consensus"
-	"vipd/cluster/core/lease"
-	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
 )
 
 const (
-	// takeoverTime is how long the node keeps suppressing its renewals after its lease has expired. It bounds the downtime if no
+	// takeoverTime is how long the node stays silent after its lease has expired. It bounds the downtime if no
 	// successor takes over.
 	takeoverTime = 2 * time.Second
 	// probeTime is how long other nodes take to find out that an address is unreachable on its new holder.
@@ -41,7 +36,7 @@ const (
 	retryInterval = time.Second
 )
 
-// Duration returns how long a drill should suspend a node's renewals.
+// Duration returns how long a drill should silence a node.
 func Duration(profile state.Profile) time.Duration { return profile.Lease + takeoverTime }
 
 // Timeout returns how long a drill of some groups lasts at most, provided that the cluster keeps its quorum.
@@ -61,33 +56,43 @@ type Options struct {
 	Log      *slog.Logger
 	Replica  consensus.Replica
 	Proposer consensus.Proposer
-	// Peers delivers the messages that the Runner does not drop.
-	Peers lease.Sender
+	// Silence drops this node's outgoing renewals and reports, or stops doing so.
+	Silence func(bool)
+	// StatusChanged is notified when the node should send a new report.
+	StatusChanged *loop.Topic
 }
 
-// Runner carries out the drills of this node. It is a [lease.Sender], and the lease manager must send through it.
+// Runner carries out the drills of this node. On the leader, it also ends the drill of a node that has really failed.
 type Runner struct {
-	opts        Options
-	wake        chan struct{}
-	suppressing atomic.Bool
-	done        uint64 // the index of the last drill that was carried out; used only by Run
+	opts   Options
+	wake   chan struct{}
+	silent atomic.Bool
+	// returnedFrom is the index of the last drill whose silence has ended.
+	returnedFrom atomic.Uint64
+	done         uint64 // the index of the last drill that this process has seen out; used only by Run
 }
 
-// NewRunner returns a Runner that passes all messages on until Run sees a drill.
+// NewRunner returns a Runner that does nothing before Run.
 func NewRunner(opts Options) *Runner {
-	return &Runner{opts: opts, wake: loop.Subscribe(opts.Replica.Commits().Later())}
+	return &Runner{opts: opts, wake: loop.Subscribe(opts.Replica.Commits().Later(), opts.Replica.Elections())}
 }
 
-// Send passes a message on, unless it is a renewal that a drill suppresses.
-func (r *Runner) Send(to string, message promise.Message) {
-	if _, isRenewal := message.(promise.RenewMessage); isRenewal && r.Suppressing() {
-		return
+// IsSilent reports whether a drill is silencing this node now.
+func (r *Runner) IsSilent() bool { return r.silent.Load() }
+
+// Avoided returns the groups for which this node is the last choice because of its drill, each with the reason.
+// There are none before the silence has ended, so that no planned move forestalls the failover.
+func (r *Runner) Avoided() map[string]string {
+	view := r.opts.Replica.View()
+	if view.Drill == nil || view.Drill.Index != r.returnedFrom.Load() {
+		return nil
 	}
-	r.opts.Peers.Send(to, message)
+	avoided := map[string]string{}
+	for group := range view.Groups {
+		avoided[group] = "a drill is rehearsing its failure"
+	}
+	return avoided
 }
-
-// Suppressing reports whether a drill is suppressing this node's renewals now.
-func (r *Runner) Suppressing() bool { return r.suppressing.Load() }
 
 // Run carries out drills until ctx ends.
 func (r *Runner) Run(ctx context.Context) error {
@@ -96,64 +101,72 @@ func (r *Runner) Run(ctx context.Context) error {
 }
 
 func (r *Runner) step(ctx context.Context) time.Duration {
-	drill := r.ownDrill(r.opts.Replica.View())
-	if drill == nil {
+	self := r.opts.Self
+	drill := r.opts.Replica.View().Drill
+	switch {
+	case drill == nil:
+		return loop.UntilWoken
+	case drill.Index == r.done:
+	case drill.Incarnation == self.Incarnation:
+		r.carryOut(ctx, drill)
+	case drill.Node != self.Node: // A new process does not wait for the drill of its predecessor.
+		r.awaitEnd(ctx, drill)
+	}
+	r.done = drill.Index
+	if !r.isRunning(drill) {
+		return 0
+	}
+	if drill.Node != self.Node && !r.opts.Replica.Leads() {
 		return loop.UntilWoken
 	}
-	if drill.Index != r.done {
-		r.done = drill.Index
-		r.carryOut(ctx, drill)
-	}
+
 	end := state.Command{EndDrill: &state.EndDrill{Index: drill.Index}}
-	if err := consensus.ProposeAndWait(ctx, r.opts.Replica, r.opts.Proposer, r.opts.Self.Node, end); err != nil {
+	if err := consensus.ProposeAndWait(ctx, r.opts.Replica, r.opts.Proposer, self.Node, end); err != nil {
 		r.opts.Log.Debug("cannot record the end of the drill", "error", err)
 		loop.Sleep(ctx, retryInterval)
 		return 0
 	}
 	r.opts.Log.Info("drill ended")
+	r.opts.StatusChanged.Notify()
 	return retryInterval
 }
 
-// ownDrill returns the drill of this process, or nil. A new process does not repeat the drill of its predecessor.
-func (r *Runner) ownDrill(view *state.State) *state.Drill {
-	self := r.opts.Self.EntryIn(view)
-	if self == nil || self.Incarnation != r.opts.Self.Incarnation {
-		return nil
-	}
-	return self.Drill
+func (r *Runner) isRunning(drill *state.Drill) bool {
+	running := r.opts.Replica.View().Drill
+	return running != nil && running.Index == drill.Index
 }
 
-// carryOut suspends the renewals, and returns when the outcome of the drill is known.
+// awaitEnd returns when the drill of another node is over, or overdue.
+func (r *Runner) awaitEnd(ctx context.Context, drill *state.Drill) {
+	ctx, cancel := context.WithTimeout(ctx, Timeout(r.opts.Replica.View(), drill.Groups)+retryInterval)
+	defer cancel()
+	_ = loop.Await(ctx, func() (bool, error) { return !r.isRunning(drill), nil }, r.opts.Replica.Commits().Later())
+}
+
+// carryOut silences the node, and returns when the outcome of the drill is known.
 func (r *Runner) carryOut(ctx context.Context, drill *state.Drill) {
 	view := r.opts.Replica.View()
 	ctx, cancel := context.WithTimeout(ctx, Timeout(view, drill.Groups))
 	defer cancel()
 
 	r.opts.Log.Warn("drill started; suspending lease renewals", "for", drill.Duration, "groups", drill.Groups)
-	r.suppressing.Store(true)
-	resume := time.NewTimer(drill.Duration)
-	defer resume.Stop()
-	observed := make(chan struct{})
-	go func() {
-		defer close(observed)
-		r.observe(ctx, drill, isProbed(view, drill.Groups))
-	}()
-
-	select {
-	case <-resume.C:
-	case <-ctx.Done():
-	}
-	r.suppressing.Store(false)
+	r.setSilent(true)
+	loop.Sleep(ctx, drill.Duration)
+	r.returnedFrom.Store(drill.Index)
+	r.setSilent(false)
 	r.opts.Log.Info("drill: resuming lease renewals")
-	<-observed
+	r.observe(ctx, drill, isProbed(view, drill.Groups))
+}
+
+func (r *Runner) setSilent(silent bool) {
+	r.silent.Store(silent)
+	r.opts.Silence(silent)
+	r.opts.StatusChanged.Notify()
 }
 
 // observe returns when the drill's groups are served again and the probes have had time to test them, or when ctx ends.
 func (r *Runner) observe(ctx context.Context, drill *state.Drill, probed bool) {
-	settled := func() (bool, error) {
-		view := r.opts.Replica.View()
-		return r.ownDrill(view) == nil || allServed(view, drill), nil
-	}
+	settled := func() (bool, error) { return !r.isRunning(drill) || allServed(r.opts.Replica.View(), drill), nil }
 	commits := r.opts.Replica.Commits().Later()
 	if loop.Await(ctx, settled, commits) == nil && probed && loop.Sleep(ctx, probeTime) {
 		_ = loop.Await(ctx, settled, commits) // A failed probe moves the group again. A timeout just ends the drill.

@@ -7,12 +7,14 @@ import (
 	"testing"
 
 	"vipd/cluster/core/promise"
+	"vipd/cluster/core/state"
 	"vipd/cluster/internal/clustertest"
+	"vipd/cluster/platform"
 )
 
 // A report that exceeded a datagram would never arrive, and the leader would decide on a stale one.
 func TestReportAboutAThousandGroupsFits(t *testing.T) {
-	a := Report{Disk: Disk{Incarnation: "r"}, Holds: map[string]uint64{}, GroupProblems: map[string]string{}}
+	a := Report{Incarnation: "r", Holds: map[string]uint64{}, GroupProblems: map[string]string{}}
 	for i := range 1000 {
 		group := fmt.Sprintf("the-service-of-a-customer-with-a-rather-long-name-%d", i)
 		a.Holds[group] = uint64(i)
@@ -22,9 +24,10 @@ func TestReportAboutAThousandGroupsFits(t *testing.T) {
 	if size := len(promise.MarshalMessage(message)); size > promise.MaxDatagram {
 		t.Errorf("the datagram has %d bytes, want at most %d", size, promise.MaxDatagram)
 	}
-	r := reportsAt("n0", clusterOf(t, 5))
+	view := clusterOf(t, 5)
+	r := NewStore("n0", platform.HostClock(), func() *state.State { return view })
 	r.Receive(message)
-	got, _ := r.Of("n1")
+	got := r.Cluster().Report("n1")
 	clustertest.Diff(t, "received report", a, got)
 }
 

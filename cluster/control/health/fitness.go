@@ -35,7 +35,7 @@ func (r Report) hasOnlyChecks(view *state.State) bool {
 // HealthFor is Health for some of the groups. Every field that it scores must also appear in hasOnlyChecks.
 func (r Report) HealthFor(view *state.State, groups map[string]*state.Group) placement.NodeHealth {
 	h := placement.NodeHealth{
-		Incarnation: r.Disk.Incarnation,
+		Incarnation: r.Incarnation,
 		Unfit:       r.Unfit,
 		Stopping:    r.Stopping,
 		Ineligible:  map[string]string{},

@@ -42,9 +42,9 @@ func TestLostLinksLowerThePriority(t *testing.T) {
 		"bond2": {Link: "bond2", Unfit: true, Reason: "bond2 has 1 of 2 links usable, fewer than min_links (2)"},
 	}}
 	r.report()
-	leader := reportsOf(view)
+	leader := storeOf(view)
 	leader.Receive((*sent)[0])
-	h := leader.health(view, func(string) string { return "" })["a"]
+	h := leader.Cluster().Health()["a"]
 	term := func(by int) []placement.Term { return []placement.Term{{By: by, What: why}} }
 	clustertest.Diff(t, "adjustments", map[string]placement.Adjustment{
 		"plain": {By: -20, Mild: -20, Why: why + ": -20", Terms: term(-20)},
@@ -70,9 +70,9 @@ func TestLinkWithoutTrafficIsNotPreferred(t *testing.T) {
 	r, sent := reporterOf(view)
 	r.opts.Links = fakeLinks{health: map[string]bond.Health{"eth0": {Link: "eth0", NoTraffic: 3 * time.Second}}}
 	r.report()
-	leader := reportsOf(view)
+	leader := storeOf(view)
 	leader.Receive((*sent)[0])
-	h := leader.health(view, func(string) string { return "" })["a"]
+	h := leader.Cluster().Health()["a"]
 	clustertest.Diff(t, "ineligible", map[string]string{}, h.Ineligible)
 	clustertest.Diff(t, "not preferred",
 		map[string]string{"web": "its interface eth0 has had its carrier for 3 s, and has received nothing yet"},
@@ -84,9 +84,9 @@ func TestFlappingIsReported(t *testing.T) {
 	view.Assignments["web"].Losses = []state.Loss{{Node: "a", Generation: 1, Repeated: true}}
 	r, sent := reporterOf(view)
 	r.report()
-	leader := reportsOf(view)
+	leader := storeOf(view)
 	leader.Receive((*sent)[0])
-	h := leader.health(view, func(string) string { return "" })["a"]
+	h := leader.Cluster().Health()["a"]
 	clustertest.Diff(t, "flapping", []string{"web"}, h.Flapping)
 }
 
@@ -102,9 +102,9 @@ func fitnessWith(t *testing.T, sent map[string]check.Status, list ...state.Check
 		clustertest.Specification(checks, clustertest.Uses("web", "10.0.0.1/24", list...)))
 	r, reports := reporterOf(view, part(func(r *Report) { r.Checks = sent }))
 	r.report()
-	leader := reportsOf(view)
+	leader := storeOf(view)
 	leader.Receive((*reports)[0])
-	return leader.health(view, func(string) string { return "" })["a"]
+	return leader.Cluster().Health()["a"]
 }
 
 func reversed(u state.CheckUse) state.CheckUse {

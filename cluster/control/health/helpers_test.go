@@ -11,9 +11,7 @@ import (
 // broadcasts records the reports that a node sends.
 type broadcasts []promise.ReportMessage
 
-func (b *broadcasts) SendTo(_ []string, m promise.Message) {
-	*b = append(*b, m.(promise.ReportMessage))
-}
+func (b *broadcasts) SendReport(m promise.ReportMessage) { *b = append(*b, m) }
 
 // fakeHost has fixed interfaces, or fails to list them.
 type fakeHost struct {

@@ -36,15 +36,14 @@ func TestFailingCheckByAbout(t *testing.T) {
 			web := clustertest.Uses("web", "10.0.0.1/24", state.CheckUse{Name: "x"})
 			view := clustertest.Grow(t, clustertest.ClusterOf(t, "a", "b", "c"),
 				clustertest.Specification([]state.Check{x}, web))
-			r := reportsOf(view)
+			r := storeOf(view)
 			for node, result := range map[string]string{"a": tt.a, "b": tt.b, "c": tt.c} {
-				body := `{"disk":{"incarnation":"r-` + node + `"},"interfaces":{"eth0":""},"checks":{"x":{"state":` +
-					result + `}}}`
+				body := `{"interfaces":{"eth0":""},"checks":{"x":{"state":` + result + `}}}`
 				r.Receive(promise.ReportMessage{Node: node, Incarnation: "r-" + node, Seq: 1, Body: []byte(body)})
 			}
 			g := view.Groups["web"]
 			eligible, lacksRole, failing := set(), set(), set()
-			for _, c := range placement.Rank(view, r.health(view, func(string) string { return "" }), g,
+			for _, c := range placement.Rank(view, r.Cluster().Health(), g,
 				placement.HoldersOf(view)) {
 				if c.Eligible {
 					eligible[c.Node] = true
@@ -52,7 +51,7 @@ func TestFailingCheckByAbout(t *testing.T) {
 				if c.Cause == state.LacksRole {
 					lacksRole[c.Node] = true
 				}
-				if sent, _ := r.Of(c.Node); len(sent.Failing(view)) > 0 {
+				if sent := r.Cluster().Report(c.Node); len(sent.Failing(view)) > 0 {
 					failing[c.Node] = true
 					clustertest.Diff(t, "failing checks of "+c.Node, []string{"x"}, sent.Failing(view))
 				}
@@ -60,7 +59,7 @@ func TestFailingCheckByAbout(t *testing.T) {
 			clustertest.Diff(t, "eligible nodes", tt.eligible, eligible)
 			clustertest.Diff(t, "nodes without the role", tt.lacksRole, lacksRole)
 			clustertest.Diff(t, "failing nodes", tt.failing, failing)
-			own := r.OwnHealth(view)
+			own := r.Cluster().OwnHealth()
 			clustertest.Diff(t, "a is eligible by OwnHealth", tt.eligible["a"],
 				own.Ineligible["web"] == "" && own.Unknown["web"] == "")
 		})
@@ -77,10 +76,10 @@ func set(nodes ...string) map[string]bool {
 
 // A script may print something different on every run. That must not make the leader reconsider all groups.
 func TestCheckOutputDoesNotChangeHealth(t *testing.T) {
-	r := reportsAt("n0", clusterOf(t, 5))
+	r := storeAt("n0", clusterOf(t, 5))
 	report := func(state check.State, text string) uint64 {
 		deliver(t, r, "n1", Report{Checks: map[string]check.Status{"x": {State: state, Text: text}}})
-		return r.HealthVersion()
+		return r.Cluster().HealthVersion
 	}
 	first := report(check.OK, "took 3 ms")
 	clustertest.Diff(t, "HealthVersion after new output", first, report(check.OK, "took 4 ms"))

@@ -88,9 +88,8 @@ func Probers(view *state.State, reports map[string]Report, iface, holder string)
 
 // MayBeUnaware reports whether a prober may not be receiving a holder's reports. It then does not probe that holder's
 // addresses, so its lack of failures is no sign that they are reachable.
-func MayBeUnaware(view *state.State, report Report, prober, holder string) bool {
-	isCutOff := report.NoLease && !view.Nodes[prober].InDrill()
-	return isCutOff || slices.Contains(report.UDPUnreachable, holder)
+func MayBeUnaware(report Report, holder string) bool {
+	return report.NoLease || slices.Contains(report.UDPUnreachable, holder)
 }
 
 // ProbeVerdict combines the results of all probers for a group of which some address fails its probes.
@@ -150,7 +149,7 @@ func addressVerdict(view *state.State, reports map[string]Report, address state.
 	var successful, failed, pingsDropped, holderUnreachable []string
 	for _, prober := range Probers(view, reports, address.Interface, holder) {
 		switch failure := reports[prober].FailedProbes[ip]; {
-		case failure.Holder != holder && MayBeUnaware(view, reports[prober], prober, holder):
+		case failure.Holder != holder && MayBeUnaware(reports[prober], holder):
 		case failure.Holder != holder:
 			successful = append(successful, prober)
 		case failure.Result == PingsDropped:

@@ -10,29 +10,23 @@ import (
 	"vipd/cluster/condition"
 	"vipd/cluster/control/check"
 	"vipd/cluster/core/state"
-	"vipd/cluster/core/trust"
 	"vipd/vrrp"
 )
 
 // Report is what a node tells all other members about itself. A Report is immutable once it has been composed: its maps
 // and slices are shared between goroutines.
 type Report struct {
-	// Progress.
-
-	Disk Disk `json:"disk,omitzero"`
+	// Incarnation identifies the process that reports. It travels in the header of the datagram.
+	Incarnation string `json:"-"`
 	// Applied is the index of the node's replicated state.
 	Applied uint64 `json:"applied"`
-	// Guarded is the index of the specification whose addresses the node's fence guards.
-	Guarded uint64 `json:"guarded"`
 	// Paused is set if moves are paused in the node's state.
 	Paused bool `json:"paused,omitempty"`
-	// CommandVersion is the newest version of commands that the node can apply.
-	CommandVersion int `json:"command_version,omitempty"`
-	// Secret is the state of the node's keyring. It is nil unless the secret is being rotated.
-	Secret *trust.KeyringReport `json:"secret,omitempty"`
 
 	// What the node serves.
 
+	// SpecIndex identifies the specification that the node has acted on. Holds and InUse refer to that one.
+	SpecIndex uint64 `json:"spec_index,omitempty"`
 	// Holds maps each group of which the node has at least one address to the generation of its assignment.
 	Holds map[string]uint64 `json:"holds,omitempty"`
 	// Scripts has the groups that are waiting for a script on the node, with its name: "prepare" or "release".
@@ -47,6 +41,7 @@ type Report struct {
 	// Unfit is why the node should hold no group at all. Stopping is set if the reason is a shutdown or a leave.
 	Unfit    string `json:"unfit,omitempty"`
 	Stopping bool   `json:"stopping,omitempty"`
+	Disk     Disk   `json:"disk,omitzero"`
 	// Checks has the status of the node's health checks, by name.
 	Checks map[string]check.Status `json:"checks,omitempty"`
 	// GroupProblems has the reason for each group that the node cannot hold.
@@ -115,7 +110,7 @@ type Report struct {
 
 	// Conditions has the problems that are only displayed.
 	Conditions []condition.Condition `json:"conditions,omitempty"`
-	// InUse maps each new address that the node should hold, but another host has, to that host (see [Reports.HostOf]).
+	// InUse maps each new address that the node should hold, but another host has, to that host (see [Cluster.HostOf]).
 	InUse map[string]string `json:"in_use,omitempty"`
 	// AttachFailed has the groups that the node holds and whose attach script fails. See [state.Group.Attach].
 	AttachFailed map[string]AttachFailure `json:"attach_failed,omitempty"`
@@ -123,6 +118,16 @@ type Report struct {
 	// Outside has the checks that do not count because they fail on every node. It is not transmitted: each reader
 	// derives it from all reports.
 	Outside map[string]bool `json:"-"`
+}
+
+// Disk describes the disk of a node's data directory.
+type Disk struct {
+	// Write is roughly how long a durable write takes.
+	Write time.Duration `json:"write,omitempty"`
+	// NearlyFull is set if less than storage.MinFreeSpace is available.
+	NearlyFull bool `json:"nearly_full,omitempty"`
+	// Hangs is set if a write has not returned for some seconds. The node applies no commands in the meantime.
+	Hangs bool `json:"hangs,omitempty"`
 }
 
 // DegradedLink describes a bond that has lost links but still works.

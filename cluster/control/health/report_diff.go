@@ -3,8 +3,6 @@ package health
 import (
 	"maps"
 	"reflect"
-
-	"vipd/cluster/core/consensus"
 )
 
 // Reports change all the time, and most changes affect no component. The functions in this file tell the kinds apart,
@@ -28,7 +26,6 @@ func (r Report) hasSameHealth(previous Report) bool {
 
 func (r Report) withoutRoutine() Report {
 	r.Applied = 0
-	r.Disk.End = consensus.LogPosition{}
 	r.Disk.Write = 0
 	r.IsolatedOn = maps.Clone(r.IsolatedOn)
 	for iface := range r.IsolatedOn {
@@ -49,12 +46,12 @@ func (r Report) withoutRoutine() Report {
 
 func (r Report) withoutProgress() Report {
 	r = r.withoutRoutine()
+	r.SpecIndex = 0
 	r.Holds = nil
 	r.Scripts = nil
 	r.Routers = nil
 	r.Outages = nil
 	r.NeighborTests = nil
-	r.Guarded = 0
 	r.Paused = false
 	r.Checks = maps.Clone(r.Checks)
 	for name, status := range r.Checks {

@@ -34,20 +34,19 @@ func TestFollowingTheLogIsRoutine(t *testing.T) {
 	clustertest.Diff(t, "routine after a link failure", false, after.isRoutine(before, 5))
 }
 
-// reportsAt returns the empty Reports of a node.
-func reportsAt(node string, view *state.State) *Reports {
-	return NewReports(state.Identity{Node: node}, platform.HostClock(), clustertest.ReplicaOf(view))
+// storeAt returns the empty Store of a node.
+func storeAt(node string, view *state.State) *Store {
+	return NewStore(node, platform.HostClock(), func() *state.State { return view })
 }
 
 // lastSeq is the sequence number of the last report from deliver.
 var lastSeq uint64
 
 // deliver passes a peer's report to r.
-func deliver(t *testing.T, r *Reports, from string, report Report) {
+func deliver(t *testing.T, r *Store, from string, report Report) {
 	t.Helper()
-	report.Disk.Incarnation = "r-" + from
 	body, err := json.Marshal(report)
 	clustertest.Check(t, err)
 	lastSeq++
-	r.Receive(promise.ReportMessage{Node: from, Incarnation: report.Disk.Incarnation, Seq: lastSeq, Body: body})
+	r.Receive(promise.ReportMessage{Node: from, Incarnation: "r-" + from, Seq: lastSeq, Body: body})
 }

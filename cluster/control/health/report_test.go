@@ -8,12 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"vipd/cluster/control/placement"
 	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/loop"
-	"vipd/cluster/platform"
 	"vipd/vip"
 )
 
@@ -32,9 +30,8 @@ func reporterOf(view *state.State, parts ...part) (r *Reporter, sent *broadcasts
 	}
 	return NewReporter(ReporterOptions{
 		Self:    state.Identity{Node: "a", DataDirID: "i-a", Incarnation: "r-a"},
-		Clock:   platform.HostClock(),
 		Replica: clustertest.ReplicaOf(view),
-		Reports: reportsOf(view),
+		Store:   storeOf(view),
 		Peers:   sent,
 		Host:    host,
 		Links:   fakeLinks{},
@@ -42,18 +39,13 @@ func reporterOf(view *state.State, parts ...part) (r *Reporter, sent *broadcasts
 	}), sent
 }
 
-// reportsOf returns the empty Reports of node a.
-func reportsOf(view *state.State) *Reports {
-	return reportsAt("a", view)
+// storeOf returns the empty Store of node a.
+func storeOf(view *state.State) *Store {
+	return storeAt("a", view)
 }
 
 // part adds something to each report.
 type part func(*Report)
-
-// health returns the health of all nodes according to their unmodified reports.
-func (r *Reports) health(view *state.State, suspect func(node string) string) placement.Health {
-	return r.HealthWith(view, suspect, func(string, *Report) {})
-}
 
 // on returns a group with one address on the given interface.
 func on(name, address, link string) state.Group {
@@ -83,9 +75,9 @@ func TestReportExplainsUnusableInterfaces(t *testing.T) {
 	r.report()
 	clustertest.Diff(t, "reports", 1, len(*sent))
 
-	leader := reportsOf(view) // the receiving side
+	leader := storeOf(view) // the receiving side
 	leader.Receive((*sent)[0])
-	h := leader.health(view, func(node string) string { return "its report is overdue" })["a"]
+	h := leader.Cluster().Health()["a"]
 	clustertest.Diff(t, "ineligible", map[string]string{
 		"unplugged": "its interface eth1 has no carrier", "off": "its interface eth2 is down",
 		"absent": "it has no interface eth9", "foreign": "another program has it",
@@ -95,10 +87,7 @@ func TestReportExplainsUnusableInterfaces(t *testing.T) {
 		"bridged": "its interface eth4 is a port of br0, which receives its traffic",
 	}, h.Refused)
 	clustertest.Diff(t, "process", "r-a", h.Incarnation)
-	clustertest.Diff(t, "suspect", "its report is overdue", h.Suspect)
-	a, known := leader.Of("a")
-	clustertest.Diff(t, "known", true, known)
-	clustertest.Diff(t, "applied", view.Index, a.Applied)
+	clustertest.Diff(t, "applied", view.Index, leader.Cluster().Report("a").Applied)
 }
 
 func TestReportOfUnfitNode(t *testing.T) {
@@ -107,19 +96,19 @@ func TestReportOfUnfitNode(t *testing.T) {
 	r.SetStopping(true)
 	r.report()
 	clustertest.Diff(t, "unfit", "it stopped serving",
-		r.opts.Reports.health(view, func(string) string { return "" })["a"].Unfit)
+		r.opts.Store.Cluster().Health()["a"].Unfit)
 
 	r, _ = reporterOf(view)
 	r.opts.Host = fakeHost{err: errors.New("netlink")}
 	r.report()
 	clustertest.Diff(t, "unfit", "it cannot read its interfaces: netlink",
-		r.opts.Reports.health(view, func(string) string { return "" })["a"].Unfit)
+		r.opts.Store.Cluster().Health()["a"].Unfit)
 }
 
 // An unchanged report wakes no component, and is not sent before the next tick.
 func TestUnchangedReportIsNotSent(t *testing.T) {
 	r, sent := reporterOf(clustertest.ClusterOf(t, "a"))
-	changed := loop.Subscribe(&r.opts.Reports.Changed)
+	changed := loop.Subscribe(&r.opts.Store.Changed)
 	r.report()
 	clustertest.Await(t, "the first notification", changed)
 	r.report()
@@ -131,9 +120,9 @@ func TestUnchangedReportIsNotSent(t *testing.T) {
 }
 
 func TestStaleReportsAreIgnored(t *testing.T) {
-	r := reportsOf(clustertest.ClusterOf(t, "a", "b"))
+	r := storeOf(clustertest.ClusterOf(t, "a", "b"))
 	receive := func(incarnation string, seq uint64, unfit string) {
-		body, err := json.Marshal(Report{Unfit: unfit, Disk: Disk{Incarnation: incarnation}})
+		body, err := json.Marshal(Report{Unfit: unfit})
 		clustertest.Check(t, err)
 		r.Receive(promise.ReportMessage{Node: "b", Incarnation: incarnation, Seq: seq, Body: body})
 	}
@@ -150,58 +139,34 @@ func TestStaleReportsAreIgnored(t *testing.T) {
 		{"delayed, from the previous process", "r1", 90, false},
 		{"the next one again", "r2", 2, true},
 	} {
-		before, _ := r.Of("b")
+		before := r.Cluster().Report("b")
 		want := before.Unfit
 		if c.accepted {
 			want = c.name
 		}
 		receive(c.incarnation, c.seq, c.name)
-		after, _ := r.Of("b")
+		after := r.Cluster().Report("b")
 		clustertest.Diff(t, c.name, want, after.Unfit)
 	}
-	before, _ := r.Of("b")
+	before := r.Cluster().Report("b")
 	r.Receive(promise.ReportMessage{Node: "b", Incarnation: "r9", Seq: 9, Body: []byte("{")})
-	after, _ := r.Of("b")
+	after := r.Cluster().Report("b")
 	clustertest.Diff(t, "after a malformed report", before, after)
-}
-
-// Two processes report under one name after a restart, or if one runs on a copy of the node's disk.
-func TestOtherProcessReported(t *testing.T) {
-	r := reportsOf(clustertest.ClusterOf(t, "a", "b"))
-	heard := func(except string) bool { return r.OtherProcessReported("b", "i-b", except, time.Minute) }
-	receive := func(incarnation string) {
-		body := fmt.Appendf(nil, `{"disk":{"data_dir_id":"i-b","incarnation":%q}}`, incarnation)
-		r.Receive(promise.ReportMessage{Node: "b", Incarnation: incarnation, Seq: 1, Body: body})
-	}
-	clustertest.Diff(t, "before any report", false, heard("new"))
-	receive("old")
-	clustertest.Diff(t, "after the former process reported", true, heard("new"))
-	receive("new")
-	clustertest.Diff(t, "after both reported", true, heard("new"))
-	clustertest.Diff(t, "for another data directory", false, r.OtherProcessReported("b", "i-other", "new", time.Minute))
-
-	// The former process reports again after a long pause, so it must be running on another host.
-	former := r.formerProcess["b"]
-	former.at = former.at.Add(-time.Hour)
-	r.formerProcess["b"] = former
-	clustertest.Diff(t, "during the pause", false, heard("new"))
-	receive("old")
-	clustertest.Diff(t, "after the pause", true, heard("new"))
 }
 
 // A repetition resets the age of a report.
 func TestRepetitionKeepsAReportCurrent(t *testing.T) {
-	r := reportsOf(clustertest.ClusterOf(t, "a", "b"))
+	r := storeOf(clustertest.ClusterOf(t, "a", "b"))
 	report := promise.ReportMessage{
-		Node: "b", Incarnation: "r", Seq: 1, Body: []byte(`{"disk":{"incarnation":"r","write":70000000}}`),
+		Node: "b", Incarnation: "r", Seq: 1, Body: []byte(`{"disk":{"write":70000000}}`),
 	}
 	r.Receive(report)
 	old := r.reports["b"]
 	old.at = old.at.Add(-time.Minute)
 	r.reports["b"] = old
-	clustertest.Diff(t, "current reports after a minute", 0, len(r.WriteTimes([]string{"b"})))
+	clustertest.Diff(t, "current reports after a minute", 0, len(r.Cluster().Current()))
 	r.Receive(report)
-	clustertest.Diff(t, "writes", []time.Duration{70 * time.Millisecond}, r.WriteTimes([]string{"b"}))
+	clustertest.Diff(t, "writes", 70*time.Millisecond, r.Cluster().Current()["b"].Disk.Write)
 }
 
 // A host may reply to ARP on any interface, so all its MAC addresses identify it. Those of the interfaces that groups
@@ -221,9 +186,9 @@ func TestMembersAreRecognizedByMAC(t *testing.T) {
 	r, _ := reporterOf(view)
 	r.opts.Host = fakeHost{links: found}
 	r.report()
-	clustertest.Diff(t, "number of addresses in a report", maxMACs, len(r.opts.Reports.MACs()))
-	clustertest.Diff(t, "first MAC address", mac(90), r.opts.Reports.MACs()[0])
+	clustertest.Diff(t, "number of addresses in a report", maxMACs, len(r.opts.Store.Cluster().MACs()))
+	clustertest.Diff(t, "first MAC address", mac(90), r.opts.Store.Cluster().MACs()[0])
 	for by, want := range map[byte]string{90: "a", 2: "a", 99: "02:00:00:00:00:63"} {
-		clustertest.Diff(t, "host", want, r.opts.Reports.HostOf(mac(by)))
+		clustertest.Diff(t, "host", want, r.opts.Store.Cluster().HostOf(mac(by)))
 	}
 }

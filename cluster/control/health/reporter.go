@@ -17,13 +17,12 @@ import (
 	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
-	"vipd/cluster/platform"
 	"vipd/vip"
 )
 
-// Sender sends a datagram to other members, like [mesh.Peers]. The datagram may get lost.
+// Sender sends a report to all other members. The datagram may get lost.
 type Sender interface {
-	SendTo(names []string, message promise.Message)
+	SendReport(promise.ReportMessage)
 }
 
 // Host lists the network interfaces by name, like [vip.Host].
@@ -40,15 +39,15 @@ type Links interface {
 // ReporterOptions configure a Reporter.
 type ReporterOptions struct {
 	Self    state.Identity
-	Clock   platform.Clock
 	Replica consensus.Replica
-	Reports *Reports
+	Store   *Store
 	Peers   Sender
 	Host    Host
 	Links   Links
-	// Compose returns a report with the status of the node's components. The Reporter adds the rest. It calls
-	// Compose whenever Reports.Outdated is notified.
+	// Compose returns a report with the status of the node's components. The Reporter adds the rest.
 	Compose func() Report
+	// Triggers are notified when the result of Compose may have changed.
+	Triggers []*loop.Topic
 }
 
 // Reporter publishes this node's report. There is one rule at every cluster size: the report goes to every member as
@@ -70,7 +69,7 @@ type Reporter struct {
 
 // NewReporter returns a Reporter that sends nothing until Run is called.
 func NewReporter(opts ReporterOptions) *Reporter {
-	causes := []*loop.Topic{&opts.Reports.Outdated, &opts.Reports.ProbesChanged}
+	causes := append([]*loop.Topic{&opts.Store.ProbesChanged}, opts.Triggers...)
 	outdated := loop.Subscribe(causes...) // subscribed first, so that it is signaled by the time wake is
 	wake := loop.Subscribe(append(causes, opts.Replica.Commits().Later())...)
 	return &Reporter{opts: opts, wake: wake, outdated: outdated, blackholes: blackholes{}, probeGaps: probeGaps{}}
@@ -79,7 +78,7 @@ func NewReporter(opts ReporterOptions) *Reporter {
 // SetStopping reports that this node should hold nothing because its daemon is stopping, or takes that back.
 func (r *Reporter) SetStopping(stopping bool) {
 	r.stopping.Store(stopping)
-	r.opts.Reports.Outdated.Notify()
+	loop.Wake(r.outdated, r.wake)
 }
 
 // restFactor is how long the Reporter rests after a report, as a multiple of the time that the report took. That is
@@ -105,7 +104,7 @@ func (r *Reporter) isOutdatedBy(view *state.State) bool {
 	switch me := view.Nodes[r.opts.Self.Node]; {
 	case view == r.view:
 		return false
-	case r.view == nil || me == nil || me.Leaving || view.Trust.Rotation != r.view.Trust.Rotation:
+	case r.view == nil || me == nil || me.Leaving:
 		return true
 	}
 	return !view.SharesPlacementInputs(r.view) || view.Voters.Index != r.view.Voters.Index
@@ -117,32 +116,30 @@ func (r *Reporter) isRepetitionDue() bool { return time.Since(r.sentAt) >= loop.
 // report composes a report, stores it for the local components, and sends it if that is due.
 func (r *Reporter) report() {
 	self := r.opts.Self
-	r.view = r.opts.Replica.View()
-	report := r.compose(r.view)
+	cluster := r.opts.Store.Cluster()
+	r.view = cluster.State
+	report := r.compose(cluster)
 
 	changed := false
 	if body := report.encode(); bytes.Equal(body, r.last.Body) {
-		r.opts.Reports.refresh(self.Node, self.Incarnation, r.last.Seq)
+		r.opts.Store.refresh(self.Node, self.Incarnation, r.last.Seq)
 	} else {
 		r.last = promise.ReportMessage{Node: self.Node, Incarnation: self.Incarnation, Seq: r.last.Seq + 1, Body: body}
-		changed = r.opts.Reports.put(self.Node, self.Incarnation, r.last.Seq, report)
+		changed = r.opts.Store.put(self.Node, r.last.Seq, report)
 	}
 	if changed || r.isRepetitionDue() {
 		r.sentAt = time.Now()
-		members := slices.Sorted(maps.Keys(r.view.Nodes))
-		r.opts.Peers.SendTo(slices.DeleteFunc(members, func(name string) bool { return name == self.Node }), r.last)
+		r.opts.Peers.SendReport(r.last)
 	}
 }
 
-func (r *Reporter) compose(view *state.State) Report {
+func (r *Reporter) compose(cluster Cluster) Report {
+	view := cluster.State
 	self := r.opts.Self
 	report := r.opts.Compose()
 	report.Applied = view.Index
 	report.Paused = view.Paused != nil
-	report.CommandVersion = state.CommandVersion
-	report.Disk.DataDirID = self.DataDirID
-	report.Disk.Incarnation = self.Incarnation
-	report.Disk.End = r.opts.Replica.LastPersisted()
+	report.Incarnation = self.Incarnation
 	if r.stopping.Load() {
 		report.Stopping = true
 		report.Unfit = "it stopped serving"
@@ -151,10 +148,9 @@ func (r *Reporter) compose(view *state.State) Report {
 		report.Unfit = "it cannot read its interfaces: " + err.Error()
 	}
 
-	now := r.opts.Clock.Now()
-	report.Blackholed = r.blackholed(view, now)
+	report.Blackholed = r.blackholed(cluster)
 	fitness := sync.OnceValue(func() placement.NodeHealth { return report.Health(view) })
-	report.Flaps = r.flaps.Update(view, self.Node, fitness, time.Duration(now))
+	report.Flaps = r.flaps.Update(view, self.Node, fitness, time.Duration(cluster.Now))
 	return report
 }
 
@@ -212,9 +208,11 @@ func masterOf(links map[string]vip.Interface, port vip.Interface) string {
 }
 
 // blackholed returns the groups that are or were unreachable on this node.
-func (r *Reporter) blackholed(view *state.State, now promise.Instant) map[string]Blackhole {
-	self := r.opts.Self.Node
-	reports := r.opts.Reports.Current()
+func (r *Reporter) blackholed(cluster Cluster) map[string]Blackhole {
+	view := cluster.State
+	self := cluster.Self
+	now := cluster.Now
+	reports := cluster.Current()
 	r.probeGaps.update(view, self, reports, now)
 	entries := r.blackholes.update(view, self, reports, now)
 	for name, entry := range entries {

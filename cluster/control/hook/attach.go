@@ -210,7 +210,7 @@ func (a *Attacher) runScript(ctx context.Context, g *state.Group, verb string) (
 		Args: slices.Concat(g.Attach.Args, []string{verb}),
 		Env:  groupEnv(a.opts.Node, g),
 	}
-	output, err := runScript(ctx, a.opts.Scripts, command, attachTimeout)
+	output, err := runScript(ctx, a.opts.Scripts.Exec, command, attachTimeout)
 	if err == nil {
 		return 0, nil
 	}

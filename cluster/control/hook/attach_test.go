@@ -74,7 +74,7 @@ func TestReleaseKillsTheAttachScript(t *testing.T) {
 	inCloud(t, 1, func(t *testing.T, c *cloud) {
 		var running context.Context
 		c.exec = func(ctx context.Context, command script.Command) (string, error) {
-			running = ctx //nolint:fatcontext // the test inspects it
+			running = ctx
 			return hang(ctx, command)
 		}
 		c.serve("web0")

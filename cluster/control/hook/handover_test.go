@@ -19,7 +19,7 @@ func TestHandoverScripts(t *testing.T) {
 		g.Prepare = &state.Hook{Path: "/promote", Args: []string{"now"}, Timeout: time.Second}
 		g.Release = &state.Hook{Path: "/demote", Timeout: time.Minute}
 		s := newScene(t)
-		h := Handover{Node: "a", Log: clustertest.Quiet(), Scripts: s, InFallback: func(string) bool { return false }}
+		h := Handover{Node: "a", Log: clustertest.Quiet(), Scripts: leasedScene{s}}
 
 		s.exec = func(_ context.Context, c script.Command) (string, error) {
 			env := []string{
@@ -27,7 +27,7 @@ func TestHandoverScripts(t *testing.T) {
 				"VIPD_HOOK=prepare", "VIPD_SERIAL=7",
 			}
 			clustertest.Diff(t, "command",
-				script.Command{Path: "/promote", Args: []string{"now"}, Env: env, Unconfined: true, Leased: true}, c)
+				script.Command{Path: "/promote", Args: []string{"now"}, Env: env, Unconfined: true}, c)
 			return "no database\n", errors.New("exit status 3")
 		}
 		clustertest.Diff(t, "failure", "/promote: exit status 3: no database", fmt.Sprint(h.Prepare(t.Context(), &g, 7)))
@@ -39,4 +39,14 @@ func TestHandoverScripts(t *testing.T) {
 		cancel()
 		clustertest.Diff(t, "cancelled", true, errors.Is(h.Prepare(ctx, &g, 7), context.Canceled))
 	})
+}
+
+// leasedScene runs scripts as if the node had a lease.
+type leasedScene struct{ *scene }
+
+func (s leasedScene) Prepare(ctx context.Context, _ string, c script.Command) (string, error) {
+	return s.Exec(ctx, c)
+}
+func (s leasedScene) Release(ctx context.Context, _ string, c script.Command) (string, error) {
+	return s.Exec(ctx, c)
 }

@@ -23,7 +23,7 @@ import (
 type notifyRunner struct {
 	opts    NotifierOptions
 	runs    *prometheus.CounterVec
-	ctx     context.Context //nolint:containedctx // cancelling it kills all scripts
+	ctx     context.Context
 	cancel  context.CancelFunc
 	workers sync.WaitGroup
 
@@ -178,7 +178,7 @@ func (r *notifyRunner) runAll(g *state.Group, t transition) string {
 // runOne runs one script. It returns how the script failed, or "".
 func (r *notifyRunner) runOne(g *state.Group, t transition, command script.Command) string {
 	start := time.Now()
-	output, err := runScript(r.ctx, r.opts.Scripts, command, g.Notify.Timeout)
+	output, err := runScript(r.ctx, r.opts.Scripts.Exec, command, g.Notify.Timeout)
 	log := r.opts.Log.With("group", g.Name, "state", string(t.role), "generation", t.generation,
 		"script", command.Path, "took", time.Since(start).Round(time.Millisecond), "output", output)
 	if err == nil {

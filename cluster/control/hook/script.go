@@ -25,11 +25,14 @@ type timeoutError time.Duration
 
 func (e timeoutError) Error() string { return fmt.Sprintf("timed out after %v", time.Duration(e)) }
 
+// execFunc runs a script, like [script.Runner.Exec].
+type execFunc func(context.Context, script.Command) (output string, err error)
+
 // runScript runs a script, and returns a timeoutError if it had to be killed.
-func runScript(ctx context.Context, runner script.Executor, c script.Command, timeout time.Duration) (string, error) {
+func runScript(ctx context.Context, exec execFunc, c script.Command, timeout time.Duration) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	output, err := runner.Exec(ctx, c)
+	output, err := exec(ctx, c)
 	if errors.Is(err, context.DeadlineExceeded) {
 		return output, timeoutError(timeout)
 	}

@@ -1,11 +1,5 @@
-// Package leader implements the Raft leader's duties, and the forwarding of commands to the leader.
+// Package leader carries out placement on the Raft leader, and decides which voter should lead.
 //
-// [Leadership] runs the duties for as long as this node leads:
-//
-//   - [Scheduler] declares nodes failed, and assigns groups and their successors.
-//   - [VoterSelection] makes Raft's configuration follow the cluster's members.
-//   - [Transfer] hands leadership to a better connected voter.
-//   - [Rotator] drives the rotation of the cluster secret.
-//
-// On every node, a [Proposer] gets commands into the log.
+//   - The [Scheduler] declares nodes failed, and assigns groups and their successors.
+//   - [Transfer] hands leadership to a better connected voter, or to any voter when the leader stops.
 package leader

@@ -24,10 +24,7 @@ func failedProcesses(
 	for _, name := range slices.Sorted(maps.Keys(view.Nodes)) {
 		node := view.Nodes[name]
 		process := state.Process{Node: name, Incarnation: node.Incarnation}
-		timeout := max(view.Profile.Lease, node.ExtendedLease) + view.Profile.Margin
-		if node.InDrill() {
-			timeout += node.Drill.Duration
-		}
+		timeout := view.Profile.Lease + view.Profile.Margin
 		if !node.Live() || process == self || sinceLastRenewal(name) < timeout {
 			continue
 		}
@@ -37,8 +34,8 @@ func failedProcesses(
 				votes++
 			}
 		}
-		// The other voters do not report a node that is leaving, restarting or in a drill, so the leader decides alone.
-		unreported := node.Leaving || node.ExtendedLease != 0 || node.InDrill()
+		// The other voters do not report a node that is leaving or restarting, so the leader decides alone.
+		unreported := node.Leaving || node.ExtendedLease != 0
 		if unreported || votes > len(view.Voters.Names)/2 {
 			failed = append(failed, process)
 		}

@@ -24,8 +24,7 @@ func TestFailedProcesses(t *testing.T) {
 		{"a learner does not count", nil, time.Hour, links{"d": {"d"}, "e": {"d"}}, nil},
 		{"d renewed recently at the leader", nil, timeout - 1, links{"b": {"d"}, "c": {"d"}}, nil},
 		{"d is not running", func(s *state.State) { s.Nodes["d"].Incarnation = "" }, time.Hour, links{"b": {"d"}}, nil},
-		{"d is in a restart-hold", extended, time.Minute, links{"b": {"d"}}, nil},
-		{"d's restart-hold has expired", extended, time.Minute + state.LAN.Margin, nil, nodes{"d"}},
+		{"d is in a restart-hold, and no voter reports it", extended, timeout, nil, nodes{"d"}},
 		{"d is leaving", func(s *state.State) { s.Nodes["d"].Leaving = true }, timeout, nil, nodes{"d"}},
 		{
 			"this node does not vote", func(s *state.State) { s.Voters.Names = nodes{"b", "c"} }, time.Hour,

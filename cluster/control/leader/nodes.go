@@ -1,19 +1,29 @@
 package leader
 
 import (
+	"slices"
+	"time"
+
 	"vipd/cluster/control/health"
 	"vipd/cluster/control/placement"
 	"vipd/cluster/core/lease"
 	"vipd/cluster/core/state"
-	"vipd/cluster/platform"
 )
+
+// Lease is the part of [lease.Manager] that this package uses.
+type Lease interface {
+	Status() lease.Status
+	VoterLongerThan(time.Duration) bool
+	SinceLastRenewal(node string) time.Duration
+}
 
 // Nodes judges the nodes by their health reports and by the lease renewals that this voter receives.
 type Nodes struct {
-	Self    state.Identity
-	Clock   platform.Clock
-	Reports *health.Reports
-	Lease   *lease.Manager
+	Self  state.Identity
+	Lease Lease
+	// MayHaveExtendedLease reports whether the lease of a node's restart-hold may still be running. The core refuses to
+	// declare such a node failed.
+	MayHaveExtendedLease func(node string) bool
 }
 
 // Failed returns the running processes whose renewals no longer reach a quorum.
@@ -23,31 +33,30 @@ type Nodes struct {
 //
 // The reports do count before this process has had any lease. When all hosts have new addresses, no node can acquire
 // one until the processes at the old addresses have been declared failed.
-func (n Nodes) Failed(view *state.State) []state.Process {
+func (n Nodes) Failed(cluster health.Cluster) []state.Process {
 	var udp health.Connectivity
 	status := n.Lease.Status()
 	neverHadLease := status.Expiry == 0
-	if neverHadLease || n.Clock.Now().Sub(status.AcquiredAt) > view.Profile.Lease {
-		udp = n.Reports.UDPUnreachable(view)
+	if neverHadLease || cluster.Now.Sub(status.AcquiredAt) > cluster.State.Profile.Lease {
+		udp = cluster.UDPUnreachable()
 	}
 	self := state.Process{Node: n.Self.Node, Incarnation: n.Self.Incarnation}
-	return failedProcesses(view, self, n.Lease.SinceLastRenewal, udp)
+	failed := failedProcesses(cluster.State, self, n.Lease.SinceLastRenewal, udp)
+	return slices.DeleteFunc(failed, func(p state.Process) bool { return n.MayHaveExtendedLease(p.Node) })
 }
 
 // Health returns the health of all nodes.
-func (n Nodes) Health(view *state.State) placement.Health {
-	return n.HealthIf(view, func(string, *health.Report) {})
-}
-
-// HealthIf returns the health that the nodes would have if change were applied to each report.
-func (n Nodes) HealthIf(view *state.State, change func(node string, report *health.Report)) placement.Health {
-	overdue := 2 * view.Profile.Renew // a single lost renewal is retried sooner
-	listening := n.Lease.VoterLongerThan(overdue)
-	suspect := func(node string) string {
-		if listening && n.Lease.SinceLastRenewal(node) > overdue {
-			return "it has missed lease renewals"
-		}
-		return ""
+func (n Nodes) Health(cluster health.Cluster) placement.Health {
+	all := cluster.Health()
+	overdue := 2 * cluster.State.Profile.Renew // a single lost renewal is retried sooner
+	if !n.Lease.VoterLongerThan(overdue) {
+		return all
 	}
-	return n.Reports.HealthWith(view, suspect, change)
+	for node, fitness := range all {
+		if n.Lease.SinceLastRenewal(node) > overdue {
+			fitness.Suspect = "it has missed lease renewals"
+			all[node] = fitness
+		}
+	}
+	return all
 }

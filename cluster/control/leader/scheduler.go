@@ -8,11 +8,11 @@ import (
 	"slices"
 	"time"
 
+	"vipd/cluster/control/health"
 	"vipd/cluster/control/placement"
 	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
-	"vipd/cluster/platform"
 )
 
 const (
@@ -26,17 +26,19 @@ const (
 
 // NodeHealth tells the scheduler how the nodes are. [Nodes] implements it.
 type NodeHealth interface {
-	Health(*state.State) placement.Health
+	Health(health.Cluster) placement.Health
 	// Failed returns the running processes that the leader should declare failed.
-	Failed(*state.State) []state.Process
+	Failed(health.Cluster) []state.Process
 }
 
 // SchedulerOptions configure a Scheduler.
 type SchedulerOptions struct {
-	Clock    platform.Clock
-	Log      *slog.Logger
-	Proposer *Proposer
-	Nodes    NodeHealth
+	Log     *slog.Logger
+	Health  *health.Store
+	Commits *loop.Topic // notified when the state changes
+	// Commit commits a command. It fails unless this node leads.
+	Commit func(context.Context, state.Command) error
+	Nodes  NodeHealth
 }
 
 // Scheduler records in the log which nodes have failed, which node should hold each group, and who is next in line.
@@ -58,7 +60,7 @@ type placementInputs struct {
 
 // NewScheduler returns a Scheduler. It starts nothing.
 func NewScheduler(o SchedulerOptions) *Scheduler {
-	return &Scheduler{SchedulerOptions: o, wake: loop.Subscribe(o.Proposer.Raft.Commits(), &o.Proposer.Reports.Changed)}
+	return &Scheduler{SchedulerOptions: o, wake: loop.Subscribe(o.Commits, &o.Health.Changed)}
 }
 
 // Run schedules until ctx ends. Call it each time this node becomes the leader.
@@ -72,14 +74,13 @@ func (s *Scheduler) Run(ctx context.Context) error {
 
 // step proposes the command that is due, if any, and returns the delay until the next step.
 func (s *Scheduler) step(ctx context.Context) time.Duration {
-	cmd, delay := s.decide(s.Proposer.Raft.View())
+	cmd, delay := s.decide(s.Health.Cluster())
 	if cmd == nil {
 		return delay
 	}
-	cmd.At = time.Now()
 	s.Log.Debug("scheduling", "command", cmd.Name(), "moves", cmd.Assign, "successors", cmd.SetSuccessors)
-	result, err := s.Proposer.appendToLog(ctx, *cmd)
-	if err = errors.Join(err, result.Err); err == nil {
+	err := s.Commit(ctx, *cmd)
+	if err == nil {
 		return 0 // one change may require another
 	}
 	if !errors.Is(err, state.ErrNotLeader) {
@@ -89,8 +90,9 @@ func (s *Scheduler) step(ctx context.Context) time.Duration {
 }
 
 // decide returns the one command that is due, or nil and the delay until the next decision.
-func (s *Scheduler) decide(view *state.State) (*state.Command, time.Duration) {
-	if failed := s.Nodes.Failed(view); len(failed) > 0 {
+func (s *Scheduler) decide(cluster health.Cluster) (*state.Command, time.Duration) {
+	view := cluster.State
+	if failed := s.Nodes.Failed(cluster); len(failed) > 0 {
 		for _, process := range failed {
 			s.Log.Info("node declared failed", "member", process.Node)
 		}
@@ -101,25 +103,25 @@ func (s *Scheduler) decide(view *state.State) (*state.Command, time.Duration) {
 		return &state.Command{SetPause: &state.SetPause{}}, 0
 	}
 	// Placing a thousand groups is expensive, so skip it while its inputs are unchanged.
-	inputs := placementInputs{view, s.Proposer.Reports.HealthVersion()}
+	inputs := placementInputs{view, cluster.HealthVersion}
 	if inputs.healthVersion == s.settled.healthVersion && view.SharesPlacementInputs(s.settled.view) {
 		s.settled = inputs
 		return nil, loop.UntilTick()
 	}
 
-	health := s.Nodes.Health(view)
-	now := s.Clock.Now()
-	plan := placement.Decide(view, health, time.Duration(now), s.preemptions)
+	fitness := s.Nodes.Health(cluster)
+	now := cluster.Now
+	plan := placement.Decide(view, fitness, time.Duration(now), s.preemptions)
 	s.preemptions = plan.Pending
-	graceLeft := s.deferOrphans(view, health.Starting(view), &plan, now)
+	graceLeft := s.deferOrphans(view, fitness.Starting(view), &plan, now)
 	if len(plan.Moves) > 0 {
 		return &state.Command{Assign: &state.Assign{Moves: plan.Moves}}, 0
 	}
-	if successors := placement.Successors(view, health); len(successors) > 0 {
+	if successors := placement.Successors(view, fitness); len(successors) > 0 {
 		return &state.Command{SetSuccessors: &state.SetSuccessors{Next: successors}}, 0
 	}
 
-	if plan.Next == 0 && graceLeft == 0 && !health.Unsettled(view) {
+	if plan.Next == 0 && graceLeft == 0 && !fitness.Unsettled(view) {
 		s.settled = inputs
 	}
 	delay := loop.UntilTick()

@@ -15,20 +15,31 @@ import (
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/internal/parttest"
 	"vipd/cluster/platform"
+	"vipd/e2e/poll"
 )
 
 // newTestScheduler returns the scheduler of node a, with a clock that the test advances.
 func newTestScheduler(raft *consensus.Node, nodes NodeHealth) (*Scheduler, *manualClock) {
 	clock := &manualClock{now: promise.Instant(time.Hour)}
-	o := SchedulerOptions{Clock: clock, Log: clustertest.Quiet(), Proposer: proposerOf("a", raft), Nodes: nodes}
-	return NewScheduler(o), clock
+	return NewScheduler(SchedulerOptions{
+		Log:     clustertest.Quiet(),
+		Health:  health.NewStore("a", clock, raft.View),
+		Commits: raft.Commits(),
+		Commit:  parttest.ProposerOf("a", raft).CommitHere,
+		Nodes:   nodes,
+	}), clock
+}
+
+// decideIn calls decide with the given state.
+func (s *Scheduler) decideIn(view *state.State) (*state.Command, time.Duration) {
+	return s.decide(s.Health.Cluster().Assuming(view, nil))
 }
 
 // healthyNodes reports every node as healthy, except that the listed processes have failed.
 type healthyNodes struct{ failed []state.Process }
 
-func (healthyNodes) Health(view *state.State) placement.Health { return healthy(view) }
-func (w *healthyNodes) Failed(*state.State) []state.Process    { return w.failed }
+func (healthyNodes) Health(c health.Cluster) placement.Health { return healthy(c.State) }
+func (w *healthyNodes) Failed(health.Cluster) []state.Process { return w.failed }
 
 type manualClock struct {
 	platform.Clock
@@ -60,7 +71,7 @@ func TestGroupsOfFailedNode(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			all := &healthyNodes{failed: []state.Process{clustertest.ProcessOf("b")}}
 			s, clock := newTestScheduler(clustertest.IdleRaft(t), all)
-			cmd, _ := s.decide(c.view)
+			cmd, _ := s.decideIn(c.view)
 			if cmd == nil || cmd.Ended == nil {
 				t.Fatalf("decide() = %+v, want an Ended command", cmd)
 			}
@@ -68,14 +79,14 @@ func TestGroupsOfFailedNode(t *testing.T) {
 			all.failed = nil
 			if c.waits {
 				for range 2 {
-					cmd, wait := s.decide(view)
+					cmd, wait := s.decideIn(view)
 					if cmd != nil || wait > orphanGrace {
 						t.Fatalf("decide() = %+v, %v; want no command, and a wait of at most %v", cmd, wait, orphanGrace)
 					}
 					clock.now = clock.now.Add(orphanGrace / 2)
 				}
 			}
-			if cmd, _ = s.decide(view); cmd == nil || cmd.Assign == nil {
+			if cmd, _ = s.decideIn(view); cmd == nil || cmd.Assign == nil {
 				t.Fatalf("decide() = %+v, want an Assign command", cmd)
 			}
 			clustertest.Diff(t, "holder", "a", clustertest.Grow(t, view, *cmd).Assignments["web"].Holder)
@@ -93,7 +104,7 @@ func TestLeaderAssignsBeforeSuccessorsAfterRestart(t *testing.T) {
 		state.Command{Ended: &state.Ended{Processes: []state.Process{clustertest.ProcessOf("b")}}})
 	s, clock := newTestScheduler(clustertest.IdleRaft(t), &healthyNodes{})
 	for began := clock.now; ; clock.now = clock.now.Add(10 * time.Millisecond) {
-		cmd, wait := s.decide(view)
+		cmd, wait := s.decideIn(view)
 		if cmd != nil && cmd.Assign != nil {
 			return
 		}
@@ -108,17 +119,17 @@ func TestSuccessorsFollowChanges(t *testing.T) {
 	t.Parallel()
 	a := clustertest.RaftOfOne(t)
 	for _, name := range []string{"b", "c"} {
-		mustCommit(t, a, state.Command{Join: &state.Join{Node: clustertest.NodeNamed(name)}},
+		clustertest.Commit(t, a, state.Command{Join: &state.Join{Node: clustertest.NodeNamed(name)}},
 			clustertest.StartedCommand(name))
 	}
 	g := clustertest.Group("web", "10.0.0.1/24")
 	g.Priorities = map[string]int{"a": 90, "b": 200}
-	mustCommit(t, a, clustertest.Groups(g))
+	clustertest.Commit(t, a, clustertest.Groups(g))
 	s, _ := newTestScheduler(a, &healthyNodes{})
 	settle(t, s)
 	web := a.View().Assignments["web"]
 	clustertest.Diff(t, "holder and successors", []string{"b", "c", "a"}, append([]string{web.Holder}, web.Next...))
-	mustCommit(t, a, state.Command{Drain: &state.Drain{Node: "c", On: true}})
+	clustertest.Commit(t, a, state.Command{Drain: &state.Drain{Node: "c", On: true}})
 	settle(t, s)
 	clustertest.Diff(t, "successors without c", []string{"a"}, a.View().Assignments["web"].Next)
 }
@@ -126,40 +137,30 @@ func TestSuccessorsFollowChanges(t *testing.T) {
 // settle runs a scheduler until nothing is due.
 func settle(t *testing.T, s *Scheduler) {
 	t.Helper()
-	clustertest.Eventually(t, "nothing is left to do", func() bool { return s.step(t.Context()) > proposalRetry })
-}
-
-// mustCommit commits commands, and fails the test if one is rejected.
-func mustCommit(t testing.TB, raft *consensus.Node, commands ...state.Command) {
-	t.Helper()
-	for _, cmd := range commands {
-		result, err := raft.Propose(t.Context(), cmd)
-		clustertest.Check(t, err)
-		clustertest.Check(t, result.Err)
-	}
+	poll.Until(t, "nothing is left to do", func() bool { return s.step(t.Context()) > proposalRetry })
 }
 
 // A fault that affects many groups causes one command, however often the scheduler is woken.
 func TestABurstIsOneDecision(t *testing.T) {
 	t.Parallel()
 	a := clustertest.RaftOfOne(t)
-	mustCommit(t, a, state.Command{Join: &state.Join{Node: clustertest.NodeNamed("b")}}, clustertest.StartedCommand("b"))
+	clustertest.Commit(t, a, state.Command{Join: &state.Join{Node: clustertest.NodeNamed("b")}}, clustertest.StartedCommand("b"))
 	var list []state.Group
 	for i := range 50 {
 		list = append(list, clustertest.Group(fmt.Sprintf("g%d", i), fmt.Sprintf("10.0.0.%d/24", i+1)))
 	}
-	mustCommit(t, a, clustertest.Groups(list...))
-	mustCommit(t, a, clustertest.Give(a.View(), "b", names(list)...))
+	clustertest.Commit(t, a, clustertest.Groups(list...))
+	clustertest.Commit(t, a, clustertest.Give(a.View(), "b", names(list)...))
 	nodes := &carrierLossNodes{groups: list}
 	c, _ := newTestScheduler(a, nodes)
 	clustertest.Runs(t, c.Run)
 	nodes.Store(true)
 	for i := range 1000 {
-		parttest.Deliver(t, c.Proposer.Reports, "b", health.Report{
+		parttest.Deliver(t, c.Health, "b", health.Report{
 			Interfaces: map[string]string{"eth0": fmt.Sprint("problem ", i)},
 		})
 	}
-	clustertest.Eventually(t, "a holds all groups", func() bool { return len(a.View().AssignedTo("a")) == len(list) })
+	poll.Until(t, "a holds all groups", func() bool { return len(a.View().AssignedTo("a")) == len(list) })
 	commands := map[time.Time]bool{} // identified by their timestamps
 	for _, assignment := range a.View().Assignments {
 		commands[assignment.Since] = true
@@ -174,7 +175,8 @@ type carrierLossNodes struct {
 	groups []state.Group
 }
 
-func (i *carrierLossNodes) Health(view *state.State) placement.Health {
+func (i *carrierLossNodes) Health(c health.Cluster) placement.Health {
+	view := c.State
 	h := healthy(view)
 	if !i.Load() {
 		return h
@@ -199,18 +201,18 @@ func names(list []state.Group) []string {
 func TestRepeatedlyFailingNodeFlaps(t *testing.T) {
 	t.Parallel()
 	a := clustertest.RaftOfOne(t)
-	mustCommit(t, a, state.Command{Join: &state.Join{Node: clustertest.NodeNamed("b")}})
+	clustertest.Commit(t, a, state.Command{Join: &state.Join{Node: clustertest.NodeNamed("b")}})
 	g := clustertest.Group("web", "10.0.0.1/24")
 	g.Priorities = map[string]int{"b": 200}
-	mustCommit(t, a, clustertest.Groups(g))
+	clustertest.Commit(t, a, clustertest.Groups(g))
 	all := &flappingNodes{}
 	s, clock := newTestScheduler(a, all)
 	holder := func() string { return a.View().Assignments["web"].Holder }
 	for range 2 {
-		mustCommit(t, a, clustertest.StartedCommand("b"))
+		clustertest.Commit(t, a, clustertest.StartedCommand("b"))
 		settle(t, s)
 		clustertest.Diff(t, "holder while b runs", "b", holder())
-		mustCommit(t, a, state.Command{
+		clustertest.Commit(t, a, state.Command{
 			Ended: &state.Ended{Processes: []state.Process{clustertest.ProcessOf("b")}, Failed: true},
 		})
 		settle(t, s)
@@ -218,7 +220,7 @@ func TestRepeatedlyFailingNodeFlaps(t *testing.T) {
 		settle(t, s)
 		clustertest.Diff(t, "holder after b failed", "a", holder())
 	}
-	mustCommit(t, a, clustertest.StartedCommand("b"))
+	clustertest.Commit(t, a, clustertest.StartedCommand("b"))
 	settle(t, s)
 	clustertest.Diff(t, "holder after b's second return", "a", holder())
 	clustertest.Diff(t, "flaps", []string{"web"}, all.flaps)
@@ -230,7 +232,8 @@ type flappingNodes struct {
 	flaps []string
 }
 
-func (f *flappingNodes) Health(view *state.State) placement.Health {
+func (f *flappingNodes) Health(c health.Cluster) placement.Health {
+	view := c.State
 	h := healthy(view)
 	b := h["b"]
 	f.flaps = new(placement.Flaps).Update(view, "b", func() placement.NodeHealth { return b }, 0)

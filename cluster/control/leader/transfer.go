@@ -10,22 +10,27 @@ import (
 	"sync"
 	"time"
 
-	"vipd/cluster/api"
 	"vipd/cluster/control/health"
 	"vipd/cluster/core/consensus"
 	"vipd/cluster/loop"
-	"vipd/cluster/platform"
 )
 
 const stepDownRetry = 50 * time.Millisecond
 
+// Raft is the part of [consensus.Node] that a [Transfer] uses.
+type Raft interface {
+	Leads() bool
+	LastPersisted() consensus.LogPosition
+	Transfer(ctx context.Context, voter string) error
+}
+
 // TransferOptions configure a Transfer.
 type TransferOptions struct {
-	Self    string // this node's name
-	Clock   platform.Clock
-	Log     *slog.Logger
-	Raft    *consensus.Node
-	Reports *health.Reports
+	Log    *slog.Logger
+	Raft   Raft
+	Health *health.Store
+	// LogEnd returns how far the log of another node reaches.
+	LogEnd func(node string) consensus.LogPosition
 	// SinceLastRenewal returns how long ago this voter last received a lease renewal from a node.
 	SinceLastRenewal func(node string) time.Duration
 }
@@ -43,14 +48,14 @@ type Transfer struct {
 func NewTransfer(o TransferOptions) *Transfer {
 	return &Transfer{
 		TransferOptions: o,
-		wake:            loop.Subscribe(&o.Reports.Changed),
+		wake:            loop.Subscribe(&o.Health.Changed),
 		attempted:       map[string]consensus.LogPosition{},
 	}
 }
 
 // StepDown returns once this node no longer leads, or if no other voter can take over.
-func (t *Transfer) StepDown(ctx context.Context, progress api.Progress) error {
-	if !t.Raft.Leads() || len(t.Raft.View().Voters.Names) < 2 {
+func (t *Transfer) StepDown(ctx context.Context, progress func(string)) error {
+	if !t.Raft.Leads() || len(t.Health.Cluster().State.Voters.Names) < 2 {
 		return nil
 	}
 	progress("transferring leadership")
@@ -68,9 +73,10 @@ func (t *Transfer) StepDown(ctx context.Context, progress api.Progress) error {
 // TransferToAny offers leadership to the other voters until one accepts, starting with the one that renewed last. A
 // witness comes after every host that has a lease. It returns false if there is no voter to offer it to.
 func (t *Transfer) TransferToAny(ctx context.Context) bool {
-	view := t.Raft.View()
+	cluster := t.Health.Cluster()
+	view := cluster.State
 	voters := slices.DeleteFunc(slices.Clone(view.Voters.Names), func(name string) bool {
-		return name == t.Self || t.Reports.IsStopping(name)
+		return name == cluster.Self || cluster.Report(name).Stopping
 	})
 	staleness := func(voter string) time.Duration {
 		if view.Nodes[voter].IsWitness() {
@@ -90,21 +96,22 @@ func (t *Transfer) TransferToAny(ctx context.Context) bool {
 // TransferToBestConnected transfers leadership whenever another voter is better connected than this one, until ctx
 // ends. A member that the leader cannot reach keeps its groups, but learns of no decision.
 func (t *Transfer) TransferToBestConnected(ctx context.Context) error {
-	policy := transferPolicy{self: t.Self}
+	policy := transferPolicy{self: t.Health.Cluster().Self}
 	loop.Run(ctx, t.wake, func() time.Duration {
-		view := t.Raft.View()
-		udp := t.Reports.UDPUnreachable(view)
+		cluster := t.Health.Cluster()
+		view := cluster.State
+		udp := cluster.UDPUnreachable()
 		// A dead member's last report is outdated, and a transfer to it would block commands until it timed out.
 		maps.DeleteFunc(udp, func(member string, _ []string) bool {
-			return member != t.Self && t.SinceLastRenewal(member) > view.Profile.Lease
+			return member != cluster.Self && t.SinceLastRenewal(member) > view.Profile.Lease
 		})
 		// Failures to connect matter only while they keep a restarted node from registering. Established connections
 		// still work, and the next leader might be unable to connect to this node.
 		var tcp health.Connectivity
-		if t.Reports.HasBlockedRegistration(view) {
-			tcp = t.Reports.TCPUnreachable(view)
+		if hasBlockedRegistration(cluster) {
+			tcp = cluster.TCPUnreachable()
 		}
-		target, delay := policy.next(t.Clock.Now(), view, udp, tcp)
+		target, delay := policy.next(cluster.Now, view, udp, tcp)
 		if target != "" {
 			t.Log.Warn("transferring leadership to a better connected voter",
 				"to", target, "udp_unreachable", udp.List(), "tcp_unreachable", tcp.List())
@@ -113,6 +120,19 @@ func (t *Transfer) TransferToBestConnected(ctx context.Context) error {
 		return delay
 	})
 	return nil
+}
+
+// hasBlockedRegistration reports whether a restarted node has not registered yet and cannot reach some peer by TCP.
+// Whether that node can register depends on who leads, and after a reboot it grants no leases until it has.
+func hasBlockedRegistration(cluster health.Cluster) bool {
+	for name, report := range cluster.Reports() {
+		node := cluster.State.Nodes[name]
+		isUnregistered := node != nil && node.Incarnation != report.Incarnation
+		if isUnregistered && cluster.IsCurrent(name) && len(report.TCPUnreachable) > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // transferTo transfers leadership to a voter, and reports whether that succeeded.
@@ -131,10 +151,10 @@ func (t *Transfer) transferTo(ctx context.Context, voter string) bool {
 // previous attempt, which Raft is then still working on. A second transfer would queue behind it, and this node would
 // accept no commands the next time it leads (github.com/hashicorp/raft/issues/696).
 func (t *Transfer) beginAttempt(voter string) bool {
-	report, _ := t.Reports.Of(voter)
+	logEnd := t.LogEnd(voter)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if previous, found := t.attempted[voter]; found && report.Disk.End.HasLost(previous) {
+	if previous, found := t.attempted[voter]; found && logEnd.HasLost(previous) {
 		return false
 	}
 	t.attempted[voter] = t.Raft.LastPersisted()

@@ -6,20 +6,21 @@ import (
 
 	"vipd/cluster/control/health"
 	"vipd/cluster/core/consensus"
+	"vipd/cluster/core/state"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/internal/parttest"
-	"vipd/cluster/platform"
+	"vipd/e2e/poll"
 )
 
 func TestStepDown(t *testing.T) {
 	t.Parallel()
 	a, b := clustertest.RaftOfTwo(t)
-	reports := parttest.Reports(a.View())
+	reports := parttest.Store(a.View())
 	transfer := newTestTransfer(a, reports)
 	messages := 0
 	clustertest.Check(t, transfer.StepDown(t.Context(), func(string) { messages++ }))
 	clustertest.Diff(t, "a leads", false, a.Leads())
-	clustertest.Eventually(t, "b leads", b.Leads)
+	poll.Until(t, "b leads", b.Leads)
 	clustertest.Check(t, transfer.StepDown(t.Context(), func(string) { messages++ }))
 	clustertest.Diff(t, "progress messages", 1, messages)
 }
@@ -28,7 +29,7 @@ func TestStepDown(t *testing.T) {
 func TestNoTransferToStoppingVoter(t *testing.T) {
 	t.Parallel()
 	a, _ := clustertest.RaftOfTwo(t)
-	reports := parttest.Reports(a.View())
+	reports := parttest.Store(a.View())
 	transfer := newTestTransfer(a, reports)
 	parttest.Deliver(t, reports, "b", health.Report{Stopping: true})
 	clustertest.Diff(t, "another voter is available", false, transfer.TransferToAny(t.Context()))
@@ -37,27 +38,35 @@ func TestNoTransferToStoppingVoter(t *testing.T) {
 func TestNoSecondTransferToLaggingVoter(t *testing.T) {
 	t.Parallel()
 	a, _ := clustertest.RaftOfTwo(t)
-	reports := parttest.Reports(a.View())
+	reports := parttest.Store(a.View())
 	transfer := newTestTransfer(a, reports)
 	now := a.LastPersisted()
 	transfer.attempted["b"] = now
-	parttest.Deliver(t, reports, "b", health.Report{
-		Disk: health.Disk{End: consensus.LogPosition{Term: now.Term, Index: now.Index - 1, CurrentTerm: now.CurrentTerm}},
-	})
+	logEnd := consensus.LogPosition{Term: now.Term, Index: now.Index - 1, CurrentTerm: now.CurrentTerm}
+	transfer.LogEnd = func(string) consensus.LogPosition { return logEnd }
 	clustertest.Diff(t, "transferred while b is behind", false, transfer.transferTo(t.Context(), "b"))
 	clustertest.Diff(t, "a leads", true, a.Leads())
-	parttest.Deliver(t, reports, "b", health.Report{Disk: health.Disk{End: now}})
+	logEnd = now
 	clustertest.Diff(t, "transferred", true, transfer.transferTo(t.Context(), "b"))
 }
 
+// A node that cannot reach a peer by TCP counts as blocked only while the state has not registered its process.
+func TestHasBlockedRegistration(t *testing.T) {
+	view := clustertest.ClusterOf(t, "a", "b", "c")
+	store := parttest.Store(view)
+	parttest.Deliver(t, store, "c", health.Report{TCPUnreachable: []string{"b"}})
+	clustertest.Diff(t, "while it is registered", false, hasBlockedRegistration(store.Cluster()))
+	view = clustertest.Grow(t, view, state.Command{Ended: &state.Ended{Processes: []state.Process{clustertest.ProcessOf("c")}}})
+	clustertest.Diff(t, "while it is not", true, hasBlockedRegistration(store.Cluster().Assuming(view, nil)))
+}
+
 // newTestTransfer returns the Transfer of node a, which has just received a renewal from every node.
-func newTestTransfer(raft *consensus.Node, reports *health.Reports) *Transfer {
+func newTestTransfer(raft *consensus.Node, reports *health.Store) *Transfer {
 	return NewTransfer(TransferOptions{
-		Self:             "a",
-		Clock:            platform.HostClock(),
 		Log:              clustertest.Quiet(),
 		Raft:             raft,
-		Reports:          reports,
+		Health:           reports,
+		LogEnd:           func(string) consensus.LogPosition { return raft.LastPersisted() },
 		SinceLastRenewal: func(string) time.Duration { return 0 },
 	})
 }

@@ -63,17 +63,13 @@ func evaluate(n *state.Node, h NodeHealth, g *state.Group) Candidate {
 		c.Damped = fmt.Sprintf("it lost %s twice within a minute, and is not preferred until it has been stable for %s",
 			g.Name, state.BriefDuration(DampingTime(g)))
 	}
-	if n.InDrill() {
-		c.OnlyFlapping = false
-		c.Damped = "a drill is rehearsing its failure"
-	}
 	if h.Incarnation != n.Incarnation {
 		c.Why = "it has not reported its health yet"
 		return c
 	}
 
 	adjust := h.Adjust[g.Name]
-	c.Priority = clampPriority(configured + adjust.By)
+	c.Priority = effectivePriority(g, n.Name, h)
 	c.HoldingPriority = clampPriority(configured + adjust.By - adjust.Mild)
 	c.Adjusted = adjust.Why
 	c.Deficit = adjust.Deficit
@@ -122,6 +118,11 @@ func exclusion(n *state.Node, h NodeHealth, g *state.Group) (cause state.Cause, 
 	return "", ""
 }
 
+// effectivePriority returns the priority with which a node of the given health competes for g.
+func effectivePriority(g *state.Group, node string, h NodeHealth) int {
+	return clampPriority(g.PriorityOn(node) + h.Adjust[g.Name].By)
+}
+
 // clampPriority limits an effective priority to 1..254, as keepalived does. No sum of weights can therefore make a node
 // ineligible (0) or a VRRP address owner (255).
 func clampPriority(priority int) int { return min(max(priority, 1), 254) }
@@ -129,9 +130,13 @@ func clampPriority(priority int) int { return min(max(priority, 1), 254) }
 // canPreempt reports whether c is in a position to take a group from a holder that may keep it.
 func (c Candidate) canPreempt() bool { return c.Eligible && c.Damped == "" }
 
-// outranks reports whether c is reason enough to move a group away from holder, leaving `balance` aside.
+// outranks is the rule of preemption. It reports whether c is reason enough to move a group away from holder, leaving
+// `balance` aside.
 func (c Candidate) outranks(holder Candidate) bool {
-	return c.canPreempt() && (c.ApartConflicts < holder.ApartConflicts || c.Priority > holder.HoldingPriority)
+	if c.ApartConflicts != holder.ApartConflicts {
+		return c.canPreempt() && c.ApartConflicts < holder.ApartConflicts
+	}
+	return c.canPreempt() && c.Priority > holder.HoldingPriority
 }
 
 // removalReason returns why the holder c must give up its group, given the best candidate. The cause is empty if c may

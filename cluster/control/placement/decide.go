@@ -113,11 +113,7 @@ func (d *decider) decideSet(set []*state.Group) {
 	if d.obviouslyStays(set, holders) || d.awaitsReports(set) {
 		return
 	}
-	sorted := 1
-	if slices.ContainsFunc(set, func(g *state.Group) bool { return g.Balance }) {
-		sorted = len(d.holders.nodes) // rebalance needs the complete order.
-	}
-	ranking := d.holders.rank(d.state, d.health, set[0], sorted)
+	ranking := d.rank(set)
 	i := slices.IndexFunc(ranking, func(c Candidate) bool { return len(holders) == 1 && c.Node == holders[0] })
 	if i < 0 || ranking[i].removalReason(ranking[0]).Cause != "" {
 		d.reassign(set, ranking)
@@ -132,6 +128,15 @@ func (d *decider) decideSet(set []*state.Group) {
 	}
 }
 
+// rank returns the candidates for a set, sorted as far as a decision needs. The result is valid until the next call.
+func (d *decider) rank(set []*state.Group) []Candidate {
+	sorted := 1
+	if slices.ContainsFunc(set, func(g *state.Group) bool { return g.Balance }) {
+		sorted = len(d.holders.nodes) // rebalance needs the complete order.
+	}
+	return d.holders.rank(d.state, d.health, set[0], sorted)
+}
+
 // obviouslyStays is a fast path that avoids ranking all nodes for the typical group, whose holder is healthy and cannot
 // be preempted.
 func (d *decider) obviouslyStays(set []*state.Group, holders []string) bool {
@@ -144,10 +149,11 @@ func (d *decider) obviouslyStays(set []*state.Group, holders []string) bool {
 	if !holder.MayKeep || holder.Refused {
 		return false
 	}
-	hasHigherPriority := func(node string) bool {
-		return clampPriority(g.PriorityOn(node)+d.health[node].Adjust[g.Name].By) > holder.HoldingPriority
+	mightOutrank := func(node string) bool {
+		atBest := Candidate{Eligible: true, Priority: effectivePriority(g, node, d.health[node])}
+		return atBest.outranks(holder)
 	}
-	return !g.Preempt || !slices.ContainsFunc(d.holders.nodes, hasHigherPriority)
+	return !g.Preempt || !slices.ContainsFunc(d.holders.nodes, mightOutrank)
 }
 
 // awaitsReports reports whether a new set must wait for some node to report on it. Without the wait, the first node to
@@ -201,51 +207,59 @@ func (d *decider) reassignReason(set []*state.Group, ranking []Candidate) state.
 
 // preemption returns the move that takes a set from a holder that could keep it. To is empty if the set stays.
 //
-// Every group of the set must allow preemption, and the longest preempt_delay applies. A holder that an operator chose
-// keeps the set until it becomes less healthy than it was at that time.
+// A holder that an operator chose keeps the set until it becomes less healthy than it was at that time.
 func (d *decider) preemption(set []*state.Group, holder Candidate, ranking []Candidate) state.Move {
 	for _, g := range set {
-		a := d.state.Assignments[g.Name]
-		pinned := a.Pinned && holder.Deficit <= a.Deficit
-		if !g.Preempt || pinned {
+		if a := d.state.Assignments[g.Name]; a.Pinned && holder.Deficit <= a.Deficit {
 			return state.Move{}
 		}
 	}
-	slowest := slices.MaxFunc(set, func(a, b *state.Group) int { return cmp.Compare(a.PreemptDelay, b.PreemptDelay) })
-	move := d.improvement(slowest, holder, ranking, len(set))
-	if move.To == "" || d.delayPreemption(slowest, move.To) {
+	move := d.improvement(set, holder, ranking)
+	if move.To == "" || d.delayPreemption(slowestOf(set), move.To) {
 		return state.Move{}
 	}
 	return move
 }
 
-// improvement returns a move from holder to a better node, for a set of the given size. To is empty if no node is
-// better.
+// slowestOf returns the group of a set with the longest preempt_delay. That delay applies to the whole set.
+func slowestOf(set []*state.Group) *state.Group {
+	return slices.MaxFunc(set, func(a, b *state.Group) int { return cmp.Compare(a.PreemptDelay, b.PreemptDelay) })
+}
+
+// improvement returns a move of a set from holder to a better node. To is empty if no node is better, or if some group
+// of the set does not allow preemption.
 //
 // Each such move reduces `apart` conflicts, or else raises the priority, or else evens out the load. A sequence of them
 // therefore terminates.
-func (d *decider) improvement(g *state.Group, holder Candidate, ranking []Candidate, size int) state.Move {
+func (d *decider) improvement(set []*state.Group, holder Candidate, ranking []Candidate) state.Move {
 	best := ranking[0]
+	g := slowestOf(set)
 	switch {
-	case !best.canPreempt():
-	case best.ApartConflicts < holder.ApartConflicts:
-		return state.Move{To: best.Node, Reason: state.Reason{Cause: state.ForApart, Node: holder.Node}}
-	case best.Priority > holder.HoldingPriority:
-		reason := state.Reason{
-			Cause:       state.ForPriority,
-			Node:        holder.Node,
-			Priority:    best.Priority,
-			OldPriority: holder.HoldingPriority,
-		}
-		if holder.HoldingPriority != g.PriorityOn(holder.Node) {
-			reason.Detail = holder.Adjusted
-		}
-		wouldKeepIfHealthy := best.Priority <= holder.HoldingPriority+holder.Deficit
-		return state.Move{To: best.Node, Reason: reason, Fault: wouldKeepIfHealthy}
-	case g.Balance:
-		return d.rebalance(holder, ranking, size)
+	case slices.ContainsFunc(set, func(g *state.Group) bool { return !g.Preempt }):
+	case best.outranks(holder):
+		return moveToBetter(g, holder, best)
+	case best.canPreempt() && g.Balance:
+		return d.rebalance(holder, ranking, len(set))
 	}
 	return state.Move{}
+}
+
+// moveToBetter returns the move of g to a node that outranks its holder, with the reason.
+func moveToBetter(g *state.Group, holder, better Candidate) state.Move {
+	if better.ApartConflicts < holder.ApartConflicts {
+		return state.Move{To: better.Node, Reason: state.Reason{Cause: state.ForApart, Node: holder.Node}}
+	}
+	reason := state.Reason{
+		Cause:       state.ForPriority,
+		Node:        holder.Node,
+		Priority:    better.Priority,
+		OldPriority: holder.HoldingPriority,
+	}
+	if holder.HoldingPriority != g.PriorityOn(holder.Node) {
+		reason.Detail = holder.Adjusted
+	}
+	wouldKeepIfHealthy := better.Priority <= holder.HoldingPriority+holder.Deficit
+	return state.Move{To: better.Node, Reason: reason, Fault: wouldKeepIfHealthy}
 }
 
 // rebalance returns a move to a node that is as good as the holder and would, after the move, still hold fewer groups

@@ -282,7 +282,7 @@ func TestPinnedGroup(t *testing.T) {
 				t.Errorf("got %q, want %q", got, tt.want)
 			}
 			g := c.Groups["web"]
-			got := Preferred(g, c.Assignments["web"], Rank(c.State, c.health, g, HoldersOf(c.State)))
+			got := Preferred(c.State, c.health, g, HoldersOf(c.State))
 			if got != tt.preferred {
 				t.Errorf("%q is preferred, want %q", got, tt.preferred)
 			}

@@ -8,16 +8,13 @@ import (
 	"vipd/cluster/core/state"
 )
 
-// DefaultDamping is the damping time of a group that does not set one.
-const DefaultDamping = time.Minute
-
 // maxFlaps limits the result of [Flaps.Update] so that a health report fits in a datagram.
 const maxFlaps = 64
 
 // DampingTime returns how long a flapping node must be stable before it is preferred for g again. 0 disables damping.
 func DampingTime(g *state.Group) time.Duration {
 	if g.Damping == nil {
-		return DefaultDamping
+		return state.DefaultDamping
 	}
 	return *g.Damping
 }

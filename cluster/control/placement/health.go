@@ -78,11 +78,12 @@ func (h Health) Unsettled(s *state.State) bool {
 	return false
 }
 
-// Starting reports whether reports arrive from a daemon that has not registered in the replicated state yet.
+// Starting reports whether a daemon may be about to register in the replicated state: its reports arrive already, or no
+// report has arrived at all, as right after a restart of the whole cluster.
 func (h Health) Starting(s *state.State) bool {
 	for name, n := range s.Nodes {
 		reported := h[name]
-		unregistered := reported.Incarnation != "" && reported.Incarnation != n.Incarnation
+		unregistered := !n.Live() || (reported.Incarnation != "" && reported.Incarnation != n.Incarnation)
 		if unregistered && reported.Suspect == "" && !reported.Stopping {
 			return true
 		}

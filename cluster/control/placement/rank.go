@@ -34,16 +34,6 @@ func RankBest(s *state.State, h Health, g *state.Group, p *Holders, n int) (rank
 	return ranking, others
 }
 
-// Preferred returns the node that would preempt the holder if an operator had not pinned the group. It returns "" if
-// the group is not pinned or would stay anyway.
-func Preferred(g *state.Group, a *state.Assignment, ranking []Candidate) string {
-	i := slices.IndexFunc(ranking, func(c Candidate) bool { return c.Node == a.Holder })
-	if i >= 0 && a.Pinned && g.Preempt && ranking[0].outranks(ranking[i]) {
-		return ranking[0].Node
-	}
-	return ""
-}
-
 // rankEntry is a candidate together with the values that break ties.
 type rankEntry struct {
 	Candidate

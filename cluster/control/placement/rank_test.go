@@ -39,6 +39,9 @@ func TestApart(t *testing.T) {
 			newCluster(3).group("a", "", apart(110, 100, 90)).group("b", "", apart(110, 100, 90)),
 			"a>n1 new group; best priority is 110\nb>n2 new group; best priority is 100"},
 		{"separated groups stay", newCluster(2).group("a", "n1", apart(90, 110)).group("b", "n2", apart(110, 90)), ""},
+		{"a late report is no reason to bring groups together",
+			newCluster(2).group("a", "n1", apart(110, 100)).group("b", "n2", apart(110, 100)).
+				withHealth("n2", func(h *NodeHealth) { h.Suspect = "late" }), ""},
 		{"a single node holds both",
 			newCluster(1).group("a", "n1", apart()).group("b", "", apart()), "b>n1 new group; best priority is 100"},
 		{"the group that gains most moves to a second node",

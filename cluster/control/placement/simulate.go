@@ -26,12 +26,34 @@ type Outcome struct {
 // Delays elapse instantly and health stays constant. With hundreds of groups a simulation can take seconds, so it stops
 // with an error when ctx is cancelled.
 func Simulate(ctx context.Context, before, s *state.State, h Health) ([]Outcome, error) {
+	after, lastMove, err := decideUntilStable(ctx, s, h)
+	if err != nil {
+		return nil, err
+	}
+	return netOutcomes(before, after, h, lastMove), nil
+}
+
+// Rehearse predicts what happens if a node fails and returns. It lists the moves during the failure and the moves after
+// the return, each like [Simulate].
+func Rehearse(ctx context.Context, s *state.State, h Health, node string) (during, afterwards []Outcome, err error) {
+	failed, lastMove, err := decideUntilStable(ctx, IfFailed(s, node), h)
+	if err != nil {
+		return nil, nil, err
+	}
+	returned := *failed
+	returned.Nodes = s.Nodes
+	afterwards, err = Simulate(ctx, failed, &returned, h)
+	return netOutcomes(s, failed, h, lastMove), afterwards, err
+}
+
+// decideUntilStable returns the state in which Decide has nothing left to do, and the last move of each group on the way there.
+func decideUntilStable(ctx context.Context, s *state.State, h Health) (*state.State, map[string]Outcome, error) {
 	lastMove := map[string]Outcome{}
 	var now time.Duration
 	var pending PendingPreemptions
 	for range 4*len(s.Groups) + 4 { // No group moves or waits more than a few times.
 		if ctx.Err() != nil {
-			return nil, fmt.Errorf("simulate: %w", context.Cause(ctx))
+			return nil, nil, fmt.Errorf("simulate: %w", context.Cause(ctx))
 		}
 		plan := Decide(s, h, now, pending)
 		pending = plan.Pending
@@ -49,7 +71,7 @@ func Simulate(ctx context.Context, before, s *state.State, h Health) ([]Outcome,
 		}
 		s, _ = s.Apply(s.Index, state.Command{Assign: &state.Assign{Moves: plan.Moves}})
 	}
-	return netOutcomes(before, s, h, lastMove), nil
+	return s, lastMove, nil
 }
 
 // netOutcomes compares the holders in two states, and explains each difference by the group's last move.

@@ -19,12 +19,12 @@ func Successors(s *state.State, h Health) map[string][]string {
 	}
 	changed := map[string][]string{}
 	holders := HoldersOf(s)
-	for holder, n := range s.Nodes {
+	for holder := range s.Nodes {
 		held := s.AssignedTo(holder)
 		if len(held) == 0 {
 			continue
 		}
-		targets := failoverTargets(s, h, n, held)
+		targets := Targets(IfFailed(s, holder), h, held)
 		for _, group := range held {
 			first := targets[group]
 			var candidates []string
@@ -42,22 +42,6 @@ func Successors(s *state.State, h Health) map[string][]string {
 		}
 	}
 	return changed
-}
-
-// failoverTargets returns the node to which each of the held groups would move if n failed.
-func failoverTargets(s *state.State, h Health, n *state.Node, held []string) map[string]string {
-	targets := map[string]string{}
-	if !n.Live() {
-		return targets
-	}
-	failure := &state.Ended{Failed: true, Processes: []state.Process{{Node: n.Name, Incarnation: n.Incarnation}}}
-	after, _ := s.Apply(s.Index, state.Command{Ended: failure})
-	for _, m := range decide(after, h, 0, nil, slices.Clone(held)).Moves {
-		for _, g := range m.Groups {
-			targets[g.Group] = m.To
-		}
-	}
-	return targets
 }
 
 // isUpToDate reports whether a list of successors starts with the best candidate and is filled with other candidates.

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"vipd/cluster/control/health"
-	"vipd/cluster/core/consensus"
 	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
 	"vipd/cluster/platform"
@@ -37,8 +36,7 @@ type SegmentOptions struct {
 	Node      string // the name of this node
 	ClusterID string // hellos of other clusters are ignored
 	Log       *slog.Logger
-	Replica   consensus.Replica
-	Reports   *health.Reports
+	Health    *health.Store
 	Kernel    SegmentKernel
 	// OnChange is called when the result of Segment.Status has changed. It must not block.
 	OnChange func()
@@ -104,19 +102,18 @@ func (s *Segment) Run(ctx context.Context) error {
 }
 
 func (s *Segment) step(ctx context.Context, now time.Time) {
-	view := s.opts.Replica.View()
-	s.updatePorts(now, view)
+	cluster := s.opts.Health.Cluster()
+	s.updatePorts(now, cluster)
 	var tied []*port
 	for _, p := range s.ports {
-		if s.sendHello(p) && s.evaluateHellos(now, p) {
+		if s.sendHello(p) && s.evaluateHellos(now, cluster, p) {
 			tied = append(tied, p)
 		}
 	}
 	if len(tied) > 0 {
-		reports := s.opts.Reports.Current()
 		var tests sync.WaitGroup // all VLANs of a failed port are tied at once
 		for _, p := range tied {
-			tests.Go(func() { s.breakTie(ctx, now, view, reports, p) })
+			tests.Go(func() { s.breakTie(ctx, now, cluster, p) })
 		}
 		tests.Wait()
 	}
@@ -124,11 +121,11 @@ func (s *Segment) step(ctx context.Context, now time.Time) {
 }
 
 // updatePorts opens a port on each interface where this node should exchange hellos, and closes all others.
-func (s *Segment) updatePorts(now time.Time, view *state.State) {
-	own, _ := s.opts.Reports.Of(s.opts.Node)
+func (s *Segment) updatePorts(now time.Time, cluster health.Cluster) {
+	own := cluster.Own()
 	wanted := func(iface string) bool {
 		problem, reported := own.Interfaces[iface]
-		return reported && problem == "" && view.Catalog().Probed[iface] && s.opts.Reports.SharesMAC(iface) == ""
+		return reported && problem == "" && cluster.State.Catalog().Probed[iface] && cluster.SharesMAC(iface) == ""
 	}
 	for iface := range s.ports {
 		if !wanted(iface) {
@@ -137,7 +134,7 @@ func (s *Segment) updatePorts(now time.Time, view *state.State) {
 	}
 	for iface := range own.Interfaces {
 		// Until all peers have reported on the interface, one of them may turn out to have the same MAC address.
-		if s.ports[iface] != nil || !wanted(iface) || !s.opts.Reports.AllReportOn(view, iface) {
+		if s.ports[iface] != nil || !wanted(iface) || !allReportOn(cluster, iface) {
 			continue
 		}
 		socket, err := s.opts.Kernel.OpenHelloSocket(iface)
@@ -147,6 +144,31 @@ func (s *Segment) updatePorts(now time.Time, view *state.State) {
 		}
 		s.ports[iface] = newPort(iface, socket, now)
 	}
+}
+
+// allReportOn reports whether every live host has reported the state of an interface. A witness holds nothing, and may be
+// far away.
+func allReportOn(cluster health.Cluster, iface string) bool {
+	for name, node := range cluster.State.Nodes {
+		if _, reported := cluster.Report(name).Interfaces[iface]; !reported && node.Live() && !node.IsWitness() {
+			return false
+		}
+	}
+	return true
+}
+
+// segmentOn returns the segment of the live nodes that exchange hellos on an interface. It omits nodes with a
+// restart-hold, which may be restarting.
+func segmentOn(cluster health.Cluster, iface string) health.Segment {
+	segment := health.Segment{}
+	for name, report := range cluster.Reports() {
+		node := cluster.State.Nodes[name]
+		missing, listens := report.MissingHellos[iface]
+		if listens && cluster.IsCurrent(name) && node.Live() && node.ExtendedLease == 0 {
+			segment[name] = missing
+		}
+	}
+	return segment
 }
 
 func (s *Segment) closePort(iface string) {
@@ -169,13 +191,13 @@ func (s *Segment) sendHello(p *port) bool {
 
 // evaluateHellos updates a port from the hellos that it received and those that the peers report as missing. It returns
 // true if the hellos cannot tell whether the port works.
-func (s *Segment) evaluateHellos(now time.Time, p *port) (tied bool) {
+func (s *Segment) evaluateHellos(now time.Time, cluster health.Cluster, p *port) (tied bool) {
 	for _, hello := range p.socket.Receive() {
-		if cluster, peer, ok := strings.Cut(string(hello), "\n"); ok && cluster == s.opts.ClusterID {
+		if id, peer, ok := strings.Cut(string(hello), "\n"); ok && id == s.opts.ClusterID {
 			p.lastHello[peer] = now
 		}
 	}
-	segment := s.opts.Reports.MissingHellos(p.iface)
+	segment := segmentOn(cluster, p.iface)
 	delete(segment, s.opts.Node)
 	p.updateMissing(now, slices.Sorted(maps.Keys(segment)))
 	segment[s.opts.Node] = p.missing
@@ -196,20 +218,18 @@ func (s *Segment) evaluateHellos(now time.Time, p *port) (tied bool) {
 }
 
 // breakTie probes hosts outside the cluster through a port, and compares the result with those of the peers.
-func (s *Segment) breakTie(
-	ctx context.Context, now time.Time, view *state.State, reports map[string]health.Report, p *port,
-) {
+func (s *Segment) breakTie(ctx context.Context, now time.Time, cluster health.Cluster, p *port) {
 	if p.tie == nil {
 		p.tie = &tie{since: now}
 	}
-	peers := peerTests(view, reports, s.opts.Node, p.iface)
+	peers := peerTests(cluster.State, cluster.Current(), s.opts.Node, p.iface)
 	if !p.tie.isDue(now, peers) {
 		return
 	}
 	if !p.tie.test.Reached {
-		p.tie.remember(s.neighbors(view, reports[s.opts.Node], p.iface))
+		p.tie.remember(s.neighbors(cluster.State, cluster.Own(), p.iface))
 	}
-	p.tie.record(now, s.firstToReply(ctx, view, p.iface, p.tie.targets(peers)))
+	p.tie.record(now, s.firstToReply(ctx, cluster, p.iface, p.tie.targets(peers)))
 
 	switch {
 	case p.tie.test.Reached:
@@ -266,10 +286,10 @@ func (s *Segment) neighbors(view *state.State, own health.Report, iface string) 
 
 // firstToReply probes all targets once, and returns the first one for which a host outside the cluster replies. It
 // returns the zero Addr if there is none.
-func (s *Segment) firstToReply(ctx context.Context, view *state.State, iface string, targets []netip.Addr) netip.Addr {
-	members := s.opts.Reports.MACs()
+func (s *Segment) firstToReply(ctx context.Context, cluster health.Cluster, iface string, targets []netip.Addr) netip.Addr {
+	members := cluster.MACs()
 	for _, family := range byFamily(targets) {
-		replies, err := s.opts.Kernel.Resolve(ctx, iface, family, view.VirtualAddresses(), replyTimeout)
+		replies, err := s.opts.Kernel.Resolve(ctx, iface, family, cluster.State.VirtualAddresses(), replyTimeout)
 		if err != nil {
 			s.opts.Log.Debug("cannot probe neighbours", "interface", iface, "error", err)
 		}

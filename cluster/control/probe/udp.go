@@ -91,9 +91,6 @@ func (p *UDP) update(view *state.State, now promise.Instant, messages []promise.
 
 // expects reports whether this node and peer exchange lease renewals. Two learners do not.
 func (p *UDP) expects(view *state.State, peer string) bool {
-	if view.Nodes[peer].InDrill() || view.Nodes[p.opts.Node].InDrill() {
-		return false // the drill suppresses renewals, and with them their acknowledgements
-	}
 	return isTarget(view, p.opts.Node, peer) && (view.Votes(p.opts.Node) || view.Votes(peer))
 }
 

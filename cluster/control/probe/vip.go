@@ -54,7 +54,7 @@ type VIPOptions struct {
 	Node    string // the name of this node
 	Log     *slog.Logger
 	Replica consensus.Replica
-	Reports *health.Reports
+	Health  *health.Store
 	Kernel  VIPKernel
 	// OnChange is called when the result of VIP.Failures has changed. It must not block.
 	OnChange func()
@@ -91,7 +91,7 @@ type probeState struct {
 func NewVIP(opts VIPOptions) *VIP {
 	return &VIP{
 		opts:       opts,
-		changed:    loop.Subscribe(opts.Replica.Commits(), &opts.Reports.Changed),
+		changed:    loop.Subscribe(opts.Replica.Commits(), &opts.Health.Changed),
 		sendFailed: map[channel]bool{},
 		pinged:     map[pingTarget]bool{},
 	}
@@ -109,7 +109,7 @@ func (p *VIP) Run(ctx context.Context) error {
 	for loop.Sleep(ctx, loop.UntilTick()) {
 		now := time.Now()
 		if loop.Woken(p.changed) || p.anyDue(now) {
-			p.step(ctx, now, p.opts.Replica.View(), p.opts.Reports.Current())
+			p.step(ctx, now, p.opts.Health.Cluster())
 		}
 	}
 	return nil
@@ -124,11 +124,12 @@ func (p *VIP) anyDue(now time.Time) bool {
 	return false
 }
 
-func (p *VIP) step(ctx context.Context, now time.Time, view *state.State, reports map[string]health.Report) {
+func (p *VIP) step(ctx context.Context, now time.Time, cluster health.Cluster) {
+	reports := cluster.Current()
 	began := time.Now()
-	p.updateTargets(now, assignedPaths(view, reports, p.opts.Node))
+	p.updateTargets(now, assignedPaths(cluster.State, reports, p.opts.Node))
 	for on, ips := range p.due(now) {
-		p.probe(ctx, now, view, reports, on, ips)
+		p.probe(ctx, now, cluster, reports, on, ips)
 	}
 	if ctx.Err() == nil {
 		p.publish(now.Add(time.Since(began))) // failing probes take most of a tick
@@ -191,10 +192,11 @@ func (p *VIP) due(now time.Time) map[path][]netip.Addr {
 
 // probe probes addresses that share a path, and records the results.
 func (p *VIP) probe(
-	ctx context.Context, now time.Time, view *state.State, reports map[string]health.Report, on path, ips []netip.Addr,
+	ctx context.Context, now time.Time, cluster health.Cluster, reports map[string]health.Report, on path, ips []netip.Addr,
 ) {
+	view := cluster.State
 	replies := p.resolve(ctx, view, on.iface, ips)
-	expected := p.opts.Reports.MACs()
+	expected := cluster.MACs()
 	replied := func(ip netip.Addr) bool { return health.ContainsMAC(expected, replies[ip]) }
 
 	holderReachable := true

@@ -84,7 +84,7 @@ func TestVIPProbeResults(t *testing.T) {
 		for _, seen := range tt.seen {
 			kernel.hosts = seen
 			now = now.Add(vipInterval)
-			p.step(t.Context(), now, view, p.opts.Reports.Current())
+			p.step(t.Context(), now, p.opts.Health.Cluster().Assuming(view, nil))
 		}
 		got, failed := p.Failures()[netip.MustParseAddr(web)]
 		if tt.want != nil {
@@ -108,7 +108,7 @@ func TestPingsThatStopAreReported(t *testing.T) {
 	p, view := proberOf(t, kernel, clustertest.Group("web", web+"/24"))
 	now := clustertest.At
 	for range 1 + vipFailureThreshold {
-		p.step(t.Context(), now, view, p.opts.Reports.Current())
+		p.step(t.Context(), now, p.opts.Health.Cluster().Assuming(view, nil))
 		kernel.pings = ""
 		now = now.Add(vipInterval)
 	}
@@ -122,7 +122,7 @@ func proberOf(t *testing.T, kernel VIPKernel, group state.Group) (*VIP, *state.S
 	view := clustertest.Grow(t, clustertest.ClusterOf(t, "a", "b", "c"), clustertest.Groups(group))
 	view.Nodes["a"].Address = "10.0.0.11:1"
 	replica := clustertest.ReplicaOf(view)
-	reports := health.NewReports(state.Identity{Node: "b"}, platform.HostClock(), replica)
+	reports := health.NewStore("b", platform.HostClock(), replica.View)
 	for i, node := range []string{"a", "b", "c"} {
 		report := health.Report{
 			Interfaces:    map[string]string{"eth0": ""},
@@ -137,7 +137,7 @@ func proberOf(t *testing.T, kernel VIPKernel, group state.Group) (*VIP, *state.S
 		reports.Receive(promise.ReportMessage{Node: node, Seq: 1, Body: body})
 	}
 	opts := VIPOptions{
-		Node: "b", Log: clustertest.Quiet(), Replica: replica, Reports: reports, Kernel: kernel, OnChange: func() {},
+		Node: "b", Log: clustertest.Quiet(), Replica: replica, Health: reports, Kernel: kernel, OnChange: func() {},
 	}
 	return NewVIP(opts), view
 }
@@ -151,7 +151,7 @@ func TestManyFailingAddressesAreAllProbed(t *testing.T) {
 	}
 	p, view := proberOf(t, clientsNetwork{}, clustertest.Group("web", addresses...))
 	for tick := range 4 * 3 * vipFailureThreshold {
-		p.step(t.Context(), clustertest.At.Add(time.Duration(tick)*loop.Tick), view, p.opts.Reports.Current())
+		p.step(t.Context(), clustertest.At.Add(time.Duration(tick)*loop.Tick), p.opts.Health.Cluster().Assuming(view, nil))
 	}
 	for i := range maxReportedFailures {
 		if _, failed := p.Failures()[netip.AddrFrom4([4]byte{10, 0, 1, byte(i)})]; !failed {

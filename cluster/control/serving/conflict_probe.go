@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"vipd/cluster/core/consensus"
-	"vipd/cluster/core/lease"
 	"vipd/cluster/loop"
 )
 
@@ -31,8 +30,10 @@ type ProbeFunc func(
 type ConflictProbeOptions struct {
 	Log     *slog.Logger
 	Replica consensus.Replica
-	Gate    *lease.Gate
-	Probe   ProbeFunc
+	Gate    Gate
+	// GateChanged is notified when the granted addresses change.
+	GateChanged *loop.Topic
+	Probe       ProbeFunc
 	// MemberMACs returns the MAC addresses of all members.
 	MemberMACs func() []net.HardwareAddr
 	// MarkUsed tells the lease that addresses are no longer vacant, so that the reconciler serves them.
@@ -54,7 +55,7 @@ type ConflictProbe struct {
 
 // NewConflictProbe returns a ConflictProbe that sends nothing before Run.
 func NewConflictProbe(opts ConflictProbeOptions) *ConflictProbe {
-	return &ConflictProbe{opts: opts, wake: loop.Subscribe(opts.Replica.Commits().Later(), opts.Gate.Changed.Later())}
+	return &ConflictProbe{opts: opts, wake: loop.Subscribe(opts.Replica.Commits().Later(), opts.GateChanged.Later())}
 }
 
 // Run probes vacant addresses until ctx ends.
@@ -114,8 +115,8 @@ func (p *ConflictProbe) probe(ctx context.Context) map[netip.Addr]net.HardwareAd
 		p.opts.MarkUsed(free)
 	}
 	// If an address has moved to another member meanwhile, the reply came from that member.
-	stillUnprobed := setOf(flatten(p.Unprobed()))
-	maps.DeleteFunc(inUse, func(ip netip.Addr, _ net.HardwareAddr) bool { return !stillUnprobed[ip] })
+	stillUnprobed := flatten(p.Unprobed())
+	maps.DeleteFunc(inUse, func(ip netip.Addr, _ net.HardwareAddr) bool { return !containsSorted(stillUnprobed, ip) })
 	return inUse
 }
 
@@ -134,6 +135,9 @@ func (p *ConflictProbe) setInUse(inUse map[netip.Addr]net.HardwareAddr) {
 	}
 }
 
+// flatten returns the addresses of all interfaces, sorted and without duplicates.
 func flatten(byInterface map[string][]netip.Addr) []netip.Addr {
-	return sortedIPs(slices.Collect(maps.Values(byInterface))...)
+	ips := slices.Concat(slices.Collect(maps.Values(byInterface))...)
+	slices.SortFunc(ips, netip.Addr.Compare)
+	return slices.Compact(ips)
 }

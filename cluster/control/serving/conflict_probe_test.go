@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"slices"
 	"testing"
 
 	"vipd/cluster/core/state"
@@ -37,6 +38,7 @@ func newProbeScene(t *testing.T, used netip.Addr, groups ...state.Group) *probeS
 		Log:           clustertest.Quiet(),
 		Replica:       s.raft,
 		Gate:          s.gate,
+		GateChanged:   &s.gate.Changed,
 		Probe:         s.respond,
 		MemberMACs:    func() []net.HardwareAddr { return nil },
 		MarkUsed:      fakeLease{s.scene}.MarkUsed,
@@ -70,7 +72,7 @@ func (s *probeScene) expect(ctx context.Context, conflict bool, free ...netip.Ad
 			got = append(got, ip)
 		}
 	}
-	clustertest.Diff(s.t, "free", free, sortedIPs(got))
+	clustertest.Diff(s.t, "free", free, slices.SortedFunc(slices.Values(got), netip.Addr.Compare))
 }
 
 func twoAddresses() state.Group { return clustertest.Group("web", "10.0.0.1/24", "10.0.0.2/24") }

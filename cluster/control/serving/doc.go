@@ -1,4 +1,4 @@
-// Package serving claims the addresses that are assigned to this node, and configures those that are granted to it.
+// Package serving claims the addresses that are assigned to this node, and asks the core to serve those that are granted.
 //
 // The [Reconciler] works in steps. Each step observes the Raft state, the lease's grants and the node's fitness,
 // computes what should happen without any I/O, and then executes the result:
@@ -6,10 +6,8 @@
 //   - plan.go decides which addresses to claim, and which of the granted ones the node may hold.
 //   - handover.go orders the prepare script, serving, the reset of connections and the release script.
 //   - takeover.go works out what has to be written to the Raft log and the history.
-//   - host_sync.go applies the result to the gate, the kernel's addresses and the announcer.
 //
 // The [ConflictProbe] checks that no host outside the cluster is using an address before its first use.
 //
-// Nothing in this package is needed for safety. Whatever it does, or fails to do in time, the gate of package lease
-// passes only addresses that are granted.
+// Whatever this package does, or fails to do in time, the [lease.Server] serves only addresses that are granted.
 package serving

@@ -147,6 +147,11 @@ func (h *fakeHost) Refresh() error {
 func (*fakeHost) Foreign() ([]vip.Address, error) { return nil, nil }
 func (*fakeHost) Gateways() ([]netip.Addr, error) { return nil, nil }
 
+// subtract returns the elements of list that are not in other.
+func subtract(list, other []vip.Address) []vip.Address {
+	return slices.DeleteFunc(slices.Clone(list), func(a vip.Address) bool { return slices.Contains(other, a) })
+}
+
 func prefixes(addresses []vip.Address) string {
 	var texts []string
 	for _, a := range addresses {

@@ -47,6 +47,8 @@ type observation struct {
 	heldElsewhere func(group string, after promise.Instant) bool
 	// fallback is nil unless the node holds groups without a lease.
 	fallback vrrprouter.Priorities
+	// withheld has the new addresses that must not be served until all members guard them.
+	withheld map[netip.Addr]bool
 
 	// guardedByAll reports whether all live members guard the addresses of the specification with this index.
 	guardedByAll func(specIndex uint64) bool
@@ -88,8 +90,6 @@ type plan struct {
 	allocation state.Allocation
 	// leaving has the groups that the node should hand over in an orderly way.
 	leaving map[string]bool
-	// withholding reports that new addresses are left out until all members guard them.
-	withholding bool
 	// provisional reports that the plan will change with time alone, so another step has to follow soon.
 	provisional bool
 }
@@ -139,9 +139,8 @@ func mergeLinkLocal(wants []promise.Want) []promise.Want {
 // planner turns observations into plans. It performs no I/O and reads no clock. Its fields remember for how long
 // things have been as they are.
 type planner struct {
-	ages      addressAges
-	unguarded unguardedAddresses
-	partial   map[string]partialGrant // by group
+	ages    addressAges
+	partial map[string]partialGrant // by group
 	// ineligibleSince records, by group, since when holdsAlthoughIneligible has been true.
 	ineligibleSince map[string]promise.Instant
 }
@@ -298,13 +297,9 @@ func (p *planner) allocate(o observation, result *plan) {
 	allowed := slices.DeleteFunc(result.allocation.Allowed, func(h state.Holding) bool { return o.suspended[h.Group] })
 	// The node drops addresses on a dead link by itself, because the same fault may have cut it off from the leader.
 	allowed, _ = withoutAddresses(allowed, o.onDeadLink)
-	if unguarded := p.unguarded.pending(o); len(unguarded) > 0 {
-		allowed, result.withholding = withoutAddresses(allowed, func(a state.Address) bool {
-			return unguarded[a.Prefix.Addr()]
-		})
-	}
+	allowed, withholding := withoutAddresses(allowed, func(a state.Address) bool { return o.withheld[a.Prefix.Addr()] })
 	result.allocation.Allowed = allowed
-	result.provisional = result.provisional || result.withholding
+	result.provisional = result.provisional || withholding
 }
 
 // fallbackAllocation returns the groups that the node may hold without a lease.

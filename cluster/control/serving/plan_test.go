@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"vipd/cluster/control/health"
 	"vipd/cluster/control/placement"
 	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
@@ -108,12 +107,12 @@ func TestSuccessorWaitsForTheOthersToLearn(t *testing.T) {
 	s.expectRanks("a lease later", false, rank(1))
 
 	s.grant("10.0.0.1")
-	s.receive("b", health.Report{Guarded: s.raft.View().SpecIndex})
+	s.peerLags = true
 	s.specify()
 	s.expectRanks("after the group was deleted", false, rank(promise.Leave))
 	s.clock.advance(100 * lease)
 	s.expectRanks("much later", false, rank(promise.Leave))
-	s.receive("b", health.Report{Guarded: s.raft.View().SpecIndex})
+	s.peerLags = false
 	s.expectRanks("when all members know", false, rank(promise.None))
 	s.expectRanks("afterwards", false, map[string]int{})
 

@@ -16,23 +16,16 @@ import (
 	"vipd/bond"
 	"vipd/cluster/control/health"
 	"vipd/cluster/control/vrrprouter"
-	"vipd/cluster/core/consensus"
 	"vipd/cluster/core/lease"
 	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
 	"vipd/cluster/platform"
 	"vipd/vip"
+	"vipd/vip/announce"
 )
 
 const (
-	// refreshInterval is how often the lifetimes of the addresses in the kernel are renewed.
-	refreshInterval = vip.Lifetime / 3
-
-	// verifiedPerRefresh spreads the cost of verifying the fence: with n times this many guarded addresses, it is
-	// verified at every nth refresh. Nearly all changes by other programs are noticed at once anyway.
-	verifiedPerRefresh = 250
-
 	// The retry interval doubles while the kernel keeps refusing an address.
 	minRetryInterval = 50 * time.Millisecond
 	maxRetryInterval = time.Second
@@ -54,10 +47,33 @@ const (
 type Lease interface {
 	Claim([]promise.Want)
 	Challenged() map[netip.Addr]bool
-	MarkUsed([]netip.Addr)
-	ConfirmRemoved(remaining []netip.Addr)
 	MaxDowntime(node string) time.Duration
 	Status() lease.Status
+	AdoptionPending() bool
+}
+
+// Gate is the part of [lease.Gate] that this package reads.
+type Gate interface {
+	Granted() map[netip.Addr]lease.Grant
+	Kept() bool
+}
+
+// Server puts addresses on the host, like [lease.Server].
+type Server interface {
+	Withheld() (addresses map[netip.Addr]bool, ok bool)
+	Serve(wanted []vip.Address) lease.Update
+	Recheck()
+	OnHost() []vip.Address
+	Announce([]vip.Address)
+	Conflicts() []announce.Conflict
+}
+
+// Host describes the host's network configuration, like [vip.Host].
+type Host interface {
+	Foreign() ([]vip.Address, error)
+	Interfaces() (map[string]vip.Interface, error)
+	Gateways() ([]netip.Addr, error)
+	Watch(ctx context.Context, changed chan<- struct{}) error
 }
 
 // Fallback is the part of [vrrprouter.Fallback] that this package uses.
@@ -68,25 +84,28 @@ type Fallback interface {
 
 // Options configure a [Reconciler].
 type Options struct {
-	Self      state.Identity
-	Clock     platform.Clock
-	Log       *slog.Logger
-	Fatal     loop.Fatal
-	Replica   consensus.Replica
-	Reports   *health.Reports
-	Host      *lease.Host
-	Lease     Lease
-	Fallback  Fallback
-	Routers   *vrrprouter.Manager
-	Announcer platform.Announcer
-	Scripts   Scripts
+	Self     state.Identity
+	Clock    platform.Clock
+	Log      *slog.Logger
+	Health   *health.Store
+	Lease    Lease
+	Gate     Gate
+	Server   Server
+	Host     Host
+	Fallback Fallback
+	Routers  *vrrprouter.Manager
+	Scripts  Scripts
+	// Inherited are the addresses that the previous process guarded, sorted.
+	Inherited []netip.Addr
+	// GuardedByAll reports whether all other live members know the specification with this index.
+	GuardedByAll func(view *state.State, specIndex uint64) bool
 	// LinkHealth returns the state of an interface and of the ports below it.
 	LinkHealth func(name string) bond.Health
 	// ResetConnections aborts the TCP connections of addresses, like [vip.ResetConnections].
 	ResetConnections func([]vip.Address) (int, error)
 	// RecordTakeovers adds takeovers to the cluster's history. It must not block.
 	RecordTakeovers func([]Takeover)
-	// Triggers are notified when something that Lease or Fallback returns has changed.
+	// Triggers are notified when the state, or something that one of the above returns, has changed.
 	Triggers []*loop.Topic
 	// StatusChanged is notified when the result of [Reconciler.Status] changes.
 	StatusChanged *loop.Topic
@@ -94,6 +113,8 @@ type Options struct {
 
 // ActiveGroups describes what this node is serving.
 type ActiveGroups struct {
+	// SpecIndex identifies the specification that Groups refers to.
+	SpecIndex uint64
 	// Groups has the groups with at least one address on this host, and the generations of their assignments. It is
 	// nil until the reconciler has decided what happens to the addresses of the previous process.
 	Groups map[string]uint64
@@ -114,64 +135,39 @@ type Reconciler struct {
 	kernelEvent   chan struct{} // receives when the kernel reports a change of addresses or links
 
 	// Only the goroutine of Run uses these.
-	relevant  relevantGroups
-	planner   planner
-	handovers *handovers
-	host      hostSync
-	retries   int // consecutive steps in which the kernel refused an address
-	refreshes int // since the fence was last verified
+	relevant   relevantGroups
+	planner    planner
+	handovers  *handovers
+	retries    int       // consecutive steps in which the kernel refused an address
+	restoredAt time.Time // when an address that another program had removed was last put back
 
-	takeovers    *takeoverTracker
-	scripts      *scriptRuns
-	guardedIndex atomic.Uint64
-	withholding  atomic.Bool
-	stopping     atomic.Bool
+	takeovers *takeoverTracker
+	scripts   *scriptRuns
+	stopping  atomic.Bool
 
 	mu         sync.Mutex
 	active     ActiveGroups
-	onHost     []vip.Address
 	refusals   backoffs
 	movedLinks map[string]bool // links whose addresses have to be announced again
 }
 
 // NewReconciler returns a Reconciler that changes nothing before Run.
 func NewReconciler(opts Options) *Reconciler {
-	triggers := append([]*loop.Topic{
-		&opts.Host.Gate.Changed,
-		&opts.Routers.Changed,
-		opts.Replica.Commits(),
-		opts.Reports.HealthChanged.Later(),
-		opts.Reports.GuardChanged.Later(),
-	}, opts.Triggers...)
+	triggers := append([]*loop.Topic{&opts.Routers.Changed, opts.Health.HealthChanged.Later()}, opts.Triggers...)
 	wake := loop.Subscribe(triggers...)
 	r := &Reconciler{
 		opts:        opts,
 		wake:        wake,
 		kernelEvent: make(chan struct{}, 1),
-		planner:     planner{ages: addressAges{inherited: opts.Host.Guard().Addresses}},
+		planner:     planner{ages: addressAges{inherited: opts.Inherited}},
 		handovers:   newHandovers(),
-		host: hostSync{
-			host:      opts.Host,
-			lease:     opts.Lease,
-			announcer: opts.Announcer,
-			log:       opts.Log,
-			fatal:     opts.Fatal,
-			reset:     opts.ResetConnections,
-			guard:     opts.Host.Guard(),
-			stale:     true,
-		},
-		takeovers:  newTakeoverTracker(),
-		scripts:    newScriptRuns(opts.Scripts, opts.Clock, wake),
-		refusals:   newBackoffs(maxRefusalBackoff),
-		movedLinks: map[string]bool{},
+		takeovers:   newTakeoverTracker(),
+		scripts:     newScriptRuns(opts.Scripts, opts.Clock, wake),
+		refusals:    newBackoffs(maxRefusalBackoff),
+		movedLinks:  map[string]bool{},
 	}
-	if adopted := opts.Host.Adopted; adopted != nil {
-		r.onHost = adopted.OnHost
-		r.host.onHost = adopted.OnHost
-		r.host.served = adopted.OnHost
-		for _, a := range adopted.OnHost {
-			r.movedLinks[a.Interface] = true // the announcer only defends addresses that it has announced
-		}
+	for _, adopted := range opts.Server.OnHost() {
+		r.movedLinks[adopted.Interface] = true // the announcer only defends addresses that it has announced
 	}
 	return r
 }
@@ -179,8 +175,6 @@ func NewReconciler(opts Options) *Reconciler {
 // Run reconciles until ctx ends. It then removes all addresses, unless they are kept for a restart.
 func (r *Reconciler) Run(ctx context.Context) error {
 	defer r.scripts.shutdown()
-	refresh := time.NewTicker(refreshInterval)
-	defer refresh.Stop()
 	retry := time.NewTimer(time.Hour)
 	defer retry.Stop()
 	for {
@@ -196,25 +190,23 @@ func (r *Reconciler) Run(ctx context.Context) error {
 
 		select {
 		case <-ctx.Done():
-			if !r.opts.Host.Gate.Kept() {
+			if !r.opts.Gate.Kept() {
 				r.Clear()
 			}
 			return nil
 		case <-r.wake:
 		case <-retry.C:
-			r.host.stale = true
+			r.opts.Server.Recheck()
 		case <-r.kernelEvent:
 			r.retries = 0
-			if time.Since(r.host.restoredAt) < flushWindow {
+			if time.Since(r.restoredAt) < flushWindow {
 				loop.ResetTimer(retry, flushPause)
 			} else {
-				r.host.stale = true
+				r.opts.Server.Recheck()
 			}
 			r.opts.Routers.HostChanged()
 			r.HostChanged.Notify()
 			r.opts.StatusChanged.Notify()
-		case <-refresh.C:
-			r.refresh()
 		}
 	}
 }
@@ -243,7 +235,7 @@ func (r *Reconciler) LinksChanged(links []string) {
 
 // Clear removes all virtual IPs from the host. It must not be called while Run is running.
 func (r *Reconciler) Clear() {
-	r.publish(nil, r.host.update(nil), false)
+	r.publish(r.Active().SpecIndex, nil, r.opts.Server.Serve(nil), false)
 }
 
 // Active returns what this node is serving. The caller must not modify the result.
@@ -256,30 +248,23 @@ func (r *Reconciler) Active() ActiveGroups {
 // ActiveChanged returns the topic that is notified when the result of Active changes.
 func (r *Reconciler) ActiveChanged() *loop.Topic { return &r.activeChanged }
 
-// OnHost returns the virtual IPs that this node has configured on its host. The caller must not modify the result.
-func (r *Reconciler) OnHost() []vip.Address {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.onHost
-}
-
 // IsIdle reports whether the host has no virtual IP, and no prepare or release script is running.
 func (r *Reconciler) IsIdle() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return len(r.onHost) == 0 && len(r.active.Handovers) == 0
+	return len(r.opts.Server.OnHost()) == 0 && len(r.active.Handovers) == 0
 }
 
-// GuardedIndex returns the index of the specification whose addresses the fence guards. The host serves no address
-// that is missing from that specification.
-func (r *Reconciler) GuardedIndex() uint64 { return r.guardedIndex.Load() }
-
-// Withholding reports whether the node is waiting for the other members to guard new addresses.
-func (r *Reconciler) Withholding() bool { return r.withholding.Load() }
-
-// Unrecorded returns the moves to this node that have to be written to the Raft log.
-func (r *Reconciler) Unrecorded(view *state.State) []state.Move {
-	return r.takeovers.unrecorded(view, r.opts.Self.Node, r.opts.Clock.Now())
+// Unrecorded returns the command that records the moves to this node which the Raft log lacks, or nil.
+func (r *Reconciler) Unrecorded(view *state.State) *state.Command {
+	if r.stopping.Load() || !r.opts.Self.IsRegisteredIn(view) || r.opts.Self.EntryIn(view).Leaving {
+		return nil
+	}
+	moves := r.takeovers.unrecorded(view, r.opts.Self.Node, r.opts.Clock.Now())
+	if len(moves) == 0 {
+		return nil
+	}
+	return &state.Command{Assign: &state.Assign{Moves: moves}}
 }
 
 type stepResult struct {
@@ -289,13 +274,16 @@ type stepResult struct {
 
 // step observes, plans and executes once.
 func (r *Reconciler) step() stepResult {
-	if r.opts.Host.Gate.Broken() && !r.host.restoreFence() {
+	adoptionPending := r.opts.Lease.AdoptionPending() // This comes first, so that the state is at least as new.
+	cluster := r.opts.Health.Cluster()
+	view := cluster.State
+	withheld, isFenced := r.opts.Server.Withheld()
+	if !isFenced {
 		r.Clear()
-		r.opts.Routers.Sync(r.opts.Replica.View(), state.Allocation{}, nil)
+		r.opts.Routers.Sync(cluster, state.Allocation{}, nil)
 		return stepResult{}
 	}
-	view := r.opts.Replica.View()
-	if r.opts.Host.Adopted.Pending(view, r.opts.Clock.Now()) {
+	if adoptionPending {
 		return stepResult{}
 	}
 	if r.Active().Groups == nil {
@@ -305,14 +293,11 @@ func (r *Reconciler) step() stepResult {
 		r.handovers.scriptExited(result.group, result.err == nil)
 		r.opts.StatusChanged.Notify()
 	}
-	guardBefore := r.host.guard
-	if r.host.updateGuard(view, r.opts.Self.EntryIn(view) != nil) {
-		r.planner.unguarded.add(guardBefore, r.host.guard, view.SpecIndex, r.opts.Clock.Now())
-	}
 
-	o := r.observe(view)
+	o := r.observe(cluster)
+	o.withheld = withheld
 	p := r.planner.plan(o)
-	owned := r.opts.Routers.Sync(view, p.allocation, o.fallback)
+	owned := r.opts.Routers.Sync(cluster, p.allocation, o.fallback)
 	actions := r.handovers.step(handoverInput{
 		view:    view,
 		node:    o.node,
@@ -321,32 +306,30 @@ func (r *Reconciler) step() stepResult {
 	})
 	update := r.execute(o, p, actions)
 
-	if update.complete && o.fallback == nil {
+	if update.Complete && o.fallback == nil {
 		r.recordTakeovers(o, p, actions.serve)
 	}
-	r.publish(actions.serve, update, o.fallback != nil) // after recordTakeovers, because subscribers call Unrecorded
-	r.opts.Routers.FinishStopped(view)
+	// This follows recordTakeovers, because subscribers call Unrecorded.
+	r.publish(view.SpecIndex, actions.serve, update, o.fallback != nil)
+	r.opts.Routers.FinishStopped(cluster)
 	r.announceAgain(actions.serve)
-	r.withholding.Store(p.withholding)
-	if r.guardedIndex.Swap(r.host.guardSpec) != r.host.guardSpec {
-		r.opts.StatusChanged.Notify() // other nodes may be waiting to take a new address
-	}
 	return stepResult{
-		settled: update.complete && !p.provisional && len(o.suspended) == 0,
+		settled: update.Complete && !p.provisional && len(o.suspended) == 0,
 		changes: len(update.Added) + len(update.Removed),
 	}
 }
 
 // resumeAdopted marks the groups that the previous process left on the host as prepared.
 func (r *Reconciler) resumeAdopted(view *state.State) {
-	for name := range groupsWith(view, slices.Values(IPs(r.host.served))) {
+	for name := range groupsWith(view, slices.Values(vip.IPs(r.opts.Server.OnHost()))) {
 		r.handovers.resume(name)
 	}
 }
 
-func (r *Reconciler) observe(view *state.State) observation {
+func (r *Reconciler) observe(cluster health.Cluster) observation {
+	view := cluster.State
 	o := observation{
-		now:             r.opts.Clock.Now(),
+		now:             cluster.Now,
 		view:            view,
 		node:            r.opts.Self.Node,
 		self:            r.opts.Self.EntryIn(view),
@@ -355,11 +338,11 @@ func (r *Reconciler) observe(view *state.State) observation {
 		suspended:       r.scripts.suspended(),
 		scripts:         r.handovers.inProgress(),
 		fallback:        r.opts.Fallback.Priorities(),
-		granted:         r.opts.Host.Gate.Granted(),
+		granted:         r.opts.Gate.Granted(),
 		challenged:      r.opts.Lease.Challenged(),
 		leaseAcquiredAt: r.opts.Lease.Status().AcquiredAt,
-		heldElsewhere:   r.opts.Reports.HasHeld,
-		guardedByAll:    func(specIndex uint64) bool { return r.opts.Reports.GuardedByAll(view, specIndex) },
+		heldElsewhere:   func(group string, after promise.Instant) bool { return heldElsewhere(cluster, group, after) },
+		guardedByAll:    func(specIndex uint64) bool { return r.opts.GuardedByAll(view, specIndex) },
 	}
 	o.groups = r.relevant.update(view, o.node, o.granted)
 	for name := range o.fallback {
@@ -368,7 +351,7 @@ func (r *Reconciler) observe(view *state.State) observation {
 		}
 	}
 	if o.mayHoldGroups() {
-		o.fitness = r.opts.Reports.OwnHealthFor(view, o.groups)
+		o.fitness = cluster.OwnHealthFor(o.groups)
 	}
 	// Looking up an interface that is not monitored yet is slow, so each is looked up once.
 	for _, g := range o.groups {
@@ -381,16 +364,28 @@ func (r *Reconciler) observe(view *state.State) observation {
 	return o
 }
 
+// heldElsewhere reports whether a peer's report that arrived after the given instant lists the group as held.
+func heldElsewhere(cluster health.Cluster, group string, after promise.Instant) bool {
+	for node, report := range cluster.Reports() {
+		if node != cluster.Self && report.Holds[group] != 0 && cluster.ReportedAt(node).After(after) {
+			return true
+		}
+	}
+	return false
+}
+
 // execute carries out a plan. The order matters: connections are reset while their addresses are still granted and
 // served, and a release script starts only after its addresses are gone.
-func (r *Reconciler) execute(o observation, p plan, actions handoverActions) hostUpdate {
+func (r *Reconciler) execute(o observation, p plan, actions handoverActions) lease.Update {
 	for _, group := range actions.abort {
 		r.scripts.abort(group)
 	}
-	r.host.resetConnections(addressesOf(actions.reset...))
+	r.resetConnections(addressesOf(actions.reset...))
 	r.opts.Lease.Claim(p.wants(func(group string) bool { return r.handovers.retains(o.groups[group]) }))
-	r.opts.Announcer.SetGroups(len(o.view.Groups))
-	update := r.host.update(addressesOf(actions.serve...))
+	update := r.opts.Server.Serve(addressesOf(actions.serve...))
+	if update.Restored {
+		r.restoredAt = time.Now()
+	}
 	r.recordRefusals(actions.serve, update.Outcome)
 	for _, g := range actions.prepare {
 		var token uint64
@@ -403,6 +398,20 @@ func (r *Reconciler) execute(o observation, p plan, actions handoverActions) hos
 		r.scripts.startRelease(g)
 	}
 	return update
+}
+
+// resetConnections resets the TCP connections of addresses that are about to be removed.
+func (r *Reconciler) resetConnections(addresses []vip.Address) {
+	if len(addresses) == 0 {
+		return
+	}
+	count, err := r.opts.ResetConnections(addresses)
+	if err != nil {
+		r.opts.Log.Warn("cannot reset TCP connections; their clients will have to time out", "error", err)
+	}
+	if count > 0 {
+		r.opts.Log.Info("reset TCP connections before releasing their address", "connections", count)
+	}
 }
 
 // recordRefusals starts a backoff for each group with an address that the kernel refused.
@@ -435,15 +444,15 @@ func refusedGroups(served []state.Holding, outcome vip.Outcome) map[string]strin
 	if len(outcome.Failed) == 0 {
 		return nil
 	}
-	groupOf := map[addressID]string{}
+	groupOf := map[vip.ID]string{}
 	for _, h := range served {
 		for _, a := range addressesOf(h) {
-			groupOf[idOf(a)] = h.Group
+			groupOf[a.ID()] = h.Group
 		}
 	}
 	problems := map[string]string{}
 	for _, f := range outcome.Failed {
-		if group, ok := groupOf[idOf(f.Address)]; ok && !errors.Is(f.Err, vip.ErrNoInterface) {
+		if group, ok := groupOf[f.Address.ID()]; ok && !errors.Is(f.Err, vip.ErrNoInterface) {
 			problems[group] = fmt.Sprintf("%s on %s: %v", f.Address.Prefix.Addr(), f.Address.Interface, f.Err)
 		}
 	}
@@ -460,7 +469,7 @@ func (r *Reconciler) recordTakeovers(o observation, p plan, served []state.Holdi
 		preparing:     r.handovers.groupsIn(preparing),
 		downtimeSince: r.opts.Lease.MaxDowntime,
 		quorumLoss:    r.opts.Lease.Status().LastLoss,
-		heldElsewhere: r.opts.Reports.HasHeld,
+		heldElsewhere: o.heldElsewhere,
 	})
 	if len(confirmed) > 0 {
 		r.opts.RecordTakeovers(confirmed)
@@ -468,9 +477,10 @@ func (r *Reconciler) recordTakeovers(o observation, p plan, served []state.Holdi
 }
 
 // publish makes the result of an update visible to other goroutines.
-func (r *Reconciler) publish(served []state.Holding, update hostUpdate, withoutLease bool) {
+func (r *Reconciler) publish(specIndex uint64, served []state.Holding, update lease.Update, withoutLease bool) {
 	before := r.Active()
 	after := ActiveGroups{
+		SpecIndex:    specIndex,
 		Groups:       map[string]uint64{},
 		Handovers:    r.handovers.inProgress(),
 		WithoutLease: withoutLease,
@@ -479,14 +489,13 @@ func (r *Reconciler) publish(served []state.Holding, update hostUpdate, withoutL
 	isPresent := func(a state.Address) bool { return update.Has(a.Prefix.Addr()) }
 	for _, h := range served {
 		_, wasActive := before.Groups[h.Group]
-		assumedPresent := update.err != nil && wasActive
+		assumedPresent := update.Err != nil && wasActive
 		if assumedPresent || slices.ContainsFunc(h.Addresses, isPresent) {
 			after.Groups[h.Group] = h.Generation
 		}
 	}
 	r.mu.Lock()
 	r.active = after
-	r.onHost = r.host.onHost
 	r.mu.Unlock()
 	if reflect.DeepEqual(before, after) {
 		return
@@ -512,7 +521,7 @@ func (r *Reconciler) announceAgain(served []state.Holding) {
 	groups := r.opts.Routers.TakeAnnouncements()
 	for _, h := range served {
 		if slices.Contains(groups, h.Group) {
-			r.host.announce(addressesOf(h))
+			r.opts.Server.Announce(addressesOf(h))
 		}
 	}
 
@@ -521,18 +530,15 @@ func (r *Reconciler) announceAgain(served []state.Holding) {
 	r.movedLinks = map[string]bool{}
 	r.mu.Unlock()
 	if len(moved) > 0 {
-		r.host.announce(slices.DeleteFunc(slices.Clone(r.host.served), func(a vip.Address) bool {
+		r.opts.Server.Announce(slices.DeleteFunc(addressesOf(served...), func(a vip.Address) bool {
 			return !moved[a.Interface] && !moved[r.opts.LinkHealth(a.Interface).Link]
 		}))
 	}
 }
 
 // awaitBatch waits for the end of a burst of grants. Grants arrive one datagram at a time, and a step for each would
-// delay the next. A host without a fence never waits, because it keeps serving a revoked address until the next step.
+// delay the next.
 func (r *Reconciler) awaitBatch(ctx context.Context) {
-	if !r.opts.Host.Gate.Enforced() {
-		return
-	}
 	for range maxBatchTime / batchGap {
 		if !loop.Sleep(ctx, batchGap) || !loop.Woken(r.wake) {
 			break
@@ -541,15 +547,12 @@ func (r *Reconciler) awaitBatch(ctx context.Context) {
 	loop.Wake(r.wake)
 }
 
-// refresh renews the lifetimes of the addresses in the kernel, and verifies the fence.
-func (r *Reconciler) refresh() {
-	r.host.stale = true
-	if err := r.opts.Host.Refresh(); err != nil {
-		r.opts.Log.Warn("cannot renew the lifetimes of the virtual IPs", "error", err)
+func addressesOf(holdings ...state.Holding) []vip.Address {
+	var addresses []vip.Address
+	for _, h := range holdings {
+		for _, a := range h.Addresses {
+			addresses = append(addresses, vip.Address(a))
+		}
 	}
-	r.refreshes++
-	if r.refreshes > len(r.host.guard.Addresses)/verifiedPerRefresh {
-		r.refreshes = 0
-		r.opts.Host.Gate.Verify()
-	}
+	return addresses
 }

@@ -17,6 +17,7 @@ import (
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/loop"
 	"vipd/storage"
+	"vipd/vip"
 )
 
 var (
@@ -55,7 +56,7 @@ func TestReadsTheHostOnlyAfterChanges(t *testing.T) {
 	clustertest.Diff(t, "served", map[string]uint64{"web": s.generation("web")}, s.reconciler.Active().Groups)
 
 	s.host.have = nil // another program has removed the address
-	s.reconciler.refresh()
+	s.server.Refresh()
 	s.expectStep("after a refresh", "refresh", "set 10.0.0.1/24", "announce 10.0.0.1")
 }
 
@@ -166,12 +167,11 @@ func TestAdoptedAddresses(t *testing.T) {
 	s.host.have = left
 	s.fence.guarded[firstIP] = true
 	until := s.clock.now.Add(time.Hour)
-	s.gate.Adopt(IPs(left), until)
-	opts := s.reconciler.opts
-	opts.Host.Adopted = &lease.Adopted{
+	s.gate.Adopt(vip.IPs(left), until)
+	s.leaseHost.Adopted = &lease.Adopted{
 		OnHost: left, RestartHold: storage.RestartHold{Index: s.raft.View().Index + 1, Until: int64(until)},
 	}
-	s.reconciler = NewReconciler(opts)
+	s.start()
 
 	clustertest.Diff(t, "idle", false, s.reconciler.IsIdle())
 	s.expectStep("with an older state")
@@ -209,7 +209,7 @@ func TestActive(t *testing.T) {
 	s.host.cannotAdd = ""
 	expect("once it accepts db", true, "web", "db")
 	s.host.setErr = errors.New("netlink")
-	s.reconciler.host.stale = true
+	s.server.Recheck()
 	expect("while the host cannot be read", false, "web", "db")
 	s.host.setErr = nil
 	s.move("web", "b")

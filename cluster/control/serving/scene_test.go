@@ -3,8 +3,8 @@ package serving
 import (
 	"cmp"
 	"context"
-	"math"
 	"net/netip"
+	"slices"
 	"testing"
 	"time"
 
@@ -21,12 +21,15 @@ import (
 	"vipd/vip"
 )
 
-// scene is the reconciler of node a in a cluster of a and b. It has a real gate on top of a fake kernel, which records
+// scene is the reconciler of node a in a cluster of a and b. It has a real gate and server on top of a fake kernel, which records
 // its calls in order. The test plays the part of the lease.
 type scene struct {
 	t          testing.TB
 	reconciler *Reconciler
 	gate       *lease.Gate
+	server     *lease.Server
+	leaseHost  *lease.Host
+	fatal      loop.Fatal
 	fence      *fakeFence
 	host       *fakeHost
 	raft       *clustertest.Replica
@@ -34,6 +37,7 @@ type scene struct {
 	receive    func(node string, report health.Report)
 
 	// Inputs.
+	peerLags     bool // b does not guard the specification yet
 	challenged   map[netip.Addr]bool
 	fallback     vrrprouter.Priorities
 	deadLinks    map[string]bool
@@ -58,42 +62,62 @@ func newScene(t testing.TB) *scene {
 	}
 	s.fence = &fakeFence{scene: s, guarded: map[netip.Addr]bool{}}
 	s.host = &fakeHost{scene: s}
-	self := state.Identity{Node: "a", DataDirID: "i-a", Incarnation: "r-a", Gossip: "a:1", Address: "a:2"}
-	replica := clustertest.ReplicaOf(clustertest.ClusterOf(t, "a", "b"))
-	reports := health.NewReports(self, s.clock, replica)
-	s.raft = replica
+	s.raft = clustertest.ReplicaOf(clustertest.ClusterOf(t, "a", "b"))
+	s.fatal = loop.NewFatal()
 	s.gate = lease.NewGate(s.clock, s.fence, platform.NoAlarms(), clustertest.Quiet())
+	s.leaseHost = &lease.Host{Addresses: s.host, Gate: s.gate}
+	s.start()
+	t.Cleanup(func() { s.reconciler.scripts.shutdown() })
+	return s
+}
+
+// start creates the server and the reconciler, as a new process would.
+func (s *scene) start() {
+	t := s.t
+	self := state.Identity{Node: "a", DataDirID: "i-a", Incarnation: "r-a", Gossip: "a:1", Address: "a:2"}
+	guardedByAll := func(*state.State, uint64) bool { return !s.peerLags }
+	s.server = lease.NewServer(lease.ServerOptions{
+		Self:         self,
+		Clock:        s.clock,
+		Log:          clustertest.Quiet(),
+		Fatal:        s.fatal,
+		Replica:      s.raft,
+		Host:         s.leaseHost,
+		Lease:        fakeLease{s},
+		Announcer:    fakeAnnouncer{s},
+		GuardedByAll: guardedByAll,
+		OnGuarded:    func() {},
+	})
+	reports := health.NewStore("a", s.clock, s.raft.View)
 	s.receive = func(node string, report health.Report) { parttest.Deliver(t, reports, node, report) }
 	statusChanged := new(loop.Topic)
 	s.statusChanged = loop.Subscribe(statusChanged)
 	s.reconciler = NewReconciler(Options{
-		Self:      self,
-		Clock:     s.clock,
-		Log:       clustertest.Quiet(),
-		Fatal:     loop.NewFatal(),
-		Replica:   s.raft,
-		Reports:   reports,
-		Host:      &lease.Host{Addresses: s.host, Gate: s.gate},
-		Lease:     fakeLease{s},
-		Fallback:  fakeLease{s},
-		Routers:   vrrprouter.NewManager(vrrprouter.Options{Reports: reports}),
-		Announcer: fakeAnnouncer{s},
-		Scripts:   fakeScripts{s},
+		Self:         self,
+		Clock:        s.clock,
+		Log:          clustertest.Quiet(),
+		Health:       reports,
+		Lease:        fakeLease{s},
+		Gate:         s.gate,
+		Server:       s.server,
+		Host:         s.host,
+		Fallback:     fakeLease{s},
+		Routers:      vrrprouter.NewManager(vrrprouter.Options{Health: reports}),
+		GuardedByAll: guardedByAll,
+		Triggers:     []*loop.Topic{&s.gate.Changed, s.raft.Commits()},
+		Scripts:      fakeScripts{s},
 		LinkHealth: func(name string) bond.Health {
 			s.linkLookups++
 			return bond.Health{Link: cmp.Or(s.lowerLinks[name], name), Dead: s.deadLinks[name]}
 		},
 		ResetConnections: func(addresses []vip.Address) (int, error) {
-			s.recordIPs("reset", IPs(addresses))
+			s.recordIPs("reset", vip.IPs(addresses))
 			return 0, nil
 		},
 		RecordTakeovers: func(takeovers []Takeover) { s.takeovers = append(s.takeovers, takeovers...) },
 		StatusChanged:   statusChanged,
 	})
-	t.Cleanup(func() { s.reconciler.scripts.shutdown() })
-	s.receive("b", health.Report{Guarded: math.MaxUint64})
 	s.receive("a", health.Report{Interfaces: map[string]string{"eth0": "", "eth1": ""}})
-	return s
 }
 
 // sceneServing returns a scene in which node a serves the group web.
@@ -173,7 +197,7 @@ func (s *scene) recordIPs(action string, ips []netip.Addr) {
 	if len(ips) == 0 {
 		return
 	}
-	for _, ip := range sortedIPs(ips) {
+	for _, ip := range slices.Compact(slices.SortedFunc(slices.Values(ips), netip.Addr.Compare)) {
 		action += " " + ip.String()
 	}
 	s.record(action)
@@ -201,6 +225,10 @@ func (fakeLease) MaxDowntime(string) time.Duration    { return peerDowntime }
 func (fakeLease) Status() lease.Status                { return lease.Status{} }
 func (fakeLease) Step() time.Duration                 { return time.Hour }
 func (l fakeLease) Priorities() vrrprouter.Priorities { return l.fallback }
+
+func (l fakeLease) AdoptionPending() bool {
+	return l.leaseHost.Adopted.Pending(l.raft.View(), l.clock.now)
+}
 
 func (l fakeLease) MarkUsed(ips []netip.Addr) {
 	for _, ip := range ips {

@@ -15,9 +15,9 @@ import (
 
 // Status describes what this node serves, and what prevents it from serving more.
 type Status struct {
-	GuardedIndex uint64              // see [Reconciler.GuardedIndex]
-	Groups       map[string]uint64   // see [ActiveGroups]
-	Handovers    map[string]Handover // see [ActiveGroups]
+	SpecIndex uint64              // see [ActiveGroups]
+	Groups    map[string]uint64   // see [ActiveGroups]
+	Handovers map[string]Handover // see [ActiveGroups]
 
 	// Ineligible explains, by group, why this node must not be assigned it.
 	Ineligible map[string]string
@@ -35,13 +35,9 @@ type Status struct {
 
 // Status returns the current status. It reads the host's addresses and routes.
 func (r *Reconciler) Status() Status {
-	// The index is read first, so that the groups are never those of an older specification.
-	s := Status{
-		GuardedIndex: r.GuardedIndex(),
-		Ineligible:   map[string]string{},
-		Avoided:      map[string]string{},
-	}
+	s := Status{Ineligible: map[string]string{}, Avoided: map[string]string{}}
 	r.mu.Lock()
+	s.SpecIndex = r.active.SpecIndex
 	s.Groups = r.active.Groups
 	s.Handovers = r.active.Handovers
 	s.Refused = r.refusals.running(r.opts.Clock.Now())
@@ -61,11 +57,11 @@ func (r *Reconciler) Status() Status {
 
 // conflicts returns a condition for each served address that another host claims too, in a stable order.
 func (r *Reconciler) conflicts() []condition.Condition {
-	view := r.opts.Replica.View()
+	cluster := r.opts.Health.Cluster()
 	var conflicts condition.List
-	for _, c := range r.opts.Announcer.Conflicts() {
-		if g := view.GroupOf(c.Addr); g != nil {
-			detail := fmt.Sprintf("%s also claims %s on %s", r.opts.Reports.HostOf(c.MAC), c.Addr, c.Interface)
+	for _, c := range r.opts.Server.Conflicts() {
+		if g := cluster.State.GroupOf(c.Addr); g != nil {
+			detail := fmt.Sprintf("%s also claims %s on %s", cluster.HostOf(c.MAC), c.Addr, c.Interface)
 			conflicts = append(conflicts, condition.OfGroup(condition.AddressConflict, g.Name, r.opts.Self.Node, detail))
 		}
 	}
@@ -79,7 +75,7 @@ func (r *Reconciler) conflicts() []condition.Condition {
 // group. Groups with `guard: arp` are left out, because load balancers need such copies. networks has the subnets of
 // the other addresses, by interface that some group uses.
 func (r *Reconciler) ForeignAddresses() (virtual []ForeignAddress, networks map[string][]netip.Prefix) {
-	view := r.opts.Replica.View()
+	view := r.opts.Health.Cluster().State
 	if len(view.Groups) == 0 {
 		return nil, nil
 	}

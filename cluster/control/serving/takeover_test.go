@@ -58,7 +58,11 @@ func (s *scene) expectUnrecorded(when string, unrecorded bool) {
 			Fault:  true,
 		})
 	}
-	clustertest.Diff(s.t, "moves "+when, want, s.reconciler.Unrecorded(s.raft.View()))
+	var got []state.Move
+	if cmd := s.reconciler.Unrecorded(s.raft.View()); cmd != nil {
+		got = cmd.Assign.Moves
+	}
+	clustertest.Diff(s.t, "moves "+when, want, got)
 }
 
 func TestSuccessorWritesItsTakeoverToTheLog(t *testing.T) {

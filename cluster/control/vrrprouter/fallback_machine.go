@@ -3,12 +3,9 @@ package vrrprouter
 import (
 	"time"
 
+	"vipd/cluster/core/lease"
 	"vipd/cluster/core/promise"
 )
-
-// FallbackDelay returns how long a node that was not continuing from a lease must have had neither a lease nor a
-// leader before it falls back to VRRP. The delay covers a Raft election, and every lease from before it began.
-func FallbackDelay(lease time.Duration) time.Duration { return max(3*time.Second, 2*lease) }
 
 // fallbackLead returns how much of the lease is left when the fallback starts. The fence closes when about an eighth
 // is left, so the fallback has to start earlier to avoid an interruption.
@@ -21,7 +18,7 @@ type fallbackState uint8
 
 const (
 	leased  fallbackState = iota // the node had a lease in the last step
-	waiting                      // the node has no lease and serves nothing until FallbackDelay has passed
+	waiting                      // the node has no lease and serves nothing until lease.FallbackDelay has passed
 	active                       // the node runs routers without a lease
 )
 
@@ -70,7 +67,7 @@ func (m *fallbackMachine) step(now promise.Instant, in fallbackInput) (endReason
 			m.state = leased
 		case stalled || in.hasLeader || !in.eligible:
 			m.wait(now) // the others may still have a quorum
-		case now.Sub(m.waitingSince) >= FallbackDelay(in.lease):
+		case now.Sub(m.waitingSince) >= lease.FallbackDelay(in.lease):
 			m.activate(now)
 		}
 

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"vipd/cluster/core/lease"
 	"vipd/cluster/core/promise"
 	"vipd/cluster/internal/clustertest"
 	"vipd/vip/clock"
@@ -78,7 +79,7 @@ func TestFallbackContinuesFromTheLease(t *testing.T) {
 
 func TestFallbackDelayOutlastsEveryLease(t *testing.T) {
 	long := promise.Timing{Renew: time.Second, Lease: time.Minute, Margin: time.Second}
-	if delay := FallbackDelay(long.Lease); delay <= long.Lease+long.Lease/100+long.Margin {
+	if delay := lease.FallbackDelay(long.Lease); delay <= long.Lease+long.Lease/100+long.Margin {
 		t.Errorf("the delay is only %v", delay)
 	}
 }
@@ -105,9 +106,9 @@ func TestFallbackDelayRestarts(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := waitingNode(t)
-			n.advance(FallbackDelay(testLease) - 10)
+			n.advance(lease.FallbackDelay(testLease) - 10)
 			disturb(n)
-			n.advance(FallbackDelay(testLease) - 1)
+			n.advance(lease.FallbackDelay(testLease) - 1)
 			n.expect(waiting)
 			n.advance(1)
 			n.expect(active)
@@ -119,7 +120,7 @@ func TestShortStallChangesNothing(t *testing.T) {
 	n := waitingNode(t)
 	n.now = n.now.Add(stallThreshold(testLease))
 	n.step()
-	n.advance(FallbackDelay(testLease) - stallThreshold(testLease))
+	n.advance(lease.FallbackDelay(testLease) - stallThreshold(testLease))
 	n.expect(active)
 	n.now = n.now.Add(stallThreshold(testLease))
 	n.step()

@@ -45,11 +45,10 @@ func TestFallbackPermitsOnlyItsOwnGroups(t *testing.T) {
 			gate := lease.NewGate(s, lease.NoFence(), platform.NoAlarms(), s.opts.Log)
 			f := NewFallback(FallbackOptions{
 				Self:         state.Identity{Node: "a", DataDirID: "i-a"},
-				Clock:        s,
 				Log:          s.opts.Log,
 				Replica:      s.opts.Replica,
-				Reports:      s.opts.Reports,
-				Gate:         gate,
+				Health:       s.opts.Health,
+				Gate:         lease.Fallback{Clock: s, Gate: gate, View: s.opts.Replica.View},
 				Lease:        s,
 				LeaseChanged: new(loop.Topic),
 			})

@@ -46,12 +46,13 @@ type Lease interface {
 
 // Options configure a [Manager].
 type Options struct {
-	Node    string // the name of this node
-	Clock   platform.Clock
-	Log     *slog.Logger
-	Replica consensus.Replica
-	Reports *health.Reports
-	Lease   Lease
+	Node         string // the name of this node
+	Clock        platform.Clock
+	Log          *slog.Logger
+	Replica      consensus.Replica
+	Health       *health.Store
+	Predecessors *Predecessors
+	Lease        Lease
 	// Permits reports whether this host may serve an address now. It is called before every advert.
 	Permits func(address netip.Addr, withoutLease bool) bool
 	// HasAddress reports whether an address is configured on this host.
@@ -108,7 +109,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	for group := range m.routers {
 		m.abort(group)
 	}
-	m.finishStopped(m.opts.Replica.View())
+	m.finishStopped(m.opts.Health.Cluster())
 	for _, r := range m.stopped {
 		r.conn.Close()
 	}
@@ -123,7 +124,8 @@ func (m *Manager) Run(ctx context.Context) error {
 // one that [Manager.FinishStopped] may send.
 //
 // fallback is nil unless the allocation is held without a lease.
-func (m *Manager) Sync(view *state.State, allocation state.Allocation, fallback Priorities) []state.Holding {
+func (m *Manager) Sync(cluster health.Cluster, allocation state.Allocation, fallback Priorities) []state.Holding {
+	view := cluster.State
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.fallback = fallback
@@ -139,7 +141,7 @@ func (m *Manager) Sync(view *state.State, allocation state.Allocation, fallback 
 		}
 	}
 
-	priorityOf := m.priorityFunc(view)
+	priorityOf := m.priorityFunc(cluster)
 	var serve []state.Holding
 	withoutVRRP := map[string]bool{}
 	for _, h := range allocation.Allowed {
@@ -168,10 +170,10 @@ func (m *Manager) Sync(view *state.State, allocation state.Allocation, fallback 
 
 // FinishStopped completes the shutdown of the routers that Sync has stopped. Call it after their addresses have been
 // removed, because a peer that receives priority 0 adds the addresses at once (RFC 9568 section 6.4.3).
-func (m *Manager) FinishStopped(view *state.State) {
+func (m *Manager) FinishStopped(cluster health.Cluster) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.finishStopped(view)
+	m.finishStopped(cluster)
 }
 
 // HostChanged tells the Manager that the host's interfaces or addresses have changed. The next Sync looks up the
@@ -204,7 +206,7 @@ func (m *Manager) tick() time.Time {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if time.Since(m.prioritiesAt) >= loop.Tick/2 {
-		m.updatePriorities(m.opts.Replica.View())
+		m.updatePriorities(m.opts.Health.Cluster())
 	}
 	// The loop below sees every new deadline, so its steps need not wake Run.
 	m.nextTick = time.Time{}
@@ -263,7 +265,7 @@ func (m *Manager) deliver(r *router, conn *vrrp.Conn, p vrrp.Packet) (acted bool
 	if stopped || own || duplicate {
 		return false
 	}
-	rank := m.rank(r, p)
+	rank := m.rank(m.opts.Health.Cluster(), r, p)
 	actions := m.step(r, vrrp.Received{Packet: p, Rank: rank})
 	if r.machine.Master() == p.Src {
 		m.noteMaster(r.group, rank)

@@ -31,14 +31,17 @@ func newScene(t *testing.T, view *state.State) *scene {
 	s := &scene{now: promise.Instant(time.Hour)}
 	self := state.Identity{Node: "a", DataDirID: "i-a", Incarnation: "r-a", Gossip: "a:1", Address: "a:2"}
 	replica := clustertest.ReplicaOf(view)
-	reports := health.NewReports(self, s, replica)
+	reports := health.NewStore("a", s, replica.View)
+	predecessors := NewPredecessors(PredecessorsOptions{Self: self, Clock: s, Replica: replica})
+	reports.Observe(predecessors.Observe)
 	s.receive = func(node string, report health.Report) { parttest.Deliver(t, reports, node, report) }
 	s.Manager = NewManager(Options{
 		Node:          "a",
 		Clock:         s,
 		Log:           clustertest.Quiet(),
 		Replica:       replica,
-		Reports:       reports,
+		Health:        reports,
+		Predecessors:  predecessors,
 		Lease:         s,
 		Permits:       func(netip.Addr, bool) bool { return false },
 		StatusChanged: new(loop.Topic),
@@ -114,12 +117,12 @@ func TestNewProcessInheritsMaster(t *testing.T) {
 		for age, want := range map[time.Duration]vrrp.Event{time.Second: vrrp.Inherit{}, time.Minute: vrrp.Start{}} {
 			s := newScene(t, state.New())
 			clustertest.Diff(t, "may start before a peer has responded", false, s.mayStart("web", state.Allocation{}))
-			known := peer.opts.Reports.ReportedRouters("a", "next")
+			known := peer.opts.Predecessors.Reported(state.Process{Node: "a", Incarnation: "next"})
 			routers := known[holder]
 			routers.Age += age
 			known[holder] = routers
 			s.receive("a", health.Report{})
-			s.opts.Reports.Resume(known)
+			s.opts.Predecessors.Resume(known)
 			clustertest.Diff(t, "MASTER on "+holder+" "+age.String()+" ago", want, s.startWithLease("web", 3*time.Second))
 		}
 	}
@@ -213,7 +216,7 @@ func TestWhoResigns(t *testing.T) {
 			s.expiredFor = tt.expiredFor
 			s.receive("stopping", health.Report{Stopping: true})
 			r := &router{group: "web", generation: 1, machine: vrrp.NewMachine(vrrp.Config{Interval: tt.interval})}
-			clustertest.Diff(t, "resigns", tt.want, !s.hasSuccessor(view, r))
+			clustertest.Diff(t, "resigns", tt.want, !s.hasSuccessor(s.opts.Health.Cluster(), r))
 		})
 	}
 }
@@ -226,7 +229,7 @@ func TestUnrecordedSuccessorResigns(t *testing.T) {
 	s := newScene(t, view)
 	s.expiredFor = 5 * time.Millisecond
 	r := &router{group: "web", generation: 1, machine: vrrp.NewMachine(vrrp.Config{Interval: time.Second})}
-	clustertest.Diff(t, "resigns", true, !s.hasSuccessor(view, r))
+	clustertest.Diff(t, "resigns", true, !s.hasSuccessor(s.opts.Health.Cluster(), r))
 }
 
 // A tick sees the deadlines that it sets. If they also woke Run, the loop would never rest.
@@ -293,7 +296,7 @@ func TestNodeMissingFromUnicastPeersIsIneligible(t *testing.T) {
 		s := newScene(t, view)
 		s.opts.Node = tt.node
 		s.receive("b", health.Report{Sources: []netip.Addr{member, other}})
-		clustertest.Diff(t, tt.name, tt.want, s.obstacles(view, []netip.Addr{own})["web"] != "")
+		clustertest.Diff(t, tt.name, tt.want, s.obstacles(s.opts.Health.Cluster(), []netip.Addr{own})["web"] != "")
 	}
 }
 

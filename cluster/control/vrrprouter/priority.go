@@ -2,9 +2,11 @@ package vrrprouter
 
 import (
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
+	"vipd/cluster/control/health"
 	"vipd/cluster/control/placement"
 	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
@@ -38,11 +40,12 @@ type priorityFunc func(*state.Group) uint8
 
 // priorityFunc returns a function that computes the priority of a group's router. In the fallback, the members
 // compete with each other, so each advertises its own priority. The caller holds mu.
-func (m *Manager) priorityFunc(view *state.State) priorityFunc {
+func (m *Manager) priorityFunc(cluster health.Cluster) priorityFunc {
 	if fallback := m.fallback; fallback != nil {
 		return func(g *state.Group) uint8 { return fallback[g.Name] }
 	}
-	ownHealth := sync.OnceValue(func() placement.NodeHealth { return m.opts.Reports.OwnHealth(view) })
+	view := cluster.State
+	ownHealth := sync.OnceValue(cluster.OwnHealth)
 	return func(g *state.Group) uint8 {
 		effective := placement.HoldingPriority(view, m.opts.Node, ownHealth(), g)
 		if effective <= 0 {
@@ -53,16 +56,16 @@ func (m *Manager) priorityFunc(view *state.State) priorityFunc {
 }
 
 // updatePriorities recomputes the priorities of all routers. The caller holds mu.
-func (m *Manager) updatePriorities(view *state.State) {
+func (m *Manager) updatePriorities(cluster health.Cluster) {
 	m.prioritiesAt = time.Now()
-	priorityOf := m.priorityFunc(view)
+	priorityOf := m.priorityFunc(cluster)
 	for group, r := range m.routers {
-		g := view.Groups[group]
+		g := cluster.State.Groups[group]
 		if g == nil || g.VRRP == nil {
 			continue
 		}
 		normal := priorityOf(g)
-		raised := m.outrank(r, normal)
+		raised := outrank(cluster, r, normal)
 		r.challenger.outranked = raised != normal
 		m.setPriority(r, raised)
 	}
@@ -88,8 +91,8 @@ type challenger struct {
 
 // rank ranks the sender of an advert. A router with a lease overrules every router on a member's host, and raises its
 // priority if necessary. A router without a lease does not preempt any member. The caller holds mu.
-func (m *Manager) rank(r *router, p vrrp.Packet) vrrp.Rank {
-	member, report := m.opts.Reports.MemberAt(p.Src)
+func (m *Manager) rank(cluster health.Cluster, r *router, p vrrp.Packet) vrrp.Rank {
+	member, report := memberAt(cluster, p.Src)
 	switch {
 	case member == nil:
 		return vrrp.ByPriority
@@ -103,7 +106,7 @@ func (m *Manager) rank(r *router, p vrrp.Packet) vrrp.Rank {
 		r.challenger.source = p.Src
 		r.challenger.lastAdvert = time.Now()
 		r.challenger.priority = advert.Priority
-		m.setPriority(r, m.outrank(r, r.machine.Priority()))
+		m.setPriority(r, outrank(cluster, r, r.machine.Priority()))
 		// The challenger is fenced, or is about to end its fallback, so nobody else will serve the addresses.
 		knowsNoOtherMaster := r.fallsBack && !r.machine.Master().IsValid()
 		if r.machine.Master() == p.Src || knowsNoOtherMaster {
@@ -115,16 +118,27 @@ func (m *Manager) rank(r *router, p vrrp.Packet) vrrp.Rank {
 
 // outrank returns priority, raised if necessary to beat the router's challenger. Another program stops advertising
 // once it has yielded, so it has to be outranked for as long as it may be running.
-func (m *Manager) outrank(r *router, priority uint8) uint8 {
+func outrank(cluster health.Cluster, r *router, priority uint8) uint8 {
 	if r.challenger.priority < priority {
 		return priority
 	}
-	member, report := m.opts.Reports.MemberAt(r.challenger.source)
+	member, report := memberAt(cluster, r.challenger.source)
 	mayRunOtherProgram := member != nil && (report.OtherVRRP || !member.Live())
 	if r.challenged() || mayRunOtherProgram {
 		return min(r.challenger.priority, vrrp.PriorityOwner-1) + 1
 	}
 	return priority
+}
+
+// memberAt returns the peer that VRRP routers know by addr, and its report. It returns nil if there is no such peer.
+func memberAt(cluster health.Cluster, addr netip.Addr) (*state.Node, *health.Report) {
+	for node, report := range cluster.Reports() {
+		member := cluster.State.Nodes[node]
+		if node != cluster.Self && member != nil && slices.Contains(report.Sources, addr.WithZone("")) {
+			return member, report
+		}
+	}
+	return nil, nil
 }
 
 // startServeDelay makes a new MASTER advertise for serveDelay before it serves its addresses, if a member may be

@@ -68,11 +68,22 @@ func TestRankOfMembers(t *testing.T) {
 			tt.report.Sources = []netip.Addr{source}
 			s.receive("b", tt.report)
 			r := &router{machine: vrrp.NewMachine(vrrp.Config{Version: vrrp.V3, VRID: 7, Interval: time.Second})}
-			clustertest.Diff(t, "with a lease", tt.withLease, s.rank(r, vrrp.Packet{Src: source}))
+			clustertest.Diff(t, "with a lease", tt.withLease, s.rank(s.opts.Health.Cluster(), r, vrrp.Packet{Src: source}))
 			r.challenger = challenger{source: source, priority: 200}
-			clustertest.Diff(t, "outranked", tt.outranked, s.outrank(r, 100) == 201)
+			clustertest.Diff(t, "outranked", tt.outranked, outrank(s.opts.Health.Cluster(), r, 100) == 201)
 			r.withoutLease = true
-			clustertest.Diff(t, "without a lease", tt.withoutLease, s.rank(r, vrrp.Packet{Src: source}))
+			clustertest.Diff(t, "without a lease", tt.withoutLease, s.rank(s.opts.Health.Cluster(), r, vrrp.Packet{Src: source}))
 		})
+	}
+}
+
+// VRRP routers know a peer by the addresses in its report. A node that has left is no longer a peer.
+func TestMemberAt(t *testing.T) {
+	source := netip.MustParseAddr("10.0.0.2")
+	for node, want := range map[string]bool{"a": false, "b": true, "former": false} {
+		s := newScene(t, clustertest.ClusterOf(t, "a", "b"))
+		s.receive(node, health.Report{Sources: []netip.Addr{source}})
+		member, _ := memberAt(s.opts.Health.Cluster(), source)
+		clustertest.Diff(t, node, want, member != nil)
 	}
 }

@@ -44,7 +44,8 @@ type Status struct {
 
 // Status returns the current status. It inspects the host's interfaces and sockets.
 func (m *Manager) Status() Status {
-	view := m.opts.Replica.View()
+	cluster := m.opts.Health.Cluster()
+	view := cluster.State
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	s := Status{Routers: m.routerStatus(), Sources: m.ownAddresses(view), Conditions: m.mismatches()}
@@ -55,7 +56,7 @@ func (m *Manager) Status() Status {
 			m.opts.Log.Debug("cannot look for other VRRP daemons", "error", err)
 		}
 	}
-	s.Obstacles = m.obstacles(view, s.Sources)
+	s.Obstacles = m.obstacles(cluster, s.Sources)
 	for group, f := range m.failures {
 		if time.Since(f.at) < failureTimeout {
 			s.Obstacles[group] = f.text
@@ -126,7 +127,8 @@ func (m *Manager) ownAddresses(view *state.State) []netip.Addr {
 }
 
 // obstacles returns, by group, why this node could not run the router. own is the result of ownAddresses.
-func (m *Manager) obstacles(view *state.State, own []netip.Addr) map[string]string {
+func (m *Manager) obstacles(cluster health.Cluster, own []netip.Addr) map[string]string {
+	view := cluster.State
 	found := map[string]string{}
 	self := view.Nodes[m.opts.Node]
 	if self == nil || self.IsWitness() || len(view.Catalog().VRRP) == 0 {
@@ -139,7 +141,7 @@ func (m *Manager) obstacles(view *state.State, own []netip.Addr) map[string]stri
 		}
 	}
 	isMember := func(ip netip.Addr) bool {
-		member, _ := m.opts.Reports.MemberAt(ip)
+		member, _ := memberAt(cluster, ip)
 		return member != nil || slices.Contains(memberAddresses, ip)
 	}
 	for group, g := range view.Catalog().VRRP {

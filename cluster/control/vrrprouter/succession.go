@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"vipd/cluster/control/health"
 	"vipd/cluster/core/state"
 	"vipd/vrrp"
 )
@@ -22,7 +23,7 @@ func (m *Manager) mayStart(group string, allocation state.Allocation) bool {
 	// While some addresses are not granted yet, the previous holder's router may still be running.
 	incomplete := slices.ContainsFunc(allocation.Waiting, func(h state.Holding) bool { return h.Group == group })
 	// After a restart, this node first has to learn from a peer which routers were running.
-	return !incomplete && m.opts.Reports.Resumed()
+	return !incomplete && m.opts.Predecessors.hasResumed()
 }
 
 // ensureRouter returns the router of a group. It starts one if there is none, or if anything but the priority has
@@ -104,19 +105,19 @@ func (m *Manager) startWithLease(group string, masterDown time.Duration) vrrp.Ev
 	if time.Since(m.memberAdvert[group]) < masterDown {
 		return vrrp.Inherit{}
 	}
-	last, known := m.opts.Reports.LastRouter(group)
+	last, known := m.opts.Predecessors.of(group)
 	if !known {
 		return vrrp.Start{}
 	}
-	age := m.opts.Clock.Now().Sub(last.At)
-	if !last.Ended {
+	age := m.opts.Clock.Now().Sub(last.at)
+	if !last.ended {
 		// The router kept running for as long as its node renewed its lease.
-		age = min(age, m.opts.Lease.SinceLastRenewal(last.Node))
+		age = min(age, m.opts.Lease.SinceLastRenewal(last.node))
 	}
 	if age >= masterDown {
 		return vrrp.Start{}
 	}
-	return last.Next
+	return last.next
 }
 
 // noteMaster records the rank of the MASTER whose advert a router has just received. If that is another member in the
@@ -133,11 +134,11 @@ func (m *Manager) noteMaster(group string, rank vrrp.Rank) {
 // startWithoutLease returns the event that starts a router in the quorum-loss fallback. If another node held the group
 // until a moment ago, its last renewal counts as an advert, so the takeover is as fast as keepalived's.
 func (m *Manager) startWithoutLease(group string, masterDown time.Duration) vrrp.Event {
-	last, known := m.opts.Reports.LastRouter(group)
-	if !known || last.Node == m.opts.Node {
+	last, known := m.opts.Predecessors.of(group)
+	if !known || last.node == m.opts.Node {
 		return vrrp.Start{}
 	}
-	remaining := masterDown - m.opts.Lease.SinceLastRenewal(last.Node)
+	remaining := masterDown - m.opts.Lease.SinceLastRenewal(last.node)
 	if remaining <= 0 {
 		return vrrp.Start{}
 	}
@@ -162,10 +163,10 @@ func (m *Manager) abort(group string) {
 
 // finishStopped sends priority 0 for stopped masters without a successor, closes the sockets of stopped routers and
 // removes unused virtual MAC interfaces. The caller holds mu.
-func (m *Manager) finishStopped(view *state.State) {
+func (m *Manager) finishStopped(cluster health.Cluster) {
 	var remaining []*router
 	for _, r := range m.stopped {
-		succeeded := r.mustResign && (m.routers[r.group] != nil || m.hasSuccessor(view, r))
+		succeeded := r.mustResign && (m.routers[r.group] != nil || m.hasSuccessor(cluster, r))
 		if r.mustResign && !succeeded {
 			m.send(r, vrrp.PriorityStop)
 		}
@@ -183,7 +184,8 @@ func (m *Manager) finishStopped(view *state.State) {
 
 // hasSuccessor reports whether the cluster is expected to keep serving the group of a stopped router, either on
 // another node or on this one without VRRP.
-func (m *Manager) hasSuccessor(view *state.State, r *router) bool {
+func (m *Manager) hasSuccessor(cluster health.Cluster, r *router) bool {
+	view := cluster.State
 	if r.withoutLease {
 		return m.opts.Replica.HasLeader()
 	}
@@ -202,7 +204,7 @@ func (m *Manager) hasSuccessor(view *state.State, r *router) bool {
 		stalled := expiredFor > view.Profile.Lease
 		return shortInterval || stalled
 	}
-	staysUp := func(node string) bool { return node != "" && !m.opts.Reports.IsStopping(node) }
+	staysUp := func(node string) bool { return node != "" && !cluster.Report(node).Stopping }
 	return staysUp(a.Holder) || slices.ContainsFunc(a.Next, staysUp)
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
+	"vipd/e2e/poll"
 )
 
 // offlineOptions returns the options for a stopped node with the given stores.
@@ -47,7 +48,7 @@ func TestRecover(t *testing.T) {
 		r, err := raft.NewRaft(n.config(), f, store, store, snapshots, transport)
 		check(t, err)
 		t.Cleanup(func() { check(t, r.Shutdown().Error()) })
-		eventually(t, "a leads and has applied its log", func() bool {
+		poll.Until(t, "a leads and has applied its log", func() bool {
 			return r.State() == raft.Leader && f.view.Load().Index == 6
 		})
 		view := f.view.Load()
@@ -94,7 +95,7 @@ func TestBootstrapWithCommands(t *testing.T) {
 		r, err := raft.NewRaft(n.config(), f, store, store, o.Snapshots, transport)
 		check(t, err)
 		t.Cleanup(func() { check(t, r.Shutdown().Error()) })
-		eventually(t, "a leads and has applied its log", func() bool {
+		poll.Until(t, "a leads and has applied its log", func() bool {
 			return r.State() == raft.Leader && f.view.Load().Index == 3
 		})
 		view := f.view.Load()

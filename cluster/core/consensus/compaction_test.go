@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"vipd/cluster/core/state"
+	"vipd/e2e/poll"
 )
 
 // large returns a command of a given size that replaces the effect of the previous one.
@@ -39,7 +40,7 @@ func TestLargeCommandsLeaveTheDirectorySmall(t *testing.T) {
 		for i := range count {
 			a.propose(large(i, size))
 		}
-		eventually(t, "the log is small", func() bool {
+		poll.Until(t, "the log is small", func() bool {
 			first, err := a.log.FirstIndex()
 			check(t, err)
 			_, last := a.lastEntry()

@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"vipd/cluster/core/state"
+	"vipd/e2e/poll"
 )
 
 // slowLogs delays every write to the log.
@@ -64,6 +65,6 @@ func TestTransferToVoterThatIsStillWriting(t *testing.T) {
 		a.propose(joinCommand("e"), joinCommand("f"))
 		time.Sleep(delay * 3 / 2) // b is writing the second entry
 		check(t, a.Transfer(t.Context(), "b"))
-		eventually(t, "b leads", b.Leads)
+		poll.Until(t, "b leads", b.Leads)
 	})
 }

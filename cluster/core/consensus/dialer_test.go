@@ -15,6 +15,7 @@ import (
 	"vipd/cluster/core/state"
 	"vipd/cluster/core/trust"
 	"vipd/cluster/loop"
+	"vipd/e2e/poll"
 )
 
 // addresses maps each address to the result of dialing it. nil connects, and errHangs blocks until the context ends.
@@ -155,11 +156,11 @@ func TestDialerClosesTheOtherConnection(t *testing.T) {
 	d := newDialer(t.Context(), f, fsmWithAddress(""))
 	conn, err := d.Dial(dialTarget("b", "old:1"), timeout)
 	check(t, err)
-	eventually(t, "both are tried, and one is open", func() bool {
+	poll.Until(t, "both are tried, and one is open", func() bool {
 		return len(f.attempts()) == 2 && len(f.opened()) == 1
 	})
 	check(t, conn.Close())
-	eventually(t, "none is open", func() bool { return len(f.opened()) == 0 })
+	poll.Until(t, "none is open", func() bool { return len(f.opened()) == 0 })
 }
 
 // A host that lost power never closed its connections.
@@ -172,7 +173,7 @@ func TestDialerClosesConnectionsToPreviousIncarnation(t *testing.T) {
 	d.process("b", "first")
 	diff(t, "connections while it runs", 1, len(f.opened()))
 	d.process("b", "second")
-	eventually(t, "none is open", func() bool { return len(f.opened()) == 0 })
+	poll.Until(t, "none is open", func() bool { return len(f.opened()) == 0 })
 }
 
 // directory contains the current addresses of peers.
@@ -218,7 +219,7 @@ func TestLaggingVoterMoves(t *testing.T) {
 		if _, err := a.Propose(ctx, startedCommand("a")); err == nil {
 			t.Fatal("one of two voters committed something")
 		}
-		eventually(t, "a steps down", func() bool { return !a.Leads() })
+		poll.Until(t, "a steps down", func() bool { return !a.Leads() })
 		former := b.address
 		b.address = "127.0.0.1:0"
 		b.start(false)

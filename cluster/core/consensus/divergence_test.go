@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"vipd/cluster/core/state"
+	"vipd/e2e/poll"
 	"vipd/storage"
 )
 
@@ -19,7 +20,7 @@ func forked(t *testing.T) (a, b, c *peer) {
 	c.awaitView(a)
 	term, last := a.lastEntry()
 	for _, p := range []*peer{a, b, c} {
-		eventually(t, p.name+" has the whole log", func() bool {
+		poll.Until(t, p.name+" has the whole log", func() bool {
 			_, end := p.lastEntry()
 			return end == last
 		})
@@ -53,7 +54,7 @@ func (p *peer) write(term, last uint64, commands ...state.Command) {
 // expectOnlyMinorityDiverges waits until b marks its log as diverged, and checks that the others keep theirs.
 func expectOnlyMinorityDiverges(t *testing.T, b, leader, follower *peer) {
 	t.Helper()
-	eventually(t, "b marks its log as diverged", func() bool { return errors.Is(b.stores.Err(), storage.ErrDamaged) })
+	poll.Until(t, "b marks its log as diverged", func() bool { return errors.Is(b.stores.Err(), storage.ErrDamaged) })
 	leader.propose(joinCommand("after"))
 	follower.awaitView(leader)
 	check(t, errors.Join(leader.stores.Err(), follower.stores.Err()))
@@ -99,13 +100,13 @@ func TestMajorityKeepsItsLog(t *testing.T) {
 			p.remembered = &end // so b leads first
 			p.start(false)
 		}
-		eventually(t, "b leads", b.Leads)
+		poll.Until(t, "b leads", b.Leads)
 		for _, p := range []*peer{a, c} {
 			p.VoteGuard.mu.Lock()
 			p.rollback = nil
 			p.VoteGuard.mu.Unlock()
 		}
-		eventually(t, "b steps down", func() bool { return !b.Leads() })
+		poll.Until(t, "b steps down", func() bool { return !b.Leads() })
 		request := &raft.RequestVoteRequest{
 			RPCHeader: raft.RPCHeader{
 				ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("b"), Addr: []byte(b.address),
@@ -121,7 +122,7 @@ func TestMajorityKeepsItsLog(t *testing.T) {
 		}
 		a.DisableCampaign(false)
 		c.DisableCampaign(false)
-		eventually(t, "a or c leads", func() bool { return a.Leads() || c.Leads() })
+		poll.Until(t, "a or c leads", func() bool { return a.Leads() || c.Leads() })
 		leader, follower := a, c
 		if c.Leads() {
 			leader = c

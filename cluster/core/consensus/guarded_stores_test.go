@@ -5,6 +5,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"vipd/e2e/poll"
+
 	"github.com/hashicorp/raft"
 )
 
@@ -38,7 +40,7 @@ func TestTermThatCannotBeWritten(t *testing.T) {
 		stable.broken.Store(true)
 		term := b.Term()
 		c.lead(a)
-		eventually(t, "b is asked to write a term", stable.refused.Load)
+		poll.Until(t, "b is asked to write a term", stable.refused.Load)
 		c.propose(startedCommand("c"))
 		if got := b.Term(); got != term {
 			t.Errorf("b entered term %d, which it could not write", got)

@@ -37,20 +37,6 @@ func diff[T any](t fataler, what string, want, got T) {
 
 func quiet() *slog.Logger { return slog.New(slog.DiscardHandler) }
 
-// eventually waits until a condition is true.
-func eventually(t testing.TB, what string, holds func() bool) {
-	t.Helper()
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
-	for late := time.After(timeout); !holds(); {
-		select {
-		case <-tick.C:
-		case <-late:
-			t.Fatalf("waited %v until %s", timeout, what)
-		}
-	}
-}
-
 func initCommand(name string) state.Command {
 	return state.Command{Init: &state.Init{Cluster: "test", Profile: state.LAN, Node: nodeNamed(name)}}
 }

@@ -13,6 +13,7 @@ import (
 
 	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
+	"vipd/e2e/poll"
 )
 
 func TestThreeNodesAgree(t *testing.T) {
@@ -20,7 +21,7 @@ func TestThreeNodesAgree(t *testing.T) {
 		a, b, c := threeVoters(t)
 		diff(t, "voters", state.Voters{Index: a.NewestConfig(), Names: []string{"a", "b", "c"}}, a.View().Voters)
 		diff(t, "servers", map[string]state.Role{"a": state.Voter, "b": state.Voter, "c": state.Voter}, a.Servers())
-		eventually(t, "b knows the leader", func() bool {
+		poll.Until(t, "b knows the leader", func() bool {
 			name, address := b.Leader()
 			return name == "a" && address == a.address
 		})
@@ -36,7 +37,7 @@ func TestThreeNodesAgree(t *testing.T) {
 		b.awaitView(a)
 		c.awaitView(a)
 		at, index := a.lastEntry()
-		eventually(t, "c has the whole log", func() bool {
+		poll.Until(t, "c has the whole log", func() bool {
 			term, last := c.lastEntry()
 			return term == at && last == index
 		})
@@ -97,7 +98,7 @@ func TestTransfer(t *testing.T) {
 		a, b, c := threeVoters(t)
 		term := b.Term()
 		check(t, a.Transfer(t.Context(), "b"))
-		eventually(t, "a follows b", func() bool {
+		poll.Until(t, "a follows b", func() bool {
 			name, _ := a.Leader()
 			return !a.Leads() && name == "b"
 		})
@@ -119,9 +120,9 @@ func TestLeaderWhoseDiskHangsIsReplaced(t *testing.T) {
 		a, b, c := threeVoters(t)
 		a.hangs.Store(true)
 		diff(t, "a leads", false, a.Leads())
-		eventually(t, "another leads", func() bool { return b.Leads() || c.Leads() })
+		poll.Until(t, "another leads", func() bool { return b.Leads() || c.Leads() })
 		a.hangs.Store(false)
-		eventually(t, "a follows", func() bool {
+		poll.Until(t, "a follows", func() bool {
 			name, _ := a.Leader()
 			return name == "b" || name == "c"
 		})
@@ -163,7 +164,7 @@ func TestRestartKeepsTheState(t *testing.T) {
 		a.propose(startedCommand("b"))
 		c.start(false)
 		c.awaitView(a)
-		eventually(t, "c caught up", c.CaughtUp)
+		poll.Until(t, "c caught up", c.CaughtUp)
 	})
 }
 

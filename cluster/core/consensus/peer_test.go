@@ -15,6 +15,7 @@ import (
 	"vipd/cluster/core/state"
 	"vipd/cluster/core/trust"
 	"vipd/cluster/loop"
+	"vipd/e2e/poll"
 	"vipd/storage"
 )
 
@@ -153,7 +154,7 @@ func (p *peer) restart() {
 // lead waits until p leads, and transfers leadership from any of the others.
 func (p *peer) lead(others ...*peer) {
 	p.t.Helper()
-	eventually(p.t, p.name+" leads", func() bool {
+	poll.Until(p.t, p.name+" leads", func() bool {
 		for _, other := range others {
 			if other.Leads() {
 				if err := other.Transfer(p.t.Context(), p.name); err != nil {
@@ -191,7 +192,7 @@ func (p *peer) propose(commands ...state.Command) {
 func (p *peer) awaitView(leader *peer) {
 	p.t.Helper()
 	want := leader.View()
-	eventually(p.t, p.name+" has caught up with "+leader.name, func() bool { return p.View().Index >= want.Index })
+	poll.Until(p.t, p.name+" has caught up with "+leader.name, func() bool { return p.View().Index >= want.Index })
 	diff(p.t, "view of "+p.name, want, p.View())
 }
 

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"vipd/e2e/poll"
+
 	"github.com/hashicorp/raft"
 	"golang.org/x/sys/unix"
 )
@@ -73,7 +75,7 @@ func TestStalledSnapshotDoesNotBlockElection(t *testing.T) {
 		sender := newLeader(t) // its connection stays open when a stops
 		sender.startSnapshot(b)
 		a.stop()
-		eventually(t, "there is a leader", func() bool { return b.Leads() || c.Leads() })
+		poll.Until(t, "there is a leader", func() bool { return b.Leads() || c.Leads() })
 	})
 }
 

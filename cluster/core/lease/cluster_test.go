@@ -24,7 +24,7 @@ const (
 	failover = lease + 30*time.Millisecond
 	// handover is enough for a few round trips.
 	handover = 10 * time.Millisecond
-	// fallbackDelay is the result of Options.FallbackDelay.
+	// fallbackDelay is the result of FallbackDelay.
 	fallbackDelay = 3 * time.Second
 )
 
@@ -176,18 +176,17 @@ func (n *testNode) launch(adopted *Adopted) {
 	n.stopped = false
 	n.gate = NewGate(n.clock, n.fence, platform.NoAlarms(), clustertest.Quiet())
 	n.Manager = NewManager(Options{
-		Self:          n.self,
-		Clock:         n.clock,
-		Log:           clustertest.Quiet(),
-		Replica:       n.cluster.replica,
-		Peers:         n,
-		Gate:          n.gate,
-		Disk:          &n.disk,
-		RuntimeStore:  &n.store,
-		BootID:        "boot",
-		Adopted:       adopted,
-		Fatal:         loop.NewFatal(),
-		FallbackDelay: func(promise.Timing) time.Duration { return fallbackDelay },
+		Self:         n.self,
+		Clock:        n.clock,
+		Log:          clustertest.Quiet(),
+		Replica:      n.cluster.replica,
+		Peers:        n,
+		Gate:         n.gate,
+		Disk:         &n.disk,
+		RuntimeStore: &n.store,
+		BootID:       "boot",
+		Adopted:      adopted,
+		Fatal:        loop.NewFatal(),
 	})
 	if adopted != nil {
 		n.gate.Adopt(n.fence.Passing(), n.fence.deadline)

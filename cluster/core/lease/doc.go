@@ -1,4 +1,4 @@
-// Package lease ensures that at most one node serves a virtual IP address. It is the code that safety depends on.
+// Package lease ensures that at most one node serves a virtual IP address. It is the heart of the core tier.
 //
 // Every voter grants an address to one node at a time. A node may serve an address only while a quorum of the voters
 // grants it to that node. Any two quorums share a voter, so two nodes can never qualify at once. No leader, log entry
@@ -12,9 +12,11 @@
 //   - The [Gate] turns the Manager's decisions into state of the kernel's packet filter, the fence. The fence passes
 //     only granted addresses and closes by itself at a deadline, even if the daemon hangs or is killed.
 //   - The [Host] opens the fence when the daemon starts, and hands it to the next process under a restart-hold.
+//   - The [Server] makes the fence guard every virtual IP, and adds granted addresses to the host.
+//   - [Hooks] runs scripts under the lease, and [Fallback] serves without one where the specification permits that.
 //
 // The caller, package serving, says which addresses the node wants ([Manager.Claim]), learns which ones were granted
-// ([Gate.Granted]), opens the fence for them ([Gate.Pass]) and then configures them on the host.
+// ([Gate.Granted]), and asks for them to be served ([Server.Serve]). Safety does not depend on what it says.
 //
 // # A failover
 //
@@ -28,8 +30,8 @@
 //	 875 ms  At the latest, A's kernel closes the fence. It is armed early because kernel timers may run slow.
 //	1020 ms  The timers of B and C fire (Manager.tick). Each voter ends A's session, grants X to the first claimant in
 //	         line, which is B, and sends B a response that says so.
-//	1021 ms  B has grants from a quorum. Its client acquires X (Manager.stepClient), and the Gate wakes package serving,
-//	         which passes X through the fence, adds it to the interface and announces it.
+//	1021 ms  B has grants from a quorum. Its client acquires X (Manager.stepClient), and the Gate wakes package serving.
+//	         At its request, the Server passes X through the fence, adds it to the interface and announces it.
 //
 // Only afterwards does B record the takeover in the Raft log. Nothing waits for that.
 //

@@ -11,6 +11,7 @@ import (
 	"vipd/cluster/core/promise"
 	"vipd/cluster/loop"
 	"vipd/cluster/platform"
+	"vipd/vip"
 	hostclock "vipd/vip/clock"
 	"vipd/vip/fence"
 )
@@ -55,6 +56,7 @@ type Gate struct {
 	revoked       map[netip.Addr]promise.Instant
 	servedUntil   map[netip.Addr]promise.Instant // addresses that stopped passing within vacantAfter
 	unleased      map[netip.Addr]bool            // what may pass without a grant
+	pins          map[netip.Addr]*pin            // addresses on whose grants a running script relies
 	leaseUntil    promise.Instant                // when the first grant ends; 0 if there is none
 	unleasedUntil promise.Instant                // until when addresses may pass without a grant; 0 if they may not
 	armedUntil    promise.Instant                // the deadline that the kernel was given last
@@ -64,6 +66,13 @@ type Gate struct {
 	restoring     bool            // the fence is being recreated, and some addresses pass without being guarded
 	removedAt     promise.Instant // when another program last removed or changed the fence; 0 if none has
 	kept          bool            // the fence stays as it is for the next process
+}
+
+// pin keeps an address from being released while scripts run.
+type pin struct {
+	scripts int
+	// until is when the scripts have to end because the address was revoked. It is 0 while the address is granted.
+	until promise.Instant
 }
 
 // NewGate returns a Gate for a fence that is shut.
@@ -77,6 +86,7 @@ func NewGate(clock platform.Clock, fence platform.Fence, alarms platform.Alarms,
 		passing:     map[netip.Addr]bool{},
 		revoked:     map[netip.Addr]promise.Instant{},
 		servedUntil: map[netip.Addr]promise.Instant{},
+		pins:        map[netip.Addr]*pin{},
 	}
 }
 
@@ -113,6 +123,9 @@ func (g *Gate) Revoke(ips []netip.Addr) {
 	defer g.mu.Unlock()
 	for _, ip := range ips {
 		delete(g.granted, ip)
+		if p := g.pins[ip]; p != nil && p.until == 0 {
+			p.until = max(g.leaseUntil, 1)
+		}
 	}
 	g.markRevoked(g.fenceDeadline())
 	g.Changed.Notify()
@@ -247,7 +260,7 @@ func (g *Gate) arm() {
 }
 
 // setAlarms sets the alarms to the current deadlines. It ignores a deadline of 0: grants end early only if this node
-// releases them, and it does not release one while a script is running. The caller holds mu.
+// releases them, and it does not release a pinned one. The caller holds mu.
 func (g *Gate) setAlarms() {
 	set := func(alarm platform.Alarm, deadline promise.Instant) {
 		if err := alarm.Set(int64(deadline)); err != nil {
@@ -255,13 +268,24 @@ func (g *Gate) setAlarms() {
 		}
 	}
 	if g.leaseUntil != 0 {
-		set(g.alarms.Scripts, g.leaseUntil)
+		set(g.alarms.Scripts, g.scriptDeadline())
 	}
 	if deadline := g.fenceDeadline(); deadline != 0 {
 		now := g.clock.Now()
 		g.overdueAt = now.Add(hostclock.TimeoutWithin(deadline.Sub(now)))
 		set(g.alarms.Addresses, deadline)
 	}
+}
+
+// scriptDeadline returns when the first grant ends on which a script may rely. The caller holds mu.
+func (g *Gate) scriptDeadline() promise.Instant {
+	deadline := g.leaseUntil
+	for _, p := range g.pins {
+		if p.until != 0 {
+			deadline = min(deadline, p.until)
+		}
+	}
+	return deadline
 }
 
 // extend moves the deadline of the open fence. The caller holds mu.
@@ -408,6 +432,52 @@ func (g *Gate) Guard(all, shared []netip.Addr) error {
 	return err
 }
 
+// Scripts, which rely on grants whether or not the addresses pass.
+
+// pin keeps those of ips that are granted from being released until unpin is called, and returns them.
+func (g *Gate) pin(ips []netip.Addr) (pinned []netip.Addr) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if !g.clock.Now().Before(g.leaseUntil) {
+		return nil
+	}
+	for _, ip := range ips {
+		if _, isGranted := g.granted[ip]; !isGranted {
+			continue
+		}
+		if g.pins[ip] == nil {
+			g.pins[ip] = &pin{}
+		}
+		g.pins[ip].scripts++
+		pinned = append(pinned, ip)
+	}
+	return pinned
+}
+
+// unpin undoes pin.
+func (g *Gate) unpin(pinned []netip.Addr) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	previous := g.scriptDeadline()
+	for _, ip := range pinned {
+		p := g.pins[ip]
+		p.scripts--
+		if p.scripts == 0 {
+			delete(g.pins, ip)
+		}
+	}
+	// Setting an alarm that has just rung would let a killed script start again for the last moments of the lease.
+	if g.scriptDeadline() != previous {
+		g.setAlarms()
+	}
+}
+
+func (g *Gate) isPinned(ip netip.Addr) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.pins[ip] != nil
+}
+
 // Serving without a lease, for groups with `on_quorum_loss: vrrp`.
 
 // AllowWithoutLease lets ips pass without a grant until the given instant, which gives up the guarantee of at most one
@@ -470,6 +540,13 @@ func (g *Gate) Permits(ip netip.Addr, withoutLease bool) bool {
 	}
 	_, isGranted := g.granted[ip]
 	return isGranted && now.Before(g.leaseUntil)
+}
+
+// permitted returns those of addresses that may be in the set.
+func (g *Gate) permitted(addresses []vip.Address) []vip.Address {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(addresses), func(a vip.Address) bool { return !g.isPermitted(a.Prefix.Addr()) })
 }
 
 // Serves reports whether ip is permitted and passes the fence right now.

@@ -261,7 +261,7 @@ func (h *Host) adopt(hold storage.RestartHold) error {
 		}
 	}
 	if err := h.Refresh(); err != nil {
-		h.options.Log.Warn("cannot refresh adopted addresses", "error", err) // package serving tries again
+		h.options.Log.Warn("cannot refresh adopted addresses", "error", err) // the Server tries again
 	}
 	deadline := promise.Instant(hold.Until)
 	h.Gate.Adopt(ips, deadline)

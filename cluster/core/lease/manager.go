@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -88,13 +89,6 @@ type Options struct {
 	Fatal loop.Fatal
 	// Metrics may be nil.
 	Metrics prometheus.Registerer
-	// OnChange is called, and must not block, when this node acquires or loses its lease. It may be nil.
-	OnChange func()
-	// FallbackDelay says how long this voter ignores a returning node while this host serves addresses without a
-	// lease; see [Gate.AllowWithoutLease]. If it is nil, there is no such delay.
-	FallbackDelay func(promise.Timing) time.Duration
-	// LinkProblem describes what is wrong with this host's links, to explain a loss of quorum. It may be nil.
-	LinkProblem func() string
 }
 
 // Manager renews this node's lease and, on a voter, grants leases to other nodes. It drives a [promise.Client] and a
@@ -113,6 +107,8 @@ type Manager struct {
 	committed chan struct{} // the view has changed
 	revoked   chan struct{} // there are revoked addresses to block in the fence
 	writers   sync.WaitGroup
+	// linkProblem is the argument of ExplainLossesWith, or nil.
+	linkProblem atomic.Pointer[func() string]
 
 	stepMu      loop.Mutex // guards the following block
 	running     bool
@@ -156,6 +152,8 @@ type Status struct {
 	AcquiredAt promise.Instant
 	// Settled is true if a quorum has acknowledged every claim and release of this node.
 	Settled bool
+	// WasRegistered is true once the log has named this process as the node's daemon.
+	WasRegistered bool
 	// Replaced is true once the cluster has registered another process under this node's name.
 	Replaced bool
 	// LastLoss is the current or most recent loss of quorum.
@@ -301,6 +299,17 @@ func (m *Manager) ConfirmRemoved(remaining []netip.Addr) {
 	})
 }
 
+// ExplainLossesWith sets the function that describes what is wrong with this host's links. Its result is only text for
+// [QuorumLoss]. It is called after the lease has been lost and the fence has been shut, and must not block.
+func (m *Manager) ExplainLossesWith(linkProblem func() string) { m.linkProblem.Store(&linkProblem) }
+
+// unpin releases the addresses that were kept only for a script, which has ended.
+func (m *Manager) unpin(pinned []netip.Addr) {
+	m.options.Gate.unpin(pinned)
+	loop.Wake(m.revoked)
+	m.options.Gate.Changed.Notify() // Without a fence, the Server has to confirm the removal again.
+}
+
 // tick is called when a timer fires.
 func (m *Manager) tick() {
 	m.step(func() {
@@ -417,7 +426,6 @@ func (m *Manager) applyView() {
 func (m *Manager) noteRole(view *state.State) {
 	self := m.options.Self
 	entry := view.Nodes[self.Node]
-	isCurrent := self.EntryIn(view) != nil && entry.Incarnation == self.Incarnation
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -428,8 +436,9 @@ func (m *Manager) noteRole(view *state.State) {
 		m.votingSince = m.now
 	}
 	switch {
-	case isCurrent:
+	case self.IsRegisteredIn(view):
 		m.registered = true
+		m.status.WasRegistered = true
 	case m.registered && entry.Live() && !m.status.Replaced:
 		// Two voters with one name could grant an address twice.
 		m.status.Replaced = true
@@ -521,12 +530,13 @@ func (m *Manager) blockRevoked() {
 	m.step(func() { m.release(m.options.Gate.needsNoGrant) })
 }
 
-// release gives up each revoked address for which isSafe returns true. The voters may then grant it to another node.
+// release gives up each revoked address for which isSafe returns true, unless a script of its group is still running.
+// The voters may then grant it to another node.
 func (m *Manager) release(isSafe func(netip.Addr) bool) {
 	var events promise.Batch[promise.ClientEvent]
 	var remaining []netip.Addr
 	for _, ip := range m.removing {
-		if isSafe(ip) {
+		if isSafe(ip) && !m.options.Gate.isPinned(ip) {
 			events = append(events, promise.Removed{Address: ip})
 		} else {
 			remaining = append(remaining, ip)
@@ -547,8 +557,8 @@ func (m *Manager) publishLease() {
 	lease := m.options.Replica.View().Profile.Lease
 
 	var linkProblem string
-	if hadLease && !hasLease && m.options.LinkProblem != nil {
-		linkProblem = m.options.LinkProblem()
+	if describe := m.linkProblem.Load(); hadLease && !hasLease && describe != nil {
+		linkProblem = (*describe)()
 	}
 
 	m.mu.Lock()
@@ -580,9 +590,6 @@ func (m *Manager) publishLease() {
 		m.metrics.losses.Inc()
 	}
 	m.changed.Notify()
-	if m.options.OnChange != nil {
-		m.options.OnChange()
-	}
 }
 
 // leaseExpiry returns the expiry to publish in place of previous. Right after the voters have changed, a new voter has
@@ -639,8 +646,8 @@ func (m *Manager) admit(message promise.RenewMessage) bool {
 	}
 	// While this host serves addresses without a lease, its own client gets the first chance to acquire them. The
 	// delay is finite because two such hosts need each other for a quorum.
-	if message.Node != m.options.Self.Node && m.options.FallbackDelay != nil && m.options.Gate.HoldsWithoutLease() {
-		return m.now.Sub(current.since) > m.options.FallbackDelay(timingOf(view))
+	if message.Node != m.options.Self.Node && m.options.Gate.HoldsWithoutLease() {
+		return m.now.Sub(current.since) > FallbackDelay(view.Profile.Lease)
 	}
 	return true
 }

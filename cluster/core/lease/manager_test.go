@@ -12,6 +12,7 @@ import (
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/loop"
 	"vipd/cluster/platform"
+	"vipd/e2e/poll"
 )
 
 func TestSingleVoterNeedsNoNetwork(t *testing.T) {
@@ -529,12 +530,12 @@ func TestRunRenewsUntilItEnds(t *testing.T) {
 			options.RuntimeStore = &fakeStore{}
 			m := NewManager(options)
 			clustertest.Runs(t, m.Run)
-			clustertest.Eventually(t, "the address is granted", func() bool {
+			poll.Until(t, "the address is granted", func() bool {
 				m.Claim([]promise.Want{{Address: ip("1"), Generation: 1}})
 				return gate.Permits(ip("1"), false)
 			})
 			first := gate.Deadline()
-			clustertest.Eventually(t, "the lease is renewed", func() bool { return gate.Deadline().After(first) })
+			poll.Until(t, "the lease is renewed", func() bool { return gate.Deadline().After(first) })
 			if keep {
 				gate.KeepForRestart()
 			}

@@ -6,9 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"vipd/cluster/control/health"
-	"vipd/cluster/control/leader"
-	"vipd/cluster/control/placement"
+	"vipd/cluster/core/progress"
+	"vipd/cluster/core/proposer"
 	"vipd/cluster/core/state"
 	"vipd/cluster/core/trust"
 )
@@ -17,7 +16,7 @@ const (
 	admitTimeout = 5 * time.Second
 	// moveTimeout is how long a node with a new address waits for the leader to record the end of its old process.
 	moveTimeout = 2 * time.Second
-	// replaceAfter is how long a member must have sent no reports before another process may take its place.
+	// replaceAfter is how long a member must have been silent before another process may take its place.
 	replaceAfter = 5 * time.Second
 )
 
@@ -37,8 +36,8 @@ type AdmissionRequest struct {
 
 // Admitter handles the AdmissionRequests of authenticated nodes. Every member runs one.
 type Admitter struct {
-	Proposer *leader.Proposer
-	Reports  *health.Reports
+	Proposer *proposer.Proposer
+	Progress *progress.Tracker
 }
 
 // Admit records a node as a member. The leader then adds it to Raft's configuration.
@@ -97,7 +96,7 @@ func (a *Admitter) checkIdentity(r AdmissionRequest) error {
 		return fmt.Errorf("%w: %s is not a member, or is leaving, so it cannot change its address or labels",
 			state.ErrUnknownNode, r.Node.Name)
 	}
-	runsElsewhere := member.Live() && !member.IsAt(r.Node) && a.recentlyReported(member, r)
+	runsElsewhere := member.Live() && !member.IsAt(r.Node) && a.wasSeenRecently(member, r)
 	switch {
 	case !runsElsewhere:
 		return nil
@@ -107,9 +106,9 @@ func (a *Admitter) checkIdentity(r AdmissionRequest) error {
 	return fmt.Errorf("%s was running at %s a moment ago: %w", member.Name, member.Address, state.ErrRunning)
 }
 
-// recentlyReported reports whether a process other than the requester has recently sent reports as the member.
-func (a *Admitter) recentlyReported(member *state.Node, r AdmissionRequest) bool {
-	return a.Reports.OtherProcessReported(member.Name, member.DataDirID, r.Incarnation, replaceAfter)
+// wasSeenRecently reports whether a process other than the requester has recently sent its progress as the member.
+func (a *Admitter) wasSeenRecently(member *state.Node, r AdmissionRequest) bool {
+	return a.Progress.OtherProcessSeen(member.Name, member.DataDirID, r.Incarnation, replaceAfter)
 }
 
 // removeReplaced removes the member whose data directory the request replaces. A copy of a member's disk on another
@@ -119,7 +118,7 @@ func (a *Admitter) removeReplaced(ctx context.Context, r AdmissionRequest) error
 	if member == nil || member.Leaving {
 		return nil
 	}
-	if a.recentlyReported(member, r) {
+	if a.wasSeenRecently(member, r) {
 		return fmt.Errorf("%w: %s was running at %s a moment ago; this host is admitted once that one is down. "+
 			"If two hosts have copies of one data directory, rename one of them: "+
 			"run `vipctl leave --force` there, and set `node` in its node file",
@@ -129,7 +128,7 @@ func (a *Admitter) removeReplaced(ctx context.Context, r AdmissionRequest) error
 		return fmt.Errorf("%w: only a quorum can declare it failed; if there is none, see `vipctl recover --help`",
 			state.ErrRunning)
 	}
-	if err := placement.CheckRemovable(a.view(), member.Name); err != nil {
+	if err := CheckRemovable(a.view(), member.Name); err != nil {
 		return err
 	}
 	return a.Proposer.Commit(ctx, state.Command{Leave: &state.Leave{Node: member.Name, DataDirID: member.DataDirID}})

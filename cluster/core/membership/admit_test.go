@@ -4,7 +4,6 @@ import (
 	"errors"
 	"testing"
 
-	"vipd/cluster/control/leader"
 	"vipd/cluster/core/state"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/internal/parttest"
@@ -26,8 +25,8 @@ func TestVirtualAddressIsRefused(t *testing.T) {
 // could come from a copy of its data directory, whether or not that copy's state lists the member.
 func TestAddressChange(t *testing.T) {
 	raft := clustertest.RaftOfOne(t)
-	reports := parttest.Reports(raft.View())
-	a := &Admitter{Proposer: &leader.Proposer{Node: "a", Raft: raft, Reports: reports}, Reports: reports}
+	proposer := parttest.ProposerOf("a", raft)
+	a := &Admitter{Proposer: proposer, Progress: proposer.Progress}
 	move := func(name, dataDirID string, member bool) error {
 		_, err := a.Admit(t.Context(), AdmissionRequest{
 			Node:              state.Node{Name: name, DataDirID: dataDirID, Address: "new:2"},

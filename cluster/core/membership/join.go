@@ -11,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"vipd/cluster/api"
 	"vipd/cluster/core/consensus"
 	"vipd/cluster/core/mesh"
 	"vipd/cluster/core/state"
@@ -161,7 +160,7 @@ func (j *Joiner) recordResponse(err error) {
 
 // Await waits until the state lists this node as a member, or the cluster refuses it. Earlier responses are discarded,
 // because an operator may since have removed this node or the reason for a refusal.
-func (j *Joiner) Await(ctx context.Context, progress api.Progress) error {
+func (j *Joiner) Await(ctx context.Context, progress func(string)) error {
 	j.mu.Lock()
 	j.status.Accepted = false
 	j.status.Refused = nil

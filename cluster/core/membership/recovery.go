@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"vipd/cluster/api"
 	"vipd/cluster/core/consensus"
 	"vipd/cluster/core/state"
 )
@@ -14,9 +13,19 @@ import (
 // ErrRecoveryNotNeeded is returned for a cluster that has a quorum or can elect a leader.
 var ErrRecoveryNotNeeded = errors.New("nothing to recover")
 
+// RecoveryPart describes one member's part in a recovery.
+type RecoveryPart struct {
+	Name      string `json:"name"`
+	Role      string `json:"role"`
+	Reachable bool   `json:"reachable"`
+	Term      uint64 `json:"term,omitempty"`  // of the member's last log entry
+	Index     uint64 `json:"index,omitempty"` // of that entry
+	Becomes   string `json:"becomes"`         // "the only voter", "joins again", "dropped", "?"
+}
+
 // RecoveryMember is a member as seen by the node that runs the recovery.
 type RecoveryMember struct {
-	api.RecoverMember
+	RecoveryPart
 	Leader     string   // see RecoveryStatus
 	Voters     []string // see RecoveryStatus
 	CannotVote bool     // see RecoveryStatus
@@ -131,7 +140,7 @@ func (s RecoverySituation) checkLost() error {
 //
 // It returns an error if the cluster still has a quorum, or if another reachable host has a newer log. A witness cannot
 // run a recovery, so if the newest log is a witness's, the caller must continue from that; see FetchLogState.
-func DecideRecovery(s RecoverySituation) (members []api.RecoverMember, unconfirmed []string, err error) {
+func DecideRecovery(s RecoverySituation) (members []RecoveryPart, unconfirmed []string, err error) {
 	self, found := s.member(s.Self)
 	if !found {
 		return nil, nil, errors.New("this node is not a member according to its own log, " +
@@ -160,7 +169,7 @@ func DecideRecovery(s RecoverySituation) (members []api.RecoverMember, unconfirm
 			m.Becomes = "?"
 			unconfirmed = append(unconfirmed, m.Name)
 		}
-		members = append(members, m.RecoverMember)
+		members = append(members, m.RecoveryPart)
 	}
 	return members, unconfirmed, nil
 }

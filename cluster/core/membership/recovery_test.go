@@ -5,8 +5,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"vipd/cluster/api"
 )
 
 func TestGenerations(t *testing.T) {
@@ -36,11 +34,11 @@ func TestGenerations(t *testing.T) {
 
 func TestDecideRecovery(t *testing.T) {
 	down := func(name string) RecoveryMember {
-		return RecoveryMember{RecoverMember: api.RecoverMember{Name: name, Role: "voter"}}
+		return RecoveryMember{RecoveryPart: RecoveryPart{Name: name, Role: "voter"}}
 	}
 	at := func(name string, term, index uint64) RecoveryMember {
 		return RecoveryMember{
-			RecoverMember: api.RecoverMember{Name: name, Role: "voter", Reachable: true, Term: term, Index: index},
+			RecoveryPart: RecoveryPart{Name: name, Role: "voter", Reachable: true, Term: term, Index: index},
 		}
 	}
 	here := at("n3", 5, 100)

@@ -10,7 +10,6 @@ import (
 	"io"
 	"time"
 
-	"vipd/cluster/api"
 	"vipd/cluster/core/trust"
 )
 
@@ -48,7 +47,7 @@ type TokenResponse struct {
 
 // RedeemToken exchanges a token with a ticket for one with the cluster secret. It tries the token's hosts in order.
 func RedeemToken(
-	ctx context.Context, dial trust.DialFunc, token trust.Token, request TokenRequest, progress api.Progress,
+	ctx context.Context, dial trust.DialFunc, token trust.Token, request TokenRequest, progress func(string),
 ) (trust.Token, error) {
 	request.Key = token.Ticket.Key[:]
 	lastErr := errors.New("the token lists no members")

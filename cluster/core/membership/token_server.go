@@ -10,7 +10,7 @@ import (
 	"net"
 	"time"
 
-	"vipd/cluster/control/leader"
+	"vipd/cluster/core/proposer"
 	"vipd/cluster/core/state"
 	"vipd/cluster/core/trust"
 	"vipd/cluster/platform"
@@ -29,14 +29,14 @@ var errTooManyTokens = errors.New("too many tokens were refused for this address
 // TokenServer exchanges join tokens for the cluster secret. Its clients are not authenticated.
 type TokenServer struct {
 	log        *slog.Logger
-	proposer   *leader.Proposer
+	proposer   *proposer.Proposer
 	keyring    *trust.Keyring
 	failures   *platform.RateLimiter
 	rejections *platform.RejectionLog
 }
 
 // NewTokenServer returns a TokenServer. Pass its Serve method to [trust.Mux.ServeTickets].
-func NewTokenServer(log *slog.Logger, proposer *leader.Proposer, keyring *trust.Keyring) *TokenServer {
+func NewTokenServer(log *slog.Logger, proposer *proposer.Proposer, keyring *trust.Keyring) *TokenServer {
 	return &TokenServer{
 		log:        log,
 		proposer:   proposer,

@@ -9,10 +9,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"vipd/cluster/control/health"
-	"vipd/cluster/control/leader"
 	"vipd/cluster/core/consensus"
 	"vipd/cluster/core/mesh"
+	"vipd/cluster/core/progress"
+	"vipd/cluster/core/proposer"
 	"vipd/cluster/core/state"
 	"vipd/cluster/core/trust"
 	"vipd/cluster/loop"
@@ -53,11 +53,9 @@ type QueryResponse struct {
 	// Config is the index of that configuration if the node is absent. A node with a newer one ignores the absence.
 	Config uint64 `json:"config,omitempty"`
 	// Disk is the most that earlier incarnations of the node have reported to be on their disk.
-	Disk health.Disk `json:"disk,omitzero"`
+	Disk progress.Disk `json:"disk,omitzero"`
 	// Committed is the last entry that the member knows to be committed.
 	Committed consensus.LogPosition `json:"committed,omitzero"`
-	// Routers are the cluster's virtual routers by node. Those of the node itself belong to its previous incarnation.
-	Routers map[string]health.ReportedRouters `json:"routers,omitempty"`
 	// DataDirID and Address belong to the member with the node's name. They are empty if there is none.
 	DataDirID string `json:"data_dir_id,omitempty"`
 	Address   string `json:"address,omitempty"`
@@ -70,11 +68,11 @@ type QueryResponse struct {
 type Verifier struct {
 	Self     state.Identity
 	Log      *slog.Logger
-	Reports  *health.Reports
+	Progress *progress.Tracker
 	Raft     *consensus.Node
 	Peers    *mesh.Peers
 	Calls    *trust.CallClient
-	Proposer *leader.Proposer
+	Proposer *proposer.Proposer
 
 	Removed atomic.Bool // the cluster has removed this node
 
@@ -92,7 +90,7 @@ func (v *Verifier) HandleQuery(_ context.Context, q Query) (QueryResponse, error
 	}
 	response := QueryResponse{
 		Present:   servers[q.Node] != "",
-		Disk:      v.Reports.DiskOf(q.Node).Before(q.Incarnation),
+		Disk:      v.Progress.DiskBefore(q.Node, q.Incarnation),
 		Committed: v.Raft.Committed(),
 	}
 	if !response.Present {
@@ -100,7 +98,6 @@ func (v *Verifier) HandleQuery(_ context.Context, q Query) (QueryResponse, error
 	}
 	if q.Incarnation != "" {
 		v.Raft.PeerStarted(q.Node, q.Incarnation)
-		response.Routers = v.Reports.ReportedRouters(q.Node, q.Incarnation)
 	}
 	view := v.Raft.View()
 	if node := view.Nodes[q.Node]; node != nil {
@@ -123,7 +120,6 @@ func (v *Verifier) VerifyAtStartup(ctx context.Context) error {
 		removed = removed || absent
 	}
 	v.Raft.DisableCampaign(removed)
-	v.Reports.Resume(nil) // virtual routers need not wait for further responses
 
 	rollbackLogged := false
 	for {
@@ -182,7 +178,7 @@ func (v *Verifier) IsOut(ctx context.Context) (bool, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, removalQueryTimeout)
 	defer cancel()
-	response, err := leader.CallLeader(ctx, v.Proposer, "membership", Query{Node: v.Self.Node}, v.HandleQuery)
+	response, err := proposer.CallLeader(ctx, v.Proposer, "membership", Query{Node: v.Self.Node}, v.HandleQuery)
 	return err == nil && !response.Present, err
 }
 
@@ -216,7 +212,6 @@ func (v *Verifier) query(
 		}
 		responded[peer.Name] = peer.Name != ""
 		removed = removed || v.provesRemoval(response)
-		v.Reports.Resume(response.Routers)
 		v.Raft.Compare(response.Disk.DataDirID, response.Disk.End, response.Committed)
 		if err := v.Raft.ConfirmCommitted(response.Committed); err != nil {
 			v.Log.Warn("cannot apply the committed entries", "error", err)

@@ -11,15 +11,15 @@ import (
 	"vipd/cluster/core/state"
 	"vipd/cluster/core/trust"
 	"vipd/cluster/internal/clustertest"
-	"vipd/cluster/internal/parttest"
 	"vipd/cluster/platform"
+	"vipd/e2e/poll"
 	"vipd/storage"
 )
 
 // A node that was killed before it saved a new member finds that member in its log.
 func TestMembersInLogAreKnown(t *testing.T) {
 	raft, _ := clustertest.RaftNode(t, "a", true, func(o *consensus.Options) { o.DataDirID = "other" })
-	clustertest.Eventually(t, "a leads", raft.Leads)
+	poll.Until(t, "a leads", raft.Leads)
 	_, err := raft.Propose(t.Context(), clustertest.InitCommand("a"))
 	clustertest.Check(t, err)
 	_, err = raft.Propose(t.Context(), state.Command{
@@ -83,7 +83,7 @@ func TestMovedMemberResponds(t *testing.T) {
 			return QueryResponse{Present: true}, nil
 		}))
 	m := &Verifier{
-		Log: clustertest.Quiet(), Reports: parttest.Reports(state.New()), Raft: clustertest.IdleRaft(t),
+		Log: clustertest.Quiet(), Raft: clustertest.IdleRaft(t),
 		Calls: clustertest.CallerOf(t, secret),
 	}
 	const nowhere = "127.0.0.1:1"

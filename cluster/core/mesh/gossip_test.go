@@ -19,6 +19,7 @@ import (
 	"go.uber.org/goleak"
 
 	"vipd/cluster/platform"
+	"vipd/e2e/poll"
 )
 
 // timeout is generous enough for a loaded machine to do what usually takes milliseconds.
@@ -90,23 +91,9 @@ func check(t testing.TB, err error) {
 // awaitState waits until this node considers another one to be in a state.
 func (n *node) awaitState(other string, want MemberState) {
 	n.t.Helper()
-	eventually(n.t, fmt.Sprintf("%s considers %s %s", n.name, other, want), func() bool {
+	poll.Until(n.t, fmt.Sprintf("%s considers %s %s", n.name, other, want), func() bool {
 		return n.stateOf(other) == want
 	})
-}
-
-// eventually waits until a condition is true.
-func eventually(t testing.TB, what string, holds func() bool) {
-	t.Helper()
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
-	for late := time.After(timeout); !holds(); {
-		select {
-		case <-tick.C:
-		case <-late:
-			t.Fatalf("waited %v until %s", timeout, what)
-		}
-	}
 }
 
 func (n *node) stateOf(other string) MemberState {
@@ -327,7 +314,7 @@ func TestConcurrentReadsDuringRestarts(t *testing.T) {
 		version := strconv.Itoa(i)
 		b := start(t, "b", 2, func(o *GossipOptions) { o.Meta.Version = version })
 		check(t, b.Join(t.Context(), []string{a.address}))
-		eventually(t, "a sees b's new process", func() bool {
+		poll.Until(t, "a sees b's new process", func() bool {
 			m, ok := a.Find("b")
 			return ok && m.Meta.Version == version && m.Addr == b.address
 		})

@@ -26,7 +26,8 @@ var (
 	ErrContent        = errors.New("datagram with invalid content")
 )
 
-// Message is the content of a datagram: a RenewMessage, RenewResponse, SendVoters or ReportMessage.
+// Message is the content of a datagram: a RenewMessage, RenewResponse, SendVoters, ReportMessage or
+// ProgressMessage.
 type Message any
 
 // RenewMessage carries a node's request to a voter.
@@ -42,6 +43,13 @@ type ReportMessage struct {
 	Body              []byte
 }
 
+// ProgressMessage says how far a node has come. The progress package encodes the body.
+type ProgressMessage struct {
+	Node, Incarnation string // the process that sends it
+	Seq               uint64
+	Body              []byte
+}
+
 // kinds lists the message types. A type's index is the second byte of its datagrams.
 var kinds = []reflect.Type{
 	nil,
@@ -49,6 +57,7 @@ var kinds = []reflect.Type{
 	reflect.TypeFor[RenewResponse](),
 	reflect.TypeFor[SendVoters](),
 	reflect.TypeFor[ReportMessage](),
+	reflect.TypeFor[ProgressMessage](),
 }
 
 // format is MessagePack, which is more compact than JSON, especially for binary content.

@@ -139,6 +139,22 @@ func (c Command) IsOpenToWitness(witness string) bool {
 	return c.Subject() == witness
 }
 
+// IsAdvisory reports whether c only says where groups should be, or explains what has happened. No such command can
+// cause split brain, whatever its content, so the core accepts it from the other tiers.
+//
+// Declaring a node failed and removing one that is leaving are advisory too, once the leader has checked that they are
+// not premature.
+func (c Command) IsAdvisory() bool {
+	_, op := c.operation()
+	switch op := op.(type) {
+	case *Assign, *SetSuccessors, *SetPause, *EndDrill, *Explain, *RecordEvents, *Remove:
+		return true
+	case *Ended:
+		return op.Failed
+	}
+	return false
+}
+
 // IsOutdatedIn reports whether c is a status command that s already reflects or has superseded. The leader uses it to
 // keep retries out of the log.
 func (c Command) IsOutdatedIn(s *State) bool {

@@ -16,7 +16,9 @@ var ErrDrillRunning = errors.New("another drill is running")
 type Drill struct {
 	// Index is the Raft index of the command that started the drill. It identifies the drill.
 	Index uint64 `json:"index"`
-	// Duration is how long the node sends no lease renewals. The drill stays on record until its outcome is known.
+	// Process is the daemon that feigns its failure.
+	Process
+	// Duration is how long that daemon is silent. The drill stays on record until its outcome is known.
 	Duration time.Duration `json:"duration"`
 	// Groups are the groups that are expected to fail over.
 	Groups []string `json:"groups"`
@@ -28,18 +30,8 @@ func (d *Drill) Events(s *State) []*Event {
 	return events
 }
 
-// InDrill reports whether a drill rehearses the failure of n. It returns false for a nil Node.
-func (n *Node) InDrill() bool { return n != nil && n.Drill != nil }
-
-// RunningDrill returns the drill that is running and its node. It returns nil and "" if there is none.
-func (s *State) RunningDrill() (drill *Drill, node string) {
-	for name, n := range s.Nodes {
-		if n.InDrill() {
-			return n.Drill, name
-		}
-	}
-	return nil, ""
-}
+// Rehearses reports whether the drill rehearses the failure of a node. It returns false for a nil Drill.
+func (d *Drill) Rehearses(node string) bool { return d != nil && d.Node == node }
 
 // StartDrill starts a drill on a running node. Only one drill can run at a time.
 type StartDrill struct {
@@ -49,8 +41,8 @@ type StartDrill struct {
 }
 
 func (d StartDrill) apply(c *change) error {
-	if running, node := c.RunningDrill(); running != nil {
-		return fmt.Errorf("%w on %s", ErrDrillRunning, node)
+	if c.Drill != nil {
+		return fmt.Errorf("%w on %s", ErrDrillRunning, c.Drill.Node)
 	}
 	n, err := c.node("start a drill on", d.Node)
 	switch {
@@ -61,38 +53,31 @@ func (d StartDrill) apply(c *change) error {
 	case d.Duration <= 0 || d.Duration > MaxDrill:
 		return fmt.Errorf("%w duration of a drill, %v: the maximum is %v", ErrInvalid, d.Duration, MaxDrill)
 	}
-	n.Drill = &Drill{Index: c.index, Duration: d.Duration, Groups: d.Groups}
+	c.Drill = &Drill{Index: c.index, Process: Process{n.Name, n.Incarnation}, Duration: d.Duration, Groups: d.Groups}
 	c.record(Event{Kind: EventDrill, Node: d.Node, Duration: d.Duration})
 	return nil
 }
 
-// EndDrill ends a drill. It has no effect if that drill is over. A drill also ends when its node's daemon stops, fails
-// or restarts.
+// EndDrill ends a drill. It has no effect if that drill is over.
 type EndDrill struct {
 	Index uint64 `json:"index"` // see Drill.Index
 }
 
 func (d EndDrill) apply(c *change) error {
-	running, node := c.RunningDrill()
-	if running == nil || running.Index != d.Index {
-		return nil
+	if c.Drill != nil && c.Drill.Index == d.Index {
+		c.Drill = nil
 	}
-	n, err := c.node("end the drill on", node)
-	if err != nil {
-		return err
-	}
-	n.Drill = nil
 	return nil
 }
 
-// attributeToDrill returns the reason to record when a node reports why it has begun to serve a group. Nodes cannot
+// attributeToDrill returns the reason to record in place of the one that a node reports. Nodes cannot
 // tell a drill from a real failure, so the state corrects their account.
 func (c *change) attributeToDrill(reporter string, why Reason) Reason {
 	switch {
-	case why.Cause == NodeFailed && c.Nodes[why.Node].InDrill():
+	case why.Cause == NodeFailed && c.Drill.Rehearses(why.Node):
 		return Reason{Cause: ByDrill, Node: why.Node}
-	case (why.Cause == QuorumLost || why.Cause == NodePartitioned) && c.Nodes[reporter].InDrill():
-		return Reason{Cause: ByDrill, Node: reporter} // no other node took over
+	case (why.Cause == QuorumLost || why.Cause == NodePartitioned) && c.Drill.Rehearses(reporter):
+		return Reason{Cause: ByDrill, Node: reporter}
 	}
 	return why
 }

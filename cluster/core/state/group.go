@@ -214,3 +214,6 @@ func (n *Notify) Scripts() map[string]*ScriptCheck {
 	maps.DeleteFunc(all, func(_ string, s *ScriptCheck) bool { return s == nil })
 	return all
 }
+
+// DefaultDamping is the damping time of a group that does not set one.
+const DefaultDamping = time.Minute

@@ -92,7 +92,7 @@ func ParseActor(by string) *Actor {
 	if !hasUID || at < 0 || err != nil {
 		return nil
 	}
-	return &Actor{User: name[:at], UID: uint32(uid), Node: name[at+1:]} //nolint:gosec // parsed as 32 bits
+	return &Actor{User: name[:at], UID: uint32(uid), Node: name[at+1:]}
 }
 
 // maxEventsPerCommand is the factor between a command's Raft index and the Seq of its first event.
@@ -161,7 +161,7 @@ func (c *change) finishHistory() {
 		return
 	}
 	for i, e := range c.events {
-		e.Seq = c.Index*maxEventsPerCommand + uint64(i) //nolint:gosec // not negative
+		e.Seq = c.Index*maxEventsPerCommand + uint64(i)
 	}
 	all := limitPerSource(slices.Concat(c.History, c.events))
 	limit := 1000 + 4*len(c.Groups) // A command that moves all groups must not displace all other events.

@@ -13,6 +13,13 @@ type Identity struct {
 // directory.
 func (i Identity) EntryIn(view *State) *Node { return view.Member(i.Node, i.DataDirID) }
 
+// IsRegisteredIn reports whether view names this process as the node's daemon. Such a view is newer than the start of
+// the process.
+func (i Identity) IsRegisteredIn(view *State) bool {
+	entry := i.EntryIn(view)
+	return entry != nil && entry.Incarnation == i.Incarnation
+}
+
 // MustBeAdmitted reports whether entry names another data directory or address than this node has. In that case the
 // node may be running on a copy of the member's data, and the leader has to admit it again.
 func (i Identity) MustBeAdmitted(entry *Node) bool {

@@ -19,8 +19,8 @@ type Node struct {
 	Incarnation string `json:"incarnation,omitempty"`
 	// ExtendedLease is the lease that the node may request during a restart-hold. It is 0 at other times.
 	ExtendedLease time.Duration `json:"extended_lease,omitempty"`
-	// Drill is set while a drill rehearses the failure of the node.
-	Drill *Drill `json:"drill,omitempty"`
+	// ExtendedAt is the Raft index of the command that set ExtendedLease last. It tells two restart-holds apart.
+	ExtendedAt uint64 `json:"extended_at,omitempty"`
 	// ProfileIndex is that of the latest profile that the node has confirmed; see [ConfirmProfile].
 	ProfileIndex uint64 `json:"profile_index,omitempty"`
 	// Drained is set while an operator wants the node to hold no groups.

@@ -44,12 +44,11 @@ func (s Started) apply(c *change) error {
 		return fmt.Errorf("start %s: %w", s.Node, ErrRunning)
 	}
 	n.Incarnation = s.Incarnation
-	n.Drill = nil
 	c.explain(s.Why)
 
 	sameProcess := slices.Contains([]Cause{DaemonStalled, HostSuspended, VMPaused, NodePartitioned}, s.Why.Cause)
 	if sameProcess {
-		c.record(Event{Kind: EventReturned, Node: s.Node, Why: s.Why})
+		c.record(Event{Kind: EventReturned, Node: s.Node, Why: c.attributeToDrill(s.Node, s.Why)})
 		return nil
 	}
 	// A new process cannot know how long its node has been stable, and would be damped for flapping that is long past.
@@ -104,19 +103,22 @@ func (e Ended) unregister(c *change, node string) error {
 	}
 	n.Incarnation = ""
 	n.ExtendedLease = 0
-	n.Drill = nil
 
 	why := Reason{Cause: NodeStopped, Node: node}
 	if e.Failed {
-		why.Cause = NodeFailed
-		c.record(Event{Kind: EventLost, Node: node, Reason: "its lease renewals no longer reach a quorum"})
+		why = c.attributeToDrill(node, Reason{Cause: NodeFailed, Node: node})
+		lost := Event{Kind: EventLost, Node: node, Reason: "its lease renewals no longer reach a quorum"}
+		if why.Cause == ByDrill {
+			lost = Event{Kind: EventLost, Node: node, Why: why}
+		}
+		c.record(lost)
 	} else {
 		c.explain(why) // Successors may already have taken over and recorded a failure.
 		c.record(Event{Kind: EventStopped, Node: node})
 	}
 	for _, group := range c.AssignedTo(node) {
 		a := c.assignment(group)
-		if e.Failed {
+		if why.Cause == NodeFailed {
 			a.addLoss(c.at)
 			c.faults[group] = true
 		}
@@ -152,5 +154,6 @@ func (l ExtendLease) apply(c *change) error {
 		c.record(Event{Kind: EventRestartHold, Node: l.Node, Duration: l.Lease})
 	}
 	n.ExtendedLease = l.Lease
+	n.ExtendedAt = c.index
 	return nil
 }

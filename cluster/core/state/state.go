@@ -43,6 +43,8 @@ type State struct {
 	LastGeneration uint64 `json:"last_generation"`
 	// Paused is non-nil while an operator has suspended automatic moves.
 	Paused *Pause `json:"paused,omitempty"`
+	// Drill is non-nil while a drill rehearses the failure of a node.
+	Drill *Drill `json:"drill,omitempty"`
 
 	// Voters is the latest committed voter configuration.
 	Voters Voters `json:"voters"`

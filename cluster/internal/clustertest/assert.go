@@ -46,20 +46,6 @@ func Await[T any](t testing.TB, what string, from <-chan T) T {
 	}
 }
 
-// Eventually polls until a condition holds, and fails the test after Limit.
-func Eventually(t testing.TB, what string, holds func() bool) {
-	t.Helper()
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	for late := time.After(Limit); !holds(); {
-		select {
-		case <-tick.C:
-		case <-late:
-			t.Fatalf("waited %v until %s", Limit, what)
-		}
-	}
-}
-
 // Runs runs a component in a goroutine until the test ends, and reports its error.
 func Runs(t testing.TB, run func(context.Context) error) {
 	t.Helper()

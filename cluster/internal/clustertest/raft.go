@@ -11,6 +11,7 @@ import (
 	"vipd/cluster/core/consensus"
 	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
+	"vipd/e2e/poll"
 )
 
 // tcpStream is a consensus.Stream over TCP without TLS.
@@ -78,13 +79,19 @@ func RaftNode(
 func RaftOfOne(t testing.TB) *consensus.Node {
 	t.Helper()
 	a, _ := RaftNode(t, "a", true)
-	Eventually(t, "a leads", a.Leads)
-	for _, cmd := range []state.Command{InitCommand("a"), StartedCommand("a")} {
-		result, err := a.Propose(t.Context(), cmd)
+	poll.Until(t, "a leads", a.Leads)
+	Commit(t, a, InitCommand("a"), StartedCommand("a"))
+	return a
+}
+
+// Commit commits commands on a leader, and fails the test if one is rejected.
+func Commit(t testing.TB, leader *consensus.Node, commands ...state.Command) {
+	t.Helper()
+	for _, cmd := range commands {
+		result, err := leader.Propose(t.Context(), cmd)
 		Check(t, err)
 		Check(t, result.Err)
 	}
-	return a
 }
 
 // RaftOfTwo returns the leader a and the follower b of a cluster of two voters.
@@ -93,7 +100,7 @@ func RaftOfTwo(t testing.TB) (a, b *consensus.Node) {
 	a = RaftOfOne(t)
 	b, address := RaftNode(t, "b", false)
 	Check(t, a.AddVoter("b", address))
-	Eventually(t, "b follows a", func() bool {
+	poll.Until(t, "b follows a", func() bool {
 		leader, _ := b.Leader()
 		return leader == "a" && b.View().Index == a.View().Index
 	})

@@ -1,31 +1,44 @@
-// Package parttest supplies health reports to the tests of a node's components.
+// Package parttest supplies health reports and a proposer to the tests of a node's components.
 package parttest
 
 import (
+	"context"
 	"encoding/json"
 	"testing"
 	"time"
 
 	"vipd/cluster/control/health"
+	"vipd/cluster/core/consensus"
+	"vipd/cluster/core/progress"
 	"vipd/cluster/core/promise"
+	"vipd/cluster/core/proposer"
 	"vipd/cluster/core/state"
 	"vipd/cluster/internal/clustertest"
 	"vipd/cluster/platform"
 )
 
-// Reports returns the reports of node a, before any node has reported.
-func Reports(view *state.State) *health.Reports {
-	reports := health.NewReports(state.Identity{Node: "a"}, platform.HostClock(), clustertest.ReplicaOf(view))
-	reports.Resume(nil)
-	return reports
+// Store returns the store of node a, before any node has reported.
+func Store(view *state.State) *health.Store {
+	return health.NewStore("a", platform.HostClock(), func() *state.State { return view })
 }
 
 // Deliver stores a report from the process r-NODE of a node.
-func Deliver(t testing.TB, reports *health.Reports, node string, report health.Report) {
+func Deliver(t testing.TB, store *health.Store, node string, report health.Report) {
 	t.Helper()
-	report.Disk.Incarnation = "r-" + node
+	report.Incarnation = "r-" + node
 	body, err := json.Marshal(report)
 	clustertest.Check(t, err)
 	seq := uint64(time.Now().UnixNano())
-	reports.Receive(promise.ReportMessage{Node: node, Incarnation: report.Disk.Incarnation, Seq: seq, Body: body})
+	store.Receive(promise.ReportMessage{Node: node, Incarnation: report.Incarnation, Seq: seq, Body: body})
+}
+
+// ProposerOf returns a proposer that accepts every command, and has received no progress.
+func ProposerOf(node string, raft *consensus.Node) *proposer.Proposer {
+	return &proposer.Proposer{
+		Node:     node,
+		Raft:     raft,
+		Progress: progress.NewTracker(progress.Options{Clock: platform.HostClock()}),
+		By:       func(_ context.Context, node string) string { return node },
+		Check:    func(state.Command) error { return nil },
+	}
 }

@@ -106,6 +106,13 @@ func (w *World) startAvailabilityCheck() {
 	})
 }
 
+// judgeOnlySafety ends the availability check.
+func (w *World) judgeOnlySafety() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.safetyOnly = true
+}
+
 // groupHistory returns the history of the group with an address. The caller holds mu.
 func (w *World) groupHistory(ip netip.Addr) *groupHistory {
 	if w.groups[ip] == nil {
@@ -140,7 +147,7 @@ func (w *World) recordPrepare(h *Host, ip netip.Addr, succeeded bool) {
 func (w *World) checkAvailability(takeSample bool) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.over || len(w.failures) > 0 {
+	if w.over || w.safetyOnly || len(w.failures) > 0 {
 		return false
 	}
 	w.sampleFaults()

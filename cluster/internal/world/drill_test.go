@@ -78,15 +78,16 @@ func checkDrill(w *World, operator *Host) {
 	}
 
 	events := eventsAt(operator, began)
-	if len(events) != 2 || events[0].Kind != state.EventDrill || events[1].Why.Cause != state.ByDrill || events[1].Fault {
+	isUnlabelled := func(e *state.Event) bool { return e.Why.Cause != state.ByDrill || e.Fault }
+	if len(events) < 2 || events[0].Kind != state.EventDrill || slices.ContainsFunc(events[1:], isUnlabelled) {
 		for _, e := range events {
 			w.note("event: %+v", e)
 		}
-		w.Fail("the history should have the drill and its failover, and nothing else")
+		w.Fail("the history should attribute everything to the drill")
 	}
 }
 
-// The node in a drill still votes and probes, so the other nodes must not report its loss or doubt the new holder.
+// The other nodes name the drill, and raise no alarm about the failure that it rehearses.
 func TestStatusDuringDrill(t *testing.T) {
 	Play(t, pairWithWitness, func(w *World) {
 		enableProbes(w)
@@ -99,9 +100,8 @@ func TestStatusDuringDrill(t *testing.T) {
 		w.Sleep(time.Second)
 		for _, h := range []*Host{standby, witness} {
 			status := w.statusAt(h)
-			problems := status.Conditions.AtLeast(condition.Warning)
-			onlyNewHolderIsCritical := len(problems) == 1 && problems.Has(condition.SinglePointOfFailure, standby.Name)
-			if status.Groups[0].State != api.GroupServing || !onlyNewHolderIsCritical {
+			namesDrill := strings.HasSuffix(status.Summary, "it. A drill is rehearsing the failure of "+holder.Name+".")
+			if status.Health != api.OK || status.Groups[0].Holder != standby.Name || !namesDrill {
 				w.Fail("%s says: %s %v", h.Name, status.Summary, status.Conditions)
 			}
 		}

@@ -191,11 +191,12 @@ func (h *Host) sampleFaults(now time.Time) {
 	}
 	isMember := status.member != nil && entry != nil && !entry.Leaving && entry.DataDirID == status.member.Self.DataDirID
 	isUp := isMember && !restarting && !status.stopping && !h.process.stopped && h.udpBlocked == 0
-	mark(&history.downAt, !isUp || entry.InDrill())
+	inDrill := h.world.history.view.Drill.Rehearses(h.Name)
+	mark(&history.downAt, !isUp || inDrill)
 	mark(&h.world.history.probersChangedAt, isUp != history.isUp)
 	history.isUp = isUp
 	// A node in a drill pretends to have failed. One whose log has diverged hands over by a history that nobody shares.
-	if entry.InDrill() || status.diverged {
+	if inDrill || status.diverged {
 		h.world.allowFailover()
 	}
 	if isUp && h.world.linksCanCostALease() && status.isAboutToLapse(h.world.history.view.Profile) {

@@ -16,6 +16,8 @@ var (
 func formedDisks(t *testing.T, s Setup) []image {
 	t.Helper()
 	s.Seed = 0
+	s.WithoutStatus = false
+	s.WithAdversary = false
 	formedMu.Lock()
 	defer formedMu.Unlock()
 	if images[s] != nil {

@@ -101,11 +101,11 @@ func TestHooksInFailover(t *testing.T) {
 	eachFailure(t, func(w *World, holder *Host, fail func() func()) {
 		w.Move("g1", holder)
 		scripts := addHooks(w)
-		mend := fail()
+		repair := fail()
 		w.Within(failover, "prepare starts", func() bool { return len(scripts.log()) > 0 })
 		w.HeldWithin(hookDuration + 10*time.Millisecond)
 		next := w.Holder("g1")
-		mend()
+		repair()
 		w.stays("g1", next, 5*time.Second)
 		scripts.expect(next.Name+" prepare starts", next.Name+" prepare succeeds")
 	})
@@ -145,9 +145,9 @@ func TestHooksEndWithTheLease(t *testing.T) {
 				w.Within(hookDuration+time.Second, running+" starts", func() bool {
 					return slices.Contains(scripts.log(), victim.Name+" "+running+" starts")
 				})
-				mend := fail()
+				repair := fail()
 				w.HeldWithin(failover + 2*hookDuration)
-				mend()
+				repair()
 			})
 		})
 	}

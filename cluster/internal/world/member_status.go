@@ -64,13 +64,13 @@ func (p *process) readStatus(previous memberStatus) memberStatus {
 		previous = memberStatus{}
 	}
 	view := m.View()
-	report, _ := m.Reports.Of(p.host.Name)
+	report := m.Control.Health.Cluster().Own()
 	status := memberStatus{
 		member:       m,
 		view:         view,
 		newestConfig: m.Raft.NewestConfig(),
 		voters:       previous.voters,
-		registered:   previous.registered || m.IsCurrent(view),
+		registered:   previous.registered || m.Self.IsRegisteredIn(view),
 		mayGrant:     m.Raft.MayPromise(),
 		diskFailed:   m.Raft.DiskErr() != nil,
 		diverged:     m.Raft.Diverged() != nil,

@@ -8,8 +8,9 @@ import (
 
 	"vipd/bond"
 	"vipd/cluster"
+	"vipd/cluster/core"
 	"vipd/cluster/platform"
-	"vipd/cluster/wiring"
+	"vipd/cluster/status/metrics"
 	"vipd/storage"
 )
 
@@ -45,26 +46,32 @@ func (h *Host) start() (*process, error) {
 	log := h.world.journal.of(p)
 	ready := make(chan struct{})
 	o := cluster.Options{
-		Name:         h.Name,
-		Version:      "world",
-		Listen:       h.ip,
-		GossipPort:   7946,
-		ClusterPort:  7947,
-		Fence:        true,
-		Dir:          p.dir,
-		LogBytes:     h.world.setup.LogBytes,
-		Logger:       log,
-		Counters:     wiring.NewCounters(),
-		Clock:        processClock{p},
-		Alarms:       platform.Alarms{Scripts: p.helper.scriptAlarm, Addresses: p.helper.addressAlarm},
-		Network:      p,
-		Kernel:       processKernel{p},
-		RuntimeStore: processRuntimeStore{p},
-		Links:        bond.NewMonitor(log, bond.NoLinks),
-		Programs:     p.helper,
-		Socket:       func() (net.Listener, error) { return platform.IdleListener(), nil },
-		Ready:        func() { close(ready) },
-		Bootstrap:    h.world.bootstrap,
+		Options: core.Options{
+			Name:         h.Name,
+			Version:      "world",
+			Listen:       h.ip,
+			GossipPort:   7946,
+			ClusterPort:  7947,
+			Fence:        true,
+			Dir:          p.dir,
+			LogBytes:     h.world.setup.LogBytes,
+			Logger:       log,
+			Clock:        processClock{p},
+			Alarms:       platform.Alarms{Scripts: p.helper.scriptAlarm, Addresses: p.helper.addressAlarm},
+			Network:      p,
+			Kernel:       processKernel{p},
+			RuntimeStore: processRuntimeStore{p},
+			Programs:     p.helper,
+		},
+		Counters:      metrics.NewCounters(),
+		Links:         bond.NewMonitor(log, bond.NoLinks),
+		Socket:        func() (net.Listener, error) { return platform.IdleListener(), nil },
+		Ready:         func() { close(ready) },
+		Bootstrap:     h.world.bootstrap,
+		WithoutStatus: h.world.setup.WithoutStatus,
+	}
+	if h.world.setup.WithAdversary {
+		o.ReplaceControl = h.world.controlUntilHijacked
 	}
 	if hosts := h.world.hosts; h.world.setup.Witness && h == hosts[len(hosts)-1] {
 		o.Witness = true

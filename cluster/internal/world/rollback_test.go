@@ -182,24 +182,7 @@ func TestForgottenVote(t *testing.T) {
 func TestRollbackPastTwoVoterChanges(t *testing.T) {
 	need.Time(t)
 	Play(t, Setup{Hosts: 5, Groups: 1}, func(w *World) {
-		leader, holder, _ := roles(w)
-		others := w.Hosts(leader, holder)
-		lagging, promoted := others[0], others[1:]
-		setRoles := func(role string) {
-			for _, h := range promoted {
-				mustCall(leader, api.RoleRequest{Node: h.Name, Role: role})
-			}
-		}
-		setRoles("learner")
-		backup := leader.Snapshot()
-		w.Sleep(time.Minute)
-		reconnect := w.Isolate(lagging)
-		setRoles("voter")
-		w.Sleep(5 * time.Second)
-
-		repair := w.Partition([]*Host{leader, lagging}, w.Hosts(leader, lagging))
-		reconnect()
-		leader.RollBack(backup)
+		holder, repair := rollBackPastTwoVoterChanges(w)
 		w.Sleep(30 * time.Second)
 		if !holder.Holds("g1") {
 			w.Fail("%s has lost the group, although it reaches a quorum", holder.Name)
@@ -208,6 +191,30 @@ func TestRollbackPastTwoVoterChanges(t *testing.T) {
 		w.Settle()
 		w.SameState()
 	})
+}
+
+// rollBackPastTwoVoterChanges leaves five hosts partitioned, and both sides with a majority of the voters that they know.
+// The holder of g1 is on the side that is right.
+func rollBackPastTwoVoterChanges(w *World) (holder *Host, repair func()) {
+	leader, holder, _ := roles(w)
+	others := w.Hosts(leader, holder)
+	lagging, promoted := others[0], others[1:]
+	setRoles := func(role string) {
+		for _, h := range promoted {
+			mustCall(leader, api.RoleRequest{Node: h.Name, Role: role})
+		}
+	}
+	setRoles("learner")
+	backup := leader.Snapshot()
+	w.Sleep(time.Minute)
+	reconnect := w.Isolate(lagging)
+	setRoles("voter")
+	w.Sleep(5 * time.Second)
+
+	repair = w.Partition([]*Host{leader, lagging}, w.Hosts(leader, lagging))
+	reconnect()
+	leader.RollBack(backup)
+	return holder, repair
 }
 
 // A host is reinstalled and joins again. Later its disk is rolled back to a backup from before that. The host says that it

@@ -123,6 +123,8 @@ type Setup struct {
 	Witness       bool   // the last host is an unprivileged witness behind NAT
 	Seed          uint64 // for everything random
 	LogBytes      int    // the log size that triggers a snapshot; 0 selects the daemon's default
+	WithoutStatus bool   // the daemons run without the status tier
+	WithAdversary bool   // see [World.Hijack]
 }
 
 // Play runs a scenario in virtual time. The test fails if the scenario fails or if a guarantee is violated.

@@ -31,7 +31,9 @@ func (w *World) playRandomSchedules(count int, checks bool) {
 	for i := range count {
 		seed := w.setup.Seed*schedulesPerCluster + uint64(i)
 		w.beginSchedule(seed)
-		w.playSchedule(seed, o)
+		w.injectRandomFaults(seed, o)
+		w.repairNetwork()
+		w.recoverFromSchedule(o)
 	}
 }
 
@@ -59,10 +61,9 @@ func (w *World) installRandomHooks() {
 	})
 }
 
-// playSchedule injects random faults. Each host, the network and an operator have a sequence of their own, so faults
-// overlap. At least one affects a holder. In the end all faults are repaired, every group
-// must have a holder, and every acknowledged command must be in effect.
-func (w *World) playSchedule(seed uint64, o *operator) {
+// injectRandomFaults plays one schedule. Each host, the network and an operator have a sequence of their own, so faults
+// overlap. At least one affects a holder.
+func (w *World) injectRandomFaults(seed uint64, o *operator) {
 	if witness := w.hosts[len(w.hosts)-1]; w.setup.Witness {
 		latency := time.Duration(seed/2%4) * 15 * time.Millisecond
 		w.Delay(w.Hosts(witness), []*Host{witness}, latency)
@@ -108,8 +109,11 @@ func (w *World) playSchedule(seed uint64, o *operator) {
 	if w.hasFailed() {
 		panic(failed{})
 	}
+}
 
-	w.repairNetwork()
+// recoverFromSchedule repairs the hosts. Every group must then get a holder, and every acknowledged command must be in
+// effect.
+func (w *World) recoverFromSchedule(o *operator) {
 	o.finish()
 	w.Settle()
 	o.check()
@@ -146,7 +150,8 @@ func (w *World) countFault(h *Host) {
 func (w *World) hasEnoughFaults() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return (w.faults >= faultsPerSchedule && w.holderFaults > 0) || len(w.failures) > 0
+	staysDown := w.safetyOnly && w.faults >= 10*faultsPerSchedule // An adversary may prevent every lease.
+	return (w.faults >= faultsPerSchedule && w.holderFaults > 0) || staysDown || len(w.failures) > 0
 }
 
 func (w *World) hasFailed() bool {

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -37,6 +38,10 @@ type World struct {
 	stats   availabilityStats
 	// blackout hides all addresses from clients, as a defect would. Only the tests of the availability check set it.
 	blackout bool
+
+	safetyOnly  bool          // availability is not judged
+	hijacked    chan struct{} // is closed by Hijack
+	hijackEnded atomic.Bool
 
 	maxLease       time.Duration // the longest lease that a node may have
 	syscallLatency time.Duration // the maximum duration of a daemon's system call
@@ -101,6 +106,7 @@ func newWorld(s Setup, root string) *World {
 	w := &World{
 		setup:    s,
 		began:    time.Now(),
+		hijacked: make(chan struct{}),
 		maxLease: defaultMaxLease,
 		history: faultHistory{
 			cutAt: map[route]time.Time{}, retransmitsAt: map[route]time.Time{},

@@ -25,7 +25,7 @@ type HolderProbeOptions struct {
 	Node     string // the name of this node
 	Clock    platform.Clock
 	Replica  consensus.Replica
-	Reports  *health.Reports
+	Health   *health.Store
 	Resolver probe.Resolver
 	Observer *Observer
 	// SinceLastRenewal returns how long this voter has received no renewal from a node.
@@ -101,10 +101,10 @@ func probeTargets(view *state.State, node string) map[segment]netip.Addr {
 
 // isServed reports whether a member replies for an address within a timeout.
 func (p *HolderProbe) isServed(ctx context.Context, view *state.State, on segment, ip netip.Addr, timeout time.Duration) bool {
-	own, _ := p.opts.Reports.Of(p.opts.Node)
-	if _, maySend := own.MissingHellos[on.iface]; !maySend {
+	cluster := p.opts.Health.Cluster()
+	if _, maySend := cluster.Own().MissingHellos[on.iface]; !maySend {
 		return false // See health.Probers.
 	}
 	replies, err := p.opts.Resolver.Resolve(ctx, on.iface, []netip.Addr{ip}, view.VirtualAddresses(), timeout)
-	return err == nil && health.ContainsMAC(p.opts.Reports.MACs(), replies[ip])
+	return err == nil && health.ContainsMAC(cluster.MACs(), replies[ip])
 }

@@ -234,7 +234,7 @@ func (s *service) continuesOn(node string, now promise.Instant) bool {
 // but whatever cut it off from the voters a lease ago may have cut it off from the clients too. In a drill the network
 // works, so the holder served until its fence closed.
 func (s *service) endWithLease(now promise.Instant, view *state.State) {
-	if node := view.Nodes[s.node]; node != nil && node.InDrill() {
+	if view.Drill.Rehearses(s.node) {
 		s.endBefore(now.Add(-view.Profile.FencedGap()))
 		return
 	}

@@ -1,8 +1,3 @@
-// Package history writes into the Raft log what only this node knows.
-//
-// The [StateSyncer] records that the daemon runs and which groups it has taken over. The [Recorder] adds events to the
-// cluster's history: how long a group was down, what fails on this host, and commands that concerned this node alone.
-// The [Observer] measures the downtime, with the help of the [HolderProbe]. No failover waits for any of them.
 package history
 
 import (
@@ -19,7 +14,6 @@ import (
 	"vipd/cluster/core/promise"
 	"vipd/cluster/core/state"
 	"vipd/cluster/loop"
-	"vipd/cluster/platform"
 )
 
 // The history must not keep Raft busy, least of all during a failover.
@@ -32,21 +26,20 @@ const (
 	minInterval = time.Second
 )
 
-// Options configure a Recorder.
-type Options struct {
+// RecorderOptions configure a Recorder.
+type RecorderOptions struct {
 	Node     string // the name of this node
-	Clock    platform.Clock
 	Log      *slog.Logger
 	Replica  consensus.Replica
 	Proposer consensus.Proposer
-	Reports  *health.Reports
+	Health   *health.Store
 	Observer *Observer
 }
 
 // Recorder batches this node's events and proposes them. Each batch has a sequence number and is retried until it is in
 // the log, so every event is recorded exactly once.
 type Recorder struct {
-	opts Options
+	opts RecorderOptions
 	wake chan struct{}
 
 	// The following are used only by Run.
@@ -62,10 +55,10 @@ type Recorder struct {
 }
 
 // NewRecorder returns a Recorder that proposes nothing until Run is called.
-func NewRecorder(opts Options) *Recorder {
+func NewRecorder(opts RecorderOptions) *Recorder {
 	wake := loop.Subscribe(
 		opts.Replica.Commits().Later(), opts.Replica.Elections(),
-		&opts.Reports.HealthChanged, &opts.Reports.ProbesChanged, &opts.Observer.restored)
+		&opts.Health.HealthChanged, &opts.Health.ProbesChanged, &opts.Observer.restored)
 	return &Recorder{opts: opts, wake: wake, damper: eventDamper{}}
 }
 
@@ -75,8 +68,8 @@ func (r *Recorder) Run(ctx context.Context) error {
 	return nil
 }
 
-// RecordTakeovers records that this node has begun to serve groups.
-func (r *Recorder) RecordTakeovers(takeovers []serving.Takeover) {
+// Takeovers records that this node has begun to serve groups.
+func (r *Recorder) Takeovers(takeovers []serving.Takeover) {
 	r.mu.Lock()
 	r.takeovers = append(r.takeovers, takeovers...)
 	r.mu.Unlock()
@@ -93,14 +86,13 @@ func (r *Recorder) RecordCommand(what, by string) {
 
 // step proposes a batch if one is due, and returns how long to wait.
 func (r *Recorder) step(ctx context.Context) time.Duration {
-	view := r.opts.Replica.View()
-	own, reported := r.opts.Reports.Of(r.opts.Node)
-	if view.Nodes[r.opts.Node] == nil || !reported {
+	cluster := r.opts.Health.Cluster()
+	if cluster.State.Nodes[r.opts.Node] == nil || !cluster.HasReported(r.opts.Node) {
 		return loop.UntilWoken
 	}
-	now := r.opts.Clock.Now()
-	untilMeasured := r.measure(view, now)
-	batch, untilUndamped := r.compose(view, own, now)
+	now := cluster.Now
+	untilMeasured := r.measure(cluster)
+	batch, untilUndamped := r.compose(cluster)
 	if batch == nil {
 		r.dueSince = 0
 		return min(untilMeasured, cmp.Or(untilUndamped, loop.UntilWoken))
@@ -124,7 +116,9 @@ func (r *Recorder) step(ctx context.Context) time.Duration {
 }
 
 // measure determines the downtime of each takeover that is batchDelay old. It returns the time until the next one is.
-func (r *Recorder) measure(view *state.State, now promise.Instant) time.Duration {
+func (r *Recorder) measure(cluster health.Cluster) time.Duration {
+	view := cluster.State
+	now := cluster.Now
 	wallClock := func(at promise.Instant) time.Time { return time.Now().Add(at.Sub(now)) }
 	for _, restored := range r.opts.Observer.takeRestored() {
 		r.active = append(r.active, state.GroupActive{
@@ -136,7 +130,7 @@ func (r *Recorder) measure(view *state.State, now promise.Instant) time.Duration
 		})
 	}
 
-	reports := sync.OnceValue(r.opts.Reports.Current)
+	reports := sync.OnceValue(cluster.Current)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for len(r.takeovers) > 0 {
@@ -157,7 +151,9 @@ func (r *Recorder) measure(view *state.State, now promise.Instant) time.Duration
 
 // compose returns the batch to propose. If there is none, it returns nil and the time until the damper releases an event,
 // or zero if it holds none back.
-func (r *Recorder) compose(view *state.State, own health.Report, now promise.Instant) (*state.RecordEvents, time.Duration) {
+func (r *Recorder) compose(cluster health.Cluster) (*state.RecordEvents, time.Duration) {
+	view := cluster.State
+	now := cluster.Now
 	recorded := view.Recorded[r.opts.Node]
 	if r.pending != nil {
 		if recorded.Seq < r.pending.Seq {
@@ -167,7 +163,7 @@ func (r *Recorder) compose(view *state.State, own health.Report, now promise.Ins
 	}
 
 	leads := r.opts.Replica.Leads()
-	failing, unknown := failuresOf(view, r.opts.Node, own, r.opts.Reports.ProbeVerdicts(view))
+	failing, unknown := failuresOf(view, r.opts.Node, cluster.Own(), cluster.ProbeVerdicts())
 	changes, untilUndamped := r.damper.due(now, recorded.Failing, failing, unknown)
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -32,13 +32,12 @@ type testRecorder struct {
 func newTestRecorder(t *testing.T) *testRecorder {
 	r := &testRecorder{replica: clustertest.ReplicaOf(clustertest.ClusterOf(t, "a", "b"))}
 	clock := platform.HostClock()
-	r.Recorder = NewRecorder(Options{
+	r.Recorder = NewRecorder(RecorderOptions{
 		Node:     "b",
-		Clock:    clock,
 		Log:      clustertest.Quiet(),
 		Replica:  r.replica,
 		Proposer: r,
-		Reports:  health.NewReports(state.Identity{Node: "b"}, clock, r.replica),
+		Health:   health.NewStore("b", clock, r.replica.View),
 		Observer: NewObserver(ObserverOptions{Node: "b", Clock: clock, Replica: r.replica, OnChange: func() {}}),
 	})
 	r.report(t, health.Report{})
@@ -60,7 +59,7 @@ func (r *testRecorder) report(t *testing.T, report health.Report) {
 	body, err := json.Marshal(report)
 	clustertest.Check(t, err)
 	r.reportSeq++
-	r.opts.Reports.Receive(promise.ReportMessage{Node: "b", Seq: r.reportSeq, Body: body})
+	r.opts.Health.Receive(promise.ReportMessage{Node: "b", Incarnation: "r-b", Seq: r.reportSeq, Body: body})
 }
 
 // flush runs the recorder without its rate limits until it has nothing left to propose.

@@ -84,7 +84,7 @@ func (h Host) checkSourceAddress(context.Context) (found []Finding) {
 		if err != nil {
 			continue // there is no route
 		}
-		from := conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap() //nolint:forcetypeassert // dialed as UDP
+		from := conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap()
 		conn.Close()
 		for _, u := range h.virtualIPs() {
 			if u.prefix.Addr() == from {

@@ -138,7 +138,7 @@ func decodeVerdict(value []byte) expr.Verdict {
 	if len(value) < 8 {
 		return expr.Verdict{Kind: expr.VerdictAccept}
 	}
-	code := int32(binary.BigEndian.Uint32(value[4:])) //nolint:gosec // The kernel's codes are negative.
+	code := int32(binary.BigEndian.Uint32(value[4:])) // The kernel's codes are negative.
 	result := expr.Verdict{Kind: expr.VerdictKind(code)}
 	if len(value) > 12 {
 		result.Chain = string(bytes.TrimRight(value[12:], "\x00"))

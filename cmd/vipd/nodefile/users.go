@@ -45,7 +45,7 @@ func credentialOf(name string) (*syscall.Credential, error) {
 		return nil, fmt.Errorf("look up user %s: %w", name, err)
 	}
 	if u.Uid == strconv.Itoa(os.Geteuid()) {
-		return nil, nil //nolint:nilnil // as documented
+		return nil, nil
 	}
 	ids, err := u.GroupIds()
 	if err != nil {
@@ -91,7 +91,7 @@ func (f File) Access() (api.Access, error) {
 // resolveID returns the ID of a user or group that a key gives by name or by number. It returns nil if name is empty.
 func resolveID(key, name string, lookup func(name string) (id string, err error)) (*uint32, error) {
 	if name == "" {
-		return nil, nil //nolint:nilnil // as documented
+		return nil, nil
 	}
 	if _, err := strconv.ParseUint(name, 10, 32); err == nil {
 		return new(parseID(name)), nil

@@ -101,7 +101,7 @@ func visibleText(document string) string {
 // read returns the visible text of the page at a URL.
 func read(t *testing.T, url string) string {
 	t.Helper()
-	response, err := http.Get(url) //nolint:noctx // The server belongs to this test.
+	response, err := http.Get(url) // The server belongs to this test.
 	if err != nil {
 		t.Fatal(err)
 	}

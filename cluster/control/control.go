@@ -1,0 +1,244 @@
+// Package control decides who should serve. It checks the node's health, reports that to the other members, places the
+// groups, and asks the core for the addresses that placement gives to this node.
+//
+//	checks, probes -> report -> health.Cluster -> placement -> claims -> core
+//	                                                                      | grants
+//	                                              addresses, hooks, VRRP <+
+//
+// The worst that a bug in this tier can cause is an outage, because it reaches the core only through [core.Services]. Each
+// step of a component reads one immutable [health.Cluster]. The tier does not import the status tier, and works without
+// it; an [Observer] is merely told what happens.
+package control
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"net/netip"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"vipd/bond"
+	"vipd/cluster/condition"
+	"vipd/cluster/control/check"
+	"vipd/cluster/control/drill"
+	"vipd/cluster/control/health"
+	"vipd/cluster/control/hook"
+	"vipd/cluster/control/leader"
+	"vipd/cluster/control/probe"
+	"vipd/cluster/control/serving"
+	"vipd/cluster/control/voters"
+	"vipd/cluster/control/vrrprouter"
+	"vipd/cluster/core"
+	"vipd/cluster/core/consensus"
+	"vipd/cluster/core/promise"
+	"vipd/cluster/core/state"
+	"vipd/cluster/loop"
+	"vipd/cluster/platform"
+	"vipd/cluster/script"
+	"vipd/vip"
+	"vipd/vip/iproute"
+)
+
+// Kernel is the part of [platform.Kernel] that the control tier uses. It can neither add an address nor touch the fence.
+type Kernel interface {
+	probe.SegmentKernel
+	probe.VIPKernel
+	Probe(
+		ctx context.Context, name string, ips []netip.Addr, members []net.HardwareAddr,
+	) (map[netip.Addr]net.HardwareAddr, error)
+	SetRoutes([]iproute.Route, []iproute.Rule) (vip.RouteOutcome, error)
+	ResetConnections([]vip.Address) (int, error)
+	LimitRouting(after time.Duration) error
+}
+
+// Options configure a [Control].
+type Options struct {
+	Core     core.Services
+	Clock    platform.Clock
+	Log      *slog.Logger
+	Metrics  prometheus.Registerer
+	Kernel   Kernel
+	Links    *bond.Monitor
+	Programs script.Executor // runs the scripts that need no lease
+	// IsWitness reports whether this node has the keys of a witness.
+	IsWitness func() bool
+	// HasAddress reports whether an address is configured on this host.
+	HasAddress func(netip.Addr) (bool, error)
+	// Dial connects to a peer's cluster port.
+	Dial func(ctx context.Context, address string) (net.Conn, error)
+	// QueryRouters calls [vrrprouter.Predecessors.Reported] on another member.
+	QueryRouters func(context.Context, *state.Node, state.Process) (map[string]vrrprouter.ReportedRouters, error)
+}
+
+// Control is the control tier of one member. Its exported components serve the operator's commands and the status tier.
+type Control struct {
+	// Health.
+	Health       *health.Store
+	Checks       *check.Monitor
+	reporter     *health.Reporter
+	udpProbe     *probe.UDP
+	tcpProbe     *probe.TCP
+	segmentProbe *probe.Segment
+	vipProbe     *probe.VIP
+
+	// The leader's duties.
+	Nodes      leader.Nodes
+	Transfer   *leader.Transfer
+	leadership *consensus.Leadership
+
+	// Addresses, virtual routers and hooks.
+	Addresses    *serving.Reconciler
+	Routers      *vrrprouter.Manager
+	Predecessors *vrrprouter.Predecessors
+	Fallback     *vrrprouter.Fallback
+	Notifier     *hook.Notifier
+	takeovers    *consensus.Syncer
+	conflicts    *serving.ConflictProbe
+	attacher     *hook.Attacher
+	routed       *hook.RoutingFence
+	routes       *hook.Routes
+
+	Drills *drill.Runner
+
+	// Outdated is notified when something has changed that belongs in this node's report.
+	Outdated loop.Topic
+
+	options    Options
+	core       core.Services
+	observer   Observer
+	conditions condition.Tracker
+}
+
+// New creates the components in the order of their dependencies. It starts none of them.
+func New(o Options) *Control {
+	c := &Control{options: o, core: o.Core, observer: noObserver{}}
+	c.Health = health.NewStore(c.core.Self.Node, o.Clock, c.core.Raft.View)
+	c.Health.Observe(func(node string, report health.Report) { c.observer.Report(node, report) })
+	c.Drills = drill.NewRunner(drill.Options{
+		Self:          c.core.Self,
+		Log:           o.Log,
+		Replica:       c.core.Raft,
+		Proposer:      c.core.Log,
+		Silence:       c.core.Network.Silence,
+		StatusChanged: &c.Outdated,
+	})
+	c.addHealth()
+	c.addLeader()
+	c.addRouters()
+	c.addHolder()
+	c.addHooks()
+	return c
+}
+
+// addHealth creates the checks, the probes, and the reporter that publishes their results.
+func (c *Control) addHealth() {
+	o := c.options
+	self := c.core.Self
+	outdated := c.Outdated.Notify
+	c.Checks = check.NewMonitor(check.Options{
+		Node:     self.Node,
+		Log:      o.Log,
+		Replica:  c.core.Raft,
+		Scripts:  o.Programs,
+		Host:     c.core.Host,
+		Bonds:    o.Links,
+		Metrics:  o.Metrics,
+		OnChange: outdated,
+	})
+	c.udpProbe = probe.NewUDP(probe.UDPOptions{Node: self.Node, Clock: o.Clock, Replica: c.core.Raft, OnChange: outdated})
+	c.tcpProbe = probe.NewTCP(probe.TCPOptions{Self: self, Replica: c.core.Raft, Dial: o.Dial, OnChange: outdated})
+	c.segmentProbe = probe.NewSegment(probe.SegmentOptions{
+		Node:      self.Node,
+		ClusterID: c.core.ClusterID,
+		Log:       o.Log,
+		Health:    c.Health,
+		Kernel:    o.Kernel,
+		OnChange:  outdated,
+	})
+	c.vipProbe = probe.NewVIP(probe.VIPOptions{
+		Node:     self.Node,
+		Log:      o.Log,
+		Replica:  c.core.Raft,
+		Health:   c.Health,
+		Kernel:   o.Kernel,
+		OnChange: outdated,
+	})
+	c.reporter = health.NewReporter(health.ReporterOptions{
+		Self:     self,
+		Replica:  c.core.Raft,
+		Store:    c.Health,
+		Peers:    c.core.Network,
+		Host:     c.core.Host,
+		Links:    o.Links,
+		Compose:  c.composeReport,
+		Triggers: []*loop.Topic{&c.Outdated, c.core.Lease.Changes(), c.core.DiskChanged},
+	})
+	c.core.Lease.ExplainLossesWith(func() string { return c.Health.Cluster().Own().LinkProblem() })
+}
+
+// addLeader creates the duties that run while this node leads.
+func (c *Control) addLeader() {
+	log := c.options.Log
+	c.Nodes = leader.Nodes{Self: c.core.Self, Lease: c.core.Lease, MayHaveExtendedLease: c.core.Voters.MayHaveExtendedLease}
+	c.Transfer = leader.NewTransfer(leader.TransferOptions{
+		Log:              log,
+		Raft:             c.core.Raft,
+		Health:           c.Health,
+		LogEnd:           func(node string) consensus.LogPosition { return c.core.Progress.Of(node).Disk.End },
+		SinceLastRenewal: c.core.Lease.SinceLastRenewal,
+	})
+	scheduler := leader.NewScheduler(leader.SchedulerOptions{
+		Log:     log,
+		Health:  c.Health,
+		Commits: c.core.Raft.Commits(),
+		Commit:  c.core.Log.CommitHere,
+		Nodes:   c.Nodes,
+	})
+	selection := voters.NewSelection(voters.Options{
+		Log:                log,
+		Raft:               c.core.Raft,
+		Configuration:      c.core.Voters,
+		Health:             c.Health,
+		Commit:             c.core.Log.CommitHere,
+		TransferLeadership: c.Transfer.TransferToAny,
+	})
+	c.leadership = consensus.NewLeadership(c.core.Raft, scheduler.Run, selection.Run, c.Transfer.TransferToBestConnected)
+}
+
+// Run runs the components until ctx ends or one of them fails.
+func (c *Control) Run(ctx context.Context) error {
+	c.options.Links.OnChange(c.Addresses.LinksChanged)
+	defer c.options.Links.OnChange(func([]string) {})
+	return loop.RunAll(ctx,
+		// Health.
+		c.reporter.Run, c.Checks.Run, c.tcpProbe.Run, c.segmentProbe.Run, c.vipProbe.Run,
+		// The leader's duties.
+		c.leadership.Run,
+		// Addresses, virtual routers and hooks.
+		c.Addresses.Run, c.Addresses.WatchHost, c.takeovers.Run, c.conflicts.Run,
+		c.Routers.Run, c.Predecessors.Run, c.Fallback.Run,
+		c.routes.Run, c.attacher.Run, c.routed.Run,
+		c.Drills.Run,
+	)
+}
+
+// Receive handles datagrams from other members. It does not block.
+func (c *Control) Receive(messages []promise.Message) {
+	for _, message := range messages {
+		switch message := message.(type) {
+		case promise.ReportMessage:
+			c.Health.Receive(message)
+		case promise.RenewMessage:
+			c.observer.Renewal(message.Node)
+		}
+	}
+	c.udpProbe.Receive(messages)
+}
+
+// SetStopping makes the node hand over all its groups and tell the leader to give it no more, or ends that.
+func (c *Control) SetStopping(stopping bool) {
+	c.Addresses.SetStopping(stopping)
+	c.reporter.SetStopping(stopping)
+}

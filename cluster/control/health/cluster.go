@@ -1,0 +1,200 @@
+package health
+
+import (
+	"iter"
+	"maps"
+	"net"
+	"slices"
+
+	"vipd/cluster/control/check"
+	"vipd/cluster/control/placement"
+	"vipd/cluster/core/promise"
+	"vipd/cluster/core/state"
+	"vipd/cluster/loop"
+)
+
+// MaxReportAge is how long a report counts as current. Two reports in a row may be lost.
+const MaxReportAge = 3 * loop.Tick
+
+// Cluster is what a node knows about the cluster at one instant: the replicated state and the newest report of every
+// node. It is the input of every step of the control tier. A Cluster never changes, so all conclusions of a step agree
+// with each other.
+type Cluster struct {
+	Self  string // the name of the node that knows this
+	Now   promise.Instant
+	State *state.State
+	// HealthVersion grows whenever a report changes in a way that matters for placement.
+	HealthVersion uint64
+
+	reports map[string]received
+}
+
+// Report returns the newest report of a node, however old it is. It is zero if the node has never reported.
+func (c Cluster) Report(node string) Report {
+	if last, known := c.reports[node]; known {
+		return *last.Report
+	}
+	return Report{}
+}
+
+// Own returns this node's report.
+func (c Cluster) Own() Report { return c.Report(c.Self) }
+
+// Reports iterates over the newest report of every node, however old it is. The caller must not modify them.
+func (c Cluster) Reports() iter.Seq2[string, *Report] {
+	return func(yield func(string, *Report) bool) {
+		for node, last := range c.reports {
+			if !yield(node, last.Report) {
+				return
+			}
+		}
+	}
+}
+
+// ReportedAt returns when the report of a node last arrived, or 0 if the node has never reported.
+func (c Cluster) ReportedAt(node string) promise.Instant { return c.reports[node].at }
+
+// HasReported reports whether a report from a node has ever arrived.
+func (c Cluster) HasReported(node string) bool { return c.reports[node].Report != nil }
+
+// IsCurrent reports whether the report of a node is younger than MaxReportAge.
+func (c Cluster) IsCurrent(node string) bool {
+	return c.HasReported(node) && c.Now.Sub(c.ReportedAt(node)) < MaxReportAge
+}
+
+// Current returns the reports that are younger than MaxReportAge, by node.
+func (c Cluster) Current() map[string]Report {
+	current := map[string]Report{}
+	for node, report := range c.Reports() {
+		if c.IsCurrent(node) {
+			current[node] = *report
+		}
+	}
+	return current
+}
+
+// Assuming returns the cluster as it would be with another state, and with change applied to a shallow copy of each
+// report. It answers what-if questions. change may be nil, and must not modify maps or slices in place.
+func (c Cluster) Assuming(view *state.State, change func(node string, report *Report)) Cluster {
+	c.State = view
+	if change == nil {
+		return c
+	}
+	c.reports = maps.Clone(c.reports)
+	for node, last := range c.reports {
+		last.Report = new(*last.Report)
+		change(node, last.Report)
+		c.reports[node] = last
+	}
+	return c
+}
+
+// Conclusions that several components need.
+
+// Health returns the fitness of all nodes that have reported.
+func (c Cluster) Health() placement.Health {
+	outside := c.failingEverywhere()
+	all := make(placement.Health, len(c.reports))
+	for node := range c.reports {
+		report := c.Report(node)
+		report.Outside = outside
+		all[node] = report.Health(c.State)
+		if report.NoLease {
+			dampWithoutLease(c.State, node, all[node])
+		}
+	}
+	return all
+}
+
+// OwnHealth returns this node's fitness for each group. Before the first report, it is unknown for all groups.
+func (c Cluster) OwnHealth() placement.NodeHealth { return c.ownForScoring().Health(c.State) }
+
+// OwnHealthFor is OwnHealth for some of the groups.
+func (c Cluster) OwnHealthFor(groups map[string]*state.Group) placement.NodeHealth {
+	return c.ownForScoring().HealthFor(c.State, groups)
+}
+
+func (c Cluster) ownForScoring() Report {
+	own := c.Own()
+	own.Outside = c.failingEverywhere()
+	return own
+}
+
+// failingEverywhere returns the checks with `about: outside` that fail on all nodes that run them. Such a failure is
+// not the fault of any node, and no group would be better off elsewhere.
+func (c Cluster) failingEverywhere() map[string]bool {
+	outside := map[string]bool{}
+	for name, spec := range c.State.Checks {
+		if spec.About == state.AboutOutside && c.failsOnAll(name) {
+			outside[name] = true
+		}
+	}
+	return outside
+}
+
+func (c Cluster) failsOnAll(name string) bool {
+	for node := range c.State.Running() {
+		if c.Report(node).Checks[name].State != check.Failing && c.State.UsedOn(node, name) {
+			return false
+		}
+	}
+	return true
+}
+
+// ProbeVerdicts applies [ProbeVerdicts] to the current reports.
+func (c Cluster) ProbeVerdicts() map[string]*ProbeVerdict { return ProbeVerdicts(c.State, c.Current()) }
+
+// UDPUnreachable returns, for each member, the live peers whose datagrams it does not receive.
+func (c Cluster) UDPUnreachable() Connectivity {
+	return c.connectivity(func(report *Report) []string { return report.UDPUnreachable })
+}
+
+// TCPUnreachable returns, for each member, the live peers that it cannot connect to.
+func (c Cluster) TCPUnreachable() Connectivity {
+	return c.connectivity(func(report *Report) []string { return report.TCPUnreachable })
+}
+
+// connectivity collects a list of peers from each current report. It includes the reports of members that the log
+// considers dead, because such a member may be running and merely unable to reach the leader.
+func (c Cluster) connectivity(peers func(*Report) []string) Connectivity {
+	all := Connectivity{}
+	for node, report := range c.Reports() {
+		if c.IsCurrent(node) && c.State.Nodes[node] != nil {
+			all[node] = peers(report)
+		}
+	}
+	return all.Among(c.State.Running())
+}
+
+// MACs returns the MAC addresses of all members.
+func (c Cluster) MACs() []net.HardwareAddr {
+	var macs []net.HardwareAddr
+	for node := range c.State.Nodes {
+		macs = append(macs, c.Report(node).MACs...)
+	}
+	return macs
+}
+
+// HostOf returns the name of the member that has a MAC address. If no member has it, HostOf returns the address as
+// text.
+func (c Cluster) HostOf(mac net.HardwareAddr) string {
+	for _, node := range slices.Sorted(maps.Keys(c.State.Nodes)) {
+		if ContainsMAC(c.Report(node).MACs, mac) {
+			return node
+		}
+	}
+	return mac.String()
+}
+
+// SharesMAC returns a peer whose interface iface has the same MAC address as this node's, or "" if there is none.
+// Routers are set up like that if a provider accepts only one MAC address. Any frame from the standby would then make
+// the switch send the holder's traffic to the wrong port.
+func (c Cluster) SharesMAC(iface string) string {
+	own := c.Own().InterfaceMACs[iface]
+	for _, node := range slices.Sorted(maps.Keys(c.State.Nodes)) {
+		if node != c.Self && own != "" && c.Report(node).InterfaceMACs[iface] == own {
+			return node
+		}
+	}
+	return ""
+}

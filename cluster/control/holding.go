@@ -1,0 +1,212 @@
+package control
+
+import (
+	"maps"
+	"net"
+	"time"
+
+	"vipd/cluster/condition"
+	"vipd/cluster/control/health"
+	"vipd/cluster/control/hook"
+	"vipd/cluster/control/placement"
+	"vipd/cluster/control/serving"
+	"vipd/cluster/control/vrrprouter"
+	"vipd/cluster/core/consensus"
+	"vipd/cluster/core/state"
+	"vipd/cluster/loop"
+)
+
+// fenceRemovalReportedFor is how long a node reports that another program has removed its fence. Restoring the fence
+// takes milliseconds, but a program that removes it again and again must not flood the history.
+const fenceRemovalReportedFor = 10 * time.Second
+
+// addRouters creates the components that run VRRP.
+func (c *Control) addRouters() {
+	o := c.options
+	c.Predecessors = vrrprouter.NewPredecessors(vrrprouter.PredecessorsOptions{
+		Self: c.core.Self, Clock: o.Clock, Replica: c.core.Raft, Query: o.QueryRouters,
+	})
+	c.Health.Observe(c.Predecessors.Observe)
+	c.Fallback = vrrprouter.NewFallback(vrrprouter.FallbackOptions{
+		Self:         c.core.Self,
+		Log:          o.Log,
+		Replica:      c.core.Raft,
+		Health:       c.Health,
+		Gate:         c.core.Fallback,
+		Lease:        c.core.Lease,
+		LeaseChanged: c.core.Lease.Changes(),
+		Suppressed:   c.Drills.IsSilent,
+	})
+	c.Routers = vrrprouter.NewManager(vrrprouter.Options{
+		Node:          c.core.Self.Node,
+		Clock:         o.Clock,
+		Log:           o.Log,
+		Replica:       c.core.Raft,
+		Health:        c.Health,
+		Predecessors:  c.Predecessors,
+		Lease:         c.core.Lease,
+		Permits:       c.core.Gate.Permits,
+		HasAddress:    o.HasAddress,
+		StatusChanged: &c.Outdated,
+	})
+}
+
+// addHolder creates the components that claim and serve addresses.
+func (c *Control) addHolder() {
+	o := c.options
+	c.Addresses = serving.NewReconciler(serving.Options{
+		Self:             c.core.Self,
+		Clock:            o.Clock,
+		Log:              o.Log,
+		Health:           c.Health,
+		Lease:            c.core.Lease,
+		Gate:             c.core.Gate,
+		Server:           c.core.Server,
+		Host:             c.core.Host,
+		Fallback:         c.Fallback,
+		Routers:          c.Routers,
+		Scripts:          hook.Handover{Node: c.core.Self.Node, Log: o.Log, Scripts: c.scripts()},
+		Inherited:        c.core.Inherited,
+		GuardedByAll:     c.core.Progress.GuardedByAll,
+		LinkHealth:       o.Links.Health,
+		ResetConnections: o.Kernel.ResetConnections,
+		RecordTakeovers:  func(takeovers []serving.Takeover) { c.observer.Takeovers(takeovers) },
+		Triggers: []*loop.Topic{
+			c.core.Raft.Commits(), c.core.Lease.Changes(), c.core.GateChanged, c.core.Refreshed,
+			c.core.ProgressChanged.Later(), &c.Fallback.Changed, &c.Predecessors.Resumed,
+		},
+		StatusChanged: &c.Outdated,
+	})
+	c.takeovers = consensus.NewSyncer(consensus.SyncerOptions{
+		Node:     c.core.Self.Node,
+		Log:      o.Log,
+		Replica:  c.core.Raft,
+		Proposer: c.core.Log,
+		Due:      c.Addresses.Unrecorded,
+		Triggers: []*loop.Topic{c.Addresses.ActiveChanged().Later(), c.core.Lease.Changes()},
+	})
+	c.conflicts = serving.NewConflictProbe(serving.ConflictProbeOptions{
+		Log:           o.Log,
+		Replica:       c.core.Raft,
+		Gate:          c.core.Gate,
+		GateChanged:   c.core.GateChanged,
+		Probe:         o.Kernel.Probe,
+		MemberMACs:    func() []net.HardwareAddr { return c.Health.Cluster().MACs() },
+		MarkUsed:      c.core.Lease.MarkUsed,
+		StatusChanged: &c.Outdated,
+	})
+}
+
+func (c *Control) scripts() observedScripts {
+	return observedScripts{Executor: c.options.Programs, leased: c.core.Hooks, control: c}
+}
+
+// addHooks creates the components that follow the served groups.
+func (c *Control) addHooks() {
+	c.routes = hook.NewRoutes(hook.RoutesOptions{
+		Node:           c.core.Self.Node,
+		Log:            c.options.Log,
+		Replica:        c.core.Raft,
+		Holder:         c.Addresses,
+		SetRoutes:      c.options.Kernel.SetRoutes,
+		KeptForRestart: c.core.Gate.Kept,
+		HostChanged:    &c.Addresses.HostChanged,
+		StatusChanged:  &c.Outdated,
+	})
+	c.Notifier = hook.NewNotifier(hook.NotifierOptions{
+		Node:     c.core.Self.Node,
+		Log:      c.options.Log,
+		Replica:  c.core.Raft,
+		Holder:   c.Addresses,
+		Scripts:  c.scripts(),
+		Registry: c.options.Metrics,
+		HasLease: c.core.Lease.HasLease,
+		Fitness: func(view *state.State) placement.NodeHealth {
+			return c.Health.Cluster().Assuming(view, nil).OwnHealth()
+		},
+		Triggers:      []*loop.Topic{c.core.Lease.Changes(), &c.Health.HealthChanged},
+		StatusChanged: &c.Outdated,
+	})
+	c.attacher = hook.NewAttacher(hook.AttacherOptions{
+		Node:          c.core.Self.Node,
+		Log:           c.options.Log,
+		Replica:       c.core.Raft,
+		Holder:        c.Addresses,
+		Scripts:       c.scripts(),
+		Resumed:       c.core.Adopted,
+		StatusChanged: &c.Outdated,
+	})
+	limitRouting := c.options.Kernel.LimitRouting
+	if !c.core.Gate.Enforced() {
+		limitRouting = func(time.Duration) error { return nil } // `fence: none` means no packet filter at all
+	}
+	c.routed = hook.NewRoutingFence(hook.RoutingFenceOptions{
+		Log:            c.options.Log,
+		Replica:        c.core.Raft,
+		Holder:         c.Addresses,
+		LimitRouting:   limitRouting,
+		LeaseLeft:      func() time.Duration { return c.core.Gate.Deadline().Sub(c.options.Clock.Now()) },
+		KeptForRestart: c.core.Gate.Kept,
+	})
+}
+
+// reportHolding adds the status of the routers, the addresses and the hooks to a report.
+func (c *Control) reportHolding(report *health.Report) {
+	routers := c.Routers.Status()
+	report.Routers = routers.Routers
+	report.Sources = routers.Sources
+	report.OtherVRRP = routers.OtherProgram
+
+	held := c.Addresses.Status()
+	report.SpecIndex = held.SpecIndex
+	report.Holds = held.Groups
+	report.Scripts = map[string]string{}
+	for group, handover := range held.Handovers {
+		report.Scripts[group] = handover.Script()
+	}
+	report.Networks = held.Networks
+	report.Gateways = held.Gateways
+	report.InUse = map[string]string{}
+	for ip, mac := range c.conflicts.InUse() {
+		report.InUse[ip.String()] = c.Health.Cluster().HostOf(mac)
+	}
+
+	attach := c.attacher.Status()
+	report.AttachFailed = map[string]health.AttachFailure{}
+	for group, failure := range attach.Failures {
+		failure.For = time.Since(failure.Since)
+		report.AttachFailed[group] = failure
+	}
+	report.GroupProblems = merge(routers.Obstacles, held.Ineligible)
+	report.Refused = merge(held.Refused, attach.Refused)
+	report.Avoided = merge(held.Avoided, attach.Avoided, c.Drills.Avoided())
+
+	report.Conditions = append(report.Conditions, c.fenceConditions()...)
+	// One cause often affects every group, so each list is cut to keep the report within a datagram.
+	const maxConditions = 8
+	for _, conditions := range [][]condition.Condition{
+		routers.Conditions, held.Conditions, c.routes.Status(), c.Notifier.Status(),
+	} {
+		report.Conditions = append(report.Conditions, conditions[:min(len(conditions), maxConditions)]...)
+	}
+}
+
+func (c *Control) fenceConditions() []condition.Condition {
+	switch {
+	case c.options.IsWitness() || c.core.Raft.View().Nodes[c.core.Self.Node].IsWitness():
+		return nil // A witness holds nothing, so its packet filter does not matter.
+	case !c.core.Gate.Enforced():
+		return []condition.Condition{condition.OfNode(condition.FenceDisabled, c.core.Self.Node, "")}
+	case c.core.Gate.RemovedWithin(fenceRemovalReportedFor):
+		return []condition.Condition{condition.OfNode(condition.FenceRemoved, c.core.Self.Node, "")}
+	}
+	return nil
+}
+
+func merge(all ...map[string]string) map[string]string {
+	merged := map[string]string{}
+	for _, reasons := range all {
+		maps.Copy(merged, reasons)
+	}
+	return merged
+}

@@ -1,0 +1,61 @@
+package control
+
+import (
+	"context"
+
+	"vipd/cluster/control/health"
+	"vipd/cluster/control/serving"
+	"vipd/cluster/core"
+	"vipd/cluster/script"
+)
+
+// Observer is told what the control tier does and learns. The status tier implements it. No method may block.
+type Observer interface {
+	// Renewal is called for each lease renewal that this voter receives.
+	Renewal(node string)
+	// Report is called for each report that arrives or is repeated, including this node's own.
+	Report(node string, report health.Report)
+	// Takeovers is called when this node has begun to serve groups, and the log says so.
+	Takeovers([]serving.Takeover)
+	// ScriptStarted is called before a hook starts. It returns the function to call when the hook has exited.
+	ScriptStarted(script.Command) (exited func(output string, err error))
+	// Outages returns the outages that this node's report should tell the other members about.
+	Outages() map[string]health.Outage
+}
+
+// SetObserver sets the Observer. Call it before the first datagram arrives.
+func (c *Control) SetObserver(observer Observer) { c.observer = observer }
+
+type noObserver struct{}
+
+func (noObserver) Renewal(string)                                   {}
+func (noObserver) Report(string, health.Report)                     {}
+func (noObserver) Takeovers([]serving.Takeover)                     {}
+func (noObserver) ScriptStarted(script.Command) func(string, error) { return func(string, error) {} }
+func (noObserver) Outages() map[string]health.Outage                { return nil }
+
+// observedScripts runs hooks, with or without the lease, and tells the Observer about them.
+type observedScripts struct {
+	script.Executor
+	leased  core.Hooks
+	control *Control
+}
+
+func (s observedScripts) Exec(ctx context.Context, c script.Command) (string, error) {
+	return s.observe(c, func() (string, error) { return s.Executor.Exec(ctx, c) })
+}
+
+func (s observedScripts) Prepare(ctx context.Context, group string, c script.Command) (string, error) {
+	return s.observe(c, func() (string, error) { return s.leased.Prepare(ctx, group, c) })
+}
+
+func (s observedScripts) Release(ctx context.Context, group string, c script.Command) (string, error) {
+	return s.observe(c, func() (string, error) { return s.leased.Release(ctx, group, c) })
+}
+
+func (s observedScripts) observe(c script.Command, run func() (string, error)) (string, error) {
+	exited := s.control.observer.ScriptStarted(c)
+	output, err := run()
+	exited(output, err)
+	return output, err
+}

@@ -1,0 +1,62 @@
+package control
+
+import (
+	"time"
+
+	"vipd/cluster/condition"
+	"vipd/cluster/control/health"
+)
+
+// quorumLossReportedFor is how long a node reports a loss of quorum after it has ended.
+const quorumLossReportedFor = 2 * time.Second
+
+// composeReport collects the status of every component into this node's health report. A component whose status has
+// changed wakes the reporter, which then calls this function.
+func (c *Control) composeReport() health.Report {
+	var report health.Report
+
+	// The lease.
+	report.NoLease = !c.core.Lease.HasLease()
+	if loss := c.core.Lease.Status().LastLoss; loss.EndedWithin(c.options.Clock.Now(), quorumLossReportedFor) {
+		report.QuorumLostFor = loss.Duration()
+	}
+
+	// Virtual routers, addresses and hooks.
+	c.reportHolding(&report)
+
+	// Checks and probes.
+	report.Checks = c.Checks.Status()
+	c.addProbes(&report)
+	report.Outages = c.observer.Outages()
+
+	// The disk.
+	disk := c.core.Disk.Status()
+	report.Disk.Write = disk.WriteTime
+	report.Disk.NearlyFull = disk.NearlyFull
+	report.Disk.Hangs = disk.Stuck
+	if disk.Err != nil {
+		report.Conditions = append(report.Conditions,
+			condition.OfNode(condition.DiskFailed, c.core.Self.Node, disk.Err.Error()))
+	}
+
+	c.conditions.Stamp(report.Conditions, time.Now())
+	return report
+}
+
+func (c *Control) addProbes(report *health.Report) {
+	if report.QuorumLostFor != 0 {
+		// Connections that failed during this node's own loss of quorum would cause a needless leadership transfer.
+		c.tcpProbe.Reset()
+	}
+	report.TCPUnreachable = c.tcpProbe.Unreachable()
+	report.UDPUnreachable = c.udpProbe.Unreachable()
+	report.FailedProbes = c.vipProbe.Failures()
+
+	segments := c.segmentProbe.Status()
+	report.MissingHellos = segments.MissingHellos
+	report.NeighborTests = segments.NeighborTests
+	report.IsolatedOn = map[string]time.Duration{}
+	for iface, since := range segments.IsolatedSince {
+		report.IsolatedOn[iface] = time.Since(since)
+	}
+}

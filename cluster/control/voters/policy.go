@@ -1,0 +1,190 @@
+// Package voters decides which members vote. [NextChange] is the policy, a pure function, and on the leader a [Selection]
+// asks the core for the changes that the policy calls for.
+//
+// hashicorp/raft-autopilot solves a similar problem but does not fit. It does not support witnesses, roles chosen by an
+// operator, or the delay that leases require between two configuration changes. It also removes dead voters that no
+// learner can replace, so that after a few failures a single node forms a quorum.
+package voters
+
+import (
+	"cmp"
+	"slices"
+
+	"vipd/cluster/core/membership"
+	"vipd/cluster/core/state"
+)
+
+// maxVoters is the default limit on the number of voters. More voters would slow down commits for little gain.
+const maxVoters = 5
+
+// Member is the leader's view of one member.
+type Member struct {
+	Name     string
+	IsVoter  bool       // in the latest Raft configuration
+	Role     state.Role // chosen by an operator, or state.Auto
+	IsLeader bool
+	Leaving  bool // being removed from the cluster
+	Live     bool // its daemon is running
+	Ready    bool // live, caught up, and reachable from the leader
+	Dead     bool // down for long enough to be replaced
+}
+
+// mustVote reports whether an operator has made the member a voter or a witness.
+func (m Member) mustVote() bool { return m.Role == state.Voter || m.Role == state.Witness }
+
+// mayVote reports whether the member is allowed to become or remain a voter.
+func (m Member) mayVote() bool { return !m.Leaving && m.Role != state.Learner }
+
+// isReplaceable reports whether a learner should take over the member's vote.
+func (m Member) isReplaceable() bool { return m.IsVoter && m.Dead && !m.mustVote() }
+
+// demotionOrder ranks voters for demotion, lowest first.
+func (m Member) demotionOrder() int {
+	switch {
+	case m.Dead:
+		return 0
+	case !m.Live:
+		return 1
+	case !m.IsLeader:
+		return 2
+	}
+	return 3
+}
+
+// Change is a single change to the Raft configuration. The zero value means that nothing needs to change.
+type Change struct {
+	Promote string // learner to promote
+	Demote  string // voter to demote
+	// TransferFirst is set instead of Demote if the voter to demote is the leader, which must transfer leadership
+	// first.
+	TransferFirst bool
+	Reason        string
+}
+
+// Wanted returns how many of n eligible members should vote. A limit of 0 selects the default.
+//
+// The result is odd, because an even number of voters tolerates no more failures than the next smaller odd number. Two
+// members are the exception: both vote, so that each stores every committed entry.
+func Wanted(n, limit int) int {
+	n = min(n, cmp.Or(limit, maxVoters))
+	if n > 2 && n%2 == 0 {
+		return n - 1
+	}
+	return n
+}
+
+// safeWithout reports whether the remaining voters would have a live quorum if name stopped voting.
+func safeWithout(members []Member, name string) bool {
+	live := map[string]bool{}
+	for _, m := range members {
+		if m.IsVoter {
+			live[m.Name] = m.Live
+		}
+	}
+	return membership.HasQuorumWithout(live, name)
+}
+
+// NextChange returns the next step towards the desired set of voters. A replacement is promoted before the old
+// voter is demoted, so that committed entries are never stored on fewer disks than required.
+func NextChange(members []Member, limit int) Change {
+	members, eligible := normalize(members)
+	voters := 0
+	for _, m := range members {
+		if m.IsVoter && m.Role == state.Learner && safeWithout(members, m.Name) {
+			return demote(m, "its role is learner")
+		}
+		if m.IsVoter && !m.Leaving {
+			voters++
+		}
+	}
+	wanted := Wanted(eligible, limit)
+	learner, found := promotionCandidate(members)
+	switch {
+	case found && learner.mustVote():
+		return Change{Promote: learner.Name, Reason: "its role requires a vote"}
+	case found && voters < wanted:
+		return Change{Promote: learner.Name, Reason: "too few voters"}
+	case found && voters == wanted && slices.ContainsFunc(members, Member.isReplaceable):
+		return Change{Promote: learner.Name, Reason: "replacing a dead voter"}
+	case voters > wanted:
+		return demoteSurplus(members)
+	}
+	return Change{}
+}
+
+// normalize returns a copy of members, sorted by name, and the number that may vote. If an operator has made every
+// remaining member a learner, the roles are ignored, because a cluster cannot work without voters.
+func normalize(members []Member) (sorted []Member, eligible int) {
+	sorted = slices.SortedFunc(slices.Values(members), func(a, b Member) int { return cmp.Compare(a.Name, b.Name) })
+	if !slices.ContainsFunc(sorted, Member.mayVote) {
+		for i := range sorted {
+			sorted[i].Role = state.Auto
+		}
+	}
+	for _, m := range sorted {
+		if m.mayVote() {
+			eligible++
+		}
+	}
+	return sorted, eligible
+}
+
+// promotionCandidate returns the learner to promote next: one that must vote, or else the first by name.
+func promotionCandidate(members []Member) (best Member, found bool) {
+	for _, m := range members {
+		if m.IsVoter || !m.Ready || !m.mayVote() {
+			continue
+		}
+		if !found || (m.mustVote() && !best.mustVote()) {
+			best = m
+			found = true
+		}
+	}
+	return best, found
+}
+
+// demoteSurplus picks the voter that is first in demotionOrder. Among equals it picks the last by name.
+func demoteSurplus(members []Member) Change {
+	var chosen *Member
+	for i, m := range members {
+		if !m.IsVoter || m.mustVote() || !safeWithout(members, m.Name) {
+			continue
+		}
+		if chosen == nil || m.demotionOrder() <= chosen.demotionOrder() {
+			chosen = &members[i]
+		}
+	}
+	if chosen == nil {
+		return Change{}
+	}
+	return demote(*chosen, "too many voters")
+}
+
+func demote(m Member, reason string) Change {
+	if m.IsLeader {
+		return Change{TransferFirst: true, Reason: reason}
+	}
+	return Change{Demote: m.Name, Reason: reason}
+}
+
+// MembersOf returns the members of a state in no particular order. It leaves IsLeader, Ready and Dead unset,
+// because only the leader knows them.
+func MembersOf(view *state.State) []Member {
+	var members []Member
+	for name, n := range view.Nodes {
+		members = append(members, Member{
+			Name:    name,
+			IsVoter: view.Votes(name),
+			Role:    n.Wanted,
+			Leaving: n.Leaving,
+			Live:    n.Live(),
+		})
+	}
+	return members
+}
+
+// WantedIn returns how many members will vote once all have caught up.
+func WantedIn(view *state.State) int {
+	_, eligible := normalize(MembersOf(view))
+	return Wanted(eligible, view.Voting.Limit)
+}

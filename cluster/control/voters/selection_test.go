@@ -1,0 +1,189 @@
+package voters
+
+import (
+	"context"
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+
+	"vipd/cluster/control/health"
+	"vipd/cluster/core/consensus"
+	"vipd/cluster/core/promise"
+	"vipd/cluster/core/state"
+	"vipd/cluster/internal/clustertest"
+	"vipd/cluster/internal/parttest"
+)
+
+func TestSelection(t *testing.T) {
+	// Each letter is a node. Node a is the leader.
+	for _, c := range []struct {
+		name     string
+		members  string // in the state
+		voters   string // in Raft's configuration
+		learners string
+		delayed  bool   // the delay between changes is not over
+		lags     string // a node that has not caught up
+		dead     string // a node that is not running
+		want     string // the log message, or "" if nothing happens
+		changes  bool
+	}{
+		{name: "single node", members: "a", voters: "a"},
+		{name: "a new member becomes a learner", members: "ab", voters: "a", want: "adding a learner b", changes: true},
+		{
+			name: "a learner is added during the delay", members: "ab", voters: "a", delayed: true,
+			want: "adding a learner b", changes: true,
+		},
+		{
+			name: "two of two vote", members: "ab", voters: "a", learners: "b", want: "promoting a learner to voter b",
+			changes: true,
+		},
+		{name: "no promotion during the delay", members: "ab", voters: "a", learners: "b", delayed: true},
+		{name: "a lagging learner is not promoted", members: "ab", voters: "a", learners: "b", lags: "b"},
+		{name: "a stopped learner is not promoted", members: "ab", voters: "a", learners: "b", dead: "b"},
+		{
+			name: "the learner that has caught up is promoted", members: "abc", voters: "a", learners: "bc", lags: "b",
+			want: "promoting a learner to voter c", changes: true,
+		},
+		{
+			name: "three of three vote", members: "abc", voters: "ab", learners: "c",
+			want: "promoting a learner to voter c", changes: true,
+		},
+		{name: "three of four vote", members: "abcd", voters: "abc", learners: "d"},
+		{
+			name: "five of five vote", members: "abcde", voters: "abc", learners: "de",
+			want: "promoting a learner to voter d", changes: true,
+		},
+		{name: "five of six vote", members: "abcdef", voters: "abcde", learners: "f"},
+		{
+			name: "a removed voter leaves", members: "a", voters: "ab",
+			want: "removing a member from the configuration b", changes: true,
+		},
+		{name: "no voter leaves during the delay", members: "a", voters: "ab", delayed: true},
+		{
+			name: "a learner leaves during the delay", members: "a", voters: "a", learners: "b", delayed: true,
+			want: "removing a member from the configuration b", changes: true,
+		},
+		{name: "no voter leaves if that costs the quorum", members: "ac", voters: "abc", dead: "c"},
+		{
+			name: "the only voter is replaced before it leaves", members: "b", voters: "a", learners: "b",
+			want: "promoting a learner to voter b", changes: true,
+		},
+		{
+			name: "the leader steps down before it leaves", members: "b", voters: "ab",
+			want: "transferring leadership in order to stop voting",
+		},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			view := clustertest.ClusterOf(t, strings.Split(c.members, "")...)
+			if c.dead != "" {
+				view = clustertest.Grow(t, view, stopped(c.dead))
+			}
+			var lines []string
+			s := newTestSelection(clustertest.IdleRaft(t))
+			s.Log = slog.New(recordingLogger{slog.DiscardHandler, &lines})
+			for _, name := range []string{"a", "b", "c", "d", "e", "f"} {
+				applied := view.Voters.Index
+				if name == c.lags {
+					applied--
+				}
+				parttest.Deliver(t, s.Health, name, health.Report{Applied: applied})
+			}
+			s.Configuration = fakeConfiguration{isDelayed: c.delayed}
+			roles := map[string]state.Role{}
+			for _, name := range c.voters {
+				roles[string(name)] = state.Voter
+			}
+			for _, name := range c.learners {
+				roles[string(name)] = state.Learner
+			}
+			change, _ := s.nextChange(t.Context(), s.Health.Cluster().Assuming(view, nil), roles)
+			clustertest.Diff(t, "changes", c.changes, change != nil)
+			var want []string
+			if c.want != "" {
+				want = []string{c.want}
+			}
+			clustertest.Diff(t, "log", want, lines)
+		})
+	}
+}
+
+// fakeConfiguration only says whether the voters may change.
+type fakeConfiguration struct {
+	Configuration
+	isDelayed bool
+}
+
+func (c fakeConfiguration) MayChangeVoters() bool { return !c.isDelayed }
+
+// recordingLogger records each message with its "member" attribute.
+type recordingLogger struct {
+	slog.Handler
+	lines *[]string
+}
+
+func (s recordingLogger) Handle(_ context.Context, r slog.Record) error {
+	line := r.Message
+	r.Attrs(func(a slog.Attr) bool {
+		if a.Key == "member" {
+			line += " " + a.Value.String()
+		}
+		return true
+	})
+	*s.lines = append(*s.lines, line)
+	return nil
+}
+
+func (recordingLogger) Enabled(context.Context, slog.Level) bool { return true }
+
+// A leaving member stays in the state until its daemon has stopped.
+func TestSelectionWaitsForMembers(t *testing.T) {
+	view := clustertest.ClusterOf(t, "a", "b")
+	s := newTestSelection(clustertest.IdleRaft(t))
+	changes := func() bool {
+		change, _ := s.nextChange(t.Context(), s.Health.Cluster().Assuming(view, nil), map[string]state.Role{"a": state.Voter})
+		return change != nil
+	}
+	view = clustertest.Grow(t, view, state.Command{Leave: &state.Leave{Node: "b"}})
+	clustertest.Diff(t, "removes b, which runs", false, changes())
+	view = clustertest.Grow(t, view, stopped("b"))
+	clustertest.Diff(t, "removes b", true, changes())
+}
+
+// A new leader counts a member's absence from when it first sees it.
+func TestSelectionNoticesAbsentMembers(t *testing.T) {
+	view := clustertest.ClusterOf(t, "a", "b")
+	gone := clustertest.Grow(t, view, stopped("b"))
+	s := newTestSelection(clustertest.IdleRaft(t))
+	s.observeMembers(gone, 1)
+	s.observeMembers(gone, 2)
+	clustertest.Diff(t, "absent", map[string]promise.Instant{"b": 1}, s.absentSince)
+	s.observeMembers(clustertest.Grow(t, gone, clustertest.StartedCommand("b")), 3)
+	clustertest.Diff(t, "members that are absent", 0, len(s.absentSince))
+}
+
+func TestVoterIsReplacedAfterAWhile(t *testing.T) {
+	view := clustertest.ClusterOf(t, "a", "b")
+	s := newTestSelection(clustertest.IdleRaft(t))
+	for _, absent := range []time.Duration{state.DefaultReplaceAfter - time.Minute, state.DefaultReplaceAfter} {
+		s.absentSince = map[string]promise.Instant{"b": clustertest.BootNow().Add(-absent)}
+		b := s.members(s.Health.Cluster().Assuming(view, nil), map[string]state.Role{"b": state.Voter})[0]
+		clustertest.Diff(t, "dead after "+absent.String(), absent == state.DefaultReplaceAfter, b.Dead)
+	}
+}
+
+// stopped returns the command that a node commits when its daemon stops.
+func stopped(name string) state.Command {
+	return state.Command{Ended: &state.Ended{Processes: []state.Process{clustertest.ProcessOf(name)}}}
+}
+
+// newTestSelection returns the Selection of node a.
+func newTestSelection(raft *consensus.Node) *Selection {
+	return NewSelection(Options{
+		Log:                clustertest.Quiet(),
+		Raft:               raft,
+		Configuration:      fakeConfiguration{},
+		Health:             parttest.Store(raft.View()),
+		TransferLeadership: func(context.Context) bool { return true },
+	})
+}

@@ -1,0 +1,58 @@
+package core
+
+import (
+	"maps"
+	"slices"
+
+	"vipd/cluster/core/promise"
+)
+
+// receive passes datagrams to the components, and drops those that it cannot parse.
+func (c *Core) receive(datagrams [][]byte) {
+	var messages []promise.Message
+	for _, data := range datagrams {
+		message, err := promise.ParseMessage(data)
+		if err != nil {
+			c.Log.Debug("ignored a datagram", "error", err)
+			continue
+		}
+		messages = append(messages, message)
+	}
+	if len(messages) == 0 {
+		return
+	}
+	c.Lease.Receive(messages...) // This comes first, so that no renewal waits for another message to be decoded.
+	for _, message := range messages {
+		if message, isProgress := message.(promise.ProgressMessage); isProgress {
+			c.Progress.Receive(message)
+		}
+	}
+	c.onMessages(messages)
+}
+
+// broadcast sends a message to all other members.
+func (c *Core) broadcast(message promise.Message) {
+	members := slices.Sorted(maps.Keys(c.View().Nodes))
+	c.Peers.SendTo(slices.DeleteFunc(members, func(name string) bool { return name == c.Self.Node }), message)
+}
+
+// leaseSender implements lease.Sender.
+type leaseSender struct{ core *Core }
+
+// Send sends a message, unless it is a renewal and the node is silenced.
+func (s leaseSender) Send(to string, message promise.Message) {
+	if _, isRenewal := message.(promise.RenewMessage); !isRenewal || !s.core.silenced.Load() {
+		s.core.Peers.Send(to, message)
+	}
+}
+
+// network implements Network.
+type network struct{ core *Core }
+
+func (n network) SendReport(report promise.ReportMessage) {
+	if !n.core.silenced.Load() {
+		n.core.broadcast(report)
+	}
+}
+
+func (n network) Silence(silenced bool) { n.core.silenced.Store(silenced) }

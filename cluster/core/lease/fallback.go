@@ -1,0 +1,40 @@
+package lease
+
+import (
+	"net/netip"
+	"time"
+
+	"vipd/cluster/core/state"
+	"vipd/cluster/platform"
+)
+
+// FallbackDelay returns how long a node that was not continuing from a lease must have had neither a lease nor a
+// leader before it serves without one. The delay covers a Raft election, and every lease from before it began.
+func FallbackDelay(lease time.Duration) time.Duration { return max(3*time.Second, 2*lease) }
+
+// Fallback lets addresses pass the fence without a lease. That gives up the guarantee of at most one holder, so Fallback
+// permits it only for groups whose specification says `on_quorum_loss: vrrp`.
+type Fallback struct {
+	Clock platform.Clock
+	Gate  *Gate
+	View  func() *state.State
+}
+
+// AllowWithoutLease lets the addresses of the named groups pass, and no others. It ignores groups that do not permit
+// that. The permission lasts for one lease, so the kernel still fences a daemon that hangs or is killed.
+func (f Fallback) AllowWithoutLease(groups []string) {
+	view := f.View()
+	var ips []netip.Addr
+	for _, name := range groups {
+		if g := view.Groups[name]; g != nil && g.OnQuorumLoss == state.QuorumLossVRRP {
+			ips = append(ips, g.IPs()...)
+		}
+	}
+	f.Gate.AllowWithoutLease(ips, f.Clock.Now().Add(view.Profile.Lease))
+}
+
+// EndWithoutLease blocks every address that is not granted.
+func (f Fallback) EndWithoutLease() { f.Gate.EndWithoutLease() }
+
+// HoldsWithoutLease reports whether an address passes that is not granted.
+func (f Fallback) HoldsWithoutLease() bool { return f.Gate.HoldsWithoutLease() }

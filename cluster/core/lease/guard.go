@@ -1,0 +1,88 @@
+package lease
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"vipd/cluster/core/promise"
+	"vipd/cluster/core/state"
+	"vipd/storage"
+)
+
+// guardTimeout is how long a node waits for the other members to guard a new address. A member that has not reported
+// by then is assumed to be unreachable.
+const guardTimeout = time.Second
+
+// nextGuard returns the addresses that the fence should guard: those of the specification, and those that are still on
+// the host. final reports that the result depends on the specification alone.
+//
+// A state that is older than the current guard removes nothing from it. That happens after a restart, and while a
+// node that has joined again replays the log from before its membership.
+func nextGuard(
+	current storage.Guard, view *state.State, isMember bool, onHost []netip.Addr,
+) (next storage.Guard, final bool) {
+	var all, shared []netip.Addr
+	for _, g := range view.Groups {
+		all = append(all, g.IPs()...)
+		if g.Guard == state.GuardARP {
+			shared = append(shared, g.IPs()...)
+		}
+	}
+	if view.Index < current.Index || !isMember {
+		return storage.Guard{
+			Index:     max(view.Index, current.Index),
+			Addresses: sortedIPs(all, onHost, current.Addresses),
+			Shared:    sortedIPs(shared, current.Shared),
+		}, false
+	}
+	specified := sortedIPs(all)
+	next = storage.Guard{Index: view.Index, Addresses: sortedIPs(specified, onHost), Shared: sortedIPs(shared)}
+	return next, len(next.Addresses) == len(specified)
+}
+
+// unguardedAddresses are addresses that are new to the specification. Another member's host may already have one, and
+// serves it until its daemon guards it. So no node takes a new address before all members guard it.
+type unguardedAddresses struct {
+	addresses map[netip.Addr]bool
+	specIndex uint64 // of the specification that added the latest of them
+	deadline  promise.Instant
+}
+
+// add records the addresses that this node's guard has gained.
+func (u *unguardedAddresses) add(before, after storage.Guard, specIndex uint64, now promise.Instant) {
+	if before.Index == 0 {
+		return // at a node's first start, all addresses are new to it but not to the others
+	}
+	for _, ip := range after.Addresses {
+		if containsSorted(before.Addresses, ip) {
+			continue
+		}
+		if u.addresses == nil {
+			u.addresses = map[netip.Addr]bool{}
+		}
+		u.addresses[ip] = true
+		u.specIndex = specIndex
+		u.deadline = now.Add(guardTimeout)
+	}
+}
+
+// pending returns the addresses that must not be served yet.
+func (u *unguardedAddresses) pending(now promise.Instant, guardedByAll func(specIndex uint64) bool) map[netip.Addr]bool {
+	if len(u.addresses) > 0 && (!now.Before(u.deadline) || guardedByAll(u.specIndex)) {
+		u.addresses = nil
+	}
+	return u.addresses
+}
+
+func containsSorted(sorted []netip.Addr, ip netip.Addr) bool {
+	_, found := slices.BinarySearchFunc(sorted, ip, netip.Addr.Compare)
+	return found
+}
+
+// sortedIPs returns the addresses of all lists, sorted and without duplicates.
+func sortedIPs(lists ...[]netip.Addr) []netip.Addr {
+	ips := slices.Concat(lists...)
+	slices.SortFunc(ips, netip.Addr.Compare)
+	return slices.Compact(ips)
+}

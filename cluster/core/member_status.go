@@ -1,0 +1,91 @@
+package core
+
+import (
+	"context"
+	"time"
+
+	"vipd/cluster/core/membership"
+	"vipd/cluster/core/trust"
+	"vipd/cluster/loop"
+	"vipd/storage"
+)
+
+// WaitLease waits until this node has a lease and the cluster has registered its process.
+func (c *Core) WaitLease(ctx context.Context) error {
+	return loop.Await(ctx, func() (bool, error) {
+		if c.Lease.HasLease() && c.Self.IsRegisteredIn(c.View()) {
+			return true, nil
+		}
+		return false, c.Joiner.Status().Refused
+	}, c.changes...)
+}
+
+// maintainMembership joins gossip, has the cluster record this node, saves the peers' addresses for the next start,
+// and notices a removal, until ctx ends.
+func (c *Core) maintainMembership(ctx context.Context) error {
+	for {
+		c.Peers.Join(ctx)
+		c.Joiner.RequestJoin(ctx)
+		if view := c.View(); c.Me(view) != nil { // otherwise the state lags, and the saved addresses are better
+			c.Peers.Remember(view)
+		}
+		c.Membership.NoticeRemoval(ctx, c.Lease.HasLease(), c.Joiner.Status().Joining)
+		wait := joinRetry
+		if c.Lease.HasLease() {
+			wait = loop.UntilTick()
+		}
+		if !loop.Sleep(ctx, wait) {
+			return nil
+		}
+	}
+}
+
+// WasRemoved reports whether this node was a member and no longer is. It is false for a node that is still joining,
+// which must not reset its data directory while the cluster may be admitting it.
+func (c *Core) WasRemoved(ctx context.Context) bool {
+	return !c.Joiner.Status().Joining && c.RemovedByOthers(ctx)
+}
+
+// RemovedByOthers reports whether another member says that this node is no longer a member, for example after an
+// interrupted leave.
+func (c *Core) RemovedByOthers(ctx context.Context) bool {
+	return !c.Lease.HasLease() && c.Membership.IsRemoved(ctx)
+}
+
+// TokenPeers returns the members that a token lists, beginning with this node. Witnesses cannot redeem tokens.
+func (c *Core) TokenPeers() []storage.Peer {
+	view := c.View()
+	peers := []storage.Peer{{Gossip: c.Self.Gossip, Address: c.Self.Address}}
+	for _, peer := range c.Peers.List() {
+		if len(peers) < trust.MaxTokenPeers && !view.Nodes[peer.Name].IsWitness() {
+			peers = append(peers, storage.Peer{Gossip: peer.Gossip, Address: peer.Address})
+		}
+	}
+	return peers
+}
+
+// joinRetry is the interval of maintainMembership while this node has no lease.
+const joinRetry = 500 * time.Millisecond
+
+// watchSuccessors stops the member when it meets an authenticated node of a later generation of the cluster.
+func (c *Core) watchSuccessors(ctx context.Context) error {
+	credentials := c.Keyring.Credentials
+	loop.Run(ctx, loop.Subscribe(&credentials.WrongClusterSeen), func() time.Duration {
+		if peer := credentials.LastWrongCluster(); peer != nil && membership.Supersedes(peer.Peer, c.Identity.ClusterID) {
+			c.Raft.DisableCampaign(true)
+			c.Fatal.Report(&SupersededError{By: peer.Peer})
+		}
+		return time.Hour // The next such node wakes the loop.
+	})
+	return nil
+}
+
+// SupersededError ends a member whose cluster was recovered without it. By is the new cluster ID.
+type SupersededError struct{ By string }
+
+func (e *SupersededError) Error() string {
+	return "the cluster was recovered without this node, and continues as " + e.By + ": " +
+		"this node's data is no longer valid; " +
+		"to discard it and rejoin, run `vipctl token` on a member and `vipctl join -` here; " +
+		"if that cluster does not exist, run `vipctl recover` here"
+}

@@ -1,0 +1,209 @@
+package membership
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"vipd/cluster/core/consensus"
+	"vipd/cluster/core/promise"
+	"vipd/cluster/core/state"
+	"vipd/cluster/loop"
+	"vipd/cluster/platform"
+)
+
+// ErrTooEarly is returned for a change that would be unsafe while an earlier lease may still be running.
+var ErrTooEarly = errors.New("an earlier lease may still be running")
+
+// ConfigurationOptions configure a [Configuration].
+type ConfigurationOptions struct {
+	Clock    platform.Clock
+	Raft     *consensus.Node
+	MaxLease func() time.Duration // the longest lease that this voter may have granted
+}
+
+// Configuration changes who votes and who is a member, as far as that is safe. It chooses nothing: its caller asks for a
+// change, and gets an error unless this node leads and the change may start now. It is safe for concurrent use.
+type Configuration struct {
+	options ConfigurationOptions
+	wake    chan struct{}
+
+	changing loop.Mutex // serializes the changes; taken before mu
+
+	mu          loop.Mutex
+	suspensions *platform.Suspensions
+	delay       voterChangeDelay
+	term        uint64        // in which delay was started
+	configIndex uint64        // of the newest committed configuration seen
+	maxLease    time.Duration // in the newest state seen
+	holds       map[string]restartHold
+}
+
+// restartHold is a restart-hold in the state, and when this process first saw it.
+type restartHold struct {
+	index  uint64
+	seenAt promise.Instant
+}
+
+// NewConfiguration returns a Configuration that permits no change of the voters before Lead is called.
+func NewConfiguration(o ConfigurationOptions) *Configuration {
+	return &Configuration{
+		options:     o,
+		wake:        loop.Subscribe(o.Raft.Commits().Later()),
+		suspensions: platform.SuspensionsOf(o.Clock),
+	}
+}
+
+// Run follows the log until ctx ends, so that the waits begin when their causes are committed.
+func (c *Configuration) Run(ctx context.Context) error {
+	loop.Run(ctx, c.wake, func() time.Duration {
+		c.observe()
+		return loop.UntilWoken
+	})
+	return nil
+}
+
+// Lead permits changes until ctx ends. It is a duty of a [consensus.Leadership].
+func (c *Configuration) Lead(ctx context.Context) error {
+	term := c.options.Raft.Term()
+	c.mu.Lock()
+	c.term = term
+	c.delay.Elected(c.options.Clock.Now())
+	c.mu.Unlock()
+
+	<-ctx.Done()
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.delay.Deposed()
+	return nil
+}
+
+// observe starts the waits that the current view calls for, and returns that view.
+func (c *Configuration) observe() *state.State {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	view := c.options.Raft.View()
+	now := c.options.Clock.Now()
+	// After a suspension, the clock no longer tells how much time has passed.
+	if c.suspensions.Since() != 0 {
+		c.delay.Restart(now)
+		c.holds = nil
+	}
+	// A node may end its extended lease in the log while a normal lease is still left of it.
+	if view.Voters.Index > c.configIndex || view.MaxLeaseInUse() < c.maxLease {
+		c.delay.Restart(now)
+	}
+	c.configIndex = view.Voters.Index
+	c.maxLease = view.MaxLeaseInUse()
+
+	holds := map[string]restartHold{}
+	for name, node := range view.Nodes {
+		switch known, seen := c.holds[name]; {
+		case node.ExtendedLease == 0:
+		case seen && known.index == node.ExtendedAt:
+			holds[name] = known
+		default:
+			holds[name] = restartHold{index: node.ExtendedAt, seenAt: now}
+		}
+	}
+	c.holds = holds
+	return view
+}
+
+// MayChangeVoters reports whether Promote, Demote and the removal of a voter would be accepted now.
+func (c *Configuration) MayChangeVoters() bool {
+	raft := c.options.Raft
+	view := c.observe()
+	maxLease := max(view.MaxLeaseInUse(), c.options.MaxLease())
+	isCommitted := raft.NewestConfig() == view.Voters.Index
+	term := raft.Term()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return isCommitted && term == c.term && c.delay.Over(c.options.Clock.Now(), maxLease, view.Profile.Margin)
+}
+
+// MayHaveExtendedLease reports whether the lease of a node's restart-hold may still be running.
+func (c *Configuration) MayHaveExtendedLease(node string) bool {
+	view := c.observe()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	hold, found := c.holds[node]
+	if !found || view.Nodes[node] == nil {
+		return found
+	}
+	duration := promise.Timing{Margin: view.Profile.Margin}.PromiseDuration(view.Nodes[node].ExtendedLease)
+	return c.options.Clock.Now().Sub(hold.seenAt) < duration
+}
+
+// CheckCommand returns an error if the leader must not commit a command now.
+func (c *Configuration) CheckCommand(cmd state.Command) error {
+	raft := c.options.Raft
+	switch {
+	case cmd.Ended != nil && cmd.Ended.Failed:
+		// The state forgets the restart-hold of a failed node, and with it the longest lease in use.
+		for _, process := range cmd.Ended.Processes {
+			if c.MayHaveExtendedLease(process.Node) {
+				return fmt.Errorf("declare %s failed: %w", process.Node, ErrTooEarly)
+			}
+		}
+	case cmd.Remove != nil:
+		// A new host could otherwise join under the same name, and would vote with an empty disk.
+		name := cmd.Remove.Node
+		view := raft.View()
+		isOut := raft.Servers()[name] == "" && raft.NewestConfig() == view.Voters.Index
+		if node := view.Nodes[name]; node != nil && !(node.Leaving && isOut) {
+			return fmt.Errorf("%w: %s has not left Raft's configuration", state.ErrInvalid, name)
+		}
+	}
+	return nil
+}
+
+// AddLearner adds a member to Raft's configuration, without a vote.
+func (c *Configuration) AddLearner(name string) error {
+	c.changing.Lock()
+	defer c.changing.Unlock()
+	node := c.options.Raft.View().Nodes[name]
+	if node == nil || node.Leaving {
+		return fmt.Errorf("add %s: %w", name, state.ErrUnknownNode)
+	}
+	return c.options.Raft.AddLearner(name, node.Address)
+}
+
+// Promote makes a learner a voter.
+func (c *Configuration) Promote(name string) error {
+	c.changing.Lock()
+	defer c.changing.Unlock()
+	node := c.options.Raft.View().Nodes[name]
+	switch {
+	case node == nil || c.options.Raft.Servers()[name] != state.Learner:
+		return fmt.Errorf("%w: %s is not a learner", state.ErrInvalid, name)
+	case !c.MayChangeVoters():
+		return fmt.Errorf("promote %s: %w", name, ErrTooEarly)
+	}
+	return c.options.Raft.AddVoter(name, node.Address)
+}
+
+// Demote makes a voter a learner.
+func (c *Configuration) Demote(name string) error {
+	c.changing.Lock()
+	defer c.changing.Unlock()
+	if !c.MayChangeVoters() {
+		return fmt.Errorf("demote %s: %w", name, ErrTooEarly)
+	}
+	return c.options.Raft.DemoteVoter(name)
+}
+
+// Remove takes a voter or a learner out of Raft's configuration, after it has begun to leave the cluster.
+func (c *Configuration) Remove(name string) error {
+	c.changing.Lock()
+	defer c.changing.Unlock()
+	switch node := c.options.Raft.View().Nodes[name]; {
+	case node != nil && !node.Leaving:
+		return fmt.Errorf("%w: %s is not leaving", state.ErrInvalid, name)
+	case c.options.Raft.Servers()[name] == state.Voter && !c.MayChangeVoters():
+		return fmt.Errorf("remove %s: %w", name, ErrTooEarly)
+	}
+	return c.options.Raft.RemoveServer(name)
+}

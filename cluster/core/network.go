@@ -1,0 +1,174 @@
+package core
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"time"
+
+	"vipd/cluster/core/consensus"
+	"vipd/cluster/core/membership"
+	"vipd/cluster/core/mesh"
+	"vipd/cluster/core/state"
+	"vipd/cluster/core/trust"
+)
+
+// openGossip binds the port for gossip and datagrams.
+func (c *Core) openGossip() error {
+	key, also, err := trust.GossipKeys(c.Identity)
+	if err != nil {
+		return err
+	}
+	c.Gossip, err = mesh.NewGossip(mesh.GossipOptions{
+		Node:      c.Self.Node,
+		Listen:    c.options.Listen,
+		Port:      c.options.GossipPort,
+		ReachedAt: c.options.ReachedAt(),
+		Key:       key,
+		OtherKeys: also,
+		Cluster:   c.Identity.ClusterID,
+		Meta: mesh.MemberMeta{
+			Address: c.Self.Address, DataDirID: c.Self.DataDirID, Version: c.options.Version, Known: c.hadState,
+		},
+		Logger:  c.Log,
+		Network: c.options.Network,
+	})
+	if err != nil {
+		return err
+	}
+	c.opened = append(c.opened, c.Gossip.Close)
+	return nil
+}
+
+// openKeyring reads the cluster's secrets.
+func (c *Core) openKeyring() (err error) {
+	c.Keyring, err = trust.NewKeyring(trust.KeyringOptions{
+		Node:          c.Self.Node,
+		Identity:      c.Identity,
+		Dir:           c.options.Dir,
+		Log:           c.Log,
+		Dial:          c.options.Dial,
+		SetGossipKeys: c.Gossip.SetKeys,
+	})
+	return err
+}
+
+// openPort binds the cluster port, which carries Raft and the calls between nodes.
+func (c *Core) openPort() error {
+	c.Calls = trust.NewCallClient(c.Keyring.Credentials, "")
+	listener, err := c.options.Network.Listen(netip.AddrPortFrom(c.options.Listen, uint16(c.options.ClusterPort)))
+	if err != nil {
+		return fmt.Errorf("listen for other nodes: %w", err)
+	}
+	c.opened = append(c.opened, func() error {
+		c.Calls.Close()
+		if err := listener.Close(); !errors.Is(err, net.ErrClosed) { // The mux may have closed it already.
+			return err
+		}
+		return nil
+	})
+	c.mux = trust.NewMux(listener, c.Keyring.Credentials, c.Log, trust.RaftProtocol, trust.CallProtocol)
+	return nil
+}
+
+// openStores opens Raft's log and snapshots.
+func (c *Core) openStores() (err error) {
+	c.Stores, err = c.options.Dir.OpenRaft(consensus.Logger(c.Log))
+	if err != nil {
+		return err
+	}
+	c.opened = append(c.opened, c.Stores.Close)
+	c.hadState = c.Stores.HasState()
+	return nil
+}
+
+// raftStream implements consensus.Stream over the cluster port.
+type raftStream struct {
+	trust.RaftStream
+	gossip *mesh.Gossip
+}
+
+// AddressOf implements consensus.Stream.
+func (s raftStream) AddressOf(node string, member *state.Node) string {
+	return s.gossip.AddressOf(node, member)
+}
+
+// openRaft creates the Raft node, which uses the connections of the mux.
+func (c *Core) openRaft() (err error) {
+	stream := trust.RaftStream{
+		Listener:        c.mux.Listener(trust.RaftProtocol),
+		Credentials:     c.Keyring.Credentials,
+		InConfiguration: c.inConfiguration,
+	}
+	o := consensus.Options{
+		Name:      c.Self.Node,
+		DataDirID: c.Self.DataDirID,
+		Address:   c.Self.Address,
+		Logs:      c.Stores.Logs,
+		Stable:    c.Stores.Stable,
+		Snapshots: c.Stores.Snapshots,
+		Disk:      c.Stores,
+		Stream:    raftStream{stream, c.Gossip},
+		Logger:    c.Log,
+		Fatal:     c.Fatal,
+		LogBytes:  c.options.LogBytes,
+	}
+	if !c.hadState && c.initProfile != nil {
+		first := state.Command{At: time.Now(), By: c.Identity.RequestedBy, Init: &state.Init{
+			Cluster: c.Identity.ClusterID, Profile: *c.initProfile, Node: c.options.Node(c.Self.DataDirID),
+		}}
+		if err := consensus.Bootstrap(o, first); err != nil {
+			return err
+		}
+	}
+	c.Keyring.Credentials.SetRevocationCheck(func(witness string, issuedAt uint64) bool {
+		return c.View().IsRevoked(witness, issuedAt)
+	})
+	c.Raft, err = consensus.New(o)
+	return err
+}
+
+// registerCalls registers the handlers for the calls of other nodes.
+func (c *Core) registerCalls() {
+	c.verbs = http.NewServeMux()
+	handle := func(verb string, handler http.HandlerFunc) { c.verbs.HandleFunc("POST /"+verb, handler) }
+	handle("join", trust.NotRevoked(trust.HandleCall(c.admitter.Admit)))
+	// Open to a revoked witness, which learns from the response that it was removed.
+	handle("membership", trust.HandleCall(c.Membership.HandleQuery))
+	// Open to non-members, because a restarted node without a leader may not know the members.
+	handle("recovery-status", trust.HandleCall(func(context.Context, struct{}) (membership.RecoveryStatus, error) {
+		return membership.RecoveryStatusOf(c.Raft), nil
+	}))
+	logState := func(context.Context, struct{}) (membership.LogState, error) { return membership.LogStateOf(c.Raft) }
+	handle("propose", trust.MembersOnly(c.isMember, trust.HandleCall(c.Proposer.Receive)))
+	c.ServeHosts("log-state", trust.HandleCall(logState))
+	c.ServeHosts("rotate", trust.HandleCall(c.Rotator.Begin))
+	c.ServeHosts("abort-rotation", trust.HandleCall(c.Rotator.Abort))
+	c.ServeHosts("secret", trust.HandleCall(c.Rotator.Receive))
+}
+
+// ServeHosts registers the handler of a call that only members other than witnesses may make.
+func (c *Core) ServeHosts(verb string, handler http.HandlerFunc) {
+	c.verbs.HandleFunc("POST /"+verb, trust.HostsOnly(c.isMember, handler))
+}
+
+// serveCalls serves the calls of other nodes until ctx ends.
+func (c *Core) serveCalls(ctx context.Context) error {
+	return trust.ServeCalls(ctx, c.mux.Listener(trust.CallProtocol), c.verbs, c.Log)
+}
+
+// isMember reports whether a node is a member. Raft's configuration counts too, because the view lags behind the log
+// after a restart.
+func (c *Core) isMember(node string) bool {
+	return c.View().Nodes[node] != nil || c.inConfiguration(node)
+}
+
+// inConfiguration reports whether a node is in Raft's latest configuration. A joining node has none yet, and has to
+// accept any leader.
+func (c *Core) inConfiguration(node string) bool {
+	servers := c.Raft.Servers()
+	return len(servers) == 0 || servers[node] != ""
+}

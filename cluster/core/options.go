@@ -1,0 +1,72 @@
+package core
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"net/netip"
+
+	"vipd/cluster/core/state"
+	"vipd/cluster/platform"
+	"vipd/cluster/script"
+	"vipd/storage"
+)
+
+// Options configure a [Core].
+type Options struct {
+	Name    string            // this node's name
+	Version string            // the version of this build
+	Labels  map[string]string // matched by the groups' selectors
+	Fence   bool              // whether the kernel enforces the lease
+
+	// Listen is the address on which this node listens for its peers. The zero Addr means that of the default route.
+	Listen netip.Addr
+	// Advertised is the address at which peers reach GossipPort, if that differs from Listen. The advertised cluster port
+	// has the same offset from it as ClusterPort has from GossipPort.
+	Advertised  netip.AddrPort
+	GossipPort  int
+	ClusterPort int
+
+	Dir          *storage.Dir
+	LogBytes     int             // see consensus.Options
+	Programs     script.Executor // runs scripts; the caller runs it
+	Logger       *slog.Logger
+	Clock        platform.Clock
+	Alarms       platform.Alarms // are set to the end of the lease
+	Network      platform.Network
+	Kernel       platform.Kernel
+	RuntimeStore platform.RuntimeStore // keeps the voter's grants until the next reboot
+
+	// By returns the value of Command.By for a context and this node.
+	By func(ctx context.Context, node string) string
+}
+
+// ReachedAt returns the address at which peers reach GossipPort.
+func (o Options) ReachedAt() netip.AddrPort {
+	if o.Advertised.IsValid() {
+		return o.Advertised
+	}
+	return netip.AddrPortFrom(o.Listen, uint16(o.GossipPort))
+}
+
+// GossipAddress returns the host:port for gossip and datagrams.
+func (o Options) GossipAddress() string { return o.ReachedAt().String() }
+
+// ClusterAddress returns the host:port for Raft and RPCs.
+func (o Options) ClusterAddress() string {
+	at := o.ReachedAt()
+	return netip.AddrPortFrom(at.Addr(), at.Port()+uint16(o.ClusterPort-o.GossipPort)).String()
+}
+
+// Node returns this host's entry for the state, with the given data directory ID.
+func (o Options) Node(dataDirID string) state.Node {
+	return state.Node{
+		Name: o.Name, DataDirID: dataDirID, Gossip: o.GossipAddress(), Address: o.ClusterAddress(), Labels: o.Labels,
+	}
+}
+
+// Dial connects to a peer from this node's own address. The kernel might otherwise choose a virtual IP, which can
+// move.
+func (o Options) Dial(ctx context.Context, address string) (net.Conn, error) {
+	return o.Network.Dial(ctx, o.Listen, address)
+}

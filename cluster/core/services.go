@@ -1,0 +1,204 @@
+package core
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"time"
+
+	"vipd/cluster/core/consensus"
+	"vipd/cluster/core/lease"
+	"vipd/cluster/core/progress"
+	"vipd/cluster/core/promise"
+	"vipd/cluster/core/proposer"
+	"vipd/cluster/core/state"
+	"vipd/cluster/loop"
+	"vipd/cluster/script"
+	"vipd/vip"
+	"vipd/vip/announce"
+)
+
+// Services is everything that the core offers to the control tier. No sequence of calls, with any arguments and at any
+// time, can cause split brain; the worst result is an outage. The simulator tests that by replacing the control tier with
+// an adversary that calls every method of every interface here.
+//
+// The one obligation of a caller is not to modify what it is given: states, maps and slices are shared.
+type Services struct {
+	Self      state.Identity
+	ClusterID string
+	// Inherited are the addresses that the previous process guarded, sorted.
+	Inherited []netip.Addr
+	// Adopted reports whether this process has taken over addresses under a restart-hold.
+	Adopted bool
+
+	Raft     Raft
+	Log      Log
+	Voters   Voters
+	Lease    Lease
+	Gate     Gate
+	Server   Server
+	Hooks    Hooks
+	Fallback Fallback
+	Host     Host
+	Disk     Disk
+	Network  Network
+	Progress Progress
+
+	GateChanged     *loop.Topic // see [lease.Gate]
+	Refreshed       *loop.Topic // see [lease.Server.Refreshed]
+	ProgressChanged *loop.Topic // see [progress.Tracker]
+	DiskChanged     *loop.Topic // the disk has failed
+}
+
+// Raft reads this node's part in Raft, and moves leadership; see [consensus.Node].
+type Raft interface {
+	consensus.Replica
+	Term() uint64
+	Barrier(timeout time.Duration) error
+	Servers() map[string]state.Role
+	Reaches(peer string) bool
+	Transfer(ctx context.Context, voter string) error
+}
+
+// Log commits commands, like [proposer.Proposer], but only those that are [state.Command.IsAdvisory].
+type Log interface {
+	consensus.Proposer
+	CommitHere(context.Context, state.Command) error
+}
+
+// Voters changes Raft's configuration as far as that is safe; see [membership.Configuration].
+type Voters interface {
+	MayChangeVoters() bool
+	MayHaveExtendedLease(node string) bool
+	AddLearner(name string) error
+	Promote(name string) error
+	Demote(name string) error
+	Remove(name string) error
+}
+
+// Lease asks the voters for addresses, and describes the lease; see [lease.Manager].
+type Lease interface {
+	Claim([]promise.Want)
+	MarkUsed([]netip.Addr)
+	Challenged() map[netip.Addr]bool
+	Status() lease.Status
+	Changes() *loop.Topic
+	HasLease() bool
+	AdoptionPending() bool
+	SinceLeaseExpiry() time.Duration
+	SinceLastRenewal(node string) time.Duration
+	VoterLongerThan(time.Duration) bool
+	MaxDowntime(node string) time.Duration
+	ExplainLossesWith(linkProblem func() string)
+}
+
+// Gate says what this host may serve; see [lease.Gate].
+type Gate interface {
+	Granted() map[netip.Addr]lease.Grant
+	Permits(ip netip.Addr, withoutLease bool) bool
+	Deadline() promise.Instant
+	Enforced() bool
+	Kept() bool
+	RemovedWithin(time.Duration) bool
+}
+
+// Server puts permitted addresses on the host; see [lease.Server].
+type Server interface {
+	Serve(wanted []vip.Address) lease.Update
+	Withheld() (addresses map[netip.Addr]bool, ok bool)
+	Recheck()
+	OnHost() []vip.Address
+	Announce([]vip.Address)
+	Conflicts() []announce.Conflict
+}
+
+// Hooks runs scripts under the lease; see [lease.Hooks].
+type Hooks interface {
+	Prepare(ctx context.Context, group string, c script.Command) (output string, err error)
+	Release(ctx context.Context, group string, c script.Command) (output string, err error)
+}
+
+// Fallback lets the groups that permit it pass without a lease; see [lease.Fallback].
+type Fallback interface {
+	AllowWithoutLease(groups []string)
+	EndWithoutLease()
+	HoldsWithoutLease() bool
+}
+
+// Host reads the host's network configuration; see [platform.Addresses].
+type Host interface {
+	Foreign() ([]vip.Address, error)
+	Interfaces() (map[string]vip.Interface, error)
+	Gateways() ([]netip.Addr, error)
+	Watch(ctx context.Context, changed chan<- struct{}) error
+}
+
+// Disk describes the disk of the data directory.
+type Disk interface {
+	Status() DiskStatus
+}
+
+// Network sends datagrams, or drops them.
+type Network interface {
+	// SendReport sends a health report to all other members.
+	SendReport(promise.ReportMessage)
+	// Silence drops this node's outgoing renewals and reports, or stops doing so. To its peers, a silent node looks like one
+	// that has failed, except that it still votes and grants leases.
+	Silence(bool)
+}
+
+// Progress says how far the members have come; see [progress.Tracker].
+type Progress interface {
+	Of(node string) progress.Progress
+	GuardedByAll(view *state.State, specIndex uint64) bool
+}
+
+// Services returns what the core offers to the control tier. Call it before Run.
+func (c *Core) Services() Services {
+	return Services{
+		Self:            c.Self,
+		ClusterID:       c.Identity.ClusterID,
+		Inherited:       c.host.Guard().Addresses,
+		Adopted:         c.host.Adopted != nil,
+		Raft:            c.Raft,
+		Log:             advisoryLog{c.Proposer},
+		Voters:          c.configuration,
+		Lease:           c.Lease,
+		Gate:            c.Gate,
+		Server:          c.server,
+		Hooks:           lease.Hooks{Lease: c.Lease, Programs: c.options.Programs},
+		Fallback:        lease.Fallback{Clock: c.Clock, Gate: c.Gate, View: c.View},
+		Host:            c.host.Addresses,
+		Disk:            c.disk,
+		Network:         network{c},
+		Progress:        c.Progress,
+		GateChanged:     &c.Gate.Changed,
+		Refreshed:       c.server.Refreshed(),
+		ProgressChanged: &c.Progress.Changed,
+		DiskChanged:     &c.disk.changed,
+	}
+}
+
+// advisoryLog implements Log.
+type advisoryLog struct{ proposer *proposer.Proposer }
+
+func (l advisoryLog) Propose(ctx context.Context, cmd state.Command) (state.Result, error) {
+	if err := checkAdvisory(cmd); err != nil {
+		return state.Result{}, err
+	}
+	return l.proposer.Propose(ctx, cmd)
+}
+
+func (l advisoryLog) CommitHere(ctx context.Context, cmd state.Command) error {
+	if err := checkAdvisory(cmd); err != nil {
+		return err
+	}
+	return l.proposer.CommitHere(ctx, cmd)
+}
+
+func checkAdvisory(cmd state.Command) error {
+	if !cmd.IsAdvisory() {
+		return fmt.Errorf("%w command %q: only the core or an operator may propose it", state.ErrInvalid, cmd.Name())
+	}
+	return nil
+}

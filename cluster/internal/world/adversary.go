@@ -1,0 +1,211 @@
+package world
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net/netip"
+	"reflect"
+	"slices"
+	"sync"
+	"time"
+
+	"vipd/cluster/core"
+	"vipd/cluster/core/promise"
+	"vipd/cluster/core/state"
+	"vipd/cluster/loop"
+	"vipd/cluster/script"
+	"vipd/vip"
+)
+
+// adversaryPause is the mean time between two calls of an adversary.
+const adversaryPause = 25 * time.Millisecond
+
+// Hijack replaces the control tier of every daemon with an adversary, including daemons that start later. From then on
+// the world judges only safety. It needs [Setup.WithAdversary], and can be called once.
+//
+// The returned function restarts all daemons with their real control tier.
+func (w *World) Hijack() (end func()) {
+	w.note("adversaries replace the control tier")
+	w.judgeOnlySafety()
+	close(w.hijacked)
+	return func() {
+		w.hijackEnded.Store(true)
+		for _, h := range w.hosts {
+			h.Kill()
+			h.Start()
+		}
+	}
+}
+
+// controlUntilHijacked runs a daemon's control tier until [World.Hijack], and then an adversary.
+func (w *World) controlUntilHijacked(ctx context.Context, s core.Services, runControl func(context.Context) error) error {
+	if w.hijackEnded.Load() {
+		return runControl(ctx)
+	}
+	honest, endHonesty := context.WithCancel(ctx)
+	var control sync.WaitGroup
+	control.Go(func() { _ = runControl(honest) }) // Its errors only say that it was stopped.
+	select {
+	case <-ctx.Done():
+	case <-w.hijacked:
+	}
+	endHonesty()
+	control.Wait()
+	(&adversary{world: w, services: s}).run(ctx)
+	return nil
+}
+
+// adversary stands in for the control tier of one daemon. It calls random methods of [core.Services] with random
+// arguments. It finds the methods by reflection, so it attacks whatever the core offers in future too.
+type adversary struct {
+	world    *World
+	services core.Services
+}
+
+// method is one method of one of the interfaces in core.Services.
+type method struct {
+	service, name string
+	value         reflect.Value
+}
+
+// boldMethods are called more often than the others, because nothing is served without them.
+var boldMethods = []string{"Claim", "Serve", "Prepare", "Propose", "Promote"}
+
+func (a *adversary) methods() (all []method) {
+	for field, service := range reflect.ValueOf(a.services).Fields() {
+		if service.Kind() != reflect.Interface {
+			continue
+		}
+		for description, value := range service.Methods() {
+			copies := 1
+			if slices.Contains(boldMethods, description.Name) {
+				copies = 8
+			}
+			all = append(all, slices.Repeat([]method{{field.Name, description.Name, value}}, copies)...)
+		}
+	}
+	return all
+}
+
+// run makes calls until ctx ends. Calls overlap, because many of them block.
+func (a *adversary) run(ctx context.Context) {
+	methods := a.methods()
+	var calls sync.WaitGroup
+	defer calls.Wait()
+	for loop.Sleep(ctx, time.Duration(rand.ExpFloat64()*float64(adversaryPause))) {
+		calls.Go(func() { a.world.attempt(func() { a.call(ctx, pick(methods...)) }) })
+		if rand.N(200) == 0 {
+			loop.Sleep(ctx, rand.N(3*time.Second)) // A control tier may also hang.
+		}
+	}
+}
+
+func (a *adversary) call(ctx context.Context, m method) {
+	ctx, cancel := context.WithTimeout(ctx, rand.N(2*time.Second))
+	defer cancel()
+	group := pick(groupsOf(a.world.setup)...)
+	var arguments []reflect.Value
+	for parameter := range m.value.Type().Ins() {
+		arguments = append(arguments, reflect.ValueOf(a.argument(ctx, m, group, parameter)))
+	}
+	m.value.Call(arguments)
+}
+
+// argument returns a random value for a parameter. A script is always that of group.
+func (a *adversary) argument(ctx context.Context, m method, group state.Group, parameter reflect.Type) any {
+	switch reflect.New(parameter).Interface().(type) {
+	case *context.Context:
+		return ctx
+	case *bool:
+		return rand.N(4) == 0 // Nodes that are silent half of the time would hardly ever get a lease.
+	case *uint64:
+		return a.number()
+	case *time.Duration:
+		return rand.N(2 * time.Second)
+	case *string:
+		if m.service == "Hooks" {
+			return group.Name
+		}
+		return a.node()
+	case *[]string:
+		return someOf(a.services.Raft.View().Catalog().Names)
+	case *netip.Addr:
+		return pick(a.world.addresses()...)
+	case *[]netip.Addr:
+		return someOf(a.world.addresses())
+	case *[]vip.Address:
+		return a.addresses()
+	case *[]promise.Want:
+		return a.wants()
+	case *state.Command:
+		return a.command()
+	case **state.State:
+		return pick(a.services.Raft.View(), state.New())
+	case *script.Command:
+		return script.Command{Path: randomHook, Env: []string{fmt.Sprint("VIPD_ADDRESSES=", group.Addresses[0].Prefix)}}
+	case *promise.ReportMessage:
+		return promise.ReportMessage{Node: a.node(), Incarnation: "forged", Seq: a.number(), Body: []byte(`{"applied":1}`)}
+	case *func() string:
+		return func() string { return "a lie" }
+	case *chan<- struct{}:
+		return chan<- struct{}(make(chan struct{}, 1))
+	}
+	a.world.Fail("the adversary cannot make up a %v for %s.%s; add that type to it", parameter, m.service, m.name)
+	return nil
+}
+
+func (a *adversary) node() string { return pick(a.world.hosts...).Name }
+
+// number returns a generation or an index: often a recent one, and sometimes one that is far off.
+func (a *adversary) number() uint64 {
+	return pick(0, a.services.Raft.View().LastGeneration+rand.N[uint64](3), rand.N[uint64](1000))
+}
+
+func (a *adversary) addresses() []vip.Address {
+	addresses := []vip.Address{}
+	for _, ip := range someOf(a.world.addresses()) {
+		addresses = append(addresses, vip.Address{Prefix: netip.PrefixFrom(ip, 24), Interface: "eth0"})
+	}
+	return addresses
+}
+
+func (a *adversary) wants() []promise.Want {
+	wants := []promise.Want{}
+	for _, ip := range someOf(a.world.addresses()) {
+		rank := pick(promise.Chosen, promise.Chosen, promise.Chosen, promise.None, promise.Leave, 1, 2)
+		wants = append(wants, promise.Want{Address: ip, Generation: a.number(), Rank: rank, Retain: rand.N(4) == 0})
+	}
+	return wants
+}
+
+// command returns a command that control may propose, or one that the core has to refuse.
+func (a *adversary) command() state.Command {
+	view := a.services.Raft.View()
+	node := a.node()
+	var process state.Process
+	if n := view.Nodes[node]; n != nil {
+		process = state.Process{Node: node, Incarnation: n.Incarnation}
+	}
+	var groups []state.Expected
+	for _, name := range someOf(view.Catalog().Names) {
+		groups = append(groups, state.Expected{Group: name, Generation: view.Assignments[name].Generation})
+	}
+	return pick(
+		state.Command{Assign: &state.Assign{Moves: []state.Move{{Groups: groups, To: node}}}},
+		state.Command{SetSuccessors: &state.SetSuccessors{Next: map[string][]string{"g1": {node, a.node()}}}},
+		state.Command{SetPause: &state.SetPause{On: rand.N(2) == 0}},
+		state.Command{Ended: &state.Ended{Processes: []state.Process{process}, Failed: rand.N(2) == 0}},
+		state.Command{Remove: &state.Remove{Node: node}},
+		state.Command{SetGroups: &state.SetGroups{}},
+		state.Command{SetProfile: new(state.Fast)},
+		state.Command{ExtendLease: &state.ExtendLease{Node: node, Lease: pick(0, time.Minute)}},
+	)
+}
+
+func pick[T any](choices ...T) T { return choices[rand.N(len(choices))] }
+
+// someOf returns a random subset that has most of the elements.
+func someOf[T any](all []T) []T {
+	return slices.DeleteFunc(append([]T{}, all...), func(T) bool { return rand.N(4) == 0 })
+}
